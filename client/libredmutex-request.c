@@ -381,6 +381,7 @@ static void read_info(const struct reply *reply, const char *name, struct redmut
 	info->taken = number_or(reply, OPTION_TAKEN, -1);
 	info->resting_ms = time_or(reply, OPTION_RESTING, -1);
 	info->slot = number_or(reply, OPTION_SLOT, -1);
+	info->place = number_or(reply, OPTION_PLACE, -1);
 	text_of(reply, OPTION_COMM, info->comm, sizeof(info->comm));
 	text_of(reply, OPTION_NOTE, info->note, sizeof(info->note));
 	text_of(reply, OPTION_OWNER, info->owner, sizeof(info->owner));

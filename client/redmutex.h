@@ -276,11 +276,12 @@ struct redmutex_info {
 	int64_t slot;	    /* the number of a slot: redmutex_list() reports each one in use */
 	/* Since: 0.4 */
 	char store[32]; /* why the store grants no locks, as in PROTOCOL.md; "": it does */
+	int64_t place; /* in the queue, of the acquisition that waits on this connection; 1: next */
 };
 #define REDMUTEX_INFO_INIT                                                                         \
 	{                                                                                          \
 		sizeof(struct redmutex_info), "", 0, 0, -1, -1, -1, "", "", -1, -1, -1, "", "",    \
-			"", -1, 0, -1, -1, -1, -1, -1, ""                                          \
+			"", -1, 0, -1, -1, -1, -1, -1, "", -1                                      \
 	}
 
 /* The outcome of a request, for its callback. Since: 0.1 */

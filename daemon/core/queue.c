@@ -71,6 +71,15 @@ static void queue_remove(struct queue *queue, struct lock_request *request)
 	queue->n_tries--;
 }
 
+unsigned queue_place(const struct lock_request *request)
+{
+	unsigned place = 0;
+
+	for (; request; request = TAILQ_PREV(request, request_list, entry))
+		place++;
+	return place;
+}
+
 void queue_make_try(struct queue *queue, struct lock_request *request)
 {
 	request->wait_us = 0;

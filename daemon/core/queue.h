@@ -68,6 +68,8 @@ void queue_add(struct queue *queue, struct lock_request *request, uint32_t round
 /* Adds a waiter at the position of another one, which the caller answers afterwards. */
 void queue_add_at(struct queue *queue, struct lock_request *request, uint32_t round,
 		  struct lock_request *other);
+/* The place of a waiting ACQUIRE in its queue: 1 is served next. */
+unsigned queue_place(const struct lock_request *request);
 /* Turns a waiter into a try, which is answered with the next result. */
 void queue_make_try(struct queue *queue, struct lock_request *request);
 /* Answers a request: the next table_deliver() calls its done(). */

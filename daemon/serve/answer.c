@@ -50,6 +50,7 @@ static void answer_ok(struct call *call)
 		break;
 	case VERB_INFO:
 		look_write_answer(session->server, &w, call->mutex, &call->request);
+		look_write_place(session, &w, call->mutex);
 		break;
 	default:
 		break;

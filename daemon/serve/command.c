@@ -444,6 +444,7 @@ static void command_info(struct session *session, const struct request *request)
 	if (lock) {
 		session_line_begin(session, &w, request->tag, "OK");
 		look_write_here(session->server, &w, lock);
+		look_write_place(session, &w, mutex);
 		session_line_end(session, &w);
 		return;
 	}

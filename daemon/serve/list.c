@@ -142,6 +142,7 @@ static void list_mutex(struct list *list, struct mutex *mutex)
 	if (lock) {
 		item_begin(list, &w, mutex_name(mutex));
 		look_write_here(session->server, &w, lock);
+		look_write_place(session, &w, mutex);
 		session_line_end(session, &w);
 		return;
 	}
@@ -166,6 +167,7 @@ static void look_done(struct lock_request *request)
 	}
 	item_begin(list, &w, mutex_name(mutex));
 	look_write_answer(session->server, &w, mutex, request);
+	look_write_place(session, &w, mutex);
 	session_line_end(session, &w);
 	look_write_slots(session, call_tag(list->call), mutex, request);
 	free(look);

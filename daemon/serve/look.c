@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/queue.h"
 #include "core/table.h"
 #include "proto/line.h"
 #include "proto/name.h"
@@ -32,6 +33,21 @@ static void write_head(struct reply_writer *w, const char *locked, const char *h
 	reply_option_number(w, OPTION_WAITERS, mutex_n_waiters(mutex));
 	if (refuses)
 		reply_option(w, OPTION_STORE, refuses);
+}
+
+void look_write_place(struct session *session, struct reply_writer *w, const struct mutex *mutex)
+{
+	const struct call *call;
+
+	if (session->n_waits == 0 || mutex_n_waiters(mutex) == 0)
+		return;
+	TAILQ_FOREACH (call, &session->calls, entry) {
+		if (call->verb != VERB_ACQUIRE || call->request.mutex != mutex ||
+		    call->request.state != REQUEST_WAITING)
+			continue;
+		reply_option_number(w, OPTION_PLACE, queue_place(&call->request));
+		return;
+	}
 }
 
 static void write_owner(struct reply_writer *w, const struct holder *owner)

@@ -43,7 +43,7 @@ START_TEST(modes_holds_and_slots_go_over_the_wire)
 			"> $1 ERR already_locked it rests", "< RELEASE a x", "> $1 OK",
 			"< BREAK a slot=4", "> $1 OK", "< BREAK a", "> $1 OK", "< INFO a",
 			"> $1 OK locked=true holder=none waiters=0 mode=shared holders=2 slots=4 "
-			"taken=1 resting=90"));
+			"taken=1 resting=90 place=2"));
 
 		options.mode = REDMUTEX_MODE_SHARED;
 		options.hold_ms = REDMUTEX_NO_HOLD;
@@ -66,6 +66,7 @@ START_TEST(modes_holds_and_slots_go_over_the_wire)
 		ck_assert_int_eq(info.slots, 4);
 		ck_assert_int_eq(info.taken, 1);
 		ck_assert_int_eq(info.resting_ms, 90);
+		ck_assert_int_eq(info.place, 2);
 		ck_assert_int_eq(info.slot, -1);
 		options.mode = 2;
 		ck_assert_int_eq(redmutex_acquire(rm, "a", &options, &lock), REDMUTEX_EINVAL);
