@@ -19,6 +19,12 @@
 #define OLD_US SECOND_US
 /* Renewals are due at multiples of this time, so that many of them leave in one write. */
 #define GRID_US (50 * MS_US)
+/*
+ * Comparisons at the longest interval have a coarser grid, so that a daemon at rest wakes up less
+ * often. The grid gets finer when more than CHECKS_AT_ONCE would be due at a time.
+ */
+#define CHECK_GRID_US (16 * GRID_US)
+enum { CHECKS_AT_ONCE = 512 };
 /* The shortest pause before a renewal is tried again. */
 #define RETRY_MIN_US (10 * MS_US)
 
@@ -126,10 +132,22 @@ static int64_t spread_us(const struct slot *slot, int64_t interval_us)
 				      : interval_us - interval_us / 4 * (byte % 64) / 64;
 }
 
+static int64_t check_due_us(const struct slot *slot)
+{
+	const int64_t interval_us = check_interval_us(slot);
+	const int64_t due_us = slot->claim.confirmed_us + spread_us(slot, interval_us);
+	const int64_t n_mutexes = HASH_COUNT(slot->mutex->table->by_name);
+	int64_t grid_us = CHECK_GRID_US;
+
+	if (interval_us < CHECK_US)
+		return align_us(due_us, interval_us);
+	while (grid_us > GRID_US && n_mutexes * grid_us > CHECKS_AT_ONCE * CHECK_US)
+		grid_us /= 2;
+	return due_us - due_us % grid_us;
+}
+
 int64_t slot_renewal_due_us(const struct slot *slot)
 {
-	const int64_t check_us = spread_us(slot, check_interval_us(slot));
-
 	if (CORE_FAULT(check_skipped) ||
 	    (slot->mutex->table->stopping && slot->n_dead == slot->n_locks))
 		return CLOCK_NEVER;
@@ -139,8 +157,7 @@ int64_t slot_renewal_due_us(const struct slot *slot)
 								      : CLOCK_NEVER;
 	if (slot->renewal_retry_us != CLOCK_NEVER)
 		return slot->renewal_retry_us;
-	return min_us(align_us(slot->claim.confirmed_us + check_us, check_us),
-		      extension_due_us(slot));
+	return min_us(check_due_us(slot), extension_due_us(slot));
 }
 
 /* Finds the shortest and the longest lease of the present locks. */

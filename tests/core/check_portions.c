@@ -219,6 +219,24 @@ START_TEST(a_reload_reaches_a_mutex_when_a_client_names_it)
 	}
 END_TEST
 
+START_TEST(comparisons_of_locks_at_rest_leave_together)
+	{
+		unsigned n_wakes = 0, n_checks = 0;
+
+		world_settings.ttl_ms = 600000;
+		hold_many(HOLDER_CONNECTION);
+		for (int ms = 0; ms < 40000; ms += 10) {
+			world_pass_ms(10);
+			n_wakes += world_n_open() > 0;
+			for (; world_n_open() > 0; n_checks++)
+				world_reply(STORE_CHECK, STORE_OK);
+		}
+		ck_assert_uint_ge(n_checks, 4 * MANY); /* each lock at least every ten seconds */
+		ck_assert_uint_le(n_wakes, 2 * 40);
+		end();
+	}
+END_TEST
+
 static Suite *suite(void)
 {
 	Suite *suite = suite_create("core/portions");
@@ -233,6 +251,7 @@ static Suite *suite(void)
 	tcase_add_test(tc, a_try_waits_until_all_ended_holders_of_a_shared_lock_are_released);
 	tcase_add_test(tc, a_store_that_comes_back_is_asked_in_portions);
 	tcase_add_test(tc, a_reload_reaches_a_mutex_when_a_client_names_it);
+	tcase_add_test(tc, comparisons_of_locks_at_rest_leave_together);
 	return suite;
 }
 
