@@ -20,9 +20,11 @@
 #include <unistd.h>
 
 #include "core/table_save.h"
+#include "serve/call.h"
 #include "serve/greeter.h"
 #include "serve/handover_state.h"
 #include "serve/passed.h"
+#include "serve/session_output.h"
 #include "serve/state.h"
 #include "store/open.h"
 #include "util/alloc.h"
@@ -43,6 +45,9 @@ enum {
 /* The new program prints these words and its version if it can read the state. */
 static const char ready_words[] = "ready to take over: redmutexd ";
 
+/* A release as one number, without its patch level. */
+#define RELEASE(major, minor) (1000 * (major) + (minor))
+
 enum handover_state {
 	HANDOVER_ASKED,	   /* the check starts at the end of the turn */
 	HANDOVER_TRIAL,	   /* a child runs the new program, which checks the state */
@@ -56,6 +61,7 @@ struct handover {
 	enum handover_state state;
 	int64_t until_us; /* HANDOVER_DRAINING: when to stop waiting for open commands */
 	int64_t since_us;
+	unsigned long release; /* of the new program, once it has agreed: see RELEASE() */
 
 	/* The child that runs the new program for the check. */
 	pid_t pid; /* 0: none */
@@ -194,6 +200,14 @@ static void trial_read(struct handover *handover)
 	handover->output[n > 0 ? n : 0] = '\0';
 }
 
+static unsigned long release_of(const char *version)
+{
+	char *rest;
+	const unsigned long major = strtoul(version, &rest, 10);
+
+	return RELEASE(major, *rest == '.' ? strtoul(rest + 1, NULL, 10) : 0);
+}
+
 static void trial_exit_cb(evutil_socket_t fd, short what, void *arg)
 {
 	struct handover *handover = arg;
@@ -212,6 +226,7 @@ static void trial_exit_cb(evutil_socket_t fd, short what, void *arg)
 		words += strlen(ready_words);
 		log_info("upgrade: from redmutexd " PACKAGE_VERSION " to %.*s",
 			 (int)strcspn(words, "\n"), words);
+		handover->release = release_of(words);
 		handover->state = HANDOVER_AGREED;
 		return;
 	}
@@ -368,6 +383,24 @@ static bool trial_start(struct handover *handover)
 
 /* ------------------------------------------------------------------ its execution */
 
+/* Answers each open WAIT with the error that a release without this verb has for it. */
+static void end_waits(struct server *server)
+{
+	struct session *session;
+	struct call *call;
+
+	TAILQ_FOREACH (session, &server->sessions, entry) {
+		TAILQ_FOREACH (call, &session->calls, entry) {
+			if (call->verb != VERB_WAIT || !call->open)
+				continue;
+			session_error(session, call_tag(call), PROTO_E_UNKNOWN_COMMAND,
+				      "the daemon goes back to a release that has no WAIT");
+			call_answered(call);
+			request_cancel(&call->request);
+		}
+	}
+}
+
 /*
  * Executes the new program. Returns only on failure, and then the old program can go on. Signals
  * stay blocked meanwhile, so the program that goes on receives them.
@@ -449,6 +482,10 @@ bool handover_step(struct server *server, bool has_more)
 		handover->since_us = server_now_us(server);
 		handover->until_us = handover->since_us + DRAIN_US;
 		server_drain(server, true);
+		if (handover->release < RELEASE(0, 3)) {
+			end_waits(server);
+			return true; /* the next turn delivers the answers of the core */
+		}
 	}
 	if (n_commands > 0 && server_now_us(server) < handover->until_us)
 		return false;

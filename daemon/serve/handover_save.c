@@ -171,9 +171,14 @@ static void save_owners(struct save *save)
 	}
 }
 
-/* Is the call saved? Only open calls are, and RELEASEs that a QUIT waits for. */
-static bool call_travels(const struct call *call)
+/*
+ * Is the call saved? Only open calls are, and RELEASEs that a QUIT waits for. The check gets no
+ * WAIT, for which release 0.2.0 would refuse the whole state: see end_waits() in handover.c.
+ */
+static bool call_travels(const struct call *call, bool rehearse)
 {
+	if (rehearse && call->verb == VERB_WAIT)
+		return false;
 	if (DAEMON_FAULT(upgrade_waiter_dropped) && call->verb == VERB_ACQUIRE)
 		return false;
 	return call->open || (call->verb == VERB_RELEASE && call->session->quit);
@@ -276,7 +281,7 @@ static bool is_named(const struct session *session)
  * Numbers the open sessions and their calls. Writes only to sessions to which other records refer:
  * clients wait meanwhile, and after a fork the first write to each page is slow.
  */
-static void name_sessions(struct server *server)
+static void name_sessions(struct server *server, bool rehearse)
 {
 	uint64_t session_id = 0, call_id = 0;
 	struct session *session;
@@ -288,7 +293,7 @@ static void name_sessions(struct server *server)
 			continue;
 		session->save_id = session_id;
 		TAILQ_FOREACH (call, &session->calls, entry)
-			call->save_id = call_travels(call) ? ++call_id : 0;
+			call->save_id = call_travels(call, rehearse) ? ++call_id : 0;
 	}
 	TAILQ_FOREACH (session, &server->dead, entry) {
 		session->save_id = 0;
@@ -346,7 +351,7 @@ void server_save(struct server *server, struct record_writer *w, bool rehearse,
 	LIST_FOREACH (store, &server->stores, entry)
 		save_store(&save, store, ++id);
 	name_owners(server);
-	name_sessions(server);
+	name_sessions(server, rehearse);
 	table_at = w->n_filed + w->len;
 	table_save(server->table, w, &save.namer);
 

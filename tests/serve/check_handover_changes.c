@@ -33,6 +33,16 @@ static void put_script(const char *text)
 	free(path);
 }
 
+/* Return: the absolute path, to be freed. */
+static char *tested_program(void)
+{
+	const char *tested = getenv("REDMUTEXD_TESTED");
+	char *path = realpath(tested ? tested : "daemon/redmutexd", NULL);
+
+	ck_assert_ptr_nonnull(path);
+	return path;
+}
+
 /* The upgrade fails with this message in the log, and the old program goes on. */
 static void upgrade_fails(const char *text)
 {
@@ -181,12 +191,8 @@ END_TEST
 /* Between its trial and its execution: it is too late to go on with the old program. */
 START_TEST(a_configuration_that_is_spoilt_in_the_last_moment_costs_nothing)
 	{
-		char *lock = acquire(c, "a"), *real, *script;
+		char *lock = acquire(c, "a"), *real = tested_program(), *script;
 
-		real = realpath(getenv("REDMUTEXD_TESTED") ? getenv("REDMUTEXD_TESTED")
-							   : "daemon/redmutexd",
-				NULL);
-		ck_assert_ptr_nonnull(real);
 		ck_assert_int_gt(asprintf(&script,
 					  "#!/bin/sh\n"
 					  "case \"$*\" in\n"
@@ -215,12 +221,8 @@ END_TEST
 /* A downgrade succeeds although the later release has added fields to the state. */
 START_TEST(what_another_release_has_added_is_ignored)
 	{
-		char *lock = acquire(c, "a note=mine"), *real, *script;
+		char *lock = acquire(c, "a note=mine"), *real = tested_program(), *script;
 
-		real = realpath(getenv("REDMUTEXD_TESTED") ? getenv("REDMUTEXD_TESTED")
-							   : "daemon/redmutexd",
-				NULL);
-		ck_assert_ptr_nonnull(real);
 		ck_assert_int_gt(
 			asprintf(&script,
 				 "#!/bin/sh -e\n"
@@ -251,6 +253,87 @@ START_TEST(what_another_release_has_added_is_ignored)
 	}
 END_TEST
 
+/* Plays release 0.2.0, which refuses a state with a WAIT. */
+START_TEST(a_release_without_wait_takes_over_all_but_the_waits)
+	{
+		char *lock = acquire(c, "a"), *real = tested_program(), *script;
+
+		ck_assert_int_gt(
+			asprintf(
+				&script,
+				"#!/bin/sh\n"
+				"grep -q verb=WAIT /proc/self/fd/$REDMUTEXD_HANDOVER_FD && exit 1\n"
+				"case \"$*\" in\n"
+				"*handover-check*) echo 'ready to take over: redmutexd 0.2.0' ;;\n"
+				"*) exec %s \"$@\" ;;\n"
+				"esac\n",
+				real),
+			0);
+		put_script(script);
+		say(d, "@1 WAIT a wait=forever");
+		say(d, "@2 ACQUIRE a wait=forever");
+		await_waiters(c, "a", 1);
+		upgrade();
+		expect(d, "@1 ERR unknown_command *no WAIT*");
+		say(c, "RELEASE a %s", lock);
+		expect(c, "OK");
+		expect(d, "@2 OK * ttl=*");
+		copy_program();
+		free(script);
+		free(real);
+		free(lock);
+	}
+END_TEST
+
+/* Variables that name installations of the releases 0.2.0 and 0.3.0. */
+static const char *const releases[] = {"REDMUTEX_0_2", "REDMUTEX_0_3"};
+
+static void go_to_release(const char *variable)
+{
+	char command[1024];
+
+	snprintf(command, sizeof(command), "cp %s/sbin/redmutexd %s.new && mv %s.new %s",
+		 getenv(variable), program, program, program);
+	ck_assert_int_eq(system(command), 0);
+	upgrade();
+}
+
+START_TEST(locks_and_waiters_go_to_an_earlier_release_and_come_back)
+	{
+		enum { N = 600 };
+		const bool has_wait = _i == 1;
+		struct client *gone = client_connect(daemon_), *holder = client_connect(daemon_);
+		char *lock = acquire(c, "a"), *locks[N];
+
+		free(acquire(gone, "b"));
+		for (int i = 0; i < N; i++)
+			locks[i] = acquire(holder, "fam-%d", i);
+		client_close(gone);
+		say(d, "@1 WAIT fam-0 wait=forever");
+		say(d, "@2 ACQUIRE a wait=forever");
+		await_waiters(c, "a", 1);
+		go_to_release(releases[_i]);
+		if (!has_wait)
+			expect(d, "@1 ERR unknown_command *");
+		say(holder, "EXTEND fam-1 %s", locks[1]);
+		expect(holder, "OK ttl=*");
+		copy_program();
+		upgrade();
+		for (int i = 0; i < N; i++) {
+			say(holder, "EXTEND fam-%d %s", i, locks[i]);
+			expect(holder, "OK ttl=*");
+			free(locks[i]);
+		}
+		client_close(holder);
+		if (has_wait)
+			expect(d, "@1 OK*");
+		say(c, "RELEASE a %s", lock);
+		expect(c, "OK");
+		expect(d, "@2 OK * ttl=*");
+		free(lock);
+	}
+END_TEST
+
 int main(void)
 {
 	Suite *suite = suite_create("serve handover changes");
@@ -271,6 +354,12 @@ int main(void)
 	tcase_add_test(tcase, the_option_of_the_trial_alone_does_nothing);
 	tcase_add_test(tcase, a_configuration_that_is_spoilt_in_the_last_moment_costs_nothing);
 	tcase_add_test(tcase, what_another_release_has_added_is_ignored);
+	tcase_add_test(tcase, a_release_without_wait_takes_over_all_but_the_waits);
+	for (int i = 0; i < 2; i++)
+		if (getenv(releases[i]))
+			tcase_add_loop_test(
+				tcase, locks_and_waiters_go_to_an_earlier_release_and_come_back, i,
+				i + 1);
 	suite_add_tcase(suite, tcase);
 	return suite_run(suite);
 }
