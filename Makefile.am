@@ -2,7 +2,7 @@
 # One Makefile for the whole tree. Each folder has a fragment that adds to the lists below.
 
 ACLOCAL_AMFLAGS = -I m4
-AM_CPPFLAGS = -I$(top_srcdir) -I$(top_srcdir)/daemon
+AM_CPPFLAGS = -I$(top_srcdir) -I$(top_srcdir)/daemon $(COMPAT_CPPFLAGS)
 AM_CFLAGS = -std=gnu11 -pthread -Wall -Wextra $(WARNING_CFLAGS) -Wshadow -Wstrict-prototypes \
 	-Wmissing-prototypes -fvisibility=hidden \
 	$(LIBEVENT_CFLAGS) $(HIREDIS_CFLAGS) $(TLS_CFLAGS) $(INIH_CFLAGS) \
@@ -20,7 +20,7 @@ noinst_LIBRARIES =
 noinst_PROGRAMS =
 EXTRA_PROGRAMS =
 EXTRA_LIBRARIES =
-noinst_HEADERS =
+noinst_HEADERS = compat/sys/queue.h
 include_HEADERS =
 pkgconfig_DATA =
 pkgconfigdir = $(libdir)/pkgconfig

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-AC_PREREQ([2.71])
+AC_PREREQ([2.69])
 # The version stands in the Python package, which pip builds alone. Included, and not read by sed(1),
 # the file counts among those of which a change makes configure anew.
 AC_INIT([redmutexd],
@@ -25,6 +25,11 @@ PKG_CHECK_MODULES([HIREDIS], [hiredis >= 0.14])
 PKG_CHECK_MODULES([INIH], [inih])
 AC_CHECK_HEADERS([uthash.h], [], [AC_MSG_ERROR([uthash.h is missing (Debian: uthash-dev)])])
 AC_CHECK_FUNCS([getrandom])
+# musl has no sys/queue.h, and headers before Linux 5.3 have no number for pidfd_open(2).
+AC_CHECK_HEADER([sys/queue.h], [], [COMPAT_CPPFLAGS='-I$(top_srcdir)/compat'])
+AC_CHECK_DECL([SYS_pidfd_open], [], [COMPAT_CPPFLAGS="$COMPAT_CPPFLAGS -DSYS_pidfd_open=434"],
+	[#include <sys/syscall.h>])
+AC_SUBST([COMPAT_CPPFLAGS])
 
 # TLS: hiredis_ssl came with hiredis 1.0; what it checks of certificates is not enough, so OpenSSL
 # is used directly, too.

@@ -2,9 +2,12 @@
 /* A process that gets the signals of the command's group. */
 #include "config.h"
 
+#include <dirent.h>
 #include <poll.h>
 #include <signal.h>
+#include <stdlib.h>
 #include <sys/socket.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
@@ -39,13 +42,35 @@ static bool has_got(int signo)
 	return sigtimedwait(&set, NULL, &patience) > 0;
 }
 
+/* As closefrom(3), which musl and glibc before 2.34 don't have. */
+static void close_all_but_input(void)
+{
+	const struct dirent *entry;
+	DIR *folder;
+
+#ifdef SYS_close_range
+	if (syscall(SYS_close_range, STDIN_FILENO + 1, ~0U, 0) == 0)
+		return;
+#endif
+	folder = opendir("/proc/self/fd");
+	if (folder == NULL)
+		return;
+	while ((entry = readdir(folder)) != NULL) {
+		const int fd = atoi(entry->d_name);
+
+		if (fd > STDIN_FILENO && fd != dirfd(folder))
+			close(fd);
+	}
+	closedir(folder);
+}
+
 /* In the child, where all signals are blocked. */
 static void be_witness(int fd, pid_t front, pid_t command)
 {
 	unsigned char signo;
 
 	dup2(fd, STDIN_FILENO);
-	closefrom(STDIN_FILENO + 1);
+	close_all_but_input();
 	while (read(STDIN_FILENO, &signo, 1) == 1) {
 		signo = has_got(signo);
 		send(STDIN_FILENO, &signo, 1, MSG_NOSIGNAL);
