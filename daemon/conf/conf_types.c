@@ -362,6 +362,13 @@ static bool urls_parse(const struct conf_row *row, const char *text, void *base,
 const struct conf_type conf_type_url = {CONF_LIST, urls_parse, url_format, text_format};
 
 /* ------------------------------------------------------------------ users and groups */
+
+#ifdef __GLIBC__
+#define NAMES_NOTE ""
+#else
+#define NAMES_NOTE " (this build asks /etc and nscd, but no plugin such as LDAP: write the number)"
+#endif
+
 /* Did getpwnam(3) or getgrnam(3) fail, rather than find no such entry? */
 static bool lookup_failed(int error)
 {
@@ -391,8 +398,8 @@ static bool may_be_known_later(const char *text)
 
 static void warn_unknown(const char *what, const char *name, char *why, size_t size)
 {
-	snprintf(why, size, "there is no %s \"%s\": it stands for nobody until there is", what,
-		 name);
+	snprintf(why, size, "there is no %s \"%s\": it stands for nobody until there is" NAMES_NOTE,
+		 what, name);
 }
 
 /* Reads a name or a number. */
@@ -407,7 +414,7 @@ static bool id_read(const char *text, const char *what, int64_t *id, char *why, 
 	if (lookup_failed(errno))
 		return refuse(why, size, "expected a %s: looking up \"%s\" failed: %s", what, text,
 			      strerror(errno));
-	return refuse(why, size, "expected a %s: there is no \"%s\"", what, text);
+	return refuse(why, size, "expected a %s: there is no \"%s\"" NAMES_NOTE, what, text);
 }
 
 static bool group_parse(const struct conf_row *row, const char *text, void *base, char *why,

@@ -108,6 +108,11 @@ static struct owner *owner_open(struct server *server, pid_t pid, uid_t asker_ui
 	uint64_t born;
 	uid_t uid;
 
+	if (pidfd < 0 && (errno == ENOSYS || errno == EPERM)) {
+		*why = "owner=pid needs pidfd_open(2): this kernel is older than Linux 5.3, or a "
+		       "seccomp filter forbids the call";
+		return NULL;
+	}
 	/* Any other error means that there is no such process: kernels differ in the errno. */
 	if (pidfd < 0 && errno != EMFILE && errno != ENFILE) {
 		*why = "owner=pid: there is no such process";

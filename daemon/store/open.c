@@ -79,9 +79,8 @@ static const char *find_clash(const struct store_settings *settings, const struc
 		return "a user needs a password: give password_file, or user:password in the url";
 	if (url->tls && !tls_supported())
 		return "TLS (rediss..., or tls_ keys for sentinels or a cluster) is not possible: "
-		       "this redmutexd was built with a hiredis that has none; build it with "
-		       "hiredis 1.0 or later and its hiredis_ssl (libhiredis-dev and libssl-dev of "
-		       "Debian 13)";
+		       "this redmutexd was built without it; build it with hiredis 1.0 or later "
+		       "and its hiredis_ssl (libhiredis-dev and libssl-dev of Debian 13)";
 	if (url->tls && !settings->tls_cert != !settings->tls_key)
 		return "tls_cert and tls_key need each other: give both, or none";
 	return NULL;

@@ -21,6 +21,12 @@
 
 #include "util/alloc.h"
 
+#ifdef __GLIBC__
+#define HOSTS_NOTE ""
+#else
+#define HOSTS_NOTE " (this build asks /etc/hosts and DNS, but no plugin of nsswitch.conf)"
+#endif
+
 /* A look-up, shared by the loop and the thread. The last of them to finish frees it. */
 struct lookup {
 	atomic_int n_refs;
@@ -144,7 +150,7 @@ static void lookup_cb(evutil_socket_t fd, short what, void *arg)
 	(void)fd;
 	(void)what;
 	store_env_turn(lookup->env);
-	snprintf(error, sizeof(error), "the host '%s' is not found: %s", lookup->host,
+	snprintf(error, sizeof(error), "the host '%s' is not found: %s" HOSTS_NOTE, lookup->host,
 		 lookup->error == EAI_SYSTEM ? strerror(lookup->system_errno)
 					     : gai_strerror(lookup->error));
 	lookup_end(lookup);
