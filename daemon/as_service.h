@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: MIT */
 #ifndef REDMUTEXD_AS_SERVICE_H
 #define REDMUTEXD_AS_SERVICE_H
-#include <stdbool.h>
 
 /*
- * as_service - go on with the user and the credentials of redmutexd.service
+ * as_service - go on with the user, groups, credentials and hidden directories of redmutexd.service
+ * @conf_path: the configuration to be checked. If it is NULL, it is set to that of the service.
  *
  * For root, whose `redmutexd -t` would accept files that the service can't read. Does nothing for
- * other users, or if systemd does not know the service. Return: the name of the user; NULL: nothing
- * was changed.
+ * other users, for another configuration than the service's, or if systemd does not know the
+ * service. Return: the name of the user; NULL: this process is still root.
  */
-const char *as_service(void);
+const char *as_service(const char **conf_path);
 
 #endif

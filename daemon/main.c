@@ -60,7 +60,8 @@ enum { USER_EXIT_IDLE_S = 300 };
 struct program {
 	const char *conf_path; /* NULL: the user's own, with --user */
 	bool is_of_user;
-	int listen_fd;	 /* from the service manager; -1: none */
+	bool is_starting; /* the configuration is read for a start or an upgrade */
+	int listen_fd;	  /* from the service manager; -1: none */
 	int user_fd;	 /* the abstract socket, with --user; -1: none, or from before an upgrade */
 	int exit_idle_s; /* 0: never */
 	struct event_base *base;
@@ -185,8 +186,7 @@ static int inherited_socket(void)
 	return -2;
 }
 
-/* Warns if the socket that systemd has made has another mode or group than the configuration says.
- */
+/* Warns if the socket of systemd has another mode or group than the configuration says. */
 static void check_inherited_socket(int fd, const struct conf *conf)
 {
 	struct sockaddr_un address = {.sun_path = ""};
@@ -249,9 +249,14 @@ static const char *conf_name(const struct program *program)
  */
 static struct conf *load_conf(struct program *program, conf_fault_fn *fault)
 {
-	struct conf *conf = program->is_of_user ? user_daemon_load(program->conf_path, fault)
-						: conf_load(program->conf_path, fault, NULL);
+	struct conf *conf;
 
+	if (program->is_of_user)
+		conf = user_daemon_load(program->conf_path, fault);
+	else if (program->is_starting)
+		conf = conf_load_early(program->conf_path, fault, NULL);
+	else
+		conf = conf_load(program->conf_path, fault, NULL);
 	if (conf && conf->n_mutexes == 0 && program->has_mutexes) {
 		fault(NULL, conf_name(program), 0,
 		      "there is no [mutex] section any more: restart the daemon if that is meant");
@@ -766,6 +771,8 @@ int main(int argc, char **argv)
 	}
 
 	program.is_of_user = user;
+	if (test && !user)
+		service_user = as_service(&program.conf_path);
 	if (!program.conf_path && !user)
 		program.conf_path = DEFAULT_CONF;
 	if (program.exit_idle_s < 0)
@@ -783,16 +790,19 @@ int main(int argc, char **argv)
 		if (user)
 			program.user_fd = user_place_take(background, &program.listen_fd);
 	}
-	if (test && !user)
-		service_user = as_service();
+	program.is_starting = !test && !dump;
 	text = program.handover_fd >= 0 ? handover_conf(program.handover_fd) : NULL;
 	conf = load_or_inherit_conf(&program, text,
 				    test || dump || handover ? print_fault : log_fault);
 	if (text)
 		explicit_bzero(text, strlen(text));
 	free(text);
+	program.is_starting = false;
 	if (!conf && service_user)
-		fprintf(stderr, "read as the user %s, like redmutexd.service\n", service_user);
+		fprintf(stderr,
+			"read like redmutexd.service: as the user %s, and without the directories "
+			"that ProtectHome= and PrivateTmp= hide\n",
+			service_user);
 	if (!conf)
 		return EX_CONFIG;
 	if (handover)

@@ -36,7 +36,7 @@ struct conf *conf_load_text(const char *text, conf_fault_fn *fault)
 
 	if (fd >= 0 && write(fd, text, len) == (ssize_t)len) {
 		snprintf(path, sizeof(path), "/proc/self/fd/%d", fd);
-		conf = conf_load(path, fault, NULL);
+		conf = conf_load_early(path, fault, NULL);
 	}
 	if (fd >= 0)
 		close(fd);

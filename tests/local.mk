@@ -15,6 +15,7 @@ include tests/python/local.mk
 include tests/sim/local.mk
 include tests/fuzz/local.mk
 include tests/torture/local.mk
+include tests/machines/local.mk
 include tests/tree/local.mk
 endif
 

@@ -94,6 +94,11 @@ typedef void conf_fault_fn(void *arg, const char *file, int line, const char *te
  * Return: the configuration, to be freed; NULL when there was any fault.
  */
 struct conf *conf_load(const char *path, conf_fault_fn *fault, void *arg);
+/*
+ * As conf_load(), but a password or TLS file that can't be read is only a warning: its disk may be
+ * mounted later, and stores read these files at each connect.
+ */
+struct conf *conf_load_early(const char *path, conf_fault_fn *fault, void *arg);
 void conf_free(struct conf *conf); /* accepts NULL */
 /* Changes the path of the socket, and that of the state file unless the configuration names one. */
 void conf_set_socket(struct conf *conf, const char *path, const char *state_file);

@@ -136,9 +136,11 @@ static void hand_over(struct conf_load *load)
 	}
 }
 
-struct conf *conf_load(const char *path, conf_fault_fn *fault, void *arg)
+static struct conf *load_file(const char *path, bool files_may_be_late, conf_fault_fn *fault,
+			      void *arg)
 {
-	struct conf_load load = {.conf = xcalloc(1, sizeof(struct conf))};
+	struct conf_load load = {.conf = xcalloc(1, sizeof(struct conf)),
+				 .files_may_be_late = files_may_be_late};
 	struct conf *conf = load.conf;
 
 	conf->path = xstrdup(path);
@@ -157,4 +159,14 @@ struct conf *conf_load(const char *path, conf_fault_fn *fault, void *arg)
 	conf_section_free(load.top);
 	conf_section_free(load.defaults);
 	return conf;
+}
+
+struct conf *conf_load(const char *path, conf_fault_fn *fault, void *arg)
+{
+	return load_file(path, false, fault, arg);
+}
+
+struct conf *conf_load_early(const char *path, conf_fault_fn *fault, void *arg)
+{
+	return load_file(path, true, fault, arg);
 }

@@ -54,6 +54,7 @@ struct conf_note {
 /* A configuration that is being loaded. */
 struct conf_load {
 	struct conf *conf;
+	bool files_may_be_late;		     /* as in conf_load_early() */
 	size_t file;			     /* the one being read */
 	struct conf_section *top, *defaults; /* NULL: not there */
 	struct conf_section **mutexes;

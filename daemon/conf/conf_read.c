@@ -5,9 +5,11 @@
 #include "conf/conf_load.h"
 
 #include <ctype.h>
+#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
+#include <unistd.h>
 
 #include "proto/name.h"
 
@@ -51,6 +53,19 @@ static void check_exposed(struct conf_load *load, const struct conf_given *given
 			 "user its owner, and its mode 0600, or use password_file");
 }
 
+static bool parse_value(struct conf_load *load, const struct conf_row *row, const char *text,
+			char *why, size_t size)
+{
+	void *base = section_base(load, load->current);
+
+	if (!load->files_may_be_late || row->type->writing != CONF_FILE || *text != '/' ||
+	    access(text, R_OK) == 0)
+		return row->type->parse(row, text, base, why, size);
+	snprintf(why, size, "%s: %s; its mutexes are unavailable until the file can be read", text,
+		 strerror(errno));
+	return conf_type_text.parse(row, text, base, why, size);
+}
+
 /* Parses the value of the last key, once all lines of the value are read. */
 static void end_entry(struct conf_load *load)
 {
@@ -67,7 +82,7 @@ static void end_entry(struct conf_load *load)
 	text = conf_value(load, row, section->file, given->line, given->text);
 	free(given->text);
 	given->text = text;
-	if (!row->type->parse(row, text, section_base(load, section), why, sizeof(why))) {
+	if (!parse_value(load, row, text, why, sizeof(why))) {
 		given->bad = true;
 		conf_fault_add(load, section->file, given->line, "%s: %s", row->key, why);
 		return;

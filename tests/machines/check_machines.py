@@ -1,0 +1,74 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: MIT
+"""Machines with an old kernel, and with a disk that is mounted after the daemon's start."""
+
+import os
+import subprocess
+import sys
+import unittest
+from pathlib import Path
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
+import world
+from world import WAIT_S, until
+
+REDMUTEX = os.path.join(world.BUILD, "client", "redmutex")
+# Runs its arguments as under Linux 5.0: system calls from number 424 on fail with ENOSYS.
+OLD_KERNEL = (sys.executable, "-c", """
+import ctypes, errno, os, struct, sys
+LOAD_NUMBER, JUMP_IF_AT_LEAST, RETURN, FAIL, ALLOW = 0x20, 0x35, 0x06, 0x50000, 0x7FFF0000
+NO_NEW_PRIVS, SET_SECCOMP, FILTER = 38, 22, 2
+rules = [(LOAD_NUMBER, 0, 0, 0), (JUMP_IF_AT_LEAST, 0, 1, 424), (RETURN, 0, 0, FAIL | errno.ENOSYS),
+         (RETURN, 0, 0, ALLOW)]
+code = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *rule) for rule in rules))
+prctl = ctypes.CDLL(None).prctl
+assert prctl(NO_NEW_PRIVS, 1, 0, 0, 0) == 0
+assert prctl(SET_SECCOMP, FILTER, struct.pack("HP", len(rules), ctypes.addressof(code)), 0, 0) == 0
+os.execv(sys.argv[1], sys.argv[1:])
+""")
+
+
+def run(*argv: str) -> tuple[int, str]:
+    done = subprocess.run(argv, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=WAIT_S)
+    return done.returncode, done.stdout
+
+
+class OldKernel(unittest.TestCase):
+    def setUp(self) -> None:
+        daemon = world.Daemon("[mutex *]\nurl = local:\n", before=OLD_KERNEL)
+        self.addCleanup(daemon.end)
+        self.redmutex = (*OLD_KERNEL, REDMUTEX, "-s", daemon.path)
+
+    def test_run_works(self) -> None:
+        self.assertEqual(run(*self.redmutex, "run", "a", "--", "echo", "locked"), (0, "locked\n"))
+
+    def test_lock_of_a_process_is_refused_with_the_cause(self) -> None:
+        status, said = run(*self.redmutex, "acquire", "--pid", str(os.getpid()), "a")
+        self.assertNotEqual(status, 0)
+        self.assertIn("older than Linux 5.3", said)
+
+
+@unittest.skipUnless(world.REDIS, "redis-server is not installed")
+class LateDisk(unittest.TestCase):
+    def test_missing_password_file_costs_its_own_mutexes_until_it_is_there(self) -> None:
+        with world.Redis() as redis, world.Daemon("", start=False) as daemon:
+            password = Path(daemon.folder, "disk", "password")
+            redmutex = (REDMUTEX, "-s", daemon.path, "run", "-n")
+            redis.ask("CONFIG", "SET", "requirepass", "secret")
+            daemon.configure(
+                f"[mutex here]\nurl = local:\n[mutex there]\nurl = {redis.url}\npassword_file = {password}\n"
+            )
+            self.assertEqual(run(world.DAEMON, "-t", "-c", daemon.ini)[0], os.EX_CONFIG)
+            daemon.start()
+            daemon.until_it_logs("its mutexes are unavailable until the file can be read")
+            self.assertEqual(run(*redmutex, "here", "true"), (0, ""))
+            status, said = run(*redmutex, "there", "true")
+            self.assertEqual(status, os.EX_UNAVAILABLE)
+            self.assertIn(str(password), said)
+            password.parent.mkdir()
+            password.write_text("secret\n")
+            until("a lock in Redis", lambda: run(*redmutex, "there", "true")[0] == 0)
+
+
+if __name__ == "__main__":
+    unittest.main()

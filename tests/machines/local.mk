@@ -1,0 +1,4 @@
+# SPDX-License-Identifier: MIT
+# Machines that are unlike the one of the build.
+TESTS += tests/machines/check_machines.py
+EXTRA_DIST += tests/machines/check_machines.py
