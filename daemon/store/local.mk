@@ -52,7 +52,7 @@ daemon_store_libstore_a_SOURCES = \
 	daemon/store/watch.c \
 	daemon/store/watch.h
 
-# The scripts in Lua, as they are sent: each becomes a string of C, in the order of script.h.
+# The scripts in Lua, and the blocks that they include. Each script becomes a string of C.
 lua_scripts = \
 	daemon/store/lua/acquire.lua \
 	daemon/store/lua/acquire_fenced.lua \
@@ -72,21 +72,24 @@ lua_scripts = \
 	daemon/store/lua/replace_fenced.lua \
 	daemon/store/lua/rest.lua \
 	daemon/store/lua/stay.lua
-EXTRA_DIST += $(lua_scripts)
+lua_blocks = \
+	daemon/store/lua/blocks/announce.lua \
+	daemon/store/lua/blocks/keep_fence.lua \
+	daemon/store/lua/blocks/next_fence.lua \
+	daemon/store/lua/blocks/publish.lua \
+	daemon/store/lua/blocks/read_clock.lua \
+	daemon/store/lua/blocks/read_lock.lua \
+	daemon/store/lua/blocks/read_slots.lua \
+	daemon/store/lua/blocks/shared_expiry.lua \
+	daemon/store/lua/blocks/slots_left.lua \
+	daemon/store/lua/blocks/want.lua
+EXTRA_DIST += $(lua_scripts) $(lua_blocks) daemon/store/lua/embed.awk
 nodist_daemon_store_libstore_a_SOURCES = daemon/store/lua_texts.c
 CLEANFILES += daemon/store/lua_texts.c
-daemon/store/lua_texts.c: $(lua_scripts) daemon/store/local.mk
-	$(AM_V_GEN)$(MKDIR_P) daemon/store && { \
-		echo '#include "store/script.h"'; \
-		echo 'const char *const script_texts[N_SCRIPTS] = {'; \
-		for script in $(lua_scripts); do \
-			name=`basename $$script .lua | tr a-z A-Z`; \
-			echo "[SCRIPT_$$name] ="; \
-			sed 's/[\\"]/\\&/g; s/.*/"&\\n"/' "$(srcdir)/$$script" || exit 1; \
-			echo ,; \
-		done; \
-		echo '};'; \
-	} > $@.tmp && mv $@.tmp $@
+daemon/store/lua_texts.c: $(lua_scripts) $(lua_blocks) daemon/store/lua/embed.awk
+	$(AM_V_GEN)$(MKDIR_P) daemon/store && \
+		$(AWK) -f $(srcdir)/daemon/store/lua/embed.awk \
+			$(lua_scripts:%=$(srcdir)/%) > $@.tmp && mv $@.tmp $@
 
 if HAVE_TLS
 daemon_store_libstore_a_SOURCES += daemon/store/tls.c

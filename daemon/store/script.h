@@ -12,7 +12,8 @@
 #include "store/resp.h"
 
 /*
- * The scripts that carry out the verbs in a Redis server. The build makes each from a file in lua/.
+ * The scripts that carry out the verbs in a Redis server. The build makes each from a file in lua/
+ * and the blocks that it includes.
  *
  * A script answers an array that begins with a script_outcome. Frequent scripts report success by a
  * bare number instead, which costs less. ACQUIRE answers the fence (0: none is wanted; negative:

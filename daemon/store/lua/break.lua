@@ -7,11 +7,6 @@ local there = redis.pcall('GET', lock)
 if redis.call('DEL', lock) == 0 then return {2} end
 redis.pcall('DEL', holder)
 if there == marker then redis.pcall('ZREMRANGEBYSCORE', members, '-inf', '+inf') end
--- PUBLISH also counts subscribers by pattern, which wait for no lock.
-local got = redis.pcall('PUBLISH', channel, message)
-if type(got) ~= 'number' then
-  got = -1
-elseif got > 0 then
-  got = redis.pcall('PUBSUB', 'NUMSUB', channel)[2] or -1
-end
+local got
+--include publish
 return {0, type(there) == 'string' and there or ''}

@@ -20,11 +20,6 @@ for i = 1, n do
   end
 end
 if not first then return {2} end
--- PUBLISH also counts subscribers by pattern, which wait for no lock.
-local got = redis.pcall('PUBLISH', channel, message)
-if type(got) ~= 'number' then
-  got = -1
-elseif got > 0 then
-  got = redis.pcall('PUBSUB', 'NUMSUB', channel)[2] or -1
-end
+local got
+--include publish
 return {0, type(first) == 'string' and first or ''}

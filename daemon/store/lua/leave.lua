@@ -6,17 +6,9 @@
 local lock, members, writer = unpack(KEYS)
 local value, marker, channel, message = unpack(ARGV)
 
--- The value of the key. A key of another type is no lock.
-local there = redis.pcall('GET', lock)
-if type(there) == 'table' then
-  if not string.find(there.err, 'WRONGTYPE', 1, true) then return there end
-  local kind = redis.pcall('TYPE', lock)
-  return {3, kind.ok or '', redis.call('PTTL', lock)}
-end
+--include read_lock
 if there ~= marker then return {there and 1 or 2} end
-local time = redis.call('TIME')
-local now = time[1] * 1000 + math.floor(time[2] / 1000)
-local today = string.format('%.0f', now)
+--include read_clock
 local mine = tonumber(redis.call('ZSCORE', members, value) or 0)
 if mine <= now then return {1} end
 local last = redis.call('ZREVRANGE', members, 0, 1, 'WITHSCORES')
@@ -24,21 +16,13 @@ local latest = tonumber(last[last[1] == value and 4 or 2])
 if latest and latest > now then
   redis.call('ZREM', members, value)
   redis.call('ZREMRANGEBYSCORE', members, '-inf', today)
-  -- The lock expires with its last member, which may be sooner than before.
-  local left = string.format('%.0f', latest - now)
-  redis.call('PEXPIRE', lock, left)
-  redis.call('PEXPIRE', members, left)
+  --include shared_expiry
   local others = redis.pcall('PUBSUB', 'NUMSUB', channel)[2] or -1
   return others
 end
 redis.call('DEL', members)
 redis.call('DEL', lock)
 redis.pcall('PEXPIRE', writer, 300)
--- PUBLISH also counts subscribers by pattern, which wait for no lock.
-local got = redis.pcall('PUBLISH', channel, message)
-if type(got) ~= 'number' then
-  got = -1
-elseif got > 0 then
-  got = redis.pcall('PUBSUB', 'NUMSUB', channel)[2] or -1
-end
+local got
+--include publish
 return got

@@ -22,11 +22,6 @@ for i = 1, n do
   end
 end
 if not done then return {taken > 0 and 1 or 2} end
--- PUBLISH also counts subscribers by pattern, which wait for no lock.
-local got = redis.pcall('PUBLISH', channel, message)
-if type(got) ~= 'number' then
-  got = -1
-elseif got > 0 then
-  got = redis.pcall('PUBSUB', 'NUMSUB', channel)[2] or -1
-end
+local got
+--include publish
 return got

@@ -2,13 +2,7 @@
 local lock, holder = unpack(KEYS)
 local value, new_value, ttl = unpack(ARGV)
 
--- The value of the key. A key of another type is no lock.
-local there = redis.pcall('GET', lock)
-if type(there) == 'table' then
-  if not string.find(there.err, 'WRONGTYPE', 1, true) then return there end
-  local kind = redis.pcall('TYPE', lock)
-  return {3, kind.ok or '', redis.call('PTTL', lock)}
-end
+--include read_lock
 if not there then return {2} end
 if there == new_value then return {0} end
 if there ~= value then return {1} end

@@ -6,17 +6,9 @@
 local lock, members, writer = unpack(KEYS)
 local value, marker, writer_ttl, ttl, channel = unpack(ARGV)
 
--- The value of the key. A key of another type is no lock.
-local there = redis.pcall('GET', lock)
-if type(there) == 'table' then
-  if not string.find(there.err, 'WRONGTYPE', 1, true) then return there end
-  local kind = redis.pcall('TYPE', lock)
-  return {3, kind.ok or '', redis.call('PTTL', lock)}
-end
+--include read_lock
 if there ~= marker then return {there and 1 or 2} end
-local time = redis.call('TIME')
-local now = time[1] * 1000 + math.floor(time[2] / 1000)
-local today = string.format('%.0f', now)
+--include read_clock
 local mine = tonumber(redis.call('ZSCORE', members, value) or 0)
 local writer_waits = type(redis.pcall('GET', writer)) == 'string' and 1 or 0
 if mine <= now then return {1} end
@@ -27,9 +19,6 @@ if not ttl then return {0, -1, writer_waits} end
 redis.call('ZADD', members, string.format('%.0f', now + ttl), value)
 redis.call('ZREMRANGEBYSCORE', members, '-inf', today)
 local latest = tonumber(redis.call('ZREVRANGE', members, 0, 0, 'WITHSCORES')[2])
--- The lock expires with its last member, which may be sooner than before.
-local left = string.format('%.0f', latest - now)
-redis.call('PEXPIRE', lock, left)
-redis.call('PEXPIRE', members, left)
+--include shared_expiry
 local others = redis.pcall('PUBSUB', 'NUMSUB', channel)[2] or -1
 return {0, others, writer_waits}

@@ -1,0 +1,13 @@
+-- The counter's expiry is renewed once in ten minutes. %d is faster than %.0f, but prints too few
+-- digits on 32-bit servers. A negative ttl: a missing counter is not created.
+if clock then
+  local digits = string.format('%d', fence)
+  if #digits < 12 then digits = string.format('%.0f', fence) end
+  if last and least > fence - fence % 600000000 then
+    redis.call('SET', counter, digits, 'KEEPTTL')
+  elseif string.byte(counter_ttl) ~= 45 then
+    redis.call('SET', counter, digits, 'PX', counter_ttl)
+  elseif last then
+    redis.call('SET', counter, digits, 'PX', string.sub(counter_ttl, 2))
+  end
+end
