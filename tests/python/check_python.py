@@ -438,7 +438,7 @@ class WithLocks(Base):
 
         def start():
             call = connection.session.start("ACQUIRE", ["a"])
-            call.new_lock = lambda *grant: redmutex.Lock(self.client, connection, None, *grant)
+            call.new_lock = lambda *grant: redmutex.Lock(self.client, connection, None, _wire.Wish("a"), *grant)
             connection.session.abandon(call)
             return call
 
@@ -844,22 +844,22 @@ class Alone(unittest.TestCase):
             _wire.request_line("1", ["PING"], {"note": "x" * 1024})
 
     def test_options_are_written_as_the_protocol_has_them(self):
-        wish = _wire.Wish(5, 1.5, True, 17, None, "a b%", True, 0.25)
+        wish = _wire.Wish("a", 5, 1.5, True, 17, None, "a b%", True, 0.25)
         self.assertEqual(
             wish.options(),
             {"ttl": "1500", "renew": "yes", "owner": "pid:17", "note": "a%20b%25", "mode": "shared",
              "hold": "250"},
         )  # fmt: skip
-        self.assertEqual(_wire.Wish().options(), {"renew": "yes"})
-        self.assertEqual(_wire.Wish(ttl=3).options(), {"ttl": "3000"})
-        self.assertEqual(_wire.Wish(owner="none").options(), {"owner": "none"})
+        self.assertEqual(_wire.Wish("a").options(), {"renew": "yes"})
+        self.assertEqual(_wire.Wish("a", ttl=3).options(), {"ttl": "3000"})
+        self.assertEqual(_wire.Wish("a", owner="none").options(), {"owner": "none"})
         waits = [_wire.wait_option(wait) for wait in (0.0101, None, 0)]
         self.assertEqual(waits, [{"wait": "11"}, {"wait": "forever"}, {}])
 
     def test_a_lock_that_nobody_waits_for_goes_back_without_a_rest(self):
         session, lock = _session.Session(), "A" * 43 + "="
         call = session.start("ACQUIRE", ["a"])
-        call.new_lock = _session.BaseLock
+        call.new_lock = lambda *grant: _session.BaseLock(_wire.Wish("a"), *grant)
         session.abandon(call)
         session.out.clear()
         session.feed(f"@{call.tag} OK {lock} ttl=900\n".encode())

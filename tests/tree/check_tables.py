@@ -66,11 +66,8 @@ for option in taken:
     expect(what, "client/libredmutex-request.c", rf"GIVEN\({option},")
     expect(what, "client/libredmutex-request.c", rf"options->{field}\b")
     expect(what, "client/cmd_options.c", rf'^\t\{{(LOCK|WAIT|"[a-z ]*acquire[a-z ]*"), [^,]+, "{typed}"')
-    for function in ("lock", "lock_all"):
-        expect(what, "client/python/redmutex/_core.py", rf"^        {argument}: ",
-               part("client/python/redmutex/_core.py", rf"^    def {function}\(", r"\) ->"))
-        expect(what, "client/python/redmutex/_core.py", rf"Wish\(.*\b{argument}\b",
-               part("client/python/redmutex/_core.py", rf"^    def {function}\(", r"^        (one|all_of_them): "))
+    expect(what, "client/python/redmutex/_wire.py", rf"^    {argument}: ",
+           part("client/python/redmutex/_wire.py", "^class Wish:", "^    def "))
     expect(what, "client/python/redmutex", f'"{word}"',
            read("client/python/redmutex/_wire.py") + read("client/python/redmutex/_core.py"))
     expect(what, "doc/python.md", rf"^\| `{argument}=")

@@ -16,10 +16,11 @@ from typing import Any, Callable, Literal, Optional, TypeVar, Union, cast, overl
 
 from . import _core
 from ._connection import BaseConnection
-from ._core import T, blocking, run_blocking, with_arguments_of
+from ._core import T, blocking, run_blocking, with_fields_of
 from ._errors import Error, Invalid
 from ._session import BaseLock, Call, now_ns
 from ._sockets import connected_socket
+from ._wire import Wish
 
 F = TypeVar("F", bound=Callable[..., Any])
 
@@ -305,13 +306,12 @@ class Client(_core.BaseClient[Lock, Guard[Lock], Guard[Locks]]):
 
     # ---- calls
 
-    @with_arguments_of(_core.BaseClient.lock)
-    def acquire(self, *name: Any, **options: Any) -> Lock:
+    @with_fields_of(Wish)
+    def acquire(self, name: str, **options: Any) -> Lock:
         """As `lock()`, but acquires at once; the caller releases."""
-        return self.lock(*name, **options).acquire()
+        return self.lock(name, **options).acquire()
 
-    @with_arguments_of(_core.BaseClient.lock_all)
-    def acquire_all(self, *names: Any, **options: Any) -> Locks:
+    def acquire_all(self, *names: str, **options: Any) -> Locks:
         """As `lock_all()`, but acquires at once; the caller releases."""
         return self.lock_all(*names, **options).acquire()
 

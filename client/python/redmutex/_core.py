@@ -71,13 +71,15 @@ def blocking(
     return method
 
 
-def with_arguments_of(model: Callable[P, Any]) -> Callable[[Callable[..., R]], Callable[P, R]]:
-    """For type checkers and help(): a method that takes what another one takes."""
+def with_fields_of(model: Callable[P, Any]) -> Callable[[Callable[..., R]], Callable[Concatenate[Any, P], R]]:
+    """For type checkers and help(): a method takes the fields of a class, all but the first as **options."""
 
-    def decorate(function: Callable[..., R]) -> Callable[P, R]:
-        returned = function.__annotations__["return"]
-        signature = inspect.signature(model).replace(return_annotation=returned)
-        function.__signature__ = signature  # type: ignore[attr-defined]
+    def decorate(function: Callable[..., R]) -> Callable[Concatenate[Any, P], R]:
+        signature = inspect.signature(function)
+        *own, _ = signature.parameters.values()
+        _, *fields = inspect.signature(model).parameters.values()
+        keywords = [field.replace(kind=field.KEYWORD_ONLY) for field in fields]
+        function.__signature__ = signature.replace(parameters=own + keywords)  # type: ignore[attr-defined]
         return function
 
     return decorate
@@ -159,15 +161,15 @@ class ClientLock(BaseLock, Held):
     """A lock that a client acquired. It lives in `_by_name` until it is released or lost."""
 
     def __init__(self, client: AnyClient, connection: BaseConnection, since: Caller,
-                 name: str, wish: Wish, reply: Reply, sent_ns: int) -> None:  # fmt: skip
-        super().__init__(name, wish, reply, sent_ns)
+                 wish: Wish, reply: Reply, sent_ns: int) -> None:  # fmt: skip
+        super().__init__(wish, reply, sent_ns)
         self._client = client
         self._connection = connection
         self._since = since
         self._in_block = False
         self._interrupt: Optional[Callable[[], object]] = None  # what the loss ends
         with _by_name_mutex:
-            _by_name.setdefault(name, []).append(self)
+            _by_name.setdefault(self.name, []).append(self)
 
     def __repr__(self) -> str:
         state = str(self._gone).partition(": ")[2] if self._gone else f"held since {self._since.line}"
@@ -351,13 +353,15 @@ class Grant(NamedTuple):
 
 
 class BaseGuard(Generic[T]):
-    def __init__(self, client: AnyClient, names: Sequence[str], wish: Wish, several: bool) -> None:
-        self._client, self._names, self._wish, self._several = client, names, wish, several
+    def __init__(self, client: AnyClient, wishes: Sequence[Wish], several: bool) -> None:
+        self._client, self._wishes, self._several = client, wishes, several
+        self._names = [wish.name for wish in wishes]
+        self._wish = wishes[0]  # the others differ only in their names
         self._grants: list[Grant] = []
 
     def __reduce__(self) -> tuple[Any, ...]:
         """Another process gets the guard, and none of the locks."""
-        return type(self), (self._client, self._names, self._wish, self._several)
+        return type(self), (self._client, self._wishes, self._several)
 
     def __repr__(self) -> str:
         held = [grant.caller.line for grant in self._grants if grant.locks.held]
@@ -376,7 +380,7 @@ class BaseGuard(Generic[T]):
             # A cell of a notebook that runs again gets the locks that it has.
             own = [await self._client._own_lock(name, me) for name in self._names]
             locks = own if all(lock and not lock._in_block for lock in own) else []
-        locks = locks or await self._client._acquire(self._names, self._wish, wait, me, patient)
+        locks = locks or await self._client._acquire(self._wishes, wait, me, patient)
         # Of what acquire() gave, the caller may have released some without this guard.
         for grant in [*self._grants]:
             if not grant.in_block and not grant.locks.held and grant.caller.is_same(me):
@@ -493,23 +497,8 @@ class BaseClient(Generic[L, One, All]):
         times = {"timeout": self.timeout, "connect_timeout": self.connect_timeout, "reconnect": self.reconnect}
         return functools.partial(type(self), self.socket, **times), ()
 
-    def lock(
-        self,
-        name: str,
-        *,
-        wait: Optional[float] = None,
-        ttl: Optional[float] = None,
-        renew: Optional[bool] = None,
-        shared: bool = False,
-        hold: Optional[float] = None,
-        newest: bool = False,
-        owner: Union[str, int] = "connection",
-        owner_pidfd: Optional[int] = None,
-        note: Optional[str] = None,
-        on_lost: Optional[Callable[[L], object]] = None,
-        on_expiring: Optional[Callable[[L, float], object]] = None,
-        cancel: bool = False,
-    ) -> One:
+    @with_fields_of(Wish)
+    def lock(self, name: str, **options: Any) -> One:
         """A lock for `with`. Nothing is asked of the daemon yet.
 
         wait: for how many seconds; 0: one try; default: for as long as it takes, first come, first
@@ -532,45 +521,25 @@ class BaseClient(Generic[L, One, All]):
         The end of the with block raises `LockLost` if the lock was lost meanwhile and the block did
         not raise itself.
         """
-        wish = Wish(wait, ttl, renew, owner, owner_pidfd, note, shared, hold, newest, on_lost, on_expiring, cancel)
-        one: One = self._kinds.guard(self, [checked_name(name)], wish, False)
-        return one
+        return cast(One, self._kinds.guard(self, [Wish(name, **options)], False))
 
-    def lock_all(
-        self,
-        *names: str,
-        wait: Optional[float] = None,
-        ttl: Optional[float] = None,
-        renew: Optional[bool] = None,
-        shared: bool = False,
-        hold: Optional[float] = None,
-        newest: bool = False,
-        owner: Union[str, int] = "connection",
-        owner_pidfd: Optional[int] = None,
-        note: Optional[str] = None,
-        on_lost: Optional[Callable[[L], object]] = None,
-        on_expiring: Optional[Callable[[L, float], object]] = None,
-        cancel: bool = False,
-    ) -> All:
+    def lock_all(self, *names: str, **options: Any) -> All:
         """Several locks, all or none; the arguments are those of `lock()`.
 
         They are acquired one after the other in the order of their bytes, so that no two such calls
         wait for each other. The wait is for all of them together; when it is over, what was had is
         given back.
         """
-        wish = Wish(wait, ttl, renew, owner, owner_pidfd, note, shared, hold, newest, on_lost, on_expiring, cancel)
-        all_of_them: All = self._kinds.guard(self, checked_names(names), wish, True)
-        return all_of_them
+        return cast(All, self._kinds.guard(self, [Wish(name, **options) for name in checked_names(names)], True))
 
-    async def _acquire(self, names: Sequence[str], wish: Wish, wait: Optional[float], me: Caller,
-                       patient: bool) -> Sequence[L]:  # fmt: skip
+    async def _acquire(self, wishes: Sequence[Wish], wait: Optional[float], me: Caller, patient: bool) -> Sequence[L]:
         """patient: wait also for the caller's own locks: another thread may release them."""
         deadline = None if wait is None else time.monotonic() + wait
         had: list[L] = []
         try:
-            for name in names:
+            for wish in wishes:
                 left = None if deadline is None else max(0.0, deadline - time.monotonic())
-                had.append(await self._acquire_one(name, wish, left, me, patient))
+                had.append(await self._acquire_one(wish, left, me, patient))
             for lock in had[:-1]:
                 lock._raise_if_gone()
         except BaseException:
@@ -582,9 +551,8 @@ class BaseClient(Generic[L, One, All]):
             raise
         return had
 
-    async def _acquire_one(self, name: str, wish: Wish, wait: Optional[float], me: Caller,
-                           patient: bool) -> L:  # fmt: skip
-        wait = checked_wait("wait", wait)
+    async def _acquire_one(self, wish: Wish, wait: Optional[float], me: Caller, patient: bool) -> L:
+        name, wait = wish.name, checked_wait("wait", wait)
         stuck = None if patient or wait == 0 else await self._own_lock(name, me)
         options = wish.options()
         if wish.newest:
@@ -647,8 +615,7 @@ class BaseClient(Generic[L, One, All]):
             def start() -> Call:
                 call = connection.session.start(verb, words, options)
                 if wish is not None:
-                    call.wish = wish
-                    call.new_lock = functools.partial(self._kinds.lock, self, connection, me)
+                    call.new_lock = functools.partial(self._kinds.lock, self, connection, me, wish)
                 return call
 
             try:

@@ -28,11 +28,11 @@ def now_ns() -> int:
 class BaseLock:
     """A lock that was acquired: what the session knows of it."""
 
-    def __init__(self, name: str, wish: Wish, reply: Reply, sent_ns: int) -> None:
+    def __init__(self, wish: Wish, reply: Reply, sent_ns: int) -> None:
         if not reply.words or reply.number("ttl") is None:
             raise ValueError("a grant without a lock or a lease")
         #: The mutex.
-        self.name = name
+        self.name = wish.name
         #: The proof of the lock: whoever knows it can release it. Never log it.
         self.string = reply.words[0]
         #: A number that only grows from one lock of this mutex to the next; None: `fence = no`.
@@ -77,8 +77,7 @@ class Call:
     def __init__(self, tag: str, verb: str, name: str, string: str) -> None:
         self.tag, self.verb, self.name, self.string = tag, verb, name, string
         self.sent_ns = now_ns()
-        self.wish = Wish()
-        self.new_lock: Optional[Callable[[str, Wish, Reply, int], BaseLock]] = None
+        self.new_lock: Optional[Callable[[Reply, int], BaseLock]] = None
         self.wake: Callable[[], object] = bool  # whoever waits for the outcome
         self.done = self.abandoned = False
         self.unrested = False  # the release of a lock that reached nobody
@@ -232,7 +231,7 @@ class Session:
         """What an answer says of a lock."""
         lock = self.locks.get(call.string)
         if call.verb == "ACQUIRE" and call.error is None and call.new_lock is not None:
-            call.lock = call.new_lock(call.name, call.wish, reply, call.sent_ns)
+            call.lock = call.new_lock(reply, call.sent_ns)
             self.locks[call.lock.string] = call.lock
             self._tend_soon(call.lock)
         elif lock is None:

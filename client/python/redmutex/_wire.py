@@ -92,8 +92,9 @@ def checked_wait(what: str, seconds: Optional[float]) -> Optional[float]:
 
 @dataclass(frozen=True)
 class Wish:
-    """How to acquire; as the arguments of `Client.lock()`, checked."""
+    """The arguments of `lock()`, checked. A new option needs a field, and a line in `options()`."""
 
+    name: str
     wait: Optional[float] = None
     ttl: Optional[float] = None
     renew: Optional[bool] = None
@@ -108,6 +109,7 @@ class Wish:
     cancel: bool = False
 
     def __post_init__(self) -> None:
+        checked_name(self.name)
         checked_wait("wait", self.wait)
         if isinstance(self.owner, str) and self.owner not in ("connection", "none"):
             raise Invalid(f'owner={self.owner!r}: it is "connection", "none", or a process id')

@@ -22,10 +22,11 @@ from typing import (
 
 from . import _core
 from ._connection import BaseConnection
-from ._core import R, T, with_arguments_of
+from ._core import R, T, with_fields_of
 from ._errors import Closed
 from ._session import BaseLock, Call, now_ns
 from ._sockets import connected_socket
+from ._wire import Wish
 
 __all__ = [
     "Client", "Guard", "Lock", "Locks", "Lost", "acquire", "acquire_all", "break_", "client", "exists",
@@ -285,13 +286,12 @@ class Client(_core.BaseClient[Lock, Guard[Lock], Guard[Locks]]):
 
     # ---- calls
 
-    @with_arguments_of(_core.BaseClient.lock)
-    async def acquire(self, *name: Any, **options: Any) -> Lock:
+    @with_fields_of(Wish)
+    async def acquire(self, name: str, **options: Any) -> Lock:
         """As `lock()`, but acquires at once; the caller releases."""
-        return await self.lock(*name, **options).acquire()
+        return await self.lock(name, **options).acquire()
 
-    @with_arguments_of(_core.BaseClient.lock_all)
-    async def acquire_all(self, *names: Any, **options: Any) -> Locks:
+    async def acquire_all(self, *names: str, **options: Any) -> Locks:
         """As `lock_all()`, but acquires at once; the caller releases."""
         return await self.lock_all(*names, **options).acquire()
 
