@@ -59,6 +59,7 @@ struct visit {
 	bool is_taken;
 	char *request;	/* the first line of the request; NULL: not received yet */
 	size_t n_bytes; /* bytes of the request's head, so far */
+	bool is_head;	/* the method is HEAD: the answer has no body */
 	bool is_answered;
 	int64_t since_us, max_us;
 };
@@ -139,7 +140,8 @@ static void answer(struct visit *visit, const char *status, const char *header, 
 			    "Connection: close\r\n%s\r\n",
 			    status, text ? "" : "version=0.0.4; ", evbuffer_get_length(body),
 			    header);
-	bufferevent_write_buffer(visit->bev, body);
+	if (!visit->is_head)
+		bufferevent_write_buffer(visit->bev, body);
 	evbuffer_free(body);
 	visit->is_answered = true;
 	visit->since_us = server_now_us(visit->metrics->server);
@@ -162,12 +164,14 @@ static void answer_request(struct visit *visit)
 	char *rest = visit->request;
 	const char *method = strsep(&rest, " "), *target = strsep(&rest, " ");
 
+	visit->is_head = strcmp(method, "HEAD") == 0;
 	if (!rest || strncmp(rest, "HTTP/1.", 7) != 0)
 		answer(visit, "400 Bad Request", "", "This is no request of HTTP/1.");
 	else if (!is_page(target))
 		answer(visit, "404 Not Found", "", "There is only /metrics here.");
-	else if (strcmp(method, "GET") != 0)
-		answer(visit, "405 Method Not Allowed", "Allow: GET\r\n", "There is only GET.");
+	else if (!visit->is_head && strcmp(method, "GET") != 0)
+		answer(visit, "405 Method Not Allowed", "Allow: GET, HEAD\r\n",
+		       "There are only GET and HEAD.");
 	else
 		answer(visit, "200 OK", "", NULL);
 }

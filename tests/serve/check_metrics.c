@@ -521,7 +521,6 @@ static const struct {
 	{"GET /metrics/ HTTP/1.1\r\nHost: x\r\n\r\n", 404},
 	{"GET /../metrics HTTP/1.1\r\nHost: x\r\n\r\n", 404},
 	{"POST / HTTP/1.1\r\nHost: x\r\nContent-Length: 0\r\n\r\n", 404},
-	{"HEAD /metrics HTTP/1.1\r\nHost: x\r\n\r\n", 405},
 	{"POST /metrics HTTP/1.1\r\nHost: x\r\nContent-Length: 0\r\n\r\n", 405},
 	{"DELETE /metrics HTTP/1.1\r\nHost: x\r\n\r\n", 405},
 	{"OPTIONS /metrics HTTP/1.1\r\nHost: x\r\n\r\n", 405},
@@ -539,7 +538,25 @@ START_TEST(only_get_of_metrics_is_answered)
 		ck_assert_msg(status == requests[_i].status, "%s: %d", requests[_i].request,
 			      status);
 		if (status == 405)
-			ck_assert_ptr_nonnull(strstr(page, "\nAllow: GET\r\n"));
+			ck_assert_ptr_nonnull(strstr(page, "\nAllow: GET, HEAD\r\n"));
+	}
+END_TEST
+
+/* As load balancers and `curl -I` ask. */
+START_TEST(head_is_answered_without_the_page)
+	{
+		const int fd = visit_path(place);
+		const char request[] = "HEAD /metrics HTTP/1.1\r\nHost: x\r\n\r\n";
+		ssize_t len;
+
+		ck_assert_int_eq(send(fd, request, strlen(request), MSG_NOSIGNAL), strlen(request));
+		len = recv(fd, page, sizeof(page) - 1, MSG_WAITALL);
+		ck_assert_int_gt(len, 0);
+		page[len] = '\0';
+		ck_assert_ptr_eq(strstr(page, "HTTP/1.1 200 OK\r\n"), page);
+		ck_assert_ptr_null(strstr(page, "Content-Length: 0"));
+		ck_assert_str_eq(strstr(page, "\r\n\r\n"), "\r\n\r\n");
+		close(fd);
 	}
 END_TEST
 
@@ -941,6 +958,7 @@ static Suite *metrics_suite(void)
 			    sizeof(requests) / sizeof(*requests));
 	tcase_add_test(visitors, who_has_no_more_to_ask_is_answered);
 	tcase_add_test(visitors, a_client_whose_socket_has_a_long_name_is_answered);
+	tcase_add_test(visitors, head_is_answered_without_the_page);
 	tcase_add_test(visitors, a_head_without_end_is_refused);
 	tcase_add_test(visitors, those_who_say_nothing_hold_up_nobody);
 	tcase_add_test(visitors, who_does_not_ask_soon_is_shown_out);
