@@ -19,7 +19,7 @@
 #include "util/alloc.h"
 #include "util/log.h"
 
-enum { PERIOD_MS = 5000, ENTRY_SIZE = 65536 };
+enum { PERIOD_MS = 5000, ENTRY_MIN = 1 << 16, ENTRY_MAX = 1 << 26 };
 
 /* The thread's data. */
 struct search {
@@ -49,15 +49,18 @@ static void search_free(struct search *search)
 static bool is_known(const char *line)
 {
 	const char *name = strchr(line, ' ') + 1;
-	char *entry = xcalloc(1, ENTRY_SIZE);
 	struct passwd user, *found_user = NULL;
 	struct group group, *found_group = NULL;
+	int error = ERANGE;
 
-	if (*line == 'u')
-		getpwnam_r(name, &user, entry, ENTRY_SIZE, &found_user);
-	else
-		getgrnam_r(name, &group, entry, ENTRY_SIZE, &found_group);
-	free(entry);
+	/* The entry of a group has the names of all its members. */
+	for (size_t size = ENTRY_MIN; error == ERANGE && size <= ENTRY_MAX; size *= 4) {
+		char *entry = xcalloc(1, size);
+
+		error = *line == 'u' ? getpwnam_r(name, &user, entry, size, &found_user)
+				     : getgrnam_r(name, &group, entry, size, &found_group);
+		free(entry);
+	}
 	return found_user || found_group;
 }
 

@@ -1,0 +1,48 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: MIT
+"""Groups that the system learns after the daemon has started, as from a company's directory."""
+
+import os
+import socket
+import subprocess
+import sys
+import unittest
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
+import world
+
+UID, GID = 20001, 20002
+
+
+class Directory(unittest.TestCase):
+    def answer_for_member(self, path: str) -> bytes:
+        with socket.socket(socket.AF_UNIX) as peer:
+            os.setegid(GID)
+            os.seteuid(UID)
+            try:
+                peer.connect(path)
+            finally:
+                os.seteuid(0)
+                os.setegid(0)
+            peer.sendall(b"EXISTS staff\n")
+            return peer.recv(4096)
+
+    def test_large_group_becomes_known_without_a_reload(self) -> None:
+        sections = "[mutex staff]\nurl = local:\nallow_groups = late\n"
+        with world.Daemon(sections, "socket_mode = 0666", start=False) as daemon:
+            os.chmod(daemon.folder, 0o755)
+            groups = os.path.join(daemon.folder, "group")
+            with open(groups, "w", encoding="ascii") as file:
+                daemon.before = ["unshare", "--mount", "sh", "-c",
+                                 'mount --bind "$0" /etc/group && exec "$@"', groups]  # fmt: skip
+                daemon.start()
+                self.assertIn(b"ERR denied", self.answer_for_member(daemon.path))
+                print(f"late:x:{GID}:" + ",".join(f"member{i}" for i in range(8000)), file=file)
+            world.until("the group", lambda: self.answer_for_member(daemon.path) == b"OK false\n")
+
+
+if __name__ == "__main__":
+    if os.getuid() != 0 or subprocess.run(["unshare", "--mount", "true"]).returncode != 0:
+        print("only root can give the daemon other groups")
+        sys.exit(world.SKIPPED)
+    unittest.main()
