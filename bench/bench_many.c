@@ -11,6 +11,9 @@
  *	wait N	sends N requests that wait for one lock, 1000 for each connection
  *	try N	sends N requests that are refused, since another connection has the lock
  *	ping N	sends N PINGs, one after the other, and prints the time of the slowest
+ *	watch N	acquires and releases the mutex `own` every N ms, from the daemon's start until
+ *SIGTERM. Prints the time of day and the daemon's CPU time (ms) after the first pair, the time of
+ *the slowest pair, and the most CPU time of the daemon during a pair (ms)
  *
  * Prints "ready" when that is done. idle, hold and wait then go on until the end of standard input.
  */
@@ -26,6 +29,7 @@
 #include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/un.h>
+#include <time.h>
 #include <unistd.h>
 
 enum {
@@ -36,7 +40,8 @@ enum {
 	CROWD = 32
 };
 
-static int daemon_open(const char *path)
+/* Return: the socket; -1: errno says why not */
+static int daemon_try(const char *path)
 {
 	struct sockaddr_un address = {.sun_family = AF_UNIX};
 	int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
@@ -44,9 +49,29 @@ static int daemon_open(const char *path)
 	if (strlen(path) >= sizeof(address.sun_path))
 		bench_die("the path of the socket is too long");
 	strcpy(address.sun_path, path);
-	if (fd < 0 || connect(fd, (struct sockaddr *)&address, sizeof(address)) != 0)
+	if (fd < 0 || connect(fd, (struct sockaddr *)&address, sizeof(address)) == 0)
+		return fd;
+	close(fd);
+	return -1;
+}
+
+static int daemon_open(const char *path)
+{
+	const int fd = daemon_try(path);
+
+	if (fd < 0)
 		bench_die("cannot connect to %s: %s", path, strerror(errno));
 	return fd;
+}
+
+static pid_t daemon_pid(int fd)
+{
+	struct ucred daemon;
+	socklen_t len = sizeof(daemon);
+
+	if (getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &daemon, &len) != 0)
+		bench_die("cannot get the pid of the daemon: %s", strerror(errno));
+	return daemon.pid;
 }
 
 static void say(int fd, const char *line)
@@ -55,8 +80,8 @@ static void say(int fd, const char *line)
 		bench_die("cannot write to the daemon");
 }
 
-/* Reads a reply, which has to be OK. */
-static void hear(int fd, char *reply, size_t size)
+/* Reads a reply. Return: whether it is OK */
+static bool hear_any(int fd, char *reply, size_t size)
 {
 	size_t n = 0;
 
@@ -68,7 +93,13 @@ static void hear(int fd, char *reply, size_t size)
 		n += (size_t)got;
 	}
 	reply[n] = '\0';
-	if (strncmp(reply, "OK", 2) != 0 && strncmp(reply, "@p OK", 5) != 0)
+	return strncmp(reply, "OK", 2) == 0 || strncmp(reply, "@p OK", 5) == 0;
+}
+
+/* Reads a reply, which has to be OK. */
+static void hear(int fd, char *reply, size_t size)
+{
+	if (!hear_any(fd, reply, size))
 		bench_die("the daemon answered: %s", reply);
 }
 
@@ -89,14 +120,23 @@ static void wait_for_end(void)
 
 static void hold(const char *path, unsigned n)
 {
-	char line[128], reply[512];
-	int fd = -1;
+	char lines[LOCKS_A_CONNECTION * 64], reply[512];
 
-	for (unsigned i = 0; i < n; i++) {
-		if (i % LOCKS_A_CONNECTION == 0)
-			fd = daemon_open(path);
-		snprintf(line, sizeof(line), "ACQUIRE hold-%u\n", i);
-		ask(fd, line, reply, sizeof(reply));
+	for (unsigned from = 0, to; from < n; from = to) {
+		const int fd = daemon_open(path);
+		FILE *replies = fdopen(dup(fd), "r");
+		size_t len = 0;
+
+		for (to = from; to < n && to < from + LOCKS_A_CONNECTION; to++)
+			len += (size_t)sprintf(lines + len, "@%u ACQUIRE hold-%u\n", to, to);
+		say(fd, lines);
+		for (unsigned i = from; i < to; i++) {
+			if (!replies || !fgets(reply, sizeof(reply), replies))
+				bench_die("the daemon hung up");
+			if (!strstr(reply, " OK "))
+				bench_die("the daemon answered: %s", reply);
+		}
+		fclose(replies);
 	}
 	wait_for_end();
 }
@@ -129,24 +169,22 @@ static void say_at_once(pid_t daemon, const int fds[CROWD], char lines[CROWD][12
 static void crowd(const char *path, unsigned n)
 {
 	char lines[CROWD][128], reply[512];
-	struct ucred daemon;
-	socklen_t len = sizeof(daemon);
 	int fds[CROWD];
+	pid_t daemon;
 
 	for (int i = 0; i < CROWD; i++)
 		fds[i] = daemon_open(path);
-	if (getsockopt(*fds, SOL_SOCKET, SO_PEERCRED, &daemon, &len) != 0)
-		bench_die("who the daemon is can't be told: %s", strerror(errno));
+	daemon = daemon_pid(*fds);
 	for (unsigned done = 0; done < n; done += CROWD) {
 		for (int i = 0; i < CROWD; i++)
 			snprintf(lines[i], sizeof(*lines), "ACQUIRE names-%d\n", i);
-		say_at_once(daemon.pid, fds, lines);
+		say_at_once(daemon, fds, lines);
 		for (int i = 0; i < CROWD; i++) {
 			hear(fds[i], reply, sizeof(reply));
 			snprintf(lines[i], sizeof(*lines), "RELEASE names-%d %.*s\n", i, LOCK_LEN,
 				 reply + 3);
 		}
-		say_at_once(daemon.pid, fds, lines);
+		say_at_once(daemon, fds, lines);
 		for (int i = 0; i < CROWD; i++)
 			hear(fds[i], reply, sizeof(reply));
 	}
@@ -203,13 +241,62 @@ static void ping(const char *path, unsigned n)
 	printf("slowest_ms=%.1f\n", (double)slowest_ns / 1e6);
 }
 
+static double clock_ms(clockid_t clock)
+{
+	struct timespec now;
+
+	if (clock_gettime(clock, &now) != 0)
+		bench_die("the daemon has ended");
+	return (double)now.tv_sec * 1e3 + (double)now.tv_nsec / 1e6;
+}
+
+static void watch(const char *path, unsigned pause_ms)
+{
+	const struct timespec pause = {pause_ms / 1000, pause_ms % 1000 * 1000000L};
+	double first_ms = 0, first_cpu_ms = 0, slowest_ms = 0, most_cpu_ms = 0;
+	char line[128], reply[512];
+	clockid_t cpu;
+	sigset_t term;
+	int fd;
+
+	while ((fd = daemon_try(path)) < 0)
+		usleep(PING_PAUSE_US);
+	if (clock_getcpuclockid(daemon_pid(fd), &cpu) != 0)
+		bench_die("the daemon has ended");
+	sigemptyset(&term);
+	sigaddset(&term, SIGTERM);
+	sigprocmask(SIG_BLOCK, &term, NULL);
+	do {
+		double ms = clock_ms(CLOCK_MONOTONIC), cpu_ms = clock_ms(cpu);
+
+		do /* a daemon whose store is flooded answers `unavailable` */
+			say(fd, "ACQUIRE own wait=forever\n");
+		while (!hear_any(fd, reply, sizeof(reply)) && strstr(reply, "ERR unavailable"));
+		if (strncmp(reply, "OK ", 3) != 0)
+			bench_die("the daemon answered: %s", reply);
+		snprintf(line, sizeof(line), "RELEASE own %.*s\n", LOCK_LEN, reply + 3);
+		say(fd, line);
+		hear_any(fd, reply, sizeof(reply));
+		ms = clock_ms(CLOCK_MONOTONIC) - ms;
+		cpu_ms = clock_ms(cpu) - cpu_ms;
+		slowest_ms = ms > slowest_ms ? ms : slowest_ms;
+		most_cpu_ms = cpu_ms > most_cpu_ms ? cpu_ms : most_cpu_ms;
+		if (first_ms == 0) {
+			first_ms = clock_ms(CLOCK_REALTIME);
+			first_cpu_ms = clock_ms(cpu);
+		}
+	} while (sigtimedwait(&term, NULL, &pause) < 0);
+	printf("%.6f %.1f %.1f %.1f\n", first_ms / 1e3, first_cpu_ms, slowest_ms, most_cpu_ms);
+}
+
 int main(int argc, char **argv)
 {
 	const unsigned n = argc == 4 ? (unsigned)strtoul(argv[3], NULL, 10) : 0;
 	struct rlimit files;
 
 	if (n == 0) {
-		fprintf(stderr, "usage: %s SOCKET idle|hold|names|pairs|crowd|wait|try|ping N\n",
+		fprintf(stderr,
+			"usage: %s SOCKET idle|hold|names|pairs|crowd|wait|try|ping|watch N\n",
 			argv[0]);
 		return 64;
 	}
@@ -230,6 +317,8 @@ int main(int argc, char **argv)
 		crowd(argv[1], n);
 	} else if (strcmp(argv[2], "ping") == 0) {
 		ping(argv[1], n);
+	} else if (strcmp(argv[2], "watch") == 0) {
+		watch(argv[1], n);
 	} else {
 		names(argv[1], n, strcmp(argv[2], "pairs") == 0);
 	}

@@ -62,6 +62,7 @@ EXTRA_DIST += \
 	bench/counts \
 	bench/counts.txt \
 	bench/flood \
+	bench/pauses \
 	bench/rows \
 	bench/run \
 	bench/scale \
@@ -77,4 +78,5 @@ bench-more: all-am $(bench_programs)
 	BUILD_DIR=$(abs_builddir) $(srcdir)/bench/run
 	BUILD_DIR=$(abs_builddir) $(srcdir)/bench/rows
 	BUILD_DIR=$(abs_builddir) $(srcdir)/bench/scale
+	BUILD_DIR=$(abs_builddir) $(srcdir)/bench/pauses
 .PHONY: bench bench-more
