@@ -13,6 +13,10 @@
 #include "core/view.h"
 #include "util/alloc.h"
 
+/* The pause between two portions of removals, and the longest one while stores are behind. */
+#define REMOVAL_PAUSE_US (2 * MS_US)
+#define REMOVAL_PAUSE_MAX_US (20 * MS_US)
+
 static struct section *section_with_store(const struct table *table, const struct store *store)
 {
 	for (size_t i = 0; i < table->sections->n; i++)
@@ -69,6 +73,26 @@ void table_remove_claim(struct table *table, struct mutex *mutex, const struct c
 	}
 	cleanup_start_inherited(mutex, &mine, after_us);
 	mutex_step(mutex, &(struct mutex_event){.kind = EVENT_CHANGED});
+}
+
+/* Begins a portion of the removals. Commands of clients would wait behind a long queue of them. */
+static void remove_some(struct timer *timer)
+{
+	struct table *table = container_of(timer, struct table, removal_timer);
+	const int64_t now_us = clock_now_us(table->env.clock);
+
+	timer_set(&table->timers, timer, now_us + REMOVAL_PAUSE_US);
+	if (table->n_commands > TABLE_PORTION && now_us < table->removed_us + REMOVAL_PAUSE_MAX_US)
+		return;
+	table->removed_us = now_us;
+	table_begin_removals(table, TABLE_PORTION);
+}
+
+void table_remove_later(struct table *table, struct backlog *removals, int64_t from_us)
+{
+	table->removals = removals;
+	timer_init(&table->removal_timer, remove_some);
+	timer_set(&table->timers, &table->removal_timer, from_us);
 }
 
 /* The slot that has this claim already, or a free one; NULL: the mutex is in use. */

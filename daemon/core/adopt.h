@@ -2,11 +2,13 @@
 #ifndef REDMUTEXD_CORE_ADOPT_H
 #define REDMUTEXD_CORE_ADOPT_H
 /*
- * Recovery after a crash. Before the first client is served, each claim in the journal of the
- * crashed process is either removed from the store or adopted with its lock. The claim keeps its
+ * Recovery after a crash. Each claim in the journal of the crashed process is either removed from
+ * the store or adopted with its lock, before a client can use its mutex. The claim keeps its
  * journal entry.
  */
 #include "core/table.h"
+
+struct backlog;
 
 /*
  * table_recall - the mutex of that name, with the keys that it had before the crash
@@ -30,6 +32,16 @@ struct mutex *table_recall(struct table *table, const char *name, size_t len,
  */
 void table_remove_claim(struct table *table, struct mutex *mutex, const struct claim *claim,
 			int64_t after_us);
+
+/*
+ * table_remove_later - put off many removals, and spread them over time
+ * @removals: taken over; its take_over() calls table_remove_claim() for an entry
+ * @from_us: when the table begins to take the entries, 100 in a millisecond at most
+ *
+ * An entry is taken at once when its mutex is looked up. So only the claims of a store that keeps
+ * them by itself can wait: an in-process store has to get them again first.
+ */
+void table_remove_later(struct table *table, struct backlog *removals, int64_t from_us);
 
 /*
  * table_adopt - take over a lock

@@ -2,53 +2,68 @@
 #ifndef REDMUTEXD_CORE_BACKLOG_H
 #define REDMUTEXD_CORE_BACKLOG_H
 /*
- * After an upgrade, most mutexes are held and nothing happens to them for minutes. Loading them
- * before the first client is served would double the pause of the upgrade. So the backlog keeps
- * their records. A mutex is loaded when a client names it, when its holder ends, or in the
- * background.
+ * Work on mutexes that the previous process has left, and that can wait: after an upgrade, loading
+ * the held mutexes; after a crash, removing the locks of connections. Doing it before the first
+ * client is served would take half a second. So each mutex has an entry in the backlog. An entry is
+ * taken when a client names its mutex, when its holder ends, or in the background.
  *
- * The text of the records and the holders must stay valid until the backlog is freed.
+ * The entries are in an index without pointers, so one process can make it and the next can use it.
  */
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
 
-#include "util/record.h"
+#include "core/holder.h"
+#include "proto/name.h"
 
-struct holder;
-
-struct backlog {
-	/* Loads a mutex from its records, after they have left the backlog. */
-	void (*take_over)(struct backlog *backlog, const struct holder *holder,
-			  struct span records);
-	/* Frees the backlog, even if records are left. */
-	void (*free)(struct backlog *backlog);
-
-	struct backlog_entry *entries; /* [1..n], in the order of the records */
-	size_t n, size;
-	size_t next; /* all entries before this one are loaded */
-	/* Hash table by name. Each bucket has the index of its newest entry; 0: it is empty. */
-	uint32_t *buckets;
-	size_t n_buckets;
+/* Where the owner of the backlog finds the work: bytes of records, or slots of the journal. */
+struct backlog_range {
+	uint32_t at, len; /* len is above 0 */
 };
 
-/* Makes an empty backlog for at most `size` entries (less than 2^32). */
-void backlog_init(struct backlog *backlog, size_t size);
-void backlog_deinit(struct backlog *backlog);
+struct backlog {
+	/* Does the work of an entry, after it has left the backlog. */
+	void (*take_over)(struct backlog *backlog, struct backlog_range range);
+	/* Frees the backlog, even if entries are left. */
+	void (*free)(struct backlog *backlog);
+
+	struct backlog_index *index; /* at the beginning of the caller's memory */
+	/* Hash table by name. Each bucket has the number of its newest entry; 0: it is empty. */
+	uint32_t *buckets;
+	struct backlog_entry *entries; /* [1..n], in the order in which they were added */
+	uint32_t next;		       /* all entries before this one are taken */
+	bool is_taking;		       /* take_over() is running */
+};
+
+/* The bytes of an index for at most n entries. */
+size_t backlog_bytes(uint32_t n);
+/* Makes an empty backlog. @memory: borrowed; backlog_bytes(n) zeros */
+void backlog_init(struct backlog *backlog, void *memory, uint32_t n);
+/* Uses an index that another process has made. Return: false: it is of another format */
+bool backlog_open(struct backlog *backlog, void *memory, size_t size);
+bool backlog_is_full(const struct backlog *backlog);
 
 /*
- * backlog_add - add a mutex whose only lock belongs to a connection
- * @name: of the mutex; points into the records
+ * backlog_add - add an entry to a backlog that is not full
+ * @name: of the mutex
+ * @of_holder: the entries of the mutex's holder, which the new one joins; NULL: it has no holder
  *
- * Return: false: the backlog is full
+ * The caller counts `of_holder->n` down for an entry that is taken or removed.
+ * Return: the number of the entry, from 1 on.
  */
-bool backlog_add(struct backlog *backlog, struct span name, struct span records,
-		 struct holder *holder);
+uint32_t backlog_add(struct backlog *backlog, struct span name, struct backlog_range range,
+		     struct holder_backlog *of_holder);
+/* Removes an entry without its work. Return: its range */
+struct backlog_range backlog_remove(struct backlog *backlog, uint32_t number);
 
-/* Loads the mutex of that name, if the backlog has it. */
+/*
+ * Takes the entries of that name, and rarely one of another name with the same hash. Does nothing
+ * inside take_over(), which looks up the name of its own entry.
+ */
 void backlog_take_name(struct backlog *backlog, const char *name, size_t len);
-/* Loads at most n mutexes of a holder. */
-void backlog_take_holder(struct backlog *backlog, struct holder *holder, size_t n);
-/* Loads at most n mutexes. Return: whether more are left */
+/* Takes at most n entries of a holder. */
+void backlog_take_holder(struct backlog *backlog, struct holder_backlog *of_holder, size_t n);
+/* Takes at most n entries. Return: whether more are left */
 bool backlog_take(struct backlog *backlog, size_t n);
 
 #endif

@@ -215,6 +215,10 @@ struct table {
 	struct holder nobody;
 	/* Mutexes of the previous process that are not loaded yet; NULL: none. */
 	struct backlog *backlog;
+	/* Claims of a crashed process whose removal has not begun; NULL: none. See adopt.h. */
+	struct backlog *removals;
+	struct timer removal_timer;
+	int64_t removed_us;	   /* when the last portion of them was begun */
 	struct holder_list ending; /* holders that have ended, and still have locks */
 	struct walk_list walks;	   /* events that are reported to many mutexes */
 	bool stopping;

@@ -180,6 +180,8 @@ static struct mutex *lookup(struct table *table, const char *name, size_t len)
 
 	if (table->backlog)
 		backlog_take_name(table->backlog, name, len);
+	if (table->removals)
+		backlog_take_name(table->removals, name, len);
 	HASH_FIND(hh, table->by_name, name, len, mutex);
 	return mutex;
 }
@@ -271,11 +273,11 @@ const struct section *table_section_at(const struct table *table, size_t index)
 
 /* ------------------------------------------------------------------ upgrades */
 
-static void drop_backlog(struct table *table)
+static void drop_backlog(struct backlog **member)
 {
-	struct backlog *backlog = table->backlog;
+	struct backlog *backlog = *member;
 
-	table->backlog = NULL;
+	*member = NULL;
 	if (backlog)
 		backlog->free(backlog);
 }
@@ -284,7 +286,16 @@ bool table_take_over(struct table *table, size_t n)
 {
 	if (table->backlog && backlog_take(table->backlog, n))
 		return true;
-	drop_backlog(table);
+	drop_backlog(&table->backlog);
+	return false;
+}
+
+bool table_begin_removals(struct table *table, size_t n)
+{
+	if (table->removals && backlog_take(table->removals, n))
+		return true;
+	drop_backlog(&table->removals);
+	timer_stop(&table->timers, &table->removal_timer);
 	return false;
 }
 
@@ -293,9 +304,9 @@ bool table_is_whole(const struct table *table)
 	return !table->backlog;
 }
 
-int64_t table_compared_us(const struct table *table)
+int64_t table_recovered_us(const struct table *table)
 {
-	return table->compared_us;
+	return table->removals ? CLOCK_NEVER : table->compared_us;
 }
 
 size_t table_n_mutexes(const struct table *table)
@@ -454,7 +465,7 @@ int64_t table_next_us(struct table *table)
 struct lock *table_lock_of(struct table *table, struct holder *holder)
 {
 	if (TAILQ_EMPTY(&holder->owned) && table->backlog)
-		backlog_take_holder(table->backlog, holder, 1);
+		backlog_take_holder(table->backlog, &holder->backlog, 1);
 	return TAILQ_FIRST(&holder->owned);
 }
 
@@ -573,7 +584,7 @@ bool table_stopped(const struct table *table)
 	const struct slot *slot;
 	const struct task *task;
 
-	if (!TAILQ_EMPTY(&table->ending))
+	if (!TAILQ_EMPTY(&table->ending) || table->removals)
 		return false;
 	TAILQ_FOREACH (mutex, &table->mutexes, entry) {
 		TAILQ_FOREACH (slot, &mutex->slots, entry)
@@ -628,7 +639,9 @@ void table_abandon(struct table *table)
 
 	table->stopping = table->abandoned = true;
 	timer_stop(&table->timers, &table->again_timer);
-	drop_backlog(table);
+	timer_stop(&table->timers, &table->removal_timer);
+	drop_backlog(&table->backlog);
+	drop_backlog(&table->removals);
 	TAILQ_FOREACH (mutex, &table->mutexes, entry) {
 		mutex_refuse_waiters(mutex, OUTCOME_SHUTTING_DOWN);
 		abandon_tasks(table, &mutex->pending->tasks);

@@ -102,8 +102,13 @@ bool table_take_over(struct table *table, size_t n);
 /* Are all mutexes of the previous process loaded? */
 bool table_is_whole(const struct table *table);
 size_t table_n_mutexes(const struct table *table);
-/* When the last comparison of a loaded lock with its store is due; 0: nothing was loaded. */
-int64_t table_compared_us(const struct table *table);
+/* Begins at most n removals that table_remove_later() has put off. Return: whether more are left */
+bool table_begin_removals(struct table *table, size_t n);
+/*
+ * When the last comparison after an upgrade is due; 0: nothing was loaded; CLOCK_NEVER: removals
+ * after a crash are left.
+ */
+int64_t table_recovered_us(const struct table *table);
 
 /*
  * table_drop_holder - release the locks of a holder that has ended

@@ -609,6 +609,8 @@ struct put_off {
 	struct backlog backlog;
 	struct table *table;
 	struct table_finder *finder;
+	const char *text; /* the ranges of the backlog count from here */
+	void *memory;	  /* owned; of the index */
 	unsigned n_held;
 };
 
@@ -624,26 +626,38 @@ static struct credentials credentials_in(struct span records)
 }
 
 /*
- * If nothing happens at the mutex except that a client holds its lock, its records are only noted,
- * and loaded later. Their first field, "quiet", says so. Return: whether they were noted
+ * If nothing happens at a mutex except that a client holds its lock, its first field is "quiet".
+ * @name: out, still encoded. Return: that client; NULL: the next record is not of such a mutex
  */
-static bool put_off(struct put_off *later, struct record_reader *reader)
+static struct holder *quiet_holder(struct put_off *later, const struct record_reader *reader,
+				   struct span *name)
 {
 	static const char *const keys[] = {"quiet", "name"};
-	struct span first[2], records;
-	struct credentials credentials;
-	struct holder *holder;
+	struct span first[2];
 
-	if (!record_begins(reader, "mutex", keys, first, 2) ||
-	    memchr(first[1].at, '%', first[1].len)) /* the name is escaped */
-		return false;
-	holder = later->finder->holder(later->finder, strtoull(first[0].at, NULL, 10));
-	if (!holder || later->backlog.n == later->backlog.size)
+	if (!record_begins(reader, "mutex", keys, first, 2))
+		return NULL;
+	*name = first[1];
+	return later->finder->holder(later->finder, strtoull(first[0].at, NULL, 10));
+}
+
+/* Only notes the records of a quiet mutex, to load them later. Return: whether they were noted */
+static bool put_off(struct put_off *later, struct record_reader *reader)
+{
+	struct span name, records;
+	struct holder *holder = quiet_holder(later, reader, &name);
+	struct credentials credentials;
+
+	if (!holder || memchr(name.at, '%', name.len) || backlog_is_full(&later->backlog))
 		return false;
 	records = record_skip(reader, 2);
 	credentials = credentials_in(records);
 	table_charge_lock(later->table, &credentials, holder);
-	return backlog_add(&later->backlog, first[1], records, holder);
+	backlog_add(
+		&later->backlog, name,
+		(struct backlog_range){(uint32_t)(records.at - later->text), (uint32_t)records.len},
+		&holder->backlog);
+	return true;
 }
 
 static bool load_records(struct table_loader *load, struct record_reader *reader,
@@ -671,11 +685,15 @@ static bool load_records(struct table_loader *load, struct record_reader *reader
 	return good;
 }
 
-static void take_over(struct backlog *backlog, const struct holder *holder, struct span records)
+/* Loads a mutex of the backlog. An abandoned table only ends the charge for its lock. */
+static void take_over(struct backlog *backlog, struct backlog_range range)
 {
 	struct put_off *later = container_of(backlog, struct put_off, backlog);
+	const struct span records = {later->text + range.at, range.len};
 	struct record_reader reader = {.at = records.at, .end = records.at + records.len};
 	const struct credentials credentials = credentials_in(records);
+	struct span name;
+	struct holder *holder = quiet_holder(later, &reader, &name);
 	char why[160];
 	struct table_loader load = {
 		.table = later->table,
@@ -685,9 +703,10 @@ static void take_over(struct backlog *backlog, const struct holder *holder, stru
 		.size = sizeof(why),
 	};
 
-	if (!load_records(&load, &reader, NULL))
+	holder->backlog.n--;
+	if (!later->table->abandoned && !load_records(&load, &reader, NULL))
 		later->finder->fail(later->finder, why);
-	/* put_off() charged the lock, and loading it charged it again: undo one of them. */
+	/* The lock was charged when it was put off, and again when it was loaded. */
 	table_give_back_lock(later->table, &credentials, holder, 0);
 }
 
@@ -695,9 +714,27 @@ static void put_off_free(struct backlog *backlog)
 {
 	struct put_off *later = container_of(backlog, struct put_off, backlog);
 
-	backlog_deinit(backlog);
+	backlog_take(backlog, SIZE_MAX);
 	later->finder->release(later->finder);
+	free(later->memory);
 	free(later);
+}
+
+static struct put_off *put_off_new(struct table *table, const struct record_reader *reader,
+				   struct table_finder *finder)
+{
+	const uint32_t n = (uint32_t)((reader->end - reader->at) / QUIET_SIZE_MIN);
+	struct put_off *later = xcalloc(1, sizeof(*later));
+
+	*later = (struct put_off){
+		.backlog = {.take_over = take_over, .free = put_off_free},
+		.table = table,
+		.finder = finder,
+		.text = reader->at,
+		.memory = xcalloc(1, backlog_bytes(n)),
+	};
+	backlog_init(&later->backlog, later->memory, n);
+	return later;
 }
 
 /* ------------------------------------------------------------------ the whole table */
@@ -715,13 +752,7 @@ bool table_load(struct table *table, struct record_reader reader, struct table_f
 	};
 
 	if (finder->release) {
-		later = xcalloc(1, sizeof(*later));
-		*later = (struct put_off){
-			.backlog = {.take_over = take_over, .free = put_off_free},
-			.table = table,
-			.finder = finder,
-		};
-		backlog_init(&later->backlog, (size_t)(reader.end - reader.at) / QUIET_SIZE_MIN);
+		later = put_off_new(table, &reader, finder);
 		table->backlog = &later->backlog;
 	}
 	good = load_records(&load, &reader, later);

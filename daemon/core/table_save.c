@@ -371,6 +371,7 @@ void table_save(struct table *table, struct record_writer *w, struct table_namer
 
 	assert(TAILQ_EMPTY(&table->answers));
 	table_take_over(table, SIZE_MAX);
+	table_begin_removals(table, SIZE_MAX);
 	save_table(&save);
 	TAILQ_FOREACH (mutex, &table->mutexes, entry) {
 		if (mutex_is_idle(mutex) && mutex->fence_seen == 0 && LIST_EMPTY(&mutex->cursors))

@@ -466,7 +466,7 @@ bool handover_step(struct server *server, bool has_more)
 	 * which is slow after a fork. So fork for the check only when all locks are compared.
 	 */
 	if (handover->state == HANDOVER_ASKED &&
-	    server_now_us(server) < table_compared_us(server->table))
+	    server_now_us(server) < table_recovered_us(server->table))
 		return false;
 	if (handover->state == HANDOVER_ASKED && !trial_start(handover))
 		handover_cancel(server);
@@ -499,7 +499,7 @@ int64_t handover_due_us(const struct server *server)
 	const struct handover *handover = server->handover;
 
 	if (handover->state == HANDOVER_ASKED)
-		return table_compared_us(server->table);
+		return table_recovered_us(server->table);
 	return handover->state == HANDOVER_DRAINING ? handover->until_us : CLOCK_NEVER;
 }
 

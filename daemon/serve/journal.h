@@ -89,7 +89,8 @@ typedef struct holder *journal_owner_fn(void *arg, const struct journal_entry *e
  *
  * Locks whose holder still exists are adopted. All other locks are removed from the stores. If a
  * connection held the lock, that happens after a second, so that its client notices the loss before
- * others get the lock. To be called once, before the table takes requests.
+ * others get the lock. The table reads those entries later, so the file has to outlive it. To be
+ * called once, before the table takes requests.
  */
 void journal_recover(struct journal_file *file, struct table *table, journal_owner_fn *find_owner,
 		     void *arg, void (*pause)(void *arg), void *pause_arg);

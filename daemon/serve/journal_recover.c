@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "core/adopt.h"
+#include "core/backlog.h"
 #include "core/fault.h"
 #include "serve/journal.h"
 #include "util/alloc.h"
@@ -28,7 +29,10 @@ struct handled_value {
 	UT_hash_handle hh;
 };
 
+/* Exists until the table has taken all entries of `later`. */
 struct recovery {
+	struct backlog later; /* the slots whose removal can wait */
+	void *later_memory;   /* owned; of its index */
 	struct journal_file *file;
 	struct table *table;
 	journal_owner_fn *find_owner;
@@ -36,8 +40,9 @@ struct recovery {
 	int64_t now_us;
 	void (*pause)(void *arg);
 	void *pause_arg;
-	uint32_t *adoptable; /* slots */
-	uint32_t n_adoptable;
+	uint32_t *urgent, *adoptable; /* owned; all other slots, and those of them with a holder */
+	uint32_t n_later, n_urgent, n_adoptable;
+	uint64_t lasting_store; /* the hash for which is_lasting_store() was last true */
 	struct handled_value *handled;
 	unsigned n_adopted, n_removed, n_left, n_damaged;
 };
@@ -217,7 +222,7 @@ static bool is_adoptable(const struct recovery *recovery, const struct journal_e
 
 static void pause_sometimes(const struct recovery *recovery, uint32_t n)
 {
-	if (recovery->pause && n % ENTRIES_A_MS == 0)
+	if (recovery->pause && n % ENTRIES_A_MS == ENTRIES_A_MS - 1)
 		recovery->pause(recovery->pause_arg);
 }
 
@@ -225,8 +230,11 @@ static void find_adoptable(struct recovery *recovery)
 {
 	struct journal_entry entry;
 
-	for (uint32_t slot = 1; slot <= space_n_slots(&recovery->file->space); slot++) {
-		pause_sometimes(recovery, slot);
+	recovery->adoptable = xcalloc(recovery->n_urgent, sizeof(*recovery->adoptable));
+	for (uint32_t i = 0; i < recovery->n_urgent; i++) {
+		const uint32_t slot = recovery->urgent[i];
+
+		pause_sometimes(recovery, i);
 		if (!read_entry(recovery, slot, &entry) || !is_adoptable(recovery, &entry))
 			continue;
 		/*
@@ -235,8 +243,6 @@ static void find_adoptable(struct recovery *recovery)
 		 */
 		if (!note_handled(recovery, entry.value) && !entry.shared)
 			continue;
-		recovery->adoptable = xrealloc(recovery->adoptable, recovery->n_adoptable + 1,
-					       sizeof(*recovery->adoptable));
 		recovery->adoptable[recovery->n_adoptable++] = slot;
 	}
 }
@@ -259,58 +265,109 @@ static void remove_slot(struct recovery *recovery, uint32_t slot)
 	}
 }
 
-static void recovery_end(struct recovery *recovery)
-{
-	struct handled_value *handled, *next;
-
-	heap_settle();
-	if (recovery->n_damaged > 0)
-		log_error("%s: %u entries are damaged; what they stood for is left to expire",
-			  recovery->file->path, recovery->n_damaged);
-	if (recovery->n_adopted + recovery->n_removed + recovery->n_left > 0)
-		log_info("of the last run: %u locks are still held, %u are being removed, %u are "
-			 "left to expire",
-			 recovery->n_adopted, recovery->n_removed, recovery->n_left);
-	HASH_ITER (hh, recovery->handled, handled, next) {
-		HASH_DEL(recovery->handled, handled);
-		free(handled);
-	}
-	free(recovery->adoptable);
-}
-
 static void remove_others(struct recovery *recovery)
 {
 	uint32_t next = 0;
 
-	for (uint32_t slot = 1; slot <= space_n_slots(&recovery->file->space); slot++) {
-		pause_sometimes(recovery, slot);
+	for (uint32_t i = 0; i < recovery->n_urgent; i++) {
+		const uint32_t slot = recovery->urgent[i];
+
+		pause_sometimes(recovery, i);
 		if (next < recovery->n_adoptable && recovery->adoptable[next] == slot)
 			next++;
-		else if (space_has_entry(&recovery->file->space, slot))
+		else
 			remove_slot(recovery, slot);
 	}
 }
 
-static uint32_t n_entries(const struct journal_file *file)
-{
-	uint32_t n = 0;
+/* ------------------------------------------------------------------ removals that can wait */
 
-	for (uint32_t slot = 1; slot <= space_n_slots(&file->space); slot++)
-		n += space_has_entry(&file->space, slot);
-	return n;
+static void tell_damage(struct recovery *recovery)
+{
+	if (recovery->n_damaged > 0)
+		log_error("%s: %u entries are damaged; what they stood for is left to expire",
+			  recovery->file->path, recovery->n_damaged);
+	recovery->n_damaged = 0;
 }
 
-static void recover(struct recovery *recovery, uint32_t n)
+static void remove_later(struct backlog *backlog, struct backlog_range range)
 {
-	struct journal_file *file = recovery->file;
+	struct recovery *recovery = container_of(backlog, struct recovery, later);
+
+	recovery->n_later--;
+	remove_slot(recovery, range.at);
+}
+
+static void recovery_free(struct backlog *backlog)
+{
+	struct recovery *recovery = container_of(backlog, struct recovery, later);
+	struct handled_value *handled, *next;
+
+	tell_damage(recovery);
+	HASH_ITER (hh, recovery->handled, handled, next) {
+		HASH_DEL(recovery->handled, handled);
+		free(handled);
+	}
+	free(recovery->urgent);
+	free(recovery->adoptable);
+	free(recovery->later_memory);
+	free(recovery);
+}
+
+/* Is the store configured, and has it kept its values over the crash? */
+static bool is_lasting_store(struct recovery *recovery, uint64_t hash)
+{
+	const struct store *store;
+
+	if (hash != 0 && hash == recovery->lasting_store)
+		return true;
+	store = find_store(recovery, NULL, hash);
+	if (!store || store->in_process)
+		return false;
+	recovery->lasting_store = hash;
+	return true;
+}
+
+/*
+ * Most entries are locks of connections, which stay in the store for GRACE_US anyway. Only their
+ * names are noted.
+ */
+static void sort_entries(struct recovery *recovery)
+{
+	const struct journal_space *space = &recovery->file->space;
+	const uint32_t n_slots = space_n_slots(space);
+	char buffer[JOURNAL_NAME_MAX];
+	uint64_t store_hash;
+	struct span name;
+
+	recovery->urgent = xcalloc(n_slots, sizeof(*recovery->urgent));
+	recovery->later_memory = xcalloc(1, backlog_bytes(n_slots));
+	backlog_init(&recovery->later, recovery->later_memory, n_slots);
+	for (uint32_t slot = 1; slot <= n_slots; slot++) {
+		if (!space_has_entry(space, slot))
+			continue;
+		if (!recovery->file->is_copy &&
+		    space_glance(space, slot, buffer, &name, &store_hash) &&
+		    is_lasting_store(recovery, store_hash))
+			recovery->n_later = backlog_add(&recovery->later, name,
+							(struct backlog_range){slot, 1}, NULL);
+		else
+			recovery->urgent[recovery->n_urgent++] = slot;
+	}
+}
+
+/* ------------------------------------------------------------------ the whole file */
+
+static void recover_urgent(struct recovery *recovery)
+{
 	struct journal_entry entry;
 
-	if (file->is_copy)
+	if (recovery->file->is_copy)
 		log_warning("%s was written on another machine, or in another place, and copied: "
 			    "its %u locks may still be held there, and are left alone until "
 			    "their leases end",
-			    file->path, n);
-	heap_expect((size_t)n * MUTEX_SIZE);
+			    recovery->file->path, recovery->n_urgent);
+	heap_expect((size_t)recovery->n_urgent * MUTEX_SIZE);
 	/*
 	 * Remove values before adopting locks. Some values are at keys that their mutex had before
 	 * the configuration changed. The mutex can use these keys again only while it has no lock.
@@ -322,13 +379,18 @@ static void recover(struct recovery *recovery, uint32_t n)
 		if (read_entry(recovery, recovery->adoptable[i], &entry))
 			adopt_entry(recovery, recovery->adoptable[i], &entry);
 	}
-	recovery_end(recovery);
+	heap_settle();
+	tell_damage(recovery);
 }
 
 void journal_recover(struct journal_file *file, struct table *table, journal_owner_fn *find_owner,
 		     void *arg, void (*pause)(void *arg), void *pause_arg)
 {
-	struct recovery recovery = {
+	struct recovery *recovery = xcalloc(1, sizeof(*recovery));
+	bool is_put_off;
+
+	*recovery = (struct recovery){
+		.later = {.take_over = remove_later, .free = recovery_free},
 		.file = file,
 		.table = table,
 		.find_owner = find_owner,
@@ -337,10 +399,19 @@ void journal_recover(struct journal_file *file, struct table *table, journal_own
 		.pause = pause,
 		.pause_arg = pause_arg,
 	};
-	const uint32_t n = n_entries(file);
-
-	if (n > 0)
-		recover(&recovery, n);
+	sort_entries(recovery);
+	is_put_off = recovery->n_later > 0;
+	if (is_put_off)
+		table_remove_later(table, &recovery->later, recovery->now_us + GRACE_US);
+	if (recovery->n_urgent > 0)
+		recover_urgent(recovery);
+	if (recovery->n_adopted + recovery->n_removed + recovery->n_later + recovery->n_left > 0)
+		log_info("of the last run: %u locks are still held, %u are being removed, %u are "
+			 "left to expire",
+			 recovery->n_adopted, recovery->n_removed + recovery->n_later,
+			 recovery->n_left);
+	if (!is_put_off)
+		recovery_free(&recovery->later);
 	file->is_copy = file->is_earlier_boot = file->hides_processes = false;
 	/* Not before: a start that is killed must leave the locks of another machine to the next.
 	 */

@@ -392,6 +392,20 @@ bool space_read(const struct journal_space *space, uint32_t number, const struct
 	return read_text(space, number, text, len) && journal_slot_read(slot, text, now, entry);
 }
 
+bool space_glance(const struct journal_space *space, uint32_t number, char buffer[JOURNAL_NAME_MAX],
+		  struct span *name, uint64_t *store_hash)
+{
+	const struct journal_slot *slot = slot_at(space, number);
+
+	if (slot->grant_commit == 0 || slot->revoked == slot->grant_commit ||
+	    slot->grant.kind != HOLDER_CONNECTION || (slot->claim.name_bits & JOURNAL_SHARED) ||
+	    !journal_claim_has_lens(&slot->claim))
+		return false;
+	*name = (struct span){buffer, journal_claim_name_len(&slot->claim)};
+	*store_hash = slot->claim.store_hash;
+	return read_text(space, number, buffer, name->len);
+}
+
 /* ------------------------------------------------------------------ opening */
 
 /* Maps the whole file, at least one chunk. */

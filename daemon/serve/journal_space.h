@@ -13,6 +13,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "proto/span.h"
 #include "serve/journal_origin.h"
 #include "serve/journal_slot.h"
 #include "serve/state_file.h"
@@ -74,4 +75,14 @@ void space_drop(struct journal_space *space, uint32_t number);
 /* Return: false when the slot is empty, or its entry damaged. */
 bool space_read(const struct journal_space *space, uint32_t number, const struct journal_now *now,
 		struct journal_entry *entry);
+/*
+ * space_glance - is the entry that of an exclusive lock which a connection has held until the end?
+ * @name: out, if so: of its mutex, in `buffer`
+ * @store_hash: out, if so
+ *
+ * Much faster than space_read(), since it does not look for damage.
+ */
+bool space_glance(const struct journal_space *space, uint32_t number, char buffer[JOURNAL_NAME_MAX],
+		  struct span *name, uint64_t *store_hash);
+
 #endif

@@ -118,16 +118,3 @@ void heap_settle(void)
 {
 }
 #endif
-
-void *large_alloc(size_t size)
-{
-	const size_t whole = (size + LARGE_PAGE - 1) / LARGE_PAGE * LARGE_PAGE;
-	char *data;
-
-	if (size < LARGE_PAGE)
-		return malloc(size);
-	data = aligned_alloc(LARGE_PAGE, whole);
-	if (data)
-		use_large_pages(data, data + whole);
-	return data;
-}

@@ -22,8 +22,6 @@ char *xasprintf(const char *format, ...) __attribute__((format(printf, 1, 2), re
  */
 void heap_expect(size_t size);
 void heap_settle(void);
-/* Allocates one large block, in large pages. Return: to be freed; NULL: memory is out. */
-void *large_alloc(size_t size) __attribute__((malloc));
 
 /* The struct that has `member` at `pointer`. */
 #define container_of(pointer, type, member) ((type *)((char *)(pointer)-offsetof(type, member)))

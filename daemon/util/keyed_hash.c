@@ -43,13 +43,13 @@ void keyed_hash_seed(const unsigned char key[KEYED_HASH_KEY])
 	seed[1] = word(key + 8);
 }
 
-uint64_t keyed_hash(const void *bytes, size_t len)
+uint64_t keyed_hash_with(const uint64_t key[2], const void *bytes, size_t len)
 {
 	uint64_t v[4] = {
-		seed[0] ^ UINT64_C(0x736f6d6570736575),
-		seed[1] ^ UINT64_C(0x646f72616e646f6d),
-		seed[0] ^ UINT64_C(0x6c7967656e657261),
-		seed[1] ^ UINT64_C(0x7465646279746573),
+		key[0] ^ UINT64_C(0x736f6d6570736575),
+		key[1] ^ UINT64_C(0x646f72616e646f6d),
+		key[0] ^ UINT64_C(0x6c7967656e657261),
+		key[1] ^ UINT64_C(0x7465646279746573),
 	};
 	const unsigned char *in = bytes;
 	unsigned char last[8] = {0};
@@ -71,4 +71,9 @@ uint64_t keyed_hash(const void *bytes, size_t len)
 	for (int i = 0; i < 3; i++)
 		sip_round(v);
 	return v[0] ^ v[1] ^ v[2] ^ v[3];
+}
+
+uint64_t keyed_hash(const void *bytes, size_t len)
+{
+	return keyed_hash_with(seed, bytes, len);
 }

@@ -15,6 +15,8 @@ enum { KEYED_HASH_KEY = 16 };
 /* Call it before the first table is made. Without it, as in tests, every run is the same. */
 void keyed_hash_seed(const unsigned char key[KEYED_HASH_KEY]);
 uint64_t keyed_hash(const void *bytes, size_t len);
+/* The same with a key of the caller, for a table that another process will use. */
+uint64_t keyed_hash_with(const uint64_t key[2], const void *bytes, size_t len);
 
 #undef HASH_FUNCTION
 #define HASH_FUNCTION(bytes, len, hash) ((hash) = (unsigned)keyed_hash(bytes, len))

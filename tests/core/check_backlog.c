@@ -16,70 +16,73 @@
 enum { MANY = 100 };
 
 static char taken[MANY * 4 + 1];
+static uint64_t memory[1000];
+static struct holder_backlog holders[30];
 
-static void note(struct backlog *backlog, const struct holder *holder, struct span records)
+/* Entry i has the name "i" with two digits, its range is at i, and its holder is i % 30. */
+static void note(struct backlog *backlog, struct backlog_range range)
 {
-	(void)backlog, (void)holder;
-	strncat(taken, records.at, records.len);
+	sprintf(taken + strlen(taken), "%02u\n", range.at);
+	holders[range.at % 30].n--;
+	backlog_take_name(backlog, "99", 2); /* does nothing in here */
 }
 
-/* @texts: the entries. Each is two digits and a newline, which serve as its name and its records */
-static void fill(struct backlog *backlog, char *texts, struct holder *holders, unsigned n_holders)
+static void fill(struct backlog *backlog)
 {
 	*taken = '\0';
 	*backlog = (struct backlog){.take_over = note};
-	backlog_init(backlog, MANY);
-	for (unsigned i = 0; i < n_holders; i++)
-		holder_init(&holders[i], NULL, HOLDER_CONNECTION);
+	memset(memory, 0, sizeof(memory));
+	memset(holders, 0, sizeof(holders));
+	ck_assert_uint_le(backlog_bytes(MANY), sizeof(memory));
+	backlog_init(backlog, memory, MANY);
 	for (unsigned i = 0; i < MANY; i++) {
-		char *text = texts + (size_t)3 * i;
+		char name[4];
 
-		snprintf(text, 4, "%02u\n", i);
-		ck_assert(backlog_add(backlog, (struct span){text, 2}, (struct span){text, 3},
-				      &holders[i % n_holders]));
+		snprintf(name, sizeof(name), "%02u", i);
+		ck_assert(!backlog_is_full(backlog));
+		backlog_add(backlog, (struct span){name, 2}, (struct backlog_range){i, 1},
+			    &holders[i % 30]);
 	}
+	ck_assert(backlog_is_full(backlog));
 }
 
 START_TEST(each_is_taken_once_by_name_by_holder_or_in_turn)
 	{
 		struct backlog backlog;
-		struct holder holders[30];
-		char texts[MANY * 3 + 1];
 
-		fill(&backlog, texts, holders, 30);
-		ck_assert(!backlog_add(&backlog, (struct span){texts, 2}, (struct span){texts, 3},
-				       &holders[0]));
+		fill(&backlog);
 		backlog_take_name(&backlog, "31", 2);
 		backlog_take_name(&backlog, "31", 2);
 		backlog_take_name(&backlog, "3", 1);
 		backlog_take_name(&backlog, "100", 3);
 		ck_assert_str_eq(taken, "31\n");
-		ck_assert_uint_eq(holders[1].backlog.n, 3);
 		backlog_take_holder(&backlog, &holders[1], SIZE_MAX);
 		backlog_take_holder(&backlog, &holders[1], SIZE_MAX);
 		ck_assert_str_eq(taken, "31\n91\n61\n01\n");
-		ck_assert_uint_eq(holders[1].backlog.n, 0);
 		ck_assert(backlog_take(&backlog, 2));
 		ck_assert_str_eq(taken, "31\n91\n61\n01\n00\n02\n");
 		ck_assert(!backlog_take(&backlog, SIZE_MAX));
 		ck_assert_uint_eq(strlen(taken), 3 * MANY);
-		for (unsigned i = 0; i < 30; i++)
-			ck_assert_uint_eq(holders[i].backlog.n, 0);
-		backlog_deinit(&backlog);
 	}
 END_TEST
 
-START_TEST(holders_forget_what_is_not_taken)
+START_TEST(a_process_with_another_hash_key_finds_the_entries_of_an_index)
 	{
-		struct backlog backlog;
-		struct holder holders[2];
-		char texts[MANY * 3 + 1];
+		static const unsigned char zeros[KEYED_HASH_KEY], other[KEYED_HASH_KEY] = {1};
+		struct backlog before, after = {.take_over = note};
 
-		fill(&backlog, texts, holders, 2);
-		backlog_take_holder(&backlog, &holders[0], SIZE_MAX);
-		memset(&holders[0], 0xff, sizeof(holders[0])); /* it is gone */
-		backlog_deinit(&backlog);
-		ck_assert_uint_eq(holders[1].backlog.n, 0);
+		fill(&before);
+		ck_assert_uint_eq(backlog_remove(&before, 8).at, 7);
+		keyed_hash_seed(other);
+		ck_assert(!backlog_open(&after, memory, 1));
+		ck_assert(!backlog_open(&after, memory, backlog_bytes(MANY) - 1));
+		ck_assert(backlog_open(&after, memory, backlog_bytes(MANY)));
+		backlog_take_name(&after, "07", 2);
+		backlog_take_name(&after, "42", 2);
+		ck_assert_str_eq(taken, "42\n");
+		memory[0] ^= UINT64_C(0x100000001); /* its format */
+		ck_assert(!backlog_open(&after, memory, backlog_bytes(MANY)));
+		keyed_hash_seed(zeros);
 	}
 END_TEST
 
@@ -213,6 +216,16 @@ START_TEST(it_outlives_the_next_upgrade)
 	}
 END_TEST
 
+START_TEST(an_abandoned_table_keeps_no_charge_for_it)
+	{
+		replace_holding(60000);
+		table_abandon(table);
+		ck_assert_uint_eq(client_of(0)->holder.backlog.n, 0);
+		ck_assert_int_eq(world_charged[CHARGE_LOCK], 0);
+		end();
+	}
+END_TEST
+
 START_TEST(what_ends_soon_does_not_wait)
 	{
 		replace_holding(9000);
@@ -268,7 +281,7 @@ static Suite *suite(void)
 
 	tcase = tcase_create("backlog");
 	tcase_add_test(tcase, each_is_taken_once_by_name_by_holder_or_in_turn);
-	tcase_add_test(tcase, holders_forget_what_is_not_taken);
+	tcase_add_test(tcase, a_process_with_another_hash_key_finds_the_entries_of_an_index);
 	suite_add_tcase(suite, tcase);
 
 	tcase = tcase_create("table");
@@ -279,6 +292,7 @@ static Suite *suite(void)
 	tcase_add_test(tcase, a_reload_finds_it);
 	tcase_add_test(tcase, its_holder_hears_of_the_end);
 	tcase_add_test(tcase, it_outlives_the_next_upgrade);
+	tcase_add_test(tcase, an_abandoned_table_keeps_no_charge_for_it);
 	tcase_add_test(tcase, what_ends_soon_does_not_wait);
 	tcase_add_test(tcase, what_is_waited_for_does_not_wait);
 	tcase_add_test(tcase, what_makes_no_sense_is_told);

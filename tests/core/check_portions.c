@@ -6,6 +6,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "core/adopt.h"
+#include "core/backlog.h"
 #include "core_world.h"
 #include "tests/suite.h"
 
@@ -237,6 +239,105 @@ START_TEST(comparisons_of_locks_at_rest_leave_together)
 	}
 END_TEST
 
+/* ------------------------------------------------------------------ after a crash */
+
+static struct backlog removals;
+static void *removals_memory;
+static int64_t grace_end_us;
+
+static void remove_member(struct backlog *backlog, struct backlog_range range)
+{
+	struct claim claim = {.ttl_ms = 10000};
+
+	(void)backlog;
+	snprintf(claim.value, sizeof(claim.value), "%043u=", range.at);
+	table_remove_claim(table, member((int)range.at), &claim, grace_end_us);
+}
+
+static void free_removals(struct backlog *backlog)
+{
+	(void)backlog;
+	free(removals_memory);
+	removals_memory = NULL;
+}
+
+/* A crashed process has left MANY claims, which are to be removed after a second. */
+static void recover_many(void)
+{
+	struct section *section;
+	char name[16];
+
+	world_begin();
+	calls = NULL;
+	section = family();
+	table_configure(table, &section, 1);
+	removals = (struct backlog){.take_over = remove_member, .free = free_removals};
+	removals_memory = calloc(1, backlog_bytes(MANY));
+	backlog_init(&removals, removals_memory, MANY);
+	for (uint32_t i = 0; i < MANY; i++)
+		backlog_add(&removals,
+			    (struct span){name, (size_t)snprintf(name, sizeof(name), "n-%u", i)},
+			    (struct backlog_range){i, 1}, NULL);
+	grace_end_us = world_now_us + SECOND_US;
+	table_remove_later(table, &removals, grace_end_us);
+}
+
+START_TEST(removals_after_a_crash_are_spread)
+	{
+		recover_many();
+		world_pass_ms(999);
+		ck_assert_uint_eq(table_n_mutexes(table), 0);
+		world_pass_ms(1);
+		for (int n = 0; n < MANY; n += TABLE_PORTION) {
+			ck_assert_int_eq(table_recovered_us(table),
+					 n + TABLE_PORTION < MANY ? CLOCK_NEVER : 0);
+			ck_assert_uint_eq(answer_releases(), TABLE_PORTION);
+			world_pass_ms(2);
+		}
+		ck_assert_ptr_null(removals_memory);
+		ck_assert_uint_eq(world_n_open(), 0);
+		end();
+	}
+END_TEST
+
+START_TEST(a_removal_whose_mutex_is_named_comes_first_but_not_early)
+	{
+		recover_many();
+		member(MANY - 1);
+		world_pass_ms(999);
+		ck_assert_uint_eq(world_n_open(), 0);
+		world_pass_ms(1);
+		ck_assert_uint_eq(answer_releases(), TABLE_PORTION + 1);
+		member(MANY - 2);
+		ck_assert_int_eq(atoi(world_expect(STORE_RELEASE)->value), MANY - 2);
+		end();
+		ck_assert_ptr_null(removals_memory);
+	}
+END_TEST
+
+START_TEST(removals_slow_down_while_the_store_is_behind)
+	{
+		recover_many();
+		world_pass_ms(1020);
+		ck_assert_uint_eq(world_n_open(), 2 * TABLE_PORTION);
+		world_pass_ms(2);
+		ck_assert_uint_eq(world_n_open(), 3 * TABLE_PORTION);
+		end();
+	}
+END_TEST
+
+START_TEST(the_table_has_not_stopped_while_removals_are_left)
+	{
+		recover_many();
+		table_stop(table);
+		ck_assert(!table_stopped(table));
+		for (world_pass_ms(1000); answer_releases() > 0;)
+			world_pass_ms(2);
+		ck_assert(table_stopped(table));
+		end();
+	}
+END_TEST
+
 static Suite *suite(void)
 {
 	Suite *suite = suite_create("core/portions");
@@ -252,6 +353,10 @@ static Suite *suite(void)
 	tcase_add_test(tc, a_store_that_comes_back_is_asked_in_portions);
 	tcase_add_test(tc, a_reload_reaches_a_mutex_when_a_client_names_it);
 	tcase_add_test(tc, comparisons_of_locks_at_rest_leave_together);
+	tcase_add_test(tc, removals_after_a_crash_are_spread);
+	tcase_add_test(tc, a_removal_whose_mutex_is_named_comes_first_but_not_early);
+	tcase_add_test(tc, removals_slow_down_while_the_store_is_behind);
+	tcase_add_test(tc, the_table_has_not_stopped_while_removals_are_left);
 	return suite;
 }
 

@@ -242,6 +242,42 @@ START_TEST(a_lock_of_a_connection_stands_for_a_second)
 	}
 END_TEST
 
+/* The locks of connections are read later. A second crash, or an upgrade, may come before. */
+START_TEST(many_locks_of_connections_are_removed_and_others_stay)
+	{
+		enum { N = 1000 };
+		struct daemon *daemon = daemon_spawn("", sections);
+		struct client *c = client_connect(daemon);
+		char *kept = acquire(c, "a owner=none");
+		long long killed;
+
+		for (int i = 0; i < N; i++)
+			free(acquire(c, "fam-%d", i));
+		killed = now_ms();
+		crash(daemon);
+		daemon_expect_log(daemon, "1 locks are still held, 1000 are being removed");
+		if (_i == 1)
+			crash(daemon);
+		if (_i == 2)
+			kill(daemon->pid, SIGUSR2);
+		client_close(c);
+		c = client_connect(daemon);
+		say(c, "ACQUIRE fam-%d wait=forever", N - 1);
+		expect(c, "OK *");
+		ck_assert_int_ge(now_ms() - killed, 1000);
+		if (_i == 2)
+			daemon_expect_log(daemon, "after a pause of ");
+		say(c, "EXTEND a %s", kept);
+		expect(c, "OK *");
+		say(c, "RELEASE a %s", kept);
+		expect(c, "OK");
+		client_close(c);
+		expect_no_keys_by(now_ms() + 10000);
+		free(kept);
+		ck_assert_int_eq(daemon_stop(daemon), 0);
+	}
+END_TEST
+
 START_TEST(a_stop_leaves_what_outlives_it_to_the_next_start)
 	{
 		const char *name = mutexes[_i];
@@ -632,6 +668,7 @@ static Suite *crash_suite(void)
 	tcase_add_test(tc, a_lock_of_a_process_that_can_not_be_seen_survives);
 	tcase_add_loop_test(tc, a_lock_of_a_process_that_ended_meanwhile_is_released_at_once, 0,
 			    N_MUTEXES);
+	tcase_add_loop_test(tc, many_locks_of_connections_are_removed_and_others_stay, 0, 3);
 	tcase_add_loop_test(tc, a_lock_of_a_connection_stands_for_a_second, 0, N_MUTEXES);
 	tcase_add_loop_test(tc, a_stop_leaves_what_outlives_it_to_the_next_start, 0, N_MUTEXES);
 	tcase_add_test(tc, a_key_that_is_configured_otherwise_by_now_is_removed);
