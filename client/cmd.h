@@ -54,8 +54,7 @@ cmd_function cmd_prepare_run, cmd_prepare_acquire, cmd_prepare_lock;
 /* The path after -s; NULL: -s was not given */
 extern const char *cmd_socket;
 
-/* The memory of the arguments, which ps(1) shows: writing there changes the title of the process.
- */
+/* The memory of the arguments: writing there changes the title of the process in ps(1). */
 extern char *cmd_title;
 extern size_t cmd_title_size;
 
@@ -63,7 +62,8 @@ extern size_t cmd_title_size;
 
 /* The arguments of a subcommand, with a member for each option of any subcommand. */
 struct cmd_line {
-	const struct cmd *cmd;
+	const struct cmd *cmd; /* NULL while the options before its name are parsed */
+	const char *socket;
 	redmutex_t *rm; /* closed by the end of the process */
 	char **words;	/* behind the options; the last one is followed by NULL */
 	int n_words;
@@ -86,16 +86,14 @@ struct cmd_line {
 	enum { CMD_HOLD_FOR_REST, CMD_LEAVE_REST, CMD_AWAIT_REST } rest;
 };
 
-/* cmd_parse - parse the arguments. Return: false: nothing is left to do but to exit with *status */
-bool cmd_parse(struct cmd_line *line, int argc, char **argv, int *status);
+/* cmd_parse - take the first word and the options from line->words
+ * Return: false: nothing is left to do but to exit with *status */
+bool cmd_parse(struct cmd_line *line, int *status);
 /* cmd_usage - print a fault of the arguments, and the usage. Return: the exit status. */
 int cmd_usage(const struct cmd_line *line, const char *format, ...)
 	__attribute__((format(printf, 2, 3)));
-/* cmd_option_fault - describe what getopt_long() did not accept
- * @letter: `?`, or `:` for a missing value: the option string begins with ":" */
-void cmd_option_fault(int letter, char **argv, char *text, size_t size);
-/* cmd_version - print the version. Return: the exit status. */
-int cmd_version(void);
+/* cmd_print_commands - print the help of the program */
+void cmd_print_commands(FILE *to);
 /*
  * cmd_tell - write a line to standard error, unless that would block
  *
@@ -105,6 +103,8 @@ int cmd_version(void);
 bool cmd_tell(const char *format, ...) __attribute__((format(printf, 1, 2)));
 /* cmd_complain - write a line to standard error, with control characters made visible */
 void cmd_complain(const char *format, ...) __attribute__((format(printf, 1, 2)));
+/* cmd_fatal - print what has failed, with errno, and exit with EXIT_OS */
+void cmd_fatal(const char *what) __attribute__((noreturn));
 
 /* ---- the daemon ---- */
 
@@ -112,8 +112,6 @@ void cmd_complain(const char *format, ...) __attribute__((format(printf, 1, 2)))
 const char *cmd_socket_path(void);
 /* cmd_is_user - was the user's own daemon asked for, by --user or REDMUTEX_SOCKET=user? */
 bool cmd_is_user(void);
-/* cmd_choose_user - obey --user. Return: false after an error message: -s was given, too. */
-bool cmd_choose_user(void);
 /*
  * A daemon that has not answered PING after this time is taken to hang: PING waits for no store.
  */
@@ -137,10 +135,9 @@ int cmd_failed(const char *subject, int error, const char *text);
 
 /*
  * cmd_signals_block - block all signals. A fault such as SIGSEGV still ends the process.
- * @old: out: the signal mask before
+ * @old: out: the signal mask before; may be NULL
  *
- * Return: a descriptor for poll(2), which is readable while a signal is pending and must not be
- * read; or -1.
+ * Return: a descriptor for poll(2), not to be read, which is readable while a signal is pending.
  */
 int cmd_signals_block(sigset_t *old);
 /*
@@ -160,8 +157,7 @@ int cmd_obey(void);
  * could continue this process.
  */
 void cmd_stop(void);
-/* cmd_die_of - die of a signal, without a core file. Returns if that is not possible (process 1).
- */
+/* cmd_die_of - die of a signal, without a core file. Returns in process 1, which can't. */
 void cmd_die_of(int signo);
 
 /* ---- waiting for a lock (run, acquire) ---- */
@@ -251,10 +247,8 @@ void json_string(const char *text);
 /* json_fence - write a fence as a number and as a string: JavaScript and jq 1.6 keep 53 bits of a
  * number */
 void json_fence(int64_t fence);
-/* json_info - write the state of a mutex as an object, without a line feed */
-void json_info(const struct redmutex_info *info);
-/* json_info_open - the same without the closing brace, so that members can be added */
-void json_info_open(const struct redmutex_info *info);
+/* json_info - write the state of a mutex as an object: @before, its members, @after */
+void json_info(const char *before, const struct redmutex_info *info, const char *after);
 /* time_text - write a time for people: `45 s`, `3 min` */
 void time_text(int64_t ms, char *out, size_t size);
 /* name_fit - shorten a name to `columns` in its middle: long names often differ at their ends */

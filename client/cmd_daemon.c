@@ -4,6 +4,7 @@
 
 #include "client/cmd.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <grp.h>
 #include <poll.h>
@@ -41,6 +42,12 @@ void cmd_complain(const char *format, ...)
 	vsnprintf(text, sizeof(text), format, args);
 	va_end(args);
 	fprintf(stderr, "redmutex: %s\n", text_visible(text, visible, sizeof(visible)));
+}
+
+void cmd_fatal(const char *what)
+{
+	cmd_complain("%s: %s", what, strerror(errno));
+	exit(EXIT_OS);
 }
 
 bool cmd_is_user(void)
@@ -181,21 +188,22 @@ int cmd_connect(struct cmd_line *line)
 	return 0;
 }
 
-/* Return: a hint how to mend the error, or NULL. */
+/* Return: a hint how to mend the error, to be appended to its text. */
 static const char *advice(int error)
 {
 	switch (error) {
 	case REDMUTEX_EUNKNOWN_MUTEX:
-		return "add a section for it to redmutexd.ini, or see: redmutex list";
+		return "; add a section for it to redmutexd.ini, or see: redmutex list";
 	case REDMUTEX_EUNKNOWN_COMMAND:
-		return "redmutex and redmutexd are of different versions; restart the daemon";
+		return "; redmutex and redmutexd are of different versions; restart the daemon";
 	case REDMUTEX_ECLOSED:
 	case REDMUTEX_ETIMEDOUT:
-		return cmd_is_user() ? "if your own redmutexd hangs, end it, and your jobs go on: "
-				       "pkill -KILL -xu $USER redmutexd"
-				     : "try: systemctl status redmutexd";
+		return cmd_is_user()
+			       ? "; if your own redmutexd hangs, end it, and your jobs go on: "
+				 "pkill -KILL -xu $USER redmutexd"
+			       : "; try: systemctl status redmutexd";
 	default:
-		return NULL;
+		return "";
 	}
 }
 
@@ -209,73 +217,60 @@ const char *cmd_reason(const char *subject, int error, const char *text)
 }
 
 /* Writes a time as people type it, such as 22h, and never rounds it. */
-static size_t put_time(char *out, size_t size, long long ms)
+static void put_time(FILE *to, long long ms)
 {
-	static const struct {
-		long long ms;
-		const char *unit;
-	} units[] = {{3600000, "h"}, {60000, "m"}, {1000, "s"}, {1, "ms"}};
-	size_t i = 0;
-
-	while (ms % units[i].ms != 0)
-		i++;
-	return (size_t)snprintf(out, size, "%lld%s", ms / units[i].ms, units[i].unit);
+	if (ms % 3600000 == 0)
+		fprintf(to, "%lldh", ms / 3600000);
+	else if (ms % 60000 == 0)
+		fprintf(to, "%lldm", ms / 60000);
+	else
+		fprintf(to, ms % 1000 == 0 ? "%llds" : "%lldms", ms % 1000 == 0 ? ms / 1000 : ms);
 }
 
-/*
- * Writes an error text in the words of the command line: `ttl=2000` becomes `-t 2s`, and `3600000
- * ms` becomes `1h`.
- */
-static const char *typed_words(const char *text, char *out, size_t size)
+/* Writes the beginning of an error text in the words of the command line: `ttl=2000` becomes
+ * `-t 2s`, and `3600000 ms` becomes `1h`. Return: the rest of the text. */
+static const char *put_typed(FILE *to, const char *text)
 {
-	static const struct {
-		const char *word, *option;
-	} options[] = {{"mode=shared", "-s"},
-		       {"owner=pid:", "--pid "},
-		       {"owner=pid", "--pid"},
-		       {"ttl=", "-t"},
-		       {"hold=", "--hold"}};
-	size_t n = 0;
+	static const char *const options[][2] = {{"mode=shared", "-s"},
+						 {"owner=pid:", "--pid "},
+						 {"owner=pid", "--pid"},
+						 {"ttl=", "-t"},
+						 {"hold=", "--hold"}};
+	char *end;
 
-	while (*text != '\0' && n < size - 1) {
-		size_t i = 0, digits = strspn(text, "0123456789");
-
-		if (digits > 0) {
-			const bool is_time = strncmp(text + digits, " ms", 3) == 0;
-
-			n += is_time ? put_time(out + n, size - n, strtoll(text, NULL, 10))
-				     : (size_t)snprintf(out + n, size - n, "%.*s", (int)digits,
-							text);
-			text += digits + (is_time ? 3 : 0);
-			continue;
-		}
-		while (i < sizeof(options) / sizeof(*options) &&
-		       strncmp(text, options[i].word, strlen(options[i].word)) != 0)
-			i++;
-		if (i == sizeof(options) / sizeof(*options)) {
-			out[n++] = *text++;
-			continue;
-		}
-		text += strlen(options[i].word);
-		digits = text[-1] == '=' ? strspn(text, "0123456789") : 0;
-		n += (size_t)snprintf(out + n, size - n, "%s%s", options[i].option,
-				      digits > 0 ? " " : "");
-		if (digits > 0 && n < size)
-			n += put_time(out + n, size - n, strtoll(text, NULL, 10));
-		text += digits;
+	if (isdigit((unsigned char)*text) &&
+	    strncmp(text + strspn(text, "0123456789"), " ms", 3) == 0) {
+		put_time(to, strtoll(text, &end, 10));
+		return end + strlen(" ms");
 	}
-	out[n < size ? n : size - 1] = '\0';
-	return out;
+	for (size_t i = 0; i < sizeof(options) / sizeof(*options); i++) {
+		if (strncmp(text, options[i][0], strlen(options[i][0])) != 0)
+			continue;
+		text += strlen(options[i][0]);
+		fputs(options[i][1], to);
+		if (text[-1] != '=' || !isdigit((unsigned char)*text))
+			return text;
+		fputc(' ', to);
+		put_time(to, strtoll(text, &end, 10));
+		return end;
+	}
+	fputc(*text, to);
+	return text + 1;
 }
 
 int cmd_failed(const char *subject, int error, const char *text)
 {
-	char words[1024];
-	const char *what_to_do = advice(error);
+	char words[1024] = "";
+	FILE *to = fmemopen(words, sizeof(words) - 1, "w");
 
+	if (to == NULL)
+		cmd_fatal("fmemopen");
+	if (subject != NULL)
+		fprintf(to, "%s: ", subject);
+	for (text = cmd_reason(subject, error, text); *text != '\0';)
+		text = put_typed(to, text);
+	fclose(to);
 	fflush(stdout);
-	cmd_complain("%s%s%s%s%s", subject != NULL ? subject : "", subject != NULL ? ": " : "",
-		     typed_words(cmd_reason(subject, error, text), words, sizeof(words)),
-		     what_to_do != NULL ? "; " : "", what_to_do != NULL ? what_to_do : "");
+	cmd_complain("%s%s", words, advice(error));
 	return redmutex_exit_status(error);
 }

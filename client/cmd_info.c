@@ -24,49 +24,37 @@ static void print(const struct redmutex_info *info)
 		printf("trouble: %s\n", store_trouble(info));
 }
 
-/* The slots that are printed. */
-struct slot_listing {
-	int json;
-	bool begun;
-};
-
 /* Prints a slot that is taken or rests. */
 static void print_slot(redmutex_t *rm, const struct redmutex_info *info, void *arg)
 {
-	struct slot_listing *slots = arg;
+	const char **before = arg; /* the beginning of the next JSON object; NULL: no JSON */
 	char text[512];
 
 	(void)rm;
-	if (info->slot <= 0)
-		return;
-	if (slots->json) {
-		fputs(slots->begun ? "," : "", stdout);
-		json_info(info);
-	} else {
+	if (info->slot > 0 && *before != NULL) {
+		json_info(*before, info, "}");
+		*before = ",{";
+	} else if (info->slot > 0) {
 		info_holder(info, 0, text, sizeof(text));
 		printf("slot %lld: %s\n", (long long)info->slot, text);
 	}
-	slots->begun = true;
 }
 
 int cmd_info(struct cmd_line *line)
 {
 	struct redmutex_info info = REDMUTEX_INFO_INIT;
-	const char *name = line->words[0];
-	struct slot_listing slots = {.json = line->json};
-	int error = redmutex_info(line->rm, name, &info);
+	const char *before = line->json ? "{" : NULL;
+	int error = redmutex_info(line->rm, line->words[0], &info);
 
 	if (error < 0)
 		return error;
 	if (line->json)
-		json_info_open(&info);
+		json_info("{", &info, info.slots > 1 ? ",\"taken_slots\":[" : "");
 	else
 		print(&info);
-	if (info.slots > 1) {
-		fputs(line->json ? ",\"taken_slots\":[" : "", stdout);
-		error = redmutex_list(line->rm, name, print_slot, &slots);
-		fputs(line->json ? "]" : "", stdout);
-	}
-	fputs(line->json ? "}\n" : "", stdout);
+	if (info.slots > 1)
+		error = redmutex_list(line->rm, line->words[0], print_slot, &before);
+	if (line->json)
+		puts(info.slots > 1 ? "]}" : "}");
 	return error;
 }

@@ -51,8 +51,7 @@ static void take(redmutex_t *rm, const struct redmutex_info *info, void *arg)
 
 	(void)rm;
 	if (list->json) {
-		fputs(list->begun ? ",\n " : "[", stdout);
-		json_info(info);
+		json_info(list->begun ? ",\n {" : "[{", info, "}");
 		list->begun = true;
 		return;
 	}

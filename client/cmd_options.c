@@ -27,7 +27,8 @@
 #define LOCK "run acquire"
 #define WAIT "run acquire wait"
 #define JSON "acquire release exists extend info list stats top break ping"
-#define ALL "run wait check " JSON
+#define TOP "redmutex" /* before the name of the command */
+#define ALL TOP " run wait check " JSON
 
 /* Rows of one command with the same letter are names for one option. */
 static const struct option_row {
@@ -102,21 +103,16 @@ static const struct option_row {
 	{"top", 'n', "count", NUMBER(count, "COUNT", 1, 1000000000),
 	 "number of updates; default: 1, or no limit on a terminal"},
 	{JSON, 0, "json", FLAG(json, 1), "print JSON"},
-	{ALL, 0, "user", FLAG(user, 1), NULL}, /* usually before the name of the command */
+	{TOP, 's', "socket", TEXT(socket, "SOCKET"), NULL},
+	{ALL, 0, "user", FLAG(user, 1), NULL},
 	{ALL, 'h', "help", FLAG(ignored, 1), NULL},
 	{ALL, 'V', "version", FLAG(ignored, 1), NULL},
 };
 enum { N_ROWS = sizeof(rows) / sizeof(*rows), NO_LETTER = UCHAR_MAX + 1 };
 
-int cmd_version(void)
-{
-	printf("redmutex %s\n", redmutex_version());
-	return EXIT_DONE;
-}
-
 static bool takes(const struct cmd *cmd, const struct option_row *row)
 {
-	return strstr(row->commands, cmd->name) != NULL;
+	return strstr(row->commands, cmd != NULL ? cmd->name : TOP) != NULL;
 }
 
 /* Return: the value by which getopt_long() reports the option. */
@@ -138,12 +134,16 @@ int cmd_usage(const struct cmd_line *line, const char *format, ...)
 	va_start(args, format);
 	vsnprintf(text, sizeof(text), format, args);
 	va_end(args);
+	if (line->cmd == NULL) {
+		cmd_complain("%s; try: redmutex --help", text);
+		return EXIT_USAGE;
+	}
 	cmd_complain("%s: %s", line->cmd->name, text);
 	print_usage(stderr, line->cmd);
 	return line->cmd->usage_status != 0 ? line->cmd->usage_status : EXIT_USAGE;
 }
 
-static int print_help(const struct cmd *cmd)
+static void print_help(const struct cmd *cmd)
 {
 	print_usage(stdout, cmd);
 	printf("\n%s\n\n", cmd->summary);
@@ -159,31 +159,29 @@ static int print_help(const struct cmd *cmd)
 		printf("  %-19s  %s\n", option, row->help);
 	}
 	fputs(cmd->notes != NULL ? cmd->notes : "", stdout);
-	return EXIT_DONE;
 }
 
-void cmd_option_fault(int letter, char **argv, char *text, size_t size)
+/* Prints what getopt_long() did not accept. @letter: `?`, or `:`. Return: the exit status. */
+static int option_fault(const struct cmd_line *line, int letter)
 {
-	const char *word = argv[optind - 1], *next = argv[optind];
+	const char *word = line->words[optind - 1], *next = line->words[optind];
 	const char *at = optopt > 0 && optopt <= UCHAR_MAX && next != NULL && next[0] == '-'
 				 ? strchr(next, optopt)
 				 : NULL;
 
 	if (letter == ':')
-		snprintf(text, size, "%s needs a value", word);
+		return cmd_usage(line, "%s needs a value", word);
 	/* optind moves past a word such as `-abc` only after its last letter. Before that, the
 	 * fault is in `next`, not in `word`. */
-	else if (strncmp(word, "--", 2) == 0 && optopt != 0 && (at == NULL || at[1] == '\0'))
-		snprintf(text, size, "%.*s takes no value: %s", (int)strcspn(word, "="), word,
-			 word);
-	else if (optopt > 0 && optopt <= UCHAR_MAX)
-		snprintf(text, size, "there is no such option: -%c", optopt);
-	else
-		snprintf(text, size, "there is no such option: %s", word);
+	if (strncmp(word, "--", 2) == 0 && optopt != 0 && (at == NULL || at[1] == '\0'))
+		return cmd_usage(line, "%.*s takes no value: %s", (int)strcspn(word, "="), word,
+				 word);
+	if (optopt > 0 && optopt <= UCHAR_MAX)
+		return cmd_usage(line, "there is no such option: -%c", optopt);
+	return cmd_usage(line, "there is no such option: %s", word);
 }
 
-/* Sets the member of an option from optarg. Return: -1, or the exit status after an error message.
- */
+/* Sets the member of an option from optarg. Return: -1, or the exit status. */
 static int set_member(struct cmd_line *line, const struct option_row *row)
 {
 	void *member = (char *)line + row->offset;
@@ -226,32 +224,55 @@ static int set_member(struct cmd_line *line, const struct option_row *row)
 }
 
 /* Takes an option that getopt_long() has found. Return: -1, or the exit status. */
-static int take_option(struct cmd_line *line, int letter, char **argv)
+static int take_option(struct cmd_line *line, int letter)
 {
-	const struct option_row *row = rows;
-	char text[256];
-
-	if (letter == 'h')
-		return print_help(line->cmd);
 	if (letter == 'V')
-		return cmd_version();
-	while (row < rows + N_ROWS && !(takes(line->cmd, row) && letter_of(row) == letter))
-		row++;
-	if (row < rows + N_ROWS)
-		return set_member(line, row);
-	cmd_option_fault(letter, argv, text, sizeof(text));
-	return cmd_usage(line, "%s", text);
+		printf("redmutex %s\n", redmutex_version());
+	else if (letter == 'h' && line->cmd != NULL)
+		print_help(line->cmd);
+	else if (letter == 'h')
+		cmd_print_commands(stdout);
+	if (letter == 'V' || letter == 'h')
+		return EXIT_DONE;
+	for (const struct option_row *row = rows; row < rows + N_ROWS; row++)
+		if (takes(line->cmd, row) && letter_of(row) == letter)
+			return set_member(line, row);
+	return option_fault(line, letter);
 }
 
-bool cmd_parse(struct cmd_line *line, int argc, char **argv, int *status)
+/* Checks the arguments of a subcommand, and sets what follows from them. Return: as above. */
+static int complete(struct cmd_line *line)
+{
+	struct redmutex_acquire_options *lock = &line->lock;
+
+	if (line->n_words < line->cmd->min_words)
+		return cmd_usage(line, "a mutex is needed");
+	if (line->n_words > line->cmd->max_words)
+		return cmd_usage(line, "too many arguments");
+	if (line->socket != NULL && line->socket[0] == '\0')
+		return cmd_usage(line, "-s needs the path of a socket");
+	if (line->user && line->socket != NULL)
+		return cmd_usage(line, "--user and -s name two daemons: leave one of them out");
+	if (line->user)
+		setenv("REDMUTEX_SOCKET", "user", 1); /* child processes inherit it */
+	cmd_socket = line->socket;
+	if (line->no_wait)
+		lock->wait_ms = 0;
+	if (lock->note != NULL) /* cut a long note, since the daemon would refuse it */
+		((char *)lock->note)[note_fitting(lock->note)] = '\0';
+	if (lock->renew == REDMUTEX_RENEW_CONFIGURED && lock->ttl_ms == 0 && !line->detach)
+		lock->renew = REDMUTEX_RENEW_YES;
+	return -1;
+}
+
+bool cmd_parse(struct cmd_line *line, int *status)
 {
 	struct option names[N_ROWS + 1] = {{NULL, 0, NULL, 0}};
 	char letters[2 * N_ROWS + 3], *at = letters;
-	struct redmutex_acquire_options *lock = &line->lock;
 	int n = 0, letter;
 
-	/* The options of `run` end at the name of the mutex: others are those of its command. */
-	at = stpcpy(at, line->cmd->run == cmd_run ? "+:" : ":");
+	/* The options of the program and of `run` end at the first word: a command follows. */
+	at = stpcpy(at, line->cmd == NULL || line->cmd->run == cmd_run ? "+:" : ":");
 	for (const struct option_row *row = rows; row < rows + N_ROWS; row++) {
 		if (!takes(line->cmd, row))
 			continue;
@@ -260,27 +281,10 @@ bool cmd_parse(struct cmd_line *line, int argc, char **argv, int *status)
 			at += sprintf(at, "%c%s", row->letter, row->value != NULL ? ":" : "");
 	}
 	opterr = optind = 0; /* 0 makes getopt_long() of glibc start again */
-	while ((letter = getopt_long(argc, argv, letters, names, NULL)) != -1)
-		if ((*status = take_option(line, letter, argv)) >= 0)
+	while ((letter = getopt_long(line->n_words, line->words, letters, names, NULL)) != -1)
+		if ((*status = take_option(line, letter)) >= 0)
 			return false;
-	line->words = argv + optind;
-	line->n_words = argc - optind;
-	if (line->n_words < line->cmd->min_words || line->n_words > line->cmd->max_words) {
-		*status = cmd_usage(line, "%s",
-				    line->n_words < line->cmd->min_words ? "a mutex is needed"
-									 : "too many arguments");
-		return false;
-	}
-	if (line->user && !cmd_choose_user()) {
-		*status = EXIT_USAGE;
-		return false;
-	}
-
-	if (line->no_wait)
-		lock->wait_ms = 0;
-	if (lock->note != NULL) /* cut a long note, since the daemon would refuse it */
-		((char *)lock->note)[note_fitting(lock->note)] = '\0';
-	if (lock->renew == REDMUTEX_RENEW_CONFIGURED && lock->ttl_ms == 0 && !line->detach)
-		lock->renew = REDMUTEX_RENEW_YES;
-	return true;
+	line->words += optind;
+	line->n_words -= optind;
+	return line->cmd == NULL || (*status = complete(line)) < 0;
 }

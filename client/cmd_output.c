@@ -3,11 +3,11 @@
 #include "config.h"
 
 #include "client/cmd.h"
+#include "client/cmd_tree.h"
 
 #include <pwd.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 
 #include "proto/input.h"
 
@@ -59,25 +59,20 @@ const char *holder_word(int holder)
 
 const char *store_trouble(const struct redmutex_info *info)
 {
-	static const struct {
-		const char *word, *text;
-	} troubles[] = {
-		{"full", "its store is out of memory and grants no locks"},
-		{"cannot_save", "its store can't write to its disk and grants no locks"},
-		{"too_few_replicas", "its store has too few replicas and grants no locks"},
-		{"readonly", "its store is read-only and grants no locks"},
-	};
-
-	for (size_t i = 0; i < sizeof(troubles) / sizeof(troubles[0]); i++) {
-		if (strcmp(info->store, troubles[i].word) == 0)
-			return troubles[i].text;
-	}
+	if (strcmp(info->store, "full") == 0)
+		return "its store is out of memory and grants no locks";
+	if (strcmp(info->store, "cannot_save") == 0)
+		return "its store can't write to its disk and grants no locks";
+	if (strcmp(info->store, "too_few_replicas") == 0)
+		return "its store has too few replicas and grants no locks";
+	if (strcmp(info->store, "readonly") == 0)
+		return "its store is read-only and grants no locks";
 	return info->store[0] != '\0' ? "its store grants no locks" : NULL;
 }
 
-void json_info_open(const struct redmutex_info *info)
+void json_info(const char *before, const struct redmutex_info *info, const char *after)
 {
-	printf("{\"name\":");
+	printf("%s\"name\":", before);
 	json_string(info->name);
 	printf(",\"locked\":%s,\"holder\":\"%s\"",
 	       info->locked == REDMUTEX_LOCKED		 ? "true"
@@ -104,19 +99,7 @@ void json_info_open(const struct redmutex_info *info)
 	json_number("slot", info->slot);
 	json_number("resting_ms", info->resting_ms);
 	json_text("store", info->store);
-}
-
-void json_info(const struct redmutex_info *info)
-{
-	json_info_open(info);
-	putchar('}');
-}
-
-/* Writes text that another user chose, without control characters. */
-static void put_plain(FILE *to, const char *text)
-{
-	for (; *text != '\0'; text++)
-		fputc((unsigned char)*text < 0x20 || *text == 0x7f ? '?' : *text, to);
+	fputs(after, stdout);
 }
 
 void name_fit(char *name, int columns)
@@ -146,36 +129,18 @@ void time_text(int64_t ms, char *out, size_t size)
 	snprintf(out, size, "%lld %s", (long long)(ms / units[i].ms), units[i].word);
 }
 
-/*
- * The name of a process; "" if it can't be read, or the process is not of `uid`: then the daemon
- * has another pid namespace.
- */
-static void read_comm(int64_t pid, int64_t uid, char *comm, int size)
-{
-	char path[40];
-	struct stat st;
-	FILE *file;
-
-	comm[0] = '\0';
-	snprintf(path, sizeof(path), "/proc/%lld/comm", (long long)pid);
-	file = fopen(path, "re");
-	if (file == NULL)
-		return;
-	if (fstat(fileno(file), &st) < 0 || st.st_uid != uid || fgets(comm, size, file) == NULL)
-		comm[0] = '\0';
-	comm[strcspn(comm, "\n")] = '\0';
-	fclose(file);
-}
-
 /* Names the process that the lock is bound to, since `redmutex acquire` has ended by now. */
 static void name_owner(struct redmutex_info *info)
 {
+	struct process process;
+
 	if (info->comm[0] != '\0' || info->host[0] != '\0' ||
 	    strcmp(info->owner, "connection") == 0)
 		return;
 	info->pid = strncmp(info->owner, "pid:", 4) == 0 ? strtoll(info->owner + 4, NULL, 10) : -1;
-	if (info->pid > 0)
-		read_comm(info->pid, info->uid, info->comm, sizeof(info->comm));
+	/* If the process is of another user, the daemon has another pid namespace. */
+	if (info->pid > 0 && process_read((pid_t)info->pid, &process) && process.uid == info->uid)
+		snprintf(info->comm, sizeof(info->comm), "%.15s", process.comm);
 }
 
 /* Writes user and process of the holder: ` by root's pg_dump (pid 4711)`. */
@@ -196,13 +161,11 @@ static void put_holder(FILE *to, const struct redmutex_info *given, bool with_pi
 	fputs(" by ", to);
 	entry = info.user[0] == '\0' && info.uid >= 0 ? getpwuid((uid_t)info.uid) : NULL;
 	if (info.user[0] != '\0' || entry != NULL)
-		put_plain(to, entry != NULL ? entry->pw_name : info.user);
+		fputs(entry != NULL ? entry->pw_name : info.user, to);
 	else if (info.uid >= 0)
 		fprintf(to, "uid %lld", (long long)info.uid);
-	if (what[0] != '\0') {
-		fputs(info.user[0] != '\0' || info.uid >= 0 ? "'s " : "", to);
-		put_plain(to, what);
-	}
+	if (what[0] != '\0')
+		fprintf(to, "%s%s", info.user[0] != '\0' || info.uid >= 0 ? "'s " : "", what);
 	if (info.pid > 0 && with_pid)
 		fprintf(to, " (pid %lld)", (long long)info.pid);
 }
@@ -240,22 +203,21 @@ static void describe(const struct redmutex_info *info, bool with_pid, char *out,
 	if (to == NULL)
 		return;
 	put_state(to, info);
-	if (info->host[0] != '\0') {
-		fputs(" on ", to);
-		put_plain(to, info->host);
-	}
+	if (info->host[0] != '\0')
+		fprintf(to, " on %s", info->host);
 	put_holder(to, info, with_pid);
 	if (info->held_ms >= 0) {
 		time_text(info->held_ms, text, sizeof(text));
 		fprintf(to, " for %s", text);
 	}
 	if (info->note[0] != '\0' &&
-	    (strchr(info->note, ' ') != NULL || strcmp(info->comm, "redmutex") != 0)) {
-		fputs(": ", to);
-		put_plain(to, info->note);
-	}
+	    (strchr(info->note, ' ') != NULL || strcmp(info->comm, "redmutex") != 0))
+		fprintf(to, ": %s", info->note);
 	fclose(to);
 	out[size - 1] = '\0';
+	for (; *out != '\0'; out++) /* other users have chosen these texts */
+		if ((unsigned char)*out < ' ' || *out == 0x7f)
+			*out = '?';
 }
 
 void info_holder(const struct redmutex_info *info, int columns, char *out, size_t size)

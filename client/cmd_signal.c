@@ -16,13 +16,16 @@ enum { N_STOPS = sizeof(stops) / sizeof(*stops) };
 int cmd_signals_block(sigset_t *old)
 {
 	sigset_t all;
+	int fd;
 
 	/* While SIGCHLD is ignored, as some parents leave it, waitpid(2) reports no child. */
 	signal(SIGCHLD, SIG_DFL);
 	sigfillset(&all);
-	if (sigprocmask(SIG_BLOCK, &all, old) < 0)
-		return -1;
-	return signalfd(-1, &all, SFD_CLOEXEC | SFD_NONBLOCK);
+	sigprocmask(SIG_BLOCK, &all, old);
+	fd = signalfd(-1, &all, SFD_CLOEXEC | SFD_NONBLOCK);
+	if (fd < 0)
+		cmd_fatal("signalfd");
+	return fd;
 }
 
 static bool is_ignored(int signo)

@@ -4,7 +4,6 @@
 
 #include "client/cmd.h"
 
-#include <errno.h>
 #include <poll.h>
 #include <stdlib.h>
 #include <string.h>
@@ -24,11 +23,6 @@ struct rows {
 static bool in_use(const struct redmutex_info *info)
 {
 	return info->locked == REDMUTEX_LOCKED || info->waiters > 0 || info->taken > 0;
-}
-
-static bool is_unknown(const struct redmutex_info *info)
-{
-	return info->locked == REDMUTEX_LOCKED_UNKNOWN;
 }
 
 static void add(redmutex_t *rm, const struct redmutex_info *info, void *arg)
@@ -56,8 +50,8 @@ static int compare(const void *a, const void *b)
 	if (in_use(x) != in_use(y))
 		return in_use(x) ? -1 : 1;
 	/* An unknown state may be a fault, so it comes before free mutexes. */
-	if (is_unknown(x) != is_unknown(y))
-		return is_unknown(x) ? -1 : 1;
+	if ((x->locked == REDMUTEX_LOCKED_UNKNOWN) != (y->locked == REDMUTEX_LOCKED_UNKNOWN))
+		return x->locked == REDMUTEX_LOCKED_UNKNOWN ? -1 : 1;
 	return (x->held_ms < y->held_ms) - (x->held_ms > y->held_ms);
 }
 
@@ -78,42 +72,29 @@ struct rates {
 	int64_t at_us; /* 0: no values yet */
 };
 
-static void take_counter(redmutex_t *rm, const char *metric, const char *value, void *arg)
+static void take_counter(redmutex_t *rm, const char *metric, const char *text, void *arg)
 {
-	double *values = arg;
+	struct rates *rates = arg;
+	const double value = strtod(text, NULL);
+	const double seconds = (double)(redmutex_now_us() - rates->at_us) / 1e6;
 
 	(void)rm;
-	for (int i = 0; i < N_COUNTERS; i++)
-		if (strcmp(metric, counters[i].metric) == 0)
-			values[i] = strtod(value, NULL);
-}
-
-static int look_at_rates(redmutex_t *rm, struct rates *rates)
-{
-	double values[N_COUNTERS] = {0};
-	int error = redmutex_stats(rm, take_counter, values);
-	int64_t now_us = redmutex_now_us();
-
-	if (error < 0)
-		return error;
 	for (int i = 0; i < N_COUNTERS; i++) {
-		if (rates->at_us != 0 && now_us > rates->at_us)
-			rates->per_second[i] = (values[i] - rates->value[i]) * 1e6 /
-					       (double)(now_us - rates->at_us);
-		/* The daemon was restarted, and counts from 0. */
-		if (rates->per_second[i] < 0)
-			rates->per_second[i] = 0;
-		rates->value[i] = values[i];
+		if (strcmp(metric, counters[i].metric) != 0)
+			continue;
+		/* After a restart, the daemon counts from 0. */
+		rates->per_second[i] = rates->at_us != 0 && value > rates->value[i]
+					       ? (value - rates->value[i]) / seconds
+					       : 0;
+		rates->value[i] = value;
 	}
-	rates->at_us = now_us;
-	return 0;
 }
 
 /* ---- the screen ---- */
 
 /* The terminal while `top` fills it. Its settings are restored at the end. */
 struct screen {
-	bool live, taken, keys;
+	bool live, keys;
 	int signal_fd;
 	struct termios before;
 };
@@ -132,46 +113,34 @@ static void screen_take(struct screen *screen)
 	/* Switches to the alternate screen and hides the cursor. */
 	fputs("\033[?1049h\033[?25l", stdout);
 	fflush(stdout);
-	screen->taken = true;
 }
 
 static void screen_give_back(struct screen *screen)
 {
-	if (!screen->taken)
-		return;
 	fputs("\033[?25h\033[?1049l", stdout);
 	fflush(stdout);
 	if (screen->keys)
 		tcsetattr(STDIN_FILENO, TCSADRAIN, &screen->before);
-	screen->taken = false;
-}
-
-/* Return: the signal that ends `top`, or 0. */
-static int screen_signals(struct screen *screen)
-{
-	int signo;
-
-	while ((signo = cmd_obey()) < 0) {
-		screen_give_back(screen);
-		cmd_stop();
-		screen_take(screen);
-	}
-	return signo;
 }
 
 /* Sleeps until the time is over, a key is pressed, or a signal comes, such as SIGWINCH.
  * Return: -1 to go on, or the exit status. */
 static int screen_sleep(struct screen *screen, int64_t delay_ms)
 {
-	struct pollfd fds[2] = {{.fd = screen->live ? screen->signal_fd : -1, .events = POLLIN},
+	struct pollfd fds[2] = {{.fd = screen->signal_fd, .events = POLLIN},
 				{.fd = screen->keys ? STDIN_FILENO : -1, .events = POLLIN}};
 	int signo;
 	char key;
 
 	if (poll(fds, 2, (int)delay_ms) <= 0)
 		return -1;
-	if (fds[0].revents != 0 && (signo = screen_signals(screen)) != 0)
-		return EXIT_SIGNAL + signo;
+	while (fds[0].revents != 0 && (signo = cmd_obey()) != 0) {
+		if (signo > 0)
+			return EXIT_SIGNAL + signo;
+		screen_give_back(screen);
+		cmd_stop();
+		screen_take(screen);
+	}
 	if (fds[1].revents != 0 && (read(STDIN_FILENO, &key, 1) <= 0 || key == 'q' || key == 'Q'))
 		return EXIT_DONE;
 	return -1;
@@ -185,11 +154,8 @@ static void show_json(const struct rows *rows, const struct rates *rates)
 	       "\"passed_on_per_s\":%.1f,\"released_per_s\":%.1f,\"top\":[",
 	       rows->seen, rows->used, rows->waiting, rates->per_second[0], rates->per_second[1],
 	       rates->per_second[2]);
-	for (int i = 0; i < rows->n; i++) {
-		if (i > 0)
-			putchar(',');
-		json_info(&rows->info[i]);
-	}
+	for (int i = 0; i < rows->n; i++)
+		json_info(i > 0 ? ",{" : "{", &rows->info[i], "}");
 	puts("]}");
 }
 
@@ -251,7 +217,8 @@ static int watch(const struct cmd_line *line, struct screen *screen)
 		rows.seen = 0;
 		error = redmutex_list(line->rm, NULL, add, &rows);
 		if (error == 0)
-			error = look_at_rates(line->rm, &rates);
+			error = redmutex_stats(line->rm, take_counter, &rates);
+		rates.at_us = redmutex_now_us();
 		if (error < 0 && is_away(line->rm, screen, error)) {
 			error = 0;
 			continue;
@@ -273,21 +240,15 @@ static int watch(const struct cmd_line *line, struct screen *screen)
 int cmd_top(struct cmd_line *line)
 {
 	struct screen screen = {.signal_fd = -1};
-	const bool terminal = isatty(STDOUT_FILENO);
-	sigset_t old;
 	int status;
 
-	if (line->count == 0 && !terminal)
+	if (line->count == 0 && !isatty(STDOUT_FILENO))
 		line->count = 1;
-	screen.live = terminal && !line->json && line->count == 0;
-	if (screen.live) {
-		screen.signal_fd = cmd_signals_block(&old);
-		if (screen.signal_fd < 0) {
-			cmd_complain("signalfd: %s", strerror(errno));
-			return EXIT_OS;
-		}
-		screen_take(&screen);
-	}
+	screen.live = !line->json && line->count == 0;
+	if (!screen.live)
+		return watch(line, &screen);
+	screen.signal_fd = cmd_signals_block(NULL);
+	screen_take(&screen);
 	status = watch(line, &screen);
 	screen_give_back(&screen);
 	return status;

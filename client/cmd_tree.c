@@ -18,7 +18,6 @@
 #include <unistd.h>
 
 enum {
-	NAMED_MAX = 32,	 /* other users' processes already reported */
 	LEFT_MAX = 1024, /* children that are left alone */
 	PAUSE_MIN_MS = 2,
 	PAUSE_MAX_MS = 500,
@@ -34,6 +33,7 @@ bool process_read(pid_t pid, struct process *process)
 	unsigned long long ignored;
 	char path[64], line[1024], *name, *rest;
 	int parent, session, threads;
+	struct stat st;
 	size_t len;
 	char state;
 	FILE *file;
@@ -44,6 +44,7 @@ bool process_read(pid_t pid, struct process *process)
 		return false;
 	len = fread(line, 1, sizeof(line) - 1, file);
 	line[len] = '\0';
+	process->uid = fstat(fileno(file), &st) == 0 ? st.st_uid : (uid_t)-1;
 	fclose(file);
 	/* PID (NAME) STATE PARENT GROUP SESSION ... THREADS 0 START ... IGNORED, see proc(5). NAME
 	 * may hold any byte. */
@@ -99,8 +100,8 @@ static void add_member(pid_t pid, pid_t parent)
 	process = &members[n_members];
 	/* With the option hidepid, /proc does not show the processes of other users. */
 	if (!process_read(pid, process))
-		*process = (struct process){
-			.pid = pid, .parent = parent, .session = getsid(pid), .comm = "a process"};
+		*process = (struct process){pid, parent, .session = getsid(pid), .uid = (uid_t)-1,
+					    .comm = "a process"};
 	n_members += process->session >= 0;
 }
 
@@ -213,26 +214,16 @@ void tree_leave_services(pid_t command)
 			tree_leave(members[i].pid);
 }
 
-/* Reports once that a process of another user can't be killed. */
+/* Reports the first process that may not be signalled. */
 static void name_denied(const struct process *process)
 {
-	static pid_t named[NAMED_MAX];
-	static size_t n_named;
-	const struct passwd *user = NULL;
-	char path[64];
-	struct stat st;
+	static bool told;
+	const struct passwd *user = told ? NULL : getpwuid(process->uid);
 
-	for (size_t i = 0; i < n_named; i++)
-		if (named[i] == process->pid)
-			return;
-	snprintf(path, sizeof(path), "/proc/%d", (int)process->pid);
-	if (n_named == NAMED_MAX || stat(path, &st) < 0)
-		return;
-	user = getpwuid(st.st_uid);
-	if (cmd_tell("redmutex: may not end %s (pid %d) of %s: waiting until it ends by itself\n",
-		     process->comm, (int)process->pid,
-		     user != NULL ? user->pw_name : "another user"))
-		named[n_named++] = process->pid;
+	told = told || cmd_tell("redmutex: may not end %s (pid %d) of %s: waiting until it ends by "
+				"itself\n",
+				process->comm, (int)process->pid,
+				user != NULL ? user->pw_name : "another user");
 }
 
 size_t tree_signal(int signo)

@@ -17,6 +17,7 @@
 
 struct process {
 	pid_t pid, parent, session;
+	uid_t uid;
 	unsigned long long start; /* in clock ticks since boot */
 	bool ended;		  /* but not reaped */
 	bool stopped;

@@ -322,16 +322,10 @@ static void stop_here(void *arg)
 
 int cmd_wait_here(struct cmd_wait *wait)
 {
-	sigset_t old;
-
-	wait->fd = cmd_signals_block(&old);
+	wait->fd = cmd_signals_block(NULL);
 	wait->obey = obey_here;
 	wait->stop = stop_here;
 	wait->group = getpgrp();
-	if (wait->fd < 0) {
-		cmd_complain("signalfd: %s", strerror(errno));
-		return EXIT_OS;
-	}
 	cmd_wait(wait);
 	/* A shell ends its loop when it sees that this process died of the keyboard's signal. */
 	if (wait->signo == SIGINT || wait->signo == SIGQUIT)

@@ -4,9 +4,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <getopt.h>
 #include <limits.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -65,7 +63,7 @@ enum { CONDITION_FAILED = 255 };
 char *cmd_title;
 size_t cmd_title_size;
 
-static void print_commands(FILE *to)
+void cmd_print_commands(FILE *to)
 {
 	fprintf(to, "usage: redmutex [--user | -s SOCKET] COMMAND ...\n\n");
 	for (int i = 0; i < N_COMMANDS; i++)
@@ -109,7 +107,31 @@ static char **copy_arguments(int argc, char **argv)
 }
 
 /* Runs a subcommand. Return: the exit status. */
-static int run(const struct cmd *cmd, int argc, char **argv)
+static int run(struct cmd_line *line)
+{
+	const struct cmd *cmd = line->cmd;
+	int status;
+
+	/*
+	 * With POSIXLY_CORRECT, getopt_long(3) would accept no options behind the name of a mutex.
+	 * `run` accepts none there anyway, and its command inherits the variable.
+	 */
+	if (cmd->run != cmd_run)
+		unsetenv("POSIXLY_CORRECT");
+	if (!cmd_parse(line, &status))
+		return status;
+	status = cmd->prepare != NULL ? cmd->prepare(line) : 0;
+	if (status == 0 && cmd->connection != CMD_CONNECTS)
+		status = cmd_connect(line);
+	if (status == 0)
+		status = cmd->run(line);
+	if (status < 0)
+		status = cmd_failed(line->words[0], status, redmutex_error_text(line->rm));
+	return status;
+}
+
+/* Return: the exit status. */
+static int obey(int argc, char **argv)
 {
 	/* Static: the connection in it is used to the end of the process. */
 	static struct cmd_line line = {
@@ -122,86 +144,22 @@ static int run(const struct cmd *cmd, int argc, char **argv)
 	};
 	int status;
 
-	line.cmd = cmd;
 	line.lock.wait_ms = REDMUTEX_FOREVER;
-	if (cmd_parse(&line, argc, argv, &status)) {
-		status = cmd->prepare != NULL ? cmd->prepare(&line) : 0;
-		if (status == 0 && cmd->connection != CMD_CONNECTS)
-			status = cmd_connect(&line);
-		if (status == 0)
-			status = cmd->run(&line);
-		if (status < 0)
-			status = cmd_failed(line.words[0], status, redmutex_error_text(line.rm));
+	line.words = argv;
+	line.n_words = argc;
+	if (!cmd_parse(&line, &status))
+		return status;
+	if (line.n_words == 0) {
+		cmd_print_commands(stderr);
+		return EXIT_USAGE;
 	}
+	for (int i = 0; i < N_COMMANDS; i++)
+		if (strcmp(line.words[0], commands[i].name) == 0)
+			line.cmd = &commands[i];
+	if (line.cmd == NULL)
+		return cmd_usage(&line, "there is no command %s", line.words[0]);
+	status = run(&line);
 	return line.condition && status > 1 ? CONDITION_FAILED : status;
-}
-
-bool cmd_choose_user(void)
-{
-	if (cmd_socket != NULL)
-		cmd_complain("--user and -s name two daemons: leave one of them out");
-	else
-		setenv("REDMUTEX_SOCKET", "user", 1); /* child processes inherit it */
-	return cmd_socket == NULL;
-}
-
-/* Return: the exit status. */
-static int obey(int argc, char **argv)
-{
-	static const struct option options[] = {
-		{"socket", required_argument, NULL, 's'},
-		{"user", no_argument, NULL, 'u'},
-		{"help", no_argument, NULL, 'h'},
-		{"version", no_argument, NULL, 'V'},
-		{NULL, 0, NULL, 0},
-	};
-	char fault[256];
-	bool is_user = false;
-	int letter;
-
-	opterr = 0;
-	while ((letter = getopt_long(argc, argv, "+:s:hV", options, NULL)) != -1) {
-		switch (letter) {
-		case 's':
-			cmd_socket = optarg;
-			break;
-		case 'u':
-			is_user = true;
-			break;
-		case 'h':
-			print_commands(stdout);
-			return EXIT_DONE;
-		case 'V':
-			return cmd_version();
-		default:
-			cmd_option_fault(letter, argv, fault, sizeof(fault));
-			cmd_complain("%s; try: redmutex --help", fault);
-			return EXIT_USAGE;
-		}
-	}
-	if (is_user && !cmd_choose_user())
-		return EXIT_USAGE;
-	if (cmd_socket != NULL && cmd_socket[0] == '\0') {
-		cmd_complain("-s needs the path of a socket");
-		return EXIT_USAGE;
-	}
-	if (optind == argc) {
-		print_commands(stderr);
-		return EXIT_USAGE;
-	}
-	for (int i = 0; i < N_COMMANDS; i++) {
-		if (strcmp(argv[optind], commands[i].name) != 0)
-			continue;
-		/*
-		 * With POSIXLY_CORRECT, getopt_long(3) would accept no options behind the name of a
-		 * mutex. `run` accepts none there anyway, and its command inherits the variable.
-		 */
-		if (commands[i].run != cmd_run)
-			unsetenv("POSIXLY_CORRECT");
-		return run(&commands[i], argc - optind, argv + optind);
-	}
-	cmd_complain("there is no command %s; try: redmutex --help", argv[optind]);
-	return EXIT_USAGE;
 }
 
 int main(int argc, char **argv)
