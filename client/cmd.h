@@ -39,20 +39,21 @@ struct cmd {
 	cmd_function *prepare;
 	enum {
 		CMD_ASKS,     /* connects, and sends PING first, to see whether the daemon hangs */
-		CMD_WAITS,    /* connects; cmd_wait() finds out whether the daemon answers */
+		CMD_WAITS,    /* connects; cmd_await() finds out whether the daemon hangs */
 		CMD_CONNECTS, /* connects by itself */
 	} connection;
 	int usage_status;  /* the exit status for wrong arguments; 0: EXIT_USAGE */
 	const char *notes; /* printed by --help after the options; may be NULL */
 };
 
-cmd_function cmd_run, cmd_acquire, cmd_release, cmd_exists, cmd_extend, cmd_info, cmd_list,
-	cmd_until_free, cmd_stats, cmd_top, cmd_check, cmd_break, cmd_ping;
-/* release and extend have cmd_prepare_lock(), which gets the lock string */
+cmd_function cmd_run, cmd_acquire, cmd_change_lock, cmd_exists, cmd_info, cmd_list, cmd_until_free,
+	cmd_stats, cmd_top, cmd_check, cmd_break, cmd_ping;
 cmd_function cmd_prepare_run, cmd_prepare_acquire, cmd_prepare_lock;
 
 /* The path after -s; NULL: -s was not given */
 extern const char *cmd_socket;
+/* A line after each error: a refusal of `run` must not look like a failure of its command. */
+extern const char *cmd_outcome;
 
 /* The memory of the arguments: writing there changes the title of the process in ps(1). */
 extern char *cmd_title;
@@ -69,9 +70,10 @@ struct cmd_line {
 	int n_words;
 
 	struct redmutex_acquire_options lock;
+	int64_t begun_us;    /* -w counts from here, for all locks of the command line together */
 	int64_t busy_status; /* the exit status when somebody else holds the lock */
 	int no_wait;	     /* overrides -w, as in flock(1) */
-	int user, detach, verbose, condition, json, ignored;
+	int user, detach, verbose, quiet, condition, json, ignored;
 	int64_t slot, delay_ms, count;
 	char lock_word[256];		  /* release, extend: the lock string */
 	int64_t max_held_ms, max_waiters; /* INT64_MAX: no limit */
@@ -94,15 +96,11 @@ int cmd_usage(const struct cmd_line *line, const char *format, ...)
 	__attribute__((format(printf, 2, 3)));
 /* cmd_print_commands - print the help of the program */
 void cmd_print_commands(FILE *to);
-/*
- * cmd_tell - write a line to standard error, unless that would block
- *
- * The guard of `run` has to end a command in time, whether or not anybody reads from a full pipe.
- * Return: false: nothing was written.
- */
-bool cmd_tell(const char *format, ...) __attribute__((format(printf, 1, 2)));
-/* cmd_complain - write a line to standard error, with control characters made visible */
+/* cmd_complain - write an error to standard error, followed by cmd_outcome */
 void cmd_complain(const char *format, ...) __attribute__((format(printf, 1, 2)));
+/* cmd_tell - write a message there. Return: false: that would block, and the guard of `run` has to
+ * end a command in time. */
+bool cmd_tell(const char *format, ...) __attribute__((format(printf, 1, 2)));
 /* cmd_fatal - print what has failed, with errno, and exit with EXIT_OS */
 void cmd_fatal(const char *what) __attribute__((noreturn));
 
@@ -112,23 +110,14 @@ void cmd_fatal(const char *what) __attribute__((noreturn));
 const char *cmd_socket_path(void);
 /* cmd_is_user - was the user's own daemon asked for, by --user or REDMUTEX_SOCKET=user? */
 bool cmd_is_user(void);
-/*
- * A daemon that has not answered PING after this time is taken to hang: PING waits for no store.
- */
-enum { CMD_ANSWER_MS = 1000 };
 /* cmd_connect - connect as the command needs it, or say why not. Return: 0, or the exit status. */
 int cmd_connect(struct cmd_line *line);
-/* cmd_await_answer - send PING. @text: out, the text of an error. Return: 0 or the error. */
-int cmd_await_answer(redmutex_t *rm, const char **text);
+/* cmd_await_pong - send PING. @text: out, the text of an error. Return: as cmd_await(). */
+int cmd_await_pong(struct cmd_line *line, const char **text);
 /* cmd_reason - the text of an error without the mutex's name, which the library puts first */
 const char *cmd_reason(const char *subject, int error, const char *text);
-/*
- * cmd_failed - print an error
- * @subject: the mutex, or NULL
- * @text: the text of the error; "": redmutex_strerror()
- *
- * Return: the exit status.
- */
+/* cmd_failed - print an error. @subject: the mutex, or NULL. @text: "": redmutex_strerror()
+ * Return: the exit status. */
 int cmd_failed(const char *subject, int error, const char *text);
 
 /* ---- signals ---- */
@@ -150,6 +139,8 @@ int cmd_signals_block(sigset_t *old);
 int cmd_signal_next(void);
 /* cmd_obey - cmd_signal_next() without signals that need no action, such as SIGWINCH */
 int cmd_obey(void);
+/* cmd_stop_signals - fill the set with the signals by which a terminal stops a process */
+void cmd_stop_signals(sigset_t *set);
 /*
  * cmd_stop - let a pending SIGTSTP, SIGTTIN or SIGTTOU stop this process
  *
@@ -160,86 +151,84 @@ void cmd_stop(void);
 /* cmd_die_of - die of a signal, without a core file. Returns in process 1, which can't. */
 void cmd_die_of(int signo);
 
-/* ---- waiting for a lock (run, acquire) ---- */
+/* ---- waiting for an answer or a lock ---- */
 
-/*
- * A wait for a lock. The struct must live as long as the connection is used, since a reply may come
- * late.
- *
- * On a terminal, one line shows who holds the lock, and is erased at the end. Without a terminal,
- * there is only a message if the store or the daemon does not answer.
- */
+/* A request. The struct must live as long as the connection is used: an answer may come late. */
 struct cmd_wait {
 	struct cmd_line *line;
 	const char *name;
-	const char *command; /* `run`: the command, for messages; else NULL */
-	int fd;		     /* obey() is called when it is readable */
-	/* Return: a signal that ends the wait or, negated, that stops this process; or 0. */
-	int (*obey)(void *arg);
-	/* Stops this process. Called after the request was cancelled; returns when the process
-	 * continues.
-	 */
-	void (*stop)(void *arg);
-	void *arg;
+
+	/* For cmd_wait(). */
+	int fd;		       /* obey() is called when it is readable */
+	int (*obey)(void);     /* as cmd_obey(): a signal ends the wait, or stops this process */
+	void (*stop)(void);    /* as cmd_stop(); called after the request was cancelled */
 	const bool *pointless; /* the wait ends when this becomes true; may be NULL */
-	pid_t group;	       /* the line is shown while this process group is in the foreground */
+	pid_t front;	       /* the process that the user has started */
+	bool nested;	       /* wait for a turn under the lock of an outer `run` instead */
 
-	uint64_t id;	  /* of the open request */
-	int64_t begun_us; /* when the first request was sent */
-	int64_t due_us;	  /* if no answer has come by then, the daemon is taken to hang */
-	int64_t ping_us;  /* when to send PING: shortly before due_us */
-
-	struct redmutex_info info; /* the last answer to INFO */
-	int64_t seen_us;	   /* when that answer came; 0: no INFO was answered yet */
-	int64_t look_us;	   /* when to send INFO again */
-	int64_t ahead;		   /* the largest possible number of waiters in front of this one */
-	bool looking;		   /* an INFO is open */
-	bool shown;		   /* the line is on the terminal */
-	bool told;		   /* the message about a missing answer was written */
+	uint64_t id;		     /* of the open request */
+	struct redmutex_info info;   /* the last answer to INFO */
+	struct redmutex_info oldest; /* the same, or the slot that has been held for longest */
+	int64_t begun_us, seen_us;   /* when the wait began, and when `info` came; 0: not yet */
+	int64_t look_us, tell_us; /* when to see to the waiting line, and to write one for a log */
+	bool looking;		  /* an INFO is open */
+	bool shown, told;	  /* a live line is on the terminal; a line has been written */
+	bool troubled;		  /* the last line named a fault of the daemon or its store */
 
 	/* The outcome. */
-	bool done;
-	bool held; /* `lock` is held */
-	struct redmutex_lock lock;
-	int error;	 /* an error of the library */
-	char text[1024]; /* the text of the error */
-	int signo;	 /* the signal that ended the wait, or 0 */
-	bool inside; /* an ancestor of this process holds the lock, so the wait would never end */
+	bool done, held;
+	struct redmutex_lock lock; /* if `held`; for EXTEND, its ttl_ms */
+	int error;		   /* an error of the library */
+	char text[1024];	   /* the text of the error */
+	int signo;		   /* the signal that ended the wait, or 0 */
+	bool inside;		   /* an outer `run` holds the lock: the wait would never end */
 };
 
-/* cmd_wait - acquire the lock, and obey signals meanwhile */
-void cmd_wait(struct cmd_wait *wait);
+/* cmd_on_answer - the callback of a request; its argument is the struct cmd_wait */
+redmutex_done_fn cmd_on_answer;
+/* cmd_sent - note the start of a request. @error: as the library's call has returned it */
+void cmd_sent(struct cmd_wait *wait, int error);
 /*
- * cmd_give_back - release the lock
- * @unused: nothing was done under it, so its mutex need not rest
+ * cmd_await - wait for an answer that is due now: the one rule for a daemon that hangs
  *
- * Return: 0 or an error.
+ * The request is written at once. After a second the user is told.
+ * Return: wait->error; REDMUTEX_ETIMEDOUT after ten seconds, or after one if a signal has come.
  */
-int cmd_give_back(struct cmd_wait *wait, bool unused);
-/* cmd_wait_here - cmd_wait() for a command without a guard: obeys the signals of this process
- *
- * Return: the exit status. With -E 0, it is 0 even if wait->held is false. */
-int cmd_wait_here(struct cmd_wait *wait);
-/* cmd_wait_failed - print why there is no lock, if somebody can read it. Return: the exit status.
- */
+int cmd_await(struct cmd_wait *wait);
+/* cmd_wait - acquire the lock, and obey signals meanwhile. Return: may the caller go on? */
+bool cmd_wait(struct cmd_wait *wait);
+/* cmd_wait_failed - print why not, if somebody wants to read it. Return: the exit status. */
 int cmd_wait_failed(const struct cmd_wait *wait);
-/* cmd_timeout - the timeout for poll(2) until a time; INT64_MAX: never. Return: an hour at most. */
-int cmd_timeout(int64_t until_us);
+/* cmd_wait_here - both, for a command without a guard. With -E 0, 0 does not mean wait->held. */
+int cmd_wait_here(struct cmd_wait *wait);
+/* cmd_give_back - release a lock that was not used, without a rest. Return: 0 or an error. */
+int cmd_give_back(struct cmd_wait *wait);
+
 static inline int64_t least(int64_t a, int64_t b)
 {
 	return a < b ? a : b;
 }
+static inline int64_t after_ms(int64_t ms)
+{
+	return redmutex_now_us() + ms * 1000;
+}
+/* cmd_timeout - the timeout for poll(2) until a time; INT64_MAX: never. Return: an hour at most. */
+int cmd_timeout(int64_t until_us);
 
 /* ---- locks inside each other ---- */
 
 /* cmd_held_around - how many locks of this mutex do ancestors of this process hold?
  * @for_ever: count only those that an ancestor keeps until this process has ended */
 int cmd_held_around(redmutex_t *rm, const struct redmutex_info *info, bool for_ever);
-/* cmd_open_turn - open a file that only the nested calls under the same outer `run` lock, to
- * exclude each other. Return: a descriptor or -1. */
-int cmd_open_turn(const char *name);
+/* cmd_is_nested - is the command to run under an outer lock of the mutex? */
+bool cmd_is_nested(struct cmd_line *line, const char *name);
+/* cmd_take_turn - try to exclude the other calls under that lock, until this process ends */
+bool cmd_take_turn(const struct cmd_line *line, const char *name);
 /* cmd_add_held - add a lock to REDMUTEX_HELD, held by this process */
 void cmd_add_held(const char *name, bool shared);
+/* cmd_outer_item - the item for a mutex in a list that an outer `run` has put into the environment
+ * Return: its beginning; it ends at a comma. NULL: there is none. */
+const char *cmd_outer_item(const char *variable, const char *name);
 
 /* ---- output ---- */
 

@@ -58,6 +58,6 @@ int cmd_acquire(struct cmd_line *line)
 	print(&wait);
 	/* Nobody has got the lock string, so nobody could release the lock. */
 	if (fflush(stdout) != 0 || ferror(stdout))
-		cmd_give_back(&wait, true);
+		cmd_give_back(&wait);
 	return EXIT_DONE;
 }

@@ -80,18 +80,18 @@ int cmd_check(struct cmd_line *line)
 	const char *name = line->words[0], *text;
 	struct redmutex_info info = REDMUTEX_INFO_INIT;
 	struct check check;
-	redmutex_t *rm;
-	int error = redmutex_connect(&rm, cmd_socket, NULL);
+	int error = redmutex_connect(&line->rm, cmd_socket, NULL);
 
 	if (error < 0)
 		return fail(name, error, redmutex_error_text(NULL));
-	line->rm = rm;
-	if ((error = cmd_await_answer(rm, &text)) < 0)
+	if ((error = cmd_await_pong(line, &text)) < 0)
 		return fail(name, error, text);
-	error = redmutex_info(rm, name, &info);
+	error = redmutex_info(line->rm, name, &info);
 	check.held_ms = info.held_ms;
 	check.unknown = info.locked == REDMUTEX_LOCKED && info.held_ms < 0 && info.slots <= 1;
 	if (error == 0 && info.slots > 1)
-		error = redmutex_list(rm, name, take_slot, &check);
-	return error < 0 ? fail(name, error, redmutex_error_text(rm)) : judge(line, &info, &check);
+		error = redmutex_list(line->rm, name, take_slot, &check);
+	if (error < 0)
+		return fail(name, error, redmutex_error_text(line->rm));
+	return judge(line, &info, &check);
 }

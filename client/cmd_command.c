@@ -3,6 +3,7 @@
 #include "config.h"
 
 #include <errno.h>
+#include <stddef.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/wait.h>
@@ -10,45 +11,47 @@
 
 #include "client/cmd_run.h"
 
-/* Adds an item to a list in the environment, or begins the list. */
-static void add_item(const char *variable, bool first, const char *value)
+/* Sets a list with an item for each mutex, or removes the variable if all items are empty.
+ * @offset: of a number in struct cmd_wait; 0: the lock string */
+static void set_list(const struct run_job *job, const char *variable, size_t offset)
 {
-	const char *before = first ? "" : getenv(variable);
-	char *list;
+	char list[RUN_NAMES_MAX * REDMUTEX_LOCK_SIZE + 1], *at = list;
 
-	if (asprintf(&list, "%s%s%s", before, first ? "" : ",", value) < 0)
-		exit(EXIT_OS);
-	setenv(variable, list, 1);
-	free(list);
+	for (const struct cmd_wait *wait = job->locks; wait < job->locks + job->n_names; wait++) {
+		const int64_t number = offset > 0 ? *(const int64_t *)((char *)wait + offset) : 0;
+
+		at += number > 0 ? sprintf(at, "%lld,", (long long)number)
+				 : sprintf(at, "%s,", offset > 0 ? "" : wait->lock.lock);
+	}
+	at[-1] = '\0';
+	if (list[strspn(list, ",")] != '\0')
+		setenv(variable, list, 1);
+	else
+		unsetenv(variable);
 }
 
-/* Adds a number as an item; 0 adds an empty item. */
-static void add_number(const char *variable, bool first, int64_t number)
+void run_set_environment(const struct run_job *job)
 {
-	char value[24] = "";
-
-	if (number > 0)
-		snprintf(value, sizeof(value), "%lld", (long long)number);
-	add_item(variable, first, value);
-}
-
-void run_set_environment(const struct run_job *job, const struct cmd_wait *locks)
-{
-	static const char *const variables[] = {"REDMUTEX_LOCK", "REDMUTEX_FENCE", "REDMUTEX_SLOT"};
+	char names[RUN_NAMES_MAX * REDMUTEX_NAME_SIZE + 1], *at = names;
 
 	for (unsigned i = 0; i < job->n_names; i++) {
-		add_item("REDMUTEX_NAME", i == 0, job->names[i]);
-		add_item("REDMUTEX_LOCK", i == 0, locks[i].lock.lock);
-		add_number("REDMUTEX_FENCE", i == 0, locks[i].lock.fence);
-		add_number("REDMUTEX_SLOT", i == 0, locks[i].lock.slot);
+		const char *slot = cmd_outer_item("REDMUTEX_SLOT", job->names[i]);
+
+		if (job->locks[i].nested && slot != NULL)
+			job->locks[i].lock.slot = atoi(slot);
+		at += sprintf(at, "%s%s", i > 0 ? "," : "", job->names[i]);
 		cmd_add_held(job->names[i], job->line->lock.mode == REDMUTEX_MODE_SHARED);
 	}
-	for (size_t i = 0; i < sizeof(variables) / sizeof(*variables); i++) {
-		const char *list = getenv(variables[i]);
+	setenv("REDMUTEX_NAME", names, 1);
+	set_list(job, "REDMUTEX_LOCK", 0);
+	set_list(job, "REDMUTEX_FENCE", offsetof(struct cmd_wait, lock.fence));
+	set_list(job, "REDMUTEX_SLOT", offsetof(struct cmd_wait, lock.slot));
+}
 
-		if (list != NULL && list[strspn(list, ",")] == '\0') /* only empty items */
-			unsetenv(variables[i]);
-	}
+void run_join_group(const struct run_job *job)
+{
+	if (job->group != 0)
+		setpgid(0, job->group);
 }
 
 /* Prints why a command can't be run. Return: the exit status, as in a shell. */
@@ -74,44 +77,38 @@ pid_t run_start_command(const struct run_job *job, int *status)
 	pid_t pid;
 
 	if (job->line->verbose)
-		cmd_complain("executing %s", job->argv[0]);
+		cmd_tell("executing %s", job->argv[0]);
 	pid = vfork(); /* a tenth of the time of `run` would go into fork(2) */
 	if (pid == 0) {
-		setpgid(0, job->group);
+		run_join_group(job);
 		sigprocmask(SIG_SETMASK, &job->signals, NULL);
 		execvp(job->argv[0], job->argv);
 		error = errno;
 		_exit(EXIT_OS);
 	}
-	if (pid < 0) {
-		cmd_complain("cannot fork: %s", strerror(errno));
-		*status = EXIT_OS;
-		return 0;
-	}
-	if (error == 0)
+	if (pid > 0 && error == 0)
 		return pid;
-	waitpid(pid, NULL, 0);
-	*status = tell_failure(job->argv[0], error);
+	if (pid < 0)
+		cmd_complain("cannot fork: %s", strerror(errno));
+	else
+		waitpid(pid, NULL, 0);
+	*status = pid < 0 ? EXIT_OS : tell_failure(job->argv[0], error);
 	return 0;
 }
 
 int run_without_guard(struct run_job *job)
 {
-	static struct cmd_wait locks[RUN_NAMES_MAX];
-	sigset_t signals;
-	int status;
-
-	sigprocmask(SIG_SETMASK, NULL, &signals);
+	sigprocmask(SIG_SETMASK, NULL, &job->signals);
 	job->line->lock.owner = REDMUTEX_OWNER_PID;
 	job->line->lock.owner_pid = getpid();
 	for (unsigned i = 0; i < job->n_names; i++) {
-		locks[i] = (struct cmd_wait){.line = job->line, .name = job->names[i]};
-		status = cmd_wait_here(&locks[i]);
-		if (!locks[i].held)
+		const int status = cmd_wait_here(&job->locks[i]);
+
+		if (!job->locks[i].held)
 			return status;
 	}
-	run_set_environment(job, locks);
-	sigprocmask(SIG_SETMASK, &signals, NULL);
+	run_set_environment(job);
+	sigprocmask(SIG_SETMASK, &job->signals, NULL);
 	execvp(job->argv[0], job->argv);
 	return tell_failure(job->argv[0], errno);
 }

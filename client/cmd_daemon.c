@@ -18,7 +18,22 @@
 #include "proto/input.h"
 #include "proto/user_socket.h"
 
-const char *cmd_socket;
+enum {
+	SILENCE_MS = 1000, /* until the user is told that the daemon does not answer */
+	GIVE_UP_MS = 10000,
+};
+
+const char *cmd_socket, *cmd_outcome = "";
+
+/* Writes a line to standard error, with control characters made visible. */
+__attribute__((format(printf, 1, 0))) static void put_line(const char *format, va_list args,
+							   const char *end)
+{
+	char text[2048], visible[2 * sizeof(text)];
+
+	vsnprintf(text, sizeof(text), format, args);
+	fprintf(stderr, "redmutex: %s\n%s", text_visible(text, visible, sizeof(visible)), end);
+}
 
 bool cmd_tell(const char *format, ...)
 {
@@ -28,20 +43,18 @@ bool cmd_tell(const char *format, ...)
 	if (poll(&fd, 1, 0) == 0)
 		return false;
 	va_start(args, format);
-	vdprintf(STDERR_FILENO, format, args);
+	put_line(format, args, "");
 	va_end(args);
 	return true;
 }
 
 void cmd_complain(const char *format, ...)
 {
-	char text[2048], visible[2 * sizeof(text)];
 	va_list args;
 
 	va_start(args, format);
-	vsnprintf(text, sizeof(text), format, args);
+	put_line(format, args, cmd_outcome);
 	va_end(args);
-	fprintf(stderr, "redmutex: %s\n", text_visible(text, visible, sizeof(visible)));
 }
 
 void cmd_fatal(const char *what)
@@ -119,36 +132,66 @@ static void explain_denied(const char *path, char *out, size_t size)
 			 group);
 }
 
-/* The answer to the PING of cmd_await_answer(). Static: it may come after a timeout. */
-static struct {
-	bool done;
-	int error;
-	char text[1024];
-} pong;
-
-static void on_pong(redmutex_t *rm, const struct redmutex_result *result, void *arg)
+int cmd_timeout(int64_t until_us)
 {
-	(void)rm;
-	(void)arg;
-	pong.done = true;
-	pong.error = result->error;
-	snprintf(pong.text, sizeof(pong.text), "%s", result->text);
+	const int64_t left_us = until_us - redmutex_now_us();
+
+	if (until_us == INT64_MAX)
+		return -1;
+	return left_us > 0 ? (int)least((left_us + 999) / 1000, 3600000) : 0;
 }
 
-int cmd_await_answer(redmutex_t *rm, const char **text)
+void cmd_on_answer(redmutex_t *rm, const struct redmutex_result *result, void *arg)
 {
-	struct pollfd fd = {.fd = redmutex_fd(rm), .events = POLLIN};
-	const int64_t until_us = redmutex_now_us() + CMD_ANSWER_MS * 1000;
+	struct cmd_wait *wait = arg;
 
-	*text = pong.text;
-	if (redmutex_ping_async(rm, on_pong, NULL, NULL) < 0)
-		return 0; /* the next request reports the error */
+	(void)rm;
+	wait->done = true;
+	wait->error = result->error;
+	snprintf(wait->text, sizeof(wait->text), "%s", result->text);
+	wait->held = result->lock != NULL;
+	wait->lock = wait->held ? *result->lock : (struct redmutex_lock){.ttl_ms = result->ttl_ms};
+}
+
+void cmd_sent(struct cmd_wait *wait, int error)
+{
+	wait->done = error < 0;
+	wait->error = error;
+	snprintf(wait->text, sizeof(wait->text), "%s",
+		 error < 0 ? redmutex_error_text(wait->line->rm) : "");
+}
+
+int cmd_await(struct cmd_wait *wait)
+{
+	redmutex_t *rm = wait->line->rm;
+	struct pollfd fds[2] = {{redmutex_fd(rm), POLLIN, 0}, {.events = POLLIN}};
+	const int64_t tell_us = after_ms(SILENCE_MS), due_us = after_ms(GIVE_UP_MS);
+	bool told = wait->line->quiet;
+
 	redmutex_flush(rm);
-	while (!pong.done && redmutex_now_us() < until_us) {
-		poll(&fd, 1, cmd_timeout(until_us));
+	while (!wait->done && redmutex_now_us() < (wait->signo > 0 ? tell_us : due_us)) {
+		if (!told && redmutex_now_us() >= tell_us) {
+			cmd_tell("redmutexd or its store does not answer; waiting %d s at most",
+				 GIVE_UP_MS / 1000);
+			told = true;
+		}
+		fds[1].fd = wait->obey != NULL && wait->signo == 0 ? wait->fd : -1;
+		poll(fds, 2, cmd_timeout(told && wait->signo <= 0 ? due_us : tell_us));
+		if (fds[1].revents != 0 && (wait->signo = wait->obey()) < 0)
+			break;
 		redmutex_dispatch(rm);
 	}
-	return pong.done ? pong.error : REDMUTEX_ETIMEDOUT;
+	return wait->error = wait->done ? wait->error : REDMUTEX_ETIMEDOUT;
+}
+
+int cmd_await_pong(struct cmd_line *line, const char **text)
+{
+	static struct cmd_wait wait;
+
+	wait.line = line;
+	*text = wait.text;
+	cmd_sent(&wait, redmutex_ping_async(line->rm, cmd_on_answer, &wait, NULL));
+	return cmd_await(&wait);
 }
 
 /* Prints why there is no connection. Return: the exit status. */
@@ -177,13 +220,15 @@ int cmd_connect(struct cmd_line *line)
 	struct redmutex_connect_options options = REDMUTEX_CONNECT_OPTIONS_INIT;
 	int error;
 
+	if (line->cmd->connection == CMD_WAITS)
+		options.timeout_ms = GIVE_UP_MS;
 	/* The user's own daemon may end at any time: the library starts the next one. */
 	if (cmd_is_user())
 		options.reconnect_ms = REDMUTEX_FOREVER;
 	error = redmutex_connect(&line->rm, cmd_socket, &options);
 	if (error < 0)
 		return connect_failed(error, errno);
-	if (line->cmd->connection == CMD_ASKS && (error = cmd_await_answer(line->rm, &text)) < 0)
+	if (line->cmd->connection == CMD_ASKS && (error = cmd_await_pong(line, &text)) < 0)
 		return cmd_failed(NULL, error, text);
 	return 0;
 }

@@ -4,18 +4,14 @@
 
 #include <errno.h>
 #include <poll.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "client/cmd_run.h"
 #include "client/cmd_tree.h"
-
-enum { ANSWER_MS = 1000 }; /* how long to wait for the guard, which may be stopped, too */
 
 struct front {
 	int guard_fd;
@@ -26,16 +22,6 @@ struct front {
 	bool is_leaving; /* the guard goes on in the background */
 	int status;	 /* as from waitpid(2) */
 };
-
-static void take_pending(int signo)
-{
-	static const struct timespec at_once;
-	sigset_t one;
-
-	sigemptyset(&one);
-	sigaddset(&one, signo);
-	sigtimedwait(&one, NULL, &at_once);
-}
 
 static void tell_guard(struct front *front, int signo)
 {
@@ -73,18 +59,20 @@ static void relay_signals(struct front *front)
 	struct pollfd answer = {.fd = front->guard_fd, .events = POLLIN};
 	int signo;
 
-	while ((signo = cmd_signal_next()) > 0) {
+	while ((signo = cmd_signal_next()) > 0)
 		if (signo != SIGCHLD)
 			tell_guard(front, signo);
-	}
-	if (signo < 0) {
+	/* No shell could continue the first group of a session, as that of `ssh -t`. The kernel
+	 * would not stop it, but the guard looks like such a shell. */
+	if (signo < 0 && getsid(0) == getpgrp() && getpgrp() != 0) {
+		kill(0, SIGCONT);
+	} else if (signo < 0) {
 		front->may_stop = false;
 		tell_guard(front, -signo);
-		while (!front->may_stop && poll(&answer, 1, ANSWER_MS) > 0 && hear_guard(front))
+		while (!front->may_stop && poll(&answer, 1, RUN_ANSWER_MS) > 0 && hear_guard(front))
 			continue;
 		cmd_stop();
-		take_pending(SIGCONT);
-		tell_guard(front, SIGCONT);
+		raise(SIGCONT); /* for the guard, also if this process was not stopped */
 	}
 }
 
@@ -104,10 +92,10 @@ static void become_guard(struct run_job *job, int fd)
 	prctl(PR_SET_NAME, RUN_GUARD_NAME);
 	memset(cmd_title, 0, cmd_title_size);
 	snprintf(cmd_title, cmd_title_size, "%s", RUN_GUARD_NAME);
-	setpgid(0, 0);
+	if (job->group != 0)
+		setpgid(0, 0);
 	redmutex_take_over(job->line->rm);
 	run_guard(job, fd);
-	fflush(stderr);
 	_exit(EXIT_DONE);
 }
 
@@ -115,9 +103,9 @@ static void become_guard(struct run_job *job, int fd)
 static int replace_guard(const struct front *front, const struct run_job *job, int status)
 {
 	if (job->line->rest != CMD_AWAIT_REST)
-		tree_leave_services(front->command);
+		tree_leave_services(front->command, TREE_ALL);
 	if (tree_kill())
-		cmd_tell("redmutex: %s was killed: ended the command\n", RUN_GUARD_NAME);
+		cmd_tell("%s was killed: ended the command", RUN_GUARD_NAME);
 	return WIFSIGNALED(status) ? EXIT_SIGNAL + WTERMSIG(status) : EXIT_OS;
 }
 
@@ -140,11 +128,9 @@ int run_front(struct run_job *job)
 	job->front = getpid();
 	job->group = getpgrp();
 	fds[0].fd = cmd_signals_block(&job->signals);
-	if (fds[0].fd < 0 || socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, sockets) < 0 ||
-	    (guard = fork()) < 0) {
-		cmd_complain("cannot start: %s", strerror(errno));
-		return EXIT_OS;
-	}
+	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, sockets) < 0 ||
+	    (guard = fork()) < 0)
+		cmd_fatal("cannot start");
 	if (guard == 0) {
 		close(sockets[1]);
 		become_guard(job, sockets[0]);

@@ -5,9 +5,9 @@
  */
 #include "config.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <glob.h>
 #include <poll.h>
 #include <stdlib.h>
 #include <string.h>
@@ -20,7 +20,6 @@
 
 #include "client/cmd_run.h"
 #include "client/cmd_tree.h"
-#include "client/cmd_witness.h"
 
 enum {
 	/* SIGTERM is sent when this time or a third of the lease is left, whichever is less. */
@@ -29,10 +28,8 @@ enum {
 	SPARE_MS = 100,
 	HUNG_UP_GRACE_MS = 250, /* the grace when the daemon stops: it keeps the lock for 1 s */
 	LINGER_MS = 100,	/* for processes that end by themselves right after the command */
-	REST_MS = 1000,		/* then, between two searches for what the command has left */
-	GROUP_MS = 5,	/* the time in which a signal for a group reaches all its processes */
-	WAITED_MS = 10, /* after a longer wait for a lock, check whether the front is stopped */
-	TURN_MS = 50,	/* between two tries for the turn of a nested call */
+	SEARCH_MS = 500, /* between two searches for services, or for what the command has left */
+	WAITED_MS = 10,	 /* after a longer wait for a lock, check whether the front is stopped */
 	PAUSE_MIN_MS = 2,
 	PAUSE_MAX_MS = 500,
 };
@@ -40,10 +37,8 @@ enum {
 struct guard {
 	struct run_job *job;
 	const struct cmd_line *line;
-	struct cmd_wait *locks; /* one for each name */
-	int front_fd;		/* -1: the front has left, and this process is in the background */
-	int child_fd;		/* a signalfd for SIGCHLD */
-	struct witness witness;
+	int child_fd;  /* a signalfd for SIGCHLD */
+	pid_t witness; /* 0: none runs */
 
 	pid_t command; /* 0: not started */
 	bool ended;    /* the command has ended; what it has started may go on */
@@ -51,41 +46,36 @@ struct guard {
 	int status;    /* of the command, from waitpid(2) */
 
 	bool front_ended;
-	bool lost;	  /* a lock is lost, or about to be */
-	bool pointless;	  /* front_ended or lost: start no command, and end all work */
-	char reason[384]; /* the message about the loss, until it is written */
-	int64_t look_us;  /* when to look at the leases again */
-	int64_t kill_us;  /* when SIGKILL is due; INT64_MAX: it is not */
-	int64_t rest_us;  /* when to look for what the command has left; INT64_MAX: it runs */
-	int pause_ms;	  /* between two SIGKILLs: the tree may have forked since the last one */
-	int group_signo;  /* the last signal that was sent to the whole group */
-	int64_t group_us; /* when group_signo came */
+	bool lost;	   /* a lock is lost, or about to be */
+	bool pointless;	   /* so start no command, and end all work */
+	char reason[384];  /* the message about the loss, until it is written */
+	int64_t look_us;   /* when to look at the leases again */
+	int64_t kill_us;   /* when SIGKILL is due; INT64_MAX: it is not */
+	int64_t search_us; /* when to search for services, or for what the command has left */
+	int pause_ms;	   /* between two SIGKILLs: the tree may have forked since the last one */
+	int group_signo;   /* the last signal that was sent to the whole group */
+	int64_t group_us;  /* when group_signo came */
 };
 
-static int64_t after_ms(int64_t ms)
-{
-	return redmutex_now_us() + ms * 1000;
-}
+static int front_fd; /* -1: the front has left, and this process is in the background */
 
-static void report(const struct guard *guard, int event, int value)
+static void report(int event, int value)
 {
 	const struct run_report report = {event, value};
 
-	send(guard->front_fd, &report, sizeof(report), MSG_NOSIGNAL);
+	send(front_fd, &report, sizeof(report), MSG_NOSIGNAL);
 }
 
 /* ---- the end of a lock ---- */
 
-/* Ends the command and its work. */
-static void end_work(struct guard *guard, int64_t grace_ms)
+/* Decides which processes are services, unless --children makes all of them work, or the work is
+ * being ended. */
+static void leave_services(const struct guard *guard, enum tree_look look)
 {
+	if (look == TREE_ALL && (guard->front_ended || WIFSIGNALED(guard->status)))
+		look = TREE_AFTER_SIGNAL;
 	if (!guard->pointless && guard->line->rest != CMD_AWAIT_REST)
-		tree_leave_services(guard->command);
-	guard->pointless = true;
-	guard->kill_us = least(guard->kill_us, after_ms(grace_ms));
-	guard->pause_ms = PAUSE_MIN_MS;
-	if (guard->command > 0 && !guard->alone)
-		tree_signal(SIGTERM);
+		tree_leave_services(guard->ended ? 0 : guard->command, look);
 }
 
 /* A lock is lost or about to expire: ends the command. What the command has left in the background
@@ -97,17 +87,21 @@ static void lose(struct guard *guard, const char *name, const char *reason, int6
 	if (guard->lost)
 		return;
 	guard->lost = true;
-	if (guard->front_fd < 0)
+	if (front_fd < 0)
 		syslog(LOG_WARNING, "%s: %s; what %s has left in the background goes on", name,
 		       reason, guard->job->argv[0]);
 	if (guard->ended && guard->line->rest != CMD_AWAIT_REST)
 		return;
-	snprintf(guard->reason, sizeof(guard->reason), "redmutex: %s: %s%s\n", name, reason,
+	snprintf(guard->reason, sizeof(guard->reason), "%s: %s%s", name, reason,
 		 ignored ? "; the command goes on without it" : "");
 	if (cmd_tell("%s", guard->reason))
 		guard->reason[0] = '\0';
-	if (!ignored)
-		end_work(guard, grace_ms);
+	if (ignored)
+		return;
+	leave_services(guard, TREE_ALL);
+	guard->pointless = true;
+	guard->kill_us = after_ms(grace_ms);
+	tree_signal(SIGTERM);
 }
 
 static void on_lost(redmutex_t *rm, const struct redmutex_event *event, void *arg)
@@ -139,11 +133,11 @@ static void check_leases(struct guard *guard)
 	if (job->line->ignore_loss)
 		return;
 	for (unsigned i = 0; i < job->n_names && !guard->lost; i++) {
-		const struct redmutex_lock *lock = &guard->locks[i].lock;
+		const struct redmutex_lock *lock = &job->locks[i].lock;
 		const int64_t margin_ms = least(lock->ttl_ms / 3, EXPIRING_MS);
 		int64_t left_ms;
 
-		if (!guard->locks[i].held)
+		if (!job->locks[i].held)
 			continue;
 		if (redmutex_check(job->line->rm, lock->lock, &left_ms) < 0)
 			left_ms = 0;
@@ -160,18 +154,13 @@ static void check_leases(struct guard *guard)
 
 /* ---- signals ---- */
 
-/* Reads the number of a signal from the front. Return: 0: there is none; -1: the front is dead. */
-static int read_signal(struct guard *guard)
+/* Reads the number of a signal from the front. Return: 0: there is none; SIGKILL: it is dead. */
+static int read_signal(void)
 {
 	unsigned char signo;
-	ssize_t n = recv(guard->front_fd, &signo, 1, MSG_DONTWAIT);
+	const ssize_t n = recv(front_fd, &signo, 1, MSG_DONTWAIT);
 
-	if (n > 0)
-		return signo;
-	if (n < 0 && (errno == EAGAIN || errno == EINTR))
-		return 0;
-	guard->front_ended = true;
-	return -1;
+	return n > 0 ? signo : n < 0 && (errno == EAGAIN || errno == EINTR) ? 0 : SIGKILL;
 }
 
 static bool is_stop(int signo)
@@ -180,45 +169,38 @@ static bool is_stop(int signo)
 }
 
 /* The `obey` of struct cmd_wait, for signals that the front relays. */
-static int obey_front(void *arg)
+static int obey_front(void)
 {
-	int signo = read_signal(arg);
+	const int signo = read_signal();
 
-	if (signo < 0)
-		return SIGKILL;
 	if (signo == SIGCONT || signo == SIGURG || signo == SIGWINCH)
 		return 0;
 	return is_stop(signo) ? -signo : signo;
 }
 
-static void await_continued(struct guard *guard)
+/* The `stop` of struct cmd_wait: lets the front stop, and returns when it continues. */
+static void pause_front(void)
 {
-	struct pollfd front = {.fd = guard->front_fd, .events = POLLIN};
+	struct pollfd front = {.fd = front_fd, .events = POLLIN};
 	int signo;
 
+	report(RUN_MAY_STOP, 0);
 	do
 		poll(&front, 1, -1);
-	while ((signo = read_signal(guard)) >= 0 && signo != SIGCONT);
-}
-
-/* The `stop` of struct cmd_wait: lets the front stop, and returns when it continues. */
-static void pause_front(void *arg)
-{
-	report(arg, RUN_MAY_STOP, 0);
-	await_continued(arg);
+	while ((signo = read_signal()) != SIGKILL && signo != SIGCONT);
 }
 
 /* Gives the command a signal of the front once: not if the command's group has got it, too. */
 static void pass_on(struct guard *guard)
 {
-	int signo = read_signal(guard);
-	bool was_for_group;
+	const int signo = read_signal();
 	pid_t group;
 
-	if (signo <= 0)
+	guard->front_ended = signo == SIGKILL;
+	if (signo == 0 || guard->front_ended)
 		return;
 	if (is_stop(signo))
-		report(guard, RUN_MAY_STOP, 0);
+		report(RUN_MAY_STOP, 0);
 	/* What --children waits for may be in another session, and ignore Ctrl-C. */
 	if (guard->ended) {
 		if (guard->line->rest == CMD_AWAIT_REST)
@@ -226,21 +208,28 @@ static void pass_on(struct guard *guard)
 		return;
 	}
 	/* timeout(1) signals `run`, then its group. Only one signal goes to the command. */
-	if (signo == guard->group_signo && redmutex_now_us() < guard->group_us + GROUP_MS * 1000)
+	if (signo == guard->group_signo &&
+	    redmutex_now_us() < guard->group_us + RUN_GROUP_MS * 1000)
 		return;
-	was_for_group = witness_saw(&guard->witness, signo);
-	group = getpgid(guard->command);
-	if (!was_for_group)
+	if (!witness_saw(signo)) {
 		kill(guard->command, signo);
-	else if (group != guard->job->group) /* as that of timeout(1) */
-		kill(-group, signo);
-	if (was_for_group) {
-		guard->group_signo = signo;
-		guard->group_us = redmutex_now_us();
+		return;
 	}
+	group = getpgid(guard->command);
+	if (group > 0 && group != guard->job->group) /* as that of timeout(1) */
+		kill(-group, signo);
+	guard->group_signo = signo;
+	guard->group_us = redmutex_now_us();
 }
 
 /* ---- the command ---- */
+
+static void end_witness(struct guard *guard)
+{
+	if (guard->witness > 0 && kill(guard->witness, SIGKILL) == 0)
+		waitpid(guard->witness, NULL, 0);
+	guard->witness = 0;
+}
 
 static void reap(struct guard *guard)
 {
@@ -251,14 +240,14 @@ static void reap(struct guard *guard)
 	if (read(guard->child_fd, &info, sizeof(info)) < 0)
 		return;
 	while ((pid = waitpid(-1, &status, WNOHANG)) > 0) {
-		if (pid == guard->witness.pid) /* killed with its group */
-			guard->witness.pid = 0;
+		if (pid == guard->witness) /* killed with its group */
+			guard->witness = 0;
 		if (pid != guard->command)
 			continue;
 		guard->ended = true;
 		guard->status = status;
-		guard->rest_us = after_ms(LINGER_MS);
-		witness_end(&guard->witness);
+		guard->search_us = after_ms(LINGER_MS);
+		end_witness(guard);
 	}
 	guard->alone = pid < 0 && errno == ECHILD;
 }
@@ -266,39 +255,30 @@ static void reap(struct guard *guard)
 /* Has everything ended that the locks are for? */
 static bool is_over(struct guard *guard)
 {
-	const bool holds = guard->line->rest == CMD_HOLD_FOR_REST && !guard->pointless;
+	const int rest = guard->pointless ? CMD_AWAIT_REST : (int)guard->line->rest;
 
 	if (!guard->ended)
 		return false;
-	if (guard->alone || (guard->lost && holds) ||
-	    (guard->line->rest == CMD_LEAVE_REST && !guard->pointless))
+	if (guard->alone || rest == CMD_LEAVE_REST || (rest == CMD_HOLD_FOR_REST && guard->lost))
 		return true;
-	if (holds)
-		tree_leave_services(0);
+	leave_services(guard, TREE_ALL);
 	return tree_find(NULL) == 0;
 }
 
-/* Closes what this process has inherited: others wait for the end of a pipe. */
+/* Puts /dev/null in the place of inherited descriptors: others wait for the end of a pipe. */
 static void close_inherited(void)
 {
-	DIR *folder = opendir("/proc/self/fd");
-	const struct dirent *entry;
+	const int null_fd = open("/dev/null", O_RDWR | O_CLOEXEC);
+	glob_t paths = {0};
 
-	while (folder != NULL && (entry = readdir(folder)) != NULL) {
-		const int fd = atoi(entry->d_name);
-		const int flags = fcntl(fd, F_GETFD);
+	glob("/proc/self/fd/*", GLOB_NOSORT, NULL, &paths);
+	for (size_t i = 0; i < paths.gl_pathc; i++) {
+		const int fd = atoi(paths.gl_pathv[i] + strlen("/proc/self/fd/"));
 
-		if (fd > STDERR_FILENO && flags >= 0 && !(flags & FD_CLOEXEC))
-			close(fd);
+		if (fcntl(fd, F_GETFD) == 0) /* this program opens all with FD_CLOEXEC */
+			dup2(null_fd, fd);
 	}
-	if (folder != NULL)
-		closedir(folder);
-	for (int fd = STDIN_FILENO; fd <= STDERR_FILENO; fd++) {
-		const int null_fd = open("/dev/null", O_RDWR | O_CLOEXEC);
-
-		dup2(null_fd, fd);
-		close(null_fd);
-	}
+	globfree(&paths);
 }
 
 /* The command has left work in the background: lets the front end, and keeps the locks. */
@@ -307,17 +287,16 @@ static void go_on(struct guard *guard)
 	const struct process *rest;
 	const size_t n = tree_find(&rest);
 
-	guard->rest_us = after_ms(REST_MS);
-	if (guard->front_fd < 0 || guard->pointless || guard->line->rest != CMD_HOLD_FOR_REST ||
-	    n == 0)
+	if (front_fd < 0 || guard->pointless || guard->line->rest != CMD_HOLD_FOR_REST || n == 0)
 		return;
-	cmd_tell("redmutex: %s stays locked: %s has ended and left %s (pid %d)%s at work; see "
-		 "--children and -o\n",
-		 guard->job->names[0], guard->job->argv[0], rest->comm, (int)rest->pid,
-		 n > 1 ? " and others" : "");
-	report(guard, RUN_GOES_ON, guard->status);
-	close(guard->front_fd);
-	guard->front_fd = -1;
+	if (!guard->line->quiet)
+		cmd_tell("%s stays locked: %s has ended and left %s (pid %d)%s at work; see "
+			 "--children and -o",
+			 guard->job->names[0], guard->job->argv[0], rest->comm, (int)rest->pid,
+			 n > 1 ? " and others" : "");
+	report(RUN_GOES_ON, guard->status);
+	close(front_fd);
+	front_fd = -1;
 	close_inherited();
 	if (chdir("/") < 0)
 		syslog(LOG_WARNING, "/: %s", strerror(errno));
@@ -338,10 +317,10 @@ static void supervise(struct guard *guard)
 
 	while (!guard->front_ended && !is_over(guard)) {
 		const int64_t next_us =
-			least(guard->look_us, least(guard->kill_us, guard->rest_us));
+			least(guard->look_us, least(guard->kill_us, guard->search_us));
 
 		fds[0].fd = redmutex_fd(rm); /* negative once the connection is lost */
-		fds[1].fd = guard->front_fd;
+		fds[1].fd = front_fd;
 		if (poll(fds, 3, cmd_timeout(next_us)) < 0)
 			continue;
 		/* The locks come first: the command must not run without them. */
@@ -355,164 +334,90 @@ static void supervise(struct guard *guard)
 			reap(guard);
 		if (fds[1].revents != 0)
 			pass_on(guard);
-		if (redmutex_now_us() >= guard->rest_us && !is_over(guard))
+		if (redmutex_now_us() < guard->search_us || guard->front_ended)
+			continue;
+		guard->search_us = after_ms(SEARCH_MS);
+		if (!guard->ended)
+			leave_services(guard, TREE_CHILDREN);
+		else if (!is_over(guard))
 			go_on(guard);
 	}
-	witness_end(&guard->witness);
+	end_witness(guard);
 }
 
 /* ---- the locks ---- */
 
-/* Releases all locks. @unused: no command ran, so no mutex has to rest. Return: were all still
- * held?
- */
-static bool release_all(struct guard *guard, bool unused)
+/* Releases all locks. Return: were all still held? */
+static bool release_all(const struct run_job *job)
 {
+	redmutex_t *rm = job->line->rm;
 	bool held = true;
 
-	for (unsigned i = guard->job->n_names; i > 0; i--) {
-		struct cmd_wait *wait = &guard->locks[i - 1];
-
-		if (wait->held && redmutex_check(guard->line->rm, wait->lock.lock, NULL) == 0 &&
-		    cmd_give_back(wait, unused) == REDMUTEX_EUNLOCK_FAIL)
-			held = false;
+	for (struct cmd_wait *wait = job->locks; wait < job->locks + job->n_names; wait++) {
+		wait->done = true;
+		if (wait->held && redmutex_check(rm, wait->lock.lock, NULL) == 0)
+			cmd_sent(wait, redmutex_release_async(rm, wait->name, wait->lock.lock,
+							      cmd_on_answer, wait, NULL));
 	}
+	for (unsigned i = 0; i < job->n_names && cmd_await(&job->locks[i]) != REDMUTEX_ETIMEDOUT;
+	     i++)
+		held = held && job->locks[i].error != REDMUTEX_EUNLOCK_FAIL;
 	return held;
 }
 
-/*
- * --nested: waits until no other nested call under the same outer `run` holds the mutex.
- *
- * Such calls lock a byte of a file that exists as long as the outer guard, so nothing is left to
- * clean up. Return: as acquire().
- */
-static bool take_turn(struct guard *guard, const char *name, int *status)
-{
-	struct pollfd front = {.fd = guard->front_fd, .events = POLLIN};
-	const struct redmutex_acquire_options *options = &guard->line->lock;
-	const int64_t until_us = options->deadline_us != 0 ? options->deadline_us
-				 : options->wait_ms == REDMUTEX_FOREVER
-					 ? INT64_MAX
-					 : after_ms(options->wait_ms);
-	struct flock byte = {.l_type = F_WRLCK, .l_len = 1};
-	const int fd = cmd_open_turn(name);
-	int signo;
-
-	if (options->mode == REDMUTEX_MODE_SHARED || fd < 0)
-		return true;
-	for (const char *c = name; *c != '\0'; c++)
-		byte.l_start = (byte.l_start * 31 + *c) & INT32_MAX;
-	while (fcntl(fd, F_OFD_SETLK, &byte) < 0 && (errno == EAGAIN || errno == EACCES)) {
-		if (redmutex_now_us() >= until_us) {
-			*status = (int)guard->line->busy_status << 8;
-			return false;
-		}
-		poll(&front, 1, TURN_MS);
-		signo = front.revents != 0 ? obey_front(guard) : 0;
-		if (signo < 0) {
-			pause_front(guard);
-		} else if (signo > 0) {
-			*status = signo;
-			return false;
-		}
-	}
-	return true; /* the end of this process closes the file */
-}
-
-/* --nested: has an outer `run` the lock in the same mode? */
-static bool is_nested(const struct guard *guard, const char *name)
-{
-	struct redmutex_info info = REDMUTEX_INFO_INIT;
-
-	return guard->line->nested && redmutex_info(guard->line->rm, name, &info) == 0 &&
-	       (info.mode == REDMUTEX_MODE_SHARED) ==
-		       (guard->line->lock.mode == REDMUTEX_MODE_SHARED) &&
-	       cmd_held_around(guard->line->rm, &info, false) > 0;
-}
-
-/* Return: false: there is no lock; *status is what run_guard() reports. */
+/* Return: false: there is no lock; *status is what the guard reports. */
 static bool acquire(struct guard *guard, struct cmd_wait *wait, int *status)
 {
-	struct process process;
+	struct process front;
 
-	for (;;) {
-		cmd_wait(wait);
-		if (!wait->held || guard->pointless) {
-			*status = wait->signo != 0   ? wait->signo
-				  : guard->pointless ? EXIT_LOST << 8
-						     : cmd_wait_failed(wait) << 8;
-			return false;
-		}
-		if (redmutex_now_us() - wait->begun_us < WAITED_MS * 1000 ||
-		    !process_read(guard->job->front, &process) || !process.stopped)
+	wait->fd = front_fd;
+	wait->obey = obey_front;
+	wait->stop = pause_front;
+	wait->pointless = &guard->pointless;
+	wait->front = guard->job->front;
+	wait->nested = cmd_is_nested(wait->line, wait->name);
+	while (cmd_wait(wait) && !guard->pointless) {
+		if (wait->nested || redmutex_now_us() - wait->begun_us < WAITED_MS * 1000 ||
+		    !process_read(wait->front, &front) || !front.stopped)
 			return true;
-		/* The front is stopped: release the lock for others, and ask again when it
-		 * continues. */
-		cmd_give_back(wait, true);
-		await_continued(guard);
+		/* SIGSTOP is not relayed. Others get the lock until the front continues. */
+		cmd_give_back(wait);
+		pause_front();
 	}
+	*status = guard->pointless ? EXIT_LOST << 8 : cmd_wait_failed(wait) << 8;
+	if (wait->signo != 0)
+		*status = wait->signo;
+	return false;
 }
 
-/* Acquires all locks, one after the other, with one deadline. Return: as acquire(). */
-static bool acquire_all(struct guard *guard, int *status)
-{
-	struct run_job *job = guard->job;
-	const int64_t begun_us = redmutex_now_us();
-
-	for (unsigned i = 0; i < job->n_names; i++) {
-		guard->locks[i] = (struct cmd_wait){
-			.line = job->line,
-			.name = job->names[i],
-			.command = job->argv[0],
-			.fd = guard->front_fd,
-			.obey = obey_front,
-			.stop = pause_front,
-			.arg = guard,
-			.pointless = &guard->pointless,
-			.group = job->group,
-		};
-		if (is_nested(guard, job->names[i]) ? !take_turn(guard, job->names[i], status)
-						    : !acquire(guard, &guard->locks[i], status))
-			return false;
-	}
-	if (job->line->verbose)
-		cmd_complain("getting the lock%s took %.6f seconds", job->n_names > 1 ? "s" : "",
-			     (double)(redmutex_now_us() - begun_us) / 1e6);
-	return true;
-}
-
-/* ---- all of it ---- */
-
-/* Return: false: there is no lock or no command; *status is what run_guard() reports. */
+/* Acquires the locks one after the other, and starts the command. Return: as acquire(). */
 static bool start(struct guard *guard, int *status)
 {
-	int failure;
+	struct run_job *job = guard->job;
 
-	if (!acquire_all(guard, status))
-		return false;
-	*status = EXIT_LOST << 8;
+	for (unsigned i = 0; i < job->n_names; i++)
+		if (!acquire(guard, &job->locks[i], status))
+			return false;
+	if (job->line->verbose)
+		cmd_tell("getting the lock%s took %.6f seconds", job->n_names > 1 ? "s" : "",
+			 (double)(redmutex_now_us() - job->line->begun_us) / 1e6);
+	*status = EXIT_LOST;
 	check_leases(guard);
-	if (guard->pointless)
-		return false;
-	run_set_environment(guard->job, guard->locks);
-	guard->command = run_start_command(guard->job, &failure);
-	*status = failure << 8;
+	run_set_environment(job);
+	if (!guard->pointless)
+		guard->command = run_start_command(job, status);
+	*status <<= 8;
 	return guard->command > 0;
 }
 
-void run_guard(struct run_job *job, int front_fd)
+void run_guard(struct run_job *job, int fd)
 {
-	struct guard guard = {.job = job,
-			      .line = job->line,
-			      .front_fd = front_fd,
-			      .witness = WITNESS_INIT,
-			      .look_us = INT64_MAX,
-			      .kill_us = INT64_MAX,
-			      .rest_us = INT64_MAX,
-			      .pause_ms = PAUSE_MIN_MS};
+	struct guard guard = {
+		.job = job, .line = job->line, .kill_us = INT64_MAX, .pause_ms = PAUSE_MIN_MS};
 	sigset_t child;
-	int status = EXIT_OS << 8;
+	int status;
 
+	front_fd = fd;
 	/* The user's own daemon may end before the command: the next one takes over the lock. */
 	if (cmd_is_user()) {
 		job->line->lock.owner = REDMUTEX_OWNER_PID;
@@ -521,32 +426,30 @@ void run_guard(struct run_job *job, int front_fd)
 	prctl(PR_SET_CHILD_SUBREAPER, 1);
 	sigemptyset(&child);
 	sigaddset(&child, SIGCHLD);
-	guard.child_fd = signalfd(-1, &child, SFD_CLOEXEC);
-	guard.locks = calloc(job->n_names, sizeof(*guard.locks));
-	if (guard.child_fd < 0 || guard.locks == NULL) {
-		cmd_complain("%s", strerror(errno));
-		report(&guard, RUN_ENDED, status);
-		return;
-	}
+	if ((guard.child_fd = signalfd(-1, &child, SFD_CLOEXEC)) < 0)
+		cmd_fatal("signalfd");
 	redmutex_on_lost(job->line->rm, on_lost, &guard);
 	if (!start(&guard, &status)) { /* don't test `status`: with -E 0 it is 0 without a lock */
-		release_all(&guard, true);
-		report(&guard, RUN_ENDED, status);
+		for (struct cmd_wait *wait = job->locks; wait < job->locks + job->n_names; wait++)
+			if (wait->held && redmutex_check(job->line->rm, wait->lock.lock, NULL) == 0)
+				cmd_give_back(wait);
+		report(RUN_ENDED, status);
 		return;
 	}
-	report(&guard, RUN_STARTED, guard.command);
-	witness_start(&guard.witness, job->front, job->group, guard.command);
-	tree_leave(guard.witness.pid);
+	cmd_outcome = "";
+	report(RUN_STARTED, guard.command);
+	guard.witness = witness_start(job, guard.command);
+	tree_leave(guard.witness);
+	guard.search_us = after_ms(SEARCH_MS);
 	supervise(&guard);
 	if (guard.front_ended) {
-		if (!guard.pointless && job->line->rest != CMD_AWAIT_REST)
-			tree_leave_services(guard.command);
+		leave_services(&guard, TREE_ALL);
 		tree_kill();
 		return;
 	}
-	if ((!release_all(&guard, false) && !job->line->ignore_loss) || guard.pointless)
+	if ((!release_all(job) && !job->line->ignore_loss) || guard.pointless)
 		guard.status = EXIT_LOST << 8;
 	if (guard.reason[0] != '\0')
-		fputs(guard.reason, stderr);
-	report(&guard, RUN_ENDED, guard.status);
+		cmd_complain("%s", guard.reason);
+	report(RUN_ENDED, guard.status);
 }

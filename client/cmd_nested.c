@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: MIT */
-/* Locks that an ancestor of this process holds: waiting for one of them would never end. */
+/* Locks that an ancestor of this process holds. */
 #include "config.h"
 
 #include "client/cmd_run.h"
 #include "client/cmd_tree.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
@@ -102,18 +103,57 @@ int cmd_held_around(redmutex_t *rm, const struct redmutex_info *info, bool for_e
 	return count.n;
 }
 
-int cmd_open_turn(const char *name)
+bool cmd_is_nested(struct cmd_line *line, const char *name)
 {
+	struct redmutex_info info = REDMUTEX_INFO_INIT;
+	const bool shared = line->lock.mode == REDMUTEX_MODE_SHARED;
+	const char *text;
+
+	/* Below `--user run build -- make`, the Makefile or a hook may ask for `build` again. */
+	if (!line->nested && !(cmd_is_user() && !line->no_wait && find_run(name, shared) > 0))
+		return false;
+	return cmd_await_pong(line, &text) == 0 && redmutex_info(line->rm, name, &info) == 0 &&
+	       (info.mode == REDMUTEX_MODE_SHARED) == shared &&
+	       cmd_held_around(line->rm, &info, false) > 0;
+}
+
+/* The calls lock a byte of a file that exists as long as the outer guard: nothing is left over. */
+bool cmd_take_turn(const struct cmd_line *line, const char *name)
+{
+	struct flock byte = {.l_type = F_WRLCK, .l_len = 1};
 	struct process process = {.parent = getppid()};
 	pid_t run = find_run(name, false);
 	char path[40];
+	int fd;
 
-	/* Without REDMUTEX_HELD, as behind sudo(8), it is taken to be the nearest one. */
+	/* Without REDMUTEX_HELD, as behind sudo(8), the outer guard is the nearest one. */
 	while (run == 0 && process.parent > 0 && process_read(process.parent, &process))
 		if (strcmp(process.comm, RUN_GUARD_NAME) == 0)
 			run = process.pid;
 	snprintf(path, sizeof(path), "/proc/%d/comm", (int)run);
-	return run > 0 ? open(path, O_RDWR | O_CLOEXEC) : -1;
+	for (const char *c = name; *c != '\0'; c++)
+		byte.l_start = (byte.l_start * 31 + *c) & INT32_MAX;
+	if (line->lock.mode == REDMUTEX_MODE_SHARED || (fd = open(path, O_RDWR | O_CLOEXEC)) < 0 ||
+	    fcntl(fd, F_OFD_SETLK, &byte) == 0 || errno != EAGAIN)
+		return true;
+	close(fd);
+	return false;
+}
+
+const char *cmd_outer_item(const char *variable, const char *name)
+{
+	const char *names = getenv("REDMUTEX_NAME"), *item = getenv(variable);
+
+	while (names != NULL && item != NULL) {
+		const size_t n = strcspn(names, ",");
+
+		if (strlen(name) == n && memcmp(names, name, n) == 0)
+			return item;
+		names = names[n] == ',' ? names + n + 1 : NULL;
+		item = strchr(item, ',');
+		item += item != NULL;
+	}
+	return NULL;
 }
 
 void cmd_add_held(const char *name, bool shared)

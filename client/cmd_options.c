@@ -74,13 +74,14 @@ static const struct option_row {
 	{LOCK, 0, "newest", NOW(lock.newest),
 	 "of the commands that wait with it, keep only the newest"},
 	{LOCK, 0, "note", TEXT(lock.note, "TEXT"), "a text that `info` and `list` show to others"},
-	{WAIT, 0, "verbose", FLAG(verbose, 1), "say how long it took, or why there is no lock"},
+	{WAIT, 0, "verbose", FLAG(verbose, 1), "say at once who holds it, and how long it took"},
+	{WAIT, 0, "quiet", FLAG(quiet, 1), "say nothing about a wait or a mutex that is locked"},
 	{LOCK, 0, "fcntl", FLAG(ignored, 1), NULL}, /* in flock(1), this selects a lock type */
 	{"run", 'c', "command", TEXT(shell_text, "TEXT"), "run TEXT by $SHELL instead of COMMAND"},
 	{"run", 'o', "close", FLAG(rest, CMD_LEAVE_REST),
-	 "leave running what the command leaves in the background"},
+	 "release it although work goes on in the background"},
 	{"run", 0, "children", FLAG(rest, CMD_AWAIT_REST),
-	 "hold the lock until that has ended, too"},
+	 "wait for all that the command starts, also services"},
 	{"run", 0, "on-lost", TEXT(on_lost, "WHAT"),
 	 "when the lock is lost: kill (the default) or ignore"},
 	{"run", 0, "grace", TIME(grace_ms, 0, MS_MAX),
@@ -256,6 +257,7 @@ static int complete(struct cmd_line *line)
 	if (line->user)
 		setenv("REDMUTEX_SOCKET", "user", 1); /* child processes inherit it */
 	cmd_socket = line->socket;
+	line->begun_us = redmutex_now_us();
 	if (line->no_wait)
 		lock->wait_ms = 0;
 	if (lock->note != NULL) /* cut a long note, since the daemon would refuse it */

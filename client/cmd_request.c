@@ -46,30 +46,6 @@ int cmd_break(struct cmd_line *line)
 /* ---- a lock that is named by its string ---- */
 
 /*
- * The lock string that REDMUTEX_LOCK has for a mutex: the lists in REDMUTEX_LOCK and REDMUTEX_NAME
- * have the same order. Return: NULL: there is none.
- */
-static const char *lock_around(const char *name, size_t *len)
-{
-	const char *names = getenv("REDMUTEX_NAME"), *locks = getenv("REDMUTEX_LOCK");
-	const char *lock = locks;
-
-	*len = locks != NULL ? strlen(locks) : 0;
-	while (names != NULL && lock != NULL) {
-		size_t n = strcspn(names, ",");
-
-		if (strlen(name) == n && memcmp(names, name, n) == 0) {
-			*len = strcspn(lock, ",");
-			return lock;
-		}
-		names = names[n] == ',' ? names + n + 1 : NULL;
-		lock = strchr(lock, ',');
-		lock += lock != NULL;
-	}
-	return locks;
-}
-
-/*
  * Gets the lock string that the arguments mean, without white space and quotes around it.
  * Return: 0, or the exit status after an error message.
  */
@@ -78,19 +54,18 @@ int cmd_prepare_lock(struct cmd_line *line)
 	static const char around[] = " \t\r\n\"'";
 	const char *from = line->words[1];
 	char *const word = line->lock_word;
-	size_t len = from != NULL ? strlen(from) : 0, start;
+	size_t len, start;
 
-	if (from == NULL && (from = lock_around(line->words[0], &len)) == NULL)
+	if (from == NULL && (from = cmd_outer_item("REDMUTEX_LOCK", line->words[0])) == NULL &&
+	    (from = getenv("REDMUTEX_LOCK")) == NULL)
 		return cmd_usage(line, "a lock string is needed");
-	if (strcmp(from, "-") == 0) {
-		if (fgets(word, sizeof(line->lock_word), stdin) == NULL)
-			return cmd_usage(line, "there is no lock string in standard input");
-		len = strlen(word);
-	} else if (len >= sizeof(line->lock_word)) {
+	if (strcmp(from, "-") != 0)
+		snprintf(word, sizeof(line->lock_word), "%.*s", (int)strcspn(from, ","), from);
+	else if (fgets(word, sizeof(line->lock_word), stdin) == NULL)
+		return cmd_usage(line, "there is no lock string in standard input");
+	len = strlen(word);
+	if (len == sizeof(line->lock_word) - 1)
 		return cmd_usage(line, "that is no lock string: it is too long");
-	} else {
-		memcpy(word, from, len);
-	}
 	while (len > 0 && strchr(around, word[len - 1]) != NULL)
 		len--;
 	word[len] = '\0';
@@ -99,35 +74,29 @@ int cmd_prepare_lock(struct cmd_line *line)
 	return word[0] != '\0' ? 0 : cmd_usage(line, "the lock string is empty");
 }
 
-/* Return: the error; if that was printed, the exit status. */
-static int lock_failed(const struct cmd_line *line, int error)
+/* Sends RELEASE or EXTEND without a PING before it: a daemon that pauses carries it out later. */
+int cmd_change_lock(struct cmd_line *line)
 {
-	if (error != REDMUTEX_EUNLOCK_FAIL)
-		return error;
-	return cmd_failed(
-		line->words[0], error,
-		is_lock_string(line->lock_word)
-			? "that lock is not held: it is over, or the string is that of "
-			  "another mutex"
-			: "that is no lock string: expected the one that acquire printed");
-}
+	static struct cmd_wait wait;
+	const bool releases = strcmp(line->cmd->name, "release") == 0;
+	const char *name = line->words[0], *lock = line->lock_word, *text = wait.text;
 
-int cmd_release(struct cmd_line *line)
-{
-	const int error = redmutex_release(line->rm, line->words[0], line->lock_word);
-
-	if (error == 0 && line->json)
+	wait.line = line;
+	cmd_sent(&wait,
+		 releases ? redmutex_release_async(line->rm, name, lock, cmd_on_answer, &wait, NULL)
+			  : redmutex_extend_async(line->rm, name, lock, line->lock.ttl_ms,
+						  cmd_on_answer, &wait, NULL));
+	if (cmd_await(&wait) == REDMUTEX_ETIMEDOUT)
+		text = "the daemon does not answer, and carries this out when it goes on";
+	else if (wait.error == REDMUTEX_EUNLOCK_FAIL && is_lock_string(lock))
+		text = "that lock is not held: it is over, or the string is that of another mutex";
+	else if (wait.error == REDMUTEX_EUNLOCK_FAIL)
+		text = "that is no lock string: expected the one that acquire printed";
+	if (wait.error < 0)
+		return cmd_failed(name, wait.error, text);
+	if (line->json && releases)
 		puts("{\"released\":true}");
-	return lock_failed(line, error);
-}
-
-int cmd_extend(struct cmd_line *line)
-{
-	int64_t left_ms;
-	const int error = redmutex_extend(line->rm, line->words[0], line->lock_word,
-					  line->lock.ttl_ms, &left_ms);
-
-	if (error == 0 && line->json)
-		printf("{\"ttl_ms\":%lld}\n", (long long)left_ms);
-	return lock_failed(line, error);
+	else if (line->json)
+		printf("{\"ttl_ms\":%lld}\n", (long long)wait.lock.ttl_ms);
+	return EXIT_DONE;
 }

@@ -131,6 +131,7 @@ int cmd_prepare_run(struct cmd_line *line)
 		cmd_complain("run: the command is empty: is a variable not set?");
 		return EXIT_NOT_FOUND;
 	}
+	cmd_outcome = "redmutex: nothing ran\n";
 	job.line = line;
 	job.argv = words;
 	if (line->shell_text != NULL && (status = shell_command(line->shell_text)) != 0)
@@ -142,5 +143,10 @@ int cmd_prepare_run(struct cmd_line *line)
 
 int cmd_run(struct cmd_line *line)
 {
+	job.locks = calloc(job.n_names, sizeof(*job.locks));
+	if (job.locks == NULL)
+		cmd_fatal("cannot start");
+	for (unsigned i = 0; i < job.n_names; i++)
+		job.locks[i] = (struct cmd_wait){.line = line, .name = job.names[i]};
 	return line->no_fork ? run_without_guard(&job) : run_front(&job);
 }

@@ -14,10 +14,17 @@
  * processes of the command are descendants of the other one. That one kills them and only then
  * closes the connection, so that the daemon releases the locks. The guard has a process group of
  * its own, since whole groups are killed, too.
+ *
+ * Beside the command, in its group, runs the witness. It tells the guard whether a signal of the
+ * front has reached the whole group: a program that is told twice to end often skips its cleanup.
  */
 #include "client/cmd.h"
 
-enum { RUN_NAMES_MAX = 64 };
+enum {
+	RUN_NAMES_MAX = 64,
+	RUN_GROUP_MS = 5,     /* the time in which a signal for a group reaches all its processes */
+	RUN_ANSWER_MS = 1000, /* for an answer of guard or witness, which may be stopped */
+};
 
 /* The guard's name in ps(1). `pkill -9 redmutex` must not kill front and guard together. */
 #define RUN_GUARD_NAME "rmx-guard"
@@ -26,10 +33,12 @@ enum { RUN_NAMES_MAX = 64 };
 struct run_job {
 	struct cmd_line *line;
 	const char *names[RUN_NAMES_MAX]; /* sorted by their bytes */
+	struct cmd_wait *locks;		  /* one for each name */
 	unsigned n_names;
 	char **argv;	  /* the command */
 	sigset_t signals; /* the signal mask of the command: that of this process at its start */
-	pid_t front, group;
+	pid_t front;
+	pid_t group; /* of the front; 0: it is outside of the pid namespace, and can't be joined */
 };
 
 /* What the guard tells the front. */
@@ -43,33 +52,26 @@ struct run_report {
 	int value;
 };
 
-/* run_set_environment - set REDMUTEX_NAME and so on, which are lists with an item for each mutex
- * @locks: in the order of job->names
- */
-void run_set_environment(const struct run_job *job, const struct cmd_wait *locks);
-/*
- * run_start_command - start the command in the front's process group
- * @status: out, after an error message: the exit status
- *
- * Return: its pid; 0: it could not be started.
+/* run_set_environment - set REDMUTEX_NAME and so on, which are lists with an item for each mutex */
+void run_set_environment(const struct run_job *job);
+/* run_join_group - move this child of the guard into the front's process group */
+void run_join_group(const struct run_job *job);
+/* run_start_command - Return: its pid; 0: it could not be started, and *status is the exit status
  */
 pid_t run_start_command(const struct run_job *job, int *status);
-/*
- * run_without_guard - -F: acquire the locks for this process, and become the command
- *
- * The daemon releases the locks when the process ends. Nobody ends the command if a lock is lost.
- * Return: the exit status, if there is no lock or no command.
- */
+/* run_without_guard - -F: acquire the locks for this process, and become the command
+ * Return: the exit status, if there is no lock or no command. */
 int run_without_guard(struct run_job *job);
 /* run_front - start the guard, and become the front. Return: the exit status. */
 int run_front(struct run_job *job);
-/*
- * run_guard - acquire, run the command, release
- * @front_fd: a socket, on which the front sends the numbers of its signals, and the guard reports;
- * EOF: the front is dead
- *
- * The connection is still open afterwards.
- */
-void run_guard(struct run_job *job, int front_fd);
+/* run_guard - acquire, run the command, release
+ * @fd: a socket, on which the front sends the numbers of its signals, and the guard reports */
+void run_guard(struct run_job *job, int fd);
+
+/* witness_start - start the witness, which also kills the command if front and guard are killed
+ * Return: its pid, or -1. */
+pid_t witness_start(const struct run_job *job, pid_t command);
+/* witness_saw - did this signal of the front reach the whole group? */
+bool witness_saw(int signo);
 
 #endif

@@ -65,13 +65,18 @@ int cmd_obey(void)
 	return signo;
 }
 
+void cmd_stop_signals(sigset_t *set)
+{
+	sigemptyset(set);
+	for (int i = 0; i < N_STOPS; i++)
+		sigaddset(set, stops[i]);
+}
+
 void cmd_stop(void)
 {
 	sigset_t set, old;
 
-	sigemptyset(&set);
-	for (int i = 0; i < N_STOPS; i++)
-		sigaddset(&set, stops[i]);
+	cmd_stop_signals(&set);
 	sigprocmask(SIG_UNBLOCK, &set, &old);
 	sigprocmask(SIG_SETMASK, &old, NULL);
 }

@@ -19,7 +19,7 @@
 
 enum {
 	LEFT_MAX = 1024, /* children that are left alone */
-	PAUSE_MIN_MS = 2,
+	DETACH_MS = 500, /* most services have detached themselves after this time */
 	PAUSE_MAX_MS = 500,
 };
 
@@ -142,12 +142,11 @@ static void search_children(pid_t pid)
 	globfree(&paths);
 }
 
-/* Finds all descendants, also those that have ended. */
-static void search(void)
+/* Finds the children, or all descendants; also those that have ended. */
+static void search(bool deep)
 {
 	void (*add)(pid_t pid) =
 		access("/proc/thread-self/children", F_OK) == 0 ? add_children : search_children;
-
 	size_t n = 0;
 
 	for (size_t i = 0; i < n_left; i++)
@@ -159,7 +158,7 @@ static void search(void)
 		/* If a process has ended since, its children are now those of this process. */
 		if (i == n_members)
 			add(getpid());
-		if (i == n_members)
+		if (i == n_members || !deep)
 			break;
 		add(members[i].pid);
 	}
@@ -169,7 +168,7 @@ size_t tree_find(const struct process **processes)
 {
 	size_t n = 0;
 
-	search();
+	search(true);
 	for (size_t i = 0; i < n_members; i++)
 		if (!members[i].ended)
 			members[n++] = members[i];
@@ -180,7 +179,7 @@ size_t tree_find(const struct process **processes)
 
 void tree_leave(pid_t pid)
 {
-	if (n_left < LEFT_MAX)
+	if (pid > 0 && n_left < LEFT_MAX)
 		left[n_left++] = pid;
 }
 
@@ -189,7 +188,7 @@ void tree_leave_children(void)
 	/* Usually this process has no children yet, and /proc need not be searched. */
 	if (waitpid(-1, NULL, WNOHANG) < 0 && errno == ECHILD)
 		return;
-	search();
+	search(true);
 	for (size_t i = 0; i < n_members; i++)
 		tree_leave(members[i].pid);
 }
@@ -206,12 +205,18 @@ static bool is_service(const struct process *process)
 		(process->ignores_hangup && !parent.ignores_hangup));
 }
 
-void tree_leave_services(pid_t command)
+void tree_leave_services(pid_t command, enum tree_look look)
 {
-	search();
-	for (size_t i = 0; i < n_members; i++)
-		if (members[i].pid != command && is_service(&members[i]))
-			tree_leave(members[i].pid);
+	static int64_t settled; /* in clock ticks: older services have been found */
+
+	if (look == TREE_CHILDREN)
+		settled = (redmutex_now_us() / 1000 - DETACH_MS) * sysconf(_SC_CLK_TCK) / 1000;
+	search(look != TREE_CHILDREN);
+	for (const struct process *process = members; process < members + n_members; process++)
+		if (process->pid != command && is_service(process) &&
+		    (look != TREE_AFTER_SIGNAL || process->parent != getpid() ||
+		     (int64_t)process->start >= settled))
+			tree_leave(process->pid);
 }
 
 /* Reports the first process that may not be signalled. */
@@ -220,8 +225,7 @@ static void name_denied(const struct process *process)
 	static bool told;
 	const struct passwd *user = told ? NULL : getpwuid(process->uid);
 
-	told = told || cmd_tell("redmutex: may not end %s (pid %d) of %s: waiting until it ends by "
-				"itself\n",
+	told = told || cmd_tell("may not end %s (pid %d) of %s: waiting until it ends by itself",
 				process->comm, (int)process->pid,
 				user != NULL ? user->pw_name : "another user");
 }
@@ -243,17 +247,11 @@ size_t tree_signal(int signo)
 
 bool tree_kill(void)
 {
-	int pause_ms = PAUSE_MIN_MS;
-	bool any = false;
+	int pause_ms = 1;
 
-	while (tree_signal(SIGKILL) > 0) {
-		any = true;
-		while (waitpid(-1, NULL, WNOHANG) > 0)
-			continue;
+	for (; tree_signal(SIGKILL) > 0; pause_ms = (int)least(pause_ms * 2L, PAUSE_MAX_MS))
 		poll(NULL, 0, pause_ms);
-		pause_ms = pause_ms < PAUSE_MAX_MS ? pause_ms * 2 : PAUSE_MAX_MS;
-	}
 	while (waitpid(-1, NULL, WNOHANG) > 0)
 		continue;
-	return any;
+	return pause_ms > 1;
 }

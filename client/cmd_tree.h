@@ -25,6 +25,14 @@ struct process {
 	char comm[64];
 };
 
+enum tree_look {
+	TREE_ALL,
+	TREE_CHILDREN, /* cheap, and to be repeated while the command runs */
+	/* A signal from outside has made orphans. A process that had a parent for some time at the
+	 * last TREE_CHILDREN is one of them, and no service. */
+	TREE_AFTER_SIGNAL,
+};
+
 /* process_read - read /proc/PID/stat. Return: false: it can't be read. */
 bool process_read(pid_t pid, struct process *process);
 /* process_is_ancestor - is it this process, its parent, or further up? */
@@ -40,7 +48,7 @@ void tree_leave_children(void);
  *
  * Call this before the first signal: the end of a parent makes its children look like services.
  */
-void tree_leave_services(pid_t command);
+void tree_leave_services(pid_t command, enum tree_look look);
 /*
  * tree_find - the living descendants of this process, parents before their children
  * @processes: out: borrowed until the next call; NULL: not asked for

@@ -1,34 +1,29 @@
 /* SPDX-License-Identifier: MIT */
-/* Waiting for a lock, as run and acquire do. */
+/* Waiting for a lock, as run and acquire do, and what a person or a log is told meanwhile. */
 #include "config.h"
 
 #include "client/cmd.h"
 
-#include <errno.h>
 #include <poll.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 enum {
-	LOOK_MS = 50,	/* until the first INFO about who holds the lock */
-	SHOW_MS = 1000, /* between two updates of the line */
-	/* If another host has the lock, INFO costs the store a command: send one for 5 updates. */
-	SHOW_ELSEWHERE = 5,
-	UNSEEN_MS = 5000, /* between the first two INFOs when no line is shown */
-	UNSEEN_LATER_MS = 60000,
-	PING_MS = 100, /* after the end of the wait: send PING if no answer has come */
-	/* After the end of the wait: if no answer has come, the daemon is taken to hang. */
-	ANSWER_MS = CMD_ANSWER_MS,
-	STORE_MS = 30000, /* more time for a daemon that answers PING: it waits for its store */
-	CANCEL_MS = 5000,
+	LOOK_MS = 50,	/* until the first INFO, and between two tries for a nested call's turn */
+	SHOW_MS = 1000, /* between two updates of the live line */
+	ELSEWHERE_MS = 5000,   /* between two INFOs for it if they cost the store a command */
+	TELL_FIRST_MS = 10000, /* until the first line for a log */
+	TELL_MS = 30000,       /* between two such lines */
 };
 
-/* ---- the line on the terminal ---- */
+/* ---- the waiting line ---- */
 
-static bool is_shown(const struct cmd_wait *wait)
+/* Is one line rewritten in place? Not below make(1) or a script: other jobs write there, too. */
+static bool is_live(const struct cmd_wait *wait)
 {
-	return is_screen(STDERR_FILENO) && tcgetpgrp(STDERR_FILENO) == wait->group;
+	return !wait->line->quiet && is_screen(STDERR_FILENO) &&
+	       tcgetpgrp(STDERR_FILENO) == wait->front;
 }
 
 static void erase(struct cmd_wait *wait)
@@ -38,38 +33,70 @@ static void erase(struct cmd_wait *wait)
 	wait->shown = false;
 }
 
-static void show(struct cmd_wait *wait)
+/* Writes the waiting line. @state: NULL: who holds the lock. @columns: 0: no limit */
+static void describe(const struct cmd_wait *wait, const char *state, int columns, char *out,
+		     size_t size)
 {
-	struct redmutex_info info = wait->info;
-	char name[REDMUTEX_NAME_SIZE], head[256], holder[512], tail[64], text[1024];
-	const int64_t now_us = redmutex_now_us();
-	int columns = screen_width(STDERR_FILENO), n;
+	struct redmutex_info info = wait->oldest;
+	char name[REDMUTEX_NAME_SIZE], holder[512], waited[32];
+	int n;
 
-	/* Leave the last column empty: after writing to it, some terminals begin a new line. */
-	columns = (columns > 1 ? columns : 80) - 1;
-	/* Cuts long names, to fit the holder in. */
 	snprintf(name, sizeof(name), "%s", wait->name);
-	name_fit(name, columns / 3);
-	n = snprintf(head, sizeof(head), "waiting for %s", name);
-	if (info.waiters > wait->ahead)
-		n += snprintf(head + n, sizeof(head) - (size_t)n, ", place %lld of %lld",
-			      (long long)wait->ahead + 1, (long long)info.waiters);
-	n += snprintf(tail, sizeof(tail), "; waiting ");
-	time_text((now_us - wait->begun_us) / 1000, tail + strlen(tail), 32);
+	if (columns > 0)
+		name_fit(name, columns / 3);
+	n = snprintf(out, size, "waiting for %s", name);
+	if (wait->info.place > 0)
+		n += snprintf(out + n, size - (size_t)n, ", place %lld of %lld",
+			      (long long)wait->info.place, (long long)wait->info.waiters);
+	n += snprintf(out + n, size - (size_t)n,
+		      state == NULL && info.slot > 0 ? ": %lld slots, one " : ": ",
+		      (long long)wait->info.slots);
 	if (info.held_ms >= 0)
-		info.held_ms += (now_us - wait->seen_us) / 1000;
-	info_holder(&info, columns > n + 8 ? columns - n - 8 : 1, holder, sizeof(holder));
-	snprintf(text, sizeof(text), "%s: %s%s", head, wait->looking ? "no answer" : holder, tail);
-	fprintf(stderr, "\r%.*s\033[K", (int)columns_cut(text, columns, 2), text);
-	wait->shown = true;
+		info.held_ms += (redmutex_now_us() - wait->seen_us) / 1000;
+	info_holder(&info,
+		    columns == 0       ? 0
+		    : columns > n + 16 ? columns - n - 16
+				       : 1,
+		    holder, sizeof(holder));
+	time_text((redmutex_now_us() - wait->begun_us) / 1000, waited, sizeof(waited));
+	snprintf(out + n, size - (size_t)n, "%s; waiting %s", state != NULL ? state : holder,
+		 waited);
 }
 
-/* Says once that there is no answer, when no line is shown. */
-static void tell_silence(struct cmd_wait *wait, const char *who)
+/* Updates the live line, or writes a line if one is due. @trouble: is told at once; may be NULL */
+static void show(struct cmd_wait *wait, const char *trouble)
 {
-	if (!wait->told)
-		wait->told = cmd_tell("redmutex: %s: %s does not answer; waiting until it does\n",
-				      wait->name, who);
+	const char *state = wait->nested ? "another call inside the same lock runs" : trouble;
+	const int width = screen_width(STDERR_FILENO);
+	/* Leave the last column empty: after writing to it, some terminals begin a new line. */
+	const int columns = (width > 1 ? width : 80) - 1;
+	char text[1024];
+
+	if (is_live(wait)) {
+		describe(wait, state, columns, text, sizeof(text));
+		fprintf(stderr, "\r%.*s\033[K", (int)columns_cut(text, columns, 2), text);
+		wait->shown = true;
+	} else if (redmutex_now_us() >= wait->tell_us || (trouble != NULL && !wait->troubled)) {
+		describe(wait, state, 0, text, sizeof(text));
+		wait->told = !wait->line->quiet && cmd_tell("%s", text);
+		wait->tell_us = after_ms(TELL_MS);
+	}
+	wait->troubled = trouble != NULL;
+}
+
+static const char *trouble_of(const struct redmutex_info *info)
+{
+	return info->locked == REDMUTEX_LOCKED_UNKNOWN ? "its store does not answer"
+						       : store_trouble(info);
+}
+
+static void take_slot(redmutex_t *rm, const struct redmutex_info *info, void *arg)
+{
+	struct redmutex_info *oldest = arg;
+
+	(void)rm;
+	if (info->slot > 0 && info->held_ms > oldest->held_ms)
+		*oldest = *info;
 }
 
 static void on_look(redmutex_t *rm, const struct redmutex_result *result, void *arg)
@@ -78,261 +105,158 @@ static void on_look(redmutex_t *rm, const struct redmutex_result *result, void *
 	const struct redmutex_info *info = result->info;
 	const bool first = wait->seen_us == 0;
 	const bool shares = wait->line->lock.mode == REDMUTEX_MODE_SHARED;
-	bool check_ancestors = shares; /* exclusive requests: only at the first INFO */
 
 	wait->looking = false;
 	if (wait->done || info == NULL)
 		return;
-	/* A new fence means a new holder, so the queue has moved by one at least. */
-	if (first || wait->ahead >= info->waiters)
-		wait->ahead = info->waiters > 0 ? info->waiters - 1 : 0;
-	else if (info->fence != wait->info.fence && wait->ahead > 0)
-		wait->ahead--;
-	wait->info = *info;
+	wait->info = wait->oldest = *info;
 	wait->seen_us = redmutex_now_us();
-	/*
-	 * A wait for a lock that an ancestor of this process holds would never end. But a shared
-	 * lock is soon granted beside another one, unless a writer waits. So if no one else waits,
-	 * this function gives up only after a second INFO.
-	 */
-	if (first)
-		check_ancestors =
-			!(shares && info->mode == REDMUTEX_MODE_SHARED && info->waiters <= 1);
-	if (check_ancestors &&
-	    cmd_held_around(rm, info, true) >= (info->slots > 1 ? info->slots : 1))
-		wait->inside = true;
-	else if (is_shown(wait))
-		show(wait);
-	else if (info->locked == REDMUTEX_LOCKED_UNKNOWN)
-		tell_silence(wait, "its store");
+	/* A shared lock is soon granted beside an outer one, unless a writer waits. */
+	if (first ? !shares || info->mode != REDMUTEX_MODE_SHARED || info->waiters > 1 : shares)
+		wait->inside =
+			cmd_held_around(rm, info, true) >= (info->slots > 1 ? info->slots : 1);
+	if (info->slots > 1)
+		redmutex_list(rm, wait->name, take_slot, &wait->oldest);
+	if (!wait->inside && !wait->done)
+		show(wait, trouble_of(info));
 }
 
-/* Sends INFO, or updates the line from the last answer. */
+/* Sends INFO if a line needs it, or else updates the live line from the last answer. */
 static void look(struct cmd_wait *wait)
 {
-	const bool shown = is_shown(wait), here = wait->info.holder == REDMUTEX_HOLDER_HERE;
 	const int64_t now_us = redmutex_now_us();
+	const bool stale = wait->info.holder == REDMUTEX_HOLDER_HERE ||
+			   now_us - wait->seen_us >= ELSEWHERE_MS * INT64_C(1000);
 
-	if (wait->looking && !shown)
-		tell_silence(wait, "redmutexd or its store");
-	wait->look_us = now_us + INT64_C(1000) * (shown		       ? SHOW_MS
-						  : wait->seen_us == 0 ? UNSEEN_MS
-								       : UNSEEN_LATER_MS);
-	if (!wait->looking &&
-	    (here || !shown || now_us - wait->seen_us >= SHOW_ELSEWHERE * SHOW_MS * 1000LL))
+	wait->look_us = after_ms(SHOW_MS);
+	if (wait->looking)
+		show(wait, "redmutexd or its store does not answer");
+	else if (!wait->nested &&
+		 (wait->seen_us == 0 || (is_live(wait) ? stale : now_us >= wait->tell_us)))
 		wait->looking =
 			redmutex_info_async(wait->line->rm, wait->name, on_look, wait, NULL) == 0;
-	else if (shown)
-		show(wait);
+	else if (wait->nested || isatty(STDERR_FILENO))
+		show(wait, trouble_of(&wait->info));
+	else
+		wait->look_us = wait->tell_us;
 }
 
 /* ---- the request ---- */
 
-static void on_acquired(redmutex_t *rm, const struct redmutex_result *result, void *arg)
+/* Return: when the wait for the lock is over; INT64_MAX: never. */
+static int64_t deadline_of(const struct cmd_wait *wait)
 {
-	struct cmd_wait *wait = arg;
+	const int64_t wait_ms = wait->line->lock.wait_ms;
 
-	(void)rm;
-	wait->done = true;
-	wait->error = result->error;
-	snprintf(wait->text, sizeof(wait->text), "%s", result->text);
-	wait->held = result->lock != NULL;
-	if (wait->held)
-		wait->lock = *result->lock;
-}
-
-static int64_t wait_ms(const struct redmutex_acquire_options *options, int64_t now_us)
-{
-	if (options->deadline_us == 0)
-		return options->wait_ms;
-	return options->deadline_us > now_us ? (options->deadline_us - now_us + 999) / 1000 : 0;
+	return wait_ms == REDMUTEX_FOREVER ? INT64_MAX : wait->line->begun_us + wait_ms * 1000;
 }
 
 static void ask(struct cmd_wait *wait)
 {
-	struct redmutex_acquire_options *options = &wait->line->lock;
-	const int64_t now_us = redmutex_now_us();
+	struct redmutex_acquire_options options = wait->line->lock;
+	const bool watched = tcgetpgrp(STDERR_FILENO) == getpgid(wait->front);
+	const int64_t left_us = deadline_of(wait) - redmutex_now_us();
 
-	wait->done = false;
-	wait->text[0] = '\0';
+	if (options.wait_ms > 0)
+		options.wait_ms = left_us > 0 ? (left_us + 999) / 1000 : 0;
+	cmd_sent(wait, 0);
 	wait->seen_us = 0;
-	wait->look_us = options->wait_ms != 0 || options->deadline_us != 0 ? now_us + LOOK_MS * 1000
-									   : INT64_MAX;
-	wait->due_us = options->wait_ms == REDMUTEX_FOREVER
-			       ? INT64_MAX
-			       : (options->deadline_us != 0 ? options->deadline_us : now_us) +
-					 ANSWER_MS * 1000;
-	wait->ping_us =
-		wait->due_us == INT64_MAX ? INT64_MAX : wait->due_us - (ANSWER_MS - PING_MS) * 1000;
+	wait->look_us = options.wait_ms != 0 ? after_ms(LOOK_MS) : INT64_MAX;
+	wait->tell_us = after_ms(wait->line->verbose ? 0 : watched ? SHOW_MS : TELL_FIRST_MS);
 	if (wait->line->cmd->run == cmd_until_free)
-		wait->error =
-			redmutex_wait_async(wait->line->rm, wait->name, wait_ms(options, now_us),
-					    on_acquired, wait, &wait->id);
-	else
-		wait->error = redmutex_acquire_async(wait->line->rm, wait->name, options,
-						     on_acquired, wait, &wait->id);
-	if (wait->error == 0)
-		return;
-	wait->done = true;
-	snprintf(wait->text, sizeof(wait->text), "%s", redmutex_error_text(wait->line->rm));
+		cmd_sent(wait, redmutex_wait_async(wait->line->rm, wait->name, options.wait_ms,
+						   cmd_on_answer, wait, &wait->id));
+	else if (!wait->nested)
+		cmd_sent(wait, redmutex_acquire_async(wait->line->rm, wait->name, &options,
+						      cmd_on_answer, wait, &wait->id));
 }
 
-int cmd_give_back(struct cmd_wait *wait, bool unused)
+int cmd_give_back(struct cmd_wait *wait)
 {
 	struct redmutex_release_options options = REDMUTEX_RELEASE_OPTIONS_INIT;
 
-	options.no_rest = unused;
+	options.no_rest = true;
 	wait->held = false;
 	return redmutex_release_with(wait->line->rm, wait->name, wait->lock.lock, &options);
 }
 
-/* Cancels the request, and releases the lock if it was granted before. Return: false: the daemon
- * hangs. */
-static bool give_up(struct cmd_wait *wait)
+/* Cancels the request, and releases the lock if it was granted before. */
+static void give_up(struct cmd_wait *wait)
 {
-	redmutex_t *rm = wait->line->rm;
-	int64_t until_us = redmutex_now_us() + CANCEL_MS * INT64_C(1000);
-	struct pollfd poll_fd = {.fd = redmutex_fd(rm), .events = POLLIN};
-
-	if (redmutex_cancel(rm, wait->id) < 0)
-		return wait->done;
-	while (!wait->done && redmutex_dispatch(rm) == 0 && !wait->done &&
-	       redmutex_now_us() < until_us)
-		poll(&poll_fd, 1, CANCEL_MS);
-	if (wait->held)
-		cmd_give_back(wait, true);
-	return wait->done;
-}
-
-/* The daemon does not hang. It waits for its store, so the request gets more time. */
-static void on_pong(redmutex_t *rm, const struct redmutex_result *result, void *arg)
-{
-	struct cmd_wait *wait = arg;
-
-	(void)rm;
-	if (result->error == 0)
-		wait->due_us += STORE_MS * INT64_C(1000);
-}
-
-/* Sends INFO and PING when they are due. Return: false: the daemon hangs. */
-static bool keep_time(struct cmd_wait *wait)
-{
-	const int64_t now_us = redmutex_now_us();
-
-	if (now_us >= wait->due_us)
-		return false;
-	if (now_us >= wait->look_us)
-		look(wait);
-	if (now_us >= wait->ping_us &&
-	    redmutex_ping_async(wait->line->rm, on_pong, wait, NULL) == 0)
-		wait->ping_us = INT64_MAX;
-	return true;
-}
-
-int cmd_timeout(int64_t until_us)
-{
-	const int64_t left_us = until_us - redmutex_now_us();
-
-	if (until_us == INT64_MAX)
-		return -1;
-	return left_us > 0 ? (int)least((left_us + 999) / 1000, 3600000) : 0;
-}
-
-/*
- * Waits for the answer. Return: 0; or a signal, for which the request was cancelled: positive, it
- * ends the wait; negative, it stops this process.
- */
-static int await_outcome(struct cmd_wait *wait)
-{
-	redmutex_t *rm = wait->line->rm;
-	struct pollfd fds[2] = {
-		{.fd = redmutex_fd(rm), .events = POLLIN},
-		{.fd = wait->fd, .events = POLLIN},
-	};
-
-	redmutex_flush(rm);
-	while (!wait->done) {
-		const int64_t next_us = least(wait->look_us, least(wait->ping_us, wait->due_us));
-
-		if (poll(fds, 2, cmd_timeout(next_us)) < 0)
-			continue;
-		if (fds[1].revents != 0) {
-			int signo = wait->obey(wait->arg);
-
-			if (signo != 0) {
-				if (!give_up(wait) && signo < 0)
-					wait->error = REDMUTEX_ETIMEDOUT;
-				return signo;
-			}
-		}
-		redmutex_dispatch(rm);
-		if (wait->done)
-			break;
-		if (wait->inside || (wait->pointless != NULL && *wait->pointless)) {
-			give_up(wait);
-			break;
-		}
-		if (!keep_time(wait)) {
-			/* The daemon may still grant the lock later. CANCEL prevents that, or the
-			 * end of the connection releases the lock. */
-			redmutex_cancel(rm, wait->id);
-			redmutex_flush(rm);
-			wait->error = REDMUTEX_ETIMEDOUT;
-			break;
-		}
-	}
-	return 0;
-}
-
-void cmd_wait(struct cmd_wait *wait)
-{
-	struct redmutex_acquire_options *options = &wait->line->lock;
-
-	if (wait->begun_us == 0)
-		wait->begun_us = redmutex_now_us();
-	/* One deadline for all locks of the command line, and for a request that is sent again. */
-	if (options->wait_ms > 0) {
-		options->deadline_us = wait->begun_us + options->wait_ms * 1000;
-		options->wait_ms = 0;
-	}
-	ask(wait);
-	while ((wait->signo = await_outcome(wait)) < 0) {
-		erase(wait);
-		if (wait->error == REDMUTEX_ETIMEDOUT)
-			break;
-		wait->stop(wait->arg);
-		ask(wait);
-	}
-	if (wait->signo < 0)
-		wait->signo = 0;
 	erase(wait);
+	if (!wait->nested && !wait->done && redmutex_cancel(wait->line->rm, wait->id) == 0)
+		cmd_await(wait);
+	if (wait->held)
+		cmd_give_back(wait);
 }
 
-static int obey_here(void *arg)
+/* Waits until the request is answered or its time is over, or a reason comes to give it up.
+ * Return: is there such a reason? */
+static bool await_outcome(struct cmd_wait *wait)
 {
-	(void)arg;
-	return cmd_obey();
+	redmutex_t *rm = wait->line->rm;
+	struct pollfd fds[2] = {{redmutex_fd(rm), POLLIN, 0}, {wait->fd, POLLIN, 0}};
+
+	while (!wait->done && !(wait->nested && cmd_take_turn(wait->line, wait->name))) {
+		if (redmutex_now_us() >= deadline_of(wait)) {
+			erase(wait);
+			wait->error = wait->nested ? REDMUTEX_EALREADY_LOCKED : cmd_await(wait);
+			return wait->signo != 0;
+		}
+		if (redmutex_now_us() >= wait->look_us)
+			look(wait);
+		redmutex_flush(rm);
+		poll(fds, 2,
+		     wait->nested ? LOOK_MS : cmd_timeout(least(wait->look_us, deadline_of(wait))));
+		if (fds[1].revents != 0 && (wait->signo = wait->obey()) != 0)
+			return true;
+		redmutex_dispatch(rm);
+		if (wait->inside || (wait->pointless != NULL && *wait->pointless))
+			return true;
+	}
+	return false;
 }
 
-static void stop_here(void *arg)
+bool cmd_wait(struct cmd_wait *wait)
 {
-	(void)arg;
-	cmd_stop();
+	char waited[32];
+
+	wait->begun_us = redmutex_now_us();
+	do {
+		if (wait->signo < 0)
+			wait->stop();
+		wait->signo = 0;
+		ask(wait);
+		if (await_outcome(wait))
+			give_up(wait);
+	} while (wait->signo < 0 && wait->error != REDMUTEX_ETIMEDOUT);
+	erase(wait);
+	if (wait->error == REDMUTEX_ETIMEDOUT) { /* the daemon must not grant it later */
+		redmutex_cancel(wait->line->rm, wait->id);
+		redmutex_flush(wait->line->rm);
+	}
+	wait->signo = wait->signo > 0 ? wait->signo : 0;
+	if (wait->error < 0 || wait->signo != 0 || wait->inside)
+		return false;
+	time_text((redmutex_now_us() - wait->begun_us) / 1000, waited, sizeof(waited));
+	if (wait->told)
+		cmd_tell("%s: the wait is over after %s", wait->name, waited);
+	return true;
 }
 
 int cmd_wait_here(struct cmd_wait *wait)
 {
+	int status;
+
 	wait->fd = cmd_signals_block(NULL);
-	wait->obey = obey_here;
-	wait->stop = stop_here;
-	wait->group = getpgrp();
-	cmd_wait(wait);
+	wait->obey = cmd_obey;
+	wait->stop = cmd_stop;
+	wait->front = getpid();
+	status = cmd_wait(wait) ? EXIT_DONE : cmd_wait_failed(wait);
 	/* A shell ends its loop when it sees that this process died of the keyboard's signal. */
 	if (wait->signo == SIGINT || wait->signo == SIGQUIT)
 		cmd_die_of(wait->signo);
-	if (wait->signo != 0)
-		return EXIT_SIGNAL + wait->signo;
-	return wait->inside || wait->error < 0 ? cmd_wait_failed(wait) : EXIT_DONE;
+	return status;
 }
 
 int cmd_until_free(struct cmd_line *line)
@@ -344,45 +268,55 @@ int cmd_until_free(struct cmd_line *line)
 
 /* ---- why there is no lock ---- */
 
-/* Is standard input an open pipe? Then a program such as rsync(1) over ssh(1) expects answers from
- * the command. It gets none, so its user is told the reason. */
-static bool is_talked_to(void)
+/* Is the refusal of a mutex that is locked told? `-n` in a job of cron is as silent as flock(1). */
+static bool is_refusal_told(const struct cmd_line *line)
 {
 	struct pollfd input = {.fd = STDIN_FILENO, .events = POLLIN};
 	struct stat st;
 
+	if (line->quiet || line->verbose || line->cmd->run != cmd_run)
+		return !line->quiet && line->verbose;
+	if (isatty(STDERR_FILENO) || (line->lock.wait_ms != 0 && line->busy_status != 0))
+		return true;
+	/* On an open pipe, a program such as rsync(1) over ssh(1) waits for the command. */
 	return fstat(STDIN_FILENO, &st) == 0 && (S_ISFIFO(st.st_mode) || S_ISSOCK(st.st_mode)) &&
 	       poll(&input, 1, 0) >= 0 && !(input.revents & (POLLHUP | POLLERR | POLLNVAL));
 }
 
 int cmd_wait_failed(const struct cmd_wait *wait)
 {
-	const bool wanted = wait->line->verbose || (wait->command != NULL && is_talked_to());
+	const struct cmd_line *line = wait->line;
 	struct redmutex_info info = REDMUTEX_INFO_INIT;
+	const bool told = is_refusal_told(line);
 	char holder[512];
 
+	if (wait->signo != 0) {
+		if (wait->told)
+			cmd_complain("%s: the wait was ended: %s", wait->name,
+				     strsignal(wait->signo));
+		return EXIT_SIGNAL + wait->signo;
+	}
 	if (wait->inside) {
 		cmd_complain("%s: this runs inside a lock of it, and would wait for itself "
 			     "without end%s",
 			     wait->name,
-			     wait->command != NULL ? "; go on under that lock with: --nested" : "");
+			     line->cmd->run == cmd_run && wait->info.mode == line->lock.mode
+				     ? "; go on under that lock with: --nested"
+				     : "");
 		return EXIT_USAGE;
 	}
 	if (wait->error == REDMUTEX_ESUPERSEDED)
 		cmd_complain("%s: superseded: a newer one waits in its place", wait->name);
 	else if (wait->error != REDMUTEX_EALREADY_LOCKED)
 		return cmd_failed(wait->name, wait->error, wait->text);
-	else if ((wanted || isatty(STDERR_FILENO)) &&
-		 redmutex_info(wait->line->rm, wait->name, &info) == 0) {
+	else if ((told || isatty(STDERR_FILENO)) &&
+		 redmutex_info(line->rm, wait->name, &info) == 0) {
 		info_holder(&info, 0, holder, sizeof(holder));
 		if (info.resting_ms >= 0 && info.holder == REDMUTEX_HOLDER_NONE)
 			cmd_complain("%s: %s; end that with: redmutex break %s", wait->name, holder,
 				     wait->name);
-		else if (wanted && wait->command != NULL)
-			cmd_complain("%s: locked, so %s was not run: %s", wait->name, wait->command,
-				     holder);
-		else if (wanted)
+		else if (told)
 			cmd_complain("%s: locked: %s", wait->name, holder);
 	}
-	return (int)wait->line->busy_status;
+	return (int)line->busy_status;
 }

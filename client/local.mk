@@ -74,7 +74,6 @@ client_redmutex_SOURCES = \
 	client/cmd_tree.h \
 	client/cmd_wait.c \
 	client/cmd_witness.c \
-	client/cmd_witness.h \
 	client/redmutex.c
 client_redmutex_LDADD = $(client_libs)
 # `run` forks: what is bound before is not looked up again in each of its processes.

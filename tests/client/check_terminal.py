@@ -135,11 +135,35 @@ def the_wait_is_one_line_that_is_kept_up_to_date_and_then_gone(shell):
 def a_wait_is_shown_to_a_person_only(shell):
     lock = redmutex("acquire", "--detach", "m").stdout.strip()
     log = f"{terminal.folder}/wait"
-    shell.type(f"redmutex run -w 1.5 m true 2>{log}; TERM=dumb redmutex run -w 1.5 m true\n")
+    shell.type(f"redmutex run -w 1.5 m true 2>{log}; redmutex run --quiet -w 1.5 m true\n")
     shell.see("true\r\n" + PROMPT)
     with open(log, encoding="utf-8") as file:
-        assert file.read() == ""
+        assert "waiting for" not in file.read()
     redmutex("release", "m", lock)
+
+
+def the_wait_takes_whole_lines_where_others_write_too(shell):
+    lock = redmutex("acquire", "--detach", "m").stdout.strip()
+    for command in ("TERM=dumb redmutex run m true", "sh -c 'redmutex run m true; exit'"):
+        shell.type(command + "\n")
+        shell.see(r"\nredmutex: waiting for m, place 1 of 1: held by [^\r]*\r\n")
+        assert ESCAPE not in shell.seen, shell.seen
+        shell.type("\x03")
+        shell.see(PROMPT)
+        until("the empty queue", lambda: "waiting here: 0" in redmutex("info", "m").stdout)
+    redmutex("release", "m", lock)
+
+
+def the_first_job_of_a_session_is_not_stopped(_):
+    """As with `ssh -t` and `docker run -it`: no shell could continue it."""
+    job = Terminal("client/redmutex", "run", "m", "sh", "-c", "echo begun; read word; echo got=$word.")
+    job.see("begun")
+    job.type("\x1a")
+    job.see(r"\^Z")
+    job.type("word\n")
+    job.see(r"got=word\.")
+    until("the release", lambda: not locked())
+    job.end()
 
 
 def top_is_live_and_gives_the_terminal_back(shell):
@@ -203,6 +227,8 @@ for test in (
     a_wait_is_shown_and_can_be_interrupted,
     the_wait_is_one_line_that_is_kept_up_to_date_and_then_gone,
     a_wait_is_shown_to_a_person_only,
+    the_wait_takes_whole_lines_where_others_write_too,
+    the_first_job_of_a_session_is_not_stopped,
     top_is_live_and_gives_the_terminal_back,
     top_goes_on_after_a_restart,
     colours_are_for_terminals,

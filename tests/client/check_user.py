@@ -86,6 +86,13 @@ class User(unittest.TestCase):
         os.rename(f"{HOME}/.config/new", f"{HOME}/.config/redmutexd.ini")
 
 
+class Builds(User):
+    def test_a_step_of_a_build_may_ask_for_its_lock_again(self):
+        inner = ("run", "build", "--", REDMUTEX, "--user", "run")
+        self.assertEqual(self.user(*inner, "build", "--", "echo", "ran"), ("ran\n", ""))
+        self.user(*inner, "-n", "build", "--", "true", status=1)
+
+
 class Situations(User):
     """Each of these meets a lock that was taken in a login, and the other way round."""
 

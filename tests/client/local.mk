@@ -81,5 +81,9 @@ examples_poll_loop_LINK = $(libtool_link)
 examples_synchronize_LDADD = client/libredmutex.la
 examples_synchronize_LINK = $(libtool_link)
 
-TESTS += tests/client/check_symbols.sh tests/client/check_user.py
-EXTRA_DIST += tests/client/check_symbols.sh tests/client/check_user.py
+client_scripts = \
+	tests/client/check_symbols.sh \
+	tests/client/check_user.py \
+	tests/client/check_waiting.py
+TESTS += $(client_scripts)
+EXTRA_DIST += $(client_scripts)

@@ -1,0 +1,177 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: MIT
+"""What redmutex(1) says and does without a terminal while it waits: for a lock, for another nested call,
+or for a daemon that hangs. The cases run side by side, since the messages take up to 40 seconds."""
+
+import os
+import re
+import signal
+import subprocess
+import sys
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+sys.dont_write_bytecode = True
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
+from world import BUILD, WAIT_S, Daemon, until  # noqa: E402
+
+SECTIONS = "[defaults]\nurl = local:\nkey = {name}\n[mutex m]\n[mutex n]\n[mutex two]\nslots = 2\n"
+HOLDER = r"held by \S+'s cat \(pid \d+\) for \d+ m?s"
+NOTHING_RAN = "redmutex: nothing ran\n"
+SILENCE = r"redmutex: redmutexd or its store does not answer; waiting 10 s at most\n"
+
+
+class Job:
+    """A line of shell. Standard input is a pipe if `fed`: then `cat` holds a lock until end()."""
+
+    def __init__(self, daemon: Daemon, text: str, fed: bool = False) -> None:
+        self.process = subprocess.Popen(
+            ["sh", "-c", text], stdin=subprocess.PIPE if fed else subprocess.DEVNULL,
+            stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, cwd=daemon.folder,
+            env={**os.environ, "REDMUTEX_SOCKET": daemon.path, "PATH": f"{BUILD}/client:{os.environ['PATH']}"},
+        )
+
+    def says(self, pattern: str) -> None:
+        assert self.process.stdout is not None
+        line = self.process.stdout.readline()
+        assert re.fullmatch(pattern, line), f"{line!r} is not {pattern!r}"
+
+    def end(self, status: int = 0, pattern: str = "") -> str:
+        assert self.process.stdout is not None
+        if self.process.stdin is not None:
+            self.process.stdin.close()
+        rest = self.process.stdout.read()
+        assert self.process.wait(WAIT_S) == status, f"{self.process.args}: {self.process.returncode}: {rest}"
+        assert re.fullmatch(pattern, rest), f"{rest!r} is not {pattern!r}"
+        return rest
+
+
+def hold(daemon: Daemon, names: str = "m") -> Job:
+    job = Job(daemon, f"exec redmutex run --note cat {names} sh -c 'echo held; exec cat'", fed=True)
+    job.says("held\n")
+    return job
+
+
+def await_waiters(daemon: Daemon, number: int) -> None:
+    until("the waiters", lambda: f"waiting here: {number}\n" in Job(daemon, "redmutex info m").end(0, "(?s).*"))
+
+
+def a_log_is_told_after_ten_seconds_and_every_half_minute(daemon: Daemon) -> None:
+    holder = hold(daemon)
+    quiet = Job(daemon, "redmutex run --quiet m true")
+    await_waiters(daemon, 1)
+    waiter = Job(daemon, "redmutex run m echo ran")
+    waiter.says(rf"redmutex: waiting for m, place 2 of 2: {HOLDER}; waiting [12]\d s\n")
+    waiter.says(rf"redmutex: waiting for m, place 2 of 2: {HOLDER}; waiting [4-6]\d s\n")
+    holder.end()
+    waiter.end(0, r"redmutex: m: the wait is over after \d+ s\nran\n")
+    quiet.end()
+
+
+def the_place_is_that_of_the_daemon(daemon: Daemon) -> None:
+    holder = hold(daemon)
+    replaced = Job(daemon, "redmutex run --newest m true")
+    await_waiters(daemon, 1)
+    second = Job(daemon, "redmutex run --quiet m true")
+    await_waiters(daemon, 2)
+    newest = Job(daemon, "exec redmutex run --newest --verbose m true")
+    newest.says(rf"redmutex: waiting for m, place 1 of 2: {HOLDER}; waiting \d+ m?s\n")
+    replaced.end(1, r"(?s).*superseded: .*\n" + NOTHING_RAN)
+    newest.process.terminate()
+    newest.end(-signal.SIGTERM, "redmutex: m: the wait was ended: Terminated\n" + NOTHING_RAN)
+    holder.end()
+    second.end()
+
+
+def a_holder_of_a_slot_is_named(daemon: Daemon) -> None:
+    holders = [hold(daemon, "two"), hold(daemon, "two")]
+    waiter = Job(daemon, "redmutex run --verbose two true")
+    waiter.says(rf"redmutex: waiting for two, place 1 of 1: 2 slots, one {HOLDER}; waiting .*\n")
+    for holder in holders:
+        holder.end()
+    waiter.end(0, "(?s).*executing true\n")
+
+
+def a_refusal_says_that_nothing_ran(daemon: Daemon) -> None:
+    holder = hold(daemon)
+    Job(daemon, "redmutex run -w 0.1 m true").end(1, rf"redmutex: m: locked: {HOLDER}\n" + NOTHING_RAN)
+    Job(daemon, "redmutex -s none run m true").end(69, r"redmutex: cannot connect .*\n" + NOTHING_RAN)
+    for options, status in ("-n", 1), ("-w 0.1 -E 0", 0), ("-w 0.1 --quiet", 1):
+        Job(daemon, f"redmutex run {options} m true").end(status)
+    holder.end()
+    Job(daemon, "redmutex run m false").end(1)
+
+
+def nested_calls_exclude_each_other(daemon: Daemon) -> None:
+    step = "redmutex run --quiet --nested m sh -c 'mkdir busy && sleep 0.1 && rmdir busy'"
+    Job(daemon, f'redmutex run m sh -c "{step} & {step} & {step}; wait"').end()
+    second = "redmutex run --nested --verbose -w 2 m true; echo status"
+    outer = Job(daemon, f"""redmutex run m sh -c 'mkfifo begun
+        (read line <begun; {second} $?) & redmutex run --nested m sh -c "echo >begun; exec cat"'""", fed=True)
+    outer.says(r"redmutex: waiting for m: another call inside the same lock runs; waiting .*\n")
+    outer.says(r"redmutex: m: locked: .*\n")
+    outer.says(NOTHING_RAN)
+    outer.says("status 1\n")
+    outer.end()
+
+
+def a_nested_call_knows_the_slot(daemon: Daemon) -> None:
+    Job(daemon, "redmutex run two redmutex run --nested two printenv REDMUTEX_SLOT").end(0, "[12]\n")
+
+
+def a_pause_of_the_daemon_is_waited_for(daemon: Daemon) -> None:
+    Job(daemon, "redmutex acquire --detach m >lock").end()
+    daemon.signal(signal.SIGSTOP)
+    jobs = [Job(daemon, f"redmutex {words}") for words in ("release m - <lock", "run -n n true", "ping")]
+    for job in jobs:
+        job.says(SILENCE)
+    daemon.signal(signal.SIGCONT)
+    for job in jobs:
+        job.end(0, "(redmutexd answers.*\n)?")
+    Job(daemon, "redmutex exists m").end(1)
+
+
+def a_daemon_that_hangs_is_given_up_and_releases_later(daemon: Daemon) -> None:
+    Job(daemon, "redmutex acquire --detach m >lock").end()
+    holder = hold(daemon, "n,two")
+    daemon.signal(signal.SIGSTOP)
+    begin = time.monotonic()
+    jobs = [
+        (Job(daemon, "redmutex release m - <lock"), 69, ".*carries this out when it goes on.*\n"),
+        (Job(daemon, "redmutex run -n m true"), 69, ".*\n" + NOTHING_RAN),
+        (Job(daemon, "redmutex acquire -w 0.1 --detach m"), 69, ".*try: systemctl status redmutexd\n"),
+        (Job(daemon, "redmutex check m"), 3, "UNKNOWN: m: .*\n"),
+        (Job(daemon, "redmutex info m"), 69, ".*\n"),
+    ]
+    holder.end(0, SILENCE)
+    for job, status, pattern in jobs:
+        job.end(status, SILENCE + pattern)
+    assert 10 <= time.monotonic() - begin < 29  # the library alone would wait for 30 s
+    daemon.signal(signal.SIGCONT)
+    Job(daemon, f"redmutex run --quiet -w {WAIT_S} m,n true").end()
+
+
+def a_wait_for_a_daemon_that_hangs_is_told_and_can_be_ended(daemon: Daemon) -> None:
+    daemon.signal(signal.SIGSTOP)
+    waiter = Job(daemon, "exec redmutex run m true")
+    waiter.says(r"redmutex: waiting for m: redmutexd or its store does not answer; waiting \d+ s\n")
+    waiter.process.terminate()
+    waiter.end(-signal.SIGTERM, ".*\n" + NOTHING_RAN)
+
+
+CASES = (
+    a_log_is_told_after_ten_seconds_and_every_half_minute,
+    the_place_is_that_of_the_daemon,
+    a_holder_of_a_slot_is_named,
+    a_refusal_says_that_nothing_ran,
+    nested_calls_exclude_each_other,
+    a_nested_call_knows_the_slot,
+    a_pause_of_the_daemon_is_waited_for,
+    a_daemon_that_hangs_is_given_up_and_releases_later,
+    a_wait_for_a_daemon_that_hangs_is_told_and_can_be_ended,
+)
+daemons = [Daemon(SECTIONS) for _ in CASES]
+with ThreadPoolExecutor(len(CASES)) as pool:
+    for case, played in [(case, pool.submit(case, daemon)) for case, daemon in zip(CASES, daemons)]:
+        played.result()
+        print(case.__name__, flush=True)
