@@ -17,18 +17,10 @@ async def steps(order, fence):
 async def work_on(order):
     """Works until it is done or the lock is lost, whichever comes first."""
     try:
-        async with redmutex.aio.lock(f"order-{order}", wait=10, renew=True) as lock:
-            work = asyncio.ensure_future(steps(order, lock.fence))
-            lost = asyncio.ensure_future(lock.lost.wait())
-            try:
-                await asyncio.wait({work, lost}, return_when=asyncio.FIRST_COMPLETED)
-                if work.done():
-                    await work
-            finally:
-                work.cancel()
-                lost.cancel()
+        async with redmutex.aio.lock(f"order-{order}", wait=10, cancel=True) as lock:
+            await steps(order, lock.fence)
     except redmutex.LockLost as error:
-        print(f"{error}; what was begun is left to whoever comes next", file=sys.stderr)
+        print(f"{error}; the next holder has to finish the order", file=sys.stderr)
 
 
 async def main(orders):

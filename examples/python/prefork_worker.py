@@ -28,7 +28,7 @@ def once_an_hour(name):
 
 
 def main():
-    with redmutex.lock("leader", renew=True) as leader:
+    with redmutex.lock("leader") as leader:
         with multiprocessing.get_context("fork").Pool(3) as workers:
             for line in workers.map(write_report, range(6)):
                 print(line)

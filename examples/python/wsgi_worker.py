@@ -27,7 +27,7 @@ def application(environ, start_response):
         status, body = "404 Not Found", "orders have numbers\n"
     else:
         try:
-            with redmutex.lock(f"order-{order}", wait=2, ttl=30) as lock:
+            with redmutex.lock(f"order-{order}", wait=2) as lock:
                 body = work_on(order, lock.fence)
         except redmutex.AlreadyLocked:
             status, body = "503 Service Unavailable", f"order {order} is in work\n"

@@ -23,7 +23,7 @@ sys.path.insert(0, os.path.join(SRCDIR, "client", "python"))
 
 import redmutex  # noqa: E402
 import redmutex.aio  # noqa: E402
-from redmutex import _core, _errors, _session, _wire  # noqa: E402
+from redmutex import _errors, _session, _wire  # noqa: E402
 
 SECTIONS = """
 [defaults]
@@ -378,7 +378,7 @@ class WithLocks(Base):
     def test_client_that_is_dropped_closes_its_connection(self):
         client = redmutex.Client()
         client.ping()
-        sock = client._link.connection.sock
+        sock = client._connection.sock
         del client
         self.assertEqual(sock.fileno(), -1)
 
@@ -433,22 +433,16 @@ class WithLocks(Base):
         self.assertFalse(self.client.exists("a"))
 
     def test_grant_that_nobody_waits_for_any_more_goes_back(self):
+        """The program makes no further call."""
         self.client.ping()
-        connection = self.client._link.connection
-
-        def start():
-            call = connection.session.start("ACQUIRE", ["a"])
-            call.new_lock = lambda *grant: redmutex.Lock(self.client, connection, None, _wire.Wish("a"), *grant)
-            connection.session.abandon(call)
-            return call
-
+        self.client.timeout = 0.01
         self.daemon.signal(signal.SIGSTOP)
         try:
             with self.assertRaises(redmutex.TimedOut):
-                _core.run_blocking(connection.ask(start, 0.01))
+                self.client.acquire("a", wait=0)
         finally:
             self.daemon.signal(signal.SIGCONT)
-        self.client.ping()
+        until("the answer", lambda: not self.client._connection.session.abandoned)
         until("the release", lambda: not self.other.exists("a"))
 
     def test_daemon_that_hangs_is_told_as_such(self):
@@ -553,7 +547,7 @@ class WithLocks(Base):
 
     def test_descriptors_do_not_pass_exec(self):
         self.client.ping()
-        fd = self.client._link.connection.sock.fileno()
+        fd = self.client._connection.sock.fileno()
         self.assertFalse(os.get_inheritable(fd))
 
     def environment(self):
@@ -657,7 +651,7 @@ class WithLocks(Base):
     def test_async_loops_that_ended_are_forgotten(self):
         for _ in range(5):
             self.run_async(redmutex.aio.ping())
-        self.assertLessEqual(len(redmutex.aio.client()._links), 1)
+        self.assertLessEqual(len(redmutex.aio.client()._connections), 1)
 
     def test_async_end_of_the_loop_closes_the_connection(self):
         held = []
@@ -854,29 +848,48 @@ class Alone(unittest.TestCase):
         self.assertEqual(_wire.Wish("a", ttl=3).options(), {"ttl": "3000"})
         self.assertEqual(_wire.Wish("a", owner="none").options(), {"owner": "none"})
         waits = [_wire.wait_option(wait) for wait in (0.0101, None, 0)]
-        self.assertEqual(waits, [{"wait": "11"}, {"wait": "forever"}, {}])
+        self.assertEqual(waits, [{"wait": "11"}, {"wait": "forever"}, {"wait": "0"}])
 
     def test_a_lock_that_nobody_waits_for_goes_back_without_a_rest(self):
-        session, lock = _session.Session(), "A" * 43 + "="
+        session, lock = self.session(), "A" * 43 + "="
         call = session.start("ACQUIRE", ["a"])
-        call.new_lock = lambda *grant: _session.BaseLock(_wire.Wish("a"), *grant)
+        call.new_lock = lambda call: _session.BaseLock(_wire.Wish("a"), call)
         session.abandon(call)
-        session.out.clear()
-        session.feed(f"@{call.tag} OK {lock} ttl=900\n".encode())
-        self.assertEqual(session.out, f"@4 RELEASE a {lock} rest=no\n".encode())
-        session.out.clear()
+        self.assertEqual(self.feed(session, f"@{call.tag} OK {lock} ttl=900000\n"), f"@4 RELEASE a {lock} rest=no\n")
         # Daemons of 0.1.0 do not know rests.
-        session.feed(b"@4 ERR syntax there is no option rest\n")
-        self.assertEqual(session.out, f"@5 RELEASE a {lock}\n".encode())
+        self.assertEqual(self.feed(session, "@4 ERR syntax there is no option rest\n"), f"@5 RELEASE a {lock}\n")
+
+    def session(self):
+        session = _session.Session()
+        session.open()
+        return session
+
+    def feed(self, session, text):
+        """Return: the requests that follow from the text."""
+        session.out.clear()
+        session.received.append(text.encode("latin-1"))
+        session.feed()
+        session.tend()
+        return session.out.decode()
+
+    def test_lease_of_a_request_that_waited_is_asked_for_at_once(self):
+        """The grant may have been lying in the socket for most of the lease."""
+        session, lock = self.session(), "A" * 43 + "="
+        call = session.start("ACQUIRE", ["a"])
+        call.new_lock = lambda call: _session.BaseLock(_wire.Wish("a"), call)
+        call.sent_ns -= 1000 * 10**9
+        self.assertEqual(self.feed(session, f"@2 OK {lock} ttl=900000\n"), f"@3 INFO a {lock}\n")
+        # An event that has waited in the socket says nothing of the lease.
+        self.feed(session, f"@3 OK ttl=100000\nEVENT EXPIRING a {lock} 500000\n")
+        self.assertLess(call.lock._until_ns, _session.now_ns() + 100 * 10**9)
 
     def test_replies_of_later_versions_are_understood(self):
         reply = _wire.parse_reply("@7 OK AAAA ttl=5 colour=green fence=9007199254740993")
         self.assertEqual((reply.tag, reply.words, reply.number("fence")), ("7", ["AAAA"], 2**53 + 1))
-        session = _session.Session()
-        session.feed(b"EVENT SOMETHING new\r\nEVENT OTHER a b c d e\n")
-        for nonsense in (b"WHAT\n", b"@77 OK\n", b"\xff\n", b"x" * 5000):
+        self.feed(self.session(), "EVENT SOMETHING new\r\nEVENT OTHER a b c d e\n")
+        for nonsense in ("WHAT\n", "@77 OK\n", "\xff\n", "x" * 5000):
             with self.assertRaises(redmutex.Internal):
-                _session.Session().feed(nonsense)
+                self.feed(self.session(), nonsense)
 
     def test_slots_of_a_list_belong_to_their_mutex(self):
         reply = _wire.Reply("1", "OK")

@@ -13,6 +13,8 @@
 | is killed | the lock is lost at once | the same |
 | hangs | the lock is lost when its lease is over by the holder's own clock | waits for its time |
 | is upgraded | nothing | nothing |
+
+A lock that is bound to a process outlives a restart, and is lost if its lease ends before the daemon is back.
 """
 
 import asyncio
@@ -20,6 +22,7 @@ import concurrent.futures
 import contextlib
 import multiprocessing
 import os
+import random
 import signal
 import subprocess
 import sys
@@ -211,6 +214,45 @@ for number, cell in enumerate(sys.argv[1:]):
         for thread in threads:
             thread.join(WAIT_S)
 
+    def test_cancellation_at_the_end_of_a_block_releases_all_of_its_locks(self):
+        async def work():
+            async with redmutex.aio.lock_all("a", "b", "c"):
+                asyncio.current_task().cancel()
+
+        async def main():
+            await asyncio.wait([asyncio.ensure_future(work())])
+            for name in "abc":
+                self.assertTrue(await redmutex.aio.wait(name))
+
+        self.run_async(main())
+
+    def test_interrupts_at_any_line_harm_no_other_thread(self):
+        """KeyboardInterrupt, or a time limit of Celery, in the thread that reads for all."""
+        client, stop, armed = redmutex.Client(timeout=WAIT_S), threading.Event(), []
+        self.addCleanup(client.close)
+
+        def interrupt(*_):
+            if armed:
+                raise armed.pop()
+
+        def work():
+            while not stop.is_set():
+                with client.lock("b"):
+                    pass
+
+        self.addCleanup(signal.signal, signal.SIGALRM, signal.signal(signal.SIGALRM, interrupt))
+        kept, worker = client.acquire("a"), self.pool(1).submit(work)
+        self.addCleanup(stop.set)
+        for _ in range(500):
+            with contextlib.suppress(TimeoutError):
+                armed.append(TimeoutError())
+                signal.setitimer(signal.ITIMER_REAL, random.uniform(1e-5, 1e-3))
+                while armed:
+                    client.exists("a")
+        stop.set()
+        worker.result(WAIT_S)
+        self.assertGreater(kept.check(), 0)
+
 
 class Restarts(Base):
     def restart(self, number=signal.SIGTERM):
@@ -254,6 +296,51 @@ class Restarts(Base):
         self.daemon.wait()
         self.daemon.start()
         self.assertFalse(self.other.exists("a"))
+
+    def test_new_event_loop_waits_for_the_next_daemon_too(self):
+        pauses = []
+
+        class Client(redmutex.aio.Client):
+            async def _pause(_, seconds):
+                pauses.append(seconds)
+                self.daemon.start()
+
+        client = Client()
+        self.run_async(client.ping())
+        self.daemon.kill()
+        self.run_async(client.ping())
+        self.assertEqual(len(pauses), 1)
+
+    def test_lock_of_a_process_outlives_the_daemon(self):
+        told = threading.Event()
+        with redmutex.Client() as client:
+            broken = client.acquire("b", owner=os.getpid(), on_lost=lambda _: told.set())
+            with client.lock("a", owner=os.getpid()) as lock:
+                self.restart(signal.SIGKILL)
+                self.assertGreater(lock.check(), 0)
+                self.other.break_("b")
+                self.assertTrue(told.wait(WAIT_S))
+            self.assertFalse(broken.held or self.other.exists("a"))
+
+    def test_lock_of_a_process_is_lost_if_the_daemon_stays_away(self):
+        async def main():
+            lock = await redmutex.aio.acquire("b", owner=os.getpid(), ttl=1)
+            self.daemon.kill()
+            await lock.lost.wait()
+
+        with redmutex.Client() as client:
+            lock = client.acquire("a", owner=os.getpid(), ttl=1)
+            self.run_async(main())
+            self.assertTrue(lock.lost.wait(WAIT_S))
+        self.daemon.start()
+
+    def test_release_that_finds_no_daemon_reaches_the_next_one(self):
+        with redmutex.Client(reconnect=0.01) as client:
+            lock = client.acquire("a", owner=os.getpid())
+            self.daemon.kill()
+            self.assertRaises(redmutex.ConnectFailed, lock.release)
+            self.daemon.start()
+            self.assertTrue(self.other.wait("a", WAIT_S))
 
     def test_try_does_not_wait_long_for_a_daemon_that_is_gone(self):
         with redmutex.Client() as client:
@@ -318,6 +405,14 @@ class Hangs(Base):
         time.sleep(1.2)  # nobody asks meanwhile: for the client this is like a stop of its process
         self.assertTrue(lock.held)
         self.assertGreater(lock.check(), 0)
+
+    def test_lock_of_a_task_whose_loop_was_blocked_goes_on(self):
+        async def main():
+            async with redmutex.aio.lock("a", ttl=1, renew=True) as lock:
+                time.sleep(1.2)
+                self.assertGreater(await lock.check(), 0)
+
+        self.run_async(main())
 
 
 class Leases(Base):

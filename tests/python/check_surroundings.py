@@ -194,11 +194,11 @@ print([job.get(60) for job in [gevent.spawn(work, number) for number in range(5)
         async def main():
             async with redmutex.aio.Client() as client:
                 await client.ping()
-                session = client._link.connection.session
+                session = client._connection.session
                 feed = session.feed
 
-                def feed_and_cancel(data):
-                    feed(data)
+                def feed_and_cancel():
+                    feed()
                     if session.locks:
                         task.cancel()
 

@@ -3,6 +3,8 @@
 """REDMUTEX_SOCKET=user in Python: the first program starts the user's own daemon, and all use the same one."""
 
 import os
+import shutil
+import signal
 import socket
 import subprocess
 import sys
@@ -22,7 +24,7 @@ async def main():
 asyncio.run(main())
 """
 ENV = {
-    "PATH": f"{PROGRAMS}/daemon:/usr/bin:/bin",
+    "PATH": f"{PROGRAMS}/client:/usr/bin:/bin",
     "HOME": f"{HOMES}/me",
     "PYTHONPATH": os.path.join(SRCDIR, "client", "python"),
     "REDMUTEX_SOCKET": "user",
@@ -64,8 +66,49 @@ os.system("pkill -KILL -x redmutexd")
 """
         self.assertEqual(self.run_program(program), "gpu True\n")
 
+    def test_fakeroot_finds_it(self):
+        if os.environ["OWN_MACHINE_UID"] != "0" or not shutil.which("fakeroot"):
+            self.skipTest("this needs root and fakeroot")
+        command = ["fakeroot", "/usr/bin/python3", "-c", SYNC]
+        env = {**ENV, "PYTHONPATH": shutil.copytree(ENV["PYTHONPATH"], "/tmp/python")}
+        printed = subprocess.check_output(command, env=env, user=MALLORY, cwd="/", text=True, timeout=WAIT_S)
+        self.assertEqual(printed, "gpu True\n")
+
+    def is_held(self):
+        return subprocess.call([f"{PROGRAMS}/client/redmutex", "exists", "gpu"], env=ENV, timeout=WAIT_S) == 0
+
+    def test_block_goes_on_under_the_next_daemon(self):
+        """The daemon ends with the login or the job that has started it."""
+        block = "import redmutex\nwith redmutex.lock('gpu'): input('in\\n')\ninput('out\\n')"
+        for number in (signal.SIGKILL, signal.SIGTERM):
+            with subprocess.Popen([sys.executable, "-c", block], env=ENV, stdin=subprocess.PIPE,
+                                  stdout=subprocess.PIPE, text=True) as job:  # fmt: skip
+                self.assertEqual(job.stdout.readline(), "in\n")
+                end_daemons(number)
+                self.assertIn("AlreadyLocked", self.run_program("import redmutex; redmutex.acquire('gpu', wait=1.5)"))
+                end_daemons(number)
+                print(file=job.stdin, flush=True)
+                self.assertEqual(job.stdout.readline(), "out\n")
+                self.assertFalse(self.is_held())
+                job.communicate("\n", WAIT_S)
+
+    def test_locks_end_with_their_client_and_their_loop(self):
+        program = """
+import asyncio, redmutex.aio
+with redmutex.Client() as client:
+    client.acquire("gpu")
+async def main():
+    await redmutex.aio.acquire("gpu")
+    waiter = asyncio.ensure_future(redmutex.aio.acquire("free"))
+    await asyncio.sleep(0)  # the request is sent, and the end of the loop cancels it too late
+asyncio.run(main())
+with redmutex.lock_all("gpu", "free"):
+    print("both")
+"""
+        self.assertEqual(self.run_program(program), "both\n")
+
     def test_reason_of_a_failure_is_told(self):
-        self.assertIn("ConnectFailed: your own redmutexd does not start: the program redmutexd is not found",
+        self.assertIn("ConnectFailed: your own redmutexd does not start: the command redmutex is not found",
                       self.run_program(SYNC, PATH="/usr/bin:/bin"))  # fmt: skip
 
     def test_somebody_else_has_the_place(self):
@@ -78,7 +121,7 @@ os.system("pkill -KILL -x redmutexd")
                 squatter.listen()
             finally:
                 os.seteuid(0)
-            self.assertIn(f"Denied: user {MALLORY} has taken the place", self.run_program(SYNC))
+            self.assertIn("Denied: mallory has taken the place", self.run_program(SYNC))
         self.assertEqual(daemons(), [])
 
 

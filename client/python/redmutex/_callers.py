@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Who acquired a lock, and who asks for one now: a thread, a task, and a line of the program."""
+"""The caller that acquires or releases a lock: a thread, a task, and a line of the program."""
 
 from __future__ import annotations
 
@@ -14,9 +14,9 @@ PASSED_OVER = ("redmutex", "contextlib", "threading")
 class Caller(NamedTuple):
     thread: int
     task: object  #: of asyncio, or None
-    frame: int  #: which call of which function
+    frame: int  #: id() of the frame: it tells two calls of one function apart
     line: str
-    at_prompt: bool  #: or in a cell of a notebook
+    at_prompt: bool  #: the line was typed at a prompt, or in a cell of a notebook
 
     def is_same(self, other: Caller) -> bool:
         return self.thread == other.thread and self.task is other.task
@@ -39,7 +39,7 @@ def caller() -> Caller:
 
 
 def running_frames() -> Iterator[FrameType]:
-    """The calls that this thread is inside of. A generator that waits is not among them."""
+    """The stack of this thread. A suspended generator is not on it."""
     frame: Optional[FrameType] = sys._getframe()
     while frame is not None:
         yield frame
@@ -47,17 +47,17 @@ def running_frames() -> Iterator[FrameType]:
 
 
 def is_typed(frame: FrameType) -> bool:
-    """Is it what somebody has typed, and no function or background task?"""
+    """Is this the top level of a prompt or a cell, and no function or background task?"""
     return frame.f_globals is sys.modules["__main__"].__dict__ and frame.f_code.co_name.startswith("<")
 
 
 def is_stuck(holder: Caller, in_block: bool, me: Caller, blocks_thread: bool) -> bool:
-    """Can the holder release nothing while `me` waits?
+    """Is the holder unable to release its lock while `me` waits?
 
     blocks_thread: no other task of the thread runs meanwhile.
     """
     if not in_block:
-        # Any thread may release it. But at a prompt nobody else is there.
+        # Any thread may release the lock. But at a prompt, no other thread is expected to.
         return holder.at_prompt and me.at_prompt and holder.thread == me.thread
     if holder.thread != me.thread:
         return False

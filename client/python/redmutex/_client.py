@@ -3,19 +3,21 @@
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import inspect
 import os
 import select
+import socket
 import sys
 import threading
 import time
 from collections import deque
 from types import TracebackType
-from typing import Any, Callable, Literal, Optional, TypeVar, Union, cast, overload
+from typing import Any, Callable, Coroutine, Literal, Optional, TypeVar, Union, cast, overload
 
 from . import _core
-from ._connection import BaseConnection
+from ._connection import BaseConnection, is_ready
 from ._core import T, blocking, run_blocking, with_fields_of
 from ._errors import Error, Invalid
 from ._session import BaseLock, Call, now_ns
@@ -25,56 +27,96 @@ from ._wire import Wish
 F = TypeVar("F", bound=Callable[..., Any])
 
 
-class Connection(BaseConnection):
-    """There is no thread that reads. Of the threads that wait, one reads for all: the leader.
+def start_thread(function: Callable[[], object]) -> Optional[threading.Thread]:
+    thread = threading.Thread(target=function, name="redmutex", daemon=True)
+    try:
+        thread.start()
+    except RuntimeError:  # Python 3.12.1 starts no thread in atexit
+        return None
+    return thread
 
-    Only locks with callbacks have a thread of their own, which waits like any other and calls them.
+
+class Bell:
+    """Wakes one thread. Unlike a threading.Event, it stays usable if a signal handler raises inside it."""
+
+    def __init__(self) -> None:
+        self.silent = threading.Lock()
+        self.silent.acquire()
+
+    def ring(self) -> None:
+        with contextlib.suppress(RuntimeError):  # it has rung already
+            self.silent.release()
+
+    def wait(self, timeout: Optional[float]) -> None:
+        self.silent.acquire(True, -1 if timeout is None else min(timeout, threading.TIMEOUT_MAX))
+
+
+class Connection(BaseConnection):
+    """No thread is dedicated to reading. Of the threads that wait, one reads for all: the leader.
+
+    While locks with callbacks are held, an extra thread waits like any other, and calls them.
     """
 
-    def __init__(self, *arguments: Any) -> None:
-        super().__init__(*arguments)
-        self.leader: Optional[threading.Event] = None
-        self.watched: set[BaseLock] = set()
+    def __init__(self) -> None:
+        super().__init__()
+        self.connecting = threading.Lock()
+        self.leader: Optional[Bell] = None
+        self.polled: Optional[socket.socket] = None  # the leader waits for it, and closes it if it has ended
+        self.watched: set[str] = set()  # the strings of the locks with callbacks
         self.callbacks: deque[Callable[[], object]] = deque()
         self.caller: Optional[threading.Thread] = None
 
     async def wait(self, done: Callable[[], object], timeout: Optional[float],
                    call: Optional[Call] = None) -> bool:  # fmt: skip
         end = None if timeout is None else time.monotonic() + timeout
-        event = threading.Event()
+        bell = Bell()
         try:
-            self.waiters[event] = event.set
+            self.session.waiters[bell] = bell.ring
             if call is not None:
-                call.wake = event.set
+                call.wake = bell.ring
             while not done():
                 left = None if end is None else end - time.monotonic()
                 if left is not None and left <= 0:
                     return False
                 with self.mutex:
-                    if self.leader is None and self.session.ended is None:
-                        self.leader = event
-                if self.leader is event:
-                    if not done():  # it may have been read before this thread began to lead
-                        due = self.due()
-                        self.is_ready(select.POLLIN, due if left is None else min(due, left))
-                        self.turn()
-                else:
-                    event.wait(left)
-                    event.clear()
+                    self.leader = self.leader or bell
+                if self.leader is not bell:
+                    bell.wait(left)
+                elif not done():  # the last leader may have read the answer
+                    self.lead(bell, self.due() if left is None else min(self.due(), left))
             return True
         finally:
-            self.waiters.pop(event, None)
-            self.resign(event)
+            try:
+                self.resign(bell)
+            except BaseException:  # a signal handler has raised it: the other threads still need a leader
+                self.resign(bell)
+                raise
 
-    def resign(self, event: object) -> None:
-        """Lets another thread read."""
+    def lead(self, bell: Bell, timeout: float) -> None:
         with self.mutex:
-            if self.leader is event:
+            self.polled = self.sock if self.session.ended is None else None
+        if self.polled is None:
+            bell.wait(timeout)
+        else:
+            is_ready(self.polled, select.POLLIN, timeout)
+        with self.mutex:
+            self.stop_polling()
+            self.turn()
+
+    def stop_polling(self) -> None:
+        if self.polled is not None and (self.polled is not self.sock or self.session.ended is not None):
+            self.polled.close()
+        self.polled = None
+
+    def resign(self, bell: Bell) -> None:
+        """Ends a wait, and lets another thread read."""
+        with self.mutex:
+            self.session.waiters.pop(bell, None)
+            if self.leader is bell:
+                self.stop_polling()
                 self.leader = None
-                if self.session.ended is not None:
-                    self.sock.close()
             if self.leader is None:
-                for wake in [*self.waiters.values()][:1]:
+                for wake in [*self.session.waiters.values()][:1]:
                     wake()
 
     def look(self, lock: BaseLock) -> None:
@@ -85,39 +127,34 @@ class Connection(BaseConnection):
         if lock._until_ns <= now_ns():
             run_blocking(self.refresh(lock))
 
-    def close(self) -> None:
-        try:
-            self.sock.shutdown(2)  # wakes the leader, which closes it
-        except OSError:
-            pass
-        if self.leader is None:
+    def close_socket(self) -> None:
+        with contextlib.suppress(OSError):
+            self.sock.shutdown(socket.SHUT_RDWR)  # wakes the leader
+        if self.polled is not self.sock:
             self.sock.close()
 
-    # ---- callbacks
+    # ---- threads of the package
 
-    def watch(self, lock: BaseLock, begin: bool) -> None:
-        with self.mutex:
-            if not begin:
-                self.watched.discard(lock)
-                return self.wake_all()
-            self.watched.add(lock)
-            if self.caller is None:
-                self.caller = threading.Thread(target=self.call_all_back, name="redmutex-callbacks", daemon=True)
-                try:
-                    self.caller.start()
-                except RuntimeError:  # Python 3.12.1 starts no thread in atexit
-                    self.caller = None
+    def in_background(self, function: Callable[[], Coroutine[Any, Any, None]]) -> None:
+        start_thread(lambda: run_blocking(function()))
+
+    def keep_reading(self) -> None:
+        if self.caller is None and self.needs_reader():
+            self.caller = start_thread(self.call_all_back)
+
+    def needs_reader(self) -> bool:
+        return bool(self.watched or self.session.abandoned)
 
     def call_back(self, function: Callable[..., Any], *args: object) -> None:
         self.callbacks.append(functools.partial(function, *args))
-        self.wake_all()
+        self.session.wake_all()
 
     def call_all_back(self) -> None:
         while True:
-            run_blocking(self.wait(lambda: self.callbacks or not self.watched, None))
+            run_blocking(self.wait(lambda: self.callbacks or not self.needs_reader(), None))
             with self.mutex:
                 if not self.callbacks:
-                    if self.watched:
+                    if self.needs_reader():
                         continue
                     self.caller = None
                     return
@@ -136,7 +173,7 @@ class Lost(_core.BaseLost):
     """Whether a lock was lost: like a `threading.Event` that only the lock sets."""
 
     def wait(self, timeout: Optional[float] = None) -> bool:
-        """Waits until the lock is lost, or for so many seconds. Return: whether it is."""
+        """Waits until the lock is lost, for `timeout` seconds at most. Return: whether it is."""
         connection = self._locks._all()[-1]._connection
         return bool(self) or run_blocking(connection.wait(self._locks._reason, timeout))
 
@@ -145,7 +182,7 @@ H = TypeVar("H", bound="Blocks")
 
 
 class Blocks(_core.Held):
-    """What one lock and several have in common."""
+    """The methods that one lock and several locks have in common."""
 
     @property
     def lost(self) -> Lost:
@@ -175,15 +212,15 @@ class Lock(Blocks, _core.ClientLock):
 
     def __init__(self, *arguments: Any) -> None:
         super().__init__(*arguments)
-        self._watch(True)
+        if self._wish.on_lost or self._wish.on_expiring:
+            self._connection.watched.add(self.string)
+            self._connection.keep_reading()
 
     def _end(self, error: Error) -> None:
         super()._end(error)
-        self._watch(False)
-
-    def _watch(self, begin: bool) -> None:
-        if self._wish.on_lost or self._wish.on_expiring:
-            self._connection.watch(self, begin)
+        if self.string in self._connection.watched:
+            self._connection.watched.discard(self.string)
+            self._connection.session.wake_all()
 
 
 class Locks(Blocks, _core.ClientLocks[Lock]):
@@ -191,7 +228,7 @@ class Locks(Blocks, _core.ClientLocks[Lock]):
 
 
 class Guard(_core.BaseGuard[T]):
-    """What `lock()` returns: `with` acquires a lock and releases it, each time anew.
+    """The result of `lock()`: `with` acquires a lock and releases it, each time anew.
 
     `acquire()` and `release()` do the same without a block, like those of a `threading.Lock`. It may be
     kept, shared by threads, sent to other processes, and stand above a function as a decorator.
@@ -199,8 +236,8 @@ class Guard(_core.BaseGuard[T]):
 
     def __init__(self, *arguments: Any) -> None:
         super().__init__(*arguments)
-        if self._wish.cancel or inspect.iscoroutinefunction(self._wish.on_lost):
-            raise Invalid("cancel= and an async def for on_lost= need redmutex.aio.lock()")
+        if self._wish.cancel or any(map(inspect.iscoroutinefunction, (self._wish.on_lost, self._wish.on_expiring))):
+            raise Invalid("cancel= and an async def as a callback need redmutex.aio.lock()")
 
     @overload
     def acquire(self) -> T: ...
@@ -212,7 +249,7 @@ class Guard(_core.BaseGuard[T]):
         """Acquires without `with`; `release()` gives the lock back.
 
         blocking: False: one try.
-        timeout: wait for so many seconds; -1: for as long as it takes.
+        timeout: how many seconds to wait; -1: for as long as it takes.
 
         With either, False is returned when somebody else holds the lock, like that of a
         `threading.Lock`. Without both it waits as `lock()` was told, and raises `AlreadyLocked`.
@@ -262,44 +299,42 @@ class Client(_core.BaseClient[Lock, Guard[Lock], Guard[Locks]]):
     connect_timeout: how long to wait while too many others connect.
     reconnect: for how many seconds a call tries to connect; 0: a connection that was lost stays so
         until `connect()`. By default the first connection is tried once, and one that was lost for
-        5 s, or for as long as the call would wait for the lock, but at least 1 s. What the lost one
-        had asked is asked again, except `break_()`; a waiter is at the end of the queue then.
+        5 s, or for as long as the call would wait for the lock, but at least 1 s. Open requests
+        are repeated, except `break_()`; a waiter is at the end of the queue then.
 
-    Locks live with the connection: losing it loses them (`disconnected`).
+    The loss of the connection ends the locks (`disconnected`), unless they have another `owner=`.
 
     Any number of threads may use one client at once. After a fork, the child's copy of the client
     makes a connection of its own, and holds none of the parent's locks. Do not call a client from a
     signal handler.
     """
 
-    _kinds = _core.Kinds(Lock, Locks, Guard, lambda: threading.Lock())  # gevent may replace it later
+    _kinds = _core.Kinds(Lock, Locks, Guard, Connection)
     _blocks_thread = True
 
     # ---- connections
 
     def connect(self) -> None:
         """Connects now, if there is no connection: one try. Otherwise the first call does it."""
-        self._link.closed = self._link.was_connected = False
-        run_blocking(self._connect())
+        run_blocking(self._reopen())
 
     def close(self) -> None:
-        """Ends the connection; the daemon releases the locks that live with it."""
-        self._close()
+        """Ends the connection; the daemon releases the locks that end with it."""
+        run_blocking(self._close())
 
     def __enter__(self) -> Client:
         return self
 
     def __exit__(self, *_: object) -> None:
-        self._close()
+        self.close()
 
     def _place(self) -> object:
         return os.getpid()
 
-    async def _connect(self) -> BaseConnection:
-        with self._link.connecting:
-            if self._may_connect():
-                self._link.connection = Connection(await connected_socket(self))
-            return self._link.get()
+    async def _connect(self, connection: BaseConnection) -> None:
+        with connection.connecting:
+            if connection.session.ended is not None:
+                connection.open(await connected_socket(self))
 
     async def _pause(self, seconds: float) -> None:
         time.sleep(seconds)

@@ -1,18 +1,18 @@
 # SPDX-License-Identifier: MIT
-"""What both kinds of clients do, written once, as coroutines.
+"""The calls of both kinds of clients, written once, as coroutines.
 
-`redmutex.aio` awaits them. In the blocking client whatever they await blocks instead, so that they
-run from end to end without a pause: `blocking()` makes a plain function of one. The two kinds differ
-in how they wait and call back, which is all that `_client.py` and `aio.py` hold.
+`redmutex.aio` awaits them. In the blocking client, each wait blocks the thread instead of suspending
+the coroutine, so `blocking()` can make a plain function of one. `_client.py` and `aio.py` contain
+only what differs: how to wait, and how to call back.
 """
 
 from __future__ import annotations
 
+import contextlib
 import copy
 import functools
 import inspect
 import os
-import select
 import sys
 import threading
 import time
@@ -30,7 +30,7 @@ from ._errors import (
 from ._session import BaseLock, Call, now_ns, released
 from ._sockets import RETRY, owner_descriptor
 from ._wire import (
-    TTL_MIN_MS, Info, Reply, Wish, checked_lock, checked_name, checked_names, checked_pattern,
+    TTL_MIN_MS, Info, Wish, checked_lock, checked_name, checked_names, checked_pattern,
     checked_wait, info_of_answer, infos_of_list, milliseconds, socket_name, wait_option,
 )  # fmt: skip
 
@@ -45,7 +45,7 @@ S = TypeVar("S")
 CONNECT_TIMEOUT = 10.0
 ANSWER_TIMEOUT = 10.0
 RECONNECT = 5.0
-RECONNECT_LEAST = 1.0  # of a call that does not wait: a restart takes less
+RECONNECT_LEAST = 1.0  # for a call that does not wait for a lock: a restart takes less
 RETRY_MAX = 0.2  # between two tries to connect
 
 
@@ -86,7 +86,7 @@ def with_fields_of(model: Callable[P, Any]) -> Callable[[Callable[..., R]], Call
 
 
 def class_name(thing: object) -> str:
-    """As users write it."""
+    """The name of the class as users write it."""
     return f"{type(thing).__module__}.{type(thing).__name__}".replace("._client", "")
 
 
@@ -101,19 +101,19 @@ class Held:
 
     @property
     def held(self) -> bool:
-        """It was not released, nothing says that it was lost, and its lease is not over."""
+        """The lock was neither released nor lost, and its lease is not over."""
         return all(lock._is_held() for lock in self._all())
 
     @property
     def left(self) -> float:
-        """Seconds that are left of the lease by what is known, 0 for a lock that is not held.
+        """Seconds that are left of the lease as far as it is known; 0 for a lock that is not held.
 
         Counted from before the request was sent, on a clock that goes on while the machine sleeps.
         """
         return min(lock._left() for lock in self._all())
 
     def _loss(self) -> Optional[LockLost]:
-        """Of the first of them that was lost."""
+        """The loss of the first lock that was lost."""
         losses = (lock._gone for lock in self._all() if isinstance(lock._gone, LockLost))
         return copy.copy(next(losses, None))
 
@@ -144,7 +144,7 @@ class BaseLost:
         return f"<lost: {self.reason}>" if self else "<not lost>"
 
 
-_by_name: dict[str, list[ClientLock]] = {}  # all locks that this process holds
+_by_name: dict[str, dict[str, ClientLock]] = {}  # all locks that this process holds, by name and string
 _by_name_mutex = threading.Lock()
 
 
@@ -160,16 +160,16 @@ os.register_at_fork(after_in_child=_after_fork_in_child)
 class ClientLock(BaseLock, Held):
     """A lock that a client acquired. It lives in `_by_name` until it is released or lost."""
 
-    def __init__(self, client: AnyClient, connection: BaseConnection, since: Caller,
-                 wish: Wish, reply: Reply, sent_ns: int) -> None:  # fmt: skip
-        super().__init__(wish, reply, sent_ns)
+    def __init__(self, client: AnyClient, connection: BaseConnection, since: Caller, wish: Wish, call: Call) -> None:
+        super().__init__(wish, call)
         self._client = client
         self._connection = connection
+        self._n_ended = connection.session.n_ended  # differs once the socket of the grant has ended
         self._since = since
         self._in_block = False
-        self._interrupt: Optional[Callable[[], object]] = None  # what the loss ends
+        self._interrupt: Optional[Callable[[], object]] = None  # cancels the block, at a loss
         with _by_name_mutex:
-            _by_name.setdefault(self.name, []).append(self)
+            _by_name.setdefault(self.name, {})[self.string] = self
 
     def __repr__(self) -> str:
         state = str(self._gone).partition(": ")[2] if self._gone else f"held since {self._since.line}"
@@ -182,19 +182,22 @@ class ClientLock(BaseLock, Held):
     def _end(self, error: Error) -> None:
         super()._end(error)
         with _by_name_mutex:
-            _by_name[self.name].remove(self)
-            if not _by_name[self.name]:
+            if _by_name.get(self.name, {}).pop(self.string, None) and not _by_name[self.name]:
                 del _by_name[self.name]
         if isinstance(error, LockLost):
             if self._interrupt is not None:
                 self._connection.call_back(self._interrupt)
             if self._wish.on_lost is not None:
                 self._connection.call_back(self._wish.on_lost, self)
-            self._connection.wake_all()
 
     def _expiring(self, left: float) -> None:
         if self._wish.on_expiring is not None:
             self._connection.call_back(self._wish.on_expiring, self, left)
+
+    def _disconnected(self) -> None:
+        if not self._connection.rejoining:
+            self._connection.rejoining = True
+            self._connection.in_background(functools.partial(self._client._rejoin, self._connection))
 
     def _is_held(self) -> bool:
         return self._left() > 0
@@ -218,8 +221,8 @@ def enter(locks: Held) -> None:
 async def check(locks: Held) -> float:
     """Raises `LockLost` when a lock does not stand any more.
 
-    Cheap: the daemon is asked only when a lease that may be renewed is half over, and awaited only
-    if that is over. Call it between the steps of what needs the lock.
+    Call it between the steps of the work. It is cheap: it waits for the daemon only if the known lease
+    is over.
 
     Returns: seconds that are left of the lease.
     """
@@ -227,17 +230,11 @@ async def check(locks: Held) -> float:
         if lock._left() <= 0:
             await lock._connection.refresh(lock)
             lock._raise_if_gone()
-        if lock._left() <= 0:  # the connection was lost, and the lock lives without it
-            try:
-                reply = (await lock._client._call("INFO", [lock.name, lock.string])).reply
-            except UnlockFail:
-                raise LockLost(lock.name, "expired") from None
-            lock._prolong((reply.number("ttl") or 0) * 1_000_000, now_ns())
     return locks.left
 
 
 async def extend(locks: Held, ttl: Optional[float] = None) -> float:
-    """Makes the lease last so many seconds from now; default: as long as the last time.
+    """Makes the lease last `ttl` seconds from now; default: as long as the last time.
 
     Returns: seconds that are left.
     """
@@ -254,62 +251,73 @@ async def extend(locks: Held, ttl: Optional[float] = None) -> float:
 
 
 async def release(locks: Held, rest: bool = True) -> None:
-    """Gives the lock back, and returns when that has happened.
+    """Releases the lock, and returns when that has happened.
 
     rest=False: a lock with `hold=` does not keep others out until the hold is over.
 
-    Raises `LockLost` when it was lost before. `Unavailable`: the daemon carries it out as soon as it
-    reaches the store; this lock is dead all the same.
+    Raises `LockLost` if the lock was lost before. Raises `Unavailable` if the store does not answer;
+    the daemon then releases the lock as soon as it can.
     """
-    failed: Optional[Error] = None
-    for lock in reversed(locks._all()):
-        try:
-            await _release_one(lock, rest)
-        except Error as error:
-            failed = failed or error
-    if failed is not None:
-        raise failed
+    for error in await _release_each(locks._all(), rest):
+        raise error
+
+
+async def leave(locks: Held, failed: bool) -> None:
+    """The end of a with block. failed: the block has raised an exception, which no other one replaces."""
+    for lock in locks._all():
+        lock._in_block = False
+        lock._left()
+    # Skip locks that were released inside the block, and those of the parent process.
+    held = [lock for lock in locks._all() if lock._gone is None or isinstance(lock._gone, LockLost)]
+    for error in await _release_each(held, rest=True):
+        if not failed and not isinstance(error, (Unavailable, TimedOut)):  # the daemon releases it later
+            raise error
+
+
+async def _release_each(locks: Sequence[ClientLock], rest: bool) -> list[Error]:
+    """Return: the errors. If the wait is interrupted, the remaining locks are released without waiting."""
+    errors = []
+    try:
+        for lock in reversed(locks):
+            try:
+                await _release_one(lock, rest)
+            except Error as error:
+                errors.append(error)
+    except BaseException:
+        for lock in locks:
+            _give_up(lock, rest)
+        raise
+    return errors
+
+
+def _give_up(lock: ClientLock, rest: bool) -> None:
+    if lock._gone is None:
+        with lock._connection.mutex:
+            lock._connection.session.give_up(lock, released(lock), rest)
+            lock._connection.flush()
 
 
 async def _release_one(lock: ClientLock, rest: bool) -> None:
     lock._left()
-    session, gone = lock._connection.session, lock._gone
-    alive = session.ended is None
-    # A daemon that stops keeps others out for another second. What ends in it was done under the lock.
-    if not (isinstance(gone, LockLost) and gone.reason == "shutdown" and alive):
+    session = lock._connection.session
+    n_ended = session.n_ended
+    # A daemon that stops keeps others out for another second: a block that ends in it was protected.
+    if not (lock._reason() == "shutdown" and lock._n_ended == n_ended):
         lock._raise_if_gone()
     lock._releasing = True
     try:
-        await release_string(lock._client, lock.name, lock.string, rest=rest, over=lock._connection)
-    except Closed:
-        # The daemon has ended under the release, and the lock with the connection.
-        if not lock._wish.bound:
-            lock._releasing = False
-            raise
+        await release_string(lock._client, lock.name, lock.string, rest=rest,
+                             over=lock._connection if lock._bound else None)  # fmt: skip
     except UnlockFail as error:
-        if alive and session.ended is None:
+        if session.n_ended == n_ended:  # otherwise the request was repeated, and may have succeeded before
             lock._gone = LockLost(lock.name, "expired")
             raise LockLost(lock.name, "expired") from error
-    if lock._gone is None:
-        session.forget(lock, released(lock))
-
-
-async def leave(locks: Held, failed: bool) -> None:
-    """The end of a with block: what it raised is more than what the release did."""
-    lost: Optional[Error] = None
-    for lock in reversed(locks._all()):
-        lock._in_block = False
-        lock._left()
-        if lock._gone is not None and not isinstance(lock._gone, LockLost):
-            continue  # a child leaves the block of its parent; or it was released inside
-        try:
-            await _release_one(lock, rest=True)
-        except (Unavailable, TimedOut):
-            pass  # it is dead here, and the daemon removes it as soon as it can
-        except Error as error:
-            lost = lost or error
-    if lost is not None and not failed:
-        raise lost
+    except (Closed, ConnectFailed):
+        if not lock._bound:  # otherwise the lock has ended with the socket
+            raise
+    finally:
+        if lock._releasing:  # the daemon has not refused
+            _give_up(lock, rest)
 
 
 L = TypeVar("L", bound=ClientLock)
@@ -325,7 +333,7 @@ class ClientLocks(Held, Sequence[L]):
         return self._locks
 
     def __getitem__(self, index: Any) -> Any:
-        """By place, or by name."""
+        """By index, or by name."""
         return {lock.name: lock for lock in self._locks}[index] if isinstance(index, str) else self._locks[index]
 
     def __len__(self) -> int:
@@ -345,7 +353,7 @@ T = TypeVar("T", bound=Held)
 
 
 class Grant(NamedTuple):
-    """What a guard has acquired: for a block, or by acquire()."""
+    """The locks that a guard has acquired, for a block or by acquire()."""
 
     caller: Caller
     in_block: bool
@@ -381,13 +389,21 @@ class BaseGuard(Generic[T]):
             own = [await self._client._own_lock(name, me) for name in self._names]
             locks = own if all(lock and not lock._in_block for lock in own) else []
         locks = locks or await self._client._acquire(self._wishes, wait, me, patient)
-        # Of what acquire() gave, the caller may have released some without this guard.
+        # Drop grants that were released without this guard, and the caller's own lost ones.
         for grant in [*self._grants]:
-            if not grant.in_block and not grant.locks.held and grant.caller.is_same(me):
-                self._grants.remove(grant)
+            ended = all(lock._gone for lock in grant.locks._all())
+            if ended and not grant.in_block and (grant.caller.is_same(me) or not grant.locks._reason()):
+                self._take(grant)
         acquired = self._client._kinds.locks(locks) if self._several else locks[0]
         self._grants.append(Grant(me, in_block, acquired))
         return cast(T, acquired)
+
+    def _take(self, grant: Grant) -> bool:
+        """Return: False: another thread has taken the grant out of the list."""
+        with contextlib.suppress(ValueError):
+            self._grants.remove(grant)
+            return True
+        return False
 
     def _leave(self, in_block: bool) -> Optional[T]:
         """Takes out the grant that the caller means: of the same call, task or thread, else the newest."""
@@ -397,12 +413,11 @@ class BaseGuard(Generic[T]):
             theirs = grant.caller
             return in_block and theirs.frame == me.frame, theirs.is_same(me), grant.in_block == in_block
 
-        grants = [*reversed(self._grants)]
-        if not grants:
-            return None
-        grant = max(grants, key=likeness)
-        self._grants.remove(grant)
-        return cast(T, grant.locks)
+        while grants := self._grants[::-1]:
+            grant = max(grants, key=likeness)
+            if self._take(grant):
+                return cast(T, grant.locks)
+        return None
 
 
 async def acquire(guard: BaseGuard[T], blocking: Optional[bool], timeout: Optional[float]) -> Optional[T]:
@@ -425,7 +440,7 @@ async def acquire(guard: BaseGuard[T], blocking: Optional[bool], timeout: Option
 
 
 async def release_last(guard: BaseGuard[T], rest: bool = True) -> None:
-    """Releases what this thread or task acquired last, else what any other one did."""
+    """Releases the last lock of this thread or task, else the last lock of any other one."""
     locks = guard._leave(in_block=False)
     if locks is None:
         raise UnlockFail(f"{', '.join(guard._names)}: not acquired through this object, or released already")
@@ -444,31 +459,12 @@ async def locked(guard: BaseGuard[T]) -> bool:
 
 
 class Kinds(NamedTuple):
-    """The classes that a kind of client makes its answers of."""
+    """The classes of one kind of client."""
 
     lock: Callable[..., Any]
     locks: Callable[..., Any]
     guard: Callable[..., Any]
-    mutex: Callable[[], Any]
-
-
-class Link:
-    """A client's connection in this process and event loop, and what became of it."""
-
-    def __init__(self, mutex: Any) -> None:
-        self.connecting = mutex
-        self.connection: Optional[BaseConnection] = None
-        self.was_connected = False
-        self.closed = False
-
-    def alive(self) -> bool:
-        """Can requests be sent over the connection?"""
-        return self.connection is not None and self.connection.session.ended is None
-
-    def get(self) -> BaseConnection:
-        assert self.connection is not None
-        self.was_connected = True
-        return self.connection
+    connection: Callable[[], BaseConnection]
 
 
 One = TypeVar("One")
@@ -476,7 +472,7 @@ All = TypeVar("All")
 
 
 class BaseClient(Generic[L, One, All]):
-    """One and All: what `lock()` and `lock_all()` return."""
+    """One and All are the results of `lock()` and `lock_all()`."""
 
     _kinds: ClassVar[Kinds]
     _blocks_thread: ClassVar[bool]  #: no other task of the thread runs while a call waits
@@ -488,7 +484,8 @@ class BaseClient(Generic[L, One, All]):
         self.timeout = timeout
         self.connect_timeout = connect_timeout
         self.reconnect = reconnect
-        self._links: dict[Any, Link] = {}
+        self._connections: dict[Any, BaseConnection] = {}
+        self._has_met_daemon = False  # forked children and later event loops wait for a restart, too
 
     def __reduce__(self) -> Union[str, tuple[Any, ...]]:
         """Another process gets a client with connections of its own."""
@@ -507,12 +504,13 @@ class BaseClient(Generic[L, One, All]):
         renew: True: the daemon renews the lease for as long as the owner lives; False: its end is
             final; default: True, or with `ttl=` as the mutex is configured.
         shared: any number may share it, while nobody holds it alone.
-        hold: keep others out for so many seconds at least, also after the release.
+        hold: keep others out for at least this many seconds, also after the release.
         newest: of the callers that wait with it on this host, only the latest goes on waiting; the
             others get `Superseded`. For work that newer work outdates, such as a deployment.
-        owner: whose end ends the lock: "connection", a process id, or "none": only release or expiry.
-        owner_pidfd: the same as a pidfd, of a process in whatever namespace.
-        note: what to show to those who ask who holds it.
+        owner: the lock ends with it: "connection", a process id, or "none": only by release or expiry.
+            Default: the connection. With the user's own daemon, the lock also outlives that daemon.
+        owner_pidfd: the owner as a pidfd, for a process in any namespace.
+        note: a text about the holder, which `info()` shows.
         on_lost: called with the lock as soon as it is lost.
         on_expiring: called with the lock and the seconds that are left, when a third of the lease or
             5 s is left and nothing has prolonged it. `extend()` may still help.
@@ -527,8 +525,8 @@ class BaseClient(Generic[L, One, All]):
         """Several locks, all or none; the arguments are those of `lock()`.
 
         They are acquired one after the other in the order of their bytes, so that no two such calls
-        wait for each other. The wait is for all of them together; when it is over, what was had is
-        given back.
+        wait for each other. The wait is for all of them together; when it is over, the locks acquired
+        so far are released.
         """
         return cast(All, self._kinds.guard(self, [Wish(name, **options) for name in checked_names(names)], True))
 
@@ -543,11 +541,7 @@ class BaseClient(Generic[L, One, All]):
             for lock in had[:-1]:
                 lock._raise_if_gone()
         except BaseException:
-            for lock in reversed(had):
-                try:
-                    await release(lock, rest=False)
-                except Error:
-                    pass
+            await _release_each(had, rest=False)
             raise
         return had
 
@@ -555,6 +549,9 @@ class BaseClient(Generic[L, One, All]):
         name, wait = wish.name, checked_wait("wait", wait)
         stuck = None if patient or wait == 0 else await self._own_lock(name, me)
         options = wish.options()
+        if wish.owner is None and wish.ends_with_client and self.reconnect != 0 and socket_name(self.socket) == "user":
+            # That daemon may end with any login or job. The next one adopts the locks of processes.
+            options["owner"] = f"pid:{os.getpid()}"
         if wish.newest:
             options["newest"] = str(now_ns() // 1000)
         try:
@@ -569,7 +566,7 @@ class BaseClient(Generic[L, One, All]):
 
     def _locks_here(self, name: str) -> list[ClientLock]:
         daemon = socket_name(self.socket)
-        return [lock for lock in [*_by_name.get(name, ())] if socket_name(lock._client.socket) == daemon]
+        return [lock for lock in [*_by_name.get(name, {}).values()] if socket_name(lock._client.socket) == daemon]
 
     async def _own_lock(self, name: str, me: Caller) -> Optional[ClientLock]:
         """A lock of the caller's own that can't end while the caller waits for another of that name."""
@@ -589,98 +586,104 @@ class BaseClient(Generic[L, One, All]):
                     me: Optional[Caller] = None, over: Optional[BaseConnection] = None) -> Call:  # fmt: skip
         """Asks the daemon, and again over a new connection when it was restarted meanwhile.
 
-        again: False: what was asked once is not asked again.
-        wait: for how long ACQUIRE and WAIT may wait.
-        over: the connection to begin with.
+        again: False: the request is not repeated.
+        wait: how long ACQUIRE and WAIT may wait.
+        over: use only the present socket of this connection.
         """
         give_up = None if wait is None else time.monotonic() + wait
         waits = verb in ("ACQUIRE", "WAIT")
         longest = wait if waits and wait is not None else RECONNECT
-        deadline = time.monotonic() + self._patience(longest)
-        lost = False
+        repeated = False
         while True:
-            connection = over if over and over.session.ended is None else await self._connected(deadline)
+            connection = over or await self._connected(self._patience(longest))
+            session, n_ended = connection.session, connection.session.n_ended
             left = None if give_up is None else max(0.0, give_up - time.monotonic())
-            if lost and wait and left == 0:
+            if repeated and wait and left == 0:
                 raise AlreadyLocked(f"{words[0]}: the connection was lost, and the wait is over")
-            if waits:
-                options = {**options, "wait": "0", **wait_option(left)}
-            descriptor, ours = owner_descriptor(wish, connection.sock) if wish else (None, False)
-            if descriptor is not None:
-                options = {**options, "owner": "pidfd"}
-                # It has to go with the first byte of its line.
-                while not (connection.flush() and connection.is_ready(select.POLLOUT)):
-                    await self._pause(RETRY)
-
-            def start() -> Call:
-                call = connection.session.start(verb, words, options)
-                if wish is not None:
-                    call.new_lock = functools.partial(self._kinds.lock, self, connection, me, wish)
-                return call
-
+            pidfd = owner_descriptor(options, connection.sock)
+            call = Call(verb, words, {**options, **(wait_option(left) if waits else {}),
+                                      **({} if pidfd is None else {"owner": "pidfd"})})  # fmt: skip
+            if wish is not None:
+                call.new_lock = functools.partial(self._kinds.lock, self, connection, me, wish)
             try:
-                call = await connection.ask(start, None if left is None else left + self.timeout, descriptor)
-                call.result()
+                await connection.ask(call, None if left is None else left + self.timeout,
+                                     wish.owner_pidfd if wish and pidfd is None else pidfd)  # fmt: skip
+                if call.error is not None:
+                    raise call.error
                 return call
             except (Closed, ShuttingDown):
-                if not again or over or self._link.closed or self.reconnect == 0:
+                if not again or over or connection.closed or self.reconnect == 0:
                     raise
-                if self._link.connection is connection:
-                    self._link.connection = None  # a daemon that stops takes nothing but releases over it
+                # A daemon that stops closes the connection before the next one can start.
+                if not await connection.wait(lambda: session.n_ended > n_ended or session.ended, self.timeout):
+                    raise
             finally:
-                if ours and descriptor is not None:
-                    os.close(descriptor)
-            lost = True
+                if pidfd is not None:
+                    os.close(pidfd)
+            repeated = True
             await self._pause(RETRY)
-            deadline = time.monotonic() + self._patience(longest)
 
     # ---- connections
 
     def _place(self) -> object:
-        """Where a connection can be used: a process, or an event loop."""
+        """Each place has its own connection: a process, or an event loop in it."""
         raise NotImplementedError
 
     @property
-    def _link(self) -> Link:
+    def _connection(self) -> BaseConnection:
         place = self._place()
-        if place not in self._links:
-            self._links[place] = Link(self._kinds.mutex())
-        return self._links[place]
+        return self._connections.get(place) or self._connections.setdefault(place, self._kinds.connection())
 
-    async def _connected(self, deadline: float) -> BaseConnection:
-        """The connection, or a new one. Tries until then, on the clock of time.monotonic()."""
-        pause = RETRY
-        while True:
-            if self._link.alive():
-                return self._link.get()
+    async def _connected(self, patience: float) -> BaseConnection:
+        """The connection, with a socket. Tries to connect for `patience` seconds."""
+        connection, deadline, pause = self._connection, time.monotonic() + patience, RETRY
+        while connection.session.ended is not None:
+            if connection.closed or (self.reconnect == 0 and connection.session.n_ended > 0):
+                raise Closed("the client was closed" if connection.closed else "")
             try:
-                return await self._connect()
+                await self._connect(connection)
+                break
             except (ConnectFailed, TimedOut):
                 left = deadline - time.monotonic()
                 if left <= 0:
                     raise
             await self._pause(min(pause, left))
             pause = min(2 * pause, RETRY_MAX)
+        self._has_met_daemon = True
+        return connection
 
     def _patience(self, wait: float) -> float:
+        """How long a call tries to connect, if it would wait for a lock for `wait` seconds."""
         if self.reconnect is not None:
             return self.reconnect
-        return min(max(wait, RECONNECT_LEAST), RECONNECT) if self._link.was_connected else 0
+        return min(max(wait, RECONNECT_LEAST), RECONNECT) if self._has_met_daemon else 0
 
-    def _may_connect(self) -> bool:
-        """Return: False: there is a connection."""
-        link = self._link
-        if not link.alive() and (link.closed or (link.was_connected and self.reconnect == 0)):
-            raise Closed("the client was closed" if link.closed else "")
-        return not link.alive()
+    async def _rejoin(self, connection: BaseConnection) -> None:
+        """Connects again for the locks that have outlived a socket, even if the program makes no call."""
+        session = connection.session
+        while True:
+            await self._pause(RETRY)
+            with connection.mutex:
+                needed = session.ended is not None and (session.locks or session.unreleased)
+                connection.rejoining = bool(needed) and not connection.closed and self.reconnect != 0
+                if not connection.rejoining:
+                    return
+            try:
+                await self._connect(connection)
+            except Error:
+                await self._pause(RETRY_MAX)
 
-    def _close(self) -> None:
-        self._link.closed = True
-        if self._link.connection is not None:
-            self._link.connection.end(Closed("the client was closed"), quietly=True)
+    async def _reopen(self) -> None:
+        self._connection.closed = False
+        await self._connect(self._connection)
+        self._has_met_daemon = True
 
-    async def _connect(self) -> BaseConnection:
-        """One try to connect, unless somebody else has done it meanwhile."""
+    async def _close(self) -> None:
+        self._connection.closed = True
+        await self._connection.close("the client was closed")
+
+    async def _connect(self, connection: BaseConnection) -> None:
+        """Tries once to connect, unless another thread or task has done it meanwhile."""
         raise NotImplementedError
 
     async def _pause(self, seconds: float) -> None:
@@ -696,14 +699,14 @@ AnyClient = BaseClient[Any, Any, Any]
 
 async def release_string(client: AnyClient, name: str, string: str, *, rest: bool = True,
                          over: Optional[BaseConnection] = None) -> None:  # fmt: skip
-    """Releases a lock by its string: the proof works over any connection of its daemon."""
+    """Releases a lock by its string, whichever connection to the daemon has acquired it."""
     words = [checked_name(name), checked_lock(string)]
     try:
         await client._call("RELEASE", words, {} if rest else {"rest": "no"}, over=over)
     except Syntax:
         if rest:
             raise
-        # A daemon that does not know the word has no rests either.
+        # Daemon 0.1.0 knows no rest=, and has no rests.
         await client._call("RELEASE", words, over=over)
 
 
@@ -720,7 +723,7 @@ async def exists(client: AnyClient, name: str) -> bool:
 
 
 async def wait(client: AnyClient, name: str, timeout: Optional[float] = None) -> bool:
-    """Waits until the mutex is free, and takes nothing: somebody else may have the lock then.
+    """Waits until the mutex is free, without acquiring it: somebody else may have the lock on return.
 
     timeout: for how many seconds; default: as long as it takes. Returns: whether it is free.
     """
@@ -736,7 +739,7 @@ async def wait(client: AnyClient, name: str, timeout: Optional[float] = None) ->
 
 
 async def info(client: AnyClient, name: str) -> Info:
-    """What is known of a mutex and its holder."""
+    """The state of a mutex and its holder."""
     return info_of_answer(name, (await client._call("INFO", [checked_name(name)])).reply)
 
 
@@ -753,7 +756,7 @@ async def stats(client: AnyClient) -> dict[str, float]:
 
 
 async def break_(client: AnyClient, name: str, slot: Optional[int] = None) -> None:
-    """Removes whatever lock stands; for root, the daemon's own user and its admin_group."""
+    """Takes the lock away from its holder; for root, the daemon's own user and its admin_group."""
     options = {} if slot is None else {"slot": str(slot)}
     await client._call("BREAK", [checked_name(name)], options, again=False)
 

@@ -1,9 +1,12 @@
 # SPDX-License-Identifier: MIT
-"""One connection's half of the conversation, without the connection.
+"""The state of a connection, without its socket.
 
 A `Session` numbers requests, finds the request that a reply belongs to, and knows the locks that
-were granted and how long they stand. It is fed what was read, and collects in `out` what is to be
-written. Its caller sees to it that only one thread is inside at a time.
+were granted and their leases. It handles the bytes in `received`, and collects the bytes to send in
+`out`. Its caller lets in one thread at a time.
+
+A signal handler may raise an exception in any function, such as KeyboardInterrupt. So a line stays
+in the buffer until it has been handled, and handling it a second time does no harm.
 """
 
 from __future__ import annotations
@@ -15,9 +18,14 @@ from typing import Callable, Mapping, Optional, Sequence
 from ._errors import Closed, Error, Forked, Internal, LockLost, Syntax, Unavailable, UnlockFail, from_code
 from ._wire import REPLY_MAX, Reply, Wish, parse_reply, request_line
 
+MS_NS = 1_000_000
 NEVER_NS = 1 << 63
-ANSWER_NS = 1_000_000_000  # a daemon that has not answered by then hangs
-PAUSE_NS = 10_000_000  # between two walks over all locks
+PAUSE_NS = 10 * MS_NS  # between two walks over all locks
+POLL_NS = 1000 * MS_NS  # between two queries for a lock of which the daemon sends no events
+# If the known lease is over when the daemon is asked for it, the daemon has this time to answer:
+LAST_ANSWER_NS = 100 * MS_NS  # it had not renewed the lease a moment before its end
+ANSWER_NS = 1000 * MS_NS  # this process was paused or busy, and the lease may have been renewed
+RESTART_NS = 5000 * MS_NS  # the same, and the connection was lost meanwhile
 
 
 def now_ns() -> int:
@@ -25,15 +33,37 @@ def now_ns() -> int:
     return time.clock_gettime_ns(time.CLOCK_BOOTTIME)
 
 
-class BaseLock:
-    """A lock that was acquired: what the session knows of it."""
+class Call:
+    """A request, and its outcome: `error`, or `reply`, or the `lock` of an ACQUIRE."""
 
-    def __init__(self, wish: Wish, reply: Reply, sent_ns: int) -> None:
+    def __init__(self, verb: str, words: Sequence[str] = (), options: Mapping[str, str] = {}) -> None:
+        self.verb, self.words, self.options = verb, words, options
+        self.name, self.string = [*words, "", ""][:2]
+        self.tag = ""
+        self.sent_ns = now_ns()
+        self.new_lock: Optional[Callable[[Call], BaseLock]] = None
+        self.wake: Callable[[], object] = bool  # wakes the caller that waits for the outcome
+        self.done = self.abandoned = False
+        self.unrested = False  # the release of a lock that reached no caller
+        self.items: list[Reply] = []
+        self.reply = Reply(None, "")
+        self.lock: Optional[BaseLock] = None
+        self.error: Optional[Error] = None
+
+    def ttl_ns(self) -> int:
+        return (self.reply.number("ttl") or 0) * MS_NS
+
+
+class BaseLock:
+    """A lock that was acquired, and its lease."""
+
+    def __init__(self, wish: Wish, call: Call) -> None:
+        reply = call.reply
         if not reply.words or reply.number("ttl") is None:
             raise ValueError("a grant without a lock or a lease")
         #: The mutex.
         self.name = wish.name
-        #: The proof of the lock: whoever knows it can release it. Never log it.
+        #: The lock string. Any process that knows it can release the lock, so never log it.
         self.string = reply.words[0]
         #: A number that only grows from one lock of this mutex to the next; None: `fence = no`.
         self.fence = reply.number("fence")
@@ -42,20 +72,28 @@ class BaseLock:
         #: Others may hold it at the same time, if they share it too.
         self.shared = wish.shared
         self._wish = wish
-        self._gone: Optional[Error] = None  # why it is not held any more
+        self._bound = "owner" not in call.options  # the lock ends with the socket
+        self._polled = False  # acquired over an earlier socket: the daemon sends no events of it
+        self._gone: Optional[Error] = None  # why the lock is not held any more
         self._releasing = False
-        self._asked_ns = 0  # when the daemon was asked for the lease, while it has not answered
-        self._ttl_ns = (reply.number("ttl") or 0) * 1_000_000
-        # The lease of a request that waited began when it was granted: count it from now, and ask
-        # for a better number soon.
+        self._ttl_ns = call.ttl_ns()
+        self._prolong(call.sent_ns + self._ttl_ns, call.sent_ns)
+        # The lease of a request that waited began at an unknown time: guess, and ask at once.
         now = now_ns()
-        waited = now - sent_ns > self._ttl_ns // 16
-        self._until_ns = (now if waited else sent_ns) + self._ttl_ns
-        self._query_ns = self._until_ns - self._ttl_ns * (15 if waited else 8) // 16
+        self._guessed = now - call.sent_ns > self._ttl_ns // 16
+        if self._guessed:
+            self._until_ns, self._query_ns = now + self._ttl_ns * 15 // 16, now
 
-    def _prolong(self, ttl_ns: int, sent_ns: int) -> None:
-        self._until_ns = sent_ns + ttl_ns
-        self._query_ns = max(self._until_ns - self._ttl_ns // 2, sent_ns + self._ttl_ns // 16)
+    def _prolong(self, until_ns: int, sent_ns: int) -> None:
+        """Notes the end of the lease. The daemon is asked again when half of the rest is over."""
+        pause_ns = max((until_ns - sent_ns) // 2, PAUSE_NS)
+        self._until_ns = until_ns
+        self._query_ns = sent_ns + (min(pause_ns, POLL_NS) if self._polled else pause_ns)
+        self._answer_by_ns = 0  # while a query is open: the lock is lost at this time
+        self._guessed = False
+
+    def _await_answer(self, now: int, patience_ns: int) -> None:
+        self._answer_by_ns = self._until_ns if now < self._until_ns else now + patience_ns
 
     def _raise_if_gone(self) -> None:
         if self._gone is not None:
@@ -64,224 +102,225 @@ class BaseLock:
             raise released(self)
 
     def _end(self, error: Error) -> None:
-        """Called once, when it is not held any more. LockLost: somebody has to be told."""
+        """Called when the lock is not held any more. With LockLost, the holder has to be told."""
         self._gone = error
 
     def _expiring(self, left: float) -> None:
-        """Called when it is about to run out."""
+        """Called when the lease is about to run out."""
 
-
-class Call:
-    """A request that is open, or its outcome: `error`, or `reply`, or `lock` of an ACQUIRE."""
-
-    def __init__(self, tag: str, verb: str, name: str, string: str) -> None:
-        self.tag, self.verb, self.name, self.string = tag, verb, name, string
-        self.sent_ns = now_ns()
-        self.new_lock: Optional[Callable[[Reply, int], BaseLock]] = None
-        self.wake: Callable[[], object] = bool  # whoever waits for the outcome
-        self.done = self.abandoned = False
-        self.unrested = False  # the release of a lock that reached nobody
-        self.items: list[Reply] = []
-        self.reply = Reply(None, "")
-        self.lock: Optional[BaseLock] = None
-        self.error: Optional[Error] = None
-
-    def result(self) -> Reply:
-        if self.error is not None:
-            raise self.error
-        return self.reply
+    def _disconnected(self) -> None:
+        """Called when the lock has outlived the socket."""
 
 
 class Session:
+    """Lasts through any number of sockets: each has an `open()` and an `end()`."""
+
     def __init__(self) -> None:
         self.locks: dict[str, BaseLock] = {}
+        self.unreleased: list[BaseLock] = []  # given up while there was no socket
+        self.abandoned: set[Call] = set()  # open ACQUIREs whose lock has to be released
+        self.waiters: dict[object, Callable[[], object]] = {}  # with the function that wakes each
+        self.received: list[bytes] = []
         self.out = bytearray()
-        self.ended: Optional[Error] = None
-        self.due_ns = NEVER_NS  # no lease needs care before
+        self.ended: Optional[Error] = Closed()  # why there is no socket
+        self.n_ended = 0  # how many sockets have ended
+        self.due_ns = NEVER_NS  # when tend() has something to do
         self._calls: dict[str, Call] = {}
         self._number = 0
-        self._buffer = b""
-        self._hello = self.start("HELLO", options={"protocol": "1"})
+        self._finished = ""  # the tag of the last reply
+        self._buffer = bytearray()
+
+    def open(self) -> None:
+        """Begins with a new socket, and asks for the locks that have outlived the last one."""
+        self.received, self.out, self._buffer = [], bytearray(), bytearray()
+        self.ended = None
+        self.start("HELLO", options={"protocol": "1"})
+        for lock in self.locks.values():
+            lock._polled = True
+            self.start("INFO", [lock.name, lock.string])
+        while self.unreleased:
+            self.release(self.unreleased.pop())
+        self.wake_all()
+
+    def wake_all(self) -> None:
+        for wake in [*self.waiters.values()]:
+            wake()
 
     # ---- requests
 
-    def start(self, verb: str, words: Sequence[str] = (), options: Mapping[str, str] = {}) -> Call:
-        """Opens a request."""
+    def send(self, call: Call) -> Call:
         if self.ended is not None:
             raise copy.copy(self.ended)
         self._number += 1
-        tag = str(self._number)
-        self.out += request_line(tag, [verb, *words], options)
-        call = Call(tag, verb, words[0] if words else "", words[1] if len(words) > 1 else "")
-        self._calls[tag] = call
+        call.tag = str(self._number)
+        line = request_line(call.tag, [call.verb, *call.words], call.options)
+        self._calls[call.tag] = call
+        self.out += line
         return call
 
-    def abandon(self, call: Call) -> None:
-        """Nobody waits for it any more: what it gets goes back."""
-        if self.ended is not None or call.abandoned:
-            return
-        call.abandoned = True
-        if call.done:
-            self._give_back(call)
-        elif call.verb in ("ACQUIRE", "WAIT"):
-            self.start("CANCEL", [call.tag])
+    def start(self, verb: str, words: Sequence[str] = (), options: Mapping[str, str] = {}) -> Call:
+        return self.send(Call(verb, words, options))
 
-    def _give_back(self, call: Call) -> None:
+    def release(self, lock: BaseLock, rest: bool = True) -> None:
+        """Releases a lock without waiting for the answer, now or over the next socket."""
+        if self.ended is None:
+            self.start("RELEASE", [lock.name, lock.string], {} if rest else {"rest": "no"}).unrested = not rest
+        elif not lock._bound:
+            self.unreleased.append(lock)
+
+    def give_up(self, lock: BaseLock, error: Error, rest: bool = True) -> None:
+        """Ends a lock here, though the daemon may still have it."""
+        if lock._gone is None:
+            self.release(lock, rest)
+            self.forget(lock, error)
+
+    def abandon(self, call: Call) -> None:
+        """The caller has given up. A lock that the call gets is released."""
+        call.abandoned = True
         if call.lock is not None:
-            self.start("RELEASE", [call.lock.name, call.lock.string], {"rest": "no"}).unrested = True
-            call.lock._releasing = True
+            self.give_up(call.lock, released(call.lock), rest=False)
+        elif call.tag in self._calls and call.verb in ("ACQUIRE", "WAIT"):
+            self.start("CANCEL", [call.tag])
+            if call.verb == "ACQUIRE":
+                self.abandoned.add(call)
 
     # ---- leases
 
     def tend(self) -> None:
         """Ends the leases that are over, and asks for those that may have been renewed."""
         now = now_ns()
-        if now < self.due_ns or self.ended is not None:
-            return
-        due = min([self._tend(lock, now) for lock in [*self.locks.values()]], default=NEVER_NS)
-        self.due_ns = max(due, now + PAUSE_NS)
+        if now >= self.due_ns:
+            due = min([self._tend(lock, now) for lock in [*self.locks.values()]], default=NEVER_NS)
+            self.due_ns = max(due, now + PAUSE_NS)
 
     def _tend(self, lock: BaseLock, now: int) -> int:
         """Return: when to look again."""
         if lock._releasing:
             return NEVER_NS
-        over, asked = now >= lock._until_ns, lock._asked_ns
-        # Asked only after the end: this process slept, and the daemon may have renewed the lease.
-        if over and (lock._wish.final or 0 < asked < lock._until_ns or (asked and now >= asked + ANSWER_NS)):
-            self.start("RELEASE", [lock.name, lock.string])  # the daemon may renew it still
-            self.forget(lock, LockLost(lock.name, "expired"))
-            return NEVER_NS
-        if not lock._wish.final and not asked and now >= lock._query_ns:
+        if not lock._answer_by_ns and now >= lock._query_ns:
             self.start("INFO", [lock.name, lock.string])
-            lock._asked_ns = asked = now
-        if asked or lock._wish.final:
-            return lock._until_ns if not over else asked + ANSWER_NS
-        return min(lock._query_ns, lock._until_ns)
+            lock._await_answer(now, ANSWER_NS if lock._query_ns < lock._until_ns else LAST_ANSWER_NS)
+        if 0 < lock._answer_by_ns <= now:
+            self.give_up(lock, LockLost(lock.name, "expired"))
+            return NEVER_NS
+        return lock._answer_by_ns or lock._query_ns
 
-    def _tend_soon(self, lock: BaseLock) -> None:
-        self.due_ns = min(self.due_ns, lock._until_ns if lock._wish.final else lock._query_ns)
+    def forget(self, lock: BaseLock, error: Error) -> None:
+        """The lock is not held any more. A lock that is being released does not count as lost."""
+        lock._end(released(lock) if lock._releasing and isinstance(error, LockLost) else error)
+        self.locks.pop(lock.string, None)
+        if isinstance(lock._gone, LockLost):
+            self.wake_all()
 
-    # ---- what comes
+    # ---- replies
 
-    def feed(self, data: bytes) -> None:
-        """Raises Internal when what was read makes no sense: the connection is of no use then."""
-        *lines, self._buffer = (self._buffer + data).split(b"\n")
+    def feed(self) -> None:
+        """Handles `received`. Raises Internal if that makes no sense: the socket is of no use then."""
+        while self.received:
+            self._buffer += self.received[0]
+            del self.received[0]
         try:
-            for line in lines:
-                if line:
-                    self._line(line.rstrip(b"\r").decode("ascii"))
-            if len(self._buffer) >= REPLY_MAX:
+            while self.ended is None and (end := self._buffer.find(b"\n")) >= 0:
+                if end > 0:
+                    self._line(self._buffer[:end].rstrip(b"\r").decode("ascii"))
+                del self._buffer[: end + 1]
+            if self.ended is None and len(self._buffer) >= REPLY_MAX:
                 raise ValueError(f"a line of more than {REPLY_MAX} bytes")
         except ValueError as error:
             raise Internal(f"the daemon sent what is not in the protocol: {error}") from None
 
     def _line(self, line: str) -> None:
+        """Raises the daemon's error if it refuses the connection as a whole."""
         reply = parse_reply(line)
+        call = self._calls.get(reply.tag or "")
         if reply.kind == "EVENT":
             self._event(reply)
-        elif reply.tag is None:
-            # Said to the connection as a whole: it is refused.
-            if reply.kind == "ERR":
-                self.end(from_code(reply.code, reply.text))
-        elif reply.tag not in self._calls:
-            if self.ended is None:
-                raise ValueError(f"an answer to {reply.tag[:32]}, which is not open")
+        elif reply.kind == "ERR" and (reply.tag is None or (call and call.verb == "HELLO")):
+            raise from_code(reply.code, reply.text)
+        elif call is None:
+            if reply.tag not in (None, self._finished):
+                raise ValueError(f"an answer to {reply.tag:.32}, which is not open")
         elif reply.kind == "ITEM":
-            self._calls[reply.tag].items.append(reply)
+            call.items.append(reply)
         else:
-            self._finish(self._calls.pop(reply.tag), reply)
+            self._finish(call, reply)
+            self._finished = call.tag
+            del self._calls[call.tag]
 
     def _event(self, reply: Reply) -> None:
         if len(reply.words) < 4 or reply.words[0] not in ("LOST", "EXPIRING"):
-            return  # of a later version
+            return  # an event of a later version
         lock, reason = self.locks.get(reply.words[2]), reply.words[3]
         if lock is None:
-            return  # released while the event was on its way
+            return  # the lock was released before the event arrived
         if reply.words[0] == "LOST":
             self.forget(lock, LockLost(lock.name, reason))
         elif reason.isdigit() and not lock._releasing:
-            if not lock._wish.final:
-                lock._prolong(int(reason) * 1_000_000, now_ns())
-                self._tend_soon(lock)
             lock._expiring(int(reason) / 1000)
-
-    def forget(self, lock: BaseLock, error: Error) -> None:
-        """The lock is not held any more. LockLost: somebody has to be told."""
-        del self.locks[lock.string]
-        if lock._releasing and isinstance(error, LockLost):
-            error = released(lock)  # who releases a lock does not lose it
-        lock._end(error)
 
     def _finish(self, call: Call, reply: Reply) -> None:
         reply.items = call.items
         call.reply = reply
         if reply.kind == "ERR":
             call.error = from_code(reply.code, f"{call.name}: {reply.text}" if call.name else reply.text)
-        if call is self._hello and call.error is not None:
-            self.end(call.error)
-        self._note(call, reply)
-        self._done(call)
-        if call.abandoned:
-            self._give_back(call)
-        if call.unrested and isinstance(call.error, Syntax):
-            # A daemon that does not know the word has no rests either.
-            self.start("RELEASE", [call.name, call.string])
-
-    def _note(self, call: Call, reply: Reply) -> None:
-        """What an answer says of a lock."""
-        lock = self.locks.get(call.string)
-        if call.verb == "ACQUIRE" and call.error is None and call.new_lock is not None:
-            call.lock = call.new_lock(reply, call.sent_ns)
+        if call.new_lock is not None and call.error is None:
+            call.lock = call.lock or call.new_lock(call)
             self.locks[call.lock.string] = call.lock
-            self._tend_soon(call.lock)
-        elif lock is None:
-            return
-        elif call.verb == "RELEASE":
+            if call.abandoned:
+                self.abandon(call)
+        lock = call.lock or self.locks.get(call.string)
+        if lock is not None:
+            self._note(call, lock)
+        if call.unrested and isinstance(call.error, Syntax):
+            self.start("RELEASE", call.words)  # daemon 0.1.0 knows no rest=, and has no rests
+        self._done(call)
+
+    def _note(self, call: Call, lock: BaseLock) -> None:
+        """Notes what an answer says of a lock."""
+        if call.verb == "RELEASE":
             if call.error is None or isinstance(call.error, (UnlockFail, Unavailable)):
                 self.forget(lock, released(lock))
             else:
                 lock._releasing = False
         elif call.verb == "EXTEND" and call.error is None:
-            lock._ttl_ns = (reply.number("ttl") or 0) * 1_000_000
-            lock._prolong(lock._ttl_ns, call.sent_ns)
-            self._tend_soon(lock)
-        elif call.verb == "INFO":
-            if isinstance(call.error, UnlockFail):
-                self.forget(lock, LockLost(lock.name, "expired"))
-            elif call.error is None:
-                left_ns = (reply.number("ttl") or 0) * 1_000_000
-                lock._asked_ns = 0
-                lock._prolong(max(left_ns, lock._until_ns - call.sent_ns), call.sent_ns)
-                self._tend_soon(lock)
+            lock._ttl_ns = call.ttl_ns()
+            lock._prolong(call.sent_ns + lock._ttl_ns, call.sent_ns)
+        elif call.verb == "INFO" and call.error is None:
+            lock._prolong(max(call.sent_ns + call.ttl_ns(), 0 if lock._guessed else lock._until_ns), call.sent_ns)
+            self.wake_all()
+        elif call.verb == "INFO" and isinstance(call.error, UnlockFail):
+            self.forget(lock, LockLost(lock.name, "disconnected" if lock._polled else "expired"))
+        self.due_ns = min(self.due_ns, lock._query_ns)
 
     def _done(self, call: Call) -> None:
         call.done = True
+        self.abandoned.discard(call)
         call.wake()
 
     # ---- the end
 
-    def end(self, error: Error, quietly: bool = False) -> None:
-        """The connection is gone: open requests fail with it, and locks are lost with it.
-
-        quietly: the user wants it so, and locks that go with it are not lost.
-        """
-        if self.ended is not None:
-            return
-        self.ended = error
-        calls, self._calls = [*self._calls.values()], {}
-        for call in calls:
-            call.error = copy.copy(error)
-            self._done(call)
+    def end(self, error: Error) -> None:
+        """The socket is gone. Open requests fail with the error, and locks that are bound to it are lost."""
+        for call in self._calls.values():
+            if not call.done:
+                call.error = copy.copy(error)
+                self._done(call)
+        self._calls = {}
         for lock in [*self.locks.values()]:
-            if quietly:
-                self.forget(lock, Closed(f"{lock.name}: its connection was closed, and the lock with it"))
-            elif lock._wish.bound:
+            if lock._bound:
                 self.forget(lock, LockLost(lock.name, "disconnected"))
+            else:
+                lock._await_answer(now_ns(), RESTART_NS)
+                lock._disconnected()
+                self.due_ns = 0
+        self.ended = error
+        self.n_ended += 1
+        self.wake_all()
 
     def fork(self) -> None:
-        """In a child: none of this is its own."""
+        """In a child process: all locks and requests are the parent's."""
         self.ended = Forked()
-        for lock in [*self.locks.values()]:
+        for lock in self.locks.values():
             lock._gone = Forked(f"{lock.name}: the lock belongs to the parent process")
         self.locks, self._calls = {}, {}
 

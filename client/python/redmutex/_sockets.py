@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""The way to a daemon's socket, and the processes at both of its ends."""
+"""Connects to a daemon's socket, and identifies the processes at both of its ends."""
 
 from __future__ import annotations
 
@@ -8,10 +8,10 @@ import socket
 import struct
 import time
 from socket import SO_PEERCRED, SOL_SOCKET
-from typing import TYPE_CHECKING, Optional
+from typing import TYPE_CHECKING, Mapping, Optional
 
 from ._errors import ConnectFailed, Denied, TimedOut
-from ._wire import Wish, socket_name
+from ._wire import socket_name
 
 if TYPE_CHECKING:
     from ._core import AnyClient
@@ -57,11 +57,11 @@ def peer(sock: socket.socket) -> tuple[int, int]:
     return pid, uid
 
 
-def pid_is_strange(sock: socket.socket) -> bool:
-    """Are the numbers of processes here not those that the daemon sees?
+def is_in_other_namespace(sock: socket.socket) -> bool:
+    """Is the daemon in another pid namespace?
 
-    A daemon of a namespace that this process can't see into shows as process 0; one of a namespace
-    below has a number in each, see proc_pid_status(5).
+    If that namespace is outside of ours, the daemon's pid is 0 here. If it is below ours, the daemon
+    has a pid in each, see proc_pid_status(5).
     """
     try:
         daemon = peer(sock)[0]
@@ -75,13 +75,12 @@ def pid_is_strange(sock: socket.socket) -> bool:
     return bool(numbers) and len(numbers[0].split()) > 2
 
 
-def owner_descriptor(wish: Wish, sock: socket.socket) -> tuple[Optional[int], bool]:
-    """The pidfd to send along with a request, and whether it is to be closed afterwards."""
-    if wish.owner_pidfd is not None:
-        return wish.owner_pidfd, False
-    if isinstance(wish.owner, int) and hasattr(os, "pidfd_open") and pid_is_strange(sock):
-        try:
-            return os.pidfd_open(wish.owner), True
-        except OSError as error:
-            raise Denied(f"process {wish.owner}: {error.strerror}") from error
-    return None, False
+def owner_descriptor(options: Mapping[str, str], sock: socket.socket) -> Optional[int]:
+    """A new pidfd to send in the place of `owner=pid:N`, if that number means another process to the daemon."""
+    kind, _, pid = options.get("owner", "").partition(":")
+    if kind != "pid" or not hasattr(os, "pidfd_open") or not is_in_other_namespace(sock):
+        return None
+    try:
+        return os.pidfd_open(int(pid))
+    except OSError as error:
+        raise Denied(f"process {pid}: {error.strerror}") from error

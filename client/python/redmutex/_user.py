@@ -1,110 +1,95 @@
 # SPDX-License-Identifier: MIT
-"""REDMUTEX_SOCKET=user: finds the daemon that this user runs alone, and starts it if none runs.
+"""REDMUTEX_SOCKET=user: finds the daemon that this user runs alone, and has redmutex(1) start it if none runs.
 
 proto/user_socket.h describes its sockets.
 """
 
 from __future__ import annotations
 
+import contextlib
 import os
 import shutil
 import socket
 import stat
-import time
 from typing import Iterator, Optional
 
 from ._errors import ConnectFailed, Denied
-from ._sockets import RETRY, peer
+from ._sockets import peer
 
 ANSWER_TIMEOUT = 1.0  # a daemon that has not answered by then hangs, but it runs
-START_TIMEOUT = 30.0
 STARTS = 8  # how often the daemon may end before it has answered
 
 
-def machines_uid() -> int:
-    """This user, as the whole machine knows him: in a user namespace he has another number."""
-    uid = os.geteuid()
-    with open("/proc/self/uid_map", encoding="ascii") as rows:
-        for inside, outside, n in (map(int, row.split()) for row in rows):
-            if inside <= uid < inside + n:
-                return outside + uid - inside
-    return uid
+def kernel_uid() -> int:
+    """The effective user id, which fakeroot(1) can't change."""
+    one, other = socket.socketpair()
+    with one, other:
+        return peer(one)[1]
 
 
 def sockets() -> Iterator[str]:
-    """The abstract socket, the same daemon's in /tmp, and where those up to 0.3.0 were."""
-    uid = machines_uid()
-    folder = f"/tmp/redmutexd-{uid}"
+    """The abstract socket, the same daemon's socket in /tmp, and those of daemons up to 0.3.0."""
+    uid = own = kernel_uid()
+    # In a user namespace, the user has another number than on the machine.
+    with contextlib.suppress(OSError), open("/proc/self/uid_map", encoding="ascii") as rows:
+        for inside, outside, n in (map(int, row.split()) for row in rows):
+            if inside <= own < inside + n:
+                uid = outside + own - inside
     yield f"\0redmutexd-{uid}"
-    try:
-        status = os.lstat(folder)  # anybody may create it
+    with contextlib.suppress(OSError):
+        status = os.lstat(f"/tmp/redmutexd-{uid}")  # anybody may create it
         if status.st_uid == os.geteuid() and status.st_mode == stat.S_IFDIR | 0o700:
-            yield f"{folder}/redmutexd.sock"
-    except OSError:
-        pass
+            yield f"/tmp/redmutexd-{uid}/redmutexd.sock"
     for runtime_dir in (os.environ.get("XDG_RUNTIME_DIR", ""), f"/run/user/{uid}"):
         if runtime_dir.startswith("/"):
             yield f"{runtime_dir}/redmutexd/redmutexd.sock"
 
 
-def try_socket(path: str) -> Optional[socket.socket]:
-    """Return: None: no daemon of this user serves it."""
-    sock = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
-    sock.settimeout(ANSWER_TIMEOUT)
-    served = False
+def is_served(sock: socket.socket) -> bool:
+    """Does the daemon answer PING, or hang? A daemon that is ending closes the connection instead."""
     try:
-        sock.connect(path)
-        pid, uid = peer(sock)
-        if uid == os.geteuid():
-            sock.sendall(b"PING\n")
-            served = sock.recv(1, socket.MSG_PEEK) != b""  # one that is ending closes the connection
-        elif path.startswith("\0"):
-            raise Denied(
-                f"user {uid} has taken the place of your own redmutexd; as root, end that process: kill {pid}"
-            )
-    except socket.timeout:
-        served = True
-    except OSError:
-        pass
-    finally:
-        if not served:
-            sock.close()
-    return sock if served else None
+        sock.sendall(b"PING\n", socket.MSG_NOSIGNAL)
+        return sock.recv(1, socket.MSG_PEEK) != b""
+    except OSError as error:
+        return isinstance(error, socket.timeout)
+
+
+def find() -> Optional[socket.socket]:
+    """Return: None: no daemon of this user is found."""
+    for path in sockets():
+        with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as sock:
+            sock.settimeout(ANSWER_TIMEOUT)
+            if sock.connect_ex(path) != 0:
+                continue
+            if peer(sock)[1] != kernel_uid():
+                if path.startswith("\0"):
+                    return None  # redmutex(1) says who has taken the place
+            elif is_served(sock):
+                found = sock.dup()
+                found.setblocking(False)
+                return found
+    return None
 
 
 def start() -> None:
-    """Returns when the daemon serves, or another one has the place."""
+    """Returns when a daemon serves."""
     import subprocess  # slow to import
 
-    path = os.pathsep.join([os.environ.get("PATH", os.defpath), "/usr/local/sbin", "/usr/sbin"])
-    program = shutil.which("redmutexd", path=path)
+    path = os.pathsep.join([os.environ.get("PATH", os.defpath), "/usr/local/bin", "/usr/bin"])
+    program = shutil.which("redmutex", path=path)
     if program is None:
-        raise ConnectFailed("your own redmutexd does not start: the program redmutexd is not found")
-    started = subprocess.run(
-        [program, "--user", "--background"], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-        stderr=subprocess.STDOUT, timeout=START_TIMEOUT, check=False,
-    )  # fmt: skip
-    if started.returncode != 0:
-        lines = started.stdout.decode("utf-8", "replace").split("\n")
-        faults = "; ".join(line[7:] for line in lines if line.startswith("error: "))
-        raise ConnectFailed(f"your own redmutexd does not start: {faults or 'it ended without a word'}")
+        raise ConnectFailed("your own redmutexd does not start: the command redmutex is not found in PATH")
+    done = subprocess.run([program, "--user", "ping"], stdin=subprocess.DEVNULL, capture_output=True, check=False)
+    if done.returncode != 0:
+        why = done.stderr.decode("utf-8", "replace").strip().removeprefix("redmutex: ").removeprefix("--user: ")
+        raise (Denied if done.returncode == Denied.exit_status else ConnectFailed)(why)
 
 
 def user_socket() -> socket.socket:
-    """Blocks for a moment."""
-    failed: Optional[ConnectFailed] = None
+    """Blocks while the daemon starts."""
     for _ in range(STARTS):
-        for path in sockets():
-            sock = try_socket(path)
-            if sock is not None:
-                sock.setblocking(False)
-                return sock
-        if failed is not None:
-            raise failed
-        try:
-            start()
-        except ConnectFailed as error:
-            # One in another network namespace may have been faster: then /tmp leads to it by now.
-            failed = error
-            time.sleep(RETRY)
+        sock = find()
+        if sock is not None:
+            return sock
+        start()
     raise ConnectFailed("your own redmutexd ends before it has answered; try: redmutexd --user")

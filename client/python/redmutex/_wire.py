@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Lines of the protocol, from and to Python values. Nothing in here does input or output."""
+"""Converts between lines of the protocol and Python values. No input or output."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ def checked_name(name: str) -> str:
 
 
 def checked_names(names: Sequence[str]) -> list[str]:
-    """In the order of their bytes, which is the one in which everybody acquires several."""
+    """Return: the names in the order of their bytes, in which all clients acquire several locks."""
     if not names:
         raise Invalid("there is no name to acquire")
     if len(set(names)) < len(names):
@@ -71,7 +71,7 @@ def checked_lock(string: str) -> str:
 
 
 def milliseconds(what: str, seconds: float, least_ms: int) -> int:
-    """A time in whole milliseconds; a little more than nothing is not nothing."""
+    """A time in whole milliseconds, rounded up."""
     if not math.isfinite(seconds):
         raise Invalid(f"{what}={seconds}: it must be a finite number of seconds")
     result = math.ceil(round(seconds * 1000, 3))
@@ -98,7 +98,7 @@ class Wish:
     wait: Optional[float] = None
     ttl: Optional[float] = None
     renew: Optional[bool] = None
-    owner: Union[str, int] = "connection"
+    owner: Union[str, int, None] = None
     owner_pidfd: Optional[int] = None
     note: Optional[str] = None
     shared: bool = False
@@ -115,7 +115,7 @@ class Wish:
             raise Invalid(f'owner={self.owner!r}: it is "connection", "none", or a process id')
         if isinstance(self.owner, int) and self.owner < 1:
             raise Invalid(f"owner={self.owner}: a process id is 1 at least")
-        if self.owner_pidfd is not None and self.owner != "connection":
+        if self.owner_pidfd is not None and self.owner not in (None, "connection"):
             raise Invalid("owner= and owner_pidfd= say the same thing twice")
         if self.renew and self.owner == "none":
             raise Invalid('renew=True needs an owner whose end ends it: not owner="none"')
@@ -124,17 +124,11 @@ class Wish:
         self.options()
 
     @property
-    def final(self) -> bool:
-        """Nothing prolongs it, whatever the configuration says."""
-        return self.renew is False or self.owner == "none"
-
-    @property
-    def bound(self) -> bool:
-        """It goes with the connection."""
-        return self.owner == "connection" and self.owner_pidfd is None
+    def ends_with_client(self) -> bool:
+        return self.owner in (None, "connection") and self.owner_pidfd is None
 
     def options(self) -> dict[str, str]:
-        """What stands behind `ACQUIRE <name>`, without the wait."""
+        """The options of ACQUIRE, without the wait."""
         options: dict[str, str] = {}
         if self.ttl is not None:
             options["ttl"] = str(milliseconds("ttl", self.ttl, TTL_MIN_MS))
@@ -145,7 +139,7 @@ class Wish:
             options["renew"] = "yes" if renew else "no"
         if self.owner_pidfd is not None:
             options["owner"] = "pidfd"
-        elif self.owner != "connection":
+        elif not self.ends_with_client:
             options["owner"] = self.owner if isinstance(self.owner, str) else f"pid:{self.owner}"
         if self.note:
             options["note"] = percent_encode(self.note)
@@ -157,8 +151,6 @@ class Wish:
 
 
 def wait_option(wait: Optional[float]) -> dict[str, str]:
-    if wait == 0:
-        return {}
     return {"wait": "forever" if wait is None else str(milliseconds("wait", wait, 0))}
 
 
@@ -196,7 +188,7 @@ class Reply:
 
 
 def parse_reply(line: str) -> Reply:
-    """Raises ValueError for what is no line of the protocol."""
+    """Raises ValueError if it is no line of the protocol."""
     tag = None
     if line.startswith("@"):
         tag, _, line = line[1:].partition(" ")
@@ -218,7 +210,7 @@ def parse_reply(line: str) -> Reply:
 
 @dataclass(frozen=True)
 class Info:
-    """What is known of a mutex, or of one of its slots. What is not known is None."""
+    """The state of a mutex, or of one of its slots. Unknown fields are None."""
 
     name: str
     locked: Optional[bool]  #: None: the store does not answer
@@ -226,9 +218,9 @@ class Info:
     waiters: Optional[int]  #: of this daemon
     pid: Optional[int] = None
     uid: Optional[int] = None
-    comm: Optional[str] = None  #: what the holder's process calls itself
+    comm: Optional[str] = None  #: the name of the holder's process
     note: Optional[str] = None
-    held: Optional[float] = None  #: for so many seconds
+    held: Optional[float] = None  #: seconds since the grant
     ttl: Optional[float] = None  #: seconds that are left of the lease
     fence: Optional[int] = None
     owner: Optional[str] = None  #: `connection`, `none`, `pid:N` or `pidfd`
@@ -236,12 +228,12 @@ class Info:
     user: Optional[str] = None
     shared: bool = False
     holders: Optional[int] = None  #: shared holders here
-    slots: Optional[int] = None  #: so many may hold it at once
-    taken: Optional[int] = None  #: slots that are
-    resting: Optional[float] = None  #: others are kept out for so many seconds yet
+    slots: Optional[int] = None  #: how many may hold it at once
+    taken: Optional[int] = None  #: how many slots are taken
+    resting: Optional[float] = None  #: seconds for which nobody can acquire it
     slot: Optional[int] = None  #: which one, in `places`
     family: bool = False  #: the name is a pattern of the configuration
-    members: Optional[int] = None  #: of a family: so many are in use
+    members: Optional[int] = None  #: of a family: how many of its mutexes are in use
     store: Optional[str] = None  #: why the store grants no locks, such as `full`; None: it does
     places: tuple["Info", ...] = ()  #: the slots that are taken, or rest
 

@@ -6,8 +6,8 @@
     async with redmutex.aio.lock("nightly", wait=60) as lock:
         await store(report, fence=lock.fence)
 
-Functions of this module are those of `redmutex`, and what waits is awaited. They use a client that
-all of the process shares; `Client` makes one more.
+The functions are those of `redmutex`; those that wait are coroutines. They use a client that the
+whole process shares; `Client` makes one more.
 """
 
 from __future__ import annotations
@@ -15,15 +15,16 @@ from __future__ import annotations
 import asyncio
 import functools
 import inspect
+import os
+import socket
 from types import TracebackType
 from typing import (
-    Any, AsyncContextManager, AsyncGenerator, Callable, Literal, Optional, TypeVar, Union, cast, overload,
+    Any, AsyncContextManager, AsyncGenerator, Callable, Coroutine, Literal, Optional, TypeVar, Union, cast, overload,
 )  # fmt: skip
 
 from . import _core
 from ._connection import BaseConnection
 from ._core import R, T, with_fields_of
-from ._errors import Closed
 from ._session import BaseLock, Call, now_ns
 from ._sockets import connected_socket
 from ._wire import Wish
@@ -34,34 +35,47 @@ __all__ = [
 ]  # fmt: skip
 
 F = TypeVar("F", bound=Callable[..., Any])
-running: "set[asyncio.Task[Any]]" = set()  # callbacks: a loop forgets tasks that nobody knows
+running: "set[asyncio.Task[Any]]" = set()  # a loop has only weak references to its tasks
 
 
 class Connection(BaseConnection):
     """The event loop watches the socket, and the time."""
 
-    def __init__(self, *arguments: Any) -> None:
-        super().__init__(*arguments)
+    def __init__(self) -> None:
+        super().__init__()
+        self.connecting = asyncio.Lock()
         self.loop = asyncio.get_running_loop()
-        self.timer = self.loop.call_soon(self.turn)
+        self.timer: Optional[asyncio.TimerHandle] = None
         self.timer_due = 0.0
-        self.loop.add_reader(self.sock, self.turn)
-        self.end_of_loop = self.until_the_loop_ends()
+        self.end_of_loop: Optional[AsyncGenerator[None, None]] = None
 
-    async def until_the_loop_ends(self) -> AsyncGenerator[None, None]:
-        """asyncio.run() closes it after all tasks: nothing else tells a connection of that."""
+    async def close_with_the_loop(self) -> AsyncGenerator[None, None]:
+        """asyncio.run() closes asynchronous generators after all tasks. There is no other hook for its end."""
         try:
             yield
         finally:
-            self.end(Closed("the event loop has ended"), quietly=True)
+            self.end_of_loop = None
+            await self.close("the event loop has ended")
+
+    def open(self, sock: socket.socket) -> None:
+        super().open(sock)
+        self.loop.add_reader(sock, self.turn)
 
     def turn(self) -> bool:
         more = super().turn()
-        due = self.loop.time() + self.due()
-        if self.session.ended is None and (self.timer_due <= self.loop.time() or due < self.timer_due):
-            self.timer.cancel()
-            self.timer, self.timer_due = self.loop.call_at(due, self.turn), due
+        now = self.loop.time()
+        due = now + self.due()
+        if self.session.ended is not None and not self.session.locks:
+            return more
+        if self.timer_due <= now or due < self.timer_due:
+            if self.timer is not None:
+                self.timer.cancel()
+            self.timer, self.timer_due = self.loop.call_at(due, self.on_timer), due
         return more
+
+    def on_timer(self) -> None:
+        self.timer_due = 0  # a loop may call a timer a little before its time
+        self.turn()
 
     async def wait(self, done: Callable[[], object], timeout: Optional[float],
                    call: Optional[Call] = None) -> bool:  # fmt: skip
@@ -71,14 +85,14 @@ class Connection(BaseConnection):
                 return False
             answer: "asyncio.Future[None]" = self.loop.create_future()
             wake = functools.partial(settle, answer)
-            self.waiters[answer] = wake
+            self.session.waiters[answer] = wake
             if call is not None:
                 call.wake = wake
             timer = None if end is None else self.loop.call_at(end, wake)
             try:
                 await answer
             finally:
-                del self.waiters[answer]
+                del self.session.waiters[answer]
                 if timer is not None:
                     timer.cancel()
         return True
@@ -87,14 +101,19 @@ class Connection(BaseConnection):
         if lock._until_ns <= now_ns():  # the loop was busy for long
             self.turn()
 
-    def close(self) -> None:
-        self.timer.cancel()
+    def close_socket(self) -> None:
+        if self.timer is not None:
+            self.timer.cancel()
+        self.timer_due = 0
         if not self.loop.is_closed():
             self.loop.remove_reader(self.sock)
         self.sock.close()
 
     def call_back(self, function: Callable[..., Any], *args: object) -> None:
         self.loop.call_soon(self.call, function, *args)
+
+    def in_background(self, function: Callable[[], Coroutine[Any, Any, None]]) -> None:
+        self.call_back(function)
 
     def call(self, function: Callable[..., Any], *args: object) -> None:
         result = function(*args)
@@ -135,7 +154,7 @@ class Interruption:
             self.task.cancel()
 
     def ended(self, kind: Optional[type[BaseException]]) -> bool:
-        """At the end of the block. Return: did this cancellation end it, and no other?"""
+        """At the end of the block. Return: whether this cancellation alone has ended the block."""
         self.over = True
         others = self.task.uncancel() if self.cancelled and hasattr(self.task, "uncancel") else self.others
         return self.cancelled and kind is asyncio.CancelledError and others <= self.others
@@ -145,7 +164,7 @@ H = TypeVar("H", bound="Blocks")
 
 
 class Blocks(_core.Held):
-    """What one lock and several have in common."""
+    """The methods that one lock and several locks have in common."""
 
     _interruption: Optional[Interruption] = None
 
@@ -174,7 +193,7 @@ class Blocks(_core.Held):
 
 
 class Lock(Blocks, _core.ClientLock):
-    """A lock that was acquired, see `redmutex.Lock`; what waits is to be awaited."""
+    """A lock that was acquired, see `redmutex.Lock`. Its methods are coroutines."""
 
 
 class Locks(Blocks, _core.ClientLocks[Lock]):
@@ -182,7 +201,7 @@ class Locks(Blocks, _core.ClientLocks[Lock]):
 
 
 class Guard(_core.BaseGuard[T], AsyncContextManager[T]):
-    """What `lock()` returns: `async with` acquires a lock and releases it, each time anew.
+    """The result of `lock()`: `async with` acquires a lock and releases it, each time anew.
 
     `acquire()` and `release()` do the same without a block, like those of an `asyncio.Lock`. It may be
     kept, shared by tasks, and stand above an `async def` as a decorator.
@@ -244,39 +263,38 @@ class Client(_core.BaseClient[Lock, Guard[Lock], Guard[Locks]]):
     loop; in a loop of its own it has a connection of its own, and holds none of the parent's locks.
     """
 
-    _kinds = _core.Kinds(Lock, Locks, Guard, asyncio.Lock)
+    _kinds = _core.Kinds(Lock, Locks, Guard, Connection)
     _blocks_thread = False
 
     # ---- connections
 
     async def connect(self) -> None:
         """Connects now, if there is no connection: one try. Otherwise the first call does it."""
-        self._link.closed = self._link.was_connected = False
-        await self._connect()
+        await self._reopen()
 
     async def close(self) -> None:
-        """Ends this loop's connection; the daemon releases the locks that live with it."""
-        self._close()
+        """Ends this loop's connection; the daemon releases the locks that end with it."""
+        await self._close()
 
     async def __aenter__(self) -> Client:
         return self
 
     async def __aexit__(self, *_: object) -> None:
-        self._close()
+        await self._close()
 
     def _place(self) -> object:
-        for loop, link in [*self._links.items()]:
-            if loop.is_closed() and self._links.pop(loop, None) and link.connection is not None:
-                link.connection.end(Closed("the event loop has ended"), quietly=True)
-        return asyncio.get_running_loop()
+        for (pid, loop), connection in [*self._connections.items()]:
+            if pid == os.getpid() and loop.is_closed() and self._connections.pop((pid, loop), None):
+                connection.close_now("the event loop has ended")
+        return os.getpid(), asyncio.get_running_loop()
 
-    async def _connect(self) -> BaseConnection:
-        async with self._link.connecting:
-            if self._may_connect():
-                connection = Connection(await connected_socket(self))
-                self._link.connection = connection
+    async def _connect(self, connection: Any) -> None:
+        async with connection.connecting:
+            if connection.session.ended is not None:
+                connection.open(await connected_socket(self))
+            if connection.end_of_loop is None:
+                connection.end_of_loop = connection.close_with_the_loop()
                 await connection.end_of_loop.__anext__()
-            return self._link.get()
 
     async def _pause(self, seconds: float) -> None:
         await asyncio.sleep(seconds)
