@@ -73,7 +73,7 @@ struct cmd_line {
 	int64_t begun_us;    /* -w counts from here, for all locks of the command line together */
 	int64_t busy_status; /* the exit status when somebody else holds the lock */
 	int no_wait;	     /* overrides -w, as in flock(1) */
-	int user, detach, verbose, quiet, condition, json, ignored;
+	int user, detach, verbose, quiet, json, ignored;
 	int64_t slot, delay_ms, count;
 	char lock_word[256];		  /* release, extend: the lock string */
 	int64_t max_held_ms, max_waiters; /* INT64_MAX: no limit */

@@ -92,7 +92,7 @@ static const struct option_row {
 	{"acquire", 0, "pid", NUMBER(lock.owner_pid, "PID", 1, INT32_MAX),
 	 "end the lock with process PID: --pid $$ in a script"},
 	{"acquire", 0, "detach", FLAG(detach, 1), "end the lock only by its release or expiry"},
-	{"wait", 0, "condition", FLAG(condition, 1),
+	{"wait", 0, "condition", FLAG(ignored, 1), /* main() looks for it */
 	 "for ExecCondition=: exit 255 for all but 0 and 1"},
 	{"check", 0, "max-held", TIME(max_held_ms, 0, MS_MAX),
 	 "exit 2 when it has been held for longer"},
@@ -162,16 +162,14 @@ static void print_help(const struct cmd *cmd)
 	fputs(cmd->notes != NULL ? cmd->notes : "", stdout);
 }
 
-/* Prints what getopt_long() did not accept. @letter: `?`, or `:`. Return: the exit status. */
-static int option_fault(const struct cmd_line *line, int letter)
+/* Prints what getopt_long() did not accept. Return: the exit status. */
+static int option_fault(const struct cmd_line *line)
 {
 	const char *word = line->words[optind - 1], *next = line->words[optind];
 	const char *at = optopt > 0 && optopt <= UCHAR_MAX && next != NULL && next[0] == '-'
 				 ? strchr(next, optopt)
 				 : NULL;
 
-	if (letter == ':')
-		return cmd_usage(line, "%s needs a value", word);
 	/* optind moves past a word such as `-abc` only after its last letter. Before that, the
 	 * fault is in `next`, not in `word`. */
 	if (strncmp(word, "--", 2) == 0 && optopt != 0 && (at == NULL || at[1] == '\0'))
@@ -238,7 +236,7 @@ static int take_option(struct cmd_line *line, int letter)
 	for (const struct option_row *row = rows; row < rows + N_ROWS; row++)
 		if (takes(line->cmd, row) && letter_of(row) == letter)
 			return set_member(line, row);
-	return option_fault(line, letter);
+	return option_fault(line);
 }
 
 /* Checks the arguments of a subcommand, and sets what follows from them. Return: as above. */
@@ -270,6 +268,8 @@ static int complete(struct cmd_line *line)
 bool cmd_parse(struct cmd_line *line, int *status)
 {
 	struct option names[N_ROWS + 1] = {{NULL, 0, NULL, 0}};
+	/* Only the last word can lack its value. musl moves that word, and optind beyond it. */
+	const char *last = line->words[line->n_words - 1];
 	char letters[2 * N_ROWS + 3], *at = letters;
 	int n = 0, letter;
 
@@ -282,10 +282,13 @@ bool cmd_parse(struct cmd_line *line, int *status)
 		if (row->letter != 0)
 			at += sprintf(at, "%c%s", row->letter, row->value != NULL ? ":" : "");
 	}
-	opterr = optind = 0; /* 0 makes getopt_long() of glibc start again */
-	while ((letter = getopt_long(line->n_words, line->words, letters, names, NULL)) != -1)
-		if ((*status = take_option(line, letter)) >= 0)
+	opterr = optind = 0; /* 0 makes getopt_long() start again */
+	while ((letter = getopt_long(line->n_words, line->words, letters, names, NULL)) != -1) {
+		*status = letter == ':' ? cmd_usage(line, "%s needs a value", last)
+					: take_option(line, letter);
+		if (*status >= 0)
 			return false;
+	}
 	line->words += optind;
 	line->n_words -= optind;
 	return line->cmd == NULL || (*status = complete(line)) < 0;

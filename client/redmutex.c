@@ -159,21 +159,46 @@ static int obey(int argc, char **argv)
 			line.cmd = &commands[i];
 	if (line.cmd == NULL)
 		return cmd_usage(&line, "there is no command %s", line.words[0]);
-	status = run(&line);
-	return line.condition && status > 1 ? CONDITION_FAILED : status;
+	return run(&line);
+}
+
+/*
+ * Is this `wait --condition`, or an abbreviation? A fault may stop the parser before it has come to
+ * these words.
+ */
+static bool is_condition(int argc, char *const *argv)
+{
+	bool waits = false;
+
+	for (int i = 1; i < argc && strcmp(argv[i], "--") != 0; i++) {
+		for (int j = 0; j < N_COMMANDS && !waits; j++) {
+			if (strcmp(argv[i], commands[j].name) != 0 ||
+			    strcmp(argv[i - 1], "-s") == 0)
+				continue;
+			if (commands[j].run != cmd_until_free)
+				return false;
+			waits = true;
+		}
+		if (waits && strlen(argv[i]) > 2 &&
+		    strncmp(argv[i], "--condition", strlen(argv[i])) == 0)
+			return true;
+	}
+	return false;
 }
 
 int main(int argc, char **argv)
 {
 	char **copies;
+	const bool condition = is_condition(argc, argv);
 	int status;
 
 	occupy_streams();
 	copies = copy_arguments(argc, argv);
 	status = obey(argc, copies);
 	free(copies);
-	if (fflush(stdout) == 0 && !ferror(stdout))
-		return status;
-	cmd_complain("cannot write the output: %s", strerror(errno));
-	return EXIT_OUTPUT;
+	if (fflush(stdout) != 0 || ferror(stdout)) {
+		cmd_complain("cannot write the output: %s", strerror(errno));
+		status = EXIT_OUTPUT;
+	}
+	return condition && status > 1 ? CONDITION_FAILED : status;
 }

@@ -416,6 +416,11 @@ START_TEST(wait_waits_until_it_is_free_and_takes_nothing)
 		ck_assert_int_eq(sh("$R wait --condition m"), 0);
 		ck_assert_int_eq(sh("$R wait --condition nope 2>/dev/null"), 255);
 		ck_assert_int_eq(sh("$R -s /nonexistent wait --condition m 2>/dev/null"), 255);
+		ck_assert_int_eq(sh("$R --nope wait --condition m 2>/dev/null"), 255);
+		ck_assert_int_eq(sh("$R --user -s /x wait --condition m 2>/dev/null"), 255);
+		ck_assert_int_eq(sh("$R wait -w soon --condition m 2>/dev/null"), 255);
+		ck_assert_int_eq(sh("$R wait --nope m --cond 2>/dev/null"), 255);
+		ck_assert_int_eq(sh("$R run m sh -c 'exit 7' wait --condition"), 7);
 		ck_assert_int_eq(sh("$R run m -- $X wait m 2>/dev/null"), 64);
 	}
 END_TEST
