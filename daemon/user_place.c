@@ -183,6 +183,9 @@ int user_place_take(bool in_background, int *handed_fd)
 	int fd = *handed_fd;
 	pid_t old;
 
+	/* An empty container has no /tmp for the other socket and the state file. */
+	if (access("/tmp", F_OK) < 0 && mkdir("/tmp", 0700) == 0)
+		chmod("/tmp", 01777);
 	if (is_place(fd)) {
 		*handed_fd = -1;
 		return fd;
