@@ -21,7 +21,7 @@ die()
 # ---------------------------------------------------------------------- packages
 # A row a package of Debian 12 and 13: its name, and how to see that what it brings is there, from
 # whatever source: cmd COMMAND, pc PKG-CONFIG-MODULE, hdr HEADER, py MODULE, clang SANITIZERS.
-packages_build='
+packages_tools='
 gcc                cmd gcc
 libc6-dev          hdr stdlib.h
 make               cmd make
@@ -29,10 +29,12 @@ autoconf           cmd autoreconf
 automake           cmd automake
 libtool            cmd libtoolize
 pkg-config         cmd pkg-config
+uthash-dev         hdr uthash.h
+'
+packages_build=$packages_tools'
 libevent-dev       pc  libevent_core
 libhiredis-dev     pc  hiredis
 libinih-dev        pc  inih
-uthash-dev         hdr uthash.h
 libsystemd-dev     pc  libsystemd
 '
 # TLS needs a hiredis that has it, which Debian 12 has not.
@@ -41,6 +43,9 @@ case $(. /etc/os-release 2>/dev/null && echo "${VERSION_ID:-}") in
 *) packages_build+='libssl-dev         pc  openssl
 ' ;;
 esac
+packages_static="$packages_tools
+dpkg-dev           cmd dpkg-source
+"
 packages_quickstart="$packages_build
 redis-server       cmd redis-server
 redis-tools        cmd redis-cli
@@ -60,6 +65,7 @@ case $(. /etc/os-release 2>/dev/null && echo "${VERSION_ID:-}") in
 *) clang_rt=libclang-rt-14-dev ;;
 esac
 packages_ci="$packages_test
+dpkg-dev           cmd dpkg-source
 git                cmd git
 clang              cmd clang
 $clang_rt clang fuzzer,address,undefined
@@ -85,11 +91,28 @@ mypy               cmd mypy
 flake8             cmd flake8
 python3-venv       py  ensurepip
 python3-gevent     py  gevent
+iproute2           cmd ip
+qemu-user          cmd qemu-aarch64
+gcc-aarch64-linux-gnu cmd aarch64-linux-gnu-gcc
 "
 packages_bench="$packages_quickstart
 strace             cmd strace
 gnuplot-nox        cmd gnuplot
 "
+
+debian_codename()
+{
+	# shellcheck disable=SC1091
+	(. /etc/os-release && echo "${VERSION_CODENAME:-}")
+}
+
+# The address from which apt gets this machine's release; nothing if there is none.
+debian_mirror()
+{
+	# shellcheck disable=SC2016 # they are apt's
+	apt-get indextargets --no-release-info --format '$(RELEASE) $(COMPONENT) $(REPO_URI)' |
+		sed -nE "s/^($(debian_codename)|(old)*stable) main //p" | sed -n 1p
+}
 
 # is_there KIND THING
 is_there()
@@ -159,20 +182,28 @@ if [ ! -e "$policy" ]; then
 	chmod 755 "$policy"
 fi
 apt="apt-get -q -y -o Acquire::Retries=3 -o DPkg::Lock::Timeout=300 -o Dpkg::Use-Pty=0"
+apt="$apt --no-install-recommends --no-remove"
 $apt update
-$apt install --no-install-recommends "$@"
+# An interrupted run leaves packages half installed, and apt refuses to go on from there.
+if [ -n "$(dpkg --audit)$(ls /var/lib/dpkg/updates)" ]; then
+	dpkg --configure --pending || true
+	$apt --fix-broken install
+fi
+$apt install "$@"
 '
 
 # Removes the policy-rc.d of a run that was killed: with it, Debian starts no service that it installs.
-# Releases up to 0.3.0 left one of two lines, also after Ctrl-C.
+# Releases up to 0.3.0 left one of two lines, which can't be told from that of an administrator.
 remove_old_policy()
 {
 	local policy=/usr/sbin/policy-rc.d
 
-	if grep -qs '^# For redmutexd/scripts' "$policy" ||
-		[ "$(cat "$policy" 2>/dev/null)" = $'#!/bin/sh\nexit 101' ]; then
+	if grep -qs '^# For redmutexd/scripts' "$policy"; then
 		echo "removing $policy, which an interrupted run has left"
 		as_root rm -f "$policy"
+	elif [ -d /run/systemd/system ] && [ "$(cat "$policy" 2>/dev/null)" = $'#!/bin/sh\nexit 101' ]; then
+		echo "$policy lets Debian start no service that it installs. If the file is not yours, an"
+		echo "interrupted run of release 0.3.0 or older has left it: sudo rm $policy"
 	fi
 }
 

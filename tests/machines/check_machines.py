@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
-"""Machines with an old kernel, and with a disk that is mounted after the daemon's start."""
+"""Machines with an old kernel, with a disk that is mounted late, and with an apt that is interrupted."""
 
 import os
 import subprocess
@@ -68,6 +68,43 @@ class LateDisk(unittest.TestCase):
             password.parent.mkdir()
             password.write_text("secret\n")
             until("a lock in Redis", lambda: run(*redmutex, "there", "true")[0] == 0)
+
+
+class Interrupted(unittest.TestCase):
+    """The scripts install a package. They have an empty /usr/sbin, and an apt-get that signals their group."""
+
+    ENTER = """
+        mount -t tmpfs none /usr/sbin
+        PATH=/usr/sbin:$PATH
+        printf '#!/bin/sh\\n' >/usr/sbin/dpkg
+        printf '#!/bin/sh\\ntest -e /usr/sbin/policy-rc.d && kill -%s 0\\n' "$1" >/usr/sbin/apt-get
+        chmod +x /usr/sbin/*
+        install() {
+            setsid --wait env --default-signal bash -c '. "$0"; deps_install "$1"' "$0" "$1" 2>&1 | cat >&2
+        }
+    """
+
+    def play(self, signal: str, script: str) -> str:
+        """Return: what the script prints"""
+        unshare = ["unshare", "--mount", "--map-root-user"]
+        if run(*unshare, "true")[0] != 0:
+            self.skipTest("namespaces are not allowed here")
+        argv = [*unshare, "bash", "-c", self.ENTER + script, f"{world.SRCDIR}/scripts/common.sh", signal]
+        return subprocess.run(argv, stdout=subprocess.PIPE, text=True, timeout=WAIT_S).stdout
+
+    def test_signal_leaves_no_policy(self) -> None:
+        for signal in ("INT", "HUP", "TERM"):
+            with self.subTest(signal):
+                self.assertEqual(self.play(signal, "install 'a cmd /a'; ls /usr/sbin"), "apt-get\ndpkg\n")
+
+    def test_next_run_removes_the_policy_of_a_killed_one(self) -> None:
+        said = self.play("KILL", "install 'a cmd /a'; ls /usr/sbin/p*; install ''; ls /usr/sbin")
+        self.assertEqual(said, "/usr/sbin/policy-rc.d\napt-get\ndpkg\n")
+
+    def test_policy_of_an_administrator_stays(self) -> None:
+        write = "printf '#!/bin/sh\\nexit 101\\n' >/usr/sbin/policy-rc.d"
+        said = self.play("INT", f"{write}; install 'a cmd /a'; cat /usr/sbin/policy-rc.d")
+        self.assertEqual(said, "#!/bin/sh\nexit 101\n")
 
 
 if __name__ == "__main__":
