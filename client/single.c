@@ -1,21 +1,47 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The command and the daemon in one program, for machines on which nothing is installed. Called
- * `redmutexd`, by a link or by whoever starts it, or with the word `daemon`, it is the daemon.
+ * The command and the daemon in one program, for machines on which nothing is installed. It is the
+ * daemon if its name is `redmutexd`, or if its first argument is `daemon`.
  */
+#include "config.h"
+
 #include "client/single.h"
 
+#include <stdbool.h>
+#include <stdio.h>
 #include <string.h>
+#include <sys/prctl.h>
+
+static char daemon_name[] = "redmutexd";
+
+static int run_daemon(int argc, char **argv)
+{
+	argv[0] = daemon_name; /* an upgrade runs the file again with these arguments */
+	prctl(PR_SET_NAME, daemon_name);
+	return redmutexd_main(argc, argv);
+}
+
+static int run_command(int argc, char **argv)
+{
+	const char *word = argc > 1 ? argv[1] : "";
+	const bool wants_help = strcmp(word, "--help") == 0 || strcmp(word, "-h") == 0;
+	const bool wants_version = strcmp(word, "--version") == 0 || strcmp(word, "-V") == 0;
+	const int status = redmutex_main(argc, argv);
+
+	if (wants_help)
+		puts("redmutex daemon [OPTION...] runs redmutexd in the foreground.");
+	if (wants_version)
+		puts("one file with command and daemon, without TLS and without libsystemd");
+	return status;
+}
 
 int main(int argc, char **argv)
 {
-	static char name[] = "redmutexd"; /* an upgrade starts the file again under this name */
 	const char *slash = strrchr(argv[0], '/');
 
-	if (strcmp(slash ? slash + 1 : argv[0], name) == 0)
-		return redmutexd_main(argc, argv);
-	if (argc < 2 || strcmp(argv[1], "daemon") != 0)
-		return redmutex_main(argc, argv);
-	argv[1] = name;
-	return redmutexd_main(argc - 1, argv + 1);
+	if (strcmp(slash ? slash + 1 : argv[0], daemon_name) == 0)
+		return run_daemon(argc, argv);
+	if (argc > 1 && strcmp(argv[1], "daemon") == 0)
+		return run_daemon(argc - 1, argv + 1);
+	return run_command(argc, argv);
 }

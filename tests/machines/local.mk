@@ -1,4 +1,9 @@
 # SPDX-License-Identifier: MIT
 # Machines that are unlike the one of the build.
 TESTS += tests/machines/check_machines.py
-EXTRA_DIST += tests/machines/check_machines.py
+EXTRA_DIST += \
+	examples/containers/Containerfile.debian \
+	tests/machines/check_machines.py \
+	tests/machines/check_single.py \
+	tests/machines/emulate.py \
+	tests/machines/single.sh

@@ -1,0 +1,119 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: MIT
+"""The file of scripts/static, which is the argument, in a root that has only /proc and /dev. Needs root."""
+
+import os
+import shutil
+import signal
+import subprocess
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+
+TESTS = Path(__file__).resolve().parent.parent
+sys.path.insert(0, str(TESTS))
+import world
+from world import WAIT_S, until
+
+STRANGER = 7007  # not in /etc/passwd, like a user of LDAP
+
+
+class Single(unittest.TestCase):
+    def setUp(self) -> None:
+        self.root = Path(tempfile.mkdtemp(dir="/mnt"))
+        self.root.chmod(0o755)
+        shutil.copy(FILE, self.root / "redmutex")
+        for name in ("proc", "dev"):
+            (self.root / name).mkdir()
+            subprocess.run(["mount", "--rbind", f"/{name}", self.root / name], check=True)
+
+    def write(self, path: str, text: str) -> None:
+        (self.root / path).parent.mkdir(parents=True, exist_ok=True)
+        (self.root / path).write_text(text)
+
+    def start(self, *argv: str, uid: int = 0) -> "subprocess.Popen[str]":
+        def enter() -> None:
+            os.chroot(self.root)
+            os.chdir("/")
+            os.setgid(uid)
+            os.setuid(uid)
+
+        process = subprocess.Popen(
+            ["/redmutex", *argv], env={}, preexec_fn=enter, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True
+        )
+        self.addCleanup(process.communicate)
+        self.addCleanup(process.kill)
+        return process
+
+    def ask(self, *argv: str, uid: int = 0) -> tuple[int, str]:
+        process = self.start(*argv, uid=uid)
+        said, _ = process.communicate(timeout=WAIT_S)
+        return process.returncode, said
+
+    def start_daemon(self, uid: int = 0) -> "subprocess.Popen[str]":
+        (self.root / "run/redmutexd").mkdir(parents=True)
+        os.chown(self.root / "run/redmutexd", uid, uid)
+        daemon = self.start("daemon", uid=uid)
+        until("the daemon", lambda: self.ask("ping")[0] == 0)
+        return daemon
+
+    def check_own_daemon(self, uid: int) -> None:
+        status, said = self.ask("--user", "run", "gpu", "--", "/redmutex", "info", "gpu", uid=uid)
+        self.assertEqual(status, 0, said)
+        self.assertIn("gpu: held", said)
+        self.assertEqual(self.ask("--user", "exists", "gpu", uid=uid)[0], 1)
+
+    def test_root_starts_an_own_daemon(self) -> None:
+        self.check_own_daemon(0)
+
+    def test_user_without_a_name_starts_an_own_daemon(self) -> None:
+        (self.root / "tmp").mkdir()
+        (self.root / "tmp").chmod(0o1777)
+        self.check_own_daemon(STRANGER)
+
+    def test_daemon_of_the_containerfile_keeps_a_lock_in_redis_over_an_upgrade(self) -> None:
+        self.write("etc/redmutexd.ini", (TESTS.parent / "examples/containers/redmutexd.ini").read_text())
+        self.write("etc/hosts", "127.0.0.1 redis\n")
+        with world.Redis("--port", "6379") as redis:
+            daemon = self.start_daemon(STRANGER)
+            status, lock = self.ask("acquire", "-w", "30", "--detach", "gpu")
+            self.assertEqual(status, 0, lock)
+            shutil.copy(FILE, self.root / "new")
+            (self.root / "new").rename(self.root / "redmutex")
+            daemon.send_signal(signal.SIGUSR2)
+            until("the upgrade", lambda: os.path.samefile(f"/proc/{daemon.pid}/exe", self.root / "redmutex"))
+            self.assertEqual(redis.ask("EXISTS", "red_mutex_lock:gpu"), 1)
+            self.assertEqual(self.ask("release", "gpu", lock.strip()), (0, ""))
+            self.assertEqual(redis.ask("EXISTS", "red_mutex_lock:gpu"), 0)
+            daemon.terminate()
+            self.assertEqual(daemon.wait(WAIT_S), 0)
+
+    def test_unknown_host_is_named_with_the_cause(self) -> None:
+        self.write("etc/redmutexd.ini", "[mutex a]\nurl = redis://printer.local\n")
+        self.start_daemon()
+        until("the cause", lambda: "no plugin of nsswitch.conf" in self.ask("acquire", "-n", "--detach", "a")[1])
+
+    def test_configuration_is_told_what_the_file_lacks(self) -> None:
+        for text, status, cause in (
+            ("[mutex a]\nurl = rediss://host\n", os.EX_CONFIG, "was built without it"),
+            ("[mutex a]\nurl = local:\nallow_users = alice\n", 0, "no plugin such as LDAP"),
+            ("[redmutexd]\ninclude = {a,b}.ini\n", os.EX_CONFIG, "does not know {a,b}"),
+        ):
+            with self.subTest(cause):
+                self.write("etc/redmutexd.ini", text)
+                got, said = self.ask("daemon", "-t")
+                self.assertEqual(got, status, said)
+                self.assertIn(cause, said)
+
+    def test_help_and_version_tell_of_the_file(self) -> None:
+        self.assertIn("redmutex daemon", self.ask("--help")[1])
+        self.assertIn("without TLS and without libsystemd", self.ask("--version")[1])
+
+
+FILE = sys.argv[1]
+if os.getpid() != 1:
+    enter = 'mount -t tmpfs none /mnt && ip link set lo up && exec "$@"'
+    unshare = ["unshare", "--mount", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"]
+    os.execvp("unshare", [*unshare, "sh", "-c", enter, "-", sys.executable, *sys.argv])
+unittest.main(argv=sys.argv[:1])

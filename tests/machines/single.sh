@@ -1,0 +1,151 @@
+#!/bin/bash
+# SPDX-License-Identifier: MIT
+#
+# Tests the files of scripts/static on other machines than this one. Run it as root, in a build directory
+# with the programs of `make check`. A machine that can't be had here is left out, with the reason.
+#
+#	tests/machines/single.sh DIRECTORY [empty|debian11|aarch64]...	(default: all)
+#
+# empty		a root with the file alone; the tests of the command line get their tools from a read-only /usr
+# debian11	the tree is built in Debian 11, where the tests run with that build and with the file
+# aarch64	this machine's root, with the file for aarch64 under qemu
+#
+# The root of Debian 11 is kept in DIRECTORY.
+set -euo pipefail
+# shellcheck source=scripts/common.sh
+. "$(dirname "$0")/../../scripts/common.sh"
+
+tests=(tests/client/check_{command,kill,run,run_signals})
+examples=(examples/{fenced_worker,guard,poll_loop,synchronize}) # the tests run them
+files=$(cd "${1:?usage: $0 DIRECTORY [empty|debian11|aarch64]...}" && pwd)
+shift
+[ $# -gt 0 ] || set -- empty debian11 aarch64
+export CK_TIMEOUT_MULTIPLIER=4
+
+skip()
+{
+	echo "not looked at: $machine: $*"
+	exit 0
+}
+
+needs()
+{
+	local program
+
+	for program; do
+		command -v "$program" >/dev/null || skip "$program is not installed"
+	done
+}
+
+# isolated FUNCTION ARGUMENT...: with mounts, a network and processes of its own, which end with it
+isolated()
+{
+	unshare --mount --net --pid --fork --kill-child --mount-proc bash -e -c "$(declare -f); \"\$@\" || exit" - "$@"
+}
+
+# in_root ROOT COMMAND...: only when isolated
+in_root()
+{
+	mkdir -p "$1"/{proc,dev}
+	mount -t proc proc "$1/proc" && mount --rbind /dev "$1/dev" &&
+		env --default-signal PATH=/usr/sbin:/usr/bin:/sbin:/bin HOME=/ SHELL=/bin/sh chroot "$@"
+}
+
+# with_file FILE BUILD COMMAND...: only when isolated. The file hides both programs of a build directory.
+with_file()
+{
+	mount --bind "$1" "$2/client/redmutex" && mount --bind "$1" "$2/daemon/redmutexd" && "${@:3}"
+}
+
+# with_lent ROOT DIRECTORY... -- COMMAND...: only when isolated. The root has directories of this machine.
+with_lent()
+{
+	local root=$1
+
+	while shift && [ "$1" != -- ]; do
+		mkdir -p "$root$1" && mount --bind -o ro "$1" "$root$1" || return
+	done
+	"${@:2}"
+}
+
+# Runs its arguments after the first, side by side, in the directory that the first one names.
+# shellcheck disable=SC2016 # it is the inner shell's
+run_tests='
+cd "$1"
+shift
+logs=$(mktemp -d)
+for test; do
+	"$test" >"$logs/${test##*/}" 2>&1 && touch "$logs/${test##*/}.passed" &
+done
+wait
+status=0
+for test; do
+	if [ -e "$logs/${test##*/}.passed" ]; then
+		echo "$test: $(grep Checks: "$logs/${test##*/}")"
+	else
+		cat "$logs/${test##*/}"
+		status=1
+	fi
+done
+rm -r "$logs"
+exit $status'
+
+test_empty()
+{
+	local root=$work/root file=("$files"/redmutex-*-linux-"$(uname -m)")
+
+	needs ip redis-server
+	"$top/tests/machines/check_single.py" "${file[0]}"
+
+	mkdir -p "$root/etc"
+	install -d -m 1777 "$root"/{tmp,var/tmp}
+	echo root:x:0:0::/:/bin/sh >"$root/etc/passwd"
+	cp -P /bin /sbin /lib* "$root"
+	isolated with_lent "$root" /usr /etc/alternatives "$PWD" -- with_file "${file[0]}" "$root$PWD" \
+		in_root "$root" sh -c "$run_tests" - "$PWD" "${tests[@]}"
+}
+
+test_debian11()
+{
+	local root=$work/root image=$files/bullseye.tar file=("$files"/redmutex-*-linux-"$(uname -m)")
+	local packages=g++,make,autoconf,automake,libtool,pkg-config,check,procps,python3
+	packages+=,libevent-dev,libhiredis-dev,libinih-dev,uthash-dev,libsystemd-dev
+
+	needs mmdebstrap
+	if [ ! -e "$image" ]; then
+		timeout 600 mmdebstrap --quiet --variant=essential --include="$packages" bullseye \
+			"$work/new.tar" "$(debian_mirror)" || skip "mmdebstrap can't make a root of Debian 11"
+		mv "$work/new.tar" "$image"
+	fi
+	mkdir -p "$root"
+	tar -x -f "$image" -C "$root" --exclude='./dev/*'
+	make -s distdir distdir="$root/source"
+	isolated in_root "$root" sh -e -c "cd /source && autoreconf -fi && mkdir /build && cd /build &&
+		/source/configure -q --enable-werror --disable-static --disable-dependency-tracking CFLAGS=-O0 &&
+		make -s -j$(jobs_here) && make -s -j$(jobs_here) ${tests[*]} ${examples[*]}" >"$work/build.log" 2>&1 || {
+		tail -n 30 "$work/build.log"
+		return 1
+	}
+	isolated in_root "$root" sh -c "$run_tests" - /build "${tests[@]}"
+	isolated with_file "${file[0]}" "$root/build" in_root "$root" sh -c "$run_tests" - /build "${tests[@]}"
+}
+
+test_aarch64()
+{
+	local file=("$files"/redmutex-*-linux-aarch64)
+
+	needs qemu-aarch64
+	"$top/tests/machines/emulate.py" true || skip "a user namespace can't have its own binfmt_misc before Linux 6.7"
+	isolated with_file "${file[0]}" "$PWD" "$top/tests/machines/emulate.py" sh -c "$run_tests" - "$PWD" "${tests[@]}"
+}
+
+for machine; do
+	echo "== $machine"
+	(
+		[ "$(id -u)" = 0 ] || skip "this needs root"
+		isolated true || skip "namespaces are not allowed here"
+		work=$(mktemp -d "$files/test.XXXXXX")
+		trap 'rm -rf --one-file-system "$work"' EXIT
+		"test_$machine"
+	)
+done
