@@ -48,6 +48,7 @@ PAGES = {
 FOREIGN = ("text", "python", "elixir", "java", "js", "yaml")
 # How to build and install, which other tests do or which needs root.
 NOT_RUN = (
+    "scripts/package",
     "scripts/quickstart",
     "scripts/test",
     "sudo ",
