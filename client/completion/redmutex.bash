@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: MIT
 # Completion of redmutex(1) for bash.
 
+# Other users choose these names, and compgen expands its words: only harmless names are offered.
 _redmutex_mutexes()
 {
-	"${1:-redmutex}" "${@:2}" list 2>/dev/null | awk 'NR > 1 && $1 !~ /\*/ { print $1 }'
+	"${1:-redmutex}" "${@:2}" list 2>/dev/null | awk 'NR > 1 && $1 ~ /^[A-Za-z0-9._:\/@+-]+$/ { print $1 }'
 }
 
 # Readline takes words apart at "=" and ":", and puts in place what is behind the last of them.

@@ -4,7 +4,7 @@
 
 function __redmutex_mutexes
     argparse -s s/socket= user -- (commandline -opc)[2..]
-    redmutex --socket=$_flag_socket $_flag_user list 2>/dev/null | awk 'NR > 1 && $1 !~ /\*/ { print $1 }'
+    redmutex --socket=$_flag_socket $_flag_user list 2>/dev/null | awk 'NR > 1 && $1 ~ /^[A-Za-z0-9._:\/@+-]+$/ { print $1 }'
 end
 
 # Prints the words of COMMAND in `redmutex run NAME -- COMMAND`. Fails while NAME is not complete.
