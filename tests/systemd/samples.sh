@@ -6,7 +6,7 @@
 
 # A service that notifies systemd, and records whether another copy is active at the same time. With the file
 # /var/tmp/leader.slow, it takes some time to end.
-cat >"$root/usr/bin/service" <<'END'
+cat >"$root/usr/local/bin/service" <<'END'
 #!/bin/bash
 exec 9>/run/leader.active
 flock -n 9 || touch /run/leader.overlap
@@ -26,12 +26,12 @@ while :; do
 done
 END
 printf '#!/bin/sh\necho x >>/run/nightly.done\n' >"$root/usr/bin/nightly-report"
-chmod 755 "$root/usr/bin/service" "$root/usr/bin/nightly-report"
+chmod 755 "$root/usr/local/bin/service" "$root/usr/bin/nightly-report"
+[[ $redmutex == /usr?(/local)/bin/redmutex ]] || ln -s "$redmutex" "$root/usr/local/bin"
 for host in a b; do
-	sed -e "s|=redmutex |=$redmutex |; s|/usr/local/bin/service|/usr/bin/service|" \
-		"$tests/../examples/systemd/leader.service" >"$root/etc/systemd/system/leader-$host.service"
-	sed -e "s|=redmutex |=$redmutex |" \
-		"$tests/../examples/systemd/nightly.service" >"$root/etc/systemd/system/nightly-$host.service"
+	for unit in leader nightly; do
+		cp "$tests/../examples/systemd/$unit.service" "$root/etc/systemd/system/$unit-$host.service"
+	done
 done
 inside systemctl daemon-reload
 status_of()
@@ -73,14 +73,14 @@ inside test ! -e /run/leader.overlap || fail_sample "two were active at a time"
 ok "a service bound to a lock: taken over $ms ms after SIGKILL, stood by for"
 
 # More failures than systemd allows a unit by default.
-mv "$root/usr/bin/service" "$root/usr/bin/service.away"
+mv "$root"/usr/local/bin/service{,.away}
 inside kill -KILL "$(status_of a MainPID)"
 has_failed()
 {
 	[ "$(status_of a NRestarts)" -ge 8 ]
 }
 await "it fails again and again" has_failed
-mv "$root/usr/bin/service.away" "$root/usr/bin/service"
+mv "$root"/usr/local/bin/service{.away,}
 await "it is active when its program is back" is_active a
 ok "a service whose program is away stands by again, for ever"
 
@@ -108,7 +108,7 @@ inside "$redmutex" info nightly | grep -F "rests for 22 h" >/dev/null ||
 	fail_sample "a host that was off does it again: $(inside "$redmutex" info nightly)"
 ok "a timer's job: once a night"
 
-sed -e "s|redmutex exists|$redmutex exists|; s|remove-old-files$|/bin/touch /run/cleanup.done|" \
+sed -e "s|remove-old-files$|/bin/touch /run/cleanup.done|" \
 	"$tests/../examples/systemd/cleanup.service" >"$root/etc/systemd/system/cleanup.service"
 inside systemctl daemon-reload
 inside systemctl start cleanup.service || fail_sample "the job beside a free lock"
@@ -126,16 +126,24 @@ inside systemctl start cleanup.service 2>/dev/null && fail_sample "an outage cou
 inside systemctl unset-environment REDMUTEX_SOCKET
 ok "a job that is skipped beside a lock: fails when nobody can tell"
 
+inside systemd-run --quiet --wait --property="ExecCondition=$redmutex wait -w soon --condition deploy" \
+	/bin/true 2>/dev/null && fail_sample "a fault before --condition counts as skipped"
+ok "wait --condition: a fault in its options fails the unit"
+
 # ---------------------------------------------------------------------- a reboot
 touch "$root/var/tmp/leader.slow"
 rm "$root/var/tmp/leader.ended"
-inside systemctl enable --quiet leader-a.service redmutexd.socket redmutexd.service
+inside systemctl enable --quiet leader-a.service leader-b.service redmutexd.socket redmutexd.service
 inside systemctl start leader-a.service || fail_sample "it does not start again"
 begin_job redis
 reboot
 [ -e "$root/var/tmp/leader.ended" ] || fail_sample "it was killed before it had ended"
-await "the service is active again" is_active a
+one_is_active()
+{
+	{ is_active a && stands_by b; } || { is_active b && stands_by a; }
+}
+await "one service is active again, and the other stands by" one_is_active
 await "Redis is back" is_state redis-server.service active
 inside "$redmutex" run -w 5 redis -- /bin/true || fail "the lock outlived the reboot"
-inside systemctl disable --quiet --now leader-a.service
-ok "reboot: services end under their locks, and the locks are free afterwards"
+inside systemctl disable --quiet --now leader-a.service leader-b.service
+ok "reboot: services end under their locks, the locks are free afterwards, and standing by delays no boot"

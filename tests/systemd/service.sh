@@ -61,8 +61,51 @@ ok "restart: works at once when the fault is mended"
 inside "$daemon" -t -c "$conf" 2>/dev/null || fail "-t refuses the configuration in force"
 chmod 600 "$root$conf"
 inside "$daemon" -t -c "$conf" 2>/dev/null && fail "-t accepts a file that only root can read"
+inside install -m 600 "$conf" /root/draft.ini
+inside "$daemon" -t -c /root/draft.ini 2>/dev/null || fail "-t refuses a draft that is not the service's"
 chmod 644 "$root$conf"
+
+# drop_in UNIT LINE...: in the place of the last one; without lines, there is none
+drop_in()
+{
+	local folder=$root/etc/systemd/system/$1.d
+	shift
+
+	mkdir -p "$folder"
+	printf '%s\n' "$@" >"$folder/test.conf"
+	inside systemctl daemon-reload
+}
+# with_password FILE: the configuration gets a mutex that needs the file
+with_password()
+{
+	cp "$root$conf.good" "$root$conf"
+	printf '[mutex locked]\nkey = locked\nurl = redis://127.0.0.1:6379\npassword_file = %s\n' "$1" >>"$root$conf"
+}
+cp "$root$conf" "$root$conf.good"
+echo secret >"$root/home/password"
+with_password /home/password
+inside "$daemon" -t 2>/dev/null && fail "-t accepts a password that ProtectHome= hides"
+inside install -m 640 -g adm /home/password /etc/password
+with_password /etc/password
+inside "$daemon" -t 2>/dev/null && fail "-t accepts a password that only root can read"
+drop_in redmutexd.service '[Service]' SupplementaryGroups=adm
+inside "$daemon" -t 2>/dev/null || fail "-t does not have the groups of the service"
+drop_in redmutexd.service
 ok "-t reads the configuration as the service does"
+
+mkdir "$root/srv/disk"
+with_password /srv/disk/password
+inside redis-cli config set requirepass secret >/dev/null
+inside systemctl restart redmutexd.service || fail "a password on a late disk keeps the daemon down"
+inside "$redmutex" run backup -- /bin/true || fail "a password on a late disk costs other mutexes"
+inside "$redmutex" run -n locked -- /bin/true 2>/dev/null && fail "a lock without its password"
+inside mount -t tmpfs none /srv/disk
+inside cp /home/password /srv/disk
+await "a lock when the disk is there" inside "$redmutex" run -n locked -- /bin/true 2>/dev/null
+inside redis-cli --no-auth-warning -a secret config set requirepass '' >/dev/null
+mv "$root$conf.good" "$root$conf"
+inside systemctl reload redmutexd.service || fail "reload"
+ok "a password on a disk that is mounted late costs its own mutex only, until it is there"
 
 # ---------------------------------------------------------------------- restarts
 inside systemctl restart redmutexd.socket || fail "the socket can't be restarted"
@@ -74,7 +117,6 @@ inside "$redmutex" ping >/dev/null || fail "no answer after a crash"
 ok "restart of the socket, and a crash: clients are served"
 
 # A drop-in names another configuration, with a password that only systemd can read.
-mkdir -p "$root/etc/systemd/system/redmutexd.service.d"
 install -m 600 /dev/null "$root/etc/secret"
 echo secret >"$root/etc/secret"
 cp "$root$conf" "$root/etc/other.ini"
@@ -84,19 +126,14 @@ cat >>"$root/etc/other.ini" <<-'END'
 	url = redis://127.0.0.1:6379
 	password_file = ${CREDENTIALS_DIRECTORY}/redis
 END
-cat >"$root/etc/systemd/system/redmutexd.service.d/test.conf" <<-END
-	[Service]
-	LoadCredential=redis:/etc/secret
-	ExecStart=
-	ExecStart=$daemon -c /etc/other.ini
-END
-inside systemctl daemon-reload
+drop_in redmutexd.service '[Service]' LoadCredential=redis:/etc/secret ExecStart= "ExecStart=$daemon -c /etc/other.ini"
 inside systemctl restart redmutexd.service || fail "a password from LoadCredential="
 inside systemctl reload redmutexd.service || fail "a reload with LoadCredential="
+inside "$daemon" -t 2>/dev/null || fail "-t with LoadCredential="
 echo nonsense >>"$root/etc/other.ini"
+inside "$daemon" -t 2>/dev/null && fail "-t does not read the file of a drop-in"
 inside systemctl reload redmutexd.service 2>/dev/null && fail "a fault in the file of a drop-in is not found"
-rm "$root/etc/systemd/system/redmutexd.service.d/test.conf"
-inside systemctl daemon-reload
+drop_in redmutexd.service
 inside systemctl restart redmutexd.service || fail "restart"
 ok "reload: with credentials, and with the configuration of a drop-in"
 
@@ -186,20 +223,14 @@ has_advice()
 }
 await "advice about /tmp" has_advice tmp "PrivateTmp="
 await "advice about the group of Redis" has_advice locks "SupplementaryGroups=redis"
-mkdir -p "$root/etc/systemd/system/redmutexd.service.d"
-printf '[Service]\nSupplementaryGroups=redis\n' >"$root/etc/systemd/system/redmutexd.service.d/redis.conf"
-inside systemctl daemon-reload
+drop_in redmutexd.service '[Service]' SupplementaryGroups=redis
 inside systemctl restart redmutexd.service
 inside "$redmutex" run -w 5 locks -- /bin/true || fail "the advice about the group does not help"
-rm "$root/etc/systemd/system/redmutexd.service.d/redis.conf"
 inside systemctl stop redis-locks.service
 ok "a store that the sandbox hides: the log names the setting"
 
 # ---------------------------------------------------------------------- the watchdog
-mkdir -p "$root/etc/systemd/system/redmutexd.service.d"
-printf '[Service]\nWatchdogSec=2\nTimeoutAbortSec=2\n' \
-	>"$root/etc/systemd/system/redmutexd.service.d/test.conf"
-inside systemctl daemon-reload
+drop_in redmutexd.service '[Service]' WatchdogSec=2 TimeoutAbortSec=2
 inside systemctl restart redmutexd.service || fail "restart"
 pid=$(property MainPID)
 # The daemon's own timer, which is due after a second, begins anew with each.
@@ -217,8 +248,7 @@ is_another()
 await "a restart by the watchdog" is_another
 [ "$(property NRestarts)" = 1 ] || fail "it was restarted $(property NRestarts) times"
 inside "$redmutex" ping >/dev/null || fail "no answer after the restart"
-rm "$root/etc/systemd/system/redmutexd.service.d/test.conf"
-inside systemctl daemon-reload
+drop_in redmutexd.service
 ok "watchdog: a daemon that hangs is restarted, one that is upgraded again and again is not"
 
 inside systemd-analyze security --threshold=18 --no-pager redmutexd.service >"$cache/security.log" || {
@@ -231,13 +261,17 @@ ok "sandbox: $(tail -n 1 "$cache/security.log" | grep -oE '[0-9]\.[0-9] [A-Z]+')
 inside systemctl stop redmutexd.socket redmutexd.service
 [ "$(property Result)" = success ] || fail "it ended with $(property Result)"
 inside rm -rf /run/redmutexd
-mkdir -p "$root/etc/systemd/system/redmutexd.socket.d"
-printf '[Socket]\nSocketGroup=adm\n' >"$root/etc/systemd/system/redmutexd.socket.d/test.conf"
-inside systemctl daemon-reload
+drop_in redmutexd.socket '[Socket]' SocketGroup=adm
+cp "$root$conf" "$root$conf.good"
+printf '[redmutexd]\nsocket_mode = 0666\nsocket_group = redis\n' >>"$root$conf"
 inside systemctl start redmutexd.service || fail "start without a folder"
 [ "$(owner_of_socket)" = "root adm 660" ] || fail "the group of the socket was changed: $(owner_of_socket)"
-rm "$root/etc/systemd/system/redmutexd.socket.d/test.conf"
-inside systemctl daemon-reload
+await "a word about socket_mode" has_journal "set SocketMode= with"
+await "a word about socket_group" has_journal "set SocketGroup= with"
+echo nonsense >>"$root$conf"
+inside systemctl reload redmutexd.service 2>/dev/null && fail "with another group, a faulty reload succeeds"
+mv "$root$conf.good" "$root$conf"
+drop_in redmutexd.socket
 inside systemctl stop redmutexd.socket redmutexd.service
 inside systemctl start redmutexd.service
-ok "the socket's group is the one of its unit, whoever made the folder"
+ok "the socket's group is the one of its unit, and the log says that socket_mode and socket_group are not"
