@@ -39,6 +39,24 @@ bool name_valid(struct span name)
 	return name.len >= 1 && name.len <= PROTO_NAME_MAX && span_is(name, CHAR_NAME);
 }
 
+bool name_is_simple(struct span name)
+{
+	return name.len >= 1 && name.len <= NAME_SIMPLE_MAX && span_is(name, CHAR_NAME);
+}
+
+bool name_decode(struct span *word, char room[PROTO_NAME_MAX + 1])
+{
+	int len;
+
+	if (name_is_simple(*word))
+		return true;
+	if (memchr(word->at, '=', word->len))
+		return false;
+	len = percent_decode(*word, room, PROTO_NAME_MAX + 1);
+	*word = (struct span){room, len > 0 ? (size_t)len : 0};
+	return name_valid(*word);
+}
+
 bool tag_valid(struct span tag)
 {
 	return tag.len >= 1 && tag.len <= PROTO_TAG_MAX && span_is(tag, CHAR_TAG);

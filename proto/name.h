@@ -7,6 +7,19 @@
 /* 1 to PROTO_NAME_MAX of A-Z a-z 0-9 . _ - : / */
 bool name_valid(struct span name);
 
+enum { NAME_SIMPLE_MAX = 128 };
+
+/* 1 to NAME_SIMPLE_MAX of A-Z a-z 0-9 . _ - : /, the only names of releases before 0.4.0 */
+bool name_is_simple(struct span name);
+
+/*
+ * name_decode - the name that a word of a line stands for; reply_name() writes such words
+ * @word: in: the word; out: the name, which is in `room` if the word has escapes
+ *
+ * Return: false: the word is malformed, or the name is not valid.
+ */
+bool name_decode(struct span *word, char room[PROTO_NAME_MAX + 1]);
+
 /* 1 to PROTO_TAG_MAX of A-Z a-z 0-9 . _ - */
 bool tag_valid(struct span tag);
 

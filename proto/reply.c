@@ -87,6 +87,24 @@ void reply_span(struct reply_writer *w, struct span word)
 	put(w, word.at, word.len);
 }
 
+/* A bare `=` would make the word look like an option. */
+void reply_name(struct reply_writer *w, struct span name)
+{
+	char escape[4];
+
+	if (span_is(name, CHAR_NAME)) {
+		reply_span(w, name);
+		return;
+	}
+	begin_word(w);
+	for (size_t i = 0; i < name.len; i++) {
+		if (name.at[i] == '=')
+			put_string(w, "%3D");
+		else
+			put(w, escape, percent_encode(name.at + i, 1, escape, sizeof(escape)));
+	}
+}
+
 void reply_number(struct reply_writer *w, int64_t number)
 {
 	begin_word(w);
