@@ -50,7 +50,7 @@ int rm_hello(struct redmutex *rm)
 	const struct request request = {
 		.verb = VERB_HELLO,
 		.tag = hello_tag,
-		.given = 1u << OPTION_PROTOCOL,
+		.given = OPTION_BIT(OPTION_PROTOCOL),
 		.protocol = PROTO_VERSION,
 	};
 
@@ -91,24 +91,23 @@ static int call_write(struct redmutex *rm, struct rm_call *call, bool send)
 		.wait_ms = options->wait_ms == REDMUTEX_FOREVER ? PROTO_WAIT_FOREVER
 			   : options->deadline_us != 0		? wait_until(options->deadline_us)
 								: options->wait_ms,
-		.ttl_ms = options->ttl_ms,
-		.renew = options->renew == REDMUTEX_RENEW_YES,
+		.options.ttl_ms = options->ttl_ms,
+		.options.renew = options->renew == REDMUTEX_RENEW_YES,
 		.owner = owners[options->owner],
 		.owner_pid = options->owner_pid,
 		.shared = options->mode == REDMUTEX_MODE_SHARED,
 		.hold_ms = options->hold_ms == REDMUTEX_NO_HOLD ? 0 : options->hold_ms,
-		.newest = options->newest,
+		.options.newest = options->newest,
 		.no_rest = ask->no_rest && !rm->old,
 		.slot = ask->slot,
 	};
 	const size_t begin = rm->out_len;
 	int error;
 
-#define GIVEN(option, is_given) ((is_given) ? 1u << OPTION_##option : 0)
+#define GIVEN(option, is_given) ((is_given) ? OPTION_BIT(OPTION_##option) : 0)
 	request.given = GIVEN(WAIT, request.wait_ms != 0 || options->deadline_us != 0) |
-			GIVEN(TTL, request.ttl_ms != 0) | GIVEN(RENEW, options->renew != 0) |
-			GIVEN(OWNER, options->owner != 0) | GIVEN(MODE, request.shared) |
-			GIVEN(HOLD, options->hold_ms != 0) | GIVEN(NEWEST, request.newest != 0) |
+			GIVEN(RENEW, options->renew != 0) | GIVEN(OWNER, options->owner != 0) |
+			GIVEN(MODE, request.shared) | GIVEN(HOLD, options->hold_ms != 0) |
 			GIVEN(NOTE, call->note[0] != '\0') | GIVEN(REST, request.no_rest) |
 			GIVEN(SLOT, request.slot != 0);
 #undef GIVEN

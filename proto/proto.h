@@ -41,6 +41,9 @@ enum option {
 	N_OPTIONS
 };
 
+/* The bit of an option in a set of options. */
+#define OPTION_BIT(option) (UINT64_C(1) << (option))
+
 /* Codes of `ERR` replies. PROTO_OK stands for the reply `OK`. */
 enum proto_error {
 	PROTO_OK = 0,

@@ -14,7 +14,7 @@
 #include "proto/reply.h"
 
 enum { WORDS_MAX = 2, PID_MAX = INT32_MAX };
-_Static_assert(N_OPTIONS <= 32 && N_VERBS <= 32, "each option and verb has a bit in an unsigned");
+_Static_assert(N_OPTIONS <= 64 && N_VERBS <= 32, "each option and verb has a bit in a set");
 
 /* A positional word of a request. */
 struct word_kind {
@@ -180,9 +180,9 @@ static const struct option_rule {
 			     .parse = protocol_parse},
 	[OPTION_WAIT] = {"milliseconds from 0 to 315360000000, or forever", .parse = wait_parse,
 			 .format = wait_format},
-	[OPTION_TTL] = {"milliseconds from 10 to 315360000000", FIELD(ttl_ms),
+	[OPTION_TTL] = {"milliseconds from 10 to 315360000000", FIELD(options.ttl_ms),
 			.min = PROTO_TTL_MIN_MS, .max = PROTO_TTL_MAX_MS},
-	[OPTION_RENEW] = {"yes or no", FIELD(renew), {"no", "yes"}},
+	[OPTION_RENEW] = {"yes or no", FIELD(options.renew), {"no", "yes"}},
 	[OPTION_OWNER] = {"connection, none, pidfd or pid:<n>, where n is a process id",
 			  .parse = owner_parse, .format = owner_format},
 	[OPTION_NOTE] = {"at most 256 bytes, in which what is not printable ASCII, the space and "
@@ -194,8 +194,8 @@ static const struct option_rule {
 	[OPTION_REST] = {"no, and nothing else", FIELD(no_rest), {NULL, "no"}},
 	[OPTION_SLOT] = {"the number of a slot, from 1 to 64", FIELD(slot), .min = 1,
 			 .max = PROTO_SLOTS_MAX},
-	[OPTION_NEWEST] = {"a number from 1 on, larger for what is newer", FIELD(newest), .min = 1,
-			   .max = INT64_MAX},
+	[OPTION_NEWEST] = {"a number from 1 on, larger for what is newer", FIELD(options.newest),
+			   .min = 1, .max = INT64_MAX},
 #undef FIELD
 };
 
@@ -226,6 +226,16 @@ static void option_format(enum option option, const struct request *request, str
 	}
 }
 
+static bool is_to_be_written(const struct request *request, enum option option)
+{
+	const struct option_rule *rule = &option_rules[option];
+	const size_t at = rule->offset - offsetof(struct request, options);
+
+	return request_has(request, option) ||
+	       (at < sizeof(request->options) && !rule->words[true] &&
+		*(const int64_t *)((const char *)&request->options + at) != 0);
+}
+
 /* Where the text of a refusal goes. */
 struct refusal {
 	char *why;
@@ -249,7 +259,7 @@ static enum proto_error refuse(struct refusal refusal, const char *format, ...)
 static enum proto_error refuse_form(struct refusal refusal, enum verb verb, const char *fault,
 				    struct span culprit)
 {
-	char form[128], word[32];
+	char form[160], word[32];
 	struct reply_writer w;
 
 	reply_begin(&w, form, sizeof(form), span_of(NULL), verb_word(verb));
@@ -309,12 +319,12 @@ static enum proto_error parse_options(struct span *line, struct request *request
 		if (option < 0 || !verb_takes(request->verb, (unsigned)option))
 			return refuse_form(refusal, request->verb,
 					   "option not taken here:", key.len > 0 ? key : word);
-		if (request->given & 1u << option)
+		if (request_has(request, (enum option)option))
 			return refuse(refusal, "%s= is given twice", option_word(option));
 		if (!option_parse(&option_rules[option], value, request))
 			return refuse(refusal, "%s= takes %s", option_word(option),
 				      option_rules[option].expected);
-		request->given |= 1u << option;
+		request->given |= OPTION_BIT(option);
 	}
 	return PROTO_OK;
 }
@@ -333,15 +343,13 @@ static enum proto_error check_printable(struct span line, struct refusal refusal
 /* Refuses two options that contradict each other. */
 static enum proto_error check_agreement(const struct request *request, struct refusal refusal)
 {
-	const unsigned given = request->given;
-
 	/* The daemon renews a lock until its owner ends: without an owner, for ever. */
-	if (given & 1u << OPTION_RENEW && request->renew && given & 1u << OPTION_OWNER &&
-	    request->owner == REQUEST_OWNER_NONE)
+	if (request_has(request, OPTION_RENEW) && request->options.renew &&
+	    request_has(request, OPTION_OWNER) && request->owner == REQUEST_OWNER_NONE)
 		return refuse(refusal, "renew=yes needs an owner whose end ends the renewals: it "
 				       "can't stand with owner=none");
-	if (given & 1u << OPTION_HOLD && given & 1u << OPTION_TTL &&
-	    request->hold_ms > request->ttl_ms)
+	if (request_has(request, OPTION_HOLD) && request_has(request, OPTION_TTL) &&
+	    request->hold_ms > request->options.ttl_ms)
 		return refuse(refusal, "hold= is longer than ttl=: others can't be kept out for "
 				       "longer than the lock lasts");
 	return PROTO_OK;
@@ -427,7 +435,7 @@ int request_format(const struct request *request, char *out, size_t size, char *
 		reply_span(&w, word);
 	}
 	for (unsigned option = 0; option < N_OPTIONS; option++)
-		if (request->given & 1u << option)
+		if (is_to_be_written(request, (enum option)option))
 			option_format((enum option)option, request, &w);
 	if (w.overflow || size == 0) {
 		refuse(refusal, "the request does not fit into a line");

@@ -2,6 +2,7 @@
 #ifndef REDMUTEX_PROTO_REQUEST_H
 #define REDMUTEX_PROTO_REQUEST_H
 /* Parses request lines, and writes them. */
+#include "proto/lock_options.h"
 #include "proto/proto.h"
 
 enum request_owner {
@@ -19,21 +20,25 @@ struct request {
 	struct span lock;    /* RELEASE, EXTEND, INFO (empty: about the whole mutex) */
 	struct span target;  /* CANCEL: the tag to cancel */
 	struct span pattern; /* LIST; empty: all */
-	unsigned given;	     /* 1 << OPTION_x for each option that stood in the line */
+	uint64_t given;	     /* OPTION_BIT() of each option that stood in the line */
 	int64_t protocol;    /* HELLO */
 	int64_t wait_ms;     /* ACQUIRE, WAIT: 0 by default, or PROTO_WAIT_FOREVER */
-	int64_t ttl_ms;	     /* ACQUIRE, EXTEND: 0 when not given */
-	bool renew;	     /* meaningful only if given */
+	/* ACQUIRE, EXTEND. `renew` is meaningful only if it was given. */
+	struct lock_options options;
 	enum request_owner owner;
 	int64_t owner_pid; /* REQUEST_OWNER_PID: at least 1 */
 	bool shared;	   /* ACQUIRE: mode=shared */
 	int64_t hold_ms;   /* ACQUIRE; meaningful only if given */
-	int64_t newest;	   /* ACQUIRE; 0 when not given */
 	bool no_rest;	   /* RELEASE: rest=no */
 	int64_t slot;	   /* BREAK: 1 to PROTO_SLOTS_MAX; 0 when not given */
 	/* Must be the last member: request_parse() clears only those before it. */
 	char note[PROTO_NOTE_MAX + 1]; /* decoded, terminated; empty when not given */
 };
+
+static inline bool request_has(const struct request *request, enum option option)
+{
+	return request->given & OPTION_BIT(option);
+}
 
 /*
  * request_parse - parse a request line
@@ -52,7 +57,8 @@ enum proto_error request_parse(struct span line, struct request *request, char *
 
 /*
  * request_format - write a request line, with its LF
- * @request: options are written if their bit is set in `given`
+ * @request: an option is written if its bit is set in `given`; a number of `options` also if it
+ *	is not 0
  * @why, @why_size: on failure, what is wrong, as for request_parse()
  *
  * Return: the length, or -1 when it does not fit into size or into PROTO_LINE_MAX, or when a field

@@ -535,7 +535,7 @@ static void join_queue(struct mutex *mutex, struct lock_request *request, uint32
 	struct queue *queue = &mutex_pending(mutex)->queue;
 	struct lock_request *older = queue->newest;
 
-	if (!request->newest || request_is_try(request) || !older) {
+	if (!request->options.newest || request_is_try(request) || !older) {
 		queue_add(queue, request, round);
 		return;
 	}
@@ -630,11 +630,11 @@ void mutex_enqueue(struct mutex *mutex, struct lock_request *request)
 		/* A local client has the lock, unless the store lost it: compare it soon. */
 		mutex_check_old(mutex);
 		request_answer(request, OUTCOME_ALREADY_LOCKED);
-	} else if (!request_is_try(request) && request->newest && queue->newest &&
-		   queue->newest->newest > request->newest) {
+	} else if (!request_is_try(request) && request->options.newest && queue->newest &&
+		   queue->newest->options.newest > request->options.newest) {
 		request_answer(request, OUTCOME_SUPERSEDED);
 	} else if (n >= mutex->section->settings.max_waiters &&
-		   !(request->newest && queue->newest)) {
+		   !(request->options.newest && queue->newest)) {
 		request_answer_text(request, OUTCOME_LIMIT, "max_waiters: %u already wait for %s",
 				    n, mutex->name);
 	} else {

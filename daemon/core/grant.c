@@ -40,7 +40,7 @@ static void grant(struct slot *slot, struct lock_request *request, const struct 
 		strcpy(lock->string, slot->claim.value);
 	lock->fence = client_fence(slot);
 	lock->lease = *lease;
-	lock->renew = request->renew && request->owner->kind != HOLDER_NOBODY;
+	lock->renew = request->options.renew && request->owner->kind != HOLDER_NOBODY;
 	lock->granted_us = now_us;
 	lock->credentials = request->credentials;
 	lock->note = request->note && *request->note ? xstrdup(request->note) : NULL;

@@ -125,10 +125,16 @@ const struct record_row task_rows[] = {
 	RECORD_ROWS_END,
 };
 
+static const struct record_row options_rows[] = {
+	TOTAL(struct lock_options, newest, "newest"),
+	/* Not fields: ttl_ms, renew. They are in the record of the client's call. */
+	RECORD_ROWS_END,
+};
+
 /* For an ACQUIRE that waits. table_save.c also writes `shared` and `hold_ms`. */
 const struct record_row waiter_rows[] = {
 	MOMENT(struct lock_request, wait_us, "wait_us"),
-	TOTAL(struct lock_request, newest, "newest"),
+	RECORD_PART(struct lock_request, options, options_rows),
 	RECORD_ROWS_END,
 };
 

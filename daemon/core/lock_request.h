@@ -11,6 +11,7 @@
 #include <sys/queue.h>
 
 #include "core/holder.h"
+#include "proto/lock_options.h"
 
 struct mutex;
 
@@ -62,9 +63,8 @@ struct lock_request {
 	struct holder *acquirer;	/* ACQUIRE: is notified when the lock is lost */
 	struct credentials credentials; /* of the client, for limits and INFO */
 	int64_t wait_us; /* ACQUIRE, WAIT: 0: answer at once; CLOCK_NEVER: wait for ever */
-	int64_t ttl_ms;	 /* ACQUIRE, EXTEND: the lease; 0: the default of the mutex */
-	/* ACQUIRE: extend the lease while the owner lives; ignored for HOLDER_NOBODY. */
-	bool renew;
+	/* ACQUIRE; `renew` is ignored for HOLDER_NOBODY. EXTEND and RELEASE use `ttl_ms`. */
+	struct lock_options options;
 	const char *note;	       /* ACQUIRE: text for INFO; NULL: none */
 	const char *announce;	       /* ACQUIRE: tells other hosts who has the lock; NULL: none */
 	char string[LOCK_STRING_SIZE]; /* RELEASE, EXTEND: names the lock */
@@ -76,7 +76,6 @@ struct lock_request {
 	bool shared; /* ACQUIRE: with mode=shared */
 	/* ACQUIRE: minimum time for which others are kept out; -1: as configured. */
 	int64_t hold_ms;
-	int64_t newest;		   /* ACQUIRE: value of the option newest=; 0: not given */
 	bool no_rest;		   /* RELEASE: also end the hold, so the mutex does not rest */
 	unsigned slot_no;	   /* BREAK: only this slot; 0: all slots */
 	const struct holder *from; /* RELEASE: the session that sends it; NULL: none */

@@ -18,7 +18,7 @@ static void note_added(struct queue *queue, struct lock_request *request, uint32
 	request->n_contested = queue->n_contested;
 	request->state = REQUEST_WAITING;
 	queue->n++;
-	if (request->newest && !request_is_try(request))
+	if (request->options.newest && !request_is_try(request))
 		queue->newest = request;
 }
 
@@ -163,7 +163,7 @@ void request_answer_text(struct lock_request *request, enum outcome outcome, con
 
 int64_t request_ttl_ms(const struct mutex *mutex, const struct lock_request *request)
 {
-	return request->ttl_ms ? request->ttl_ms : mutex->section->settings.ttl_ms;
+	return request->options.ttl_ms ? request->options.ttl_ms : mutex->section->settings.ttl_ms;
 }
 
 int64_t request_hold_ms(const struct mutex *mutex, const struct lock_request *request)

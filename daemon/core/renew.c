@@ -444,7 +444,7 @@ void renewal_done(struct task *task)
 
 static int64_t requested_ttl_ms(const struct lock *lock, const struct lock_request *request)
 {
-	return request->ttl_ms ? request->ttl_ms : lock->lease.ttl_us / MS_US;
+	return request->options.ttl_ms ? request->options.ttl_ms : lock->lease.ttl_us / MS_US;
 }
 
 /* Shortens the lease at once, since the store may carry out the shorter EXTEND at any moment. */
@@ -499,7 +499,8 @@ void lock_extend(struct mutex *mutex, struct lock_request *request)
 		request_answer(request, OUTCOME_UNLOCK_FAIL);
 	else
 		extend_start(lock, request,
-			     request->ttl_ms ? request->ttl_ms : lock->lease.ttl_us / MS_US);
+			     request->options.ttl_ms ? request->options.ttl_ms
+						     : lock->lease.ttl_us / MS_US);
 }
 
 /*

@@ -182,10 +182,10 @@ static bool check_hold(struct session *session, const struct request *request,
 		       const struct mutex_settings *settings)
 {
 	const long long ttl_ms =
-		request->given & 1u << OPTION_TTL ? request->ttl_ms : settings->ttl_ms;
+		request_has(request, OPTION_TTL) ? request->options.ttl_ms : settings->ttl_ms;
 	char text[160];
 
-	if (request->given & 1u << OPTION_HOLD) {
+	if (request_has(request, OPTION_HOLD)) {
 		if (request->hold_ms <= ttl_ms)
 			return true;
 		snprintf(text, sizeof(text),
@@ -213,12 +213,11 @@ static void take_options(struct lock_request *lock_request, const struct request
 			 const struct mutex_settings *settings)
 {
 	lock_request->wait_us = wait_us(request);
-	lock_request->ttl_ms = request->ttl_ms;
-	lock_request->renew =
-		request->given & 1u << OPTION_RENEW ? request->renew : settings->renew;
 	lock_request->shared = request->shared || DAEMON_FAULT(mode_unread);
-	lock_request->hold_ms = request->given & 1u << OPTION_HOLD ? request->hold_ms : -1;
-	lock_request->newest = request->newest;
+	lock_request->options = request->options;
+	if (!request_has(request, OPTION_RENEW))
+		lock_request->options.renew = settings->renew;
+	lock_request->hold_ms = request_has(request, OPTION_HOLD) ? request->hold_ms : -1;
 	if (lock_request->shared || DAEMON_FAULT(hold_unread))
 		lock_request->hold_ms = 0;
 }
@@ -329,7 +328,7 @@ static bool is_acquired_again(const struct session *session, const struct reques
 	    next.name.len != request->name.len ||
 	    memcmp(next.name.at, request->name.at, next.name.len) != 0)
 		return false;
-	*ttl_ms = next.ttl_ms;
+	*ttl_ms = next.options.ttl_ms;
 	return true;
 }
 
@@ -339,7 +338,8 @@ static void command_release(struct session *session, const struct request *reque
 
 	if (!call || !take_lock_string(call, request))
 		return;
-	call->request.reacquires = is_acquired_again(session, request, &call->request.ttl_ms);
+	call->request.reacquires =
+		is_acquired_again(session, request, &call->request.options.ttl_ms);
 	call->request.from = &session->holder;
 	call->request.no_rest = request->no_rest;
 	mutex_request(call->mutex, &call->request, REQUEST_RELEASE);
@@ -385,12 +385,12 @@ static bool extends_hold(struct session *session, const struct request *request,
 		lock ? (lock->hold_until_us - server_now_us(session->server)) / MS_US : 0;
 	char text[160];
 
-	if (!(request->given & 1u << OPTION_TTL) || request->ttl_ms >= hold_ms)
+	if (!request_has(request, OPTION_TTL) || request->options.ttl_ms >= hold_ms)
 		return true;
 	snprintf(text, sizeof(text),
 		 "ttl=%lld is less than what is left of the time for which others are kept out, "
 		 "which is %lld ms",
-		 (long long)request->ttl_ms, (long long)hold_ms);
+		 (long long)request->options.ttl_ms, (long long)hold_ms);
 	refuse(session, request, PROTO_E_SYNTAX, text);
 	return false;
 }
@@ -407,7 +407,7 @@ static void command_extend(struct session *session, const struct request *reques
 		return;
 	if (!take_lock_string(call, request))
 		return;
-	call->request.ttl_ms = request->ttl_ms;
+	call->request.options.ttl_ms = request->options.ttl_ms;
 	mutex_request(call->mutex, &call->request, REQUEST_EXTEND);
 }
 

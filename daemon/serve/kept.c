@@ -112,10 +112,16 @@ const struct record_row session_rows[] = {
 	RECORD_ROWS_END,
 };
 
+/* The options that an EXTEND needs, too. The others are in core/kept.c. */
+static const struct record_row options_rows[] = {
+	RECORD_NUMBER(struct lock_options, ttl_ms, "ttl_ms", 0, PROTO_TTL_MAX_MS, 0),
+	RECORD_FLAG(struct lock_options, renew, "renew"),
+	RECORD_ROWS_END,
+};
+
 /* The client's request. table_save() writes how far the core has got with it. */
 static const struct record_row request_rows[] = {
-	RECORD_NUMBER(struct lock_request, ttl_ms, "ttl_ms", 0, PROTO_TTL_MAX_MS, 0),
-	RECORD_FLAG(struct lock_request, renew, "renew"),
+	RECORD_PART(struct lock_request, options, options_rows),
 	RECORD_TEXT(struct lock_request, string, "string"),
 	/*
 	 * Not fields: done, owner, acquirer, credentials, note, announce. They are set

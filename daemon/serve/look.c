@@ -157,8 +157,8 @@ void look_write_here(struct server *server, struct reply_writer *w, const struct
 static void write_announced(struct reply_writer *w, const char *text)
 {
 	struct span line = {text, strlen(text)}, word;
-	unsigned wanted =
-		1u << OPTION_HOST | 1u << OPTION_PID | 1u << OPTION_USER | 1u << OPTION_NOTE;
+	uint64_t wanted = OPTION_BIT(OPTION_HOST) | OPTION_BIT(OPTION_PID) |
+			  OPTION_BIT(OPTION_USER) | OPTION_BIT(OPTION_NOTE);
 	char value[PROTO_NOTE_MAX + 1];
 	int64_t pid;
 
@@ -172,12 +172,12 @@ static void write_announced(struct reply_writer *w, const char *text)
 		key = (struct span){word.at, (size_t)(equals - word.at)};
 		encoded = (struct span){equals + 1, word.len - key.len - 1};
 		option = option_find(key);
-		if (option < 0 || !(wanted & 1u << option) ||
+		if (option < 0 || !(wanted & OPTION_BIT(option)) ||
 		    percent_decode(encoded, value, sizeof(value)) <= 0 ||
 		    (option == OPTION_PID && !number_parse(encoded, 1, INT32_MAX, &pid)))
 			continue;
 		reply_option(w, (enum option)option, value);
-		wanted &= ~(1u << option);
+		wanted &= ~OPTION_BIT(option);
 	}
 }
 

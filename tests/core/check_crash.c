@@ -251,7 +251,7 @@ START_TEST(a_lease_that_changes_is_noted)
 		op = world_expect(STORE_EXTEND);
 		world_answer(op, STORE_OK);
 		NOTED("grant1 ");
-		rb = (struct call){.request.ttl_ms = 5000};
+		rb = (struct call){.request.options.ttl_ms = 5000};
 		strcpy(rb.request.string, ra.string);
 		world_request(&rb, REQUEST_EXTEND);
 		NOTED("grant1 "); /* shorter: at once */

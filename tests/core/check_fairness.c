@@ -63,7 +63,7 @@ START_TEST(the_lease_that_is_asked_for_again_is_that_of_the_pass)
 	{
 		world_begin();
 		world_hold(&ra, &a);
-		rd = (struct call){.request = {.reacquires = true, .ttl_ms = 777}};
+		rd = (struct call){.request = {.reacquires = true, .options.ttl_ms = 777}};
 		strcpy(rd.request.string, ra.string);
 		world_request(&rd, REQUEST_RELEASE);
 		ck_assert_int_eq(world_expect(STORE_REPLACE)->ttl_ms, 777);

@@ -226,7 +226,7 @@ START_TEST(each_row_of_the_table_counts)
 			slot.linger_us = (NOW_MS + is->linger_left_ms) * MS_US;
 		slot.claim.lease = lease_make((NOW_MS - is->used_ms) * MS_US, TTL_MS * MS_US);
 		if (is->waiter == WANTS_LONGER)
-			waiter.ttl_ms = 2 * TTL_MS;
+			waiter.options.ttl_ms = 2 * TTL_MS;
 		if (is->waiter != NOBODY)
 			queue_add(&mutex_pending(&mutex)->queue, &waiter, 1);
 		ck_assert_msg(next_action(&slot) == is->expected, "%s: %d", is->name,

@@ -318,7 +318,7 @@ END_TEST
 static void acquire_newest(struct call *call, struct client *client, int64_t newest)
 {
 	world_acquire_as(call, client,
-			 (struct lock_request){.wait_us = CLOCK_NEVER, .newest = newest});
+			 (struct lock_request){.wait_us = CLOCK_NEVER, .options.newest = newest});
 }
 
 START_TEST(the_newest_waiter_takes_the_position_of_the_one_before)

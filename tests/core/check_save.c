@@ -651,7 +651,7 @@ START_TEST(a_release_behind_an_extension_is_sent_until_it_is_answered)
 		upgrade_begin();
 		upgrade_hold(0);
 		strcpy(call_of(1)->request.string, call_of(0)->string);
-		call_of(1)->request.ttl_ms = 100000;
+		call_of(1)->request.options.ttl_ms = 100000;
 		world_request(call_of(1), REQUEST_EXTEND);
 		world_expect(STORE_EXTEND);
 		world_release(call_of(2), call_of(0)->string);
@@ -723,7 +723,7 @@ START_TEST(looks_and_extensions_are_asked_anew)
 		ck_assert(call_of(0)->request.locked);
 		upgrade_hold(1);
 		strcpy(call_of(2)->request.string, call_of(1)->string);
-		call_of(2)->request.ttl_ms = 30000;
+		call_of(2)->request.options.ttl_ms = 30000;
 		world_request(call_of(2), REQUEST_EXTEND);
 		world_expect(STORE_EXTEND);
 		upgrade();

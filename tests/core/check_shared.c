@@ -266,11 +266,11 @@ START_TEST(more_time_within_the_membership_costs_no_command_and_beyond_it_one)
 		join(&ra, &a, 10000);
 		world_share(&rb, &b, 0, 0);
 		strcpy(extension.request.string, rb.string);
-		extension.request.ttl_ms = 14000;
+		extension.request.options.ttl_ms = 14000;
 		world_request(&extension, REQUEST_EXTEND);
 		OUTCOME(extension, OUTCOME_OK);
 		ck_assert_uint_eq(world_n_open(), 0);
-		extension.request.ttl_ms = 100000;
+		extension.request.options.ttl_ms = 100000;
 		world_request(&extension, REQUEST_EXTEND);
 		ck_assert_int_ge(world_expect(STORE_EXTEND)->ttl_ms, 100000);
 		world_reply(STORE_EXTEND, STORE_OK);

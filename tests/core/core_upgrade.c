@@ -116,13 +116,13 @@ void upgrade_end_process(void)
 		*to = (struct call){.done = from->done && !from->request.mutex};
 		strcpy(to->string, from->string);
 		to->request.done = from->request.done;
-		to->request.ttl_ms = from->request.ttl_ms;
+		to->request.options.ttl_ms = from->request.options.ttl_ms;
 		strcpy(to->request.string, from->request.string);
 		if (!from->request.owner)
 			continue;
 		to->request.owner = &now->clients[owner].holder;
 		to->request.acquirer = to->request.owner;
-		to->request.renew = from->request.renew;
+		to->request.options.renew = from->request.options.renew;
 	}
 }
 

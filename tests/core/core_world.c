@@ -330,16 +330,17 @@ void world_acquire_ttl(struct call *call, struct client *client, int64_t wait_ms
 		       bool renew)
 {
 	world_acquire_as(call, client,
-			 (struct lock_request){
-				 .wait_us = wait_us(wait_ms), .ttl_ms = ttl_ms, .renew = renew});
+			 (struct lock_request){.wait_us = wait_us(wait_ms),
+					       .options.ttl_ms = ttl_ms,
+					       .options.renew = renew});
 }
 
 void world_share(struct call *call, struct client *client, int64_t wait_ms, int64_t ttl_ms)
 {
 	world_acquire_as(call, client,
 			 (struct lock_request){.wait_us = wait_us(wait_ms),
-					       .ttl_ms = ttl_ms,
-					       .renew = world_settings.renew,
+					       .options.ttl_ms = ttl_ms,
+					       .options.renew = world_settings.renew,
 					       .shared = true});
 }
 
@@ -366,7 +367,7 @@ void world_request(struct call *call, enum request_kind kind)
 
 void world_extend(struct call *call, const char *string, int64_t ttl_ms)
 {
-	*call = (struct call){.request = {.ttl_ms = ttl_ms}};
+	*call = (struct call){.request = {.options.ttl_ms = ttl_ms}};
 	strcpy(call->request.string, string);
 	world_request(call, REQUEST_EXTEND);
 }

@@ -168,7 +168,7 @@ void world_begin(uint64_t seed, struct journal *journal)
 			.done = request_done,
 			.owner = &holders[i % N_HOLDERS],
 			.acquirer = &holders[i % N_HOLDERS],
-			.renew = i % 2,
+			.options.renew = i % 2,
 		};
 		memset(requests[i].string, 'a' + i, LOCK_STRING_LEN);
 	}

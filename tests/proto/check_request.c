@@ -23,7 +23,7 @@
 
 enum { WHY_SIZE = 256, WHY_MAX = 150 };
 
-#define GIVEN(id) (1u << OPTION_##id)
+#define GIVEN(id) OPTION_BIT(OPTION_##id)
 
 /* Each line with the request that it stands for, and the canonical form in which it is written. */
 static const struct {
@@ -55,11 +55,15 @@ static const struct {
 	{"ACQUIRE a wait=forever",
 	 NULL,
 	 {.verb = VERB_ACQUIRE, .given = GIVEN(WAIT), .wait_ms = PROTO_WAIT_FOREVER}},
-	{"ACQUIRE a ttl=10", NULL, {.verb = VERB_ACQUIRE, .given = GIVEN(TTL), .ttl_ms = 10}},
+	{"ACQUIRE a ttl=10",
+	 NULL,
+	 {.verb = VERB_ACQUIRE, .given = GIVEN(TTL), .options.ttl_ms = 10}},
 	{"ACQUIRE a ttl=315360000000",
 	 NULL,
-	 {.verb = VERB_ACQUIRE, .given = GIVEN(TTL), .ttl_ms = 315360000000}},
-	{"ACQUIRE a renew=yes", NULL, {.verb = VERB_ACQUIRE, .given = GIVEN(RENEW), .renew = true}},
+	 {.verb = VERB_ACQUIRE, .given = GIVEN(TTL), .options.ttl_ms = 315360000000}},
+	{"ACQUIRE a renew=yes",
+	 NULL,
+	 {.verb = VERB_ACQUIRE, .given = GIVEN(RENEW), .options.renew = true}},
 	{"ACQUIRE a renew=no", NULL, {.verb = VERB_ACQUIRE, .given = GIVEN(RENEW)}},
 	{"ACQUIRE a owner=connection", NULL, {.verb = VERB_ACQUIRE, .given = GIVEN(OWNER)}},
 	{"ACQUIRE a owner=none",
@@ -100,8 +104,8 @@ static const struct {
 	 {.verb = VERB_ACQUIRE,
 	  .given = GIVEN(NOTE) | GIVEN(OWNER) | GIVEN(RENEW) | GIVEN(TTL) | GIVEN(WAIT),
 	  .wait_ms = 5,
-	  .ttl_ms = 30,
-	  .renew = true,
+	  .options.ttl_ms = 30,
+	  .options.renew = true,
 	  .owner = REQUEST_OWNER_PID,
 	  .owner_pid = 7,
 	  .note = "n"}},
@@ -120,10 +124,12 @@ static const struct {
 	 "ACQUIRE a ttl=50 mode=shared hold=50",
 	 {.verb = VERB_ACQUIRE,
 	  .given = GIVEN(HOLD) | GIVEN(MODE) | GIVEN(TTL),
-	  .ttl_ms = 50,
+	  .options.ttl_ms = 50,
 	  .shared = true,
 	  .hold_ms = 50}},
-	{"ACQUIRE a newest=7", NULL, {.verb = VERB_ACQUIRE, .given = GIVEN(NEWEST), .newest = 7}},
+	{"ACQUIRE a newest=7",
+	 NULL,
+	 {.verb = VERB_ACQUIRE, .given = GIVEN(NEWEST), .options.newest = 7}},
 	{"RELEASE a b rest=no",
 	 NULL,
 	 {.verb = VERB_RELEASE, .given = GIVEN(REST), .no_rest = true}},
@@ -136,7 +142,7 @@ static const struct {
 	{"EXTEND a " LOCK_MIXED, NULL, {.verb = VERB_EXTEND}},
 	{"EXTEND a " LOCK_LOWER " ttl=60000",
 	 NULL,
-	 {.verb = VERB_EXTEND, .given = GIVEN(TTL), .ttl_ms = 60000}},
+	 {.verb = VERB_EXTEND, .given = GIVEN(TTL), .options.ttl_ms = 60000}},
 	{"INFO a", NULL, {.verb = VERB_INFO}},
 	{"INFO a " LOCK_LOWER, NULL, {.verb = VERB_INFO}},
 	{"INFO a b", NULL, {.verb = VERB_INFO}},
@@ -160,14 +166,14 @@ static void assert_same(const struct request *got, const struct request *expecte
 	ck_assert_int_eq(got->verb, expected->verb);
 	ck_assert_uint_eq(got->given, expected->given);
 	ck_assert_int_eq(got->wait_ms, expected->wait_ms);
-	ck_assert_int_eq(got->ttl_ms, expected->ttl_ms);
-	ck_assert_int_eq(got->renew, expected->renew);
+	ck_assert_int_eq(got->options.ttl_ms, expected->options.ttl_ms);
+	ck_assert_int_eq(got->options.renew, expected->options.renew);
 	ck_assert_int_eq(got->owner, expected->owner);
 	ck_assert_int_eq(got->owner_pid, expected->owner_pid);
 	ck_assert_str_eq(got->note, expected->note);
 	ck_assert_int_eq(got->shared, expected->shared);
 	ck_assert_int_eq(got->hold_ms, expected->hold_ms);
-	ck_assert_int_eq(got->newest, expected->newest);
+	ck_assert_int_eq(got->options.newest, expected->options.newest);
 	ck_assert_int_eq(got->no_rest, expected->no_rest);
 	ck_assert_uint_eq(got->slot, expected->slot);
 }
@@ -367,7 +373,7 @@ START_TEST(each_verb_takes_its_options_and_no_other)
 		};
 		static const struct {
 			const char *words;
-			unsigned options;
+			uint64_t options;
 		} forms[N_VERBS] = {
 			[VERB_HELLO] = {"", GIVEN(PROTOCOL)},
 			[VERB_PING] = {"", 0},
@@ -389,7 +395,7 @@ START_TEST(each_verb_takes_its_options_and_no_other)
 		for (int verb = 0; verb < N_VERBS; verb++) {
 			ck_assert_ptr_nonnull(forms[verb].words);
 			for (int option = 0; option < N_OPTIONS; option++) {
-				bool taken = forms[verb].options & 1u << option;
+				bool taken = forms[verb].options & OPTION_BIT(option);
 				struct request request;
 				char line[128], why[WHY_SIZE];
 
@@ -409,15 +415,15 @@ END_TEST
 static const struct request unwritable[] = {
 	{.verb = VERB_PING, .tag = S("a b")},
 	{.verb = VERB_PING, .tag = S(THIRTY_TWO "m")},
-	{.verb = VERB_PING, .given = GIVEN(TTL), .ttl_ms = 10},
+	{.verb = VERB_PING, .given = GIVEN(TTL), .options.ttl_ms = 10},
 	{.verb = VERB_HELLO, .given = GIVEN(PROTOCOL), .protocol = -1},
 	{.verb = VERB_HELLO, .given = GIVEN(PID)},
 	{.verb = VERB_ACQUIRE},
 	{.verb = VERB_ACQUIRE, .name = S("a b")},
 	{.verb = VERB_ACQUIRE, .name = S("a\nQUIT")},
 	{.verb = VERB_ACQUIRE, .name = S(NAME_128 "x")},
-	{.verb = VERB_ACQUIRE, .name = S("a"), .given = GIVEN(TTL), .ttl_ms = 9},
-	{.verb = VERB_ACQUIRE, .name = S("a"), .given = GIVEN(TTL), .ttl_ms = 315360000001},
+	{.verb = VERB_ACQUIRE, .name = S("a"), .given = GIVEN(TTL), .options.ttl_ms = 9},
+	{.verb = VERB_ACQUIRE, .name = S("a"), .given = GIVEN(TTL), .options.ttl_ms = 315360000001},
 	{.verb = VERB_ACQUIRE, .name = S("a"), .given = GIVEN(WAIT), .wait_ms = -1},
 	{.verb = VERB_ACQUIRE, .name = S("a"), .given = GIVEN(WAIT), .wait_ms = 315360000001},
 	{.verb = VERB_ACQUIRE,
@@ -429,7 +435,7 @@ static const struct request unwritable[] = {
 	 .name = S("a"),
 	 .given = GIVEN(OWNER) | GIVEN(RENEW),
 	 .owner = REQUEST_OWNER_NONE,
-	 .renew = true},
+	 .options.renew = true},
 	{.verb = VERB_ACQUIRE,
 	 .name = S("a"),
 	 .given = GIVEN(NOTE),
@@ -440,7 +446,7 @@ static const struct request unwritable[] = {
 	{.verb = VERB_ACQUIRE,
 	 .name = S("a"),
 	 .given = GIVEN(HOLD) | GIVEN(TTL),
-	 .ttl_ms = 10,
+	 .options.ttl_ms = 10,
 	 .hold_ms = 11},
 	{.verb = VERB_RELEASE, .name = S("a"), .lock = S("b"), .given = GIVEN(REST)},
 	{.verb = VERB_BREAK, .name = S("a"), .given = GIVEN(SLOT)},
@@ -492,8 +498,8 @@ START_TEST(the_largest_request_fits_into_a_line)
 			.given = GIVEN(WAIT) | GIVEN(TTL) | GIVEN(RENEW) | GIVEN(OWNER) |
 				 GIVEN(NOTE) | GIVEN(MODE) | GIVEN(HOLD),
 			.wait_ms = PROTO_TTL_MAX_MS,
-			.ttl_ms = PROTO_TTL_MAX_MS,
-			.renew = true,
+			.options.ttl_ms = PROTO_TTL_MAX_MS,
+			.options.renew = true,
 			.owner = REQUEST_OWNER_PID,
 			.owner_pid = INT32_MAX,
 			.note = NOTE_256,

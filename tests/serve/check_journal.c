@@ -1147,7 +1147,7 @@ static void work(struct witness *witness)
 		world_answer(world_first(), STORE_OK);
 		commit_text(witness->held, ra.string);
 		request = work_ask();
-		request.ttl_ms = 5000;
+		request.options.ttl_ms = 5000;
 		mutex_request(world_mutex(), &request, REQUEST_EXTEND);
 		world_answer(world_first(), STORE_OK);
 		world_now_us++;

@@ -97,11 +97,12 @@ static void stand_in_line(struct sim_request *request)
 	struct sim_request *other;
 
 	TAILQ_FOREACH (other, &request->daemon->requests, entry) {
-		if (!request->request.newest || !request->request.wait_us ||
-		    other->mutex != request->mutex || !other->request.newest ||
+		if (!request->request.options.newest || !request->request.wait_us ||
+		    other->mutex != request->mutex || !other->request.options.newest ||
 		    other->request.state != REQUEST_WAITING || !other->request.wait_us)
 			continue;
-		other->is_superseded = request->request.newest >= other->request.newest;
+		other->is_superseded =
+			request->request.options.newest >= other->request.options.newest;
 		request->is_superseded = !other->is_superseded;
 		if (!other->is_superseded)
 			break;
@@ -195,22 +196,22 @@ static void acquire(struct client *client, int mutex)
 						   ? CLOCK_NEVER
 						   : some(world, 20 * traits->hold_us) + 1;
 	if (traits->short_ttls && chance(world, 3000))
-		request->request.ttl_ms =
+		request->request.options.ttl_ms =
 			random_of(world, 10 + least_ttl_ms(client, mutex), traits->ttl_ms);
 	request->request.hold_ms = -1;
 	if (least_ttl_ms(client, mutex) && chance(world, 3000))
 		request->request.hold_ms =
 			random_of(world, 0,
-				  request->request.ttl_ms ? request->request.ttl_ms
-							  : least_ttl_ms(client, mutex));
+				  request->request.options.ttl_ms ? request->request.options.ttl_ms
+								  : least_ttl_ms(client, mutex));
 	/* A mutex with slots cannot be shared. */
 	request->request.shared =
 		client->daemon->settings[mutex].n_slots == 1 && chance(world, traits->shares);
-	request->request.renew = chance(world, 5000);
+	request->request.options.renew = chance(world, 5000);
 	if (chance(world, 1000))
 		request->request.note = "a note";
 	if (chance(world, 1000) && !traits->patient)
-		request->request.newest = random_of(world, 1, 3);
+		request->request.options.newest = random_of(world, 1, 3);
 	if (client->daemon->settings[request->mutex].announce)
 		request->request.announce = "host=here";
 	client->acquire = request;
@@ -558,11 +559,11 @@ static void act_holding(struct client *client)
 
 		memcpy(request->request.string, held->string, LOCK_STRING_SIZE);
 		if (chance(world, 5000))
-			request->request.ttl_ms = random_of(world, 10 + left_of_hold_ms(held),
-							    2 * world->traits.ttl_ms);
+			request->request.options.ttl_ms = random_of(
+				world, 10 + left_of_hold_ms(held), 2 * world->traits.ttl_ms);
 		else if (extends && !world->traits.n_nodes)
 			/* Short enough for the drift of all clocks. */
-			request->request.ttl_ms = 100000;
+			request->request.options.ttl_ms = 100000;
 		hand_over(request, REQUEST_EXTEND);
 	} else if (lot < 82) {
 		client_hang_up(client);

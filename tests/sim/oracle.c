@@ -240,11 +240,12 @@ struct sim_lock *oracle_granted(struct sim_request *request)
 	TRACE(world, "d%d: %t granted, it stands as %t, fence %d, %d us left", daemon->index,
 	      trace_tag(held->string), trace_tag(held->value), held->fence,
 	      held->end_us - local_now(daemon));
-	ttl_ms = request->request.ttl_ms ? request->request.ttl_ms : section->settings.ttl_ms;
+	ttl_ms = request->request.options.ttl_ms ? request->request.options.ttl_ms
+						 : section->settings.ttl_ms;
 	if (lock->lease.ttl_us != ttl_ms * MS || lock->owner != request->request.owner ||
 	    lock->acquirer != request->request.acquirer ||
 	    lock->shared != request->request.shared ||
-	    lock->renew != (request->request.renew && held->kind != HOLDER_NOBODY))
+	    lock->renew != (request->request.options.renew && held->kind != HOLDER_NOBODY))
 		world_fail(world, "d%d: %.6s is not what was asked for", daemon->index,
 			   held->string);
 	hold_ms = request->request.shared	  ? 0

@@ -43,7 +43,7 @@ own_allowed()
 	case $1 in
 	proto) echo 'proto/*|*.def' ;;
 	util) echo 'util/*|proto/name.h|proto/span.h' ;;
-	core) echo 'core/*|util/*|proto/name.h' ;;
+	core) echo 'core/*|util/*|proto/name.h|proto/lock_options.h' ;;
 	store) echo 'store/*|core/*|util/*|proto/name.h' ;;
 	conf) echo "conf/*|core/*|$stores|store/url.h|store/login.h|util/*|proto/*" ;;
 	serve) echo "serve/*|conf/*|core/*|$stores|util/*|proto/*" ;;

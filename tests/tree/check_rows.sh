@@ -22,7 +22,7 @@ members_of()
 		sed -nE 's/(.*[^A-Za-z0-9_])?([A-Za-z_][A-Za-z0-9_]*)[ \t]*$/\2/p'
 }
 
-files=$(find daemon -name '*.[ch]' ! -name 'record_row.h' | sort)
+files=$(find daemon proto -name '*.[ch]' ! -name 'record_row.h' | sort)
 # shellcheck disable=SC2086 # it is a list
 rows=$(grep -l RECORD_ROWS_END $files | xargs cat | tr -d '\n' | grep -oE '\b[A-Z_]+\(struct [a-z_]+,[ \t]*[a-z_]+' |
 	sed -E 's/.*\(struct ([a-z_]+),[ \t]*/\1 /' | sort -u || true)
@@ -99,5 +99,5 @@ for option in $options; do
 	echo "struct lock_request: an ACQUIRE that waits would lose $option by an upgrade"
 	exit 1
 done
-echo "$n options of ACQUIRE survive an upgrade"
-[ "$n" -ge 10 ]
+echo "$n members of an ACQUIRE survive an upgrade"
+[ "$n" -ge 7 ]

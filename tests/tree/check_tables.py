@@ -59,11 +59,12 @@ for option in taken:
     request, field, argument, typed = OTHER_NAMES.get(word, [word] * 4)
     expect(what, "proto/PROTOCOL.md", rf"^\| `{word}=`", part("proto/PROTOCOL.md", "^### ACQUIRE", "^### "))
     expect(what, "proto/request.c", rf"\[OPTION_{option}\] = ")
-    expect(what, "daemon/serve/command.c", rf"request->{request}\b")
+    if not re.search(rf"\b{request};", read("proto/lock_options.h")):
+        expect(what, "daemon/serve/command.c", rf"request->{request}\b")
+        expect(what, "client/libredmutex-request.c", rf"GIVEN\({option},")
     expect(what, "client/redmutex.h", rf"\b{field};",
            part("client/redmutex.h", r"^struct redmutex_acquire_options \{", r"^\}"))
     expect(what, "client/libredmutex.3", rf"^\.It .*\b{field}\b")
-    expect(what, "client/libredmutex-request.c", rf"GIVEN\({option},")
     expect(what, "client/libredmutex-request.c", rf"options->{field}\b")
     expect(what, "client/cmd_options.c", rf'^\t\{{(LOCK|WAIT|"[a-z ]*acquire[a-z ]*"), [^,]+, "{typed}"')
     expect(what, "client/python/redmutex/_wire.py", rf"^    {argument}: ",
@@ -71,7 +72,7 @@ for option in taken:
     expect(what, "client/python/redmutex", f'"{word}"',
            read("client/python/redmutex/_wire.py") + read("client/python/redmutex/_core.py"))
     expect(what, "doc/python.md", rf"^\| `{argument}=")
-    expect(what, "tests/proto/check_request.c", rf"\(got->{request},")
+    expect(what, "tests/proto/check_request.c", rf"\(got->(options\.)?{request},")
     expect(what, "tests/core or tests/sim/client.c", rf"[.>]{request.removesuffix('_ms')}(_us|_ms)? = ", simulated)
 
 # The options of all verbs, in the form of each request and in the transcripts for daemons.

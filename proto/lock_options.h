@@ -1,0 +1,17 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef REDMUTEX_PROTO_LOCK_OPTIONS_H
+#define REDMUTEX_PROTO_LOCK_OPTIONS_H
+/*
+ * The options of ACQUIRE that are plain values. The parser fills this struct, and the daemon hands
+ * it to its core as a whole. So a new option needs no code between the two.
+ */
+#include <stdbool.h>
+#include <stdint.h>
+
+struct lock_options {
+	int64_t ttl_ms; /* the lease, also of EXTEND; 0: the default of the mutex */
+	int64_t newest; /* of the waiters with such a number, the highest stays; 0: none */
+	bool renew;	/* the lease is extended while the owner lives */
+};
+
+#endif
