@@ -20,6 +20,11 @@ static const char *const handoff_words[] = {
 	[HANDOFF_LOCAL] = "local",
 	[HANDOFF_LOCAL + 1] = NULL,
 };
+static const char *const turns_words[] = {
+	[TURNS_NONE] = "no|none|off",
+	[TURNS_USERS] = "users",
+	[TURNS_USERS + 1] = NULL,
+};
 static const char *const log_level_words[] = {
 	[LOG_LEVEL_ERROR] = "error|err", [LOG_LEVEL_WARNING] = "warning|warn",
 	[LOG_LEVEL_INFO] = "info",	 [LOG_LEVEL_DEBUG] = "debug",
@@ -104,6 +109,8 @@ const struct conf_row conf_rows[] = {
 	 .help = "once it is granted, others are kept out for so long at least"},
 	{MUTEX(settings.n_slots), .key = "slots", .type = &conf_type_number, .min = 1,
 	 .max = STORE_SLOTS_MAX, .default_text = "1", .help = "so many may hold it at once"},
+	{MUTEX(settings.turns), .key = "turns", .type = &conf_type_enum, .words = turns_words,
+	 .default_text = "no", .help = "users: users take turns; no: first come, first served"},
 	{MUTEX(access), .key = "allow_users", .type = &conf_type_users, .goes_on = true,
 	 .help = "who may use it, beside root; default: whoever can reach the socket"},
 	{MUTEX(access), .key = "allow_groups", .type = &conf_type_groups, .goes_on = true,

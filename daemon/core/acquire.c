@@ -447,7 +447,7 @@ void mutex_acquire_next(struct mutex *mutex)
 /* Turns a waiter into a try, so that it gets the next answer of the store. */
 static void make_it_a_try(struct mutex *mutex, struct lock_request *request)
 {
-	queue_make_try(&mutex_pending(mutex)->queue, request);
+	order_make_try(request);
 	timer_set(&mutex->table->timers, &request->timer,
 		  mutex_now_us(mutex) + mutex->section->settings.command_timeout_ms * MS_US);
 	if (mutex->pending->wait.state == MUTEX_ELSEWHERE && !mutex->pending->wait.retry_until_us)
@@ -526,35 +526,21 @@ static bool is_in_time(const struct slot *attempt)
 	       (!mutex_has_slots(mutex) || op->slot_limit == mutex_n_slots(mutex));
 }
 
-/*
- * Adds the request to the queue. Of the requests with the option newest=, only the latest waits: it
- * takes the position of the one before, which is answered with OUTCOME_SUPERSEDED.
- */
-static void join_queue(struct mutex *mutex, struct lock_request *request, uint32_t round)
-{
-	struct queue *queue = &mutex_pending(mutex)->queue;
-	struct lock_request *older = queue->newest;
-
-	if (!request->options.newest || request_is_try(request) || !older) {
-		queue_add(queue, request, round);
-		return;
-	}
-	queue_add_at(queue, request, round, older);
-	request_answer(older, OUTCOME_SUPERSEDED);
-}
-
 static void enqueue(struct mutex *mutex, struct lock_request *request)
 {
 	const bool shares =
 		mutex->pending->wait.attempt && is_in_time(mutex->pending->wait.attempt);
 	int64_t wait_us = request->wait_us;
+	struct lock *kept;
 
 	if (request_is_try(request))
 		wait_us = mutex->section->settings.command_timeout_ms * MS_US;
 	if ((request_is_try(request) && CORE_FAULT(timeout_not_answered)) ||
 	    (!request_is_try(request) && CORE_FAULT(wait_not_timed)))
 		wait_us = CLOCK_NEVER;
-	join_queue(mutex, request, mutex->pending->queue.round + !shares);
+	kept = queue_join(request, mutex->pending->queue.round + !shares);
+	if (kept)
+		slot_release_lock(kept, NULL);
 	timer_init(&request->timer, wait_over);
 	timer_set(&mutex->table->timers, &request->timer,
 		  wait_us == CLOCK_NEVER ? CLOCK_NEVER : request->arrived_us + wait_us);
@@ -563,7 +549,10 @@ static void enqueue(struct mutex *mutex, struct lock_request *request)
 void mutex_restore_waiter(struct mutex *mutex, struct lock_request *request, uint32_t round,
 			  int64_t due_us)
 {
-	queue_add(&mutex_pending(mutex)->queue, request, round);
+	request->round = round;
+	if (!request->queued_us) /* not in the records of 0.3.0 */
+		request->queued_us = request->arrived_us;
+	order_append(request);
 	timer_set(&mutex->table->timers, &request->timer, due_us);
 }
 
@@ -575,7 +564,7 @@ void request_init(struct mutex *mutex, struct lock_request *request, enum reques
 	request->state = REQUEST_WORKING;
 	request->arrived_us = mutex_now_us(mutex);
 	request->lock = NULL;
-	request->is_charged = false;
+	request->is_charged = request->is_pinned = false;
 	request->holder = NULL;
 	request->text[0] = '\0';
 	request->ttl_left_ms = request->resting_ms = -1;
@@ -618,10 +607,9 @@ static bool is_taken_here(const struct mutex *mutex, const struct lock_request *
 
 void mutex_enqueue(struct mutex *mutex, struct lock_request *request)
 {
-	const struct queue *queue = &mutex->pending->queue;
-	/* Waiters and tries are counted separately for max_waiters. */
-	const unsigned n = request_is_try(request) ? queue->n_tries : queue_n_waiting(queue);
-
+	/* A request with keep= needs a place in the queue, so it waits for a moment at least. */
+	if (request->options.keep_ms && request_is_try(request))
+		request->wait_us = MS_US;
 	if (mutex->table->stopping) {
 		request_answer(request, OUTCOME_SHUTTING_DOWN);
 	} else if (mutex->leaving) {
@@ -630,14 +618,7 @@ void mutex_enqueue(struct mutex *mutex, struct lock_request *request)
 		/* A local client has the lock, unless the store lost it: compare it soon. */
 		mutex_check_old(mutex);
 		request_answer(request, OUTCOME_ALREADY_LOCKED);
-	} else if (!request_is_try(request) && request->options.newest && queue->newest &&
-		   queue->newest->options.newest > request->options.newest) {
-		request_answer(request, OUTCOME_SUPERSEDED);
-	} else if (n >= mutex->section->settings.max_waiters &&
-		   !(request->options.newest && queue->newest)) {
-		request_answer_text(request, OUTCOME_LIMIT, "max_waiters: %u already wait for %s",
-				    n, mutex->name);
-	} else {
+	} else if (!queue_refuse_new(request)) {
 		enqueue(mutex, request);
 		mutex_proceed(mutex);
 		if (mutex->pending->wait.state == MUTEX_ELSEWHERE && request_is_try(request) &&

@@ -7,6 +7,7 @@
 
 #include "core/kept.h"
 
+#include "core/stand_in.h"
 #include "core/task.h"
 
 /* Limits that keep sums of these values from overflowing. */
@@ -127,6 +128,9 @@ const struct record_row task_rows[] = {
 
 static const struct record_row options_rows[] = {
 	TOTAL(struct lock_options, newest, "newest"),
+	RECORD_NUMBER(struct lock_options, priority, "priority", 0, LOCK_PRIORITY_MAX, 0),
+	RECORD_NUMBER(struct lock_options, keep_ms, "keep_ms", 0, LOCK_KEEP_MAX_MS, 0),
+	TOTAL(struct lock_options, ticket, "ticket"),
 	/* Not fields: ttl_ms, renew. They are in the record of the client's call. */
 	RECORD_ROWS_END,
 };
@@ -135,6 +139,17 @@ static const struct record_row options_rows[] = {
 const struct record_row waiter_rows[] = {
 	MOMENT(struct lock_request, wait_us, "wait_us"),
 	RECORD_PART(struct lock_request, options, options_rows),
+	RECORD_FLAG(struct lock_request, may_overtake, "may_overtake"),
+	RECORD_FLAG(struct lock_request, is_pinned, "pinned"),
+	TIME(struct lock_request, queued_us, "queued_us"),
+	RECORD_ROWS_END,
+};
+
+const struct record_row stand_in_rows[] = {
+	RECORD_PART(struct stand_in, request, waiter_rows),
+	RECORD_TEXT(struct stand_in, string, "string"),
+	TIME(struct stand_in, until_us, "until_us"),
+	/* Not fields: timer, entry. stand_in_restore() sets these members. */
 	RECORD_ROWS_END,
 };
 
@@ -148,9 +163,10 @@ static const struct record_row queue_rows[] = {
 	 * contested answer since the waiter arrived.
 	 */
 	/*
-	 * Not fields: requests, tries, n, n_tries, alone, last_position, newest. The queue is
+	 * Not fields: requests, tries, n, n_tries, alone, last_position, is_reordered. The queue is
 	 * filled again from the records of its requests.
 	 */
+	/* Not fields: users, stand_ins, passed, n_passed. queue_save() writes their records. */
 	RECORD_ROWS_END,
 };
 

@@ -38,6 +38,8 @@ core_sources = \
 	daemon/core/lock_string.h \
 	daemon/core/mutex.c \
 	daemon/core/mutex.h \
+	daemon/core/order.c \
+	daemon/core/order.h \
 	daemon/core/queue.c \
 	daemon/core/queue.h \
 	daemon/core/released.c \
@@ -51,6 +53,8 @@ core_sources = \
 	daemon/core/sections.h \
 	daemon/core/slot.c \
 	daemon/core/slot.h \
+	daemon/core/stand_in.c \
+	daemon/core/stand_in.h \
 	daemon/core/state.c \
 	daemon/core/state.h \
 	daemon/core/stats.c \

@@ -14,6 +14,7 @@
 #include "proto/lock_options.h"
 
 struct mutex;
+struct queue_user;
 
 enum outcome {
 	OUTCOME_OK,
@@ -65,6 +66,7 @@ struct lock_request {
 	int64_t wait_us; /* ACQUIRE, WAIT: 0: answer at once; CLOCK_NEVER: wait for ever */
 	/* ACQUIRE; `renew` is ignored for HOLDER_NOBODY. EXTEND and RELEASE use `ttl_ms`. */
 	struct lock_options options;
+	bool may_overtake;	       /* ACQUIRE: its priority also counts against other users */
 	const char *note;	       /* ACQUIRE: text for INFO; NULL: none */
 	const char *announce;	       /* ACQUIRE: tells other hosts who has the lock; NULL: none */
 	char string[LOCK_STRING_SIZE]; /* RELEASE, EXTEND: names the lock */
@@ -102,7 +104,7 @@ struct lock_request {
 	enum request_kind kind;
 	enum request_state state;
 	struct mutex *mutex; /* NULL: not handed over */
-	uint64_t position;   /* in the queue: the lowest is served first */
+	int64_t position;    /* in the queue: the lowest is served first */
 	/*
 	 * Number of the first attempt whose answer counts for the request, see struct queue. WAIT
 	 * uses this member as a flag: 1 if the mutex was found locked.
@@ -110,13 +112,18 @@ struct lock_request {
 	uint32_t round;
 	uint32_t n_contested; /* value of queue->n_contested when the request arrived */
 	int64_t arrived_us;
+	int64_t queued_us; /* when it arrived, or the waiter whose kept place it has */
 	struct timer timer;
-	bool is_charged; /* the request counts as an open command, see ledger.h */
+	bool is_charged;	 /* the request counts as an open command, see ledger.h */
+	bool is_pinned;		 /* its turn has come, so no request passes it */
+	bool is_stand_in;	 /* it belongs to a struct stand_in, and to no client */
+	struct queue_user *user; /* the user for whose turn it waits; NULL: it needs no turn */
 	/* Link in the queue or in a task's list, later in the table's list of answers. */
 	TAILQ_ENTRY(lock_request) entry;
-	/* While the request is REQUEST_WAITING: its links in queue->tries and queue->alone. */
+	/* While the request is REQUEST_WAITING: its links in queue->tries, ->alone and ->users. */
 	TAILQ_ENTRY(lock_request) try_entry;
 	TAILQ_ENTRY(lock_request) alone_entry;
+	TAILQ_ENTRY(lock_request) user_entry;
 };
 
 #endif

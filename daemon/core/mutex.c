@@ -69,7 +69,7 @@ bool mutex_is_idle(const struct mutex *mutex)
 	       TAILQ_EMPTY(&mutex->pending->renewals) && !mutex->subscription &&
 	       (mutex->section->family || mutex->leaving) &&
 	       !fairness_is_yielding(&mutex->fairness, mutex_now_us(mutex)) &&
-	       !mutex_is_resting(mutex);
+	       !mutex_is_resting(mutex) && TAILQ_EMPTY(&mutex->pending->queue.stand_ins);
 }
 
 void mutex_take_off_idle(struct mutex *mutex)

@@ -9,98 +9,49 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "core/stand_in.h"
 #include "core/view.h"
 #include "util/alloc.h"
 
-static void note_added(struct queue *queue, struct lock_request *request, uint32_t round)
+bool queue_refuse_new(struct lock_request *request)
 {
+	const struct mutex *mutex = request->mutex;
+	const struct queue *queue = &mutex->pending->queue;
+	const struct lock_request *rival = order_newest(request);
+	/* Waiters and tries are counted separately for max_waiters. */
+	const unsigned n = request_is_try(request) ? queue->n_tries : queue_n_waiting(queue);
+
+	if (rival && rival->options.newest > request->options.newest)
+		request_answer(request, OUTCOME_SUPERSEDED);
+	else if (n >= mutex->section->settings.max_waiters && !rival && !stand_in_find(request))
+		request_answer_text(request, OUTCOME_LIMIT, "max_waiters: %u already wait for %s",
+				    n, mutex->name);
+	return request->state == REQUEST_ANSWERED;
+}
+
+struct lock *queue_join(struct lock_request *request, uint32_t round)
+{
+	struct lock_request *older = order_newest(request);
+	struct stand_in *stand_in = stand_in_find(request);
+	struct lock *kept = NULL;
+
 	request->round = round;
-	request->n_contested = queue->n_contested;
-	request->state = REQUEST_WAITING;
-	queue->n++;
-	if (request->options.newest && !request_is_try(request))
-		queue->newest = request;
-}
-
-void queue_add(struct queue *queue, struct lock_request *request, uint32_t round)
-{
-	note_added(queue, request, round);
-	request->position = ++queue->last_position;
-	if ((CORE_FAULT(fifo_broken) && queue->n > 2) ||
-	    (CORE_FAULT(shared_served_first) && request->shared))
-		TAILQ_INSERT_HEAD(&queue->requests, request, entry);
+	request->queued_us = request->arrived_us;
+	if (stand_in)
+		kept = stand_in_relieve(stand_in, request);
+	else if (older)
+		order_add_at(request, older);
 	else
-		TAILQ_INSERT_TAIL(&queue->requests, request, entry);
-	if (!request->shared)
-		TAILQ_INSERT_TAIL(&queue->alone, request, alone_entry);
-	if (!request_is_try(request))
-		return;
-	TAILQ_INSERT_TAIL(&queue->tries, request, try_entry);
-	queue->n_tries++;
-}
-
-void queue_add_at(struct queue *queue, struct lock_request *request, uint32_t round,
-		  struct lock_request *other)
-{
-	struct lock_request *next = TAILQ_FIRST(&queue->alone);
-
-	assert(!request_is_try(request));
-	note_added(queue, request, round);
-	request->position = other->position;
-	TAILQ_INSERT_BEFORE(other, request, entry);
-	if (request->shared)
-		return;
-	while (next && next->position < request->position)
-		next = TAILQ_NEXT(next, alone_entry);
-	if (next)
-		TAILQ_INSERT_BEFORE(next, request, alone_entry);
-	else
-		TAILQ_INSERT_TAIL(&queue->alone, request, alone_entry);
-}
-
-static void queue_remove(struct queue *queue, struct lock_request *request)
-{
-	TAILQ_REMOVE(&queue->requests, request, entry);
-	queue->n--;
-	queue->newest = queue->newest == request ? NULL : queue->newest;
-	if (!request->shared)
-		TAILQ_REMOVE(&queue->alone, request, alone_entry);
-	if (!request_is_try(request))
-		return;
-	TAILQ_REMOVE(&queue->tries, request, try_entry);
-	queue->n_tries--;
-}
-
-unsigned queue_place(const struct lock_request *request)
-{
-	unsigned place = 0;
-
-	for (; request; request = TAILQ_PREV(request, request_list, entry))
-		place++;
-	return place;
-}
-
-void queue_make_try(struct queue *queue, struct lock_request *request)
-{
-	request->wait_us = 0;
-	queue->newest = queue->newest == request ? NULL : queue->newest;
-	TAILQ_INSERT_TAIL(&queue->tries, request, try_entry);
-	queue->n_tries++;
+		order_add(request);
+	if (older)
+		request_answer(older, OUTCOME_SUPERSEDED);
+	return kept;
 }
 
 /* ------------------------------------------------------------------ answers */
 
-/* No slot may point to a request that has ended, since a new one may get the same address. */
-static void forget_requester(const struct lock_request *request)
-{
-	struct slot *slot;
-
-	TAILQ_FOREACH (slot, &request->mutex->slots, entry)
-		slot->requester = slot->requester == request ? NULL : slot->requester;
-}
-
 /* Takes a waiting request out of its list. */
-static void leave(struct lock_request *request)
+static void leave(struct lock_request *request, enum outcome outcome)
 {
 	struct pending *pending = mutex_pending(request->mutex);
 
@@ -109,8 +60,14 @@ static void leave(struct lock_request *request)
 		pending->n_onlookers--;
 		return;
 	}
-	queue_remove(&pending->queue, request);
-	forget_requester(request);
+	if (outcome == OUTCOME_OK)
+		order_note_grant(request);
+	else if (request->options.keep_ms &&
+		 (outcome == OUTCOME_CANCELLED || outcome == OUTCOME_ALREADY_LOCKED))
+		stand_in_leave(request);
+	order_remove(request);
+	if (pending->queue.n_passed > 0 && outcome == OUTCOME_OK && !request->is_stand_in)
+		stand_ins_requeue(request->mutex);
 }
 
 /* Ends the charge for the request. A lock that it got is charged separately. */
@@ -139,7 +96,11 @@ void request_answer(struct lock_request *request, enum outcome outcome)
 		if (CORE_FAULT(queue_leak) && outcome == OUTCOME_CANCELLED && request->owner &&
 		    !request->owner->gone)
 			return;
-		leave(request);
+		leave(request, outcome);
+	}
+	if (request->is_stand_in) {
+		stand_in_answered(request, outcome);
+		return;
 	}
 	settle_account(request);
 	timer_stop(&table->timers, &request->timer);
@@ -271,6 +232,8 @@ void mutex_refuse_waiters(struct mutex *mutex, enum outcome outcome)
 		request_refuse(request, outcome);
 	while ((request = TAILQ_FIRST(&mutex->pending->onlookers)))
 		request_refuse(request, outcome);
+	stand_ins_free(mutex);
+	order_update(mutex);
 }
 
 void mutex_refuse_unfit(struct mutex *mutex)
@@ -278,6 +241,7 @@ void mutex_refuse_unfit(struct mutex *mutex)
 	const unsigned n_slots = mutex->section->settings.n_slots;
 	struct lock_request *request, *next;
 
+	order_update(mutex);
 	if (CORE_FAULT(unfit_waits_on))
 		return;
 	for (request = queue_first(&mutex->pending->queue); request; request = next) {
@@ -305,6 +269,10 @@ struct lock_request *mutex_first_waiter(struct mutex *mutex)
 	struct lock_request *request;
 
 	while ((request = queue_first(&mutex->pending->queue))) {
+		if (request->user) {
+			order_choose_turn(mutex);
+			request = queue_first(&mutex->pending->queue);
+		}
 		if (!request->owner->gone || CORE_FAULT(dead_waiter_granted))
 			return request;
 		request_answer(request, OUTCOME_CANCELLED);

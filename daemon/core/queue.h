@@ -2,23 +2,11 @@
 #ifndef REDMUTEXD_CORE_QUEUE_H
 #define REDMUTEXD_CORE_QUEUE_H
 /*
- * The queue of a mutex: waiting ACQUIREs in the order in which they are served (promise 2).
+ * The queue of a mutex: waiting ACQUIREs in the order in which they are served, see order.h.
  * ACQUIREs with wait=0 (tries) are in the queue, too. They leave it with the first answer to an
  * attempt that was sent after they arrived.
- *
- * Functions for one request take constant time, except queue_add_at().
  */
-#include "core/state.h"
-
-static inline struct lock_request *queue_first(const struct queue *queue)
-{
-	return TAILQ_FIRST(&queue->requests);
-}
-
-static inline bool request_is_try(const struct lock_request *request)
-{
-	return request->wait_us == 0;
-}
+#include "core/order.h"
 
 static inline unsigned queue_n_waiting(const struct queue *queue)
 {
@@ -63,15 +51,19 @@ static inline bool queue_was_contested(const struct queue *queue,
 /* A shared claim has a longer lease than its first lock, so that other clients can join at once. */
 #define SHARED_TTL_MS(ttl_ms) ((ttl_ms) + (ttl_ms) / 2)
 
-/* Adds the request at the end. @round: the first attempt that counts for it */
-void queue_add(struct queue *queue, struct lock_request *request, uint32_t round);
-/* Adds a waiter at the position of another one, which the caller answers afterwards. */
-void queue_add_at(struct queue *queue, struct lock_request *request, uint32_t round,
-		  struct lock_request *other);
-/* The place of a waiting ACQUIRE in its queue: 1 is served next. */
-unsigned queue_place(const struct lock_request *request);
-/* Turns a waiter into a try, which is answered with the next result. */
-void queue_make_try(struct queue *queue, struct lock_request *request);
+/*
+ * queue_refuse_new - answer a new ACQUIRE if a newer one waits, or if the queue is full
+ *
+ * Return: was it answered?
+ */
+bool queue_refuse_new(struct lock_request *request);
+/*
+ * queue_join - add a new ACQUIRE to the queue, and answer the waiter that it supersedes
+ * @round: the first attempt that counts for it
+ *
+ * Return: the lock that kept the mutex for this request, which the caller releases; or NULL
+ */
+struct lock *queue_join(struct lock_request *request, uint32_t round);
 /* Answers a request: the next table_deliver() calls its done(). */
 void request_answer(struct lock_request *request, enum outcome outcome);
 void request_answer_text(struct lock_request *request, enum outcome outcome, const char *format,
@@ -94,9 +86,9 @@ void mutex_refuse_tries_of(struct mutex *mutex, bool shared, bool any_mode);
 /* Answers all tries with "locked": a local client holds the mutex. @shared: shared tries, too */
 void mutex_refuse_all_tries(struct mutex *mutex, bool shared);
 void mutex_refuse_waiters(struct mutex *mutex, enum outcome outcome);
-/* Answers the requests that a new configuration does not allow any more. */
+/* Applies a new configuration to the queue: answers the requests that it does not allow. */
 void mutex_refuse_unfit(struct mutex *mutex);
-/* The first request whose owner still lives; NULL: none. Cancels the requests before it. */
+/* The request that is served next; NULL: none. Cancels those before it whose owner has ended. */
 struct lock_request *mutex_first_waiter(struct mutex *mutex);
 /* Remembers why the store refused or lost a command, for later answers to requests. */
 void mutex_note_failure(struct mutex *mutex, const struct store_op *op);

@@ -14,6 +14,11 @@ enum handoff {
 	HANDOFF_LOCAL, /* local clients pass the lock on inside the daemon's lease */
 };
 
+enum turns {
+	TURNS_NONE,  /* waiters are served in the order of their arrival */
+	TURNS_USERS, /* users take turns, see order.h */
+};
+
 /* The settings of a mutex. redmutexd.ini(5) describes them. */
 struct mutex_settings {
 	int64_t ttl_ms; /* the default lease; at least 10 */
@@ -29,6 +34,7 @@ struct mutex_settings {
 	/* Minimum time for which others are kept out, from the grant on; 0: none. */
 	int64_t hold_ms;
 	unsigned n_slots; /* how many clients can hold it at once; 0 and 1: no slots */
+	enum turns turns;
 };
 
 /* The reader of the configuration creates sections for the table. The last user calls `free`. */

@@ -56,7 +56,7 @@ enum mutex_state mutex_state(const struct mutex *mutex)
 
 unsigned mutex_n_waiters(const struct mutex *mutex)
 {
-	return mutex->pending->queue.n;
+	return mutex->pending->queue.n + mutex->pending->queue.n_passed;
 }
 
 bool mutex_is_resting(const struct mutex *mutex)
@@ -68,9 +68,16 @@ bool mutex_is_resting(const struct mutex *mutex)
 
 int64_t mutex_waiting_since_us(const struct mutex *mutex)
 {
-	const struct lock_request *first = TAILQ_FIRST(&mutex->pending->queue.requests);
+	const struct queue *queue = &mutex->pending->queue;
+	const struct lock_request *request;
+	int64_t since_us = CLOCK_NEVER;
 
-	return first ? first->arrived_us : CLOCK_NEVER;
+	TAILQ_FOREACH (request, &queue->requests, entry) {
+		since_us = min_us(since_us, request->arrived_us);
+		if (!queue->is_reordered)
+			break;
+	}
+	return since_us;
 }
 
 struct store *mutex_store(const struct mutex *mutex)
@@ -206,6 +213,9 @@ static void queue_init(struct queue *queue)
 	TAILQ_INIT(&queue->requests);
 	TAILQ_INIT(&queue->tries);
 	TAILQ_INIT(&queue->alone);
+	TAILQ_INIT(&queue->users);
+	TAILQ_INIT(&queue->stand_ins);
+	TAILQ_INIT(&queue->passed);
 }
 
 struct pending *pending_begin(struct mutex *mutex)
@@ -241,7 +251,8 @@ static bool is_over(const struct pending *pending)
 	return pending->queue.n == 0 && pending->n_onlookers == 0 && TAILQ_EMPTY(&pending->tasks) &&
 	       TAILQ_EMPTY(&pending->renewals) && wait->state == MUTEX_FREE && !wait->attempt &&
 	       !wait->retry_at_once && !wait->n_contested && !wait->retry_until_us &&
-	       !wait->rest_until_us && !wait->backoff_us && !pending->failure.any;
+	       !wait->rest_until_us && !wait->backoff_us && !pending->failure.any &&
+	       TAILQ_EMPTY(&pending->queue.stand_ins);
 }
 
 void pending_trim(struct mutex *mutex)

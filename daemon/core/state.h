@@ -30,8 +30,12 @@ struct queue {
 	struct request_list tries;    /* those with wait=0, linked by try_entry */
 	struct request_list alone;    /* those for exclusive mode, linked by alone_entry */
 	unsigned n, n_tries;
-	uint64_t last_position;	     /* the highest request->position so far */
-	struct lock_request *newest; /* the waiter with the option newest=; NULL: none */
+	int64_t last_position;		  /* the highest request->position so far */
+	bool is_reordered;		  /* the first request may not be the oldest */
+	TAILQ_HEAD(, queue_user) users;	  /* owned; by their last grant, see order.h */
+	TAILQ_HEAD(, stand_in) stand_ins; /* owned; they keep places, see stand_in.h */
+	struct request_list passed;	  /* the stand-ins that were passed over; not part of `n` */
+	unsigned n_passed;
 	/*
 	 * Attempts to get the mutex from the store are numbered. An attempt counts for the requests
 	 * that arrived before its command was written: see request->round.

@@ -24,6 +24,7 @@ const struct record_row mutex_settings_rows[] = {
 	RECORD_NUMBER(struct mutex_settings, max_waiters, "max_waiters", 0, UINT32_MAX, 0),
 	RECORD_NUMBER(struct mutex_settings, hold_ms, "hold_ms", 0, PROTO_TTL_MAX_MS, 0),
 	RECORD_NUMBER(struct mutex_settings, n_slots, "n_slots", 0, PROTO_SLOTS_MAX, 0),
+	RECORD_NUMBER(struct mutex_settings, turns, "turns", 0, TURNS_USERS, 0),
 	RECORD_ROWS_END,
 };
 
@@ -129,8 +130,8 @@ static const struct record_row request_rows[] = {
 	 */
 	/*
 	 * Not fields: shared, hold_ms, position, kind, state, mutex, round, n_contested,
-	 * arrived_us, timer, is_charged, entry, try_entry, alone_entry. table_save() writes what
-	 * the new program needs of them.
+	 * arrived_us, timer, is_charged, entry, try_entry, alone_entry, user_entry, user,
+	 * is_stand_in. table_save() writes what the new program needs of them.
 	 */
 	/* Not fields: reacquires, no_rest, slot_no, from. The core does not need them any more. */
 	/*

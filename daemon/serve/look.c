@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "core/queue.h"
+#include "core/order.h"
 #include "core/table.h"
 #include "proto/line.h"
 #include "proto/name.h"
@@ -45,7 +45,7 @@ void look_write_place(struct session *session, struct reply_writer *w, const str
 		if (call->verb != VERB_ACQUIRE || call->request.mutex != mutex ||
 		    call->request.state != REQUEST_WAITING)
 			continue;
-		reply_option_number(w, OPTION_PLACE, queue_place(&call->request));
+		reply_option_number(w, OPTION_PLACE, order_number(&call->request));
 		return;
 	}
 }

@@ -227,8 +227,10 @@ START_TEST(each_row_of_the_table_counts)
 		slot.claim.lease = lease_make((NOW_MS - is->used_ms) * MS_US, TTL_MS * MS_US);
 		if (is->waiter == WANTS_LONGER)
 			waiter.options.ttl_ms = 2 * TTL_MS;
+		waiter.mutex = &mutex;
+		waiter.round = 1;
 		if (is->waiter != NOBODY)
-			queue_add(&mutex_pending(&mutex)->queue, &waiter, 1);
+			order_append(&waiter);
 		ck_assert_msg(next_action(&slot) == is->expected, "%s: %d", is->name,
 			      (int)next_action(&slot));
 		if (is->waiter != NOBODY)

@@ -116,6 +116,7 @@ void upgrade_end_process(void)
 		*to = (struct call){.done = from->done && !from->request.mutex};
 		strcpy(to->string, from->string);
 		to->request.done = from->request.done;
+		to->request.credentials = from->request.credentials;
 		to->request.options.ttl_ms = from->request.options.ttl_ms;
 		strcpy(to->request.string, from->request.string);
 		if (!from->request.owner)

@@ -168,6 +168,33 @@ static int64_t left_of_hold_ms(const struct sim_lock *held)
 	return until_us ? max_us(until_us - clock_now_us(&held->daemon->clock), 0) / MS_US : 0;
 }
 
+/* Gives the request its user, and the options by which it may pass others. */
+static void choose_order(struct client *client, struct lock_request *request)
+{
+	struct world *world = world_of(client);
+	const uid_t uid = client->number % MAX_USERS;
+
+	switch (world->traits.order) {
+	case ORDER_PLAIN:
+		if (chance(world, 1000) && !world->traits.patient)
+			request->options.newest = random_of(world, 1, 3);
+		break;
+	case ORDER_PRIORITY:
+		request->credentials.uid = uid;
+		request->options.priority = uid % 2 == 1 ? random_of(world, 0, 2) : 0;
+		request->may_overtake = uid == 3;
+		break;
+	case ORDER_TURNS:
+		request->credentials.uid = uid;
+		break;
+	case ORDER_KEEP:
+		request->credentials.uid = client->number;
+		if (request->wait_us && chance(world, 3000))
+			request->options.keep_ms = random_of(world, 1, 300);
+		break;
+	}
+}
+
 static void acquire(struct client *client, int mutex)
 {
 	struct world *world = world_of(client);
@@ -210,8 +237,7 @@ static void acquire(struct client *client, int mutex)
 	request->request.options.renew = chance(world, 5000);
 	if (chance(world, 1000))
 		request->request.note = "a note";
-	if (chance(world, 1000) && !traits->patient)
-		request->request.options.newest = random_of(world, 1, 3);
+	choose_order(client, &request->request);
 	if (client->daemon->settings[request->mutex].announce)
 		request->request.announce = "host=here";
 	client->acquire = request;
@@ -620,7 +646,10 @@ void client_start(struct client *client, int64_t at_us)
 struct client *client_new(struct daemon *daemon)
 {
 	struct client *client = xcalloc(1, sizeof(*client));
+	const struct client *other;
 
+	TAILQ_FOREACH (other, &daemon->clients, entry)
+		client->number++;
 	client->daemon = daemon;
 	client->event.daemon = daemon;
 	client->process_event.daemon = daemon;

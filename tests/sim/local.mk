@@ -21,6 +21,7 @@ tests_sim_sim_SOURCES = \
 	tests/sim/nodes.h \
 	tests/sim/oracle.c \
 	tests/sim/oracle.h \
+	tests/sim/oracle_order.c \
 	tests/sim/oracle_requests.c \
 	tests/sim/oracle_grants.c \
 	tests/sim/oracle_notices.c \

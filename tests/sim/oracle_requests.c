@@ -30,6 +30,8 @@ void oracle_requested(struct sim_request *request)
 			 (request->mutex < N_EXACT && daemon->removed[request->mutex]);
 	request->outdated = oracle_is_outdated(daemon, request->key);
 	oracle_cause(daemon, request->key);
+	if (request->request.kind == REQUEST_ACQUIRE)
+		oracle_order_requested(request);
 	TAILQ_FOREACH (other, &daemon->requests, entry) {
 		if (other->mutex != request->mutex)
 			continue;
@@ -361,7 +363,10 @@ static void check_granted(const struct sim_request *request)
 		world_fail(world, "d%d: granted to one that was long gone", daemon->index);
 	if (request->owned_by_process && !request->client->process_alive)
 		world_fail(world, "d%d: granted to one whose owner is dead", daemon->index);
-	oracle_check_order(request);
+	if (world->traits.order == ORDER_PLAIN)
+		oracle_check_order(request);
+	else
+		oracle_check_exceptions(request);
 }
 
 /*
@@ -513,6 +518,8 @@ void oracle_answered(struct sim_request *request)
 	check_reason(request);
 	if (base->kind == REQUEST_ACQUIRE && ok)
 		check_granted(request);
+	if (base->kind == REQUEST_ACQUIRE)
+		oracle_order_answered(request);
 	if (base->kind == REQUEST_EXTEND && ok)
 		note_extended(daemon->world, base->string);
 	/* A mutex that was moved by a reload has used two keys. */

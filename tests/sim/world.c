@@ -212,6 +212,7 @@ static void choose_settings(struct world *world)
 			settings->announce = announce;
 			settings->max_waiters = max_waiters;
 			settings->n_slots = n_slots;
+			settings->turns = traits->order == ORDER_TURNS ? TURNS_USERS : TURNS_NONE;
 			if (m < N_EXACT)
 				world->daemons[d].known_slots[m] = n_slots;
 		}
@@ -223,6 +224,7 @@ static void choose_traits(struct world *world)
 	struct traits *t = &world->traits;
 	int64_t fast_ppm = 200;
 
+	t->order = world->seed % 8 > 4 ? world->seed % 8 - 4 : ORDER_PLAIN;
 	t->n_daemons = (int)PICK(world, 1, 2, 2, 3, 4);
 	t->n_clients = (int)random_of(world, 1, MAX_CLIENTS);
 	t->n_exact = (int)random_of(world, 1, N_EXACT);
@@ -258,7 +260,7 @@ static void choose_traits(struct world *world)
 		 */
 		t->reloads = !t->crashes && !t->stops && chance(world, 3000);
 		t->rude = t->foreign && chance(world, 4000);
-		t->upgrades = chance(world, 3000);
+		t->upgrades = t->order < ORDER_TURNS && chance(world, 3000);
 		/* Only the process that released a value can release it again, at the same key. */
 		t->failovers = t->server_faults && !t->crashes && !t->stops && !t->reloads &&
 			       !t->upgrades && chance(world, 5000);
@@ -355,6 +357,8 @@ static void come_to_rest(struct world *world)
 		}
 	}
 	until = world->now_us + 12 * SECOND + 6 * traits->timeout_ms * MS + 2 * traits->late_us;
+	if (traits->order == ORDER_KEEP) /* the lock of a stand-in outlives its daemon */
+		until += 35 * SECOND;
 	/* For a minute, commands of the process before may arrive late. */
 	if (traits->upgrades || traits->crashes || traits->stops || traits->n_nodes)
 		until += 70 * SECOND;

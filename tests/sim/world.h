@@ -36,6 +36,7 @@ enum {
 	N_SLOT_KEYS = N_KEYS * MAX_SLOTS,
 	N_CONNS = 2,
 	MAX_NODES = 5,
+	MAX_USERS = 4,
 	TRACE_SIZE = 512,
 	TRACE_ARGS = 5,
 };
@@ -249,7 +250,10 @@ struct sim_request {
 	bool moved;	    /* the mutex is not yet where the last reload wants it */
 	bool outdated;	    /* when it came, its daemon believed in a lock that was over */
 	bool owned_by_process;
-	bool main;	    /* the ACQUIRE that the client waits for */
+	bool main; /* the ACQUIRE that the client waits for */
+	/* For oracle_order.c: when it came, when its place was taken (0: unknown), and so on. */
+	uint64_t arrival_no, line_no, oldest_own_no;
+	int64_t priority;
 	bool is_superseded; /* a newer ACQUIRE with `newest` replaces it */
 	bool answered;
 	int64_t hung_up_us, cancelled_us; /* -1: it did not */
@@ -264,6 +268,7 @@ struct client {
 	struct daemon *daemon;
 	struct holder session, process;
 	bool session_open, process_alive;
+	uid_t number;	   /* among the clients of its daemon */
 	bool extends;	   /* it sends EXTEND next */
 	bool process_used; /* it was named as an owner, so the daemon has to learn of its end */
 	enum client_phase phase;
@@ -296,6 +301,14 @@ enum { MAX_JOURNAL = 2048 };
 struct key_watch_counts {
 	int64_t window_us;
 	unsigned lookups, causes;
+};
+
+/* What the oracle remembers of a user of a mutex at one daemon. */
+struct sim_user {
+	uint64_t served_no; /* the last grant: its number, and its time by the daemon's clock */
+	int64_t served_us;
+	uint64_t kept_line_no; /* the place that was left last, and until when it is surely kept */
+	int64_t kept_until_us;
 };
 
 struct daemon {
@@ -348,6 +361,7 @@ struct daemon {
 	int64_t fence_seen[N_SLOT_KEYS]; /* the highest fence that this process has got */
 	struct key_watch_counts counts[N_KEYS];
 	struct mutex_settings settings[N_MUTEXES];
+	struct sim_user users[N_MUTEXES][MAX_CLIENTS];
 };
 
 /* The character of a run, chosen by its seed. */
@@ -371,7 +385,9 @@ struct traits {
 	bool short_ttls; /* clients may set a ttl */
 	bool patient;	 /* clients wait without a timeout */
 	unsigned shares; /* probability that an ACQUIRE is shared, in 1/10 000 */
-	bool faultless;	 /* there are no faults at all */
+	/* The exception from first come, first served that clients use. */
+	enum { ORDER_PLAIN, ORDER_PRIORITY, ORDER_TURNS, ORDER_KEEP } order;
+	bool faultless; /* there are no faults at all */
 };
 
 struct world {
@@ -395,6 +411,7 @@ struct world {
 	/* Values that may stay: their RELEASE by another daemon was answered UNAVAILABLE. */
 	struct strings left;
 	char released[LOCK_STRING_SIZE]; /* a lock whose holder has to be notified now */
+	uint64_t n_order_events;
 	uint64_t n_grants, n_refused, n_lost, n_unavailable, n_commands;
 	struct trace_entry trace[TRACE_SIZE];
 	uint64_t n_trace;

@@ -66,7 +66,7 @@ order_of()
 		# what is known of mutexes
 		echo state
 		# who waits, and what runs beside the slots
-		echo queue task cleanup
+		echo order stand_in queue task cleanup
 		# a claim of this daemon, and the command that changes it
 		echo slot
 		# who has it, and what follows a holder

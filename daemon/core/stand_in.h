@@ -1,0 +1,50 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef REDMUTEXD_CORE_STAND_IN_H
+#define REDMUTEXD_CORE_STAND_IN_H
+/*
+ * Kept places (promise 2). If a waiter with keep= leaves without a lock, a stand-in takes its place
+ * until the same user comes again with the same ticket, or the time of keep= is over.
+ *
+ * For the rest of the core a stand-in is a waiter like any other. So at its turn it gets a lock,
+ * which keeps the mutex for the absent client, on all hosts. After STAND_IN_TURN_MS it releases the
+ * lock and is passed over: it waits in queue->passed until the next client has got a lock.
+ */
+#include "core/order.h"
+
+enum { STAND_IN_TURN_MS = 30000 };
+
+/* The mutex owns its stand-ins. Each counts as a lock of its user. */
+struct stand_in {
+	/* In the queue; in queue->passed; or in neither while the stand-in has a lock. */
+	struct lock_request request;
+	char string[LOCK_STRING_SIZE]; /* of its lock; "": it has none */
+	int64_t until_us;	       /* the end of keep= */
+	struct timer timer;	       /* the end of its turn, or until_us */
+	TAILQ_ENTRY(stand_in) entry;   /* in queue->stand_ins */
+};
+
+/* Leaves a stand-in at the place of a waiter with keep=, which the caller removes next. */
+void stand_in_leave(struct lock_request *waiter);
+/* Takes the answer to a stand-in, which has left the queue. Frees it, unless it got a lock. */
+void stand_in_answered(struct lock_request *request, enum outcome outcome);
+/* Returns the stand-ins that were passed over to the queue, after a grant to a client. */
+void stand_ins_requeue(struct mutex *mutex);
+/* Frees the stand-ins that are not in the queue. Their locks end with their leases. */
+void stand_ins_free(struct mutex *mutex);
+
+/* The stand-in that keeps a place for this request; NULL: none. */
+struct stand_in *stand_in_find(const struct lock_request *request);
+/*
+ * stand_in_relieve - add the request at the place of its stand-in, and free the stand-in
+ *
+ * Return: the lock of the stand-in, which the caller releases; NULL: it has none
+ */
+struct lock *stand_in_relieve(struct stand_in *stand_in, struct lock_request *request);
+
+/*
+ * stand_in_restore - add a stand-in of the previous process
+ * @saved: its members that an upgrade keeps; request.state says whether it was in the queue
+ */
+void stand_in_restore(struct mutex *mutex, const struct stand_in *saved, int64_t due_us);
+
+#endif

@@ -1,0 +1,142 @@
+/* SPDX-License-Identifier: MIT */
+/* Promise 2 in worlds whose clients use priorities, turns among users, or kept places. */
+#include "config.h"
+
+#include "oracle.h"
+
+/* How much earlier than by the true time a daemon's clock may end a kept place. */
+#define KEEP_SLACK_US (20 * MS)
+
+static uid_t uid_of(const struct sim_request *request)
+{
+	return request->request.credentials.uid;
+}
+
+static int64_t rank_of(const struct sim_request *request)
+{
+	return request->request.may_overtake ? request->priority : 0;
+}
+
+static struct sim_user *user_of(const struct sim_request *request)
+{
+	return &request->daemon->users[request->mutex][uid_of(request)];
+}
+
+/* Does the daemon still have to keep this place? Reloads and lasting failures may end it. */
+static bool is_kept(const struct sim_user *user, const struct daemon *daemon)
+{
+	return daemon->world->now_us < user->kept_until_us && daemon->world->traits.faultless;
+}
+
+/* Notes the oldest request of the same user, whose place the new request may get. */
+static void note_oldest_own(struct sim_request *request)
+{
+	const struct sim_request *other;
+
+	request->oldest_own_no = request->line_no;
+	TAILQ_FOREACH (other, &request->daemon->requests, entry)
+		if (other->mutex == request->mutex && other->request.kind == REQUEST_ACQUIRE &&
+		    uid_of(other) == uid_of(request) &&
+		    other->oldest_own_no < request->oldest_own_no)
+			request->oldest_own_no = other->oldest_own_no;
+}
+
+void oracle_order_requested(struct sim_request *request)
+{
+	struct sim_user *user = user_of(request);
+
+	request->arrival_no = request->line_no = ++request->daemon->world->n_order_events;
+	request->priority = request->wait_us ? request->request.options.priority : 0;
+	note_oldest_own(request);
+	/* The oracle has no requests for stand-ins. */
+	request->queued_behind |=
+		mutex_n_waiters(daemon_mutex(request->daemon, request->mutex)) > 0;
+	if (!request->request.options.keep_ms)
+		return;
+	if (is_kept(user, request->daemon))
+		request->line_no = user->kept_line_no;
+	else if (user->kept_line_no)
+		request->line_no = 0; /* the daemon may have kept the place, or not */
+	user->kept_until_us = 0;
+}
+
+void oracle_order_answered(const struct sim_request *request)
+{
+	struct world *world = request->daemon->world;
+	const struct lock_request *base = &request->request;
+	struct sim_user *user = user_of(request);
+
+	if (base->outcome == OUTCOME_OK) {
+		user->served_no = ++world->n_order_events;
+		user->served_us = base->lock->granted_us;
+	}
+	if (!base->options.keep_ms ||
+	    (base->outcome != OUTCOME_CANCELLED && base->outcome != OUTCOME_ALREADY_LOCKED))
+		return;
+	user->kept_line_no = request->arrival_no;
+	if (request->line_no) {
+		user->kept_line_no = request->line_no;
+		user->kept_until_us = world->now_us + base->options.keep_ms * MS - KEEP_SLACK_US;
+	}
+}
+
+/* Has the request's user sent requests with a priority? They may have exchanged their places. */
+static bool has_used_priority(const struct sim_request *request)
+{
+	return uid_of(request) % 2 == 1;
+}
+
+/* Why `other`, which still waits, should have got the lock before `served`; NULL: no reason. */
+static const char *why_first(const struct sim_request *other, const struct sim_request *served)
+{
+	const bool is_older = other->line_no && other->line_no < served->line_no;
+
+	switch (served->daemon->world->traits.order) {
+	case ORDER_PRIORITY:
+		if (rank_of(other) != rank_of(served))
+			return rank_of(other) > rank_of(served) ? "has a higher rank" : NULL;
+		if (uid_of(other) == uid_of(served) && other->priority != served->priority)
+			return other->priority > served->priority && served->request.wait_us
+				       ? "has a higher priority"
+				       : NULL;
+		if (uid_of(other) == uid_of(served) || rank_of(other) > 0)
+			return is_older && served->request.wait_us ? "came earlier" : NULL;
+		/* A user's places are all behind `other` if its oldest waiter is. */
+		return !has_used_priority(other) && other->line_no < served->oldest_own_no
+			       ? "came before all waiters of that user"
+			       : NULL;
+	case ORDER_TURNS:
+		if (served->request.shared || !served->request.wait_us)
+			return NULL;
+		if (uid_of(other) == uid_of(served))
+			return is_older ? "came earlier" : NULL;
+		return oracle_n_slots(served->daemon->world, served->mutex) == 1 &&
+				       !served->daemon->reloads &&
+				       user_of(served)->served_no > user_of(other)->served_no &&
+				       user_of(served)->served_us > other->request.arrived_us
+			       ? "is of a user whose turn it is"
+			       : NULL;
+	default:
+		return is_older ? "has an earlier place" : NULL;
+	}
+}
+
+void oracle_check_exceptions(const struct sim_request *request)
+{
+	const struct sim_request *other;
+	const char *why;
+
+	TAILQ_FOREACH (other, &request->daemon->requests, entry) {
+		/* A waiter that came after the grant, but before the answer, has no claim. */
+		if (other->mutex != request->mutex || other->request.kind != REQUEST_ACQUIRE ||
+		    other->request.state != REQUEST_WAITING || !other->request.wait_us ||
+		    other->request.arrived_us >= request->request.lock->granted_us)
+			continue;
+		why = why_first(other, request);
+		if (why)
+			world_fail(request->daemon->world,
+				   "d%d: %s was granted to user %d, but a waiter of user %d %s",
+				   request->daemon->index, mutex_word(request->mutex),
+				   (int)uid_of(request), (int)uid_of(other), why);
+	}
+}
