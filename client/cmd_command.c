@@ -48,10 +48,10 @@ void run_set_environment(const struct run_job *job)
 	set_list(job, "REDMUTEX_SLOT", offsetof(struct cmd_wait, lock.slot));
 }
 
-void run_join_group(const struct run_job *job)
+void run_join_group(const struct run_job *job, pid_t pid)
 {
 	if (job->group != 0)
-		setpgid(0, job->group);
+		setpgid(pid, job->group);
 }
 
 /* Prints why a command can't be run. Return: the exit status, as in a shell. */
@@ -80,7 +80,7 @@ pid_t run_start_command(const struct run_job *job, int *status)
 		cmd_tell("executing %s", job->argv[0]);
 	pid = vfork(); /* a tenth of the time of `run` would go into fork(2) */
 	if (pid == 0) {
-		run_join_group(job);
+		run_join_group(job, 0);
 		sigprocmask(SIG_SETMASK, &job->signals, NULL);
 		execvp(job->argv[0], job->argv);
 		error = errno;

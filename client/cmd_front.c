@@ -112,7 +112,7 @@ static int replace_guard(const struct front *front, const struct run_job *job, i
 int run_front(struct run_job *job)
 {
 	struct front front = {.guard_fd = -1};
-	struct pollfd fds[2] = {{.events = POLLIN}, {.events = POLLIN}};
+	struct pollfd signals = {.events = POLLIN};
 	int sockets[2], status;
 	bool ended = false;
 	pid_t guard;
@@ -127,7 +127,7 @@ int run_front(struct run_job *job)
 	prctl(PR_SET_CHILD_SUBREAPER, 1);
 	job->front = getpid();
 	job->group = getpgrp();
-	fds[0].fd = cmd_signals_block(&job->signals);
+	signals.fd = cmd_signals_block(&job->signals);
 	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, sockets) < 0 ||
 	    (guard = fork()) < 0)
 		cmd_fatal("cannot start");
@@ -136,17 +136,15 @@ int run_front(struct run_job *job)
 		become_guard(job, sockets[0]);
 	}
 	close(sockets[0]);
-	fds[1].fd = front.guard_fd = sockets[1];
+	front.guard_fd = sockets[1];
 	sigemptyset(&front.got);
 	while (!ended && !front.is_leaving) {
-		poll(fds, 2, -1);
+		poll(&signals, 1, -1); /* a report can wait until SIGCHLD comes */
 		relay_signals(&front);
 		/* At the end of the guard, its last report has come. */
 		ended = has_ended(guard, &status);
 		while (hear_guard(&front))
 			continue;
-		if (front.is_over) /* no more reports: its end is next */
-			fds[1].fd = -1;
 	}
 	relay_signals(&front); /* what has ended the command may have come here, too */
 	if (!front.is_over)

@@ -46,6 +46,7 @@ struct guard {
 	int status;    /* of the command, from waitpid(2) */
 
 	bool front_ended;
+	bool interrupted;  /* the front has got a signal that asks for the end */
 	bool lost;	   /* a lock is lost, or about to be */
 	bool pointless;	   /* so start no command, and end all work */
 	char reason[384];  /* the message about the loss, until it is written */
@@ -190,6 +191,14 @@ static void pause_front(void)
 	while ((signo = read_signal()) != SIGKILL && signo != SIGCONT);
 }
 
+/* --children: signals what the command has left. That may have a session of its own, and ignore
+ * Ctrl-C. */
+static void signal_children(const struct guard *guard, int signo)
+{
+	if (guard->line->rest == CMD_AWAIT_REST)
+		tree_signal(signo == SIGINT || signo == SIGQUIT ? SIGTERM : signo);
+}
+
 /* Gives the command a signal of the front once: not if the command's group has got it, too. */
 static void pass_on(struct guard *guard)
 {
@@ -201,10 +210,10 @@ static void pass_on(struct guard *guard)
 		return;
 	if (is_stop(signo))
 		report(RUN_MAY_STOP, 0);
-	/* What --children waits for may be in another session, and ignore Ctrl-C. */
+	guard->interrupted |=
+		signo == SIGINT || signo == SIGQUIT || signo == SIGTERM || signo == SIGHUP;
 	if (guard->ended) {
-		if (guard->line->rest == CMD_AWAIT_REST)
-			tree_signal(signo == SIGINT || signo == SIGQUIT ? SIGTERM : signo);
+		signal_children(guard, signo);
 		return;
 	}
 	/* timeout(1) signals `run`, then its group. Only one signal goes to the command. */
@@ -248,6 +257,8 @@ static void reap(struct guard *guard)
 		guard->status = status;
 		guard->search_us = after_ms(LINGER_MS);
 		end_witness(guard);
+		if (guard->interrupted && status != 0)
+			signal_children(guard, SIGTERM);
 	}
 	guard->alone = pid < 0 && errno == ECHILD;
 }
@@ -295,6 +306,7 @@ static void go_on(struct guard *guard)
 			 guard->job->names[0], guard->job->argv[0], rest->comm, (int)rest->pid,
 			 n > 1 ? " and others" : "");
 	report(RUN_GOES_ON, guard->status);
+	kill(guard->job->front, SIGCHLD);
 	close(front_fd);
 	front_fd = -1;
 	close_inherited();
@@ -438,7 +450,9 @@ void run_guard(struct run_job *job, int fd)
 	}
 	cmd_outcome = "";
 	report(RUN_STARTED, guard.command);
-	guard.witness = witness_start(job, guard.command);
+	/* A command that ends at once needs no witness, whose fork(2) costs a sixth of the time. */
+	if (poll(&(struct pollfd){guard.child_fd, POLLIN, 0}, 1, RUN_GROUP_MS) == 0)
+		guard.witness = witness_start(job, guard.command);
 	tree_leave(guard.witness);
 	guard.search_us = after_ms(SEARCH_MS);
 	supervise(&guard);

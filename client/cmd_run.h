@@ -47,15 +47,16 @@ struct run_report {
 		RUN_MAY_STOP, /* the answer to a signal that stops the front */
 		RUN_STARTED,  /* value: the pid of the command */
 		RUN_ENDED,    /* value: as from waitpid(2) */
-		RUN_GOES_ON,  /* the same, but the guard goes on in the background */
+		RUN_GOES_ON,  /* the same, but the guard goes on in the background; it sends SIGCHLD
+			       */
 	} event;
 	int value;
 };
 
 /* run_set_environment - set REDMUTEX_NAME and so on, which are lists with an item for each mutex */
 void run_set_environment(const struct run_job *job);
-/* run_join_group - move this child of the guard into the front's process group */
-void run_join_group(const struct run_job *job);
+/* run_join_group - move a child of the guard into the front's process group. @pid: 0: this one */
+void run_join_group(const struct run_job *job, pid_t pid);
 /* run_start_command - Return: its pid; 0: it could not be started, and *status is the exit status
  */
 pid_t run_start_command(const struct run_job *job, int *status);

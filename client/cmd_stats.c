@@ -12,18 +12,14 @@ struct stats {
 	bool begun;
 };
 
-/* Is the text a valid number in JSON? */
+/* Is the text a valid number in JSON? A version such as 0.4.0 is not. */
 static bool is_number(const char *value)
 {
-	size_t digits = strspn(value, "0123456789");
+	const char *rest = value + (value[0] == '0' ? 1 : strspn(value, "0123456789"));
 
-	if (digits == 0 || (value[0] == '0' && digits > 1))
-		return false;
-	value += digits;
-	if (*value != '.')
-		return *value == '\0';
-	digits = strspn(value + 1, "0123456789");
-	return digits > 0 && value[1 + digits] == '\0';
+	if (rest > value && rest[0] == '.' && rest[1] != '\0')
+		rest += 1 + strspn(rest + 1, "0123456789");
+	return rest > value && *rest == '\0';
 }
 
 static void print(redmutex_t *rm, const char *metric, const char *value, void *arg)

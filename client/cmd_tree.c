@@ -105,19 +105,23 @@ static void add_member(pid_t pid, pid_t parent)
 	n_members += process->session >= 0;
 }
 
-/* Adds the children of a process, which are listed for each of its threads. */
-static void add_children(pid_t pid)
+/* Adds the children of a process, which are listed for each of its threads. A kernel without
+ * CONFIG_PROC_CHILDREN has no such lists: then all processes are asked for their parents. */
+static void add_children(pid_t pid, bool has_lists)
 {
 	char pattern[64];
 	glob_t paths;
 
 	snprintf(pattern, sizeof(pattern), "/proc/%d/task/*/children", (int)pid);
-	if (glob(pattern, GLOB_NOSORT, NULL, &paths) != 0)
+	if (glob(has_lists ? pattern : "/proc/[0-9]*", GLOB_NOSORT, NULL, &paths) != 0)
 		return;
 	for (size_t i = 0; i < paths.gl_pathc; i++) {
-		FILE *file = fopen(paths.gl_pathv[i], "re");
-		int child;
+		FILE *file = has_lists ? fopen(paths.gl_pathv[i], "re") : NULL;
+		int child = atoi(paths.gl_pathv[i] + strlen("/proc/"));
+		struct process process;
 
+		if (!has_lists && process_read(child, &process) && process.parent == pid)
+			add_member(child, pid);
 		while (file != NULL && fscanf(file, "%d", &child) == 1)
 			add_member(child, pid);
 		if (file != NULL)
@@ -126,27 +130,10 @@ static void add_children(pid_t pid)
 	globfree(&paths);
 }
 
-/* Finds the children of a process among all processes: for a kernel without CONFIG_PROC_CHILDREN,
- * which has no lists of children. */
-static void search_children(pid_t pid)
-{
-	struct process process;
-	glob_t paths;
-
-	if (glob("/proc/[0-9]*", GLOB_NOSORT, NULL, &paths) != 0)
-		return;
-	for (size_t i = 0; i < paths.gl_pathc; i++)
-		if (process_read(atoi(paths.gl_pathv[i] + strlen("/proc/")), &process) &&
-		    process.parent == pid)
-			add_member(process.pid, pid);
-	globfree(&paths);
-}
-
 /* Finds the children, or all descendants; also those that have ended. */
 static void search(bool deep)
 {
-	void (*add)(pid_t pid) =
-		access("/proc/thread-self/children", F_OK) == 0 ? add_children : search_children;
+	const bool has_lists = access("/proc/thread-self/children", F_OK) == 0;
 	size_t n = 0;
 
 	for (size_t i = 0; i < n_left; i++)
@@ -157,10 +144,10 @@ static void search(bool deep)
 	for (size_t i = 0;; i++) {
 		/* If a process has ended since, its children are now those of this process. */
 		if (i == n_members)
-			add(getpid());
+			add_children(getpid(), has_lists);
 		if (i == n_members || !deep)
 			break;
-		add(members[i].pid);
+		add_children(members[i].pid, has_lists);
 	}
 }
 
@@ -215,7 +202,7 @@ void tree_leave_services(pid_t command, enum tree_look look)
 	for (const struct process *process = members; process < members + n_members; process++)
 		if (process->pid != command && is_service(process) &&
 		    (look != TREE_AFTER_SIGNAL || process->parent != getpid() ||
-		     (int64_t)process->start >= settled))
+		     process->ignores_hangup || (int64_t)process->start >= settled))
 			tree_leave(process->pid);
 }
 
@@ -249,9 +236,14 @@ bool tree_kill(void)
 {
 	int pause_ms = 1;
 
-	for (; tree_signal(SIGKILL) > 0; pause_ms = (int)least(pause_ms * 2L, PAUSE_MAX_MS))
-		poll(NULL, 0, pause_ms);
-	while (waitpid(-1, NULL, WNOHANG) > 0)
-		continue;
+	for (bool any = true; any;) {
+		any = tree_signal(SIGKILL) > 0;
+		if (any) {
+			poll(NULL, 0, pause_ms);
+			pause_ms = (int)least(pause_ms * 2L, PAUSE_MAX_MS);
+		}
+		while (waitpid(-1, NULL, WNOHANG) > 0) /* a hidden zombie looks alive */
+			continue;
+	}
 	return pause_ms > 1;
 }

@@ -29,7 +29,7 @@ enum tree_look {
 	TREE_ALL,
 	TREE_CHILDREN, /* cheap, and to be repeated while the command runs */
 	/* A signal from outside has made orphans. A process that had a parent for some time at the
-	 * last TREE_CHILDREN is one of them, and no service. */
+	 * last TREE_CHILDREN is one of them, and no service, unless nohup(1) has started it. */
 	TREE_AFTER_SIGNAL,
 };
 

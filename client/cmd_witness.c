@@ -30,6 +30,7 @@ static bool has_got(int signo)
 
 pid_t witness_start(const struct run_job *job, pid_t command)
 {
+	const pid_t guard = getpid();
 	unsigned char signo;
 	int fds[2];
 	pid_t pid;
@@ -38,17 +39,17 @@ pid_t witness_start(const struct run_job *job, pid_t command)
 		return -1;
 	witness_fd = fds[0];
 	if ((pid = fork()) != 0) {
+		run_join_group(job, pid);
 		close(fds[1]);
 		return pid;
 	}
-	run_join_group(job);
 	close(fds[0]);
 	while (read(fds[1], &signo, 1) == 1) {
 		signo = has_got(signo);
 		send(fds[1], &signo, 1, MSG_NOSIGNAL);
 	}
 	/* The guard was killed. The front ends the command, and this process too. */
-	while (getppid() == job->front)
+	while ((pid = getppid()) == guard || pid == job->front)
 		poll(NULL, 0, FRONT_MS);
 	kill(command, SIGKILL);
 	_exit(0);
