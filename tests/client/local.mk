@@ -82,8 +82,9 @@ examples_synchronize_LDADD = client/libredmutex.la
 examples_synchronize_LINK = $(libtool_link)
 
 client_scripts = \
+	tests/client/check_situations.py \
 	tests/client/check_symbols.sh \
 	tests/client/check_user.py \
 	tests/client/check_waiting.py
 TESTS += $(client_scripts)
-EXTRA_DIST += $(client_scripts)
+EXTRA_DIST += $(client_scripts) tests/client/situations.py
