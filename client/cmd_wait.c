@@ -117,7 +117,9 @@ static void on_look(redmutex_t *rm, const struct redmutex_result *result, void *
 			cmd_held_around(rm, info, true) >= (info->slots > 1 ? info->slots : 1);
 	if (info->slots > 1)
 		redmutex_list(rm, wait->name, take_slot, &wait->oldest);
-	if (!wait->inside && !wait->done)
+	if (wait->done) /* granted meanwhile: one of the listed slots is this process's own */
+		wait->inside = false;
+	else if (!wait->inside)
 		show(wait, trouble_of(info));
 }
 
