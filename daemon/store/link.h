@@ -13,6 +13,7 @@
 
 #include "store/backoff.h"
 #include "store/conn.h"
+#include "store/counters.h"
 #include "store/handshake.h"
 #include "store/login.h"
 #include "store/script.h"
@@ -94,6 +95,7 @@ struct link_setup {
 	unsigned n_links;
 	int64_t connect_timeout_ms, command_timeout_ms;
 	struct store_stats *stats;
+	struct counters *counters;
 	/* The digests of the scripts that another link has loaded; NULL: no link is up. */
 	const struct script_names *loaded;
 	int64_t n_clients; /* connections that the server had when a link last came up */

@@ -341,6 +341,7 @@ static struct script_caller link_caller(const struct link *link)
 		.names = &link->shake.names,
 		.daemon_id = link->setup->env->daemon_id,
 		.db = link->setup->db,
+		.counter_ttl_ms = counters_ttl_ms(link->setup->counters, link_now_us(link)),
 	};
 }
 
@@ -651,6 +652,8 @@ static void link_op_reply(struct link *link, const redisReply *reply)
 		link_count_others(link, op, op->link.listens);
 		if (op->fenced)
 			link_note_fence_origin(link, op);
+		if (op->status == STORE_OK && op->fence_is_new)
+			counters_note_new(link->setup->counters, link_now_us(link));
 	}
 	if (waits)
 		link->phase = PHASE_WAIT;

@@ -11,6 +11,7 @@ daemon_store_libstore_a_SOURCES = \
 	daemon/store/complaint.h \
 	daemon/store/conn.c \
 	daemon/store/conn.h \
+	daemon/store/counters.h \
 	daemon/store/env.h \
 	daemon/store/handshake.c \
 	daemon/store/handshake.h \

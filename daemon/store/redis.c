@@ -43,6 +43,7 @@ struct redis {
 	struct login sentinel_login;
 	struct link_setup setup;
 	struct script_names names; /* for setup.loaded */
+	struct counters counters;  /* for setup.counters */
 	struct link *links;	   /* setup.n_links of them */
 	/* Index of the link that gets the ops; with wait_replicas: of the busy link chosen last. */
 	unsigned current;
@@ -548,6 +549,7 @@ struct store *redis_open(const struct store_env *env, const struct store_setting
 		.connect_timeout_ms = settings->connect_timeout_ms,
 		.command_timeout_ms = settings->command_timeout_ms,
 		.stats = redis->owner.stats ? redis->owner.stats : &redis->store.stats,
+		.counters = &redis->counters,
 	};
 	redis_set_login(redis);
 	if (redis->url.scheme == URL_SENTINEL)

@@ -71,14 +71,6 @@
 #include "core/fault.h"
 #include "util/alloc.h"
 
-/*
- * A fence counter is kept for at least an hour after its last use. Its ttl is ten minutes longer,
- * since scripts renew it only once in ten minutes. If a counter has expired, a new one starts at
- * the server's clock. The clock is ahead of the old counter, unless it was set back by more than an
- * hour. Besides, each daemon demands fences that are larger than those it has seen.
- */
-enum { FENCE_TTL_MS = 70 * 60 * 1000 };
-
 /* ------------------------------------------------------------------ words of a script */
 
 /* Collects the keys and arguments of a script, since a command begins with their number. */
@@ -159,11 +151,11 @@ static void add_want(struct words *words, const struct store_op *op,
  * the number is negative, the script need not read the clock. If the ttl is negative, the script
  * must not create a missing counter. If no fence is wanted, the two arguments are empty.
  */
-static void add_fence(struct words *words, const struct store_op *op)
+static void add_fence(struct words *words, const struct store_op *op, int64_t ttl_ms)
 {
 	if (op->fenced) {
 		add_number(words, op->fence_origin ? -op->fence_floor : op->fence_floor);
-		add_number(words, op->proposed ? -FENCE_TTL_MS : FENCE_TTL_MS);
+		add_number(words, op->proposed ? -ttl_ms : ttl_ms);
 	} else {
 		add(words, "", "");
 		add(words, "", "");
@@ -188,7 +180,7 @@ static enum script_id add_shared(struct words *words, const struct store_op *op,
 	case STORE_ACQUIRE:
 		add_number(words, op->ttl_ms);
 		add(words, STORE_MARKER, "");
-		add_fence(words, op);
+		add_fence(words, op, caller->counter_ttl_ms);
 		add_want(words, op, caller);
 		return SCRIPT_JOIN;
 	case STORE_RELEASE:
@@ -246,7 +238,7 @@ static enum script_id add_slots(struct words *words, const struct store_op *op,
 		add_number(words, op->n_slots);
 		add_number(words, op->slot_limit);
 		add_mask(words, op);
-		add_fence(words, op);
+		add_fence(words, op, caller->counter_ttl_ms);
 		add(words, op->announce ? op->announce : "", "");
 		add_want(words, op, caller);
 		return SCRIPT_ACQUIRE_SLOT;
@@ -279,7 +271,7 @@ static enum script_id add_acquire(struct words *words, const struct store_op *op
 		add_number(words, op->writer_ms);
 	}
 	if (op->writer_ms > 0 || op->fenced)
-		add_fence(words, op);
+		add_fence(words, op, caller->counter_ttl_ms);
 	add(words, op->announce ? op->announce : "", "");
 	add_want(words, op, caller);
 	return op->writer_ms > 0 ? SCRIPT_ACQUIRE_WRITER
@@ -317,7 +309,7 @@ static enum script_id add_one(struct words *words, const struct store_op *op,
 		add_number(words, op->ttl_ms);
 		add_channel(words, op, caller);
 		if (op->fenced)
-			add_fence(words, op);
+			add_fence(words, op, caller->counter_ttl_ms);
 		add(words, op->announce ? op->announce : "", "");
 		return op->fenced ? SCRIPT_REPLACE_FENCED : SCRIPT_REPLACE;
 	case STORE_RELEASE:
@@ -340,7 +332,7 @@ static enum script_id add_one(struct words *words, const struct store_op *op,
 		return SCRIPT_REST;
 	case STORE_RAISE:
 		add_number(words, op->fence_floor);
-		add_number(words, FENCE_TTL_MS);
+		add_number(words, caller->counter_ttl_ms);
 		return SCRIPT_RAISE;
 	default: /* LOOK */
 		add_want(words, op, caller);

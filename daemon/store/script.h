@@ -70,6 +70,7 @@ struct script_caller {
 	const struct script_names *names;
 	const char *daemon_id;
 	int db;
+	int64_t counter_ttl_ms; /* for a fence counter that is made or renewed */
 	/*
 	 * Send the script in a transaction, after a write that changes nothing. This makes the
 	 * server check min-replicas-to-write. SCRIPT_N_QUEUED replies come before the script's own.

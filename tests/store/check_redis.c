@@ -12,6 +12,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "store/counters.h"
 #include "store_bench.h"
 #include "tests/redis_server.h"
 #include "tests/suite.h"
@@ -70,6 +71,52 @@ static const struct answer *acquire_counted(const struct answer *before, char va
 	bench_await(&bench, &answer);
 	return &answer;
 }
+
+/* Locks and releases a name that was never used. Return: the ttl of its fence counter. */
+static long long use_new_name(unsigned number)
+{
+	char name[32];
+
+	snprintf(name, sizeof(name), "new-%u", number);
+	store_key_deinit(&key);
+	store_key_init(&key, name);
+	ck_assert_int_eq(acquire_counted(NULL, 'a', false)->op.status, STORE_OK);
+	ck_assert_int_eq(ask(STORE_RELEASE, 'a'), STORE_OK);
+	return redis_server_ask_integer(&server, "PTTL {%s}:fence", name);
+}
+
+START_TEST(a_stream_of_new_names_leaves_few_counters_for_an_hour)
+	{
+		unsigned n_long = 0;
+		long long ttl_ms = 0;
+
+		bench_open(&bench, server.unix_url, NULL);
+		for (unsigned i = 0; i < COUNTERS_MAX + 200; i++) {
+			ttl_ms = use_new_name(i);
+			n_long += ttl_ms > 3600000;
+		}
+		ck_assert_uint_ge(n_long, COUNTERS_MAX);
+		ck_assert_uint_lt(n_long, COUNTERS_MAX + 100);
+		ck_assert_int_gt(ttl_ms, 0);
+	}
+END_TEST
+
+/* A million names at 10 to 100,000 a second. */
+START_TEST(counters_are_few_at_any_rate_and_last_long_again_afterwards)
+	{
+		static const int64_t pauses_us[] = {100000, 10000, 1000, 100, 10};
+		const int64_t pause_us = pauses_us[_i], end_us = 1000000 * pause_us;
+		struct counters counters = {0};
+		int64_t n_left = 0;
+
+		for (int64_t now_us = 0; now_us < end_us; now_us += pause_us) {
+			n_left += now_us + counters_ttl_ms(&counters, now_us) * MS_US > end_us;
+			counters_note_new(&counters, now_us);
+		}
+		ck_assert_int_le(n_left, 6 * COUNTERS_MAX + SECOND_US / pause_us);
+		ck_assert_int_gt(counters_ttl_ms(&counters, end_us + 2 * SECOND_US), 3600000);
+	}
+END_TEST
 
 /* How often the server has read its clock. */
 static int n_clocks(void)
@@ -795,6 +842,9 @@ int main(void)
 	tcase_add_test(faults, an_answer_that_would_fill_the_memory_ends_the_connection);
 	tcase_add_test(faults, a_counter_that_is_out_of_range_grants_nothing);
 	tcase_add_test(faults, a_counter_that_the_clock_has_set_counts_on_by_itself);
+	tcase_add_test(faults, a_stream_of_new_names_leaves_few_counters_for_an_hour);
+	tcase_add_loop_test(absent, counters_are_few_at_any_rate_and_last_long_again_afterwards, 0,
+			    5);
 	tcase_add_test(faults, a_counter_that_was_lost_or_spoilt_is_noticed);
 	tcase_add_test(faults, without_a_right_to_transactions_scripts_count);
 	tcase_add_test(faults, a_replica_is_refused_and_its_promotion_is_a_change);

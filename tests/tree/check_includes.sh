@@ -79,7 +79,7 @@ order_of()
 		echo table adopt kept table_save table_load
 		;;
 	store)
-		echo env backoff settings server_error resp url
+		echo env backoff counters settings server_error resp url
 		# one connection, and what is said on it
 		echo complaint tls resolve login conn script script_reply handshake
 		echo link+link_private+link_command

@@ -1,0 +1,51 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef REDMUTEXD_STORE_COUNTERS_H
+#define REDMUTEXD_STORE_COUNTERS_H
+/*
+ * How long a server keeps the fence counters of this daemon.
+ *
+ * A counter outlives its lock, and each new name makes one. After it has expired, the next fence is
+ * the server's clock, which is ahead of the counter unless it is wrong by more than the counter's
+ * ttl. So a long ttl is safer, but a stream of new names must not fill the server. Each ttl is
+ * given to COUNTERS_MAX new counters within its own duration, and further ones get a shorter ttl.
+ */
+#include <stdint.h>
+
+#include "core/clock.h"
+
+enum { COUNTERS_MAX = 2500, COUNTER_N_TTLS = 4 };
+
+struct counters {
+	/* For each ttl: grows by ttl / COUNTERS_MAX with each counter, and starts from now. */
+	int64_t booked_until_us[COUNTER_N_TTLS];
+};
+
+/* Scripts renew a ttl once in ten minutes, so the first one keeps a counter for an hour. */
+static const int64_t counter_ttls_ms[COUNTER_N_TTLS] = {70 * 60000, 5 * 60000, 20000, 1000};
+
+/* The longest ttl that is not used up, as an index. The shortest is always available. */
+static inline unsigned counters_choose(const struct counters *counters, int64_t now_us)
+{
+	unsigned i = 0;
+
+	while (i < COUNTER_N_TTLS - 1 &&
+	       counters->booked_until_us[i] >= now_us + counter_ttls_ms[i] * MS_US)
+		i++;
+	return i;
+}
+
+static inline int64_t counters_ttl_ms(const struct counters *counters, int64_t now_us)
+{
+	return counter_ttls_ms[counters_choose(counters, now_us)];
+}
+
+/* Notes that the server has made a counter. */
+static inline void counters_note_new(struct counters *counters, int64_t now_us)
+{
+	const unsigned i = counters_choose(counters, now_us);
+
+	counters->booked_until_us[i] = max_us(counters->booked_until_us[i], now_us) +
+				       counter_ttls_ms[i] * MS_US / COUNTERS_MAX;
+}
+
+#endif
