@@ -111,7 +111,7 @@ static bool list_wants(const struct list *list, const char *name)
 static void item_begin(struct list *list, struct reply_writer *w, const char *name)
 {
 	session_line_begin(list->call->session, w, call_tag(list->call), "ITEM");
-	reply_word(w, name);
+	reply_name(w, span_of(name));
 	list->n_items++;
 }
 

@@ -261,7 +261,7 @@ static void slot_begin(struct session *session, struct reply_writer *w, struct s
 		       const struct mutex *mutex, unsigned slot, const char *holder)
 {
 	session_line_begin(session, w, tag, "ITEM");
-	reply_word(w, mutex_name(mutex));
+	reply_name(w, span_of(mutex_name(mutex)));
 	reply_option_number(w, OPTION_SLOT, slot);
 	reply_option(w, OPTION_LOCKED, "true");
 	reply_option(w, OPTION_HOLDER, holder);

@@ -231,7 +231,7 @@ static void session_lost(struct holder *holder, const struct lock *lock, enum lo
 	log_lost(session, lock, reason);
 	session_line_begin(session, &w, no_tag, "EVENT");
 	reply_word(&w, "LOST");
-	reply_word(&w, mutex_name(lock->mutex));
+	reply_name(&w, span_of(mutex_name(lock->mutex)));
 	reply_word(&w, lock->string);
 	reply_word(&w, lost_word(reason));
 	session_line_end(session, &w);
@@ -245,7 +245,7 @@ static void session_expiring(struct holder *holder, const struct lock *lock, int
 
 	session_line_begin(session, &w, no_tag, "EVENT");
 	reply_word(&w, "EXPIRING");
-	reply_word(&w, mutex_name(lock->mutex));
+	reply_name(&w, span_of(mutex_name(lock->mutex)));
 	reply_word(&w, lock->string);
 	reply_number(&w, left_ms);
 	session_line_end(session, &w);
