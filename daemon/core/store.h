@@ -183,7 +183,7 @@ struct store_op {
 	void *private;
 	/* Only for stores in Redis. store/link.h describes the members. */
 	struct {
-		unsigned char how, listens, n_ahead;
+		unsigned char how, listens, n_ahead, counter_ttl;
 		bool again, returned;
 	} link;
 

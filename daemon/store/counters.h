@@ -24,9 +24,9 @@ struct counters {
 static const int64_t counter_ttls_ms[COUNTER_N_TTLS] = {70 * 60000, 5 * 60000, 20000, 1000};
 
 /* The longest ttl that is not used up, as an index. The shortest is always available. */
-static inline unsigned counters_choose(const struct counters *counters, int64_t now_us)
+static inline unsigned char counters_choose(const struct counters *counters, int64_t now_us)
 {
-	unsigned i = 0;
+	unsigned char i = 0;
 
 	while (i < COUNTER_N_TTLS - 1 &&
 	       counters->booked_until_us[i] >= now_us + counter_ttls_ms[i] * MS_US)
@@ -34,16 +34,9 @@ static inline unsigned counters_choose(const struct counters *counters, int64_t 
 	return i;
 }
 
-static inline int64_t counters_ttl_ms(const struct counters *counters, int64_t now_us)
+/* Notes that the server has made a counter. @i: as counters_choose() gave it for the command */
+static inline void counters_note_new(struct counters *counters, unsigned i, int64_t now_us)
 {
-	return counter_ttls_ms[counters_choose(counters, now_us)];
-}
-
-/* Notes that the server has made a counter. */
-static inline void counters_note_new(struct counters *counters, int64_t now_us)
-{
-	const unsigned i = counters_choose(counters, now_us);
-
 	counters->booked_until_us[i] = max_us(counters->booked_until_us[i], now_us) +
 				       counter_ttls_ms[i] * MS_US / COUNTERS_MAX;
 }

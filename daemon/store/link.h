@@ -32,6 +32,7 @@ enum { LINK_TEXT_SIZE = 256 };
  *	how		enum link_how: the way to write the op
  *	listens		enum link_listens: did this daemon subscribe when the op was written?
  *	n_ahead		replies that come before the op's own: to ASKING, MULTI, queued commands
+ *	counter_ttl	the result of counters_choose() when the op was written
  *	again		the server lacked the op's script, so the op is sent with the script's text
  *	returned	for cluster_detour.c: a node has sent the op back
  */

@@ -341,7 +341,6 @@ static struct script_caller link_caller(const struct link *link)
 		.names = &link->shake.names,
 		.daemon_id = link->setup->env->daemon_id,
 		.db = link->setup->db,
-		.counter_ttl_ms = counters_ttl_ms(link->setup->counters, link_now_us(link)),
 	};
 }
 
@@ -363,6 +362,10 @@ static void link_write_first(struct link *link)
 		link_write_probe(link, op);
 	if (op->fenced)
 		link_prepare_fence(link, op, form);
+	if (op->fenced || op->verb == STORE_RAISE) {
+		op->link.counter_ttl = counters_choose(link->setup->counters, link_now_us(link));
+		caller.counter_ttl_ms = counter_ttls_ms[op->link.counter_ttl];
+	}
 	caller.guards = link_guards(link, op);
 	if (caller.guards)
 		op->link.n_ahead += SCRIPT_N_QUEUED;
@@ -653,7 +656,8 @@ static void link_op_reply(struct link *link, const redisReply *reply)
 		if (op->fenced)
 			link_note_fence_origin(link, op);
 		if (op->status == STORE_OK && op->fence_is_new)
-			counters_note_new(link->setup->counters, link_now_us(link));
+			counters_note_new(link->setup->counters, op->link.counter_ttl,
+					  link_now_us(link));
 	}
 	if (waits)
 		link->phase = PHASE_WAIT;

@@ -72,32 +72,50 @@ static const struct answer *acquire_counted(const struct answer *before, char va
 	return &answer;
 }
 
-/* Locks and releases a name that was never used. Return: the ttl of its fence counter. */
-static long long use_new_name(unsigned number)
+enum { BATCH = 250 };
+
+/* Acquires names that were never used, all in one write. */
+static void use_new_names(unsigned first)
 {
+	static struct answer answers[BATCH];
+	static struct store_key keys[BATCH];
 	char name[32];
 
-	snprintf(name, sizeof(name), "new-%u", number);
-	store_key_deinit(&key);
-	store_key_init(&key, name);
-	ck_assert_int_eq(acquire_counted(NULL, 'a', false)->op.status, STORE_OK);
-	ck_assert_int_eq(ask(STORE_RELEASE, 'a'), STORE_OK);
-	return redis_server_ask_integer(&server, "PTTL {%s}:fence", name);
+	for (unsigned i = 0; i < BATCH; i++) {
+		snprintf(name, sizeof(name), "new-%u", first + i);
+		store_key_init(&keys[i], name);
+		answer_init(&answers[i], STORE_ACQUIRE, &keys[i], 'a');
+		answers[i].op.fenced = true;
+		bench_submit(&bench, &answers[i]);
+	}
+	for (unsigned i = 0; i < BATCH; i++) {
+		bench_await(&bench, &answers[i]);
+		ck_assert_int_eq(answers[i].op.status, STORE_OK);
+		store_key_deinit(&keys[i]);
+	}
 }
 
-START_TEST(a_stream_of_new_names_leaves_few_counters_for_an_hour)
+static long long n_counters_longer_than(int ms)
+{
+	return redis_server_ask_integer(
+		&server, "EVAL %s 0 %d",
+		"local n = 0 for _, key in ipairs(redis.call('KEYS', '*:fence')) do "
+		"if redis.call('PTTL', key) > tonumber(ARGV[1]) then n = n + 1 end end return n",
+		ms);
+}
+
+START_TEST(a_stream_of_new_names_leaves_few_counters)
 	{
-		unsigned n_long = 0;
-		long long ttl_ms = 0;
+		const int64_t begun_ms = bench_now_ms();
 
 		bench_open(&bench, server.unix_url, NULL);
-		for (unsigned i = 0; i < COUNTERS_MAX + 200; i++) {
-			ttl_ms = use_new_name(i);
-			n_long += ttl_ms > 3600000;
-		}
-		ck_assert_uint_ge(n_long, COUNTERS_MAX);
-		ck_assert_uint_lt(n_long, COUNTERS_MAX + 100);
-		ck_assert_int_gt(ttl_ms, 0);
+		for (unsigned i = 0; i < 6 * COUNTERS_MAX; i += BATCH)
+			use_new_names(i);
+		ck_assert_int_ge(n_counters_longer_than(3600000), COUNTERS_MAX);
+		ck_assert_int_le(n_counters_longer_than(3600000), COUNTERS_MAX + BATCH);
+		/* The three longer ttls become available again for 134 counters a second. */
+		ck_assert_int_le(n_counters_longer_than(1000),
+				 3 * (COUNTERS_MAX + BATCH) + (bench_now_ms() - begun_ms) / 7);
 	}
 END_TEST
 
@@ -110,11 +128,13 @@ START_TEST(counters_are_few_at_any_rate_and_last_long_again_afterwards)
 		int64_t n_left = 0;
 
 		for (int64_t now_us = 0; now_us < end_us; now_us += pause_us) {
-			n_left += now_us + counters_ttl_ms(&counters, now_us) * MS_US > end_us;
-			counters_note_new(&counters, now_us);
+			const unsigned i = counters_choose(&counters, now_us);
+
+			n_left += now_us + counter_ttls_ms[i] * MS_US > end_us;
+			counters_note_new(&counters, i, now_us);
 		}
 		ck_assert_int_le(n_left, 6 * COUNTERS_MAX + SECOND_US / pause_us);
-		ck_assert_int_gt(counters_ttl_ms(&counters, end_us + 2 * SECOND_US), 3600000);
+		ck_assert_uint_eq(counters_choose(&counters, end_us + 2 * SECOND_US), 0);
 	}
 END_TEST
 
@@ -842,7 +862,7 @@ int main(void)
 	tcase_add_test(faults, an_answer_that_would_fill_the_memory_ends_the_connection);
 	tcase_add_test(faults, a_counter_that_is_out_of_range_grants_nothing);
 	tcase_add_test(faults, a_counter_that_the_clock_has_set_counts_on_by_itself);
-	tcase_add_test(faults, a_stream_of_new_names_leaves_few_counters_for_an_hour);
+	tcase_add_test(faults, a_stream_of_new_names_leaves_few_counters);
 	tcase_add_loop_test(absent, counters_are_few_at_any_rate_and_last_long_again_afterwards, 0,
 			    5);
 	tcase_add_test(faults, a_counter_that_was_lost_or_spoilt_is_noticed);
