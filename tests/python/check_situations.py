@@ -406,6 +406,11 @@ class Hangs(Base):
         self.assertTrue(lock.held)
         self.assertGreater(lock.check(), 0)
 
+    def test_block_that_ended_in_time_ends_well_though_its_release_comes_late(self):
+        with self.client.lock("a", ttl=1):
+            self.daemon.signal(signal.SIGSTOP)
+            threading.Timer(1.2, self.daemon.signal, [signal.SIGCONT]).start()
+
     def test_lock_of_a_task_whose_loop_was_blocked_goes_on(self):
         async def main():
             async with redmutex.aio.lock("a", ttl=1, renew=True) as lock:

@@ -172,6 +172,7 @@ class ClientLock(BaseLock, Held):
             _by_name.setdefault(self.name, {})[self.string] = self
 
     def __repr__(self) -> str:
+        self._left()
         state = str(self._gone).partition(": ")[2] if self._gone else f"held since {self._since.line}"
         more = [f" {key}={value}" for key in ("fence", "slot") if (value := getattr(self, key)) is not None]
         return f"<{class_name(self)} {self.name}{''.join(more)}: {state}>"
@@ -298,7 +299,7 @@ def _give_up(lock: ClientLock, rest: bool) -> None:
 
 
 async def _release_one(lock: ClientLock, rest: bool) -> None:
-    lock._left()
+    was_held = lock._is_held()
     session = lock._connection.session
     n_ended = session.n_ended
     # A daemon that stops keeps others out for another second: a block that ends in it was protected.
@@ -309,7 +310,8 @@ async def _release_one(lock: ClientLock, rest: bool) -> None:
         await release_string(lock._client, lock.name, lock.string, rest=rest,
                              over=lock._connection if lock._bound else None)  # fmt: skip
     except UnlockFail as error:
-        if session.n_ended == n_ended:  # otherwise the request was repeated, and may have succeeded before
+        # It is no loss if the lease ended while the daemon hung, or if the request had to be repeated.
+        if session.n_ended == n_ended and not (was_held and lock._until_ns < now_ns()):
             lock._gone = LockLost(lock.name, "expired")
             raise LockLost(lock.name, "expired") from error
     except (Closed, ConnectFailed):
