@@ -231,8 +231,7 @@ int rm_await(struct redmutex *rm, struct rm_call *call, struct rm_wait *wait, in
 			rm_call_abandon(rm, call);
 			return rm_error_note(rm, REDMUTEX_ECANCELLED, "the wait was interrupted");
 		}
-		/* The program is about to end. A daemon that hangs carries out the request later.
-		 */
+		/* The program is about to end. A hung daemon carries out the request later. */
 		if (rm->interrupted && !hurried) {
 			int64_t last_us =
 				redmutex_now_us() + (rm->silent ? 0 : LAST_ANSWER_MS * 1000);

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The locks that a connection acquired: how long they stand, and how their loss is reported.
+ * The locks that a connection acquired: their leases, and how their loss is reported.
  *
  * The daemon reports a loss by an event. If it hangs, only this machine's clock tells that a lease
- * is over. So the library asks the daemon for the end of a lease when half of it is left. If there
- * is no answer until then, the lock is lost, and its release is sent for the case that the daemon
- * wakes up and renews it.
+ * is over. So the library asks the daemon for the end of a lease when half of it is left. If the
+ * lease ends without an answer, the lock is lost. Its release is sent all the same, since the
+ * daemon may wake up and renew it.
  */
 #include "config.h"
 
@@ -18,13 +18,14 @@
 #include "proto/name.h"
 
 enum {
-	CHECK_WAIT_MS = 1000, /* how long to wait for the daemon's word when a lease is over */
+	CHECK_WAIT_MS = 1000, /* how long to wait for the daemon's answer when a lease is over */
 	NOTICE_MS = 5000,     /* the daemon warns of the end of a lease this long before */
 	ASK_MIN_US = 10000,   /* don't ask again if there is less time than this */
-	/* A later look at the end of a lease means that the program was paused, or away from the
-	 * library: the daemon may have renewed the lease meanwhile. */
+	/* If the library looks at the end of a lease later than this, the program was paused or
+	 * made no call. The daemon may have renewed the lease meanwhile. */
 	LATE_US = 100000,
-	LOST_MAX = 1000, /* lost locks whose reason is remembered */
+	POLL_US = 1000000, /* between two queries for a lock of which the daemon sends no events */
+	LOST_MAX = 1000,   /* lost locks whose reason is remembered */
 };
 
 /* ---- the leases of a connection ---- */
@@ -75,6 +76,8 @@ static void schedule(struct redmutex *rm, struct rm_lease *lease, enum rm_lease_
 {
 	struct rm_lease *before;
 
+	if (step == LEASE_ASK && lease->polled && due_us > redmutex_now_us() + POLL_US)
+		due_us = redmutex_now_us() + POLL_US;
 	unschedule(rm, lease);
 	lease->step = step;
 	lease->due_us = due_us;
@@ -116,8 +119,8 @@ static void prolong(struct redmutex *rm, struct rm_lease *lease, int64_t until_u
 
 /*
  * A lease counts from the moment before the request was sent. The lease of a request that waited in
- * a queue began later, and the reply may have waited to be read. The guess is corrected when half
- * of the lease is over, or by redmutex_check().
+ * a queue began later, and the reply may have waited to be read. So its end is a guess, and the
+ * daemon is asked when half of the lease may be over, or by redmutex_check().
  */
 void rm_lease_granted(struct redmutex *rm, struct rm_call *call, const struct redmutex_lock *lock)
 {
@@ -137,8 +140,9 @@ void rm_lease_granted(struct redmutex *rm, struct rm_call *call, const struct re
 	if (now_us - call->sent_us <= lease->ttl_us / 16) {
 		prolong(rm, lease, call->sent_us + lease->ttl_us);
 	} else {
-		prolong(rm, lease, now_us + lease->ttl_us - lease->ttl_us / 16);
+		lease->until_us = now_us + lease->ttl_us - lease->ttl_us / 16;
 		lease->guessed = true;
+		schedule(rm, lease, LEASE_ASK, call->sent_us + lease->ttl_us / 2);
 	}
 }
 
@@ -193,7 +197,7 @@ bool rm_lease_is_bound(struct redmutex *rm, const char *lock)
 
 /* ---- losses ---- */
 
-/* Tell the user of an event. Calls back, with a copy: the lease may be freed meanwhile. */
+/* Calls the user's callback for an event, with a copy: the lease may be freed meanwhile. */
 static void tell(struct redmutex *rm, const struct rm_lease *given, int64_t left_ms)
 {
 	const struct rm_lease lease = *given;
@@ -218,7 +222,7 @@ static void lose(struct redmutex *rm, struct rm_lease *lease, const char *reason
 	tell(rm, lease, 0);
 }
 
-/* Takes a lock for lost. The daemon may still renew it, so it is released. Calls back. */
+/* Treats a lock as lost. The daemon may still renew it, so it is released. Calls back. */
 static void expire(struct redmutex *rm, struct rm_lease *lease)
 {
 	const struct rm_ask ask = {.verb = VERB_RELEASE, .name = lease->name, .lock = lease->lock};
@@ -387,6 +391,7 @@ void rm_leases_connected(struct redmutex *rm)
 	struct rm_lease *lease;
 
 	TAILQ_FOREACH (lease, &rm->held, turn) {
+		lease->polled = true;
 		lease->step = LEASE_ASK;
 		lease->due_us = now_us;
 	}
@@ -473,11 +478,10 @@ int redmutex_check(redmutex_t *rm, const char *lock, int64_t *left_ms)
 
 int rm_lease_event(struct redmutex *rm, const struct reply *reply)
 {
-	char lock[REDMUTEX_LOCK_SIZE], reason[sizeof(((struct rm_lease *)0)->reason)];
 	struct rm_lease *lease;
-	struct span kind = reply->words[0];
-	bool is_loss = kind.len == 4 && memcmp(kind.at, "LOST", 4) == 0;
-	bool is_expiring = kind.len == 8 && memcmp(kind.at, "EXPIRING", 8) == 0;
+	char lock[sizeof(lease->lock)], reason[sizeof(lease->reason)];
+	const bool is_loss = span_equals(reply->words[0], "LOST");
+	const bool is_expiring = span_equals(reply->words[0], "EXPIRING");
 	int64_t left_ms;
 
 	if (!is_loss && !is_expiring)
@@ -485,10 +489,8 @@ int rm_lease_event(struct redmutex *rm, const struct reply *reply)
 	if (reply->n_words < 4 || reply->words[2].len >= sizeof(lock) ||
 	    reply->words[3].len >= sizeof(reason) || reply->words[3].len == 0)
 		return -1;
-	memcpy(lock, reply->words[2].at, reply->words[2].len);
-	lock[reply->words[2].len] = '\0';
-	memcpy(reason, reply->words[3].at, reply->words[3].len);
-	reason[reply->words[3].len] = '\0';
+	snprintf(lock, sizeof(lock), "%.*s", (int)reply->words[2].len, reply->words[2].at);
+	snprintf(reason, sizeof(reason), "%.*s", (int)reply->words[3].len, reply->words[3].at);
 
 	if (is_loss && strcmp(reason, "shutdown") == 0)
 		rm->ending = rm->reconnect_ms != 0;
@@ -496,7 +498,7 @@ int rm_lease_event(struct redmutex *rm, const struct reply *reply)
 		return -1;
 	lease = find_held(rm, lock);
 	if (lease == NULL)
-		return 0; /* released while the event was on its way */
+		return 0; /* the lock was released before the event arrived */
 	if (is_loss)
 		lose(rm, lease, reason);
 	else if (!lease->warned)

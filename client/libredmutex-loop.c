@@ -92,7 +92,7 @@ static int loop_open(struct redmutex *rm)
 	return error;
 }
 
-/* Lost for good, unless redmutex_reconnect() is called. */
+/* Is the connection lost until redmutex_reconnect() is called? */
 static bool is_closed(const struct redmutex *rm)
 {
 	return rm->fd < 0 && rm->reconnect_ms == 0;
@@ -149,8 +149,8 @@ int redmutex_dispatch(redmutex_t *rm)
 		return error;
 	if (!rm_read(rm))
 		return REDMUTEX_ECLOSED;
-	/* The program was away when a lease had to be renewed. It must not go on before the daemon
-	 * has said that this has happened. */
+	/* The program made no call for so long that a lease seems to be over. It must not go on
+	 * working before the daemon has confirmed the renewal. */
 	while (rm_may_read(rm) && rm_leases_in_doubt(rm)) {
 		rm_reader_enter(rm);
 		rm_receive(rm, true, INT64_MAX);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The bytes of a connection: requests are put together and sent, lines are read. */
+/* The bytes of a connection: collects and sends requests, and reads lines. */
 #include "config.h"
 
 #include "client/libredmutex.h"
@@ -19,6 +19,8 @@
 enum {
 	DRAIN_READS = 64, /* the most reads in one call, even if the daemon sends without end */
 	SLEEP_MAX_MS = 3600000,
+	LEASE_SLEEP_MAX_MS =
+		1000, /* the timeout of poll(2) stands still while the machine sleeps */
 };
 
 /* ---- sending ---- */
@@ -56,8 +58,9 @@ char *rm_output(struct redmutex *rm, int *error)
 }
 
 /*
- * Is the daemon in another pid namespace than this process? If it is outside of ours, its number
- * here is 0. If it is in one below ours, it has a number in each (proc_pid_status(5)).
+ * Is the daemon in another pid namespace than this process? If that namespace is outside of ours,
+ * the daemon's pid is 0 here. If it is below ours, the daemon has a pid in each
+ * (proc_pid_status(5)).
  */
 static bool is_in_other_namespace(pid_t daemon)
 {
@@ -181,15 +184,16 @@ void rm_sleep(struct redmutex *rm, short events, int64_t until_us)
 		{.fd = rm->fd, .events = events},
 		{.fd = rm->wake_fd, .events = POLLIN},
 	};
+	const int64_t max_ms = TAILQ_EMPTY(&rm->held) ? SLEEP_MAX_MS : LEASE_SLEEP_MAX_MS;
 	uint64_t count;
 	bool woken;
 	int64_t left_ms =
-		until_us == INT64_MAX ? SLEEP_MAX_MS : (until_us - redmutex_now_us() + 999) / 1000;
+		until_us == INT64_MAX ? max_ms : (until_us - redmutex_now_us() + 999) / 1000;
 
 	if (left_ms <= 0)
 		return;
 	pthread_mutex_unlock(&rm->mutex);
-	woken = poll(fds, 2, (int)(left_ms < SLEEP_MAX_MS ? left_ms : SLEEP_MAX_MS)) > 0 &&
+	woken = poll(fds, 2, (int)(left_ms < max_ms ? left_ms : max_ms)) > 0 &&
 		fds[1].revents != 0 && read(rm->wake_fd, &count, sizeof(count)) > 0;
 	pthread_mutex_lock(&rm->mutex);
 	if (woken) /* by a signal handler, perhaps, which can't wake the other threads */
@@ -246,7 +250,7 @@ static void receive(struct redmutex *rm)
 
 void rm_receive(struct redmutex *rm, bool block, int64_t deadline_us)
 {
-	const bool ended = rm_retry(rm, block); /* perhaps the request that the caller waits for */
+	const bool ended = rm_retry(rm, block); /* if so, the caller's may be among them */
 
 	rm_flush(rm);
 	if (block && !ended) {
@@ -255,7 +259,7 @@ void rm_receive(struct redmutex *rm, bool block, int64_t deadline_us)
 		rm_sleep(rm, rm->out_len > 0 ? POLLIN | POLLOUT : POLLIN, deadline_us);
 	}
 	receive(rm);
-	/* What the daemon has sent before comes first: it may have renewed a lease. */
+	/* Read all replies before a lease is ended: one of them may report its renewal. */
 	if (!rm->in_more)
 		rm_leases_due(rm);
 }

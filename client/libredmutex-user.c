@@ -28,9 +28,9 @@ enum {
 	START_PAUSE_MS = 5000,
 };
 
-/* ---- finding it ---- */
+/* ---- finding the daemon ---- */
 
-/* Does the daemon answer PING, or hang? One that is ending closes the connection instead. */
+/* Does the daemon answer PING, or hang? A daemon that is ending closes the connection instead. */
 static bool is_served(int fd, bool block)
 {
 	static const char ping[] = "PING\n";
@@ -88,7 +88,7 @@ static int try_socket(struct redmutex *rm, enum user_socket which, bool block)
 		       : REDMUTEX_ECLOSED;
 }
 
-/* ---- starting it ---- */
+/* ---- starting the daemon ---- */
 
 static int not_started(const struct redmutex *rm, const char *why, int os_error)
 {
@@ -204,7 +204,7 @@ static int start(struct redmutex *rm)
 			   ECONNREFUSED);
 }
 
-/* Starts the daemon unless that is under way. Return: an error: a later try finds the daemon. */
+/* Starts the daemon unless that is under way. Return: always an error, for this try. */
 static int start_without_wait(struct redmutex *rm)
 {
 	int null, error = 0;
@@ -215,7 +215,7 @@ static int start_without_wait(struct redmutex *rm)
 		error = spawn_daemon(null, &rm->starter);
 		close(null);
 	}
-	return not_started(rm, error != 0 ? strerror(error) : "it is about to serve",
+	return not_started(rm, error != 0 ? strerror(error) : "it is still being started",
 			   error != 0 ? error : ECONNREFUSED);
 }
 
@@ -234,8 +234,8 @@ int rm_user_connect(struct redmutex *rm, bool block)
 			return error;
 		if (!block)
 			return start_without_wait(rm);
-		/* It may have failed because a command in another network namespace was faster, and
-		 * that daemon serves the socket in /tmp by now. So look once more. */
+		/* After a failed start, the sockets were tried once more: a command in another
+		 * network namespace may have been faster, and its daemon serves the one in /tmp. */
 		if (started < 0)
 			return started;
 		started = start(rm);

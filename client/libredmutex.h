@@ -60,6 +60,7 @@ struct rm_lease {
 	uint64_t query_id; /* the INFO that was sent last; 0: it has been answered */
 	bool guessed;	   /* the lease began while the request waited: until_us may be too late */
 	bool bound;	   /* the lock ends with the connection */
+	bool polled;	   /* acquired over an earlier connection: the daemon sends no events */
 	bool releasing;	   /* RELEASE was sent: the holder must not rely on the lock any more */
 	bool warned;	   /* LEASE_WARN was done, and the daemon has not answered since */
 	bool checked;	   /* redmutex_check() reports a loss, and not the callback */
@@ -138,8 +139,7 @@ struct redmutex {
 	pid_t starter;	 /* the process that starts it, and is to be reaped; 0: none */
 	int64_t connect_timeout_ms, timeout_ms, reconnect_ms;
 	int64_t retry_us; /* when to try to connect again */
-	int64_t pause_ms; /* between two tries, doubled each time; 0: the last try reached a daemon
-			   */
+	int64_t pause_ms; /* between two tries, doubled each time; 0: a daemon has answered */
 	int64_t start_us; /* the user's own daemon is not started without a wait before this time */
 
 	atomic_bool interrupted; /* by redmutex_interrupt() */
@@ -177,8 +177,8 @@ struct redmutex {
 	redmutex_release_failed_fn *on_release_failed;
 	void *on_release_failed_arg;
 
-	char in[RM_INPUT_SIZE]; /* redmutex_connect() does not clear it: most pages are never used
-				 */
+	/* redmutex_connect() does not clear this buffer: most of its pages are never used. */
+	char in[RM_INPUT_SIZE];
 };
 
 /* ---- connection ---- */
@@ -216,8 +216,10 @@ bool rm_retry(struct redmutex *rm, bool block);
 int rm_open_socket(const char *name, size_t len);
 /* rm_connect_failed - note that rm->path can't be reached because of errno. Return: the error. */
 int rm_connect_failed(struct redmutex *rm);
-/* rm_above_streams - move a descriptor above the standard streams, which may be closed: otherwise
- * what is printed gets into it. Return: the new descriptor, or -1. */
+/*
+ * rm_above_streams - move a descriptor above 0, 1 and 2. If the program has closed these, its
+ * output would otherwise go to the descriptor. Return: the new descriptor, or -1.
+ */
 int rm_above_streams(int fd);
 
 /*
@@ -317,7 +319,7 @@ int rm_call_cancel(struct redmutex *rm, struct rm_call *call);
 /* rm_unsent_due - when rm_retry() has something to do; INT64_MAX: never. */
 int64_t rm_unsent_due(const struct redmutex *rm);
 
-/* rm_call_waits - may the reply take as long as others hold a lock? */
+/* rm_call_waits - is it a request that may wait for a mutex? */
 bool rm_call_waits(const struct rm_call *call);
 
 /* rm_call_abandon - forget the caller, who has given up. A lock that is granted is released. */
@@ -369,7 +371,7 @@ int rm_lease_event(struct redmutex *rm, const struct reply *reply);
 void rm_leases_due(struct redmutex *rm);
 /* rm_leases_due_us - when rm_leases_due() has something to do; INT64_MAX: never. */
 int64_t rm_leases_due_us(const struct redmutex *rm);
-/* rm_leases_in_doubt - is a lease over, and the daemon's answer whether it was renewed to come? */
+/* rm_leases_in_doubt - is a lease over, while the query whether it was renewed is still open? */
 bool rm_leases_in_doubt(const struct redmutex *rm);
 /* rm_leases_lost - report the locks that ended with the connection. Calls back. */
 void rm_leases_lost(struct redmutex *rm);
@@ -386,7 +388,7 @@ void rm_leases_connected(struct redmutex *rm);
  * Return: false: `given` is shorter than @least, or sets a field that this version does not know.
  */
 bool rm_struct_in(void *ours, size_t known, const void *given, size_t least);
-/* rm_size_upto - the size that a struct had when this was its last field */
+/* rm_size_upto - the size of a struct in the version in which `field` was its last one */
 #define rm_size_upto(type, field) (offsetof(type, field) + sizeof(((type *)0)->field))
 /* rm_acquire_options - a copy of the options of an ACQUIRE. Return: as rm_struct_in(). */
 bool rm_acquire_options(const struct redmutex_acquire_options *given,

@@ -123,11 +123,12 @@ struct redmutex_connect_options {
 	int64_t timeout_ms;
 	/*
 	 * How long requests wait for a connection while no daemon runs, as during a restart, in ms;
-	 * REDMUTEX_FOREVER; 0: after a loss, every call returns REDMUTEX_ECLOSED until
-	 * redmutex_reconnect(). The locks of the lost connection stay lost. Open requests are sent
-	 * again, an acquisition to the end of the queue; those for lists, and redmutex_break(), end
-	 * with REDMUTEX_ECLOSED. An acquisition waits no longer than for its lock: with wait_ms = 0
-	 * it fails if the daemon is away. The option applies to redmutex_connect(), too.
+	 * REDMUTEX_FOREVER; 0: open requests end with REDMUTEX_ESHUTTING_DOWN or REDMUTEX_ECLOSED,
+	 * and later calls return the latter until redmutex_reconnect(). The locks of the lost
+	 * connection stay lost. Open requests are sent again, an acquisition to the end of the
+	 * queue; those for lists, and redmutex_break(), end with REDMUTEX_ECLOSED. An acquisition
+	 * waits no longer than for its lock: with wait_ms = 0 it fails if the daemon is away. The
+	 * option applies to redmutex_connect(), too.
 	 */
 	int64_t reconnect_ms;
 };
@@ -220,8 +221,7 @@ struct redmutex_release_options {
 /* A lock that was acquired. Since: 0.1 */
 struct redmutex_lock {
 	size_t size;
-	char lock[REDMUTEX_LOCK_SIZE]; /* the lock string: everybody who knows it can release the
-					  lock */
+	char lock[REDMUTEX_LOCK_SIZE]; /* the lock string: a secret, which can release the lock */
 	int64_t ttl_ms;		       /* what was left of its lease when the daemon answered */
 	/*
 	 * The fence, a number that grows with each lock of this mutex. Send it to the resource that
@@ -401,8 +401,8 @@ REDMUTEX_EXPORT int64_t redmutex_now_us(void);
  * redmutex_connect - connect to the daemon
  * @rm: out: the connection, for redmutex_close(); NULL on failure
  * @path: its socket; NULL: REDMUTEX_SOCKET of the environment, or REDMUTEX_DEFAULT_SOCKET.
- *	REDMUTEX_SOCKET=user stands for the daemon that this user runs for himself: its socket is
- *	in $XDG_RUNTIME_DIR/redmutexd, or in /tmp/redmutexd-UID
+ *	REDMUTEX_SOCKET=user stands for this user's own daemon, which is started if none runs. That
+ *	daemon may end at any time: a lock outlives it with REDMUTEX_OWNER_PID and reconnect_ms.
  * @options: NULL: the defaults
  *
  * No data is exchanged yet. So if the daemon refuses this client (REDMUTEX_ELIMIT) or speaks
@@ -526,8 +526,8 @@ REDMUTEX_EXPORT void redmutex_on_release_failed(redmutex_t *rm, redmutex_release
  *
  * While the store does not answer, the call takes command_timeout_ms of the configuration, even
  * with wait_ms = 0. If the daemon grants the lock after REDMUTEX_ETIMEDOUT was returned, the
- * library releases it at once. Return: 0, REDMUTEX_EALREADY_LOCKED once the wait is over, or
- * another error. Since: 0.1
+ * library releases it when it next reads. Return: 0, REDMUTEX_EALREADY_LOCKED once the wait is
+ * over, or another error. Since: 0.1
  */
 REDMUTEX_EXPORT int redmutex_acquire(redmutex_t *rm, const char *name,
 				     const struct redmutex_acquire_options *options,
@@ -712,14 +712,13 @@ REDMUTEX_EXPORT int redmutex_synchronize(redmutex_t *rm, const char *name,
  * The call reads what the daemon has sent, and calls the callbacks. So before it returns an error,
  * it may have called that of redmutex_on_lost().
  *
- * When half of a lease is over, the library asks the daemon for the end of the lease, which may
- *have been renewed. The call waits for the answer only if the lease seems to be over, for at most 1
- *s.
+ * When half of a lease is over, the library asks the daemon whether the lease was renewed. The call
+ * waits for the answer only if the lease seems to be over, and for a second at most.
  *
  * Return: 0: the lock is held, and *left_ms is above 0. REDMUTEX_EUNLOCK_FAIL: it is lost or
  * released, or was not acquired here; redmutex_error_text() has the reason. This is final: if the
- *daemon still has the lock, the library releases it. REDMUTEX_EINVAL, REDMUTEX_ECLOSED or
- *REDMUTEX_EFORKED. After any error, stop working. Since: 0.1
+ * daemon still has the lock, the library releases it. REDMUTEX_EINVAL, REDMUTEX_ECLOSED or
+ * REDMUTEX_EFORKED. After any error, stop working. Since: 0.1
  */
 REDMUTEX_EXPORT int redmutex_check(redmutex_t *rm, const char *lock, int64_t *left_ms);
 
@@ -817,7 +816,7 @@ REDMUTEX_EXPORT int redmutex_stats_async(redmutex_t *rm, redmutex_stat_fn *item,
  * The request's callback is still called: with REDMUTEX_ECANCELLED, or with the outcome if that was
  * known before. So an acquisition may still succeed, and the program has to release its lock.
  * May be called from any thread that uses the connection. A blocking call has no id, see
- * redmutex_interrupt().
+ * redmutex_interrupt_one().
  * Return: 0 when the request was open; REDMUTEX_EINVAL when it was not; REDMUTEX_ENOMEM,
  * REDMUTEX_ELIMIT, REDMUTEX_ECLOSED or REDMUTEX_EFORKED. Since: 0.1
  */

@@ -373,6 +373,31 @@ START_TEST(a_lock_that_does_not_end_with_the_connection_outlives_a_restart)
 		dispatch_until(&pinged.n, 1);
 		ck_assert_int_eq(redmutex_check(rm, lock.lock, NULL), 0);
 		ck_assert_int_eq(lost.n, 0);
+		/* The new daemon sends no event of this lock, and the lease is long. */
+		ck_assert_int_eq(redmutex_break(rm, "m"), 0);
+		dispatch_until(&lost.n, 1);
+	}
+END_TEST
+
+START_TEST(asynchronous_requests_outlive_a_planned_restart)
+	{
+		struct redmutex_acquire_options options = REDMUTEX_ACQUIRE_OPTIONS_INIT;
+		struct redmutex_lock lock = REDMUTEX_LOCK_INIT;
+		struct seen lost = {.n = 0}, acquired = {.n = 0};
+
+		redmutex_on_lost(rm, on_event, &lost);
+		ck_assert_int_eq(redmutex_acquire(rm, "m", NULL, &lock), 0);
+		options.wait_ms = REDMUTEX_FOREVER;
+		ck_assert_int_eq(
+			redmutex_acquire_async(rm, "m", &options, on_done, &acquired, NULL), 0);
+		ck_assert_int_eq(redmutex_ping(rm), 0);
+		ck_assert_int_eq(kill(daemon_->pid, SIGTERM), 0);
+		dispatch_until(&lost.n, 1);
+		ck_assert_str_eq(lost.text, "m shutdown");
+		ck_assert_int_eq(waitpid(daemon_->pid, NULL, 0), daemon_->pid);
+		daemon_start(daemon_);
+		dispatch_until(&acquired.n, 1);
+		ck_assert_int_eq(acquired.error, 0);
 	}
 END_TEST
 
@@ -475,6 +500,7 @@ int main(void)
 	tcase_add_test(hung, a_connection_can_be_used_before_there_is_a_daemon);
 	tcase_add_test(hung, nothing_waits_for_it_longer_than_asked_for);
 	tcase_add_test(hung, a_lock_that_does_not_end_with_the_connection_outlives_a_restart);
+	tcase_add_test(hung, asynchronous_requests_outlive_a_planned_restart);
 	tcase_add_test(hung, one_wait_among_several_can_be_ended);
 	tcase_add_test(hung, an_event_loop_does_not_wake_for_the_locks_of_threads);
 	suite_add_tcase(suite, hung);

@@ -356,8 +356,8 @@ START_TEST(nonsense_ends_the_connection)
 		int exists;
 
 		for (size_t i = 0; i < sizeof(nonsense) / sizeof(*nonsense); i++) {
-			rm = start(STEPS("< ACQUIRE a", "> $1 OK " LOCK_A " ttl=1", "< EXISTS a",
-					 nonsense[i], "EOF"));
+			rm = start(STEPS("< ACQUIRE a", "> $1 OK " LOCK_A " ttl=900000",
+					 "< EXISTS a", nonsense[i], "EOF"));
 			ck_assert_int_eq(redmutex_acquire(rm, "a", NULL, &lock), 0);
 			ck_assert_int_eq(redmutex_exists(rm, "a", &exists), REDMUTEX_EINTERNAL);
 			ck_assert_int_eq(redmutex_ping(rm), REDMUTEX_ECLOSED);
@@ -478,7 +478,7 @@ START_TEST(times_without_end_may_be_written_as_the_largest_number)
 
 		options.connect_timeout_ms = options.timeout_ms = options.reconnect_ms = INT64_MAX;
 		rm = start_with(STEPS("< ACQUIRE a wait=315360000000", "SLEEP",
-				      "> $1 OK " LOCK_A " ttl=900", "< PING", "> $1 OK"),
+				      "> $1 OK " LOCK_A " ttl=900000", "< PING", "> $1 OK"),
 				&options);
 		wait.deadline_us = INT64_MAX;
 		ck_assert_int_eq(redmutex_acquire(rm, "a", &wait, &lock), 0);
