@@ -18,11 +18,13 @@ enum { RESENDS = 3 }; /* more than 1: a new connection may reach the same stoppi
 /* The tag of HELLO, which has no call. */
 static const struct span hello_tag = {"hello", 5};
 
-/* Copies as much as fits, terminated. */
+/* Copies as many whole characters of UTF-8 as fit, terminated. */
 static void span_copy(struct span span, char *out, size_t size)
 {
 	size_t len = span.len < size ? span.len : size - 1;
 
+	while (len > 0 && len < span.len && (span.at[len] & 0xc0) == 0x80)
+		len--;
 	memcpy(out, span.at, len);
 	out[len] = '\0';
 }
@@ -358,7 +360,8 @@ static void read_info(const struct reply *reply, const char *name, struct redmut
 	struct span holder = reply_find(reply, OPTION_HOLDER);
 
 	*info = (struct redmutex_info)REDMUTEX_INFO_INIT;
-	snprintf(info->name, sizeof(info->name), "%s", name);
+	span_copy(span_of(name), info->name, sizeof(info->name));
+	span_copy(span_of(name), info->short_name, sizeof(info->short_name));
 	info->locked = span_equals(locked, "true")	? REDMUTEX_LOCKED
 		       : span_equals(locked, "unknown") ? REDMUTEX_LOCKED_UNKNOWN
 							: REDMUTEX_FREE;
@@ -483,10 +486,13 @@ static void fail(struct redmutex *rm, struct rm_call *call, int error, const cha
 static void item(struct redmutex *rm, const struct rm_call *call, const struct reply *reply)
 {
 	const struct rm_ask ask = call->ask; /* a callback may close the connection */
-	char name[256], value[256] = "";
+	char name[REDMUTEX_NAME_SIZE], decoded[REDMUTEX_NAME_SIZE], value[256] = "";
+	struct span word = reply->words[0];
 	struct redmutex_info info;
 
-	span_copy(reply->words[0], name, sizeof(name));
+	if (ask.verb == VERB_STATS || !name_decode(&word, decoded))
+		word = reply->words[0];
+	span_copy(word, name, sizeof(name));
 	if (reply->n_words > 1)
 		span_copy(reply->words[1], value, sizeof(value));
 	read_info(reply, name, &info);
@@ -556,6 +562,9 @@ int rm_line(struct redmutex *rm, struct span line)
 		if (call_write(rm, call, true) == 0)
 			return 0;
 	}
+	if (result.error == REDMUTEX_ESYNTAX && strstr(text, " is 1 to 128 characters") != NULL)
+		result.text = "the daemon is older than 0.4.0, and takes only names of up to 128 "
+			      "characters of A-Z a-z 0-9 . _ - : /; upgrade it";
 	if (result.error == REDMUTEX_ESHUTTING_DOWN) {
 		rm->ending = rm->reconnect_ms != 0;
 		/* Ask the next daemon instead. */

@@ -30,7 +30,8 @@
 #include "proto/request.h"
 
 enum {
-	RM_LOCK_WORD_SIZE = 130,  /* a lock string, perhaps a malformed one, or a pattern of LIST */
+	RM_LOCK_WORD_SIZE = REDMUTEX_NAME_SIZE +
+			    1,	  /* a lock string, perhaps a malformed one, or a pattern of LIST */
 	RM_TEXT_SIZE = 1024,	  /* the text of an error; a longer one is cut */
 	RM_INPUT_SIZE = 16384,	  /* at least a few lines of PROTO_REPLY_MAX */
 	RM_OUTPUT_MAX = 16 << 20, /* unsent bytes */

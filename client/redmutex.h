@@ -97,7 +97,7 @@ enum redmutex_error {
 
 enum {
 	REDMUTEX_LOCK_SIZE = 45,  /* a lock string and its terminator */
-	REDMUTEX_NAME_SIZE = 129, /* the longest name and its terminator */
+	REDMUTEX_NAME_SIZE = 256, /* the longest name and its terminator; before 0.4: 129 */
 	REDMUTEX_NOTE_SIZE = 257, /* the longest note and its terminator */
 };
 
@@ -252,9 +252,9 @@ enum redmutex_holder {
 /* The state of a mutex. Unknown numbers are -1, unknown texts "". Since: 0.1 */
 struct redmutex_info {
 	size_t size;
-	char name[REDMUTEX_NAME_SIZE];
-	int locked; /* enum redmutex_locked */
-	int holder; /* enum redmutex_holder */
+	char short_name[129]; /* the beginning of `name`, for programs built before 0.4 */
+	int locked;	      /* enum redmutex_locked */
+	int holder;	      /* enum redmutex_holder */
 	int64_t waiters;
 	int64_t pid;
 	int64_t uid;
@@ -275,13 +275,14 @@ struct redmutex_info {
 	int64_t resting_ms; /* nobody holds it, and nobody can acquire it for this time */
 	int64_t slot;	    /* the number of a slot: redmutex_list() reports each one in use */
 	/* Since: 0.4 */
+	char name[REDMUTEX_NAME_SIZE];
 	char store[32]; /* why the store grants no locks, as in PROTOCOL.md; "": it does */
 	int64_t place; /* in the queue, of the acquisition that waits on this connection; 1: next */
 };
 #define REDMUTEX_INFO_INIT                                                                         \
 	{                                                                                          \
 		sizeof(struct redmutex_info), "", 0, 0, -1, -1, -1, "", "", -1, -1, -1, "", "",    \
-			"", -1, 0, -1, -1, -1, -1, -1, "", -1                                      \
+			"", -1, 0, -1, -1, -1, -1, -1, "", "", -1                                  \
 	}
 
 /* The outcome of a request, for its callback. Since: 0.1 */
@@ -520,7 +521,7 @@ REDMUTEX_EXPORT void redmutex_on_release_failed(redmutex_t *rm, redmutex_release
 /*
  * redmutex_acquire - acquire a lock of a mutex
  * @rm: the connection
- * @name: the mutex: 1 to 128 of A-Z a-z 0-9 . _ - : /
+ * @name: the mutex: 1 to 255 bytes of UTF-8 without control characters
  * @options: NULL: the defaults; by default it does not wait
  * @lock: out; size must be set, by REDMUTEX_LOCK_INIT
  *
