@@ -233,6 +233,9 @@ const char *cmd_outer_item(const char *variable, const char *name);
 /* ---- output ---- */
 
 void json_string(const char *text);
+/* json_text, json_number - write a comma and a member, unless it is empty or below 0 */
+void json_text(const char *key, const char *text);
+void json_number(const char *key, int64_t number);
 /* json_fence - write a fence as a number and as a string: JavaScript and jq 1.6 keep 53 bits of a
  * number */
 void json_fence(int64_t fence);
@@ -267,6 +270,7 @@ struct columns {
 /* table_fit - choose the widths for these rows and the terminal */
 void table_fit(struct columns *columns, const struct redmutex_info *rows, size_t n, int width);
 void table_head(const struct columns *columns);
-void table_row(const struct columns *columns, const struct redmutex_info *info);
+/* table_row - print a row. @job: follows it, on a terminal in a line of its own; may be NULL */
+void table_row(const struct columns *columns, const struct redmutex_info *info, const char *job);
 
 #endif

@@ -3,6 +3,15 @@
 #include "config.h"
 
 #include "client/cmd.h"
+#include "client/cmd_job.h"
+
+static void print_job(const struct redmutex_info *info)
+{
+	const char *job = job_of_holder(info);
+
+	if (job != NULL)
+		printf("  %s\n", job);
+}
 
 static void print(const struct redmutex_info *info)
 {
@@ -10,6 +19,7 @@ static void print(const struct redmutex_info *info)
 
 	info_holder(info, 0, text, sizeof(text));
 	printf("%s: %s\n", info->name, text);
+	print_job(info);
 	if (info->waiters >= 0)
 		printf("waiting here: %lld\n", (long long)info->waiters);
 	if (info->ttl_ms >= 0) {
@@ -32,11 +42,14 @@ static void print_slot(redmutex_t *rm, const struct redmutex_info *info, void *a
 
 	(void)rm;
 	if (info->slot > 0 && *before != NULL) {
-		json_info(*before, info, "}");
+		json_info(*before, info, "");
+		job_json(info);
+		putchar('}');
 		*before = ",{";
 	} else if (info->slot > 0) {
 		info_holder(info, 0, text, sizeof(text));
 		printf("slot %lld: %s\n", (long long)info->slot, text);
+		print_job(info);
 	}
 }
 
@@ -48,10 +61,12 @@ int cmd_info(struct cmd_line *line)
 
 	if (error < 0)
 		return error;
-	if (line->json)
+	if (line->json) {
 		json_info("{", &info, info.slots > 1 ? ",\"taken_slots\":[" : "");
-	else
+		job_json(&info);
+	} else {
 		print(&info);
+	}
 	if (info.slots > 1)
 		error = redmutex_list(line->rm, line->words[0], print_slot, &before);
 	if (line->json)

@@ -3,6 +3,7 @@
 #include "config.h"
 
 #include "client/cmd.h"
+#include "client/cmd_job.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -40,7 +41,7 @@ static void print_rows(struct listing *list)
 		table_head(&list->columns);
 	}
 	for (size_t i = 0; i < list->n; i++)
-		table_row(&list->columns, &list->rows[i]);
+		table_row(&list->columns, &list->rows[i], job_of_holder(&list->rows[i]));
 	list->begun = true;
 	list->n = 0;
 }
@@ -51,7 +52,9 @@ static void take(redmutex_t *rm, const struct redmutex_info *info, void *arg)
 
 	(void)rm;
 	if (list->json) {
-		json_info(list->begun ? ",\n {" : "[{", info, "}");
+		json_info(list->begun ? ",\n {" : "[{", info, "");
+		job_json(info);
+		putchar('}');
 		list->begun = true;
 		return;
 	}

@@ -3,6 +3,7 @@
 #include "config.h"
 
 #include "client/cmd.h"
+#include "client/cmd_job.h"
 #include "client/cmd_tree.h"
 
 #include <pwd.h>
@@ -29,7 +30,7 @@ void json_string(const char *text)
 	putchar('"');
 }
 
-static void json_number(const char *key, int64_t number)
+void json_number(const char *key, int64_t number)
 {
 	if (number >= 0)
 		printf(",\"%s\":%lld", key, (long long)number);
@@ -42,7 +43,7 @@ void json_fence(int64_t fence)
 		       (long long)fence);
 }
 
-static void json_text(const char *key, const char *text)
+void json_text(const char *key, const char *text)
 {
 	if (text[0] == '\0')
 		return;
@@ -148,6 +149,7 @@ static void put_holder(FILE *to, const struct redmutex_info *given, bool with_pi
 {
 	struct redmutex_info info = *given;
 	const struct passwd *entry;
+	char program[64] = "";
 	const char *what;
 
 	name_owner(&info);
@@ -155,7 +157,9 @@ static void put_holder(FILE *to, const struct redmutex_info *given, bool with_pi
 	 * "redmutex". A note with spaces is a text, which describe() writes at the end. */
 	what = info.comm;
 	if (info.note[0] != '\0' && strcmp(info.comm, "redmutex") == 0)
-		what = strchr(info.note, ' ') == NULL ? info.note : "";
+		what = strchr(info.note, ' ') == NULL ? info.note : program;
+	if (what == program)
+		job_program(given, program, sizeof(program));
 	if (info.pid < 0 && what[0] == '\0' && info.user[0] == '\0' && info.uid < 0)
 		return;
 	fputs(" by ", to);

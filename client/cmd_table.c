@@ -150,7 +150,7 @@ static void write_holder(const struct redmutex_info *given, int columns, bool na
 		strcpy(out, "-");
 }
 
-void table_row(const struct columns *columns, const struct redmutex_info *info)
+void table_row(const struct columns *columns, const struct redmutex_info *info, const char *job)
 {
 	const bool narrow = columns->width > 0 && columns->width < NARROW;
 	const int64_t ms = narrow ? info->held_ms : info->ttl_ms;
@@ -171,5 +171,12 @@ void table_row(const struct columns *columns, const struct redmutex_info *info)
 	else
 		snprintf(line, sizeof(line), "%-*s %-9s %7lld %8s  %s", columns->name_width, name,
 			 locked_word(info), waiters, time, holder);
+	/* Scripts expect one line for each mutex. */
+	if (job != NULL && !isatty(STDOUT_FILENO)) {
+		printf("%s; %s\n", line, job);
+		return;
+	}
 	put_line(line, row_colour(info), columns->width);
+	if (job != NULL)
+		printf("  %s\n", job);
 }

@@ -184,7 +184,7 @@ static void show_text(const struct rows *rows, const struct rates *rates, bool f
 	table_head(&columns);
 	for (int i = 0; i < n; i++) {
 		fputs(clear, stdout);
-		table_row(&columns, &rows->info[i]);
+		table_row(&columns, &rows->info[i], NULL);
 	}
 	if (n < rows->n)
 		printf("%sand %d more", clear, rows->n - n);

@@ -59,6 +59,8 @@ client_redmutex_SOURCES = \
 	client/cmd_front.c \
 	client/cmd_guard.c \
 	client/cmd_info.c \
+	client/cmd_job.c \
+	client/cmd_job.h \
 	client/cmd_list.c \
 	client/cmd_nested.c \
 	client/cmd_options.c \

@@ -83,6 +83,7 @@ examples_synchronize_LINK = $(libtool_link)
 
 client_scripts = \
 	tests/client/check_situations.py \
+	tests/client/check_jobs.py \
 	tests/client/check_symbols.sh \
 	tests/client/check_user.py \
 	tests/client/check_waiting.py
