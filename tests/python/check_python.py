@@ -338,13 +338,6 @@ class WithLocks(Base):
         until("the second callback", lambda: told)
         self.assertIs(hooked[0].exc_type, ZeroDivisionError)
 
-    def test_lock_that_is_renewed_is_seen_to_go_on(self):
-        with self.client.lock("slow") as lock:
-            first = lock._until_ns
-            until("the end of its first lease", lambda: lock.check() > 0 and _session.now_ns() > first)
-            self.assertGreater(lock.check(), 0)
-            self.assertFalse(lock.lost)
-
     def test_owner_none_outlives_the_connection(self):
         lock = self.client.acquire("a", owner="none", ttl=30)
         self.client.close()
@@ -763,6 +756,13 @@ class WithLocksInRedis(WithLocks):
     def tearDownClass(cls):
         super().tearDownClass()
         cls.redis.end()
+
+    def test_lock_that_is_renewed_is_seen_to_go_on(self):
+        with self.client.lock("slow") as lock:
+            first = lock._until_ns
+            until("the end of its first lease", lambda: lock.check() > 0 and _session.now_ns() > first)
+            self.assertGreater(lock.check(), 0)
+            self.assertFalse(lock.lost)
 
     def test_lock_that_is_deleted_in_redis_is_lost(self):
         lock = self.client.acquire("a", ttl=6, renew=True)

@@ -400,30 +400,16 @@ class Hangs(Base):
 
         self.run_async(main())
 
-    def test_lock_of_a_holder_that_was_stopped_itself_goes_on(self):
-        lock = self.client.acquire("a", ttl=1, renew=True)
-        time.sleep(1.2)  # nobody asks meanwhile: for the client this is like a stop of its process
-        self.assertTrue(lock.held)
-        self.assertGreater(lock.check(), 0)
-
     def test_block_that_ended_in_time_ends_well_though_its_release_comes_late(self):
         with self.client.lock("a", ttl=1):
             self.daemon.signal(signal.SIGSTOP)
             threading.Timer(1.2, self.daemon.signal, [signal.SIGCONT]).start()
 
-    def test_lock_of_a_task_whose_loop_was_blocked_goes_on(self):
-        async def main():
-            async with redmutex.aio.lock("a", ttl=1, renew=True) as lock:
-                time.sleep(1.2)
-                self.assertGreater(await lock.check(), 0)
-
-        self.run_async(main())
-
 
 class Leases(Base):
     def test_lock_lasts_as_long_as_its_block(self):
         with redmutex.lock("short") as lock:
-            first = time.monotonic() + lock.left
+            first = time.monotonic() + min(lock.left, 1)  # in memory, the lease is one of years
             self.assertIs(self.other.lock("short").acquire(timeout=first + 0.5 - time.monotonic()), False)
             self.assertGreater(lock.check(), 0)
 
@@ -432,6 +418,21 @@ class Leases(Base):
                 await asyncio.sleep(1.5)
                 self.assertTrue(lock.held)
                 self.assertFalse(self.other.lock("short").acquire(False))
+
+        self.run_async(main())
+
+    def test_lock_of_a_holder_that_was_stopped_itself_goes_on(self):
+        lock = self.other.acquire("a", ttl=1, renew=True)
+        time.sleep(1.2)  # nobody asks meanwhile: for the client this is like a stop of its process
+        self.assertTrue(lock.held)
+        self.assertGreater(lock.check(), 0)
+        lock.release()
+
+    def test_lock_of_a_task_whose_loop_was_blocked_goes_on(self):
+        async def main():
+            async with redmutex.aio.lock("a", ttl=1, renew=True) as lock:
+                time.sleep(1.2)
+                self.assertGreater(await lock.check(), 0)
 
         self.run_async(main())
 
