@@ -158,6 +158,9 @@ struct lock *table_adopt(struct table *table, struct mutex *mutex, const struct 
 	copy->unreported = NULL; /* its ACQUIRE ended with the previous process */
 	if (CORE_FAULT(adopted_counted_anew))
 		copy->lease = slot->claim.lease;
+	/* The lock has lost its owner, so only its lease can end it. */
+	if (!lock->renew && lock->lease.ttl_us == LEASE_LASTING_MS * MS_US)
+		copy->lease = lease_make(now_us, mutex->section->settings.ttl_ms * MS_US);
 	copy->note = lock->note ? xstrdup(lock->note) : NULL;
 	copy->journal_slot = claim->shared ? claim->journal_slot : 0;
 	slot_add_lock(slot, copy, lock->owner, lock->acquirer);

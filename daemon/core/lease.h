@@ -8,6 +8,12 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+/*
+ * The lease of a renewed lock in the daemon's own memory: three years. No other host can get such a
+ * lock, so it must not end because the machine has slept through its renewals.
+ */
+#define LEASE_LASTING_MS INT64_C(100000000000)
+
 struct lease {
 	int64_t ttl_us;	 /* as requested */
 	int64_t from_us; /* when the command was submitted */

@@ -735,6 +735,29 @@ START_TEST(a_store_that_ended_with_its_process_gets_back_what_it_had)
 	}
 END_TEST
 
+START_TEST(a_lease_of_years_is_not_adopted_without_its_owner)
+	{
+		const struct lease lease = lease_make(world_now_us, LEASE_LASTING_MS * MS_US);
+		struct claim claim = {.lease = lease, .journal_slot = 9};
+		struct lock lock = {.lease = lease};
+
+		world_store.in_process = true;
+		world_begin();
+		lock.owner = table_nobody(table);
+		strcpy(claim.value, left);
+		strcpy(lock.string, left);
+		table_adopt(table, world_mutex(), &lock, &claim);
+		world_answer_ok(STORE_ACQUIRE, 0);
+		world_pass_ms(0);
+		world_reply(STORE_CHECK, STORE_OK);
+		world_jump_ms(world_settings.ttl_ms);
+		ck_assert_ptr_null(mutex_lock(world_mutex()));
+		world_pass_ms(3000);
+		world_reply(STORE_RELEASE, STORE_OK);
+		world_end();
+	}
+END_TEST
+
 static Suite *crash_suite(void)
 {
 	Suite *suite = suite_create("core/crash");
@@ -780,6 +803,7 @@ static Suite *crash_suite(void)
 	tcase_add_test(tc, nobody_is_adopted_beside_one_who_holds_by_the_same_string);
 	tcase_add_test(tc, a_mutex_that_is_not_configured_any_more_ends_with_what_was_left);
 	tcase_add_test(tc, a_store_that_is_not_configured_any_more_is_out_of_reach);
+	tcase_add_test(tc, a_lease_of_years_is_not_adopted_without_its_owner);
 	tcase_add_test(tc, a_store_that_ended_with_its_process_gets_back_what_it_had);
 	return suite;
 }
