@@ -124,7 +124,16 @@ void request_answer_text(struct lock_request *request, enum outcome outcome, con
 
 int64_t request_ttl_ms(const struct mutex *mutex, const struct lock_request *request)
 {
-	return request->options.ttl_ms ? request->options.ttl_ms : mutex->section->settings.ttl_ms;
+	const int64_t ttl_ms =
+		request->options.ttl_ms ? request->options.ttl_ms : mutex->section->settings.ttl_ms;
+
+	if (!request->options.renew || !mutex->key_set->store->in_process)
+		return ttl_ms;
+	/* After a crash, only the lease can end the lock of a process whose pid is not known. */
+	if (request->owner->kind == HOLDER_NOBODY ||
+	    (request->owner->kind == HOLDER_PID && request->owner->pid <= 0))
+		return ttl_ms;
+	return max_us(ttl_ms, LEASE_LASTING_MS);
 }
 
 int64_t request_hold_ms(const struct mutex *mutex, const struct lock_request *request)

@@ -68,7 +68,7 @@ struct lock *queue_join(struct lock_request *request, uint32_t round);
 void request_answer(struct lock_request *request, enum outcome outcome);
 void request_answer_text(struct lock_request *request, enum outcome outcome, const char *format,
 			 ...) __attribute__((format(printf, 3, 4)));
-/* The lease that the request asks for, or the default. */
+/* The lease that the request asks for, or the default; or LEASE_LASTING_MS. */
 int64_t request_ttl_ms(const struct mutex *mutex, const struct lock_request *request);
 /* The minimum time for which the request keeps others out, or the default. */
 int64_t request_hold_ms(const struct mutex *mutex, const struct lock_request *request);

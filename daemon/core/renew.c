@@ -444,7 +444,11 @@ void renewal_done(struct task *task)
 
 static int64_t requested_ttl_ms(const struct lock *lock, const struct lock_request *request)
 {
-	return request->options.ttl_ms ? request->options.ttl_ms : lock->lease.ttl_us / MS_US;
+	const int64_t ttl_ms = lock->lease.ttl_us / MS_US;
+
+	if (lock->renew && ttl_ms == LEASE_LASTING_MS && lock->slot->key_set->store->in_process)
+		return ttl_ms;
+	return request->options.ttl_ms ? request->options.ttl_ms : ttl_ms;
 }
 
 /* Shortens the lease at once, since the store may carry out the shorter EXTEND at any moment. */
@@ -498,9 +502,7 @@ void lock_extend(struct mutex *mutex, struct lock_request *request)
 	if (!lock || lock->dead || lock_left_us(lock) == 0)
 		request_answer(request, OUTCOME_UNLOCK_FAIL);
 	else
-		extend_start(lock, request,
-			     request->options.ttl_ms ? request->options.ttl_ms
-						     : lock->lease.ttl_us / MS_US);
+		extend_start(lock, request, requested_ttl_ms(lock, request));
 }
 
 /*

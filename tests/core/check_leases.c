@@ -865,6 +865,35 @@ START_TEST(a_try_is_refused_when_nobody_lets_go_within_20_ms)
 	}
 END_TEST
 
+/* Exclusive, and shared. */
+START_TEST(a_renewed_lock_in_memory_outlasts_a_sleep_of_the_machine)
+	{
+		const int64_t night_ms = 8 * 3600000;
+
+		world_store.in_process = true;
+		world_begin();
+		world_acquire_as(&ra, &a,
+				 (struct lock_request){
+					 .options = {.ttl_ms = 1000, .renew = true, .shared = _i}});
+		world_answer_ok(STORE_ACQUIRE, 7);
+		world_extend(&rb, ra.string, 1000);
+		if (!_i)
+			world_answer_ok(STORE_EXTEND, 0);
+		OUTCOME(rb, OUTCOME_OK);
+		ck_assert_int_gt(rb.request.ttl_left_ms, night_ms);
+		world_jump_ms(night_ms);
+		world_reply(STORE_CHECK, STORE_OK);
+		ck_assert_uint_eq(a.n_lost + a.n_expiring, 0);
+		world_release_ok(ra.string);
+
+		world_hold_ttl(&ra, &a, 1000, false);
+		world_jump_ms(night_ms);
+		ck_assert_uint_eq(a.n_lost, 1);
+		world_end();
+		world_store.in_process = false;
+	}
+END_TEST
+
 static Suite *suite(void)
 {
 	Suite *suite = suite_create("core/leases");
@@ -886,6 +915,7 @@ static Suite *suite(void)
 	tcase_add_test(tc, who_is_refused_has_the_holder_compared_once_a_second);
 	tcase_add_test(tc, after_a_stop_leases_are_looked_at_first);
 	tcase_add_test(tc, extend_gives_a_fresh_lease);
+	tcase_add_loop_test(tc, a_renewed_lock_in_memory_outlasts_a_sleep_of_the_machine, 0, 2);
 	tcase_add_test(tc, a_shorter_lease_counts_from_when_it_was_asked_for);
 	tcase_add_test(tc, an_extension_that_comes_after_the_end_of_its_lock_is_removed);
 	tcase_add_test(tc, a_new_lock_is_renewed_while_the_comparison_of_the_last_one_hangs);

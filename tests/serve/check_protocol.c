@@ -363,13 +363,14 @@ START_TEST(a_lock_that_is_not_renewed_is_announced_and_lost)
 	}
 END_TEST
 
-START_TEST(a_renewed_lock_outlives_its_time)
+START_TEST(a_renewed_lock_in_memory_has_a_lease_of_years)
 	{
-		const long long over_ms = now_ms() + 3000;
 		char *lock = acquire(c, "a ttl=3000 renew=yes");
 
-		while (now_ms() < over_ms)
-			expect_renewal(c, "a", lock);
+		say(c, "INFO a %s", lock);
+		expect(c, "OK ttl=999???????? *");
+		say(c, "EXTEND a %s ttl=3000", lock);
+		expect(c, "OK ttl=999????????");
 		say(c, "RELEASE a %s", lock);
 		expect(c, "OK");
 		free(lock);
@@ -870,7 +871,7 @@ static Suite *protocol_suite(void)
 	tcase_add_test(verbs, a_wait_ends_in_time);
 	tcase_add_test(verbs, waiters_are_served_in_their_order);
 	tcase_add_test(verbs, a_lock_that_is_not_renewed_is_announced_and_lost);
-	tcase_add_test(verbs, a_renewed_lock_outlives_its_time);
+	tcase_add_test(verbs, a_renewed_lock_in_memory_has_a_lease_of_years);
 	suite_add_tcase(suite, verbs);
 
 	tcase_add_checked_fixture(order, setup, teardown);

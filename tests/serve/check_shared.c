@@ -696,7 +696,6 @@ static void add_tests_of_all_stores(TCase *tcase)
 	tcase_add_test(tcase, info_tells_how_many_share_it_here);
 	tcase_add_test(tcase, each_has_a_lease_of_its_own);
 	tcase_add_test(tcase, a_longer_time_than_that_of_the_others_is_had);
-	tcase_add_test(tcase, a_renewed_one_outlives_its_time);
 	tcase_add_test(tcase, break_ends_them_all);
 	tcase_add_test(tcase, the_end_of_an_owner_ends_its_share_alone);
 	tcase_add_test(tcase, one_released_over_another_connection_is_told_to_its_holder);
@@ -719,6 +718,7 @@ static Suite *shared_suite(void)
 	redis = tcase_create("redis");
 	tcase_add_checked_fixture(redis, setup_redis, teardown);
 	add_tests_of_all_stores(redis);
+	tcase_add_test(redis, a_renewed_one_outlives_its_time);
 	tcase_add_test(redis, the_key_holds_a_marker_that_is_no_lock_string);
 	tcase_add_test(redis, a_foreign_exclusive_holder_keeps_shared_ones_out);
 	tcase_add_test(redis, hosts_share_and_exclude_each_other);
