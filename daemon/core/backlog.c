@@ -77,6 +77,11 @@ bool backlog_is_full(const struct backlog *backlog)
 	return backlog->index->n == backlog->index->size;
 }
 
+uint32_t backlog_n_added(const struct backlog *backlog)
+{
+	return backlog->index->n;
+}
+
 static uint32_t hash_of(const struct backlog *backlog, const char *name, size_t len)
 {
 	return (uint32_t)keyed_hash_with(backlog->index->key, name, len);

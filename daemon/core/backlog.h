@@ -42,6 +42,8 @@ void backlog_init(struct backlog *backlog, void *memory, uint32_t n);
 /* Uses an index that another process has made. Return: false: it is of another format */
 bool backlog_open(struct backlog *backlog, void *memory, size_t size);
 bool backlog_is_full(const struct backlog *backlog);
+/* The number of the newest entry. */
+uint32_t backlog_n_added(const struct backlog *backlog);
 
 /*
  * backlog_add - add an entry to a backlog that is not full

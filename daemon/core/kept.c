@@ -218,6 +218,7 @@ const struct record_row mutex_rows[] = {
 	 * and the present keys. The others follow from the configuration.
 	 */
 	/* Not fields: first_slot, slots, pending. These structs have rows of their own. */
+	/* Not fields: ahead_list, ahead_no, ahead_entry. They belong to the writing of records. */
 	/* Not fields: n_used_slots, n_locks, shared_locks. Loading the slots sets them. */
 	/*
 	 * Not fields: table, is_idle, hh, entry, idle_entry, cursors, subscription, fence_origin,

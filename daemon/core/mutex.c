@@ -49,6 +49,8 @@ void mutex_free(struct mutex *mutex)
 	struct slot *slot;
 
 	assert(!mutex->n_locks);
+	if (mutex->table->ahead)
+		mutex->table->ahead->freed(mutex);
 	pending_end(mutex);
 	watch_stop(mutex);
 	timer_stop(&mutex->table->timers, &mutex->timer);
@@ -568,6 +570,8 @@ static void finish_event(struct mutex *mutex)
 	pending_trim(mutex);
 	if (mutex_is_idle(mutex))
 		mutex_note_idle(mutex);
+	if (mutex->table->ahead)
+		mutex->table->ahead->changed(mutex);
 }
 
 static void acquire_run(struct mutex *mutex, struct lock_request *request)

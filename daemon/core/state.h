@@ -197,8 +197,18 @@ struct mutex {
 	uint32_t configured;		  /* value of table->configured when it got its settings */
 	bool leaving; /* no section covers the name any more: the mutex ends when it is free */
 	bool is_idle; /* the mutex is in table->idle, but may be in use */
+	/* While an upgrade writes ahead, see table_save.c: the mutex's list, or its entry. */
+	uint8_t ahead_list;
+	uint32_t ahead_no;
+	TAILQ_ENTRY(mutex) ahead_entry;
 
 	struct timer timer; /* the next thing that is due for the mutex */
+};
+
+/* Keeps track of the mutexes whose records an upgrade has written ahead. */
+struct ahead_watch {
+	void (*changed)(struct mutex *mutex); /* called at the end of each event */
+	void (*freed)(struct mutex *mutex);
 };
 
 struct table {
@@ -223,6 +233,7 @@ struct table {
 	struct backlog *removals;
 	struct timer removal_timer;
 	int64_t removed_us;	   /* when the last portion of them was begun */
+	struct ahead_watch *ahead; /* NULL: no upgrade writes ahead */
 	struct holder_list ending; /* holders that have ended, and still have locks */
 	struct walk_list walks;	   /* events that are reported to many mutexes */
 	bool stopping;

@@ -40,7 +40,8 @@ struct table_loader {
 	struct mutex *mutex;	      /* the one that is being loaded; NULL: none yet */
 	struct slot *slot;	      /* the slot to which the next locks belong */
 	struct key_set *next_key_set; /* becomes mutex->next_key_set, see meet_configuration() */
-	unsigned n_held;	      /* number of loaded mutexes with a lock */
+	uint32_t n_indexable; /* entries of the index that no holder has yet; 0 without an index */
+	unsigned n_held;      /* number of loaded mutexes with a lock */
 	char *why;
 	size_t size;
 };
@@ -324,9 +325,11 @@ static bool load_mutex(struct table_loader *load)
 	if (!is_untouched(load->mutex))
 		return refuse(load, "it is there twice");
 	load->mutex->leaving = !covers;
-	/* Move the mutex to the end: LIST shows mutexes in the order in which they were saved. */
-	TAILQ_REMOVE(&table->mutexes, load->mutex, entry);
-	TAILQ_INSERT_TAIL(&table->mutexes, load->mutex, entry);
+	/* A LIST that is under way needs all mutexes at once, in the order of their records. */
+	if (!load->finder->release) {
+		TAILQ_REMOVE(&table->mutexes, load->mutex, entry);
+		TAILQ_INSERT_TAIL(&table->mutexes, load->mutex, entry);
+	}
 	key_set = get_key_set(load);
 	set_key_set(load, key_set);
 	mutex_set_waiting(load->mutex,
@@ -574,6 +577,22 @@ static void load_fence_seen(struct table_loader *load)
 	free(name);
 }
 
+/* Gives a holder its entries of the index, and charges their locks. */
+static bool load_indexed(struct table_loader *load)
+{
+	struct holder *holder = get_holder(load, "holder");
+	const struct credentials credentials = {.uid = (uid_t)get(load, "uid", UINT32_MAX)};
+	const uint32_t n = (uint32_t)get(load, "n", load->n_indexable);
+
+	if (!holder || n == 0 || holder->backlog.n > 0)
+		return refuse(load, "the holder of indexed locks is not known");
+	load->n_indexable -= n;
+	holder->backlog = (struct holder_backlog){(uint32_t)get(load, "first", UINT32_MAX), n};
+	for (uint32_t i = 0; i < n; i++)
+		table_charge_lock(load->table, &credentials, holder);
+	return true;
+}
+
 static bool load_record(struct table_loader *load)
 {
 	static const struct {
@@ -587,6 +606,8 @@ static bool load_record(struct table_loader *load)
 
 	if (record_is(load->record, "mutex"))
 		return finish_mutex(load) && load_mutex(load);
+	if (record_is(load->record, "indexed") && load->n_indexable > 0)
+		return load_indexed(load);
 	if (record_is(load->record, "table"))
 		load_table(load);
 	else if (record_is(load->record, "fence_seen"))
@@ -609,8 +630,8 @@ struct put_off {
 	struct backlog backlog;
 	struct table *table;
 	struct table_finder *finder;
-	const char *text; /* the ranges of the backlog count from here */
-	void *memory;	  /* owned; of the index */
+	struct span text; /* the ranges of the backlog are in it */
+	void *memory;	  /* owned; of the index; NULL: the previous process has made it */
 	unsigned n_held;
 };
 
@@ -653,10 +674,10 @@ static bool put_off(struct put_off *later, struct record_reader *reader)
 	records = record_skip(reader, 2);
 	credentials = credentials_in(records);
 	table_charge_lock(later->table, &credentials, holder);
-	backlog_add(
-		&later->backlog, name,
-		(struct backlog_range){(uint32_t)(records.at - later->text), (uint32_t)records.len},
-		&holder->backlog);
+	backlog_add(&later->backlog, name,
+		    (struct backlog_range){(uint32_t)(records.at - later->text.at),
+					   (uint32_t)records.len},
+		    &holder->backlog);
 	return true;
 }
 
@@ -689,11 +710,10 @@ static bool load_records(struct table_loader *load, struct record_reader *reader
 static void take_over(struct backlog *backlog, struct backlog_range range)
 {
 	struct put_off *later = container_of(backlog, struct put_off, backlog);
-	const struct span records = {later->text + range.at, range.len};
-	struct record_reader reader = {.at = records.at, .end = records.at + records.len};
-	const struct credentials credentials = credentials_in(records);
+	struct record_reader reader = {0};
+	struct credentials credentials;
+	struct holder *holder;
 	struct span name;
-	struct holder *holder = quiet_holder(later, &reader, &name);
 	char why[160];
 	struct table_loader load = {
 		.table = later->table,
@@ -703,6 +723,17 @@ static void take_over(struct backlog *backlog, struct backlog_range range)
 		.size = sizeof(why),
 	};
 
+	if ((size_t)range.at + range.len <= later->text.len &&
+	    later->text.at[range.at + range.len - 1] == '\n') {
+		reader.at = later->text.at + range.at;
+		reader.end = reader.at + range.len;
+	}
+	holder = quiet_holder(later, &reader, &name);
+	if (!holder || holder->backlog.n == 0) {
+		later->finder->fail(later->finder, "the index does not fit the records");
+		return;
+	}
+	credentials = credentials_in((struct span){reader.at, range.len});
 	holder->backlog.n--;
 	if (!later->table->abandoned && !load_records(&load, &reader, NULL))
 		later->finder->fail(later->finder, why);
@@ -720,20 +751,19 @@ static void put_off_free(struct backlog *backlog)
 	free(later);
 }
 
-static struct put_off *put_off_new(struct table *table, const struct record_reader *reader,
+/* Gives the table a backlog, whose index the caller sets. */
+static struct put_off *put_off_new(struct table *table, struct span text,
 				   struct table_finder *finder)
 {
-	const uint32_t n = (uint32_t)((reader->end - reader->at) / QUIET_SIZE_MIN);
 	struct put_off *later = xcalloc(1, sizeof(*later));
 
 	*later = (struct put_off){
 		.backlog = {.take_over = take_over, .free = put_off_free},
 		.table = table,
 		.finder = finder,
-		.text = reader->at,
-		.memory = xcalloc(1, backlog_bytes(n)),
+		.text = text,
 	};
-	backlog_init(&later->backlog, later->memory, n);
+	table->backlog = &later->backlog;
 	return later;
 }
 
@@ -742,21 +772,40 @@ static struct put_off *put_off_new(struct table *table, const struct record_read
 bool table_load(struct table *table, struct record_reader reader, struct table_finder *finder,
 		char *why, size_t size)
 {
-	struct put_off *later = NULL;
+	const struct span text = {reader.at, (size_t)(reader.end - reader.at)};
+	const uint32_t n = (uint32_t)(text.len / QUIET_SIZE_MIN);
+	struct table_loader load = {.table = table, .finder = finder, .why = why, .size = size};
+	struct put_off *later;
 	bool good;
-	struct table_loader load = {
-		.table = table,
-		.finder = finder,
-		.why = why,
-		.size = size,
-	};
 
-	if (finder->release) {
-		later = put_off_new(table, &reader, finder);
-		table->backlog = &later->backlog;
-	}
+	if (!finder->release)
+		return load_records(&load, &reader, NULL);
+	later = put_off_new(table, text, finder);
+	later->memory = xcalloc(1, backlog_bytes(n));
+	backlog_init(&later->backlog, later->memory, n);
 	good = load_records(&load, &reader, later);
-	if (later)
-		later->n_held = load.n_held;
+	later->n_held = load.n_held;
+	return good;
+}
+
+bool table_can_index(const struct table_ahead *ahead)
+{
+	struct backlog backlog;
+
+	return ahead->index && backlog_open(&backlog, ahead->index, ahead->index_size);
+}
+
+bool table_load_indexed(struct table *table, const struct table_ahead *ahead,
+			struct record_reader reader, struct table_finder *finder, char *why,
+			size_t size)
+{
+	struct table_loader load = {.table = table, .finder = finder, .why = why, .size = size};
+	struct put_off *later = put_off_new(table, ahead->text, finder);
+	bool good;
+
+	backlog_open(&later->backlog, ahead->index, ahead->index_size);
+	load.n_indexable = backlog_n_added(&later->backlog);
+	good = load_records(&load, &reader, later);
+	later->n_held = load.n_held;
 	return good;
 }

@@ -8,13 +8,17 @@
 #include "core/table_save.h"
 
 #include <assert.h>
+#include <stdlib.h>
+#include <string.h>
 
+#include "core/backlog.h"
 #include "core/kept.h"
 #include "core/mutex.h"
 #include "core/queue.h"
 #include "core/state.h"
 #include "core/table.h"
 #include "core/task.h"
+#include "util/alloc.h"
 
 const char *const save_verb_words[STORE_REST + 1] = {
 	[STORE_ACQUIRE] = "acquire",
@@ -154,19 +158,26 @@ static void save_slot(struct table_saver *save, const struct slot *slot)
 /* A mutex can be loaded later if nothing is due for it within this time. */
 #define QUIET_US (10 * SECOND_US)
 
-/* Is the mutex held by one connection, and not used otherwise? Then it is loaded later. */
-static bool is_quiet(const struct mutex *mutex)
+/*
+ * The same for a record that is written ahead. It is at most ten seconds old when it is used, since
+ * the next comparison with the store outdates it.
+ */
+#define QUIET_AHEAD_US (QUIET_US + 10 * SECOND_US)
+
+/* Is the mutex held by one connection, and not used otherwise, for this time? */
+static bool is_quiet(const struct mutex *mutex, int64_t for_us)
 {
 	const struct slot *slot = &mutex->first_slot;
 	const struct lock *lock = TAILQ_FIRST(&slot->locks);
-	const int64_t until_us = mutex_now_us(mutex) + QUIET_US;
+	const int64_t until_us = mutex_now_us(mutex) + for_us;
 
 	return slot->state == MUTEX_HELD && !slot->claim.shared && !slot->main.busy &&
 	       !*slot->next && mutex->n_used_slots == 1 && mutex->n_locks == 1 &&
 	       !mutex_has_pending(mutex) && !mutex->subscription && LIST_EMPTY(&mutex->cursors) &&
 	       !mutex->next_key_set && !mutex->leaving && lock->owner->kind == HOLDER_CONNECTION &&
-	       lock->owner == lock->acquirer && lock->timer.due_us > until_us &&
-	       slot->claim.lease.end_us > until_us && mutex->timer.due_us > until_us;
+	       lock->owner == lock->acquirer && !lock->owner->gone && !lock->unreported &&
+	       lock->timer.due_us > until_us && slot->claim.lease.end_us > until_us &&
+	       mutex->timer.due_us > until_us;
 }
 
 static void save_mutex(struct table_saver *save, const struct mutex *mutex)
@@ -178,7 +189,7 @@ static void save_mutex(struct table_saver *save, const struct mutex *mutex)
 
 	record_begin(w, "mutex");
 	/* put_off() in table_load.c needs "quiet" and "name" first, and the lock's record next. */
-	if (is_quiet(mutex))
+	if (is_quiet(mutex, QUIET_US))
 		record_put_number(
 			w, "quiet",
 			(int64_t)save->namer->holder(save->namer,
@@ -363,26 +374,291 @@ static void save_tasks(struct table_saver *save, const struct mutex *mutex)
 		save_requests(save, &slot->extend_next);
 }
 
+/* Writes a mutex with all that belongs to it. */
+static void save_whole_mutex(struct table_saver *save, const struct mutex *mutex)
+{
+	const struct lock_request *request;
+
+	if (mutex_is_idle(mutex) && mutex->fence_seen == 0 && LIST_EMPTY(&mutex->cursors))
+		return;
+	save_mutex(save, mutex);
+	save_locks(save, &mutex->first_slot);
+	save_other_slots(save, mutex);
+	TAILQ_FOREACH (request, &mutex->pending->queue.requests, entry)
+		save_waiter(save, request);
+	TAILQ_FOREACH (request, &mutex->pending->onlookers, entry)
+		save_onlooker(save, request);
+	save_tasks(save, mutex);
+}
+
+/* ------------------------------------------------------------------ writing ahead */
+
+/* The lists of mutexes that have no true record yet, see mutex->ahead_list. */
+enum {
+	AHEAD_NO_LIST,
+	AHEAD_CHANGED, /* table_write_ahead() has not looked at the mutex since its last event */
+	AHEAD_BUSY,    /* the mutex is not quiet */
+	N_AHEAD_LISTS
+};
+
+/* The entries of the index that belong to one holder. */
+struct ahead_holder {
+	uint64_t name;
+	uid_t uid;
+	struct holder_backlog entries;
+	UT_hash_handle hh;
+};
+
+/* What the writer knows of an entry of the index. */
+struct ahead_note {
+	const struct mutex *mutex; /* NULL: its records are outdated */
+	struct ahead_holder *holder;
+	uint32_t mutex_at, lock_at; /* the offsets of its two records */
+	uint32_t next_outdated;
+};
+
+struct ahead {
+	struct ahead_watch watch;
+	struct table_saver save;
+	struct table_cursor cursor; /* of the first walk over all mutexes */
+	struct mutex_list lists[N_AHEAD_LISTS];
+	size_t n_listed;
+	struct backlog index;
+	struct ahead_note *notes; /* by the numbers of the entries */
+	/*
+	 * Outdated records that are not void yet. The text does not change at the event, since
+	 * another process may be reading it.
+	 */
+	uint32_t first_outdated;
+	struct ahead_holder *holders; /* uthash */
+};
+
+static struct ahead *ahead_of(const struct table *table)
+{
+	return table->ahead ? container_of(table->ahead, struct ahead, watch) : NULL;
+}
+
+/* Return: NULL: the mutex has no true record. Its number may be of an upgrade that was given up. */
+static struct ahead_note *note_of(const struct ahead *ahead, const struct mutex *mutex)
+{
+	return mutex->ahead_no <= backlog_n_added(&ahead->index) &&
+			       ahead->notes[mutex->ahead_no].mutex == mutex
+		       ? &ahead->notes[mutex->ahead_no]
+		       : NULL;
+}
+
+static void set_list(struct ahead *ahead, struct mutex *mutex, uint8_t list)
+{
+	if (mutex->ahead_list == list)
+		return;
+	if (mutex->ahead_list != AHEAD_NO_LIST) {
+		TAILQ_REMOVE(&ahead->lists[mutex->ahead_list], mutex, ahead_entry);
+		ahead->n_listed--;
+	}
+	mutex->ahead_list = list;
+	if (list != AHEAD_NO_LIST) {
+		TAILQ_INSERT_TAIL(&ahead->lists[list], mutex, ahead_entry);
+		ahead->n_listed++;
+	}
+}
+
+static void outdate(struct mutex *mutex, uint8_t list)
+{
+	struct ahead *ahead = ahead_of(mutex->table);
+	struct ahead_note *note = note_of(ahead, mutex);
+
+	set_list(ahead, mutex, list);
+	if (!note)
+		return;
+	backlog_remove(&ahead->index, mutex->ahead_no);
+	note->holder->entries.n--;
+	note->mutex = NULL;
+	note->next_outdated = ahead->first_outdated;
+	ahead->first_outdated = mutex->ahead_no;
+}
+
+static void note_changed(struct mutex *mutex)
+{
+	outdate(mutex, AHEAD_CHANGED);
+}
+
+static void note_freed(struct mutex *mutex)
+{
+	outdate(mutex, AHEAD_NO_LIST);
+}
+
+static void void_outdated(struct ahead *ahead, size_t n)
+{
+	for (; ahead->first_outdated && n > 0; n--) {
+		const struct ahead_note *note = &ahead->notes[ahead->first_outdated];
+
+		record_void(ahead->save.w, note->mutex_at);
+		record_void(ahead->save.w, note->lock_at);
+		ahead->first_outdated = note->next_outdated;
+	}
+}
+
+static struct ahead_holder *holder_of(struct ahead *ahead, const struct lock *lock)
+{
+	const uint64_t name = ahead->save.namer->holder(ahead->save.namer, lock->owner);
+	struct ahead_holder *holder;
+
+	HASH_FIND(hh, ahead->holders, &name, sizeof(name), holder);
+	if (!holder) {
+		holder = xcalloc(1, sizeof(*holder));
+		holder->name = name;
+		HASH_ADD(hh, ahead->holders, name, sizeof(name), holder);
+	}
+	holder->uid = lock->credentials.uid;
+	return holder;
+}
+
+/* Writes the mutex if it is quiet. Void records must leave room for those of table_save(). */
+static void write_mutex_ahead(struct ahead *ahead, struct mutex *mutex)
+{
+	struct record_writer *w = ahead->save.w;
+	const struct lock *lock = TAILQ_FIRST(&mutex->first_slot.locks);
+	struct ahead_note note = {.mutex = mutex, .mutex_at = (uint32_t)record_offset(w)};
+
+	if (!is_quiet(mutex, QUIET_AHEAD_US) || backlog_is_full(&ahead->index) ||
+	    note.mutex_at > RECORD_SIZE_MAX / 2 || w->failed) {
+		set_list(ahead, mutex, AHEAD_BUSY);
+		return;
+	}
+	set_list(ahead, mutex, AHEAD_NO_LIST);
+	save_mutex(&ahead->save, mutex);
+	note.lock_at = (uint32_t)record_offset(w);
+	save_lock(&ahead->save, lock);
+	if (w->failed)
+		return;
+	note.holder = holder_of(ahead, lock);
+	mutex->ahead_no = backlog_add(
+		&ahead->index, (struct span){mutex->name, strlen(mutex->name)},
+		(struct backlog_range){note.mutex_at, (uint32_t)record_offset(w) - note.mutex_at},
+		&note.holder->entries);
+	ahead->notes[mutex->ahead_no] = note;
+}
+
+uint32_t table_ahead_n_entries(const struct table *table)
+{
+	/* Most mutexes are written once or twice, and clients make new ones meanwhile. */
+	return 3 * (uint32_t)table_n_mutexes(table) + TABLE_PORTION;
+}
+
+void table_ahead_begin(struct table *table, struct record_writer *w, struct table_namer *namer,
+		       void *index, uint32_t n_entries)
+{
+	struct ahead *ahead = xcalloc(1, sizeof(*ahead));
+
+	assert(!table->ahead);
+	ahead->watch = (struct ahead_watch){.changed = note_changed, .freed = note_freed};
+	ahead->save = (struct table_saver){table, w, namer};
+	for (int i = 0; i < N_AHEAD_LISTS; i++)
+		TAILQ_INIT(&ahead->lists[i]);
+	backlog_init(&ahead->index, index, n_entries);
+	ahead->notes = xcalloc((size_t)n_entries + 1, sizeof(*ahead->notes));
+	table_cursor_open(table, &ahead->cursor);
+	table->ahead = &ahead->watch;
+}
+
+bool table_write_ahead(struct table *table)
+{
+	struct ahead *ahead = ahead_of(table);
+	struct mutex_list *changed = &ahead->lists[AHEAD_CHANGED];
+	struct mutex *mutex;
+
+	void_outdated(ahead, TABLE_PORTION);
+	for (int i = 0; i < TABLE_PORTION && (mutex = ahead->cursor.next); i++) {
+		table_cursor_move(&ahead->cursor, TAILQ_NEXT(mutex, entry));
+		if (!note_of(ahead, mutex))
+			write_mutex_ahead(ahead, mutex);
+	}
+	if (ahead->cursor.next)
+		return true;
+	for (int i = 0; i < TABLE_PORTION && (mutex = TAILQ_FIRST(changed)); i++)
+		write_mutex_ahead(ahead, mutex);
+	return ahead->first_outdated || !TAILQ_EMPTY(changed);
+}
+
+bool table_ahead_has_all(const struct table *table)
+{
+	return !table->ahead || !ahead_of(table)->cursor.next;
+}
+
+void table_ahead_rename(struct table *table, const struct holder *holder)
+{
+	const struct lock *lock;
+
+	if (table->ahead)
+		TAILQ_FOREACH (lock, &holder->owned, owned_entry)
+			note_changed(lock->mutex);
+}
+
+size_t table_n_unsaved(const struct table *table)
+{
+	return table->ahead ? ahead_of(table)->n_listed : table_n_mutexes(table);
+}
+
+void table_ahead_end(struct table *table)
+{
+	struct ahead *ahead = ahead_of(table);
+	struct ahead_holder *holder, *next;
+	struct mutex *mutex;
+
+	if (!ahead)
+		return;
+	table->ahead = NULL;
+	table_cursor_close(&ahead->cursor);
+	for (int i = AHEAD_CHANGED; i < N_AHEAD_LISTS; i++)
+		TAILQ_FOREACH (mutex, &ahead->lists[i], ahead_entry)
+			mutex->ahead_list = AHEAD_NO_LIST;
+	HASH_ITER (hh, ahead->holders, holder, next) {
+		HASH_DEL(ahead->holders, holder);
+		free(holder);
+	}
+	free(ahead->notes);
+	free(ahead);
+}
+
+/* Writes what the index lacks: the entries of each holder, and the mutexes without an entry. */
+static void save_rest(struct ahead *ahead)
+{
+	struct record_writer *w = ahead->save.w;
+	const struct ahead_holder *holder;
+	const struct mutex *mutex;
+
+	assert(!ahead->cursor.next);
+	void_outdated(ahead, SIZE_MAX);
+	for (holder = ahead->holders; holder; holder = holder->hh.next) {
+		if (holder->entries.n == 0)
+			continue;
+		record_begin(w, "indexed");
+		record_put_number(w, "holder", (int64_t)holder->name);
+		record_put_number(w, "uid", holder->uid);
+		record_put_number(w, "first", holder->entries.first);
+		record_put_number(w, "n", holder->entries.n);
+		record_end(w);
+	}
+	TAILQ_FOREACH (mutex, &ahead->lists[AHEAD_BUSY], ahead_entry)
+		save_whole_mutex(&ahead->save, mutex);
+	TAILQ_FOREACH (mutex, &ahead->lists[AHEAD_CHANGED], ahead_entry)
+		save_whole_mutex(&ahead->save, mutex);
+}
+
+/* ------------------------------------------------------------------ the whole table */
+
 void table_save(struct table *table, struct record_writer *w, struct table_namer *namer)
 {
 	struct table_saver save = {table, w, namer};
 	const struct mutex *mutex;
-	const struct lock_request *request;
 
 	assert(TAILQ_EMPTY(&table->answers));
 	table_take_over(table, SIZE_MAX);
 	table_begin_removals(table, SIZE_MAX);
 	save_table(&save);
-	TAILQ_FOREACH (mutex, &table->mutexes, entry) {
-		if (mutex_is_idle(mutex) && mutex->fence_seen == 0 && LIST_EMPTY(&mutex->cursors))
-			continue;
-		save_mutex(&save, mutex);
-		save_locks(&save, &mutex->first_slot);
-		save_other_slots(&save, mutex);
-		TAILQ_FOREACH (request, &mutex->pending->queue.requests, entry)
-			save_waiter(&save, request);
-		TAILQ_FOREACH (request, &mutex->pending->onlookers, entry)
-			save_onlooker(&save, request);
-		save_tasks(&save, mutex);
-	}
+	if (table->ahead)
+		save_rest(ahead_of(table));
+	else
+		TAILQ_FOREACH (mutex, &table->mutexes, entry)
+			save_whole_mutex(&save, mutex);
 }

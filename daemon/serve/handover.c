@@ -8,6 +8,7 @@
 #include <event2/event.h>
 #include <event2/event_struct.h>
 #include <fcntl.h>
+#include <sched.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -21,7 +22,6 @@
 
 #include "core/table_save.h"
 #include "serve/call.h"
-#include "serve/greeter.h"
 #include "serve/handover_state.h"
 #include "serve/passed.h"
 #include "serve/session_output.h"
@@ -34,6 +34,8 @@
 #define MS_US INT64_C(1000)
 /* The longest wait for open store commands. The new program repeats those that are left. */
 #define DRAIN_US (200 * MS_US)
+/* The longest wait for a good moment to stop reading requests: see is_calm(). */
+#define CALM_US (1000 * MS_US)
 
 enum {
 	TRIAL_SECONDS = 5,
@@ -49,9 +51,10 @@ static const char ready_words[] = "ready to take over: redmutexd ";
 #define RELEASE(major, minor) (1000 * (major) + (minor))
 
 enum handover_state {
-	HANDOVER_ASKED,	   /* the check starts at the end of the turn */
+	HANDOVER_ASKED,	   /* waits until the work of the previous process is done */
+	HANDOVER_WRITING,  /* quiet mutexes are written ahead */
 	HANDOVER_TRIAL,	   /* a child runs the new program, which checks the state */
-	HANDOVER_AGREED,   /* the check succeeded; waits until no BREAK is open */
+	HANDOVER_AGREED,   /* the check succeeded; mutexes that have changed are written again */
 	HANDOVER_DRAINING, /* only PING and HELLO are answered */
 };
 
@@ -59,7 +62,11 @@ struct handover {
 	struct server *server;
 	struct handover_env env;
 	enum handover_state state;
-	int64_t until_us; /* HANDOVER_DRAINING: when to stop waiting for open commands */
+	struct record_writer w;
+	struct saver *saver; /* writes to `w`; NULL: the state is not begun */
+	size_t n_portions;   /* how many more portions may be written ahead in this state */
+	/* AGREED, DRAINING: when to stop waiting for a good moment, or for open commands. */
+	int64_t until_us;
 	int64_t since_us;
 	unsigned long release; /* of the new program, once it has agreed: see RELEASE() */
 
@@ -88,58 +95,66 @@ static void fds_free(const struct handover_fds *fds)
 	free(fds->fds);
 }
 
-/* The new program uses the saved configuration if the file has become invalid since the check. */
-static void save_conf(const struct conf *conf, struct record_writer *w)
-{
-	char *text = conf_text(conf);
+/* ------------------------------------------------------------------ the state */
 
-	if (!text)
-		return;
-	record_begin(w, "conf");
-	record_put_text(w, "text", text);
-	record_end(w);
-	explicit_bzero(text, strlen(text));
-	free(text);
+static void state_end(struct handover *handover)
+{
+	saver_free(handover->saver);
+	handover->saver = NULL;
+	record_writer_deinit(&handover->w);
 }
 
-/*
- * Writes the state to a memfd.
- * @since_us: when the daemon stopped reading requests; 0: the state is only for the check
- * Return: its descriptor, or a negative errno.
- */
-static int state_open(struct server *server, struct handover_fds *fds, int64_t since_us)
+/* Begins the state anew, in a memfd. */
+static void state_begin(struct handover *handover)
 {
-	const bool rehearse = since_us == 0;
-	struct greeter *greeter =
-		rehearse ? NULL : greeter_new(server, table_n_mutexes(server->table));
-	struct record_writer w = {0};
+	state_end(handover);
+	record_use_file(&handover->w);
+	record_open(&handover->w, PACKAGE_VERSION);
+	handover->saver = saver_new(handover->server, &handover->w);
+}
+
+/* Clients may change mutexes as fast as they are written, so the portions are limited. */
+static void enter_writing(struct handover *handover, enum handover_state state)
+{
+	handover->state = state;
+	handover->n_portions = 2 * table_n_mutexes(handover->server->table) / TABLE_PORTION + 2;
+	handover->until_us = CLOCK_NEVER;
+}
+
+/* Writes a portion ahead. Return: true: the next turn has to write another one */
+static bool state_go_on(struct handover *handover)
+{
+	if (!saver_write_ahead(handover->saver))
+		return false;
+	if (!table_ahead_has_all(handover->server->table))
+		return true;
+	if (handover->n_portions == 0)
+		return false;
+	handover->n_portions--;
+	return true;
+}
+
+/* Completes the state: see saver_finish(). Return: its descriptor, borrowed; -1: logged */
+static int state_finish(struct handover *handover, int64_t since_us, struct handover_fds *fds)
+{
 	int fd;
 
-	record_use_file(&w);
-	if (greeter) {
-		w.pause = greeter_work;
-		w.arg = greeter;
-	}
-	record_open(&w, PACKAGE_VERSION);
-	record_begin(&w, "handover");
-	record_put_number(&w, "since_us", since_us);
-	record_end(&w);
-	save_conf(server->conf, &w);
-	server_save(server, &w, rehearse, fds);
-	record_close(&w);
-	fd = record_to_fd(&w);
-	record_writer_deinit(&w);
-	greeter_free(greeter);
-	return fd;
+	saver_finish(handover->saver, since_us, fds);
+	fd = record_flush(&handover->w);
+	if (fd >= 0)
+		return fd;
+	log_error("upgrade: can't write the state: %s; going on with redmutexd " PACKAGE_VERSION,
+		  strerror(-fd));
+	return -1;
 }
 
-/* Tells the next program from which descriptor to read the state. */
-static void tell_state_fd(int fd)
+/* Tells the next program a descriptor or a pid. */
+static void tell_number(const char *variable, int number)
 {
 	char text[16];
 
-	snprintf(text, sizeof(text), "%d", fd);
-	setenv(HANDOVER_VARIABLE, text, 1);
+	snprintf(text, sizeof(text), "%d", number);
+	setenv(variable, text, 1);
 }
 
 /* ------------------------------------------------------------------ the end of an attempt */
@@ -175,6 +190,7 @@ void handover_cancel(struct server *server)
 	if (!handover)
 		return;
 	trial_kill(handover);
+	state_end(handover);
 	server->handover = NULL;
 	if (handover->state == HANDOVER_DRAINING)
 		server_drain(server, false);
@@ -227,7 +243,9 @@ static void trial_exit_cb(evutil_socket_t fd, short what, void *arg)
 		log_info("upgrade: from redmutexd " PACKAGE_VERSION " to %.*s",
 			 (int)strcspn(words, "\n"), words);
 		handover->release = release_of(words);
-		handover->state = HANDOVER_AGREED;
+		if (!saver_reopen(handover->saver))
+			state_begin(handover);
+		enter_writing(handover, HANDOVER_AGREED);
 		return;
 	}
 	if (WIFSIGNALED(status))
@@ -242,7 +260,7 @@ static void trial_exit_cb(evutil_socket_t fd, short what, void *arg)
 	handover_cancel(handover->server);
 }
 
-/* The longest time for the check. A state with more mutexes takes longer to write and read. */
+/* The longest time for the check. A state with more mutexes takes longer to read. */
 static int trial_limit_s(const struct server *server)
 {
 	return TRIAL_SECONDS + (int)(table_n_mutexes(server->table) / MUTEXES_A_SECOND);
@@ -285,62 +303,99 @@ static char **trial_argv(char *const *argv)
 }
 
 /*
- * Runs in the child, while the parent serves clients. Writes the state as of the fork. Then
- * executes the new program, which inherits only two files: the state, and one for its output.
+ * The environment of the child. The parent logs its output, and only the parent notifies the
+ * service manager. Return: to be freed, but not its strings.
  */
-static void trial_exec(const struct handover *handover, char **argv, int output_fd)
+static char **trial_environment(void)
+{
+	static const char *const withheld[] = {"JOURNAL_STREAM=", "NOTIFY_SOCKET="};
+	static char state[] = HANDOVER_VARIABLE "=3";
+	size_t n = 0;
+	char **out;
+
+	_Static_assert(TRIAL_FD == 3, "the variable names the descriptor");
+	while (environ[n])
+		n++;
+	out = xcalloc(n + 2, sizeof(*out));
+	n = 0;
+	out[n++] = state;
+	for (char **variable = environ; *variable; variable++) {
+		if (strncmp(*variable, withheld[0], strlen(withheld[0])) != 0 &&
+		    strncmp(*variable, withheld[1], strlen(withheld[1])) != 0)
+			out[n++] = *variable;
+	}
+	return out;
+}
+
+struct trial_setup {
+	const char *path;
+	char **argv, **envp;
+	int state_fd, output_fd;
+};
+
+/*
+ * Runs in the child, which shares the daemon's memory, so it makes only system calls. The new
+ * program inherits two files: the state, and one for its output.
+ */
+static _Noreturn void trial_exec(const struct trial_setup *start)
 {
 	const struct rlimit output_limit = {1 << 20, 1 << 20};
-	struct sigaction action = {.sa_handler = SIG_DFL};
-	struct handover_fds fds = {0};
+	const struct sigaction action = {.sa_handler = SIG_DFL};
+	const char *why;
 	sigset_t none;
-	int state_fd;
 
 	for (int i = 1; i < NSIG; i++)
 		sigaction(i, &action, NULL);
 	setpgid(0, 0);
 	prctl(PR_SET_PDEATHSIG, SIGKILL);
-	dup2(output_fd, STDOUT_FILENO);
-	dup2(output_fd, STDERR_FILENO);
-	state_fd = state_open(handover->server, &fds, 0);
-	if (state_fd < 0) {
-		fprintf(stderr, "the state can't be written: %s\n", strerror(-state_fd));
-		_exit(EXIT_FAILURE);
-	}
-	inherit_only(&(struct handover_fds){0});
-	if (state_fd == TRIAL_FD)
-		fcntl(TRIAL_FD, F_SETFD, 0);
-	else
-		dup2(state_fd, TRIAL_FD);
-	tell_state_fd(TRIAL_FD);
-	/* The parent logs the output. Only the parent notifies the service manager. */
-	unsetenv("JOURNAL_STREAM");
-	unsetenv("NOTIFY_SOCKET");
+	dup2(start->output_fd, STDOUT_FILENO);
+	dup2(start->output_fd, STDERR_FILENO);
+	dup2(start->state_fd, TRIAL_FD);
+	fcntl(TRIAL_FD, F_SETFD, 0);
 	sigemptyset(&none);
 	sigprocmask(SIG_SETMASK, &none, NULL);
 	/* The output is kept in memory, so limit its size. The new program writes no other file. */
 	setrlimit(RLIMIT_FSIZE, &output_limit);
-	execv(handover->env.path, argv);
-	fprintf(stderr, "%s: %s\n", handover->env.path, strerror(errno));
-	_exit(127);
+	execve(start->path, start->argv, start->envp);
+	why = strerror(errno);
+	_exit(write(STDERR_FILENO, why, strlen(why)) < 0 ? EXIT_FAILURE : 127);
+}
+
+/*
+ * After fork(2), the daemon would have to copy each page that it writes to, which can stop it for
+ * seconds. posix_spawn(3) can't limit the child, or end it with the daemon.
+ */
+static pid_t trial_vfork(const struct trial_setup *start)
+{
+	const pid_t pid = vfork(); /* NOLINT(clang-analyzer-security.insecureAPI.vfork) */
+
+	if (pid == 0)
+		trial_exec(start); /* NOLINT(clang-analyzer-unix.Vfork) */
+	return pid;
 }
 
 /* Starts the child. Signals are blocked until it has reset its handlers. Return: its pid, or -1. */
-static pid_t trial_fork(const struct handover *handover, int output_fd)
+static pid_t trial_spawn(const struct handover *handover, int state_fd, int output_fd)
 {
-	char **argv = trial_argv(handover->env.argv);
+	const struct trial_setup start = {
+		.path = handover->env.path,
+		.argv = trial_argv(handover->env.argv),
+		.envp = trial_environment(),
+		.state_fd = state_fd,
+		.output_fd = output_fd,
+	};
 	sigset_t all, before;
 	pid_t pid;
 	int error;
 
+	handover_close_on_exec();
 	sigfillset(&all);
 	sigprocmask(SIG_SETMASK, &all, &before);
-	pid = fork();
-	if (pid == 0)
-		trial_exec(handover, argv, output_fd);
+	pid = trial_vfork(&start);
 	error = errno;
 	sigprocmask(SIG_SETMASK, &before, NULL);
-	free(argv);
+	free(start.argv);
+	free(start.envp);
 	errno = error;
 	return pid;
 }
@@ -360,9 +415,16 @@ static void trial_watch(struct handover *handover)
 
 static bool trial_start(struct handover *handover)
 {
-	const int output_fd = memfd_create("redmutexd_trial", MFD_CLOEXEC);
-	const pid_t pid = output_fd < 0 ? -1 : trial_fork(handover, output_fd);
+	struct handover_fds fds = {0};
+	const int state_fd = state_finish(handover, 0, &fds);
+	int output_fd;
+	pid_t pid;
 
+	fds_free(&fds);
+	if (state_fd < 0)
+		return false;
+	output_fd = memfd_create("redmutexd_trial", MFD_CLOEXEC);
+	pid = output_fd < 0 ? -1 : trial_spawn(handover, state_fd, output_fd);
 	if (pid > 0) {
 		handover->pidfd = (int)syscall(SYS_pidfd_open, pid, 0);
 		if (handover->pidfd >= 0) {
@@ -379,6 +441,82 @@ static bool trial_start(struct handover *handover)
 	if (output_fd >= 0)
 		close(output_fd);
 	return false;
+}
+
+/* ------------------------------------------------------------------ the sweeper */
+/*
+ * execve(2) frees the memory and the epoll set of the old program, which takes 70 ms with 200,000
+ * locks and 10,000 clients. The sweeper is a child that shares both, and ends right after the
+ * execve(2). So the kernel frees them in that child, while the new program starts.
+ */
+
+/* The environment variable that tells the new program the pid of the sweeper. */
+#define SWEEPER_VARIABLE "REDMUTEXD_HANDOVER_SWEEPER"
+
+/* With fewer mutexes and clients than this, a sweeper saves nothing. */
+enum { SWEEPER_OBJECTS_MIN = 5000 };
+
+struct sweeper {
+	pid_t pid;   /* 0: there is none */
+	int pipe[2]; /* the sweeper ends when the daemon's end is closed */
+};
+
+/* Runs in the child, which shares the daemon's memory, so it makes only system calls. */
+static int sweeper_main(void *arg)
+{
+	const struct sweeper *sweeper = arg;
+	char byte;
+
+	close(sweeper->pipe[1]);
+	return (int)read(sweeper->pipe[0], &byte, 1);
+}
+
+/* The upgrade also works without a sweeper, so failure is no error. */
+static void sweeper_start(struct sweeper *sweeper)
+{
+	static _Alignas(16) char stack[64 << 10];
+	pid_t pid;
+
+	if (pipe2(sweeper->pipe, O_CLOEXEC) < 0)
+		return;
+	pid = clone(sweeper_main, stack + sizeof(stack), CLONE_VM | SIGCHLD, sweeper);
+	close(sweeper->pipe[0]);
+	if (pid < 0) {
+		close(sweeper->pipe[1]);
+		return;
+	}
+	sweeper->pid = pid;
+	tell_number(SWEEPER_VARIABLE, pid);
+}
+
+/* Ends the sweeper after a failed execve(2). */
+static void sweeper_stop(const struct sweeper *sweeper)
+{
+	if (!sweeper->pid)
+		return;
+	unsetenv(SWEEPER_VARIABLE);
+	close(sweeper->pipe[1]);
+	waitpid(sweeper->pid, NULL, 0);
+}
+
+static void sweeper_exit_cb(evutil_socket_t fd, short what, void *arg)
+{
+	(void)what;
+	waitpid((pid_t)(intptr_t)arg, NULL, WNOHANG);
+	close(fd);
+}
+
+/* In the new program: collects the sweeper when it has ended. */
+static void sweeper_collect(struct server *server)
+{
+	const char *text = getenv(SWEEPER_VARIABLE);
+	const pid_t pid = text ? atoi(text) : 0;
+	const int pidfd = pid > 0 ? (int)syscall(SYS_pidfd_open, pid, 0) : -1;
+
+	unsetenv(SWEEPER_VARIABLE);
+	if (pidfd >= 0)
+		event_base_once(server->base, pidfd, EV_READ, sweeper_exit_cb,
+				(void *)(intptr_t)pid, NULL);
 }
 
 /* ------------------------------------------------------------------ its execution */
@@ -401,6 +539,17 @@ static void end_waits(struct server *server)
 	}
 }
 
+static bool has_list(const struct server *server)
+{
+	const struct session *session;
+
+	TAILQ_FOREACH (session, &server->sessions, entry) {
+		if (!TAILQ_EMPTY(&session->listings))
+			return true;
+	}
+	return false;
+}
+
 /*
  * Executes the new program. Returns only on failure, and then the old program can go on. Signals
  * stay blocked meanwhile, so the program that goes on receives them.
@@ -408,25 +557,32 @@ static void end_waits(struct server *server)
 static void execute(struct handover *handover)
 {
 	struct handover_fds fds = {0};
-	int state_fd = state_open(handover->server, &fds, handover->since_us), error;
+	struct server *server = handover->server;
+	struct sweeper sweeper = {0};
+	int state_fd, error;
 
+	/* A LIST goes on where it is, so it needs the records in the order of the mutexes. */
+	if (has_list(server))
+		state_begin(handover);
+	state_fd = state_finish(handover, handover->since_us, &fds);
 	if (state_fd < 0) {
-		log_error("upgrade: can't write the state: %s; going on with "
-			  "redmutexd " PACKAGE_VERSION,
-			  strerror(-state_fd));
 		fds_free(&fds);
 		return;
 	}
 	if (handover->env.leaving)
 		handover->env.leaving(handover->env.arg, true);
+	/* Earlier releases would not collect it. */
+	if (handover->release >= RELEASE(0, 4) &&
+	    table_n_mutexes(server->table) + server->n_sessions >= SWEEPER_OBJECTS_MIN)
+		sweeper_start(&sweeper);
 	inherit_only(&fds);
 	fcntl(state_fd, F_SETFD, 0);
-	tell_state_fd(state_fd);
+	tell_number(HANDOVER_VARIABLE, state_fd);
 	execv(handover->env.path, handover->env.argv);
 	error = errno;
+	sweeper_stop(&sweeper);
 	unsetenv(HANDOVER_VARIABLE);
 	handover_close_on_exec();
-	close(state_fd);
 	fds_free(&fds);
 	if (handover->env.leaving)
 		handover->env.leaving(handover->env.arg, false);
@@ -454,29 +610,50 @@ void handover_start(struct server *server, const struct handover_env *env)
 	log_debug("upgrade: trying %s", env->path);
 }
 
+/*
+ * Would the pause be short if it began now? Not in the middle of many comparisons, whose answers
+ * the daemon waits for, and not during a LIST. After CALM_US any moment is good enough.
+ */
+static bool is_calm(struct handover *handover, unsigned n_commands)
+{
+	struct server *server = handover->server;
+	const int64_t now_us = server_now_us(server);
+
+	handover->until_us = min_us(handover->until_us, now_us + CALM_US);
+	return now_us >= handover->until_us ||
+	       (n_commands <= TABLE_PORTION && table_next_us(server->table) > now_us &&
+		!has_list(server));
+}
+
 bool handover_step(struct server *server, bool has_more)
 {
 	struct handover *handover = server->handover;
-	unsigned n_breaks, n_commands;
+	unsigned n_breaks;
+	const unsigned n_commands = table_n_commands(server->table, &n_breaks);
 
-	if (handover->state != HANDOVER_TRIAL && has_more)
+	if (handover->state == HANDOVER_TRIAL)
+		return false;
+	if (handover->state == HANDOVER_ASKED) {
+		/* The comparisons after an upgrade would outdate the records at once. */
+		if (has_more || server_now_us(server) < table_recovered_us(server->table))
+			return has_more;
+		state_begin(handover);
+		enter_writing(handover, HANDOVER_WRITING);
+	}
+	if ((handover->state != HANDOVER_DRAINING && state_go_on(handover)) || has_more)
 		return true;
-	/*
-	 * After an upgrade, all locks are compared with their stores. That writes to most pages,
-	 * which is slow after a fork. So fork for the check only when all locks are compared.
-	 */
-	if (handover->state == HANDOVER_ASKED &&
-	    server_now_us(server) < table_recovered_us(server->table))
+	if (handover->state == HANDOVER_WRITING) {
+		if (!trial_start(handover))
+			handover_cancel(server);
 		return false;
-	if (handover->state == HANDOVER_ASKED && !trial_start(handover))
-		handover_cancel(server);
-	if (handover != server->handover || handover->state == HANDOVER_TRIAL)
-		return false;
-
-	n_commands = table_n_commands(server->table, &n_breaks);
+	}
 	if (handover->state == HANDOVER_AGREED) {
 		/* Wait for a BREAK: repeated by the new program, it could break another lock. */
-		if (n_breaks > 0)
+		if (n_breaks > 0) {
+			handover->until_us = CLOCK_NEVER;
+			return false;
+		}
+		if (!is_calm(handover, n_commands))
 			return false;
 		handover->state = HANDOVER_DRAINING;
 		handover->since_us = server_now_us(server);
@@ -498,9 +675,8 @@ int64_t handover_due_us(const struct server *server)
 {
 	const struct handover *handover = server->handover;
 
-	if (handover->state == HANDOVER_ASKED)
-		return table_recovered_us(server->table);
-	return handover->state == HANDOVER_DRAINING ? handover->until_us : CLOCK_NEVER;
+	return handover->state == HANDOVER_ASKED ? table_recovered_us(server->table)
+						 : handover->until_us;
 }
 
 /* ------------------------------------------------------------------ in the new program */
@@ -533,7 +709,7 @@ int handover_check(const struct server_env *env, struct conf *conf, int fd)
 }
 
 /*
- * Finds the first record of that type. Searches only the records before the first `store`.
+ * Finds the first record of that type. Searches only the head, up to the first `store`.
  * Return: the mapped state, to which the record points, for records_unmap(); NULL: none.
  */
 static char *find_record(int fd, const char *type, struct record_reader *reader,
@@ -542,6 +718,7 @@ static char *find_record(int fd, const char *type, struct record_reader *reader,
 	char *data = records_map(fd, len);
 
 	if (data && record_reader_begin(reader, data, *len)) {
+		records_find_head(data, *len, reader);
 		while (record_next(reader, record) && !record_is(record, "store")) {
 			if (record_is(record, type))
 				return data;
@@ -606,6 +783,7 @@ bool handover_finish(struct server *server, int fd)
 		log_error("upgrade: can't go on with the state of the previous program: %s", why);
 		return false;
 	}
+	sweeper_collect(server);
 	log_pause(server, fd);
 	close(fd);
 	return true;

@@ -4,10 +4,12 @@
 /*
  * Replaces the running program by a new one. No lock, waiter or connection is lost (promise 8).
  *
- * The daemon first runs the new program as a child, with --handover-check and a copy of the state.
- * If the child reports in time that it can read the state, the daemon stops reading requests, and
- * waits a moment for open store commands. Then it executes the new program in place: in the same
- * process, with the same descriptors, and with the state as records in a memfd.
+ * While it serves clients, the daemon writes the records of quiet mutexes to a memfd. It completes
+ * this state, and runs the new program on it as a child, with --handover-check. If the child
+ * reports in time that it can read the state, the daemon writes the mutexes again that have
+ * changed. Then it stops reading requests, waits a moment for open store commands, completes the
+ * state anew, and executes the new program in place: in the same process, with the same
+ * descriptors.
  */
 #include <stdbool.h>
 #include <stdint.h>

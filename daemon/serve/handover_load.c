@@ -53,7 +53,8 @@ struct load {
 	int n_refs; /* one for server_load(), and one for the table until all mutexes are loaded */
 	char *data; /* a mapped file */
 	size_t len;
-	struct greeter *greeter; /* answers PING and HELLO until all is loaded; NULL: not needed */
+	struct table_ahead ahead; /* its index is a mapped file, or NULL */
+	struct greeter *greeter;  /* answers PING and HELLO until all is loaded; NULL: not needed */
 	unsigned n_steps;
 	struct server *server;
 	const struct record *record;
@@ -612,6 +613,7 @@ static void load_unref(struct load *load)
 	free(load->sessions.things);
 	free(load->calls.things);
 	records_unmap(load->data, load->len);
+	records_unmap(load->ahead.index, load->ahead.index_size);
 	free(load);
 	heap_settle();
 }
@@ -640,53 +642,106 @@ static bool has_list(const struct load *load)
 }
 
 /*
- * The saved state has three parts: stores, then mutexes, then everything else. The record `layout`
- * tells where they begin. Releases up to 0.3.0 do not write it. Then each reader gets the whole
+ * Readers for the parts of the state: see handover_state.h. Release 0.3.0 writes nothing ahead, and
+ * has the offsets in a record `layout`. Earlier releases tell none. Then each reader gets the whole
  * state, and skips the records of the other parts.
  */
 struct layout {
-	struct record_reader stores, table, rest;
+	struct record_reader head, table, rest;
+	const char *ahead; /* the first record after the header */
+	int index_fd;	   /* -1: none */
 };
 
-static struct layout find_layout(const struct load *load, struct record_reader all)
+/* Return: the line at the offset in this field, if it is between `from` and `to`; or NULL. */
+static const char *find_part(const char *data, const struct record *record, const char *key,
+			     const char *from, const char *to)
 {
-	struct layout layout = {all, all, all};
+	const int64_t at = from ? record_number_within(record, key, from - data, to - data, 0) : 0;
+
+	return at > 0 && data[at - 1] == '\n' ? data + at : NULL;
+}
+
+static struct layout find_layout(const char *data, size_t len, struct record_reader all)
+{
+	struct layout layout = {all, all, all, all.at, -1};
 	struct record_reader tail = all;
 	struct record record;
-	const char *newline = load->data + load->len;
-	int64_t table_at, rest_at;
+	const char *newline = data + len, *at, *head, *table, *rest;
 
-	/* Go to the last line but one, which is the record `layout`. */
+	/* Go to the last line but one. */
 	for (int i = 0; i < 3 && newline; i++)
-		newline = memrchr(load->data, '\n', (size_t)(newline - load->data));
-	tail.at = newline ? newline + 1 : tail.at;
-	if (!record_next(&tail, &record) || !record_is(&record, "layout"))
+		newline = memrchr(data, '\n', (size_t)(newline - data));
+	at = tail.at = newline ? newline + 1 : tail.at;
+	if (!record_next(&tail, &record))
 		return layout;
-	table_at = record_number_within(&record, "table_at", 1, (int64_t)load->len, 0);
-	rest_at = record_number_within(&record, "rest_at", table_at, (int64_t)load->len, 0);
-	if (table_at == 0 || rest_at == 0 || load->data[table_at - 1] != '\n' ||
-	    load->data[rest_at - 1] != '\n')
+	if (record_is(&record, "parts") && record_number(&record, "at") == at - data)
+		head = find_part(data, &record, "head_at", all.at, at);
+	else
+		head = record_is(&record, "layout") ? all.at : NULL;
+	table = find_part(data, &record, "table_at", head, at);
+	rest = find_part(data, &record, "rest_at", table, at);
+	if (!rest)
 		return layout;
-	layout.stores.end = layout.table.at = load->data + table_at;
-	layout.table.end = layout.rest.at = load->data + rest_at;
+	layout.head.at = head;
+	layout.head.end = layout.table.at = table;
+	layout.table.end = layout.rest.at = rest;
+	layout.index_fd =
+		(int)record_number_within(&record, "index_fd", STDERR_FILENO + 1, INT32_MAX, -1);
 	return layout;
 }
 
-static bool load_all(struct load *load, struct record_reader reader)
+void records_find_head(const char *data, size_t len, struct record_reader *reader)
 {
-	const struct layout layout = find_layout(load, reader);
-	struct session *session;
+	*reader = find_layout(data, len, *reader).head;
+}
 
-	if (!load_parts(load, layout.rest, session_parts) ||
-	    !load_parts(load, layout.stores, store_parts) ||
-	    !load_parts(load, layout.rest, section_parts))
-		return false;
+/* Maps the index, if there is one, and closes its file. */
+static void map_index(struct load *load, int fd)
+{
+	struct stat status;
+	void *index;
+
+	if (fd < 0 || load->rehearse || fstat(fd, &status) < 0)
+		return;
+	index = mmap(NULL, (size_t)status.st_size, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+	close(fd);
+	if (index != MAP_FAILED)
+		load->ahead = (struct table_ahead){
+			{load->data, load->len}, index, (size_t)status.st_size};
+}
+
+static bool load_mutexes(struct load *load, const struct layout *layout)
+{
+	struct table *table = load->server->table;
+	struct record_reader reader = layout->table;
+
 	if (!load->rehearse && !has_list(load)) {
 		load->finder.release = release;
 		load->finder.fail = fail;
 		load->n_refs++;
+		if (table_can_index(&load->ahead))
+			return table_load_indexed(table, &load->ahead, reader, &load->finder,
+						  load->why, load->size);
 	}
-	if (!table_load(load->server->table, layout.table, &load->finder, load->why, load->size) ||
+	if (layout->ahead != layout->head.at)
+		reader.at = layout->ahead;
+	return table_load(table, reader, &load->finder, load->why, load->size);
+}
+
+static bool load_all(struct load *load, struct record_reader reader)
+{
+	const struct layout layout = find_layout(load->data, load->len, reader);
+	struct session *session;
+
+	map_index(load, layout.index_fd);
+	if (!load->rehearse) {
+		const char *from = table_can_index(&load->ahead) ? layout.head.at : layout.ahead;
+
+		load->greeter = greeter_new(load->server, (size_t)(reader.end - from) / MUTEX_SIZE);
+	}
+	if (!load_parts(load, layout.rest, session_parts) ||
+	    !load_parts(load, layout.head, store_parts) ||
+	    !load_parts(load, layout.rest, section_parts) || !load_mutexes(load, &layout) ||
 	    !load_parts(load, layout.rest, last_parts) || !check_calls(load))
 		return false;
 	if (!load->server->listener)
@@ -729,8 +784,6 @@ bool server_load(struct server *server, int fd, bool rehearse, char *why, size_t
 		free(load);
 		return false;
 	}
-	if (!rehearse)
-		load->greeter = greeter_new(server, load->len / MUTEX_SIZE);
 	handover_close_on_exec();
 	heap_expect(HEAP_A_BYTE * load->len);
 	/*

@@ -2,7 +2,8 @@
 /*
  * Saves the state of a server as records. Stores, sections, owners, sessions and calls have
  * numbers, from 1 on in the order of their records, by which other records refer to them. The calls
- * of a session follow the session, and the content of a store follows the store.
+ * of a session follow the session, and the content of a store follows the store. Sessions and
+ * sections keep their numbers from the first record that is written ahead.
  */
 #include "config.h"
 
@@ -10,13 +11,16 @@
 
 #include <errno.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "core/backlog.h"
 #include "core/fault.h"
 #include "core/table_save.h"
 #include "serve/answer.h"
 #include "serve/call.h"
+#include "serve/greeter.h"
 #include "serve/journal.h"
 #include "serve/kept.h"
 #include "serve/list.h"
@@ -30,15 +34,23 @@
 /* Unread output of at least this many bytes goes to a separate file, not into the record. */
 enum { OUTPUT_FILED = 1025 };
 
-struct save {
+struct saver {
 	struct table_namer namer;
 	struct server *server;
 	struct record_writer *w;
 	struct handover_fds *fds;
 	bool rehearse;
-	/* Sections that have a number. Some are not configured any more, but still in use. */
-	const struct section **sections;
+	/* References to the sections that have a number. Some are not configured any more. */
+	struct section **sections;
 	size_t n_sections;
+	uint64_t last_session; /* the highest number of a session */
+	/* The index of the records that are written ahead, in a mapped file. NULL: there is none */
+	void *index;
+	size_t index_size;
+	int index_fd;
+	/* The text before saver_finish(). */
+	size_t head_at;
+	uint64_t n_ahead_records;
 };
 
 static void keep_fd(void *arg, int fd)
@@ -54,10 +66,15 @@ static void keep_fd(void *arg, int fd)
 
 static uint64_t name_holder(struct table_namer *namer, const struct holder *holder)
 {
-	(void)namer;
+	struct saver *save = container_of(namer, struct saver, namer);
+	struct session *session;
+
 	switch (holder->kind) {
 	case HOLDER_CONNECTION:
-		return 2 * container_of(holder, const struct session, holder)->save_id;
+		session = container_of(holder, struct session, holder);
+		if (session->save_id == 0 && session->state != SESSION_DEAD)
+			session->save_id = ++save->last_session;
+		return 2 * session->save_id;
 	case HOLDER_PID:
 		return 2 * container_of(holder, const struct owner, holder)->save_id + 1;
 	case HOLDER_NOBODY:
@@ -77,19 +94,19 @@ static uint64_t name_request(struct table_namer *namer, const struct lock_reques
 
 static uint64_t name_section(struct table_namer *namer, const struct section *section)
 {
-	struct save *save = container_of(namer, struct save, namer);
+	struct saver *save = container_of(namer, struct saver, namer);
 	struct section_access *mine = section->access;
 
 	if (mine->save_id == 0) {
 		save->sections =
 			xrealloc(save->sections, save->n_sections + 1, sizeof(*save->sections));
-		save->sections[save->n_sections++] = section;
+		save->sections[save->n_sections++] = section_ref((struct section *)section);
 		mine->save_id = save->n_sections;
 	}
 	return mine->save_id;
 }
 
-static void save_store(struct save *save, struct server_store *store, uint64_t id)
+static void save_store(struct saver *save, struct server_store *store, uint64_t id)
 {
 	struct record_writer *w = save->w;
 
@@ -104,7 +121,7 @@ static void save_store(struct save *save, struct server_store *store, uint64_t i
 		record_put_rows(w, store_settings_rows, &store->before);
 		record_end(w);
 	}
-	if (store->store->class->save)
+	if (store->store->class->save && !save->rehearse)
 		store->store->class->save(store->store, w);
 }
 
@@ -120,7 +137,7 @@ static void put_ids(struct record_writer *w, const char *key, const struct conf_
 }
 
 /* Saves all settings: the configuration of the next program may lack this section. */
-static void save_section(struct save *save, const struct section *section)
+static void save_section(struct saver *save, const struct section *section)
 {
 	struct record_writer *w = save->w;
 	const struct section_access *mine = section->access;
@@ -138,13 +155,10 @@ static void save_section(struct save *save, const struct section *section)
 	record_end(w);
 }
 
-static void save_sections(struct save *save)
+static void save_sections(struct saver *save)
 {
 	for (size_t i = 0; i < save->n_sections; i++)
 		save_section(save, save->sections[i]);
-	for (size_t i = 0; i < save->n_sections; i++)
-		((struct section_access *)save->sections[i]->access)->save_id = 0;
-	free(save->sections);
 }
 
 /* Numbers the watched processes. Call it before table_save(), which writes these numbers. */
@@ -157,7 +171,7 @@ static void name_owners(const struct server *server)
 		owner->save_id = ++id;
 }
 
-static void save_owners(struct save *save)
+static void save_owners(struct saver *save)
 {
 	struct record_writer *w = save->w;
 	struct owner *owner, *next;
@@ -184,7 +198,7 @@ static bool call_travels(const struct call *call, bool rehearse)
 	return call->open || (call->verb == VERB_RELEASE && call->session->quit);
 }
 
-static void save_call(struct save *save, struct call *call)
+static void save_call(struct saver *save, struct call *call)
 {
 	struct record_writer *w = save->w;
 
@@ -222,7 +236,7 @@ static int64_t file_output(struct handover_fds *fds, const struct buffer *out)
 	return at;
 }
 
-static void save_output(struct save *save, const struct session *session)
+static void save_output(struct saver *save, const struct session *session)
 {
 	const struct buffer *out = &session->out;
 	struct record_writer *w = save->w;
@@ -244,7 +258,7 @@ static void save_output(struct save *save, const struct session *session)
 	record_put_number(w, "out_len", (int64_t)out->len);
 }
 
-static void save_session(struct save *save, struct session *session, uint64_t id)
+static void save_session(struct saver *save, struct session *session, uint64_t id)
 {
 	struct record_writer *w = save->w;
 	struct call *call;
@@ -270,32 +284,52 @@ static void save_session(struct save *save, struct session *session, uint64_t id
 	}
 }
 
-/* Will another record refer to the session? */
-static bool is_named(const struct session *session)
+/*
+ * Sorts the open sessions by their numbers, which must have no gaps. A gap, which a closed session
+ * has left, goes to a session without a number, or with one that is too high.
+ */
+static void sort_sessions(struct saver *save)
 {
-	return session->holder.n_owned > 0 || session->holder.n_acquired > 0 ||
-	       !TAILQ_EMPTY(&session->calls);
+	struct server *server = save->server;
+	const size_t n = server->n_sessions;
+	struct session **sorted = xcalloc(n + 1, sizeof(*sorted)), *session;
+	size_t gap = 1;
+
+	TAILQ_FOREACH (session, &server->sessions, entry) {
+		if (session->save_id > n) {
+			table_ahead_rename(server->table, &session->holder);
+			session->save_id = 0;
+		}
+		sorted[session->save_id] = session;
+	}
+	TAILQ_FOREACH (session, &server->sessions, entry) {
+		if (session->save_id != 0)
+			continue;
+		while (sorted[gap])
+			gap++;
+		session->save_id = gap;
+		sorted[gap] = session;
+	}
+	TAILQ_INIT(&server->sessions);
+	for (size_t i = 1; i <= n; i++)
+		TAILQ_INSERT_TAIL(&server->sessions, sorted[i], entry);
+	save->last_session = n;
+	free(sorted);
 }
 
-/*
- * Numbers the open sessions and their calls. Writes only to sessions to which other records refer:
- * clients wait meanwhile, and after a fork the first write to each page is slow.
- */
-static void name_sessions(struct server *server, bool rehearse)
+/* Numbers the open sessions and their calls. */
+static void name_sessions(struct saver *save)
 {
-	uint64_t session_id = 0, call_id = 0;
+	uint64_t call_id = 0;
 	struct session *session;
 	struct call *call;
 
-	TAILQ_FOREACH (session, &server->sessions, entry) {
-		session_id++;
-		if (!is_named(session))
-			continue;
-		session->save_id = session_id;
+	sort_sessions(save);
+	TAILQ_FOREACH (session, &save->server->sessions, entry) {
 		TAILQ_FOREACH (call, &session->calls, entry)
-			call->save_id = call_travels(call, rehearse) ? ++call_id : 0;
+			call->save_id = call_travels(call, save->rehearse) ? ++call_id : 0;
 	}
-	TAILQ_FOREACH (session, &server->dead, entry) {
+	TAILQ_FOREACH (session, &save->server->dead, entry) {
 		session->save_id = 0;
 		TAILQ_FOREACH (call, &session->calls, entry)
 			call->save_id = 0;
@@ -312,7 +346,7 @@ static void save_count(struct record_writer *w, const char *type, const char *wo
 	record_end(w);
 }
 
-static void save_counters(struct save *save)
+static void save_counters(struct saver *save)
 {
 	struct record_writer *w = save->w;
 	const struct server_stats *stats = &save->server->stats;
@@ -326,54 +360,177 @@ static void save_counters(struct save *save)
 		save_count(w, "errors", proto_error_word((enum proto_error)i), stats->errors[i]);
 }
 
-void server_save(struct server *server, struct record_writer *w, bool rehearse,
-		 struct handover_fds *fds)
+/* The new program uses the saved configuration if the file has become invalid since the check. */
+static void save_conf(const struct conf *conf, struct record_writer *w)
 {
-	struct save save = {
-		.namer = {.holder = name_holder, .request = name_request, .section = name_section},
-		.server = server,
-		.w = w,
-		.fds = fds,
-		.rehearse = rehearse,
-	};
+	char *text = conf_text(conf);
+
+	if (!text)
+		return;
+	record_begin(w, "conf");
+	record_put_text(w, "text", text);
+	record_end(w);
+	explicit_bzero(text, strlen(text));
+	free(text);
+}
+
+/* find_record() of the new program stops at the first store. These records precede it. */
+static void save_head(struct saver *save, int64_t since_us)
+{
+	const struct journal_file *journal = save->server->env.journal;
+	struct record_writer *w = save->w;
+
+	record_begin(w, "handover");
+	record_put_number(w, "since_us", since_us);
+	record_end(w);
+	save_conf(save->server->conf, w);
+	if (!journal)
+		return;
+	record_begin(w, "journal");
+	record_put_number(w, "fd", journal->fd);
+	record_put_text(w, "path", journal->path);
+	record_end(w);
+	keep_fd(save->fds, journal->fd);
+}
+
+/* Not of the type `layout`: release 0.3.0 would then skip the records that were written ahead. */
+static void save_parts(struct saver *save, size_t table_at, size_t rest_at)
+{
+	struct record_writer *w = save->w;
+	const size_t at = record_offset(w);
+
+	record_begin(w, "parts");
+	record_put_number(w, "at", (int64_t)at);
+	record_put_number(w, "head_at", (int64_t)save->head_at);
+	record_put_number(w, "table_at", (int64_t)table_at);
+	record_put_number(w, "rest_at", (int64_t)rest_at);
+	if (save->index && !save->rehearse) {
+		record_put_number(w, "index_fd", save->index_fd);
+		keep_fd(save->fds, save->index_fd);
+	}
+	record_end(w);
+}
+
+/* About the number of mutexes, or keys of stores in this process, that are left to be written. */
+static size_t n_unsaved(const struct server *server)
+{
+	const struct server_store *store;
+
+	LIST_FOREACH (store, &server->stores, entry) {
+		if (store->store->class->save)
+			return table_n_mutexes(server->table);
+	}
+	return table_n_unsaved(server->table);
+}
+
+void saver_finish(struct saver *save, int64_t since_us, struct handover_fds *fds)
+{
+	struct server *server = save->server;
+	struct record_writer *w = save->w;
+	struct greeter *greeter;
 	struct server_store *store;
 	struct session *session;
-	uint64_t id = 0, table_at, rest_at;
+	size_t table_at, rest_at;
+	uint64_t id = 0;
 
-	/* find_record() of the new program stops at the first store. This record precedes it. */
-	if (server->env.journal) {
-		record_begin(w, "journal");
-		record_put_number(w, "fd", server->env.journal->fd);
-		record_put_text(w, "path", server->env.journal->path);
-		record_end(w);
-		keep_fd(fds, server->env.journal->fd);
-	}
-	LIST_FOREACH (store, &server->stores, entry)
-		save_store(&save, store, ++id);
+	save->fds = fds;
+	save->rehearse = since_us == 0;
+	save->head_at = record_offset(w);
+	save->n_ahead_records = w->n_records;
 	name_owners(server);
-	name_sessions(server, rehearse);
-	table_at = w->n_filed + w->len;
-	table_save(server->table, w, &save.namer);
+	name_sessions(save);
+	greeter = save->rehearse ? NULL : greeter_new(server, n_unsaved(server));
+	w->pause = greeter ? greeter_work : NULL;
+	w->arg = greeter;
 
-	rest_at = w->n_filed + w->len;
-	save_sections(&save);
-	save_counters(&save);
+	save_head(save, since_us);
+	LIST_FOREACH (store, &server->stores, entry)
+		save_store(save, store, ++id);
+	table_at = record_offset(w);
+	table_save(server->table, w, &save->namer);
+
+	rest_at = record_offset(w);
+	save_sections(save);
+	save_counters(save);
 	record_begin(w, "listener");
 	listener_save(server->listener, w, keep_fd, fds);
 	record_end(w);
 	record_begin(w, "metrics");
 	metrics_save(server->metrics, w, keep_fd, fds);
 	record_end(w);
-	save_owners(&save);
+	save_owners(save);
 	accounts_save(&server->accounts, w);
 	/* The greeter may accept clients during this loop, which then saves them, too. */
 	id = 0;
 	TAILQ_FOREACH (session, &server->sessions, entry)
-		save_session(&save, session, ++id);
+		save_session(save, session, ++id);
 	w->pause = NULL; /* a client that is accepted from now on would not be saved */
+	greeter_free(greeter);
+	save_parts(save, table_at, rest_at);
+	record_close(w);
+}
 
-	record_begin(w, "layout");
-	record_put_number(w, "table_at", (int64_t)table_at);
-	record_put_number(w, "rest_at", (int64_t)rest_at);
-	record_end(w);
+bool saver_reopen(struct saver *save)
+{
+	return record_rewind(save->w, save->head_at, save->n_ahead_records);
+}
+
+/* Return: false: there is no memory for the index, so nothing is written ahead. */
+static bool begin_ahead(struct saver *save)
+{
+	struct table *table = save->server->table;
+	const uint32_t n_entries = table_ahead_n_entries(table);
+	const size_t size = backlog_bytes(n_entries);
+	const int fd = memfd_create("redmutexd_index", MFD_CLOEXEC);
+	void *index = fd < 0 || ftruncate(fd, (off_t)size) < 0
+			      ? MAP_FAILED
+			      : mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+
+	if (index == MAP_FAILED) {
+		if (fd >= 0)
+			close(fd);
+		return false;
+	}
+	save->index = index;
+	save->index_size = size;
+	save->index_fd = fd;
+	table_ahead_begin(table, save->w, &save->namer, index, n_entries);
+	return true;
+}
+
+bool saver_write_ahead(struct saver *save)
+{
+	return (save->index || begin_ahead(save)) && table_write_ahead(save->server->table);
+}
+
+struct saver *saver_new(struct server *server, struct record_writer *w)
+{
+	struct saver *save = xcalloc(1, sizeof(*save));
+	struct session *session;
+
+	*save = (struct saver){
+		.namer = {.holder = name_holder, .request = name_request, .section = name_section},
+		.server = server,
+		.w = w,
+	};
+	TAILQ_FOREACH (session, &server->sessions, entry)
+		session->save_id = 0;
+	return save;
+}
+
+void saver_free(struct saver *save)
+{
+	if (!save)
+		return;
+	table_ahead_end(save->server->table);
+	if (save->index) {
+		munmap(save->index, save->index_size);
+		close(save->index_fd);
+	}
+	for (size_t i = 0; i < save->n_sections; i++) {
+		((struct section_access *)save->sections[i]->access)->save_id = 0;
+		section_unref(save->sections[i]);
+	}
+	free(save->sections);
+	free(save);
 }

@@ -6,7 +6,9 @@
 #include <stddef.h>
 #include <stdint.h>
 
+struct record_reader;
 struct record_writer;
+struct saver;
 struct server;
 
 /* The descriptors that the next program inherits. The records contain their numbers. */
@@ -24,15 +26,35 @@ char *records_map(int fd, size_t *len);
 void records_unmap(char *data, size_t len); /* accepts NULL */
 
 /*
- * server_save - write the state
- * @rehearse: only for a check of the new program, in a child: leaves out unread output, and touches
- * no socket
+ * The state has these parts, whose offsets are in its last record but one:
+ *
+ *	ahead	quiet mutexes, written while clients were served; there is an index of them
+ *	head	the records `handover`, `conf` and `journal`; then the stores
+ *	table	the other mutexes
+ *	rest	sections, counters, sockets and clients
+ */
+
+/* Begins the state of a server. @w: has only the header; borrowed until saver_free() */
+struct saver *saver_new(struct server *server, struct record_writer *w);
+void saver_free(struct saver *saver); /* accepts NULL */
+/* Writes a portion of the quiet mutexes, or of those that have changed. Return: more are left */
+bool saver_write_ahead(struct saver *saver);
+
+/*
+ * saver_finish - write the rest of the state, and its end
+ * @since_us: when the daemon stopped reading requests. 0: the state is only for a check of the new
+ * program: it lacks unread output and the content of stores, and no socket is touched
  * @fds: out, initially empty: the descriptors that the next program needs
  *
- * Call it at the end of a turn, when all answers of the core have been delivered.
+ * Call it at the end of a turn, when all answers of the core have been delivered. If
+ * saver_write_ahead() was called, table_ahead_has_all() has to be true.
  */
-void server_save(struct server *server, struct record_writer *w, bool rehearse,
-		 struct handover_fds *fds);
+void saver_finish(struct saver *saver, int64_t since_us, struct handover_fds *fds);
+/* Undoes saver_finish(), so that the state can go on. Return: false: the state is useless now */
+bool saver_reopen(struct saver *saver);
+
+/* Moves a reader from the header to the head of the state, if the state tells where that is. */
+void records_find_head(const char *data, size_t len, struct record_reader *reader);
 
 /*
  * server_load - load the state

@@ -195,7 +195,7 @@ void record_use_file(struct record_writer *w)
 	w->failed = !w->has_file;
 }
 
-int record_to_fd(struct record_writer *w)
+int record_flush(struct record_writer *w)
 {
 	int error;
 
@@ -204,10 +204,32 @@ int record_to_fd(struct record_writer *w)
 	if (w->failed)
 		return -ENOMEM;
 	error = write_out(w);
-	if (error)
-		return error;
-	w->has_file = false;
-	return w->fd;
+	return error ? error : w->fd;
+}
+
+void record_void(struct record_writer *w, size_t offset)
+{
+	if (w->failed)
+		return;
+	if (offset >= w->n_filed)
+		w->data[offset - w->n_filed] = '_';
+	else
+		w->failed = pwrite(w->fd, "_", 1, (off_t)offset) != 1;
+}
+
+bool record_rewind(struct record_writer *w, size_t offset, uint64_t n_records)
+{
+	if (w->has_file && lseek(w->fd, 0, SEEK_END) != (off_t)w->n_filed)
+		w->failed = true;
+	if (!w->failed && offset < w->n_filed) {
+		w->failed = ftruncate(w->fd, (off_t)offset) < 0 || lseek(w->fd, 0, SEEK_END) < 0;
+		w->n_filed = offset;
+	}
+	if (w->failed)
+		return false;
+	w->len = offset - w->n_filed;
+	w->n_records = n_records;
+	return true;
 }
 
 /* ------------------------------------------------------------------ reading */

@@ -89,8 +89,21 @@ void record_end(struct record_writer *w);
  * twice. Call it before anything is written.
  */
 void record_use_file(struct record_writer *w);
-/* Return: an unnamed file with the whole text, closed on exec; or a negative errno. */
-int record_to_fd(struct record_writer *w);
+/* Return: the unnamed file with the whole text so far, borrowed; or a negative errno. */
+int record_flush(struct record_writer *w);
+
+/* The offset of the next record in the text. */
+static inline size_t record_offset(const struct record_writer *w)
+{
+	return w->n_filed + w->len;
+}
+/* Makes all readers skip the record at this offset: its type begins with `_` from now on. */
+void record_void(struct record_writer *w, size_t offset);
+/*
+ * Cuts off the text behind its first n_records, which end at this offset. Return: false: another
+ * process has changed the file, or the file can't be cut. The writer has failed then.
+ */
+bool record_rewind(struct record_writer *w, size_t offset, uint64_t n_records);
 
 /* ------------------------------------------------------------------ reading */
 struct record {

@@ -274,6 +274,174 @@ START_TEST(what_makes_no_sense_is_told)
 	}
 END_TEST
 
+/* ------------------------------------------------------------------ written ahead */
+
+enum { N_ENTRIES = 2 };
+
+static size_t rest_at;
+
+static void write_ahead_holding(int64_t ttl_ms)
+{
+	upgrade_begin();
+	world_hold_ttl(call_of(0), client_of(0), ttl_ms, true);
+	memset(memory, 0, sizeof(memory));
+	upgrade_save_ahead(&w, memory, N_ENTRIES);
+}
+
+static void end_process(void)
+{
+	rest_at = upgrade_save_rest(&w);
+	upgrade_end_process();
+	table = world_table("key");
+}
+
+static bool load_indexed(void)
+{
+	return upgrade_load_indexed(
+		&(struct table_ahead){{w.data, w.len}, memory, backlog_bytes(N_ENTRIES)}, rest_at);
+}
+
+static void replace_indexed(void)
+{
+	end_process();
+	ck_assert_msg(load_indexed(), "%s", upgrade_fault);
+}
+
+static bool is_written_ahead(void)
+{
+	return upgrade_find(&w, "\nmutex ") < w.data + rest_at;
+}
+
+/* A comparison with the store is an event like any other. */
+static void compare(void)
+{
+	world_pass_ms(10000);
+	world_reply(STORE_CHECK, STORE_OK);
+}
+
+START_TEST(a_quiet_lock_is_not_touched_at_the_switch)
+	{
+		write_ahead_holding(60000);
+		ck_assert_uint_eq(table_n_unsaved(table), 0);
+		replace_indexed();
+		ck_assert(is_written_ahead());
+		ck_assert_uint_eq(client_of(0)->holder.n_owned, 0);
+		ck_assert_int_eq(world_charged[CHARGE_LOCK], 1);
+		if (_i) {
+			ck_assert(is_held());
+		} else {
+			table_drop_holder(table, &client_of(0)->holder);
+			world_reply(STORE_RELEASE, STORE_OK);
+		}
+		end();
+	}
+END_TEST
+
+START_TEST(a_lock_that_was_released_since_is_gone_with_or_without_the_index)
+	{
+		write_ahead_holding(60000);
+		world_release_ok(call_of(0)->string);
+		ck_assert_ptr_nonnull(upgrade_find(&w, "\nlock ")); /* the trial may be reading */
+		end_process();
+		if (_i)
+			ck_assert(load_indexed());
+		else
+			upgrade_load_later(w.data, w.len);
+		ck_assert_ptr_null(mutex_lock(world_mutex()));
+		ck_assert_int_eq(world_charged[CHARGE_LOCK], 0);
+		end();
+	}
+END_TEST
+
+START_TEST(a_waiter_that_came_since_is_kept)
+	{
+		write_ahead_holding(60000);
+		world_acquire(call_of(1), client_of(1), 5000);
+		ck_assert(!table_write_ahead(table));
+		end_process();
+		call_of(1)->done = false; /* the old table has answered it when it was abandoned */
+		ck_assert(load_indexed());
+		ck_assert(!is_written_ahead());
+		ck_assert_uint_eq(mutex_n_waiters(world_mutex()), 1);
+		ck_assert(is_held());
+		request_cancel(&call_of(1)->request);
+		end();
+	}
+END_TEST
+
+START_TEST(a_changed_lock_is_written_again_until_the_index_is_full)
+	{
+		write_ahead_holding(600000);
+		for (int i = 0; i <= _i; i++) {
+			compare();
+			ck_assert_uint_eq(table_n_unsaved(table), 1);
+			ck_assert(!table_write_ahead(table));
+		}
+		replace_indexed();
+		ck_assert(is_written_ahead() == (_i + 1 < N_ENTRIES));
+		ck_assert(is_held());
+		ck_assert_int_eq(world_charged[CHARGE_LOCK], 1);
+		end();
+	}
+END_TEST
+
+START_TEST(a_lock_that_may_end_soon_after_the_switch_is_not_written_ahead)
+	{
+		write_ahead_holding(19000);
+		replace_indexed();
+		ck_assert(!is_written_ahead());
+		ck_assert(is_held());
+		end();
+	}
+END_TEST
+
+START_TEST(the_locks_of_a_holder_that_gets_another_number_are_written_again)
+	{
+		write_ahead_holding(60000);
+		table_ahead_rename(table, &client_of(0)->holder);
+		replace_indexed();
+		ck_assert(!is_written_ahead());
+		ck_assert(is_held());
+		end();
+	}
+END_TEST
+
+START_TEST(an_upgrade_that_was_given_up_leaves_nothing_to_the_next)
+	{
+		write_ahead_holding(600000);
+		if (_i)
+			compare();
+		table_ahead_end(table);
+		record_writer_deinit(&w);
+		memset(memory, 0, sizeof(memory));
+		upgrade_save_ahead(&w, memory, N_ENTRIES);
+		replace_indexed();
+		ck_assert(is_written_ahead());
+		ck_assert(is_held());
+		end();
+	}
+END_TEST
+
+START_TEST(an_index_that_does_not_fit_the_records_is_told)
+	{
+		write_ahead_holding(60000);
+		end_process();
+		if (_i) {
+			memcpy(upgrade_find(&w, "holder=100"), "holder=999", strlen("holder=999"));
+			ck_assert(!load_indexed());
+			ck_assert_str_eq(upgrade_fault, "the holder of indexed locks is not known");
+		} else {
+			upgrade_find(&w, "\nmutex ")[1] = '_';
+			ck_assert(load_indexed());
+			table_take_over(table, 1);
+			ck_assert_str_eq(upgrade_fault, "the index does not fit the records");
+			world_charged[CHARGE_LOCK] = 0; /* the daemon ends here */
+		}
+		upgrade_end();
+		record_writer_deinit(&w);
+	}
+END_TEST
+
 static Suite *suite(void)
 {
 	Suite *suite = suite_create("core/backlog");
@@ -296,6 +464,18 @@ static Suite *suite(void)
 	tcase_add_test(tcase, what_ends_soon_does_not_wait);
 	tcase_add_test(tcase, what_is_waited_for_does_not_wait);
 	tcase_add_test(tcase, what_makes_no_sense_is_told);
+	suite_add_tcase(suite, tcase);
+
+	tcase = tcase_create("ahead");
+	tcase_add_loop_test(tcase, a_quiet_lock_is_not_touched_at_the_switch, 0, 2);
+	tcase_add_loop_test(tcase, a_lock_that_was_released_since_is_gone_with_or_without_the_index,
+			    0, 2);
+	tcase_add_test(tcase, a_waiter_that_came_since_is_kept);
+	tcase_add_loop_test(tcase, a_changed_lock_is_written_again_until_the_index_is_full, 0, 2);
+	tcase_add_test(tcase, a_lock_that_may_end_soon_after_the_switch_is_not_written_ahead);
+	tcase_add_test(tcase, the_locks_of_a_holder_that_gets_another_number_are_written_again);
+	tcase_add_loop_test(tcase, an_upgrade_that_was_given_up_leaves_nothing_to_the_next, 0, 2);
+	tcase_add_loop_test(tcase, an_index_that_does_not_fit_the_records_is_told, 0, 2);
 	suite_add_tcase(suite, tcase);
 	return suite;
 }

@@ -7,7 +7,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "core/table_save.h"
 #include "util/alloc.h"
 
 /* The clients and requests of one process. An upgrade copies them for the next. */
@@ -87,6 +86,25 @@ void upgrade_save(struct record_writer *w)
 	record_open(w, "test");
 	table_save(table, w, &namer);
 	record_close(w);
+}
+
+void upgrade_save_ahead(struct record_writer *w, void *index, uint32_t n_entries)
+{
+	*w = (struct record_writer){0};
+	record_open(w, "test");
+	table_ahead_begin(table, w, &namer, index, n_entries);
+	while (table_write_ahead(table))
+		;
+}
+
+size_t upgrade_save_rest(struct record_writer *w)
+{
+	const size_t rest_at = record_offset(w);
+
+	table_save(table, w, &namer);
+	record_close(w);
+	table_ahead_end(table);
+	return rest_at;
 }
 
 char *upgrade_find(const struct record_writer *w, const char *text)
@@ -171,10 +189,24 @@ static void note_pause(struct table_finder *unused)
 	upgrade_n_pauses++;
 }
 
+static struct table_finder patient = {find_holder,  find_request, find_section,
+				      note_release, note_fault,	  note_pause};
+
+bool upgrade_load_indexed(const struct table_ahead *ahead, size_t rest_at)
+{
+	struct record_reader reader;
+
+	upgrade_n_released = upgrade_n_pauses = 0;
+	*upgrade_fault = '\0';
+	ck_assert(table_can_index(ahead));
+	ck_assert(record_reader_init(&reader, ahead->text.at, ahead->text.len));
+	reader.at = ahead->text.at + rest_at;
+	return table_load_indexed(table, ahead, reader, &patient, upgrade_fault,
+				  sizeof(upgrade_fault));
+}
+
 void upgrade_load_later(const char *data, size_t len)
 {
-	static struct table_finder patient = {find_holder,  find_request, find_section,
-					      note_release, note_fault,	  note_pause};
 	struct record_reader reader;
 	char why[160] = "";
 

@@ -5,6 +5,7 @@
  * Upgrades in the simulated time of core_world.h: the table is saved and freed, and a new table
  * loads the records. Clients and requests get new addresses, so tests refer to them by number.
  */
+#include "core/table_save.h"
 #include "core_world.h"
 #include "util/record.h"
 
@@ -27,6 +28,10 @@ void upgrade_to(const char *key);
 
 /* The single steps of an upgrade. The caller frees the writer. */
 void upgrade_save(struct record_writer *w);
+/* Begins the records, and writes all that can be written ahead. upgrade_save_rest() ends them. */
+void upgrade_save_ahead(struct record_writer *w, void *index, uint32_t n_entries);
+/* Return: the offset of the first record that was not written ahead */
+size_t upgrade_save_rest(struct record_writer *w);
 /* Finds text in the saved records, which do not end with a NUL. Return: NULL: not found */
 char *upgrade_find(const struct record_writer *w, const char *text);
 /* Ends the old process as execve(2) does: clients get no answers. Frees the table. */
@@ -37,6 +42,8 @@ bool upgrade_load(const char *data, size_t len, char *why, size_t size);
  * stay valid until upgrade_n_released is 1.
  */
 void upgrade_load_later(const char *data, size_t len);
+/* The same with an index. @rest_at: from upgrade_save_rest() */
+bool upgrade_load_indexed(const struct table_ahead *ahead, size_t rest_at);
 /* How often the core called release() and pause() of struct table_finder. */
 extern unsigned upgrade_n_released;
 extern unsigned upgrade_n_pauses;

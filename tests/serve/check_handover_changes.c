@@ -285,6 +285,18 @@ START_TEST(a_release_without_wait_takes_over_all_but_the_waits)
 	}
 END_TEST
 
+/* Release 0.3.0 reads only the mutexes at the offsets that a record `layout` has, without a word.
+ */
+START_TEST(no_record_hides_mutexes_from_release_0_3_0)
+	{
+		free(acquire(c, "a"));
+		put_script("#!/bin/sh\n"
+			   "cut -d ' ' -f 1 /proc/self/fd/$REDMUTEXD_HANDOVER_FD |\n"
+			   "grep -x -e mutex -e store -e layout | uniq | xargs echo types:\n");
+		upgrade_fails("it says: types: mutex store mutex\n");
+	}
+END_TEST
+
 /* Variables that name installations of the releases 0.2.0 and 0.3.0. */
 static const char *const releases[] = {"REDMUTEX_0_2", "REDMUTEX_0_3"};
 
@@ -334,6 +346,145 @@ START_TEST(locks_and_waiters_go_to_an_earlier_release_and_come_back)
 	}
 END_TEST
 
+/* Starts an upgrade to this program. Return: the trial waits until this pipe is closed */
+static FILE *hold_trial(const char *next)
+{
+	char *fifo, *script;
+	FILE *gate;
+
+	ck_assert_int_gt(asprintf(&fifo, "%s/gate", dir), 0);
+	ck_assert_int_eq(mkfifo(fifo, 0600), 0);
+	ck_assert_int_gt(asprintf(&script,
+				  "#!/bin/sh\n"
+				  "case \"$*\" in *handover-check*) cat %s ;; esac\n"
+				  "exec %s \"$@\"\n",
+				  fifo, next),
+			 0);
+	put_script(script);
+	kill(daemon_->pid, SIGUSR2);
+	gate = fopen(fifo, "we");
+	ck_assert_ptr_nonnull(gate);
+	unlink(fifo);
+	free(script);
+	free(fifo);
+	return gate;
+}
+
+enum { HOLDERS = 6, EACH = 50, ALL = HOLDERS * EACH };
+
+/* Asserts that the holder has its locks, and that they end with its connection, and no others. */
+static void expect_locks_end_with(struct client **holders, char **locks, int holder)
+{
+	for (int i = holder * EACH; i < ALL; i++) {
+		if (!locks[i])
+			continue;
+		say(holders[i / EACH], "EXTEND fam-%d %s", i, locks[i]);
+		expect(holders[i / EACH], "OK ttl=*");
+	}
+	client_close(holders[holder]);
+	for (int i = holder * EACH; i < (holder + 1) * EACH; i++) {
+		if (locks[i])
+			free(acquire(c, "fam-%d wait=forever", i));
+		free(locks[i]);
+	}
+}
+
+/* The next program is one of `releases`, or this one; or this one after a failed attempt. */
+START_TEST(what_changes_during_the_trial_is_not_lost)
+	{
+		struct client *holders[HOLDERS];
+		char *locks[ALL], *next, *taken;
+		FILE *gate;
+
+		if (_i < 2)
+			ck_assert_int_gt(asprintf(&next, "%s/sbin/redmutexd", getenv(releases[_i])),
+					 0);
+		else
+			next = tested_program();
+		for (int i = 0; i < ALL; i++) {
+			if (i % EACH == 0)
+				holders[i / EACH] = client_connect(daemon_);
+			locks[i] = acquire(holders[i / EACH], "fam-%d ttl=600000", i);
+		}
+		if (_i == 3) {
+			fclose(hold_trial("false"));
+			await_log_count("can't take over", 1);
+		}
+		gate = hold_trial(next);
+		/* Half of the holders leave, so the last one needs another number. */
+		for (int i = 0; i < 3 * EACH; i++) {
+			if (i % EACH == 0)
+				client_close(holders[i / EACH]);
+			free(locks[i]);
+		}
+		taken = acquire(d, "fam-%d wait=forever ttl=600000", 3 * EACH - 1);
+		say(holders[3], "RELEASE fam-%d %s", 3 * EACH, locks[3 * EACH]);
+		expect(holders[3], "OK");
+		free(locks[3 * EACH]);
+		locks[3 * EACH] = NULL;
+		say(holders[4], "EXTEND fam-%d %s ttl=50000", 4 * EACH, locks[4 * EACH]);
+		expect(holders[4], "OK ttl=*");
+		fclose(gate);
+		await_log_count(pause_text, 1);
+
+		say(holders[4], "EXTEND fam-%d %s", 4 * EACH, locks[4 * EACH]);
+		ck_assert_int_le(atoi(hear(holders[4]) + strlen("OK ttl=")), 50000);
+		free(acquire(c, "fam-0"));
+		free(acquire(c, "fam-%d", 3 * EACH));
+		for (int holder = 3; holder < HOLDERS; holder++)
+			expect_locks_end_with(holders, locks, holder);
+		say(d, "EXTEND fam-%d %s", 3 * EACH - 1, taken);
+		expect(d, "OK ttl=*");
+		free(taken);
+		free(next);
+	}
+END_TEST
+
+static bool has_child(pid_t pid)
+{
+	char command[128];
+
+	snprintf(command, sizeof(command), "grep -qs '^PPid:.%d$' /proc/[0-9]*/status", (int)pid);
+	return system(command) == 0;
+}
+
+/* A child frees the memory of a large daemon. The execution fails at first. */
+START_TEST(an_upgrade_of_a_large_daemon_leaves_no_process_behind)
+	{
+		enum { CLIENTS = 10, EACH_CLIENT = 600 };
+		struct client *clients[CLIENTS];
+		char *real = tested_program(), *lock = acquire(c, "a");
+		FILE *gate;
+
+		for (int i = 0; i < CLIENTS; i++) {
+			clients[i] = client_connect(daemon_);
+			for (int k = 0; k < EACH_CLIENT; k++)
+				say(clients[i], "@%d ACQUIRE fam-%d-%d", k, i, k);
+			for (int k = 0; k < EACH_CLIENT; k++)
+				expect(clients[i], "@* OK *");
+		}
+		gate = hold_trial(real);
+		ck_assert_int_eq(chmod(program, 0), 0);
+		fclose(gate);
+		await_log_count("can't execute", 1);
+		ck_assert(!has_child(daemon_->pid));
+		copy_program();
+		upgrade();
+		while (has_child(daemon_->pid))
+			poll(NULL, 0, 10);
+		say(c, "RELEASE a %s", lock);
+		expect(c, "OK");
+		for (int i = 0; i < CLIENTS; i++) {
+			say(c, "ACQUIRE fam-%d-%d", i, i);
+			expect(c, "ERR already_locked*");
+			client_close(clients[i]);
+			free(acquire(c, "fam-%d-%d wait=forever", i, EACH_CLIENT - 1));
+		}
+		free(lock);
+		free(real);
+	}
+END_TEST
+
 int main(void)
 {
 	Suite *suite = suite_create("serve handover changes");
@@ -355,11 +506,16 @@ int main(void)
 	tcase_add_test(tcase, a_configuration_that_is_spoilt_in_the_last_moment_costs_nothing);
 	tcase_add_test(tcase, what_another_release_has_added_is_ignored);
 	tcase_add_test(tcase, a_release_without_wait_takes_over_all_but_the_waits);
-	for (int i = 0; i < 2; i++)
-		if (getenv(releases[i]))
-			tcase_add_loop_test(
-				tcase, locks_and_waiters_go_to_an_earlier_release_and_come_back, i,
-				i + 1);
+	tcase_add_test(tcase, no_record_hides_mutexes_from_release_0_3_0);
+	tcase_add_test(tcase, an_upgrade_of_a_large_daemon_leaves_no_process_behind);
+	tcase_add_loop_test(tcase, what_changes_during_the_trial_is_not_lost, 2, 4);
+	for (int i = 0; i < 2; i++) {
+		if (!getenv(releases[i]))
+			continue;
+		tcase_add_loop_test(tcase, locks_and_waiters_go_to_an_earlier_release_and_come_back,
+				    i, i + 1);
+		tcase_add_loop_test(tcase, what_changes_during_the_trial_is_not_lost, i, i + 1);
+	}
 	suite_add_tcase(suite, tcase);
 	return suite_run(suite);
 }

@@ -64,8 +64,11 @@ static struct entropy entropy = {.fill = fill};
 static struct server *new_server(void)
 {
 	static const char text[] = "[mutex a]\nurl = local:\nkey = a\n";
-	const struct server_env env = {
-		.clock = &clock_, .entropy = &entropy, .open_store = store_open, .listen_fd = -1, .user_fd = -1};
+	const struct server_env env = {.clock = &clock_,
+				       .entropy = &entropy,
+				       .open_store = store_open,
+				       .listen_fd = -1,
+				       .user_fd = -1};
 	const int fd = memfd_create("conf", MFD_CLOEXEC);
 	struct conf *conf;
 	char path[32];
@@ -103,6 +106,7 @@ START_TEST(what_release_0_1_0_saved_of_clients_comes_back)
 		const char *srcdir = getenv("srcdir");
 		struct record_reader before, after;
 		struct handover_fds fds = {0};
+		struct saver *saver;
 		struct record_writer w = {0};
 		struct record record, again;
 		char path[512], why[256], *data;
@@ -121,8 +125,9 @@ START_TEST(what_release_0_1_0_saved_of_clients_comes_back)
 		close(fd);
 		server->metrics = metrics_open(server);
 		record_open(&w, "test");
-		server_save(server, &w, true, &fds);
-		record_close(&w);
+		saver = saver_new(server, &w);
+		saver_finish(saver, 0, &fds);
+		saver_free(saver);
 		ck_assert(record_reader_init(&before, data, len));
 		ck_assert(record_reader_init(&after, w.data, w.len));
 		for (; record_next_of(&before, types, &record); n++) {

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "core/adopt.h"
+#include "core/table_save.h"
 #include "nodes.h"
 #include "util/alloc.h"
 
@@ -303,6 +304,8 @@ void daemon_turn(struct daemon *daemon)
 	}
 	oracle_leases(daemon, true);
 	daemon->has_more = table_go_on(daemon->table);
+	if (daemon->upgrade)
+		table_write_ahead(daemon->table);
 	if (daemon->has_more)
 		event_set(world, &daemon->turn, world->now_us + 100);
 
@@ -586,6 +589,7 @@ void daemon_forget(struct daemon *daemon)
 	daemon->up = false;
 	event_cancel(world, &daemon->turn);
 	event_cancel(world, &daemon->wake);
+	daemon_give_up_upgrade(daemon);
 	/* Like the end of a daemon, but clients get no answers. */
 	table_abandon(daemon->table);
 	daemon_abandon_store(daemon);

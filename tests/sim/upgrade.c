@@ -7,12 +7,13 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/backlog.h"
 #include "core/table_save.h"
 #include "nodes.h"
 #include "util/alloc.h"
 #include "util/record.h"
 
-enum { MAX_SECTIONS = 1024, NAME_OF_NOBODY = 1 };
+enum { MAX_SECTIONS = 1024, NAME_OF_NOBODY = 1, INDEX_ENTRIES = 500 };
 
 /* Maps objects of the old process to those of the new one. */
 struct names {
@@ -20,10 +21,17 @@ struct names {
 	struct table_finder finder;
 	struct daemon *daemon;
 	TAILQ_HEAD(, sim_request) requests; /* open requests, for the new table */
-	const struct section *old[MAX_SECTIONS];
+	struct section *old[MAX_SECTIONS];  /* referenced until the process ends */
 	struct section *sections[MAX_SECTIONS];
 	unsigned n_sections;
 	bool released; /* the core has loaded everything */
+};
+
+struct upgrade {
+	struct names names;
+	struct record_writer w;
+	void *index;	/* NULL: nothing is written ahead */
+	size_t rest_at; /* the offset of the first record that was not written ahead */
 };
 
 /* ------------------------------------------------------------------ names */
@@ -101,7 +109,7 @@ static uint64_t name_section(struct table_namer *namer, const struct section *se
 	copy->family = section->family;
 	copy->settings = section->settings;
 	copy->free = section_free;
-	names->old[i] = section;
+	names->old[i] = section_ref((struct section *)section);
 	names->sections[i] = section_ref(copy);
 	names->n_sections++;
 	return i + 1;
@@ -167,9 +175,26 @@ static void find_locks(struct daemon *daemon)
 	}
 }
 
-static void take_over(struct daemon *daemon, struct names *names, const struct record_writer *w)
+/* An earlier release has no use for the index, and reads all records. */
+static bool load_table(struct daemon *daemon, struct upgrade *upgrade, char *why, size_t size)
 {
+	const struct record_writer *w = &upgrade->w;
+	const struct table_ahead ahead = {
+		{w->data, w->len}, upgrade->index, backlog_bytes(INDEX_ENTRIES)};
+	struct table_finder *finder = &upgrade->names.finder;
 	struct record_reader reader;
+
+	if (!record_reader_init(&reader, w->data, w->len))
+		return false;
+	if (!table_can_index(&ahead) || chance(daemon->world, 2000))
+		return table_load(daemon->table, reader, finder, why, size);
+	reader.at = w->data + upgrade->rest_at;
+	return table_load_indexed(daemon->table, &ahead, reader, finder, why, size);
+}
+
+static void take_over(struct daemon *daemon, struct upgrade *upgrade)
+{
+	struct names *names = &upgrade->names;
 	struct sim_request *request;
 	char why[160] = "";
 
@@ -179,8 +204,7 @@ static void take_over(struct daemon *daemon, struct names *names, const struct r
 		if (request->of_nobody)
 			request->request.owner = table_nobody(daemon->table);
 	}
-	if (!record_reader_init(&reader, w->data, w->len) ||
-	    !table_load(daemon->table, reader, &names->finder, why, sizeof(why)))
+	if (!load_table(daemon, upgrade, why, sizeof(why)))
 		world_fail(daemon->world, "d%d: can't go on: %s", daemon->index, why);
 	while ((request = TAILQ_FIRST(&names->requests))) {
 		TAILQ_REMOVE(&names->requests, request, entry);
@@ -206,19 +230,91 @@ static void take_over_rest(struct daemon *daemon, struct names *names)
 		;
 	if (!names->released)
 		world_fail(world, "d%d: still needs what was there before it", daemon->index);
+}
+
+static struct upgrade *upgrade_new(struct daemon *daemon)
+{
+	struct upgrade *upgrade = xcalloc(1, sizeof(*upgrade));
+	struct names *names = &upgrade->names;
+
+	names->namer = (struct table_namer){name_holder, name_request, name_section};
+	names->finder = (struct table_finder){find_holder, find_request, find_section,
+					      release,	   refuse,	 NULL};
+	names->daemon = daemon;
+	TAILQ_INIT(&names->requests);
+	record_open(&upgrade->w, "sim");
+	return upgrade;
+}
+
+static void unref_old_sections(const struct names *names)
+{
 	for (unsigned i = 0; i < names->n_sections; i++)
-		section_unref(names->sections[i]);
+		section_unref(names->old[i]);
+}
+
+static void upgrade_free(struct upgrade *upgrade)
+{
+	for (unsigned i = 0; i < upgrade->names.n_sections; i++)
+		section_unref(upgrade->names.sections[i]);
+	record_writer_deinit(&upgrade->w);
+	free(upgrade->index);
+	free(upgrade);
+}
+
+void daemon_give_up_upgrade(struct daemon *daemon)
+{
+	if (!daemon->upgrade)
+		return;
+	table_ahead_end(daemon->table);
+	unref_old_sections(&daemon->upgrade->names);
+	upgrade_free(daemon->upgrade);
+	daemon->upgrade = NULL;
+}
+
+/* From now on, each turn of the daemon writes a portion of the records for its next upgrade. */
+static void begin_ahead(struct daemon *daemon)
+{
+	struct upgrade *upgrade = daemon->upgrade = upgrade_new(daemon);
+
+	upgrade->index = xcalloc(1, backlog_bytes(INDEX_ENTRIES));
+	table_ahead_begin(daemon->table, &upgrade->w, &upgrade->names.namer, upgrade->index,
+			  INDEX_ENTRIES);
+}
+
+/* Asserts that each record that was written ahead, and is not void, would be the same now. */
+static void check_ahead(struct daemon *daemon, struct upgrade *upgrade)
+{
+	const char *const end = upgrade->w.data + upgrade->rest_at;
+	struct record_writer now = {0};
+
+	record_open(&now, "sim");
+	table_save(daemon->table, &now, &upgrade->names.namer);
+	for (const char *line = upgrade->w.data, *next; line < end; line = next) {
+		next = (const char *)memchr(line, '\n', (size_t)(end - line)) + 1;
+		if (*line != '_' && !memmem(now.data, now.len, line, (size_t)(next - line)))
+			world_fail(daemon->world, "d%d: a record is outdated: %.*s", daemon->index,
+				   (int)(next - line), line);
+	}
+	record_writer_deinit(&now);
+}
+
+static void save_table(struct daemon *daemon, struct upgrade *upgrade)
+{
+	while (!table_ahead_has_all(daemon->table))
+		table_write_ahead(daemon->table);
+	upgrade->rest_at = record_offset(&upgrade->w);
+	table_save(daemon->table, &upgrade->w, &upgrade->names.namer);
+	record_close(&upgrade->w);
+	table_ahead_end(daemon->table);
+	if (upgrade->index)
+		check_ahead(daemon, upgrade);
+	unref_old_sections(&upgrade->names);
 }
 
 void daemon_upgrade(struct daemon *daemon)
 {
 	struct world *world = daemon->world;
-	struct record_writer w = {0};
-	struct names names = {
-		.namer = {name_holder, name_request, name_section},
-		.finder = {find_holder, find_request, find_section, release, refuse, NULL},
-		.daemon = daemon,
-	};
+	struct upgrade *upgrade;
 	struct sim_request *request;
 	unsigned n_breaks;
 
@@ -228,18 +324,21 @@ void daemon_upgrade(struct daemon *daemon)
 	if (n_breaks > 0 || !TAILQ_EMPTY(&daemon->inbox))
 		return;
 	TRACE(world, "d%d: is replaced", daemon->index);
-	TAILQ_INIT(&names.requests);
-	record_open(&w, "sim");
-	table_save(daemon->table, &w, &names.namer);
-	record_close(&w);
+	if (!daemon->upgrade && chance(world, 5000))
+		begin_ahead(daemon);
+	upgrade = daemon->upgrade ? daemon->upgrade : upgrade_new(daemon);
+	daemon->upgrade = NULL;
+	save_table(daemon, upgrade);
 	TAILQ_FOREACH (request, &daemon->requests, entry)
-		request_again(&names, request);
+		request_again(&upgrade->names, request);
 	daemon_forget(daemon);
 	daemon_open(daemon);
 	daemon->upgraded_us = world->now_us;
-	take_over(daemon, &names, &w);
-	take_over_rest(daemon, &names);
-	record_writer_deinit(&w);
+	take_over(daemon, upgrade);
+	take_over_rest(daemon, &upgrade->names);
+	upgrade_free(upgrade);
+	if (chance(world, 8000))
+		begin_ahead(daemon);
 	for (int i = 0; i < N_KEYS; i++)
 		oracle_cause(daemon, i);
 	daemon_turn(daemon);

@@ -328,11 +328,12 @@ struct daemon {
 	struct event quorum_wake;
 	int64_t base_us, ppm;
 	int64_t busy_until_us;
-	int64_t resumed_us;  /* when it last started, or continued after a freeze */
-	int64_t upgraded_us; /* when it was last upgraded */
-	int64_t trouble_us;  /* when its way to the store was last disturbed */
-	unsigned n_born;     /* number of processes so far */
-	struct strings dead; /* locks whose loss this process has reported */
+	int64_t resumed_us;	 /* when it last started, or continued after a freeze */
+	int64_t upgraded_us;	 /* when it was last upgraded */
+	struct upgrade *upgrade; /* the next upgrade, which writes ahead; NULL: none is begun */
+	int64_t trouble_us;	 /* when its way to the store was last disturbed */
+	unsigned n_born;	 /* number of processes so far */
+	struct strings dead;	 /* locks whose loss this process has reported */
 	TAILQ_HEAD(, event) inbox;
 	struct event turn, wake, life;
 	int64_t wake_local_us; /* the time for which `wake` is set */
@@ -541,6 +542,8 @@ bool daemon_idle(struct daemon *daemon);
 /* ------------------------------------------------------------------ upgrade.c */
 /* Upgrades the daemon, unless a BREAK is open. */
 void daemon_upgrade(struct daemon *daemon);
+/* Drops the upgrade that writes ahead, if there is one. */
+void daemon_give_up_upgrade(struct daemon *daemon);
 
 /* ------------------------------------------------------------------ client.c */
 struct client *client_new(struct daemon *daemon);

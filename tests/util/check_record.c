@@ -132,14 +132,42 @@ START_TEST(a_file_without_a_name_has_it_all)
 		write_many(&filed);
 		ck_assert_uint_lt(filed.len, w.len / 2);
 		ck_assert_uint_gt(n_pauses, 0);
-		fd = record_to_fd(&filed);
+		fd = record_flush(&filed);
 		ck_assert_int_ge(fd, 0);
 		data = calloc(1, w.len + 1);
 		ck_assert_int_eq(pread(fd, data, w.len + 1, 0), w.len);
 		ck_assert_mem_eq(data, w.data, w.len);
 		free(data);
-		close(fd);
 		record_writer_deinit(&filed);
+		record_writer_deinit(&w);
+	}
+END_TEST
+
+/* The text is in memory (0), or in the file (1). */
+START_TEST(a_record_can_be_made_void_and_the_end_be_written_anew)
+	{
+		static const char expected[] = "_ne\ntwo\nfour\nend records=3\n";
+		struct record_writer w = {0};
+		char data[64] = "";
+
+		record_use_file(&w);
+		for (int i = 0; i < 3; i++) {
+			record_begin(&w, (const char *[]){"one", "two", "three"}[i]);
+			record_end(&w);
+		}
+		if (_i)
+			record_flush(&w);
+		ck_assert(record_rewind(&w, strlen("one\ntwo\n"), 2));
+		record_void(&w, 0);
+		record_begin(&w, "four");
+		record_end(&w);
+		record_close(&w);
+		ck_assert_int_eq(pread(record_flush(&w), data, sizeof(data), 0), strlen(expected));
+		ck_assert_str_eq(data, expected);
+		/* Another process changes the file. */
+		ck_assert_int_eq(ftruncate(w.fd, 3), 0);
+		ck_assert(!record_rewind(&w, 0, 0));
+		ck_assert_int_lt(record_flush(&w), 0);
 		record_writer_deinit(&w);
 	}
 END_TEST
@@ -337,6 +365,7 @@ static Suite *suite(void)
 	tcase_add_test(tcase, what_is_written_is_what_is_read);
 	tcase_add_test(tcase, numbers_keep_within_their_limits);
 	tcase_add_test(tcase, a_file_without_a_name_has_it_all);
+	tcase_add_loop_test(tcase, a_record_can_be_made_void_and_the_end_be_written_anew, 0, 2);
 	tcase_add_loop_test(tcase, what_is_malformed_is_refused, 0,
 			    sizeof(malformed) / sizeof(*malformed));
 	tcase_add_test(tcase, a_record_has_so_many_fields_and_no_more);
