@@ -97,11 +97,12 @@ class Situations(User):
     """Each of these meets a lock that was taken in a login, and the other way round."""
 
     def check(self, before=(), env=None):
-        for there, here in (((), before), (before, ())):
-            job = self.hold("gpu", there, env=env if there else None)
-            out, _ = self.user("run", "-n", "gpu", "--", "echo", "twice", before=here, status=1, env=env)
+        situation = {"before": before, "env": env}
+        for holder, other in (({}, situation), (situation, {})):
+            job = self.hold("gpu", **holder)
+            out, _ = self.user("run", "-n", "gpu", "--", "echo", "twice", status=1, **other)
             self.assertEqual(out, "")
-            self.user("run", "-n", "other", "--", "true", before=here, env=env)
+            self.user("run", "-n", "other", "--", "true", **other)
             self.end_job(job)
             self.assertEqual(len(daemons()), 1)
             end_daemons()
@@ -137,6 +138,26 @@ class Situations(User):
         self.user("run", "-n", "gpu", "--", "true", uid=ALICE, env=CRON, status=1)
         self.write_conf("[mutex *]\nurl = local:\n")
         self.user("run", "-n", "gpu", "--", "true")
+
+    def test_root_by_su_and_root_by_cron(self):
+        if UID != 0:
+            self.skipTest("only root can play another user")
+        hers = f"/run/user/{ALICE}"
+        os.mkdir(hers, mode=0o700)
+        os.chown(hers, ALICE, ALICE)
+        by_su = {**LOGIN, "XDG_RUNTIME_DIR": hers}
+        self.check(env=by_su)
+        self.hold("gpu", env=by_su)
+        self.user("run", "-n", "gpu", "--", "true", env=CRON, status=1)
+        self.assertEqual(os.listdir(hers), [])
+        self.user("run", "-n", "gpu", "--", "true", env=by_su, uid=ALICE)
+
+    def test_user_namespace_of_another_user_leaves_root_alone(self):
+        if UID != 0:
+            self.skipTest("only root can play another user")
+        self.hold("gpu", ["unshare", "--map-root-user"], uid=ALICE)
+        self.user("run", "-n", "gpu", "--", "true")
+        self.user("run", "-n", "gpu", "--", "true", uid=ALICE, status=1)
 
     def test_user_namespace(self):
         self.check(["unshare", "--map-root-user"])

@@ -78,11 +78,11 @@ class BaseLock:
         self._releasing = False
         self._ttl_ns = call.ttl_ns()
         self._prolong(call.sent_ns + self._ttl_ns, call.sent_ns)
-        # The lease of a request that waited began at an unknown time: guess, and ask at once.
+        # The lease of a request that waited began at an unknown time: guess, until the first query is answered.
         now = now_ns()
         self._guessed = now - call.sent_ns > self._ttl_ns // 16
         if self._guessed:
-            self._until_ns, self._query_ns = now + self._ttl_ns * 15 // 16, now
+            self._until_ns = now + self._ttl_ns * 15 // 16
 
     def _prolong(self, until_ns: int, sent_ns: int) -> None:
         """Notes the end of the lease. The daemon is asked again when half of the rest is over."""
