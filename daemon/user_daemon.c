@@ -143,7 +143,7 @@ static void run_clean(const char *path, char **argv)
 	exit(EX_OSERR);
 }
 
-/* Takes back what the caller's shell or service has limited, as far as this user may. */
+/* Lifts the limits of the caller's shell or service, as far as this user may. */
 static void reset_limits(void)
 {
 	struct rlimit limit;

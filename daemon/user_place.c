@@ -61,8 +61,8 @@ static bool is_place(int fd)
 }
 
 /*
- * Who serves there? Waits until that process answers PING, or has ended. One that hangs counts.
- * Return: false: nobody
+ * Finds the process that serves the abstract socket. Waits until it answers PING, or has ended. A
+ * process that hangs counts as serving. Return: false: there is none
  */
 static bool find_rival(struct ucred *peer)
 {

@@ -40,17 +40,21 @@ static void unlink_old(const char *folder, const char *file)
 	free(pattern);
 }
 
-/* Is the home missing, or hidden from this process? A service with ProtectHome= sees an empty
- * directory on another file system, where it is. */
-static bool has_home(const char *home)
+/*
+ * Does the user have a home, even if this process can't use it? A service with ProtectHome= sees an
+ * empty directory on another file system in its place. A process that is root only in nested user
+ * namespaces does not own root's home, and must not start a daemon in root's name.
+ */
+static bool has_home(const struct passwd *user)
 {
+	const char *home = user->pw_dir;
 	char *parent = xstrdup(home);
 	struct stat st, root;
 	bool is_hidden;
 
 	if (stat(home, &st) == 0) {
 		free(parent);
-		return st.st_uid == geteuid();
+		return st.st_uid == geteuid() || user->pw_uid == 0;
 	}
 	is_hidden = errno != ENOENT || (stat(dirname(parent), &st) == 0 && stat("/", &root) == 0 &&
 					st.st_dev != root.st_dev);
@@ -74,8 +78,7 @@ static void take_over_old(const char *path)
 			continue;
 		old = xasprintf("%s.held", socket_path);
 		in = open(old, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
-		/* The daemon that has locked it still uses it, perhaps this one before an upgrade.
-		 */
+		/* A file that is locked is still in use by a daemon. */
 		out = in < 0 || flock(in, LOCK_EX | LOCK_NB) < 0
 			      ? -1
 			      : open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
@@ -96,7 +99,7 @@ static char *find_folder(void)
 {
 	const struct passwd *user = getpwuid((uid_t)user_socket_uid());
 
-	return user && user->pw_dir[0] == '/' && has_home(user->pw_dir)
+	return user && user->pw_dir[0] == '/' && has_home(user)
 		       ? xasprintf("%s/.local/state/redmutexd", user->pw_dir)
 		       : NULL;
 }
@@ -139,6 +142,26 @@ char *user_state_file(const char *socket_path)
 	return path;
 }
 
+/* Exits if the state file is to be in the directory in /tmp, and another user can write there. */
+static void check_tmp_folder(const char *path)
+{
+	char *folder = xasprintf("/tmp/redmutexd-%lu", user_socket_uid()), name[USER_SOCKET_SIZE];
+	const size_t len = strlen(folder);
+	const struct passwd *owner;
+	struct stat st;
+
+	mkdir(folder, 0700);
+	if (strncmp(path, folder, len) == 0 && path[len] == '/' && lstat(folder, &st) == 0 &&
+	    user_socket_name(USER_SOCKET_TMP, name) == 0) {
+		owner = getpwuid(st.st_uid);
+		log_error("%s has to be a directory of yours with the mode 700; it belongs to %s "
+			  "(uid %u): remove it, as that user or as root",
+			  folder, owner ? owner->pw_name : "a user", (unsigned)st.st_uid);
+		exit(EXIT_FAILURE);
+	}
+	free(folder);
+}
+
 void user_state_prepare(const char *path)
 {
 	char *folder = find_folder(), *link;
@@ -160,5 +183,6 @@ void user_state_prepare(const char *path)
 		free(link);
 	}
 	free(folder);
+	check_tmp_folder(path);
 	take_over_old(path);
 }

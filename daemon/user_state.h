@@ -16,7 +16,10 @@
  */
 char *user_state_file(const char *socket_path);
 
-/* Creates the folder of the file, and moves the state of a daemon of release 0.3.0 there. */
+/*
+ * Creates the directory of the file, and moves the state of a daemon of release 0.3.0 there. Exits
+ * after an error if that directory is in /tmp and not this user's alone.
+ */
 void user_state_prepare(const char *path);
 
 #endif

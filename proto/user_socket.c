@@ -28,14 +28,19 @@ bool user_socket_is_own(uid_t uid)
 unsigned long user_socket_uid(void)
 {
 	const unsigned long uid = kernel_uid();
-	unsigned long inside, outside, n, found = uid;
+	unsigned long inside, outside, n, found = 0;
 	FILE *map = fopen("/proc/self/uid_map", "re");
+	struct stat st;
 
-	while (map != NULL && fscanf(map, "%lu %lu %lu", &inside, &outside, &n) == 3)
+	if (map == NULL)
+		return uid;
+	while (fscanf(map, "%lu %lu %lu", &inside, &outside, &n) == 3)
 		if (uid >= inside && uid - inside < n)
 			found = outside + (uid - inside);
-	if (map != NULL)
-		fclose(map);
+	fclose(map);
+	/* In nested namespaces, the map leads to the one in between. Root owns /proc. */
+	if (found == 0 && uid != 0 && stat("/proc", &st) == 0 && st.st_uid != uid)
+		return uid;
 	return found;
 }
 

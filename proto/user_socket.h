@@ -44,7 +44,8 @@ size_t user_socket_name(enum user_socket which, char name[USER_SOCKET_SIZE]);
 /*
  * user_socket_uid - this process's user, as the whole machine knows him
  *
- * In a user namespace, such as that of `unshare -r`, he has another number.
+ * In a user namespace, such as that of `unshare -r`, the user has another number. Nested namespaces
+ * hide the true one. A sandbox such as bwrap(1) keeps it as the inner number; otherwise it is 0.
  */
 unsigned long user_socket_uid(void);
 

@@ -12,6 +12,7 @@
 #include <sys/timerfd.h>
 #include <unistd.h>
 
+#include "proto/user_socket.h"
 #include "serve/answer.h"
 #include "serve/command.h"
 #include "serve/gauges.h"
@@ -469,6 +470,7 @@ static struct holder *find_owner(void *arg, const struct journal_entry *entry)
 static int open_listener(struct server *server)
 {
 	const struct server_env *env = &server->env;
+	char path[USER_SOCKET_SIZE];
 	int error = 0;
 
 	server->listener = listener_new(server);
@@ -476,9 +478,9 @@ static int open_listener(struct server *server)
 		error = listener_adopt(server->listener, env->user_fd);
 	if (!error && env->listen_fd >= 0)
 		return listener_adopt(server->listener, env->listen_fd);
-	if (!error)
+	/* A user's own daemon does without its socket file if it has no safe directory for it. */
+	if (!error && (env->user_fd < 0 || user_socket_name(USER_SOCKET_TMP, path) > 0))
 		error = listener_bind(server->listener, server->conf);
-	/* The socket file of a user's own daemon is for old clients, and can be missing. */
 	return env->user_fd >= 0 && error != -EADDRINUSE ? 0 : error;
 }
 

@@ -159,6 +159,17 @@ class Situations(User):
         self.user("run", "-n", "gpu", "--", "true")
         self.user("run", "-n", "gpu", "--", "true", uid=ALICE, status=1)
 
+    def test_nested_user_namespaces(self):
+        """bwrap(1) maps the user to root, and that root to the user's number again."""
+        if UID != 0:
+            self.skipTest("only root can play another user")
+        sandbox = ["unshare", "--map-root-user", "unshare", f"--map-user={ALICE}"]
+        self.hold("gpu", sandbox, uid=ALICE)
+        self.user("run", "-n", "gpu", "--", "true", uid=ALICE, status=1)
+        for hidden in (["unshare", "--map-root-user"] * 2, ["unshare", "--user"]):
+            self.user("run", "-n", "gpu", "--", "true", before=hidden, uid=ALICE, status=69)
+        self.assertEqual(len(daemons()), 1)
+
     def test_user_namespace(self):
         self.check(["unshare", "--map-root-user"])
 
@@ -422,11 +433,17 @@ class Places(User):
         self.assertIn(f"kill {process.pid}\n", complaint)
         self.assertEqual(daemons(), [])
 
-    def test_folder_of_somebody_else_does_not_matter(self):
+    def test_folder_of_somebody_else_is_not_used(self):
         if UID != 0:
             self.skipTest("only root can play another user")
-        os.mkdir(f"/tmp/redmutexd-{ALICE}", mode=0o700)
+        for uid in (ALICE, 4000):
+            os.mkdir(f"/tmp/redmutexd-{uid}")
+            os.chmod(f"/tmp/redmutexd-{uid}", 0o777)
         self.assertEqual(self.user("run", "gpu", "--", "echo", "1", uid=ALICE), ("1\n", ""))
+        # A user without a home would have the state file there.
+        _, complaint = self.user("run", "gpu", "--", "true", uid=4000, status=69)
+        self.assertRegex(complaint, r"/tmp/redmutexd-4000 has to be .* belongs to me \(uid 0\): remove it")
+        self.assertEqual(glob.glob("/tmp/redmutexd-*/*"), [])
 
     def test_others_are_refused(self):
         if UID != 0:

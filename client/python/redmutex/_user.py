@@ -30,11 +30,11 @@ def kernel_uid() -> int:
 def sockets() -> Iterator[str]:
     """The abstract socket, the same daemon's socket in /tmp, and those of daemons up to 0.3.0."""
     uid = own = kernel_uid()
-    # In a user namespace, the user has another number than on the machine.
-    with contextlib.suppress(OSError), open("/proc/self/uid_map", encoding="ascii") as rows:
-        for inside, outside, n in (map(int, row.split()) for row in rows):
-            if inside <= own < inside + n:
-                uid = outside + own - inside
+    with contextlib.suppress(OSError), open("/proc/self/uid_map", encoding="ascii") as rows:  # as user_socket_uid()
+        ranges = (map(int, row.split()) for row in rows)
+        uid = next((outside + own - inside for inside, outside, n in ranges if inside <= own < inside + n), 0)
+        if uid == 0 and os.stat("/proc").st_uid != own:
+            uid = own
     yield f"\0redmutexd-{uid}"
     with contextlib.suppress(OSError):
         status = os.lstat(f"/tmp/redmutexd-{uid}")  # anybody may create it
