@@ -122,7 +122,8 @@ void time_text(int64_t ms, char *out, size_t size)
 		     {1000, 120000, "s"},
 		     {60000, 7200000, "min"},
 		     {3600000, 172800000, "h"},
-		     {86400000, INT64_MAX, "days"}};
+		     {86400000, INT64_C(63072000000), "days"},
+		     {INT64_C(31536000000), INT64_MAX, "years"}};
 	size_t i = 0;
 
 	while (ms >= units[i].below)

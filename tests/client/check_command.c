@@ -366,7 +366,7 @@ START_TEST(people_read_who_holds_it_and_for_how_long)
 		/* The command that was run, not the one that runs it. */
 		ck_assert_ptr_nonnull(strstr(text, "'s sh (pid "));
 		ck_assert_int_eq(fnmatch("*) for [1-9] s\n*", text, 0), 0);
-		ck_assert_ptr_nonnull(strstr(text, "left of its lease: 59 min\n"));
+		ck_assert_ptr_nonnull(strstr(text, "left of its lease: 3 years\n"));
 		/* Not the command that acquired it and has ended. */
 		ck_assert_int_eq(sh("$X acquire --pid $$ m >/dev/null && $X info m | "
 				    "grep \"^m: held by .*'s sh (pid $$) for \""),
