@@ -171,6 +171,8 @@ class Situations(User):
         self.assertEqual(len(daemons()), 1)
 
     def test_user_namespace(self):
+        if UID != 0:
+            self.skipTest("the test has a user namespace already")
         self.check(["unshare", "--map-root-user"])
 
     def test_fakeroot(self):
