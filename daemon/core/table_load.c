@@ -14,6 +14,7 @@
 #include "core/kept.h"
 #include "core/mutex.h"
 #include "core/queue.h"
+#include "core/queue_save.h"
 #include "core/slot.h"
 #include "core/state.h"
 #include "core/table.h"
@@ -410,6 +411,11 @@ static bool load_waiter(struct table_loader *load)
 	return true;
 }
 
+static bool load_order(struct table_loader *load)
+{
+	return queue_load(load->mutex, load->record) || refuse(load, "a kept place is malformed");
+}
+
 static bool load_onlooker(struct table_loader *load)
 {
 	struct lock_request *request = get_request(load, "ask");
@@ -601,7 +607,7 @@ static bool load_record(struct table_loader *load)
 	} parts[] = {
 		{"place", load_other_slot},  {"lock", load_lock},	{"waiter", load_waiter},
 		{"onlooker", load_onlooker}, {"removal", load_cleanup}, {"dead", load_dead},
-		{"request", load_request},
+		{"request", load_request},   {"turn", load_order},	{"stand_in", load_order},
 	};
 
 	if (record_is(load->record, "mutex"))

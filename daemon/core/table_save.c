@@ -15,6 +15,7 @@
 #include "core/kept.h"
 #include "core/mutex.h"
 #include "core/queue.h"
+#include "core/queue_save.h"
 #include "core/state.h"
 #include "core/table.h"
 #include "core/task.h"
@@ -384,8 +385,13 @@ static void save_whole_mutex(struct table_saver *save, const struct mutex *mutex
 	save_mutex(save, mutex);
 	save_locks(save, &mutex->first_slot);
 	save_other_slots(save, mutex);
-	TAILQ_FOREACH (request, &mutex->pending->queue.requests, entry)
-		save_waiter(save, request);
+	queue_save(save->w, &mutex->pending->queue);
+	TAILQ_FOREACH (request, &mutex->pending->queue.requests, entry) {
+		if (request->is_stand_in)
+			queue_save_stand_in(save->w, request);
+		else
+			save_waiter(save, request);
+	}
 	TAILQ_FOREACH (request, &mutex->pending->onlookers, entry)
 		save_onlooker(save, request);
 	save_tasks(save, mutex);

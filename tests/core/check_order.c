@@ -472,7 +472,7 @@ int main(void)
 	tc = tcase_create("turns");
 	suite_add_tcase(suite, tc);
 	tcase_add_loop_test(tc, users_take_turns, 0, 2);
-	tcase_add_loop_test(tc, a_turn_is_remembered_while_others_wait, 0, 1);
+	tcase_add_loop_test(tc, a_turn_is_remembered_while_others_wait, 0, 2);
 	tcase_add_loop_test(tc, a_fifth_user_waits_for_one_turn_behind_four_long_queues, 0, 4);
 	tcase_add_test(tc, all_waiting_sharers_join_a_shared_turn);
 	tcase_add_test(tc, with_turns_the_newest_replaces_only_its_own_user);
@@ -480,12 +480,12 @@ int main(void)
 
 	tc = tcase_create("kept places");
 	suite_add_tcase(suite, tc);
-	tcase_add_loop_test(tc, the_same_user_with_the_same_ticket_gets_the_old_place, 0, 1);
+	tcase_add_loop_test(tc, the_same_user_with_the_same_ticket_gets_the_old_place, 0, 2);
 	tcase_add_test(tc, a_place_is_kept_after_the_end_of_a_wait_and_in_a_full_queue);
 	tcase_add_test(tc, a_place_is_given_up_when_its_time_is_over);
-	tcase_add_loop_test(tc, the_mutex_is_kept_for_an_absent_waiter_whose_turn_has_come, 0, 1);
-	tcase_add_loop_test(tc, after_half_a_minute_an_absent_waiter_moves_behind_the_next, 0, 1);
-	tcase_add_loop_test(tc, absent_waiters_do_not_take_turns_with_each_other, 0, 1);
+	tcase_add_loop_test(tc, the_mutex_is_kept_for_an_absent_waiter_whose_turn_has_come, 0, 2);
+	tcase_add_loop_test(tc, after_half_a_minute_an_absent_waiter_moves_behind_the_next, 0, 2);
+	tcase_add_loop_test(tc, absent_waiters_do_not_take_turns_with_each_other, 0, 2);
 	tcase_add_loop_test(tc, a_place_outlasts_its_turn_while_nobody_waits, 0, 2);
 	tcase_add_test(tc, a_place_counts_as_a_lock_of_its_user_until_it_ends);
 	return suite_run(suite);

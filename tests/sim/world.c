@@ -260,7 +260,7 @@ static void choose_traits(struct world *world)
 		 */
 		t->reloads = !t->crashes && !t->stops && chance(world, 3000);
 		t->rude = t->foreign && chance(world, 4000);
-		t->upgrades = t->order < ORDER_TURNS && chance(world, 3000);
+		t->upgrades = chance(world, 3000);
 		/* Only the process that released a value can release it again, at the same key. */
 		t->failovers = t->server_faults && !t->crashes && !t->stops && !t->reloads &&
 			       !t->upgrades && chance(world, 5000);
