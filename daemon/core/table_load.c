@@ -307,8 +307,9 @@ static bool load_mutex(struct table_loader *load)
 {
 	struct table *table = load->table;
 	char name[PROTO_NAME_MAX + 1];
+	const char *field = record_has(load->record, "name") ? "name" : "any_name";
 	const size_t len =
-		record_copy_text(load->record, "name", name, sizeof(name)) ? strlen(name) : 0;
+		record_copy_text(load->record, field, name, sizeof(name)) ? strlen(name) : 0;
 	struct section *covers = len ? table_section(table, name, len) : NULL;
 	struct section *section = covers ? covers : get_section(load, "section");
 	struct key_set *key_set;

@@ -19,6 +19,7 @@
 #include "core/state.h"
 #include "core/table.h"
 #include "core/task.h"
+#include "proto/name.h"
 #include "util/alloc.h"
 
 const char *const save_verb_words[STORE_REST + 1] = {
@@ -195,7 +196,12 @@ static void save_mutex(struct table_saver *save, const struct mutex *mutex)
 			w, "quiet",
 			(int64_t)save->namer->holder(save->namer,
 						     TAILQ_FIRST(&mutex->first_slot.locks)->owner));
-	record_put_text(w, "name", mutex->name);
+	/*
+	 * Releases before 0.4.0 have simple names only. They don't know the field "any_name", so
+	 * they refuse to take over a lock that no client could release, and the running daemon goes
+	 * on.
+	 */
+	record_put_text(w, name_is_simple(span_of(mutex->name)) ? "name" : "any_name", mutex->name);
 	put_section(save, "section", mutex->section);
 	put_key_set(save, mutex->key_set);
 	record_put_text(w, "state", mutex_state_word(state));
@@ -380,7 +386,8 @@ static void save_whole_mutex(struct table_saver *save, const struct mutex *mutex
 {
 	const struct lock_request *request;
 
-	if (mutex_is_idle(mutex) && mutex->fence_seen == 0 && LIST_EMPTY(&mutex->cursors))
+	if (mutex_is_idle(mutex) && LIST_EMPTY(&mutex->cursors) &&
+	    (mutex->fence_seen == 0 || !name_is_simple(span_of(mutex->name))))
 		return;
 	save_mutex(save, mutex);
 	save_locks(save, &mutex->first_slot);
