@@ -42,15 +42,12 @@ dist_doc_DATA = \
 	NEWS.md \
 	README.md \
 	SECURITY.md \
-	doc/architecture.md \
 	doc/coming-from.md \
 	doc/compatibility.md \
 	doc/containers.md \
-	doc/limits.md \
 	doc/monitoring.md \
 	doc/performance.md \
 	doc/python.md \
-	doc/testing.md \
 	doc/troubleshooting.md
 EXTRA_DIST += \
 	.ci/run \
@@ -59,6 +56,9 @@ EXTRA_DIST += \
 	.codespellrc \
 	CONTRIBUTING.md \
 	LICENSE \
+	doc/architecture.md \
+	doc/limits.md \
+	doc/testing.md \
 	scripts/common.sh \
 	scripts/compile-commands \
 	scripts/coverage \
