@@ -210,8 +210,13 @@ static int watch(const struct cmd_line *line, struct screen *screen)
 	struct rates rates = {.at_us = 0};
 	int error = rows.info == NULL ? REDMUTEX_ENOMEM : 0, status = -1;
 
+	/* A rate needs two samples. The first table of the text omits the rates; JSON has them. */
+	if (error == 0 && line->json) {
+		error = redmutex_stats(line->rm, take_counter, &rates);
+		rates.at_us = redmutex_now_us();
+	}
 	for (int64_t i = 0; error == 0 && (line->count == 0 || i < line->count); i++) {
-		if (i > 0 && (status = screen_sleep(screen, line->delay_ms)) >= 0)
+		if (rates.at_us != 0 && (status = screen_sleep(screen, line->delay_ms)) >= 0)
 			break;
 		rows.n = rows.used = rows.waiting = 0;
 		rows.seen = 0;
