@@ -239,8 +239,6 @@ static const char *advice(int error)
 	switch (error) {
 	case REDMUTEX_EUNKNOWN_MUTEX:
 		return "; add a section for it to redmutexd.ini, or see: redmutex list";
-	case REDMUTEX_EUNKNOWN_COMMAND:
-		return "; redmutex and redmutexd are of different versions; restart the daemon";
 	case REDMUTEX_ECLOSED:
 	case REDMUTEX_ETIMEDOUT:
 		return cmd_is_user()
@@ -303,6 +301,13 @@ static const char *put_typed(FILE *to, const char *text)
 	return text + 1;
 }
 
+/* Did the daemon refuse a verb or an option that it does not know yet? */
+static bool is_daemon_older(int error, const char *text)
+{
+	return error == REDMUTEX_EUNKNOWN_COMMAND ||
+	       (error == REDMUTEX_ESYNTAX && strstr(text, "option not taken here") != NULL);
+}
+
 int cmd_failed(const char *subject, int error, const char *text)
 {
 	char words[1024] = "";
@@ -310,6 +315,9 @@ int cmd_failed(const char *subject, int error, const char *text)
 
 	if (to == NULL)
 		cmd_fatal("fmemopen");
+	if (is_daemon_older(error, text))
+		text = "redmutexd is older than this redmutex, and lacks this command or one of "
+		       "its options; see UPGRADE in redmutexd(8)";
 	if (subject != NULL)
 		fprintf(to, "%s: ", subject);
 	for (text = cmd_reason(subject, error, text); *text != '\0';)

@@ -231,6 +231,52 @@ START_TEST(a_daemon_that_is_not_understood_is_70)
 	}
 END_TEST
 
+static const struct {
+	const char *text, *request, *reply;
+} too_new[] = {
+	{"$R -s $S wait m", "< WAIT m*", "> $1 ERR unknown_command there is no command \"WAIT\""},
+	{"$R -s $S acquire -n -s --detach m", "< ACQUIRE m *",
+	 "> $1 ERR syntax option not taken here: \"mode\"; expected ACQUIRE <name> [ttl=]"},
+};
+
+START_TEST(an_older_daemon_is_called_so)
+	{
+		const char *const steps[] = {too_new[_i].request, too_new[_i].reply, "EOF", NULL};
+		struct script script;
+
+		script_start(&script, steps);
+		ck_assert_int_eq(setenv("S", script.path, 1), 0);
+		ck_assert_str_eq(output_of(too_new[_i].text),
+				 "redmutex: m: redmutexd is older than this redmutex, and lacks "
+				 "this command or one of its options; see UPGRADE in redmutexd(8)");
+		script_end(&script);
+	}
+END_TEST
+
+START_TEST(the_first_json_of_top_has_rates)
+	{
+		static const char *const steps[] = {"< PING",
+						    "> $1 OK",
+						    "< STATS",
+						    "> $1 ITEM redmutexd_grants_total 5",
+						    "> $1 OK 1",
+						    "< LIST",
+						    "> $1 OK 0",
+						    "< STATS",
+						    "> $1 ITEM redmutexd_grants_total 905",
+						    "> $1 OK 1",
+						    "EOF",
+						    NULL};
+		struct script script;
+
+		script_start(&script, steps);
+		ck_assert_int_eq(setenv("S", script.path, 1), 0);
+		ck_assert_int_eq(sh("$X -s $S top --json -d 0.1 | grep -q 'granted_per_s\":[1-9]'"),
+				 0);
+		script_end(&script);
+	}
+END_TEST
+
 /* The lock was granted as the wait was given up: nobody did anything under it. */
 START_TEST(a_lock_that_comes_too_late_goes_back_without_a_rest)
 	{
@@ -424,7 +470,7 @@ START_TEST(machines_can_read_what_is_printed)
 		ck_assert_int_eq(sh("$X stats --json | python3 -c 'import json,sys; "
 				    "assert json.load(sys.stdin)'"),
 				 0);
-		ck_assert_int_eq(sh("$X top --json | python3 -c 'import json,os,sys; "
+		ck_assert_int_eq(sh("$X top --json -d 0.1 | python3 -c 'import json,os,sys; "
 				    "top = json.load(sys.stdin); assert top[\"in_use\"] == 0; "
 				    "assert top[\"mutexes\"] == 7 + (os.geteuid() == 0)'"),
 				 0);
@@ -500,6 +546,9 @@ int main(void)
 	tcase_add_loop_test(outcomes, each_outcome_has_its_exit_status, 0,
 			    sizeof(statuses) / sizeof(*statuses));
 	tcase_add_test(outcomes, a_daemon_that_is_not_understood_is_70);
+	tcase_add_loop_test(outcomes, an_older_daemon_is_called_so, 0,
+			    sizeof(too_new) / sizeof(*too_new));
+	tcase_add_test(outcomes, the_first_json_of_top_has_rates);
 	tcase_add_test(outcomes, a_lock_that_comes_too_late_goes_back_without_a_rest);
 	tcase_add_test(outcomes, errors_say_what_to_do);
 	tcase_add_test(outcomes, each_help_fits_a_screen);
