@@ -15,12 +15,9 @@
 
 struct front {
 	int guard_fd;
-	sigset_t got;	 /* signals that this process has received */
-	pid_t command;	 /* 0: not started */
-	bool may_stop;	 /* the guard has answered a stop signal */
-	bool is_over;	 /* `status` is known */
-	bool is_leaving; /* the guard goes on in the background */
-	int status;	 /* as from waitpid(2) */
+	sigset_t got;	       /* signals that this process has received */
+	pid_t command;	       /* 0: not started */
+	struct run_report end; /* the report of the end; until then, its event is RUN_STARTED */
 };
 
 static void tell_guard(struct front *front, int signo)
@@ -31,25 +28,24 @@ static void tell_guard(struct front *front, int signo)
 	send(front->guard_fd, &number, 1, MSG_NOSIGNAL);
 }
 
-/* Reads a report of the guard. Return: false: there is none. */
+/* Reads the reports of the guard. Return: has it answered a stop signal, or ended? */
 static bool hear_guard(struct front *front)
 {
 	struct run_report report;
-	ssize_t n = recv(front->guard_fd, &report, sizeof(report), MSG_DONTWAIT);
+	bool may_stop = false;
+	ssize_t n;
 
-	if (n < 0 && errno == ECONNRESET) /* it has ended without reading all signals */
-		n = recv(front->guard_fd, &report, sizeof(report), MSG_DONTWAIT);
-	if (n != sizeof(report))
-		return false;
-	if (report.event == RUN_STARTED)
-		front->command = report.value;
-	front->may_stop = report.event == RUN_MAY_STOP;
-	if (report.event == RUN_ENDED || report.event == RUN_GOES_ON) {
-		front->is_over = true;
-		front->is_leaving = report.event == RUN_GOES_ON;
-		front->status = report.value;
+	/* ECONNRESET comes once if the guard has ended without reading all signals. */
+	while ((n = recv(front->guard_fd, &report, sizeof(report), MSG_DONTWAIT)) > 0 ||
+	       (n < 0 && errno == ECONNRESET)) {
+		if (n < 0 || report.event == RUN_MAY_STOP)
+			may_stop = true;
+		else if (report.event == RUN_STARTED)
+			front->command = report.value;
+		else
+			front->end = report;
 	}
-	return true;
+	return may_stop || n == 0;
 }
 
 /* Relays all pending signals to the guard. Before this process stops, it waits for the guard to
@@ -67,9 +63,8 @@ static void relay_signals(struct front *front)
 	if (signo < 0 && getsid(0) == getpgrp() && getpgrp() != 0) {
 		kill(0, SIGCONT);
 	} else if (signo < 0) {
-		front->may_stop = false;
 		tell_guard(front, -signo);
-		while (!front->may_stop && poll(&answer, 1, RUN_ANSWER_MS) > 0 && hear_guard(front))
+		while (poll(&answer, 1, RUN_ANSWER_MS) > 0 && !hear_guard(front))
 			continue;
 		cmd_stop();
 		raise(SIGCONT); /* for the guard, also if this process was not stopped */
@@ -111,16 +106,16 @@ static int replace_guard(const struct front *front, const struct run_job *job, i
 
 int run_front(struct run_job *job)
 {
-	struct front front = {.guard_fd = -1};
+	struct front front = {.end.event = RUN_STARTED};
 	struct pollfd signals = {.events = POLLIN};
 	int sockets[2], status;
 	bool ended = false;
 	pid_t guard;
 
 	if (access("/proc/self/stat", R_OK) < 0) {
-		cmd_complain("/proc is not mounted, and without it nobody could end "
-			     "what the command starts; mount it, or take the lock by: redmutex "
-			     "acquire --pid $$ NAME");
+		cmd_complain(
+			"/proc is not mounted, and without it nobody could end what the command "
+			"starts; mount it, or take the lock by: redmutex acquire --pid $$ NAME");
 		return EXIT_OS;
 	}
 	tree_leave_children();
@@ -138,21 +133,21 @@ int run_front(struct run_job *job)
 	close(sockets[0]);
 	front.guard_fd = sockets[1];
 	sigemptyset(&front.got);
-	while (!ended && !front.is_leaving) {
+	while (!ended && front.end.event != RUN_GOES_ON) {
 		poll(&signals, 1, -1); /* a report can wait until SIGCHLD comes */
 		relay_signals(&front);
 		/* At the end of the guard, its last report has come. */
 		ended = has_ended(guard, &status);
-		while (hear_guard(&front))
-			continue;
+		hear_guard(&front);
 	}
 	relay_signals(&front); /* what has ended the command may have come here, too */
-	if (!front.is_over)
+	if (front.end.event == RUN_STARTED)
 		return replace_guard(&front, job, status);
-	if (!WIFSIGNALED(front.status))
-		return WEXITSTATUS(front.status);
+	status = front.end.value;
+	if (!WIFSIGNALED(status))
+		return WEXITSTATUS(status);
 	/* A shell ends its loop when it sees that this process died of the keyboard's signal. */
-	if (sigismember(&front.got, WTERMSIG(front.status)) == 1)
-		cmd_die_of(WTERMSIG(front.status));
-	return EXIT_SIGNAL + WTERMSIG(front.status);
+	if (sigismember(&front.got, WTERMSIG(status)) == 1)
+		cmd_die_of(WTERMSIG(status));
+	return EXIT_SIGNAL + WTERMSIG(status);
 }

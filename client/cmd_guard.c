@@ -30,8 +30,7 @@ enum {
 	LINGER_MS = 100,	/* for processes that end by themselves right after the command */
 	SEARCH_MS = 500, /* between two searches for services, or for what the command has left */
 	WAITED_MS = 10,	 /* after a longer wait for a lock, check whether the front is stopped */
-	PAUSE_MIN_MS = 2,
-	PAUSE_MAX_MS = 500,
+	KILL_AGAIN_MS = 20, /* between two SIGKILLs: the tree may have forked since the last one */
 };
 
 struct guard {
@@ -53,7 +52,6 @@ struct guard {
 	int64_t look_us;   /* when to look at the leases again */
 	int64_t kill_us;   /* when SIGKILL is due; INT64_MAX: it is not */
 	int64_t search_us; /* when to search for services, or for what the command has left */
-	int pause_ms;	   /* between two SIGKILLs: the tree may have forked since the last one */
 	int group_signo;   /* the last signal that was sent to the whole group */
 	int64_t group_us;  /* when group_signo came */
 };
@@ -314,13 +312,6 @@ static void go_on(struct guard *guard)
 		syslog(LOG_WARNING, "/: %s", strerror(errno));
 }
 
-static void kill_work(struct guard *guard)
-{
-	tree_signal(SIGKILL);
-	guard->kill_us = after_ms(guard->pause_ms);
-	guard->pause_ms = (int)least(guard->pause_ms * INT64_C(2), PAUSE_MAX_MS);
-}
-
 static void supervise(struct guard *guard)
 {
 	redmutex_t *rm = guard->line->rm;
@@ -340,8 +331,10 @@ static void supervise(struct guard *guard)
 			redmutex_dispatch(rm);
 		if (redmutex_now_us() >= guard->look_us)
 			check_leases(guard);
-		if (redmutex_now_us() >= guard->kill_us)
-			kill_work(guard);
+		if (redmutex_now_us() >= guard->kill_us) {
+			tree_signal(SIGKILL);
+			guard->kill_us = after_ms(KILL_AGAIN_MS);
+		}
 		if (fds[2].revents != 0)
 			reap(guard);
 		if (fds[1].revents != 0)
@@ -424,8 +417,7 @@ static bool start(struct guard *guard, int *status)
 
 void run_guard(struct run_job *job, int fd)
 {
-	struct guard guard = {
-		.job = job, .line = job->line, .kill_us = INT64_MAX, .pause_ms = PAUSE_MIN_MS};
+	struct guard guard = {.job = job, .line = job->line, .kill_us = INT64_MAX};
 	sigset_t child;
 	int status;
 

@@ -234,16 +234,13 @@ size_t tree_signal(int signo)
 
 bool tree_kill(void)
 {
-	int pause_ms = 1;
+	int rounds = 0;
 
-	for (bool any = true; any;) {
+	for (bool any = true; any; rounds++) {
 		any = tree_signal(SIGKILL) > 0;
-		if (any) {
-			poll(NULL, 0, pause_ms);
-			pause_ms = (int)least(pause_ms * 2L, PAUSE_MAX_MS);
-		}
+		poll(NULL, 0, any ? (int)least(rounds + 1, PAUSE_MAX_MS) : 0);
 		while (waitpid(-1, NULL, WNOHANG) > 0) /* a hidden zombie looks alive */
 			continue;
 	}
-	return pause_ms > 1;
+	return rounds > 1;
 }

@@ -131,6 +131,14 @@ static int run(struct cmd_line *line)
 	return status;
 }
 
+static const struct cmd *find_command(const char *name)
+{
+	for (int i = 0; i < N_COMMANDS; i++)
+		if (strcmp(name, commands[i].name) == 0)
+			return &commands[i];
+	return NULL;
+}
+
 /* Return: the exit status. */
 static int obey(int argc, char **argv)
 {
@@ -154,35 +162,23 @@ static int obey(int argc, char **argv)
 		cmd_print_commands(stderr);
 		return EXIT_USAGE;
 	}
-	for (int i = 0; i < N_COMMANDS; i++)
-		if (strcmp(line.words[0], commands[i].name) == 0)
-			line.cmd = &commands[i];
-	if (line.cmd == NULL)
+	if ((line.cmd = find_command(line.words[0])) == NULL)
 		return cmd_usage(&line, "there is no command %s", line.words[0]);
 	return run(&line);
 }
 
-/*
- * Is this `wait --condition`, or an abbreviation? A fault may stop the parser before it has come to
- * these words.
+/* Is this `wait --condition`, or an abbreviation? A fault may stop the parser before these words.
  */
 static bool is_condition(int argc, char *const *argv)
 {
-	bool waits = false;
+	const struct cmd *cmd = NULL;
 
-	for (int i = 1; i < argc && strcmp(argv[i], "--") != 0; i++) {
-		for (int j = 0; j < N_COMMANDS && !waits; j++) {
-			if (strcmp(argv[i], commands[j].name) != 0 ||
-			    strcmp(argv[i - 1], "-s") == 0)
-				continue;
-			if (commands[j].run != cmd_until_free)
-				return false;
-			waits = true;
-		}
-		if (waits && strlen(argv[i]) > 2 &&
-		    strncmp(argv[i], "--condition", strlen(argv[i])) == 0)
-			return true;
-	}
+	for (int i = 1; i < argc && strcmp(argv[i], "--") != 0; i++)
+		if (cmd == NULL && strcmp(argv[i - 1], "-s") != 0)
+			cmd = find_command(argv[i]);
+		else if (strlen(argv[i]) > 2 &&
+			 strncmp(argv[i], "--condition", strlen(argv[i])) == 0)
+			return cmd != NULL && cmd->run == cmd_until_free;
 	return false;
 }
 

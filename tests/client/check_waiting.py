@@ -1,15 +1,19 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """What redmutex(1) says and does without a terminal while it waits: for a lock, for another nested call,
-or for a daemon that hangs. The cases run side by side, since the messages take up to 40 seconds."""
+for what its command has left, or for a daemon that hangs.
+The cases run side by side, since the messages take up to 40 seconds."""
 
 import os
 import re
+import shlex
 import signal
+import socket
 import subprocess
 import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
@@ -119,6 +123,42 @@ def a_nested_call_knows_the_slot(daemon: Daemon) -> None:
     Job(daemon, "redmutex run two redmutex run --nested two printenv REDMUTEX_SLOT").end(0, "[12]\n")
 
 
+def a_program_that_holds_the_lock_may_release_it_for_its_child(daemon: Daemon) -> None:
+    with socket.socket(socket.AF_UNIX) as holder:
+        holder.connect(daemon.path)
+        holder.sendall(b"ACQUIRE m\n")
+        assert holder.recv(1000).startswith(b"OK ")
+        child = Job(daemon, "redmutex run --verbose m true")
+        child.says(r"redmutex: waiting for m, place 1 of 1: held by .*\n")
+    child.end(0, "(?s).*executing true\n")
+
+
+def a_loss_that_is_ignored_is_told(daemon: Daemon) -> None:
+    job = Job(daemon, "redmutex run --on-lost=ignore m sh -c 'redmutex break m; cat; exit 3'", fed=True)
+    job.says("redmutex: m: the lock was lost: broken; the command goes on without it\n")
+    job.end(3)
+
+
+def work_in_the_background_outlives_a_loss(daemon: Daemon) -> None:
+    job = Job(daemon, "redmutex run m sh -c 'exec 9<&0; echo $PPID >guard; cat <&9 &' && echo ended", fed=True)
+    job.says("redmutex: m stays locked: .*\n")
+    job.says("ended\n")
+    guard = Path("/proc", Path(daemon.folder, "guard").read_text().strip(), "exe")
+    Job(daemon, "redmutex break m").end()
+    until("the end of the guard", lambda: not guard.exists())
+    assert job.process.stdin is not None
+    job.process.stdin.write("goes on\n")
+    job.end(0, "goes on\n")
+
+
+def an_interrupt_ends_the_sessions_that_children_waits_for(daemon: Daemon) -> None:
+    service = "setsid sh -c 'while kill -0 $0 2>/dev/null; do sleep 0.01; done; echo alone; exec sleep 600' $$ &"
+    job = Job(daemon, f"exec env --default-signal=INT redmutex run --children m sh -c {shlex.quote(service)}")
+    job.says("alone\n")
+    job.process.send_signal(signal.SIGINT)
+    job.end()
+
+
 def a_pause_of_the_daemon_is_waited_for(daemon: Daemon) -> None:
     Job(daemon, "redmutex acquire --detach m >lock").end()
     daemon.signal(signal.SIGSTOP)
@@ -166,6 +206,10 @@ CASES = (
     a_refusal_says_that_nothing_ran,
     nested_calls_exclude_each_other,
     a_nested_call_knows_the_slot,
+    a_program_that_holds_the_lock_may_release_it_for_its_child,
+    a_loss_that_is_ignored_is_told,
+    work_in_the_background_outlives_a_loss,
+    an_interrupt_ends_the_sessions_that_children_waits_for,
     a_pause_of_the_daemon_is_waited_for,
     a_daemon_that_hangs_is_given_up_and_releases_later,
     a_wait_for_a_daemon_that_hangs_is_told_and_can_be_ended,

@@ -39,7 +39,10 @@ WORKS = {
     "make -j": Work("exec make -s -j2", (Step("a", is_relayed=True), Step("b", is_relayed=True)), failure=2),
     "timeout(1)": Work("exec timeout 600 sh step test", (Step("test", is_relayed=True, group="command"),)),
     "a worker with its own session": Work("setsid sh step worker & wait $!", (Step("worker", group="own"),)),
-    "work in the background": Work("sh step rest later & exec sh step main", (MAIN, Step("rest", outlasts=True))),
+    "work in the background, with a line feed in its name": Work(
+        "ln -s /bin/sh 's\n) Z'; './s\n) Z' step rest later & exec sh step main",
+        (MAIN, Step("rest", outlasts=True)),
+    ),
     "a service": Work(
         "(setsid sh step service later &); exec sh step main",
         (MAIN, Step("service", group="own", outlasts=True, service="now")),
