@@ -48,12 +48,6 @@ void run_set_environment(const struct run_job *job)
 	set_list(job, "REDMUTEX_SLOT", offsetof(struct cmd_wait, lock.slot));
 }
 
-void run_join_group(const struct run_job *job, pid_t pid)
-{
-	if (job->group != 0)
-		setpgid(pid, job->group);
-}
-
 /* Prints why a command can't be run. Return: the exit status, as in a shell. */
 static int tell_failure(const char *command, int error)
 {
@@ -71,16 +65,19 @@ static int tell_failure(const char *command, int error)
 	return error == ENOENT ? EXIT_NOT_FOUND : EXIT_CANNOT_EXECUTE;
 }
 
-pid_t run_start_command(const struct run_job *job, int *status)
+pid_t run_start_command(const struct run_job *job, pid_t *witness, int *status)
 {
 	volatile int error = 0; /* set by the child, which shares the memory until it executes */
 	pid_t pid;
 
 	if (job->line->verbose)
 		cmd_tell("executing %s", job->argv[0]);
+	witness_prepare(job);
 	pid = vfork(); /* a tenth of the time of `run` would go into fork(2) */
 	if (pid == 0) {
-		run_join_group(job, 0);
+		if (job->group != 0)
+			setpgid(0, job->group);
+		*witness = witness_start();
 		sigprocmask(SIG_SETMASK, &job->signals, NULL);
 		execvp(job->argv[0], job->argv);
 		error = errno;

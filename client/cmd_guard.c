@@ -37,7 +37,7 @@ struct guard {
 	struct run_job *job;
 	const struct cmd_line *line;
 	int child_fd;  /* a signalfd for SIGCHLD */
-	pid_t witness; /* 0: none runs */
+	pid_t witness; /* 0 or -1: none runs */
 
 	pid_t command; /* 0: not started */
 	bool ended;    /* the command has ended; what it has started may go on */
@@ -218,13 +218,15 @@ static void pass_on(struct guard *guard)
 	if (signo == guard->group_signo &&
 	    redmutex_now_us() < guard->group_us + RUN_GROUP_MS * 1000)
 		return;
-	if (!witness_saw(signo)) {
+	if (!witness_saw(guard->witness, signo)) {
 		kill(guard->command, signo);
 		return;
 	}
 	group = getpgid(guard->command);
 	if (group > 0 && group != guard->job->group) /* as that of timeout(1) */
 		kill(-group, signo);
+	else if (signo == SIGCONT) /* the group's may have come before a stop that was passed on */
+		kill(guard->command, signo);
 	guard->group_signo = signo;
 	guard->group_us = redmutex_now_us();
 }
@@ -410,7 +412,7 @@ static bool start(struct guard *guard, int *status)
 	check_leases(guard);
 	run_set_environment(job);
 	if (!guard->pointless)
-		guard->command = run_start_command(job, status);
+		guard->command = run_start_command(job, &guard->witness, status);
 	*status <<= 8;
 	return guard->command > 0;
 }
@@ -437,14 +439,12 @@ void run_guard(struct run_job *job, int fd)
 		for (struct cmd_wait *wait = job->locks; wait < job->locks + job->n_names; wait++)
 			if (wait->held && redmutex_check(job->line->rm, wait->lock.lock, NULL) == 0)
 				cmd_give_back(wait);
+		end_witness(&guard);
 		report(RUN_ENDED, status);
 		return;
 	}
 	cmd_outcome = "";
 	report(RUN_STARTED, guard.command);
-	/* A command that ends at once needs no witness, whose fork(2) costs a sixth of the time. */
-	if (poll(&(struct pollfd){guard.child_fd, POLLIN, 0}, 1, RUN_GROUP_MS) == 0)
-		guard.witness = witness_start(job, guard.command);
 	tree_leave(guard.witness);
 	guard.search_us = after_ms(SEARCH_MS);
 	supervise(&guard);

@@ -55,11 +55,9 @@ struct run_report {
 
 /* run_set_environment - set REDMUTEX_NAME and so on, which are lists with an item for each mutex */
 void run_set_environment(const struct run_job *job);
-/* run_join_group - move a child of the guard into the front's process group. @pid: 0: this one */
-void run_join_group(const struct run_job *job, pid_t pid);
-/* run_start_command - Return: its pid; 0: it could not be started, and *status is the exit status
- */
-pid_t run_start_command(const struct run_job *job, int *status);
+/* run_start_command - start command and witness in the front's process group. @witness: out
+ * Return: the pid of the command; 0: it could not be started, and *status is the exit status. */
+pid_t run_start_command(const struct run_job *job, pid_t *witness, int *status);
 /* run_without_guard - -F: acquire the locks for this process, and become the command
  * Return: the exit status, if there is no lock or no command. */
 int run_without_guard(struct run_job *job);
@@ -69,10 +67,12 @@ int run_front(struct run_job *job);
  * @fd: a socket, on which the front sends the numbers of its signals, and the guard reports */
 void run_guard(struct run_job *job, int fd);
 
-/* witness_start - start the witness, which also kills the command if front and guard are killed
- * Return: its pid, or -1. */
-pid_t witness_start(const struct run_job *job, pid_t command);
+/* witness_prepare - to be called by the guard, before it forks the command */
+void witness_prepare(const struct run_job *job);
+/* witness_start - to be called by that child before it executes: the witness misses no signal that
+ * the command gets. It kills the command if front and guard are killed. Return: its pid, or -1. */
+pid_t witness_start(void);
 /* witness_saw - did this signal of the front reach the whole group? */
-bool witness_saw(int signo);
+bool witness_saw(pid_t witness, int signo);
 
 #endif

@@ -3,15 +3,17 @@
 #include "config.h"
 
 #include <poll.h>
+#include <sched.h>
 #include <sys/socket.h>
 #include <time.h>
 #include <unistd.h>
 
 #include "client/cmd_run.h"
 
-enum { FRONT_MS = 10 }; /* between two looks at the front */
+enum { STACK_SIZE = 65536, FRONT_MS = 10 /* between two looks at the front */ };
 
-static int witness_fd = -1;
+static int fds[2] = {-1, -1}; /* the guard's end of a socket, and that of the witness */
+static pid_t front, guard, command;
 
 /* Has this process got the signal, too? SIGCONT and the signals that stop a process delete each
  * other while they are pending, so any of these counts as that signal. */
@@ -28,38 +30,47 @@ static bool has_got(int signo)
 	return sigtimedwait(&set, NULL, &patience) > 0;
 }
 
-pid_t witness_start(const struct run_job *job, pid_t command)
+/* Shares the guard's memory, errno too: it makes only system calls, and while the guard waits. */
+static int be_witness(void *arg)
 {
-	const pid_t guard = getpid();
 	unsigned char signo;
-	int fds[2];
-	pid_t pid;
+	pid_t parent;
 
-	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, fds) < 0)
-		return -1;
-	witness_fd = fds[0];
-	if ((pid = fork()) != 0) {
-		run_join_group(job, pid);
-		close(fds[1]);
-		return pid;
-	}
+	(void)arg;
 	close(fds[0]);
 	while (read(fds[1], &signo, 1) == 1) {
 		signo = has_got(signo);
 		send(fds[1], &signo, 1, MSG_NOSIGNAL);
 	}
 	/* The guard was killed. The front ends the command, and this process too. */
-	while ((pid = getppid()) == guard || pid == job->front)
+	while ((parent = getppid()) == guard || parent == front)
 		poll(NULL, 0, FRONT_MS);
-	kill(command, SIGKILL);
-	_exit(0);
+	return kill(command, SIGKILL);
 }
 
-bool witness_saw(int signo)
+void witness_prepare(const struct run_job *job)
 {
-	struct pollfd fd = {.fd = witness_fd, .events = POLLIN};
+	front = job->front;
+	guard = getpid();
+	socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, fds);
+}
+
+pid_t witness_start(void)
+{
+	static _Alignas(16) char stack[STACK_SIZE];
+
+	command = getpid();
+	return fds[0] < 0 ? -1
+			  : clone(be_witness, stack + STACK_SIZE, CLONE_VM | CLONE_PARENT | SIGCHLD,
+				  NULL);
+}
+
+bool witness_saw(pid_t witness, int signo)
+{
+	struct pollfd fd = {.fd = fds[0], .events = POLLIN};
 	unsigned char byte = (unsigned char)signo;
 
-	return send(witness_fd, &byte, 1, MSG_NOSIGNAL) == 1 && poll(&fd, 1, RUN_ANSWER_MS) > 0 &&
-	       recv(witness_fd, &byte, 1, MSG_DONTWAIT) == 1 && byte != 0;
+	return witness > 0 && send(fds[0], &byte, 1, MSG_NOSIGNAL) == 1 &&
+	       poll(&fd, 1, RUN_ANSWER_MS) > 0 && recv(fds[0], &byte, 1, MSG_DONTWAIT) == 1 &&
+	       byte != 0;
 }

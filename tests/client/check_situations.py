@@ -232,6 +232,8 @@ class Cell:
 
     def check_status(self) -> None:
         status = self.job.wait(world.WAIT_S)
+        if self.work.may_fail and self.event.kind in ("INT", "TERM") and status == self.work.failure:
+            return
         assert (status if status >= 0 else 128 - status) == self.expected.status, f"the status is {status}"
 
     def messages(self) -> List[str]:

@@ -27,6 +27,7 @@ class Work:
     text: str  # for sh -c
     steps: Tuple[Step, ...]
     failure: int = 3  # its exit status when its steps fail
+    may_fail: bool = False  # in place of dying of a signal that has ended its steps first
     has_next: bool = False  # it creates the file `next` after its steps, unless it is ended
 
 
@@ -36,7 +37,9 @@ WORKS = {
     "one program": Work("exec sh step main", (MAIN,)),
     "a script with steps": Work("sh step dump" + THEN, (Step("dump"),), has_next=True),
     "a pipeline": Work("sh step a | sh step b", (Step("a"), Step("b"))),
-    "make -j": Work("exec make -s -j2", (Step("a", is_relayed=True), Step("b", is_relayed=True)), failure=2),
+    "make -j": Work(
+        "exec make -s -j2", (Step("a", is_relayed=True), Step("b", is_relayed=True)), failure=2, may_fail=True
+    ),
     "timeout(1)": Work("exec timeout 600 sh step test", (Step("test", is_relayed=True, group="command"),)),
     "a worker with its own session": Work("setsid sh step worker & wait $!", (Step("worker", group="own"),)),
     "work in the background, with a line feed in its name": Work(
