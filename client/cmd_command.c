@@ -30,7 +30,7 @@ static void set_list(const struct run_job *job, const char *variable, size_t off
 		unsetenv(variable);
 }
 
-void run_set_environment(const struct run_job *job)
+void run_set_environment(struct run_job *job)
 {
 	char names[RUN_NAMES_MAX * REDMUTEX_NAME_SIZE + 1], *at = names;
 

@@ -94,18 +94,16 @@ static bool is_member(const struct group *group)
 	return found;
 }
 
-/* Writes why this process may not use the socket, and what to do. */
-static void explain_denied(const char *path, char *out, size_t size)
+/* Return: why this process may not use the socket, and what to do. */
+static const char *explain_denied(const char *path, char *out, size_t size)
 {
 	const struct group *entry;
 	const char *group;
 	char number[24];
 	struct stat st;
 
-	if (stat(path, &st) < 0) {
-		snprintf(out, size, "you may not enter its folder");
-		return;
-	}
+	if (stat(path, &st) < 0)
+		return "you may not enter its folder";
 	entry = getgrgid(st.st_gid);
 	snprintf(number, sizeof(number), "%ld", (long)st.st_gid);
 	group = entry != NULL ? entry->gr_name : number;
@@ -130,6 +128,7 @@ static void explain_denied(const char *path, char *out, size_t size)
 			 "you are in the group %s of this socket, but this process began before "
 			 "you were: log in again",
 			 group);
+	return out;
 }
 
 int cmd_timeout(int64_t until_us)
@@ -177,7 +176,7 @@ int cmd_await(struct cmd_wait *wait)
 		}
 		fds[1].fd = wait->obey != NULL && wait->signo == 0 ? wait->fd : -1;
 		poll(fds, 2, cmd_timeout(told && wait->signo <= 0 ? due_us : tell_us));
-		if (fds[1].revents != 0 && (wait->signo = wait->obey()) < 0)
+		if (fds[1].revents != 0 && wait->obey != NULL && (wait->signo = wait->obey()) < 0)
 			break;
 		redmutex_dispatch(rm);
 	}
@@ -199,18 +198,17 @@ static int connect_failed(int error, int os_error)
 {
 	char why[512];
 
-	if (cmd_is_user()) {
+	if (cmd_is_user())
 		cmd_complain("--user: %s", redmutex_error_text(NULL));
-	} else if (error == REDMUTEX_EDENIED) {
-		explain_denied(cmd_socket_path(), why, sizeof(why));
-		cmd_complain("cannot connect to %s: permission denied: %s", cmd_socket_path(), why);
-	} else if (error == REDMUTEX_ECONNECT && (os_error == ENOENT || os_error == ECONNREFUSED)) {
+	else if (error == REDMUTEX_EDENIED)
+		cmd_complain("cannot connect to %s: permission denied: %s", cmd_socket_path(),
+			     explain_denied(cmd_socket_path(), why, sizeof(why)));
+	else if (error == REDMUTEX_ECONNECT && (os_error == ENOENT || os_error == ECONNREFUSED))
 		cmd_complain("cannot connect to %s: %s; is redmutexd running? try: systemctl "
 			     "status redmutexd; for locks of your own: redmutex --user",
 			     cmd_socket_path(), strerror(os_error));
-	} else {
+	else
 		cmd_complain("%s", redmutex_error_text(NULL));
-	}
 	return redmutex_exit_status(error);
 }
 

@@ -108,7 +108,7 @@ int run_front(struct run_job *job)
 {
 	struct front front = {.end.event = RUN_STARTED};
 	struct pollfd signals = {.events = POLLIN};
-	int sockets[2], status;
+	int sockets[2], status = 0;
 	bool ended = false;
 	pid_t guard;
 

@@ -129,9 +129,7 @@ static void check_leases(struct guard *guard)
 	struct run_job *job = guard->job;
 
 	guard->look_us = INT64_MAX;
-	if (job->line->ignore_loss)
-		return;
-	for (unsigned i = 0; i < job->n_names && !guard->lost; i++) {
+	for (unsigned i = 0; i < job->n_names && !guard->lost && !job->line->ignore_loss; i++) {
 		const struct redmutex_lock *lock = &job->locks[i].lock;
 		const int64_t margin_ms = least(lock->ttl_ms / 3, EXPIRING_MS);
 		int64_t left_ms;
@@ -355,7 +353,7 @@ static void supervise(struct guard *guard)
 /* ---- the locks ---- */
 
 /* Releases all locks. Return: were all still held? */
-static bool release_all(const struct run_job *job)
+static bool release_all(struct run_job *job)
 {
 	redmutex_t *rm = job->line->rm;
 	bool held = true;

@@ -143,9 +143,6 @@ int cmd_prepare_run(struct cmd_line *line)
 
 int cmd_run(struct cmd_line *line)
 {
-	job.locks = calloc(job.n_names, sizeof(*job.locks));
-	if (job.locks == NULL)
-		cmd_fatal("cannot start");
 	for (unsigned i = 0; i < job.n_names; i++)
 		job.locks[i] = (struct cmd_wait){.line = line, .name = job.names[i]};
 	return line->no_fork ? run_without_guard(&job) : run_front(&job);

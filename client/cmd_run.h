@@ -32,8 +32,8 @@ enum {
 /* The mutexes and the command of `run`; the options are in `line`. */
 struct run_job {
 	struct cmd_line *line;
-	const char *names[RUN_NAMES_MAX]; /* sorted by their bytes */
-	struct cmd_wait *locks;		  /* one for each name */
+	const char *names[RUN_NAMES_MAX];     /* sorted by their bytes */
+	struct cmd_wait locks[RUN_NAMES_MAX]; /* one for each name */
 	unsigned n_names;
 	char **argv;	  /* the command */
 	sigset_t signals; /* the signal mask of the command: that of this process at its start */
@@ -54,7 +54,7 @@ struct run_report {
 };
 
 /* run_set_environment - set REDMUTEX_NAME and so on, which are lists with an item for each mutex */
-void run_set_environment(const struct run_job *job);
+void run_set_environment(struct run_job *job);
 /* run_start_command - start command and witness in the front's process group. @witness: out
  * Return: the pid of the command; 0: it could not be started, and *status is the exit status. */
 pid_t run_start_command(const struct run_job *job, pid_t *witness, int *status);

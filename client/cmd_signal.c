@@ -83,11 +83,10 @@ void cmd_stop(void)
 
 void cmd_die_of(int signo)
 {
-	static const struct rlimit none = {0, 0};
 	sigset_t one;
 
 	/* Writes no core file, and gives none to a core_pattern program. */
-	setrlimit(RLIMIT_CORE, &none);
+	setrlimit(RLIMIT_CORE, &(struct rlimit){0, 0});
 	prctl(PR_SET_DUMPABLE, 0);
 	signal(signo, SIG_DFL);
 	raise(signo);

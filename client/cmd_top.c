@@ -218,8 +218,7 @@ static int watch(const struct cmd_line *line, struct screen *screen)
 	for (int64_t i = 0; error == 0 && (line->count == 0 || i < line->count); i++) {
 		if (rates.at_us != 0 && (status = screen_sleep(screen, line->delay_ms)) >= 0)
 			break;
-		rows.n = rows.used = rows.waiting = 0;
-		rows.seen = 0;
+		rows = (struct rows){.info = rows.info};
 		error = redmutex_list(line->rm, NULL, add, &rows);
 		if (error == 0)
 			error = redmutex_stats(line->rm, take_counter, &rates);

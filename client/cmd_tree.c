@@ -32,9 +32,8 @@ bool process_read(pid_t pid, struct process *process)
 {
 	unsigned long long ignored;
 	char path[64], line[1024], *name, *rest;
-	int parent, session, threads;
+	int threads;
 	struct stat st;
-	size_t len;
 	char state;
 	FILE *file;
 
@@ -42,8 +41,7 @@ bool process_read(pid_t pid, struct process *process)
 	file = fopen(path, "re");
 	if (file == NULL)
 		return false;
-	len = fread(line, 1, sizeof(line) - 1, file);
-	line[len] = '\0';
+	line[fread(line, 1, sizeof(line) - 1, file)] = '\0';
 	process->uid = fstat(fileno(file), &st) == 0 ? st.st_uid : (uid_t)-1;
 	fclose(file);
 	/* PID (NAME) STATE PARENT GROUP SESSION ... THREADS 0 START ... IGNORED, see proc(5). NAME
@@ -54,13 +52,12 @@ bool process_read(pid_t pid, struct process *process)
 	    sscanf(rest + 1,
 		   " %c %d %*d %d %*d %*d %*u %*u %*u %*u %*u %*u %*u %*d %*d %*d %*d %d %*d %llu"
 		   " %*u %*d %*u %*u %*u %*u %*u %*u %*u %*u %llu",
-		   &state, &parent, &session, &threads, &process->start, &ignored) != 6)
+		   &state, &process->parent, &process->session, &threads, &process->start,
+		   &ignored) != 6)
 		return false;
 	*rest = '\0';
 	snprintf(process->comm, sizeof(process->comm), "%s", name + 1);
 	process->pid = pid;
-	process->parent = parent;
-	process->session = session;
 	/* A process whose first thread has ended is a zombie while other threads run. */
 	process->ended = (state == 'Z' || state == 'X') && threads <= 1;
 	process->stopped = state == 'T';
@@ -89,13 +86,11 @@ static void add_member(pid_t pid, pid_t parent)
 		if (members[i].pid == pid)
 			return;
 	if (n_members == members_size) {
-		size_t size = members_size * 2 + 64;
-		struct process *more = realloc(members, size * sizeof(*more));
-
-		if (more == NULL)
+		process = realloc(members, (members_size * 2 + 64) * sizeof(*members));
+		if (process == NULL)
 			return; /* out of memory: a later search finds the process */
-		members = more;
-		members_size = size;
+		members = process;
+		members_size = members_size * 2 + 64;
 	}
 	process = &members[n_members];
 	/* With the option hidepid, /proc does not show the processes of other users. */
