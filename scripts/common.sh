@@ -171,7 +171,9 @@ clean_up()
 trap "exit 129" HUP
 trap "exit 130" INT
 trap "exit 143" TERM
-trap "clean_up $*" EXIT
+# An interrupted run leaves packages half installed, and apt refuses to go on from there.
+unfinished=$(dpkg --audit | sed -nE "s/^ ([a-z0-9][^ ]*) .*/\1/p" | tr "\n" " ")
+trap "clean_up $* $unfinished" EXIT
 if [ ! -e "$policy" ]; then
 	own=yes
 	cat >"$policy" <<-END
@@ -184,8 +186,7 @@ fi
 apt="apt-get -q -y -o Acquire::Retries=3 -o DPkg::Lock::Timeout=300 -o Dpkg::Use-Pty=0"
 apt="$apt --no-install-recommends --no-remove"
 $apt update
-# An interrupted run leaves packages half installed, and apt refuses to go on from there.
-if [ -n "$(dpkg --audit)$(ls /var/lib/dpkg/updates)" ]; then
+if [ -n "$unfinished$(ls /var/lib/dpkg/updates)" ]; then
 	dpkg --configure --pending || true
 	$apt --fix-broken install
 fi
