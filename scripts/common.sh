@@ -92,7 +92,6 @@ flake8             cmd flake8
 python3-venv       py  ensurepip
 python3-gevent     py  gevent
 iproute2           cmd ip
-qemu-user          cmd qemu-aarch64
 gcc-aarch64-linux-gnu cmd aarch64-linux-gnu-gcc
 "
 packages_bench="$packages_quickstart

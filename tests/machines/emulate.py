@@ -1,14 +1,13 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
-"""Runs its arguments in namespaces in which qemu runs programs for aarch64. Needs root and Linux 6.7.
+"""emulate.py QEMU COMMAND...: runs the command in namespaces in which QEMU runs programs for aarch64.
 
-The user namespace has the same users as the machine, and a binfmt_misc of its own: that of the machine
-stays as it is.
+Needs root and Linux 6.7. The user namespace has the same users as the machine, and a binfmt_misc of its
+own: that of the machine stays as it is.
 """
 
 import ctypes
 import os
-import shutil
 import sys
 from pathlib import Path
 
@@ -38,7 +37,7 @@ def enter_user_namespace() -> None:
     os.wait()
 
 
-rule = f":aarch64:M::{MAGIC}:{MASK}:{shutil.which('qemu-aarch64')}:P"
+rule = f":aarch64:M::{MAGIC}:{MASK}:{sys.argv[1]}:P"
 enter_user_namespace()
 unshare = ["unshare", "--mount", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"]
-os.execvp("unshare", [*unshare, "sh", "-e", "-c", ENTER, rule, *sys.argv[1:]])
+os.execvp("unshare", [*unshare, "sh", "-e", "-c", ENTER, rule, *sys.argv[2:]])

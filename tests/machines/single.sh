@@ -10,7 +10,7 @@
 # debian11	the tree is built in Debian 11, where the tests run with that build and with the file
 # aarch64	this machine's root, with the file for aarch64 under qemu
 #
-# The root of Debian 11 is kept in DIRECTORY.
+# The root of Debian 11 and qemu are kept in DIRECTORY.
 set -euo pipefail
 # shellcheck source=scripts/common.sh
 . "$(dirname "$0")/../../scripts/common.sh"
@@ -20,7 +20,6 @@ examples=(examples/{fenced_worker,guard,poll_loop,synchronize}) # the tests run 
 files=$(cd "${1:?usage: $0 DIRECTORY [empty|debian11|aarch64]...}" && pwd)
 shift
 [ $# -gt 0 ] || set -- empty debian11 aarch64
-export CK_TIMEOUT_MULTIPLIER=4
 
 skip()
 {
@@ -130,13 +129,33 @@ test_debian11()
 	isolated with_file "${file[0]}" "$root/build" in_root "$root" sh -c "$run_tests" - /build "${tests[@]}"
 }
 
+# Tests whose failure under qemu says nothing about the file.
+not_emulated=(
+	errors_say_what_to_do                     # qemu's vfork(2) shares no memory
+	killing_by_the_name_of_run_spares_the_guard # each command line begins with qemu
+	a_signal_to_run_reaches_the_command       # qemu takes SIGSEGV for a fault of the program
+	# These need answers within milliseconds.
+	a_lock_that_comes_too_late_goes_back_without_a_rest
+	a_signal_to_the_whole_group_is_not_passed_on_a_second_time
+)
+
 test_aarch64()
 {
-	local file=("$files"/redmutex-*-linux-aarch64)
+	local file=("$files"/redmutex-*-linux-aarch64) qemu=$files/qemu-aarch64
+	local emulate=("$top/tests/machines/emulate.py" "$qemu")
 
-	needs qemu-aarch64
-	"$top/tests/machines/emulate.py" true || skip "a user namespace can't have its own binfmt_misc before Linux 6.7"
-	isolated with_file "${file[0]}" "$PWD" "$top/tests/machines/emulate.py" sh -c "$run_tests" - "$PWD" "${tests[@]}"
+	needs mmdebstrap
+	# The qemu of Debian 12 has no PR_SET_CHILD_SUBREAPER. That of Debian 13 needs no library.
+	if [ ! -e "$qemu" ]; then
+		timeout 600 mmdebstrap --quiet --variant=extract --include=qemu-user trixie "$work/qemu" \
+			"$(debian_mirror)" || skip "mmdebstrap can't get qemu of Debian 13"
+		mv "$work/qemu/usr/bin/qemu-aarch64" "$qemu"
+	fi
+	"${emulate[@]}" true || skip "a user namespace has no binfmt_misc of its own before Linux 6.7"
+	isolated with_file "${file[0]}" "$PWD" "${emulate[@]}" sh -c "$run_tests" - "$PWD" "${tests[@]}" |
+		tee "$work/log" || true
+	[ "$(grep -ac '%: Checks: ' "$work/log")" = ${#tests[@]} ]
+	! grep -aE '^[^ ]+:[0-9]+:[FE]:' "$work/log" | grep -avF -f <(printf ':%s:\n' "${not_emulated[@]}")
 }
 
 for machine; do
