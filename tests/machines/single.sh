@@ -129,14 +129,17 @@ test_debian11()
 	isolated with_file "${file[0]}" "$root/build" in_root "$root" sh -c "$run_tests" - /build "${tests[@]}"
 }
 
-# Tests whose failure under qemu says nothing about the file.
+# Failures under qemu that say nothing about the file.
 not_emulated=(
-	errors_say_what_to_do                     # qemu's vfork(2) shares no memory
-	killing_by_the_name_of_run_spares_the_guard # each command line begins with qemu
-	a_signal_to_run_reaches_the_command       # qemu takes SIGSEGV for a fault of the program
-	# These need answers within milliseconds.
-	a_lock_that_comes_too_late_goes_back_without_a_rest
-	a_signal_to_the_whole_group_is_not_passed_on_a_second_time
+	# The vfork(2) of qemu shares no memory, so `run` does not learn why a command can't be executed.
+	'run m -- /nonexistent' 'run m -- nonexistent' 'run m -- /etc/passwd' 'run m -- / ' 'cannot execute'
+	# Each command line begins with qemu.
+	:killing_by_the_name_of_run_spares_the_guard:
+	# qemu takes SIGSEGV for a fault of the program.
+	:a_signal_to_run_reaches_the_command:5:
+	# These tests need answers within milliseconds.
+	:a_lock_that_comes_too_late_goes_back_without_a_rest:
+	:a_signal_to_the_whole_group_is_not_passed_on_a_second_time:
 )
 
 test_aarch64()
@@ -155,7 +158,7 @@ test_aarch64()
 	isolated with_file "${file[0]}" "$PWD" "${emulate[@]}" sh -c "$run_tests" - "$PWD" "${tests[@]}" |
 		tee "$work/log" || true
 	[ "$(grep -ac '%: Checks: ' "$work/log")" = ${#tests[@]} ]
-	! grep -aE '^[^ ]+:[0-9]+:[FE]:' "$work/log" | grep -avF -f <(printf ':%s:\n' "${not_emulated[@]}")
+	! grep -aE '^[^ ]+:[0-9]+:[FE]:' "$work/log" | grep -avF -f <(printf '%s\n' "${not_emulated[@]}")
 }
 
 for machine; do
