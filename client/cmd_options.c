@@ -11,6 +11,7 @@
 #include <stddef.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "proto/input.h"
 
@@ -26,9 +27,9 @@
 
 #define LOCK "run acquire"
 #define WAIT "run acquire wait"
-#define JSON "acquire release exists extend info list stats top break ping"
+#define JSON "acquire release exists extend info list queue stats top break ping"
 #define TOP "redmutex" /* before the name of the command */
-#define ALL TOP " run wait check " JSON
+#define ALL TOP " run wait check slots " JSON
 
 /* Rows of one command with the same letter are names for one option. */
 static const struct option_row {
@@ -73,6 +74,10 @@ static const struct option_row {
 	 "exit with CODE instead of 1"},
 	{LOCK, 0, "newest", NOW(lock.newest),
 	 "of the commands that wait with it, keep only the newest"},
+	{LOCK, 0, "priority", NUMBER(lock.priority, "N", 0, 100),
+	 "pass your own waiters with a lower N; 0 to 100"},
+	{LOCK, 0, "keep", TIME(lock.keep_ms, 0, 86400000),
+	 "keep the place in the queue for the same call again"},
 	{LOCK, 0, "note", TEXT(lock.note, "TEXT"), "a text that `info` and `list` show to others"},
 	{WAIT, 0, "verbose", FLAG(verbose, 1), "say at once who holds it, and how long it took"},
 	{WAIT, 0, "quiet", FLAG(quiet, 1), "say nothing about a wait or a mutex that is locked"},
@@ -239,6 +244,28 @@ static int take_option(struct cmd_line *line, int letter)
 	return option_fault(line);
 }
 
+/* Adds a text with its NUL to a hash, by FNV-1a. */
+static uint64_t hash_text(uint64_t hash, const char *text)
+{
+	do
+		hash = (hash ^ (unsigned char)*text) * UINT64_C(0x100000001b3);
+	while (*text++ != '\0');
+	return hash;
+}
+
+/* --keep: a number that is equal for calls with the same directory, mutex and command. */
+static int64_t ticket_of(const struct cmd_line *line)
+{
+	char directory[PATH_MAX];
+	uint64_t hash = UINT64_C(0xcbf29ce484222325);
+
+	hash = hash_text(hash, getcwd(directory, sizeof(directory)) != NULL ? directory : "");
+	hash = hash_text(hash, line->shell_text != NULL ? line->shell_text : "");
+	for (int i = 0; i < line->n_words; i++)
+		hash = hash_text(hash, line->words[i]);
+	return (int64_t)(hash >> 1);
+}
+
 /* Checks the arguments of a subcommand, and sets what follows from them. Return: as above. */
 static int complete(struct cmd_line *line)
 {
@@ -256,6 +283,8 @@ static int complete(struct cmd_line *line)
 		setenv("REDMUTEX_SOCKET", "user", 1); /* child processes inherit it */
 	cmd_socket = line->socket;
 	line->begun_us = redmutex_now_us();
+	if (lock->keep_ms > 0)
+		lock->ticket = ticket_of(line);
 	if (line->no_wait)
 		lock->wait_ms = 0;
 	if (lock->note != NULL) /* cut a long note, since the daemon would refuse it */

@@ -290,8 +290,9 @@ int cmd_wait_failed(const struct cmd_wait *wait)
 	const struct cmd_line *line = wait->line;
 	struct redmutex_info info = REDMUTEX_INFO_INIT;
 	const bool told = is_refusal_told(line);
-	char holder[512];
+	char holder[512], kept[32];
 
+	time_text(line->lock.keep_ms, kept, sizeof(kept));
 	if (wait->signo != 0) {
 		if (wait->told)
 			cmd_complain("%s: the wait was ended: %s", wait->name,
@@ -317,6 +318,10 @@ int cmd_wait_failed(const struct cmd_wait *wait)
 		if (info.resting_ms >= 0 && info.holder == REDMUTEX_HOLDER_NONE)
 			cmd_complain("%s: %s; end that with: redmutex break %s", wait->name, holder,
 				     wait->name);
+		else if (told && line->lock.keep_ms > 0)
+			cmd_complain("%s: locked: %s; your place is kept for %s: run the same "
+				     "command again",
+				     wait->name, holder, kept);
 		else if (told)
 			cmd_complain("%s: locked: %s", wait->name, holder);
 	}

@@ -385,6 +385,31 @@ int redmutex_list(redmutex_t *rm, const char *pattern, redmutex_info_fn *fn, voi
 		   &wait);
 }
 
+int redmutex_queue(redmutex_t *rm, const char *name, redmutex_info_fn *fn, void *arg)
+{
+	struct rm_wait wait;
+	int64_t place = 1;
+	int error;
+
+	do {
+		error = ask(rm,
+			    ASK(.verb = VERB_QUEUE, .name = name, .place = place, .info_item = fn,
+				.arg = arg),
+			    &wait);
+		if (error < 0 || wait.result.count == 0 || wait.result.count > INT32_MAX)
+			return error;
+		place += wait.result.count;
+	} while (place <= wait.info.waiters);
+	return 0;
+}
+
+int redmutex_set_slots(redmutex_t *rm, const char *name, int64_t slots)
+{
+	struct rm_wait wait;
+
+	return ask(rm, ASK(.verb = VERB_SLOTS, .name = name, .n_slots = slots), &wait);
+}
+
 int redmutex_stats(redmutex_t *rm, redmutex_stat_fn *fn, void *arg)
 {
 	struct rm_wait wait;

@@ -100,8 +100,13 @@ static int call_write(struct redmutex *rm, struct rm_call *call, bool send)
 		.shared = options->mode == REDMUTEX_MODE_SHARED,
 		.hold_ms = options->hold_ms == REDMUTEX_NO_HOLD ? 0 : options->hold_ms,
 		.options.newest = options->newest,
+		.options.priority = options->priority,
+		.options.keep_ms = options->keep_ms,
+		.options.ticket = options->ticket,
 		.no_rest = ask->no_rest && !rm->old,
 		.slot = ask->slot,
+		.place = ask->place,
+		.n_slots = ask->n_slots,
 	};
 	const size_t begin = rm->out_len;
 	int error;
@@ -111,7 +116,8 @@ static int call_write(struct redmutex *rm, struct rm_call *call, bool send)
 			GIVEN(RENEW, options->renew != 0) | GIVEN(OWNER, options->owner != 0) |
 			GIVEN(MODE, request.shared) | GIVEN(HOLD, options->hold_ms != 0) |
 			GIVEN(NOTE, call->note[0] != '\0') | GIVEN(REST, request.no_rest) |
-			GIVEN(SLOT, request.slot != 0);
+			GIVEN(SLOT, request.slot != 0) | GIVEN(PLACE, request.place != 0) |
+			GIVEN(SLOTS, ask->verb == VERB_SLOTS);
 #undef GIVEN
 	strcpy(request.note, call->note);
 	call->has_new_words = request.no_rest || (ask->verb == VERB_INFO && lock != NULL);
@@ -271,7 +277,7 @@ int rm_start(struct redmutex *rm, const struct rm_ask *ask, struct rm_call **cal
 	/* Don't repeat requests whose items were handed out already, nor a BREAK, which could
 	 * remove the next lock. */
 	if (ask->verb != VERB_LIST && ask->verb != VERB_STATS && ask->verb != VERB_BREAK &&
-	    ask->verb != VERB_CANCEL)
+	    ask->verb != VERB_CANCEL && ask->verb != VERB_QUEUE)
 		call->resends = RESENDS;
 	if (send)
 		TAILQ_INSERT_TAIL(sent_list(rm, call->id), call, entry);
@@ -384,6 +390,9 @@ static void read_info(const struct reply *reply, const char *name, struct redmut
 	info->resting_ms = time_or(reply, OPTION_RESTING, -1);
 	info->slot = number_or(reply, OPTION_SLOT, -1);
 	info->place = number_or(reply, OPTION_PLACE, -1);
+	info->waited_ms = time_or(reply, OPTION_WAITED, -1);
+	info->away_ms = time_or(reply, OPTION_AWAY, -1);
+	info->priority = number_or(reply, OPTION_PRIORITY, -1);
 	text_of(reply, OPTION_COMM, info->comm, sizeof(info->comm));
 	text_of(reply, OPTION_NOTE, info->note, sizeof(info->note));
 	text_of(reply, OPTION_OWNER, info->owner, sizeof(info->owner));
@@ -436,6 +445,10 @@ static int read_result(struct redmutex *rm, struct rm_call *call, const struct r
 		read_info(reply, call->name, info);
 		result->info = info;
 		return 0;
+	case VERB_QUEUE:
+		read_info(reply, call->name, info);
+		result->info = info;
+		__attribute__((fallthrough));
 	case VERB_LIST:
 	case VERB_STATS:
 		return reply->n_words > 0 &&

@@ -89,6 +89,8 @@ struct rm_ask {
 	const char *target;			 /* CANCEL: a tag */
 	int64_t slot;				 /* BREAK; 0: all */
 	bool no_rest;				 /* RELEASE */
+	int64_t place;				 /* QUEUE: of the first waiter to list */
+	int64_t n_slots;			 /* SLOTS */
 	struct redmutex_acquire_options options; /* EXTEND: ttl_ms; WAIT: wait_ms */
 	const struct redmutex_acquire_options *acquire; /* ACQUIRE; NULL: defaults */
 
@@ -97,7 +99,7 @@ struct rm_ask {
 	redmutex_done_fn *done;
 	bool is_nowait; /* a failure is reported to rm->on_release_failed */
 
-	/* LIST and STATS: get the items. */
+	/* LIST, QUEUE and STATS: get the items. */
 	redmutex_info_fn *info_item;
 	redmutex_stat_fn *stat_item;
 	void *arg; /* for `done`, `info_item` and `stat_item` */

@@ -201,11 +201,23 @@ struct redmutex_acquire_options {
 	 * to 1, which ends the wait. NULL: none. Since: 0.4
 	 */
 	int *interrupt;
+	/*
+	 * 0 to 100: among the waiters of this user, the highest is served first. It passes other
+	 * users only if allow_priority of the mutex says so. Since: 0.4
+	 */
+	int64_t priority;
+	/*
+	 * If the wait ends without a lock, the place in the queue is kept for this time, in ms, up
+	 * to a day. An acquisition of this user with keep_ms and the same ticket gets it back.
+	 * Since: 0.4
+	 */
+	int64_t keep_ms;
+	int64_t ticket;
 };
 #define REDMUTEX_ACQUIRE_OPTIONS_INIT                                                              \
 	{                                                                                          \
 		sizeof(struct redmutex_acquire_options), 0, 0, 0, 0, 0, 0, NULL, 0, 0, NULL, 0,    \
-			NULL                                                                       \
+			NULL, 0, 0, 0                                                              \
 	}
 
 /* How to release. Since: 0.2 */
@@ -278,11 +290,15 @@ struct redmutex_info {
 	char name[REDMUTEX_NAME_SIZE];
 	char store[32]; /* why the store grants no locks, as in PROTOCOL.md; "": it does */
 	int64_t place; /* in the queue, of the acquisition that waits on this connection; 1: next */
+	/* A waiter in redmutex_queue() has these, and place, pid, uid, comm, note and mode. */
+	int64_t waited_ms;
+	int64_t away_ms; /* the waiter is away, and its place is kept for this time */
+	int64_t priority;
 };
 #define REDMUTEX_INFO_INIT                                                                         \
 	{                                                                                          \
 		sizeof(struct redmutex_info), "", 0, 0, -1, -1, -1, "", "", -1, -1, -1, "", "",    \
-			"", -1, 0, -1, -1, -1, -1, -1, "", "", -1                                  \
+			"", -1, 0, -1, -1, -1, -1, -1, "", "", -1, -1, -1, -1                      \
 	}
 
 /* The outcome of a request, for its callback. Since: 0.1 */
@@ -648,6 +664,29 @@ REDMUTEX_EXPORT int redmutex_info(redmutex_t *rm, const char *name, struct redmu
  */
 REDMUTEX_EXPORT int redmutex_list(redmutex_t *rm, const char *pattern, redmutex_info_fn *fn,
 				  void *arg);
+
+/*
+ * redmutex_queue - the waiters of a mutex on this host, in the order in which they will be served
+ * @rm: the connection
+ * @name: the mutex
+ * @fn: called for each
+ * @arg: for fn
+ *
+ * A long queue is read in parts. If it moves meanwhile, a waiter may be missed or come twice.
+ * Return: 0 or an error; fn may have been called before an error. Since: 0.4
+ */
+REDMUTEX_EXPORT int redmutex_queue(redmutex_t *rm, const char *name, redmutex_info_fn *fn,
+				   void *arg);
+
+/*
+ * redmutex_set_slots - let several clients hold a mutex of the user's own daemon at once
+ * @rm: the connection
+ * @name: the mutex
+ * @slots: 1 to 64; the daemon keeps the number, also over its restarts
+ *
+ * Return: 0; REDMUTEX_EUNSUPPORTED: the configuration decides; or another error. Since: 0.4
+ */
+REDMUTEX_EXPORT int redmutex_set_slots(redmutex_t *rm, const char *name, int64_t slots);
 
 /*
  * redmutex_stats - the daemon's statistics

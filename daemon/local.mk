@@ -23,6 +23,8 @@ daemon_redmutexd_SOURCES = \
 	daemon/user_daemon.h \
 	daemon/user_place.c \
 	daemon/user_place.h \
+	daemon/user_slots.c \
+	daemon/user_slots.h \
 	daemon/user_state.c \
 	daemon/user_state.h
 daemon_redmutexd_CPPFLAGS = $(AM_CPPFLAGS) -DSYSCONFDIR='"$(sysconfdir)"'

@@ -45,6 +45,7 @@
 #include "store/open.h"
 #include "user_daemon.h"
 #include "user_place.h"
+#include "user_slots.h"
 #include "user_state.h"
 #include "util/alloc.h"
 #include "util/keyed_hash.h"
@@ -265,6 +266,8 @@ static struct conf *load_conf(struct program *program, conf_fault_fn *fault)
 	}
 	if (conf)
 		program->has_mutexes = conf->n_mutexes > 0;
+	if (conf && program->is_of_user)
+		user_slots_apply(conf);
 	return conf;
 }
 
@@ -337,6 +340,21 @@ static const char *reload_changed(void *arg)
 			put_in_force(program, conf);
 	}
 	return kept_fault[0] ? kept_fault : NULL;
+}
+
+/* Called for the verb SLOTS in a user's own daemon. */
+static bool set_slots(void *arg, const char *name, unsigned n_slots, char *why, size_t size)
+{
+	struct program *program = arg;
+	struct conf *conf = load_conf(program, keep_fault);
+	const bool is_set = conf && user_slots_set(conf, name, n_slots, why, size);
+
+	if (!conf)
+		snprintf(why, size, "%s", kept_fault);
+	conf_free(conf);
+	if (is_set)
+		reload(program);
+	return is_set;
 }
 
 /*
@@ -504,6 +522,7 @@ static int run(struct program *program, struct conf *conf)
 		.is_private = program->is_of_user,
 		.user_fd = program->user_fd,
 		.before_accept = program->is_of_user ? reload_changed : NULL,
+		.set_slots = program->is_of_user ? set_slots : NULL,
 		.arg = program,
 	};
 	const sigset_t signals = watched_signals();

@@ -90,7 +90,8 @@ static const struct word_kind *const word_kinds[N_VERBS][WORDS_MAX] = {
 	[VERB_EXISTS] = {&a_name},	  [VERB_EXTEND] = {&a_name, &a_lock},
 	[VERB_INFO] = {&a_name, &a_lock}, [VERB_LIST] = {&a_pattern},
 	[VERB_CANCEL] = {&a_target},	  [VERB_BREAK] = {&a_name},
-	[VERB_WAIT] = {&a_name},
+	[VERB_WAIT] = {&a_name},	  [VERB_QUEUE] = {&a_name},
+	[VERB_SLOTS] = {&a_name},
 };
 
 /* ------------------------------------------------------------------ options */
@@ -196,6 +197,14 @@ static const struct option_rule {
 			 .max = PROTO_SLOTS_MAX},
 	[OPTION_NEWEST] = {"a number from 1 on, larger for what is newer", FIELD(options.newest),
 			   .min = 1, .max = INT64_MAX},
+	[OPTION_PRIORITY] = {"a number from 0 to 100, higher for what is more urgent",
+			     FIELD(options.priority), .max = LOCK_PRIORITY_MAX},
+	[OPTION_KEEP] = {"milliseconds from 0 to 86400000", FIELD(options.keep_ms),
+			 .max = LOCK_KEEP_MAX_MS},
+	[OPTION_TICKET] = {"a number", FIELD(options.ticket), .max = INT64_MAX},
+	[OPTION_PLACE] = {"a number from 1 on", FIELD(place), .min = 1, .max = INT32_MAX},
+	[OPTION_SLOTS] = {"a number from 1 to 64", FIELD(n_slots), .min = 1,
+			  .max = PROTO_SLOTS_MAX},
 #undef FIELD
 };
 

@@ -20,6 +20,7 @@ void conf_mutex_deinit(struct conf_mutex *mutex)
 	store_settings_deinit(&mutex->store);
 	free(mutex->keyspace);
 	conf_access_deinit(&mutex->access);
+	free(mutex->priority_group.unknown);
 }
 
 void conf_files_add(struct conf *conf, const char *path)
@@ -108,6 +109,7 @@ char *conf_unknown_names(const struct conf *conf)
 	for (size_t i = 0; i < conf->n_mutexes; i++) {
 		print_names(out, "user", conf->mutexes[i].access.users.unknown);
 		print_names(out, "group", conf->mutexes[i].access.groups.unknown);
+		print_names(out, "group", conf->mutexes[i].priority_group.unknown);
 	}
 	if (fclose(out) == 0 && len > 0)
 		return names;

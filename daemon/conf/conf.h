@@ -42,8 +42,9 @@ struct conf_mutex {
 	struct store_settings store;
 	char *keyspace; /* urls_keyspace(); NULL: the url has a fault */
 	struct conf_access access;
-	int line;	  /* where its section begins */
-	const char *file; /* borrowed from the conf */
+	struct conf_group priority_group; /* allow_priority */
+	int line;			  /* where its section begins */
+	const char *file;		  /* borrowed from the conf */
 };
 
 /* A doubtful value in a file, which can be used nevertheless. */

@@ -115,6 +115,8 @@ const struct conf_row conf_rows[] = {
 	 .help = "who may use it, beside root; default: whoever can reach the socket"},
 	{MUTEX(access), .key = "allow_groups", .type = &conf_type_groups, .goes_on = true,
 	 .help = "whose members may use it, supplementary groups counted"},
+	{MUTEX(priority_group), .key = "allow_priority", .type = &conf_type_group,
+	 .help = "group whose priorities also pass other users; default: none"},
 	{MUTEX(store.pool_size), .key = "pool_size", .type = &conf_type_number, .min = 1,
 	 .max = 1024, .default_text = "2", .help = "connections to this url"},
 	{MUTEX(store.connect_timeout_ms), .key = "connect_timeout_ms", .type = &conf_type_ms,

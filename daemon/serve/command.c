@@ -293,6 +293,8 @@ static void command_acquire(struct session *session, const struct request *reque
 		call->request.owner = table_nobody(server->table);
 	}
 	take_options(&call->request, request, settings);
+	call->request.may_overtake = request->options.priority > 0 &&
+				     server_allows_priority(mutex_section(mutex), session);
 	call->request.note = call->note;
 	call->request.announce = call->announce;
 	mutex_request(mutex, &call->request, REQUEST_ACQUIRE);
@@ -462,6 +464,38 @@ static void command_list(struct session *session, const struct request *request)
 		list_open(call, request->pattern);
 }
 
+static void command_queue(struct session *session, const struct request *request)
+{
+	const struct mutex *mutex = command_mutex(session, request);
+
+	if (mutex)
+		look_answer_queue(session, request->tag, mutex,
+				  request->place ? (unsigned)request->place : 1);
+}
+
+static void command_slots(struct session *session, const struct request *request)
+{
+	const struct server_env *env = &session->server->env;
+	const struct mutex *mutex = command_mutex(session, request);
+	char why[1024] = "the configuration of this daemon sets slots: write slots = N into the "
+			 "section of the mutex, and reload it";
+	unsigned n_slots = (unsigned)request->n_slots;
+	struct reply_writer w;
+
+	if (!mutex)
+		return;
+	if (n_slots == 0) {
+		n_slots = mutex_section(mutex)->settings.n_slots;
+	} else if (!env->set_slots ||
+		   !env->set_slots(env->arg, mutex_name(mutex), n_slots, why, sizeof(why))) {
+		refuse(session, request, PROTO_E_UNSUPPORTED, why);
+		return;
+	}
+	session_line_begin(session, &w, request->tag, "OK");
+	reply_option_number(&w, OPTION_SLOTS, n_slots);
+	session_line_end(session, &w);
+}
+
 /* The argument of write_metric(). */
 struct stats_reader {
 	struct session *session;
@@ -547,7 +581,8 @@ void command_run(struct session *session, const struct request *request)
 		[VERB_INFO] = command_info,	  [VERB_LIST] = command_list,
 		[VERB_STATS] = command_stats,	  [VERB_CANCEL] = command_cancel,
 		[VERB_BREAK] = command_break,	  [VERB_QUIT] = command_quit,
-		[VERB_WAIT] = command_wait,
+		[VERB_WAIT] = command_wait,	  [VERB_QUEUE] = command_queue,
+		[VERB_SLOTS] = command_slots,
 	};
 	struct clock *clock = session->server->env.clock;
 	const bool stopped = clock_stop(clock);

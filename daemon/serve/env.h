@@ -26,7 +26,12 @@ struct server_env {
 	 * Return: why no client can be served; or NULL.
 	 */
 	const char *(*before_accept)(void *arg);
-	void *arg;
+	/*
+	 * Sets the number of slots of a mutex, and reloads the configuration. NULL: only the
+	 * configuration sets slots. Return: false: it is refused; `why` has the reason.
+	 */
+	bool (*set_slots)(void *arg, const char *name, unsigned n_slots, char *why, size_t size);
+	void *arg;		      /* for these two functions */
 	struct journal_file *journal; /* NULL: none, so no lock is recovered after a crash */
 };
 

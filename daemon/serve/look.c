@@ -8,14 +8,14 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "core/order.h"
+#include "core/stand_in.h"
 #include "core/table.h"
 #include "proto/line.h"
 #include "proto/name.h"
 #include "serve/session_output.h"
 #include "util/alloc.h"
 
-#define MS_US INT64_C(1000)
+enum { QUEUE_ITEMS_MAX = 200 }; /* in the answer to one QUEUE */
 
 bool look_in_use(const struct mutex *mutex)
 {
@@ -78,20 +78,27 @@ static const char *comm_of(struct session *session)
 	return session->comm[0] ? session->comm : NULL;
 }
 
-static void write_asker(struct reply_writer *w, const struct lock *lock)
+/* @acquirer: the client's session; NULL: it has ended. @note: may be NULL */
+static void write_client(struct reply_writer *w, const struct credentials *credentials,
+			 struct holder *acquirer, const char *note)
 {
 	const char *comm = NULL;
 
-	if (lock->credentials.pid > 0) /* 0: the daemon can't see the client's pid namespace */
-		reply_option_number(w, OPTION_PID, lock->credentials.pid);
-	reply_option_number(w, OPTION_UID, lock->credentials.uid);
+	if (credentials->pid > 0) /* 0: the daemon can't see the client's pid namespace */
+		reply_option_number(w, OPTION_PID, credentials->pid);
+	reply_option_number(w, OPTION_UID, credentials->uid);
 	/* After the connection has ended, the pid may belong to another process. */
-	if (lock->acquirer)
-		comm = comm_of(container_of(lock->acquirer, struct session, holder));
+	if (acquirer)
+		comm = comm_of(container_of(acquirer, struct session, holder));
 	if (comm)
 		reply_option(w, OPTION_COMM, comm);
-	if (lock->note)
-		reply_option(w, OPTION_NOTE, lock->note);
+	if (note)
+		reply_option(w, OPTION_NOTE, note);
+}
+
+static void write_asker(struct reply_writer *w, const struct lock *lock)
+{
+	write_client(w, &lock->credentials, lock->acquirer, lock->note);
 }
 
 static void write_times(struct server *server, struct reply_writer *w, const struct lock *lock)
@@ -311,6 +318,46 @@ void look_write_slots(struct session *session, struct span tag, const struct mut
 	/* The store has not answered, so only slots that are held here are known. */
 	for (lock = mutex_lock(mutex); lock; lock = mutex_next_lock(mutex, lock))
 		write_slot_here(session, tag, lock);
+}
+
+/* ------------------------------------------------------------------ the queue */
+
+static void write_waiter(struct reply_writer *w, const struct lock_request *request, int64_t now_us)
+{
+	write_client(w, &request->credentials, request->acquirer,
+		     request->is_stand_in ? NULL : request->note);
+	reply_option_number(w, OPTION_WAITED, (now_us - request->queued_us) / MS_US);
+	reply_option_number(w, OPTION_PRIORITY, request->options.priority);
+	if (request->shared)
+		reply_option(w, OPTION_MODE, "shared");
+	if (request->is_stand_in)
+		reply_option_number(
+			w, OPTION_AWAY,
+			max_us(container_of(request, struct stand_in, request)->until_us - now_us,
+			       0) /
+				MS_US);
+}
+
+void look_answer_queue(struct session *session, struct span tag, const struct mutex *mutex,
+		       unsigned first)
+{
+	const struct lock_request **line = order_line_up(mutex);
+	const unsigned n_waiters = mutex_n_waiters(mutex);
+	struct reply_writer w;
+	unsigned n = 0;
+
+	for (; first + n <= n_waiters && n < QUEUE_ITEMS_MAX; n++) {
+		session_line_begin(session, &w, tag, "ITEM");
+		reply_name(&w, span_of(mutex_name(mutex)));
+		reply_option_number(&w, OPTION_PLACE, first + n);
+		write_waiter(&w, line[first + n - 1], server_now_us(session->server));
+		session_line_end(session, &w);
+	}
+	free(line);
+	session_line_begin(session, &w, tag, "OK");
+	reply_number(&w, n);
+	reply_option_number(&w, OPTION_WAITERS, n_waiters);
+	session_line_end(session, &w);
 }
 
 /* ------------------------------------------------------------------ for other hosts */

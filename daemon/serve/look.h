@@ -33,6 +33,10 @@ void look_write_place(struct session *session, struct reply_writer *w, const str
 void look_write_slots(struct session *session, struct span tag, const struct mutex *mutex,
 		      const struct lock_request *request);
 
+/* Answers QUEUE. @first: the place of the first waiter to list, from 1 on */
+void look_answer_queue(struct session *session, struct span tag, const struct mutex *mutex,
+		       unsigned first);
+
 /*
  * look_announce - describe the client, for INFO on other hosts
  * @note: decoded; NULL: none

@@ -23,6 +23,14 @@ bool server_allows(const struct section *section, struct session *session)
 	return conf_access_allows(&mine->access, session->peer.uid, groups, n);
 }
 
+bool server_allows_priority(const struct section *section, struct session *session)
+{
+	const struct section_access *mine = section->access;
+
+	return mine->priority_group.is_known &&
+	       peer_in_group(&session->peer, session->fd, mine->priority_group.id);
+}
+
 static void store_event(struct store_listener *listener, struct store *store,
 			enum store_event event)
 {
@@ -167,6 +175,8 @@ struct section *server_make_section(struct server *server, const struct conf_mut
 		.groups = ids_copy(&conf->access.groups),
 		.restricted = conf->access.restricted,
 	};
+	mine->priority_group.is_known = conf->priority_group.is_known;
+	mine->priority_group.id = conf->priority_group.id;
 	mine->gauges.held_since_us = mine->gauges.waiting_since_us = CLOCK_NEVER;
 	section->name = xstrdup(conf->name);
 	section->family = conf->family;

@@ -191,6 +191,7 @@ struct server_store {
 /* The server's part of a section, in section->access. */
 struct section_access {
 	struct conf_access access;
+	struct conf_group priority_group; /* without its name, if that is not known */
 	struct server_store *store;
 	struct section_gauges gauges, next_gauges; /* see struct gauges_state */
 	uint64_t save_id;			   /* its number in the records of an upgrade */

@@ -21,7 +21,7 @@
 	ESC_5 ESC_5 ESC_5 ESC_5 ESC_5 ESC_5 ESC_5 ESC_5 ESC_5 ESC_5 ESC_5 ESC_5 ESC_5 ESC_5 ESC_5  \
 		ESC_5 ESC_5
 
-enum { WHY_SIZE = 256, WHY_MAX = 150 };
+enum { WHY_SIZE = 256, WHY_MAX = 200 };
 
 #define GIVEN(id) OPTION_BIT(OPTION_##id)
 
@@ -130,6 +130,15 @@ static const struct {
 	{"ACQUIRE a newest=7",
 	 NULL,
 	 {.verb = VERB_ACQUIRE, .given = GIVEN(NEWEST), .options.newest = 7}},
+	{"ACQUIRE a priority=100 keep=86400000 ticket=9223372036854775807",
+	 NULL,
+	 {.verb = VERB_ACQUIRE,
+	  .given = GIVEN(PRIORITY) | GIVEN(KEEP) | GIVEN(TICKET),
+	  .options = {.priority = LOCK_PRIORITY_MAX,
+		      .keep_ms = LOCK_KEEP_MAX_MS,
+		      .ticket = INT64_MAX}}},
+	{"QUEUE a place=201", NULL, {.verb = VERB_QUEUE, .given = GIVEN(PLACE), .place = 201}},
+	{"SLOTS a slots=64", NULL, {.verb = VERB_SLOTS, .given = GIVEN(SLOTS), .n_slots = 64}},
 	{"RELEASE a b rest=no",
 	 NULL,
 	 {.verb = VERB_RELEASE, .given = GIVEN(REST), .no_rest = true}},
@@ -174,6 +183,11 @@ static void assert_same(const struct request *got, const struct request *expecte
 	ck_assert_int_eq(got->shared, expected->shared);
 	ck_assert_int_eq(got->hold_ms, expected->hold_ms);
 	ck_assert_int_eq(got->options.newest, expected->options.newest);
+	ck_assert_int_eq(got->options.priority, expected->options.priority);
+	ck_assert_int_eq(got->options.keep_ms, expected->options.keep_ms);
+	ck_assert_int_eq(got->options.ticket, expected->options.ticket);
+	ck_assert_int_eq(got->place, expected->place);
+	ck_assert_int_eq(got->n_slots, expected->n_slots);
 	ck_assert_int_eq(got->no_rest, expected->no_rest);
 	ck_assert_uint_eq(got->slot, expected->slot);
 }
@@ -316,6 +330,10 @@ static const struct {
 	{S("RELEASE a b rest="), PROTO_E_SYNTAX, "", "rest= takes"},
 	{S("RELEASE a b rest=yes"), PROTO_E_SYNTAX, "", "rest= takes"},
 	{S("RELEASE a b rest=no rest=no"), PROTO_E_SYNTAX, "", "rest= is given twice"},
+	{S("ACQUIRE a priority=101"), PROTO_E_SYNTAX, "", "from 0 to 100"},
+	{S("ACQUIRE a keep=86400001"), PROTO_E_SYNTAX, "", "keep= takes"},
+	{S("QUEUE a place=0"), PROTO_E_SYNTAX, "", "place= takes"},
+	{S("SLOTS a slots=65"), PROTO_E_SYNTAX, "", "from 1 to 64"},
 	{S("BREAK a slot="), PROTO_E_SYNTAX, "", "slot= takes"},
 	{S("BREAK a slot=0"), PROTO_E_SYNTAX, "", "from 1 to 64"},
 	{S("BREAK a slot=65"), PROTO_E_SYNTAX, "", "from 1 to 64"},
@@ -379,7 +397,9 @@ START_TEST(each_verb_takes_its_options_and_no_other)
 			[VERB_PING] = {"", 0},
 			[VERB_ACQUIRE] = {" a", GIVEN(WAIT) | GIVEN(TTL) | GIVEN(RENEW) |
 							GIVEN(OWNER) | GIVEN(NOTE) | GIVEN(MODE) |
-							GIVEN(HOLD) | GIVEN(NEWEST)},
+							GIVEN(HOLD) | GIVEN(NEWEST) |
+							GIVEN(PRIORITY) | GIVEN(KEEP) |
+							GIVEN(TICKET)},
 			[VERB_RELEASE] = {" a b", GIVEN(REST)},
 			[VERB_EXISTS] = {" a", 0},
 			[VERB_EXTEND] = {" a b", GIVEN(TTL)},
@@ -390,6 +410,8 @@ START_TEST(each_verb_takes_its_options_and_no_other)
 			[VERB_BREAK] = {" a", GIVEN(SLOT)},
 			[VERB_WAIT] = {" a", GIVEN(WAIT)},
 			[VERB_QUIT] = {"", 0},
+			[VERB_QUEUE] = {" a", GIVEN(PLACE)},
+			[VERB_SLOTS] = {" a", GIVEN(SLOTS)},
 		};
 
 		for (int verb = 0; verb < N_VERBS; verb++) {

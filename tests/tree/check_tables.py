@@ -20,6 +20,8 @@ OTHER_NAMES = {
     "ttl": ("ttl_ms", "ttl_ms", "ttl", "ttl"),
     "owner": ("owner", "owner", "owner", "pid"),
     "mode": ("shared", "mode", "shared", "shared"),
+    "keep": ("keep_ms", "keep_ms", "keep", "keep"),
+    "ticket": ("ticket", "ticket", "ticket", "keep"),
     "hold": ("hold_ms", "hold_ms", "hold", "hold"),
 }
 # Verbs that a client needs no function for.

@@ -29,7 +29,7 @@ __all__ = [
     "LineTooLong", "Lock", "LockLost", "Locks", "Lost", "ProtocolError", "ShuttingDown", "Superseded",
     "Syntax", "TimedOut", "Unavailable", "UnknownCommand", "UnknownMutex", "UnlockFail", "Unsupported",
     "acquire", "acquire_all", "break_", "client", "exists", "extend", "info", "list", "lock", "lock_all",
-    "ping", "release", "stats", "wait",
+    "ping", "queue", "release", "set_slots", "stats", "wait",
 ]  # fmt: skip
 
 
@@ -41,6 +41,8 @@ def client() -> Client:
 acquire = _shared.acquire
 acquire_all = _shared.acquire_all
 break_ = _shared.break_
+queue = _shared.queue
+set_slots = _shared.set_slots
 exists = _shared.exists
 extend = _shared.extend
 info = _shared.info

@@ -358,6 +358,8 @@ class Client(_core.BaseClient[Lock, Guard[Lock], Guard[Locks]]):
     list = blocking(_core.list_mutexes)
     stats = blocking(_core.stats)
     break_ = blocking(_core.break_)
+    queue = blocking(_core.queue)
+    set_slots = blocking(_core.set_slots)
     ping = blocking(_core.ping)
 
 

@@ -31,7 +31,7 @@ from ._session import BaseLock, Call, now_ns, released
 from ._sockets import RETRY, owner_descriptor
 from ._wire import (
     TTL_MIN_MS, Info, Wish, checked_lock, checked_name, checked_names, checked_pattern,
-    checked_wait, info_of_answer, infos_of_list, milliseconds, socket_name, wait_option,
+    checked_wait, info_of, info_of_answer, infos_of_list, milliseconds, socket_name, wait_option,
 )  # fmt: skip
 
 if TYPE_CHECKING:
@@ -509,6 +509,9 @@ class BaseClient(Generic[L, One, All]):
         hold: keep others out for at least this many seconds, also after the release.
         newest: of the callers that wait with it on this host, only the latest goes on waiting; the
             others get `Superseded`. For work that newer work outdates, such as a deployment.
+        priority: 0 to 100: among the waiters of this user, the highest is served first.
+        keep: if the wait ends without the lock, keep the place in the queue for this many seconds.
+        ticket: a caller of this user with `keep=` and the same number gets the kept place.
         owner: the lock ends with it: "connection", a process id, or "none": only by release or expiry.
             Default: the connection. With the user's own daemon, the lock also outlives that daemon.
         owner_pidfd: the owner as a pidfd, for a process in any namespace.
@@ -749,6 +752,21 @@ async def list_mutexes(client: AnyClient, pattern: Optional[str] = None) -> list
     """The mutexes that are configured or in use and that this user may use."""
     words = [] if pattern is None else [checked_pattern(pattern)]
     return infos_of_list((await client._call("LIST", words)).reply)
+
+
+async def queue(client: AnyClient, name: str) -> list[Info]:
+    """The waiters of a mutex on this host, in the order in which they will be served."""
+    waiters: list[Info] = []
+    while True:
+        reply = (await client._call("QUEUE", [checked_name(name)], {"place": str(len(waiters) + 1)})).reply
+        waiters += [info_of(name, item) for item in reply.items]
+        if not reply.items or len(waiters) >= (reply.number("waiters") or 0):
+            return waiters
+
+
+async def set_slots(client: AnyClient, name: str, slots: int) -> None:
+    """Lets this number of callers hold a mutex of the user's own daemon at once. The daemon keeps it."""
+    await client._call("SLOTS", [checked_name(name)], {"slots": str(int(slots))})
 
 
 async def stats(client: AnyClient) -> dict[str, float]:

@@ -17,6 +17,8 @@ REPLY_MAX = 4096
 NOTE_MAX = 256
 TTL_MIN_MS = 10
 TIME_MAX_MS = 315360000000
+KEEP_MAX_MS = 86400000
+PRIORITY_MAX = 100
 
 _NAME = re.compile(r"[A-Za-z0-9._:/-]{1,128}")
 _PATTERN = re.compile(r"[A-Za-z0-9._:/*-]{1,128}")
@@ -70,16 +72,22 @@ def checked_lock(string: str) -> str:
     return string
 
 
-def milliseconds(what: str, seconds: float, least_ms: int) -> int:
+def milliseconds(what: str, seconds: float, least_ms: int, most_ms: int = TIME_MAX_MS) -> int:
     """A time in whole milliseconds, rounded up."""
     if not math.isfinite(seconds):
         raise Invalid(f"{what}={seconds}: it must be a finite number of seconds")
     result = math.ceil(round(seconds * 1000, 3))
-    if not least_ms <= result <= TIME_MAX_MS:
+    if not least_ms <= result <= most_ms:
         raise Invalid(
-            f"{what}={seconds}: it must be {least_ms / 1000:g} to {TIME_MAX_MS // 1000} seconds"
+            f"{what}={seconds}: it must be {least_ms / 1000:g} to {most_ms // 1000} seconds"
         )
     return result
+
+
+def whole_number(what: str, number: int, most: int) -> int:
+    if not isinstance(number, int) or not 0 <= number <= most:
+        raise Invalid(f"{what}={number!r}: it must be a whole number from 0 to {most}")
+    return int(number)
 
 
 def checked_wait(what: str, seconds: Optional[float]) -> Optional[float]:
@@ -104,6 +112,9 @@ class Wish:
     shared: bool = False
     hold: Optional[float] = None
     newest: bool = False
+    priority: int = 0
+    keep: Optional[float] = None
+    ticket: int = 0
     on_lost: Optional[Callable[[Any], object]] = None
     on_expiring: Optional[Callable[[Any, float], object]] = None
     cancel: bool = False
@@ -147,6 +158,11 @@ class Wish:
             options["mode"] = "shared"
         if self.hold is not None:
             options["hold"] = str(milliseconds("hold", self.hold, 0))
+        if self.priority:
+            options["priority"] = str(whole_number("priority", self.priority, PRIORITY_MAX))
+        if self.keep:
+            options["keep"] = str(milliseconds("keep", self.keep, 0, KEEP_MAX_MS))
+            options["ticket"] = str(whole_number("ticket", self.ticket, 2**63 - 1))
         return options
 
 
@@ -235,6 +251,10 @@ class Info:
     family: bool = False  #: the name is a pattern of the configuration
     members: Optional[int] = None  #: of a family: how many of its mutexes are in use
     store: Optional[str] = None  #: why the store grants no locks, such as `full`; None: it does
+    place: Optional[int] = None  #: of a waiter in `queue()`: 1 is served next
+    priority: Optional[int] = None  #: of a waiter
+    waited: Optional[float] = None  #: of a waiter: seconds since it took its place
+    away: Optional[float] = None  #: the waiter is away: seconds for which its place is still kept
     places: tuple["Info", ...] = ()  #: the slots that are taken, or rest
 
 

@@ -31,7 +31,7 @@ from ._wire import Wish
 
 __all__ = [
     "Client", "Guard", "Lock", "Locks", "Lost", "acquire", "acquire_all", "break_", "client", "exists",
-    "extend", "info", "list", "lock", "lock_all", "ping", "release", "stats", "wait",
+    "extend", "info", "list", "lock", "lock_all", "ping", "queue", "release", "set_slots", "stats", "wait",
 ]  # fmt: skip
 
 F = TypeVar("F", bound=Callable[..., Any])
@@ -321,6 +321,8 @@ class Client(_core.BaseClient[Lock, Guard[Lock], Guard[Locks]]):
     list = _core.list_mutexes
     stats = _core.stats
     break_ = _core.break_
+    queue = _core.queue
+    set_slots = _core.set_slots
     ping = _core.ping
 
 
@@ -335,6 +337,8 @@ def client() -> Client:
 acquire = _shared.acquire
 acquire_all = _shared.acquire_all
 break_ = _shared.break_
+queue = _shared.queue
+set_slots = _shared.set_slots
 exists = _shared.exists
 extend = _shared.extend
 info = _shared.info

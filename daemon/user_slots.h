@@ -1,0 +1,24 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef REDMUTEXD_USER_SLOTS_H
+#define REDMUTEXD_USER_SLOTS_H
+/*
+ * The numbers that `redmutex --user slots` has set. A user's own daemon keeps them in a file beside
+ * its state file, and adds a section for each to its configuration.
+ */
+#include <stdbool.h>
+#include <stddef.h>
+
+#include "conf/conf.h"
+
+/* Adds the sections. A number is left out if the configuration does not allow it any more. */
+void user_slots_apply(struct conf *conf);
+/*
+ * user_slots_set - keep the number of slots of a mutex, for the next user_slots_apply()
+ * @n_slots: 1 forgets the number
+ *
+ * Return: false: the configuration decides, or the file can't be written; `why` says which.
+ */
+bool user_slots_set(const struct conf *conf, const char *name, unsigned n_slots, char *why,
+		    size_t size);
+
+#endif
