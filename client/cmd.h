@@ -47,8 +47,8 @@ struct cmd {
 };
 
 cmd_function cmd_run, cmd_acquire, cmd_change_lock, cmd_exists, cmd_info, cmd_list, cmd_until_free,
-	cmd_stats, cmd_top, cmd_check, cmd_break, cmd_ping;
-cmd_function cmd_prepare_run, cmd_prepare_acquire, cmd_prepare_lock;
+	cmd_stats, cmd_top, cmd_check, cmd_break, cmd_ping, cmd_queue, cmd_slots;
+cmd_function cmd_prepare_run, cmd_prepare_acquire, cmd_prepare_lock, cmd_prepare_slots;
 
 /* The path after -s; NULL: -s was not given */
 extern const char *cmd_socket;

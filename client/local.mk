@@ -65,6 +65,7 @@ client_redmutex_SOURCES = \
 	client/cmd_nested.c \
 	client/cmd_options.c \
 	client/cmd_output.c \
+	client/cmd_queue.c \
 	client/cmd_request.c \
 	client/cmd_run.c \
 	client/cmd_run.h \

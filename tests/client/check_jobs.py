@@ -5,7 +5,10 @@
 import glob
 import json
 import os
+import select
 import shutil
+import signal
+import socket
 import subprocess
 import sys
 import unittest
@@ -13,8 +16,8 @@ from typing import Any, Optional
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 import own_machine
-from own_machine import ALICE, HOMES, MALLORY, PROGRAMS, end_all
-from world import WAIT_S, Daemon, until
+from own_machine import ALICE, HOMES, MALLORY, PROGRAMS, end_all, end_daemons
+from world import SRCDIR, WAIT_S, Daemon, until
 
 REDMUTEX = f"{PROGRAMS}/client/redmutex"
 HOME = f"{HOMES}/me"
@@ -66,6 +69,18 @@ class Jobs(unittest.TestCase):
         until("the lock of a job", lambda: self.info()["holder"] == "here")
         return job
 
+    def queue(self, **how: Any) -> Any:
+        return json.loads(self.says("queue", "--json", "build", **how))
+
+    def line_up(self, *argv: str, **how: Any) -> "subprocess.Popen[str]":
+        """Starts a job, and returns when it waits."""
+        job = self.start("run", *argv, **how)
+        until("a waiter", lambda: job.pid in [waiter.get("pid") for waiter in self.queue()])
+        return job
+
+    def commands(self) -> list[Optional[str]]:
+        return [waiter.get("command") for waiter in self.queue()]
+
 
 class Holder(Jobs):
     def test_its_user_sees_the_command_and_the_directory(self) -> None:
@@ -99,6 +114,148 @@ class Holder(Jobs):
             self.assertIn("secret", self.says(*argv, uid=ALICE))
             self.assertIn("secret", self.says(*argv))
         self.assertIn("alice's sh", self.says("info", "build", uid=MALLORY))
+
+
+class Queue(Jobs):
+    def test_each_of_five_windows_sees_who_works_and_its_place(self) -> None:
+        jobs = [self.hold()]
+        for place in range(1, 5):
+            jobs.append(self.start("run", "--verbose", "build", "--", "cat"))
+            assert jobs[-1].stdout is not None
+            self.assertRegex(jobs[-1].stdout.readline(), rf"build, place {place} of {place}: held by \S+'s cat ")
+        self.assertRegex(
+            self.says("queue", "build"),
+            r"\APLACE USER +WAITING PRIO +PID  COMMAND\n( +[1-4] \w+ +\d+ m?s +0 +\d+  cat \(in /\)\n){4}\Z",
+        )
+        for job in jobs:
+            until("the next holder", lambda job=job: self.info().get("pid") == job.pid)
+            job.communicate(timeout=WAIT_S)
+        self.assertEqual(self.says("queue", "build"), "")
+
+    def test_the_highest_priority_is_first(self) -> None:
+        self.hold()
+        for priority, word in ((0, "a"), (5, "b"), (9, "c"), (5, "d")):
+            self.line_up("--priority", str(priority), "build", "--", "echo", word)
+        self.assertEqual(self.commands(), ["echo c", "echo b", "echo d", "echo a"])
+        self.assertIn("from 0 to 100", self.says("run", "--priority", "101", "build", "true", status=64))
+
+    @needs_root
+    def test_only_the_configured_group_passes_other_users(self) -> None:
+        self.system_daemon(f"allow_priority = {ALICE}")
+        self.hold()
+        self.line_up("build", "--", "echo", "root")
+        self.line_up("--priority", "100", "build", "--", "echo", "mallory", uid=MALLORY)
+        self.line_up("--priority", "1", "build", "--", "echo", "alice", uid=ALICE)
+        self.assertEqual(self.commands(), ["echo alice", "echo root", "echo mallory"])
+        self.assertNotIn("echo alice", self.says("queue", "build", uid=MALLORY))
+
+    def test_the_same_call_gets_its_place_back(self) -> None:
+        call = ("--keep", "10m", "build", "--", "echo", "agent")
+        holder = self.hold()
+        self.assertIn("kept for 10 min", self.says("run", "-w", "0.01", *call, status=1))
+        self.line_up("build", "--", "echo", "next")
+        self.assertRegex(self.says("queue", "build"), r"\n +1 .* \(away; the place is kept for \d+ min more\)\n")
+        self.line_up(*call, cwd="/usr")
+        self.line_up(*call, "too")
+        self.line_up(*call).kill()
+        until("the kept place", lambda: self.commands() == [None, "echo next", "echo agent", "echo agent too"])
+        holder.communicate(timeout=WAIT_S)
+        until("its turn", lambda: self.info().get("note") == "kept for a waiter that is away")
+        self.assertEqual(self.says("run", "-n", *call), "agent\n")
+
+    def test_a_kept_place_survives_an_upgrade(self) -> None:
+        daemon = self.system_daemon()
+        call = ("--keep", "10m", "build", "--", "echo", "agent")
+        self.hold()
+        self.says("run", "-n", *call, status=1)
+        self.line_up("build", "--", "echo", "next")
+        daemon.signal(signal.SIGUSR2)
+        until("the upgrade", lambda: "redmutexd_upgrades_total 1" in " ".join(self.says("stats").split()))
+        self.line_up(*call)
+        self.assertEqual(self.commands(), ["echo agent", "echo next"])
+
+    def connect_as(self, uid: int) -> socket.socket:
+        peer = socket.socket(socket.AF_UNIX)
+        self.addCleanup(peer.close)
+        os.seteuid(uid)
+        try:
+            peer.connect(self.socket)
+        finally:
+            os.seteuid(0)
+        peer.settimeout(WAIT_S)
+        return peer
+
+    @needs_root
+    def test_a_fifth_user_waits_for_one_turn_behind_2000_jobs(self) -> None:
+        self.system_daemon("slots = 4\nturns = users")
+        users = [self.connect_as(2000 + i) for i in range(4)]
+        for i, user in enumerate(users):
+            user.sendall(b"".join(b"@%d ACQUIRE build wait=forever\n" % job for job in range(500)))
+            until("the jobs of a user", lambda i=i: self.info()["waiters"] == 500 * (i + 1) - 4)
+        with users[0].makefile("rb") as answers:
+            locks = [answers.readline().split()[2] for _ in range(4)]
+        for lock, user in zip(locks, users[1:]):
+            users[0].sendall(b"@r%d RELEASE build %s\n" % (user.fileno(), lock))
+            self.assertTrue(select.select([user], [], [], WAIT_S)[0], "the turn of the next user")
+        fifth = self.line_up("build", "--", "echo", "fifth", uid=ALICE)
+        waiters = self.queue()
+        self.assertEqual([waiter["place"] for waiter in waiters], list(range(1, 1995)))
+        self.assertEqual([waiter["uid"] for waiter in waiters[:6]], [ALICE, 2000, 2001, 2002, 2003, 2000])
+        users[0].sendall(b"@last RELEASE build %s\n" % locks[3])
+        self.assertIn("fifth\n", fifth.communicate(timeout=WAIT_S)[0])
+
+
+class Slots(Jobs):
+    def test_the_daemon_keeps_the_number(self) -> None:
+        self.assertEqual(self.says("slots", "build"), "1\n")
+        self.hold()
+        second = self.line_up("build", "--", "cat")
+        self.assertEqual(self.says("slots", "build", "2"), "")
+        until("the second slot", lambda: self.info().get("taken") == 2)
+        self.says("run", "-n", "build", "true", status=1)
+        self.says("slots", "other", "3")
+        end_daemons()
+        self.says("run", "-n", "build", "true", status=1)
+        self.assertIsNone(second.poll())
+        self.assertRegex(self.says("list"), r"(?s)\nbuild .* 2 of 2 slots taken\n.*\nother .* 0 of 3 slots taken\n")
+        self.says("slots", "other", "1")
+        self.assertNotIn("other", self.says("list"))
+        self.assertEqual(self.says("slots", "build"), "2\n")
+
+    def test_the_configuration_wins_and_says_so(self) -> None:
+        self.says("slots", "build", "2")
+        os.makedirs(f"{HOME}/.config")
+        with open(f"{HOME}/.config/redmutexd.ini", "w", encoding="utf-8") as file:
+            file.write("[defaults]\nurl = local:\n[mutex build]\nslots = 3\n[mutex gpu-*]\nslots = 4\n[mutex *]\n")
+            file.write(f"[mutex far-*]\nurl = unix://{HOME}/none\n")
+        self.assertEqual(self.says("slots", "build"), "3\n")
+        self.assertRegex(self.says("slots", "build", "5", status=70), r"\[mutex build\] in \S+\.ini:3 wins")
+        self.assertIn("[mutex gpu-*]", self.says("slots", "gpu-1", "5", status=70))
+        self.assertIn("other hosts", self.says("slots", "far-1", "5", status=70))
+        self.says("slots", "other", "5")
+        for number in ("0", "65", "two", ""):
+            self.assertIn("1 to 64", self.says("slots", "other", number, status=64))
+        self.system_daemon()
+        self.assertIn("write slots = N", self.says("slots", "build", "2", status=70))
+
+
+class Python(Jobs):
+    PROGRAM = """
+import redmutex
+redmutex.set_slots("build", 2)
+held = [redmutex.acquire("build") for _ in range(2)]
+for ticket, priority in ((1, 0), (2, 7), (1, 0)):
+    assert not redmutex.lock("build", keep=1000, ticket=ticket, priority=priority).acquire(blocking=False)
+print([(one.place, one.priority, round(one.away, -3)) for one in redmutex.queue("build")])
+"""
+
+    def test_slots_priority_and_kept_places(self) -> None:
+        env = {"PATH": f"{PROGRAMS}/client", "HOME": HOME, "REDMUTEX_SOCKET": "user"}
+        out = subprocess.check_output(
+            [sys.executable, "-B", "-c", self.PROGRAM], text=True, timeout=WAIT_S,
+            env={**env, "PYTHONPATH": f"{SRCDIR}/client/python"},
+        )  # fmt: skip
+        self.assertEqual(out, "[(1, 7, 1000.0), (2, 0, 1000.0)]\n")
 
 
 if __name__ == "__main__":
