@@ -186,7 +186,7 @@ START_TEST(what_others_delete_is_noticed_within_about_a_second)
 		redis_server_ask(&hosts.redis, "SET a foreign");
 		say(x, "@w ACQUIRE a wait=10000");
 		say(x, "@i INFO a");
-		expect(x, "@i OK locked=true holder=elsewhere waiters=1");
+		expect(x, "@i OK locked=true holder=elsewhere waiters=1 place=1");
 		began = now_ms();
 		redis_server_ask(&hosts.redis, "DEL a");
 		release(x, "a", granted(x));

@@ -167,7 +167,7 @@ START_TEST(info_tells_all_but_the_lock_string)
 		say(d, "@i INFO a");
 		snprintf(pattern, sizeof(pattern),
 			 "@i OK locked=true holder=here waiters=1 pid=%d uid=%d comm=check_* "
-			 "note=it's%%20me held=* ttl=* fence=* owner=connection",
+			 "note=it's%%20me held=* ttl=* fence=* owner=connection place=1",
 			 (int)getpid(), (int)getuid());
 		reply = expect(d, pattern);
 		ck_assert_ptr_null(strstr(reply, lock));

@@ -522,7 +522,7 @@ START_TEST(all_hosts_together_have_as_many)
 		expect(y, "@2 ITEM *");
 		expect(y, "@2 ITEM *");
 		expect(y, "@2 ITEM *");
-		expect(y, "@2 OK locked=true holder=here waiters=1 slots=3 taken=3");
+		expect(y, "@2 OK locked=true holder=here waiters=1 slots=3 taken=3 place=1");
 		release(c, "s", here);
 		expect(y, "@1 OK *");
 		/* The lock string is the proof, on any daemon. */
