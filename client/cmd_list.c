@@ -71,9 +71,6 @@ int cmd_list(struct cmd_line *line)
 	if (list.rows == NULL)
 		return cmd_failed(NULL, REDMUTEX_ENOMEM, "");
 	error = redmutex_list(line->rm, line->words[0], take, &list);
-	if (error == REDMUTEX_EINVAL)
-		error = cmd_failed(line->words[0], error,
-				   "a pattern is 1 to 128 characters of A-Z a-z 0-9 . _ - : / *");
 	if (error == 0) {
 		print_rows(&list);
 		if (list.json)

@@ -8,6 +8,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "proto/name.h"
+
 /* A new code goes to the end of proto/errors.def and gets the next number: numbers are the ABI. */
 #define ERROR(id, word, text, status)                                                              \
 	_Static_assert(REDMUTEX_E##id == -(int)PROTO_E_##id, "redmutex.h and errors.def "          \
@@ -77,8 +79,10 @@ int rm_error_about(const char *name, int error)
 {
 	char text[RM_TEXT_SIZE];
 
-	if (name != NULL && name[0] != '\0') {
-		snprintf(text, sizeof(text), "%.*s: %s", REDMUTEX_NAME_SIZE, name, last.text);
+	/* Programs print the text, and an invalid name may have control characters. */
+	if (name_valid(span_of(name))) {
+		snprintf(text, sizeof(text), "%.*s: %.*s", PROTO_NAME_MAX, name,
+			 RM_TEXT_SIZE - PROTO_NAME_MAX - 3, last.text);
 		memcpy(last.text, text, sizeof(text));
 	}
 	return error;

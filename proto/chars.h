@@ -12,10 +12,9 @@ enum {
 	CHAR_WORD = 1 << 1,	 /* printable, and not the space */
 	CHAR_PLAIN = 1 << 2,	 /* stands for itself in an option value: CHAR_WORD without `%` */
 	CHAR_TAG = 1 << 3,
-	CHAR_NAME = 1 << 4,
-	CHAR_PATTERN = 1 << 5, /* CHAR_NAME, or `*` */
-	CHAR_BASE64 = 1 << 6,  /* the standard alphabet without `=` */
-	CHAR_KEY = 1 << 7,     /* the key of an option */
+	CHAR_NAME = 1 << 4,   /* of a simple name, see name_is_simple() */
+	CHAR_BASE64 = 1 << 6, /* the standard alphabet without `=` */
+	CHAR_KEY = 1 << 7,    /* the key of an option */
 };
 
 extern const uint8_t char_classes[256];

@@ -7,18 +7,18 @@
 #include <string.h>
 
 #include "proto/chars.h"
+#include "proto/input.h"
 
 #define PRINTABLE CHAR_PRINTABLE
 #define WORD (PRINTABLE | CHAR_WORD)
 #define PLAIN (WORD | CHAR_PLAIN)
-#define NAME (PLAIN | CHAR_NAME | CHAR_PATTERN)
+#define NAME (PLAIN | CHAR_NAME)
 
 const uint8_t char_classes[256] = {
 	[' '] = PRINTABLE,
 	['!' ... '$'] = PLAIN,
 	['%'] = WORD,
-	['&' ... ')'] = PLAIN,
-	['*'] = PLAIN | CHAR_PATTERN,
+	['&' ... '*'] = PLAIN,
 	['+'] = PLAIN | CHAR_BASE64,
 	[','] = PLAIN,
 	['-' ... '.'] = NAME | CHAR_TAG,
@@ -36,7 +36,23 @@ const uint8_t char_classes[256] = {
 
 bool name_valid(struct span name)
 {
-	return name.len >= 1 && name.len <= PROTO_NAME_MAX && span_is(name, CHAR_NAME);
+	char text[PROTO_NAME_MAX + 1];
+	struct character c;
+
+	if (name.len < 1 || name.len > PROTO_NAME_MAX)
+		return false;
+	if (span_is(name, CHAR_PRINTABLE))
+		return true;
+	memcpy(text, name.at, name.len);
+	text[name.len] = '\0';
+	for (size_t i = 0; i < name.len; i += c.len) {
+		if (text[i] == '\0')
+			return false;
+		c = character_at(text + i);
+		if (c.number < ' ' || (c.number >= 0x7f && c.number <= 0x9f))
+			return false;
+	}
+	return true;
 }
 
 bool name_is_simple(struct span name)

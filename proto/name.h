@@ -4,7 +4,7 @@
 /* Validates names, tags, lock strings and numbers; percent-encoding. Pure functions. */
 #include "proto/proto.h"
 
-/* 1 to PROTO_NAME_MAX of A-Z a-z 0-9 . _ - : / */
+/* 1 to PROTO_NAME_MAX bytes of UTF-8 without control characters. Also for patterns. */
 bool name_valid(struct span name);
 
 enum { NAME_SIMPLE_MAX = 128 };

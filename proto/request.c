@@ -30,16 +30,11 @@ static bool lock_word_valid(struct span word)
 	return word.len >= 1 && span_is(word, CHAR_WORD);
 }
 
-static bool pattern_valid(struct span word)
-{
-	return word.len >= 1 && word.len <= PROTO_NAME_MAX && span_is(word, CHAR_PATTERN);
-}
-
 static const struct word_kind a_name = {
 	name_valid,
 	offsetof(struct request, name),
 	"<name>",
-	"a name is 1 to 128 characters of A-Z a-z 0-9 . _ - : /",
+	"a name is 1 to 255 bytes of UTF-8 without control characters",
 };
 
 static const struct word_kind a_lock = {
@@ -57,11 +52,17 @@ static const struct word_kind a_target = {
 };
 
 static const struct word_kind a_pattern = {
-	pattern_valid,
+	name_valid,
 	offsetof(struct request, pattern),
 	"<pattern>",
-	"a pattern is 1 to 128 characters of A-Z a-z 0-9 . _ - : / and *",
+	"a pattern is 1 to 255 bytes of UTF-8 without control characters",
 };
+
+/* Names and patterns are percent-encoded in a line. */
+static bool is_name(const struct word_kind *kind)
+{
+	return kind == &a_name || kind == &a_pattern;
+}
 
 /* The number of positional words that may follow each verb. */
 static const struct {
@@ -303,7 +304,11 @@ static enum proto_error parse_words(struct span *line, struct request *request,
 			break;
 		if (word.len == 0)
 			return refuse_form(refusal, request->verb, "too few words", word);
-		if (!kind->valid(word))
+		if (is_name(kind) && !name_decode(&word, request->decoded))
+			return refuse(refusal,
+				      "%s; write the space, %%, = and bytes above 0x7e as %%XX",
+				      kind->expected);
+		if (!is_name(kind) && !kind->valid(word))
 			return refuse(refusal, "%s", kind->expected);
 		*(struct span *)((char *)request + kind->offset) = word;
 	}
@@ -344,7 +349,7 @@ static enum proto_error check_printable(struct span line, struct refusal refusal
 		if (!char_is(line.at[i], CHAR_PRINTABLE))
 			return refuse(refusal,
 				      "byte %zu of the line is 0x%02x: a line is printable ASCII, "
-				      "and other bytes of a note are written as %%XX",
+				      "and other bytes of a name or a note are written as %%XX",
 				      i + 1, (unsigned char)line.at[i]);
 	return PROTO_OK;
 }
@@ -441,13 +446,19 @@ int request_format(const struct request *request, char *out, size_t size, char *
 			refuse(refusal, "%s", kind->expected);
 			return -1;
 		}
-		reply_span(&w, word);
+		if (is_name(kind))
+			reply_name(&w, word);
+		else
+			reply_span(&w, word);
 	}
 	for (unsigned option = 0; option < N_OPTIONS; option++)
 		if (is_to_be_written(request, (enum option)option))
 			option_format((enum option)option, request, &w);
 	if (w.overflow || size == 0) {
-		refuse(refusal, "the request does not fit into a line");
+		refuse(refusal,
+		       "the request does not fit into a line of %d bytes: take a shorter name or "
+		       "note",
+		       PROTO_LINE_MAX);
 		return -1;
 	}
 	len = reply_end(&w);

@@ -12,7 +12,10 @@ enum request_owner {
 	REQUEST_OWNER_PIDFD, /* the process of the descriptor that came along with the line */
 };
 
-/* A request. Its spans point into the parsed line, or to strings of the caller who writes it. */
+/*
+ * A request. Its spans point into the parsed line or into `decoded`, or to strings of the caller
+ * who writes it.
+ */
 struct request {
 	enum verb verb;
 	struct span tag;     /* empty: none, so the request runs alone: PROTOCOL.md, section 5 */
@@ -33,8 +36,9 @@ struct request {
 	int64_t slot;	   /* BREAK: 1 to PROTO_SLOTS_MAX; 0 when not given */
 	int64_t place;	   /* QUEUE: the first place to list; 0 when not given */
 	int64_t n_slots;   /* SLOTS: 1 to PROTO_SLOTS_MAX; 0 when not given */
-	/* Must be the last member: request_parse() clears only those before it. */
-	char note[PROTO_NOTE_MAX + 1]; /* decoded, terminated; empty when not given */
+	/* Must be the last members: request_parse() clears only those before them. */
+	char note[PROTO_NOTE_MAX + 1];	  /* decoded, terminated; empty when not given */
+	char decoded[PROTO_NAME_MAX + 1]; /* room for a name or pattern that had escapes */
 };
 
 static inline bool request_has(const struct request *request, enum option option)

@@ -109,7 +109,7 @@ static bool mutex_name_check(const char *name, char *why, size_t size)
 	memcpy(plain, name, len + 1);
 	for (char *at = plain; (at = strchr(at, '*'));)
 		*at = 'x';
-	if (!name_valid((struct span){plain, len}))
+	if (!name_is_simple((struct span){plain, len}))
 		return refuse(why, size,
 			      "expected a name of A-Z a-z 0-9 . _ - : / and, for a family, *, "
 			      "got \"%s\"",

@@ -114,7 +114,7 @@ static const struct {
 	{"$R break m 2>/dev/null", 1},
 	{"$R info nope 2>/dev/null", 64},
 	{"$R run nope true 2>/dev/null", 64},
-	{"$R info 'two words' 2>/dev/null", 64},
+	{"$R info 'a\tb' 2>/dev/null", 64},
 	{"$R 2>/dev/null", 64},
 	{"$R frobnicate 2>/dev/null", 64},
 	{"$R run 2>/dev/null", 64},
@@ -329,7 +329,7 @@ START_TEST(errors_say_what_to_do)
 		ck_assert_ptr_nonnull(
 			strstr(output_of("$R run --renew=yes m true"), "--renew takes no value"));
 		ck_assert_ptr_nonnull(strstr(output_of("$R list --jsn"), "no such option: --jsn"));
-		ck_assert_ptr_nonnull(strstr(output_of("$R list 'a b'"), "a pattern is"));
+		ck_assert_ptr_nonnull(strstr(output_of("$R list 'a\tb'"), "a pattern is"));
 		ck_assert_ptr_nonnull(strstr(output_of("$R run -u m true"), "redmutex release"));
 		ck_assert_ptr_nonnull(strstr(output_of("$R run m -- $X run m true"), "--nested"));
 		ck_assert_ptr_nonnull(strstr(output_of("$R run -w 5q m true"), "5m"));

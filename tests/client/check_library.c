@@ -139,8 +139,9 @@ START_TEST(malformed_arguments_are_refused_before_they_are_sent)
 		struct redmutex_info info = {.size = 0};
 		redmutex_t *rm = start(STEPS("< PING", "> $1 OK"));
 
-		ck_assert_int_eq(redmutex_acquire(rm, "two words", NULL, &lock), REDMUTEX_EINVAL);
-		ck_assert_str_ne(redmutex_error_text(rm), "");
+		ck_assert_int_eq(redmutex_acquire(rm, "a\033[2J", NULL, &lock), REDMUTEX_EINVAL);
+		ck_assert_ptr_eq(strstr(redmutex_error_text(rm), "a name is"),
+				 redmutex_error_text(rm));
 		ck_assert_int_eq(redmutex_acquire(rm, "", NULL, &lock), REDMUTEX_EINVAL);
 		ck_assert_int_eq(redmutex_acquire(rm, "a", NULL, &unset), REDMUTEX_EINVAL);
 		ck_assert_int_eq(redmutex_info(rm, "a", &info), REDMUTEX_EINVAL);

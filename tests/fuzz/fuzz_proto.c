@@ -24,6 +24,12 @@ static bool inside(struct span part, struct span whole)
 	return part.len == 0 || (part.at >= whole.at && part.at + part.len <= whole.at + whole.len);
 }
 
+static bool is_name(struct span name, const struct request *request, struct span line)
+{
+	return name.len == 0 ||
+	       (name_valid(name) && (inside(name, line) || name.at == request->decoded));
+}
+
 static void check_same_request(const struct request *a, const struct request *b)
 {
 	CHECK(a->verb == b->verb);
@@ -51,8 +57,8 @@ static void try_request(struct span line)
 			CHECK(*c >= ' ' && *c < 0x7f);
 		return;
 	}
-	CHECK(inside(request.name, line) && inside(request.lock, line));
-	CHECK(inside(request.target, line) && inside(request.pattern, line));
+	CHECK(is_name(request.name, &request, line) && inside(request.lock, line));
+	CHECK(inside(request.target, line) && is_name(request.pattern, &request, line));
 
 	len = request_format(&request, out, sizeof(out), NULL, 0);
 	CHECK(len > 0);

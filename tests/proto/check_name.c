@@ -26,7 +26,9 @@ START_TEST(each_byte_is_of_the_classes_that_the_grammar_says)
 			char out[4];
 
 			ck_assert_msg(tag_valid(one) == in_tag, "byte 0x%02x in a tag", byte);
-			ck_assert_msg(name_valid(one) == in_name, "byte 0x%02x in a name", byte);
+			ck_assert_msg(name_is_simple(one) == in_name, "byte 0x%02x in a name",
+				      byte);
+			ck_assert_int_eq(name_valid(one), byte >= ' ' && byte < 0x7f);
 			ck_assert_msg((percent_encode(&c, 1, out, sizeof(out)) == 1) ==
 					      (byte > ' ' && byte < 0x7f && byte != '%'),
 				      "byte 0x%02x stands for itself", byte);
@@ -37,8 +39,17 @@ END_TEST
 START_TEST(names_and_tags_have_their_lengths)
 	{
 		ck_assert(!name_valid(S("")));
-		ck_assert(name_valid(S(NAME_128)));
-		ck_assert(!name_valid(S(NAME_128 "x")));
+		ck_assert(name_is_simple(S(NAME_128)));
+		ck_assert(!name_is_simple(S(NAME_128 "x")));
+		ck_assert(!name_is_simple(S("")));
+		ck_assert(name_valid((struct span){NAME_128 NAME_128, PROTO_NAME_MAX}));
+		ck_assert(!name_valid(S(NAME_128 NAME_128)));
+		ck_assert(name_valid(S("B\xc3\xbcro \xe6\x97\xa5 \xf0\x9f\x94\x92")));
+		ck_assert(!name_valid((struct span){"B\xc3\xbc", 2})); /* half a character */
+		ck_assert(!name_valid(S("\xc2\x9b")));		       /* a control character */
+		ck_assert(!name_valid(S("\xc0\xaf")));		       /* a long form of / */
+		ck_assert(!name_valid(S("\xed\xa0\x80")));	       /* a surrogate */
+		ck_assert(!name_valid(S("\xf4\x90\x80\x80")));	       /* beyond Unicode */
 		ck_assert(!name_valid(S("a\0b")));
 		ck_assert(!tag_valid(S("")));
 		ck_assert(tag_valid(S(THIRTY_TWO)));

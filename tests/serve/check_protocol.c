@@ -631,7 +631,7 @@ static const struct {
 	{"@bad! PING", "ERR syntax *"},
 	{"PING now", "ERR syntax *"},
 	{"ACQUIRE", "ERR syntax *"},
-	{"@q ACQUIRE bad!name", "@q ERR syntax *"},
+	{"@q ACQUIRE bad=name", "@q ERR syntax *"},
 	{"ACQUIRE a b", "ERR syntax *"},
 	{"ACQUIRE a ttl=9", "ERR syntax *"},
 	{"ACQUIRE a ttl=315360000001", "ERR syntax *"},
