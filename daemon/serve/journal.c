@@ -33,7 +33,7 @@ static uint32_t journal_claim(struct journal *journal, const struct mutex *mutex
 	char text[JOURNAL_TEXT_MAX];
 	uint32_t number;
 
-	if (DAEMON_FAULT(journal_claim_unwritten) || strlen(mutex_name(mutex)) > JOURNAL_NAME_MAX)
+	if (DAEMON_FAULT(journal_claim_unwritten))
 		return 0;
 	number = space_take(space);
 	if (!number)

@@ -21,6 +21,7 @@ _Static_assert(sizeof(((struct journal_slot *)0)->text) +
 			       JOURNAL_MORE_MAX * sizeof(((struct journal_more *)0)->text) >=
 		       JOURNAL_TEXT_MAX,
 	       "the longest texts fit");
+_Static_assert((int)PROTO_NAME_MAX <= JOURNAL_NAME_MAX, "each name fits");
 /* Padding has undefined values, so data under a checksum must have none. */
 _Static_assert(sizeof(struct journal_claim) == 8 + LOCK_STRING_LEN + 4, "no padding");
 _Static_assert(sizeof(struct journal_grant) ==
@@ -100,7 +101,9 @@ void journal_claim_make(struct journal_claim *claim, char *text, const struct mu
 {
 	const char *name = mutex_name(mutex), *key = mutex_key(mutex)->key;
 	const size_t name_len = strlen(name), key_len = strlen(key);
-	const uint64_t key_hash = key_len > JOURNAL_KEY_MAX ? journal_hash(key) : 0;
+	const bool fits =
+		key_len <= JOURNAL_KEY_MAX && name_len + key_len <= JOURNAL_CLAIM_TEXT_MAX;
+	const uint64_t key_hash = fits ? 0 : journal_hash(key);
 	const unsigned n_keys = mutex_n_keys(mutex);
 
 	assert(name_len <= JOURNAL_NAME_MAX);
@@ -172,7 +175,7 @@ static bool lock_chars_valid(const char *string)
 
 bool journal_claim_has_lens(const struct journal_claim *claim)
 {
-	return journal_claim_name_len(claim) <= JOURNAL_NAME_MAX &&
+	return journal_claim_text_len(claim) <= JOURNAL_CLAIM_TEXT_MAX &&
 	       (claim->key_len <= JOURNAL_KEY_MAX || claim->key_len == JOURNAL_KEY_HASHED);
 }
 

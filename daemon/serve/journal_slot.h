@@ -19,10 +19,11 @@
 enum {
 	JOURNAL_BOOT_SIZE = 8,
 	JOURNAL_SLOT_SIZE = 320, /* holds a name, a key and a note that have 80 bytes together */
-	JOURNAL_NAME_MAX = 128,
-	JOURNAL_KEY_MAX = 255, /* of a longer key only the hash is written */
+	JOURNAL_NAME_MAX = 255,
+	JOURNAL_KEY_MAX = 255,	      /* of a longer key only the hash is written */
+	JOURNAL_CLAIM_TEXT_MAX = 383, /* a name and a key; if both have more, the key is hashed */
 	JOURNAL_NOTE_MAX = 256,
-	JOURNAL_TEXT_MAX = JOURNAL_NAME_MAX + JOURNAL_KEY_MAX + JOURNAL_NOTE_MAX,
+	JOURNAL_TEXT_MAX = JOURNAL_CLAIM_TEXT_MAX + JOURNAL_NOTE_MAX,
 	JOURNAL_MORE_MAX = 2, /* the most slots that continue the text of an entry */
 };
 
@@ -93,7 +94,6 @@ uint64_t journal_hash(const char *text);
 
 /*
  * Makes the claim for a value that may be stored at the mutex's key.
- * @mutex: its name has JOURNAL_NAME_MAX bytes at most
  * @text: out, JOURNAL_TEXT_MAX bytes of room
  */
 void journal_claim_make(struct journal_claim *claim, char *text, const struct mutex *mutex,

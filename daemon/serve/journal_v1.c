@@ -18,6 +18,8 @@
 
 enum { V1_PART_SIZE = 512, V1_BOOT_SIZE = 16 };
 
+enum { V1_NAME_MAX = 128 };
+
 struct v1_claim {
 	uint64_t commit;  /* 0: the slot is free */
 	uint64_t revoked; /* all grants up to this grant_no were released */
@@ -67,7 +69,7 @@ static bool claim_is_whole(const struct v1_claim *claim)
 	const size_t name_len = claim->name_len & ~JOURNAL_SHARED;
 	const size_t key_len = claim->key_len <= JOURNAL_KEY_MAX ? claim->key_len : 0;
 
-	return claim->commit != 0 && name_len <= JOURNAL_NAME_MAX &&
+	return claim->commit != 0 && name_len <= V1_NAME_MAX &&
 	       (key_len == claim->key_len || claim->key_len == UINT16_MAX) &&
 	       claim->commit ==
 		       journal_checksum(claim->boot, offsetof(struct v1_claim, text) -

@@ -470,7 +470,7 @@ static struct mutex *longest_mutex(void)
 	struct section *sections[2] = {world_section("m", "key", &world_settings)};
 
 	memset(name, 'n', JOURNAL_NAME_MAX);
-	memset(key, 'k', JOURNAL_KEY_MAX);
+	memset(key, 'k', JOURNAL_CLAIM_TEXT_MAX - JOURNAL_NAME_MAX);
 	sections[1] = world_section(name, key, &world_settings);
 	table_configure(table, sections, 2);
 	return table_find(table, name, JOURNAL_NAME_MAX);
@@ -503,8 +503,7 @@ START_TEST(the_longest_texts_go_on_in_other_slots_which_get_free_with_them)
 			ck_assert(space_read(&file->space, slot, &file->now, &entry));
 			ck_assert_uint_eq(strlen(entry.name), JOURNAL_NAME_MAX);
 			ck_assert_uint_eq(strspn(entry.name, "n"), JOURNAL_NAME_MAX);
-			ck_assert_uint_eq(strlen(entry.key), JOURNAL_KEY_MAX);
-			ck_assert_uint_eq(strspn(entry.key, "k"), JOURNAL_KEY_MAX);
+			ck_assert_str_eq(entry.key, mutex_key(longest_mutex())->key);
 			ck_assert_str_eq(entry.note, note);
 			class->drop(world_journal, slot);
 		}
