@@ -822,7 +822,7 @@ class Alone(unittest.TestCase):
     def test_arguments_that_cannot_be_meant_are_refused(self):
         client = redmutex.Client("/nowhere")
         for name, options in (
-            ("", {}), ("a b", {}), ("ä", {}), ("x" * 129, {}),
+            ("", {}), ("a\n", {}), ("\x9b", {}), ("\udcff", {}), ("ä" * 128, {}),
             ("a", {"wait": -1}), ("a", {"wait": float("nan")}), ("a", {"ttl": 0.009}),
             ("a", {"ttl": 1e12}), ("a", {"owner": "me"}), ("a", {"owner": 0}),
             ("a", {"owner": "none", "renew": True}), ("a", {"note": "ä" * 50}),
@@ -831,7 +831,7 @@ class Alone(unittest.TestCase):
             with self.assertRaises(redmutex.Invalid, msg=(name, options)) as raised:
                 client.lock(name, **options)
             self.assertIsInstance(raised.exception, ValueError)
-        for names in ((), ("a", "a"), ("a", "b c")):
+        for names in ((), ("a", "a"), ("a", "b\tc")):
             with self.assertRaises(redmutex.Invalid):
                 client.lock_all(*names)
         with self.assertRaises(redmutex.LineTooLong):

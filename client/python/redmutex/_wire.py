@@ -14,14 +14,14 @@ from ._errors import Invalid, LineTooLong
 DEFAULT_SOCKET = "/run/redmutexd/redmutexd.sock"
 LINE_MAX = 1024
 REPLY_MAX = 4096
+NAME_MAX = 255
 NOTE_MAX = 256
 TTL_MIN_MS = 10
 TIME_MAX_MS = 315360000000
 KEEP_MAX_MS = 86400000
 PRIORITY_MAX = 100
 
-_NAME = re.compile(r"[A-Za-z0-9._:/-]{1,128}")
-_PATTERN = re.compile(r"[A-Za-z0-9._:/*-]{1,128}")
+_NAME = re.compile(r"[^\x00-\x1f\x7f-\x9f\ud800-\udfff]+")  # no control characters, and no surrogates
 _LOCK = re.compile(r"[A-Za-z0-9+/]{43}=")
 _WORD = re.compile(r"[!-~]{1,128}")
 _OPTION = re.compile(r"([a-z_]+)=(.*)", re.DOTALL)
@@ -45,9 +45,9 @@ def percent_decode(text: str) -> str:
     return raw.decode("utf-8", "replace")
 
 
-def checked_name(name: str) -> str:
-    if not isinstance(name, str) or not _NAME.fullmatch(name):
-        raise Invalid(f"{name!r}: a name is 1 to 128 characters of A-Z a-z 0-9 . _ - : /")
+def checked_name(name: str, what: str = "name") -> str:
+    if not isinstance(name, str) or not _NAME.fullmatch(name) or len(name.encode()) > NAME_MAX:
+        raise Invalid(f"{name!r}: a {what} is 1 to {NAME_MAX} bytes of UTF-8 without control characters")
     return name
 
 
@@ -61,9 +61,7 @@ def checked_names(names: Sequence[str]) -> list[str]:
 
 
 def checked_pattern(pattern: str) -> str:
-    if not _PATTERN.fullmatch(pattern):
-        raise Invalid(f"{pattern!r}: a pattern is 1 to 128 characters of a name and *")
-    return pattern
+    return checked_name(pattern, "pattern")
 
 
 def checked_lock(string: str) -> str:
@@ -171,10 +169,12 @@ def wait_option(wait: Optional[float]) -> dict[str, str]:
 
 
 def request_line(tag: str, words: Sequence[str], options: Mapping[str, str]) -> bytes:
-    parts = ["@" + tag, *words, *(f"{key}={value}" for key, value in options.items())]
+    """words: the verb first. The next one is a name, a pattern or a tag, and is encoded."""
+    name = [percent_encode(word).replace("=", "%3D") for word in words[1:2]]
+    parts = ["@" + tag, words[0], *name, *words[2:], *(f"{key}={value}" for key, value in options.items())]
     line = (" ".join(parts) + "\n").encode("ascii")
     if len(line) > LINE_MAX:
-        raise LineTooLong(f"the request takes {len(line)} bytes, and a line {LINE_MAX}")
+        raise LineTooLong(f"the request takes {len(line)} bytes, and a line {LINE_MAX}: take a shorter name or note")
     return line
 
 
@@ -214,6 +214,8 @@ def parse_reply(line: str) -> Reply:
     reply = Reply(tag, kind)
     if kind == "ERR":
         reply.code, _, reply.text = rest.partition(" ")
+        if reply.code == "syntax" and " is 1 to 128 characters" in reply.text:
+            reply.text = f"the daemon is older than 0.4.0, and needs an upgrade for this name: {reply.text}"
         return reply
     for word in rest.split():
         found = None if _LOCK.fullmatch(word) else _OPTION.fullmatch(word)
@@ -281,11 +283,11 @@ def info_of_answer(name: str, reply: Reply) -> Info:
 
 def infos_of_list(reply: Reply) -> list[Info]:
     """Of LIST: an item with a slot belongs to the mutex whose item came last."""
-    grouped: list[tuple[Reply, list[Info]]] = []
+    grouped: list[tuple[str, Reply, list[Info]]] = []
     for item in reply.items:
-        name = item.words[0] if item.words else ""
-        if "slot" in item.options and grouped and grouped[-1][0].words[:1] == [name]:
-            grouped[-1][1].append(info_of(name, item))
+        name = percent_decode(item.words[0]) if item.words else ""
+        if "slot" in item.options and grouped and grouped[-1][0] == name:
+            grouped[-1][2].append(info_of(name, item))
         else:
-            grouped.append((item, []))
-    return [info_of(item.words[0] if item.words else "", item, slots) for item, slots in grouped]
+            grouped.append((name, item, []))
+    return [info_of(*group) for group in grouped]
