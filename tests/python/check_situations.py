@@ -240,15 +240,18 @@ for number, cell in enumerate(sys.argv[1:]):
                 with client.lock("b"):
                     pass
 
+        def ask_until_interrupted():
+            armed.append(TimeoutError())
+            signal.setitimer(signal.ITIMER_REAL, random.uniform(1e-5, 1e-3))
+            while armed:
+                client.exists("a")
+
         self.addCleanup(signal.signal, signal.SIGALRM, signal.signal(signal.SIGALRM, interrupt))
         kept, worker = client.acquire("a"), self.pool(1).submit(work)
         self.addCleanup(stop.set)
         for _ in range(500):
             with contextlib.suppress(TimeoutError):
-                armed.append(TimeoutError())
-                signal.setitimer(signal.ITIMER_REAL, random.uniform(1e-5, 1e-3))
-                while armed:
-                    client.exists("a")
+                ask_until_interrupted()
         stop.set()
         worker.result(WAIT_S)
         self.assertGreater(kept.check(), 0)

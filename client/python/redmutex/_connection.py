@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import itertools
 import os
 import select
@@ -14,7 +15,7 @@ from socket import MSG_NOSIGNAL, SCM_RIGHTS, SOL_SOCKET
 from typing import Any, Callable, Coroutine, Optional
 
 from ._errors import Closed, Error, TimedOut
-from ._session import BaseLock, Call, Session, now_ns
+from ._session import BaseLock, Call, Output, Session, now_ns
 from ._sockets import RETRY
 
 READ_SIZE = 65536
@@ -45,7 +46,6 @@ class BaseConnection:
         self.session = Session()
         self.closed = False  # by the user
         self.rejoining = False  # the connection is being made again in the background
-        self.sent: list[int] = []  # how much of session.out was sent, until it is deleted there
         connections.add(self)
 
     def __del__(self) -> None:
@@ -84,7 +84,7 @@ class BaseConnection:
 
     def open(self, sock: socket.socket) -> None:
         with self.mutex:
-            self.sock, self.sent = sock, []
+            self.sock = sock
             self.session.open()
             if self.session.n_ended > 0:  # the first HELLO is sent with the first request
                 self.flush()
@@ -99,17 +99,15 @@ class BaseConnection:
                 raise
 
     def _turn(self) -> bool:
-        session, size = self.session, 0
+        session, size = self.session, -1
         try:
             if session.ended is None:
-                session.feed()
-                append_result(session.received, self.sock.recv, READ_SIZE)
-                size = len(session.received[-1])
+                with contextlib.suppress(BlockingIOError):
+                    append_result(session.received, self.sock.recv, READ_SIZE)
+                    size = len(session.received[-1])
                 session.feed()
                 if size == 0:
                     self.end(Closed())
-        except BlockingIOError:
-            pass
         except ConnectionError:
             self.end(Closed())
         except Error as error:
@@ -124,16 +122,15 @@ class BaseConnection:
         out = self.session.out
         rights = [] if descriptor is None else [(SOL_SOCKET, SCM_RIGHTS, struct.pack("i", descriptor))]
         try:
-            while self.session.ended is None:
-                del out[: sum(self.sent)], self.sent[:]
-                if not out:
-                    break
-                append_result(self.sent, self.sock.sendmsg, [out], rights, MSG_NOSIGNAL)
+            while self.session.ended is None and (start := sum(out.sent)) < len(out):
+                append_result(out.sent, self.sock.sendmsg, [out[start:]], rights, MSG_NOSIGNAL)
                 rights = []
         except BlockingIOError:
             return False
         except ConnectionError:
-            out.clear()  # the next read finds the end of the connection, and perhaps the reason
+            pass  # the next read finds the end of the connection, and perhaps the reason
+        if out:
+            self.session.out = Output()
         return True
 
     def due(self) -> float:

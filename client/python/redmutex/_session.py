@@ -6,7 +6,7 @@ were granted and their leases. It handles the bytes in `received`, and collects 
 `out`. Its caller lets in one thread at a time.
 
 A signal handler may raise an exception in any function, such as KeyboardInterrupt. So a line stays
-in the buffer until it has been handled, and handling it a second time does no harm.
+in `received` until it has been handled, and handling it a second time does no harm.
 """
 
 from __future__ import annotations
@@ -112,6 +112,13 @@ class BaseLock:
         """Called when the lock has outlived the socket."""
 
 
+class Output(bytearray):
+    """Requests to send. The object is replaced when all of them are sent."""
+
+    def __init__(self) -> None:
+        self.sent: list[int] = []  # the results of sendmsg()
+
+
 class Session:
     """Lasts through any number of sockets: each has an `open()` and an `end()`."""
 
@@ -120,19 +127,18 @@ class Session:
         self.unreleased: list[BaseLock] = []  # given up while there was no socket
         self.abandoned: set[Call] = set()  # open ACQUIREs whose lock has to be released
         self.waiters: dict[object, Callable[[], object]] = {}  # with the function that wakes each
-        self.received: list[bytes] = []
-        self.out = bytearray()
+        self.received: list[bytearray] = []
+        self.out = Output()
         self.ended: Optional[Error] = Closed()  # why there is no socket
         self.n_ended = 0  # how many sockets have ended
         self.due_ns = NEVER_NS  # when tend() has something to do
         self._calls: dict[str, Call] = {}
         self._number = 0
         self._finished = ""  # the tag of the last reply
-        self._buffer = bytearray()
 
     def open(self) -> None:
         """Begins with a new socket, and asks for the locks that have outlived the last one."""
-        self.received, self.out, self._buffer = [], bytearray(), bytearray()
+        self.received, self.out = [], Output()
         self.ended = None
         self.start("HELLO", options={"protocol": "1"})
         for lock in self.locks.values():
@@ -155,7 +161,7 @@ class Session:
         call.tag = str(self._number)
         line = request_line(call.tag, [call.verb, *call.words], call.options)
         self._calls[call.tag] = call
-        self.out += line
+        self.out.extend(line)
         return call
 
     def start(self, verb: str, words: Sequence[str] = (), options: Mapping[str, str] = {}) -> Call:
@@ -216,15 +222,14 @@ class Session:
 
     def feed(self) -> None:
         """Handles `received`. Raises Internal if that makes no sense: the socket is of no use then."""
-        while self.received:
-            self._buffer += self.received[0]
-            del self.received[0]
+        buffer = bytearray().join(self.received)
+        self.received = [buffer]
         try:
-            while self.ended is None and (end := self._buffer.find(b"\n")) >= 0:
+            while (end := buffer.find(b"\n")) >= 0:
                 if end > 0:
-                    self._line(self._buffer[:end].rstrip(b"\r").decode("ascii"))
-                del self._buffer[: end + 1]
-            if self.ended is None and len(self._buffer) >= REPLY_MAX:
+                    self._line(buffer[:end].rstrip(b"\r").decode("ascii"))
+                del buffer[: end + 1]
+            if len(buffer) >= REPLY_MAX:
                 raise ValueError(f"a line of more than {REPLY_MAX} bytes")
         except ValueError as error:
             raise Internal(f"the daemon sent what is not in the protocol: {error}") from None
