@@ -10,6 +10,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/epoll.h>
+#include <sys/eventfd.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
@@ -115,6 +117,41 @@ START_TEST(what_is_no_pidfd_of_a_living_process_is_denied)
 		say_with(c, "ACQUIRE a owner=pidfd\n", &pidfd, 1);
 		expect(c, "ERR denied owner=pidfd: that process has ended");
 		close(null);
+	}
+END_TEST
+
+/* Return: the bytes that the daemon has read from files; 0: this kernel does not count them */
+static long long n_bytes_read(void)
+{
+	char path[64];
+	long long n = 0;
+	FILE *file;
+
+	snprintf(path, sizeof(path), "/proc/%d/io", (int)daemon_->pid);
+	file = fopen(path, "re");
+	if (file) {
+		ck_assert_int_eq(fscanf(file, "rchar: %lld", &n), 1);
+		fclose(file);
+	}
+	return n;
+}
+
+/* About an epoll set, /proc has a line of 80 bytes for each member. */
+START_TEST(the_description_of_another_descriptor_is_not_read)
+	{
+		const int set = epoll_create1(EPOLL_CLOEXEC);
+		struct epoll_event event = {.events = EPOLLIN};
+		long long before;
+
+		for (int i = 0; i < 500; i++)
+			ck_assert_int_eq(
+				epoll_ctl(set, EPOLL_CTL_ADD, eventfd(0, EFD_CLOEXEC), &event), 0);
+		say(c, "PING");
+		expect(c, "OK");
+		before = n_bytes_read();
+		say_with(c, "ACQUIRE a owner=pidfd\n", &set, 1);
+		expect(c, "ERR denied owner=pidfd: * is no pidfd");
+		ck_assert_int_lt(n_bytes_read() - before, 10000);
 	}
 END_TEST
 
@@ -299,6 +336,7 @@ static Suite *pidfd_suite(void)
 	tcase_add_checked_fixture(tcase, setup, teardown);
 	tcase_add_test(tcase, the_lock_ends_with_the_process_of_the_pidfd);
 	tcase_add_test(tcase, what_is_no_pidfd_of_a_living_process_is_denied);
+	tcase_add_test(tcase, the_description_of_another_descriptor_is_not_read);
 	tcase_add_test(tcase, a_pidfd_belongs_to_the_line_that_it_came_with);
 	tcase_add_test(tcase, it_waits_behind_a_barrier_with_its_line);
 	tcase_add_test(tcase, descriptors_that_nobody_asked_for_are_closed_and_hold_nothing_up);

@@ -111,6 +111,17 @@ static int check_status(void)
 	return WEXITSTATUS(system(command));
 }
 
+/* Asserts that a command of redmutex says why no lock can be had. */
+static void expect_told(const char *words)
+{
+	char command[300];
+
+	snprintf(command, sizeof(command),
+		 "client/redmutex -s %s %s 2>&1 | grep -q 'grants no locks'", daemon_->socket_path,
+		 words);
+	ck_assert_msg(system(command) == 0, "%s", command);
+}
+
 START_TEST(a_store_that_grants_no_locks_is_told_though_nobody_wants_one)
 	{
 		char pattern[80];
@@ -124,6 +135,10 @@ START_TEST(a_store_that_grants_no_locks_is_told_though_nobody_wants_one)
 		expect(c, pattern);
 		daemon_expect_log(daemon_, "error: unix://");
 		ck_assert_int_eq(check_status(), 2);
+		expect_told("info a");
+		/* An ACQUIRE makes the daemon leave a replica, which then counts as not there. */
+		if (strcmp(refusals[_i].word, "readonly") != 0)
+			expect_told("run -w 3 a true");
 		redis_server_ask(&redis, refusals[_i].end);
 		say(c, "INFO a");
 		expect(c, "OK locked=false holder=none waiters=0");
