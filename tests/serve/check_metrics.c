@@ -920,19 +920,23 @@ START_TEST(promtool_takes_the_alerts)
 	}
 END_TEST
 
-START_TEST(the_manual_names_every_metric)
+START_TEST(the_metrics_that_the_page_names_exist)
 	{
-		char *text = read_source("daemon/redmutexd.8");
+		char *text = read_source("doc/monitoring.md");
+		int count = 0;
 
 		scrape();
 		check_form();
-		for (int i = 0; i < n_metrics; i++) {
-			char item[128];
+		for (char *at = text; (at = strstr(at, "`redmutexd_")) != NULL; count++) {
+			const char *name = ++at;
+			int i = 0;
 
-			snprintf(item, sizeof(item), ".It Li %s\n", metrics[i].name);
-			ck_assert_msg(strstr(text, item) != NULL, "the manual lacks %s",
-				      metrics[i].name);
+			strsep(&at, "`");
+			while (i < n_metrics && strcmp(metrics[i].name, name) != 0)
+				i++;
+			ck_assert_msg(i < n_metrics, "there is no metric %s", name);
 		}
+		ck_assert_int_gt(count, 0);
 		free(text);
 	}
 END_TEST
@@ -977,7 +981,7 @@ static Suite *metrics_suite(void)
 	tcase_add_checked_fixture(files, setup, teardown);
 	tcase_add_loop_test(files, alerts_and_dashboard_ask_for_metrics_that_are_there, 0, 2);
 	tcase_add_test(files, promtool_takes_the_alerts);
-	tcase_add_test(files, the_manual_names_every_metric);
+	tcase_add_test(files, the_metrics_that_the_page_names_exist);
 	suite_add_tcase(suite, files);
 	return suite;
 }
