@@ -624,6 +624,8 @@ START_TEST(the_manual_names_every_key_and_its_default)
 			at = strstr(page, item);
 			ck_assert_msg(at != NULL, "%s is not in the manual", row->key);
 			end = strstr(at + 1, "\n.It ");
+			if (end == NULL)
+				end = strstr(at, "\n.El");
 			*end = '\0';
 			ck_assert_msg(!row->default_text || strstr(at, row->default_text),
 				      "the manual does not tell the default of %s", row->key);

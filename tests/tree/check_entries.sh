@@ -66,7 +66,7 @@ done < <(sed -n 's/^\t\(redmutex_[a-z_]*\);$/\1/p' "$srcdir/client/libredmutex.s
 fields=$(sed -n '/^struct redmutex_[a-z]*_options {/,/^}/s/^\t[a-z].*[ *]\([a-z_]*\);$/\1/p' "$srcdir/client/redmutex.h")
 [ "$(wc -w <<<"$fields")" -ge 12 ]
 for field in $fields; do
-	[ "$field" = size ] || has_entry client/libredmutex.3 "Va $field" "the field $field"
+	[ "$field" = size ] || has_entry client/libredmutex.3 "(Va|,) $field" "the field $field"
 done
 
 echo "$count entries were looked for"

@@ -7,7 +7,8 @@ flags of pkg-config. Only names that depend on the machine are replaced: paths b
 hosts of Redis servers, and users and groups.
 
 The kind of an example is the word behind the three backticks of its block, or shows at its beginning: sh,
-cron, console, session, ini, c, py or acl. Other examples are for other products, or in NOT_RUN.
+cron, console, session, ini, c, py or acl. Other examples are for other products, in NOT_RUN, or
+below the comment "not run" of a manual.
 """
 
 import atexit
@@ -137,22 +138,17 @@ def unescape(line):
 
 
 def examples_of_manual(page, lines, kind):
-    found, block, begin, inside = [], None, 0, False
+    found, block, begin = [], None, 0
     for number, line in enumerate(lines, 1):
-        if line.startswith(".Sh "):
-            inside = line == ".Sh EXAMPLES"
-        elif line.startswith(".Bd "):
+        if line.startswith(".Bd "):
             block, begin = [], number
         elif line == ".Ed":
             text = "\n".join(block) + "\n"
-            # The rule for locks stands among the keys that it is about.
-            if inside or text.startswith("ACL SETUSER locker "):
+            if lines[begin - 2] != '.\\" not run':
                 found.append(Example(page, begin, kind_of(text, kind), text))
             block = None
         elif block is not None:
             block.append(unescape(line))
-        elif inside and line.startswith(".Dl "):
-            found.append(Example(page, number, kind, unescape(line[4:]) + "\n"))
     return found
 
 
@@ -275,6 +271,8 @@ def furnish():
     executable(os.path.join(tmp, "work", "import.sh"), 'test -n "$REDMUTEX_SLOT"\n')
     for name in ("backup.sh", "deploy", "train"):
         executable(os.path.join(tmp, "work", name), "exit 0\n")
+    with open(os.path.join(tmp, "work", "Makefile"), "w", encoding="utf-8") as file:
+        file.write("test:\n")
     os.environ["PATH"] = os.path.join(tmp, "bin") + ":" + os.environ["PATH"]
     os.environ["REDMUTEX_SOCKET"] = SOCKET
     os.environ["PYTHONPATH"] = os.path.join(SRCDIR, "client", "python")
@@ -347,14 +345,8 @@ def run_console(example, machine):
         if shown:
             with open(os.path.join(tmp, "work", shown.group(1)), "w", encoding="utf-8") as file:
                 file.write(put_in_place("\n".join(output) + "\n"))
-        # What a daemon logs is not what its example is about.
-        quiet = re.sub("&$", "2>/dev/null &", put_in_place(command))
-        script += [f"echo '=== {number}'", quiet]
+        script += [f"echo '=== {number}'", put_in_place(command)]
         expected += [f"=== {number}"] + [plain(put_in_place(line)) for line in output]
-        if command.endswith("&"):  # a person is not as fast as this
-            my_daemon = f"{tmp}/run/user/1000/my.sock"
-            script.append(f"until redmutex -s {my_daemon} ping; do sleep 0.01; done >/dev/null 2>&1")
-    script.append("trap 'kill $(jobs -p) 2>/dev/null; wait' EXIT")
     printed = run_text(["bash"], "\n".join(script) + "\n")
     got = [plain(line) for line in printed.rstrip("\n").split("\n")]
     assert got == expected, f"expected {expected}, got {got}"
@@ -467,13 +459,9 @@ def run_c(example, _machine):
 
 
 def run_order(machine):
-    """The program of libredmutex(3), which is examples/order.c, as C and as C++."""
+    """Runs examples/order.c, as C and as C++."""
     machine.configure(DEFAULT_INI)
     source = os.path.join(SRCDIR, "examples", "order.c")
-    with open(source, encoding="utf-8") as file:
-        text = file.read()
-    shown = examples_of("client/libredmutex.3", "c")[0].text
-    assert text.endswith(shown), "it is not what libredmutex(3) shows"
     for compiler in (CC, CXX + ["-x", "c++"], CC + ["-std=c11", "-pedantic"]):
         program = build(source, compiler)
         printed = run_text([program, "order-7"], "")

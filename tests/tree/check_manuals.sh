@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: MIT
 #
-# The manual pages are well-formed mdoc(7). Skipped where there is no mandoc.
+# The manual pages are well-formed mdoc(7), and fit into 80 columns. Skipped where there is no mandoc.
 set -euo pipefail
 export LC_ALL=C
 
@@ -19,6 +19,27 @@ cd "$srcdir"
 # Manuals of other packages may be missing here, or not be in the index of those that are there.
 lines=$(mandoc -Tlint -Wstyle "${pages[@]}" 2>&1 |
 	grep -vE 'referenced manual not found|outdated mandoc.db') || true
+if [ -n "$lines" ]; then
+	echo "$lines"
+	exit 1
+fi
+
+# Prints the faults of a page that is rendered on standard input.
+faults_of()
+{
+	sed 's/.\x08//g; s/\x1b\[[0-9;]*m//g' | awk -v page="$1" '
+		length > 80 { print page ": wider than 80 columns: " $0 }
+		/^ +(Ta|Ns|Ar|Fl|Ql|Pq|Li|Cm|Ic) / || / (Ta|Ns) / { print page ": a macro is shown: " $0 }'
+}
+
+lines=$(for page in "${pages[@]}"; do
+	# These hide a text that is too wide: a cell runs into the next one, a command is wrapped.
+	grep -HE '^\.(Bl -column|Dl )' "$page" || true
+	mandoc -Tascii -Owidth=78 "$page" | faults_of "$page"
+	# man(1) of Debian renders with groff. Its warnings are faults, too.
+	! command -v groff >/dev/null ||
+		{ groff -mandoc -Tascii -rLL=78n -ww "$page" | faults_of "$page"; } 2>&1
+done)
 if [ -n "$lines" ]; then
 	echo "$lines"
 	exit 1

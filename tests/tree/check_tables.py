@@ -87,18 +87,21 @@ for option, verbs in re.findall(r"^OPTION\((\w+),.*?, (.*)\)$", options, re.MULT
         expect(f"the option {word}= of {verb}", "tests/conformance/transcripts",
                rf"> (@\S+ )?{verb} .*\b{word}=", transcripts)
 
-# The options of each command of redmutex(1), by name or letter, are in its SYNOPSIS.
-synopsis = part("client/redmutex.1", r"^\.Sh SYNOPSIS", r"^\.Sh ").split("\n.Nm\n")
+# The options of each command of redmutex(1), by name or letter, are in its section.
 table = read("client/cmd_options.c")
 lists = dict(re.findall(r'^#define (LOCK|WAIT|JSON) "([a-z ]+)"', table, re.MULTILINE))
 row = re.compile(r"""^\t\{("[a-z ]+"|[A-Z]+), ('.'|0), "([a-z-]+)", (.*?)\},""", re.MULTILINE | re.DOTALL)
 typed_options = [found for found in row.findall(table) if not found[3].endswith("NULL")]
 for commands, letter, name, _ in typed_options:
-    short = rf"|Fl \w*{letter[1]}|\| {letter[1]}\b" if letter != "0" else ""
+    short = rf"|(Fl|,) {letter[1]}\b" if letter != "0" else ""
     for command in lists.get(commands, commands.strip('"')).split():
-        forms = [form for form in synopsis if re.search(rf"^\.Cm .*\b{command}\b", form, re.MULTILINE)]
-        expect(f"the option --{name} of {command}", "the SYNOPSIS of client/redmutex.1",
-               rf"-{name}\b{short}", "\n".join(forms))
+        if name == "json":
+            expect(f"the JSON of {command}", "client/redmutex.1", rf"^\.It Cm {command}$")
+            continue
+        # The section of acquire refers to the options of run.
+        sections = "".join(part("client/redmutex.1", rf"^\.Ss redmutex {section}\b", r"^\.S[hs] ")
+                           for section in (command, "run" if command == "acquire" else command))
+        expect(f"the option --{name} of {command}", "client/redmutex.1", rf"-{name}\b{short}", sections)
 
 errors = rows("proto/errors.def", "ERROR") + rows("client/errors.def", "ERROR")
 for error, _ in errors:
