@@ -33,8 +33,8 @@ static void dump_value(const struct conf_row *row, const char *text, FILE *out)
 	fprintf(out, "%s%s%s\n", row->key, glue, text);
 }
 
-/* Writes all keys of a section. @is_first: write a comment above each key, too */
-static void dump_rows(enum conf_kind kind, const void *base, bool is_first, bool secrets, FILE *out)
+/* Writes all keys of a section. */
+static void dump_rows(enum conf_kind kind, const void *base, bool secrets, FILE *out)
 {
 	for (size_t i = 0; i < conf_n_rows; i++) {
 		const struct conf_row *row = &conf_rows[i];
@@ -42,8 +42,6 @@ static void dump_rows(enum conf_kind kind, const void *base, bool is_first, bool
 
 		if (row->kind != kind || row->included)
 			continue;
-		if (is_first)
-			fprintf(out, "; %s: %s\n", row->key, row->help);
 		if (secrets && row->type->format_secret)
 			text = row->type->format_secret(row, base);
 		else
@@ -57,12 +55,12 @@ static void dump_rows(enum conf_kind kind, const void *base, bool is_first, bool
 static void dump(const struct conf *conf, bool secrets, FILE *out)
 {
 	fprintf(out, "[redmutexd]\n");
-	dump_rows(CONF_REDMUTEXD, conf, true, secrets, out);
+	dump_rows(CONF_REDMUTEXD, conf, secrets, out);
 	for (size_t i = 0; i < conf->n_mutexes; i++) {
 		const struct conf_mutex *mutex = &conf->mutexes[i];
 
 		fprintf(out, "\n; %s:%d\n[mutex %s]\n", mutex->file, mutex->line, mutex->name);
-		dump_rows(CONF_MUTEX, mutex, i == 0, secrets, out);
+		dump_rows(CONF_MUTEX, mutex, secrets, out);
 	}
 }
 

@@ -67,7 +67,6 @@ struct conf_row {
 	bool goes_on;		  /* its value may continue over indented lines */
 	bool frozen;		  /* a running daemon cannot change it */
 	bool included;		  /* a dump has the sections of the files instead of this key */
-	const char *help;	  /* one line, at most 80 characters */
 };
 
 extern const struct conf_row conf_rows[];

@@ -650,7 +650,6 @@ START_TEST(the_sample_shows_every_key_and_its_default)
 				 row->default_text ? row->default_text : "");
 			ck_assert_msg(strstr(sample, line) != NULL, "the sample has no line %s",
 				      line + 1);
-			ck_assert_uint_le(strlen(row->help), 80);
 		}
 		free(sample);
 	}
