@@ -719,7 +719,7 @@ static void take_over(struct backlog *backlog, struct backlog_range range)
 	struct put_off *later = container_of(backlog, struct put_off, backlog);
 	struct record_reader reader = {0};
 	struct credentials credentials;
-	struct holder *holder;
+	struct holder *holder = NULL;
 	struct span name;
 	char why[160];
 	struct table_loader load = {
@@ -734,8 +734,8 @@ static void take_over(struct backlog *backlog, struct backlog_range range)
 	    later->text.at[range.at + range.len - 1] == '\n') {
 		reader.at = later->text.at + range.at;
 		reader.end = reader.at + range.len;
+		holder = quiet_holder(later, &reader, &name);
 	}
-	holder = quiet_holder(later, &reader, &name);
 	if (!holder || holder->backlog.n == 0) {
 		later->finder->fail(later->finder, "the index does not fit the records");
 		return;
