@@ -80,12 +80,37 @@ struct handover {
 
 /* ------------------------------------------------------------------ descriptors */
 
+static bool is_ready(const struct handover_fds *fds, size_t fd)
+{
+	return fd < fds->n_ready && fds->is_ready[fd];
+}
+
+/* Makes execve(2) close all descriptors that are not ready. Return: false: the kernel can't */
+static bool close_others_on_exec(const struct handover_fds *fds)
+{
+	unsigned first = STDERR_FILENO + 1;
+
+	for (unsigned fd = first; fd < fds->n_ready; fd++) {
+		if (!fds->is_ready[fd])
+			continue;
+		if (first < fd && !handover_close_range_on_exec(first, fd - 1))
+			return false;
+		first = fd + 1;
+	}
+	return handover_close_range_on_exec(first, ~0U);
+}
+
 /* Lets the next program inherit these descriptors, but not those that libraries have opened. */
 static void inherit_only(const struct handover_fds *fds)
 {
-	handover_close_on_exec();
-	for (size_t i = 0; i < fds->n; i++)
-		fcntl(fds->fds[i], F_SETFD, 0);
+	const bool keeps_ready = close_others_on_exec(fds);
+
+	if (!keeps_ready)
+		handover_close_on_exec();
+	for (size_t i = 0; i < fds->n; i++) {
+		if (!keeps_ready || !is_ready(fds, (size_t)fds->fds[i]))
+			fcntl(fds->fds[i], F_SETFD, 0);
+	}
 }
 
 static void fds_free(const struct handover_fds *fds)
@@ -93,6 +118,7 @@ static void fds_free(const struct handover_fds *fds)
 	if (fds->unread_fd > 0)
 		close(fds->unread_fd);
 	free(fds->fds);
+	free(fds->is_ready);
 }
 
 /* ------------------------------------------------------------------ the state */

@@ -67,16 +67,24 @@ struct load {
 	size_t size;
 };
 
+bool handover_close_range_on_exec(unsigned first, unsigned last)
+{
+#ifdef SYS_close_range /* one call: thousands would lengthen the pause of an upgrade */
+	return syscall(SYS_close_range, first, last, 1U << 2 /* CLOSE_RANGE_CLOEXEC */) == 0;
+#else
+	(void)first;
+	(void)last;
+	return false;
+#endif
+}
+
 void handover_close_on_exec(void)
 {
 	const struct dirent *entry;
 	DIR *dir;
 
-#ifdef SYS_close_range /* one call: thousands would lengthen the pause of an upgrade */
-	if (syscall(SYS_close_range, STDERR_FILENO + 1, ~0U, 1U << 2 /* CLOSE_RANGE_CLOEXEC */) ==
-	    0)
+	if (handover_close_range_on_exec(STDERR_FILENO + 1, ~0U))
 		return;
-#endif
 	dir = opendir("/proc/self/fd");
 	while (dir && (entry = readdir(dir))) {
 		const int fd = atoi(entry->d_name);

@@ -10,6 +10,7 @@
 #include "serve/handover_state.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
@@ -44,6 +45,7 @@ struct saver {
 	struct section **sections;
 	size_t n_sections;
 	uint64_t last_session; /* the highest number of a session */
+	uint64_t last_ready;   /* sessions up to this number stay open over execve(2); 0: none */
 	/* The index of the records that are written ahead, in a mapped file. NULL: there is none */
 	void *index;
 	size_t index_size;
@@ -317,6 +319,32 @@ static void sort_sessions(struct saver *save)
 	free(sorted);
 }
 
+/* Has saver_reopen() seen the session? A session that came later has a higher number, or none. */
+static bool is_ready(const struct saver *save, const struct session *session)
+{
+	return session->save_id >= 1 && session->save_id <= save->last_ready;
+}
+
+/* Notes the descriptors of these sessions. Call it before sort_sessions() changes the numbers. */
+static void note_ready(const struct saver *save)
+{
+	struct handover_fds *fds = save->fds;
+	const struct session *session;
+
+	TAILQ_FOREACH (session, &save->server->sessions, entry) {
+		const size_t fd = (size_t)session->fd;
+
+		if (!is_ready(save, session))
+			continue;
+		if (fd >= fds->n_ready) {
+			fds->is_ready = xrealloc(fds->is_ready, 2 * fd, sizeof(bool));
+			memset(fds->is_ready + fds->n_ready, 0, 2 * fd - fds->n_ready);
+			fds->n_ready = 2 * fd;
+		}
+		fds->is_ready[fd] = true;
+	}
+}
+
 /* Numbers the open sessions and their calls. */
 static void name_sessions(struct saver *save)
 {
@@ -324,6 +352,7 @@ static void name_sessions(struct saver *save)
 	struct session *session;
 	struct call *call;
 
+	note_ready(save);
 	sort_sessions(save);
 	TAILQ_FOREACH (session, &save->server->sessions, entry) {
 		TAILQ_FOREACH (call, &session->calls, entry)
@@ -472,6 +501,14 @@ void saver_finish(struct saver *save, int64_t since_us, struct handover_fds *fds
 
 bool saver_reopen(struct saver *save)
 {
+	const struct session *session;
+
+	/* A system call for each of 10,000 clients would be a sixth of the pause. */
+	save->last_ready = save->last_session;
+	TAILQ_FOREACH (session, &save->server->sessions, entry) {
+		if (is_ready(save, session))
+			fcntl(session->fd, F_SETFD, 0);
+	}
 	return record_rewind(save->w, save->head_at, save->n_ahead_records);
 }
 
@@ -523,6 +560,8 @@ void saver_free(struct saver *save)
 	if (!save)
 		return;
 	table_ahead_end(save->server->table);
+	if (save->last_ready > 0)
+		handover_close_on_exec();
 	if (save->index) {
 		munmap(save->index, save->index_size);
 		close(save->index_fd);

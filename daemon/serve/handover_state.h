@@ -15,11 +15,16 @@ struct server;
 struct handover_fds {
 	int *fds; /* owned */
 	size_t n, size;
+	/* Owned; [n_ready], by descriptor: it stays open over execve(2) already. */
+	bool *is_ready;
+	size_t n_ready;
 	int unread_fd; /* owned; the file with unread output; 0: none */
 };
 
 /* Makes execve(2) close all descriptors but the standard ones. */
 void handover_close_on_exec(void);
+/* Makes execve(2) close these descriptors. Return: false: the kernel is older than Linux 5.11 */
+bool handover_close_range_on_exec(unsigned first, unsigned last);
 
 /* Maps a file with records. Return: its text, for records_unmap(); NULL: errno says why */
 char *records_map(int fd, size_t *len);
@@ -50,7 +55,10 @@ bool saver_write_ahead(struct saver *saver);
  * saver_write_ahead() was called, table_ahead_has_all() has to be true.
  */
 void saver_finish(struct saver *saver, int64_t since_us, struct handover_fds *fds);
-/* Undoes saver_finish(), so that the state can go on. Return: false: the state is useless now */
+/*
+ * Undoes saver_finish() after the check, so that the state can go on. Until saver_free(), the
+ * present connections stay open over execve(2). Return: false: the state is useless now
+ */
 bool saver_reopen(struct saver *saver);
 
 /* Moves a reader from the header to the head of the state, if the state tells where that is. */

@@ -417,6 +417,10 @@ START_TEST(what_changes_during_the_trial_is_not_lost)
 				client_close(holders[i / EACH]);
 			free(locks[i]);
 		}
+		/* This client gets the descriptor, and then the number, of one that has left. */
+		client_close(d);
+		free(acquire(c, "fam-%d wait=forever", 3 * EACH - 2));
+		d = client_connect(daemon_);
 		taken = acquire(d, "fam-%d wait=forever ttl=600000", 3 * EACH - 1);
 		say(holders[3], "RELEASE fam-%d %s", 3 * EACH, locks[3 * EACH]);
 		expect(holders[3], "OK");
