@@ -237,7 +237,8 @@ bool rm_retry(struct redmutex *rm, bool block)
 
 	if (TAILQ_EMPTY(&rm->unsent))
 		return false;
-	if (rm->fd < 0 && TAILQ_FIRST(&rm->unsent)->outcome == 0 &&
+	/* Calls that have an outcome stand first, and need no connection. */
+	if (rm->fd < 0 && TAILQ_LAST(&rm->unsent, rm_call_list)->outcome == 0 &&
 	    redmutex_now_us() >= rm_unsent_due(rm)) {
 		error = connect_once(rm, block);
 		if (error < 0)

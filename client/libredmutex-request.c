@@ -605,17 +605,17 @@ bool rm_calls_unsent(struct redmutex *rm, int error, const char *text)
 		if (call->outcome == 0 && !send && call->give_up_us > redmutex_now_us())
 			break;
 		take_unsent(rm, call);
-		if (call->outcome == 0 && send && (error = call_write(rm, call, true)) == 0) {
+		if (call->outcome == 0 && send)
+			call->outcome = call_write(rm, call, true);
+		if (call->outcome == 0 && send) {
 			TAILQ_INSERT_TAIL(sent_list(rm, call->id), call, entry);
 			continue;
 		}
 		ended = true;
 		if (call->outcome != 0)
 			fail(rm, call, call->outcome, "");
-		else if (!send)
-			fail(rm, call, rm->fd >= 0 ? REDMUTEX_ESHUTTING_DOWN : error, text);
 		else
-			fail(rm, call, error, "");
+			fail(rm, call, rm->fd >= 0 ? REDMUTEX_ESHUTTING_DOWN : error, text);
 	}
 	return ended;
 }

@@ -379,6 +379,19 @@ START_TEST(a_lock_that_does_not_end_with_the_connection_outlives_a_restart)
 	}
 END_TEST
 
+START_TEST(a_single_try_connects_also_behind_the_release_of_a_lost_lock)
+	{
+		struct redmutex_lock lock = REDMUTEX_LOCK_INIT;
+
+		ck_assert_int_eq(redmutex_acquire(rm, "m", NULL, &lock), 0);
+		daemon_kill(daemon_);
+		ck_assert_int_eq(redmutex_check(rm, lock.lock, NULL), REDMUTEX_EUNLOCK_FAIL);
+		daemon_start(daemon_);
+		ck_assert_int_eq(redmutex_release_nowait(rm, "m", lock.lock), 0);
+		ck_assert_int_eq(redmutex_acquire(rm, "order-1", NULL, &lock), 0);
+	}
+END_TEST
+
 START_TEST(asynchronous_requests_outlive_a_planned_restart)
 	{
 		struct redmutex_acquire_options options = REDMUTEX_ACQUIRE_OPTIONS_INIT;
@@ -500,6 +513,7 @@ int main(void)
 	tcase_add_test(hung, a_connection_can_be_used_before_there_is_a_daemon);
 	tcase_add_test(hung, nothing_waits_for_it_longer_than_asked_for);
 	tcase_add_test(hung, a_lock_that_does_not_end_with_the_connection_outlives_a_restart);
+	tcase_add_test(hung, a_single_try_connects_also_behind_the_release_of_a_lost_lock);
 	tcase_add_test(hung, asynchronous_requests_outlive_a_planned_restart);
 	tcase_add_test(hung, one_wait_among_several_can_be_ended);
 	tcase_add_test(hung, an_event_loop_does_not_wake_for_the_locks_of_threads);
