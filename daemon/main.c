@@ -470,6 +470,10 @@ static bool open_journal(const struct program *program, const struct conf *conf,
 		log_error(
 			"your own redmutexd runs where this process can't reach it: in a container "
 			"or another network namespace");
+	else if (error == JOURNAL_E_BUSY)
+		log_error("%s is in use by another daemon; give this one another state_file, or "
+			  "another socket",
+			  conf->state_file);
 	if (error >= 0)
 		return error == 0;
 	/* The last daemon may have left locks in a file that this one can't see. */

@@ -132,12 +132,8 @@ int journal_open(const struct journal_env *env, struct journal_file **out)
 	const int fd = state_file_open(env->path, &busy);
 	int error;
 
-	if (busy) {
-		log_error("%s is in use by another daemon; give this one another state_file, or "
-			  "another socket",
-			  env->path);
+	if (busy)
 		return JOURNAL_E_BUSY;
-	}
 	if (fd < 0)
 		return fd;
 	error = file_new(env, fd, out);

@@ -54,7 +54,7 @@ void journal_boot_id(struct entropy *entropy, unsigned char boot[JOURNAL_BOOT_SI
  * have changed is not used. A damaged file of this daemon is renamed to "<path>.bad" and replaced.
  * If another process has locked the file, that process gets half a second to end.
  *
- * Return: 0; JOURNAL_E_BUSY; or a negative errno. The reason was logged.
+ * Return: 0; JOURNAL_E_BUSY; or a negative errno, whose reason was logged.
  */
 int journal_open(const struct journal_env *env, struct journal_file **out);
 /*

@@ -398,6 +398,7 @@ class Places(User):
         self.hold("gpu")
         _, complaint = self.user("run", "-n", "gpu", "--", "true", before=CONTAINER, status=69)
         self.assertIn("another network namespace", complaint)
+        self.assertNotIn("state_file", complaint)
         self.assertEqual(len(daemons()), 1)
 
     def test_hidden_home(self):
