@@ -84,7 +84,7 @@ int redmutex_acquire_all(redmutex_t *rm, const char *const *names, size_t n,
 	/* All locks have one deadline. Leave an invalid wait to redmutex_acquire(), which fails. */
 	if (options.wait_ms > 0 && options.wait_ms <= PROTO_TTL_MAX_MS &&
 	    options.deadline_us == 0) {
-		options.deadline_us = redmutex_now_us() + options.wait_ms * 1000;
+		options.deadline_us = rm_time_after(options.wait_ms);
 		options.wait_ms = 0;
 	}
 	wanted = calloc(n > 0 ? n : 1, sizeof(*wanted));

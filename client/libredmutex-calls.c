@@ -233,13 +233,10 @@ int rm_await(struct redmutex *rm, struct rm_call *call, struct rm_wait *wait, in
 		}
 		/* The program is about to end. A hung daemon carries out the request later. */
 		if (rm->interrupted && !hurried) {
-			int64_t last_us =
-				redmutex_now_us() + (rm->silent ? 0 : LAST_ANSWER_MS * 1000);
-
-			until_us = last_us < until_us ? last_us : until_us;
+			until_us = rm_min(until_us, rm_time_after(rm->silent ? 0 : LAST_ANSWER_MS));
 			hurried = true;
 		}
-		due_us = call->unsent || call->due_us > until_us ? until_us : call->due_us;
+		due_us = call->unsent ? until_us : rm_min(call->due_us, until_us);
 		if (redmutex_now_us() >= due_us) {
 			rm->silent = true;
 			rm_call_abandon(rm, call);
@@ -257,7 +254,7 @@ int rm_await(struct redmutex *rm, struct rm_call *call, struct rm_wait *wait, in
 		} else if (rm->out_len > 0) {
 			/* The reading thread may have gone to sleep before there was output, so it
 			 * does not notice when the socket has room. */
-			rm_sleep(rm, POLLOUT, redmutex_now_us() + ROOM_MS * 1000);
+			rm_sleep(rm, POLLOUT, rm_time_after(ROOM_MS));
 			rm_flush(rm);
 		} else {
 			sleep_wait(rm, wait, due_us);
@@ -284,6 +281,8 @@ static int ask(struct redmutex *rm, struct rm_ask ask, struct rm_wait *wait)
 }
 
 #define ASK(...) ((struct rm_ask){__VA_ARGS__})
+/* Asks, if the error is all that the caller needs of the outcome. */
+#define ASK_FOR_ERROR(rm, ...) ask(rm, ASK(__VA_ARGS__), &(struct rm_wait){.done = false})
 
 /* A required argument is NULL. */
 static int missing(const struct redmutex *rm, const char *what)
@@ -343,9 +342,7 @@ int redmutex_exists(redmutex_t *rm, const char *name, int *exists)
 
 int redmutex_wait(redmutex_t *rm, const char *name, int64_t wait_ms)
 {
-	struct rm_wait wait;
-
-	return ask(rm, ASK(.verb = VERB_WAIT, .name = name, .options.wait_ms = wait_ms), &wait);
+	return ASK_FOR_ERROR(rm, .verb = VERB_WAIT, .name = name, .options.wait_ms = wait_ms);
 }
 
 int redmutex_extend(redmutex_t *rm, const char *name, const char *lock, int64_t ttl_ms,
@@ -379,10 +376,8 @@ int redmutex_info(redmutex_t *rm, const char *name, struct redmutex_info *info)
 
 int redmutex_list(redmutex_t *rm, const char *pattern, redmutex_info_fn *fn, void *arg)
 {
-	struct rm_wait wait;
-
-	return ask(rm, ASK(.verb = VERB_LIST, .pattern = pattern, .info_item = fn, .arg = arg),
-		   &wait);
+	return ASK_FOR_ERROR(rm, .verb = VERB_LIST, .pattern = pattern, .info_item = fn,
+			     .arg = arg);
 }
 
 int redmutex_queue(redmutex_t *rm, const char *name, redmutex_info_fn *fn, void *arg)
@@ -405,23 +400,17 @@ int redmutex_queue(redmutex_t *rm, const char *name, redmutex_info_fn *fn, void 
 
 int redmutex_set_slots(redmutex_t *rm, const char *name, int64_t slots)
 {
-	struct rm_wait wait;
-
-	return ask(rm, ASK(.verb = VERB_SLOTS, .name = name, .n_slots = slots), &wait);
+	return ASK_FOR_ERROR(rm, .verb = VERB_SLOTS, .name = name, .n_slots = slots);
 }
 
 int redmutex_stats(redmutex_t *rm, redmutex_stat_fn *fn, void *arg)
 {
-	struct rm_wait wait;
-
-	return ask(rm, ASK(.verb = VERB_STATS, .stat_item = fn, .arg = arg), &wait);
+	return ASK_FOR_ERROR(rm, .verb = VERB_STATS, .stat_item = fn, .arg = arg);
 }
 
 int redmutex_break_slot(redmutex_t *rm, const char *name, int64_t slot)
 {
-	struct rm_wait wait;
-
-	return ask(rm, ASK(.verb = VERB_BREAK, .name = name, .slot = slot), &wait);
+	return ASK_FOR_ERROR(rm, .verb = VERB_BREAK, .name = name, .slot = slot);
 }
 
 int redmutex_break(redmutex_t *rm, const char *name)
@@ -431,9 +420,7 @@ int redmutex_break(redmutex_t *rm, const char *name)
 
 int redmutex_ping(redmutex_t *rm)
 {
-	struct rm_wait wait;
-
-	return ask(rm, ASK(.verb = VERB_PING), &wait);
+	return ASK_FOR_ERROR(rm, .verb = VERB_PING);
 }
 
 /* ---- under a lock ---- */

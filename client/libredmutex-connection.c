@@ -34,6 +34,11 @@ int64_t redmutex_now_us(void)
 	return now.tv_sec * INT64_C(1000000) + now.tv_nsec / 1000;
 }
 
+int64_t rm_time_after(int64_t ms)
+{
+	return ms == REDMUTEX_FOREVER ? INT64_MAX : redmutex_now_us() + ms * 1000;
+}
+
 const char *redmutex_version(void)
 {
 	return PACKAGE_VERSION;
@@ -209,10 +214,10 @@ static int connect_once(struct redmutex *rm, bool block)
 		error = rm->fd < 0 ? rm_connect_failed(rm) : 0;
 	}
 	/* A full queue of new connections has room again soon. */
-	rm->pause_ms = rm->pause_ms == 0 || error == REDMUTEX_ETIMEDOUT ? RETRY_FIRST_MS
-		       : 2 * rm->pause_ms < RETRY_MAX_MS		? 2 * rm->pause_ms
-									: RETRY_MAX_MS;
-	rm->retry_us = redmutex_now_us() + rm->pause_ms * 1000;
+	rm->pause_ms = rm->pause_ms == 0 || error == REDMUTEX_ETIMEDOUT
+			       ? RETRY_FIRST_MS
+			       : rm_min(2 * rm->pause_ms, RETRY_MAX_MS);
+	rm->retry_us = rm_time_after(rm->pause_ms);
 	if (error < 0)
 		return error;
 	rm->client = getpid();
@@ -253,39 +258,25 @@ bool rm_retry(struct redmutex *rm, bool block)
 	return ended;
 }
 
-int64_t rm_reconnect_until(const struct redmutex *rm)
-{
-	return rm->reconnect_ms == REDMUTEX_FOREVER ? INT64_MAX
-						    : redmutex_now_us() + rm->reconnect_ms * 1000;
-}
-
 /*
  * Tries until there is a connection.
  * @until_us: the end of the wait for a daemon; connect_timeout_ms is for its queue of connections
  */
 static int connect_until(struct redmutex *rm, int64_t until_us)
 {
-	const int64_t room_us = rm->connect_timeout_ms == REDMUTEX_FOREVER
-					? INT64_MAX
-					: redmutex_now_us() + rm->connect_timeout_ms * 1000;
+	const int64_t room_us = rm_time_after(rm->connect_timeout_ms);
 	int error;
 
 	while ((error = connect_once(rm, true)) < 0 && error != REDMUTEX_ENOMEM) {
 		int64_t end_us =
 			error == REDMUTEX_ETIMEDOUT && room_us > until_us ? room_us : until_us;
 
-		/* The user's own daemon was to be started, so waiting does not help. */
+		/* If the user's own daemon could not be started, waiting does not help. */
 		if (redmutex_now_us() >= end_us || (rm->own_daemon && error != REDMUTEX_ETIMEDOUT))
 			break;
-		rm_sleep(rm, 0, rm->retry_us < end_us ? rm->retry_us : end_us);
+		rm_sleep(rm, 0, rm_min(rm->retry_us, end_us));
 	}
 	return error;
-}
-
-/* Bounds a time, so that calculations with it don't overflow. */
-static int64_t bounded(int64_t time_ms)
-{
-	return time_ms < PROTO_TTL_MAX_MS ? time_ms : PROTO_TTL_MAX_MS;
 }
 
 /* A copy of the options; NULL: the defaults. */
@@ -300,13 +291,14 @@ static int options_copy(const struct redmutex_connect_options *given,
 	if (options->connect_timeout_ms < REDMUTEX_FOREVER ||
 	    options->timeout_ms < REDMUTEX_FOREVER || options->reconnect_ms < REDMUTEX_FOREVER)
 		return REDMUTEX_EINVAL;
-	options->connect_timeout_ms = bounded(options->connect_timeout_ms);
-	options->timeout_ms = bounded(options->timeout_ms);
-	options->reconnect_ms = bounded(options->reconnect_ms);
+	/* Calculations with these times must not overflow. */
+	options->connect_timeout_ms = rm_min(options->connect_timeout_ms, PROTO_TTL_MAX_MS);
+	options->timeout_ms = rm_min(options->timeout_ms, PROTO_TTL_MAX_MS);
+	options->reconnect_ms = rm_min(options->reconnect_ms, PROTO_TTL_MAX_MS);
 	return 0;
 }
 
-/* Where to connect to. Return: false: out of memory. */
+/* Chooses the socket. Return: false: out of memory. */
 static bool set_path(struct redmutex *rm, const char *path)
 {
 	const char *variable = path == NULL ? secure_getenv("REDMUTEX_SOCKET") : NULL;
@@ -358,7 +350,7 @@ static int open_connection(redmutex_t **rmp, const char *path,
 	pthread_mutex_lock(&rm->mutex);
 	rm->wake_fd = rm_above_streams(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
 	error = rm->wake_fd < 0 ? rm_connect_failed(rm)
-		: wait		? connect_until(rm, rm_reconnect_until(rm))
+		: wait		? connect_until(rm, rm_time_after(rm->reconnect_ms))
 				: 0;
 	saved = errno;
 	pthread_mutex_unlock(&rm->mutex);
@@ -423,7 +415,7 @@ void redmutex_close(redmutex_t *rm)
 	}
 	pthread_mutex_lock(&rm->mutex);
 	rm_flush(rm);
-	until_us = redmutex_now_us() + LAST_SEND_MS * 1000;
+	until_us = rm_time_after(LAST_SEND_MS);
 	while (rm->fd >= 0 && rm->out_len > 0 && redmutex_now_us() < until_us) {
 		rm_sleep(rm, POLLOUT, until_us);
 		rm_flush(rm);
@@ -450,7 +442,7 @@ void rm_lost(struct redmutex *rm, int error, const char *text)
 	rm_loop_remove(rm);
 	close(rm->fd);
 	rm->fd = -1;
-	rm->retry_us = redmutex_now_us() + rm->pause_ms * 1000;
+	rm->retry_us = rm_time_after(rm->pause_ms);
 	rm_drop_output(rm);
 	rm->in_start = rm->in_end = 0;
 	rm_calls_lost(rm, error, text);

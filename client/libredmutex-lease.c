@@ -76,14 +76,14 @@ static void schedule(struct redmutex *rm, struct rm_lease *lease, enum rm_lease_
 {
 	struct rm_lease *before;
 
-	if (step == LEASE_ASK && lease->polled && due_us > redmutex_now_us() + POLL_US)
-		due_us = redmutex_now_us() + POLL_US;
+	if (step == LEASE_ASK && lease->polled)
+		due_us = rm_min(due_us, redmutex_now_us() + POLL_US);
 	unschedule(rm, lease);
 	lease->step = step;
 	lease->due_us = due_us;
-	TAILQ_FOREACH_REVERSE(before, &rm->held, rm_lease_queue, turn)
-	if (before->due_us <= due_us)
-		break;
+	TAILQ_FOREACH_REVERSE (before, &rm->held, rm_lease_queue, turn)
+		if (before->due_us <= due_us)
+			break;
 	if (before != NULL)
 		TAILQ_INSERT_AFTER(&rm->held, before, lease, turn);
 	else
@@ -300,8 +300,7 @@ void rm_lease_answered(struct redmutex *rm, const char *lock, const struct redmu
 		/* The daemon answers: let it end the lease, since it knows the reason. The store
 		 * keeps the lock for 1 % longer than the lease. */
 		schedule(rm, lease, LEASE_END,
-			 lease->until_us +
-				 (lease->ttl_us / 200 < LATE_US ? lease->ttl_us / 200 : LATE_US));
+			 lease->until_us + rm_min(lease->ttl_us / 200, LATE_US));
 	else
 		schedule(rm, lease, LEASE_END, now_us);
 }
@@ -328,8 +327,7 @@ static struct rm_call *query(struct redmutex *rm, struct rm_lease *lease)
 /* Asks the daemon whether it has renewed a lease. Calls back. */
 static void ask_for_renewal(struct redmutex *rm, struct rm_lease *lease, int64_t now_us)
 {
-	const int64_t notice_us =
-		lease->ttl_us / 3 < NOTICE_MS * 1000 ? lease->ttl_us / 3 : NOTICE_MS * 1000;
+	const int64_t notice_us = rm_min(lease->ttl_us / 3, NOTICE_MS * 1000);
 	const bool asked = open_query(rm, lease) != NULL || query(rm, lease) != NULL;
 
 	if (now_us < lease->until_us - notice_us)

@@ -50,20 +50,22 @@ static void set_timer(struct redmutex *rm, int64_t due_us)
 		rm->timer_us = due_us;
 }
 
+static bool has_output(const struct redmutex *rm)
+{
+	return rm->out_len > 0 && !rm->out_broken;
+}
+
 void rm_loop_update(struct redmutex *rm)
 {
 	const bool busy = rm->reading > 0 || !LIST_EMPTY(&rm->waiting);
-	const int64_t retry_us = rm_unsent_due(rm), lease_us = rm_leases_due_us(rm);
-	uint32_t events = busy				       ? 0
-			  : rm->out_len > 0 && !rm->out_broken ? EPOLLIN | EPOLLOUT
-							       : EPOLLIN;
+	const uint32_t events = busy ? 0 : has_output(rm) ? EPOLLIN | EPOLLOUT : EPOLLIN;
 
 	if (rm->loop_fd < 0)
 		return;
 	if (rm->fd >= 0 && events != rm->loop_events &&
 	    watch(rm, EPOLL_CTL_MOD, rm->fd, events) == 0)
 		rm->loop_events = events;
-	set_timer(rm, busy ? INT64_MAX : retry_us < lease_us ? retry_us : lease_us);
+	set_timer(rm, busy ? INT64_MAX : rm_min(rm_unsent_due(rm), rm_leases_due_us(rm)));
 }
 
 void rm_loop_close(struct redmutex *rm)
@@ -123,7 +125,7 @@ int redmutex_events(redmutex_t *rm)
 	if (is_closed(rm))
 		events = rm_error(rm, REDMUTEX_ECLOSED);
 	else
-		events = rm->out_len > 0 && !rm->out_broken ? POLLIN | POLLOUT : POLLIN;
+		events = has_output(rm) ? POLLIN | POLLOUT : POLLIN;
 	rm_leave(rm);
 	return events;
 }

@@ -130,8 +130,7 @@ static int call_write(struct redmutex *rm, struct rm_call *call, bool send)
 		rm->out_len = begin;
 	if (!send || error < 0 || request.owner != REQUEST_OWNER_PID)
 		return error;
-	/* In another pid namespace the number means another process: a descriptor is sent instead.
-	 */
+	/* In another pid namespace the number means another process: send a descriptor. */
 	rm->out_len = begin;
 	error = rm_pass_owner(rm, request.owner_pid);
 	if (error > 0)
@@ -166,8 +165,7 @@ void rm_call_free(struct rm_call *call)
 	free(call);
 }
 
-/* Puts a call into rm->unsent, where it waits for a connection, but no longer than for its mutex.
- */
+/* Puts a call into rm->unsent. It waits for a connection no longer than for its mutex. */
 static void call_defer(struct redmutex *rm, struct rm_call *call)
 {
 	const struct redmutex_acquire_options *options = &call->ask.options;
@@ -175,19 +173,19 @@ static void call_defer(struct redmutex *rm, struct rm_call *call)
 
 	call->unsent = true;
 	/* A daemon that is stopping has to close the connection first. */
-	call->give_up_us = rm->fd >= 0 ? INT64_MAX : rm_reconnect_until(rm);
+	call->give_up_us = rm->fd >= 0 ? INT64_MAX : rm_time_after(rm->reconnect_ms);
 	if (rm_call_waits(call) && options->wait_ms == 0 && options->deadline_us < call->give_up_us)
 		call->give_up_us = options->deadline_us;
-	TAILQ_FOREACH_REVERSE(before, &rm->unsent, rm_call_list, entry)
-	if (before->outcome != 0 || before->give_up_us <= call->give_up_us)
-		break;
+	TAILQ_FOREACH_REVERSE (before, &rm->unsent, rm_call_list, entry)
+		if (before->outcome != 0 || before->give_up_us <= call->give_up_us)
+			break;
 	if (before != NULL)
 		TAILQ_INSERT_AFTER(&rm->unsent, before, call, entry);
 	else
 		TAILQ_INSERT_HEAD(&rm->unsent, call, entry);
 }
 
-/* Has rm_calls_unsent() end an unsent call, which looks at the first ones. */
+/* Moves an unsent call to the front, where rm_calls_unsent() ends it with the outcome. */
 static void end_soon(struct redmutex *rm, struct rm_call *call, int outcome)
 {
 	TAILQ_REMOVE(&rm->unsent, call, entry);
@@ -202,7 +200,7 @@ static void take_unsent(struct redmutex *rm, struct rm_call *call)
 	call->unsent = false;
 }
 
-/* Keeps a string of the caller's with the call. Return: false: it is too long. */
+/* Copies a string of the caller's into the call. Return: false: it is too long. */
 static bool keep(const char **string, char *room, size_t size)
 {
 	if (*string == NULL)
@@ -236,7 +234,7 @@ static const char *call_fill(struct rm_call *call, const struct rm_ask *given)
 	if (options->wait_ms > PROTO_TTL_MAX_MS)
 		return "a wait takes 10 years at most, or REDMUTEX_FOREVER";
 	if (options->wait_ms > 0) {
-		options->deadline_us = redmutex_now_us() + options->wait_ms * 1000;
+		options->deadline_us = rm_time_after(options->wait_ms);
 		options->wait_ms = 0;
 	}
 	return NULL;
@@ -310,7 +308,7 @@ int64_t rm_unsent_due(const struct redmutex *rm)
 		return INT64_MAX;
 	if (first->outcome != 0)
 		return 0;
-	return rm->fd < 0 && rm->retry_us < first->give_up_us ? rm->retry_us : first->give_up_us;
+	return rm->fd < 0 ? rm_min(rm->retry_us, first->give_up_us) : first->give_up_us;
 }
 
 bool rm_call_waits(const struct rm_call *call)
@@ -346,9 +344,7 @@ static int64_t number_or(const struct reply *reply, enum option option, int64_t 
 /* Like number_or(), for a time: it is limited, so that calculations with it don't overflow. */
 static int64_t time_or(const struct reply *reply, enum option option, int64_t otherwise)
 {
-	int64_t time_ms = number_or(reply, option, otherwise);
-
-	return time_ms < PROTO_TTL_MAX_MS ? time_ms : PROTO_TTL_MAX_MS;
+	return rm_min(number_or(reply, option, otherwise), PROTO_TTL_MAX_MS);
 }
 
 /* Decodes the value of an option. Out is empty if it is absent, malformed or too long. */

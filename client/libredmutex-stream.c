@@ -193,16 +193,11 @@ void rm_sleep(struct redmutex *rm, short events, int64_t until_us)
 	if (left_ms <= 0)
 		return;
 	pthread_mutex_unlock(&rm->mutex);
-	woken = poll(fds, 2, (int)(left_ms < max_ms ? left_ms : max_ms)) > 0 &&
-		fds[1].revents != 0 && read(rm->wake_fd, &count, sizeof(count)) > 0;
+	woken = poll(fds, 2, (int)rm_min(left_ms, max_ms)) > 0 && fds[1].revents != 0 &&
+		read(rm->wake_fd, &count, sizeof(count)) > 0;
 	pthread_mutex_lock(&rm->mutex);
 	if (woken) /* by a signal handler, perhaps, which can't wake the other threads */
 		rm_wake_all(rm);
-}
-
-static int64_t earlier(int64_t a_us, int64_t b_us)
-{
-	return a_us < b_us ? a_us : b_us;
 }
 
 /* Takes every whole line off the input. Calls back. */
@@ -254,8 +249,7 @@ void rm_receive(struct redmutex *rm, bool block, int64_t deadline_us)
 
 	rm_flush(rm);
 	if (block && !ended) {
-		deadline_us =
-			earlier(deadline_us, earlier(rm_unsent_due(rm), rm_leases_due_us(rm)));
+		deadline_us = rm_min(deadline_us, rm_min(rm_unsent_due(rm), rm_leases_due_us(rm)));
 		rm_sleep(rm, rm->out_len > 0 ? POLLIN | POLLOUT : POLLIN, deadline_us);
 	}
 	receive(rm);

@@ -145,7 +145,7 @@ static int spawn_daemon(int out_fd, pid_t *pid)
 /* Reads what the daemon prints until it serves, or ends. Only the last bytes are kept. */
 static void read_output(int fd, char *text, size_t size)
 {
-	const int64_t until_us = redmutex_now_us() + START_MS * INT64_C(1000);
+	const int64_t until_us = rm_time_after(START_MS);
 	struct pollfd output = {.fd = fd, .events = POLLIN};
 	size_t len = 0;
 	ssize_t n = 1;
@@ -210,7 +210,7 @@ static int start_without_wait(struct redmutex *rm)
 	int null, error = 0;
 
 	if (rm->starter == 0 && redmutex_now_us() >= rm->start_us) {
-		rm->start_us = redmutex_now_us() + START_PAUSE_MS * INT64_C(1000);
+		rm->start_us = rm_time_after(START_PAUSE_MS);
 		null = rm_above_streams(open("/dev/null", O_WRONLY | O_CLOEXEC));
 		error = spawn_daemon(null, &rm->starter);
 		close(null);

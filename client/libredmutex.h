@@ -38,7 +38,7 @@ enum {
 	RM_BUCKETS = 64,	  /* size of the hash tables rm->sent and rm->leases */
 };
 
-/* What rm_leases_due() does next with a lease. */
+/* The next step of rm_leases_due() for a lease. */
 enum rm_lease_step {
 	LEASE_ASK,  /* ask the daemon for the end of the lease: it may have been renewed */
 	LEASE_WARN, /* the daemon is silent: tell the user that the lock is about to expire */
@@ -80,7 +80,8 @@ struct rm_wait {
 	struct redmutex_info info;
 };
 
-/* What a public call asks for: the words and options of the request, and where its result goes. */
+/* The arguments of a public call: the words and options of the request, and where its result goes.
+ */
 struct rm_ask {
 	enum verb verb;
 	const char *name;
@@ -184,6 +185,11 @@ struct redmutex {
 	char in[RM_INPUT_SIZE];
 };
 
+static inline int64_t rm_min(int64_t a, int64_t b)
+{
+	return a < b ? a : b;
+}
+
 /* ---- connection ---- */
 
 /*
@@ -232,8 +238,8 @@ int rm_above_streams(int fd);
  */
 int rm_user_connect(struct redmutex *rm, bool block);
 
-/* rm_reconnect_until - the time until which a new request waits for a connection. */
-int64_t rm_reconnect_until(const struct redmutex *rm);
+/* rm_time_after - the time @ms from now, in us; INT64_MAX for REDMUTEX_FOREVER. */
+int64_t rm_time_after(int64_t ms);
 
 /* rm_lost - close the socket, end the open calls, and report the lost locks. Calls back. */
 void rm_lost(struct redmutex *rm, int error, const char *text);
