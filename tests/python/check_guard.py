@@ -184,6 +184,29 @@ class Decorators(Base):
 
         self.run_async(main())
 
+    def test_async_generator_gets_what_is_sent_and_thrown(self):
+        """A dependency of FastAPI rolls back in this way."""
+        seen = []
+
+        @redmutex.aio.lock("a")
+        async def session():
+            try:
+                seen.append((yield))
+                yield
+            except KeyError:
+                seen.append(await redmutex.aio.exists("a"))
+
+        async def main():
+            values = session()
+            await values.asend(None)
+            await values.asend("sent")
+            with self.assertRaises(StopAsyncIteration):
+                await values.athrow(KeyError())
+            self.assertFalse(await redmutex.aio.exists("a"))
+
+        asyncio.run(main())
+        self.assertEqual(seen, ["sent", True])
+
     def test_wrong_kind_is_refused_where_it_is_written(self):
         async def task():
             pass

@@ -13,6 +13,7 @@ whole process shares; `Client` makes one more.
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import functools
 import inspect
 import os
@@ -237,11 +238,14 @@ class Guard(_core.BaseGuard[T], AsyncContextManager[T]):
         async def generate(*args: Any, **options: Any) -> Any:
             async with self:
                 values = function(*args, **options)
-                try:
-                    async for value in values:
-                        yield value
-                finally:
-                    await values.aclose()
+                step = values.asend(None)
+                with contextlib.suppress(StopAsyncIteration):
+                    while True:  # there is no `yield from` for asynchronous generators
+                        value = await step
+                        try:
+                            step = values.asend((yield value))
+                        except BaseException as error:
+                            step = values.athrow(error)
 
         async def call(*args: Any, **options: Any) -> Any:
             async with self:
