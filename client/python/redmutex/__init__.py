@@ -6,10 +6,8 @@
     with redmutex.lock("nightly", wait=60) as lock:
         store(report, fence=lock.fence)
 
-Functions of this module are the methods of a client that all of the process shares; `Client` makes
-one more.
-Times are seconds. Errors derive from `Error`, one class a code of the protocol. `redmutex.aio` has
-the same for asyncio.
+The functions of this module are the methods of a client that the whole process shares; `Client` makes
+another one. Times are seconds. All errors derive from `Error`. `redmutex.aio` has the same for asyncio.
 """
 
 from __future__ import annotations

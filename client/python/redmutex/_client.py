@@ -13,7 +13,6 @@ import sys
 import threading
 import time
 from collections import deque
-from types import TracebackType
 from typing import Any, Callable, Coroutine, Literal, Optional, TypeVar, Union, cast, overload
 
 from . import _core
@@ -197,8 +196,7 @@ class Blocks(_core.Held):
         _core.enter(self)
         return self
 
-    def __exit__(self, kind: Optional[type[BaseException]], error: Optional[BaseException],
-                 trace: Optional[TracebackType]) -> None:  # fmt: skip
+    def __exit__(self, kind: Optional[type[BaseException]], error: object, trace: object) -> None:
         run_blocking(_core.leave(self, kind is not None))
 
 
@@ -261,11 +259,9 @@ class Guard(_core.BaseGuard[T]):
 
     def __enter__(self) -> T:
         locks: Any = run_blocking(self._enter(self._wish.wait, in_block=True))
-        entered: T = locks.__enter__()
-        return entered
+        return cast(T, locks.__enter__())
 
-    def __exit__(self, kind: Optional[type[BaseException]], error: Optional[BaseException],
-                 trace: Optional[TracebackType]) -> None:  # fmt: skip
+    def __exit__(self, kind: Optional[type[BaseException]], error: object, trace: object) -> None:
         locks: Any = self._leave(in_block=True)
         if locks is not None:
             locks.__exit__(kind, error, trace)
@@ -314,13 +310,8 @@ class Client(_core.BaseClient[Lock, Guard[Lock], Guard[Locks]]):
 
     # ---- connections
 
-    def connect(self) -> None:
-        """Connects now, if there is no connection: one try. Otherwise the first call does it."""
-        run_blocking(self._reopen())
-
-    def close(self) -> None:
-        """Ends the connection; the daemon releases the locks that end with it."""
-        run_blocking(self._close())
+    connect = blocking(_core.connect)
+    close = blocking(_core.close)
 
     def __enter__(self) -> Client:
         return self

@@ -54,8 +54,7 @@ def run_blocking(coroutine: Coroutine[Any, Any, R]) -> R:
     try:
         coroutine.send(None)
     except StopIteration as end:
-        result: R = end.value
-        return result
+        return cast(R, end.value)
     raise RuntimeError("a blocking client does not pause")
 
 
@@ -678,15 +677,6 @@ class BaseClient(Generic[L, One, All]):
             except Error:
                 await self._pause(RETRY_MAX)
 
-    async def _reopen(self) -> None:
-        self._connection.closed = False
-        await self._connect(self._connection)
-        self._has_met_daemon = True
-
-    async def _close(self) -> None:
-        self._connection.closed = True
-        await self._connection.close("the client was closed")
-
     async def _connect(self, connection: BaseConnection) -> None:
         """Tries once to connect, unless another thread or task has done it meanwhile."""
         raise NotImplementedError
@@ -700,6 +690,19 @@ class BaseClient(Generic[L, One, All]):
 
 
 AnyClient = BaseClient[Any, Any, Any]
+
+
+async def connect(client: AnyClient) -> None:
+    """Tries once to connect, if there is no connection. Otherwise the first call connects."""
+    client._connection.closed = False
+    await client._connect(client._connection)
+    client._has_met_daemon = True
+
+
+async def close(client: AnyClient) -> None:
+    """Ends the connection of this process or event loop, and the locks that end with it."""
+    client._connection.closed = True
+    await client._connection.close("the client was closed")
 
 
 async def release_string(client: AnyClient, name: str, string: str, *, rest: bool = True,

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""What can go wrong: one class a code of the protocol, and a few that no daemon sends.
+"""The errors: a class for each code of the protocol, and a few that no daemon sends.
 
 The classes are the table: `code` is the protocol's word, `exit_status` the status with which
 redmutex(1) exits for it, and the first line of the docstring the sentence for people.
@@ -13,7 +13,7 @@ from typing import ClassVar, Optional
 class Error(Exception):
     """Something went wrong; the base of all errors of this package.
 
-    `str(error)` is what happened, in the daemon's own words where it sent any.
+    `str(error)` says what happened, in the daemon's own words where it sent any.
     """
 
     code: ClassVar[str] = "error"
@@ -81,7 +81,7 @@ class LineTooLong(ProtocolError, code="line_too_long", exit_status=70):
 
 
 class Unsupported(ProtocolError, code="unsupported", exit_status=70):
-    """The daemon speaks another version of the protocol, or this can't be had of that mutex."""
+    """The daemon speaks another version of the protocol, or that mutex does not support the request."""
 
 
 class Internal(ProtocolError, code="internal", exit_status=70):
@@ -115,8 +115,8 @@ class Invalid(Error, ValueError, code="invalid", exit_status=64):
 class LockLost(UnlockFail, exit_status=76):
     """A lock was lost while it was held.
 
-    `reason` is the protocol's word for why (`expired`, `replaced`, `released`, `unavailable`,
-    `broken`, `shutdown`), or `disconnected` when it went with the connection.
+    `reason` is the protocol's word for the cause (`expired`, `replaced`, `released`, `unavailable`,
+    `broken`, `shutdown`), or `disconnected` if it ended with the connection.
     """
 
     def __init__(self, name: str, reason: str) -> None:
@@ -128,9 +128,7 @@ class LockLost(UnlockFail, exit_status=76):
         return (LockLost, (self.name, self.reason))
 
 
-BY_CODE: dict[str, type[ProtocolError]] = {
-    cls.code: cls for cls in ProtocolError.__subclasses__()
-}
+BY_CODE: dict[str, type[ProtocolError]] = {cls.code: cls for cls in ProtocolError.__subclasses__()}
 
 
 def from_code(code: str, text: Optional[str]) -> ProtocolError:

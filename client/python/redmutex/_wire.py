@@ -76,9 +76,7 @@ def milliseconds(what: str, seconds: float, least_ms: int, most_ms: int = TIME_M
         raise Invalid(f"{what}={seconds}: it must be a finite number of seconds")
     result = math.ceil(round(seconds * 1000, 3))
     if not least_ms <= result <= most_ms:
-        raise Invalid(
-            f"{what}={seconds}: it must be {least_ms / 1000:g} to {most_ms // 1000} seconds"
-        )
+        raise Invalid(f"{what}={seconds}: it must be {least_ms / 1000:g} to {most_ms // 1000} seconds")
     return result
 
 

@@ -18,7 +18,6 @@ import functools
 import inspect
 import os
 import socket
-from types import TracebackType
 from typing import (
     Any, AsyncContextManager, AsyncGenerator, Callable, Coroutine, Literal, Optional, TypeVar, Union, cast, overload,
 )  # fmt: skip
@@ -154,7 +153,7 @@ class Interruption:
             self.cancelled = True
             self.task.cancel()
 
-    def ended(self, kind: Optional[type[BaseException]]) -> bool:
+    def ended(self, kind: object) -> bool:
         """At the end of the block. Return: whether this cancellation alone has ended the block."""
         self.over = True
         others = self.task.uncancel() if self.cancelled and hasattr(self.task, "uncancel") else self.others
@@ -184,8 +183,7 @@ class Blocks(_core.Held):
             self._interruption = Interruption(self)
         return self
 
-    async def __aexit__(self, kind: Optional[type[BaseException]], error: Optional[BaseException],
-                        trace: Optional[TracebackType]) -> None:  # fmt: skip
+    async def __aexit__(self, kind: object, error: Optional[BaseException], trace: object) -> None:
         interrupted = self._interruption is not None and self._interruption.ended(kind)
         await _core.leave(self, kind is not None)
         loss = self._loss()
@@ -223,11 +221,9 @@ class Guard(_core.BaseGuard[T], AsyncContextManager[T]):
 
     async def __aenter__(self) -> T:
         locks: Any = await self._enter(self._wish.wait, in_block=True)
-        entered: T = await locks.__aenter__()
-        return entered
+        return cast(T, await locks.__aenter__())
 
-    async def __aexit__(self, kind: Optional[type[BaseException]], error: Optional[BaseException],
-                        trace: Optional[TracebackType]) -> None:  # fmt: skip
+    async def __aexit__(self, kind: object, error: Optional[BaseException], trace: object) -> None:
         locks: Any = self._leave(in_block=True)
         if locks is not None:
             await locks.__aexit__(kind, error, trace)
@@ -272,19 +268,14 @@ class Client(_core.BaseClient[Lock, Guard[Lock], Guard[Locks]]):
 
     # ---- connections
 
-    async def connect(self) -> None:
-        """Connects now, if there is no connection: one try. Otherwise the first call does it."""
-        await self._reopen()
-
-    async def close(self) -> None:
-        """Ends this loop's connection; the daemon releases the locks that end with it."""
-        await self._close()
+    connect = _core.connect
+    close = _core.close
 
     async def __aenter__(self) -> Client:
         return self
 
     async def __aexit__(self, *_: object) -> None:
-        await self._close()
+        await self.close()
 
     def _place(self) -> object:
         for (pid, loop), connection in [*self._connections.items()]:
