@@ -62,6 +62,7 @@ EXTRA_DIST += \
 	bench/counts \
 	bench/counts.txt \
 	bench/flood \
+	bench/hosts \
 	bench/pauses \
 	bench/rows \
 	bench/run \

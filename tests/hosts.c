@@ -35,7 +35,8 @@ void hosts_stop(struct hosts *hosts)
 	}
 	keys = redis_server_ask(&hosts->redis, "EVAL %s 0",
 				"local left = {} for _, key in ipairs(redis.call('KEYS', '*')) do "
-				"if not key:find(':fence$') then left[#left + 1] = key end end "
+				"if not key:find(':fence$') and not key:find(':host%-queue$') then"
+				" left[#left + 1] = key end end "
 				"return table.concat(left, ' ')");
 	ck_assert_msg(!*keys, "the daemons have left behind: %s", keys);
 	redis_server_stop(&hosts->redis);

@@ -24,7 +24,7 @@ struct hosts {
 
 /* @sections: for each daemon; their configuration begins with [defaults] and the Redis url */
 void hosts_start(struct hosts *hosts, int n, const char *sections);
-/* Stops all daemons, and asserts that they left only fence counters in the Redis. */
+/* Stops all daemons, and asserts that they left only fence counters and queues in the Redis. */
 void hosts_stop(struct hosts *hosts);
 /* Waits until a client has a line to read. Return: the index of that client */
 int hosts_await_any(struct hosts *hosts);

@@ -15,6 +15,7 @@
 #include <string.h>
 
 #include "core/grant.h"
+#include "core/host_queue.h"
 #include "core/queue.h"
 #include "core/renew.h"
 #include "core/slot.h"
@@ -30,6 +31,8 @@
 #define CONTESTED_US (40 * MS_US)
 /* How long an unneeded subscription is kept, since it may be needed again. */
 #define UNWATCH_US SECOND_US
+/* The same after the daemon was in the queue of hosts, which it enters faster while it listens. */
+#define UNWATCH_QUEUED_US (5 * SECOND_US)
 
 static void wait_elsewhere(struct mutex *mutex, int64_t look_us);
 
@@ -46,9 +49,7 @@ static void heard(struct store_watch *watch, enum store_message message)
 {
 	struct mutex *mutex = container_of(watch, struct subscription, watch)->mutex;
 
-	mutex_report(mutex,
-		     (struct mutex_event){.kind = message == STORE_MESSAGE_WANT ? EVENT_WANTED
-										: EVENT_FREED});
+	mutex_report(mutex, (struct mutex_event){EVENT_MESSAGE, .message = message});
 }
 
 static void watch_start(struct mutex *mutex)
@@ -61,6 +62,7 @@ static void watch_start(struct mutex *mutex)
 	subscription->mutex = mutex;
 	subscription->watch = (struct store_watch){
 		.key = &mutex->key_set->keys[0],
+		.queues = mutex->key_set->store->has_queue,
 		.ready = ready,
 		.message = heard,
 	};
@@ -76,6 +78,7 @@ void watch_stop(struct mutex *mutex)
 	if (!subscription)
 		return;
 	mutex->subscription = NULL;
+	mutex->fairness.queued_us = 0;
 	store_unwatch(mutex->key_set->store, &subscription->watch);
 	free(subscription);
 }
@@ -96,6 +99,7 @@ static bool watch_is_needed(const struct mutex *mutex)
 			continue;
 		/* Other daemons publish when they want or release the mutex, so subscribe. */
 		if (settings->linger_ms > 0 || mutex->pending->queue.n > 0 ||
+		    mutex->fairness.queued_us ||
 		    (settings->handoff == HANDOFF_LOCAL && slot->claim.passes_in_lease > 0))
 			return true;
 	}
@@ -110,7 +114,9 @@ void watch_update(struct mutex *mutex)
 	} else if (mutex->leaving && mutex_state(mutex) == MUTEX_FREE) {
 		watch_stop(mutex);
 	} else if (mutex->subscription && mutex->subscription->unwatch_us == CLOCK_NEVER) {
-		mutex->subscription->unwatch_us = mutex_now_us(mutex) + UNWATCH_US;
+		mutex->subscription->unwatch_us =
+			mutex_now_us(mutex) +
+			(mutex->subscription->entry.was_used ? UNWATCH_QUEUED_US : UNWATCH_US);
 	}
 }
 
@@ -154,7 +160,9 @@ static void start_attempt(struct mutex *mutex, bool looked)
 {
 	const struct mutex_settings *settings = &mutex->section->settings;
 	/* The first attempt is cheaper: it does not tell other daemons that clients wait. */
-	const bool first = mutex->pending->wait.state == MUTEX_FREE && !looked;
+	const bool first = mutex->pending->wait.state == MUTEX_FREE && !looked &&
+			   !host_queue_position(mutex) &&
+			   !(mutex->fairness.queued_us && host_queue_may_enter(mutex));
 	const struct lock_request *request = mutex_first_waiter(mutex);
 	struct slot *slot = mutex_free_slot(mutex);
 	struct pending *pending = mutex_pending(mutex);
@@ -173,6 +181,8 @@ static void start_attempt(struct mutex *mutex, bool looked)
 		request->shared || settings->handoff == HANDOFF_LOCAL || settings->linger_ms > 0;
 	if (mutex->pending->wait.state == MUTEX_YIELDING)
 		mutex->fairness.yielded_us = mutex_now_us(mutex);
+	if (mutex->subscription)
+		mutex->subscription->spread.due_us = 0;
 	pending->wait.retry_at_once = false;
 	pending->wait.attempt = slot;
 	pending->queue.round++;
@@ -276,9 +286,13 @@ static void held_elsewhere(struct mutex *mutex, const struct store_op *op)
 	wait->retry_until_us = 0;
 	mutex_refuse_tries_of(mutex, op->shared, any_mode);
 	/* Start a second attempt, which tells the holder's daemon that clients wait here. */
-	if (!op->want && mutex->subscription && mutex->subscription->watch.is_ready)
+	if (!op->queuing.on && mutex->subscription && mutex->subscription->watch.is_ready &&
+	    (!op->want || (op->verb == STORE_ACQUIRE && host_queue_may_enter(mutex))))
 		wait->retry_at_once = true;
-	wait_elsewhere(mutex, now_us + next_look_us(mutex, op));
+	look_us = now_us + host_queue_look_us(mutex, op, next_look_us(mutex, op));
+	if (mutex->subscription && mutex->subscription->spread.due_us)
+		look_us = min_us(look_us, mutex->subscription->spread.due_us);
+	wait_elsewhere(mutex, look_us);
 }
 
 /* Lets the queue wait for a message of another daemon, until look_us at the latest. */
@@ -322,6 +336,8 @@ static void attempt_granted(struct slot *slot)
 	claim->confirmed_us = from_us;
 	claim->slot_no = op->slot_no && CORE_FAULT(slot_misnamed) ? 1 : op->slot_no;
 	fairness_note_taken(&mutex->fairness);
+	if (mutex->subscription)
+		mutex->subscription->spread.n_releases = 0;
 	slot->unwanted = is_one_too_many(slot);
 	/* If the store's answer came so late that the lease is over already, the tries fail. */
 	if (lease_left_us(&claim->lease, now_us) == 0)
@@ -345,6 +361,10 @@ void mutex_attempt_done(struct slot *slot)
 		return;
 	case STORE_HELD:
 	case STORE_GONE:
+		if (mutex->subscription && op->receivers >= 0) {
+			mutex->subscription->spread.n_others = op->receivers;
+			mutex->subscription->spread.attempt_us = now_us - slot->main.sent_us;
+		}
 		slot_claim_is_gone(slot, op);
 		slot_vacate(slot);
 		held_elsewhere(mutex, op);
@@ -408,7 +428,15 @@ void mutex_try_again(struct mutex *mutex)
 		mutex_pending(mutex)->wait.retry_at_once = true;
 }
 
-void mutex_note_free(struct mutex *mutex)
+void mutex_look_within(struct mutex *mutex, int64_t within_us)
+{
+	const int64_t look_us = mutex_now_us(mutex) + within_us;
+
+	if (mutex->pending->wait.state == MUTEX_ELSEWHERE && look_us < mutex->pending->wait.look_us)
+		mutex_pending(mutex)->wait.look_us = look_us;
+}
+
+static void note_free(struct mutex *mutex)
 {
 	if (mutex->pending->wait.rest_until_us)
 		mutex_pending(mutex)->wait.rest_until_us = 0;
@@ -417,7 +445,44 @@ void mutex_note_free(struct mutex *mutex)
 	/* Other hosts had their turn and released the mutex, so this daemon stops yielding. */
 	if (mutex->pending->wait.state == MUTEX_YIELDING)
 		mutex->fairness.yield_until_us = 0;
+}
+
+void mutex_note_free(struct mutex *mutex)
+{
+	note_free(mutex);
 	mutex_try_again(mutex);
+}
+
+/* Counts a release at a quorum. Return: how long to leave the mutex to hosts that may be older */
+static int64_t spread_after_release(struct mutex *mutex)
+{
+	int64_t delay_us;
+
+	if (!mutex->subscription || !store_is_quorum(mutex->key_set->store) ||
+	    mutex->pending->queue.n == 0)
+		return 0;
+	mutex->subscription->spread.n_releases++;
+	delay_us = spread_delay_us(&mutex->subscription->spread);
+	/* Hosts that came at the same time have counted the same releases. */
+	return delay_us + command_jitter_us(mutex->table->env.entropy, delay_us);
+}
+
+void mutex_hear_free(struct mutex *mutex)
+{
+	const unsigned position = host_queue_position(mutex);
+	const int64_t delay_us = spread_after_release(mutex);
+
+	note_free(mutex);
+	if (delay_us && mutex->pending->wait.state == MUTEX_YIELDING)
+		mutex->fairness.yield_until_us = mutex_now_us(mutex) + delay_us;
+	else if (delay_us && mutex->pending->wait.attempt)
+		mutex->subscription->spread.due_us = mutex_now_us(mutex) + delay_us;
+	else if (delay_us && mutex->pending->queue.n_tries == 0)
+		mutex_pending(mutex)->wait.look_us = mutex_now_us(mutex) + delay_us;
+	else if (position <= 1 || mutex->pending->wait.state != MUTEX_ELSEWHERE)
+		mutex_try_again(mutex);
+	else if (position < STORE_POSITION_FAR)
+		mutex_look_within(mutex, host_queue_patience_us(position - 1));
 }
 
 void mutex_acquire_next(struct mutex *mutex)

@@ -5,8 +5,9 @@
  * ACQUIRE: the attempts to get a mutex from the store, and how clients wait while other hosts have
  * it.
  *
- * Waiting clients cost the store next to nothing (promise 3): each daemon publishes its releases,
+ * Waiting clients cost the store next to nothing (promise 3): a message tells a daemon when to try,
  * so nobody has to poll. A daemon also looks at the key once a second, in case a message was lost.
+ * In the queue of hosts (host_queue.h), only the first one looks that often.
  */
 #include "core/state.h"
 
@@ -30,8 +31,12 @@ void mutex_slots_looked_at(struct slot *slot);
 void mutex_try_again(struct mutex *mutex);
 /* When to look again at a lock of another host. @op: the answer that found it locked */
 int64_t next_look_us(struct mutex *mutex, const struct store_op *op);
-/* Wakes the waiters after another daemon, or a cleanup or BREAK of this one, freed the mutex. */
+/* Wakes the waiters after a cleanup or BREAK of this daemon has freed the mutex. */
 void mutex_note_free(struct mutex *mutex);
+/* Wakes the waiters after another daemon has freed the mutex, unless other hosts come first. */
+void mutex_hear_free(struct mutex *mutex);
+/* Makes waiters for other hosts start their next attempt within this time. */
+void mutex_look_within(struct mutex *mutex, int64_t within_us);
 /* Starts an attempt if clients wait and a slot is free. */
 void mutex_acquire_next(struct mutex *mutex);
 /* Handles an ACQUIRE whose waiting time is over. */

@@ -63,12 +63,21 @@ void cleanup_start_inherited(struct mutex *mutex, const struct claim *claim, int
 	task_submit_at(task, not_before_us);
 }
 
+static void remove_leftovers(struct task *task, bool quiet)
+{
+	task->answered = true;
+	task->op.quiet = quiet;
+	task_submit(task);
+}
+
 void cleanup_leftovers(struct mutex *mutex, const struct claim *claim, int64_t until_us)
 {
-	struct task *task = cleanup_new(mutex, claim, until_us);
+	remove_leftovers(cleanup_new(mutex, claim, until_us), false);
+}
 
-	task->answered = true;
-	task_submit(task);
+void cleanup_failed_attempt(struct mutex *mutex, const struct claim *claim, int64_t until_us)
+{
+	remove_leftovers(cleanup_new(mutex, claim, until_us), true);
 }
 
 void cleanup_release_foreign(struct mutex *mutex, struct lock_request *request)
@@ -184,8 +193,11 @@ static void cleanup_failed(struct task *task)
 
 bool cleanup_replied(struct task *task)
 {
-	const bool removed = task->command.op->status == STORE_OK && task_is_at_current_keys(task);
+	const bool removed =
+		task->op.status == STORE_OK && !task->op.quiet && task_is_at_current_keys(task);
 
+	/* If the command is repeated, the value may have kept others out for a while. */
+	task->op.quiet = false;
 	if (op_is_answered(task->command.op))
 		cleanup_answered(task);
 	else

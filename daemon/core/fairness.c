@@ -16,9 +16,14 @@
 #define PAUSE_AFTER_MAX_US (4800 * MS_US)
 #define PAUSE_US (120 * MS_US)
 
-bool fairness_is_contended(const struct fairness *fairness, int64_t now_us)
+bool fairness_has_outsider(const struct fairness *fairness, int64_t now_us)
 {
 	return fairness->contender_us && now_us < fairness->contender_us;
+}
+
+bool fairness_is_contended(const struct fairness *fairness, int64_t now_us)
+{
+	return fairness->queued_us || fairness_has_outsider(fairness, now_us);
 }
 
 bool fairness_is_yielding(const struct fairness *fairness, int64_t now_us)
@@ -75,7 +80,9 @@ void fairness_note_freed(struct fairness *fairness, enum fair_choice choice, int
 	/* Count local passes from 0 again if other daemons get a turn now, or if none waits. */
 	if (choice != FAIR_LOCAL || !fairness_is_contended(fairness, now_us))
 		fairness->passes_in_row = 0;
-	if (choice == FAIR_LOCAL)
+	/* Hosts in the queue need no head start: the store gives them their turn. */
+	if (choice == FAIR_LOCAL ||
+	    (choice == FAIR_REMOTE && !fairness_has_outsider(fairness, now_us)))
 		return;
 	fairness->pausing = choice == FAIR_PAUSE;
 	if (!CORE_FAULT(yield_skipped))

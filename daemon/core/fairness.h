@@ -10,7 +10,9 @@
 #include <stdint.h>
 
 struct fairness {
-	int64_t contender_us;	/* until then, assume that another daemon waits for the mutex */
+	int64_t contender_us; /* until then, assume that another daemon waits for the mutex */
+	/* When other hosts were last seen in the queue of hosts; 0: none is known to be there. */
+	int64_t queued_us;
 	unsigned passes_in_row; /* number of local grants since other daemons had a chance */
 	bool pausing;		/* the last release began a pause for programs that poll */
 	int64_t busy_us;	/* start of uninterrupted use by local clients; 0: not in use */
@@ -33,6 +35,8 @@ enum fair_choice fairness_choose(const struct fairness *fairness, uint32_t hando
 				 int64_t now_us);
 /* Is another daemon believed to wait? */
 bool fairness_is_contended(const struct fairness *fairness, int64_t now_us);
+/* Is a daemon believed to wait that the queue of hosts does not serve? */
+bool fairness_has_outsider(const struct fairness *fairness, int64_t now_us);
 /* Does this daemon leave the mutex to other daemons for now? */
 bool fairness_is_yielding(const struct fairness *fairness, int64_t now_us);
 

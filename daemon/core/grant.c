@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "core/cleanup.h"
+#include "core/host_queue.h"
 #include "core/queue.h"
 #include "core/slot.h"
 #include "core/view.h"
@@ -628,8 +629,7 @@ static void replace_ok(struct slot *slot, bool may_follow)
 	claim->confirmed_us = slot->main.sent_us;
 	claim->hold_until_us = 0;
 	slot_note_fence(slot, op->fence);
-	if (op->contenders > 0 && mutex->section->settings.linger_ms == 0)
-		fairness_note_contender(&mutex->fairness, now_us);
+	host_queue_note_contenders(mutex, op);
 	slot_answer_release(slot, OUTCOME_OK);
 }
 
@@ -678,6 +678,16 @@ void slot_replace_done(struct slot *slot)
 
 /* ------------------------------------------------------------------ replies to RELEASE */
 
+/* Lets the daemons that wait at a quorum try first: this one has just had its turn. */
+static void yield_to_older(struct mutex *mutex, const struct store_op *op)
+{
+	const int64_t delay_us = spread_delay_us(&(struct spread){.n_others = op->contenders});
+
+	if (delay_us)
+		mutex->fairness.yield_until_us =
+			max_us(mutex->fairness.yield_until_us, mutex_now_us(mutex) + delay_us);
+}
+
 /* Frees the slot after the store has removed the claim. */
 static void released(struct slot *slot)
 {
@@ -693,7 +703,12 @@ static void released(struct slot *slot)
 	slot->next[0] = '\0';
 	mutex_note_removed(mutex, &slot->claim);
 	slot_claim_is_gone(slot, op);
-	fairness_note_freed(&mutex->fairness, choice, now_us);
+	if (op->queued.served)
+		fairness_note_others(&mutex->fairness);
+	else
+		fairness_note_freed(&mutex->fairness, choice, now_us);
+	if (store_is_quorum(slot->key_set->store))
+		yield_to_older(mutex, op);
 	slot_vacate(slot);
 	mutex_reset_wait(mutex);
 }
@@ -709,9 +724,8 @@ void slot_release_done(struct slot *slot)
 	case STORE_HELD:
 	case STORE_GONE:
 		slot_note_answer(slot);
-		if (op->verb == STORE_RELEASE && op->status == STORE_OK && op->contenders > 0 &&
-		    mutex->section->settings.linger_ms == 0)
-			fairness_note_contender(&mutex->fairness, now_us);
+		if (op->verb == STORE_RELEASE && op->status == STORE_OK && !op->queued.served)
+			host_queue_note_contenders(mutex, op);
 		/* An earlier RELEASE without an answer may have removed the value: answer OK. */
 		slot_answer_release(slot, op->status == STORE_OK || slot->main.repeated
 						  ? OUTCOME_OK

@@ -122,7 +122,7 @@ const struct record_row task_rows[] = {
 	COUNT(struct task, journal_slot, "slot"),
 	/* Not fields: kind, key_set, command, op, requests, timer. save_cleanup() writes them. */
 	/* Not fields: mutex, is_hashed, hh, entry. cleanup_start() sets these members. */
-	/* Not fields: retry_until_us. Only EXISTS and INFO use this member. */
+	/* Not fields: retry_until_us, n_turns. Cleanups do not use these members. */
 	RECORD_ROWS_END,
 };
 
@@ -178,6 +178,7 @@ static const struct record_row fairness_rows[] = {
 	RECORD_FLAG(struct fairness, pausing, "pausing"),
 	TIME(struct fairness, yield_until_us, "stay_out_us"),
 	TIME(struct fairness, yielded_us, "stayed_out_us"),
+	/* Not fields: queued_us. The new process asks the store when it has subscribed. */
 	RECORD_ROWS_END,
 };
 
@@ -205,6 +206,7 @@ const struct record_row pending_rows[] = {
 	RECORD_PART(struct pending, wait, wait_rows),
 	RECORD_PART(struct pending, failure, failure_rows),
 	/* Not fields: tasks, renewals, onlookers. Cleanups and requests have their own records. */
+	/* Not fields: guard. The first host of the queue looks after the turn, too. */
 	/* Not fields: strings, n_tasks. They are set while the tasks are loaded. */
 	/* Not fields: inspection, onlooking, onlook_us, n_onlookers. Set when requests start. */
 	RECORD_ROWS_END,

@@ -13,7 +13,7 @@
 
 static const char *const suffixes[] = {
 	[STORE_FENCE] = ":fence",   [STORE_HOLDER] = ":holder", [STORE_CHANNEL] = ":free",
-	[STORE_SHARED] = ":shared", [STORE_WRITER] = ":wish",
+	[STORE_SHARED] = ":shared", [STORE_WRITER] = ":wish",	[STORE_HOST_QUEUE] = ":host-queue",
 };
 
 static const char name_mark[] = "{name}";

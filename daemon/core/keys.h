@@ -25,6 +25,7 @@ enum store_auxiliary {
 	STORE_SHARED,  /* the members of a shared lock, with their expiry */
 	/* Exists while a client waits for exclusive mode. Nobody can join a shared lock then. */
 	STORE_WRITER,
+	STORE_HOST_QUEUE, /* the daemons that wait for the mutex */
 };
 
 enum { STORE_SLOTS_MAX = 64 };

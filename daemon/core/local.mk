@@ -24,6 +24,8 @@ core_sources = \
 	daemon/core/grant.h \
 	daemon/core/holder.c \
 	daemon/core/holder.h \
+	daemon/core/host_queue.c \
+	daemon/core/host_queue.h \
 	daemon/core/inspect.c \
 	daemon/core/inspect.h \
 	daemon/core/kept.c \
@@ -55,6 +57,7 @@ core_sources = \
 	daemon/core/sections.h \
 	daemon/core/slot.c \
 	daemon/core/slot.h \
+	daemon/core/spread.h \
 	daemon/core/stand_in.c \
 	daemon/core/stand_in.h \
 	daemon/core/state.c \

@@ -11,6 +11,7 @@
 #include "core/acquire.h"
 #include "core/cleanup.h"
 #include "core/grant.h"
+#include "core/host_queue.h"
 #include "core/inspect.h"
 #include "core/queue.h"
 #include "core/renew.h"
@@ -280,6 +281,7 @@ static void slot_take_reply(struct slot *slot)
 
 	slot_note_settled(slot, op, slot->main.sent_us);
 	note_fence_origin(slot->mutex, op);
+	host_queue_note_answer(slot);
 	switch (op->verb) {
 	case STORE_ACQUIRE:
 		if (op_tells_too_little(op)) {
@@ -381,7 +383,8 @@ static void notify_next_user(struct mutex *mutex, const struct key_set *key_set,
 		HASH_FIND(hh, table->by_name, name, strlen(name), user);
 	free(name);
 	if (user && user != mutex && key_set_equal(user->key_set, key_set))
-		mutex_report(user, (struct mutex_event){.kind = EVENT_FREED});
+		mutex_report(user,
+			     (struct mutex_event){EVENT_MESSAGE, .message = STORE_MESSAGE_FREE});
 }
 
 static void task_replied(struct task *task)
@@ -422,11 +425,16 @@ static void task_replied(struct task *task)
 	case TASK_BREAK:
 		break_done(task);
 		break;
+	case TASK_SERVE:
+		host_queue_served(task);
+		break;
 	}
 }
 
 static void subscription(struct mutex *mutex)
 {
+	const struct mutex_settings *settings = &mutex->section->settings;
+
 	/* Look again, since a message may have been lost before the subscription. */
 	if (mutex->pending->wait.state == MUTEX_ELSEWHERE && CORE_FAULT(woken_before_subscribed))
 		;
@@ -436,15 +444,17 @@ static void subscription(struct mutex *mutex)
 		mutex_pending(mutex)->onlook_us = 0;
 	if (mutex->pending->queue.n > 0)
 		mutex_check_now(mutex);
+	/* Locks that are passed on without the store would never show that other hosts wait. */
+	if ((settings->handoff == HANDOFF_LOCAL || settings->linger_ms > 0) &&
+	    !mutex->pending->wait.attempt)
+		host_queue_probe(mutex);
 }
 
-static void wanted(struct mutex *mutex)
+/* Releases the lingering claims, which another daemon wants. */
+static void give_up_lingering(struct mutex *mutex)
 {
-	const int64_t now_us = mutex_now_us(mutex);
 	struct slot *slot;
 
-	if (!CORE_FAULT(contender_ignored))
-		fairness_note_contender(&mutex->fairness, now_us);
 	TAILQ_FOREACH (slot, &mutex->slots, entry)
 		if (slot->state == MUTEX_LINGERING && !CORE_FAULT(linger_not_given_up))
 			slot->linger_us = 0;
@@ -459,7 +469,8 @@ static void freed(struct mutex *mutex)
 	 * store does not tell, so assume that they do. With linger_ms, assume that none does: the
 	 * daemon probably released a claim that no client held.
 	 */
-	if (settings->handoff == HANDOFF_LOCAL && settings->linger_ms == 0)
+	if (settings->handoff == HANDOFF_LOCAL && settings->linger_ms == 0 &&
+	    !mutex->key_set->store->has_queue)
 		fairness_note_contender(&mutex->fairness, mutex_now_us(mutex));
 	if (mutex->pending->wait.state == MUTEX_YIELDING)
 		fairness_note_others(&mutex->fairness);
@@ -468,7 +479,37 @@ static void freed(struct mutex *mutex)
 		mutex_check_soon(mutex);
 	else
 		mutex_check_now(mutex);
-	mutex_note_free(mutex);
+	mutex_hear_free(mutex);
+}
+
+static void take_message(struct mutex *mutex, enum store_message message)
+{
+	if (mutex->subscription &&
+	    !(message == STORE_MESSAGE_ENTER && CORE_FAULT(contender_ignored)))
+		host_queue_note_message(mutex, message);
+	switch (message) {
+	case STORE_MESSAGE_FREE:
+		freed(mutex);
+		break;
+	case STORE_MESSAGE_WANT:
+		if (!CORE_FAULT(contender_ignored))
+			fairness_note_contender(&mutex->fairness, mutex_now_us(mutex));
+		give_up_lingering(mutex);
+		break;
+	case STORE_MESSAGE_ENTER:
+		give_up_lingering(mutex);
+		/* The queue was empty, so this daemon's entry is lost. */
+		if (host_queue_position(mutex))
+			mutex_try_again(mutex);
+		break;
+	case STORE_MESSAGE_TURN:
+		mutex_try_again(mutex);
+		break;
+	case STORE_MESSAGE_FIRST:
+		/* Look whether the host before has taken its turn, and when its lease ends. */
+		mutex_look_within(mutex, host_queue_patience_us(1));
+		break;
+	}
 }
 
 /* Retries at once what failed while the store could not be reached. */
@@ -556,6 +597,7 @@ static void finish_event(struct mutex *mutex)
 		mutex_reset_wait(mutex);
 	if (is_first_unanswered(mutex))
 		mutex_start_attempt(mutex);
+	host_queue_update(mutex);
 	mutex_onlook(mutex);
 	/* Pauses after long use are for programs that poll. None can poll an in-process store. */
 	if (mutex->n_locks > 0 && !mutex->fairness.busy_us && !mutex->key_set->store->in_process)
@@ -666,11 +708,8 @@ static void take_event(struct mutex *mutex, const struct mutex_event *event)
 	case EVENT_SUBSCRIBED:
 		subscription(mutex);
 		break;
-	case EVENT_WANTED:
-		wanted(mutex);
-		break;
-	case EVENT_FREED:
-		freed(mutex);
+	case EVENT_MESSAGE:
+		take_message(mutex, event->message);
 		break;
 	case EVENT_STORE_CHANGED:
 		mutex_check_by(mutex, event->by_us);

@@ -5,6 +5,7 @@
 #include "core/renew.h"
 
 #include "core/grant.h"
+#include "core/host_queue.h"
 #include "core/queue.h"
 #include "core/slot.h"
 #include "core/view.h"
@@ -415,8 +416,7 @@ static void note_reply(struct slot *slot, struct task *task)
 					 !CORE_FAULT(writer_ignored);
 		if (slot->claim.shared && op->verb == STORE_EXTEND)
 			mutex_note_success(mutex);
-		if (op->contenders > 0 && mutex->section->settings.linger_ms == 0)
-			fairness_note_contender(&mutex->fairness, mutex_now_us(mutex));
+		host_queue_note_contenders(mutex, op);
 		break;
 	case STORE_HELD:
 	case STORE_GONE:

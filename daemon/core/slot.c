@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "core/cleanup.h"
+#include "core/host_queue.h"
 #include "core/queue.h"
 #include "core/view.h"
 #include "util/alloc.h"
@@ -217,13 +218,18 @@ void slot_drop_claim(struct slot *slot, bool gone)
 
 void slot_claim_is_gone(struct slot *slot, const struct store_op *op)
 {
+	const int64_t gone_us =
+		op->leftover ? claim_gone_us(&slot->claim, slot_may_outlast_lease(slot)) : 0;
+
 	if (!op->leftover) {
 		slot_drop_claim(slot, true);
 		return;
 	}
 	slot->claim.hold_until_us = 0;
-	cleanup_leftovers(slot->mutex, &slot->claim,
-			  claim_gone_us(&slot->claim, slot_may_outlast_lease(slot)));
+	if (op->verb == STORE_ACQUIRE && !slot->main.repeated)
+		cleanup_failed_attempt(slot->mutex, &slot->claim, gone_us);
+	else
+		cleanup_leftovers(slot->mutex, &slot->claim, gone_us);
 	forget_claim(slot);
 }
 
@@ -330,6 +336,7 @@ void slot_submit(struct slot *slot)
 		key_set_address(slot->key_set, op, slot->claim.slot_no ? slot->claim.slot_no : 1);
 		break;
 	}
+	host_queue_prepare(slot, op);
 	slot->mutex->table->n_commands++;
 	command_submit(&slot->main, slot->key_set->store, mutex_now_us(slot->mutex));
 }
@@ -435,7 +442,9 @@ void slot_fill_release(struct slot *slot)
 
 	op->ttl_ms = slot->claim.ttl_ms;
 	/* Other daemons get a turn after the release, so tell them now that clients wait here. */
-	op->want = slot->choice != FAIR_LOCAL;
+	op->want = slot->choice != FAIR_LOCAL &&
+		   (!slot->key_set->store->has_queue ||
+		    fairness_has_outsider(&mutex->fairness, mutex_now_us(mutex)));
 	op->unannounced = !mutex->section->settings.announce;
 	op->shared = slot->claim.shared;
 	strcpy(op->value, slot->claim.value);

@@ -11,6 +11,7 @@
 #include "core/lock_request.h"
 #include "core/released.h"
 #include "core/sections.h"
+#include "core/spread.h"
 #include "core/stats.h"
 #include "util/keyed_hash.h"
 
@@ -141,10 +142,22 @@ struct wait_state {
 	int64_t backoff_us; /* the pause after the next refusal by the store */
 };
 
+/* What a daemon knows of its entry in the queue of hosts, see host_queue.h. */
+struct host_entry {
+	unsigned position;     /* as the store said last; 0: the daemon is not in the queue */
+	bool called;	       /* its turn has come, and no attempt was sent since */
+	bool is_overtaken;     /* the last answer may be older than the message that it is first */
+	bool was_used;	       /* the daemon has entered the queue under this subscription */
+	int64_t told_first_us; /* when it was last told that it is first; 0: never */
+	int64_t outsider_us;   /* until then, assume that a daemon waits outside the queue */
+};
+
 /* The subscription to the channel on which other daemons publish releases and requests. */
 struct subscription {
 	struct mutex *mutex;
 	struct store_watch watch;
+	struct host_entry entry; /* a store drops the entry of a daemon that does not listen */
+	struct spread spread;	 /* at a quorum, in the place of an entry */
 	/* When to end the unused subscription; CLOCK_NEVER: not planned. */
 	int64_t unwatch_us;
 };
@@ -168,6 +181,7 @@ struct pending {
 	struct task *onlooking; /* the LOOK that is open for all requests of WAIT; NULL: none */
 	/* A LOOK that has not been written yet, so that more requests may join it; NULL: none. */
 	struct task *inspection;
+	struct task *guard; /* serves the queue of hosts after a turn; NULL: none */
 };
 
 struct mutex {
@@ -343,8 +357,7 @@ enum event_kind {
 	/* Events of the mutex itself. */
 	EVENT_MUTEX_DUE,
 	EVENT_SUBSCRIBED,    /* the subscription works: no message is missed from now on */
-	EVENT_WANTED,	     /* another daemon waits for the mutex */
-	EVENT_FREED,	     /* another daemon released the mutex */
+	EVENT_MESSAGE,	     /* a message of another daemon, or of the queue of hosts */
 	EVENT_STORE_CHANGED, /* the store may have lost its data */
 	EVENT_STORE_BACK,    /* the store can be reached again */
 	EVENT_CHANGED,	     /* a function of the table has changed the mutex */
@@ -357,6 +370,7 @@ struct mutex_event {
 		struct slot *slot;
 		struct lock *lock;
 		struct task *task;
+		enum store_message message;
 		/* STORE_CHANGED: compare all locks with the store by this time; 0: now. */
 		int64_t by_us;
 	};

@@ -78,11 +78,18 @@ enum store_verb {
 	 * Answers: OK | HELD | GONE
 	 */
 	STORE_REST,
+	/*
+	 * Only if store->has_queue: gives each free key to the first host in the queue, as its
+	 * turn. Selects slots like ACQUIRE.
+	 *
+	 * Answer: OK (queued)
+	 */
+	STORE_SERVE,
 };
 
 /* The kind of value that a key has, if the answer is HELD. */
 enum store_kind {
-	STORE_KIND_LOCK, /* a lock string, or the value of another program */
+	STORE_KIND_LOCK, /* a lock string, a turn, or the value of another program */
 	/* A resting string: nobody holds the mutex, or can lock it before this value expires. */
 	STORE_KIND_REST,
 	STORE_KIND_SHARED, /* a shared lock */
@@ -101,6 +108,38 @@ enum store_status {
 	STORE_REFUSED,
 	/* The command was sent but not answered: it was carried out, or may be later, or never. */
 	STORE_UNKNOWN,
+};
+
+/* How long a free key is kept for the host whose turn it is, and how long a gap lasts, in ms. */
+#define STORE_TURN_MS 100
+/* A store does not tell positions in the queue apart from this one on. */
+#define STORE_POSITION_FAR 10
+
+/* How a command uses the queue of hosts, which host_queue.h explains. */
+struct store_queuing {
+	/*
+	 * ACQUIRE: take a free key only as the first host, or as this daemon's turn, and leave the
+	 * queue then. Needs `enter`, and `shared` or writer_ms. RELEASE, for one key: give the key
+	 * to the first host instead of publishing that it is free. REST: let the first host look.
+	 */
+	bool on;
+	/* Enter the queue if the answer is HELD. RELEASE: before the turn is given, if hosts wait.
+	 */
+	bool enter;
+	bool leave;    /* SERVE: leave the queue first, and give up a turn */
+	bool called;   /* ACQUIRE: after STORE_MESSAGE_TURN; takes a free key or any host's turn */
+	bool expected; /* RELEASE: hosts are known to wait; false: publish first, which is cheaper
+			*/
+	bool gap;      /* a daemon outside the queue waits: the next gap enters the queue now */
+	int64_t waited_us; /* with `enter`: how long the client has waited already */
+};
+
+/* The state of the queue of hosts after a command. All members are 0 if the store did not read it.
+ */
+struct store_queued {
+	unsigned char position; /* of this daemon, 1 to STORE_POSITION_FAR; 0: not in the queue */
+	bool others;		/* other hosts are in the queue */
+	bool served;		/* the command has given a turn, or has left a key free for a gap */
 };
 
 struct record;
@@ -140,6 +179,7 @@ struct store_op {
 	bool unannounced;     /* RELEASE, EXTEND: the lock has no key STORE_HOLDER */
 	/* RELEASE: no client waits for the answer, so a quorum may wait for all of its servers. */
 	bool thorough;
+	bool quiet; /* RELEASE: publish nothing, since the value has never kept the mutex locked */
 	/*
 	 * If n_slots is 2 or more, `key` is the first key of an array for slots 1 to n_slots. Bit
 	 * i - 1 of `slots` selects slot i. These commands use the array, and all others one key:
@@ -172,6 +212,7 @@ struct store_op {
 	 * shares the lock sends no ACQUIRE: its EXTEND and CHECK announce its client.
 	 */
 	int64_t writer_ms;
+	struct store_queuing queuing;
 	store_done_fn *done;
 
 	/* Private to the store. The caller may read only `written`. */
@@ -225,6 +266,7 @@ struct store_op {
 	const char *const *slot_holders; /* as `holder`; NULL: none, or the slot is free */
 	/* Shared EXTEND and CHECK, and ACQUIRE with HELD: a client waits for exclusive mode. */
 	bool writer_waits;
+	struct store_queued queued;
 	int64_t contenders; /* number of other subscribers of the channel; -1: not known */
 	/* Number of daemons that got the message that a client waits (`want`); -1: not known. */
 	int64_t receivers;
@@ -250,7 +292,7 @@ struct store_op {
 /* The kind of a value. A resting string is `~` and 43 characters of a lock string. */
 static inline enum store_kind store_kind(const char *value)
 {
-	if (*value != '~')
+	if (*value != '~' || strncmp(value, "~turn.", 6) == 0)
 		return STORE_KIND_LOCK;
 	return strncmp(value, "~shared.", 8) == 0 ? STORE_KIND_SHARED : STORE_KIND_REST;
 }
@@ -265,10 +307,13 @@ static inline uint64_t store_other(const char *value)
 	return other;
 }
 
-/* Messages on a key's channel. A store does not deliver a daemon's own messages. */
+/* Messages about a key. Of a daemon's own messages, a store delivers only TURN and FIRST. */
 enum store_message {
-	STORE_MESSAGE_FREE, /* the mutex was released */
-	STORE_MESSAGE_WANT, /* another daemon waits for the mutex */
+	STORE_MESSAGE_FREE,  /* the mutex was released */
+	STORE_MESSAGE_WANT,  /* another daemon waits for the mutex, outside the queue of hosts */
+	STORE_MESSAGE_ENTER, /* another daemon has entered the queue, which was empty */
+	STORE_MESSAGE_TURN,  /* it is this daemon's turn */
+	STORE_MESSAGE_FIRST, /* this daemon has become the first in the queue */
 };
 
 /*
@@ -277,6 +322,7 @@ enum store_message {
  */
 struct store_watch {
 	const struct store_key *key;
+	bool queues; /* subscribe to the messages for this daemon alone, too */
 	/* The subscription works (again). Earlier messages may be lost, so look at the key. */
 	void (*ready)(struct store_watch *watch);
 	void (*message)(struct store_watch *watch, enum store_message message);
@@ -284,7 +330,8 @@ struct store_watch {
 	/* Private to the store. */
 	LIST_ENTRY(store_watch) entry;
 	void *private;
-	bool is_ready; /* set by the store: no message is lost at present */
+	bool is_ready;	  /* set by the store: no message is lost at present */
+	bool hears_turns; /* set with is_ready: `queues` is set, and the server allows it */
 };
 
 enum store_event {
@@ -351,6 +398,7 @@ struct store {
 	struct store_listener *listener; /* may be NULL */
 	const char *name;		 /* the url without its password, for logs and errors */
 	bool in_process;		 /* the data end with this process */
+	bool has_queue; /* the store keeps a queue of hosts, see struct store_queuing */
 	/* The value of store= in INFO: why the store refuses new locks; NULL: it does not. */
 	const char *refuses;
 	/*
@@ -377,6 +425,7 @@ static inline void store_op_clear(struct store_op *op)
 	op->slot_pttl_ms = NULL;
 	op->slot_holders = NULL;
 	op->writer_waits = false;
+	op->queued = (struct store_queued){0};
 	op->contenders = op->receivers = -1;
 	op->holder = op->broken = NULL;
 }
@@ -396,6 +445,11 @@ static inline bool store_may_follow(const struct store *store, const struct stor
 				    const char *value, bool known)
 {
 	return store->class->may_follow && (!known || store->class->may_follow(store, key, value));
+}
+
+static inline bool store_is_quorum(const struct store *store)
+{
+	return store->class->may_follow;
 }
 
 static inline void store_watch(struct store *store, struct store_watch *watch)

@@ -18,6 +18,7 @@ enum task_kind {
 	TASK_ONLOOK, /* looks whether the mutex is free, for all requests of WAIT */
 	TASK_EXTEND,
 	TASK_BREAK,
+	TASK_SERVE, /* serves the queue of hosts, or leaves it */
 };
 
 struct task {
@@ -41,6 +42,7 @@ struct task {
 	/* INSPECT: look again until then, since a claim may be released soon; 0: look once. */
 	int64_t retry_until_us;
 	uint32_t journal_slot; /* CLEANUP: journal entry of the value, see env.h; 0: none */
+	unsigned n_turns;      /* SERVE: number of turns that the guard has given in a row */
 	bool is_hashed;	       /* it is in pending->strings */
 	UT_hash_handle hh;
 	TAILQ_ENTRY(task) entry;

@@ -447,6 +447,7 @@ struct store *cluster_open(const struct store_env *env, const struct store_setti
 		.class = &cluster_class,
 		.listener = listener,
 		.name = cluster->url.name,
+		.has_queue = true,
 	};
 	cluster->setup.login = login_of(&cluster->url, &cluster->settings);
 	LIST_INIT(&cluster->nodes);

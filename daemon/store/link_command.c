@@ -206,7 +206,7 @@ void link_deadline_cb(evutil_socket_t fd, short what, void *arg)
 static void link_note_listens(struct link *link, struct store_op *op)
 {
 	if (op->verb == STORE_REPLACE || op->verb == STORE_EXTEND || op->verb == STORE_RELEASE ||
-	    op->want)
+	    op->want || op->queuing.on)
 		op->link.listens = link->setup->class->listens(link, op->key);
 }
 

@@ -72,18 +72,23 @@ lua_scripts = \
 	daemon/store/lua/replace.lua \
 	daemon/store/lua/replace_fenced.lua \
 	daemon/store/lua/rest.lua \
+	daemon/store/lua/serve.lua \
 	daemon/store/lua/stay.lua
 lua_blocks = \
 	daemon/store/lua/blocks/announce.lua \
+	daemon/store/lua/blocks/free_slots.lua \
 	daemon/store/lua/blocks/keep_fence.lua \
 	daemon/store/lua/blocks/next_fence.lua \
+	daemon/store/lua/blocks/pass_on.lua \
 	daemon/store/lua/blocks/publish.lua \
+	daemon/store/lua/blocks/queue.lua \
 	daemon/store/lua/blocks/read_clock.lua \
 	daemon/store/lua/blocks/read_lock.lua \
 	daemon/store/lua/blocks/read_slots.lua \
 	daemon/store/lua/blocks/shared_expiry.lua \
 	daemon/store/lua/blocks/slots_left.lua \
-	daemon/store/lua/blocks/want.lua
+	daemon/store/lua/blocks/tell.lua \
+	daemon/store/lua/blocks/wait.lua
 EXTRA_DIST += $(lua_scripts) $(lua_blocks) daemon/store/lua/embed.awk
 nodist_daemon_store_libstore_a_SOURCES = daemon/store/lua_texts.c
 CLEANFILES += daemon/store/lua_texts.c

@@ -342,6 +342,9 @@ static void memory_carry_out_exclusive(struct memory *memory, struct store_op *o
 		memory_count(memory, op);
 		op->contenders = 0;
 		break;
+	case STORE_SERVE: /* there are no other hosts */
+		op->status = STORE_OK;
+		break;
 	case STORE_REST:
 		if (ours)
 			memory_put(entry, op, op->next, now_us);

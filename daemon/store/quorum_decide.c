@@ -528,5 +528,7 @@ void round_decide(struct round *round)
 	case STORE_RAISE:
 		decide_raise(round);
 		break;
+	case STORE_SERVE:
+		assert(!"a quorum has no queue of hosts");
 	}
 }

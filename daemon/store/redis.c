@@ -538,6 +538,7 @@ struct store *redis_open(const struct store_env *env, const struct store_setting
 		.class = &redis_class,
 		.listener = listener,
 		.name = redis->url.name,
+		.has_queue = true,
 	};
 	redis->setup = (struct link_setup){
 		.env = redis->env,

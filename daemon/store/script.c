@@ -10,8 +10,10 @@
  *	{K}:slot:<i>	the locks of further slots, from 2 on; announced in {K}:holder:<i>
  *	{K}:shared	the members of a shared lock, sorted by their expiry
  *	{K}:wish	exists while a client waits for exclusive mode: nobody can join the lock
+ *	{K}:host-queue	the daemons that wait, sorted by their arrival
  *
- * Its channel is {K}:free, or {K}:free:<db> in another database than 0. The commands are:
+ * Its channel is {K}:free, or {K}:free:<db> in another database than 0. A daemon in the queue also
+ * has a channel of its own, with :<id> after that name. The commands are:
  *
  *	at connect	AUTH, SELECT, CLIENT SETNAME, CLIENT ID, CLIENT KILL ID (only of connections
  *			that were lost with commands in flight), INFO, CONFIG GET save, EVAL,
@@ -36,6 +38,8 @@
  *			ZREMRANGEBYSCORE, PEXPIRE and DEL of {K}:shared; GET and PEXPIRE of
  *			{K}:wish; SET and DEL of {K}:wish for a client that waits for exclusive
  *			mode; and as above
+ *	queue of hosts	TIME; ZADD, ZREM, ZREVRANGE, ZSCORE and PEXPIRE of {K}:host-queue; SET of K;
+ *			PUBLISH to the channels
  *	no string at K	TYPE of K, for the error message
  *	raise		GET and SET of {K}:fence (for majorities of servers only)
  *	in a cluster	CLUSTER SLOTS, ASKING; PTTL of all of these keys
@@ -79,8 +83,9 @@ struct words {
 	struct {
 		const char *text, *rest; /* the two parts of the word */
 	} at[2 * STORE_SLOTS_MAX + 16];
-	char numbers[8][NUMBER_LEN_MAX + 1];
-	char channel[32], mask[STORE_SLOTS_MAX + 1];
+	char numbers[10][NUMBER_LEN_MAX + 1];
+	char channel[32], mask[STORE_SLOTS_MAX + 1], mode[sizeof("expected,gap,called,leave,")];
+	bool queues; /* the script uses the queue of hosts */
 };
 
 static void add(struct words *words, const char *text, const char *rest)
@@ -128,22 +133,47 @@ static void add_channel(struct words *words, const struct store_op *op,
 	    channel_suffix(op->key, caller->db, words->channel, sizeof(words->channel)));
 }
 
+/* Adds the arguments `mode` and `waited` of lua/blocks/queue.lua, if the queue is used. */
+static void add_queuing(struct words *words, const struct store_queuing *queuing)
+{
+	char *mode = words->mode;
+
+	if (!words->queues)
+		return;
+	*mode = '\0';
+	if (queuing->expected)
+		mode = stpcpy(mode, "expected,");
+	if (queuing->gap)
+		mode = stpcpy(mode, "gap,");
+	if (queuing->called)
+		mode = stpcpy(mode, "called,");
+	if (queuing->leave)
+		strcpy(mode, "leave,");
+	add(words, words->mode, "");
+	if (queuing->enter)
+		add_number(words, queuing->waited_us);
+}
+
 /* Adds the name of the channel, and the message that the mutex is free. */
 static void add_free(struct words *words, const struct store_op *op,
 		     const struct script_caller *caller)
 {
+	if (op->quiet)
+		return;
 	add_channel(words, op, caller);
 	add(words, op->want ? "free,want " : "free ", caller->daemon_id);
+	add_queuing(words, &op->queuing);
 }
 
 /* If a client waits, adds the name of the channel, and the message that tells other daemons so. */
 static void add_want(struct words *words, const struct store_op *op,
 		     const struct script_caller *caller)
 {
-	if (!op->want)
+	if (!op->want && !words->queues)
 		return;
 	add_channel(words, op, caller);
 	add(words, "want ", caller->daemon_id);
+	add_queuing(words, &op->queuing);
 }
 
 /*
@@ -261,6 +291,24 @@ static enum script_id add_slots(struct words *words, const struct store_op *op,
 	}
 }
 
+static enum script_id add_serve(struct words *words, const struct store_op *op,
+				const struct script_caller *caller)
+{
+	const unsigned n_slots = op->n_slots ? op->n_slots : 1;
+
+	for (unsigned i = 0; i < n_slots; i++)
+		add(words, op->key[i].key, "");
+	words->n_keys = words->n;
+	add_number(words, n_slots);
+	add_number(words, op->n_slots ? op->slot_limit : 1);
+	if (op->n_slots)
+		add_mask(words, op);
+	else
+		add(words, "1", "");
+	add_free(words, op, caller);
+	return SCRIPT_SERVE;
+}
+
 static enum script_id add_acquire(struct words *words, const struct store_op *op,
 				  const struct script_caller *caller)
 {
@@ -329,6 +377,7 @@ static enum script_id add_one(struct words *words, const struct store_op *op,
 		add(words, op->value, "");
 		add(words, op->next, "");
 		add_number(words, DAEMON_FAULT(store_rest_cut) ? op->ttl_ms / 10 : op->ttl_ms);
+		add_want(words, op, caller);
 		return SCRIPT_REST;
 	case STORE_RAISE:
 		add_number(words, op->fence_floor);
@@ -379,7 +428,11 @@ static void write_script(struct resp *out, const struct store_op *op,
 	enum script_id id;
 
 	words.n = words.n_numbers = 0;
-	if (op->shared)
+	/* While a hash slot moves, the script could create a second queue on the other node. */
+	words.queues = op->queuing.on && form != SCRIPT_ALONE;
+	if (op->verb == STORE_SERVE)
+		id = add_serve(&words, op, caller);
+	else if (op->shared)
 		id = add_shared(&words, op, caller);
 	else if (script_is_of_slots(op))
 		id = add_slots(&words, op, caller);

@@ -47,14 +47,16 @@ enum script_id {
 	SCRIPT_JOIN,
 	SCRIPT_LEAVE,
 	SCRIPT_STAY,
+	SCRIPT_SERVE,
 	N_SCRIPTS
 };
 
 /*
  * The first member of the array that a script answers. SCRIPT_OTHER: the key has another type and
- * is no lock. The next members are this type and the key's remaining time in ms.
+ * is no lock. The next members are this type and the key's remaining time in ms. SCRIPT_QUEUED: the
+ * script has used the queue of hosts. Its answer follows, and then the members of store_op.queued.
  */
-enum script_outcome { SCRIPT_DONE, SCRIPT_HELD, SCRIPT_GONE, SCRIPT_OTHER };
+enum script_outcome { SCRIPT_DONE, SCRIPT_HELD, SCRIPT_GONE, SCRIPT_OTHER, SCRIPT_QUEUED };
 
 extern const char *const script_texts[N_SCRIPTS];
 

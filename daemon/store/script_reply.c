@@ -284,6 +284,7 @@ static bool script_read_done(struct store_op *op, const redisReply *reply, struc
 		       reply_flag(reply, 2, &op->writer_waits);
 	case STORE_RAISE:
 	case STORE_REST:
+	case STORE_SERVE:
 		return true;
 	default:
 		return false;
@@ -295,6 +296,21 @@ void script_read_other_type(struct store_op *op, struct script_room *room, const
 	op->status = STORE_HELD;
 	op->kind = STORE_KIND_OTHER;
 	script_set_text(op, room, type);
+}
+
+/* Reads the answer of the queue of hosts. Return: the rest of the reply; NULL: it is malformed */
+static const redisReply *script_read_queued(struct store_op *op, const redisReply *reply)
+{
+	int64_t outcome, position;
+
+	if (reply->type != REDIS_REPLY_ARRAY || !reply_integer(reply, 0, &outcome) ||
+	    outcome != SCRIPT_QUEUED)
+		return reply;
+	if (!reply_integer(reply, 2, &position) || position < 0 || position > STORE_POSITION_FAR ||
+	    !reply_flag(reply, 3, &op->queued.others) || !reply_flag(reply, 4, &op->queued.served))
+		return NULL;
+	op->queued.position = (unsigned char)position;
+	return reply->element[1];
 }
 
 bool script_read(struct store_op *op, const redisReply *reply, struct script_room *room)
@@ -309,6 +325,8 @@ bool script_read(struct store_op *op, const redisReply *reply, struct script_roo
 		return script_read_plain(op, reply);
 	if (op->verb == STORE_CHECK && !op->shared)
 		return script_read_check(op, reply);
+	if (op->queuing.on && !(reply = script_read_queued(op, reply)))
+		return false;
 	if (reply->type == REDIS_REPLY_INTEGER)
 		return script_read_number(op, reply->integer);
 	if (reply->type != REDIS_REPLY_ARRAY || !reply_integer(reply, 0, &outcome))

@@ -32,16 +32,25 @@ struct watcher_channel {
 	bool asked;	    /* the last command was SUBSCRIBE, not UNSUBSCRIBE */
 	bool confirmed;	    /* the subscription was confirmed */
 	bool denied;	    /* the subscription was refused: not tried again on this connection */
+	bool with_own;	    /* the daemon's own channel belongs to the subscription */
+	bool own_denied;    /* the server has refused the own channel */
 	unsigned n_pending; /* number of replies that are still to come */
 	char name[];
 };
 
-enum watcher_request { REPLY_NONE, REPLY_SETNAME, REPLY_PING, REPLY_SUBSCRIBE, REPLY_UNSUBSCRIBE };
+enum watcher_request {
+	REPLY_NONE,
+	REPLY_SETNAME,
+	REPLY_PING,
+	REPLY_SUBSCRIBE,
+	REPLY_UNSUBSCRIBE,
+	REPLY_OWN, /* to one of the two before, for the daemon's own channel */
+};
 
 struct watcher_reply {
 	TAILQ_ENTRY(watcher_reply) entry;
 	enum watcher_request kind;
-	struct watcher_channel *channel; /* for REPLY_SUBSCRIBE and REPLY_UNSUBSCRIBE */
+	struct watcher_channel *channel; /* NULL for REPLY_SETNAME and REPLY_PING */
 };
 
 static void watcher_connect(struct watcher *watcher);
@@ -129,6 +138,7 @@ static bool watcher_call(struct watcher_channel *channel, bool fresh, enum store
 		any = true;
 		if (fresh) {
 			watch->is_ready = true;
+			watch->hears_turns = channel->with_own && !channel->own_denied;
 			watch->ready(watch);
 		} else {
 			watch->message(watch, message);
@@ -142,8 +152,10 @@ void watcher_watch(struct watcher *watcher, struct store_watch *watch)
 	char *name = script_channel(watch->key, watcher->setup->db);
 	struct watcher_channel *channel = watcher_find(watcher, name);
 
-	if (!channel)
+	if (!channel) {
 		channel = watcher_add(watcher, name);
+		channel->with_own = watch->queues;
+	}
 	free(name);
 	if (LIST_EMPTY(&channel->watches))
 		watcher->n_watched++;
@@ -233,6 +245,15 @@ static struct watcher_reply watcher_next_reply(struct watcher *watcher)
 static void watcher_ask(struct watcher *watcher, enum watcher_request kind, const char *verb,
 			struct watcher_channel *channel)
 {
+	/* The own channel comes first, so that it works when the other one is confirmed. */
+	if (channel && channel->with_own) {
+		char suffix[sizeof(":") + sizeof(watcher->setup->env->daemon_id)];
+
+		snprintf(suffix, sizeof(suffix), ":%s", watcher->setup->env->daemon_id);
+		resp_command(&watcher->conn.out, verb, 1);
+		resp_joined(&watcher->conn.out, channel->name, suffix);
+		watcher_expect(watcher, REPLY_OWN, channel);
+	}
 	resp_command(&watcher->conn.out, verb, channel ? 1 : 0);
 	if (channel) {
 		resp_text(&watcher->conn.out, channel->name);
@@ -418,6 +439,19 @@ static bool message_says(const char *text, const char *id, const char *word)
 	return false;
 }
 
+/* Handles a message on the daemon's own channel, whose name ends with the daemon's id. */
+static void watcher_own_message(struct watcher *watcher, const char *name,
+				enum store_message message)
+{
+	const char *id = strrchr(name, ':');
+	struct watcher_channel *channel = NULL;
+
+	if (id && strcmp(id + 1, watcher->setup->env->daemon_id) == 0)
+		HASH_FIND(hh, watcher->channels, name, (size_t)(id - name), channel);
+	if (channel && channel->with_own)
+		watcher_call(channel, false, message);
+}
+
 static void watcher_message(struct watcher *watcher, const redisReply *reply)
 {
 	const char *name = reply->element[1]->str, *text = reply->element[2]->str;
@@ -427,6 +461,10 @@ static void watcher_message(struct watcher *watcher, const redisReply *reply)
 
 	if (!name || !id)
 		return;
+	if (message_says(text, id, "turn"))
+		watcher_own_message(watcher, name, STORE_MESSAGE_TURN);
+	if (message_says(text, id, "first"))
+		watcher_own_message(watcher, name, STORE_MESSAGE_FIRST);
 	free = message_says(text, id, "free");
 	want = message_says(text, id, "want");
 	channel = watcher_find(watcher, name);
@@ -434,7 +472,9 @@ static void watcher_message(struct watcher *watcher, const redisReply *reply)
 		return;
 	/* Report "want" first: on "free" the core needs to know whether other daemons wait. */
 	if (want)
-		watcher_call(channel, false, STORE_MESSAGE_WANT);
+		watcher_call(channel, false,
+			     message_says(text, id, "enter") ? STORE_MESSAGE_ENTER
+							     : STORE_MESSAGE_WANT);
 	if (free)
 		watcher_call(channel, false, STORE_MESSAGE_FREE);
 }
@@ -483,6 +523,9 @@ static void watcher_reply(struct conn *conn, const redisReply *reply)
 		break;
 	case REPLY_PING:
 		watcher->pinged = false;
+		break;
+	case REPLY_OWN:
+		next.channel->own_denied = reply->type == REDIS_REPLY_ERROR;
 		break;
 	case REPLY_SUBSCRIBE:
 	case REPLY_UNSUBSCRIBE:

@@ -14,6 +14,7 @@ core_tests = \
 	tests/core/check_crash \
 	tests/core/check_fairness \
 	tests/core/check_found \
+	tests/core/check_host_queue \
 	tests/core/check_leases \
 	tests/core/check_load \
 	tests/core/check_mutex \
@@ -36,6 +37,7 @@ tests_core_check_key_conflicts_LDADD = $(core_world_libs)
 tests_core_check_crash_LDADD = $(core_world_libs)
 tests_core_check_fairness_LDADD = $(core_world_libs)
 tests_core_check_found_LDADD = $(core_world_libs)
+tests_core_check_host_queue_LDADD = $(core_world_libs)
 tests_core_check_leases_LDADD = $(core_world_libs)
 tests_core_check_load_LDADD = $(core_world_libs)
 tests_core_check_mutex_LDADD = $(core_world_libs)

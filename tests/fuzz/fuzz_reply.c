@@ -29,11 +29,12 @@ static void try_reply(uint8_t asked, unsigned how, const redisReply *reply)
 	static struct store_key keys[3];
 	static struct script_room room;
 	struct store_op op = {
-		.verb = (enum store_verb)(asked % (STORE_REST + 1)),
+		.verb = (enum store_verb)(asked % (STORE_SERVE + 1)),
 		.key = keys,
 		.fenced = asked & 0x10,
 		.plain = (asked & 0x30) == 0x20 && how == 0,
 		.want = asked & 0x40,
+		.queuing.on = asked & 0x80,
 		.ttl_ms = 1000,
 		.shared = how == 1,
 		.n_slots = how == 2 ? 3 : 0,

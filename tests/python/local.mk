@@ -2,6 +2,7 @@
 # Tests in Python, of the package for Python and of what any client may rely on.
 python_tests = \
 	tests/serve/check_containers.py \
+	tests/serve/check_host_queue.py \
 	tests/serve/check_directory.py \
 	tests/python/check_guard.py \
 	tests/python/check_install.sh \

@@ -234,7 +234,9 @@ START_TEST(two_hundred_waiters_cost_the_store_next_to_nothing)
 			say(x, "@%d ACQUIRE a wait=60000", i);
 		say(x, "@i INFO a");
 		expect(x, "@i OK locked=true holder=elsewhere waiters=200 *");
-		await_listeners("a", 1);
+		/* Entering the queue of hosts is no cost of waiting. */
+		while (strcmp(redis_server_ask(&hosts.redis, "EXISTS {a}:host-queue"), "1") != 0)
+			continue;
 		calls = count_calls();
 		expect_silence(x, SECONDS * 1000);
 		calls = count_calls() - calls;
@@ -284,9 +286,14 @@ static struct turns take_turns(const char *name, int n_daemons, int n_waiters, b
 	} else {
 		redis_server_ask(&hosts.redis, "SET %s foreign PX 60000", name);
 	}
-	for (int i = 0; i < n_daemons; i++) {
-		for (int j = 0; j < n_waiters; j++)
-			say(hosts.clients[i], "@w%d ACQUIRE %s wait=20000", j, name);
+	/* The waiters come in turn, since older ones are not limited. */
+	for (int j = 0; j < n_waiters; j++) {
+		for (int i = 0; i < n_daemons; i++) {
+			say(hosts.clients[i], "@w%d ACQUIRE %s wait=20000\n@i INFO %s", j, name,
+			    name);
+			while (strncmp(hear(hosts.clients[i]), "@i ", 3) != 0)
+				continue; /* an answer that is left of the round before */
+		}
 	}
 	await_listeners(name, n_daemons);
 	if (from_first)

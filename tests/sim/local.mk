@@ -29,6 +29,8 @@ tests_sim_sim_SOURCES = \
 	tests/sim/random.h \
 	tests/sim/server.c \
 	tests/sim/server.h \
+	tests/sim/server_queue.c \
+	tests/sim/server_queue.h \
 	tests/sim/store.c \
 	tests/sim/trace.c \
 	tests/sim/upgrade.c \

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "nodes.h"
+#include "server_queue.h"
 
 /* ------------------------------------------------------------------ other holders */
 /*
@@ -258,6 +259,56 @@ static void check_turns(const struct sim_lock *held)
 	if (key->streak[daemon->index] > limit && !daemon->reloads)
 		world_fail(world, "d%d got k%d %u times in a row while others wait", daemon->index,
 			   held->key, key->streak[daemon->index]);
+}
+
+/* The request that the daemon serves next with this key; NULL: none waits. */
+static struct sim_request *first_waiting(struct daemon *daemon, int key)
+{
+	struct sim_request *request;
+
+	TAILQ_FOREACH (request, &daemon->requests, entry)
+		if (request->key == key && request->request.kind == REQUEST_ACQUIRE &&
+		    request->request.state == REQUEST_WAITING)
+			return request;
+	return NULL;
+}
+
+/* Does the request wait for other hosts, and not for clients of its own daemon? */
+static bool is_refused(const struct sim_request *request)
+{
+	const enum mutex_state state = mutex_state(request->request.mutex);
+
+	return state == MUTEX_ELSEWHERE || state == MUTEX_ACQUIRING;
+}
+
+/*
+ * Promise 7: hosts are served in the order of arrival, so no host waits for more than two rounds of
+ * the others. Requests that do not wait are outside the queue, and so is everybody in a gap.
+ */
+void oracle_acquired(struct daemon *daemon, int key)
+{
+	struct world *world = daemon->world;
+	const struct sim_request *winner = daemon->up ? first_waiting(daemon, key) : NULL;
+
+	/* With other orders, a daemon's first waiter need not be its oldest. */
+	if (world->traits.order != ORDER_PLAIN || !winner || !winner->request.wait_us ||
+	    hosts_is_gap_open(&world->server, key) ||
+	    world->traits.outsiders & 1u << daemon->index || daemon->reloads)
+		return;
+	for (int i = 0; i < world->traits.n_daemons; i++) {
+		struct daemon *other = &world->daemons[i];
+		struct sim_request *waiter =
+			contender(other, key) ? first_waiting(other, key) : NULL;
+
+		if (other == daemon || !waiter || world->traits.outsiders & 1u << i ||
+		    other->reloads || !is_refused(waiter) || !waiter->request.wait_us ||
+		    waiter->arrived_us > winner->arrived_us - 10 * MS)
+			continue;
+		if (++waiter->n_overtaken[daemon->index] > 2)
+			world_fail(world,
+				   "d%d has got k%d three times before an older request of d%d",
+				   daemon->index, key, i);
+	}
 }
 
 /* Promise 7: an exclusive waiter on another host keeps new shared locks out within a second. */

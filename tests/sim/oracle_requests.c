@@ -213,6 +213,8 @@ static bool seemed_locked(const struct sim_request *request)
 	       (world->traits.n_nodes && request->after_stop) ||
 	       /* And when it resumes, there may be no time left to try again. */
 	       (world->traits.n_nodes && request->daemon->resumed_us == world->now_us) ||
+	       /* Other hosts came first. */
+	       key->last_deferred_us >= request->arrived_us ||
 	       /* A writer waited. */
 	       (request->request.shared && key->writer_latest_us >= request->arrived_us) ||
 	       /* The daemon left the mutex to others for a moment. */

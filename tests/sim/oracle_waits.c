@@ -201,6 +201,33 @@ static int64_t available_since_us(const struct sim_request *request, const struc
 	return since_us;
 }
 
+/* Promise 7: has a turn expired, after which the daemon that gave it must have served the next? */
+static bool was_to_be_served(const struct sim_request *request, const struct sim_key *key)
+{
+	struct world *world = request->daemon->world;
+	struct daemon *guard = &world->daemons[key->guard.daemon];
+	const int64_t since_us = key->guard.since_us;
+
+	return key->freed_quietly && strncmp(key->value, "~turn.", 6) == 0 &&
+	       world->now_us - key->since_us > 400 * MS && guard->n_born == key->guard.born &&
+	       !guard->reloads && !request->daemon->reloads && request->arrived_us < since_us &&
+	       oracle_is_clear(guard, world->now_us - since_us) &&
+	       !(world->traits.outsiders & 1u << request->daemon->index) &&
+	       sim_store_watching_since_us(request->daemon->stores[0], request->key) < since_us;
+}
+
+/* May a host with fewer slots head the queue? Then all wait until fewer slots are taken. */
+static bool may_be_behind_fewer_slots(const struct sim_request *request, unsigned n_taken)
+{
+	const struct world *world = request->daemon->world;
+
+	for (int i = 0; i < world->traits.n_daemons; i++)
+		if (world->daemons[i].settings[request->mutex].n_slots <= n_taken &&
+		    world->server.keys[request->key].queue.n > 0)
+			return true;
+	return false;
+}
+
 /* Promise 3: no client waits while the mutex, or one of its slots, is free. */
 static void check_free(const struct sim_request *request, int64_t bound_us)
 {
@@ -211,6 +238,8 @@ static void check_free(const struct sim_request *request, int64_t bound_us)
 
 	for (unsigned slot = 1; slot <= MAX_SLOTS; slot++)
 		n_taken += world_key(world, slot_key(request->key, slot))->stands;
+	if (may_be_behind_fewer_slots(request, n_taken))
+		return;
 	for (unsigned slot = 1; slot <= n_slots && n_taken < n_slots; slot++) {
 		const struct sim_key *key = &world->server.keys[slot_key(request->key, slot)];
 
@@ -218,6 +247,9 @@ static void check_free(const struct sim_request *request, int64_t bound_us)
 			continue;
 		if (was_to_be_woken(request, key) && !counted_others(request, key, n_slots))
 			world_fail(world, "d%d: a waiter for %s was not woken, and it is free",
+				   daemon->index, mutex_word(request->mutex));
+		if (was_to_be_served(request, key))
+			world_fail(world, "d%d: a waiter for %s sleeps behind a silent host",
 				   daemon->index, mutex_word(request->mutex));
 		if (world->now_us - available_since_us(request, key, n_slots) > bound_us &&
 		    world->now_us - request->arrived_us > bound_us)

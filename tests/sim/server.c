@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "nodes.h"
+#include "server_queue.h"
 #include "util/alloc.h"
 
 /* ------------------------------------------------------------------ keys */
@@ -57,6 +58,11 @@ static struct sim_member *find_member(const struct sim_key *key, const char *val
 bool key_is(const struct sim_key *key, const char *value)
 {
 	return key->stands && (!strcmp(key->value, value) || find_member(key, value));
+}
+
+bool key_is_turn(const struct sim_key *key)
+{
+	return key->stands && strncmp(key->value, "~turn.", 6) == 0;
 }
 
 int64_t key_expire_ms(const struct sim_key *key, const char *value)
@@ -138,7 +144,7 @@ void server_remove(struct sim_server *server, int index, enum remove_cause cause
 
 	assert(key->stands);
 	if ((cause == REMOVED_RELEASED || cause == REMOVED_REPLACED) && !key->foreign &&
-	    store_kind(key->value) == STORE_KIND_LOCK) {
+	    !key_is_turn(key) && store_kind(key->value) == STORE_KIND_LOCK) {
 		memcpy(key->removed, key->value, LOCK_STRING_SIZE);
 		key->removed_us = at_us;
 		key->removed_expire_ms = key->expire_ms;
@@ -238,16 +244,58 @@ static int64_t pttl_ms(struct sim_server *server, const struct sim_key *key)
 
 static void want(struct sim_server *server, struct server_call *call)
 {
-	if (call->want)
+	if (call->queuing.on)
+		hosts_enter(server, call);
+	else if (call->want)
 		call->receivers = server_publish(server, key_base(call->key), STORE_MESSAGE_WANT,
 						 call->daemon);
 }
 
-static void publish_free(struct sim_server *server, const struct server_call *call)
+static int64_t publish_free(struct sim_server *server, const struct server_call *call)
 {
+	if (call->quiet)
+		return 0;
 	if (call->want)
 		server_publish(server, key_base(call->key), STORE_MESSAGE_WANT, call->daemon);
-	server_publish(server, key_base(call->key), STORE_MESSAGE_FREE, call->daemon);
+	return server_publish(server, key_base(call->key), STORE_MESSAGE_FREE, call->daemon);
+}
+
+/* Gives a key that was released to the next host, or publishes that it is free. */
+static void pass_on(struct sim_server *server, struct server_call *call)
+{
+	if (!call->queuing.expected && publish_free(server, call) == 0 &&
+	    !(server->keys[key_base(call->key)].subscribers & 1u << call->daemon)) {
+		call->queuing.on = false;
+		return;
+	}
+	if (hosts_any(server, call) && call->queuing.enter)
+		hosts_enter(server, call);
+	hosts_serve(server, call);
+	if (call->queuing.expected && !call->queued.served)
+		publish_free(server, call);
+}
+
+/* Answers an ACQUIRE of a free key that other hosts wait for. */
+static void answer_not_first(struct sim_server *server, struct server_call *call)
+{
+	call->status = STORE_HELD;
+	want(server, call);
+	hosts_serve(server, call);
+	if (server->keys[call->key].stands)
+		call->pttl_ms = STORE_TURN_MS;
+}
+
+/* Stores the value of a new claim at a key that is free, or has a turn. */
+static void claim(struct sim_server *server, const struct server_call *call, int index,
+		  const char *value)
+{
+	if (server->keys[index].stands)
+		server_remove(server, index, REMOVED_REPLACED, server->world->now_us);
+	/* Other programs had their chance. */
+	server->keys[key_base(index)].passes = 0;
+	if (server->node < 0 && !call->shared)
+		oracle_acquired(&server->world->daemons[call->daemon], key_base(index));
+	server_set(server, index, value, call->ttl_ms, false);
 }
 
 static void writer(struct sim_server *server, const struct server_call *call)
@@ -257,6 +305,7 @@ static void writer(struct sim_server *server, const struct server_call *call)
 	if (!call->writer_ms)
 		return;
 	server->keys[call->key].writer_until_ms = server_ms(server) + call->writer_ms;
+	server->keys[call->key].writer_is_queued = call->queuing.on;
 	/* The server's clock may be slow. */
 	server->world->server.keys[call->key].writer_latest_us =
 		server->world->now_us + writer_us + lease_drift_us(writer_us);
@@ -298,20 +347,22 @@ static void take(struct sim_server *server, struct server_call *call, int index)
 static void acquire(struct sim_server *server, struct server_call *call, struct sim_key *key,
 		    bool same)
 {
-	if (key->stands && (!same || call->plain)) {
+	if (key->stands && (same ? call->plain : !hosts_may_take(server, call, key))) {
 		if (store_kind(key->value) == STORE_KIND_SHARED && !call->plain)
 			writer(server, call);
 		answer_held(server, call, key);
 		return;
 	}
-	if (!key->stands) {
-		/* The mutex was free, so other programs had their chance. */
-		server->keys[key_base(call->key)].passes = 0;
-		server_set(server, call->key, call->value, call->ttl_ms, false);
+	if (!key->stands && !hosts_may_take(server, call, key)) {
+		answer_not_first(server, call);
+		return;
 	}
+	if (!same)
+		claim(server, call, call->key, call->value);
 	if (call->writer_ms && !call->plain)
 		key->writer_until_ms = 0;
 	take(server, call, call->key);
+	hosts_leave(server, call, STORE_MESSAGE_FIRST, false);
 }
 
 static void replace(struct sim_server *server, struct server_call *call, struct sim_key *key,
@@ -333,6 +384,7 @@ static void rest(struct sim_server *server, struct server_call *call, struct sim
 	if (same) {
 		server_remove(server, call->key, REMOVED_REPLACED, server->world->now_us);
 		server_set(server, call->key, call->next, call->ttl_ms, false);
+		hosts_tell_first(server, call, STORE_MESSAGE_TURN);
 	} else if (!key_is(key, call->next)) {
 		return;
 	}
@@ -353,6 +405,26 @@ static void break_key(struct sim_server *server, struct server_call *call, int i
 	call->status = STORE_OK;
 }
 
+static void serve(struct sim_server *server, struct server_call *call)
+{
+	bool had_turn = false;
+
+	for (unsigned i = 1; i <= call->n_slots || i == 1; i++) {
+		const int index = slot_key(call->key, i);
+
+		if (!hosts_is_own_turn(call, server_key(server, index)) || !call->queuing.leave)
+			continue;
+		server_remove(server, index, REMOVED_RELEASED, server->world->now_us);
+		had_turn = true;
+	}
+	if (call->queuing.leave)
+		hosts_leave(server, call, STORE_MESSAGE_FIRST, false);
+	hosts_serve(server, call);
+	if (had_turn && !call->queued.served)
+		publish_free(server, call);
+	call->status = STORE_OK;
+}
+
 static void execute_one(struct sim_server *server, struct server_call *call)
 {
 	struct sim_key *key = server_key(server, call->key);
@@ -369,7 +441,7 @@ static void execute_one(struct sim_server *server, struct server_call *call)
 	case STORE_RELEASE:
 		if (same) {
 			release(server, call, call->key);
-			publish_free(server, call);
+			pass_on(server, call);
 		}
 		break;
 	case STORE_EXTEND:
@@ -397,6 +469,9 @@ static void execute_one(struct sim_server *server, struct server_call *call)
 		break;
 	case STORE_REST:
 		rest(server, call, key, same);
+		break;
+	case STORE_SERVE:
+		serve(server, call);
 		break;
 	case STORE_RAISE:
 		key = &server->keys[key_base(call->key)];
@@ -443,6 +518,27 @@ static bool slots_are_full(const struct server_call *call)
 	       (unsigned)__builtin_popcountll(call->taken) >= call->slot_limit;
 }
 
+/* The slot for a new claim; 0: there is none. */
+static unsigned choose_slot(struct sim_server *server, const struct server_call *call)
+{
+	unsigned at = 0;
+
+	if (!slots_are_full(call)) {
+		at = (unsigned)__builtin_ctzll(call->slots & ~call->taken) + 1;
+		at = hosts_may_take(server, call, &server->keys[slot_key(call->key, at)]) ? at : 0;
+	}
+	if ((unsigned)__builtin_popcountll(call->taken) > call->slot_limit)
+		return at;
+	for (unsigned i = 1; i <= call->n_slots; i++) {
+		const struct sim_key *key = &server->keys[slot_key(call->key, i)];
+
+		if (key->stands && call->slots >> (i - 1) & 1 &&
+		    hosts_may_take(server, call, key) && (!at || hosts_is_own_turn(call, key)))
+			at = i;
+	}
+	return at;
+}
+
 static void acquire_slot(struct sim_server *server, struct server_call *call)
 {
 	unsigned at = 0;
@@ -451,18 +547,17 @@ static void acquire_slot(struct sim_server *server, struct server_call *call)
 		if (key_is(&server->keys[slot_key(call->key, i)], call->value))
 			at = i;
 	}
-	if (!at && slots_are_full(call)) {
+	if (!at && (at = choose_slot(server, call)))
+		claim(server, call, slot_key(call->key, at), call->value);
+	if (at) {
+		call->slot = at;
+		call->taken |= UINT64_C(1) << (at - 1);
+		take(server, call, slot_key(call->key, at));
+		hosts_leave(server, call, STORE_MESSAGE_FIRST, false);
+	} else {
 		answer_slots_held(server, call);
-		return;
 	}
-	if (!at) {
-		at = (unsigned)__builtin_ctzll(call->slots & ~call->taken) + 1;
-		server->keys[call->key].passes = 0;
-		server_set(server, slot_key(call->key, at), call->value, call->ttl_ms, false);
-	}
-	call->slot = at;
-	call->taken |= UINT64_C(1) << (at - 1);
-	take(server, call, slot_key(call->key, at));
+	hosts_serve(server, call);
 }
 
 static void execute_slots(struct sim_server *server, struct server_call *call)
@@ -516,8 +611,12 @@ static void join(struct sim_server *server, struct server_call *call, struct sim
 		 struct sim_member *member)
 {
 	const bool is_shared = key->stands && store_kind(key->value) == STORE_KIND_SHARED;
+	const bool has_turn = key->stands && hosts_may_take(server, call, key);
 
-	if (key->stands ? !is_shared || (call->writer_waits && !member) : call->writer_waits) {
+	if (key->writer_is_queued && hosts_is_first(server, call))
+		call->writer_waits = false;
+	if (!has_turn &&
+	    (key->stands ? !is_shared || (call->writer_waits && !member) : call->writer_waits)) {
 		if (key->stands) {
 			answer_held(server, call, key);
 			return;
@@ -527,12 +626,16 @@ static void join(struct sim_server *server, struct server_call *call, struct sim
 		call->kind = STORE_KIND_SHARED;
 		call->pttl_ms = key->writer_until_ms - server_ms(server);
 		want(server, call);
+		if (key->writer_is_queued)
+			hosts_serve(server, call);
 		return;
 	}
-	if (!key->stands) {
-		key->passes = 0;
-		server_set(server, call->key, STORE_MARKER, call->ttl_ms, false);
+	if (!key->stands && !hosts_may_take(server, call, key)) {
+		answer_not_first(server, call);
+		return;
 	}
+	if (!is_shared)
+		claim(server, call, call->key, STORE_MARKER);
 	if (!member) {
 		member = xcalloc(1, sizeof(*member));
 		memcpy(member->value, call->value, LOCK_STRING_SIZE);
@@ -542,6 +645,7 @@ static void join(struct sim_server *server, struct server_call *call, struct sim
 	member->expire_ms = server_ms(server) + call->ttl_ms;
 	take(server, call, call->key);
 	set_shared_expiry(key);
+	hosts_leave(server, call, STORE_MESSAGE_TURN, has_turn);
 }
 
 static void leave(struct sim_server *server, struct server_call *call, struct sim_key *key,
@@ -558,7 +662,7 @@ static void leave(struct sim_server *server, struct server_call *call, struct si
 	/* The writer gets the message and acquires soon, or it has given up. */
 	key->writer_until_ms =
 		min_us(key->writer_until_ms, server_ms(server) + STORE_WRITER_LEFT_MS);
-	publish_free(server, call);
+	pass_on(server, call);
 }
 
 static void execute_shared(struct sim_server *server, struct server_call *call)
@@ -619,10 +723,12 @@ void server_execute(struct sim_server *server, struct server_call *call)
 		return;
 	}
 	count(server, call);
+	hosts_open(server, call);
 	if (call->shared)
 		execute_shared(server, call);
 	else if (is_of_slots(call))
 		execute_slots(server, call);
 	else
 		execute_one(server, call);
+	hosts_answer(server, call);
 }

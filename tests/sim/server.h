@@ -9,18 +9,21 @@
 
 struct server_call {
 	enum store_verb verb;
-	int key;    /* with slots, the key of the first */
-	int daemon; /* the sender */
+	int key;       /* with slots, the key of the first */
+	int daemon;    /* the sender */
+	unsigned born; /* its process */
 	char value[LOCK_STRING_SIZE], next[LOCK_STRING_SIZE], announce[16];
 	int64_t ttl_ms, floor, writer_ms;
-	bool fenced, plain, want, proposed, shared;
+	bool fenced, plain, want, quiet, proposed, shared;
 	bool counts_on;		      /* the counter need not be compared with the clock */
 	unsigned n_slots, slot_limit; /* as in struct store_op; 0: there are no slots */
 	uint64_t slots;
+	struct store_queuing queuing;
 
 	/* The answer: */
 	enum store_status status;
 	bool lasting, settled, fence_is_new, writer_waits;
+	struct store_queued queued;
 	uint64_t other;
 	enum store_kind kind;
 	int64_t fence, pttl_ms, contenders, receivers;
@@ -35,5 +38,8 @@ void server_execute(struct sim_server *server, struct server_call *call);
 
 /* Sends a message to all subscribers except the daemon `from`. Return: how many get it */
 int64_t server_publish(struct sim_server *server, int key, enum store_message what, int from);
+/* Sends a message to one host. Return: whether it listens */
+bool server_tell(struct sim_server *server, int key, enum store_message what,
+		 const struct sim_host *to);
 
 #endif

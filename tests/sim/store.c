@@ -135,6 +135,7 @@ static int64_t way(struct sim_server *server, int daemon)
 static void message_arrives(struct world *world, struct event *event)
 {
 	struct message *message = container_of(event, struct message, event);
+	static const char *const words[] = {"free", "want", "enter", "turn", "first"};
 	struct daemon *daemon = event->daemon;
 
 	if (daemon->up && daemon->n_born == message->born) {
@@ -142,8 +143,7 @@ static void message_arrives(struct world *world, struct event *event)
 		struct store_watch *watch, *next;
 
 		TRACE(world, "d%d: message %s for k%d", daemon->index,
-		      (intptr_t)(message->message == STORE_MESSAGE_FREE ? "free" : "want"),
-		      message->key);
+		      (intptr_t)words[message->message], message->key);
 		oracle_cause(daemon, message->key);
 		for (watch = LIST_FIRST(&sub->watches); watch; watch = next) {
 			next = LIST_NEXT(watch, entry);
@@ -153,33 +153,43 @@ static void message_arrives(struct world *world, struct event *event)
 	free(message);
 }
 
-int64_t server_publish(struct sim_server *server, int key, enum store_message what, int from)
+bool server_tell(struct sim_server *server, int key, enum store_message what,
+		 const struct sim_host *to)
 {
 	struct world *world = server->world;
+	struct daemon *daemon = &world->daemons[to->daemon];
+	const bool is_outsider = world->traits.outsiders & 1u << to->daemon;
+	struct message *message;
+
+	if (daemon->n_born != to->born || !(server->keys[key].subscribers & 1u << to->daemon))
+		return false;
+	message = xcalloc(1, sizeof(*message));
+	message->node = server->node;
+	message->key = key;
+	message->message = what == STORE_MESSAGE_ENTER && is_outsider ? STORE_MESSAGE_WANT : what;
+	message->born = daemon->n_born;
+	message->event.daemon = daemon;
+	message->event.run = message_arrives;
+	event_set(world, &message->event, world->now_us + way(server, to->daemon));
+	return true;
+}
+
+int64_t server_publish(struct sim_server *server, int key, enum store_message what, int from)
+{
+	const struct world *world = server->world;
 	int64_t n = 0;
 
 	for (int i = 0; i < world->traits.n_daemons; i++) {
-		struct daemon *daemon = &world->daemons[i];
-		struct message *message;
+		const struct sim_host to = {.daemon = i, .born = world->daemons[i].n_born};
 
-		if (i == from || !(server->keys[key].subscribers & 1u << i))
-			continue;
-		n++;
-		message = xcalloc(1, sizeof(*message));
-		message->node = server->node;
-		message->key = key;
-		message->message = what;
-		message->born = daemon->n_born;
-		message->event.daemon = daemon;
-		message->event.run = message_arrives;
-		event_set(world, &message->event, world->now_us + way(server, i));
+		n += i != from && server_tell(server, key, what, &to);
 	}
 	return n;
 }
 
 /* ------------------------------------------------------------------ answers */
 static const char *const verb_words[] = {"acquire", "replace", "release", "extend", "check",
-					 "look",    "break",   "raise",	  "rest"};
+					 "look",    "break",   "raise",	  "rest",   "serve"};
 static const char *const status_words[] = {"ok", "held", "gone", "refused", "unknown"};
 
 static void answer(struct cmd *cmd, enum store_status status)
@@ -214,6 +224,7 @@ static void answer(struct cmd *cmd, enum store_status status)
 		   : status == STORE_UNKNOWN ? "sim: no answer"
 					     : NULL;
 	op->writer_waits = cmd->call.writer_waits;
+	op->queued = cmd->call.queued;
 	op->slot_no = cmd->call.slot;
 	op->taken = cmd->call.taken;
 	op->resting = cmd->call.resting;
@@ -558,6 +569,8 @@ static void sim_submit(struct store *base, struct store_op *op)
 	cmd->server = store->server;
 	cmd->store = store;
 	cmd->call.daemon = store->daemon->index;
+	cmd->call.born = store->daemon->n_born;
+	cmd->call.queuing = op->queuing;
 	cmd->op = op;
 	cmd->call.verb = op->verb;
 	cmd->call.key = key_index(op->key->key);
@@ -574,6 +587,7 @@ static void sim_submit(struct store *base, struct store_op *op)
 	cmd->call.proposed = op->proposed;
 	cmd->call.plain = op->plain;
 	cmd->call.want = op->want;
+	cmd->call.quiet = op->quiet;
 	cmd->call.shared = op->shared;
 	cmd->call.writer_ms = op->writer_ms;
 	cmd->call.n_slots = op->n_slots;
@@ -643,6 +657,7 @@ static void sub_confirmed(struct world *world, struct event *event)
 		next = LIST_NEXT(watch, entry);
 		if (!watch->is_ready) {
 			watch->is_ready = true;
+			watch->hears_turns = watch->queues;
 			watch->ready(watch);
 		}
 	}
@@ -755,6 +770,7 @@ struct sim_store *sim_store_new(struct daemon *daemon, struct sim_server *server
 	store->base.class = &sim_class;
 	store->base.listener = listener;
 	store->base.name = "sim";
+	store->base.has_queue = !(daemon->world->traits.outsiders & 1u << daemon->index);
 	store->world = daemon->world;
 	store->server = server;
 	store->trouble_us = daemon->world->now_us;
@@ -1017,7 +1033,7 @@ void server_up(struct sim_server *server, bool lose)
 					      : REMOVED_VANISHED,
 				      world->now_us);
 		nodes_lost_counter(server, i);
-		key->fence = key->writer_until_ms = 0;
+		key->fence = key->writer_until_ms = key->queue.expire_us = 0;
 	}
 	if (lose && chance(world, 5000)) {
 		/* It comes back on another machine, whose clock is behind. */

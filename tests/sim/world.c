@@ -265,6 +265,8 @@ static void choose_traits(struct world *world)
 		t->failovers = t->server_faults && !t->crashes && !t->stops && !t->reloads &&
 			       !t->upgrades && chance(world, 5000);
 	}
+	if (chance(world, 3000))
+		t->outsiders = (unsigned)random_below(&world->random, 1 << MAX_DAEMONS);
 	if (t->ttl_ms <= 5000)
 		fast_ppm = PICK(world, 200, 4000);
 	world->server.ppm = random_of(world, -fast_ppm, fast_ppm);

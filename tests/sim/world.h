@@ -37,6 +37,7 @@ enum {
 	N_CONNS = 2,
 	MAX_NODES = 5,
 	MAX_USERS = 4,
+	MAX_QUEUED = 256, /* hosts in a queue, those of ended processes included */
 	TRACE_SIZE = 512,
 	TRACE_ARGS = 5,
 };
@@ -143,6 +144,21 @@ struct sim_member {
 	LIST_ENTRY(sim_member) entry;
 };
 
+/* A process of a daemon in the queue of hosts. */
+struct sim_host {
+	int daemon;
+	unsigned born;
+	int64_t since_us;
+};
+
+/* The queue of hosts. Its times are those of the server's clock. */
+struct sim_queue {
+	struct sim_host hosts[MAX_QUEUED]; /* the first comes first */
+	unsigned n;
+	int64_t gap_us; /* when the next gap is due; negative: when the open one ends; 0: none */
+	int64_t expire_us;
+};
+
 /*
  * A key of a server, and what the oracle remembers of it. Data of a whole mutex are in the key of
  * its first slot.
@@ -150,6 +166,8 @@ struct sim_member {
 struct sim_key {
 	LIST_HEAD(, sim_member) members; /* of a shared lock, whose value is STORE_MARKER */
 	int64_t writer_until_ms;
+	bool writer_is_queued; /* the writer that was announced last is in the queue of hosts */
+	struct sim_queue queue;
 	bool stands, foreign,
 		forever;    /* has a value; of a program without a daemon; without expiry */
 	bool freed_quietly; /* no message was sent when the last value went */
@@ -171,6 +189,7 @@ struct sim_key {
 	int64_t last_lost_us;	  /* when a holder last lost its lock */
 	int64_t last_alone_us;	  /* when an exclusive lock last ended, or its value went */
 	int64_t writer_latest_us; /* the latest end of writer_until_ms */
+	int64_t last_deferred_us; /* when a free key was last kept for other hosts, or for a gap */
 	int64_t last_vanished_us;
 	int64_t short_us; /* when a ttl shorter than traits.ttl_ms was last set */
 	/* The highest fence so far, or since the server's clock was last set back. */
@@ -185,6 +204,7 @@ struct sim_key {
 	int64_t busy_us;	 /* when the first of them was */
 	int64_t kept_until_us;	 /* nobody else may acquire before: the hold of the last lock */
 	unsigned streak[MAX_DAEMONS];
+	struct sim_host guard; /* the process that gave the last turn, and when */
 	TAILQ_HEAD(, sim_lock) locks;
 };
 
@@ -256,6 +276,8 @@ struct sim_request {
 	int64_t priority;
 	bool is_superseded; /* a newer ACQUIRE with `newest` replaces it */
 	bool answered;
+	/* How often each daemon has acquired the mutex for a request that came after this one. */
+	unsigned n_overtaken[MAX_DAEMONS];
 	int64_t hung_up_us, cancelled_us; /* -1: it did not */
 	unsigned others;		  /* RELEASE: number of other open RELEASEs of the string */
 	TAILQ_ENTRY(sim_request) entry;
@@ -389,6 +411,8 @@ struct traits {
 	/* The exception from first come, first served that clients use. */
 	enum { ORDER_PLAIN, ORDER_PRIORITY, ORDER_TURNS, ORDER_KEEP } order;
 	bool faultless; /* there are no faults at all */
+	/* Bit i: daemon i knows no queue of hosts, like those of old releases. */
+	unsigned outsiders;
 };
 
 struct world {
@@ -484,6 +508,8 @@ struct sim_key *server_key(struct sim_server *server, int key);
 /* Has the key this value, or a shared lock with this member? And when does that expire? */
 bool key_is(const struct sim_key *key, const char *value);
 int64_t key_expire_ms(const struct sim_key *key, const char *value);
+/* Is the key kept for the host whose turn it is? */
+bool key_is_turn(const struct sim_key *key);
 /* At rest: a value or member that should be gone by now; NULL: none. */
 const char *key_left(struct world *world, const struct sim_key *key, int at_key);
 void server_set(struct sim_server *server, int key, const char *value, int64_t ttl_ms,
@@ -587,6 +613,8 @@ void oracle_check(struct world *world);
 /* Is everything at rest? @why: out, what is not */
 bool oracle_at_rest(struct world *world, const char **why);
 void oracle_submitted(struct daemon *daemon, const struct store_op *op, int key);
+/* The server gives this daemon a new claim. */
+void oracle_acquired(struct daemon *daemon, int key);
 void oracle_cause(struct daemon *daemon, int key);
 
 #endif

@@ -151,7 +151,7 @@ class Store:
             names = server.ask("KEYS", "*")
             for key in names if isinstance(names, list) else ():
                 ttl_ms = server.ask("PTTL", key.decode())
-                if not key.endswith(b":fence") and isinstance(ttl_ms, int) and ttl_ms != -2:
+                if not key.endswith((b":fence", b":host-queue")) and isinstance(ttl_ms, int) and ttl_ms != -2:
                     found[key.decode()] = ttl_ms
         return sorted(found.items())
 

@@ -5,7 +5,7 @@ local value, ttl, announcement, channel, message = unpack(ARGV)
 if not redis.call('SET', lock, value, 'NX', 'PX', ttl) then
   --include read_lock
   if there ~= value then
-    --include want
+    --include tell
     return {1, redis.call('PTTL', lock), got, string.sub(there, 1, 8)}
   end
   redis.call('SET', lock, value, 'PX', ttl)

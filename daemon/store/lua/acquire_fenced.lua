@@ -6,7 +6,7 @@ local value, ttl, floor, counter_ttl, announcement, channel, message = unpack(AR
 if not redis.call('SET', lock, value, 'NX', 'PX', ttl) then
   --include read_lock
   if there ~= value then
-    --include want
+    --include tell
     return {1, redis.call('PTTL', lock), got, string.sub(there, 1, 8), fence, last and 0 or 1}
   end
   redis.call('SET', lock, value, 'PX', ttl)

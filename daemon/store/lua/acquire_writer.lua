@@ -3,7 +3,7 @@
 -- exclusive mode.
 local lock, members, writer, counter, holder = unpack(KEYS)
 local value, ttl, marker, writer_ttl, floor, counter_ttl, announcement, channel,
-  message = unpack(ARGV)
+  message, mode, waited = unpack(ARGV)
 
 --include next_fence
 --include read_lock
@@ -13,16 +13,21 @@ if there == marker then
   local latest = tonumber(redis.call('ZREVRANGE', members, 0, 0, 'WITHSCORES')[2])
   over = not latest or latest <= now
 end
-if there and there ~= value and not over then
+if over then there = false end
+--include queue
+if there ~= value and not may_take(there) then
+  --include wait
   if there == marker then
-    redis.pcall('SET', writer, '~wish', 'PX', writer_ttl)
+    redis.pcall('SET', writer, entered and '~wish.queued' or '~wish', 'PX', writer_ttl)
   end
-  --include want
-  return {1, redis.call('PTTL', lock), got, string.sub(there, 1, 8), fence, last and 0 or 1}
+  if not there then serve({lock}) end
+  return with_queue({1, redis.call('PTTL', lock), got, string.sub(there or '~turn.', 1, 8), fence,
+    last and 0 or 1})
 end
 redis.call('SET', lock, value, 'PX', ttl)
 if over then redis.pcall('ZREMRANGEBYSCORE', members, '-inf', '+inf') end
-if waiting == '~wish' then redis.call('DEL', writer) end
+if waiting == '~wish' or waiting == '~wish.queued' then redis.call('DEL', writer) end
 --include keep_fence
 --include announce
-return last and fence or -fence
+leave('first')
+return with_queue(last and fence or -fence)

@@ -4,17 +4,26 @@
 -- The script uses no key that it may have removed before. While a hash slot of a cluster moves, the
 -- old node takes a missing key for one that has moved, and ends the script.
 local lock, members, writer, counter = unpack(KEYS)
-local value, ttl, marker, floor, counter_ttl, channel, message = unpack(ARGV)
+local value, ttl, marker, floor, counter_ttl, channel, message, mode, waited = unpack(ARGV)
 
 --include next_fence
 --include read_lock
 --include read_clock
 local mine = tonumber(redis.call('ZSCORE', members, value) or 0)
-local writer_waits = type(redis.pcall('GET', writer)) == 'string' and 1 or 0
-if there and there ~= marker or writer_waits == 1 and (not there or mine <= now) then
-  --include want
-  return {1, redis.call('PTTL', there and lock or writer), got, string.sub(there or marker, 1, 8),
-    fence, last and 0 or 1, writer_waits}
+local wish = redis.pcall('GET', writer)
+--include queue
+-- A writer in the queue keeps only those readers out that are behind it.
+local writer_waits = type(wish) == 'string' and
+  not (wish == '~wish.queued' and mode and hosts[1] == me)
+local had_turn = there and may_take(there)
+if had_turn then
+  there = false
+elseif there ~= marker and not may_take(there) or writer_waits and (not there or mine <= now) then
+  local left = redis.call('PTTL', there and lock or writer)
+  --include wait
+  if not there and wish ~= '~wish' then serve({lock}) end
+  return with_queue({1, left, got, string.sub(there or writer_waits and marker or '~turn.', 1, 8),
+    fence, last and 0 or 1, writer_waits and 1 or 0})
 end
 redis.call('SET', lock, marker, 'PX', ttl)
 if not there then redis.call('DEL', members) end
@@ -23,4 +32,6 @@ if there then redis.call('ZREMRANGEBYSCORE', members, '-inf', today) end
 local latest = tonumber(redis.call('ZREVRANGE', members, 0, 0, 'WITHSCORES')[2])
 --include shared_expiry
 --include keep_fence
-return last and fence or -fence
+-- The next host may be a reader, too, or a writer that has to close the lock.
+leave('turn', had_turn)
+return with_queue(last and fence or -fence)

@@ -4,7 +4,7 @@
 -- The script uses no key that it may have removed before. While a hash slot of a cluster moves, the
 -- old node takes a missing key for one that has moved, and ends the script.
 local lock, members, writer = unpack(KEYS)
-local value, marker, channel, message = unpack(ARGV)
+local value, marker, channel, message, mode, waited = unpack(ARGV)
 
 --include read_lock
 if there ~= marker then return {there and 1 or 2} end
@@ -17,12 +17,10 @@ if latest and latest > now then
   redis.call('ZREM', members, value)
   redis.call('ZREMRANGEBYSCORE', members, '-inf', today)
   --include shared_expiry
-  local others = redis.pcall('PUBSUB', 'NUMSUB', channel)[2] or -1
+  local others = channel and redis.pcall('PUBSUB', 'NUMSUB', channel)[2] or -1
   return others
 end
 redis.call('DEL', members)
 redis.call('DEL', lock)
 redis.pcall('PEXPIRE', writer, 300)
-local got
---include publish
-return got
+--include pass_on

@@ -8,5 +8,5 @@ if not there then return {2} end
 local mark = redis.sha1hex(string.sub(there, 1, 64)) .. ' '
 local text = redis.pcall('GET', holder)
 if type(text) ~= 'string' or string.sub(text, 1, #mark) ~= mark then text = mark end
---include want
+--include tell
 return {1, redis.call('PTTL', lock), got, string.sub(text, #mark + 1), string.sub(there, 1, 8)}

@@ -4,7 +4,7 @@ n, limit = tonumber(n), tonumber(limit)
 
 --include read_slots
 --include slots_left
---include want
+--include tell
 local held = free == 0 or taken >= limit
 local answer = {held and 1 or 2, shortest, got, table.concat(map)}
 for i = 1, n do

@@ -22,6 +22,5 @@ for i = 1, n do
   end
 end
 if not done then return {taken > 0 and 1 or 2} end
-local got
---include publish
+--include tell
 return got

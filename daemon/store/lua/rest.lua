@@ -1,6 +1,6 @@
 -- Replaces the lock by a resting string: nobody holds the lock, and nobody can acquire it.
 local lock, holder = unpack(KEYS)
-local value, new_value, ttl = unpack(ARGV)
+local value, new_value, ttl, channel, message, mode, waited = unpack(ARGV)
 
 --include read_lock
 if not there then return {2} end
@@ -8,4 +8,7 @@ if there == new_value then return {0} end
 if there ~= value then return {1} end
 redis.call('SET', lock, new_value, 'PX', ttl)
 if holder then redis.pcall('DEL', holder) end
-return {0}
+-- The first host looks, and so learns when the rest ends.
+--include queue
+tell_first('turn')
+return with_queue({0})

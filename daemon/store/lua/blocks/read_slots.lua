@@ -1,5 +1,6 @@
 -- `values` has the value of each slot, and `map` a digit: 0 free, 1 a lock, 2 a resting string, 3 a
--- key of another type. `free` is the lowest free slot of the mask.
+-- key of another type. Shared locks and turns count as locks. `free` is the lowest free slot of the
+-- mask.
 local values, map, taken, free = {}, {}, 0, 0
 for i = 1, n do
   local there = redis.pcall('GET', KEYS[i])
@@ -11,7 +12,7 @@ for i = 1, n do
   if there then
     taken, map[i] = taken + 1, '1'
     if there == true then map[i] = '3'
-    elseif string.byte(there) == 126 and string.sub(there, 1, 8) ~= '~shared.' then
+    elseif string.byte(there) == 126 and not string.find(there, '^~%l+%.') then
       map[i] = '2'
     end
   elseif free == 0 and string.byte(mask, i) == 49 then

@@ -1,0 +1,261 @@
+/* SPDX-License-Identifier: MIT */
+/* This daemon's entry in the queue of hosts. */
+#include "config.h"
+
+#include "core/host_queue.h"
+
+#include "core/queue.h"
+#include "core/task.h"
+
+/* After this time, a turn or a gap is certainly over. */
+#define TURN_OVER_US ((STORE_TURN_MS + 10) * MS_US)
+/* How long a daemon outside the queue is believed to wait after its message. */
+#define OUTSIDER_US (2 * SECOND_US)
+
+/*
+ * The most turns that a guard gives in a row. Hosts that can't use their turns, as with fewer slots
+ * after a reload, must not keep it busy for ever.
+ */
+enum { GUARD_TURNS_MAX = 100 };
+
+static bool hears_turns(const struct mutex *mutex)
+{
+	return mutex->subscription && mutex->subscription->watch.is_ready &&
+	       mutex->subscription->watch.hears_turns;
+}
+
+unsigned host_queue_position(const struct mutex *mutex)
+{
+	return mutex->subscription ? mutex->subscription->entry.position : 0;
+}
+
+bool host_queue_may_enter(const struct mutex *mutex)
+{
+	const struct lock_request *first = queue_first(&mutex->pending->queue);
+
+	return first && !request_is_try(first) && hears_turns(mutex) && !CORE_FAULT(queue_ignored);
+}
+
+int64_t host_queue_patience_us(unsigned n_before)
+{
+	return n_before * TURN_OVER_US;
+}
+
+/* ------------------------------------------------------------------ commands of slots */
+
+static bool is_gap_wanted(const struct mutex *mutex)
+{
+	return mutex->subscription && mutex_now_us(mutex) < mutex->subscription->entry.outsider_us;
+}
+
+/* Can the next host use the key that this RELEASE frees? Not a slot that a reload has removed. */
+static bool can_pass_on(const struct slot *slot, const struct store_op *op)
+{
+	return !op->n_slots && slot->claim.slot_no <= mutex_n_slots(slot->mutex);
+}
+
+void host_queue_prepare(struct slot *slot, struct store_op *op)
+{
+	struct mutex *mutex = slot->mutex;
+	struct store_queuing *queuing = &op->queuing;
+
+	*queuing = (struct store_queuing){0};
+	if (!slot->key_set->store->has_queue)
+		return;
+	switch (op->verb) {
+	case STORE_ACQUIRE:
+		if (op->plain || (!op->shared && !op->writer_ms) || !host_queue_may_enter(mutex))
+			return;
+		queuing->enter = true;
+		queuing->called = mutex->subscription->entry.called;
+		mutex->subscription->entry.called = false;
+		break;
+	case STORE_RELEASE:
+		if (!can_pass_on(slot, op))
+			return;
+		/* The next local waiter may be older than those of other hosts. */
+		queuing->enter = host_queue_may_enter(mutex) && !mutex->next_key_set;
+		queuing->expected = mutex->fairness.queued_us != 0;
+		break;
+	case STORE_REST:
+		break;
+	default:
+		return;
+	}
+	queuing->on = true;
+	queuing->gap = is_gap_wanted(mutex);
+	if (queuing->enter && !CORE_FAULT(waited_time_forgotten))
+		queuing->waited_us =
+			mutex_now_us(mutex) - queue_first(&mutex->pending->queue)->arrived_us;
+}
+
+/* ------------------------------------------------------------------ SERVE */
+
+static struct task *serve_new(struct mutex *mutex)
+{
+	struct task *task = task_new(mutex, TASK_SERVE, STORE_SERVE);
+	struct store_op *op = &task->op;
+
+	op->queuing.on = true;
+	if (op->n_slots) {
+		op->slot_limit = mutex_n_slots(mutex);
+		op->slots &= UINT64_MAX >> (64 - op->slot_limit);
+	}
+	return task;
+}
+
+/* Plans to serve the next host when the turn that was just given is over. */
+static void guard(struct mutex *mutex, unsigned n_turns)
+{
+	struct task *task = mutex->pending->guard;
+
+	if (n_turns >= GUARD_TURNS_MAX || CORE_FAULT(silent_host_unguarded))
+		return;
+	if (!task || task->command.busy || !task_is_at_current_keys(task))
+		task = mutex_pending(mutex)->guard = serve_new(mutex);
+	task->n_turns = n_turns + 1;
+	task_submit_at(task, mutex_now_us(mutex) + TURN_OVER_US);
+}
+
+/* Notes whether other hosts wait. A message that came after the command was sent is newer. */
+static void note_others(struct mutex *mutex, const struct command *command)
+{
+	const struct store_queued *queued = &command->op->queued;
+
+	if (!mutex->subscription)
+		return;
+	if (queued->others || queued->served)
+		mutex->fairness.queued_us = mutex_now_us(mutex);
+	else if (mutex->fairness.queued_us < command->sent_us)
+		mutex->fairness.queued_us = 0;
+}
+
+void host_queue_served(struct task *task)
+{
+	struct mutex *mutex = task->mutex;
+	const unsigned n_turns = task->n_turns;
+	const bool counts = op_is_answered(&task->op) && task_is_at_current_keys(task);
+	const bool served = counts && task->op.queued.served;
+
+	if (counts)
+		note_others(mutex, &task->command);
+	task_free(task);
+	if (served)
+		guard(mutex, n_turns);
+}
+
+void host_queue_probe(struct mutex *mutex)
+{
+	if (hears_turns(mutex))
+		task_submit(serve_new(mutex));
+}
+
+/* Is an attempt open, or will one follow by itself? */
+static bool will_attempt(const struct mutex *mutex)
+{
+	const struct slot *slot;
+
+	if (mutex->pending->wait.attempt || mutex->pending->wait.state != MUTEX_FREE)
+		return true;
+	TAILQ_FOREACH (slot, &mutex->slots, entry)
+		if (slot->state == MUTEX_RELEASING)
+			return mutex->pending->queue.n > 0;
+	return false;
+}
+
+void host_queue_update(struct mutex *mutex)
+{
+	struct task *task;
+
+	if (!host_queue_position(mutex) || will_attempt(mutex) || CORE_FAULT(queue_not_left))
+		return;
+	mutex->subscription->entry.position = 0;
+	mutex->subscription->entry.called = false;
+	task = serve_new(mutex);
+	task->op.queuing.leave = true;
+	task_submit(task);
+}
+
+/* ------------------------------------------------------------------ answers and messages */
+
+void host_queue_note_answer(struct slot *slot)
+{
+	struct mutex *mutex = slot->mutex;
+	const struct store_op *op = slot->main.op;
+	struct host_entry *entry;
+
+	if (!op->queuing.on || !op_is_answered(op))
+		return;
+	if (op->queued.served)
+		guard(mutex, 0);
+	if (op->verb != STORE_ACQUIRE && op->status != STORE_OK)
+		return;
+	note_others(mutex, &slot->main);
+	if (!op->queuing.enter || !mutex->subscription)
+		return;
+	entry = &mutex->subscription->entry;
+	entry->was_used |= op->queued.position > 0;
+	entry->position = op->queued.position;
+	if (op->verb == STORE_ACQUIRE && op->status == STORE_OK) {
+		entry->called = false;
+		return;
+	}
+	/* Messages take another connection, so one may have overtaken this answer. */
+	entry->is_overtaken = entry->called || entry->told_first_us >= slot->main.sent_us;
+	if (entry->is_overtaken)
+		entry->position = 1;
+}
+
+void host_queue_note_contenders(struct mutex *mutex, const struct store_op *op)
+{
+	if (op->contenders <= 0 || mutex->section->settings.linger_ms > 0)
+		return;
+	/* A daemon that listens hears of those outside the queue by their messages. */
+	if (!hears_turns(mutex))
+		fairness_note_contender(&mutex->fairness, mutex_now_us(mutex));
+	else if (op->verb != STORE_RELEASE)
+		mutex->fairness.queued_us = mutex_now_us(mutex);
+}
+
+void host_queue_note_message(struct mutex *mutex, enum store_message message)
+{
+	struct host_entry *entry = &mutex->subscription->entry;
+	const int64_t now_us = mutex_now_us(mutex);
+
+	switch (message) {
+	case STORE_MESSAGE_FREE:
+		break;
+	case STORE_MESSAGE_WANT:
+		entry->outsider_us = now_us + OUTSIDER_US;
+		break;
+	case STORE_MESSAGE_ENTER:
+		mutex->fairness.queued_us = now_us;
+		break;
+	case STORE_MESSAGE_TURN:
+		entry->called = true;
+		entry->position = 1;
+		break;
+	case STORE_MESSAGE_FIRST:
+		entry->told_first_us = now_us;
+		entry->position = 1;
+		break;
+	}
+}
+
+int64_t host_queue_look_us(const struct mutex *mutex, const struct store_op *op, int64_t usual_us)
+{
+	const unsigned position = op->queuing.on ? host_queue_position(mutex) : 0;
+	int64_t look_us;
+
+	if (position == 1 && mutex->subscription->entry.is_overtaken)
+		return min_us(usual_us, TURN_OVER_US);
+	/* A writer keeps new readers out only as long as it repeats its attempt. */
+	if (position <= 1 || (op->kind == STORE_KIND_SHARED && !op->shared))
+		return usual_us;
+	look_us = usual_us + (position - 1) * SECOND_US;
+	/* The hosts before this one may have ended with the holder. */
+	if (position < STORE_POSITION_FAR && op->pttl_ms > STORE_TURN_MS)
+		return min_us(position * SECOND_US,
+			      op->pttl_ms * MS_US + host_queue_patience_us(position - 1));
+	return max_us(look_us, position * SECOND_US);
+}

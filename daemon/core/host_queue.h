@@ -1,0 +1,54 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef REDMUTEXD_CORE_HOST_QUEUE_H
+#define REDMUTEXD_CORE_HOST_QUEUE_H
+/*
+ * The queue of hosts (promise 7). A daemon whose clients wait has one entry in a queue in the
+ * store, ordered by the arrival of its first waiter. A grant costs the same with any number of
+ * hosts:
+ *
+ *	a waiter is refused	the daemon subscribes, and enters with its next attempt
+ *	a lock is released	the store takes the first host out, keeps the key for it (a turn),
+ *and tells it so. The next host is told that it is the first now the turn comes		an
+ *attempt replaces the turn by a lock
+ *	the waiters give up	the daemon leaves the queue, and passes its turn on
+ *	a host has ended	nobody gets its message, so the store drops its entry
+ *	a host is silent	its turn expires. The first host looks then, and so does the daemon
+ *				that gave the turn (the guard), since the first may be silent, too
+ *	the holder has died	the first host looks when the lease ends, the others less often
+ *	the queue is lost	the daemon that enters an empty queue says so, and all enter again
+ *
+ * Programs that poll, and daemons before release 0.4.0, do not enter the queue. For them it has a
+ * gap every few seconds, in which the key stays free. They take a turn for a lock, and wait.
+ *
+ * The queue decides the order only. Exclusion depends on the lock's key alone, so a message or an
+ * entry that is lost or late costs no more than time.
+ */
+#include "core/state.h"
+
+/* Can the daemon enter the queue for its first waiter? It must hear when its turn comes. */
+bool host_queue_may_enter(const struct mutex *mutex);
+/* Sets op->queuing for the command of a slot, which is sent next. */
+void host_queue_prepare(struct slot *slot, struct store_op *op);
+/* Notes what the answer to the command of a slot says about the queue. */
+void host_queue_note_answer(struct slot *slot);
+/* Notes that other daemons listen to the mutex's channel (store_op.contenders), if any do. */
+void host_queue_note_contenders(struct mutex *mutex, const struct store_op *op);
+/* Notes a message of the store, before the core acts on it. */
+void host_queue_note_message(struct mutex *mutex, enum store_message message);
+/* The daemon's position in the queue, from 1 on; 0: it is not in the queue. */
+unsigned host_queue_position(const struct mutex *mutex);
+/*
+ * How long to wait for the turn before the next attempt, after this one was refused.
+ * @usual_us: the time for a daemon outside the queue
+ */
+int64_t host_queue_look_us(const struct mutex *mutex, const struct store_op *op, int64_t usual_us);
+/* How long the hosts before this one can take to get a free key, if all of them are silent. */
+int64_t host_queue_patience_us(unsigned n_before);
+/* Asks the store whether hosts wait, since their messages may have been missed. */
+void host_queue_probe(struct mutex *mutex);
+/* Leaves the queue if no client waits for other hosts any more. */
+void host_queue_update(struct mutex *mutex);
+/* Handles the answer to a task of the kind TASK_SERVE. */
+void host_queue_served(struct task *task);
+
+#endif

@@ -1,0 +1,38 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef REDMUTEXD_CORE_SPREAD_H
+#define REDMUTEXD_CORE_SPREAD_H
+/*
+ * The order of hosts at a quorum, whose independent servers can't have a common queue. If all
+ * waiting daemons tried at each release, they would block each other, and the same ones would win.
+ * So each daemon counts the releases that it has waited for. The hosts that it has not yet seen go
+ * by may be older, and it waits a step for each of them.
+ */
+#include <stdint.h>
+
+#include "core/clock.h"
+
+/* A step is the time of an attempt, within these limits. */
+#define SPREAD_STEP_MIN_US (5 * MS_US)
+#define SPREAD_STEP_MAX_US (20 * MS_US)
+/* The longest delay. Daemons that listen may have no waiters any more. */
+#define SPREAD_MAX_US (200 * MS_US)
+
+struct spread {
+	int64_t n_others;   /* other daemons that listen to the mutex's channel */
+	int64_t n_releases; /* releases by other daemons since this one had the mutex */
+	int64_t attempt_us; /* how long the last attempt took */
+	int64_t due_us;	    /* when to try after the last release; 0: that attempt was started */
+};
+
+/* How long the daemon leaves a free mutex to the others. Two daemons alternate without help. */
+static inline int64_t spread_delay_us(const struct spread *spread)
+{
+	const int64_t step_us =
+		min_us(max_us(spread->attempt_us, SPREAD_STEP_MIN_US), SPREAD_STEP_MAX_US);
+
+	if (spread->n_others < 2 || spread->n_releases >= spread->n_others)
+		return 0;
+	return min_us((spread->n_others - spread->n_releases) * step_us, SPREAD_MAX_US);
+}
+
+#endif

@@ -1,0 +1,128 @@
+-- The queue of hosts, see core/host_queue.h. Needs `channel`, `message`, `mode` and `waited`.
+-- Without a mode, the script works as if there were no queue.
+--
+-- The queue is a sorted set of the ids of daemons, by the time in us since which each one waits.
+-- The entry '*' is the next gap; a negative score is the end of a gap that has begun.
+--
+-- No lock depends on the queue, so all of its commands may fail. For the same reason its key is not
+-- declared: a server would refuse the whole script if an ACL rule left that key out, or if the key
+-- were missing while its hash slot moves. The key is in the hash slot of the lock.
+local TURN_MS, GAP_US, GAP_EVERY_US, FAR = 100, 100000, 5000000, 10
+local me, queue, now_us, entered, served
+local hosts, gap = {}, nil -- the first hosts; the score of a gap that comes before them
+
+local function says(word) return mode and string.find(mode, word, 1, true) end
+local function score(us) return string.format('%.0f', us) end
+
+local function read_queue()
+  local entries = redis.pcall('ZREVRANGE', queue, -FAR, -1, 'WITHSCORES')
+  hosts, gap = {}, nil
+  if entries.err then mode = nil end
+  for i = #entries - 1, 1, -2 do
+    if entries[i] ~= '*' then
+      hosts[#hosts + 1] = entries[i]
+    elseif not hosts[1] then
+      gap = tonumber(entries[i + 1])
+    end
+  end
+end
+
+local function move_gap(us)
+  redis.pcall('ZADD', queue, 'XX', score(us), '*')
+  read_queue()
+end
+
+local function drop(host)
+  if type(redis.pcall('ZREM', queue, host)) == 'number' then read_queue() else hosts = {} end
+  -- The next gap is forgotten unless another host enters soon.
+  if gap and not hosts[1] then redis.pcall('PEXPIRE', queue, 1000) end
+end
+
+-- Sends a message to the first host that still listens, and returns its id.
+local function tell_first(word)
+  while hosts[1] and redis.pcall('PUBLISH', channel .. ':' .. hosts[1], word .. ' ' .. me) == 0 do
+    drop(hosts[1])
+  end
+  return hosts[1]
+end
+
+local function position()
+  for i, host in ipairs(hosts) do
+    if host == me then return i end
+  end
+  return entered and FAR or 0
+end
+
+local function enter()
+  local was_empty = not hosts[1]
+  entered = position() > 0
+  if entered then return redis.pcall('PEXPIRE', queue, 60000) end
+  -- An entry that the daemon may not remove would stop the queue.
+  if type(redis.pcall('ZREM', queue, '')) ~= 'number' then return false end
+  entered = type(redis.pcall('ZADD', queue, 'NX', score(now_us - waited), me,
+    score(now_us + GAP_EVERY_US), '*')) == 'number'
+  redis.pcall('PEXPIRE', queue, 60000)
+  read_queue()
+  if entered and was_empty then redis.pcall('PUBLISH', channel, 'want,enter ' .. me) end
+  return entered
+end
+
+-- Takes this daemon out. If it was the first, the next host gets the message `word`.
+local function leave(word, had_turn)
+  if not mode then return end
+  local was_first = hosts[1] == me
+  drop(me)
+  if was_first or had_turn then tell_first(word) end
+end
+
+-- Gives each of these free keys to the first host, as its turn.
+local function serve(keys)
+  local host
+  for _, key in ipairs(keys) do
+    if gap and hosts[1] then
+      if gap > 0 then
+        move_gap(-(now_us + GAP_US))
+        redis.pcall('PUBLISH', channel, 'free ' .. me)
+      end
+      served = true
+      break
+    end
+    if not tell_first('turn') then break end
+    host, served = hosts[1], true
+    redis.pcall('SET', key, '~turn.' .. host, 'PX', TURN_MS)
+    drop(host)
+  end
+  if host then tell_first('first') end
+end
+
+-- May this daemon overwrite the value, or take a free key (false)? A daemon that was called is
+-- older than all others, also if it comes after the end of its turn.
+local function may_take(there)
+  if not there then return not hosts[1] or hosts[1] == me and not gap or says('called') end
+  if not mode or there == true then return false end
+  return there == '~turn.' .. me or says('called') and string.sub(there, 1, 6) == '~turn.'
+end
+
+-- Adds this daemon's position, whether other hosts wait, and whether they were served.
+local function with_queue(answer)
+  if not mode then return answer end
+  return {4, answer, position(), (#hosts > 1 or hosts[1] and hosts[1] ~= me) and 1 or 0,
+    served and 1 or 0}
+end
+
+if mode then
+  local time = redis.pcall('TIME')
+  if time.err then
+    mode = nil
+  else
+    me, now_us = string.match(message, '%S+$'), time[1] * 1000000 + time[2]
+    queue = string.gsub(channel, ':free[:%d]*$', ':host-queue')
+    read_queue()
+  end
+end
+-- A gap is over after its time, and if the server's clock was set back.
+if gap and gap < 0 and (-gap <= now_us or -gap > now_us + GAP_US) then
+  move_gap(now_us + GAP_EVERY_US)
+elseif says('gap') and (tonumber(redis.pcall('ZSCORE', queue, '*')) or 0) > now_us then
+  move_gap(now_us)
+end

@@ -1,0 +1,5 @@
+-- With a channel: publishes the message.
+local got = -1
+if channel then
+  --include publish
+end

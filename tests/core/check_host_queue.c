@@ -1,0 +1,248 @@
+/* SPDX-License-Identifier: MIT */
+/* The order of hosts (promise 7): in the store's queue, and at a quorum, which has none. */
+#include "config.h"
+
+#include <check.h>
+
+#include "core/state.h"
+#include "core_world.h"
+#include "tests/suite.h"
+
+enum { LONG_MS = 600000 };
+
+/* ------------------------------------------------------------------ the queue */
+
+/* Refuses the open attempt, which has to enter the queue. */
+static void refuse_at(unsigned position)
+{
+	struct store_op *op = world_expect(STORE_ACQUIRE);
+
+	ck_assert(op->queuing.enter);
+	op->queued = (struct store_queued){.position = position, .others = position > 1};
+	op->pttl_ms = LONG_MS;
+	world_answer(op, STORE_HELD);
+}
+
+/* Client a waits, and its daemon is in the queue. */
+static void wait_at(unsigned position)
+{
+	world_store.has_queue = true;
+	world_begin();
+	world_acquire(&ra, &a, LONG_MS);
+	while (world_first())
+		world_reply(STORE_ACQUIRE, STORE_HELD);
+	world_watch()->hears_turns = true;
+	world_watch_ready();
+	refuse_at(position);
+}
+
+static void end(void)
+{
+	world_end();
+	world_store.has_queue = false;
+}
+
+/* Return: the time until the next command is sent. */
+static int ms_until_command(void)
+{
+	int ms = 0;
+
+	for (; !world_first() && ms < 20000; ms++)
+		world_pass_ms(1);
+	return ms;
+}
+
+START_TEST(hosts_further_back_look_less_often)
+	{
+		static const unsigned positions[] = {1, 2, 5, STORE_POSITION_FAR};
+		const int expected_ms = 1000 * (int)positions[_i];
+		int ms;
+
+		wait_at(positions[_i]);
+		ms = ms_until_command();
+		ck_assert_int_ge(ms, expected_ms);
+		ck_assert_int_le(ms, expected_ms + 250);
+		ck_assert_int_gt(world_first()->queuing.waited_us, (ms - 1) * MS_US);
+		refuse_at(1);
+		end();
+	}
+END_TEST
+
+START_TEST(a_message_that_the_mutex_is_free_wakes_the_first_host_only)
+	{
+		wait_at(3);
+		world_message(STORE_MESSAGE_FREE);
+		ck_assert_int_eq(ms_until_command(), 220);
+		refuse_at(1);
+		world_message(STORE_MESSAGE_FREE);
+		ck_assert_int_eq(ms_until_command(), 0);
+		refuse_at(1);
+		end();
+	}
+END_TEST
+
+START_TEST(the_new_first_host_looks_after_the_turn_even_if_an_older_answer_follows)
+	{
+		wait_at(2);
+		ms_until_command();
+		world_message(STORE_MESSAGE_FIRST);
+		refuse_at(2);
+		ck_assert_int_eq(ms_until_command(), 110);
+		refuse_at(1);
+		end();
+	}
+END_TEST
+
+START_TEST(a_host_enters_again_when_another_finds_the_queue_empty)
+	{
+		wait_at(STORE_POSITION_FAR);
+		world_message(STORE_MESSAGE_ENTER);
+		refuse_at(2);
+		end();
+	}
+END_TEST
+
+START_TEST(a_host_whose_waiter_has_gone_leaves_and_passes_a_late_turn_on)
+	{
+		wait_at(1);
+		request_cancel(&ra.request);
+		ck_assert(world_expect(STORE_SERVE)->queuing.leave);
+		world_reply(STORE_SERVE, STORE_OK);
+		ck_assert_ptr_null(world_first());
+		world_message(STORE_MESSAGE_TURN);
+		ck_assert(world_expect(STORE_SERVE)->queuing.leave);
+		world_reply(STORE_SERVE, STORE_OK);
+		end();
+	}
+END_TEST
+
+START_TEST(a_daemon_outside_the_queue_gets_the_next_gap)
+	{
+		wait_at(1);
+		world_message(STORE_MESSAGE_WANT);
+		ms_until_command();
+		ck_assert(world_first()->queuing.gap);
+		refuse_at(1);
+		ms_until_command();
+		ck_assert(!world_first()->queuing.gap);
+		refuse_at(1);
+		end();
+	}
+END_TEST
+
+START_TEST(the_daemon_that_gives_a_turn_serves_until_no_host_is_silent)
+	{
+		wait_at(1);
+		world_message(STORE_MESSAGE_TURN);
+		ck_assert(world_first()->queuing.called);
+		world_first()->queued.others = true;
+		world_answer_ok(STORE_ACQUIRE, 1);
+		world_release(&released, ra.string);
+		ck_assert(world_first()->queuing.expected);
+		for (int n_silent = 0; n_silent < 3; n_silent++) {
+			world_first()->queued.served = true;
+			world_reply(n_silent ? STORE_SERVE : STORE_RELEASE, STORE_OK);
+			ck_assert_int_eq(ms_until_command(), 110);
+		}
+		world_reply(STORE_SERVE, STORE_OK);
+		world_pass_ms(20000);
+		ck_assert_ptr_null(world_first());
+		ck_assert_ptr_null(world_watch());
+		end();
+	}
+END_TEST
+
+/* ------------------------------------------------------------------ a quorum */
+
+static void refuse_among(int n_others)
+{
+	struct store_op *op = world_expect(STORE_ACQUIRE);
+
+	op->receivers = n_others;
+	op->pttl_ms = LONG_MS;
+	world_answer(op, STORE_HELD);
+}
+
+static void wait_at_quorum(int n_others)
+{
+	world_begin();
+	world_be_several(false);
+	world_acquire(&ra, &a, LONG_MS);
+	while (world_first())
+		refuse_among(n_others);
+	world_watch_ready();
+	refuse_among(n_others);
+}
+
+START_TEST(at_a_quorum_a_host_lets_those_go_first_that_may_be_older)
+	{
+		wait_at_quorum(4);
+		for (int n_before = 3; n_before >= 0; n_before--) {
+			int ms;
+
+			world_message(STORE_MESSAGE_FREE);
+			ms = ms_until_command();
+			ck_assert_int_ge(ms, 5 * n_before);
+			ck_assert_int_le(ms, 10 * n_before);
+			refuse_among(4);
+		}
+		world_end();
+	}
+END_TEST
+
+START_TEST(at_a_quorum_the_host_that_releases_tries_last)
+	{
+		world_begin();
+		world_be_several(false);
+		world_hold(&ra, &a);
+		world_release(&released, ra.string);
+		world_first()->contenders = 4;
+		world_reply(STORE_RELEASE, STORE_OK);
+		world_acquire(&rb, &b, LONG_MS);
+		ck_assert_int_eq(ms_until_command(), 20);
+		refuse_among(4);
+		world_end();
+	}
+END_TEST
+
+START_TEST(the_removal_of_a_failed_attempt_wakes_nobody)
+	{
+		wait_at_quorum(4);
+		ms_until_command();
+		world_first()->leftover = true;
+		refuse_among(4);
+		ck_assert(world_expect(STORE_RELEASE)->quiet);
+		world_first()->settled = true;
+		world_reply(STORE_RELEASE, STORE_OK);
+		ck_assert_int_ge(ms_until_command(), 1000);
+		refuse_among(4);
+		world_end();
+	}
+END_TEST
+
+static Suite *suite(void)
+{
+	Suite *suite = suite_create("core_host_queue");
+	TCase *tc = tcase_create("queue");
+
+	suite_add_tcase(suite, tc);
+	tcase_add_loop_test(tc, hosts_further_back_look_less_often, 0, 4);
+	tcase_add_test(tc, a_message_that_the_mutex_is_free_wakes_the_first_host_only);
+	tcase_add_test(tc, the_new_first_host_looks_after_the_turn_even_if_an_older_answer_follows);
+	tcase_add_test(tc, a_host_enters_again_when_another_finds_the_queue_empty);
+	tcase_add_test(tc, a_host_whose_waiter_has_gone_leaves_and_passes_a_late_turn_on);
+	tcase_add_test(tc, a_daemon_outside_the_queue_gets_the_next_gap);
+	tcase_add_test(tc, the_daemon_that_gives_a_turn_serves_until_no_host_is_silent);
+
+	tc = tcase_create("quorum");
+	suite_add_tcase(suite, tc);
+	tcase_add_test(tc, at_a_quorum_a_host_lets_those_go_first_that_may_be_older);
+	tcase_add_test(tc, at_a_quorum_the_host_that_releases_tries_last);
+	tcase_add_test(tc, the_removal_of_a_failed_attempt_wakes_nobody);
+	return suite;
+}
+
+int main(void)
+{
+	return suite_run(suite());
+}

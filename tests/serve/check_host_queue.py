@@ -1,0 +1,293 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: MIT
+"""The queue of hosts (promise 7), with real daemons on one Redis. Each daemon stands for a host."""
+
+import os
+import select
+import signal
+import socket
+import sys
+import time
+import unittest
+from collections.abc import Callable
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
+sys.path.insert(0, os.path.join(sys.path[0], "torture"))
+import stores
+import world
+from world import WAIT_S, until
+
+QUEUE = "{job}:host-queue"
+TURN_S = 0.1
+
+
+class Client:
+    def __init__(self, path: str) -> None:
+        self.socket = socket.socket(socket.AF_UNIX)
+        self.socket.settimeout(WAIT_S)
+        self.socket.connect(path)
+        self.lines = self.socket.makefile("rb", buffering=0)
+        self.lock = ""
+
+    def fileno(self) -> int:
+        return self.socket.fileno()
+
+    def say(self, line: str) -> None:
+        self.socket.sendall(line.encode() + b"\r\n")
+
+    def hear(self) -> str:
+        while (line := self.lines.readline().decode().strip()).startswith("EVENT"):
+            pass
+        return line
+
+    def ask(self, line: str) -> str:
+        self.say(line)
+        return self.hear()
+
+    def granted(self) -> None:
+        word, self.lock, *_ = self.hear().split()
+        assert word == "OK", self.lock
+
+    def acquire(self, options: str = "") -> None:
+        self.say(f"ACQUIRE job wait=600000 {options}")
+        self.granted()
+
+    def release(self) -> None:
+        assert self.ask(f"RELEASE job {self.lock}") == "OK"
+
+    def close(self) -> None:
+        self.lines.close()
+        self.socket.close()
+
+
+class Hosts(unittest.TestCase):
+    """Starts servers and daemons, and ends them after each test."""
+
+    def setUp(self) -> None:
+        self.addCleanup(world.clean_up)
+        self.redis, self.url = self.start_store()
+
+    def start_store(self) -> tuple[world.Redis, str]:
+        redis = world.Redis()
+        return redis, redis.url
+
+    def hosts(self, n: int, settings: str = "") -> list[world.Daemon]:
+        section = f"[mutex job]\nurl = {self.url}\nkey = job\ncommand_timeout_ms = 20000\n{settings}\n"
+        return [world.Daemon(section) for _ in range(n)]
+
+    def client(self, host: world.Process) -> Client:
+        client = Client(host.path)
+        self.addCleanup(client.close)
+        return client
+
+    def holder(self, host: world.Daemon, options: str = "") -> Client:
+        client = self.client(host)
+        client.acquire(options)
+        return client
+
+    def queued(self) -> list[bytes]:
+        return [host for host in self.redis.ask("ZRANGE", QUEUE, 0, -1) if host != b"*"]
+
+    def waiter(self, host: world.Daemon, options: str = "") -> Client:
+        """A client whose host has entered the queue behind all others."""
+        n_before, client = len(self.queued()), self.client(host)
+        client.say(f"ACQUIRE job wait=600000 {options}")
+        until("the host in the queue", lambda: len(self.queued()) > n_before)
+        return client
+
+    def next_granted(self, clients: list[Client]) -> Client:
+        ready = select.select(clients, [], [], WAIT_S)[0]
+        ready[0].granted()
+        return ready[0]
+
+    def assert_order(self, line_up: Callable[[], tuple[Client, list[Client]]]) -> None:
+        """The waiters get the lock in their order. A busy machine may cost a daemon its turn: then again."""
+        for _ in range(20):
+            holder, waiters = line_up()
+            order, slowest_s = [], 0.0
+            while len(order) < len(waiters):
+                begin_s = time.monotonic()
+                holder.release()
+                holder = self.next_granted([client for client in waiters if client not in order])
+                slowest_s = max(slowest_s, time.monotonic() - begin_s)
+                order.append(holder)
+            holder.release()
+            if order == waiters:
+                return
+            self.assertGreater(slowest_s, TURN_S, [waiters.index(client) for client in order])
+        self.fail("no round was in the order of arrival")
+
+
+class Order(Hosts):
+    def test_hosts_are_served_in_the_order_of_arrival(self) -> None:
+        first, *others = self.hosts(6)
+        self.assert_order(lambda: (self.holder(first), [self.waiter(host) for host in others]))
+
+
+class OrderWithSentinel(Order):
+    def start_store(self) -> tuple[world.Redis, str]:
+        master = stores.Server()
+        return master, f"redis-sentinel://{stores.Sentinel(master).address}/mymaster"
+
+
+class OrderInACluster(Order):
+    def start_store(self) -> tuple[world.Redis, str]:
+        node = stores.Server("--cluster-enabled", "yes")
+        node.ask("CLUSTER", "ADDSLOTS", *range(stores.N_SLOTS))
+        until("the cluster", lambda: b"cluster_state:ok" in node.ask("CLUSTER", "INFO"))
+        return node, f"redis-cluster://{node.address}"
+
+
+class Modes(Hosts):
+    def test_a_slot_goes_to_the_host_that_came_first(self) -> None:
+        keeper, first, *others = self.hosts(6, "slots = 2")
+        self.holder(keeper)
+        self.assert_order(lambda: (self.holder(first), [self.waiter(host) for host in others]))
+
+    def test_the_order_holds_over_rests(self) -> None:
+        first, *others = self.hosts(4)
+        self.assert_order(lambda: (self.holder(first, "hold=300"), [self.waiter(host) for host in others]))
+
+    def test_readers_before_a_writer_share_the_lock_and_those_behind_it_wait(self) -> None:
+        hosts = self.hosts(5)
+        holder = self.holder(hosts[0])
+        readers = [self.waiter(host, "mode=shared") for host in hosts[1:3]]
+        writer, late_reader = self.waiter(hosts[3]), self.waiter(hosts[4], "mode=shared")
+        for host in hosts[3:]:
+            host.signal(signal.SIGSTOP)
+        holder.release()
+        for reader in readers:
+            reader.granted()
+        hosts[3].signal(signal.SIGCONT)
+        until("the writer's wish", lambda: self.redis.ask("EXISTS", "{job}:wish"))
+        hosts[4].signal(signal.SIGCONT)
+        self.assertRegex(self.client(hosts[0]).ask("ACQUIRE job mode=shared"), "^ERR already_locked")
+        for reader in readers:
+            reader.release()
+        for _ in range(2):
+            self.next_granted([writer, late_reader]).release()
+
+    def test_an_older_waiter_of_the_same_host_goes_first_beyond_the_handoff_limit(self) -> None:
+        here, there = self.hosts(2, "handoff_limit = 1")
+
+        def line_up() -> tuple[Client, list[Client]]:
+            holder, older = self.holder(here), [self.client(here) for _ in range(4)]
+            for n, client in enumerate(older, 1):
+                client.say("ACQUIRE job wait=600000")
+                until("the waiter", lambda: f"waiters={n}" in holder.ask("INFO job"))
+            until("the subscription", lambda: self.redis.ask("PUBSUB", "NUMSUB", "{job}:free")[1])
+            return holder, [*older, self.waiter(there)]
+
+        self.assert_order(line_up)
+
+    def test_a_request_that_does_not_wait_never_enters(self) -> None:
+        here, there = self.hosts(2)
+        self.holder(here)
+        self.assertRegex(self.client(there).ask("ACQUIRE job"), "^ERR already_locked")
+        self.assertEqual(self.queued(), [])
+
+    def test_a_turn_counts_as_a_lock(self) -> None:
+        for settings in ("", "slots = 2"):
+            client = self.client(self.hosts(1, settings)[0])
+            for key in ("job", "{job}:slot:2"):
+                self.redis.ask("SET", key, "~turn.another", "PX", 600000)
+            self.assertNotIn("rest", client.ask("ACQUIRE job"))
+            self.assertRegex(client.ask("ACQUIRE job"), "^ERR already_locked")
+
+
+class Mishaps(Hosts):
+    def test_a_host_whose_waiter_gives_up_leaves_the_queue(self) -> None:
+        here, there = self.hosts(2)
+        self.holder(here)
+        self.waiter(there).close()
+        until("an empty queue", lambda: not self.queued())
+
+    def test_a_host_that_has_ended_gets_no_turn(self) -> None:
+        hosts = self.hosts(3)
+        holder, _, waiter = self.holder(hosts[0]), self.waiter(hosts[1]), self.waiter(hosts[2])
+        living = self.queued()[1]
+        hosts[1].kill()
+        until("one subscriber less", lambda: len(self.redis.ask("PUBSUB", "CHANNELS", "{job}:free:*")) == 1)
+        monitor = self.client(self.redis)
+        monitor.ask("MONITOR")
+        holder.release()
+        while '"SET" "job"' not in (line := monitor.hear()):
+            pass
+        self.assertIn(f"~turn.{living.decode()}", line)
+        waiter.granted()
+
+    def test_silent_hosts_get_their_turns_one_after_the_other(self) -> None:
+        first, *silent = self.hosts(5)
+        holder = self.holder(first)
+        for host in silent:
+            self.waiter(host)
+        for host in silent:
+            host.signal(signal.SIGSTOP)
+        queued, monitor, turns = self.queued(), self.client(self.redis), []
+        monitor.ask("MONITOR")
+        holder.release()
+        while len(turns) < len(queued):
+            if '"SET" "job" "~turn.' in (line := monitor.hear()):
+                turns.append(line.split("~turn.")[1].split('"')[0].encode())
+        self.assertEqual(turns, queued)
+
+    def test_the_next_host_gets_the_lock_of_a_holder_that_died_with_its_host(self) -> None:
+        hosts = self.hosts(3)
+        holder, second = self.holder(hosts[0]), self.waiter(hosts[1], "ttl=500")
+        third = self.waiter(hosts[2], "ttl=500")
+        holder.release()
+        winner = self.next_granted([second, third])
+        hosts[1 if winner is second else 2].kill()
+        (third if winner is second else second).granted()
+
+    def test_hosts_enter_a_queue_that_was_lost_in_their_old_order(self) -> None:
+        first, *others = self.hosts(5)
+        self.holder(first)
+        for host in others:
+            self.waiter(host)
+            time.sleep(0.25)  # further apart than a busy machine delays a command
+        queued = self.queued()
+        self.redis.ask("DEL", QUEUE)
+        until("all hosts in the queue", lambda: len(self.queued()) == len(queued))
+        self.assertEqual(self.queued(), queued)
+
+    def test_a_program_that_polls_gets_the_lock_in_a_gap(self) -> None:
+        hosts = self.hosts(3)
+        holder, waiters = self.holder(hosts[0]), [self.waiter(host) for host in hosts[1:]]
+        end_s = time.monotonic() + WAIT_S
+        while True:
+            holder.release()
+            if self.redis.ask("SET", "job", "poller", "NX", "PX", 50):
+                break
+            self.assertLess(time.monotonic(), end_s)
+            holder.say("ACQUIRE job wait=600000")
+            waiters.append(holder)
+            holder = self.next_granted(waiters)
+            waiters.remove(holder)
+            until("two hosts in the queue", lambda: len(self.queued()) == 2)
+        self.next_granted(waiters)
+
+    def test_locks_pass_between_hosts_that_may_not_use_the_queue(self) -> None:
+        keys = ["~job", "~{job}:fence", "~{job}:wish", "~{job}:shared", "~{job}:holder"]
+        for rule in (["-zadd"], ["-zrem"], ["-zrevrange"], ["-publish"], ["resetkeys", *keys]):
+            with self.subTest(rule=rule):
+                self.redis.ask("ACL", "SETUSER", "default", "allkeys", "+@all", *rule)
+                hosts = self.hosts(3)
+                holder, waiters = self.holder(hosts[0]), [self.client(host) for host in hosts[1:]]
+                for waiter in waiters:
+                    waiter.say("ACQUIRE job wait=600000")
+                until("two subscribers", lambda: self.redis.ask("PUBSUB", "NUMSUB", "{job}:free")[1] == 2)
+                while waiters:
+                    holder.release()
+                    holder = self.next_granted(waiters)
+                    waiters.remove(holder)
+                holder.release()
+                for host in hosts:
+                    host.end()
+                self.redis.ask("FLUSHALL")
+
+
+if __name__ == "__main__":
+    if not world.REDIS:
+        sys.exit(world.SKIPPED)
+    unittest.main()

@@ -1,0 +1,219 @@
+/* SPDX-License-Identifier: MIT */
+/* The queue of hosts of a simulated server. */
+#include "config.h"
+
+#include "server_queue.h"
+
+#include <assert.h>
+#include <stdio.h>
+#include <string.h>
+
+#define GAP_US (STORE_TURN_MS * INT64_C(1000))
+#define GAP_EVERY_US INT64_C(5000000)
+
+static int64_t now_us(const struct sim_server *server)
+{
+	return server_us(server, server->world->now_us);
+}
+
+static struct sim_queue *queue_of(struct sim_server *server, const struct server_call *call)
+{
+	return &server->keys[key_base(call->key)].queue;
+}
+
+static bool is_sender(const struct sim_host *host, const struct server_call *call)
+{
+	return host->daemon == call->daemon && host->born == call->born;
+}
+
+/* Return: the index of the sender's entry; queue->n: it has none. */
+static unsigned find(const struct sim_queue *queue, const struct server_call *call)
+{
+	unsigned i = 0;
+
+	while (i < queue->n && !is_sender(&queue->hosts[i], call))
+		i++;
+	return i;
+}
+
+static bool is_gap_first(const struct sim_queue *queue)
+{
+	return queue->gap_us && (!queue->n || queue->gap_us < queue->hosts[0].since_us);
+}
+
+static void drop(struct sim_server *server, struct sim_queue *queue, unsigned i)
+{
+	if (i < queue->n)
+		memmove(&queue->hosts[i], &queue->hosts[i + 1],
+			(--queue->n - i) * sizeof(*queue->hosts));
+	if (!queue->n)
+		queue->expire_us = now_us(server) + 1000000;
+}
+
+static void turn_value(char value[LOCK_STRING_SIZE], int daemon, unsigned born)
+{
+	memset(value, 0, LOCK_STRING_SIZE);
+	snprintf(value, LOCK_STRING_SIZE, "~turn.%d.%u", daemon, born);
+}
+
+void hosts_open(struct sim_server *server, const struct server_call *call)
+{
+	struct sim_queue *queue = queue_of(server, call);
+	const int64_t now = now_us(server);
+
+	if (!call->queuing.on)
+		return;
+	if (now >= queue->expire_us)
+		*queue = (struct sim_queue){0};
+	if (queue->gap_us < 0 && (-queue->gap_us <= now || -queue->gap_us > now + GAP_US))
+		queue->gap_us = now + GAP_EVERY_US;
+	else if (call->queuing.gap && queue->gap_us > now)
+		queue->gap_us = now;
+}
+
+void hosts_answer(struct sim_server *server, struct server_call *call)
+{
+	const struct sim_queue *queue = queue_of(server, call);
+	const unsigned i = find(queue, call);
+
+	if (!call->queuing.on)
+		return;
+	call->queued.position = i < queue->n ? (unsigned char)min_us(i + 1, STORE_POSITION_FAR) : 0;
+	call->queued.others = queue->n > (i < queue->n ? 1 : 0);
+}
+
+bool hosts_any(struct sim_server *server, const struct server_call *call)
+{
+	return call->queuing.on && queue_of(server, call)->n > 0;
+}
+
+bool hosts_is_first(struct sim_server *server, const struct server_call *call)
+{
+	return hosts_any(server, call) && find(queue_of(server, call), call) == 0;
+}
+
+bool hosts_is_own_turn(const struct server_call *call, const struct sim_key *key)
+{
+	char value[LOCK_STRING_SIZE];
+
+	turn_value(value, call->daemon, call->born);
+	return call->queuing.on && key_is(key, value);
+}
+
+bool hosts_may_take(struct sim_server *server, const struct server_call *call,
+		    const struct sim_key *key)
+{
+	if (key->stands)
+		return hosts_is_own_turn(call, key) || (call->queuing.called && key_is_turn(key));
+	return !hosts_any(server, call) || call->queuing.called ||
+	       (hosts_is_first(server, call) && !is_gap_first(queue_of(server, call)));
+}
+
+void hosts_enter(struct sim_server *server, const struct server_call *call)
+{
+	struct sim_queue *queue = queue_of(server, call);
+	const int64_t since_us = now_us(server) - call->queuing.waited_us;
+	unsigned i = queue->n;
+
+	queue->expire_us = now_us(server) + 60000000;
+	if (!queue->gap_us)
+		queue->gap_us = now_us(server) + GAP_EVERY_US;
+	if (find(queue, call) < queue->n)
+		return;
+	assert(queue->n < MAX_QUEUED);
+	for (; i > 0 && queue->hosts[i - 1].since_us > since_us; i--)
+		queue->hosts[i] = queue->hosts[i - 1];
+	queue->hosts[i] = (struct sim_host){call->daemon, call->born, since_us};
+	if (queue->n++ == 0)
+		server_publish(server, key_base(call->key), STORE_MESSAGE_ENTER, call->daemon);
+}
+
+bool hosts_tell_first(struct sim_server *server, const struct server_call *call,
+		      enum store_message message)
+{
+	struct sim_queue *queue = queue_of(server, call);
+
+	while (hosts_any(server, call) &&
+	       !server_tell(server, key_base(call->key), message, &queue->hosts[0]))
+		drop(server, queue, 0);
+	return hosts_any(server, call);
+}
+
+void hosts_leave(struct sim_server *server, const struct server_call *call,
+		 enum store_message message, bool had_turn)
+{
+	struct sim_queue *queue = queue_of(server, call);
+	const bool was_first = hosts_is_first(server, call);
+
+	if (!call->queuing.on)
+		return;
+	drop(server, queue, find(queue, call));
+	if (was_first || had_turn)
+		hosts_tell_first(server, call, message);
+}
+
+static void open_gap(struct sim_server *server, const struct server_call *call)
+{
+	struct sim_queue *queue = queue_of(server, call);
+
+	if (queue->gap_us < 0)
+		return;
+	TRACE(server->world, "server%d: a gap for k%d", server->node, call->key);
+	queue->gap_us = -(now_us(server) + GAP_US);
+	server_publish(server, key_base(call->key), STORE_MESSAGE_FREE, call->daemon);
+}
+
+static unsigned n_taken(struct sim_server *server, const struct server_call *call)
+{
+	unsigned n = 0;
+
+	for (unsigned i = 1; i <= call->n_slots; i++)
+		n += server_key(server, slot_key(call->key, i))->stands;
+	return n;
+}
+
+/* The next key that the command may give as a turn; -1: there is none. */
+static int free_key(struct sim_server *server, const struct server_call *call)
+{
+	if (!call->n_slots)
+		return server->keys[call->key].stands ? -1 : call->key;
+	if (n_taken(server, call) >= call->slot_limit)
+		return -1;
+	for (unsigned i = 0; i < call->n_slots; i++)
+		if (call->slots >> i & 1 && !server->keys[slot_key(call->key, i + 1)].stands)
+			return slot_key(call->key, i + 1);
+	return -1;
+}
+
+void hosts_serve(struct sim_server *server, struct server_call *call)
+{
+	struct sim_queue *queue = queue_of(server, call);
+	char value[LOCK_STRING_SIZE];
+	bool gave = false;
+
+	for (int key; (key = free_key(server, call)) >= 0;) {
+		if (hosts_any(server, call))
+			server->keys[key_base(key)].last_deferred_us = server->world->now_us;
+		if (hosts_any(server, call) && is_gap_first(queue)) {
+			open_gap(server, call);
+			call->queued.served = true;
+			break;
+		}
+		if (!hosts_tell_first(server, call, STORE_MESSAGE_TURN))
+			break;
+		turn_value(value, queue->hosts[0].daemon, queue->hosts[0].born);
+		server_set(server, key, value, STORE_TURN_MS, false);
+		server->keys[key].guard =
+			(struct sim_host){call->daemon, call->born, server->world->now_us};
+		server->keys[key_base(key)].passes = 0;
+		drop(server, queue, 0);
+		gave = call->queued.served = true;
+	}
+	if (gave)
+		hosts_tell_first(server, call, STORE_MESSAGE_FIRST);
+}
+
+bool hosts_is_gap_open(const struct sim_server *server, int key)
+{
+	return -server->keys[key].queue.gap_us > now_us(server);
+}
