@@ -153,7 +153,7 @@ START_TEST(without_a_configuration_it_says_what_to_write_and_where_a_sample_is)
 
 		run_program("", "/nonexistent/redmutexd.ini", 78, out, sizeof(out));
 		ck_assert_ptr_nonnull(strstr(out, "/nonexistent/redmutexd.ini: "));
-		ck_assert_ptr_nonnull(strstr(out, "[mutex backup]"));
+		ck_assert_ptr_nonnull(strstr(out, "[mutex *]"));
 		ck_assert_ptr_nonnull(strstr(out, "url = redis://localhost:6379"));
 		ck_assert_ptr_nonnull(strstr(out, "examples/redmutexd.ini"));
 	}
