@@ -43,7 +43,8 @@ static const struct spot *spot_find(const struct sections *sections, const struc
 	struct spot *spot = NULL;
 	char *location;
 
-	if (!sections->spots)
+	/* Callers ask for the keys of exact sections. Most configurations have families only. */
+	if (sections->n_families == sections->n)
 		return NULL;
 	location = location_of(section, key);
 	HASH_FIND_STR(sections->spots, location, spot);
@@ -195,8 +196,12 @@ char *sections_user(const struct sections *sections, const struct section *secti
 static bool is_taken(const struct sections *sections, const struct section *family, const char *key)
 {
 	char *name;
-	const struct section *user = member_at(sections, family, key, &name);
+	const struct section *user;
 
+	/* With one template, a key belongs to one name only. */
+	if (sections->n_templates == 1)
+		return false;
+	user = member_at(sections, family, key, &name);
 	free(name);
 	return user && user != family;
 }
