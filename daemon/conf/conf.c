@@ -15,6 +15,8 @@
 void conf_mutex_deinit(struct conf_mutex *mutex)
 {
 	free(mutex->name);
+	free(mutex->name_text);
+	free(mutex->label);
 	free(mutex->key_text);
 	free(mutex->key);
 	store_settings_deinit(&mutex->store);

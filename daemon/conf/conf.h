@@ -35,6 +35,8 @@ struct conf_group {
 /* One [mutex ...] section, [defaults] filled in. */
 struct conf_mutex {
 	char *name;
+	char *name_text; /* the key `name`; NULL: the name is that between the brackets */
+	char *label;	 /* with name_text: the name between the brackets */
 	bool family;
 	char *key_text; /* as written, or its default */
 	char *key;	/* a family's has {name} in it; others are ready for use */

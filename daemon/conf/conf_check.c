@@ -66,6 +66,26 @@ static void inherit(struct conf_load *load, enum conf_kind kind, struct conf_sec
 }
 
 /* ------------------------------------------------------------------ checks across keys */
+/* The key `name` replaces the name between the brackets. */
+static void take_name(struct conf_load *load, struct conf_section *section)
+{
+	struct conf_mutex *mutex = &section->mutex;
+
+	if (!mutex->name_text)
+		return;
+	/* {name} would be replaced once more in the key. */
+	if (!name_valid(span_of(mutex->name_text)) || strstr(mutex->name_text, "{name}")) {
+		conf_fault_add(
+			load, section->file, conf_line_of(section, "name"),
+			"name: expected UTF-8 without control characters and {name}, got \"%s\"",
+			mutex->name_text);
+		return;
+	}
+	mutex->label = mutex->name;
+	mutex->name = xstrdup(mutex->name_text);
+	mutex->family = strchr(mutex->name, '*');
+}
+
 static void check_key(struct conf_load *load, struct conf_section *section)
 {
 	struct conf_mutex *mutex = &section->mutex;
@@ -229,6 +249,7 @@ static void check_mutex(struct conf_load *load, struct conf_section *section)
 
 	mutex->settings.command_timeout_ms = mutex->store.command_timeout_ms;
 	mutex->settings.max_waiters = load->conf->max_waiters;
+	take_name(load, section);
 	check_key(load, section);
 	check_hold(load, section);
 	if (mutex->store.url) {

@@ -22,6 +22,8 @@ enum {
 	NAME_MAX_LEN = 40,
 };
 
+#define OTHER_NAMES "; any other name goes into the key name = of the section"
+
 /* ------------------------------------------------------------------ sections */
 /* The struct that a section's rows point into. */
 static void *section_base(struct conf_load *load, struct conf_section *section)
@@ -112,12 +114,13 @@ static bool mutex_name_check(const char *name, char *why, size_t size)
 	if (!name_is_simple((struct span){plain, len}))
 		return refuse(why, size,
 			      "expected a name of A-Z a-z 0-9 . _ - : / and, for a family, *, "
-			      "got \"%s\"",
+			      "got \"%s\"" OTHER_NAMES,
 			      name);
 	if (len > NAME_MAX_LEN && !strchr(name, '*'))
-		return refuse(why, size,
-			      "expected a name of at most %d characters, got %zu: \"%s\"",
-			      NAME_MAX_LEN, len, name);
+		return refuse(
+			why, size,
+			"expected a name of at most %d characters, got %zu: \"%s\"" OTHER_NAMES,
+			NAME_MAX_LEN, len, name);
 	return true;
 }
 
@@ -171,7 +174,8 @@ void conf_on_section(struct conf_load *load, const char *header, int line)
 		return;
 	if (strlen(header) > HEADER_MAX) {
 		conf_fault_add(load, conf_file_now(load), line,
-			       "[%s]: expected at most %d characters between the brackets, got %zu",
+			       "[%s]: expected at most %d characters between the brackets, got "
+			       "%zu" OTHER_NAMES,
 			       header, HEADER_MAX, strlen(header));
 		return;
 	}
@@ -220,6 +224,11 @@ void conf_on_entry(struct conf_load *load, const char *key, const char *value, i
 	if (!row) {
 		conf_fault_add(load, section->file, line, "%s: unknown key in %s%s", key,
 			       section->title, hint_elsewhere(section->kind, key));
+		return;
+	}
+	if (section == load->defaults && row == conf_row_find(CONF_MUTEX, "name")) {
+		conf_fault_add(load, section->file, line, "%s: expected in a [mutex] section only",
+			       key);
 		return;
 	}
 	given = &section->given[row - conf_rows];

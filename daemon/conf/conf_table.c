@@ -73,6 +73,7 @@ const struct conf_row conf_rows[] = {
 	{TOP(include), .key = "include", .type = &conf_type_include, .max = 65536, .goes_on = true,
 	 .included = true},
 
+	{MUTEX(name_text), .key = "name", .type = &conf_type_text, .max = PROTO_NAME_MAX},
 	{MUTEX(store.url), .key = "url", .type = &conf_type_url, .max = 65536, .goes_on = true},
 	{MUTEX(key_text), .key = "key", .type = &conf_type_text, .max = 512},
 	{MUTEX(settings.ttl_ms), .key = "expiration_in_seconds", .type = &conf_type_seconds,

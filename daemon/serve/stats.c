@@ -208,15 +208,16 @@ static uint32_t text_hash(const char *text)
 /*
  * Formats a label's value for Prometheus. Spaces and unprintable bytes become commas, since STATS
  * separates words by spaces. So several urls become a list with commas.
+ * @is_name: the text is a name, which stays as it is: STATS has no metrics of sections
  */
-static void word_escape(const char *text, char out[WORD_SIZE])
+static void word_escape(const char *text, bool is_name, char out[WORD_SIZE])
 {
 	size_t n = 0;
 
 	for (size_t i = 0; i < WORD_MAX && text[i]; i++) {
 		if (text[i] == '"' || text[i] == '\\')
 			out[n++] = '\\';
-		out[n++] = text[i] > ' ' && text[i] < 127 ? text[i] : ',';
+		out[n++] = is_name || (text[i] > ' ' && text[i] < 127) ? text[i] : ',';
 	}
 	out[n] = '\0';
 	if (strlen(text) > WORD_MAX)
@@ -298,7 +299,7 @@ static void tell_store(struct teller *teller, struct server *server, struct serv
 		else
 			number += metric->get(server, store, 0);
 	}
-	word_escape(first->store->name, word);
+	word_escape(first->store->name, false, word);
 	snprintf(label, sizeof(label), "store=\"%s\"", word);
 	if (metric->type == STATS_HISTOGRAM)
 		tell_histogram(teller, label, &histogram);
@@ -314,7 +315,7 @@ static void tell_sections(struct teller *teller, struct server *server)
 	for (size_t i = 0; i < table_n_sections(table); i++) {
 		const struct section *section = table_section_at(table, i);
 
-		word_escape(section->name, word);
+		word_escape(section->name, true, word);
 		snprintf(label, sizeof(label), "mutex=\"%s\"", word);
 		tell_number(teller, "", label, teller->metric->of_section(server, section));
 	}
@@ -345,7 +346,7 @@ size_t stats_walk_metric(struct server *server, const struct stats_metric *metri
 	}
 	for (unsigned value = 0; value < metric->n; value++) {
 		if (metric->label) {
-			word_escape(metric->word(value), word);
+			word_escape(metric->word(value), false, word);
 			snprintf(label, sizeof(label), "%s=\"%s\"", metric->label, word);
 		}
 		tell_number(&teller, "", label, metric->get(server, NULL, value));

@@ -87,7 +87,11 @@ static const struct {
 	 "r.ini:1: [mutex]: unknown section: expected [redmutexd], [defaults] or [mutex NAME]\n"},
 	{"[mutex a b]\nurl = local:\n",
 	 "r.ini:1: [mutex]: expected a name of A-Z a-z 0-9 . _ - : / and, for a family, *, got "
-	 "\"a b\"\n"},
+	 "\"a b\"; any other name goes into the key name = of the section\n"},
+	{"[defaults]\nname = a\n[mutex a]\nurl = local:\n",
+	 "r.ini:2: name: expected in a [mutex] section only\n"},
+	{"[mutex a]\nurl = local:\nname = a{name}\n",
+	 "r.ini:3: name: expected UTF-8 without control characters and {name}, got \"a{name}\"\n"},
 	{"[mutex a]\nurl = local:\nexpiration = 3\n",
 	 "r.ini:3: expiration: unknown key in [mutex a]: see redmutexd.ini(5) for those that there "
 	 "are\n"},
@@ -249,7 +253,7 @@ START_TEST(names_that_inih_would_cut_are_refused)
 		snprintf(text, sizeof(text), "[mutex %041d]\nurl = local:\n", 7);
 		snprintf(expected, sizeof(expected),
 			 "r.ini:1: [mutex]: expected a name of at most 40 characters, got 41: "
-			 "\"%041d\"\n",
+			 "\"%041d\"; any other name goes into the key name = of the section\n",
 			 7);
 		expect_faults(text, expected);
 		snprintf(text, sizeof(text), "[mutex %042d*]\nurl = local:\n", 7);
@@ -258,7 +262,7 @@ START_TEST(names_that_inih_would_cut_are_refused)
 		snprintf(expected, sizeof(expected),
 			 "r.ini:1: [mutex %043d*]: expected at most 49 characters between the "
 			 "brackets, "
-			 "got 50\n",
+			 "got 50; any other name goes into the key name = of the section\n",
 			 7);
 		expect_faults(text, expected);
 		snprintf(text, sizeof(text), "[redmutexd]\nsocket%060d = /x\n", 7);

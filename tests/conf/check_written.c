@@ -210,6 +210,23 @@ START_TEST(names_that_are_not_known_yet_are_listed)
 	}
 END_TEST
 
+START_TEST(any_name_stands_in_a_key_and_comes_back_from_a_dump)
+	{
+		struct conf *conf = load_good("[defaults]\nurl = x:\nkey = k:{name}\n"
+					      "[mutex a*]\nname = B\xc3\xbcro [2] a=b, c\n"
+					      "[mutex b]\nname = Build and test-*\n");
+		char *text = dump(conf);
+
+		conf_free(conf);
+		conf = load_good(text);
+		ck_assert(!conf->mutexes[0].family && conf->mutexes[1].family);
+		ck_assert_str_eq(conf->mutexes[0].key, "k:B\xc3\xbcro [2] a=b, c");
+		ck_assert_str_eq(conf->mutexes[1].name, "Build and test-*");
+		conf_free(conf);
+		free(text);
+	}
+END_TEST
+
 START_TEST(a_tag_around_the_name_is_no_placeholder)
 	{
 		struct conf *conf = load_good("[mutex a-*]\nurl = x:\nkey = {{name}}:lock\n");
@@ -359,6 +376,7 @@ int main(void)
 			    sizeof(doubtful) / sizeof(doubtful[0]));
 	tcase_add_test(tcase, names_that_are_not_known_yet_are_listed);
 	tcase_add_test(tcase, a_tag_around_the_name_is_no_placeholder);
+	tcase_add_test(tcase, any_name_stands_in_a_key_and_comes_back_from_a_dump);
 	tcase_add_test(tcase, the_home_and_variables_begin_a_path);
 	tcase_add_test(tcase, a_password_file_stands_beside_the_file_that_names_it);
 	tcase_add_loop_test(tcase, a_password_file_is_looked_into, 0,
