@@ -312,9 +312,10 @@ char *conf_value(struct conf_load *load, const struct conf_row *row, const char 
 		free(value);
 		value = path;
 	}
-	if (writing == CONF_LITERAL || writing >= CONF_PATH)
+	/* A mistake in other values neither splits a lock nor makes a wrong password. */
+	if (writing == CONF_LITERAL)
 		check_characters(&v, value);
-	if (writing == CONF_LITERAL || writing == CONF_LIST)
+	if (writing == CONF_LITERAL || row->type == &conf_type_url)
 		check_placeholders(&v, value);
 	return value;
 }

@@ -137,8 +137,8 @@ static const struct {
 	 "key = \xe2\x80\x9cm\xc3\xa4\xe2\x80\x9d",
 	 "r.ini:3: key: \"<U+201C>m\xc3\xa4<U+201D>\" has <U+201C> as character 1, <U+201D> as "
 	 "character 4" ANEW},
-	{"[redmutexd]\nsocket = /m\xfcller\n[mutex a]\nurl = x:\n", "socket = /m\xfcller",
-	 "r.ini:2: socket: \"/m<0xFC>ller\" has <0xFC> as character 3" ANEW},
+	{"[mutex a]\nkey = /m\xfcller\nurl = x:\n", "key = /m\xfcller",
+	 "r.ini:2: key: \"/m<0xFC>ller\" has <0xFC> as character 3" ANEW},
 	{"[mutex a]\nurl = x:\nkey = ${ENV}:backup\n", "key = ${ENV}:backup",
 	 "r.ini:3: key: ${ENV}" STANDS FILLED},
 	{"[mutex a]\nurl = redis://:${REDIS_PASSWORD}@h\n", "url = redis://:***@h",
