@@ -4,9 +4,7 @@
 
 #include "serve/handover_state.h"
 
-#include <dirent.h>
 #include <errno.h>
-#include <fcntl.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -14,7 +12,6 @@
 #include <sys/eventfd.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
-#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "core/table_save.h"
@@ -66,35 +63,6 @@ struct load {
 	char *why;
 	size_t size;
 };
-
-bool handover_close_range_on_exec(unsigned first, unsigned last)
-{
-#ifdef SYS_close_range /* one call: thousands would lengthen the pause of an upgrade */
-	return syscall(SYS_close_range, first, last, 1U << 2 /* CLOSE_RANGE_CLOEXEC */) == 0;
-#else
-	(void)first;
-	(void)last;
-	return false;
-#endif
-}
-
-void handover_close_on_exec(void)
-{
-	const struct dirent *entry;
-	DIR *dir;
-
-	if (handover_close_range_on_exec(STDERR_FILENO + 1, ~0U))
-		return;
-	dir = opendir("/proc/self/fd");
-	while (dir && (entry = readdir(dir))) {
-		const int fd = atoi(entry->d_name);
-
-		if (fd > STDERR_FILENO)
-			fcntl(fd, F_SETFD, FD_CLOEXEC);
-	}
-	if (dir)
-		closedir(dir);
-}
 
 char *records_map(int fd, size_t *len)
 {

@@ -9,11 +9,13 @@
 
 #include "serve/handover_state.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "core/backlog.h"
@@ -54,6 +56,35 @@ struct saver {
 	size_t head_at;
 	uint64_t n_ahead_records;
 };
+
+bool handover_close_range_on_exec(unsigned first, unsigned last)
+{
+#ifdef SYS_close_range /* one call: thousands would lengthen the pause of an upgrade */
+	return syscall(SYS_close_range, first, last, 1U << 2 /* CLOSE_RANGE_CLOEXEC */) == 0;
+#else
+	(void)first;
+	(void)last;
+	return false;
+#endif
+}
+
+void handover_close_on_exec(void)
+{
+	const struct dirent *entry;
+	DIR *dir;
+
+	if (handover_close_range_on_exec(STDERR_FILENO + 1, ~0U))
+		return;
+	dir = opendir("/proc/self/fd");
+	while (dir && (entry = readdir(dir))) {
+		const int fd = atoi(entry->d_name);
+
+		if (fd > STDERR_FILENO)
+			fcntl(fd, F_SETFD, FD_CLOEXEC);
+	}
+	if (dir)
+		closedir(dir);
+}
 
 static void keep_fd(void *arg, int fd)
 {
