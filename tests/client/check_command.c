@@ -234,8 +234,9 @@ END_TEST
 static const struct {
 	const char *text, *request, *reply;
 } too_new[] = {
-	{"$R -s $S wait m", "< WAIT m*", "> $1 ERR unknown_command there is no command \"WAIT\""},
-	{"$R -s $S acquire -n -s --detach m", "< ACQUIRE m *",
+	{"{ $X -s $S wait m; echo $?; }", "< WAIT m*",
+	 "> $1 ERR unknown_command there is no command \"WAIT\""},
+	{"{ $X -s $S acquire -n -s --detach m; echo $?; }", "< ACQUIRE m *",
 	 "> $1 ERR syntax option not taken here: \"mode\"; expected ACQUIRE <name> [ttl=]"},
 };
 
@@ -246,9 +247,10 @@ START_TEST(an_older_daemon_is_called_so)
 
 		script_start(&script, steps);
 		ck_assert_int_eq(setenv("S", script.path, 1), 0);
-		ck_assert_str_eq(output_of(too_new[_i].text),
-				 "redmutex: m: redmutexd is older than this redmutex, and lacks "
-				 "this command or one of its options; see UPGRADE in redmutexd(8)");
+		ck_assert_str_eq(
+			output_of(too_new[_i].text),
+			"redmutex: m: redmutexd is older than this redmutex, and lacks "
+			"this command or one of its options; see UPGRADE in redmutexd(8)\n70");
 		script_end(&script);
 	}
 END_TEST
