@@ -45,6 +45,7 @@ dist_doc_DATA = \
 	doc/coming-from.md \
 	doc/compatibility.md \
 	doc/containers.md \
+	doc/jobs.md \
 	doc/monitoring.md \
 	doc/performance.md \
 	doc/python.md \

@@ -7,7 +7,7 @@ flags of pkg-config. Only names that depend on the machine are replaced: paths b
 hosts of Redis servers, and users and groups.
 
 The kind of an example is the word behind the three backticks of its block, or shows at its beginning: sh,
-cron, console, session, ini, c, py or acl. Other examples are for other products, in NOT_RUN, or
+cron, console, session, ini, make, c, py or acl. Other examples are for other products, in NOT_RUN, or
 below the comment "not run" of a manual.
 """
 
@@ -35,6 +35,7 @@ WAIT_S = 30
 PAGES = {
     "README.md": "console",
     "doc/coming-from.md": "console",
+    "doc/jobs.md": "console",
     "doc/monitoring.md": "console",
     "doc/troubleshooting.md": "console",
     "examples/systemd/README.md": "console",
@@ -46,7 +47,7 @@ PAGES = {
 }
 # Of other products, shown beside ours; ours in Python and YAML are run by check_python.py and
 # check_monitoring.py.
-FOREIGN = ("text", "python", "elixir", "java", "js", "yaml")
+FOREIGN = ("text", "python", "java", "yaml")
 # How to build and install, which other tests do or which needs root.
 NOT_RUN = (
     "scripts/package",
@@ -310,6 +311,13 @@ def run_cron(example, _machine):
     assert sorted(ends) == [(0, b"")] + 9 * [(1, b"")], ends
 
 
+def run_make(example, _machine):
+    """Runs the first target of a Makefile, whose target run-tests needs the lock."""
+    with open(os.path.join(tmp, "Makefile"), "w", encoding="utf-8") as file:
+        file.write(example.text + 'run-tests:\n\ttest -n "$$REDMUTEX_NAME"\n')
+    run_text(["make", "-C", tmp], "")
+
+
 def run_py(example, _machine):
     run_text([sys.executable, "-"], put_in_place(example.text))
 
@@ -471,6 +479,7 @@ def run_order(machine):
 RUN = {
     "sh": run_sh,
     "cron": run_cron,
+    "make": run_make,
     "py": run_py,
     "console": run_console,
     "session": run_session,
