@@ -211,14 +211,26 @@ START_TEST(what_expires_is_noticed_when_its_time_is_up)
 	}
 END_TEST
 
-/* Calls of all commands but INFO, those in scripts included. */
+/* Is this a command with which a connection begins? Spare connections come at any time. */
+static bool is_of_handshake(const char *stat)
+{
+	static const char *const names[] = {"info:", "client", "config",
+					    "eval:", "multi:", "exec:"};
+
+	for (size_t i = 0; i < sizeof(names) / sizeof(*names); i++)
+		if (strncmp(stat + strlen("cmdstat_"), names[i], strlen(names[i])) == 0)
+			return true;
+	return false;
+}
+
+/* Calls of all other commands, those in scripts included. */
 static long long count_calls(void)
 {
 	const char *at = redis_server_ask(&hosts.redis, "INFO commandstats");
 	long long calls = 0;
 
 	for (; (at = strstr(at, "cmdstat_")); at++) {
-		if (strncmp(at, "cmdstat_info", strlen("cmdstat_info")) != 0)
+		if (!is_of_handshake(at))
 			calls += atoll(strstr(at, "calls=") + strlen("calls="));
 	}
 	return calls;
