@@ -191,6 +191,22 @@ static void teardown(void)
 	daemon_stop(daemon_);
 }
 
+/* A renewed lock has a short lease only in Redis. */
+static struct hosts one_host;
+
+static void setup_redis(void)
+{
+	hosts_start(&one_host, 1, SECTIONS);
+	daemon_ = one_host.daemons[0];
+	connect_to(daemon_->socket_path, REDMUTEX_FOREVER);
+}
+
+static void teardown_redis(void)
+{
+	redmutex_close(rm);
+	hosts_stop(&one_host);
+}
+
 /* What callbacks have said. */
 struct seen {
 	int n, error;
@@ -497,18 +513,23 @@ int main(void)
 	TCase *hung = tcase_create("hung");
 
 	if (redis_server_installed()) {
-		TCase *hosts = tcase_create("hosts");
+		TCase *hosts = tcase_create("hosts"), *leases = tcase_create("leases");
 
 		tcase_set_timeout(hosts, 120);
 		tcase_add_loop_test(hosts, two_hosts_never_work_at_once_though_a_daemon_hangs, 0,
 				    2);
 		suite_add_tcase(suite, hosts);
+		tcase_add_checked_fixture(leases, setup_redis, teardown_redis);
+		tcase_set_timeout(leases, 60);
+		tcase_add_test(leases,
+			       the_end_of_a_lease_is_announced_and_reported_without_the_daemon);
+		tcase_add_test(leases,
+			       a_program_that_was_away_for_long_keeps_a_lock_that_was_renewed);
+		suite_add_tcase(suite, leases);
 	}
 
 	tcase_add_checked_fixture(hung, setup, teardown);
 	tcase_set_timeout(hung, 60);
-	tcase_add_test(hung, the_end_of_a_lease_is_announced_and_reported_without_the_daemon);
-	tcase_add_test(hung, a_program_that_was_away_for_long_keeps_a_lock_that_was_renewed);
 	tcase_add_test(hung, a_program_that_ends_does_not_wait_for_each_lock);
 	tcase_add_test(hung, a_connection_can_be_used_before_there_is_a_daemon);
 	tcase_add_test(hung, nothing_waits_for_it_longer_than_asked_for);

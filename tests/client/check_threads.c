@@ -192,7 +192,7 @@ static void ask(const char *name)
 	ck_assert_int_eq(redmutex_info(rm, name, &info), 0);
 	ck_assert_int_eq(redmutex_exists(rm, name, &exists), 0);
 	redmutex_break(rm, name);
-	ck_assert_int_eq(redmutex_info(rm, "no such name", &info), REDMUTEX_EINVAL);
+	ck_assert_int_eq(redmutex_info(rm, "", &info), REDMUTEX_EINVAL);
 	ck_assert_str_ne(redmutex_error_text(rm), "");
 }
 

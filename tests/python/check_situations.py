@@ -425,7 +425,7 @@ class Leases(Base):
         self.run_async(main())
 
     def test_lock_of_a_holder_that_was_stopped_itself_goes_on(self):
-        lock = self.other.acquire("a", ttl=1, renew=True)
+        lock = self.other.acquire("short")
         time.sleep(1.2)  # nobody asks meanwhile: for the client this is like a stop of its process
         self.assertTrue(lock.held)
         self.assertGreater(lock.check(), 0)
@@ -433,7 +433,7 @@ class Leases(Base):
 
     def test_lock_of_a_task_whose_loop_was_blocked_goes_on(self):
         async def main():
-            async with redmutex.aio.lock("a", ttl=1, renew=True) as lock:
+            async with redmutex.aio.lock("short") as lock:
                 time.sleep(1.2)
                 self.assertGreater(await lock.check(), 0)
 
