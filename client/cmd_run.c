@@ -145,5 +145,6 @@ int cmd_run(struct cmd_line *line)
 {
 	for (unsigned i = 0; i < job.n_names; i++)
 		job.locks[i] = (struct cmd_wait){.line = line, .name = job.names[i]};
-	return line->no_fork ? run_without_guard(&job) : run_front(&job);
+	/* No output is buffered, and exit(3) would cost a fiftieth of the time. */
+	_exit(line->no_fork ? run_without_guard(&job) : run_front(&job));
 }

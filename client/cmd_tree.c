@@ -7,10 +7,10 @@
 #include "client/cmd_tree.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <glob.h>
 #include <poll.h>
 #include <pwd.h>
-#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -30,38 +30,36 @@ static size_t n_left;
 
 bool process_read(pid_t pid, struct process *process)
 {
-	unsigned long long ignored;
-	char path[64], line[1024], *name, *rest;
-	int threads;
+	/* The numbers of the fields in proc(5). NAME is in parentheses, and may hold any byte. */
+	enum { STATE = 3, PARENT = 4, SESSION = 6, THREADS = 20, START = 22, IGNORED = 33 };
+	unsigned long long fields[IGNORED + 1];
+	char path[64], line[1024] = "", *name, *rest, *at;
 	struct stat st;
-	char state;
-	FILE *file;
+	bool is_read;
+	int fd;
 
 	snprintf(path, sizeof(path), "/proc/%d/stat", (int)pid);
-	file = fopen(path, "re");
-	if (file == NULL)
+	if ((fd = open(path, O_RDONLY | O_CLOEXEC)) < 0)
 		return false;
-	line[fread(line, 1, sizeof(line) - 1, file)] = '\0';
-	process->uid = fstat(fileno(file), &st) == 0 ? st.st_uid : (uid_t)-1;
-	fclose(file);
-	/* PID (NAME) STATE PARENT GROUP SESSION ... THREADS 0 START ... IGNORED, see proc(5). NAME
-	 * may hold any byte. */
-	name = strchr(line, '(');
-	rest = strrchr(line, ')');
-	if (name == NULL || rest == NULL ||
-	    sscanf(rest + 1,
-		   " %c %d %*d %d %*d %*d %*u %*u %*u %*u %*u %*u %*u %*d %*d %*d %*d %d %*d %llu"
-		   " %*u %*d %*u %*u %*u %*u %*u %*u %*u %*u %llu",
-		   &state, &process->parent, &process->session, &threads, &process->start,
-		   &ignored) != 6)
+	is_read = read(fd, line, sizeof(line) - 1) > 0 && fstat(fd, &st) == 0;
+	close(fd);
+	if (!is_read || (name = strchr(line, '(')) == NULL || (rest = strrchr(name, ')')) == NULL)
 		return false;
-	*rest = '\0';
-	snprintf(process->comm, sizeof(process->comm), "%s", name + 1);
-	process->pid = pid;
-	/* A process whose first thread has ended is a zombie while other threads run. */
-	process->ended = (state == 'Z' || state == 'X') && threads <= 1;
-	process->stopped = state == 'T';
-	process->ignores_hangup = (ignored & 1ULL << (SIGHUP - 1)) != 0;
+	at = rest + strlen(") R");
+	for (int i = STATE + 1; i <= IGNORED; i++)
+		fields[i] = strtoull(at, &at, 10);
+	*process = (struct process){
+		.pid = pid,
+		.parent = (pid_t)fields[PARENT],
+		.session = (pid_t)fields[SESSION],
+		.uid = st.st_uid,
+		.start = fields[START],
+		/* A process whose first thread has ended is a zombie while other threads run. */
+		.ended = (rest[2] == 'Z' || rest[2] == 'X') && fields[THREADS] <= 1,
+		.stopped = rest[2] == 'T',
+		.ignores_hangup = (fields[IGNORED] & 1ULL << (SIGHUP - 1)) != 0,
+	};
+	snprintf(process->comm, sizeof(process->comm), "%.*s", (int)(rest - name - 1), name + 1);
 	return true;
 }
 
