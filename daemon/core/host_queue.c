@@ -167,7 +167,7 @@ void host_queue_update(struct mutex *mutex)
 {
 	struct task *task;
 
-	if (!host_queue_position(mutex) || will_attempt(mutex) || CORE_FAULT(queue_not_left))
+	if (!host_queue_position(mutex) || will_attempt(mutex))
 		return;
 	mutex->subscription->entry.position = 0;
 	mutex->subscription->entry.called = false;
