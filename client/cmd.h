@@ -243,6 +243,22 @@ void json_fence(int64_t fence);
 void json_info(const char *before, const struct redmutex_info *info, const char *after);
 /* time_text - write a time for people: `45 s`, `3 min` */
 void time_text(int64_t ms, char *out, size_t size);
+/* Room for a name after text_visible(). */
+enum { NAME_SHOWN_SIZE = 4 * REDMUTEX_NAME_SIZE };
+/*
+ * name_take - take the first name off a text, in which `\,` stands for a comma
+ * @list: in: changed in place; out: the rest, or NULL
+ * @is_list: a bare comma ends the name
+ *
+ * Return: the name; NULL: *list was NULL.
+ */
+char *name_take(char **list, bool is_list);
+/* name_put - write a name as name_take() reads it, in up to twice its size. Return: its end */
+char *name_put(char *out, const char *name);
+/* name_columns - the width of a name on a screen */
+int name_columns(const char *name);
+/* cmd_list_one - redmutex_list() for one mutex and its slots, even if its name has a `*` */
+int cmd_list_one(redmutex_t *rm, const char *name, redmutex_info_fn *fn, void *arg);
 /* name_fit - shorten a name to `columns` in its middle: long names often differ at their ends */
 void name_fit(char *name, int columns);
 /*

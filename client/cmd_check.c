@@ -4,6 +4,8 @@
 
 #include "client/cmd.h"
 
+#include "proto/input.h"
+
 /* The exit statuses of monitoring plugins. */
 enum { CHECK_FINE = 0, CHECK_WARNING = 1, CHECK_CRITICAL = 2, CHECK_UNKNOWN = 3 };
 
@@ -28,7 +30,9 @@ static void take_slot(redmutex_t *rm, const struct redmutex_info *info, void *ar
 /* Writes text without a |, behind which monitoring expects numbers. */
 static void put_line(const char *text)
 {
-	for (; *text != '\0'; text++)
+	char visible[2048];
+
+	for (text = text_visible(text, visible, sizeof(visible)); *text != '\0'; text++)
 		putchar(*text == '|' ? '/' : *text);
 }
 
@@ -48,7 +52,9 @@ static int judge(const struct cmd_line *line, const struct redmutex_info *info,
 	else if (info->waiters > line->max_waiters)
 		status = CHECK_WARNING;
 	info_holder(info, 0, holder, sizeof(holder));
-	printf("%s: %s: ", words[status], info->name);
+	printf("%s: ", words[status]);
+	put_line(info->name);
+	printf(": ");
 	put_line(holder);
 	printf(", %lld waiting here", (long long)(info->waiters > 0 ? info->waiters : 0));
 	if (store_trouble(info)) {
@@ -90,7 +96,7 @@ int cmd_check(struct cmd_line *line)
 	check.held_ms = info.held_ms;
 	check.unknown = info.locked == REDMUTEX_LOCKED && info.held_ms < 0 && info.slots <= 1;
 	if (error == 0 && info.slots > 1)
-		error = redmutex_list(line->rm, name, take_slot, &check);
+		error = cmd_list_one(line->rm, name, take_slot, &check);
 	if (error < 0)
 		return fail(name, error, redmutex_error_text(line->rm));
 	return judge(line, &info, &check);

@@ -32,14 +32,14 @@ static void set_list(const struct run_job *job, const char *variable, size_t off
 
 void run_set_environment(struct run_job *job)
 {
-	char names[RUN_NAMES_MAX * REDMUTEX_NAME_SIZE + 1], *at = names;
+	char names[RUN_NAMES_MAX * 2 * REDMUTEX_NAME_SIZE], *at = names;
 
 	for (unsigned i = 0; i < job->n_names; i++) {
 		const char *slot = cmd_outer_item("REDMUTEX_SLOT", job->names[i]);
 
 		if (job->locks[i].nested && slot != NULL)
 			job->locks[i].lock.slot = atoi(slot);
-		at += sprintf(at, "%s%s", i > 0 ? "," : "", job->names[i]);
+		at = name_put(stpcpy(at, i > 0 ? "," : ""), job->names[i]);
 		cmd_add_held(job->names[i], job->line->lock.mode == REDMUTEX_MODE_SHARED);
 	}
 	setenv("REDMUTEX_NAME", names, 1);

@@ -68,7 +68,7 @@ int cmd_info(struct cmd_line *line)
 		print(&info);
 	}
 	if (info.slots > 1)
-		error = redmutex_list(line->rm, line->words[0], print_slot, &before);
+		error = cmd_list_one(line->rm, line->words[0], print_slot, &before);
 	if (line->json)
 		puts(info.slots > 1 ? "]}" : "}");
 	return error;

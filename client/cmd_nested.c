@@ -11,12 +11,12 @@
 #include <string.h>
 #include <unistd.h>
 
-enum { HELD_SIZE = 512 };
+enum { HELD_SIZE = 256 + 3 * REDMUTEX_NAME_SIZE };
 
 /*
  * REDMUTEX_HELD has a word for each lock of a `redmutex run` around this process:
- * PID.START:MODE:SOCKET:NAME. PID and START are those of the guard of `run`; MODE is x or s. Writes
- * the part behind START.
+ * PID.START:MODE:SOCKET:NAME. PID and START are those of the guard of `run`; MODE is x or s; in
+ * NAME, the space and % are percent-encoded. Writes the part behind START.
  */
 static void write_held(char *out, size_t size, const char *name, bool shared)
 {
@@ -26,7 +26,10 @@ static void write_held(char *out, size_t size, const char *name, bool shared)
 		if (out[i] <= ' ' || out[i] == ':')
 			out[i] = '%';
 	if (n < size)
-		snprintf(out + n, size - n, ":%s", name);
+		n += (size_t)snprintf(out + n, size - n, ":");
+	for (; *name != '\0' && n < size; name++)
+		n += (size_t)snprintf(out + n, size - n, strchr(" %", *name) ? "%%%02X" : "%c",
+				      *name);
 }
 
 /*
@@ -99,7 +102,7 @@ int cmd_held_around(redmutex_t *rm, const struct redmutex_info *info, bool for_e
 
 	if (info->slots <= 1)
 		return is_around(info, for_ever);
-	redmutex_list(rm, info->name, count_slot, &count);
+	cmd_list_one(rm, info->name, count_slot, &count);
 	return count.n;
 }
 
@@ -142,18 +145,17 @@ bool cmd_take_turn(const struct cmd_line *line, const char *name)
 
 const char *cmd_outer_item(const char *variable, const char *name)
 {
-	const char *names = getenv("REDMUTEX_NAME"), *item = getenv(variable);
+	const char *names = getenv("REDMUTEX_NAME"), *item = getenv(variable), *next;
+	char *copy = names != NULL ? strdup(names) : NULL, *rest = copy;
 
-	while (names != NULL && item != NULL) {
-		const size_t n = strcspn(names, ",");
-
-		if (strlen(name) == n && memcmp(names, name, n) == 0)
-			return item;
-		names = names[n] == ',' ? names + n + 1 : NULL;
+	while ((next = name_take(&rest, true)) != NULL && item != NULL && strcmp(next, name) != 0) {
 		item = strchr(item, ',');
 		item += item != NULL;
 	}
-	return NULL;
+	if (next == NULL)
+		item = NULL;
+	free(copy);
+	return item;
 }
 
 void cmd_add_held(const char *name, bool shared)

@@ -103,16 +103,6 @@ void json_info(const char *before, const struct redmutex_info *info, const char 
 	fputs(after, stdout);
 }
 
-void name_fit(char *name, int columns)
-{
-	const size_t len = strlen(name), size = columns > 1 ? (size_t)columns : 1, head = size / 3;
-
-	if (len <= size)
-		return;
-	name[head] = '~';
-	memmove(name + head + 1, name + len - (size - head - 1), size - head);
-}
-
 void time_text(int64_t ms, char *out, size_t size)
 {
 	static const struct {

@@ -9,6 +9,8 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
+#include "proto/input.h"
+
 enum {
 	NAME_MIN = 10,	  /* the narrowest column of names */
 	NAME_WIDE = 32,	  /* the column of names when the output is no terminal */
@@ -65,17 +67,20 @@ static void put_line(const char *line, const char *colour, int width)
 	putchar('\n');
 }
 
-/* Writes the name of a mutex or slot. Return: its length. */
+/* Writes the name of a mutex or slot. Return: its columns. */
 static int name_of(const struct redmutex_info *info, char *out, size_t size)
 {
-	return info->slot > 0 ? snprintf(out, size, "%s #%lld", info->name, (long long)info->slot)
-			      : snprintf(out, size, "%s", info->name);
+	const size_t len = strlen(text_visible(info->name, out, size));
+
+	if (info->slot > 0)
+		snprintf(out + len, size - len, " #%lld", (long long)info->slot);
+	return name_columns(out);
 }
 
 void table_fit(struct columns *columns, const struct redmutex_info *rows, size_t n, int width)
 {
 	const int most = width * 3 / 10;
-	char name[REDMUTEX_NAME_SIZE + 16];
+	char name[NAME_SHOWN_SIZE + 16];
 
 	columns->width = width;
 	columns->name_width = width > 0 ? NAME_MIN : NAME_WIDE;
@@ -154,7 +159,8 @@ void table_row(const struct columns *columns, const struct redmutex_info *info, 
 {
 	const bool narrow = columns->width > 0 && columns->width < NARROW;
 	const int64_t ms = narrow ? info->held_ms : info->ttl_ms;
-	char holder[512], time[32] = "-", line[1024], name[REDMUTEX_NAME_SIZE + 16];
+	char holder[512], time[32] = "-", line[2048], name[NAME_SHOWN_SIZE + 16];
+	int name_bytes; /* of the name, padded to its column */
 	const int others = columns->name_width + (narrow ? OTHERS_NARROW : OTHERS_WIDE);
 	const long long waiters = info->waiters < 0 ? 0 : info->waiters;
 
@@ -163,13 +169,14 @@ void table_row(const struct columns *columns, const struct redmutex_info *info, 
 	name_of(info, name, sizeof(name));
 	if (columns->width > 0)
 		name_fit(name, columns->name_width);
+	name_bytes = columns->name_width + (int)strlen(name) - name_columns(name);
 	write_holder(info, columns->width > 0 ? columns->width - others : 0, narrow, holder,
 		     sizeof(holder));
 	if (narrow)
-		snprintf(line, sizeof(line), "%-*s %4lld %7s  %s", columns->name_width, name,
-			 waiters, time, holder);
+		snprintf(line, sizeof(line), "%-*s %4lld %7s  %s", name_bytes, name, waiters, time,
+			 holder);
 	else
-		snprintf(line, sizeof(line), "%-*s %-9s %7lld %8s  %s", columns->name_width, name,
+		snprintf(line, sizeof(line), "%-*s %-9s %7lld %8s  %s", name_bytes, name,
 			 locked_word(info), waiters, time, holder);
 	/* Scripts expect one line for each mutex. */
 	if (job != NULL && !isatty(STDOUT_FILENO)) {

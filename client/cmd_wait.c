@@ -116,7 +116,7 @@ static void on_look(redmutex_t *rm, const struct redmutex_result *result, void *
 		wait->inside =
 			cmd_held_around(rm, info, true) >= (info->slots > 1 ? info->slots : 1);
 	if (info->slots > 1)
-		redmutex_list(rm, wait->name, take_slot, &wait->oldest);
+		cmd_list_one(rm, wait->name, take_slot, &wait->oldest);
 	if (wait->done) /* granted meanwhile: one of the listed slots is this process's own */
 		wait->inside = false;
 	else if (!wait->inside)
@@ -314,10 +314,12 @@ int cmd_wait_failed(const struct cmd_wait *wait)
 		return cmd_failed(wait->name, wait->error, wait->text);
 	else if ((told || isatty(STDERR_FILENO)) &&
 		 redmutex_info(line->rm, wait->name, &info) == 0) {
+		const char *quote = strpbrk(wait->name, " !\"#$&()*;<>?[\\`{|~") ? "'" : "";
+
 		info_holder(&info, 0, holder, sizeof(holder));
 		if (info.resting_ms >= 0 && info.holder == REDMUTEX_HOLDER_NONE)
-			cmd_complain("%s: %s; end that with: redmutex break %s", wait->name, holder,
-				     wait->name);
+			cmd_complain("%s: %s; end that with: redmutex break %s%s%s", wait->name,
+				     holder, quote, wait->name, quote);
 		else if (told && line->lock.keep_ms > 0)
 			cmd_complain("%s: locked: %s; your place is kept for %s: run the same "
 				     "command again",

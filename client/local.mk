@@ -62,6 +62,7 @@ client_redmutex_SOURCES = \
 	client/cmd_job.c \
 	client/cmd_job.h \
 	client/cmd_list.c \
+	client/cmd_name.c \
 	client/cmd_nested.c \
 	client/cmd_options.c \
 	client/cmd_output.c \

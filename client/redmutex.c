@@ -125,6 +125,11 @@ static int run(struct cmd_line *line)
 		unsetenv("POSIXLY_CORRECT");
 	if (!cmd_parse(line, &status))
 		return status;
+	if (cmd->run != cmd_run && line->n_words > 0) {
+		char *word = line->words[0];
+
+		name_take(&word, false);
+	}
 	status = cmd->prepare != NULL ? cmd->prepare(line) : 0;
 	if (status == 0 && cmd->connection != CMD_CONNECTS)
 		status = cmd_connect(line);
