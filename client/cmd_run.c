@@ -65,7 +65,7 @@ static int split_names(const struct cmd_line *line, char *text)
 {
 	char *name;
 
-	while ((name = strsep(&text, ",")) != NULL) {
+	while ((name = name_take(&text, true)) != NULL) {
 		if (job.n_names == RUN_NAMES_MAX)
 			return cmd_usage(line, "more than %d mutexes", RUN_NAMES_MAX);
 		if (name[0] == '\0')
