@@ -324,6 +324,6 @@ int cmd_failed(const char *subject, int error, const char *text)
 		text = put_typed(to, text);
 	fclose(to);
 	fflush(stdout);
-	cmd_complain("%s%s", words, advice(error));
+	cmd_complain("%s%s", words, strstr(words, "take another name") ? "" : advice(error));
 	return redmutex_exit_status(error);
 }
