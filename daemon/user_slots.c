@@ -13,6 +13,7 @@
 #include "proto/name.h"
 #include "proto/proto.h"
 #include "util/alloc.h"
+#include "util/text.h"
 
 enum { NUMBERS_MAX = 1000 };
 
@@ -89,6 +90,8 @@ static void add_section(struct conf *conf, const struct conf_mutex *family, cons
 	/* The daemon serves its own user only, so the section needs no `access`. */
 	struct conf_mutex section = {
 		.name = xstrdup(name),
+		.name_text = xstrdup(name), /* for a dump: brackets take simple names only */
+		.label = xstrdup("slots"),
 		.key_text = xstrdup(family->key_text),
 		.key = store_key_expand(family->key, name),
 		.settings = family->settings,
@@ -155,6 +158,10 @@ bool user_slots_set(const struct conf *conf, const char *name, unsigned n_slots,
 	FILE *out;
 	int error;
 
+	if (strchr(name, '*') || strstr(name, "{name}"))
+		return refuse(why, size,
+			      "a name with * or {name} gets its slots from a section of the "
+			      "configuration only");
 	if (!is_open(covering(conf, name), why, size))
 		return false;
 	path = file_path(conf);

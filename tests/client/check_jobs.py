@@ -206,6 +206,11 @@ class Queue(Jobs):
 
 
 class Slots(Jobs):
+    def test_any_name_but_a_pattern_gets_slots(self) -> None:
+        self.says("slots", "Build and test@2", "3")
+        self.assertEqual(self.says("slots", "Build and test@2"), "3\n")
+        self.assertIn("a name with *", self.says("slots", "*", "2", status=70))
+
     def test_the_daemon_keeps_the_number(self) -> None:
         self.assertEqual(self.says("slots", "build"), "1\n")
         self.hold()
