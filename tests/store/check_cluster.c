@@ -205,7 +205,9 @@ START_TEST(a_cluster_without_databases_says_so)
 		answer = bench_do(&bench, STORE_ACQUIRE, &key, 'a');
 		ck_assert_int_eq(answer->op.status, STORE_REFUSED);
 		ck_assert(answer->op.lasting);
-		ck_assert_ptr_nonnull(strstr(answer->text, "SELECT is not allowed"));
+		/* Valkey 9 can have databases in a cluster, but has one by default. */
+		ck_assert(strstr(answer->text, "SELECT is not allowed") ||
+			  strstr(answer->text, "DB index is out of range"));
 	}
 END_TEST
 
