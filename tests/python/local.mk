@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
 # Tests in Python, of the package for Python and of what any client may rely on.
 python_tests = \
+	tests/client/check_names.py \
 	tests/serve/check_containers.py \
 	tests/serve/check_host_queue.py \
 	tests/serve/check_directory.py \

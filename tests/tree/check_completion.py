@@ -169,6 +169,10 @@ check_inner(zsh)
 for typed, offered in CASES:
     check(zsh, typed, offered)
 
+# Another user has chosen a name that bash would run as a command.
+terminal.redmutex("acquire", "--detach", "family-$(echo${IFS}ran)")
+assert ask_bash("redmutex info fam") == set()
+
 # Now only -s and --socket lead to the daemon.
 path = os.environ["REDMUTEX_SOCKET"]
 os.environ["REDMUTEX_SOCKET"] = "/nowhere"
