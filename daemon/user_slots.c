@@ -115,14 +115,14 @@ static bool is_added(const struct conf *conf, const char *name)
 
 void user_slots_apply(struct conf *conf)
 {
-	char *path = file_path(conf), name[PROTO_LINE_MAX];
+	char *path = file_path(conf), name[PROTO_LINE_MAX], why[PROTO_LINE_MAX];
 	FILE *in = fopen(path, "re");
 	unsigned n_slots;
 
 	for (int i = 0; i < NUMBERS_MAX && read_line(in, &n_slots, name); i++) {
 		const struct conf_mutex *family = covering(conf, name);
 
-		if (is_open(family, NULL, 0) && !is_added(conf, name))
+		if (is_open(family, why, sizeof(why)) && !is_added(conf, name))
 			add_section(conf, family, name, n_slots);
 	}
 	if (in)
