@@ -4,21 +4,24 @@
 # Tests the files of scripts/static on other machines than this one. Run it as root, in a build directory
 # with the programs of `make check`. A machine that can't be had here is left out, with the reason.
 #
-#	tests/machines/single.sh DIRECTORY [empty|debian11|aarch64]...	(default: all)
+#	tests/machines/single.sh prepare DIRECTORY debian11 aarch64	(needs mmdebstrap and a network)
+#	tests/machines/single.sh test DIRECTORY [empty|debian11|aarch64]...	(default: all)
 #
 # empty		a root with the file alone; the tests of the command line get their tools from a read-only /usr
 # debian11	the tree is built in Debian 11, where the tests run with that build and with the file
 # aarch64	this machine's root, with the file for aarch64 under qemu
 #
-# The root of Debian 11 and qemu are kept in DIRECTORY.
+# DIRECTORY has the files, and keeps the root of Debian 11 and qemu.
 set -euo pipefail
 # shellcheck source=scripts/common.sh
 . "$(dirname "$0")/../../scripts/common.sh"
 
 tests=(tests/client/check_{command,kill,run,run_signals})
 examples=(examples/{fenced_worker,guard,poll_loop,synchronize}) # the tests run them
-files=$(cd "${1:?usage: $0 DIRECTORY [empty|debian11|aarch64]...}" && pwd)
-shift
+[[ $# -ge 2 && $1 == @(prepare|test) ]] || die "usage: prepare|test DIRECTORY [MACHINE]..."
+action=$1
+files=$(cd "$2" && pwd)
+shift 2
 [ $# -gt 0 ] || set -- empty debian11 aarch64
 
 skip()
@@ -104,15 +107,16 @@ test_empty()
 		in_root "$root" sh -c "$run_tests" - "$PWD" "${tests[@]}"
 }
 
-test_debian11()
+# Makes $files/bullseye, a root of Debian 11, and builds the tree in it.
+prepare_debian11()
 {
-	local root=$work/root image=$files/bullseye.tar file=("$files"/redmutex-*-linux-"$(uname -m)")
+	local root=$work/root image=$files/bullseye.tar
 	local packages=g++,make,autoconf,automake,libtool,pkg-config,check,procps,python3
 	packages+=,libevent-dev,libhiredis-dev,libinih-dev,uthash-dev,libsystemd-dev
 
-	needs mmdebstrap
+	rm -rf "$files/bullseye"
 	if [ ! -e "$image" ]; then
-		timeout 600 mmdebstrap --quiet --variant=essential --include="$packages" bullseye \
+		timeout 900 mmdebstrap --quiet --variant=essential --include="$packages" bullseye \
 			"$work/new.tar" "$(debian_mirror)" || skip "mmdebstrap can't make a root of Debian 11"
 		mv "$work/new.tar" "$image"
 	fi
@@ -125,8 +129,25 @@ test_debian11()
 		tail -n 30 "$work/build.log"
 		return 1
 	}
+	mv "$root" "$files/bullseye"
+}
+
+test_debian11()
+{
+	local root=$files/bullseye file=("$files"/redmutex-*-linux-"$(uname -m)")
+
+	[ -d "$root" ] || skip "its root was not prepared"
 	isolated in_root "$root" sh -c "$run_tests" - /build "${tests[@]}"
 	isolated with_file "${file[0]}" "$root/build" in_root "$root" sh -c "$run_tests" - /build "${tests[@]}"
+}
+
+# The qemu of Debian 12 has no PR_SET_CHILD_SUBREAPER. That of Debian 13 needs no library.
+prepare_aarch64()
+{
+	[ ! -e "$files/qemu-aarch64" ] || return 0
+	timeout 900 mmdebstrap --quiet --variant=extract --include=qemu-user trixie "$work/qemu" "$(debian_mirror)" ||
+		skip "mmdebstrap can't get qemu of Debian 13"
+	mv "$work/qemu/usr/bin/qemu-aarch64" "$files"
 }
 
 # Failures under qemu that say nothing about the file.
@@ -135,8 +156,8 @@ not_emulated=(
 	'run m -- /nonexistent' 'run m -- nonexistent' 'run m -- /etc/passwd' 'run m -- / ' 'cannot execute'
 	# Each command line begins with qemu.
 	:killing_by_the_name_of_run_spares_the_guard:
-	# qemu takes SIGSEGV for a fault of the program.
-	:a_signal_to_run_reaches_the_command:5:
+	# qemu takes SIGABRT and SIGSEGV for itself.
+	:a_signal_to_run_reaches_the_command:{3,5}:
 	# These tests need answers within milliseconds.
 	:a_lock_that_comes_too_late_goes_back_without_a_rest:
 	:a_signal_to_the_whole_group_is_not_passed_on_a_second_time:
@@ -147,15 +168,10 @@ test_aarch64()
 	local file=("$files"/redmutex-*-linux-aarch64) qemu=$files/qemu-aarch64
 	local emulate=("$top/tests/machines/emulate.py" "$qemu")
 
-	needs mmdebstrap
-	# The qemu of Debian 12 has no PR_SET_CHILD_SUBREAPER. That of Debian 13 needs no library.
-	if [ ! -e "$qemu" ]; then
-		timeout 600 mmdebstrap --quiet --variant=extract --include=qemu-user trixie "$work/qemu" \
-			"$(debian_mirror)" || skip "mmdebstrap can't get qemu of Debian 13"
-		mv "$work/qemu/usr/bin/qemu-aarch64" "$qemu"
-	fi
+	[ -e "$qemu" ] || skip "its qemu was not prepared"
 	"${emulate[@]}" true || skip "a user namespace has no binfmt_misc of its own before Linux 6.7"
-	isolated with_file "${file[0]}" "$PWD" "${emulate[@]}" sh -c "$run_tests" - "$PWD" "${tests[@]}" |
+	isolated with_file "${file[0]}" "$PWD" "${emulate[@]}" \
+		sh -c "$run_tests" - "$PWD" "${tests[@]}" |
 		tee "$work/log" || true
 	[ "$(grep -ac '%: Checks: ' "$work/log")" = ${#tests[@]} ]
 	! grep -aE '^[^ ]+:[0-9]+:[FE]:' "$work/log" | grep -avF -f <(printf '%s\n' "${not_emulated[@]}")
@@ -168,6 +184,6 @@ for machine; do
 		isolated true || skip "namespaces are not allowed here"
 		work=$(mktemp -d "$files/test.XXXXXX")
 		trap 'rm -rf --one-file-system "$work"' EXIT
-		"test_$machine"
+		"${action}_$machine"
 	)
 done
