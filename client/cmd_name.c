@@ -64,7 +64,7 @@ void name_fit(char *name, int columns)
 	*cut = '~';
 }
 
-struct slots {
+struct name_filter {
 	const char *name;
 	redmutex_info_fn *fn;
 	void *arg;
@@ -72,15 +72,15 @@ struct slots {
 
 static void take_own(redmutex_t *rm, const struct redmutex_info *info, void *arg)
 {
-	const struct slots *slots = arg;
+	const struct name_filter *filter = arg;
 
-	if (strcmp(info->name, slots->name) == 0)
-		slots->fn(rm, info, slots->arg);
+	if (strcmp(info->name, filter->name) == 0)
+		filter->fn(rm, info, filter->arg);
 }
 
 int cmd_list_one(redmutex_t *rm, const char *name, redmutex_info_fn *fn, void *arg)
 {
-	struct slots slots = {name, fn, arg};
+	struct name_filter filter = {name, fn, arg};
 
-	return redmutex_list(rm, name, take_own, &slots);
+	return redmutex_list(rm, name, take_own, &filter);
 }
