@@ -269,7 +269,10 @@ class Mishaps(Hosts):
 
     def test_locks_pass_between_hosts_that_may_not_use_the_queue(self) -> None:
         keys = ["~job", "~{job}:fence", "~{job}:wish", "~{job}:shared", "~{job}:holder"]
-        for rule in (["-zadd"], ["-zrem"], ["-zrevrange"], ["-publish"], ["resetkeys", *keys]):
+        rules = [["-zadd"], ["-zrevrange"], ["-publish"], ["resetkeys", *keys]]
+        if b"redis_version:6." not in self.redis.ask("INFO", "server"):  # there, each lock needs ZREM
+            rules.append(["-zrem"])
+        for rule in rules:
             with self.subTest(rule=rule):
                 self.redis.ask("ACL", "SETUSER", "default", "allkeys", "+@all", *rule)
                 hosts = self.hosts(3)

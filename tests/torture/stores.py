@@ -6,6 +6,7 @@ Servers write everything to a file in memory (appendonly), so a server that is k
 all of its data. Faults that lose data are recorded by `loses` of nemesis.py.
 """
 
+import contextlib
 import os
 import random
 import signal
@@ -81,7 +82,8 @@ class Sentinel(world.Redis):
                            "sentinel failover-timeout mymaster 4000\n")  # fmt: skip
         self.process = world.spawn([world.REDIS, conf, "--sentinel"], self.log)
         world.until("a sentinel", lambda: self.ask("PING") == b"PONG")
-        self.ask("SENTINEL", "DEBUG", "tilt-trigger", 600000, "info-period", 300, "publish-period", 100)
+        with contextlib.suppress(AssertionError):  # Redis 6 has no such command
+            self.ask("SENTINEL", "DEBUG", "tilt-trigger", 600000, "info-period", 300, "publish-period", 100)
 
 
 class Store:
