@@ -313,11 +313,9 @@ int cmd_failed(const char *subject, int error, const char *text)
 
 	if (to == NULL)
 		cmd_fatal("fmemopen");
-	if (is_daemon_older(error, text)) {
-		error = REDMUTEX_EUNKNOWN_COMMAND;
+	if (is_daemon_older(error, text))
 		text = "redmutexd is older than this redmutex, and lacks this command or one of "
 		       "its options; see UPGRADE in redmutexd(8)";
-	}
 	if (subject != NULL)
 		fprintf(to, "%s: ", subject);
 	for (text = cmd_reason(subject, error, text); *text != '\0';)

@@ -232,25 +232,27 @@ START_TEST(a_daemon_that_is_not_understood_is_70)
 END_TEST
 
 static const struct {
-	const char *text, *request, *reply;
+	const char *text, *request, *reply, *status;
 } too_new[] = {
 	{"{ $X -s $S wait m; echo $?; }", "< WAIT m*",
-	 "> $1 ERR unknown_command there is no command \"WAIT\""},
+	 "> $1 ERR unknown_command there is no command \"WAIT\"", "70"},
 	{"{ $X -s $S acquire -n -s --detach m; echo $?; }", "< ACQUIRE m *",
-	 "> $1 ERR syntax option not taken here: \"mode\"; expected ACQUIRE <name> [ttl=]"},
+	 "> $1 ERR syntax option not taken here: \"mode\"; expected ACQUIRE <name> [ttl=]", "64"},
 };
 
 START_TEST(an_older_daemon_is_called_so)
 	{
 		const char *const steps[] = {too_new[_i].request, too_new[_i].reply, "EOF", NULL};
 		struct script script;
+		char expected[200];
 
 		script_start(&script, steps);
 		ck_assert_int_eq(setenv("S", script.path, 1), 0);
-		ck_assert_str_eq(
-			output_of(too_new[_i].text),
-			"redmutex: m: redmutexd is older than this redmutex, and lacks "
-			"this command or one of its options; see UPGRADE in redmutexd(8)\n70");
+		snprintf(expected, sizeof(expected),
+			 "redmutex: m: redmutexd is older than this redmutex, and lacks "
+			 "this command or one of its options; see UPGRADE in redmutexd(8)\n%s",
+			 too_new[_i].status);
+		ck_assert_str_eq(output_of(too_new[_i].text), expected);
 		script_end(&script);
 	}
 END_TEST
