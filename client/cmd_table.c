@@ -164,7 +164,8 @@ void table_row(const struct columns *columns, const struct redmutex_info *info, 
 	const int others = columns->name_width + (narrow ? OTHERS_NARROW : OTHERS_WIDE);
 	const long long waiters = info->waiters < 0 ? 0 : info->waiters;
 
-	if (ms >= 0)
+	/* A lease of years stands for one without an end. */
+	if (ms >= 0 && (narrow || ms < 365 * INT64_C(86400000)))
 		time_text(ms, time, sizeof(time));
 	name_of(info, name, sizeof(name));
 	if (columns->width > 0)
