@@ -7,8 +7,9 @@
  *	priority	A waiter passes its own user's waiters of a lower priority. They exchange
  *			places, so no other user waits longer. With `may_overtake`, it passes all
  *			waiters of a lower rank.
- *	turns		With turns = users, the next user is the one with the fewest slots, and
- *among equals the one whose last grant is oldest. kept places	See stand_in.h.
+ *	turns		With turns = users, the next user is the one with the fewest slots,
+ *			and among equals the one whose last grant is oldest.
+ *	kept places	See stand_in.h.
  *
  * The rest of the core serves the head of queue->requests. Appending and removing a request take
  * constant time, and choosing a turn takes a step for each user. Functions that put a request into
