@@ -212,6 +212,7 @@ class Cell:
         elif self.event_name == "Ctrl-Z, fg":
             self.stop_and_continue()
         elif self.event_name == "timeout(1) expires":
+            until("the wait of timeout(1)", lambda: status_line(self.job.pid, "State") == "S")
             self.job.send_signal(signal.SIGALRM)
         elif self.event.target:
             pids = {"first": self.job.pid, "group": -self.job.pid, "guard": self.guard, **self.pids}
@@ -263,7 +264,8 @@ class Cell:
         self.check_lock()
         self.await_ends()
         if any(step.catches for step in expected.living) and self.event.kind == "TERM" and expected.waits:
-            until("the signal", lambda: os.path.exists("signals"))
+            # A shell puts off its trap if the signal comes just before it reads: let it read a line.
+            until("the signal", lambda: os.write(self.pipes["soon"], b"\n") and os.path.exists("signals"))
         until("the messages", lambda: len(self.messages()) >= len(expected.says) - (self.event.target == "guard"))
         assert not expected.waits or self.job.poll() is None, "the job has ended"
         self.check_lock()
