@@ -82,15 +82,6 @@ static void print_waiter(redmutex_t *rm, const struct redmutex_info *waiter, voi
 	listing->begun = true;
 }
 
-/* Return: the error; or the exit status, if the daemon does not know the verb. */
-static int unless_too_old(const struct cmd_line *line, int error)
-{
-	if (error != REDMUTEX_EUNKNOWN_COMMAND)
-		return error;
-	return cmd_failed(line->words[0], error,
-			  "the daemon is older than 0.4.0 and can't do that: upgrade it");
-}
-
 int cmd_queue(struct cmd_line *line)
 {
 	struct waiter_listing listing = {.json = line->json};
@@ -98,7 +89,7 @@ int cmd_queue(struct cmd_line *line)
 
 	if (error == 0 && line->json)
 		puts(listing.begun ? "]" : "[]");
-	return unless_too_old(line, error);
+	return error;
 }
 
 int cmd_prepare_slots(struct cmd_line *line)
@@ -120,8 +111,7 @@ int cmd_slots(struct cmd_line *line)
 	int error;
 
 	if (line->count > 0)
-		return unless_too_old(line,
-				      redmutex_set_slots(line->rm, line->words[0], line->count));
+		return redmutex_set_slots(line->rm, line->words[0], line->count);
 	error = redmutex_info(line->rm, line->words[0], &info);
 	if (error == 0)
 		printf("%lld\n", (long long)(info.slots > 1 ? info.slots : 1));
