@@ -97,8 +97,8 @@ static int call_write(struct redmutex *rm, struct rm_call *call, bool send)
 		.options.renew = options->renew == REDMUTEX_RENEW_YES,
 		.owner = owners[options->owner],
 		.owner_pid = options->owner_pid,
-		.shared = options->mode == REDMUTEX_MODE_SHARED,
-		.hold_ms = options->hold_ms == REDMUTEX_NO_HOLD ? 0 : options->hold_ms,
+		.options.shared = options->mode == REDMUTEX_MODE_SHARED,
+		.options.hold_ms = options->hold_ms == REDMUTEX_NO_HOLD ? 0 : options->hold_ms,
 		.options.newest = options->newest,
 		.options.priority = options->priority,
 		.options.keep_ms = options->keep_ms,
@@ -114,7 +114,7 @@ static int call_write(struct redmutex *rm, struct rm_call *call, bool send)
 #define GIVEN(option, is_given) ((is_given) ? OPTION_BIT(OPTION_##option) : 0)
 	request.given = GIVEN(WAIT, request.wait_ms != 0 || options->deadline_us != 0) |
 			GIVEN(RENEW, options->renew != 0) | GIVEN(OWNER, options->owner != 0) |
-			GIVEN(MODE, request.shared) | GIVEN(HOLD, options->hold_ms != 0) |
+			GIVEN(MODE, request.options.shared) | GIVEN(HOLD, options->hold_ms != 0) |
 			GIVEN(NOTE, call->note[0] != '\0') | GIVEN(REST, request.no_rest) |
 			GIVEN(SLOT, request.slot != 0) | GIVEN(PLACE, request.place != 0) |
 			GIVEN(SLOTS, ask->verb == VERB_SLOTS);

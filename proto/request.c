@@ -190,9 +190,9 @@ static const struct option_rule {
 	[OPTION_NOTE] = {"at most 256 bytes, in which what is not printable ASCII, the space and "
 			 "% are written as %XX, and no %00",
 			 .parse = note_parse, .format = note_format},
-	[OPTION_MODE] = {"exclusive or shared", FIELD(shared), {"exclusive", "shared"}},
+	[OPTION_MODE] = {"exclusive or shared", FIELD(options.shared), {"exclusive", "shared"}},
 	[OPTION_HOLD] = {"milliseconds from 0 to 315360000000, and no more than the ttl",
-			 FIELD(hold_ms), .max = PROTO_TTL_MAX_MS},
+			 FIELD(options.hold_ms), .max = PROTO_TTL_MAX_MS},
 	[OPTION_REST] = {"no, and nothing else", FIELD(no_rest), {NULL, "no"}},
 	[OPTION_SLOT] = {"the number of a slot, from 1 to 64", FIELD(slot), .min = 1,
 			 .max = PROTO_SLOTS_MAX},
@@ -363,7 +363,7 @@ static enum proto_error check_agreement(const struct request *request, struct re
 		return refuse(refusal, "renew=yes needs an owner whose end ends the renewals: it "
 				       "can't stand with owner=none");
 	if (request_has(request, OPTION_HOLD) && request_has(request, OPTION_TTL) &&
-	    request->hold_ms > request->options.ttl_ms)
+	    request->options.hold_ms > request->options.ttl_ms)
 		return refuse(refusal, "hold= is longer than ttl=: others can't be kept out for "
 				       "longer than the lock lasts");
 	return PROTO_OK;

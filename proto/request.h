@@ -26,12 +26,10 @@ struct request {
 	uint64_t given;	     /* OPTION_BIT() of each option that stood in the line */
 	int64_t protocol;    /* HELLO */
 	int64_t wait_ms;     /* ACQUIRE, WAIT: 0 by default, or PROTO_WAIT_FOREVER */
-	/* ACQUIRE, EXTEND. `renew` is meaningful only if it was given. */
+	/* ACQUIRE, EXTEND. `renew` and `hold_ms` are meaningful only if they were given. */
 	struct lock_options options;
 	enum request_owner owner;
 	int64_t owner_pid; /* REQUEST_OWNER_PID: at least 1 */
-	bool shared;	   /* ACQUIRE: mode=shared */
-	int64_t hold_ms;   /* ACQUIRE; meaningful only if given */
 	bool no_rest;	   /* RELEASE: rest=no */
 	int64_t slot;	   /* BREAK: 1 to PROTO_SLOTS_MAX; 0 when not given */
 	int64_t place;	   /* QUEUE: the first place to list; 0 when not given */

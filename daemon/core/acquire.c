@@ -139,8 +139,8 @@ void watch_run(struct mutex *mutex, int64_t now_us)
 /* The ttl of the claim that the daemon acquires for this request. */
 static int64_t claim_ttl_ms(struct mutex *mutex, const struct lock_request *request)
 {
-	return request->shared ? SHARED_TTL_MS(request_ttl_ms(mutex, request))
-			       : request_ttl_ms(mutex, request);
+	return request->options.shared ? SHARED_TTL_MS(request_ttl_ms(mutex, request))
+				       : request_ttl_ms(mutex, request);
 }
 
 /*
@@ -176,9 +176,9 @@ static void start_attempt(struct mutex *mutex, bool looked)
 	assert(!claim_stands(&slot->claim) && !slot->n_locks);
 	slot->key_set = key_set_ref(mutex->key_set);
 	lock_string_make(mutex->table->env.entropy, slot->claim.value);
-	slot->claim.shared = request->shared;
-	slot->claim.internal =
-		request->shared || settings->handoff == HANDOFF_LOCAL || settings->linger_ms > 0;
+	slot->claim.shared = request->options.shared;
+	slot->claim.internal = request->options.shared || settings->handoff == HANDOFF_LOCAL ||
+			       settings->linger_ms > 0;
 	if (mutex->pending->wait.state == MUTEX_YIELDING)
 		mutex->fairness.yielded_us = mutex_now_us(mutex);
 	if (mutex->subscription)
@@ -188,7 +188,7 @@ static void start_attempt(struct mutex *mutex, bool looked)
 	pending->queue.round++;
 	slot_set_state(slot, MUTEX_ACQUIRING);
 	mutex_set_waiting(mutex, MUTEX_FREE);
-	if (request->shared && mutex_has_slots(mutex) && !looked &&
+	if (request->options.shared && mutex_has_slots(mutex) && !looked &&
 	    !CORE_FAULT(slots_not_looked_at)) {
 		look_at_slots(slot);
 		return;
@@ -200,8 +200,8 @@ static void start_attempt(struct mutex *mutex, bool looked)
 	op->ttl_ms = slot->claim.ttl_ms = claim_ttl_ms(mutex, request);
 	op->want = !first || settings->linger_ms > 0;
 	op->plain = (!settings->fence || mutex->fence_origin) && !op->want && !slot->announce &&
-		    !request->shared && !mutex_has_slots(mutex);
-	if (!request->shared && !request_is_try(request))
+		    !request->options.shared && !mutex_has_slots(mutex);
+	if (!request->options.shared && !request_is_try(request))
 		op->writer_ms = WRITER_MS;
 	slot_submit(slot);
 }
@@ -545,7 +545,7 @@ static bool is_locked_for(const struct mutex *mutex, const struct lock_request *
 	 * has extended it, so the mutex is not locked for the request. But until blocked_us, the
 	 * last holder may still use the lock, and a try is told that the mutex is locked.
 	 */
-	if (request->shared && mutex->first_slot.claim.shared &&
+	if (request->options.shared && mutex->first_slot.claim.shared &&
 	    !mutex->first_slot.writer_elsewhere &&
 	    (!request_is_try(request) || mutex->first_slot.state != MUTEX_LINGERING ||
 	     mutex->first_slot.blocked_us <= mutex_now_us(mutex)) &&
@@ -665,7 +665,7 @@ static bool is_taken_here(const struct mutex *mutex, const struct lock_request *
 	if (mutex_slot_limit(mutex) > 1)
 		return n_held_slots(mutex) >= mutex_slot_limit(mutex) ||
 		       CORE_FAULT(slots_one_is_all);
-	if (!lock->shared || !request->shared)
+	if (!lock->shared || !request->options.shared)
 		return !slot_may_be_free(lock->slot);
 	return lock->slot->writer_elsewhere || !TAILQ_EMPTY(&mutex->pending->queue.alone);
 }

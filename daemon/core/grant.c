@@ -94,8 +94,9 @@ int64_t slot_reopens_us(const struct slot *slot)
 {
 	const struct lock_request *first = queue_first(&slot->mutex->pending->queue);
 
-	return first && first->shared && is_open(slot) && is_emptying(slot) ? reopens_us(slot)
-									    : CLOCK_NEVER;
+	return first && first->options.shared && is_open(slot) && is_emptying(slot)
+		       ? reopens_us(slot)
+		       : CLOCK_NEVER;
 }
 
 bool slot_lacks_time(const struct slot *slot, const struct lock_request *request)
@@ -116,7 +117,7 @@ void slot_share_out(struct slot *slot)
 	/* With several slots there is no shared mode. */
 	if (!queue_first(&mutex->pending->queue) || mutex_slot_limit(mutex) > 1)
 		return;
-	while ((request = mutex_first_waiter(mutex)) && request->shared && is_open(slot)) {
+	while ((request = mutex_first_waiter(mutex)) && request->options.shared && is_open(slot)) {
 		const struct lease lease =
 			lease_make(mutex_now_us(mutex), request_ttl_ms(mutex, request) * MS_US);
 
@@ -192,7 +193,7 @@ static enum next_action next_for_waiter(const struct slot *slot, const struct lo
 	const struct claim *claim = &slot->claim;
 	const bool handoff_is_local = slot->mutex->section->settings.handoff == HANDOFF_LOCAL;
 
-	if (first->shared != claim->shared && !CORE_FAULT(mode_ignored))
+	if (first->options.shared != claim->shared && !CORE_FAULT(mode_ignored))
 		return NEXT_RELEASE;
 	if (claim->shared)
 		return is_new(slot) || is_fresh(slot) ? NEXT_GRANT : NEXT_RELEASE;

@@ -131,11 +131,12 @@ static const struct record_row options_rows[] = {
 	RECORD_NUMBER(struct lock_options, priority, "priority", 0, LOCK_PRIORITY_MAX, 0),
 	RECORD_NUMBER(struct lock_options, keep_ms, "keep_ms", 0, LOCK_KEEP_MAX_MS, 0),
 	TOTAL(struct lock_options, ticket, "ticket"),
+	/* Not fields: shared, hold_ms. table_save.c writes them: a missing hold is not 0. */
 	/* Not fields: ttl_ms, renew. They are in the record of the client's call. */
 	RECORD_ROWS_END,
 };
 
-/* For an ACQUIRE that waits. table_save.c also writes `shared` and `hold_ms`. */
+/* For an ACQUIRE that waits. */
 const struct record_row waiter_rows[] = {
 	MOMENT(struct lock_request, wait_us, "wait_us"),
 	RECORD_PART(struct lock_request, options, options_rows),

@@ -75,9 +75,6 @@ struct lock_request {
 	 * the lease that this ACQUIRE will ask for.
 	 */
 	bool reacquires;
-	bool shared; /* ACQUIRE: with mode=shared */
-	/* ACQUIRE: minimum time for which others are kept out; -1: as configured. */
-	int64_t hold_ms;
 	bool no_rest;		   /* RELEASE: also end the hold, so the mutex does not rest */
 	unsigned slot_no;	   /* BREAK: only this slot; 0: all slots */
 	const struct holder *from; /* RELEASE: the session that sends it; NULL: none */

@@ -252,7 +252,7 @@ static void retry(struct slot *slot)
 	} else if (acquire) {
 		const struct lock_request *request = mutex_first_waiter(mutex);
 
-		if (!request || request->shared != slot->claim.shared) {
+		if (!request || request->options.shared != slot->claim.shared) {
 			/* No request wants the value, but the store may have it: release it. */
 			slot->unwanted = true;
 			return;

@@ -101,7 +101,7 @@ struct queue_user *order_user(struct mutex *mutex, uid_t uid, bool was_served)
 static void index_last(struct queue *queue, struct lock_request *request)
 {
 	request->position = ++queue->last_position;
-	if (!request->shared)
+	if (!request->options.shared)
 		TAILQ_INSERT_TAIL(&queue->alone, request, alone_entry);
 	if (request_is_try(request))
 		TAILQ_INSERT_TAIL(&queue->tries, request, try_entry);
@@ -154,7 +154,7 @@ void order_append(struct lock_request *request)
 
 	note_added(queue, request);
 	if ((CORE_FAULT(fifo_broken) && queue->n > 2) ||
-	    (CORE_FAULT(shared_served_first) && request->shared))
+	    (CORE_FAULT(shared_served_first) && request->options.shared))
 		TAILQ_INSERT_HEAD(&queue->requests, request, entry);
 	else
 		TAILQ_INSERT_TAIL(&queue->requests, request, entry);
@@ -167,7 +167,7 @@ void order_remove(struct lock_request *request)
 	struct slot *slot;
 
 	TAILQ_REMOVE(&queue->requests, request, entry);
-	if (!request->shared)
+	if (!request->options.shared)
 		TAILQ_REMOVE(&queue->alone, request, alone_entry);
 	if (request->user)
 		TAILQ_REMOVE(&request->user->waiters, request, user_entry);
@@ -265,7 +265,7 @@ void order_add(struct lock_request *request)
 void order_add_at(struct lock_request *request, struct lock_request *other)
 {
 	struct queue *queue = queue_of(request);
-	const bool same_mode = request->shared == other->shared;
+	const bool same_mode = request->options.shared == other->options.shared;
 
 	assert(!request_is_try(request));
 	/* The request does not get a place that the other one had by its rank. */
@@ -285,7 +285,7 @@ void order_add_at(struct lock_request *request, struct lock_request *other)
 	/* The usual case needs no walk: thousands of waiters may leave their places at once. */
 	request->position = other->position;
 	request->user = other->user;
-	if (!request->shared)
+	if (!request->options.shared)
 		TAILQ_INSERT_BEFORE(other, request, alone_entry);
 	if (request->user)
 		TAILQ_INSERT_BEFORE(other, request, user_entry);
@@ -353,7 +353,7 @@ void order_choose_turn(struct mutex *mutex)
 	chosen->position = first->position - 1;
 	TAILQ_REMOVE(&queue->requests, chosen, entry);
 	TAILQ_INSERT_HEAD(&queue->requests, chosen, entry);
-	if (!chosen->shared) {
+	if (!chosen->options.shared) {
 		TAILQ_REMOVE(&queue->alone, chosen, alone_entry);
 		TAILQ_INSERT_HEAD(&queue->alone, chosen, alone_entry);
 	}
@@ -370,7 +370,7 @@ static void pin_sharers(struct queue *queue)
 	for (request = queue_first(queue); request; request = next) {
 		next = TAILQ_NEXT(request, entry);
 		is_behind |= request == first_alone;
-		if (!request->shared)
+		if (!request->options.shared)
 			continue;
 		request->is_pinned = true;
 		if (!is_behind)
@@ -394,7 +394,7 @@ void order_note_grant(struct lock_request *request)
 		TAILQ_REMOVE(&queue->users, user, entry);
 		TAILQ_INSERT_TAIL(&queue->users, user, entry);
 	}
-	if (request->shared && request->user && !TAILQ_EMPTY(&queue->alone))
+	if (request->options.shared && request->user && !TAILQ_EMPTY(&queue->alone))
 		pin_sharers(queue);
 }
 

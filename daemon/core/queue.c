@@ -138,9 +138,10 @@ int64_t request_ttl_ms(const struct mutex *mutex, const struct lock_request *req
 
 int64_t request_hold_ms(const struct mutex *mutex, const struct lock_request *request)
 {
-	if (request->shared)
+	if (request->options.shared)
 		return 0;
-	return request->hold_ms >= 0 ? request->hold_ms : mutex->section->settings.hold_ms;
+	return request->options.hold_ms >= 0 ? request->options.hold_ms
+					     : mutex->section->settings.hold_ms;
 }
 
 static void answer_unavailable(struct lock_request *request)
@@ -217,7 +218,7 @@ void mutex_refuse_tries_of(struct mutex *mutex, bool shared, bool any_mode)
 		if (!is_behind_waiter)
 			front = TAILQ_NEXT(request, entry);
 		if (queue_has_answered(&mutex->pending->queue, request) &&
-		    (any_mode || is_behind_waiter || request->shared == shared))
+		    (any_mode || is_behind_waiter || request->options.shared == shared))
 			request_refuse(request, OUTCOME_ALREADY_LOCKED);
 	}
 }
@@ -228,7 +229,7 @@ void mutex_refuse_all_tries(struct mutex *mutex, bool shared)
 
 	for (request = TAILQ_FIRST(&mutex->pending->queue.tries); request; request = next) {
 		next = TAILQ_NEXT(request, try_entry);
-		if (shared || !request->shared)
+		if (shared || !request->options.shared)
 			request_answer(request, OUTCOME_ALREADY_LOCKED);
 	}
 }
@@ -258,7 +259,7 @@ void mutex_refuse_unfit(struct mutex *mutex)
 			      ttl_ms = request_ttl_ms(mutex, request);
 
 		next = TAILQ_NEXT(request, entry);
-		if (request->shared && n_slots > 1)
+		if (request->options.shared && n_slots > 1)
 			request_answer_text(
 				request, OUTCOME_UNSUPPORTED,
 				"mode=shared: since a reload this mutex has slots, each of "

@@ -32,7 +32,7 @@ static inline bool queue_has_answered(const struct queue *queue, const struct lo
 static inline uint32_t queue_denied_round(const struct queue *queue,
 					  const struct lock_request *request)
 {
-	return request->shared ? queue->denied_shared_round : queue->denied_round;
+	return request->options.shared ? queue->denied_shared_round : queue->denied_round;
 }
 
 /* Did an attempt that counts for the request find the mutex locked? */

@@ -15,7 +15,7 @@ void queue_save_stand_in(struct record_writer *w, const struct lock_request *req
 	record_begin(w, "stand_in");
 	record_put_rows(w, stand_in_rows, stand_in);
 	record_put_number(w, "uid", request->credentials.uid);
-	record_put_number(w, "shared", request->shared);
+	record_put_number(w, "shared", request->options.shared);
 	record_put_number(w, "queued", request->state == REQUEST_WAITING);
 	record_put_number(w, "due_us", stand_in->timer.due_us);
 	record_end(w);
@@ -51,7 +51,7 @@ bool queue_load(struct mutex *mutex, const struct record *record)
 	}
 	if (record_get_rows(record, stand_in_rows, &saved))
 		return false;
-	saved.request.shared = record_number(record, "shared") != 0;
+	saved.request.options.shared = record_number(record, "shared") != 0;
 	saved.request.state = record_number(record, "queued") ? REQUEST_WAITING : REQUEST_IDLE;
 	stand_in_restore(mutex, &saved, record_number_within(record, "due_us", 0, INT64_MAX, 0));
 	return true;

@@ -36,7 +36,7 @@ static bool is_to_be_prolonged(const struct slot *slot)
 {
 	const struct lock_request *first = queue_first(&slot->mutex->pending->queue);
 
-	return slot->claim.shared && !slot->writer_elsewhere && first && first->shared &&
+	return slot->claim.shared && !slot->writer_elsewhere && first && first->options.shared &&
 	       slot_lacks_time(slot, first);
 }
 
@@ -48,7 +48,7 @@ static bool has_writer_waiting(const struct slot *slot)
 {
 	const struct lock_request *first = queue_first(&slot->mutex->pending->queue);
 
-	return slot->claim.shared && first && !first->shared && !request_is_try(first) &&
+	return slot->claim.shared && first && !first->options.shared && !request_is_try(first) &&
 	       !slot->key_set->store->in_process;
 }
 

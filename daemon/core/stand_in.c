@@ -32,7 +32,7 @@ static struct stand_in *stand_in_new(struct mutex *mutex, const struct lock_requ
 		.options.ticket = waiter->options.ticket,
 		.may_overtake = waiter->may_overtake,
 		.note = "kept for a waiter that is away",
-		.shared = waiter->shared,
+		.options.shared = waiter->options.shared,
 		.kind = REQUEST_ACQUIRE,
 		.mutex = mutex,
 		.round = queue->round + 1,

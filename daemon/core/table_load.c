@@ -398,10 +398,11 @@ static bool load_waiter(struct table_loader *load)
 		return refuse(load, "who waits for it is not known");
 	open_request(load, request, REQUEST_ACQUIRE, get(load, "asked_us", TIME_MAX));
 	record_get_rows(load->record, waiter_rows, request);
-	request->shared = flag(load, "shared");
-	request->hold_ms = record_has(load->record, "hold_ms") || record_has(load->record, "shared")
-				   ? record_number(load->record, "hold_ms")
-				   : -1;
+	request->options.shared = flag(load, "shared");
+	request->options.hold_ms =
+		record_has(load->record, "hold_ms") || record_has(load->record, "shared")
+			? record_number(load->record, "hold_ms")
+			: -1;
 	due_us = get_moment(load, "due_us");
 	if (request_is_try(request) && due_us != CLOCK_NEVER)
 		due_us += paused_us(mutex);

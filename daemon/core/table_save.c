@@ -244,8 +244,8 @@ static void save_waiter(struct table_saver *save, const struct lock_request *req
 	record_put_rows(w, waiter_rows, request);
 	record_put_number(w, "due_us", request->timer.due_us);
 	record_put_number(w, "made_out", request->mutex->first_slot.requester == request);
-	record_put_number(w, "shared", request->shared);
-	record_put_number(w, "hold_ms", request->hold_ms);
+	record_put_number(w, "shared", request->options.shared);
+	record_put_number(w, "hold_ms", request->options.hold_ms);
 	record_end(w);
 }
 

@@ -162,14 +162,14 @@ static void command_ping(struct session *session, const struct request *request)
 static bool check_mode(struct session *session, const struct request *request,
 		       const struct mutex_settings *settings)
 {
-	if (!request->shared)
+	if (!request->options.shared)
 		return true;
 	if (settings->n_slots > 1) {
 		refuse(session, request, PROTO_E_UNSUPPORTED,
 		       "mode=shared: this mutex has slots, each of which one holds alone");
 		return false;
 	}
-	if (request->hold_ms > 0) {
+	if (request->options.hold_ms > 0) {
 		refuse(session, request, PROTO_E_UNSUPPORTED,
 		       "hold= with mode=shared: a shared lock leaves no rest");
 		return false;
@@ -186,13 +186,13 @@ static bool check_hold(struct session *session, const struct request *request,
 	char text[160];
 
 	if (request_has(request, OPTION_HOLD)) {
-		if (request->hold_ms <= ttl_ms)
+		if (request->options.hold_ms <= ttl_ms)
 			return true;
 		snprintf(text, sizeof(text),
 			 "hold=%lld is longer than the lock lasts, which is %lld ms: give ttl= too",
-			 (long long)request->hold_ms, ttl_ms);
+			 (long long)request->options.hold_ms, ttl_ms);
 	} else {
-		if (request->shared || ttl_ms >= settings->hold_ms)
+		if (request->options.shared || ttl_ms >= settings->hold_ms)
 			return true;
 		snprintf(text, sizeof(text),
 			 "ttl=%lld is less than hold_seconds of this mutex, which is %lld ms: "
@@ -213,13 +213,14 @@ static void take_options(struct lock_request *lock_request, const struct request
 			 const struct mutex_settings *settings)
 {
 	lock_request->wait_us = wait_us(request);
-	lock_request->shared = request->shared || DAEMON_FAULT(mode_unread);
 	lock_request->options = request->options;
+	lock_request->options.shared |= DAEMON_FAULT(mode_unread);
 	if (!request_has(request, OPTION_RENEW))
 		lock_request->options.renew = settings->renew;
-	lock_request->hold_ms = request_has(request, OPTION_HOLD) ? request->hold_ms : -1;
-	if (lock_request->shared || DAEMON_FAULT(hold_unread))
-		lock_request->hold_ms = 0;
+	if (!request_has(request, OPTION_HOLD))
+		lock_request->options.hold_ms = -1;
+	if (lock_request->options.shared || DAEMON_FAULT(hold_unread))
+		lock_request->options.hold_ms = 0;
 }
 
 /*

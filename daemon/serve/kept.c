@@ -129,7 +129,7 @@ static const struct record_row request_rows[] = {
 	 * from the call.
 	 */
 	/*
-	 * Not fields: shared, hold_ms, position, kind, state, mutex, round, n_contested,
+	 * Not fields: position, kind, state, mutex, round, n_contested,
 	 * arrived_us, timer, is_charged, entry, try_entry, alone_entry, user_entry, user,
 	 * is_stand_in. table_save() writes what the new program needs of them.
 	 */

@@ -328,7 +328,7 @@ static void write_waiter(struct reply_writer *w, const struct lock_request *requ
 		     request->is_stand_in ? NULL : request->note);
 	reply_option_number(w, OPTION_WAITED, (now_us - request->queued_us) / MS_US);
 	reply_option_number(w, OPTION_PRIORITY, request->options.priority);
-	if (request->shared)
+	if (request->options.shared)
 		reply_option(w, OPTION_MODE, "shared");
 	if (request->is_stand_in)
 		reply_option_number(

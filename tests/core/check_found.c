@@ -258,7 +258,7 @@ START_TEST(a_claim_that_ends_before_the_hold_of_the_next_is_not_passed_on_here)
 		world_reply(STORE_CHECK, STORE_OK);
 		world_pass_ms(280);
 		world_acquire(&rb, &b, CLOCK_NEVER);
-		rb.request.hold_ms = -1;
+		rb.request.options.hold_ms = -1;
 		world_release(&rd, ra.string);
 		OUTCOME(rd, OUTCOME_OK);
 		ck_assert(!rb.done);
@@ -494,7 +494,7 @@ START_TEST(a_rest_that_another_daemon_left_is_not_said_to_be_the_last_one_here)
 		world_settings.hold_ms = 100;
 		world_begin();
 		world_acquire(&ra, &a, 0);
-		ra.request.hold_ms = -1;
+		ra.request.options.hold_ms = -1;
 		world_answer_ok(STORE_ACQUIRE, 7);
 		world_release(&rd, ra.string);
 		world_reply(STORE_REST, STORE_OK);

@@ -197,7 +197,8 @@ START_TEST(each_row_of_the_table_counts)
 				      .subscription = &subscription,
 				      .leaving = is->is_leaving,
 				      .pending = &no_pending};
-		struct lock_request waiter = {.shared = is->waiter == SHARES, .hold_ms = -1};
+		struct lock_request waiter = {.options.shared = is->waiter == SHARES,
+					      .options.hold_ms = -1};
 		struct lock_request release = {.reacquires = is->asks_again};
 		struct slot slot = {
 			.mutex = &mutex,

@@ -61,7 +61,7 @@ static void ask_as(struct call *call, struct client *client, uid_t uid, struct l
 
 /* Request and client i acquire as this user. Their locks' names in order_is() are '0' + i. */
 #define ASK(i, uid, ...) ask_as(call_of(i), client_of(i), uid, (struct lock_request){__VA_ARGS__})
-#define ASK_PLAIN(i, uid) ASK(i, uid, .shared = false)
+#define ASK_PLAIN(i, uid) ASK(i, uid, .options.shared = false)
 #define ASK_KEEP(i, uid, number) ASK(i, uid, .options = {.keep_ms = KEEP_MS, .ticket = (number)})
 
 static void release(const struct call *call)
@@ -257,14 +257,14 @@ START_TEST(all_waiting_sharers_join_a_shared_turn)
 		upgrade_begin();
 		ASK_PLAIN(0, 1);
 		ASK_PLAIN(1, 1);
-		ASK(2, 1, .shared = true);
-		ASK(3, 2, .shared = true);
+		ASK(2, 1, .options.shared = true);
+		ASK(3, 2, .options.shared = true);
 		ASK_PLAIN(4, 3);
-		ASK(5, 4, .shared = true);
+		ASK(5, 4, .options.shared = true);
 		release(call_of(0));
 		ck_assert(holds(2) && holds(3) && holds(5));
 		/* A sharer that comes later waits behind the writers. */
-		ASK(6, 2, .shared = true);
+		ASK(6, 2, .options.shared = true);
 		release(call_of(2));
 		release(call_of(3));
 		release(call_of(5));

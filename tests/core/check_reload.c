@@ -13,7 +13,7 @@
 static void wait_with_hold(struct call *call, struct client *client, int64_t ttl_ms)
 {
 	world_acquire_ttl(call, client, CLOCK_NEVER, ttl_ms, false);
-	call->request.hold_ms = -1;
+	call->request.options.hold_ms = -1;
 }
 
 /* ------------------------------------------------------------------ names and keys */
@@ -302,7 +302,7 @@ START_TEST(who_would_keep_others_out_for_longer_than_locks_last_now_is_told_so)
 		world_begin();
 		world_hold(&ra, &a);
 		world_acquire(&rb, &b, CLOCK_NEVER);
-		rb.request.hold_ms = 8000;
+		rb.request.options.hold_ms = 8000;
 		world_settings.ttl_ms = 5000;
 		world_reload("key");
 		OUTCOME(rb, OUTCOME_UNSUPPORTED);

@@ -246,7 +246,7 @@ START_TEST(a_waiter_keeps_others_out_for_as_long_as_it_has_said)
 		upgrade_begin();
 		upgrade_hold(0);
 		world_acquire(call_of(1), client_of(1), CLOCK_NEVER);
-		call_of(1)->request.hold_ms = 5000;
+		call_of(1)->request.options.hold_ms = 5000;
 		upgrade();
 		table_drop_holder(table, &client_of(0)->holder);
 		world_answer_ok(STORE_REPLACE, 8);

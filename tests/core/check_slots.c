@@ -293,7 +293,7 @@ START_TEST(a_slot_rests_by_itself)
 		world_settings.hold_ms = 500;
 		world_begin();
 		world_acquire(&ra, &a, 0);
-		ra.request.hold_ms = -1;
+		ra.request.options.hold_ms = -1;
 		world_give_slot(2, 7);
 		OUTCOME(ra, OUTCOME_OK);
 		world_release(&released, ra.string);

@@ -341,7 +341,7 @@ void world_share(struct call *call, struct client *client, int64_t wait_ms, int6
 			 (struct lock_request){.wait_us = wait_us(wait_ms),
 					       .options.ttl_ms = ttl_ms,
 					       .options.renew = world_settings.renew,
-					       .shared = true});
+					       .options.shared = true});
 }
 
 void world_acquire(struct call *call, struct client *client, int64_t wait_ms)

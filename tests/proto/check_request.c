@@ -115,18 +115,18 @@ static const struct {
 	{"ACQUIRE a mode=exclusive", NULL, {.verb = VERB_ACQUIRE, .given = GIVEN(MODE)}},
 	{"ACQUIRE a mode=shared",
 	 NULL,
-	 {.verb = VERB_ACQUIRE, .given = GIVEN(MODE), .shared = true}},
+	 {.verb = VERB_ACQUIRE, .given = GIVEN(MODE), .options.shared = true}},
 	{"ACQUIRE a hold=0", NULL, {.verb = VERB_ACQUIRE, .given = GIVEN(HOLD)}},
 	{"ACQUIRE a hold=315360000000",
 	 NULL,
-	 {.verb = VERB_ACQUIRE, .given = GIVEN(HOLD), .hold_ms = 315360000000}},
+	 {.verb = VERB_ACQUIRE, .given = GIVEN(HOLD), .options.hold_ms = 315360000000}},
 	{"ACQUIRE a hold=50 mode=shared ttl=50",
 	 "ACQUIRE a ttl=50 mode=shared hold=50",
 	 {.verb = VERB_ACQUIRE,
 	  .given = GIVEN(HOLD) | GIVEN(MODE) | GIVEN(TTL),
 	  .options.ttl_ms = 50,
-	  .shared = true,
-	  .hold_ms = 50}},
+	  .options.shared = true,
+	  .options.hold_ms = 50}},
 	{"ACQUIRE a newest=7",
 	 NULL,
 	 {.verb = VERB_ACQUIRE, .given = GIVEN(NEWEST), .options.newest = 7}},
@@ -181,8 +181,8 @@ static void assert_same(const struct request *got, const struct request *expecte
 	ck_assert_int_eq(got->owner, expected->owner);
 	ck_assert_int_eq(got->owner_pid, expected->owner_pid);
 	ck_assert_str_eq(got->note, expected->note);
-	ck_assert_int_eq(got->shared, expected->shared);
-	ck_assert_int_eq(got->hold_ms, expected->hold_ms);
+	ck_assert_int_eq(got->options.shared, expected->options.shared);
+	ck_assert_int_eq(got->options.hold_ms, expected->options.hold_ms);
 	ck_assert_int_eq(got->options.newest, expected->options.newest);
 	ck_assert_int_eq(got->options.priority, expected->options.priority);
 	ck_assert_int_eq(got->options.keep_ms, expected->options.keep_ms);
@@ -464,13 +464,16 @@ static const struct request unwritable[] = {
 	 .given = GIVEN(NOTE),
 	 .note = TEN TEN TEN TEN TEN TEN TEN TEN TEN TEN TEN TEN TEN TEN TEN TEN TEN TEN TEN TEN TEN
 		 TEN TEN TEN TEN "1234 "}, /* 255 bytes, 257 when encoded */
-	{.verb = VERB_ACQUIRE, .name = S("a"), .given = GIVEN(HOLD), .hold_ms = -1},
-	{.verb = VERB_ACQUIRE, .name = S("a"), .given = GIVEN(HOLD), .hold_ms = 315360000001},
+	{.verb = VERB_ACQUIRE, .name = S("a"), .given = GIVEN(HOLD), .options.hold_ms = -1},
+	{.verb = VERB_ACQUIRE,
+	 .name = S("a"),
+	 .given = GIVEN(HOLD),
+	 .options.hold_ms = 315360000001},
 	{.verb = VERB_ACQUIRE,
 	 .name = S("a"),
 	 .given = GIVEN(HOLD) | GIVEN(TTL),
 	 .options.ttl_ms = 10,
-	 .hold_ms = 11},
+	 .options.hold_ms = 11},
 	{.verb = VERB_RELEASE, .name = S("a"), .lock = S("b"), .given = GIVEN(REST)},
 	{.verb = VERB_BREAK, .name = S("a"), .given = GIVEN(SLOT)},
 	{.verb = VERB_BREAK, .name = S("a"), .given = GIVEN(SLOT), .slot = 65},
@@ -526,7 +529,7 @@ START_TEST(the_largest_request_fits_into_a_line)
 			.owner = REQUEST_OWNER_PID,
 			.owner_pid = INT32_MAX,
 			.note = NOTE_256,
-			.hold_ms = PROTO_TTL_MAX_MS,
+			.options.hold_ms = PROTO_TTL_MAX_MS,
 		};
 		char out[PROTO_LINE_MAX];
 

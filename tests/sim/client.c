@@ -225,14 +225,14 @@ static void acquire(struct client *client, int mutex)
 	if (traits->short_ttls && chance(world, 3000))
 		request->request.options.ttl_ms =
 			random_of(world, 10 + least_ttl_ms(client, mutex), traits->ttl_ms);
-	request->request.hold_ms = -1;
+	request->request.options.hold_ms = -1;
 	if (least_ttl_ms(client, mutex) && chance(world, 3000))
-		request->request.hold_ms =
+		request->request.options.hold_ms =
 			random_of(world, 0,
 				  request->request.options.ttl_ms ? request->request.options.ttl_ms
 								  : least_ttl_ms(client, mutex));
 	/* A mutex with slots cannot be shared. */
-	request->request.shared =
+	request->request.options.shared =
 		client->daemon->settings[mutex].n_slots == 1 && chance(world, traits->shares);
 	request->request.options.renew = chance(world, 5000);
 	if (chance(world, 1000))

@@ -244,13 +244,13 @@ struct sim_lock *oracle_granted(struct sim_request *request)
 						 : section->settings.ttl_ms;
 	if (lock->lease.ttl_us != ttl_ms * MS || lock->owner != request->request.owner ||
 	    lock->acquirer != request->request.acquirer ||
-	    lock->shared != request->request.shared ||
+	    lock->shared != request->request.options.shared ||
 	    lock->renew != (request->request.options.renew && held->kind != HOLDER_NOBODY))
 		world_fail(world, "d%d: %.6s is not what was asked for", daemon->index,
 			   held->string);
-	hold_ms = request->request.shared	  ? 0
-		  : request->request.hold_ms >= 0 ? request->request.hold_ms
-						  : section->settings.hold_ms;
+	hold_ms = request->request.options.shared	  ? 0
+		  : request->request.options.hold_ms >= 0 ? request->request.options.hold_ms
+							  : section->settings.hold_ms;
 	if (hold_ms > ttl_ms ||
 	    lock->hold_until_us != (hold_ms ? lock->lease.from_us + hold_ms * MS : 0))
 		world_fail(world, "d%d: %.6s keeps others out for another time than it should",

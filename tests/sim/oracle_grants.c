@@ -339,9 +339,9 @@ static void check_writers(const struct sim_lock *held, const struct sim_request 
 		const struct sim_request *waits =
 			other == daemon ? NULL : contender(other, held->key);
 
-		if (waits && !waits->request.shared && world->now_us - waits->arrived_us > bound &&
-		    waits->first_us && world->now_us - waits->first_us > bound &&
-		    oracle_is_clear(other, bound))
+		if (waits && !waits->request.options.shared &&
+		    world->now_us - waits->arrived_us > bound && waits->first_us &&
+		    world->now_us - waits->first_us > bound && oracle_is_clear(other, bound))
 			world_fail(world,
 				   "d%d: k%d is still shared out, and d%d has waited for it alone "
 				   "for %lld ms",

@@ -106,7 +106,7 @@ static const char *why_first(const struct sim_request *other, const struct sim_r
 			       ? "came before all waiters of that user"
 			       : NULL;
 	case ORDER_TURNS:
-		if (served->request.shared || !served->request.wait_us)
+		if (served->request.options.shared || !served->request.wait_us)
 			return NULL;
 		if (uid_of(other) == uid_of(served))
 			return is_older ? "came earlier" : NULL;

@@ -154,7 +154,7 @@ static bool only_lingered(struct sim_request *request)
 	       request->daemon->yielded_us[request->mutex] < request->arrived_us &&
 	       !request->queued_behind &&
 	       /* A writer keeps others out for a moment after it has given up. */
-	       !(request->request.shared && key->writer_latest_us >= request->arrived_us);
+	       !(request->request.options.shared && key->writer_latest_us >= request->arrived_us);
 }
 
 static bool was_taken(const struct sim_request *request, int at_key)
@@ -216,7 +216,7 @@ static bool seemed_locked(const struct sim_request *request)
 	       /* Other hosts came first. */
 	       key->last_deferred_us >= request->arrived_us ||
 	       /* A writer waited. */
-	       (request->request.shared && key->writer_latest_us >= request->arrived_us) ||
+	       (request->request.options.shared && key->writer_latest_us >= request->arrived_us) ||
 	       /* The daemon left the mutex to others for a moment. */
 	       request->daemon->yielded_us[request->mutex] >= request->arrived_us;
 }
@@ -383,7 +383,7 @@ static void check_refused(struct sim_request *request)
 	if (!request->queued_behind && !was_locked(request))
 		world_fail(world, "d%d: %s was refused as locked and was not", daemon->index,
 			   mutex_word(request->mutex));
-	if (request->request.shared && !request->queued_behind && !seemed_locked(request) &&
+	if (request->request.options.shared && !request->queued_behind && !seemed_locked(request) &&
 	    !was_closed(request))
 		world_fail(world, "d%d: %s was refused as locked and was shared", daemon->index,
 			   mutex_word(request->mutex));
@@ -514,7 +514,7 @@ void oracle_answered(struct sim_request *request)
 	      (intptr_t)mutex_word(request->mutex), (intptr_t)words[base->outcome],
 	      trace_tag(base->kind == REQUEST_ACQUIRE && base->lock && ok ? base->lock->string
 									  : base->string));
-	if (base->kind == REQUEST_ACQUIRE && !base->shared && request->wait_us)
+	if (base->kind == REQUEST_ACQUIRE && !base->options.shared && request->wait_us)
 		daemon->writer_left_us[request->key] = daemon->world->now_us;
 	oracle_check_latency(request, true);
 	check_reason(request);

@@ -153,7 +153,7 @@ static bool is_behind_sharer(const struct sim_request *request)
 
 	TAILQ_FOREACH (other, &request->daemon->requests, entry) {
 		if (other->mutex == request->mutex && other->request.kind == REQUEST_ACQUIRE &&
-		    !other->answered && other->request.shared)
+		    !other->answered && other->request.options.shared)
 			return true;
 		if (other == request)
 			return false;
@@ -269,7 +269,7 @@ static void check_open(const struct sim_request *request, int64_t bound_us)
 
 	/* A writer may renew its announcement, which must have ended some time ago. */
 	bound_us += 2 * SECOND;
-	if (request->request.shared && request->first_us && key->stands &&
+	if (request->request.options.shared && request->first_us && key->stands &&
 	    !strcmp(key->value, STORE_MARKER) && world->now_us - key->since_us > bound_us &&
 	    writer_ms * MS > bound_us && world->now_us - request->first_us > bound_us)
 		world_fail(world, "d%d: a waiter for %s sleeps, and others share it", daemon->index,
@@ -282,7 +282,7 @@ static void note_first(struct daemon *daemon, struct sim_request *request)
 	const struct sim_request *other;
 
 	/* Clients of the same daemon share it, so an exclusive request has to wait for them. */
-	if (!request->request.shared && believes_in_lock(daemon, request->key))
+	if (!request->request.options.shared && believes_in_lock(daemon, request->key))
 		request->first_us = 0;
 	else if (request->first_us)
 		return;

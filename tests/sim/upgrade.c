@@ -142,8 +142,8 @@ static void request_again(struct names *names, struct sim_request *old)
 		.note = base->note,
 		.announce = base->announce,
 		.reacquires = base->reacquires,
-		.shared = base->shared,
-		.hold_ms = base->hold_ms,
+		.options.shared = base->options.shared,
+		.options.hold_ms = base->options.hold_ms,
 		.no_rest = base->no_rest,
 		.slot_no = base->slot_no,
 	};
