@@ -13,7 +13,7 @@
 
 #include "core/clock.h"
 
-enum { COUNTERS_MAX = 2500, COUNTER_N_TTLS = 4 };
+enum { COUNTERS_MAX = 2500, COUNTER_N_TTLS = 5 };
 
 struct counters {
 	/* For each ttl: grows by ttl / COUNTERS_MAX with each counter, and starts from now. */
@@ -21,7 +21,7 @@ struct counters {
 };
 
 /* Scripts renew a ttl once in ten minutes, so the first one keeps a counter for an hour. */
-static const int64_t counter_ttls_ms[COUNTER_N_TTLS] = {70 * 60000, 5 * 60000, 20000, 1000};
+static const int64_t counter_ttls_ms[COUNTER_N_TTLS] = {70 * 60000, 5 * 60000, 20000, 1000, 100};
 
 /* The longest ttl that is not used up, as an index. The shortest is always available. */
 static inline unsigned char counters_choose(const struct counters *counters, int64_t now_us)

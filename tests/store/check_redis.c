@@ -113,7 +113,7 @@ START_TEST(a_stream_of_new_names_leaves_few_counters)
 			use_new_names(i);
 		ck_assert_int_ge(n_counters_longer_than(3600000), COUNTERS_MAX);
 		ck_assert_int_le(n_counters_longer_than(3600000), COUNTERS_MAX + BATCH);
-		/* The three longer ttls become available again for 134 counters a second. */
+		/* The ttls above a second become available again for 134 counters a second. */
 		ck_assert_int_le(n_counters_longer_than(1000),
 				 3 * (COUNTERS_MAX + BATCH) + (bench_now_ms() - begun_ms) / 7);
 	}
@@ -133,7 +133,7 @@ START_TEST(counters_are_few_at_any_rate_and_last_long_again_afterwards)
 			n_left += now_us + counter_ttls_ms[i] * MS_US > end_us;
 			counters_note_new(&counters, i, now_us);
 		}
-		ck_assert_int_le(n_left, 6 * COUNTERS_MAX + SECOND_US / pause_us);
+		ck_assert_int_le(n_left, 8 * COUNTERS_MAX + 100 * MS_US / pause_us);
 		ck_assert_uint_eq(counters_choose(&counters, end_us + 2 * SECOND_US), 0);
 	}
 END_TEST
