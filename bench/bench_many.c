@@ -12,8 +12,8 @@
  *	try N	sends N requests that are refused, since another connection has the lock
  *	ping N	sends N PINGs, one after the other, and prints the time of the slowest
  *	watch N	acquires and releases the mutex `own` every N ms, from the daemon's start until
- *SIGTERM. Prints the time of day and the daemon's CPU time (ms) after the first pair, the time of
- *the slowest pair, and the most CPU time of the daemon during a pair (ms)
+ *		SIGTERM. Prints the time of day and the daemon's CPU time (ms) after the first
+ *		pair, the time of the slowest pair, and the daemon's most CPU time in a pair (ms)
  *
  * Prints "ready" when that is done. idle, hold and wait then go on until the end of standard input.
  */

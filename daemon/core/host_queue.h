@@ -6,16 +6,16 @@
  * store, ordered by the arrival of its first waiter. A grant costs the same with any number of
  * hosts:
  *
- *	a waiter is refused	the daemon subscribes, and enters with its next attempt
- *	a lock is released	the store takes the first host out, keeps the key for it (a turn),
- *and tells it so. The next host is told that it is the first now the turn comes		an
- *attempt replaces the turn by a lock
- *	the waiters give up	the daemon leaves the queue, and passes its turn on
- *	a host has ended	nobody gets its message, so the store drops its entry
- *	a host is silent	its turn expires. The first host looks then, and so does the daemon
- *				that gave the turn (the guard), since the first may be silent, too
- *	the holder has died	the first host looks when the lease ends, the others less often
- *	the queue is lost	the daemon that enters an empty queue says so, and all enter again
+ * - A waiter is refused: the daemon subscribes, and enters with its next attempt.
+ * - A lock is released: the store takes the first host out, keeps the key for it (a turn), and
+ *   tells it so. It also tells the next host that it is the first now.
+ * - The turn comes: an attempt replaces the turn by a lock.
+ * - The waiters give up: the daemon leaves the queue, and passes its turn on.
+ * - A host has ended: nobody gets its message, so the store drops its entry.
+ * - A host is silent: its turn expires. The first host looks then. So does the daemon that gave the
+ *   turn (the guard), since the first may be silent, too.
+ * - The holder has died: the first host looks when the lease ends, the others less often.
+ * - The queue is lost: the daemon that enters an empty queue says so, and all enter again.
  *
  * Programs that poll, and daemons before release 0.4.0, do not enter the queue. For them it has a
  * gap every few seconds, in which the key stays free. They take a turn for a lock, and wait.
