@@ -47,7 +47,7 @@ static unsigned n_keys(void)
 
 	for (size_t len; *keys; keys += len + (keys[len] == ' ')) {
 		len = strcspn(keys, " ");
-		n += len < 6 || memcmp(keys + len - 6, ":fence", 6) != 0;
+		n += !memmem(keys, len, ":fence", 6) && !memmem(keys, len, ":host-queue", 11);
 	}
 	return n;
 }
