@@ -251,6 +251,14 @@ class Mishaps(Hosts):
         until("all hosts in the queue", lambda: len(self.queued()) == len(queued))
         self.assertEqual(self.queued(), queued)
 
+    def test_a_refused_attempt_leaves_no_fence_counter_without_expiry(self) -> None:
+        client = self.holder(self.hosts(1)[0])
+        client.release()
+        self.redis.ask("DEL", "{job}:fence")
+        self.redis.ask("SET", "job", "foreign", "PX", 600000)
+        self.assertRegex(client.ask("ACQUIRE job"), "^ERR already_locked")
+        self.assertNotEqual(self.redis.ask("PTTL", "{job}:fence"), -1)
+
     def test_a_program_that_polls_gets_the_lock_in_a_gap(self) -> None:
         hosts = self.hosts(3)
         holder, waiters = self.holder(hosts[0]), [self.waiter(host) for host in hosts[1:]]

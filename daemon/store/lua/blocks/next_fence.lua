@@ -10,6 +10,8 @@ if floor ~= '' then
   if fence <= least or fence >= 9007199254740992 then
     clock = redis.call('TIME')
     last = redis.call('GET', counter)
+    -- An INCR has created so small a counter. It needs an expiry even if the lock is refused.
+    if last and #last < 10 then redis.pcall('PEXPIRE', counter, math.abs(counter_ttl)) end
     fence, least = clock[1] * 1000000 + clock[2], least + 1
     if least > fence then fence = least end
     least = (tonumber(last) or 0) + 1
