@@ -201,7 +201,7 @@ static void pass_on(struct guard *guard)
 	const int signo = read_signal();
 	pid_t group;
 
-	guard->front_ended = signo == SIGKILL;
+	guard->front_ended |= signo == SIGKILL;
 	if (signo == 0 || guard->front_ended)
 		return;
 	if (is_stop(signo))
@@ -255,6 +255,10 @@ static void reap(struct guard *guard)
 		guard->status = status;
 		guard->search_us = after_ms(LINGER_MS);
 		end_witness(guard);
+		/* If the whole group was killed, the front dies next, and -o spares no work. */
+		if (guard->line->rest == CMD_LEAVE_REST && status == SIGKILL && !guard->pointless)
+			guard->front_ended = poll(&(struct pollfd){front_fd, POLLRDHUP, 0}, 1,
+						  RUN_ANSWER_MS) > 0;
 		if (guard->interrupted && status != 0)
 			signal_children(guard, SIGTERM);
 	}

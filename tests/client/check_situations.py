@@ -145,6 +145,9 @@ class Cell:
             self.job = subprocess.Popen(argv, stdin=self.tty, stdout=said, stderr=said, preexec_fn=become_job)
         for name in ("command", *(step.name for step in self.work.steps)):
             self.pids[name] = int(until(f"the start of {name}", lambda: self.read_pid(name)))
+        # timeout(1) passes no signal on before it has returned from fork(2).
+        for pid in (self.job.pid, self.pids["command"]):
+            until("the rest of timeout(1)", lambda: status_line(pid, "State") != "R")
         if self.holder.kind == "guarded" and self.event_name != "the lease ends":
             self.await_guard()
 
@@ -212,7 +215,6 @@ class Cell:
         elif self.event_name == "Ctrl-Z, fg":
             self.stop_and_continue()
         elif self.event_name == "timeout(1) expires":
-            until("the wait of timeout(1)", lambda: status_line(self.job.pid, "State") == "S")
             self.job.send_signal(signal.SIGALRM)
         elif self.event.target:
             pids = {"first": self.job.pid, "group": -self.job.pid, "guard": self.guard, **self.pids}
