@@ -79,8 +79,10 @@ static bool is_around(const struct redmutex_info *info, bool for_ever)
 	/* INFO names only one of several holders, and the first process of `run` may have left. */
 	if ((shared && info->holders > 1) || !process_read((pid_t)pid, &process))
 		return find_run(info->name, shared) > 0;
+	/* A parent of that name is this guard's own front: INFO may show a grant before it comes.
+	 */
 	return process_is_ancestor((pid_t)pid) && strcmp(process.comm, info->comm) == 0 &&
-	       (!for_ever || strcmp(process.comm, "redmutex") == 0);
+	       (!for_ever || (strcmp(process.comm, "redmutex") == 0 && pid != getppid()));
 }
 
 struct count {

@@ -133,6 +133,22 @@ def a_program_that_holds_the_lock_may_release_it_for_its_child(daemon: Daemon) -
     child.end(0, "(?s).*executing true\n")
 
 
+def its_own_new_lock_is_no_outer_one(daemon: Daemon) -> None:
+    """The test plays a daemon that answers INFO with the grant before it answers ACQUIRE."""
+    with socket.socket(socket.AF_UNIX) as listener:
+        listener.bind(f"{daemon.folder}/played")
+        listener.listen()
+        job = Job(daemon, "exec redmutex -s played run --verbose m true")
+        with listener.accept()[0] as peer, peer.makefile("r") as requests:
+            hello, acquire, info = (requests.readline().split()[0] for _ in range(3))
+            holder = f"holder=here pid={job.process.pid} comm=redmutex owner=connection"
+            peer.sendall(f"{hello} OK redmutexd protocol=1\n{info} OK locked=true {holder}\n".encode())
+            job.says("redmutex: waiting for m: .*\n")
+            peer.sendall(f"{acquire} OK {'A' * 43}= ttl=600000\n".encode())
+            peer.sendall(f"{requests.readline().split()[0]} OK\n".encode())
+            job.end(0, "(?s).*executing true\n")
+
+
 def a_loss_that_is_ignored_is_told(daemon: Daemon) -> None:
     job = Job(daemon, "redmutex run --on-lost=ignore m sh -c 'redmutex break m; cat; exit 3'", fed=True)
     job.says("redmutex: m: the lock was lost: broken; the command goes on without it\n")
@@ -207,6 +223,7 @@ CASES = (
     nested_calls_exclude_each_other,
     a_nested_call_knows_the_slot,
     a_program_that_holds_the_lock_may_release_it_for_its_child,
+    its_own_new_lock_is_no_outer_one,
     a_loss_that_is_ignored_is_told,
     work_in_the_background_outlives_a_loss,
     an_interrupt_ends_the_sessions_that_children_waits_for,
