@@ -526,15 +526,18 @@ static struct ahead_holder *holder_of(struct ahead *ahead, const struct lock *lo
 	return holder;
 }
 
-/* Writes the mutex if it is quiet. Void records must leave room for those of table_save(). */
+/*
+ * Writes the mutex if it is quiet. may_follow() is part of its record, and changes without an
+ * event. Void records must leave room for those of table_save().
+ */
 static void write_mutex_ahead(struct ahead *ahead, struct mutex *mutex)
 {
 	struct record_writer *w = ahead->save.w;
 	const struct lock *lock = TAILQ_FIRST(&mutex->first_slot.locks);
 	struct ahead_note note = {.mutex = mutex, .mutex_at = (uint32_t)record_offset(w)};
 
-	if (!is_quiet(mutex, QUIET_AHEAD_US) || backlog_is_full(&ahead->index) ||
-	    note.mutex_at > RECORD_SIZE_MAX / 2 || w->failed) {
+	if (!is_quiet(mutex, QUIET_AHEAD_US) || may_follow(&mutex->first_slot) ||
+	    backlog_is_full(&ahead->index) || note.mutex_at > RECORD_SIZE_MAX / 2 || w->failed) {
 		set_list(ahead, mutex, AHEAD_BUSY);
 		return;
 	}
