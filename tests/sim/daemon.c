@@ -10,7 +10,6 @@
 #include <string.h>
 
 #include "core/adopt.h"
-#include "core/table_save.h"
 #include "nodes.h"
 #include "util/alloc.h"
 
@@ -304,8 +303,8 @@ void daemon_turn(struct daemon *daemon)
 	}
 	oracle_leases(daemon, true);
 	daemon->has_more = table_go_on(daemon->table);
-	if (daemon->upgrade)
-		table_write_ahead(daemon->table);
+	if (world->traits.upgrades)
+		daemon_write_ahead(daemon);
 	if (daemon->has_more)
 		event_set(world, &daemon->turn, world->now_us + 100);
 

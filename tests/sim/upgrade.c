@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "core/backlog.h"
+#include "core/state.h"
 #include "core/table_save.h"
 #include "nodes.h"
 #include "util/alloc.h"
@@ -271,7 +272,6 @@ void daemon_give_up_upgrade(struct daemon *daemon)
 	daemon->upgrade = NULL;
 }
 
-/* From now on, each turn of the daemon writes a portion of the records for its next upgrade. */
 static void begin_ahead(struct daemon *daemon)
 {
 	struct upgrade *upgrade = daemon->upgrade = upgrade_new(daemon);
@@ -285,10 +285,13 @@ static void begin_ahead(struct daemon *daemon)
 static void check_ahead(struct daemon *daemon, struct upgrade *upgrade)
 {
 	const char *const end = upgrade->w.data + upgrade->rest_at;
+	struct ahead_watch *const watch = daemon->table->ahead;
 	struct record_writer now = {0};
 
 	record_open(&now, "sim");
+	daemon->table->ahead = NULL; /* so that all mutexes are written */
 	table_save(daemon->table, &now, &upgrade->names.namer);
+	daemon->table->ahead = watch;
 	for (const char *line = upgrade->w.data, *next; line < end; line = next) {
 		next = (const char *)memchr(line, '\n', (size_t)(end - line)) + 1;
 		if (*line != '_' && !memmem(now.data, now.len, line, (size_t)(next - line)))
@@ -305,10 +308,30 @@ static void save_table(struct daemon *daemon, struct upgrade *upgrade)
 	upgrade->rest_at = record_offset(&upgrade->w);
 	table_save(daemon->table, &upgrade->w, &upgrade->names.namer);
 	record_close(&upgrade->w);
-	table_ahead_end(daemon->table);
 	if (upgrade->index)
 		check_ahead(daemon, upgrade);
-	unref_old_sections(&upgrade->names);
+}
+
+void daemon_write_ahead(struct daemon *daemon)
+{
+	struct world *world = daemon->world;
+	uint64_t n_records;
+
+	if (daemon->has_more)
+		return;
+	if (chance(world, 50))
+		daemon_give_up_upgrade(daemon);
+	if (!daemon->upgrade)
+		begin_ahead(daemon);
+	while (table_write_ahead(daemon->table) &&
+	       (!table_ahead_has_all(daemon->table) || chance(world, 9000)))
+		;
+	if (daemon->table->stopping || !chance(world, 500))
+		return;
+	/* Completes the records as for a trial, and goes on. */
+	n_records = daemon->upgrade->w.n_records;
+	save_table(daemon, daemon->upgrade);
+	record_rewind(&daemon->upgrade->w, daemon->upgrade->rest_at, n_records);
 }
 
 void daemon_upgrade(struct daemon *daemon)
@@ -324,11 +347,13 @@ void daemon_upgrade(struct daemon *daemon)
 	if (n_breaks > 0 || !TAILQ_EMPTY(&daemon->inbox))
 		return;
 	TRACE(world, "d%d: is replaced", daemon->index);
-	if (!daemon->upgrade && chance(world, 5000))
-		begin_ahead(daemon);
+	if (chance(world, 2000))
+		daemon_give_up_upgrade(daemon);
 	upgrade = daemon->upgrade ? daemon->upgrade : upgrade_new(daemon);
 	daemon->upgrade = NULL;
 	save_table(daemon, upgrade);
+	table_ahead_end(daemon->table);
+	unref_old_sections(&upgrade->names);
 	TAILQ_FOREACH (request, &daemon->requests, entry)
 		request_again(&upgrade->names, request);
 	daemon_forget(daemon);
@@ -337,8 +362,6 @@ void daemon_upgrade(struct daemon *daemon)
 	take_over(daemon, upgrade);
 	take_over_rest(daemon, &upgrade->names);
 	upgrade_free(upgrade);
-	if (chance(world, 8000))
-		begin_ahead(daemon);
 	for (int i = 0; i < N_KEYS; i++)
 		oracle_cause(daemon, i);
 	daemon_turn(daemon);

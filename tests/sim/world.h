@@ -568,6 +568,8 @@ bool daemon_idle(struct daemon *daemon);
 /* ------------------------------------------------------------------ upgrade.c */
 /* Upgrades the daemon, unless a BREAK is open. */
 void daemon_upgrade(struct daemon *daemon);
+/* Writes a portion of the records for the next upgrade, and checks those that are written. */
+void daemon_write_ahead(struct daemon *daemon);
 /* Drops the upgrade that writes ahead, if there is one. */
 void daemon_give_up_upgrade(struct daemon *daemon);
 
