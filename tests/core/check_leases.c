@@ -874,7 +874,7 @@ START_TEST(a_renewed_lock_in_memory_outlasts_a_sleep_of_the_machine)
 		world_begin();
 		world_acquire_as(&ra, &a,
 				 (struct lock_request){.options = {.ttl_ms = 1000, .renew = true},
-						       .shared = _i});
+						       .options.shared = _i});
 		world_answer_ok(STORE_ACQUIRE, 7);
 		world_extend(&rb, ra.string, 1000);
 		if (!_i)
