@@ -80,7 +80,9 @@ include daemon/util/local.mk
 include daemon/core/local.mk
 include daemon/store/local.mk
 include daemon/conf/local.mk
+include daemon/journal/local.mk
 include daemon/serve/local.mk
+include daemon/server/local.mk
 include daemon/local.mk
 include client/local.mk
 include client/python/local.mk

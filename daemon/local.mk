@@ -6,7 +6,9 @@ core_libs = \
 	proto/libproto.a \
 	$(LIBSYSTEMD_LIBS)
 daemon_libs = \
+	daemon/server/libserver.a \
 	daemon/serve/libserve.a \
+	daemon/journal/libjournal.a \
 	daemon/conf/libconf.a \
 	daemon/store/libstore.a \
 	$(core_libs) \

@@ -19,8 +19,8 @@
 #include <unistd.h>
 
 #include "proto/user_socket.h"
-#include "serve/handover_state.h"
-#include "serve/server.h"
+#include "server/handover_state.h"
+#include "server/server.h"
 #include "user_state.h"
 #include "util/alloc.h"
 #include "util/log.h"

@@ -14,26 +14,6 @@ daemon_serve_libserve_a_SOURCES = \
 	daemon/serve/env.h \
 	daemon/serve/gauges.c \
 	daemon/serve/gauges.h \
-	daemon/serve/greeter.c \
-	daemon/serve/greeter.h \
-	daemon/serve/handover.c \
-	daemon/serve/handover.h \
-	daemon/serve/handover_load.c \
-	daemon/serve/handover_save.c \
-	daemon/serve/handover_state.h \
-	daemon/serve/journal.c \
-	daemon/serve/journal.h \
-	daemon/serve/journal_origin.c \
-	daemon/serve/journal_origin.h \
-	daemon/serve/journal_recover.c \
-	daemon/serve/journal_slot.c \
-	daemon/serve/journal_slot.h \
-	daemon/serve/journal_space.c \
-	daemon/serve/journal_space.h \
-	daemon/serve/journal_v1.c \
-	daemon/serve/journal_v1.h \
-	daemon/serve/kept.c \
-	daemon/serve/kept.h \
 	daemon/serve/list.c \
 	daemon/serve/list.h \
 	daemon/serve/listener.c \
@@ -48,8 +28,6 @@ daemon_serve_libserve_a_SOURCES = \
 	daemon/serve/passed.h \
 	daemon/serve/peer.c \
 	daemon/serve/peer.h \
-	daemon/serve/server.c \
-	daemon/serve/server.h \
 	daemon/serve/server_sections.c \
 	daemon/serve/server_sections.h \
 	daemon/serve/session.c \
@@ -61,8 +39,6 @@ daemon_serve_libserve_a_SOURCES = \
 	daemon/serve/socket_path.c \
 	daemon/serve/socket_path.h \
 	daemon/serve/state.h \
-	daemon/serve/state_file.c \
-	daemon/serve/state_file.h \
 	daemon/serve/stats.c \
 	daemon/serve/stats.def \
 	daemon/serve/stats.h \

@@ -15,8 +15,8 @@
 
 #include "fuzz.h"
 #include "fuzz_world.h"
-#include "serve/journal.h"
-#include "serve/state_file.h"
+#include "journal/journal.h"
+#include "journal/state_file.h"
 
 enum { LAST_SIZE = 424, HEADER_SIZE = STATE_FILE_LAST_AT, SLOTS_MAX = 64 };
 

@@ -34,7 +34,7 @@
 #include "proto/line.h"
 #include "proto/reply.h"
 #include "proto/request.h"
-#include "serve/server.h"
+#include "server/server.h"
 #include "store/memory.h"
 #include "util/alloc.h"
 

@@ -14,8 +14,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "serve/journal_slot.h"
-#include "serve/state_file.h"
+#include "journal/journal_slot.h"
+#include "journal/state_file.h"
 #include "tests/harness.h"
 #include "tests/redis_server.h"
 #include "tests/suite.h"

@@ -18,9 +18,9 @@
 #include <unistd.h>
 
 #include "core/state.h"
-#include "serve/journal.h"
-#include "serve/journal_space.h"
-#include "serve/state_file.h"
+#include "journal/journal.h"
+#include "journal/journal_space.h"
+#include "journal/state_file.h"
 #include "tests/core/core_world.h"
 #include "tests/splitmix.h"
 #include "tests/suite.h"

@@ -11,9 +11,9 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "serve/server.h"
 #include "serve/session.h"
 #include "serve/state.h"
+#include "server/server.h"
 #include "store/open.h"
 #include "tests/harness.h"
 #include "tests/suite.h"

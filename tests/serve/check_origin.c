@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "serve/journal_origin.h"
+#include "journal/journal_origin.h"
 #include "tests/suite.h"
 
 /* What the file says. Its host has two network cards. */

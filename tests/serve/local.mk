@@ -43,7 +43,7 @@ serve_tests = \
 check_PROGRAMS += $(serve_tests)
 TESTS += $(serve_tests)
 
-tests_serve_check_journal_LDADD = daemon/serve/libserve.a $(core_world_libs)
+tests_serve_check_journal_LDADD = daemon/journal/libjournal.a $(core_world_libs)
 tests_serve_check_kept_LDADD = $(daemon_libs) $(CHECK_LIBS)
 tests_serve_check_moments_LDADD = $(LDADD) $(daemon_libs)
 tests_serve_check_origin_LDADD = $(daemon_libs) $(CHECK_LIBS)

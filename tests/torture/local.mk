@@ -26,7 +26,9 @@ EXTRA_DIST += \
 EXTRA_PROGRAMS += tests/torture/faultyd
 tests_torture_faultyd_SOURCES = \
 	$(daemon_redmutexd_SOURCES) \
+	$(daemon_journal_libjournal_a_SOURCES) \
 	$(daemon_serve_libserve_a_SOURCES) \
+	$(daemon_server_libserver_a_SOURCES) \
 	$(daemon_store_libstore_a_SOURCES) \
 	tests/torture/fault_on.c
 tests_torture_faultyd_CPPFLAGS = $(daemon_redmutexd_CPPFLAGS) -DDAEMON_FAULTS

@@ -27,7 +27,9 @@ find_room()
 	daemon/core/*) room=core ;;
 	daemon/store/*) room=store ;;
 	daemon/conf/*) room=conf ;;
+	daemon/journal/*) room=journal ;;
 	daemon/serve/*) room=serve ;;
+	daemon/server/*) room=server ;;
 	daemon/*) room=main ;;
 	client/redmutex.h) room=public ;;
 	client/redmutex.c | client/cmd*) room='command' ;;
@@ -46,8 +48,10 @@ own_allowed()
 	core) echo 'core/*|util/*|proto/name.h|proto/lock_options.h' ;;
 	store) echo 'store/*|core/*|util/*|proto/name.h' ;;
 	conf) echo "conf/*|core/*|$stores|store/url.h|store/login.h|util/*|proto/*" ;;
+	journal) echo "journal/*|core/*|util/*|proto/*" ;;
 	serve) echo "serve/*|conf/*|core/*|$stores|util/*|proto/*" ;;
-	main) echo "as_service.h|names.h|user_*.h|serve/*|conf/*|core/*|$stores|util/*|proto/*" ;;
+	server) echo "server/*|journal/*|serve/*|conf/*|core/*|$stores|util/*|proto/*" ;;
+	main) echo "as_service.h|names.h|user_*.h|server/*|journal/*|serve/*|conf/*|core/*|$stores|util/*|proto/*" ;;
 	public) echo '' ;;
 	command) echo 'redmutex.h|client/redmutex.h|cmd.h|client/cmd*.h|proto/input.h|proto/user_socket.h' ;;
 	library) echo 'client/*|redmutex.h|proto/*' ;;
@@ -91,24 +95,27 @@ order_of()
 		# from a url to a store
 		echo memory open
 		;;
+	journal)
+		echo journal_slot journal_origin state_file journal_space journal_v1 journal journal_recover
+		;;
 	serve)
 		echo buffer socket_path peer account passed
-		echo journal_slot journal_origin state_file journal_space journal_v1 journal journal_recover
 		# what is known of clients and their requests
 		echo env state server_sections turns owner call
 		# what clients are told
 		echo session_output look gauges stats metrics list answer
 		# what they want, and their end
-		echo session_end command session listener greeter
-		# the server, and its successor
-		echo kept handover_state handover_save handover_load handover+server
+		echo session_end command session listener
+		;;
+	server)
+		echo greeter kept handover_state handover_save handover_load handover+server
 		;;
 	esac
 }
 
 # by room and file, without the ending: where it stands in the order of its room
 declare -A rank
-for room in core store serve; do
+for room in core store journal serve server; do
 	n=0
 	for rung in $(order_of "$room"); do
 		n=$((n + 1))
@@ -129,7 +136,8 @@ system_forbidden()
 	util) echo "event.h|event2/*|hiredis/*|ini.h" ;;
 	store) echo "ini.h|systemd/*" ;;
 	conf) echo "event.h|event2/*|hiredis/*|systemd/*|$sockets" ;;
-	serve) echo "hiredis/*|ini.h" ;;
+	journal) echo "$world|$sockets" ;;
+	serve | server) echo "hiredis/*|ini.h" ;;
 	main) echo "hiredis/*|ini.h" ;;
 	public) echo "$world|$sockets" ;;
 	command | library) echo "$world|uthash.h" ;;
@@ -163,7 +171,7 @@ sources()
 }
 
 declare -A own system
-for room in proto util core store conf serve main public command library; do
+for room in proto util core store conf journal serve server main public command library; do
 	own[$room]=$(own_allowed "$room")
 	system[$room]=$(system_forbidden "$room")
 done
@@ -175,7 +183,7 @@ for file in "${files[@]}"; do
 	self=${file#daemon/}
 	n=$((n + 1))
 	case $room in
-	core | store | serve)
+	core | store | journal | serve | server)
 		[ -n "${rank[${self%.[ch]}]:-}" ] ||
 			fault "$file: has no place in the order of files of $room"
 		;;
@@ -232,7 +240,7 @@ for room in proto daemon/core; do
 done
 
 # Nor does an include show who calls whom where a header has the insides of several files.
-for room in core store serve; do
+for room in core store journal serve server; do
 	objects=$(find "daemon/$room" -name '*.o' ! -name 'tests_*')
 	# shellcheck disable=SC2086 # it is a list
 	hits=$(nm -A $objects | awk -v order="$(order_of "$room" | tr '\n' ' ')" -v room="$room" '

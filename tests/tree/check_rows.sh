@@ -68,9 +68,9 @@ n=0
 while read -r member; do
 	n=$((n + 1))
 	[ "$member" = journal_slot ] && continue
-	grep -q "lock->$member\b" daemon/serve/journal_slot.c &&
-		grep -qE "^\s+\.$member = |entry->lock\.$member\b|entry->$member\b" daemon/serve/journal_slot.c && continue
-	echo "struct lock: $member survives an upgrade, but not a crash: see daemon/serve/journal_slot.c"
+	grep -q "lock->$member\b" daemon/journal/journal_slot.c &&
+		grep -qE "^\s+\.$member = |entry->lock\.$member\b|entry->$member\b" daemon/journal/journal_slot.c && continue
+	echo "struct lock: $member survives an upgrade, but not a crash: see daemon/journal/journal_slot.c"
 	exit 1
 done < <(grep -oE '[A-Z_]+\(struct lock, [a-z_]+' daemon/core/kept.c | sed 's/.* //')
 echo "$n members of a lock are in the state file"
@@ -95,7 +95,7 @@ n=0
 for option in $options; do
 	n=$((n + 1))
 	grep -qE "[A-Z_]+\(struct lock_request, $option," daemon/*/kept.c ||
-		grep -qE "request(->|\.)$option = " daemon/core/table_load.c daemon/serve/handover_load.c && continue
+		grep -qE "request(->|\.)$option = " daemon/core/table_load.c daemon/server/handover_load.c && continue
 	echo "struct lock_request: an ACQUIRE that waits would lose $option by an upgrade"
 	exit 1
 done

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef REDMUTEXD_SERVE_HANDOVER_H
-#define REDMUTEXD_SERVE_HANDOVER_H
+#ifndef REDMUTEXD_SERVER_HANDOVER_H
+#define REDMUTEXD_SERVER_HANDOVER_H
 /*
  * Replaces the running program by a new one. No lock, waiter or connection is lost (promise 8).
  *
@@ -14,7 +14,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "serve/server.h"
+#include "server/server.h"
 
 /* The environment variable that tells the new program the descriptor of the state. */
 #define HANDOVER_VARIABLE "REDMUTEXD_HANDOVER_FD"

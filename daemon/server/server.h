@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef REDMUTEXD_SERVE_SERVER_H
-#define REDMUTEXD_SERVE_SERVER_H
+#ifndef REDMUTEXD_SERVER_SERVER_H
+#define REDMUTEXD_SERVER_SERVER_H
 /*
  * The server owns the configuration, the stores, the table of mutexes, the listener and the
  * sessions, and runs the event loop.

@@ -2,7 +2,7 @@
 /* Converts locks to slots of the state file, and back. */
 #include "config.h"
 
-#include "serve/journal_slot.h"
+#include "journal/journal_slot.h"
 
 #include <assert.h>
 #include <string.h>

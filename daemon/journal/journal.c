@@ -2,7 +2,7 @@
 /* Opens the state file, and writes claims and locks to it. */
 #include "config.h"
 
-#include "serve/journal.h"
+#include "journal/journal.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -13,8 +13,8 @@
 #include <unistd.h>
 
 #include "core/fault.h"
-#include "serve/journal_v1.h"
-#include "serve/state_file.h"
+#include "journal/journal_v1.h"
+#include "journal/state_file.h"
 #include "util/alloc.h"
 #include "util/log.h"
 

@@ -2,7 +2,7 @@
 /* Which members an upgrade keeps, and under which keys. "Not fields:" lists all other members. */
 #include "config.h"
 
-#include "serve/kept.h"
+#include "server/kept.h"
 
 #include "core/store.h"
 #include "core/table.h"

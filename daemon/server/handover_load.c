@@ -2,7 +2,7 @@
 /* Loads the state that the previous program has saved. */
 #include "config.h"
 
-#include "serve/handover_state.h"
+#include "server/handover_state.h"
 
 #include <errno.h>
 #include <stdarg.h>
@@ -17,14 +17,14 @@
 #include "core/table_save.h"
 #include "serve/call.h"
 #include "serve/command.h"
-#include "serve/greeter.h"
-#include "serve/kept.h"
 #include "serve/list.h"
 #include "serve/listener.h"
 #include "serve/metrics.h"
 #include "serve/owner.h"
 #include "serve/server_sections.h"
 #include "serve/session.h"
+#include "server/greeter.h"
+#include "server/kept.h"
 #include "store/open.h"
 #include "util/alloc.h"
 #include "util/record.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef REDMUTEXD_SERVE_JOURNAL_ORIGIN_H
-#define REDMUTEXD_SERVE_JOURNAL_ORIGIN_H
+#ifndef REDMUTEXD_JOURNAL_JOURNAL_ORIGIN_H
+#define REDMUTEXD_JOURNAL_JOURNAL_ORIGIN_H
 /*
  * Tells the state file of this machine from a copy, which comes with a disk image, a backup or a
  * cloned container. The machine that wrote the file may still hold the locks in it.
@@ -8,7 +8,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "serve/journal_slot.h"
+#include "journal/journal_slot.h"
 
 enum { ORIGIN_CARDS_MAX = 4 };
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef REDMUTEXD_SERVE_JOURNAL_SLOT_H
-#define REDMUTEXD_SERVE_JOURNAL_SLOT_H
+#ifndef REDMUTEXD_JOURNAL_JOURNAL_SLOT_H
+#define REDMUTEXD_JOURNAL_JOURNAL_SLOT_H
 /*
  * An entry of the state file, and its layout in a slot. Each entry is about one value that may be
  * in a store. Its claim has the value and the key, and its grant has the holder and the lease. Both

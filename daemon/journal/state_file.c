@@ -2,7 +2,7 @@
 /* Opens the state file, and checks its owner, its mode and its header. */
 #include "config.h"
 
-#include "serve/state_file.h"
+#include "journal/state_file.h"
 
 #include <errno.h>
 #include <fcntl.h>

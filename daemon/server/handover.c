@@ -2,7 +2,7 @@
 /* Replaces the program: checks the new one in a child, waits for open commands, and executes it. */
 #include "config.h"
 
-#include "serve/handover.h"
+#include "server/handover.h"
 
 #include <errno.h>
 #include <event2/event.h>
@@ -22,10 +22,10 @@
 
 #include "core/table_save.h"
 #include "serve/call.h"
-#include "serve/handover_state.h"
 #include "serve/passed.h"
 #include "serve/session_output.h"
 #include "serve/state.h"
+#include "server/handover_state.h"
 #include "store/open.h"
 #include "util/alloc.h"
 #include "util/log.h"

@@ -2,7 +2,7 @@
 /* Writes and reads the entries of the state file. */
 #include "config.h"
 
-#include "serve/journal_space.h"
+#include "journal/journal_space.h"
 
 #include <assert.h>
 #include <errno.h>

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef REDMUTEXD_SERVE_JOURNAL_V1_H
-#define REDMUTEXD_SERVE_JOURNAL_V1_H
+#ifndef REDMUTEXD_JOURNAL_JOURNAL_V1_H
+#define REDMUTEXD_JOURNAL_JOURNAL_V1_H
 /* State files of version 1 (release 0.1.0): slots with room for long texts and two grants. */
 struct clock;
 

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef REDMUTEXD_SERVE_STATE_FILE_H
-#define REDMUTEXD_SERVE_STATE_FILE_H
+#ifndef REDMUTEXD_JOURNAL_STATE_FILE_H
+#define REDMUTEXD_JOURNAL_STATE_FILE_H
 /*
  * Opens and locks the state file, if it belongs to this daemon and has a valid header. journal.h
  * handles the entries.
  */
 #include <stdbool.h>
 
-#include "serve/journal_slot.h"
+#include "journal/journal_slot.h"
 
 enum {
 	STATE_FILE_HEADER_SIZE = 65536, /* the largest page size: the slots begin at a new page */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef REDMUTEXD_SERVE_KEPT_H
-#define REDMUTEXD_SERVE_KEPT_H
+#ifndef REDMUTEXD_SERVER_KEPT_H
+#define REDMUTEXD_SERVER_KEPT_H
 /*
  * The state of clients and requests that an upgrade keeps, as rows for util/record_row.h. A member
  * without a row is in a comment "Not fields:", with the reason.

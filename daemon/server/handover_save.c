@@ -7,7 +7,7 @@
  */
 #include "config.h"
 
-#include "serve/handover_state.h"
+#include "server/handover_state.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -21,16 +21,16 @@
 #include "core/backlog.h"
 #include "core/fault.h"
 #include "core/table_save.h"
+#include "journal/journal.h"
 #include "serve/answer.h"
 #include "serve/call.h"
-#include "serve/greeter.h"
-#include "serve/journal.h"
-#include "serve/kept.h"
 #include "serve/list.h"
 #include "serve/listener.h"
 #include "serve/metrics.h"
 #include "serve/owner.h"
 #include "serve/session_output.h"
+#include "server/greeter.h"
+#include "server/kept.h"
 #include "util/alloc.h"
 #include "util/record.h"
 

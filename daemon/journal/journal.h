@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef REDMUTEXD_SERVE_JOURNAL_H
-#define REDMUTEXD_SERVE_JOURNAL_H
+#ifndef REDMUTEXD_JOURNAL_JOURNAL_H
+#define REDMUTEXD_JOURNAL_JOURNAL_H
 /*
  * The state file lists the values that this daemon has in stores, and who holds their locks. After
  * a crash, the next start adopts or removes them (promise 8).
@@ -17,7 +17,7 @@
 #include "core/adopt.h"
 #include "core/env.h"
 #include "core/table.h"
-#include "serve/journal_space.h"
+#include "journal/journal_space.h"
 
 struct journal_file {
 	struct journal journal; /* the interface for the core */

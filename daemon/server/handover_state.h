@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef REDMUTEXD_SERVE_HANDOVER_STATE_H
-#define REDMUTEXD_SERVE_HANDOVER_STATE_H
+#ifndef REDMUTEXD_SERVER_HANDOVER_STATE_H
+#define REDMUTEXD_SERVER_HANDOVER_STATE_H
 /* Saves the state of a server as records for the next program, and loads it there. */
 #include <stdbool.h>
 #include <stddef.h>

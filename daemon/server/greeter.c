@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "config.h"
 
-#include "serve/greeter.h"
+#include "server/greeter.h"
 
 #include <sys/epoll.h>
 #include <unistd.h>

@@ -2,7 +2,7 @@
 /* State files of version 1. */
 #include "config.h"
 
-#include "serve/journal_v1.h"
+#include "journal/journal_v1.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -12,7 +12,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "serve/journal_space.h"
+#include "journal/journal_space.h"
 #include "util/alloc.h"
 #include "util/log.h"
 

@@ -2,7 +2,7 @@
 /* The event loop, and what the server does in each turn. */
 #include "config.h"
 
-#include "serve/server.h"
+#include "server/server.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -12,13 +12,11 @@
 #include <sys/timerfd.h>
 #include <unistd.h>
 
+#include "journal/journal.h"
 #include "proto/user_socket.h"
 #include "serve/answer.h"
 #include "serve/command.h"
 #include "serve/gauges.h"
-#include "serve/greeter.h"
-#include "serve/handover.h"
-#include "serve/journal.h"
 #include "serve/listener.h"
 #include "serve/metrics.h"
 #include "serve/owner.h"
@@ -28,6 +26,8 @@
 #include "serve/state.h"
 #include "serve/stats.h"
 #include "serve/turns.h"
+#include "server/greeter.h"
+#include "server/handover.h"
 #include "util/alloc.h"
 #include "util/log.h"
 

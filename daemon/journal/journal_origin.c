@@ -2,7 +2,7 @@
 /* Recognizes the machine that wrote a state file. */
 #include "config.h"
 
-#include "serve/journal_origin.h"
+#include "journal/journal_origin.h"
 
 #include <glob.h>
 #include <stdio.h>

@@ -8,7 +8,7 @@
 #include "core/adopt.h"
 #include "core/backlog.h"
 #include "core/fault.h"
-#include "serve/journal.h"
+#include "journal/journal.h"
 #include "util/alloc.h"
 #include "util/keyed_hash.h"
 #include "util/log.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef REDMUTEXD_SERVE_JOURNAL_SPACE_H
-#define REDMUTEXD_SERVE_JOURNAL_SPACE_H
+#ifndef REDMUTEXD_JOURNAL_JOURNAL_SPACE_H
+#define REDMUTEXD_JOURNAL_JOURNAL_SPACE_H
 /*
  * Writes entries to the slots of the state file, finds free slots, and makes the file larger. If
  * the process is killed at any moment, each slot has its old entry or the new one.
@@ -13,10 +13,10 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "journal/journal_origin.h"
+#include "journal/journal_slot.h"
+#include "journal/state_file.h"
 #include "proto/span.h"
-#include "serve/journal_origin.h"
-#include "serve/journal_slot.h"
-#include "serve/state_file.h"
 
 struct journal_space {
 	const char *path; /* borrowed, for messages in the log */

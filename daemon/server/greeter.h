@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef REDMUTEXD_SERVE_GREETER_H
-#define REDMUTEXD_SERVE_GREETER_H
+#ifndef REDMUTEXD_SERVER_GREETER_H
+#define REDMUTEXD_SERVER_GREETER_H
 /*
  * An upgrade saves and loads the mutexes that are not quiet, and a start after a crash adopts
  * locks. With many of them, this can take a second. Meanwhile the greeter accepts clients, and

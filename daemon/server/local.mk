@@ -1,0 +1,14 @@
+# SPDX-License-Identifier: MIT
+noinst_LIBRARIES += daemon/server/libserver.a
+daemon_server_libserver_a_SOURCES = \
+	daemon/server/greeter.c \
+	daemon/server/greeter.h \
+	daemon/server/handover.c \
+	daemon/server/handover.h \
+	daemon/server/handover_load.c \
+	daemon/server/handover_save.c \
+	daemon/server/handover_state.h \
+	daemon/server/kept.c \
+	daemon/server/kept.h \
+	daemon/server/server.c \
+	daemon/server/server.h
