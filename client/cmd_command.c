@@ -48,6 +48,27 @@ void run_set_environment(struct run_job *job)
 	set_list(job, "REDMUTEX_SLOT", offsetof(struct cmd_wait, lock.slot));
 }
 
+/* As execvp(3) of glibc. That of musl does not give a script without `#!` to the shell. */
+static void execute(char **argv)
+{
+	size_t n = 1;
+
+	execvp(argv[0], argv);
+	if (errno != ENOEXEC)
+		return;
+	while (argv[n] != NULL)
+		n++;
+
+	char *words[n + 4]; /* a child of vfork(2) must not allocate */
+
+	words[0] = "sh";
+	words[1] = "-c";
+	words[2] = "exec \"$0\" \"$@\"";
+	memcpy(words + 3, argv, (n + 1) * sizeof(*argv));
+	execv("/bin/sh", words);
+	errno = ENOEXEC;
+}
+
 /* Prints why a command can't be run. Return: the exit status, as in a shell. */
 static int tell_failure(const char *command, int error)
 {
@@ -79,9 +100,10 @@ pid_t run_start_command(const struct run_job *job, pid_t *witness, int *status)
 			setpgid(0, job->group);
 		*witness = witness_start();
 		sigprocmask(SIG_SETMASK, &job->signals, NULL);
-		execvp(job->argv[0], job->argv);
+		execute(job->argv);
 		error = errno;
-		_exit(EXIT_OS);
+		/* Under qemu, the memory is not shared, and only this status tells. */
+		_exit(error == ENOENT ? EXIT_NOT_FOUND : EXIT_CANNOT_EXECUTE);
 	}
 	if (pid > 0 && error == 0)
 		return pid;
@@ -106,6 +128,6 @@ int run_without_guard(struct run_job *job)
 	}
 	run_set_environment(job);
 	sigprocmask(SIG_SETMASK, &job->signals, NULL);
-	execvp(job->argv[0], job->argv);
+	execute(job->argv);
 	return tell_failure(job->argv[0], errno);
 }

@@ -87,8 +87,7 @@ client_redmutex_LDFLAGS = $(AM_LDFLAGS) -Wl,-z,now
 EXTRA_PROGRAMS += client/redmutex-single
 EXTRA_LIBRARIES += client/libsingle-command.a client/libsingle-daemon.a
 client_libsingle_command_a_SOURCES = $(client_redmutex_SOURCES) $(library_sources)
-client_libsingle_command_a_CPPFLAGS = $(client_libredmutex_la_CPPFLAGS) -DSINGLE \
-	-Dmain=redmutex_main -Dexecvp=single_execvp
+client_libsingle_command_a_CPPFLAGS = $(client_libredmutex_la_CPPFLAGS) -DSINGLE -Dmain=redmutex_main
 client_libsingle_command_a_CFLAGS = $(AM_CFLAGS) -Wno-missing-prototypes
 client_libsingle_daemon_a_SOURCES = $(daemon_redmutexd_SOURCES)
 client_libsingle_daemon_a_CPPFLAGS = $(daemon_redmutexd_CPPFLAGS) -Dmain=redmutexd_main

@@ -7,39 +7,12 @@
 
 #include "client/single.h"
 
-#include <errno.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/prctl.h>
-#include <unistd.h>
 
 static char daemon_name[] = "redmutexd";
-
-static void execute_by_shell(char *const argv[], size_t argc)
-{
-	char *words[argc + 4]; /* a child of vfork(2) must not allocate */
-
-	words[0] = "sh";
-	words[1] = "-c";
-	words[2] = "exec \"$0\" \"$@\"";
-	memcpy(words + 3, argv, (argc + 1) * sizeof(*argv));
-	execv("/bin/sh", words);
-}
-
-int single_execvp(const char *file, char *const argv[])
-{
-	size_t argc = 0;
-
-	execvp(file, argv);
-	if (errno != ENOEXEC)
-		return -1;
-	while (argv[argc] != NULL)
-		argc++;
-	execute_by_shell(argv, argc);
-	errno = ENOEXEC;
-	return -1;
-}
 
 static int run_daemon(int argc, char **argv)
 {

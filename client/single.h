@@ -6,7 +6,4 @@
 int redmutexd_main(int argc, char **argv);
 int redmutex_main(int argc, char **argv);
 
-/* execvp(3) of the command. Unlike that of musl, it gives a script without `#!` to the shell. */
-int single_execvp(const char *file, char *const argv[]);
-
 #endif

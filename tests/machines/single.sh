@@ -153,7 +153,7 @@ prepare_aarch64()
 # Failures under qemu that say nothing about the file.
 not_emulated=(
 	# The vfork(2) of qemu shares no memory, so `run` does not learn why a command can't be executed.
-	'run m -- /nonexistent' 'run m -- nonexistent' 'run m -- /etc/passwd' 'run m -- / ' 'cannot execute'
+	'cannot execute'
 	# Each command line begins with qemu.
 	:killing_by_the_name_of_run_spares_the_guard:
 	# qemu takes SIGABRT and SIGSEGV for itself.
