@@ -189,7 +189,8 @@ static void choose_order(struct client *client, struct lock_request *request)
 		break;
 	case ORDER_KEEP:
 		request->credentials.uid = client->number;
-		if (request->wait_us && chance(world, 3000))
+		/* Shared places have their turn together, after which they have no order. */
+		if (request->wait_us && chance(world, 3000) && !request->options.shared)
 			request->options.keep_ms = random_of(world, 1, 300);
 		break;
 	}
