@@ -169,7 +169,7 @@ class Containers(unittest.TestCase):
     @unittest.skipUnless(os.path.exists(os.path.join(SRCDIR, "debian")), "a tarball has no debian/")
     def test_image_has_the_paths_of_the_packages(self):
         folder = os.path.join(SRCDIR, "examples", "containers")
-        with open(os.path.join(folder, "Containerfile"), encoding="utf-8") as file:
+        with open(os.path.join(folder, "Containerfile.debian"), encoding="utf-8") as file:
             text = file.read()
         copied = re.findall(r"^COPY (redmutexd\.ini) (\S+)$", text, re.MULTILINE)
         self.assertEqual(copied, [("redmutexd.ini", "/etc/redmutexd.ini")])
