@@ -52,7 +52,7 @@ static void try_request(struct span line)
 	CHECK(inside(request.tag, line));
 	if (error != PROTO_OK) {
 		CHECK(error == PROTO_E_SYNTAX || error == PROTO_E_UNKNOWN_COMMAND);
-		CHECK(why[0] != '\0' && strlen(why) <= 150);
+		CHECK(why[0] != '\0' && strlen(why) < sizeof(why) - 1); /* it is not cut */
 		for (const char *c = why; *c != '\0'; c++)
 			CHECK(*c >= ' ' && *c < 0x7f);
 		return;
