@@ -155,7 +155,7 @@ END_TEST
 /* The longest that INFO can have to say. */
 START_TEST(the_longest_answer_fits_into_a_line)
 	{
-		char out[PROTO_REPLY_MAX], text[PROTO_NOTE_MAX + 1];
+		char out[PROTO_REPLY_MAX], text[PROTO_NOTE_MAX + 1], name[3 * PROTO_NAME_MAX + 1];
 		struct reply_writer w;
 		struct reply reply;
 		struct span bytes, line;
@@ -163,14 +163,14 @@ START_TEST(the_longest_answer_fits_into_a_line)
 		memset(text, ' ', sizeof(text) - 1);
 		text[sizeof(text) - 1] = '\0';
 		reply_begin(&w, out, sizeof(out), S("abcdefghijabcdefghijabcdefghijab"), "ITEM");
-		text[PROTO_NAME_MAX] = '\0';
-		memset(text, 'n', PROTO_NAME_MAX);
-		reply_word(&w, text);
-		memset(text, ' ', sizeof(text) - 1);
-		for (int option = 0; option < N_OPTIONS; option++) {
-			if (option == OPTION_NOTE || option == OPTION_HOST ||
-			    option == OPTION_USER || option == OPTION_COMM)
+		for (int i = 0; i < PROTO_NAME_MAX; i++)
+			strcpy(name + 3 * i, "%20");
+		reply_word(&w, name);
+		for (int option = N_OPTIONS - REPLY_OPTIONS_MAX; option < N_OPTIONS; option++) {
+			if (option == OPTION_NOTE || option == OPTION_HOST || option == OPTION_USER)
 				reply_option(&w, option, text);
+			else if (option == OPTION_COMM) /* the kernel keeps 15 bytes of it */
+				reply_option(&w, option, text + PROTO_NOTE_MAX - 15);
 			else
 				reply_option_number(&w, option, INT64_MAX);
 		}
@@ -178,7 +178,7 @@ START_TEST(the_longest_answer_fits_into_a_line)
 		bytes = (struct span){out, reply_end(&w)};
 		ck_assert_int_eq(line_next(&bytes, PROTO_REPLY_MAX, &line), LINE_READY);
 		ck_assert(reply_parse(line, &reply));
-		ck_assert_uint_eq(reply.n_options, N_OPTIONS);
+		ck_assert_uint_eq(reply.n_options, REPLY_OPTIONS_MAX);
 	}
 END_TEST
 
