@@ -52,7 +52,7 @@ def enter():
         print("not looked at: namespaces are not allowed here")
         sys.exit(world.SKIPPED)
     os.environ["OWN_MACHINE_UID"] = str(os.getuid())
-    places = [world.BUILD, world.SRCDIR, world.BUILD, "--"]
+    places = [world.BUILD, world.SRCDIR, world.BUILD, os.environ.get("REDMUTEX_0_3", ""), "--"]
     again = [sys.executable, os.path.abspath(sys.argv[0]), *sys.argv[1:]]
     os.execvp("unshare", [*unshare, "sh", "-c", ENTER, "-", *places, *again])
 
