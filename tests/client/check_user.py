@@ -178,7 +178,7 @@ class Situations(User):
     def test_fakeroot(self):
         if not shutil.which("fakeroot"):
             self.skipTest("fakeroot is not installed")
-        self.check(["fakeroot"])
+        self.check(["env", "ASAN_OPTIONS=verify_asan_link_order=0", "fakeroot"])  # it preloads a library
 
 
 class Daemon(User):

@@ -69,7 +69,8 @@ os.system("pkill -KILL -x redmutexd")
     def test_fakeroot_finds_it(self):
         if os.environ["OWN_MACHINE_UID"] != "0" or not shutil.which("fakeroot"):
             self.skipTest("this needs root and fakeroot")
-        command = ["fakeroot", "/usr/bin/python3", "-c", SYNC]
+        # A sanitizer refuses the library that fakeroot preloads.
+        command = ["env", "ASAN_OPTIONS=verify_asan_link_order=0", "fakeroot", "/usr/bin/python3", "-c", SYNC]
         env = {**ENV, "PYTHONPATH": shutil.copytree(ENV["PYTHONPATH"], "/tmp/python")}
         printed = subprocess.check_output(command, env=env, user=MALLORY, cwd="/", text=True, timeout=WAIT_S)
         self.assertEqual(printed, "gpu True\n")
