@@ -747,7 +747,8 @@ int main(int argc, char **argv)
 	bool test = false;
 	struct conf *conf;
 	const char *service_user = NULL;
-	char *path, *text;
+	static char *path; /* of this program; needed until its end */
+	char *text;
 	int c, status;
 
 	if (!occupy_streams())
@@ -851,7 +852,5 @@ int main(int argc, char **argv)
 		.leaving = tell_leaving,
 		.arg = &program,
 	};
-	status = run(&program, conf);
-	free(path);
-	return status;
+	return run(&program, conf);
 }
