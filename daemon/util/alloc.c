@@ -71,6 +71,7 @@ char *xasprintf(const char *format, ...)
 
 /* ------------------------------------------------------------------ large pages */
 
+#ifdef __GLIBC__
 /* The size of large pages on most machines, and the defaults of malloc(3). */
 enum { LARGE_PAGE = 2 << 20, HEAP_STEP = 128 << 10, MAPPINGS_MAX = 65536 };
 
@@ -84,7 +85,6 @@ static void use_large_pages(const void *from, const void *to)
 		madvise((void *)begin, end - begin, MADV_HUGEPAGE);
 }
 
-#ifdef __GLIBC__
 void heap_expect(size_t size)
 {
 	char *piece;
