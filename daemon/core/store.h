@@ -138,7 +138,7 @@ struct store_queuing {
  */
 struct store_queued {
 	unsigned char position; /* of this daemon, 1 to STORE_POSITION_FAR; 0: not in the queue */
-	bool others;		/* other hosts are in the queue */
+	bool others;		/* other hosts are in the queue, or may be */
 	bool served;		/* the command has given a turn, or has left a key free for a gap */
 };
 

@@ -357,6 +357,11 @@ static void acquire(struct sim_server *server, struct server_call *call, struct 
 		answer_not_first(server, call);
 		return;
 	}
+	if (hosts_is_own_turn(call, key)) {
+		/* The script reads no queue then. */
+		call->queuing.on = false;
+		call->queued.others = true;
+	}
 	if (!same)
 		claim(server, call, call->key, call->value);
 	if (call->writer_ms && !call->plain)

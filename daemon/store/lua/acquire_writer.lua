@@ -14,6 +14,18 @@ if there == marker then
   over = not latest or latest <= now
 end
 if over then there = false end
+local function take()
+  redis.call('SET', lock, value, 'PX', ttl)
+  if over then redis.pcall('ZREMRANGEBYSCORE', members, '-inf', '+inf') end
+  if waiting == '~wish' or waiting == '~wish.queued' then redis.call('DEL', writer) end
+  --include keep_fence
+  --include announce
+end
+-- The usual way from one host to the next reads no queue, and assumes that other hosts wait.
+if mode and there == '~turn.' .. string.match(message, ' (.*)') then
+  take()
+  return {4, last and fence or -fence, 0, 1, 0}
+end
 --include queue
 if there ~= value and not may_take(there) then
   --include wait
@@ -24,10 +36,6 @@ if there ~= value and not may_take(there) then
   return with_queue({1, redis.call('PTTL', lock), got, string.sub(there or '~turn.', 1, 8), fence,
     last and 0 or 1})
 end
-redis.call('SET', lock, value, 'PX', ttl)
-if over then redis.pcall('ZREMRANGEBYSCORE', members, '-inf', '+inf') end
-if waiting == '~wish' or waiting == '~wish.queued' then redis.call('DEL', writer) end
---include keep_fence
---include announce
+take()
 leave('first')
 return with_queue(last and fence or -fence)

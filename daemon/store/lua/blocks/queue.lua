@@ -8,23 +8,36 @@
 -- declared: a server would refuse the whole script if an ACL rule left that key out, or if the key
 -- were missing while its hash slot moves. The key is in the hash slot of the lock.
 local TURN_MS, GAP_US, GAP_EVERY_US, FAR = 100, 100000, 5000000, 10
-local me, queue, now_us, entered, served
+local me, queue, time, entries, entered, served
 local hosts, gap = {}, nil -- the first hosts; the score of a gap that comes before them
 
 local function says(word) return mode and string.find(mode, word, 1, true) end
 local function score(us) return string.format('%.0f', us) end
 
-local function read_queue()
-  local entries = redis.pcall('ZREVRANGE', queue, -FAR, -1, 'WITHSCORES')
+-- The server's clock; 0: it may not be read.
+local function now_us()
+  time = time or redis.pcall('TIME')
+  return time.err and 0 or time[1] * 1000000 + time[2]
+end
+
+-- Finds `hosts` and `gap` in the entries that were read, but for that of one host.
+local function list_hosts(without)
   hosts, gap = {}, nil
-  if entries.err then mode = nil end
   for i = #entries - 1, 1, -2 do
-    if entries[i] ~= '*' then
+    if entries[i] == without then
+      entries[i] = false
+    elseif entries[i] == '*' then
+      gap = not hosts[1] and tonumber(entries[i + 1]) or nil
+    elseif entries[i] then
       hosts[#hosts + 1] = entries[i]
-    elseif not hosts[1] then
-      gap = tonumber(entries[i + 1])
     end
   end
+end
+
+local function read_queue()
+  entries = redis.pcall('ZREVRANGE', queue, -FAR, -1, 'WITHSCORES')
+  if entries.err then mode = nil end
+  list_hosts()
 end
 
 local function move_gap(us)
@@ -33,7 +46,9 @@ local function move_gap(us)
 end
 
 local function drop(host)
-  if type(redis.pcall('ZREM', queue, host)) == 'number' then read_queue() else hosts = {} end
+  if type(redis.pcall('ZREM', queue, host)) ~= 'number' then entries = {} end
+  list_hosts(host)
+  if #hosts < 2 and #entries == 2 * FAR then read_queue() end
   -- The next gap is forgotten unless another host enters soon.
   if gap and not hosts[1] then redis.pcall('PEXPIRE', queue, 1000) end
 end
@@ -58,9 +73,9 @@ local function enter()
   entered = position() > 0
   if entered then return redis.pcall('PEXPIRE', queue, 60000) end
   -- An entry that the daemon may not remove would stop the queue.
-  if type(redis.pcall('ZREM', queue, '')) ~= 'number' then return false end
-  entered = type(redis.pcall('ZADD', queue, 'NX', score(now_us - waited), me,
-    score(now_us + GAP_EVERY_US), '*')) == 'number'
+  if now_us() == 0 or type(redis.pcall('ZREM', queue, '')) ~= 'number' then return false end
+  entered = type(redis.pcall('ZADD', queue, 'NX', score(now_us() - waited), me,
+    score(now_us() + GAP_EVERY_US), '*')) == 'number'
   redis.pcall('PEXPIRE', queue, 60000)
   read_queue()
   if entered and was_empty then redis.pcall('PUBLISH', channel, 'want,enter ' .. me) end
@@ -81,7 +96,7 @@ local function serve(keys)
   for _, key in ipairs(keys) do
     if gap and hosts[1] then
       if gap > 0 then
-        move_gap(-(now_us + GAP_US))
+        move_gap(-(now_us() + GAP_US))
         redis.pcall('PUBLISH', channel, 'free ' .. me)
       end
       served = true
@@ -111,18 +126,12 @@ local function with_queue(answer)
 end
 
 if mode then
-  local time = redis.pcall('TIME')
-  if time.err then
-    mode = nil
-  else
-    me, now_us = string.match(message, '%S+$'), time[1] * 1000000 + time[2]
-    queue = string.gsub(channel, ':free[:%d]*$', ':host-queue')
-    read_queue()
-  end
+  me, queue = string.match(message, ' (.*)'), string.gsub(channel, ':free[:%d]*$', ':host-queue')
+  read_queue()
 end
 -- A gap is over after its time, and if the server's clock was set back.
-if gap and gap < 0 and (-gap <= now_us or -gap > now_us + GAP_US) then
-  move_gap(now_us + GAP_EVERY_US)
-elseif says('gap') and (tonumber(redis.pcall('ZSCORE', queue, '*')) or 0) > now_us then
-  move_gap(now_us)
+if gap and gap < 0 and (-gap <= now_us() or -gap > now_us() + GAP_US) then
+  move_gap(now_us() + GAP_EVERY_US)
+elseif says('gap') and (tonumber(redis.pcall('ZSCORE', queue, '*')) or 0) > now_us() then
+  move_gap(now_us())
 end
