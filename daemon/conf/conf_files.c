@@ -166,7 +166,7 @@ static void include_patterns(struct conf_load *load, char *pattern)
 
 	if (!*pattern)
 		return; /* the list ended with a comma */
-#ifndef GLOB_BRACE /* in musl */
+#ifndef GLOB_BRACE	/* in musl */
 #define GLOB_BRACE 0
 	if (strchr(pattern, '{')) {
 		conf_fault_add(load, load->conf->files[0], include_line(load),

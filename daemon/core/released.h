@@ -25,7 +25,7 @@ struct released {
 
 struct released_list {
 	struct released **ring; /* RELEASED_MAX entries; NULL: no value was removed yet */
-	uint64_t n;		/* number of values so far; that of number i is at i % RELEASED_MAX */
+	uint64_t n; /* number of values so far; that of number i is at i % RELEASED_MAX */
 };
 
 /* Notes that a store has removed the value of this claim. */
