@@ -149,33 +149,21 @@ static struct usage *usage_of(const struct usages *usages, pid_t pid)
 			     : NULL;
 }
 
-/* Reads /proc/PID/stat, see proc(5). Return: false: the process has ended, or is this one. */
-static bool usage_read(const char *path, struct usage *usage)
+/* Return: false: the process has ended, or is this one. */
+static bool usage_read(pid_t pid, struct usage *usage)
 {
-	FILE *file = fopen(path, "re");
-	unsigned long long own[2], reaped[2];
-	char line[1024], state;
-	const char *rest;
+	struct process process;
 
-	if (file == NULL)
+	if (pid == getpid() || !process_read(pid, &process))
 		return false;
-	line[fread(line, 1, sizeof(line) - 1, file)] = '\0';
-	fclose(file);
-	rest = strrchr(line, ')');
-	if (rest == NULL ||
-	    sscanf(rest + 1, " %c %d %*d %*d %*d %*d %*u %*u %*u %*u %*u %llu %llu %llu %llu",
-		   &state, &usage->parent, &own[0], &own[1], &reaped[0], &reaped[1]) != 6)
-		return false;
-	usage->pid = (pid_t)strtol(line, NULL, 10);
-	usage->ticks = reaped[0] + reaped[1];
-	usage->is_busy = false;
+	*usage =
+		(struct usage){.pid = pid, .parent = process.parent, .ticks = process.reaped_ticks};
 	/* The guard of `redmutex run` wakes up by itself, which is no work of the job. */
-	if (strstr(line, " (" RUN_GUARD_NAME ") ") == NULL) {
-		usage->ticks += own[0] + own[1];
-		/* A process that waits for a processor or a disk is at work, too. */
-		usage->is_busy = state == 'R' || state == 'D';
+	if (strcmp(process.comm, RUN_GUARD_NAME) != 0) {
+		usage->ticks += process.own_ticks;
+		usage->is_busy = process.busy;
 	}
-	return usage->pid != getpid();
+	return true;
 }
 
 static struct usages usages_read(void)
@@ -183,13 +171,14 @@ static struct usages usages_read(void)
 	struct usages usages = {NULL, 0};
 	glob_t paths;
 
-	if (glob("/proc/[0-9]*/stat", GLOB_NOSORT, NULL, &paths) != 0)
+	if (glob("/proc/[0-9]*", GLOB_NOSORT, NULL, &paths) != 0)
 		return usages;
 	usages.list = calloc(paths.gl_pathc, sizeof(*usages.list));
 	if (usages.list == NULL)
 		cmd_fatal("calloc");
 	for (size_t i = 0; i < paths.gl_pathc; i++)
-		usages.n += usage_read(paths.gl_pathv[i], &usages.list[usages.n]);
+		usages.n += usage_read(atoi(paths.gl_pathv[i] + strlen("/proc/")),
+				       &usages.list[usages.n]);
 	globfree(&paths);
 	qsort(usages.list, usages.n, sizeof(*usages.list), compare_pids);
 	return usages;

@@ -32,6 +32,7 @@ bool process_read(pid_t pid, struct process *process)
 {
 	/* The numbers of the fields in proc(5). NAME is in parentheses, and may hold any byte. */
 	enum { STATE = 3, PARENT = 4, SESSION = 6, THREADS = 20, START = 22, IGNORED = 33 };
+	enum { UTIME = 14, STIME, CUTIME, CSTIME };
 	unsigned long long fields[IGNORED + 1];
 	char path[64], line[1024] = "", *name, *rest, *at;
 	struct stat st;
@@ -54,8 +55,11 @@ bool process_read(pid_t pid, struct process *process)
 		.session = (pid_t)fields[SESSION],
 		.uid = st.st_uid,
 		.start = fields[START],
+		.own_ticks = fields[UTIME] + fields[STIME],
+		.reaped_ticks = fields[CUTIME] + fields[CSTIME],
 		/* A process whose first thread has ended is a zombie while other threads run. */
 		.ended = (rest[2] == 'Z' || rest[2] == 'X') && fields[THREADS] <= 1,
+		.busy = rest[2] == 'R' || rest[2] == 'D',
 		.stopped = rest[2] == 'T',
 		.ignores_hangup = (fields[IGNORED] & 1ULL << (SIGHUP - 1)) != 0,
 	};

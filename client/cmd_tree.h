@@ -19,7 +19,10 @@ struct process {
 	pid_t pid, parent, session;
 	uid_t uid;
 	unsigned long long start; /* in clock ticks since boot */
-	bool ended;		  /* but not reaped */
+	/* Processor time in clock ticks: its own, and that of the children that it has reaped. */
+	unsigned long long own_ticks, reaped_ticks;
+	bool ended; /* but not reaped */
+	bool busy;  /* it runs, or waits for a processor or a disk */
 	bool stopped;
 	bool ignores_hangup;
 	char comm[64];
