@@ -245,17 +245,15 @@ void host_queue_note_message(struct mutex *mutex, enum store_message message)
 int64_t host_queue_look_us(const struct mutex *mutex, const struct store_op *op, int64_t usual_us)
 {
 	const unsigned position = op->queuing.on ? host_queue_position(mutex) : 0;
-	int64_t look_us;
 
 	if (position == 1 && mutex->subscription->entry.is_overtaken)
 		return min_us(usual_us, TURN_OVER_US);
 	/* A writer keeps new readers out only as long as it repeats its attempt. */
 	if (position <= 1 || (op->kind == STORE_KIND_SHARED && !op->shared))
 		return usual_us;
-	look_us = usual_us + (position - 1) * SECOND_US;
 	/* The hosts before this one may have ended with the holder. */
 	if (position < STORE_POSITION_FAR && op->pttl_ms > STORE_TURN_MS)
 		return min_us(position * SECOND_US,
 			      op->pttl_ms * MS_US + host_queue_patience_us(position - 1));
-	return max_us(look_us, position * SECOND_US);
+	return max_us(usual_us, SECOND_US) + (position - 1) * SECOND_US;
 }
