@@ -142,7 +142,7 @@ struct wait_state {
 	int64_t backoff_us; /* the pause after the next refusal by the store */
 };
 
-/* What a daemon knows of its entry in the queue of hosts, see host_queue.h. */
+/* The local state of this daemon's entry in the queue of hosts, see host_queue.h. */
 struct host_entry {
 	unsigned position;     /* as the store said last; 0: the daemon is not in the queue */
 	bool called;	       /* its turn has come, and no attempt was sent since */

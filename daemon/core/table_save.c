@@ -422,7 +422,7 @@ struct ahead_holder {
 	UT_hash_handle hh;
 };
 
-/* What the writer knows of an entry of the index. */
+/* The mutex, holder and records that belong to an entry of the index. */
 struct ahead_note {
 	const struct mutex *mutex; /* NULL: its records are outdated */
 	struct ahead_holder *holder;

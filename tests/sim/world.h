@@ -325,7 +325,7 @@ struct key_watch_counts {
 	unsigned lookups, causes;
 };
 
-/* What the oracle remembers of a user of a mutex at one daemon. */
+/* The oracle's record of one user of a mutex at one daemon. */
 struct sim_user {
 	uint64_t served_no; /* the last grant: its number, and its time by the daemon's clock */
 	int64_t served_us;
