@@ -193,7 +193,7 @@ static void start_attempt(struct mutex *mutex, bool looked)
 		look_at_slots(slot);
 		return;
 	}
-	slot->claim.journal_slot =
+	slot->claim.journal_cell =
 		mutex_journal_claim(mutex, slot->claim.value, slot->claim.shared);
 	slot_prepare_command(slot, STORE_ACQUIRE);
 	op = slot->main.op;

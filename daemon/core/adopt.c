@@ -46,12 +46,12 @@ struct mutex *table_recall(struct table *table, const char *name, size_t len,
 }
 
 /* The journal entry of the claim, or a new one. */
-static uint32_t journal_slot(const struct mutex *mutex, const struct claim *claim)
+static uint32_t journal_cell(const struct mutex *mutex, const struct claim *claim)
 {
 	struct journal *journal = mutex->table->env.journal;
 
-	if (claim->journal_slot || !journal)
-		return claim->journal_slot;
+	if (claim->journal_cell || !journal)
+		return claim->journal_cell;
 	return journal->class->claim(journal, mutex, claim->value, claim->shared);
 }
 
@@ -61,7 +61,7 @@ void table_remove_claim(struct table *table, struct mutex *mutex, const struct c
 	const int64_t left_us = after_us - clock_now_us(table->env.clock);
 	struct claim mine = *claim;
 
-	mine.journal_slot = journal_slot(mutex, claim);
+	mine.journal_cell = journal_cell(mutex, claim);
 	if (mutex->key_set->store->in_process) {
 		/*
 		 * An in-process store has lost the claim, since its process crashed. Store the
@@ -123,8 +123,8 @@ static void take_claim(struct slot *slot, const struct claim *claim, const struc
 	slot->claim = *claim;
 	/* The journal entry belongs to the shared lock, not to the claim: see lock_journal(). */
 	if (claim->shared)
-		slot->claim.journal_slot = 0;
-	slot->claim.journal_slot = journal_slot(mutex, &slot->claim);
+		slot->claim.journal_cell = 0;
+	slot->claim.journal_cell = journal_cell(mutex, &slot->claim);
 	slot->claim.internal = claim->shared || strcmp(claim->value, lock->string) != 0;
 	if (CORE_FAULT(adopted_counted_anew))
 		slot->claim.lease = lease_make(now_us, lock->lease.ttl_us);
@@ -162,7 +162,7 @@ struct lock *table_adopt(struct table *table, struct mutex *mutex, const struct 
 	if (!lock->renew && lock->lease.ttl_us == LEASE_LASTING_MS * MS_US)
 		copy->lease = lease_make(now_us, mutex->section->settings.ttl_ms * MS_US);
 	copy->note = lock->note ? xstrdup(lock->note) : NULL;
-	copy->journal_slot = claim->shared ? claim->journal_slot : 0;
+	copy->journal_cell = claim->shared ? claim->journal_cell : 0;
 	slot_add_lock(slot, copy, lock->owner, lock->acquirer);
 	mutex->fence_seen = max_us(mutex->fence_seen, slot->claim.fence);
 	slot_set_state(slot, MUTEX_HELD);

@@ -9,7 +9,7 @@
 void claim_forget(struct claim *claim)
 {
 	claim->value[0] = '\0';
-	claim->journal_slot = 0;
+	claim->journal_cell = 0;
 	claim->slot_no = 0;
 	claim->shared = claim->internal = false;
 	claim->unsettled = claim->prolonged = false;

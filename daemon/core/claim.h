@@ -27,7 +27,7 @@ struct claim {
 	bool prolonged;
 	/* Number of the slot, from 1 on; 0: the mutex has no slots, or the number is not known. */
 	unsigned slot_no;
-	uint32_t journal_slot; /* journal entry of the value, see env.h; 0: none */
+	uint32_t journal_cell; /* journal entry of the value, see env.h; 0: none */
 	/* Number of local passes under this fence, see promise 9. */
 	unsigned passes_in_lease;
 	struct lease lease; /* promised by the store; a lock under the claim has its own */

@@ -31,7 +31,7 @@ static struct task *cleanup_new(struct mutex *mutex, const struct claim *claim, 
 	op->ttl_ms = claim->ttl_ms ? claim->ttl_ms : mutex->section->settings.ttl_ms;
 	task->until_us = until_us;
 	task->unsettled_until_us = claim->unsettled ? mutex_now_us(mutex) + STORE_UNSETTLED_US : 0;
-	task->journal_slot = claim->journal_slot;
+	task->journal_cell = claim->journal_cell;
 	if (claim->hold_until_us > mutex_now_us(mutex) && !claim->shared) {
 		op->verb = STORE_REST;
 		lock_string_make_rest(mutex->table->env.entropy, op->next);
@@ -163,8 +163,8 @@ static void cleanup_answered(struct task *task)
 		return;
 	}
 	/* The task needs a journal entry: if this process ends, the next one has to finish it. */
-	if (!task->journal_slot)
-		task->journal_slot = mutex_journal_claim(mutex, op->value, op->shared);
+	if (!task->journal_cell)
+		task->journal_cell = mutex_journal_claim(mutex, op->value, op->shared);
 	/* A late command may store the value again: repeat the RELEASE until that is ruled out. */
 	if (op->leftover ||
 	    store_may_follow(task->key_set->store, &task->key_set->keys[0], op->value, false))

@@ -22,11 +22,11 @@ struct journal_class {
 	uint32_t (*claim)(struct journal *journal, const struct mutex *mutex, const char *value,
 			  bool shared);
 	/* A lock was granted under the claim of this entry, or its owner or lease changed. */
-	void (*grant)(struct journal *journal, uint32_t journal_slot, const struct lock *lock);
+	void (*grant)(struct journal *journal, uint32_t journal_cell, const struct lock *lock);
 	/* The value of this entry is not stored any more. */
-	void (*drop)(struct journal *journal, uint32_t journal_slot);
+	void (*drop)(struct journal *journal, uint32_t journal_cell);
 	/* No client holds the lock of this entry any more. The value may still be stored. */
-	void (*revoke)(struct journal *journal, uint32_t journal_slot);
+	void (*revoke)(struct journal *journal, uint32_t journal_cell);
 };
 
 /* The first member of an implementation's struct. */

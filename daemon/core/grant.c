@@ -577,16 +577,16 @@ static void take_next_value(struct slot *slot, bool may_follow)
 		/* Clean up the old value, since a late command may store it again. */
 		cleanup_start(mutex, claim, mutex_now_us(mutex) + SECOND_US, CLOCK_NEVER);
 	else
-		mutex_journal_drop(mutex, &claim->journal_slot);
+		mutex_journal_drop(mutex, &claim->journal_cell);
 	mutex_note_removed(mutex, claim);
 	/* Refuse the waiting EXTENDs: the lock that they were for has ended. */
 	slot_refuse_extensions(slot);
 	strcpy(claim->value, slot->next);
-	claim->journal_slot = slot->next_journal_slot;
+	claim->journal_cell = slot->next_journal_cell;
 	claim->internal = slot->next_internal;
 	claim->prolonged = false;
 	claim->unsettled = may_follow;
-	slot->next_journal_slot = 0;
+	slot->next_journal_cell = 0;
 	slot->next[0] = '\0';
 }
 
@@ -596,7 +596,7 @@ static void drop_next_value(struct slot *slot, bool may_follow)
 
 	const struct store_op *op = slot->main.op;
 	const int64_t now_us = mutex_now_us(mutex);
-	struct claim next = {.journal_slot = slot->next_journal_slot, .unsettled = may_follow};
+	struct claim next = {.journal_cell = slot->next_journal_cell, .unsettled = may_follow};
 
 	strcpy(next.value, slot->next);
 	if (op->leftover) {
@@ -604,9 +604,9 @@ static void drop_next_value(struct slot *slot, bool may_follow)
 	} else if (may_follow) {
 		cleanup_start(mutex, &next, now_us + SECOND_US, CLOCK_NEVER);
 	} else {
-		mutex_journal_drop(mutex, &slot->next_journal_slot);
+		mutex_journal_drop(mutex, &slot->next_journal_cell);
 	}
-	slot->next_journal_slot = 0;
+	slot->next_journal_cell = 0;
 	slot->next[0] = '\0';
 }
 

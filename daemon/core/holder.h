@@ -91,7 +91,7 @@ struct lock {
 	bool dead;
 	uint8_t slot_no; /* as reported to clients, from 1 on; 0: the mutex has no slots */
 	/* The journal entry of a shared lock that can outlive its connection; 0: none. */
-	uint32_t journal_slot;
+	uint32_t journal_cell;
 	struct credentials credentials;
 	int64_t fence;	    /* the number that clients see; 0: the mutex has no fences */
 	struct lease lease; /* the holder's; that of the claim may be longer */

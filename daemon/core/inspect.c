@@ -480,7 +480,7 @@ static void cleanup_broken(struct task *task)
 	if (store_kind(broken) == STORE_KIND_SHARED)
 		return;
 	strcpy(claim.value, broken);
-	claim.journal_slot = mutex_journal_claim(mutex, broken, false);
+	claim.journal_cell = mutex_journal_claim(mutex, broken, false);
 	cleanup_leftovers(mutex, &claim, mutex_now_us(mutex) + BROKEN_US);
 }
 

@@ -31,7 +31,7 @@ static const struct record_row lease_rows[] = {
 
 const struct record_row claim_rows[] = {
 	RECORD_TEXT(struct claim, value, "value"),
-	COUNT(struct claim, journal_slot, "value_slot"),
+	COUNT(struct claim, journal_cell, "value_slot"),
 	RECORD_NUMBER(struct claim, slot_no, "slot", 0, STORE_SLOTS_MAX, 0),
 	RECORD_FLAG(struct claim, shared, "shared"),
 	/*
@@ -68,7 +68,7 @@ const struct record_row lock_rows[] = {
 	RECORD_PART(struct lock, credentials, credentials_rows),
 	RECORD_STRING(struct lock, note, "note"),
 	TIME(struct lock, hold_until_us, "hold_until_us"),
-	COUNT(struct lock, journal_slot, "slot"),
+	COUNT(struct lock, journal_cell, "slot"),
 	/* Not fields: owner, acquirer. save_lock() writes the numbers of these holders. */
 	/*
 	 * Not fields: mutex, slot, slot_no, shared, unreported, dead, timer, index, slot_entry,
@@ -80,7 +80,7 @@ const struct record_row lock_rows[] = {
 
 const struct record_row slot_rows[] = {
 	RECORD_TEXT(struct slot, next, "next"),
-	COUNT(struct slot, next_journal_slot, "next_slot"),
+	COUNT(struct slot, next_journal_cell, "next_slot"),
 	RECORD_FLAG(struct slot, next_internal, "next_own"),
 	RECORD_FLAG(struct slot, writer_elsewhere, "closed"),
 	TIME(struct slot, blocked_us, "blocked_us"),
@@ -119,7 +119,7 @@ const struct record_row task_rows[] = {
 	RECORD_FLAG(struct task, inherited, "inherited"),
 	RECORD_FLAG(struct task, answered, "answered"),
 	TIME(struct task, hold_until_us, "hold_until_us"),
-	COUNT(struct task, journal_slot, "slot"),
+	COUNT(struct task, journal_cell, "slot"),
 	/* Not fields: kind, key_set, command, op, requests, timer. save_cleanup() writes them. */
 	/* Not fields: mutex, is_hashed, hh, entry. cleanup_start() sets these members. */
 	/* Not fields: retry_until_us, n_turns. Cleanups do not use these members. */

@@ -202,7 +202,7 @@ void slot_drop_claim(struct slot *slot, bool gone)
 	if (!claim_stands(claim))
 		return;
 	if (CORE_FAULT(leftover_not_removed)) {
-		claim->journal_slot = 0;
+		claim->journal_cell = 0;
 	} else if (!gone) {
 		/* Wait: the holder may use the lock until the lease ends on the slowest clock. */
 		cleanup_start(mutex, claim, lease_gone_us(&claim->lease),
@@ -211,7 +211,7 @@ void slot_drop_claim(struct slot *slot, bool gone)
 		claim->hold_until_us = 0;
 		cleanup_start(mutex, claim, mutex_now_us(mutex) + SECOND_US, CLOCK_NEVER);
 	} else {
-		mutex_journal_drop(mutex, &claim->journal_slot);
+		mutex_journal_drop(mutex, &claim->journal_cell);
 	}
 	forget_claim(slot);
 }
@@ -385,7 +385,7 @@ void slot_start_replace(struct slot *slot)
 
 	assert(claim_stands(&slot->claim) && !slot->n_locks);
 	lock_string_make(mutex->table->env.entropy, slot->next);
-	slot->next_journal_slot = mutex_journal_claim(mutex, slot->next, false);
+	slot->next_journal_cell = mutex_journal_claim(mutex, slot->next, false);
 	slot->next_internal = settings_want_internal(&mutex->section->settings);
 	slot->reacquired_soon = false;
 	slot_prepare_command(slot, STORE_REPLACE);
@@ -396,11 +396,11 @@ void slot_start_replace(struct slot *slot)
 
 void slot_remove_next(struct slot *slot)
 {
-	struct claim next = {.journal_slot = slot->next_journal_slot, .unsettled = true};
+	struct claim next = {.journal_cell = slot->next_journal_cell, .unsettled = true};
 
 	strcpy(next.value, slot->next);
 	cleanup_start(slot->mutex, &next, 0, CLOCK_NEVER);
-	slot->next_journal_slot = 0;
+	slot->next_journal_cell = 0;
 	slot->next[0] = '\0';
 }
 
@@ -477,7 +477,7 @@ void slot_start_release(struct slot *slot)
 	if (CORE_FAULT(release_answered_early))
 		slot_answer_release(slot, OUTCOME_OK);
 	if (CORE_FAULT(claim_dropped_early))
-		mutex_journal_drop(mutex, &slot->claim.journal_slot);
+		mutex_journal_drop(mutex, &slot->claim.journal_cell);
 	slot_submit(slot);
 }
 
@@ -541,19 +541,19 @@ void lock_journal(struct lock *lock)
 {
 	struct journal *journal = lock->mutex->table->env.journal;
 
-	uint32_t journal_slot = lock->slot->claim.journal_slot;
+	uint32_t journal_cell = lock->slot->claim.journal_cell;
 
 	if (lock->shared) {
 		/* Only a shared lock that can outlive its connection has its own journal entry. */
 		if (lock->owner->kind == HOLDER_CONNECTION)
 			return;
-		if (!lock->journal_slot)
-			lock->journal_slot =
+		if (!lock->journal_cell)
+			lock->journal_cell =
 				mutex_journal_claim(lock->mutex, lock->slot->claim.value, true);
-		journal_slot = lock->journal_slot;
+		journal_cell = lock->journal_cell;
 	}
-	if (journal_slot)
-		journal->class->grant(journal, journal_slot, lock);
+	if (journal_cell)
+		journal->class->grant(journal, journal_cell, lock);
 }
 
 void lock_set_lease(struct lock *lock, const struct lease *lease)
@@ -637,9 +637,9 @@ void slot_end_lock(struct lock *lock)
 	if (lock->shared)
 		unindex_shared(mutex, lock);
 	timer_stop(&table->timers, &lock->timer);
-	if (slot->claim.journal_slot && !table->abandoned && !lock->shared)
-		table->env.journal->class->revoke(table->env.journal, slot->claim.journal_slot);
-	mutex_journal_drop(mutex, &lock->journal_slot);
+	if (slot->claim.journal_cell && !table->abandoned && !lock->shared)
+		table->env.journal->class->revoke(table->env.journal, slot->claim.journal_cell);
+	mutex_journal_drop(mutex, &lock->journal_cell);
 	if (lock->unreported) {
 		lock->unreported->lock = NULL;
 		slot->claim.hold_until_us = 0; /* no hold: the client never got the lock */

@@ -301,7 +301,7 @@ static void check_slot(const struct slot *slot)
 	assert(!(is & NEXT) || !(is & ATTEMPT));
 	assert(slot->n_locks <= 1 || slot->claim.shared);
 	assert(!slot->claim.shared || slot->claim.internal);
-	assert(!slot->next_journal_slot || (is & NEXT));
+	assert(!slot->next_journal_cell || (is & NEXT));
 }
 
 void mutex_check(const struct mutex *mutex)

@@ -76,7 +76,7 @@ struct slot {
 	bool admitted;
 	/* The store was told that a client of this daemon waits for exclusive mode. */
 	bool writer_announced;
-	uint32_t next_journal_slot;
+	uint32_t next_journal_cell;
 	enum mutex_state state;
 	enum fair_choice choice; /* who is served after the open release */
 

@@ -595,7 +595,7 @@ bool table_stopped(const struct table *table)
 			 * A late command may store a removed value again. Do not wait for that: the
 			 * value is in the journal, so the next start removes it.
 			 */
-			if (task->kind == TASK_CLEANUP && !(task->answered && task->journal_slot))
+			if (task->kind == TASK_CLEANUP && !(task->answered && task->journal_cell))
 				return false;
 	}
 	return true;

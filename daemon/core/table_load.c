@@ -218,9 +218,9 @@ static bool load_slot(struct table_loader *load, struct slot *slot, enum mutex_s
 	load->slot = slot;
 	complete_lease(&claim->lease);
 	if (!load->table->env.journal || !claim_stands(claim))
-		claim->journal_slot = 0;
+		claim->journal_cell = 0;
 	if (!load->table->env.journal || !*slot->next || *slot->next == '~')
-		slot->next_journal_slot = 0;
+		slot->next_journal_cell = 0;
 	/* Records of release 0.1.0 lack the field "own", so the settings decide. */
 	claim->internal = own ? own == 2
 			      : mutex->section->settings.handoff == HANDOFF_LOCAL ||
@@ -371,7 +371,7 @@ static bool load_lock(struct table_loader *load)
 	}
 	complete_lease(&lock->lease);
 	if (!load->table->env.journal)
-		lock->journal_slot = 0;
+		lock->journal_cell = 0;
 	lock->renew &= owner->kind != HOLDER_NOBODY;
 	slot_add_lock(slot, lock, owner, acquirer);
 	if (lock->lease.ttl_us == 0)
@@ -458,7 +458,7 @@ static bool load_cleanup(struct table_loader *load)
 	/* Cannot fail: only text can be malformed, and these rows are numbers. */
 	record_get_rows(load->record, task_rows, task);
 	if (!load->table->env.journal)
-		task->journal_slot = 0;
+		task->journal_cell = 0;
 	op = task->command.op;
 	key_set = get_key_set(load);
 	key_set_unref(task->key_set);

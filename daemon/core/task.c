@@ -102,7 +102,7 @@ void task_free(struct task *task)
 	TAILQ_REMOVE(list_of(mutex, task->kind), task, entry);
 	mutex_pending(mutex)->n_tasks -= !is_renewal(task->kind);
 	mutex->table->n_breaks -= task->kind == TASK_BREAK;
-	mutex_journal_drop(mutex, &task->journal_slot);
+	mutex_journal_drop(mutex, &task->journal_cell);
 	key_set_unref(task->key_set);
 	free(task);
 }

@@ -41,7 +41,7 @@ struct task {
 	int64_t hold_until_us;
 	/* INSPECT: look again until then, since a claim may be released soon; 0: look once. */
 	int64_t retry_until_us;
-	uint32_t journal_slot; /* CLEANUP: journal entry of the value, see env.h; 0: none */
+	uint32_t journal_cell; /* CLEANUP: journal entry of the value, see env.h; 0: none */
 	unsigned n_turns;      /* SERVE: number of turns that the guard has given in a row */
 	bool is_hashed;	       /* it is in pending->strings */
 	UT_hash_handle hh;

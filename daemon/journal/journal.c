@@ -163,7 +163,7 @@ int journal_inherit(const struct journal_env *env, int fd, struct journal_file *
 
 void journal_clear(struct journal_file *file)
 {
-	for (uint32_t number = 1; number <= space_n_slots(&file->space); number++)
+	for (uint32_t number = 1; number <= space_n_cells(&file->space); number++)
 		if (space_has_entry(&file->space, number))
 			space_drop(&file->space, number);
 	space_put_origin(&file->space, &file->here);

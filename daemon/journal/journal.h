@@ -6,8 +6,8 @@
  * a crash, the next start adopts or removes them (promise 8).
  *
  * The file is mapped into memory, so the daemon records a lock without a system call. What it has
- * written stays in the file even if the process is killed. journal_slot.h describes an entry,
- * journal_space.h finds a slot for it, and state_file.h opens the file.
+ * written stays in the file even if the process is killed. journal_cell.h describes an entry,
+ * journal_space.h finds a cell for it, and state_file.h opens the file.
  *
  * The file has mode 0600, and the daemon keeps it locked. Damaged entries are dropped.
  */
@@ -62,7 +62,7 @@ int journal_open(const struct journal_env *env, struct journal_file **out);
  * @env: has the path of that file
  * @fd: of the file, which is still locked; taken over
  *
- * The entries stay valid in their slots, so do not call journal_recover().
+ * The entries stay valid in their cells, so do not call journal_recover().
  * Return: 0, or a negative errno; the reason was logged.
  */
 int journal_inherit(const struct journal_env *env, int fd, struct journal_file **out);

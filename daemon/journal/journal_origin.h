@@ -8,7 +8,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "journal/journal_slot.h"
+#include "journal/journal_cell.h"
 
 enum { ORIGIN_CARDS_MAX = 4 };
 

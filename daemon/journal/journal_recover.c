@@ -31,7 +31,7 @@ struct handled_value {
 
 /* Exists until the table has taken all entries of `later`. */
 struct recovery {
-	struct backlog later; /* the slots whose removal can wait */
+	struct backlog later; /* the cells whose removal can wait */
 	void *later_memory;   /* owned; of its index */
 	struct journal_file *file;
 	struct table *table;
@@ -40,7 +40,7 @@ struct recovery {
 	int64_t now_us;
 	void (*pause)(void *arg);
 	void *pause_arg;
-	uint32_t *urgent, *adoptable; /* owned; all other slots, and those of them with a holder */
+	uint32_t *urgent, *adoptable; /* owned; all other cells, and those of them with a holder */
 	uint32_t n_later, n_urgent, n_adoptable;
 	uint64_t lasting_store; /* the hash for which is_lasting_store() was last true */
 	struct handled_value *handled;
@@ -84,21 +84,21 @@ static struct mutex *recall(struct recovery *recovery, const struct journal_entr
 }
 
 /* @why: NULL: logged already, or not worth a line for each lock */
-static void leave(struct recovery *recovery, uint32_t slot, const struct journal_entry *entry,
+static void leave(struct recovery *recovery, uint32_t cell, const struct journal_entry *entry,
 		  const char *why)
 {
 	struct journal *journal = &recovery->file->journal;
 
 	if (why)
 		log_warning("%s: a lock of the last run is left to expire: %s", entry->name, why);
-	journal->class->drop(journal, slot);
+	journal->class->drop(journal, cell);
 	recovery->n_left++;
 }
 
-static struct claim claim_of(const struct journal_entry *entry, uint32_t slot)
+static struct claim claim_of(const struct journal_entry *entry, uint32_t cell)
 {
 	struct claim claim = {
-		.journal_slot = slot,
+		.journal_cell = cell,
 		.lease = entry->lease,
 		.ttl_ms = entry->lease.ttl_us / 1000,
 		.unsettled = entry->unsettled,
@@ -111,10 +111,10 @@ static struct claim claim_of(const struct journal_entry *entry, uint32_t slot)
 	return claim;
 }
 
-static void remove_entry(struct recovery *recovery, uint32_t slot,
+static void remove_entry(struct recovery *recovery, uint32_t cell,
 			 const struct journal_entry *entry)
 {
-	const struct claim claim = claim_of(entry, slot);
+	const struct claim claim = claim_of(entry, cell);
 	/*
 	 * A shared lock may have had connections as holders, too, which the file does not list. So
 	 * their clients get time to notice the loss.
@@ -129,12 +129,12 @@ static void remove_entry(struct recovery *recovery, uint32_t slot,
 	 */
 	if (recovery->file->is_copy ||
 	    (recovery->file->is_earlier_boot && entry->state == JOURNAL_CLAIMED)) {
-		leave(recovery, slot, entry, NULL);
+		leave(recovery, cell, entry, NULL);
 		return;
 	}
 	mutex = recall(recovery, entry);
 	if (!mutex) {
-		leave(recovery, slot, entry, "its store or key is not configured any more");
+		leave(recovery, cell, entry, "its store or key is not configured any more");
 		return;
 	}
 	table_remove_claim(recovery->table, mutex, &claim, grace ? recovery->now_us + GRACE_US : 0);
@@ -147,23 +147,23 @@ static bool lease_is_over(const struct recovery *recovery, const struct journal_
 	       lease_left_us(&entry->lease, recovery->now_us) == 0;
 }
 
-static void adopt_entry(struct recovery *recovery, uint32_t slot, struct journal_entry *entry)
+static void adopt_entry(struct recovery *recovery, uint32_t cell, struct journal_entry *entry)
 {
-	const struct claim claim = claim_of(entry, slot);
+	const struct claim claim = claim_of(entry, cell);
 	struct holder *owner = recovery->find_owner(recovery->arg, entry);
 	struct mutex *mutex;
 
 	if (!owner || (entry->lease_known && lease_is_over(recovery, entry))) {
-		remove_entry(recovery, slot, entry);
+		remove_entry(recovery, cell, entry);
 		return;
 	}
 	if (!entry->lease_known) {
-		leave(recovery, slot, entry, "the clock was set back since");
+		leave(recovery, cell, entry, "the clock was set back since");
 		return;
 	}
 	mutex = recall(recovery, entry);
 	if (!mutex) {
-		leave(recovery, slot, entry, "its store or key is not configured any more");
+		leave(recovery, cell, entry, "its store or key is not configured any more");
 		return;
 	}
 	entry->lock.owner = owner;
@@ -171,7 +171,7 @@ static void adopt_entry(struct recovery *recovery, uint32_t slot, struct journal
 	if (table_adopt(recovery->table, mutex, &entry->lock, &claim))
 		recovery->n_adopted++;
 	else
-		remove_entry(recovery, slot, entry);
+		remove_entry(recovery, cell, entry);
 }
 
 static bool is_handled(const struct recovery *recovery, const char *value)
@@ -199,11 +199,11 @@ static bool note_handled(struct recovery *recovery, const char *value)
  * Reads an entry. If its process can't be seen from here, the lock belongs to nobody from now on,
  * and ends by a release or with its lease. Return: false: it is damaged, or free
  */
-static bool read_entry(const struct recovery *recovery, uint32_t slot, struct journal_entry *entry)
+static bool read_entry(const struct recovery *recovery, uint32_t cell, struct journal_entry *entry)
 {
 	const struct journal_file *file = recovery->file;
 
-	if (!space_read(&file->space, slot, &file->now, entry))
+	if (!space_read(&file->space, cell, &file->now, entry))
 		return false;
 	if (file->hides_processes && entry->state == JOURNAL_GRANTED && entry->kind == HOLDER_PID) {
 		entry->kind = HOLDER_NOBODY;
@@ -232,10 +232,10 @@ static void find_adoptable(struct recovery *recovery)
 
 	recovery->adoptable = xcalloc(recovery->n_urgent, sizeof(*recovery->adoptable));
 	for (uint32_t i = 0; i < recovery->n_urgent; i++) {
-		const uint32_t slot = recovery->urgent[i];
+		const uint32_t cell = recovery->urgent[i];
 
 		pause_sometimes(recovery, i);
-		if (!read_entry(recovery, slot, &entry) || !is_adoptable(recovery, &entry))
+		if (!read_entry(recovery, cell, &entry) || !is_adoptable(recovery, &entry))
 			continue;
 		/*
 		 * Only a shared value can be in two entries. Otherwise the file is damaged, and the
@@ -243,25 +243,25 @@ static void find_adoptable(struct recovery *recovery)
 		 */
 		if (!note_handled(recovery, entry.value) && !entry.shared)
 			continue;
-		recovery->adoptable[recovery->n_adoptable++] = slot;
+		recovery->adoptable[recovery->n_adoptable++] = cell;
 	}
 }
 
-static void remove_slot(struct recovery *recovery, uint32_t slot)
+static void remove_cell(struct recovery *recovery, uint32_t cell)
 {
 	struct journal *journal = &recovery->file->journal;
 	struct journal_entry entry;
 
-	if (!read_entry(recovery, slot, &entry)) {
-		journal->class->drop(journal, slot);
+	if (!read_entry(recovery, cell, &entry)) {
+		journal->class->drop(journal, cell);
 		recovery->n_damaged++;
 	} else if (DAEMON_FAULT(journal_attempt_unread) && entry.state == JOURNAL_CLAIMED) {
 		return;
 	} else if (entry.shared ? !note_handled(recovery, entry.value)
 				: is_handled(recovery, entry.value)) {
-		journal->class->drop(journal, slot);
+		journal->class->drop(journal, cell);
 	} else {
-		remove_entry(recovery, slot, &entry);
+		remove_entry(recovery, cell, &entry);
 	}
 }
 
@@ -270,13 +270,13 @@ static void remove_others(struct recovery *recovery)
 	uint32_t next = 0;
 
 	for (uint32_t i = 0; i < recovery->n_urgent; i++) {
-		const uint32_t slot = recovery->urgent[i];
+		const uint32_t cell = recovery->urgent[i];
 
 		pause_sometimes(recovery, i);
-		if (next < recovery->n_adoptable && recovery->adoptable[next] == slot)
+		if (next < recovery->n_adoptable && recovery->adoptable[next] == cell)
 			next++;
 		else
-			remove_slot(recovery, slot);
+			remove_cell(recovery, cell);
 	}
 }
 
@@ -295,7 +295,7 @@ static void remove_later(struct backlog *backlog, struct backlog_range range)
 	struct recovery *recovery = container_of(backlog, struct recovery, later);
 
 	recovery->n_later--;
-	remove_slot(recovery, range.at);
+	remove_cell(recovery, range.at);
 }
 
 static void recovery_free(struct backlog *backlog)
@@ -335,24 +335,24 @@ static bool is_lasting_store(struct recovery *recovery, uint64_t hash)
 static void sort_entries(struct recovery *recovery)
 {
 	const struct journal_space *space = &recovery->file->space;
-	const uint32_t n_slots = space_n_slots(space);
+	const uint32_t n_cells = space_n_cells(space);
 	char buffer[JOURNAL_NAME_MAX];
 	uint64_t store_hash;
 	struct span name;
 
-	recovery->urgent = xcalloc(n_slots, sizeof(*recovery->urgent));
-	recovery->later_memory = xcalloc(1, backlog_bytes(n_slots));
-	backlog_init(&recovery->later, recovery->later_memory, n_slots);
-	for (uint32_t slot = 1; slot <= n_slots; slot++) {
-		if (!space_has_entry(space, slot))
+	recovery->urgent = xcalloc(n_cells, sizeof(*recovery->urgent));
+	recovery->later_memory = xcalloc(1, backlog_bytes(n_cells));
+	backlog_init(&recovery->later, recovery->later_memory, n_cells);
+	for (uint32_t cell = 1; cell <= n_cells; cell++) {
+		if (!space_has_entry(space, cell))
 			continue;
 		if (!recovery->file->is_copy &&
-		    space_glance(space, slot, buffer, &name, &store_hash) &&
+		    space_glance(space, cell, buffer, &name, &store_hash) &&
 		    is_lasting_store(recovery, store_hash))
 			recovery->n_later = backlog_add(&recovery->later, name,
-							(struct backlog_range){slot, 1}, NULL);
+							(struct backlog_range){cell, 1}, NULL);
 		else
-			recovery->urgent[recovery->n_urgent++] = slot;
+			recovery->urgent[recovery->n_urgent++] = cell;
 	}
 }
 

@@ -20,9 +20,9 @@
 /* The pause before the next attempt to make the file larger, if one has failed. */
 #define RETRY_US INT64_C(10000000)
 
-/* The last grant. If a crash interrupts the copy to its slot, the next start copies it again. */
+/* The last grant. If a crash interrupts the copy to its cell, the next start copies it again. */
 struct journal_last {
-	uint64_t commit; /* the new grant_commit of the slot; 0: this copy is incomplete */
+	uint64_t commit; /* the new grant_commit of the cell; 0: this copy is incomplete */
 	uint32_t number;
 	uint32_t zero;
 	struct journal_grant grant;
@@ -42,55 +42,55 @@ static void commit(uint64_t *word, uint64_t value)
 	__atomic_signal_fence(__ATOMIC_SEQ_CST);
 }
 
-/* ------------------------------------------------------------------ slots */
+/* ------------------------------------------------------------------ cells */
 
-static void *slot_memory(const struct journal_space *space, uint32_t number)
+static void *cell_memory(const struct journal_space *space, uint32_t number)
 {
 	const uint32_t index = number - 1;
 
-	assert(number > 0 && index / STATE_FILE_CHUNK_SLOTS < space->n_chunks);
-	return space->chunks[index / STATE_FILE_CHUNK_SLOTS] + index % STATE_FILE_CHUNK_SLOTS;
+	assert(number > 0 && index / STATE_FILE_CHUNK_CELLS < space->n_chunks);
+	return space->chunks[index / STATE_FILE_CHUNK_CELLS] + index % STATE_FILE_CHUNK_CELLS;
 }
 
-static struct journal_slot *slot_at(const struct journal_space *space, uint32_t number)
+static struct journal_cell *cell_at(const struct journal_space *space, uint32_t number)
 {
-	return slot_memory(space, number);
+	return cell_memory(space, number);
 }
 
-uint32_t space_n_slots(const struct journal_space *space)
+uint32_t space_n_cells(const struct journal_space *space)
 {
-	return space->n_chunks * STATE_FILE_CHUNK_SLOTS;
+	return space->n_chunks * STATE_FILE_CHUNK_CELLS;
 }
 
 bool space_has_entry(const struct journal_space *space, uint32_t number)
 {
-	return slot_at(space, number)->claim_commit > JOURNAL_MORE;
+	return cell_at(space, number)->claim_commit > JOURNAL_MORE;
 }
 
-/* The i-th slot that continues the text of an entry; NULL: there is none. */
+/* The i-th cell that continues the text of an entry; NULL: there is none. */
 static struct journal_more *more_of(const struct journal_space *space, uint32_t number, unsigned i)
 {
-	const uint32_t at = slot_at(space, number)->more[i];
+	const uint32_t at = cell_at(space, number)->more[i];
 	struct journal_more *more;
 
-	if (at == 0 || at > space_n_slots(space))
+	if (at == 0 || at > space_n_cells(space))
 		return NULL;
-	more = slot_memory(space, at);
+	more = cell_memory(space, at);
 	return more->mark == JOURNAL_MORE && more->owner == number ? more : NULL;
 }
 
 static bool is_free(const struct journal_space *space, uint32_t number)
 {
-	const struct journal_more *more = slot_memory(space, number);
+	const struct journal_more *more = cell_memory(space, number);
 
 	if (more->mark != JOURNAL_MORE)
 		return more->mark == 0;
-	/* A slot that continues a text is free if the text's entry is gone or incomplete. */
-	if (more->owner == 0 || more->owner > space_n_slots(space) ||
+	/* A cell that continues a text is free if the text's entry is gone or incomplete. */
+	if (more->owner == 0 || more->owner > space_n_cells(space) ||
 	    !space_has_entry(space, more->owner))
 		return true;
 	for (unsigned i = 0; i < JOURNAL_MORE_MAX; i++)
-		if (slot_at(space, more->owner)->more[i] == number)
+		if (cell_at(space, more->owner)->more[i] == number)
 			return false;
 	return true;
 }
@@ -110,8 +110,8 @@ static int map_chunks(struct journal_space *space, uint32_t n)
 		return -errno;
 	for (uint32_t i = 0; i < n; i++)
 		space->chunks[space->n_chunks++] =
-			(struct journal_slot *)(chunks + (size_t)i * STATE_FILE_CHUNK_SIZE);
-	space->free = xrealloc(space->free, space_n_slots(space), sizeof(*space->free));
+			(struct journal_cell *)(chunks + (size_t)i * STATE_FILE_CHUNK_SIZE);
+	space->free = xrealloc(space->free, space_n_cells(space), sizeof(*space->free));
 	return 0;
 }
 
@@ -128,11 +128,11 @@ static int add_chunk(struct journal_space *space)
 	return error ? -error : map_chunks(space, 1);
 }
 
-int space_reserve(struct journal_space *space, uint32_t n_slots)
+int space_reserve(struct journal_space *space, uint32_t n_cells)
 {
 	int error = 0;
 
-	while (!error && space_n_slots(space) < n_slots)
+	while (!error && space_n_cells(space) < n_cells)
 		error = add_chunk(space);
 	space->n_looked = space->n_chunks;
 	return error;
@@ -157,14 +157,14 @@ static bool grow(struct journal_space *space)
 
 uint32_t space_take(struct journal_space *space)
 {
-	/* Lists the free slots of the next chunk. The lowest is last, so it is taken first. */
+	/* Lists the free cells of the next chunk. The lowest is last, so it is taken first. */
 	while (space->n_free == 0) {
 		uint32_t first;
 
 		if (space->n_looked == space->n_chunks && !grow(space))
 			return 0;
-		first = space->n_looked++ * STATE_FILE_CHUNK_SLOTS + 1;
-		for (uint32_t i = STATE_FILE_CHUNK_SLOTS; i-- > 0;)
+		first = space->n_looked++ * STATE_FILE_CHUNK_CELLS + 1;
+		for (uint32_t i = STATE_FILE_CHUNK_CELLS; i-- > 0;)
 			if (is_free(space, first + i))
 				space->free[space->n_free++] = first + i;
 	}
@@ -173,20 +173,20 @@ uint32_t space_take(struct journal_space *space)
 
 static void give_back(struct journal_space *space, uint32_t number)
 {
-	commit(&slot_at(space, number)->claim_commit, 0);
-	/* If the slot's chunk was not searched yet, space_take() will find the slot later. */
-	if ((number - 1) / STATE_FILE_CHUNK_SLOTS < space->n_looked)
+	commit(&cell_at(space, number)->claim_commit, 0);
+	/* If the cell's chunk was not searched yet, space_take() will find the cell later. */
+	if ((number - 1) / STATE_FILE_CHUNK_CELLS < space->n_looked)
 		space->free[space->n_free++] = number;
 }
 
 void space_shrink(struct journal_space *space)
 {
 	const uint32_t before = space->n_chunks;
-	uint32_t last = space_n_slots(space);
+	uint32_t last = space_n_cells(space);
 
 	while (last > 0 && is_free(space, last))
 		last--;
-	while (space->n_chunks > 1 && last <= (space->n_chunks - 1) * STATE_FILE_CHUNK_SLOTS)
+	while (space->n_chunks > 1 && last <= (space->n_chunks - 1) * STATE_FILE_CHUNK_CELLS)
 		munmap(space->chunks[--space->n_chunks], STATE_FILE_CHUNK_SIZE);
 	if (space->n_chunks < before &&
 	    ftruncate(space->fd,
@@ -197,16 +197,16 @@ void space_shrink(struct journal_space *space)
 /* ------------------------------------------------------------------ texts */
 
 /*
- * Finds the byte at offset `at` in an entry's text, which may continue in other slots.
- * @len: in: how many bytes are wanted; out: how many of them are in the same slot
- * Return: NULL: the entry has no slot for that offset.
+ * Finds the byte at offset `at` in an entry's text, which may continue in other cells.
+ * @len: in: how many bytes are wanted; out: how many of them are in the same cell
+ * Return: NULL: the entry has no cell for that offset.
  */
 static char *piece_at(const struct journal_space *space, uint32_t number, size_t at, size_t *len)
 {
-	struct journal_slot *slot = slot_at(space, number);
+	struct journal_cell *cell = cell_at(space, number);
 	struct journal_more *more = NULL;
-	char *text = slot->text;
-	size_t size = sizeof(slot->text);
+	char *text = cell->text;
+	size_t size = sizeof(cell->text);
 
 	if (at >= size) {
 		at -= size;
@@ -254,10 +254,10 @@ static bool read_text(const struct journal_space *space, uint32_t number, char *
 	return true;
 }
 
-/* Gives the entry enough slots for a text of that length. Return: false: too few are free. */
+/* Gives the entry enough cells for a text of that length. Return: false: too few are free. */
 static bool make_room(struct journal_space *space, uint32_t number, size_t len)
 {
-	size_t room = sizeof(slot_at(space, number)->text);
+	size_t room = sizeof(cell_at(space, number)->text);
 
 	for (unsigned i = 0; room < len; i++, room += sizeof(((struct journal_more *)0)->text)) {
 		struct journal_more *more;
@@ -268,10 +268,10 @@ static bool make_room(struct journal_space *space, uint32_t number, size_t len)
 		at = space_take(space);
 		if (!at)
 			return false;
-		more = slot_memory(space, at);
+		more = cell_memory(space, at);
 		more->owner = number;
 		commit(&more->mark, JOURNAL_MORE);
-		slot_at(space, number)->more[i] = at;
+		cell_at(space, number)->more[i] = at;
 	}
 	return true;
 }
@@ -281,40 +281,40 @@ static bool make_room(struct journal_space *space, uint32_t number, size_t len)
 bool space_put_claim(struct journal_space *space, uint32_t number,
 		     const struct journal_claim *claim, const char *text)
 {
-	struct journal_slot *slot = slot_at(space, number);
+	struct journal_cell *cell = cell_at(space, number);
 	const size_t len = journal_claim_text_len(claim);
 
-	assert(slot->claim_commit == 0 || !space_has_entry(space, number));
-	commit(&slot->claim_commit, 0);
-	slot->grant_commit = slot->revoked = 0;
-	memset(slot->more, 0, sizeof(slot->more));
-	slot->claim = *claim;
+	assert(cell->claim_commit == 0 || !space_has_entry(space, number));
+	commit(&cell->claim_commit, 0);
+	cell->grant_commit = cell->revoked = 0;
+	memset(cell->more, 0, sizeof(cell->more));
+	cell->claim = *claim;
 	if (!make_room(space, number, len))
 		return false;
 	write_text(space, number, 0, text, len);
-	commit(&slot->claim_commit, journal_claim_sum(claim, text));
+	commit(&cell->claim_commit, journal_claim_sum(claim, text));
 	return true;
 }
 
-/* Copies the last grant from the file's header to its slot. */
+/* Copies the last grant from the file's header to its cell. */
 static void apply_last(struct journal_space *space)
 {
 	const struct journal_last *last = space->last;
-	struct journal_slot *slot = slot_at(space, last->number);
+	struct journal_cell *cell = cell_at(space, last->number);
 
-	commit(&slot->grant_commit, 0);
-	slot->grant = last->grant;
-	write_text(space, last->number, journal_claim_text_len(&slot->claim), last->note,
+	commit(&cell->grant_commit, 0);
+	cell->grant = last->grant;
+	write_text(space, last->number, journal_claim_text_len(&cell->claim), last->note,
 		   last->grant.note_len);
-	commit(&slot->grant_commit, last->commit);
+	commit(&cell->grant_commit, last->commit);
 }
 
 void space_put_grant(struct journal_space *space, uint32_t number, struct journal_grant *grant,
 		     const char *note)
 {
 	struct journal_last *last = space->last;
-	const struct journal_slot *slot = slot_at(space, number);
-	const size_t claim_len = journal_claim_text_len(&slot->claim);
+	const struct journal_cell *cell = cell_at(space, number);
+	const size_t claim_len = journal_claim_text_len(&cell->claim);
 
 	if (!make_room(space, number, claim_len + grant->note_len))
 		grant->note_len = 0;
@@ -322,33 +322,33 @@ void space_put_grant(struct journal_space *space, uint32_t number, struct journa
 	last->number = number;
 	last->grant = *grant;
 	memcpy(last->note, note, grant->note_len);
-	commit(&last->commit, journal_grant_sum(grant, slot->claim_commit, note));
+	commit(&last->commit, journal_grant_sum(grant, cell->claim_commit, note));
 	apply_last(space);
 }
 
 static bool grant_is_whole(const struct journal_space *space, uint32_t number)
 {
-	const struct journal_slot *slot = slot_at(space, number);
-	const size_t claim_len = journal_claim_text_len(&slot->claim);
+	const struct journal_cell *cell = cell_at(space, number);
+	const size_t claim_len = journal_claim_text_len(&cell->claim);
 	char text[JOURNAL_TEXT_MAX];
 
-	return slot->grant_commit != 0 && journal_grant_has_lens(&slot->grant) &&
-	       read_text(space, number, text, claim_len + slot->grant.note_len) &&
-	       slot->grant_commit ==
-		       journal_grant_sum(&slot->grant, slot->claim_commit, text + claim_len);
+	return cell->grant_commit != 0 && journal_grant_has_lens(&cell->grant) &&
+	       read_text(space, number, text, claim_len + cell->grant.note_len) &&
+	       cell->grant_commit ==
+		       journal_grant_sum(&cell->grant, cell->claim_commit, text + claim_len);
 }
 
 void space_complete(struct journal_space *space)
 {
 	const struct journal_last *last = space->last;
-	const struct journal_slot *slot;
+	const struct journal_cell *cell;
 
-	if (last->commit == 0 || last->number == 0 || last->number > space_n_slots(space) ||
+	if (last->commit == 0 || last->number == 0 || last->number > space_n_cells(space) ||
 	    !space_has_entry(space, last->number))
 		return;
-	slot = slot_at(space, last->number);
-	if (journal_claim_has_lens(&slot->claim) && journal_grant_has_lens(&last->grant) &&
-	    last->commit == journal_grant_sum(&last->grant, slot->claim_commit, last->note) &&
+	cell = cell_at(space, last->number);
+	if (journal_claim_has_lens(&cell->claim) && journal_grant_has_lens(&last->grant) &&
+	    last->commit == journal_grant_sum(&last->grant, cell->claim_commit, last->note) &&
 	    !grant_is_whole(space, last->number))
 		apply_last(space);
 }
@@ -362,47 +362,47 @@ void space_put_origin(struct journal_space *space, const struct journal_origin *
 
 void space_revoke(struct journal_space *space, uint32_t number)
 {
-	struct journal_slot *slot = slot_at(space, number);
+	struct journal_cell *cell = cell_at(space, number);
 
-	commit(&slot->revoked, slot->grant_commit);
+	commit(&cell->revoked, cell->grant_commit);
 }
 
 void space_drop(struct journal_space *space, uint32_t number)
 {
-	const struct journal_slot *slot = slot_at(space, number);
+	const struct journal_cell *cell = cell_at(space, number);
 
 	give_back(space, number);
 	for (unsigned i = 0; i < JOURNAL_MORE_MAX; i++)
 		if (more_of(space, number, i))
-			give_back(space, slot->more[i]);
+			give_back(space, cell->more[i]);
 }
 
 bool space_read(const struct journal_space *space, uint32_t number, const struct journal_now *now,
 		struct journal_entry *entry)
 {
-	const struct journal_slot *slot = slot_at(space, number);
+	const struct journal_cell *cell = cell_at(space, number);
 	char text[JOURNAL_TEXT_MAX];
 	size_t len;
 
-	if (!space_has_entry(space, number) || !journal_claim_has_lens(&slot->claim))
+	if (!space_has_entry(space, number) || !journal_claim_has_lens(&cell->claim))
 		return false;
-	len = journal_claim_text_len(&slot->claim);
-	if (slot->grant_commit && journal_grant_has_lens(&slot->grant))
-		len += slot->grant.note_len;
-	return read_text(space, number, text, len) && journal_slot_read(slot, text, now, entry);
+	len = journal_claim_text_len(&cell->claim);
+	if (cell->grant_commit && journal_grant_has_lens(&cell->grant))
+		len += cell->grant.note_len;
+	return read_text(space, number, text, len) && journal_cell_read(cell, text, now, entry);
 }
 
 bool space_glance(const struct journal_space *space, uint32_t number, char buffer[JOURNAL_NAME_MAX],
 		  struct span *name, uint64_t *store_hash)
 {
-	const struct journal_slot *slot = slot_at(space, number);
+	const struct journal_cell *cell = cell_at(space, number);
 
-	if (slot->grant_commit == 0 || slot->revoked == slot->grant_commit ||
-	    slot->grant.kind != HOLDER_CONNECTION || (slot->claim.name_bits & JOURNAL_SHARED) ||
-	    !journal_claim_has_lens(&slot->claim))
+	if (cell->grant_commit == 0 || cell->revoked == cell->grant_commit ||
+	    cell->grant.kind != HOLDER_CONNECTION || (cell->claim.name_bits & JOURNAL_SHARED) ||
+	    !journal_claim_has_lens(&cell->claim))
 		return false;
-	*name = (struct span){buffer, journal_claim_name_len(&slot->claim)};
-	*store_hash = slot->claim.store_hash;
+	*name = (struct span){buffer, journal_claim_name_len(&cell->claim)};
+	*store_hash = cell->claim.store_hash;
 	return read_text(space, number, buffer, name->len);
 }
 
@@ -418,7 +418,7 @@ static int map_all(struct journal_space *space, const struct stat *status)
 	/* If the file has no holes, map it at once. Else add_chunk() first reserves disk space. */
 	if (n_whole > 0 && status->st_blocks * 512 >= status->st_size)
 		error = map_chunks(space, n_whole);
-	/* A truncated file is extended: the missing part reads as free slots. */
+	/* A truncated file is extended: the missing part reads as free cells. */
 	while (!error &&
 	       (!space->n_chunks || space->n_chunks * (off_t)STATE_FILE_CHUNK_SIZE < size))
 		error = add_chunk(space);

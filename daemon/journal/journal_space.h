@@ -2,19 +2,19 @@
 #ifndef REDMUTEXD_JOURNAL_JOURNAL_SPACE_H
 #define REDMUTEXD_JOURNAL_JOURNAL_SPACE_H
 /*
- * Writes entries to the slots of the state file, finds free slots, and makes the file larger. If
- * the process is killed at any moment, each slot has its old entry or the new one.
+ * Writes entries to the cells of the state file, finds free cells, and makes the file larger. If
+ * the process is killed at any moment, each cell has its old entry or the new one.
  *
- * A claim goes into a free slot, and is valid once its commit word is written, which happens last.
- * A grant overwrites the slot's previous grant. So it is first written to the file's header (struct
- * journal_last), and then copied to the slot. If the process is killed while it copies, the next
+ * A claim goes into a free cell, and is valid once its commit word is written, which happens last.
+ * A grant overwrites the cell's previous grant. So it is first written to the file's header (struct
+ * journal_last), and then copied to the cell. If the process is killed while it copies, the next
  * space_open() copies the grant again.
  */
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "journal/journal_cell.h"
 #include "journal/journal_origin.h"
-#include "journal/journal_slot.h"
 #include "journal/state_file.h"
 #include "proto/span.h"
 
@@ -24,10 +24,10 @@ struct journal_space {
 	int fd; /* borrowed */
 	struct journal_last *last;
 	struct journal_origin *origin;
-	struct journal_slot *chunks[STATE_FILE_MAX_CHUNKS]; /* STATE_FILE_CHUNK_SLOTS slots each */
+	struct journal_cell *chunks[STATE_FILE_MAX_CHUNKS]; /* STATE_FILE_CHUNK_CELLS cells each */
 	uint32_t n_chunks;
-	uint32_t n_looked; /* the first chunks, which were already searched for free slots */
-	uint32_t *free;	   /* numbers of free slots; the last one is taken first */
+	uint32_t n_looked; /* the first chunks, which were already searched for free cells */
+	uint32_t *free;	   /* numbers of free cells; the last one is taken first */
 	uint32_t n_free;
 	int64_t retry_us; /* the file could not grow: do not try again before this time */
 };
@@ -42,37 +42,37 @@ struct journal_space {
 int space_open(struct journal_space *space, const char *path, int fd, struct clock *clock);
 /* Records where the file was written. To be called once no entry of another machine is left. */
 void space_put_origin(struct journal_space *space, const struct journal_origin *origin);
-/* Writes the last grant again if its slot has no whole grant, as after a kill or a power cut. */
+/* Writes the last grant again if its cell has no whole grant, as after a kill or a power cut. */
 void space_complete(struct journal_space *space);
 /* Unmaps the file. Its entries stay. */
 void space_close(struct journal_space *space);
 
-/* The number of slots, free ones included. */
-uint32_t space_n_slots(const struct journal_space *space);
-/* Is there an entry in the slot, even a damaged one? */
+/* The number of cells, free ones included. */
+uint32_t space_n_cells(const struct journal_space *space);
+/* Is there an entry in the cell, even a damaged one? */
 bool space_has_entry(const struct journal_space *space, uint32_t number);
-/* Grows the file to at least n_slots. All count as taken. Return: 0, or a negative errno. */
-int space_reserve(struct journal_space *space, uint32_t n_slots);
+/* Grows the file to at least n_cells. All count as taken. Return: 0, or a negative errno. */
+int space_reserve(struct journal_space *space, uint32_t n_cells);
 /*
- * Cuts free slots off the end of the file. That frees memory, since the file often is on a tmpfs.
+ * Cuts free cells off the end of the file. That frees memory, since the file often is on a tmpfs.
  * To be called before space_take().
  */
 void space_shrink(struct journal_space *space);
 
-/* Takes a free slot, until space_drop(). Return: its number; 0: there is no free slot. */
+/* Takes a free cell, until space_drop(). Return: its number; 0: there is no free cell. */
 uint32_t space_take(struct journal_space *space);
-/* Writes a claim into a taken slot. Return: false: no room for its text, so call space_drop(). */
+/* Writes a claim into a taken cell. Return: false: no room for its text, so call space_drop(). */
 bool space_put_claim(struct journal_space *space, uint32_t number,
 		     const struct journal_claim *claim, const char *text);
-/* Records the lock that was granted under the claim. Omits the note if no slot is free for it. */
+/* Records the lock that was granted under the claim. Omits the note if no cell is free for it. */
 void space_put_grant(struct journal_space *space, uint32_t number, struct journal_grant *grant,
 		     const char *note);
 /* Records that the lock was released. Its value may still be in the store. */
 void space_revoke(struct journal_space *space, uint32_t number);
-/* Frees the slot, even if it has no entry yet. */
+/* Frees the cell, even if it has no entry yet. */
 void space_drop(struct journal_space *space, uint32_t number);
 
-/* Return: false when the slot is empty, or its entry damaged. */
+/* Return: false when the cell is empty, or its entry damaged. */
 bool space_read(const struct journal_space *space, uint32_t number, const struct journal_now *now,
 		struct journal_entry *entry);
 /*

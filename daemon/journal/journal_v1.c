@@ -21,7 +21,7 @@ enum { V1_PART_SIZE = 512, V1_BOOT_SIZE = 16 };
 enum { V1_NAME_MAX = 128 };
 
 struct v1_claim {
-	uint64_t commit;  /* 0: the slot is free */
+	uint64_t commit;  /* 0: the cell is free */
 	uint64_t revoked; /* all grants up to this grant_no were released */
 	/* The commit word is the checksum of everything from here on. */
 	unsigned char boot[V1_BOOT_SIZE];
@@ -36,7 +36,7 @@ struct v1_grant {
 	uint64_t commit; /* 0: none */
 	/* The commit word is the checksum of everything from here on. */
 	uint64_t claim;	   /* the commit word of the claim under which the lock was granted */
-	uint64_t grant_no; /* grows with each grant; of a slot's two grants the higher is valid */
+	uint64_t grant_no; /* grows with each grant; of a cell's two grants the higher is valid */
 	unsigned char boot[V1_BOOT_SIZE];
 	int64_t written_us, wall_us;
 	int64_t from_us, ttl_us;
@@ -55,12 +55,12 @@ struct v1_grant {
 
 #define V1_HOLD UINT32_C(0x80000000)
 
-struct v1_slot {
+struct v1_cell {
 	_Alignas(8) unsigned char claim[V1_PART_SIZE];
 	_Alignas(8) unsigned char grants[2][V1_PART_SIZE];
 };
 
-_Static_assert(sizeof(struct v1_slot) == STATE_FILE_V1_SLOT_SIZE, "a slot is three parts");
+_Static_assert(sizeof(struct v1_cell) == STATE_FILE_V1_CELL_SIZE, "a cell is three parts");
 
 /* ------------------------------------------------------------------ what is whole */
 
@@ -95,26 +95,26 @@ static bool grant_is_whole(const struct v1_grant *grant, const struct v1_claim *
 }
 
 /* A grant that is not whole has commit 0 until it is, so any other one is damaged. */
-static bool slot_is_whole(const struct v1_slot *slot)
+static bool cell_is_whole(const struct v1_cell *cell)
 {
-	const struct v1_claim *claim = (const struct v1_claim *)slot->claim;
+	const struct v1_claim *claim = (const struct v1_claim *)cell->claim;
 	bool is_whole = claim_is_whole(claim);
 
 	for (unsigned i = 0; i < 2 && is_whole; i++) {
-		const struct v1_grant *grant = (const struct v1_grant *)slot->grants[i];
+		const struct v1_grant *grant = (const struct v1_grant *)cell->grants[i];
 
 		is_whole = grant->commit == 0 || grant_is_whole(grant, claim);
 	}
 	return is_whole;
 }
 
-static const struct v1_grant *latest_grant(const struct v1_slot *slot)
+static const struct v1_grant *latest_grant(const struct v1_cell *cell)
 {
-	const struct v1_claim *claim = (const struct v1_claim *)slot->claim;
+	const struct v1_claim *claim = (const struct v1_claim *)cell->claim;
 	const struct v1_grant *latest = NULL;
 
 	for (unsigned i = 0; i < 2; i++) {
-		const struct v1_grant *grant = (const struct v1_grant *)slot->grants[i];
+		const struct v1_grant *grant = (const struct v1_grant *)cell->grants[i];
 
 		if (grant_is_whole(grant, claim) && (!latest || grant->grant_no > latest->grant_no))
 			latest = grant;
@@ -167,16 +167,16 @@ static void put_grant(struct journal_space *space, uint32_t number, const struct
 }
 
 /* Return: false: the entry is damaged. */
-static bool put_slot(struct journal_space *space, uint32_t number, const struct v1_slot *slot)
+static bool put_cell(struct journal_space *space, uint32_t number, const struct v1_cell *cell)
 {
-	const struct v1_claim *claim = (const struct v1_claim *)slot->claim;
-	const struct v1_grant *grant = latest_grant(slot);
+	const struct v1_claim *claim = (const struct v1_claim *)cell->claim;
+	const struct v1_grant *grant = latest_grant(cell);
 
-	if (!slot_is_whole(slot))
+	if (!cell_is_whole(cell))
 		return false;
 	if (!put_claim(space, number, claim)) {
 		space_drop(space, number);
-		return true; /* the entry is not damaged: no slot was free, which was logged */
+		return true; /* the entry is not damaged: no cell was free, which was logged */
 	}
 	if (grant)
 		put_grant(space, number, grant);
@@ -185,17 +185,17 @@ static bool put_slot(struct journal_space *space, uint32_t number, const struct 
 	return true;
 }
 
-static int put_slots(struct journal_space *space, const struct v1_slot *slots, uint32_t n)
+static int put_cells(struct journal_space *space, const struct v1_cell *cells, uint32_t n)
 {
 	uint32_t n_damaged = 0;
 	int error;
 
-	while (n > 0 && ((const struct v1_claim *)slots[n - 1].claim)->commit == 0)
+	while (n > 0 && ((const struct v1_claim *)cells[n - 1].claim)->commit == 0)
 		n--;
 	error = space_reserve(space, n);
 	for (uint32_t i = 0; i < n && !error; i++)
-		if (((const struct v1_claim *)slots[i].claim)->commit != 0)
-			n_damaged += !put_slot(space, i + 1, &slots[i]);
+		if (((const struct v1_claim *)cells[i].claim)->commit != 0)
+			n_damaged += !put_cell(space, i + 1, &cells[i]);
 	if (n_damaged > 0)
 		log_error("%s: %u entries are damaged; what they stood for is left to expire",
 			  space->path, n_damaged);
@@ -214,13 +214,13 @@ static int copy(const char *path, int old_fd, int fd, struct clock *clock)
 
 	if (fstat(old_fd, &status) < 0)
 		return -errno;
-	n = (uint32_t)((status.st_size - STATE_FILE_HEADER_SIZE) / STATE_FILE_V1_SLOT_SIZE);
+	n = (uint32_t)((status.st_size - STATE_FILE_HEADER_SIZE) / STATE_FILE_V1_CELL_SIZE);
 	old = mmap(NULL, (size_t)status.st_size, PROT_READ, MAP_SHARED, old_fd, 0);
 	if (old == MAP_FAILED)
 		return -errno;
 	error = space_open(&space, path, fd, clock);
 	if (!error) {
-		error = put_slots(&space, (const struct v1_slot *)(old + STATE_FILE_HEADER_SIZE),
+		error = put_cells(&space, (const struct v1_cell *)(old + STATE_FILE_HEADER_SIZE),
 				  n);
 		space_close(&space);
 	}

@@ -6,8 +6,8 @@ daemon_journal_libjournal_a_SOURCES = \
 	daemon/journal/journal_origin.c \
 	daemon/journal/journal_origin.h \
 	daemon/journal/journal_recover.c \
-	daemon/journal/journal_slot.c \
-	daemon/journal/journal_slot.h \
+	daemon/journal/journal_cell.c \
+	daemon/journal/journal_cell.h \
 	daemon/journal/journal_space.c \
 	daemon/journal/journal_space.h \
 	daemon/journal/journal_v1.c \

@@ -29,7 +29,7 @@ enum { FORMAT_VERSION = 2 };
 struct header {
 	char magic[8]; /* written last */
 	uint32_t version;
-	uint32_t slot_size;
+	uint32_t cell_size;
 };
 
 /* Return: 0, or a negative errno; -EWOULDBLOCK: another process keeps the file locked. */
@@ -122,9 +122,9 @@ static enum condition file_condition(int fd, off_t size)
 		return CONDITION_NEW;
 	if (memcmp(header.magic, magic, sizeof(header.magic)) != 0)
 		return CONDITION_DAMAGED;
-	if (header.version == 1 && header.slot_size == STATE_FILE_V1_SLOT_SIZE)
+	if (header.version == 1 && header.cell_size == STATE_FILE_V1_CELL_SIZE)
 		return CONDITION_V1;
-	if (header.version != FORMAT_VERSION || header.slot_size != JOURNAL_SLOT_SIZE ||
+	if (header.version != FORMAT_VERSION || header.cell_size != JOURNAL_CELL_SIZE ||
 	    size > STATE_FILE_HEADER_SIZE + (off_t)STATE_FILE_MAX_CHUNKS * STATE_FILE_CHUNK_SIZE)
 		return CONDITION_DAMAGED;
 	return CONDITION_GOOD;
@@ -132,7 +132,7 @@ static enum condition file_condition(int fd, off_t size)
 
 static int write_header(int fd)
 {
-	struct header header = {.version = FORMAT_VERSION, .slot_size = JOURNAL_SLOT_SIZE};
+	struct header header = {.version = FORMAT_VERSION, .cell_size = JOURNAL_CELL_SIZE};
 	const size_t rest = sizeof(header) - sizeof(header.magic);
 	const char *after_magic = (const char *)&header + sizeof(header.magic);
 	int error;

@@ -7,16 +7,16 @@
  */
 #include <stdbool.h>
 
-#include "journal/journal_slot.h"
+#include "journal/journal_cell.h"
 
 enum {
-	STATE_FILE_HEADER_SIZE = 65536, /* the largest page size: the slots begin at a new page */
+	STATE_FILE_HEADER_SIZE = 65536, /* the largest page size: the cells begin at a new page */
 	STATE_FILE_LAST_AT = 64,	/* the offset of struct journal_last in the header */
 	STATE_FILE_ORIGIN_AT = 1024,	/* the offset of struct journal_origin in the header */
-	STATE_FILE_CHUNK_SLOTS = 1024,	/* slots by which the file grows; they fill whole pages */
-	STATE_FILE_CHUNK_SIZE = STATE_FILE_CHUNK_SLOTS * JOURNAL_SLOT_SIZE,
+	STATE_FILE_CHUNK_CELLS = 1024,	/* cells by which the file grows; they fill whole pages */
+	STATE_FILE_CHUNK_SIZE = STATE_FILE_CHUNK_CELLS * JOURNAL_CELL_SIZE,
 	STATE_FILE_MAX_CHUNKS = 1024,
-	STATE_FILE_V1_SLOT_SIZE = 1536, /* in files of version 1 */
+	STATE_FILE_V1_CELL_SIZE = 1536, /* in files of version 1 */
 };
 
 /*

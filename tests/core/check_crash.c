@@ -15,13 +15,13 @@
 /* ------------------------------------------------------------------ the journal */
 
 static char notes[1024];
-static uint32_t last_slot;
+static uint32_t last_cell;
 
-static void note(const char *what, uint32_t slot)
+static void note(const char *what, uint32_t cell)
 {
 	size_t len = strlen(notes);
 
-	snprintf(notes + len, sizeof(notes) - len, "%s%u ", what, slot);
+	snprintf(notes + len, sizeof(notes) - len, "%s%u ", what, cell);
 }
 
 static uint32_t note_claim(struct journal *journal, const struct mutex *mutex, const char *value,
@@ -31,27 +31,27 @@ static uint32_t note_claim(struct journal *journal, const struct mutex *mutex, c
 	(void)mutex;
 	(void)shared;
 	ck_assert_uint_eq(strlen(value), LOCK_STRING_LEN);
-	note("claim", ++last_slot);
-	return last_slot;
+	note("claim", ++last_cell);
+	return last_cell;
 }
 
-static void note_grant(struct journal *journal, uint32_t slot, const struct lock *lock)
+static void note_grant(struct journal *journal, uint32_t cell, const struct lock *lock)
 {
 	(void)journal;
-	ck_assert_uint_eq(lock->shared ? lock->journal_slot : lock_claim(lock)->journal_slot, slot);
-	note("grant", slot);
+	ck_assert_uint_eq(lock->shared ? lock->journal_cell : lock_claim(lock)->journal_cell, cell);
+	note("grant", cell);
 }
 
-static void note_drop(struct journal *journal, uint32_t slot)
+static void note_drop(struct journal *journal, uint32_t cell)
 {
 	(void)journal;
-	note("drop", slot);
+	note("drop", cell);
 }
 
-static void note_revoke(struct journal *journal, uint32_t slot)
+static void note_revoke(struct journal *journal, uint32_t cell)
 {
 	(void)journal;
-	note("revoke", slot);
+	note("revoke", cell);
 }
 
 static const struct journal_class noting_class = {
@@ -77,14 +77,14 @@ static const char left_too[] = "BAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=";
 static void setup(void)
 {
 	notes[0] = '\0';
-	last_slot = 0;
+	last_cell = 0;
 	world_journal = &noting;
 	world_store.in_process = false;
 }
 
 static void remove_left(struct mutex *mutex, const char *value, bool unsettled, int64_t after_us)
 {
-	struct claim claim = {.unsettled = unsettled, .journal_slot = 9};
+	struct claim claim = {.unsettled = unsettled, .journal_cell = 9};
 
 	strcpy(claim.value, value);
 	table_remove_claim(table, mutex, &claim, after_us);
@@ -101,7 +101,7 @@ static struct lock *adopt_as(struct mutex *mutex, struct client *client, int64_t
 			     const char *value)
 {
 	const struct lease lease = lease_make(world_now_us - 1000000, 10000000);
-	struct claim claim = {.lease = lease, .journal_slot = 9};
+	struct claim claim = {.lease = lease, .journal_cell = 9};
 	struct lock lock = {.fence = fence, .lease = lease, .owner = &client->holder};
 
 	strcpy(claim.value, value);
@@ -223,7 +223,7 @@ START_TEST(a_broken_lock_stays_noted_until_it_is_gone)
 	}
 END_TEST
 
-START_TEST(a_local_pass_notes_the_next_holder_in_the_same_slot)
+START_TEST(a_local_pass_notes_the_next_holder_in_the_same_cell)
 	{
 		world_settings.handoff = HANDOFF_LOCAL;
 		world_begin();
@@ -470,7 +470,7 @@ END_TEST
 static void adopt_slot(struct client *client, const char *value, unsigned slot)
 {
 	const struct lease lease = lease_make(world_now_us - 1000000, 10000000);
-	struct claim claim = {.lease = lease, .journal_slot = 9, .slot_no = slot};
+	struct claim claim = {.lease = lease, .journal_cell = 9, .slot_no = slot};
 	struct lock lock = {.lease = lease, .owner = &client->holder, .slot_no = slot};
 	struct mutex *mutex = table_recall(table, "m", 1, &world_store, "key", slot);
 	const struct lock *adopted;
@@ -513,7 +513,7 @@ END_TEST
 
 START_TEST(what_a_dead_connection_had_of_slots_is_removed_or_rests_at_its_key)
 	{
-		struct claim claim = {.journal_slot = 9, .slot_no = 2};
+		struct claim claim = {.journal_cell = 9, .slot_no = 2};
 		struct store_op *op;
 
 		world_settings.n_slots = 2;
@@ -539,7 +539,7 @@ END_TEST
 
 START_TEST(what_is_asked_again_when_its_hold_is_over_is_looked_for_at_all_slots)
 	{
-		struct claim claim = {.journal_slot = 9, .slot_no = 2};
+		struct claim claim = {.journal_cell = 9, .slot_no = 2};
 
 		world_settings.n_slots = 2;
 		world_begin();
@@ -557,7 +557,7 @@ END_TEST
 
 START_TEST(what_was_held_in_a_slot_that_is_not_configured_any_more_is_found_there)
 	{
-		struct claim claim = {.journal_slot = 9, .slot_no = 2};
+		struct claim claim = {.journal_cell = 9, .slot_no = 2};
 		struct store_op *op;
 
 		world_begin();
@@ -738,7 +738,7 @@ END_TEST
 START_TEST(a_lease_of_years_is_not_adopted_without_its_owner)
 	{
 		const struct lease lease = lease_make(world_now_us, LEASE_LASTING_MS * MS_US);
-		struct claim claim = {.lease = lease, .journal_slot = 9};
+		struct claim claim = {.lease = lease, .journal_cell = 9};
 		struct lock lock = {.lease = lease};
 
 		world_store.in_process = true;
@@ -775,7 +775,7 @@ static Suite *crash_suite(void)
 	tcase_add_test(tc, a_released_string_that_a_lost_command_may_bring_back_stays_noted);
 	tcase_add_test(tc, a_release_of_what_was_never_ours_is_not_noted);
 	tcase_add_test(tc, a_broken_lock_stays_noted_until_it_is_gone);
-	tcase_add_test(tc, a_local_pass_notes_the_next_holder_in_the_same_slot);
+	tcase_add_test(tc, a_local_pass_notes_the_next_holder_in_the_same_cell);
 	tcase_add_test(tc, a_lease_that_changes_is_noted);
 	tcase_add_test(tc, at_the_very_end_what_is_held_stays_noted);
 	CASE("adoption");

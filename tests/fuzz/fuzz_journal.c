@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * Reads the input as the state file of a process that ended: first its unfinished write (see
- * journal_space.c), then slots. The daemon has to start with that, and to work for a while.
+ * journal_space.c), then cells. The daemon has to start with that, and to work for a while.
  *
- * Valid checksums are put into slots that have one and whose text is short. Otherwise nearly all
- * slots would be skipped.
+ * Valid checksums are put into cells that have one and whose text is short. Otherwise nearly all
+ * cells would be skipped.
  */
 #include "config.h"
 
@@ -18,7 +18,7 @@
 #include "journal/journal.h"
 #include "journal/state_file.h"
 
-enum { LAST_SIZE = 424, HEADER_SIZE = STATE_FILE_LAST_AT, SLOTS_MAX = 64 };
+enum { LAST_SIZE = 424, HEADER_SIZE = STATE_FILE_LAST_AT, CELLS_MAX = 64 };
 
 /* Gets the header of a new state file. */
 static void read_header(char header[HEADER_SIZE])
@@ -36,30 +36,30 @@ static void read_header(char header[HEADER_SIZE])
 	unlink(path);
 }
 
-static void put_right(struct journal_slot *slot)
+static void put_right(struct journal_cell *cell)
 {
-	struct journal_claim *claim = &slot->claim;
+	struct journal_claim *claim = &cell->claim;
 	size_t len;
 
-	if (slot->claim_commit <= JOURNAL_MORE || !journal_claim_has_lens(claim))
+	if (cell->claim_commit <= JOURNAL_MORE || !journal_claim_has_lens(claim))
 		return;
 	len = journal_claim_text_len(claim);
-	if (len > sizeof(slot->text))
+	if (len > sizeof(cell->text))
 		return;
 	if (claim->store_hash)
 		claim->store_hash = journal_hash(WORLD_STORE);
-	slot->claim_commit = journal_claim_sum(claim, slot->text);
-	if (slot->grant_commit && slot->grant.note_len <= sizeof(slot->text) - len) {
-		const bool is_revoked = slot->revoked == slot->grant_commit;
+	cell->claim_commit = journal_claim_sum(claim, cell->text);
+	if (cell->grant_commit && cell->grant.note_len <= sizeof(cell->text) - len) {
+		const bool is_revoked = cell->revoked == cell->grant_commit;
 
-		slot->grant_commit =
-			journal_grant_sum(&slot->grant, slot->claim_commit, slot->text + len);
-		slot->revoked = is_revoked ? slot->grant_commit : 0;
+		cell->grant_commit =
+			journal_grant_sum(&cell->grant, cell->claim_commit, cell->text + len);
+		cell->revoked = is_revoked ? cell->grant_commit : 0;
 	}
 }
 
-/* Return: a state file with this data, and room for more slots */
-static int write_file(const uint8_t *data, size_t size, struct journal_slot *first)
+/* Return: a state file with this data, and room for more cells */
+static int write_file(const uint8_t *data, size_t size, struct journal_cell *first)
 {
 	static char header[HEADER_SIZE];
 	const size_t n_last = size < LAST_SIZE ? size : LAST_SIZE;
@@ -72,16 +72,16 @@ static int write_file(const uint8_t *data, size_t size, struct journal_slot *fir
 	CHECK(pwrite(fd, data, n_last, HEADER_SIZE) == (ssize_t)n_last);
 	data += n_last;
 	size -= n_last;
-	for (unsigned i = 0; size > 0 && i < SLOTS_MAX; i++) {
-		struct journal_slot slot = {0};
-		const size_t n = size < sizeof(slot) ? size : sizeof(slot);
+	for (unsigned i = 0; size > 0 && i < CELLS_MAX; i++) {
+		struct journal_cell cell = {0};
+		const size_t n = size < sizeof(cell) ? size : sizeof(cell);
 
-		memcpy(&slot, data, n);
-		put_right(&slot);
+		memcpy(&cell, data, n);
+		put_right(&cell);
 		if (i == 0)
-			*first = slot;
-		CHECK(pwrite(fd, &slot, sizeof(slot),
-			     STATE_FILE_HEADER_SIZE + (off_t)(i * sizeof(slot))) == sizeof(slot));
+			*first = cell;
+		CHECK(pwrite(fd, &cell, sizeof(cell),
+			     STATE_FILE_HEADER_SIZE + (off_t)(i * sizeof(cell))) == sizeof(cell));
 		data += n;
 		size -= n;
 	}
@@ -101,7 +101,7 @@ static struct holder *find_owner(void *arg, const struct journal_entry *entry)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	struct journal_env env = {.path = "journal", .now.clock = &world_clock};
-	struct journal_slot first = {0};
+	struct journal_cell first = {0};
 	struct journal_file *file;
 	int fd;
 

@@ -14,7 +14,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "journal/journal_slot.h"
+#include "journal/journal_cell.h"
 #include "journal/state_file.h"
 #include "tests/harness.h"
 #include "tests/redis_server.h"
@@ -433,20 +433,20 @@ START_TEST(a_damaged_file_does_not_keep_the_daemon_from_starting)
 	}
 END_TEST
 
-/* Copies the first slot of a state file to the second. */
-static void repeat_slot(const struct daemon *daemon)
+/* Copies the first cell of a state file to the second. */
+static void repeat_cell(const struct daemon *daemon)
 {
-	struct journal_slot slot;
+	struct journal_cell cell;
 	char path[256];
 	int fd;
 
 	snprintf(path, sizeof(path), "%s.held", daemon->socket_path);
 	fd = open(path, O_RDWR);
 	ck_assert_int_ge(fd, 0);
-	ck_assert_int_eq(pread(fd, &slot, sizeof(slot), STATE_FILE_HEADER_SIZE), sizeof(slot));
-	ck_assert_uint_ne(slot.claim_commit, 0);
-	ck_assert_int_eq(pwrite(fd, &slot, sizeof(slot), STATE_FILE_HEADER_SIZE + sizeof(slot)),
-			 sizeof(slot));
+	ck_assert_int_eq(pread(fd, &cell, sizeof(cell), STATE_FILE_HEADER_SIZE), sizeof(cell));
+	ck_assert_uint_ne(cell.claim_commit, 0);
+	ck_assert_int_eq(pwrite(fd, &cell, sizeof(cell), STATE_FILE_HEADER_SIZE + sizeof(cell)),
+			 sizeof(cell));
 	close(fd);
 }
 
@@ -458,7 +458,7 @@ START_TEST(a_lock_that_a_damaged_file_has_twice_is_still_held)
 
 		client_close(c);
 		daemon_kill(daemon);
-		repeat_slot(daemon);
+		repeat_cell(daemon);
 		daemon_start(daemon);
 		daemon_expect_log(daemon, "1 locks are still held");
 		c = client_connect(daemon);
@@ -482,7 +482,7 @@ START_TEST(a_lock_whose_holder_can_not_be_read_is_left_alone)
 		struct client *c = client_connect(daemon);
 		char *lock = acquire(c, "a owner=none"), path[256], byte;
 		const off_t at =
-			STATE_FILE_HEADER_SIZE + offsetof(struct journal_slot, grant.fence);
+			STATE_FILE_HEADER_SIZE + offsetof(struct journal_cell, grant.fence);
 		int fd;
 
 		free(acquire(c, "b"));

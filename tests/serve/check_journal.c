@@ -100,8 +100,8 @@ static struct journal_entry only_entry(void)
 	struct journal_entry entry, found = {0};
 	unsigned n = 0;
 
-	for (uint32_t slot = 1; slot <= space_n_slots(&file->space); slot++) {
-		if (space_read(&file->space, slot, &file->now, &entry)) {
+	for (uint32_t cell = 1; cell <= space_n_cells(&file->space); cell++) {
+		if (space_read(&file->space, cell, &file->now, &entry)) {
 			found = entry;
 			n++;
 		}
@@ -115,8 +115,8 @@ static unsigned n_entries(void)
 	struct journal_entry entry;
 	unsigned n = 0;
 
-	for (uint32_t slot = 1; slot <= space_n_slots(&file->space); slot++)
-		n += space_read(&file->space, slot, &file->now, &entry);
+	for (uint32_t cell = 1; cell <= space_n_cells(&file->space); cell++)
+		n += space_read(&file->space, cell, &file->now, &entry);
 	return n;
 }
 
@@ -145,7 +145,7 @@ START_TEST(a_new_file_is_private_and_empty)
 		ck_assert_int_eq(stat(path, &status), 0);
 		ck_assert_uint_eq(status.st_mode & 07777, 0600);
 		ck_assert_uint_eq(n_entries(), 0);
-		ck_assert_uint_eq(space_n_slots(&file->space), STATE_FILE_CHUNK_SLOTS);
+		ck_assert_uint_eq(space_n_cells(&file->space), STATE_FILE_CHUNK_CELLS);
 	}
 END_TEST
 
@@ -277,10 +277,10 @@ START_TEST(locks_that_nobody_owns_are_known_after_the_machine_was_started_again)
 	}
 END_TEST
 
-START_TEST(it_grows_and_gives_slots_back)
+START_TEST(it_grows_and_gives_cells_back)
 	{
-		enum { N = 3 * STATE_FILE_CHUNK_SLOTS - 5 };
-		static uint32_t slots[N];
+		enum { N = 3 * STATE_FILE_CHUNK_CELLS - 5 };
+		static uint32_t cells[N];
 		char value[LOCK_STRING_SIZE] = "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=";
 		const struct journal_class *class;
 
@@ -289,27 +289,27 @@ START_TEST(it_grows_and_gives_slots_back)
 		world_begin();
 		for (unsigned i = 0; i < N; i++) {
 			value[0] = (char)('A' + i % 26);
-			slots[i] = class->claim(world_journal, world_mutex(), value, false);
-			ck_assert_uint_eq(slots[i], i + 1);
+			cells[i] = class->claim(world_journal, world_mutex(), value, false);
+			ck_assert_uint_eq(cells[i], i + 1);
 		}
 		ck_assert_uint_eq(n_entries(), N);
 		close_file();
 		open_file();
-		ck_assert_uint_eq(space_n_slots(&file->space), 3 * STATE_FILE_CHUNK_SLOTS);
+		ck_assert_uint_eq(space_n_cells(&file->space), 3 * STATE_FILE_CHUNK_CELLS);
 		ck_assert_uint_eq(n_entries(), N);
 		for (unsigned i = 0; i < N; i++)
-			class->drop(world_journal, slots[i]);
+			class->drop(world_journal, cells[i]);
 		ck_assert_uint_eq(n_entries(), 0);
 		ck_assert_uint_eq(class->claim(world_journal, world_mutex(), value, false),
-				  slots[0]);
+				  cells[0]);
 		world_journal = NULL;
 		world_end();
 	}
 END_TEST
 
-START_TEST(after_an_upgrade_each_free_slot_is_found_once)
+START_TEST(after_an_upgrade_each_free_cell_is_found_once)
 	{
-		enum { N = 3 * STATE_FILE_CHUNK_SLOTS };
+		enum { N = 3 * STATE_FILE_CHUNK_CELLS };
 		static bool taken[N + 1];
 		char value[LOCK_STRING_SIZE] = "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=";
 		const struct journal_class *class;
@@ -337,12 +337,12 @@ START_TEST(after_an_upgrade_each_free_slot_is_found_once)
 		for (unsigned i = 1; i <= N; i++)
 			n += !taken[i];
 		for (; n > 0; n--) {
-			const uint32_t slot =
+			const uint32_t cell =
 				class->claim(world_journal, world_mutex(), value, false);
 
-			ck_assert_uint_le(slot, N);
-			ck_assert(!taken[slot]);
-			taken[slot] = true;
+			ck_assert_uint_le(cell, N);
+			ck_assert(!taken[cell]);
+			taken[cell] = true;
 		}
 		ck_assert_uint_eq(class->claim(world_journal, world_mutex(), value, false), N + 1);
 		world_journal = NULL;
@@ -365,8 +365,8 @@ END_TEST
 /* It often lies in memory: what was needed once is given back by the next start. */
 START_TEST(what_is_empty_at_its_end_is_cut_off_at_the_next_start)
 	{
-		enum { N = 3 * STATE_FILE_CHUNK_SLOTS };
-		static uint32_t slots[N];
+		enum { N = 3 * STATE_FILE_CHUNK_CELLS };
+		static uint32_t cells[N];
 		const char value[] = "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=";
 		const struct journal_class *class;
 		struct stat status;
@@ -375,19 +375,19 @@ START_TEST(what_is_empty_at_its_end_is_cut_off_at_the_next_start)
 		class = world_journal->class;
 		world_begin();
 		for (unsigned i = 0; i < N; i++)
-			slots[i] = class->claim(world_journal, world_mutex(), value, false);
-		/* The first slot of the second chunk stays, so that only the third can go. */
+			cells[i] = class->claim(world_journal, world_mutex(), value, false);
+		/* The first cell of the second chunk stays, so that only the third can go. */
 		for (unsigned i = 0; i < N; i++) {
-			if (i != STATE_FILE_CHUNK_SLOTS)
-				class->drop(world_journal, slots[i]);
+			if (i != STATE_FILE_CHUNK_CELLS)
+				class->drop(world_journal, cells[i]);
 		}
 		close_file();
 		open_file();
-		ck_assert_uint_eq(space_n_slots(&file->space), 2 * STATE_FILE_CHUNK_SLOTS);
+		ck_assert_uint_eq(space_n_cells(&file->space), 2 * STATE_FILE_CHUNK_CELLS);
 		ck_assert_int_eq(stat(path, &status), 0);
 		ck_assert_int_eq(status.st_size,
 				 STATE_FILE_HEADER_SIZE +
-					 2 * STATE_FILE_CHUNK_SLOTS * JOURNAL_SLOT_SIZE);
+					 2 * STATE_FILE_CHUNK_CELLS * JOURNAL_CELL_SIZE);
 		ck_assert_uint_eq(n_entries(), 1);
 		/* The remaining entry is whole, and the journal can grow again. */
 		for (unsigned i = 0; i < N - 1; i++)
@@ -424,11 +424,11 @@ START_TEST(without_room_to_grow_it_keeps_what_it_has)
 		world_begin();
 		ck_assert_int_eq(stat(path, &status), 0);
 		set_room((rlim_t)status.st_size);
-		for (unsigned i = 0; i < STATE_FILE_CHUNK_SLOTS; i++)
+		for (unsigned i = 0; i < STATE_FILE_CHUNK_CELLS; i++)
 			ck_assert_uint_gt(class->claim(world_journal, world_mutex(), value, false),
 					  0);
 		ck_assert_uint_eq(class->claim(world_journal, world_mutex(), value, false), 0);
-		ck_assert_uint_eq(n_entries(), STATE_FILE_CHUNK_SLOTS);
+		ck_assert_uint_eq(n_entries(), STATE_FILE_CHUNK_CELLS);
 		/* It tries again after a while. */
 		set_room(RLIM_INFINITY);
 		ck_assert_uint_eq(class->claim(world_journal, world_mutex(), value, false), 0);
@@ -436,7 +436,7 @@ START_TEST(without_room_to_grow_it_keeps_what_it_has)
 		ck_assert_uint_gt(class->claim(world_journal, world_mutex(), value, false), 0);
 		close_file();
 		open_file();
-		ck_assert_uint_eq(n_entries(), STATE_FILE_CHUNK_SLOTS + 1);
+		ck_assert_uint_eq(n_entries(), STATE_FILE_CHUNK_CELLS + 1);
 		world_journal = NULL;
 		world_end();
 	}
@@ -476,14 +476,14 @@ static struct mutex *longest_mutex(void)
 	return table_find(table, name, JOURNAL_NAME_MAX);
 }
 
-START_TEST(the_longest_texts_go_on_in_other_slots_which_get_free_with_them)
+START_TEST(the_longest_texts_go_on_in_other_cells_which_get_free_with_them)
 	{
 		const char value[] = "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=";
 		char note[JOURNAL_NOTE_MAX + 1];
 		const struct journal_class *class;
 		struct journal_entry entry;
 		struct lock lock;
-		uint32_t slot;
+		uint32_t cell;
 
 		memset(note, 't', JOURNAL_NOTE_MAX);
 		note[JOURNAL_NOTE_MAX] = '\0';
@@ -492,53 +492,53 @@ START_TEST(the_longest_texts_go_on_in_other_slots_which_get_free_with_them)
 		world_begin();
 		hold(&ra, &a);
 		lock = *TAILQ_FIRST(&a.holder.owned);
-		/* More often than there are slots: all that it took comes back. */
-		for (unsigned i = 0; i < 2 * STATE_FILE_CHUNK_SLOTS; i++) {
-			slot = class->claim(world_journal, longest_mutex(), value, false);
-			ck_assert_uint_gt(slot, 1);
+		/* More often than there are cells: all that it took comes back. */
+		for (unsigned i = 0; i < 2 * STATE_FILE_CHUNK_CELLS; i++) {
+			cell = class->claim(world_journal, longest_mutex(), value, false);
+			ck_assert_uint_gt(cell, 1);
 			lock.note = NULL;
-			class->grant(world_journal, slot, &lock);
+			class->grant(world_journal, cell, &lock);
 			lock.note = note;
-			class->grant(world_journal, slot, &lock);
-			ck_assert(space_read(&file->space, slot, &file->now, &entry));
+			class->grant(world_journal, cell, &lock);
+			ck_assert(space_read(&file->space, cell, &file->now, &entry));
 			ck_assert_uint_eq(strlen(entry.name), JOURNAL_NAME_MAX);
 			ck_assert_uint_eq(strspn(entry.name, "n"), JOURNAL_NAME_MAX);
 			ck_assert_str_eq(entry.key, mutex_key(longest_mutex())->key);
 			ck_assert_str_eq(entry.note, note);
-			class->drop(world_journal, slot);
+			class->drop(world_journal, cell);
 		}
-		ck_assert_uint_eq(space_n_slots(&file->space), STATE_FILE_CHUNK_SLOTS);
+		ck_assert_uint_eq(space_n_cells(&file->space), STATE_FILE_CHUNK_CELLS);
 		/* It is all there for the next process too. */
-		slot = class->claim(world_journal, longest_mutex(), value, false);
-		class->grant(world_journal, slot, &lock);
+		cell = class->claim(world_journal, longest_mutex(), value, false);
+		class->grant(world_journal, cell, &lock);
 		crash();
-		ck_assert(space_read(&file->space, slot, &file->now, &entry));
+		ck_assert(space_read(&file->space, cell, &file->now, &entry));
 		ck_assert_str_eq(entry.note, note);
 		ck_assert_uint_eq(n_entries(), 2);
 	}
 END_TEST
 
-/* A process that ended between taking a slot for a text and writing the entry. */
+/* A process that ended between taking a cell for a text and writing the entry. */
 START_TEST(a_text_without_an_entry_is_free_at_the_next_start)
 	{
 		const char value[] = "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=";
 		const struct journal_class *class;
 		const uint64_t gone = 0;
-		uint32_t slot;
+		uint32_t cell;
 		int fd;
 
 		open_file();
 		class = world_journal->class;
 		world_begin();
-		slot = class->claim(world_journal, longest_mutex(), value, false);
-		ck_assert_uint_eq(slot, 1);
+		cell = class->claim(world_journal, longest_mutex(), value, false);
+		ck_assert_uint_eq(cell, 1);
 		fd = open(path, O_WRONLY | O_CLOEXEC);
 		ck_assert_int_eq(pwrite(fd, &gone, sizeof(gone), STATE_FILE_HEADER_SIZE),
 				 sizeof(gone));
 		close(fd);
 		close_file();
 		open_file();
-		for (unsigned i = 1; i <= STATE_FILE_CHUNK_SLOTS; i++)
+		for (unsigned i = 1; i <= STATE_FILE_CHUNK_CELLS; i++)
 			ck_assert_uint_eq(class->claim(world_journal, world_mutex(), value, false),
 					  i);
 		world_journal = NULL;
@@ -548,8 +548,8 @@ END_TEST
 
 /* ------------------------------------------------------------------ torn and damaged */
 
-/* The bytes that one entry changes: the latest grant in the header, and the first slot. */
-enum { LAST_SIZE = 512, SNAPSHOT_SIZE = LAST_SIZE + JOURNAL_SLOT_SIZE };
+/* The bytes that one entry changes: the latest grant in the header, and the first cell. */
+enum { LAST_SIZE = 512, SNAPSHOT_SIZE = LAST_SIZE + JOURNAL_CELL_SIZE };
 
 struct snapshot {
 	unsigned char bytes[SNAPSHOT_SIZE];
@@ -563,8 +563,8 @@ static void snap(struct snapshot *snapshot)
 
 	ck_assert_int_eq(pread(fd, snapshot->bytes, LAST_SIZE, STATE_FILE_LAST_AT), LAST_SIZE);
 	ck_assert_int_eq(
-		pread(fd, snapshot->bytes + LAST_SIZE, JOURNAL_SLOT_SIZE, STATE_FILE_HEADER_SIZE),
-		JOURNAL_SLOT_SIZE);
+		pread(fd, snapshot->bytes + LAST_SIZE, JOURNAL_CELL_SIZE, STATE_FILE_HEADER_SIZE),
+		JOURNAL_CELL_SIZE);
 	close(fd);
 	snapshot->valid = space_read(&file->space, 1, &file->now, &snapshot->entry);
 }
@@ -576,7 +576,7 @@ static bool read_torn(struct journal_space *space, const unsigned char *bytes,
 	const struct journal_now now = {.clock = &clock_by_hand, .boot = {boot}};
 
 	memcpy(space->last, bytes, LAST_SIZE);
-	memcpy(space->chunks[0], bytes + LAST_SIZE, JOURNAL_SLOT_SIZE);
+	memcpy(space->chunks[0], bytes + LAST_SIZE, JOURNAL_CELL_SIZE);
 	space_complete(space);
 	return space_read(space, 1, &now, entry);
 }
@@ -680,11 +680,11 @@ START_TEST(a_wrong_bit_in_a_grant_does_not_make_it_a_lock_that_nobody_got)
 		world_end();
 		memset(file->space.last, 0, LAST_SIZE); /* or that repairs it */
 		bytes = (unsigned char *)file->space.chunks[0];
-		for (size_t at = offsetof(struct journal_slot, grant_commit);
-		     at < JOURNAL_SLOT_SIZE; at++) {
-			const bool in_grant = at < offsetof(struct journal_slot, revoked) ||
-					      (at >= offsetof(struct journal_slot, grant) &&
-					       at < offsetof(struct journal_slot, text));
+		for (size_t at = offsetof(struct journal_cell, grant_commit);
+		     at < JOURNAL_CELL_SIZE; at++) {
+			const bool in_grant = at < offsetof(struct journal_cell, revoked) ||
+					      (at >= offsetof(struct journal_cell, grant) &&
+					       at < offsetof(struct journal_cell, text));
 
 			bytes[at] ^= 1U << at % 8;
 			if (in_grant)
@@ -701,7 +701,7 @@ END_TEST
 /* After a power cut, each page of the file is as it was at one time or another. */
 START_TEST(pages_of_two_ages_do_not_make_a_lock_one_that_nobody_got)
 	{
-		enum { N = 100, PAGE = 4096, SIZE = N * JOURNAL_SLOT_SIZE };
+		enum { N = 100, PAGE = 4096, SIZE = N * JOURNAL_CELL_SIZE };
 		static unsigned char ages[2][SIZE];
 		unsigned char *bytes;
 		struct journal_entry entry;
@@ -740,7 +740,7 @@ START_TEST(pages_of_two_ages_do_not_make_a_lock_one_that_nobody_got)
 	}
 END_TEST
 
-START_TEST(a_slot_that_is_used_again_never_shows_its_former_holder)
+START_TEST(a_cell_that_is_used_again_never_shows_its_former_holder)
 	{
 		struct snapshot before = {0}, after = {0};
 
@@ -907,29 +907,29 @@ START_TEST(a_file_of_another_version_is_set_aside)
 	}
 END_TEST
 
-/* Slots that a daemon with version 1 of the file has written, behind a header like its own. */
+/* Cells that a daemon with version 1 of the file has written, behind a header like its own. */
 static void write_v1_file(void)
 {
 	const struct {
 		char magic[8];
-		uint32_t version, slot_size;
-	} header = {"RMTXHELD", 1, STATE_FILE_V1_SLOT_SIZE};
+		uint32_t version, cell_size;
+	} header = {"RMTXHELD", 1, STATE_FILE_V1_CELL_SIZE};
 	const char *srcdir = getenv("srcdir");
-	char slots[5 * STATE_FILE_V1_SLOT_SIZE], from[512];
+	char cells[5 * STATE_FILE_V1_CELL_SIZE], from[512];
 	int fd;
 
 	snprintf(from, sizeof(from), "%s/tests/data/state-v1/slots", srcdir ? srcdir : ".");
 	fd = open(from, O_RDONLY | O_CLOEXEC);
-	ck_assert_int_eq(read(fd, slots, sizeof(slots)), sizeof(slots));
+	ck_assert_int_eq(read(fd, cells, sizeof(cells)), sizeof(cells));
 	close(fd);
 	fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
 	ck_assert_int_eq(write(fd, &header, sizeof(header)), sizeof(header));
-	ck_assert_int_eq(pwrite(fd, slots, sizeof(slots), STATE_FILE_HEADER_SIZE), sizeof(slots));
-	ck_assert_int_eq(ftruncate(fd, STATE_FILE_HEADER_SIZE + 512 * STATE_FILE_V1_SLOT_SIZE), 0);
+	ck_assert_int_eq(pwrite(fd, cells, sizeof(cells), STATE_FILE_HEADER_SIZE), sizeof(cells));
+	ck_assert_int_eq(ftruncate(fd, STATE_FILE_HEADER_SIZE + 512 * STATE_FILE_V1_CELL_SIZE), 0);
 	close(fd);
 }
 
-/* After a crash, or with _i while locks are held: their slots keep their numbers. */
+/* After a crash, or with _i while locks are held: their cells keep their numbers. */
 START_TEST(a_file_of_the_version_before_is_taken_over)
 	{
 		struct journal_env env = {
@@ -987,7 +987,7 @@ START_TEST(a_wrong_bit_in_a_grant_of_that_version_does_not_lose_it)
 		struct journal_entry entry;
 		unsigned char byte;
 		const off_t at =
-			STATE_FILE_HEADER_SIZE + 512 + 64; /* in the first slot's first grant */
+			STATE_FILE_HEADER_SIZE + 512 + 64; /* in the first cell's first grant */
 		int fd;
 
 		write_v1_file();
@@ -1216,19 +1216,19 @@ static Suite *journal_suite(void)
 	tcase_add_test(tc, what_its_holder_has_let_go_of_is_nobodys);
 	tcase_add_test(tc, a_local_pass_leaves_the_string_and_changes_the_holder);
 	tcase_add_test(tc, locks_that_nobody_owns_are_known_after_the_machine_was_started_again);
-	tcase_add_test(tc, it_grows_and_gives_slots_back);
-	tcase_add_test(tc, after_an_upgrade_each_free_slot_is_found_once);
+	tcase_add_test(tc, it_grows_and_gives_cells_back);
+	tcase_add_test(tc, after_an_upgrade_each_free_cell_is_found_once);
 	tcase_add_test(tc, what_is_older_than_an_upgrade_can_be_forgotten);
 	tcase_add_test(tc, without_room_to_grow_it_keeps_what_it_has);
 	tcase_add_test(tc, what_is_empty_at_its_end_is_cut_off_at_the_next_start);
 	tcase_add_test(tc, of_a_key_that_is_too_long_the_hash_is_kept);
-	tcase_add_test(tc, the_longest_texts_go_on_in_other_slots_which_get_free_with_them);
+	tcase_add_test(tc, the_longest_texts_go_on_in_other_cells_which_get_free_with_them);
 	tcase_add_test(tc, a_text_without_an_entry_is_free_at_the_next_start);
 	CASE("damage");
 	tcase_add_test(tc, a_write_that_was_cut_off_at_any_word_leaves_the_old_or_the_new);
 	tcase_add_test(tc, a_wrong_bit_in_a_grant_does_not_make_it_a_lock_that_nobody_got);
 	tcase_add_test(tc, pages_of_two_ages_do_not_make_a_lock_one_that_nobody_got);
-	tcase_add_test(tc, a_slot_that_is_used_again_never_shows_its_former_holder);
+	tcase_add_test(tc, a_cell_that_is_used_again_never_shows_its_former_holder);
 	tcase_add_test(tc, who_shared_it_with_a_dead_process_has_his_time_for_letting_go);
 	tcase_add_test(tc, whatever_stands_in_the_file_the_daemon_starts);
 	CASE("foreign files");

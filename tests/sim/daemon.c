@@ -101,65 +101,65 @@ static uint32_t journal_claim(struct journal *journal, const struct mutex *mutex
 	struct daemon *daemon = container_of(journal, struct daemon, journal);
 	unsigned i;
 
-	for (i = 0; i < daemon->n_slots && daemon->slots[i].used; i++)
+	for (i = 0; i < daemon->n_cells && daemon->cells[i].used; i++)
 		;
 	if (i == MAX_JOURNAL)
 		world_fail(daemon->world, "d%d: the journal fills up: claims are not dropped",
 			   daemon->index);
-	if (i == daemon->n_slots)
-		daemon->n_slots++;
-	daemon->slots[i] = (struct journal_slot){
+	if (i == daemon->n_cells)
+		daemon->n_cells++;
+	daemon->cells[i] = (struct journal_cell){
 		.used = true,
 		.shared = shared,
 		.mutex = mutex_index(mutex_name(mutex)),
 		.n_slots = mutex_n_keys(mutex),
 	};
-	snprintf(daemon->slots[i].value, LOCK_STRING_SIZE, "%s", value);
-	snprintf(daemon->slots[i].key, sizeof(daemon->slots[i].key), "%s", mutex_key(mutex)->key);
+	snprintf(daemon->cells[i].value, LOCK_STRING_SIZE, "%s", value);
+	snprintf(daemon->cells[i].key, sizeof(daemon->cells[i].key), "%s", mutex_key(mutex)->key);
 	TRACE(daemon->world, "d%d: journal %d: claim %t", daemon->index, i + 1, trace_tag(value));
 	return i + 1;
 }
 
-static struct journal_slot *slot_of(struct journal *journal, uint32_t slot)
+static struct journal_cell *cell_of(struct journal *journal, uint32_t cell)
 {
 	struct daemon *daemon = container_of(journal, struct daemon, journal);
 
-	assert(slot && slot <= daemon->n_slots && daemon->slots[slot - 1].used);
-	return &daemon->slots[slot - 1];
+	assert(cell && cell <= daemon->n_cells && daemon->cells[cell - 1].used);
+	return &daemon->cells[cell - 1];
 }
 
-static void journal_grant(struct journal *journal, uint32_t slot_number, const struct lock *lock)
+static void journal_grant(struct journal *journal, uint32_t cell_number, const struct lock *lock)
 {
 	struct daemon *daemon = container_of(journal, struct daemon, journal);
-	struct journal_slot *slot = slot_of(journal, slot_number);
+	struct journal_cell *cell = cell_of(journal, cell_number);
 
-	TRACE(daemon->world, "d%d: journal %d: %t granted as %t", daemon->index, slot_number,
-	      trace_tag(slot->value), trace_tag(lock->string));
-	slot->granted = true;
-	slot->claim = *lock_claim(lock);
-	memcpy(slot->string, lock->string, LOCK_STRING_SIZE);
-	slot->kind = lock->owner->kind;
-	slot->owner =
-		slot->kind == HOLDER_PID ? container_of(lock->owner, struct client, process) : NULL;
-	slot->lock = *lock;
-	slot->lock.note = NULL;
-	slot->lock.mutex = NULL;
-	slot->lock.owner = slot->lock.acquirer = NULL;
+	TRACE(daemon->world, "d%d: journal %d: %t granted as %t", daemon->index, cell_number,
+	      trace_tag(cell->value), trace_tag(lock->string));
+	cell->granted = true;
+	cell->claim = *lock_claim(lock);
+	memcpy(cell->string, lock->string, LOCK_STRING_SIZE);
+	cell->kind = lock->owner->kind;
+	cell->owner =
+		cell->kind == HOLDER_PID ? container_of(lock->owner, struct client, process) : NULL;
+	cell->lock = *lock;
+	cell->lock.note = NULL;
+	cell->lock.mutex = NULL;
+	cell->lock.owner = cell->lock.acquirer = NULL;
 }
 
-static void journal_drop(struct journal *journal, uint32_t slot_number)
+static void journal_drop(struct journal *journal, uint32_t cell_number)
 {
 	struct daemon *daemon = container_of(journal, struct daemon, journal);
-	struct journal_slot *slot = slot_of(journal, slot_number);
+	struct journal_cell *cell = cell_of(journal, cell_number);
 
-	TRACE(daemon->world, "d%d: journal %d: drop %t", daemon->index, slot_number,
-	      trace_tag(slot->value));
-	slot->used = false;
+	TRACE(daemon->world, "d%d: journal %d: drop %t", daemon->index, cell_number,
+	      trace_tag(cell->value));
+	cell->used = false;
 }
 
-static void journal_revoke(struct journal *journal, uint32_t slot_number)
+static void journal_revoke(struct journal *journal, uint32_t cell_number)
 {
-	slot_of(journal, slot_number)->granted = false;
+	cell_of(journal, cell_number)->granted = false;
 }
 
 static const struct journal_class journal_class = {journal_claim, journal_grant, journal_drop,
@@ -403,63 +403,63 @@ static void store_event(struct store_listener *listener, struct store *store,
 
 /* ------------------------------------------------------------------ recovery after a crash */
 /* The daemon also looks at slots that the mutex had when the entry was written. */
-static void note_known_slots(struct daemon *daemon, const struct journal_slot *slot)
+static void note_known_slots(struct daemon *daemon, const struct journal_cell *cell)
 {
-	if (slot->mutex < N_EXACT && slot->n_slots > daemon->known_slots[slot->mutex])
-		daemon->known_slots[slot->mutex] = slot->n_slots;
+	if (cell->mutex < N_EXACT && cell->n_slots > daemon->known_slots[cell->mutex])
+		daemon->known_slots[cell->mutex] = cell->n_slots;
 }
 
 /* The lock of a journal entry, if its owner is still there; NULL: it ended. */
-static struct sim_lock *living_lock(struct daemon *daemon, const struct journal_slot *slot)
+static struct sim_lock *living_lock(struct daemon *daemon, const struct journal_cell *cell)
 {
-	struct sim_lock *held = slot->granted ? oracle_find(daemon->world, slot->string) : NULL;
+	struct sim_lock *held = cell->granted ? oracle_find(daemon->world, cell->string) : NULL;
 
-	if (slot->kind == HOLDER_CONNECTION || !held || !held->live)
+	if (cell->kind == HOLDER_CONNECTION || !held || !held->live)
 		return NULL;
-	if (slot->kind != HOLDER_NOBODY &&
-	    (slot->owner != held->owner || !slot->owner->process_alive))
+	if (cell->kind != HOLDER_NOBODY &&
+	    (cell->owner != held->owner || !cell->owner->process_alive))
 		return NULL;
 	return held;
 }
 
-static void recover_slot(struct daemon *daemon, unsigned i, struct sim_lock *held)
+static void recover_cell(struct daemon *daemon, unsigned i, struct sim_lock *held)
 {
 	struct world *world = daemon->world;
-	const struct journal_slot *slot = &daemon->slots[i];
-	const char *name = mutex_words[slot->mutex];
-	struct claim claim = {.journal_slot = i + 1, .shared = slot->shared};
-	struct lock lock = slot->lock;
+	const struct journal_cell *cell = &daemon->cells[i];
+	const char *name = mutex_words[cell->mutex];
+	struct claim claim = {.journal_cell = i + 1, .shared = cell->shared};
+	struct lock lock = cell->lock;
 	struct mutex *mutex;
 
-	memcpy(claim.value, slot->value, LOCK_STRING_SIZE);
-	claim.hold_until_us = slot->claim.hold_until_us;
-	claim.slot_no = slot->claim.slot_no;
-	mutex = table_recall(daemon->table, name, strlen(name), daemon->base, slot->key,
-			     slot->n_slots);
-	note_known_slots(daemon, slot);
+	memcpy(claim.value, cell->value, LOCK_STRING_SIZE);
+	claim.hold_until_us = cell->claim.hold_until_us;
+	claim.slot_no = cell->claim.slot_no;
+	mutex = table_recall(daemon->table, name, strlen(name), daemon->base, cell->key,
+			     cell->n_slots);
+	note_known_slots(daemon, cell);
 	if (!mutex)
-		world_fail(world, "d%d: can't recall %s at %s", daemon->index, name, slot->key);
+		world_fail(world, "d%d: can't recall %s at %s", daemon->index, name, cell->key);
 	if (!held) {
 		TRACE(world, "d%d: removes %t of its last life", daemon->index,
-		      trace_tag(slot->value));
+		      trace_tag(cell->value));
 		table_remove_claim(daemon->table, mutex, &claim, 0);
 		return;
 	}
-	lock.owner = slot->kind == HOLDER_PID ? &slot->owner->process : table_nobody(daemon->table);
-	claim.lease = slot->claim.lease;
-	claim.unsettled = slot->claim.unsettled;
-	TRACE(world, "d%d: adopts %t", daemon->index, trace_tag(slot->string));
+	lock.owner = cell->kind == HOLDER_PID ? &cell->owner->process : table_nobody(daemon->table);
+	claim.lease = cell->claim.lease;
+	claim.unsettled = cell->claim.unsettled;
+	TRACE(world, "d%d: adopts %t", daemon->index, trace_tag(cell->string));
 	held->known = true;
 	held->compared_us = world->now_us;
 	if (!table_adopt(daemon->table, mutex, &lock, &claim))
-		world_fail(world, "d%d: could not adopt %.6s", daemon->index, slot->string);
+		world_fail(world, "d%d: could not adopt %.6s", daemon->index, cell->string);
 }
 
 /* Does another entry that needs recovery, or had it, have the same value? */
 static bool is_handled(const struct daemon *daemon, const bool *handled, unsigned i)
 {
 	for (unsigned other = 0; other < MAX_JOURNAL; other++)
-		if (handled[other] && !strcmp(daemon->slots[other].value, daemon->slots[i].value))
+		if (handled[other] && !strcmp(daemon->cells[other].value, daemon->cells[i].value))
 			return true;
 	return false;
 }
@@ -471,27 +471,27 @@ static bool is_handled(const struct daemon *daemon, const bool *handled, unsigne
  */
 static void recover(struct daemon *daemon)
 {
-	const unsigned n = daemon->n_slots;
+	const unsigned n = daemon->n_cells;
 	struct sim_lock *living[MAX_JOURNAL] = {NULL};
 	bool handled[MAX_JOURNAL] = {false};
 
 	for (unsigned i = 0; i < n; i++) {
-		living[i] = daemon->slots[i].used ? living_lock(daemon, &daemon->slots[i]) : NULL;
+		living[i] = daemon->cells[i].used ? living_lock(daemon, &daemon->cells[i]) : NULL;
 		handled[i] = living[i];
 	}
 	for (unsigned i = 0; i < n; i++) {
-		if (!daemon->slots[i].used || living[i])
+		if (!daemon->cells[i].used || living[i])
 			continue;
-		if (daemon->slots[i].shared && is_handled(daemon, handled, i)) {
-			daemon->slots[i].used = false;
+		if (daemon->cells[i].shared && is_handled(daemon, handled, i)) {
+			daemon->cells[i].used = false;
 			continue;
 		}
 		handled[i] = true;
-		recover_slot(daemon, i, NULL);
+		recover_cell(daemon, i, NULL);
 	}
 	for (unsigned i = 0; i < n; i++)
 		if (living[i])
-			recover_slot(daemon, i, living[i]);
+			recover_cell(daemon, i, living[i]);
 }
 
 /* ------------------------------------------------------------------ charges */

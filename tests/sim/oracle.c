@@ -190,15 +190,15 @@ unsigned oracle_n_slots(struct world *world, int mutex)
  * The journal entry of a lock's claim. It also has to name an exclusive lock. All local clients of
  * a shared lock have one member, and so one entry.
  */
-static const struct journal_slot *slot_of(struct daemon *daemon, const struct lock *lock)
+static const struct journal_cell *cell_of(struct daemon *daemon, const struct lock *lock)
 {
-	for (unsigned i = 0; i < daemon->n_slots; i++) {
-		const struct journal_slot *slot = &daemon->slots[i];
+	for (unsigned i = 0; i < daemon->n_cells; i++) {
+		const struct journal_cell *cell = &daemon->cells[i];
 
-		if (slot->used && slot->shared == lock->shared &&
-		    !strcmp(slot->value, lock_claim(lock)->value) &&
-		    (lock->shared || (slot->granted && !strcmp(slot->string, lock->string))))
-			return slot;
+		if (cell->used && cell->shared == lock->shared &&
+		    !strcmp(cell->value, lock_claim(lock)->value) &&
+		    (lock->shared || (cell->granted && !strcmp(cell->string, lock->string))))
+			return cell;
 	}
 	return NULL;
 }
@@ -208,12 +208,12 @@ struct sim_lock *oracle_granted(struct sim_request *request)
 	struct daemon *daemon = request->daemon;
 	struct world *world = daemon->world;
 	const struct lock *lock = request->request.lock;
-	const struct journal_slot *slot = slot_of(daemon, lock);
+	const struct journal_cell *cell = cell_of(daemon, lock);
 	const struct section *section = mutex_section(lock->mutex);
 	struct sim_lock *held = xcalloc(1, sizeof(*held));
 	int64_t ttl_ms, hold_ms;
 
-	if (!slot)
+	if (!cell)
 		world_fail(world, "d%d: granted without a word to the journal", daemon->index);
 	world->n_grants++;
 	held->daemon = daemon;
@@ -222,7 +222,7 @@ struct sim_lock *oracle_granted(struct sim_request *request)
 	held->at_key = slot_key(held->key, lock->slot_no ? lock->slot_no : 1);
 	held->shared = lock->shared;
 	memcpy(held->string, lock->string, LOCK_STRING_SIZE);
-	memcpy(held->value, slot->value, LOCK_STRING_SIZE);
+	memcpy(held->value, cell->value, LOCK_STRING_SIZE);
 	held->client = request->client;
 	held->kind = lock->owner->kind;
 	held->owner = held->kind == HOLDER_NOBODY ? NULL : request->client;

@@ -304,7 +304,7 @@ struct client {
 	TAILQ_ENTRY(client) entry;
 };
 
-struct journal_slot {
+struct journal_cell {
 	bool used, granted, shared;
 	char value[LOCK_STRING_SIZE];
 	char string[LOCK_STRING_SIZE];
@@ -367,8 +367,8 @@ struct daemon {
 	TAILQ_HEAD(, sim_request) requests;
 	TAILQ_HEAD(, sim_request) done; /* answered, freed at the end of the turn */
 	TAILQ_HEAD(, sim_lock) locks;
-	struct journal_slot slots[MAX_JOURNAL];
-	unsigned n_slots; /* highest number that was ever used */
+	struct journal_cell cells[MAX_JOURNAL];
+	unsigned n_cells; /* highest number that was ever used */
 	unsigned reloads;
 	bool moved[N_EXACT], removed[N_EXACT];
 	/* The most slots that the mutex has had at its key, as far as the daemon knows. */

@@ -62,15 +62,15 @@ while read -r struct; do
 done < <(cut -d' ' -f1 <<<"$rows" | sort -u)
 echo "$n structs have a row for each of their members"
 
-# What an upgrade keeps of a lock, the state file has to keep, too: both functions of journal_slot.c
+# What an upgrade keeps of a lock, the state file has to keep, too: both functions of journal_cell.c
 # name it. Only the number of its entry there is not in the entry.
 n=0
 while read -r member; do
 	n=$((n + 1))
-	[ "$member" = journal_slot ] && continue
-	grep -q "lock->$member\b" daemon/journal/journal_slot.c &&
-		grep -qE "^\s+\.$member = |entry->lock\.$member\b|entry->$member\b" daemon/journal/journal_slot.c && continue
-	echo "struct lock: $member survives an upgrade, but not a crash: see daemon/journal/journal_slot.c"
+	[ "$member" = journal_cell ] && continue
+	grep -q "lock->$member\b" daemon/journal/journal_cell.c &&
+		grep -qE "^\s+\.$member = |entry->lock\.$member\b|entry->$member\b" daemon/journal/journal_cell.c && continue
+	echo "struct lock: $member survives an upgrade, but not a crash: see daemon/journal/journal_cell.c"
 	exit 1
 done < <(grep -oE '[A-Z_]+\(struct lock, [a-z_]+' daemon/core/kept.c | sed 's/.* //')
 echo "$n members of a lock are in the state file"

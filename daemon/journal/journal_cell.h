@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef REDMUTEXD_JOURNAL_JOURNAL_SLOT_H
-#define REDMUTEXD_JOURNAL_JOURNAL_SLOT_H
+#ifndef REDMUTEXD_JOURNAL_JOURNAL_CELL_H
+#define REDMUTEXD_JOURNAL_JOURNAL_CELL_H
 /*
- * An entry of the state file, and its layout in a slot. Each entry is about one value that may be
+ * An entry of the state file, and its layout in a cell. Each entry is about one value that may be
  * in a store. Its claim has the value and the key, and its grant has the holder and the lease. Both
- * have texts, which continue in other slots if they are long, and a commit word, which is a
+ * have texts, which continue in other cells if they are long, and a commit word, which is a
  * checksum that is written last. journal_space.h writes entries to the file.
  */
 #include <stdbool.h>
@@ -18,13 +18,13 @@
 
 enum {
 	JOURNAL_BOOT_SIZE = 8,
-	JOURNAL_SLOT_SIZE = 320, /* holds a name, a key and a note that have 80 bytes together */
+	JOURNAL_CELL_SIZE = 320, /* holds a name, a key and a note that have 80 bytes together */
 	JOURNAL_NAME_MAX = 255,
 	JOURNAL_KEY_MAX = 255,	      /* of a longer key only the hash is written */
 	JOURNAL_CLAIM_TEXT_MAX = 383, /* a name and a key; if both have more, the key is hashed */
 	JOURNAL_NOTE_MAX = 256,
 	JOURNAL_TEXT_MAX = JOURNAL_CLAIM_TEXT_MAX + JOURNAL_NOTE_MAX,
-	JOURNAL_MORE_MAX = 2, /* the most slots that continue the text of an entry */
+	JOURNAL_MORE_MAX = 2, /* the most cells that continue the text of an entry */
 };
 
 /* ------------------------------------------------------------------ layout */
@@ -59,21 +59,21 @@ struct journal_grant {
 	uint32_t note_len;
 };
 
-struct journal_slot {
-	uint64_t claim_commit; /* 0: the slot is free; JOURNAL_MORE: it is a struct journal_more */
+struct journal_cell {
+	uint64_t claim_commit; /* 0: the cell is free; JOURNAL_MORE: it is a struct journal_more */
 	uint64_t grant_commit; /* 0: there is no grant */
 	uint64_t revoked;      /* equal to grant_commit: the lock was released */
-	uint32_t more[JOURNAL_MORE_MAX]; /* slots that continue the text; 0: none */
+	uint32_t more[JOURNAL_MORE_MAX]; /* cells that continue the text; 0: none */
 	struct journal_claim claim;
 	struct journal_grant grant;
 	char text[80]; /* the name, the key, the note */
 };
 
-/* A slot that continues the text of another one. */
+/* A cell that continues the text of another one. */
 struct journal_more {
 	uint64_t mark;	/* JOURNAL_MORE */
-	uint32_t owner; /* the slot whose text continues here */
-	char text[JOURNAL_SLOT_SIZE - 12];
+	uint32_t owner; /* the cell whose text continues here */
+	char text[JOURNAL_CELL_SIZE - 12];
 };
 
 /* Marks a struct journal_more. Like 0, it is never a checksum. */
@@ -121,7 +121,7 @@ enum journal_state {
 	JOURNAL_REVOKED, /* released */
 };
 
-/* What a slot contains. */
+/* What a cell contains. */
 struct journal_entry {
 	enum journal_state state;
 	char name[JOURNAL_NAME_MAX + 1];
@@ -147,12 +147,12 @@ struct journal_entry {
 bool journal_claim_has_lens(const struct journal_claim *claim);
 bool journal_grant_has_lens(const struct journal_grant *grant);
 /*
- * journal_slot_read - read the entry in a slot
+ * journal_cell_read - read the entry in a cell
  * @text: the text of the claim; the note follows if the grant's note_len is valid
  *
- * Return: false when the slot has no valid claim.
+ * Return: false when the cell has no valid claim.
  */
-bool journal_slot_read(const struct journal_slot *slot, const char *text,
+bool journal_cell_read(const struct journal_cell *cell, const char *text,
 		       const struct journal_now *now, struct journal_entry *entry);
 
 #endif

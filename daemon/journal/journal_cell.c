@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/* Converts locks to slots of the state file, and back. */
+/* Converts locks to cells of the state file, and back. */
 #include "config.h"
 
-#include "journal/journal_slot.h"
+#include "journal/journal_cell.h"
 
 #include <assert.h>
 #include <string.h>
@@ -15,9 +15,9 @@
 #define MS_US INT64_C(1000)
 #define SECOND_US (1000 * MS_US)
 
-_Static_assert(sizeof(struct journal_slot) == JOURNAL_SLOT_SIZE, "no byte is lost");
-_Static_assert(sizeof(struct journal_more) == JOURNAL_SLOT_SIZE, "no byte is lost");
-_Static_assert(sizeof(((struct journal_slot *)0)->text) +
+_Static_assert(sizeof(struct journal_cell) == JOURNAL_CELL_SIZE, "no byte is lost");
+_Static_assert(sizeof(struct journal_more) == JOURNAL_CELL_SIZE, "no byte is lost");
+_Static_assert(sizeof(((struct journal_cell *)0)->text) +
 			       JOURNAL_MORE_MAX * sizeof(((struct journal_more *)0)->text) >=
 		       JOURNAL_TEXT_MAX,
 	       "the longest texts fit");
@@ -189,12 +189,12 @@ static unsigned claim_n_slots(const struct journal_claim *claim)
 	return (claim->name_bits & JOURNAL_SLOTS) >> JOURNAL_SLOTS_SHIFT;
 }
 
-static bool claim_valid(const struct journal_slot *slot, const char *text)
+static bool claim_valid(const struct journal_cell *cell, const char *text)
 {
-	const struct journal_claim *claim = &slot->claim;
+	const struct journal_claim *claim = &cell->claim;
 	const size_t name_len = journal_claim_name_len(claim);
 
-	return slot->claim_commit == journal_claim_sum(claim, text) &&
+	return cell->claim_commit == journal_claim_sum(claim, text) &&
 	       claim_n_slots(claim) <= STORE_SLOTS_MAX &&
 	       name_valid((struct span){text, name_len}) && lock_chars_valid(claim->value) &&
 	       (claim->key_len == JOURNAL_KEY_HASHED ||
@@ -232,13 +232,13 @@ static bool lease_valid(int64_t from_us, int64_t ttl_us)
 	return time_valid(from_us) && ttl_us > 0 && ttl_us <= PROTO_TTL_MAX_MS * MS_US;
 }
 
-static bool grant_valid(const struct journal_slot *slot, const char *note)
+static bool grant_valid(const struct journal_cell *cell, const char *note)
 {
-	const struct journal_grant *grant = &slot->grant;
+	const struct journal_grant *grant = &cell->grant;
 
-	return slot->grant_commit != 0 && journal_grant_has_lens(grant) &&
+	return cell->grant_commit != 0 && journal_grant_has_lens(grant) &&
 	       grant->told_slot / 2 <= STORE_SLOTS_MAX &&
-	       slot->grant_commit == journal_grant_sum(grant, slot->claim_commit, note) &&
+	       cell->grant_commit == journal_grant_sum(grant, cell->claim_commit, note) &&
 	       lease_valid(grant->from_us, grant->ttl_us) &&
 	       lease_valid(grant->claim_from_us, grant->claim_ttl_us) && grant->written_us >= 0 &&
 	       time_valid(grant->written_us) && grant->wall_us >= 0 && time_valid(grant->wall_us) &&
@@ -293,22 +293,22 @@ static void grant_read(const struct journal_now *now, const struct journal_grant
 	memcpy(entry->note, note, grant->note_len);
 }
 
-bool journal_slot_read(const struct journal_slot *slot, const char *text,
+bool journal_cell_read(const struct journal_cell *cell, const char *text,
 		       const struct journal_now *now, struct journal_entry *entry)
 {
-	const char *note = text + journal_claim_text_len(&slot->claim);
-	const bool is_granted = claim_valid(slot, text) && grant_valid(slot, note);
+	const char *note = text + journal_claim_text_len(&cell->claim);
+	const bool is_granted = claim_valid(cell, text) && grant_valid(cell, note);
 
 	/* With a damaged grant, the lock may be held by anybody, unless it was released. */
-	if (!claim_valid(slot, text) ||
-	    (!is_granted && slot->grant_commit != 0 && slot->revoked != slot->grant_commit))
+	if (!claim_valid(cell, text) ||
+	    (!is_granted && cell->grant_commit != 0 && cell->revoked != cell->grant_commit))
 		return false;
 	*entry = (struct journal_entry){.state = JOURNAL_CLAIMED, .unsettled = true};
-	claim_read(&slot->claim, text, entry);
+	claim_read(&cell->claim, text, entry);
 	if (is_granted) {
-		grant_read(now, &slot->grant, note, entry);
+		grant_read(now, &cell->grant, note, entry);
 		entry->state =
-			slot->revoked == slot->grant_commit ? JOURNAL_REVOKED : JOURNAL_GRANTED;
+			cell->revoked == cell->grant_commit ? JOURNAL_REVOKED : JOURNAL_GRANTED;
 	}
 	return true;
 }
