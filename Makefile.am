@@ -76,6 +76,7 @@ EXTRA_DIST += \
 	scripts/test
 
 include proto/local.mk
+include common/local.mk
 include daemon/util/local.mk
 include daemon/core/local.mk
 include daemon/store/local.mk

@@ -4,7 +4,7 @@
 
 #include "client/cmd.h"
 
-#include "proto/input.h"
+#include "common/input.h"
 
 /* The exit statuses of monitoring plugins. */
 enum { CHECK_FINE = 0, CHECK_WARNING = 1, CHECK_CRITICAL = 2, CHECK_UNKNOWN = 3 };

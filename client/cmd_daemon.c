@@ -15,8 +15,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "proto/input.h"
-#include "proto/user_socket.h"
+#include "common/input.h"
+#include "common/user_socket.h"
 
 enum {
 	SILENCE_MS = 1000, /* until the user is told that the daemon does not answer */

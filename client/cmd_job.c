@@ -14,7 +14,7 @@
 #include "client/cmd.h"
 #include "client/cmd_run.h"
 #include "client/cmd_tree.h"
-#include "proto/input.h"
+#include "common/input.h"
 
 enum { WATCH_MS = 200 }; /* between the two looks at the processor time */
 

@@ -6,7 +6,7 @@
 
 #include <string.h>
 
-#include "proto/input.h"
+#include "common/input.h"
 
 char *name_take(char **list, bool is_list)
 {

@@ -13,7 +13,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "proto/input.h"
+#include "common/input.h"
 
 #define MS_MAX INT64_C(315360000000) /* the longest wait, lease or grace: ten years */
 

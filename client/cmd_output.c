@@ -10,7 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "proto/input.h"
+#include "common/input.h"
 
 void json_string(const char *text)
 {

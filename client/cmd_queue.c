@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "client/cmd_job.h"
-#include "proto/input.h"
+#include "common/input.h"
 
 enum { SLOTS_MAX = 64 };
 

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "proto/input.h"
+#include "common/input.h"
 
 int cmd_exists(struct cmd_line *line)
 {

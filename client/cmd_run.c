@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #include "client/cmd_run.h"
-#include "proto/input.h"
+#include "common/input.h"
 
 static struct run_job job;
 

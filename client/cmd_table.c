@@ -9,7 +9,7 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
-#include "proto/input.h"
+#include "common/input.h"
 
 enum {
 	NAME_MIN = 10,	  /* the narrowest column of names */

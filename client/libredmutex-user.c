@@ -17,8 +17,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "proto/input.h"
-#include "proto/user_socket.h"
+#include "common/input.h"
+#include "common/user_socket.h"
 
 enum {
 	ANSWER_MS = 1000, /* a daemon that has not answered PING by then hangs, but it runs */

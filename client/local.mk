@@ -28,7 +28,8 @@ library_sources = \
 	client/libredmutex-request.c \
 	client/libredmutex-stream.c \
 	client/libredmutex-user.c
-client_libredmutex_la_SOURCES = $(library_sources) $(proto_libproto_a_SOURCES)
+client_libredmutex_la_SOURCES = $(library_sources) $(common_libcommon_a_SOURCES) \
+	$(proto_libproto_a_SOURCES)
 # Flags of its own keep its objects apart from those of the programs.
 client_libredmutex_la_CFLAGS = $(AM_CFLAGS)
 client_libredmutex_la_CPPFLAGS = $(AM_CPPFLAGS) -DSBINDIR='"$(sbindir)"'
@@ -47,7 +48,7 @@ CLEANFILES += client/redmutex.pc
 noinst_LIBRARIES += client/libclient.a
 client_libclient_a_SOURCES = $(library_sources)
 client_libclient_a_CPPFLAGS = $(client_libredmutex_la_CPPFLAGS)
-client_libs = client/libclient.a proto/libproto.a
+client_libs = client/libclient.a common/libcommon.a proto/libproto.a
 
 bin_PROGRAMS += client/redmutex
 client_redmutex_SOURCES = \

@@ -3,6 +3,7 @@
 core_libs = \
 	daemon/core/libcore.a \
 	daemon/util/libutil.a \
+	common/libcommon.a \
 	proto/libproto.a \
 	$(LIBSYSTEMD_LIBS)
 daemon_libs = \
@@ -19,8 +20,8 @@ daemon_redmutexd_SOURCES = \
 	daemon/as_service.c \
 	daemon/as_service.h \
 	daemon/main.c \
-	daemon/names.c \
-	daemon/names.h \
+	daemon/unknown_users.c \
+	daemon/unknown_users.h \
 	daemon/user_daemon.c \
 	daemon/user_daemon.h \
 	daemon/user_place.c \

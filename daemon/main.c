@@ -33,16 +33,16 @@
 #define sd_is_socket(fd, family, type, listening) 0
 #endif
 
-#include "proto/input.h"
+#include "common/input.h"
 
 #include "as_service.h"
 #include "conf/conf.h"
 #include "core/fault.h"
 #include "journal/journal.h"
-#include "names.h"
 #include "server/handover.h"
 #include "server/server.h"
 #include "store/open.h"
+#include "unknown_users.h"
 #include "user_daemon.h"
 #include "user_place.h"
 #include "user_slots.h"
@@ -68,7 +68,7 @@ struct program {
 	struct event_base *base;
 	struct server *server;
 	struct event *signals;
-	struct name_watch *names;
+	struct unknown_users *unknown_users;
 	struct event *watchdog; /* NULL: the service manager wants none */
 	struct handover_env handover;
 	int handover_fd;  /* the previous program's state; -1: none */
@@ -295,7 +295,7 @@ static void put_in_force(struct program *program, struct conf *conf)
 	kept_fault[0] = '\0';
 	tell_warnings(conf, log_fault);
 	raise_limit(conf);
-	names_watch(program->names, conf);
+	unknown_users_watch(program->unknown_users, conf);
 	server_reload(program->server, conf);
 }
 
@@ -361,7 +361,7 @@ static bool set_slots(void *arg, const char *name, unsigned n_slots, char *why, 
  * Called when a user or group of the configuration was found. Loads the text of that configuration
  * again, not the file, which may have changed.
  */
-static void names_known(void *arg, const char *conf_text)
+static void user_known(void *arg, const char *conf_text)
 {
 	struct program *program = arg;
 	struct conf *conf = conf_load_text(conf_text, log_fault);
@@ -550,8 +550,8 @@ static int run(struct program *program, struct conf *conf)
 	program->base = server_base_new();
 	program->server = server_new(&env, program->base, conf);
 	read_signals(program);
-	program->names = names_open(program->base, names_known, program);
-	names_watch(program->names, conf);
+	program->unknown_users = unknown_users_open(program->base, user_known, program);
+	unknown_users_watch(program->unknown_users, conf);
 	if (serve(program)) {
 		background_ready();
 		if (program->handover_fd < 0)
@@ -573,7 +573,7 @@ static int run(struct program *program, struct conf *conf)
 	if (program->watchdog)
 		event_free(program->watchdog);
 	user_daemon_deinit();
-	names_close(program->names);
+	unknown_users_close(program->unknown_users);
 	close(event_get_fd(program->signals));
 	event_free(program->signals);
 	event_base_free(program->base);

@@ -18,7 +18,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
-#include "proto/user_socket.h"
+#include "common/user_socket.h"
 #include "server/handover_state.h"
 #include "server/server.h"
 #include "user_state.h"

@@ -15,7 +15,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "proto/user_socket.h"
+#include "common/user_socket.h"
 #include "util/log.h"
 
 enum {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #ifndef REDMUTEXD_USER_PLACE_H
 #define REDMUTEXD_USER_PLACE_H
-/* The abstract socket that makes a process the user's own daemon; see proto/user_socket.h. */
+/* The abstract socket that makes a process the user's own daemon; see common/user_socket.h. */
 #include <stdbool.h>
 
 /* user_place_bind - Return: the socket, which listens; or -1 with errno */

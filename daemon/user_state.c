@@ -17,7 +17,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "proto/user_socket.h"
+#include "common/user_socket.h"
 #include "util/alloc.h"
 #include "util/log.h"
 

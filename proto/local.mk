@@ -3,8 +3,6 @@ noinst_LIBRARIES += proto/libproto.a
 proto_libproto_a_SOURCES = \
 	proto/chars.h \
 	proto/errors.def \
-	proto/input.c \
-	proto/input.h \
 	proto/line.c \
 	proto/line.h \
 	proto/lock_options.h \
@@ -18,8 +16,6 @@ proto_libproto_a_SOURCES = \
 	proto/request.c \
 	proto/request.h \
 	proto/span.h \
-	proto/user_socket.c \
-	proto/user_socket.h \
 	proto/verbs.def
 
 man_MANS += proto/redmutex-protocol.7

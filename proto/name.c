@@ -7,7 +7,6 @@
 #include <string.h>
 
 #include "proto/chars.h"
-#include "proto/input.h"
 
 #define PRINTABLE CHAR_PRINTABLE
 #define WORD (PRINTABLE | CHAR_WORD)
@@ -34,10 +33,28 @@ const uint8_t char_classes[256] = {
 	['{' ... '~'] = PLAIN,
 };
 
+size_t utf8_read(const char *at, long *number)
+{
+	static const long smallest[] = {0, 0, 0x80, 0x800, 0x10000};
+	const unsigned char first = (unsigned char)*at;
+	const size_t len = first < 0x80 ? 1 : first < 0xe0 ? 2 : first < 0xf0 ? 3 : 4;
+
+	if ((first >= 0x80 && first < 0xc2) || first > 0xf4)
+		return 0;
+	*number = len == 1 ? first : first & (0x7f >> len);
+	for (size_t i = 1; i < len; i++) {
+		if (((unsigned char)at[i] & 0xc0) != 0x80)
+			return 0;
+		*number = *number << 6 | ((unsigned char)at[i] & 0x3f);
+	}
+	return *number >= smallest[len] && *number <= 0x10ffff && *number >> 11 != 0x1b ? len : 0;
+}
+
 bool name_valid(struct span name)
 {
 	char text[PROTO_NAME_MAX + 1];
-	struct character c;
+	size_t len;
+	long number;
 
 	if (name.len < 1 || name.len > PROTO_NAME_MAX)
 		return false;
@@ -45,11 +62,9 @@ bool name_valid(struct span name)
 		return true;
 	memcpy(text, name.at, name.len);
 	text[name.len] = '\0';
-	for (size_t i = 0; i < name.len; i += c.len) {
-		if (text[i] == '\0')
-			return false;
-		c = character_at(text + i);
-		if (c.number < ' ' || (c.number >= 0x7f && c.number <= 0x9f))
+	for (size_t i = 0; i < name.len; i += len) {
+		len = utf8_read(text + i, &number);
+		if (len == 0 || number < ' ' || (number >= 0x7f && number <= 0x9f))
 			return false;
 	}
 	return true;

@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "proto/input.h"
+#include "common/input.h"
 
 #include "util/alloc.h"
 

@@ -17,7 +17,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "proto/input.h"
+#include "common/input.h"
 #include "proto/name.h"
 
 #include "conf/conf.h"

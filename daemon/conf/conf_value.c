@@ -16,7 +16,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "proto/input.h"
+#include "common/input.h"
 
 #include "util/alloc.h"
 

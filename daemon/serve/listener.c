@@ -16,8 +16,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/user_socket.h"
 #include "proto/reply.h"
-#include "proto/user_socket.h"
 #include "serve/passed.h"
 #include "serve/peer.h"
 #include "serve/session.h"

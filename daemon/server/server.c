@@ -12,8 +12,8 @@
 #include <sys/timerfd.h>
 #include <unistd.h>
 
+#include "common/user_socket.h"
 #include "journal/journal.h"
-#include "proto/user_socket.h"
 #include "serve/answer.h"
 #include "serve/command.h"
 #include "serve/gauges.h"

@@ -5,7 +5,7 @@
 #include <check.h>
 #include <string.h>
 
-#include "proto/input.h"
+#include "common/input.h"
 #include "tests/suite.h"
 
 static const struct {

@@ -10,7 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "proto/user_socket.h"
+#include "common/user_socket.h"
 #include "tests/suite.h"
 
 static char name[USER_SOCKET_SIZE], expected[USER_SOCKET_SIZE], folder[64];

@@ -23,6 +23,7 @@ find_room()
 {
 	case $1 in
 	proto/*) room=proto ;;
+	common/*) room=common ;;
 	daemon/util/*) room=util ;;
 	daemon/core/*) room=core ;;
 	daemon/store/*) room=store ;;
@@ -44,17 +45,18 @@ own_allowed()
 
 	case $1 in
 	proto) echo 'proto/*|*.def' ;;
+	common) echo 'common/*|proto/*' ;;
 	util) echo 'util/*|proto/name.h|proto/span.h' ;;
 	core) echo 'core/*|util/*|proto/name.h|proto/lock_options.h' ;;
 	store) echo 'store/*|core/*|util/*|proto/name.h' ;;
-	conf) echo "conf/*|core/*|$stores|store/url.h|store/login.h|util/*|proto/*" ;;
+	conf) echo "conf/*|core/*|$stores|store/url.h|store/login.h|util/*|common/*|proto/*" ;;
 	journal) echo "journal/*|core/*|util/*|proto/*" ;;
-	serve) echo "serve/*|conf/*|core/*|$stores|util/*|proto/*" ;;
-	server) echo "server/*|journal/*|serve/*|conf/*|core/*|$stores|util/*|proto/*" ;;
-	main) echo "as_service.h|names.h|user_*.h|server/*|journal/*|serve/*|conf/*|core/*|$stores|util/*|proto/*" ;;
+	serve) echo "serve/*|conf/*|core/*|$stores|util/*|common/*|proto/*" ;;
+	server) echo "server/*|journal/*|serve/*|conf/*|core/*|$stores|util/*|common/*|proto/*" ;;
+	main) echo "as_service.h|unknown_users.h|user_*.h|server/*|journal/*|serve/*|conf/*|core/*|$stores|util/*|common/*|proto/*" ;;
 	public) echo '' ;;
-	command) echo 'redmutex.h|client/redmutex.h|cmd.h|client/cmd*.h|proto/input.h|proto/user_socket.h' ;;
-	library) echo 'client/*|redmutex.h|proto/*' ;;
+	command) echo 'redmutex.h|client/redmutex.h|cmd.h|client/cmd*.h|common/*' ;;
+	library) echo 'client/*|redmutex.h|common/*|proto/*' ;;
 	esac
 }
 
@@ -132,7 +134,7 @@ system_forbidden()
 	local sockets='sys/socket.h|sys/un.h|sys/epoll.h|poll.h|netinet/*|arpa/*|netdb.h'
 
 	case $1 in
-	proto | core) echo "$world|$sockets|time.h|sys/time.h" ;;
+	proto | common | core) echo "$world|$sockets|time.h|sys/time.h" ;;
 	util) echo "event.h|event2/*|hiredis/*|ini.h" ;;
 	store) echo "ini.h|systemd/*" ;;
 	conf) echo "event.h|event2/*|hiredis/*|systemd/*|$sockets" ;;
@@ -167,11 +169,11 @@ matches()
 # A build in the source tree leaves lua_texts.c there, which is generated.
 sources()
 {
-	(cd "$srcdir" && find proto daemon client -name '*.[ch]' ! -name lua_texts.c | sort)
+	(cd "$srcdir" && find proto common daemon client -name '*.[ch]' ! -name lua_texts.c | sort)
 }
 
 declare -A own system
-for room in proto util core store conf journal serve server main public command library; do
+for room in proto common util core store conf journal serve server main public command library; do
 	own[$room]=$(own_allowed "$room")
 	system[$room]=$(system_forbidden "$room")
 done

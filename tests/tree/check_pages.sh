@@ -55,7 +55,7 @@ done
 
 # Files and folders of the tree, as `scripts/test` or tests/sim/.
 for page in SECURITY.md NEWS.md CONTRIBUTING.md README.md doc/*.md; do
-	for file in $(grep -oE '`(scripts|tests|proto|daemon|client|bench|doc|examples|etc|systemd|\.ci)/[A-Za-z0-9_./-]+`' "$page" |
+	for file in $(grep -oE '`(scripts|tests|proto|common|daemon|client|bench|doc|examples|etc|systemd|\.ci)/[A-Za-z0-9_./-]+`' "$page" |
 		tr -d '`' | sed 's/\.$//' | sort -u); do
 		count=$((count + 1))
 		# What is built stands beside its source, not in it.

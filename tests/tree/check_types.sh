@@ -7,7 +7,7 @@ export LC_ALL=C
 
 cd "${srcdir:-.}"
 
-types=$(grep -rnoE --include='*.[ch]' '^(struct|union|enum) [a-z0-9_]+ \{' proto daemon client |
+types=$(grep -rnoE --include='*.[ch]' '^(struct|union|enum) [a-z0-9_]+ \{' proto common daemon client |
 	sed -E 's/^([^:]*:[0-9]*):[a-z]* ([a-z0-9_]*) \{/\2 \1/' | sort)
 [ -n "$types" ] || {
 	echo "no types are found"

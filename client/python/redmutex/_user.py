@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: MIT
 """REDMUTEX_SOCKET=user: finds the daemon that this user runs alone, and has redmutex(1) start it if none runs.
 
-proto/user_socket.h describes its sockets.
+common/user_socket.h describes its sockets.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef REDMUTEXD_NAMES_H
-#define REDMUTEXD_NAMES_H
+#ifndef REDMUTEXD_UNKNOWN_USERS_H
+#define REDMUTEXD_UNKNOWN_USERS_H
 /*
  * Users and groups of the configuration that the system does not know yet, as those of a company's
  * directory may be at boot. A thread looks them up again, since a directory may take its time.
@@ -8,13 +8,14 @@
 #include "conf/conf.h"
 
 struct event_base;
-struct name_watch;
+struct unknown_users;
 
 /* @known: called when a name has become known, with the text of the configuration that has it */
-struct name_watch *names_open(struct event_base *base,
-			      void (*known)(void *arg, const char *conf_text), void *arg);
+struct unknown_users *unknown_users_open(struct event_base *base,
+					 void (*known)(void *arg, const char *conf_text),
+					 void *arg);
 /* Watches for the unknown names of this configuration, and no longer for those of another. */
-void names_watch(struct name_watch *names, const struct conf *conf);
-void names_close(struct name_watch *names); /* accepts NULL */
+void unknown_users_watch(struct unknown_users *users, const struct conf *conf);
+void unknown_users_close(struct unknown_users *users); /* accepts NULL */
 
 #endif

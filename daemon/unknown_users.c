@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "config.h"
 
-#include "names.h"
+#include "unknown_users.h"
 
 #include <errno.h>
 #include <event2/event.h>
@@ -27,7 +27,7 @@ struct search {
 	char *names; /* one a line */
 };
 
-struct name_watch {
+struct unknown_users {
 	struct event_base *base;
 	void (*known)(void *arg, const char *conf_text);
 	void *arg;
@@ -107,33 +107,33 @@ static int search_start(struct search *search)
 
 /* ------------------------------------------------------------------ in the loop */
 
-static void stop(struct name_watch *names)
+static void stop(struct unknown_users *users)
 {
-	if (names->fd < 0)
+	if (users->fd < 0)
 		return;
-	event_del(&names->event);
-	close(names->fd);
-	names->fd = -1;
-	explicit_bzero(names->conf_text, strlen(names->conf_text));
-	free(names->conf_text);
+	event_del(&users->event);
+	close(users->fd);
+	users->fd = -1;
+	explicit_bzero(users->conf_text, strlen(users->conf_text));
+	free(users->conf_text);
 }
 
 static void found_cb(evutil_socket_t fd, short what, void *arg)
 {
-	const struct name_watch *names = arg;
+	const struct unknown_users *users = arg;
 
 	(void)fd;
 	(void)what;
-	names->known(names->arg, names->conf_text);
+	users->known(users->arg, users->conf_text);
 }
 
-void names_watch(struct name_watch *names, const struct conf *conf)
+void unknown_users_watch(struct unknown_users *users, const struct conf *conf)
 {
 	char *unknown = conf_unknown_names(conf), *text = unknown ? conf_text(conf) : NULL;
 	struct search *search;
 	int ends[2] = {-1, -1}, error;
 
-	stop(names);
+	stop(users);
 	if (!text) {
 		free(unknown);
 		return;
@@ -151,28 +151,28 @@ void names_watch(struct name_watch *names, const struct conf *conf)
 		free(text);
 		return;
 	}
-	names->fd = ends[0];
-	names->conf_text = text;
-	event_assign(&names->event, names->base, names->fd, EV_READ, found_cb, names);
-	event_add(&names->event, NULL);
+	users->fd = ends[0];
+	users->conf_text = text;
+	event_assign(&users->event, users->base, users->fd, EV_READ, found_cb, users);
+	event_add(&users->event, NULL);
 }
 
-struct name_watch *names_open(struct event_base *base,
-			      void (*known)(void *arg, const char *conf_text), void *arg)
+struct unknown_users *unknown_users_open(struct event_base *base,
+					 void (*known)(void *arg, const char *conf_text), void *arg)
 {
-	struct name_watch *names = xcalloc(1, sizeof(*names));
+	struct unknown_users *users = xcalloc(1, sizeof(*users));
 
-	names->base = base;
-	names->known = known;
-	names->arg = arg;
-	names->fd = -1;
-	return names;
+	users->base = base;
+	users->known = known;
+	users->arg = arg;
+	users->fd = -1;
+	return users;
 }
 
-void names_close(struct name_watch *names)
+void unknown_users_close(struct unknown_users *users)
 {
-	if (!names)
+	if (!users)
 		return;
-	stop(names);
-	free(names);
+	stop(users);
+	free(users);
 }

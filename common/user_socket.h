@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef REDMUTEX_PROTO_USER_SOCKET_H
-#define REDMUTEX_PROTO_USER_SOCKET_H
+#ifndef REDMUTEX_COMMON_USER_SOCKET_H
+#define REDMUTEX_COMMON_USER_SOCKET_H
 /*
  * Where the daemon is that a user runs alone: REDMUTEX_SOCKET=user, and `redmutex --user`.
  *

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef REDMUTEX_PROTO_INPUT_H
-#define REDMUTEX_PROTO_INPUT_H
+#ifndef REDMUTEX_COMMON_INPUT_H
+#define REDMUTEX_COMMON_INPUT_H
 /*
- * Values that people type on a command line or in the configuration. This header includes no others
+ * Values that people type on a command line or in the configuration. This header includes none
  * of proto/, since the commands use some of their names themselves.
  */
 #include <stdbool.h>

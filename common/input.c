@@ -2,13 +2,13 @@
 /* Parses values that people type, and makes odd characters in them visible. */
 #include "config.h"
 
-#include "proto/input.h"
+#include "common/input.h"
 
 #include <stdio.h>
 #include <string.h>
 
-#include "proto/chars.h"
 #include "proto/name.h"
+#include "proto/proto.h"
 
 static const struct unit {
 	const char *word;
@@ -87,13 +87,14 @@ bool duration_parse(const char *text, int64_t *us)
 size_t note_fitting(const char *text)
 {
 	size_t size = 0, end = 0;
+	char encoded[sizeof("%20")];
 
 	for (size_t i = 0;; i++) {
 		if (((unsigned char)text[i] & 0xc0) != 0x80)
 			end = i; /* a character begins here, or the text ends */
 		if (text[i] == '\0')
 			return end;
-		size += char_is(text[i], CHAR_PLAIN) ? 1 : 3;
+		size += percent_encode(&text[i], 1, encoded, sizeof(encoded));
 		if (size > PROTO_NOTE_MAX)
 			return end;
 	}
@@ -128,24 +129,6 @@ static const struct {
 	{0xfff9, 0xfffd}, /* replacement characters */
 	{0xe0000, 0xe01ef},
 };
-
-/* The character at `at`. Return: its length; 0 when it is not UTF-8. */
-static size_t utf8_read(const char *at, long *number)
-{
-	static const long smallest[] = {0, 0, 0x80, 0x800, 0x10000};
-	const unsigned char first = (unsigned char)*at;
-	const size_t len = first < 0x80 ? 1 : first < 0xe0 ? 2 : first < 0xf0 ? 3 : 4;
-
-	if ((first >= 0x80 && first < 0xc2) || first > 0xf4)
-		return 0;
-	*number = len == 1 ? first : first & (0x7f >> len);
-	for (size_t i = 1; i < len; i++) {
-		if (((unsigned char)at[i] & 0xc0) != 0x80)
-			return 0;
-		*number = *number << 6 | ((unsigned char)at[i] & 0x3f);
-	}
-	return *number >= smallest[len] && *number <= 0x10ffff && *number >> 11 != 0x1b ? len : 0;
-}
 
 struct character character_at(const char *at)
 {

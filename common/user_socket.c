@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "config.h"
 
-#include "proto/user_socket.h"
+#include "common/user_socket.h"
 
 #include <stdio.h>
 #include <stdlib.h>
