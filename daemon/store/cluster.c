@@ -42,7 +42,7 @@ static void node_down(void *arg)
 {
 	struct node *node = arg;
 
-	if (node->n_slots > 0)
+	if (node->n_hash_slots > 0)
 		cluster_refresh(node->cluster);
 }
 
@@ -50,10 +50,10 @@ static void node_done(void *arg, struct store_op *op)
 {
 	struct node *node = arg;
 	struct cluster *cluster = node->cluster;
-	struct hash_slot *slot = cluster_slot(cluster, op->key);
+	struct hash_slot *hash_slot = cluster_hash_slot(cluster, op->key);
 
-	assert(slot->n_ops > 0 && node->n_ops > 0);
-	slot->n_ops--;
+	assert(hash_slot->n_ops > 0 && node->n_ops > 0);
+	hash_slot->n_ops--;
 	node->n_ops--;
 	cluster->store.refuses = node->store->refuses;
 	switch (op->status) {
@@ -62,14 +62,14 @@ static void node_done(void *arg, struct store_op *op)
 			cluster_refresh(cluster);
 		break;
 	case STORE_UNKNOWN:
-		slot_doubt(cluster, slot, node);
+		hash_slot_doubt(cluster, hash_slot, node);
 		/* fall through */
 	default:
-		if (slot->detour)
-			detour_refuse_overtaken(cluster, slot->detour, op->key);
+		if (hash_slot->detour)
+			detour_refuse_overtaken(cluster, hash_slot->detour, op->key);
 		break;
 	}
-	if (!slot_is_settled(cluster, slot, node))
+	if (!hash_slot_is_settled(cluster, hash_slot, node))
 		op->settled = false;
 	op->done(op);
 }
@@ -130,17 +130,17 @@ static void node_close(struct node *node)
 
 	LIST_REMOVE(node, entry);
 	cluster->n_nodes--;
-	for (unsigned i = 0; i < N_SLOTS; i++) {
-		struct hash_slot *slot = &cluster->slots[i];
+	for (unsigned i = 0; i < N_HASH_SLOTS; i++) {
+		struct hash_slot *hash_slot = &cluster->hash_slots[i];
 
-		if (slot->node == node)
-			slot->node = NULL;
-		if (slot->detour && slot->detour->source == node)
-			slot->detour->source = NULL;
-		if (slot->detour && slot->detour->target == node)
-			slot->detour->target = NULL;
-		if (slot->detour && slot->detour->unsettled == node)
-			slot->detour->unsettled = NULL;
+		if (hash_slot->node == node)
+			hash_slot->node = NULL;
+		if (hash_slot->detour && hash_slot->detour->source == node)
+			hash_slot->detour->source = NULL;
+		if (hash_slot->detour && hash_slot->detour->target == node)
+			hash_slot->detour->target = NULL;
+		if (hash_slot->detour && hash_slot->detour->unsettled == node)
+			hash_slot->detour->unsettled = NULL;
 	}
 	store_free(node->store);
 	free(node->host);
@@ -155,7 +155,7 @@ static void cluster_sweep(struct cluster *cluster)
 
 	for (node = LIST_FIRST(&cluster->nodes); node; node = next) {
 		next = LIST_NEXT(node, entry);
-		if (node->n_slots > 0 || node->n_ops > 0 ||
+		if (node->n_hash_slots > 0 || node->n_ops > 0 ||
 		    redis_watcher(node->store)->n_watched > 0)
 			continue;
 		/* Keep a node that lost a command for longer: its links may still settle it. */
@@ -239,14 +239,14 @@ static void node_redirected(void *arg, struct store_op *op, bool knows_all, cons
 {
 	struct node *node = arg, *target = NULL;
 	struct cluster *cluster = node->cluster;
-	struct hash_slot *slot = cluster_slot(cluster, op->key);
-	struct detour *detour = slot_close(cluster, slot);
+	struct hash_slot *hash_slot = cluster_hash_slot(cluster, op->key);
+	struct detour *detour = hash_slot_close(cluster, hash_slot);
 	bool moved = strncmp(error, "MOVED ", 6) == 0, asked = strncmp(error, "ASK ", 4) == 0;
 	enum link_how how = LINK_PLAINLY;
 	bool pause = false;
 
-	assert(slot->n_ops > 0 && node->n_ops > 0);
-	slot->n_ops--;
+	assert(hash_slot->n_ops > 0 && node->n_ops > 0);
+	hash_slot->n_ops--;
 	node->n_ops--;
 	snprintf(detour->why, sizeof(detour->why), "node %s:%d says: %.200s", node->host,
 		 node->port, error);
@@ -254,13 +254,13 @@ static void node_redirected(void *arg, struct store_op *op, bool knows_all, cons
 	if (moved || asked)
 		target = node_of_redirection(node, error);
 	if (moved) {
-		if (target && slot->node == node)
-			slot_assign(cluster, slot, target);
+		if (target && hash_slot->node == node)
+			hash_slot_assign(cluster, hash_slot, target);
 		cluster_refresh(cluster);
-	} else if (server_error_is_unserved_slot(error)) {
-		/* If the next map names no node for the slot, the op is refused. */
-		if (slot->node == node)
-			slot_assign(cluster, slot, NULL);
+	} else if (server_error_is_unserved(error)) {
+		/* If the next map names no node for the hash slot, the op is refused. */
+		if (hash_slot->node == node)
+			hash_slot_assign(cluster, hash_slot, NULL);
 		cluster_refresh(cluster);
 	} else {
 		how = next_how(op, asked, knows_all, &pause);
@@ -270,7 +270,7 @@ static void node_redirected(void *arg, struct store_op *op, bool knows_all, cons
 		}
 		/*
 		 * The answer to LINK_LOCATING names no node. If no ASK has named the target before,
-		 * send the op to the slot's own node again, after a pause.
+		 * send the op to the hash slot's own node again, after a pause.
 		 */
 		if (how == LINK_ASKING && !detour->target) {
 			how = LINK_PLAINLY;
@@ -290,27 +290,27 @@ static void node_redirected(void *arg, struct store_op *op, bool knows_all, cons
 static void cluster_submit(struct store *store, struct store_op *op)
 {
 	struct cluster *cluster = cluster_of(store);
-	struct hash_slot *slot = cluster_slot(cluster, op->key);
+	struct hash_slot *hash_slot = cluster_hash_slot(cluster, op->key);
 
-	if (slot->node && !(slot->detour && slot->detour->closed)) {
-		slot->n_ops++;
-		slot->node->n_ops++;
-		store_submit(slot->node->store, op);
+	if (hash_slot->node && !(hash_slot->detour && hash_slot->detour->closed)) {
+		hash_slot->n_ops++;
+		hash_slot->node->n_ops++;
+		store_submit(hash_slot->node->store, op);
 		return;
 	}
 	op->submitted_us = cluster_now_us(cluster);
 	op->deadline_us = op->submitted_us + cluster->settings.command_timeout_ms * 1000;
-	detour_park(slot_close(cluster, slot), op);
-	if (!slot->node)
+	detour_park(hash_slot_close(cluster, hash_slot), op);
+	if (!hash_slot->node)
 		cluster_refresh(cluster);
 }
 
 static struct watcher *cluster_watcher(void *arg, const struct store_watch *watch)
 {
 	struct cluster *cluster = arg;
-	const struct hash_slot *slot = cluster_slot(cluster, watch->key);
+	const struct hash_slot *hash_slot = cluster_hash_slot(cluster, watch->key);
 
-	return slot->node ? redis_watcher(slot->node->store) : &cluster->unplaced;
+	return hash_slot->node ? redis_watcher(hash_slot->node->store) : &cluster->unplaced;
 }
 
 static void cluster_watch(struct store *store, struct store_watch *watch)
@@ -324,7 +324,7 @@ static void cluster_unwatch(struct store *store, struct store_watch *watch)
 	watcher_unwatch(watcher_with(watch), watch);
 }
 
-/* Moves each subscription to the slot's own node, since only that node counts subscribers. */
+/* Moves each subscription to the hash slot's own node, since only that node counts subscribers. */
 static void cluster_gather_watches(struct cluster *cluster)
 {
 	struct node *node;
@@ -381,8 +381,8 @@ static void cluster_free(struct store *store)
 		TAILQ_REMOVE(&cluster->closed, detour, entry);
 		detour->closed = false;
 	}
-	for (unsigned i = 0; i < N_SLOTS; i++)
-		free(cluster->slots[i].detour);
+	for (unsigned i = 0; i < N_HASH_SLOTS; i++)
+		free(cluster->hash_slots[i].detour);
 	watcher_deinit(&cluster->unplaced);
 	if (cluster->tls)
 		tls_free(cluster->tls);
@@ -400,10 +400,10 @@ static bool cluster_take_login(struct store *store, const struct store *other)
 
 	LIST_FOREACH (node, &from->nodes, entry) {
 		/*
-		 * A node without slots may be a replica now. Its links never come up, so they can't
-		 * show that the new login works.
+		 * A node without hash slots may be a replica now. Its links never come up, so they
+		 * can't show that the new login works.
 		 */
-		if (node->n_slots == 0)
+		if (node->n_hash_slots == 0)
 			continue;
 		good = node;
 		mine = cluster_find_node(cluster, node->host, node->port);
@@ -414,10 +414,10 @@ static bool cluster_take_login(struct store *store, const struct store *other)
 		url_take_login(&cluster->url, &from->url);
 		cluster->setup.login = login_of(&cluster->url, &cluster->settings);
 	}
-	/* Nodes without slots get the login, too: a failover may give them slots again. */
+	/* Nodes without hash slots get the login, too: a failover may give them some again. */
 	LIST_FOREACH (mine, &cluster->nodes, entry) {
 		node = cluster_find_node(from, mine->host, mine->port);
-		if (all && good && (!node || node->n_slots == 0))
+		if (all && good && (!node || node->n_hash_slots == 0))
 			all = mine->store->class->take_login(mine->store, good->store);
 	}
 	return all;

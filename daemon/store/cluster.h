@@ -12,15 +12,15 @@
 
 struct url;
 
-enum { N_SLOTS = 16384 };
+enum { N_HASH_SLOTS = 16384 };
 
 /*
- * slot_of_key - the hash slot of a key
+ * hash_slot_of_key - the hash slot of a key
  *
- * This is the CRC16 (XMODEM) of the key, or of its hash tag if it has one, modulo N_SLOTS. See
+ * This is the CRC16 (XMODEM) of the key, or of its hash tag if it has one, modulo N_HASH_SLOTS. See
  * https://redis.io/docs/latest/operate/oss_and_stack/reference/cluster-spec/#key-distribution-model
  */
-unsigned slot_of_key(const char *key);
+unsigned hash_slot_of_key(const char *key);
 
 /* @url: of a cluster; taken over, and left empty */
 struct store *cluster_open(const struct store_env *env, const struct store_settings *settings,

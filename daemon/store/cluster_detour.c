@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Ops for slots that move from one node to another.
+ * Ops for hash slots that move from one node to another.
  *
  * A node may answer that another one has the key (MOVED, ASK), or that the client should try again
- * (TRYAGAIN). Then the slot is closed: that op and all later ones for the slot are parked. Once no
- * node has an unanswered op for the slot, they are sent on in their order; when all of them are
- * answered the slot is open again. So the ops for a key keep their order on whatever node.
+ * (TRYAGAIN). Then the hash slot is closed: that op and all later ones for the hash slot are
+ * parked. Once no node has an unanswered op for the hash slot, they are sent on in their order;
+ * when all of them are answered the hash slot is open again. So the ops for a key keep their order
+ * on whatever node.
  */
 #include "config.h"
 
@@ -15,21 +16,21 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* ------------------------------------------------------------------ slots */
+/* ------------------------------------------------------------------ hash slots */
 
-static struct detour *slot_detour(struct hash_slot *slot)
+static struct detour *hash_slot_detour(struct hash_slot *hash_slot)
 {
-	if (!slot->detour) {
-		slot->detour = xcalloc(1, sizeof(*slot->detour));
-		slot->detour->slot = slot;
-		TAILQ_INIT(&slot->detour->parked);
+	if (!hash_slot->detour) {
+		hash_slot->detour = xcalloc(1, sizeof(*hash_slot->detour));
+		hash_slot->detour->hash_slot = hash_slot;
+		TAILQ_INIT(&hash_slot->detour->parked);
 	}
-	return slot->detour;
+	return hash_slot->detour;
 }
 
-struct detour *slot_close(struct cluster *cluster, struct hash_slot *slot)
+struct detour *hash_slot_close(struct cluster *cluster, struct hash_slot *hash_slot)
 {
-	struct detour *detour = slot_detour(slot);
+	struct detour *detour = hash_slot_detour(hash_slot);
 
 	if (!detour->closed) {
 		detour->closed = true;
@@ -40,38 +41,38 @@ struct detour *slot_close(struct cluster *cluster, struct hash_slot *slot)
 	return detour;
 }
 
-static void slot_drop_detour(struct hash_slot *slot)
+static void hash_slot_drop_detour(struct hash_slot *hash_slot)
 {
-	struct detour *detour = slot->detour;
+	struct detour *detour = hash_slot->detour;
 
 	if (detour && !detour->closed && !detour->in_doubt) {
 		free(detour);
-		slot->detour = NULL;
+		hash_slot->detour = NULL;
 	}
 }
 
-void slot_assign(struct cluster *cluster, struct hash_slot *slot, struct node *node)
+void hash_slot_assign(struct cluster *cluster, struct hash_slot *hash_slot, struct node *node)
 {
-	if (slot->node == node)
+	if (hash_slot->node == node)
 		return;
-	if (slot->node) {
-		slot->node->n_slots--;
-		slot->node->idle_since_us = cluster_now_us(cluster);
+	if (hash_slot->node) {
+		hash_slot->node->n_hash_slots--;
+		hash_slot->node->idle_since_us = cluster_now_us(cluster);
 		cluster->changed = true;
 	}
 	if (node)
-		node->n_slots++;
-	slot->node = node;
+		node->n_hash_slots++;
+	hash_slot->node = node;
 	cluster->watches_are_strays = true;
 	cluster->sweep = true;
 	/* Park new ops until the old node has answered its ops, so that their order is kept. */
-	if (slot->n_ops > 0)
-		slot_close(cluster, slot);
+	if (hash_slot->n_ops > 0)
+		hash_slot_close(cluster, hash_slot);
 }
 
-void slot_doubt(struct cluster *cluster, struct hash_slot *slot, struct node *node)
+void hash_slot_doubt(struct cluster *cluster, struct hash_slot *hash_slot, struct node *node)
 {
-	struct detour *detour = slot_detour(slot);
+	struct detour *detour = hash_slot_detour(hash_slot);
 
 	detour->unsettled = detour->in_doubt && detour->unsettled != node ? NULL : node;
 	if (cluster->ending)
@@ -81,21 +82,22 @@ void slot_doubt(struct cluster *cluster, struct hash_slot *slot, struct node *no
 }
 
 /*
- * Return: whether no lost command for the slot can still be carried out. If only @node has lost
- * commands, its own links have checked that already. Commands that another node has lost are
- * settled by the links of that node, or after STORE_UNSETTLED_US. They matter even if the slot has
- * left that node, since it may move back.
+ * Return: whether no lost command for the hash slot can still be carried out. If only @node has
+ * lost commands, its own links have checked that already. Commands that another node has lost are
+ * settled by the links of that node, or after STORE_UNSETTLED_US. They matter even if the hash slot
+ * has left that node, since it may move back.
  */
-bool slot_is_settled(struct cluster *cluster, struct hash_slot *slot, const struct node *node)
+bool hash_slot_is_settled(struct cluster *cluster, struct hash_slot *hash_slot,
+			  const struct node *node)
 {
-	struct detour *detour = slot->detour;
+	struct detour *detour = hash_slot->detour;
 
 	if (!detour || !detour->in_doubt)
 		return true;
 	if (detour->doubt_over_us <= cluster_now_us(cluster) ||
 	    (detour->unsettled && redis_is_settled(detour->unsettled->store))) {
 		detour->in_doubt = false;
-		slot_drop_detour(slot);
+		hash_slot_drop_detour(hash_slot);
 		return true;
 	}
 	return node && detour->unsettled == node;
@@ -130,11 +132,11 @@ static void cluster_refuse(struct cluster *cluster, struct store_op *op, const c
 			   bool lasting)
 {
 	char text[LINK_TEXT_SIZE];
-	struct hash_slot *slot = cluster_slot(cluster, op->key);
+	struct hash_slot *hash_slot = cluster_hash_slot(cluster, op->key);
 
 	snprintf(text, sizeof(text), "%.*s: %s", NAME_SHOWN, cluster->store.name, why);
 	link_fail_op(op, STORE_REFUSED, lasting, text);
-	op->settled = slot_is_settled(cluster, slot, NULL);
+	op->settled = hash_slot_is_settled(cluster, hash_slot, NULL);
 	op->done(op);
 }
 
@@ -171,8 +173,9 @@ static bool detour_refuse_late(struct cluster *cluster, struct detour *detour)
 		else if (*cluster->failure)
 			snprintf(why, sizeof(why), "%s", cluster->failure);
 		else
-			snprintf(why, sizeof(why), "the node of slot %u does not answer in time",
-				 (unsigned)(detour->slot - cluster->slots));
+			snprintf(why, sizeof(why),
+				 "the node of hash slot %u does not answer in time",
+				 (unsigned)(detour->hash_slot - cluster->hash_slots));
 		cluster_refuse(cluster, op, why, false);
 		any = true;
 	}
@@ -191,7 +194,7 @@ static struct node *detour_node(const struct detour *detour, enum link_how how)
 	case LINK_LOCATING:
 		return detour->source;
 	default:
-		return detour->slot->node;
+		return detour->hash_slot->node;
 	}
 }
 
@@ -201,7 +204,7 @@ static struct node *detour_node(const struct detour *detour, enum link_how how)
  */
 static void detour_send(struct detour *detour)
 {
-	struct hash_slot *slot = detour->slot;
+	struct hash_slot *hash_slot = detour->hash_slot;
 	struct store_op *op = TAILQ_FIRST(&detour->parked);
 	enum link_how how = op->link.how;
 	struct node *node = detour_node(detour, how);
@@ -209,7 +212,7 @@ static void detour_send(struct detour *detour)
 	detour->n_tries++;
 	while ((op = TAILQ_FIRST(&detour->parked)) && op->link.how == how) {
 		TAILQ_REMOVE(&detour->parked, op, entry);
-		slot->n_ops++;
+		hash_slot->n_ops++;
 		node->n_ops++;
 		redis_submit_again(node->store, op);
 	}
@@ -217,22 +220,22 @@ static void detour_send(struct detour *detour)
 		op->link.returned = false;
 }
 
-/* Sends parked ops on, or opens the slot again. It may free the detour. */
+/* Sends parked ops on, or opens the hash slot again. It may free the detour. */
 static void detour_go_on(struct cluster *cluster, struct detour *detour)
 {
-	struct hash_slot *slot = detour->slot;
+	struct hash_slot *hash_slot = detour->hash_slot;
 	struct store_op *op = TAILQ_FIRST(&detour->parked);
 
-	if (slot->n_ops > 0)
+	if (hash_slot->n_ops > 0)
 		return;
 	if (!op) {
 		detour->closed = false;
 		detour->source = detour->target = NULL;
 		detour->why[0] = '\0';
 		TAILQ_REMOVE(&cluster->closed, detour, entry);
-		slot_drop_detour(slot);
+		hash_slot_drop_detour(hash_slot);
 	} else if (detour->not_before_us <= cluster_now_us(cluster)) {
-		/* If the node that ASK named was closed meanwhile, use the slot's own node. */
+		/* If the node that ASK named was closed meanwhile, use the hash slot's own node. */
 		if (!detour_node(detour, op->link.how))
 			op->link.how = LINK_PLAINLY;
 		if (detour_node(detour, op->link.how))
@@ -264,7 +267,7 @@ void detour_refuse_overtaken(struct cluster *cluster, struct detour *detour,
 		if (strcmp(op->key->stem, key->stem) != 0) /* all keys of a mutex have one stem */
 			continue;
 		TAILQ_REMOVE(&detour->parked, op, entry);
-		cluster_refuse(cluster, op, "its slot moved, and another command was faster",
+		cluster_refuse(cluster, op, "its hash slot moved, and another command was faster",
 			       false);
 		next = TAILQ_FIRST(&detour->parked);
 	}

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Finds out which node of a cluster serves which slot. One node after the other is asked, until one
- * answers: at the start, every REFRESH_INTERVAL_MS, and soon after a connection was lost or a node
- * has answered that it does not serve a slot.
+ * Finds out which node of a cluster serves which hash slot. One node after the other is asked,
+ * until one answers: at the start, every REFRESH_INTERVAL_MS, and soon after a connection was lost
+ * or a node has answered that it does not serve a hash slot.
  */
 #include "config.h"
 
@@ -32,14 +32,14 @@ static uint16_t crc16(const char *bytes, size_t len)
 	return crc;
 }
 
-unsigned slot_of_key(const char *key)
+unsigned hash_slot_of_key(const char *key)
 {
 	const char *open = strchr(key, '{');
 	const char *close = open ? strchr(open, '}') : NULL;
 
 	if (close && close > open + 1)
-		return crc16(open + 1, (size_t)(close - open - 1)) % N_SLOTS;
-	return crc16(key, strlen(key)) % N_SLOTS;
+		return crc16(open + 1, (size_t)(close - open - 1)) % N_HASH_SLOTS;
+	return crc16(key, strlen(key)) % N_HASH_SLOTS;
 }
 
 void cluster_refresh(struct cluster *cluster)
@@ -77,7 +77,7 @@ static bool cluster_choose(struct cluster *cluster)
 	return cluster->asked.host;
 }
 
-/* Called after the nodes were asked for the map. Refuses the ops of slots that have no node. */
+/* Called after the nodes were asked for the map. Refuses the ops of hash slots without a node. */
 static void cluster_refuse_homeless(struct cluster *cluster)
 {
 	struct detour *detour;
@@ -86,13 +86,14 @@ static void cluster_refuse_homeless(struct cluster *cluster)
 	TAILQ_FOREACH (detour, &cluster->closed, entry) {
 		char why[LINK_TEXT_SIZE];
 
-		if (detour->slot->node || detour->slot->n_ops > 0)
+		if (detour->hash_slot->node || detour->hash_slot->n_ops > 0)
 			continue;
 		if (*cluster->failure)
 			snprintf(why, sizeof(why), "%s", cluster->failure);
 		else
-			snprintf(why, sizeof(why), "slot %u is served by no node (CLUSTERDOWN)",
-				 (unsigned)(detour->slot - cluster->slots));
+			snprintf(why, sizeof(why),
+				 "hash slot %u is served by no node (CLUSTERDOWN)",
+				 (unsigned)(detour->hash_slot - cluster->hash_slots));
 		detour_refuse_all(cluster, detour, why, cluster->lasting);
 	}
 }
@@ -115,13 +116,13 @@ static void cluster_end_round(struct cluster *cluster)
 	cluster->changed = false;
 	cluster_refuse_homeless(cluster);
 	if (changed) {
-		log_info("%s: some slots have another master", cluster->store.name);
+		log_info("%s: some hash slots have another master", cluster->store.name);
 		cluster_tell(cluster, STORE_EVENT_CHANGED);
 		cluster_tell(cluster, STORE_EVENT_UP);
 	}
 }
 
-/* Reads one range of the map: first slot, last slot, master (host, port, ...), replicas. */
+/* Reads one range of the map: first and last hash slot, master (host, port, ...), replicas. */
 static void map_range(struct cluster *cluster, struct node **map, const redisReply *range)
 {
 	const struct url_host *asked = &cluster->asked;
@@ -132,7 +133,7 @@ static void map_range(struct cluster *cluster, struct node **map, const redisRep
 	if (range->type != REDIS_REPLY_ARRAY || range->elements < 3 ||
 	    range->element[0]->type != REDIS_REPLY_INTEGER ||
 	    range->element[1]->type != REDIS_REPLY_INTEGER || range->element[0]->integer < 0 ||
-	    range->element[1]->integer >= N_SLOTS)
+	    range->element[1]->integer >= N_HASH_SLOTS)
 		return;
 	master = range->element[2];
 	if (master->type != REDIS_REPLY_ARRAY || master->elements < 2 ||
@@ -148,14 +149,14 @@ static void map_range(struct cluster *cluster, struct node **map, const redisRep
 		map[i] = node;
 }
 
-static void cluster_map(struct cluster *cluster, const redisReply *slots)
+static void cluster_map(struct cluster *cluster, const redisReply *hash_slots)
 {
-	struct node **map = xcalloc(N_SLOTS, sizeof(struct node *));
+	struct node **map = xcalloc(N_HASH_SLOTS, sizeof(struct node *));
 
-	for (size_t i = 0; i < slots->elements; i++)
-		map_range(cluster, map, slots->element[i]);
-	for (unsigned i = 0; i < N_SLOTS; i++)
-		slot_assign(cluster, &cluster->slots[i], map[i]);
+	for (size_t i = 0; i < hash_slots->elements; i++)
+		map_range(cluster, map, hash_slots->element[i]);
+	for (unsigned i = 0; i < N_HASH_SLOTS; i++)
+		hash_slot_assign(cluster, &cluster->hash_slots[i], map[i]);
 	free(map);
 	if (!cluster->known)
 		log_info("%s: a cluster of %u master%s", cluster->store.name, cluster->n_nodes,
@@ -169,7 +170,7 @@ static void cluster_not_told(struct cluster *cluster, const char *error, bool la
 	const struct url_host *asked = &cluster->asked;
 
 	snprintf(cluster->failure, sizeof(cluster->failure),
-		 "its slots are not known: node %.100s:%d: %.120s", asked->host, asked->port,
+		 "its hash slots are not known: node %.100s:%d: %.120s", asked->host, asked->port,
 		 error);
 	cluster->lasting = lasting;
 	if (cluster_choose(cluster))
@@ -193,7 +194,8 @@ static void scout_reply(struct conn *conn, const redisReply *reply)
 	} else if (reply->type != REDIS_REPLY_ARRAY) {
 		cluster_not_told(cluster, "an answer to CLUSTER SLOTS that makes no sense", false);
 	} else if (reply->elements == 0) {
-		cluster_not_told(cluster, "it knows of no slots: it is in no cluster (yet)", false);
+		cluster_not_told(cluster, "it knows of no hash slots: it is in no cluster (yet)",
+				 false);
 	} else {
 		cluster->failure[0] = '\0';
 		cluster->lasting = false;

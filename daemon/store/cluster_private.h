@@ -5,10 +5,8 @@
  * Shared by the files of a cluster:
  *
  *	cluster.c		the nodes, and the store that consists of them
- *	cluster_detour.c	commands for slots that move from one node to another
- *	cluster_map.c		which node serves which slot
- *
- * In these files, a slot is one of the cluster's 16384 hash slots, and not a slot of a mutex.
+ *	cluster_detour.c	commands for hash slots that move from one node to another
+ *	cluster_map.c		which node serves which hash slot
  */
 #include "store/cluster.h"
 
@@ -29,7 +27,7 @@ enum {
 	REFRESH_INTERVAL_MS = 10000,
 	REFRESH_SOON_MS = 100, /* the shortest time between two rounds of asking for the map */
 	ROUND_RETRY_MS = 500,  /* pause after a round in which no node sent the map */
-	PAUSE_MS = 5,	       /* pause before an op for a moving slot is sent again */
+	PAUSE_MS = 5,	       /* pause before an op for a moving hash slot is sent again */
 	QUICK_TRIES = 6,       /* how often parked ops are sent before any pause */
 	NAME_SHOWN = 100,      /* the most characters of a url that a message shows */
 	IDLE_NODE_US = 10 * 1000000,
@@ -45,16 +43,16 @@ struct node {
 	struct store_listener listener;
 	char *host;
 	int port;
-	unsigned n_slots; /* number of slots that the node serves */
-	unsigned n_ops;	  /* number of ops that the node has not answered yet */
+	unsigned n_hash_slots; /* number of hash slots that the node serves */
+	unsigned n_ops;	       /* number of ops that the node has not answered yet */
 	int64_t idle_since_us;
 };
 
 /* Exists for a hash slot that moves to another node, or that has an unsettled command. */
 struct detour {
-	TAILQ_ENTRY(detour) entry; /* link in cluster->closed, the list of closed slots */
-	struct hash_slot *slot;
-	bool closed;		/* new ops for the slot are parked */
+	TAILQ_ENTRY(detour) entry; /* link in cluster->closed, the list of closed hash slots */
+	struct hash_slot *hash_slot;
+	bool closed;		/* new ops for the hash slot are parked */
 	struct link_ops parked; /* ops that wait, in the order of their submission */
 	struct node *source;	/* the node that answered ASK last; NULL: none */
 	struct node *target;	/* the node that the last ASK named; NULL: none */
@@ -71,7 +69,7 @@ struct detour {
 struct hash_slot {
 	struct node *node;     /* NULL: not known */
 	struct detour *detour; /* NULL: none */
-	unsigned n_ops;	       /* ops for this slot that nodes have not answered */
+	unsigned n_ops;	       /* ops for this hash slot that nodes have not answered */
 };
 
 struct cluster {
@@ -86,14 +84,14 @@ struct cluster {
 	struct link_setup setup; /* settings of `unplaced`; `scout` uses the login in them */
 	struct watcher unplaced; /* has the watches whose node is not known; never connects */
 	struct event pause;	 /* wakes the loop to send parked ops */
-	bool changed;		 /* slots got another master since the last STORE_EVENT_CHANGED */
-	bool watches_are_strays; /* some watches may be at a node that lost their slot */
+	bool changed; /* hash slots got another master since the last STORE_EVENT_CHANGED */
+	bool watches_are_strays; /* some watches may be at a node that lost their hash slot */
 	bool sweep;		 /* close unused nodes in the next flush */
 	bool ending;
 
 	/*
-	 * The map from slots to nodes. In a round, one node after the other is asked for the map
-	 * until one answers. `scout` is a connection for this only, so that commands for locks
+	 * The map from hash slots to nodes. In a round, one node after the other is asked for the
+	 * map until one answers. `scout` is a connection for this only, so that commands for locks
 	 * don't wait.
 	 */
 	struct conn scout;
@@ -106,7 +104,7 @@ struct cluster {
 	bool lasting;
 	char failure[LINK_TEXT_SIZE]; /* why no node sent a map last time; empty: one did */
 	struct complaint complaint;
-	struct hash_slot slots[N_SLOTS];
+	struct hash_slot hash_slots[N_HASH_SLOTS];
 };
 
 static inline int64_t cluster_now_us(const struct cluster *cluster)
@@ -114,9 +112,10 @@ static inline int64_t cluster_now_us(const struct cluster *cluster)
 	return clock_now_us(cluster->env->clock);
 }
 
-static inline struct hash_slot *cluster_slot(struct cluster *cluster, const struct store_key *key)
+static inline struct hash_slot *cluster_hash_slot(struct cluster *cluster,
+						  const struct store_key *key)
 {
-	return &cluster->slots[slot_of_key(key->key)];
+	return &cluster->hash_slots[hash_slot_of_key(key->key)];
 }
 
 /* ------------------------------------------------------------------ cluster.c */
@@ -125,19 +124,20 @@ void cluster_tell(struct cluster *cluster, enum store_event event);
 struct node *cluster_node(struct cluster *cluster, const char *host, int port);
 
 /* ------------------------------------------------------------------ cluster_detour.c */
-/* Parks all ops that are submitted for the slot from now on. */
-struct detour *slot_close(struct cluster *cluster, struct hash_slot *slot);
-/* Notes which node serves the slot; NULL: none. */
-void slot_assign(struct cluster *cluster, struct hash_slot *slot, struct node *node);
-/* Notes that a command for the slot was lost with the connection to this node. */
-void slot_doubt(struct cluster *cluster, struct hash_slot *slot, struct node *node);
-/* Is an answer about this slot settled? @node: has given the answer; NULL: the cluster itself */
-bool slot_is_settled(struct cluster *cluster, struct hash_slot *slot, const struct node *node);
+/* Parks all ops that are submitted for the hash slot from now on. */
+struct detour *hash_slot_close(struct cluster *cluster, struct hash_slot *hash_slot);
+/* Notes which node serves the hash slot; NULL: none. */
+void hash_slot_assign(struct cluster *cluster, struct hash_slot *hash_slot, struct node *node);
+/* Notes that a command for the hash slot was lost with the connection to this node. */
+void hash_slot_doubt(struct cluster *cluster, struct hash_slot *hash_slot, struct node *node);
+/* Is an answer about this hash slot settled? @node: has given it; NULL: the cluster itself */
+bool hash_slot_is_settled(struct cluster *cluster, struct hash_slot *hash_slot,
+			  const struct node *node);
 /* Parks an op that no node has had yet. */
 void detour_park(struct detour *detour, struct store_op *op);
 /* Parks an op that a node has sent back. op->link.how says how to write it next. */
 void detour_park_returned(struct detour *detour, struct store_op *op);
-/* Refuses all parked ops of a slot. Ops that done() submits meanwhile stay parked. */
+/* Refuses all parked ops of a hash slot. Ops that done() submits meanwhile stay parked. */
 void detour_refuse_all(struct cluster *cluster, struct detour *detour, const char *why,
 		       bool lasting);
 /* Refuses the parked ops of a mutex that are older than an op that was carried out. */

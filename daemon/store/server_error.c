@@ -134,7 +134,7 @@ const char *server_error_refusal(const char *text)
 	return NULL;
 }
 
-bool server_error_is_unserved_slot(const char *text)
+bool server_error_is_unserved(const char *text)
 {
 	return strstr(text, "slot not served");
 }
@@ -144,7 +144,7 @@ enum server_error server_error_classify(const char *text)
 	static const char wrapper[] = "ERR Error running script";
 	size_t len = strcspn(text, " ");
 
-	if (server_error_is_unserved_slot(text))
+	if (server_error_is_unserved(text))
 		return SERVER_ERROR_REDIRECT;
 	for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++) {
 		if (strlen(words[i].word) == len && strncmp(text, words[i].word, len) == 0)

@@ -28,10 +28,10 @@ enum server_error server_error_classify(const char *text);
 bool server_error_is_lasting(const char *text);
 
 /*
- * Does a node say that no node serves the key's slot? Other nodes may know one, for example just
- * after a failover. Commands for other slots work.
+ * Does a node say that no node serves the key's hash slot? Other nodes may know one, for example
+ * just after a failover. Commands for other hash slots work.
  */
-bool server_error_is_unserved_slot(const char *text);
+bool server_error_is_unserved(const char *text);
 
 /* Does the error say that the user may not run scripts, or that the server has none? */
 bool server_error_is_about_scripts(const char *text);

@@ -26,7 +26,7 @@ START_TEST(slots_are_those_of_the_server)
 		struct store_key auxiliaries;
 
 		for (size_t i = 0; i < sizeof(known_slots) / sizeof(known_slots[0]); i++) {
-			unsigned slot = slot_of_key(known_slots[i].key);
+			unsigned slot = hash_slot_of_key(known_slots[i].key);
 
 			if (known_slots[i].slot)
 				ck_assert_uint_eq(slot, known_slots[i].slot);
@@ -40,7 +40,8 @@ START_TEST(slots_are_those_of_the_server)
 				char *name =
 					store_key_auxiliary(&auxiliaries, (enum store_auxiliary)j);
 
-				ck_assert_uint_eq(slot_of_key(auxiliaries.key), slot_of_key(name));
+				ck_assert_uint_eq(hash_slot_of_key(auxiliaries.key),
+						  hash_slot_of_key(name));
 				free(name);
 			}
 			store_key_deinit(&auxiliaries);
@@ -387,7 +388,7 @@ START_TEST(a_slot_that_nobody_serves_costs_its_own_locks_alone)
 
 		/* That of the key by which each connection asks whether scripts may be run. */
 		store_key_init(&mine, "redmutexd");
-		slot = slot_of_key(mine.key);
+		slot = hash_slot_of_key(mine.key);
 		for (int i = 0; i < N_MASTERS; i++)
 			redis_server_ask(&nodes[i], "CLUSTER DELSLOTS %u", slot);
 		bench_close(&bench);

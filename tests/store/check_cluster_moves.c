@@ -92,7 +92,7 @@ START_TEST(releases_are_heard_before_and_after_the_slot_moves)
 	{
 		struct store_watch watch = {
 			.key = &key, .ready = watch_ready, .message = watch_message};
-		unsigned slot = slot_of_key(key.key);
+		unsigned slot = hash_slot_of_key(key.key);
 		int from = master_of(key.key), to = (from + 1) % N_MASTERS;
 
 		/* Before anything is known of the cluster. */
@@ -120,7 +120,7 @@ END_TEST
 
 START_TEST(asked_to_ask_elsewhere_it_asks_there)
 	{
-		unsigned slot = slot_of_key(key.key);
+		unsigned slot = hash_slot_of_key(key.key);
 		int from = master_of(key.key), to = (from + 1) % N_MASTERS;
 		const struct answer *answer;
 
@@ -147,7 +147,7 @@ END_TEST
 
 START_TEST(what_has_not_moved_yet_is_served_where_it_is)
 	{
-		unsigned slot = slot_of_key(key.key);
+		unsigned slot = hash_slot_of_key(key.key);
 		int from = master_of(key.key), to = (from + 1) % N_MASTERS;
 
 		ck_assert_int_eq(acquire_fenced(&key, 'a')->op.status, STORE_OK);
@@ -186,7 +186,7 @@ static enum store_status ask_shared(enum store_verb verb, char value)
 
 START_TEST(who_shares_a_lock_goes_on_when_its_slot_moves)
 	{
-		unsigned slot = slot_of_key(key.key);
+		unsigned slot = hash_slot_of_key(key.key);
 		int from = master_of(key.key), to = (from + 1) % N_MASTERS;
 
 		ck_assert_int_eq(ask_shared(STORE_ACQUIRE, 'a'), STORE_OK);
@@ -231,7 +231,7 @@ static const struct answer *ask_places(enum store_verb verb, char value)
 
 START_TEST(places_of_a_mutex_stay_what_they_are_when_its_slot_moves)
 	{
-		unsigned slot = slot_of_key(key.key);
+		unsigned slot = hash_slot_of_key(key.key);
 		int from = master_of(key.key), to = (from + 1) % N_MASTERS;
 
 		for (unsigned i = 0; i < N_SLOT_KEYS; i++)
@@ -256,7 +256,7 @@ END_TEST
 /* A command answers "gone" only when the key can't be at the slot's other master. */
 START_TEST(nothing_is_taken_for_gone_that_has_not_moved_yet)
 	{
-		unsigned slot = slot_of_key(key.key);
+		unsigned slot = hash_slot_of_key(key.key);
 		int from = master_of(key.key), to = (from + 1) % N_MASTERS;
 		const enum store_verb verbs[] = {STORE_CHECK, STORE_EXTEND, STORE_RELEASE};
 		char *members = store_key_auxiliary(&key, STORE_SHARED);
@@ -308,7 +308,7 @@ END_TEST
 
 START_TEST(no_counter_is_made_twice_while_the_slot_is_on_its_way)
 	{
-		unsigned slot = slot_of_key(key.key);
+		unsigned slot = hash_slot_of_key(key.key);
 		int from = master_of(key.key), to = (from + 1) % N_MASTERS;
 		struct answer answer;
 
@@ -330,7 +330,7 @@ END_TEST
 
 START_TEST(what_a_later_command_has_overtaken_is_not_carried_out)
 	{
-		unsigned slot = slot_of_key(key.key);
+		unsigned slot = hash_slot_of_key(key.key);
 		int from = master_of(key.key), to = (from + 1) % N_MASTERS;
 		struct answer first, second;
 
@@ -425,7 +425,7 @@ static void workers_turn_a_round(void)
 /* Moves the workers' slot from one node to another and back again and again. */
 static void move_slot_under_load(int n_moves, int n_nodes)
 {
-	unsigned slot = slot_of_key(key.key), n_requests = 0;
+	unsigned slot = hash_slot_of_key(key.key), n_requests = 0;
 
 	for (int i = 0; i < N_WORKERS; i++) {
 		char name[64];
@@ -467,7 +467,7 @@ END_TEST
 START_TEST(what_waits_in_a_closed_slot_is_answered_in_order)
 	{
 		struct answer answers[6];
-		unsigned slot = slot_of_key(key.key);
+		unsigned slot = hash_slot_of_key(key.key);
 		int from = master_of(key.key), to = (from + 1) % N_MASTERS;
 
 		EXPECT_OK(STORE_ACQUIRE, &key, 'z');
@@ -514,7 +514,7 @@ static void setup_with_replicas(void)
 	key_on(&key, 0, "replicated");
 	bench_init(&bench);
 	bench_open(&bench, url, with_replicas);
-	moving_slot = slot_of_key(key.key);
+	moving_slot = hash_slot_of_key(key.key);
 	/* So that the slots are known. */
 	key_on(&other, 0, "other");
 	EXPECT_OK(STORE_ACQUIRE, &other, 'z');

@@ -33,10 +33,10 @@ static void two_links(struct store_settings *settings)
 static void start_servers(void)
 {
 	static const char *const args[] = {"--cluster-enabled", "yes", NULL};
-	static char command[N_SLOTS * 6 + 32];
+	static char command[N_HASH_SLOTS * 6 + 32];
 	char *end = command + sprintf(command, "CLUSTER ADDSLOTS");
 
-	for (int slot = 0; slot < N_SLOTS; slot++)
+	for (int slot = 0; slot < N_HASH_SLOTS; slot++)
 		end += sprintf(end, " %d", slot);
 	redis_server_start(&node, true, args);
 	ck_assert_str_eq(redis_server_ask(&node, command), "OK");

@@ -21,12 +21,12 @@ static bool *is_used; /* by hash slot; memory that the processes of all tests sh
 
 static int first_slot(int master)
 {
-	return N_SLOTS * master / N_MASTERS;
+	return N_HASH_SLOTS * master / N_MASTERS;
 }
 
 int master_of(const char *name)
 {
-	int slot = (int)slot_of_key(name), master = N_MASTERS - 1;
+	int slot = (int)hash_slot_of_key(name), master = N_MASTERS - 1;
 
 	while (slot < first_slot(master))
 		master--;
@@ -46,7 +46,7 @@ void await_word(struct redis_server *node, const char *command, const char *word
 
 static void add_slots(int master)
 {
-	static char command[N_SLOTS * 6 + 32];
+	static char command[N_HASH_SLOTS * 6 + 32];
 	char *end = command + sprintf(command, "CLUSTER ADDSLOTS");
 
 	for (int slot = first_slot(master); slot < first_slot(master + 1); slot++)
@@ -112,7 +112,8 @@ void start_cluster(void)
 {
 	if (is_used)
 		return;
-	is_used = mmap(NULL, N_SLOTS, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+	is_used =
+		mmap(NULL, N_HASH_SLOTS, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
 	ck_assert(is_used != MAP_FAILED);
 	start_nodes();
 	set_node_timeout(3000);
@@ -133,8 +134,8 @@ void key_on(struct store_key *in, int master, const char *prefix)
 
 	do
 		snprintf(name, sizeof(name), "%s%u", prefix, n++);
-	while (master_of(name) != master || is_used[slot_of_key(name)]);
-	is_used[slot_of_key(name)] = true;
+	while (master_of(name) != master || is_used[hash_slot_of_key(name)]);
+	is_used[hash_slot_of_key(name)] = true;
 	store_key_init(in, name);
 }
 
