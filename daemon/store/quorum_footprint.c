@@ -1,5 +1,13 @@
 /* SPDX-License-Identifier: MIT */
-/* Keeps track of the members that have a value, or may still get it by an open command. */
+/*
+ * Keeps track of the members that have a value, or may still get it by an open command.
+ *
+ * A round is answered before its slowest members are. Without footprints, nearly each release and
+ * each failed attempt would need a second RELEASE to all members. Measured by bench/hosts with
+ * three and five servers, that costs 34 to 42 % more commands, and one simulation in a hundred
+ * keeps a value that nobody holds. Repeating the RELEASE until the value has expired more than
+ * triples the commands.
+ */
 #include "config.h"
 
 #include <stdlib.h>
