@@ -177,8 +177,7 @@ static void start_attempt(struct mutex *mutex, bool looked)
 	slot->key_set = key_set_ref(mutex->key_set);
 	lock_string_make(mutex->table->env.entropy, slot->claim.value);
 	slot->claim.shared = request->options.shared;
-	slot->claim.internal = request->options.shared || settings->handoff == HANDOFF_LOCAL ||
-			       settings->linger_ms > 0;
+	slot->claim.internal = request->options.shared || settings_want_internal(settings);
 	if (mutex->pending->wait.state == MUTEX_YIELDING)
 		mutex->fairness.yielded_us = mutex_now_us(mutex);
 	if (mutex->subscription)

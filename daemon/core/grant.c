@@ -15,6 +15,8 @@
 
 /* How long nobody can join a shared lock when other hosts are to get their turn. */
 #define EMPTYING_US (500 * MS_US)
+/* How long a claim is kept for a client that sends ACQUIRE directly after its RELEASE. */
+#define RETURN_US MS_US
 
 /* ------------------------------------------------------------------ granting */
 
@@ -145,6 +147,60 @@ static bool is_announced(const struct slot *slot, const struct lock_request *req
 	return strcmp(slot->announce, wanted) == 0;
 }
 
+/* ------------------------------------------------------------------ keeping a claim */
+
+/*
+ * Why a claim stays unchanged in the store after its holder has gone. The next local client then
+ * gets the lock without a command. Until that client comes, the slot is MUTEX_LINGERING.
+ */
+enum keep_reason {
+	KEEP_NOT,
+	KEEP_HANDOFF, /* handoff = local: the next client waits already */
+	KEEP_LINGER,  /* linger_ms: a client may come within this time */
+	KEEP_RETURN,  /* the last holder has sent an ACQUIRE directly behind its RELEASE */
+};
+
+static enum keep_reason keep_reason(const struct slot *slot)
+{
+	const struct mutex *mutex = slot->mutex;
+	const struct mutex_settings *settings = &mutex->section->settings;
+
+	if (queue_first(&mutex->pending->queue))
+		return settings->handoff == HANDOFF_LOCAL ? KEEP_HANDOFF : KEEP_NOT;
+	if (slot->state != MUTEX_HELD)
+		return slot->state == MUTEX_HANDING_ON && slot->reacquired_soon ? KEEP_RETURN
+										: KEEP_NOT;
+	/* Linger only if other hosts can ask for the mutex, and none has done so lately. */
+	if (settings->linger_ms > 0 && slot->claim.internal && mutex->subscription &&
+	    mutex->subscription->watch.is_ready &&
+	    !fairness_is_contended(&mutex->fairness, mutex_now_us(mutex)))
+		return KEEP_LINGER;
+	return slot->release_request && slot->release_request->reacquires && !settings->announce
+		       ? KEEP_RETURN
+		       : KEEP_NOT;
+}
+
+/* Lets the claim linger for as long as the reason asks. KEEP_NOT: only until blocked_us. */
+static void keep(struct slot *slot, enum keep_reason reason)
+{
+	const int64_t us = reason == KEEP_LINGER ? slot->mutex->section->settings.linger_ms * MS_US
+						 : RETURN_US;
+
+	if (slot->state == MUTEX_LINGERING)
+		return;
+	slot->linger_us = reason == KEEP_NOT ? 0 : mutex_now_us(slot->mutex) + us;
+	slot_set_state(slot, MUTEX_LINGERING);
+}
+
+void mutex_stop_keeping(struct mutex *mutex, bool only_shared)
+{
+	struct slot *slot;
+
+	TAILQ_FOREACH (slot, &mutex->slots, entry)
+		if (only_shared ? slot->claim.shared : !CORE_FAULT(linger_not_given_up))
+			slot->linger_us = 0;
+}
+
 /* ------------------------------------------------------------------ the next action */
 
 /* Has no client held the claim yet? */
@@ -191,7 +247,6 @@ static bool is_fresh(const struct slot *slot)
 static enum next_action next_for_waiter(const struct slot *slot, const struct lock_request *first)
 {
 	const struct claim *claim = &slot->claim;
-	const bool handoff_is_local = slot->mutex->section->settings.handoff == HANDOFF_LOCAL;
 
 	if (first->options.shared != claim->shared && !CORE_FAULT(mode_ignored))
 		return NEXT_RELEASE;
@@ -203,47 +258,20 @@ static enum next_action next_for_waiter(const struct slot *slot, const struct lo
 		return NEXT_REPLACE;
 	if (is_new(slot))
 		return NEXT_GRANT;
-	return is_fresh(slot) && (handoff_is_local || slot->state == MUTEX_LINGERING)
+	return is_fresh(slot) &&
+			       (slot->state == MUTEX_LINGERING || keep_reason(slot) == KEEP_HANDOFF)
 		       ? NEXT_GRANT
 		       : NEXT_REPLACE;
 }
 
-/*
- * Can the daemon keep the claim while no client holds the lock (linger_ms)? Only if other hosts can
- * tell it that they want the mutex, and none has done so lately.
- */
-static bool may_linger(const struct slot *slot)
-{
-	const struct mutex *mutex = slot->mutex;
-
-	return slot->claim.internal && mutex->section->settings.linger_ms > 0 &&
-	       mutex->subscription && mutex->subscription->watch.is_ready &&
-	       !fairness_is_contended(&mutex->fairness, mutex_now_us(mutex));
-}
-
-/* Has the releasing client sent another ACQUIRE directly after the RELEASE? */
-static bool is_reacquired(const struct slot *slot)
-{
-	return slot->release_request && slot->release_request->reacquires &&
-	       !slot->mutex->section->settings.announce;
-}
-
 static enum next_action next_without_waiter(const struct slot *slot)
 {
-	switch (slot->state) {
-	case MUTEX_HELD:
-		if (may_linger(slot))
-			return NEXT_KEEP;
-		if (is_reacquired(slot))
-			return slot->claim.internal ? NEXT_KEEP : NEXT_REPLACE;
-		return NEXT_RELEASE;
-	case MUTEX_HANDING_ON:
-		return slot->reacquired_soon ? NEXT_KEEP : NEXT_RELEASE;
-	case MUTEX_LINGERING:
+	if (slot->state == MUTEX_LINGERING)
 		return mutex_now_us(slot->mutex) < slot->linger_us ? NEXT_KEEP : NEXT_RELEASE;
-	default:
+	if (keep_reason(slot) == KEEP_NOT)
 		return NEXT_RELEASE;
-	}
+	/* A value that the last holder knows is of no use for the next one. */
+	return slot->state == MUTEX_HELD && !slot->claim.internal ? NEXT_REPLACE : NEXT_KEEP;
 }
 
 /*
@@ -261,7 +289,7 @@ static enum next_action next_without_waiter(const struct slot *slot)
  *	a client waits for the other mode (shared or exclusive)		RELEASE
  *	a client waits, and the lease suffices for it			GRANT
  *	a client waits, and the lease does not suffice			REPLACE
- *	the mutex has linger_ms, or its last client will soon return	KEEP
+ *	no client waits, but keep_reason() expects one			KEEP
  *	no client wants the mutex					RELEASE
  *
  * With handoff = store, a client that waits when the lock is released gets it by REPLACE, even if
@@ -334,14 +362,6 @@ static void replace(struct slot *slot)
 	slot->reacquired_soon = reacquired_soon;
 }
 
-static void keep(struct slot *slot, int64_t us)
-{
-	if (slot->state == MUTEX_LINGERING)
-		return;
-	slot->linger_us = us ? mutex_now_us(slot->mutex) + us : 0;
-	slot_set_state(slot, MUTEX_LINGERING);
-}
-
 /*
  * Who gets the mutex after the release? A pause for programs that poll is needed only if this
  * daemon would acquire the mutex again at once. Otherwise the mutex is free for them anyway.
@@ -363,9 +383,9 @@ static enum fair_choice choice_after_release(const struct slot *slot)
 static void proceed(struct slot *slot)
 {
 	enum next_action action = next_action(slot);
+	const enum keep_reason reason = action == NEXT_KEEP ? keep_reason(slot) : KEEP_NOT;
 
-	if (action == NEXT_KEEP && slot->state == MUTEX_HELD && may_linger(slot) &&
-	    !slot_charge_lingering(slot))
+	if (reason == KEEP_LINGER && !slot_charge_lingering(slot))
 		action = NEXT_RELEASE;
 	if (action != NEXT_WAIT)
 		slot->blocked_us = 0;
@@ -383,12 +403,8 @@ static void proceed(struct slot *slot)
 		replace(slot);
 		break;
 	case NEXT_KEEP:
-		keep(slot, slot->state == MUTEX_HELD && may_linger(slot)
-				   ? slot->mutex->section->settings.linger_ms * MS_US
-				   : SLOT_AWAIT_US);
-		break;
 	case NEXT_WAIT:
-		keep(slot, 0);
+		keep(slot, reason);
 		break;
 	case NEXT_RELEASE:
 		slot->choice = choice_after_release(slot);
@@ -444,8 +460,7 @@ static void outlive_holder(struct slot *slot)
 	if (claim->internal && slot->blocked_us &&
 	    lease_left_us(&claim->lease, slot->blocked_us) > 0) {
 		/* Keep the claim until the holder's lease is over even on the slowest clock. */
-		slot->linger_us = 0;
-		slot_set_state(slot, MUTEX_LINGERING);
+		keep(slot, KEEP_NOT);
 		return;
 	}
 	if (!claim->internal)
@@ -543,8 +558,7 @@ void lock_release(struct mutex *mutex, struct lock_request *request)
 			slot_release_lock(lock, request);
 		}
 	} else if (strlen(request->string) != LOCK_STRING_LEN ||
-		   mutex->section->settings.handoff == HANDOFF_LOCAL ||
-		   mutex->section->settings.linger_ms > 0 ||
+		   settings_want_internal(&mutex->section->settings) ||
 		   mutex_find_slot(mutex, request->string) ||
 		   cleanup_knows_revoked(mutex, request->string)) {
 		/*

@@ -29,6 +29,8 @@ enum next_action {
 enum next_action next_action(const struct slot *slot);
 /* Carries out next_action() for each claim without a holder. */
 void mutex_proceed(struct mutex *mutex);
+/* Makes the next mutex_proceed() release the kept claims for which no client waits. */
+void mutex_stop_keeping(struct mutex *mutex, bool only_shared);
 /* May another local client get the claim? Not if a reload changed its keys or the daemon stops. */
 bool slot_stays_here(const struct slot *slot);
 /* Ends a lock. @request: the RELEASE, answered when it is complete; NULL: the owner is gone */

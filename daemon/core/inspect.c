@@ -24,17 +24,6 @@
 
 /* ------------------------------------------------------------------ looks */
 
-/* Releases lingering shared claims. A LOOK cannot tell them from shared locks of other hosts. */
-static void release_shared_lingering(struct mutex *mutex)
-{
-	struct slot *slot;
-
-	TAILQ_FOREACH (slot, &mutex->slots, entry)
-		if (slot->state == MUTEX_LINGERING && slot->claim.shared)
-			slot->linger_us = 0;
-	mutex_proceed(mutex);
-}
-
 /* Answers the request without a command, if that is possible. */
 static bool answer_from_here(struct mutex *mutex, struct lock_request *request)
 {
@@ -58,7 +47,9 @@ void inspect_start(struct mutex *mutex, struct lock_request *request)
 	/* Another daemon may have released or broken the lock, so compare it with the store. */
 	if (request->kind == REQUEST_EXISTS)
 		mutex_check_old(mutex);
-	release_shared_lingering(mutex);
+	/* A LOOK cannot tell a lingering shared claim from a shared lock of another host. */
+	mutex_stop_keeping(mutex, true);
+	mutex_proceed(mutex);
 	if (answer_from_here(mutex, request) || request_exceeds_limit(mutex, request))
 		return;
 	/* One LOOK answers all requests that arrive before it is written. */

@@ -433,8 +433,6 @@ static void task_replied(struct task *task)
 
 static void subscription(struct mutex *mutex)
 {
-	const struct mutex_settings *settings = &mutex->section->settings;
-
 	/* Look again, since a message may have been lost before the subscription. */
 	if (mutex->pending->wait.state == MUTEX_ELSEWHERE && CORE_FAULT(woken_before_subscribed))
 		;
@@ -445,19 +443,8 @@ static void subscription(struct mutex *mutex)
 	if (mutex->pending->queue.n > 0)
 		mutex_check_now(mutex);
 	/* Locks that are passed on without the store would never show that other hosts wait. */
-	if ((settings->handoff == HANDOFF_LOCAL || settings->linger_ms > 0) &&
-	    !mutex->pending->wait.attempt)
+	if (settings_want_internal(&mutex->section->settings) && !mutex->pending->wait.attempt)
 		host_queue_probe(mutex);
-}
-
-/* Releases the lingering claims, which another daemon wants. */
-static void give_up_lingering(struct mutex *mutex)
-{
-	struct slot *slot;
-
-	TAILQ_FOREACH (slot, &mutex->slots, entry)
-		if (slot->state == MUTEX_LINGERING && !CORE_FAULT(linger_not_given_up))
-			slot->linger_us = 0;
 }
 
 static void freed(struct mutex *mutex)
@@ -494,10 +481,10 @@ static void take_message(struct mutex *mutex, enum store_message message)
 	case STORE_MESSAGE_WANT:
 		if (!CORE_FAULT(contender_ignored))
 			fairness_note_contender(&mutex->fairness, mutex_now_us(mutex));
-		give_up_lingering(mutex);
+		mutex_stop_keeping(mutex, false);
 		break;
 	case STORE_MESSAGE_ENTER:
-		give_up_lingering(mutex);
+		mutex_stop_keeping(mutex, false);
 		/* The queue was empty, so this daemon's entry is lost. */
 		if (host_queue_position(mutex))
 			mutex_try_again(mutex);

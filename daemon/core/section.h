@@ -37,6 +37,12 @@ struct mutex_settings {
 	enum turns turns;
 };
 
+/* Are exclusive claims internal, so that the daemon can pass them on without the store? */
+static inline bool settings_want_internal(const struct mutex_settings *settings)
+{
+	return settings->handoff == HANDOFF_LOCAL || settings->linger_ms > 0;
+}
+
 /* The reader of the configuration creates sections for the table. The last user calls `free`. */
 struct section {
 	char *name; /* the name of a mutex, or a pattern with `*` */

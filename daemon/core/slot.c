@@ -374,11 +374,6 @@ void slot_note_answer(struct slot *slot)
 	mutex_note_success(slot->mutex);
 }
 
-static bool settings_want_internal(const struct mutex_settings *settings)
-{
-	return settings->handoff == HANDOFF_LOCAL || settings->linger_ms > 0;
-}
-
 void slot_start_replace(struct slot *slot)
 {
 	struct mutex *mutex = slot->mutex;

@@ -35,8 +35,6 @@ static inline bool slot_may_be_free(const struct slot *slot)
 
 /* How long one announcement of a waiting writer lasts. Until then nobody joins a shared lock. */
 #define WRITER_MS 1500
-/* How long the claim is kept for a client that sends ACQUIRE directly after its RELEASE. */
-#define SLOT_AWAIT_US MS_US
 
 void slot_init(struct slot *slot, struct mutex *mutex);
 void slot_deinit(struct slot *slot);

@@ -222,9 +222,7 @@ static bool load_slot(struct table_loader *load, struct slot *slot, enum mutex_s
 	if (!load->table->env.journal || !*slot->next || *slot->next == '~')
 		slot->next_journal_cell = 0;
 	/* Records of release 0.1.0 lack the field "own", so the settings decide. */
-	claim->internal = own ? own == 2
-			      : mutex->section->settings.handoff == HANDOFF_LOCAL ||
-					  mutex->section->settings.linger_ms > 0;
+	claim->internal = own ? own == 2 : settings_want_internal(&mutex->section->settings);
 	slot->next_internal = own ? slot->next_internal : claim->internal;
 	slot->main.backoff_us = get(load, "backoff_us", SECOND_US);
 	slot->choice =
