@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "core/keys.h"
+#include "core/sections.h"
 #include "proto/name.h"
 #include "proto/proto.h"
 #include "util/alloc.h"
@@ -40,29 +41,27 @@ static bool read_line(FILE *in, unsigned *n_slots, char name[PROTO_LINE_MAX])
 	return false;
 }
 
-static size_t n_fixed_characters(const char *pattern)
-{
-	size_t n = 0;
-
-	for (; *pattern; pattern++)
-		n += *pattern != '*';
-	return n;
-}
-
-/* The section of the user's file that covers the name, as sections_cover() finds it; or NULL. */
+/* The section of the user's file that covers the name; NULL: none. */
 static const struct conf_mutex *covering(const struct conf *conf, const char *name)
 {
-	const struct conf_mutex *best = NULL;
+	struct section *all = xcalloc(conf->n_mutexes + 1, sizeof(*all));
+	struct section **list = xcalloc(conf->n_mutexes + 1, sizeof(*list));
+	const struct conf_mutex *at = conf->mutexes;
+	const struct section *found;
+	struct sections *sections;
+	size_t n;
 
-	for (const struct conf_mutex *at = conf->mutexes; at < conf->mutexes + conf->n_mutexes;
-	     at++) {
-		if (!at->family && at->file && strcmp(at->name, name) == 0)
-			return at;
-		if (at->family && pattern_matches(span_of(at->name), span_of(name)) &&
-		    (!best || n_fixed_characters(at->name) > n_fixed_characters(best->name)))
-			best = at;
+	for (n = 0; n < conf->n_mutexes && at[n].file; n++) {
+		all[n] = (struct section){at[n].name, at[n].family, at[n].key, .n_refs = 1};
+		list[n] = &all[n];
 	}
-	return best;
+	sections = sections_new(list, n);
+	found = sections_cover(sections, name, strlen(name));
+	at = found ? &at[found - all] : NULL;
+	sections_free(sections);
+	free(list);
+	free(all);
+	return at;
 }
 
 /* May a command set the slots of a mutex of this section? Else `why` says what to do instead. */
