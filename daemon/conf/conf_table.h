@@ -23,7 +23,6 @@ enum conf_writing {
 	CONF_LIST,    /* without comments; each word may have quotes */
 	CONF_PATH,    /* as CONF_PLAIN, with ~ and variables filled in */
 	CONF_FILE,    /* as CONF_PATH, relative to the folder of the configuration file */
-	CONF_ADDRESS, /* as CONF_PATH if it is a path */
 };
 
 /* The kind of value that a key has. */

@@ -133,14 +133,13 @@ static bool mode_parse(const struct conf_row *row, const char *text, void *base,
 		return refuse(why, size, "expected a file mode from 0000 to 0777, got \"%s\"",
 			      text);
 	mode = (mode_t)strtoul(text, NULL, 8);
-	/* YAML makes 432 of 0660. Nobody wants a socket that only others than its owner can use. */
-	if (!(mode & S_IWUSR))
-		snprintf(why, size,
-			 "expected an octal mode that lets the owner connect, got \"%s\"; as a "
-			 "decimal number, that is the mode %04lo",
-			 text, strtoul(text, NULL, 10));
+	/* YAML makes 432 of 0660. That mode would let in all users but the owner. */
 	if (!(mode & S_IWUSR) && mode & S_IWOTH)
-		return false;
+		return refuse(
+			why, size,
+			"expected an octal mode that lets the owner connect, got \"%s\"; as a "
+			"decimal number, that is the mode %04lo",
+			text, strtoul(text, NULL, 10));
 	*FIELD(mode_t, row, base) = mode;
 	return true;
 }
@@ -284,7 +283,7 @@ static bool listen_parse(const struct conf_row *row, const char *text, void *bas
 		text);
 }
 
-const struct conf_type conf_type_listen = {CONF_ADDRESS, listen_parse, text_format, NULL};
+const struct conf_type conf_type_listen = {CONF_PATH, listen_parse, text_format, NULL};
 
 /*
  * Joins words from one line or several with single spaces. Quotes around a word are removed, and so

@@ -4,6 +4,9 @@
  *
  * A doubtful `key` or username is used as it is written, with a warning. If a new release read it
  * in another way, upgraded hosts would use another key for the same mutex than the other hosts.
+ *
+ * Warnings guess at typing errors only where one would split a lock, let other users in, or make a
+ * wrong login.
  */
 #include "config.h"
 
@@ -268,16 +271,8 @@ static char *path_value(const struct value *v, enum conf_writing writing, const 
 {
 	char *path = fill_in(text), *other;
 
-	if (!*path || *path == '/' || writing == CONF_ADDRESS ||
-	    (writing == CONF_FILE && *path == '$'))
+	if (writing == CONF_PATH || !*path || *path == '/' || *path == '$')
 		return path;
-	if (writing == CONF_PATH) {
-		warn(v,
-		     "%s does not begin with a /, and is taken from the folder in which the daemon "
-		     "is started",
-		     path);
-		return path;
-	}
 	other = beside(v->file, path);
 	if (access(other, F_OK) < 0 && access(path, F_OK) == 0) {
 		warn(v,
@@ -301,21 +296,17 @@ char *conf_value(struct conf_load *load, const struct conf_row *row, const char 
 
 	if (writing == CONF_LITERAL) {
 		check_literal(&v, value);
+		check_characters(&v, value);
 	} else {
 		cut_comments(value);
 		plain_spaces(value, writing < CONF_PATH);
-	}
-	if (writing != CONF_LITERAL)
 		cut_quotes(value);
-	if (writing >= CONF_PATH) {
-		path = path_value(&v, writing, value);
-		free(value);
-		value = path;
 	}
-	/* A mistake in other values neither splits a lock nor makes a wrong password. */
-	if (writing == CONF_LITERAL)
-		check_characters(&v, value);
 	if (writing == CONF_LITERAL || row->type == &conf_type_url)
 		check_placeholders(&v, value);
-	return value;
+	if (writing < CONF_PATH)
+		return value;
+	path = path_value(&v, writing, value);
+	free(value);
+	return path;
 }

@@ -38,6 +38,8 @@ static const struct {
 	{"[redmutexd]\nsocket = \"/x\" # mine\n[mutex a]\nurl = x:\n", "socket = /x"},
 	{"[redmutexd]\nmetrics_listen = '127.0.0.1:9121'\n[mutex a]\nurl = x:\n",
 	 "metrics_listen = 127.0.0.1:9121"},
+	{"[redmutexd]\nsocket_mode = 420\n[mutex a]\nurl = x:\n", "socket_mode = 0420"},
+	{"[redmutexd]\nsocket = run/x\n[mutex a]\nurl = x:\n", "socket = run/x"},
 	{"[mutex a]\nURL = x:\n", "url = x:"},
 	{"[Mutex a]\nurl = x:\n[Defaults]\nkey = b\n", "key = b"},
 	{"  [mutex a]\n  url = x:\n  renew = yes\n", "renew = yes"},
@@ -101,10 +103,6 @@ static const struct {
 } doubtful[] = {
 	{"[redmutexd]\nmax_output_bytes = 4096\n[mutex a]\nurl = x:\n", "max_output_bytes = 16384",
 	 "r.ini:2: max_output_bytes: 4096 is taken for 16384, which is the least\n"},
-	{"[redmutexd]\nsocket_mode = 420\n[mutex a]\nurl = x:\n", "socket_mode = 0420",
-	 "r.ini:2: socket_mode: expected an octal mode that lets the owner connect, got \"420\"; "
-	 "as "
-	 "a decimal number, that is the mode 0644\n"},
 	{"[mutex a]\nurl = x:\nallow_users = root, daemon bin\n", "allow_users = 0, 1, 2",
 	 "r.ini:3: allow_users: \"daemon bin\" is read as several names: write commas between "
 	 "them\n"},
@@ -150,9 +148,6 @@ static const struct {
 	 "r.ini:2: url: *** stands where --dump-config hides a password, and is taken for the "
 	 "password: write that, or better a password_file, such as ${CREDENTIALS_DIRECTORY}/NAME "
 	 "for a credential of systemd\n"},
-	{"[redmutexd]\nsocket = run/x\n[mutex a]\nurl = x:\n", "socket = run/x",
-	 "r.ini:2: socket: run/x does not begin with a /, and is taken from the folder in which "
-	 "the daemon is started\n"},
 	{"[redmutexd]\ninclude = none.d/*.ini\n[mutex a]\nurl = x:\n",
 	 "url = x:", "r.ini:2: include: no file matches none.d/*.ini\n"},
 	{"[mutex a]\nurl = x:\nallow_users = root, no such user\nallow_groups = no such\n",
