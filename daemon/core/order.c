@@ -436,11 +436,29 @@ const struct lock_request **order_line_up(const struct mutex *mutex)
 	return line;
 }
 
+/*
+ * The place of a request in queue->requests. Positions have no gaps as long as requests join at the
+ * end and leave at the head, so only another change makes a walk necessary, once.
+ */
+static unsigned number_by_position(struct queue *queue, const struct lock_request *request)
+{
+	struct lock_request *other;
+
+	if (queue->last_position - queue_first(queue)->position + 1 != queue->n)
+		TAILQ_FOREACH (other, &queue->requests, entry)
+			other->position = ++queue->last_position;
+	return (unsigned)(request->position - queue_first(queue)->position + 1);
+}
+
 unsigned order_number(const struct lock_request *request)
 {
-	const struct lock_request **line = order_line_up(request->mutex);
+	struct queue *queue = queue_of(request);
+	const struct lock_request **line;
 	unsigned i = 0;
 
+	if (!has_turns(request->mutex) && queue->n_passed == 0)
+		return number_by_position(queue, request);
+	line = order_line_up(request->mutex);
 	while (line[i] != request)
 		i++;
 	free(line);

@@ -73,7 +73,10 @@ struct queue_user *order_user(struct mutex *mutex, uid_t uid, bool was_served);
  * Return: mutex_n_waiters() requests; the array is to be freed
  */
 const struct lock_request **order_line_up(const struct mutex *mutex);
-/* The place of a waiting ACQUIRE in that order: 1 is served next. */
+/*
+ * The place of a waiting ACQUIRE in that order: 1 is served next. This takes a walk through the
+ * queue with turns = users, and while stand-ins are passed over.
+ */
 unsigned order_number(const struct lock_request *request);
 
 #endif

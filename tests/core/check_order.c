@@ -108,6 +108,22 @@ static void served_are(const char *order)
 	}
 }
 
+START_TEST(places_close_up_behind_a_waiter_that_leaves)
+	{
+		begin(TURNS_NONE);
+		upgrade_begin();
+		for (int i = 0; i < 5; i++)
+			ASK_PLAIN(i, 1);
+		line_is("1234");
+		leave(2);
+		line_is("134");
+		leave(4);
+		ASK_PLAIN(5, 1);
+		served_are("0135");
+		upgrade_end();
+	}
+END_TEST
+
 /* ------------------------------------------------------------------ priority */
 
 START_TEST(the_highest_priority_is_first_and_equal_ones_keep_their_order)
@@ -463,6 +479,7 @@ int main(void)
 
 	/* In most loops, the second round has an upgrade. */
 	suite_add_tcase(suite, tc);
+	tcase_add_test(tc, places_close_up_behind_a_waiter_that_leaves);
 	tcase_add_loop_test(tc, the_highest_priority_is_first_and_equal_ones_keep_their_order, 0,
 			    2);
 	tcase_add_test(tc, priority_changes_no_place_of_another_user);
