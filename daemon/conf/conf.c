@@ -40,8 +40,6 @@ void conf_set_socket(struct conf *conf, const char *path, const char *state_file
 		free(conf->state_file);
 		conf->state_file = xstrdup(state_file);
 	}
-	free(conf->socket_group.unknown);
-	free(conf->admin_group.unknown);
 	free(conf->socket_path);
 	conf->socket_path = xstrdup(path);
 }

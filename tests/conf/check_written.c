@@ -205,6 +205,20 @@ START_TEST(names_that_are_not_known_yet_are_listed)
 	}
 END_TEST
 
+START_TEST(unknown_groups_stay_when_the_socket_is_changed)
+	{
+		struct conf *conf =
+			load_good("[redmutexd]\nsocket_group = nosuch\nadmin_group = none\n");
+		char *names;
+
+		conf_set_socket(conf, "/other", "/other.state");
+		names = conf_unknown_names(conf);
+		ck_assert_str_eq(names, "group nosuch\ngroup none\n");
+		free(names);
+		conf_free(conf);
+	}
+END_TEST
+
 START_TEST(any_name_stands_in_a_key_and_comes_back_from_a_dump)
 	{
 		struct conf *conf = load_good("[defaults]\nurl = x:\nkey = k:{name}\n"
@@ -370,6 +384,7 @@ int main(void)
 	tcase_add_loop_test(tcase, a_doubtful_value_is_read_as_before_with_a_warning, 0,
 			    sizeof(doubtful) / sizeof(doubtful[0]));
 	tcase_add_test(tcase, names_that_are_not_known_yet_are_listed);
+	tcase_add_test(tcase, unknown_groups_stay_when_the_socket_is_changed);
 	tcase_add_test(tcase, a_tag_around_the_name_is_no_placeholder);
 	tcase_add_test(tcase, any_name_stands_in_a_key_and_comes_back_from_a_dump);
 	tcase_add_test(tcase, the_home_and_variables_begin_a_path);
