@@ -34,8 +34,6 @@
 /* The same after the daemon was in the queue of hosts, which it enters faster while it listens. */
 #define UNWATCH_QUEUED_US (5 * SECOND_US)
 
-static void wait_elsewhere(struct mutex *mutex, int64_t look_us);
-
 /* ------------------------------------------------------------------ messages of other daemons */
 
 static void ready(struct store_watch *watch)
@@ -136,13 +134,6 @@ void watch_run(struct mutex *mutex, int64_t now_us)
 
 /* ------------------------------------------------------------------ attempts */
 
-/* The ttl of the claim that the daemon acquires for this request. */
-static int64_t claim_ttl_ms(struct mutex *mutex, const struct lock_request *request)
-{
-	return request->options.shared ? SHARED_TTL_MS(request_ttl_ms(mutex, request))
-				       : request_ttl_ms(mutex, request);
-}
-
 /*
  * Shared locks are stored at the key of the first slot. After a reload from several slots to one,
  * exclusive locks may still exist at the other keys, so look there first.
@@ -196,7 +187,8 @@ static void start_attempt(struct mutex *mutex, bool looked)
 		mutex_journal_claim(mutex, slot->claim.value, slot->claim.shared);
 	slot_prepare_command(slot, STORE_ACQUIRE);
 	op = slot->main.op;
-	op->ttl_ms = slot->claim.ttl_ms = claim_ttl_ms(mutex, request);
+	if (request->options.shared)
+		op->ttl_ms = slot->claim.ttl_ms = SHARED_TTL_MS(op->ttl_ms);
 	op->want = !first || settings->linger_ms > 0;
 	op->plain = (!settings->fence || mutex->fence_origin) && !op->want && !slot->announce &&
 		    !request->options.shared && !mutex_has_slots(mutex);
@@ -239,6 +231,21 @@ int64_t next_look_us(struct mutex *mutex, const struct store_op *op)
 	if (op->kind == STORE_KIND_REST)
 		return left_us + MS_US;
 	return max_us(left_us + MS_US + command_jitter_us(entropy, LOOK_MIN_US), LOOK_MIN_US);
+}
+
+/* Lets the queue wait for a message of another daemon, until look_us at the latest. */
+static void wait_elsewhere(struct mutex *mutex, int64_t look_us)
+{
+	if (mutex->pending->queue.n == 0) {
+		mutex_reset_wait(mutex);
+		return;
+	}
+	mutex_set_waiting(mutex, MUTEX_ELSEWHERE);
+	mutex_pending(mutex)->wait.look_us = look_us;
+	/* Tries that arrived after the last attempt was sent need a new attempt. */
+	if (!mutex->pending->failure.any && !mutex->pending->wait.retry_until_us &&
+	    (mutex->pending->wait.retry_at_once || mutex->pending->queue.n_tries > 0))
+		mutex_start_attempt(mutex);
 }
 
 static void held_elsewhere(struct mutex *mutex, const struct store_op *op)
@@ -292,21 +299,6 @@ static void held_elsewhere(struct mutex *mutex, const struct store_op *op)
 	if (mutex->subscription && mutex->subscription->spread.due_us)
 		look_us = min_us(look_us, mutex->subscription->spread.due_us);
 	wait_elsewhere(mutex, look_us);
-}
-
-/* Lets the queue wait for a message of another daemon, until look_us at the latest. */
-static void wait_elsewhere(struct mutex *mutex, int64_t look_us)
-{
-	if (mutex->pending->queue.n == 0) {
-		mutex_reset_wait(mutex);
-		return;
-	}
-	mutex_set_waiting(mutex, MUTEX_ELSEWHERE);
-	mutex_pending(mutex)->wait.look_us = look_us;
-	/* Tries that arrived after the last attempt was sent need a new attempt. */
-	if (!mutex->pending->failure.any && !mutex->pending->wait.retry_until_us &&
-	    (mutex->pending->wait.retry_at_once || mutex->pending->queue.n_tries > 0))
-		mutex_start_attempt(mutex);
 }
 
 /* Did a reload change the slots or the key after this ACQUIRE was sent? */
@@ -371,12 +363,10 @@ void mutex_attempt_done(struct slot *slot)
 	case STORE_REFUSED:
 		mutex_note_failure(mutex, op);
 		mutex_store_failed(mutex);
-		if (op->leftover) {
-			/* Some servers may have this value already: retry with the same value. */
-			slot->main.repeated = true;
-		}
+		/* If some servers may have this value already, retry with the same value. */
+		slot->main.repeated |= op->leftover;
 		if (slot->main.repeated) {
-			command_retry_later(&slot->main, mutex->table->env.entropy, now_us);
+			slot_retry_later(slot);
 			return;
 		}
 		slot_drop_claim(slot, true);
@@ -397,7 +387,7 @@ void mutex_attempt_done(struct slot *slot)
 		slot->main.repeated = true;
 		claim_note_late_command(claim, op->ttl_ms, now_us);
 		claim_note_unsettled(claim, op->ttl_ms, now_us);
-		command_retry_later(&slot->main, mutex->table->env.entropy, now_us);
+		slot_retry_later(slot);
 		return;
 	}
 }
@@ -513,7 +503,7 @@ static void make_it_a_try(struct mutex *mutex, struct lock_request *request)
 {
 	order_make_try(request);
 	timer_set(&mutex->table->timers, &request->timer,
-		  mutex_now_us(mutex) + mutex->section->settings.command_timeout_ms * MS_US);
+		  request_due_us(request, mutex_now_us(mutex)));
 	if (mutex->pending->wait.state == MUTEX_ELSEWHERE && !mutex->pending->wait.retry_until_us)
 		mutex_start_attempt(mutex);
 }
@@ -594,20 +584,14 @@ static void enqueue(struct mutex *mutex, struct lock_request *request)
 {
 	const bool shares =
 		mutex->pending->wait.attempt && is_in_time(mutex->pending->wait.attempt);
-	int64_t wait_us = request->wait_us;
-	struct lock *kept;
+	struct lock *kept = queue_join(request, mutex->pending->queue.round + !shares);
 
-	if (request_is_try(request))
-		wait_us = mutex->section->settings.command_timeout_ms * MS_US;
-	if ((request_is_try(request) && CORE_FAULT(timeout_not_answered)) ||
-	    (!request_is_try(request) && CORE_FAULT(wait_not_timed)))
-		wait_us = CLOCK_NEVER;
-	kept = queue_join(request, mutex->pending->queue.round + !shares);
 	if (kept)
 		slot_release_lock(kept, NULL);
-	timer_init(&request->timer, wait_over);
+	if (request_is_try(request) ? CORE_FAULT(timeout_not_answered) : CORE_FAULT(wait_not_timed))
+		return;
 	timer_set(&mutex->table->timers, &request->timer,
-		  wait_us == CLOCK_NEVER ? CLOCK_NEVER : request->arrived_us + wait_us);
+		  request_due_us(request, request->arrived_us));
 }
 
 void mutex_restore_waiter(struct mutex *mutex, struct lock_request *request, uint32_t round,

@@ -15,17 +15,15 @@
 /* Makes the task findable by its string. */
 static void hash(struct task *task)
 {
-	struct mutex *mutex = task->mutex;
-
-	HASH_ADD_KEYPTR(hh, mutex_pending(mutex)->strings, task->command.op->value,
-			strlen(task->command.op->value), task);
+	HASH_ADD_KEYPTR(hh, mutex_pending(task->mutex)->strings, task->op.value,
+			strlen(task->op.value), task);
 	task->is_hashed = true;
 }
 
 static struct task *cleanup_new(struct mutex *mutex, const struct claim *claim, int64_t until_us)
 {
 	struct task *task = task_new(mutex, TASK_CLEANUP, STORE_RELEASE);
-	struct store_op *op = task->command.op;
+	struct store_op *op = &task->op;
 
 	task_take_claim(task, claim);
 	op->ttl_ms = claim->ttl_ms ? claim->ttl_ms : mutex->section->settings.ttl_ms;
@@ -53,39 +51,30 @@ struct task *cleanup_start(struct mutex *mutex, const struct claim *claim, int64
 
 void cleanup_start_inherited(struct mutex *mutex, const struct claim *claim, int64_t not_before_us)
 {
-	const struct key_set *key_set = mutex->key_set;
 	struct claim mine = *claim;
 	struct task *task;
 
-	mine.unsettled |= store_may_follow(key_set->store, &key_set->keys[0], claim->value, false);
+	mine.unsettled |= store_is_quorum(mutex->key_set->store);
 	task = cleanup_new(mutex, &mine, CLOCK_NEVER);
 	task->inherited = true;
 	task_submit_at(task, not_before_us);
 }
 
-static void remove_leftovers(struct task *task, bool quiet)
+void cleanup_leftovers(struct mutex *mutex, const struct claim *claim, int64_t until_us, bool quiet)
 {
+	struct task *task = cleanup_new(mutex, claim, until_us);
+
 	task->answered = true;
 	task->op.quiet = quiet;
 	task_submit(task);
-}
-
-void cleanup_leftovers(struct mutex *mutex, const struct claim *claim, int64_t until_us)
-{
-	remove_leftovers(cleanup_new(mutex, claim, until_us), false);
-}
-
-void cleanup_failed_attempt(struct mutex *mutex, const struct claim *claim, int64_t until_us)
-{
-	remove_leftovers(cleanup_new(mutex, claim, until_us), true);
 }
 
 void cleanup_release_foreign(struct mutex *mutex, struct lock_request *request)
 {
 	struct task *task = task_new(mutex, TASK_CLEANUP, STORE_RELEASE);
 
-	strcpy(task->command.op->value, request->string);
-	task->command.op->ttl_ms = mutex->section->settings.ttl_ms;
+	strcpy(task->op.value, request->string);
+	task->op.ttl_ms = mutex->section->settings.ttl_ms;
 	task->foreign = true;
 	task->until_us = CLOCK_NEVER;
 	TAILQ_INSERT_TAIL(&task->requests, request, entry);
@@ -110,7 +99,7 @@ static void retry_leftovers(struct task *task)
 /* Is the value gone for good? A late command could store it again. */
 static bool cleanup_is_over(const struct task *task)
 {
-	const struct store_op *op = task->command.op;
+	const struct store_op *op = &task->op;
 	const int64_t now_us = mutex_now_us(task->mutex);
 
 	/* This daemon never stored the string, so none of its late commands can store it again. */
@@ -133,16 +122,16 @@ static bool cleanup_is_over(const struct task *task)
 /* The value may come back after a failover, like one that a slot has released. */
 static void note_removed(const struct task *task)
 {
-	struct claim claim = {.shared = task->command.op->shared, .prolonged = true};
+	struct claim claim = {.shared = task->op.shared, .prolonged = true};
 
-	strcpy(claim.value, task->command.op->value);
+	strcpy(claim.value, task->op.value);
 	mutex_note_removed(task->mutex, &claim);
 }
 
 static void cleanup_answered(struct task *task)
 {
 	struct mutex *mutex = task->mutex;
-	const struct store_op *op = task->command.op;
+	const struct store_op *op = &task->op;
 	const int64_t now_us = mutex_now_us(mutex);
 	bool is_over;
 
@@ -166,8 +155,7 @@ static void cleanup_answered(struct task *task)
 	if (!task->journal_cell)
 		task->journal_cell = mutex_journal_claim(mutex, op->value, op->shared);
 	/* A late command may store the value again: repeat the RELEASE until that is ruled out. */
-	if (op->leftover ||
-	    store_may_follow(task->key_set->store, &task->key_set->keys[0], op->value, false))
+	if (op->leftover || store_is_quorum(task->key_set->store))
 		retry_leftovers(task);
 	else
 		timer_set(&mutex->table->timers, &task->timer, now_us + SECOND_US);
@@ -176,7 +164,7 @@ static void cleanup_answered(struct task *task)
 static void cleanup_failed(struct task *task)
 {
 	struct mutex *mutex = task->mutex;
-	const struct store_op *op = task->command.op;
+	const struct store_op *op = &task->op;
 	const int64_t now_us = mutex_now_us(mutex);
 
 	task->command.repeated |= op->status == STORE_UNKNOWN;
@@ -198,7 +186,7 @@ bool cleanup_replied(struct task *task)
 
 	/* If the command is repeated, the value may have kept others out for a while. */
 	task->op.quiet = false;
-	if (op_is_answered(task->command.op))
+	if (op_is_answered(&task->op))
 		cleanup_answered(task);
 	else
 		cleanup_failed(task);
@@ -211,7 +199,7 @@ void cleanup_note_revoked(struct mutex *mutex, const char *string, int64_t until
 {
 	struct task *task = task_new(mutex, TASK_REVOKED, STORE_RELEASE);
 
-	strcpy(task->command.op->value, string);
+	strcpy(task->op.value, string);
 	task->until_us = until_us;
 	hash(task);
 	timer_set(&mutex->table->timers, &task->timer, until_us);

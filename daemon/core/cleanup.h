@@ -12,13 +12,13 @@ struct task *cleanup_start(struct mutex *mutex, const struct claim *claim, int64
 			   int64_t until_us);
 /* Starts a cleanup for a claim that an earlier process of this daemon left behind. */
 void cleanup_start_inherited(struct mutex *mutex, const struct claim *claim, int64_t not_before_us);
-/* Starts a cleanup for a value that some servers may still have: see store_op.leftover. */
-void cleanup_leftovers(struct mutex *mutex, const struct claim *claim, int64_t until_us);
 /*
- * The same for the value of an attempt that got no majority. Its removal wakes nobody: each waiter
- * that it woke would leave such a value in turn.
+ * Starts a cleanup for a value that some servers may still have: see store_op.leftover.
+ * @quiet: for an attempt that got no majority. The removal wakes nobody, since each waiter that it
+ *	woke would leave such a value in turn.
  */
-void cleanup_failed_attempt(struct mutex *mutex, const struct claim *claim, int64_t until_us);
+void cleanup_leftovers(struct mutex *mutex, const struct claim *claim, int64_t until_us,
+		       bool quiet);
 /* Releases a lock string that another daemon granted. A failure is not retried. */
 void cleanup_release_foreign(struct mutex *mutex, struct lock_request *request);
 /* Handles the answer to a cleanup. May free the task. Return: whether a value was removed. */

@@ -33,8 +33,3 @@ int64_t command_back_off_us(struct entropy *entropy, int64_t *backoff_us)
 	*backoff_us = min_us(2 * wait_us, BACK_OFF_MAX_US);
 	return wait_us / 2 + command_jitter_us(entropy, wait_us / 2 + 1);
 }
-
-void command_retry_later(struct command *command, struct entropy *entropy, int64_t now_us)
-{
-	command->retry_us = now_us + command_back_off_us(entropy, &command->backoff_us);
-}

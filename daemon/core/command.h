@@ -16,8 +16,6 @@ struct command {
 
 /* Sends a command that is not busy. The caller has set all of `op` except the answer. */
 void command_submit(struct command *command, struct store *store, int64_t now_us);
-/* Plans to send the command again after a pause, which doubles each time. */
-void command_retry_later(struct command *command, struct entropy *entropy, int64_t now_us);
 /* A random pause before a command is sent again. Doubles *backoff_us. */
 int64_t command_back_off_us(struct entropy *entropy, int64_t *backoff_us);
 /* A random time up to range_us, so that daemons do not act at the same moment. */

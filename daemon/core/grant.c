@@ -443,9 +443,8 @@ void slot_release_lock(struct lock *lock, struct lock_request *request)
 /* Notifies the holder of a release by another client. */
 static void notify_released(struct lock *lock, const struct lock_request *request)
 {
-	if (!request->from || request->from == lock->acquirer || CORE_FAULT(release_not_reported))
-		return;
-	if (lock->acquirer)
+	if (request->from && lock->acquirer && request->from != lock->acquirer &&
+	    !CORE_FAULT(release_not_reported))
 		lock_notify_lost(lock, LOST_RELEASED);
 }
 
@@ -505,8 +504,7 @@ void slot_lose(struct slot *slot, enum lost_reason reason)
 		slot_end_lock(lock);
 	}
 	/* Start a cleanup if some servers of a quorum may still have the value. */
-	if (reason == LOST_BROKEN || store_may_follow(slot->key_set->store, &slot->key_set->keys[0],
-						      slot->claim.value, false))
+	if (reason == LOST_BROKEN || store_is_quorum(slot->key_set->store))
 		slot_remove_claim(slot);
 	else
 		slot_drop_claim(slot, true);
@@ -573,26 +571,27 @@ void lock_release(struct mutex *mutex, struct lock_request *request)
 
 /* ------------------------------------------------------------------ replies to REPLACE */
 
-static void retry_later(struct slot *slot)
+/* Ends the value that a REPLACE has not left in the store. @gone_us: when it has expired */
+static void forget_value(struct slot *slot, struct claim *claim, int64_t gone_us)
 {
-	command_retry_later(&slot->main, slot->mutex->table->env.entropy,
-			    mutex_now_us(slot->mutex));
+	struct mutex *mutex = slot->mutex;
+
+	if (slot->main.op->leftover)
+		cleanup_leftovers(mutex, claim, gone_us, false);
+	else if (claim->unsettled)
+		/* Clean up the value, since a late command may store it again. */
+		cleanup_start(mutex, claim, mutex_now_us(mutex) + SECOND_US, CLOCK_NEVER);
+	else
+		mutex_journal_drop(mutex, &claim->journal_cell);
 }
 
 /* Gives the claim its new value, which the REPLACE has stored. */
 static void take_next_value(struct slot *slot, bool may_follow)
 {
-	struct mutex *mutex = slot->mutex;
 	struct claim *claim = &slot->claim;
 
-	if (slot->main.op->leftover)
-		cleanup_leftovers(mutex, claim, claim_gone_us(claim, slot_may_outlast_lease(slot)));
-	else if (claim->unsettled)
-		/* Clean up the old value, since a late command may store it again. */
-		cleanup_start(mutex, claim, mutex_now_us(mutex) + SECOND_US, CLOCK_NEVER);
-	else
-		mutex_journal_drop(mutex, &claim->journal_cell);
-	mutex_note_removed(mutex, claim);
+	forget_value(slot, claim, slot_gone_us(slot));
+	mutex_note_removed(slot->mutex, claim);
 	/* Refuse the waiting EXTENDs: the lock that they were for has ended. */
 	slot_refuse_extensions(slot);
 	strcpy(claim->value, slot->next);
@@ -604,22 +603,15 @@ static void take_next_value(struct slot *slot, bool may_follow)
 	slot->next[0] = '\0';
 }
 
+/* Forgets the new value of a REPLACE that has failed. */
 static void drop_next_value(struct slot *slot, bool may_follow)
 {
-	struct mutex *mutex = slot->mutex;
-
-	const struct store_op *op = slot->main.op;
-	const int64_t now_us = mutex_now_us(mutex);
+	const int64_t gone_us =
+		mutex_now_us(slot->mutex) + 2 * slot->main.op->ttl_ms * MS_US + SECOND_US;
 	struct claim next = {.journal_cell = slot->next_journal_cell, .unsettled = may_follow};
 
 	strcpy(next.value, slot->next);
-	if (op->leftover) {
-		cleanup_leftovers(mutex, &next, now_us + 2 * op->ttl_ms * MS_US + SECOND_US);
-	} else if (may_follow) {
-		cleanup_start(mutex, &next, now_us + SECOND_US, CLOCK_NEVER);
-	} else {
-		mutex_journal_drop(mutex, &slot->next_journal_cell);
-	}
+	forget_value(slot, &next, gone_us);
 	slot->next_journal_cell = 0;
 	slot->next[0] = '\0';
 }
@@ -686,7 +678,7 @@ void slot_replace_done(struct slot *slot)
 			slot->unwanted = true;
 			return;
 		}
-		retry_later(slot);
+		slot_retry_later(slot);
 		return;
 	}
 }
@@ -763,7 +755,7 @@ void slot_release_done(struct slot *slot)
 			mutex_reset_wait(mutex);
 			return;
 		}
-		retry_later(slot);
+		slot_retry_later(slot);
 		return;
 	}
 }

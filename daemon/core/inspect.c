@@ -40,6 +40,18 @@ static bool answer_from_here(struct mutex *mutex, struct lock_request *request)
 	return true;
 }
 
+/* Sends a LOOK at all slots. With linger_ms, it asks other daemons for their lingering claims. */
+static struct task *look_start(struct mutex *mutex, enum task_kind kind)
+{
+	struct task *task = task_new(mutex, kind, STORE_LOOK);
+
+	task->op.want = mutex->section->settings.linger_ms > 0;
+	if (task->op.n_slots)
+		task->op.slot_limit = mutex_n_slots(mutex);
+	task_submit(task);
+	return task;
+}
+
 void inspect_start(struct mutex *mutex, struct lock_request *request)
 {
 	struct task *task = mutex->pending->inspection;
@@ -53,17 +65,8 @@ void inspect_start(struct mutex *mutex, struct lock_request *request)
 	if (answer_from_here(mutex, request) || request_exceeds_limit(mutex, request))
 		return;
 	/* One LOOK answers all requests that arrive before it is written. */
-	if (!task || task->command.op->written || !task->command.busy || task->retry_until_us) {
-		struct store_op *op;
-
-		task = task_new(mutex, TASK_INSPECT, STORE_LOOK);
-		op = task->command.op;
-		op->want = mutex->section->settings.linger_ms > 0;
-		if (op->n_slots)
-			op->slot_limit = mutex_n_slots(mutex);
-		mutex_pending(mutex)->inspection = task;
-		task_submit(task);
-	}
+	if (!task || task->op.written || !task->command.busy || task->retry_until_us)
+		task = mutex_pending(mutex)->inspection = look_start(mutex, TASK_INSPECT);
 	TAILQ_INSERT_TAIL(&task->requests, request, entry);
 }
 
@@ -139,7 +142,7 @@ static const char *announced(const struct store_op *op, uint64_t taken)
 /* Does a LOOK say that the mutex is locked? @taken: out, a bit for each slot that is held */
 static bool is_locked(const struct task *task, uint64_t *taken)
 {
-	const struct store_op *op = task->command.op;
+	const struct store_op *op = &task->op;
 
 	/* A lingering slot of this daemon is free for the next client, so it is not taken. */
 	*taken = op->taken & ~(op->n_slots ? slots_here(task, MUTEX_LINGERING) : 0);
@@ -152,7 +155,7 @@ static bool is_locked(const struct task *task, uint64_t *taken)
 static void report_found(struct task *task)
 {
 	struct mutex *mutex = task->mutex;
-	const struct store_op *op = task->command.op;
+	const struct store_op *op = &task->op;
 	uint64_t taken;
 	const bool locked = is_locked(task, &taken);
 	struct lock_request *request;
@@ -177,7 +180,7 @@ static void report_found(struct task *task)
 /* Compares slots with the store if the LOOK found them free, but this daemon holds them. */
 static void check_missing(const struct task *task)
 {
-	const struct store_op *op = task->command.op;
+	const struct store_op *op = &task->op;
 	const int64_t sent_us = task->command.sent_us;
 	struct slot *slot;
 
@@ -206,7 +209,7 @@ static bool wants_all_slots(const struct task *task)
 /* May this be another daemon's lingering claim? The LOOK asked for its release, so look again. */
 static bool may_linger(const struct task *task)
 {
-	const struct store_op *op = task->command.op;
+	const struct store_op *op = &task->op;
 	const uint64_t ours = slots_here(task, MUTEX_HELD) | slots_here(task, MUTEX_LINGERING);
 
 	if (!op_is_answered(op) || !op->want || op->receivers == 0)
@@ -221,7 +224,7 @@ static bool may_linger(const struct task *task)
 void inspect_done(struct task *task)
 {
 	struct mutex *mutex = task->mutex;
-	const struct store_op *op = task->command.op;
+	const struct store_op *op = &task->op;
 	const int64_t now_us = mutex_now_us(mutex);
 
 	if (TAILQ_EMPTY(&task->requests)) {
@@ -240,12 +243,7 @@ void inspect_done(struct task *task)
 			  min_us(now_us + GIVE_UP_US / 4, task->retry_until_us));
 		return;
 	}
-	if (!op_is_answered(op)) {
-		task_answer(task, OUTCOME_UNAVAILABLE);
-		task_free(task);
-		return;
-	}
-	task_answer(task, OUTCOME_OK);
+	task_answer(task, op_is_answered(op) ? OUTCOME_OK : OUTCOME_UNAVAILABLE);
 	task_free(task);
 }
 
@@ -298,10 +296,6 @@ void onlooker_restore(struct mutex *mutex, struct lock_request *request, int64_t
 
 void onlooker_add(struct mutex *mutex, struct lock_request *request)
 {
-	const int64_t wait_us = request_is_try(request)
-					? mutex->section->settings.command_timeout_ms * MS_US
-					: request->wait_us;
-
 	if (mutex->table->stopping)
 		request_answer(request, OUTCOME_SHUTTING_DOWN);
 	else if (mutex->leaving)
@@ -310,19 +304,15 @@ void onlooker_add(struct mutex *mutex, struct lock_request *request)
 		request_answer_text(request, OUTCOME_LIMIT, "max_waiters: %u already wait for %s",
 				    mutex->pending->n_onlookers, mutex->name);
 	else if (!request_exceeds_limit(mutex, request))
-		onlooker_restore(mutex, request,
-				 wait_us == CLOCK_NEVER ? CLOCK_NEVER
-							: request->arrived_us + wait_us);
+		onlooker_restore(mutex, request, request_due_us(request, request->arrived_us));
 }
 
 /* Lets the request wait for the store's next answer, since its own time was too short for one. */
 static void await_first_answer(struct lock_request *request)
 {
-	const struct mutex *mutex = request->mutex;
-
 	request->wait_us = 0;
-	timer_set(&mutex->table->timers, &request->timer,
-		  mutex_now_us(mutex) + mutex->section->settings.command_timeout_ms * MS_US);
+	timer_set(&request->mutex->table->timers, &request->timer,
+		  request_due_us(request, mutex_now_us(request->mutex)));
 }
 
 void onlooker_hung_up(struct lock_request *request)
@@ -337,23 +327,19 @@ void onlooker_timed_out(struct lock_request *request)
 {
 	struct mutex *mutex = request->mutex;
 
-	if (is_held_here_alone(mutex)) {
+	if (is_held_here_alone(mutex))
 		request_answer(request, OUTCOME_ALREADY_LOCKED);
-	} else if (mutex->pending->failure.any) {
-		request_refuse(request, OUTCOME_UNAVAILABLE);
-	} else if (request->round) {
+	else if (request->round && !mutex->pending->failure.any)
 		request_refuse(request, OUTCOME_ALREADY_LOCKED);
-	} else if (request_is_try(request)) {
+	else if (mutex->pending->failure.any || request_is_try(request))
 		request_refuse(request, OUTCOME_UNAVAILABLE);
-	} else {
+	else
 		await_first_answer(request);
-	}
 }
 
 void mutex_onlook(struct mutex *mutex)
 {
 	struct pending *pending;
-	struct task *task;
 
 	if (!mutex->pending->n_onlookers || mutex->pending->onlooking)
 		return;
@@ -363,14 +349,8 @@ void mutex_onlook(struct mutex *mutex)
 		pending->onlook_us = 0; /* send a LOOK as soon as the lock is released */
 		return;
 	}
-	if (mutex_now_us(mutex) < pending->onlook_us)
-		return;
-	task = task_new(mutex, TASK_ONLOOK, STORE_LOOK);
-	task->op.want = mutex->section->settings.linger_ms > 0;
-	if (task->op.n_slots)
-		task->op.slot_limit = mutex_n_slots(mutex);
-	pending->onlooking = task;
-	task_submit(task);
+	if (mutex_now_us(mutex) >= pending->onlook_us)
+		pending->onlooking = look_start(mutex, TASK_ONLOOK);
 }
 
 int64_t mutex_onlook_due_us(const struct mutex *mutex)
@@ -430,7 +410,7 @@ void break_start(struct mutex *mutex, struct lock_request *request)
 	if (request_exceeds_limit(mutex, request))
 		return;
 	task = task_new(mutex, TASK_BREAK, STORE_BREAK);
-	op = task->command.op;
+	op = &task->op;
 	if (op->n_slots && request->slot_no)
 		op->slots &= UINT64_C(1) << (request->slot_no - 1);
 	TAILQ_INSERT_TAIL(&task->requests, request, entry);
@@ -461,10 +441,10 @@ static void break_slot(struct slot *slot, enum store_status status)
 static void cleanup_broken(struct task *task)
 {
 	struct mutex *mutex = task->mutex;
-	const char *broken = task->command.op->broken;
+	const char *broken = task->op.broken;
 	struct claim claim = {0};
 
-	if (!task->command.op->leftover || !broken || strlen(broken) != LOCK_STRING_LEN ||
+	if (!task->op.leftover || !broken || strlen(broken) != LOCK_STRING_LEN ||
 	    !task_is_at_current_keys(task) || mutex_find_slot(mutex, broken))
 		return;
 	/* BREAK does not report the values of a shared lock: the holders' daemons remove them. */
@@ -472,13 +452,13 @@ static void cleanup_broken(struct task *task)
 		return;
 	strcpy(claim.value, broken);
 	claim.journal_cell = mutex_journal_claim(mutex, broken, false);
-	cleanup_leftovers(mutex, &claim, mutex_now_us(mutex) + BROKEN_US);
+	cleanup_leftovers(mutex, &claim, mutex_now_us(mutex) + BROKEN_US, false);
 }
 
 /* Does the BREAK concern this slot? */
 static bool is_about_slot(const struct task *task, const struct slot *slot)
 {
-	const struct store_op *op = task->command.op;
+	const struct store_op *op = &task->op;
 
 	return (slot->state == MUTEX_HELD || slot->state == MUTEX_LINGERING) &&
 	       key_set_equal(task->key_set, slot->key_set) &&
@@ -503,7 +483,7 @@ static bool has_unreported_lock(const struct task *task)
 void break_finish(struct task *task)
 {
 	struct mutex *mutex = task->mutex;
-	const enum store_status status = task->command.op->status;
+	const enum store_status status = task->op.status;
 	bool any = false;
 	struct slot *slot;
 
@@ -523,7 +503,7 @@ void break_finish(struct task *task)
 
 void break_done(struct task *task)
 {
-	const struct store_op *op = task->command.op;
+	const struct store_op *op = &task->op;
 
 	if (!op_is_answered(op)) {
 		task_answer(task, OUTCOME_UNAVAILABLE);

@@ -144,6 +144,13 @@ int64_t request_hold_ms(const struct mutex *mutex, const struct lock_request *re
 					     : mutex->section->settings.hold_ms;
 }
 
+int64_t request_due_us(const struct lock_request *request, int64_t from_us)
+{
+	if (request_is_try(request))
+		return from_us + request->mutex->section->settings.command_timeout_ms * MS_US;
+	return request->wait_us == CLOCK_NEVER ? CLOCK_NEVER : from_us + request->wait_us;
+}
+
 static void answer_unavailable(struct lock_request *request)
 {
 	const struct mutex *mutex = request->mutex;

@@ -72,6 +72,8 @@ void request_answer_text(struct lock_request *request, enum outcome outcome, con
 int64_t request_ttl_ms(const struct mutex *mutex, const struct lock_request *request);
 /* The minimum time for which the request keeps others out, or the default. */
 int64_t request_hold_ms(const struct mutex *mutex, const struct lock_request *request);
+/* When a wait from from_us on is over. A try waits for the store, for command_timeout_ms. */
+int64_t request_due_us(const struct lock_request *request, int64_t from_us);
 /* Like request_answer(), but also says why the store failed, or how long the mutex rests. */
 void request_refuse(struct lock_request *request, enum outcome outcome);
 /* Refuses the tries that arrived before the last answered attempt was sent. */

@@ -154,8 +154,7 @@ int64_t slot_renewal_due_us(const struct slot *slot)
 		return CLOCK_NEVER;
 	/* An open comparison does not delay an extension. */
 	if (slot->renewal)
-		return slot->renewal->command.op->verb == STORE_CHECK ? extension_due_us(slot)
-								      : CLOCK_NEVER;
+		return slot->renewal->op.verb == STORE_CHECK ? extension_due_us(slot) : CLOCK_NEVER;
 	if (slot->renewal_retry_us != CLOCK_NEVER)
 		return slot->renewal_retry_us;
 	return min_us(check_due_us(slot), extension_due_us(slot));
@@ -197,7 +196,7 @@ static void renewal_start(struct slot *slot, bool extend)
 		mutex->table->stats.checks++;
 	slot->renewal = task_new_for_slot(slot, TASK_RENEW, extend ? STORE_EXTEND : STORE_CHECK,
 					  ttl_us / MS_US);
-	slot->renewal->command.op->writer_ms = slot->writer_announced ? WRITER_MS : 0;
+	slot->renewal->op.writer_ms = slot->writer_announced ? WRITER_MS : 0;
 	task_submit(slot->renewal);
 }
 
@@ -275,7 +274,7 @@ static void cap_by_pending(struct slot *slot)
 
 	TAILQ_FOREACH (task, &slot->mutex->pending->renewals, entry)
 		if (task_is_extension_of(task, slot))
-			claim_cap(&slot->claim, task->command.sent_us, task->command.op->ttl_ms);
+			claim_cap(&slot->claim, task->command.sent_us, task->op.ttl_ms);
 }
 
 /* Adapts all locks to the new lease of their claim. */
@@ -357,7 +356,7 @@ static void prolonged(struct slot *slot, const struct task *task, struct lock *l
 static void slot_note_extension(struct slot *slot, const struct task *task, struct lock *lock,
 				int64_t holder_ttl_us)
 {
-	const struct store_op *op = task->command.op;
+	const struct store_op *op = &task->op;
 
 	if (op->status == STORE_UNKNOWN)
 		claim_note_late_command(&slot->claim, op->ttl_ms, mutex_now_us(slot->mutex));
@@ -395,7 +394,7 @@ static void renewal_failed(struct slot *slot, const struct store_op *op)
 static void note_reply(struct slot *slot, struct task *task)
 {
 	struct mutex *mutex = slot->mutex;
-	const struct store_op *op = task->command.op;
+	const struct store_op *op = &task->op;
 	struct lock *lock = slot->claim.shared ? NULL : TAILQ_FIRST(&slot->locks);
 
 	if (CORE_FAULT(renewal_counted_twice))
@@ -431,7 +430,7 @@ static void note_reply(struct slot *slot, struct task *task)
 
 void renewal_done(struct task *task)
 {
-	struct slot *slot = mutex_find_slot(task->mutex, task->command.op->value);
+	struct slot *slot = mutex_find_slot(task->mutex, task->op.value);
 
 	if (slot && task_is_about(task, slot)) {
 		slot->renewal = slot->renewal == task ? NULL : slot->renewal;
@@ -539,7 +538,7 @@ static void extend_next(struct slot *slot)
 static void answer_extensions(struct task *task, struct slot *slot)
 {
 	struct mutex *mutex = task->mutex;
-	const struct store_op *op = task->command.op;
+	const struct store_op *op = &task->op;
 	struct lock_request *request;
 
 	while ((request = TAILQ_FIRST(&task->requests))) {
@@ -570,7 +569,7 @@ static void answer_extensions(struct task *task, struct slot *slot)
 void extend_done(struct task *task)
 {
 	struct mutex *mutex = task->mutex;
-	const struct store_op *op = task->command.op;
+	const struct store_op *op = &task->op;
 	struct slot *slot = mutex_find_slot(mutex, op->value);
 	const struct lock_request *request = TAILQ_FIRST(&task->requests), *next;
 	struct lock *lock = mutex_lock_of(mutex, request->string);

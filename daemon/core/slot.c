@@ -155,6 +155,11 @@ bool slot_may_outlast_lease(const struct slot *slot)
 	return false;
 }
 
+int64_t slot_gone_us(const struct slot *slot)
+{
+	return claim_gone_us(&slot->claim, slot_may_outlast_lease(slot));
+}
+
 void slot_refuse_extensions(struct slot *slot)
 {
 	struct lock_request *request;
@@ -176,8 +181,7 @@ static void forget_claim(struct slot *slot)
 
 void slot_remove_claim(struct slot *slot)
 {
-	cleanup_start(slot->mutex, &slot->claim, 0,
-		      claim_gone_us(&slot->claim, slot_may_outlast_lease(slot)));
+	cleanup_start(slot->mutex, &slot->claim, 0, slot_gone_us(slot));
 	forget_claim(slot);
 }
 
@@ -205,8 +209,7 @@ void slot_drop_claim(struct slot *slot, bool gone)
 		claim->journal_cell = 0;
 	} else if (!gone) {
 		/* Wait: the holder may use the lock until the lease ends on the slowest clock. */
-		cleanup_start(mutex, claim, lease_gone_us(&claim->lease),
-			      claim_gone_us(claim, slot_may_outlast_lease(slot)));
+		cleanup_start(mutex, claim, lease_gone_us(&claim->lease), slot_gone_us(slot));
 	} else if (claim->unsettled) {
 		claim->hold_until_us = 0;
 		cleanup_start(mutex, claim, mutex_now_us(mutex) + SECOND_US, CLOCK_NEVER);
@@ -218,18 +221,13 @@ void slot_drop_claim(struct slot *slot, bool gone)
 
 void slot_claim_is_gone(struct slot *slot, const struct store_op *op)
 {
-	const int64_t gone_us =
-		op->leftover ? claim_gone_us(&slot->claim, slot_may_outlast_lease(slot)) : 0;
-
 	if (!op->leftover) {
 		slot_drop_claim(slot, true);
 		return;
 	}
 	slot->claim.hold_until_us = 0;
-	if (op->verb == STORE_ACQUIRE && !slot->main.repeated)
-		cleanup_failed_attempt(slot->mutex, &slot->claim, gone_us);
-	else
-		cleanup_leftovers(slot->mutex, &slot->claim, gone_us);
+	cleanup_leftovers(slot->mutex, &slot->claim, slot_gone_us(slot),
+			  op->verb == STORE_ACQUIRE && !slot->main.repeated);
 	forget_claim(slot);
 }
 
@@ -364,6 +362,13 @@ void slot_prepare_command(struct slot *slot, enum store_verb verb)
 	op->announce = slot->announce;
 	op->shared = slot->claim.shared;
 	strcpy(op->value, slot->claim.value);
+}
+
+void slot_retry_later(struct slot *slot)
+{
+	slot->main.retry_us =
+		mutex_now_us(slot->mutex) +
+		command_back_off_us(slot->mutex->table->env.entropy, &slot->main.backoff_us);
 }
 
 void slot_note_answer(struct slot *slot)

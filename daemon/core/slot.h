@@ -49,6 +49,8 @@ void mutex_reset_wait(struct mutex *mutex);
 void slot_vacate(struct slot *slot);
 /* May the key outlive the claim's lease? Yes if claim.prolonged is set, or an EXTEND is open. */
 bool slot_may_outlast_lease(const struct slot *slot);
+/* When the claim's key has expired at the latest; CLOCK_NEVER: not known. */
+int64_t slot_gone_us(const struct slot *slot);
 /* Answers the EXTENDs that wait, since their lock has ended. */
 void slot_refuse_extensions(struct slot *slot);
 /* Starts a cleanup that removes the claim from the store, and forgets the claim. */
@@ -70,6 +72,8 @@ void slot_drop_op(struct slot *slot);
 void slot_submit(struct slot *slot);
 /* Fills in an ACQUIRE or REPLACE for the first request in the queue. */
 void slot_prepare_command(struct slot *slot, enum store_verb verb);
+/* Plans to send the command again after a pause, which doubles each time. */
+void slot_retry_later(struct slot *slot);
 /* Notes that the store has answered the command. */
 void slot_note_answer(struct slot *slot);
 /* Replaces the stored value by a new one, for the first request in the queue. */

@@ -66,13 +66,12 @@ struct task *task_new_for_slot(struct slot *slot, enum task_kind kind, enum stor
 			       int64_t ttl_ms)
 {
 	struct task *task = task_new(slot->mutex, kind, verb);
-	struct store_op *op = task->command.op;
+	struct store_op *op = &task->op;
 
 	key_set_unref(task->key_set);
 	task->key_set = key_set_ref(slot->key_set);
 	op->ttl_ms = ttl_ms;
-	op->shared = slot->claim.shared;
-	strcpy(op->value, slot->claim.value);
+	task_take_claim(task, &slot->claim);
 	key_set_address(task->key_set, op, slot->claim.slot_no ? slot->claim.slot_no : 1);
 	return task;
 }
@@ -116,7 +115,7 @@ void task_release_at_once(struct task *task)
 
 void task_submit(struct task *task)
 {
-	struct store_op *op = task->command.op;
+	struct store_op *op = &task->op;
 	const int64_t now_us = mutex_now_us(task->mutex);
 
 	if (task->kind == TASK_CLEANUP && op->verb == STORE_REST) {
@@ -159,7 +158,7 @@ void task_retry_now(struct task *task)
 
 void task_answer(struct task *task, enum outcome outcome)
 {
-	const struct store_op *op = task->command.op;
+	const struct store_op *op = &task->op;
 	struct lock_request *request;
 
 	while ((request = TAILQ_FIRST(&task->requests))) {
@@ -180,13 +179,12 @@ bool task_is_at_current_keys(const struct task *task)
 bool task_is_about(const struct task *task, const struct slot *slot)
 {
 	return slot->key_set && key_set_equal(task->key_set, slot->key_set) &&
-	       lock_string_equal(task->command.op->value, slot->claim.value);
+	       lock_string_equal(task->op.value, slot->claim.value);
 }
 
 bool task_is_extension_of(const struct task *task, const struct slot *slot)
 {
-	return task->command.op->verb == STORE_EXTEND && task->command.busy &&
-	       task_is_about(task, slot);
+	return task->op.verb == STORE_EXTEND && task->command.busy && task_is_about(task, slot);
 }
 
 /*
@@ -216,7 +214,7 @@ bool request_exceeds_limit(struct mutex *mutex, struct lock_request *request)
 
 void task_take_claim(struct task *task, const struct claim *claim)
 {
-	struct store_op *op = task->command.op;
+	struct store_op *op = &task->op;
 
 	strcpy(op->value, claim->value);
 	op->shared = claim->shared;
@@ -226,7 +224,7 @@ void task_take_claim(struct task *task, const struct claim *claim)
 void task_restore_claim(struct mutex *mutex, const struct claim *claim, int64_t ttl_ms)
 {
 	struct task *task = task_new(mutex, TASK_RESTORE, STORE_ACQUIRE);
-	struct store_op *op = task->command.op;
+	struct store_op *op = &task->op;
 
 	task_take_claim(task, claim);
 	op->ttl_ms = ttl_ms;
