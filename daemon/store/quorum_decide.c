@@ -141,16 +141,17 @@ static enum store_kind kind_of(const struct round *round)
 	return best;
 }
 
+/* Return: the number of members that have answered, and not failed. */
+static unsigned n_definite(const struct round *round)
+{
+	return round->n[STORE_OK] + round->n[STORE_HELD] + round->n[STORE_GONE];
+}
+
 /* Return: the value for store_op.leftover. */
 static bool is_left(const struct round *round)
 {
-	unsigned n_definite = 0;
-
-	for (unsigned i = 0; i < round->quorum->n; i++)
-		n_definite +=
-			round->parts[i].answered && status_is_answer(round->parts[i].op.status);
 	if (round->ask.verb == STORE_BREAK || (round->value_is_dead && !round->value_footprint))
-		return n_definite < round->quorum->n ||
+		return n_definite(round) < round->quorum->n ||
 		       (round->ask.verb == STORE_ACQUIRE && round->n[STORE_OK] > 0);
 	return (round->value_is_dead && footprint_is_left(round->value_footprint)) ||
 	       (round->next_is_dead && round->next_footprint &&
@@ -215,17 +216,15 @@ void round_fail(struct round *round, enum store_status status)
 
 	strcpy(why, round->text);
 	snprintf(round->text, sizeof(round->text),
-		 "%u of %u servers answered, %u are needed%s%.120s",
-		 round->n[STORE_OK] + round->n[STORE_HELD] + round->n[STORE_GONE], round->quorum->n,
-		 majority(round->quorum), *why ? "; " : "", why);
+		 "%u of %u servers answered, %u are needed%s%.120s", n_definite(round),
+		 round->quorum->n, majority(round->quorum), *why ? "; " : "", why);
 	round_answer(round, status);
 }
 
 void round_fail_if_any(struct round *round)
 {
-	const bool declined = round->n[STORE_REFUSED] == round->quorum->n;
-
-	round_fail(round, declined ? STORE_REFUSED : STORE_UNKNOWN);
+	round_fail(round,
+		   round->n[STORE_REFUSED] == round->quorum->n ? STORE_REFUSED : STORE_UNKNOWN);
 }
 
 /* Return: the time until enough other locks expire for a majority to be free; -2: not known. */
@@ -282,11 +281,14 @@ static unsigned n_not_ours(const struct round *round)
 	return round->n[STORE_HELD] + round->n[STORE_GONE];
 }
 
-/* Have so many members failed that neither OK nor its opposite can get a majority? */
-static bool is_undecidable(const struct round *round)
+/*
+ * Have so many members failed that neither OK nor its opposite can get a majority?
+ * @n_against: the members that count for the opposite
+ */
+static bool is_undecidable(const struct round *round, unsigned n_against)
 {
 	return round->n[STORE_OK] + round_n_open(round) < majority(round->quorum) &&
-	       n_not_ours(round) + round_n_open(round) <= spare(round->quorum);
+	       n_against + round_n_open(round) <= spare(round->quorum);
 }
 
 /* Return: how many members have the fence. @may: also count those that may still get it */
@@ -333,12 +335,8 @@ static void decide_taken(struct round *round)
 		if (n_raised(round, true) >= need && !round->over)
 			return;
 		/* The lock can't be granted, since too few members have got the fence. */
-		if (round->ask.verb == STORE_ACQUIRE) {
-			round->value_is_dead = true;
-			round_fail(round, STORE_REFUSED);
-		} else {
-			round_fail(round, STORE_UNKNOWN);
-		}
+		round->value_is_dead = round->ask.verb == STORE_ACQUIRE;
+		round_fail(round, round->value_is_dead ? STORE_REFUSED : STORE_UNKNOWN);
 		return;
 	}
 	round->value_is_dead = replaces(round->ask.verb);
@@ -356,7 +354,7 @@ static void decide_acquire(struct round *round)
 	} else if (n_lost(round) > spare(quorum)) {
 		round->value_is_dead = true;
 		round_fail(round, STORE_REFUSED);
-	} else if (round->n[STORE_OK] + n_not_ours(round) >= majority(quorum)) {
+	} else if (n_definite(round) >= majority(quorum)) {
 		round->value_is_dead = true;
 		round->op->pttl_ms = time_until_majority_ms(round);
 		round->op->contested = !one_other_has_majority(round);
@@ -378,7 +376,7 @@ static void decide_replace(struct round *round)
 		decide_taken(round);
 	else if (n_not_ours(round) > spare(round->quorum))
 		decide_not_ours(round);
-	else if (is_undecidable(round))
+	else if (is_undecidable(round, n_not_ours(round)))
 		round_fail_if_any(round);
 }
 
@@ -396,7 +394,7 @@ static void decide_release(struct round *round)
 	if (n_not_ours(round) > spare(round->quorum) &&
 	    !(round->cleanup && round->n[STORE_OK] > 0)) {
 		decide_not_ours(round);
-	} else if (round->n[STORE_OK] + n_not_ours(round) + n_open < need) {
+	} else if (n_definite(round) + n_open < need) {
 		round_fail_if_any(round);
 	} else if (round->n[STORE_OK] >= need || n_open == 0) {
 		/* Enough members have removed the value, so others can acquire the lock. */
@@ -415,7 +413,7 @@ static int64_t cut_ms(const struct round *round)
 		const struct part *part = &round->parts[i];
 
 		n_sure += part->answered && part->op.status == STORE_OK &&
-			  !(footprint->strays & (uint16_t)(1u << i));
+			  !(footprint->strays & bit_of(part));
 	}
 	return footprint && n_sure < majority(round->quorum) ? footprint->cut_ms : 0;
 }
@@ -431,16 +429,9 @@ static unsigned n_without(const struct round *round)
 
 		n += part->answered &&
 		     (part->op.status == STORE_HELD || part->op.status == STORE_GONE) &&
-		     !(footprint && footprint->stands & (uint16_t)(1u << i));
+		     !(footprint && footprint->stands & bit_of(part));
 	}
 	return n;
-}
-
-/* Is it impossible to learn whether a majority has the lock? */
-static bool stays_unknown(const struct round *round)
-{
-	return round->n[STORE_OK] + round_n_open(round) < majority(round->quorum) &&
-	       n_without(round) + round_n_open(round) <= spare(round->quorum);
 }
 
 /* Decides an EXTEND or CHECK. Without a majority, a CHECK is REFUSED, since it changes nothing. */
@@ -453,10 +444,11 @@ static void decide_extend(struct round *round)
 		round_answer(round, STORE_OK);
 	} else if (n_without(round) > spare(round->quorum)) {
 		decide_not_ours(round);
-	} else if (stays_unknown(round) && extends) {
-		round_fail_if_any(round);
-	} else if (stays_unknown(round)) {
-		round_fail(round, STORE_REFUSED);
+	} else if (is_undecidable(round, n_without(round))) {
+		if (extends)
+			round_fail_if_any(round);
+		else
+			round_fail(round, STORE_REFUSED);
 	}
 }
 
