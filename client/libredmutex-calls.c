@@ -316,17 +316,14 @@ int redmutex_release_with(redmutex_t *rm, const char *name, const char *lock,
 			  const struct redmutex_release_options *given)
 {
 	struct redmutex_release_options options = REDMUTEX_RELEASE_OPTIONS_INIT;
-	struct rm_wait wait;
 
 	if (given != NULL && !rm_struct_in(&options, sizeof(options), given,
 					   rm_size_upto(struct redmutex_release_options, no_rest)))
 		return rm_error_note(
 			rm, REDMUTEX_EINVAL,
 			"the options were not set up with REDMUTEX_RELEASE_OPTIONS_INIT");
-	return ask(rm,
-		   ASK(.verb = VERB_RELEASE, .name = name, .lock = lock,
-		       .no_rest = options.no_rest != 0),
-		   &wait);
+	return ASK_FOR_ERROR(rm, .verb = VERB_RELEASE, .name = name, .lock = lock,
+			     .no_rest = options.no_rest != 0);
 }
 
 int redmutex_exists(redmutex_t *rm, const char *name, int *exists)

@@ -483,10 +483,11 @@ static void finish(struct redmutex *rm, struct rm_call *call, struct redmutex_re
 	rm_call_free(call);
 }
 
-/* Ends a call that the daemon has not answered. Calls back. */
+/* Ends a call that the daemon has not answered: with its outcome, if it has one. Calls back. */
 static void fail(struct redmutex *rm, struct rm_call *call, int error, const char *text)
 {
-	struct redmutex_result result = {.error = error, .text = text};
+	struct redmutex_result result = {.error = call->outcome != 0 ? call->outcome : error,
+					 .text = call->outcome != 0 ? "" : text};
 
 	finish(rm, call, &result);
 }
@@ -608,10 +609,7 @@ bool rm_calls_unsent(struct redmutex *rm, int error, const char *text)
 			continue;
 		}
 		ended = true;
-		if (call->outcome != 0)
-			fail(rm, call, call->outcome, "");
-		else
-			fail(rm, call, rm->fd >= 0 ? REDMUTEX_ESHUTTING_DOWN : error, text);
+		fail(rm, call, rm->fd >= 0 ? REDMUTEX_ESHUTTING_DOWN : error, text);
 	}
 	return ended;
 }
@@ -642,9 +640,6 @@ void rm_calls_lost(struct redmutex *rm, int error, const char *text)
 	}
 	while ((call = TAILQ_FIRST(&gone)) != NULL) {
 		TAILQ_REMOVE(&gone, call, entry);
-		if (call->outcome != 0)
-			fail(rm, call, call->outcome, "");
-		else
-			fail(rm, call, error, text);
+		fail(rm, call, error, text);
 	}
 }

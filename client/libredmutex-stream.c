@@ -19,8 +19,8 @@
 enum {
 	DRAIN_READS = 64, /* the most reads in one call, even if the daemon sends without end */
 	SLEEP_MAX_MS = 3600000,
-	LEASE_SLEEP_MAX_MS =
-		1000, /* the timeout of poll(2) stands still while the machine sleeps */
+	/* The timeout of poll(2) stands still while the machine sleeps. */
+	LEASE_SLEEP_MAX_MS = 1000,
 };
 
 /* ---- sending ---- */
