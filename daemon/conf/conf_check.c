@@ -113,8 +113,7 @@ static void check_key(struct conf_load *load, struct conf_section *section)
 		conf_fault_add(
 			load, section->file, line,
 			"key: expected no } in the key of a mutex in a cluster, except as the "
-			"end of "
-			"a hash tag {...}, got \"%s\"",
+			"end of a hash tag {...}, got \"%s\"",
 			template);
 	free(key);
 }
@@ -324,9 +323,8 @@ static void check_key_conflicts(struct conf_load *load, const struct conf_sectio
 			conf_fault_add(
 				load, section->file, conf_line_of(section, "key"),
 				"%s: expected another key than \"%s\", which is an auxiliary key "
-				"of the "
-				"key \"%s\" that %s has at %s:%d: give one of the two another key, "
-				"or another store",
+				"of the key \"%s\" that %s has at %s:%d: give one of the two "
+				"another key, or another store",
 				section->title, section->mutex.key, hosts[i], host->title,
 				host->file, host->line);
 		free(full_key);
@@ -339,8 +337,7 @@ static bool gives_key(const struct conf_section *section)
 	return section && conf_given_find(section, "key")->text;
 }
 
-/* Does a host that has only the pattern use another key of the same store for the section's name?
- */
+/* Would a host with only the pattern use another key of the same store for this mutex? */
 static bool moves_key(const struct conf_load *load, const struct conf_section *section,
 		      const struct conf_section *pattern)
 {
@@ -349,10 +346,8 @@ static bool moves_key(const struct conf_load *load, const struct conf_section *s
 	bool differs;
 
 	if (pattern == section || !other->family ||
-	    !pattern_matches((struct span){other->name, strlen(other->name)},
-			     (struct span){mutex->name, strlen(mutex->name)}) ||
-	    !other->keyspace || strcmp(other->keyspace, mutex->keyspace) != 0 ||
-	    is_bad(load, pattern, "key"))
+	    !pattern_matches(span_of(other->name), span_of(mutex->name)) || !other->keyspace ||
+	    strcmp(other->keyspace, mutex->keyspace) != 0 || is_bad(load, pattern, "key"))
 		return false;
 	key = mutex->family ? xstrdup(other->key) : store_key_expand(other->key, mutex->name);
 	differs = strcmp(key, mutex->key) != 0;

@@ -25,9 +25,7 @@ static void dump_value(const struct conf_row *row, const char *text, FILE *out)
 		}
 		return;
 	}
-	/*
-	 * No spaces around = if they would make the line too long, or make a `;` begin a comment.
-	 */
+	/* Spaces around = would make a long line too long, and a `;` the start of a comment. */
 	if (*text == ';' || strlen(row->key) + 3 + strlen(text) > LINE_MAX_LEN)
 		glue = "=";
 	fprintf(out, "%s%s%s\n", row->key, glue, text);

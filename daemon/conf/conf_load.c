@@ -104,19 +104,15 @@ static void end_notes(struct conf_load *load, conf_fault_fn *fault, void *arg)
 		const char *file = conf->files[note->file];
 		char *text;
 
-		if (note->is_warning && load->n_faults > 0) {
-			/* There is a fault, so no configuration keeps the warning: report it. */
-			text = xasprintf("warning: %s", note->text);
-			fault(arg, file, note->line, text);
-			free(text);
-			free(note->text);
-		} else if (note->is_warning) {
+		if (load->n_faults == 0) {
 			conf->warnings[conf->n_warnings++] =
 				(struct conf_warning){file, note->line, note->text};
-		} else {
-			fault(arg, file, note->line, note->text);
-			free(note->text);
+			continue;
 		}
+		text = xasprintf("%s%s", note->is_warning ? "warning: " : "", note->text);
+		fault(arg, file, note->line, text);
+		free(text);
+		free(note->text);
 	}
 	free(load->notes);
 }

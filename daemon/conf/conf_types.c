@@ -404,11 +404,9 @@ static void warn_unknown(const char *what, const char *name, char *why, size_t s
 /* Reads a name or a number. */
 static bool id_read(const char *text, const char *what, int64_t *id, char *why, size_t size)
 {
-	struct span word = {text, strlen(text)};
-
 	errno = 0;
 	/* chown(2) takes 4294967295 for "unchanged", so it is no id. */
-	if (id_find(what, text, id) || number_parse(word, 0, UINT32_MAX - INT64_C(1), id))
+	if (id_find(what, text, id) || number_parse(span_of(text), 0, UINT32_MAX - INT64_C(1), id))
 		return true;
 	if (lookup_failed(errno))
 		return refuse(why, size, "expected a %s: looking up \"%s\" failed: %s", what, text,
@@ -487,7 +485,7 @@ static bool ids_add_words(struct conf_ids *ids, const char *what, const char *na
 {
 	char *copy = xstrdup(name), *rest = copy, *word, why[256];
 	const size_t n = ids->n;
-	bool is_ok = strchr(name, ' ') || strchr(name, '\t');
+	bool is_ok = strpbrk(name, " \t");
 	int64_t id;
 
 	while (is_ok && (word = name_next(&rest, " \t"))) {

@@ -144,8 +144,7 @@ struct section *sections_cover(const struct sections *sections, const char *name
 	for (size_t i = 0; i < sections->n_families; i++) {
 		section = sections->families[i];
 		if ((!best || section->rank > best->rank) &&
-		    pattern_matches((struct span){section->name, strlen(section->name)},
-				    (struct span){name, len}))
+		    pattern_matches(span_of(section->name), (struct span){name, len}))
 			best = section;
 	}
 	return best;
