@@ -467,8 +467,7 @@ static void outlive_holder(struct slot *slot)
 	/* The key has expired, unless it was prolonged or a late command may store it again. */
 	slot_drop_claim(slot, (!slot_may_outlast_lease(slot) && !claim->unsettled) ||
 				      CORE_FAULT(prolonged_key_left));
-	slot_vacate(slot);
-	mutex_reset_wait(mutex);
+	slot_end(slot);
 }
 
 /* Ends one lock whose time is over. */
@@ -511,8 +510,7 @@ void slot_lose(struct slot *slot, enum lost_reason reason)
 	/* A server that lost a lock may have lost fences, too: have the fence counter checked. */
 	slot->mutex->fence_origin = 0;
 	fairness_note_others(&slot->mutex->fairness);
-	slot_vacate(slot);
-	mutex_reset_wait(slot->mutex);
+	slot_end(slot);
 }
 
 void lock_run_due(struct lock *lock)
@@ -660,8 +658,7 @@ void slot_replace_done(struct slot *slot)
 		slot_answer_release(slot, OUTCOME_UNLOCK_FAIL);
 		drop_next_value(slot, may_follow);
 		slot_claim_is_gone(slot, op);
-		slot_vacate(slot);
-		mutex_reset_wait(mutex);
+		slot_end(slot);
 		return;
 	case STORE_REFUSED:
 	case STORE_UNKNOWN:
@@ -716,8 +713,7 @@ static void released(struct slot *slot)
 		fairness_note_freed(&mutex->fairness, choice, now_us);
 	if (store_is_quorum(slot->key_set->store))
 		yield_to_older(mutex, op);
-	slot_vacate(slot);
-	mutex_reset_wait(mutex);
+	slot_end(slot);
 }
 
 void slot_release_done(struct slot *slot)
@@ -751,8 +747,7 @@ void slot_release_done(struct slot *slot)
 			/* Stop retrying: the value has expired by now. */
 			slot->next[0] = '\0';
 			slot_drop_claim(slot, true);
-			slot_vacate(slot);
-			mutex_reset_wait(mutex);
+			slot_end(slot);
 			return;
 		}
 		slot_retry_later(slot);

@@ -432,8 +432,7 @@ static void break_slot(struct slot *slot, enum store_status status)
 	} else if (slot->state == MUTEX_LINGERING) {
 		slot->claim.hold_until_us = 0;
 		slot_remove_claim(slot);
-		slot_vacate(slot);
-		mutex_reset_wait(slot->mutex);
+		slot_end(slot);
 	}
 }
 

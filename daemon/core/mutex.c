@@ -108,6 +108,15 @@ static void forget_look(struct mutex *mutex)
 		mutex_pending(mutex)->inspection = NULL;
 }
 
+/* Takes over the key set. The subscription and the open LOOK were for the old keys. */
+static void set_keys(struct mutex *mutex, struct key_set *key_set)
+{
+	watch_stop(mutex);
+	forget_look(mutex);
+	key_set_unref(mutex->key_set);
+	mutex->key_set = key_set;
+}
+
 /*
  * Gives the mutex its newly configured keys as soon as it is free at the old ones. If the old store
  * does not answer, the mutex does not wait for it: cleanups remove the old claims later.
@@ -127,10 +136,7 @@ static void mutex_move(struct mutex *mutex)
 		return;
 	mutex_reset_wait(mutex);
 	mutex_note_success(mutex);
-	watch_stop(mutex);
-	forget_look(mutex);
-	key_set_unref(mutex->key_set);
-	mutex->key_set = mutex->next_key_set;
+	set_keys(mutex, mutex->next_key_set);
 	mutex->next_key_set = NULL;
 	mutex->fence_origin = 0;
 	mutex->fairness.contender_us = mutex->fairness.yield_until_us = 0;
@@ -147,13 +153,9 @@ bool mutex_put_back(struct mutex *mutex, struct section *section, const char *ke
 {
 	if (mutex_state(mutex) != MUTEX_FREE || mutex->next_key_set)
 		return false;
-	watch_stop(mutex);
-	forget_look(mutex);
-	if (mutex->leaving)
-		key_set_unref(mutex->key_set);
-	else
-		mutex->next_key_set = mutex->key_set;
-	mutex->key_set = key_set_new_at(section, key, n_slots);
+	if (!mutex->leaving)
+		mutex->next_key_set = key_set_ref(mutex->key_set);
+	set_keys(mutex, key_set_new_at(section, key, n_slots));
 	return true;
 }
 
@@ -176,10 +178,7 @@ static void grow_key_set(struct mutex *mutex, struct key_set *key_set)
 {
 	struct slot *slot;
 
-	watch_stop(mutex);
-	forget_look(mutex);
-	key_set_unref(mutex->key_set);
-	mutex->key_set = key_set;
+	set_keys(mutex, key_set);
 	TAILQ_FOREACH (slot, &mutex->slots, entry)
 		name_first_slot(slot);
 }
@@ -244,11 +243,8 @@ static void retry(struct slot *slot)
 	const bool acquire = slot->main.op->verb == STORE_ACQUIRE;
 
 	if (slot->state == MUTEX_RELEASING) {
-		const bool repeated = slot->main.repeated;
-
 		slot_charge_release(slot);
 		slot_fill_release(slot);
-		slot->main.repeated = repeated;
 	} else if (acquire) {
 		const struct lock_request *request = mutex_first_waiter(mutex);
 
@@ -268,8 +264,7 @@ static void retry(struct slot *slot)
 		slot_answer_release(slot, OUTCOME_UNAVAILABLE);
 		slot_remove_next(slot);
 		slot_drop_claim(slot, false);
-		slot_vacate(slot);
-		mutex_reset_wait(mutex);
+		slot_end(slot);
 		return;
 	}
 	slot_submit(slot);
@@ -289,12 +284,10 @@ static void slot_take_reply(struct slot *slot)
 			retry(slot);
 			break;
 		}
-		if (op->status == STORE_OK) {
+		if (op_is_answered(op))
 			slot_note_answer(slot);
+		if (op->status == STORE_OK)
 			slot_note_fence(slot, op->fence);
-		} else if (op_is_answered(op)) {
-			slot_note_answer(slot);
-		}
 		mutex_attempt_done(slot);
 		break;
 	case STORE_LOOK:
@@ -340,24 +333,17 @@ static void slot_run_due(struct slot *slot)
 		slot->main.retry_us = CLOCK_NEVER;
 		retry(slot);
 	}
-	switch (slot->state) {
-	case MUTEX_HELD:
+	if (slot->state == MUTEX_HELD) {
 		slot_run_renewal(slot, now_us);
-		break;
-	case MUTEX_LINGERING:
-		if (slot->blocked_us && now_us >= slot->blocked_us) {
-			/*
-			 * Until now, requests waited for the last holder, not for a slow store.
-			 * (With several slots, they waited for the store: it could have given them
-			 * another slot.)
-			 */
-			if (!mutex_has_slots(mutex))
-				mutex->fairness.yielded_us = now_us;
-			slot->blocked_us = 0;
-		}
-		break;
-	default:
-		break;
+	} else if (slot->state == MUTEX_LINGERING && slot->blocked_us &&
+		   now_us >= slot->blocked_us) {
+		/*
+		 * Until now, requests waited for the last holder, not for a slow store. (With
+		 * several slots, they waited for the store: it could have given them another slot.)
+		 */
+		if (!mutex_has_slots(mutex))
+			mutex->fairness.yielded_us = now_us;
+		slot->blocked_us = 0;
 	}
 }
 
@@ -434,9 +420,8 @@ static void task_replied(struct task *task)
 static void subscription(struct mutex *mutex)
 {
 	/* Look again, since a message may have been lost before the subscription. */
-	if (mutex->pending->wait.state == MUTEX_ELSEWHERE && CORE_FAULT(woken_before_subscribed))
-		;
-	else if (mutex->pending->wait.state != MUTEX_YIELDING)
+	if (mutex->pending->wait.state != MUTEX_YIELDING &&
+	    !(CORE_FAULT(woken_before_subscribed) && mutex->pending->wait.state == MUTEX_ELSEWHERE))
 		mutex_try_again(mutex);
 	if (mutex->pending->n_onlookers > 0)
 		mutex_pending(mutex)->onlook_us = 0;

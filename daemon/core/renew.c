@@ -190,10 +190,8 @@ static void renewal_start(struct slot *slot, bool extend)
 	slot->renewal_retry_us = CLOCK_NEVER;
 	slot->admitted = slot->check_soon = false;
 	slot->writer_announced = has_writer_waiting(slot);
-	if (extend)
-		mutex->table->stats.renewals++;
-	else
-		mutex->table->stats.checks++;
+	mutex->table->stats.renewals += extend;
+	mutex->table->stats.checks += !extend;
 	slot->renewal = task_new_for_slot(slot, TASK_RENEW, extend ? STORE_EXTEND : STORE_CHECK,
 					  ttl_us / MS_US);
 	slot->renewal->op.writer_ms = slot->writer_announced ? WRITER_MS : 0;

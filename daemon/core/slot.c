@@ -141,6 +141,12 @@ void slot_vacate(struct slot *slot)
 	slot_set_state(slot, MUTEX_FREE);
 }
 
+void slot_end(struct slot *slot)
+{
+	slot_vacate(slot);
+	mutex_reset_wait(slot->mutex);
+}
+
 /* ------------------------------------------------------------------ the claim */
 
 bool slot_may_outlast_lease(const struct slot *slot)
@@ -540,7 +546,6 @@ void slot_note_need(struct slot *slot, const struct lock *lock)
 void lock_journal(struct lock *lock)
 {
 	struct journal *journal = lock->mutex->table->env.journal;
-
 	uint32_t journal_cell = lock->slot->claim.journal_cell;
 
 	if (lock->shared) {

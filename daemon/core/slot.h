@@ -47,6 +47,8 @@ void mutex_set_waiting(struct mutex *mutex, enum mutex_state state);
 void mutex_reset_wait(struct mutex *mutex);
 /* Frees a slot that has no claim, no lock and no open command. */
 void slot_vacate(struct slot *slot);
+/* The same after the claim has ended: the queue stops waiting, so that it tries again. */
+void slot_end(struct slot *slot);
 /* May the key outlive the claim's lease? Yes if claim.prolonged is set, or an EXTEND is open. */
 bool slot_may_outlast_lease(const struct slot *slot);
 /* When the claim's key has expired at the latest; CLOCK_NEVER: not known. */
