@@ -77,6 +77,7 @@ lua_scripts = \
 lua_blocks = \
 	daemon/store/lua/blocks/announce.lua \
 	daemon/store/lua/blocks/free_slots.lua \
+	daemon/store/lua/blocks/give_turn.lua \
 	daemon/store/lua/blocks/keep_fence.lua \
 	daemon/store/lua/blocks/next_fence.lua \
 	daemon/store/lua/blocks/pass_on.lua \
@@ -87,6 +88,7 @@ lua_blocks = \
 	daemon/store/lua/blocks/read_slots.lua \
 	daemon/store/lua/blocks/shared_expiry.lua \
 	daemon/store/lua/blocks/slots_left.lua \
+	daemon/store/lua/blocks/take_alone.lua \
 	daemon/store/lua/blocks/tell.lua \
 	daemon/store/lua/blocks/wait.lua
 EXTRA_DIST += $(lua_scripts) $(lua_blocks) daemon/store/lua/embed.awk

@@ -133,9 +133,11 @@ static void add_channel(struct words *words, const struct store_op *op,
 	    channel_suffix(op->key, caller->db, words->channel, sizeof(words->channel)));
 }
 
-/* Adds the arguments `mode` and `waited` of lua/blocks/queue.lua, if the queue is used. */
-static void add_queuing(struct words *words, const struct store_queuing *queuing)
+/* Adds the arguments of lua/blocks/queue.lua from `mode` on, if the queue is used. */
+static void add_queuing(struct words *words, const struct store_op *op,
+			const struct script_caller *caller)
 {
+	const struct store_queuing *queuing = &op->queuing;
 	char *mode = words->mode;
 
 	if (!words->queues)
@@ -150,6 +152,8 @@ static void add_queuing(struct words *words, const struct store_queuing *queuing
 	if (queuing->leave)
 		strcpy(mode, "leave,");
 	add(words, words->mode, "");
+	add_auxiliary(words, op->key, STORE_HOST_QUEUE);
+	add(words, caller->daemon_id, "");
 	if (queuing->enter)
 		add_number(words, queuing->waited_us);
 }
@@ -162,7 +166,7 @@ static void add_free(struct words *words, const struct store_op *op,
 		return;
 	add_channel(words, op, caller);
 	add(words, op->want ? "free,want " : "free ", caller->daemon_id);
-	add_queuing(words, &op->queuing);
+	add_queuing(words, op, caller);
 }
 
 /* If a client waits, adds the name of the channel, and the message that tells other daemons so. */
@@ -173,7 +177,7 @@ static void add_want(struct words *words, const struct store_op *op,
 		return;
 	add_channel(words, op, caller);
 	add(words, "want ", caller->daemon_id);
-	add_queuing(words, &op->queuing);
+	add_queuing(words, op, caller);
 }
 
 /*

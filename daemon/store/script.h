@@ -18,7 +18,7 @@
  * A script answers an array that begins with a script_outcome. Frequent scripts report success by a
  * bare number instead, which costs less. ACQUIRE answers the fence (0: none is wanted; negative:
  * there was no counter before). RELEASE, EXTEND and a REPLACE without a fence answer the number of
- * subscribers of the channel.
+ * subscribers of the channel. A RELEASE may answer SCRIPT_GAVE_TURN instead.
  *
  * A script does everything that may fail before its first write. So after an error nothing has
  * changed, except that the fence counter may have grown. A server that is out of memory refuses the
@@ -57,6 +57,8 @@ enum script_id {
  * script has used the queue of hosts. Its answer follows, and then the members of store_op.queued.
  */
 enum script_outcome { SCRIPT_DONE, SCRIPT_HELD, SCRIPT_GONE, SCRIPT_OTHER, SCRIPT_QUEUED };
+
+enum { SCRIPT_GAVE_TURN = -2 };
 
 extern const char *const script_texts[N_SCRIPTS];
 

@@ -303,6 +303,11 @@ static const redisReply *script_read_queued(struct store_op *op, const redisRepl
 {
 	int64_t outcome, position;
 
+	/* The script has given or taken a turn the short way, or has not used the queue. */
+	if (reply->type == REDIS_REPLY_INTEGER) {
+		op->queued.served = op->verb == STORE_RELEASE && reply->integer == SCRIPT_GAVE_TURN;
+		op->queued.others = op->verb == STORE_ACQUIRE;
+	}
 	if (reply->type != REDIS_REPLY_ARRAY || !reply_integer(reply, 0, &outcome) ||
 	    outcome != SCRIPT_QUEUED)
 		return reply;

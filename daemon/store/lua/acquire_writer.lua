@@ -3,29 +3,22 @@
 -- exclusive mode.
 local lock, members, writer, counter, holder = unpack(KEYS)
 local value, ttl, marker, writer_ttl, floor, counter_ttl, announcement, channel,
-  message, mode, waited = unpack(ARGV)
+  message, mode, queue, me, waited = unpack(ARGV)
 
 --include next_fence
 --include read_lock
-local waiting, over = redis.pcall('GET', writer), false
+local wish, over = redis.pcall('GET', writer), false
+-- The usual way from one host to the next reads no queue.
+if mode and there == '~turn.' .. me then
+  --include take_alone
+  return last and fence or -fence
+end
 if there == marker then
   --include read_clock
   local latest = tonumber(redis.call('ZREVRANGE', members, 0, 0, 'WITHSCORES')[2])
   over = not latest or latest <= now
 end
 if over then there = false end
-local function take()
-  redis.call('SET', lock, value, 'PX', ttl)
-  if over then redis.pcall('ZREMRANGEBYSCORE', members, '-inf', '+inf') end
-  if waiting == '~wish' or waiting == '~wish.queued' then redis.call('DEL', writer) end
-  --include keep_fence
-  --include announce
-end
--- The usual way from one host to the next reads no queue, and assumes that other hosts wait.
-if mode and there == '~turn.' .. string.match(message, ' (.*)') then
-  take()
-  return {4, last and fence or -fence, 0, 1, 0}
-end
 --include queue
 if there ~= value and not may_take(there) then
   --include wait
@@ -36,6 +29,7 @@ if there ~= value and not may_take(there) then
   return with_queue({1, redis.call('PTTL', lock), got, string.sub(there or '~turn.', 1, 8), fence,
     last and 0 or 1})
 end
-take()
+--include take_alone
+if over then redis.pcall('ZREMRANGEBYSCORE', members, '-inf', '+inf') end
 leave('first')
 return with_queue(last and fence or -fence)

@@ -4,7 +4,8 @@
 -- The script uses no key that it may have removed before. While a hash slot of a cluster moves, the
 -- old node takes a missing key for one that has moved, and ends the script.
 local lock, members, writer, counter = unpack(KEYS)
-local value, ttl, marker, floor, counter_ttl, channel, message, mode, waited = unpack(ARGV)
+local value, ttl, marker, floor, counter_ttl, channel, message, mode, queue, me,
+  waited = unpack(ARGV)
 
 --include next_fence
 --include read_lock

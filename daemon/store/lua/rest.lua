@@ -1,6 +1,6 @@
 -- Replaces the lock by a resting string: nobody holds the lock, and nobody can acquire it.
 local lock, holder = unpack(KEYS)
-local value, new_value, ttl, channel, message, mode, waited = unpack(ARGV)
+local value, new_value, ttl, channel, message, mode, queue, me, waited = unpack(ARGV)
 
 --include read_lock
 if not there then return {2} end

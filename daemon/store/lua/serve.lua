@@ -1,11 +1,12 @@
 -- Gives each free slot to the next host. With `leave`, this daemon first gives up its position in
 -- the queue and its turn. KEYS: n slots.
-local n, limit, mask, channel, message, mode, waited = unpack(ARGV)
+local n, limit, mask, channel, message, mode, queue, me, waited = unpack(ARGV)
 n, limit = tonumber(n), tonumber(limit)
 
 --include read_slots
 --include free_slots
 --include queue
+expire_if_empty()
 local had_turn = false
 if says('leave') then
   for i = 1, n do

@@ -1,4 +1,4 @@
--- The queue of hosts, see core/host_queue.h. Needs `channel`, `message`, `mode` and `waited`.
+-- The queue of hosts, see core/host_queue.h. Needs `channel`, `mode`, `queue`, `me` and `waited`.
 -- Without a mode, the script works as if there were no queue.
 --
 -- The queue is a sorted set of the ids of daemons, by the time in us since which each one waits.
@@ -8,7 +8,7 @@
 -- declared: a server would refuse the whole script if an ACL rule left that key out, or if the key
 -- were missing while its hash slot moves. The key is in the hash slot of the lock.
 local TURN_MS, GAP_US, GAP_EVERY_US, FAR = 100, 100000, 5000000, 10
-local me, queue, time, entries, entered, served
+local time, entries, entered, served
 local hosts, gap = {}, nil -- the first hosts; the score of a gap that comes before them
 
 local function says(word) return mode and string.find(mode, word, 1, true) end
@@ -45,12 +45,16 @@ local function move_gap(us)
   read_queue()
 end
 
+-- The next gap is forgotten unless another host enters soon.
+local function expire_if_empty()
+  if gap and not hosts[1] then redis.pcall('PEXPIRE', queue, 1000) end
+end
+
 local function drop(host)
   if type(redis.pcall('ZREM', queue, host)) ~= 'number' then entries = {} end
   list_hosts(host)
   if #hosts < 2 and #entries == 2 * FAR then read_queue() end
-  -- The next gap is forgotten unless another host enters soon.
-  if gap and not hosts[1] then redis.pcall('PEXPIRE', queue, 1000) end
+  expire_if_empty()
 end
 
 -- Sends a message to the first host that still listens, and returns its id.
@@ -120,15 +124,12 @@ end
 
 -- Adds this daemon's position, whether other hosts wait, and whether they were served.
 local function with_queue(answer)
-  if not mode then return answer end
+  if not queue then return answer end
   return {4, answer, position(), (#hosts > 1 or hosts[1] and hosts[1] ~= me) and 1 or 0,
     served and 1 or 0}
 end
 
-if mode then
-  me, queue = string.match(message, ' (.*)'), string.gsub(channel, ':free[:%d]*$', ':host-queue')
-  read_queue()
-end
+if mode then read_queue() end
 -- A gap is over after its time, and if the server's clock was set back.
 if gap and gap < 0 and (-gap <= now_us() or -gap > now_us() + GAP_US) then
   move_gap(now_us() + GAP_EVERY_US)
