@@ -3,6 +3,7 @@
 """The queue of hosts (promise 7), with real daemons on one Redis. Each daemon stands for a host."""
 
 import os
+import re
 import select
 import signal
 import socket
@@ -179,6 +180,21 @@ class Modes(Hosts):
             return holder, [*older, self.waiter(there)]
 
         self.assert_order(line_up)
+
+    def test_a_release_is_not_published_to_all_hosts(self) -> None:
+        first, *others = hosts = self.hosts(4)
+        holder, waiters = self.holder(first), [self.waiter(host) for host in others]
+        self.redis.ask("CONFIG", "RESETSTAT")
+        for _ in range(10 * len(hosts)):
+            holder.release()
+            holder.say("ACQUIRE job wait=600000")
+            waiters.append(holder)
+            holder = self.next_granted(waiters)
+            waiters.remove(holder)
+            until("all other hosts in the queue", lambda: len(self.queued()) == len(others))
+        # Each message to all hosts counts its receivers. A busy machine may cause a few.
+        counted = re.search(rb"cmdstat_pubsub[^:]*:calls=(\d+)", self.redis.ask("INFO", "commandstats"))
+        self.assertLess(int(counted[1]) if counted else 0, 20)
 
     def test_a_request_that_does_not_wait_never_enters(self) -> None:
         here, there = self.hosts(2)
