@@ -226,11 +226,15 @@ static bool op_tells_too_little(const struct store_op *op)
 /*
  * Keeps store_op.fence_origin, with which the next ACQUIRE can be plain. After a failure, the next
  * ACQUIRE has to check the fence counter. After a shared lock, it has to delete the key
- * STORE_WRITER. A plain ACQUIRE does neither, so fence_origin is cleared in these cases.
+ * STORE_WRITER. A plain ACQUIRE does neither, so fence_origin is cleared in these cases. Waiting in
+ * the queue of hosts is no failure: the token makes the ACQUIRE at this host's turn shorter.
  */
 static void note_fence_origin(struct mutex *mutex, const struct store_op *op)
 {
-	if (op->status != STORE_OK || op->shared)
+	const bool is_queued_behind_lock = op->status == STORE_HELD && op->verb == STORE_ACQUIRE &&
+					   op->queuing.on && op->kind == STORE_KIND_LOCK;
+
+	if ((op->status != STORE_OK && !is_queued_behind_lock) || op->shared)
 		mutex->fence_origin = 0;
 	else if (op->fenced)
 		mutex->fence_origin = op->fence_origin;

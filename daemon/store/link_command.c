@@ -329,6 +329,9 @@ static void link_prepare_fence(struct link *link, struct store_op *op, enum scri
 /* Sets fence_origin in the answer: the token with which the next op gets its fence by an INCR. */
 static void link_note_fence_origin(const struct link *link, struct store_op *op)
 {
+	/* A host in the queue keeps its token for its turn. Only a stored fence makes a new one. */
+	if (op->status == STORE_HELD && op->queuing.on)
+		return;
 	if (op->status != STORE_OK || !op->fence)
 		op->fence_origin = 0;
 	else if (!op->fence_origin)

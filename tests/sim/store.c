@@ -214,6 +214,8 @@ static void answer(struct cmd *cmd, enum store_status status)
 	op->plain = cmd->call.plain;
 	op->fence = cmd->call.fence;
 	op->fence_origin = op->fence && status == STORE_OK ? cmd->conn->fence_origin : 0;
+	if (status == STORE_HELD && op->queuing.on && cmd->call.counts_on)
+		op->fence_origin = cmd->fence_origin;
 	op->fence_is_new = cmd->call.fence_is_new;
 	op->other = cmd->call.other;
 	op->kind = cmd->call.kind;
