@@ -209,7 +209,7 @@ static void check_inherited_socket(int fd, const struct conf *conf)
 
 /* ------------------------------------------------------------------ configuration */
 
-/* Shows a fault on the terminal. @arg: "warning: " for a warning, else NULL */
+/* Shows a fault on the terminal. @arg: CONF_WARNING for a warning, else NULL */
 static void print_fault(void *arg, const char *file, int line, const char *text)
 {
 	char name[4096], number[16] = "";
@@ -233,7 +233,7 @@ static void log_fault(void *arg, const char *file, int line, const char *text)
 
 static void tell_warnings(const struct conf *conf, conf_fault_fn *tell)
 {
-	static char kind[] = "warning: ";
+	static char kind[] = CONF_WARNING;
 
 	for (size_t i = 0; i < conf->n_warnings; i++)
 		tell(kind, conf->warnings[i].file, conf->warnings[i].line, conf->warnings[i].text);
@@ -318,7 +318,7 @@ static void reload(struct program *program)
 static void keep_fault(void *arg, const char *file, int line, const char *text)
 {
 	log_fault(arg, file, line, text);
-	if (!kept_fault[0])
+	if (!kept_fault[0] && strncmp(text, CONF_WARNING, strlen(CONF_WARNING)) != 0)
 		snprintf(kept_fault, sizeof(kept_fault), line > 0 ? "%s:%d: %s" : "%s%.0d: %s",
 			 file, line, text);
 }

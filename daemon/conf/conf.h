@@ -84,8 +84,10 @@ struct conf {
 	size_t n_warnings;
 };
 
+#define CONF_WARNING "warning: "
+
 /*
- * Called for each fault, and for the warnings if there is a fault.
+ * Called for each fault. If there is one, also for the warnings, which begin with CONF_WARNING.
  * @line: 0: the file as a whole
  * @text: what is wrong, and what is expected
  */

@@ -109,7 +109,7 @@ static void end_notes(struct conf_load *load, conf_fault_fn *fault, void *arg)
 				(struct conf_warning){file, note->line, note->text};
 			continue;
 		}
-		text = xasprintf("%s%s", note->is_warning ? "warning: " : "", note->text);
+		text = xasprintf("%s%s", note->is_warning ? CONF_WARNING : "", note->text);
 		fault(arg, file, note->line, text);
 		free(text);
 		free(note->text);

@@ -372,6 +372,12 @@ class Configuration(User):
         self.user("run", "other", "--", "true")
         self.assertEqual(len(daemons()), 1)
 
+    def test_fault_is_told_and_not_a_warning_before_it(self) -> None:
+        self.user("ping")
+        self.write_conf("[mutex gpu]\nkey = 'quoted'\nurl = nonsense\n")
+        _, complaint = self.user("run", "gpu", "--", "true", status=69)
+        self.assertIn(f"{HOME}/.config/redmutexd.ini:3: url", complaint)
+
     def test_fault_in_it_is_told_where_the_command_was_typed(self):
         self.write_conf("[mutex gpu]\nurl = nonsense\n")
         _, complaint = self.user("ping", status=69)
