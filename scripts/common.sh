@@ -18,6 +18,12 @@ die()
 	exit 1
 }
 
+# Ends the script at Ctrl-C. apt and autoreconf exit with a status then, which would be reported as a failure.
+exit_on_interrupt()
+{
+	trap 'printf "\n%s: interrupted; run it again to go on\n" "${0##*/}" >&2; exit 130' INT
+}
+
 # ---------------------------------------------------------------------- packages
 # A row a package of Debian 12 and 13: its name, and how to see that what it brings is there, from
 # whatever source: cmd COMMAND, pc PKG-CONFIG-MODULE, hdr HEADER, py MODULE, clang SANITIZERS.

@@ -97,6 +97,14 @@ class Interrupted(unittest.TestCase):
             with self.subTest(signal):
                 self.assertEqual(self.play(signal, "install 'a cmd /a'; ls /usr/sbin"), "apt-get\ndpkg\n")
 
+    def test_ctrl_c_is_not_reported_as_a_failure(self) -> None:
+        # Without headers, each script has packages to install.
+        for name in ("deps", "quickstart", "static", "test"):
+            with self.subTest(name):
+                start = f'setsid --wait env --default-signal "${{0%/*}}/{name}"'
+                said = self.play("INT", f"mount -t tmpfs none /usr/include; {start} 2>&1; echo $?")
+                self.assertEqual(said.splitlines()[-2:], [f"{name}: interrupted; run it again to go on", "130"])
+
     def test_next_run_removes_the_policy_of_a_killed_one(self) -> None:
         said = self.play("KILL", "install 'a cmd /a'; ls /usr/sbin/p*; install ''; ls /usr/sbin")
         self.assertEqual(said, "/usr/sbin/policy-rc.d\napt-get\ndpkg\n")
