@@ -11,6 +11,8 @@ install-data-hook: tell-pythonpath
 	$(MKDIR_P) $(DESTDIR)$(sysconfdir)
 	test -e $(DESTDIR)$(sysconfdir)/redmutexd.ini || \
 		$(INSTALL_DATA) $(srcdir)/etc/redmutexd.ini $(DESTDIR)$(sysconfdir)/redmutexd.ini
+	@test -n "$(DESTDIR)" || test ! -e /etc/redmutexd.ini || test "$(sysconfdir)" = /etc || \
+		echo "warning: this redmutexd reads $(sysconfdir)/redmutexd.ini, not /etc/redmutexd.ini" >&2
 
 uninstall-hook: remove-pythonpackagedir
 	! cmp -s $(srcdir)/etc/redmutexd.ini $(DESTDIR)$(sysconfdir)/redmutexd.ini || \
