@@ -588,7 +588,8 @@ static void enqueue(struct mutex *mutex, struct lock_request *request)
 
 	if (kept)
 		slot_release_lock(kept, NULL);
-	if (request_is_try(request) ? CORE_FAULT(timeout_not_answered) : CORE_FAULT(wait_not_timed))
+	if ((CORE_FAULT(timeout_not_answered) && request_is_try(request)) ||
+	    (CORE_FAULT(wait_not_timed) && !request_is_try(request)))
 		return;
 	timer_set(&mutex->table->timers, &request->timer,
 		  request_due_us(request, request->arrived_us));
