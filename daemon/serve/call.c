@@ -79,6 +79,13 @@ struct call *call_new_silent(struct session *session)
 	return call;
 }
 
+/* Is there anything that an open request may have held up? */
+static bool has_work(const struct session *session)
+{
+	return session->in.len > 0 || session->readable || session->eof || session->quit ||
+	       !TAILQ_EMPTY(&session->listings);
+}
+
 void call_answered(struct call *call)
 {
 	struct session *session = call->session;
@@ -91,7 +98,7 @@ void call_answered(struct call *call)
 		LIST_REMOVE(call, tag_entry);
 	if (session->barrier == call)
 		session->barrier = NULL;
-	if (!session->barrier)
+	if (!session->barrier && has_work(session))
 		turns_add(session->server, session);
 }
 
