@@ -93,7 +93,9 @@ static void resp_word(struct resp *resp, const void *part, size_t len, const voi
 	char *start = resp_room(resp, NUMBER_LEN_MAX + 3 + len + rest_len + 2);
 	char *to = print_head(start, '$', len + rest_len);
 
-	to = mempcpy(mempcpy(to, part, len), rest, rest_len);
+	to = mempcpy(to, part, len);
+	if (rest_len > 0)
+		to = mempcpy(to, rest, rest_len);
 	*to++ = '\r';
 	*to++ = '\n';
 	resp->end += (size_t)(to - start);
@@ -111,7 +113,7 @@ void resp_text(struct resp *resp, const char *text)
 
 void resp_joined(struct resp *resp, const char *text, const char *rest)
 {
-	resp_word(resp, text, strlen(text), rest, strlen(rest));
+	resp_word(resp, text, strlen(text), rest, *rest ? strlen(rest) : 0);
 }
 
 void resp_integer(struct resp *resp, int64_t number)
@@ -137,10 +139,10 @@ void resp_command(struct resp *resp, const char *words, size_t n_more)
 	}
 }
 
-void resp_encoded(struct resp *resp, const char *command)
+void resp_encoded(struct resp *resp, const char *encoded)
 {
-	const size_t len = strlen(command);
+	const size_t len = strlen(encoded);
 
-	memcpy(resp_room(resp, len), command, len);
+	memcpy(resp_room(resp, len), encoded, len);
 	resp->end += len;
 }

@@ -32,8 +32,8 @@ static inline size_t resp_len(const struct resp *resp)
  * follow, each by a call of one of the functions below.
  */
 void resp_command(struct resp *resp, const char *words, size_t n_more);
-/* Appends a whole command that is already encoded, which is faster. */
-void resp_encoded(struct resp *resp, const char *command);
+/* Appends a command, or a part of one, that is already encoded. That is faster. */
+void resp_encoded(struct resp *resp, const char *encoded);
 void resp_bytes(struct resp *resp, const void *bytes, size_t len);
 void resp_text(struct resp *resp, const char *text);
 /* Appends one word that consists of two texts. */

@@ -466,11 +466,10 @@ static void write_script(struct resp *out, const struct store_op *op,
 /* Writes SET NX PX. */
 static void write_plain(struct resp *out, const struct store_op *op)
 {
-	resp_command(out, "SET", 5);
+	resp_encoded(out, "*6\r\n$3\r\nSET\r\n");
 	resp_text(out, op->key->key);
 	resp_text(out, op->value);
-	resp_text(out, "NX");
-	resp_text(out, "PX");
+	resp_encoded(out, "$2\r\nNX\r\n$2\r\nPX\r\n");
 	resp_integer(out, op->ttl_ms);
 }
 
@@ -484,7 +483,7 @@ static void write_transaction(struct resp *out, const struct store_op *op)
 {
 	resp_encoded(out, "*1\r\n$5\r\nMULTI\r\n");
 	write_plain(out, op);
-	resp_command(out, "INCR", 1);
+	resp_encoded(out, "*2\r\n$4\r\nINCR\r\n");
 	resp_joined(out, op->key->stem, store_key_suffix(op->key, STORE_FENCE));
 	resp_encoded(out, "*1\r\n$4\r\nEXEC\r\n");
 }
