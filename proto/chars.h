@@ -24,13 +24,13 @@ static inline bool char_is(char c, unsigned classes)
 	return char_classes[(unsigned char)c] & classes;
 }
 
-/* Is each byte of the span, which may be empty, of one of these classes? */
-static inline bool span_is(struct span span, unsigned classes)
+/* Is each byte of the span, which may be empty, of this class? */
+static inline bool span_is(struct span span, unsigned class)
 {
+#pragma GCC unroll 8
 	for (size_t i = 0; i < span.len; i++)
-		if (!char_is(span.at[i], classes))
-			return false;
-	return true;
+		class &= char_classes[(unsigned char)span.at[i]];
+	return class != 0;
 }
 
 #endif

@@ -345,13 +345,16 @@ static enum proto_error parse_options(struct span *line, struct request *request
 
 static enum proto_error check_printable(struct span line, struct refusal refusal)
 {
-	for (size_t i = 0; i < line.len; i++)
-		if (!char_is(line.at[i], CHAR_PRINTABLE))
-			return refuse(refusal,
-				      "byte %zu of the line is 0x%02x: a line is printable ASCII, "
-				      "and other bytes of a name or a note are written as %%XX",
-				      i + 1, (unsigned char)line.at[i]);
-	return PROTO_OK;
+	size_t i = 0;
+
+	if (span_is(line, CHAR_PRINTABLE))
+		return PROTO_OK;
+	while (char_is(line.at[i], CHAR_PRINTABLE))
+		i++;
+	return refuse(refusal,
+		      "byte %zu of the line is 0x%02x: a line is printable ASCII, and other bytes "
+		      "of a name or a note are written as %%XX",
+		      i + 1, (unsigned char)line.at[i]);
 }
 
 /* Refuses two options that contradict each other. */
