@@ -37,7 +37,7 @@ typedef size_t reply_count;
 #else
 typedef int reply_count;
 #endif
-static void *(*make_array)(const redisReadTask *task, reply_count n);
+static redisReplyObjectFunctions of_hiredis;
 
 static void *conn_make_array(const redisReadTask *task, reply_count n)
 {
@@ -48,18 +48,29 @@ static void *conn_make_array(const redisReadTask *task, reply_count n)
 		return NULL;
 	}
 	conn->n_elements += (size_t)n;
-	return make_array(task, n);
+	return of_hiredis.createArray(task, n);
 }
 
-static void conn_count_elements(struct conn *conn)
+/* Each lock gets this reply twice. To allocate it would add 3 % to the cost of a lock. */
+static redisReply queued = {.type = REDIS_REPLY_STATUS, .str = (char[]){"QUEUED"}, .len = 6};
+
+static void *conn_make_string(const redisReadTask *task, char *text, size_t len)
+{
+	if (task->type == REDIS_REPLY_STATUS && !task->parent && len == strlen("QUEUED") &&
+	    memcmp(text, "QUEUED", len) == 0)
+		return &queued;
+	return of_hiredis.createString(task, text, len);
+}
+
+static void conn_prepare_reader(struct conn *conn)
 {
 	static redisReplyObjectFunctions functions;
 	redisReader *reader = conn->context->reader;
 
-	if (!make_array) {
-		functions = *reader->fn;
-		make_array = functions.createArray;
+	if (!functions.createArray) {
+		functions = of_hiredis = *reader->fn;
 		functions.createArray = conn_make_array;
+		functions.createString = conn_make_string;
 	}
 	reader->fn = &functions;
 	reader->privdata = conn;
@@ -245,7 +256,7 @@ static int conn_take_context(struct conn *conn, redisContext *context)
 	conn->context = context;
 	if (context->err)
 		return error ? error : EIO;
-	conn_count_elements(conn);
+	conn_prepare_reader(conn);
 	/* hiredis does not set close-on-exec. Without it, an upgrade would pass the socket on. */
 	if (fcntl(context->fd, F_SETFD, FD_CLOEXEC) < 0)
 		return errno;
@@ -497,7 +508,8 @@ static bool conn_read(struct conn *conn)
 			conn_logged_in(conn, reply);
 		else
 			conn->class->reply(conn, reply);
-		freeReplyObject(reply);
+		if (reply != &queued)
+			freeReplyObject(reply);
 	}
 	return false;
 }
