@@ -112,6 +112,15 @@ static void index_last(struct queue *queue, struct lock_request *request)
 	if (!request->user)
 		request->user = order_user(request->mutex, request->credentials.uid, false);
 	TAILQ_INSERT_TAIL(&request->user->waiters, request, user_entry);
+	request->user->n_waiters++;
+}
+
+static void leave_user(struct lock_request *request)
+{
+	if (!request->user)
+		return;
+	TAILQ_REMOVE(&request->user->waiters, request, user_entry);
+	request->user->n_waiters--;
 }
 
 /* Makes the positions and the other lists follow queue->requests, whose order has changed. */
@@ -122,8 +131,7 @@ static void index_all(struct queue *queue)
 	TAILQ_INIT(&queue->alone);
 	TAILQ_INIT(&queue->tries);
 	TAILQ_FOREACH (request, &queue->requests, entry) {
-		if (request->user)
-			TAILQ_REMOVE(&request->user->waiters, request, user_entry);
+		leave_user(request);
 		index_last(queue, request);
 	}
 	queue->is_reordered = true;
@@ -169,8 +177,7 @@ void order_remove(struct lock_request *request)
 	TAILQ_REMOVE(&queue->requests, request, entry);
 	if (!request->options.shared)
 		TAILQ_REMOVE(&queue->alone, request, alone_entry);
-	if (request->user)
-		TAILQ_REMOVE(&request->user->waiters, request, user_entry);
+	leave_user(request);
 	if (request_is_try(request)) {
 		TAILQ_REMOVE(&queue->tries, request, try_entry);
 		queue->n_tries--;
@@ -287,8 +294,10 @@ void order_add_at(struct lock_request *request, struct lock_request *other)
 	request->user = other->user;
 	if (!request->options.shared)
 		TAILQ_INSERT_BEFORE(other, request, alone_entry);
-	if (request->user)
+	if (request->user) {
 		TAILQ_INSERT_BEFORE(other, request, user_entry);
+		request->user->n_waiters++;
+	}
 	queue->is_reordered = true;
 }
 
@@ -450,6 +459,23 @@ static unsigned number_by_position(struct queue *queue, const struct lock_reques
 	return (unsigned)(request->position - queue_first(queue)->position + 1);
 }
 
+/* The place of a request that waits for a turn: the queue without those that come later. */
+static unsigned number_by_turns(const struct queue *queue, const struct lock_request *request)
+{
+	const struct queue_user *user;
+	/* Turns of each user until the request is served; one less for users behind its own. */
+	unsigned n_turns = request->user->n_waiters, number = queue->n;
+
+	for (const struct lock_request *at = request; (at = TAILQ_NEXT(at, user_entry));)
+		n_turns--;
+	TAILQ_FOREACH (user, &queue->users, entry) {
+		if (user->n_waiters > n_turns)
+			number -= user->n_waiters - n_turns;
+		n_turns -= user == request->user;
+	}
+	return number;
+}
+
 unsigned order_number(const struct lock_request *request)
 {
 	struct queue *queue = queue_of(request);
@@ -458,6 +484,8 @@ unsigned order_number(const struct lock_request *request)
 
 	if (!has_turns(request->mutex) && queue->n_passed == 0)
 		return number_by_position(queue, request);
+	if (request->user && queue->n_passed == 0)
+		return number_by_turns(queue, request);
 	line = order_line_up(request->mutex);
 	while (line[i] != request)
 		i++;

@@ -22,6 +22,7 @@ struct queue_user {
 	uid_t uid;
 	bool was_served;
 	struct request_list waiters; /* those that wait for a turn, linked by user_entry */
+	unsigned n_waiters;
 	TAILQ_ENTRY(queue_user) entry;
 };
 
@@ -74,8 +75,9 @@ struct queue_user *order_user(struct mutex *mutex, uid_t uid, bool was_served);
  */
 const struct lock_request **order_line_up(const struct mutex *mutex);
 /*
- * The place of a waiting ACQUIRE in that order: 1 is served next. This takes a walk through the
- * queue with turns = users, and while stand-ins are passed over.
+ * The place of a waiting ACQUIRE in that order: 1 is served next. With turns = users, this takes a
+ * step for each user and each later waiter of the same user. Only requests that need no turn there,
+ * and stand-ins that were passed over, make it line up the whole queue.
  */
 unsigned order_number(const struct lock_request *request);
 
