@@ -18,17 +18,21 @@ struct backlog_index {
 	uint64_t key[2]; /* for the hashes of names */
 };
 
+/* An entry, or a link to one. */
 struct backlog_entry {
-	struct backlog_range range; /* len is 0 after the entry has left the backlog */
-	uint32_t hash;
-	uint32_t next_of_bucket, next_of_holder; /* numbers of older entries; 0: none */
+	struct backlog_range range; /* len is 0 in a link, and after the entry has left */
+	union {
+		uint32_t hash;
+		uint32_t target; /* the number of a link's entry */
+	};
+	uint32_t next; /* the older entry of the bucket, or link of the holder; 0: none */
 };
 
 static uint32_t n_buckets_for(uint32_t n)
 {
 	uint32_t n_buckets = 1;
 
-	while (n_buckets < n / 2)
+	while (n_buckets < n / 8)
 		n_buckets *= 2;
 	return n_buckets;
 }
@@ -72,9 +76,9 @@ bool backlog_open(struct backlog *backlog, void *memory, size_t size)
 	return true;
 }
 
-bool backlog_is_full(const struct backlog *backlog)
+uint32_t backlog_room(const struct backlog *backlog)
 {
-	return backlog->index->n == backlog->index->size;
+	return backlog->index->size - backlog->index->n;
 }
 
 uint32_t backlog_n_added(const struct backlog *backlog)
@@ -82,9 +86,12 @@ uint32_t backlog_n_added(const struct backlog *backlog)
 	return backlog->index->n;
 }
 
-static uint32_t hash_of(const struct backlog *backlog, const char *name, size_t len)
+/* The highest bit is the kind, so that a name never takes an entry of the other kind. */
+static uint32_t hash_of(const struct backlog *backlog, enum backlog_kind kind, struct span name)
 {
-	return (uint32_t)keyed_hash_with(backlog->index->key, name, len);
+	const uint32_t hash = (uint32_t)keyed_hash_with(backlog->index->key, name.at, name.len);
+
+	return hash >> 1 | (uint32_t)kind << 31;
 }
 
 static uint32_t *bucket_of(struct backlog *backlog, uint32_t hash)
@@ -92,24 +99,31 @@ static uint32_t *bucket_of(struct backlog *backlog, uint32_t hash)
 	return &backlog->buckets[hash & (backlog->index->n_buckets - 1)];
 }
 
-uint32_t backlog_add(struct backlog *backlog, struct span name, struct backlog_range range,
-		     struct holder_backlog *of_holder)
+static uint32_t append(struct backlog *backlog, struct backlog_entry entry)
 {
-	const uint32_t hash = hash_of(backlog, name.at, name.len);
-	const uint32_t number = ++backlog->index->n;
+	assert(backlog_room(backlog) > 0);
+	backlog->entries[++backlog->index->n] = entry;
+	return backlog->index->n;
+}
+
+uint32_t backlog_add(struct backlog *backlog, enum backlog_kind kind, struct span name,
+		     struct backlog_range range)
+{
+	const uint32_t hash = hash_of(backlog, kind, name);
 	uint32_t *const bucket = bucket_of(backlog, hash);
 
-	assert(number <= backlog->index->size && range.len > 0);
-	backlog->entries[number] = (struct backlog_entry){
-		.range = range,
-		.hash = hash,
-		.next_of_bucket = *bucket,
-		.next_of_holder = of_holder && of_holder->n > 0 ? of_holder->first : 0,
-	};
-	*bucket = number;
-	if (of_holder)
-		*of_holder = (struct holder_backlog){.first = number, .n = of_holder->n + 1};
-	return number;
+	assert(range.len > 0);
+	*bucket = append(backlog,
+			 (struct backlog_entry){.range = range, .hash = hash, .next = *bucket});
+	return *bucket;
+}
+
+uint32_t backlog_link(struct backlog *backlog, uint32_t number, struct holder_backlog *of_holder)
+{
+	const uint32_t next = of_holder->n++ > 0 ? of_holder->first : 0;
+
+	of_holder->first = append(backlog, (struct backlog_entry){.target = number, .next = next});
+	return of_holder->first;
 }
 
 struct backlog_range backlog_remove(struct backlog *backlog, uint32_t number)
@@ -136,28 +150,30 @@ static bool is_entry(const struct backlog *backlog, uint32_t number)
 	return number >= 1 && number <= backlog->index->n;
 }
 
-void backlog_take_name(struct backlog *backlog, const char *name, size_t len)
+void backlog_take_name(struct backlog *backlog, enum backlog_kind kind, struct span name)
 {
 	uint32_t hash;
 
 	if (backlog->is_taking)
 		return;
-	hash = hash_of(backlog, name, len);
+	hash = hash_of(backlog, kind, name);
 	for (uint32_t i = *bucket_of(backlog, hash); is_entry(backlog, i);
-	     i = backlog->entries[i].next_of_bucket) {
+	     i = backlog->entries[i].next) {
 		if (backlog->entries[i].hash == hash)
 			take(backlog, i);
 	}
 }
 
-void backlog_take_holder(struct backlog *backlog, struct holder_backlog *of_holder, size_t n)
+bool backlog_take_linked(struct backlog *backlog, struct holder_backlog *of_holder)
 {
-	while (of_holder->n > 0 && n > 0 && is_entry(backlog, of_holder->first)) {
-		const uint32_t number = of_holder->first;
+	while (of_holder->n > 0 && is_entry(backlog, of_holder->first)) {
+		const struct backlog_entry *link = &backlog->entries[of_holder->first];
 
-		of_holder->first = backlog->entries[number].next_of_holder;
-		n -= take(backlog, number);
+		of_holder->first = link->next;
+		if (is_entry(backlog, link->target) && take(backlog, link->target))
+			return true;
 	}
+	return false;
 }
 
 bool backlog_take(struct backlog *backlog, size_t n)

@@ -3,9 +3,10 @@
 #define REDMUTEXD_CORE_BACKLOG_H
 /*
  * Work on mutexes that the previous process has left, and that can wait: after an upgrade, loading
- * the held mutexes; after a crash, removing the locks of connections. Doing it before the first
- * client is served would take half a second. So each mutex has an entry in the backlog. An entry is
- * taken when a client names its mutex, when its holder ends, or in the background.
+ * the quiet mutexes and the keys of an in-process store; after a crash, adopting or removing locks.
+ * Doing it before the first client is served would take half a second. So each has an entry in the
+ * backlog. An entry is taken when its name is looked up, when one of its holders ends, or in the
+ * background.
  *
  * The entries are in an index without pointers, so one process can make it and the next can use it.
  */
@@ -20,6 +21,9 @@
 struct backlog_range {
 	uint32_t at, len; /* len is above 0 */
 };
+
+/* Mutexes and keys may have the same names. */
+enum backlog_kind { BACKLOG_MUTEX, BACKLOG_KEY };
 
 struct backlog {
 	/* Does the work of an entry, after it has left the backlog. */
@@ -41,20 +45,21 @@ size_t backlog_bytes(uint32_t n);
 void backlog_init(struct backlog *backlog, void *memory, uint32_t n);
 /* Uses an index that another process has made. Return: false: it is of another format */
 bool backlog_open(struct backlog *backlog, void *memory, size_t size);
-bool backlog_is_full(const struct backlog *backlog);
+/* The number of entries that can still be added. */
+uint32_t backlog_room(const struct backlog *backlog);
 /* The number of the newest entry. */
 uint32_t backlog_n_added(const struct backlog *backlog);
 
+/* Adds an entry to a backlog that has room. Return: its number, from 1 on */
+uint32_t backlog_add(struct backlog *backlog, enum backlog_kind kind, struct span name,
+		     struct backlog_range range);
 /*
- * backlog_add - add an entry to a backlog that is not full
- * @name: of the mutex
- * @of_holder: the entries of the mutex's holder, which the new one joins; NULL: it has no holder
+ * backlog_link - add a link from a holder to an entry, which takes the room of an entry
  *
- * The caller counts `of_holder->n` down for an entry that is taken or removed.
- * Return: the number of the entry, from 1 on.
+ * An entry can have many holders. The caller counts `of_holder->n` down when the entry is taken or
+ * removed. Return: the number of the link
  */
-uint32_t backlog_add(struct backlog *backlog, struct span name, struct backlog_range range,
-		     struct holder_backlog *of_holder);
+uint32_t backlog_link(struct backlog *backlog, uint32_t number, struct holder_backlog *of_holder);
 /* Removes an entry without its work. Return: its range */
 struct backlog_range backlog_remove(struct backlog *backlog, uint32_t number);
 
@@ -62,9 +67,9 @@ struct backlog_range backlog_remove(struct backlog *backlog, uint32_t number);
  * Takes the entries of that name, and rarely one of another name with the same hash. Does nothing
  * inside take_over(), which looks up the name of its own entry.
  */
-void backlog_take_name(struct backlog *backlog, const char *name, size_t len);
-/* Takes at most n entries of a holder. */
-void backlog_take_holder(struct backlog *backlog, struct holder_backlog *of_holder, size_t n);
+void backlog_take_name(struct backlog *backlog, enum backlog_kind kind, struct span name);
+/* Takes one entry of a holder. Return: false: none was left */
+bool backlog_take_linked(struct backlog *backlog, struct holder_backlog *of_holder);
 /* Takes at most n entries. Return: whether more are left */
 bool backlog_take(struct backlog *backlog, size_t n);
 

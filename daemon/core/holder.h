@@ -48,7 +48,7 @@ enum holder_kind {
 	HOLDER_NOBODY, /* the lock ends by a release or with its lease */
 };
 
-/* The holder's locks that are not loaded yet, see backlog.h. */
+/* The locks that the holder owns or has acquired, and that are not loaded yet: see backlog.h. */
 struct holder_backlog {
 	uint32_t first, n;
 };

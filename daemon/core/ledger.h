@@ -39,6 +39,9 @@ struct ledger_class {
 	 */
 	void (*give_back)(struct ledger *ledger, const struct credentials *credentials,
 			  enum charge what, int64_t from_us);
+	/* Charges n locks of the previous process in any case. give_back() is called for each. */
+	void (*inherit)(struct ledger *ledger, const struct credentials *credentials,
+			enum charge what, uint32_t n);
 };
 
 /* The first member of an implementation's struct. */

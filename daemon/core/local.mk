@@ -5,6 +5,8 @@ core_sources = \
 	daemon/core/acquire.h \
 	daemon/core/adopt.c \
 	daemon/core/adopt.h \
+	daemon/core/ahead.c \
+	daemon/core/ahead.h \
 	daemon/core/backlog.c \
 	daemon/core/backlog.h \
 	daemon/core/claim.c \
@@ -67,6 +69,8 @@ core_sources = \
 	daemon/core/store.h \
 	daemon/core/table.c \
 	daemon/core/table.h \
+	daemon/core/table_ahead.c \
+	daemon/core/table_ahead.h \
 	daemon/core/table_load.c \
 	daemon/core/table_save.c \
 	daemon/core/table_save.h \

@@ -211,7 +211,7 @@ struct mutex {
 	uint32_t configured;		  /* value of table->configured when it got its settings */
 	bool leaving; /* no section covers the name any more: the mutex ends when it is free */
 	bool is_idle; /* the mutex is in table->idle, but may be in use */
-	/* While an upgrade writes ahead, see table_save.c: the mutex's list, or its entry. */
+	/* While an upgrade writes ahead, see table_ahead.c: the mutex's list, or its entry. */
 	uint8_t ahead_list;
 	uint32_t ahead_no;
 	TAILQ_ENTRY(mutex) ahead_entry;

@@ -142,6 +142,8 @@ struct store_queued {
 	bool served;		/* the command has given a turn, or has left a key free for a gap */
 };
 
+struct ahead;
+struct backlog;
 struct record;
 struct record_writer;
 struct store;
@@ -380,7 +382,12 @@ struct store_class {
 	/*
 	 * For stores with their data in this process; NULL for others. save() writes the data as
 	 * records of the type `stored`, and load() reads one of them.
+	 *
+	 * write_ahead() writes at most n keys to `ahead`, and returns whether more are left. From
+	 * then on the store outdates a key when it changes, and save() leaves out the others. A
+	 * call with NULL ends that.
 	 */
+	bool (*write_ahead)(struct store *store, struct ahead *ahead, size_t n);
 	void (*save)(struct store *store, struct record_writer *w);
 	void (*load)(struct store *store, const struct record *record);
 	/*
@@ -406,6 +413,8 @@ struct store {
 	 * claims are made, since a store that hangs must not make the daemon grow.
 	 */
 	unsigned n_unreleased;
+	/* Set by the core: has the keys of an in-process store that are not loaded yet; or NULL. */
+	struct backlog *backlog;
 	struct store_stats stats;
 };
 

@@ -179,9 +179,9 @@ static struct mutex *lookup(struct table *table, const char *name, size_t len)
 	struct mutex *mutex;
 
 	if (table->backlog)
-		backlog_take_name(table->backlog, name, len);
+		backlog_take_name(table->backlog, BACKLOG_MUTEX, (struct span){name, len});
 	if (table->removals)
-		backlog_take_name(table->removals, name, len);
+		backlog_take_name(table->removals, BACKLOG_MUTEX, (struct span){name, len});
 	HASH_FIND(hh, table->by_name, name, len, mutex);
 	return mutex;
 }
@@ -462,31 +462,44 @@ int64_t table_next_us(struct table *table)
 
 /* ------------------------------------------------------------------ holders */
 
+/* Loads one more of the mutexes that the holder has a lock of. Return: false: all are loaded */
+static bool take_linked(struct table *table, struct holder *holder)
+{
+	return table->backlog && backlog_take_linked(table->backlog, &holder->backlog);
+}
+
 struct lock *table_lock_of(struct table *table, struct holder *holder)
 {
-	if (TAILQ_EMPTY(&holder->owned) && table->backlog)
-		backlog_take_holder(table->backlog, &holder->backlog, 1);
+	while (TAILQ_EMPTY(&holder->owned) && take_linked(table, holder))
+		;
 	return TAILQ_FIRST(&holder->owned);
+}
+
+/* Parts a holder that has ended from one of its locks. Return: false: it has none */
+static bool release_one(struct table *table, struct holder *holder)
+{
+	struct lock *lock = TAILQ_FIRST(&holder->acquired);
+
+	if (lock) {
+		lock_forget_acquirer(lock);
+		if (table->ahead)
+			table->ahead->changed(lock->mutex);
+		return true;
+	}
+	lock = CORE_FAULT(drop_forgets_lock) ? NULL : TAILQ_FIRST(&holder->owned);
+	if (lock)
+		mutex_step(lock->mutex, &(struct mutex_event){EVENT_OWNER_GONE, .lock = lock});
+	return lock || take_linked(table, holder);
 }
 
 /* Releases a portion of the locks of a holder that has ended. */
 static void release_some(struct table *table, struct holder *holder)
 {
-	struct lock *lock = NULL;
-	bool has_more;
+	bool has_more = true;
 
-	for (int i = 0; i < TABLE_PORTION; i++) {
-		lock = TAILQ_FIRST(&holder->acquired);
-		if (lock) {
-			lock_forget_acquirer(lock);
-			continue;
-		}
-		lock = CORE_FAULT(drop_forgets_lock) ? NULL : table_lock_of(table, holder);
-		if (!lock)
-			break;
-		mutex_step(lock->mutex, &(struct mutex_event){EVENT_OWNER_GONE, .lock = lock});
-	}
-	has_more = lock && holder->n_acquired + holder->n_owned + holder->backlog.n > 0;
+	for (int i = 0; i < TABLE_PORTION && has_more; i++)
+		has_more = release_one(table, holder);
+	has_more &= holder->n_acquired + holder->n_owned + holder->backlog.n > 0;
 	if (has_more && !holder->is_ending)
 		TAILQ_INSERT_TAIL(&table->ending, holder, ending_entry);
 	if (!has_more && holder->is_ending) {

@@ -41,8 +41,9 @@ struct table_loader {
 	struct mutex *mutex;	      /* the one that is being loaded; NULL: none yet */
 	struct slot *slot;	      /* the slot to which the next locks belong */
 	struct key_set *next_key_set; /* becomes mutex->next_key_set, see meet_configuration() */
-	uint32_t n_indexable; /* entries of the index that no holder has yet; 0 without an index */
-	unsigned n_held;      /* number of loaded mutexes with a lock */
+	uint32_t n_indexed;	      /* the number of entries in the index; 0: there is none */
+	bool was_put_off;	      /* the records are those of an entry of the backlog */
+	unsigned n_held;	      /* number of loaded mutexes with a lock */
 	char *why;
 	size_t size;
 };
@@ -348,6 +349,22 @@ static bool load_other_slot(struct table_loader *load)
 	return load_slot(load, mutex_add_slot(load->mutex), (enum mutex_state)state);
 }
 
+/* Ends what has stood for a lock while it was put off: the links of its holders, and a charge. */
+static bool end_putting_off(struct table_loader *load)
+{
+	struct holder *owner = get_holder(load, "owner");
+	struct holder *acquirer = get_holder(load, "acquirer");
+	const struct credentials credentials = {.uid = (uid_t)get(load, "uid", UINT32_MAX)};
+
+	if (!owner || owner->backlog.n == 0 || (acquirer && acquirer->backlog.n == 0))
+		return refuse(load, "the index does not fit the records");
+	owner->backlog.n--;
+	if (acquirer && acquirer != owner)
+		acquirer->backlog.n--;
+	table_give_back_lock(load->table, &credentials, owner, 0);
+	return true;
+}
+
 static bool load_lock(struct table_loader *load)
 {
 	struct slot *slot = load->slot;
@@ -375,7 +392,7 @@ static bool load_lock(struct table_loader *load)
 	if (lock->lease.ttl_us == 0)
 		return refuse(load, "its lock has no lease");
 	lock_rearm_timer(lock);
-	return true;
+	return !load->was_put_off || end_putting_off(load);
 }
 
 /* How long the upgrade took. Tries get this time in addition, since no answer could arrive. */
@@ -583,20 +600,28 @@ static void load_fence_seen(struct table_loader *load)
 	free(name);
 }
 
-/* Gives a holder its entries of the index, and charges their locks. */
+/* Gives a holder its links in the index. */
 static bool load_indexed(struct table_loader *load)
 {
 	struct holder *holder = get_holder(load, "holder");
-	const struct credentials credentials = {.uid = (uid_t)get(load, "uid", UINT32_MAX)};
-	const uint32_t n = (uint32_t)get(load, "n", load->n_indexable);
+	const uint32_t n = (uint32_t)get(load, "n", load->n_indexed);
 
 	if (!holder || n == 0 || holder->backlog.n > 0)
 		return refuse(load, "the holder of indexed locks is not known");
-	load->n_indexable -= n;
 	holder->backlog = (struct holder_backlog){(uint32_t)get(load, "first", UINT32_MAX), n};
-	for (uint32_t i = 0; i < n; i++)
-		table_charge_lock(load->table, &credentials, holder);
 	return true;
+}
+
+/* Charges the locks of a user that are in the index. */
+static void load_charged(struct table_loader *load)
+{
+	const struct credentials credentials = {.uid = (uid_t)get(load, "uid", UINT32_MAX)};
+	struct ledger *ledger = load->table->env.ledger;
+
+	if (ledger)
+		ledger->class->inherit(ledger, &credentials,
+				       flag(load, "lasting") ? CHARGE_LASTING_LOCK : CHARGE_LOCK,
+				       (uint32_t)get(load, "n", load->n_indexed));
 }
 
 static bool load_record(struct table_loader *load)
@@ -612,9 +637,11 @@ static bool load_record(struct table_loader *load)
 
 	if (record_is(load->record, "mutex"))
 		return finish_mutex(load) && load_mutex(load);
-	if (record_is(load->record, "indexed") && load->n_indexable > 0)
+	if (record_is(load->record, "indexed") && load->n_indexed > 0)
 		return load_indexed(load);
-	if (record_is(load->record, "table"))
+	if (record_is(load->record, "charged") && load->n_indexed > 0)
+		load_charged(load);
+	else if (record_is(load->record, "table"))
 		load_table(load);
 	else if (record_is(load->record, "fence_seen"))
 		load_fence_seen(load);
@@ -636,8 +663,9 @@ struct put_off {
 	struct backlog backlog;
 	struct table *table;
 	struct table_finder *finder;
-	struct span text; /* the ranges of the backlog are in it */
-	void *memory;	  /* owned; of the index; NULL: the previous process has made it */
+	struct span text;    /* the ranges of the backlog are in it */
+	void *memory;	     /* owned; of the index; NULL: the previous process has made it */
+	struct store *store; /* the one to which entries of keys belong; NULL: none */
 	unsigned n_held;
 };
 
@@ -653,37 +681,30 @@ static struct credentials credentials_in(struct span records)
 }
 
 /*
- * If nothing happens at a mutex except that a client holds its lock, its first field is "quiet".
- * @name: out, still encoded. Return: that client; NULL: the next record is not of such a mutex
+ * Without an index, the first field "quiet" tells that one connection holds a quiet mutex. Only
+ * notes the two records of such a mutex, to load them later. Return: whether they were noted
  */
-static struct holder *quiet_holder(struct put_off *later, const struct record_reader *reader,
-				   struct span *name)
-{
-	static const char *const keys[] = {"quiet", "name"};
-	struct span first[2];
-
-	if (!record_begins(reader, "mutex", keys, first, 2))
-		return NULL;
-	*name = first[1];
-	return later->finder->holder(later->finder, strtoull(first[0].at, NULL, 10));
-}
-
-/* Only notes the records of a quiet mutex, to load them later. Return: whether they were noted */
 static bool put_off(struct put_off *later, struct record_reader *reader)
 {
-	struct span name, records;
-	struct holder *holder = quiet_holder(later, reader, &name);
+	static const char *const keys[] = {"quiet", "name"};
+	struct span first[2], records;
 	struct credentials credentials;
+	struct backlog_range range;
+	struct holder *holder;
 
-	if (!holder || memchr(name.at, '%', name.len) || backlog_is_full(&later->backlog))
+	if (!record_begins(reader, "mutex", keys, first, 2) ||
+	    memchr(first[1].at, '%', first[1].len) || backlog_room(&later->backlog) < 2)
+		return false;
+	holder = later->finder->holder(later->finder, strtoull(first[0].at, NULL, 10));
+	if (!holder)
 		return false;
 	records = record_skip(reader, 2);
 	credentials = credentials_in(records);
 	table_charge_lock(later->table, &credentials, holder);
-	backlog_add(&later->backlog, name,
-		    (struct backlog_range){(uint32_t)(records.at - later->text.at),
-					   (uint32_t)records.len},
-		    &holder->backlog);
+	range = (struct backlog_range){(uint32_t)(records.at - later->text.at),
+				       (uint32_t)records.len};
+	backlog_link(&later->backlog, backlog_add(&later->backlog, BACKLOG_MUTEX, first[1], range),
+		     &holder->backlog);
 	return true;
 }
 
@@ -712,19 +733,38 @@ static bool load_records(struct table_loader *load, struct record_reader *reader
 	return good;
 }
 
-/* Loads a mutex of the backlog. An abandoned table only ends the charge for its lock. */
+static void load_key(struct store *store, struct record_reader *reader)
+{
+	struct record record;
+
+	while (record_next(reader, &record))
+		store->class->load(store, &record);
+}
+
+/* An abandoned table loads no mutex. It only ends the links and charges for the locks. */
+static void drop_records(struct table_loader *load, struct record_reader *reader)
+{
+	static const char *const types[] = {"lock", NULL};
+	struct record record;
+
+	/* cppcheck-suppress autoVariables ; load->record is NULL again on return */
+	load->record = &record;
+	while (record_next_of(reader, types, &record))
+		end_putting_off(load);
+	load->record = NULL;
+}
+
+/* Loads a mutex or a key of the backlog. */
 static void take_over(struct backlog *backlog, struct backlog_range range)
 {
 	struct put_off *later = container_of(backlog, struct put_off, backlog);
 	struct record_reader reader = {0};
-	struct credentials credentials;
-	struct holder *holder = NULL;
-	struct span name;
-	char why[160];
+	char why[160] = "the index does not fit the records";
 	struct table_loader load = {
 		.table = later->table,
 		.finder = later->finder,
-		.n_held = later->n_held++,
+		.was_put_off = true,
+		.n_held = later->n_held,
 		.why = why,
 		.size = sizeof(why),
 	};
@@ -733,18 +773,15 @@ static void take_over(struct backlog *backlog, struct backlog_range range)
 	    later->text.at[range.at + range.len - 1] == '\n') {
 		reader.at = later->text.at + range.at;
 		reader.end = reader.at + range.len;
-		holder = quiet_holder(later, &reader, &name);
 	}
-	if (!holder || holder->backlog.n == 0) {
-		later->finder->fail(later->finder, "the index does not fit the records");
-		return;
-	}
-	credentials = credentials_in((struct span){reader.at, range.len});
-	holder->backlog.n--;
-	if (!later->table->abandoned && !load_records(&load, &reader, NULL))
+	if (later->table->abandoned)
+		drop_records(&load, &reader);
+	else if (later->store && record_begins(&reader, "stored", NULL, NULL, 0))
+		load_key(later->store, &reader);
+	else if (!record_begins(&reader, "mutex", NULL, NULL, 0) ||
+		 !load_records(&load, &reader, NULL))
 		later->finder->fail(later->finder, why);
-	/* The lock was charged when it was put off, and again when it was loaded. */
-	table_give_back_lock(later->table, &credentials, holder, 0);
+	later->n_held = load.n_held;
 }
 
 static void put_off_free(struct backlog *backlog)
@@ -752,6 +789,8 @@ static void put_off_free(struct backlog *backlog)
 	struct put_off *later = container_of(backlog, struct put_off, backlog);
 
 	backlog_take(backlog, SIZE_MAX);
+	if (later->store)
+		later->store->backlog = NULL;
 	later->finder->release(later->finder);
 	free(later->memory);
 	free(later);
@@ -779,7 +818,7 @@ bool table_load(struct table *table, struct record_reader reader, struct table_f
 		char *why, size_t size)
 {
 	const struct span text = {reader.at, (size_t)(reader.end - reader.at)};
-	const uint32_t n = (uint32_t)(text.len / QUIET_SIZE_MIN);
+	const uint32_t n = 2 * (uint32_t)(text.len / QUIET_SIZE_MIN);
 	struct table_loader load = {.table = table, .finder = finder, .why = why, .size = size};
 	struct put_off *later;
 	bool good;
@@ -810,7 +849,10 @@ bool table_load_indexed(struct table *table, const struct table_ahead *ahead,
 	bool good;
 
 	backlog_open(&later->backlog, ahead->index, ahead->index_size);
-	load.n_indexable = backlog_n_added(&later->backlog);
+	later->store = ahead->store;
+	if (later->store)
+		later->store->backlog = &later->backlog;
+	load.n_indexed = backlog_n_added(&later->backlog);
 	good = load_records(&load, &reader, later);
 	later->n_held = load.n_held;
 	return good;

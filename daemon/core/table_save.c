@@ -11,16 +11,15 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "core/backlog.h"
 #include "core/kept.h"
 #include "core/mutex.h"
 #include "core/queue.h"
 #include "core/queue_save.h"
+#include "core/slot.h"
 #include "core/state.h"
 #include "core/table.h"
 #include "core/task.h"
 #include "proto/name.h"
-#include "util/alloc.h"
 
 const char *const save_verb_words[STORE_REST + 1] = {
 	[STORE_ACQUIRE] = "acquire",
@@ -42,12 +41,6 @@ unsigned table_n_commands(const struct table *table, unsigned *n_breaks)
 }
 
 /* ------------------------------------------------------------------ saving */
-
-struct table_saver {
-	struct table *table;
-	struct record_writer *w;
-	struct table_namer *namer;
-};
 
 static void put_section(struct table_saver *save, const char *key, const struct section *section)
 {
@@ -157,45 +150,66 @@ static void save_slot(struct table_saver *save, const struct slot *slot)
 	record_put_number(w, "stay_out", slot->choice != FAIR_LOCAL);
 }
 
-/* A mutex can be loaded later if nothing is due for it within this time. */
+/* A mutex can be loaded later if none of its locks ends within this time. */
 #define QUIET_US (10 * SECOND_US)
 
-/*
- * The same for a record that is written ahead. It is at most ten seconds old when it is used, since
- * the next comparison with the store outdates it.
- */
-#define QUIET_AHEAD_US (QUIET_US + 10 * SECOND_US)
-
-/* Is the mutex held by one connection, and not used otherwise, for this time? */
-static bool is_quiet(const struct mutex *mutex, int64_t for_us)
+static bool slot_is_quiet(const struct slot *slot, int64_t until_us)
 {
-	const struct slot *slot = &mutex->first_slot;
-	const struct lock *lock = TAILQ_FIRST(&slot->locks);
-	const int64_t until_us = mutex_now_us(mutex) + for_us;
+	const struct lock *lock;
 
-	return slot->state == MUTEX_HELD && !slot->claim.shared && !slot->main.busy &&
-	       !*slot->next && mutex->n_used_slots == 1 && mutex->n_locks == 1 &&
-	       !mutex_has_pending(mutex) && !mutex->subscription && LIST_EMPTY(&mutex->cursors) &&
-	       !mutex->next_key_set && !mutex->leaving && lock->owner->kind == HOLDER_CONNECTION &&
-	       lock->owner == lock->acquirer && !lock->owner->gone && !lock->unreported &&
-	       lock->timer.due_us > until_us && slot->claim.lease.end_us > until_us &&
-	       mutex->timer.due_us > until_us;
+	if (slot->main.busy || *slot->next ||
+	    (slot->state != MUTEX_HELD && slot->state != MUTEX_FREE))
+		return false;
+	TAILQ_FOREACH (lock, &slot->locks, slot_entry) {
+		if (lock->owner->gone || lock->unreported || lock_end_us(lock) <= until_us)
+			return false;
+	}
+	return true;
+}
+
+bool mutex_is_quiet(const struct mutex *mutex, bool until_next_event)
+{
+	const struct pending *pending = mutex->pending;
+	const int64_t now_us = mutex_now_us(mutex);
+	const struct slot *slot;
+
+	if (pending->queue.n > 0 || !TAILQ_EMPTY(&pending->queue.stand_ins) ||
+	    pending->n_onlookers > 0 || !TAILQ_EMPTY(&pending->tasks) ||
+	    !TAILQ_EMPTY(&pending->renewals) || mutex->next_key_set || mutex->leaving ||
+	    mutex_is_idle(mutex))
+		return false;
+	TAILQ_FOREACH (slot, &mutex->slots, entry) {
+		const int64_t from_us = until_next_event ? slot->timer.due_us : now_us;
+
+		if (!slot_is_quiet(slot, min_us(from_us, CLOCK_NEVER - QUIET_US) + QUIET_US))
+			return false;
+	}
+	return true;
+}
+
+/* Return: the connection that holds a quiet mutex alone, in its first slot; NULL: none does. */
+static const struct holder *sole_holder(const struct mutex *mutex)
+{
+	const struct lock *lock = TAILQ_FIRST(&mutex->first_slot.locks);
+
+	if (!lock || mutex->n_locks > 1 || lock->owner != lock->acquirer ||
+	    lock->owner->kind != HOLDER_CONNECTION || mutex_has_pending(mutex))
+		return NULL;
+	return mutex_is_quiet(mutex, false) ? lock->owner : NULL;
 }
 
 static void save_mutex(struct table_saver *save, const struct mutex *mutex)
 {
 	struct record_writer *w = save->w;
 	const struct slot *slot = &mutex->first_slot;
+	const struct holder *holder = sole_holder(mutex);
 	const enum mutex_state state =
 		slot->state != MUTEX_FREE ? unsettled_state(slot) : mutex->pending->wait.state;
 
 	record_begin(w, "mutex");
 	/* put_off() in table_load.c needs "quiet" and "name" first, and the lock's record next. */
-	if (is_quiet(mutex, QUIET_US))
-		record_put_number(
-			w, "quiet",
-			(int64_t)save->namer->holder(save->namer,
-						     TAILQ_FIRST(&mutex->first_slot.locks)->owner));
+	if (holder)
+		record_put_number(w, "quiet", (int64_t)save->namer->holder(save->namer, holder));
 	/*
 	 * Releases before 0.4.0 have simple names only. They don't know the field "any_name", so
 	 * they refuse to take over a lock that no client could release, and the running daemon goes
@@ -317,12 +331,15 @@ static void save_requests(struct table_saver *save, const struct request_list *r
 	}
 }
 
-static void save_table(struct table_saver *save)
+void table_save_head(struct table_saver *save)
 {
 	struct record_writer *w = save->w;
-	const struct table *table = save->table;
+	struct table *table = save->table;
 	const int64_t now_us = clock_now_us(table->env.clock);
 
+	assert(TAILQ_EMPTY(&table->answers));
+	table_take_over(table, SIZE_MAX);
+	table_begin_removals(table, SIZE_MAX);
 	record_begin(w, "table");
 	/* Until this time, commands of this process may still be carried out. */
 	record_put_number(w, "unsettled_us", now_us + STORE_UNSETTLED_US);
@@ -381,8 +398,7 @@ static void save_tasks(struct table_saver *save, const struct mutex *mutex)
 		save_requests(save, &slot->extend_next);
 }
 
-/* Writes a mutex with all that belongs to it. */
-static void save_whole_mutex(struct table_saver *save, const struct mutex *mutex)
+void table_save_mutex(struct table_saver *save, const struct mutex *mutex)
 {
 	const struct lock_request *request;
 
@@ -404,277 +420,12 @@ static void save_whole_mutex(struct table_saver *save, const struct mutex *mutex
 	save_tasks(save, mutex);
 }
 
-/* ------------------------------------------------------------------ writing ahead */
-
-/* The lists of mutexes that have no true record yet, see mutex->ahead_list. */
-enum {
-	AHEAD_NO_LIST,
-	AHEAD_CHANGED, /* table_write_ahead() has not looked at the mutex since its last event */
-	AHEAD_BUSY,    /* the mutex is not quiet */
-	N_AHEAD_LISTS
-};
-
-/* The entries of the index that belong to one holder. */
-struct ahead_holder {
-	uint64_t name;
-	uid_t uid;
-	struct holder_backlog entries;
-	UT_hash_handle hh;
-};
-
-/* The mutex, holder and records that belong to an entry of the index. */
-struct ahead_note {
-	const struct mutex *mutex; /* NULL: its records are outdated */
-	struct ahead_holder *holder;
-	uint32_t mutex_at, lock_at; /* the offsets of its two records */
-	uint32_t next_outdated;
-};
-
-struct ahead {
-	struct ahead_watch watch;
-	struct table_saver save;
-	struct table_cursor cursor; /* of the first walk over all mutexes */
-	struct mutex_list lists[N_AHEAD_LISTS];
-	size_t n_listed;
-	struct backlog index;
-	struct ahead_note *notes; /* by the numbers of the entries */
-	/*
-	 * Outdated records that are not void yet. The text does not change at the event, since
-	 * another process may be reading it.
-	 */
-	uint32_t first_outdated;
-	struct ahead_holder *holders; /* uthash */
-};
-
-static struct ahead *ahead_of(const struct table *table)
-{
-	return table->ahead ? container_of(table->ahead, struct ahead, watch) : NULL;
-}
-
-/* Return: NULL: the mutex has no true record. Its number may be of an upgrade that was given up. */
-static struct ahead_note *note_of(const struct ahead *ahead, const struct mutex *mutex)
-{
-	return mutex->ahead_no <= backlog_n_added(&ahead->index) &&
-			       ahead->notes[mutex->ahead_no].mutex == mutex
-		       ? &ahead->notes[mutex->ahead_no]
-		       : NULL;
-}
-
-static void set_list(struct ahead *ahead, struct mutex *mutex, uint8_t list)
-{
-	if (mutex->ahead_list == list)
-		return;
-	if (mutex->ahead_list != AHEAD_NO_LIST) {
-		TAILQ_REMOVE(&ahead->lists[mutex->ahead_list], mutex, ahead_entry);
-		ahead->n_listed--;
-	}
-	mutex->ahead_list = list;
-	if (list != AHEAD_NO_LIST) {
-		TAILQ_INSERT_TAIL(&ahead->lists[list], mutex, ahead_entry);
-		ahead->n_listed++;
-	}
-}
-
-static void outdate(struct mutex *mutex, uint8_t list)
-{
-	struct ahead *ahead = ahead_of(mutex->table);
-	struct ahead_note *note = note_of(ahead, mutex);
-
-	set_list(ahead, mutex, list);
-	if (!note)
-		return;
-	backlog_remove(&ahead->index, mutex->ahead_no);
-	note->holder->entries.n--;
-	note->mutex = NULL;
-	note->next_outdated = ahead->first_outdated;
-	ahead->first_outdated = mutex->ahead_no;
-}
-
-static void note_changed(struct mutex *mutex)
-{
-	outdate(mutex, AHEAD_CHANGED);
-}
-
-static void note_freed(struct mutex *mutex)
-{
-	outdate(mutex, AHEAD_NO_LIST);
-}
-
-static void void_outdated(struct ahead *ahead, size_t n)
-{
-	for (; ahead->first_outdated && n > 0; n--) {
-		const struct ahead_note *note = &ahead->notes[ahead->first_outdated];
-
-		record_void(ahead->save.w, note->mutex_at);
-		record_void(ahead->save.w, note->lock_at);
-		ahead->first_outdated = note->next_outdated;
-	}
-}
-
-static struct ahead_holder *holder_of(struct ahead *ahead, const struct lock *lock)
-{
-	const uint64_t name = ahead->save.namer->holder(ahead->save.namer, lock->owner);
-	struct ahead_holder *holder;
-
-	HASH_FIND(hh, ahead->holders, &name, sizeof(name), holder);
-	if (!holder) {
-		holder = xcalloc(1, sizeof(*holder));
-		holder->name = name;
-		HASH_ADD(hh, ahead->holders, name, sizeof(name), holder);
-	}
-	holder->uid = lock->credentials.uid;
-	return holder;
-}
-
-/*
- * Writes the mutex if it is quiet. may_follow() is part of its record, and changes without an
- * event. Void records must leave room for those of table_save().
- */
-static void write_mutex_ahead(struct ahead *ahead, struct mutex *mutex)
-{
-	struct record_writer *w = ahead->save.w;
-	const struct lock *lock = TAILQ_FIRST(&mutex->first_slot.locks);
-	struct ahead_note note = {.mutex = mutex, .mutex_at = (uint32_t)record_offset(w)};
-
-	if (!is_quiet(mutex, QUIET_AHEAD_US) || may_follow(&mutex->first_slot) ||
-	    backlog_is_full(&ahead->index) || note.mutex_at > RECORD_SIZE_MAX / 2 || w->failed) {
-		set_list(ahead, mutex, AHEAD_BUSY);
-		return;
-	}
-	set_list(ahead, mutex, AHEAD_NO_LIST);
-	save_mutex(&ahead->save, mutex);
-	note.lock_at = (uint32_t)record_offset(w);
-	save_lock(&ahead->save, lock);
-	if (w->failed)
-		return;
-	note.holder = holder_of(ahead, lock);
-	mutex->ahead_no = backlog_add(
-		&ahead->index, (struct span){mutex->name, strlen(mutex->name)},
-		(struct backlog_range){note.mutex_at, (uint32_t)record_offset(w) - note.mutex_at},
-		&note.holder->entries);
-	ahead->notes[mutex->ahead_no] = note;
-}
-
-uint32_t table_ahead_n_entries(const struct table *table)
-{
-	/* Most mutexes are written once or twice, and clients make new ones meanwhile. */
-	return 3 * (uint32_t)table_n_mutexes(table) + TABLE_PORTION;
-}
-
-void table_ahead_begin(struct table *table, struct record_writer *w, struct table_namer *namer,
-		       void *index, uint32_t n_entries)
-{
-	struct ahead *ahead = xcalloc(1, sizeof(*ahead));
-
-	assert(!table->ahead);
-	ahead->watch = (struct ahead_watch){.changed = note_changed, .freed = note_freed};
-	ahead->save = (struct table_saver){table, w, namer};
-	for (int i = 0; i < N_AHEAD_LISTS; i++)
-		TAILQ_INIT(&ahead->lists[i]);
-	backlog_init(&ahead->index, index, n_entries);
-	ahead->notes = xcalloc((size_t)n_entries + 1, sizeof(*ahead->notes));
-	table_cursor_open(table, &ahead->cursor);
-	table->ahead = &ahead->watch;
-}
-
-bool table_write_ahead(struct table *table)
-{
-	struct ahead *ahead = ahead_of(table);
-	struct mutex_list *changed = &ahead->lists[AHEAD_CHANGED];
-	struct mutex *mutex;
-
-	void_outdated(ahead, TABLE_PORTION);
-	for (int i = 0; i < TABLE_PORTION && (mutex = ahead->cursor.next); i++) {
-		table_cursor_move(&ahead->cursor, TAILQ_NEXT(mutex, entry));
-		if (!note_of(ahead, mutex))
-			write_mutex_ahead(ahead, mutex);
-	}
-	if (ahead->cursor.next)
-		return true;
-	for (int i = 0; i < TABLE_PORTION && (mutex = TAILQ_FIRST(changed)); i++)
-		write_mutex_ahead(ahead, mutex);
-	return ahead->first_outdated || !TAILQ_EMPTY(changed);
-}
-
-bool table_ahead_has_all(const struct table *table)
-{
-	return !table->ahead || !ahead_of(table)->cursor.next;
-}
-
-void table_ahead_rename(struct table *table, const struct holder *holder)
-{
-	const struct lock *lock;
-
-	if (table->ahead)
-		TAILQ_FOREACH (lock, &holder->owned, owned_entry)
-			note_changed(lock->mutex);
-}
-
-size_t table_n_unsaved(const struct table *table)
-{
-	return table->ahead ? ahead_of(table)->n_listed : table_n_mutexes(table);
-}
-
-void table_ahead_end(struct table *table)
-{
-	struct ahead *ahead = ahead_of(table);
-	struct ahead_holder *holder, *next;
-	struct mutex *mutex;
-
-	if (!ahead)
-		return;
-	table->ahead = NULL;
-	table_cursor_close(&ahead->cursor);
-	for (int i = AHEAD_CHANGED; i < N_AHEAD_LISTS; i++)
-		TAILQ_FOREACH (mutex, &ahead->lists[i], ahead_entry)
-			mutex->ahead_list = AHEAD_NO_LIST;
-	HASH_ITER (hh, ahead->holders, holder, next) {
-		HASH_DEL(ahead->holders, holder);
-		free(holder);
-	}
-	free(ahead->notes);
-	free(ahead);
-}
-
-/* Writes what the index lacks: the entries of each holder, and the mutexes without an entry. */
-static void save_rest(struct ahead *ahead)
-{
-	struct record_writer *w = ahead->save.w;
-	const struct ahead_holder *holder;
-	const struct mutex *mutex;
-
-	assert(!ahead->cursor.next);
-	void_outdated(ahead, SIZE_MAX);
-	for (holder = ahead->holders; holder; holder = holder->hh.next) {
-		if (holder->entries.n == 0)
-			continue;
-		record_begin(w, "indexed");
-		record_put_number(w, "holder", (int64_t)holder->name);
-		record_put_number(w, "uid", holder->uid);
-		record_put_number(w, "first", holder->entries.first);
-		record_put_number(w, "n", holder->entries.n);
-		record_end(w);
-	}
-	TAILQ_FOREACH (mutex, &ahead->lists[AHEAD_BUSY], ahead_entry)
-		save_whole_mutex(&ahead->save, mutex);
-	TAILQ_FOREACH (mutex, &ahead->lists[AHEAD_CHANGED], ahead_entry)
-		save_whole_mutex(&ahead->save, mutex);
-}
-
-/* ------------------------------------------------------------------ the whole table */
-
 void table_save(struct table *table, struct record_writer *w, struct table_namer *namer)
 {
 	struct table_saver save = {table, w, namer};
 	const struct mutex *mutex;
 
-	assert(TAILQ_EMPTY(&table->answers));
-	table_take_over(table, SIZE_MAX);
-	table_begin_removals(table, SIZE_MAX);
-	save_table(&save);
-	if (table->ahead)
-		save_rest(ahead_of(table));
-	else
-		TAILQ_FOREACH (mutex, &table->mutexes, entry)
-			save_whole_mutex(&save, mutex);
+	table_save_head(&save);
+	TAILQ_FOREACH (mutex, &table->mutexes, entry)
+		table_save_mutex(&save, mutex);
 }

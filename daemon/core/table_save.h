@@ -45,44 +45,36 @@ struct table_ahead {
 	struct span text; /* from the first byte of all records on */
 	void *index;	  /* writable */
 	size_t index_size;
+	/* The in-process store, which has to exist until finder->release(); NULL: none. */
+	struct store *store;
 };
 
 /* Number of open commands. @n_breaks: out, how many of them are BREAKs */
 unsigned table_n_commands(const struct table *table, unsigned *n_breaks);
 
 /*
- * Most mutexes are only held, and their records stay the same for seconds. These can be written
- * ahead while clients are served, so that table_save() has little left to do. A record that an
- * event has outdated is made void, and written again.
- */
-
-/* The number of entries that the index for this table should have room for. */
-uint32_t table_ahead_n_entries(const struct table *table);
-/*
- * table_ahead_begin - begin to write ahead
- * @w, @namer: borrowed until table_ahead_end(); table_save() has to get the same. The numbers of
- * holders and sections have to stay the same, too: see table_ahead_rename()
- * @index: borrowed; backlog_bytes(n_entries) zeros
- */
-void table_ahead_begin(struct table *table, struct record_writer *w, struct table_namer *namer,
-		       void *index, uint32_t n_entries);
-/* Writes a portion. Return: whether more is left. */
-bool table_write_ahead(struct table *table);
-/* Has table_write_ahead() seen each mutex once? Only then table_save() can be called. */
-bool table_ahead_has_all(const struct table *table);
-/* Outdates the records of a holder's locks. To be called before the holder gets another number. */
-void table_ahead_rename(struct table *table, const struct holder *holder);
-/* About the number of mutexes that table_save() would write now. */
-size_t table_n_unsaved(const struct table *table);
-/* Stops keeping track of changes. Does nothing without table_ahead_begin(). */
-void table_ahead_end(struct table *table);
-
-/*
- * table_save - write all records, except those that were written ahead and are still true
+ * table_save - write all records
  *
  * Call table_deliver() first, since no answer may be left. The table does not change.
  */
 void table_save(struct table *table, struct record_writer *w, struct table_namer *namer);
+
+/* The parts of table_save(), for table_ahead.c. */
+struct table_saver {
+	struct table *table;
+	struct record_writer *w;
+	struct table_namer *namer;
+};
+
+/* Writes the records that belong to no mutex. */
+void table_save_head(struct table_saver *save);
+/* Writes a mutex with all that belongs to it. */
+void table_save_mutex(struct table_saver *save, const struct mutex *mutex);
+/*
+ * Can the next process load the mutex later? Then no request or command is open, and no lock ends
+ * within ten seconds. @until_next_event: also at any time before its next renewal or comparison
+ */
+bool mutex_is_quiet(const struct mutex *mutex, bool until_next_event);
 
 /*
  * table_load - load all records
@@ -97,9 +89,9 @@ bool table_load(struct table *table, struct record_reader reader, struct table_f
 		char *why, size_t size);
 
 /*
- * table_load_indexed - load the records of table_save(), and put off those written ahead unread
+ * table_load_indexed - load the last records, and put off those written ahead unread
  * @ahead: its memory has to stay valid until finder->release(), which must not be NULL
- * @reader: of the records of table_save() only, which are in ahead->text
+ * @reader: of the records of table_ahead_finish() only, which are in ahead->text
  *
  * The index has to be one for which table_can_index() is true. Otherwise as table_load().
  */

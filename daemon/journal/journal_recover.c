@@ -349,8 +349,8 @@ static void sort_entries(struct recovery *recovery)
 		if (!recovery->file->is_copy &&
 		    space_glance(space, cell, buffer, &name, &store_hash) &&
 		    is_lasting_store(recovery, store_hash))
-			recovery->n_later = backlog_add(&recovery->later, name,
-							(struct backlog_range){cell, 1}, NULL);
+			recovery->n_later = backlog_add(&recovery->later, BACKLOG_MUTEX, name,
+							(struct backlog_range){cell, 1});
 		else
 			recovery->urgent[recovery->n_urgent++] = cell;
 	}

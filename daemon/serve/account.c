@@ -209,9 +209,20 @@ static void ledger_give_back(struct ledger *ledger, const struct credentials *cr
 	account_give_back(account, what == CHARGE_COMMAND ? ACCOUNT_COMMANDS : ACCOUNT_LOCKS, 1);
 }
 
+static void ledger_inherit(struct ledger *ledger, const struct credentials *credentials,
+			   enum charge what, uint32_t n)
+{
+	struct accounts *accounts = container_of(ledger, struct accounts, ledger);
+	struct account *account = account_find(accounts, credentials->uid);
+
+	account_charge(account, ACCOUNT_LOCKS, n);
+	account_charge(account, ACCOUNT_LASTING_LOCKS, what == CHARGE_LASTING_LOCK ? n : 0);
+}
+
 static const struct ledger_class ledger_class = {
 	.charge = ledger_charge,
 	.give_back = ledger_give_back,
+	.inherit = ledger_inherit,
 };
 
 void accounts_init(struct accounts *accounts, struct conf *const *conf, struct clock *clock)

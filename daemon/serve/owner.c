@@ -305,8 +305,8 @@ void owner_reap(struct server *server)
 	while ((owner = LIST_FIRST(&server->idle_owners))) {
 		LIST_REMOVE(owner, idle_entry);
 		owner->marked = false;
-		if (owner->holder.n_owned == 0 && !owner->holder.is_ending &&
-		    LIST_EMPTY(&owner->calls))
+		if (owner->holder.n_owned + owner->holder.backlog.n == 0 &&
+		    !owner->holder.is_ending && LIST_EMPTY(&owner->calls))
 			owner_free(owner);
 	}
 }

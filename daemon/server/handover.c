@@ -8,7 +8,6 @@
 #include <event2/event.h>
 #include <event2/event_struct.h>
 #include <fcntl.h>
-#include <sched.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -20,12 +19,13 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "core/table_save.h"
+#include "core/table_ahead.h"
 #include "serve/call.h"
 #include "serve/passed.h"
 #include "serve/session_output.h"
 #include "serve/state.h"
 #include "server/handover_state.h"
+#include "server/sweeper.h"
 #include "store/open.h"
 #include "util/alloc.h"
 #include "util/log.h"
@@ -143,7 +143,7 @@ static void state_begin(struct handover *handover)
 static void enter_writing(struct handover *handover, enum handover_state state)
 {
 	handover->state = state;
-	handover->n_portions = 2 * table_n_mutexes(handover->server->table) / TABLE_PORTION + 2;
+	handover->n_portions = saver_n_portions(handover->saver);
 	handover->until_us = CLOCK_NEVER;
 }
 
@@ -172,15 +172,6 @@ static int state_finish(struct handover *handover, int64_t since_us, struct hand
 	log_error("upgrade: can't write the state: %s; going on with redmutexd " PACKAGE_VERSION,
 		  strerror(-fd));
 	return -1;
-}
-
-/* Tells the next program a descriptor or a pid. */
-static void tell_number(const char *variable, int number)
-{
-	char text[16];
-
-	snprintf(text, sizeof(text), "%d", number);
-	setenv(variable, text, 1);
 }
 
 /* ------------------------------------------------------------------ the end of an attempt */
@@ -269,7 +260,7 @@ static void trial_exit_cb(evutil_socket_t fd, short what, void *arg)
 		log_info("upgrade: from redmutexd " PACKAGE_VERSION " to %.*s",
 			 (int)strcspn(words, "\n"), words);
 		handover->release = release_of(words);
-		if (!saver_reopen(handover->saver))
+		if (!saver_reopen(handover->saver, handover->release >= RELEASE(0, 4)))
 			state_begin(handover);
 		enter_writing(handover, HANDOVER_AGREED);
 		return;
@@ -469,82 +460,6 @@ static bool trial_start(struct handover *handover)
 	return false;
 }
 
-/* ------------------------------------------------------------------ the sweeper */
-/*
- * execve(2) frees the memory and the epoll set of the old program, which takes 70 ms with 200,000
- * locks and 10,000 clients. The sweeper is a child that shares both, and ends right after the
- * execve(2). So the kernel frees them in that child, while the new program starts.
- */
-
-/* The environment variable that tells the new program the pid of the sweeper. */
-#define SWEEPER_VARIABLE "REDMUTEXD_HANDOVER_SWEEPER"
-
-/* With fewer mutexes and clients than this, a sweeper saves nothing. */
-enum { SWEEPER_OBJECTS_MIN = 5000 };
-
-struct sweeper {
-	pid_t pid;   /* 0: there is none */
-	int pipe[2]; /* the sweeper ends when the daemon's end is closed */
-};
-
-/* Runs in the child, which shares the daemon's memory, so it makes only system calls. */
-static int sweeper_main(void *arg)
-{
-	const struct sweeper *sweeper = arg;
-	char byte;
-
-	close(sweeper->pipe[1]);
-	return (int)read(sweeper->pipe[0], &byte, 1);
-}
-
-/* The upgrade also works without a sweeper, so failure is no error. */
-static void sweeper_start(struct sweeper *sweeper)
-{
-	static _Alignas(16) char stack[64 << 10];
-	pid_t pid;
-
-	if (pipe2(sweeper->pipe, O_CLOEXEC) < 0)
-		return;
-	pid = clone(sweeper_main, stack + sizeof(stack), CLONE_VM | SIGCHLD, sweeper);
-	close(sweeper->pipe[0]);
-	if (pid < 0) {
-		close(sweeper->pipe[1]);
-		return;
-	}
-	sweeper->pid = pid;
-	tell_number(SWEEPER_VARIABLE, pid);
-}
-
-/* Ends the sweeper after a failed execve(2). */
-static void sweeper_stop(const struct sweeper *sweeper)
-{
-	if (!sweeper->pid)
-		return;
-	unsetenv(SWEEPER_VARIABLE);
-	close(sweeper->pipe[1]);
-	waitpid(sweeper->pid, NULL, 0);
-}
-
-static void sweeper_exit_cb(evutil_socket_t fd, short what, void *arg)
-{
-	(void)what;
-	waitpid((pid_t)(intptr_t)arg, NULL, WNOHANG);
-	close(fd);
-}
-
-/* In the new program: collects the sweeper when it has ended. */
-static void sweeper_collect(struct server *server)
-{
-	const char *text = getenv(SWEEPER_VARIABLE);
-	const pid_t pid = text ? atoi(text) : 0;
-	const int pidfd = pid > 0 ? (int)syscall(SYS_pidfd_open, pid, 0) : -1;
-
-	unsetenv(SWEEPER_VARIABLE);
-	if (pidfd >= 0)
-		event_base_once(server->base, pidfd, EV_READ, sweeper_exit_cb,
-				(void *)(intptr_t)pid, NULL);
-}
-
 /* ------------------------------------------------------------------ its execution */
 
 /* Answers each open WAIT with the error that a release without this verb has for it. */
@@ -586,6 +501,7 @@ static void execute(struct handover *handover)
 	struct server *server = handover->server;
 	struct sweeper sweeper = {0};
 	int state_fd, error;
+	char text[16];
 
 	/* A LIST goes on where it is, so it needs the records in the order of the mutexes. */
 	if (has_list(server))
@@ -603,7 +519,8 @@ static void execute(struct handover *handover)
 		sweeper_start(&sweeper);
 	inherit_only(&fds);
 	fcntl(state_fd, F_SETFD, 0);
-	tell_number(HANDOVER_VARIABLE, state_fd);
+	snprintf(text, sizeof(text), "%d", state_fd);
+	setenv(HANDOVER_VARIABLE, text, 1);
 	execv(handover->env.path, handover->env.argv);
 	error = errno;
 	sweeper_stop(&sweeper);
@@ -809,7 +726,7 @@ bool handover_finish(struct server *server, int fd)
 		log_error("upgrade: can't go on with the state of the previous program: %s", why);
 		return false;
 	}
-	sweeper_collect(server);
+	sweeper_collect(server->base);
 	log_pause(server, fd);
 	close(fd);
 	return true;

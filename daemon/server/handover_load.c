@@ -58,6 +58,7 @@ struct load {
 	bool rehearse;
 	struct names stores, sections, owners, sessions, calls;
 	struct server_store *store; /* the last store loaded; `stored` records belong to it */
+	struct server_store *local; /* the in-process store, kept open; NULL: none */
 	struct session *session;    /* the last session loaded; `call` records belong to it */
 	int bytes_fd;		    /* the file with unread output; -1: not known yet */
 	char *why;
@@ -224,6 +225,10 @@ static bool load_store(struct load *load)
 	store_settings_deinit(&settings);
 	if (!good)
 		return refuse(load, "a store of before can't be opened: %s", text);
+	if (load->store->store->class->load && !load->local) {
+		load->local = load->store;
+		load->local->n_sections++;
+	}
 	stats = &load->store->store->stats;
 	record_get_rows(load->record, store_stats_rows, stats);
 	/* execve(2) has closed all earlier connections to the store: they count as disconnects. */
@@ -583,6 +588,8 @@ static void load_unref(struct load *load)
 		return;
 	for (size_t i = 0; i < load->sections.n; i++)
 		section_unref(load->sections.things[i]);
+	if (load->local)
+		load->local->n_sections--;
 	free(load->stores.things);
 	free(load->sections.things);
 	free(load->owners.things);
@@ -683,14 +690,19 @@ static void map_index(struct load *load, int fd)
 	close(fd);
 	if (index != MAP_FAILED)
 		load->ahead = (struct table_ahead){
-			{load->data, load->len}, index, (size_t)status.st_size};
+			.text = {load->data, load->len},
+			.index = index,
+			.index_size = (size_t)status.st_size,
+		};
 }
 
 static bool load_mutexes(struct load *load, const struct layout *layout)
 {
 	struct table *table = load->server->table;
-	struct record_reader reader = layout->table;
+	struct record_reader reader = layout->table, keys = layout->head;
 
+	load->store = load->local;
+	load->ahead.store = load->local ? load->local->store : NULL;
 	if (!load->rehearse && !has_list(load)) {
 		load->finder.release = release;
 		load->finder.fail = fail;
@@ -701,7 +713,10 @@ static bool load_mutexes(struct load *load, const struct layout *layout)
 	}
 	if (layout->ahead != layout->head.at)
 		reader.at = layout->ahead;
-	return table_load(table, reader, &load->finder, load->why, load->size);
+	keys.at = layout->ahead;
+	keys.end = layout->head.at;
+	return load_parts(load, keys, store_parts) &&
+	       table_load(table, reader, &load->finder, load->why, load->size);
 }
 
 static bool load_all(struct load *load, struct record_reader reader)

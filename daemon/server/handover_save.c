@@ -2,8 +2,8 @@
 /*
  * Saves the state of a server as records. Stores, sections, owners, sessions and calls have
  * numbers, from 1 on in the order of their records, by which other records refer to them. The calls
- * of a session follow the session, and the content of a store follows the store. Sessions and
- * sections keep their numbers from the first record that is written ahead.
+ * of a session follow the session, and the content of a store follows the store. Sessions, owners
+ * and sections keep their numbers from the first record that is written ahead.
  */
 #include "config.h"
 
@@ -18,9 +18,8 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "core/backlog.h"
 #include "core/fault.h"
-#include "core/table_save.h"
+#include "core/table_ahead.h"
 #include "journal/journal.h"
 #include "serve/answer.h"
 #include "serve/call.h"
@@ -36,6 +35,8 @@
 
 /* Unread output of at least this many bytes goes to a separate file, not into the record. */
 enum { OUTPUT_FILED = 1025 };
+/* The room of the smallest index. Unused room takes no memory. */
+enum { ENTRIES_MIN = 100000 };
 
 struct saver {
 	struct table_namer namer;
@@ -46,12 +47,15 @@ struct saver {
 	/* References to the sections that have a number. Some are not configured any more. */
 	struct section **sections;
 	size_t n_sections;
-	uint64_t last_session; /* the highest number of a session */
-	uint64_t last_ready;   /* sessions up to this number stay open over execve(2); 0: none */
+	uint64_t last_session, last_owner; /* their highest numbers */
+	uint64_t last_ready; /* sessions up to this number stay open over execve(2); 0: none */
 	/* The index of the records that are written ahead, in a mapped file. NULL: there is none */
 	void *index;
 	size_t index_size;
 	int index_fd;
+	size_t n_entries;    /* about the number of entries and links that the index needs */
+	struct ahead ahead;  /* valid with an index */
+	bool has_keys_ahead; /* the keys of an in-process store are written ahead, too */
 	/* The text before saver_finish(). */
 	size_t head_at;
 	uint64_t n_ahead_records;
@@ -101,6 +105,7 @@ static uint64_t name_holder(struct table_namer *namer, const struct holder *hold
 {
 	struct saver *save = container_of(namer, struct saver, namer);
 	struct session *session;
+	struct owner *owner;
 
 	switch (holder->kind) {
 	case HOLDER_CONNECTION:
@@ -109,7 +114,10 @@ static uint64_t name_holder(struct table_namer *namer, const struct holder *hold
 			session->save_id = ++save->last_session;
 		return 2 * session->save_id;
 	case HOLDER_PID:
-		return 2 * container_of(holder, const struct owner, holder)->save_id + 1;
+		owner = container_of(holder, struct owner, holder);
+		if (owner->save_id == 0 && !holder->gone)
+			owner->save_id = ++save->last_owner;
+		return holder->gone ? HOLDER_NAME_NOBODY : 2 * owner->save_id + 1;
 	case HOLDER_NOBODY:
 		break;
 	}
@@ -194,14 +202,57 @@ static void save_sections(struct saver *save)
 		save_section(save, save->sections[i]);
 }
 
-/* Numbers the watched processes. Call it before table_save(), which writes these numbers. */
-static void name_owners(const struct server *server)
-{
-	struct owner *owner, *next;
-	uint64_t id = 0;
+/* A session or a watched process, with its number. */
+struct numbered {
+	struct holder *holder;
+	uint64_t *id; /* 0: it has none yet */
+};
 
-	HASH_ITER (hh, server->owners, owner, next)
-		owner->save_id = ++id;
+/*
+ * Gives n holders the numbers 1 to n. A gap, which an ended holder has left, goes to one without a
+ * number, or with one that is too high. Return: the holders by number, to be freed
+ */
+static struct holder **number_holders(struct table *table, const struct numbered *all, size_t n)
+{
+	struct holder **sorted = xcalloc(n + 1, sizeof(*sorted));
+	size_t gap = 1;
+
+	for (size_t i = 0; i < n; i++) {
+		if (*all[i].id > n) {
+			table_ahead_rename(table, all[i].holder);
+			*all[i].id = 0;
+		}
+		sorted[*all[i].id] = all[i].holder;
+	}
+	for (size_t i = 0; i < n; i++) {
+		if (*all[i].id != 0)
+			continue;
+		while (sorted[gap])
+			gap++;
+		*all[i].id = gap;
+		sorted[gap] = all[i].holder;
+	}
+	return sorted;
+}
+
+static int compare_owners(const struct owner *a, const struct owner *b)
+{
+	return a->save_id < b->save_id ? -1 : 1;
+}
+
+/* Numbers the watched processes, and sorts them. Mutexes are saved with these numbers. */
+static void sort_owners(struct saver *save)
+{
+	struct server *server = save->server;
+	struct numbered *all = xcalloc(HASH_COUNT(server->owners), sizeof(*all));
+	size_t n = 0;
+
+	for (struct owner *owner = server->owners; owner; owner = owner->hh.next)
+		all[n++] = (struct numbered){&owner->holder, &owner->save_id};
+	free(number_holders(server->table, all, n));
+	free(all);
+	HASH_SORT(server->owners, compare_owners);
+	save->last_owner = n;
 }
 
 static void save_owners(struct saver *save)
@@ -317,37 +368,26 @@ static void save_session(struct saver *save, struct session *session, uint64_t i
 	}
 }
 
-/*
- * Sorts the open sessions by their numbers, which must have no gaps. A gap, which a closed session
- * has left, goes to a session without a number, or with one that is too high.
- */
+/* Numbers the open sessions, and sorts them. */
 static void sort_sessions(struct saver *save)
 {
 	struct server *server = save->server;
-	const size_t n = server->n_sessions;
-	struct session **sorted = xcalloc(n + 1, sizeof(*sorted)), *session;
-	size_t gap = 1;
+	struct numbered *all = xcalloc(server->n_sessions, sizeof(*all));
+	struct session *session;
+	struct holder **sorted;
+	size_t n = 0;
 
-	TAILQ_FOREACH (session, &server->sessions, entry) {
-		if (session->save_id > n) {
-			table_ahead_rename(server->table, &session->holder);
-			session->save_id = 0;
-		}
-		sorted[session->save_id] = session;
-	}
-	TAILQ_FOREACH (session, &server->sessions, entry) {
-		if (session->save_id != 0)
-			continue;
-		while (sorted[gap])
-			gap++;
-		session->save_id = gap;
-		sorted[gap] = session;
-	}
+	TAILQ_FOREACH (session, &server->sessions, entry)
+		all[n++] = (struct numbered){&session->holder, &session->save_id};
+	sorted = number_holders(server->table, all, n);
 	TAILQ_INIT(&server->sessions);
-	for (size_t i = 1; i <= n; i++)
-		TAILQ_INSERT_TAIL(&server->sessions, sorted[i], entry);
+	for (size_t i = 1; i <= n; i++) {
+		session = container_of(sorted[i], struct session, holder);
+		TAILQ_INSERT_TAIL(&server->sessions, session, entry);
+	}
 	save->last_session = n;
 	free(sorted);
+	free(all);
 }
 
 /* Has saver_reopen() seen the session? A session that came later has a higher number, or none. */
@@ -472,12 +512,13 @@ static void save_parts(struct saver *save, size_t table_at, size_t rest_at)
 }
 
 /* About the number of mutexes, or keys of stores in this process, that are left to be written. */
-static size_t n_unsaved(const struct server *server)
+static size_t n_unsaved(const struct saver *save)
 {
+	const struct server *server = save->server;
 	const struct server_store *store;
 
 	LIST_FOREACH (store, &server->stores, entry) {
-		if (store->store->class->save)
+		if (store->store->class->save && !save->has_keys_ahead)
 			return table_n_mutexes(server->table);
 	}
 	return table_n_unsaved(server->table);
@@ -497,9 +538,9 @@ void saver_finish(struct saver *save, int64_t since_us, struct handover_fds *fds
 	save->rehearse = since_us == 0;
 	save->head_at = record_offset(w);
 	save->n_ahead_records = w->n_records;
-	name_owners(server);
+	sort_owners(save);
 	name_sessions(save);
-	greeter = save->rehearse ? NULL : greeter_new(server, n_unsaved(server));
+	greeter = save->rehearse ? NULL : greeter_new(server, n_unsaved(save));
 	w->pause = greeter ? greeter_work : NULL;
 	w->arg = greeter;
 
@@ -507,7 +548,10 @@ void saver_finish(struct saver *save, int64_t since_us, struct handover_fds *fds
 	LIST_FOREACH (store, &server->stores, entry)
 		save_store(save, store, ++id);
 	table_at = record_offset(w);
-	table_save(server->table, w, &save->namer);
+	if (save->index)
+		table_ahead_finish(server->table);
+	else
+		table_save(server->table, w, &save->namer);
 
 	rest_at = record_offset(w);
 	save_sections(save);
@@ -530,7 +574,7 @@ void saver_finish(struct saver *save, int64_t since_us, struct handover_fds *fds
 	record_close(w);
 }
 
-bool saver_reopen(struct saver *save)
+bool saver_reopen(struct saver *save, bool knows_index)
 {
 	const struct session *session;
 
@@ -540,14 +584,15 @@ bool saver_reopen(struct saver *save)
 		if (is_ready(save, session))
 			fcntl(session->fd, F_SETFD, 0);
 	}
+	save->has_keys_ahead = knows_index;
 	return record_rewind(save->w, save->head_at, save->n_ahead_records);
 }
 
 /* Return: false: there is no memory for the index, so nothing is written ahead. */
 static bool begin_ahead(struct saver *save)
 {
-	struct table *table = save->server->table;
-	const uint32_t n_entries = table_ahead_n_entries(table);
+	/* Most mutexes are written once or twice, and clients make new ones meanwhile. */
+	const uint32_t n_entries = 4 * (uint32_t)save->n_entries + ENTRIES_MIN;
 	const size_t size = backlog_bytes(n_entries);
 	const int fd = memfd_create("redmutexd_index", MFD_CLOEXEC);
 	void *index = fd < 0 || ftruncate(fd, (off_t)size) < 0
@@ -562,18 +607,44 @@ static bool begin_ahead(struct saver *save)
 	save->index = index;
 	save->index_size = size;
 	save->index_fd = fd;
-	table_ahead_begin(table, save->w, &save->namer, index, n_entries);
+	ahead_init(&save->ahead, save->w, index, n_entries);
+	table_ahead_begin(save->server->table, &save->ahead, &save->namer);
 	return true;
+}
+
+/* @ahead: NULL: ends the writing. Return: whether more keys are left */
+static bool write_keys_ahead(const struct server *server, struct ahead *ahead)
+{
+	const struct server_store *store;
+	bool has_more = false;
+
+	LIST_FOREACH (store, &server->stores, entry) {
+		if (store->store->class->write_ahead)
+			has_more |= store->store->class->write_ahead(store->store, ahead,
+								     2 * (size_t)TABLE_PORTION);
+	}
+	return has_more;
 }
 
 bool saver_write_ahead(struct saver *save)
 {
-	return (save->index || begin_ahead(save)) && table_write_ahead(save->server->table);
+	bool has_more;
+
+	if (!save->index && !begin_ahead(save))
+		return false;
+	has_more = table_write_ahead(save->server->table);
+	return (save->has_keys_ahead && write_keys_ahead(save->server, &save->ahead)) || has_more;
+}
+
+size_t saver_n_portions(const struct saver *save)
+{
+	return save->n_entries / TABLE_PORTION + 2;
 }
 
 struct saver *saver_new(struct server *server, struct record_writer *w)
 {
 	struct saver *save = xcalloc(1, sizeof(*save));
+	size_t n_links = table_nobody(server->table)->n_owned;
 	struct session *session;
 
 	*save = (struct saver){
@@ -581,8 +652,16 @@ struct saver *saver_new(struct server *server, struct record_writer *w)
 		.server = server,
 		.w = w,
 	};
-	TAILQ_FOREACH (session, &server->sessions, entry)
+	TAILQ_FOREACH (session, &server->sessions, entry) {
 		session->save_id = 0;
+		n_links += session->holder.n_acquired;
+	}
+	for (struct owner *owner = server->owners; owner; owner = owner->hh.next) {
+		owner->save_id = 0;
+		n_links += owner->holder.n_owned;
+	}
+	/* A lock in memory has a key, too. */
+	save->n_entries = table_n_mutexes(server->table) + 2 * n_links;
 	return save;
 }
 
@@ -594,6 +673,8 @@ void saver_free(struct saver *save)
 	if (save->last_ready > 0)
 		handover_close_on_exec();
 	if (save->index) {
+		write_keys_ahead(save->server, NULL);
+		ahead_deinit(&save->ahead);
 		munmap(save->index, save->index_size);
 		close(save->index_fd);
 	}

@@ -33,7 +33,7 @@ void records_unmap(char *data, size_t len); /* accepts NULL */
 /*
  * The state has these parts, whose offsets are in its last record but one:
  *
- *	ahead	quiet mutexes, written while clients were served; there is an index of them
+ *	ahead	quiet mutexes and keys, written while clients were served; they have an index
  *	head	the records `handover`, `conf` and `journal`; then the stores
  *	table	the other mutexes
  *	rest	sections, counters, sockets and clients
@@ -44,6 +44,8 @@ struct saver *saver_new(struct server *server, struct record_writer *w);
 void saver_free(struct saver *saver); /* accepts NULL */
 /* Writes a portion of the quiet mutexes, or of those that have changed. Return: more are left */
 bool saver_write_ahead(struct saver *saver);
+/* More calls of saver_write_ahead() than it takes to write everything once. */
+size_t saver_n_portions(const struct saver *saver);
 
 /*
  * saver_finish - write the rest of the state, and its end
@@ -58,8 +60,9 @@ void saver_finish(struct saver *saver, int64_t since_us, struct handover_fds *fd
 /*
  * Undoes saver_finish() after the check, so that the state can go on. Until saver_free(), the
  * present connections stay open over execve(2). Return: false: the state is useless now
+ * @knows_index: the new program also finds keys of an in-process store that are written ahead
  */
-bool saver_reopen(struct saver *saver);
+bool saver_reopen(struct saver *saver, bool knows_index);
 
 /* Moves a reader from the header to the head of the state, if the state tells where that is. */
 void records_find_head(const char *data, size_t len, struct record_reader *reader);

@@ -11,4 +11,6 @@ daemon_server_libserver_a_SOURCES = \
 	daemon/server/kept.c \
 	daemon/server/kept.h \
 	daemon/server/server.c \
-	daemon/server/server.h
+	daemon/server/server.h \
+	daemon/server/sweeper.c \
+	daemon/server/sweeper.h

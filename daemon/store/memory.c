@@ -9,6 +9,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "core/ahead.h"
 #include "util/alloc.h"
 #include "util/keyed_hash.h"
 #include "util/record.h"
@@ -26,9 +27,13 @@ struct memory_key {
 	char *announced; /* the announcement of the holder, or NULL */
 	int64_t expires_us;
 	LIST_HEAD(, memory_member) members; /* of a shared lock, whose `value` is STORE_MARKER */
+	/* The key is written ahead if written_in is memory->attempt. Then it has this entry. */
+	uint32_t written_in, ahead_no;
+	TAILQ_ENTRY(memory_key) entry; /* in memory->written, or else in memory->unwritten */
 	char name[];
 };
 
+TAILQ_HEAD(memory_keys, memory_key);
 TAILQ_HEAD(memory_ops, store_op);
 
 struct memory {
@@ -36,6 +41,9 @@ struct memory {
 	struct clock *clock;
 	struct memory_key *keys;  /* a hash by name */
 	struct memory_key *swept; /* where memory_sweep() continues; NULL: at the beginning */
+	struct ahead *ahead;	  /* NULL: no upgrade writes ahead */
+	uint32_t attempt;	  /* counts the upgrades, from 1 on */
+	struct memory_keys written, unwritten;
 	/* The last fence. All keys use the same counter, since fences only have to grow. */
 	int64_t fence;
 	struct memory_key *found[STORE_SLOTS_MAX]; /* entries at the command's keys, or NULL */
@@ -59,8 +67,21 @@ static void memory_drop_member(struct memory_member *member)
 	free(member);
 }
 
+/* To be called before a key changes. */
+static void memory_outdate(struct memory *memory, struct memory_key *entry)
+{
+	if (entry->written_in != memory->attempt)
+		return;
+	ahead_outdate(memory->ahead, entry->ahead_no);
+	entry->written_in = 0;
+	TAILQ_REMOVE(&memory->written, entry, entry);
+	TAILQ_INSERT_TAIL(&memory->unwritten, entry, entry);
+}
+
 static void memory_drop(struct memory *memory, struct memory_key *entry)
 {
+	memory_outdate(memory, entry);
+	TAILQ_REMOVE(&memory->unwritten, entry, entry);
 	if (memory->swept == entry)
 		memory->swept = entry->hh.next;
 	HASH_DEL(memory->keys, entry);
@@ -87,11 +108,16 @@ static void memory_sweep(struct memory *memory, int64_t now_us)
 	}
 }
 
+/* Finds a key for a command, which may change it. */
 static struct memory_key *memory_find(struct memory *memory, const char *name, int64_t now_us)
 {
 	struct memory_key *entry;
 
+	if (memory->store.backlog)
+		backlog_take_name(memory->store.backlog, BACKLOG_KEY, span_of(name));
 	HASH_FIND_STR(memory->keys, name, entry);
+	if (entry)
+		memory_outdate(memory, entry);
 	if (entry && entry->expires_us <= now_us) {
 		memory_drop(memory, entry);
 		entry = NULL;
@@ -106,6 +132,7 @@ static struct memory_key *memory_add(struct memory *memory, const char *name)
 
 	memcpy(entry->name, name, len + 1);
 	HASH_ADD_KEYPTR(hh, memory->keys, entry->name, len, entry);
+	TAILQ_INSERT_TAIL(&memory->unwritten, entry, entry);
 	return entry;
 }
 
@@ -553,10 +580,18 @@ static void memory_free(struct store *store)
 	free(memory);
 }
 
-static void memory_save_members(const struct memory_key *entry, struct record_writer *w)
+/* ------------------------------------------------------------------ upgrades */
+
+static void memory_save_key(const struct memory_key *entry, struct record_writer *w)
 {
 	const struct memory_member *member;
 
+	record_begin(w, "stored");
+	record_put_text(w, "key", entry->name);
+	record_put_text(w, "value", entry->value);
+	record_put_text(w, "announced", entry->announced);
+	record_put_number(w, "expires_us", entry->expires_us);
+	record_end(w);
 	LIST_FOREACH (member, &entry->members, entry) {
 		record_begin(w, "stored");
 		record_put_text(w, "shared", entry->name);
@@ -566,22 +601,41 @@ static void memory_save_members(const struct memory_key *entry, struct record_wr
 	}
 }
 
+static bool memory_write_ahead(struct store *store, struct ahead *ahead, size_t n)
+{
+	struct memory *memory = memory_of(store);
+	struct memory_key *entry;
+
+	memory->ahead = ahead;
+	if (!ahead) {
+		memory->attempt++;
+		TAILQ_CONCAT(&memory->unwritten, &memory->written, entry);
+		return false;
+	}
+	while ((entry = TAILQ_FIRST(&memory->unwritten)) && ahead_has_room(ahead, 1)) {
+		const size_t at = record_offset(ahead->w);
+
+		if (n-- == 0)
+			return true;
+		memory_save_key(entry, ahead->w);
+		entry->ahead_no = ahead_add(ahead, BACKLOG_KEY, entry->name, at);
+		entry->written_in = memory->attempt;
+		TAILQ_REMOVE(&memory->unwritten, entry, entry);
+		TAILQ_INSERT_TAIL(&memory->written, entry, entry);
+	}
+	return false;
+}
+
 static void memory_save(struct store *store, struct record_writer *w)
 {
 	struct memory *memory = memory_of(store);
+	const struct memory_key *entry;
 
 	record_begin(w, "stored");
 	record_put_number(w, "last_fence", memory->fence);
 	record_end(w);
-	for (struct memory_key *entry = memory->keys; entry; entry = entry->hh.next) {
-		record_begin(w, "stored");
-		record_put_text(w, "key", entry->name);
-		record_put_text(w, "value", entry->value);
-		record_put_text(w, "announced", entry->announced);
-		record_put_number(w, "expires_us", entry->expires_us);
-		record_end(w);
-		memory_save_members(entry, w);
-	}
+	TAILQ_FOREACH (entry, &memory->unwritten, entry)
+		memory_save_key(entry, w);
 }
 
 /* Loads a member of a shared lock. The lock's own record was loaded before. */
@@ -625,6 +679,7 @@ static const struct store_class memory_class = {
 	.unwatch = memory_unwatch,
 	.flush = memory_flush,
 	.free = memory_free,
+	.write_ahead = memory_write_ahead,
 	.save = memory_save,
 	.load = memory_load,
 };
@@ -638,6 +693,9 @@ struct store *memory_open(const struct store_env *env, struct store_listener *li
 	memory->store.name = "local:";
 	memory->store.in_process = true;
 	memory->clock = env->clock;
+	memory->attempt = 1;
+	TAILQ_INIT(&memory->written);
+	TAILQ_INIT(&memory->unwritten);
 	TAILQ_INIT(&memory->submitted);
 	LIST_INIT(&memory->new_watches);
 	LIST_INIT(&memory->watches);

@@ -207,14 +207,32 @@ int record_flush(struct record_writer *w)
 	return error ? error : w->fd;
 }
 
-void record_void(struct record_writer *w, size_t offset)
+static void void_lines(char *text, size_t len)
 {
+	for (char *line = text; line && line < text + len;) {
+		*line = '_';
+		line = memchr(line, '\n', (size_t)(text + len - line));
+		line = line ? line + 1 : NULL;
+	}
+}
+
+void record_void(struct record_writer *w, size_t offset, size_t len)
+{
+	char *text;
+
 	if (w->failed)
 		return;
-	if (offset >= w->n_filed)
-		w->data[offset - w->n_filed] = '_';
-	else
-		w->failed = pwrite(w->fd, "_", 1, (off_t)offset) != 1;
+	if (offset >= w->n_filed) {
+		void_lines(w->data + offset - w->n_filed, len);
+		return;
+	}
+	text = xcalloc(len, 1);
+	w->failed = (offset + len > w->n_filed && write_out(w) < 0) ||
+		    pread(w->fd, text, len, (off_t)offset) != (ssize_t)len;
+	void_lines(text, len);
+	w->failed = w->failed || pwrite(w->fd, text, len, (off_t)offset) != (ssize_t)len;
+	explicit_bzero(text, len);
+	free(text);
 }
 
 bool record_rewind(struct record_writer *w, size_t offset, uint64_t n_records)

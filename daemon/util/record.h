@@ -97,8 +97,8 @@ static inline size_t record_offset(const struct record_writer *w)
 {
 	return w->n_filed + w->len;
 }
-/* Makes all readers skip the record at this offset: its type begins with `_` from now on. */
-void record_void(struct record_writer *w, size_t offset);
+/* Makes all readers skip the records in this range: their types begin with `_` from now on. */
+void record_void(struct record_writer *w, size_t offset, size_t len);
 /*
  * Cuts off the text behind its first n_records, which end at this offset. Return: false: another
  * process has changed the file, or the file can't be cut. The writer has failed then.

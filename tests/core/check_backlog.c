@@ -7,7 +7,6 @@
 #include <string.h>
 
 #include "core/backlog.h"
-#include "core/table_save.h"
 #include "core_upgrade.h"
 #include "tests/suite.h"
 
@@ -24,7 +23,7 @@ static void note(struct backlog *backlog, struct backlog_range range)
 {
 	sprintf(taken + strlen(taken), "%02u\n", range.at);
 	holders[range.at % 30].n--;
-	backlog_take_name(backlog, "99", 2); /* does nothing in here */
+	backlog_take_name(backlog, BACKLOG_MUTEX, span_of("99")); /* does nothing in here */
 }
 
 static void fill(struct backlog *backlog)
@@ -33,17 +32,18 @@ static void fill(struct backlog *backlog)
 	*backlog = (struct backlog){.take_over = note};
 	memset(memory, 0, sizeof(memory));
 	memset(holders, 0, sizeof(holders));
-	ck_assert_uint_le(backlog_bytes(MANY), sizeof(memory));
-	backlog_init(backlog, memory, MANY);
+	ck_assert_uint_le(backlog_bytes(2 * MANY), sizeof(memory));
+	backlog_init(backlog, memory, 2 * MANY);
 	for (unsigned i = 0; i < MANY; i++) {
 		char name[4];
+		uint32_t number;
 
 		snprintf(name, sizeof(name), "%02u", i);
-		ck_assert(!backlog_is_full(backlog));
-		backlog_add(backlog, (struct span){name, 2}, (struct backlog_range){i, 1},
-			    &holders[i % 30]);
+		number = backlog_add(backlog, BACKLOG_MUTEX, span_of(name),
+				     (struct backlog_range){i, 1});
+		backlog_link(backlog, number, &holders[i % 30]);
 	}
-	ck_assert(backlog_is_full(backlog));
+	ck_assert_uint_eq(backlog_room(backlog), 0);
 }
 
 START_TEST(each_is_taken_once_by_name_by_holder_or_in_turn)
@@ -51,13 +51,14 @@ START_TEST(each_is_taken_once_by_name_by_holder_or_in_turn)
 		struct backlog backlog;
 
 		fill(&backlog);
-		backlog_take_name(&backlog, "31", 2);
-		backlog_take_name(&backlog, "31", 2);
-		backlog_take_name(&backlog, "3", 1);
-		backlog_take_name(&backlog, "100", 3);
+		backlog_take_name(&backlog, BACKLOG_MUTEX, span_of("31"));
+		backlog_take_name(&backlog, BACKLOG_MUTEX, span_of("31"));
+		backlog_take_name(&backlog, BACKLOG_MUTEX, span_of("3"));
+		backlog_take_name(&backlog, BACKLOG_MUTEX, span_of("100"));
+		backlog_take_name(&backlog, BACKLOG_KEY, span_of("32"));
 		ck_assert_str_eq(taken, "31\n");
-		backlog_take_holder(&backlog, &holders[1], SIZE_MAX);
-		backlog_take_holder(&backlog, &holders[1], SIZE_MAX);
+		while (backlog_take_linked(&backlog, &holders[1]))
+			;
 		ck_assert_str_eq(taken, "31\n91\n61\n01\n");
 		ck_assert(backlog_take(&backlog, 2));
 		ck_assert_str_eq(taken, "31\n91\n61\n01\n00\n02\n");
@@ -72,16 +73,16 @@ START_TEST(a_process_with_another_hash_key_finds_the_entries_of_an_index)
 		struct backlog before, after = {.take_over = note};
 
 		fill(&before);
-		ck_assert_uint_eq(backlog_remove(&before, 8).at, 7);
+		ck_assert_uint_eq(backlog_remove(&before, 15).at, 7);
 		keyed_hash_seed(other);
 		ck_assert(!backlog_open(&after, memory, 1));
-		ck_assert(!backlog_open(&after, memory, backlog_bytes(MANY) - 1));
-		ck_assert(backlog_open(&after, memory, backlog_bytes(MANY)));
-		backlog_take_name(&after, "07", 2);
-		backlog_take_name(&after, "42", 2);
+		ck_assert(!backlog_open(&after, memory, backlog_bytes(2 * MANY) - 1));
+		ck_assert(backlog_open(&after, memory, backlog_bytes(2 * MANY)));
+		backlog_take_name(&after, BACKLOG_MUTEX, span_of("07"));
+		backlog_take_name(&after, BACKLOG_MUTEX, span_of("42"));
 		ck_assert_str_eq(taken, "42\n");
 		memory[0] ^= UINT64_C(0x100000001); /* its format */
-		ck_assert(!backlog_open(&after, memory, backlog_bytes(MANY)));
+		ck_assert(!backlog_open(&after, memory, backlog_bytes(2 * MANY)));
 		keyed_hash_seed(zeros);
 	}
 END_TEST
@@ -266,7 +267,7 @@ START_TEST(what_makes_no_sense_is_told)
 		table = world_table("key");
 		upgrade_load_later(w.data, w.len);
 		ck_assert_str_eq(upgrade_fault, "");
-		table_take_over(table, 1);
+		table_take_over(table, SIZE_MAX);
 		ck_assert_str_eq(upgrade_fault, "m: its state is not known");
 		ck_assert_uint_eq(upgrade_n_released, 1);
 		record_writer_deinit(&w);
@@ -276,7 +277,8 @@ END_TEST
 
 /* ------------------------------------------------------------------ written ahead */
 
-enum { N_ENTRIES = 2 };
+/* A mutex with one lock needs room for three entries, and takes two. */
+enum { N_ENTRIES = 5 };
 
 static size_t rest_at;
 
@@ -298,7 +300,8 @@ static void end_process(void)
 static bool load_indexed(void)
 {
 	return upgrade_load_indexed(
-		&(struct table_ahead){{w.data, w.len}, memory, backlog_bytes(N_ENTRIES)}, rest_at);
+		&(struct table_ahead){{w.data, w.len}, memory, backlog_bytes(N_ENTRIES), NULL},
+		rest_at);
 }
 
 static void replace_indexed(void)
@@ -319,6 +322,14 @@ static void compare(void)
 	world_reply(STORE_CHECK, STORE_OK);
 }
 
+static void hand_acquirer(struct lock *lock, struct holder *acquirer)
+{
+	struct holder *owner = lock->owner;
+
+	lock_untie(lock);
+	lock_tie(lock, owner, acquirer);
+}
+
 START_TEST(a_quiet_lock_is_not_touched_at_the_switch)
 	{
 		write_ahead_holding(60000);
@@ -333,6 +344,32 @@ START_TEST(a_quiet_lock_is_not_touched_at_the_switch)
 			table_drop_holder(table, &client_of(0)->holder);
 			world_reply(STORE_RELEASE, STORE_OK);
 		}
+		end();
+	}
+END_TEST
+
+/* The lock belongs to client 0, a process. Client 1 has acquired it. */
+START_TEST(a_lock_of_a_process_waits_until_its_owner_or_its_acquirer_ends)
+	{
+		upgrade_begin();
+		client_of(0)->holder.kind = HOLDER_PID;
+		world_hold_ttl(call_of(0), client_of(0), 60000, true);
+		hand_acquirer(TAILQ_FIRST(&client_of(0)->holder.owned), &client_of(1)->holder);
+		memset(memory, 0, sizeof(memory));
+		upgrade_save_ahead(&w, memory, N_ENTRIES);
+		if (_i == 2)
+			table_drop_holder(table, &client_of(1)->holder);
+		end_process();
+		client_of(0)->holder.kind = HOLDER_PID;
+		ck_assert_msg(load_indexed(), "%s", upgrade_fault);
+		ck_assert(is_written_ahead() == (_i != 2));
+		ck_assert_int_eq(world_charged[CHARGE_LASTING_LOCK], 1);
+		ck_assert(table_drop_holder(table, &client_of(_i ? 1 : 0)->holder));
+		ck_assert_uint_eq(client_of(0)->holder.backlog.n + client_of(1)->holder.backlog.n,
+				  0);
+		ck_assert_uint_eq(client_of(1)->holder.n_acquired, 0);
+		ck_assert(is_held() == (_i != 0));
+		ck_assert_int_eq(world_charged[CHARGE_LASTING_LOCK], _i != 0);
 		end();
 	}
 END_TEST
@@ -378,7 +415,7 @@ START_TEST(a_changed_lock_is_written_again_until_the_index_is_full)
 			ck_assert(!table_write_ahead(table));
 		}
 		replace_indexed();
-		ck_assert(is_written_ahead() == (_i + 1 < N_ENTRIES));
+		ck_assert(is_written_ahead() == (_i == 0));
 		ck_assert(is_held());
 		ck_assert_int_eq(world_charged[CHARGE_LOCK], 1);
 		end();
@@ -387,7 +424,7 @@ END_TEST
 
 START_TEST(a_lock_that_may_end_soon_after_the_switch_is_not_written_ahead)
 	{
-		write_ahead_holding(19000);
+		write_ahead_holding(14000);
 		replace_indexed();
 		ck_assert(!is_written_ahead());
 		ck_assert(is_held());
@@ -411,7 +448,7 @@ START_TEST(an_upgrade_that_was_given_up_leaves_nothing_to_the_next)
 		write_ahead_holding(600000);
 		if (_i)
 			compare();
-		table_ahead_end(table);
+		upgrade_give_up();
 		record_writer_deinit(&w);
 		memset(memory, 0, sizeof(memory));
 		upgrade_save_ahead(&w, memory, N_ENTRIES);
@@ -470,6 +507,8 @@ static Suite *suite(void)
 	tcase_add_loop_test(tcase, a_quiet_lock_is_not_touched_at_the_switch, 0, 2);
 	tcase_add_loop_test(tcase, a_lock_that_was_released_since_is_gone_with_or_without_the_index,
 			    0, 2);
+	tcase_add_loop_test(tcase, a_lock_of_a_process_waits_until_its_owner_or_its_acquirer_ends,
+			    0, 3);
 	tcase_add_test(tcase, a_waiter_that_came_since_is_kept);
 	tcase_add_loop_test(tcase, a_changed_lock_is_written_again_until_the_index_is_full, 0, 2);
 	tcase_add_test(tcase, a_lock_that_may_end_soon_after_the_switch_is_not_written_ahead);

@@ -275,9 +275,9 @@ static void recover_many(void)
 	removals_memory = calloc(1, backlog_bytes(MANY));
 	backlog_init(&removals, removals_memory, MANY);
 	for (uint32_t i = 0; i < MANY; i++)
-		backlog_add(&removals,
+		backlog_add(&removals, BACKLOG_MUTEX,
 			    (struct span){name, (size_t)snprintf(name, sizeof(name), "n-%u", i)},
-			    (struct backlog_range){i, 1}, NULL);
+			    (struct backlog_range){i, 1});
 	grace_end_us = world_now_us + SECOND_US;
 	table_remove_later(table, &removals, grace_end_us);
 }

@@ -88,11 +88,14 @@ void upgrade_save(struct record_writer *w)
 	record_close(w);
 }
 
+static struct ahead written;
+
 void upgrade_save_ahead(struct record_writer *w, void *index, uint32_t n_entries)
 {
 	*w = (struct record_writer){0};
 	record_open(w, "test");
-	table_ahead_begin(table, w, &namer, index, n_entries);
+	ahead_init(&written, w, index, n_entries);
+	table_ahead_begin(table, &written, &namer);
 	while (table_write_ahead(table))
 		;
 }
@@ -101,10 +104,16 @@ size_t upgrade_save_rest(struct record_writer *w)
 {
 	const size_t rest_at = record_offset(w);
 
-	table_save(table, w, &namer);
+	table_ahead_finish(table);
 	record_close(w);
-	table_ahead_end(table);
+	upgrade_give_up();
 	return rest_at;
+}
+
+void upgrade_give_up(void)
+{
+	table_ahead_end(table);
+	ahead_deinit(&written);
 }
 
 char *upgrade_find(const struct record_writer *w, const char *text)

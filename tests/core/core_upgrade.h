@@ -5,7 +5,7 @@
  * Upgrades in the simulated time of core_world.h: the table is saved and freed, and a new table
  * loads the records. Clients and requests get new addresses, so tests refer to them by number.
  */
-#include "core/table_save.h"
+#include "core/table_ahead.h"
 #include "core_world.h"
 #include "util/record.h"
 
@@ -32,6 +32,8 @@ void upgrade_save(struct record_writer *w);
 void upgrade_save_ahead(struct record_writer *w, void *index, uint32_t n_entries);
 /* Return: the offset of the first record that was not written ahead */
 size_t upgrade_save_rest(struct record_writer *w);
+/* Ends the writing ahead. */
+void upgrade_give_up(void);
 /* Finds text in the saved records, which do not end with a NUL. Return: NULL: not found */
 char *upgrade_find(const struct record_writer *w, const char *text);
 /* Ends the old process as execve(2) does: clients get no answers. Frees the table. */

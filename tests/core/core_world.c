@@ -174,7 +174,14 @@ static void give_back(struct ledger *ledger, const struct credentials *credentia
 	ck_assert_int_gt(world_charged[what]--, 0);
 }
 
-static struct ledger ledger = {&(const struct ledger_class){charge, give_back}};
+static void inherit(struct ledger *ledger, const struct credentials *credentials, enum charge what,
+		    uint32_t n)
+{
+	(void)ledger, (void)credentials;
+	world_charged[what] += (int)n;
+}
+
+static struct ledger ledger = {&(const struct ledger_class){charge, give_back, inherit}};
 
 struct table *world_table(const char *key)
 {

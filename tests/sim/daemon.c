@@ -510,10 +510,17 @@ static void give_back(struct ledger *ledger, const struct credentials *credentia
 	container_of(ledger, struct daemon, ledger)->n_charged--;
 }
 
+static void inherit(struct ledger *ledger, const struct credentials *credentials, enum charge what,
+		    uint32_t n)
+{
+	(void)credentials, (void)what;
+	container_of(ledger, struct daemon, ledger)->n_charged += (int)n;
+}
+
 /* ------------------------------------------------------------------ start and end */
 void daemon_open(struct daemon *daemon)
 {
-	static const struct ledger_class ledger_class = {charge, give_back};
+	static const struct ledger_class ledger_class = {charge, give_back, inherit};
 	struct table_env env = {
 		.clock = &daemon->clock,
 		.entropy = &daemon->entropy,

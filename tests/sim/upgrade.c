@@ -7,14 +7,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "core/backlog.h"
 #include "core/state.h"
-#include "core/table_save.h"
+#include "core/table_ahead.h"
 #include "nodes.h"
 #include "util/alloc.h"
 #include "util/record.h"
 
-enum { MAX_SECTIONS = 1024, NAME_OF_NOBODY = 1, INDEX_ENTRIES = 500 };
+enum { MAX_SECTIONS = 1024, NAME_OF_NOBODY = 1, INDEX_ENTRIES = 1500 };
 
 /* Maps objects of the old process to those of the new one. */
 struct names {
@@ -31,6 +30,7 @@ struct names {
 struct upgrade {
 	struct names names;
 	struct record_writer w;
+	struct ahead ahead;
 	void *index;	/* NULL: nothing is written ahead */
 	size_t rest_at; /* the offset of the first record that was not written ahead */
 };
@@ -181,7 +181,7 @@ static bool load_table(struct daemon *daemon, struct upgrade *upgrade, char *why
 {
 	const struct record_writer *w = &upgrade->w;
 	const struct table_ahead ahead = {
-		{w->data, w->len}, upgrade->index, backlog_bytes(INDEX_ENTRIES)};
+		{w->data, w->len}, upgrade->index, backlog_bytes(INDEX_ENTRIES), NULL};
 	struct table_finder *finder = &upgrade->names.finder;
 	struct record_reader reader;
 
@@ -258,6 +258,7 @@ static void upgrade_free(struct upgrade *upgrade)
 	for (unsigned i = 0; i < upgrade->names.n_sections; i++)
 		section_unref(upgrade->names.sections[i]);
 	record_writer_deinit(&upgrade->w);
+	ahead_deinit(&upgrade->ahead);
 	free(upgrade->index);
 	free(upgrade);
 }
@@ -277,24 +278,25 @@ static void begin_ahead(struct daemon *daemon)
 	struct upgrade *upgrade = daemon->upgrade = upgrade_new(daemon);
 
 	upgrade->index = xcalloc(1, backlog_bytes(INDEX_ENTRIES));
-	table_ahead_begin(daemon->table, &upgrade->w, &upgrade->names.namer, upgrade->index,
-			  INDEX_ENTRIES);
+	ahead_init(&upgrade->ahead, &upgrade->w, upgrade->index, INDEX_ENTRIES);
+	table_ahead_begin(daemon->table, &upgrade->ahead, &upgrade->names.namer);
 }
 
-/* Asserts that each record that was written ahead, and is not void, would be the same now. */
+/*
+ * Asserts that each record that was written ahead, and is not void, would be the same now. A claim
+ * at a quorum may have become settled without an event, which the next process can do without.
+ */
 static void check_ahead(struct daemon *daemon, struct upgrade *upgrade)
 {
 	const char *const end = upgrade->w.data + upgrade->rest_at;
-	struct ahead_watch *const watch = daemon->table->ahead;
 	struct record_writer now = {0};
 
 	record_open(&now, "sim");
-	daemon->table->ahead = NULL; /* so that all mutexes are written */
 	table_save(daemon->table, &now, &upgrade->names.namer);
-	daemon->table->ahead = watch;
 	for (const char *line = upgrade->w.data, *next; line < end; line = next) {
 		next = (const char *)memchr(line, '\n', (size_t)(end - line)) + 1;
-		if (*line != '_' && !memmem(now.data, now.len, line, (size_t)(next - line)))
+		if (*line != '_' && !memmem(line, (size_t)(next - line), " doubtful=1", 11) &&
+		    !memmem(now.data, now.len, line, (size_t)(next - line)))
 			world_fail(daemon->world, "d%d: a record is outdated: %.*s", daemon->index,
 				   (int)(next - line), line);
 	}
@@ -306,7 +308,10 @@ static void save_table(struct daemon *daemon, struct upgrade *upgrade)
 	while (!table_ahead_has_all(daemon->table))
 		table_write_ahead(daemon->table);
 	upgrade->rest_at = record_offset(&upgrade->w);
-	table_save(daemon->table, &upgrade->w, &upgrade->names.namer);
+	if (upgrade->index)
+		table_ahead_finish(daemon->table);
+	else
+		table_save(daemon->table, &upgrade->w, &upgrade->names.namer);
 	record_close(&upgrade->w);
 	if (upgrade->index)
 		check_ahead(daemon, upgrade);

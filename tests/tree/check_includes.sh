@@ -68,7 +68,7 @@ order_of()
 	core)
 		# plain data with functions of its own, and the contract with stores
 		echo clock fault lock_string timer lease claim fairness spread keys store command holder
-		echo ledger backlog section sections lock_request view stats env released
+		echo ledger backlog ahead section sections lock_request view stats env released
 		# what is known of mutexes
 		echo state
 		# who waits, and what runs beside the slots
@@ -82,7 +82,7 @@ order_of()
 		# one mutex
 		echo mutex
 		# all of them, and what outlives the process
-		echo table adopt kept queue_save table_save table_load
+		echo table adopt kept queue_save table_save table_ahead table_load
 		;;
 	store)
 		echo env backoff counters settings server_error resp url
@@ -110,7 +110,7 @@ order_of()
 		echo session_end command session listener
 		;;
 	server)
-		echo greeter kept handover_state handover_save handover_load handover+server
+		echo greeter sweeper kept handover_state handover_save handover_load handover+server
 		;;
 	esac
 }

@@ -158,7 +158,7 @@ START_TEST(a_record_can_be_made_void_and_the_end_be_written_anew)
 		if (_i)
 			record_flush(&w);
 		ck_assert(record_rewind(&w, strlen("one\ntwo\n"), 2));
-		record_void(&w, 0);
+		record_void(&w, 0, strlen("one\n"));
 		record_begin(&w, "four");
 		record_end(&w);
 		record_close(&w);

@@ -1,0 +1,311 @@
+/* SPDX-License-Identifier: MIT */
+/* Writes quiet mutexes ahead of an upgrade, and keeps track of those that change. */
+#include "config.h"
+
+#include "core/table_ahead.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+#include "core/state.h"
+#include "util/alloc.h"
+
+/*
+ * A mutex with more locks than this is written only into the first half of the index. Otherwise one
+ * shared lock that changes all the time would use up the room of all others.
+ */
+enum { CROWD = 64 };
+
+/* The lists of mutexes that have no true record, see mutex->ahead_list. */
+enum {
+	AHEAD_NO_LIST,
+	AHEAD_CHANGED, /* table_write_ahead() has not looked at the mutex since its last event */
+	AHEAD_BUSY,    /* the mutex is not quiet */
+	N_AHEAD_LISTS
+};
+
+/* Counts the locks with true records that have the same holder, or the same charge. */
+struct tally {
+	uint64_t key; /* the number of the holder, or charge_key() */
+	struct holder_backlog links;
+	UT_hash_handle hh;
+};
+
+/* What belongs to an entry of the index. The links of a mutex follow its entry. */
+struct note {
+	const struct mutex *mutex; /* of an entry; NULL: its records are outdated */
+	struct tally *holder;	   /* of a link */
+	struct tally *charge;	   /* of the link to a lock's owner */
+};
+
+struct tracker {
+	struct ahead_watch watch;
+	struct ahead *ahead;
+	struct table_saver save;
+	struct table_cursor cursor; /* of the first walk over all mutexes */
+	struct mutex_list lists[N_AHEAD_LISTS];
+	size_t n_listed;
+	struct note *notes;		 /* by the numbers of the entries */
+	struct tally *holders, *charges; /* uthash */
+};
+
+static struct tracker *tracker_of(const struct table *table)
+{
+	return table->ahead ? container_of(table->ahead, struct tracker, watch) : NULL;
+}
+
+/* ------------------------------------------------------------------ changes */
+
+/* Return: NULL: the mutex has no true record. Its number may be of an upgrade that was given up. */
+static struct note *note_of(const struct tracker *tracker, const struct mutex *mutex)
+{
+	if (mutex->ahead_no > backlog_n_added(&tracker->ahead->index))
+		return NULL;
+	return tracker->notes[mutex->ahead_no].mutex == mutex ? &tracker->notes[mutex->ahead_no]
+							      : NULL;
+}
+
+static void set_list(struct tracker *tracker, struct mutex *mutex, uint8_t list)
+{
+	if (mutex->ahead_list == list)
+		return;
+	if (mutex->ahead_list != AHEAD_NO_LIST) {
+		TAILQ_REMOVE(&tracker->lists[mutex->ahead_list], mutex, ahead_entry);
+		tracker->n_listed--;
+	}
+	mutex->ahead_list = list;
+	if (list != AHEAD_NO_LIST) {
+		TAILQ_INSERT_TAIL(&tracker->lists[list], mutex, ahead_entry);
+		tracker->n_listed++;
+	}
+}
+
+static void outdate(struct mutex *mutex, uint8_t list)
+{
+	struct tracker *tracker = tracker_of(mutex->table);
+	struct note *note = note_of(tracker, mutex);
+
+	set_list(tracker, mutex, list);
+	if (!note)
+		return;
+	ahead_outdate(tracker->ahead, mutex->ahead_no);
+	note->mutex = NULL;
+	while ((++note)->holder) {
+		note->holder->links.n--;
+		if (note->charge)
+			note->charge->links.n--;
+	}
+}
+
+static void note_changed(struct mutex *mutex)
+{
+	outdate(mutex, AHEAD_CHANGED);
+}
+
+static void note_freed(struct mutex *mutex)
+{
+	outdate(mutex, AHEAD_NO_LIST);
+}
+
+void table_ahead_rename(struct table *table, const struct holder *holder)
+{
+	const struct lock *lock;
+
+	if (!table->ahead)
+		return;
+	TAILQ_FOREACH (lock, &holder->owned, owned_entry)
+		note_changed(lock->mutex);
+	TAILQ_FOREACH (lock, &holder->acquired, acquired_entry)
+		note_changed(lock->mutex);
+}
+
+size_t table_n_unsaved(const struct table *table)
+{
+	return table->ahead ? tracker_of(table)->n_listed : table_n_mutexes(table);
+}
+
+/* ------------------------------------------------------------------ writing */
+
+static struct tally *tally_of(struct tally **tallies, uint64_t key)
+{
+	struct tally *tally;
+
+	HASH_FIND(hh, *tallies, &key, sizeof(key), tally);
+	if (!tally) {
+		tally = xcalloc(1, sizeof(*tally));
+		tally->key = key;
+		HASH_ADD(hh, *tallies, key, sizeof(key), tally);
+	}
+	return tally;
+}
+
+/* Twice the uid, plus 1 for a lock that can outlive its connection. */
+static uint64_t charge_key(const struct lock *lock)
+{
+	return 2 * (uint64_t)lock->credentials.uid +
+	       (holder_charge(lock->owner) == CHARGE_LASTING_LOCK);
+}
+
+static struct note *link_holder(struct tracker *tracker, const struct mutex *mutex,
+				const struct holder *holder)
+{
+	struct table_namer *namer = tracker->save.namer;
+	struct tally *tally = tally_of(&tracker->holders, namer->holder(namer, holder));
+	const uint32_t number =
+		backlog_link(&tracker->ahead->index, mutex->ahead_no, &tally->links);
+
+	tracker->notes[number].holder = tally;
+	return &tracker->notes[number];
+}
+
+/* The next process has to load the lock before it frees its owner, or its acquirer. */
+static void link_lock(struct tracker *tracker, const struct lock *lock)
+{
+	struct note *note = link_holder(tracker, lock->mutex, lock->owner);
+
+	note->charge = tally_of(&tracker->charges, charge_key(lock));
+	note->charge->links.n++;
+	if (lock->acquirer && lock->acquirer != lock->owner)
+		link_holder(tracker, lock->mutex, lock->acquirer);
+}
+
+static bool has_room(const struct ahead *ahead, const struct mutex *mutex)
+{
+	const uint32_t n_kept = mutex->n_locks > CROWD ? backlog_n_added(&ahead->index) : 0;
+
+	return ahead_has_room(ahead, 1 + 2 * mutex->n_locks + n_kept);
+}
+
+/* Writes the mutex if it is quiet. Return: the work that was, in mutexes with one lock */
+static unsigned write_mutex(struct tracker *tracker, struct mutex *mutex)
+{
+	const size_t at = record_offset(tracker->save.w);
+	const struct slot *slot;
+	const struct lock *lock;
+
+	if (!has_room(tracker->ahead, mutex) || !mutex_is_quiet(mutex, true)) {
+		set_list(tracker, mutex, AHEAD_BUSY);
+		return 1;
+	}
+	set_list(tracker, mutex, AHEAD_NO_LIST);
+	table_save_mutex(&tracker->save, mutex);
+	mutex->ahead_no = ahead_add(tracker->ahead, BACKLOG_MUTEX, mutex->name, at);
+	tracker->notes[mutex->ahead_no].mutex = mutex;
+	TAILQ_FOREACH (slot, &mutex->slots, entry) {
+		TAILQ_FOREACH (lock, &slot->locks, slot_entry)
+			link_lock(tracker, lock);
+	}
+	return 1 + mutex->n_locks / 2;
+}
+
+bool table_write_ahead(struct table *table)
+{
+	struct tracker *tracker = tracker_of(table);
+	struct mutex_list *changed = &tracker->lists[AHEAD_CHANGED];
+	const bool has_outdated = ahead_void(tracker->ahead, 2 * (size_t)TABLE_PORTION);
+	struct mutex *mutex;
+
+	for (unsigned n = 0; n < TABLE_PORTION && (mutex = tracker->cursor.next);) {
+		table_cursor_move(&tracker->cursor, TAILQ_NEXT(mutex, entry));
+		n += note_of(tracker, mutex) ? 1 : write_mutex(tracker, mutex);
+	}
+	if (tracker->cursor.next)
+		return true;
+	for (unsigned n = 0; n < TABLE_PORTION && (mutex = TAILQ_FIRST(changed));)
+		n += write_mutex(tracker, mutex);
+	return has_outdated || !TAILQ_EMPTY(changed);
+}
+
+bool table_ahead_has_all(const struct table *table)
+{
+	return !table->ahead || !tracker_of(table)->cursor.next;
+}
+
+/* Writes what the index lacks: the links of each holder, and the charges of each user. */
+static void save_tallies(const struct tracker *tracker)
+{
+	struct record_writer *w = tracker->save.w;
+	const struct tally *tally;
+
+	for (tally = tracker->holders; tally; tally = tally->hh.next) {
+		if (tally->links.n == 0)
+			continue;
+		record_begin(w, "indexed");
+		record_put_number(w, "holder", (int64_t)tally->key);
+		record_put_number(w, "first", tally->links.first);
+		record_put_number(w, "n", tally->links.n);
+		record_end(w);
+	}
+	for (tally = tracker->charges; tally; tally = tally->hh.next) {
+		if (tally->links.n == 0)
+			continue;
+		record_begin(w, "charged");
+		record_put_number(w, "uid", (int64_t)(tally->key / 2));
+		record_put_number(w, "lasting", (int64_t)(tally->key % 2));
+		record_put_number(w, "n", tally->links.n);
+		record_end(w);
+	}
+}
+
+void table_ahead_finish(struct table *table)
+{
+	struct tracker *tracker = tracker_of(table);
+	const struct mutex *mutex;
+
+	assert(!tracker->cursor.next);
+	table_save_head(&tracker->save);
+	ahead_void(tracker->ahead, SIZE_MAX);
+	save_tallies(tracker);
+	for (int i = AHEAD_CHANGED; i < N_AHEAD_LISTS; i++) {
+		TAILQ_FOREACH (mutex, &tracker->lists[i], ahead_entry)
+			table_save_mutex(&tracker->save, mutex);
+	}
+}
+
+/* ------------------------------------------------------------------ beginning and end */
+
+void table_ahead_begin(struct table *table, struct ahead *ahead, struct table_namer *namer)
+{
+	struct tracker *tracker = xcalloc(1, sizeof(*tracker));
+
+	assert(!table->ahead);
+	tracker->watch = (struct ahead_watch){.changed = note_changed, .freed = note_freed};
+	tracker->ahead = ahead;
+	tracker->save = (struct table_saver){table, ahead->w, namer};
+	for (int i = 0; i < N_AHEAD_LISTS; i++)
+		TAILQ_INIT(&tracker->lists[i]);
+	/* Numbers begin with 1, and outdate() reads the note behind the last link. */
+	tracker->notes = xcalloc((size_t)backlog_room(&ahead->index) + 2, sizeof(*tracker->notes));
+	table_cursor_open(table, &tracker->cursor);
+	table->ahead = &tracker->watch;
+}
+
+static void free_tallies(struct tally *tallies)
+{
+	struct tally *tally = tallies, *next;
+
+	HASH_CLEAR(hh, tallies);
+	for (; tally; tally = next) {
+		next = tally->hh.next;
+		free(tally);
+	}
+}
+
+void table_ahead_end(struct table *table)
+{
+	struct tracker *tracker = tracker_of(table);
+	struct mutex *mutex;
+
+	if (!tracker)
+		return;
+	table->ahead = NULL;
+	table_cursor_close(&tracker->cursor);
+	for (int i = AHEAD_CHANGED; i < N_AHEAD_LISTS; i++) {
+		TAILQ_FOREACH (mutex, &tracker->lists[i], ahead_entry)
+			mutex->ahead_list = AHEAD_NO_LIST;
+	}
+	free_tallies(tracker->holders);
+	free_tallies(tracker->charges);
+	free(tracker->notes);
+	free(tracker);
+}
