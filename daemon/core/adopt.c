@@ -58,18 +58,19 @@ static uint32_t journal_cell(const struct mutex *mutex, const struct claim *clai
 void table_remove_claim(struct table *table, struct mutex *mutex, const struct claim *claim,
 			int64_t after_us)
 {
-	const int64_t left_us = after_us - clock_now_us(table->env.clock);
+	const int64_t now_us = clock_now_us(table->env.clock);
 	struct claim mine = *claim;
 
 	mine.journal_cell = journal_cell(mutex, claim);
 	if (mutex->key_set->store->in_process) {
 		/*
 		 * An in-process store has lost the claim, since its process crashed. Store the
-		 * claim again, so that others are kept out until after_us.
+		 * claim again, so that others are kept out until after_us, and for its hold.
 		 */
 		mine.unsettled = false;
-		if (left_us > 0)
-			task_restore_claim(mutex, &mine, left_us / MS_US + SECOND_US / MS_US);
+		if (after_us > 0 && max_us(after_us, claim->hold_until_us) > now_us)
+			task_restore_claim(mutex, &mine,
+					   (max_us(after_us - now_us, 0) + SECOND_US) / MS_US);
 	}
 	cleanup_start_inherited(mutex, &mine, after_us);
 	mutex_step(mutex, &(struct mutex_event){.kind = EVENT_CHANGED});
@@ -85,14 +86,22 @@ static void remove_some(struct timer *timer)
 	if (table->n_commands > TABLE_PORTION && now_us < table->removed_us + REMOVAL_PAUSE_MAX_US)
 		return;
 	table->removed_us = now_us;
-	table_begin_removals(table, TABLE_PORTION);
+	if (table_recover_urgent(table, TABLE_PORTION / 2 + 1))
+		return;
+	if (now_us < table->grace_end_us)
+		timer_set(&table->timers, timer, table->grace_end_us);
+	else
+		table_begin_removals(table, TABLE_PORTION);
 }
 
-void table_remove_later(struct table *table, struct backlog *removals, int64_t from_us)
+void table_remove_later(struct table *table, struct backlog *removals, struct holder_backlog urgent,
+			int64_t from_us)
 {
 	table->removals = removals;
+	table->urgent = urgent;
+	table->grace_end_us = from_us;
 	timer_init(&table->removal_timer, remove_some);
-	timer_set(&table->timers, &table->removal_timer, from_us);
+	timer_set(&table->timers, &table->removal_timer, urgent.n > 0 ? 0 : from_us);
 }
 
 /* The slot that has this claim already, or a free one; NULL: the mutex is in use. */

@@ -34,14 +34,17 @@ void table_remove_claim(struct table *table, struct mutex *mutex, const struct c
 			int64_t after_us);
 
 /*
- * table_remove_later - put off many removals, and spread them over time
- * @removals: taken over; its take_over() calls table_remove_claim() for an entry
- * @from_us: when the table begins to take the entries, 100 in a millisecond at most
+ * table_remove_later - put off many removals and adoptions, and spread them over time
+ * @removals: taken over; its take_over() calls table_remove_claim() or table_adopt() for an entry
+ * @urgent: links to the entries that the table begins to take at once
+ * @from_us: when the table begins to take the others, 100 in a millisecond at most
  *
- * An entry is taken at once when its mutex is looked up. So only the claims of a store that keeps
- * them by itself can wait: an in-process store has to get them again first.
+ * An entry is taken at once when its mutex is looked up. An in-process store has lost its claims,
+ * and a new configuration may give their keys to other mutexes. So these claims need entries of the
+ * kind BACKLOG_KEY, too.
  */
-void table_remove_later(struct table *table, struct backlog *removals, int64_t from_us);
+void table_remove_later(struct table *table, struct backlog *removals, struct holder_backlog urgent,
+			int64_t from_us);
 
 /*
  * table_adopt - take over a lock

@@ -150,18 +150,25 @@ static bool is_entry(const struct backlog *backlog, uint32_t number)
 	return number >= 1 && number <= backlog->index->n;
 }
 
-void backlog_take_name(struct backlog *backlog, enum backlog_kind kind, struct span name)
+void backlog_remove_name(struct backlog *backlog, enum backlog_kind kind, struct span name,
+			 void (*note)(struct backlog *backlog, struct backlog_range range))
 {
-	uint32_t hash;
+	const uint32_t hash = hash_of(backlog, kind, name);
 
-	if (backlog->is_taking)
-		return;
-	hash = hash_of(backlog, kind, name);
 	for (uint32_t i = *bucket_of(backlog, hash); is_entry(backlog, i);
 	     i = backlog->entries[i].next) {
-		if (backlog->entries[i].hash == hash)
-			take(backlog, i);
+		if (backlog->entries[i].hash == hash && backlog->entries[i].range.len > 0)
+			note(backlog, backlog_remove(backlog, i));
 	}
+}
+
+void backlog_take_name(struct backlog *backlog, enum backlog_kind kind, struct span name)
+{
+	if (backlog->is_taking)
+		return;
+	backlog->is_taking = true;
+	backlog_remove_name(backlog, kind, name, backlog->take_over);
+	backlog->is_taking = false;
 }
 
 bool backlog_take_linked(struct backlog *backlog, struct holder_backlog *of_holder)

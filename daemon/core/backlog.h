@@ -68,6 +68,9 @@ struct backlog_range backlog_remove(struct backlog *backlog, uint32_t number);
  * inside take_over(), which looks up the name of its own entry.
  */
 void backlog_take_name(struct backlog *backlog, enum backlog_kind kind, struct span name);
+/* Removes the entries that backlog_take_name() would take, and calls note() for each. */
+void backlog_remove_name(struct backlog *backlog, enum backlog_kind kind, struct span name,
+			 void (*note)(struct backlog *backlog, struct backlog_range range));
 /* Takes one entry of a holder. Return: false: none was left */
 bool backlog_take_linked(struct backlog *backlog, struct holder_backlog *of_holder);
 /* Takes at most n entries. Return: whether more are left */

@@ -243,8 +243,10 @@ struct table {
 	struct holder nobody;
 	/* Mutexes of the previous process that are not loaded yet; NULL: none. */
 	struct backlog *backlog;
-	/* Claims of a crashed process whose removal has not begun; NULL: none. See adopt.h. */
+	/* Claims of a crashed process that are not handled yet; NULL: none. See adopt.h. */
 	struct backlog *removals;
+	struct holder_backlog urgent; /* links to those of them that do not wait for grace_end_us */
+	int64_t grace_end_us;
 	struct timer removal_timer;
 	int64_t removed_us;	   /* when the last portion of them was begun */
 	struct ahead_watch *ahead; /* NULL: no upgrade writes ahead */

@@ -136,6 +136,15 @@ struct table_walk {
 	bool has_begun;
 };
 
+/* Stores the claims again that an in-process store had at the mutex's key before a crash. */
+static void recover_keys(struct table *table, const struct mutex *mutex)
+{
+	const struct key_set *key_set = mutex->next_key_set ? mutex->next_key_set : mutex->key_set;
+
+	if (table->removals && key_set->store->in_process)
+		backlog_take_name(table->removals, BACKLOG_KEY, span_of(key_set->keys[0].key));
+}
+
 /* Applies the present configuration, unless that was done already. */
 static void configure_mutex(struct table *table, struct mutex *mutex)
 {
@@ -150,6 +159,7 @@ static void configure_mutex(struct table *table, struct mutex *mutex)
 		mutex_set_section(mutex, section);
 	else
 		mutex_refuse_waiters(mutex, OUTCOME_UNKNOWN_MUTEX);
+	recover_keys(table, mutex);
 	mutex_refuse_unfit(mutex);
 	mutex_step(mutex, &(struct mutex_event){.kind = EVENT_CHANGED});
 }
@@ -190,8 +200,10 @@ static struct mutex *find(struct table *table, const char *name, size_t len)
 {
 	struct mutex *mutex = lookup(table, name, len);
 
-	if (mutex)
-		catch_up(table, mutex);
+	if (!mutex)
+		return NULL;
+	catch_up(table, mutex);
+	recover_keys(table, mutex);
 	return mutex;
 }
 
@@ -258,6 +270,7 @@ struct mutex *table_add_member(struct table *table, struct section *section, con
 	struct mutex *mutex = table_add_mutex(table, section, name, len);
 
 	mutex_note_idle(mutex);
+	recover_keys(table, mutex);
 	return mutex;
 }
 
@@ -290,6 +303,13 @@ bool table_take_over(struct table *table, size_t n)
 	return false;
 }
 
+bool table_recover_urgent(struct table *table, size_t n)
+{
+	while (table->removals && n-- > 0 && backlog_take_linked(table->removals, &table->urgent))
+		;
+	return table->removals && table->urgent.first;
+}
+
 bool table_begin_removals(struct table *table, size_t n)
 {
 	if (table->removals && backlog_take(table->removals, n))
@@ -301,7 +321,7 @@ bool table_begin_removals(struct table *table, size_t n)
 
 bool table_is_whole(const struct table *table)
 {
-	return !table->backlog;
+	return !table->backlog && !(table->removals && table->urgent.first);
 }
 
 int64_t table_recovered_us(const struct table *table)
@@ -318,6 +338,7 @@ size_t table_n_mutexes(const struct table *table)
 static struct mutex_list *all_mutexes(struct table *table)
 {
 	table_take_over(table, SIZE_MAX);
+	table_recover_urgent(table, SIZE_MAX);
 	return &table->mutexes;
 }
 

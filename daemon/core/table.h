@@ -99,9 +99,11 @@ void table_store_event(struct table *table, struct store *store, enum store_even
  * Return: whether more are left
  */
 bool table_take_over(struct table *table, size_t n);
-/* Are all mutexes of the previous process loaded? */
+/* Are all locks of the previous process loaded, or adopted? */
 bool table_is_whole(const struct table *table);
 size_t table_n_mutexes(const struct table *table);
+/* Takes at most n urgent entries of table_remove_later(). Return: whether more are left */
+bool table_recover_urgent(struct table *table, size_t n);
 /* Begins at most n removals that table_remove_later() has put off. Return: whether more are left */
 bool table_begin_removals(struct table *table, size_t n);
 /*

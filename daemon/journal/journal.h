@@ -85,14 +85,13 @@ typedef struct holder *journal_owner_fn(void *arg, const struct journal_entry *e
  * journal_recover - adopt or remove the locks of the last process
  * @file, @table: the table is configured, and has this journal
  * @find_owner: called for each lock that was granted and not released
- * @pause: called every few milliseconds, so that the caller can answer clients; NULL: not needed
  *
  * Locks whose holder still exists are adopted. All other locks are removed from the stores. If a
  * connection held the lock, that happens after a second, so that its client notices the loss before
- * others get the lock. The table reads those entries later, so the file has to outlive it. To be
- * called once, before the table takes requests.
+ * others get the lock. The table reads most entries later, so the file and @arg have to outlive
+ * it. To be called once, before the table takes requests.
  */
 void journal_recover(struct journal_file *file, struct table *table, journal_owner_fn *find_owner,
-		     void *arg, void (*pause)(void *arg), void *pause_arg);
+		     void *arg);
 
 #endif

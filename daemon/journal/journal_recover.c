@@ -18,10 +18,15 @@
  * loss before others get the locks.
  */
 #define GRACE_US INT64_C(1000000)
-/* About the number of bytes on the heap for a mutex with a lock or a cleanup. */
-enum { MUTEX_SIZE = 3072 };
-/* About the number of entries that are handled in a millisecond. */
-enum { ENTRIES_A_MS = 256 };
+/* This many urgent entries are handled before the first client is served, which takes 5 ms. */
+enum { URGENT_AT_ONCE = 500 };
+
+/* What an entry of the backlog stands for. This is the `len` of its range, and `at` is the cell. */
+enum entry_role {
+	ROLE_WAITING = 1, /* a value that stays in the store for GRACE_US anyway */
+	ROLE_URGENT,	  /* a lock that may be adopted, or a value that is removed at once */
+	ROLE_KEY,	  /* a second entry for a cell, by the key in an in-process store */
+};
 
 /* A value that is being adopted or removed. Several entries of the file may have it. */
 struct handled_value {
@@ -31,18 +36,18 @@ struct handled_value {
 
 /* Exists until the table has taken all entries of `later`. */
 struct recovery {
-	struct backlog later; /* the cells whose removal can wait */
+	struct backlog later; /* all cells, by the names of their mutexes */
 	void *later_memory;   /* owned; of its index */
 	struct journal_file *file;
 	struct table *table;
 	journal_owner_fn *find_owner;
 	void *arg;
-	int64_t now_us;
-	void (*pause)(void *arg);
-	void *pause_arg;
-	uint32_t *urgent, *adoptable; /* owned; all other cells, and those of them with a holder */
-	uint32_t n_later, n_urgent, n_adoptable;
-	uint64_t lasting_store; /* the hash for which is_lasting_store() was last true */
+	int64_t grace_end_us;
+	uint32_t *cells; /* owned; those of the mutex that is being recovered */
+	uint32_t n_cells;
+	uint32_t n_waiting, n_urgent; /* the entries that are left in these roles */
+	uint64_t last_hash;	      /* of the store of the last entry that was sorted */
+	const struct store *last_store;
 	struct handled_value *handled;
 	unsigned n_adopted, n_removed, n_left, n_damaged;
 };
@@ -137,14 +142,16 @@ static void remove_entry(struct recovery *recovery, uint32_t cell,
 		leave(recovery, cell, entry, "its store or key is not configured any more");
 		return;
 	}
-	table_remove_claim(recovery->table, mutex, &claim, grace ? recovery->now_us + GRACE_US : 0);
+	table_remove_claim(recovery->table, mutex, &claim, grace ? recovery->grace_end_us : 0);
 	recovery->n_removed++;
 }
 
 static bool lease_is_over(const struct recovery *recovery, const struct journal_entry *entry)
 {
-	return lease_left_us(&entry->lock.lease, recovery->now_us) == 0 ||
-	       lease_left_us(&entry->lease, recovery->now_us) == 0;
+	const int64_t now_us = clock_now_us(table_clock(recovery->table));
+
+	return lease_left_us(&entry->lock.lease, now_us) == 0 ||
+	       lease_left_us(&entry->lease, now_us) == 0;
 }
 
 static void adopt_entry(struct recovery *recovery, uint32_t cell, struct journal_entry *entry)
@@ -220,31 +227,16 @@ static bool is_adoptable(const struct recovery *recovery, const struct journal_e
 	       !(entry->lease_known && lease_is_over(recovery, entry));
 }
 
-static void pause_sometimes(const struct recovery *recovery, uint32_t n)
-{
-	if (recovery->pause && n % ENTRIES_A_MS == ENTRIES_A_MS - 1)
-		recovery->pause(recovery->pause_arg);
-}
-
-static void find_adoptable(struct recovery *recovery)
+/*
+ * Notes the cell's value if its lock is to be adopted. Only a shared value can be in two entries.
+ * Otherwise the file is damaged, and the second entry is not adopted. Return: whether it is
+ */
+static bool note_adoptable(struct recovery *recovery, uint32_t cell)
 {
 	struct journal_entry entry;
 
-	recovery->adoptable = xcalloc(recovery->n_urgent, sizeof(*recovery->adoptable));
-	for (uint32_t i = 0; i < recovery->n_urgent; i++) {
-		const uint32_t cell = recovery->urgent[i];
-
-		pause_sometimes(recovery, i);
-		if (!read_entry(recovery, cell, &entry) || !is_adoptable(recovery, &entry))
-			continue;
-		/*
-		 * Only a shared value can be in two entries. Otherwise the file is damaged, and the
-		 * second entry is not adopted.
-		 */
-		if (!note_handled(recovery, entry.value) && !entry.shared)
-			continue;
-		recovery->adoptable[recovery->n_adoptable++] = cell;
-	}
+	return read_entry(recovery, cell, &entry) && is_adoptable(recovery, &entry) &&
+	       (note_handled(recovery, entry.value) || entry.shared);
 }
 
 static void remove_cell(struct recovery *recovery, uint32_t cell)
@@ -265,22 +257,31 @@ static void remove_cell(struct recovery *recovery, uint32_t cell)
 	}
 }
 
-static void remove_others(struct recovery *recovery)
+/*
+ * Removes values before it adopts locks. Some values are at keys that their mutex had before the
+ * configuration changed. The mutex can use these keys again only while it has no lock.
+ */
+static void recover_cells(struct recovery *recovery)
 {
-	uint32_t next = 0;
+	const uint32_t *cells = recovery->cells, n = recovery->n_cells;
+	bool *adopts = xcalloc(n, sizeof(*adopts));
+	struct journal_entry entry;
 
-	for (uint32_t i = 0; i < recovery->n_urgent; i++) {
-		const uint32_t cell = recovery->urgent[i];
-
-		pause_sometimes(recovery, i);
-		if (next < recovery->n_adoptable && recovery->adoptable[next] == cell)
-			next++;
-		else
-			remove_cell(recovery, cell);
+	for (uint32_t i = 0; i < n; i++)
+		adopts[i] = note_adoptable(recovery, cells[i]);
+	for (uint32_t i = 0; i < n; i++) {
+		if (!adopts[i])
+			remove_cell(recovery, cells[i]);
 	}
+	for (uint32_t i = 0; i < n; i++) {
+		if (adopts[i] && read_entry(recovery, cells[i], &entry))
+			adopt_entry(recovery, cells[i], &entry);
+	}
+	free(adopts);
+	recovery->n_cells = 0;
 }
 
-/* ------------------------------------------------------------------ removals that can wait */
+/* ------------------------------------------------------------------ the backlog */
 
 static void tell_damage(struct recovery *recovery)
 {
@@ -290,12 +291,48 @@ static void tell_damage(struct recovery *recovery)
 	recovery->n_damaged = 0;
 }
 
-static void remove_later(struct backlog *backlog, struct backlog_range range)
+/* To be called when no urgent entry is left. */
+static void tell_result(struct recovery *recovery)
+{
+	const unsigned n_removed = recovery->n_removed + recovery->n_waiting;
+
+	tell_damage(recovery);
+	if (recovery->n_adopted + n_removed + recovery->n_left > 0)
+		log_info("of the last run: %u locks are still held, %u are being removed, %u are "
+			 "left to expire",
+			 recovery->n_adopted, n_removed, recovery->n_left);
+}
+
+static void gather(struct backlog *backlog, struct backlog_range range)
 {
 	struct recovery *recovery = container_of(backlog, struct recovery, later);
 
-	recovery->n_later--;
-	remove_cell(recovery, range.at);
+	if (range.len == ROLE_KEY)
+		return;
+	recovery->n_urgent -= range.len == ROLE_URGENT;
+	recovery->n_waiting -= range.len == ROLE_WAITING;
+	recovery->cells[recovery->n_cells++] = range.at;
+}
+
+static int compare_cells(const void *a, const void *b)
+{
+	return *(const uint32_t *)a < *(const uint32_t *)b ? -1 : 1;
+}
+
+/* Recovers all cells of the entry's mutex, since they depend on each other. */
+static void recover_mutex(struct backlog *backlog, struct backlog_range range)
+{
+	struct recovery *recovery = container_of(backlog, struct recovery, later);
+	const bool had_urgent = recovery->n_urgent > 0;
+	struct journal_glance glance;
+
+	gather(backlog, range);
+	if (space_glance(&recovery->file->space, range.at, &glance))
+		backlog_remove_name(backlog, BACKLOG_MUTEX, glance.name, gather);
+	qsort(recovery->cells, recovery->n_cells, sizeof(*recovery->cells), compare_cells);
+	recover_cells(recovery);
+	if (had_urgent && recovery->n_urgent == 0)
+		tell_result(recovery);
 }
 
 static void recovery_free(struct backlog *backlog)
@@ -308,110 +345,97 @@ static void recovery_free(struct backlog *backlog)
 		HASH_DEL(recovery->handled, handled);
 		free(handled);
 	}
-	free(recovery->urgent);
-	free(recovery->adoptable);
+	free(recovery->cells);
 	free(recovery->later_memory);
 	free(recovery);
 }
 
-/* Is the store configured, and has it kept its values over the crash? */
-static bool is_lasting_store(struct recovery *recovery, uint64_t hash)
+/* Does the entry's value stay in the store for GRACE_US, unless a lock under it is adopted? */
+static bool can_wait(const struct journal_file *file, const struct journal_glance *glance)
 {
-	const struct store *store;
-
-	if (hash != 0 && hash == recovery->lasting_store)
-		return true;
-	store = find_store(recovery, NULL, hash);
-	if (!store || store->in_process)
+	if (file->is_copy)
 		return false;
-	recovery->lasting_store = hash;
-	return true;
+	if (glance->shared)
+		return !file->is_earlier_boot && (!glance->is_granted || glance->is_of_connection);
+	return glance->is_granted && glance->is_of_connection;
 }
 
-/*
- * Most entries are locks of connections, which stay in the store for GRACE_US anyway. Only their
- * names are noted.
- */
-static void sort_entries(struct recovery *recovery)
+/* Notes only the name of a cell's mutex. @urgent: gets a link to an entry that can't wait */
+static void put_off(struct recovery *recovery, uint32_t cell, const struct journal_glance *glance,
+		    struct holder_backlog *urgent)
+{
+	struct backlog *later = &recovery->later;
+	enum entry_role role;
+	uint32_t number;
+
+	if (glance->store_hash != recovery->last_hash) {
+		recovery->last_hash = glance->store_hash;
+		recovery->last_store = find_store(recovery, NULL, glance->store_hash);
+	}
+	role = recovery->last_store && can_wait(recovery->file, glance) ? ROLE_WAITING
+									: ROLE_URGENT;
+	number =
+		backlog_add(later, BACKLOG_MUTEX, glance->name, (struct backlog_range){cell, role});
+	recovery->n_waiting += role == ROLE_WAITING;
+	recovery->n_urgent += role == ROLE_URGENT;
+	if (role == ROLE_URGENT)
+		backlog_link(later, number, urgent);
+	if (recovery->last_store && recovery->last_store->in_process)
+		backlog_add(later, BACKLOG_KEY, glance->key,
+			    (struct backlog_range){cell, ROLE_KEY});
+}
+
+/* Return: the links to the urgent entries. */
+static struct holder_backlog put_off_all(struct recovery *recovery)
 {
 	const struct journal_space *space = &recovery->file->space;
 	const uint32_t n_cells = space_n_cells(space);
-	char buffer[JOURNAL_NAME_MAX];
-	uint64_t store_hash;
-	struct span name;
+	struct holder_backlog urgent = {0};
+	struct journal_glance glance;
 
-	recovery->urgent = xcalloc(n_cells, sizeof(*recovery->urgent));
-	recovery->later_memory = xcalloc(1, backlog_bytes(n_cells));
-	backlog_init(&recovery->later, recovery->later_memory, n_cells);
+	recovery->cells = xcalloc(n_cells, sizeof(*recovery->cells));
+	recovery->later_memory = xcalloc(1, backlog_bytes(3 * n_cells));
+	backlog_init(&recovery->later, recovery->later_memory, 3 * n_cells);
 	for (uint32_t cell = 1; cell <= n_cells; cell++) {
-		if (!space_has_entry(space, cell))
-			continue;
-		if (!recovery->file->is_copy &&
-		    space_glance(space, cell, buffer, &name, &store_hash) &&
-		    is_lasting_store(recovery, store_hash))
-			recovery->n_later = backlog_add(&recovery->later, BACKLOG_MUTEX, name,
-							(struct backlog_range){cell, 1});
-		else
-			recovery->urgent[recovery->n_urgent++] = cell;
+		if (space_glance(space, cell, &glance))
+			put_off(recovery, cell, &glance, &urgent);
+		else if (space_has_entry(space, cell))
+			remove_cell(recovery, cell);
 	}
+	return urgent;
 }
 
 /* ------------------------------------------------------------------ the whole file */
 
-static void recover_urgent(struct recovery *recovery)
-{
-	struct journal_entry entry;
-
-	if (recovery->file->is_copy)
-		log_warning("%s was written on another machine, or in another place, and copied: "
-			    "its %u locks may still be held there, and are left alone until "
-			    "their leases end",
-			    recovery->file->path, recovery->n_urgent);
-	heap_expect((size_t)recovery->n_urgent * MUTEX_SIZE);
-	/*
-	 * Remove values before adopting locks. Some values are at keys that their mutex had before
-	 * the configuration changed. The mutex can use these keys again only while it has no lock.
-	 */
-	find_adoptable(recovery);
-	remove_others(recovery);
-	for (uint32_t i = 0; i < recovery->n_adoptable; i++) {
-		pause_sometimes(recovery, i);
-		if (read_entry(recovery, recovery->adoptable[i], &entry))
-			adopt_entry(recovery, recovery->adoptable[i], &entry);
-	}
-	heap_settle();
-	tell_damage(recovery);
-}
-
 void journal_recover(struct journal_file *file, struct table *table, journal_owner_fn *find_owner,
-		     void *arg, void (*pause)(void *arg), void *pause_arg)
+		     void *arg)
 {
+	/* Then no urgent entry is put off, since the file gets the new origin below. */
+	const bool is_from_elsewhere =
+		file->is_copy || file->is_earlier_boot || file->hides_processes;
 	struct recovery *recovery = xcalloc(1, sizeof(*recovery));
-	bool is_put_off;
+	struct holder_backlog urgent;
 
 	*recovery = (struct recovery){
-		.later = {.take_over = remove_later, .free = recovery_free},
+		.later = {.take_over = recover_mutex, .free = recovery_free},
 		.file = file,
 		.table = table,
 		.find_owner = find_owner,
 		.arg = arg,
-		.now_us = clock_now_us(table_clock(table)),
-		.pause = pause,
-		.pause_arg = pause_arg,
+		.grace_end_us = clock_now_us(table_clock(table)) + GRACE_US,
 	};
-	sort_entries(recovery);
-	is_put_off = recovery->n_later > 0;
-	if (is_put_off)
-		table_remove_later(table, &recovery->later, recovery->now_us + GRACE_US);
-	if (recovery->n_urgent > 0)
-		recover_urgent(recovery);
-	if (recovery->n_adopted + recovery->n_removed + recovery->n_later + recovery->n_left > 0)
-		log_info("of the last run: %u locks are still held, %u are being removed, %u are "
-			 "left to expire",
-			 recovery->n_adopted, recovery->n_removed + recovery->n_later,
-			 recovery->n_left);
-	if (!is_put_off)
-		recovery_free(&recovery->later);
+	urgent = put_off_all(recovery);
+	if (file->is_copy && urgent.n > 0)
+		log_warning("%s was written on another machine, or in another place, and copied: "
+			    "its %u locks may still be held there, and are left alone until "
+			    "their leases end",
+			    file->path, urgent.n);
+	if (urgent.n == 0)
+		tell_result(recovery);
+	table_remove_later(table, &recovery->later, urgent, recovery->grace_end_us);
+	table_recover_urgent(table, is_from_elsewhere ? SIZE_MAX : URGENT_AT_ONCE);
+	if (recovery->n_urgent + recovery->n_waiting == 0)
+		table_begin_removals(table, SIZE_MAX); /* frees the recovery */
 	file->is_copy = file->is_earlier_boot = file->hides_processes = false;
 	/* Not before: a start that is killed must leave the locks of another machine to the next.
 	 */

@@ -19,6 +19,8 @@
 
 /* The pause before the next attempt to make the file larger, if one has failed. */
 #define RETRY_US INT64_C(10000000)
+/* If more chunks than this are not searched yet, the file grows instead. */
+enum { SEARCHED_AT_ONCE = 16 };
 
 /* The last grant. If a crash interrupts the copy to its cell, the next start copies it again. */
 struct journal_last {
@@ -103,8 +105,9 @@ static int map_chunks(struct journal_space *space, uint32_t n)
 	const size_t size = (size_t)n * STATE_FILE_CHUNK_SIZE;
 	const off_t offset =
 		STATE_FILE_HEADER_SIZE + (off_t)space->n_chunks * STATE_FILE_CHUNK_SIZE;
-	char *chunks = mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_POPULATE,
-			    space->fd, offset);
+	/* A new chunk is written soon. Most pages of a whole file are not, after an upgrade. */
+	char *chunks = mmap(NULL, size, PROT_READ | PROT_WRITE,
+			    MAP_SHARED | (n == 1 ? MAP_POPULATE : 0), space->fd, offset);
 
 	if (chunks == MAP_FAILED)
 		return -errno;
@@ -134,7 +137,7 @@ int space_reserve(struct journal_space *space, uint32_t n_cells)
 
 	while (!error && space_n_cells(space) < n_cells)
 		error = add_chunk(space);
-	space->n_looked = space->n_chunks;
+	space->n_unsearched = 0;
 	return error;
 }
 
@@ -155,27 +158,39 @@ static bool grow(struct journal_space *space)
 	return false;
 }
 
+/* Lists the free cells of a chunk. The lowest is last, so it is taken first. */
+static void search_chunk(struct journal_space *space, uint32_t chunk)
+{
+	const uint32_t first = chunk * STATE_FILE_CHUNK_CELLS + 1;
+
+	for (uint32_t i = STATE_FILE_CHUNK_CELLS; i-- > 0;)
+		if (is_free(space, first + i))
+			space->free[space->n_free++] = first + i;
+}
+
 uint32_t space_take(struct journal_space *space)
 {
-	/* Lists the free cells of the next chunk. The lowest is last, so it is taken first. */
-	while (space->n_free == 0) {
-		uint32_t first;
-
-		if (space->n_looked == space->n_chunks && !grow(space))
-			return 0;
-		first = space->n_looked++ * STATE_FILE_CHUNK_CELLS + 1;
-		for (uint32_t i = STATE_FILE_CHUNK_CELLS; i-- > 0;)
-			if (is_free(space, first + i))
-				space->free[space->n_free++] = first + i;
-	}
-	return space->free[--space->n_free];
+	/*
+	 * One call does not search a large file. The search begins at the end, where the previous
+	 * process has grown the file, and goes on with each call.
+	 */
+	if (space->n_unsearched > 0)
+		search_chunk(space, --space->n_unsearched);
+	if (space->n_free == 0 && space->n_unsearched > SEARCHED_AT_ONCE && grow(space))
+		search_chunk(space, space->n_chunks - 1);
+	while (space->n_unsearched > 0 &&
+	       (space->n_free == 0 || space->n_unsearched <= SEARCHED_AT_ONCE))
+		search_chunk(space, --space->n_unsearched);
+	if (space->n_free == 0 && grow(space))
+		search_chunk(space, space->n_chunks - 1);
+	return space->n_free > 0 ? space->free[--space->n_free] : 0;
 }
 
 static void give_back(struct journal_space *space, uint32_t number)
 {
 	commit(&cell_at(space, number)->claim_commit, 0);
 	/* If the cell's chunk was not searched yet, space_take() will find the cell later. */
-	if ((number - 1) / STATE_FILE_CHUNK_CELLS < space->n_looked)
+	if ((number - 1) / STATE_FILE_CHUNK_CELLS >= space->n_unsearched)
 		space->free[space->n_free++] = number;
 }
 
@@ -188,6 +203,7 @@ void space_shrink(struct journal_space *space)
 		last--;
 	while (space->n_chunks > 1 && last <= (space->n_chunks - 1) * STATE_FILE_CHUNK_CELLS)
 		munmap(space->chunks[--space->n_chunks], STATE_FILE_CHUNK_SIZE);
+	space->n_unsearched = space->n_chunks;
 	if (space->n_chunks < before &&
 	    ftruncate(space->fd,
 		      STATE_FILE_HEADER_SIZE + (off_t)space->n_chunks * STATE_FILE_CHUNK_SIZE) < 0)
@@ -392,18 +408,21 @@ bool space_read(const struct journal_space *space, uint32_t number, const struct
 	return read_text(space, number, text, len) && journal_cell_read(cell, text, now, entry);
 }
 
-bool space_glance(const struct journal_space *space, uint32_t number, char buffer[JOURNAL_NAME_MAX],
-		  struct span *name, uint64_t *store_hash)
+bool space_glance(const struct journal_space *space, uint32_t number, struct journal_glance *glance)
 {
 	const struct journal_cell *cell = cell_at(space, number);
+	const struct journal_claim *claim = &cell->claim;
 
-	if (cell->grant_commit == 0 || cell->revoked == cell->grant_commit ||
-	    cell->grant.kind != HOLDER_CONNECTION || (cell->claim.name_bits & JOURNAL_SHARED) ||
-	    !journal_claim_has_lens(&cell->claim))
+	if (!space_has_entry(space, number) || !journal_claim_has_lens(claim))
 		return false;
-	*name = (struct span){buffer, journal_claim_name_len(&cell->claim)};
-	*store_hash = cell->claim.store_hash;
-	return read_text(space, number, buffer, name->len);
+	glance->name = (struct span){glance->text, journal_claim_name_len(claim)};
+	glance->key = (struct span){glance->text + glance->name.len,
+				    claim->key_len == JOURNAL_KEY_HASHED ? 0 : claim->key_len};
+	glance->store_hash = claim->store_hash;
+	glance->shared = claim->name_bits & JOURNAL_SHARED;
+	glance->is_granted = cell->grant_commit != 0 && cell->revoked != cell->grant_commit;
+	glance->is_of_connection = cell->grant.kind == HOLDER_CONNECTION;
+	return read_text(space, number, glance->text, glance->name.len + glance->key.len);
 }
 
 /* ------------------------------------------------------------------ opening */
@@ -422,6 +441,7 @@ static int map_all(struct journal_space *space, const struct stat *status)
 	while (!error &&
 	       (!space->n_chunks || space->n_chunks * (off_t)STATE_FILE_CHUNK_SIZE < size))
 		error = add_chunk(space);
+	space->n_unsearched = space->n_chunks;
 	return error;
 }
 

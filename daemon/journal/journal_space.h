@@ -26,8 +26,8 @@ struct journal_space {
 	struct journal_origin *origin;
 	struct journal_cell *chunks[STATE_FILE_MAX_CHUNKS]; /* STATE_FILE_CHUNK_CELLS cells each */
 	uint32_t n_chunks;
-	uint32_t n_looked; /* the first chunks, which were already searched for free cells */
-	uint32_t *free;	   /* numbers of free cells; the last one is taken first */
+	uint32_t n_unsearched; /* the first chunks, which were not searched for free cells yet */
+	uint32_t *free;	       /* numbers of free cells; the last one is taken first */
 	uint32_t n_free;
 	int64_t retry_us; /* the file could not grow: do not try again before this time */
 };
@@ -75,14 +75,18 @@ void space_drop(struct journal_space *space, uint32_t number);
 /* Return: false when the cell is empty, or its entry damaged. */
 bool space_read(const struct journal_space *space, uint32_t number, const struct journal_now *now,
 		struct journal_entry *entry);
-/*
- * space_glance - is the entry that of an exclusive lock which a connection has held until the end?
- * @name: out, if so: of its mutex, in `buffer`
- * @store_hash: out, if so
- *
- * Much faster than space_read(), since it does not look for damage.
- */
-bool space_glance(const struct journal_space *space, uint32_t number, char buffer[JOURNAL_NAME_MAX],
-		  struct span *name, uint64_t *store_hash);
+
+/* The parts of an entry by which it is sorted after a crash. */
+struct journal_glance {
+	struct span name, key; /* in `text`; the key is empty if only its hash is known */
+	uint64_t store_hash;
+	bool shared;
+	bool is_granted, is_of_connection; /* it was held until the end; by a connection */
+	char text[JOURNAL_TEXT_MAX];
+};
+
+/* Much faster than space_read(), since it finds only gross damage. Return: as space_read() */
+bool space_glance(const struct journal_space *space, uint32_t number,
+		  struct journal_glance *glance);
 
 #endif

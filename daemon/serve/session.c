@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <sys/socket.h>
 
+#include "core/table.h"
 #include "proto/line.h"
 #include "serve/call.h"
 #include "serve/command.h"
@@ -384,7 +385,7 @@ static void session_write_cb(evutil_socket_t fd, short what, void *arg)
 	server_mark_dirty(session->server, session);
 }
 
-int session_inherit(struct server *server, int fd, const struct peer *peer)
+static int session_new(struct server *server, int fd, const struct peer *peer, bool is_watched)
 {
 	struct session *session = calloc(1, sizeof(*session));
 
@@ -407,7 +408,7 @@ int session_inherit(struct server *server, int fd, const struct peer *peer)
 		     EV_READ | EV_CLOSED | EV_ET | EV_PERSIST, session_read_cb, session);
 	event_assign(&session->write_event, server->base, fd, EV_WRITE | EV_ET, session_write_cb,
 		     session);
-	if (event_add(&session->read_event, NULL) < 0) {
+	if (is_watched && event_add(&session->read_event, NULL) < 0) {
 		free(session);
 		return -ENOMEM;
 	}
@@ -420,9 +421,40 @@ int session_inherit(struct server *server, int fd, const struct peer *peer)
 	return 0;
 }
 
+int session_inherit(struct server *server, int fd, const struct peer *peer)
+{
+	return session_new(server, fd, peer, false);
+}
+
+void session_watch(struct session *session)
+{
+	if (session->state == SESSION_DEAD || event_add(&session->read_event, NULL) == 0)
+		return;
+	session->doomed = true;
+	server_mark_dirty(session->server, session);
+}
+
+bool sessions_watch_some(struct server *server)
+{
+	struct session *session;
+
+	if (server->n_unwatched == 0)
+		return false;
+	for (int i = 0; i < TABLE_PORTION && server->n_unwatched > 0; i++) {
+		server->n_unwatched--;
+		session = TAILQ_FIRST(&server->sessions);
+		if (!session)
+			continue;
+		session_watch(session);
+		TAILQ_REMOVE(&server->sessions, session, entry);
+		TAILQ_INSERT_TAIL(&server->sessions, session, entry);
+	}
+	return true;
+}
+
 int session_open(struct server *server, int fd, const struct peer *peer)
 {
-	const int bytes = SESSION_SOCKET_BYTES, error = session_inherit(server, fd, peer);
+	const int bytes = SESSION_SOCKET_BYTES, error = session_new(server, fd, peer, true);
 	const struct account *account;
 
 	if (error)

@@ -17,8 +17,12 @@
  * Return: 0, or a negative errno.
  */
 int session_open(struct server *server, int fd, const struct peer *peer);
-/* Serves a client of the previous program. The size of the socket's buffer is not changed. */
+/* Makes a session for a client of the previous program. session_watch() has to follow. */
 int session_inherit(struct server *server, int fd, const struct peer *peer);
+/* Makes the loop report the input of an inherited session, also earlier input. May be repeated. */
+void session_watch(struct session *session);
+/* Watches a portion of the first server->n_unwatched sessions. Return: false: none was left */
+bool sessions_watch_some(struct server *server);
 
 /* Carries out requests that were read, and reads more, for one time slice. */
 void session_take_turn(struct session *session);

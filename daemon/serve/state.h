@@ -220,9 +220,10 @@ struct server {
 
 	struct session_list sessions; /* all sessions that are not closed */
 	unsigned n_sessions;	      /* not closed */
-	bool has_room;		      /* a client has left, so the listener may accept again */
-	struct session_list dirty;    /* sessions to write to or to close at the end of the turn */
-	struct session_list dead;     /* closed sessions whose calls are still in the core */
+	unsigned n_unwatched; /* the loop may not watch this many sessions yet, from the first on */
+	bool has_room;	      /* a client has left, so the listener may accept again */
+	struct session_list dirty; /* sessions to write to or to close at the end of the turn */
+	struct session_list dead;  /* closed sessions whose calls are still in the core */
 
 	struct accounts accounts;
 	TAILQ_HEAD(, account) turns;	/* the accounts with queued sessions, the next one first */

@@ -2,10 +2,9 @@
 #ifndef REDMUTEXD_SERVER_GREETER_H
 #define REDMUTEXD_SERVER_GREETER_H
 /*
- * An upgrade saves and loads the mutexes that are not quiet, and a start after a crash adopts
- * locks. With many of them, this can take a second. Meanwhile the greeter accepts clients, and
- * answers PING and HELLO. Other requests wait in their sockets, and other events in the event loop,
- * since the mutexes must not change.
+ * An upgrade saves and loads the mutexes that are not quiet. With many of them, this can take a
+ * second. Meanwhile the greeter accepts clients, and answers PING and HELLO. Other requests wait in
+ * their sockets, and other events in the event loop, since the mutexes must not change.
  */
 #include <stddef.h>
 

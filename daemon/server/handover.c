@@ -36,6 +36,8 @@
 #define DRAIN_US (200 * MS_US)
 /* The longest wait for a good moment to stop reading requests: see is_calm(). */
 #define CALM_US (1000 * MS_US)
+/* The time that a LIST gets for each mutex. */
+#define LIST_US 20
 
 enum {
 	TRIAL_SECONDS = 5,
@@ -555,14 +557,16 @@ void handover_start(struct server *server, const struct handover_env *env)
 
 /*
  * Would the pause be short if it began now? Not in the middle of many comparisons, whose answers
- * the daemon waits for, and not during a LIST. After CALM_US any moment is good enough.
+ * the daemon waits for, and not during a LIST. After CALM_US any moment is good enough. A
+ * LIST of many mutexes gets more time, since all of them are written at the switch otherwise.
  */
 static bool is_calm(struct handover *handover, unsigned n_commands)
 {
 	struct server *server = handover->server;
 	const int64_t now_us = server_now_us(server);
+	const int64_t n_mutexes = (int64_t)table_n_mutexes(server->table);
 
-	handover->until_us = min_us(handover->until_us, now_us + CALM_US);
+	handover->until_us = min_us(handover->until_us, now_us + CALM_US + n_mutexes * LIST_US);
 	return now_us >= handover->until_us ||
 	       (n_commands <= TABLE_PORTION && table_next_us(server->table) > now_us &&
 		!has_list(server));

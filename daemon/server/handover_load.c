@@ -5,6 +5,7 @@
 #include "server/handover_state.h"
 
 #include <errno.h>
+#include <poll.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -719,10 +720,40 @@ static bool load_mutexes(struct load *load, const struct layout *layout)
 	       table_load(table, reader, &load->finder, load->why, load->size);
 }
 
+/*
+ * Adding 10,000 sockets to the loop would double the pause. One poll(2) finds those with input, and
+ * the others are added in the next turns.
+ */
+static void resume_sessions(struct server *server)
+{
+	struct pollfd *polls = xcalloc(server->n_sessions, sizeof(*polls));
+	struct session **idle = xcalloc(server->n_sessions, sizeof(*idle)), *session;
+	size_t n = 0;
+	bool is_polled;
+
+	TAILQ_FOREACH (session, &server->sessions, entry) {
+		if (session_is_idle(session)) {
+			polls[n] = (struct pollfd){.fd = session->fd, .events = POLLIN};
+			idle[n++] = session;
+			continue;
+		}
+		command_check_access(session); /* the new configuration may deny a mutex */
+		session_watch(session);
+		session_resume(session);
+	}
+	is_polled = n > TABLE_PORTION && poll(polls, n, 0) >= 0;
+	for (size_t i = 0; i < n; i++) {
+		if (!is_polled || polls[i].revents)
+			session_watch(idle[i]);
+	}
+	server->n_unwatched = is_polled ? server->n_sessions : 0;
+	free(polls);
+	free(idle);
+}
+
 static bool load_all(struct load *load, struct record_reader reader)
 {
 	const struct layout layout = find_layout(load->data, load->len, reader);
-	struct session *session;
 
 	map_index(load, layout.index_fd);
 	if (!load->rehearse) {
@@ -737,14 +768,8 @@ static bool load_all(struct load *load, struct record_reader reader)
 		return false;
 	if (!load->server->listener)
 		return refuse(load, "the listening socket is missing");
-	TAILQ_FOREACH (session, &load->server->sessions, entry) {
-		if (load->rehearse)
-			continue;
-		command_check_access(session); /* the new configuration may deny a mutex */
-		/* Idle sessions need no resume: the loop reports their next input. */
-		if (!session_is_idle(session))
-			session_resume(session);
-	}
+	if (!load->rehearse)
+		resume_sessions(load->server);
 	return true;
 }
 

@@ -31,6 +31,7 @@
 #include "server/greeter.h"
 #include "server/kept.h"
 #include "util/alloc.h"
+#include "util/log.h"
 #include "util/record.h"
 
 /* Unread output of at least this many bytes goes to a separate file, not into the record. */
@@ -49,6 +50,9 @@ struct saver {
 	size_t n_sections;
 	uint64_t last_session, last_owner; /* their highest numbers */
 	uint64_t last_ready; /* sessions up to this number stay open over execve(2); 0: none */
+	/* Owned: the sockets of the sessions 1 to n_numbered after the check; 0: it had ended. */
+	int *session_fds;
+	uint64_t n_numbered;
 	/* The index of the records that are written ahead, in a mapped file. NULL: there is none */
 	void *index;
 	size_t index_size;
@@ -390,7 +394,7 @@ static void sort_sessions(struct saver *save)
 	free(all);
 }
 
-/* Has saver_reopen() seen the session? A session that came later has a higher number, or none. */
+/* Has make_ready() seen the session? A session that came later has a higher number, or none. */
 static bool is_ready(const struct saver *save, const struct session *session)
 {
 	return session->save_id >= 1 && session->save_id <= save->last_ready;
@@ -544,6 +548,11 @@ void saver_finish(struct saver *save, int64_t since_us, struct handover_fds *fds
 	w->pause = greeter ? greeter_work : NULL;
 	w->arg = greeter;
 
+	if (!save->rehearse)
+		log_info("upgrade: %zu of %zu mutexes were written ahead",
+			 table_n_mutexes(server->table) - table_n_unsaved(server->table),
+			 table_n_mutexes(server->table));
+
 	save_head(save, since_us);
 	LIST_FOREACH (store, &server->stores, entry)
 		save_store(save, store, ++id);
@@ -578,14 +587,27 @@ bool saver_reopen(struct saver *save, bool knows_index)
 {
 	const struct session *session;
 
-	/* A system call for each of 10,000 clients would be a sixth of the pause. */
-	save->last_ready = save->last_session;
-	TAILQ_FOREACH (session, &save->server->sessions, entry) {
-		if (is_ready(save, session))
-			fcntl(session->fd, F_SETFD, 0);
-	}
+	save->n_numbered = save->last_session;
+	save->session_fds = xcalloc(save->n_numbered + 1, sizeof(*save->session_fds));
+	TAILQ_FOREACH (session, &save->server->sessions, entry)
+		save->session_fds[session->save_id] = session->fd;
 	save->has_keys_ahead = knows_index;
 	return record_rewind(save->w, save->head_at, save->n_ahead_records);
+}
+
+/*
+ * Lets a portion of the sessions stay open over execve(2). At the switch, a system call for each of
+ * 10,000 would be a fifth of the pause. Return: whether more are left
+ */
+static bool make_ready(struct saver *save)
+{
+	for (int i = 0; i < 2 * TABLE_PORTION && save->last_ready < save->n_numbered; i++) {
+		const int fd = save->session_fds[++save->last_ready];
+
+		if (fd > 0)
+			fcntl(fd, F_SETFD, 0);
+	}
+	return save->last_ready < save->n_numbered;
 }
 
 /* Return: false: there is no memory for the index, so nothing is written ahead. */
@@ -633,12 +655,13 @@ bool saver_write_ahead(struct saver *save)
 	if (!save->index && !begin_ahead(save))
 		return false;
 	has_more = table_write_ahead(save->server->table);
+	has_more |= make_ready(save);
 	return (save->has_keys_ahead && write_keys_ahead(save->server, &save->ahead)) || has_more;
 }
 
 size_t saver_n_portions(const struct saver *save)
 {
-	return save->n_entries / TABLE_PORTION + 2;
+	return (save->n_entries + save->server->n_sessions) / TABLE_PORTION + 2;
 }
 
 struct saver *saver_new(struct server *server, struct record_writer *w)
@@ -683,5 +706,6 @@ void saver_free(struct saver *save)
 		section_unref(save->sections[i]);
 	}
 	free(save->sections);
+	free(save->session_fds);
 	free(save);
 }

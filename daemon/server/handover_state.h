@@ -58,9 +58,10 @@ size_t saver_n_portions(const struct saver *saver);
  */
 void saver_finish(struct saver *saver, int64_t since_us, struct handover_fds *fds);
 /*
- * Undoes saver_finish() after the check, so that the state can go on. Until saver_free(), the
- * present connections stay open over execve(2). Return: false: the state is useless now
+ * Undoes saver_finish() after the check, so that the state can go on. From then on until
+ * saver_free(), connections may stay open over execve(2).
  * @knows_index: the new program also finds keys of an in-process store that are written ahead
+ * Return: false: the state is useless now
  */
 bool saver_reopen(struct saver *saver, bool knows_index);
 

@@ -26,7 +26,6 @@
 #include "serve/state.h"
 #include "serve/stats.h"
 #include "serve/turns.h"
-#include "server/greeter.h"
 #include "server/handover.h"
 #include "util/alloc.h"
 #include "util/log.h"
@@ -267,7 +266,7 @@ static bool end_turn(struct server *server)
 
 	server->stats.turns++;
 	server->worked_us = server->timed_us = 0;
-	has_more |= table_go_on(server->table);
+	has_more |= sessions_watch_some(server) || table_go_on(server->table);
 	if (server->handover && handover_step(server, has_more))
 		return true;
 	if (!server->draining)
@@ -386,7 +385,7 @@ struct event_base *server_base_new(void)
 	struct event_base *base = NULL;
 
 	/*
-	 * Sessions need both features: see session_inherit(). The loop needs no locks, since only
+	 * Sessions need both features: see session_new(). The loop needs no locks, since only
 	 * one thread uses it.
 	 */
 	if (config &&
@@ -486,15 +485,10 @@ static int open_listener(struct server *server)
 
 int server_listen(struct server *server)
 {
-	struct greeter *greeter;
-	int error = open_listener(server);
+	const int error = open_listener(server);
 
-	if (!error && server->env.journal) {
-		greeter = greeter_new(server, GREETER_MUTEXES_MIN);
-		journal_recover(server->env.journal, server->table, find_owner, server,
-				greeter_work, greeter);
-		greeter_free(greeter);
-	}
+	if (!error && server->env.journal)
+		journal_recover(server->env.journal, server->table, find_owner, server);
 	return error;
 }
 

@@ -270,6 +270,7 @@ START_TEST(what_makes_no_sense_is_told)
 		table_take_over(table, SIZE_MAX);
 		ck_assert_str_eq(upgrade_fault, "m: its state is not known");
 		ck_assert_uint_eq(upgrade_n_released, 1);
+		world_charged[CHARGE_LOCK] = 0; /* the daemon ends here */
 		record_writer_deinit(&w);
 		upgrade_end();
 	}

@@ -279,7 +279,7 @@ static void recover_many(void)
 			    (struct span){name, (size_t)snprintf(name, sizeof(name), "n-%u", i)},
 			    (struct backlog_range){i, 1});
 	grace_end_us = world_now_us + SECOND_US;
-	table_remove_later(table, &removals, grace_end_us);
+	table_remove_later(table, &removals, (struct holder_backlog){0}, grace_end_us);
 }
 
 START_TEST(removals_after_a_crash_are_spread)

@@ -110,7 +110,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	memcpy(env.now.boot, first.grant.boot, sizeof(env.now.boot));
 	CHECK(journal_inherit(&env, fd, &file) == 0);
 	world_begin(size, &file->journal);
-	journal_recover(file, table, find_owner, NULL, NULL, NULL);
+	journal_recover(file, table, find_owner, NULL);
 	world_live_on();
 	world_end();
 	journal_close(file);

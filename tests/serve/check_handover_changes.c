@@ -293,7 +293,7 @@ START_TEST(no_record_hides_mutexes_from_release_0_3_0)
 		put_script("#!/bin/sh\n"
 			   "cut -d ' ' -f 1 /proc/self/fd/$REDMUTEXD_HANDOVER_FD |\n"
 			   "grep -x -e mutex -e store -e layout | uniq | xargs echo types:\n");
-		upgrade_fails("it says: types: mutex store mutex\n");
+		upgrade_fails("it says: types: mutex store\n");
 	}
 END_TEST
 

@@ -796,7 +796,7 @@ START_TEST(who_shared_it_with_a_dead_process_has_his_time_for_letting_go)
 		close_file();
 		open_file();
 		world_begin();
-		journal_recover(file, table, no_owner, NULL, NULL, NULL);
+		journal_recover(file, table, no_owner, NULL);
 		ck_assert_uint_eq(world_n_open(), 0);
 		world_pass_ms(1000);
 		ck_assert_uint_eq(world_n_open(), 1);
@@ -855,7 +855,7 @@ START_TEST(whatever_stands_in_the_file_the_daemon_starts)
 			close(fd);
 			open_file();
 			world_begin();
-			journal_recover(file, table, owner_at_random, NULL, NULL, NULL);
+			journal_recover(file, table, owner_at_random, NULL);
 			for (int i = 0; i < 200; i++) {
 				world_pass_ms(1000);
 				while ((op = world_first()))
