@@ -4,6 +4,7 @@
 
 import json
 import os
+import random
 import subprocess
 import sys
 import tempfile
@@ -14,6 +15,7 @@ import world
 
 sys.path.insert(0, os.path.join(world.SRCDIR, "tests", "torture"))
 
+import at_rest  # noqa: E402
 import operations  # noqa: E402
 import rules  # noqa: E402
 from history import SECOND, Grant, History, Look, Loss, Refusal  # noqa: E402
@@ -213,6 +215,29 @@ class Checker(unittest.TestCase):
                 ("release", "m slot 2 after 0 losses", 51, 80),
             ],
         )
+
+
+class AtRest(unittest.TestCase):
+    def setUp(self) -> None:
+        url = "local:"
+        if world.REDIS:
+            redis = world.Redis()
+            self.addCleanup(redis.end)
+            url = redis.url
+        daemon = world.Daemon(f"[defaults]\nurl = {url}\ncommand_timeout_ms = 10000\n{at_rest.SECTIONS}")
+        self.addCleanup(daemon.end)
+        self.stock = at_rest.Stock(daemon, random.Random(1))
+        self.addCleanup(self.stock.close)
+
+    def test_locks_of_all_kinds_are_written_ahead_and_kept(self) -> None:
+        for _ in range(2):
+            self.assertGreater(self.stock.upgrade(), at_rest.N_MUTEXES * 0.7)
+        self.stock.check()
+
+    def test_locks_of_all_kinds_are_adopted_or_removed_after_a_crash(self) -> None:
+        self.stock.upgrade()
+        self.stock.crash()
+        self.stock.check()
 
 
 class Torture(unittest.TestCase):

@@ -6,6 +6,7 @@ tests_torture_client_LDADD = $(client_libs)
 
 TESTS += tests/torture/check_torture.py
 EXTRA_DIST += \
+	tests/torture/at_rest.py \
 	tests/torture/bystander.py \
 	tests/torture/check_torture.py \
 	tests/torture/clients.py \

@@ -10,6 +10,7 @@ import socket
 import subprocess
 import time
 
+import at_rest
 from history import SECOND, Loss
 
 import world
@@ -57,6 +58,7 @@ class Nemesis:
         self.faults = collections.Counter()
         self.losses = []
         self.failures = []
+        self.n_written_ahead = 0
         self.next_loss = time.monotonic() + 2
         self.store = self.people = None
         self.daemons = []
@@ -78,7 +80,7 @@ class Nemesis:
         return daemon
 
     def configure(self, daemon, slots, limit=100, linger=100):
-        text = CONFIGURATION.format(url=self.store.url, slots=slots, limit=limit, linger=linger)
+        text = CONFIGURATION.format(url=self.store.url, slots=slots, limit=limit, linger=linger) + at_rest.SECTIONS
         daemon.configure(text, f"state_file = {daemon.disk}/held")
 
     @contextlib.contextmanager
@@ -140,6 +142,24 @@ class Nemesis:
         time.sleep(self.chance.uniform(0, 0.04))
         daemon.stop()
         daemon.start()
+
+    def daemon_upgraded_with_locks_at_rest(self):
+        with contextlib.closing(at_rest.Stock(self.daemon(), self.chance)) as stock:
+            for _ in range(self.chance.choice([1, 2, 3])):
+                self.n_written_ahead += stock.upgrade()
+            stock.check()
+
+    def daemon_killed_with_locks_at_rest(self):
+        daemon = self.daemon()
+        daemon.kill()  # since a full disk, it may have been running without its state file
+        daemon.start()
+        with contextlib.closing(at_rest.Stock(daemon, self.chance)) as stock:
+            if self.chance.random() < 0.5:
+                self.n_written_ahead += stock.upgrade()
+            stock.crash()
+            if self.chance.random() < 0.3:
+                self.n_written_ahead += stock.upgrade()
+            stock.check()
 
     def daemon_reconfigured(self):
         daemon = self.daemon()
@@ -242,7 +262,8 @@ class Nemesis:
         daemon_paused, daemon_killed, daemon_stopped, daemon_upgraded, daemon_reloaded,
         daemon_upgraded_twice_and_reloaded, daemon_killed_in_upgrade, daemon_stopped_in_upgrade,
         daemon_reconfigured, daemon_misconfigured, daemon_without_descriptors, client_paused, client_killed,
-        nonsense_said, crowd_hung_up, flood_unread,
+        nonsense_said, crowd_hung_up, flood_unread, daemon_upgraded_with_locks_at_rest,
+        daemon_killed_with_locks_at_rest,
     ]  # fmt: skip
 
     # ---- run
