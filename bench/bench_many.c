@@ -3,7 +3,7 @@
  * Makes many connections, locks or requests, for measurements of the daemon meanwhile:
  *
  *	idle N	opens N connections that send nothing
- *	hold N	holds N locks, 100 for each connection
+ *	hold N	holds N locks, 100 for each connection. A last argument has options for ACQUIRE
  *	names N	acquires and releases N members of a family, one after the other
  *	pairs N	acquires and releases one mutex N times
  *	crowd N	acquires and releases N times, with 32 clients that send at the same moment. The
@@ -118,9 +118,9 @@ static void wait_for_end(void)
 		;
 }
 
-static void hold(const char *path, unsigned n)
+static void hold(const char *path, unsigned n, const char *options)
 {
-	char lines[LOCKS_A_CONNECTION * 64], reply[512];
+	char lines[LOCKS_A_CONNECTION * 128], reply[512];
 
 	for (unsigned from = 0, to; from < n; from = to) {
 		const int fd = daemon_open(path);
@@ -128,7 +128,8 @@ static void hold(const char *path, unsigned n)
 		size_t len = 0;
 
 		for (to = from; to < n && to < from + LOCKS_A_CONNECTION; to++)
-			len += (size_t)sprintf(lines + len, "@%u ACQUIRE hold-%u\n", to, to);
+			len += (size_t)sprintf(lines + len, "@%u ACQUIRE hold-%u%s%.80s\n", to, to,
+					       *options ? " " : "", options);
 		say(fd, lines);
 		for (unsigned i = from; i < to; i++) {
 			if (!replies || !fgets(reply, sizeof(reply), replies))
@@ -291,7 +292,7 @@ static void watch(const char *path, unsigned pause_ms)
 
 int main(int argc, char **argv)
 {
-	const unsigned n = argc == 4 ? (unsigned)strtoul(argv[3], NULL, 10) : 0;
+	const unsigned n = argc == 4 || argc == 5 ? (unsigned)strtoul(argv[3], NULL, 10) : 0;
 	struct rlimit files;
 
 	if (n == 0) {
@@ -308,7 +309,7 @@ int main(int argc, char **argv)
 			daemon_open(argv[1]);
 		wait_for_end();
 	} else if (strcmp(argv[2], "hold") == 0) {
-		hold(argv[1], n);
+		hold(argv[1], n, argc == 5 ? argv[4] : "");
 	} else if (strcmp(argv[2], "wait") == 0) {
 		wait_in_line(argv[1], n);
 	} else if (strcmp(argv[2], "try") == 0) {
