@@ -226,8 +226,11 @@ deps_install()
 		die "there is no apt-get here: install what these Debian packages bring, then try again"
 	[ "$(id -u)" = 0 ] || command -v sudo >/dev/null ||
 		die "run this as root, or as root: apt-get install ${missing[*]}"
-	as_root env DEBIAN_FRONTEND=noninteractive sh -e -c "$install_script" sh "${missing[@]}" ||
+	as_root env DEBIAN_FRONTEND=noninteractive sh -e -c "$install_script" sh "${missing[@]}" || {
+		# sudo gives its command a terminal of its own, so Ctrl-C reaches only the command.
+		[ $? != 130 ] || kill -INT $$
 		die "the packages could not be installed"
+	}
 	mapfile -t missing < <(missing_packages "$1")
 	[ ${#missing[@]} = 0 ] ||
 		die "installed, but not found: what these packages bring: ${missing[*]}"

@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: MIT
 """Machines with an old kernel, with a disk that is mounted late, and with an apt that is interrupted."""
 
+import itertools
 import os
 import subprocess
 import sys
@@ -99,10 +100,15 @@ class Interrupted(unittest.TestCase):
 
     def test_ctrl_c_is_not_reported_as_a_failure(self) -> None:
         # Without headers, each script has packages to install.
-        for name in ("deps", "quickstart", "static", "test"):
-            with self.subTest(name):
-                start = f'setsid --wait env --default-signal "${{0%/*}}/{name}"'
-                said = self.play("INT", f"mount -t tmpfs none /usr/include; {start} 2>&1; echo $?")
+        # Under sudo, the signal does not reach the script, only the shell that runs apt-get.
+        for name, target in itertools.product(("deps", "quickstart", "static", "test"), ("0", "$PPID")):
+            with self.subTest(name=name, target=target):
+                said = self.play("INT", f"""
+                    mount -t tmpfs none /usr/include
+                    sed -i 's/ 0$/ {target}/' /usr/sbin/apt-get
+                    setsid --wait env --default-signal "${{0%/*}}/{name}" 2>&1
+                    echo $?
+                """)
                 self.assertEqual(said.splitlines()[-2:], [f"{name}: interrupted; run it again to go on", "130"])
 
     def test_next_run_removes_the_policy_of_a_killed_one(self) -> None:
