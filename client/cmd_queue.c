@@ -11,8 +11,6 @@
 #include "client/cmd_job.h"
 #include "common/input.h"
 
-enum { SLOTS_MAX = 64 };
-
 static void print_json(const struct redmutex_info *waiter)
 {
 	printf("{\"place\":%lld", (long long)waiter->place);
@@ -100,9 +98,9 @@ int cmd_prepare_slots(struct cmd_line *line)
 	if (word == NULL)
 		return 0;
 	line->count = strtol(word, &end, 10);
-	if (*end == '\0' && line->count >= 1 && line->count <= SLOTS_MAX)
+	if (*end == '\0' && line->count >= 1 && line->count <= REDMUTEX_SLOTS_MAX)
 		return 0;
-	return cmd_usage(line, "the number of slots is 1 to %d: %s", SLOTS_MAX, word);
+	return cmd_usage(line, "the number of slots is 1 to %d: %s", REDMUTEX_SLOTS_MAX, word);
 }
 
 int cmd_slots(struct cmd_line *line)

@@ -13,6 +13,8 @@
 
 #include "proto/name.h"
 
+_Static_assert((int)REDMUTEX_SLOTS_MAX == PROTO_SLOTS_MAX, "redmutex.h and proto.h disagree");
+
 enum { RESENDS = 3 }; /* more than 1: a new connection may reach the same stopping daemon */
 
 /* The tag of HELLO, which has no call. */

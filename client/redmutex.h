@@ -99,6 +99,7 @@ enum {
 	REDMUTEX_LOCK_SIZE = 45,  /* a lock string and its terminator */
 	REDMUTEX_NAME_SIZE = 256, /* the longest name and its terminator; before 0.4: 129 */
 	REDMUTEX_NOTE_SIZE = 257, /* the longest note and its terminator */
+	REDMUTEX_SLOTS_MAX = 64,  /* the most slots that a mutex can have. Since: 0.4 */
 };
 
 /* No time limit, for fields and arguments whose comment names it. */
@@ -682,7 +683,7 @@ REDMUTEX_EXPORT int redmutex_queue(redmutex_t *rm, const char *name, redmutex_in
  * redmutex_set_slots - let several clients hold a mutex of the user's own daemon at once
  * @rm: the connection
  * @name: the mutex
- * @slots: 1 to 64; the daemon keeps the number, also over its restarts
+ * @slots: 1 to REDMUTEX_SLOTS_MAX; the daemon keeps the number, also over its restarts
  *
  * Return: 0; REDMUTEX_EUNSUPPORTED: the configuration decides; or another error. Since: 0.4
  */
