@@ -9,6 +9,10 @@
 #include <sys/types.h>
 
 #include "client/redmutex.h"
+#include "common/input.h"
+
+#define PRINTF(n) __attribute__((format(printf, n, n + 1)))
+#define COUNT(array) (sizeof(array) / sizeof(*(array)))
 
 /* Exit statuses that redmutex_exit_status() does not return. */
 enum {
@@ -23,51 +27,36 @@ enum {
 	EXIT_SIGNAL = 128, /* 128 + the signal */
 };
 
-struct cmd_line;
-typedef int cmd_function(struct cmd_line *line);
+/* Return: the exit status, or a library error for the caller to print. */
+typedef int cmd_function(void);
+cmd_function cmd_run, cmd_acquire, cmd_change_lock, cmd_exists, cmd_info, cmd_list, cmd_until_free,
+	cmd_stats, cmd_top, cmd_check, cmd_break, cmd_ping, cmd_queue, cmd_slots;
 
-/* A subcommand. */
-struct cmd {
+struct subcommand {
 	const char *name;
+	cmd_function *run;
 	int min_words, max_words; /* number of arguments after the options */
 	const char *usage;	  /* the arguments, as --help shows them */
 	const char *summary;
-	/* Return: the exit status, or a library error for the caller to print. */
-	cmd_function *run;
-	/* Checks the arguments before the connection is made; may be NULL. Return: 0, or the exit
-	 * status. */
-	cmd_function *prepare;
-	enum {
-		CMD_ASKS,     /* connects, and sends PING first, to see whether the daemon hangs */
-		CMD_WAITS,    /* connects; cmd_await() finds out whether the daemon hangs */
-		CMD_CONNECTS, /* connects by itself */
-	} connection;
-	int usage_status;  /* the exit status for wrong arguments; 0: EXIT_USAGE */
 	const char *notes; /* printed by --help after the options; may be NULL */
+	bool connects;	   /* `run` connects by itself, after it has checked the arguments */
+	int usage_status;  /* the exit status for wrong arguments; 0: EXIT_USAGE */
 };
-
-cmd_function cmd_run, cmd_acquire, cmd_change_lock, cmd_exists, cmd_info, cmd_list, cmd_until_free,
-	cmd_stats, cmd_top, cmd_check, cmd_break, cmd_ping, cmd_queue, cmd_slots;
-cmd_function cmd_prepare_run, cmd_prepare_acquire, cmd_prepare_lock, cmd_prepare_slots;
-
-/* The path after -s; NULL: -s was not given */
-extern const char *cmd_socket;
-/* A line after each error: a refusal of `run` must not look like a failure of its command. */
-extern const char *cmd_outcome;
-
-/* The memory of the arguments: writing there changes the title of the process in ps(1). */
-extern char *cmd_title;
-extern size_t cmd_title_size;
 
 /* ---- arguments ---- */
 
-/* The arguments of a subcommand, with a member for each option of any subcommand. */
-struct cmd_line {
-	const struct cmd *cmd; /* NULL while the options before its name are parsed */
-	const char *socket;
-	redmutex_t *rm; /* closed by the end of the process */
-	char **words;	/* behind the options; the last one is followed by NULL */
+/* The command line of this process, with a member for each option of any subcommand. */
+extern struct cmd_line {
+	const struct subcommand *sub; /* NULL while the options before its name are parsed */
+	char **words;		      /* behind the options; the last one is followed by NULL */
 	int n_words;
+	char *name;  /* the first word: a mutex, or a pattern; NULL: there is none */
+	char *title; /* the memory of the arguments: writing there changes the title in ps(1) */
+	size_t title_size;
+
+	const char *socket; /* NULL: -s was not given */
+	redmutex_t *rm;	    /* closed by the end of the process */
+	bool nothing_ran;   /* say so after each error, or it looks like a failure of the command */
 
 	struct redmutex_acquire_options lock;
 	int64_t begun_us;    /* -w counts from here, for all locks of the command line together */
@@ -75,45 +64,38 @@ struct cmd_line {
 	int no_wait;	     /* overrides -w, as in flock(1) */
 	int user, detach, verbose, quiet, json, ignored;
 	int64_t slot, delay_ms, count;
-	char lock_word[256];		  /* release, extend: the lock string */
 	int64_t max_held_ms, max_waiters; /* INT64_MAX: no limit */
 
 	/* run */
-	const char *shell_text, *on_lost;
-	int ignore_loss;  /* --on-lost=ignore */
+	char *shell_text, *on_lost;
+	bool ignore_loss; /* --on-lost=ignore */
 	int64_t grace_ms; /* between SIGTERM and SIGKILL when a lock is lost */
 	int nested;	  /* go on under locks that an outer `run` holds */
 	int no_fork, unlock;
 	/* What to do while work goes on that the command has left in the background. */
 	enum { CMD_HOLD_FOR_REST, CMD_LEAVE_REST, CMD_AWAIT_REST } rest;
-};
+} cmd;
 
-/* cmd_parse - take the first word and the options from line->words
- * Return: false: nothing is left to do but to exit with *status */
-bool cmd_parse(struct cmd_line *line, int *status);
-/* cmd_usage - print a fault of the arguments, and the usage. Return: the exit status. */
-int cmd_usage(const struct cmd_line *line, const char *format, ...)
-	__attribute__((format(printf, 2, 3)));
+/* cmd_parse - take a word and its options from cmd.words. Return: false: --help or -V is done. */
+bool cmd_parse(void);
 /* cmd_print_commands - print the help of the program */
 void cmd_print_commands(FILE *to);
-/* cmd_complain - write an error to standard error, followed by cmd_outcome */
-void cmd_complain(const char *format, ...) __attribute__((format(printf, 1, 2)));
-/* cmd_tell - write a message there. Return: false: that would block, and the guard of `run` has to
- * end a command in time. */
-bool cmd_tell(const char *format, ...) __attribute__((format(printf, 1, 2)));
-/* cmd_fatal - print what has failed, with errno, and exit with EXIT_OS */
-void cmd_fatal(const char *what) __attribute__((noreturn));
+/* name_take - take the first name off *list, in place. `\,` stands for a comma.
+ * @list: out: the rest, or NULL. @is_list: a bare comma ends the name. Return: NULL if *list was */
+char *name_take(char **list, bool is_list);
 
-/* ---- the daemon ---- */
+/* ---- messages ---- */
 
-/* cmd_socket_path - the path of the daemon's socket; for the user's own daemon, its name */
-const char *cmd_socket_path(void);
-/* cmd_is_user - was the user's own daemon asked for, by --user or REDMUTEX_SOCKET=user? */
-bool cmd_is_user(void);
-/* cmd_connect - connect as the command needs it, or say why not. Return: 0, or the exit status. */
-int cmd_connect(struct cmd_line *line);
-/* cmd_await_pong - send PING. @text: out, the text of an error. Return: as cmd_await(). */
-int cmd_await_pong(struct cmd_line *line, const char **text);
+/* cmd_say - write a line to standard error, with control characters made visible. Return: false: it
+ * is no error, and writing would block: the guard of `run` has to end a command in time. */
+PRINTF(2) bool cmd_say(bool is_error, const char *format, ...);
+#define cmd_tell(...) cmd_say(false, __VA_ARGS__)
+#define cmd_complain(...) cmd_say(true, __VA_ARGS__)
+#define cmd_die(status, ...) (cmd_complain(__VA_ARGS__), cmd_exit(status))
+/* cmd_usage - write a fault of the arguments and the usage, and exit */
+PRINTF(1) _Noreturn void cmd_usage(const char *format, ...);
+/* cmd_exit - exit(3) as the end of main() does */
+_Noreturn void cmd_exit(int status);
 /* cmd_reason - the text of an error without the mutex's name, which the library puts first */
 const char *cmd_reason(const char *subject, int error, const char *text);
 /* cmd_failed - print an error. @subject: the mutex, or NULL. @text: "": redmutex_strerror()
@@ -122,12 +104,9 @@ int cmd_failed(const char *subject, int error, const char *text);
 
 /* ---- signals ---- */
 
-/*
- * cmd_signals_block - block all signals. A fault such as SIGSEGV still ends the process.
+/* cmd_signals_block - block all signals. A fault such as SIGSEGV still ends the process.
  * @old: out: the signal mask before; may be NULL
- *
- * Return: a descriptor for poll(2), not to be read, which is readable while a signal is pending.
- */
+ * Return: a descriptor for poll(2), not to be read, which is readable while a signal is pending. */
 int cmd_signals_block(sigset_t *old);
 /*
  * cmd_signal_next - take a pending signal. Signals that were ignored at the start, as SIGHUP by
@@ -137,25 +116,22 @@ int cmd_signals_block(sigset_t *old);
  * SIGTSTP, the number is negative, and the signal stays pending until cmd_stop().
  */
 int cmd_signal_next(void);
-/* cmd_obey - cmd_signal_next() without signals that need no action, such as SIGWINCH */
+/* signal_is_idle - does the signal need no action, as SIGWINCH? */
+bool signal_is_idle(int signo);
+/* cmd_obey - cmd_signal_next() without such signals */
 int cmd_obey(void);
-/* cmd_stop_signals - fill the set with the signals by which a terminal stops a process */
-void cmd_stop_signals(sigset_t *set);
-/*
- * cmd_stop - let a pending SIGTSTP, SIGTTIN or SIGTTOU stop this process
- *
- * Returns after SIGCONT, or at once if a SIGCONT has already cancelled the stop, or if no shell
- * could continue this process.
- */
+/* stop_signals - the signals by which a terminal stops a process */
+sigset_t stop_signals(void);
+/* cmd_stop - let a pending one of them stop this process. Returns after SIGCONT, or at once if a
+ * SIGCONT has already cancelled the stop, or if no shell could continue this process. */
 void cmd_stop(void);
 /* cmd_die_of - die of a signal, without a core file. Returns in process 1, which can't. */
 void cmd_die_of(int signo);
 
-/* ---- waiting for an answer or a lock ---- */
+/* ---- the daemon ---- */
 
 /* A request. The struct must live as long as the connection is used: an answer may come late. */
 struct cmd_wait {
-	struct cmd_line *line;
 	const char *name;
 
 	/* For cmd_wait(). */
@@ -184,25 +160,33 @@ struct cmd_wait {
 	bool inside;		   /* an outer `run` holds the lock: the wait would never end */
 };
 
+/* cmd_socket_path - the path of the daemon's socket; for the user's own daemon, its name */
+const char *cmd_socket_path(void);
+/* cmd_is_user - was the user's own daemon asked for, by --user or REDMUTEX_SOCKET=user? */
+bool cmd_is_user(void);
+/* cmd_connect - set cmd.rm, or exit. @ping: see whether the daemon hangs; else cmd_await() does */
+void cmd_connect(bool ping);
+/* cmd_await_pong - send PING, and cmd_await() the answer. Return: the request with its outcome. */
+const struct cmd_wait *cmd_await_pong(void);
+/* cmd_list_slots - ask for the slots of a mutex that are taken or rest
+ * @slots: out: borrowed until the next call. Return: how many (0 without slots), or an error. */
+int cmd_list_slots(const struct redmutex_info *mutex, const struct redmutex_info **slots);
 /* cmd_on_answer - the callback of a request; its argument is the struct cmd_wait */
 redmutex_done_fn cmd_on_answer;
 /* cmd_sent - note the start of a request. @error: as the library's call has returned it */
 void cmd_sent(struct cmd_wait *wait, int error);
-/*
- * cmd_await - wait for an answer that is due now: the one rule for a daemon that hangs
- *
- * The request is written at once. After a second the user is told.
- * Return: wait->error; REDMUTEX_ETIMEDOUT after ten seconds, or after one if a signal has come.
- */
+/* cmd_await - wait for an answer that is due now: the one rule for a daemon that hangs. The request
+ * is written at once. After a second the user is told.
+ * Return: wait->error; REDMUTEX_ETIMEDOUT after ten seconds, or after one if a signal has come. */
 int cmd_await(struct cmd_wait *wait);
 /* cmd_wait - acquire the lock, and obey signals meanwhile. Return: may the caller go on? */
 bool cmd_wait(struct cmd_wait *wait);
 /* cmd_wait_failed - print why not, if somebody wants to read it. Return: the exit status. */
 int cmd_wait_failed(const struct cmd_wait *wait);
-/* cmd_wait_here - both, for a command without a guard. With -E 0, 0 does not mean wait->held. */
-int cmd_wait_here(struct cmd_wait *wait);
-/* cmd_give_back - release a lock that was not used, without a rest. Return: 0 or an error. */
-int cmd_give_back(struct cmd_wait *wait);
+/* cmd_wait_here - both, for a command without a guard: exits if the caller may not go on */
+void cmd_wait_here(struct cmd_wait *wait);
+/* cmd_give_back - release a lock that was not used, without a rest */
+void cmd_give_back(struct cmd_wait *wait);
 
 static inline int64_t least(int64_t a, int64_t b)
 {
@@ -219,74 +203,83 @@ int cmd_timeout(int64_t until_us);
 
 /* cmd_held_around - how many locks of this mutex do ancestors of this process hold?
  * @for_ever: count only those that an ancestor keeps until this process has ended */
-int cmd_held_around(redmutex_t *rm, const struct redmutex_info *info, bool for_ever);
+int cmd_held_around(const struct redmutex_info *info, bool for_ever);
 /* cmd_is_nested - is the command to run under an outer lock of the mutex? */
-bool cmd_is_nested(struct cmd_line *line, const char *name);
+bool cmd_is_nested(const char *name);
 /* cmd_take_turn - try to exclude the other calls under that lock, until this process ends */
-bool cmd_take_turn(const struct cmd_line *line, const char *name);
+bool cmd_take_turn(const char *name);
 /* cmd_add_held - add a lock to REDMUTEX_HELD, held by this process */
-void cmd_add_held(const char *name, bool shared);
+void cmd_add_held(const char *name);
 /* cmd_outer_item - the item for a mutex in a list that an outer `run` has put into the environment
  * Return: its beginning; it ends at a comma. NULL: there is none. */
 const char *cmd_outer_item(const char *variable, const char *name);
 
 /* ---- output ---- */
 
-void json_string(const char *text);
-/* json_text, json_number - write a comma and a member, unless it is empty or below 0 */
-void json_text(const char *key, const char *text);
-void json_number(const char *key, int64_t number);
-/* json_fence - write a fence as a number and as a string: JavaScript and jq 1.6 keep 53 bits of a
- * number */
-void json_fence(int64_t fence);
-/* json_info - write the state of a mutex as an object: @before, its members, @after */
-void json_info(const char *before, const struct redmutex_info *info, const char *after);
-/* time_text - write a time for people: `45 s`, `3 min` */
-void time_text(int64_t ms, char *out, size_t size);
-/* Room for a name after text_visible(). */
-enum { NAME_SHOWN_SIZE = 4 * REDMUTEX_NAME_SIZE };
-/*
- * name_take - take the first name off a text, in which `\,` stands for a comma
- * @list: in: changed in place; out: the rest, or NULL
- * @is_list: a bare comma ends the name
- *
- * Return: the name; NULL: *list was NULL.
- */
-char *name_take(char **list, bool is_list);
-/* name_put - write a name as name_take() reads it, in up to twice its size. Return: its end */
-char *name_put(char *out, const char *name);
-/* name_columns - the width of a name on a screen */
-int name_columns(const char *name);
-/* cmd_list_one - redmutex_list() for one mutex and its slots, even if its name has a `*` */
-int cmd_list_one(redmutex_t *rm, const char *name, redmutex_info_fn *fn, void *arg);
-/* name_fit - shorten a name to `columns` in its middle: long names often differ at their ends */
-void name_fit(char *name, int columns);
-/*
- * info_holder - describe the state and the holder of a mutex
- * @columns: the pid is left out if the text is longer; 0: no limit
- */
-void info_holder(const struct redmutex_info *info, int columns, char *out, size_t size);
+/* A text that functions return by value, as in puts(time_text(ms).s). A longer one is cut. */
+struct text {
+	char s[2048];
+};
+PRINTF(1) struct text text_of(const char *format, ...);
+PRINTF(2) void text_add(struct text *text, const char *format, ...);
+/* visible - text_visible() of a text that somebody else has chosen */
+struct text visible(const char *text);
+/* time_text - a time for people: `45 s`, `3 min` */
+struct text time_text(int64_t ms);
+/* info_holder - the state and the holder of a mutex
+ * @columns: the pid is left out if the text is longer; 0: no limit */
+struct text info_holder(const struct redmutex_info *info, int columns);
+/* info_rests - does the mutex or slot rest, without a holder? */
+bool info_rests(const struct redmutex_info *info);
 /* store_trouble - why no lock can be had now, in words; NULL: nothing is known to be wrong */
 const char *store_trouble(const struct redmutex_info *info);
 /* holder_word - here, elsewhere or none */
 const char *holder_word(int holder);
+
+void json_string(const char *text);
+/* json_text, json_number - write a comma and a member, unless it is empty or below 0 */
+void json_text(const char *key, const char *text);
+void json_number(const char *key, int64_t number);
+/* json_fence - the same, also as a string: JavaScript and jq 1.6 keep 53 bits of a number */
+void json_fence(int64_t fence);
+/* json_client - write the members about the process of a holder or waiter */
+void json_client(const struct redmutex_info *info);
+/* json_info - write @before, and the state of a mutex as an object without its closing brace */
+void json_info(const char *before, const struct redmutex_info *info);
+
 /* is_screen - is the descriptor a terminal that understands ECMA-48? */
 bool is_screen(int fd);
+/* screen_width - the width of a terminal; 0: it is not a terminal */
+int screen_width(int fd);
 /* columns_cut - how many bytes of UTF-8 text fit into `columns`
  * @wide: the columns of a character that is not ASCII; 2 is always enough */
 size_t columns_cut(const char *text, int columns, int wide);
-/* screen_width - the width of a terminal; 0: it is not a terminal */
-int screen_width(int fd);
+/* name_fit - shorten a name to `columns` in its middle: long names often differ at their ends */
+void name_fit(char *name, int columns);
 
-/* The layout of a table of mutexes. */
-struct columns {
-	int width; /* of the terminal; 0: no limit */
-	int name_width;
-};
-/* table_fit - choose the widths for these rows and the terminal */
-void table_fit(struct columns *columns, const struct redmutex_info *rows, size_t n, int width);
-void table_head(const struct columns *columns);
+/* The table of mutexes that `list` or `top` prints. */
+extern struct mutex_table {
+	int width;	/* of the terminal; 0: no limit */
+	int name_width; /* set by table_head() */
+	size_t n;
+	struct redmutex_info rows[1000];
+} table;
+/* table_head - choose the widths for the rows and the terminal, and print the head */
+void table_head(int width);
 /* table_row - print a row. @job: follows it, on a terminal in a line of its own; may be NULL */
-void table_row(const struct columns *columns, const struct redmutex_info *info, const char *job);
+void table_row(const struct redmutex_info *info, const char *job);
+
+/* ---- the job of a holder or waiter on this machine ---- */
+
+/* job_program - the name of the job's program, which is no secret; "": not known */
+struct text job_program(const struct redmutex_info *info);
+/* job_text - command and directory, without control characters; valid until the next call
+ * Return: NULL: /proc does not show the job, or the caller is neither its user nor root. */
+const char *job_text(const struct redmutex_info *info);
+/* job_of_holder - the same for a holder, with the start of its lock and whether it is idle. For the
+ * first holder, this function and job_json() watch the processes for a fifth of a second. */
+const char *job_of_holder(const struct redmutex_info *info);
+/* job_json - print the members `command` and `directory`, and for a holder `idle`, if known */
+void job_json(const struct redmutex_info *info);
 
 #endif

@@ -1,26 +1,35 @@
 /* SPDX-License-Identifier: MIT */
-/* The command of `redmutex run`: its environment, and its start. */
+/* The command of `redmutex run`: its environment, and its start with the witness. */
 #include "config.h"
 
 #include <errno.h>
+#include <poll.h>
+#include <sched.h>
 #include <stddef.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "client/cmd_run.h"
 
+enum { STACK_SIZE = 65536, FRONT_MS = 10 /* between two looks of the witness at the front */ };
+
+static int fds[2] = {-1, -1}; /* the guard's end of a socket, and that of the witness */
+
+/* ---- the environment ---- */
+
 /* Sets a list with an item for each mutex, or removes the variable if all items are empty.
  * @offset: of a number in struct cmd_wait; 0: the lock string */
-static void set_list(const struct run_job *job, const char *variable, size_t offset)
+static void set_list(const char *variable, size_t offset)
 {
 	char list[RUN_NAMES_MAX * REDMUTEX_LOCK_SIZE + 1], *at = list;
 
-	for (const struct cmd_wait *wait = job->locks; wait < job->locks + job->n_names; wait++) {
+	for (const struct cmd_wait *wait = run.locks; wait < run.locks + run.n_locks; wait++) {
 		const int64_t number = offset > 0 ? *(const int64_t *)((char *)wait + offset) : 0;
 
-		at += number > 0 ? sprintf(at, "%lld,", (long long)number)
+		at += number > 0 ? sprintf(at, "%jd,", number)
 				 : sprintf(at, "%s,", offset > 0 ? "" : wait->lock.lock);
 	}
 	at[-1] = '\0';
@@ -30,23 +39,72 @@ static void set_list(const struct run_job *job, const char *variable, size_t off
 		unsetenv(variable);
 }
 
-void run_set_environment(struct run_job *job)
+void run_set_environment(void)
 {
-	char names[RUN_NAMES_MAX * 2 * REDMUTEX_NAME_SIZE], *at = names;
+	char names[run.n_locks * 2 * REDMUTEX_NAME_SIZE], *at = names;
 
-	for (unsigned i = 0; i < job->n_names; i++) {
-		const char *slot = cmd_outer_item("REDMUTEX_SLOT", job->names[i]);
+	for (struct cmd_wait *wait = run.locks; wait < run.locks + run.n_locks; wait++) {
+		const char *slot = cmd_outer_item("REDMUTEX_SLOT", wait->name);
 
-		if (job->locks[i].nested && slot != NULL)
-			job->locks[i].lock.slot = atoi(slot);
-		at = name_put(stpcpy(at, i > 0 ? "," : ""), job->names[i]);
-		cmd_add_held(job->names[i], job->line->lock.mode == REDMUTEX_MODE_SHARED);
+		if (wait->nested && slot != NULL)
+			wait->lock.slot = atoi(slot);
+		for (const char *c = wait->name; *c != '\0'; c++) /* as name_take() reads it */
+			at += sprintf(at, *c == ',' ? "\\%c" : "%c", *c);
+		*at++ = ',';
+		cmd_add_held(wait->name);
 	}
+	at[-1] = '\0';
 	setenv("REDMUTEX_NAME", names, 1);
-	set_list(job, "REDMUTEX_LOCK", 0);
-	set_list(job, "REDMUTEX_FENCE", offsetof(struct cmd_wait, lock.fence));
-	set_list(job, "REDMUTEX_SLOT", offsetof(struct cmd_wait, lock.slot));
+	set_list("REDMUTEX_LOCK", 0);
+	set_list("REDMUTEX_FENCE", offsetof(struct cmd_wait, lock.fence));
+	set_list("REDMUTEX_SLOT", offsetof(struct cmd_wait, lock.slot));
 }
+
+/* ---- the witness; see cmd_run.h ---- */
+
+/* Has this process got the signal, too? SIGCONT and the signals that stop a process delete each
+ * other while they are pending, so any of these counts as that signal. */
+static bool has_got(int signo)
+{
+	const struct timespec patience = {.tv_nsec = RUN_GROUP_MS * 1000000L};
+	sigset_t set = stop_signals();
+
+	sigaddset(&set, SIGCONT);
+	if (sigismember(&set, signo) != 1)
+		sigemptyset(&set);
+	sigaddset(&set, signo);
+	return sigtimedwait(&set, NULL, &patience) > 0;
+}
+
+/* Shares the guard's memory, errno too: it makes only system calls, and while the guard waits. */
+static int be_witness(void *arg)
+{
+	unsigned char signo;
+	pid_t parent;
+
+	(void)arg;
+	close(fds[0]);
+	while (read(fds[1], &signo, 1) == 1) {
+		signo = has_got(signo);
+		send(fds[1], &signo, 1, MSG_NOSIGNAL);
+	}
+	/* The guard was killed. The front ends the command, and this process too. */
+	while ((parent = getppid()) == run.guard || parent == run.front)
+		poll(NULL, 0, FRONT_MS);
+	return run.command > 0 && kill(run.command, SIGKILL) < 0;
+}
+
+bool run_witness_saw(int signo)
+{
+	struct pollfd fd = {.fd = fds[0], .events = POLLIN};
+	unsigned char byte = (unsigned char)signo;
+
+	return run.witness > 0 && send(fds[0], &byte, 1, MSG_NOSIGNAL) == 1 &&
+	       poll(&fd, 1, RUN_ANSWER_MS) > 0 && recv(fds[0], &byte, 1, MSG_DONTWAIT) == 1 &&
+	       byte != 0;
+}
+
+/* ---- the start ---- */
 
 /* As execvp(3) of glibc. That of musl does not give a script without `#!` to the shell. */
 static void execute(char **argv)
@@ -70,9 +128,9 @@ static void execute(char **argv)
 }
 
 /* Prints why a command can't be run. Return: the exit status, as in a shell. */
-static int tell_failure(const char *command, int error)
+static int tell_failure(int error)
 {
-	const char *hint = "";
+	const char *command = run.argv[0], *hint = "";
 
 	if (command[0] == '-')
 		hint = "; options of run stand before the name of the mutex";
@@ -86,48 +144,49 @@ static int tell_failure(const char *command, int error)
 	return error == ENOENT ? EXIT_NOT_FOUND : EXIT_CANNOT_EXECUTE;
 }
 
-pid_t run_start_command(const struct run_job *job, pid_t *witness, int *status)
+int run_start_command(void)
 {
+	static _Alignas(16) char stack[STACK_SIZE]; /* of the witness */
 	volatile int error = 0; /* set by the child, which shares the memory until it executes */
 	pid_t pid;
 
-	if (job->line->verbose)
-		cmd_tell("executing %s", job->argv[0]);
-	witness_prepare(job);
+	if (cmd.verbose)
+		cmd_tell("executing %s", run.argv[0]);
+	socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, fds);
 	pid = vfork(); /* a tenth of the time of `run` would go into fork(2) */
 	if (pid == 0) {
-		if (job->group != 0)
-			setpgid(0, job->group);
-		*witness = witness_start();
-		sigprocmask(SIG_SETMASK, &job->signals, NULL);
-		execute(job->argv);
+		if (run.group != 0)
+			setpgid(0, run.group);
+		run.command = getpid();
+		/* Started here, the witness misses no signal that the command gets. */
+		if (fds[0] >= 0)
+			run.witness = clone(be_witness, stack + STACK_SIZE,
+					    CLONE_VM | CLONE_PARENT | SIGCHLD, NULL);
+		sigprocmask(SIG_SETMASK, &run.signals, NULL);
+		execute(run.argv);
 		error = errno;
 		/* Under qemu, the memory is not shared, and only this status tells. */
 		_exit(error == ENOENT ? EXIT_NOT_FOUND : EXIT_CANNOT_EXECUTE);
 	}
-	if (pid > 0 && error == 0)
-		return pid;
-	if (pid < 0)
-		cmd_complain("cannot fork: %s", strerror(errno));
-	else
+	if (pid < 0) {
+		cmd_complain("cannot fork: %m");
+		return EXIT_OS;
+	}
+	run.command = error == 0 ? pid : 0;
+	if (error != 0)
 		waitpid(pid, NULL, 0);
-	*status = pid < 0 ? EXIT_OS : tell_failure(job->argv[0], error);
-	return 0;
+	return error != 0 ? tell_failure(error) : 0;
 }
 
-int run_without_guard(struct run_job *job)
+int run_without_guard(void)
 {
-	sigprocmask(SIG_SETMASK, NULL, &job->signals);
-	job->line->lock.owner = REDMUTEX_OWNER_PID;
-	job->line->lock.owner_pid = getpid();
-	for (unsigned i = 0; i < job->n_names; i++) {
-		const int status = cmd_wait_here(&job->locks[i]);
-
-		if (!job->locks[i].held)
-			return status;
-	}
-	run_set_environment(job);
-	sigprocmask(SIG_SETMASK, &job->signals, NULL);
-	execute(job->argv);
-	return tell_failure(job->argv[0], errno);
+	sigprocmask(SIG_SETMASK, NULL, &run.signals);
+	cmd.lock.owner = REDMUTEX_OWNER_PID;
+	cmd.lock.owner_pid = getpid();
+	for (unsigned i = 0; i < run.n_locks; i++)
+		cmd_wait_here(&run.locks[i]);
+	run_set_environment();
+	sigprocmask(SIG_SETMASK, &run.signals, NULL);
+	execute(run.argv);
+	return tell_failure(errno);
 }

@@ -19,7 +19,6 @@
 #include <unistd.h>
 
 #include "client/cmd_run.h"
-#include "client/cmd_tree.h"
 
 enum {
 	/* SIGTERM is sent when this time or a third of the lease is left, whichever is less. */
@@ -33,16 +32,13 @@ enum {
 	KILL_AGAIN_MS = 20, /* between two SIGKILLs: the tree may have forked since the last one */
 };
 
-struct guard {
-	struct run_job *job;
-	const struct cmd_line *line;
-	int child_fd;  /* a signalfd for SIGCHLD */
-	pid_t witness; /* 0 or -1: none runs */
+static struct {
+	int front_fd;  /* -1: the front has left, and this process is in the background */
+	int signal_fd; /* for SIGCHLD; other signals count only if the front relays them */
 
-	pid_t command; /* 0: not started */
-	bool ended;    /* the command has ended; what it has started may go on */
-	bool alone;    /* no child is left */
-	int status;    /* of the command, from waitpid(2) */
+	bool ended; /* the command has ended; what it has started may go on */
+	bool alone; /* no child is left */
+	int status; /* of the command, from waitpid(2) */
 
 	bool front_ended;
 	bool interrupted;  /* the front has got a signal that asks for the end */
@@ -54,69 +50,62 @@ struct guard {
 	int64_t search_us; /* when to search for services, or for what the command has left */
 	int group_signo;   /* the last signal that was sent to the whole group */
 	int64_t group_us;  /* when group_signo came */
-};
-
-static int front_fd; /* -1: the front has left, and this process is in the background */
+} guard = {.kill_us = INT64_MAX};
 
 static void report(int event, int value)
 {
 	const struct run_report report = {event, value};
 
-	send(front_fd, &report, sizeof(report), MSG_NOSIGNAL);
+	send(guard.front_fd, &report, sizeof(report), MSG_NOSIGNAL);
 }
 
 /* ---- the end of a lock ---- */
 
 /* Decides which processes are services, unless --children makes all of them work, or the work is
  * being ended. */
-static void leave_services(const struct guard *guard, enum tree_look look)
+static void leave_services(enum tree_look look)
 {
-	if (look == TREE_ALL && (guard->front_ended || WIFSIGNALED(guard->status)))
+	if (look == TREE_ALL && (guard.front_ended || WIFSIGNALED(guard.status)))
 		look = TREE_AFTER_SIGNAL;
-	if (!guard->pointless && guard->line->rest != CMD_AWAIT_REST)
-		tree_leave_services(guard->ended ? 0 : guard->command, look);
+	if (!guard.pointless && cmd.rest != CMD_AWAIT_REST)
+		tree_leave_services(guard.ended ? 0 : run.command, look);
 }
 
 /* A lock is lost or about to expire: ends the command. What the command has left in the background
  * goes on, as an application that was started by a deployment. */
-static void lose(struct guard *guard, const char *name, const char *reason, int64_t grace_ms)
+static void lose(const char *name, const char *reason, int64_t grace_ms)
 {
-	const bool ignored = guard->line->ignore_loss;
-
-	if (guard->lost)
+	if (guard.lost)
 		return;
-	guard->lost = true;
-	if (front_fd < 0)
+	guard.lost = true;
+	if (guard.front_fd < 0)
 		syslog(LOG_WARNING, "%s: %s; what %s has left in the background goes on", name,
-		       reason, guard->job->argv[0]);
-	if (guard->ended && guard->line->rest != CMD_AWAIT_REST)
+		       reason, run.argv[0]);
+	if (guard.ended && cmd.rest != CMD_AWAIT_REST)
 		return;
-	snprintf(guard->reason, sizeof(guard->reason), "%s: %s%s", name, reason,
-		 ignored ? "; the command goes on without it" : "");
-	if (cmd_tell("%s", guard->reason))
-		guard->reason[0] = '\0';
-	if (ignored)
+	snprintf(guard.reason, sizeof(guard.reason), "%s: %s%s", name, reason,
+		 cmd.ignore_loss ? "; the command goes on without it" : "");
+	if (cmd_tell("%s", guard.reason))
+		guard.reason[0] = '\0';
+	if (cmd.ignore_loss)
 		return;
-	leave_services(guard, TREE_ALL);
-	guard->pointless = true;
-	guard->kill_us = after_ms(grace_ms);
+	leave_services(TREE_ALL);
+	guard.pointless = true;
+	guard.kill_us = after_ms(grace_ms);
 	tree_signal(SIGTERM);
 }
 
 static void on_lost(redmutex_t *rm, const struct redmutex_event *event, void *arg)
 {
-	struct guard *guard = arg;
-	int64_t grace_ms = guard->line->grace_ms;
-	char reason[128];
+	int64_t grace_ms = cmd.grace_ms;
 
-	(void)rm;
+	(void)rm, (void)arg;
 	if (strcmp(event->reason, "expired") == 0 || strcmp(event->reason, "unavailable") == 0)
 		grace_ms = 0;
 	else if (strcmp(event->reason, "shutdown") == 0 ||
 		 strcmp(event->reason, "disconnected") == 0)
 		grace_ms = least(grace_ms, HUNG_UP_GRACE_MS);
-	snprintf(reason, sizeof(reason), "the lock was lost: %s", event->reason);
-	lose(guard, event->name, reason, grace_ms);
+	lose(event->name, text_of("the lock was lost: %s", event->reason).s, grace_ms);
 }
 
 /*
@@ -124,45 +113,38 @@ static void on_lost(redmutex_t *rm, const struct redmutex_event *event, void *ar
  * sends no warning. It looks again after half of the time that is left: by then redmutex_check()
  * knows of a renewal.
  */
-static void check_leases(struct guard *guard)
+static void check_leases(void)
 {
-	struct run_job *job = guard->job;
-
-	guard->look_us = INT64_MAX;
-	for (unsigned i = 0; i < job->n_names && !guard->lost && !job->line->ignore_loss; i++) {
-		const struct redmutex_lock *lock = &job->locks[i].lock;
+	guard.look_us = INT64_MAX;
+	for (unsigned i = 0; i < run.n_locks && !guard.lost && !cmd.ignore_loss; i++) {
+		const struct redmutex_lock *lock = &run.locks[i].lock;
 		const int64_t margin_ms = least(lock->ttl_ms / 3, EXPIRING_MS);
 		int64_t left_ms;
 
-		if (!job->locks[i].held)
+		if (!run.locks[i].held)
 			continue;
-		if (redmutex_check(job->line->rm, lock->lock, &left_ms) < 0)
+		if (redmutex_check(cmd.rm, lock->lock, &left_ms) < 0)
 			left_ms = 0;
 		if (left_ms <= margin_ms)
-			lose(guard, job->names[i],
-			     job->line->lock.renew == REDMUTEX_RENEW_YES
+			lose(run.locks[i].name,
+			     cmd.lock.renew == REDMUTEX_RENEW_YES
 				     ? "the lease runs out and is not renewed: ending the command"
 				     : "the lease runs out and is not renewed: ending the command; "
 				       "with --renew the lock lasts as long as the command",
 			     left_ms - least(lock->ttl_ms / 20, SPARE_MS));
-		guard->look_us = least(guard->look_us, after_ms((left_ms - margin_ms) / 2 + 1));
+		guard.look_us = least(guard.look_us, after_ms((left_ms - margin_ms) / 2 + 1));
 	}
 }
 
 /* ---- signals ---- */
 
-/* Reads the number of a signal from the front. Return: 0: there is none; SIGKILL: it is dead. */
+/* Reads a signal from the front. Return: as cmd_signal_next(); SIGKILL: the front is dead. */
 static int read_signal(void)
 {
-	unsigned char signo;
-	const ssize_t n = recv(front_fd, &signo, 1, MSG_DONTWAIT);
+	int signo;
+	const ssize_t n = recv(guard.front_fd, &signo, sizeof(signo), MSG_DONTWAIT);
 
 	return n > 0 ? signo : n < 0 && (errno == EAGAIN || errno == EINTR) ? 0 : SIGKILL;
-}
-
-static bool is_stop(int signo)
-{
-	return signo == SIGTSTP || signo == SIGTTIN || signo == SIGTTOU;
 }
 
 /* The `obey` of struct cmd_wait, for signals that the front relays. */
@@ -170,15 +152,13 @@ static int obey_front(void)
 {
 	const int signo = read_signal();
 
-	if (signo == SIGCONT || signo == SIGURG || signo == SIGWINCH)
-		return 0;
-	return is_stop(signo) ? -signo : signo;
+	return signal_is_idle(signo) ? 0 : signo;
 }
 
 /* The `stop` of struct cmd_wait: lets the front stop, and returns when it continues. */
 static void pause_front(void)
 {
-	struct pollfd front = {.fd = front_fd, .events = POLLIN};
+	struct pollfd front = {.fd = guard.front_fd, .events = POLLIN};
 	int signo;
 
 	report(RUN_MAY_STOP, 0);
@@ -189,92 +169,91 @@ static void pause_front(void)
 
 /* --children: signals what the command has left. That may have a session of its own, and ignore
  * Ctrl-C. */
-static void signal_children(const struct guard *guard, int signo)
+static void signal_children(int signo)
 {
-	if (guard->line->rest == CMD_AWAIT_REST)
+	if (cmd.rest == CMD_AWAIT_REST)
 		tree_signal(signo == SIGINT || signo == SIGQUIT ? SIGTERM : signo);
 }
 
 /* Gives the command a signal of the front once: not if the command's group has got it, too. */
-static void pass_on(struct guard *guard)
+static void pass_on(void)
 {
-	const int signo = read_signal();
+	const int relayed = read_signal(), signo = abs(relayed);
 	pid_t group;
 
-	guard->front_ended |= signo == SIGKILL;
-	if (signo == 0 || guard->front_ended)
+	guard.front_ended |= signo == SIGKILL;
+	if (signo == 0 || guard.front_ended)
 		return;
-	if (is_stop(signo))
+	if (relayed < 0)
 		report(RUN_MAY_STOP, 0);
-	guard->interrupted |=
+	guard.interrupted |=
 		signo == SIGINT || signo == SIGQUIT || signo == SIGTERM || signo == SIGHUP;
-	if (guard->ended) {
-		signal_children(guard, signo);
+	if (guard.ended) {
+		signal_children(signo);
 		return;
 	}
 	/* timeout(1) signals `run`, then its group. Only one signal goes to the command. */
-	if (signo == guard->group_signo &&
-	    redmutex_now_us() < guard->group_us + RUN_GROUP_MS * 1000)
+	if (signo == guard.group_signo && redmutex_now_us() < guard.group_us + RUN_GROUP_MS * 1000)
 		return;
-	if (!witness_saw(guard->witness, signo)) {
-		kill(guard->command, signo);
+	if (!run_witness_saw(signo)) {
+		kill(run.command, signo);
 		return;
 	}
-	group = getpgid(guard->command);
-	if (group > 0 && group != guard->job->group) /* as that of timeout(1) */
+	group = getpgid(run.command);
+	if (group > 0 && group != run.group) /* as that of timeout(1) */
 		kill(-group, signo);
 	else if (signo == SIGCONT) /* the group's may have come before a stop that was passed on */
-		kill(guard->command, signo);
-	guard->group_signo = signo;
-	guard->group_us = redmutex_now_us();
+		kill(run.command, signo);
+	guard.group_signo = signo;
+	guard.group_us = redmutex_now_us();
 }
 
 /* ---- the command ---- */
 
-static void end_witness(struct guard *guard)
+static void end_witness(void)
 {
-	if (guard->witness > 0 && kill(guard->witness, SIGKILL) == 0)
-		waitpid(guard->witness, NULL, 0);
-	guard->witness = 0;
+	if (run.witness > 0 && kill(run.witness, SIGKILL) == 0)
+		waitpid(run.witness, NULL, 0);
+	run.witness = 0;
 }
 
-static void reap(struct guard *guard)
+static void reap(void)
 {
 	struct signalfd_siginfo info;
 	int status;
 	pid_t pid;
 
-	if (read(guard->child_fd, &info, sizeof(info)) < 0)
+	if (read(guard.signal_fd, &info, sizeof(info)) < 0)
 		return;
 	while ((pid = waitpid(-1, &status, WNOHANG)) > 0) {
-		if (pid == guard->witness) /* killed with its group */
-			guard->witness = 0;
-		if (pid != guard->command)
+		if (pid == run.witness) /* killed with its group */
+			run.witness = 0;
+		if (pid != run.command)
 			continue;
-		guard->ended = true;
-		guard->status = status;
-		guard->search_us = after_ms(LINGER_MS);
-		end_witness(guard);
+		guard.ended = true;
+		guard.status = status;
+		guard.search_us = after_ms(LINGER_MS);
+		end_witness();
 		/* If the whole group was killed, the front dies next, and -o spares no work. */
-		if (guard->line->rest == CMD_LEAVE_REST && status == SIGKILL && !guard->pointless)
-			guard->front_ended = poll(&(struct pollfd){front_fd, POLLRDHUP, 0}, 1,
-						  RUN_ANSWER_MS) > 0;
-		if (guard->interrupted && status != 0)
-			signal_children(guard, SIGTERM);
+		if (cmd.rest == CMD_LEAVE_REST && status == SIGKILL && !guard.pointless)
+			guard.front_ended = poll(&(struct pollfd){guard.front_fd, POLLRDHUP, 0}, 1,
+						 RUN_ANSWER_MS) > 0;
+		if (guard.interrupted && status != 0)
+			signal_children(SIGTERM);
 	}
-	guard->alone = pid < 0 && errno == ECHILD;
+	guard.alone = pid < 0 && errno == ECHILD;
 }
 
 /* Has everything ended that the locks are for? */
-static bool is_over(struct guard *guard)
+static bool is_over(void)
 {
-	const int rest = guard->pointless ? CMD_AWAIT_REST : (int)guard->line->rest;
+	const int rest = guard.pointless ? CMD_AWAIT_REST : (int)cmd.rest;
 
-	if (!guard->ended)
+	if (!guard.ended)
 		return false;
-	if (guard->alone || rest == CMD_LEAVE_REST || (rest == CMD_HOLD_FOR_REST && guard->lost))
+	if (guard.alone || rest == CMD_LEAVE_REST || (rest == CMD_HOLD_FOR_REST && guard.lost))
 		return true;
-	leave_services(guard, TREE_ALL);
+	leave_services(TREE_ALL);
 	return tree_find(NULL) == 0;
 }
 
@@ -295,97 +274,93 @@ static void close_inherited(void)
 }
 
 /* The command has left work in the background: lets the front end, and keeps the locks. */
-static void go_on(struct guard *guard)
+static void go_on(void)
 {
 	const struct process *rest;
 	const size_t n = tree_find(&rest);
 
-	if (front_fd < 0 || guard->pointless || guard->line->rest != CMD_HOLD_FOR_REST || n == 0)
+	if (guard.front_fd < 0 || guard.pointless || cmd.rest != CMD_HOLD_FOR_REST || n == 0)
 		return;
-	if (!guard->line->quiet)
+	if (!cmd.quiet)
 		cmd_tell("%s stays locked: %s has ended and left %s (pid %d)%s at work; see "
 			 "--children and -o",
-			 guard->job->names[0], guard->job->argv[0], rest->comm, (int)rest->pid,
+			 run.locks[0].name, run.argv[0], rest->comm, (int)rest->pid,
 			 n > 1 ? " and others" : "");
-	report(RUN_GOES_ON, guard->status);
-	kill(guard->job->front, SIGCHLD);
-	close(front_fd);
-	front_fd = -1;
+	report(RUN_GOES_ON, guard.status);
+	kill(run.front, SIGCHLD);
+	close(guard.front_fd);
+	guard.front_fd = -1;
 	close_inherited();
 	if (chdir("/") < 0)
-		syslog(LOG_WARNING, "/: %s", strerror(errno));
+		syslog(LOG_WARNING, "/: %m");
 }
 
-static void supervise(struct guard *guard)
+static void supervise(void)
 {
-	redmutex_t *rm = guard->line->rm;
 	struct pollfd fds[3] = {
-		{.events = POLLIN}, {.events = POLLIN}, {.fd = guard->child_fd, .events = POLLIN}};
+		{.events = POLLIN}, {.events = POLLIN}, {.fd = guard.signal_fd, .events = POLLIN}};
 
-	while (!guard->front_ended && !is_over(guard)) {
-		const int64_t next_us =
-			least(guard->look_us, least(guard->kill_us, guard->search_us));
+	while (!guard.front_ended && !is_over()) {
+		const int64_t next_us = least(guard.look_us, least(guard.kill_us, guard.search_us));
 
-		fds[0].fd = redmutex_fd(rm); /* negative once the connection is lost */
-		fds[1].fd = front_fd;
+		fds[0].fd = redmutex_fd(cmd.rm); /* negative once the connection is lost */
+		fds[1].fd = guard.front_fd;
 		if (poll(fds, 3, cmd_timeout(next_us)) < 0)
 			continue;
 		/* The locks come first: the command must not run without them. */
 		if (fds[0].fd >= 0 && fds[0].revents != 0)
-			redmutex_dispatch(rm);
-		if (redmutex_now_us() >= guard->look_us)
-			check_leases(guard);
-		if (redmutex_now_us() >= guard->kill_us) {
+			redmutex_dispatch(cmd.rm);
+		if (redmutex_now_us() >= guard.look_us)
+			check_leases();
+		if (redmutex_now_us() >= guard.kill_us) {
 			tree_signal(SIGKILL);
-			guard->kill_us = after_ms(KILL_AGAIN_MS);
+			guard.kill_us = after_ms(KILL_AGAIN_MS);
 		}
 		if (fds[2].revents != 0)
-			reap(guard);
+			reap();
 		if (fds[1].revents != 0)
-			pass_on(guard);
-		if (redmutex_now_us() < guard->search_us || guard->front_ended)
+			pass_on();
+		if (redmutex_now_us() < guard.search_us || guard.front_ended)
 			continue;
-		guard->search_us = after_ms(SEARCH_MS);
-		if (!guard->ended)
-			leave_services(guard, TREE_CHILDREN);
-		else if (!is_over(guard))
-			go_on(guard);
+		guard.search_us = after_ms(SEARCH_MS);
+		if (!guard.ended)
+			leave_services(TREE_CHILDREN);
+		else if (!is_over())
+			go_on();
 	}
-	end_witness(guard);
+	end_witness();
 }
 
 /* ---- the locks ---- */
 
 /* Releases all locks. Return: were all still held? */
-static bool release_all(struct run_job *job)
+static bool release_all(void)
 {
-	redmutex_t *rm = job->line->rm;
 	bool held = true;
 
-	for (struct cmd_wait *wait = job->locks; wait < job->locks + job->n_names; wait++) {
+	for (struct cmd_wait *wait = run.locks; wait < run.locks + run.n_locks; wait++) {
 		wait->done = true;
-		if (wait->held && redmutex_check(rm, wait->lock.lock, NULL) == 0)
-			cmd_sent(wait, redmutex_release_async(rm, wait->name, wait->lock.lock,
+		if (wait->held && redmutex_check(cmd.rm, wait->lock.lock, NULL) == 0)
+			cmd_sent(wait, redmutex_release_async(cmd.rm, wait->name, wait->lock.lock,
 							      cmd_on_answer, wait, NULL));
 	}
-	for (unsigned i = 0; i < job->n_names && cmd_await(&job->locks[i]) != REDMUTEX_ETIMEDOUT;
-	     i++)
-		held = held && job->locks[i].error != REDMUTEX_EUNLOCK_FAIL;
+	for (unsigned i = 0; i < run.n_locks && cmd_await(&run.locks[i]) != REDMUTEX_ETIMEDOUT; i++)
+		held = held && run.locks[i].error != REDMUTEX_EUNLOCK_FAIL;
 	return held;
 }
 
-/* Return: false: there is no lock; *status is what the guard reports. */
-static bool acquire(struct guard *guard, struct cmd_wait *wait, int *status)
+/* Return: false: there is no lock; guard.status is what the guard reports. */
+static bool acquire(struct cmd_wait *wait)
 {
 	struct process front;
 
-	wait->fd = front_fd;
+	wait->fd = guard.front_fd;
 	wait->obey = obey_front;
 	wait->stop = pause_front;
-	wait->pointless = &guard->pointless;
-	wait->front = guard->job->front;
-	wait->nested = cmd_is_nested(wait->line, wait->name);
-	while (cmd_wait(wait) && !guard->pointless) {
+	wait->pointless = &guard.pointless;
+	wait->front = run.front;
+	wait->nested = cmd_is_nested(wait->name);
+	while (cmd_wait(wait) && !guard.pointless) {
 		if (wait->nested || redmutex_now_us() - wait->begun_us < WAITED_MS * 1000 ||
 		    !process_read(wait->front, &front) || !front.stopped)
 			return true;
@@ -393,69 +368,63 @@ static bool acquire(struct guard *guard, struct cmd_wait *wait, int *status)
 		cmd_give_back(wait);
 		pause_front();
 	}
-	*status = guard->pointless ? EXIT_LOST << 8 : cmd_wait_failed(wait) << 8;
+	guard.status = (guard.pointless ? EXIT_LOST : cmd_wait_failed(wait)) << 8;
 	if (wait->signo != 0)
-		*status = wait->signo;
+		guard.status = wait->signo;
 	return false;
 }
 
 /* Acquires the locks one after the other, and starts the command. Return: as acquire(). */
-static bool start(struct guard *guard, int *status)
+static bool start(void)
 {
-	struct run_job *job = guard->job;
-
-	for (unsigned i = 0; i < job->n_names; i++)
-		if (!acquire(guard, &job->locks[i], status))
+	for (unsigned i = 0; i < run.n_locks; i++)
+		if (!acquire(&run.locks[i]))
 			return false;
-	if (job->line->verbose)
-		cmd_tell("getting the lock%s took %.6f seconds", job->n_names > 1 ? "s" : "",
-			 (double)(redmutex_now_us() - job->line->begun_us) / 1e6);
-	*status = EXIT_LOST;
-	check_leases(guard);
-	run_set_environment(job);
-	if (!guard->pointless)
-		guard->command = run_start_command(job, &guard->witness, status);
-	*status <<= 8;
-	return guard->command > 0;
+	if (cmd.verbose)
+		cmd_tell("getting the lock%s took %.6f seconds", run.n_locks > 1 ? "s" : "",
+			 (double)(redmutex_now_us() - cmd.begun_us) / 1e6);
+	check_leases();
+	run_set_environment();
+	guard.status = (guard.pointless ? EXIT_LOST : run_start_command()) << 8;
+	return run.command > 0;
 }
 
-void run_guard(struct run_job *job, int fd)
+void run_guard(int front_fd, int signal_fd)
 {
-	struct guard guard = {.job = job, .line = job->line, .kill_us = INT64_MAX};
-	sigset_t child;
-	int status;
-
-	front_fd = fd;
+	guard.front_fd = front_fd;
+	guard.signal_fd = signal_fd;
+	run.guard = getpid();
+	prctl(PR_SET_NAME, RUN_GUARD_NAME);
+	strncpy(cmd.title, RUN_GUARD_NAME, cmd.title_size); /* and NULs up to its end */
+	if (run.group != 0)
+		setpgid(0, 0);
+	redmutex_take_over(cmd.rm);
 	/* The user's own daemon may end before the command: the next one takes over the lock. */
 	if (cmd_is_user()) {
-		job->line->lock.owner = REDMUTEX_OWNER_PID;
-		job->line->lock.owner_pid = getpid();
+		cmd.lock.owner = REDMUTEX_OWNER_PID;
+		cmd.lock.owner_pid = run.guard;
 	}
 	prctl(PR_SET_CHILD_SUBREAPER, 1);
-	sigemptyset(&child);
-	sigaddset(&child, SIGCHLD);
-	if ((guard.child_fd = signalfd(-1, &child, SFD_CLOEXEC)) < 0)
-		cmd_fatal("signalfd");
-	redmutex_on_lost(job->line->rm, on_lost, &guard);
-	if (!start(&guard, &status)) { /* don't test `status`: with -E 0 it is 0 without a lock */
-		for (struct cmd_wait *wait = job->locks; wait < job->locks + job->n_names; wait++)
-			if (wait->held && redmutex_check(job->line->rm, wait->lock.lock, NULL) == 0)
+	redmutex_on_lost(cmd.rm, on_lost, NULL);
+	if (!start()) { /* don't test the status: with -E 0 it is 0 without a lock */
+		for (struct cmd_wait *wait = run.locks; wait < run.locks + run.n_locks; wait++)
+			if (wait->held && redmutex_check(cmd.rm, wait->lock.lock, NULL) == 0)
 				cmd_give_back(wait);
-		end_witness(&guard);
-		report(RUN_ENDED, status);
+		end_witness();
+		report(RUN_ENDED, guard.status);
 		return;
 	}
-	cmd_outcome = "";
-	report(RUN_STARTED, guard.command);
-	tree_leave(guard.witness);
+	cmd.nothing_ran = false;
+	report(RUN_STARTED, run.command);
+	tree_leave(run.witness);
 	guard.search_us = after_ms(SEARCH_MS);
-	supervise(&guard);
+	supervise();
 	if (guard.front_ended) {
-		leave_services(&guard, TREE_ALL);
+		leave_services(TREE_ALL);
 		tree_kill();
 		return;
 	}
-	if ((!release_all(job) && !job->line->ignore_loss) || guard.pointless)
+	if ((!release_all() && !cmd.ignore_loss) || guard.pointless)
 		guard.status = EXIT_LOST << 8;
 	if (guard.reason[0] != '\0')
 		cmd_complain("%s", guard.reason);

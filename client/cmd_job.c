@@ -1,22 +1,29 @@
 /* SPDX-License-Identifier: MIT */
-/* The command line, directory and activity of a holder or waiter, from /proc. */
+/*
+ * The job of a holder or waiter on this machine: its command line, its directory, and whether it
+ * works. The command reads all of that from /proc, so the daemon needs no rights for it.
+ */
 #include "config.h"
 
-#include "client/cmd_job.h"
-
 #include <glob.h>
+#include <limits.h>
 #include <poll.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
 #include <unistd.h>
 
-#include "client/cmd.h"
 #include "client/cmd_run.h"
-#include "client/cmd_tree.h"
-#include "common/input.h"
 
-enum { WATCH_MS = 200 }; /* between the two looks at the processor time */
+enum { COMMAND_SIZE = 8192, WATCH_MS = 200 /* between the two looks at the processor time */ };
+
+struct job {
+	struct process process;	      /* that the user has started */
+	char arguments[COMMAND_SIZE]; /* of that process, each with its NUL */
+	const char *first, *end;      /* the arguments that belong to the job */
+	char command[COMMAND_SIZE];   /* the same with quotes, as a shell would read them */
+	char directory[PATH_MAX];     /* "": not known */
+};
 
 /* ---- the command line ---- */
 
@@ -24,183 +31,135 @@ enum { WATCH_MS = 200 }; /* between the two looks at the processor time */
 static bool find_process(const struct redmutex_info *info, struct process *process)
 {
 	/* Without a name, the client has disconnected, and the process of the lock is the job. */
-	const bool is_bound = info->comm[0] == '\0' && strncmp(info->owner, "pid:", 4) == 0;
-	const int64_t pid = is_bound ? strtoll(info->owner + 4, NULL, 10) : info->pid;
+	const bool is_bound = info->comm[0] == '\0';
 	const int64_t granted_ms = redmutex_now_us() / 1000 - info->held_ms;
 
-	if (info->host[0] != '\0' || (!is_bound && info->comm[0] == '\0') || pid <= 0 ||
-	    !process_read((pid_t)pid, process))
+	if (info->host[0] != '\0' ||
+	    !process_read(is_bound ? process_of_owner(info->owner) : (pid_t)info->pid, process))
 		return false;
 	/* The number may be one of another pid namespace, or in use again. */
 	if (process->uid != info->uid || (!is_bound && strcmp(process->comm, info->comm) != 0) ||
 	    (int64_t)process->start * 1000 / sysconf(_SC_CLK_TCK) > granted_ms)
 		return false;
-	return strcmp(process->comm, RUN_GUARD_NAME) != 0 ||
-	       (process_read(process->parent, process) && strcmp(process->comm, "redmutex") == 0);
+	return !process->is_guard ||
+	       (process_read(process->parent, process) && process->is_redmutex);
 }
 
-/*
- * Reads the arguments of a process, each with its NUL. Of `redmutex run NAME -- COMMAND`, the job
- * is COMMAND. @end: out. Return: the first argument of the job, or *end
- */
-static const char *read_arguments(const struct process *process, char out[JOB_COMMAND_SIZE],
-				  const char **end)
+/* Reads process and arguments. Of `redmutex run NAME -- COMMAND`, the job is COMMAND. */
+static bool read_arguments(const struct redmutex_info *info, struct job *job)
 {
-	char path[64];
-	size_t len = 0;
-	FILE *file;
-
-	snprintf(path, sizeof(path), "/proc/%d/cmdline", (int)process->pid);
-	file = fopen(path, "re");
-	if (file != NULL) {
-		len = fread(out, 1, JOB_COMMAND_SIZE - 1, file);
-		fclose(file);
-	}
-	out[len] = '\0';
-	*end = out + len;
-	if (strcmp(process->comm, "redmutex") != 0)
-		return out;
-	for (const char *at = out; at + sizeof("--") < *end; at += strlen(at) + 1)
-		if (strcmp(at, "--") == 0)
-			return at + sizeof("--");
-	return out;
+	if (!find_process(info, &job->process))
+		return false;
+	job->first = job->arguments;
+	job->end = job->first +
+		   process_file(job->process.pid, "cmdline", job->arguments, COMMAND_SIZE, NULL);
+	for (const char *at = job->first; at + sizeof("--") < job->end; at += strlen(at) + 1)
+		if (job->process.is_redmutex && job->first == job->arguments && !strcmp(at, "--"))
+			job->first = at + sizeof("--");
+	return job->first < job->end;
 }
 
 static void put_quoted(FILE *to, const char *word)
 {
-	if (word[0] != '\0' && strpbrk(word, " \t\n'\"\\$`!*?[]{}()<>|&;#~") == NULL) {
-		fputs(word, to);
-		return;
-	}
-	fputc('\'', to);
-	for (; *word != '\0'; word++) {
-		if (*word == '\'')
-			fputs("'\\''", to);
-		else
-			fputc(*word, to);
-	}
-	fputc('\'', to);
+	const bool quoted = word[0] == '\0' || strpbrk(word, " \t\n'\"\\$`!*?[]{}()<>|&;#~");
+
+	fputs(quoted ? "'" : "", to);
+	for (; *word != '\0'; word++)
+		fprintf(to, *word == '\'' ? "'\\''" : "%c", *word);
+	fputs(quoted ? "'" : "", to);
 }
 
-bool job_find(const struct redmutex_info *info, struct job *job)
+/* Return: false: /proc does not show the job, or the caller is neither its user nor root. */
+static bool job_find(const struct redmutex_info *info, struct job *job)
 {
-	char arguments[JOB_COMMAND_SIZE], path[64];
-	struct process process;
-	const char *first, *end;
 	ssize_t len;
 	FILE *to;
 
-	if ((geteuid() != 0 && geteuid() != info->uid) || !find_process(info, &process))
+	if ((geteuid() != 0 && geteuid() != info->uid) || !read_arguments(info, job) ||
+	    (to = fmemopen(job->command, COMMAND_SIZE, "w")) == NULL)
 		return false;
-	first = read_arguments(&process, arguments, &end);
-	to = first < end ? fmemopen(job->command, sizeof(job->command), "w") : NULL;
-	if (to == NULL)
-		return false;
-	for (const char *at = first; at < end; at += strlen(at) + 1) {
-		fputs(at == first ? "" : " ", to);
+	for (const char *at = job->first; at < job->end; at += strlen(at) + 1) {
+		fputs(at == job->first ? "" : " ", to);
 		put_quoted(to, at);
 	}
 	fclose(to);
-	job->command[sizeof(job->command) - 1] = '\0';
-	job->pid = process.pid;
-	snprintf(path, sizeof(path), "/proc/%d/cwd", (int)process.pid);
-	len = readlink(path, job->directory, sizeof(job->directory) - 1);
+	job->command[COMMAND_SIZE - 1] = '\0';
+	len = readlink(text_of("/proc/%d/cwd", job->process.pid).s, job->directory, PATH_MAX - 1);
 	job->directory[len > 0 ? len : 0] = '\0';
 	return true;
 }
 
-void job_program(const struct redmutex_info *info, char *out, size_t size)
+struct text job_program(const struct redmutex_info *info)
 {
-	char arguments[JOB_COMMAND_SIZE];
-	struct process process;
-	const char *first, *end, *slash;
+	struct job job;
+	const char *slash;
 
-	if (!find_process(info, &process))
-		return;
-	first = read_arguments(&process, arguments, &end);
-	slash = strrchr(first, '/');
-	if (first != arguments)
-		snprintf(out, size, "%.*s", (int)size - 1, slash != NULL ? slash + 1 : first);
+	if (!read_arguments(info, &job) || job.first == job.arguments)
+		return (struct text){""};
+	slash = strrchr(job.first, '/');
+	return text_of("%.63s", slash != NULL ? slash + 1 : job.first);
 }
 
 /* ---- processor time ---- */
 
-struct usage {
-	pid_t pid, parent;
-	unsigned long long ticks; /* its own, and those of the children that it has reaped */
-	bool is_busy;
-};
-
-struct usages {
-	struct usage *list; /* by pid */
+/* All processes but this one, by pid. */
+struct snapshot {
+	struct process *list;
 	size_t n;
 };
 
 static int compare_pids(const void *a, const void *b)
 {
-	return ((const struct usage *)a)->pid - ((const struct usage *)b)->pid;
+	return ((const struct process *)a)->pid - ((const struct process *)b)->pid;
 }
 
-static struct usage *usage_of(const struct usages *usages, pid_t pid)
+static struct process *snapshot_find(const struct snapshot *all, pid_t pid)
 {
-	const struct usage key = {.pid = pid};
+	const struct process key = {.pid = pid};
 
-	return usages->n > 0 ? bsearch(&key, usages->list, usages->n, sizeof(key), compare_pids)
-			     : NULL;
+	return bsearch(&key, all->list, all->n, sizeof(key), compare_pids);
 }
 
-/* Return: false: the process has ended, or is this one. */
-static bool usage_read(pid_t pid, struct usage *usage)
+static struct snapshot snapshot_take(void)
 {
-	struct process process;
+	struct snapshot all = {NULL, 0};
+	glob_t paths = {0};
 
-	if (pid == getpid() || !process_read(pid, &process))
-		return false;
-	*usage =
-		(struct usage){.pid = pid, .parent = process.parent, .ticks = process.reaped_ticks};
-	/* The guard of `redmutex run` wakes up by itself, which is no work of the job. */
-	if (strcmp(process.comm, RUN_GUARD_NAME) != 0) {
-		usage->ticks += process.own_ticks;
-		usage->is_busy = process.busy;
+	glob("/proc/[0-9]*", GLOB_NOSORT, NULL, &paths);
+	if ((all.list = calloc(paths.gl_pathc + 1, sizeof(*all.list))) == NULL)
+		cmd_die(EXIT_OS, "calloc: %m");
+	for (size_t i = 0; i < paths.gl_pathc; i++) {
+		struct process *process = &all.list[all.n];
+
+		all.n += process_read(atoi(paths.gl_pathv[i] + strlen("/proc/")), process) &&
+			 process->pid != getpid();
+		/* The guard of `redmutex run` wakes up by itself, which is no work of the job. */
+		if (process->is_guard)
+			process->own_ticks = process->busy = 0;
 	}
-	return true;
-}
-
-static struct usages usages_read(void)
-{
-	struct usages usages = {NULL, 0};
-	glob_t paths;
-
-	if (glob("/proc/[0-9]*", GLOB_NOSORT, NULL, &paths) != 0)
-		return usages;
-	usages.list = calloc(paths.gl_pathc, sizeof(*usages.list));
-	if (usages.list == NULL)
-		cmd_fatal("calloc");
-	for (size_t i = 0; i < paths.gl_pathc; i++)
-		usages.n += usage_read(atoi(paths.gl_pathv[i] + strlen("/proc/")),
-				       &usages.list[usages.n]);
 	globfree(&paths);
-	qsort(usages.list, usages.n, sizeof(*usages.list), compare_pids);
-	return usages;
+	qsort(all.list, all.n, sizeof(*all.list), compare_pids);
+	return all;
 }
 
 /* Looks twice. A process is busy if it or a descendant is new, or has used processor time. */
-static struct usages usages_watch(void)
+static struct snapshot snapshot_watch(void)
 {
-	const struct usages before = usages_read();
-	struct usages now;
+	const struct snapshot before = snapshot_take();
+	struct snapshot now;
 
 	poll(NULL, 0, WATCH_MS);
-	now = usages_read();
+	now = snapshot_take();
 	for (size_t i = 0; i < now.n; i++) {
-		struct usage *usage = &now.list[i];
-		const struct usage *was = usage_of(&before, usage->pid);
+		struct process *process = &now.list[i];
+		const struct process *was = snapshot_find(&before, process->pid);
 
-		if (!usage->is_busy && was != NULL && was->ticks == usage->ticks)
+		if (!process->busy && was != NULL && was->own_ticks == process->own_ticks &&
+		    was->reaped_ticks == process->reaped_ticks)
 			continue;
 		do
-			usage->is_busy = true;
-		while ((usage = usage_of(&now, usage->parent)) != NULL && !usage->is_busy);
+			process->busy = true;
+		while ((process = snapshot_find(&now, process->parent)) != NULL && !process->busy);
 	}
 	free(before.list);
 	return now;
@@ -209,25 +168,48 @@ static struct usages usages_watch(void)
 /* The first call looks at all processes twice; later ones use the result. */
 static bool job_is_idle(const struct job *job)
 {
-	static struct usages usages;
-	const struct usage *usage;
+	static struct snapshot all;
+	const struct process *process;
 
-	if (usages.list == NULL)
-		usages = usages_watch();
-	usage = usage_of(&usages, job->pid);
-	return usage != NULL && !usage->is_busy;
+	if (all.list == NULL)
+		all = snapshot_watch();
+	process = snapshot_find(&all, job->process.pid);
+	return process != NULL && !process->busy;
 }
 
 /* ---- output ---- */
 
-const char *job_text(const struct job *job)
+/* Return: @before, command and directory, valid until the next call. */
+static const char *describe(const char *before, const struct job *job)
 {
-	static char text[2 * JOB_COMMAND_SIZE];
-	char plain[sizeof(job->command) + sizeof(job->directory) + 8];
+	static char text[2 * COMMAND_SIZE];
+	char plain[sizeof(text)];
 
-	snprintf(plain, sizeof(plain), job->directory[0] != '\0' ? "%s (in %s)" : "%s%s",
-		 job->command, job->directory);
+	snprintf(plain, sizeof(plain), job->directory[0] != '\0' ? "%.64s%s (in %s)" : "%.64s%s%s",
+		 before, job->command, job->directory);
 	return text_visible(plain, text, sizeof(text));
+}
+
+const char *job_text(const struct redmutex_info *info)
+{
+	struct job job;
+
+	return job_find(info, &job) ? describe("", &job) : NULL;
+}
+
+const char *job_of_holder(const struct redmutex_info *info)
+{
+	const time_t since = time(NULL) - (time_t)(info->held_ms / 1000);
+	char when[32];
+	struct job job;
+	struct tm tm;
+
+	if (info->held_ms < 0 || !job_find(info, &job))
+		return NULL;
+	strftime(when, sizeof(when), info->held_ms < 12 * 3600000 ? "%H:%M:%S" : "%Y-%m-%d %H:%M",
+		 localtime_r(&since, &tm));
+	return describe(text_of("since %s, %s now: ", when, job_is_idle(&job) ? "idle" : "busy").s,
+			&job);
 }
 
 void job_json(const struct redmutex_info *info)
@@ -240,21 +222,4 @@ void job_json(const struct redmutex_info *info)
 	json_text("directory", job.directory);
 	if (info->held_ms >= 0)
 		printf(",\"idle\":%s", job_is_idle(&job) ? "true" : "false");
-}
-
-const char *job_of_holder(const struct redmutex_info *info)
-{
-	static char text[2 * JOB_COMMAND_SIZE + 64];
-	const time_t since = time(NULL) - (time_t)(info->held_ms / 1000);
-	char when[32];
-	struct job job;
-	struct tm tm;
-
-	if (info->held_ms < 0 || !job_find(info, &job))
-		return NULL;
-	strftime(when, sizeof(when), info->held_ms < 12 * 3600000 ? "%H:%M:%S" : "%Y-%m-%d %H:%M",
-		 localtime_r(&since, &tm));
-	snprintf(text, sizeof(text), "since %s, %s now: %s", when,
-		 job_is_idle(&job) ? "idle" : "busy", job_text(&job));
-	return text;
 }

@@ -4,7 +4,7 @@
 
 #include "client/cmd.h"
 
-#include <errno.h>
+#include <ctype.h>
 #include <getopt.h>
 #include <limits.h>
 #include <stdarg.h>
@@ -12,8 +12,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
-
-#include "common/input.h"
 
 #define MS_MAX INT64_C(315360000000) /* the longest wait, lease or grace: ten years */
 
@@ -115,11 +113,11 @@ static const struct option_row {
 	{ALL, 'h', "help", FLAG(ignored, 1), NULL},
 	{ALL, 'V', "version", FLAG(ignored, 1), NULL},
 };
-enum { N_ROWS = sizeof(rows) / sizeof(*rows), NO_LETTER = UCHAR_MAX + 1 };
+enum { N_ROWS = COUNT(rows), NO_LETTER = UCHAR_MAX + 1 };
 
-static bool takes(const struct cmd *cmd, const struct option_row *row)
+static bool is_taken(const struct option_row *row)
 {
-	return strstr(row->commands, cmd != NULL ? cmd->name : TOP) != NULL;
+	return strstr(row->commands, cmd.sub != NULL ? cmd.sub->name : TOP) != NULL;
 }
 
 /* Return: the value by which getopt_long() reports the option. */
@@ -128,12 +126,12 @@ static int letter_of(const struct option_row *row)
 	return row->letter != 0 ? row->letter : NO_LETTER + (int)(row - rows);
 }
 
-static void print_usage(FILE *to, const struct cmd *cmd)
+static void print_usage(FILE *to)
 {
-	fprintf(to, "usage: redmutex [-s SOCKET] %s %s\n", cmd->name, cmd->usage);
+	fprintf(to, "usage: redmutex [-s SOCKET] %s %s\n", cmd.sub->name, cmd.sub->usage);
 }
 
-int cmd_usage(const struct cmd_line *line, const char *format, ...)
+void cmd_usage(const char *format, ...)
 {
 	char text[1024];
 	va_list args;
@@ -141,108 +139,80 @@ int cmd_usage(const struct cmd_line *line, const char *format, ...)
 	va_start(args, format);
 	vsnprintf(text, sizeof(text), format, args);
 	va_end(args);
-	if (line->cmd == NULL) {
-		cmd_complain("%s; try: redmutex --help", text);
-		return EXIT_USAGE;
-	}
-	cmd_complain("%s: %s", line->cmd->name, text);
-	print_usage(stderr, line->cmd);
-	return line->cmd->usage_status != 0 ? line->cmd->usage_status : EXIT_USAGE;
+	if (cmd.sub == NULL)
+		cmd_die(EXIT_USAGE, "%s; try: redmutex --help", text);
+	cmd_complain("%s: %s", cmd.sub->name, text);
+	print_usage(stderr);
+	cmd_exit(cmd.sub->usage_status != 0 ? cmd.sub->usage_status : EXIT_USAGE);
 }
 
-static void print_help(const struct cmd *cmd)
+static void print_help(void)
 {
-	print_usage(stdout, cmd);
-	printf("\n%s\n\n", cmd->summary);
+	print_usage(stdout);
+	printf("\n%s\n\n", cmd.sub->summary);
 	for (const struct option_row *row = rows; row < rows + N_ROWS; row++) {
-		char letter[] = "    ", option[64];
+		struct text option = text_of(row->letter != 0 ? "-%c, " : "    ", row->letter);
 
-		if (!takes(cmd, row) || row->help == NULL)
-			continue;
-		if (row->letter != 0)
-			snprintf(letter, sizeof(letter), "-%c, ", row->letter);
-		snprintf(option, sizeof(option), "%s--%s %s", letter, row->name,
-			 row->value != NULL ? row->value : "");
-		printf("  %-19s  %s\n", option, row->help);
+		text_add(&option, "--%s %s", row->name, row->value != NULL ? row->value : "");
+		if (is_taken(row) && row->help != NULL)
+			printf("  %-19s  %s\n", option.s, row->help);
 	}
-	fputs(cmd->notes != NULL ? cmd->notes : "", stdout);
+	fputs(cmd.sub->notes != NULL ? cmd.sub->notes : "", stdout);
 }
 
-/* Prints what getopt_long() did not accept. Return: the exit status. */
-static int option_fault(const struct cmd_line *line)
+/* Prints what getopt_long() did not accept. */
+_Noreturn static void refuse_option(void)
 {
-	const char *word = line->words[optind - 1], *next = line->words[optind];
-	const char *at = optopt > 0 && optopt <= UCHAR_MAX && next != NULL && next[0] == '-'
-				 ? strchr(next, optopt)
-				 : NULL;
+	const char *word = cmd.words[optind - 1], *next = cmd.words[optind];
+	const bool is_letter = optopt > 0 && optopt <= UCHAR_MAX;
+	const char *at = is_letter && next != NULL && next[0] == '-' ? strchr(next, optopt) : NULL;
 
 	/* optind moves past a word such as `-abc` only after its last letter. Before that, the
 	 * fault is in `next`, not in `word`. */
 	if (strncmp(word, "--", 2) == 0 && optopt != 0 && (at == NULL || at[1] == '\0'))
-		return cmd_usage(line, "%.*s takes no value: %s", (int)strcspn(word, "="), word,
-				 word);
-	if (optopt > 0 && optopt <= UCHAR_MAX)
-		return cmd_usage(line, "there is no such option: -%c", optopt);
-	return cmd_usage(line, "there is no such option: %s", word);
+		cmd_usage("%.*s takes no value: %s", (int)strcspn(word, "="), word, word);
+	cmd_usage("there is no such option: %s", is_letter ? text_of("-%c", optopt).s : word);
 }
 
-/* Sets the member of an option from optarg. Return: -1, or the exit status. */
-static int set_member(struct cmd_line *line, const struct option_row *row)
+/* Return: optarg as the number or the time in ms that the option takes. */
+static int64_t read_number(const struct option_row *row)
 {
-	void *member = (char *)line + row->offset;
-	const char letter[] = {row->letter, '\0'}, *dashes = row->letter != 0 ? "-" : "--";
-	const char *name = row->letter != 0 ? letter : row->name;
-	int64_t number = 0, us;
+	const struct text name =
+		row->letter != 0 ? text_of("-%c", row->letter) : text_of("--%s", row->name);
+	int64_t number, us;
 	char *end;
 
-	switch (row->type) {
-	case TYPE_FLAG:
-		*(int *)member = (int)row->min;
-		return -1;
-	case TYPE_NOW:
-		number = redmutex_now_us();
-		break;
-	case TYPE_TEXT:
-		*(const char **)member = optarg;
-		return -1;
-	case TYPE_NUMBER:
-		errno = 0;
+	if (row->type == TYPE_NUMBER) {
 		number = strtoll(optarg, &end, 10);
-		if (*optarg < '0' || *optarg > '9' || errno != 0 || *end != '\0' ||
-		    number < row->min || number > row->max)
-			return cmd_usage(line, "%s%s takes a number from %lld to %lld: %s", dashes,
-					 name, (long long)row->min, (long long)row->max, optarg);
-		break;
-	case TYPE_TIME:
-	case TYPE_HOLD:
-		number = duration_parse(optarg, &us) ? us / 1000 + (us % 1000 > 0) : -1;
-		if (number < row->min || number > row->max)
-			return cmd_usage(
-				line, "%s%s takes " DURATION_FORMS ", from %g to %.0f seconds: %s",
-				dashes, name, (double)row->min / 1000, (double)row->max / 1000,
-				optarg);
-		if (row->type == TYPE_HOLD && number == 0)
-			number = REDMUTEX_NO_HOLD;
+		if (!isdigit((unsigned char)*optarg) || *end != '\0' || number < row->min ||
+		    number > row->max)
+			cmd_usage("%s takes a number from %jd to %jd: %s", name.s, row->min,
+				  row->max, optarg);
+		return number;
 	}
-	*(int64_t *)member = number;
-	return -1;
+	number = duration_parse(optarg, &us) ? us / 1000 + (us % 1000 > 0) : -1;
+	if (number < row->min || number > row->max)
+		cmd_usage("%s takes " DURATION_FORMS ", from %g to %.0f seconds: %s", name.s,
+			  (double)row->min / 1000, (double)row->max / 1000, optarg);
+	return row->type == TYPE_HOLD && number == 0 ? REDMUTEX_NO_HOLD : number;
 }
 
-/* Takes an option that getopt_long() has found. Return: -1, or the exit status. */
-static int take_option(struct cmd_line *line, int letter)
+/* Sets the member of an option that getopt_long() has found. */
+static void set_member(int letter)
 {
-	if (letter == 'V')
-		printf("redmutex %s\n", redmutex_version());
-	else if (letter == 'h' && line->cmd != NULL)
-		print_help(line->cmd);
-	else if (letter == 'h')
-		cmd_print_commands(stdout);
-	if (letter == 'V' || letter == 'h')
-		return EXIT_DONE;
-	for (const struct option_row *row = rows; row < rows + N_ROWS; row++)
-		if (takes(line->cmd, row) && letter_of(row) == letter)
-			return set_member(line, row);
-	return option_fault(line);
+	const struct option_row *row = rows;
+	void *member;
+
+	while (!is_taken(row) || letter_of(row) != letter)
+		if (++row == rows + N_ROWS)
+			refuse_option();
+	member = (char *)&cmd + row->offset;
+	if (row->type == TYPE_FLAG)
+		*(int *)member = (int)row->min;
+	else if (row->type == TYPE_TEXT)
+		*(char **)member = optarg;
+	else
+		*(int64_t *)member = row->type == TYPE_NOW ? redmutex_now_us() : read_number(row);
 }
 
 /* Adds a text with its NUL to a hash, by FNV-1a. */
@@ -255,71 +225,94 @@ static uint64_t hash_text(uint64_t hash, const char *text)
 }
 
 /* --keep: a number that is equal for calls with the same directory, mutex and command. */
-static int64_t ticket_of(const struct cmd_line *line)
+static int64_t make_ticket(void)
 {
 	char directory[PATH_MAX];
 	uint64_t hash = UINT64_C(0xcbf29ce484222325);
 
 	hash = hash_text(hash, getcwd(directory, sizeof(directory)) != NULL ? directory : "");
-	hash = hash_text(hash, line->shell_text != NULL ? line->shell_text : "");
-	for (int i = 0; i < line->n_words; i++)
-		hash = hash_text(hash, line->words[i]);
+	hash = hash_text(hash, cmd.shell_text != NULL ? cmd.shell_text : "");
+	for (int i = 0; i < cmd.n_words; i++)
+		hash = hash_text(hash, cmd.words[i]);
 	return (int64_t)(hash >> 1);
 }
 
-/* Checks the arguments of a subcommand, and sets what follows from them. Return: as above. */
-static int complete(struct cmd_line *line)
+char *name_take(char **list, bool is_list)
 {
-	struct redmutex_acquire_options *lock = &line->lock;
+	char *name = *list, *out = name, *at = name;
 
-	if (line->n_words < line->cmd->min_words)
-		return cmd_usage(line, "a mutex is needed");
-	if (line->n_words > line->cmd->max_words)
-		return cmd_usage(line, "too many arguments");
-	if (line->socket != NULL && line->socket[0] == '\0')
-		return cmd_usage(line, "-s needs the path of a socket");
-	if (line->user && line->socket != NULL)
-		return cmd_usage(line, "--user and -s name two daemons: leave one of them out");
-	if (line->user)
-		setenv("REDMUTEX_SOCKET", "user", 1); /* child processes inherit it */
-	cmd_socket = line->socket;
-	line->begun_us = redmutex_now_us();
-	if (lock->keep_ms > 0)
-		lock->ticket = ticket_of(line);
-	if (line->no_wait)
-		lock->wait_ms = 0;
-	if (lock->note != NULL) /* cut a long note, since the daemon would refuse it */
-		((char *)lock->note)[note_fitting(lock->note)] = '\0';
-	if (lock->renew == REDMUTEX_RENEW_CONFIGURED && lock->ttl_ms == 0 && !line->detach)
-		lock->renew = REDMUTEX_RENEW_YES;
-	return -1;
+	if (name == NULL)
+		return NULL;
+	for (; *at != '\0' && !(is_list && *at == ','); at++) {
+		at += at[0] == '\\' && at[1] == ',';
+		*out++ = *at;
+	}
+	*list = *at == ',' ? at + 1 : NULL;
+	*out = '\0';
+	return name;
 }
 
-bool cmd_parse(struct cmd_line *line, int *status)
+/* Checks the arguments of a subcommand, and sets what follows from them. */
+static void complete(void)
+{
+	char *first = cmd.words[0];
+
+	if (cmd.n_words < cmd.sub->min_words)
+		cmd_usage("a mutex is needed");
+	if (cmd.n_words > cmd.sub->max_words)
+		cmd_usage("too many arguments");
+	if (cmd.socket != NULL && cmd.socket[0] == '\0')
+		cmd_usage("-s needs the path of a socket");
+	if (cmd.user && cmd.socket != NULL)
+		cmd_usage("--user and -s name two daemons: leave one of them out");
+	if (cmd.user)
+		setenv("REDMUTEX_SOCKET", "user", 1); /* child processes inherit it */
+	cmd.begun_us = redmutex_now_us();
+	if (cmd.lock.keep_ms > 0)
+		cmd.lock.ticket = make_ticket();
+	if (cmd.no_wait)
+		cmd.lock.wait_ms = 0;
+	if (cmd.lock.note != NULL) /* cut a long note, since the daemon would refuse it */
+		((char *)cmd.lock.note)[note_fitting(cmd.lock.note)] = '\0';
+	if (cmd.lock.renew == REDMUTEX_RENEW_CONFIGURED && cmd.lock.ttl_ms == 0 && !cmd.detach)
+		cmd.lock.renew = REDMUTEX_RENEW_YES;
+	cmd.name = cmd.sub->run == cmd_run ? first : name_take(&first, false);
+}
+
+bool cmd_parse(void)
 {
 	struct option names[N_ROWS + 1] = {{NULL, 0, NULL, 0}};
 	/* Only the last word can lack its value. musl moves that word, and optind beyond it. */
-	const char *last = line->words[line->n_words - 1];
+	const char *last = cmd.words[cmd.n_words - 1];
 	char letters[2 * N_ROWS + 3], *at = letters;
 	int n = 0, letter;
 
 	/* The options of the program and of `run` end at the first word: a command follows. */
-	at = stpcpy(at, line->cmd == NULL || line->cmd->run == cmd_run ? "+:" : ":");
+	at = stpcpy(at, cmd.sub == NULL || cmd.sub->run == cmd_run ? "+:" : ":");
 	for (const struct option_row *row = rows; row < rows + N_ROWS; row++) {
-		if (!takes(line->cmd, row))
+		if (!is_taken(row))
 			continue;
 		names[n++] = (struct option){row->name, row->value != NULL, NULL, letter_of(row)};
 		if (row->letter != 0)
-			at += sprintf(at, "%c%s", row->letter, row->value != NULL ? ":" : "");
+			at = stpcpy(at, (char[]){row->letter, row->value != NULL ? ':' : 0, 0});
 	}
 	opterr = optind = 0; /* 0 makes getopt_long() start again */
-	while ((letter = getopt_long(line->n_words, line->words, letters, names, NULL)) != -1) {
-		*status = letter == ':' ? cmd_usage(line, "%s needs a value", last)
-					: take_option(line, letter);
-		if (*status >= 0)
+	while ((letter = getopt_long(cmd.n_words, cmd.words, letters, names, NULL)) != -1) {
+		if (letter == ':')
+			cmd_usage("%s needs a value", last);
+		if (letter == 'V')
+			printf("redmutex %s\n", redmutex_version());
+		else if (letter == 'h' && cmd.sub != NULL)
+			print_help();
+		else if (letter == 'h')
+			cmd_print_commands(stdout);
+		if (letter == 'V' || letter == 'h')
 			return false;
+		set_member(letter);
 	}
-	line->words += optind;
-	line->n_words -= optind;
-	return line->cmd == NULL || (*status = complete(line)) < 0;
+	cmd.words += optind;
+	cmd.n_words -= optind;
+	if (cmd.sub != NULL)
+		complete();
+	return true;
 }

@@ -1,109 +1,44 @@
 /* SPDX-License-Identifier: MIT */
-/* The state of a mutex as JSON and as a sentence. */
+/* The state of a mutex as a sentence and as JSON. */
 #include "config.h"
 
 #include "client/cmd.h"
-#include "client/cmd_job.h"
 #include "client/cmd_tree.h"
 
 #include <pwd.h>
-#include <stdlib.h>
+#include <stdarg.h>
 #include <string.h>
 
-#include "common/input.h"
-
-void json_string(const char *text)
+struct text text_of(const char *format, ...)
 {
-	putchar('"');
-	while (*text != '\0') {
-		const struct character c = character_at(text);
+	struct text text;
+	va_list args;
 
-		if (c.number < 0)
-			fputs("\\ufffd", stdout);
-		else if (c.number < ' ' || c.number == 0x7f)
-			printf("\\u%04lx", (unsigned long)c.number);
-		else
-			printf("%s%.*s", *text == '"' || *text == '\\' ? "\\" : "", (int)c.len,
-			       text);
-		text += c.len;
-	}
-	putchar('"');
+	va_start(args, format);
+	vsnprintf(text.s, sizeof(text.s), format, args);
+	va_end(args);
+	return text;
 }
 
-void json_number(const char *key, int64_t number)
+void text_add(struct text *text, const char *format, ...)
 {
-	if (number >= 0)
-		printf(",\"%s\":%lld", key, (long long)number);
+	const size_t len = strlen(text->s);
+	va_list args;
+
+	va_start(args, format);
+	vsnprintf(text->s + len, sizeof(text->s) - len, format, args);
+	va_end(args);
 }
 
-void json_fence(int64_t fence)
+struct text visible(const char *text)
 {
-	if (fence > 0)
-		printf(",\"fence\":%lld,\"fence_text\":\"%lld\"", (long long)fence,
-		       (long long)fence);
+	struct text out;
+
+	text_visible(text, out.s, sizeof(out.s));
+	return out;
 }
 
-void json_text(const char *key, const char *text)
-{
-	if (text[0] == '\0')
-		return;
-	printf(",\"%s\":", key);
-	json_string(text);
-}
-
-const char *holder_word(int holder)
-{
-	return holder == REDMUTEX_HOLDER_HERE	     ? "here"
-	       : holder == REDMUTEX_HOLDER_ELSEWHERE ? "elsewhere"
-						     : "none";
-}
-
-const char *store_trouble(const struct redmutex_info *info)
-{
-	if (strcmp(info->store, "full") == 0)
-		return "its store is out of memory and grants no locks";
-	if (strcmp(info->store, "cannot_save") == 0)
-		return "its store can't write to its disk and grants no locks";
-	if (strcmp(info->store, "too_few_replicas") == 0)
-		return "its store has too few replicas and grants no locks";
-	if (strcmp(info->store, "readonly") == 0)
-		return "its store is read-only and grants no locks";
-	return info->store[0] != '\0' ? "its store grants no locks" : NULL;
-}
-
-void json_info(const char *before, const struct redmutex_info *info, const char *after)
-{
-	printf("%s\"name\":", before);
-	json_string(info->name);
-	printf(",\"locked\":%s,\"holder\":\"%s\"",
-	       info->locked == REDMUTEX_LOCKED		 ? "true"
-	       : info->locked == REDMUTEX_LOCKED_UNKNOWN ? "null"
-							 : "false",
-	       holder_word(info->holder));
-	json_number("waiters", info->waiters);
-	json_number("pid", info->pid);
-	json_number("uid", info->uid);
-	json_text("comm", info->comm);
-	json_text("note", info->note);
-	json_number("held_ms", info->held_ms);
-	json_number("ttl_ms", info->ttl_ms);
-	json_fence(info->fence);
-	json_text("owner", info->owner);
-	json_text("host", info->host);
-	json_text("user", info->user);
-	json_number("members", info->members);
-	if (info->mode == REDMUTEX_MODE_SHARED)
-		json_text("mode", "shared");
-	json_number("holders", info->holders);
-	json_number("slots", info->slots);
-	json_number("taken", info->taken);
-	json_number("slot", info->slot);
-	json_number("resting_ms", info->resting_ms);
-	json_text("store", info->store);
-	fputs(after, stdout);
-}
-
-void time_text(int64_t ms, char *out, size_t size)
+struct text time_text(int64_t ms)
 {
 	static const struct {
 		int64_t ms, below; /* the unit for times below this */
@@ -118,106 +53,177 @@ void time_text(int64_t ms, char *out, size_t size)
 
 	while (ms >= units[i].below)
 		i++;
-	snprintf(out, size, "%lld %s", (long long)(ms / units[i].ms), units[i].word);
+	return text_of("%jd %s", ms / units[i].ms, units[i].word);
 }
 
-/* Names the process that the lock is bound to, since `redmutex acquire` has ended by now. */
-static void name_owner(struct redmutex_info *info)
+const char *holder_word(int holder)
 {
-	struct process process;
-
-	if (info->comm[0] != '\0' || info->host[0] != '\0' ||
-	    strcmp(info->owner, "connection") == 0)
-		return;
-	info->pid = strncmp(info->owner, "pid:", 4) == 0 ? strtoll(info->owner + 4, NULL, 10) : -1;
-	/* If the process is of another user, the daemon has another pid namespace. */
-	if (info->pid > 0 && process_read((pid_t)info->pid, &process) && process.uid == info->uid)
-		snprintf(info->comm, sizeof(info->comm), "%.15s", process.comm);
+	return holder == REDMUTEX_HOLDER_HERE	     ? "here"
+	       : holder == REDMUTEX_HOLDER_ELSEWHERE ? "elsewhere"
+						     : "none";
 }
 
-/* Writes user and process of the holder: ` by root's pg_dump (pid 4711)`. */
-static void put_holder(FILE *to, const struct redmutex_info *given, bool with_pid)
+const char *store_trouble(const struct redmutex_info *info)
 {
-	struct redmutex_info info = *given;
+	static const char *const troubles[][2] = {
+		{"full", "its store is out of memory and grants no locks"},
+		{"cannot_save", "its store can't write to its disk and grants no locks"},
+		{"too_few_replicas", "its store has too few replicas and grants no locks"},
+		{"readonly", "its store is read-only and grants no locks"}};
+
+	for (size_t i = 0; i < COUNT(troubles); i++)
+		if (strcmp(info->store, troubles[i][0]) == 0)
+			return troubles[i][1];
+	return info->store[0] != '\0' ? "its store grants no locks" : NULL;
+}
+
+bool info_rests(const struct redmutex_info *info)
+{
+	return info->resting_ms >= 0 && info->holder == REDMUTEX_HOLDER_NONE;
+}
+
+/* The state: free, held, resting. */
+static struct text state_of(const struct redmutex_info *info)
+{
+	if (info_rests(info))
+		return text_of("rests for %s yet", time_text(info->resting_ms).s);
+	if (info->locked == REDMUTEX_LOCKED_UNKNOWN)
+		return text_of("its store does not answer");
+	if (info->slots > 1 && info->slot < 0)
+		return text_of("%jd of %jd slots taken", info->taken > 0 ? info->taken : 0,
+			       info->slots);
+	if (info->locked == REDMUTEX_FREE && info->slot < 0)
+		return text_of("free");
+	if (info->mode == REDMUTEX_MODE_SHARED && info->holders > 1)
+		return text_of("shared by %jd here, one of them", info->holders);
+	return text_of("%s%s", info->mode == REDMUTEX_MODE_SHARED ? "shared" : "held",
+		       info->holder != REDMUTEX_HOLDER_HERE && !info->host[0] ? " elsewhere" : "");
+}
+
+/* Adds user and process of the holder: ` by root's pg_dump (pid 4711)`. */
+static void add_holder(struct text *text, const struct redmutex_info *info, bool with_pid)
+{
+	const bool has_user = info->user[0] != '\0' || info->uid >= 0;
+	struct text what = text_of("%s", info->comm);
 	const struct passwd *entry;
-	char program[64] = "";
-	const char *what;
+	struct process process;
+	int64_t pid = info->pid;
 
-	name_owner(&info);
+	/* Name the process that the lock is bound to, since `redmutex acquire` has ended by now. */
+	if (!info->comm[0] && !info->host[0] && strcmp(info->owner, "connection") != 0) {
+		pid = process_of_owner(info->owner);
+		/* If the process is of another user, the daemon has another pid namespace. */
+		if (process_read((pid_t)pid, &process) && process.uid == info->uid)
+			what = text_of("%.15s", process.comm);
+	}
 	/* For a lock of `redmutex run`, the note is the name of the command: show that instead of
 	 * "redmutex". A note with spaces is a text, which describe() writes at the end. */
-	what = info.comm;
-	if (info.note[0] != '\0' && strcmp(info.comm, "redmutex") == 0)
-		what = strchr(info.note, ' ') == NULL ? info.note : program;
-	if (what == program)
-		job_program(given, program, sizeof(program));
-	if (info.pid < 0 && what[0] == '\0' && info.user[0] == '\0' && info.uid < 0)
+	if (info->note[0] != '\0' && strcmp(what.s, "redmutex") == 0)
+		what = strchr(info->note, ' ') ? job_program(info) : text_of("%s", info->note);
+	if (pid < 0 && what.s[0] == '\0' && !has_user)
 		return;
-	fputs(" by ", to);
-	entry = info.user[0] == '\0' && info.uid >= 0 ? getpwuid((uid_t)info.uid) : NULL;
-	if (info.user[0] != '\0' || entry != NULL)
-		fputs(entry != NULL ? entry->pw_name : info.user, to);
-	else if (info.uid >= 0)
-		fprintf(to, "uid %lld", (long long)info.uid);
-	if (what[0] != '\0')
-		fprintf(to, "%s%s", info.user[0] != '\0' || info.uid >= 0 ? "'s " : "", what);
-	if (info.pid > 0 && with_pid)
-		fprintf(to, " (pid %lld)", (long long)info.pid);
+	entry = info->user[0] == '\0' && info->uid >= 0 ? getpwuid((uid_t)info->uid) : NULL;
+	if (entry == NULL && info->user[0] == '\0' && has_user)
+		text_add(text, " by uid %jd", info->uid);
+	else
+		text_add(text, " by %s", entry != NULL ? entry->pw_name : info->user);
+	text_add(text, "%s%s", has_user && what.s[0] != '\0' ? "'s " : "", what.s);
+	if (pid > 0 && with_pid)
+		text_add(text, " (pid %jd)", pid);
 }
 
-/* Writes the state: free, held, resting. */
-static void put_state(FILE *to, const struct redmutex_info *info)
+static struct text describe(const struct redmutex_info *info, bool with_pid)
 {
-	char text[32];
+	struct text text = state_of(info);
 
-	if (info->resting_ms >= 0 && info->holder == REDMUTEX_HOLDER_NONE) {
-		time_text(info->resting_ms, text, sizeof(text));
-		fprintf(to, "rests for %s yet", text);
-	} else if (info->slots > 1 && info->slot < 0 && info->locked != REDMUTEX_LOCKED_UNKNOWN) {
-		fprintf(to, "%lld of %lld slots taken",
-			(long long)(info->taken > 0 ? info->taken : 0), (long long)info->slots);
-	} else if (info->locked == REDMUTEX_LOCKED_UNKNOWN) {
-		fputs("its store does not answer", to);
-	} else if (info->locked == REDMUTEX_FREE && info->slot < 0) {
-		fputs("free", to);
-	} else if (info->mode == REDMUTEX_MODE_SHARED && info->holders > 1) {
-		fprintf(to, "shared by %lld here, one of them", (long long)info->holders);
-	} else {
-		fputs(info->mode == REDMUTEX_MODE_SHARED ? "shared" : "held", to);
-		if (info->holder != REDMUTEX_HOLDER_HERE && info->host[0] == '\0')
-			fputs(" elsewhere", to);
-	}
-}
-
-static void describe(const struct redmutex_info *info, bool with_pid, char *out, size_t size)
-{
-	FILE *to = fmemopen(out, size, "w");
-	char text[32];
-
-	out[0] = '\0';
-	if (to == NULL)
-		return;
-	put_state(to, info);
 	if (info->host[0] != '\0')
-		fprintf(to, " on %s", info->host);
-	put_holder(to, info, with_pid);
-	if (info->held_ms >= 0) {
-		time_text(info->held_ms, text, sizeof(text));
-		fprintf(to, " for %s", text);
-	}
+		text_add(&text, " on %s", info->host);
+	add_holder(&text, info, with_pid);
+	if (info->held_ms >= 0)
+		text_add(&text, " for %s", time_text(info->held_ms).s);
 	if (info->note[0] != '\0' &&
 	    (strchr(info->note, ' ') != NULL || strcmp(info->comm, "redmutex") != 0))
-		fprintf(to, ": %s", info->note);
-	fclose(to);
-	out[size - 1] = '\0';
-	for (; *out != '\0'; out++) /* other users have chosen these texts */
-		if ((unsigned char)*out < ' ' || *out == 0x7f)
-			*out = '?';
+		text_add(&text, ": %s", info->note);
+	for (char *at = text.s; *at != '\0'; at++) /* other users have chosen these texts */
+		if ((unsigned char)*at < ' ' || *at == 0x7f)
+			*at = '?';
+	return text;
 }
 
-void info_holder(const struct redmutex_info *info, int columns, char *out, size_t size)
+struct text info_holder(const struct redmutex_info *info, int columns)
 {
-	describe(info, true, out, size);
-	if (columns > 0 && out[columns_cut(out, columns, 1)] != '\0')
-		describe(info, false, out, size);
+	const struct text text = describe(info, true);
+
+	if (columns > 0 && text.s[columns_cut(text.s, columns, 1)] != '\0')
+		return describe(info, false);
+	return text;
+}
+
+/* ---- JSON ---- */
+
+void json_string(const char *text)
+{
+	putchar('"');
+	for (struct character c; *text != '\0'; text += c.len) {
+		c = character_at(text);
+		if (c.number < ' ' || c.number == 0x7f)
+			printf("\\u%04lx", c.number < 0 ? 0xfffd : (unsigned long)c.number);
+		else
+			printf("%s%.*s", strchr("\"\\", *text) ? "\\" : "", (int)c.len, text);
+	}
+	putchar('"');
+}
+
+void json_text(const char *key, const char *text)
+{
+	if (text[0] == '\0')
+		return;
+	printf(",\"%s\":", key);
+	json_string(text);
+}
+
+void json_number(const char *key, int64_t number)
+{
+	if (number >= 0)
+		printf(",\"%s\":%jd", key, number);
+}
+
+void json_fence(int64_t fence)
+{
+	if (fence > 0)
+		printf(",\"fence\":%1$jd,\"fence_text\":\"%1$jd\"", fence);
+}
+
+void json_client(const struct redmutex_info *info)
+{
+	json_number("pid", info->pid);
+	json_number("uid", info->uid);
+	json_text("comm", info->comm);
+	json_text("note", info->note);
+}
+
+void json_info(const char *before, const struct redmutex_info *info)
+{
+	printf("%s{\"name\":", before);
+	json_string(info->name);
+	printf(",\"locked\":%s", info->locked == REDMUTEX_LOCKED	   ? "true"
+				 : info->locked == REDMUTEX_LOCKED_UNKNOWN ? "null"
+									   : "false");
+	json_text("holder", holder_word(info->holder));
+	json_number("waiters", info->waiters);
+	json_client(info);
+	json_number("held_ms", info->held_ms);
+	json_number("ttl_ms", info->ttl_ms);
+	json_fence(info->fence);
+	json_text("owner", info->owner);
+	json_text("host", info->host);
+	json_text("user", info->user);
+	json_number("members", info->members);
+	json_text("mode", info->mode == REDMUTEX_MODE_SHARED ? "shared" : "");
+	json_number("holders", info->holders);
+	json_number("slots", info->slots);
+	json_number("taken", info->taken);
+	json_number("slot", info->slot);
+	json_number("resting_ms", info->resting_ms);
+	json_text("store", info->store);
 }

@@ -1,102 +1,159 @@
 /* SPDX-License-Identifier: MIT */
-/* The commands that send one request: exists, ping, break, release, extend. */
+/* The commands that send one request: exists, ping, break, slots, wait, acquire, release, extend */
 #include "config.h"
 
 #include "client/cmd.h"
 
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
-#include "common/input.h"
+static struct cmd_wait request;
 
-int cmd_exists(struct cmd_line *line)
+int cmd_exists(void)
 {
-	int is_locked, error = redmutex_exists(line->rm, line->words[0], &is_locked);
+	int is_locked, error = redmutex_exists(cmd.rm, cmd.name, &is_locked);
 
-	if (error < 0)
-		return error;
-	if (line->json)
+	if (error == 0 && cmd.json)
 		printf("{\"exists\":%s}\n", is_locked ? "true" : "false");
-	return is_locked ? EXIT_DONE : EXIT_FREE;
+	return error < 0 ? error : is_locked ? EXIT_DONE : EXIT_FREE;
 }
 
-int cmd_ping(struct cmd_line *line)
+int cmd_ping(void)
 {
 	const int64_t begin_us = redmutex_now_us();
-	const int error = redmutex_ping(line->rm);
+	const int error = redmutex_ping(cmd.rm);
 
 	if (error == 0)
-		printf(line->json ? "{\"ok\":true,\"us\":%lld}\n"
-				  : "redmutexd answers, after %lld us\n",
-		       (long long)(redmutex_now_us() - begin_us));
+		printf(cmd.json ? "{\"ok\":true,\"us\":%jd}\n"
+				: "redmutexd answers, after %jd us\n",
+		       redmutex_now_us() - begin_us);
 	return error;
 }
 
-int cmd_break(struct cmd_line *line)
+int cmd_break(void)
 {
-	const int error = redmutex_break_slot(line->rm, line->words[0], line->slot);
+	const int error = redmutex_break_slot(cmd.rm, cmd.name, cmd.slot);
 
 	if (error == REDMUTEX_EUNLOCK_FAIL)
-		return cmd_failed(line->words[0], error, "nobody holds it");
-	if (error == 0 && line->json)
+		return cmd_failed(cmd.name, error, "nobody holds it");
+	if (error == 0 && cmd.json)
 		puts("{\"broken\":true}");
 	return error;
 }
 
-/* ---- a lock that is named by its string ---- */
+int cmd_slots(void)
+{
+	struct redmutex_info info = REDMUTEX_INFO_INIT;
+	char *word = cmd.words[1], *end;
+	const long slots = word != NULL ? strtol(word, &end, 10) : 0;
+	int error;
 
-/*
- * Gets the lock string that the arguments mean, without white space and quotes around it.
- * Return: 0, or the exit status after an error message.
- */
-int cmd_prepare_lock(struct cmd_line *line)
+	if (word != NULL && (*end != '\0' || slots < 1 || slots > REDMUTEX_SLOTS_MAX))
+		cmd_usage("the number of slots is 1 to %d: %s", REDMUTEX_SLOTS_MAX, word);
+	cmd_connect(true);
+	if (word != NULL)
+		return redmutex_set_slots(cmd.rm, cmd.name, slots);
+	if ((error = redmutex_info(cmd.rm, cmd.name, &info)) == 0)
+		printf("%jd\n", info.slots > 1 ? info.slots : 1);
+	return error;
+}
+
+int cmd_until_free(void)
+{
+	cmd_connect(false);
+	request.name = cmd.name;
+	cmd_wait_here(&request);
+	return EXIT_DONE;
+}
+
+static void choose_owner(void)
+{
+	const bool pid = cmd.lock.owner_pid != 0;
+
+	if (pid == cmd.detach)
+		cmd_usage("a lock can't outlive its owner, and this command ends at once: give %s "
+			  "of --pid PID (the lock ends with that process: --pid $$ in a script) "
+			  "and --detach (it ends by release or expiry), or use: redmutex run",
+			  pid ? "only one" : "one");
+	/* Bash replaces the subshell of `$( )` by its last command. */
+	if (cmd.lock.owner_pid == getpid())
+		cmd_usage("--pid %d is this command itself, and the lock would end at once; in a "
+			  "subshell, write: me=$BASHPID; lock=$(redmutex acquire --pid $me %s)",
+			  (int)getpid(), cmd.name);
+	if (cmd.detach && cmd.lock.renew == REDMUTEX_RENEW_YES)
+		cmd_usage("--renew needs a process whose end ends the renewals: --pid PID, not "
+			  "--detach");
+	cmd.lock.owner = pid ? REDMUTEX_OWNER_PID : REDMUTEX_OWNER_NONE;
+}
+
+int cmd_acquire(void)
+{
+	const struct redmutex_lock *lock = &request.lock;
+
+	choose_owner();
+	cmd_connect(false);
+	request.name = cmd.name;
+	cmd_wait_here(&request);
+	if (cmd.json) {
+		printf("{\"name\":");
+		json_string(cmd.name);
+		printf(",\"lock\":\"%s\",\"ttl_ms\":%jd", lock->lock, lock->ttl_ms);
+		json_fence(lock->fence);
+		json_number("slot", lock->slot > 0 ? lock->slot : -1);
+	}
+	puts(cmd.json ? "}" : lock->lock);
+	/* Nobody has got the lock string, so nobody could release the lock. */
+	if (fflush(stdout) != 0 || ferror(stdout))
+		cmd_give_back(&request);
+	return EXIT_DONE;
+}
+
+/* Return: the lock string that the arguments mean, without white space and quotes around it. */
+static const char *read_lock_string(void)
 {
 	static const char around[] = " \t\r\n\"'";
-	const char *from = line->words[1];
-	char *const word = line->lock_word;
-	size_t len, start;
+	static char word[256];
+	const char *from = cmd.words[1];
+	size_t len;
 
-	if (from == NULL && (from = cmd_outer_item("REDMUTEX_LOCK", line->words[0])) == NULL &&
+	if (from == NULL && (from = cmd_outer_item("REDMUTEX_LOCK", cmd.name)) == NULL &&
 	    (from = getenv("REDMUTEX_LOCK")) == NULL)
-		return cmd_usage(line, "a lock string is needed");
+		cmd_usage("a lock string is needed");
 	if (strcmp(from, "-") != 0)
-		snprintf(word, sizeof(line->lock_word), "%.*s", (int)strcspn(from, ","), from);
-	else if (fgets(word, sizeof(line->lock_word), stdin) == NULL)
-		return cmd_usage(line, "there is no lock string in standard input");
-	len = strlen(word);
-	if (len == sizeof(line->lock_word) - 1)
-		return cmd_usage(line, "that is no lock string: it is too long");
+		snprintf(word, sizeof(word), "%.*s", (int)strcspn(from, ","), from);
+	else if (fgets(word, sizeof(word), stdin) == NULL)
+		cmd_usage("there is no lock string in standard input");
+	if ((len = strlen(word)) == sizeof(word) - 1)
+		cmd_usage("that is no lock string: it is too long");
 	while (len > 0 && strchr(around, word[len - 1]) != NULL)
-		len--;
-	word[len] = '\0';
-	start = strspn(word, around);
-	memmove(word, word + start, len - start + 1);
-	return word[0] != '\0' ? 0 : cmd_usage(line, "the lock string is empty");
+		word[--len] = '\0';
+	if (len == 0)
+		cmd_usage("the lock string is empty");
+	return word + strspn(word, around);
 }
 
 /* Sends RELEASE or EXTEND without a PING before it: a daemon that pauses carries it out later. */
-int cmd_change_lock(struct cmd_line *line)
+int cmd_change_lock(void)
 {
-	static struct cmd_wait wait;
-	const bool releases = strcmp(line->cmd->name, "release") == 0;
-	const char *name = line->words[0], *lock = line->lock_word, *text = wait.text;
+	const bool releases = strcmp(cmd.sub->name, "release") == 0;
+	const char *lock = read_lock_string(), *text = request.text;
 
-	wait.line = line;
-	cmd_sent(&wait,
-		 releases ? redmutex_release_async(line->rm, name, lock, cmd_on_answer, &wait, NULL)
-			  : redmutex_extend_async(line->rm, name, lock, line->lock.ttl_ms,
-						  cmd_on_answer, &wait, NULL));
-	if (cmd_await(&wait) == REDMUTEX_ETIMEDOUT)
+	cmd_connect(false);
+	cmd_sent(&request, releases ? redmutex_release_async(cmd.rm, cmd.name, lock, cmd_on_answer,
+							     &request, NULL)
+				    : redmutex_extend_async(cmd.rm, cmd.name, lock, cmd.lock.ttl_ms,
+							    cmd_on_answer, &request, NULL));
+	if (cmd_await(&request) == REDMUTEX_ETIMEDOUT)
 		text = "the daemon does not answer, and carries this out when it goes on";
-	else if (wait.error == REDMUTEX_EUNLOCK_FAIL && is_lock_string(lock))
+	else if (request.error == REDMUTEX_EUNLOCK_FAIL && is_lock_string(lock))
 		text = "that lock is not held: it is over, or the string is that of another mutex";
-	else if (wait.error == REDMUTEX_EUNLOCK_FAIL)
+	else if (request.error == REDMUTEX_EUNLOCK_FAIL)
 		text = "that is no lock string: expected the one that acquire printed";
-	if (wait.error < 0)
-		return cmd_failed(name, wait.error, text);
-	if (line->json && releases)
-		puts("{\"released\":true}");
-	else if (line->json)
-		printf("{\"ttl_ms\":%lld}\n", (long long)wait.lock.ttl_ms);
+	if (request.error < 0)
+		return cmd_failed(cmd.name, request.error, text);
+	if (cmd.json)
+		printf(releases ? "{\"released\":true}\n" : "{\"ttl_ms\":%jd}\n",
+		       request.lock.ttl_ms);
 	return EXIT_DONE;
 }

@@ -1,150 +1,256 @@
 /* SPDX-License-Identifier: MIT */
-/* redmutex run: its arguments. See cmd_run.h for what it does. */
+/* redmutex run: its arguments, and the front. See cmd_run.h for what it does. */
 #include "config.h"
 
+#include <errno.h>
 #include <libgen.h>
-#include <limits.h>
+#include <poll.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/prctl.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "client/cmd_run.h"
-#include "common/input.h"
 
-static struct run_job job;
+struct run_job run;
 
-/* Makes the command of `-c TEXT`. Return: 0, or the exit status. */
-static int shell_command(const char *text)
+/* ---- the front ---- */
+
+static int guard_fd;
+static sigset_t got;				 /* signals that this process has received */
+static struct run_report end = {RUN_STARTED, 0}; /* the guard's last report but RUN_MAY_STOP */
+
+/* Reads the reports of the guard. Return: has it answered a stop signal, or ended? */
+static bool hear_guard(void)
+{
+	struct run_report report;
+	bool may_stop = false;
+	ssize_t n;
+
+	/* ECONNRESET comes once if the guard has ended without reading all signals. */
+	while ((n = recv(guard_fd, &report, sizeof(report), MSG_DONTWAIT)) > 0 ||
+	       (n < 0 && errno == ECONNRESET)) {
+		if (n < 0 || report.event == RUN_MAY_STOP)
+			may_stop = true;
+		else
+			end = report;
+	}
+	return may_stop || n == 0;
+}
+
+/* Relays all pending signals to the guard. Before this process stops, it waits for the guard to
+ * give up its place in the queue and to erase its line on the terminal. */
+static void relay_signals(void)
+{
+	struct pollfd answer = {.fd = guard_fd, .events = POLLIN};
+	int signo;
+
+	while ((signo = cmd_signal_next()) > 0) {
+		sigaddset(&got, signo);
+		if (signo != SIGCHLD)
+			send(guard_fd, &signo, sizeof(signo), MSG_NOSIGNAL);
+	}
+	/* No shell could continue the first group of a session, as that of `ssh -t`. The kernel
+	 * would not stop it, but the guard looks like such a shell. */
+	if (signo < 0 && getsid(0) == getpgrp() && getpgrp() != 0) {
+		kill(0, SIGCONT);
+	} else if (signo < 0) {
+		send(guard_fd, &signo, sizeof(signo), MSG_NOSIGNAL);
+		while (poll(&answer, 1, RUN_ANSWER_MS) > 0 && !hear_guard())
+			continue;
+		cmd_stop();
+		raise(SIGCONT); /* for the guard, also if this process was not stopped */
+	}
+}
+
+/* Has the guard ended? If it was stopped instead, continues it: it has to watch the leases. */
+static bool has_ended(int *status)
+{
+	if (waitpid(run.guard, status, WNOHANG | WUNTRACED) != run.guard)
+		return false;
+	if (!WIFSTOPPED(*status))
+		return true;
+	kill(run.guard, SIGCONT);
+	return false;
+}
+
+/* The guard was killed: ends what the command has started. Return: the exit status. */
+static int replace_guard(int status)
+{
+	if (cmd.rest != CMD_AWAIT_REST)
+		tree_leave_services(end.value, TREE_ALL);
+	if (tree_kill())
+		cmd_tell("%s was killed: ended the command", RUN_GUARD_NAME);
+	return WIFSIGNALED(status) ? EXIT_SIGNAL + WTERMSIG(status) : EXIT_OS;
+}
+
+/* Starts the guard, and becomes the front. Return: the exit status. */
+static int run_front(void)
+{
+	struct pollfd signals = {.events = POLLIN};
+	int sockets[2], status = 0;
+	bool ended = false;
+
+	if (access("/proc/self/stat", R_OK) < 0)
+		cmd_die(EXIT_OS,
+			"/proc is not mounted, and without it nobody could end what the command "
+			"starts; mount it, or take the lock by: redmutex acquire --pid $$ NAME");
+	tree_leave_children();
+	prctl(PR_SET_CHILD_SUBREAPER, 1);
+	run.front = getpid();
+	run.group = getpgrp();
+	signals.fd = cmd_signals_block(&run.signals);
+	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, sockets) < 0 ||
+	    (run.guard = fork()) < 0)
+		cmd_die(EXIT_OS, "cannot start: %m");
+	if (run.guard == 0) {
+		close(sockets[1]);
+		run_guard(sockets[0], signals.fd);
+		_exit(EXIT_DONE);
+	}
+	close(sockets[0]);
+	guard_fd = sockets[1];
+	sigemptyset(&got);
+	while (!ended && end.event != RUN_GOES_ON) {
+		poll(&signals, 1, -1); /* a report can wait until SIGCHLD comes */
+		relay_signals();
+		/* At the end of the guard, its last report has come. */
+		ended = has_ended(&status);
+		hear_guard();
+	}
+	relay_signals(); /* what has ended the command may have come here, too */
+	if (end.event == RUN_STARTED)
+		return replace_guard(status);
+	status = end.value;
+	if (!WIFSIGNALED(status))
+		return WEXITSTATUS(status);
+	/* A shell ends its loop when it sees that this process died of the keyboard's signal. */
+	if (sigismember(&got, WTERMSIG(status)) == 1)
+		cmd_die_of(WTERMSIG(status));
+	return EXIT_SIGNAL + WTERMSIG(status);
+}
+
+/* ---- the arguments ---- */
+
+/* Return: the command of `-c TEXT`. */
+static char **shell_command(void)
 {
 	static char *argv[] = {NULL, "-c", NULL, NULL};
 	char *shell = getenv("SHELL");
 	const char *name = shell != NULL ? strrchr(shell, '/') : NULL;
 
 	/* nologin and false exit with 1 at once, which would look like a mutex that is locked. */
-	if (name != NULL && (strcmp(name, "/nologin") == 0 || strcmp(name, "/false") == 0)) {
-		cmd_complain("-c: %s, from SHELL in the environment, runs no command; try: "
-			     "SHELL=/bin/sh redmutex ...",
-			     shell);
-		return EXIT_CANNOT_EXECUTE;
-	}
+	if (name != NULL && (strcmp(name, "/nologin") == 0 || strcmp(name, "/false") == 0))
+		cmd_die(EXIT_CANNOT_EXECUTE,
+			"-c: %s, from SHELL in the environment, runs no command; try: "
+			"SHELL=/bin/sh redmutex ...",
+			shell);
 	argv[0] = shell != NULL && shell[0] != '\0' ? shell : "/bin/sh";
-	argv[2] = (char *)text;
-	job.argv = argv;
-	return 0;
+	argv[2] = cmd.shell_text;
+	return argv;
 }
 
 /* The command's name, or the first word of a shell text, for those who ask who holds the lock. */
-static const char *name_command(const char *text)
+static const char *name_command(void)
 {
-	static char path[PATH_MAX];
-	size_t len = 0;
+	static const char in_paths[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
+				       "0123456789._-+/";
+	static struct text path;
+	const char *text = cmd.shell_text ? cmd.shell_text + strspn(cmd.shell_text, " \t\n") : "";
+	const size_t len = strspn(text, in_paths);
 	char *name;
 
-	if (text != NULL) {
-		text += strspn(text, " \t\n");
-		len = strspn(text, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
-				   "0123456789._-+/");
-	}
 	if (len > 0 && strchr(" \t\n;&|<>()", text[len]) != NULL)
-		snprintf(path, sizeof(path), "%.*s", (int)len, text);
+		path = text_of("%.*s", (int)len, text);
 	else
-		snprintf(path, sizeof(path), "%s", job.argv[0]);
-	name = basename(path);
+		path = text_of("%s", run.argv[0]);
+	name = basename(path.s);
 	name[note_fitting(name)] = '\0';
 	return name;
 }
 
 static int compare_names(const void *a, const void *b)
 {
-	return strcmp(*(const char *const *)a, *(const char *const *)b);
+	return strcmp(((const struct cmd_wait *)a)->name, ((const struct cmd_wait *)b)->name);
 }
 
-/* Splits `a,b,c`. Return: 0, or the exit status. */
-static int split_names(const struct cmd_line *line, char *text)
+/* Splits `a,b,c`. */
+static void split_names(char *text)
 {
-	char *name;
-
-	while ((name = name_take(&text, true)) != NULL) {
-		if (job.n_names == RUN_NAMES_MAX)
-			return cmd_usage(line, "more than %d mutexes", RUN_NAMES_MAX);
+	for (char *name; (name = name_take(&text, true)) != NULL;) {
+		if (run.n_locks == RUN_NAMES_MAX)
+			cmd_usage("more than %d mutexes", RUN_NAMES_MAX);
 		if (name[0] == '\0')
-			return cmd_usage(line, "the name of a mutex is empty");
-		job.names[job.n_names++] = name;
+			cmd_usage("the name of a mutex is empty");
+		run.locks[run.n_locks++].name = name;
 	}
 	/* All commands acquire in the same order, so that no two of them wait for each other. */
-	qsort(job.names, job.n_names, sizeof(*job.names), compare_names);
-	for (unsigned i = 1; i < job.n_names; i++)
-		if (strcmp(job.names[i - 1], job.names[i]) == 0)
-			return cmd_usage(line, "%s is named twice", job.names[i]);
-	return 0;
+	qsort(run.locks, run.n_locks, sizeof(*run.locks), compare_names);
+	for (unsigned i = 1; i < run.n_locks; i++)
+		if (compare_names(&run.locks[i - 1], &run.locks[i]) == 0)
+			cmd_usage("%s is named twice", run.locks[i].name);
 }
 
 /* Is this the name of a program in PATH? */
 static bool is_program(const char *name)
 {
 	const char *list = getenv("PATH");
-	char *folders = strdup(list != NULL ? list : ""), *rest = folders, *folder, path[PATH_MAX];
+	char *folders = strdup(list != NULL ? list : ""), *rest = folders, *folder;
 	struct stat st;
 	bool found = false;
 
 	while (!found && strchr(name, '/') == NULL && (folder = strsep(&rest, ":")) != NULL) {
-		snprintf(path, sizeof(path), "%s/%s", folder, name);
-		found = access(path, X_OK) == 0 && stat(path, &st) == 0 && S_ISREG(st.st_mode);
+		const struct text path = text_of("%s/%s", folder, name);
+
+		found = access(path.s, X_OK) == 0 && stat(path.s, &st) == 0 && S_ISREG(st.st_mode);
 	}
 	free(folders);
 	return found;
 }
 
-/* Takes what follows the options: NAME [--] COMMAND, or NAME -c TEXT. */
-int cmd_prepare_run(struct cmd_line *line)
+/* Takes what follows the name: [--] COMMAND, or -c TEXT. Return: the words of COMMAND. */
+static char **take_command(char **words)
 {
-	char **words = line->words + 1;
-	int status;
-
-	if (line->unlock)
-		return cmd_usage(line, "there is no -u: what acquire gave is given back by: "
-				       "redmutex release NAME LOCK");
-	line->ignore_loss = line->on_lost != NULL && strcmp(line->on_lost, "ignore") == 0;
-	if (line->on_lost != NULL && !line->ignore_loss && strcmp(line->on_lost, "kill") != 0)
-		return cmd_usage(line, "--on-lost takes kill or ignore: %s", line->on_lost);
-	if (words[0] != NULL && strcmp(words[0], "--") == 0) {
-		words++;
-	} else if (words[0] != NULL && words[1] != NULL && line->shell_text == NULL &&
-		   (strcmp(words[0], "-c") == 0 || strcmp(words[0], "--command") == 0)) {
-		line->shell_text = words[1];
-		words += 2;
-	} else if (line->shell_text == NULL && strcmp(words[-2], "--") == 0 &&
-		   is_program(words[-1])) {
-		/* `run -- go test` would run test(1) under a lock with the name `go`. */
-		return cmd_usage(line,
-				 "%s is a program, and the name of the lock is missing; write: "
-				 "redmutex run NAME -- %s ...",
-				 words[-1], words[-1]);
+	if (words[0] != NULL && strcmp(words[0], "--") == 0)
+		return words + 1;
+	if (words[0] != NULL && words[1] != NULL && cmd.shell_text == NULL &&
+	    (strcmp(words[0], "-c") == 0 || strcmp(words[0], "--command") == 0)) {
+		cmd.shell_text = words[1];
+		return words + 2;
 	}
-	if ((line->shell_text != NULL) == (words[0] != NULL))
-		return cmd_usage(line, line->shell_text != NULL ? "either -c or a command"
-								: "a command is needed");
-	if (line->no_fork && (line->rest != CMD_HOLD_FOR_REST || line->nested))
-		return cmd_usage(line, "-F leaves no process for -o, --children and --nested");
-	if (line->shell_text == NULL && words[0][0] == '\0') {
-		cmd_complain("run: the command is empty: is a variable not set?");
-		return EXIT_NOT_FOUND;
-	}
-	cmd_outcome = "redmutex: nothing ran\n";
-	job.line = line;
-	job.argv = words;
-	if (line->shell_text != NULL && (status = shell_command(line->shell_text)) != 0)
-		return status;
-	if (line->lock.note == NULL)
-		line->lock.note = name_command(line->shell_text);
-	return split_names(line, line->words[0]);
+	/* `run -- go test` would run test(1) under a lock with the name `go`. */
+	if (cmd.shell_text == NULL && strcmp(words[-2], "--") == 0 && is_program(cmd.name))
+		cmd_usage("%s is a program, and the name of the lock is missing; write: "
+			  "redmutex run NAME -- %s ...",
+			  cmd.name, cmd.name);
+	return words;
 }
 
-int cmd_run(struct cmd_line *line)
+int cmd_run(void)
 {
-	for (unsigned i = 0; i < job.n_names; i++)
-		job.locks[i] = (struct cmd_wait){.line = line, .name = job.names[i]};
+	if (cmd.unlock)
+		cmd_usage("there is no -u: what acquire gave is given back by: "
+			  "redmutex release NAME LOCK");
+	cmd.ignore_loss = cmd.on_lost != NULL && strcmp(cmd.on_lost, "ignore") == 0;
+	if (cmd.on_lost != NULL && !cmd.ignore_loss && strcmp(cmd.on_lost, "kill") != 0)
+		cmd_usage("--on-lost takes kill or ignore: %s", cmd.on_lost);
+	run.argv = take_command(cmd.words + 1);
+	if ((cmd.shell_text != NULL) == (run.argv[0] != NULL))
+		cmd_usage(run.argv[0] != NULL ? "either -c or a command" : "a command is needed");
+	if (cmd.no_fork && (cmd.rest != CMD_HOLD_FOR_REST || cmd.nested))
+		cmd_usage("-F leaves no process for -o, --children and --nested");
+	if (run.argv[0] != NULL && run.argv[0][0] == '\0')
+		cmd_die(EXIT_NOT_FOUND, "run: the command is empty: is a variable not set?");
+	cmd.nothing_ran = true;
+	if (cmd.shell_text != NULL)
+		run.argv = shell_command();
+	if (cmd.lock.note == NULL)
+		cmd.lock.note = name_command();
+	split_names(cmd.name);
+	cmd_connect(false);
 	/* No output is buffered, and exit(3) would cost a fiftieth of the time. */
-	_exit(line->no_fork ? run_without_guard(&job) : run_front(&job));
+	_exit(cmd.no_fork ? run_without_guard() : run_front());
 }

@@ -19,6 +19,7 @@
  * front has reached the whole group: a program that is told twice to end often skips its cleanup.
  */
 #include "client/cmd.h"
+#include "client/cmd_tree.h"
 
 enum {
 	RUN_NAMES_MAX = 64,
@@ -29,17 +30,16 @@ enum {
 /* The guard's name in ps(1). `pkill -9 redmutex` must not kill front and guard together. */
 #define RUN_GUARD_NAME "rmx-guard"
 
-/* The mutexes and the command of `run`; the options are in `line`. */
-struct run_job {
-	struct cmd_line *line;
-	const char *names[RUN_NAMES_MAX];     /* sorted by their bytes */
-	struct cmd_wait locks[RUN_NAMES_MAX]; /* one for each name */
-	unsigned n_names;
+/* The mutexes and the processes of `run`; the options are in `cmd`. */
+extern struct run_job {
 	char **argv;	  /* the command */
 	sigset_t signals; /* the signal mask of the command: that of this process at its start */
-	pid_t front;
+	pid_t front, guard;
+	pid_t command, witness; /* 0: not started; the witness may also have ended, or be -1 */
 	pid_t group; /* of the front; 0: it is outside of the pid namespace, and can't be joined */
-};
+	unsigned n_locks;
+	struct cmd_wait locks[RUN_NAMES_MAX]; /* sorted by the bytes of their names */
+} run;
 
 /* What the guard tells the front. */
 struct run_report {
@@ -47,32 +47,24 @@ struct run_report {
 		RUN_MAY_STOP, /* the answer to a signal that stops the front */
 		RUN_STARTED,  /* value: the pid of the command */
 		RUN_ENDED,    /* value: as from waitpid(2) */
-		RUN_GOES_ON,  /* the same, but the guard goes on in the background; it sends SIGCHLD
-			       */
+		RUN_GOES_ON,  /* the same, but the guard sends SIGCHLD and goes on */
 	} event;
 	int value;
 };
 
 /* run_set_environment - set REDMUTEX_NAME and so on, which are lists with an item for each mutex */
-void run_set_environment(struct run_job *job);
-/* run_start_command - start command and witness in the front's process group. @witness: out
- * Return: the pid of the command; 0: it could not be started, and *status is the exit status. */
-pid_t run_start_command(const struct run_job *job, pid_t *witness, int *status);
+void run_set_environment(void);
+/* run_start_command - start command and witness in the front's process group. The witness kills the
+ * command if front and guard are killed. Return: 0, or the exit status if there is no command. */
+int run_start_command(void);
+/* run_witness_saw - did this signal of the front reach the whole group? */
+bool run_witness_saw(int signo);
 /* run_without_guard - -F: acquire the locks for this process, and become the command
- * Return: the exit status, if there is no lock or no command. */
-int run_without_guard(struct run_job *job);
-/* run_front - start the guard, and become the front. Return: the exit status. */
-int run_front(struct run_job *job);
-/* run_guard - acquire, run the command, release
- * @fd: a socket, on which the front sends the numbers of its signals, and the guard reports */
-void run_guard(struct run_job *job, int fd);
-
-/* witness_prepare - to be called by the guard, before it forks the command */
-void witness_prepare(const struct run_job *job);
-/* witness_start - to be called by that child before it executes: the witness misses no signal that
- * the command gets. It kills the command if front and guard are killed. Return: its pid, or -1. */
-pid_t witness_start(void);
-/* witness_saw - did this signal of the front reach the whole group? */
-bool witness_saw(pid_t witness, int signo);
+ * Return: the exit status, if there is no command. */
+int run_without_guard(void);
+/* run_guard - become the guard: acquire, run the command, release
+ * @front_fd: a socket, on which the front relays cmd_signal_next(), and the guard reports
+ * @signal_fd: from cmd_signals_block() */
+void run_guard(int front_fd, int signal_fd);
 
 #endif

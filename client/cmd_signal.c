@@ -11,7 +11,6 @@
 
 /* The signals by which a terminal stops a process. */
 static const int stops[] = {SIGTSTP, SIGTTIN, SIGTTOU};
-enum { N_STOPS = sizeof(stops) / sizeof(*stops) };
 
 int cmd_signals_block(sigset_t *old)
 {
@@ -24,7 +23,7 @@ int cmd_signals_block(sigset_t *old)
 	sigprocmask(SIG_BLOCK, &all, old);
 	fd = signalfd(-1, &all, SFD_CLOEXEC | SFD_NONBLOCK);
 	if (fd < 0)
-		cmd_fatal("signalfd");
+		cmd_die(EXIT_OS, "signalfd: %m");
 	return fd;
 }
 
@@ -42,41 +41,47 @@ int cmd_signal_next(void)
 	int signo;
 
 	sigfillset(&others);
-	for (int i = 0; i < N_STOPS; i++)
+	for (size_t i = 0; i < COUNT(stops); i++)
 		if (!is_ignored(stops[i]))
 			sigdelset(&others, stops[i]);
 	while ((signo = sigtimedwait(&others, NULL, &at_once)) > 0)
 		if (!is_ignored(signo))
 			return signo;
 	sigpending(&pending);
-	for (int i = 0; i < N_STOPS; i++)
+	for (size_t i = 0; i < COUNT(stops); i++)
 		if (sigismember(&pending, stops[i]) == 1)
 			return -stops[i];
 	return 0;
+}
+
+bool signal_is_idle(int signo)
+{
+	return signo == SIGCHLD || signo == SIGCONT || signo == SIGURG || signo == SIGWINCH;
 }
 
 int cmd_obey(void)
 {
 	int signo;
 
-	do
-		signo = cmd_signal_next();
-	while (signo == SIGCHLD || signo == SIGCONT || signo == SIGURG || signo == SIGWINCH);
+	while (signal_is_idle(signo = cmd_signal_next()))
+		continue;
 	return signo;
 }
 
-void cmd_stop_signals(sigset_t *set)
+sigset_t stop_signals(void)
 {
-	sigemptyset(set);
-	for (int i = 0; i < N_STOPS; i++)
-		sigaddset(set, stops[i]);
+	sigset_t set;
+
+	sigemptyset(&set);
+	for (size_t i = 0; i < COUNT(stops); i++)
+		sigaddset(&set, stops[i]);
+	return set;
 }
 
 void cmd_stop(void)
 {
-	sigset_t set, old;
+	sigset_t set = stop_signals(), old;
 
-	cmd_stop_signals(&set);
 	sigprocmask(SIG_UNBLOCK, &set, &old);
 	sigprocmask(SIG_SETMASK, &old, NULL);
 }

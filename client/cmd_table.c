@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Mutexes as a table, which fits into the terminal. */
+/* Texts that fit into the terminal, and mutexes as a table. */
 #include "config.h"
 
 #include "client/cmd.h"
@@ -8,8 +8,6 @@
 #include <string.h>
 #include <sys/ioctl.h>
 #include <unistd.h>
-
-#include "common/input.h"
 
 enum {
 	NAME_MIN = 10,	  /* the narrowest column of names */
@@ -26,28 +24,6 @@ bool is_screen(int fd)
 	return isatty(fd) && term != NULL && term[0] != '\0' && strcmp(term, "dumb") != 0;
 }
 
-/* May standard output have colours? */
-static bool has_colours(void)
-{
-	const char *no_color = getenv("NO_COLOR");
-
-	return is_screen(STDOUT_FILENO) && (no_color == NULL || no_color[0] == '\0');
-}
-
-size_t columns_cut(const char *text, int columns, int wide)
-{
-	size_t len = 0;
-
-	for (; text[len] != '\0'; len++) {
-		if (((unsigned char)text[len] & 0xc0) == 0x80)
-			continue;
-		columns -= (unsigned char)text[len] < 0x80 ? 1 : wide;
-		if (columns < 0)
-			break;
-	}
-	return len;
-}
-
 int screen_width(int fd)
 {
 	struct winsize window;
@@ -55,54 +31,100 @@ int screen_width(int fd)
 	return isatty(fd) && ioctl(fd, TIOCGWINSZ, &window) == 0 ? window.ws_col : 0;
 }
 
-/* Prints a line in a colour. @width: columns at most; 0: no limit */
-static void put_line(const char *line, const char *colour, int width)
+size_t columns_cut(const char *text, int columns, int wide)
 {
-	int len = (int)(width > 0 ? columns_cut(line, width, 1) : strlen(line));
+	size_t len = 0;
 
-	if (colour[0] == '\0' || !has_colours())
-		printf("%.*s", len, line);
+	while (text[len] != '\0' && (columns -= (unsigned char)text[len] < 0x80 ? 1 : wide) >= 0)
+		len += character_at(text + len).len;
+	return len;
+}
+
+/* Terminals show the scripts of East Asia and emoji in two columns. */
+static int columns_of(const char *at)
+{
+	return character_at(at).number >= 0x2e80 ? 2 : 1;
+}
+
+static int name_columns(const char *name)
+{
+	int columns = 0;
+
+	for (; *name != '\0'; name += character_at(name).len)
+		columns += columns_of(name);
+	return columns;
+}
+
+void name_fit(char *name, int columns)
+{
+	int left = name_columns(name), head = 0;
+	char *cut = name, *tail;
+
+	if (left <= columns || left <= 1)
+		return;
+	for (; head + columns_of(cut) <= columns / 3; cut += character_at(cut).len)
+		head += columns_of(cut);
+	for (tail = cut; *tail != '\0' && left + 1 > columns; tail += character_at(tail).len)
+		left -= columns_of(tail);
+	memmove(cut + 1, tail, strlen(tail) + 1);
+	*cut = '~';
+}
+
+/* ---- the table ---- */
+
+struct mutex_table table;
+
+static bool is_narrow(void)
+{
+	return table.width > 0 && table.width < NARROW;
+}
+
+/* The columns before HOLDER. */
+static struct text lay_out(const char *name, const char *locked, const char *waiters,
+			   const char *time)
+{
+	const int bytes = table.name_width + (int)strlen(name) - name_columns(name);
+
+	if (is_narrow())
+		return text_of("%-*s %4s %7s  ", bytes, name, waiters, time);
+	return text_of("%-*s %-9s %7s %8s  ", bytes, name, locked, waiters, time);
+}
+
+/* Prints as much of a line as fits, in a colour if standard output may have colours. */
+static void put_line(const char *line, const char *colour)
+{
+	const int len = (int)(table.width > 0 ? columns_cut(line, table.width, 1) : strlen(line));
+	const char *no_color = getenv("NO_COLOR");
+
+	if (colour[0] != '\0' && is_screen(STDOUT_FILENO) && (no_color == NULL || !no_color[0]))
+		printf("\033[%sm%.*s\033[m\n", colour, len, line);
 	else
-		printf("\033[%sm%.*s\033[m", colour, len, line);
-	putchar('\n');
+		printf("%.*s\n", len, line);
 }
 
-/* Writes the name of a mutex or slot. Return: its columns. */
-static int name_of(const struct redmutex_info *info, char *out, size_t size)
+/* The name of a mutex or slot. */
+static struct text name_of(const struct redmutex_info *info)
 {
-	const size_t len = strlen(text_visible(info->name, out, size));
-
-	if (info->slot > 0)
-		snprintf(out + len, size - len, " #%lld", (long long)info->slot);
-	return name_columns(out);
+	return text_of(info->slot > 0 ? "%.1023s #%jd" : "%.1023s", visible(info->name).s,
+		       info->slot);
 }
 
-void table_fit(struct columns *columns, const struct redmutex_info *rows, size_t n, int width)
+void table_head(int width)
 {
-	const int most = width * 3 / 10;
-	char name[NAME_SHOWN_SIZE + 16];
+	struct text line;
 
-	columns->width = width;
-	columns->name_width = width > 0 ? NAME_MIN : NAME_WIDE;
-	for (size_t i = 0; i < n && width > 0; i++) {
-		const int len = name_of(&rows[i], name, sizeof(name));
+	table.width = width;
+	table.name_width = width > 0 ? NAME_MIN : NAME_WIDE;
+	for (size_t i = 0; i < table.n && width > 0; i++) {
+		const int columns = name_columns(name_of(&table.rows[i]).s);
 
-		if (len > columns->name_width)
-			columns->name_width = len < most ? len : most;
+		if (columns > table.name_width)
+			table.name_width = (int)least(columns, width * 3 / 10);
 	}
-}
-
-void table_head(const struct columns *columns)
-{
-	char line[256];
-
-	if (columns->width > 0 && columns->width < NARROW)
-		snprintf(line, sizeof(line), "%-*s %4s %7s  %s", columns->name_width, "NAME",
-			 "WAIT", "HELD", "HOLDER");
-	else
-		snprintf(line, sizeof(line), "%-*s %-9s %7s %8s  %s", columns->name_width, "NAME",
-			 "LOCKED", "WAITING", "LEFT", "HOLDER");
-	put_line(line, "1", columns->width);
+	line = is_narrow() ? lay_out("NAME", "", "WAIT", "HELD")
+			   : lay_out("NAME", "LOCKED", "WAITING", "LEFT");
+	text_add(&line, "HOLDER");
+	put_line(line.s, "1");
 }
 
 /* Yellow: somebody waits. Red: the state is not known. Dim: not in use. */
@@ -122,69 +144,52 @@ static const char *locked_word(const struct redmutex_info *info)
 {
 	if (info->members >= 0)
 		return "-";
-	if (info->resting_ms >= 0 && info->holder == REDMUTEX_HOLDER_NONE)
+	if (info_rests(info))
 		return "rests";
 	if (info->locked == REDMUTEX_LOCKED_UNKNOWN)
 		return "unknown";
 	return info->locked == REDMUTEX_LOCKED || info->slot > 0 ? holder_word(info->holder) : "no";
 }
 
-/* Writes the column HOLDER, without what other columns show. */
-static void write_holder(const struct redmutex_info *given, int columns, bool narrow, char *out,
-			 size_t size)
+/* The column HOLDER, without what other columns show. */
+static struct text holder_of(struct redmutex_info info)
 {
-	struct redmutex_info info = *given;
-	char *by = out;
+	const bool narrow = is_narrow();
+	const int room = table.width - table.name_width - (narrow ? OTHERS_NARROW : OTHERS_WIDE);
+	const char *const known[] = {"held", " elsewhere", " ", narrow ? "by " : ""};
+	struct text text;
+	const char *rest = text.s;
 
-	if (info.members >= 0) {
-		snprintf(out, size, "names that match: %lld in use", (long long)info.members);
-		return;
-	}
+	if (info.members >= 0)
+		return text_of("names that match: %jd in use", info.members);
 	if (narrow)
 		info.held_ms = -1;
-	info_holder(&info, columns > 0 ? columns + (int)strlen("held ") : 0, out, size);
-	if (strncmp(by, "held", 4) == 0)
-		by += 4;
-	if (strncmp(by, " elsewhere", 10) == 0)
-		by += 10;
-	by += *by == ' ';
-	if (narrow && strncmp(by, "by ", 3) == 0)
-		by += 3;
-	memmove(out, by, strlen(by) + 1);
-	if (strcmp(out, "free") == 0)
-		strcpy(out, "-");
+	text = info_holder(&info, room > 0 ? room + (int)strlen("held ") : 0);
+	for (size_t i = 0; i < COUNT(known); i++)
+		if (strncmp(rest, known[i], strlen(known[i])) == 0)
+			rest += strlen(known[i]);
+	return text_of("%s", strcmp(rest, "free") == 0 ? "-" : rest);
 }
 
-void table_row(const struct columns *columns, const struct redmutex_info *info, const char *job)
+void table_row(const struct redmutex_info *info, const char *job)
 {
-	const bool narrow = columns->width > 0 && columns->width < NARROW;
-	const int64_t ms = narrow ? info->held_ms : info->ttl_ms;
-	char holder[512], time[32] = "-", line[2048], name[NAME_SHOWN_SIZE + 16];
-	int name_bytes; /* of the name, padded to its column */
-	const int others = columns->name_width + (narrow ? OTHERS_NARROW : OTHERS_WIDE);
-	const long long waiters = info->waiters < 0 ? 0 : info->waiters;
-
+	const int64_t ms = is_narrow() ? info->held_ms : info->ttl_ms;
 	/* A lease of years stands for one without an end. */
-	if (ms >= 0 && (narrow || ms < 365 * INT64_C(86400000)))
-		time_text(ms, time, sizeof(time));
-	name_of(info, name, sizeof(name));
-	if (columns->width > 0)
-		name_fit(name, columns->name_width);
-	name_bytes = columns->name_width + (int)strlen(name) - name_columns(name);
-	write_holder(info, columns->width > 0 ? columns->width - others : 0, narrow, holder,
-		     sizeof(holder));
-	if (narrow)
-		snprintf(line, sizeof(line), "%-*s %4lld %7s  %s", name_bytes, name, waiters, time,
-			 holder);
-	else
-		snprintf(line, sizeof(line), "%-*s %-9s %7lld %8s  %s", name_bytes, name,
-			 locked_word(info), waiters, time, holder);
+	const bool has_time = ms >= 0 && (is_narrow() || ms < 365 * INT64_C(86400000));
+	struct text name = name_of(info), line;
+
+	if (table.width > 0)
+		name_fit(name.s, table.name_width);
+	line = lay_out(name.s, locked_word(info),
+		       text_of("%jd", info->waiters > 0 ? info->waiters : 0).s,
+		       has_time ? time_text(ms).s : "-");
+	text_add(&line, "%s", holder_of(*info).s);
 	/* Scripts expect one line for each mutex. */
 	if (job != NULL && !isatty(STDOUT_FILENO)) {
-		printf("%s; %s\n", line, job);
+		printf("%s; %s\n", line.s, job);
 		return;
 	}
-	put_line(line, row_colour(info), columns->width);
+	put_line(line.s, row_colour(info));
 	if (job != NULL)
 		printf("  %s\n", job);
 }

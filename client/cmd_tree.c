@@ -2,9 +2,7 @@
 /* The processes above and below this one, from /proc. */
 #include "config.h"
 
-#include "client/cmd.h"
 #include "client/cmd_run.h"
-#include "client/cmd_tree.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -28,23 +26,36 @@ static size_t n_members, members_size;
 static pid_t left[LEFT_MAX]; /* left alone */
 static size_t n_left;
 
+size_t process_file(pid_t pid, const char *name, char *out, size_t size, uid_t *uid)
+{
+	const int fd = open(text_of("/proc/%d/%s", (int)pid, name).s, O_RDONLY | O_CLOEXEC);
+	struct stat st;
+	const ssize_t len = fd >= 0 && fstat(fd, &st) == 0 ? read(fd, out, size - 1) : 0;
+
+	if (fd >= 0)
+		close(fd);
+	if (len > 0 && uid != NULL)
+		*uid = st.st_uid;
+	out[len > 0 ? len : 0] = '\0';
+	return len > 0 ? (size_t)len : 0;
+}
+
+pid_t process_of_owner(const char *owner)
+{
+	return strncmp(owner, "pid:", 4) == 0 ? atoi(owner + 4) : -1;
+}
+
 bool process_read(pid_t pid, struct process *process)
 {
 	/* The numbers of the fields in proc(5). NAME is in parentheses, and may hold any byte. */
 	enum { STATE = 3, PARENT = 4, SESSION = 6, THREADS = 20, START = 22, IGNORED = 33 };
 	enum { UTIME = 14, STIME, CUTIME, CSTIME };
 	unsigned long long fields[IGNORED + 1];
-	char path[64], line[1024] = "", *name, *rest, *at;
-	struct stat st;
-	bool is_read;
-	int fd;
+	char line[1024], *name, *rest, *at;
+	uid_t uid = 0;
 
-	snprintf(path, sizeof(path), "/proc/%d/stat", (int)pid);
-	if ((fd = open(path, O_RDONLY | O_CLOEXEC)) < 0)
-		return false;
-	is_read = read(fd, line, sizeof(line) - 1) > 0 && fstat(fd, &st) == 0;
-	close(fd);
-	if (!is_read || (name = strchr(line, '(')) == NULL || (rest = strrchr(name, ')')) == NULL)
+	process_file(pid, "stat", line, sizeof(line), &uid);
+	if ((name = strchr(line, '(')) == NULL || (rest = strrchr(name, ')')) == NULL)
 		return false;
 	at = rest + strlen(") R");
 	for (int i = STATE + 1; i <= IGNORED; i++)
@@ -53,7 +64,7 @@ bool process_read(pid_t pid, struct process *process)
 		.pid = pid,
 		.parent = (pid_t)fields[PARENT],
 		.session = (pid_t)fields[SESSION],
-		.uid = st.st_uid,
+		.uid = uid,
 		.start = fields[START],
 		.own_ticks = fields[UTIME] + fields[STIME],
 		.reaped_ticks = fields[CUTIME] + fields[CSTIME],
@@ -64,6 +75,8 @@ bool process_read(pid_t pid, struct process *process)
 		.ignores_hangup = (fields[IGNORED] & 1ULL << (SIGHUP - 1)) != 0,
 	};
 	snprintf(process->comm, sizeof(process->comm), "%.*s", (int)(rest - name - 1), name + 1);
+	process->is_redmutex = strcmp(process->comm, "redmutex") == 0;
+	process->is_guard = strcmp(process->comm, RUN_GUARD_NAME) == 0;
 	return true;
 }
 
@@ -106,11 +119,10 @@ static void add_member(pid_t pid, pid_t parent)
  * CONFIG_PROC_CHILDREN has no such lists: then all processes are asked for their parents. */
 static void add_children(pid_t pid, bool has_lists)
 {
-	char pattern[64];
+	const struct text lists = text_of("/proc/%d/task/*/children", (int)pid);
 	glob_t paths;
 
-	snprintf(pattern, sizeof(pattern), "/proc/%d/task/*/children", (int)pid);
-	if (glob(has_lists ? pattern : "/proc/[0-9]*", GLOB_NOSORT, NULL, &paths) != 0)
+	if (glob(has_lists ? lists.s : "/proc/[0-9]*", GLOB_NOSORT, NULL, &paths) != 0)
 		return;
 	for (size_t i = 0; i < paths.gl_pathc; i++) {
 		FILE *file = has_lists ? fopen(paths.gl_pathv[i], "re") : NULL;
@@ -184,7 +196,7 @@ static bool is_service(const struct process *process)
 	struct process parent;
 
 	return process_read(process->parent, &parent) &&
-	       (parent.pid == getpid() || strcmp(parent.comm, RUN_GUARD_NAME) == 0) &&
+	       (parent.pid == getpid() || parent.is_guard) &&
 	       (process->session != parent.session ||
 		(process->ignores_hangup && !parent.ignores_hangup));
 }

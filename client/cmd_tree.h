@@ -25,6 +25,7 @@ struct process {
 	bool busy;  /* it runs, or waits for a processor or a disk */
 	bool stopped;
 	bool ignores_hangup;
+	bool is_redmutex, is_guard; /* by its name: this program; the guard of `redmutex run` */
 	char comm[64];
 };
 
@@ -36,6 +37,11 @@ enum tree_look {
 	TREE_AFTER_SIGNAL,
 };
 
+/* process_file - read /proc/PID/@name, and add a NUL. @uid: out: its owner; may be NULL
+ * Return: the length; 0: it can't be read. */
+size_t process_file(pid_t pid, const char *name, char *out, size_t size, uid_t *uid);
+/* process_of_owner - the process in the `owner` of a struct redmutex_info; -1: it names none */
+pid_t process_of_owner(const char *owner);
 /* process_read - read /proc/PID/stat. Return: false: it can't be read. */
 bool process_read(pid_t pid, struct process *process);
 /* process_is_ancestor - is it this process, its parent, or further up? */
@@ -45,19 +51,12 @@ bool process_is_ancestor(pid_t pid);
 void tree_leave(pid_t pid);
 /* tree_leave_children - the same for all present children: call this before the first fork */
 void tree_leave_children(void);
-/*
- * tree_leave_services - the same for all services
- * @command: is no service, even if it has a session of its own
- *
- * Call this before the first signal: the end of a parent makes its children look like services.
- */
+/* tree_leave_services - the same for all services. @command: is none, even in a session of its own.
+ * Call this before the first signal: the end of a parent makes its children look like services. */
 void tree_leave_services(pid_t command, enum tree_look look);
-/*
- * tree_find - the living descendants of this process, parents before their children
- * @processes: out: borrowed until the next call; NULL: not asked for
- *
- * A process that is forked meanwhile may be missed. Return: how many there are.
- */
+/* tree_find - the living descendants of this process, parents before their children. A process that
+ * is forked meanwhile may be missed.
+ * @processes: out: borrowed until the next call; NULL: not asked for. Return: how many there are */
 size_t tree_find(const struct process **processes);
 /*
  * tree_signal - send a signal to all processes that tree_find() finds. Return: how many there were.

@@ -22,8 +22,7 @@ enum {
 /* Is one line rewritten in place? Not below make(1) or a script: other jobs write there, too. */
 static bool is_live(const struct cmd_wait *wait)
 {
-	return !wait->line->quiet && is_screen(STDERR_FILENO) &&
-	       tcgetpgrp(STDERR_FILENO) == wait->front;
+	return !cmd.quiet && is_screen(STDERR_FILENO) && tcgetpgrp(STDERR_FILENO) == wait->front;
 }
 
 static void erase(struct cmd_wait *wait)
@@ -33,34 +32,26 @@ static void erase(struct cmd_wait *wait)
 	wait->shown = false;
 }
 
-/* Writes the waiting line. @state: NULL: who holds the lock. @columns: 0: no limit */
-static void describe(const struct cmd_wait *wait, const char *state, int columns, char *out,
-		     size_t size)
+/* The waiting line. @state: NULL: who holds the lock. @columns: 0: no limit */
+static struct text describe(const struct cmd_wait *wait, const char *state, int columns)
 {
 	struct redmutex_info info = wait->oldest;
-	char name[REDMUTEX_NAME_SIZE], holder[512], waited[32];
-	int n;
+	struct text text = text_of("waiting for %s", wait->name);
+	int room;
 
-	snprintf(name, sizeof(name), "%s", wait->name);
 	if (columns > 0)
-		name_fit(name, columns / 3);
-	n = snprintf(out, size, "waiting for %s", name);
+		name_fit(text.s + strlen("waiting for "), columns / 3);
 	if (wait->info.place > 0)
-		n += snprintf(out + n, size - (size_t)n, ", place %lld of %lld",
-			      (long long)wait->info.place, (long long)wait->info.waiters);
-	n += snprintf(out + n, size - (size_t)n,
-		      state == NULL && info.slot > 0 ? ": %lld slots, one " : ": ",
-		      (long long)wait->info.slots);
+		text_add(&text, ", place %jd of %jd", wait->info.place, wait->info.waiters);
+	text_add(&text, state == NULL && info.slot > 0 ? ": %jd slots, one " : ": ",
+		 wait->info.slots);
 	if (info.held_ms >= 0)
 		info.held_ms += (redmutex_now_us() - wait->seen_us) / 1000;
-	info_holder(&info,
-		    columns == 0       ? 0
-		    : columns > n + 16 ? columns - n - 16
-				       : 1,
-		    holder, sizeof(holder));
-	time_text((redmutex_now_us() - wait->begun_us) / 1000, waited, sizeof(waited));
-	snprintf(out + n, size - (size_t)n, "%s; waiting %s", state != NULL ? state : holder,
-		 waited);
+	room = columns - (int)strlen(text.s) - 16;
+	text_add(&text, "%s; waiting %s",
+		 state != NULL ? state : info_holder(&info, columns > 0 && room < 1 ? 1 : room).s,
+		 time_text((redmutex_now_us() - wait->begun_us) / 1000).s);
+	return text;
 }
 
 /* Updates the live line, or writes a line if one is due. @trouble: is told at once; may be NULL */
@@ -70,15 +61,14 @@ static void show(struct cmd_wait *wait, const char *trouble)
 	const int width = screen_width(STDERR_FILENO);
 	/* Leave the last column empty: after writing to it, some terminals begin a new line. */
 	const int columns = (width > 1 ? width : 80) - 1;
-	char text[1024];
 
 	if (is_live(wait)) {
-		describe(wait, state, columns, text, sizeof(text));
-		fprintf(stderr, "\r%.*s\033[K", (int)columns_cut(text, columns, 2), text);
+		const struct text text = describe(wait, state, columns);
+
+		fprintf(stderr, "\r%.*s\033[K", (int)columns_cut(text.s, columns, 2), text.s);
 		wait->shown = true;
 	} else if (redmutex_now_us() >= wait->tell_us || (trouble != NULL && !wait->troubled)) {
-		describe(wait, state, 0, text, sizeof(text));
-		wait->told = !wait->line->quiet && cmd_tell("%s", text);
+		wait->told = !cmd.quiet && cmd_tell("%s", describe(wait, state, 0).s);
 		wait->tell_us = after_ms(TELL_MS);
 	}
 	wait->troubled = trouble != NULL;
@@ -90,22 +80,14 @@ static const char *trouble_of(const struct redmutex_info *info)
 						       : store_trouble(info);
 }
 
-static void take_slot(redmutex_t *rm, const struct redmutex_info *info, void *arg)
-{
-	struct redmutex_info *oldest = arg;
-
-	(void)rm;
-	if (info->slot > 0 && info->held_ms > oldest->held_ms)
-		*oldest = *info;
-}
-
 static void on_look(redmutex_t *rm, const struct redmutex_result *result, void *arg)
 {
 	struct cmd_wait *wait = arg;
-	const struct redmutex_info *info = result->info;
+	const struct redmutex_info *info = result->info, *slots;
 	const bool first = wait->seen_us == 0;
-	const bool shares = wait->line->lock.mode == REDMUTEX_MODE_SHARED;
+	const bool shares = cmd.lock.mode == REDMUTEX_MODE_SHARED;
 
+	(void)rm;
 	wait->looking = false;
 	if (wait->done || info == NULL)
 		return;
@@ -113,10 +95,10 @@ static void on_look(redmutex_t *rm, const struct redmutex_result *result, void *
 	wait->seen_us = redmutex_now_us();
 	/* A shared lock is soon granted beside an outer one, unless a writer waits. */
 	if (first ? !shares || info->mode != REDMUTEX_MODE_SHARED || info->waiters > 1 : shares)
-		wait->inside =
-			cmd_held_around(rm, info, true) >= (info->slots > 1 ? info->slots : 1);
-	if (info->slots > 1)
-		cmd_list_one(rm, wait->name, take_slot, &wait->oldest);
+		wait->inside = cmd_held_around(info, true) >= (info->slots > 1 ? info->slots : 1);
+	for (int i = 0, n = cmd_list_slots(info, &slots); i < n; i++)
+		if (slots[i].held_ms > wait->oldest.held_ms)
+			wait->oldest = slots[i];
 	if (wait->done) /* granted meanwhile: one of the listed slots is this process's own */
 		wait->inside = false;
 	else if (!wait->inside)
@@ -135,8 +117,7 @@ static void look(struct cmd_wait *wait)
 		show(wait, "redmutexd or its store does not answer");
 	else if (!wait->nested &&
 		 (wait->seen_us == 0 || (is_live(wait) ? stale : now_us >= wait->tell_us)))
-		wait->looking =
-			redmutex_info_async(wait->line->rm, wait->name, on_look, wait, NULL) == 0;
+		wait->looking = redmutex_info_async(cmd.rm, wait->name, on_look, wait, NULL) == 0;
 	else if (wait->nested || isatty(STDERR_FILENO))
 		show(wait, trouble_of(&wait->info));
 	else
@@ -146,47 +127,44 @@ static void look(struct cmd_wait *wait)
 /* ---- the request ---- */
 
 /* Return: when the wait for the lock is over; INT64_MAX: never. */
-static int64_t deadline_of(const struct cmd_wait *wait)
+static int64_t deadline_us(void)
 {
-	const int64_t wait_ms = wait->line->lock.wait_ms;
-
-	return wait_ms == REDMUTEX_FOREVER ? INT64_MAX : wait->line->begun_us + wait_ms * 1000;
+	return cmd.lock.wait_ms < 0 ? INT64_MAX : cmd.begun_us + cmd.lock.wait_ms * 1000;
 }
 
 static void ask(struct cmd_wait *wait)
 {
-	struct redmutex_acquire_options options = wait->line->lock;
+	struct redmutex_acquire_options options = cmd.lock;
 	const bool watched = tcgetpgrp(STDERR_FILENO) == getpgid(wait->front);
-	const int64_t left_us = deadline_of(wait) - redmutex_now_us();
+	const int64_t left_us = deadline_us() - redmutex_now_us();
 
 	if (options.wait_ms > 0)
 		options.wait_ms = left_us > 0 ? (left_us + 999) / 1000 : 0;
 	cmd_sent(wait, 0);
 	wait->seen_us = 0;
 	wait->look_us = options.wait_ms != 0 ? after_ms(LOOK_MS) : INT64_MAX;
-	wait->tell_us = after_ms(wait->line->verbose ? 0 : watched ? SHOW_MS : TELL_FIRST_MS);
-	if (wait->line->cmd->run == cmd_until_free)
-		cmd_sent(wait, redmutex_wait_async(wait->line->rm, wait->name, options.wait_ms,
+	wait->tell_us = after_ms(cmd.verbose ? 0 : watched ? SHOW_MS : TELL_FIRST_MS);
+	if (cmd.sub->run == cmd_until_free)
+		cmd_sent(wait, redmutex_wait_async(cmd.rm, wait->name, options.wait_ms,
 						   cmd_on_answer, wait, &wait->id));
 	else if (!wait->nested)
-		cmd_sent(wait, redmutex_acquire_async(wait->line->rm, wait->name, &options,
-						      cmd_on_answer, wait, &wait->id));
+		cmd_sent(wait, redmutex_acquire_async(cmd.rm, wait->name, &options, cmd_on_answer,
+						      wait, &wait->id));
 }
 
-int cmd_give_back(struct cmd_wait *wait)
+void cmd_give_back(struct cmd_wait *wait)
 {
-	struct redmutex_release_options options = REDMUTEX_RELEASE_OPTIONS_INIT;
+	const struct redmutex_release_options options = {.size = sizeof(options), .no_rest = true};
 
-	options.no_rest = true;
 	wait->held = false;
-	return redmutex_release_with(wait->line->rm, wait->name, wait->lock.lock, &options);
+	redmutex_release_with(cmd.rm, wait->name, wait->lock.lock, &options);
 }
 
 /* Cancels the request, and releases the lock if it was granted before. */
 static void give_up(struct cmd_wait *wait)
 {
 	erase(wait);
-	if (!wait->nested && !wait->done && redmutex_cancel(wait->line->rm, wait->id) == 0)
+	if (!wait->nested && !wait->done && redmutex_cancel(cmd.rm, wait->id) == 0)
 		cmd_await(wait);
 	if (wait->held)
 		cmd_give_back(wait);
@@ -196,23 +174,22 @@ static void give_up(struct cmd_wait *wait)
  * Return: is there such a reason? */
 static bool await_outcome(struct cmd_wait *wait)
 {
-	redmutex_t *rm = wait->line->rm;
-	struct pollfd fds[2] = {{redmutex_fd(rm), POLLIN, 0}, {wait->fd, POLLIN, 0}};
+	struct pollfd fds[2] = {{redmutex_fd(cmd.rm), POLLIN, 0}, {wait->fd, POLLIN, 0}};
 
-	while (!wait->done && !(wait->nested && cmd_take_turn(wait->line, wait->name))) {
-		if (redmutex_now_us() >= deadline_of(wait)) {
+	while (!wait->done && !(wait->nested && cmd_take_turn(wait->name))) {
+		if (redmutex_now_us() >= deadline_us()) {
 			erase(wait);
 			wait->error = wait->nested ? REDMUTEX_EALREADY_LOCKED : cmd_await(wait);
 			return wait->signo != 0;
 		}
 		if (redmutex_now_us() >= wait->look_us)
 			look(wait);
-		redmutex_flush(rm);
+		redmutex_flush(cmd.rm);
 		poll(fds, 2,
-		     wait->nested ? LOOK_MS : cmd_timeout(least(wait->look_us, deadline_of(wait))));
+		     wait->nested ? LOOK_MS : cmd_timeout(least(wait->look_us, deadline_us())));
 		if (fds[1].revents != 0 && (wait->signo = wait->obey()) != 0)
 			return true;
-		redmutex_dispatch(rm);
+		redmutex_dispatch(cmd.rm);
 		if (wait->inside || (wait->pointless != NULL && *wait->pointless))
 			return true;
 	}
@@ -221,8 +198,6 @@ static bool await_outcome(struct cmd_wait *wait)
 
 bool cmd_wait(struct cmd_wait *wait)
 {
-	char waited[32];
-
 	wait->begun_us = redmutex_now_us();
 	do {
 		if (wait->signo < 0)
@@ -234,19 +209,19 @@ bool cmd_wait(struct cmd_wait *wait)
 	} while (wait->signo < 0 && wait->error != REDMUTEX_ETIMEDOUT);
 	erase(wait);
 	if (wait->error == REDMUTEX_ETIMEDOUT) { /* the daemon must not grant it later */
-		redmutex_cancel(wait->line->rm, wait->id);
-		redmutex_flush(wait->line->rm);
+		redmutex_cancel(cmd.rm, wait->id);
+		redmutex_flush(cmd.rm);
 	}
 	wait->signo = wait->signo > 0 ? wait->signo : 0;
 	if (wait->error < 0 || wait->signo != 0 || wait->inside)
 		return false;
-	time_text((redmutex_now_us() - wait->begun_us) / 1000, waited, sizeof(waited));
 	if (wait->told)
-		cmd_tell("%s: the wait is over after %s", wait->name, waited);
+		cmd_tell("%s: the wait is over after %s", wait->name,
+			 time_text((redmutex_now_us() - wait->begun_us) / 1000).s);
 	return true;
 }
 
-int cmd_wait_here(struct cmd_wait *wait)
+void cmd_wait_here(struct cmd_wait *wait)
 {
 	int status;
 
@@ -254,78 +229,71 @@ int cmd_wait_here(struct cmd_wait *wait)
 	wait->obey = cmd_obey;
 	wait->stop = cmd_stop;
 	wait->front = getpid();
-	status = cmd_wait(wait) ? EXIT_DONE : cmd_wait_failed(wait);
+	if (cmd_wait(wait))
+		return;
+	status = cmd_wait_failed(wait);
 	/* A shell ends its loop when it sees that this process died of the keyboard's signal. */
 	if (wait->signo == SIGINT || wait->signo == SIGQUIT)
 		cmd_die_of(wait->signo);
-	return status;
-}
-
-int cmd_until_free(struct cmd_line *line)
-{
-	struct cmd_wait wait = {.line = line, .name = line->words[0]};
-
-	return cmd_wait_here(&wait);
+	cmd_exit(status);
 }
 
 /* ---- why there is no lock ---- */
 
 /* Is the refusal of a mutex that is locked told? `-n` in a job of cron is as silent as flock(1). */
-static bool is_refusal_told(const struct cmd_line *line)
+static bool is_refusal_told(void)
 {
 	struct pollfd input = {.fd = STDIN_FILENO, .events = POLLIN};
 	struct stat st;
 
-	if (line->quiet || line->verbose || line->cmd->run != cmd_run)
-		return !line->quiet && line->verbose;
-	if (isatty(STDERR_FILENO) || (line->lock.wait_ms != 0 && line->busy_status != 0))
+	if (cmd.quiet || cmd.verbose || cmd.sub->run != cmd_run)
+		return !cmd.quiet && cmd.verbose;
+	if (isatty(STDERR_FILENO) || (cmd.lock.wait_ms != 0 && cmd.busy_status != 0))
 		return true;
 	/* On an open pipe, a program such as rsync(1) over ssh(1) waits for the command. */
 	return fstat(STDIN_FILENO, &st) == 0 && (S_ISFIFO(st.st_mode) || S_ISSOCK(st.st_mode)) &&
 	       poll(&input, 1, 0) >= 0 && !(input.revents & (POLLHUP | POLLERR | POLLNVAL));
 }
 
+/* Says who has the lock, or how to end a rest. */
+static void tell_refusal(const char *name)
+{
+	struct redmutex_info info = REDMUTEX_INFO_INIT;
+	const char *quote = strpbrk(name, " !\"#$&()*;<>?[\\`{|~") ? "'" : "";
+	const bool told = is_refusal_told();
+
+	if ((!told && !isatty(STDERR_FILENO)) || redmutex_info(cmd.rm, name, &info) < 0)
+		return;
+	if (info_rests(&info))
+		cmd_complain("%s: %s; end that with: redmutex break %s%s%s", name,
+			     info_holder(&info, 0).s, quote, name, quote);
+	else if (told && cmd.lock.keep_ms > 0)
+		cmd_complain(
+			"%s: locked: %s; your place is kept for %s: run the same command again",
+			name, info_holder(&info, 0).s, time_text(cmd.lock.keep_ms).s);
+	else if (told)
+		cmd_complain("%s: locked: %s", name, info_holder(&info, 0).s);
+}
+
 int cmd_wait_failed(const struct cmd_wait *wait)
 {
-	const struct cmd_line *line = wait->line;
-	struct redmutex_info info = REDMUTEX_INFO_INIT;
-	const bool told = is_refusal_told(line);
-	char holder[512], kept[32];
+	const bool may_nest = cmd.sub->run == cmd_run && wait->info.mode == cmd.lock.mode;
 
-	time_text(line->lock.keep_ms, kept, sizeof(kept));
-	if (wait->signo != 0) {
-		if (wait->told)
-			cmd_complain("%s: the wait was ended: %s", wait->name,
-				     strsignal(wait->signo));
+	if (wait->signo != 0 && wait->told)
+		cmd_complain("%s: the wait was ended: %s", wait->name, strsignal(wait->signo));
+	if (wait->signo != 0)
 		return EXIT_SIGNAL + wait->signo;
-	}
 	if (wait->inside) {
 		cmd_complain("%s: this runs inside a lock of it, and would wait for itself "
 			     "without end%s",
-			     wait->name,
-			     line->cmd->run == cmd_run && wait->info.mode == line->lock.mode
-				     ? "; go on under that lock with: --nested"
-				     : "");
+			     wait->name, may_nest ? "; go on under that lock with: --nested" : "");
 		return EXIT_USAGE;
 	}
 	if (wait->error == REDMUTEX_ESUPERSEDED)
 		cmd_complain("%s: superseded: a newer one waits in its place", wait->name);
-	else if (wait->error != REDMUTEX_EALREADY_LOCKED)
+	else if (wait->error == REDMUTEX_EALREADY_LOCKED)
+		tell_refusal(wait->name);
+	else
 		return cmd_failed(wait->name, wait->error, wait->text);
-	else if ((told || isatty(STDERR_FILENO)) &&
-		 redmutex_info(line->rm, wait->name, &info) == 0) {
-		const char *quote = strpbrk(wait->name, " !\"#$&()*;<>?[\\`{|~") ? "'" : "";
-
-		info_holder(&info, 0, holder, sizeof(holder));
-		if (info.resting_ms >= 0 && info.holder == REDMUTEX_HOLDER_NONE)
-			cmd_complain("%s: %s; end that with: redmutex break %s%s%s", wait->name,
-				     holder, quote, wait->name, quote);
-		else if (told && line->lock.keep_ms > 0)
-			cmd_complain("%s: locked: %s; your place is kept for %s: run the same "
-				     "command again",
-				     wait->name, holder, kept);
-		else if (told)
-			cmd_complain("%s: locked: %s", wait->name, holder);
-	}
-	return (int)line->busy_status;
+	return (int)cmd.busy_status;
 }

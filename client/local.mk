@@ -53,32 +53,23 @@ client_libs = client/libclient.a common/libcommon.a proto/libproto.a
 bin_PROGRAMS += client/redmutex
 client_redmutex_SOURCES = \
 	client/cmd.h \
-	client/cmd_acquire.c \
-	client/cmd_check.c \
 	client/cmd_command.c \
 	client/cmd_daemon.c \
-	client/cmd_front.c \
 	client/cmd_guard.c \
-	client/cmd_info.c \
 	client/cmd_job.c \
-	client/cmd_job.h \
-	client/cmd_list.c \
-	client/cmd_name.c \
 	client/cmd_nested.c \
 	client/cmd_options.c \
 	client/cmd_output.c \
-	client/cmd_queue.c \
 	client/cmd_request.c \
 	client/cmd_run.c \
 	client/cmd_run.h \
+	client/cmd_show.c \
 	client/cmd_signal.c \
-	client/cmd_stats.c \
 	client/cmd_table.c \
 	client/cmd_top.c \
 	client/cmd_tree.c \
 	client/cmd_tree.h \
 	client/cmd_wait.c \
-	client/cmd_witness.c \
 	client/redmutex.c
 client_redmutex_LDADD = $(client_libs)
 # `run` forks: what is bound before is not looked up again in each of its processes.
