@@ -135,12 +135,13 @@ struct cmd_wait {
 	const char *name;
 
 	/* For cmd_wait(). */
-	int fd;		       /* obey() is called when it is readable */
-	int (*obey)(void);     /* as cmd_obey(): a signal ends the wait, or stops this process */
-	void (*stop)(void);    /* as cmd_stop(); called after the request was cancelled */
-	const bool *pointless; /* the wait ends when this becomes true; may be NULL */
-	pid_t front;	       /* the process that the user has started */
-	bool nested;	       /* wait for a turn under the lock of an outer `run` instead */
+	int fd;			 /* obey() is called when it is readable */
+	int (*obey)(void);	 /* as cmd_obey(): a signal ends the wait, or stops this process */
+	void (*stop)(void);	 /* as cmd_stop(); called after the request was cancelled */
+	void (*meanwhile)(void); /* work for the time until the answer; may be NULL */
+	const bool *pointless;	 /* the wait ends when this becomes true; may be NULL */
+	pid_t front;		 /* the process that the user has started */
+	bool nested;		 /* wait for a turn under the lock of an outer `run` instead */
 
 	uint64_t id;		     /* of the open request */
 	struct redmutex_info info;   /* the last answer to INFO */
@@ -208,8 +209,8 @@ int cmd_held_around(const struct redmutex_info *info, bool for_ever);
 bool cmd_is_nested(const char *name);
 /* cmd_take_turn - try to exclude the other calls under that lock, until this process ends */
 bool cmd_take_turn(const char *name);
-/* cmd_add_held - add a lock to REDMUTEX_HELD, held by this process */
-void cmd_add_held(const char *name);
+/* cmd_held_inside - the value of REDMUTEX_HELD below this process as `run`, allocated */
+char *cmd_held_inside(void);
 /* cmd_outer_item - the item for a mutex in a list that an outer `run` has put into the environment
  * Return: its beginning; it ends at a comma. NULL: there is none. */
 const char *cmd_outer_item(const char *variable, const char *name);

@@ -17,6 +17,7 @@
 enum { STACK_SIZE = 65536, FRONT_MS = 10 /* between two looks of the witness at the front */ };
 
 static int fds[2] = {-1, -1}; /* the guard's end of a socket, and that of the witness */
+static char *held; /* for REDMUTEX_HELD; until the locks are granted, that names outer ones only */
 
 /* ---- the environment ---- */
 
@@ -39,22 +40,29 @@ static void set_list(const char *variable, size_t offset)
 		unsetenv(variable);
 }
 
-void run_set_environment(void)
+void run_prepare_environment(void)
 {
 	char names[run.n_locks * 2 * REDMUTEX_NAME_SIZE], *at = names;
 
+	if (held != NULL)
+		return;
+	held = cmd_held_inside();
 	for (struct cmd_wait *wait = run.locks; wait < run.locks + run.n_locks; wait++) {
 		const char *slot = cmd_outer_item("REDMUTEX_SLOT", wait->name);
 
-		if (wait->nested && slot != NULL)
-			wait->lock.slot = atoi(slot);
-		for (const char *c = wait->name; *c != '\0'; c++) /* as name_take() reads it */
-			at += sprintf(at, *c == ',' ? "\\%c" : "%c", *c);
+		wait->lock.slot = slot != NULL ? atoi(slot) : 0; /* a nested call keeps it */
+		/* As name_take() reads it. A name that is too long gets no lock. */
+		for (size_t i = 0; i < strnlen(wait->name, REDMUTEX_NAME_SIZE - 1); i++)
+			at += sprintf(at, wait->name[i] == ',' ? "\\%c" : "%c", wait->name[i]);
 		*at++ = ',';
-		cmd_add_held(wait->name);
 	}
 	at[-1] = '\0';
 	setenv("REDMUTEX_NAME", names, 1);
+}
+
+void run_set_environment(void)
+{
+	setenv("REDMUTEX_HELD", held, 1);
 	set_list("REDMUTEX_LOCK", 0);
 	set_list("REDMUTEX_FENCE", offsetof(struct cmd_wait, lock.fence));
 	set_list("REDMUTEX_SLOT", offsetof(struct cmd_wait, lock.slot));

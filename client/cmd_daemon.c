@@ -122,8 +122,8 @@ void cmd_sent(struct cmd_wait *wait, int error)
 {
 	wait->done = error < 0;
 	wait->error = error;
-	snprintf(wait->text, sizeof(wait->text), "%s",
-		 error < 0 ? redmutex_error_text(cmd.rm) : "");
+	wait->text[0] = '\0';
+	strncat(wait->text, error < 0 ? redmutex_error_text(cmd.rm) : "", sizeof(wait->text) - 1);
 }
 
 int cmd_await(struct cmd_wait *wait)

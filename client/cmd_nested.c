@@ -133,16 +133,22 @@ const char *cmd_outer_item(const char *variable, const char *name)
 	return item;
 }
 
-void cmd_add_held(const char *name)
+char *cmd_held_inside(void)
 {
-	const char *before = getenv("REDMUTEX_HELD");
-	const struct text held = held_word(name, cmd.lock.mode == REDMUTEX_MODE_SHARED);
+	const char *outer = getenv("REDMUTEX_HELD");
+	struct process self = {.pid = 0};
 	char *words = NULL;
-	struct process self;
+	size_t len;
+	FILE *to = open_memstream(&words, &len);
 
-	if (process_read(getpid(), &self) &&
-	    asprintf(&words, "%s%s%d.%llu%s", before != NULL ? before : "",
-		     before != NULL ? " " : "", (int)self.pid, self.start, held.s) >= 0)
-		setenv("REDMUTEX_HELD", words, 1);
-	free(words);
+	if (to == NULL)
+		cmd_die(EXIT_OS, "open_memstream: %m");
+	process_read(getpid(), &self);
+	fputs(outer != NULL ? outer : "", to);
+	for (unsigned i = 0; i < run.n_locks; i++)
+		fprintf(to, "%s%d.%llu%s", i > 0 || outer != NULL ? " " : "", (int)self.pid,
+			self.start,
+			held_word(run.locks[i].name, cmd.lock.mode == REDMUTEX_MODE_SHARED).s);
+	fclose(to);
+	return words;
 }

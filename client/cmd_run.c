@@ -3,7 +3,6 @@
 #include "config.h"
 
 #include <errno.h>
-#include <libgen.h>
 #include <poll.h>
 #include <stdlib.h>
 #include <string.h>
@@ -94,7 +93,7 @@ static int run_front(void)
 	int sockets[2], status = 0;
 	bool ended = false;
 
-	if (access("/proc/self/stat", R_OK) < 0)
+	if (readlink("/proc/self", &(char){0}, 1) < 0)
 		cmd_die(EXIT_OS,
 			"/proc is not mounted, and without it nobody could end what the command "
 			"starts; mount it, or take the lock by: redmutex acquire --pid $$ NAME");
@@ -158,16 +157,16 @@ static const char *name_command(void)
 {
 	static const char in_paths[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
 				       "0123456789._-+/";
-	static struct text path;
+	static char name[REDMUTEX_NOTE_SIZE + 1];
 	const char *text = cmd.shell_text ? cmd.shell_text + strspn(cmd.shell_text, " \t\n") : "";
-	const size_t len = strspn(text, in_paths);
-	char *name;
+	size_t len = text[0] != '\0' ? strspn(text, in_paths) : 0;
+	const char *slash;
 
-	if (len > 0 && strchr(" \t\n;&|<>()", text[len]) != NULL)
-		path = text_of("%.*s", (int)len, text);
-	else
-		path = text_of("%s", run.argv[0]);
-	name = basename(path.s);
+	if (len == 0 || strchr(" \t\n;&|<>()", text[len]) == NULL)
+		len = strlen(text = run.argv[0]);
+	slash = memrchr(text, '/', len - 1);
+	len -= slash != NULL ? slash + 1 - text : 0;
+	memcpy(name, slash != NULL ? slash + 1 : text, least(len, sizeof(name) - 1));
 	name[note_fitting(name)] = '\0';
 	return name;
 }
@@ -185,10 +184,12 @@ static void split_names(char *text)
 			cmd_usage("more than %d mutexes", RUN_NAMES_MAX);
 		if (name[0] == '\0')
 			cmd_usage("the name of a mutex is empty");
+		run.locks[run.n_locks].meanwhile = run_prepare_environment;
 		run.locks[run.n_locks++].name = name;
 	}
 	/* All commands acquire in the same order, so that no two of them wait for each other. */
-	qsort(run.locks, run.n_locks, sizeof(*run.locks), compare_names);
+	if (run.n_locks > 1) /* qsort(3) would cost page faults even for one */
+		qsort(run.locks, run.n_locks, sizeof(*run.locks), compare_names);
 	for (unsigned i = 1; i < run.n_locks; i++)
 		if (compare_names(&run.locks[i - 1], &run.locks[i]) == 0)
 			cmd_usage("%s is named twice", run.locks[i].name);

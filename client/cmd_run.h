@@ -52,7 +52,9 @@ struct run_report {
 	int value;
 };
 
-/* run_set_environment - set REDMUTEX_NAME and so on, which are lists with an item for each mutex */
+/* run_prepare_environment - set REDMUTEX_NAME, and do what else needs no lock yet */
+void run_prepare_environment(void);
+/* run_set_environment - set the other variables, which are lists with an item for each mutex */
 void run_set_environment(void);
 /* run_start_command - start command and witness in the front's process group. The witness kills the
  * command if front and guard are killed. Return: 0, or the exit status if there is no command. */

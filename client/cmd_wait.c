@@ -150,6 +150,9 @@ static void ask(struct cmd_wait *wait)
 	else if (!wait->nested)
 		cmd_sent(wait, redmutex_acquire_async(cmd.rm, wait->name, &options, cmd_on_answer,
 						      wait, &wait->id));
+	redmutex_flush(cmd.rm);
+	if (wait->meanwhile != NULL)
+		wait->meanwhile();
 }
 
 void cmd_give_back(struct cmd_wait *wait)
