@@ -4,9 +4,12 @@
 /* Functions that the subcommands of redmutex(1) share. redmutex.c has the list of subcommands. */
 #include <signal.h>
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
-#include <sys/types.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
 
 #include "client/redmutex.h"
 #include "common/input.h"
@@ -55,14 +58,15 @@ extern struct cmd_line {
 	size_t title_size;
 
 	const char *socket; /* NULL: -s was not given */
+	int user;	    /* the user's own daemon is meant, by --user or REDMUTEX_SOCKET=user */
 	redmutex_t *rm;	    /* closed by the end of the process */
 	bool nothing_ran;   /* say so after each error, or it looks like a failure of the command */
 
 	struct redmutex_acquire_options lock;
-	int64_t begun_us;    /* -w counts from here, for all locks of the command line together */
-	int64_t busy_status; /* the exit status when somebody else holds the lock */
-	int no_wait;	     /* overrides -w, as in flock(1) */
-	int user, detach, verbose, quiet, json, ignored;
+	int64_t begun_us, deadline_us; /* of -w, for all locks together; INT64_MAX: no deadline */
+	int64_t busy_status;	       /* the exit status when somebody else holds the lock */
+	int no_wait;		       /* overrides -w, as in flock(1) */
+	int detach, verbose, quiet, json, ignored;
 	int64_t slot, delay_ms, count;
 	int64_t max_held_ms, max_waiters; /* INT64_MAX: no limit */
 
@@ -76,25 +80,25 @@ extern struct cmd_line {
 	enum { CMD_HOLD_FOR_REST, CMD_LEAVE_REST, CMD_AWAIT_REST } rest;
 } cmd;
 
-/* cmd_parse - take a word and its options from cmd.words. Return: false: --help or -V is done. */
-bool cmd_parse(void);
+/* cmd_parse - take a word and its options from cmd.words. Exits after --help or a fault. */
+void cmd_parse(void);
 /* cmd_print_commands - print the help of the program */
 void cmd_print_commands(FILE *to);
 /* name_take - take the first name off *list, in place. `\,` stands for a comma.
- * @list: out: the rest, or NULL. @is_list: a bare comma ends the name. Return: NULL if *list was */
+ * @list: out: the rest, or NULL. @is_list: a bare comma ends the name. Return: NULL at the end */
 char *name_take(char **list, bool is_list);
 
 /* ---- messages ---- */
 
-/* cmd_say - write a line to standard error, with control characters made visible. Return: false: it
- * is no error, and writing would block: the guard of `run` has to end a command in time. */
+/* cmd_say - write a line to standard error, with control characters made visible. Only an error may
+ * block, since the guard of `run` has to end a command in time. Return: was it written? */
 PRINTF(2) bool cmd_say(bool is_error, const char *format, ...);
 #define cmd_tell(...) cmd_say(false, __VA_ARGS__)
 #define cmd_complain(...) cmd_say(true, __VA_ARGS__)
 #define cmd_die(status, ...) (cmd_complain(__VA_ARGS__), cmd_exit(status))
 /* cmd_usage - write a fault of the arguments and the usage, and exit */
 PRINTF(1) _Noreturn void cmd_usage(const char *format, ...);
-/* cmd_exit - exit(3) as the end of main() does */
+/* cmd_exit - write the rest of the output, and exit */
 _Noreturn void cmd_exit(int status);
 /* cmd_reason - the text of an error without the mutex's name, which the library puts first */
 const char *cmd_reason(const char *subject, int error, const char *text);
@@ -106,7 +110,7 @@ int cmd_failed(const char *subject, int error, const char *text);
 
 /* cmd_signals_block - block all signals. A fault such as SIGSEGV still ends the process.
  * @old: out: the signal mask before; may be NULL
- * Return: a descriptor for poll(2), not to be read, which is readable while a signal is pending. */
+ * Return: a descriptor for poll(2), which is readable while a signal is pending. */
 int cmd_signals_block(sigset_t *old);
 /*
  * cmd_signal_next - take a pending signal. Signals that were ignored at the start, as SIGHUP by
@@ -116,10 +120,8 @@ int cmd_signals_block(sigset_t *old);
  * SIGTSTP, the number is negative, and the signal stays pending until cmd_stop().
  */
 int cmd_signal_next(void);
-/* signal_is_idle - does the signal need no action, as SIGWINCH? */
-bool signal_is_idle(int signo);
-/* cmd_obey - cmd_signal_next() without such signals */
-int cmd_obey(void);
+/* cmd_obey - call @next, such as cmd_signal_next(), and skip signals that need no action */
+int cmd_obey(int (*next)(void));
 /* stop_signals - the signals by which a terminal stops a process */
 sigset_t stop_signals(void);
 /* cmd_stop - let a pending one of them stop this process. Returns after SIGCONT, or at once if a
@@ -135,13 +137,13 @@ struct cmd_wait {
 	const char *name;
 
 	/* For cmd_wait(). */
-	int fd;			 /* obey() is called when it is readable */
-	int (*obey)(void);	 /* as cmd_obey(): a signal ends the wait, or stops this process */
-	void (*stop)(void);	 /* as cmd_stop(); called after the request was cancelled */
-	void (*meanwhile)(void); /* work for the time until the answer; may be NULL */
-	const bool *pointless;	 /* the wait ends when this becomes true; may be NULL */
-	pid_t front;		 /* the process that the user has started */
-	bool nested;		 /* wait for a turn under the lock of an outer `run` instead */
+	int fd;			  /* next_signal() is called when it is readable */
+	int (*next_signal)(void); /* a signal ends the wait, or stops this process */
+	void (*stop)(void);	  /* as cmd_stop(); called after the request was cancelled */
+	void (*meanwhile)(void);  /* work for the time until the answer; may be NULL */
+	const bool *pointless;	  /* the wait ends when this becomes true; may be NULL */
+	pid_t front;		  /* the process that the user has started */
+	bool nested;		  /* wait for a turn under the lock of an outer `run` instead */
 
 	uint64_t id;		     /* of the open request */
 	struct redmutex_info info;   /* the last answer to INFO */
@@ -163,8 +165,6 @@ struct cmd_wait {
 
 /* cmd_socket_path - the path of the daemon's socket; for the user's own daemon, its name */
 const char *cmd_socket_path(void);
-/* cmd_is_user - was the user's own daemon asked for, by --user or REDMUTEX_SOCKET=user? */
-bool cmd_is_user(void);
 /* cmd_connect - set cmd.rm, or exit. @ping: see whether the daemon hangs; else cmd_await() does */
 void cmd_connect(bool ping);
 /* cmd_await_pong - send PING, and cmd_await() the answer. Return: the request with its outcome. */
@@ -197,7 +197,7 @@ static inline int64_t after_ms(int64_t ms)
 {
 	return redmutex_now_us() + ms * 1000;
 }
-/* cmd_timeout - the timeout for poll(2) until a time; INT64_MAX: never. Return: an hour at most. */
+/* cmd_timeout - the timeout for poll(2) until a time, or for an hour if that is sooner */
 int cmd_timeout(int64_t until_us);
 
 /* ---- locks inside each other ---- */
@@ -209,8 +209,8 @@ int cmd_held_around(const struct redmutex_info *info, bool for_ever);
 bool cmd_is_nested(const char *name);
 /* cmd_take_turn - try to exclude the other calls under that lock, until this process ends */
 bool cmd_take_turn(const char *name);
-/* cmd_held_inside - the value of REDMUTEX_HELD below this process as `run`, allocated */
-char *cmd_held_inside(void);
+/* cmd_add_held - add a lock of this `run` to REDMUTEX_HELD */
+void cmd_add_held(const char *name);
 /* cmd_outer_item - the item for a mutex in a list that an outer `run` has put into the environment
  * Return: its beginning; it ends at a comma. NULL: there is none. */
 const char *cmd_outer_item(const char *variable, const char *name);
@@ -234,8 +234,7 @@ struct text info_holder(const struct redmutex_info *info, int columns);
 bool info_rests(const struct redmutex_info *info);
 /* store_trouble - why no lock can be had now, in words; NULL: nothing is known to be wrong */
 const char *store_trouble(const struct redmutex_info *info);
-/* holder_word - here, elsewhere or none */
-const char *holder_word(int holder);
+extern const char *const holder_words[]; /* for enum redmutex_holder */
 
 void json_string(const char *text);
 /* json_text, json_number - write a comma and a member, unless it is empty or below 0 */
@@ -243,8 +242,6 @@ void json_text(const char *key, const char *text);
 void json_number(const char *key, int64_t number);
 /* json_fence - the same, also as a string: JavaScript and jq 1.6 keep 53 bits of a number */
 void json_fence(int64_t fence);
-/* json_client - write the members about the process of a holder or waiter */
-void json_client(const struct redmutex_info *info);
 /* json_info - write @before, and the state of a mutex as an object without its closing brace */
 void json_info(const char *before, const struct redmutex_info *info);
 
@@ -260,8 +257,9 @@ void name_fit(char *name, int columns);
 
 /* The table of mutexes that `list` or `top` prints. */
 extern struct mutex_table {
-	int width;	/* of the terminal; 0: no limit */
-	int name_width; /* set by table_head() */
+	int width; /* of the terminal; 0: no limit */
+	int name_width;
+	bool narrow; /* it has fewer columns */
 	size_t n;
 	struct redmutex_info rows[1000];
 } table;

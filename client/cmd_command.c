@@ -5,19 +5,14 @@
 #include <errno.h>
 #include <poll.h>
 #include <sched.h>
-#include <stddef.h>
-#include <stdlib.h>
-#include <string.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
-#include <unistd.h>
 
 #include "client/cmd_run.h"
 
 enum { STACK_SIZE = 65536, FRONT_MS = 10 /* between two looks of the witness at the front */ };
 
 static int fds[2] = {-1, -1}; /* the guard's end of a socket, and that of the witness */
-static char *held; /* for REDMUTEX_HELD; until the locks are granted, that names outer ones only */
 
 /* ---- the environment ---- */
 
@@ -44,9 +39,10 @@ void run_prepare_environment(void)
 {
 	char names[run.n_locks * 2 * REDMUTEX_NAME_SIZE], *at = names;
 
-	if (held != NULL)
+	if (run.holder.pid != 0)
 		return;
-	held = cmd_held_inside();
+	run.holder.pid = getpid();
+	process_read(run.holder.pid, &run.holder);
 	for (struct cmd_wait *wait = run.locks; wait < run.locks + run.n_locks; wait++) {
 		const char *slot = cmd_outer_item("REDMUTEX_SLOT", wait->name);
 
@@ -62,7 +58,8 @@ void run_prepare_environment(void)
 
 void run_set_environment(void)
 {
-	setenv("REDMUTEX_HELD", held, 1);
+	for (unsigned i = 0; i < run.n_locks; i++)
+		cmd_add_held(run.locks[i].name);
 	set_list("REDMUTEX_LOCK", 0);
 	set_list("REDMUTEX_FENCE", offsetof(struct cmd_wait, lock.fence));
 	set_list("REDMUTEX_SLOT", offsetof(struct cmd_wait, lock.slot));

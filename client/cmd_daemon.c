@@ -10,10 +10,7 @@
 #include <poll.h>
 #include <pwd.h>
 #include <stdarg.h>
-#include <stdlib.h>
-#include <string.h>
 #include <sys/stat.h>
-#include <unistd.h>
 
 #include "common/user_socket.h"
 
@@ -37,19 +34,12 @@ bool cmd_say(bool is_error, const char *format, ...)
 	return true;
 }
 
-bool cmd_is_user(void)
-{
-	const char *path = getenv("REDMUTEX_SOCKET");
-
-	return cmd.socket == NULL && path != NULL && strcmp(path, "user") == 0;
-}
-
 const char *cmd_socket_path(void)
 {
 	static char own[USER_SOCKET_SIZE];
 	const char *path = cmd.socket != NULL ? cmd.socket : getenv("REDMUTEX_SOCKET");
 
-	if (cmd_is_user()) {
+	if (cmd.user) {
 		user_socket_name(USER_SOCKET_ABSTRACT, own);
 		own[0] = '@'; /* as ss(8) shows it */
 		return own;
@@ -101,9 +91,7 @@ int cmd_timeout(int64_t until_us)
 {
 	const int64_t left_us = until_us - redmutex_now_us();
 
-	if (until_us == INT64_MAX)
-		return -1;
-	return left_us > 0 ? (int)least((left_us + 999) / 1000, 3600000) : 0;
+	return left_us > 0 ? (int)least((left_us - 1) / 1000 + 1, 3600000) : 0;
 }
 
 void cmd_on_answer(redmutex_t *rm, const struct redmutex_result *result, void *arg)
@@ -123,7 +111,8 @@ void cmd_sent(struct cmd_wait *wait, int error)
 	wait->done = error < 0;
 	wait->error = error;
 	wait->text[0] = '\0';
-	strncat(wait->text, error < 0 ? redmutex_error_text(cmd.rm) : "", sizeof(wait->text) - 1);
+	if (error < 0)
+		snprintf(wait->text, sizeof(wait->text), "%s", redmutex_error_text(cmd.rm));
 }
 
 int cmd_await(struct cmd_wait *wait)
@@ -139,9 +128,9 @@ int cmd_await(struct cmd_wait *wait)
 				 GIVE_UP_MS / 1000);
 			told = true;
 		}
-		fds[1].fd = wait->obey != NULL && wait->signo == 0 ? wait->fd : -1;
+		fds[1].fd = wait->next_signal != NULL && wait->signo == 0 ? wait->fd : -1;
 		poll(fds, 2, cmd_timeout(told && wait->signo <= 0 ? due_us : tell_us));
-		if (fds[1].revents != 0 && wait->obey != NULL && (wait->signo = wait->obey()) < 0)
+		if (fds[1].revents != 0 && (wait->signo = cmd_obey(wait->next_signal)) < 0)
 			break;
 		redmutex_dispatch(cmd.rm);
 	}
@@ -157,35 +146,30 @@ const struct cmd_wait *cmd_await_pong(void)
 	return &wait;
 }
 
-/* Prints why there is no connection, and exits. */
-_Noreturn static void connect_failed(int error, int os_error)
-{
-	const int status = redmutex_exit_status(error);
-
-	if (cmd_is_user())
-		cmd_die(status, "--user: %s", redmutex_error_text(NULL));
-	if (error == REDMUTEX_EDENIED)
-		cmd_die(status, "cannot connect to %s: permission denied: %s", cmd_socket_path(),
-			explain_denied(cmd_socket_path()).s);
-	cmd_die(status, "%s%s", redmutex_error_text(NULL),
-		error == REDMUTEX_ECONNECT && (os_error == ENOENT || os_error == ECONNREFUSED)
-			? "; is redmutexd running? try: systemctl status redmutexd; for locks of "
-			  "your own: redmutex --user"
-			: "");
-}
-
 void cmd_connect(bool ping)
 {
 	const struct redmutex_connect_options options = {
 		.size = sizeof(options),
 		.timeout_ms = ping ? 0 : GIVE_UP_MS,
 		/* The user's own daemon may end at any time: the library starts the next one. */
-		.reconnect_ms = cmd_is_user() ? REDMUTEX_FOREVER : 0};
+		.reconnect_ms = cmd.user ? REDMUTEX_FOREVER : 0};
 	const int error = redmutex_connect(&cmd.rm, cmd.socket, &options);
+	const bool is_absent = errno == ENOENT || errno == ECONNREFUSED;
+	const int status = redmutex_exit_status(error);
 	const struct cmd_wait *pong;
 
+	if (error < 0 && cmd.user)
+		cmd_die(status, "--user: %s", redmutex_error_text(NULL));
+	if (error == REDMUTEX_EDENIED)
+		cmd_die(status, "cannot connect to %s: permission denied: %s", cmd_socket_path(),
+			explain_denied(cmd_socket_path()).s);
+	if (error == REDMUTEX_ECONNECT && is_absent)
+		cmd_die(status,
+			"%s; is redmutexd running? try: systemctl status redmutexd; for locks "
+			"of your own: redmutex --user",
+			redmutex_error_text(NULL));
 	if (error < 0)
-		connect_failed(error, errno);
+		cmd_die(status, "%s", redmutex_error_text(NULL));
 	if (ping && (pong = cmd_await_pong())->error < 0)
 		cmd_exit(cmd_failed(NULL, pong->error, pong->text));
 }
@@ -221,9 +205,9 @@ static const char *advice(int error)
 		return "; add a section for it to redmutexd.ini, or see: redmutex list";
 	if (error != REDMUTEX_ECLOSED && error != REDMUTEX_ETIMEDOUT)
 		return "";
-	return cmd_is_user() ? "; if your own redmutexd hangs, end it, and your jobs go on: "
-			       "pkill -KILL -xu $USER redmutexd"
-			     : "; try: systemctl status redmutexd";
+	return cmd.user ? "; if your own redmutexd hangs, end it, and your jobs go on: "
+			  "pkill -KILL -xu $USER redmutexd"
+			: "; try: systemctl status redmutexd";
 }
 
 const char *cmd_reason(const char *subject, int error, const char *text)

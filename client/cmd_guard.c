@@ -9,14 +9,11 @@
 #include <fcntl.h>
 #include <glob.h>
 #include <poll.h>
-#include <stdlib.h>
-#include <string.h>
 #include <sys/prctl.h>
 #include <sys/signalfd.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
 #include <syslog.h>
-#include <unistd.h>
 
 #include "client/cmd_run.h"
 
@@ -145,14 +142,6 @@ static int read_signal(void)
 	const ssize_t n = recv(guard.front_fd, &signo, sizeof(signo), MSG_DONTWAIT);
 
 	return n > 0 ? signo : n < 0 && (errno == EAGAIN || errno == EINTR) ? 0 : SIGKILL;
-}
-
-/* The `obey` of struct cmd_wait, for signals that the front relays. */
-static int obey_front(void)
-{
-	const int signo = read_signal();
-
-	return signal_is_idle(signo) ? 0 : signo;
 }
 
 /* The `stop` of struct cmd_wait: lets the front stop, and returns when it continues. */
@@ -355,7 +344,7 @@ static bool acquire(struct cmd_wait *wait)
 	struct process front;
 
 	wait->fd = guard.front_fd;
-	wait->obey = obey_front;
+	wait->next_signal = read_signal;
 	wait->stop = pause_front;
 	wait->pointless = &guard.pointless;
 	wait->front = run.front;
@@ -400,7 +389,7 @@ void run_guard(int front_fd, int signal_fd)
 		setpgid(0, 0);
 	redmutex_take_over(cmd.rm);
 	/* The user's own daemon may end before the command: the next one takes over the lock. */
-	if (cmd_is_user()) {
+	if (cmd.user) {
 		cmd.lock.owner = REDMUTEX_OWNER_PID;
 		cmd.lock.owner_pid = run.guard;
 	}

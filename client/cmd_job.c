@@ -8,10 +8,7 @@
 #include <glob.h>
 #include <limits.h>
 #include <poll.h>
-#include <stdlib.h>
-#include <string.h>
 #include <time.h>
-#include <unistd.h>
 
 #include "client/cmd_run.h"
 
@@ -27,12 +24,13 @@ struct job {
 
 /* ---- the command line ---- */
 
-/* Finds the process that the user has started. Return: false: it has ended, or is not visible. */
-static bool find_process(const struct redmutex_info *info, struct process *process)
+/* Finds the process and its arguments. Return: false: it has ended, or is not visible. */
+static bool find_process(const struct redmutex_info *info, struct job *job)
 {
 	/* Without a name, the client has disconnected, and the process of the lock is the job. */
 	const bool is_bound = info->comm[0] == '\0';
 	const int64_t granted_ms = redmutex_now_us() / 1000 - info->held_ms;
+	struct process *process = &job->process;
 
 	if (info->host[0] != '\0' ||
 	    !process_read(is_bound ? process_of_owner(info->owner) : (pid_t)info->pid, process))
@@ -41,20 +39,13 @@ static bool find_process(const struct redmutex_info *info, struct process *proce
 	if (process->uid != info->uid || (!is_bound && strcmp(process->comm, info->comm) != 0) ||
 	    (int64_t)process->start * 1000 / sysconf(_SC_CLK_TCK) > granted_ms)
 		return false;
-	return !process->is_guard ||
-	       (process_read(process->parent, process) && process->is_redmutex);
-}
-
-/* Reads process and arguments. Of `redmutex run NAME -- COMMAND`, the job is COMMAND. */
-static bool read_arguments(const struct redmutex_info *info, struct job *job)
-{
-	if (!find_process(info, &job->process))
+	if (process->is_guard && !(process_read(process->parent, process) && process->is_redmutex))
 		return false;
 	job->first = job->arguments;
-	job->end = job->first +
-		   process_file(job->process.pid, "cmdline", job->arguments, COMMAND_SIZE, NULL);
+	job->end = job->first + process_file(process->pid, "cmdline", job->arguments, COMMAND_SIZE);
+	/* Of `redmutex run NAME -- COMMAND`, the job is COMMAND. */
 	for (const char *at = job->first; at + sizeof("--") < job->end; at += strlen(at) + 1)
-		if (job->process.is_redmutex && job->first == job->arguments && !strcmp(at, "--"))
+		if (process->is_redmutex && job->first == job->arguments && strcmp(at, "--") == 0)
 			job->first = at + sizeof("--");
 	return job->first < job->end;
 }
@@ -75,7 +66,7 @@ static bool job_find(const struct redmutex_info *info, struct job *job)
 	ssize_t len;
 	FILE *to;
 
-	if ((geteuid() != 0 && geteuid() != info->uid) || !read_arguments(info, job) ||
+	if ((geteuid() != 0 && geteuid() != info->uid) || !find_process(info, job) ||
 	    (to = fmemopen(job->command, COMMAND_SIZE, "w")) == NULL)
 		return false;
 	for (const char *at = job->first; at < job->end; at += strlen(at) + 1) {
@@ -94,7 +85,7 @@ struct text job_program(const struct redmutex_info *info)
 	struct job job;
 	const char *slash;
 
-	if (!read_arguments(info, &job) || job.first == job.arguments)
+	if (!find_process(info, &job) || job.first == job.arguments)
 		return (struct text){""};
 	slash = strrchr(job.first, '/');
 	return text_of("%.63s", slash != NULL ? slash + 1 : job.first);

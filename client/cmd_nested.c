@@ -6,9 +6,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <stdlib.h>
-#include <string.h>
-#include <unistd.h>
 
 /*
  * REDMUTEX_HELD has a word for each lock of a `redmutex run` around this process:
@@ -92,7 +89,7 @@ bool cmd_is_nested(const char *name)
 	const bool shared = cmd.lock.mode == REDMUTEX_MODE_SHARED;
 
 	/* Below `--user run build -- make`, the Makefile or a hook may ask for `build` again. */
-	if (!cmd.nested && !(cmd_is_user() && !cmd.no_wait && find_run(name, shared) > 0))
+	if (!cmd.nested && !(cmd.user && !cmd.no_wait && find_run(name, shared) > 0))
 		return false;
 	return cmd_await_pong()->error == 0 && redmutex_info(cmd.rm, name, &info) == 0 &&
 	       info.mode == cmd.lock.mode && cmd_held_around(&info, false) > 0;
@@ -133,22 +130,15 @@ const char *cmd_outer_item(const char *variable, const char *name)
 	return item;
 }
 
-char *cmd_held_inside(void)
+void cmd_add_held(const char *name)
 {
-	const char *outer = getenv("REDMUTEX_HELD");
-	struct process self = {.pid = 0};
-	char *words = NULL;
-	size_t len;
-	FILE *to = open_memstream(&words, &len);
+	const char *before = getenv("REDMUTEX_HELD");
+	char *words;
 
-	if (to == NULL)
-		cmd_die(EXIT_OS, "open_memstream: %m");
-	process_read(getpid(), &self);
-	fputs(outer != NULL ? outer : "", to);
-	for (unsigned i = 0; i < run.n_locks; i++)
-		fprintf(to, "%s%d.%llu%s", i > 0 || outer != NULL ? " " : "", (int)self.pid,
-			self.start,
-			held_word(run.locks[i].name, cmd.lock.mode == REDMUTEX_MODE_SHARED).s);
-	fclose(to);
-	return words;
+	if (asprintf(&words, "%s%s%d.%llu%s", before != NULL ? before : "", before ? " " : "",
+		     (int)run.holder.pid, run.holder.start,
+		     held_word(name, cmd.lock.mode == REDMUTEX_MODE_SHARED).s) < 0)
+		return;
+	setenv("REDMUTEX_HELD", words, 1);
+	free(words);
 }

@@ -8,10 +8,6 @@
 #include <getopt.h>
 #include <limits.h>
 #include <stdarg.h>
-#include <stddef.h>
-#include <stdlib.h>
-#include <string.h>
-#include <unistd.h>
 
 #define MS_MAX INT64_C(315360000000) /* the longest wait, lease or grace: ten years */
 
@@ -255,6 +251,7 @@ char *name_take(char **list, bool is_list)
 /* Checks the arguments of a subcommand, and sets what follows from them. */
 static void complete(void)
 {
+	const char *variable = getenv("REDMUTEX_SOCKET");
 	char *first = cmd.words[0];
 
 	if (cmd.n_words < cmd.sub->min_words)
@@ -267,11 +264,14 @@ static void complete(void)
 		cmd_usage("--user and -s name two daemons: leave one of them out");
 	if (cmd.user)
 		setenv("REDMUTEX_SOCKET", "user", 1); /* child processes inherit it */
-	cmd.begun_us = redmutex_now_us();
+	else
+		cmd.user = cmd.socket == NULL && variable != NULL && strcmp(variable, "user") == 0;
 	if (cmd.lock.keep_ms > 0)
 		cmd.lock.ticket = make_ticket();
 	if (cmd.no_wait)
 		cmd.lock.wait_ms = 0;
+	cmd.begun_us = redmutex_now_us();
+	cmd.deadline_us = cmd.lock.wait_ms < 0 ? INT64_MAX : after_ms(cmd.lock.wait_ms);
 	if (cmd.lock.note != NULL) /* cut a long note, since the daemon would refuse it */
 		((char *)cmd.lock.note)[note_fitting(cmd.lock.note)] = '\0';
 	if (cmd.lock.renew == REDMUTEX_RENEW_CONFIGURED && cmd.lock.ttl_ms == 0 && !cmd.detach)
@@ -279,7 +279,7 @@ static void complete(void)
 	cmd.name = cmd.sub->run == cmd_run ? first : name_take(&first, false);
 }
 
-bool cmd_parse(void)
+void cmd_parse(void)
 {
 	struct option names[N_ROWS + 1] = {{NULL, 0, NULL, 0}};
 	/* Only the last word can lack its value. musl moves that word, and optind beyond it. */
@@ -307,12 +307,11 @@ bool cmd_parse(void)
 		else if (letter == 'h')
 			cmd_print_commands(stdout);
 		if (letter == 'V' || letter == 'h')
-			return false;
+			cmd_exit(EXIT_DONE);
 		set_member(letter);
 	}
 	cmd.words += optind;
 	cmd.n_words -= optind;
 	if (cmd.sub != NULL)
 		complete();
-	return true;
 }

@@ -7,7 +7,6 @@
 
 #include <pwd.h>
 #include <stdarg.h>
-#include <string.h>
 
 struct text text_of(const char *format, ...)
 {
@@ -56,12 +55,7 @@ struct text time_text(int64_t ms)
 	return text_of("%jd %s", ms / units[i].ms, units[i].word);
 }
 
-const char *holder_word(int holder)
-{
-	return holder == REDMUTEX_HOLDER_HERE	     ? "here"
-	       : holder == REDMUTEX_HOLDER_ELSEWHERE ? "elsewhere"
-						     : "none";
-}
+const char *const holder_words[] = {"none", "here", "elsewhere"};
 
 const char *store_trouble(const struct redmutex_info *info)
 {
@@ -194,14 +188,6 @@ void json_fence(int64_t fence)
 		printf(",\"fence\":%1$jd,\"fence_text\":\"%1$jd\"", fence);
 }
 
-void json_client(const struct redmutex_info *info)
-{
-	json_number("pid", info->pid);
-	json_number("uid", info->uid);
-	json_text("comm", info->comm);
-	json_text("note", info->note);
-}
-
 void json_info(const char *before, const struct redmutex_info *info)
 {
 	printf("%s{\"name\":", before);
@@ -209,9 +195,12 @@ void json_info(const char *before, const struct redmutex_info *info)
 	printf(",\"locked\":%s", info->locked == REDMUTEX_LOCKED	   ? "true"
 				 : info->locked == REDMUTEX_LOCKED_UNKNOWN ? "null"
 									   : "false");
-	json_text("holder", holder_word(info->holder));
+	json_text("holder", holder_words[info->holder]);
 	json_number("waiters", info->waiters);
-	json_client(info);
+	json_number("pid", info->pid);
+	json_number("uid", info->uid);
+	json_text("comm", info->comm);
+	json_text("note", info->note);
 	json_number("held_ms", info->held_ms);
 	json_number("ttl_ms", info->ttl_ms);
 	json_fence(info->fence);

@@ -4,10 +4,6 @@
 
 #include "client/cmd.h"
 
-#include <stdlib.h>
-#include <string.h>
-#include <unistd.h>
-
 static struct cmd_wait request;
 
 int cmd_exists(void)

@@ -4,13 +4,10 @@
 
 #include <errno.h>
 #include <poll.h>
-#include <stdlib.h>
-#include <string.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
-#include <unistd.h>
 
 #include "client/cmd_run.h"
 
@@ -159,7 +156,7 @@ static const char *name_command(void)
 				       "0123456789._-+/";
 	static char name[REDMUTEX_NOTE_SIZE + 1];
 	const char *text = cmd.shell_text ? cmd.shell_text + strspn(cmd.shell_text, " \t\n") : "";
-	size_t len = text[0] != '\0' ? strspn(text, in_paths) : 0;
+	size_t len = strspn(text, in_paths);
 	const char *slash;
 
 	if (len == 0 || strchr(" \t\n;&|<>()", text[len]) == NULL)

@@ -37,6 +37,7 @@ extern struct run_job {
 	pid_t front, guard;
 	pid_t command, witness; /* 0: not started; the witness may also have ended, or be -1 */
 	pid_t group; /* of the front; 0: it is outside of the pid namespace, and can't be joined */
+	struct process holder; /* of the locks: the guard, or with -F the only process */
 	unsigned n_locks;
 	struct cmd_wait locks[RUN_NAMES_MAX]; /* sorted by the bytes of their names */
 } run;

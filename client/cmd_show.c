@@ -5,9 +5,6 @@
 #include "client/cmd.h"
 
 #include <pwd.h>
-#include <stdlib.h>
-#include <string.h>
-#include <unistd.h>
 
 static bool begun; /* the first item of a list has been printed */
 
@@ -138,7 +135,10 @@ static void json_waiter(redmutex_t *rm, const struct redmutex_info *waiter, void
 	json_number("waited_ms", waiter->waited_ms);
 	json_number("away_ms", waiter->away_ms);
 	json_number("priority", waiter->priority);
-	json_client(waiter);
+	json_number("pid", waiter->pid);
+	json_number("uid", waiter->uid);
+	json_text("comm", waiter->comm);
+	json_text("note", waiter->note);
 	json_text("mode", waiter->mode == REDMUTEX_MODE_SHARED ? "shared" : "");
 	job_json(waiter);
 	putchar('}');
@@ -219,13 +219,18 @@ static int verdict(int status, const char *text)
 	return status;
 }
 
-/* @held_ms: of the slot that has been held for longest. @untimed: one is held for an unknown time
- */
-static int judge(const struct redmutex_info *info, int64_t held_ms, bool untimed)
+static int judge(const struct redmutex_info *info, const struct redmutex_info *slots, int n_slots)
 {
+	int64_t held_ms = info->held_ms; /* of the slot that has been held for longest */
+	bool untimed = info->locked == REDMUTEX_LOCKED && held_ms < 0 && info->slots <= 1;
 	struct text text = info_holder(info, 0);
 	int status = CHECK_FINE;
 
+	for (int i = 0; i < n_slots; i++) {
+		if (slots[i].resting_ms < 0 && slots[i].held_ms > held_ms)
+			held_ms = slots[i].held_ms;
+		untimed |= slots[i].resting_ms < 0 && slots[i].held_ms < 0;
+	}
 	if (info->locked == REDMUTEX_LOCKED_UNKNOWN)
 		status = CHECK_UNKNOWN;
 	else if (store_trouble(info) || (held_ms > cmd.max_held_ms && !info_rests(info)))
@@ -247,24 +252,14 @@ static int judge(const struct redmutex_info *info, int64_t held_ms, bool untimed
 int cmd_check(void)
 {
 	struct redmutex_info info = REDMUTEX_INFO_INIT;
-	const struct redmutex_info *slots = NULL;
+	const struct redmutex_info *slots;
 	const struct cmd_wait *pong;
-	int n = 0, error = redmutex_connect(&cmd.rm, cmd.socket, NULL);
-	int64_t held_ms;
-	bool untimed;
+	int n, error = redmutex_connect(&cmd.rm, cmd.socket, NULL);
 
 	if (error == 0 && (pong = cmd_await_pong())->error < 0)
 		return verdict(CHECK_UNKNOWN, cmd_reason(cmd.name, pong->error, pong->text));
-	if (error < 0 || (error = redmutex_info(cmd.rm, cmd.name, &info)) < 0 ||
-	    (error = n = cmd_list_slots(&info, &slots)) < 0)
-		return verdict(CHECK_UNKNOWN,
-			       cmd_reason(cmd.name, error, redmutex_error_text(NULL)));
-	held_ms = info.held_ms;
-	untimed = info.locked == REDMUTEX_LOCKED && held_ms < 0 && info.slots <= 1;
-	for (int i = 0; i < n; i++) {
-		if (slots[i].resting_ms < 0 && slots[i].held_ms > held_ms)
-			held_ms = slots[i].held_ms;
-		untimed |= slots[i].resting_ms < 0 && slots[i].held_ms < 0;
-	}
-	return judge(&info, held_ms, untimed);
+	if (error == 0 && (error = redmutex_info(cmd.rm, cmd.name, &info)) == 0 &&
+	    (error = n = cmd_list_slots(&info, &slots)) >= 0)
+		return judge(&info, slots, n);
+	return verdict(CHECK_UNKNOWN, cmd_reason(cmd.name, error, redmutex_error_text(NULL)));
 }

@@ -54,17 +54,13 @@ int cmd_signal_next(void)
 	return 0;
 }
 
-bool signal_is_idle(int signo)
-{
-	return signo == SIGCHLD || signo == SIGCONT || signo == SIGURG || signo == SIGWINCH;
-}
-
-int cmd_obey(void)
+int cmd_obey(int (*next)(void))
 {
 	int signo;
 
-	while (signal_is_idle(signo = cmd_signal_next()))
-		continue;
+	do
+		signo = next();
+	while (signo == SIGCHLD || signo == SIGCONT || signo == SIGURG || signo == SIGWINCH);
 	return signo;
 }
 

@@ -4,10 +4,7 @@
 
 #include "client/cmd.h"
 
-#include <stdlib.h>
-#include <string.h>
 #include <sys/ioctl.h>
-#include <unistd.h>
 
 enum {
 	NAME_MIN = 10,	  /* the narrowest column of names */
@@ -74,18 +71,13 @@ void name_fit(char *name, int columns)
 
 struct mutex_table table;
 
-static bool is_narrow(void)
-{
-	return table.width > 0 && table.width < NARROW;
-}
-
 /* The columns before HOLDER. */
 static struct text lay_out(const char *name, const char *locked, const char *waiters,
 			   const char *time)
 {
 	const int bytes = table.name_width + (int)strlen(name) - name_columns(name);
 
-	if (is_narrow())
+	if (table.narrow)
 		return text_of("%-*s %4s %7s  ", bytes, name, waiters, time);
 	return text_of("%-*s %-9s %7s %8s  ", bytes, name, locked, waiters, time);
 }
@@ -114,6 +106,7 @@ void table_head(int width)
 	struct text line;
 
 	table.width = width;
+	table.narrow = width > 0 && width < NARROW;
 	table.name_width = width > 0 ? NAME_MIN : NAME_WIDE;
 	for (size_t i = 0; i < table.n && width > 0; i++) {
 		const int columns = name_columns(name_of(&table.rows[i]).s);
@@ -121,8 +114,8 @@ void table_head(int width)
 		if (columns > table.name_width)
 			table.name_width = (int)least(columns, width * 3 / 10);
 	}
-	line = is_narrow() ? lay_out("NAME", "", "WAIT", "HELD")
-			   : lay_out("NAME", "LOCKED", "WAITING", "LEFT");
+	line = table.narrow ? lay_out("NAME", "", "WAIT", "HELD")
+			    : lay_out("NAME", "LOCKED", "WAITING", "LEFT");
 	text_add(&line, "HOLDER");
 	put_line(line.s, "1");
 }
@@ -148,21 +141,22 @@ static const char *locked_word(const struct redmutex_info *info)
 		return "rests";
 	if (info->locked == REDMUTEX_LOCKED_UNKNOWN)
 		return "unknown";
-	return info->locked == REDMUTEX_LOCKED || info->slot > 0 ? holder_word(info->holder) : "no";
+	return info->locked == REDMUTEX_LOCKED || info->slot > 0 ? holder_words[info->holder]
+								 : "no";
 }
 
 /* The column HOLDER, without what other columns show. */
 static struct text holder_of(struct redmutex_info info)
 {
-	const bool narrow = is_narrow();
-	const int room = table.width - table.name_width - (narrow ? OTHERS_NARROW : OTHERS_WIDE);
-	const char *const known[] = {"held", " elsewhere", " ", narrow ? "by " : ""};
+	const int room =
+		table.width - table.name_width - (table.narrow ? OTHERS_NARROW : OTHERS_WIDE);
+	const char *const known[] = {"held", " elsewhere", " ", table.narrow ? "by " : ""};
 	struct text text;
 	const char *rest = text.s;
 
 	if (info.members >= 0)
 		return text_of("names that match: %jd in use", info.members);
-	if (narrow)
+	if (table.narrow)
 		info.held_ms = -1;
 	text = info_holder(&info, room > 0 ? room + (int)strlen("held ") : 0);
 	for (size_t i = 0; i < COUNT(known); i++)
@@ -173,9 +167,9 @@ static struct text holder_of(struct redmutex_info info)
 
 void table_row(const struct redmutex_info *info, const char *job)
 {
-	const int64_t ms = is_narrow() ? info->held_ms : info->ttl_ms;
+	const int64_t ms = table.narrow ? info->held_ms : info->ttl_ms;
 	/* A lease of years stands for one without an end. */
-	const bool has_time = ms >= 0 && (is_narrow() || ms < 365 * INT64_C(86400000));
+	const bool has_time = ms >= 0 && (table.narrow || ms < 365 * INT64_C(86400000));
 	struct text name = name_of(info), line;
 
 	if (table.width > 0)

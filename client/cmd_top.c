@@ -5,11 +5,8 @@
 #include "client/cmd.h"
 
 #include <poll.h>
-#include <stdlib.h>
-#include <string.h>
 #include <sys/ioctl.h>
 #include <termios.h>
-#include <unistd.h>
 
 /* ---- mutexes and rates ---- */
 
@@ -130,7 +127,7 @@ static int screen_sleep(void)
 	char key;
 
 	poll(fds, 2, (int)cmd.delay_ms);
-	while (fds[0].revents != 0 && (signo = cmd_obey()) != 0) {
+	while (fds[0].revents != 0 && (signo = cmd_obey(cmd_signal_next)) != 0) {
 		if (signo > 0)
 			return EXIT_SIGNAL + signo;
 		screen_give_back();

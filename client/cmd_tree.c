@@ -9,11 +9,8 @@
 #include <glob.h>
 #include <poll.h>
 #include <pwd.h>
-#include <stdlib.h>
-#include <string.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
-#include <unistd.h>
 
 enum {
 	LEFT_MAX = 1024, /* children that are left alone */
@@ -22,20 +19,17 @@ enum {
 };
 
 static struct process *members;
-static size_t n_members, members_size;
+static size_t n_members;
 static pid_t left[LEFT_MAX]; /* left alone */
 static size_t n_left;
 
-size_t process_file(pid_t pid, const char *name, char *out, size_t size, uid_t *uid)
+size_t process_file(pid_t pid, const char *name, char *out, size_t size)
 {
 	const int fd = open(text_of("/proc/%d/%s", (int)pid, name).s, O_RDONLY | O_CLOEXEC);
-	struct stat st;
-	const ssize_t len = fd >= 0 && fstat(fd, &st) == 0 ? read(fd, out, size - 1) : 0;
+	const ssize_t len = fd >= 0 ? read(fd, out, size - 1) : 0;
 
 	if (fd >= 0)
 		close(fd);
-	if (len > 0 && uid != NULL)
-		*uid = st.st_uid;
 	out[len > 0 ? len : 0] = '\0';
 	return len > 0 ? (size_t)len : 0;
 }
@@ -52,10 +46,11 @@ bool process_read(pid_t pid, struct process *process)
 	enum { UTIME = 14, STIME, CUTIME, CSTIME };
 	unsigned long long fields[IGNORED + 1];
 	char line[1024], *name, *rest, *at;
-	uid_t uid = 0;
+	struct stat st;
 
-	process_file(pid, "stat", line, sizeof(line), &uid);
-	if ((name = strchr(line, '(')) == NULL || (rest = strrchr(name, ')')) == NULL)
+	process_file(pid, "stat", line, sizeof(line));
+	if ((name = strchr(line, '(')) == NULL || (rest = strrchr(name, ')')) == NULL ||
+	    stat(text_of("/proc/%d/stat", (int)pid).s, &st) < 0)
 		return false;
 	at = rest + strlen(") R");
 	for (int i = STATE + 1; i <= IGNORED; i++)
@@ -64,7 +59,7 @@ bool process_read(pid_t pid, struct process *process)
 		.pid = pid,
 		.parent = (pid_t)fields[PARENT],
 		.session = (pid_t)fields[SESSION],
-		.uid = uid,
+		.uid = st.st_uid,
 		.start = fields[START],
 		.own_ticks = fields[UTIME] + fields[STIME],
 		.reaped_ticks = fields[CUTIME] + fields[CSTIME],
@@ -100,14 +95,10 @@ static void add_member(pid_t pid, pid_t parent)
 	for (size_t i = 0; i < n_members; i++)
 		if (members[i].pid == pid)
 			return;
-	if (n_members == members_size) {
-		process = realloc(members, (members_size * 2 + 64) * sizeof(*members));
-		if (process == NULL)
-			return; /* out of memory: a later search finds the process */
-		members = process;
-		members_size = members_size * 2 + 64;
-	}
-	process = &members[n_members];
+	if ((process = realloc(members, (n_members + 1) * sizeof(*members))) == NULL)
+		return; /* out of memory: a later search finds the process */
+	members = process;
+	process += n_members;
 	/* With the option hidepid, /proc does not show the processes of other users. */
 	if (!process_read(pid, process))
 		*process = (struct process){pid, parent, .session = getsid(pid), .uid = (uid_t)-1,

@@ -37,9 +37,8 @@ enum tree_look {
 	TREE_AFTER_SIGNAL,
 };
 
-/* process_file - read /proc/PID/@name, and add a NUL. @uid: out: its owner; may be NULL
- * Return: the length; 0: it can't be read. */
-size_t process_file(pid_t pid, const char *name, char *out, size_t size, uid_t *uid);
+/* process_file - read /proc/PID/@name, and add a NUL. Return: the length; 0: it is unreadable. */
+size_t process_file(pid_t pid, const char *name, char *out, size_t size);
 /* process_of_owner - the process in the `owner` of a struct redmutex_info; -1: it names none */
 pid_t process_of_owner(const char *owner);
 /* process_read - read /proc/PID/stat. Return: false: it can't be read. */

@@ -5,9 +5,7 @@
 #include "client/cmd.h"
 
 #include <poll.h>
-#include <string.h>
 #include <sys/stat.h>
-#include <unistd.h>
 
 enum {
 	LOOK_MS = 50,	/* until the first INFO, and between two tries for a nested call's turn */
@@ -126,17 +124,11 @@ static void look(struct cmd_wait *wait)
 
 /* ---- the request ---- */
 
-/* Return: when the wait for the lock is over; INT64_MAX: never. */
-static int64_t deadline_us(void)
-{
-	return cmd.lock.wait_ms < 0 ? INT64_MAX : cmd.begun_us + cmd.lock.wait_ms * 1000;
-}
-
 static void ask(struct cmd_wait *wait)
 {
 	struct redmutex_acquire_options options = cmd.lock;
 	const bool watched = tcgetpgrp(STDERR_FILENO) == getpgid(wait->front);
-	const int64_t left_us = deadline_us() - redmutex_now_us();
+	const int64_t left_us = cmd.deadline_us - redmutex_now_us();
 
 	if (options.wait_ms > 0)
 		options.wait_ms = left_us > 0 ? (left_us + 999) / 1000 : 0;
@@ -180,7 +172,7 @@ static bool await_outcome(struct cmd_wait *wait)
 	struct pollfd fds[2] = {{redmutex_fd(cmd.rm), POLLIN, 0}, {wait->fd, POLLIN, 0}};
 
 	while (!wait->done && !(wait->nested && cmd_take_turn(wait->name))) {
-		if (redmutex_now_us() >= deadline_us()) {
+		if (redmutex_now_us() >= cmd.deadline_us) {
 			erase(wait);
 			wait->error = wait->nested ? REDMUTEX_EALREADY_LOCKED : cmd_await(wait);
 			return wait->signo != 0;
@@ -189,8 +181,8 @@ static bool await_outcome(struct cmd_wait *wait)
 			look(wait);
 		redmutex_flush(cmd.rm);
 		poll(fds, 2,
-		     wait->nested ? LOOK_MS : cmd_timeout(least(wait->look_us, deadline_us())));
-		if (fds[1].revents != 0 && (wait->signo = wait->obey()) != 0)
+		     wait->nested ? LOOK_MS : cmd_timeout(least(wait->look_us, cmd.deadline_us)));
+		if (fds[1].revents != 0 && (wait->signo = cmd_obey(wait->next_signal)) != 0)
 			return true;
 		redmutex_dispatch(cmd.rm);
 		if (wait->inside || (wait->pointless != NULL && *wait->pointless))
@@ -229,7 +221,7 @@ void cmd_wait_here(struct cmd_wait *wait)
 	int status;
 
 	wait->fd = cmd_signals_block(NULL);
-	wait->obey = cmd_obey;
+	wait->next_signal = cmd_signal_next;
 	wait->stop = cmd_stop;
 	wait->front = getpid();
 	if (cmd_wait(wait))

@@ -4,9 +4,6 @@
 
 #include <fcntl.h>
 #include <limits.h>
-#include <stdlib.h>
-#include <string.h>
-#include <unistd.h>
 
 #include "client/cmd.h"
 
@@ -130,16 +127,26 @@ static void copy_arguments(int argc, char **argv)
 		cmd.words[cmd.n_words] = at + (argv[cmd.n_words] - argv[0]);
 }
 
-/* Return: the exit status. */
-static int obey(void)
+void cmd_exit(int status)
+{
+	if (fflush(stdout) != 0 || ferror(stdout)) {
+		cmd_complain("cannot write the output: %m");
+		status = EXIT_OUTPUT;
+	}
+	exit(condition && status > 1 ? CONDITION_FAILED : status);
+}
+
+int main(int argc, char **argv)
 {
 	int status;
 
-	if (!cmd_parse())
-		return EXIT_DONE;
+	condition = is_condition(argc, argv);
+	occupy_streams();
+	copy_arguments(argc, argv);
+	cmd_parse();
 	if (cmd.n_words == 0) {
 		cmd_print_commands(stderr);
-		return EXIT_USAGE;
+		cmd_exit(EXIT_USAGE);
 	}
 	if ((cmd.sub = find_command(cmd.words[0])) == NULL)
 		cmd_usage("there is no command %s", cmd.words[0]);
@@ -147,33 +154,9 @@ static int obey(void)
 	 * `run` accepts none there anyway, and its command inherits the variable. */
 	if (cmd.sub->run != cmd_run)
 		unsetenv("POSIXLY_CORRECT");
-	if (!cmd_parse())
-		return EXIT_DONE;
+	cmd_parse();
 	if (!cmd.sub->connects)
 		cmd_connect(true);
 	status = cmd.sub->run();
-	return status < 0 ? cmd_failed(cmd.name, status, redmutex_error_text(cmd.rm)) : status;
-}
-
-/* Writes the rest of the output. Return: the final exit status. */
-static int finish(int status)
-{
-	if (fflush(stdout) != 0 || ferror(stdout)) {
-		cmd_complain("cannot write the output: %m");
-		status = EXIT_OUTPUT;
-	}
-	return condition && status > 1 ? CONDITION_FAILED : status;
-}
-
-void cmd_exit(int status)
-{
-	exit(finish(status));
-}
-
-int main(int argc, char **argv)
-{
-	condition = is_condition(argc, argv);
-	occupy_streams();
-	copy_arguments(argc, argv);
-	return finish(obey());
+	cmd_exit(status < 0 ? cmd_failed(cmd.name, status, redmutex_error_text(cmd.rm)) : status);
 }

@@ -7,8 +7,8 @@
 
 #include "client/single.h"
 
-#include <stdbool.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/prctl.h>
 
@@ -21,18 +21,25 @@ static int run_daemon(int argc, char **argv)
 	return redmutexd_main(argc, argv);
 }
 
+static void add_to_help(void)
+{
+	puts("redmutex daemon [OPTION...] runs redmutexd in the foreground.");
+}
+
+static void add_to_version(void)
+{
+	puts("one file with command and daemon, without TLS and without libsystemd");
+}
+
 static int run_command(int argc, char **argv)
 {
 	const char *word = argc > 1 ? argv[1] : "";
-	const bool wants_help = strcmp(word, "--help") == 0 || strcmp(word, "-h") == 0;
-	const bool wants_version = strcmp(word, "--version") == 0 || strcmp(word, "-V") == 0;
-	const int status = redmutex_main(argc, argv);
 
-	if (wants_help)
-		puts("redmutex daemon [OPTION...] runs redmutexd in the foreground.");
-	if (wants_version)
-		puts("one file with command and daemon, without TLS and without libsystemd");
-	return status;
+	if (strcmp(word, "--help") == 0 || strcmp(word, "-h") == 0)
+		atexit(add_to_help);
+	if (strcmp(word, "--version") == 0 || strcmp(word, "-V") == 0)
+		atexit(add_to_version);
+	return redmutex_main(argc, argv);
 }
 
 int main(int argc, char **argv)
