@@ -97,9 +97,9 @@ PRINTF(2) bool cmd_say(bool is_error, const char *format, ...);
 #define cmd_complain(...) cmd_say(true, __VA_ARGS__)
 #define cmd_die(status, ...) (cmd_complain(__VA_ARGS__), cmd_exit(status))
 /* cmd_usage - write a fault of the arguments and the usage, and exit */
-PRINTF(1) _Noreturn void cmd_usage(const char *format, ...);
+PRINTF(1) void cmd_usage(const char *format, ...) __attribute__((noreturn));
 /* cmd_exit - write the rest of the output, and exit */
-_Noreturn void cmd_exit(int status);
+void cmd_exit(int status) __attribute__((noreturn));
 /* cmd_reason - the text of an error without the mutex's name, which the library puts first */
 const char *cmd_reason(const char *subject, int error, const char *text);
 /* cmd_failed - print an error. @subject: the mutex, or NULL. @text: "": redmutex_strerror()

@@ -23,7 +23,7 @@ static void set_list(const char *variable, size_t offset)
 	char list[RUN_NAMES_MAX * REDMUTEX_LOCK_SIZE + 1], *at = list;
 
 	for (const struct cmd_wait *wait = run.locks; wait < run.locks + run.n_locks; wait++) {
-		const int64_t number = offset > 0 ? *(const int64_t *)((char *)wait + offset) : 0;
+		const intmax_t number = offset > 0 ? *(const int64_t *)((char *)wait + offset) : 0;
 
 		at += number > 0 ? sprintf(at, "%jd,", number)
 				 : sprintf(at, "%s,", offset > 0 ? "" : wait->lock.lock);

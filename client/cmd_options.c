@@ -157,7 +157,7 @@ static void print_help(void)
 }
 
 /* Prints what getopt_long() did not accept. */
-_Noreturn static void refuse_option(void)
+__attribute__((noreturn)) static void refuse_option(void)
 {
 	const char *word = cmd.words[optind - 1], *next = cmd.words[optind];
 	const bool is_letter = optopt > 0 && optopt <= UCHAR_MAX;

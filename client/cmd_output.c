@@ -179,13 +179,13 @@ void json_text(const char *key, const char *text)
 void json_number(const char *key, int64_t number)
 {
 	if (number >= 0)
-		printf(",\"%s\":%jd", key, number);
+		printf(",\"%s\":%jd", key, (intmax_t)number);
 }
 
 void json_fence(int64_t fence)
 {
 	if (fence > 0)
-		printf(",\"fence\":%1$jd,\"fence_text\":\"%1$jd\"", fence);
+		printf(",\"fence\":%1$jd,\"fence_text\":\"%1$jd\"", (intmax_t)fence);
 }
 
 void json_info(const char *before, const struct redmutex_info *info)

@@ -51,7 +51,7 @@ int cmd_slots(void)
 	if (word != NULL)
 		return redmutex_set_slots(cmd.rm, cmd.name, slots);
 	if ((error = redmutex_info(cmd.rm, cmd.name, &info)) == 0)
-		printf("%jd\n", info.slots > 1 ? info.slots : 1);
+		printf("%d\n", info.slots > 1 ? (int)info.slots : 1);
 	return error;
 }
 
@@ -94,7 +94,7 @@ int cmd_acquire(void)
 	if (cmd.json) {
 		printf("{\"name\":");
 		json_string(cmd.name);
-		printf(",\"lock\":\"%s\",\"ttl_ms\":%jd", lock->lock, lock->ttl_ms);
+		printf(",\"lock\":\"%s\",\"ttl_ms\":%jd", lock->lock, (intmax_t)lock->ttl_ms);
 		json_fence(lock->fence);
 		json_number("slot", lock->slot > 0 ? lock->slot : -1);
 	}

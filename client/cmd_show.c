@@ -47,11 +47,11 @@ static void print_info(const struct redmutex_info *info)
 {
 	print_holder(info->name, info);
 	if (info->waiters >= 0)
-		printf("waiting here: %jd\n", info->waiters);
+		printf("waiting here: %jd\n", (intmax_t)info->waiters);
 	if (info->ttl_ms >= 0)
 		printf("left of its lease: %s\n", time_text(info->ttl_ms).s);
 	if (info->fence >= 0)
-		printf("fence: %jd\n", info->fence);
+		printf("fence: %jd\n", (intmax_t)info->fence);
 	if (info->owner[0] != '\0')
 		printf("owner: %s\n", info->owner);
 	if (store_trouble(info))
@@ -131,7 +131,7 @@ int cmd_list(void)
 static void json_waiter(redmutex_t *rm, const struct redmutex_info *waiter, void *arg)
 {
 	(void)rm, (void)arg;
-	printf("%s{\"place\":%jd", before_item("[", ",\n "), waiter->place);
+	printf("%s{\"place\":%jd", before_item("[", ",\n "), (intmax_t)waiter->place);
 	json_number("waited_ms", waiter->waited_ms);
 	json_number("away_ms", waiter->away_ms);
 	json_number("priority", waiter->priority);
@@ -151,9 +151,10 @@ static void print_waiter(redmutex_t *rm, const struct redmutex_info *waiter, voi
 
 	(void)rm, (void)arg;
 	printf("%s%5jd %-10s %8s %4jd %7s  %s",
-	       before_item("PLACE USER        WAITING PRIO     PID  COMMAND\n", ""), waiter->place,
+	       before_item("PLACE USER        WAITING PRIO     PID  COMMAND\n", ""),
+	       (intmax_t)waiter->place,
 	       user != NULL ? user->pw_name : text_of("%jd", waiter->uid).s,
-	       time_text(waiter->waited_ms).s, waiter->priority,
+	       time_text(waiter->waited_ms).s, (intmax_t)waiter->priority,
 	       waiter->pid > 0 ? text_of("%jd", waiter->pid).s : "-",
 	       waiter->mode == REDMUTEX_MODE_SHARED ? "(shared) " : "");
 	if (waiter->away_ms >= 0)
