@@ -60,7 +60,6 @@ lua_scripts = \
 	daemon/store/lua/acquire_slot.lua \
 	daemon/store/lua/acquire_writer.lua \
 	daemon/store/lua/break.lua \
-	daemon/store/lua/break_slots.lua \
 	daemon/store/lua/extend.lua \
 	daemon/store/lua/join.lua \
 	daemon/store/lua/leave.lua \

@@ -243,74 +243,62 @@ static bool is_announced(const struct store_op *op)
 {
 	if (op->verb == STORE_ACQUIRE || op->verb == STORE_REPLACE)
 		return op->announce;
+	if (op->verb == STORE_RAISE || op->verb == STORE_SERVE)
+		return false;
 	return op->verb == STORE_LOOK || op->verb == STORE_BREAK || !op->unannounced;
 }
 
-/* Adds a text with a digit for each slot: 1 if the slot is selected, otherwise 0. */
-static void add_mask(struct words *words, const struct store_op *op)
+/* Adds the number of slots, and a text with a digit for each: 1 if it is selected, otherwise 0. */
+static void add_mask(struct words *words, const struct store_op *op, unsigned n_slots)
 {
-	for (unsigned i = 0; i < op->n_slots; i++)
-		words->mask[i] = op->slots >> i & 1 ? '1' : '0';
-	words->mask[op->n_slots] = '\0';
+	for (unsigned i = 0; i < n_slots; i++)
+		words->mask[i] = !op->n_slots || op->slots >> i & 1 ? '1' : '0';
+	words->mask[n_slots] = '\0';
+	add_number(words, n_slots);
 	add(words, words->mask, "");
 }
 
+/* Adds the keys and arguments of an op for all slots. A mutex without slots has one. */
 static enum script_id add_slots(struct words *words, const struct store_op *op,
-				const struct script_caller *caller)
-{
-	for (unsigned i = 0; i < op->n_slots; i++)
-		add(words, op->key[i].key, "");
-	if (op->verb == STORE_ACQUIRE)
-		add_auxiliary(words, op->key, STORE_FENCE);
-	for (unsigned i = 0; i < op->n_slots && is_announced(op); i++)
-		add_auxiliary(words, &op->key[i], STORE_HOLDER);
-	words->n_keys = words->n;
-	switch (op->verb) {
-	case STORE_ACQUIRE:
-		add(words, op->value, "");
-		add_number(words, op->ttl_ms);
-		add_number(words, op->n_slots);
-		add_number(words, op->slot_limit);
-		add_mask(words, op);
-		add_fence(words, op, caller->counter_ttl_ms);
-		add(words, op->announce ? op->announce : "", "");
-		add_want(words, op, caller);
-		return SCRIPT_ACQUIRE_SLOT;
-	case STORE_RELEASE:
-		add(words, op->value, "");
-		add_number(words, op->n_slots);
-		add_free(words, op, caller);
-		return SCRIPT_RELEASE_SLOT;
-	case STORE_BREAK:
-		add_number(words, op->n_slots);
-		add_mask(words, op);
-		add_free(words, op, caller);
-		return SCRIPT_BREAK_SLOTS;
-	default: /* LOOK */
-		add_number(words, op->n_slots);
-		add_number(words, op->slot_limit);
-		add_mask(words, op);
-		add_want(words, op, caller);
-		return SCRIPT_LOOK_SLOTS;
-	}
-}
-
-static enum script_id add_serve(struct words *words, const struct store_op *op,
 				const struct script_caller *caller)
 {
 	const unsigned n_slots = op->n_slots ? op->n_slots : 1;
 
 	for (unsigned i = 0; i < n_slots; i++)
 		add(words, op->key[i].key, "");
+	if (op->verb == STORE_ACQUIRE)
+		add_auxiliary(words, op->key, STORE_FENCE);
+	for (unsigned i = 0; i < n_slots && is_announced(op); i++)
+		add_auxiliary(words, &op->key[i], STORE_HOLDER);
+	if (op->verb == STORE_BREAK)
+		add_auxiliary(words, op->key, STORE_SHARED);
 	words->n_keys = words->n;
-	add_number(words, n_slots);
-	add_number(words, op->n_slots ? op->slot_limit : 1);
-	if (op->n_slots)
-		add_mask(words, op);
-	else
-		add(words, "1", "");
-	add_free(words, op, caller);
-	return SCRIPT_SERVE;
+	add_mask(words, op, n_slots);
+	if (op->verb != STORE_RELEASE && op->verb != STORE_BREAK)
+		add_number(words, op->n_slots ? op->slot_limit : 1);
+	switch (op->verb) {
+	case STORE_ACQUIRE:
+		add(words, op->value, "");
+		add_number(words, op->ttl_ms);
+		add_fence(words, op, caller->counter_ttl_ms);
+		add(words, op->announce ? op->announce : "", "");
+		add_want(words, op, caller);
+		return SCRIPT_ACQUIRE_SLOT;
+	case STORE_RELEASE:
+		add(words, op->value, "");
+		add_free(words, op, caller);
+		return SCRIPT_RELEASE_SLOT;
+	case STORE_BREAK:
+		add(words, STORE_MARKER, "");
+		add_free(words, op, caller);
+		return SCRIPT_BREAK;
+	case STORE_SERVE:
+		add_free(words, op, caller);
+		return SCRIPT_SERVE;
+	default: /* LOOK */
+		add_want(words, op, caller);
+		return SCRIPT_LOOK_SLOTS;
+	}
 }
 
 static enum script_id add_acquire(struct words *words, const struct store_op *op,
@@ -347,10 +335,8 @@ static enum script_id add_one(struct words *words, const struct store_op *op,
 	}
 	if (for_writer || is_fenced || op->verb == STORE_RAISE)
 		add_auxiliary(words, op->key, STORE_FENCE);
-	if (is_announced(op) && op->verb != STORE_RAISE)
+	if (is_announced(op))
 		add_auxiliary(words, op->key, STORE_HOLDER);
-	if (op->verb == STORE_BREAK)
-		add_auxiliary(words, op->key, STORE_SHARED);
 	words->n_keys = words->n;
 	switch (op->verb) {
 	case STORE_ACQUIRE:
@@ -373,10 +359,6 @@ static enum script_id add_one(struct words *words, const struct store_op *op,
 		add_number(words, DAEMON_FAULT(store_renewal_cut) ? op->ttl_ms / 10 : op->ttl_ms);
 		add_channel(words, op, caller);
 		return SCRIPT_EXTEND;
-	case STORE_BREAK:
-		add_free(words, op, caller);
-		add(words, STORE_MARKER, "");
-		return SCRIPT_BREAK;
 	case STORE_REST:
 		add(words, op->value, "");
 		add(words, op->next, "");
@@ -434,11 +416,9 @@ static void write_script(struct resp *out, const struct store_op *op,
 	words.n = words.n_numbers = 0;
 	/* While a hash slot moves, the script could create a second queue on the other node. */
 	words.queues = op->queuing.on && form != SCRIPT_ALONE;
-	if (op->verb == STORE_SERVE)
-		id = add_serve(&words, op, caller);
-	else if (op->shared)
+	if (op->shared)
 		id = add_shared(&words, op, caller);
-	else if (script_is_of_slots(op))
+	else if (script_is_of_slots(op) || op->verb == STORE_BREAK || op->verb == STORE_SERVE)
 		id = add_slots(&words, op, caller);
 	else
 		id = add_one(&words, op, caller);

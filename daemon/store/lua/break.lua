@@ -1,12 +1,18 @@
--- Removes the lock, whatever its value.
-local lock, holder, members = unpack(KEYS)
-local channel, message, marker = unpack(ARGV)
+-- Removes the locks at the slots of the mask, whatever their values. KEYS: n slots, n holders, the
+-- members of a shared lock.
+local n, mask, marker, channel, message = unpack(ARGV)
+n = tonumber(n)
 
--- The value of the key. A key of another type is no lock.
-local there = redis.pcall('GET', lock)
-if redis.call('DEL', lock) == 0 then return {2} end
-redis.pcall('DEL', holder)
-if there == marker then redis.pcall('ZREMRANGEBYSCORE', members, '-inf', '+inf') end
-local got
---include publish
-return {0, type(there) == 'string' and there or ''}
+--include read_slots
+local first
+for i = 1, n do
+  if values[i] and string.byte(mask, i) == 49 then
+    redis.call('DEL', KEYS[i])
+    redis.pcall('DEL', KEYS[n + i])
+    if values[i] == marker then redis.pcall('ZREMRANGEBYSCORE', KEYS[#KEYS], '-inf', '+inf') end
+    first = first or values[i]
+  end
+end
+if not first then return {2} end
+--include tell
+return {0, type(first) == 'string' and first or ''}

@@ -1,5 +1,5 @@
 -- Reports the locks of all slots. KEYS: n slots, n holders.
-local n, limit, mask, channel, message = unpack(ARGV)
+local n, mask, limit, channel, message = unpack(ARGV)
 n, limit = tonumber(n), tonumber(limit)
 
 --include read_slots
