@@ -239,6 +239,7 @@ struct table {
 	uint32_t configured; /* number of times that the table got a configuration */
 	struct request_list answers;
 	unsigned n_commands; /* store commands that are not answered */
+	unsigned n_checks;   /* the comparisons among them */
 	unsigned n_breaks;   /* open BREAKs */
 	struct holder nobody;
 	/* Mutexes of the previous process that are not loaded yet; NULL: none. */

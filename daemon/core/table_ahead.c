@@ -15,6 +15,8 @@
  * shared lock that changes all the time would use up the room of all others.
  */
 enum { CROWD = 64 };
+/* The most mutexes by which a portion grows. */
+enum { FRESH_MAX = 4 * TABLE_PORTION };
 
 /* The lists of mutexes that have no true record, see mutex->ahead_list. */
 enum {
@@ -45,6 +47,7 @@ struct tracker {
 	struct table_cursor cursor; /* of the first walk over all mutexes */
 	struct mutex_list lists[N_AHEAD_LISTS];
 	size_t n_listed;
+	unsigned n_fresh;		 /* mutexes that have changed since the last portion */
 	struct note *notes;		 /* by the numbers of the entries */
 	struct tally *holders, *charges; /* uthash */
 };
@@ -99,6 +102,7 @@ static void outdate(struct mutex *mutex, uint8_t list)
 
 static void note_changed(struct mutex *mutex)
 {
+	tracker_of(mutex->table)->n_fresh += mutex->ahead_list != AHEAD_CHANGED;
 	outdate(mutex, AHEAD_CHANGED);
 }
 
@@ -202,16 +206,21 @@ bool table_write_ahead(struct table *table)
 {
 	struct tracker *tracker = tracker_of(table);
 	struct mutex_list *changed = &tracker->lists[AHEAD_CHANGED];
-	const bool has_outdated = ahead_void(tracker->ahead, 2 * (size_t)TABLE_PORTION);
+	/* A busy daemon has long turns. The portion has to grow with them, or it never catches up.
+	 */
+	const size_t portion =
+		TABLE_PORTION + (tracker->n_fresh < FRESH_MAX ? tracker->n_fresh : FRESH_MAX);
+	const bool has_outdated = ahead_void(tracker->ahead, 2 * portion);
 	struct mutex *mutex;
 
+	tracker->n_fresh = 0;
 	for (unsigned n = 0; n < TABLE_PORTION && (mutex = tracker->cursor.next);) {
 		table_cursor_move(&tracker->cursor, TAILQ_NEXT(mutex, entry));
 		n += note_of(tracker, mutex) ? 1 : write_mutex(tracker, mutex);
 	}
 	if (tracker->cursor.next)
 		return true;
-	for (unsigned n = 0; n < TABLE_PORTION && (mutex = TAILQ_FIRST(changed));)
+	for (size_t n = 0; n < portion && (mutex = TAILQ_FIRST(changed));)
 		n += write_mutex(tracker, mutex);
 	return has_outdated || !TAILQ_EMPTY(changed);
 }

@@ -40,6 +40,11 @@ unsigned table_n_commands(const struct table *table, unsigned *n_breaks)
 	return table->n_commands;
 }
 
+unsigned table_n_checks(const struct table *table)
+{
+	return table->n_checks;
+}
+
 /* ------------------------------------------------------------------ saving */
 
 static void put_section(struct table_saver *save, const char *key, const struct section *section)

@@ -51,6 +51,8 @@ struct table_ahead {
 
 /* Number of open commands. @n_breaks: out, how many of them are BREAKs */
 unsigned table_n_commands(const struct table *table, unsigned *n_breaks);
+/* How many of them are comparisons. The new process compares all locks anyway. */
+unsigned table_n_checks(const struct table *table);
 
 /*
  * table_save - write all records

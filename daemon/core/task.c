@@ -17,6 +17,7 @@ static void replied(struct store_op *op)
 
 	task->command.busy = false;
 	task->mutex->table->n_commands--;
+	task->mutex->table->n_checks -= op->verb == STORE_CHECK;
 	if (!task->mutex->table->abandoned)
 		mutex_report(task->mutex, (struct mutex_event){EVENT_TASK_REPLIED, .task = task});
 }
@@ -128,6 +129,7 @@ void task_submit(struct task *task)
 	}
 	op->thorough = task->kind == TASK_CLEANUP && TAILQ_EMPTY(&task->requests);
 	task->mutex->table->n_commands++;
+	task->mutex->table->n_checks += task->command.op->verb == STORE_CHECK;
 	command_submit(&task->command, task->key_set->store, now_us);
 }
 

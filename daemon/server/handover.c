@@ -556,8 +556,8 @@ void handover_start(struct server *server, const struct handover_env *env)
 }
 
 /*
- * Would the pause be short if it began now? Not in the middle of many comparisons, whose answers
- * the daemon waits for, and not during a LIST. After CALM_US any moment is good enough. A
+ * Would the pause be short if it began now? Not in the middle of many comparisons, whose mutexes
+ * are written at the switch, and not during a LIST. After CALM_US any moment is good enough. A
  * LIST of many mutexes gets more time, since all of them are written at the switch otherwise.
  */
 static bool is_calm(struct handover *handover, unsigned n_commands)
@@ -611,7 +611,8 @@ bool handover_step(struct server *server, bool has_more)
 			return true; /* the next turn delivers the answers of the core */
 		}
 	}
-	if (n_commands > 0 && server_now_us(server) < handover->until_us)
+	if (n_commands > table_n_checks(server->table) &&
+	    server_now_us(server) < handover->until_us)
 		return false;
 	execute(handover);
 	handover_cancel(server);

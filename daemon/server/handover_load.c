@@ -632,8 +632,9 @@ static bool has_list(const struct load *load)
  */
 struct layout {
 	struct record_reader head, table, rest;
-	const char *ahead; /* the first record after the header */
-	int index_fd;	   /* -1: none */
+	struct record_reader sections; /* `rest` up to the sessions, if their offset is known */
+	const char *ahead;	       /* the first record after the header */
+	int index_fd;		       /* -1: none */
 };
 
 /* Return: the line at the offset in this field, if it is between `from` and `to`; or NULL. */
@@ -647,10 +648,10 @@ static const char *find_part(const char *data, const struct record *record, cons
 
 static struct layout find_layout(const char *data, size_t len, struct record_reader all)
 {
-	struct layout layout = {all, all, all, all.at, -1};
+	struct layout layout = {all, all, all, all, all.at, -1};
 	struct record_reader tail = all;
 	struct record record;
-	const char *newline = data + len, *at, *head, *table, *rest;
+	const char *newline = data + len, *at, *head, *table, *rest, *sessions;
 
 	/* Go to the last line but one. */
 	for (int i = 0; i < 3 && newline; i++)
@@ -669,6 +670,10 @@ static struct layout find_layout(const char *data, size_t len, struct record_rea
 	layout.head.at = head;
 	layout.head.end = layout.table.at = table;
 	layout.table.end = layout.rest.at = rest;
+	layout.sections = layout.rest;
+	sessions = find_part(data, &record, "sessions_at", rest, at);
+	if (sessions)
+		layout.sections.end = sessions;
 	layout.index_fd =
 		(int)record_number_within(&record, "index_fd", STDERR_FILENO + 1, INT32_MAX, -1);
 	return layout;
@@ -763,8 +768,9 @@ static bool load_all(struct load *load, struct record_reader reader)
 	}
 	if (!load_parts(load, layout.rest, session_parts) ||
 	    !load_parts(load, layout.head, store_parts) ||
-	    !load_parts(load, layout.rest, section_parts) || !load_mutexes(load, &layout) ||
-	    !load_parts(load, layout.rest, last_parts) || !check_calls(load))
+	    !load_parts(load, layout.sections, section_parts) || !load_mutexes(load, &layout) ||
+	    !load_parts(load, has_list(load) ? layout.rest : layout.sections, last_parts) ||
+	    !check_calls(load))
 		return false;
 	if (!load->server->listener)
 		return refuse(load, "the listening socket is missing");

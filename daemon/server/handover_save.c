@@ -498,7 +498,7 @@ static void save_head(struct saver *save, int64_t since_us)
 }
 
 /* Not of the type `layout`: release 0.3.0 would then skip the records that were written ahead. */
-static void save_parts(struct saver *save, size_t table_at, size_t rest_at)
+static void save_parts(struct saver *save, size_t table_at, size_t rest_at, size_t sessions_at)
 {
 	struct record_writer *w = save->w;
 	const size_t at = record_offset(w);
@@ -508,6 +508,7 @@ static void save_parts(struct saver *save, size_t table_at, size_t rest_at)
 	record_put_number(w, "head_at", (int64_t)save->head_at);
 	record_put_number(w, "table_at", (int64_t)table_at);
 	record_put_number(w, "rest_at", (int64_t)rest_at);
+	record_put_number(w, "sessions_at", (int64_t)sessions_at);
 	if (save->index && !save->rehearse) {
 		record_put_number(w, "index_fd", save->index_fd);
 		keep_fd(save->fds, save->index_fd);
@@ -535,7 +536,7 @@ void saver_finish(struct saver *save, int64_t since_us, struct handover_fds *fds
 	struct greeter *greeter;
 	struct server_store *store;
 	struct session *session;
-	size_t table_at, rest_at;
+	size_t table_at, rest_at, sessions_at;
 	uint64_t id = 0;
 
 	save->fds = fds;
@@ -573,13 +574,14 @@ void saver_finish(struct saver *save, int64_t since_us, struct handover_fds *fds
 	record_end(w);
 	save_owners(save);
 	accounts_save(&server->accounts, w);
+	sessions_at = record_offset(w);
 	/* The greeter may accept clients during this loop, which then saves them, too. */
 	id = 0;
 	TAILQ_FOREACH (session, &server->sessions, entry)
 		save_session(save, session, ++id);
 	w->pause = NULL; /* a client that is accepted from now on would not be saved */
 	greeter_free(greeter);
-	save_parts(save, table_at, rest_at);
+	save_parts(save, table_at, rest_at, sessions_at);
 	record_close(w);
 }
 
@@ -643,7 +645,7 @@ static bool write_keys_ahead(const struct server *server, struct ahead *ahead)
 	LIST_FOREACH (store, &server->stores, entry) {
 		if (store->store->class->write_ahead)
 			has_more |= store->store->class->write_ahead(store->store, ahead,
-								     2 * (size_t)TABLE_PORTION);
+								     5 * (size_t)TABLE_PORTION);
 	}
 	return has_more;
 }

@@ -17,6 +17,7 @@ import world
 
 SECTIONS = """
 [mutex kept-*]
+announce = yes
 [mutex kept-slots-*]
 slots = 2
 [mutex kept-linger-*]
@@ -86,7 +87,7 @@ class Stock:
             connection = self.chance.choice(self.connections)
             owner = self.chance.choice(["connection", "none", f"pid:{self.process.pid}"])
             mode = "shared" if shared else "exclusive"
-            reply = connection.ask(f"ACQUIRE {name} ttl=45000 owner={owner} mode={mode}")
+            reply = connection.ask(f"ACQUIRE {name} ttl=55000 owner={owner} mode={mode}")
             if not reply.startswith("OK"):
                 return False
             locks.append(Lock(reply.split()[1], owner, connection))

@@ -224,14 +224,31 @@ class AtRest(unittest.TestCase):
             redis = world.Redis()
             self.addCleanup(redis.end)
             url = redis.url
-        daemon = world.Daemon(f"[defaults]\nurl = {url}\ncommand_timeout_ms = 10000\n{at_rest.SECTIONS}")
+        sections = f"[defaults]\nurl = {url}\ncommand_timeout_ms = 10000\n{at_rest.SECTIONS}"
+        daemon = world.Daemon(sections, start=False)
         self.addCleanup(daemon.end)
+        self.program = os.path.join(daemon.folder, "redmutexd")
+        os.symlink(os.path.abspath(world.DAEMON), self.program)
+        daemon.process = world.spawn([self.program, "-c", daemon.ini], daemon.log)
+        daemon.until_it_listens()
         self.stock = at_rest.Stock(daemon, random.Random(1))
         self.addCleanup(self.stock.close)
 
     def test_locks_of_all_kinds_are_written_ahead_and_kept(self) -> None:
         for _ in range(2):
             self.assertGreater(self.stock.upgrade(), at_rest.N_MUTEXES * 0.7)
+        self.stock.check()
+
+    def test_locks_of_all_kinds_go_to_earlier_releases_and_come_back(self) -> None:
+        folders = [os.environ[name] for name in ("REDMUTEX_0_2", "REDMUTEX_0_3") if name in os.environ]
+        if not folders:
+            self.skipTest("REDMUTEX_0_2 and REDMUTEX_0_3 name no installations")
+        for folder in folders:
+            for program in (f"{folder}/sbin/redmutexd", world.DAEMON):
+                os.unlink(self.program)
+                os.symlink(os.path.abspath(program), self.program)
+                self.stock.upgrade()
+        self.assertRegex(self.stock.daemon.log_text(), r"goes on for redmutexd 0\.[23]\.")
         self.stock.check()
 
     def test_locks_of_all_kinds_are_adopted_or_removed_after_a_crash(self) -> None:
