@@ -144,15 +144,10 @@ static struct memory_key *memory_add(struct memory *memory, const char *name)
 static int64_t memory_next_fence(const struct memory *memory, int64_t floor)
 {
 	struct timespec now;
-	int64_t fence;
 
 	clock_gettime(CLOCK_REALTIME, &now);
-	fence = (int64_t)now.tv_sec * 1000000 + now.tv_nsec / 1000;
-	if (fence <= memory->fence)
-		fence = memory->fence + 1;
-	if (fence <= floor)
-		fence = floor + 1;
-	return fence;
+	return max_us((int64_t)now.tv_sec * 1000000 + now.tv_nsec / 1000,
+		      max_us(memory->fence, floor) + 1);
 }
 
 static void memory_count(struct memory *memory, struct store_op *op)
@@ -203,15 +198,13 @@ static struct memory_key *memory_find_writer(struct memory *memory, const struct
 
 static void memory_note_writer(struct memory *memory, struct store_op *op, int64_t now_us)
 {
-	struct memory_key *writer = memory_find_writer(memory, op, now_us);
-	char *name;
+	char *name = store_key_auxiliary(op->key, STORE_WRITER);
+	struct memory_key *writer = memory_find(memory, name, now_us);
 
-	if (!writer) {
-		name = store_key_auxiliary(op->key, STORE_WRITER);
+	if (!writer)
 		writer = memory_add(memory, name);
-		free(name);
-	}
 	writer->expires_us = now_us + op->writer_ms * 1000;
+	free(name);
 }
 
 /* ------------------------------------------------------------------ exclusive locks */
@@ -438,10 +431,8 @@ static void memory_set_shared_expiry(struct memory_key *entry)
 	const struct memory_member *member;
 
 	entry->expires_us = 0;
-	LIST_FOREACH (member, &entry->members, entry) {
-		if (member->expires_us > entry->expires_us)
-			entry->expires_us = member->expires_us;
-	}
+	LIST_FOREACH (member, &entry->members, entry)
+		entry->expires_us = max_us(entry->expires_us, member->expires_us);
 }
 
 static void memory_join(struct memory *memory, struct store_op *op, struct memory_key *entry,
