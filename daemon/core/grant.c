@@ -591,7 +591,7 @@ static void take_next_value(struct slot *slot, bool may_follow)
 	forget_value(slot, claim, slot_gone_us(slot));
 	mutex_note_removed(slot->mutex, claim);
 	/* Refuse the waiting EXTENDs: the lock that they were for has ended. */
-	slot_refuse_extensions(slot);
+	slot_refuse_extensions(slot, OUTCOME_UNLOCK_FAIL);
 	strcpy(claim->value, slot->next);
 	claim->journal_cell = slot->next_journal_cell;
 	claim->internal = slot->next_internal;

@@ -166,13 +166,13 @@ int64_t slot_gone_us(const struct slot *slot)
 	return claim_gone_us(&slot->claim, slot_may_outlast_lease(slot));
 }
 
-void slot_refuse_extensions(struct slot *slot)
+void slot_refuse_extensions(struct slot *slot, enum outcome outcome)
 {
 	struct lock_request *request;
 
 	while ((request = TAILQ_FIRST(&slot->extend_next))) {
 		TAILQ_REMOVE(&slot->extend_next, request, entry);
-		request_answer(request, OUTCOME_UNLOCK_FAIL);
+		request_answer(request, outcome);
 	}
 	slot->extension = NULL;
 }
@@ -180,7 +180,7 @@ void slot_refuse_extensions(struct slot *slot)
 static void forget_claim(struct slot *slot)
 {
 	claim_forget(&slot->claim);
-	slot_refuse_extensions(slot);
+	slot_refuse_extensions(slot, OUTCOME_UNLOCK_FAIL);
 	slot->main.repeated = false;
 	slot->renewal = NULL;
 }

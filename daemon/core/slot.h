@@ -54,7 +54,7 @@ bool slot_may_outlast_lease(const struct slot *slot);
 /* When the claim's key has expired at the latest; CLOCK_NEVER: not known. */
 int64_t slot_gone_us(const struct slot *slot);
 /* Answers the EXTENDs that wait, since their lock has ended. */
-void slot_refuse_extensions(struct slot *slot);
+void slot_refuse_extensions(struct slot *slot, enum outcome outcome);
 /* Starts a cleanup that removes the claim from the store, and forgets the claim. */
 void slot_remove_claim(struct slot *slot);
 /* Frees a slot whose command the store does not answer. A cleanup removes the value. */

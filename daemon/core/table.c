@@ -196,7 +196,7 @@ static struct mutex *lookup(struct table *table, const char *name, size_t len)
 	return mutex;
 }
 
-static struct mutex *find(struct table *table, const char *name, size_t len)
+struct mutex *table_peek(struct table *table, const char *name, size_t len)
 {
 	struct mutex *mutex = lookup(table, name, len);
 
@@ -248,14 +248,9 @@ struct section *table_covers(const struct table *table, const char *name, size_t
 	return sections_cover(table->sections, name, len);
 }
 
-struct mutex *table_peek(struct table *table, const char *name, size_t len)
-{
-	return find(table, name, len);
-}
-
 struct mutex *table_find(struct table *table, const char *name, size_t len)
 {
-	struct mutex *mutex = find(table, name, len);
+	struct mutex *mutex = table_peek(table, name, len);
 	struct section *section;
 
 	if (mutex)
@@ -638,13 +633,9 @@ bool table_stopped(const struct table *table)
 static void abandon_tasks(struct table *table, const struct task_list *tasks)
 {
 	struct task *task;
-	struct lock_request *request;
 
 	TAILQ_FOREACH (task, tasks, entry) {
-		while ((request = TAILQ_FIRST(&task->requests))) {
-			TAILQ_REMOVE(&task->requests, request, entry);
-			request_answer(request, OUTCOME_SHUTTING_DOWN);
-		}
+		task_answer(task, OUTCOME_SHUTTING_DOWN);
 		timer_stop(&table->timers, &task->timer);
 	}
 }
@@ -652,13 +643,9 @@ static void abandon_tasks(struct table *table, const struct task_list *tasks)
 static void abandon_slot(struct slot *slot)
 {
 	struct lock *lock;
-	struct lock_request *request;
 
 	slot_answer_release(slot, OUTCOME_SHUTTING_DOWN);
-	while ((request = TAILQ_FIRST(&slot->extend_next))) {
-		TAILQ_REMOVE(&slot->extend_next, request, entry);
-		request_answer(request, OUTCOME_SHUTTING_DOWN);
-	}
+	slot_refuse_extensions(slot, OUTCOME_SHUTTING_DOWN);
 	while ((lock = TAILQ_FIRST(&slot->locks)))
 		slot_end_lock(lock);
 	slot_set_state(slot, MUTEX_FREE);
