@@ -31,6 +31,7 @@ slots = 2
 FAMILIES = ["kept", "kept-slots", "kept-linger", "kept-memory", "kept-memory-slots"]
 # More than the new program watches at once, and more locks than it adopts at once.
 N_CONNECTIONS, N_MUTEXES = 240, 800
+AT_ONCE = 100
 PAUSE = "after a pause of"
 
 
@@ -40,23 +41,31 @@ class Connection:
         self.socket.settimeout(world.WAIT_S)
         self.socket.connect(path)
         self.file = self.socket.makefile("r", encoding="utf-8")
+        self.replies: dict[str, str] = {}
 
-    def ask(self, line: str) -> str:
-        self.socket.sendall(f"{line}\n".encode())
-        while (reply := self.file.readline()) and not reply.startswith(("OK", "ERR")):
-            pass
-        return reply
-
-    def expect(self, line: str, *replies: str) -> str:
-        """A store may still be unavailable after an earlier fault."""
-        reply = self.ask(line)
-        if not reply.startswith((*replies, "ERR unavailable")):
-            raise AssertionError(f"{line} was answered {reply!r}, not {replies[0]}")
-        return reply
+    def reply(self, tag: str) -> str:
+        while tag not in self.replies:
+            line = self.file.readline()
+            if not line:
+                raise AssertionError("the daemon has closed a connection with locks at rest")
+            first, _, rest = line.partition(" ")
+            self.replies[first] = rest
+        return self.replies.pop(tag)
 
     def close(self) -> None:
         self.file.close()
         self.socket.close()
+
+
+def ask(requests: list[tuple[Connection, str]], expected: str = "") -> list[str]:
+    """Sends all requests at once. A store may still be unavailable after an earlier fault."""
+    for i, (connection, line) in enumerate(requests):
+        connection.socket.sendall(f"@{i} {line}\n".encode())
+    replies = [connection.reply(f"@{i}") for i, (connection, _) in enumerate(requests)]
+    for (_, line), reply in zip(requests, replies):
+        if not reply.startswith((expected, "ERR unavailable")):
+            raise AssertionError(f"{line} was answered {reply!r}, not {expected}")
+    return replies
 
 
 @dataclasses.dataclass
@@ -74,25 +83,24 @@ class Stock:
         self.process = world.spawn(["sleep", "1000"], os.devnull)
         self.connections = [Connection(daemon.path) for _ in range(N_CONNECTIONS)]
         self.mutexes: dict[str, list[Lock]] = {}
-        for _ in range(N_MUTEXES):
-            if not self.add():
-                break
+        for _ in range(N_MUTEXES // AT_ONCE):
+            self.add(AT_ONCE)
 
-    def add(self) -> bool:
-        family = self.chance.choice(FAMILIES)
-        name = f"{family}-{self.chance.randrange(10**12)}"
-        shared = "slots" not in family and self.chance.random() < 0.3
-        locks = []
-        for _ in range(2 if shared or "slots" in family else 1):
-            connection = self.chance.choice(self.connections)
-            owner = self.chance.choice(["connection", "none", f"pid:{self.process.pid}"])
-            mode = "shared" if shared else "exclusive"
-            reply = connection.ask(f"ACQUIRE {name} ttl=55000 owner={owner} mode={mode}")
-            if not reply.startswith("OK"):
-                return False
-            locks.append(Lock(reply.split()[1], owner, connection))
-        self.mutexes[name] = locks
-        return True
+    def add(self, n_mutexes: int) -> None:
+        wishes, requests = [], []
+        for _ in range(n_mutexes):
+            family = self.chance.choice(FAMILIES)
+            name = f"{family}-{self.chance.randrange(10**12)}"
+            mode = "shared" if "slots" not in family and self.chance.random() < 0.3 else "exclusive"
+            for _ in range(2 if mode == "shared" or "slots" in family else 1):
+                connection = self.chance.choice(self.connections)
+                owner = self.chance.choice(["connection", "none", f"pid:{self.process.pid}"])
+                wishes.append((name, owner, connection))
+                requests.append((connection, f"ACQUIRE {name} ttl=55000 owner={owner} mode={mode}"))
+        replies = ask(requests)
+        for (name, owner, connection), reply in zip(wishes, replies):
+            if reply.startswith("OK"):
+                self.mutexes.setdefault(name, []).append(Lock(reply.split()[1], owner, connection))
 
     def hang_up(self, connection: Connection) -> None:
         self.connections.remove(connection)
@@ -107,6 +115,9 @@ class Stock:
             return lock.acquirer is not None
         return lock.owner == "none" or self.process.poll() is None
 
+    def is_full(self, name: str) -> bool:
+        return sum(map(self.is_held, self.mutexes[name])) >= (2 if "slots" in name else 1)
+
     def upgrade(self) -> int:
         """Clients come and go meanwhile. Return: the number of mutexes that were written ahead."""
         before = self.daemon.log_text().count(PAUSE)
@@ -114,7 +125,7 @@ class Stock:
         for _ in range(self.chance.randrange(20)):
             self.hang_up(self.chance.choice(self.connections))
             self.connections.append(Connection(self.daemon.path))
-            self.add()
+            self.add(1)
         self.daemon.until_it_logs(PAUSE, before + 1)
         self.hang_up(self.chance.choice(self.connections))
         counts = re.findall(r"(\d+) of \d+ mutexes were written ahead", self.daemon.log_text())
@@ -122,15 +133,16 @@ class Stock:
 
     def crash(self) -> None:
         """Nobody may get the lock of a connection within a second, so that its client notices the loss."""
+        names = [name for name in self.mutexes if self.is_full(name)][-AT_ONCE:]
         self.daemon.kill()
         killed = time.monotonic()
         for connection in list(self.connections):
             self.hang_up(connection)
         self.daemon.start()
         self.connections = [Connection(self.daemon.path)]
-        for name in self.chance.sample(list(self.mutexes), min(20, len(self.mutexes))):
-            if self.connections[0].ask(f"ACQUIRE {name}").startswith("OK") and time.monotonic() < killed + 1:
-                raise AssertionError(f"{name} was free right after a crash")
+        replies = ask([(self.connections[0], f"ACQUIRE {name}") for name in names])
+        if any(reply.startswith("OK") for reply in replies) and time.monotonic() < killed + 1:
+            raise AssertionError("a mutex was free right after a crash")
         self.hang_up(self.connections[0])
         self.connections = [Connection(self.daemon.path)]
 
@@ -144,16 +156,13 @@ class Stock:
         if self.chance.random() < 0.3:
             self.end_process()
         names = self.chance.sample(list(self.mutexes), len(self.mutexes))
-        for name in names:
-            held = [lock for lock in self.mutexes[name] if self.is_held(lock)]
-            if len(held) >= (2 if "slots" in name else 1):
-                other.expect(f"ACQUIRE {name}", "ERR already_locked")
-            for lock in held:
-                (lock.acquirer or other).expect(f"RELEASE {name} {lock.string}", "OK")
-        for name in names:
-            reply = other.expect(f"ACQUIRE {name} wait=15000", "OK")
-            if reply.startswith("OK"):
-                other.expect(f"RELEASE {name} {reply.split()[1]}", "OK")
+        portions = [names[i : i + AT_ONCE] for i in range(0, len(names), AT_ONCE)]
+        for portion in portions:
+            ask([(other, f"ACQUIRE {name}") for name in portion if self.is_full(name)], "ERR already_locked")
+            held = [(name, lock) for name in portion for lock in self.mutexes[name] if self.is_held(lock)]
+            ask([(lock.acquirer or other, f"RELEASE {name} {lock.string}") for name, lock in held], "OK")
+        for portion in portions:
+            ask([(other, f"ACQUIRE {name} wait=15000") for name in portion], "OK")
         other.close()
 
     def close(self) -> None:
