@@ -63,6 +63,11 @@ static bool session_line(struct session *session, struct span line)
 	return true;
 }
 
+static bool session_takes_lines(const struct session *session)
+{
+	return !session->barrier && !session->quit && !session->doomed;
+}
+
 /* Carries out the lines in `bytes`, and removes them from there. Return: can more be read? */
 static bool session_lines(struct session *session, struct span *bytes)
 {
@@ -70,7 +75,7 @@ static bool session_lines(struct session *session, struct span *bytes)
 		struct span before = *bytes, line;
 		enum line_status status;
 
-		if (session->barrier || session->quit || session->doomed)
+		if (!session_takes_lines(session))
 			return false;
 		status = line_next(bytes, PROTO_LINE_MAX, &line);
 		if (status == LINE_PARTIAL)
@@ -95,10 +100,13 @@ static bool session_lines(struct session *session, struct span *bytes)
 /* Carries out lines that were read earlier. */
 static bool session_buffered_lines(struct session *session)
 {
-	struct span bytes = {session->in.data ? buffer_bytes(&session->in) : "", session->in.len};
-	size_t len = session->in.len;
+	const size_t len = session->in.len;
+	struct span bytes;
 	bool hungry;
 
+	if (len == 0)
+		return session_takes_lines(session);
+	bytes = (struct span){buffer_bytes(&session->in), len};
 	hungry = session_lines(session, &bytes);
 	passed_drop(&session->passed, session->passed.n_received - bytes.len);
 	buffer_consume(&session->server->buffers, &session->in, len - bytes.len);
