@@ -125,7 +125,8 @@ static bool any_session(const struct server *server, bool owns)
 /* Begins the next phase of a stop, if it is time for that. Return: did it begin? */
 static bool stop_step(struct server *server)
 {
-	bool over = server_now_us(server) >= server->phase_end_us;
+	const bool over =
+		server->phase != SERVER_RUNNING && server_now_us(server) >= server->phase_end_us;
 
 	if (server->phase == SERVER_GRACE && (over || !any_session(server, true))) {
 		table_stop_release(server->table);
