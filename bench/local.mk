@@ -58,6 +58,7 @@ EXTRA_DIST += \
 	bench/bench_redlock.js \
 	bench/chart \
 	bench/charts \
+	bench/command \
 	bench/common.sh \
 	bench/counts \
 	bench/counts.txt \
@@ -78,6 +79,7 @@ bench: all-am $(bench_programs)
 bench-more: all-am $(bench_programs)
 	BUILD_DIR=$(abs_builddir) $(srcdir)/bench/run
 	BUILD_DIR=$(abs_builddir) $(srcdir)/bench/rows
+	BUILD_DIR=$(abs_builddir) $(srcdir)/bench/command
 	BUILD_DIR=$(abs_builddir) $(srcdir)/bench/scale
 	BUILD_DIR=$(abs_builddir) $(srcdir)/bench/pauses
 .PHONY: bench bench-more
