@@ -66,7 +66,7 @@ extern struct cmd_line {
 	int64_t begun_us, deadline_us; /* of -w, for all locks together; INT64_MAX: no deadline */
 	int64_t busy_status;	       /* the exit status when somebody else holds the lock */
 	int no_wait;		       /* overrides -w, as in flock(1) */
-	int detach, verbose, quiet, json, ignored;
+	int condition, detach, verbose, quiet, json, ignored;
 	int64_t slot, delay_ms, count;
 	int64_t max_held_ms, max_waiters; /* INT64_MAX: no limit */
 

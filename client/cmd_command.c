@@ -35,25 +35,30 @@ static void set_list(const char *variable, size_t offset)
 		unsetenv(variable);
 }
 
-void run_prepare_environment(void)
+void run_set_names(void)
 {
 	char names[run.n_locks * 2 * REDMUTEX_NAME_SIZE], *at = names;
 
-	if (run.holder.pid != 0)
-		return;
-	run.holder.pid = getpid();
-	process_read(run.holder.pid, &run.holder);
 	for (struct cmd_wait *wait = run.locks; wait < run.locks + run.n_locks; wait++) {
 		const char *slot = cmd_outer_item("REDMUTEX_SLOT", wait->name);
 
 		wait->lock.slot = slot != NULL ? atoi(slot) : 0; /* a nested call keeps it */
 		/* As name_take() reads it. A name that is too long gets no lock. */
-		for (size_t i = 0; i < strnlen(wait->name, REDMUTEX_NAME_SIZE - 1); i++)
-			at += sprintf(at, wait->name[i] == ',' ? "\\%c" : "%c", wait->name[i]);
+		for (size_t i = 0; wait->name[i] != '\0' && i < REDMUTEX_NAME_SIZE - 1; i++) {
+			if (wait->name[i] == ',')
+				*at++ = '\\';
+			*at++ = wait->name[i];
+		}
 		*at++ = ',';
 	}
 	at[-1] = '\0';
 	setenv("REDMUTEX_NAME", names, 1);
+}
+
+void run_read_holder(void)
+{
+	if (run.holder.pid == 0)
+		process_read(getpid(), &run.holder);
 }
 
 void run_set_environment(void)

@@ -135,7 +135,8 @@ void cmd_add_held(const char *name)
 	const char *before = getenv("REDMUTEX_HELD");
 	char *words;
 
-	if (asprintf(&words, "%s%s%d.%llu%s", before != NULL ? before : "", before ? " " : "",
+	if (run.holder.pid == 0 ||
+	    asprintf(&words, "%s%s%d.%llu%s", before != NULL ? before : "", before ? " " : "",
 		     (int)run.holder.pid, run.holder.start,
 		     held_word(name, cmd.lock.mode == REDMUTEX_MODE_SHARED).s) < 0)
 		return;

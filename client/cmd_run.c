@@ -181,7 +181,7 @@ static void split_names(char *text)
 			cmd_usage("more than %d mutexes", RUN_NAMES_MAX);
 		if (name[0] == '\0')
 			cmd_usage("the name of a mutex is empty");
-		run.locks[run.n_locks].meanwhile = run_prepare_environment;
+		run.locks[run.n_locks].meanwhile = run_read_holder;
 		run.locks[run.n_locks++].name = name;
 	}
 	/* All commands acquire in the same order, so that no two of them wait for each other. */
@@ -249,6 +249,7 @@ int cmd_run(void)
 		cmd.lock.note = name_command();
 	split_names(cmd.name);
 	cmd_connect(false);
+	run_set_names();
 	/* No output is buffered, and exit(3) would cost a fiftieth of the time. */
 	_exit(cmd.no_fork ? run_without_guard() : run_front());
 }

@@ -54,7 +54,6 @@ static const struct subcommand commands[] = {
 
 /* --condition: systemd skips the unit for a status of 1 to 254, and reports 255 as a failure. */
 enum { CONDITION_FAILED = 255 };
-static bool condition;
 
 struct cmd_line cmd = {
 	.lock = {.size = sizeof(cmd.lock), .wait_ms = REDMUTEX_FOREVER},
@@ -133,14 +132,14 @@ void cmd_exit(int status)
 		cmd_complain("cannot write the output: %m");
 		status = EXIT_OUTPUT;
 	}
-	exit(condition && status > 1 ? CONDITION_FAILED : status);
+	exit(cmd.condition && status > 1 ? CONDITION_FAILED : status);
 }
 
 int main(int argc, char **argv)
 {
 	int status;
 
-	condition = is_condition(argc, argv);
+	cmd.condition = is_condition(argc, argv);
 	occupy_streams();
 	copy_arguments(argc, argv);
 	cmd_parse();
