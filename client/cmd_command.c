@@ -44,7 +44,7 @@ void run_set_names(void)
 
 		wait->lock.slot = slot != NULL ? atoi(slot) : 0; /* a nested call keeps it */
 		/* As name_take() reads it. A name that is too long gets no lock. */
-		for (size_t i = 0; wait->name[i] != '\0' && i < REDMUTEX_NAME_SIZE - 1; i++) {
+		for (size_t i = 0; i < REDMUTEX_NAME_SIZE - 1 && wait->name[i] != '\0'; i++) {
 			if (wait->name[i] == ',')
 				*at++ = '\\';
 			*at++ = wait->name[i];
