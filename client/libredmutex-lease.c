@@ -142,6 +142,7 @@ void rm_lease_granted(struct redmutex *rm, struct rm_call *call, const struct re
 	} else {
 		lease->until_us = now_us + lease->ttl_us - lease->ttl_us / 16;
 		lease->guessed = true;
+		lease->certain_us = call->sent_us + lease->ttl_us;
 		schedule(rm, lease, LEASE_ASK, call->sent_us + lease->ttl_us / 2);
 	}
 }
@@ -288,6 +289,8 @@ void rm_lease_answered(struct redmutex *rm, const char *lock, const struct redmu
 		return;
 	lease->query_id = 0;
 	lease->warned = false;
+	if (result->error == 0 || result->error == REDMUTEX_EUNLOCK_FAIL)
+		lease->certain_us = 0; /* the answer decides */
 	left_us = lease->until_us - now_us;
 	if (info != NULL && info->ttl_ms >= 0 && (!rm->old || is_about(rm, info, lease)) &&
 	    (lease->guessed || sent_us + info->ttl_ms * 1000 > lease->until_us))
@@ -397,14 +400,17 @@ void rm_leases_connected(struct redmutex *rm)
 
 /* ---- redmutex_check() ---- */
 
+static int64_t ms_until(int64_t end_us)
+{
+	const int64_t left_us = end_us - redmutex_now_us();
+
+	return left_us > 0 ? left_us / 1000 : 0;
+}
+
 /* Return: the rest of a lease in ms; 0: the lock is not held any more, or this is not known. */
 static int64_t left_of(const struct rm_lease *lease)
 {
-	int64_t left_us = lease == NULL || lease->releasing || lease->guessed
-				  ? 0
-				  : lease->until_us - redmutex_now_us();
-
-	return left_us > 0 ? left_us / 1000 : 0;
+	return lease == NULL || lease->releasing || lease->guessed ? 0 : ms_until(lease->until_us);
 }
 
 /*
@@ -453,6 +459,9 @@ int redmutex_check(redmutex_t *rm, const char *lock, int64_t *left_ms)
 		return REDMUTEX_ECLOSED;
 	lease = find_held(rm, lock);
 	left = left_of(lease);
+	/* The daemon did not say when the lease began, but it was not before the request. */
+	if (lease != NULL && lease->guessed && !lease->releasing)
+		left = ms_until(lease->certain_us);
 	if (left == 0 && lease != NULL && !lease->releasing)
 		expire(rm, lease);
 	lease = find(rm, lock);

@@ -241,6 +241,25 @@ START_TEST(a_lock_that_was_waited_for_is_asked_about_at_once)
 	}
 END_TEST
 
+START_TEST(a_silent_store_does_not_end_a_lock_that_was_waited_for)
+	{
+		struct redmutex_acquire_options options = REDMUTEX_ACQUIRE_OPTIONS_INIT;
+		struct redmutex_lock lock = REDMUTEX_LOCK_INIT;
+		redmutex_t *rm = start(STEPS("< ACQUIRE a wait=forever", "SLEEP",
+					     "> $1 OK " LOCK_A " ttl=1500", "< INFO a " LOCK_A,
+					     "> $1 ERR unavailable no answer", "|"));
+		const int64_t asked_us = redmutex_now_us();
+		int error;
+
+		options.wait_ms = REDMUTEX_FOREVER;
+		ck_assert_int_eq(redmutex_acquire(rm, "a", &options, &lock), 0);
+		error = redmutex_check(rm, LOCK_A, NULL);
+		ck_assert(error == 0 || redmutex_now_us() - asked_us > 1490000);
+		script_go(&script);
+		finish(rm);
+	}
+END_TEST
+
 START_TEST(another_holders_lease_does_not_count_for_ours)
 	{
 		struct redmutex_lock lock = REDMUTEX_LOCK_INIT;
@@ -314,6 +333,7 @@ int main(void)
 	tcase_add_test(leases, a_silent_daemon_is_waited_for_once_and_not_for_each_lock);
 	tcase_add_test(leases, a_lock_that_was_waited_for_is_asked_about_at_once);
 	tcase_add_test(leases, a_lease_that_the_daemon_renews_is_seen_to_go_on);
+	tcase_add_test(leases, a_silent_store_does_not_end_a_lock_that_was_waited_for);
 	tcase_add_test(leases, another_holders_lease_does_not_count_for_ours);
 	tcase_add_test(leases, a_lost_connection_loses_the_locks_that_live_with_it);
 	tcase_add_test(leases, a_refused_release_leaves_the_lock_standing);
