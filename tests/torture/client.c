@@ -30,7 +30,8 @@ struct client {
 	const char *who, *daemon;
 	char *names[NAMES_MAX];
 	int n_names, n;
-	char lost[32]; /* the reason of the loss of the held lock; empty: none */
+	const char *held; /* the string of the newest lock */
+	char lost[32];	  /* the reason of the loss of the held lock; empty: none */
 };
 
 static long long now_ns(void)
@@ -53,7 +54,9 @@ static void on_lost(redmutex_t *rm, const struct redmutex_event *event, void *ar
 	struct client *client = arg;
 
 	(void)rm;
-	snprintf(client->lost, sizeof(client->lost), "%s", event->reason);
+	/* The lease of an earlier lock, whose release has failed, may end at any time. */
+	if (strcmp(event->lock, client->held) == 0)
+		snprintf(client->lost, sizeof(client->lost), "%s", event->reason);
 }
 
 /* A process that can own a lock. */
@@ -174,6 +177,7 @@ static void once(struct client *client)
 	while (redmutex_reconnect(client->rm) < 0 && access(client->over, F_OK) != 0)
 		work(5);
 	*client->lost = '\0';
+	client->held = lock.lock;
 	asked = now_ns();
 	error = redmutex_acquire(client->rm, name, &options, &lock);
 	if (error < 0) {
@@ -184,12 +188,13 @@ static void once(struct client *client)
 		write_grant(client, name, asked, now_ns(), &options, &lock);
 		hold(client, name, &lock);
 	}
+	client->held = "";
 	helper_end(helper);
 }
 
 int main(int argc, char **argv)
 {
-	struct client client = {0};
+	struct client client = {.held = ""};
 	char *slash, *name;
 
 	if (argc != 5) {
