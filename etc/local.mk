@@ -17,3 +17,4 @@ install-data-hook: tell-pythonpath
 uninstall-hook: remove-pythonpackagedir
 	! cmp -s $(srcdir)/etc/redmutexd.ini $(DESTDIR)$(sysconfdir)/redmutexd.ini || \
 		rm -f $(DESTDIR)$(sysconfdir)/redmutexd.ini
+	rmdir $(DESTDIR)$(examplesdir) $(DESTDIR)$(docdir) 2>/dev/null || true
