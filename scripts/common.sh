@@ -193,7 +193,8 @@ apt="$apt --no-install-recommends --no-remove"
 $apt update
 if [ -n "$unfinished$(ls /var/lib/dpkg/updates)" ]; then
 	dpkg --configure --pending || true
-	$apt --fix-broken install
+	# apt takes a package that was half unpacked for installed, and may leave it without its files.
+	$apt --fix-broken --reinstall install $(dpkg --list | sed -nE "s/^iH. +([^ ]+) .*/\1/p")
 fi
 $apt install "$@"
 '

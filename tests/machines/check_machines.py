@@ -111,6 +111,15 @@ class Interrupted(unittest.TestCase):
                 """)
                 self.assertEqual(said.splitlines()[-2:], [f"{name}: interrupted; run it again to go on", "130"])
 
+    def test_next_run_reinstalls_a_half_unpacked_package(self) -> None:
+        said = self.play("INT", r"""
+            echo 'printf "ii  make 4.3\\niHR procps 4.0\\n procps is in a mess\\n"' >>/usr/sbin/dpkg
+            printf '#!/bin/sh\necho "$@" >>/usr/sbin/log\n' >/usr/sbin/apt-get
+            install 'a cmd /a'
+            grep -o -e '--reinstall.*' /usr/sbin/log
+        """)
+        self.assertEqual(said, "--reinstall install procps\n")
+
     def test_next_run_removes_the_policy_of_a_killed_one(self) -> None:
         said = self.play("KILL", "install 'a cmd /a'; ls /usr/sbin/p*; install ''; ls /usr/sbin")
         self.assertEqual(said, "/usr/sbin/policy-rc.d\napt-get\ndpkg\n")
