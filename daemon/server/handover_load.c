@@ -6,6 +6,7 @@
 
 #include <errno.h>
 #include <poll.h>
+#include <pthread.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,6 +14,7 @@
 #include <sys/eventfd.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
+#include <sys/uio.h>
 #include <unistd.h>
 
 #include "core/table_save.h"
@@ -36,6 +38,8 @@ enum { HEAP_A_BYTE = 12 };
 enum { STEPS_A_MS = 256 };
 /* About the number of bytes that the records of a mutex and its lock have. */
 enum { MUTEX_SIZE = 512 };
+/* A state of this many bytes is unmapped by a thread. */
+enum { LARGE_STATE = 8 << 20 };
 /* The most users, or groups, that one section may name. */
 enum { ACCESS_MAX = 65536 };
 
@@ -583,6 +587,28 @@ static bool check_calls(struct load *load)
 	return true;
 }
 
+static void *unmap_main(void *arg)
+{
+	struct iovec *mapping = arg;
+
+	munmap(mapping->iov_base, mapping->iov_len);
+	free(mapping);
+	return NULL;
+}
+
+/* The kernel takes 60 ms to free the records of 200,000 locks. Clients do not wait for that. */
+static void unmap_aside(char *data, size_t len)
+{
+	struct iovec *mapping = xcalloc(1, sizeof(*mapping));
+	pthread_t thread;
+
+	*mapping = (struct iovec){data, len};
+	if (len >= LARGE_STATE && pthread_create(&thread, NULL, unmap_main, mapping) == 0)
+		pthread_detach(thread);
+	else
+		unmap_main(mapping);
+}
+
 static void load_unref(struct load *load)
 {
 	if (--load->n_refs > 0)
@@ -596,7 +622,7 @@ static void load_unref(struct load *load)
 	free(load->owners.things);
 	free(load->sessions.things);
 	free(load->calls.things);
-	records_unmap(load->data, load->len);
+	unmap_aside(load->data, load->len);
 	records_unmap(load->ahead.index, load->ahead.index_size);
 	free(load);
 	heap_settle();
