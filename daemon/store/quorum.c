@@ -505,7 +505,8 @@ static bool quorum_may_follow(const struct store *store, const struct store_key 
 	/* No value is used for two mutexes, so the value is enough to find the footprint. */
 	(void)key;
 	HASH_FIND_STR(quorum->footprints, value, footprint);
-	return footprint && footprint_may_follow(footprint);
+	/* A round that is still open may store the value again on a member that has lost it. */
+	return footprint && (footprint->n_rounds > 0 || footprint_may_follow(footprint));
 }
 
 static bool quorum_take_login(struct store *store, const struct store *other)
