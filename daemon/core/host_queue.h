@@ -11,7 +11,8 @@
  *   tells it so. It also tells the next host that it is the first now.
  * - The turn comes: an attempt replaces the turn by a lock.
  * - The waiters give up: the daemon leaves the queue, and passes its turn on.
- * - A host has ended: nobody gets its message, so the store drops its entry.
+ * - A host has ended: nobody listens to its channel, so the store drops its entry, at its turn or
+ *   when another host finds it at the head.
  * - A host is silent: its turn expires. The first host looks then. So does the daemon that gave the
  *   turn (the guard), since the first may be silent, too.
  * - The holder has died: the first host looks when the lease ends, the others less often.

@@ -232,6 +232,13 @@ class Mishaps(Hosts):
         self.assertIn(f"~turn.{living.decode()}", line)
         waiter.granted()
 
+    def test_hosts_that_have_ended_do_not_keep_the_next_one_far_back(self) -> None:
+        first, last = self.hosts(2)
+        self.holder(first)
+        self.redis.ask("ZADD", QUEUE, *(word for i in range(25) for word in (i + 1, f"{i:032x}")))
+        self.client(last).say("ACQUIRE job wait=600000")
+        until("only the host that lives in the queue", lambda: len(self.queued()) == 1)
+
     def test_silent_hosts_get_their_turns_one_after_the_other(self) -> None:
         first, *silent = self.hosts(5)
         holder = self.holder(first)

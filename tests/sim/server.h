@@ -38,6 +38,7 @@ void server_execute(struct sim_server *server, struct server_call *call);
 
 /* Sends a message to all subscribers except the daemon `from`. Return: how many get it */
 int64_t server_publish(struct sim_server *server, int key, enum store_message what, int from);
+bool server_listens(const struct sim_server *server, int key, const struct sim_host *host);
 /* Sends a message to one host. Return: whether it listens */
 bool server_tell(struct sim_server *server, int key, enum store_message what,
 		 const struct sim_host *to);

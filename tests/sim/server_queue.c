@@ -113,8 +113,13 @@ void hosts_enter(struct sim_server *server, const struct server_call *call)
 {
 	struct sim_queue *queue = queue_of(server, call);
 	const int64_t since_us = now_us(server) - call->queuing.waited_us;
-	unsigned i = queue->n;
+	unsigned i;
 
+	if (queue->n && !is_sender(queue->hosts, call) &&
+	    now_us(server) - queue->hosts[0].since_us > 1000000 &&
+	    !server_listens(server, key_base(call->key), queue->hosts))
+		hosts_tell_first(server, call, STORE_MESSAGE_FIRST);
+	i = queue->n;
 	queue->expire_us = now_us(server) + 60000000;
 	if (!queue->gap_us)
 		queue->gap_us = now_us(server) + GAP_EVERY_US;

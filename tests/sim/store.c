@@ -153,6 +153,12 @@ static void message_arrives(struct world *world, struct event *event)
 	free(message);
 }
 
+bool server_listens(const struct sim_server *server, int key, const struct sim_host *host)
+{
+	return server->world->daemons[host->daemon].n_born == host->born &&
+	       server->keys[key].subscribers & 1u << host->daemon;
+}
+
 bool server_tell(struct sim_server *server, int key, enum store_message what,
 		 const struct sim_host *to)
 {
@@ -161,7 +167,7 @@ bool server_tell(struct sim_server *server, int key, enum store_message what,
 	const bool is_outsider = world->traits.outsiders & 1u << to->daemon;
 	struct message *message;
 
-	if (daemon->n_born != to->born || !(server->keys[key].subscribers & 1u << to->daemon))
+	if (!server_listens(server, key, to))
 		return false;
 	message = xcalloc(1, sizeof(*message));
 	message->node = server->node;

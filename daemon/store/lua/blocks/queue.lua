@@ -8,7 +8,7 @@
 -- declared: a server would refuse the whole script if an ACL rule left that key out, or if the key
 -- were missing while its hash slot moves. The key is in the hash slot of the lock.
 local TURN_MS, GAP_US, GAP_EVERY_US, FAR = 100, 100000, 5000000, 10
-local time, entries, entered, served
+local time, entries, entered, served, first_since_us
 local hosts, gap = {}, nil -- the first hosts; the score of a gap that comes before them
 
 local function says(word) return mode and string.find(mode, word, 1, true) end
@@ -29,6 +29,7 @@ local function list_hosts(without)
     elseif entries[i] == '*' then
       gap = not hosts[1] and tonumber(entries[i + 1]) or nil
     elseif entries[i] then
+      if not hosts[1] then first_since_us = entries[i + 1] end
       hosts[#hosts + 1] = entries[i]
     end
   end
@@ -72,7 +73,17 @@ local function position()
   return entered and FAR or 0
 end
 
+-- While a lock is held for long, no turn shows which hosts have ended. Those at the head would make
+-- the next one look too seldom.
+local function drop_ended()
+  if hosts[1] and hosts[1] ~= me and now_us() - first_since_us > 1000000 and
+    redis.pcall('PUBSUB', 'NUMSUB', channel .. ':' .. hosts[1])[2] == 0 then
+    tell_first('first')
+  end
+end
+
 local function enter()
+  drop_ended()
   local was_empty = not hosts[1]
   entered = position() > 0
   if entered then return redis.pcall('PEXPIRE', queue, 60000) end
