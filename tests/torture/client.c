@@ -31,7 +31,8 @@ struct client {
 	char *names[NAMES_MAX];
 	int n_names, n;
 	const char *held; /* the string of the newest lock */
-	char lost[32];	  /* the reason of the loss of the held lock; empty: none */
+	char lost_lock[REDMUTEX_LOCK_SIZE];
+	char lost[32]; /* the reason of the loss of the held lock; empty: none */
 };
 
 static long long now_ns(void)
@@ -55,8 +56,10 @@ static void on_lost(redmutex_t *rm, const struct redmutex_event *event, void *ar
 
 	(void)rm;
 	/* The lease of an earlier lock, whose release has failed, may end at any time. */
-	if (strcmp(event->lock, client->held) == 0)
-		snprintf(client->lost, sizeof(client->lost), "%s", event->reason);
+	if (*client->held && strcmp(event->lock, client->held) != 0)
+		return;
+	snprintf(client->lost, sizeof(client->lost), "%s", event->reason);
+	snprintf(client->lost_lock, sizeof(client->lost_lock), "%s", event->lock);
 }
 
 /* A process that can own a lock. */
@@ -185,6 +188,8 @@ static void once(struct client *client)
 		work(error == REDMUTEX_EALREADY_LOCKED ? 2 : 20);
 	} else {
 		client->n++;
+		if (strcmp(client->lost_lock, lock.lock) != 0)
+			*client->lost = '\0';
 		write_grant(client, name, asked, now_ns(), &options, &lock);
 		hold(client, name, &lock);
 	}
