@@ -213,6 +213,8 @@ struct mutex *table_add_mutex(struct table *table, struct section *section, cons
 	struct mutex *mutex = mutex_new(table, section, name, len);
 
 	HASH_ADD_KEYPTR(hh, table->by_name, mutex->name, len, mutex);
+	if (table->backlog)
+		keyed_hash_expect(table->by_name->hh.tbl, backlog_n_added(table->backlog) / 2);
 	TAILQ_INSERT_TAIL(&table->mutexes, mutex, entry);
 	return mutex;
 }

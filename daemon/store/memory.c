@@ -132,6 +132,8 @@ static struct memory_key *memory_add(struct memory *memory, const char *name)
 
 	memcpy(entry->name, name, len + 1);
 	HASH_ADD_KEYPTR(hh, memory->keys, entry->name, len, entry);
+	if (memory->store.backlog)
+		keyed_hash_expect(memory->keys->hh.tbl, backlog_n_added(memory->store.backlog) / 2);
 	TAILQ_INSERT_TAIL(&memory->unwritten, entry, entry);
 	return entry;
 }

@@ -77,3 +77,9 @@ uint64_t keyed_hash(const void *bytes, size_t len)
 {
 	return keyed_hash_with(seed, bytes, len);
 }
+
+void keyed_hash_expect(UT_hash_table *table, size_t n)
+{
+	if (table->num_buckets < n && table->num_buckets / 16 < table->num_items)
+		HASH_EXPAND_BUCKETS(hh, table, unused);
+}

@@ -18,6 +18,12 @@ uint64_t keyed_hash(const void *bytes, size_t len);
 /* The same with a key of the caller, for a table that another process will use. */
 uint64_t keyed_hash_with(const uint64_t key[2], const void *bytes, size_t len);
 
+/*
+ * Call this after each addition to a table that is going to have n items. A table walks over all
+ * its items when it doubles its buckets. This makes it do so early, while they are few.
+ */
+void keyed_hash_expect(UT_hash_table *table, size_t n);
+
 #undef HASH_FUNCTION
 #define HASH_FUNCTION(bytes, len, hash) ((hash) = (unsigned)keyed_hash(bytes, len))
 
