@@ -206,15 +206,15 @@ bool table_write_ahead(struct table *table)
 {
 	struct tracker *tracker = tracker_of(table);
 	struct mutex_list *changed = &tracker->lists[AHEAD_CHANGED];
-	/* A busy daemon has long turns. The portion has to grow with them, or it never catches up.
-	 */
+	/* A busy daemon has long turns. It catches up only if the portion grows with them. */
 	const size_t portion =
 		TABLE_PORTION + (tracker->n_fresh < FRESH_MAX ? tracker->n_fresh : FRESH_MAX);
 	const bool has_outdated = ahead_void(tracker->ahead, 2 * portion);
 	struct mutex *mutex;
 
 	tracker->n_fresh = 0;
-	for (unsigned n = 0; n < TABLE_PORTION && (mutex = tracker->cursor.next);) {
+	/* Half a portion: this walk reads memory that has been unused for long, which is slow. */
+	for (unsigned n = 0; n <= TABLE_PORTION / 2 && (mutex = tracker->cursor.next);) {
 		table_cursor_move(&tracker->cursor, TAILQ_NEXT(mutex, entry));
 		n += note_of(tracker, mutex) ? 1 : write_mutex(tracker, mutex);
 	}
