@@ -255,8 +255,9 @@ struct table {
 	struct walk_list walks;	   /* events that are reported to many mutexes */
 	bool stopping;
 	bool abandoned;
-	int64_t turned_us;   /* time of the last table_turn() */
-	int64_t compared_us; /* when the last comparison after an upgrade is due; 0: none */
+	int64_t turned_us;    /* time of the last table_turn() */
+	bool has_late_timers; /* more were due than a portion */
+	int64_t compared_us;  /* when the last comparison after an upgrade is due; 0: none */
 	/*
 	 * Until then, late commands of the previous process may still be carried out. The stores of
 	 * this process do not know of them, so `settled` in an answer is not reliable.

@@ -96,6 +96,12 @@ bool table_deliver_request(struct table *table, struct lock_request *request)
 
 static void forget(struct table *table, struct mutex *mutex);
 
+static void run_timers(struct table *table)
+{
+	timers_run(&table->timers, table->turned_us, TIMERS_MAX);
+	table->has_late_timers = timers_next_us(&table->timers) <= table->turned_us;
+}
+
 bool table_deliver(struct table *table)
 {
 	struct lock_request *request;
@@ -106,9 +112,13 @@ bool table_deliver(struct table *table)
 		deliver(table, request);
 		any = true;
 	}
-	/* A very short lease may be over directly after the answer, so run the timers again. */
-	if (timers_next_us(&table->timers) <= table->turned_us) {
-		timers_run(&table->timers, table->turned_us, TIMERS_MAX);
+	/*
+	 * A very short lease may be over directly after the answer, so run the timers again. But
+	 * many late timers wait for the next turns, so that clients are heard between the portions.
+	 */
+	if ((any || !table->has_late_timers) &&
+	    timers_next_us(&table->timers) <= table->turned_us) {
+		run_timers(table);
 		any = true;
 	}
 	/*
@@ -469,7 +479,7 @@ int64_t table_turn(struct table *table)
 
 	table->turned_us = now_us;
 	if (!CORE_FAULT(stopped_clock_trusted) || now_us <= last_us + SECOND_US)
-		timers_run(&table->timers, now_us, TIMERS_MAX);
+		run_timers(table);
 	return now_us;
 }
 

@@ -16,7 +16,7 @@
  */
 enum { CROWD = 64 };
 /* The most mutexes by which a portion grows. */
-enum { FRESH_MAX = 4 * TABLE_PORTION };
+enum { FRESH_MAX = 2 * TABLE_PORTION };
 
 /* The lists of mutexes that have no true record, see mutex->ahead_list. */
 enum {
