@@ -199,8 +199,12 @@ static void pass_on(void)
 
 /* ---- the command ---- */
 
+/* The witness leaves the front's group first. If the last member of a group with a parent outside
+ * of it ends, as under cron, and another member is stopped, the kernel sends the group SIGHUP. */
 static void end_witness(void)
 {
+	if (run.witness > 0)
+		setpgid(run.witness, run.guard);
 	if (run.witness > 0 && kill(run.witness, SIGKILL) == 0)
 		waitpid(run.witness, NULL, 0);
 	run.witness = 0;

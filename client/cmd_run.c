@@ -105,6 +105,7 @@ static int run_front(void)
 	if (run.guard == 0) {
 		close(sockets[1]);
 		run_guard(sockets[0], signals.fd);
+		setpgid(0, run.group); /* for services that stay in it: see end_witness() */
 		_exit(EXIT_DONE);
 	}
 	close(sockets[0]);
@@ -113,9 +114,8 @@ static int run_front(void)
 	while (!ended && end.event != RUN_GOES_ON) {
 		poll(&signals, 1, -1); /* a report can wait until SIGCHLD comes */
 		relay_signals();
-		/* At the end of the guard, its last report has come. */
 		ended = has_ended(&status);
-		hear_guard();
+		hear_guard(); /* if the guard has ended, its last report has come */
 	}
 	relay_signals(); /* what has ended the command may have come here, too */
 	if (end.event == RUN_STARTED)

@@ -166,6 +166,16 @@ def the_first_job_of_a_session_is_not_stopped(_):
     job.end()
 
 
+def a_stopped_process_in_the_first_job_of_a_session_gets_no_sighup(_):
+    """As under cron or in a service. The kernel sends it when such a group loses its last parent in the session."""
+    for command in ("true", "sh -c 'nohup sleep 1 >/dev/null 2>&1 & sleep 0.2'"):
+        script = f"""sleep 600 & kill -STOP $!; until grep -q stopped /proc/$!/status; do :; done
+            redmutex run m {command}; kill -KILL $!; wait $!; echo status=$?."""
+        job = Terminal("sh", "-c", script)
+        job.see(r"status=137\.")
+        job.end()
+
+
 def top_is_live_and_gives_the_terminal_back(shell):
     shell.type("redmutex top -d 0.1\n")
     shell.see(r"\[\?1049h[^~]*2 mutexes, 0 in use")
@@ -229,6 +239,7 @@ for test in (
     a_wait_is_shown_to_a_person_only,
     the_wait_takes_whole_lines_where_others_write_too,
     the_first_job_of_a_session_is_not_stopped,
+    a_stopped_process_in_the_first_job_of_a_session_gets_no_sighup,
     top_is_live_and_gives_the_terminal_back,
     top_goes_on_after_a_restart,
     colours_are_for_terminals,
