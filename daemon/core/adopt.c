@@ -137,8 +137,7 @@ static void take_claim(struct slot *slot, const struct claim *claim, const struc
 	slot->claim.internal = claim->shared || strcmp(claim->value, lock->string) != 0;
 	if (CORE_FAULT(adopted_counted_anew))
 		slot->claim.lease = lease_make(now_us, lock->lease.ttl_us);
-	slot->claim.unsettled |= store_may_follow(mutex->key_set->store, &mutex->key_set->keys[0],
-						  claim->value, false);
+	slot->claim.unsettled |= store_is_quorum(mutex->key_set->store);
 	if (slot->claim.unsettled)
 		/* Distrust `settled`: it does not cover late commands of the previous process. */
 		mutex->table->unsettled_until_us = now_us + STORE_UNSETTLED_US;

@@ -447,13 +447,13 @@ static inline void store_submit(struct store *store, struct store_op *op)
 }
 
 /*
- * May a server of a quorum that has not answered yet still store `value`? @known: this process sent
- * the commands with `value`, so the store can tell. Otherwise the answer is yes for a quorum.
+ * May a server of a quorum that has not answered yet still store `value`? The store can tell only
+ * if this process sent the commands with `value`. For other values, ask store_is_quorum().
  */
 static inline bool store_may_follow(const struct store *store, const struct store_key *key,
-				    const char *value, bool known)
+				    const char *value)
 {
-	return store->class->may_follow && (!known || store->class->may_follow(store, key, value));
+	return store->class->may_follow && store->class->may_follow(store, key, value);
 }
 
 static inline bool store_is_quorum(const struct store *store)

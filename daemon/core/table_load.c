@@ -187,9 +187,7 @@ static bool load_main_command(struct table_loader *load, struct slot *slot)
 	strcpy(op->next, slot->next);
 	slot->main.repeated = flag(load, "settling") || flag(load, "release_repeated");
 	slot->main.retry_us = get(load, "retry_us", TIME_MAX);
-	if (verb != STORE_RELEASE && slot->main.repeated &&
-	    store_may_follow(slot->key_set->store, &slot->key_set->keys[0], slot->claim.value,
-			     false)) {
+	if (verb != STORE_RELEASE && slot->main.repeated && store_is_quorum(slot->key_set->store)) {
 		release_instead(slot);
 	} else if (verb == STORE_ACQUIRE) {
 		if (load->mutex->pending->wait.attempt)
@@ -488,8 +486,7 @@ static bool load_cleanup(struct table_loader *load)
 	}
 	task->command.repeated = flag(load, "repeated");
 	/* Go on with the cleanup while servers of a quorum may still store the value. */
-	if (!task->foreign &&
-	    store_may_follow(task->key_set->store, &task->key_set->keys[0], claim.value, false))
+	if (!task->foreign && store_is_quorum(task->key_set->store))
 		task->unsettled_until_us =
 			max_us(task->unsettled_until_us, load->table->unsettled_until_us);
 	task->command.backoff_us = get(load, "backoff_us", SECOND_US);

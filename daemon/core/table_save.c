@@ -79,8 +79,7 @@ static enum mutex_state unsettled_state(const struct slot *slot)
 static bool may_follow(const struct slot *slot)
 {
 	return claim_stands(&slot->claim) &&
-	       store_may_follow(slot->key_set->store, &slot->key_set->keys[0], slot->claim.value,
-				true);
+	       store_may_follow(slot->key_set->store, &slot->key_set->keys[0], slot->claim.value);
 }
 
 /* The claim to save: the answers to open commands count as lost. */
@@ -109,8 +108,7 @@ static struct claim unsettled_claim(const struct slot *slot)
 		/* The ACQUIRE may be carried out as late as now, so count its lease from now. */
 		claim.lease = lease_make(now_us, op->ttl_ms * MS_US);
 	claim.unsettled |= may_follow(slot) || (lost && op->verb == STORE_ACQUIRE) ||
-			   (lost && store_may_follow(slot->key_set->store, &slot->key_set->keys[0],
-						     slot->next, false));
+			   (lost && store_is_quorum(slot->key_set->store));
 	return claim;
 }
 

@@ -366,19 +366,19 @@ START_TEST(what_may_come_after_an_answer_is_known_until_it_cannot)
 
 		begin_quorum(3);
 		set_value(value, 'a');
-		ck_assert(store_may_follow(quorum, &key, value, false));
-		ck_assert(!store_may_follow(quorum, &key, value, true));
+		ck_assert(store_is_quorum(quorum));
+		ck_assert(!store_may_follow(quorum, &key, value));
 		ask(&asker, STORE_ACQUIRE, 'a', false);
 		answer(0, STORE_OK);
 		answer(1, STORE_OK);
 		expect_answer(&asker, STORE_OK);
-		ck_assert(store_may_follow(quorum, &key, value, true));
+		ck_assert(store_may_follow(quorum, &key, value));
 		answer(2, STORE_UNKNOWN);
-		ck_assert(store_may_follow(quorum, &key, value, true));
+		ck_assert(store_may_follow(quorum, &key, value));
 		ask(&asker, STORE_CHECK, 'a', false);
 		for (unsigned i = 0; i < 3; i++)
 			answer(i, i < 2 ? STORE_OK : STORE_GONE);
-		ck_assert(!store_may_follow(quorum, &key, value, true));
+		ck_assert(!store_may_follow(quorum, &key, value));
 		end_quorum();
 	}
 END_TEST
