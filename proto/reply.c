@@ -78,7 +78,7 @@ void reply_begin(struct reply_writer *w, char *out, size_t size, struct span tag
 
 void reply_word(struct reply_writer *w, const char *word)
 {
-	reply_span(w, (struct span){word, strlen(word)});
+	reply_span(w, span_of(word));
 }
 
 void reply_span(struct reply_writer *w, struct span word)

@@ -31,7 +31,7 @@ uint32_t ahead_add(struct ahead *ahead, enum backlog_kind kind, const char *name
 	/* A writer that has failed adds no text, and the upgrade is given up. */
 	const size_t len = ahead->w->failed ? 1 : record_offset(ahead->w) - at;
 
-	return backlog_add(&ahead->index, kind, (struct span){name, strlen(name)},
+	return backlog_add(&ahead->index, kind, span_of(name),
 			   (struct backlog_range){(uint32_t)at, (uint32_t)len});
 }
 

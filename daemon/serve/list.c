@@ -103,7 +103,7 @@ void list_cancel(struct call *call)
 static bool list_wants(const struct list *list, const char *name)
 {
 	const struct span pattern = {list->pattern, strlen(list->pattern)};
-	const struct span span = {name, strlen(name)};
+	const struct span span = span_of(name);
 
 	return pattern.len == 0 || pattern_matches(pattern, span);
 }
