@@ -33,7 +33,7 @@ struct tally {
 	UT_hash_handle hh;
 };
 
-/* What belongs to an entry of the index. The links of a mutex follow its entry. */
+/* The mutex of an index entry, or the tallies of a link. A mutex's links follow its entry. */
 struct note {
 	const struct mutex *mutex; /* of an entry; NULL: its records are outdated */
 	struct tally *holder;	   /* of a link */

@@ -121,7 +121,7 @@ enum journal_state {
 	JOURNAL_REVOKED, /* released */
 };
 
-/* What a cell contains. */
+/* The contents of a cell. */
 struct journal_entry {
 	enum journal_state state;
 	char name[JOURNAL_NAME_MAX + 1];

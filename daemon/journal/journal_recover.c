@@ -21,7 +21,7 @@
 /* This many urgent entries are handled before the first client is served, which takes 5 ms. */
 enum { URGENT_AT_ONCE = 500 };
 
-/* What an entry of the backlog stands for. This is the `len` of its range, and `at` is the cell. */
+/* The role of a backlog entry. It is stored as the `len` of its range, and `at` is the cell. */
 enum entry_role {
 	ROLE_WAITING = 1, /* a value that stays in the store for GRACE_US anyway */
 	ROLE_URGENT,	  /* a lock that may be adopted, or a value that is removed at once */

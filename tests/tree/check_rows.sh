@@ -62,7 +62,7 @@ while read -r struct; do
 done < <(cut -d' ' -f1 <<<"$rows" | sort -u)
 echo "$n structs have a row for each of their members"
 
-# What an upgrade keeps of a lock, the state file has to keep, too: both functions of journal_cell.c
+# The state file has to keep each member of a lock that an upgrade keeps: both functions of journal_cell.c
 # name it. Only the number of its entry there is not in the entry.
 n=0
 while read -r member; do
