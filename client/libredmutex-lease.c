@@ -147,14 +147,30 @@ void rm_lease_granted(struct redmutex *rm, struct rm_call *call, const struct re
 	}
 }
 
-void rm_lease_extended(struct redmutex *rm, const char *lock, int64_t ttl_ms, int64_t sent_us)
+/*
+ * The end of a lease after the answer to a request that can't shorten it. The daemon has counted
+ * @ttl_ms from some moment between the request and now. So a late answer understates the lease, and
+ * the end that was certain before still counts, as far as the answer allows.
+ */
+static int64_t earliest_end_us(const struct rm_lease *lease, int64_t sent_us, int64_t ttl_ms)
 {
-	struct rm_lease *lease = find_held(rm, lock);
+	const int64_t certain_us = lease->guessed ? lease->certain_us : lease->until_us;
+
+	return rm_max(sent_us + ttl_ms * 1000,
+		      rm_min(certain_us, redmutex_now_us() + ttl_ms * 1000));
+}
+
+void rm_lease_extended(struct redmutex *rm, const struct rm_call *call, int64_t ttl_ms)
+{
+	struct rm_lease *lease = find_held(rm, call->lock);
+	const bool may_shorten = call->ask.options.ttl_ms != 0;
 
 	if (lease == NULL || lease->releasing)
 		return;
 	lease->ttl_us = ttl_ms * 1000;
-	prolong(rm, lease, sent_us + lease->ttl_us);
+	prolong(rm, lease,
+		may_shorten ? call->sent_us + lease->ttl_us
+			    : earliest_end_us(lease, call->sent_us, ttl_ms));
 }
 
 const char *rm_lease_loss(struct redmutex *rm, const char *lock)
@@ -283,22 +299,25 @@ void rm_lease_answered(struct redmutex *rm, const char *lock, const struct redmu
 	struct rm_lease *lease = find_held(rm, lock);
 	const struct redmutex_info *info = result->info;
 	const int64_t now_us = redmutex_now_us();
-	int64_t left_us;
+	int64_t left_us, ttl_ms;
 
 	if (lease == NULL || lease->releasing)
 		return;
 	lease->query_id = 0;
 	lease->warned = false;
-	if (result->error == 0 || result->error == REDMUTEX_EUNLOCK_FAIL)
-		lease->certain_us = 0; /* the answer decides */
+	ttl_ms = info != NULL && (!rm->old || is_about(rm, info, lease)) ? info->ttl_ms : -1;
+	if (ttl_ms < 0 && (result->error == 0 || result->error == REDMUTEX_EUNLOCK_FAIL))
+		lease->certain_us = 0; /* the daemon does not have the lock */
 	left_us = lease->until_us - now_us;
-	if (info != NULL && info->ttl_ms >= 0 && (!rm->old || is_about(rm, info, lease)) &&
-	    (lease->guessed || sent_us + info->ttl_ms * 1000 > lease->until_us))
-		prolong(rm, lease, sent_us + info->ttl_ms * 1000);
+	if (ttl_ms >= 0 && (lease->guessed || sent_us + ttl_ms * 1000 > lease->until_us))
+		prolong(rm, lease, earliest_end_us(lease, sent_us, ttl_ms));
 	else if (result->error == REDMUTEX_EUNLOCK_FAIL && !lease->bound)
 		lose(rm, lease, "disconnected"); /* the next daemon does not have the lock */
 	else if (left_us > 2 * ASK_MIN_US)
 		schedule(rm, lease, LEASE_ASK, now_us + left_us / 2);
+	else if (ttl_ms > 0 && now_us > sent_us + 2 * ASK_MIN_US)
+		/* The answer is old: the daemon may have renewed the lease since. */
+		schedule(rm, lease, LEASE_ASK, now_us);
 	else if (left_us > 0)
 		/* The daemon answers: let it end the lease, since it knows the reason. The store
 		 * keeps the lock for 1 % longer than the lease. */
@@ -415,22 +434,31 @@ static int64_t left_of(const struct rm_lease *lease)
 
 /*
  * Asks the daemon how much time is left of a lease that seems to be over, and waits for the answer.
+ * An answer may come so late that the time in it is over, too: then the daemon is asked again.
  * If the daemon hangs, this wait happens only once, and not for each lock. Return: false when a
  * callback closed the connection.
  */
-static bool ask_at_last(struct redmutex *rm, struct rm_lease *lease)
+static bool ask_at_last(struct redmutex *rm, const char *lock)
 {
-	struct rm_wait wait = {.done = false};
-	struct rm_call *call = open_query(rm, lease);
+	int64_t until_us = INT64_MAX;
+	struct rm_lease *lease;
 
-	if (rm->silent)
-		return true;
-	/* Another thread may wait for the answer to the open query. */
-	if (call == NULL || call->ask.wait != NULL)
-		call = query(rm, lease);
-	if (call != NULL)
-		rm_await(rm, call, &wait, call->sent_us + CHECK_WAIT_MS * 1000);
-	return !wait.gone;
+	while ((lease = find_held(rm, lock)) != NULL && !lease->releasing && left_of(lease) == 0 &&
+	       !rm->silent) {
+		struct rm_wait wait = {.done = false};
+		struct rm_call *call = open_query(rm, lease);
+
+		/* Another thread may wait for the answer to the open query. */
+		if (call == NULL || call->ask.wait != NULL)
+			call = query(rm, lease);
+		if (call == NULL)
+			break;
+		until_us = rm_min(until_us, call->sent_us + CHECK_WAIT_MS * 1000);
+		/* The answer of daemon 0.1.0 may be about another lock: don't ask it again. */
+		if (rm_await(rm, call, &wait, until_us) < 0 || wait.info.ttl_ms <= 0 || rm->old)
+			return !wait.gone;
+	}
+	return true;
 }
 
 int redmutex_check(redmutex_t *rm, const char *lock, int64_t *left_ms)
@@ -451,12 +479,9 @@ int redmutex_check(redmutex_t *rm, const char *lock, int64_t *left_ms)
 	lease = find_held(rm, lock);
 	if (lease != NULL)
 		lease->checked = true;
-	if (!rm_read(rm))
+	if (!rm_read(rm) || !ask_at_last(rm, lock))
 		return REDMUTEX_ECLOSED;
 
-	lease = find_held(rm, lock);
-	if (lease != NULL && !lease->releasing && left_of(lease) == 0 && !ask_at_last(rm, lease))
-		return REDMUTEX_ECLOSED;
 	lease = find_held(rm, lock);
 	left = left_of(lease);
 	/* The daemon did not say when the lease began, but it was not before the request. */

@@ -437,7 +437,7 @@ static int read_result(struct redmutex *rm, struct rm_call *call, const struct r
 		return reply->n_words > 0 ? 0 : -1;
 	case VERB_EXTEND:
 		result->ttl_ms = time_or(reply, OPTION_TTL, 0);
-		rm_lease_extended(rm, call->lock, result->ttl_ms, call->sent_us);
+		rm_lease_extended(rm, call, result->ttl_ms);
 		return 0;
 	case VERB_INFO:
 		read_info(reply, call->name, info);

@@ -191,6 +191,11 @@ static inline int64_t rm_min(int64_t a, int64_t b)
 	return a < b ? a : b;
 }
 
+static inline int64_t rm_max(int64_t a, int64_t b)
+{
+	return a > b ? a : b;
+}
+
 /* ---- connection ---- */
 
 /*
@@ -359,7 +364,7 @@ void rm_calls_lost(struct redmutex *rm, int error, const char *text);
 /* rm_lease_granted - begin the lease of a lock that a call has acquired. */
 void rm_lease_granted(struct redmutex *rm, struct rm_call *call, const struct redmutex_lock *lock);
 /* rm_lease_extended - note the new lease after an EXTEND. */
-void rm_lease_extended(struct redmutex *rm, const char *lock, int64_t ttl_ms, int64_t sent_us);
+void rm_lease_extended(struct redmutex *rm, const struct rm_call *call, int64_t ttl_ms);
 /* rm_lease_loss - why a lock was lost. Return: NULL: the connection does not know of a loss */
 const char *rm_lease_loss(struct redmutex *rm, const char *lock);
 /* rm_lease_releasing - note that a RELEASE was started. */

@@ -119,18 +119,29 @@ START_TEST(check_reads_what_has_come_without_blocking)
 	}
 END_TEST
 
+/*
+ * The steps of a lease that a test outlasts. It is long enough that a busy machine reads the grant
+ * in its first half: otherwise the library would send its query already then.
+ */
+#define SHORT_GRANT "< ACQUIRE a", "> $1 OK " LOCK_A " ttl=1500 fence=7"
+
+static void acquire_and_oversleep(redmutex_t *rm)
+{
+	struct redmutex_lock lock = REDMUTEX_LOCK_INIT;
+
+	ck_assert_int_eq(redmutex_acquire(rm, "a", NULL, &lock), 0);
+	poll(NULL, 0, (int)lock.ttl_ms);
+}
+
 START_TEST(a_lease_whose_daemon_is_silent_ends_by_its_own_clock)
 	{
-		struct redmutex_lock lock = REDMUTEX_LOCK_INIT;
 		struct seen lost = {.n = 0};
-		redmutex_t *rm = start(STEPS("< ACQUIRE a", "> $1 OK " LOCK_A " ttl=50 fence=7",
-					     "< INFO a " LOCK_A, "< RELEASE a " LOCK_A, "> $1 OK",
-					     "> $2 OK ttl=40000 fence=7", "|"));
+		redmutex_t *rm = start(STEPS(SHORT_GRANT, "< INFO a " LOCK_A, "< RELEASE a " LOCK_A,
+					     "> $1 OK", "> $2 OK ttl=40000 fence=7", "|"));
 		int64_t left_ms = 1, began_us;
 
 		redmutex_on_lost(rm, on_event, &lost);
-		ck_assert_int_eq(redmutex_acquire(rm, "a", NULL, &lock), 0);
-		poll(NULL, 0, 60);
+		acquire_and_oversleep(rm);
 		began_us = redmutex_now_us();
 		ck_assert_int_eq(redmutex_check(rm, LOCK_A, &left_ms), REDMUTEX_EUNLOCK_FAIL);
 		ck_assert_int_eq(left_ms, 0);
@@ -184,6 +195,7 @@ END_TEST
 START_TEST(a_silent_daemon_is_waited_for_once_and_not_for_each_lock)
 	{
 		struct redmutex_lock lock = REDMUTEX_LOCK_INIT;
+		struct seen granted = {.n = 0};
 		int64_t began_us, took_us;
 		redmutex_t *rm;
 		int tries = 0;
@@ -191,10 +203,13 @@ START_TEST(a_silent_daemon_is_waited_for_once_and_not_for_each_lock)
 		/* A busy machine may take longer, but not each time. */
 		do {
 			ck_assert_int_lt(tries++, 4);
-			rm = start(STEPS("< ACQUIRE a", "> $1 OK " LOCK_A " ttl=50", "< ACQUIRE b",
+			/* Both requests come first: a query may follow a grant at any time. */
+			rm = start(STEPS("< ACQUIRE a", "< ACQUIRE b", "> $2 OK " LOCK_A " ttl=50",
 					 "> $1 OK " LOCK_B " ttl=50", "|"));
-			ck_assert_int_eq(redmutex_acquire(rm, "a", NULL, &lock), 0);
+			ck_assert_int_eq(
+				redmutex_acquire_async(rm, "a", NULL, on_done, &granted, NULL), 0);
 			ck_assert_int_eq(redmutex_acquire(rm, "b", NULL, &lock), 0);
+			ck_assert_int_eq(granted.error, 0);
 			poll(NULL, 0, 60);
 			ck_assert_int_eq(redmutex_check(rm, LOCK_A, NULL), REDMUTEX_EUNLOCK_FAIL);
 			began_us = redmutex_now_us();
@@ -208,13 +223,11 @@ END_TEST
 
 START_TEST(a_lease_that_the_daemon_renews_is_seen_to_go_on)
 	{
-		struct redmutex_lock lock = REDMUTEX_LOCK_INIT;
-		redmutex_t *rm = start(STEPS("< ACQUIRE a*", "> $1 OK " LOCK_A " ttl=50 fence=7",
-					     "< INFO a " LOCK_A, "> $1 OK ttl=40000 fence=7", "|"));
+		redmutex_t *rm = start(
+			STEPS(SHORT_GRANT, "< INFO a " LOCK_A, "> $1 OK ttl=40000 fence=7", "|"));
 		int64_t left_ms;
 
-		ck_assert_int_eq(redmutex_acquire(rm, "a", NULL, &lock), 0);
-		poll(NULL, 0, 60);
+		acquire_and_oversleep(rm);
 		ck_assert_int_eq(redmutex_check(rm, LOCK_A, &left_ms), 0);
 		ck_assert_int_gt(left_ms, 30000);
 		script_go(&script);
@@ -222,18 +235,38 @@ START_TEST(a_lease_that_the_daemon_renews_is_seen_to_go_on)
 	}
 END_TEST
 
+/* The steps of an ACQUIRE that waits for more than a sixteenth of its lease. */
+#define WAITED_FOR(ttl_ms) "< ACQUIRE a wait=forever", "SLEEP", "> $1 OK " LOCK_A " ttl=" #ttl_ms
+
+/* Return: the time before the request */
+static int64_t acquire_waiting(redmutex_t *rm)
+{
+	struct redmutex_acquire_options options = REDMUTEX_ACQUIRE_OPTIONS_INIT;
+	struct redmutex_lock lock = REDMUTEX_LOCK_INIT;
+	const int64_t asked_us = redmutex_now_us();
+
+	options.wait_ms = REDMUTEX_FOREVER;
+	ck_assert_int_eq(redmutex_acquire(rm, "a", &options, &lock), 0);
+	return asked_us;
+}
+
+/* On a busy machine that time may have passed, and then the lock may be lost. */
+static void assert_lasts_until(redmutex_t *rm, int64_t until_us)
+{
+	int64_t left_ms;
+
+	redmutex_check(rm, LOCK_A, &left_ms);
+	ck_assert_int_ge(redmutex_now_us() + left_ms * 1000, until_us);
+}
+
 /* Its lease began when it was granted, and the answer may have waited to be read. */
 START_TEST(a_lock_that_was_waited_for_is_asked_about_at_once)
 	{
-		struct redmutex_acquire_options options = REDMUTEX_ACQUIRE_OPTIONS_INIT;
-		struct redmutex_lock lock = REDMUTEX_LOCK_INIT;
-		redmutex_t *rm = start(STEPS("< ACQUIRE a wait=forever", "SLEEP",
-					     "> $1 OK " LOCK_A " ttl=1500", "< INFO a " LOCK_A,
+		redmutex_t *rm = start(STEPS(WAITED_FOR(1500), "< INFO a " LOCK_A,
 					     "> $1 OK ttl=1200 fence=7", "|"));
 		int64_t left_ms;
 
-		options.wait_ms = REDMUTEX_FOREVER;
-		ck_assert_int_eq(redmutex_acquire(rm, "a", &options, &lock), 0);
+		acquire_waiting(rm);
 		ck_assert_int_eq(redmutex_check(rm, LOCK_A, &left_ms), 0);
 		ck_assert_int_le(left_ms, 1200);
 		script_go(&script);
@@ -243,18 +276,78 @@ END_TEST
 
 START_TEST(a_silent_store_does_not_end_a_lock_that_was_waited_for)
 	{
-		struct redmutex_acquire_options options = REDMUTEX_ACQUIRE_OPTIONS_INIT;
-		struct redmutex_lock lock = REDMUTEX_LOCK_INIT;
-		redmutex_t *rm = start(STEPS("< ACQUIRE a wait=forever", "SLEEP",
-					     "> $1 OK " LOCK_A " ttl=1500", "< INFO a " LOCK_A,
+		redmutex_t *rm = start(STEPS(WAITED_FOR(1500), "< INFO a " LOCK_A,
 					     "> $1 ERR unavailable no answer", "|"));
-		const int64_t asked_us = redmutex_now_us();
-		int error;
+		const int64_t asked_us = acquire_waiting(rm);
 
-		options.wait_ms = REDMUTEX_FOREVER;
-		ck_assert_int_eq(redmutex_acquire(rm, "a", &options, &lock), 0);
-		error = redmutex_check(rm, LOCK_A, NULL);
-		ck_assert(error == 0 || redmutex_now_us() - asked_us > 1490000);
+		assert_lasts_until(rm, asked_us + 1490000);
+		script_go(&script);
+		finish(rm);
+	}
+END_TEST
+
+START_TEST(a_late_answer_does_not_shorten_a_lease_that_is_certain)
+	{
+		redmutex_t *rm = start(STEPS(WAITED_FOR(1500), "< INFO a " LOCK_A, "SLEEP", "SLEEP",
+					     "> $1 OK ttl=1300", "|"));
+		const int64_t asked_us = acquire_waiting(rm);
+
+		assert_lasts_until(rm, asked_us + 1490000);
+		script_go(&script);
+		finish(rm);
+	}
+END_TEST
+
+START_TEST(a_late_answer_to_an_extension_does_not_shorten_the_lease)
+	{
+		struct redmutex_lock lock = REDMUTEX_LOCK_INIT;
+		redmutex_t *rm = start(STEPS("< ACQUIRE a", "> $1 OK " LOCK_A " ttl=3600000",
+					     "< EXTEND a " LOCK_A, "SLEEP", "> $1 OK ttl=3599900",
+					     "< EXTEND a " LOCK_A " ttl=60000", "SLEEP",
+					     "> $1 OK ttl=59900", "|"));
+		const int64_t asked_us = redmutex_now_us();
+		int64_t left_ms;
+
+		ck_assert_int_eq(redmutex_acquire(rm, "a", NULL, &lock), 0);
+		ck_assert_int_eq(redmutex_extend(rm, "a", LOCK_A, 0, NULL), 0);
+		assert_lasts_until(rm, asked_us + INT64_C(3599990000));
+		/* An EXTEND with a ttl may shorten the lease: its end counts from the request. */
+		ck_assert_int_eq(redmutex_extend(rm, "a", LOCK_A, 60000, NULL), 0);
+		ck_assert_int_eq(redmutex_check(rm, LOCK_A, &left_ms), 0);
+		ck_assert_int_le(left_ms, 59800);
+		script_go(&script);
+		finish(rm);
+	}
+END_TEST
+
+/* The 50 ms of the first answer are over if they count from the query. */
+START_TEST(check_asks_again_if_the_answer_was_too_late_to_tell)
+	{
+		redmutex_t *rm =
+			start(STEPS(SHORT_GRANT, "< INFO a " LOCK_A, "SLEEP", "> $1 OK ttl=50",
+				    "< INFO a " LOCK_A, "> $1 OK ttl=40000", "|"));
+
+		acquire_and_oversleep(rm);
+		ck_assert_int_eq(redmutex_check(rm, LOCK_A, NULL), 0);
+		script_go(&script);
+		finish(rm);
+	}
+END_TEST
+
+/* The daemon renews the lease after its answer, while the program makes no call. */
+START_TEST(an_answer_that_is_read_after_the_end_of_the_lease_does_not_end_it)
+	{
+		struct redmutex_lock lock = REDMUTEX_LOCK_INIT;
+		redmutex_t *rm = start(STEPS("< ACQUIRE a", "> $1 OK " LOCK_A " ttl=2000",
+					     "< INFO a " LOCK_A, "|", "> $1 OK ttl=1",
+					     "< INFO a " LOCK_A, "> $1 OK ttl=40000", "|"));
+
+		ck_assert_int_eq(redmutex_acquire(rm, "a", NULL, &lock), 0);
+		poll(NULL, 0, 1010);
+		ck_assert_int_eq(redmutex_check(rm, LOCK_A, NULL), 0);
+		script_go(&script);
+		poll(NULL, 0, 1000);
+		ck_assert_int_eq(redmutex_check(rm, LOCK_A, NULL), 0);
 		script_go(&script);
 		finish(rm);
 	}
@@ -262,14 +355,11 @@ END_TEST
 
 START_TEST(another_holders_lease_does_not_count_for_ours)
 	{
-		struct redmutex_lock lock = REDMUTEX_LOCK_INIT;
-		redmutex_t *rm = start(STEPS("< ACQUIRE a*", "> $1 OK " LOCK_A " ttl=50 fence=7",
-					     "< INFO a " LOCK_A,
+		redmutex_t *rm = start(STEPS(SHORT_GRANT, "< INFO a " LOCK_A,
 					     "> $1 ERR unlock_fail that lock is not held", "|"));
 		int64_t left_ms;
 
-		ck_assert_int_eq(redmutex_acquire(rm, "a", NULL, &lock), 0);
-		poll(NULL, 0, 60);
+		acquire_and_oversleep(rm);
 		ck_assert_int_eq(redmutex_check(rm, LOCK_A, &left_ms), REDMUTEX_EUNLOCK_FAIL);
 		ck_assert_int_eq(left_ms, 0);
 		script_go(&script);
@@ -334,6 +424,10 @@ int main(void)
 	tcase_add_test(leases, a_lock_that_was_waited_for_is_asked_about_at_once);
 	tcase_add_test(leases, a_lease_that_the_daemon_renews_is_seen_to_go_on);
 	tcase_add_test(leases, a_silent_store_does_not_end_a_lock_that_was_waited_for);
+	tcase_add_test(leases, a_late_answer_does_not_shorten_a_lease_that_is_certain);
+	tcase_add_test(leases, a_late_answer_to_an_extension_does_not_shorten_the_lease);
+	tcase_add_test(leases, check_asks_again_if_the_answer_was_too_late_to_tell);
+	tcase_add_test(leases, an_answer_that_is_read_after_the_end_of_the_lease_does_not_end_it);
 	tcase_add_test(leases, another_holders_lease_does_not_count_for_ours);
 	tcase_add_test(leases, a_lost_connection_loses_the_locks_that_live_with_it);
 	tcase_add_test(leases, a_refused_release_leaves_the_lock_standing);
