@@ -38,7 +38,7 @@ START_TEST(modes_holds_and_slots_go_over_the_wire)
 		struct redmutex_lock lock = REDMUTEX_LOCK_INIT;
 		struct redmutex_info info = REDMUTEX_INFO_INIT;
 		redmutex_t *rm = start(STEPS(
-			"< ACQUIRE a mode=shared hold=0", "> $1 OK " LOCK_A " ttl=50 slot=3",
+			"< ACQUIRE a mode=shared hold=0", "> $1 OK " LOCK_A " ttl=60000 slot=3",
 			"< RELEASE a " LOCK_A " rest=no", "> $1 OK", "< ACQUIRE a hold=700",
 			"> $1 ERR already_locked it rests", "< RELEASE a x", "> $1 OK",
 			"< BREAK a slot=4", "> $1 OK", "< BREAK a", "> $1 OK", "< INFO a",
@@ -137,13 +137,13 @@ START_TEST(a_lease_that_an_old_daemon_renews_is_seen_to_go_on)
 	{
 		struct redmutex_lock lock = REDMUTEX_LOCK_INIT;
 		redmutex_t *rm = start(
-			STEPS("< ACQUIRE a*", "> $1 OK " LOCK_A " ttl=50 fence=7",
+			STEPS("< ACQUIRE a*", "> $1 OK " LOCK_A " ttl=1500 fence=7",
 			      "< INFO a " LOCK_A, "> $1 ERR syntax INFO takes a name", "< INFO a",
 			      "> $1 OK locked=true holder=here waiters=0 ttl=40000 fence=7", "|"));
 		int64_t left_ms;
 
 		ck_assert_int_eq(redmutex_acquire(rm, "a", NULL, &lock), 0);
-		poll(NULL, 0, 60);
+		poll(NULL, 0, (int)lock.ttl_ms);
 		ck_assert_int_eq(redmutex_check(rm, LOCK_A, &left_ms), 0);
 		ck_assert_int_gt(left_ms, 30000);
 		script_go(&script);

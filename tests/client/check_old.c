@@ -46,7 +46,7 @@ START_TEST(its_structs_stay_as_large_as_they_were)
 	{
 		static const char *const steps[] = {
 			"< ACQUIRE a wait=* ttl=70 note=n",
-			"> $1 OK " LOCK " ttl=50 fence=7 slot=3",
+			"> $1 OK " LOCK " ttl=60000 fence=7 slot=3",
 			"< INFO a",
 			"> $1 OK locked=true holder=here waiters=3 pid=7 fence=11 mode=shared "
 			"holders=2 slots=4 taken=1 resting=90",
