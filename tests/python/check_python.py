@@ -14,6 +14,7 @@ import sys
 import threading
 import time
 import unittest
+import unittest.mock
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 import world
@@ -882,6 +883,67 @@ class Alone(unittest.TestCase):
         # An event that has waited in the socket says nothing of the lease.
         self.feed(session, f"@3 OK ttl=100000\nEVENT EXPIRING a {lock} 500000\n")
         self.assertLess(call.lock._until_ns, _session.now_ns() + 100 * 10**9)
+
+    def leased(self, waited):
+        """A session with a lock for 90 s, in simulated time. `self.warnings` gets the seconds that are left."""
+        self.now_ns, self.warnings = 10**9, []
+        clock = unittest.mock.patch.object(_session, "now_ns", lambda: self.now_ns)
+        clock.start()
+        self.addCleanup(clock.stop)
+        session = self.session()
+        call = session.start("ACQUIRE", ["a"], {"owner": "none"})
+        call.new_lock = lambda call: _session.BaseLock(_wire.Wish("a"), call)
+        self.now_ns += waited * 10**9
+        self.feed(session, f"@2 OK {'A' * 43}= ttl=90000\n")
+        call.lock._expiring = self.warnings.append
+        return session, call.lock
+
+    def live(self, session, until_s, end_s=None):
+        """Goes on to `until_s` after the ACQUIRE. end_s: the end that the daemon reports; None: it is silent."""
+        while (left_ns := (until_s + 1) * 10**9 - self.now_ns) > 0:
+            self.now_ns += min(left_ns, _session.PAUSE_NS)
+            session.tend()
+            for tag, call in [*session._calls.items()] if end_s else ():
+                if call.verb in ("INFO", "EXTEND"):
+                    self.feed(session, f"@{tag} OK ttl={((end_s + 1) * 10**9 - self.now_ns) // 10**6}\n")
+
+    def test_late_answer_does_not_shorten_a_lease_that_is_certain(self):
+        for verb in ("INFO", "EXTEND"):
+            session, lock = self.leased(waited=20)
+            session.start(verb, ["a", lock.string])
+            self.live(session, 43)
+            self.live(session, 44, end_s=110)  # counted from the request, the lease would end at 87 s
+            self.live(session, 89)
+            self.assertIsNone(lock._gone, verb)
+            self.live(session, 91)
+            self.assertEqual(lock._gone.reason, "expired")
+
+    def test_holder_is_warned_once_though_the_daemon_hangs(self):
+        for hangs_s in (1, 50, 84):
+            session, lock = self.leased(waited=0)
+            self.live(session, hangs_s, end_s=90)
+            self.live(session, 86)
+            self.assertEqual([round(left) for left in self.warnings], [5], hangs_s)
+            self.feed(session, f"EVENT EXPIRING a {lock.string} 4000\n")
+            self.live(session, 89, end_s=90)
+            self.assertEqual(len(self.warnings), 1)
+            self.live(session, 100, end_s=170)
+            self.live(session, 169)
+            self.assertEqual(len(self.warnings), 2)
+
+    def test_holder_is_not_warned_of_a_lease_that_was_renewed_late(self):
+        session, _ = self.leased(waited=0)
+        self.live(session, 84, end_s=90)
+        self.live(session, 100, end_s=170)
+        self.assertEqual(self.warnings, [])
+
+    def test_holder_is_warned_after_a_restart_of_the_daemon(self):
+        """The next daemon sends no events of the lock."""
+        session, _ = self.leased(waited=0)
+        session.end(redmutex.Closed())
+        session.open()
+        self.live(session, 89, end_s=90)
+        self.assertEqual([round(left) for left in self.warnings], [5])
 
     def test_replies_of_later_versions_are_understood(self):
         reply = _wire.parse_reply("@7 OK AAAA ttl=5 colour=green fence=9007199254740993")

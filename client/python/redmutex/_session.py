@@ -22,6 +22,7 @@ MS_NS = 1_000_000
 NEVER_NS = 1 << 63
 PAUSE_NS = 10 * MS_NS  # between two walks over all locks
 POLL_NS = 1000 * MS_NS  # between two queries for a lock of which the daemon sends no events
+NOTICE_NS = 5000 * MS_NS  # the daemon warns of the end of a lease this long before, or a third of the lease
 # If the known lease is over when the daemon is asked for it, the daemon has this time to answer:
 LAST_ANSWER_NS = 100 * MS_NS  # it had not renewed the lease a moment before its end
 ANSWER_NS = 1000 * MS_NS  # this process was paused or busy, and the lease may have been renewed
@@ -77,23 +78,45 @@ class BaseLock:
         self._gone: Optional[Error] = None  # why the lock is not held any more
         self._releasing = False
         self._ttl_ns = call.ttl_ns()
-        self._prolong(call.sent_ns + self._ttl_ns, call.sent_ns)
+        self._warned = ""  # "clock" or "daemon": which has told the holder that the present lease runs out
+        self._until_ns = call.sent_ns + self._ttl_ns
+        self._prolong(self._until_ns, call.sent_ns)
         # The lease of a request that waited began at an unknown time: guess, until the first query is answered.
         now = now_ns()
-        self._guessed = now - call.sent_ns > self._ttl_ns // 16
-        if self._guessed:
+        if now - call.sent_ns > self._ttl_ns // 16:
             self._until_ns = now + self._ttl_ns * 15 // 16
 
     def _prolong(self, until_ns: int, sent_ns: int) -> None:
         """Notes the end of the lease. The daemon is asked again when half of the rest is over."""
         pause_ns = max((until_ns - sent_ns) // 2, PAUSE_NS)
-        self._until_ns = until_ns
+        if until_ns > self._until_ns + self._ttl_ns // 8:  # two answers about the same lease differ a little
+            self._warned = ""
+        self._until_ns = self._certain_ns = until_ns
         self._query_ns = sent_ns + (min(pause_ns, POLL_NS) if self._polled else pause_ns)
         self._answer_by_ns = 0  # while a query is open: the lock is lost at this time
-        self._guessed = False
+        self._warn_ns = NEVER_NS  # when to warn the holder in the daemon's place
+        if sent_ns < self._notice_ns():
+            self._query_ns = min(self._query_ns, self._notice_ns())  # the daemon may hang before its warning
+        elif self._polled:
+            self._warn_ns = sent_ns
+
+    def _notice_ns(self) -> int:
+        """When the daemon warns, unless it renews the lease."""
+        return self._until_ns - min(self._ttl_ns // 3, NOTICE_NS)
+
+    def _earliest_end_ns(self, call: Call) -> int:
+        """The end of the lease after the answer to a request that can't shorten it.
+
+        The daemon has counted the ttl from some moment between the request and now. So a late answer understates
+        the lease, and the end that was certain before still counts, as far as the answer allows.
+        """
+        return max(call.sent_ns + call.ttl_ns(), min(self._certain_ns, now_ns() + call.ttl_ns() + MS_NS))
 
     def _await_answer(self, now: int, patience_ns: int) -> None:
         self._answer_by_ns = self._until_ns if now < self._until_ns else now + patience_ns
+        # The daemon gets a moment to report a renewal before the holder is warned.
+        silent_ns = now + min((self._until_ns - now) // 8, LAST_ANSWER_NS)
+        self._warn_ns = min(self._warn_ns, max(self._notice_ns(), silent_ns))
 
     def _raise_if_gone(self) -> None:
         if self._gone is not None:
@@ -209,7 +232,12 @@ class Session:
         if 0 < lock._answer_by_ns <= now:
             self.give_up(lock, LockLost(lock.name, "expired"))
             return NEVER_NS
-        return lock._answer_by_ns or lock._query_ns
+        if now >= lock._warn_ns:
+            lock._warn_ns = NEVER_NS
+            if not lock._warned and now < lock._until_ns:
+                lock._warned = "clock"
+                lock._expiring((lock._until_ns - now) / 1e9)
+        return min(lock._answer_by_ns or lock._query_ns, lock._warn_ns)
 
     def forget(self, lock: BaseLock, error: Error) -> None:
         """The lock is not held any more. A lock that is being released does not count as lost."""
@@ -261,7 +289,9 @@ class Session:
         if reply.words[0] == "LOST":
             self.forget(lock, LockLost(lock.name, reason))
         elif reason.isdigit() and not lock._releasing:
-            lock._expiring(int(reason) / 1000)
+            is_repeat, lock._warned = lock._warned == "clock", "daemon"
+            if not is_repeat:
+                lock._expiring(int(reason) / 1000)
 
     def _finish(self, call: Call, reply: Reply) -> None:
         reply.items = call.items
@@ -288,14 +318,15 @@ class Session:
             else:
                 lock._releasing = False
         elif call.verb == "EXTEND" and call.error is None:
-            lock._ttl_ns = call.ttl_ns()
-            lock._prolong(call.sent_ns + lock._ttl_ns, call.sent_ns)
+            lock._ttl_ns, lock._warned = call.ttl_ns(), ""
+            may_shorten = "ttl" in call.options
+            lock._prolong(call.sent_ns + lock._ttl_ns if may_shorten else lock._earliest_end_ns(call), call.sent_ns)
         elif call.verb == "INFO" and call.error is None:
-            lock._prolong(max(call.sent_ns + call.ttl_ns(), 0 if lock._guessed else lock._until_ns), call.sent_ns)
+            lock._prolong(lock._earliest_end_ns(call), call.sent_ns)
             self.wake_all()
         elif call.verb == "INFO" and isinstance(call.error, UnlockFail):
             self.forget(lock, LockLost(lock.name, "disconnected" if lock._polled else "expired"))
-        self.due_ns = min(self.due_ns, lock._query_ns)
+        self.due_ns = min(self.due_ns, lock._query_ns, lock._warn_ns)
 
     def _done(self, call: Call) -> None:
         call.done = True
