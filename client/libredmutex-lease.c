@@ -112,8 +112,11 @@ static void remember(struct redmutex *rm, struct rm_lease *lease)
 /* Notes the end of a new lease. */
 static void prolong(struct redmutex *rm, struct rm_lease *lease, int64_t until_us)
 {
+	/* Two answers about the same lease differ a little. */
+	if (until_us > lease->until_us + lease->ttl_us / 8)
+		lease->warning = WARNED_NOT;
 	lease->until_us = until_us;
-	lease->guessed = lease->warned = false;
+	lease->guessed = false;
 	schedule(rm, lease, LEASE_ASK, until_us - lease->ttl_us / 2);
 }
 
@@ -168,6 +171,7 @@ void rm_lease_extended(struct redmutex *rm, const struct rm_call *call, int64_t 
 	if (lease == NULL || lease->releasing)
 		return;
 	lease->ttl_us = ttl_ms * 1000;
+	lease->warning = WARNED_NOT;
 	prolong(rm, lease,
 		may_shorten ? call->sent_us + lease->ttl_us
 			    : earliest_end_us(lease, call->sent_us, ttl_ms));
@@ -282,6 +286,31 @@ void rm_leases_lost(struct redmutex *rm)
 
 /* ---- the end of a lease by this machine's clock ---- */
 
+/* When the user is to be warned of the end of the lease; INT64_MAX: that has happened. */
+static int64_t warning_due_us(const struct rm_lease *lease)
+{
+	if (lease->warning != WARNED_NOT)
+		return INT64_MAX;
+	return lease->until_us - rm_min(lease->ttl_us / 3, NOTICE_MS * 1000);
+}
+
+/* Warns in the daemon's place, if it is time for that. Calls back. */
+static void warn_by_clock(struct redmutex *rm, struct rm_lease *lease, int64_t now_us)
+{
+	if (now_us < warning_due_us(lease) || now_us >= lease->until_us)
+		return;
+	lease->warning = WARNED_BY_CLOCK;
+	tell(rm, lease, (lease->until_us - now_us) / 1000);
+}
+
+/* When to ask again for a lease that was not renewed: the daemon may hang before its warning. */
+static int64_t next_query_us(const struct rm_lease *lease, int64_t now_us)
+{
+	const int64_t half_us = now_us + (lease->until_us - now_us) / 2;
+
+	return now_us < warning_due_us(lease) ? rm_min(half_us, warning_due_us(lease)) : half_us;
+}
+
 /* Daemon 0.1.0 describes the mutex, not one lock. Is this lock the one that it describes? */
 static bool is_about(const struct redmutex *rm, const struct redmutex_info *info,
 		     const struct rm_lease *lease)
@@ -304,17 +333,18 @@ void rm_lease_answered(struct redmutex *rm, const char *lock, const struct redmu
 	if (lease == NULL || lease->releasing)
 		return;
 	lease->query_id = 0;
-	lease->warned = false;
 	ttl_ms = info != NULL && (!rm->old || is_about(rm, info, lease)) ? info->ttl_ms : -1;
 	if (ttl_ms < 0 && (result->error == 0 || result->error == REDMUTEX_EUNLOCK_FAIL))
 		lease->certain_us = 0; /* the daemon does not have the lock */
 	left_us = lease->until_us - now_us;
+	if (result->error == REDMUTEX_EUNLOCK_FAIL && !lease->bound) {
+		lose(rm, lease, "disconnected"); /* the next daemon does not have the lock */
+		return;
+	}
 	if (ttl_ms >= 0 && (lease->guessed || sent_us + ttl_ms * 1000 > lease->until_us))
 		prolong(rm, lease, earliest_end_us(lease, sent_us, ttl_ms));
-	else if (result->error == REDMUTEX_EUNLOCK_FAIL && !lease->bound)
-		lose(rm, lease, "disconnected"); /* the next daemon does not have the lock */
 	else if (left_us > 2 * ASK_MIN_US)
-		schedule(rm, lease, LEASE_ASK, now_us + left_us / 2);
+		schedule(rm, lease, LEASE_ASK, next_query_us(lease, now_us));
 	else if (ttl_ms > 0 && now_us > sent_us + 2 * ASK_MIN_US)
 		/* The answer is old: the daemon may have renewed the lease since. */
 		schedule(rm, lease, LEASE_ASK, now_us);
@@ -325,6 +355,8 @@ void rm_lease_answered(struct redmutex *rm, const char *lock, const struct redmu
 			 lease->until_us + rm_min(lease->ttl_us / 200, LATE_US));
 	else
 		schedule(rm, lease, LEASE_END, now_us);
+	if (lease->polled)
+		warn_by_clock(rm, lease, now_us);
 }
 
 /* The INFO of a lease that has no answer yet. */
@@ -349,11 +381,12 @@ static struct rm_call *query(struct redmutex *rm, struct rm_lease *lease)
 /* Asks the daemon whether it has renewed a lease. Calls back. */
 static void ask_for_renewal(struct redmutex *rm, struct rm_lease *lease, int64_t now_us)
 {
-	const int64_t notice_us = rm_min(lease->ttl_us / 3, NOTICE_MS * 1000);
 	const bool asked = open_query(rm, lease) != NULL || query(rm, lease) != NULL;
+	/* The daemon gets a moment to report a renewal before the user is warned. */
+	const int64_t silent_us = now_us + rm_min((lease->until_us - now_us) / 8, LATE_US);
 
-	if (now_us < lease->until_us - notice_us)
-		schedule(rm, lease, LEASE_WARN, lease->until_us - notice_us);
+	if (now_us < lease->until_us && lease->warning == WARNED_NOT)
+		schedule(rm, lease, LEASE_WARN, rm_max(warning_due_us(lease), silent_us));
 	else if (now_us < lease->until_us)
 		schedule(rm, lease, LEASE_END, lease->until_us);
 	else if (asked)
@@ -377,9 +410,7 @@ void rm_leases_due(struct redmutex *rm)
 			expire(rm, lease);
 		} else {
 			schedule(rm, lease, LEASE_END, lease->until_us);
-			lease->warned = true;
-			if (now_us < lease->until_us)
-				tell(rm, lease, (lease->until_us - now_us) / 1000);
+			warn_by_clock(rm, lease, now_us);
 		}
 	}
 }
@@ -515,6 +546,7 @@ int rm_lease_event(struct redmutex *rm, const struct reply *reply)
 	const bool is_loss = span_equals(reply->words[0], "LOST");
 	const bool is_expiring = span_equals(reply->words[0], "EXPIRING");
 	int64_t left_ms;
+	bool is_repeat;
 
 	if (!is_loss && !is_expiring)
 		return 0; /* an event that only later versions know */
@@ -531,9 +563,13 @@ int rm_lease_event(struct redmutex *rm, const struct reply *reply)
 	lease = find_held(rm, lock);
 	if (lease == NULL)
 		return 0; /* the lock was released before the event arrived */
-	if (is_loss)
+	if (is_loss) {
 		lose(rm, lease, reason);
-	else if (!lease->warned)
+		return 0;
+	}
+	is_repeat = lease->warning == WARNED_BY_CLOCK;
+	lease->warning = WARNED_BY_DAEMON;
+	if (!is_repeat)
 		tell(rm, lease, left_ms);
 	return 0;
 }

@@ -45,6 +45,13 @@ enum rm_lease_step {
 	LEASE_END,  /* the lock is lost */
 };
 
+/* Was the user told that the present lease is about to end? */
+enum rm_warning {
+	WARNED_NOT,
+	WARNED_BY_CLOCK,  /* the daemon's event would repeat the warning */
+	WARNED_BY_DAEMON, /* its next event is about a later lease */
+};
+
 /* A lock that this connection acquired. */
 struct rm_lease {
 	LIST_ENTRY(rm_lease) entry; /* in its bucket of rm->leases */
@@ -58,13 +65,13 @@ struct rm_lease {
 	int64_t until_us; /* the known end of the lease */
 	int64_t due_us;	  /* when `step` is due; 0: never, the lease is not in rm->held */
 	enum rm_lease_step step;
+	enum rm_warning warning;
 	uint64_t query_id;  /* the INFO that was sent last; 0: it has been answered */
 	int64_t certain_us; /* if `guessed`: the earliest end that is possible */
 	bool guessed;	    /* the lease began while the request waited: until_us may be too late */
 	bool bound;	    /* the lock ends with the connection */
 	bool polled;	    /* acquired over an earlier connection: the daemon sends no events */
 	bool releasing;	    /* RELEASE was sent: the holder must not rely on the lock any more */
-	bool warned;	    /* LEASE_WARN was done, and the daemon has not answered since */
 	bool checked;	    /* redmutex_check() reports a loss, and not the callback */
 };
 

@@ -395,6 +395,26 @@ START_TEST(a_lock_that_does_not_end_with_the_connection_outlives_a_restart)
 	}
 END_TEST
 
+/* The new daemon sends no events of the lock. */
+START_TEST(the_end_of_a_lease_is_announced_after_a_restart)
+	{
+		struct redmutex_acquire_options options = REDMUTEX_ACQUIRE_OPTIONS_INIT;
+		struct redmutex_lock lock = REDMUTEX_LOCK_INIT;
+		struct seen expiring = {.n = 0}, lost = {.n = 0};
+
+		redmutex_on_expiring(rm, on_event, &expiring);
+		redmutex_on_lost(rm, on_event, &lost);
+		options.owner = REDMUTEX_OWNER_NONE;
+		options.ttl_ms = 6000;
+		ck_assert_int_eq(redmutex_acquire(rm, "m", &options, &lock), 0);
+		daemon_kill(daemon_);
+		daemon_start(daemon_);
+		dispatch_until(&lost.n, 1);
+		ck_assert_int_eq(expiring.n, 1);
+		ck_assert_int_le(expiring.left_ms, 2000);
+	}
+END_TEST
+
 START_TEST(a_single_try_connects_also_behind_the_release_of_a_lost_lock)
 	{
 		struct redmutex_lock lock = REDMUTEX_LOCK_INIT;
@@ -534,6 +554,7 @@ int main(void)
 	tcase_add_test(hung, a_connection_can_be_used_before_there_is_a_daemon);
 	tcase_add_test(hung, nothing_waits_for_it_longer_than_asked_for);
 	tcase_add_test(hung, a_lock_that_does_not_end_with_the_connection_outlives_a_restart);
+	tcase_add_test(hung, the_end_of_a_lease_is_announced_after_a_restart);
 	tcase_add_test(hung, a_single_try_connects_also_behind_the_release_of_a_lost_lock);
 	tcase_add_test(hung, asynchronous_requests_outlive_a_planned_restart);
 	tcase_add_test(hung, one_wait_among_several_can_be_ended);

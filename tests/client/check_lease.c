@@ -367,6 +367,30 @@ START_TEST(another_holders_lease_does_not_count_for_ours)
 	}
 END_TEST
 
+START_TEST(a_daemon_that_hangs_after_an_answer_does_not_prevent_the_warning)
+	{
+		struct redmutex_lock lock = REDMUTEX_LOCK_INIT;
+		struct seen expiring = {.n = 0};
+		redmutex_t *rm =
+			start(STEPS("< ACQUIRE a", "> $1 OK " LOCK_A " ttl=4500",
+				    "< INFO a " LOCK_A, "> $1 OK ttl=1000", "< INFO a " LOCK_A, "|",
+				    "> EVENT EXPIRING a " LOCK_A " 900", "> $1 OK ttl=900", "|"));
+		struct seen lost = {.n = 0};
+
+		redmutex_on_expiring(rm, on_event, &expiring);
+		redmutex_on_lost(rm, on_event, &lost);
+		ck_assert_int_eq(redmutex_acquire(rm, "a", NULL, &lock), 0);
+		dispatch_until(rm, &expiring.n, 1);
+		ck_assert_int_le(expiring.left_ms, 1500);
+		/* The daemon wakes up, and its own warning is no news. */
+		script_go(&script);
+		dispatch_until(rm, &lost.n, 1);
+		ck_assert_int_eq(expiring.n, 1);
+		script_go(&script);
+		finish(rm);
+	}
+END_TEST
+
 START_TEST(a_lost_connection_loses_the_locks_that_live_with_it)
 	{
 		struct redmutex_acquire_options options = REDMUTEX_ACQUIRE_OPTIONS_INIT;
@@ -429,6 +453,7 @@ int main(void)
 	tcase_add_test(leases, check_asks_again_if_the_answer_was_too_late_to_tell);
 	tcase_add_test(leases, an_answer_that_is_read_after_the_end_of_the_lease_does_not_end_it);
 	tcase_add_test(leases, another_holders_lease_does_not_count_for_ours);
+	tcase_add_test(leases, a_daemon_that_hangs_after_an_answer_does_not_prevent_the_warning);
 	tcase_add_test(leases, a_lost_connection_loses_the_locks_that_live_with_it);
 	tcase_add_test(leases, a_refused_release_leaves_the_lock_standing);
 	suite_add_tcase(suite, leases);
