@@ -19,6 +19,7 @@ import at_rest  # noqa: E402
 import operations  # noqa: E402
 import rules  # noqa: E402
 from history import SECOND, Grant, History, Look, Loss, Refusal  # noqa: E402
+from timeline import Timeline  # noqa: E402
 
 SECONDS = os.environ.get("TORTURE_SECONDS", "8")
 world.limit(600 + 3 * int(SECONDS))
@@ -192,6 +193,24 @@ class Checker(unittest.TestCase):
             seen.read([file.name])
         seen.died("a", 7)
         self.assertEqual([(g.outcome, g.ended) for g in seen.grants], [("released", 3), (None, 7)])
+
+    def test_broken_promise_is_explained_by_the_events_around_it(self):
+        seen = History([grant(1, 10, 11, outcome="expired"), grant(1, 10, 11, name="n"), grant(2, 50, 60)])
+        with tempfile.NamedTemporaryFile("w") as log:
+            timeline = Timeline([log.name])
+            for fault, line, begun in (("early", "m: old", 1), ("daemon_paused", "m: lost\nn: too", 9)):
+                print(line, file=log, flush=True)
+                timeline.note(fault, begun * SECOND, (begun + 3) * SECOND)
+        self.assertEqual(
+            timeline.explain(*rules.vanished(seen), seen),
+            [
+                "   -1000 ms  fault begins: daemon_paused",
+                "      +0 ms  c1 at daemon 0 gets exclusive fence 1 for 1000000 ms",
+                "   +1000 ms  c1 at daemon 0: expired",
+                "   +2000 ms  fault ends: daemon_paused",
+                "   +2000 ms  daemon 0: m: lost",
+            ],
+        )
 
     def test_public_checkers_get_what_is_certain(self):
         seen = History(

@@ -146,6 +146,9 @@ static const char *let_go(struct client *client, const char *name, const struct 
 
 	if (*client->lost)
 		return client->lost;
+	/* redmutex_check() reports the end of a lease without the callback. */
+	if (error == REDMUTEX_EUNLOCK_FAIL)
+		return "expired";
 	error = redmutex_release(client->rm, name, lock->lock);
 	if (*client->lost)
 		return client->lost;

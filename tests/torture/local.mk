@@ -20,6 +20,7 @@ EXTRA_DIST += \
 	tests/torture/rules.py \
 	tests/torture/run \
 	tests/torture/stores.py \
+	tests/torture/timeline.py \
 	tests/torture/worker
 
 # The daemon once more, with the deliberate mistakes of daemon/core/faults_outside.def that the

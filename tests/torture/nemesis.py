@@ -12,6 +12,7 @@ import time
 
 import at_rest
 from history import SECOND, Loss
+from timeline import Timeline
 
 import world
 
@@ -60,7 +61,8 @@ class Nemesis:
         self.failures = []
         self.n_written_ahead = 0
         self.next_loss = time.monotonic() + 2
-        self.store = self.people = None
+        self.store = self.people = self.timeline = None
+        self.target = ""  # of the present fault
         self.daemons = []
 
     def begin(self, store, daemons, people):
@@ -68,6 +70,7 @@ class Nemesis:
         self.store, self.people = store, people
         for _ in range(daemons):
             self.daemons.append(self.new_daemon())
+        self.timeline = Timeline([daemon.log for daemon in self.daemons])
 
     def new_daemon(self):
         daemon = world.Daemon("", start=False)
@@ -102,7 +105,9 @@ class Nemesis:
     # ---- daemons
 
     def daemon(self):
-        return self.chance.choice(self.daemons[1:])
+        daemon = self.chance.choice(self.daemons[1:])
+        self.target = f", daemon {self.daemons.index(daemon)}"
+        return daemon
 
     def daemon_paused(self):
         self.pause(self.daemon().process, 1.2)
@@ -255,6 +260,7 @@ class Nemesis:
 
     def lock_broken(self):
         name = self.chance.choice(self.names)
+        self.target = f", {name}"
         with self.loses(name):
             self.say(f"BREAK {name}")
 
@@ -278,7 +284,7 @@ class Nemesis:
             time.sleep(self.chance.uniform(0, 0.05))
             may_lose = time.monotonic() > self.next_loss and self.chance.random() < 0.3
             whose, fault = self.chance.choice(losses if may_lose else faults)
-            begun = time.monotonic()
+            begun, self.target = now(), ""
             try:
                 fault(whose)
             except ConnectionError:  # the daemon refused or closed a connection
@@ -286,8 +292,10 @@ class Nemesis:
             except (AssertionError, subprocess.TimeoutExpired, TimeoutError) as error:
                 self.failures.append(f"{fault.__name__} did not come to its end: {error}"[:2000])
                 return
+            finally:
+                self.timeline.note(fault.__name__ + self.target, begun, now())
             self.faults[fault.__name__] += 1
-            report(fault.__name__, begun)
+            report(fault.__name__ + self.target, begun)
 
     def end(self):
         """Return: failures of daemons and of faults."""
