@@ -109,11 +109,9 @@ static void report_slots(struct mutex *mutex, const struct store_op *op, uint64_
 			.slot_no = i + 1,
 			.here = is_held_here(mutex, i + 1),
 			.resting = (op->resting & bit) != 0,
-			.ttl_left_ms = op->slot_pttl_ms ? op->slot_pttl_ms[i] : -1,
-			.holder = op->slot_holders && op->slot_holders[i]
-					  /* If memory is out, the holder is not known. */
-					  ? strdup(op->slot_holders[i])
-					  : NULL,
+			.ttl_left_ms = op->found[i].pttl_ms,
+			/* If memory is out, the holder is not known. */
+			.holder = op->found[i].holder ? strdup(op->found[i].holder) : NULL,
 		};
 	}
 }
@@ -134,9 +132,7 @@ static void forget_found(struct lock_request *request)
 /* The text that tells who has the lock, if exactly one slot is taken; NULL otherwise. */
 static const char *announced(const struct store_op *op, uint64_t taken)
 {
-	if (!op->n_slots || !op->slot_holders)
-		return op->holder;
-	return taken && !(taken & (taken - 1)) ? op->slot_holders[__builtin_ctzll(taken)] : NULL;
+	return taken && !(taken & (taken - 1)) ? op->found[__builtin_ctzll(taken)].holder : NULL;
 }
 
 /* Does a LOOK say that the mutex is locked? @taken: out, a bit for each slot that is held */

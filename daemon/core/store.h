@@ -64,7 +64,7 @@ enum store_verb {
 	STORE_EXTEND,
 	/* Tells whether the key has `value`. Answers: OK | HELD | GONE */
 	STORE_CHECK,
-	/* Tells whether the key has any value. Answers: HELD (pttl_ms, holder, receivers) | GONE */
+	/* Tells whether the key has any value. Answers: HELD (pttl_ms, found, receivers) | GONE */
 	STORE_LOOK,
 	/* Deletes the key, whatever its value, and publishes that. Answers: OK (broken) | GONE */
 	STORE_BREAK,
@@ -142,6 +142,14 @@ struct store_queued {
 	bool served;		/* the command has given a turn, or has left a key free for a gap */
 };
 
+/* The state of one slot, as LOOK has found it. */
+struct store_slot {
+	bool taken;	      /* the key has a value; otherwise the other members mean nothing */
+	enum store_kind kind; /* of the value */
+	int64_t pttl_ms;      /* as in struct store_op */
+	const char *holder;   /* tells who has the lock; NULL: not known */
+};
+
 struct ahead;
 struct backlog;
 struct record;
@@ -192,6 +200,7 @@ struct store_op {
 	 *	LOOK	HELD if an ACQUIRE would get this answer, otherwise GONE
 	 *	RELEASE	removes `value` from all slots
 	 *	BREAK	deletes the keys of the selected slots
+	 *	SERVE	gives turns for the slots that an ACQUIRE could take
 	 *
 	 * With HELD, pttl_ms is the shortest of all slots.
 	 */
@@ -252,20 +261,15 @@ struct store_op {
 	bool fence_is_new; /* there was no fence counter before */
 	/* ACQUIRE with HELD: daemons may have blocked each other; retry at a random time. */
 	bool contested;
-	uint64_t other; /* ACQUIRE with HELD: store_other() of the key's value; 0: not known */
+	uint64_t other; /* ACQUIRE of one key with HELD: store_other() of its value; 0: not known */
 	/* HELD: time left until the stored value expires; -1: it does not; -2: not known. */
 	int64_t pttl_ms;
 	/* HELD: kind of the value. With slots, STORE_KIND_REST means that all taken slots rest. */
 	enum store_kind kind;
 	unsigned slot_no; /* ACQUIRE with OK: number of the acquired slot, from 1 on; 0: no slots */
-	/*
-	 * ACQUIRE and LOOK with several slots: the slots that are taken, and those of them that
-	 * rest. Bit i - 1 stands for slot i.
-	 */
+	/* LOOK: the slots that are taken, and those that rest. Bit i - 1 stands for slot i. */
 	uint64_t taken, resting;
-	/* LOOK with several slots: each array has a value for each slot. */
-	const int64_t *slot_pttl_ms;	 /* as pttl_ms; -2: the slot is free */
-	const char *const *slot_holders; /* as `holder`; NULL: none, or the slot is free */
+	const struct store_slot *found; /* LOOK: one for each slot; may be NULL if none is taken */
 	/* Shared EXTEND and CHECK, and ACQUIRE with HELD: a client waits for exclusive mode. */
 	bool writer_waits;
 	struct store_queued queued;
@@ -277,7 +281,6 @@ struct store_op {
 	 * STORE_KIND_OTHER: names the type of the key. Never NULL in these cases.
 	 */
 	const char *text;
-	const char *holder; /* LOOK with HELD: tells who has the lock; NULL: not known */
 	/* BREAK with OK: the deleted value; of several, that of the lowest slot. May be NULL. */
 	const char *broken;
 };
@@ -431,12 +434,11 @@ static inline void store_op_clear(struct store_op *op)
 	op->kind = STORE_KIND_LOCK;
 	op->slot_no = 0;
 	op->taken = op->resting = 0;
-	op->slot_pttl_ms = NULL;
-	op->slot_holders = NULL;
+	op->found = NULL;
 	op->writer_waits = false;
 	op->queued = (struct store_queued){0};
 	op->contenders = op->receivers = -1;
-	op->holder = op->broken = NULL;
+	op->broken = NULL;
 }
 
 static inline void store_submit(struct store *store, struct store_op *op)

@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "store/slots.h"
 #include "util/histogram.h"
 #include "util/log.h"
 
@@ -480,7 +481,7 @@ static bool op_only_reads(const struct store_op *op)
  */
 static void link_overtaken(struct link *link, struct store_op *op, bool was_free)
 {
-	const bool is_gone = was_free && op->verb != STORE_ACQUIRE && !script_is_of_slots(op);
+	const bool is_gone = was_free && op->verb != STORE_ACQUIRE && slots_of(op).n == 1;
 
 	/* A RAISE, or an op that only reads, does no harm after the later op. Leave it queued. */
 	if (op->verb == STORE_RAISE || (op_only_reads(op) && !is_gone))
@@ -558,7 +559,7 @@ static void link_op_error(struct link *link, struct store_op *op, const char *wh
 	if (op->verb == STORE_CHECK && strncmp(error, "WRONGTYPE", 9) == 0) {
 		link->setup->stats->errors--;
 		link_fail_op(op, STORE_HELD, false, NULL);
-		script_read_other_type(op, &link->room, "");
+		script_read_other_type(op, &link->room, NULL);
 		link_answer(link, op);
 		return;
 	}

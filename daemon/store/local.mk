@@ -47,6 +47,8 @@ daemon_store_libstore_a_SOURCES = \
 	daemon/store/sentinel.h \
 	daemon/store/settings.c \
 	daemon/store/settings.h \
+	daemon/store/slots.c \
+	daemon/store/slots.h \
 	daemon/store/tls.h \
 	daemon/store/url.c \
 	daemon/store/url.h \
@@ -56,7 +58,6 @@ daemon_store_libstore_a_SOURCES = \
 # The scripts in Lua, and the blocks that they include. Each script becomes a string of C.
 lua_scripts = \
 	daemon/store/lua/acquire.lua \
-	daemon/store/lua/acquire_fenced.lua \
 	daemon/store/lua/acquire_slot.lua \
 	daemon/store/lua/acquire_writer.lua \
 	daemon/store/lua/break.lua \
@@ -64,12 +65,10 @@ lua_scripts = \
 	daemon/store/lua/join.lua \
 	daemon/store/lua/leave.lua \
 	daemon/store/lua/look.lua \
-	daemon/store/lua/look_slots.lua \
 	daemon/store/lua/raise.lua \
 	daemon/store/lua/release.lua \
 	daemon/store/lua/release_slot.lua \
 	daemon/store/lua/replace.lua \
-	daemon/store/lua/replace_fenced.lua \
 	daemon/store/lua/rest.lua \
 	daemon/store/lua/serve.lua \
 	daemon/store/lua/stay.lua
@@ -86,7 +85,6 @@ lua_blocks = \
 	daemon/store/lua/blocks/read_lock.lua \
 	daemon/store/lua/blocks/read_slots.lua \
 	daemon/store/lua/blocks/shared_expiry.lua \
-	daemon/store/lua/blocks/slots_left.lua \
 	daemon/store/lua/blocks/take_alone.lua \
 	daemon/store/lua/blocks/tell.lua \
 	daemon/store/lua/blocks/wait.lua

@@ -10,6 +10,7 @@
 #include <time.h>
 
 #include "core/ahead.h"
+#include "store/slots.h"
 #include "util/alloc.h"
 #include "util/keyed_hash.h"
 #include "util/record.h"
@@ -49,8 +50,7 @@ struct memory {
 	struct memory_key *found[STORE_SLOTS_MAX]; /* entries at the command's keys, or NULL */
 	/* Parts of the answer to the current command. */
 	char broken[LOCK_STRING_SIZE];
-	int64_t slot_pttl_ms[STORE_SLOTS_MAX];
-	const char *slot_holders[STORE_SLOTS_MAX];
+	struct store_slot slots[STORE_SLOTS_MAX];
 	struct memory_ops submitted;
 	LIST_HEAD(, store_watch) new_watches; /* subscriptions whose ready() was not called yet */
 	LIST_HEAD(, store_watch) watches;
@@ -172,17 +172,13 @@ static int64_t memory_left_ms(const struct memory_key *entry, int64_t now_us)
 	return (entry->expires_us - now_us + 999) / 1000;
 }
 
-/* Answers HELD. @entry: the lock in the way; NULL: there is none, but no free slot may be used */
+/* Answers HELD. @entry: the lock in the way */
 static void memory_hold(struct store_op *op, const struct memory_key *entry, int64_t now_us)
 {
 	op->status = STORE_HELD;
-	if (entry) {
-		op->other = store_other(entry->value);
-		op->kind = store_kind(entry->value);
-		op->pttl_ms = memory_left_ms(entry, now_us);
-	}
-	if (op->want)
-		op->receivers = 0;
+	op->other = store_other(entry->value);
+	op->kind = store_kind(entry->value);
+	op->pttl_ms = memory_left_ms(entry, now_us);
 }
 
 /* ------------------------------------------------------------------ writers */
@@ -211,65 +207,39 @@ static void memory_note_writer(struct memory *memory, struct store_op *op, int64
 
 /* ------------------------------------------------------------------ exclusive locks */
 
-/* The values at the keys of a command: at one key, or at those of all slots. */
-struct memory_sight {
-	int n;
-	unsigned n_taken, limit;
-	uint64_t selected;
-	int at;			    /* the index of the key with the command's value; -1: none */
-	int free;		    /* the index of the first selected key that is free; -1: none */
-	struct memory_key *soonest; /* the lock that expires first; NULL: there is none */
-	uint64_t other;		    /* for store_op.other: a hash of the values at all keys */
-};
-
-/* Is the command about several slots? All other commands are about one key. */
-static bool memory_is_of_slots(const struct store_op *op)
+/*
+ * Puts the entries at the command's keys into memory->found, and answers as CHECK does.
+ * Return: the index of the first key with the command's value; -1: none has it
+ */
+static int memory_look(struct memory *memory, struct store_op *op, int64_t now_us)
 {
-	return op->n_slots > 1 && (op->verb == STORE_ACQUIRE || op->verb == STORE_LOOK ||
-				   op->verb == STORE_RELEASE || op->verb == STORE_BREAK);
-}
+	int at = -1;
 
-static struct memory_sight memory_look(struct memory *memory, struct store_op *op, int64_t now_us)
-{
-	const bool of_slots = memory_is_of_slots(op);
-	struct memory_sight sight = {
-		.n = of_slots ? (int)op->n_slots : 1,
-		.limit = of_slots ? op->slot_limit : 1,
-		.selected = of_slots ? op->slots : 1,
-		.at = -1,
-		.free = -1,
-	};
-
-	for (int i = 0; i < sight.n; i++) {
-		struct memory_key *entry = memory_find(memory, op->key[i].key, now_us);
-
-		memory->found[i] = entry;
-		sight.other = sight.other * 31 + (entry ? store_other(entry->value) : 0);
-		if (!entry) {
-			if (sight.free < 0 && sight.selected >> i & 1)
-				sight.free = i;
-			continue;
-		}
-		sight.n_taken++;
-		if (of_slots) {
-			op->taken |= UINT64_C(1) << i;
-			op->resting |= (uint64_t)(store_kind(entry->value) == STORE_KIND_REST) << i;
-		}
-		if (!sight.soonest || entry->expires_us < sight.soonest->expires_us)
-			sight.soonest = entry;
-		if (sight.at < 0 && memory_is(entry, op->value))
-			sight.at = i;
+	op->status = STORE_GONE;
+	for (int i = (int)slots_of(op).n - 1; i >= 0; i--) {
+		memory->found[i] = memory_find(memory, op->key[i].key, now_us);
+		if (memory_is(memory->found[i], op->value))
+			at = i;
+		if (memory->found[i])
+			op->status = at >= 0 ? STORE_OK : STORE_HELD;
 	}
-	return sight;
+	return at;
 }
 
-/* Answers HELD, since no selected slot is free, or too many slots are taken. */
-static void memory_hold_all(struct store_op *op, const struct memory_sight *sight, int64_t now_us)
+/* Answers as LOOK does, by the entries in memory->found. */
+static void memory_report(struct memory *memory, struct store_op *op, int64_t now_us)
 {
-	memory_hold(op, sight->soonest, now_us);
-	op->other = sight->other;
-	if (op->taken != op->resting)
-		op->kind = STORE_KIND_LOCK;
+	for (unsigned i = 0; i < slots_of(op).n; i++) {
+		const struct memory_key *entry = memory->found[i];
+
+		memory->slots[i].taken = entry != NULL;
+		if (!entry)
+			continue;
+		memory->slots[i].kind = store_kind(entry->value);
+		memory->slots[i].pttl_ms = memory_left_ms(entry, now_us);
+		memory->slots[i].holder = entry->announced;
+	}
+	op->status = slots_sum_up(op, memory->slots);
 }
 
 /* Sets the value of a key, and answers OK. */
@@ -283,24 +253,23 @@ static void memory_put(struct memory_key *entry, struct store_op *op, const char
 	op->status = STORE_OK;
 }
 
-static void memory_acquire(struct memory *memory, struct store_op *op,
-			   const struct memory_sight *sight, int64_t now_us)
+/* @at: the index of the key that has the value already; -1: none */
+static void memory_acquire(struct memory *memory, struct store_op *op, int at, int64_t now_us)
 {
-	int at = op->plain ? -1 : sight->at;
+	const struct store_slots slots = slots_of(op);
 	struct memory_key *writer;
 
-	if (at < 0 && sight->n_taken < sight->limit)
-		at = sight->free;
 	if (at < 0) {
-		if (op->writer_ms > 0 && store_kind(sight->soonest->value) == STORE_KIND_SHARED)
-			memory_note_writer(memory, op, now_us);
-		memory_hold_all(op, sight, now_us);
-		return;
+		memory_report(memory, op, now_us);
+		if (op->status == STORE_HELD) {
+			op->other = memory->found[0] ? store_other(memory->found[0]->value) : 0;
+			if (op->writer_ms > 0 && memory_is(memory->found[0], STORE_MARKER))
+				memory_note_writer(memory, op, now_us);
+			return;
+		}
+		at = __builtin_ctzll(slots.selected & ~op->taken);
 	}
-	if (sight->n > 1) {
-		op->slot_no = (unsigned)at + 1;
-		op->taken |= UINT64_C(1) << at;
-	}
+	op->slot_no = slots.n > 1 ? (unsigned)at + 1 : 0;
 	memory_put(memory->found[at] ? memory->found[at] : memory_add(memory, op->key[at].key), op,
 		   op->value, now_us);
 	memory_count(memory, op);
@@ -311,12 +280,13 @@ static void memory_acquire(struct memory *memory, struct store_op *op,
 }
 
 /* Removes the selected locks. The answer has the value of the first one. */
-static void memory_break(struct memory *memory, struct store_op *op,
-			 const struct memory_sight *sight)
+static void memory_break(struct memory *memory, struct store_op *op)
 {
+	const struct store_slots slots = slots_of(op);
+
 	op->status = STORE_GONE;
-	for (int i = sight->n - 1; i >= 0; i--) {
-		if (!(sight->selected >> i & 1) || !memory->found[i])
+	for (int i = (int)slots.n - 1; i >= 0; i--) {
+		if (!(slots.selected >> i & 1) || !memory->found[i])
 			continue;
 		strcpy(memory->broken, memory->found[i]->value);
 		op->broken = memory->broken;
@@ -325,37 +295,15 @@ static void memory_break(struct memory *memory, struct store_op *op,
 	}
 }
 
-/* Answers a LOOK. */
-static void memory_report(struct memory *memory, struct store_op *op,
-			  const struct memory_sight *sight, int64_t now_us)
-{
-	for (int i = 0; i < sight->n; i++) {
-		const struct memory_key *entry = memory->found[i];
-
-		memory->slot_pttl_ms[i] = entry ? memory_left_ms(entry, now_us) : -2;
-		memory->slot_holders[i] = entry ? entry->announced : NULL;
-	}
-	if (sight->n > 1) {
-		op->slot_pttl_ms = memory->slot_pttl_ms;
-		op->slot_holders = memory->slot_holders;
-	} else {
-		op->holder = memory->slot_holders[0];
-	}
-	op->status = STORE_GONE;
-	if (sight->free < 0 || sight->n_taken >= sight->limit)
-		memory_hold_all(op, sight, now_us);
-}
-
 static void memory_carry_out_exclusive(struct memory *memory, struct store_op *op, int64_t now_us)
 {
-	const struct memory_sight sight = memory_look(memory, op, now_us);
+	const int at = memory_look(memory, op, now_us);
 	struct memory_key *entry = memory->found[0];
-	const bool ours = sight.at >= 0;
+	const bool ours = at >= 0;
 
-	op->status = ours ? STORE_OK : sight.n_taken > 0 ? STORE_HELD : STORE_GONE;
 	switch (op->verb) {
 	case STORE_ACQUIRE:
-		memory_acquire(memory, op, &sight, now_us);
+		memory_acquire(memory, op, op->plain ? -1 : at, now_us);
 		break;
 	case STORE_REPLACE:
 		if (!ours && !memory_is(entry, op->next))
@@ -375,7 +323,7 @@ static void memory_carry_out_exclusive(struct memory *memory, struct store_op *o
 		break;
 	case STORE_RELEASE:
 		op->contenders = 0;
-		for (int i = 0; i < sight.n; i++) {
+		for (unsigned i = 0; i < slots_of(op).n; i++) {
 			if (memory_is(memory->found[i], op->value))
 				memory_drop(memory, memory->found[i]);
 		}
@@ -388,10 +336,11 @@ static void memory_carry_out_exclusive(struct memory *memory, struct store_op *o
 	case STORE_CHECK:
 		break;
 	case STORE_LOOK:
-		memory_report(memory, op, &sight, now_us);
+		memory_report(memory, op, now_us);
+		op->found = memory->slots;
 		break;
 	case STORE_BREAK:
-		memory_break(memory, op, &sight);
+		memory_break(memory, op);
 		break;
 	case STORE_RAISE:
 		memory->fence = max_us(memory->fence, op->fence_floor);
@@ -527,6 +476,8 @@ static void memory_answer(struct memory *memory, struct store_op *op, int64_t no
 		memory_carry_out_shared(memory, op, now_us);
 	else
 		memory_carry_out_exclusive(memory, op, now_us);
+	if (op->want)
+		op->receivers = 0; /* there are no other daemons */
 	memory->store.stats.commands++;
 	memory->store.stats.replies++;
 	op->done(op);

@@ -87,10 +87,8 @@
 
 static void cleanup_part(struct part *part);
 
-/* Copies all slots' keys, or one key for 0 slots. */
-static struct store_key *copy_keys(const struct store_key *from, unsigned n_slots)
+static struct store_key *copy_keys(const struct store_key *from, unsigned n)
 {
-	const unsigned n = n_slots ? n_slots : 1;
 	struct store_key *keys = xcalloc(n, sizeof(*keys));
 
 	for (unsigned i = 0; i < n; i++) {
@@ -125,6 +123,34 @@ static void rearm(struct quorum *quorum)
 
 /* ------------------------------------------------------------------ answers of members */
 
+/* Copies the parts of a member's answer that are valid in done() only. */
+static void keep_answer(struct store_op *op)
+{
+	const unsigned n_slots = slots_of(op).n;
+	struct store_slot *found;
+
+	op->broken = op->broken ? xstrdup(op->broken) : NULL;
+	if (!op->found)
+		return;
+	found = xcalloc(n_slots, sizeof(*found));
+	for (unsigned i = 0; i < n_slots; i++) {
+		if (!op->found[i].taken)
+			continue;
+		found[i] = op->found[i];
+		found[i].holder = found[i].holder ? xstrdup(found[i].holder) : NULL;
+	}
+	op->found = found;
+}
+
+/* Frees the copies that keep_answer() has made. */
+static void free_answer(struct store_op *op)
+{
+	for (unsigned i = 0; op->found && i < slots_of(op).n; i++)
+		free((char *)op->found[i].holder);
+	free((void *)op->found);
+	free((char *)op->broken);
+}
+
 static void round_free(struct round *round)
 {
 	struct quorum *quorum = round->quorum;
@@ -133,17 +159,12 @@ static void round_free(struct round *round)
 	assert(!round->n_busy && !round->op);
 	footprint_drop(quorum, round->value_footprint);
 	footprint_drop(quorum, round->next_footprint);
-	for (unsigned i = 0; i < quorum->n; i++) {
-		free((char *)round->parts[i].op.holder);
-		free((char *)round->parts[i].op.broken);
-		slots_free(&round->parts[i].op);
-	}
+	for (unsigned i = 0; i < quorum->n; i++)
+		free_answer(&round->parts[i].op);
 	TAILQ_REMOVE(round->flushed ? &quorum->rounds : &quorum->submitted, round, entry);
-	for (unsigned i = 0; i < round->ask.n_slots || i == 0; i++)
+	for (unsigned i = 0; i < slots_of(&round->ask).n; i++)
 		store_key_deinit(&keys[i]);
 	free(keys);
-	free(round->slot_pttl_ms);
-	free(round->slot_holders);
 	free((char *)round->ask.announce);
 	free(round);
 }
@@ -184,9 +205,7 @@ static void note_answer(struct part *part)
 		op->fence = 0;
 		op->fence_is_new = op->status == STORE_OK;
 	}
-	op->broken = op->broken ? xstrdup(op->broken) : NULL;
-	op->holder = op->holder ? xstrdup(op->holder) : NULL;
-	slots_keep(op);
+	keep_answer(op);
 	footprints_note(part, op);
 	if (part->answered)
 		return; /* too late: the round no longer waits for this member */
@@ -360,8 +379,7 @@ void quorum_submit_round(struct quorum *quorum, struct store_op *op)
 	round->op = op;
 	/* Copy the op, since done() may free it before the last member has answered. */
 	round->ask = *op;
-	round->ask.n_slots = op->n_slots > 1 ? op->n_slots : 0;
-	round->ask.key = copy_keys(op->key, round->ask.n_slots);
+	round->ask.key = copy_keys(op->key, slots_of(op).n);
 	round->ask.announce = op->announce ? xstrdup(op->announce) : NULL;
 	round->ask.plain = false; /* a plain ACQUIRE would not tell who holds the lock */
 	round->ask.fenced = op->fenced && (op->verb == STORE_ACQUIRE || op->verb == STORE_REPLACE);

@@ -70,26 +70,57 @@ void quorum_follow_up(struct part *part)
 		fill_part(part, footprint);
 }
 
-/* ------------------------------------------------------------------ answering */
+/* ------------------------------------------------------------------ what members report */
 
-/* Return: the holder that a member reports, or the value that its BREAK removed; or NULL. */
-static const char *reported_text(const struct part *part)
+/* Return: the number of members that have answered, and not failed. */
+static unsigned n_definite(const struct round *round)
 {
-	return part->op.holder ? part->op.holder : part->op.broken;
+	return round->n[STORE_OK] + round->n[STORE_HELD] + round->n[STORE_GONE];
 }
 
-/* Return: the holder, or the removed value, that most members report; borrowed; NULL: none. */
-static const char *most_frequent_text(const struct round *round)
+/*
+ * Return: what a member has reported of a slot, which is not taken if it has not answered. Verbs
+ * other than LOOK report one slot, and a BREAK has the removed value as `holder`.
+ */
+static struct store_slot reported(const struct round *round, unsigned member, unsigned slot)
+{
+	const struct store_op *op = &round->parts[member].op;
+
+	if (!round->parts[member].answered || !op_is_answered(op))
+		return (struct store_slot){0};
+	if (op->found)
+		return op->found[slot];
+	return (struct store_slot){op->status == STORE_HELD, op->kind, op->pttl_ms, op->broken};
+}
+
+/* Return: the number of members where the slot is taken. */
+static unsigned n_taken(const struct round *round, unsigned slot)
+{
+	unsigned n = 0;
+
+	for (unsigned i = 0; i < round->quorum->n; i++)
+		n += reported(round, i, slot).taken;
+	return n;
+}
+
+/* Return: the number of members where the slot is free, or has the command's own value. */
+static unsigned n_free(const struct round *round, unsigned slot)
+{
+	return n_definite(round) - n_taken(round, slot);
+}
+
+/* Return: the holder that most members report; borrowed; NULL: none. */
+static const char *most_frequent_holder(const struct round *round, unsigned slot)
 {
 	const char *best = NULL;
 	unsigned best_votes = 0;
 
 	for (unsigned i = 0; i < round->quorum->n; i++) {
-		const char *text = reported_text(&round->parts[i]);
+		const char *text = reported(round, i, slot).holder;
 		unsigned votes = 0;
 
 		for (unsigned j = i; text && j < round->quorum->n; j++) {
-			const char *other = reported_text(&round->parts[j]);
+			const char *other = reported(round, j, slot).holder;
 
 			votes += other && strcmp(text, other) == 0;
 		}
@@ -100,6 +131,48 @@ static const char *most_frequent_text(const struct round *round)
 	}
 	return best;
 }
+
+/* Return: the kind of value that most members report. */
+static enum store_kind most_frequent_kind(const struct round *round, unsigned slot)
+{
+	unsigned votes[STORE_KIND_OTHER + 1] = {0};
+	enum store_kind best = STORE_KIND_LOCK;
+
+	for (unsigned i = 0; i < round->quorum->n; i++) {
+		const struct store_slot found = reported(round, i, slot);
+
+		votes[found.kind] += found.taken;
+	}
+	for (enum store_kind kind = STORE_KIND_LOCK; kind <= STORE_KIND_OTHER; kind++)
+		if (votes[kind] > votes[best])
+			best = kind;
+	return best;
+}
+
+/* Return: the time until enough other locks expire for a majority to be free; -2: not known. */
+static int64_t time_until_majority_ms(const struct round *round, unsigned slot)
+{
+	const struct quorum *quorum = round->quorum;
+	const unsigned n_now = n_free(round, slot);
+	const unsigned need = majority(quorum) > n_now ? majority(quorum) - n_now : 1;
+	int64_t times[QUORUM_MEMBERS_MAX] = {0};
+	unsigned n = 0;
+
+	for (unsigned i = 0; i < quorum->n; i++) {
+		const struct store_slot found = reported(round, i, slot);
+		unsigned at = n;
+
+		if (!found.taken || found.pttl_ms < 0)
+			continue;
+		for (; at > 0 && times[at - 1] > found.pttl_ms; at--)
+			times[at] = times[at - 1];
+		times[at] = found.pttl_ms;
+		n++;
+	}
+	return n >= need ? times[need - 1] : -2;
+}
+
+/* ------------------------------------------------------------------ answering */
 
 static void count_answer(struct quorum *quorum, const struct round *round, enum store_status status)
 {
@@ -124,27 +197,6 @@ static unsigned n_settled(const struct round *round)
 	for (unsigned i = 0; i < round->quorum->n; i++)
 		n += status_is_answer(round->parts[i].op.status) && round->parts[i].op.settled;
 	return n;
-}
-
-/* Return: the kind of value that most members report. */
-static enum store_kind kind_of(const struct round *round)
-{
-	unsigned votes[STORE_KIND_OTHER + 1] = {0};
-	enum store_kind best = STORE_KIND_LOCK;
-
-	for (unsigned i = 0; i < round->quorum->n; i++)
-		votes[round->parts[i].op.kind] +=
-			round->parts[i].answered && round->parts[i].op.status == STORE_HELD;
-	for (enum store_kind kind = STORE_KIND_LOCK; kind <= STORE_KIND_OTHER; kind++)
-		if (votes[kind] > votes[best])
-			best = kind;
-	return best;
-}
-
-/* Return: the number of members that have answered, and not failed. */
-static unsigned n_definite(const struct round *round)
-{
-	return round->n[STORE_OK] + round->n[STORE_HELD] + round->n[STORE_GONE];
 }
 
 /* Return: the value for store_op.leftover. */
@@ -195,15 +247,12 @@ void round_answer(struct round *round, enum store_status status)
 	op->fence_is_new = round->n_new == round->n[STORE_OK];
 	op->contenders = round->contenders;
 	op->receivers = round->receivers;
-	/* answer_look() has already set `kind` for a LOOK at slots. */
-	if (status == STORE_HELD && !round->ask.n_slots)
-		op->kind = kind_of(round);
+	if (status == STORE_HELD && op->verb != STORE_LOOK)
+		op->kind = most_frequent_kind(round, 0);
 	op->writer_waits = round->writer_waits;
 	op->text = status_is_answer(status) && op->kind != STORE_KIND_OTHER ? NULL : round->text;
-	if (op->verb == STORE_LOOK)
-		op->holder = most_frequent_text(round);
-	else if (op->verb == STORE_BREAK && status == STORE_OK)
-		op->broken = most_frequent_text(round);
+	if (op->verb == STORE_BREAK && status == STORE_OK)
+		op->broken = most_frequent_holder(round, 0);
 	op->leftover = is_left(round) && !CORE_FAULT(quorum_leftover_unnoted);
 	quorum->store.refuses = refusal(quorum);
 	count_answer(quorum, round, status);
@@ -225,29 +274,6 @@ void round_fail_if_any(struct round *round)
 {
 	round_fail(round,
 		   round->n[STORE_REFUSED] == round->quorum->n ? STORE_REFUSED : STORE_UNKNOWN);
-}
-
-/* Return: the time until enough other locks expire for a majority to be free; -2: not known. */
-static int64_t time_until_majority_ms(const struct round *round)
-{
-	const struct quorum *quorum = round->quorum;
-	const unsigned n_free = round->n[STORE_OK] + round->n[STORE_GONE];
-	const unsigned need = majority(quorum) > n_free ? majority(quorum) - n_free : 1;
-	int64_t times[QUORUM_MEMBERS_MAX] = {0};
-	unsigned n = 0;
-
-	for (unsigned i = 0; i < quorum->n; i++) {
-		const struct part *part = &round->parts[i];
-		unsigned at = n;
-
-		if (!part->answered || part->op.status != STORE_HELD || part->op.pttl_ms < 0)
-			continue;
-		for (; at > 0 && times[at - 1] > part->op.pttl_ms; at--)
-			times[at] = times[at - 1];
-		times[at] = part->op.pttl_ms;
-		n++;
-	}
-	return n >= need ? times[need - 1] : -2;
 }
 
 /* Does a majority of the members report the same other lock? */
@@ -356,7 +382,7 @@ static void decide_acquire(struct round *round)
 		round_fail(round, STORE_REFUSED);
 	} else if (n_definite(round) >= majority(quorum)) {
 		round->value_is_dead = true;
-		round->op->pttl_ms = time_until_majority_ms(round);
+		round->op->pttl_ms = time_until_majority_ms(round, 0);
 		round->op->contested = !one_other_has_majority(round);
 		round_answer(round, STORE_HELD);
 	}
@@ -452,19 +478,40 @@ static void decide_extend(struct round *round)
 	}
 }
 
+static void answer_look(struct round *round)
+{
+	struct store_slot found[STORE_SLOTS_MAX];
+
+	for (unsigned i = 0; i < slots_of(&round->ask).n; i++) {
+		found[i] = (struct store_slot){
+			/* If it is free on too few members for another lock, it counts as taken. */
+			.taken = n_free(round, i) <= spare(round->quorum),
+			.kind = most_frequent_kind(round, i),
+			.pttl_ms = time_until_majority_ms(round, i),
+			.holder = most_frequent_holder(round, i),
+		};
+	}
+	round->op->found = found;
+	round_answer(round, slots_sum_up(round->op, found));
+}
+
 static void decide_look(struct round *round)
 {
 	const struct quorum *quorum = round->quorum;
+	const unsigned n_slots = slots_of(&round->ask).n;
+	/* An ACQUIRE of a slot begins with a LOOK, and needs the rest of the time for its attempts.
+	 */
+	const bool must_end =
+		n_slots > 1 && round->hurried && n_definite(round) >= majority(quorum);
+	bool is_certain = true;
 
-	if (round->n[STORE_GONE] > spare(quorum)) {
-		round_answer(round, STORE_GONE);
-	} else if (n_lost(round) > spare(quorum)) {
+	for (unsigned i = 0; i < n_slots; i++)
+		is_certain &=
+			n_free(round, i) > spare(quorum) || n_taken(round, i) >= majority(quorum);
+	if (!is_certain && n_lost(round) > spare(quorum))
 		round_fail(round, STORE_REFUSED);
-	} else if (round->n[STORE_HELD] >= majority(quorum) || round_n_open(round) == 0) {
-		/* Too few members are free for another lock, so the answer is HELD. */
-		round->op->pttl_ms = time_until_majority_ms(round);
-		round_answer(round, STORE_HELD);
-	}
+	else if (is_certain || round_n_open(round) == 0 || must_end)
+		answer_look(round);
 }
 
 /*
@@ -509,10 +556,7 @@ void round_decide(struct round *round)
 		decide_extend(round);
 		break;
 	case STORE_LOOK:
-		if (round->ask.n_slots)
-			slots_decide_look(round);
-		else
-			decide_look(round);
+		decide_look(round);
 		break;
 	case STORE_BREAK:
 		decide_break(round);

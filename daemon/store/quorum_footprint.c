@@ -156,7 +156,7 @@ void footprints_begin(struct round *round)
 	const int all = (1 << round->quorum->n) - 1;
 	struct footprint *footprint;
 
-	if (round->ask.n_slots) {
+	if (slots_of(&round->ask).n > 1) {
 		if (round->ask.verb == STORE_RELEASE)
 			round->value_footprint = footprint_take_of_slots(round);
 		return;

@@ -14,6 +14,7 @@
 
 #include "core/fault.h"
 #include "core/timer.h"
+#include "store/slots.h"
 #include "util/alloc.h"
 #include "util/keyed_hash.h"
 
@@ -52,8 +53,6 @@ struct round {
 	struct store_op ask; /* the op for members; owns its keys and its announcement */
 	bool cleanup;	     /* a thorough RELEASE: answered when no member has the value */
 	enum round_phase phase;
-	int64_t *slot_pttl_ms; /* parts of the answer to a LOOK at slots; owned */
-	const char **slot_holders;
 	bool writer_waits; /* a member has noted that a writer waits */
 	int64_t submitted_us, timeout_us;
 	struct timer timer;
@@ -200,12 +199,6 @@ void footprints_end(const struct round *round);
 
 /* ------------------------------------------------------------------ quorum_slots.c */
 void quorum_acquire_slot(struct quorum *quorum, struct store_op *op);
-/* Copies the arrays in the answer to a LOOK at slots, which are valid in done() only. */
-void slots_keep(struct store_op *op);
-/* Frees the copies that slots_keep() has made. */
-void slots_free(struct store_op *op);
-/* Answers a LOOK at slots as soon as enough members have answered. */
-void slots_decide_look(struct round *round);
 
 /* ------------------------------------------------------------------ quorum_watch.c */
 void quorum_watch(struct store *store, struct store_watch *watch);

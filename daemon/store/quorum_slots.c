@@ -9,145 +9,9 @@
 #include "config.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include "store/quorum_private.h"
 #include "util/alloc.h"
-
-/* ------------------------------------------------------------------ looking */
-
-void slots_keep(struct store_op *op)
-{
-	const unsigned n = op->verb == STORE_LOOK ? op->n_slots : 0;
-	int64_t *pttl_ms = n > 0 ? xcalloc(n, sizeof(*pttl_ms)) : NULL;
-	const char **holders = n > 0 ? xcalloc(n, sizeof(*holders)) : NULL;
-
-	for (unsigned i = 0; i < n; i++) {
-		pttl_ms[i] = op->slot_pttl_ms ? op->slot_pttl_ms[i] : -2;
-		if (op->slot_holders && op->slot_holders[i])
-			holders[i] = xstrdup(op->slot_holders[i]);
-	}
-	op->slot_pttl_ms = pttl_ms;
-	op->slot_holders = holders;
-}
-
-void slots_free(struct store_op *op)
-{
-	for (unsigned i = 0; op->slot_holders && i < op->n_slots; i++)
-		free((char *)op->slot_holders[i]);
-	free((void *)op->slot_holders);
-	free((void *)op->slot_pttl_ms);
-}
-
-static bool has_told(const struct part *part)
-{
-	return part->answered && status_is_answer(part->op.status) && part->op.slot_pttl_ms;
-}
-
-/* Counts the members where the slot is taken, and those where it is free. */
-static void count_slot(const struct round *round, unsigned slot, unsigned *n_taken,
-		       unsigned *n_free)
-{
-	*n_taken = *n_free = 0;
-	for (unsigned i = 0; i < round->quorum->n; i++) {
-		const struct part *part = &round->parts[i];
-
-		if (!has_told(part))
-			continue;
-		*n_taken += part->op.taken >> slot & 1;
-		*n_free += !(part->op.taken >> slot & 1);
-	}
-}
-
-/* Is the state of each slot certain, whatever the remaining members answer? */
-static bool all_are_certain(const struct round *round)
-{
-	for (unsigned slot = 0; slot < round->ask.n_slots; slot++) {
-		unsigned n_taken, n_free;
-
-		count_slot(round, slot, &n_taken, &n_free);
-		if (n_free <= spare(round->quorum) && n_taken < majority(round->quorum))
-			return false;
-	}
-	return true;
-}
-
-/* Combines the members' answers about a taken slot: whether it rests, its expiry, its holder. */
-static void sum_up_slot(struct round *round, unsigned slot)
-{
-	unsigned n_taken, n_free, n_resting = 0;
-	const uint64_t bit = UINT64_C(1) << slot;
-
-	round->slot_pttl_ms[slot] = -2;
-	count_slot(round, slot, &n_taken, &n_free);
-	if (n_free > spare(round->quorum))
-		return;
-	round->op->taken |= bit;
-	for (unsigned i = 0; i < round->quorum->n; i++) {
-		const struct part *part = &round->parts[i];
-
-		if (!has_told(part) || !(part->op.taken & bit))
-			continue;
-		n_resting += (part->op.resting & bit) != 0;
-		/* Report the latest expiry, since the slot may be taken until then. */
-		round->slot_pttl_ms[slot] =
-			max_us(round->slot_pttl_ms[slot], part->op.slot_pttl_ms[slot]);
-		if (!round->slot_holders[slot])
-			round->slot_holders[slot] = part->op.slot_holders[slot];
-	}
-	if (n_resting > n_taken / 2)
-		round->op->resting |= bit;
-}
-
-static unsigned n_bits(uint64_t bits)
-{
-	return (unsigned)__builtin_popcountll(bits);
-}
-
-static uint64_t all_slots(unsigned n_slots)
-{
-	return n_slots >= STORE_SLOTS_MAX ? UINT64_MAX : (UINT64_C(1) << n_slots) - 1;
-}
-
-static void answer_look(struct round *round)
-{
-	struct store_op *op = round->op;
-	uint64_t free_slots;
-
-	round->slot_pttl_ms = xcalloc(round->ask.n_slots, sizeof(*round->slot_pttl_ms));
-	round->slot_holders = xcalloc(round->ask.n_slots, sizeof(*round->slot_holders));
-	for (unsigned i = 0; i < round->ask.n_slots; i++) {
-		sum_up_slot(round, i);
-		if (round->slot_pttl_ms[i] >= 0 &&
-		    (op->pttl_ms < 0 || round->slot_pttl_ms[i] < op->pttl_ms))
-			op->pttl_ms = round->slot_pttl_ms[i];
-	}
-	op->slot_pttl_ms = round->slot_pttl_ms;
-	op->slot_holders = round->slot_holders;
-	free_slots = round->ask.slots & ~op->taken & all_slots(round->ask.n_slots);
-	if (free_slots && n_bits(op->taken) < round->ask.slot_limit) {
-		round_answer(round, STORE_GONE);
-		return;
-	}
-	if (op->taken && op->taken == op->resting)
-		op->kind = STORE_KIND_REST;
-	round_answer(round, STORE_HELD);
-}
-
-void slots_decide_look(struct round *round)
-{
-	unsigned n_told = 0;
-
-	for (unsigned i = 0; i < round->quorum->n; i++)
-		n_told += has_told(&round->parts[i]);
-	if (n_told + round_n_open(round) < majority(round->quorum))
-		round_fail(round, STORE_REFUSED);
-	else if (n_told >= majority(round->quorum) &&
-		 (round_n_open(round) == 0 || round->hurried || all_are_certain(round)))
-		answer_look(round);
-}
-
-/* ------------------------------------------------------------------ acquiring */
 
 enum slots_step {
 	SLOTS_LOOKING,
@@ -219,7 +83,7 @@ static int slot_of_footprint(const struct slots *slots)
 /* Tries to acquire the next slot. Return: false if no slot is left, or no time. */
 static bool slots_try_next(struct slots *slots)
 {
-	const unsigned n = n_bits(slots->untried);
+	const unsigned n = (unsigned)__builtin_popcountll(slots->untried);
 	const int known = slot_of_footprint(slots);
 	uint64_t rest = slots->untried;
 
@@ -244,18 +108,16 @@ static void slots_looked(struct slots *slots)
 		slots_finish(slots, sub->status == STORE_UNKNOWN ? STORE_REFUSED : sub->status);
 		return;
 	}
-	op->taken = sub->taken;
-	op->resting = sub->resting;
 	op->pttl_ms = sub->pttl_ms;
 	op->kind = sub->kind;
 	/* Search all slots for the value: it may be at a slot that is no longer given out. */
-	slots->untried = all_slots(slots->op->n_slots);
+	slots->untried = UINT64_MAX >> (STORE_SLOTS_MAX - op->n_slots);
 	known = slot_of_footprint(slots);
 	if (sub->status == STORE_HELD && known < 0) {
 		slots_finish(slots, STORE_HELD);
 		return;
 	}
-	slots->untried &= op->slots & ~op->taken;
+	slots->untried &= op->slots & ~sub->taken;
 	if (known >= 0)
 		slots->untried |= UINT64_C(1) << known;
 	if (slots_try_next(slots))
@@ -289,7 +151,6 @@ static void slots_done(struct store_op *sub)
 	case SLOTS_TRYING:
 		if (sub->status == STORE_OK) {
 			slots->op->slot_no = slots->at + 1;
-			slots->op->taken |= UINT64_C(1) << slots->at;
 			slots_finish(slots, STORE_OK);
 		} else if (sub->status == STORE_HELD && sub->leftover && !ending) {
 			slots_ask(slots, SLOTS_REMOVING, STORE_RELEASE, &slots->op->key[slots->at]);

@@ -73,6 +73,7 @@
 #include "proto/name.h"
 
 #include "core/fault.h"
+#include "store/slots.h"
 #include "util/alloc.h"
 
 /* ------------------------------------------------------------------ words of a script */
@@ -198,8 +199,7 @@ static void add_fence(struct words *words, const struct store_op *op, int64_t tt
 
 /* ------------------------------------------------------------------ scripts */
 
-/* Each of these functions adds the keys and arguments of a script, and returns the script's id. */
-
+/* Adds the keys and arguments of the script for an op on a shared lock. Return: the script */
 static enum script_id add_shared(struct words *words, const struct store_op *op,
 				 const struct script_caller *caller)
 {
@@ -232,12 +232,6 @@ static enum script_id add_shared(struct words *words, const struct store_op *op,
 	}
 }
 
-bool script_is_of_slots(const struct store_op *op)
-{
-	return op->n_slots > 1 && (op->verb == STORE_ACQUIRE || op->verb == STORE_LOOK ||
-				   op->verb == STORE_RELEASE || op->verb == STORE_BREAK);
-}
-
 /* Does the script use {K}:holder, the key with the announcement of the holder? */
 static bool is_announced(const struct store_op *op)
 {
@@ -249,95 +243,76 @@ static bool is_announced(const struct store_op *op)
 }
 
 /* Adds the number of slots, and a text with a digit for each: 1 if it is selected, otherwise 0. */
-static void add_mask(struct words *words, const struct store_op *op, unsigned n_slots)
+static void add_mask(struct words *words, struct store_slots slots)
 {
-	for (unsigned i = 0; i < n_slots; i++)
-		words->mask[i] = !op->n_slots || op->slots >> i & 1 ? '1' : '0';
-	words->mask[n_slots] = '\0';
-	add_number(words, n_slots);
+	for (unsigned i = 0; i < slots.n; i++)
+		words->mask[i] = slots.selected >> i & 1 ? '1' : '0';
+	words->mask[slots.n] = '\0';
+	add_number(words, slots.n);
 	add(words, words->mask, "");
 }
 
-/* Adds the keys and arguments of an op for all slots. A mutex without slots has one. */
-static enum script_id add_slots(struct words *words, const struct store_op *op,
-				const struct script_caller *caller)
+static enum script_id acquire_script(const struct store_op *op)
 {
-	const unsigned n_slots = op->n_slots ? op->n_slots : 1;
+	return slots_of(op).n > 1  ? SCRIPT_ACQUIRE_SLOT
+	       : op->writer_ms > 0 ? SCRIPT_ACQUIRE_WRITER
+				   : SCRIPT_ACQUIRE;
+}
 
-	for (unsigned i = 0; i < n_slots; i++)
-		add(words, op->key[i].key, "");
+/* Is the fence counter among the keys of the script? */
+static bool has_counter(const struct store_op *op)
+{
 	if (op->verb == STORE_ACQUIRE)
+		return op->fenced || acquire_script(op) != SCRIPT_ACQUIRE;
+	return op->verb == STORE_RAISE || (op->verb == STORE_REPLACE && op->fenced);
+}
+
+/* Adds the keys of an op whose lock is exclusive. */
+static void add_keys(struct words *words, const struct store_op *op, unsigned n_slots)
+{
+	for (unsigned i = 0; i < n_slots && op->verb != STORE_RAISE; i++)
+		add(words, op->key[i].key, "");
+	if (op->verb == STORE_ACQUIRE && acquire_script(op) == SCRIPT_ACQUIRE_WRITER) {
+		add_auxiliary(words, op->key, STORE_SHARED);
+		add_auxiliary(words, op->key, STORE_WRITER);
+	}
+	if (has_counter(op))
 		add_auxiliary(words, op->key, STORE_FENCE);
 	for (unsigned i = 0; i < n_slots && is_announced(op); i++)
 		add_auxiliary(words, &op->key[i], STORE_HOLDER);
 	if (op->verb == STORE_BREAK)
 		add_auxiliary(words, op->key, STORE_SHARED);
 	words->n_keys = words->n;
-	add_mask(words, op, n_slots);
-	if (op->verb != STORE_RELEASE && op->verb != STORE_BREAK)
-		add_number(words, op->n_slots ? op->slot_limit : 1);
-	switch (op->verb) {
-	case STORE_ACQUIRE:
-		add(words, op->value, "");
-		add_number(words, op->ttl_ms);
-		add_fence(words, op, caller->counter_ttl_ms);
-		add(words, op->announce ? op->announce : "", "");
-		add_want(words, op, caller);
-		return SCRIPT_ACQUIRE_SLOT;
-	case STORE_RELEASE:
-		add(words, op->value, "");
-		add_free(words, op, caller);
-		return SCRIPT_RELEASE_SLOT;
-	case STORE_BREAK:
-		add(words, STORE_MARKER, "");
-		add_free(words, op, caller);
-		return SCRIPT_BREAK;
-	case STORE_SERVE:
-		add_free(words, op, caller);
-		return SCRIPT_SERVE;
-	default: /* LOOK */
-		add_want(words, op, caller);
-		return SCRIPT_LOOK_SLOTS;
-	}
 }
 
 static enum script_id add_acquire(struct words *words, const struct store_op *op,
 				  const struct script_caller *caller)
 {
+	const enum script_id id = acquire_script(op);
+
+	if (id == SCRIPT_ACQUIRE_SLOT) {
+		add_mask(words, slots_of(op));
+		add_number(words, op->slot_limit);
+	}
 	add(words, op->value, "");
 	add_number(words, DAEMON_FAULT(store_lease_cut) ? op->ttl_ms / 10 : op->ttl_ms);
-	if (op->writer_ms > 0) {
+	if (id == SCRIPT_ACQUIRE_WRITER) {
 		add(words, STORE_MARKER, "");
 		add_number(words, op->writer_ms);
 	}
-	if (op->writer_ms > 0 || op->fenced)
-		add_fence(words, op, caller->counter_ttl_ms);
+	add_fence(words, op, caller->counter_ttl_ms);
 	add(words, op->announce ? op->announce : "", "");
 	add_want(words, op, caller);
-	return op->writer_ms > 0 ? SCRIPT_ACQUIRE_WRITER
-	       : op->fenced	 ? SCRIPT_ACQUIRE_FENCED
-				 : SCRIPT_ACQUIRE;
+	return id;
 }
 
-/* Adds the keys and arguments of an op for one key, whose lock is exclusive. */
-static enum script_id add_one(struct words *words, const struct store_op *op,
-			      const struct script_caller *caller)
+/* Adds the keys and arguments of the script for any other op. Return: the script */
+static enum script_id add_exclusive(struct words *words, const struct store_op *op,
+				    const struct script_caller *caller)
 {
-	const bool for_writer = op->verb == STORE_ACQUIRE && op->writer_ms > 0;
-	const bool is_fenced =
-		op->fenced && (op->verb == STORE_ACQUIRE || op->verb == STORE_REPLACE);
+	const struct store_slots slots = slots_of(op);
 
-	if (op->verb != STORE_RAISE)
-		add(words, op->key->key, "");
-	if (for_writer) {
-		add_auxiliary(words, op->key, STORE_SHARED);
-		add_auxiliary(words, op->key, STORE_WRITER);
-	}
-	if (for_writer || is_fenced || op->verb == STORE_RAISE)
-		add_auxiliary(words, op->key, STORE_FENCE);
-	if (is_announced(op))
-		add_auxiliary(words, op->key, STORE_HOLDER);
-	words->n_keys = words->n;
+	add_keys(words, op, slots.n);
 	switch (op->verb) {
 	case STORE_ACQUIRE:
 		return add_acquire(words, op, caller);
@@ -346,14 +321,15 @@ static enum script_id add_one(struct words *words, const struct store_op *op,
 		add(words, op->next, "");
 		add_number(words, op->ttl_ms);
 		add_channel(words, op, caller);
-		if (op->fenced)
-			add_fence(words, op, caller->counter_ttl_ms);
+		add_fence(words, op, caller->counter_ttl_ms);
 		add(words, op->announce ? op->announce : "", "");
-		return op->fenced ? SCRIPT_REPLACE_FENCED : SCRIPT_REPLACE;
+		return SCRIPT_REPLACE;
 	case STORE_RELEASE:
+		if (slots.n > 1)
+			add_number(words, slots.n);
 		add(words, op->value, "");
 		add_free(words, op, caller);
-		return SCRIPT_RELEASE;
+		return slots.n > 1 ? SCRIPT_RELEASE_SLOT : SCRIPT_RELEASE;
 	case STORE_EXTEND:
 		add(words, op->value, "");
 		add_number(words, DAEMON_FAULT(store_renewal_cut) ? op->ttl_ms / 10 : op->ttl_ms);
@@ -369,7 +345,18 @@ static enum script_id add_one(struct words *words, const struct store_op *op,
 		add_number(words, op->fence_floor);
 		add_number(words, caller->counter_ttl_ms);
 		return SCRIPT_RAISE;
+	case STORE_BREAK:
+		add_mask(words, slots);
+		add(words, STORE_MARKER, "");
+		add_free(words, op, caller);
+		return SCRIPT_BREAK;
+	case STORE_SERVE:
+		add_mask(words, slots);
+		add_number(words, slots.limit);
+		add_free(words, op, caller);
+		return SCRIPT_SERVE;
 	default: /* LOOK */
+		add_number(words, slots.n);
 		add_want(words, op, caller);
 		return SCRIPT_LOOK;
 	}
@@ -416,12 +403,7 @@ static void write_script(struct resp *out, const struct store_op *op,
 	words.n = words.n_numbers = 0;
 	/* While a hash slot moves, the script could create a second queue on the other node. */
 	words.queues = op->queuing.on && form != SCRIPT_ALONE;
-	if (op->shared)
-		id = add_shared(&words, op, caller);
-	else if (script_is_of_slots(op) || op->verb == STORE_BREAK || op->verb == STORE_SERVE)
-		id = add_slots(&words, op, caller);
-	else
-		id = add_one(&words, op, caller);
+	id = op->shared ? add_shared(&words, op, caller) : add_exclusive(&words, op, caller);
 	n_declared = words.n_keys;
 	if (form == SCRIPT_ALONE) {
 		text = xasprintf(take_keys, words.n_keys, script_texts[id]);

@@ -20,6 +20,9 @@
  * there was no counter before). RELEASE, EXTEND and a REPLACE without a fence answer the number of
  * subscribers of the channel. A RELEASE may answer SCRIPT_GAVE_TURN instead.
  *
+ * ACQUIRE and RELEASE have scripts of their own for several slots. Those for one key are the usual
+ * way of a lock, and need fewer commands and less time.
+ *
  * A script does everything that may fail before its first write. So after an error nothing has
  * changed, except that the fence counter may have grown. A server that is out of memory refuses the
  * first write, which ends the script. A script also reads all keys before its first write, since a
@@ -30,16 +33,13 @@
  */
 enum script_id {
 	SCRIPT_ACQUIRE,
-	SCRIPT_ACQUIRE_FENCED,
 	SCRIPT_ACQUIRE_WRITER,
 	SCRIPT_ACQUIRE_SLOT,
 	SCRIPT_REPLACE,
-	SCRIPT_REPLACE_FENCED,
 	SCRIPT_RELEASE,
 	SCRIPT_RELEASE_SLOT,
 	SCRIPT_EXTEND,
 	SCRIPT_LOOK,
-	SCRIPT_LOOK_SLOTS,
 	SCRIPT_BREAK,
 	SCRIPT_RAISE,
 	SCRIPT_REST,
@@ -125,13 +125,9 @@ void script_write_take_back(struct resp *out, const struct store_op *op,
 bool script_is_transaction(const struct store_op *op);
 enum { SCRIPT_N_QUEUED = 3 };
 
-/* Does the op concern all slots of a mutex? */
-bool script_is_of_slots(const struct store_op *op);
-
 /* Memory for arrays and texts of an answer that the reply does not contain as such. */
 struct script_room {
-	int64_t slot_pttl_ms[STORE_SLOTS_MAX];
-	const char *slot_holders[STORE_SLOTS_MAX];
+	struct store_slot found[STORE_SLOTS_MAX];
 	char text[256];
 };
 
@@ -145,7 +141,7 @@ struct script_room {
  * Return: false if this can't be a reply to the op's command.
  */
 bool script_read(struct store_op *op, const redisReply *reply, struct script_room *room);
-/* Answers HELD for a key that is no lock, since it has another type. @type: empty: not known */
+/* Answers HELD for a key that is no lock, since it has another type. @type: NULL: not known */
 void script_read_other_type(struct store_op *op, struct script_room *room, const char *type);
 
 #endif

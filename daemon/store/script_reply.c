@@ -9,6 +9,7 @@
 
 #include "core/fault.h"
 #include "store/script.h"
+#include "store/slots.h"
 
 /* Up to this number, Lua's numbers are exact: they are doubles. */
 static const int64_t FENCE_MAX = (INT64_C(1) << 53) - 1;
@@ -141,78 +142,52 @@ static bool script_read_check(struct store_op *op, const redisReply *reply)
 	return true;
 }
 
-static void script_set_text(struct store_op *op, struct script_room *room, const char *type)
+/* Names the key of a slot that has another type than a lock. @type: NULL: not known */
+static void script_set_text(struct store_op *op, struct script_room *room, unsigned slot,
+			    const char *type)
 {
 	snprintf(room->text, sizeof(room->text),
 		 "%s%.32s stands at the key %.160s, which is no lock",
-		 *type ? "a " : "something of another type", *type ? type : "", op->key->key);
+		 type ? "a " : "something of another type", type ? type : "", op->key[slot].key);
 	op->text = room->text;
 }
 
-/* Reads a digit for each slot. 0: free, 1: a lock, 2: resting, 3: a key of another type. */
-static bool script_read_map(struct store_op *op, const redisReply *reply, size_t at,
-			    struct script_room *room)
+/* Reads the reply to a LOOK, which has three members for each slot: see lua/look.lua. */
+static bool script_read_look(struct store_op *op, const redisReply *reply, struct script_room *room)
 {
-	const char *map = reply_text(reply, at);
-	uint64_t other = 0;
+	const unsigned n_slots = slots_of(op).n;
 
-	if (!map || strlen(map) != op->n_slots)
+	if (reply->elements != 2 + 3 * (size_t)n_slots || !reply_count(reply, 1, &op->receivers))
 		return false;
-	op->taken = op->resting = 0;
-	for (unsigned i = 0; i < op->n_slots; i++) {
-		const uint64_t bit = UINT64_C(1) << i;
+	for (unsigned i = 0; i < n_slots; i++) {
+		const size_t at = 2 + 3 * (size_t)i;
+		const char *there = reply_text(reply, at + 1);
+		const char *text = reply_words(reply, at + 2, HOLDER_MAX);
+		struct store_slot *slot = &room->found[i];
 
-		op->taken |= map[i] == '0' ? 0 : bit;
-		op->resting |= map[i] == '2' ? bit : 0;
-		other |= map[i] == '3' ? bit : 0;
-	}
-	if (op->taken && op->taken == op->resting) {
-		op->kind = STORE_KIND_REST;
-	} else if (op->taken && op->taken == other) {
-		op->kind = STORE_KIND_OTHER;
-		script_set_text(op, room, "");
-	}
-	return true;
-}
-
-/* Reads the reply to a LOOK at slots. The caller has set `status`. */
-static bool script_read_look_slots(struct store_op *op, const redisReply *reply,
-				   struct script_room *room)
-{
-	const size_t n = op->n_slots;
-
-	if (!reply_pttl(reply, 1, &op->pttl_ms) || !reply_count(reply, 2, &op->receivers) ||
-	    !script_read_map(op, reply, 3, room) || reply->elements != 4 + 2 * n)
-		return false;
-	for (size_t i = 0; i < n; i++) {
-		if (!reply_pttl(reply, 4 + i, &room->slot_pttl_ms[i]))
+		*slot = (struct store_slot){.kind = store_kind(there ? there : ""), .holder = text};
+		if (reply->element[at + 1]->type == REDIS_REPLY_INTEGER) {
+			*slot = (struct store_slot){.kind = STORE_KIND_OTHER};
+			script_set_text(op, room, i, text);
+		}
+		if (!reply_pttl(reply, at, &slot->pttl_ms))
 			return false;
-		room->slot_holders[i] = reply_words(reply, 4 + n + i, HOLDER_MAX);
+		slot->taken = slot->pttl_ms != -2;
 	}
-	op->slot_pttl_ms = room->slot_pttl_ms;
-	op->slot_holders = room->slot_holders;
+	op->found = room->found;
+	op->status = slots_sum_up(op, room->found);
 	return true;
 }
 
-static bool script_read_held(struct store_op *op, const redisReply *reply, struct script_room *room)
+/* Reads what is in the way of an ACQUIRE. */
+static bool script_read_held(struct store_op *op, const redisReply *reply)
 {
-	const bool acquires = op->verb == STORE_ACQUIRE;
-	const char *there;
+	const char *there = reply_text(reply, 3);
 
-	if (!acquires && op->verb != STORE_LOOK)
-		return true;
-	if (!acquires && script_is_of_slots(op))
-		return script_read_look_slots(op, reply, room);
-	if (!reply_pttl(reply, 1, &op->pttl_ms) || !reply_count(reply, 2, &op->receivers))
-		return false;
-	there = reply_text(reply, acquires ? 3 : 4);
 	op->other = there ? store_other(there) : 0;
-	if (acquires && script_is_of_slots(op))
-		return script_read_map(op, reply, 6, room);
 	op->kind = there ? store_kind(there) : STORE_KIND_LOCK;
-	if (!acquires)
-		op->holder = reply_words(reply, 3, HOLDER_MAX);
-	return !acquires || !op->shared || reply_flag(reply, 6, &op->writer_waits);
+	return reply_pttl(reply, 1, &op->pttl_ms) && reply_count(reply, 2, &op->receivers) &&
+	       (!op->shared || reply_flag(reply, 6, &op->writer_waits));
 }
 
 static bool script_read_fence(struct store_op *op, const redisReply *reply)
@@ -235,7 +210,7 @@ static bool script_read_number(struct store_op *op, int64_t number)
 	op->status = STORE_OK;
 	switch (op->verb) {
 	case STORE_ACQUIRE:
-		if (script_is_of_slots(op) || number < -FENCE_MAX)
+		if (slots_of(op).n > 1 || number < -FENCE_MAX)
 			return false;
 		op->fence_is_new = number < 0;
 		op->fence = number < 0 ? -number : number;
@@ -255,24 +230,19 @@ static bool script_read_number(struct store_op *op, int64_t number)
 	}
 }
 
-/* Reads the number of the acquired slot, and the state of each slot. */
-static bool script_read_slot(struct store_op *op, const redisReply *reply, struct script_room *room)
-{
-	int64_t slot;
-
-	if (!script_is_of_slots(op) || !reply_integer(reply, 2, &slot) || slot < 1 ||
-	    slot > op->n_slots || !script_read_map(op, reply, 4, room))
-		return false;
-	op->kind = STORE_KIND_LOCK;
-	op->slot_no = (unsigned)slot;
-	return true;
-}
-
 static bool script_read_done(struct store_op *op, const redisReply *reply, struct script_room *room)
 {
+	int64_t slot_no;
+
 	switch (op->verb) {
 	case STORE_ACQUIRE:
-		return script_read_slot(op, reply, room);
+		if (slots_of(op).n == 1 || !reply_integer(reply, 2, &slot_no) || slot_no < 1 ||
+		    slot_no > op->n_slots)
+			return false;
+		op->slot_no = (unsigned)slot_no;
+		return true;
+	case STORE_LOOK:
+		return script_read_look(op, reply, room);
 	case STORE_REPLACE:
 		return reply_count(reply, 2, &op->contenders);
 	case STORE_BREAK:
@@ -295,7 +265,7 @@ void script_read_other_type(struct store_op *op, struct script_room *room, const
 {
 	op->status = STORE_HELD;
 	op->kind = STORE_KIND_OTHER;
-	script_set_text(op, room, type);
+	script_set_text(op, room, 0, type);
 }
 
 /* Reads the answer of the queue of hosts. Return: the rest of the reply; NULL: it is malformed */
@@ -320,7 +290,6 @@ static const redisReply *script_read_queued(struct store_op *op, const redisRepl
 
 bool script_read(struct store_op *op, const redisReply *reply, struct script_room *room)
 {
-	const char *type;
 	int64_t outcome;
 
 	store_op_clear(op);
@@ -336,21 +305,21 @@ bool script_read(struct store_op *op, const redisReply *reply, struct script_roo
 		return script_read_number(op, reply->integer);
 	if (reply->type != REDIS_REPLY_ARRAY || !reply_integer(reply, 0, &outcome))
 		return false;
+	if (op->verb == STORE_LOOK && outcome != SCRIPT_DONE)
+		return false;
 	switch (outcome) {
 	case SCRIPT_DONE:
 		op->status = STORE_OK;
 		return script_read_fence(op, reply) && script_read_done(op, reply, room);
 	case SCRIPT_HELD:
 		op->status = STORE_HELD;
-		return script_read_fence(op, reply) && script_read_held(op, reply, room);
+		return script_read_fence(op, reply) &&
+		       (op->verb != STORE_ACQUIRE || script_read_held(op, reply));
 	case SCRIPT_GONE:
 		op->status = STORE_GONE;
-		if (op->verb == STORE_LOOK && script_is_of_slots(op))
-			return script_read_look_slots(op, reply, room);
 		return op->verb != STORE_ACQUIRE && script_read_fence(op, reply);
 	case SCRIPT_OTHER:
-		type = reply_words(reply, 1, sizeof(room->text));
-		script_read_other_type(op, room, type ? type : "");
+		script_read_other_type(op, room, reply_words(reply, 1, sizeof(room->text)));
 		return op->verb != STORE_BREAK && op->verb != STORE_RAISE &&
 		       reply_pttl(reply, 2, &op->pttl_ms);
 	default:

@@ -45,10 +45,12 @@ static void look(enum request_kind kind)
 START_TEST(who_looks_hears_who_holds_it_and_who_asks_whether_it_is_free_does_not)
 	{
 		static char host[] = "host=there";
+		const struct store_slot found = {.taken = true, .pttl_ms = 500, .holder = host};
 
 		world_begin();
 		look(REQUEST_INFO);
-		world_expect(STORE_LOOK)->holder = host;
+		world_expect(STORE_LOOK)->found = &found;
+		world_first()->taken = 1;
 		world_first()->pttl_ms = 500;
 		world_reply(STORE_LOOK, STORE_HELD);
 		OUTCOME(ra, OUTCOME_OK);
@@ -56,7 +58,8 @@ START_TEST(who_looks_hears_who_holds_it_and_who_asks_whether_it_is_free_does_not
 		ck_assert_int_eq(ra.request.ttl_left_ms, 500);
 		ck_assert_str_eq(told.holder, host);
 		look(REQUEST_EXISTS);
-		world_expect(STORE_LOOK)->holder = host;
+		world_expect(STORE_LOOK)->found = &found;
+		world_first()->taken = 1;
 		world_reply(STORE_LOOK, STORE_HELD);
 		OUTCOME(ra, OUTCOME_OK);
 		ck_assert(ra.request.locked);
@@ -69,13 +72,15 @@ END_TEST
 static void answer_slots(const char *host)
 {
 	struct store_op *op = world_expect(STORE_LOOK);
-	int64_t pttl_ms[] = {900, -1, 300};
-	const char *const holders[] = {"host=here", NULL, host};
+	const struct store_slot found[] = {
+		{true, STORE_KIND_LOCK, 900, "host=here"},
+		{.taken = false},
+		{true, STORE_KIND_REST, 300, host},
+	};
 
 	op->taken = 5;
 	op->resting = 4;
-	op->slot_pttl_ms = pttl_ms;
-	op->slot_holders = holders;
+	op->found = found;
 	world_answer(op, STORE_HELD);
 	OUTCOME(ra, OUTCOME_OK);
 	ck_assert_uint_eq(ra.request.n_taken, 2);

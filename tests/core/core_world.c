@@ -51,6 +51,8 @@ static struct entropy world_entropy = {fill};
 
 static void submit(struct store *store, struct store_op *op)
 {
+	static const struct store_slot unannounced[STORE_SLOTS_MAX];
+
 	(void)store;
 	world_n_commands++;
 	op->fence = 0;
@@ -59,7 +61,7 @@ static void submit(struct store *store, struct store_op *op)
 	op->pttl_ms = -2;
 	op->contenders = op->receivers = -1;
 	op->text = "scripted: no";
-	op->holder = NULL;
+	op->found = unannounced;
 	TAILQ_INSERT_TAIL(&open_ops, op, entry);
 }
 

@@ -55,7 +55,9 @@ static void try_reply(uint8_t asked, unsigned how, const redisReply *reply)
 	CHECK(op.pttl_ms >= -2 && op.pttl_ms <= INT64_C(315360000000));
 	CHECK(op.contenders >= -1 && op.receivers >= -1);
 	CHECK(op.slot_no <= 3 && op.taken < 8 && (op.resting & ~op.taken) == 0);
-	CHECK(!op.holder || (op.verb == STORE_LOOK && holds(reply, op.holder)));
+	CHECK((op.found != NULL) == (op.verb == STORE_LOOK));
+	for (unsigned i = 0; op.found && i < (how == 2 ? 3 : 1); i++)
+		CHECK(!op.found[i].holder || holds(reply, op.found[i].holder));
 	if (op.fenced && op.status == STORE_OK && op.verb <= STORE_REPLACE)
 		CHECK(op.fence > 0);
 }

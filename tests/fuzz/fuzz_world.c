@@ -76,7 +76,6 @@ static void answer(struct store_op *op, enum store_status status)
 	op->contenders = (int64_t)below(3) - 1;
 	op->receivers = (int64_t)below(3) - 1;
 	op->text = "fuzz: no";
-	op->holder = NULL;
 	op->done(op);
 }
 

@@ -12,6 +12,7 @@ tests_sim_sim_SOURCES = \
 	daemon/store/quorum_footprint.c \
 	daemon/store/quorum_private.h \
 	daemon/store/quorum_slots.c \
+	daemon/store/slots.c \
 	daemon/store/quorum_watch.c \
 	tests/sim/client.c \
 	tests/sim/daemon.c \

@@ -430,6 +430,22 @@ static void serve(struct sim_server *server, struct server_call *call)
 	call->status = STORE_OK;
 }
 
+/* Notes the state of a slot for the answer. @i: from 0 on */
+static void see_slot(struct sim_server *server, struct server_call *call, unsigned i)
+{
+	const struct sim_key *key = server_key(server, i ? slot_key(call->key, i + 1) : call->key);
+	const uint64_t bit = UINT64_C(1) << i;
+
+	call->found[i].pttl_ms = pttl_ms(server, key);
+	if (!key->stands)
+		return;
+	call->found[i].taken = true;
+	call->found[i].kind = store_kind(key->value);
+	memcpy(call->holders[i], key->announce, sizeof(key->announce));
+	call->taken |= bit;
+	call->resting |= call->found[i].kind == STORE_KIND_REST ? bit : 0;
+}
+
 static void execute_one(struct sim_server *server, struct server_call *call)
 {
 	struct sim_key *key = server_key(server, call->key);
@@ -463,7 +479,7 @@ static void execute_one(struct sim_server *server, struct server_call *call)
 	case STORE_LOOK:
 		if (key->stands) {
 			answer_held(server, call, key);
-			memcpy(call->holder, key->announce, sizeof(call->holder));
+			see_slot(server, call, 0);
 		}
 		break;
 	case STORE_BREAK:
@@ -487,29 +503,13 @@ static void execute_one(struct sim_server *server, struct server_call *call)
 }
 
 /* ------------------------------------------------------------------ slots */
-static void see_slots(struct sim_server *server, struct server_call *call)
-{
-	for (unsigned i = 0; i < call->n_slots; i++) {
-		const struct sim_key *key = server_key(server, slot_key(call->key, i + 1));
-		const uint64_t bit = UINT64_C(1) << i;
-
-		call->slot_pttl_ms[i] = pttl_ms(server, key);
-		if (!key->stands)
-			continue;
-		memcpy(call->slot_holders[i], key->announce, sizeof(key->announce));
-		call->taken |= bit;
-		call->resting |= store_kind(key->value) == STORE_KIND_REST ? bit : 0;
-		call->other = call->other * 31 + store_other(key->value);
-	}
-}
-
 static void answer_slots_held(struct sim_server *server, struct server_call *call)
 {
 	call->status = STORE_HELD;
 	call->kind =
 		call->taken && call->taken == call->resting ? STORE_KIND_REST : STORE_KIND_LOCK;
 	for (unsigned i = 0; i < call->n_slots; i++) {
-		const int64_t ms = call->slot_pttl_ms[i];
+		const int64_t ms = call->found[i].pttl_ms;
 
 		if (ms > -2 && (call->pttl_ms < 0 || (ms >= 0 && ms < call->pttl_ms)))
 			call->pttl_ms = ms;
@@ -567,7 +567,8 @@ static void acquire_slot(struct sim_server *server, struct server_call *call)
 
 static void execute_slots(struct sim_server *server, struct server_call *call)
 {
-	see_slots(server, call);
+	for (unsigned i = 0; i < call->n_slots; i++)
+		see_slot(server, call, i);
 	call->status = call->taken ? STORE_HELD : STORE_GONE;
 	switch (call->verb) {
 	case STORE_ACQUIRE:
@@ -579,7 +580,8 @@ static void execute_slots(struct sim_server *server, struct server_call *call)
 			return;
 		}
 		call->status = STORE_GONE;
-		want(server, call);
+		if (call->taken)
+			want(server, call);
 		return;
 	case STORE_RELEASE:
 		for (unsigned i = 1; i <= call->n_slots; i++) {

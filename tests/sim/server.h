@@ -27,11 +27,11 @@ struct server_call {
 	uint64_t other;
 	enum store_kind kind;
 	int64_t fence, pttl_ms, contenders, receivers;
-	char holder[16], broken[LOCK_STRING_SIZE];
+	char broken[LOCK_STRING_SIZE];
 	unsigned slot;
 	uint64_t taken, resting;
-	int64_t slot_pttl_ms[MAX_SLOTS];
-	char slot_holders[MAX_SLOTS][16];
+	struct store_slot found[MAX_SLOTS]; /* without `holder`, which is in `holders` */
+	char holders[MAX_SLOTS][16];
 };
 
 void server_execute(struct sim_server *server, struct server_call *call);

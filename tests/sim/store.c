@@ -202,7 +202,7 @@ static void answer(struct cmd *cmd, enum store_status status)
 {
 	struct store_op *op = cmd->op;
 	struct daemon *daemon = &cmd->world->daemons[cmd->call.daemon];
-	const char *holders[MAX_SLOTS];
+	struct store_slot found[MAX_SLOTS];
 
 	TRACE(cmd->world, "d%d: %s k%d %t: %s", cmd->call.daemon,
 	      (intptr_t)verb_words[cmd->call.verb], cmd->call.key, trace_tag(cmd->call.value),
@@ -234,15 +234,15 @@ static void answer(struct cmd *cmd, enum store_status status)
 	op->writer_waits = cmd->call.writer_waits;
 	op->queued = cmd->call.queued;
 	op->slot_no = cmd->call.slot;
-	op->taken = cmd->call.taken;
-	op->resting = cmd->call.resting;
-	if (cmd->call.n_slots && op->verb == STORE_LOOK) {
-		for (unsigned i = 0; i < cmd->call.n_slots; i++)
-			holders[i] = *cmd->call.slot_holders[i] ? cmd->call.slot_holders[i] : NULL;
-		op->slot_pttl_ms = cmd->call.slot_pttl_ms;
-		op->slot_holders = holders;
+	if (op->verb == STORE_LOOK && status_is_answer(status)) {
+		for (unsigned i = 0; i < MAX_SLOTS; i++) {
+			found[i] = cmd->call.found[i];
+			found[i].holder = *cmd->call.holders[i] ? cmd->call.holders[i] : NULL;
+		}
+		op->taken = cmd->call.taken;
+		op->resting = cmd->call.resting;
+		op->found = found;
 	}
-	op->holder = cmd->call.holder[0] ? cmd->call.holder : NULL;
 	op->broken = cmd->call.broken[0] ? cmd->call.broken : NULL;
 	op->done(op);
 }

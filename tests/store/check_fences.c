@@ -214,7 +214,6 @@ static void member_answer(struct member *member, struct store_op *op)
 	op->settled = !member->has_late;
 	op->lasting = false;
 	op->contenders = op->receivers = -1;
-	op->holder = NULL;
 	op->text = op->status == STORE_REFUSED || op->status == STORE_UNKNOWN ? "chance" : NULL;
 	op->done(op);
 }

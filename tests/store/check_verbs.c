@@ -349,13 +349,13 @@ CLAIM(what_is_announced_is_seen_until_another_holds)
 	ck_assert_int_eq(announced(STORE_REPLACE, 'a', "second"), STORE_OK);
 	ck_assert_str_eq(bench_do(&bench, STORE_LOOK, &key, 'z')->holder, "second");
 	ck_assert_int_eq(announced(STORE_REPLACE, 'b', NULL), STORE_OK);
-	ck_assert_ptr_null(bench_do(&bench, STORE_LOOK, &key, 'z')->op.holder);
+	ck_assert_str_eq(bench_do(&bench, STORE_LOOK, &key, 'z')->holder, "");
 	ck_assert_int_eq(announced(STORE_REPLACE, 'c', "third"), STORE_OK);
 	if (kind != MEMORY) {
 		ck_assert_int_gt(redis_server_ask_integer(server, "PTTL {verbs}:holder"), 50000);
 		/* Another program's lock is not the one that was announced. */
 		redis_server_ask(server, "SET verbs foreign PX 50000");
-		ck_assert_ptr_null(bench_do(&bench, STORE_LOOK, &key, 'z')->op.holder);
+		ck_assert_str_eq(bench_do(&bench, STORE_LOOK, &key, 'z')->holder, "");
 		redis_server_ask(server, "SET verbs %s PX 50000", fourth);
 	}
 	ck_assert_int_eq(ASK(STORE_RELEASE, 'd'), STORE_OK);
@@ -472,7 +472,6 @@ CLAIM(the_lowest_free_slot_is_taken_and_none_twice)
 	ck_assert_uint_eq(take_slot('a', "first"), 1);
 	fence = slotted.op.fence;
 	ck_assert_int_gt(fence, 0);
-	ck_assert_uint_eq(slotted.op.taken, 1);
 	ck_assert_uint_eq(take_slot('b', NULL), 2);
 	ck_assert_uint_eq(take_slot('c', "third"), 3);
 	ck_assert_int_gt(slotted.op.fence, fence);
@@ -480,9 +479,8 @@ CLAIM(the_lowest_free_slot_is_taken_and_none_twice)
 	answer = ask_slots(STORE_ACQUIRE, 'd', 3, 7, NULL);
 	ck_assert_int_eq(answer->op.status, STORE_HELD);
 	ck_assert_int_eq(answer->op.kind, STORE_KIND_LOCK);
-	ck_assert_uint_eq(answer->op.taken, 7);
 	ck_assert_int_gt(answer->op.pttl_ms, 50000);
-	ck_assert_uint_ne(answer->op.other, 0);
+	ck_assert_uint_eq(ask_slots(STORE_LOOK, 'z', 3, 7, NULL)->op.taken, 7);
 	ck_assert_int_eq(ask_slots(STORE_RELEASE, 'a', 3, 7, NULL)->op.status, STORE_OK);
 	ck_assert_int_eq(ask_slots(STORE_RELEASE, 'a', 3, 7, NULL)->op.status, STORE_HELD);
 	ck_assert_uint_eq(take_slot('d', NULL), 1);
@@ -516,11 +514,13 @@ static void see_slots(struct store_op *op)
 {
 	struct answer *answer = container_of(op, struct answer, op);
 
-	ck_assert_ptr_nonnull(op->slot_pttl_ms);
+	ck_assert_ptr_nonnull(op->found);
 	for (int i = 0; i < 3; i++) {
-		seen_pttl_ms[i] = op->slot_pttl_ms[i];
+		const struct store_slot *slot = &op->found[i];
+
+		seen_pttl_ms[i] = slot->taken ? slot->pttl_ms : -2;
 		snprintf(seen_holders[i], sizeof(*seen_holders), "%s",
-			 op->slot_holders[i] ? op->slot_holders[i] : "");
+			 slot->taken && slot->holder ? slot->holder : "");
 	}
 	answer->done = true;
 }
@@ -580,11 +580,57 @@ CLAIM(a_slot_of_another_type_is_taken)
 		return;
 	redis_server_ask(server, "RPUSH places x");
 	ck_assert_uint_eq(take_slot('a', NULL), 2);
-	ck_assert_uint_eq(slotted.op.taken, 3);
+	ck_assert_uint_eq(ask_slots(STORE_LOOK, 'z', 3, 7, NULL)->op.taken, 3);
+	ck_assert_int_eq(slotted.op.kind, STORE_KIND_LOCK);
 	ck_assert_int_eq(ask_slots(STORE_RELEASE, 'a', 3, 7, NULL)->op.status, STORE_OK);
 	ck_assert_int_eq(ask_slots(STORE_ACQUIRE, 'a', 3, 1, NULL)->op.status, STORE_HELD);
 	ck_assert_int_eq(slotted.op.kind, STORE_KIND_OTHER);
 	ck_assert_ptr_nonnull(strstr(slotted.text, "of another type stands at the key places"));
+	redis_server_ask(server, "RENAME places {places}:slot:2");
+	ck_assert_int_eq(ask_slots(STORE_LOOK, 'z', 1, 7, NULL)->op.kind, STORE_KIND_OTHER);
+	ck_assert_ptr_nonnull(strstr(slotted.text, "a list stands at the key {places}:slot:2"));
+}
+
+static void rest_slot(unsigned slot_no, char value, int64_t ttl_ms)
+{
+	struct answer answer;
+
+	answer_init(&answer, STORE_REST, &slot_keys[slot_no - 1], value);
+	answer.op.next[0] = '~';
+	answer.op.ttl_ms = ttl_ms;
+	bench_submit(&bench, &answer);
+	bench_await(&bench, &answer);
+	ck_assert_int_eq(answer.op.status, STORE_OK);
+}
+
+CLAIM(slots_rest_only_if_all_that_are_taken_do)
+{
+	static const enum store_verb verbs[] = {STORE_ACQUIRE, STORE_LOOK};
+
+	take_slot('a', NULL);
+	take_slot('b', NULL);
+	rest_slot(2, 'b', 30000);
+	for (int i = 0; i < 2; i++) {
+		ck_assert_int_eq(ask_slots(verbs[i], 'x', 2, 7, NULL)->op.status, STORE_HELD);
+		ck_assert_int_eq(slotted.op.kind, STORE_KIND_LOCK);
+		ck_assert(slotted.op.pttl_ms > 0 && slotted.op.pttl_ms <= 30000);
+	}
+	rest_slot(1, 'a', 50000);
+	for (int i = 0; i < 2; i++) {
+		ck_assert_int_eq(ask_slots(verbs[i], 'x', 2, 7, NULL)->op.status, STORE_HELD);
+		ck_assert_int_eq(slotted.op.kind, STORE_KIND_REST);
+		ck_assert(slotted.op.pttl_ms > 0 && slotted.op.pttl_ms <= 30000);
+	}
+}
+
+CLAIM(a_lock_without_a_fence_is_announced_and_makes_no_counter)
+{
+	ck_assert_int_eq(announced(STORE_ACQUIRE, 'a', "first"), STORE_OK);
+	ck_assert_int_eq(announced(STORE_REPLACE, 'a', "second"), STORE_OK);
+	if (kind == MEMORY)
+		return;
+	ck_assert_int_eq(redis_server_ask_integer(server, "EXISTS verbs {verbs}:holder"), 2);
+	ck_assert_int_eq(redis_server_ask_integer(server, "DBSIZE"), 2);
 }
 
 /* ------------------------------------------------------------------ shared */
@@ -898,6 +944,8 @@ static int run(int first, int end)
 	ADD(a_look_at_slots_tells_who_holds_each_for_how_long_and_which_rest);
 	ADD(break_takes_the_slots_that_are_meant);
 	ADD(a_slot_of_another_type_is_taken);
+	ADD(slots_rest_only_if_all_that_are_taken_do);
+	ADD(a_lock_without_a_fence_is_announced_and_makes_no_counter);
 	ADD(many_share_and_the_last_one_takes_the_lock_away);
 	ADD(fences_of_shared_locks_lie_between_those_of_exclusive_ones);
 	ADD(a_member_that_dies_is_gone_when_its_own_time_is_over);

@@ -75,7 +75,7 @@ void answer(unsigned index, enum store_status status)
 	struct member *member = &members[index];
 	struct store_op *op = TAILQ_FIRST(&member->open);
 	char broken[LOCK_STRING_SIZE];
-	int64_t slot_pttl_ms[STORE_SLOTS_MAX];
+	struct store_slot found[STORE_SLOTS_MAX];
 
 	ck_assert_msg(op, "member %u was asked nothing", index);
 	TAILQ_REMOVE(&member->open, op, entry);
@@ -89,17 +89,17 @@ void answer(unsigned index, enum store_status status)
 	op->other = status == STORE_HELD ? member->other : 0;
 	op->kind = status == STORE_HELD ? member->kind : STORE_KIND_LOCK;
 	op->writer_waits = member->writer_waits;
-	if (op->n_slots) {
-		op->taken = member->taken;
+	if (op->verb == STORE_LOOK && status_is_answer(status)) {
+		found[0] = (struct store_slot){status == STORE_HELD, op->kind, op->pttl_ms, NULL};
 		for (unsigned i = 0; i < op->n_slots; i++)
-			slot_pttl_ms[i] = member->taken >> i & 1 ? (int64_t)1000 * (i + 1) : -2;
-		op->slot_pttl_ms = slot_pttl_ms;
+			found[i] = (struct store_slot){.taken = member->taken >> i & 1,
+						       .pttl_ms = (int64_t)1000 * (i + 1)};
+		op->found = found;
 	}
 	op->contenders = op->receivers = -1;
 	op->text = status == STORE_REFUSED || status == STORE_UNKNOWN ? "told to" : NULL;
 	if (op->kind == STORE_KIND_OTHER)
 		op->text = "another type";
-	op->holder = NULL;
 	if (op->verb == STORE_BREAK && status == STORE_OK && member->stands) {
 		set_value(broken, member->stands);
 		op->broken = broken;
@@ -214,9 +214,8 @@ void asker_done(struct store_op *op)
 	asker->writer_waits = op->writer_waits;
 	asker->slot = op->slot_no;
 	asker->taken = op->taken;
-	if (op->slot_pttl_ms)
-		memcpy(asker->slot_pttl_ms, op->slot_pttl_ms,
-		       op->n_slots * sizeof(*op->slot_pttl_ms));
+	for (unsigned i = 0; op->found && i < op->n_slots; i++)
+		asker->slot_pttl_ms[i] = op->found[i].taken ? op->found[i].pttl_ms : -2;
 	asker->cut_ms = op->cut_ms;
 	asker->text[0] = '\0';
 	if (op->text)

@@ -85,7 +85,7 @@ order_of()
 		echo table adopt kept queue_save table_save table_ahead table_load
 		;;
 	store)
-		echo env backoff counters settings server_error resp url
+		echo env backoff counters settings server_error resp slots url
 		# one connection, and what is said on it
 		echo complaint tls resolve login conn script script_reply handshake
 		echo link+link_private+link_command

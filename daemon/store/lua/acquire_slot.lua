@@ -9,7 +9,12 @@ local counter = KEYS[n + 1]
 --include read_slots
 --include free_slots
 --include queue
-local at = taken < limit and may_take(false) and free or 0
+local at = 0
+if taken < limit and may_take(false) then
+  for i = n, 1, -1 do
+    if not values[i] and string.byte(mask, i) == 49 then at = i end
+  end
+end
 for i = 1, n do
   -- A slot with this daemon's turn goes before a free one, and that before the turn of another.
   if values[i] and taken <= limit and string.byte(mask, i) == 49 and may_take(values[i]) and
@@ -21,19 +26,29 @@ for i = n, 1, -1 do
   if values[i] == value then at = i end
 end
 if at == 0 then
-  --include slots_left
+  -- The answer is that for one key. It reports a rest, or another type, if all taken slots agree.
+  local shortest, rests, others = -2, 0, 0
+  for i = 1, n do
+    local left = values[i] and redis.call('PTTL', KEYS[i]) or -2
+    if left > -2 and (shortest < 0 or left >= 0 and left < shortest) then shortest = left end
+    if values[i] == true then
+      others = others + 1
+    elseif string.find(values[i] or '', '^~') and not string.find(values[i], '^~%l+%.') then
+      rests = rests + 1
+    end
+  end
   --include wait
   serve(free_slots())
-  for i = 1, n do values[i] = tostring(values[i]) end
-  return with_queue({1, shortest, got, string.sub(redis.sha1hex(table.concat(values)), 1, 8), fence,
-    last and 0 or 1, table.concat(map)})
+  if taken > 0 and others == taken then return with_queue({3, '', shortest}) end
+  return with_queue({1, shortest, got, taken > 0 and rests == taken and '~' or '', fence,
+    last and 0 or 1})
 end
 redis.call('SET', KEYS[at], value, 'PX', ttl)
 --include keep_fence
 local holder = KEYS[n + 1 + at]
 --include announce
 if not values[at] then taken = taken + 1 end
-values[at], map[at] = value, '1'
+values[at] = value
 leave('first')
 serve(free_slots())
-return with_queue({0, fence, at, last and 0 or 1, table.concat(map)})
+return with_queue({0, fence, at, last and 0 or 1})

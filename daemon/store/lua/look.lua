@@ -1,12 +1,27 @@
--- Reports the lock. The message, if any, tells other daemons that a client waits.
-local lock, holder = unpack(KEYS)
-local channel, message = unpack(ARGV)
+-- Reports three things of each slot: the remaining time, the beginning of the value, and the
+-- holder. For a key of another type, the last two are 1 and the type. If a slot is taken, the
+-- message tells other daemons that a client waits. KEYS: n slots, n holders.
+local n, channel, message = unpack(ARGV)
+n = tonumber(n)
 
---include read_lock
-if not there then return {2} end
--- An announcement begins with the digest of its lock. That of an earlier lock is ignored.
-local mark = redis.sha1hex(string.sub(there, 1, 64)) .. ' '
-local text = redis.pcall('GET', holder)
-if type(text) ~= 'string' or string.sub(text, 1, #mark) ~= mark then text = mark end
+--include read_slots
+if taken == 0 then channel = nil end
 --include tell
-return {1, redis.call('PTTL', lock), got, string.sub(text, #mark + 1), string.sub(there, 1, 8)}
+local answer = {0, got}
+for i = 1, n do
+  local there, text = values[i], ''
+  if there == true then
+    text = redis.pcall('TYPE', KEYS[i]).ok or ''
+  elseif there then
+    -- An announcement begins with the digest of its lock. That of an earlier lock is ignored.
+    local mark = redis.sha1hex(string.sub(there, 1, 64)) .. ' '
+    local announced = redis.pcall('GET', KEYS[n + i])
+    if type(announced) == 'string' and string.sub(announced, 1, #mark) == mark then
+      text = string.sub(announced, #mark + 1)
+    end
+    there = string.sub(there, 1, 8)
+  end
+  answer[3 * i] = there and redis.call('PTTL', KEYS[i]) or -2
+  answer[3 * i + 1], answer[3 * i + 2] = there or '', text
+end
+return answer

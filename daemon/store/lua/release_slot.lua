@@ -1,5 +1,5 @@
 -- Removes the value from each slot that has it. KEYS: n slots, and if announced n holders.
-local n, mask, value, channel, message = unpack(ARGV)
+local n, value, channel, message = unpack(ARGV)
 n = tonumber(n)
 
 --include read_slots

@@ -1,0 +1,29 @@
+/* SPDX-License-Identifier: MIT */
+/* Makes one answer from the states of all slots. */
+#include "config.h"
+
+#include "store/slots.h"
+
+enum store_status slots_sum_up(struct store_op *op, const struct store_slot *found)
+{
+	const struct store_slots slots = slots_of(op);
+	unsigned n_taken = 0;
+	bool has_free = false;
+
+	for (unsigned i = 0; i < slots.n; i++) {
+		const struct store_slot *slot = &found[i];
+
+		has_free |= !slot->taken && slots.selected >> i & 1;
+		if (!slot->taken)
+			continue;
+		op->kind = n_taken++ == 0 || slot->kind == op->kind ? slot->kind : STORE_KIND_LOCK;
+		op->taken |= UINT64_C(1) << i;
+		op->resting |= (uint64_t)(slot->kind == STORE_KIND_REST) << i;
+		if (op->pttl_ms < 0 || (slot->pttl_ms >= 0 && slot->pttl_ms < op->pttl_ms))
+			op->pttl_ms = slot->pttl_ms;
+	}
+	/* A shared lock from before a reload takes one of several slots, like any other lock. */
+	if (slots.n > 1 && op->kind == STORE_KIND_SHARED)
+		op->kind = STORE_KIND_LOCK;
+	return has_free && n_taken < slots.limit ? STORE_GONE : STORE_HELD;
+}

@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef REDMUTEXD_STORE_SLOTS_H
+#define REDMUTEXD_STORE_SLOTS_H
+/* The rules about slots that all stores share. To a store, a single key is one slot. */
+#include "core/store.h"
+
+struct store_slots {
+	unsigned n, limit;
+	uint64_t selected;
+};
+
+/* Return: the slots that the op concerns. They begin at op->key. */
+static inline struct store_slots slots_of(const struct store_op *op)
+{
+	if (op->n_slots > 1 &&
+	    (op->verb == STORE_ACQUIRE || op->verb == STORE_LOOK || op->verb == STORE_RELEASE ||
+	     op->verb == STORE_BREAK || op->verb == STORE_SERVE))
+		return (struct store_slots){op->n_slots, op->slot_limit, op->slots};
+	return (struct store_slots){.n = 1, .limit = 1, .selected = 1};
+}
+
+/*
+ * Sets `taken`, `resting`, `kind` and `pttl_ms` of an answer from the state of each slot.
+ * Return: GONE if an ACQUIRE could take a slot, otherwise HELD
+ */
+enum store_status slots_sum_up(struct store_op *op, const struct store_slot *found);
+
+#endif
