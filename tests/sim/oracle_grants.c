@@ -302,7 +302,9 @@ void oracle_acquired(struct daemon *daemon, int key)
 
 		if (other == daemon || !waiter || world->traits.outsiders & 1u << i ||
 		    other->reloads || !is_refused(waiter) || !waiter->request.wait_us ||
-		    waiter->arrived_us > winner->arrived_us - 10 * MS)
+		    waiter->arrived_us > winner->arrived_us - 10 * MS ||
+		    awaits_fewer_slots(other, waiter->mutex,
+				       daemon->settings[winner->mutex].n_slots))
 			continue;
 		if (++waiter->n_overtaken[daemon->index] > 2)
 			world_fail(world,
