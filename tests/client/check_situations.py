@@ -28,7 +28,9 @@ sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 import own_machine
 import world
-from situations import EVENTS, FLOCKS, HOLDERS, MAY_NOT_END, STAYS_LOCKED, WORKS, Step, difference, exists, outcome
+from situations import (
+    EVENTS, FLOCKS, HOLDERS, MAY_NOT_END, RUNS_OUT, STAYS_LOCKED, WORKS, Step, difference, exists, outcome,
+)
 from world import until
 
 Names = Tuple[str, str, str]
@@ -151,14 +153,19 @@ class Cell:
         if self.holder.kind == "guarded" and self.event_name != "the lease ends":
             self.await_guard()
 
-    def read_pid(self, name: str) -> str:
-        if self.event_name in LEASES and "the lease runs out" in Path("said").read_text():
+    def check_start(self) -> None:
+        has_ended = self.job.poll() is not None
+        if self.event_name in LEASES and re.search(RUNS_OUT, Path("said").read_text()):
             raise TooSlow()
-        assert self.job.poll() is None, "the job has ended"
+        assert not has_ended, "the job has ended"
+
+    def read_pid(self, name: str) -> str:
+        self.check_start()
         return Path(f"{name}.pid").read_text() if os.path.exists(f"{name}.pid") else ""
 
     def await_guard(self) -> None:
         def has_witness() -> bool:
+            self.check_start()
             return any(
                 status_line(pid, "Name") == "rmx-guard" and status_line(pid, "NSpgid") == str(self.job.pid)
                 for pid in children(self.guard)
@@ -252,14 +259,16 @@ class Cell:
             return
         until("the free lock", lambda: not self.is_locked())
         if self.holder.kind == "guarded" and self.event.kind == "KILL" and self.event.target != "command":
-            assert not any(self.lives(step.name) for step in self.ended_steps()), "work outlives its lock"
+            # If its parent dies first, what nohup(1) has started is a service, and nobody waits for its end.
+            work = [step for step in self.ended_steps() if not (step.service and self.event.target == "group")]
+            assert not any(self.lives(step.name) for step in work), "work outlives its lock"
 
     def play(self) -> None:
         expected = self.expected
         self.start()
-        if self.event_name in LEASES and not (self.is_locked() and self.lives("command")):
+        if not (self.is_locked() and self.lives("command")):
+            assert self.event_name in LEASES, "the job does not run under its lock"
             raise TooSlow()
-        assert self.is_locked()
         self.happen()
         if not expected.waits:
             self.check_status()
