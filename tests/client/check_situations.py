@@ -5,7 +5,7 @@
     check_situations.py             each pair of event, work and holder once; with SITUATIONS=all, all cells
     check_situations.py WORD ...    the cells whose names have all these words
 
-Each cell that has passed is printed with its outcome.
+Each cell that has passed is printed with its outcome. Failures come last, where a reader of a log looks.
 """
 
 import fcntl
@@ -22,7 +22,7 @@ import termios
 import time
 import traceback
 from pathlib import Path
-from typing import Dict, Iterator, List, Optional, Tuple
+from typing import Dict, Iterator, List, Optional, TextIO, Tuple
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
@@ -296,7 +296,7 @@ class Cell:
         assert len(said) == len(expected.says) and all(map(re.fullmatch, expected.says, said)), "the messages"
 
 
-def play(names: Names) -> bool:
+def play(names: Names, failures: TextIO) -> bool:
     os.setsid()
     os.umask(0o022)
     terminal = os.openpty()
@@ -314,7 +314,7 @@ def play(names: Names) -> bool:
             cell.finish("later")
         except Exception:
             print(f"FAILED: {' / '.join(names)}\n{cell.expected}\n{traceback.format_exc(-2)}"
-                  f"It said:\n{Path('said').read_text()}", flush=True)
+                  f"It said:\n{Path('said').read_text()}", file=failures, flush=True)
             return False
     living = " ".join(step.name for step in cell.expected.living) or "nothing"
     print(f"{' / '.join(names)}: {living} lives, {'locked' if cell.expected.locked else 'free'}, "
@@ -322,7 +322,7 @@ def play(names: Names) -> bool:
     return True
 
 
-def play_all(cells: List[Names]) -> int:
+def play_all(cells: List[Names], failures: TextIO) -> int:
     """Return: how many have failed. As process 1, this process also reaps all orphans."""
     players, failed = set(), 0
     while cells or players:
@@ -330,9 +330,9 @@ def play_all(cells: List[Names]) -> int:
             names, pid = cells.pop(), os.fork()
             if pid == 0:
                 try:
-                    os._exit(0 if play(names) else 1)
+                    os._exit(0 if play(names, failures) else 1)
                 finally:
-                    traceback.print_exc()
+                    print(f"FAILED: {' / '.join(names)}\n{traceback.format_exc()}", file=failures, flush=True)
                     os._exit(1)
             players.add(pid)
             continue
@@ -390,8 +390,10 @@ def main() -> int:
     if len(playable) < len(cells):
         print(f"not looked at: {len(cells) - len(playable)} cells need root, Redis or flock(1)")
     world.limit(300 + len(playable))
-    total, failed = len(playable), play_all(playable)
-    print(f"{total - failed} of {total} cells have passed")
+    with tempfile.TemporaryFile("a+") as failures:
+        total, failed = len(playable), play_all(playable, failures)
+        failures.seek(0)
+        print(f"{failures.read()}{total - failed} of {total} cells have passed")
     return 1 if failed or not total else 0
 
 
