@@ -190,8 +190,8 @@ static void start_attempt(struct mutex *mutex, bool looked)
 	if (request->options.shared)
 		op->ttl_ms = slot->claim.ttl_ms = SHARED_TTL_MS(op->ttl_ms);
 	op->want = !first || settings->linger_ms > 0;
-	op->plain = (!settings->fence || mutex->fence_origin) && !op->want && !slot->announce &&
-		    !request->options.shared && !mutex_has_slots(mutex);
+	op->acquire.plain = (!settings->fence || mutex->fence_origin) && !op->want &&
+			    !slot->announce && !request->options.shared && !mutex_has_slots(mutex);
 	if (!request->options.shared && !request_is_try(request))
 		op->writer_ms = WRITER_MS;
 	slot_submit(slot);
@@ -205,7 +205,7 @@ void mutex_start_attempt(struct mutex *mutex)
 /* Has a reload added slots since this ACQUIRE was sent? One of them may be free. */
 static bool has_more_slots(const struct mutex *mutex, const struct store_op *op)
 {
-	const unsigned n_asked = op->n_slots ? op->n_slots : 1;
+	const unsigned n_asked = op->slots.n ? op->slots.n : 1;
 
 	return !op->shared && mutex_n_slots(mutex) > n_asked && mutex->key_set->n_keys > n_asked;
 }
@@ -262,9 +262,9 @@ static void held_elsewhere(struct mutex *mutex, const struct store_op *op)
 		return;
 	}
 	/* A few `contested` answers do not mean "locked": the mutex may be free. */
-	if (!op->contested || wait->n_contested >= CONTESTED_TRIES)
+	if (!op->acquire.contested || wait->n_contested >= CONTESTED_TRIES)
 		note_denied(&mutex_pending(mutex)->queue, op->shared, any_mode);
-	mutex_pending(mutex)->queue.n_contested += op->contested;
+	mutex_pending(mutex)->queue.n_contested += op->acquire.contested;
 	if (mutex->n_used_slots == 0)
 		fairness_note_others(&mutex->fairness);
 	if (!rests || now_us >= wait->rest_until_us)
@@ -281,7 +281,7 @@ static void held_elsewhere(struct mutex *mutex, const struct store_op *op)
 		wait_elsewhere(mutex, min_us(now_us + look_us, wait->retry_until_us));
 		return;
 	}
-	if (op->contested && wait->n_contested++ < CONTESTED_TRIES) {
+	if (op->acquire.contested && wait->n_contested++ < CONTESTED_TRIES) {
 		/* Retry at a random time, so that the daemons do not block each other again. */
 		wait->retry_until_us = now_us + CONTESTED_US;
 		wait_elsewhere(mutex,
@@ -307,7 +307,7 @@ static bool is_one_too_many(const struct slot *slot)
 	const struct store_op *op = slot->main.op;
 
 	return slot->mutex->next_key_set || (slot->main.repeated && !slot_stays_here(slot)) ||
-	       (op->n_slots > 0 && op->slot_limit > mutex_n_slots(slot->mutex));
+	       (op->slots.n > 0 && op->slots.limit > mutex_n_slots(slot->mutex));
 }
 
 static void attempt_granted(struct slot *slot)
@@ -325,7 +325,7 @@ static void attempt_granted(struct slot *slot)
 	wait->rest_until_us = 0;
 	claim->lease = lease_answered(from_us, now_us, op->ttl_ms * MS_US);
 	claim->confirmed_us = from_us;
-	claim->slot_no = op->slot_no && CORE_FAULT(slot_misnamed) ? 1 : op->slot_no;
+	claim->slot_no = op->acquire.slot_no && CORE_FAULT(slot_misnamed) ? 1 : op->acquire.slot_no;
 	fairness_note_taken(&mutex->fairness);
 	if (mutex->subscription)
 		mutex->subscription->spread.n_releases = 0;
@@ -398,7 +398,7 @@ void mutex_slots_looked_at(struct slot *slot)
 	struct store_op *op = slot->main.op;
 
 	/* Are all slots but the first one free? The ACQUIRE itself checks the first (bit 0). */
-	if (op_is_answered(op) && !(op->taken & ~UINT64_C(1))) {
+	if (op_is_answered(op) && !(op->look.taken & ~UINT64_C(1))) {
 		claim_forget(&slot->claim);
 		slot_vacate(slot);
 		start_attempt(mutex, true);
@@ -577,7 +577,7 @@ static bool is_in_time(const struct slot *attempt)
 
 	return attempt->state == MUTEX_ACQUIRING && attempt->main.busy &&
 	       (!op->written || CORE_FAULT(try_lock_shared_late)) &&
-	       (!mutex_has_slots(mutex) || op->slot_limit == mutex_n_slots(mutex));
+	       (!mutex_has_slots(mutex) || op->slots.limit == mutex_n_slots(mutex));
 }
 
 static void enqueue(struct mutex *mutex, struct lock_request *request)

@@ -65,7 +65,7 @@ void cleanup_leftovers(struct mutex *mutex, const struct claim *claim, int64_t u
 	struct task *task = cleanup_new(mutex, claim, until_us);
 
 	task->answered = true;
-	task->op.quiet = quiet;
+	task->op.release.quiet = quiet;
 	task_submit(task);
 }
 
@@ -181,11 +181,11 @@ static void cleanup_failed(struct task *task)
 
 bool cleanup_replied(struct task *task)
 {
-	const bool removed =
-		task->op.status == STORE_OK && !task->op.quiet && task_is_at_current_keys(task);
+	const bool removed = task->op.status == STORE_OK && !task->op.release.quiet &&
+			     task_is_at_current_keys(task);
 
 	/* If the command is repeated, the value may have kept others out for a while. */
-	task->op.quiet = false;
+	task->op.release.quiet = false;
 	if (op_is_answered(&task->op))
 		cleanup_answered(task);
 	else

@@ -633,7 +633,7 @@ static void replace_ok(struct slot *slot, bool may_follow)
 	claim->lease = lease_answered(slot->main.sent_us, now_us, op->ttl_ms * MS_US);
 	claim->confirmed_us = slot->main.sent_us;
 	claim->hold_until_us = 0;
-	slot_note_fence(slot, op->fence);
+	slot_note_fence(slot, op->fence.value);
 	host_queue_note_contenders(mutex, op);
 	slot_answer_release(slot, OUTCOME_OK);
 }

@@ -51,7 +51,7 @@ static bool is_gap_wanted(const struct mutex *mutex)
 /* Can the next host use the key that this RELEASE frees? Not a slot that a reload has removed. */
 static bool can_pass_on(const struct slot *slot, const struct store_op *op)
 {
-	return !op->n_slots && slot->claim.slot_no <= mutex_n_slots(slot->mutex);
+	return !op->slots.n && slot->claim.slot_no <= mutex_n_slots(slot->mutex);
 }
 
 void host_queue_prepare(struct slot *slot, struct store_op *op)
@@ -64,7 +64,8 @@ void host_queue_prepare(struct slot *slot, struct store_op *op)
 		return;
 	switch (op->verb) {
 	case STORE_ACQUIRE:
-		if (op->plain || (!op->shared && !op->writer_ms) || !host_queue_may_enter(mutex))
+		if (op->acquire.plain || (!op->shared && !op->writer_ms) ||
+		    !host_queue_may_enter(mutex))
 			return;
 		queuing->enter = true;
 		queuing->called = mutex->subscription->entry.called;
@@ -97,9 +98,9 @@ static struct task *serve_new(struct mutex *mutex)
 	struct store_op *op = &task->op;
 
 	op->queuing.on = true;
-	if (op->n_slots) {
-		op->slot_limit = mutex_n_slots(mutex);
-		op->slots &= UINT64_MAX >> (64 - op->slot_limit);
+	if (op->slots.n) {
+		op->slots.limit = mutex_n_slots(mutex);
+		op->slots.selected &= UINT64_MAX >> (64 - op->slots.limit);
 	}
 	return task;
 }

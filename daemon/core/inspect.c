@@ -46,8 +46,8 @@ static struct task *look_start(struct mutex *mutex, enum task_kind kind)
 	struct task *task = task_new(mutex, kind, STORE_LOOK);
 
 	task->op.want = mutex->section->settings.linger_ms > 0;
-	if (task->op.n_slots)
-		task->op.slot_limit = mutex_n_slots(mutex);
+	if (task->op.slots.n)
+		task->op.slots.limit = mutex_n_slots(mutex);
 	task_submit(task);
 	return task;
 }
@@ -100,18 +100,18 @@ static void report_slots(struct mutex *mutex, const struct store_op *op, uint64_
 	if (request->kind != REQUEST_INFO || !request->n_taken)
 		return;
 	request->slots = xcalloc(request->n_taken, sizeof(*request->slots));
-	for (unsigned i = 0; i < op->n_slots; i++) {
-		const uint64_t bit = UINT64_C(1) << i;
+	for (unsigned i = 0; i < op->slots.n; i++) {
+		const struct store_slot *slot = &op->look.found[i];
 
-		if (!(taken & bit))
+		if (!(taken >> i & 1))
 			continue;
 		request->slots[request->n_slot_infos++] = (struct slot_info){
 			.slot_no = i + 1,
 			.here = is_held_here(mutex, i + 1),
-			.resting = (op->resting & bit) != 0,
-			.ttl_left_ms = op->found[i].pttl_ms,
+			.resting = slot->kind == STORE_KIND_REST,
+			.ttl_left_ms = slot->pttl_ms,
 			/* If memory is out, the holder is not known. */
-			.holder = op->found[i].holder ? strdup(op->found[i].holder) : NULL,
+			.holder = slot->holder ? strdup(slot->holder) : NULL,
 		};
 	}
 }
@@ -132,7 +132,9 @@ static void forget_found(struct lock_request *request)
 /* The text that tells who has the lock, if exactly one slot is taken; NULL otherwise. */
 static const char *announced(const struct store_op *op, uint64_t taken)
 {
-	return taken && !(taken & (taken - 1)) ? op->found[__builtin_ctzll(taken)].holder : NULL;
+	if (__builtin_popcountll(taken) != 1)
+		return NULL;
+	return op->look.found[__builtin_ctzll(taken)].holder;
 }
 
 /* Does a LOOK say that the mutex is locked? @taken: out, a bit for each slot that is held */
@@ -141,9 +143,9 @@ static bool is_locked(const struct task *task, uint64_t *taken)
 	const struct store_op *op = &task->op;
 
 	/* A lingering slot of this daemon is free for the next client, so it is not taken. */
-	*taken = op->taken & ~(op->n_slots ? slots_here(task, MUTEX_LINGERING) : 0);
+	*taken = op->look.taken & ~(op->slots.n ? slots_here(task, MUTEX_LINGERING) : 0);
 	return op->status == STORE_HELD &&
-	       (*taken == op->taken ||
+	       (*taken == op->look.taken ||
 		(unsigned)__builtin_popcountll(*taken) >= mutex_n_slots(task->mutex));
 }
 
@@ -160,7 +162,7 @@ static void report_found(struct task *task)
 		forget_found(request);
 		request->locked = locked;
 		request->ttl_left_ms = locked ? op->pttl_ms : -1;
-		if (op->n_slots)
+		if (op->slots.n)
 			report_slots(mutex, op, taken, request);
 		if (!locked)
 			continue;
@@ -180,7 +182,7 @@ static void check_missing(const struct task *task)
 	const int64_t sent_us = task->command.sent_us;
 	struct slot *slot;
 
-	if (!op->n_slots)
+	if (!op->slots.n)
 		return;
 	TAILQ_FOREACH (slot, &task->mutex->slots, entry) {
 		const bool is_known = slot->claim.confirmed_us >= sent_us ||
@@ -188,7 +190,7 @@ static void check_missing(const struct task *task)
 
 		if (slot->claim.slot_no && !is_known &&
 		    key_set_equal(task->key_set, slot->key_set) &&
-		    !(op->taken & UINT64_C(1) << (slot->claim.slot_no - 1)))
+		    !(op->look.taken & UINT64_C(1) << (slot->claim.slot_no - 1)))
 			slot_check_now(slot);
 	}
 }
@@ -210,8 +212,8 @@ static bool may_linger(const struct task *task)
 
 	if (!op_is_answered(op) || !op->want || op->receivers == 0)
 		return false;
-	if (op->n_slots)
-		return (op->taken & ~op->resting & ~ours) &&
+	if (op->slots.n)
+		return (op->look.taken & ~op->look.resting & ~ours) &&
 		       (op->status == STORE_HELD || wants_all_slots(task));
 	return op->status == STORE_HELD &&
 	       (op->kind == STORE_KIND_LOCK || op->kind == STORE_KIND_SHARED);
@@ -407,8 +409,8 @@ void break_start(struct mutex *mutex, struct lock_request *request)
 		return;
 	task = task_new(mutex, TASK_BREAK, STORE_BREAK);
 	op = &task->op;
-	if (op->n_slots && request->slot_no)
-		op->slots &= UINT64_C(1) << (request->slot_no - 1);
+	if (op->slots.n && request->slot_no)
+		op->slots.selected &= UINT64_C(1) << (request->slot_no - 1);
 	TAILQ_INSERT_TAIL(&task->requests, request, entry);
 	task_submit(task);
 }
@@ -457,8 +459,8 @@ static bool is_about_slot(const struct task *task, const struct slot *slot)
 
 	return (slot->state == MUTEX_HELD || slot->state == MUTEX_LINGERING) &&
 	       key_set_equal(task->key_set, slot->key_set) &&
-	       !(op->n_slots && slot->claim.slot_no &&
-		 !(op->slots & UINT64_C(1) << (slot->claim.slot_no - 1)));
+	       !(op->slots.n && slot->claim.slot_no &&
+		 !(op->slots.selected & UINT64_C(1) << (slot->claim.slot_no - 1)));
 }
 
 /* Did the BREAK remove a lock whose client still waits for the answer to its ACQUIRE? */

@@ -219,12 +219,12 @@ void mutex_set_section(struct mutex *mutex, struct section *section)
 /* Does the answer to a plain ACQUIRE lack the fence, or the description of the other lock? */
 static bool op_tells_too_little(const struct store_op *op)
 {
-	return op->plain && op->fenced &&
-	       (op->status == STORE_HELD || (op->status == STORE_OK && !op->fence));
+	return op->acquire.plain && op->fence.wanted &&
+	       (op->status == STORE_HELD || (op->status == STORE_OK && !op->fence.value));
 }
 
 /*
- * Keeps store_op.fence_origin, with which the next ACQUIRE can be plain. After a failure, the next
+ * Keeps store_fence.origin, with which the next ACQUIRE can be plain. After a failure, the next
  * ACQUIRE has to check the fence counter. After a shared lock, it has to delete the key
  * STORE_WRITER. A plain ACQUIRE does neither, so fence_origin is cleared in these cases. Waiting in
  * the queue of hosts is no failure: the token makes the ACQUIRE at this host's turn shorter.
@@ -236,8 +236,8 @@ static void note_fence_origin(struct mutex *mutex, const struct store_op *op)
 
 	if ((op->status != STORE_OK && !is_queued_behind_lock) || op->shared)
 		mutex->fence_origin = 0;
-	else if (op->fenced)
-		mutex->fence_origin = op->fence_origin;
+	else if (op->fence.wanted)
+		mutex->fence_origin = op->fence.origin;
 }
 
 /* Sends the command again after a refusal or a lost answer. */
@@ -261,7 +261,7 @@ static void retry(struct slot *slot)
 			lock_string_make(mutex->table->env.entropy, slot->claim.value);
 			strcpy(slot->main.op->value, slot->claim.value);
 		}
-		slot->main.op->plain = false;
+		slot->main.op->acquire.plain = false;
 		mutex_pending(mutex)->queue.round++;
 	} else if (mutex_now_us(mutex) >= lease_gone_us(&slot->claim.lease) + STORE_UNSETTLED_US) {
 		/* This REPLACE failed for too long. Cleanups remove its old and its new value. */
@@ -291,7 +291,7 @@ static void slot_take_reply(struct slot *slot)
 		if (op_is_answered(op))
 			slot_note_answer(slot);
 		if (op->status == STORE_OK)
-			slot_note_fence(slot, op->fence);
+			slot_note_fence(slot, op->fence.value);
 		mutex_attempt_done(slot);
 		break;
 	case STORE_LOOK:

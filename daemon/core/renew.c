@@ -333,8 +333,8 @@ static void prolonged(struct slot *slot, const struct task *task, struct lock *l
 	cap_by_pending(slot);
 	if (claim->late_ttl_ms)
 		claim_cap(claim, sent_us, claim->late_ttl_ms);
-	if (command->op->cut_ms)
-		claim_cap(claim, sent_us, command->op->cut_ms);
+	if (command->op->extend.cut_ms)
+		claim_cap(claim, sent_us, command->op->extend.cut_ms);
 	/* A lease that was promised is not shortened. */
 	if (claim->lease.end_us < old.end_us)
 		claim->lease = old;

@@ -85,14 +85,14 @@ bool key_set_equal(const struct key_set *a, const struct key_set *b)
 void key_set_address(const struct key_set *key_set, struct store_op *op, unsigned slot_no)
 {
 	op->key = &key_set->keys[0];
-	op->n_slots = 0;
-	op->slots = 0;
+	op->slots.n = 0;
+	op->slots.selected = 0;
 	if (key_set->n_keys < 2 || op->shared)
 		return;
 	if (slot_no > 0 && slot_no <= key_set->n_keys) {
 		op->key = &key_set->keys[slot_no - 1];
 		return;
 	}
-	op->n_slots = op->slot_limit = key_set->n_keys;
-	op->slots = UINT64_MAX >> (64 - key_set->n_keys);
+	op->slots.n = op->slots.limit = key_set->n_keys;
+	op->slots.selected = UINT64_MAX >> (64 - key_set->n_keys);
 }

@@ -243,7 +243,7 @@ void slot_note_settled(struct slot *slot, const struct store_op *op, int64_t sen
 	/* May a lost ACQUIRE have taken another slot? Only an answer about all slots can tell. */
 	const bool is_elsewhere =
 		claim->unsettled && !claim->shared && slot->key_set->n_keys > 1 &&
-		!(op->n_slots && op_is_answered(op) && lock_string_equal(op->value, claim->value));
+		!(op->slots.n && op_is_answered(op) && lock_string_equal(op->value, claim->value));
 
 	if (!claim->late_ttl_ms && !claim->unsettled)
 		return;
@@ -310,18 +310,18 @@ void slot_submit(struct slot *slot)
 	struct store_op *op = slot->main.op;
 
 	op->done = replied;
-	if (op->fenced) {
-		op->fence_floor = CORE_FAULT(fence_not_raised) ? 0 : slot->mutex->fence_seen;
-		op->fence_origin = slot->mutex->fence_origin;
+	if (op->fence.wanted) {
+		op->fence.floor = CORE_FAULT(fence_not_raised) ? 0 : slot->mutex->fence_seen;
+		op->fence.origin = slot->mutex->fence_origin;
 	}
 	switch (op->verb) {
 	case STORE_ACQUIRE:
 		key_set_address(slot->key_set, op, 0);
-		if (op->n_slots) {
-			op->slot_limit = mutex_n_slots(slot->mutex);
+		if (op->slots.n) {
+			op->slots.limit = mutex_n_slots(slot->mutex);
 			if (CORE_FAULT(slots_never_fewer))
-				op->slot_limit = op->n_slots;
-			op->slots &= UINT64_MAX >> (64 - op->slot_limit);
+				op->slots.limit = op->slots.n;
+			op->slots.selected &= UINT64_MAX >> (64 - op->slots.limit);
 		}
 		break;
 	case STORE_RELEASE:
@@ -333,8 +333,8 @@ void slot_submit(struct slot *slot)
 		break;
 	case STORE_LOOK:
 		key_set_address(slot->key_set, op, 0);
-		op->slot_limit = 1;
-		op->slots &= ~UINT64_C(1);
+		op->slots.limit = 1;
+		op->slots.selected &= ~UINT64_C(1);
 		break;
 	default:
 		key_set_address(slot->key_set, op, slot->claim.slot_no ? slot->claim.slot_no : 1);
@@ -364,7 +364,7 @@ void slot_prepare_command(struct slot *slot, enum store_verb verb)
 	slot->main.repeated = false;
 	op = slot_new_op(slot, verb);
 	op->ttl_ms = slot->claim.ttl_ms;
-	op->fenced = settings->fence;
+	op->fence.wanted = settings->fence;
 	op->announce = slot->announce;
 	op->shared = slot->claim.shared;
 	strcpy(op->value, slot->claim.value);

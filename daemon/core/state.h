@@ -207,7 +207,7 @@ struct mutex {
 	unsigned n_locks;		  /* locks that clients hold, in all slots */
 	struct shared_lock *shared_locks; /* uthash, by lock string */
 	int64_t fence_seen;		  /* the highest fence that the store has given */
-	uint32_t fence_origin;		  /* the last store_op.fence_origin; 0: none */
+	uint32_t fence_origin;		  /* the last store_fence.origin; 0: none */
 	uint32_t configured;		  /* value of table->configured when it got its settings */
 	bool leaving; /* no section covers the name any more: the mutex ends when it is free */
 	bool is_idle; /* the mutex is in table->idle, but may be in use */

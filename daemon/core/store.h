@@ -33,10 +33,10 @@ enum store_verb {
 	 * answer is OK and the expiry starts again: so a lost answer is settled by the same
 	 * command.
 	 *
-	 * With op->plain this is a bare SET NX PX, which does not recognise its own value and does
-	 * not report pttl_ms. If its answer is OK with a fence of 0, the value is stored, but the
-	 * fence counter is unreliable: send the command again without `plain`. A store may clear
-	 * op->plain and carry out the full command.
+	 * With acquire.plain this is a bare SET NX PX, which does not recognise its own value and
+	 * does not report pttl_ms. If its answer is OK with a fence of 0, the value is stored, but
+	 * the fence counter is unreliable: send the command again without `plain`. A store may
+	 * clear acquire.plain and carry out the full command.
 	 *
 	 * Answers: OK (fence) | HELD (pttl_ms, receivers)
 	 */
@@ -64,11 +64,11 @@ enum store_verb {
 	STORE_EXTEND,
 	/* Tells whether the key has `value`. Answers: OK | HELD | GONE */
 	STORE_CHECK,
-	/* Tells whether the key has any value. Answers: HELD (pttl_ms, found, receivers) | GONE */
+	/* Tells whether the key has any value. Answers: HELD (pttl_ms, look, receivers) | GONE */
 	STORE_LOOK,
 	/* Deletes the key, whatever its value, and publishes that. Answers: OK (broken) | GONE */
 	STORE_BREAK,
-	/* For quorums: raises the fence counter to fence_floor if it is lower. Answer: OK */
+	/* For quorums: raises the fence counter to fence.floor if it is lower. Answer: OK */
 	STORE_RAISE,
 	/*
 	 * Lets the mutex rest: replaces `value` for ttl_ms by `next`, a resting string, and deletes
@@ -123,23 +123,83 @@ struct store_queuing {
 	 * to the first host instead of publishing that it is free. REST: let the first host look.
 	 */
 	bool on;
-	/* Enter the queue if the answer is HELD. RELEASE: before the turn is given, if hosts wait.
-	 */
+	/* Enter the queue if the answer is HELD. RELEASE: if hosts wait, before a turn is given. */
 	bool enter;
 	bool leave;    /* SERVE: leave the queue first, and give up a turn */
 	bool called;   /* ACQUIRE: after STORE_MESSAGE_TURN; takes a free key or any host's turn */
-	bool expected; /* RELEASE: hosts are known to wait; false: publish first, which is cheaper
-			*/
+	bool expected; /* RELEASE: hosts are known to wait; false: publish first, to save time */
 	bool gap;      /* a daemon outside the queue waits: the next gap enters the queue now */
 	int64_t waited_us; /* with `enter`: how long the client has waited already */
 };
 
-/* The state of the queue of hosts after a command. All members are 0 if the store did not read it.
- */
+/* The queue of hosts after a command. All members are 0 if the store did not read it. */
 struct store_queued {
 	unsigned char position; /* of this daemon, 1 to STORE_POSITION_FAR; 0: not in the queue */
 	bool others;		/* other hosts are in the queue, or may be */
 	bool served;		/* the command has given a turn, or has left a key free for a gap */
+};
+
+/*
+ * The slots of a command. If n is 2 or more, store_op.key is the first key of an array for slots 1
+ * to n. These commands use the array, and all others one key:
+ *
+ *	ACQUIRE	takes a selected slot that is free. HELD if there is none, or if `limit` slots are
+ *		taken, selected or not. If a slot has `value` already, the answer is OK with this
+ *		slot.
+ *	LOOK	HELD if an ACQUIRE would get this answer, otherwise GONE
+ *	RELEASE	removes `value` from all slots
+ *	BREAK	deletes the keys of the selected slots
+ *	SERVE	gives turns for the slots that an ACQUIRE could take
+ *
+ * With HELD, pttl_ms is the shortest of all slots.
+ */
+struct store_slots {
+	unsigned n, limit;
+	uint64_t selected; /* bit i - 1 selects slot i */
+};
+
+/* The fence of an ACQUIRE or REPLACE. A RAISE uses `floor` only. */
+struct store_fence {
+	int64_t floor; /* the new fence has to be larger; RAISE: the new fence */
+	/*
+	 * A token of the answer, to be passed on with the next command for the mutex. A server may
+	 * have lost its fence counter, so a store compares fences with the server's clock. While
+	 * the token is valid, the store can skip this comparison. 0: no token
+	 */
+	uint32_t origin;
+	bool wanted; /* increase the fence counter and return it; false: the rest is unused */
+	/*
+	 * For quorums: do not create the fence counter on a server that has none. A RAISE that
+	 * follows creates it, with the highest fence of all servers.
+	 */
+	bool proposed;
+
+	/* The answer. */
+	bool is_new;   /* there was no fence counter before */
+	int64_t value; /* the new fence. If the command failed: the next possible fence, or 0 */
+};
+
+struct store_acquire {
+	bool plain; /* try a bare SET NX PX first */
+
+	/* The answer. */
+	bool contested;	  /* HELD: daemons may have blocked each other; retry at a random time */
+	unsigned slot_no; /* OK: number of the acquired slot, from 1 on; 0: no slots */
+	uint64_t other;	  /* HELD, for one key: store_other() of its value; 0: not known */
+};
+
+struct store_release {
+	bool thorough; /* no client waits for the answer, so a quorum may wait for all servers */
+	bool quiet;    /* publish nothing, since the value has never kept the mutex locked */
+};
+
+struct store_extend {
+	/*
+	 * The answer of a quorum, with OK: the key may already expire after this time, since an
+	 * earlier command with this ttl may still reach some servers; 0: no such command. The
+	 * caller itself has to remember commands that were answered UNKNOWN.
+	 */
+	int64_t cut_ms;
 };
 
 /* The state of one slot, as LOOK has found it. */
@@ -150,6 +210,12 @@ struct store_slot {
 	const char *holder;   /* tells who has the lock; NULL: not known */
 };
 
+/* The answer to a LOOK. A single key counts as one slot. */
+struct store_look {
+	uint64_t taken, resting;	/* bit i - 1: slot i is taken, or rests */
+	const struct store_slot *found; /* one for each slot; may be NULL if none is taken */
+};
+
 struct ahead;
 struct backlog;
 struct record;
@@ -158,55 +224,17 @@ struct store;
 struct store_op;
 typedef void store_done_fn(struct store_op *op);
 
+/*
+ * A command and its answer. Pointers of the command have to stay valid until done() is called, and
+ * the answer is valid inside done().
+ */
 struct store_op {
-	/* The caller sets these members. Pointers have to stay valid until done() is called. */
+	/* The command. */
 	enum store_verb verb;
 	const struct store_key *key;
+	struct store_slots slots;
 	char value[LOCK_STRING_SIZE];
 	char next[LOCK_STRING_SIZE]; /* REPLACE, REST: the new value */
-	/* The new ttl of the value. RELEASE: its last ttl, after which it expires anyway. */
-	int64_t ttl_ms;
-	bool fenced; /* ACQUIRE, REPLACE: increase the fence counter and return it */
-	bool plain;  /* ACQUIRE: try a bare SET NX PX first */
-	/*
-	 * Tell other daemons that a client of this one waits. A RELEASE that succeeds does so, LOOK
-	 * and ACQUIRE if the answer is HELD. A plain ACQUIRE cannot.
-	 */
-	bool want;
-	int64_t fence_floor; /* the new fence has to be larger; RAISE: the new fence */
-	/*
-	 * With `fenced`: a token of the answer, to be passed on with the next command for the
-	 * mutex. A server may have lost its fence counter, so a store compares fences with the
-	 * server's clock. While the token is valid, the store can skip this comparison. 0: no token
-	 */
-	uint32_t fence_origin;
-	/*
-	 * For quorums, with `fenced`: do not create the fence counter on a server that has none. A
-	 * RAISE that follows creates it, with the highest fence of all servers.
-	 */
-	bool proposed;
-	const char *announce; /* ACQUIRE, REPLACE: new value of the key STORE_HOLDER; NULL: none */
-	bool unannounced;     /* RELEASE, EXTEND: the lock has no key STORE_HOLDER */
-	/* RELEASE: no client waits for the answer, so a quorum may wait for all of its servers. */
-	bool thorough;
-	bool quiet; /* RELEASE: publish nothing, since the value has never kept the mutex locked */
-	/*
-	 * If n_slots is 2 or more, `key` is the first key of an array for slots 1 to n_slots. Bit
-	 * i - 1 of `slots` selects slot i. These commands use the array, and all others one key:
-	 *
-	 *	ACQUIRE	takes a selected slot that is free. HELD if there is none, or if slot_limit
-	 *		slots are taken, selected or not. If a slot has `value` already, the answer
-	 *		is OK with this slot.
-	 *	LOOK	HELD if an ACQUIRE would get this answer, otherwise GONE
-	 *	RELEASE	removes `value` from all slots
-	 *	BREAK	deletes the keys of the selected slots
-	 *	SERVE	gives turns for the slots that an ACQUIRE could take
-	 *
-	 * With HELD, pttl_ms is the shortest of all slots.
-	 */
-	unsigned n_slots;
-	unsigned slot_limit;
-	uint64_t slots;
 	/*
 	 * `value` is a member of a shared lock. ACQUIRE adds the member: HELD if the key has an
 	 * exclusive lock, or if a writer waits and `value` is no member yet. EXTEND and CHECK are
@@ -214,6 +242,15 @@ struct store_op {
 	 * one, the lock is deleted, and this is published.
 	 */
 	bool shared;
+	/*
+	 * Tell other daemons that a client of this one waits. A RELEASE that succeeds does so, an
+	 * ACQUIRE if the answer is HELD, and a LOOK if a slot is taken. A plain ACQUIRE cannot.
+	 */
+	bool want;
+	bool unannounced;     /* RELEASE, EXTEND: the lock has no key STORE_HOLDER */
+	const char *announce; /* ACQUIRE, REPLACE: new value of the key STORE_HOLDER; NULL: none */
+	/* The new ttl of the value. RELEASE: its last ttl, after which it expires anyway. */
+	int64_t ttl_ms;
 	/*
 	 * How long to announce a client that waits for exclusive mode; 0: not at all, which is
 	 * cheaper. While a client is announced, nobody can join the shared lock. An ACQUIRE that
@@ -225,6 +262,42 @@ struct store_op {
 	int64_t writer_ms;
 	struct store_queuing queuing;
 	store_done_fn *done;
+
+	/* The answer. */
+	enum store_status status;
+	/* HELD: kind of the value. Several slots: a kind that all taken ones have, or else LOCK. */
+	enum store_kind kind;
+	/* HELD: time left until the stored value expires; -1: it does not; -2: not known. */
+	int64_t pttl_ms;
+	bool lasting; /* REFUSED: do not retry before an administrator has changed something */
+	/* No late command for this key is left; false: one may still be carried out. */
+	bool settled;
+	/*
+	 * For quorums: some servers may still have a value that no client holds. This is `value`,
+	 * after a failed REPLACE also `next`, and after a BREAK `broken`. The caller has to repeat
+	 * a RELEASE of that value until `leftover` is false.
+	 */
+	bool leftover;
+	/* Shared EXTEND and CHECK, and ACQUIRE with HELD: a client waits for exclusive mode. */
+	bool writer_waits;
+	struct store_queued queued;
+	int64_t contenders; /* number of other subscribers of the channel; -1: not known */
+	/* Number of daemons that got the message that a client waits (`want`); -1: not known. */
+	int64_t receivers;
+	/*
+	 * REFUSED and UNKNOWN: names the store and the reason, for people. HELD with the kind
+	 * STORE_KIND_OTHER: names the type of the key. Never NULL in these cases.
+	 */
+	const char *text;
+
+	/* The parts of single verbs. They are no union: callers change the verb of a filled op. */
+	struct store_fence fence;
+	struct store_acquire acquire;
+	struct store_release release;
+	struct store_extend extend;
+	struct store_look look;
+	/* BREAK with OK: the deleted value; of several, that of the lowest slot. May be NULL. */
+	const char *broken;
 
 	/* Private to the store. The caller may read only `written`. */
 	/* The command was sent or may have been: later requests cannot share its answer. */
@@ -238,51 +311,6 @@ struct store_op {
 		unsigned char how, listens, n_ahead, counter_ttl;
 		bool again, returned;
 	} link;
-
-	/* The answer, valid inside done(). */
-	enum store_status status;
-	bool lasting; /* REFUSED: do not retry before an administrator has changed something */
-	/* No late command for this key is left; false: one may still be carried out. */
-	bool settled;
-	/*
-	 * For quorums: some servers may still have a value that no client holds. This is `value`,
-	 * after a failed REPLACE also `next`, and after a BREAK `broken`. The caller has to repeat
-	 * a RELEASE of that value until `leftover` is false.
-	 */
-	bool leftover;
-	/*
-	 * For quorums, EXTEND with OK: the key may already expire after this time, since an earlier
-	 * command with this ttl may still reach some servers; 0: no such command. The caller itself
-	 * has to remember commands that were answered UNKNOWN.
-	 */
-	int64_t cut_ms;
-	/* With `fenced`: the new fence. If the command failed: the next possible fence, or 0. */
-	int64_t fence;
-	bool fence_is_new; /* there was no fence counter before */
-	/* ACQUIRE with HELD: daemons may have blocked each other; retry at a random time. */
-	bool contested;
-	uint64_t other; /* ACQUIRE of one key with HELD: store_other() of its value; 0: not known */
-	/* HELD: time left until the stored value expires; -1: it does not; -2: not known. */
-	int64_t pttl_ms;
-	/* HELD: kind of the value. With slots, STORE_KIND_REST means that all taken slots rest. */
-	enum store_kind kind;
-	unsigned slot_no; /* ACQUIRE with OK: number of the acquired slot, from 1 on; 0: no slots */
-	/* LOOK: the slots that are taken, and those that rest. Bit i - 1 stands for slot i. */
-	uint64_t taken, resting;
-	const struct store_slot *found; /* LOOK: one for each slot; may be NULL if none is taken */
-	/* Shared EXTEND and CHECK, and ACQUIRE with HELD: a client waits for exclusive mode. */
-	bool writer_waits;
-	struct store_queued queued;
-	int64_t contenders; /* number of other subscribers of the channel; -1: not known */
-	/* Number of daemons that got the message that a client waits (`want`); -1: not known. */
-	int64_t receivers;
-	/*
-	 * REFUSED and UNKNOWN: names the store and the reason, for people. HELD with the kind
-	 * STORE_KIND_OTHER: names the type of the key. Never NULL in these cases.
-	 */
-	const char *text;
-	/* BREAK with OK: the deleted value; of several, that of the lowest slot. May be NULL. */
-	const char *broken;
 };
 
 /* The value of a key with a shared lock. */
@@ -302,7 +330,7 @@ static inline enum store_kind store_kind(const char *value)
 	return strncmp(value, "~shared.", 8) == 0 ? STORE_KIND_SHARED : STORE_KIND_REST;
 }
 
-/* Identifies a value by its first 8 bytes, for store_op.other. */
+/* Identifies a value by its first 8 bytes, for store_acquire.other. */
 static inline uint64_t store_other(const char *value)
 {
 	uint64_t other = 0;
@@ -424,20 +452,16 @@ struct store {
 /* Clears the answer, before the store sets the members that it knows. */
 static inline void store_op_clear(struct store_op *op)
 {
-	op->leftover = false;
-	op->cut_ms = 0;
-	op->fence = 0;
-	op->fence_is_new = false;
-	op->contested = false;
-	op->other = 0;
-	op->pttl_ms = -2;
 	op->kind = STORE_KIND_LOCK;
-	op->slot_no = 0;
-	op->taken = op->resting = 0;
-	op->found = NULL;
-	op->writer_waits = false;
+	op->pttl_ms = -2;
+	op->leftover = op->writer_waits = false;
 	op->queued = (struct store_queued){0};
 	op->contenders = op->receivers = -1;
+	op->fence.is_new = false;
+	op->fence.value = 0;
+	op->acquire = (struct store_acquire){.plain = op->acquire.plain};
+	op->extend = (struct store_extend){0};
+	op->look = (struct store_look){0};
 	op->broken = NULL;
 }
 

@@ -175,7 +175,7 @@ static bool load_main_command(struct table_loader *load, struct slot *slot)
 	slot->announce = record_text(load->record, "announce");
 	op = slot_new_op(slot, (enum store_verb)verb);
 	op->ttl_ms = get(load, "op_ttl_ms", TTL_MAX_MS);
-	op->fenced = flag(load, "op_fenced");
+	op->fence.wanted = flag(load, "op_fenced");
 	op->want = flag(load, "op_want");
 	op->writer_ms = get(load, "op_wish_ms", TTL_MAX_MS);
 	op->shared = slot->claim.shared;

@@ -121,11 +121,11 @@ static void save_main_command(struct table_saver *save, const struct slot *slot)
 
 	record_put_text(w, "verb", save_verb_words[op->verb]);
 	record_put_number(w, "op_ttl_ms", op->ttl_ms);
-	record_put_number(w, "op_fenced", op->fenced);
+	record_put_number(w, "op_fenced", op->fence.wanted);
 	record_put_number(w, "op_want", op->want);
 	record_put_number(w, "op_wish_ms", op->writer_ms);
 	/* Version 0.1.0 of the daemon needs this field after a downgrade. */
-	record_put_number(w, "op_fence_floor", op->fence_floor);
+	record_put_number(w, "op_fence_floor", op->fence.floor);
 	record_put_text(w, "announce", slot->announce);
 	record_put_number(w, slot->state == MUTEX_RELEASING ? "release_repeated" : "settling",
 			  command->repeated || (command->busy && op->written));

@@ -127,7 +127,7 @@ void task_submit(struct task *task)
 		else
 			task_release_at_once(task);
 	}
-	op->thorough = task->kind == TASK_CLEANUP && TAILQ_EMPTY(&task->requests);
+	op->release.thorough = task->kind == TASK_CLEANUP && TAILQ_EMPTY(&task->requests);
 	task->mutex->table->n_commands++;
 	task->mutex->table->n_checks += task->command.op->verb == STORE_CHECK;
 	command_submit(&task->command, task->key_set->store, now_us);
@@ -230,7 +230,7 @@ void task_restore_claim(struct mutex *mutex, const struct claim *claim, int64_t 
 
 	task_take_claim(task, claim);
 	op->ttl_ms = ttl_ms;
-	if (op->n_slots && claim->slot_no)
-		op->slots = UINT64_C(1) << (claim->slot_no - 1);
+	if (op->slots.n && claim->slot_no)
+		op->slots.selected = UINT64_C(1) << (claim->slot_no - 1);
 	task_submit(task);
 }

@@ -191,15 +191,15 @@ static struct node *node_of_redirection(struct node *from, const char *error)
 static bool op_is_alone(const struct store_op *op)
 {
 	return (op->verb == STORE_CHECK && !op->shared) || op->verb == STORE_RAISE ||
-	       (op->verb == STORE_ACQUIRE && op->plain && !op->fenced);
+	       (op->verb == STORE_ACQUIRE && op->acquire.plain && !op->fence.wanted);
 }
 
 /* Does the op read keys other than that of the lock, or may it create them? */
 static bool op_needs_auxiliaries(const struct store_op *op)
 {
-	return op->shared || op->n_slots > 1 ||
+	return op->shared || op->slots.n > 1 ||
 	       ((op->verb == STORE_ACQUIRE || op->verb == STORE_REPLACE) &&
-		(op->fenced || op->announce || op->writer_ms > 0));
+		(op->fence.wanted || op->announce || op->writer_ms > 0));
 }
 
 /*

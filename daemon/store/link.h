@@ -143,7 +143,7 @@ struct link {
 	int64_t failing_since_us; /* first failure since the link was last up, if `failed` */
 	int64_t retry_us;	  /* the time of retry_timer, if it is set */
 	int64_t turn_ms;	  /* link_turn_ms() of the next attempt */
-	uint32_t origin;	  /* token for store_op.fence_origin, until origin_until_us */
+	uint32_t origin;	  /* token for store_fence.origin, until origin_until_us */
 	int64_t origin_until_us;
 	bool failed;  /* the connection has failed since the link was last up */
 	bool hung;    /* the last command timed out, and no reply has come since */

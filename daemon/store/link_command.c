@@ -272,7 +272,7 @@ static bool link_takes_reply_ahead(struct link *link, struct store_op *op, const
 static bool link_guards(const struct link *link, const struct store_op *op)
 {
 	return handshake_scripts_evade_replicas(&link->shake) && script_needs_replicas(op) &&
-	       !op->plain && op->link.how != LINK_LOCATING &&
+	       !op->acquire.plain && op->link.how != LINK_LOCATING &&
 	       handshake_allows_transactions(&link->shake);
 }
 
@@ -293,7 +293,7 @@ static bool link_guards(const struct link *link, const struct store_op *op)
 #define ORIGIN_US (10 * INT64_C(1000000))
 
 /*
- * Return: the token for store_op.fence_origin. It changes with each connection, and every
+ * Return: the token for store_fence.origin. It changes with each connection, and every
  * ORIGIN_US. If the last fence of a mutex came with the same token, the server still has the fence
  * counter, so an INCR gives the next fence. Otherwise, the counter is first compared with the
  * clock.
@@ -311,32 +311,32 @@ static uint32_t link_fence_origin(struct link *link)
 }
 
 /*
- * Clears fence_origin if the counter may be lost, or if the op can't be sent as a transaction with
+ * Clears fence.origin if the counter may be lost, or if the op can't be sent as a transaction with
  * an INCR. Then a script gives the fence, and compares the counter with the server's clock.
  */
 static void link_prepare_fence(struct link *link, struct store_op *op, enum script_form form)
 {
 	const uint32_t origin = link_fence_origin(link);
 
-	if (op->fence_origin != origin || form != SCRIPT_SHORT ||
+	if (op->fence.origin != origin || form != SCRIPT_SHORT ||
 	    !handshake_allows_transactions(&link->shake))
-		op->fence_origin = 0;
+		op->fence.origin = 0;
 	if (script_is_transaction(op))
 		op->link.n_ahead += SCRIPT_N_QUEUED;
 	else
-		op->plain = false;
+		op->acquire.plain = false;
 }
 
-/* Sets fence_origin in the answer: the token with which the next op gets its fence by an INCR. */
+/* Sets fence.origin in the answer: the token with which the next op gets its fence by an INCR. */
 static void link_note_fence_origin(const struct link *link, struct store_op *op)
 {
 	/* A host in the queue keeps its token for its turn. Only a stored fence makes a new one. */
 	if (op->status == STORE_HELD && op->queuing.on)
 		return;
-	if (op->status != STORE_OK || !op->fence)
-		op->fence_origin = 0;
-	else if (!op->fence_origin)
-		op->fence_origin = link->origin;
+	if (op->status != STORE_OK || !op->fence.value)
+		op->fence.origin = 0;
+	else if (!op->fence.origin)
+		op->fence.origin = link->origin;
 }
 
 static struct script_caller link_caller(const struct link *link)
@@ -364,9 +364,9 @@ static void link_write_first(struct link *link)
 	link_write_prefix(link, op);
 	if (link_probes(op))
 		link_write_probe(link, op);
-	if (op->fenced)
+	if (op->fence.wanted)
 		link_prepare_fence(link, op, form);
-	if (op->fenced || op->verb == STORE_RAISE) {
+	if (op->fence.wanted || op->verb == STORE_RAISE) {
 		op->link.counter_ttl = counters_choose(link->setup->counters, link_now_us(link));
 		caller.counter_ttl_ms = counter_ttls_ms[op->link.counter_ttl];
 	}
@@ -515,7 +515,7 @@ static bool link_overtakes(struct link *link, struct store_op *op, bool is_read)
 			return true;
 		}
 		/* If a bare SET NX has succeeded, the key was free. */
-		link_overtaken(link, other, is_read && op->plain);
+		link_overtaken(link, other, is_read && op->acquire.plain);
 	}
 	return false;
 }
@@ -657,9 +657,9 @@ static void link_op_reply(struct link *link, const redisReply *reply)
 	is_read = !is_error && script_read(op, reply, &link->room);
 	if (is_read) {
 		link_count_others(link, op, op->link.listens);
-		if (op->fenced)
+		if (op->fence.wanted)
 			link_note_fence_origin(link, op);
-		if (op->status == STORE_OK && op->fence_is_new)
+		if (op->status == STORE_OK && op->fence.is_new)
 			counters_note_new(link->setup->counters, op->link.counter_ttl,
 					  link_now_us(link));
 	}

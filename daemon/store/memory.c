@@ -154,12 +154,12 @@ static int64_t memory_next_fence(const struct memory *memory, int64_t floor)
 
 static void memory_count(struct memory *memory, struct store_op *op)
 {
-	if (!op->fenced)
+	if (!op->fence.wanted)
 		return;
-	op->fence_is_new = memory->fence == 0;
-	op->fence = memory_next_fence(memory, op->fence_floor);
-	if (!(op->proposed && op->fence_is_new))
-		memory->fence = op->fence;
+	op->fence.is_new = memory->fence == 0;
+	op->fence.value = memory_next_fence(memory, op->fence.floor);
+	if (!(op->fence.proposed && op->fence.is_new))
+		memory->fence = op->fence.value;
 }
 
 static bool memory_is(const struct memory_key *entry, const char *value)
@@ -176,7 +176,7 @@ static int64_t memory_left_ms(const struct memory_key *entry, int64_t now_us)
 static void memory_hold(struct store_op *op, const struct memory_key *entry, int64_t now_us)
 {
 	op->status = STORE_HELD;
-	op->other = store_other(entry->value);
+	op->acquire.other = store_other(entry->value);
 	op->kind = store_kind(entry->value);
 	op->pttl_ms = memory_left_ms(entry, now_us);
 }
@@ -262,14 +262,15 @@ static void memory_acquire(struct memory *memory, struct store_op *op, int at, i
 	if (at < 0) {
 		memory_report(memory, op, now_us);
 		if (op->status == STORE_HELD) {
-			op->other = memory->found[0] ? store_other(memory->found[0]->value) : 0;
+			op->acquire.other =
+				memory->found[0] ? store_other(memory->found[0]->value) : 0;
 			if (op->writer_ms > 0 && memory_is(memory->found[0], STORE_MARKER))
 				memory_note_writer(memory, op, now_us);
 			return;
 		}
-		at = __builtin_ctzll(slots.selected & ~op->taken);
+		at = __builtin_ctzll(slots.selected & ~op->look.taken);
 	}
-	op->slot_no = slots.n > 1 ? (unsigned)at + 1 : 0;
+	op->acquire.slot_no = slots.n > 1 ? (unsigned)at + 1 : 0;
 	memory_put(memory->found[at] ? memory->found[at] : memory_add(memory, op->key[at].key), op,
 		   op->value, now_us);
 	memory_count(memory, op);
@@ -303,7 +304,7 @@ static void memory_carry_out_exclusive(struct memory *memory, struct store_op *o
 
 	switch (op->verb) {
 	case STORE_ACQUIRE:
-		memory_acquire(memory, op, op->plain ? -1 : at, now_us);
+		memory_acquire(memory, op, op->acquire.plain ? -1 : at, now_us);
 		break;
 	case STORE_REPLACE:
 		if (!ours && !memory_is(entry, op->next))
@@ -337,13 +338,13 @@ static void memory_carry_out_exclusive(struct memory *memory, struct store_op *o
 		break;
 	case STORE_LOOK:
 		memory_report(memory, op, now_us);
-		op->found = memory->slots;
+		op->look.found = memory->slots;
 		break;
 	case STORE_BREAK:
 		memory_break(memory, op);
 		break;
 	case STORE_RAISE:
-		memory->fence = max_us(memory->fence, op->fence_floor);
+		memory->fence = max_us(memory->fence, op->fence.floor);
 		op->status = STORE_OK;
 		break;
 	}

@@ -130,24 +130,24 @@ static void keep_answer(struct store_op *op)
 	struct store_slot *found;
 
 	op->broken = op->broken ? xstrdup(op->broken) : NULL;
-	if (!op->found)
+	if (!op->look.found)
 		return;
 	found = xcalloc(n_slots, sizeof(*found));
 	for (unsigned i = 0; i < n_slots; i++) {
-		if (!op->found[i].taken)
+		if (!op->look.found[i].taken)
 			continue;
-		found[i] = op->found[i];
+		found[i] = op->look.found[i];
 		found[i].holder = found[i].holder ? xstrdup(found[i].holder) : NULL;
 	}
-	op->found = found;
+	op->look.found = found;
 }
 
 /* Frees the copies that keep_answer() has made. */
 static void free_answer(struct store_op *op)
 {
-	for (unsigned i = 0; op->found && i < slots_of(op).n; i++)
-		free((char *)op->found[i].holder);
-	free((void *)op->found);
+	for (unsigned i = 0; op->look.found && i < slots_of(op).n; i++)
+		free((char *)op->look.found[i].holder);
+	free((void *)op->look.found);
 	free((char *)op->broken);
 }
 
@@ -193,7 +193,7 @@ static void count_part(struct part *part)
 	part->answered = true;
 	round->n_answered++;
 	round->n[part->op.status]++;
-	round->n_new += part->op.status == STORE_OK && part->op.fence_is_new;
+	round->n_new += part->op.status == STORE_OK && part->op.fence.is_new;
 }
 
 static void note_answer(struct part *part)
@@ -201,9 +201,9 @@ static void note_answer(struct part *part)
 	struct round *round = part->round;
 	struct store_op *op = &part->op;
 
-	if (op->fence >= FENCE_MAX) {
-		op->fence = 0;
-		op->fence_is_new = op->status == STORE_OK;
+	if (op->fence.value >= FENCE_MAX) {
+		op->fence.value = 0;
+		op->fence.is_new = op->status == STORE_OK;
 	}
 	keep_answer(op);
 	footprints_note(part, op);
@@ -258,8 +258,8 @@ static void next_done(struct store_op *next)
 	part->busy = false;
 	round->n_busy--;
 	if (next->verb == STORE_RAISE && next->status == STORE_OK) {
-		part->op.fence = max_us(part->op.fence, next->fence_floor);
-		part->op.fence_is_new = false;
+		part->op.fence.value = max_us(part->op.fence.value, next->fence.floor);
+		part->op.fence.is_new = false;
 	}
 	footprints_note(part, next);
 	cleanup_go_on(round->value_footprint, part->index);
@@ -325,8 +325,8 @@ void quorum_submit_next(struct part *part, enum store_verb verb, int64_t ttl_ms)
 	next->verb = verb;
 	next->done = next_done;
 	next->ttl_ms = ttl_ms;
-	next->fenced = next->want = false;
-	next->fence_floor = verb == STORE_RAISE ? round->fence : 0;
+	next->fence.wanted = next->want = false;
+	next->fence.floor = verb == STORE_RAISE ? round->fence : 0;
 	/* A RAISE is for the fence counter of the mutex, not for a member of a shared lock. */
 	next->shared = round->ask.shared && verb != STORE_RAISE;
 	if (replaces(round->ask.verb))
@@ -381,10 +381,11 @@ void quorum_submit_round(struct quorum *quorum, struct store_op *op)
 	round->ask = *op;
 	round->ask.key = copy_keys(op->key, slots_of(op).n);
 	round->ask.announce = op->announce ? xstrdup(op->announce) : NULL;
-	round->ask.plain = false; /* a plain ACQUIRE would not tell who holds the lock */
-	round->ask.fenced = op->fenced && (op->verb == STORE_ACQUIRE || op->verb == STORE_REPLACE);
-	round->ask.proposed = round->ask.fenced;
-	round->ask.fence_origin = 0; /* compare with the clock: a member may have missed grants */
+	round->ask.acquire.plain = false; /* a plain ACQUIRE would not tell who holds the lock */
+	round->ask.fence.wanted =
+		op->fence.wanted && (op->verb == STORE_ACQUIRE || op->verb == STORE_REPLACE);
+	round->ask.fence.proposed = round->ask.fence.wanted;
+	round->ask.fence.origin = 0; /* compare with the clock: a member may have missed grants */
 	round->ask.settled = false;
 	round->ask.done = part_done;
 	round->contenders = round->receivers = -1;
@@ -399,7 +400,7 @@ void quorum_submit_round(struct quorum *quorum, struct store_op *op)
 	rearm(quorum);
 	footprints_begin(round);
 	footprint = round->value_footprint;
-	round->cleanup = op->verb == STORE_RELEASE && op->thorough;
+	round->cleanup = op->verb == STORE_RELEASE && op->release.thorough;
 	if (round->cleanup && footprint && !footprint->cleanup)
 		footprint->cleanup = round;
 	for (unsigned i = 0; i < quorum->n; i++) {
@@ -421,7 +422,7 @@ static void quorum_submit(struct store *store, struct store_op *op)
 {
 	struct quorum *quorum = quorum_of(store);
 
-	if (op->verb == STORE_ACQUIRE && op->n_slots > 1)
+	if (op->verb == STORE_ACQUIRE && op->slots.n > 1)
 		quorum_acquire_slot(quorum, op);
 	else
 		quorum_submit_round(quorum, op);

@@ -19,7 +19,7 @@ void quorum_raise_part(struct part *part)
 	const struct store_op *op = &part->op;
 
 	if (CORE_FAULT(quorum_fence_unwritten) || part->busy || part->followed || !part->answered ||
-	    op->status != STORE_OK || (op->fence >= part->round->fence && !op->fence_is_new))
+	    op->status != STORE_OK || (op->fence.value >= part->round->fence && !op->fence.is_new))
 		return;
 	quorum_submit_next(part, STORE_RAISE, 0);
 }
@@ -59,7 +59,7 @@ void quorum_follow_up(struct part *part)
 	 * exists. After that, a newer lock may have a higher fence. If this member had lost the
 	 * higher fence, it would get an old counter that looks valid.
 	 */
-	if (round->ask.fenced && stands_for_us(round, footprint) > 0)
+	if (round->ask.fence.wanted && stands_for_us(round, footprint) > 0)
 		quorum_raise_part(part);
 	/*
 	 * Set the value again on a member that has lost it. If other daemons still share the lock
@@ -88,8 +88,8 @@ static struct store_slot reported(const struct round *round, unsigned member, un
 
 	if (!round->parts[member].answered || !op_is_answered(op))
 		return (struct store_slot){0};
-	if (op->found)
-		return op->found[slot];
+	if (op->look.found)
+		return op->look.found[slot];
 	return (struct store_slot){op->status == STORE_HELD, op->kind, op->pttl_ms, op->broken};
 }
 
@@ -243,8 +243,8 @@ void round_answer(struct round *round, enum store_status status)
 	op->status = status;
 	op->settled = status_is_answer(status) && n_settled(round) >= majority(quorum);
 	op->lasting = status == STORE_REFUSED && round->n_lasting > spare(quorum);
-	op->fence = round->fence;
-	op->fence_is_new = round->n_new == round->n[STORE_OK];
+	op->fence.value = round->fence;
+	op->fence.is_new = round->n_new == round->n[STORE_OK];
 	op->contenders = round->contenders;
 	op->receivers = round->receivers;
 	if (status == STORE_HELD && op->verb != STORE_LOOK)
@@ -282,8 +282,8 @@ static bool one_other_has_majority(const struct round *round)
 	for (unsigned i = 0; i < round->quorum->n; i++) {
 		unsigned n = 0;
 
-		for (unsigned j = i; round->parts[i].op.other && j < round->quorum->n; j++)
-			n += round->parts[j].op.other == round->parts[i].op.other;
+		for (unsigned j = i; round->parts[i].op.acquire.other && j < round->quorum->n; j++)
+			n += round->parts[j].op.acquire.other == round->parts[i].op.acquire.other;
 		if (n >= majority(round->quorum))
 			return true;
 	}
@@ -325,8 +325,8 @@ static unsigned n_raised(const struct round *round, bool may)
 	for (unsigned i = 0; i < round->quorum->n; i++) {
 		const struct part *part = &round->parts[i];
 
-		n += (part->answered && part->op.status == STORE_OK && !part->op.fence_is_new &&
-		      part->op.fence >= round->fence) ||
+		n += (part->answered && part->op.status == STORE_OK && !part->op.fence.is_new &&
+		      part->op.fence.value >= round->fence) ||
 		     (may && part->busy);
 	}
 	return n;
@@ -337,11 +337,12 @@ static void decide_taken(struct round *round)
 {
 	const unsigned need = majority(round->quorum);
 
-	if (round->ask.fenced && round->phase == ROUND_ASKING) {
+	if (round->ask.fence.wanted && round->phase == ROUND_ASKING) {
 		unsigned n_old = 0;
 
 		for (unsigned i = 0; i < round->quorum->n; i++)
-			n_old += round->parts[i].op.fence > 0 && !round->parts[i].op.fence_is_new;
+			n_old += round->parts[i].op.fence.value > 0 &&
+				 !round->parts[i].op.fence.is_new;
 		/*
 		 * Only a minority of the members has a fence counter. Members that have not
 		 * answered may have a higher one, so wait for them until half of the command's time
@@ -351,12 +352,12 @@ static void decide_taken(struct round *round)
 		    !CORE_FAULT(quorum_counters_unawaited))
 			return;
 		for (unsigned i = 0; i < round->quorum->n; i++)
-			round->fence = max_us(round->fence, round->parts[i].op.fence);
+			round->fence = max_us(round->fence, round->parts[i].op.fence.value);
 		round->phase = ROUND_RAISING;
 		for (unsigned i = 0; i < round->quorum->n; i++)
 			quorum_raise_part(&round->parts[i]);
 	}
-	if (round->ask.fenced && n_raised(round, false) < need &&
+	if (round->ask.fence.wanted && n_raised(round, false) < need &&
 	    !CORE_FAULT(quorum_fence_unwritten)) {
 		if (n_raised(round, true) >= need && !round->over)
 			return;
@@ -383,7 +384,7 @@ static void decide_acquire(struct round *round)
 	} else if (n_definite(round) >= majority(quorum)) {
 		round->value_is_dead = true;
 		round->op->pttl_ms = time_until_majority_ms(round, 0);
-		round->op->contested = !one_other_has_majority(round);
+		round->op->acquire.contested = !one_other_has_majority(round);
 		round_answer(round, STORE_HELD);
 	}
 }
@@ -466,7 +467,7 @@ static void decide_extend(struct round *round)
 	const bool extends = round->ask.verb == STORE_EXTEND;
 
 	if (round->n[STORE_OK] >= majority(round->quorum)) {
-		round->op->cut_ms = extends ? cut_ms(round) : 0;
+		round->op->extend.cut_ms = extends ? cut_ms(round) : 0;
 		round_answer(round, STORE_OK);
 	} else if (n_without(round) > spare(round->quorum)) {
 		decide_not_ours(round);
@@ -491,7 +492,7 @@ static void answer_look(struct round *round)
 			.holder = most_frequent_holder(round, i),
 		};
 	}
-	round->op->found = found;
+	round->op->look.found = found;
 	round_answer(round, slots_sum_up(round->op, found));
 }
 

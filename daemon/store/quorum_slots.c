@@ -40,7 +40,6 @@ static void slots_finish(struct slots *slots, enum store_status status)
 	op->lasting = sub->lasting;
 	op->leftover = sub->leftover && status != STORE_OK;
 	op->fence = sub->fence;
-	op->fence_is_new = sub->fence_is_new;
 	op->contenders = sub->contenders;
 	op->receivers = sub->receivers;
 	op->text = sub->text;
@@ -61,18 +60,18 @@ static void slots_ask(struct slots *slots, enum slots_step step, enum store_verb
 	sub->verb = verb;
 	sub->key = key;
 	sub->done = slots_done;
-	sub->thorough = step == SLOTS_REMOVING;
+	sub->release.thorough = step == SLOTS_REMOVING;
 	sub->unannounced = !sub->announce;
 	sub->want = sub->want && step == SLOTS_TRYING;
 	if (step != SLOTS_LOOKING)
-		sub->n_slots = 0;
+		sub->slots.n = 0;
 	quorum_submit_round(slots->quorum, sub);
 }
 
 /* Return: the index of a slot where an earlier ACQUIRE may have set the value; -1: none. */
 static int slot_of_footprint(const struct slots *slots)
 {
-	for (unsigned i = 0; i < slots->op->n_slots; i++) {
+	for (unsigned i = 0; i < slots->op->slots.n; i++) {
 		if (slots->untried >> i & 1 &&
 		    footprint_find(slots->quorum, slots->op->key[i].key, slots->op->value))
 			return (int)i;
@@ -111,13 +110,13 @@ static void slots_looked(struct slots *slots)
 	op->pttl_ms = sub->pttl_ms;
 	op->kind = sub->kind;
 	/* Search all slots for the value: it may be at a slot that is no longer given out. */
-	slots->untried = UINT64_MAX >> (STORE_SLOTS_MAX - op->n_slots);
+	slots->untried = UINT64_MAX >> (STORE_SLOTS_MAX - op->slots.n);
 	known = slot_of_footprint(slots);
 	if (sub->status == STORE_HELD && known < 0) {
 		slots_finish(slots, STORE_HELD);
 		return;
 	}
-	slots->untried &= op->slots & ~sub->taken;
+	slots->untried &= op->slots.selected & ~sub->look.taken;
 	if (known >= 0)
 		slots->untried |= UINT64_C(1) << known;
 	if (slots_try_next(slots))
@@ -135,7 +134,7 @@ static void slots_failed(struct slots *slots, enum store_status status)
 {
 	if (status == STORE_HELD && !slots->sub.leftover && slots_try_next(slots))
 		return;
-	slots->op->contested = status == STORE_HELD;
+	slots->op->acquire.contested = status == STORE_HELD;
 	slots_finish(slots, status);
 }
 
@@ -150,7 +149,7 @@ static void slots_done(struct store_op *sub)
 		break;
 	case SLOTS_TRYING:
 		if (sub->status == STORE_OK) {
-			slots->op->slot_no = slots->at + 1;
+			slots->op->acquire.slot_no = slots->at + 1;
 			slots_finish(slots, STORE_OK);
 		} else if (sub->status == STORE_HELD && sub->leftover && !ending) {
 			slots_ask(slots, SLOTS_REMOVING, STORE_RELEASE, &slots->op->key[slots->at]);

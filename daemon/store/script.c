@@ -163,7 +163,7 @@ static void add_queuing(struct words *words, const struct store_op *op,
 static void add_free(struct words *words, const struct store_op *op,
 		     const struct script_caller *caller)
 {
-	if (op->quiet)
+	if (op->release.quiet)
 		return;
 	add_channel(words, op, caller);
 	add(words, op->want ? "free,want " : "free ", caller->daemon_id);
@@ -188,9 +188,9 @@ static void add_want(struct words *words, const struct store_op *op,
  */
 static void add_fence(struct words *words, const struct store_op *op, int64_t ttl_ms)
 {
-	if (op->fenced) {
-		add_number(words, op->fence_origin ? -op->fence_floor : op->fence_floor);
-		add_number(words, op->proposed ? -ttl_ms : ttl_ms);
+	if (op->fence.wanted) {
+		add_number(words, op->fence.origin ? -op->fence.floor : op->fence.floor);
+		add_number(words, op->fence.proposed ? -ttl_ms : ttl_ms);
 	} else {
 		add(words, "", "");
 		add(words, "", "");
@@ -263,8 +263,8 @@ static enum script_id acquire_script(const struct store_op *op)
 static bool has_counter(const struct store_op *op)
 {
 	if (op->verb == STORE_ACQUIRE)
-		return op->fenced || acquire_script(op) != SCRIPT_ACQUIRE;
-	return op->verb == STORE_RAISE || (op->verb == STORE_REPLACE && op->fenced);
+		return op->fence.wanted || acquire_script(op) != SCRIPT_ACQUIRE;
+	return op->verb == STORE_RAISE || (op->verb == STORE_REPLACE && op->fence.wanted);
 }
 
 /* Adds the keys of an op whose lock is exclusive. */
@@ -292,7 +292,7 @@ static enum script_id add_acquire(struct words *words, const struct store_op *op
 
 	if (id == SCRIPT_ACQUIRE_SLOT) {
 		add_mask(words, slots_of(op));
-		add_number(words, op->slot_limit);
+		add_number(words, op->slots.limit);
 	}
 	add(words, op->value, "");
 	add_number(words, DAEMON_FAULT(store_lease_cut) ? op->ttl_ms / 10 : op->ttl_ms);
@@ -342,7 +342,7 @@ static enum script_id add_exclusive(struct words *words, const struct store_op *
 		add_want(words, op, caller);
 		return SCRIPT_REST;
 	case STORE_RAISE:
-		add_number(words, op->fence_floor);
+		add_number(words, op->fence.floor);
 		add_number(words, caller->counter_ttl_ms);
 		return SCRIPT_RAISE;
 	case STORE_BREAK:
@@ -437,7 +437,7 @@ static void write_plain(struct resp *out, const struct store_op *op)
 
 bool script_is_transaction(const struct store_op *op)
 {
-	return op->plain && op->fenced && op->fence_origin;
+	return op->acquire.plain && op->fence.wanted && op->fence.origin;
 }
 
 /* Writes SET NX PX and INCR in one transaction, which costs half as much as a script. */
@@ -458,7 +458,7 @@ void script_write(struct resp *out, const struct store_op *op, const struct scri
 		resp_text(out, op->key->key);
 	} else if (script_is_transaction(op)) {
 		write_transaction(out, op);
-	} else if (op->plain && !op->fenced) {
+	} else if (op->acquire.plain && !op->fence.wanted) {
 		write_plain(out, op);
 	} else if (caller->guards) {
 		/*
@@ -502,7 +502,7 @@ void script_write_take_back(struct resp *out, const struct store_op *op,
 		.verb = STORE_RELEASE,
 		.key = op->key,
 		.unannounced = !op->announce,
-		.n_slots = op->n_slots,
+		.slots.n = op->slots.n,
 		.shared = op->shared,
 	};
 

@@ -116,10 +116,10 @@ static bool script_read_transaction(struct store_op *op, const redisReply *reply
 	if (reply->type != REDIS_REPLY_ARRAY || reply->elements != 2 ||
 	    !script_read_plain(op, reply->element[0]))
 		return false;
-	if (op->status == STORE_OK && reply_integer(reply, 1, &op->fence) &&
-	    op->fence > op->fence_floor && is_fence(op->fence))
+	if (op->status == STORE_OK && reply_integer(reply, 1, &op->fence.value) &&
+	    op->fence.value > op->fence.floor && is_fence(op->fence.value))
 		return true;
-	op->fence = 0;
+	op->fence.value = 0;
 	return true;
 }
 
@@ -174,7 +174,7 @@ static bool script_read_look(struct store_op *op, const redisReply *reply, struc
 			return false;
 		slot->taken = slot->pttl_ms != -2;
 	}
-	op->found = room->found;
+	op->look.found = room->found;
 	op->status = slots_sum_up(op, room->found);
 	return true;
 }
@@ -184,7 +184,7 @@ static bool script_read_held(struct store_op *op, const redisReply *reply)
 {
 	const char *there = reply_text(reply, 3);
 
-	op->other = there ? store_other(there) : 0;
+	op->acquire.other = there ? store_other(there) : 0;
 	op->kind = there ? store_kind(there) : STORE_KIND_LOCK;
 	return reply_pttl(reply, 1, &op->pttl_ms) && reply_count(reply, 2, &op->receivers) &&
 	       (!op->shared || reply_flag(reply, 6, &op->writer_waits));
@@ -195,12 +195,13 @@ static bool script_read_fence(struct store_op *op, const redisReply *reply)
 	const size_t at = op->verb == STORE_ACQUIRE && op->status == STORE_HELD ? 4 : 1;
 	const size_t new_at = at == 4 ? 5 : 3;
 
-	if (!op->fenced || (op->verb != STORE_ACQUIRE && op->verb != STORE_REPLACE))
+	if (!op->fence.wanted || (op->verb != STORE_ACQUIRE && op->verb != STORE_REPLACE))
 		return true;
-	if (!reply_integer(reply, at, &op->fence) || !is_fence(op->fence) ||
-	    !reply_flag(reply, new_at, &op->fence_is_new))
+	if (!reply_integer(reply, at, &op->fence.value) || !is_fence(op->fence.value) ||
+	    !reply_flag(reply, new_at, &op->fence.is_new))
 		return false;
-	op->fence -= DAEMON_FAULT(store_fence_old) && op->verb == STORE_REPLACE ? 1000000000 : 0;
+	op->fence.value -=
+		DAEMON_FAULT(store_fence_old) && op->verb == STORE_REPLACE ? 1000000000 : 0;
 	return true;
 }
 
@@ -212,12 +213,12 @@ static bool script_read_number(struct store_op *op, int64_t number)
 	case STORE_ACQUIRE:
 		if (slots_of(op).n > 1 || number < -FENCE_MAX)
 			return false;
-		op->fence_is_new = number < 0;
-		op->fence = number < 0 ? -number : number;
-		return op->fenced ? is_fence(op->fence) : number == 0;
+		op->fence.is_new = number < 0;
+		op->fence.value = number < 0 ? -number : number;
+		return op->fence.wanted ? is_fence(op->fence.value) : number == 0;
 	case STORE_REPLACE:
 		op->contenders = count_of(number);
-		return !op->fenced;
+		return !op->fence.wanted;
 	case STORE_EXTEND:
 		if (op->shared)
 			return false;
@@ -237,9 +238,9 @@ static bool script_read_done(struct store_op *op, const redisReply *reply, struc
 	switch (op->verb) {
 	case STORE_ACQUIRE:
 		if (slots_of(op).n == 1 || !reply_integer(reply, 2, &slot_no) || slot_no < 1 ||
-		    slot_no > op->n_slots)
+		    slot_no > op->slots.n)
 			return false;
-		op->slot_no = (unsigned)slot_no;
+		op->acquire.slot_no = (unsigned)slot_no;
 		return true;
 	case STORE_LOOK:
 		return script_read_look(op, reply, room);
@@ -295,7 +296,7 @@ bool script_read(struct store_op *op, const redisReply *reply, struct script_roo
 	store_op_clear(op);
 	if (script_is_transaction(op))
 		return script_read_transaction(op, reply);
-	if (op->verb == STORE_ACQUIRE && op->plain && !op->fenced)
+	if (op->verb == STORE_ACQUIRE && op->acquire.plain && !op->fence.wanted)
 		return script_read_plain(op, reply);
 	if (op->verb == STORE_CHECK && !op->shared)
 		return script_read_check(op, reply);

@@ -4,18 +4,13 @@
 /* The rules about slots that all stores share. To a store, a single key is one slot. */
 #include "core/store.h"
 
-struct store_slots {
-	unsigned n, limit;
-	uint64_t selected;
-};
-
 /* Return: the slots that the op concerns. They begin at op->key. */
 static inline struct store_slots slots_of(const struct store_op *op)
 {
-	if (op->n_slots > 1 &&
+	if (op->slots.n > 1 &&
 	    (op->verb == STORE_ACQUIRE || op->verb == STORE_LOOK || op->verb == STORE_RELEASE ||
 	     op->verb == STORE_BREAK || op->verb == STORE_SERVE))
-		return (struct store_slots){op->n_slots, op->slot_limit, op->slots};
+		return op->slots;
 	return (struct store_slots){.n = 1, .limit = 1, .selected = 1};
 }
 

@@ -497,7 +497,7 @@ START_TEST(slots_that_are_held_still_are_adopted_each_at_its_key)
 		ck_assert_str_eq(world_first()->key->key, "{key}:slot:2");
 		world_reply(STORE_CHECK, STORE_OK);
 		world_acquire(&ra, &a, 0);
-		world_expect(STORE_ACQUIRE)->slot_no = 1;
+		world_expect(STORE_ACQUIRE)->acquire.slot_no = 1;
 		world_answer_ok(STORE_ACQUIRE, 7);
 		OUTCOME(ra, OUTCOME_OK);
 		world_acquire(&rb, &a, 0);
@@ -521,7 +521,7 @@ START_TEST(what_a_dead_connection_had_of_slots_is_removed_or_rests_at_its_key)
 		strcpy(claim.value, left);
 		table_remove_claim(table, world_mutex(), &claim, 0);
 		op = world_expect(STORE_RELEASE);
-		ck_assert_uint_eq(op->n_slots, 2);
+		ck_assert_uint_eq(op->slots.n, 2);
 		world_answer(op, STORE_OK);
 		strcpy(claim.value, left_too);
 		claim.hold_until_us = world_now_us + 1000000;
@@ -531,7 +531,7 @@ START_TEST(what_a_dead_connection_had_of_slots_is_removed_or_rests_at_its_key)
 		world_answer(op, STORE_OK);
 		/* A command that was lost may have taken another slot as well. */
 		world_pass_ms(1000);
-		ck_assert_uint_eq(world_expect(STORE_RELEASE)->n_slots, 2);
+		ck_assert_uint_eq(world_expect(STORE_RELEASE)->slots.n, 2);
 		world_reply(STORE_RELEASE, STORE_GONE);
 		world_end();
 	}
@@ -549,7 +549,7 @@ START_TEST(what_is_asked_again_when_its_hold_is_over_is_looked_for_at_all_slots)
 		world_pass_ms(200);
 		world_reply(STORE_REST, STORE_UNKNOWN);
 		world_pass_ms(1000);
-		ck_assert_uint_eq(world_expect(STORE_RELEASE)->n_slots, 2);
+		ck_assert_uint_eq(world_expect(STORE_RELEASE)->slots.n, 2);
 		world_reply(STORE_RELEASE, STORE_OK);
 		world_end();
 	}
@@ -565,7 +565,7 @@ START_TEST(what_was_held_in_a_slot_that_is_not_configured_any_more_is_found_ther
 		table_remove_claim(table, table_recall(table, "m", 1, &world_store, "key", 2),
 				   &claim, 0);
 		op = world_expect(STORE_RELEASE);
-		ck_assert_uint_eq(op->n_slots, 2);
+		ck_assert_uint_eq(op->slots.n, 2);
 		world_answer(op, STORE_OK);
 		adopt_slot(&b, left_too, 3);
 		ck_assert_str_eq(world_first()->key->key, "{key}:slot:3");
@@ -577,9 +577,9 @@ START_TEST(what_was_held_in_a_slot_that_is_not_configured_any_more_is_found_ther
 		ck_assert_str_eq(world_expect(STORE_RELEASE)->key->key, "{key}:slot:3");
 		world_reply(STORE_RELEASE, STORE_OK);
 		op = world_expect(STORE_ACQUIRE);
-		ck_assert_uint_eq(op->n_slots, 3);
-		ck_assert_uint_eq(op->slot_limit, 1);
-		op->slot_no = 1;
+		ck_assert_uint_eq(op->slots.n, 3);
+		ck_assert_uint_eq(op->slots.limit, 1);
+		op->acquire.slot_no = 1;
 		world_answer_ok(STORE_ACQUIRE, 7);
 		OUTCOME(ra, OUTCOME_OK);
 		world_release_ok(ra.string);
@@ -597,8 +597,8 @@ START_TEST(what_was_on_its_way_to_slots_is_removed_from_each_that_there_was)
 		remove_left(table_recall(table, "m", 1, &world_store, key, 4), left, true, 0);
 		op = world_expect(STORE_RELEASE);
 		ck_assert_str_eq(op->key->key, key);
-		ck_assert_uint_eq(op->n_slots, 4);
-		ck_assert_uint_eq(op->slots, 0xf);
+		ck_assert_uint_eq(op->slots.n, 4);
+		ck_assert_uint_eq(op->slots.selected, 0xf);
 		world_answer(op, STORE_OK);
 		world_pass_ms(60000);
 		while (world_n_open())

@@ -101,7 +101,7 @@ START_TEST(an_extension_does_not_wait_for_that_of_the_holder_before)
 		world_release(&rd, ra.string);
 		replace = TAILQ_NEXT(late, entry);
 		ck_assert_int_eq(replace->verb, STORE_REPLACE);
-		replace->fence = 8;
+		replace->fence.value = 8;
 		world_answer(replace, STORE_OK);
 		OUTCOME(rb, OUTCOME_OK);
 		world_extend(&re, rb.string, 60000);
@@ -404,7 +404,7 @@ START_TEST(a_try_whose_time_contenders_took_is_refused_as_locked)
 		world_settings.command_timeout_ms = 50;
 		world_begin();
 		world_acquire(&ra, &a, CLOCK_NEVER);
-		world_expect(STORE_ACQUIRE)->contested = true;
+		world_expect(STORE_ACQUIRE)->acquire.contested = true;
 		/* That attempt is not for it, and the next one begins late. */
 		world_acquire(&rb, &b, 0);
 		world_reply(STORE_ACQUIRE, STORE_HELD);
@@ -425,7 +425,7 @@ START_TEST(a_try_is_not_refused_for_contenders_of_before)
 		world_settings.command_timeout_ms = 50;
 		world_begin();
 		world_acquire(&ra, &a, CLOCK_NEVER);
-		world_expect(STORE_ACQUIRE)->contested = true;
+		world_expect(STORE_ACQUIRE)->acquire.contested = true;
 		world_reply(STORE_ACQUIRE, STORE_HELD);
 		world_acquire(&rb, &b, 0);
 		world_pass_ms(50);
@@ -459,7 +459,7 @@ START_TEST(a_waiter_that_met_contenders_only_gets_another_look_when_its_wait_end
 	{
 		world_begin();
 		world_acquire(&ra, &a, 1);
-		world_expect(STORE_ACQUIRE)->contested = true;
+		world_expect(STORE_ACQUIRE)->acquire.contested = true;
 		world_reply(STORE_ACQUIRE, STORE_HELD);
 		world_pass_ms(1);
 		ck_assert(!ra.done);
@@ -589,7 +589,7 @@ START_TEST(who_waits_already_when_another_daemon_is_quicker_tells_it_at_once)
 		world_pass_ms(0);
 		world_reply(STORE_CHECK, STORE_GONE);
 		ck_assert_uint_eq(a.n_lost, 1);
-		ck_assert(world_expect(STORE_ACQUIRE)->plain);
+		ck_assert(world_expect(STORE_ACQUIRE)->acquire.plain);
 		world_reply(STORE_ACQUIRE, STORE_HELD);
 		/* No watch will become ready on which it would ask again. */
 		ck_assert(world_expect(STORE_ACQUIRE)->want);
@@ -641,7 +641,7 @@ START_TEST(what_a_member_saw_of_fences_outlives_it_and_a_reload)
 		ck_assert_ptr_null(table_peek(table, "order-1", 7));
 		configure_family();
 		acquire_member(&rc, &c);
-		ck_assert_int_eq(world_expect(STORE_ACQUIRE)->fence_floor, 4711);
+		ck_assert_int_eq(world_expect(STORE_ACQUIRE)->fence.floor, 4711);
 		world_reply(STORE_ACQUIRE, STORE_HELD);
 		world_end();
 	}
@@ -750,7 +750,7 @@ static void answer_removal(const char *string, enum store_status status, bool le
 	struct store_op *op = world_expect(STORE_RELEASE);
 
 	ck_assert_str_eq(op->value, string);
-	ck_assert(op->thorough);
+	ck_assert(op->release.thorough);
 	op->leftover = left;
 	world_answer(op, status);
 }
@@ -763,7 +763,7 @@ START_TEST(a_string_is_removed_until_no_server_may_have_it)
 		world_hold(&ra, &a);
 		world_release(&rb, ra.string);
 		op = world_expect(STORE_RELEASE);
-		ck_assert(!op->thorough);
+		ck_assert(!op->release.thorough);
 		op->leftover = true;
 		world_answer(op, STORE_OK);
 		OUTCOME(rb, OUTCOME_OK);

@@ -211,7 +211,7 @@ START_TEST(the_removal_of_a_failed_attempt_wakes_nobody)
 		ms_until_command();
 		world_first()->leftover = true;
 		refuse_among(4);
-		ck_assert(world_expect(STORE_RELEASE)->quiet);
+		ck_assert(world_expect(STORE_RELEASE)->release.quiet);
 		world_first()->settled = true;
 		world_reply(STORE_RELEASE, STORE_OK);
 		ck_assert_int_ge(ms_until_command(), 1000);

@@ -700,7 +700,7 @@ START_TEST(fences_begin_with_the_next_lock_after_a_reload)
 		world_settings.fence = true;
 		world_reload("key");
 		world_release(&rd, ra.string);
-		ck_assert(world_expect(STORE_REPLACE)->fenced);
+		ck_assert(world_expect(STORE_REPLACE)->fence.wanted);
 		world_answer_ok(STORE_REPLACE, 8);
 		OUTCOME(rb, OUTCOME_OK);
 		ck_assert_int_eq(rb.fence, 8 * 1024);

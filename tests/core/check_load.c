@@ -101,7 +101,7 @@ START_TEST(the_highest_fence_of_its_section_holds_for_a_mutex)
 		upgrade_begin();
 		ck_assert_msg(load_records(records, why, sizeof(why)), "%s", why);
 		world_acquire(call_of(0), client_of(0), 0);
-		ck_assert_int_eq(world_expect(STORE_ACQUIRE)->fence_floor, 4711);
+		ck_assert_int_eq(world_expect(STORE_ACQUIRE)->fence.floor, 4711);
 		upgrade_end();
 	}
 END_TEST

@@ -58,7 +58,7 @@ START_TEST(a_try_is_refused_as_locked_if_contenders_were_quicker_all_the_time)
 		world_begin();
 		world_acquire(&ra, &a, 0);
 		op = world_expect(STORE_ACQUIRE);
-		op->contested = true;
+		op->acquire.contested = true;
 		world_answer(op, STORE_HELD);
 		world_pass_ms(49);
 		ck_assert(!ra.done);
@@ -185,7 +185,7 @@ START_TEST(without_a_fence_the_first_try_is_the_plain_set)
 		world_settings.fence = false;
 		world_begin();
 		world_acquire(&ra, &a, 0);
-		ck_assert(world_expect(STORE_ACQUIRE)->plain);
+		ck_assert(world_expect(STORE_ACQUIRE)->acquire.plain);
 		world_reply(STORE_ACQUIRE, STORE_OK);
 		OUTCOME(ra, OUTCOME_OK);
 		ck_assert_int_eq(ra.fence, 0);
@@ -195,7 +195,7 @@ END_TEST
 
 static void answer_counted(enum store_status status, int64_t fence, uint32_t origin)
 {
-	world_expect(STORE_ACQUIRE)->fence_origin = origin;
+	world_expect(STORE_ACQUIRE)->fence.origin = origin;
 	if (fence)
 		world_answer_ok(STORE_ACQUIRE, fence);
 	else
@@ -208,26 +208,26 @@ START_TEST(a_plain_answer_that_tells_too_little_is_asked_for_in_full)
 
 		world_begin();
 		world_acquire(&ra, &a, 0);
-		ck_assert(!world_expect(STORE_ACQUIRE)->plain);
+		ck_assert(!world_expect(STORE_ACQUIRE)->acquire.plain);
 		answer_counted(STORE_OK, 7, 1);
 		world_release_ok(ra.string);
 		/* The counter has gone back: it is ours, and no fence can be given yet. */
 		world_acquire(&ra, &a, 0);
-		ck_assert(world_expect(STORE_ACQUIRE)->plain);
+		ck_assert(world_expect(STORE_ACQUIRE)->acquire.plain);
 		strcpy(value, world_expect(STORE_ACQUIRE)->value);
 		answer_counted(STORE_OK, 0, 0);
 		ck_assert(!ra.done);
-		ck_assert(!world_expect(STORE_ACQUIRE)->plain);
+		ck_assert(!world_expect(STORE_ACQUIRE)->acquire.plain);
 		ck_assert_str_eq(world_expect(STORE_ACQUIRE)->value, value);
 		answer_counted(STORE_OK, 9, 1);
 		OUTCOME(ra, OUTCOME_OK);
 		world_release_ok(ra.string);
 		/* Somebody has it: who, and for how long? */
 		world_acquire(&ra, &a, 0);
-		ck_assert(world_expect(STORE_ACQUIRE)->plain);
+		ck_assert(world_expect(STORE_ACQUIRE)->acquire.plain);
 		answer_counted(STORE_HELD, 0, 0);
 		ck_assert(!ra.done);
-		ck_assert(!world_expect(STORE_ACQUIRE)->plain);
+		ck_assert(!world_expect(STORE_ACQUIRE)->acquire.plain);
 		world_reply(STORE_ACQUIRE, STORE_HELD);
 		OUTCOME(ra, OUTCOME_ALREADY_LOCKED);
 		world_end();
@@ -266,15 +266,15 @@ START_TEST(after_a_loss_the_counter_is_not_trusted)
 		world_reply(STORE_RELEASE, STORE_GONE);
 		OUTCOME(rb, OUTCOME_UNLOCK_FAIL);
 		world_acquire(&ra, &a, 0);
-		ck_assert(!world_expect(STORE_ACQUIRE)->plain);
-		ck_assert_uint_eq(world_expect(STORE_ACQUIRE)->fence_origin, 0);
+		ck_assert(!world_expect(STORE_ACQUIRE)->acquire.plain);
+		ck_assert_uint_eq(world_expect(STORE_ACQUIRE)->fence.origin, 0);
 		answer_counted(STORE_OK, 8, 1);
 		/* The same when it is compared with the store. */
 		while (!world_first())
 			world_pass_ms(100);
 		world_reply(STORE_CHECK, STORE_GONE);
 		world_acquire(&ra, &a, 0);
-		ck_assert(!world_expect(STORE_ACQUIRE)->plain);
+		ck_assert(!world_expect(STORE_ACQUIRE)->acquire.plain);
 		answer_counted(STORE_OK, 9, 1);
 		world_release_ok(ra.string);
 		world_end();
@@ -340,7 +340,7 @@ START_TEST(a_lock_that_is_broken_before_its_holder_has_heard_of_it_is_granted_an
 		rb = (struct call){0};
 		world_request(&rb, REQUEST_BREAK);
 		brk = TAILQ_NEXT(acquire, entry);
-		acquire->fence = 7;
+		acquire->fence.value = 7;
 		world_answer_undelivered(acquire, STORE_OK);
 		ck_assert_int_eq(brk->verb, STORE_BREAK);
 		ck_assert(!ra.done);

@@ -20,13 +20,13 @@ static void serve(void)
 	while (world_n_open()) {
 		struct store_op *op = world_expect(world_first()->verb);
 
-		if (op->verb == STORE_ACQUIRE && op->n_slots) {
-			op->slot_no = (unsigned)__builtin_ctz(~taken) + 1;
-			taken |= 1u << (op->slot_no - 1);
+		if (op->verb == STORE_ACQUIRE && op->slots.n) {
+			op->acquire.slot_no = (unsigned)__builtin_ctz(~taken) + 1;
+			taken |= 1u << (op->acquire.slot_no - 1);
 		} else if (op->verb == STORE_RELEASE && world_settings.n_slots > 1) {
 			taken &= ~(1u << (op->key - world_mutex()->key_set->keys));
 		}
-		op->fence = ++fence;
+		op->fence.value = ++fence;
 		world_answer(op, STORE_OK);
 	}
 }

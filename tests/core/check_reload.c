@@ -341,7 +341,7 @@ START_TEST(who_waits_to_share_what_has_slots_now_is_told_so)
 		world_reload("key");
 		OUTCOME(rb, OUTCOME_UNSUPPORTED);
 		ck_assert_ptr_nonnull(strstr(rb.request.text, "slots"));
-		world_expect(STORE_ACQUIRE)->slot_no = 2;
+		world_expect(STORE_ACQUIRE)->acquire.slot_no = 2;
 		world_answer_ok(STORE_ACQUIRE, 8);
 		OUTCOME(rc, OUTCOME_OK);
 		world_release_ok(ra.string);
@@ -360,7 +360,7 @@ START_TEST(those_who_share_it_have_one_slot_together)
 		world_settings.n_slots = 2;
 		world_reload("key");
 		world_acquire(&rc, &c, 0);
-		world_expect(STORE_ACQUIRE)->slot_no = 2;
+		world_expect(STORE_ACQUIRE)->acquire.slot_no = 2;
 		world_answer_ok(STORE_ACQUIRE, 8);
 		OUTCOME(rc, OUTCOME_OK);
 		world_release(&released, ra.string);
@@ -418,7 +418,7 @@ START_TEST(what_was_asked_about_fewer_slots_is_no_answer_about_more)
 		ck_assert(rb.request.locked && !rc.done && !released.done);
 		world_reply(STORE_LOOK, STORE_GONE);
 		ck_assert(!released.request.locked);
-		world_expect(STORE_ACQUIRE)->slot_no = 2;
+		world_expect(STORE_ACQUIRE)->acquire.slot_no = 2;
 		world_answer_ok(STORE_ACQUIRE, 7);
 		OUTCOME(rc, OUTCOME_OK);
 		world_release_ok(rc.string);

@@ -386,7 +386,7 @@ START_TEST(an_acquire_under_way_is_settled_with_its_own_string)
 		strcpy(string, world_expect(STORE_ACQUIRE)->value);
 		upgrade();
 		ck_assert_str_eq(world_expect(STORE_ACQUIRE)->value, string);
-		ck_assert(!world_first()->plain);
+		ck_assert(!world_first()->acquire.plain);
 		world_answer_ok(STORE_ACQUIRE, 7);
 		expect_done(0, OUTCOME_OK);
 		ck_assert_str_eq(call_of(0)->string, string);
@@ -775,7 +775,7 @@ START_TEST(fences_grow_over_it)
 		world_reply(STORE_RELEASE, STORE_OK);
 		upgrade();
 		world_acquire(call_of(2), client_of(2), 0);
-		ck_assert_int_eq(world_expect(STORE_ACQUIRE)->fence_floor, 7);
+		ck_assert_int_eq(world_expect(STORE_ACQUIRE)->fence.floor, 7);
 		upgrade_end();
 	}
 END_TEST
@@ -837,7 +837,7 @@ START_TEST(a_changed_key_waits_for_whatever_slot_is_held)
 		upgrade_begin();
 		for (unsigned slot = 1; slot <= 2; slot++) {
 			world_acquire(call_of((int)slot), client_of((int)slot), 0);
-			world_expect(STORE_ACQUIRE)->slot_no = slot;
+			world_expect(STORE_ACQUIRE)->acquire.slot_no = slot;
 			world_answer_ok(STORE_ACQUIRE, 7);
 		}
 		world_release_ok(call_of(1)->string);
@@ -884,11 +884,11 @@ START_TEST(slots_that_came_while_it_was_held_stay)
 		world_settings.n_slots = 3;
 		world_reload("key");
 		world_acquire(call_of(1), client_of(1), CLOCK_NEVER);
-		ck_assert_uint_eq(world_expect(STORE_ACQUIRE)->n_slots, 3);
+		ck_assert_uint_eq(world_expect(STORE_ACQUIRE)->slots.n, 3);
 		world_settings.n_slots = 1;
 		upgrade_to("another");
 		/* It may have got whichever slot. */
-		ck_assert_uint_eq(world_expect(STORE_ACQUIRE)->n_slots, 3);
+		ck_assert_uint_eq(world_expect(STORE_ACQUIRE)->slots.n, 3);
 		upgrade_end();
 	}
 END_TEST
@@ -905,7 +905,7 @@ START_TEST(slots_of_before_are_looked_at_anew)
 		world_share(call_of(0), client_of(0), 5000, 0);
 		world_expect(STORE_LOOK);
 		upgrade();
-		ck_assert_uint_eq(world_expect(STORE_LOOK)->n_slots, 3);
+		ck_assert_uint_eq(world_expect(STORE_LOOK)->slots.n, 3);
 		world_reply(STORE_LOOK, STORE_GONE);
 		world_answer_ok(STORE_ACQUIRE, 7);
 		expect_done(0, OUTCOME_OK);

@@ -59,12 +59,12 @@ START_TEST(who_follows_shared_ones_alone_deletes_the_wish)
 	{
 		world_begin();
 		world_share(&ra, &a, 0, 0);
-		world_expect(STORE_ACQUIRE)->fence_origin = 1;
+		world_expect(STORE_ACQUIRE)->fence.origin = 1;
 		world_answer_ok(STORE_ACQUIRE, 7);
 		leave(ra.string);
 		/* The bare SET would leave it. */
 		world_acquire(&rb, &b, 1000);
-		ck_assert(!world_expect(STORE_ACQUIRE)->plain);
+		ck_assert(!world_expect(STORE_ACQUIRE)->acquire.plain);
 		ck_assert_int_gt(world_expect(STORE_ACQUIRE)->writer_ms, 0);
 		world_answer_ok(STORE_ACQUIRE, 8);
 		world_release_ok(rb.string);
@@ -899,7 +899,7 @@ START_TEST(others_may_share_what_lingers_here_where_slots_have_been)
 		world_request(&exists, REQUEST_EXISTS);
 		op = world_expect(STORE_LOOK);
 		op->kind = STORE_KIND_SHARED;
-		op->taken = 1;
+		op->look.taken = 1;
 		world_answer(op, STORE_HELD);
 		OUTCOME(exists, OUTCOME_OK);
 		ck_assert(exists.request.locked);

@@ -32,9 +32,9 @@ START_TEST(each_slot_is_a_lock_of_its_own)
 		world_begin();
 		world_acquire(&ra, &a, 0);
 		op = world_expect(STORE_ACQUIRE);
-		ck_assert_uint_eq(op->n_slots, 2);
-		ck_assert_uint_eq(op->slot_limit, 2);
-		ck_assert_uint_eq(op->slots, 3);
+		ck_assert_uint_eq(op->slots.n, 2);
+		ck_assert_uint_eq(op->slots.limit, 2);
+		ck_assert_uint_eq(op->slots.selected, 3);
 		world_give_slot(2, 7);
 		OUTCOME(ra, OUTCOME_OK);
 		world_hold_slot(&rb, &b, 1, 8);
@@ -132,7 +132,7 @@ START_TEST(an_acquire_that_may_have_found_any_slot_is_removed_from_all)
 		table_deliver(table);
 		world_pass_ms(100);
 		op = world_expect(STORE_RELEASE);
-		ck_assert_uint_eq(op->n_slots, 2);
+		ck_assert_uint_eq(op->slots.n, 2);
 		ck_assert_str_eq(op->key->key, "key");
 		world_answer(op, STORE_OK);
 		world_end();
@@ -160,12 +160,12 @@ START_TEST(a_slot_that_was_asked_for_twice_is_released_in_all)
 		world_reply(STORE_CHECK, STORE_OK);
 		world_request(&rb, REQUEST_INFO);
 		op = world_expect(STORE_LOOK);
-		ck_assert_uint_eq(op->n_slots, 2);
-		op->taken = 2;
+		ck_assert_uint_eq(op->slots.n, 2);
+		op->look.taken = 2;
 		world_answer(op, STORE_HELD);
 		world_release(&rc, ra.string);
 		op = world_expect(STORE_RELEASE);
-		ck_assert_uint_eq(op->n_slots, 2);
+		ck_assert_uint_eq(op->slots.n, 2);
 		world_answer(op, STORE_OK);
 		OUTCOME(rc, OUTCOME_OK);
 		world_end();
@@ -200,7 +200,7 @@ START_TEST(one_slot_or_all_are_broken)
 		world_hold_slot(&ra, &a, 1, 7);
 		world_hold_slot(&rb, &b, 2, 8);
 		world_request(&broken, REQUEST_BREAK);
-		ck_assert_uint_eq(world_expect(STORE_BREAK)->slots, 2);
+		ck_assert_uint_eq(world_expect(STORE_BREAK)->slots.selected, 2);
 		world_reply(STORE_BREAK, STORE_OK);
 		OUTCOME(broken, OUTCOME_OK);
 		ck_assert_uint_eq(a.n_lost, 0);
@@ -208,7 +208,7 @@ START_TEST(one_slot_or_all_are_broken)
 		world_reply(STORE_RELEASE, STORE_GONE);
 		broken.request.slot_no = 0;
 		world_request(&broken, REQUEST_BREAK);
-		ck_assert_uint_eq(world_expect(STORE_BREAK)->slots, 3);
+		ck_assert_uint_eq(world_expect(STORE_BREAK)->slots.selected, 3);
 		world_reply(STORE_BREAK, STORE_OK);
 		ck_assert_uint_eq(a.n_lost, 1);
 		world_reply(STORE_RELEASE, STORE_GONE);
@@ -249,7 +249,7 @@ START_TEST(slots_that_linger_here_are_free)
 		rc = (struct call){0};
 		world_request(&rc, REQUEST_INFO);
 		op = world_expect(STORE_LOOK);
-		op->taken = 3;
+		op->look.taken = 3;
 		op->receivers = 1;
 		world_answer(op, STORE_HELD);
 		OUTCOME(rc, OUTCOME_OK);
@@ -271,7 +271,7 @@ START_TEST(a_slot_that_a_look_does_not_find_is_compared)
 		world_pass_ms(1);
 		world_request(&rc, REQUEST_INFO);
 		op = world_expect(STORE_LOOK);
-		op->taken = 2;
+		op->look.taken = 2;
 		world_answer(op, STORE_GONE);
 		OUTCOME(rc, OUTCOME_OK);
 		ck_assert_uint_eq(rc.request.n_taken, 1);
@@ -316,7 +316,7 @@ START_TEST(more_slots_are_used_at_once)
 		world_acquire(&rc, &c, CLOCK_NEVER);
 		ck_assert_uint_eq(world_n_open(), 0);
 		reload_with(3);
-		ck_assert_uint_eq(world_expect(STORE_ACQUIRE)->n_slots, 3);
+		ck_assert_uint_eq(world_expect(STORE_ACQUIRE)->slots.n, 3);
 		world_give_slot(3, 9);
 		OUTCOME(rc, OUTCOME_OK);
 		world_release_ok(ra.string);
@@ -330,11 +330,11 @@ START_TEST(slots_that_a_reload_brings_meanwhile_are_asked_for_at_once)
 	{
 		world_begin();
 		world_acquire(&ra, &a, CLOCK_NEVER);
-		ck_assert_uint_eq(world_expect(STORE_ACQUIRE)->n_slots, 2);
+		ck_assert_uint_eq(world_expect(STORE_ACQUIRE)->slots.n, 2);
 		reload_with(3);
 		world_reply(STORE_ACQUIRE, STORE_HELD);
 		world_pass_ms(0);
-		ck_assert_uint_eq(world_expect(STORE_ACQUIRE)->n_slots, 3);
+		ck_assert_uint_eq(world_expect(STORE_ACQUIRE)->slots.n, 3);
 		world_give_slot(3, 7);
 		OUTCOME(ra, OUTCOME_OK);
 		world_release_ok(ra.string);
@@ -360,9 +360,9 @@ START_TEST(with_fewer_slots_nobody_gets_one_until_fewer_are_taken)
 		world_release_ok(rb.string);
 		op = world_expect(STORE_ACQUIRE);
 		/* All that may be taken are counted, and the third is not given out. */
-		ck_assert_uint_eq(op->n_slots, 3);
-		ck_assert_uint_eq(op->slot_limit, 2);
-		ck_assert_uint_eq(op->slots, 3);
+		ck_assert_uint_eq(op->slots.n, 3);
+		ck_assert_uint_eq(op->slots.limit, 2);
+		ck_assert_uint_eq(op->slots.selected, 3);
 		world_give_slot(1, 10);
 		OUTCOME(rd, OUTCOME_OK);
 		world_release_ok(rc.string);
@@ -407,7 +407,7 @@ START_TEST(a_pass_on_its_way_when_there_were_more_slots_is_given_back)
 		world_reply(STORE_RELEASE, STORE_OK);
 		ck_assert(!rc.done);
 		world_release_ok(ra.string);
-		ck_assert_uint_eq(world_expect(STORE_ACQUIRE)->slot_limit, 1);
+		ck_assert_uint_eq(world_expect(STORE_ACQUIRE)->slots.limit, 1);
 		world_give_slot(1, 10);
 		OUTCOME(rc, OUTCOME_OK);
 		world_release_ok(rc.string);
@@ -420,9 +420,9 @@ static void look_at_others(uint64_t taken)
 {
 	struct store_op *op = world_expect(STORE_LOOK);
 
-	ck_assert_uint_eq(op->n_slots, 3);
-	ck_assert_uint_eq(op->slots, 6);
-	op->taken = taken;
+	ck_assert_uint_eq(op->slots.n, 3);
+	ck_assert_uint_eq(op->slots.selected, 6);
+	op->look.taken = taken;
 	world_answer(op, taken ? STORE_HELD : STORE_GONE);
 }
 
@@ -450,7 +450,7 @@ START_TEST(nobody_shares_what_is_held_at_a_slot_of_before)
 		look_at_others(1);
 		op = world_expect(STORE_ACQUIRE);
 		ck_assert(op->shared);
-		ck_assert_uint_eq(op->n_slots, 0);
+		ck_assert_uint_eq(op->slots.n, 0);
 		world_answer_ok(STORE_ACQUIRE, 7);
 		OUTCOME(ra, OUTCOME_OK);
 		world_release_ok(ra.string);
@@ -637,11 +637,11 @@ START_TEST(a_slot_that_was_taken_before_there_were_fewer_is_given_back)
 		world_reload("key");
 		while (!world_first())
 			world_pass_ms(10);
-		world_expect(STORE_ACQUIRE)->slot_no = 2;
+		world_expect(STORE_ACQUIRE)->acquire.slot_no = 2;
 		world_answer_ok(STORE_ACQUIRE, 7);
 		ck_assert(!ra.done);
 		world_reply(STORE_RELEASE, STORE_OK);
-		world_expect(STORE_ACQUIRE)->slot_no = 1;
+		world_expect(STORE_ACQUIRE)->acquire.slot_no = 1;
 		world_answer_ok(STORE_ACQUIRE, 8);
 		OUTCOME(ra, OUTCOME_OK);
 		world_release_ok(ra.string);
@@ -700,7 +700,7 @@ START_TEST(a_slot_that_is_being_released_is_not_locked)
 		world_pass_ms(1);
 		ck_assert(!rd.done);
 		world_reply(STORE_RELEASE, STORE_OK);
-		world_expect(STORE_ACQUIRE)->slot_no = 1;
+		world_expect(STORE_ACQUIRE)->acquire.slot_no = 1;
 		world_answer_ok(STORE_ACQUIRE, 8);
 		OUTCOME(rd, OUTCOME_OK);
 		world_release_ok(rb.string);
@@ -717,14 +717,14 @@ START_TEST(what_is_shared_is_not_one_of_the_slots_that_there_were_before)
 		world_reload("key");
 		world_share(&ra, &a, 0, 0);
 		world_reply(STORE_LOOK, STORE_GONE);
-		ck_assert_uint_eq(world_expect(STORE_ACQUIRE)->n_slots, 0);
+		ck_assert_uint_eq(world_expect(STORE_ACQUIRE)->slots.n, 0);
 		world_answer_ok(STORE_ACQUIRE, 7);
 		OUTCOME(ra, OUTCOME_OK);
 		world_release(&rb, ra.string);
-		ck_assert_uint_eq(world_expect(STORE_RELEASE)->n_slots, 0);
+		ck_assert_uint_eq(world_expect(STORE_RELEASE)->slots.n, 0);
 		world_expect(STORE_RELEASE)->leftover = true;
 		world_reply(STORE_RELEASE, STORE_OK);
-		ck_assert_uint_eq(world_expect(STORE_RELEASE)->n_slots, 0);
+		ck_assert_uint_eq(world_expect(STORE_RELEASE)->slots.n, 0);
 		world_reply(STORE_RELEASE, STORE_GONE);
 		world_end();
 	}
@@ -743,8 +743,8 @@ START_TEST(what_another_slot_got_of_fences_counts_when_a_lost_command_is_sent_ag
 		OUTCOME(rb, OUTCOME_OK);
 		while (!world_first())
 			world_pass_ms(10);
-		ck_assert_int_ge(world_expect(STORE_ACQUIRE)->fence_floor, 9);
-		world_first()->slot_no = 2;
+		ck_assert_int_ge(world_expect(STORE_ACQUIRE)->fence.floor, 9);
+		world_first()->acquire.slot_no = 2;
 		world_answer_ok(STORE_ACQUIRE, 10);
 		OUTCOME(rc, OUTCOME_OK);
 		world_release_ok(rb.string);

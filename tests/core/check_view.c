@@ -49,8 +49,8 @@ START_TEST(who_looks_hears_who_holds_it_and_who_asks_whether_it_is_free_does_not
 
 		world_begin();
 		look(REQUEST_INFO);
-		world_expect(STORE_LOOK)->found = &found;
-		world_first()->taken = 1;
+		world_expect(STORE_LOOK)->look.found = &found;
+		world_first()->look.taken = 1;
 		world_first()->pttl_ms = 500;
 		world_reply(STORE_LOOK, STORE_HELD);
 		OUTCOME(ra, OUTCOME_OK);
@@ -58,8 +58,8 @@ START_TEST(who_looks_hears_who_holds_it_and_who_asks_whether_it_is_free_does_not
 		ck_assert_int_eq(ra.request.ttl_left_ms, 500);
 		ck_assert_str_eq(told.holder, host);
 		look(REQUEST_EXISTS);
-		world_expect(STORE_LOOK)->found = &found;
-		world_first()->taken = 1;
+		world_expect(STORE_LOOK)->look.found = &found;
+		world_first()->look.taken = 1;
 		world_reply(STORE_LOOK, STORE_HELD);
 		OUTCOME(ra, OUTCOME_OK);
 		ck_assert(ra.request.locked);
@@ -78,9 +78,9 @@ static void answer_slots(const char *host)
 		{true, STORE_KIND_REST, 300, host},
 	};
 
-	op->taken = 5;
-	op->resting = 4;
-	op->found = found;
+	op->look.taken = 5;
+	op->look.resting = 4;
+	op->look.found = found;
 	world_answer(op, STORE_HELD);
 	OUTCOME(ra, OUTCOME_OK);
 	ck_assert_uint_eq(ra.request.n_taken, 2);

@@ -55,13 +55,13 @@ static void submit(struct store *store, struct store_op *op)
 
 	(void)store;
 	world_n_commands++;
-	op->fence = 0;
+	op->fence.value = 0;
 	op->settled = true;
 	op->lasting = false;
 	op->pttl_ms = -2;
 	op->contenders = op->receivers = -1;
 	op->text = "scripted: no";
-	op->found = unannounced;
+	op->look.found = unannounced;
 	TAILQ_INSERT_TAIL(&open_ops, op, entry);
 }
 
@@ -423,7 +423,7 @@ void world_answer_ok(enum store_verb verb, int64_t fence)
 {
 	struct store_op *op = world_expect(verb);
 
-	op->fence = fence;
+	op->fence.value = fence;
 	world_answer(op, STORE_OK);
 }
 
@@ -464,7 +464,7 @@ void world_release_ok(const char *string)
 
 void world_give_slot(unsigned slot, int64_t fence)
 {
-	world_expect(STORE_ACQUIRE)->slot_no = slot;
+	world_expect(STORE_ACQUIRE)->acquire.slot_no = slot;
 	world_answer_ok(STORE_ACQUIRE, fence);
 }
 

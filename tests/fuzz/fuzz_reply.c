@@ -31,13 +31,13 @@ static void try_reply(uint8_t asked, unsigned how, const redisReply *reply)
 	struct store_op op = {
 		.verb = (enum store_verb)(asked % (STORE_SERVE + 1)),
 		.key = keys,
-		.fenced = asked & 0x10,
-		.plain = (asked & 0x30) == 0x20 && how == 0,
+		.fence.wanted = asked & 0x10,
+		.acquire.plain = (asked & 0x30) == 0x20 && how == 0,
 		.want = asked & 0x40,
 		.queuing.on = asked & 0x80,
 		.ttl_ms = 1000,
 		.shared = how == 1,
-		.n_slots = how == 2 ? 3 : 0,
+		.slots.n = how == 2 ? 3 : 0,
 	};
 
 	for (unsigned i = 0; i < 3 && !keys[i].key; i++)
@@ -51,15 +51,17 @@ static void try_reply(uint8_t asked, unsigned how, const redisReply *reply)
 	if (!script_read(&op, reply, &room))
 		return;
 	CHECK(op.status == STORE_OK || op.status == STORE_HELD || op.status == STORE_GONE);
-	CHECK(op.fence >= 0 && (op.fence > 0 || !op.fence_is_new) && op.fence < INT64_C(1) << 53);
+	CHECK(op.fence.value >= 0 && (op.fence.value > 0 || !op.fence.is_new) &&
+	      op.fence.value < INT64_C(1) << 53);
 	CHECK(op.pttl_ms >= -2 && op.pttl_ms <= INT64_C(315360000000));
 	CHECK(op.contenders >= -1 && op.receivers >= -1);
-	CHECK(op.slot_no <= 3 && op.taken < 8 && (op.resting & ~op.taken) == 0);
-	CHECK((op.found != NULL) == (op.verb == STORE_LOOK));
-	for (unsigned i = 0; op.found && i < (how == 2 ? 3 : 1); i++)
-		CHECK(!op.found[i].holder || holds(reply, op.found[i].holder));
-	if (op.fenced && op.status == STORE_OK && op.verb <= STORE_REPLACE)
-		CHECK(op.fence > 0);
+	CHECK(op.acquire.slot_no <= 3 && op.look.taken < 8 &&
+	      (op.look.resting & ~op.look.taken) == 0);
+	CHECK((op.look.found != NULL) == (op.verb == STORE_LOOK));
+	for (unsigned i = 0; op.look.found && i < (how == 2 ? 3 : 1); i++)
+		CHECK(!op.look.found[i].holder || holds(reply, op.look.found[i].holder));
+	if (op.fence.wanted && op.status == STORE_OK && op.verb <= STORE_REPLACE)
+		CHECK(op.fence.value > 0);
 }
 
 /* hiredis allocates memory for as many members as an answer announces. */

@@ -69,9 +69,9 @@ static void answer(struct store_op *op, enum store_status status)
 	op->status = status;
 	op->settled = below(2) > 0;
 	op->lasting = status == STORE_REFUSED && below(8) == 0;
-	op->fence = op->fenced ? op->fence_floor + 1 : 0;
-	op->fence_is_new = op->contested = false;
-	op->other = below(3);
+	op->fence.value = op->fence.wanted ? op->fence.floor + 1 : 0;
+	op->fence.is_new = op->acquire.contested = false;
+	op->acquire.other = below(3);
 	op->pttl_ms = (int64_t)below(3000) - 2;
 	op->contenders = (int64_t)below(3) - 1;
 	op->receivers = (int64_t)below(3) - 1;

@@ -217,13 +217,13 @@ static void answer(struct cmd *cmd, enum store_status status)
 	op->status = status;
 	op->lasting = cmd->call.lasting && status == STORE_REFUSED;
 	op->settled = cmd->call.settled && status != STORE_UNKNOWN;
-	op->plain = cmd->call.plain;
-	op->fence = cmd->call.fence;
-	op->fence_origin = op->fence && status == STORE_OK ? cmd->conn->fence_origin : 0;
+	op->acquire.plain = cmd->call.plain;
+	op->fence.value = cmd->call.fence;
+	op->fence.origin = op->fence.value && status == STORE_OK ? cmd->conn->fence_origin : 0;
 	if (status == STORE_HELD && op->queuing.on && cmd->call.counts_on)
-		op->fence_origin = cmd->fence_origin;
-	op->fence_is_new = cmd->call.fence_is_new;
-	op->other = cmd->call.other;
+		op->fence.origin = cmd->fence_origin;
+	op->fence.is_new = cmd->call.fence_is_new;
+	op->acquire.other = cmd->call.other;
 	op->kind = cmd->call.kind;
 	op->pttl_ms = cmd->call.pttl_ms;
 	op->contenders = cmd->call.contenders;
@@ -233,15 +233,15 @@ static void answer(struct cmd *cmd, enum store_status status)
 					     : NULL;
 	op->writer_waits = cmd->call.writer_waits;
 	op->queued = cmd->call.queued;
-	op->slot_no = cmd->call.slot;
+	op->acquire.slot_no = cmd->call.slot;
 	if (op->verb == STORE_LOOK && status_is_answer(status)) {
 		for (unsigned i = 0; i < MAX_SLOTS; i++) {
 			found[i] = cmd->call.found[i];
 			found[i].holder = *cmd->call.holders[i] ? cmd->call.holders[i] : NULL;
 		}
-		op->taken = cmd->call.taken;
-		op->resting = cmd->call.resting;
-		op->found = found;
+		op->look.taken = cmd->call.taken;
+		op->look.resting = cmd->call.resting;
+		op->look.found = found;
 	}
 	op->broken = cmd->call.broken[0] ? cmd->call.broken : NULL;
 	op->done(op);
@@ -589,21 +589,21 @@ static void sim_submit(struct store *base, struct store_op *op)
 	if (op->announce)
 		snprintf(cmd->call.announce, sizeof(cmd->call.announce), "%s", op->announce);
 	cmd->call.ttl_ms = op->ttl_ms;
-	cmd->call.floor = op->fence_floor;
-	cmd->call.fenced = op->fenced;
-	cmd->fence_origin = op->fence_origin;
-	cmd->call.proposed = op->proposed;
-	cmd->call.plain = op->plain;
+	cmd->call.floor = op->fence.floor;
+	cmd->call.fenced = op->fence.wanted;
+	cmd->fence_origin = op->fence.origin;
+	cmd->call.proposed = op->fence.proposed;
+	cmd->call.plain = op->acquire.plain;
 	cmd->call.want = op->want;
-	cmd->call.quiet = op->quiet;
+	cmd->call.quiet = op->release.quiet;
 	cmd->call.shared = op->shared;
 	cmd->call.writer_ms = op->writer_ms;
-	cmd->call.n_slots = op->n_slots;
-	cmd->call.slot_limit = op->slot_limit;
-	cmd->call.slots = op->slots;
-	assert(op->n_slots <= MAX_SLOTS);
-	assert(!op->plain ||
-	       (op->verb == STORE_ACQUIRE && !op->want && (!op->fenced || op->fence_origin)));
+	cmd->call.n_slots = op->slots.n;
+	cmd->call.slot_limit = op->slots.limit;
+	cmd->call.slots = op->slots.selected;
+	assert(op->slots.n <= MAX_SLOTS);
+	assert(!op->acquire.plain ||
+	       (op->verb == STORE_ACQUIRE && !op->want && (!op->fence.wanted || op->fence.origin)));
 	if (op->verb == STORE_ACQUIRE || op->verb == STORE_REPLACE || op->verb == STORE_EXTEND)
 		assert(op->ttl_ms > 0);
 	op->private = cmd;

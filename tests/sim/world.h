@@ -421,7 +421,7 @@ struct world {
 	struct random random;
 	struct traits traits;
 	struct event_queue queue;
-	uint32_t n_origins; /* the last fence_origin, see struct store_op */
+	uint32_t n_origins; /* the last store_fence.origin */
 	struct sim_server server;
 	struct sim_server nodes[MAX_NODES];
 	struct daemon daemons[MAX_DAEMONS];

@@ -61,7 +61,7 @@ START_TEST(each_verb_works_on_each_master_and_the_key_is_the_configured_one)
 			answer = acquire_fenced(&mine, 'a');
 			ck_assert_msg(answer->op.status == STORE_OK, "%s", answer->text);
 			ck_assert(answer->op.settled);
-			fence = answer->op.fence;
+			fence = answer->op.fence.value;
 			ck_assert_int_eq(redis_server_ask_integer(node, "EXISTS %s", mine.key), 1);
 			ck_assert_int_eq(
 				redis_server_ask_integer(node, "EXISTS %s:fence", mine.stem), 1);
@@ -77,7 +77,7 @@ START_TEST(each_verb_works_on_each_master_and_the_key_is_the_configured_one)
 			EXPECT_OK(STORE_RELEASE, &mine, 'b');
 			ck_assert_int_eq(ASK(STORE_LOOK, &mine, 'x'), STORE_GONE);
 			answer = acquire_fenced(&mine, 'c');
-			ck_assert_int_gt(answer->op.fence, fence);
+			ck_assert_int_gt(answer->op.fence.value, fence);
 			EXPECT_OK(STORE_BREAK, &mine, 'z');
 			EXPECT_OK(STORE_RAISE, &mine, 'z');
 			ck_assert_int_eq(redis_server_ask_integer(node, "EXISTS %s", mine.key), 0);

@@ -172,7 +172,7 @@ START_TEST(a_free_lock_is_granted_on_old_versions_while_its_slot_moves)
 		open_handing_over(versions_that_ask_early[_i], false);
 		answer = acquire_fenced(&key, 'a');
 		ck_assert_msg(answer->op.status == STORE_OK, "%s", answer->text);
-		ck_assert_int_eq(answer->op.fence, 7);
+		ck_assert_int_eq(answer->op.fence.value, 7);
 	}
 END_TEST
 

@@ -141,7 +141,8 @@ START_TEST(asked_to_ask_elsewhere_it_asks_there)
 		EXPECT_OK(STORE_RELEASE, &key, 'b');
 		ck_assert_int_eq(ASK(STORE_LOOK, &key, 'b'), STORE_GONE);
 		slot_end_move(slot, from, to);
-		ck_assert_int_gt(acquire_fenced(&key, 'c')->op.fence, answer->op.fence - 1);
+		ck_assert_int_gt(acquire_fenced(&key, 'c')->op.fence.value,
+				 answer->op.fence.value - 1);
 	}
 END_TEST
 
@@ -173,7 +174,7 @@ static struct answer *submit_shared(enum store_verb verb, char value)
 {
 	answer_init(&auxiliaries, verb, &key, value);
 	auxiliaries.op.shared = true;
-	auxiliaries.op.fenced = verb == STORE_ACQUIRE;
+	auxiliaries.op.fence.wanted = verb == STORE_ACQUIRE;
 	bench_submit(&bench, &auxiliaries);
 	return &auxiliaries;
 }
@@ -215,9 +216,9 @@ static struct store_key places[N_SLOT_KEYS];
 static void submit_places(enum store_verb verb, char value)
 {
 	answer_init(&auxiliaries, verb, places, value);
-	auxiliaries.op.n_slots = auxiliaries.op.slot_limit = N_SLOT_KEYS;
-	auxiliaries.op.slots = (1U << N_SLOT_KEYS) - 1;
-	auxiliaries.op.fenced = verb == STORE_ACQUIRE;
+	auxiliaries.op.slots.n = auxiliaries.op.slots.limit = N_SLOT_KEYS;
+	auxiliaries.op.slots.selected = (1U << N_SLOT_KEYS) - 1;
+	auxiliaries.op.fence.wanted = verb == STORE_ACQUIRE;
 	auxiliaries.op.unannounced = true;
 	bench_submit(&bench, &auxiliaries);
 }
@@ -237,17 +238,17 @@ START_TEST(places_of_a_mutex_stay_what_they_are_when_its_slot_moves)
 		for (unsigned i = 0; i < N_SLOT_KEYS; i++)
 			store_key_init_slot(&places[i], key.key, i + 1);
 		for (char value = 'a'; value < 'c'; value++)
-			ck_assert_int_eq(ask_places(STORE_ACQUIRE, value)->op.slot_no,
+			ck_assert_int_eq(ask_places(STORE_ACQUIRE, value)->op.acquire.slot_no,
 					 (unsigned)(value - 'a' + 1));
 		slot_begin_to_move(slot, from, to);
 		EXPECT_OK(STORE_EXTEND, &places[1], 'b');
 		slot_move_keys(slot, from, to);
-		ck_assert_int_eq(ask_places(STORE_ACQUIRE, 'b')->op.slot_no, 2);
-		ck_assert_int_eq(ask_places(STORE_ACQUIRE, 'c')->op.slot_no, 3);
+		ck_assert_int_eq(ask_places(STORE_ACQUIRE, 'b')->op.acquire.slot_no, 2);
+		ck_assert_int_eq(ask_places(STORE_ACQUIRE, 'c')->op.acquire.slot_no, 3);
 		ck_assert_int_eq(ask_places(STORE_ACQUIRE, 'd')->op.status, STORE_HELD);
 		ck_assert_int_eq(ask_places(STORE_RELEASE, 'a')->op.status, STORE_OK);
 		slot_end_move(slot, from, to);
-		ck_assert_int_eq(ask_places(STORE_ACQUIRE, 'd')->op.slot_no, 1);
+		ck_assert_int_eq(ask_places(STORE_ACQUIRE, 'd')->op.acquire.slot_no, 1);
 		for (unsigned i = 0; i < N_SLOT_KEYS; i++)
 			store_key_deinit(&places[i]);
 	}
@@ -292,7 +293,7 @@ START_TEST(nothing_is_taken_for_gone_that_has_not_moved_yet)
 		for (unsigned i = 0; i < N_SLOT_KEYS; i++)
 			store_key_init_slot(&places[i], key.key, i + 1);
 		ask_places(STORE_ACQUIRE, 'a');
-		ck_assert_int_eq(ask_places(STORE_ACQUIRE, 'b')->op.slot_no, 2);
+		ck_assert_int_eq(ask_places(STORE_ACQUIRE, 'b')->op.acquire.slot_no, 2);
 		ck_assert_int_eq(ask_places(STORE_RELEASE, 'a')->op.status, STORE_OK);
 		slot_begin_to_move(slot, from, to);
 		submit_places(STORE_RELEASE, 'b');
@@ -317,7 +318,7 @@ START_TEST(no_counter_is_made_twice_while_the_slot_is_on_its_way)
 		slot_begin_to_move(slot, from, to);
 		/* The counter is at the one end, the lock would come to be at the other. */
 		answer_init(&answer, STORE_ACQUIRE, &key, 'b');
-		answer.op.fenced = true;
+		answer.op.fence.wanted = true;
 		bench_submit(&bench, &answer);
 		bench_turn_for(&bench, 100);
 		ck_assert(!answer.done);
@@ -339,7 +340,7 @@ START_TEST(what_a_later_command_has_overtaken_is_not_carried_out)
 		slot_begin_to_move(slot, from, to);
 		/* Of the first only the counter is there, which is all that the second needs. */
 		answer_init(&first, STORE_ACQUIRE, &key, 'b');
-		first.op.fenced = true;
+		first.op.fence.wanted = true;
 		answer_init(&second, STORE_RAISE, &key, 'b');
 		bench_submit(&bench, &first);
 		bench_submit(&bench, &second);
@@ -379,7 +380,7 @@ static void worker_ask(struct worker *worker)
 
 	answer_init(&worker->answer, verbs[worker->step], &worker->key,
 		    worker->step == 3 ? 'b' : 'a');
-	worker->answer.op.fenced = worker->step == 0 || worker->step == 2;
+	worker->answer.op.fence.wanted = worker->step == 0 || worker->step == 2;
 	bench_submit(&bench, &worker->answer);
 }
 
@@ -389,9 +390,9 @@ static void worker_go_on(struct worker *worker)
 		return;
 	ck_assert_msg(worker->answer.op.status == STORE_OK, "%s, step %d: %d %s", worker->key.key,
 		      worker->step, worker->answer.op.status, worker->answer.text);
-	if (worker->answer.op.fenced) {
-		ck_assert_int_gt(worker->answer.op.fence, worker->fence);
-		worker->fence = worker->answer.op.fence;
+	if (worker->answer.op.fence.wanted) {
+		ck_assert_int_gt(worker->answer.op.fence.value, worker->fence);
+		worker->fence = worker->answer.op.fence.value;
 	}
 	worker->step = (worker->step + 1) % 4;
 	worker->n_rounds += worker->step == 0;

@@ -116,10 +116,10 @@ static void node_propose(struct node *node, struct store_op *op)
 {
 	const int64_t clock_us = time_us + node->clock_us;
 
-	op->fence = clock_us > 0 ? clock_us : 1;
-	if (op->fence <= node->fence)
-		op->fence = node->fence + 1;
-	op->fence_is_new = node->fence == 0;
+	op->fence.value = clock_us > 0 ? clock_us : 1;
+	if (op->fence.value <= node->fence)
+		op->fence.value = node->fence + 1;
+	op->fence.is_new = node->fence == 0;
 }
 
 static void node_set(struct node *node, struct store_op *op, const char *value)
@@ -127,19 +127,19 @@ static void node_set(struct node *node, struct store_op *op, const char *value)
 	op->status = STORE_OK;
 	strcpy(node->value, value);
 	node->expires_us = time_us + op->ttl_ms * 1000;
-	if (op->fenced && (!op->fence_is_new || !op->proposed))
-		node->fence = op->fence;
+	if (op->fence.wanted && (!op->fence.is_new || !op->fence.proposed))
+		node->fence = op->fence.value;
 }
 
 static void node_carry_out(struct node *node, struct store_op *op)
 {
 	const bool stands = node_stands(node), ours = strcmp(node->value, op->value) == 0;
 
-	op->fence = 0;
-	op->fence_is_new = false;
-	op->other = 0;
+	op->fence.value = 0;
+	op->fence.is_new = false;
+	op->acquire.other = 0;
 	op->pttl_ms = -2;
-	if (op->fenced)
+	if (op->fence.wanted)
 		node_propose(node, op);
 	op->status = ours ? STORE_OK : stands ? STORE_HELD : STORE_GONE;
 	switch (op->verb) {
@@ -147,7 +147,7 @@ static void node_carry_out(struct node *node, struct store_op *op)
 		if (!stands || ours)
 			node_set(node, op, op->value);
 		else
-			op->other = store_other(node->value);
+			op->acquire.other = store_other(node->value);
 		break;
 	case STORE_REPLACE:
 		if (stands && (ours || strcmp(node->value, op->next) == 0))
@@ -164,8 +164,8 @@ static void node_carry_out(struct node *node, struct store_op *op)
 	case STORE_RAISE:
 		if (node->fence == 0)
 			node->weak_us = time_us + TIMEOUT_MS * 1000;
-		if (node->fence < op->fence_floor)
-			node->fence = op->fence_floor;
+		if (node->fence < op->fence.floor)
+			node->fence = op->fence.floor;
 		op->status = STORE_OK;
 		break;
 	default:
@@ -338,7 +338,7 @@ static void removal_act(struct removal *removal)
 	removal->op.verb = STORE_RELEASE;
 	removal->op.key = &key;
 	removal->op.ttl_ms = TTL_MS;
-	removal->op.thorough = true;
+	removal->op.release.thorough = true;
 	removal->op.done = removal_done;
 	store_submit(removal->daemon->quorum, &removal->op);
 }
@@ -374,7 +374,7 @@ static void daemon_ask(struct daemon *daemon, enum phase phase, enum store_verb 
 		.verb = verb,
 		.key = &key,
 		.ttl_ms = TTL_MS,
-		.fenced = true,
+		.fence.wanted = true,
 		.done = daemon_done,
 	};
 	strcpy(daemon->op.value, daemon->value);
@@ -398,10 +398,10 @@ static void daemon_granted(struct daemon *daemon)
 	}
 	ck_assert_msg(!holder || holder == daemon || time_us >= holder->end_us,
 		      "two hold it at %lld us", (long long)time_us);
-	ck_assert_msg(daemon->op.fence > last_fence, "fence %lld after %lld at %lld us",
-		      (long long)daemon->op.fence, (long long)last_fence, (long long)time_us);
+	ck_assert_msg(daemon->op.fence.value > last_fence, "fence %lld after %lld at %lld us",
+		      (long long)daemon->op.fence.value, (long long)last_fence, (long long)time_us);
 	holder = daemon;
-	last_fence = daemon->op.fence;
+	last_fence = daemon->op.fence.value;
 	n_grants++;
 	daemon->phase = HOLDING;
 }

@@ -282,28 +282,28 @@ static void ask_anything(struct answer *answer)
 
 	answer_init(answer, (enum store_verb)roll(STORE_REST + 1), &keys[roll(N_KEYS)],
 		    (char)('a' + roll(4)));
-	op->fenced = roll(2);
+	op->fence.wanted = roll(2);
 	op->want = roll(2);
 	op->unannounced = roll(2);
-	op->thorough = roll(2);
+	op->release.thorough = roll(2);
 	op->announce = roll(3) ? NULL : "host=h";
-	op->fence_floor = roll(2) ? 0 : INT64_C(1764561234567890);
+	op->fence.floor = roll(2) ? 0 : INT64_C(1764561234567890);
 	op->writer_ms = roll(3) ? 0 : 1000;
-	if (op->verb == STORE_ACQUIRE && !op->fenced && !op->writer_ms && roll(2))
-		op->plain = true;
+	if (op->verb == STORE_ACQUIRE && !op->fence.wanted && !op->writer_ms && roll(2))
+		op->acquire.plain = true;
 	switch (roll(4)) {
 	case 0:
 		op->key = slot_keys;
-		op->n_slots = op->slot_limit = N_SLOT_KEYS;
-		op->slots = 1 + roll(7);
-		op->plain = false;
+		op->slots.n = op->slots.limit = N_SLOT_KEYS;
+		op->slots.selected = 1 + roll(7);
+		op->acquire.plain = false;
 		op->writer_ms = 0;
 		break;
 	case 1:
 		if (op->verb == STORE_ACQUIRE || op->verb == STORE_RELEASE ||
 		    op->verb == STORE_EXTEND || op->verb == STORE_CHECK) {
 			op->shared = true;
-			op->plain = false;
+			op->acquire.plain = false;
 			op->writer_ms = 0;
 			op->announce = NULL;
 		}
@@ -319,14 +319,14 @@ static void check_answer(const struct answer *answer)
 	const struct store_op *op = &answer->op;
 
 	ck_assert_int_le(op->status, STORE_UNKNOWN);
-	ck_assert_int_ge(op->fence, 0);
-	ck_assert_int_lt(op->fence, INT64_C(1) << 53);
+	ck_assert_int_ge(op->fence.value, 0);
+	ck_assert_int_lt(op->fence.value, INT64_C(1) << 53);
 	ck_assert_int_le(op->pttl_ms, INT64_C(315360000000));
 	ck_assert_int_ge(op->pttl_ms, -2);
 	ck_assert_int_ge(op->contenders, -1);
 	ck_assert_int_ge(op->receivers, -1);
-	ck_assert_uint_le(op->slot_no, N_SLOT_KEYS);
-	ck_assert_uint_eq(op->resting & ~op->taken, 0);
+	ck_assert_uint_le(op->acquire.slot_no, N_SLOT_KEYS);
+	ck_assert_uint_eq(op->look.resting & ~op->look.taken, 0);
 	if (op->status >= STORE_REFUSED)
 		ck_assert_uint_gt(strlen(answer->text), 0);
 	for (const char *c = answer->text; *c; c++)

@@ -574,7 +574,7 @@ static const struct answer *acquire_plainly(void)
 	static struct answer answer;
 
 	answer_init(&answer, STORE_ACQUIRE, &key, 'a');
-	answer.op.plain = true;
+	answer.op.acquire.plain = true;
 	bench_submit(&bench, &answer);
 	bench_await(&bench, &answer);
 	return &answer;
@@ -1040,7 +1040,7 @@ START_TEST(a_forgotten_script_never_comes_after_what_was_changed_later)
 		answer_init(&first, STORE_RELEASE, &key, 'a');
 		answer_init(&other, STORE_ACQUIRE, &other_key, 'a');
 		answer_init(&second, STORE_ACQUIRE, &key, 'a');
-		second.op.plain = true;
+		second.op.acquire.plain = true;
 		bench_submit(&bench, &first);
 		bench_submit(&bench, &other);
 		bench_submit(&bench, &second);
@@ -1061,7 +1061,7 @@ START_TEST(who_looks_before_scripts_are_back_hears_what_was_there)
 		fake.answer = forgetful;
 		answer_init(&look, STORE_LOOK, &key, 'x');
 		answer_init(&acquire, STORE_ACQUIRE, &key, 'a');
-		acquire.op.plain = true;
+		acquire.op.acquire.plain = true;
 		bench_submit(&bench, &look);
 		bench_submit(&bench, &acquire);
 		bench_await(&bench, &acquire);

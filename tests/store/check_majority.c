@@ -69,7 +69,7 @@ static const struct answer *acquire(char value, int64_t *took_ms)
 
 	answer_init(&answer, STORE_ACQUIRE, &key, value);
 	answer.op.ttl_ms = TTL_MS;
-	answer.op.fenced = true;
+	answer.op.fence.wanted = true;
 	bench_submit(&bench, &answer);
 	bench_await(&bench, &answer);
 	*took_ms = bench_now_ms() - from_ms;
@@ -91,7 +91,7 @@ static bool remove_once(char value)
 	struct answer answer;
 
 	answer_init(&answer, STORE_RELEASE, &key, value);
-	answer.op.thorough = true;
+	answer.op.release.thorough = true;
 	bench_submit(&bench, &answer);
 	bench_await(&bench, &answer);
 	return answer.op.status != STORE_REFUSED && answer.op.status != STORE_UNKNOWN &&
@@ -115,17 +115,17 @@ START_TEST(a_lock_stands_on_all_and_is_removed_from_all)
 		begin();
 		answer = acquire('a', &took_ms);
 		ck_assert_int_eq(answer->op.status, STORE_OK);
-		fence = answer->op.fence;
+		fence = answer->op.fence.value;
 		await_standing(N_SERVERS);
 		answer = acquire('x', &took_ms);
 		ck_assert_int_eq(answer->op.status, STORE_HELD);
-		ck_assert(!answer->op.contested);
+		ck_assert(!answer->op.acquire.contested);
 		answer = bench_do(&bench, STORE_RELEASE, &key, 'a');
 		ck_assert_int_eq(answer->op.status, STORE_OK);
 		await_standing(0);
 		answer = acquire('b', &took_ms);
 		ck_assert_int_eq(answer->op.status, STORE_OK);
-		ck_assert_int_gt(answer->op.fence, fence);
+		ck_assert_int_gt(answer->op.fence.value, fence);
 		end();
 	}
 END_TEST
@@ -140,7 +140,7 @@ START_TEST(a_failed_try_leaves_nothing)
 			redis_server_ask(&servers[i], "SET k another PX 60000");
 		answer = acquire('a', &took_ms);
 		ck_assert_int_eq(answer->op.status, STORE_HELD);
-		ck_assert(!answer->op.contested);
+		ck_assert(!answer->op.acquire.contested);
 		ck_assert(answer->op.leftover);
 		remove_rest('a');
 		ck_assert_uint_eq(n_standing(), 3);
@@ -148,7 +148,7 @@ START_TEST(a_failed_try_leaves_nothing)
 		redis_server_ask(&servers[1], "SET k yet-another PX 60000");
 		answer = acquire('b', &took_ms);
 		ck_assert_int_eq(answer->op.status, STORE_HELD);
-		ck_assert(answer->op.contested);
+		ck_assert(answer->op.acquire.contested);
 		ck_assert(answer->op.leftover);
 		remove_rest('b');
 		ck_assert_uint_eq(n_standing(), 3);
@@ -285,7 +285,7 @@ START_TEST(a_counter_is_made_by_a_grant_only)
 		answer = acquire('b', &took_ms);
 		ck_assert_int_eq(answer->op.status, STORE_OK);
 		for (int i = 0; i < N_SERVERS; i++)
-			await_counter(&servers[i], answer->op.fence);
+			await_counter(&servers[i], answer->op.fence.value);
 		end();
 	}
 END_TEST

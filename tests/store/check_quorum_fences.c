@@ -17,7 +17,7 @@ START_TEST(a_fence_is_written_to_a_majority_before_it_is_granted)
 		answer(1, STORE_OK);
 		ck_assert_uint_eq(asker.n_answers, 0);
 		expect_nothing(1); /* it proposed the largest of both */
-		ck_assert_int_eq(expect(0, STORE_RAISE, 'a')->fence_floor, 101);
+		ck_assert_int_eq(expect(0, STORE_RAISE, 'a')->fence.floor, 101);
 		answer(0, STORE_OK);
 		expect_answer(&asker, STORE_OK);
 		ck_assert_int_eq(asker.fence, 101);
@@ -128,7 +128,7 @@ START_TEST(a_majority_with_counters_waits_for_nobody)
 			if (i < 4)
 				expect_nothing(i);
 		}
-		ck_assert_int_eq(expect(0, STORE_RAISE, 'a')->fence_floor, 104);
+		ck_assert_int_eq(expect(0, STORE_RAISE, 'a')->fence.floor, 104);
 		end_quorum();
 	}
 END_TEST
@@ -145,7 +145,7 @@ START_TEST(a_counter_counts_where_another_lock_stands)
 		answer(1, STORE_OK);
 		expect_nothing(1);
 		answer(2, STORE_HELD);
-		ck_assert_int_eq(expect(0, STORE_RAISE, 'a')->fence_floor, 200);
+		ck_assert_int_eq(expect(0, STORE_RAISE, 'a')->fence.floor, 200);
 		answer(0, STORE_OK);
 		answer(1, STORE_OK);
 		expect_answer(&asker, STORE_OK);
@@ -164,7 +164,7 @@ START_TEST(a_counter_that_no_fence_has_reached_is_none)
 		answer(0, STORE_OK);
 		answer(1, STORE_OK);
 		answer(2, STORE_OK);
-		ck_assert_int_eq(expect(0, STORE_RAISE, 'a')->fence_floor, 102);
+		ck_assert_int_eq(expect(0, STORE_RAISE, 'a')->fence.floor, 102);
 		answer(0, STORE_OK);
 		expect_answer(&asker, STORE_OK);
 		ck_assert_int_eq(asker.fence, 102);

@@ -21,7 +21,7 @@ START_TEST(a_member_that_came_back_empty_is_filled_again)
 		answer(2, STORE_OK);
 		expect_answer(&asker, STORE_OK);
 		op = expect(0, STORE_ACQUIRE, 'a');
-		ck_assert(!op->fenced);
+		ck_assert(!op->fence.wanted);
 		ck_assert_int_eq(op->ttl_ms, TTL_MS - 5); /* it ends with the others */
 		answer(0, STORE_OK);
 		end_quorum();
@@ -272,7 +272,7 @@ START_TEST(a_rest_is_filled_in_for_what_is_left_of_it)
 		answer(2, STORE_OK);
 		expect_answer(&asker, STORE_OK);
 		op = expect(1, STORE_ACQUIRE, 'b');
-		ck_assert(!op->fenced);
+		ck_assert(!op->fence.wanted);
 		ck_assert_int_eq(op->ttl_ms, 5000 - 5);
 		answer(1, STORE_UNKNOWN);
 		/* Breaking the lock removes it from that server too. */
@@ -339,7 +339,7 @@ START_TEST(the_fence_of_a_shared_lock_is_written_back_to_the_counter)
 		struct asker asker = {.op = {.verb = STORE_ACQUIRE,
 					     .ttl_ms = TTL_MS,
 					     .shared = true,
-					     .fenced = true,
+					     .fence.wanted = true,
 					     .done = asker_done}};
 
 		begin_quorum(3);

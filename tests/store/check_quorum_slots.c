@@ -31,10 +31,10 @@ static void ask_some_slots(struct asker *asker, enum store_verb verb, char value
 	*asker = (struct asker){.op = {.verb = verb, .ttl_ms = TTL_MS, .done = asker_done}};
 	store_key_init(&asker->key, "unused");
 	asker->op.key = slot ? &slot_keys[slot - 1] : slot_keys;
-	asker->op.n_slots = slot ? 0 : N_SLOTS;
-	asker->op.slot_limit = limit;
-	asker->op.slots = meant;
-	asker->op.thorough = verb == STORE_RELEASE && !slot;
+	asker->op.slots.n = slot ? 0 : N_SLOTS;
+	asker->op.slots.limit = limit;
+	asker->op.slots.selected = meant;
+	asker->op.release.thorough = verb == STORE_RELEASE && !slot;
 	set_value(asker->op.value, value);
 	store_submit(quorum, &asker->op);
 	ck_assert_uint_eq(asker->n_answers, 0);
@@ -87,7 +87,7 @@ START_TEST(who_fails_at_a_slot_leaves_nothing_there_and_goes_on_to_the_next)
 			members[i].taken = 3;
 		ask_slots(&asker, STORE_ACQUIRE, 'a', 0, N_SLOTS);
 		for (unsigned i = 0; i < 3; i++) {
-			ck_assert_uint_eq(expect(i, STORE_LOOK, 'a')->n_slots, N_SLOTS);
+			ck_assert_uint_eq(expect(i, STORE_LOOK, 'a')->slots.n, N_SLOTS);
 			answer(i, STORE_HELD);
 		}
 		first = expect(0, STORE_ACQUIRE, 'a')->key->key;
@@ -129,7 +129,7 @@ START_TEST(what_can_not_be_removed_from_a_slot_ends_the_try)
 		ck_assert(asker.left && asker.contested);
 		/* The release covers all slots, since the rest may be in any of them. */
 		ask_slots(&asker, STORE_RELEASE, 'a', 0, N_SLOTS);
-		ck_assert_uint_eq(expect(0, STORE_RELEASE, 'a')->n_slots, N_SLOTS);
+		ck_assert_uint_eq(expect(0, STORE_RELEASE, 'a')->slots.n, N_SLOTS);
 		expect_nothing(1);
 		expect_nothing(2);
 		answer(0, STORE_OK);

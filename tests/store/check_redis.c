@@ -59,14 +59,14 @@ static enum store_status ask(enum store_verb verb, char value)
 static const struct answer *acquire_counted(const struct answer *before, char value, bool plain)
 {
 	static struct answer answer;
-	const int64_t floor = before ? before->op.fence : 0;
-	const uint32_t origin = before ? before->op.fence_origin : 0;
+	const int64_t floor = before ? before->op.fence.value : 0;
+	const uint32_t origin = before ? before->op.fence.origin : 0;
 
 	answer_init(&answer, STORE_ACQUIRE, &key, value);
-	answer.op.fenced = true;
-	answer.op.plain = plain;
-	answer.op.fence_floor = floor;
-	answer.op.fence_origin = origin;
+	answer.op.fence.wanted = true;
+	answer.op.acquire.plain = plain;
+	answer.op.fence.floor = floor;
+	answer.op.fence.origin = origin;
 	bench_submit(&bench, &answer);
 	bench_await(&bench, &answer);
 	return &answer;
@@ -85,7 +85,7 @@ static void use_new_names(unsigned first)
 		snprintf(name, sizeof(name), "new-%u", first + i);
 		store_key_init(&keys[i], name);
 		answer_init(&answers[i], STORE_ACQUIRE, &keys[i], 'a');
-		answers[i].op.fenced = true;
+		answers[i].op.fence.wanted = true;
 		bench_submit(&bench, &answers[i]);
 	}
 	for (unsigned i = 0; i < BATCH; i++) {
@@ -154,19 +154,22 @@ START_TEST(a_counter_that_the_clock_has_set_counts_on_by_itself)
 		bench_open(&bench, server.unix_url, NULL);
 		first = *acquire_counted(NULL, 'a', false);
 		ck_assert_int_eq(first.op.status, STORE_OK);
-		ck_assert_uint_ne(first.op.fence_origin, 0);
+		ck_assert_uint_ne(first.op.fence.origin, 0);
 		ck_assert_int_eq(n_clocks(), 1);
 		/* It is held: that is all that the short way says. */
 		ck_assert_int_eq(acquire_counted(&first, 'b', true)->op.status, STORE_HELD);
 		ck_assert_int_eq(ask(STORE_RELEASE, 'a'), STORE_OK);
-		ck_assert_int_eq(acquire_counted(&first, 'b', true)->op.fence, first.op.fence + 2);
+		ck_assert_int_eq(acquire_counted(&first, 'b', true)->op.fence.value,
+				 first.op.fence.value + 2);
 		ck_assert_int_eq(ask(STORE_RELEASE, 'b'), STORE_OK);
-		ck_assert_int_eq(acquire_counted(&first, 'b', false)->op.fence, first.op.fence + 3);
+		ck_assert_int_eq(acquire_counted(&first, 'b', false)->op.fence.value,
+				 first.op.fence.value + 3);
 		ck_assert_int_eq(n_clocks(), 1);
 		/* Another connection has to ask anew. */
-		first.op.fence_origin++;
+		first.op.fence.origin++;
 		ck_assert_int_eq(ask(STORE_RELEASE, 'b'), STORE_OK);
-		ck_assert_int_gt(acquire_counted(&first, 'b', true)->op.fence, first.op.fence + 4);
+		ck_assert_int_gt(acquire_counted(&first, 'b', true)->op.fence.value,
+				 first.op.fence.value + 4);
 		ck_assert_int_eq(n_clocks(), 2);
 	}
 END_TEST
@@ -184,13 +187,13 @@ START_TEST(a_counter_that_was_lost_or_spoilt_is_noticed)
 			redis_server_ask(&server, losses[i]);
 			next = *acquire_counted(&first, 'b', true);
 			ck_assert_int_eq(next.op.status, STORE_OK);
-			ck_assert_int_eq(next.op.fence, 0);
+			ck_assert_int_eq(next.op.fence.value, 0);
 			if (i == 2) /* beyond what a script can count */
 				redis_server_ask(&server, "DEL {k}:fence");
 			/* With what is known from before, and by its own value again. */
 			next = *acquire_counted(&first, 'b', false);
 			ck_assert_int_eq(next.op.status, STORE_OK);
-			ck_assert_int_gt(next.op.fence, first.op.fence);
+			ck_assert_int_gt(next.op.fence.value, first.op.fence.value);
 			ck_assert_int_eq(ask(STORE_RELEASE, 'b'), STORE_OK);
 		}
 	}
@@ -207,7 +210,7 @@ START_TEST(without_a_right_to_transactions_scripts_count)
 		redis_server_ask(&server, "ACL SETUSER default -incr");
 		next = *acquire_counted(&first, 'b', true);
 		ck_assert_int_eq(next.op.status, STORE_OK);
-		ck_assert_int_gt(next.op.fence, first.op.fence);
+		ck_assert_int_gt(next.op.fence.value, first.op.fence.value);
 		ck_assert_int_eq(ask(STORE_RELEASE, 'b'), STORE_OK);
 		/* It is no transaction: who knows what was carried out? */
 		redis_server_ask(&server, "ACL SETUSER default +incr -multi");
@@ -218,7 +221,7 @@ START_TEST(without_a_right_to_transactions_scripts_count)
 		ck_assert_int_eq(ask(STORE_RELEASE, 'c'), STORE_OK);
 		next = *acquire_counted(&next, 'd', true);
 		ck_assert_int_eq(next.op.status, STORE_OK);
-		ck_assert_int_gt(next.op.fence, first.op.fence);
+		ck_assert_int_gt(next.op.fence.value, first.op.fence.value);
 	}
 END_TEST
 
@@ -464,7 +467,7 @@ START_TEST(a_counter_that_is_out_of_range_grants_nothing)
 		bench_open(&bench, server.unix_url, NULL);
 		redis_server_ask(&server, "SET {k}:fence 9007199254740992");
 		answer_init(&answer, STORE_ACQUIRE, &key, 'a');
-		answer.op.fenced = true;
+		answer.op.fence.wanted = true;
 		bench_submit(&bench, &answer);
 		bench_await(&bench, &answer);
 		ck_assert_int_eq(answer.op.status, STORE_REFUSED);
@@ -474,11 +477,11 @@ START_TEST(a_counter_that_is_out_of_range_grants_nothing)
 		/* A fence that is no number at all is overwritten. */
 		redis_server_ask(&server, "SET {k}:fence rubbish");
 		answer_init(&answer, STORE_ACQUIRE, &key, 'a');
-		answer.op.fenced = true;
+		answer.op.fence.wanted = true;
 		bench_submit(&bench, &answer);
 		bench_await(&bench, &answer);
 		ck_assert_int_eq(answer.op.status, STORE_OK);
-		ck_assert_int_gt(answer.op.fence, 0);
+		ck_assert_int_gt(answer.op.fence.value, 0);
 		ck_assert_int_gt(redis_server_ask_integer(&server, "TTL {k}:fence"), 3600);
 	}
 END_TEST
@@ -771,7 +774,7 @@ START_TEST(a_user_of_few_rights_has_what_the_manual_lists)
 		write_password("secret");
 		bench_open(&bench, server.unix_url, with_user);
 		answer_init(&fenced, STORE_ACQUIRE, &key, 'a');
-		fenced.op.fenced = true;
+		fenced.op.fence.wanted = true;
 		fenced.op.announce = "text";
 		bench_submit(&bench, &fenced);
 		bench_await(&bench, &fenced);
@@ -782,7 +785,7 @@ START_TEST(a_user_of_few_rights_has_what_the_manual_lists)
 		ck_assert_int_eq(ask(STORE_CHECK, 'b'), STORE_OK);
 		ck_assert_int_eq(ask(STORE_RELEASE, 'b'), STORE_OK);
 		fenced = *acquire_counted(&fenced, 'a', true);
-		ck_assert(fenced.op.fence > 0 && fenced.op.plain);
+		ck_assert(fenced.op.fence.value > 0 && fenced.op.acquire.plain);
 		ck_assert_int_eq(ask(STORE_RELEASE, 'a'), STORE_OK);
 		ck_assert_int_eq(ask(STORE_BREAK, 'b'), STORE_GONE);
 		share_and_leave();
@@ -803,7 +806,7 @@ START_TEST(a_user_of_few_rights_has_what_the_manual_lists)
 		/* Without a right to the lock it does not, and nothing is changed half-way. */
 		redis_server_ask(&server, "ACL SETUSER locker -time");
 		answer_init(&fenced, STORE_ACQUIRE, &key, 'a');
-		fenced.op.fenced = true;
+		fenced.op.fence.wanted = true;
 		bench_submit(&bench, &fenced);
 		bench_await(&bench, &fenced);
 		ck_assert_int_eq(fenced.op.status, STORE_REFUSED);

@@ -118,7 +118,7 @@ CLAIM(acquire_takes_what_is_free_and_is_refused_what_is_held)
 	ck_assert_int_eq(answer->op.status, STORE_OK);
 	ck_assert(answer->op.settled);
 	ck_assert(answer->op.written);
-	ck_assert_int_eq(answer->op.fence, 0);
+	ck_assert_int_eq(answer->op.fence.value, 0);
 	answer = bench_acquire(&bench, &key, 'b', 60000);
 	ck_assert_int_eq(answer->op.status, STORE_HELD);
 	ck_assert_int_gt(answer->op.pttl_ms, 50000);
@@ -140,7 +140,7 @@ CLAIM(a_plain_acquire_is_the_bare_command)
 
 	for (int i = 0; i < 2; i++) {
 		answer_init(&answer, STORE_ACQUIRE, &key, 'a');
-		answer.op.plain = true;
+		answer.op.acquire.plain = true;
 		bench_submit(&bench, &answer);
 		bench_await(&bench, &answer);
 		ck_assert_int_eq(answer.op.status, i == 0 ? STORE_OK : STORE_HELD);
@@ -189,7 +189,7 @@ CLAIM(replace_hands_the_lock_on_and_may_be_asked_twice)
 		answer = bench_do(&bench, STORE_REPLACE, &key, 'a'); /* by b */
 		ck_assert_int_eq(answer->op.status, STORE_OK);
 		ck_assert_int_eq(answer->op.contenders, 0);
-		ck_assert_int_eq(answer->op.fence, 0);
+		ck_assert_int_eq(answer->op.fence.value, 0);
 	}
 	ck_assert_int_eq(ASK(STORE_CHECK, 'a'), STORE_HELD);
 	ck_assert_int_eq(ASK(STORE_CHECK, 'b'), STORE_OK);
@@ -238,13 +238,13 @@ static int64_t fenced(enum store_verb verb, char value, int64_t floor)
 	struct answer answer;
 
 	answer_init(&answer, verb, &key, value);
-	answer.op.fenced = true;
-	answer.op.fence_floor = floor;
+	answer.op.fence.wanted = true;
+	answer.op.fence.floor = floor;
 	bench_submit(&bench, &answer);
 	bench_await(&bench, &answer);
 	ck_assert_msg(answer.op.status == STORE_OK, "%d %s", answer.op.status, answer.text);
-	fence_was_new = answer.op.fence_is_new;
-	return answer.op.fence;
+	fence_was_new = answer.op.fence.is_new;
+	return answer.op.fence.value;
 }
 
 CLAIM(fences_grow_from_grant_to_grant)
@@ -312,7 +312,7 @@ CLAIM(fences_are_larger_than_their_floor_and_than_what_was_raised)
 	ck_assert_int_eq(fenced(STORE_REPLACE, 'a', 0), ahead + 2);
 	for (int i = 0; i < 2; i++) {
 		answer_init(&raise, STORE_RAISE, &key, 'a');
-		raise.op.fence_floor = i == 0 ? 2 * ahead : ahead; /* the lower one does nothing */
+		raise.op.fence.floor = i == 0 ? 2 * ahead : ahead; /* the lower one does nothing */
 		bench_submit(&bench, &raise);
 		bench_await(&bench, &raise);
 		ck_assert_int_eq(raise.op.status, STORE_OK);
@@ -415,7 +415,7 @@ CLAIM(what_is_no_lock_is_told_by_its_type)
 		struct answer acquire;
 
 		answer_init(&acquire, i == 2 ? STORE_LOOK : STORE_ACQUIRE, &key, 'a');
-		acquire.op.fenced = i == 1;
+		acquire.op.fence.wanted = i == 1;
 		bench_submit(&bench, &acquire);
 		bench_await(&bench, &acquire);
 		ck_assert_msg(acquire.op.status == STORE_HELD, "%d: %s", acquire.op.status,
@@ -444,11 +444,11 @@ static const struct answer *ask_slots(enum store_verb verb, char value, unsigned
 				      uint64_t slots, const char *announce)
 {
 	answer_init(&slotted, verb, slot_keys, value);
-	slotted.op.n_slots = 3;
-	slotted.op.slot_limit = limit;
-	slotted.op.slots = slots;
+	slotted.op.slots.n = 3;
+	slotted.op.slots.limit = limit;
+	slotted.op.slots.selected = slots;
 	slotted.op.announce = announce;
-	slotted.op.fenced = verb == STORE_ACQUIRE && announce;
+	slotted.op.fence.wanted = verb == STORE_ACQUIRE && announce;
 	slotted.op.want = verb == STORE_LOOK;
 	bench_submit(&bench, &slotted);
 	bench_await(&bench, &slotted);
@@ -461,7 +461,7 @@ static unsigned take_slot(char value, const char *announce)
 	const struct answer *answer = ask_slots(STORE_ACQUIRE, value, 3, 7, announce);
 
 	ck_assert_int_eq(answer->op.status, STORE_OK);
-	return answer->op.slot_no;
+	return answer->op.acquire.slot_no;
 }
 
 CLAIM(the_lowest_free_slot_is_taken_and_none_twice)
@@ -470,17 +470,17 @@ CLAIM(the_lowest_free_slot_is_taken_and_none_twice)
 	int64_t fence;
 
 	ck_assert_uint_eq(take_slot('a', "first"), 1);
-	fence = slotted.op.fence;
+	fence = slotted.op.fence.value;
 	ck_assert_int_gt(fence, 0);
 	ck_assert_uint_eq(take_slot('b', NULL), 2);
 	ck_assert_uint_eq(take_slot('c', "third"), 3);
-	ck_assert_int_gt(slotted.op.fence, fence);
+	ck_assert_int_gt(slotted.op.fence.value, fence);
 	ck_assert_uint_eq(take_slot('b', NULL), 2); /* asked again */
 	answer = ask_slots(STORE_ACQUIRE, 'd', 3, 7, NULL);
 	ck_assert_int_eq(answer->op.status, STORE_HELD);
 	ck_assert_int_eq(answer->op.kind, STORE_KIND_LOCK);
 	ck_assert_int_gt(answer->op.pttl_ms, 50000);
-	ck_assert_uint_eq(ask_slots(STORE_LOOK, 'z', 3, 7, NULL)->op.taken, 7);
+	ck_assert_uint_eq(ask_slots(STORE_LOOK, 'z', 3, 7, NULL)->op.look.taken, 7);
 	ck_assert_int_eq(ask_slots(STORE_RELEASE, 'a', 3, 7, NULL)->op.status, STORE_OK);
 	ck_assert_int_eq(ask_slots(STORE_RELEASE, 'a', 3, 7, NULL)->op.status, STORE_HELD);
 	ck_assert_uint_eq(take_slot('d', NULL), 1);
@@ -494,15 +494,15 @@ CLAIM(the_lowest_free_slot_is_taken_and_none_twice)
 
 CLAIM(no_slot_is_given_beyond_the_limit_or_beside_those_meant)
 {
-	ck_assert_uint_eq(ask_slots(STORE_ACQUIRE, 'a', 2, 4, NULL)->op.slot_no, 3);
+	ck_assert_uint_eq(ask_slots(STORE_ACQUIRE, 'a', 2, 4, NULL)->op.acquire.slot_no, 3);
 	ck_assert_int_eq(ask_slots(STORE_ACQUIRE, 'b', 2, 4, NULL)->op.status, STORE_HELD);
 	ck_assert_int_eq(ask_slots(STORE_ACQUIRE, 'b', 1, 3, NULL)->op.status, STORE_HELD);
-	ck_assert_uint_eq(ask_slots(STORE_ACQUIRE, 'b', 2, 3, NULL)->op.slot_no, 1);
+	ck_assert_uint_eq(ask_slots(STORE_ACQUIRE, 'b', 2, 3, NULL)->op.acquire.slot_no, 1);
 	ck_assert_int_eq(ask_slots(STORE_ACQUIRE, 'c', 2, 7, NULL)->op.status, STORE_HELD);
 	ck_assert_int_eq(ask_slots(STORE_LOOK, 'c', 2, 7, NULL)->op.status, STORE_HELD);
 	ck_assert_int_eq(ask_slots(STORE_LOOK, 'c', 3, 7, NULL)->op.status, STORE_GONE);
 	ck_assert_int_eq(ask_slots(STORE_LOOK, 'c', 3, 5, NULL)->op.status, STORE_HELD);
-	ck_assert_uint_eq(slotted.op.taken, 5);
+	ck_assert_uint_eq(slotted.op.look.taken, 5);
 	ck_assert_int_eq(slotted.op.receivers, 0);
 }
 
@@ -514,9 +514,9 @@ static void see_slots(struct store_op *op)
 {
 	struct answer *answer = container_of(op, struct answer, op);
 
-	ck_assert_ptr_nonnull(op->found);
+	ck_assert_ptr_nonnull(op->look.found);
 	for (int i = 0; i < 3; i++) {
-		const struct store_slot *slot = &op->found[i];
+		const struct store_slot *slot = &op->look.found[i];
 
 		seen_pttl_ms[i] = slot->taken ? slot->pttl_ms : -2;
 		snprintf(seen_holders[i], sizeof(*seen_holders), "%s",
@@ -538,14 +538,14 @@ CLAIM(a_look_at_slots_tells_who_holds_each_for_how_long_and_which_rest)
 	bench_await(&bench, &answer);
 	ck_assert_int_eq(answer.op.status, STORE_OK);
 	answer_init(&answer, STORE_LOOK, slot_keys, 'z');
-	answer.op.n_slots = answer.op.slot_limit = 3;
-	answer.op.slots = 7;
+	answer.op.slots.n = answer.op.slots.limit = 3;
+	answer.op.slots.selected = 7;
 	answer.op.done = see_slots;
 	bench_submit(&bench, &answer);
 	bench_await(&bench, &answer);
 	ck_assert_int_eq(answer.op.status, STORE_GONE);
-	ck_assert_uint_eq(answer.op.taken, 3);
-	ck_assert_uint_eq(answer.op.resting, 2);
+	ck_assert_uint_eq(answer.op.look.taken, 3);
+	ck_assert_uint_eq(answer.op.look.resting, 2);
 	ck_assert_int_gt(seen_pttl_ms[0], 50000);
 	ck_assert_int_le(seen_pttl_ms[1], 5000);
 	ck_assert_int_eq(seen_pttl_ms[2], -2);
@@ -569,7 +569,7 @@ CLAIM(break_takes_the_slots_that_are_meant)
 	answer = ask_slots(STORE_BREAK, 'z', 3, 7, NULL);
 	ck_assert_int_eq(answer->op.status, STORE_OK);
 	ck_assert_int_eq(answer->broken[0], 'a');
-	ck_assert_uint_eq(ask_slots(STORE_LOOK, 'z', 3, 7, NULL)->op.taken, 0);
+	ck_assert_uint_eq(ask_slots(STORE_LOOK, 'z', 3, 7, NULL)->op.look.taken, 0);
 	if (kind != MEMORY)
 		ck_assert_int_eq(redis_server_ask_integer(server, "DBSIZE"), 1); /* the counter */
 }
@@ -580,7 +580,7 @@ CLAIM(a_slot_of_another_type_is_taken)
 		return;
 	redis_server_ask(server, "RPUSH places x");
 	ck_assert_uint_eq(take_slot('a', NULL), 2);
-	ck_assert_uint_eq(ask_slots(STORE_LOOK, 'z', 3, 7, NULL)->op.taken, 3);
+	ck_assert_uint_eq(ask_slots(STORE_LOOK, 'z', 3, 7, NULL)->op.look.taken, 3);
 	ck_assert_int_eq(slotted.op.kind, STORE_KIND_LOCK);
 	ck_assert_int_eq(ask_slots(STORE_RELEASE, 'a', 3, 7, NULL)->op.status, STORE_OK);
 	ck_assert_int_eq(ask_slots(STORE_ACQUIRE, 'a', 3, 1, NULL)->op.status, STORE_HELD);
@@ -642,7 +642,7 @@ static const struct answer *ask_shared(enum store_verb verb, char value, int64_t
 	answer_init(&sharing, verb, &key, value);
 	sharing.op.shared = true;
 	sharing.op.ttl_ms = ttl_ms;
-	sharing.op.fenced = verb == STORE_ACQUIRE;
+	sharing.op.fence.wanted = verb == STORE_ACQUIRE;
 	bench_submit(&bench, &sharing);
 	bench_await(&bench, &sharing);
 	ck_assert_msg(sharing.op.status <= STORE_GONE, "%s", sharing.text);
@@ -656,7 +656,7 @@ static const struct answer *ask_as_writer(char value, int64_t writer_ms)
 {
 	answer_init(&sharing, STORE_ACQUIRE, &key, value);
 	sharing.op.writer_ms = writer_ms;
-	sharing.op.fenced = true;
+	sharing.op.fence.wanted = true;
 	bench_submit(&bench, &sharing);
 	bench_await(&bench, &sharing);
 	ck_assert_msg(sharing.op.status <= STORE_GONE, "%s", sharing.text);
@@ -701,8 +701,8 @@ CLAIM(fences_of_shared_locks_lie_between_those_of_exclusive_ones)
 	ck_assert_int_eq(ASK(STORE_RELEASE, 'x'), STORE_OK);
 	for (char value = 'a'; value < 'd'; value++) {
 		ck_assert_int_eq(SHARED(STORE_ACQUIRE, value), STORE_OK);
-		ck_assert_int_ge(sharing.op.fence, last + (value == 'a'));
-		last = sharing.op.fence;
+		ck_assert_int_ge(sharing.op.fence.value, last + (value == 'a'));
+		last = sharing.op.fence.value;
 	}
 	for (char value = 'a'; value < 'd'; value++)
 		ck_assert_int_eq(SHARED(STORE_RELEASE, value), STORE_OK);
@@ -756,7 +756,7 @@ CLAIM(a_wish_keeps_new_members_out_but_not_those_who_share)
 		ck_assert_int_eq(SHARED(STORE_RELEASE, 'c'), STORE_OK);
 	}
 	ck_assert_int_eq(ask_as_writer('x', 60000)->op.status, STORE_OK);
-	ck_assert_int_gt(sharing.op.fence, 0);
+	ck_assert_int_gt(sharing.op.fence.value, 0);
 	ck_assert_int_eq(ask_as_writer('x', 60000)->op.status, STORE_OK);
 	ck_assert_int_eq(ask_as_writer('y', 60000)->op.status, STORE_HELD);
 	ck_assert_int_eq(ASK(STORE_RELEASE, 'x'), STORE_OK);
@@ -899,7 +899,7 @@ CLAIM(ten_thousand_at_once_are_answered_in_order)
 							STORE_RELEASE};
 
 		answer_init(&answers[i], verbs[i % 3], &key, i % 3 == 2 ? 'b' : 'a');
-		answers[i].op.fenced = i % 2 == 0;
+		answers[i].op.fence.wanted = i % 2 == 0;
 		bench_submit(&bench, &answers[i]);
 	}
 	bench_await(&bench, &answers[MANY - 1]);

@@ -157,7 +157,7 @@ const struct answer *acquire_fenced(const struct store_key *of, char value)
 	static struct answer answer;
 
 	answer_init(&answer, STORE_ACQUIRE, of, value);
-	answer.op.fenced = true;
+	answer.op.fence.wanted = true;
 	bench_submit(&bench, &answer);
 	bench_await(&bench, &answer);
 	return &answer;

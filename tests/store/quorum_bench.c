@@ -83,18 +83,18 @@ void answer(unsigned index, enum store_status status)
 	op->status = status;
 	op->lasting = false;
 	op->settled = member->settled;
-	op->fence = op->fenced && status <= STORE_GONE ? member->fence : 0;
-	op->fence_is_new = op->fenced && status <= STORE_GONE && member->no_counter;
+	op->fence.value = op->fence.wanted && status <= STORE_GONE ? member->fence : 0;
+	op->fence.is_new = op->fence.wanted && status <= STORE_GONE && member->no_counter;
 	op->pttl_ms = status == STORE_HELD ? (int64_t)1000 * (index + 1) : -2;
-	op->other = status == STORE_HELD ? member->other : 0;
+	op->acquire.other = status == STORE_HELD ? member->other : 0;
 	op->kind = status == STORE_HELD ? member->kind : STORE_KIND_LOCK;
 	op->writer_waits = member->writer_waits;
 	if (op->verb == STORE_LOOK && status_is_answer(status)) {
 		found[0] = (struct store_slot){status == STORE_HELD, op->kind, op->pttl_ms, NULL};
-		for (unsigned i = 0; i < op->n_slots; i++)
+		for (unsigned i = 0; i < op->slots.n; i++)
 			found[i] = (struct store_slot){.taken = member->taken >> i & 1,
 						       .pttl_ms = (int64_t)1000 * (i + 1)};
-		op->found = found;
+		op->look.found = found;
 	}
 	op->contenders = op->receivers = -1;
 	op->text = status == STORE_REFUSED || status == STORE_UNKNOWN ? "told to" : NULL;
@@ -203,20 +203,20 @@ void asker_done(struct store_op *op)
 
 	asker->n_answers++;
 	asker->status = op->status;
-	asker->contested = op->contested;
+	asker->contested = op->acquire.contested;
 	asker->settled = op->settled;
 	asker->lasting = op->lasting;
-	asker->fence = op->fence;
+	asker->fence = op->fence.value;
 	asker->pttl_ms = op->pttl_ms;
 	asker->left = op->leftover;
 	strcpy(asker->broken, op->broken ? op->broken : "");
 	asker->kind = op->kind;
 	asker->writer_waits = op->writer_waits;
-	asker->slot = op->slot_no;
-	asker->taken = op->taken;
-	for (unsigned i = 0; op->found && i < op->n_slots; i++)
-		asker->slot_pttl_ms[i] = op->found[i].taken ? op->found[i].pttl_ms : -2;
-	asker->cut_ms = op->cut_ms;
+	asker->slot = op->acquire.slot_no;
+	asker->taken = op->look.taken;
+	for (unsigned i = 0; op->look.found && i < op->slots.n; i++)
+		asker->slot_pttl_ms[i] = op->look.found[i].taken ? op->look.found[i].pttl_ms : -2;
+	asker->cut_ms = op->extend.cut_ms;
 	asker->text[0] = '\0';
 	if (op->text)
 		strncpy(asker->text, op->text, sizeof(asker->text) - 1);
@@ -228,7 +228,7 @@ void asker_done(struct store_op *op)
 void ask_ttl(struct asker *asker, enum store_verb verb, char value, bool fenced, int64_t ttl_ms)
 {
 	*asker = (struct asker){
-		.op = {.verb = verb, .ttl_ms = ttl_ms, .fenced = fenced, .done = asker_done}};
+		.op = {.verb = verb, .ttl_ms = ttl_ms, .fence.wanted = fenced, .done = asker_done}};
 	store_key_init(&asker->key, "k");
 	asker->op.key = &asker->key;
 	set_value(asker->op.value, value);
@@ -291,7 +291,7 @@ void clean(struct asker *asker, char value)
 {
 	*asker = (struct asker){.op = {.verb = STORE_RELEASE,
 				       .ttl_ms = TTL_MS,
-				       .thorough = true,
+				       .release.thorough = true,
 				       .done = asker_done}};
 	store_key_init(&asker->key, "k");
 	asker->op.key = &asker->key;

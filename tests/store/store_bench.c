@@ -143,8 +143,9 @@ static void answer_done(struct store_op *op)
 		snprintf(answer->text, sizeof(answer->text), "%s", op->text);
 	if (op->status == STORE_OK && op->broken)
 		snprintf(answer->broken, sizeof(answer->broken), "%s", op->broken);
-	if (op->status == STORE_HELD && op->found && op->found->taken && op->found->holder)
-		snprintf(answer->holder, sizeof(answer->holder), "%s", op->found->holder);
+	if (op->status == STORE_HELD && op->look.found && op->look.found->taken &&
+	    op->look.found->holder)
+		snprintf(answer->holder, sizeof(answer->holder), "%s", op->look.found->holder);
 }
 
 void answer_init(struct answer *answer, enum store_verb verb, const struct store_key *key,
