@@ -108,11 +108,11 @@ static void slots_looked(struct slots *slots)
 		return;
 	}
 	op->pttl_ms = sub->pttl_ms;
-	op->kind = sub->kind;
 	/* Search all slots for the value: it may be at a slot that is no longer given out. */
 	slots->untried = UINT64_MAX >> (STORE_SLOTS_MAX - op->slots.n);
 	known = slot_of_footprint(slots);
 	if (sub->status == STORE_HELD && known < 0) {
+		op->kind = sub->kind;
 		slots_finish(slots, STORE_HELD);
 		return;
 	}

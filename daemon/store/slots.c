@@ -22,8 +22,12 @@ enum store_status slots_sum_up(struct store_op *op, const struct store_slot *fou
 		if (op->pttl_ms < 0 || (slot->pttl_ms >= 0 && slot->pttl_ms < op->pttl_ms))
 			op->pttl_ms = slot->pttl_ms;
 	}
+	if (has_free && n_taken < slots.limit) {
+		op->kind = STORE_KIND_LOCK;
+		return STORE_GONE;
+	}
 	/* A shared lock from before a reload takes one of several slots, like any other lock. */
 	if (slots.n > 1 && op->kind == STORE_KIND_SHARED)
 		op->kind = STORE_KIND_LOCK;
-	return has_free && n_taken < slots.limit ? STORE_GONE : STORE_HELD;
+	return STORE_HELD;
 }

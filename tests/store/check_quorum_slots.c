@@ -112,6 +112,59 @@ START_TEST(who_fails_at_a_slot_leaves_nothing_there_and_goes_on_to_the_next)
 	}
 END_TEST
 
+START_TEST(slots_rest_only_if_none_is_free)
+	{
+		struct asker asker;
+
+		begin_quorum(3);
+		begin_slots();
+		for (unsigned i = 0; i < 3; i++) {
+			members[i].taken = 7;
+			members[i].kind = STORE_KIND_REST;
+		}
+		ask_slots(&asker, STORE_ACQUIRE, 'a', 0, 3);
+		for (unsigned i = 0; i < 3; i++)
+			answer(i, STORE_HELD);
+		ck_assert_int_eq(asker.status, STORE_HELD);
+		ck_assert_int_eq(asker.kind, STORE_KIND_REST);
+		/* The fourth slot is free, but another daemon takes it first. */
+		ask_slots(&asker, STORE_ACQUIRE, 'b', 0, N_SLOTS);
+		for (unsigned i = 0; i < 3; i++) {
+			answer(i, STORE_GONE);
+			members[i].kind = STORE_KIND_LOCK;
+		}
+		for (unsigned i = 0; i < 3; i++)
+			answer(i, STORE_HELD);
+		while (n_open(2) > 0)
+			answer(2, STORE_GONE); /* the removal from the last member */
+		ck_assert_uint_eq(asker.n_answers, 1);
+		ck_assert_int_eq(asker.status, STORE_HELD);
+		ck_assert_int_eq(asker.kind, STORE_KIND_LOCK);
+		end_slots();
+		end_quorum();
+	}
+END_TEST
+
+START_TEST(a_look_at_slots_waits_for_a_silent_member_for_half_of_its_time)
+	{
+		struct asker asker;
+
+		begin_quorum(3);
+		begin_slots();
+		members[0].taken = 1;
+		ask_slots(&asker, STORE_LOOK, 'x', 0, N_SLOTS);
+		answer(0, STORE_GONE);
+		answer(1, STORE_GONE);
+		pass_ms(TIMEOUT_MS / 2 - 1);
+		ck_assert_uint_eq(asker.n_answers, 0);
+		pass_ms(1);
+		expect_answer(&asker, STORE_GONE);
+		ck_assert_uint_eq(asker.taken, 1);
+		end_slots();
+		end_quorum();
+	}
+END_TEST
+
 START_TEST(what_can_not_be_removed_from_a_slot_ends_the_try)
 	{
 		struct asker asker;
@@ -302,6 +355,8 @@ int main(void)
 
 	tcase_add_test(tcase, a_look_at_slots_counts_what_a_majority_has);
 	tcase_add_test(tcase, who_fails_at_a_slot_leaves_nothing_there_and_goes_on_to_the_next);
+	tcase_add_test(tcase, slots_rest_only_if_none_is_free);
+	tcase_add_test(tcase, a_look_at_slots_waits_for_a_silent_member_for_half_of_its_time);
 	tcase_add_test(tcase, what_can_not_be_removed_from_a_slot_ends_the_try);
 	tcase_add_test(tcase, a_string_is_asked_for_at_its_slot_though_that_is_given_out_no_more);
 	tcase_add_test(tcase, what_is_left_at_the_second_slot_is_removed_as_well);

@@ -93,6 +93,7 @@ void answer(unsigned index, enum store_status status)
 		found[0] = (struct store_slot){status == STORE_HELD, op->kind, op->pttl_ms, NULL};
 		for (unsigned i = 0; i < op->slots.n; i++)
 			found[i] = (struct store_slot){.taken = member->taken >> i & 1,
+						       .kind = member->kind,
 						       .pttl_ms = (int64_t)1000 * (i + 1)};
 		op->look.found = found;
 	}
