@@ -30,18 +30,15 @@ static size_t count_marks(const char *template)
 
 char *store_key_expand(const char *template, const char *name)
 {
-	char *key, *out;
+	const size_t len = strlen(template);
+	/* Room for as many marks as would fit, which is cheaper than counting them. */
+	char *key = xcalloc(len + len / NAME_MARK_LEN * strlen(name) + 1, 1), *out = key;
 
-	key = out = xcalloc(strlen(template) + count_marks(template) * strlen(name) + 1, 1);
-	for (const char *at = template, *next;; at = next + NAME_MARK_LEN) {
-		next = strstr(at, name_mark);
-		if (!next) {
-			strcpy(out, at);
-			return key;
-		}
-		out = mempcpy(out, at, (size_t)(next - at));
-		out = stpcpy(out, name);
-	}
+	for (const char *next; *template && (next = strstr(template, name_mark));
+	     template = next + NAME_MARK_LEN)
+		out = stpcpy(mempcpy(out, template, (size_t)(next - template)), name);
+	strcpy(out, template);
+	return key;
 }
 
 char *store_key_name(const char *template, const char *key)

@@ -71,7 +71,7 @@ static inline char *resp_room(struct resp *resp, size_t n)
 }
 
 /* Writes a kind and a number, as in "*3\r\n" or "$5\r\n". Return: one past the end. */
-static char *print_head(char *to, char kind, size_t number)
+static inline char *print_head(char *to, char kind, size_t number)
 {
 	*to++ = kind;
 	if (number < 100) { /* most numbers are, and this is faster */
@@ -87,8 +87,8 @@ static char *print_head(char *to, char kind, size_t number)
 }
 
 /* Writes a word that has two parts. */
-static void resp_word(struct resp *resp, const void *part, size_t len, const void *rest,
-		      size_t rest_len)
+static inline void resp_word(struct resp *resp, const void *part, size_t len, const void *rest,
+			     size_t rest_len)
 {
 	char *start = resp_room(resp, NUMBER_LEN_MAX + 3 + len + rest_len + 2);
 	char *to = print_head(start, '$', len + rest_len);
