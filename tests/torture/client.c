@@ -30,9 +30,6 @@ struct client {
 	const char *who, *daemon;
 	char *names[NAMES_MAX];
 	int n_names, n;
-	const char *held; /* the string of the newest lock */
-	char lost_lock[REDMUTEX_LOCK_SIZE];
-	char lost[32]; /* the reason of the loss of the held lock; empty: none */
 };
 
 static long long now_ns(void)
@@ -48,18 +45,6 @@ static void work(int64_t ms)
 	const struct timespec time = {.tv_sec = ms / 1000, .tv_nsec = ms % 1000 * MS_NS};
 
 	nanosleep(&time, NULL);
-}
-
-static void on_lost(redmutex_t *rm, const struct redmutex_event *event, void *arg)
-{
-	struct client *client = arg;
-
-	(void)rm;
-	/* The lease of an earlier lock, whose release has failed, may end at any time. */
-	if (*client->held && strcmp(event->lock, client->held) != 0)
-		return;
-	snprintf(client->lost, sizeof(client->lost), "%s", event->reason);
-	snprintf(client->lost_lock, sizeof(client->lost_lock), "%s", event->lock);
 }
 
 /* A process that can own a lock. */
@@ -139,20 +124,21 @@ static void write_grant(struct client *client, const char *name, long long asked
 		(long long)lock->ttl_ms * MS_NS);
 }
 
-/* Return: the outcome for history.py */
+/* Return: the outcome for history.py, valid until the next call of the library */
 static const char *let_go(struct client *client, const char *name, const struct redmutex_lock *lock)
 {
+	static const char lost[] = "the lock was lost: ";
 	int error = redmutex_check(client->rm, lock->lock, NULL);
+	const char *text;
 
-	if (*client->lost)
-		return client->lost;
-	/* redmutex_check() reports the end of a lease without the callback. */
-	if (error == REDMUTEX_EUNLOCK_FAIL)
-		return "expired";
-	error = redmutex_release(client->rm, name, lock->lock);
-	if (*client->lost)
-		return client->lost;
-	return error == 0 ? "released" : redmutex_error_name(error);
+	if (error == 0)
+		error = redmutex_release(client->rm, name, lock->lock);
+	if (error != REDMUTEX_EUNLOCK_FAIL)
+		return error == 0 ? "released" : redmutex_error_name(error);
+	/* The library knows the reason even if the loss has crossed the release. */
+	redmutex_check(client->rm, lock->lock, NULL);
+	text = strstr(redmutex_error_text(client->rm), lost);
+	return text ? text + strlen(lost) : redmutex_error_name(error);
 }
 
 static void hold(struct client *client, const char *name, const struct redmutex_lock *lock)
@@ -182,8 +168,6 @@ static void once(struct client *client)
 	/* Not automatically: the library would queue the same request again. */
 	while (redmutex_reconnect(client->rm) < 0 && access(client->over, F_OK) != 0)
 		work(5);
-	*client->lost = '\0';
-	client->held = lock.lock;
 	asked = now_ns();
 	error = redmutex_acquire(client->rm, name, &options, &lock);
 	if (error < 0) {
@@ -191,18 +175,15 @@ static void once(struct client *client)
 		work(error == REDMUTEX_EALREADY_LOCKED ? 2 : 20);
 	} else {
 		client->n++;
-		if (strcmp(client->lost_lock, lock.lock) != 0)
-			*client->lost = '\0';
 		write_grant(client, name, asked, now_ns(), &options, &lock);
 		hold(client, name, &lock);
 	}
-	client->held = "";
 	helper_end(helper);
 }
 
 int main(int argc, char **argv)
 {
-	struct client client = {.held = ""};
+	struct client client = {.n = 0};
 	char *slash, *name;
 
 	if (argc != 5) {
@@ -224,7 +205,6 @@ int main(int argc, char **argv)
 	while (redmutex_connect(&client.rm, NULL, NULL) < 0)
 		work(5);
 	setvbuf(client.file, NULL, _IOLBF, 0);
-	redmutex_on_lost(client.rm, on_lost, &client);
 	while (access(client.over, F_OK) != 0)
 		once(&client);
 	redmutex_close(client.rm);
