@@ -339,13 +339,12 @@ START_TEST(an_answer_that_is_read_after_the_end_of_the_lease_does_not_end_it)
 	{
 		struct redmutex_lock lock = REDMUTEX_LOCK_INIT;
 		redmutex_t *rm = start(STEPS("< ACQUIRE a", "> $1 OK " LOCK_A " ttl=2000",
-					     "< INFO a " LOCK_A, "|", "> $1 OK ttl=1",
+					     "< INFO a " LOCK_A, "> $1 OK ttl=1",
 					     "< INFO a " LOCK_A, "> $1 OK ttl=40000", "|"));
 
 		ck_assert_int_eq(redmutex_acquire(rm, "a", NULL, &lock), 0);
 		poll(NULL, 0, 1010);
-		ck_assert_int_eq(redmutex_check(rm, LOCK_A, NULL), 0);
-		script_go(&script);
+		ck_assert_int_eq(redmutex_dispatch(rm), 0); /* sends the query */
 		poll(NULL, 0, 1000);
 		ck_assert_int_eq(redmutex_check(rm, LOCK_A, NULL), 0);
 		script_go(&script);
