@@ -124,7 +124,7 @@ static void look(struct cmd_wait *wait)
 
 /* ---- the request ---- */
 
-static void ask(struct cmd_wait *wait)
+void cmd_ask(struct cmd_wait *wait)
 {
 	struct redmutex_acquire_options options = cmd.lock;
 	const bool watched = tcgetpgrp(STDERR_FILENO) == getpgid(wait->front);
@@ -143,8 +143,7 @@ static void ask(struct cmd_wait *wait)
 		cmd_sent(wait, redmutex_acquire_async(cmd.rm, wait->name, &options, cmd_on_answer,
 						      wait, &wait->id));
 	redmutex_flush(cmd.rm);
-	if (wait->meanwhile != NULL)
-		wait->meanwhile();
+	wait->asked = true;
 }
 
 void cmd_give_back(struct cmd_wait *wait)
@@ -198,7 +197,9 @@ bool cmd_wait(struct cmd_wait *wait)
 		if (wait->signo < 0)
 			wait->stop();
 		wait->signo = 0;
-		ask(wait);
+		if (!wait->asked)
+			cmd_ask(wait);
+		wait->asked = false;
 		if (await_outcome(wait))
 			give_up(wait);
 	} while (wait->signo < 0 && wait->error != REDMUTEX_ETIMEDOUT);
