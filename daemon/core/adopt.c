@@ -94,14 +94,14 @@ static void remove_some(struct timer *timer)
 		table_begin_removals(table, TABLE_PORTION);
 }
 
-void table_remove_later(struct table *table, struct backlog *removals, struct holder_backlog urgent,
-			int64_t from_us)
+void table_remove_later(struct table *table, struct backlog *removals,
+			struct holder_backlog *urgent, int64_t from_us)
 {
 	table->removals = removals;
 	table->urgent = urgent;
 	table->grace_end_us = from_us;
 	timer_init(&table->removal_timer, remove_some);
-	timer_set(&table->timers, &table->removal_timer, urgent.n > 0 ? 0 : from_us);
+	timer_set(&table->timers, &table->removal_timer, urgent->n > 0 ? 0 : from_us);
 }
 
 /* The slot that has this claim already, or a free one; NULL: the mutex is in use. */

@@ -36,15 +36,16 @@ void table_remove_claim(struct table *table, struct mutex *mutex, const struct c
 /*
  * table_remove_later - put off many removals and adoptions, and spread them over time
  * @removals: taken over; its take_over() calls table_remove_claim() or table_adopt() for an entry
- * @urgent: links to the entries that the table begins to take at once
+ * @urgent: links to the entries that the table begins to take at once; valid as long as @removals,
+ *	whose take_over() counts them down
  * @from_us: when the table begins to take the others, 100 in a millisecond at most
  *
  * An entry is taken at once when its mutex is looked up. An in-process store has lost its claims,
  * and a new configuration may give their keys to other mutexes. So these claims need entries of the
  * kind BACKLOG_KEY, too.
  */
-void table_remove_later(struct table *table, struct backlog *removals, struct holder_backlog urgent,
-			int64_t from_us);
+void table_remove_later(struct table *table, struct backlog *removals,
+			struct holder_backlog *urgent, int64_t from_us);
 
 /*
  * table_adopt - take over a lock

@@ -312,9 +312,9 @@ bool table_take_over(struct table *table, size_t n)
 
 bool table_recover_urgent(struct table *table, size_t n)
 {
-	while (table->removals && n-- > 0 && backlog_take_linked(table->removals, &table->urgent))
+	while (table->removals && n-- > 0 && backlog_take_linked(table->removals, table->urgent))
 		;
-	return table->removals && table->urgent.first;
+	return table->removals && table->urgent->n > 0;
 }
 
 bool table_begin_removals(struct table *table, size_t n)
@@ -328,7 +328,7 @@ bool table_begin_removals(struct table *table, size_t n)
 
 bool table_is_whole(const struct table *table)
 {
-	return !table->backlog && !(table->removals && table->urgent.first);
+	return !table->backlog && !(table->removals && table->urgent->n > 0);
 }
 
 int64_t table_recovered_us(const struct table *table)

@@ -45,7 +45,8 @@ struct recovery {
 	int64_t grace_end_us;
 	uint32_t *cells; /* owned; those of the mutex that is being recovered */
 	uint32_t n_cells;
-	uint32_t n_waiting, n_urgent; /* the entries that are left in these roles */
+	struct holder_backlog urgent; /* links to the entries that are left in ROLE_URGENT */
+	uint32_t n_waiting;	      /* the entries that are left in ROLE_WAITING */
 	uint64_t last_hash;	      /* of the store of the last entry that was sorted */
 	const struct store *last_store;
 	struct handled_value *handled;
@@ -309,7 +310,7 @@ static void gather(struct backlog *backlog, struct backlog_range range)
 
 	if (range.len == ROLE_KEY)
 		return;
-	recovery->n_urgent -= range.len == ROLE_URGENT;
+	recovery->urgent.n -= range.len == ROLE_URGENT;
 	recovery->n_waiting -= range.len == ROLE_WAITING;
 	recovery->cells[recovery->n_cells++] = range.at;
 }
@@ -323,7 +324,7 @@ static int compare_cells(const void *a, const void *b)
 static void recover_mutex(struct backlog *backlog, struct backlog_range range)
 {
 	struct recovery *recovery = container_of(backlog, struct recovery, later);
-	const bool had_urgent = recovery->n_urgent > 0;
+	const bool had_urgent = recovery->urgent.n > 0;
 	struct journal_glance glance;
 
 	gather(backlog, range);
@@ -331,7 +332,7 @@ static void recover_mutex(struct backlog *backlog, struct backlog_range range)
 		backlog_remove_name(backlog, BACKLOG_MUTEX, glance.name, gather);
 	qsort(recovery->cells, recovery->n_cells, sizeof(*recovery->cells), compare_cells);
 	recover_cells(recovery);
-	if (had_urgent && recovery->n_urgent == 0)
+	if (had_urgent && recovery->urgent.n == 0)
 		tell_result(recovery);
 }
 
@@ -360,9 +361,8 @@ static bool can_wait(const struct journal_file *file, const struct journal_glanc
 	return glance->is_granted && glance->is_of_connection;
 }
 
-/* Notes only the name of a cell's mutex. @urgent: gets a link to an entry that can't wait */
-static void put_off(struct recovery *recovery, uint32_t cell, const struct journal_glance *glance,
-		    struct holder_backlog *urgent)
+/* Notes only the name of a cell's mutex. */
+static void put_off(struct recovery *recovery, uint32_t cell, const struct journal_glance *glance)
 {
 	struct backlog *later = &recovery->later;
 	enum entry_role role;
@@ -377,20 +377,17 @@ static void put_off(struct recovery *recovery, uint32_t cell, const struct journ
 	number =
 		backlog_add(later, BACKLOG_MUTEX, glance->name, (struct backlog_range){cell, role});
 	recovery->n_waiting += role == ROLE_WAITING;
-	recovery->n_urgent += role == ROLE_URGENT;
 	if (role == ROLE_URGENT)
-		backlog_link(later, number, urgent);
+		backlog_link(later, number, &recovery->urgent);
 	if (recovery->last_store && recovery->last_store->in_process)
 		backlog_add(later, BACKLOG_KEY, glance->key,
 			    (struct backlog_range){cell, ROLE_KEY});
 }
 
-/* Return: the links to the urgent entries. */
-static struct holder_backlog put_off_all(struct recovery *recovery)
+static void put_off_all(struct recovery *recovery)
 {
 	const struct journal_space *space = &recovery->file->space;
 	const uint32_t n_cells = space_n_cells(space);
-	struct holder_backlog urgent = {0};
 	struct journal_glance glance;
 
 	recovery->cells = xcalloc(n_cells, sizeof(*recovery->cells));
@@ -398,11 +395,10 @@ static struct holder_backlog put_off_all(struct recovery *recovery)
 	backlog_init(&recovery->later, recovery->later_memory, 3 * n_cells);
 	for (uint32_t cell = 1; cell <= n_cells; cell++) {
 		if (space_glance(space, cell, &glance))
-			put_off(recovery, cell, &glance, &urgent);
+			put_off(recovery, cell, &glance);
 		else if (space_has_entry(space, cell))
 			remove_cell(recovery, cell);
 	}
-	return urgent;
 }
 
 /* ------------------------------------------------------------------ the whole file */
@@ -414,7 +410,6 @@ void journal_recover(struct journal_file *file, struct table *table, journal_own
 	const bool is_from_elsewhere =
 		file->is_copy || file->is_earlier_boot || file->hides_processes;
 	struct recovery *recovery = xcalloc(1, sizeof(*recovery));
-	struct holder_backlog urgent;
 
 	*recovery = (struct recovery){
 		.later = {.take_over = recover_mutex, .free = recovery_free},
@@ -424,20 +419,19 @@ void journal_recover(struct journal_file *file, struct table *table, journal_own
 		.arg = arg,
 		.grace_end_us = clock_now_us(table_clock(table)) + GRACE_US,
 	};
-	urgent = put_off_all(recovery);
-	if (file->is_copy && urgent.n > 0)
+	put_off_all(recovery);
+	if (file->is_copy && recovery->urgent.n > 0)
 		log_warning("%s was written on another machine, or in another place, and copied: "
 			    "its %u locks may still be held there, and are left alone until "
 			    "their leases end",
-			    file->path, urgent.n);
-	if (urgent.n == 0)
+			    file->path, recovery->urgent.n);
+	if (recovery->urgent.n == 0)
 		tell_result(recovery);
-	table_remove_later(table, &recovery->later, urgent, recovery->grace_end_us);
+	table_remove_later(table, &recovery->later, &recovery->urgent, recovery->grace_end_us);
 	table_recover_urgent(table, is_from_elsewhere ? SIZE_MAX : URGENT_AT_ONCE);
-	if (recovery->n_urgent + recovery->n_waiting == 0)
+	if (recovery->urgent.n + recovery->n_waiting == 0)
 		table_begin_removals(table, SIZE_MAX); /* frees the recovery */
 	file->is_copy = file->is_earlier_boot = file->hides_processes = false;
-	/* Not before: a start that is killed must leave the locks of another machine to the next.
-	 */
+	/* Not before: if this start is killed, the next one must see that the locks are foreign. */
 	space_put_origin(&file->space, &file->here);
 }

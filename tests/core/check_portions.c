@@ -242,6 +242,7 @@ END_TEST
 /* ------------------------------------------------------------------ after a crash */
 
 static struct backlog removals;
+static struct holder_backlog no_urgent;
 static void *removals_memory;
 static int64_t grace_end_us;
 
@@ -279,7 +280,7 @@ static void recover_many(void)
 			    (struct span){name, (size_t)snprintf(name, sizeof(name), "n-%u", i)},
 			    (struct backlog_range){i, 1});
 	grace_end_us = world_now_us + SECOND_US;
-	table_remove_later(table, &removals, (struct holder_backlog){0}, grace_end_us);
+	table_remove_later(table, &removals, &no_urgent, grace_end_us);
 }
 
 START_TEST(removals_after_a_crash_are_spread)
