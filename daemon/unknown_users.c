@@ -9,15 +9,14 @@
 #include <fcntl.h>
 #include <grp.h>
 #include <poll.h>
-#include <pthread.h>
 #include <pwd.h>
-#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "util/alloc.h"
 #include "util/log.h"
+#include "util/thread.h"
 
 enum { PERIOD_MS = 5000, ENTRY_MIN = 1 << 16, ENTRY_MAX = 1 << 26 };
 
@@ -86,25 +85,6 @@ static void *search_run(void *arg)
 	return NULL;
 }
 
-/* Return: 0, or an errno. */
-static int search_start(struct search *search)
-{
-	pthread_attr_t attr;
-	pthread_t thread;
-	sigset_t all, before;
-	int error;
-
-	/* Signals are for the loop's thread. */
-	sigfillset(&all);
-	pthread_sigmask(SIG_SETMASK, &all, &before);
-	pthread_attr_init(&attr);
-	pthread_attr_setdetachstate(&attr, PTHREAD_CREATE_DETACHED);
-	error = pthread_create(&thread, &attr, search_run, search);
-	pthread_attr_destroy(&attr);
-	pthread_sigmask(SIG_SETMASK, &before, NULL);
-	return error;
-}
-
 /* ------------------------------------------------------------------ in the loop */
 
 static void stop(struct unknown_users *users)
@@ -142,7 +122,7 @@ void unknown_users_watch(struct unknown_users *users, const struct conf *conf)
 	error = pipe2(ends, O_CLOEXEC) < 0 ? errno : 0;
 	*search = (struct search){.fd = ends[1], .names = unknown};
 	if (!error)
-		error = search_start(search);
+		error = thread_start(search_run, search);
 	if (error) {
 		log_error("names that are not known yet are looked up at the next reload only: %s",
 			  strerror(error));

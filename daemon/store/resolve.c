@@ -9,8 +9,6 @@
 #include <event2/event.h>
 #include <event2/event_struct.h>
 #include <netinet/in.h>
-#include <pthread.h>
-#include <signal.h>
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stdio.h>
@@ -20,6 +18,7 @@
 #include <unistd.h>
 
 #include "util/alloc.h"
+#include "util/thread.h"
 
 #ifdef __GLIBC__
 #define HOSTS_NOTE ""
@@ -112,25 +111,6 @@ static void *lookup_run(void *arg)
 	return NULL;
 }
 
-/* Return: 0, or an errno. */
-static int lookup_start_thread(struct lookup *lookup)
-{
-	pthread_attr_t attr;
-	pthread_t thread;
-	sigset_t all, before;
-	int error;
-
-	/* Block all signals in the new thread: the loop's thread handles them. */
-	sigfillset(&all);
-	pthread_sigmask(SIG_SETMASK, &all, &before);
-	pthread_attr_init(&attr);
-	pthread_attr_setdetachstate(&attr, PTHREAD_CREATE_DETACHED);
-	error = pthread_create(&thread, &attr, lookup_run, lookup);
-	pthread_attr_destroy(&attr);
-	pthread_sigmask(SIG_SETMASK, &before, NULL);
-	return error;
-}
-
 /* ------------------------------------------------------------------ look-ups */
 
 /* No resolver finds the look-up any more. The caller has its reference. */
@@ -188,7 +168,7 @@ static struct lookup *lookup_new(const struct store_env *env, const char *host)
 	lookup->done_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
 	lookup->host = xstrdup(host);
 	atomic_init(&lookup->n_refs, 2);
-	error = lookup->done_fd < 0 ? errno : lookup_start_thread(lookup);
+	error = lookup->done_fd < 0 ? errno : thread_start(lookup_run, lookup);
 	if (error) {
 		lookup_unref(lookup);
 		lookup_unref(lookup);

@@ -15,4 +15,5 @@ daemon_util_libutil_a_SOURCES = \
 	daemon/util/record_row.c \
 	daemon/util/record_row.h \
 	daemon/util/text.c \
-	daemon/util/text.h
+	daemon/util/text.h \
+	daemon/util/thread.h
