@@ -94,8 +94,7 @@ static void stop(struct unknown_users *users)
 	event_del(&users->event);
 	close(users->fd);
 	users->fd = -1;
-	explicit_bzero(users->conf_text, strlen(users->conf_text));
-	free(users->conf_text);
+	secret_free(users->conf_text);
 }
 
 static void found_cb(evutil_socket_t fd, short what, void *arg)

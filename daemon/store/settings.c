@@ -64,12 +64,11 @@ bool store_settings_same_login(const struct store_settings *a, const struct stor
 
 void store_settings_take_login(struct store_settings *to, const struct store_settings *from)
 {
-	explicit_bzero(to->url, strlen(to->url));
 	for (unsigned i = 0; i < N_LOGIN_ROWS; i++) {
 		char **text = (char **)member(to, &store_settings_rows[i]);
 		const char *other = *(char **)member(from, &store_settings_rows[i]);
 
-		free(*text);
+		secret_free(*text);
 		*text = other ? xstrdup(other) : NULL;
 	}
 }
@@ -97,10 +96,8 @@ void store_settings_copy(struct store_settings *to, const struct store_settings 
 
 void store_settings_deinit(struct store_settings *settings)
 {
-	if (settings->url) /* may contain a password */
-		explicit_bzero(settings->url, strlen(settings->url));
 	for (const struct record_row *row = store_settings_rows; row->kind; row++)
 		if (row->kind == RECORD_ROW_STRING)
-			free(*(char **)member(settings, row));
+			secret_free(*(char **)member(settings, row));
 	*settings = (struct store_settings){0};
 }

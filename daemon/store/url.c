@@ -58,9 +58,7 @@ struct url_parts {
 void url_take_login(struct url *to, const struct url *from)
 {
 	free(to->user);
-	if (to->password)
-		explicit_bzero(to->password, strlen(to->password));
-	free(to->password);
+	secret_free(to->password);
 	to->user = from->user ? xstrdup(from->user) : NULL;
 	to->password = from->password ? xstrdup(from->password) : NULL;
 }
@@ -208,8 +206,7 @@ static bool url_set_text(char **to, char *value, const char *what, char *why, si
 		*to = value;
 		return true;
 	}
-	explicit_bzero(value, strlen(value));
-	free(value);
+	secret_free(value);
 	return *to ? refuse(why, size, "the url says its %s twice", what)
 		   : refuse(why, size, "the url's %s is empty", what);
 }
@@ -262,8 +259,7 @@ static bool url_parse_parameter(struct url *url, const char *name, char *value, 
 		good = refuse(why, size,
 			      "the url has a parameter other than db, username and "
 			      "password");
-	explicit_bzero(value, strlen(value));
-	free(value);
+	secret_free(value);
 	return good;
 }
 

@@ -69,6 +69,13 @@ char *xasprintf(const char *format, ...)
 	return check(len < 0 ? NULL : text);
 }
 
+void secret_free(char *text)
+{
+	if (text)
+		explicit_bzero(text, strlen(text));
+	free(text);
+}
+
 /* ------------------------------------------------------------------ large pages */
 
 #ifdef __GLIBC__

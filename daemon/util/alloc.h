@@ -12,6 +12,8 @@ void *xrealloc(void *old, size_t n, size_t size) __attribute__((returns_nonnull)
 char *xstrdup(const char *text) __attribute__((malloc, returns_nonnull));
 char *xstrndup(const char *text, size_t len) __attribute__((malloc, returns_nonnull));
 char *xasprintf(const char *format, ...) __attribute__((format(printf, 1, 2), returns_nonnull));
+/* Overwrites a text that may contain a password, and frees it. Accepts NULL. */
+void secret_free(char *text);
 
 /*
  * heap_expect - prepare the heap for many small allocations
