@@ -94,11 +94,7 @@ static void histogram_add(struct stats_histogram *histogram, const uint64_t *buc
 
 void stats_count_turn(struct server *server, int64_t us)
 {
-	struct server_stats *stats = &server->stats;
-	const size_t n_buckets = sizeof(stats->turn_buckets) / sizeof(*stats->turn_buckets);
-
-	stats->turn_buckets[histogram_bucket(us, n_buckets)]++;
-	stats->turn_us_sum += (uint64_t)us;
+	HISTOGRAM_COUNT(server->stats.turn_buckets, server->stats.turn_us_sum, us);
 }
 
 /* ------------------------------------------------------------------ words of labels */

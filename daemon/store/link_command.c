@@ -445,10 +445,8 @@ static void link_count_reply(struct link *link, const struct store_op *op)
 {
 	struct store_stats *stats = link->setup->stats;
 	int64_t latency_us = link_now_us(link) - op->submitted_us;
-	const size_t n_buckets = sizeof(stats->latency_buckets) / sizeof(uint64_t);
 
-	stats->latency_buckets[histogram_bucket(latency_us, n_buckets)]++;
-	stats->latency_us_sum += (uint64_t)latency_us;
+	HISTOGRAM_COUNT(stats->latency_buckets, stats->latency_us_sum, latency_us);
 	stats->replies++;
 }
 

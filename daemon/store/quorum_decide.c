@@ -178,15 +178,13 @@ static void count_answer(struct quorum *quorum, const struct round *round, enum 
 {
 	struct store_stats *stats = &quorum->store.stats;
 	const int64_t took_us = now_us(quorum) - round->submitted_us;
-	const size_t n_buckets = sizeof(stats->latency_buckets) / sizeof(stats->latency_buckets[0]);
 
 	stats->errors += status == STORE_REFUSED;
 	stats->timeouts += status == STORE_UNKNOWN;
 	if (!status_is_answer(status))
 		return;
 	stats->replies++;
-	stats->latency_us_sum += (uint64_t)took_us;
-	stats->latency_buckets[histogram_bucket(took_us, n_buckets)]++;
+	HISTOGRAM_COUNT(stats->latency_buckets, stats->latency_us_sum, took_us);
 }
 
 /* Return: the number of settled answers. */
