@@ -13,7 +13,6 @@
 /* Limits that keep sums of these values from overflowing. */
 #define TIME_MAX (INT64_MAX / 8)
 #define TTL_MAX_MS INT64_C(315360000000)
-#define FENCE_MAX (INT64_C(1) << 53)
 
 #define TIME(type, member, key) RECORD_NUMBER(type, member, key, 0, TIME_MAX, 0)
 #define MOMENT(type, member, key) RECORD_MOMENT(type, member, key, TIME_MAX)
@@ -40,7 +39,7 @@ const struct record_row claim_rows[] = {
 	 */
 	RECORD_PART(struct claim, lease, lease_rows),
 	TTL(struct claim, ttl_ms, "ttl_ms"),
-	RECORD_NUMBER(struct claim, fence, "fence", 0, FENCE_MAX, 0),
+	RECORD_NUMBER(struct claim, fence, "fence", 0, STORE_FENCE_LIMIT, 0),
 	RECORD_NUMBER(struct claim, passes_in_lease, "passes_in_lease", 0, FENCE_STEP - 1, 0),
 	TIME(struct claim, confirmed_us, "confirmed_us"),
 	TIME(struct claim, hold_until_us, "hold_until_us"),
@@ -214,7 +213,7 @@ const struct record_row pending_rows[] = {
 };
 
 const struct record_row mutex_rows[] = {
-	RECORD_NUMBER(struct mutex, fence_seen, "fence_seen", 0, FENCE_MAX, 0),
+	RECORD_NUMBER(struct mutex, fence_seen, "fence_seen", 0, STORE_FENCE_LIMIT, 0),
 	RECORD_PART(struct mutex, fairness, fairness_rows),
 	/*
 	 * Not fields: name, section, key_set, next_key_set, leaving. save_mutex() writes the name

@@ -27,6 +27,9 @@
  */
 #define STORE_UNSETTLED_US INT64_C(60000000)
 
+/* All fences are smaller. Up to this number, Lua's numbers are exact: they are doubles. */
+#define STORE_FENCE_LIMIT (INT64_C(1) << 53)
+
 enum store_verb {
 	/*
 	 * Stores `value` for ttl_ms if the key is free. If the key already has this value, the
@@ -485,6 +488,13 @@ static inline bool store_may_follow(const struct store *store, const struct stor
 static inline bool store_is_quorum(const struct store *store)
 {
 	return store->class->may_follow;
+}
+
+/* For implementations: passes an event to the store's listener, if it has one. */
+static inline void store_tell(struct store *store, enum store_event event)
+{
+	if (store->listener)
+		store->listener->event(store->listener, store, event);
 }
 
 static inline void store_watch(struct store *store, struct store_watch *watch)

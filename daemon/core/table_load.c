@@ -26,7 +26,6 @@
 /* Limits that keep sums of these values from overflowing. */
 #define TIME_MAX (INT64_MAX / 8)
 #define TTL_MAX_MS INT64_C(315360000000)
-#define FENCE_MAX (INT64_C(1) << 53)
 
 /*
  * Number of loaded locks that are compared with the store in a millisecond. This takes a third of
@@ -589,7 +588,7 @@ static void load_table(struct table_loader *load)
 static void load_fence_seen(struct table_loader *load)
 {
 	char *name = record_text(load->record, "section");
-	const int64_t fence = get(load, "fence", FENCE_MAX);
+	const int64_t fence = get(load, "fence", STORE_FENCE_LIMIT);
 
 	for (size_t i = 0; name && i < load->table->sections->n; i++)
 		if (strcmp(load->table->sections->all[i]->name, name) == 0)

@@ -14,8 +14,6 @@
 #include "serve/stats.h"
 #include "util/alloc.h"
 
-#define MS_US INT64_C(1000)
-
 static void answer_acquire(struct call *call, struct reply_writer *w)
 {
 	const struct lock *lock = call->request.lock;

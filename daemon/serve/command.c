@@ -23,8 +23,6 @@
 #include "util/alloc.h"
 #include "util/log.h"
 
-#define MS_US INT64_C(1000)
-
 /* ------------------------------------------------------------------ permission and limits */
 
 static const char not_named[] = "allow_users and allow_groups of this mutex do not name you; a "

@@ -22,10 +22,8 @@ static struct cluster *cluster_of(struct store *store)
 
 void cluster_tell(struct cluster *cluster, enum store_event event)
 {
-	struct store_listener *listener = cluster->store.listener;
-
-	if (listener && !cluster->ending)
-		listener->event(listener, &cluster->store, event);
+	if (!cluster->ending)
+		store_tell(&cluster->store, event);
 }
 
 /* ------------------------------------------------------------------ nodes */

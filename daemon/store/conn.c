@@ -376,7 +376,6 @@ static ssize_t conn_write(struct conn *conn, char *why, size_t size)
 	bool lasting;
 	ssize_t n;
 
-	conn->n_writes++;
 	if (conn->session)
 		tls_prepare();
 	if (conn->session)

@@ -87,7 +87,6 @@ struct conn {
 	/* The owner appends commands. conn_flush() keeps what the kernel does not take. */
 	struct resp out;
 	size_t n_elements, n_bytes; /* size of the reply that is being read */
-	uint64_t n_writes;	    /* number of write(2) calls, for the tests */
 	bool lasting; /* for closed(): retrying after the last failure will not help */
 	char why[256];
 };

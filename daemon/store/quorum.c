@@ -82,8 +82,6 @@
 /* A command may take 1/LEASE_SHARE of a lease. For short leases, it may take up to SHORT_US. */
 #define LEASE_SHARE 5
 #define SHORT_US (20 * MS_US)
-/* No fence counter gets this large. If a member answers such a number, its data are faulty. */
-#define FENCE_MAX (INT64_C(1) << 53)
 
 static void cleanup_part(struct part *part);
 
@@ -201,7 +199,8 @@ static void note_answer(struct part *part)
 	struct round *round = part->round;
 	struct store_op *op = &part->op;
 
-	if (op->fence.value >= FENCE_MAX) {
+	/* No fence counter gets this large, so the member's data are faulty. */
+	if (op->fence.value >= STORE_FENCE_LIMIT) {
 		op->fence.value = 0;
 		op->fence.is_new = op->status == STORE_OK;
 	}
@@ -471,8 +470,8 @@ static void member_event(struct store_listener *listener, struct store *member,
 	struct quorum *quorum = container_of(listener, struct quorum, member_listener);
 
 	(void)member;
-	if (quorum->store.listener && !quorum->ending)
-		quorum->store.listener->event(quorum->store.listener, &quorum->store, event);
+	if (!quorum->ending)
+		store_tell(&quorum->store, event);
 }
 
 /* ------------------------------------------------------------------ birth and end */

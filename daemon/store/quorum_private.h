@@ -18,9 +18,6 @@
 #include "util/alloc.h"
 #include "util/keyed_hash.h"
 
-#define MS_US INT64_C(1000)
-#define SECOND_US (1000 * MS_US)
-
 struct quorum;
 struct round;
 

@@ -322,14 +322,6 @@ static bool redis_changed(const struct redis *redis, const struct link *link)
 	       strcmp(redis->history, link->shake.history) != 0;
 }
 
-static void redis_tell(struct redis *redis, enum store_event event)
-{
-	struct store_listener *listener = redis->store.listener;
-
-	if (listener)
-		listener->event(listener, &redis->store, event);
-}
-
 /*
  * A host name may also have the addresses of replicas. Replicas pass messages on, but the master
  * counts only its own subscribers. So the watcher has to use the same address as the links.
@@ -365,9 +357,9 @@ static void redis_up(struct link *link)
 		redis->n_endless = 0;
 	}
 	if (changed && !first)
-		redis_tell(redis, STORE_EVENT_CHANGED);
+		store_tell(&redis->store, STORE_EVENT_CHANGED);
 	if (failed)
-		redis_tell(redis, STORE_EVENT_UP);
+		store_tell(&redis->store, STORE_EVENT_UP);
 }
 
 /* When a spare link connects. With wait_replicas each link is needed for its own commands. */

@@ -11,8 +11,6 @@
 #include "store/script.h"
 #include "store/slots.h"
 
-/* Up to this number, Lua's numbers are exact: they are doubles. */
-static const int64_t FENCE_MAX = (INT64_C(1) << 53) - 1;
 /* Ten years. A longer time is cut to this. */
 static const int64_t PTTL_MAX_MS = INT64_C(315360000000);
 
@@ -107,7 +105,7 @@ static bool script_read_plain(struct store_op *op, const redisReply *reply)
 
 static bool is_fence(int64_t number)
 {
-	return number >= 1 && number <= FENCE_MAX;
+	return number >= 1 && number < STORE_FENCE_LIMIT;
 }
 
 /* Reads the reply to EXEC. The fence is 0 if it is too small, since the fence counter was lost. */
@@ -211,7 +209,7 @@ static bool script_read_number(struct store_op *op, int64_t number)
 	op->status = STORE_OK;
 	switch (op->verb) {
 	case STORE_ACQUIRE:
-		if (slots_of(op).n > 1 || number < -FENCE_MAX)
+		if (slots_of(op).n > 1 || number <= -STORE_FENCE_LIMIT)
 			return false;
 		op->fence.is_new = number < 0;
 		op->fence.value = number < 0 ? -number : number;
