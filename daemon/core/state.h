@@ -246,8 +246,8 @@ struct table {
 	struct backlog *backlog;
 	/* Claims of a crashed process that are not handled yet; NULL: none. See adopt.h. */
 	struct backlog *removals;
-	struct holder_backlog
-		*urgent; /* with `removals`: those that do not wait for grace_end_us */
+	/* Valid with `removals`: links to those that do not wait for grace_end_us. */
+	struct holder_backlog *urgent;
 	int64_t grace_end_us;
 	struct timer removal_timer;
 	int64_t removed_us;	   /* when the last portion of them was begun */

@@ -27,7 +27,7 @@
  */
 #define STORE_UNSETTLED_US INT64_C(60000000)
 
-/* All fences are smaller. Up to this number, Lua's numbers are exact: they are doubles. */
+/* All fences are below this limit, up to which Lua's numbers are exact: they are doubles. */
 #define STORE_FENCE_LIMIT (INT64_C(1) << 53)
 
 enum store_verb {
@@ -115,7 +115,7 @@ enum store_status {
 
 /* How long a free key is kept for the host whose turn it is, and how long a gap lasts, in ms. */
 #define STORE_TURN_MS 100
-/* A store does not tell positions in the queue apart from this one on. */
+/* A store reports this position for all later ones in the queue, too. */
 #define STORE_POSITION_FAR 10
 
 /* How a command uses the queue of hosts, which host_queue.h explains. */
@@ -268,7 +268,7 @@ struct store_op {
 
 	/* The answer. */
 	enum store_status status;
-	/* HELD: kind of the value. Several slots: a kind that all taken ones have, or else LOCK. */
+	/* HELD: the kind of the value. If taken slots have different kinds, it is LOCK. */
 	enum store_kind kind;
 	/* HELD: time left until the stored value expires; -1: it does not; -2: not known. */
 	int64_t pttl_ms;

@@ -172,7 +172,7 @@ static int64_t memory_left_ms(const struct memory_key *entry, int64_t now_us)
 	return (entry->expires_us - now_us + 999) / 1000;
 }
 
-/* Answers HELD. @entry: the lock in the way */
+/* Answers HELD. @entry: the key that keeps the client out */
 static void memory_hold(struct store_op *op, const struct memory_key *entry, int64_t now_us)
 {
 	op->status = STORE_HELD;
@@ -208,10 +208,11 @@ static void memory_note_writer(struct memory *memory, struct store_op *op, int64
 /* ------------------------------------------------------------------ exclusive locks */
 
 /*
- * Puts the entries at the command's keys into memory->found, and answers as CHECK does.
+ * Puts the entries at the command's keys into memory->found. Sets the status to OK if a key has the
+ * command's value, to HELD if there are only other values, and otherwise to GONE.
  * Return: the index of the first key with the command's value; -1: none has it
  */
-static int memory_look(struct memory *memory, struct store_op *op, int64_t now_us)
+static int memory_find_all(struct memory *memory, struct store_op *op, int64_t now_us)
 {
 	int at = -1;
 
@@ -226,7 +227,7 @@ static int memory_look(struct memory *memory, struct store_op *op, int64_t now_u
 	return at;
 }
 
-/* Answers as LOOK does, by the entries in memory->found. */
+/* Reports the entries in memory->found: GONE if an ACQUIRE could take a slot, otherwise HELD. */
 static void memory_report(struct memory *memory, struct store_op *op, int64_t now_us)
 {
 	for (unsigned i = 0; i < slots_of(op).n; i++) {
@@ -253,7 +254,7 @@ static void memory_put(struct memory_key *entry, struct store_op *op, const char
 	op->status = STORE_OK;
 }
 
-/* @at: the index of the key that has the value already; -1: none */
+/* Stores the value, or answers HELD. @at: the index of the key that has it already; -1: none */
 static void memory_acquire(struct memory *memory, struct store_op *op, int at, int64_t now_us)
 {
 	const struct store_slots slots = slots_of(op);
@@ -298,7 +299,7 @@ static void memory_break(struct memory *memory, struct store_op *op)
 
 static void memory_carry_out_exclusive(struct memory *memory, struct store_op *op, int64_t now_us)
 {
-	const int at = memory_look(memory, op, now_us);
+	const int at = memory_find_all(memory, op, now_us);
 	struct memory_key *entry = memory->found[0];
 	const bool ours = at >= 0;
 

@@ -79,8 +79,8 @@ static unsigned n_definite(const struct round *round)
 }
 
 /*
- * Return: what a member has reported of a slot, which is not taken if it has not answered. Verbs
- * other than LOOK report one slot, and a BREAK has the removed value as `holder`.
+ * Return: the state of a slot on one member; all 0 if the member has not answered. For verbs other
+ * than LOOK, the key is slot 0. For a BREAK, `holder` is the value that the member has removed.
  */
 static struct store_slot reported(const struct round *round, unsigned member, unsigned slot)
 {
@@ -477,13 +477,14 @@ static void decide_extend(struct round *round)
 	}
 }
 
+/* Answers a LOOK with the state of each slot that the members' answers add up to. */
 static void answer_look(struct round *round)
 {
 	struct store_slot found[STORE_SLOTS_MAX];
 
 	for (unsigned i = 0; i < slots_of(&round->ask).n; i++) {
 		found[i] = (struct store_slot){
-			/* If it is free on too few members for another lock, it counts as taken. */
+			/* A slot counts as taken if too few members are free for a new lock. */
 			.taken = n_free(round, i) <= spare(round->quorum),
 			.kind = most_frequent_kind(round, i),
 			.pttl_ms = time_until_majority_ms(round, i),
@@ -494,12 +495,12 @@ static void answer_look(struct round *round)
 	round_answer(round, slots_sum_up(round->op, found));
 }
 
+/* Answers a LOOK as soon as the missing members can't change whether a slot is taken. */
 static void decide_look(struct round *round)
 {
 	const struct quorum *quorum = round->quorum;
 	const unsigned n_slots = slots_of(&round->ask).n;
-	/* An ACQUIRE of a slot begins with a LOOK, and needs the rest of the time for its attempts.
-	 */
+	/* An ACQUIRE of a slot begins with a LOOK. Leave half of the time for its attempts. */
 	const bool must_end =
 		n_slots > 1 && round->hurried && n_definite(round) >= majority(quorum);
 	bool is_certain = true;

@@ -20,8 +20,9 @@
  * there was no counter before). RELEASE, EXTEND and a REPLACE without a fence answer the number of
  * subscribers of the channel. A RELEASE may answer SCRIPT_GAVE_TURN instead.
  *
- * ACQUIRE and RELEASE have scripts of their own for several slots. Those for one key are the usual
- * way of a lock, and need fewer commands and less time.
+ * Only ACQUIRE and RELEASE have separate scripts for one key and for several slots, since every
+ * lock pays for them. With one key, the ACQUIRE for slots takes the server twice as long, and a
+ * RELEASE for both cases takes a tenth longer.
  *
  * A script does everything that may fail before its first write. So after an error nothing has
  * changed, except that the fence counter may have grown. A server that is out of memory refuses the

@@ -177,7 +177,7 @@ static bool script_read_look(struct store_op *op, const redisReply *reply, struc
 	return true;
 }
 
-/* Reads what is in the way of an ACQUIRE. */
+/* Reads the reply to an ACQUIRE that found the key taken. */
 static bool script_read_held(struct store_op *op, const redisReply *reply)
 {
 	const char *there = reply_text(reply, 3);

@@ -15,7 +15,7 @@ static inline struct store_slots slots_of(const struct store_op *op)
 }
 
 /*
- * Sets `taken`, `resting`, `kind` and `pttl_ms` of an answer from the state of each slot.
+ * Sets look.taken, look.resting, kind and pttl_ms of a cleared answer from the state of each slot.
  * Return: GONE if an ACQUIRE could take a slot, otherwise HELD
  */
 enum store_status slots_sum_up(struct store_op *op, const struct store_slot *found);

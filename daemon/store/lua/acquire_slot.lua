@@ -9,14 +9,14 @@ local counter = KEYS[n + 1]
 --include read_slots
 --include free_slots
 --include queue
-local at = 0
+local at = 0 -- the slot to take; 0: none. In the mask, 49 is the digit 1.
 if taken < limit and may_take(false) then
   for i = n, 1, -1 do
     if not values[i] and string.byte(mask, i) == 49 then at = i end
   end
 end
 for i = 1, n do
-  -- A slot with this daemon's turn goes before a free one, and that before the turn of another.
+  -- The best slot has this daemon's turn. Next comes a free one, then the turn of another daemon.
   if values[i] and taken <= limit and string.byte(mask, i) == 49 and may_take(values[i]) and
     (at == 0 or values[i] == '~turn.' .. me) then
     at = i
@@ -26,7 +26,8 @@ for i = n, 1, -1 do
   if values[i] == value then at = i end
 end
 if at == 0 then
-  -- The answer is that for one key. It reports a rest, or another type, if all taken slots agree.
+  -- The answer has the form that acquire.lua gives it, with the shortest remaining time. It reports
+  -- a rest ('~'), or a key of another type, only if all taken slots are of that kind.
   local shortest, rests, others = -2, 0, 0
   for i = 1, n do
     local left = values[i] and redis.call('PTTL', KEYS[i]) or -2

@@ -1,6 +1,7 @@
--- Reports three things of each slot: the remaining time, the beginning of the value, and the
--- holder. For a key of another type, the last two are 1 and the type. If a slot is taken, the
--- message tells other daemons that a client waits. KEYS: n slots, n holders.
+-- Reports each slot by three members: the remaining time (-2: the slot is free), the beginning of
+-- the value, and the holder. A key of another type has the number 1 and its type instead of the
+-- last two. If a slot is taken, the message tells other daemons that a client waits.
+-- KEYS: n slots, n holders.
 local n, channel, message = unpack(ARGV)
 n = tonumber(n)
 
