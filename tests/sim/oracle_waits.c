@@ -15,10 +15,31 @@ void oracle_cause(struct daemon *daemon, int key)
 	daemon->counts[key].causes++;
 }
 
+/* Promise 7: a daemon enters the queue of hosts with the time that a client has waited already. */
+static void check_entry(struct daemon *daemon, const struct store_op *op, int key)
+{
+	struct world *world = daemon->world;
+	const struct sim_request *request;
+	int64_t last_us = 0; /* when the youngest waiter arrived, by the daemon's clock */
+
+	if (world->traits.order != ORDER_PLAIN || daemon->reloads)
+		return;
+	TAILQ_FOREACH (request, &daemon->requests, entry)
+		if (request->key == key && request->request.kind == REQUEST_ACQUIRE &&
+		    request->request.state == REQUEST_WAITING)
+			last_us = max_us(last_us, request->request.arrived_us);
+	if (last_us &&
+	    op->queuing.waited_us < daemon_local_us(daemon, world->now_us) - last_us - MS)
+		world_fail(world, "d%d enters the queue of k%d as if it had waited for less time",
+			   daemon->index, key);
+}
+
 void oracle_submitted(struct daemon *daemon, const struct store_op *op, int key)
 {
 	struct sim_lock *held;
 
+	if (op->queuing.enter)
+		check_entry(daemon, op, key);
 	if (op->verb == STORE_ACQUIRE || op->verb == STORE_LOOK)
 		daemon->counts[key].lookups++;
 	if (op->verb != STORE_CHECK && op->verb != STORE_EXTEND)
