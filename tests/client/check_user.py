@@ -76,7 +76,7 @@ class User(unittest.TestCase):
 
     def end_job(self, job):
         """Ends its command: fakeroot(1) passes no signal on."""
-        self.run_command("/usr/bin/pkill", "-x", "sleep")
+        until("the command", lambda: subprocess.call(["/usr/bin/pkill", "-x", "sleep"]) == 0)
         job.communicate(timeout=WAIT_S)
 
     def write_conf(self, text):
@@ -218,8 +218,9 @@ class Daemon(User):
     def test_many_commands_at_once_start_one_daemon(self):
         commands = [self.popen(REDMUTEX, "--user", "run", "gpu", "--", "echo", "1") for _ in range(200)]
         for command in commands:
-            self.assertEqual(command.communicate(timeout=WAIT_S), ("1\n", ""))
-            self.assertEqual(command.returncode, 0)
+            out, said = command.communicate(timeout=WAIT_S)
+            self.assertEqual((out, command.returncode), ("1\n", 0))
+            self.assertRegex(said, r"\A(redmutex: (waiting for gpu|gpu: the wait is over).*\n)*\Z")
         self.assertEqual(len(daemons()), 1)
 
     def test_variable_says_the_same_and_reaches_what_the_command_starts(self):

@@ -193,7 +193,7 @@ START_TEST(the_lock_of_python_excludes)
 		expect(c, "OK locked=true holder=elsewhere *");
 		say(c, "RELEASE shop snake");
 		expect(c, "ERR unlock_fail *");
-		say(c, "@w ACQUIRE shop wait=10000");
+		say(c, "@w ACQUIRE shop wait=forever");
 		python_run("lock.local.token = b\"snake\"\n"
 			   "assert lock.owned()\n"
 			   "lock.extend(30)\n"

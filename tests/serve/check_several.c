@@ -206,6 +206,18 @@ END_TEST
 
 /* ------------------------------------------------------------------ what a member still has */
 
+/* Do all five have the key, or get it in the time that the daemon gives them? */
+static bool all_get(const char *key)
+{
+	const long long end_ms = now_ms() + QUORUM_MS;
+
+	for (int i = 0; i < N_SERVERS; i++)
+		while (redis_server_ask_integer(&servers[i], "EXISTS %s", key) == 0)
+			if (now_ms() > end_ms)
+				return false;
+	return true;
+}
+
 /*
  * Held on all five; two stop answering for so long that the daemon gives up their connections, and
  * the lock is released: nothing of that is on its way to them.
@@ -213,13 +225,17 @@ END_TEST
 static void release_without_two(void)
 {
 	char *lock = acquire(c, "q-left ttl=60000");
-	const long long end_ms = now_ms() + HARNESS_WAIT_MS;
-	const long long given_up_ms = now_ms() + 2 * QUORUM_MS;
+	long long given_up_ms;
 
-	/* The answer comes when three have it. */
-	for (int i = 0; i < N_SERVERS; i++)
-		while (strcmp(redis_server_ask(&servers[i], "EXISTS q-left"), "1") != 0)
-			ck_assert(now_ms() < end_ms);
+	/* The answer comes when three have it. A member that is not connected yet never gets it. */
+	for (int tries = 1; !all_get("q-left"); tries++) {
+		ck_assert_int_lt(tries, 5);
+		say(c, "RELEASE q-left %s", lock);
+		expect(c, "OK");
+		free(lock);
+		lock = acquire(c, "q-left ttl=60000");
+	}
+	given_up_ms = now_ms() + 2 * QUORUM_MS;
 	redis_server_pause(&servers[1]);
 	redis_server_pause(&servers[3]);
 	for (int i = 0; now_ms() < given_up_ms; i++)
