@@ -243,7 +243,7 @@ START_TEST(a_server_that_comes_back_empty_is_filled_by_an_extension)
 		await_standing(N_SERVERS);
 		redis_server_kill(&servers[2]);
 		redis_server_restart(&servers[2]);
-		bench_await_count(&bench, &bench.n_up, 1);
+		bench_await_count(&bench, &bench.n_changed, 1);
 		ck_assert_uint_eq(n_standing(), N_SERVERS - 1);
 		answer = bench_do(&bench, STORE_EXTEND, &key, 'a');
 		ck_assert_int_eq(answer->op.status, STORE_OK);

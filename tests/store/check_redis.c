@@ -299,8 +299,8 @@ START_TEST(a_killed_server_comes_back_as_another)
 		bench_open(&bench, server.tcp_url, NULL);
 		ck_assert_int_eq(ask(STORE_ACQUIRE, 'a'), STORE_OK);
 		redis_server_restart(&server);
+		/* If the restart takes long, the connection seems idle, and was never down. */
 		bench_await_count(&bench, &bench.n_changed, 1);
-		bench_await_count(&bench, &bench.n_up, 1);
 		answer = bench_do(&bench, STORE_CHECK, &key, 'a');
 		ck_assert_int_eq(answer->op.status, STORE_GONE);
 		ck_assert(answer->op.settled);
