@@ -23,16 +23,22 @@ static void refuse_at(unsigned position)
 	world_answer(op, STORE_HELD);
 }
 
+/* Refuses attempts until the daemon has subscribed. Its next attempt is open then. */
+static void subscribe(void)
+{
+	while (world_first())
+		world_reply(STORE_ACQUIRE, STORE_HELD);
+	world_watch()->hears_turns = true;
+	world_watch_ready();
+}
+
 /* Client a waits, and its daemon is in the queue. */
 static void wait_at(unsigned position)
 {
 	world_store.has_queue = true;
 	world_begin();
 	world_acquire(&ra, &a, LONG_MS);
-	while (world_first())
-		world_reply(STORE_ACQUIRE, STORE_HELD);
-	world_watch()->hears_turns = true;
-	world_watch_ready();
+	subscribe();
 	refuse_at(position);
 }
 
@@ -63,6 +69,40 @@ START_TEST(hosts_further_back_look_less_often)
 		ck_assert_int_ge(ms, expected_ms);
 		ck_assert_int_le(ms, expected_ms + 250);
 		ck_assert_int_gt(world_first()->queuing.waited_us, (ms - 1) * MS_US);
+		refuse_at(1);
+		end();
+	}
+END_TEST
+
+/* After an upgrade, the first entry is that of the old process, which will not look. */
+START_TEST(the_second_host_looks_after_the_last_moments_of_a_rest_or_of_a_writer)
+	{
+		static const struct {
+			enum store_kind kind;
+			int64_t pttl_ms;
+			int min_ms, max_ms;
+		} cases[] = {
+			{STORE_KIND_SHARED, 46, 156, 156},
+			{STORE_KIND_REST, 46, 156, 156},
+			{STORE_KIND_REST, -1, 2000, 2250},
+			{STORE_KIND_LOCK, 46, 2000, 2000},
+		};
+		struct store_op *op;
+		int ms;
+
+		world_store.has_queue = true;
+		world_begin();
+		world_share(&ra, &a, LONG_MS, 0);
+		subscribe();
+		op = world_expect(STORE_ACQUIRE);
+		op->queued = (struct store_queued){.position = 2, .others = true};
+		op->kind = cases[_i].kind;
+		op->writer_waits = op->kind == STORE_KIND_SHARED;
+		op->pttl_ms = cases[_i].pttl_ms;
+		world_answer(op, STORE_HELD);
+		ms = ms_until_command();
+		ck_assert_int_ge(ms, cases[_i].min_ms);
+		ck_assert_int_le(ms, cases[_i].max_ms);
 		refuse_at(1);
 		end();
 	}
@@ -227,6 +267,8 @@ static Suite *suite(void)
 
 	suite_add_tcase(suite, tc);
 	tcase_add_loop_test(tc, hosts_further_back_look_less_often, 0, 4);
+	tcase_add_loop_test(
+		tc, the_second_host_looks_after_the_last_moments_of_a_rest_or_of_a_writer, 0, 4);
 	tcase_add_test(tc, a_message_that_the_mutex_is_free_wakes_the_first_host_only);
 	tcase_add_test(tc, the_new_first_host_looks_after_the_turn_even_if_an_older_answer_follows);
 	tcase_add_test(tc, a_host_enters_again_when_another_finds_the_queue_empty);
