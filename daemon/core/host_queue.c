@@ -87,7 +87,7 @@ void host_queue_prepare(struct slot *slot, struct store_op *op)
 	queuing->gap = is_gap_wanted(mutex);
 	if (queuing->enter && !CORE_FAULT(waited_time_forgotten))
 		queuing->waited_us =
-			mutex_now_us(mutex) - queue_first(&mutex->pending->queue)->arrived_us;
+			mutex_now_us(mutex) - queue_first(&mutex->pending->queue)->queued_us;
 }
 
 /* ------------------------------------------------------------------ SERVE */

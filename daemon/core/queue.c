@@ -36,7 +36,7 @@ struct lock *queue_join(struct lock_request *request, uint32_t round)
 	struct lock *kept = NULL;
 
 	request->round = round;
-	request->queued_us = request->arrived_us;
+	request->queued_us = older ? older->queued_us : request->arrived_us;
 	if (stand_in)
 		kept = stand_in_relieve(stand_in, request);
 	else if (older)

@@ -108,6 +108,28 @@ START_TEST(the_second_host_looks_after_the_last_moments_of_a_rest_or_of_a_writer
 	}
 END_TEST
 
+START_TEST(a_host_enters_with_the_time_of_the_place_that_its_first_waiter_took_over)
+	{
+		struct lock_request options = {.wait_us = LONG_MS * MS_US};
+
+		options.options.newest = _i ? 0 : 1;
+		options.options.keep_ms = _i ? LONG_MS : 0;
+		world_store.has_queue = true;
+		world_begin();
+		world_acquire_as(&ra, &a, options);
+		subscribe();
+		refuse_at(1);
+		world_pass_ms(500);
+		if (_i)
+			request_cancel(&ra.request);
+		world_acquire_as(&rb, &b, options);
+		world_message(STORE_MESSAGE_ENTER);
+		ck_assert_int_eq(world_expect(STORE_ACQUIRE)->queuing.waited_us, 500 * MS_US);
+		refuse_at(1);
+		end();
+	}
+END_TEST
+
 START_TEST(a_message_that_the_mutex_is_free_wakes_the_first_host_only)
 	{
 		wait_at(3);
@@ -269,6 +291,8 @@ static Suite *suite(void)
 	tcase_add_loop_test(tc, hosts_further_back_look_less_often, 0, 4);
 	tcase_add_loop_test(
 		tc, the_second_host_looks_after_the_last_moments_of_a_rest_or_of_a_writer, 0, 4);
+	tcase_add_loop_test(
+		tc, a_host_enters_with_the_time_of_the_place_that_its_first_waiter_took_over, 0, 2);
 	tcase_add_test(tc, a_message_that_the_mutex_is_free_wakes_the_first_host_only);
 	tcase_add_test(tc, the_new_first_host_looks_after_the_turn_even_if_an_older_answer_follows);
 	tcase_add_test(tc, a_host_enters_again_when_another_finds_the_queue_empty);
