@@ -156,6 +156,9 @@ static bool was_to_be_woken(const struct sim_request *request, const struct sim_
 	const int64_t free_us =
 		key->freed_quietly && key->since_us < ready_us ? ready_us : key->since_us;
 
+	/* Promise 7: in a gap the key stays free, and the first host gets its turn after it. */
+	if (world->now_us - world->server.keys[request->key].last_gap_us < 2 * STORE_TURN_MS * MS)
+		return false;
 	return ready_us <= world->now_us && !(key->freed_quietly && key->since_us >= ready_us) &&
 	       world->now_us - free_us > 400 * MS && world->now_us - ready_us > 400 * MS &&
 	       world->now_us - request->arrived_us > 400 * MS;

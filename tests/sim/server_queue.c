@@ -165,6 +165,7 @@ static void open_gap(struct sim_server *server, const struct server_call *call)
 		return;
 	TRACE(server->world, "server%d: a gap for k%d", server->node, call->key);
 	queue->gap_us = -(now_us(server) + GAP_US);
+	server->keys[key_base(call->key)].last_gap_us = server->world->now_us;
 	server_publish(server, key_base(call->key), STORE_MESSAGE_FREE, call->daemon);
 }
 

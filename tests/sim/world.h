@@ -190,6 +190,7 @@ struct sim_key {
 	int64_t last_alone_us;	  /* when an exclusive lock last ended, or its value went */
 	int64_t writer_latest_us; /* the latest end of writer_until_ms */
 	int64_t last_deferred_us; /* when a free key was last kept for other hosts, or for a gap */
+	int64_t last_gap_us;	  /* when a gap last began */
 	int64_t last_vanished_us;
 	int64_t short_us; /* when a ttl shorter than traits.ttl_ms was last set */
 	/* The highest fence so far, or since the server's clock was last set back. */
