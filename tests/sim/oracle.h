@@ -39,6 +39,7 @@ void oracle_check_promised(struct sim_lock *held);
 /* Asserts that no client waits that came before this one. */
 void oracle_check_order(const struct sim_request *request);
 /* oracle_order.c, for ACQUIREs. The last one is oracle_check_order() of the other worlds. */
+bool oracle_is_outranked(const struct sim_request *request);
 void oracle_order_requested(struct sim_request *request);
 void oracle_order_answered(const struct sim_request *request);
 void oracle_check_exceptions(const struct sim_request *request);

@@ -80,6 +80,20 @@ void oracle_order_answered(const struct sim_request *request)
 	}
 }
 
+/* Has a waiter with a higher priority passed the request? It gets the mutex first, in any mode. */
+bool oracle_is_outranked(const struct sim_request *request)
+{
+	const struct sim_request *other;
+
+	TAILQ_FOREACH (other, &request->daemon->requests, entry)
+		if (other->mutex == request->mutex && other->request.kind == REQUEST_ACQUIRE &&
+		    other->request.state == REQUEST_WAITING && other->request.wait_us &&
+		    (rank_of(other) > rank_of(request) ||
+		     (uid_of(other) == uid_of(request) && other->priority > request->priority)))
+			return true;
+	return false;
+}
+
 /* Has the request's user sent requests with a priority? They may have exchanged their places. */
 static bool has_used_priority(const struct sim_request *request)
 {

@@ -380,7 +380,7 @@ static void check_refused(struct sim_request *request)
 	struct daemon *daemon = request->daemon;
 	struct world *world = daemon->world;
 
-	if (!request->queued_behind && !was_locked(request))
+	if (!request->queued_behind && !was_locked(request) && !oracle_is_outranked(request))
 		world_fail(world, "d%d: %s was refused as locked and was not", daemon->index,
 			   mutex_word(request->mutex));
 	if (request->request.options.shared && !request->queued_behind && !seemed_locked(request) &&
