@@ -91,8 +91,11 @@ static void retry_leftovers(struct task *task)
 	*backoff_us = *backoff_us ? min_us(2 * *backoff_us, LEFTOVER_MAX_US) : LEFTOVER_MIN_US;
 	at_us = now_us + *backoff_us;
 	/* Send one more RELEASE when late commands are ruled out: only its answer is final. */
-	if (task->unsettled_until_us > now_us)
-		at_us = min_us(at_us, task->unsettled_until_us);
+	if (task->unsettled_until_us > now_us && task->unsettled_until_us <= at_us) {
+		at_us = task->unsettled_until_us;
+		/* Cleanups of one value meet then, and take each other's RELEASE for a leftover. */
+		*backoff_us = LEFTOVER_MIN_US;
+	}
 	timer_set(&task->mutex->table->timers, &task->timer, at_us);
 }
 

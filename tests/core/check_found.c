@@ -805,6 +805,33 @@ START_TEST(a_string_that_some_servers_may_have_is_removed_until_it_has_expired)
 	}
 END_TEST
 
+START_TEST(pauses_between_removals_are_short_again_when_late_commands_are_ruled_out)
+	{
+		char value[LOCK_STRING_SIZE];
+		int64_t until_us;
+
+		world_begin();
+		world_acquire(&ra, &a, 0);
+		strcpy(value, world_first()->value);
+		world_reply(STORE_ACQUIRE, STORE_UNKNOWN);
+		while (!world_first())
+			world_pass_ms(1);
+		until_us = world_now_us + STORE_UNSETTLED_US;
+		world_first()->settled = false;
+		world_answer(world_first(), STORE_HELD);
+		while (world_now_us < until_us) {
+			world_pass_ms(10);
+			if (world_first())
+				answer_removal(value, STORE_GONE, true);
+		}
+		world_pass_ms(100);
+		answer_removal(value, STORE_GONE, false);
+		world_pass_ms(60000);
+		ck_assert_uint_eq(world_n_open(), 0);
+		world_end();
+	}
+END_TEST
+
 START_TEST(a_string_that_no_server_knew_is_not_remembered)
 	{
 		struct store_op *op;
@@ -1017,6 +1044,8 @@ static Suite *suite(void)
 	tcase_add_test(tc, what_an_acquire_may_have_left_on_some_servers_is_asked_for_again);
 	tcase_add_test(tc, a_string_is_removed_until_no_server_may_have_it);
 	tcase_add_test(tc, a_string_that_some_servers_may_have_is_removed_until_it_has_expired);
+	tcase_add_test(tc,
+		       pauses_between_removals_are_short_again_when_late_commands_are_ruled_out);
 	tcase_add_test(tc, a_string_that_no_server_knew_is_not_remembered);
 	tcase_add_test(tc, a_hand_over_removes_what_it_replaced_from_servers_that_may_have_it);
 	tcase_add_test(tc, a_lock_that_is_lost_on_most_servers_is_removed_from_the_others);
