@@ -534,6 +534,7 @@ void daemon_open(struct daemon *daemon)
 
 	daemon->up = true;
 	daemon->n_born++;
+	memset(daemon->closed, 0, sizeof(daemon->closed));
 	daemon_trouble(daemon);
 	daemon_open_store(daemon);
 	daemon->table = table_new(&env);

@@ -7,8 +7,8 @@ for fault in $("$sim" --list-faults | cut -d' ' -f1); do
 	n=$((n + 1))
 	case $fault in
 	quorum_*) worlds="--seeds 1-2000 --nodes 3" ;;
-	# One world of 1,600, and one of 3,500, shows these.
-	writer_ignored | unfit_*) worlds="--seeds 1-20000" ;;
+	# One world of 3,500 shows these.
+	unfit_*) worlds="--seeds 1-20000" ;;
 	*) worlds="--seeds 1-2000" ;;
 	esac
 	# shellcheck disable=SC2086

@@ -313,6 +313,34 @@ void oracle_acquired(struct daemon *daemon, int key)
 	}
 }
 
+void oracle_note_writer(struct daemon *daemon, const struct store_op *op, int key)
+{
+	const struct sim_lock *held;
+
+	if (!op->shared || op->status != STORE_OK)
+		return;
+	daemon->closed[key][0] = '\0';
+	/* A command that announces a local writer says nothing about other hosts. */
+	if (op->verb != STORE_CHECK || !op->writer_waits || op->writer_ms)
+		return;
+	TAILQ_FOREACH (held, &daemon->locks, daemon_entry)
+		if (sim_lock_is_valid_at(held, daemon->world->now_us) &&
+		    !strcmp(held->value, op->value))
+			strcpy(daemon->closed[key], held->value);
+	daemon->closed_us[key] = daemon_local_us(daemon, daemon->world->now_us);
+}
+
+/* Promise 7: no client joins a shared lock while its daemon knows of a writer on another host. */
+static void check_closed(const struct sim_lock *held)
+{
+	struct daemon *daemon = held->daemon;
+
+	if (!strcmp(held->value, daemon->closed[held->key]) &&
+	    held->lock->granted_us > daemon->closed_us[held->key])
+		world_fail(daemon->world, "d%d: k%d is shared out, although a writer was reported",
+			   daemon->index, held->key);
+}
+
 /* Promise 7: an exclusive waiter on another host keeps new shared locks out within a second. */
 static void check_writers(const struct sim_lock *held, const struct sim_request *request)
 {
@@ -481,5 +509,6 @@ void oracle_check_grant(struct sim_lock *held, const struct sim_request *request
 		return;
 	check_pauses(held);
 	check_turns(held);
+	check_closed(held);
 	check_writers(held, request);
 }

@@ -244,6 +244,7 @@ static void answer(struct cmd *cmd, enum store_status status)
 		op->look.found = found;
 	}
 	op->broken = cmd->call.broken[0] ? cmd->call.broken : NULL;
+	oracle_note_writer(daemon, op, key_base(cmd->call.key));
 	op->done(op);
 }
 

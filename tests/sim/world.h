@@ -379,6 +379,9 @@ struct daemon {
 	int64_t writer_left_us[N_KEYS];		/* when an exclusive waiter was last answered */
 	int64_t let_in_us[N_KEYS];		/* when a client last joined a shared lock */
 	int64_t letting_in_us[N_KEYS];		/* since when that happens without a long pause */
+	/* The shared value for which the store has reported a writer of another host, and when. */
+	char closed[N_KEYS][LOCK_STRING_SIZE];
+	int64_t closed_us[N_KEYS]; /* by the daemon's clock */
 	/* When it last stopped yielding; CLOCK_NEVER: it yields now. */
 	int64_t yielded_us[N_MUTEXES];
 	int64_t outdated_us[N_KEYS];	 /* when it last believed in a lock that was over */
@@ -616,6 +619,8 @@ void oracle_check(struct world *world);
 /* Is everything at rest? @why: out, what is not */
 bool oracle_at_rest(struct world *world, const char **why);
 void oracle_submitted(struct daemon *daemon, const struct store_op *op, int key);
+/* Notes whether the answer to a command reports a writer. */
+void oracle_note_writer(struct daemon *daemon, const struct store_op *op, int key);
 /* The server gives this daemon a new claim. */
 void oracle_acquired(struct daemon *daemon, int key);
 void oracle_cause(struct daemon *daemon, int key);
