@@ -305,6 +305,8 @@ static struct turns take_turns(const char *name, int n_daemons, int n_waiters, b
 			    name);
 			while (strncmp(hear(hosts.clients[i]), "@i ", 3) != 0)
 				continue; /* an answer that is left of the round before */
+			/* The store learns a waiter's age only to the delay of a command. */
+			poll(NULL, 0, 10);
 		}
 	}
 	await_listeners(name, n_daemons);
