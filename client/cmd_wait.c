@@ -132,6 +132,8 @@ void cmd_ask(struct cmd_wait *wait)
 
 	if (options.wait_ms > 0)
 		options.wait_ms = left_us > 0 ? (left_us + 999) / 1000 : 0;
+	if (wait->begun_us == 0)
+		wait->begun_us = redmutex_now_us();
 	cmd_sent(wait, 0);
 	wait->seen_us = 0;
 	wait->look_us = options.wait_ms != 0 ? after_ms(LOOK_MS) : INT64_MAX;
@@ -192,7 +194,6 @@ static bool await_outcome(struct cmd_wait *wait)
 
 bool cmd_wait(struct cmd_wait *wait)
 {
-	wait->begun_us = redmutex_now_us();
 	do {
 		if (wait->signo < 0)
 			wait->stop();
