@@ -140,6 +140,7 @@ struct cmd_wait {
 	int fd;			  /* next_signal() is called when it is readable */
 	int (*next_signal)(void); /* a signal ends the wait, or stops this process */
 	void (*stop)(void);	  /* as cmd_stop(); called after the request was cancelled */
+	void (*meanwhile)(void);  /* work for the time until the answer; may be NULL */
 	const bool *pointless;	  /* the wait ends when this becomes true; may be NULL */
 	pid_t front;		  /* the process that the user has started */
 	bool nested;		  /* wait for a turn under the lock of an outer `run` instead */
@@ -149,7 +150,7 @@ struct cmd_wait {
 	struct redmutex_info oldest; /* the same, or the slot that has been held for longest */
 	int64_t begun_us, seen_us;   /* when the wait began, and when `info` came; 0: not yet */
 	int64_t look_us, tell_us; /* when to see to the waiting line, and to write one for a log */
-	bool asked, looking;	  /* cmd_wait() finds its request sent; an INFO is open */
+	bool looking;		  /* an INFO is open */
 	bool shown, told;	  /* a live line is on the terminal; a line has been written */
 	bool troubled;		  /* the last line named a fault of the daemon or its store */
 
@@ -179,8 +180,6 @@ void cmd_sent(struct cmd_wait *wait, int error);
  * is written at once. After a second the user is told.
  * Return: wait->error; REDMUTEX_ETIMEDOUT after ten seconds, or after one if a signal has come. */
 int cmd_await(struct cmd_wait *wait);
-/* cmd_ask - send the request of cmd_wait() ahead of it */
-void cmd_ask(struct cmd_wait *wait);
 /* cmd_wait - acquire the lock, and obey signals meanwhile. Return: may the caller go on? */
 bool cmd_wait(struct cmd_wait *wait);
 /* cmd_wait_failed - print why not, if somebody wants to read it. Return: the exit status. */

@@ -55,6 +55,12 @@ void run_set_names(void)
 	setenv("REDMUTEX_NAME", names, 1);
 }
 
+void run_read_holder(void)
+{
+	if (run.holder.pid == 0)
+		process_read(getpid(), &run.holder);
+}
+
 void run_set_environment(void)
 {
 	for (unsigned i = 0; i < run.n_locks; i++)
@@ -186,8 +192,7 @@ int run_without_guard(void)
 {
 	sigprocmask(SIG_SETMASK, NULL, &run.signals);
 	cmd.lock.owner = REDMUTEX_OWNER_PID;
-	cmd.lock.owner_pid = run.front;
-	process_read(run.front, &run.holder);
+	cmd.lock.owner_pid = getpid();
 	for (unsigned i = 0; i < run.n_locks; i++)
 		cmd_wait_here(&run.locks[i]);
 	run_set_environment();

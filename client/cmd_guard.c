@@ -351,6 +351,7 @@ static bool acquire(struct cmd_wait *wait)
 	wait->next_signal = read_signal;
 	wait->stop = pause_front;
 	wait->pointless = &guard.pointless;
+	wait->front = run.front;
 	wait->nested = cmd_is_nested(wait->name);
 	while (cmd_wait(wait) && !guard.pointless) {
 		if (wait->nested || redmutex_now_us() - wait->begun_us < WAITED_MS * 1000 ||
@@ -398,7 +399,6 @@ void run_guard(int front_fd, int signal_fd)
 	}
 	prctl(PR_SET_CHILD_SUBREAPER, 1);
 	redmutex_on_lost(cmd.rm, on_lost, NULL);
-	process_read(run.guard, &run.holder);
 	if (!start()) { /* don't test the status: with -E 0 it is 0 without a lock */
 		for (struct cmd_wait *wait = run.locks; wait < run.locks + run.n_locks; wait++)
 			if (wait->held && redmutex_check(cmd.rm, wait->lock.lock, NULL) == 0)

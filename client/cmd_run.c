@@ -96,10 +96,9 @@ static int run_front(void)
 			"starts; mount it, or take the lock by: redmutex acquire --pid $$ NAME");
 	tree_leave_children();
 	prctl(PR_SET_CHILD_SUBREAPER, 1);
+	run.front = getpid();
 	run.group = getpgrp();
 	signals.fd = cmd_signals_block(&run.signals);
-	if (!cmd.user && !cmd.nested) /* the answer can come while the guard starts */
-		cmd_ask(&run.locks[0]);
 	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, sockets) < 0 ||
 	    (run.guard = fork()) < 0)
 		cmd_die(EXIT_OS, "cannot start: %m");
@@ -182,7 +181,7 @@ static void split_names(char *text)
 			cmd_usage("more than %d mutexes", RUN_NAMES_MAX);
 		if (name[0] == '\0')
 			cmd_usage("the name of a mutex is empty");
-		run.locks[run.n_locks].front = run.front;
+		run.locks[run.n_locks].meanwhile = run_read_holder;
 		run.locks[run.n_locks++].name = name;
 	}
 	/* All commands acquire in the same order, so that no two of them wait for each other. */
@@ -248,7 +247,6 @@ int cmd_run(void)
 		run.argv = shell_command();
 	if (cmd.lock.note == NULL)
 		cmd.lock.note = name_command();
-	run.front = getpid();
 	split_names(cmd.name);
 	cmd_connect(false);
 	run_set_names();

@@ -55,6 +55,8 @@ struct run_report {
 
 /* run_set_names - set REDMUTEX_NAME. The first setenv(3) costs less before fork(2) than after. */
 void run_set_names(void);
+/* run_read_holder - fill run.holder: slow work for the time in which ACQUIRE is on its way */
+void run_read_holder(void);
 /* run_set_environment - set the other variables, which are lists with an item for each mutex */
 void run_set_environment(void);
 /* run_start_command - start command and witness in the front's process group. The witness kills the

@@ -124,7 +124,7 @@ static void look(struct cmd_wait *wait)
 
 /* ---- the request ---- */
 
-void cmd_ask(struct cmd_wait *wait)
+static void ask(struct cmd_wait *wait)
 {
 	struct redmutex_acquire_options options = cmd.lock;
 	const bool watched = tcgetpgrp(STDERR_FILENO) == getpgid(wait->front);
@@ -132,8 +132,6 @@ void cmd_ask(struct cmd_wait *wait)
 
 	if (options.wait_ms > 0)
 		options.wait_ms = left_us > 0 ? (left_us + 999) / 1000 : 0;
-	if (wait->begun_us == 0)
-		wait->begun_us = redmutex_now_us();
 	cmd_sent(wait, 0);
 	wait->seen_us = 0;
 	wait->look_us = options.wait_ms != 0 ? after_ms(LOOK_MS) : INT64_MAX;
@@ -145,7 +143,8 @@ void cmd_ask(struct cmd_wait *wait)
 		cmd_sent(wait, redmutex_acquire_async(cmd.rm, wait->name, &options, cmd_on_answer,
 						      wait, &wait->id));
 	redmutex_flush(cmd.rm);
-	wait->asked = true;
+	if (wait->meanwhile != NULL)
+		wait->meanwhile();
 }
 
 void cmd_give_back(struct cmd_wait *wait)
@@ -194,13 +193,12 @@ static bool await_outcome(struct cmd_wait *wait)
 
 bool cmd_wait(struct cmd_wait *wait)
 {
+	wait->begun_us = redmutex_now_us();
 	do {
 		if (wait->signo < 0)
 			wait->stop();
 		wait->signo = 0;
-		if (!wait->asked)
-			cmd_ask(wait);
-		wait->asked = false;
+		ask(wait);
 		if (await_outcome(wait))
 			give_up(wait);
 	} while (wait->signo < 0 && wait->error != REDMUTEX_ETIMEDOUT);
