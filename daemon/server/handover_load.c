@@ -6,7 +6,6 @@
 
 #include <errno.h>
 #include <poll.h>
-#include <pthread.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -31,6 +30,7 @@
 #include "store/open.h"
 #include "util/alloc.h"
 #include "util/record.h"
+#include "util/thread.h"
 
 /* The most heap that a loaded server needs, in bytes for each byte of its saved state. */
 enum { HEAP_A_BYTE = 12 };
@@ -600,12 +600,9 @@ static void *unmap_main(void *arg)
 static void unmap_aside(char *data, size_t len)
 {
 	struct iovec *mapping = xcalloc(1, sizeof(*mapping));
-	pthread_t thread;
 
 	*mapping = (struct iovec){data, len};
-	if (len >= LARGE_STATE && pthread_create(&thread, NULL, unmap_main, mapping) == 0)
-		pthread_detach(thread);
-	else
+	if (len < LARGE_STATE || thread_start(unmap_main, mapping) != 0)
 		unmap_main(mapping);
 }
 
