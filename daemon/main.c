@@ -818,9 +818,7 @@ int main(int argc, char **argv)
 	text = program.handover_fd >= 0 ? handover_conf(program.handover_fd) : NULL;
 	conf = load_or_inherit_conf(&program, text,
 				    test || dump || handover ? print_fault : log_fault);
-	if (text)
-		explicit_bzero(text, strlen(text));
-	free(text);
+	secret_free(text);
 	program.is_starting = false;
 	if (!conf && service_user)
 		fprintf(stderr,

@@ -474,8 +474,7 @@ static void save_conf(const struct conf *conf, struct record_writer *w)
 	record_begin(w, "conf");
 	record_put_text(w, "text", text);
 	record_end(w);
-	explicit_bzero(text, strlen(text));
-	free(text);
+	secret_free(text);
 }
 
 /* find_record() of the new program stops at the first store. These records precede it. */
