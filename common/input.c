@@ -102,7 +102,7 @@ size_t note_fitting(const char *text)
 
 bool is_lock_string(const char *text)
 {
-	return lock_string_valid((struct span){text, strlen(text)});
+	return lock_string_valid(span_of(text));
 }
 
 /* ------------------------------------------------------------------ odd characters */

@@ -102,7 +102,7 @@ void list_cancel(struct call *call)
 
 static bool list_wants(const struct list *list, const char *name)
 {
-	const struct span pattern = {list->pattern, strlen(list->pattern)};
+	const struct span pattern = span_of(list->pattern);
 	const struct span span = span_of(name);
 
 	return pattern.len == 0 || pattern_matches(pattern, span);
@@ -283,7 +283,7 @@ bool list_load(struct call *call, const struct record *record)
 		free(next);
 		return false;
 	}
-	list_open(call, (struct span){pattern, strlen(pattern)});
+	list_open(call, span_of(pattern));
 	list = call->list;
 	list_begin(list);
 	list->n_items = record_number(record, "items");

@@ -163,7 +163,7 @@ void look_write_here(struct server *server, struct reply_writer *w, const struct
 /* Writes another daemon's announcement. It is not trusted, so only known options are copied. */
 static void write_announced(struct reply_writer *w, const char *text)
 {
-	struct span line = {text, strlen(text)}, word;
+	struct span line = span_of(text), word;
 	uint64_t wanted = OPTION_BIT(OPTION_HOST) | OPTION_BIT(OPTION_PID) |
 			  OPTION_BIT(OPTION_USER) | OPTION_BIT(OPTION_NOTE);
 	char value[PROTO_NOTE_MAX + 1];

@@ -428,11 +428,11 @@ static bool load_call(struct load *load)
 	int found = -1;
 
 	if (record_copy_text(load->record, "verb", verb, sizeof(verb)))
-		found = verb_find((struct span){verb, strlen(verb)});
+		found = verb_find(span_of(verb));
 	if (found < 0 || !session || !record_copy_text(load->record, "tag", tag, sizeof(tag)))
 		return refuse(load, "a request of before is not known: %s", verb);
 	request.verb = (enum verb)found;
-	request.tag = (struct span){tag, strlen(tag)};
+	request.tag = span_of(tag);
 	request.wait_ms = flag(load, "waits");
 	if (request.tag.len > 0 && call_find(session, request.tag))
 		return refuse(load, "two requests have one tag");
