@@ -408,6 +408,9 @@ static void proceed(struct slot *slot)
 		break;
 	case NEXT_RELEASE:
 		slot->choice = choice_after_release(slot);
+		/* Until now, is_emptying() has kept requests out, and not a slow store. */
+		if (slot->claim.shared && slot->choice != FAIR_LOCAL)
+			slot->mutex->fairness.yielded_us = mutex_now_us(slot->mutex);
 		slot_start_release(slot);
 		break;
 	}
