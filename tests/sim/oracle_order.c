@@ -45,6 +45,10 @@ void oracle_order_requested(struct sim_request *request)
 {
 	struct sim_user *user = user_of(request);
 
+	TRACE(request->daemon->world, "d%d: user %d asks for %s mode, priority %d, keep %d ms",
+	      request->daemon->index, uid_of(request),
+	      (intptr_t)(request->request.options.shared ? "shared" : "exclusive"),
+	      request->request.options.priority, request->request.options.keep_ms);
 	request->arrival_no = request->line_no = ++request->daemon->world->n_order_events;
 	request->priority = request->wait_us ? request->request.options.priority : 0;
 	note_oldest_own(request);
@@ -66,6 +70,7 @@ void oracle_order_answered(const struct sim_request *request)
 	const struct lock_request *base = &request->request;
 	struct sim_user *user = user_of(request);
 
+	TRACE(world, "d%d: that answer is for user %d", request->daemon->index, uid_of(request));
 	if (base->outcome == OUTCOME_OK) {
 		user->served_no = ++world->n_order_events;
 		user->served_us = base->lock->granted_us;
