@@ -16,6 +16,7 @@ void released_note(struct released_list *list, const char *mutex, const struct c
 
 	released->gone_us = claim_gone_us(claim, false);
 	released->hold_until_us = claim->hold_until_us;
+	released->slot_no = claim->slot_no;
 	released->shared = claim->shared;
 	strcpy(released->value, claim->value);
 	memcpy(released->mutex, mutex, size);

@@ -18,6 +18,7 @@ enum { RELEASED_MAX = 16384 };
 struct released {
 	int64_t gone_us;       /* the value has expired by then, if it is stored again */
 	int64_t hold_until_us; /* as in struct claim */
+	unsigned slot_no;      /* the same */
 	bool shared;
 	char value[LOCK_STRING_SIZE];
 	char mutex[]; /* its name */

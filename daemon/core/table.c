@@ -434,6 +434,8 @@ static void release_again(struct timer *timer)
 		strcpy(claim.value, released->value);
 		claim.shared = released->shared;
 		claim.hold_until_us = released->hold_until_us;
+		/* A reload may have removed the slot. */
+		claim.slot_no = released->slot_no <= mutex->key_set->n_keys ? released->slot_no : 0;
 		cleanup_start(mutex, &claim, 0, released->gone_us);
 		mutex_step(mutex, &(struct mutex_event){.kind = EVENT_CHANGED});
 	}

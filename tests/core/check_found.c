@@ -953,6 +953,27 @@ START_TEST(after_a_failover_released_and_replaced_strings_are_released_again)
 	}
 END_TEST
 
+START_TEST(after_a_failover_a_slot_is_put_to_rest_again_at_its_own_key)
+	{
+		char key[64];
+
+		world_settings.n_slots = 3;
+		world_settings.hold_ms = 900;
+		world_begin();
+		world_acquire(&ra, &a, 0);
+		ra.request.options.hold_ms = -1;
+		world_give_slot(2, 7);
+		world_release(&released, ra.string);
+		snprintf(key, sizeof(key), "%s", world_expect(STORE_REST)->key->key);
+		world_reply(STORE_REST, STORE_OK);
+		table_store_event(table, &world_store, STORE_EVENT_CHANGED);
+		world_pass_ms(100);
+		ck_assert_str_eq(world_expect(STORE_REST)->key->key, key);
+		world_reply(STORE_REST, STORE_OK);
+		world_end();
+	}
+END_TEST
+
 START_TEST(a_waiter_gets_what_a_failover_had_locked_again)
 	{
 		world_begin();
@@ -1053,6 +1074,7 @@ static Suite *suite(void)
 	tcase_add_test(tc, a_claim_whose_release_is_not_answered_counts_as_a_lock);
 	tcase_add_test(tc, a_store_that_releases_nothing_gets_no_new_claims);
 	tcase_add_test(tc, after_a_failover_released_and_replaced_strings_are_released_again);
+	tcase_add_test(tc, after_a_failover_a_slot_is_put_to_rest_again_at_its_own_key);
 	tcase_add_test(tc, a_waiter_gets_what_a_failover_had_locked_again);
 	return suite;
 }
