@@ -659,6 +659,7 @@ void slot_replace_done(struct slot *slot)
 		/* The claim was lost before the next client could get it. */
 		slot_note_answer(slot);
 		slot_answer_release(slot, OUTCOME_UNLOCK_FAIL);
+		mutex_note_removed(mutex, &slot->claim);
 		drop_next_value(slot, may_follow);
 		slot_claim_is_gone(slot, op);
 		slot_end(slot);

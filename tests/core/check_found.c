@@ -974,6 +974,21 @@ START_TEST(after_a_failover_a_slot_is_put_to_rest_again_at_its_own_key)
 	}
 END_TEST
 
+START_TEST(after_a_failover_the_string_of_a_failed_replace_is_released_again)
+	{
+		world_begin();
+		world_hold(&ra, &a);
+		world_acquire(&rb, &b, 1000);
+		world_release(&released, ra.string);
+		request_cancel(&rb.request);
+		world_reply(STORE_REPLACE, STORE_HELD);
+		table_store_event(table, &world_store, STORE_EVENT_CHANGED);
+		world_pass_ms(100);
+		expect_removal(ra.string, STORE_OK);
+		world_end();
+	}
+END_TEST
+
 START_TEST(a_waiter_gets_what_a_failover_had_locked_again)
 	{
 		world_begin();
@@ -1075,6 +1090,7 @@ static Suite *suite(void)
 	tcase_add_test(tc, a_store_that_releases_nothing_gets_no_new_claims);
 	tcase_add_test(tc, after_a_failover_released_and_replaced_strings_are_released_again);
 	tcase_add_test(tc, after_a_failover_a_slot_is_put_to_rest_again_at_its_own_key);
+	tcase_add_test(tc, after_a_failover_the_string_of_a_failed_replace_is_released_again);
 	tcase_add_test(tc, a_waiter_gets_what_a_failover_had_locked_again);
 	return suite;
 }
