@@ -196,6 +196,15 @@ bool cleanup_replied(struct task *task)
 	return removed;
 }
 
+bool cleanup_is_under_way(const struct mutex *mutex, const char *value, int64_t since_us)
+{
+	const struct task *task;
+
+	HASH_FIND(hh, mutex->pending->strings, value, strlen(value), task);
+	return task && task->kind == TASK_CLEANUP &&
+	       (!task->command.busy || task->command.sent_us >= since_us);
+}
+
 /* ------------------------------------------------------------------ revoked strings */
 
 void cleanup_note_revoked(struct mutex *mutex, const char *string, int64_t until_us)

@@ -429,7 +429,8 @@ static void release_again(struct timer *timer)
 		if (mutex && mutex->pending->n_tasks >= AGAIN_OPEN_MAX)
 			break;
 		table->release_again--;
-		if (!mutex)
+		/* Otherwise each failover would add a cleanup of the same value. */
+		if (!mutex || cleanup_is_under_way(mutex, released->value, now_us - AGAIN_AFTER_US))
 			continue;
 		strcpy(claim.value, released->value);
 		claim.shared = released->shared;

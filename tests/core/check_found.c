@@ -989,6 +989,27 @@ START_TEST(after_a_failover_the_string_of_a_failed_replace_is_released_again)
 	}
 END_TEST
 
+START_TEST(several_failovers_share_the_cleanup_of_a_string)
+	{
+		world_begin();
+		world_hold(&ra, &a);
+		world_release_ok(ra.string);
+		for (int i = 0; i < 5; i++) {
+			table_store_event(table, &world_store, STORE_EVENT_CHANGED);
+			world_pass_ms(100);
+			ck_assert_uint_le(world_n_open(), 1);
+			if (world_first())
+				expect_removal(ra.string, STORE_REFUSED);
+		}
+		while (!world_first())
+			world_pass_ms(1);
+		expect_removal(ra.string, STORE_OK);
+		world_pass_ms(10000);
+		ck_assert_uint_eq(world_n_open(), 0);
+		world_end();
+	}
+END_TEST
+
 START_TEST(a_waiter_gets_what_a_failover_had_locked_again)
 	{
 		world_begin();
@@ -1091,6 +1112,7 @@ static Suite *suite(void)
 	tcase_add_test(tc, after_a_failover_released_and_replaced_strings_are_released_again);
 	tcase_add_test(tc, after_a_failover_a_slot_is_put_to_rest_again_at_its_own_key);
 	tcase_add_test(tc, after_a_failover_the_string_of_a_failed_replace_is_released_again);
+	tcase_add_test(tc, several_failovers_share_the_cleanup_of_a_string);
 	tcase_add_test(tc, a_waiter_gets_what_a_failover_had_locked_again);
 	return suite;
 }
