@@ -75,17 +75,22 @@ START_TEST(hosts_further_back_look_less_often)
 END_TEST
 
 /* After an upgrade, the first entry is that of the old process, which will not look. */
-START_TEST(the_second_host_looks_after_the_last_moments_of_a_rest_or_of_a_writer)
+START_TEST(the_second_host_looks_after_the_last_moments_of_all_but_a_turn)
 	{
 		static const struct {
 			enum store_kind kind;
 			int64_t pttl_ms;
 			int min_ms, max_ms;
+			const char *value;
 		} cases[] = {
-			{STORE_KIND_SHARED, 46, 156, 156},
-			{STORE_KIND_REST, 46, 156, 156},
-			{STORE_KIND_REST, -1, 2000, 2250},
-			{STORE_KIND_LOCK, 46, 2000, 2000},
+			{STORE_KIND_SHARED, 46, 156, 156, "~shared."},
+			{STORE_KIND_REST, 46, 156, 156, "~AAAAAAA"},
+			{STORE_KIND_REST, -1, 2000, 2250, "~AAAAAAA"},
+			{STORE_KIND_LOCK, 46, 156, 156, "AAAAAAAA"},
+			/* A guard sees to what follows a turn. */
+			{STORE_KIND_LOCK, 46, 2000, 2000, "~turn.AA"},
+			{STORE_KIND_LOCK, -2, 2000, 2250, "~turn."},
+			{STORE_KIND_LOCK, 46, 2000, 2000, ""},
 		};
 		struct store_op *op;
 		int ms;
@@ -97,6 +102,7 @@ START_TEST(the_second_host_looks_after_the_last_moments_of_a_rest_or_of_a_writer
 		op = world_expect(STORE_ACQUIRE);
 		op->queued = (struct store_queued){.position = 2, .others = true};
 		op->kind = cases[_i].kind;
+		op->acquire.other = store_other(cases[_i].value);
 		op->writer_waits = op->kind == STORE_KIND_SHARED;
 		op->pttl_ms = cases[_i].pttl_ms;
 		world_answer(op, STORE_HELD);
@@ -289,8 +295,8 @@ static Suite *suite(void)
 
 	suite_add_tcase(suite, tc);
 	tcase_add_loop_test(tc, hosts_further_back_look_less_often, 0, 4);
-	tcase_add_loop_test(
-		tc, the_second_host_looks_after_the_last_moments_of_a_rest_or_of_a_writer, 0, 4);
+	tcase_add_loop_test(tc, the_second_host_looks_after_the_last_moments_of_all_but_a_turn, 0,
+			    7);
 	tcase_add_loop_test(
 		tc, a_host_enters_with_the_time_of_the_place_that_its_first_waiter_took_over, 0, 2);
 	tcase_add_test(tc, a_message_that_the_mutex_is_free_wakes_the_first_host_only);
