@@ -54,6 +54,16 @@ static bool can_pass_on(const struct slot *slot, const struct store_op *op)
 	return !op->slots.n && slot->claim.slot_no <= mutex_n_slots(slot->mutex);
 }
 
+/*
+ * The time by which the store orders this host: the arrival of its first waiter. If a younger one
+ * has passed that waiter, the younger one's time counts. Otherwise one old waiter with a low
+ * priority would get this host all turns, for as long as others pass it.
+ */
+static int64_t entry_time_us(const struct queue *queue)
+{
+	return max_us(queue_first(queue)->queued_us, queue->served_queued_us);
+}
+
 void host_queue_prepare(struct slot *slot, struct store_op *op)
 {
 	struct mutex *mutex = slot->mutex;
@@ -86,8 +96,7 @@ void host_queue_prepare(struct slot *slot, struct store_op *op)
 	queuing->on = true;
 	queuing->gap = is_gap_wanted(mutex);
 	if (queuing->enter && !CORE_FAULT(waited_time_forgotten))
-		queuing->waited_us =
-			mutex_now_us(mutex) - queue_first(&mutex->pending->queue)->queued_us;
+		queuing->waited_us = mutex_now_us(mutex) - entry_time_us(&mutex->pending->queue);
 }
 
 /* ------------------------------------------------------------------ SERVE */

@@ -158,6 +158,7 @@ static const struct record_row queue_rows[] = {
 	COUNT(struct queue, answered_round, "answered_round"),
 	COUNT(struct queue, denied_round, "told_round"),
 	COUNT(struct queue, denied_shared_round, "told_shared_round"),
+	TIME(struct queue, served_queued_us, "served_queued_us"),
 	/*
 	 * Not fields: n_contested. Instead, the record of each waiter says whether there was a
 	 * contested answer since the waiter arrived.

@@ -395,6 +395,7 @@ void order_note_grant(struct lock_request *request)
 	struct queue *queue = queue_of(request);
 	struct queue_user *user;
 
+	queue->served_queued_us = max_us(queue->served_queued_us, request->queued_us);
 	if (!has_turns(request->mutex) || queue->n == 1)
 		return;
 	user = order_user(request->mutex, request->credentials.uid, true);

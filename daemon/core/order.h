@@ -62,7 +62,7 @@ struct lock_request *order_newest(const struct lock_request *request);
  * a `user`: pinned requests and higher ranks stand at the head, and need no turn.
  */
 void order_choose_turn(struct mutex *mutex);
-/* With turns = users: ends the turn of the request's user. Call it before order_remove(). */
+/* Notes a grant; with turns = users, it ends the user's turn. Call it before order_remove(). */
 void order_note_grant(struct lock_request *request);
 /* Finds or adds a user. Users that were not served yet come first in queue->users. */
 struct queue_user *order_user(struct mutex *mutex, uid_t uid, bool was_served);

@@ -37,6 +37,7 @@ struct queue {
 	TAILQ_HEAD(, stand_in) stand_ins; /* owned; they keep places, see stand_in.h */
 	struct request_list passed;	  /* the stand-ins that were passed over; not part of `n` */
 	unsigned n_passed;
+	int64_t served_queued_us; /* the latest queued_us of the requests that got a lock */
 	/*
 	 * Attempts to get the mutex from the store are numbered. An attempt counts for the requests
 	 * that arrived before its command was written: see request->round.

@@ -136,6 +136,27 @@ START_TEST(a_host_enters_with_the_time_of_the_place_that_its_first_waiter_took_o
 	}
 END_TEST
 
+START_TEST(a_waiter_that_is_passed_by_priority_gets_its_host_one_turn_only)
+	{
+		struct lock_request urgent = {.wait_us = LONG_MS * MS_US, .options.priority = 1};
+
+		world_settings.handoff_limit = 0;
+		wait_at(1);
+		world_pass_ms(500);
+		world_acquire_as(&rb, &b, urgent);
+		world_message(STORE_MESSAGE_TURN);
+		world_first()->queued.others = true;
+		world_answer_ok(STORE_ACQUIRE, 1);
+		OUTCOME(rb, OUTCOME_OK);
+		world_pass_ms(20);
+		world_release(&released, rb.string);
+		ck_assert_int_eq(world_expect(STORE_RELEASE)->queuing.waited_us, 20 * MS_US);
+		world_reply(STORE_RELEASE, STORE_OK);
+		refuse_at(1);
+		end();
+	}
+END_TEST
+
 START_TEST(a_message_that_the_mutex_is_free_wakes_the_first_host_only)
 	{
 		wait_at(3);
@@ -299,6 +320,7 @@ static Suite *suite(void)
 			    7);
 	tcase_add_loop_test(
 		tc, a_host_enters_with_the_time_of_the_place_that_its_first_waiter_took_over, 0, 2);
+	tcase_add_test(tc, a_waiter_that_is_passed_by_priority_gets_its_host_one_turn_only);
 	tcase_add_test(tc, a_message_that_the_mutex_is_free_wakes_the_first_host_only);
 	tcase_add_test(tc, the_new_first_host_looks_after_the_turn_even_if_an_older_answer_follows);
 	tcase_add_test(tc, a_host_enters_again_when_another_finds_the_queue_empty);
