@@ -6,6 +6,7 @@
 
 #include <string.h>
 
+#include "core/state.h"
 #include "nodes.h"
 #include "server_queue.h"
 
@@ -100,7 +101,8 @@ static void check_alone(const struct sim_lock *held, const struct sim_request *r
 	const struct sim_lock *other;
 	char *joined;
 
-	if (held->shared && daemon->settings[held->mutex].n_slots > 1)
+	/* A reload reaches the mutexes in portions, so ask this one for its settings. */
+	if (held->shared && mutex_section(held->lock->mutex)->settings.n_slots > 1)
 		world_fail(world, "d%d: k%d is shared, and has slots", daemon->index, held->key);
 	if (!held->shared || held->mutex >= N_EXACT || held->vanished ||
 	    world->traits.ttl_ms < 1000 || world->traits.short_ttls ||
@@ -232,8 +234,9 @@ static bool awaits_fewer_slots(struct daemon *daemon, int mutex, unsigned n_slot
 	return configured < n_slots || (known && mutex_n_keys(known) > configured);
 }
 
-/* Promise 7: while other daemons wait, there are at most handoff_limit local passes. */
-static void check_turns(const struct sim_lock *held)
+/* Promise 7: while other daemons wait, there are at most handoff_limit passes to younger waiters.
+ */
+static void check_turns(const struct sim_lock *held, const struct sim_request *request)
 {
 	struct daemon *daemon = held->daemon;
 	struct world *world = daemon->world;
@@ -241,14 +244,18 @@ static void check_turns(const struct sim_lock *held)
 	const struct mutex_settings *settings = &mutex_section(held->lock->mutex)->settings;
 	const unsigned limit =
 		(3 * settings->handoff_limit + 10) * oracle_n_slots(world, held->mutex);
+	const int64_t queued_us = daemon_true_us(daemon, request->request.queued_us);
 	bool others = false;
 
 	for (int i = 0; i < world->traits.n_daemons; i++) {
+		const struct sim_request *waiter;
+
 		if (i == daemon->index)
 			continue;
 		key->streak[i] = 0;
+		waiter = contender(&world->daemons[i], held->key);
 		others = others ||
-			 (contender(&world->daemons[i], held->key) &&
+			 (waiter && waiter->arrived_us < queued_us &&
 			  !awaits_fewer_slots(&world->daemons[i], held->mutex, settings->n_slots));
 	}
 	if (!others || held->shared || world->now_us - daemon->trouble_us < SECOND) {
@@ -273,12 +280,24 @@ static struct sim_request *first_waiting(struct daemon *daemon, int key)
 	return NULL;
 }
 
-/* Does the request wait for other hosts, and not for clients of its own daemon? */
+/* Does the request wait for other hosts, and not for clients of its own daemon or for the store? */
 static bool is_refused(const struct sim_request *request)
 {
 	const enum mutex_state state = mutex_state(request->request.mutex);
 
-	return state == MUTEX_ELSEWHERE || state == MUTEX_ACQUIRING;
+	return (state == MUTEX_ELSEWHERE || state == MUTEX_ACQUIRING) &&
+	       !request->request.mutex->pending->failure.any;
+}
+
+/*
+ * Was the daemon's last entry in the queue of hosts older than this waiter of another daemon? An
+ * entry keeps its place if its first waiter gives up.
+ */
+static bool was_ahead(const struct daemon *daemon, int key, const struct sim_request *waiter)
+{
+	const int64_t since_us = daemon->world->server.keys[key].entered_us[daemon->index];
+
+	return since_us && since_us < waiter->arrived_us + 10 * MS;
 }
 
 /*
@@ -303,6 +322,7 @@ void oracle_acquired(struct daemon *daemon, int key)
 		if (other == daemon || !waiter || world->traits.outsiders & 1u << i ||
 		    other->reloads || !is_refused(waiter) || !waiter->request.wait_us ||
 		    waiter->arrived_us > winner->arrived_us - 10 * MS ||
+		    was_ahead(daemon, key, waiter) ||
 		    awaits_fewer_slots(other, waiter->mutex,
 				       daemon->settings[winner->mutex].n_slots))
 			continue;
@@ -355,6 +375,13 @@ static void check_writers(const struct sim_lock *held, const struct sim_request 
 	if (world->now_us - daemon->let_in_us[held->key] > bound)
 		daemon->letting_in_us[held->key] = world->now_us;
 	daemon->let_in_us[held->key] = world->now_us;
+	/* A host that was ahead of the writer has its turn, and learns of the writer later. */
+	for (int i = 0; i < world->traits.n_daemons; i++) {
+		const struct sim_request *waits = contender(&world->daemons[i], held->key);
+
+		if (i != daemon->index && waits && was_ahead(daemon, held->key, waits))
+			daemon->letting_in_us[held->key] = world->now_us;
+	}
 	if (!key->stands || world->now_us - key->since_us < bound ||
 	    !oracle_is_clear(daemon, bound) || request->reloads || held->vanished)
 		return;
@@ -508,7 +535,9 @@ void oracle_check_grant(struct sim_lock *held, const struct sim_request *request
 	if (held->daemon->world->traits.n_nodes)
 		return;
 	check_pauses(held);
-	check_turns(held);
+	check_turns(held, request);
 	check_closed(held);
 	check_writers(held, request);
+	/* An entry in the queue of hosts is good for one grant. */
+	held->daemon->world->server.keys[held->key].entered_us[held->daemon->index] = 0;
 }

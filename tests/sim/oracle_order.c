@@ -4,6 +4,8 @@
 
 #include "oracle.h"
 
+#include <string.h>
+
 /* How much earlier than by the true time a daemon's clock may end a kept place. */
 #define KEEP_SLACK_US (20 * MS)
 
@@ -75,6 +77,10 @@ void oracle_order_answered(const struct sim_request *request)
 		user->served_no = ++world->n_order_events;
 		user->served_us = base->lock->granted_us;
 	}
+	/* This user has had its turn, too. */
+	if (base->outcome == OUTCOME_UNAVAILABLE &&
+	    strstr(base->text, "before it could be reported"))
+		user->served_no = ++world->n_order_events;
 	if (!base->options.keep_ms ||
 	    (base->outcome != OUTCOME_CANCELLED && base->outcome != OUTCOME_ALREADY_LOCKED))
 		return;
@@ -92,7 +98,7 @@ bool oracle_is_outranked(const struct sim_request *request)
 
 	TAILQ_FOREACH (other, &request->daemon->requests, entry)
 		if (other->mutex == request->mutex && other->request.kind == REQUEST_ACQUIRE &&
-		    other->request.state == REQUEST_WAITING && other->request.wait_us &&
+		    other != request && other->wait_us &&
 		    (rank_of(other) > rank_of(request) ||
 		     (uid_of(other) == uid_of(request) && other->priority > request->priority)))
 			return true;
@@ -136,7 +142,8 @@ static const char *why_first(const struct sim_request *other, const struct sim_r
 			       ? "is of a user whose turn it is"
 			       : NULL;
 	default:
-		return is_older ? "has an earlier place" : NULL;
+		/* A place that is pinned has had its turn: a slot was kept for it. */
+		return is_older && !served->request.is_pinned ? "has an earlier place" : NULL;
 	}
 }
 

@@ -205,6 +205,8 @@ struct sim_key {
 	int64_t busy_us;	 /* when the first of them was */
 	int64_t kept_until_us;	 /* nobody else may acquire before: the hold of the last lock */
 	unsigned streak[MAX_DAEMONS];
+	/* The time of each daemon's entry in the queue of hosts, until its next grant; 0: none. */
+	int64_t entered_us[MAX_DAEMONS];
 	struct sim_host guard; /* the process that gave the last turn, and when */
 	TAILQ_HEAD(, sim_lock) locks;
 };
