@@ -7,9 +7,7 @@ for fault in $("$sim" --list-faults | cut -d' ' -f1); do
 	n=$((n + 1))
 	case $fault in
 	quorum_*) worlds="--seeds 1-2000 --nodes 3" ;;
-	# One world of 3,500 shows these.
-	unfit_*) worlds="--seeds 1-20000" ;;
-	*) worlds="--seeds 1-2000" ;;
+	*) worlds="--seeds 1-10000" ;; # some show in one world of a thousand
 	esac
 	# shellcheck disable=SC2086
 	if out=$("$sim" $worlds --fault "$fault"); then

@@ -330,6 +330,10 @@ void oracle_check_waiters(struct daemon *daemon)
 		if (request->request.kind != REQUEST_ACQUIRE ||
 		    request->request.state != REQUEST_WAITING)
 			continue;
+		if (request->request.options.shared &&
+		    mutex_section(request->request.mutex)->settings.n_slots > 1)
+			world_fail(world, "d%d: a client waits to share %s, which has slots",
+				   daemon->index, mutex_word(request->mutex));
 		note_first(daemon, request);
 		if (request->moved || request->reloads != daemon->reloads ||
 		    !oracle_is_clear(daemon, bound))
