@@ -102,6 +102,24 @@ AS_IF([test "x$enable_sanitizers" != xno],
 		[AC_MSG_RESULT([no])
 		AC_MSG_ERROR([the compiler lacks the sanitizers' libraries (Debian: libclang-rt-14-dev for clang 14)])])])
 
+# The command is started for each lock, and the dynamic linker takes a sixth of that time. This
+# check follows the sanitizers, which rule static linking out.
+AC_ARG_ENABLE([static-command],
+	[AS_HELP_STRING([--disable-static-command],
+		[link redmutex(1) with the shared C library: it starts more slowly, but gets that library's updates])],
+	[], [enable_static_command=check])
+static_command=no
+AS_IF([test "x$enable_static_command" != xno],
+	[AC_MSG_CHECKING([whether the command can be linked statically])
+	user_LDFLAGS=$LDFLAGS
+	LDFLAGS="$LDFLAGS -static-pie"
+	AC_RUN_IFELSE([AC_LANG_PROGRAM], [static_command=yes], [], [:])
+	LDFLAGS=$user_LDFLAGS
+	AC_MSG_RESULT([$static_command])])
+AS_IF([test "$enable_static_command,$static_command" = yes,no],
+	[AC_MSG_ERROR([--enable-static-command was given, but a program linked with -static-pie does not run])])
+AM_CONDITIONAL([STATIC_COMMAND], [test "$static_command" = yes])
+
 AC_ARG_VAR([VALGRIND], [valgrind, for make check-valgrind])
 AC_CHECK_PROGS([VALGRIND], [valgrind])
 

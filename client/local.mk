@@ -51,7 +51,7 @@ client_libclient_a_CPPFLAGS = $(client_libredmutex_la_CPPFLAGS)
 client_libs = client/libclient.a common/libcommon.a proto/libproto.a
 
 bin_PROGRAMS += client/redmutex
-client_redmutex_SOURCES = \
+command_sources = \
 	client/cmd.h \
 	client/cmd_command.c \
 	client/cmd_daemon.c \
@@ -71,14 +71,19 @@ client_redmutex_SOURCES = \
 	client/cmd_tree.h \
 	client/cmd_wait.c \
 	client/redmutex.c
+client_redmutex_SOURCES = $(command_sources)
 client_redmutex_LDADD = $(client_libs)
 # `run` forks: what is bound before is not looked up again in each of its processes.
 client_redmutex_LDFLAGS = $(AM_LDFLAGS) -Wl,-z,now
+if STATIC_COMMAND
+client_redmutex_SOURCES += client/static_nss.c
+client_redmutex_LDFLAGS += -Wc,-static-pie -Wl,--wrap=getgrgid,--wrap=getpwuid,--wrap=getpwuid_r
+endif
 
 # Both programs in one file, which scripts/static links with musl: `make client/redmutex-single`.
 EXTRA_PROGRAMS += client/redmutex-single
 EXTRA_LIBRARIES += client/libsingle-command.a client/libsingle-daemon.a
-client_libsingle_command_a_SOURCES = $(client_redmutex_SOURCES) $(library_sources)
+client_libsingle_command_a_SOURCES = $(command_sources) $(library_sources)
 client_libsingle_command_a_CPPFLAGS = $(client_libredmutex_la_CPPFLAGS) -DSINGLE -Dmain=redmutex_main
 client_libsingle_command_a_CFLAGS = $(AM_CFLAGS) -Wno-missing-prototypes
 client_libsingle_daemon_a_SOURCES = $(daemon_redmutexd_SOURCES)

@@ -431,6 +431,21 @@ class Places(User):
         end_daemons()
         self.user("run", "-n", "gpu", "--", "true", uid=4000, env=env, status=1)
 
+    def test_the_static_command_asks_getent_once_for_a_user_of_ldap(self):
+        if UID != 0 or b"/usr/bin/getent" not in Path(REDMUTEX).read_bytes():
+            self.skipTest("needs root, and a command that is linked statically")
+        getent = Path("/mnt/getent")
+        getent.write_text('#!/bin/sh\necho "$@" >&2\necho dora:x:4000:4000::/:/bin/sh\n', encoding="utf-8")
+        getent.chmod(0o755)
+        subprocess.run(["mount", "--bind", getent, "/usr/bin/getent"], check=True)
+        self.addCleanup(subprocess.run, ["umount", "/usr/bin/getent"], check=True)
+        dora = {"uid": 4000, "env": {"PATH": "/usr/bin:/bin"}}
+        self.hold("gpu", **dora)
+        for _ in range(2):
+            self.popen(REDMUTEX, "--user", "run", "gpu", "--", "true", **dora)
+        until("two waiters", lambda: self.user("queue", "gpu", **dora)[0].count(" dora ") == 2)
+        self.assertEqual(self.user("queue", "gpu", **dora)[1], "passwd 4000\n")
+
     def test_somebody_else_has_the_place(self):
         if UID != 0:
             self.skipTest("only root can play another user")

@@ -1,0 +1,117 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Users and groups for the command, if it is linked statically. That spares `redmutex run` the
+ * dynamic linker, and with it a sixth of its time: see bench/RESULTS.md.
+ *
+ * A static glibc would load the plugins of nsswitch.conf(5), which crash if the system's glibc has
+ * been upgraded since. So these functions replace those of the C library. They read the files in
+ * /etc, and ask getent(1) for the users and groups of LDAP and the like.
+ */
+#include "config.h"
+
+#include <grp.h>
+#include <pwd.h>
+#include <spawn.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+/* The option --wrap of ld(1) calls these instead of the functions without the prefix. */
+struct group *__wrap_getgrgid(gid_t gid);
+struct passwd *__wrap_getpwuid(uid_t uid);
+int __wrap_getpwuid_r(uid_t uid, struct passwd *entry, char *room, size_t size,
+		      struct passwd **found);
+
+/* Return: what getent(1) prints, to be closed; NULL: it can't be run. */
+static FILE *ask_getent(char *database, unsigned id)
+{
+	const int fd = memfd_create("getent", MFD_CLOEXEC); /* fgetpwent(3) refuses a pipe */
+	char number[16], *argv[] = {"getent", database, number, NULL};
+	posix_spawn_file_actions_t actions;
+	posix_spawnattr_t attributes;
+	pid_t pid;
+
+	if (fd < 0)
+		return NULL;
+	snprintf(number, sizeof(number), "%u", id);
+	posix_spawn_file_actions_init(&actions);
+	posix_spawn_file_actions_adddup2(&actions, fd, STDOUT_FILENO);
+	posix_spawnattr_init(&attributes);
+	/* In a process group of its own, it is not stopped by Ctrl-Z while this process waits. */
+	posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETPGROUP);
+	if (posix_spawn(&pid, "/usr/bin/getent", &actions, &attributes, argv, environ) == 0)
+		waitpid(pid, NULL, 0);
+	posix_spawnattr_destroy(&attributes);
+	posix_spawn_file_actions_destroy(&actions);
+	lseek(fd, 0, SEEK_SET);
+	return fdopen(fd, "r");
+}
+
+/* Searches the stream, and closes it. @stream: may be NULL */
+static struct group *find_group(FILE *stream, gid_t gid)
+{
+	struct group *group;
+
+	if (stream == NULL)
+		return NULL;
+	while ((group = fgetgrent(stream)) != NULL && group->gr_gid != gid)
+		continue;
+	fclose(stream);
+	return group;
+}
+
+static struct passwd *find_user(FILE *stream, uid_t uid)
+{
+	struct passwd *user;
+
+	if (stream == NULL)
+		return NULL;
+	while ((user = fgetpwent(stream)) != NULL && user->pw_uid != uid)
+		continue;
+	fclose(stream);
+	return user;
+}
+
+struct group *__wrap_getgrgid(gid_t gid)
+{
+	struct group *group = find_group(fopen("/etc/group", "re"), gid);
+
+	return group != NULL ? group : find_group(ask_getent("group", gid), gid);
+}
+
+/* `list` and `top` ask for each row, so answers are kept: only name, uid and gid, which suffice. */
+struct passwd *__wrap_getpwuid(uid_t uid)
+{
+	static struct known {
+		bool is_used;
+		struct passwd user; /* pw_name is owned; NULL: there is no such user */
+	} cache[256];
+	struct known *known = &cache[uid % (sizeof(cache) / sizeof(*cache))];
+
+	if (!known->is_used || known->user.pw_uid != uid) {
+		const struct passwd *user = find_user(fopen("/etc/passwd", "re"), uid);
+
+		if (user == NULL)
+			user = find_user(ask_getent("passwd", uid), uid);
+		free(known->user.pw_name);
+		*known = (struct known){true, {.pw_uid = uid}};
+		if (user != NULL) {
+			known->user.pw_name = strdup(user->pw_name);
+			known->user.pw_gid = user->pw_gid;
+		}
+	}
+	return known->user.pw_name != NULL ? &known->user : NULL;
+}
+
+/* For the library's code. The command has no threads, so the entry needs no room of its own. */
+int __wrap_getpwuid_r(uid_t uid, struct passwd *entry, char *room, size_t size,
+		      struct passwd **found)
+{
+	(void)entry, (void)room, (void)size;
+	*found = __wrap_getpwuid(uid);
+	return 0;
+}
