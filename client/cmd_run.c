@@ -185,8 +185,7 @@ static void split_names(char *text)
 		run.locks[run.n_locks++].name = name;
 	}
 	/* All commands acquire in the same order, so that no two of them wait for each other. */
-	if (run.n_locks > 1) /* qsort(3) would cost page faults even for one */
-		qsort(run.locks, run.n_locks, sizeof(*run.locks), compare_names);
+	qsort(run.locks, run.n_locks, sizeof(*run.locks), compare_names);
 	for (unsigned i = 1; i < run.n_locks; i++)
 		if (compare_names(&run.locks[i - 1], &run.locks[i]) == 0)
 			cmd_usage("%s is named twice", run.locks[i].name);
