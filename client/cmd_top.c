@@ -103,6 +103,7 @@ static void screen_take(void)
 		      tcgetpgrp(STDIN_FILENO) == getpgrp();
 	raw = screen.before;
 	raw.c_lflag &= ~(tcflag_t)(ICANON | ECHO);
+	raw.c_cc[VMIN] = raw.c_cc[VTIME] = 0; /* Ctrl-Z discards a key that poll(2) has seen */
 	if (screen.keys)
 		tcsetattr(STDIN_FILENO, TCSADRAIN, &raw);
 	fputs("\033[?1049h\033[?25l", stdout); /* the alternate screen, without a cursor */
@@ -134,9 +135,9 @@ static int screen_sleep(void)
 		cmd_stop();
 		screen_take();
 	}
-	if (fds[1].revents != 0 && (read(STDIN_FILENO, &key, 1) <= 0 || key == 'q' || key == 'Q'))
-		return EXIT_DONE;
-	return -1;
+	if (fds[1].revents != POLLIN) /* no key, or the terminal has hung up */
+		return fds[1].revents == 0 ? -1 : EXIT_DONE;
+	return read(STDIN_FILENO, &key, 1) > 0 && (key == 'q' || key == 'Q') ? EXIT_DONE : -1;
 }
 
 /* ---- output ---- */

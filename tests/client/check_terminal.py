@@ -4,7 +4,9 @@
 
 import os
 import pwd
+import signal
 import sys
+import time
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
@@ -205,6 +207,23 @@ def top_is_live_and_gives_the_terminal_back(shell):
     shell.see(r"[^-]echo ")
 
 
+def top_does_not_wait_for_a_key_that_the_shell_has_read(shell):
+    """While the daemon is stopped, a key and a stop signal come, and top then finds both at once."""
+    shell.type("redmutex top -d 0.1\n")
+    shell.see("0 in use")
+    os.kill(terminal.children[0], signal.SIGSTOP)
+    time.sleep(0.3)  # if top has not asked the daemon by then, this test only proves less
+    shell.type("#")
+    os.killpg(shell.foreground(), signal.SIGTSTP)
+    os.kill(terminal.children[0], signal.SIGCONT)
+    shell.see("Stopped")
+    shell.see(PROMPT)
+    shell.type("\nfg\n")
+    shell.see(r"\[\?1049h[^~]*0 in use")
+    shell.type("q")
+    shell.see(r"\[\?1049l")
+
+
 def top_goes_on_after_a_restart(shell):
     shell.type("redmutex top -d 0.1\n")
     shell.see("0 in use")
@@ -241,6 +260,7 @@ for test in (
     the_first_job_of_a_session_is_not_stopped,
     a_stopped_process_in_the_first_job_of_a_session_gets_no_sighup,
     top_is_live_and_gives_the_terminal_back,
+    top_does_not_wait_for_a_key_that_the_shell_has_read,
     top_goes_on_after_a_restart,
     colours_are_for_terminals,
 ):
