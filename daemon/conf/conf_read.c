@@ -44,7 +44,7 @@ static struct conf_section *conf_section_new(struct conf_load *load, enum conf_k
 	return section;
 }
 
-/* Warns, once a file, of a password that every user may read. */
+/* Warns if every user may read a file with a password. Each file gets one warning at most. */
 static void check_exposed(struct conf_load *load, const struct conf_given *given)
 {
 	if (!load->exposed || !url_has_password(given->text))

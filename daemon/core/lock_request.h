@@ -100,7 +100,7 @@ struct lock_request {
 	/* Private to the core. */
 	enum request_kind kind;
 	enum request_state state;
-	struct mutex *mutex; /* NULL: not handed over */
+	struct mutex *mutex; /* NULL: the core does not have the request */
 	int64_t position;    /* in the queue: the lowest is served first */
 	/*
 	 * Number of the first attempt whose answer counts for the request, see struct queue. WAIT

@@ -361,7 +361,7 @@ static bool can_wait(const struct journal_file *file, const struct journal_glanc
 	return glance->is_granted && glance->is_of_connection;
 }
 
-/* Notes only the name of a cell's mutex. */
+/* Puts a cell into the backlog, by the name of its mutex. The rest of it is read later. */
 static void put_off(struct recovery *recovery, uint32_t cell, const struct journal_glance *glance)
 {
 	struct backlog *later = &recovery->later;

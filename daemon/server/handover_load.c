@@ -55,7 +55,7 @@ struct load {
 	int n_refs; /* one for server_load(), and one for the table until all mutexes are loaded */
 	char *data; /* a mapped file */
 	size_t len;
-	struct table_ahead ahead; /* its index is a mapped file, or NULL */
+	struct table_ahead ahead; /* ahead.index is a mapped file, or NULL */
 	struct greeter *greeter;  /* answers PING and HELLO until all is loaded; NULL: not needed */
 	unsigned n_steps;
 	struct server *server;

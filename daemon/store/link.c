@@ -24,7 +24,8 @@ enum {
 	ASKED_SHARE = 10,
 	WHERE_WAIT_MS = 5, /* pause before where() is called again */
 	IDLE_AFTER_US = 1000000,
-	TURN_MAX_MS = 500, /* less than commands wait for a connection */
+	/* The most that link_turn_ms() returns. Commands wait for a connection longer than that. */
+	TURN_MAX_MS = 500,
 };
 
 static struct link *link_of(struct conn *conn)

@@ -313,7 +313,7 @@ static const char *line_end(const struct record_reader *reader)
 	return memchr(reader->at, '\n', (size_t)(reader->end - reader->at));
 }
 
-/* Return: false at the end of the text, and for a malformed line, of which `why` tells. */
+/* Return: false at the end of the text, and for a malformed line: see reader->why. */
 static bool next_line(struct record_reader *reader, struct record *record)
 {
 	const char *end;
