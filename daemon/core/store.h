@@ -338,8 +338,8 @@ static inline uint64_t store_other(const char *value)
 {
 	uint64_t other = 0;
 
-	for (int i = 0; i < 8 && value[i]; i++)
-		other = other << 8 | (unsigned char)value[i];
+	for (int n = 0; n < 8 && *value; n++)
+		other = other << 8 | (unsigned char)*value++;
 	return other;
 }
 
