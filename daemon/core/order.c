@@ -398,6 +398,9 @@ void order_note_grant(struct lock_request *request)
 	queue->served_queued_us = max_us(queue->served_queued_us, request->queued_us);
 	if (!has_turns(request->mutex) || queue->n == 1)
 		return;
+	/* Joining another user's turn does not count, or the user's writer would wait for ever. */
+	if (request->is_pinned && request->options.shared)
+		return;
 	user = order_user(request->mutex, request->credentials.uid, true);
 	user->was_served = true;
 	if (!CORE_FAULT(turn_not_ended)) {

@@ -289,6 +289,25 @@ START_TEST(all_waiting_sharers_join_a_shared_turn)
 	}
 END_TEST
 
+START_TEST(a_sharer_that_joins_a_turn_does_not_put_off_its_users_writer)
+	{
+		begin(TURNS_USERS);
+		upgrade_begin();
+		ASK_PLAIN(0, 1);
+		ASK_PLAIN(1, 1);
+		ASK(2, 2, .options.shared = true);
+		ASK(3, 1, .options.shared = true);
+		release(call_of(0));
+		ck_assert(holds(2) && holds(3));
+		ASK(4, 2, .options.shared = true);
+		ck_assert(!call_of(4)->done);
+		release(call_of(2));
+		release(call_of(3));
+		served_are("14");
+		upgrade_end();
+	}
+END_TEST
+
 START_TEST(with_turns_the_newest_replaces_only_its_own_user)
 	{
 		begin(TURNS_USERS);
@@ -492,6 +511,7 @@ int main(void)
 	tcase_add_loop_test(tc, a_turn_is_remembered_while_others_wait, 0, 2);
 	tcase_add_loop_test(tc, a_fifth_user_waits_for_one_turn_behind_four_long_queues, 0, 4);
 	tcase_add_test(tc, all_waiting_sharers_join_a_shared_turn);
+	tcase_add_test(tc, a_sharer_that_joins_a_turn_does_not_put_off_its_users_writer);
 	tcase_add_test(tc, with_turns_the_newest_replaces_only_its_own_user);
 	tcase_add_test(tc, a_reload_begins_and_ends_the_turns);
 

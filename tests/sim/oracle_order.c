@@ -73,9 +73,11 @@ void oracle_order_answered(const struct sim_request *request)
 	struct sim_user *user = user_of(request);
 
 	TRACE(world, "d%d: that answer is for user %d", request->daemon->index, uid_of(request));
-	if (base->outcome == OUTCOME_OK) {
+	if (base->outcome == OUTCOME_OK)
 		user->served_no = ++world->n_order_events;
-		user->served_us = base->lock->granted_us;
+	if (base->outcome == OUTCOME_OK && !base->options.shared) {
+		user->alone_no = user->served_no;
+		user->alone_us = base->lock->granted_us;
 	}
 	/* This user has had its turn, too. */
 	if (base->outcome == OUTCOME_UNAVAILABLE &&
@@ -137,8 +139,8 @@ static const char *why_first(const struct sim_request *other, const struct sim_r
 			return is_older ? "came earlier" : NULL;
 		return oracle_n_slots(served->daemon->world, served->mutex) == 1 &&
 				       !served->daemon->reloads &&
-				       user_of(served)->served_no > user_of(other)->served_no &&
-				       user_of(served)->served_us > other->request.arrived_us
+				       user_of(served)->alone_no > user_of(other)->served_no &&
+				       user_of(served)->alone_us > other->request.arrived_us
 			       ? "is of a user whose turn it is"
 			       : NULL;
 	default:

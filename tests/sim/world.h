@@ -330,8 +330,11 @@ struct key_watch_counts {
 
 /* The oracle's record of one user of a mutex at one daemon. */
 struct sim_user {
-	uint64_t served_no; /* the last grant: its number, and its time by the daemon's clock */
-	int64_t served_us;
+	uint64_t served_no; /* the number of the last grant */
+	/* The last exclusive one, and its time by the daemon's clock. A sharer may only join a
+	 * turn. */
+	uint64_t alone_no;
+	int64_t alone_us;
 	uint64_t kept_line_no; /* the place that was left last, and until when it is surely kept */
 	int64_t kept_until_us;
 };
