@@ -20,6 +20,15 @@ static void hash(struct task *task)
 	task->is_hashed = true;
 }
 
+/* Return: a task that hash() has entered with this string; NULL: there is none. */
+static const struct task *find_task(const struct mutex *mutex, const char *string)
+{
+	const struct task *task;
+
+	HASH_FIND(hh, mutex->pending->strings, string, strlen(string), task);
+	return task;
+}
+
 static struct task *cleanup_new(struct mutex *mutex, const struct claim *claim, int64_t until_us)
 {
 	struct task *task = task_new(mutex, TASK_CLEANUP, STORE_RELEASE);
@@ -198,9 +207,8 @@ bool cleanup_replied(struct task *task)
 
 bool cleanup_is_under_way(const struct mutex *mutex, const char *value, int64_t since_us)
 {
-	const struct task *task;
+	const struct task *task = find_task(mutex, value);
 
-	HASH_FIND(hh, mutex->pending->strings, value, strlen(value), task);
 	return task && task->kind == TASK_CLEANUP &&
 	       (!task->command.busy || task->command.sent_us >= since_us);
 }
@@ -219,8 +227,7 @@ void cleanup_note_revoked(struct mutex *mutex, const char *string, int64_t until
 
 bool cleanup_knows_revoked(const struct mutex *mutex, const char *string)
 {
-	const struct task *task;
+	const struct task *task = find_task(mutex, string);
 
-	HASH_FIND(hh, mutex->pending->strings, string, strlen(string), task);
 	return task && TAILQ_EMPTY(&task->requests);
 }
