@@ -255,12 +255,9 @@ void host_queue_note_message(struct mutex *mutex, enum store_message message)
 /* Was the attempt perhaps refused for a turn? Then a guard serves the next host when it expires. */
 static bool may_be_turn(const struct store_op *op)
 {
-	const uint64_t other = op->acquire.other, turn = store_other("~turn.");
-
-	/* The two last bytes of `other` begin the id of a daemon. An answer about slots has none.
-	 */
+	/* An answer about slots names no value. */
 	return op->kind == STORE_KIND_LOCK && op->pttl_ms <= STORE_TURN_MS &&
-	       (other == 0 || other == turn || other >> 16 == turn);
+	       (op->acquire.other == 0 || store_other_is_turn(op->acquire.other));
 }
 
 int64_t host_queue_look_us(const struct mutex *mutex, const struct store_op *op, int64_t usual_us)

@@ -343,6 +343,14 @@ static inline uint64_t store_other(const char *value)
 	return other;
 }
 
+/* Is this the store_other() of a turn? Two bytes of a daemon's id may follow the prefix. */
+static inline bool store_other_is_turn(uint64_t other)
+{
+	const uint64_t prefix = store_other("~turn.");
+
+	return other == prefix || other >> 16 == prefix;
+}
+
 /* Messages about a key. Of a daemon's own messages, a store delivers only TURN and FIRST. */
 enum store_message {
 	STORE_MESSAGE_FREE,  /* the mutex was released */
