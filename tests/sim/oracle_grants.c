@@ -234,8 +234,7 @@ static bool awaits_fewer_slots(struct daemon *daemon, int mutex, unsigned n_slot
 	return configured < n_slots || (known && mutex_n_keys(known) > configured);
 }
 
-/* Promise 7: while other daemons wait, there are at most handoff_limit passes to younger waiters.
- */
+/* Promise 7: while other daemons wait, at most handoff_limit passes go to younger waiters. */
 static void check_turns(const struct sim_lock *held, const struct sim_request *request)
 {
 	struct daemon *daemon = held->daemon;
