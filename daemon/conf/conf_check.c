@@ -52,6 +52,9 @@ static void inherit(struct conf_load *load, enum conf_kind kind, struct conf_sec
 
 	for (size_t i = 0; i < conf_n_rows; i++) {
 		const struct conf_row *row = &conf_rows[i];
+		/* A file was checked in [defaults], where it may have been accepted as late. */
+		const struct conf_type *type =
+			row->type->writing == CONF_FILE ? &conf_type_text : row->type;
 		const char *text = row->default_text;
 
 		if (row->kind != kind)
@@ -61,7 +64,7 @@ static void inherit(struct conf_load *load, enum conf_kind kind, struct conf_sec
 		if (from && from->given[i].text && !from->given[i].bad)
 			text = from->given[i].text;
 		if (text)
-			row->type->parse(row, text, base, why, sizeof(why));
+			type->parse(row, text, base, why, sizeof(why));
 	}
 }
 

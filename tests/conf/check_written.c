@@ -245,6 +245,20 @@ START_TEST(a_tag_around_the_name_is_no_placeholder)
 	}
 END_TEST
 
+START_TEST(files_that_are_not_there_at_the_start_are_inherited)
+	{
+		struct conf *conf;
+
+		write_text("r.ini", "[defaults]\nurl = x:\npassword_file = /nonexistent/password\n"
+				    "tls_ca = /nonexistent/ca\n[mutex a]\n");
+		conf = conf_load_early(main_path, NULL, NULL);
+		ck_assert_uint_eq(conf->n_warnings, 2);
+		ck_assert_pstr_eq(conf->mutexes[0].store.password_file, "/nonexistent/password");
+		ck_assert_pstr_eq(conf->mutexes[0].store.tls_ca, "/nonexistent/ca");
+		conf_free(conf);
+	}
+END_TEST
+
 START_TEST(the_home_and_variables_begin_a_path)
 	{
 		static const char *const paths[] = {"~/s", "$HOME/s", "${HOME}/s",
@@ -387,6 +401,7 @@ int main(void)
 	tcase_add_test(tcase, unknown_groups_stay_when_the_socket_is_changed);
 	tcase_add_test(tcase, a_tag_around_the_name_is_no_placeholder);
 	tcase_add_test(tcase, any_name_stands_in_a_key_and_comes_back_from_a_dump);
+	tcase_add_test(tcase, files_that_are_not_there_at_the_start_are_inherited);
 	tcase_add_test(tcase, the_home_and_variables_begin_a_path);
 	tcase_add_test(tcase, a_password_file_stands_beside_the_file_that_names_it);
 	tcase_add_loop_test(tcase, a_password_file_is_looked_into, 0,
