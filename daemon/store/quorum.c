@@ -77,7 +77,6 @@
 #include <string.h>
 
 #include "store/quorum_private.h"
-#include "util/alloc.h"
 
 /* A command may take 1/LEASE_SHARE of a lease. For short leases, it may take up to SHORT_US. */
 #define LEASE_SHARE 5
@@ -238,10 +237,10 @@ static void part_done(struct store_op *op)
 	struct part *part = container_of(op, struct part, op);
 	struct round *round = part->round;
 
-	part->busy = part->asked = false;
+	part->busy = false;
 	round->n_busy--;
 	note_answer(part);
-	if (round->op && round->phase == ROUND_RAISING)
+	if (round->op && round->raising)
 		quorum_raise_part(part);
 	cleanup_go_on(round->value_footprint, part->index);
 	if (!round->op)
@@ -357,9 +356,8 @@ static void cleanup_part(struct part *part)
 		footprint && footprint->cleanup == round && footprint->n_removing[part->index] > 0;
 	if (part->waits)
 		return;
-	part->asked = (!footprint || footprint_is_left_on(footprint, part)) &&
-		      !CORE_FAULT(quorum_undo_forgotten);
-	if (part->asked) {
+	if ((!footprint || footprint_is_left_on(footprint, part)) &&
+	    !CORE_FAULT(quorum_undo_forgotten)) {
 		part_submit(part, &part->op);
 		return;
 	}
@@ -409,7 +407,6 @@ void quorum_submit_round(struct quorum *quorum, struct store_op *op)
 		part->index = i;
 		part->op = round->ask;
 		store_op_clear(&part->op);
-		part->asked = !round->cleanup;
 		if (round->cleanup)
 			cleanup_part(part);
 		else
@@ -518,11 +515,9 @@ static bool quorum_may_follow(const struct store *store, const struct store_key 
 			      const char *value)
 {
 	const struct quorum *quorum = container_of(store, struct quorum, store);
-	const struct footprint *footprint;
+	const struct footprint *footprint = footprint_find(quorum, value);
 
-	/* No value is used for two mutexes, so the value is enough to find the footprint. */
-	(void)key;
-	HASH_FIND_STR(quorum->footprints, value, footprint);
+	(void)key; /* no value is used for two mutexes */
 	/* A round that is still open may store the value again on a member that has lost it. */
 	return footprint && (footprint->n_rounds > 0 || footprint_may_follow(footprint));
 }

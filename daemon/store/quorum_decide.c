@@ -174,10 +174,10 @@ static int64_t time_until_majority_ms(const struct round *round, unsigned slot)
 
 /* ------------------------------------------------------------------ answering */
 
-static void count_answer(struct quorum *quorum, const struct round *round, enum store_status status)
+static void count_answer(const struct round *round, enum store_status status)
 {
-	struct store_stats *stats = &quorum->store.stats;
-	const int64_t took_us = now_us(quorum) - round->submitted_us;
+	struct store_stats *stats = &round->quorum->store.stats;
+	const int64_t took_us = now_us(round->quorum) - round->submitted_us;
 
 	stats->errors += status == STORE_REFUSED;
 	stats->timeouts += status == STORE_UNKNOWN;
@@ -204,8 +204,7 @@ static bool is_left(const struct round *round)
 		return n_definite(round) < round->quorum->n ||
 		       (round->ask.verb == STORE_ACQUIRE && round->n[STORE_OK] > 0);
 	return (round->value_is_dead && footprint_is_left(round->value_footprint)) ||
-	       (round->next_is_dead && round->next_footprint &&
-		footprint_is_left(round->next_footprint));
+	       (round->next_is_dead && footprint_is_left(round->next_footprint));
 }
 
 /* Return: why there is no majority of members that grant locks; NULL: there is one. */
@@ -221,21 +220,21 @@ static const char *refusal(const struct quorum *quorum)
 	return n > spare(quorum) ? word : NULL;
 }
 
-void round_answer(struct round *round, enum store_status status)
+/* Answers the op of a round. Every answer is given by this function. */
+static void round_answer(struct round *round, enum store_status status)
 {
 	struct quorum *quorum = round->quorum;
 	struct store_op *op = round->op;
 
 	assert(op);
 	round->granted = status == STORE_OK;
-	round->phase = ROUND_DONE;
 	timer_stop(&quorum->timers, &round->timer);
 	footprints_end(round);
-	if (round->cleanup && round->value_footprint && round->value_footprint->cleanup == round)
+	if (round->value_footprint && round->value_footprint->cleanup == round)
 		round->value_footprint->cleanup = NULL;
 	/* Follow-up commands have to come before those that done() submits. */
 	for (unsigned i = 0; i < quorum->n; i++)
-		if (round->parts[i].answered && !round->parts[i].asked)
+		if (round->parts[i].answered && !round->parts[i].busy)
 			quorum_follow_up(&round->parts[i]);
 	round->op = NULL;
 	op->status = status;
@@ -253,7 +252,7 @@ void round_answer(struct round *round, enum store_status status)
 		op->broken = most_frequent_holder(round, 0);
 	op->leftover = is_left(round) && !CORE_FAULT(quorum_leftover_unnoted);
 	quorum->store.refuses = refusal(quorum);
-	count_answer(quorum, round, status);
+	count_answer(round, status);
 	op->done(op);
 }
 
@@ -289,11 +288,6 @@ static bool one_other_has_majority(const struct round *round)
 }
 
 /* ------------------------------------------------------------------ deciding */
-
-unsigned round_n_open(const struct round *round)
-{
-	return round->quorum->n - round->n_answered;
-}
 
 static unsigned n_lost(const struct round *round)
 {
@@ -335,7 +329,7 @@ static void decide_taken(struct round *round)
 {
 	const unsigned need = majority(round->quorum);
 
-	if (round->ask.fence.wanted && round->phase == ROUND_ASKING) {
+	if (round->ask.fence.wanted && !round->raising) {
 		unsigned n_old = 0;
 
 		for (unsigned i = 0; i < round->quorum->n; i++)
@@ -351,7 +345,7 @@ static void decide_taken(struct round *round)
 			return;
 		for (unsigned i = 0; i < round->quorum->n; i++)
 			round->fence = max_us(round->fence, round->parts[i].op.fence.value);
-		round->phase = ROUND_RAISING;
+		round->raising = true;
 		for (unsigned i = 0; i < round->quorum->n; i++)
 			quorum_raise_part(&round->parts[i]);
 	}
@@ -372,7 +366,7 @@ static void decide_acquire(struct round *round)
 {
 	const struct quorum *quorum = round->quorum;
 
-	if (round->phase == ROUND_RAISING || round->n[STORE_OK] >= majority(quorum)) {
+	if (round->n[STORE_OK] >= majority(quorum)) {
 		decide_taken(round);
 	} else if (round->n[STORE_OK] + round_n_open(round) >= majority(quorum)) {
 		return;
@@ -397,7 +391,7 @@ static void decide_not_ours(struct round *round)
 
 static void decide_replace(struct round *round)
 {
-	if (round->phase == ROUND_RAISING || round->n[STORE_OK] >= majority(round->quorum))
+	if (round->n[STORE_OK] >= majority(round->quorum))
 		decide_taken(round);
 	else if (n_not_ours(round) > spare(round->quorum))
 		decide_not_ours(round);

@@ -14,15 +14,13 @@
 #include <string.h>
 
 #include "store/quorum_private.h"
-#include "util/alloc.h"
 
-struct footprint *footprint_find(const struct quorum *quorum, const char *key, const char *value)
+struct footprint *footprint_find(const struct quorum *quorum, const char *value)
 {
 	struct footprint *footprint;
 
 	HASH_FIND_STR(quorum->footprints, value, footprint);
-	/* The value may have been stored at another key: of another slot, or before a reload. */
-	return footprint && strcmp(footprint->key, key) == 0 ? footprint : NULL;
+	return footprint;
 }
 
 /* Unhashes a footprint that rounds may still use. */
@@ -81,8 +79,8 @@ bool footprint_may_follow(const struct footprint *footprint)
 
 bool footprint_is_left(const struct footprint *footprint)
 {
-	return footprint->stands || footprint_may_follow(footprint) ||
-	       any_open(footprint->n_removing);
+	return footprint && (footprint->stands || footprint_may_follow(footprint) ||
+			     any_open(footprint->n_removing));
 }
 
 bool footprint_is_left_on(const struct footprint *footprint, const struct part *part)
@@ -100,9 +98,9 @@ bool footprint_is_left_on(const struct footprint *footprint, const struct part *
 static struct footprint *footprint_take(const struct round *round, const char *value, int stands)
 {
 	struct quorum *quorum = round->quorum;
-	struct footprint *footprint;
+	struct footprint *footprint = footprint_find(quorum, value);
 
-	HASH_FIND_STR(quorum->footprints, value, footprint);
+	/* The value may have been stored at another key: of another slot, or before a reload. */
 	if (footprint && strcmp(footprint->key, round->ask.key->key) != 0) {
 		if (stands < 0 || !footprint->dead || footprint_is_left(footprint))
 			return NULL;
@@ -138,68 +136,57 @@ void footprint_drop(struct quorum *quorum, struct footprint *footprint)
 		footprint_free(quorum, footprint);
 }
 
-/* Return: the footprint for a RELEASE of a value that may be at any slot; NULL: none. */
-static struct footprint *footprint_take_of_slots(const struct round *round)
+/* Does the verb remove the command's `value`? */
+static bool removes(enum store_verb verb)
 {
-	struct footprint *footprint;
+	return verb == STORE_RELEASE || replaces(verb);
+}
 
-	HASH_FIND_STR(round->quorum->footprints, round->ask.value, footprint);
-	if (!footprint)
+/* Return: the footprint of the value that a command of the round sets; NULL: none. */
+static struct footprint *footprint_set_by(const struct round *round, enum store_verb verb)
+{
+	if (verb != STORE_ACQUIRE && !replaces(verb))
 		return NULL;
-	footprint->n_rounds++;
-	footprint->ending = true;
-	return footprint;
+	/* After a REPLACE or REST, an ACQUIRE gives `next` to a member that has lost it. */
+	return replaces(round->ask.verb) ? round->next_footprint : round->value_footprint;
 }
 
 void footprints_begin(struct round *round)
 {
+	const struct store_op *ask = &round->ask;
 	const int all = (1 << round->quorum->n) - 1;
-	struct footprint *footprint;
+	struct footprint *value = NULL, *set;
 
-	if (slots_of(&round->ask).n > 1) {
-		if (round->ask.verb == STORE_RELEASE)
-			round->value_footprint = footprint_take_of_slots(round);
-		return;
+	if (replaces(ask->verb))
+		round->next_footprint = footprint_take(round, ask->next, 0);
+	if (ask->verb == STORE_RELEASE && ask->slots.n > 1) {
+		/* The value may be at any slot, so the key of the footprint does not matter. */
+		value = footprint_find(round->quorum, ask->value);
+		if (value)
+			value->n_rounds++;
+	} else if (removes(ask->verb) || ask->verb == STORE_EXTEND) {
+		value = footprint_take(round, ask->value, all);
+	} else if (ask->verb == STORE_ACQUIRE) {
+		value = footprint_take(round, ask->value, 0);
+	} else if (ask->verb == STORE_CHECK) {
+		value = footprint_take(round, ask->value, -1);
 	}
-	switch (round->ask.verb) {
-	case STORE_ACQUIRE:
-		footprint = round->value_footprint = footprint_take(round, round->ask.value, 0);
-		if (footprint)
-			footprint->ending = footprint->dead = footprint->strange = false;
-		break;
-	case STORE_REPLACE:
-	case STORE_REST:
-		footprint = round->next_footprint = footprint_take(round, round->ask.next, 0);
-		if (footprint)
-			footprint->ending = footprint->dead = footprint->strange = false;
-		/* fallthrough */
-	case STORE_RELEASE:
-		footprint = round->value_footprint = footprint_take(round, round->ask.value, all);
-		if (footprint)
-			footprint->ending = true;
-		break;
-	case STORE_EXTEND:
-		round->value_footprint = footprint_take(round, round->ask.value, all);
-		break;
-	case STORE_CHECK:
-		round->value_footprint = footprint_take(round, round->ask.value, -1);
-		break;
-	default:
-		break;
-	}
+	round->value_footprint = value;
+	set = footprint_set_by(round, ask->verb);
+	if (set)
+		set->ending = set->dead = set->strange = false;
+	if (value && removes(ask->verb))
+		value->ending = true;
 }
 
 void footprints_note_sent(const struct part *part, enum store_verb verb)
 {
-	struct footprint *value = part->round->value_footprint, *next = part->round->next_footprint;
+	struct footprint *value = part->round->value_footprint;
+	struct footprint *set = footprint_set_by(part->round, verb);
 
-	if (verb == STORE_ACQUIRE && replaces(part->round->ask.verb))
-		value = next; /* the member has lost the new value, and gets it again */
-	if (value && verb == STORE_ACQUIRE)
-		value->n_setting[part->index]++;
-	if (next && replaces(verb))
-		next->n_setting[part->index]++;
-	if (value && (replaces(verb) || verb == STORE_RELEASE))
+	if (set)
+		set->n_setting[part->index]++;
+	if (value && removes(verb))
 		value->n_removing[part->index]++;
 }
 
@@ -250,22 +237,18 @@ static void footprint_note_compared(struct footprint *footprint, const struct pa
 
 void footprints_note(const struct part *part, const struct store_op *op)
 {
-	struct footprint *value = part->round->value_footprint, *next = part->round->next_footprint;
-	const enum store_verb verb = op->verb;
+	struct footprint *value = part->round->value_footprint;
+	struct footprint *set = footprint_set_by(part->round, op->verb);
 
-	if (verb == STORE_ACQUIRE && replaces(part->round->ask.verb))
-		value = next;
-	if (value && verb == STORE_ACQUIRE)
-		footprint_note_set(value, part, op);
-	if (next && replaces(verb))
-		footprint_note_set(next, part, op);
-	if (value && (replaces(verb) || verb == STORE_RELEASE)) {
+	if (set)
+		footprint_note_set(set, part, op);
+	if (!value)
+		return;
+	if (removes(op->verb))
 		value->n_removing[part->index]--;
+	if (removes(op->verb) || op->verb == STORE_EXTEND || op->verb == STORE_CHECK)
 		footprint_note_compared(value, part, op);
-	}
-	if (value && (verb == STORE_EXTEND || verb == STORE_CHECK))
-		footprint_note_compared(value, part, op);
-	if (value && verb == STORE_EXTEND)
+	if (op->verb == STORE_EXTEND)
 		footprint_note_time(value, part, op);
 }
 

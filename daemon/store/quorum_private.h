@@ -29,17 +29,10 @@ struct part {
 	struct store_op next;
 	struct round *round;
 	unsigned index;
-	bool asked;    /* `op` is submitted */
 	bool followed; /* `next` was submitted */
 	bool busy;     /* `op` or `next` is unanswered */
 	bool answered; /* `op` was answered, or given up */
 	bool waits;    /* `op` is sent after another removal of the value is answered */
-};
-
-enum round_phase {
-	ROUND_ASKING,  /* waits for the members' answers */
-	ROUND_RAISING, /* a majority has the lock; waits until a majority has the fence */
-	ROUND_DONE,    /* the op is answered; late answers may still come */
 };
 
 /* A command that was submitted to the quorum. It is freed when all members have answered. */
@@ -49,7 +42,7 @@ struct round {
 	struct store_op *op; /* the submitted op; NULL once it is answered */
 	struct store_op ask; /* the op for members; owns its keys and its announcement */
 	bool cleanup;	     /* a thorough RELEASE: answered when no member has the value */
-	enum round_phase phase;
+	bool raising; /* a majority has the lock; the round waits until a majority has the fence */
 	bool writer_waits; /* a member has noted that a writer waits */
 	int64_t submitted_us, timeout_us;
 	struct timer timer;
@@ -143,6 +136,12 @@ static inline bool replaces(enum store_verb verb)
 	return verb == STORE_REPLACE || verb == STORE_REST;
 }
 
+/* Return: the number of members for whose answers the round still waits. */
+static inline unsigned round_n_open(const struct round *round)
+{
+	return round->quorum->n - round->n_answered;
+}
+
 static inline uint16_t bit_of(const struct part *part)
 {
 	return (uint16_t)(1u << part->index);
@@ -155,10 +154,6 @@ void quorum_submit_next(struct part *part, enum store_verb verb, int64_t ttl_ms)
 void quorum_submit_round(struct quorum *quorum, struct store_op *op);
 
 /* ------------------------------------------------------------------ quorum_decide.c */
-/* Return: the number of members for whose answers the round still waits. */
-unsigned round_n_open(const struct round *round);
-/* Answers the op of a round. Every answer is given by this function. */
-void round_answer(struct round *round, enum store_status status);
 /* Answers the op if enough members have answered. To be called only while it is unanswered. */
 void round_decide(struct round *round);
 /* Answers that too few members have answered. The text says how many, and why the first failed. */
@@ -171,11 +166,11 @@ void quorum_follow_up(struct part *part);
 void quorum_raise_part(struct part *part);
 
 /* ------------------------------------------------------------------ quorum_footprint.c */
-/* Return: the footprint of that value at that key, or NULL. */
-struct footprint *footprint_find(const struct quorum *quorum, const char *key, const char *value);
+/* Return: the footprint of that value, or NULL. It may belong to any key. */
+struct footprint *footprint_find(const struct quorum *quorum, const char *value);
 /* May a member still get the value by a command that is not answered? */
 bool footprint_may_follow(const struct footprint *footprint);
-/* May any member have the value, or still get it? Also true while a removal is unanswered. */
+/* May any member have the value, or still get it, or is a removal unanswered? Accepts NULL. */
 bool footprint_is_left(const struct footprint *footprint);
 /* May this member have the value, or still get it? Unanswered removals make no difference. */
 bool footprint_is_left_on(const struct footprint *footprint, const struct part *part);

@@ -9,22 +9,15 @@
 #include "config.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "store/quorum_private.h"
-#include "util/alloc.h"
-
-enum slots_step {
-	SLOTS_LOOKING,
-	SLOTS_TRYING,	/* acquires a slot */
-	SLOTS_REMOVING, /* removes the value that a failed attempt has left */
-};
 
 /* An ACQUIRE of one of several slots. It is freed with the answer. */
 struct slots {
 	struct quorum *quorum;
 	struct store_op *op; /* the submitted op */
-	enum slots_step step;
-	struct store_op sub; /* the op of the current step */
+	struct store_op sub; /* the current step: a LOOK, an ACQUIRE or a RELEASE */
 	unsigned at;	     /* the index of the slot that is tried */
 	uint64_t untried;
 	int64_t end_us; /* no step begins after this time */
@@ -49,31 +42,32 @@ static void slots_finish(struct slots *slots, enum store_status status)
 
 static void slots_done(struct store_op *sub);
 
-static void slots_ask(struct slots *slots, enum slots_step step, enum store_verb verb,
-		      const struct store_key *key)
+/* Begins a step: a LOOK at all slots, or an ACQUIRE or RELEASE of the slot `at`. */
+static void slots_ask(struct slots *slots, enum store_verb verb)
 {
 	struct store_op *sub = &slots->sub;
 
-	slots->step = step;
 	*sub = *slots->op;
 	store_op_clear(sub);
 	sub->verb = verb;
-	sub->key = key;
 	sub->done = slots_done;
-	sub->release.thorough = step == SLOTS_REMOVING;
+	sub->release.thorough = verb == STORE_RELEASE;
 	sub->unannounced = !sub->announce;
-	sub->want = sub->want && step == SLOTS_TRYING;
-	if (step != SLOTS_LOOKING)
+	sub->want = sub->want && verb == STORE_ACQUIRE;
+	if (verb != STORE_LOOK) {
+		sub->key += slots->at;
 		sub->slots.n = 0;
+	}
 	quorum_submit_round(slots->quorum, sub);
 }
 
 /* Return: the index of a slot where an earlier ACQUIRE may have set the value; -1: none. */
 static int slot_of_footprint(const struct slots *slots)
 {
-	for (unsigned i = 0; i < slots->op->slots.n; i++) {
-		if (slots->untried >> i & 1 &&
-		    footprint_find(slots->quorum, slots->op->key[i].key, slots->op->value))
+	const struct footprint *footprint = footprint_find(slots->quorum, slots->op->value);
+
+	for (unsigned i = 0; footprint && i < slots->op->slots.n; i++) {
+		if (slots->untried >> i & 1 && strcmp(footprint->key, slots->op->key[i].key) == 0)
 			return (int)i;
 	}
 	return -1;
@@ -93,7 +87,7 @@ static bool slots_try_next(struct slots *slots)
 		rest &= rest - 1;
 	slots->at = known >= 0 ? (unsigned)known : (unsigned)__builtin_ctzll(rest);
 	slots->untried &= ~(UINT64_C(1) << slots->at);
-	slots_ask(slots, SLOTS_TRYING, STORE_ACQUIRE, &slots->op->key[slots->at]);
+	slots_ask(slots, STORE_ACQUIRE);
 	return true;
 }
 
@@ -104,7 +98,7 @@ static void slots_looked(struct slots *slots)
 	int known;
 
 	if (!status_is_answer(sub->status)) {
-		slots_finish(slots, sub->status == STORE_UNKNOWN ? STORE_REFUSED : sub->status);
+		slots_finish(slots, STORE_REFUSED);
 		return;
 	}
 	op->pttl_ms = sub->pttl_ms;
@@ -121,12 +115,9 @@ static void slots_looked(struct slots *slots)
 		slots->untried |= UINT64_C(1) << known;
 	if (slots_try_next(slots))
 		return;
-	if (!slots->untried) {
-		slots_finish(slots, STORE_HELD);
-		return;
-	}
-	slots->sub.text = "the servers answered too late";
-	slots_finish(slots, STORE_REFUSED);
+	if (slots->untried)
+		slots->sub.text = "the servers answered too late";
+	slots_finish(slots, slots->untried ? STORE_REFUSED : STORE_HELD);
 }
 
 /* Goes on after a slot could not be acquired: it was taken, or too few members answered. */
@@ -141,30 +132,20 @@ static void slots_failed(struct slots *slots, enum store_status status)
 static void slots_done(struct store_op *sub)
 {
 	struct slots *slots = container_of(sub, struct slots, sub);
-	const bool ending = slots->quorum->ending;
 
-	switch (slots->step) {
-	case SLOTS_LOOKING:
+	if (sub->verb == STORE_LOOK) {
 		slots_looked(slots);
-		break;
-	case SLOTS_TRYING:
-		if (sub->status == STORE_OK) {
-			slots->op->acquire.slot_no = slots->at + 1;
-			slots_finish(slots, STORE_OK);
-		} else if (sub->status == STORE_HELD && sub->leftover && !ending) {
-			slots_ask(slots, SLOTS_REMOVING, STORE_RELEASE, &slots->op->key[slots->at]);
-		} else {
-			slots_failed(slots, sub->status);
-		}
-		break;
-	case SLOTS_REMOVING:
-		/*
-		 * After a failed attempt, a RELEASE removes its value. If this RELEASE was not
-		 * answered, members may still have the value, and the core has to remove it.
-		 */
+	} else if (sub->verb == STORE_RELEASE) {
+		/* Without an answer, members may still have the value. The core removes it. */
 		sub->leftover |= !status_is_answer(sub->status);
 		slots_failed(slots, STORE_HELD);
-		break;
+	} else if (sub->status == STORE_OK) {
+		slots->op->acquire.slot_no = slots->at + 1;
+		slots_finish(slots, STORE_OK);
+	} else if (sub->status == STORE_HELD && sub->leftover && !slots->quorum->ending) {
+		slots_ask(slots, STORE_RELEASE);
+	} else {
+		slots_failed(slots, sub->status);
 	}
 }
 
@@ -176,5 +157,5 @@ void quorum_acquire_slot(struct quorum *quorum, struct store_op *op)
 	slots->op = op;
 	slots->end_us = now_us(quorum) + quorum->env.timeout_ms * MS_US;
 	op->written = true; /* later requests can't share this op: a slot may be chosen already */
-	slots_ask(slots, SLOTS_LOOKING, STORE_LOOK, op->key);
+	slots_ask(slots, STORE_LOOK);
 }

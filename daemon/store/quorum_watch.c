@@ -5,7 +5,6 @@
 #include <stdlib.h>
 
 #include "store/quorum_private.h"
-#include "util/alloc.h"
 
 /* Messages of several members within this time belong to one release. */
 #define HEARD_US SECOND_US
@@ -35,7 +34,6 @@ static void ear_ready(struct store_watch *watch)
 {
 	struct ear *ear = container_of(watch, struct ear, watch);
 	struct channel *channel = ear->channel;
-
 	const bool again = ear->ready;
 
 	ear->ready = true;
