@@ -187,6 +187,7 @@ static void link_retry_cb(evutil_socket_t fd, short what, void *arg)
 	(void)fd;
 	(void)what;
 	store_env_turn(link->setup->env);
+	event_del(&link->retry_timer); /* a command of this turn may have set it again */
 	assert(link->state == LINK_DOWN);
 	address = link->setup->class->where(link->setup, &why);
 	if (!address && !why) {

@@ -496,6 +496,34 @@ START_TEST(nobody_brings_it_forward_when_a_server_is_away_for_long)
 	}
 END_TEST
 
+/* Submits a command in the next turn, as the core does when one of its timers is due. */
+static void submit_in_turn(void *answer)
+{
+	bench.env.turn = NULL;
+	bench_submit(&bench, answer);
+}
+
+/* libevent has a coarse clock, so a timer may fire before its time by the daemon's clock. */
+START_TEST(a_command_in_the_turn_of_an_early_retry_causes_no_second_attempt)
+	{
+		struct answer answer;
+		unsigned n_accepted;
+
+		fake.answer = loading;
+		for (int i = 0; i < 8; i++)
+			bench_do(&bench, STORE_ACQUIRE, &key, 'a');
+		fake.answer = NULL;
+		n_accepted = fake.n_accepted;
+		bench.clock.stopped_us = clock_now_us(&bench.clock) + 200 * MS_US;
+		answer_init(&answer, STORE_CHECK, &key, 'a');
+		bench.env.turn = submit_in_turn;
+		bench.env.arg = &answer;
+		bench_await(&bench, &answer);
+		ck_assert(op_is_answered(&answer.op));
+		ck_assert_uint_eq(fake.n_accepted, n_accepted + 1);
+	}
+END_TEST
+
 static const char *wants_password(struct fake_redis *server, const redisReply *command)
 {
 	(void)server;
@@ -1139,6 +1167,7 @@ int main(void)
 	tcase_add_test(answers, a_server_that_loads_is_refused_until_it_has);
 	tcase_add_test(answers, who_asks_brings_the_next_attempt_forward);
 	tcase_add_test(answers, nobody_brings_it_forward_when_a_server_is_away_for_long);
+	tcase_add_test(answers, a_command_in_the_turn_of_an_early_retry_causes_no_second_attempt);
 	tcase_add_test(answers, who_is_not_let_in_hears_it_at_once_and_for_good);
 	tcase_add_loop_test(answers, a_server_that_tells_nothing_of_itself_is_used_all_the_same, 0,
 			    sizeof(refusals) / sizeof(*refusals));
