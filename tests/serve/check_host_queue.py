@@ -298,6 +298,28 @@ class Mishaps(Hosts):
             until("two hosts in the queue", lambda: len(self.queued()) == 2)
         self.next_granted(waiters)
 
+    def test_a_release_in_a_gap_is_published(self) -> None:
+        hosts = self.hosts(3)
+        holder, waiters = self.holder(hosts[0]), [self.waiter(host) for host in hosts[1:]]
+        holder.release()
+        end_s = time.monotonic() + WAIT_S
+        # On a busy machine, the gap may be over before the release: then again.
+        while True:
+            holder.say("ACQUIRE job wait=600000")
+            waiters.append(holder)
+            holder = self.next_granted(waiters)
+            waiters.remove(holder)
+            until("two hosts in the queue", lambda: len(self.queued()) == 2)
+            self.redis.ask("CONFIG", "RESETSTAT")
+            now_s, now_us = map(int, self.redis.ask("TIME"))
+            self.redis.ask("ZADD", QUEUE, -int((now_s + TURN_S) * 1e6 + now_us), "*")
+            holder.release()
+            # Each message to all hosts counts its receivers.
+            if b"cmdstat_pubsub" in self.redis.ask("INFO", "commandstats"):
+                break
+            self.assertLess(time.monotonic(), end_s)
+        self.next_granted(waiters)
+
     def test_locks_pass_between_hosts_that_may_not_use_the_queue(self) -> None:
         keys = ["~job", "~{job}:fence", "~{job}:wish", "~{job}:shared", "~{job}:holder"]
         rules = [["-zadd"], ["-zrevrange"], ["-publish"], ["resetkeys", *keys]]

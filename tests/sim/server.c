@@ -263,6 +263,8 @@ static int64_t publish_free(struct sim_server *server, const struct server_call 
 /* Gives a key that was released to the next host, or publishes that it is free. */
 static void pass_on(struct sim_server *server, struct server_call *call)
 {
+	const bool in_gap = hosts_is_gap_open(server, key_base(call->key));
+
 	if (!call->queuing.expected && publish_free(server, call) == 0 &&
 	    !(server->keys[key_base(call->key)].subscribers & 1u << call->daemon)) {
 		call->queuing.on = false;
@@ -271,7 +273,7 @@ static void pass_on(struct sim_server *server, struct server_call *call)
 	if (hosts_any(server, call) && call->queuing.enter)
 		hosts_enter(server, call);
 	hosts_serve(server, call);
-	if (call->queuing.expected && !call->queued.served)
+	if (call->queuing.expected && (in_gap || !call->queued.served))
 		publish_free(server, call);
 }
 

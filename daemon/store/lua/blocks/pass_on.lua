@@ -9,8 +9,11 @@ if not (mode and string.find(mode, 'expected', 1, true)) then
 end
 --include queue
 if hosts[1] and waited then enter() end
+-- In a gap that has begun, serve() tells nobody. But the first host has to look, since this daemon
+-- may end before the gap does.
+local in_gap = gap and gap < 0
 serve({lock})
-if not served and not got then
+if (in_gap or not served) and not got then
   --include publish
 end
 return with_queue(got or -1)
