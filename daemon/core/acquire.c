@@ -170,7 +170,7 @@ static void start_attempt(struct mutex *mutex, bool looked)
 	slot->claim.shared = request->options.shared;
 	slot->claim.internal = request->options.shared || settings_want_internal(settings);
 	if (mutex->pending->wait.state == MUTEX_YIELDING)
-		mutex->fairness.yielded_us = mutex_now_us(mutex);
+		mutex_note_put_off(mutex);
 	if (mutex->subscription)
 		mutex->subscription->spread.due_us = 0;
 	pending->wait.retry_at_once = false;

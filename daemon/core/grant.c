@@ -124,7 +124,7 @@ void slot_share_out(struct slot *slot)
 			lease_make(mutex_now_us(mutex), request_ttl_ms(mutex, request) * MS_US);
 
 		if (is_emptying(slot)) {
-			mutex->fairness.yielded_us = mutex_now_us(mutex);
+			mutex_note_put_off(mutex);
 			later = true;
 			break;
 		}
@@ -410,7 +410,7 @@ static void proceed(struct slot *slot)
 		slot->choice = choice_after_release(slot);
 		/* Until now, is_emptying() has kept requests out, and not a slow store. */
 		if (slot->claim.shared && slot->choice != FAIR_LOCAL)
-			slot->mutex->fairness.yielded_us = mutex_now_us(slot->mutex);
+			mutex_note_put_off(slot->mutex);
 		slot_start_release(slot);
 		break;
 	}

@@ -346,7 +346,7 @@ static void slot_run_due(struct slot *slot)
 		 * several slots, they waited for the store: it could have given them another slot.)
 		 */
 		if (!mutex_has_slots(mutex))
-			mutex->fairness.yielded_us = now_us;
+			mutex_note_put_off(mutex);
 		slot->blocked_us = 0;
 	}
 }

@@ -48,6 +48,13 @@ static inline bool queue_was_contested(const struct queue *queue,
 	return queue->n_contested != request->n_contested;
 }
 
+/* Notes that the requests in the queue have waited for other holders so far, not for the store. */
+static inline void mutex_note_put_off(struct mutex *mutex)
+{
+	if (mutex->pending->queue.n > 0)
+		mutex->fairness.yielded_us = mutex_now_us(mutex);
+}
+
 /* A shared claim has a longer lease than its first lock, so that other clients can join at once. */
 #define SHARED_TTL_MS(ttl_ms) ((ttl_ms) + (ttl_ms) / 2)
 

@@ -1000,6 +1000,24 @@ START_TEST(a_try_that_was_kept_out_until_its_last_moment_finds_it_locked)
 	}
 END_TEST
 
+START_TEST(a_try_that_comes_just_behind_the_last_release_finds_a_hung_store_unavailable)
+	{
+		world_settings.linger_ms = 10;
+		world_begin();
+		world_share(&ra, &a, 0, 0);
+		world_answer_ok(STORE_ACQUIRE, 7);
+		world_pass_ms(1000);
+		world_reply(STORE_CHECK, STORE_OK);
+		world_release(&rd, ra.string);
+		world_expect(STORE_RELEASE);
+		world_share(&rc, &c, 0, 5000);
+		world_pass_ms(world_settings.command_timeout_ms);
+		OUTCOME(rc, OUTCOME_UNAVAILABLE);
+		world_reply(STORE_RELEASE, STORE_OK);
+		world_end();
+	}
+END_TEST
+
 START_TEST(a_late_extension_takes_nothing_of_what_a_shared_lock_was_given_since)
 	{
 		struct store_op *late;
@@ -1109,6 +1127,8 @@ static Suite *suite(void)
 		       who_came_later_and_wants_it_alone_does_not_change_what_a_short_wait_gets);
 	tcase_add_test(tc, who_may_not_share_it_since_it_is_the_turn_of_others_finds_it_locked);
 	tcase_add_test(tc, a_try_that_was_kept_out_until_its_last_moment_finds_it_locked);
+	tcase_add_test(
+		tc, a_try_that_comes_just_behind_the_last_release_finds_a_hung_store_unavailable);
 	tcase_add_test(tc, a_late_extension_takes_nothing_of_what_a_shared_lock_was_given_since);
 	tcase_add_test(tc, the_marker_of_a_broken_shared_lock_is_not_removed_from_the_next_one);
 	return suite;
