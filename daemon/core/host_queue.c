@@ -252,14 +252,6 @@ void host_queue_note_message(struct mutex *mutex, enum store_message message)
 	}
 }
 
-/* Was the attempt perhaps refused for a turn? Then a guard serves the next host when it expires. */
-static bool may_be_turn(const struct store_op *op)
-{
-	/* An answer about slots names no value. */
-	return op->kind == STORE_KIND_LOCK && op->pttl_ms <= STORE_TURN_MS &&
-	       (op->acquire.other == 0 || store_other_is_turn(op->acquire.other));
-}
-
 int64_t host_queue_look_us(const struct mutex *mutex, const struct store_op *op, int64_t usual_us)
 {
 	const unsigned position = op->queuing.on ? host_queue_position(mutex) : 0;
@@ -269,8 +261,12 @@ int64_t host_queue_look_us(const struct mutex *mutex, const struct store_op *op,
 	/* A writer keeps new readers out only as long as it repeats its attempt. */
 	if (position <= 1 || (op->kind == STORE_KIND_SHARED && !op->shared))
 		return usual_us;
-	/* The hosts before this one may have ended, and no message says that a key has expired. */
-	if (position < STORE_POSITION_FAR && op->pttl_ms >= 0 && !may_be_turn(op))
+	/*
+	 * The hosts before this one may have ended, and no message says that a key has expired.
+	 * After a turn, however, its guard serves the next host.
+	 */
+	if (position < STORE_POSITION_FAR && op->pttl_ms >= 0 &&
+	    !store_other_is_turn(op->acquire.other))
 		return min_us(position * SECOND_US,
 			      op->pttl_ms * MS_US + host_queue_patience_us(position - 1));
 	return max_us(usual_us, SECOND_US) + (position - 1) * SECOND_US;

@@ -188,7 +188,11 @@ struct store_acquire {
 	/* The answer. */
 	bool contested;	  /* HELD: daemons may have blocked each other; retry at a random time */
 	unsigned slot_no; /* OK: number of the acquired slot, from 1 on; 0: no slots */
-	uint64_t other;	  /* HELD, for one key: store_other() of its value; 0: not known */
+	/*
+	 * HELD: store_other() of the value; 0: not known. An answer about slots names only a turn,
+	 * and only if it expires before the other values.
+	 */
+	uint64_t other;
 };
 
 struct store_release {

@@ -281,6 +281,7 @@ static void pass_on(struct sim_server *server, struct server_call *call)
 static void answer_not_first(struct sim_server *server, struct server_call *call)
 {
 	call->status = STORE_HELD;
+	call->other = store_other("~turn.");
 	want(server, call);
 	hosts_serve(server, call);
 	if (server->keys[call->key].stands)
@@ -511,10 +512,13 @@ static void answer_slots_held(struct sim_server *server, struct server_call *cal
 	call->kind =
 		call->taken && call->taken == call->resting ? STORE_KIND_REST : STORE_KIND_LOCK;
 	for (unsigned i = 0; i < call->n_slots; i++) {
+		const struct sim_key *key = &server->keys[slot_key(call->key, i + 1)];
 		const int64_t ms = call->found[i].pttl_ms;
 
-		if (ms > -2 && (call->pttl_ms < 0 || (ms >= 0 && ms < call->pttl_ms)))
-			call->pttl_ms = ms;
+		if (ms == -2 || (call->pttl_ms >= 0 && (ms < 0 || ms >= call->pttl_ms)))
+			continue;
+		call->pttl_ms = ms;
+		call->other = key_is_turn(key) ? store_other("~turn.") : 0;
 	}
 	want(server, call);
 }

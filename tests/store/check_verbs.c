@@ -623,6 +623,20 @@ CLAIM(slots_rest_only_if_all_that_are_taken_do)
 	}
 }
 
+CLAIM(an_answer_about_slots_names_a_turn_only_if_it_ends_first)
+{
+	if (kind == MEMORY) /* it has no queue of hosts */
+		return;
+	take_slot('a', NULL);
+	redis_server_ask(server, "SET {places}:slot:2 ~turn.another PX 600000");
+	ck_assert_int_eq(ask_slots(STORE_ACQUIRE, 'x', 2, 7, NULL)->op.status, STORE_HELD);
+	ck_assert(!store_other_is_turn(slotted.op.acquire.other));
+	redis_server_ask(server, "PEXPIRE {places}:slot:2 30000");
+	ck_assert_int_eq(ask_slots(STORE_ACQUIRE, 'x', 2, 7, NULL)->op.status, STORE_HELD);
+	ck_assert(store_other_is_turn(slotted.op.acquire.other));
+	ck_assert_int_eq(slotted.op.kind, STORE_KIND_LOCK);
+}
+
 CLAIM(a_lock_without_a_fence_is_announced_and_makes_no_counter)
 {
 	ck_assert_int_eq(announced(STORE_ACQUIRE, 'a', "first"), STORE_OK);
@@ -945,6 +959,7 @@ static int run(int first, int end)
 	ADD(break_takes_the_slots_that_are_meant);
 	ADD(a_slot_of_another_type_is_taken);
 	ADD(slots_rest_only_if_all_that_are_taken_do);
+	ADD(an_answer_about_slots_names_a_turn_only_if_it_ends_first);
 	ADD(a_lock_without_a_fence_is_announced_and_makes_no_counter);
 	ADD(many_share_and_the_last_one_takes_the_lock_away);
 	ADD(fences_of_shared_locks_lie_between_those_of_exclusive_ones);

@@ -27,11 +27,14 @@ for i = n, 1, -1 do
 end
 if at == 0 then
   -- The answer has the form that acquire.lua gives it, with the shortest remaining time. It reports
-  -- a rest ('~'), or a key of another type, only if all taken slots are of that kind.
-  local shortest, rests, others = -2, 0, 0
+  -- a rest ('~'), or a key of another type, only if all taken slots are of that kind. It reports a
+  -- turn if that expires first.
+  local shortest, kind, rests, others = -2, '', 0, 0
   for i = 1, n do
     local left = values[i] and redis.call('PTTL', KEYS[i]) or -2
-    if left > -2 and (shortest < 0 or left >= 0 and left < shortest) then shortest = left end
+    if left > -2 and (shortest < 0 or left >= 0 and left < shortest) then
+      shortest, kind = left, string.match(tostring(values[i]), '^~turn%.') or ''
+    end
     if values[i] == true then
       others = others + 1
     elseif string.find(values[i] or '', '^~') and not string.find(values[i], '^~%l+%.') then
@@ -41,7 +44,7 @@ if at == 0 then
   --include wait
   serve(free_slots())
   if taken > 0 and others == taken then return with_queue({3, '', shortest}) end
-  return with_queue({1, shortest, got, taken > 0 and rests == taken and '~' or '', fence,
+  return with_queue({1, shortest, got, taken > 0 and rests == taken and '~' or kind, fence,
     last and 0 or 1})
 end
 redis.call('SET', KEYS[at], value, 'PX', ttl)
