@@ -240,16 +240,39 @@ static bool was_to_be_served(const struct sim_request *request, const struct sim
 	       sim_store_watching_since_us(request->daemon->stores[0], request->key) < since_us;
 }
 
+static unsigned n_taken_slots(const struct sim_request *request)
+{
+	unsigned n = 0;
+
+	for (unsigned slot = 1; slot <= MAX_SLOTS; slot++)
+		n += world_key(request->daemon->world, slot_key(request->key, slot))->stands;
+	return n;
+}
+
 /* May a host with fewer slots head the queue? Then all wait until fewer slots are taken. */
-static bool may_be_behind_fewer_slots(const struct sim_request *request, unsigned n_taken)
+static bool may_be_behind_fewer_slots(const struct sim_request *request)
 {
 	const struct world *world = request->daemon->world;
 
-	for (int i = 0; i < world->traits.n_daemons; i++)
-		if (world->daemons[i].settings[request->mutex].n_slots <= n_taken &&
-		    world->server.keys[request->key].queue.n > 0)
+	if (world->server.keys[request->key].queue.n == 0)
+		return false;
+	for (int i = 0; i < world->traits.n_daemons; i++) {
+		const unsigned n_slots = world->daemons[i].settings[request->mutex].n_slots;
+
+		if (n_slots < request->daemon->settings[request->mutex].n_slots &&
+		    n_slots <= n_taken_slots(request))
 			return true;
+	}
 	return false;
+}
+
+/* No message says that such a host has ended. Each host before the next one adds a second. */
+static bool has_looked_since_fewer_slots(const struct sim_request *request, int64_t bound_us)
+{
+	const struct world *world = request->daemon->world;
+
+	return world->now_us - request->behind_fewer_us >
+	       bound_us + (world->traits.n_daemons - 1) * SECOND;
 }
 
 /* Promise 3: no client waits while the mutex, or one of its slots, is free. */
@@ -258,11 +281,9 @@ static void check_free(const struct sim_request *request, int64_t bound_us)
 	struct daemon *daemon = request->daemon;
 	struct world *world = daemon->world;
 	const unsigned n_slots = daemon->settings[request->mutex].n_slots;
-	unsigned n_taken = 0;
+	const unsigned n_taken = n_taken_slots(request);
 
-	for (unsigned slot = 1; slot <= MAX_SLOTS; slot++)
-		n_taken += world_key(world, slot_key(request->key, slot))->stands;
-	if (may_be_behind_fewer_slots(request, n_taken))
+	if (request->behind_fewer_us == world->now_us)
 		return;
 	for (unsigned slot = 1; slot <= n_slots && n_taken < n_slots; slot++) {
 		const struct sim_key *key = &world->server.keys[slot_key(request->key, slot)];
@@ -276,7 +297,8 @@ static void check_free(const struct sim_request *request, int64_t bound_us)
 			world_fail(world, "d%d: a waiter for %s sleeps behind a silent host",
 				   daemon->index, mutex_word(request->mutex));
 		if (world->now_us - available_since_us(request, key, n_slots) > bound_us &&
-		    world->now_us - request->arrived_us > bound_us)
+		    world->now_us - request->arrived_us > bound_us &&
+		    has_looked_since_fewer_slots(request, bound_us))
 			world_fail(world, "d%d: a waiter for %s sleeps, and it is free",
 				   daemon->index, mutex_word(request->mutex));
 	}
@@ -335,6 +357,8 @@ void oracle_check_waiters(struct daemon *daemon)
 			world_fail(world, "d%d: a client waits to share %s, which has slots",
 				   daemon->index, mutex_word(request->mutex));
 		note_first(daemon, request);
+		if (may_be_behind_fewer_slots(request))
+			request->behind_fewer_us = world->now_us;
 		if (request->moved || request->reloads != daemon->reloads ||
 		    !oracle_is_clear(daemon, bound))
 			continue;

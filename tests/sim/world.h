@@ -257,7 +257,9 @@ struct sim_request {
 	int at_key;
 	int64_t arrived_us; /* true time */
 	int64_t first_us;   /* since when it is the first waiter of its daemon; 0: it is not */
-	int64_t wait_us;    /* as requested; the core changes its own copy */
+	/* When a host with fewer slots may last have headed the queue of hosts. */
+	int64_t behind_fewer_us;
+	int64_t wait_us; /* as requested; the core changes its own copy */
 	unsigned reloads;
 	bool after_stop;    /* it came in the moment in which its daemon resumed */
 	bool queued_behind; /* other ACQUIREs were open when it came */
