@@ -7,13 +7,11 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
-#include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/eventfd.h>
 #include <sys/socket.h>
-#include <sys/time.h>
 #include <sys/un.h>
 #include <time.h>
 #include <unistd.h>
@@ -44,16 +42,24 @@ const char *redmutex_version(void)
 	return PACKAGE_VERSION;
 }
 
+void rm_close_fd(int *fd)
+{
+	const int saved = errno;
+
+	if (*fd >= 0)
+		close(*fd);
+	*fd = -1;
+	errno = saved;
+}
+
 /* ---- threads and processes ---- */
 
 static void close_descriptors(struct redmutex *rm)
 {
-	if (rm->fd >= 0)
-		close(rm->fd);
-	if (rm->wake_fd >= 0)
-		close(rm->wake_fd);
-	rm->fd = rm->wake_fd = -1;
-	rm_loop_close(rm);
+	rm_close_fd(&rm->fd);
+	rm_close_fd(&rm->wake_fd);
+	rm_close_fd(&rm->loop_fd);
+	rm_close_fd(&rm->timer_fd);
 }
 
 /* A child must not lock the mutex: a thread of its parent may have held it during the fork. */
@@ -160,14 +166,12 @@ int rm_connect_failed(struct redmutex *rm)
 
 int rm_above_streams(int fd)
 {
-	int above, saved;
+	int above;
 
 	if (fd < 0 || fd > STDERR_FILENO)
 		return fd;
 	above = fcntl(fd, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);
-	saved = errno;
-	close(fd);
-	errno = saved;
+	rm_close_fd(&fd);
 	return above;
 }
 
@@ -176,7 +180,7 @@ int rm_open_socket(const char *name, size_t len)
 {
 	struct sockaddr_un address = {.sun_family = AF_UNIX};
 	const socklen_t size = (socklen_t)(offsetof(struct sockaddr_un, sun_path) + len);
-	int fd, rc, saved;
+	int fd, rc;
 
 	if (len >= sizeof(address.sun_path)) {
 		errno = ENAMETOOLONG;
@@ -189,12 +193,9 @@ int rm_open_socket(const char *name, size_t len)
 	do
 		rc = connect(fd, (struct sockaddr *)&address, size);
 	while (rc < 0 && errno == EINTR);
-	if (rc == 0)
-		return fd;
-	saved = errno;
-	close(fd);
-	errno = saved;
-	return -1;
+	if (rc < 0)
+		rm_close_fd(&fd);
+	return fd;
 }
 
 /*
@@ -225,13 +226,11 @@ static int connect_once(struct redmutex *rm, bool block)
 	rm_drop_output(rm);
 	rm->in_start = rm->in_end = 0;
 	error = rm_loop_add(rm) < 0 ? rm_connect_failed(rm) : rm_hello(rm);
-	if (error < 0) {
-		close(rm->fd);
-		rm->fd = -1;
-		return error;
-	}
-	rm_leases_connected(rm);
-	return 0;
+	if (error < 0)
+		rm_close_fd(&rm->fd);
+	else
+		rm_leases_connected(rm);
+	return error;
 }
 
 bool rm_retry(struct redmutex *rm, bool block)
@@ -333,7 +332,6 @@ static int open_connection(redmutex_t **rmp, const char *path,
 		return rm_error(NULL, REDMUTEX_ENOMEM);
 	}
 	rm->fd = rm->pidfd = rm->loop_fd = rm->timer_fd = -1;
-	rm->timer_us = INT64_MAX;
 	TAILQ_INIT(&rm->unsent);
 	TAILQ_INIT(&rm->held);
 	TAILQ_INIT(&rm->lost);
@@ -440,11 +438,9 @@ void rm_lost(struct redmutex *rm, int error, const char *text)
 	if (rm->fd < 0)
 		return;
 	rm_loop_remove(rm);
-	close(rm->fd);
-	rm->fd = -1;
+	rm_close_fd(&rm->fd);
 	rm->retry_us = rm_time_after(rm->pause_ms);
 	rm_drop_output(rm);
-	rm->in_start = rm->in_end = 0;
 	rm_calls_lost(rm, error, text);
 	rm_leases_lost(rm);
 }

@@ -8,12 +8,9 @@
 
 #include "client/libredmutex.h"
 
-#include <errno.h>
 #include <poll.h>
-#include <string.h>
 #include <sys/epoll.h>
 #include <sys/timerfd.h>
-#include <unistd.h>
 
 static int watch(struct redmutex *rm, int operation, int fd, uint32_t events)
 {
@@ -68,19 +65,8 @@ void rm_loop_update(struct redmutex *rm)
 	set_timer(rm, busy ? INT64_MAX : rm_min(rm_unsent_due(rm), rm_leases_due_us(rm)));
 }
 
-void rm_loop_close(struct redmutex *rm)
-{
-	if (rm->loop_fd >= 0)
-		close(rm->loop_fd);
-	if (rm->timer_fd >= 0)
-		close(rm->timer_fd);
-	rm->loop_fd = rm->timer_fd = -1;
-}
-
 static int loop_open(struct redmutex *rm)
 {
-	int error;
-
 	rm->timer_us = INT64_MAX;
 	rm->loop_fd = epoll_create1(EPOLL_CLOEXEC);
 	rm->timer_fd = timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC | TFD_NONBLOCK);
@@ -88,10 +74,9 @@ static int loop_open(struct redmutex *rm)
 	    watch(rm, EPOLL_CTL_ADD, rm->timer_fd, EPOLLIN) == 0 &&
 	    (rm->fd < 0 || rm_loop_add(rm) == 0))
 		return 0;
-	error = rm_error_note(rm, REDMUTEX_ELIMIT, "no descriptor for an event loop: %s",
-			      strerror(errno));
-	rm_loop_close(rm);
-	return error;
+	rm_close_fd(&rm->loop_fd);
+	rm_close_fd(&rm->timer_fd);
+	return rm_error_note(rm, REDMUTEX_ELIMIT, "no descriptor for an event loop: %m");
 }
 
 /* Is the connection lost until redmutex_reconnect() is called? */

@@ -10,6 +10,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/eventfd.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
 #include <unistd.h>
@@ -28,9 +29,7 @@ enum {
 void rm_drop_output(struct redmutex *rm)
 {
 	rm->out_len = 0;
-	if (rm->pidfd >= 0)
-		close(rm->pidfd);
-	rm->pidfd = -1;
+	rm_close_fd(&rm->pidfd);
 }
 
 char *rm_output(struct redmutex *rm, int *error)
@@ -99,8 +98,7 @@ int rm_pass_owner(struct redmutex *rm, int64_t pid)
 				     "another process is still to be named to the daemon");
 	rm->pidfd = (int)syscall(SYS_pidfd_open, (pid_t)pid, 0);
 	if (rm->pidfd < 0)
-		return rm_error_note(rm, REDMUTEX_EDENIED, "process %lld: %s", (long long)pid,
-				     strerror(errno));
+		return rm_error_note(rm, REDMUTEX_EDENIED, "process %lld: %m", (long long)pid);
 	rm->pidfd_at = rm->out_len;
 	return 1;
 }
@@ -128,10 +126,8 @@ static ssize_t send_from(struct redmutex *rm, size_t from)
 		bytes.iov_len = rm->pidfd_at - from;
 	}
 	n = sendmsg(rm->fd, &message, MSG_NOSIGNAL | MSG_DONTWAIT);
-	if (n > 0 && with_pidfd) {
-		close(rm->pidfd);
-		rm->pidfd = -1;
-	}
+	if (n > 0 && with_pidfd)
+		rm_close_fd(&rm->pidfd);
 	return n;
 }
 
@@ -168,14 +164,12 @@ void rm_flush(struct redmutex *rm)
 
 void rm_wake_all(struct redmutex *rm)
 {
-	static const uint64_t one = 1;
 	struct rm_wait *wait;
 
 	LIST_FOREACH (wait, &rm->waiting, entry)
 		pthread_cond_signal(&wait->cond);
-	/* EAGAIN is no failure: the eventfd is readable already. */
-	if (!rm_may_read(rm) && write(rm->wake_fd, &one, sizeof(one)) < 0)
-		return;
+	if (!rm_may_read(rm))
+		eventfd_write(rm->wake_fd, 1); /* fails only if it is readable already */
 }
 
 void rm_sleep(struct redmutex *rm, short events, int64_t until_us)

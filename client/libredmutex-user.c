@@ -11,13 +11,11 @@
 #include <signal.h>
 #include <spawn.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "common/input.h"
 #include "common/user_socket.h"
 
 enum {
@@ -81,8 +79,7 @@ static int try_socket(struct redmutex *rm, enum user_socket which, bool block)
 	if (getsockopt(rm->fd, SOL_SOCKET, SO_PEERCRED, &peer, &size) == 0 &&
 	    user_socket_is_own(peer.uid) && is_served(rm->fd, block))
 		return 0;
-	close(rm->fd);
-	rm->fd = -1;
+	rm_close_fd(&rm->fd);
 	return which == USER_SOCKET_ABSTRACT && !user_socket_is_own(peer.uid)
 		       ? place_is_taken(rm, &peer)
 		       : REDMUTEX_ECLOSED;

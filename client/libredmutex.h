@@ -243,6 +243,8 @@ int rm_connect_failed(struct redmutex *rm);
  * output would otherwise go to the descriptor. Return: the new descriptor, or -1.
  */
 int rm_above_streams(int fd);
+/* rm_close_fd - close *fd if it is open, and set it to -1. Does not change errno. */
+void rm_close_fd(int *fd);
 
 /*
  * rm_user_connect - connect to the user's own daemon, and start it if there is none
@@ -320,7 +322,6 @@ void rm_loop_remove(struct redmutex *rm);
  * a thread reads in a blocking call, there is nothing to do.
  */
 void rm_loop_update(struct redmutex *rm);
-void rm_loop_close(struct redmutex *rm);
 
 /* ---- request ---- */
 
