@@ -48,124 +48,7 @@ static void struct_out(void *given, const void *ours, size_t known)
 	memcpy(given, &size, sizeof(size));
 }
 
-/* ---- asynchronous ---- */
-
-static int start(struct redmutex *rm, struct rm_ask ask, uint64_t *id)
-{
-	struct rm_call *call;
-	int error = rm_enter(rm);
-
-	if (error < 0)
-		return error;
-	error = rm_start(rm, &ask, &call);
-	if (error == 0 && id != NULL)
-		*id = call->id;
-	rm_leave(rm);
-	return error < 0 ? rm_error_about(ask.name, error) : 0;
-}
-
-/* Makes a request. Its outcome goes to `fn`, a parameter of each function that uses this macro. */
-#define ASK(...) ((struct rm_ask){__VA_ARGS__, .done = fn, .arg = arg})
-
-int redmutex_acquire_async(redmutex_t *rm, const char *name,
-			   const struct redmutex_acquire_options *options, redmutex_done_fn *fn,
-			   void *arg, uint64_t *id)
-{
-	return start(rm, ASK(.verb = VERB_ACQUIRE, .name = name, .acquire = options), id);
-}
-
-int redmutex_release_async(redmutex_t *rm, const char *name, const char *lock, redmutex_done_fn *fn,
-			   void *arg, uint64_t *id)
-{
-	return start(rm, ASK(.verb = VERB_RELEASE, .name = name, .lock = lock), id);
-}
-
-int redmutex_exists_async(redmutex_t *rm, const char *name, redmutex_done_fn *fn, void *arg,
-			  uint64_t *id)
-{
-	return start(rm, ASK(.verb = VERB_EXISTS, .name = name), id);
-}
-
-int redmutex_wait_async(redmutex_t *rm, const char *name, int64_t wait_ms, redmutex_done_fn *fn,
-			void *arg, uint64_t *id)
-{
-	return start(rm, ASK(.verb = VERB_WAIT, .name = name, .options.wait_ms = wait_ms), id);
-}
-
-int redmutex_extend_async(redmutex_t *rm, const char *name, const char *lock, int64_t ttl_ms,
-			  redmutex_done_fn *fn, void *arg, uint64_t *id)
-{
-	return start(rm,
-		     ASK(.verb = VERB_EXTEND, .name = name, .lock = lock, .options.ttl_ms = ttl_ms),
-		     id);
-}
-
-int redmutex_info_async(redmutex_t *rm, const char *name, redmutex_done_fn *fn, void *arg,
-			uint64_t *id)
-{
-	return start(rm, ASK(.verb = VERB_INFO, .name = name), id);
-}
-
-int redmutex_break_async(redmutex_t *rm, const char *name, redmutex_done_fn *fn, void *arg,
-			 uint64_t *id)
-{
-	return start(rm, ASK(.verb = VERB_BREAK, .name = name), id);
-}
-
-int redmutex_ping_async(redmutex_t *rm, redmutex_done_fn *fn, void *arg, uint64_t *id)
-{
-	return start(rm, ASK(.verb = VERB_PING), id);
-}
-
-int redmutex_list_async(redmutex_t *rm, const char *pattern, redmutex_info_fn *item,
-			redmutex_done_fn *fn, void *arg, uint64_t *id)
-{
-	return start(rm, ASK(.verb = VERB_LIST, .pattern = pattern, .info_item = item), id);
-}
-
-int redmutex_stats_async(redmutex_t *rm, redmutex_stat_fn *item, redmutex_done_fn *fn, void *arg,
-			 uint64_t *id)
-{
-	return start(rm, ASK(.verb = VERB_STATS, .stat_item = item), id);
-}
-#undef ASK
-
-int redmutex_release_nowait(redmutex_t *rm, const char *name, const char *lock)
-{
-	return start(rm,
-		     (struct rm_ask){
-			     .verb = VERB_RELEASE, .name = name, .lock = lock, .is_nowait = true},
-		     NULL);
-}
-
-int redmutex_interrupt_one(redmutex_t *rm, int *interrupt)
-{
-	int error = interrupt == NULL ? rm_error_note(rm, REDMUTEX_EINVAL, "the interrupt is NULL")
-				      : rm_enter(rm);
-
-	if (error < 0)
-		return error;
-	*interrupt = 1;
-	rm_wake_all(rm);
-	rm_leave(rm);
-	return 0;
-}
-
-int redmutex_cancel(redmutex_t *rm, uint64_t id)
-{
-	struct rm_call *call;
-	int error = rm_enter(rm);
-
-	if (error < 0)
-		return error;
-	call = rm_call_find(rm, id);
-	error = call != NULL ? rm_call_cancel(rm, call)
-			     : rm_error_note(rm, REDMUTEX_EINVAL, "that request is not open");
-	rm_leave(rm);
-	return error;
-}
-
-/* ---- blocking ---- */
+/* ---- waiting for an outcome ---- */
 
 void rm_wake(struct rm_wait *wait, const struct redmutex_result *result)
 {
@@ -263,45 +146,139 @@ int rm_await(struct redmutex *rm, struct rm_call *call, struct rm_wait *wait, in
 	return wait->result.error < 0 ? rm_error_note(rm, wait->result.error, "%s", wait->text) : 0;
 }
 
-/* Asks and waits for the outcome. */
-static int ask(struct redmutex *rm, struct rm_ask ask, struct rm_wait *wait)
+/* ---- requests ---- */
+
+/*
+ * Starts a request. If it has a `wait`, also waits for the outcome.
+ * @id: out: the number of the call; may be NULL
+ */
+static int submit(struct redmutex *rm, const struct rm_ask *ask, uint64_t *id)
 {
 	struct rm_call *call;
 	int error = rm_enter(rm);
 
-	*wait = (struct rm_wait){.done = false};
 	if (error < 0)
 		return error;
-	error = rm_start(rm, &ask, &call);
-	if (error == 0)
-		error = rm_await(rm, call, wait, INT64_MAX);
-	if (!wait->gone)
+	error = rm_start(rm, ask, &call);
+	if (error == 0 && id != NULL)
+		*id = call->id;
+	if (error == 0 && ask->wait != NULL)
+		error = rm_await(rm, call, ask->wait, INT64_MAX);
+	if (ask->wait == NULL || !ask->wait->gone)
 		rm_leave(rm);
-	return error < 0 ? rm_error_about(ask.name, error) : 0;
+	return error < 0 ? rm_error_about(ask->name, error) : 0;
 }
 
-#define ASK(...) ((struct rm_ask){__VA_ARGS__})
-/* Asks, if the error is all that the caller needs of the outcome. */
-#define ASK_FOR_ERROR(rm, ...) ask(rm, ASK(__VA_ARGS__), &(struct rm_wait){.done = false})
+/* These macros take members of struct rm_ask. @outcome: a zeroed rm_wait; NULL: don't wait */
+#define ASK(rm, outcome, ...) submit(rm, &(struct rm_ask){__VA_ARGS__, .wait = outcome}, NULL)
+#define ASK_FOR_ERROR(rm, ...) ASK(rm, &(struct rm_wait){.done = false}, __VA_ARGS__)
+/* For the asynchronous calls, which all have the parameters rm, fn, arg and id. */
+#define START(...) submit(rm, &(struct rm_ask){__VA_ARGS__, .done = fn, .arg = arg}, id)
 
-/* A required argument is NULL. */
-static int missing(const struct redmutex *rm, const char *what)
+int redmutex_acquire_async(redmutex_t *rm, const char *name,
+			   const struct redmutex_acquire_options *options, redmutex_done_fn *fn,
+			   void *arg, uint64_t *id)
 {
-	return rm_error_note(rm, REDMUTEX_EINVAL, "%s is NULL", what);
+	return START(.verb = VERB_ACQUIRE, .name = name, .acquire = options);
 }
+
+int redmutex_release_async(redmutex_t *rm, const char *name, const char *lock, redmutex_done_fn *fn,
+			   void *arg, uint64_t *id)
+{
+	return START(.verb = VERB_RELEASE, .name = name, .lock = lock);
+}
+
+int redmutex_exists_async(redmutex_t *rm, const char *name, redmutex_done_fn *fn, void *arg,
+			  uint64_t *id)
+{
+	return START(.verb = VERB_EXISTS, .name = name);
+}
+
+int redmutex_wait_async(redmutex_t *rm, const char *name, int64_t wait_ms, redmutex_done_fn *fn,
+			void *arg, uint64_t *id)
+{
+	return START(.verb = VERB_WAIT, .name = name, .options.wait_ms = wait_ms);
+}
+
+int redmutex_extend_async(redmutex_t *rm, const char *name, const char *lock, int64_t ttl_ms,
+			  redmutex_done_fn *fn, void *arg, uint64_t *id)
+{
+	return START(.verb = VERB_EXTEND, .name = name, .lock = lock, .options.ttl_ms = ttl_ms);
+}
+
+int redmutex_info_async(redmutex_t *rm, const char *name, redmutex_done_fn *fn, void *arg,
+			uint64_t *id)
+{
+	return START(.verb = VERB_INFO, .name = name);
+}
+
+int redmutex_break_async(redmutex_t *rm, const char *name, redmutex_done_fn *fn, void *arg,
+			 uint64_t *id)
+{
+	return START(.verb = VERB_BREAK, .name = name);
+}
+
+int redmutex_ping_async(redmutex_t *rm, redmutex_done_fn *fn, void *arg, uint64_t *id)
+{
+	return START(.verb = VERB_PING);
+}
+
+int redmutex_list_async(redmutex_t *rm, const char *pattern, redmutex_info_fn *item,
+			redmutex_done_fn *fn, void *arg, uint64_t *id)
+{
+	return START(.verb = VERB_LIST, .pattern = pattern, .info_item = item);
+}
+
+int redmutex_stats_async(redmutex_t *rm, redmutex_stat_fn *item, redmutex_done_fn *fn, void *arg,
+			 uint64_t *id)
+{
+	return START(.verb = VERB_STATS, .stat_item = item);
+}
+
+int redmutex_release_nowait(redmutex_t *rm, const char *name, const char *lock)
+{
+	return ASK(rm, NULL, .verb = VERB_RELEASE, .name = name, .lock = lock, .is_nowait = true);
+}
+
+int redmutex_interrupt_one(redmutex_t *rm, int *interrupt)
+{
+	int error = interrupt == NULL ? rm_invalid(rm, "the interrupt is NULL") : rm_enter(rm);
+
+	if (error < 0)
+		return error;
+	*interrupt = 1;
+	rm_wake_all(rm);
+	rm_leave(rm);
+	return 0;
+}
+
+int redmutex_cancel(redmutex_t *rm, uint64_t id)
+{
+	struct rm_call *call;
+	int error = rm_enter(rm);
+
+	if (error < 0)
+		return error;
+	call = rm_call_find(rm, id);
+	error = call != NULL ? rm_call_cancel(rm, call)
+			     : rm_invalid(rm, "that request is not open");
+	rm_leave(rm);
+	return error;
+}
+
+/* ---- blocking calls ---- */
 
 int redmutex_acquire(redmutex_t *rm, const char *name,
 		     const struct redmutex_acquire_options *options, struct redmutex_lock *lock)
 {
-	struct rm_wait wait;
+	struct rm_wait wait = {.done = false};
 	int error;
 
 	if (lock == NULL)
-		return missing(rm, "the place for the lock");
+		return rm_invalid(rm, "the place for the lock is NULL");
 	if (lock->size < rm_size_upto(struct redmutex_lock, fence))
-		return rm_error_note(rm, REDMUTEX_EINVAL,
-				     "the lock was not set up with REDMUTEX_LOCK_INIT");
-	error = ask(rm, ASK(.verb = VERB_ACQUIRE, .name = name, .acquire = options), &wait);
+		return rm_invalid(rm, "the lock was not set up with REDMUTEX_LOCK_INIT");
+	error = ASK(rm, &wait, .verb = VERB_ACQUIRE, .name = name, .acquire = options);
 	if (error == 0)
 		struct_out(lock, &wait.lock, sizeof(wait.lock));
 	return error;
@@ -319,18 +296,17 @@ int redmutex_release_with(redmutex_t *rm, const char *name, const char *lock,
 
 	if (given != NULL && !rm_struct_in(&options, sizeof(options), given,
 					   rm_size_upto(struct redmutex_release_options, no_rest)))
-		return rm_error_note(
-			rm, REDMUTEX_EINVAL,
-			"the options were not set up with REDMUTEX_RELEASE_OPTIONS_INIT");
+		return rm_invalid(rm,
+				  "the options were not set up with REDMUTEX_RELEASE_OPTIONS_INIT");
 	return ASK_FOR_ERROR(rm, .verb = VERB_RELEASE, .name = name, .lock = lock,
 			     .no_rest = options.no_rest != 0);
 }
 
 int redmutex_exists(redmutex_t *rm, const char *name, int *exists)
 {
-	struct rm_wait wait;
-	int error = exists == NULL ? missing(rm, "the place for the answer")
-				   : ask(rm, ASK(.verb = VERB_EXISTS, .name = name), &wait);
+	struct rm_wait wait = {.done = false};
+	int error = exists == NULL ? rm_invalid(rm, "the place for the answer is NULL")
+				   : ASK(rm, &wait, .verb = VERB_EXISTS, .name = name);
 
 	if (error == 0)
 		*exists = wait.result.exists;
@@ -345,10 +321,9 @@ int redmutex_wait(redmutex_t *rm, const char *name, int64_t wait_ms)
 int redmutex_extend(redmutex_t *rm, const char *name, const char *lock, int64_t ttl_ms,
 		    int64_t *left_ms)
 {
-	struct rm_wait wait;
-	int error = ask(
-		rm, ASK(.verb = VERB_EXTEND, .name = name, .lock = lock, .options.ttl_ms = ttl_ms),
-		&wait);
+	struct rm_wait wait = {.done = false};
+	int error = ASK(rm, &wait, .verb = VERB_EXTEND, .name = name, .lock = lock,
+			.options.ttl_ms = ttl_ms);
 
 	if (error == 0 && left_ms != NULL)
 		*left_ms = wait.result.ttl_ms;
@@ -357,15 +332,14 @@ int redmutex_extend(redmutex_t *rm, const char *name, const char *lock, int64_t 
 
 int redmutex_info(redmutex_t *rm, const char *name, struct redmutex_info *info)
 {
-	struct rm_wait wait;
+	struct rm_wait wait = {.done = false};
 	int error;
 
 	if (info == NULL)
-		return missing(rm, "the place for the info");
+		return rm_invalid(rm, "the place for the info is NULL");
 	if (info->size < rm_size_upto(struct redmutex_info, members))
-		return rm_error_note(rm, REDMUTEX_EINVAL,
-				     "the info was not set up with REDMUTEX_INFO_INIT");
-	error = ask(rm, ASK(.verb = VERB_INFO, .name = name), &wait);
+		return rm_invalid(rm, "the info was not set up with REDMUTEX_INFO_INIT");
+	error = ASK(rm, &wait, .verb = VERB_INFO, .name = name);
 	if (error == 0)
 		struct_out(info, &wait.info, sizeof(wait.info));
 	return error;
@@ -384,10 +358,9 @@ int redmutex_queue(redmutex_t *rm, const char *name, redmutex_info_fn *fn, void 
 	int error;
 
 	do {
-		error = ask(rm,
-			    ASK(.verb = VERB_QUEUE, .name = name, .place = place, .info_item = fn,
-				.arg = arg),
-			    &wait);
+		wait = (struct rm_wait){.done = false};
+		error = ASK(rm, &wait, .verb = VERB_QUEUE, .name = name, .place = place,
+			    .info_item = fn, .arg = arg);
 		if (error < 0 || wait.result.count == 0 || wait.result.count > INT32_MAX)
 			return error;
 		place += wait.result.count;
@@ -446,7 +419,7 @@ int redmutex_synchronize(redmutex_t *rm, const char *name,
 	int error, outcome;
 
 	if (body == NULL)
-		return missing(rm, "the function to call");
+		return rm_invalid(rm, "the function to call is NULL");
 	error = redmutex_acquire(rm, name, options, &lock);
 	if (error < 0)
 		return error;

@@ -80,8 +80,8 @@ void redmutex_take_over(redmutex_t *rm)
 int rm_enter(struct redmutex *rm)
 {
 	if (rm == NULL || rm->pid == 0)
-		return rm_error_note(rm, REDMUTEX_EINVAL, "there is no connection to use: it is %s",
-				     rm == NULL ? "NULL" : "closed");
+		return rm_invalid(rm, "there is no connection to use: it is %s",
+				  rm == NULL ? "NULL" : "closed");
 	if (forked(rm))
 		return rm_error(rm, REDMUTEX_EFORKED);
 	pthread_mutex_lock(&rm->mutex);
@@ -318,12 +318,12 @@ static int open_connection(redmutex_t **rmp, const char *path,
 	int error, saved;
 
 	if (rmp == NULL)
-		return rm_error_note(NULL, REDMUTEX_EINVAL, "there is no place for the connection");
+		return rm_invalid(NULL, "there is no place for the connection");
 	*rmp = NULL;
 	if (options_copy(given, &options) < 0)
-		return rm_error_note(NULL, REDMUTEX_EINVAL,
-				     "the options of the connection are not valid, or not set up "
-				     "with REDMUTEX_CONNECT_OPTIONS_INIT");
+		return rm_invalid(NULL,
+				  "the options of the connection are not valid, or not set up "
+				  "with REDMUTEX_CONNECT_OPTIONS_INIT");
 	rm = malloc(sizeof(*rm));
 	if (rm != NULL)
 		memset(rm, 0, offsetof(struct redmutex, in));

@@ -505,7 +505,7 @@ int redmutex_check(redmutex_t *rm, const char *lock, int64_t *left_ms)
 		return error;
 	if (lock == NULL) {
 		rm_leave(rm);
-		return rm_error_note(rm, REDMUTEX_EINVAL, "the lock is NULL");
+		return rm_invalid(rm, "the lock is NULL");
 	}
 	lease = find_held(rm, lock);
 	if (lease != NULL)

@@ -44,7 +44,7 @@ static int append(struct redmutex *rm, const struct request *request)
 		return error;
 	len = request_format(request, out, PROTO_LINE_MAX, why, sizeof(why));
 	if (len < 0)
-		return rm_error_note(rm, REDMUTEX_EINVAL, "%s", why);
+		return rm_invalid(rm, "%s", why);
 	rm->out_len += (size_t)len;
 	return 0;
 }
@@ -266,8 +266,7 @@ int rm_start(struct redmutex *rm, const struct rm_ask *ask, struct rm_call **cal
 		loss = rm_lease_loss(rm, call->lock);
 	if (loss != NULL)
 		send = false;
-	error = fault != NULL ? rm_error_note(rm, REDMUTEX_EINVAL, "%s", fault)
-			      : call_write(rm, call, send);
+	error = fault != NULL ? rm_invalid(rm, "%s", fault) : call_write(rm, call, send);
 	if (error == 0 && loss != NULL && ask->done == NULL && !ask->is_nowait)
 		error = rm_error_note(rm, REDMUTEX_EUNLOCK_FAIL, "the lock was lost: %s", loss);
 	if (error < 0) {

@@ -433,6 +433,7 @@ void rm_wake(struct rm_wait *wait, const struct redmutex_result *result);
 /* rm_error_note - set the text for redmutex_error_text() in this thread. Return: error. */
 int rm_error_note(const struct redmutex *rm, int error, const char *format, ...)
 	__attribute__((format(printf, 3, 4)));
+#define rm_invalid(rm, ...) rm_error_note(rm, REDMUTEX_EINVAL, __VA_ARGS__)
 /* rm_error - rm_error_note() with the text of redmutex_strerror(). Return: error. */
 int rm_error(const struct redmutex *rm, int error);
 /* rm_error_about - put the mutex's name in front of this thread's error text. Return: error. */
