@@ -19,17 +19,10 @@ static int compare(const void *a, const void *b)
 	return strcmp(((const struct wanted *)a)->name, ((const struct wanted *)b)->name);
 }
 
-/* The caller's locks may be of an older version: smaller than ours. */
-static struct redmutex_lock *lock_at(struct redmutex_lock *locks, size_t i)
-{
-	return (struct redmutex_lock *)(void *)((char *)locks + i * locks->size);
-}
-
 static void give_back(struct redmutex *rm, const struct wanted *wanted, size_t n)
 {
-	struct redmutex_release_options unused = REDMUTEX_RELEASE_OPTIONS_INIT;
+	const struct redmutex_release_options unused = {.size = sizeof(unused), .no_rest = 1};
 
-	unused.no_rest = 1;
 	while (n-- > 0)
 		if (redmutex_check(rm, wanted[n].lock->lock, NULL) == 0)
 			redmutex_release_with(rm, wanted[n].name, wanted[n].lock->lock, &unused);
@@ -38,7 +31,7 @@ static void give_back(struct redmutex *rm, const struct wanted *wanted, size_t n
 static int acquire_sorted(struct redmutex *rm, const struct wanted *wanted, size_t n,
 			  const struct redmutex_acquire_options *options)
 {
-	char text[RM_TEXT_SIZE] = "";
+	char text[RM_TEXT_SIZE];
 	int error = 0;
 	size_t got = 0;
 
@@ -49,19 +42,17 @@ static int acquire_sorted(struct redmutex *rm, const struct wanted *wanted, size
 		error = redmutex_acquire(rm, wanted[got].name, options, wanted[got].lock);
 		got += error == 0;
 	}
-	if (error < 0)
-		snprintf(text, sizeof(text), "%s", redmutex_error_text(rm));
 	for (size_t i = 0; error == 0 && i < n; i++) {
 		error = redmutex_check(rm, wanted[i].lock->lock, NULL);
 		if (error < 0)
-			snprintf(text, sizeof(text), "%.128s was lost while another was waited for",
-				 wanted[i].name);
+			rm_error_note(rm, error, "%.128s was lost while another was waited for",
+				      wanted[i].name);
 	}
-	if (error < 0) {
-		give_back(rm, wanted, got);
-		rm_error_note(rm, error, "%s", text);
-	}
-	return error;
+	if (error == 0)
+		return 0;
+	snprintf(text, sizeof(text), "%s", redmutex_error_text(rm));
+	give_back(rm, wanted, got); /* may note errors of its own */
+	return rm_error_note(rm, error, "%s", text);
 }
 
 int redmutex_acquire_all(redmutex_t *rm, const char *const *names, size_t n,
@@ -88,8 +79,9 @@ int redmutex_acquire_all(redmutex_t *rm, const char *const *names, size_t n,
 	wanted = calloc(n > 0 ? n : 1, sizeof(*wanted));
 	if (wanted == NULL)
 		return rm_error(rm, REDMUTEX_ENOMEM);
+	/* The caller's locks may be of an older version, and smaller than ours. */
 	for (size_t i = 0; i < n; i++)
-		wanted[i] = (struct wanted){names[i], lock_at(locks, i)};
+		wanted[i] = (struct wanted){names[i], (void *)((char *)locks + i * locks->size)};
 	qsort(wanted, n, sizeof(*wanted), compare);
 	error = acquire_sorted(rm, wanted, n, &options);
 	free(wanted);

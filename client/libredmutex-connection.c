@@ -150,18 +150,13 @@ bool rm_reader_leave(struct redmutex *rm)
 
 int rm_connect_failed(struct redmutex *rm)
 {
-	int error, saved = errno;
+	const int error = errno == EACCES || errno == EPERM ? REDMUTEX_EDENIED : REDMUTEX_ECONNECT;
 
-	if (saved == EAGAIN) {
-		error = rm_error_note(rm, REDMUTEX_ETIMEDOUT,
-				      "cannot connect to %s: too many others are connecting",
-				      rm->path);
-	} else {
-		error = saved == EACCES || saved == EPERM ? REDMUTEX_EDENIED : REDMUTEX_ECONNECT;
-		rm_error_note(rm, error, "cannot connect to %s: %s", rm->path, strerror(saved));
-	}
-	errno = saved;
-	return error;
+	if (errno == EAGAIN)
+		return rm_error_note(rm, REDMUTEX_ETIMEDOUT,
+				     "cannot connect to %s: too many others are connecting",
+				     rm->path);
+	return rm_error_note(rm, error, "cannot connect to %s: %m", rm->path);
 }
 
 int rm_above_streams(int fd)
@@ -278,23 +273,20 @@ static int connect_until(struct redmutex *rm, int64_t until_us)
 	return error;
 }
 
-/* A copy of the options; NULL: the defaults. */
-static int options_copy(const struct redmutex_connect_options *given,
-			struct redmutex_connect_options *options)
+/* Copies the caller's options over the defaults. Return: false: they are not valid. */
+static bool options_copy(const struct redmutex_connect_options *given,
+			 struct redmutex_connect_options *options)
 {
-	*options = (struct redmutex_connect_options)REDMUTEX_CONNECT_OPTIONS_INIT;
-	if (given != NULL &&
-	    !rm_struct_in(options, sizeof(*options), given,
-			  rm_size_upto(struct redmutex_connect_options, reconnect_ms)))
-		return REDMUTEX_EINVAL;
-	if (options->connect_timeout_ms < REDMUTEX_FOREVER ||
-	    options->timeout_ms < REDMUTEX_FOREVER || options->reconnect_ms < REDMUTEX_FOREVER)
-		return REDMUTEX_EINVAL;
-	/* Calculations with these times must not overflow. */
-	options->connect_timeout_ms = rm_min(options->connect_timeout_ms, PROTO_TTL_MAX_MS);
-	options->timeout_ms = rm_min(options->timeout_ms, PROTO_TTL_MAX_MS);
-	options->reconnect_ms = rm_min(options->reconnect_ms, PROTO_TTL_MAX_MS);
-	return 0;
+	return rm_struct_in(options, sizeof(*options), given,
+			    rm_size_upto(struct redmutex_connect_options, reconnect_ms)) &&
+	       options->connect_timeout_ms >= REDMUTEX_FOREVER &&
+	       options->timeout_ms >= REDMUTEX_FOREVER && options->reconnect_ms >= REDMUTEX_FOREVER;
+}
+
+/* A time of the options, or its default. It is limited, so that calculations don't overflow. */
+static int64_t time_or(int64_t ms, int64_t default_ms)
+{
+	return ms != 0 ? rm_min(ms, PROTO_TTL_MAX_MS) : default_ms;
 }
 
 /* Chooses the socket. Return: false: out of memory. */
@@ -313,14 +305,14 @@ static bool set_path(struct redmutex *rm, const char *path)
 static int open_connection(redmutex_t **rmp, const char *path,
 			   const struct redmutex_connect_options *given, bool wait)
 {
-	struct redmutex_connect_options options;
+	struct redmutex_connect_options options = REDMUTEX_CONNECT_OPTIONS_INIT;
 	struct redmutex *rm;
 	int error, saved;
 
 	if (rmp == NULL)
 		return rm_invalid(NULL, "there is no place for the connection");
 	*rmp = NULL;
-	if (options_copy(given, &options) < 0)
+	if (given != NULL && !options_copy(given, &options))
 		return rm_invalid(NULL,
 				  "the options of the connection are not valid, or not set up "
 				  "with REDMUTEX_CONNECT_OPTIONS_INIT");
@@ -338,11 +330,9 @@ static int open_connection(redmutex_t **rmp, const char *path,
 	for (unsigned i = 0; i < RM_BUCKETS; i++)
 		TAILQ_INIT(&rm->sent[i]);
 	rm->pid = getpid();
-	rm->connect_timeout_ms =
-		options.connect_timeout_ms != 0 ? options.connect_timeout_ms : CONNECT_TIMEOUT_MS;
-	rm->timeout_ms = options.timeout_ms != 0 ? options.timeout_ms : ANSWER_TIMEOUT_MS;
-	rm->reconnect_ms =
-		options.reconnect_ms != 0 || wait ? options.reconnect_ms : REDMUTEX_FOREVER;
+	rm->connect_timeout_ms = time_or(options.connect_timeout_ms, CONNECT_TIMEOUT_MS);
+	rm->timeout_ms = time_or(options.timeout_ms, ANSWER_TIMEOUT_MS);
+	rm->reconnect_ms = time_or(options.reconnect_ms, wait ? 0 : REDMUTEX_FOREVER);
 	pthread_mutex_init(&rm->mutex, NULL);
 
 	pthread_mutex_lock(&rm->mutex);

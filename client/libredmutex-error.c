@@ -4,6 +4,7 @@
 
 #include "client/libredmutex.h"
 
+#include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -61,12 +62,14 @@ static _Thread_local struct {
 
 int rm_error_note(const struct redmutex *rm, int error, const char *format, ...)
 {
+	const int saved = errno;
 	va_list args;
 
 	last.rm = rm;
 	va_start(args, format);
 	vsnprintf(last.text, sizeof(last.text), format, args);
 	va_end(args);
+	errno = saved;
 	return error;
 }
 

@@ -101,14 +101,6 @@ static void forget(struct redmutex *rm, struct rm_lease *lease)
 	free(lease);
 }
 
-/* Keeps a lost lock for a while, so that redmutex_check() can tell the reason. */
-static void remember(struct redmutex *rm, struct rm_lease *lease)
-{
-	TAILQ_INSERT_TAIL(&rm->lost, lease, turn);
-	if (++rm->n_lost > LOST_MAX)
-		forget(rm, TAILQ_FIRST(&rm->lost));
-}
-
 /* Notes the end of a new lease. */
 static void prolong(struct redmutex *rm, struct rm_lease *lease, int64_t until_us)
 {
@@ -239,7 +231,10 @@ static void lose(struct redmutex *rm, struct rm_lease *lease, const char *reason
 {
 	unschedule(rm, lease);
 	snprintf(lease->reason, sizeof(lease->reason), "%s", reason);
-	remember(rm, lease);
+	/* Keep the lease for a while, so that redmutex_check() can tell the reason. */
+	TAILQ_INSERT_TAIL(&rm->lost, lease, turn);
+	if (++rm->n_lost > LOST_MAX)
+		forget(rm, TAILQ_FIRST(&rm->lost));
 	tell(rm, lease, 0);
 }
 
@@ -452,9 +447,7 @@ void rm_leases_connected(struct redmutex *rm)
 
 static int64_t ms_until(int64_t end_us)
 {
-	const int64_t left_us = end_us - redmutex_now_us();
-
-	return left_us > 0 ? left_us / 1000 : 0;
+	return rm_max(end_us - redmutex_now_us(), 0) / 1000;
 }
 
 /* Return: the rest of a lease in ms; 0: the lock is not held any more, or this is not known. */
@@ -525,12 +518,12 @@ int redmutex_check(redmutex_t *rm, const char *lock, int64_t *left_ms)
 		lease->checked = false;
 		strcpy(name, lease->name);
 	}
-	if (left == 0)
-		error = lease != NULL && is_lost(lease)
-				? rm_error_note(rm, REDMUTEX_EUNLOCK_FAIL, "the lock was lost: %s",
-						lease->reason)
-				: rm_error_note(rm, REDMUTEX_EUNLOCK_FAIL,
-						"this connection does not hold that lock any more");
+	if (left == 0 && lease != NULL && is_lost(lease))
+		error = rm_error_note(rm, REDMUTEX_EUNLOCK_FAIL, "the lock was lost: %s",
+				      lease->reason);
+	else if (left == 0)
+		error = rm_error_note(rm, REDMUTEX_EUNLOCK_FAIL,
+				      "this connection does not hold that lock any more");
 	rm_leave(rm);
 	if (left_ms != NULL)
 		*left_ms = left;

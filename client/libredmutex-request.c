@@ -7,7 +7,6 @@
 
 #include "client/libredmutex.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -36,13 +35,13 @@ static void span_copy(struct span span, char *out, size_t size)
 /* Appends a request to the output. */
 static int append(struct redmutex *rm, const struct request *request)
 {
+	const int error = rm->out_size - rm->out_len < PROTO_LINE_MAX ? rm_grow_output(rm) : 0;
 	char why[256];
-	int error = 0, len;
-	char *out = rm_output(rm, &error);
+	int len;
 
-	if (out == NULL)
+	if (error < 0)
 		return error;
-	len = request_format(request, out, PROTO_LINE_MAX, why, sizeof(why));
+	len = request_format(request, rm->out + rm->out_len, PROTO_LINE_MAX, why, sizeof(why));
 	if (len < 0)
 		return rm_invalid(rm, "%s", why);
 	rm->out_len += (size_t)len;
@@ -64,11 +63,9 @@ int rm_hello(struct redmutex *rm)
 /* The rest of a wait, in ms. */
 static int64_t wait_until(int64_t deadline_us)
 {
-	int64_t left_us = deadline_us - redmutex_now_us();
+	const int64_t left_us = rm_min(deadline_us - redmutex_now_us(), PROTO_TTL_MAX_MS * 1000);
 
-	if (left_us <= 0)
-		return 0;
-	return left_us / 1000 < PROTO_TTL_MAX_MS ? (left_us + 999) / 1000 : PROTO_TTL_MAX_MS;
+	return left_us > 0 ? (left_us + 999) / 1000 : 0;
 }
 
 /*
@@ -162,8 +159,7 @@ struct rm_call *rm_call_find(struct redmutex *rm, uint64_t id)
 
 void rm_call_free(struct rm_call *call)
 {
-	if (call != NULL)
-		free(call->lease);
+	free(call->lease);
 	free(call);
 }
 
@@ -252,11 +248,10 @@ int rm_start(struct redmutex *rm, const struct rm_ask *ask, struct rm_call **cal
 	if (rm->closing || (rm->fd < 0 && rm->reconnect_ms == 0))
 		return rm_error(rm, REDMUTEX_ECLOSED);
 	call = calloc(1, sizeof(*call));
-	/* A lease is allocated now, so that a grant can't fail. */
 	if (call != NULL && ask->verb == VERB_ACQUIRE)
 		call->lease = calloc(1, sizeof(*call->lease));
 	if (call == NULL || (ask->verb == VERB_ACQUIRE && call->lease == NULL)) {
-		rm_call_free(call);
+		free(call);
 		return rm_error(rm, REDMUTEX_ENOMEM);
 	}
 	call->id = ++rm->last_id;
@@ -398,14 +393,14 @@ static void read_info(const struct reply *reply, const char *name, struct redmut
 	text_of(reply, OPTION_STORE, info->store, sizeof(info->store));
 }
 
-static int read_grant(struct redmutex *rm, struct rm_call *call, const struct reply *reply,
-		      struct redmutex_lock *lock)
+static bool read_grant(struct redmutex *rm, struct rm_call *call, const struct reply *reply,
+		       struct redmutex_lock *lock)
 {
 	const struct rm_ask back = {
 		.verb = VERB_RELEASE, .name = call->name, .lock = lock->lock, .no_rest = true};
 
 	if (reply->n_words < 1 || reply->words[0].len >= sizeof(lock->lock))
-		return -1;
+		return false;
 	*lock = (struct redmutex_lock)REDMUTEX_LOCK_INIT;
 	span_copy(reply->words[0], lock->lock, sizeof(lock->lock));
 	lock->ttl_ms = time_or(reply, OPTION_TTL, 0);
@@ -415,33 +410,33 @@ static int read_grant(struct redmutex *rm, struct rm_call *call, const struct re
 	/* The caller has given up, and does not know the lock string: release the lock here. */
 	if (call->abandoned && rm_start(rm, &back, NULL) == 0)
 		rm_flush(rm);
-	return 0;
+	return true;
 }
 
-/* Fills in what a final reply says. Return: 0, -1: it makes no sense. */
-static int read_result(struct redmutex *rm, struct rm_call *call, const struct reply *reply,
-		       struct redmutex_result *result, struct redmutex_lock *lock,
-		       struct redmutex_info *info)
+/* Fills in the result from a final reply. Return: false: the reply is malformed. */
+static bool read_result(struct redmutex *rm, struct rm_call *call, const struct reply *reply,
+			struct redmutex_result *result, struct redmutex_lock *lock,
+			struct redmutex_info *info)
 {
 	if (call->ask.verb == VERB_RELEASE)
 		rm_lease_released(rm, call->lock, result->error);
 	if (result->error < 0)
-		return 0;
+		return true;
 	switch (call->ask.verb) {
 	case VERB_ACQUIRE:
 		result->lock = lock;
 		return read_grant(rm, call, reply, lock);
 	case VERB_EXISTS:
 		result->exists = reply->n_words > 0 && span_equals(reply->words[0], "true");
-		return reply->n_words > 0 ? 0 : -1;
+		return reply->n_words > 0;
 	case VERB_EXTEND:
 		result->ttl_ms = time_or(reply, OPTION_TTL, 0);
 		rm_lease_extended(rm, call, result->ttl_ms);
-		return 0;
+		return true;
 	case VERB_INFO:
 		read_info(reply, call->name, info);
 		result->info = info;
-		return 0;
+		return true;
 	case VERB_QUEUE:
 		read_info(reply, call->name, info);
 		result->info = info;
@@ -449,11 +444,9 @@ static int read_result(struct redmutex *rm, struct rm_call *call, const struct r
 	case VERB_LIST:
 	case VERB_STATS:
 		return reply->n_words > 0 &&
-				       number_parse(reply->words[0], 0, INT64_MAX, &result->count)
-			       ? 0
-			       : -1;
+		       number_parse(reply->words[0], 0, INT64_MAX, &result->count);
 	default:
-		return 0;
+		return true;
 	}
 }
 
@@ -534,7 +527,7 @@ static bool may_send_again(const struct redmutex *rm, struct rm_call *call)
 
 int rm_line(struct redmutex *rm, struct span line)
 {
-	struct redmutex_result result = {.size = sizeof(result)};
+	struct redmutex_result result = {0};
 	struct redmutex_lock lock;
 	struct redmutex_info info;
 	struct reply reply;
@@ -585,7 +578,7 @@ int rm_line(struct redmutex *rm, struct span line)
 			return 0;
 		}
 	}
-	if (read_result(rm, call, &reply, &result, &lock, &info) < 0)
+	if (!read_result(rm, call, &reply, &result, &lock, &info))
 		return -1;
 	TAILQ_REMOVE(sent_list(rm, call->id), call, entry);
 	finish(rm, call, &result);

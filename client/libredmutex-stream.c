@@ -32,28 +32,21 @@ void rm_drop_output(struct redmutex *rm)
 	rm_close_fd(&rm->pidfd);
 }
 
-char *rm_output(struct redmutex *rm, int *error)
+int rm_grow_output(struct redmutex *rm)
 {
-	if (rm->out_size - rm->out_len < PROTO_LINE_MAX) {
-		size_t size = rm->out_size > 0 ? 2 * rm->out_size : 2 * PROTO_LINE_MAX;
-		char *out;
+	const size_t size = rm->out_size > 0 ? 2 * rm->out_size : 2 * PROTO_LINE_MAX;
+	char *out;
 
-		if (size > RM_OUTPUT_MAX) {
-			*error = rm_error_note(rm, REDMUTEX_ELIMIT,
-					       "%zu bytes of requests wait for the daemon to read "
-					       "them",
-					       rm->out_len);
-			return NULL;
-		}
-		out = realloc(rm->out, size);
-		if (out == NULL) {
-			*error = rm_error(rm, REDMUTEX_ENOMEM);
-			return NULL;
-		}
-		rm->out = out;
-		rm->out_size = size;
-	}
-	return rm->out + rm->out_len;
+	if (size > RM_OUTPUT_MAX)
+		return rm_error_note(rm, REDMUTEX_ELIMIT,
+				     "%zu bytes of requests wait for the daemon to read them",
+				     rm->out_len);
+	out = realloc(rm->out, size);
+	if (out == NULL)
+		return rm_error(rm, REDMUTEX_ENOMEM);
+	rm->out = out;
+	rm->out_size = size;
+	return 0;
 }
 
 /*
@@ -260,7 +253,6 @@ bool rm_read(struct redmutex *rm)
 	}
 	rm_reader_enter(rm);
 	rm_receive(rm, false, INT64_MAX);
-	/* Unless the last recv(2) has filled the buffer, nothing is left to read. */
 	for (int i = 1; i < DRAIN_READS && rm->in_more; i++)
 		rm_receive(rm, false, INT64_MAX);
 	rm_flush(rm);

@@ -50,12 +50,12 @@ static int place_is_taken(const struct redmutex *rm, const struct ucred *peer)
 
 	snprintf(number, sizeof(number), "user %u", (unsigned)peer->uid);
 	getpwuid_r(peer->uid, &entry, room, sizeof(room), &found);
-	rm_error_note(rm, REDMUTEX_EDENIED,
-		      "%s has taken the place of your own redmutexd; as root, end that process: "
-		      "kill %d",
-		      found != NULL ? found->pw_name : number, (int)peer->pid);
 	errno = EPERM;
-	return REDMUTEX_EDENIED;
+	return rm_error_note(
+		rm, REDMUTEX_EDENIED,
+		"%s has taken the place of your own redmutexd; as root, end that process: "
+		"kill %d",
+		found != NULL ? found->pw_name : number, (int)peer->pid);
 }
 
 /*
@@ -89,9 +89,8 @@ static int try_socket(struct redmutex *rm, enum user_socket which, bool block)
 
 static int not_started(const struct redmutex *rm, const char *why, int os_error)
 {
-	rm_error_note(rm, REDMUTEX_ECONNECT, "your own redmutexd does not start: %s", why);
 	errno = os_error;
-	return REDMUTEX_ECONNECT;
+	return rm_error_note(rm, REDMUTEX_ECONNECT, "your own redmutexd does not start: %s", why);
 }
 
 /* Runs `redmutexd --user --background`. @out_fd: for what it prints. Return: 0, or an errno. */

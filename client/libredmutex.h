@@ -294,14 +294,8 @@ bool rm_read(struct redmutex *rm);
 void rm_flush(struct redmutex *rm);
 /* rm_drop_output - forget the unsent output. */
 void rm_drop_output(struct redmutex *rm);
-
-/*
- * rm_output - get room for a request line behind the unsent output
- *
- * Return: PROTO_LINE_MAX bytes; the caller adds the length of its line to rm->out_len. NULL: there
- * is none, and *error says why.
- */
-char *rm_output(struct redmutex *rm, int *error);
+/* rm_grow_output - enlarge rm->out by at least PROTO_LINE_MAX. Return: 0 or an error. */
+int rm_grow_output(struct redmutex *rm);
 
 /*
  * rm_pass_owner - send a descriptor of a process with the next request, if the daemon is in another
@@ -430,7 +424,8 @@ void rm_wake(struct rm_wait *wait, const struct redmutex_result *result);
 
 /* ---- error ---- */
 
-/* rm_error_note - set the text for redmutex_error_text() in this thread. Return: error. */
+/* rm_error_note - set the text of redmutex_error_text() in this thread; keep errno. Return: error
+ */
 int rm_error_note(const struct redmutex *rm, int error, const char *format, ...)
 	__attribute__((format(printf, 3, 4)));
 #define rm_invalid(rm, ...) rm_error_note(rm, REDMUTEX_EINVAL, __VA_ARGS__)
