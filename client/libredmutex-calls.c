@@ -63,7 +63,7 @@ void rm_wake(struct rm_wait *wait, const struct redmutex_result *result)
 		pthread_cond_signal(&wait->cond);
 }
 
-/* Sleeps until the outcome is there, this thread has to read, or the time is over. */
+/* Sleeps until the outcome has come, this thread has to read, or the deadline has passed. */
 static void sleep_wait(struct redmutex *rm, struct rm_wait *wait, int64_t deadline_us)
 {
 	const int64_t left_us = deadline_us - redmutex_now_us();
@@ -114,7 +114,8 @@ int rm_await(struct redmutex *rm, struct rm_call *call, struct rm_wait *wait, in
 			rm_call_abandon(rm, call);
 			return rm_error_note(rm, REDMUTEX_ECANCELLED, "the wait was interrupted");
 		}
-		/* The program is about to end. A hung daemon carries out the request later. */
+		/* The program is about to end: shorten the wait. If the daemon hangs, it carries
+		 * out the request when it goes on. */
 		if (rm->interrupted && !hurried) {
 			until_us = rm_min(until_us, rm_time_after(rm->silent ? 0 : LAST_ANSWER_MS));
 			hurried = true;

@@ -170,7 +170,7 @@ int rm_above_streams(int fd)
 	return above;
 }
 
-/* Does not wait if the daemon's queue of new connections is full: errno is EAGAIN then. */
+/* Fails with EAGAIN if the daemon's queue of new connections is full. */
 int rm_open_socket(const char *name, size_t len)
 {
 	struct sockaddr_un address = {.sun_family = AF_UNIX};
@@ -236,7 +236,7 @@ bool rm_retry(struct redmutex *rm, bool block)
 
 	if (TAILQ_EMPTY(&rm->unsent))
 		return false;
-	/* Calls that have an outcome stand first, and need no connection. */
+	/* Calls with an outcome need no connection. They come first, so test the last call. */
 	if (rm->fd < 0 && TAILQ_LAST(&rm->unsent, rm_call_list)->outcome == 0 &&
 	    redmutex_now_us() >= rm_unsent_due(rm)) {
 		error = connect_once(rm, block);
@@ -254,7 +254,7 @@ bool rm_retry(struct redmutex *rm, bool block)
 
 /*
  * Tries until there is a connection.
- * @until_us: the end of the wait for a daemon; connect_timeout_ms is for its queue of connections
+ * @until_us: when to give up; for a full queue of connections, not before connect_timeout_ms
  */
 static int connect_until(struct redmutex *rm, int64_t until_us)
 {
@@ -301,7 +301,7 @@ static bool set_path(struct redmutex *rm, const char *path)
 	return rm->path != NULL;
 }
 
-/* @wait: try to connect before the return */
+/* @wait: connect now; otherwise the first request does */
 static int open_connection(redmutex_t **rmp, const char *path,
 			   const struct redmutex_connect_options *given, bool wait)
 {

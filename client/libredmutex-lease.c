@@ -101,10 +101,10 @@ static void forget(struct redmutex *rm, struct rm_lease *lease)
 	free(lease);
 }
 
-/* Notes the end of a new lease. */
+/* Sets the end of a lease, and schedules a query for the time when half of it is left. */
 static void prolong(struct redmutex *rm, struct rm_lease *lease, int64_t until_us)
 {
-	/* Two answers about the same lease differ a little. */
+	/* A renewed lease gets a new warning. Two answers about the same lease differ a little. */
 	if (until_us > lease->until_us + lease->ttl_us / 8)
 		lease->warning = WARNED_NOT;
 	lease->until_us = until_us;
@@ -245,7 +245,8 @@ static void expire(struct redmutex *rm, struct rm_lease *lease)
 
 	if (rm_start(rm, &ask, NULL) == 0)
 		rm_flush(rm);
-	lease->releasing = lease->checked; /* redmutex_check() tells its caller */
+	/* `releasing` suppresses the callback: set it if redmutex_check() reports the loss. */
+	lease->releasing = lease->checked;
 	lose(rm, lease, "expired");
 }
 
@@ -281,7 +282,7 @@ void rm_leases_lost(struct redmutex *rm)
 
 /* ---- the end of a lease by this machine's clock ---- */
 
-/* When the user is to be warned of the end of the lease; INT64_MAX: that has happened. */
+/* When to warn the user of the end of the lease; INT64_MAX: the user has been warned. */
 static int64_t warning_due_us(const struct rm_lease *lease)
 {
 	if (lease->warning != WARNED_NOT)
@@ -298,7 +299,8 @@ static void warn_by_clock(struct redmutex *rm, struct rm_lease *lease, int64_t n
 	tell(rm, lease, (lease->until_us - now_us) / 1000);
 }
 
-/* When to ask again for a lease that was not renewed: the daemon may hang before its warning. */
+/* When to ask again about a lease that was not renewed. The daemon may hang by the time of its
+ * warning, so a query is sent then at the latest. */
 static int64_t next_query_us(const struct rm_lease *lease, int64_t now_us)
 {
 	const int64_t half_us = now_us + (lease->until_us - now_us) / 2;
@@ -354,7 +356,7 @@ void rm_lease_answered(struct redmutex *rm, const char *lock, const struct redmu
 		warn_by_clock(rm, lease, now_us);
 }
 
-/* The INFO of a lease that has no answer yet. */
+/* The lease's INFO request; NULL: none is open. */
 static struct rm_call *open_query(struct redmutex *rm, const struct rm_lease *lease)
 {
 	return lease->query_id != 0 ? rm_call_find(rm, lease->query_id) : NULL;

@@ -32,7 +32,7 @@ void rm_loop_remove(struct redmutex *rm)
 		watch(rm, EPOLL_CTL_DEL, rm->fd, 0);
 }
 
-/* Sets the timer, unless it expires early enough anyway: most locks are held for a short time. */
+/* Sets the timer, unless it expires early enough anyway. That saves most locks a system call. */
 static void set_timer(struct redmutex *rm, int64_t due_us)
 {
 	struct itimerspec timer = {.it_value = {0, 0}};

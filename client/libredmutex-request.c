@@ -209,7 +209,7 @@ static bool keep(const char **string, char *room, size_t size)
 	return true;
 }
 
-/* Copies a request into its call. Return: NULL, or a fault; call_write() finds other faults. */
+/* Copies a request into its call. Return: NULL, or why it is invalid; call_write() checks more. */
 static const char *call_fill(struct rm_call *call, const struct rm_ask *given)
 {
 	struct rm_ask *ask = &call->ask;
@@ -486,7 +486,7 @@ static void fail(struct redmutex *rm, struct rm_call *call, int error, const cha
 	finish(rm, call, &result);
 }
 
-/* Handles an ITEM line of LIST or STATS. Calls back. */
+/* Handles an ITEM line of LIST, QUEUE or STATS. Calls back. */
 static void item(struct redmutex *rm, const struct rm_call *call, const struct reply *reply)
 {
 	const struct rm_ask ask = call->ask; /* a callback may close the connection */

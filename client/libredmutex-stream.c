@@ -51,8 +51,7 @@ int rm_grow_output(struct redmutex *rm)
 
 /*
  * Is the daemon in another pid namespace than this process? If that namespace is outside of ours,
- * the daemon's pid is 0 here. If it is below ours, the daemon has a pid in each
- * (proc_pid_status(5)).
+ * the daemon's pid is 0 here. If it is below ours, NSpid in proc_pid_status(5) lists several pids.
  */
 static bool is_in_other_namespace(pid_t daemon)
 {
@@ -232,9 +231,10 @@ static void receive(struct redmutex *rm)
 
 void rm_receive(struct redmutex *rm, bool block, int64_t deadline_us)
 {
-	const bool ended = rm_retry(rm, block); /* if so, the caller's may be among them */
+	const bool ended = rm_retry(rm, block);
 
 	rm_flush(rm);
+	/* Don't sleep if requests have ended: that of the caller may be among them. */
 	if (block && !ended) {
 		deadline_us = rm_min(deadline_us, rm_min(rm_unsent_due(rm), rm_leases_due_us(rm)));
 		rm_sleep(rm, rm->out_len > 0 ? POLLIN | POLLOUT : POLLIN, deadline_us);

@@ -20,7 +20,7 @@
 
 enum {
 	ANSWER_MS = 1000, /* a daemon that has not answered PING by then hangs, but it runs */
-	START_MS = 30000, /* for a new daemon to serve */
+	START_MS = 30000, /* how long a new daemon may take until it serves */
 	STARTS = 8,	  /* how often the daemon may end before it has answered */
 	/* Between two starts in the background: the daemon may be unable to start here. */
 	START_PAUSE_MS = 5000,
@@ -42,7 +42,7 @@ static bool is_served(int fd, bool block)
 	       recv(fd, &byte, 1, MSG_PEEK | MSG_DONTWAIT) > 0;
 }
 
-/* Another user has bound the abstract socket. Return: the error, which names him. */
+/* Another user has bound the abstract socket. Return: the error, whose text names that user. */
 static int place_is_taken(const struct redmutex *rm, const struct ucred *peer)
 {
 	char room[1024], number[24];
@@ -96,7 +96,7 @@ static int not_started(const struct redmutex *rm, const char *why, int os_error)
 /* Runs `redmutexd --user --background`. @out_fd: for what it prints. Return: 0, or an errno. */
 static int spawn_daemon(int out_fd, pid_t *pid)
 {
-	/* Beside this program, which may be redmutex(1), installed or in a build directory. */
+	/* Where the daemon is if this program is redmutex(1), installed or in a build directory. */
 	static const char *const beside[] = {"../daemon", "../sbin", "."};
 	char *const argv[] = {"redmutexd", "--user", "--background", NULL};
 	char folder[3072], path[4096];
@@ -159,7 +159,7 @@ static void read_output(int fd, char *text, size_t size)
 	text[len] = '\0';
 }
 
-/* The faults among the lines of a log, in one line. */
+/* Joins the error messages of a log into one line. */
 static void join_faults(char *text, char *faults, size_t size)
 {
 	static const char word[] = "error: ";
@@ -173,7 +173,7 @@ static void join_faults(char *text, char *faults, size_t size)
 					      line + strlen(word));
 }
 
-/* Starts the daemon, and waits until it serves, or until another one has the place. */
+/* Starts the daemon, and waits until it serves, or finds that another one has bound the socket. */
 static int start(struct redmutex *rm)
 {
 	char text[4096], faults[RM_TEXT_SIZE - 64];
@@ -200,7 +200,7 @@ static int start(struct redmutex *rm)
 			   ECONNREFUSED);
 }
 
-/* Starts the daemon unless that is under way. Return: always an error, for this try. */
+/* Starts the daemon unless a start is in progress. Return: an error: it does not serve yet. */
 static int start_without_wait(struct redmutex *rm)
 {
 	int null, error = 0;

@@ -30,8 +30,6 @@
 #include "proto/request.h"
 
 enum {
-	RM_LOCK_WORD_SIZE = REDMUTEX_NAME_SIZE +
-			    1,	  /* a lock string, perhaps a malformed one, or a pattern of LIST */
 	RM_TEXT_SIZE = 1024,	  /* the text of an error; a longer one is cut */
 	RM_INPUT_SIZE = 16384,	  /* at least a few lines of PROTO_REPLY_MAX */
 	RM_OUTPUT_MAX = 16 << 20, /* unsent bytes */
@@ -48,8 +46,8 @@ enum rm_lease_step {
 /* Was the user told that the present lease is about to end? */
 enum rm_warning {
 	WARNED_NOT,
-	WARNED_BY_CLOCK,  /* the daemon's event would repeat the warning */
-	WARNED_BY_DAEMON, /* its next event is about a later lease */
+	WARNED_BY_CLOCK,  /* the next EXPIRING event repeats the warning, and is dropped */
+	WARNED_BY_DAEMON, /* the next EXPIRING event is about a later lease */
 };
 
 /* A lock that this connection acquired. */
@@ -72,7 +70,7 @@ struct rm_lease {
 	bool bound;	    /* the lock ends with the connection */
 	bool polled;	    /* acquired over an earlier connection: the daemon sends no events */
 	bool releasing;	    /* RELEASE was sent: the holder must not rely on the lock any more */
-	bool checked;	    /* redmutex_check() reports a loss, and not the callback */
+	bool checked;	    /* redmutex_check() runs, and reports an expiry in place of on_lost */
 };
 
 /* The outcome of a blocking call. It is on the stack of the thread that waits for it. */
@@ -88,8 +86,7 @@ struct rm_wait {
 	struct redmutex_info info;
 };
 
-/* The arguments of a public call: the words and options of the request, and where its result goes.
- */
+/* The arguments of a public call: the request, and where its result goes. */
 struct rm_ask {
 	enum verb verb;
 	const char *name;
@@ -98,7 +95,7 @@ struct rm_ask {
 	const char *target;			 /* CANCEL: a tag */
 	int64_t slot;				 /* BREAK; 0: all */
 	bool no_rest;				 /* RELEASE */
-	int64_t place;				 /* QUEUE: of the first waiter to list */
+	int64_t place;				 /* QUEUE: the first place to list */
 	int64_t n_slots;			 /* SLOTS */
 	struct redmutex_acquire_options options; /* EXTEND: ttl_ms; WAIT: wait_ms */
 	const struct redmutex_acquire_options *acquire; /* ACQUIRE; NULL: defaults */
@@ -108,7 +105,7 @@ struct rm_ask {
 	redmutex_done_fn *done;
 	bool is_nowait; /* a failure is reported to rm->on_release_failed */
 
-	/* LIST, QUEUE and STATS: get the items. */
+	/* The callbacks for the items of LIST and QUEUE, and of STATS. */
 	redmutex_info_fn *info_item;
 	redmutex_stat_fn *stat_item;
 	void *arg; /* for `done`, `info_item` and `stat_item` */
@@ -130,7 +127,7 @@ struct rm_call {
 	int64_t due_us;		/* sent: if no reply has come by then, the call times out */
 	struct rm_lease *lease; /* ACQUIRE: allocated for the lock, so that a grant can't fail */
 	char name[REDMUTEX_NAME_SIZE + 1];
-	char lock[RM_LOCK_WORD_SIZE]; /* LIST: the pattern */
+	char lock[REDMUTEX_NAME_SIZE + 1]; /* may be malformed; LIST: the pattern */
 	char note[PROTO_NOTE_MAX + 1];
 };
 
@@ -148,11 +145,11 @@ struct redmutex {
 	int fd;		 /* the socket; -1: lost. Only the reading thread closes it */
 	char *path;	 /* of the socket, or `user` */
 	bool own_daemon; /* REDMUTEX_SOCKET=user: the daemon that this user runs */
-	pid_t starter;	 /* the process that starts it, and is to be reaped; 0: none */
+	pid_t starter;	 /* the child that starts that daemon, to be reaped; 0: none */
 	int64_t connect_timeout_ms, timeout_ms, reconnect_ms;
 	int64_t retry_us; /* when to try to connect again */
 	int64_t pause_ms; /* between two tries, doubled each time; 0: a daemon has answered */
-	int64_t start_us; /* the user's own daemon is not started without a wait before this time */
+	int64_t start_us; /* the earliest time to start the user's own daemon in the background */
 
 	atomic_bool interrupted; /* by redmutex_interrupt() */
 	int wake_fd;		 /* an eventfd that wakes the reading thread */
@@ -160,7 +157,7 @@ struct redmutex {
 	/* For event loops, from the first redmutex_fd() on. */
 	int loop_fd;	      /* an epoll(7) instance with fd and timer_fd; -1: none */
 	int timer_fd;	      /* expires when redmutex_dispatch() has to look at leases or calls */
-	int64_t timer_us;     /* when timer_fd expires, or earlier than needed; INT64_MAX: never */
+	int64_t timer_us;     /* when timer_fd expires, perhaps too early; INT64_MAX: never */
 	uint32_t loop_events; /* the events of fd that loop_fd waits for */
 
 	/* One thread reads at a time. A callback of that thread may read, too. */
@@ -179,9 +176,9 @@ struct redmutex {
 
 	uint64_t last_id;
 	struct rm_call_list sent[RM_BUCKETS]; /* by id */
-	struct rm_call_list unsent;	      /* first those with an outcome; by give_up_us */
+	struct rm_call_list unsent;	      /* calls with an outcome, then by give_up_us */
 	struct rm_lease_list leases[RM_BUCKETS];
-	struct rm_lease_queue held, lost; /* the leases whose step is due next; lost locks */
+	struct rm_lease_queue held, lost; /* see rm_lease.turn */
 	unsigned n_lost;
 
 	redmutex_event_fn *on_lost, *on_expiring;
@@ -261,7 +258,7 @@ void rm_lost(struct redmutex *rm, int error, const char *text);
 
 /* ---- stream ---- */
 
-/* rm_wake_all - have all threads that wait on the connection look at their calls again. */
+/* rm_wake_all - wake all threads that wait on the connection, so that they check their calls. */
 void rm_wake_all(struct redmutex *rm);
 
 /*
@@ -312,7 +309,7 @@ int rm_loop_add(struct redmutex *rm);
 /* rm_loop_remove - stop watching rm->fd, before it is closed. */
 void rm_loop_remove(struct redmutex *rm);
 /*
- * rm_loop_update - have redmutex_fd() readable when redmutex_dispatch() has something to do. While
+ * rm_loop_update - make redmutex_fd() readable when redmutex_dispatch() has something to do. While
  * a thread reads in a blocking call, there is nothing to do.
  */
 void rm_loop_update(struct redmutex *rm);
@@ -327,7 +324,7 @@ void rm_loop_update(struct redmutex *rm);
  */
 int rm_start(struct redmutex *rm, const struct rm_ask *ask, struct rm_call **callp);
 
-/* rm_call_find - find an open call. Return: NULL: none has that id. */
+/* rm_call_find - find a sent or unsent call. Return: NULL: none has that id. */
 struct rm_call *rm_call_find(struct redmutex *rm, uint64_t id);
 
 /* rm_call_cancel - send CANCEL for a call, or mark an unsent one as cancelled. */
@@ -381,10 +378,7 @@ void rm_lease_answered(struct redmutex *rm, const char *lock, const struct redmu
 /* rm_lease_event - handle an EVENT line. Calls back. Return: 0; -1: the line is malformed. */
 int rm_lease_event(struct redmutex *rm, const struct reply *reply);
 
-/*
- * rm_leases_due - ask the daemon for leases that it may have renewed, and report those that are
- * over. Calls back.
- */
+/* rm_leases_due - take each step that is due: see enum rm_lease_step. Calls back. */
 void rm_leases_due(struct redmutex *rm);
 /* rm_leases_due_us - when rm_leases_due() has something to do; INT64_MAX: never. */
 int64_t rm_leases_due_us(const struct redmutex *rm);
@@ -424,8 +418,7 @@ void rm_wake(struct rm_wait *wait, const struct redmutex_result *result);
 
 /* ---- error ---- */
 
-/* rm_error_note - set the text of redmutex_error_text() in this thread; keep errno. Return: error
- */
+/* rm_error_note - set this thread's redmutex_error_text(), and keep errno. Return: error. */
 int rm_error_note(const struct redmutex *rm, int error, const char *format, ...)
 	__attribute__((format(printf, 3, 4)));
 #define rm_invalid(rm, ...) rm_error_note(rm, REDMUTEX_EINVAL, __VA_ARGS__)

@@ -13,6 +13,9 @@
  *		redmutex_release(rm, "backup", lock.lock);
  *	}
  *
+ * Arguments. In all functions, `rm` is the connection, `name` the mutex, and `lock` a lock or its
+ * string. `arg` is passed on to the callback.
+ *
  * Errors. Every call that can fail returns 0 or a negative enum redmutex_error.
  * redmutex_error_text() describes the error and names the mutex.
  *
@@ -125,11 +128,11 @@ struct redmutex_connect_options {
 	/*
 	 * How long requests wait for a connection while no daemon runs, as during a restart, in ms;
 	 * REDMUTEX_FOREVER; 0: open requests end with REDMUTEX_ESHUTTING_DOWN or REDMUTEX_ECLOSED,
-	 * and later calls return the latter until redmutex_reconnect(). The locks of the lost
-	 * connection stay lost. Open requests are sent again, an acquisition to the end of the
-	 * queue; those for lists, and redmutex_break(), end with REDMUTEX_ECLOSED. An acquisition
-	 * waits no longer than for its lock: with wait_ms = 0 it fails if the daemon is away. The
-	 * option applies to redmutex_connect(), too.
+	 * and later calls return the latter until redmutex_reconnect(). Locks that ended with
+	 * the connection stay lost. Open requests are sent again, an acquisition to the end of the
+	 * queue; requests for lists, and redmutex_break(), end with REDMUTEX_ECLOSED. An
+	 * acquisition waits no longer than for its lock: with wait_ms = 0 it fails if the daemon is
+	 * away. The option applies to redmutex_connect(), too.
 	 */
 	int64_t reconnect_ms;
 };
@@ -152,7 +155,7 @@ enum redmutex_owner {
 	REDMUTEX_OWNER_PID = 2,	       /* released when the process owner_pid ends */
 };
 
-/* Whether several may hold the lock at once. Since: 0.2 */
+/* Whether several clients may hold the lock at once. Since: 0.2 */
 enum redmutex_mode {
 	REDMUTEX_MODE_EXCLUSIVE = 0, /* alone */
 	REDMUTEX_MODE_SHARED = 1,    /* together with other shared holders */
@@ -198,13 +201,13 @@ struct redmutex_acquire_options {
 	 */
 	int64_t newest;
 	/*
-	 * For blocking calls: a number of the caller's that is 0. redmutex_interrupt_one() sets it
+	 * For blocking calls: a flag of the caller's, initially 0. redmutex_interrupt_one() sets it
 	 * to 1, which ends the wait. NULL: none. Since: 0.4
 	 */
 	int *interrupt;
 	/*
-	 * 0 to 100: among the waiters of this user, the highest is served first. It passes other
-	 * users only if allow_priority of the mutex says so. Since: 0.4
+	 * 0 to 100: among the waiters of this user, the highest is served first. It passes the
+	 * waiters of other users only if allow_priority of the mutex says so. Since: 0.4
 	 */
 	int64_t priority;
 	/*
@@ -282,15 +285,15 @@ struct redmutex_info {
 	int64_t members; /* a family in redmutex_list(): how many of its mutexes are in use */
 	/* Since: 0.2 */
 	int mode;	    /* enum redmutex_mode; shared: pid, held_ms and note are one holder's */
-	int64_t holders;    /* shared: how many hold it here */
-	int64_t slots;	    /* how many may hold it at once; -1: it has no slots */
+	int64_t holders;    /* shared: the number of holders on this host */
+	int64_t slots;	    /* the most holders at once; -1: the mutex has no slots */
 	int64_t taken;	    /* how many slots are taken */
 	int64_t resting_ms; /* nobody holds it, and nobody can acquire it for this time */
 	int64_t slot;	    /* the number of a slot: redmutex_list() reports each one in use */
 	/* Since: 0.4 */
 	char name[REDMUTEX_NAME_SIZE];
 	char store[32]; /* why the store grants no locks, as in PROTOCOL.md; "": it does */
-	int64_t place; /* in the queue, of the acquisition that waits on this connection; 1: next */
+	int64_t place;	/* this connection's place in the queue, if it waits; 1: next */
 	/* A waiter in redmutex_queue() has these, and place, pid, uid, comm, note and mode. */
 	int64_t waited_ms;
 	int64_t away_ms; /* the waiter is away, and its place is kept for this time */
@@ -332,16 +335,13 @@ struct redmutex_event {
 
 /*
  * redmutex_done_fn - a request has its outcome
- * @rm: the connection
- * @result: valid until the function returns
- * @arg: the `arg` with which the request was started
  *
  * Called once for each request that was started, also when the connection is lost or closed
  * (REDMUTEX_ECLOSED). Until it returns, other threads' calls on the connection wait. Since: 0.1
  */
 typedef void redmutex_done_fn(redmutex_t *rm, const struct redmutex_result *result, void *arg);
 
-/* redmutex_info_fn - one mutex of a list. Since: 0.1 */
+/* redmutex_info_fn - one mutex of a list, or one waiter of a queue. Since: 0.1 */
 typedef void redmutex_info_fn(redmutex_t *rm, const struct redmutex_info *info, void *arg);
 
 /* redmutex_stat_fn - one line of the statistics. Since: 0.1 */
@@ -360,9 +360,7 @@ typedef void redmutex_release_failed_fn(redmutex_t *rm, const char *name, const 
 
 /*
  * redmutex_body_fn - the function that redmutex_synchronize() calls under a lock
- * @rm: the connection; redmutex_check() tells whether the lock still stands
- * @lock: the lock, for its fence
- * @arg: what redmutex_synchronize() was called with
+ * @lock: has the fence; redmutex_check() tells whether it is still held
  *
  * Return: the *result of redmutex_synchronize(). Since: 0.1
  */
@@ -373,34 +371,27 @@ typedef int redmutex_body_fn(redmutex_t *rm, const struct redmutex_lock *lock, v
 /* redmutex_version - the library's version, as "0.1.0". Since: 0.1 */
 REDMUTEX_EXPORT const char *redmutex_version(void);
 
-/*
- * redmutex_strerror - a sentence for an error
- * @error: what a call returned
- *
- * Return: a string that is never NULL and lives for ever. Since: 0.1
- */
+/* redmutex_strerror - a sentence for an error: a static string, never NULL. Since: 0.1 */
 REDMUTEX_EXPORT const char *redmutex_strerror(int error);
 
 /*
  * redmutex_error_name - the name of an error as the protocol spells it
- * @error: what a call returned
  *
  * Return: `already_locked` for REDMUTEX_EALREADY_LOCKED and so on. Since: 0.1
  */
 REDMUTEX_EXPORT const char *redmutex_error_name(int error);
 
 /*
- * redmutex_error_text - what went wrong in the last call of this thread that failed
+ * redmutex_error_text - describe the last error of this thread
  * @rm: the connection; NULL: any, for example when redmutex_connect() has failed
  *
- * It names the mutex, and says which store, which limit and why. The string belongs to the calling
- * thread and stands until that thread's next call; "" when nothing has failed. Since: 0.1
+ * The text names the mutex and the cause, such as a store or a limit. It belongs to the calling
+ * thread and is valid until that thread's next call; "" when nothing has failed. Since: 0.1
  */
 REDMUTEX_EXPORT const char *redmutex_error_text(const redmutex_t *rm);
 
 /*
  * redmutex_exit_status - the status with which a command should exit for an error
- * @error: what a call returned
  *
  * Return: 0 for 0; 1, 64, 69, 70, 71, 75 or 77, as redmutex(1) lists them. Since: 0.1
  */
@@ -409,7 +400,7 @@ REDMUTEX_EXPORT int redmutex_exit_status(int error);
 /*
  * redmutex_now_us - the clock of all deadlines here: CLOCK_BOOTTIME in microseconds
  *
- * It goes on while the machine sleeps, as leases do. Since: 0.1
+ * The clock goes on while the machine sleeps, as leases do. Since: 0.1
  */
 REDMUTEX_EXPORT int64_t redmutex_now_us(void);
 
@@ -454,7 +445,6 @@ REDMUTEX_EXPORT int redmutex_reconnect(redmutex_t *rm);
 
 /*
  * redmutex_interrupt - end all waits, so that the program can stop
- * @rm: the connection
  *
  * Each redmutex_acquire() and redmutex_wait() on the connection, in any thread, ends without a lock
  * and returns REDMUTEX_ECANCELLED, and so does each later one. Other calls go on, so that locks can
@@ -467,8 +457,7 @@ REDMUTEX_EXPORT int redmutex_reconnect(redmutex_t *rm);
 REDMUTEX_EXPORT void redmutex_interrupt(redmutex_t *rm);
 
 /*
- * redmutex_interrupt_one - end one wait, whatever other threads wait for
- * @rm: the connection
+ * redmutex_interrupt_one - end the wait of one call; other threads go on waiting
  * @interrupt: the redmutex_acquire_options.interrupt of the call; set to 1
  *
  * The call returns REDMUTEX_ECANCELLED without a lock. So does each later one with this option, so
@@ -501,9 +490,7 @@ REDMUTEX_EXPORT void redmutex_close(redmutex_t *rm);
 
 /*
  * redmutex_on_lost - set the callback for lost locks
- * @rm: the connection
  * @fn: called once for each lost lock, whose string is no longer valid; NULL: none
- * @arg: for fn
  *
  * With several threads it may be called before the redmutex_acquire() that got the lock has
  * returned. Not called for a lock that the program has begun to release, or that redmutex_check()
@@ -513,10 +500,8 @@ REDMUTEX_EXPORT void redmutex_on_lost(redmutex_t *rm, redmutex_event_fn *fn, voi
 
 /*
  * redmutex_on_expiring - set the callback for locks that are about to expire
- * @rm: the connection
  * @fn: called when a third of the lease or 5 s is left, whichever is less, if the lock is not
  *	renewed or if its renewals have failed so far; NULL: none
- * @arg: for fn
  *
  * Since: 0.1
  */
@@ -524,9 +509,7 @@ REDMUTEX_EXPORT void redmutex_on_expiring(redmutex_t *rm, redmutex_event_fn *fn,
 
 /*
  * redmutex_on_release_failed - set the callback for failures of redmutex_release_nowait()
- * @rm: the connection
  * @fn: NULL: none
- * @arg: for fn
  *
  * Since: 0.1
  */
@@ -537,7 +520,6 @@ REDMUTEX_EXPORT void redmutex_on_release_failed(redmutex_t *rm, redmutex_release
 
 /*
  * redmutex_acquire - acquire a lock of a mutex
- * @rm: the connection
  * @name: the mutex: 1 to 255 bytes of UTF-8 without control characters
  * @options: NULL: the defaults; by default it does not wait
  * @lock: out; size must be set, by REDMUTEX_LOCK_INIT
@@ -554,8 +536,6 @@ REDMUTEX_EXPORT int redmutex_acquire(redmutex_t *rm, const char *name,
 /*
  * redmutex_release - release a lock, and wait until that has happened
  * @rm: any connection to the daemon that granted it
- * @name: the mutex
- * @lock: the lock string
  *
  * Does not wait if the lock was reported as lost.
  * Return: 0; REDMUTEX_EUNLOCK_FAIL: it was not held any more; REDMUTEX_EUNAVAILABLE: the daemon
@@ -567,8 +547,6 @@ REDMUTEX_EXPORT int redmutex_release(redmutex_t *rm, const char *name, const cha
 /*
  * redmutex_release_with - redmutex_release() with options
  * @rm: any connection to the daemon that granted it
- * @name: the mutex
- * @lock: the lock string
  * @options: NULL: the defaults
  *
  * Return: as redmutex_release(), or REDMUTEX_EINVAL. Since: 0.2
@@ -578,9 +556,7 @@ REDMUTEX_EXPORT int redmutex_release_with(redmutex_t *rm, const char *name, cons
 
 /*
  * redmutex_acquire_all - acquire a lock of each of several mutexes, within one wait
- * @rm: the connection
- * @names: the mutexes, each once
- * @n: how many
+ * @names: n mutexes, each named once
  * @options: as for redmutex_acquire(); the wait is for all of them together
  * @locks: out: their locks, in the order of `names`; size must be set in each
  *
@@ -597,8 +573,6 @@ REDMUTEX_EXPORT int redmutex_acquire_all(redmutex_t *rm, const char *const *name
 /*
  * redmutex_release_nowait - release a lock without waiting for the answer
  * @rm: any connection to the daemon that granted it
- * @name: the mutex
- * @lock: the lock string
  *
  * The release is sent together with the connection's next request, or by redmutex_flush(),
  * redmutex_dispatch(), redmutex_check() or redmutex_close(), whichever comes first. Until then, the
@@ -610,9 +584,7 @@ REDMUTEX_EXPORT int redmutex_acquire_all(redmutex_t *rm, const char *const *name
 REDMUTEX_EXPORT int redmutex_release_nowait(redmutex_t *rm, const char *name, const char *lock);
 
 /*
- * redmutex_exists - is a mutex locked, by whomever, on whatever host?
- * @rm: the connection
- * @name: the mutex
+ * redmutex_exists - is a mutex locked by any client, on any host?
  * @exists: out: 1 or 0
  *
  * Return: 0 or an error. Since: 0.1
@@ -621,11 +593,9 @@ REDMUTEX_EXPORT int redmutex_exists(redmutex_t *rm, const char *name, int *exist
 
 /*
  * redmutex_wait - wait until a mutex is free, without acquiring it
- * @rm: the connection
- * @name: the mutex
  * @wait_ms: how long to wait; 0: only ask; REDMUTEX_FOREVER
  *
- * By the time it returns, somebody else may have the lock.
+ * By the time the call returns, somebody else may have the lock.
  * Return: 0, REDMUTEX_EALREADY_LOCKED once the wait is over, or another error;
  * REDMUTEX_EUNKNOWN_COMMAND: the daemon is older than 0.3. Since: 0.3
  */
@@ -634,8 +604,6 @@ REDMUTEX_EXPORT int redmutex_wait(redmutex_t *rm, const char *name, int64_t wait
 /*
  * redmutex_extend - give a lock a new lease
  * @rm: any connection to the daemon that granted it
- * @name: the mutex
- * @lock: the lock string
  * @ttl_ms: the new lease from now on, 10 to 315360000000 ms; 0: as long as the last one
  * @left_ms: out: what is left of it at the daemon's answer; NULL: not asked for
  *
@@ -645,9 +613,7 @@ REDMUTEX_EXPORT int redmutex_extend(redmutex_t *rm, const char *name, const char
 				    int64_t ttl_ms, int64_t *left_ms);
 
 /*
- * redmutex_info - what is known of a mutex and its holder
- * @rm: the connection
- * @name: the mutex
+ * redmutex_info - describe a mutex and its holder
  * @info: out; size must be set, by REDMUTEX_INFO_INIT
  *
  * Return: 0 or an error. Since: 0.1
@@ -655,11 +621,8 @@ REDMUTEX_EXPORT int redmutex_extend(redmutex_t *rm, const char *name, const char
 REDMUTEX_EXPORT int redmutex_info(redmutex_t *rm, const char *name, struct redmutex_info *info);
 
 /*
- * redmutex_list - the mutexes that are configured or in use and that this user may use
- * @rm: the connection
+ * redmutex_list - call fn for each mutex that is configured or in use, if this user may use it
  * @pattern: `*` stands for any run of characters; NULL: all
- * @fn: called for each
- * @arg: for fn
  *
  * Return: 0 or an error; fn may have been called before an error. Since: 0.1
  */
@@ -667,11 +630,7 @@ REDMUTEX_EXPORT int redmutex_list(redmutex_t *rm, const char *pattern, redmutex_
 				  void *arg);
 
 /*
- * redmutex_queue - the waiters of a mutex on this host, in the order in which they will be served
- * @rm: the connection
- * @name: the mutex
- * @fn: called for each
- * @arg: for fn
+ * redmutex_queue - call fn for each waiter of a mutex on this host, in the order of the queue
  *
  * A long queue is read in parts. If it moves meanwhile, a waiter may be missed or come twice.
  * Return: 0 or an error; fn may have been called before an error. Since: 0.4
@@ -681,8 +640,6 @@ REDMUTEX_EXPORT int redmutex_queue(redmutex_t *rm, const char *name, redmutex_in
 
 /*
  * redmutex_set_slots - let several clients hold a mutex of the user's own daemon at once
- * @rm: the connection
- * @name: the mutex
  * @slots: 1 to REDMUTEX_SLOTS_MAX; the daemon keeps the number, also over its restarts
  *
  * Return: 0; REDMUTEX_EUNSUPPORTED: the configuration decides; or another error. Since: 0.4
@@ -690,10 +647,7 @@ REDMUTEX_EXPORT int redmutex_queue(redmutex_t *rm, const char *name, redmutex_in
 REDMUTEX_EXPORT int redmutex_set_slots(redmutex_t *rm, const char *name, int64_t slots);
 
 /*
- * redmutex_stats - the daemon's statistics
- * @rm: the connection
- * @fn: called for each
- * @arg: for fn
+ * redmutex_stats - call fn for each metric of the daemon
  *
  * Return: 0 or an error; fn may have been called before an error. Since: 0.1
  */
@@ -702,7 +656,6 @@ REDMUTEX_EXPORT int redmutex_stats(redmutex_t *rm, redmutex_stat_fn *fn, void *a
 /*
  * redmutex_break - remove the lock of a mutex from the store, whoever holds it
  * @rm: the connection of root, the daemon's own user or a member of its admin_group
- * @name: the mutex
  *
  * Return: 0; REDMUTEX_EUNLOCK_FAIL: there was none; REDMUTEX_EDENIED or another error. Since: 0.1
  */
@@ -716,21 +669,13 @@ REDMUTEX_EXPORT int redmutex_break(redmutex_t *rm, const char *name);
  */
 REDMUTEX_EXPORT int redmutex_break_slot(redmutex_t *rm, const char *name, int64_t slot);
 
-/*
- * redmutex_ping - does the daemon answer?
- * @rm: the connection
- *
- * Return: 0 or an error. Since: 0.1
- */
+/* redmutex_ping - does the daemon answer? Return: 0 or an error. Since: 0.1 */
 REDMUTEX_EXPORT int redmutex_ping(redmutex_t *rm);
 
 /*
  * redmutex_synchronize - acquire a lock, run a function, release the lock
- * @rm: the connection
- * @name: the mutex
  * @options: as for redmutex_acquire()
  * @body: called once, while the lock is held; not called when it was not obtained
- * @arg: for body
  * @result: out: what body returned; untouched when it was not called; may be NULL
  *
  * The lock is released also when body ends its thread by pthread_exit(). body must not end by
@@ -746,12 +691,11 @@ REDMUTEX_EXPORT int redmutex_synchronize(redmutex_t *rm, const char *name,
 /*
  * redmutex_check - is a lock of this connection still held, and for how long?
  * @rm: the connection that acquired it
- * @lock: the lock string
  * @left_ms: out: what is left of its lease by this machine's clock, counted from before the request
  *	was sent; 0 with an error; may be NULL
  *
  * The call reads what the daemon has sent, and calls the callbacks. So before it returns an error,
- * it may have called that of redmutex_on_lost().
+ * it may have called the callback of redmutex_on_lost().
  *
  * When half of a lease is over, the library asks the daemon whether the lease was renewed. The call
  * waits for the answer only if the lease seems to be over, and for a second at most.
@@ -767,18 +711,17 @@ REDMUTEX_EXPORT int redmutex_check(redmutex_t *rm, const char *lock, int64_t *le
 
 /*
  * redmutex_fd - the descriptor to poll
- * @rm: the connection
  *
- * It is readable (POLLIN) when there is something to do for redmutex_dispatch(): to read, to send,
- * to connect, or to report the end of a lease. It stays the same until redmutex_close(), so it is
- * registered once. Return: a descriptor; REDMUTEX_ECLOSED while the connection is lost, if
- * reconnect_ms is 0; REDMUTEX_ELIMIT: there are no more descriptors; REDMUTEX_EFORKED. Since: 0.1
+ * The descriptor is readable (POLLIN) when there is something to do for redmutex_dispatch(): to
+ * read, to send, to connect, or to report the end of a lease. It stays the same until
+ * redmutex_close(), so it is registered once. Return: a descriptor; REDMUTEX_ECLOSED while the
+ * connection is lost, if reconnect_ms is 0; REDMUTEX_ELIMIT: there are no more descriptors;
+ * REDMUTEX_EFORKED. Since: 0.1
  */
 REDMUTEX_EXPORT int redmutex_fd(redmutex_t *rm);
 
 /*
- * redmutex_events - what to poll for, before 0.3; now POLLIN is enough
- * @rm: the connection
+ * redmutex_events - the events to poll for. From 0.3 on, POLLIN is always enough.
  *
  * Return: POLLIN, with POLLOUT when there is something to send, REDMUTEX_ECLOSED or
  * REDMUTEX_EFORKED. Since: 0.1
@@ -786,23 +729,21 @@ REDMUTEX_EXPORT int redmutex_fd(redmutex_t *rm);
 REDMUTEX_EXPORT int redmutex_events(redmutex_t *rm);
 
 /*
- * redmutex_dispatch - send what is waiting, read what has come, call the callbacks
- * @rm: the connection
+ * redmutex_dispatch - send requests, read replies, and call the callbacks
  *
  * Does not block, with one exception: if the program did not call for so long that a lease is over,
  * the call waits for at most 1 s for the daemon to say that it was renewed. While another thread
  * reads for the connection, it only sends. Return: 0; REDMUTEX_ECLOSED while the connection is
- * lost: open requests have ended and losses have been reported by then, and with reconnect_ms there
- * is nothing else to do than to poll on; REDMUTEX_EFORKED. Since: 0.1
+ * lost: open requests have ended and losses have been reported by then, and with reconnect_ms the
+ * program just goes on polling; REDMUTEX_EFORKED. Since: 0.1
  */
 REDMUTEX_EXPORT int redmutex_dispatch(redmutex_t *rm);
 
 /*
- * redmutex_flush - send what is waiting, as far as that goes without blocking
- * @rm: the connection
+ * redmutex_flush - send as many unsent requests as possible without blocking
  *
- * Requests that were started, but not waited for, are sent together: by this, redmutex_dispatch()
- * or the next blocking call.
+ * Requests that were started, but not waited for, are sent together: by this function,
+ * redmutex_dispatch() or the next blocking call.
  * Return: 0, REDMUTEX_ECLOSED or REDMUTEX_EFORKED. Since: 0.1
  */
 REDMUTEX_EXPORT int redmutex_flush(redmutex_t *rm);
@@ -812,12 +753,10 @@ REDMUTEX_EXPORT int redmutex_flush(redmutex_t *rm);
  * fn, result->error is what the blocking call would have returned. Any number of requests may be
  * open. Each is answered when its outcome is known, so the answers may come in another order.
  * @fn: called once with the outcome, never from inside the call that starts it; NULL: not asked for
- * @arg: for fn
  * @id: out: for redmutex_cancel(); may be NULL
  *
  * Return: 0 when it was started: fn will be called. Otherwise REDMUTEX_EINVAL, REDMUTEX_ENOMEM,
- * REDMUTEX_ELIMIT, REDMUTEX_ELINE_TOO_LONG, REDMUTEX_ECLOSED or REDMUTEX_EFORKED, and fn will not
- * be called. Since: 0.1
+ * REDMUTEX_ELIMIT, REDMUTEX_ECLOSED or REDMUTEX_EFORKED, and fn will not be called. Since: 0.1
  */
 REDMUTEX_EXPORT int redmutex_acquire_async(redmutex_t *rm, const char *name,
 					   const struct redmutex_acquire_options *options,
@@ -851,7 +790,6 @@ REDMUTEX_EXPORT int redmutex_stats_async(redmutex_t *rm, redmutex_stat_fn *item,
 
 /*
  * redmutex_cancel - give up a request that is open
- * @rm: the connection
  * @id: the number of the request, as the call that started it has stored it
  *
  * The request's callback is still called: with REDMUTEX_ECANCELLED, or with the outcome if that was
