@@ -42,7 +42,7 @@ struct subcommand {
 	const char *usage;	  /* the arguments, as --help shows them */
 	const char *summary;
 	const char *notes; /* printed by --help after the options; may be NULL */
-	bool connects;	   /* `run` connects by itself, after it has checked the arguments */
+	bool connects;	   /* the function connects by itself, after checking the arguments */
 	int usage_status;  /* the exit status for wrong arguments; 0: EXIT_USAGE */
 };
 
@@ -51,7 +51,7 @@ struct subcommand {
 /* The command line of this process, with a member for each option of any subcommand. */
 extern struct cmd_line {
 	const struct subcommand *sub; /* NULL while the options before its name are parsed */
-	char **words;		      /* behind the options; the last one is followed by NULL */
+	char **words;		      /* the arguments after the options, followed by NULL */
 	int n_words;
 	char *name;  /* the first word: a mutex, or a pattern; NULL: there is none */
 	char *title; /* the memory of the arguments: writing there changes the title in ps(1) */
@@ -59,8 +59,8 @@ extern struct cmd_line {
 
 	const char *socket; /* NULL: -s was not given */
 	int user;	    /* the user's own daemon is meant, by --user or REDMUTEX_SOCKET=user */
-	redmutex_t *rm;	    /* closed by the end of the process */
-	bool nothing_ran;   /* say so after each error, or it looks like a failure of the command */
+	redmutex_t *rm;	    /* stays open until the process ends */
+	bool nothing_ran;   /* add "nothing ran" to errors, or they look like the command's own */
 
 	struct redmutex_acquire_options lock;
 	int64_t begun_us, deadline_us; /* of -w, for all locks together; INT64_MAX: no deadline */
@@ -76,11 +76,11 @@ extern struct cmd_line {
 	int64_t grace_ms; /* between SIGTERM and SIGKILL when a lock is lost */
 	int nested;	  /* go on under locks that an outer `run` holds */
 	int no_fork, unlock;
-	/* What to do while work goes on that the command has left in the background. */
+	/* How to treat work that the command leaves in the background: default, -o, --children. */
 	enum { CMD_HOLD_FOR_REST, CMD_LEAVE_REST, CMD_AWAIT_REST } rest;
 } cmd;
 
-/* cmd_parse - take a word and its options from cmd.words. Exits after --help or a fault. */
+/* cmd_parse - take a name and its options off cmd.words. Exits after --help or a usage error. */
 void cmd_parse(void);
 /* cmd_print_commands - print the help of the program */
 void cmd_print_commands(FILE *to);
@@ -96,7 +96,7 @@ PRINTF(2) bool cmd_say(bool is_error, const char *format, ...);
 #define cmd_tell(...) cmd_say(false, __VA_ARGS__)
 #define cmd_complain(...) cmd_say(true, __VA_ARGS__)
 #define cmd_die(status, ...) (cmd_complain(__VA_ARGS__), cmd_exit(status))
-/* cmd_usage - write a fault of the arguments and the usage, and exit */
+/* cmd_usage - print an error in the arguments and the usage, and exit */
 PRINTF(1) void cmd_usage(const char *format, ...) __attribute__((noreturn));
 /* cmd_exit - write the rest of the output, and exit */
 void cmd_exit(int status) __attribute__((noreturn));
@@ -138,7 +138,7 @@ struct cmd_wait {
 
 	/* For cmd_wait(). */
 	int fd;			  /* next_signal() is called when it is readable */
-	int (*next_signal)(void); /* a signal ends the wait, or stops this process */
+	int (*next_signal)(void); /* as cmd_signal_next(); a signal ends or pauses the wait */
 	void (*stop)(void);	  /* as cmd_stop(); called after the request was cancelled */
 	void (*meanwhile)(void);  /* work for the time until the answer; may be NULL */
 	const bool *pointless;	  /* the wait ends when this becomes true; may be NULL */
@@ -149,10 +149,10 @@ struct cmd_wait {
 	struct redmutex_info info;   /* the last answer to INFO */
 	struct redmutex_info oldest; /* the same, or the slot that has been held for longest */
 	int64_t begun_us, seen_us;   /* when the wait began, and when `info` came; 0: not yet */
-	int64_t look_us, tell_us; /* when to see to the waiting line, and to write one for a log */
-	bool looking;		  /* an INFO is open */
-	bool shown, told;	  /* a live line is on the terminal; a line has been written */
-	bool troubled;		  /* the last line named a fault of the daemon or its store */
+	int64_t look_us, tell_us;    /* when to update the waiting line; when to log a line */
+	bool looking;		     /* an INFO is open */
+	bool shown, told;	     /* a live line is on the terminal; a line has been written */
+	bool troubled;		     /* the last line named a fault of the daemon or its store */
 
 	/* The outcome. */
 	bool done, held;
@@ -165,7 +165,7 @@ struct cmd_wait {
 
 /* cmd_socket_path - the path of the daemon's socket; for the user's own daemon, its name */
 const char *cmd_socket_path(void);
-/* cmd_connect - set cmd.rm, or exit. @ping: see whether the daemon hangs; else cmd_await() does */
+/* cmd_connect - set cmd.rm, or exit. @ping: also check that the daemon answers */
 void cmd_connect(bool ping);
 /* cmd_await_pong - send PING, and cmd_await() the answer. Return: the request with its outcome. */
 const struct cmd_wait *cmd_await_pong(void);
@@ -176,15 +176,15 @@ int cmd_list_slots(const struct redmutex_info *mutex, const struct redmutex_info
 redmutex_done_fn cmd_on_answer;
 /* cmd_sent - note the start of a request. @error: as the library's call has returned it */
 void cmd_sent(struct cmd_wait *wait, int error);
-/* cmd_await - wait for an answer that is due now: the one rule for a daemon that hangs. The request
- * is written at once. After a second the user is told.
+/* cmd_await - send the request, and wait for an answer that should come at once. If the daemon
+ * hangs, the user is told after a second.
  * Return: wait->error; REDMUTEX_ETIMEDOUT after ten seconds, or after one if a signal has come. */
 int cmd_await(struct cmd_wait *wait);
 /* cmd_wait - acquire the lock, and obey signals meanwhile. Return: may the caller go on? */
 bool cmd_wait(struct cmd_wait *wait);
-/* cmd_wait_failed - print why not, if somebody wants to read it. Return: the exit status. */
+/* cmd_wait_failed - print why cmd_wait() has failed, unless silent. Return: the exit status. */
 int cmd_wait_failed(const struct cmd_wait *wait);
-/* cmd_wait_here - both, for a command without a guard: exits if the caller may not go on */
+/* cmd_wait_here - cmd_wait() for a command without a guard. Exits if that fails. */
 void cmd_wait_here(struct cmd_wait *wait);
 /* cmd_give_back - release a lock that was not used, without a rest */
 void cmd_give_back(struct cmd_wait *wait);
@@ -207,7 +207,7 @@ int cmd_timeout(int64_t until_us);
 int cmd_held_around(const struct redmutex_info *info, bool for_ever);
 /* cmd_is_nested - is the command to run under an outer lock of the mutex? */
 bool cmd_is_nested(const char *name);
-/* cmd_take_turn - try to exclude the other calls under that lock, until this process ends */
+/* cmd_take_turn - try to become the only nested call under that lock, until this process ends */
 bool cmd_take_turn(const char *name);
 /* cmd_add_held - add a lock of this `run` to REDMUTEX_HELD */
 void cmd_add_held(const char *name);
@@ -223,7 +223,7 @@ struct text {
 };
 PRINTF(1) struct text text_of(const char *format, ...);
 PRINTF(2) void text_add(struct text *text, const char *format, ...);
-/* visible - text_visible() of a text that somebody else has chosen */
+/* visible - text_visible() of an untrusted text */
 struct text visible(const char *text);
 /* time_text - a time for people: `45 s`, `3 min` */
 struct text time_text(int64_t ms);

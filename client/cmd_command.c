@@ -42,8 +42,8 @@ void run_set_names(void)
 	for (struct cmd_wait *wait = run.locks; wait < run.locks + run.n_locks; wait++) {
 		const char *slot = cmd_outer_item("REDMUTEX_SLOT", wait->name);
 
-		wait->lock.slot = slot != NULL ? atoi(slot) : 0; /* a nested call keeps it */
-		/* As name_take() reads it. A name that is too long gets no lock. */
+		wait->lock.slot = slot != NULL ? atoi(slot) : 0; /* a nested call inherits it */
+		/* Escape commas for name_take(). A name that is cut here gets no lock anyway. */
 		for (size_t i = 0; i < REDMUTEX_NAME_SIZE - 1 && wait->name[i] != '\0'; i++) {
 			if (wait->name[i] == ',')
 				*at++ = '\\';
@@ -86,7 +86,8 @@ static bool has_got(int signo)
 	return sigtimedwait(&set, NULL, &patience) > 0;
 }
 
-/* Shares the guard's memory, errno too: it makes only system calls, and while the guard waits. */
+/* The witness shares the guard's memory and errno. So it makes nothing but system calls, and only
+ * while the guard waits. */
 static int be_witness(void *arg)
 {
 	unsigned char signo;
@@ -98,7 +99,7 @@ static int be_witness(void *arg)
 		signo = has_got(signo);
 		send(fds[1], &signo, 1, MSG_NOSIGNAL);
 	}
-	/* The guard was killed. The front ends the command, and this process too. */
+	/* The guard was killed. The front ends the command and this process, unless it dies. */
 	while ((parent = getppid()) == run.guard || parent == run.front)
 		poll(NULL, 0, FRONT_MS);
 	return run.command > 0 && kill(run.command, SIGKILL) < 0;
@@ -175,7 +176,7 @@ int run_start_command(void)
 		sigprocmask(SIG_SETMASK, &run.signals, NULL);
 		execute(run.argv);
 		error = errno;
-		/* Under qemu, the memory is not shared, and only this status tells. */
+		/* Under qemu, the memory is not shared: only this status reports the failure. */
 		_exit(error == ENOENT ? EXIT_NOT_FOUND : EXIT_CANNOT_EXECUTE);
 	}
 	if (pid < 0) {

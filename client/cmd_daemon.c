@@ -47,7 +47,7 @@ const char *cmd_socket_path(void)
 	return path != NULL && path[0] != '\0' ? path : REDMUTEX_DEFAULT_SOCKET;
 }
 
-/* Is the user in the group by now? This process may have begun earlier, and lack the group. */
+/* Is the user a member of the group? A process that is older than the membership lacks it. */
 static bool is_member(const struct group *group)
 {
 	const struct passwd *user = getpwuid(getuid());
@@ -198,7 +198,7 @@ int cmd_list_slots(const struct redmutex_info *mutex, const struct redmutex_info
 
 /* ---- errors ---- */
 
-/* Return: a hint how to mend the error, to be appended to its text. */
+/* Return: a hint how to fix the error, to be appended to its text. */
 static const char *advice(int error)
 {
 	if (error == REDMUTEX_EUNKNOWN_MUTEX)

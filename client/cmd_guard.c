@@ -40,7 +40,7 @@ static struct {
 	bool front_ended;
 	bool interrupted;  /* the front has got a signal that asks for the end */
 	bool lost;	   /* a lock is lost, or about to be */
-	bool pointless;	   /* so start no command, and end all work */
+	bool pointless;	   /* the loss is not ignored: start no command, and end all work */
 	char reason[384];  /* the message about the loss, until it is written */
 	int64_t look_us;   /* when to look at the leases again */
 	int64_t kill_us;   /* when SIGKILL is due; INT64_MAX: it is not */
@@ -58,8 +58,7 @@ static void report(int event, int value)
 
 /* ---- the end of a lock ---- */
 
-/* Decides which processes are services, unless --children makes all of them work, or the work is
- * being ended. */
+/* Exempts services from the locks, unless --children covers them or the work is being ended. */
 static void leave_services(enum tree_look look)
 {
 	if (look == TREE_ALL && (guard.front_ended || WIFSIGNALED(guard.status)))
@@ -68,8 +67,8 @@ static void leave_services(enum tree_look look)
 		tree_leave_services(guard.ended ? 0 : run.command, look);
 }
 
-/* A lock is lost or about to expire: ends the command. What the command has left in the background
- * goes on, as an application that was started by a deployment. */
+/* A lock is lost or about to expire: ends the command. If that has ended already, its work in the
+ * background goes on: it may be an application that a deployment has started. */
 static void lose(const char *name, const char *reason, int64_t grace_ms)
 {
 	if (guard.lost)
@@ -156,15 +155,15 @@ static void pause_front(void)
 	while ((signo = read_signal()) != SIGKILL && signo != SIGCONT);
 }
 
-/* --children: signals what the command has left. That may have a session of its own, and ignore
- * Ctrl-C. */
+/* --children: signals the processes that the command has left. They may have their own session
+ * and ignore Ctrl-C, so the signals of the keyboard become SIGTERM. */
 static void signal_children(int signo)
 {
 	if (cmd.rest == CMD_AWAIT_REST)
 		tree_signal(signo == SIGINT || signo == SIGQUIT ? SIGTERM : signo);
 }
 
-/* Gives the command a signal of the front once: not if the command's group has got it, too. */
+/* Passes a signal of the front on to the command, unless the command has got it with its group. */
 static void pass_on(void)
 {
 	const int relayed = read_signal(), signo = abs(relayed);
@@ -189,9 +188,9 @@ static void pass_on(void)
 		return;
 	}
 	group = getpgid(run.command);
-	if (group > 0 && group != run.group) /* as that of timeout(1) */
+	if (group > 0 && group != run.group) /* the command has its own, as timeout(1) */
 		kill(-group, signo);
-	else if (signo == SIGCONT) /* the group's may have come before a stop that was passed on */
+	else if (signo == SIGCONT) /* a relayed stop may have come after the group's SIGCONT */
 		kill(run.command, signo);
 	guard.group_signo = signo;
 	guard.group_us = redmutex_now_us();
@@ -227,7 +226,7 @@ static void reap(void)
 		guard.status = status;
 		guard.search_us = after_ms(LINGER_MS);
 		end_witness();
-		/* If the whole group was killed, the front dies next, and -o spares no work. */
+		/* If the whole group was killed, the front dies next: then -o spares no work. */
 		if (cmd.rest == CMD_LEAVE_REST && status == SIGKILL && !guard.pointless)
 			guard.front_ended = poll(&(struct pollfd){guard.front_fd, POLLRDHUP, 0}, 1,
 						 RUN_ANSWER_MS) > 0;
@@ -237,7 +236,7 @@ static void reap(void)
 	guard.alone = pid < 0 && errno == ECHILD;
 }
 
-/* Has everything ended that the locks are for? */
+/* Has all work ended that the locks cover? */
 static bool is_over(void)
 {
 	const int rest = guard.pointless ? CMD_AWAIT_REST : (int)cmd.rest;
@@ -250,7 +249,7 @@ static bool is_over(void)
 	return tree_find(NULL) == 0;
 }
 
-/* Puts /dev/null in the place of inherited descriptors: others wait for the end of a pipe. */
+/* Replaces inherited descriptors by /dev/null: the reader of a pipe waits for its end. */
 static void close_inherited(void)
 {
 	const int null_fd = open("/dev/null", O_RDWR | O_CLOEXEC);
@@ -342,7 +341,7 @@ static bool release_all(void)
 	return held;
 }
 
-/* Return: false: there is no lock; guard.status is what the guard reports. */
+/* Waits for one lock. Return: false: there is none, and guard.status is set. */
 static bool acquire(struct cmd_wait *wait)
 {
 	struct process front;

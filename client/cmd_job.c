@@ -15,7 +15,7 @@
 enum { COMMAND_SIZE = 8192, WATCH_MS = 200 /* between the two looks at the processor time */ };
 
 struct job {
-	struct process process;	      /* that the user has started */
+	struct process process;	      /* the one that the user has started */
 	char arguments[COMMAND_SIZE]; /* of that process, each with its NUL */
 	const char *first, *end;      /* the arguments that belong to the job */
 	char command[COMMAND_SIZE];   /* the same with quotes, as a shell would read them */
@@ -27,7 +27,7 @@ struct job {
 /* Finds the process and its arguments. Return: false: it has ended, or is not visible. */
 static bool find_process(const struct redmutex_info *info, struct job *job)
 {
-	/* Without a name, the client has disconnected, and the process of the lock is the job. */
+	/* Without `comm`, the client has disconnected, and the owner of the lock is the job. */
 	const bool is_bound = info->comm[0] == '\0';
 	const int64_t granted_ms = redmutex_now_us() / 1000 - info->held_ms;
 	struct process *process = &job->process;
@@ -35,7 +35,7 @@ static bool find_process(const struct redmutex_info *info, struct job *job)
 	if (info->host[0] != '\0' ||
 	    !process_read(is_bound ? process_of_owner(info->owner) : (pid_t)info->pid, process))
 		return false;
-	/* The number may be one of another pid namespace, or in use again. */
+	/* The pid may belong to another pid namespace, or be in use again. */
 	if (process->uid != info->uid || (!is_bound && strcmp(process->comm, info->comm) != 0) ||
 	    (int64_t)process->start * 1000 / sysconf(_SC_CLK_TCK) > granted_ms)
 		return false;

@@ -48,7 +48,7 @@ static pid_t find_run(const char *name, bool shared)
 /*
  * Is the holder of this lock an ancestor? A daemon in another pid namespace has other numbers for
  * processes, so the name must match, too.
- * @for_ever: does it keep the lock until this process ends? So does `redmutex run`. A shell with
+ * @for_ever: does it keep the lock until this process ends? `redmutex run` does. A shell with
  * `acquire --pid`, or a program with the library, may release it.
  */
 static bool is_around(const struct redmutex_info *info, bool for_ever)
@@ -65,10 +65,10 @@ static bool is_around(const struct redmutex_info *info, bool for_ever)
 		       (!for_ever || find_run(info->name, shared) == owner);
 	if (strcmp(info->owner, "connection") != 0)
 		return false;
-	/* INFO names only one of several holders, and the first process of `run` may have left. */
+	/* INFO names only one of several holders, and the front of `run` may have ended. */
 	if ((shared && info->holders > 1) || !process_read(pid, &process))
 		return find_run(info->name, shared) > 0;
-	/* A parent of that name is the guard's own front: INFO may show a grant before it comes. */
+	/* The parent is this guard's own front: INFO may show its lock before the grant arrives. */
 	return process_is_ancestor(pid) && strcmp(process.comm, info->comm) == 0 &&
 	       (!for_ever || (process.is_redmutex && pid != getppid()));
 }

@@ -27,13 +27,13 @@
 
 /* Rows of one command with the same letter are names for one option. */
 static const struct option_row {
-	const char *commands; /* that take it */
+	const char *commands; /* the commands that take the option */
 	char letter;	      /* 0: none */
 	const char *name;
 	const char *value; /* the word for its value in --help; NULL: it takes none */
 	enum {
 		TYPE_FLAG,
-		TYPE_NOW, /* sets the time at which the program runs */
+		TYPE_NOW, /* sets the present time */
 		TYPE_TEXT,
 		TYPE_NUMBER,
 		TYPE_TIME,

@@ -17,7 +17,7 @@ struct run_job run;
 
 static int guard_fd;
 static sigset_t got;				 /* signals that this process has received */
-static struct run_report end = {RUN_STARTED, 0}; /* the guard's last report but RUN_MAY_STOP */
+static struct run_report end = {RUN_STARTED, 0}; /* the last report other than RUN_MAY_STOP */
 
 /* Reads the reports of the guard. Return: has it answered a stop signal, or ended? */
 static bool hear_guard(void)
@@ -49,8 +49,8 @@ static void relay_signals(void)
 		if (signo != SIGCHLD)
 			send(guard_fd, &signo, sizeof(signo), MSG_NOSIGNAL);
 	}
-	/* No shell could continue the first group of a session, as that of `ssh -t`. The kernel
-	 * would not stop it, but the guard looks like such a shell. */
+	/* No shell can continue the first group of a session, as under `ssh -t`. The kernel stops
+	 * that group only because the guard looks like a shell: so undo the stop. */
 	if (signo < 0 && getsid(0) == getpgrp() && getpgrp() != 0) {
 		kill(0, SIGCONT);
 	} else if (signo < 0) {
@@ -105,19 +105,19 @@ static int run_front(void)
 	if (run.guard == 0) {
 		close(sockets[1]);
 		run_guard(sockets[0], signals.fd);
-		setpgid(0, run.group); /* for services that stay in it: see end_witness() */
+		setpgid(0, run.group); /* spares that group a SIGHUP: see end_witness() */
 		_exit(EXIT_DONE);
 	}
 	close(sockets[0]);
 	guard_fd = sockets[1];
 	sigemptyset(&got);
 	while (!ended && end.event != RUN_GOES_ON) {
-		poll(&signals, 1, -1); /* a report can wait until SIGCHLD comes */
+		poll(&signals, 1, -1); /* the guard's last report comes with SIGCHLD */
 		relay_signals();
 		ended = has_ended(&status);
 		hear_guard(); /* if the guard has ended, its last report has come */
 	}
-	relay_signals(); /* what has ended the command may have come here, too */
+	relay_signals(); /* the signal that has ended the command may be pending here, too */
 	if (end.event == RUN_STARTED)
 		return replace_guard(status);
 	status = end.value;
@@ -149,7 +149,7 @@ static char **shell_command(void)
 	return argv;
 }
 
-/* The command's name, or the first word of a shell text, for those who ask who holds the lock. */
+/* The default note of the lock: the command's name, or the first word of a shell text. */
 static const char *name_command(void)
 {
 	static const char in_paths[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
@@ -173,7 +173,7 @@ static int compare_names(const void *a, const void *b)
 	return strcmp(((const struct cmd_wait *)a)->name, ((const struct cmd_wait *)b)->name);
 }
 
-/* Splits `a,b,c`. */
+/* Fills run.locks from `a,b,c`. */
 static void split_names(char *text)
 {
 	for (char *name; (name = name_take(&text, true)) != NULL;) {

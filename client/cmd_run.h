@@ -24,7 +24,7 @@
 enum {
 	RUN_NAMES_MAX = 64,
 	RUN_GROUP_MS = 5,     /* the time in which a signal for a group reaches all its processes */
-	RUN_ANSWER_MS = 1000, /* for an answer of guard or witness, which may be stopped */
+	RUN_ANSWER_MS = 1000, /* how long to wait for guard or witness, which may be stopped */
 };
 
 /* The guard's name in ps(1). `pkill -9 redmutex` must not kill front and guard together. */
@@ -55,7 +55,7 @@ struct run_report {
 
 /* run_set_names - set REDMUTEX_NAME. The first setenv(3) costs less before fork(2) than after. */
 void run_set_names(void);
-/* run_read_holder - fill run.holder: slow work for the time in which ACQUIRE is on its way */
+/* run_read_holder - fill run.holder. That is slow, so it is done while ACQUIRE is unanswered. */
 void run_read_holder(void);
 /* run_set_environment - set the other variables, which are lists with an item for each mutex */
 void run_set_environment(void);

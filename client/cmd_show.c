@@ -17,7 +17,7 @@ static const char *before_item(const char *first, const char *later)
 	return text;
 }
 
-/* Ends the JSON of a list that has come whole. @empty: `[]` or `{}`. Return: @error */
+/* Ends the JSON of a complete list. @empty: `[]` or `{}`. Return: @error */
 static int end_list(int error, const char *empty)
 {
 	if (error == 0 && cmd.json)
@@ -208,7 +208,7 @@ int cmd_stats(void)
 /* The exit statuses of monitoring plugins. */
 enum { CHECK_FINE = 0, CHECK_WARNING = 1, CHECK_CRITICAL = 2, CHECK_UNKNOWN = 3 };
 
-/* Prints the line, without a |, behind which monitoring expects numbers. Return: @status */
+/* Prints the line. Replaces each |, after which monitoring expects numbers. Return: @status */
 static int verdict(int status, const char *text)
 {
 	static const char *const words[] = {"OK", "WARNING", "CRITICAL", "UNKNOWN"};

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Blocks signals, and reads and obeys them when the command is ready. There are no handlers. */
+/* Blocks signals, and handles them between two steps of the program. There are no handlers. */
 #include "config.h"
 
 #include <sys/prctl.h>
@@ -9,7 +9,6 @@
 
 #include "client/cmd.h"
 
-/* The signals by which a terminal stops a process. */
 static const int stops[] = {SIGTSTP, SIGTTIN, SIGTTOU};
 
 int cmd_signals_block(sigset_t *old)

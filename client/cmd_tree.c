@@ -20,7 +20,7 @@ enum {
 
 static struct process *members;
 static size_t n_members;
-static pid_t left[LEFT_MAX]; /* left alone */
+static pid_t left[LEFT_MAX]; /* see tree_leave() */
 static size_t n_left;
 
 size_t process_file(pid_t pid, const char *name, char *out, size_t size)
@@ -137,12 +137,12 @@ static void search(bool deep)
 	size_t n = 0;
 
 	for (size_t i = 0; i < n_left; i++)
-		if (kill(left[i], 0) == 0 || errno != ESRCH) /* else its number may be used again */
+		if (kill(left[i], 0) == 0 || errno != ESRCH) /* a free pid may be used again */
 			left[n++] = left[i];
 	n_left = n;
 	n_members = 0;
 	for (size_t i = 0;; i++) {
-		/* If a process has ended since, its children are now those of this process. */
+		/* Search the own children first and last: orphans may have come meanwhile. */
 		if (i == n_members)
 			add_children(getpid(), has_lists);
 		if (i == n_members || !deep)
@@ -180,8 +180,8 @@ void tree_leave_children(void)
 		tree_leave(members[i].pid);
 }
 
-/* Has its parent ended, and has it left the session or been started by nohup(1)? The guard of an
- * inner `redmutex run` adopts processes, too. */
+/* Is the process an orphan, and has it left the session or been started by nohup(1)? The guard of
+ * an inner `redmutex run` adopts processes, too. */
 static bool is_service(const struct process *process)
 {
 	struct process parent;
@@ -194,7 +194,7 @@ static bool is_service(const struct process *process)
 
 void tree_leave_services(pid_t command, enum tree_look look)
 {
-	static int64_t settled; /* in clock ticks: older services have been found */
+	static int64_t settled; /* services that began before this clock tick have been found */
 
 	if (look == TREE_CHILDREN)
 		settled = (redmutex_now_us() / 1000 - DETACH_MS) * sysconf(_SC_CLK_TCK) / 1000;
@@ -239,7 +239,7 @@ bool tree_kill(void)
 	for (bool any = true; any; rounds++) {
 		any = tree_signal(SIGKILL) > 0;
 		poll(NULL, 0, any ? (int)least(rounds + 1, PAUSE_MAX_MS) : 0);
-		while (waitpid(-1, NULL, WNOHANG) > 0) /* a hidden zombie looks alive */
+		while (waitpid(-1, NULL, WNOHANG) > 0) /* with hidepid, a zombie looks alive */
 			continue;
 	}
 	return rounds > 1;

@@ -30,10 +30,10 @@ struct process {
 };
 
 enum tree_look {
-	TREE_ALL,
-	TREE_CHILDREN, /* cheap, and to be repeated while the command runs */
-	/* A signal from outside has made orphans. A process that had a parent for some time at the
-	 * last TREE_CHILDREN is one of them, and no service, unless nohup(1) has started it. */
+	TREE_ALL,      /* all descendants */
+	TREE_CHILDREN, /* only the children: cheap, and repeated while the command runs */
+	/* All descendants, after a signal has killed parents. An orphan is no service if the last
+	 * TREE_CHILDREN should have found it, unless nohup(1) has started it. */
 	TREE_AFTER_SIGNAL,
 };
 
@@ -50,7 +50,7 @@ bool process_is_ancestor(pid_t pid);
 void tree_leave(pid_t pid);
 /* tree_leave_children - the same for all present children: call this before the first fork */
 void tree_leave_children(void);
-/* tree_leave_services - the same for all services. @command: is none, even in a session of its own.
+/* tree_leave_services - the same for all services. @command is none, even in its own session.
  * Call this before the first signal: the end of a parent makes its children look like services. */
 void tree_leave_services(pid_t command, enum tree_look look);
 /* tree_find - the living descendants of this process, parents before their children. A process that

@@ -10,7 +10,7 @@
 enum {
 	LOOK_MS = 50,	/* until the first INFO, and between two tries for a nested call's turn */
 	SHOW_MS = 1000, /* between two updates of the live line */
-	ELSEWHERE_MS = 5000,   /* between two INFOs for it if they cost the store a command */
+	ELSEWHERE_MS = 5000,   /* between two INFOs for that line, unless the holder is local */
 	TELL_FIRST_MS = 10000, /* until the first line for a log */
 	TELL_MS = 30000,       /* between two such lines */
 };
@@ -30,7 +30,7 @@ static void erase(struct cmd_wait *wait)
 	wait->shown = false;
 }
 
-/* The waiting line. @state: NULL: who holds the lock. @columns: 0: no limit */
+/* The waiting line. @state: NULL: describe the holder. @columns: 0: no limit */
 static struct text describe(const struct cmd_wait *wait, const char *state, int columns)
 {
 	struct redmutex_info info = wait->oldest;
@@ -91,7 +91,8 @@ static void on_look(redmutex_t *rm, const struct redmutex_result *result, void *
 		return;
 	wait->info = wait->oldest = *info;
 	wait->seen_us = redmutex_now_us();
-	/* A shared lock is soon granted beside an outer one, unless a writer waits. */
+	/* Does this process wait for an outer lock? A shared request is soon granted beside a
+	 * shared outer lock, unless a writer waits: so it may be judged only at a later answer. */
 	if (first ? !shares || info->mode != REDMUTEX_MODE_SHARED || info->waiters > 1 : shares)
 		wait->inside = cmd_held_around(info, true) >= (info->slots > 1 ? info->slots : 1);
 	for (int i = 0, n = cmd_list_slots(info, &slots); i < n; i++)
@@ -165,8 +166,7 @@ static void give_up(struct cmd_wait *wait)
 		cmd_give_back(wait);
 }
 
-/* Waits until the request is answered or its time is over, or a reason comes to give it up.
- * Return: is there such a reason? */
+/* Waits for the answer, at most until the deadline. Return: must the request be given up? */
 static bool await_outcome(struct cmd_wait *wait)
 {
 	struct pollfd fds[2] = {{redmutex_fd(cmd.rm), POLLIN, 0}, {wait->fd, POLLIN, 0}};
@@ -235,7 +235,7 @@ void cmd_wait_here(struct cmd_wait *wait)
 
 /* ---- why there is no lock ---- */
 
-/* Is the refusal of a mutex that is locked told? `-n` in a job of cron is as silent as flock(1). */
+/* Is a message printed if the mutex is locked? `-n` in a cron job is as silent as flock(1). */
 static bool is_refusal_told(void)
 {
 	struct pollfd input = {.fd = STDIN_FILENO, .events = POLLIN};
@@ -245,7 +245,7 @@ static bool is_refusal_told(void)
 		return !cmd.quiet && cmd.verbose;
 	if (isatty(STDERR_FILENO) || (cmd.lock.wait_ms != 0 && cmd.busy_status != 0))
 		return true;
-	/* On an open pipe, a program such as rsync(1) over ssh(1) waits for the command. */
+	/* If the input is an open pipe, a program such as rsync(1) waits for the command. */
 	return fstat(STDIN_FILENO, &st) == 0 && (S_ISFIFO(st.st_mode) || S_ISSOCK(st.st_mode)) &&
 	       poll(&input, 1, 0) >= 0 && !(input.revents & (POLLHUP | POLLERR | POLLNVAL));
 }

@@ -84,7 +84,7 @@ static const struct subcommand *find_command(const char *name)
 	return NULL;
 }
 
-/* Is this `wait --condition`, or an abbreviation? A fault may stop the parser before it. */
+/* Is this `wait --condition`, or an abbreviation? The parser may exit before that word. */
 static bool is_condition(int argc, char *const *argv)
 {
 	const struct subcommand *sub = NULL;
