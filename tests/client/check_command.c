@@ -281,7 +281,7 @@ START_TEST(the_first_json_of_top_has_rates)
 	}
 END_TEST
 
-/* The lock was granted as the wait was given up: nobody did anything under it. */
+/* The lock is granted while the wait is given up, so it was not used. */
 START_TEST(a_lock_that_comes_too_late_goes_back_without_a_rest)
 	{
 		static const char *const steps[] = {"< ACQUIRE m *",
@@ -385,7 +385,7 @@ START_TEST(the_command_knows_its_lock)
 				  "$REDMUTEX_LOCK $REDMUTEX_FENCE ${REDMUTEX_SLOT-none}' | "
 				  "sed 's/[^ ,]\\{44\\}/LOCK/g; s/[0-9]\\{9,\\}/FENCE/g'"),
 			"m,renewed LOCK,LOCK FENCE,FENCE none");
-		/* Of what is around it, only that it is held: names, modes, and by whom. */
+		/* A nested command sees name, mode and holder of the outer lock, and no more. */
 		ck_assert_str_eq(
 			output_of(
 				"$R run m -- $X run --nested m -- sh -c 'echo $REDMUTEX_NAME "
@@ -413,11 +413,11 @@ START_TEST(people_read_who_holds_it_and_for_how_long)
 	{
 		const char *text = output_of("$R run m -- sh -c 'sleep 1.1; $X info m'");
 
-		/* The command that was run, not the one that runs it. */
+		/* The holder is named after the command, not after `redmutex run`. */
 		ck_assert_ptr_nonnull(strstr(text, "'s sh (pid "));
 		ck_assert_int_eq(fnmatch("*) for [1-9] s\n*", text, 0), 0);
 		ck_assert_ptr_nonnull(strstr(text, "left of its lease: 3 years\n"));
-		/* Not the command that acquired it and has ended. */
+		/* The owner is named, not `redmutex acquire`, which has ended. */
 		ck_assert_int_eq(sh("$X acquire --pid $$ m >/dev/null && $X info m | "
 				    "grep \"^m: held by .*'s sh (pid $$) for \""),
 				 0);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Functions that are newer than 0.1.0, with a daemon of 0.1.0. */
+/* Functions that are newer than 0.1.0, with a scripted daemon that may be of 0.1.0. */
 #include "config.h"
 
 #include <check.h>
@@ -165,7 +165,7 @@ START_TEST(an_old_daemon_is_not_told_of_rests_that_it_does_not_have)
 		ck_assert_int_eq(redmutex_release_with(rm, "a", LOCK_A, &unused), 0);
 		finish(rm);
 
-		/* Nor when a late lock goes back by itself. */
+		/* The same for the release of a lock that was granted after the timeout. */
 		script_start(&script,
 			     STEPS("< ACQUIRE a", "< CANCEL *", "> $2 OK " LOCK_A " ttl=900",
 				   "> $1 ERR syntax none is open", "< RELEASE a " LOCK_A " rest=no",

@@ -89,7 +89,7 @@ static void lead_in_event_loop(struct leader *leader)
 	}
 }
 
-/* It waits for another mutex while it leads, as a thread of a service does. */
+/* The program waits for another mutex while it leads, as a thread of a service does. */
 static void lead_in_blocking_calls(struct leader *leader)
 {
 	struct redmutex_acquire_options options = REDMUTEX_ACQUIRE_OPTIONS_INIT;
@@ -207,7 +207,7 @@ static void teardown_redis(void)
 	hosts_stop(&one_host);
 }
 
-/* What callbacks have said. */
+/* The arguments of the last call of a callback. */
 struct seen {
 	int n, error;
 	int64_t left_ms;
@@ -316,7 +316,7 @@ START_TEST(a_program_that_ends_does_not_wait_for_each_lock)
 		redmutex_close(rm);
 		ck_assert_int_eq(kill(daemon_->pid, SIGCONT), 0);
 		connect_to(daemon_->socket_path, 0);
-		/* The daemon carries them out. */
+		/* The daemon carries out the releases. */
 		ck_assert_int_eq(redmutex_wait(rm, "order-4", HARNESS_WAIT_MS), 0);
 	}
 END_TEST

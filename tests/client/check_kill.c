@@ -158,7 +158,7 @@ START_TEST(nothing_works_a_moment_without_the_lock)
 			pid_t run = start_run(i % 3 == 2 ? "brief" : "long");
 			char *lock;
 
-			/* While it begins, while all of it is there, while it ends. */
+			/* Kill while the command starts, while all of it runs, or while it ends. */
 			if (i % 3 == 1)
 				await_members(before + TREE);
 			usleep((unsigned)(random() % BEGIN_US));
@@ -177,7 +177,7 @@ START_TEST(nothing_works_a_moment_without_the_lock)
 			free(lock);
 			waitpid(run, NULL, 0);
 		}
-		/* By then, the last starter has entered itself. */
+		/* Give the last process time to register. */
 		poll(NULL, 0, 20);
 		ck_assert_int_eq(board->late, 0);
 		ck_assert_int_gt(board->n_members, 0);
@@ -192,7 +192,7 @@ START_TEST(the_command_itself_goes_with_both)
 		await_members(TREE);
 		kill_some(run, FRONT | GUARD);
 		waitpid(run, NULL, 0);
-		/* The others are orphans, whom the one in a session of its own is among. */
+		/* Only the command has to end. Its children go on as orphans. */
 		for (int alive = TREE; alive == TREE; poll(NULL, 0, 1)) {
 			alive = 0;
 			for (int i = 0; i < TREE; i++)

@@ -250,7 +250,7 @@ static int64_t acquire_waiting(redmutex_t *rm)
 	return asked_us;
 }
 
-/* On a busy machine that time may have passed, and then the lock may be lost. */
+/* Ignores errors: on a busy machine @until_us may have passed, and the lock may be lost. */
 static void assert_lasts_until(redmutex_t *rm, int64_t until_us)
 {
 	int64_t left_ms;
@@ -259,7 +259,7 @@ static void assert_lasts_until(redmutex_t *rm, int64_t until_us)
 	ck_assert_int_ge(redmutex_now_us() + left_ms * 1000, until_us);
 }
 
-/* Its lease began when it was granted, and the answer may have waited to be read. */
+/* The lease began with the grant, and the answer may have waited to be read. */
 START_TEST(a_lock_that_was_waited_for_is_asked_about_at_once)
 	{
 		redmutex_t *rm = start(STEPS(WAITED_FOR(1500), "< INFO a " LOCK_A,
@@ -381,7 +381,7 @@ START_TEST(a_daemon_that_hangs_after_an_answer_does_not_prevent_the_warning)
 		ck_assert_int_eq(redmutex_acquire(rm, "a", NULL, &lock), 0);
 		dispatch_until(rm, &expiring.n, 1);
 		ck_assert_int_le(expiring.left_ms, 1500);
-		/* The daemon wakes up, and its own warning is no news. */
+		/* The daemon wakes up, and its own warning is not reported again. */
 		script_go(&script);
 		dispatch_until(rm, &lost.n, 1);
 		ck_assert_int_eq(expiring.n, 1);

@@ -461,7 +461,7 @@ START_TEST(a_daemon_that_hangs_is_given_up_and_its_late_lock_goes_back)
 				      "< RELEASE a " LOCK_A " rest=no", "> $1 OK"),
 				&options);
 		ck_assert_int_eq(redmutex_acquire(rm, "a", NULL, &lock), REDMUTEX_ETIMEDOUT);
-		/* For which that timeout does not hold. */
+		/* timeout_ms does not apply to asynchronous calls. */
 		ck_assert_int_eq(redmutex_ping_async(rm, on_done, &pinged, NULL), 0);
 		dispatch_until(rm, &pinged.n, 1);
 		ck_assert_int_eq(pinged.error, 0);
@@ -623,7 +623,7 @@ START_TEST(a_child_closes_its_copy_and_is_told_so)
 			    redmutex_ping_async(rm, NULL, NULL, NULL) != REDMUTEX_EFORKED)
 				_exit(1);
 			redmutex_close(rm);
-			/* Not _exit(): valgrind would look for what the script's thread has. */
+			/* After _exit(), valgrind would report the script's memory as a leak. */
 			execl("/bin/true", "true", (char *)NULL);
 			_exit(1);
 		}

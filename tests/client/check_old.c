@@ -95,8 +95,7 @@ START_TEST(its_structs_stay_as_large_as_they_were)
 	}
 END_TEST
 
-/* The old program asks for descriptor and events before each poll(2), and connects again by itself.
- */
+/* The old program asks for descriptor and events before each poll(2), and reconnects by itself. */
 START_TEST(its_event_loop_goes_on_through_a_reconnection)
 	{
 		static const char *const steps[] = {"< ACQUIRE a wait=forever",

@@ -61,9 +61,9 @@ START_TEST(what_the_command_leaves_in_the_background_keeps_the_lock)
 END_TEST
 
 /*
- * Runs it for as long as it has a lease of 2 s. Who has the lock next finds nobody at work, unless
- * the machine is too busy for the 0.1 s in which that is seen to.
- * Return: was nobody at work?
+ * Runs a command that outlasts its lease of 2 s. The guard kills it 0.1 s before the end, which may
+ * be too late on a busy machine.
+ * Return: had the command ended when the next client got the lock?
  */
 static bool outstay_lease(const char *command)
 {
@@ -93,7 +93,7 @@ START_TEST(a_lease_that_runs_out_ends_the_command_first)
 			begin = now_ms();
 		} while (!outstay_lease("trap \"\" TERM; while :; do sleep 0.01; done"));
 		ck_assert_int_ge(now_ms() - begin, 1700);
-		/* However it ends. */
+		/* The status is 76 even if the command exits with 0. */
 		ck_assert_int_eq(sh("$R run -t 0.3 m -- sh -c 'trap \"exit 0\" TERM; while :; do "
 				    "sleep 0.01; done'"),
 				 76);
@@ -107,7 +107,7 @@ START_TEST(nobody_else_has_the_lock_before_the_command_is_dead)
 		bool ended = false;
 		char *lock;
 
-		/* Again on a machine that is too busy for the 0.1 s in which that is seen to. */
+		/* Retry: on a busy machine, the guard's margin of 0.1 s may be too short. */
 		for (int i = 0; !ended; i++) {
 			ck_assert_int_lt(i, 4);
 			run = start("$R run -t 2 m -- sh -c 'trap \"\" TERM; echo $$ > $D/pid; "
@@ -140,7 +140,7 @@ END_TEST
 
 START_TEST(renewed_it_goes_on_even_if_run_is_stopped)
 	{
-		/* Each outlives its lease; a sixth of that is what a busy machine may take. */
+		/* Each command outlives its lease. A busy machine may delay a renewal by 1 s. */
 		pid_t asked = start("$R run --renew -t 6 m sleep 7"), stopped, ignored;
 
 		stopped = start("$R run -t 6 renewed -- sh -c 'echo $$ > $D/pid; sleep 7; "
@@ -217,7 +217,7 @@ static long long outlive_daemon(int signo)
 
 START_TEST(a_daemon_that_stops_or_dies_has_the_group_dead_in_half_a_second)
 	{
-		/* At the best of some times: a busy machine takes longer. */
+		/* The best of several tries counts: a busy machine takes longer. */
 		for (int i = 0; outlive_daemon(_i == 0 ? SIGTERM : SIGKILL) >= 500; i++)
 			ck_assert_int_lt(i, 4);
 	}
@@ -230,7 +230,7 @@ START_TEST(a_command_is_never_started_without_its_lock)
 		await_state("m", "true", 0);
 		waiter = start("$R run -t 0.1 m -- touch $D/started 2>/dev/null");
 		await_state("m", "true", 1);
-		/* The lease comes and goes while the guard can't look, nor be continued. */
+		/* The lease begins and ends while guard and front are stopped. */
 		guard = guard_of(waiter);
 		kill(waiter, SIGSTOP);
 		kill(guard, SIGSTOP);
@@ -254,7 +254,7 @@ START_TEST(killing_by_the_name_of_run_spares_the_guard)
 			    "echo $$ > $D/pid; wait' $D");
 		command = await_pid("pid");
 		child = await_pid("child");
-		/* As `pkill redmutex` does it, but for those of other tests. */
+		/* Like `pkill redmutex`, but spares the processes of other tests. */
 		ck_assert_int_eq(sh("exec pkill -KILL -f \"^$X run .*$D\""), 0);
 		lock = acquire(client, "m wait=3000");
 		ck_assert(!is_alive(command));
@@ -270,7 +270,7 @@ START_TEST(what_has_left_the_session_ends_with_the_lease_but_not_with_the_comman
 		int status = -1;
 		pid_t left;
 
-		/* So it becomes ours, and tells how it has ended. */
+		/* Adopt the orphan, to get its exit status. */
 		prctl(PR_SET_CHILD_SUBREAPER, 1);
 		ck_assert_int_eq(sh("$R run -t 2 m -- sh -c 'setsid sh -c \"trap : TERM; echo "
 				    "\\$\\$ > $D/left; while :; do sleep 0.1; done\" & sleep 30' "
@@ -307,7 +307,7 @@ START_TEST(a_reader_that_has_stopped_keeps_no_command_alive)
 			ck_assert_int_lt(now_ms(), until_ms);
 			poll(NULL, 0, 2);
 		}
-		/* The message comes when the pipe has room: before or after the end of this. */
+		/* The message comes when the pipe has room: during this call, or after it. */
 		pipe_drain(fd, last, sizeof(last));
 		ck_assert_int_eq(status_of(run), 76);
 		if (!strstr(last, "the lock was lost: broken"))
@@ -327,7 +327,7 @@ START_TEST(nothing_is_left_to_reap)
 			"$R run m nonexistent 2>/dev/null",
 		};
 
-		/* As process 1 of a container, which knows nothing of what its children left. */
+		/* Play process 1 of a container, which does not reap orphans. */
 		prctl(PR_SET_CHILD_SUBREAPER, 1);
 		for (size_t i = 0; i < 5 * (sizeof(runs) / sizeof(*runs)); i++) {
 			sh(runs[i % (sizeof(runs) / sizeof(*runs))]);
@@ -359,7 +359,7 @@ START_TEST(work_in_the_background_is_waited_for_if_that_is_asked_for)
 		ck_assert_int_eq(sh("sleep 0.2; $X exists m && touch $D/go"), 0);
 		ck_assert_int_eq(status_of(run), 5);
 		await_pid("done");
-		/* A signal ends it, too, as does a loss. */
+		/* A signal or a loss ends the work in the background. */
 		for (int i = 0; i < 2; i++) {
 			run = start("$R run --children m -- sh -c 'sleep 30 & echo $! > $D/left; "
 				    "exit 5' 2>/dev/null");
@@ -430,7 +430,7 @@ START_TEST(what_keeps_the_lock_is_named)
 		ck_assert_ptr_nonnull(strstr(
 			output_of("$R run other -- sh -c 'sleep 1 >/dev/null 2>&1 & exit 0'"),
 			"redmutex: other stays locked: sh has ended and left sleep (pid "));
-		/* But not what ends by itself at the same time, unless the machine is too busy. */
+		/* A process that ends right away is not named, unless the machine is too busy. */
 		for (int i = 0; output_of("$R run m -- sh -c 'sleep 0.02 & exit 0'")[0] != '\0';
 		     i++)
 			ck_assert_int_lt(i, 20);
@@ -449,8 +449,7 @@ START_TEST(what_may_not_be_killed_is_named_and_waited_for)
 		ck_assert_ptr_nonnull(mkdtemp(programs));
 		ck_assert_int_eq(chmod(daemon_->dir, 0755), 0);
 		ck_assert_int_eq(chmod(daemon_->socket_path, 0666), 0);
-		/* In /tmp set-uid programs may be none, and nobody else may look into our folders.
-		 */
+		/* /tmp may be mounted nosuid, and other users can't enter the build directory. */
 		ck_assert_int_eq(setenv("P", programs, 1), 0);
 		ck_assert_int_eq(sh("cp $X $P/redmutex; cp $(command -v setpriv) $P/become; "
 				    "chmod 4755 $P/become; chmod 755 $P"),
@@ -543,7 +542,7 @@ END_TEST
 
 START_TEST(it_keeps_no_stream_open)
 	{
-		/* The guard must not hold the pipe that the reader waits for the end of. */
+		/* The guard must not keep the pipe open: the reader waits for its end. */
 		ck_assert_str_eq(
 			output_of("$X run m -- sh -c 'echo a; exec >&- 2>&-; sleep 0.1' | cat"),
 			"a");

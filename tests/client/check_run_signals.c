@@ -80,7 +80,7 @@ START_TEST(a_run_that_is_stopped_does_not_outlast_its_lease)
 			    "while :; do sleep 0.01; done' 2>/dev/null");
 		command = await_pid("pid");
 		kill(run, SIGSTOP);
-		/* The guard ends it. */
+		/* The guard ends the command. */
 		while (is_alive(command))
 			poll(NULL, 0, 1);
 		kill(run, SIGCONT);
@@ -106,7 +106,7 @@ START_TEST(a_stopped_guard_goes_on_at_once)
 			    "while :; do sleep 0.01; done' 2>/dev/null");
 		command = await_pid("pid");
 		kill(guard_of(run), SIGSTOP);
-		/* So the lease is looked after. */
+		/* The front continues the guard, which ends the command with the lease. */
 		ck_assert_int_eq(status_of(run), 76);
 		ck_assert(!is_alive(command));
 	}
@@ -122,7 +122,7 @@ static void await_stop(pid_t pid, bool stopped)
 	}
 }
 
-/* Starts it as a shell with job control does: as the leader of a group of its own. */
+/* Starts a command as a shell with job control does: as the leader of a group of its own. */
 static pid_t start_job(const char *text)
 {
 	pid_t pid = fork();
@@ -147,7 +147,7 @@ START_TEST(a_signal_to_the_whole_group_is_not_passed_on_a_second_time)
 		await_pid("pid");
 		kill(-run, SIGUSR1);
 		await_size("got", 1);
-		/* Were it passed on, it would come within 30 ms of the first. */
+		/* A signal that is passed on would come within 30 ms of the first. */
 		poll(NULL, 0, 200);
 		ck_assert_int_eq(size_of("got"), 1);
 		/* The guard must have forgotten the first, or the next is taken for the group's. */
@@ -234,7 +234,7 @@ START_TEST(a_run_that_is_stopped_while_it_waits_does_not_hold_others_up)
 		stopped = start_job("$R run m -- sh -c 'exit 7'");
 		await_state("m", "true", 1);
 		if (_i == 0) {
-			/* As from the keyboard: it knows, and leaves the queue. */
+			/* Like Ctrl-Z: `run` sees the signal, and leaves the queue. */
 			kill(-stopped, SIGTSTP);
 			await_state("m", "true", 0);
 		} else {

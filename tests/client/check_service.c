@@ -388,7 +388,7 @@ END_TEST
 
 struct service {
 	pid_t pid;
-	int out; /* what it prints: a line a step of work */
+	int out; /* its output: one line for each step of work */
 };
 
 static struct service service_start(const char *program, const char *a, const char *b)
@@ -412,7 +412,7 @@ static struct service service_start(const char *program, const char *a, const ch
 	return service;
 }
 
-/* Reads what it prints. Return: how many lines that were; -1: it has ended. */
+/* Reads output of the service. Return: the number of lines; -1: the service has ended. */
 static int read_lines(const struct service *service)
 {
 	struct pollfd poll_fd = {.fd = service->out, .events = POLLIN};
@@ -427,7 +427,7 @@ static int read_lines(const struct service *service)
 	return n > 0 ? lines : -1;
 }
 
-/* Waits until it has gone on for a while. A pipe has room for some 2,000 lines of before. */
+/* Waits until the service has done new work. The pipe may hold some 2,000 older lines. */
 static void expect_progress(const struct service *service)
 {
 	int lines = 0, n;
@@ -446,7 +446,7 @@ START_TEST(the_services_of_the_examples_live_through_all_of_it)
 		struct client *asker;
 		int status;
 
-		/* They start before the daemon, as after a boot. */
+		/* The services start before the daemon, as after a boot. */
 		daemon_kill(daemon_);
 		services[0] = service_start("examples/order_pool", "8", "20");
 		services[1] = service_start("examples/event_service", "50", NULL);
@@ -466,7 +466,7 @@ START_TEST(the_services_of_the_examples_live_through_all_of_it)
 			for (int i = 0; i < n; i++)
 				expect_progress(&services[i]);
 		}
-		/* They end soon, though the daemon hangs. */
+		/* The services end soon, though the daemon hangs. */
 		ck_assert_int_eq(kill(daemon_->pid, SIGSTOP), 0);
 		for (int i = 0; i < n; i++) {
 			ck_assert_int_eq(kill(services[i].pid, SIGTERM), 0);

@@ -125,7 +125,7 @@ static void on_done(redmutex_t *connection, const struct redmutex_result *result
 	n_done++;
 	if (result->lock == NULL)
 		return;
-	/* A callback may call, also what blocks. */
+	/* A callback may call the library, also blocking functions. */
 	strcpy(lock, result->lock->lock);
 	if (n_done % 2 == 0)
 		redmutex_release(connection, result->name, lock);
@@ -228,7 +228,7 @@ START_TEST(any_call_may_be_made_by_any_thread_at_any_time)
 		redmutex_on_lost(rm, on_lost, NULL);
 		redmutex_on_expiring(rm, on_expiring, NULL);
 		run_threads(do_anything, THREADS);
-		/* Each request has its outcome, once. */
+		/* Each request gets exactly one outcome. */
 		for (int64_t until_us = redmutex_now_us() + 10000000; n_done < n_started;) {
 			struct pollfd poll_fd = {.fd = redmutex_fd(rm), .events = POLLIN};
 
@@ -255,7 +255,7 @@ static void *come_and_go(void *arg)
 		ck_assert_int_eq(inside++, 0);
 		released++;
 		inside--;
-		redmutex_close(own); /* releases it */
+		redmutex_close(own); /* releases the lock */
 	}
 	return NULL;
 }
@@ -345,7 +345,7 @@ END_TEST
 
 /* ---- a daemon that is slow to read ---- */
 
-/* Reads a request, then nothing for a while; then all, of which only PING is answered. */
+/* Reads up to ACQUIRE, pauses until may_read, then reads the rest. Answers only PING. */
 static void *slow_daemon(void *arg)
 {
 	int listen_fd = *(int *)arg, fd = accept(listen_fd, NULL, NULL);

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
-"""redmutex --user: one daemon for each user of a machine, from wherever he comes."""
+"""redmutex --user: one daemon for each user of a machine, in any environment."""
 
 import glob
 import os
@@ -63,7 +63,7 @@ class User(unittest.TestCase):
         return self.run_command(*before, REDMUTEX, "--user", *argv, **how)
 
     def hold(self, name, before=(), **how):
-        """A job that holds a lock in its situation."""
+        """Starts a job, and returns when it holds the lock."""
         job = self.popen(*before, REDMUTEX, "--user", "run", name, "--", "sleep", "600", **how)
         until("the lock of a job", lambda: job.poll() is not None or self.is_held(name, before, how))
         self.assertIsNone(job.poll())
@@ -75,7 +75,7 @@ class User(unittest.TestCase):
         return command.returncode == 0
 
     def end_job(self, job):
-        """Ends its command: fakeroot(1) passes no signal on."""
+        """Ends the command of the job: fakeroot(1) passes no signal on."""
         until("the command", lambda: subprocess.call(["/usr/bin/pkill", "-x", "sleep"]) == 0)
         job.communicate(timeout=WAIT_S)
 
@@ -94,7 +94,7 @@ class Builds(User):
 
 
 class Situations(User):
-    """Each of these meets a lock that was taken in a login, and the other way round."""
+    """A command in each situation meets a lock that was taken in a login, and the other way round."""
 
     def check(self, before=(), env=None):
         situation = {"before": before, "env": env}
@@ -121,7 +121,7 @@ class Situations(User):
         self.check(PRIVATE_TMP)
 
     def test_other_network(self):
-        """It reaches the same daemon by the socket in /tmp."""
+        """The command reaches the same daemon by the socket in /tmp."""
         self.check(PRIVATE_NETWORK)
 
     def test_other_home_in_the_environment(self):
@@ -387,7 +387,7 @@ class Configuration(User):
 
 
 class Places(User):
-    """Somebody or something is in the way. Nobody gets a second lock, and the message helps."""
+    """The socket or the state file is hidden, removed or taken. Nobody gets a second lock, and the message helps."""
 
     def test_tmp_is_emptied(self):
         job = self.hold("gpu")

@@ -16,7 +16,7 @@ client_tests = \
 check_PROGRAMS += $(client_tests)
 TESTS += $(client_tests)
 
-# What plays the daemon, and what runs commands.
+# A scripted daemon, and helpers for shell commands.
 check_LIBRARIES += tests/client/libclientworld.a
 tests_client_libclientworld_a_SOURCES = \
 	tests/client/client_script.c \
