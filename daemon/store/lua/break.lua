@@ -1,5 +1,5 @@
 -- Removes the locks at the slots of the mask, whatever their values. KEYS: n slots, n holders, the
--- members of a shared lock.
+-- members of a shared lock. In the mask, 49 is the digit 1.
 local n, mask, marker, channel, message = unpack(ARGV)
 n = tonumber(n)
 

@@ -29,7 +29,7 @@ end
 redis.call('SET', lock, marker, 'PX', ttl)
 if not there then redis.call('DEL', members) end
 redis.call('ZADD', members, string.format('%.0f', now + ttl), value)
-if there then redis.call('ZREMRANGEBYSCORE', members, '-inf', today) end
+if there then redis.call('ZREMRANGEBYSCORE', members, '-inf', now_text) end
 local latest = tonumber(redis.call('ZREVRANGE', members, 0, 0, 'WITHSCORES')[2])
 --include shared_expiry
 --include keep_fence

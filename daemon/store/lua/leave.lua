@@ -15,12 +15,13 @@ local last = redis.call('ZREVRANGE', members, 0, 1, 'WITHSCORES')
 local latest = tonumber(last[last[1] == value and 4 or 2])
 if latest and latest > now then
   redis.call('ZREM', members, value)
-  redis.call('ZREMRANGEBYSCORE', members, '-inf', today)
+  redis.call('ZREMRANGEBYSCORE', members, '-inf', now_text)
   --include shared_expiry
   local others = channel and redis.pcall('PUBSUB', 'NUMSUB', channel)[2] or -1
   return others
 end
 redis.call('DEL', members)
 redis.call('DEL', lock)
+-- The time is STORE_WRITER_LEFT_MS.
 redis.pcall('PEXPIRE', writer, 300)
 --include pass_on

@@ -17,7 +17,7 @@ if writer_ttl ~= '0' then
 end
 if not ttl then return {0, -1, writer_waits} end
 redis.call('ZADD', members, string.format('%.0f', now + ttl), value)
-redis.call('ZREMRANGEBYSCORE', members, '-inf', today)
+redis.call('ZREMRANGEBYSCORE', members, '-inf', now_text)
 local latest = tonumber(redis.call('ZREVRANGE', members, 0, 0, 'WITHSCORES')[2])
 --include shared_expiry
 local others = redis.pcall('PUBSUB', 'NUMSUB', channel)[2] or -1

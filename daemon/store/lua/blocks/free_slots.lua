@@ -1,4 +1,4 @@
--- The keys of the free slots of the mask, as many as the limit allows.
+-- The keys of the free slots of the mask, as many as the limit allows. 49 is the digit 1.
 local function free_slots()
   local keys = {}
   for i = 1, n do

@@ -1,5 +1,5 @@
 -- The counter's expiry is renewed once in ten minutes. %d is faster than %.0f, but prints too few
--- digits on 32-bit servers. A negative ttl: a missing counter is not created.
+-- digits on 32-bit servers. If counter_ttl begins with '-' (45), no missing counter is created.
 if clock then
   local digits = string.format('%d', fence)
   if #digits < 12 then digits = string.format('%.0f', fence) end

@@ -20,7 +20,7 @@ local function now_us()
   return time.err and 0 or time[1] * 1000000 + time[2]
 end
 
--- Finds `hosts` and `gap` in the entries that were read, but for that of one host.
+-- Finds `hosts` and `gap` in the entries that were read, except for the host `without`.
 local function list_hosts(without)
   hosts, gap = {}, nil
   for i = #entries - 1, 1, -2 do
@@ -73,8 +73,8 @@ local function position()
   return entered and FAR or 0
 end
 
--- While a lock is held for long, no turn shows which hosts have ended. Those at the head would make
--- the next one look too seldom.
+-- Drops ended hosts from the head of the queue: behind them, the next host would look too seldom.
+-- A turn drops them, too, but there is none while a lock is held for long.
 local function drop_ended()
   if hosts[1] and hosts[1] ~= me and now_us() - first_since_us > 1000000 and
     redis.pcall('PUBSUB', 'NUMSUB', channel .. ':' .. hosts[1])[2] == 0 then
@@ -133,7 +133,7 @@ local function may_take(there)
   return there == '~turn.' .. me or says('called') and string.sub(there, 1, 6) == '~turn.'
 end
 
--- Adds this daemon's position, whether other hosts wait, and whether they were served.
+-- Extends the answer by this daemon's position, and by whether other hosts wait and were served.
 local function with_queue(answer)
   if not queue then return answer end
   return {4, answer, position(), (#hosts > 1 or hosts[1] and hosts[1] ~= me) and 1 or 0,
