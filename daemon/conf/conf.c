@@ -76,8 +76,8 @@ void conf_frozen_changes(const struct conf *old, const struct conf *new,
 
 		if (row->kind != CONF_REDMUTEXD || !row->frozen)
 			continue;
-		before = row->type->format(row, old);
-		after = row->type->format(row, new);
+		before = conf_row_format(row, old);
+		after = conf_row_format(row, new);
 		if (!before != !after || (before && strcmp(before, after) != 0))
 			changed(arg, row->key);
 		free(before);

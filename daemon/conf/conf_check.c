@@ -48,7 +48,7 @@ static void inherit(struct conf_load *load, enum conf_kind kind, struct conf_sec
 		    const struct conf_section *from)
 {
 	void *base = kind == CONF_REDMUTEXD ? (void *)load->conf : &section->mutex;
-	char why[CONF_FAULT_MAX];
+	char why[CONF_FAULT_MAX] = "";
 
 	for (size_t i = 0; i < conf_n_rows; i++) {
 		const struct conf_row *row = &conf_rows[i];
@@ -64,7 +64,7 @@ static void inherit(struct conf_load *load, enum conf_kind kind, struct conf_sec
 		if (from && from->given[i].text && !from->given[i].bad)
 			text = from->given[i].text;
 		if (text)
-			type->parse(row, text, base, why, sizeof(why));
+			type->parse(row, text, (char *)base + row->offset, why);
 	}
 }
 
@@ -212,9 +212,7 @@ static void check_store(struct conf_load *load, const struct conf_section *secti
 /* Return: the value of a key as it is written in a file, to be freed. */
 static char *value_text(const struct conf_section *section, const char *key)
 {
-	const struct conf_row *row = conf_row_find(CONF_MUTEX, key);
-
-	return row->type->format(row, &section->mutex);
+	return conf_row_format(conf_row_find(CONF_MUTEX, key), &section->mutex);
 }
 
 /* A hold lasts no longer than the lease, and excludes linger_ms. */
@@ -244,6 +242,11 @@ static void check_hold(struct conf_load *load, const struct conf_section *sectio
 			section->title);
 }
 
+static bool ids_given(const struct conf_ids *ids)
+{
+	return ids->n > 0 || ids->unknown;
+}
+
 static void check_mutex(struct conf_load *load, struct conf_section *section)
 {
 	const struct conf_section *defaults = load->defaults;
@@ -251,6 +254,8 @@ static void check_mutex(struct conf_load *load, struct conf_section *section)
 
 	mutex->settings.command_timeout_ms = mutex->store.command_timeout_ms;
 	mutex->settings.max_waiters = load->conf->max_waiters;
+	mutex->access.restricted =
+		ids_given(&mutex->access.users) || ids_given(&mutex->access.groups);
 	take_name(load, section);
 	check_key(load, section);
 	check_hold(load, section);

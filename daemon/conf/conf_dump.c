@@ -7,15 +7,16 @@
 
 #include "conf/conf.h"
 #include "conf/conf_table.h"
+#include "store/url.h"
 
 /* After a downgrade, release 0.2.0 reads this text. It takes 199 bytes of a line, with the LF. */
 enum { LINE_MAX_LEN = 198 };
 
 static void dump_value(const struct conf_row *row, const char *text, FILE *out)
 {
-	const char *glue = " = ";
+	const bool is_long = strlen(row->key) + strlen(" = ") + strlen(text) > LINE_MAX_LEN;
 
-	if (row->goes_on && strlen(row->key) + 3 + strlen(text) > LINE_MAX_LEN) {
+	if (is_long && row->type->writing == CONF_LIST) {
 		fprintf(out, "%s =\n", row->key);
 		for (const char *at = text; *at; at += strspn(at, " ")) {
 			int len = (int)strcspn(at, " ");
@@ -26,9 +27,7 @@ static void dump_value(const struct conf_row *row, const char *text, FILE *out)
 		return;
 	}
 	/* Spaces around = would make a long line too long, and a `;` the start of a comment. */
-	if (*text == ';' || strlen(row->key) + 3 + strlen(text) > LINE_MAX_LEN)
-		glue = "=";
-	fprintf(out, "%s%s%s\n", row->key, glue, text);
+	fprintf(out, "%s%s%s\n", row->key, is_long || *text == ';' ? "=" : " = ", text);
 }
 
 /* Writes all keys of a section. */
@@ -38,12 +37,13 @@ static void dump_rows(enum conf_kind kind, const void *base, bool secrets, FILE 
 		const struct conf_row *row = &conf_rows[i];
 		char *text;
 
-		if (row->kind != kind || row->included)
+		/* A dump has the sections of the included files instead of their patterns. */
+		if (row->kind != kind || row->type == &conf_type_include)
 			continue;
-		if (secrets && row->type->format_secret)
-			text = row->type->format_secret(row, base);
+		if (row->type == &conf_type_url && !secrets)
+			text = url_mask(((const struct conf_mutex *)base)->store.url);
 		else
-			text = row->type->format(row, base);
+			text = conf_row_format(row, base);
 		if (text)
 			dump_value(row, text, out);
 		free(text);

@@ -14,8 +14,6 @@
 #include "conf/conf_table.h"
 #include "util/keyed_hash.h"
 
-enum { CONF_FAULT_MAX = 1024 };
-
 /* The value that a section gives for one row of the table. */
 struct conf_given {
 	char *text; /* NULL: not given */

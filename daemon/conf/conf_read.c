@@ -25,12 +25,6 @@ enum {
 #define OTHER_NAMES "; any other name goes into the key name = of the section"
 
 /* ------------------------------------------------------------------ sections */
-/* The struct that a section's rows point into. */
-static void *section_base(struct conf_load *load, struct conf_section *section)
-{
-	return section->kind == CONF_REDMUTEXD ? (void *)load->conf : &section->mutex;
-}
-
 static struct conf_section *conf_section_new(struct conf_load *load, enum conf_kind kind,
 					     const char *title, int line)
 {
@@ -56,16 +50,18 @@ static void check_exposed(struct conf_load *load, const struct conf_given *given
 }
 
 static bool parse_value(struct conf_load *load, const struct conf_row *row, const char *text,
-			char *why, size_t size)
+			char *why)
 {
-	void *base = section_base(load, load->current);
+	void *base = row->kind == CONF_REDMUTEXD ? (void *)load->conf : &load->current->mutex;
+	void *field = (char *)base + row->offset;
 
 	if (!load->files_may_be_late || row->type->writing != CONF_FILE || *text != '/' ||
 	    access(text, R_OK) == 0)
-		return row->type->parse(row, text, base, why, size);
-	snprintf(why, size, "%s: %s; its mutexes are unavailable until the file can be read", text,
+		return row->type->parse(row, text, field, why);
+	snprintf(why, CONF_FAULT_MAX,
+		 "%s: %s; its mutexes are unavailable until the file can be read", text,
 		 strerror(errno));
-	return conf_type_text.parse(row, text, base, why, size);
+	return conf_type_text.parse(row, text, field, why);
 }
 
 /* Parses the value of the last key, once all lines of the value are read. */
@@ -84,14 +80,14 @@ static void end_entry(struct conf_load *load)
 	text = conf_value(load, row, section->file, given->line, given->text);
 	free(given->text);
 	given->text = text;
-	if (!parse_value(load, row, text, why, sizeof(why))) {
+	if (!parse_value(load, row, text, why)) {
 		given->bad = true;
 		conf_fault_add(load, section->file, given->line, "%s: %s", row->key, why);
 		return;
 	}
 	if (*why)
 		conf_warning_add(load, section->file, given->line, "%s: %s", row->key, why);
-	if (row == conf_row_find(CONF_MUTEX, "url"))
+	if (row->type == &conf_type_url)
 		check_exposed(load, given);
 }
 
@@ -262,13 +258,14 @@ void conf_on_comment(struct conf_load *load, const char *text)
 
 void conf_on_more(struct conf_load *load, const char *text, int line)
 {
+	const bool is_list = load->row && load->row->type->writing == CONF_LIST;
 	char *joined;
 	struct conf_given *given;
 
 	if (!load->row)
 		return;
 	given = &load->current->given[load->row - conf_rows];
-	if (!load->row->goes_on || is_entry(text)) {
+	if (!is_list || is_entry(text)) {
 		char *shown = url_mask(text);
 
 		if (!load->refused)
@@ -277,7 +274,7 @@ void conf_on_more(struct conf_load *load, const char *text, int line)
 				"\"%s\" is indented, and an indented line continues the value "
 				"above, which is the %s of line %d: begin it where that begins%s",
 				shown, load->row->key, given->line,
-				load->row->goes_on ? "" : "; this key has one line only");
+				is_list ? "" : "; this key has one line only");
 		load->refused = true;
 		free(shown);
 		return;

@@ -9,6 +9,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+enum { CONF_FAULT_MAX = 1024 };
+
 enum conf_kind {
 	CONF_REDMUTEXD, /* [redmutexd]; fields of a struct conf */
 	CONF_MUTEX,	/* [defaults] and [mutex NAME]; fields of a struct conf_mutex */
@@ -20,7 +22,7 @@ struct conf_row;
 enum conf_writing {
 	CONF_LITERAL, /* as it stands: quotes and # are part of the value */
 	CONF_PLAIN,   /* quotes around it and a comment that begins with # are removed */
-	CONF_LIST,    /* without comments; each word may have quotes */
+	CONF_LIST,    /* without comments; each word may have quotes; indented lines continue it */
 	CONF_PATH,    /* as CONF_PLAIN, with ~ and variables filled in */
 	CONF_FILE,    /* as CONF_PATH, relative to the folder of the configuration file */
 };
@@ -29,16 +31,13 @@ enum conf_writing {
 struct conf_type {
 	enum conf_writing writing;
 	/*
-	 * Sets the field to the value of a text. On failure `why` says what was expected and what
-	 * was found, and the field is unchanged. On success `why` may say how a doubtful text was
-	 * read, for a warning; it is empty before the call.
+	 * Sets a field to the value of a text; no field is set twice in a load without faults.
+	 * `why` has room for CONF_FAULT_MAX bytes. On failure it says what was expected and what
+	 * was found. On success it is unchanged, or says how a doubtful text was read.
 	 */
-	bool (*parse)(const struct conf_row *row, const char *text, void *base, char *why,
-		      size_t size);
+	bool (*parse)(const struct conf_row *row, const char *text, void *field, char *why);
 	/* Makes a text of the field. Return: to be freed; NULL: not given. */
-	char *(*format)(const struct conf_row *row, const void *base);
-	/* As format(), with passwords in the text. NULL: values of this type have none. */
-	char *(*format_secret)(const struct conf_row *row, const void *base);
+	char *(*format)(const struct conf_row *row, const void *field);
 };
 
 /* In conf_types.c. */
@@ -57,15 +56,13 @@ extern const struct conf_type conf_type_group, conf_type_users, conf_type_groups
 
 struct conf_row {
 	enum conf_kind kind;
+	size_t offset, size; /* of the field */
 	const char *key;
 	const struct conf_type *type;
-	size_t offset, size;	  /* of the field */
+	const char *default_text; /* NULL: none */
 	int64_t min, max;	  /* numbers, inclusive; texts: bytes */
 	const char *const *words; /* of an enum or a bool, see conf_table.c; NULL at the end */
-	const char *default_text; /* NULL: none */
-	bool goes_on;		  /* its value may continue over indented lines */
 	bool frozen;		  /* a running daemon cannot change it */
-	bool included;		  /* a dump has the sections of the files instead of this key */
 };
 
 extern const struct conf_row conf_rows[];
@@ -73,5 +70,7 @@ extern const size_t conf_n_rows;
 
 /* Return: the row of a key, or NULL. */
 const struct conf_row *conf_row_find(enum conf_kind kind, const char *key);
+/* The text of a row's field, to be freed; NULL: not given. @base: the struct of the row's kind */
+char *conf_row_format(const struct conf_row *row, const void *base);
 
 #endif

@@ -22,39 +22,33 @@
 
 #include "conf/conf.h"
 #include "store/login.h"
-#include "store/url.h"
 #include "util/alloc.h"
 #include "util/text.h"
 
-#define FIELD(type, row, base) ((type *)((char *)(base) + (row)->offset))
-#define CONST_FIELD(type, row, base) ((const type *)((const char *)(base) + (row)->offset))
-
 /* ------------------------------------------------------------------ numbers */
 /* The field of a number or a word: an integer of 64 or 32 bits, an enum or a bool. */
-static void integer_set(const struct conf_row *row, void *base, int64_t value)
+static void integer_set(const struct conf_row *row, void *field, int64_t value)
 {
 	if (row->size == sizeof(int64_t))
-		*FIELD(int64_t, row, base) = value;
+		*(int64_t *)field = value;
 	else if (row->size == sizeof(uint32_t))
-		*FIELD(uint32_t, row, base) = (uint32_t)value;
+		*(uint32_t *)field = (uint32_t)value;
 	else
-		*FIELD(bool, row, base) = value;
+		*(bool *)field = value;
 }
 
-static int64_t integer_get(const struct conf_row *row, const void *base)
+static int64_t integer_get(const struct conf_row *row, const void *field)
 {
 	if (row->size == sizeof(int64_t))
-		return *CONST_FIELD(int64_t, row, base);
-	return row->size == sizeof(uint32_t) ? *CONST_FIELD(uint32_t, row, base)
-					     : *CONST_FIELD(bool, row, base);
+		return *(const int64_t *)field;
+	return row->size == sizeof(uint32_t) ? *(const uint32_t *)field : *(const bool *)field;
 }
 
 _Static_assert(sizeof(enum handoff) == sizeof(uint32_t) &&
 		       sizeof(enum log_level) == sizeof(uint32_t),
 	       "enumerations are read and written as uint32_t");
 
-static bool number_parse_field(const struct conf_row *row, const char *text, void *base, char *why,
-			       size_t size)
+static bool integer_parse(const struct conf_row *row, const char *text, void *field, char *why)
 {
 	const char *point = strchr(text, '.');
 	size_t len = strlen(text);
@@ -64,95 +58,92 @@ static bool number_parse_field(const struct conf_row *row, const char *text, voi
 	if (point && point[1] && !point[1 + strspn(point + 1, "0")])
 		len = (size_t)(point - text);
 	if (!number_parse((struct span){text, len}, row->min, row->max, &number))
-		return refuse(why, size,
+		return refuse(why, CONF_FAULT_MAX,
 			      "expected a number from %" PRId64 " to %" PRId64 ", got \"%s\"",
 			      row->min, row->max, text);
-	integer_set(row, base, number);
+	integer_set(row, field, number);
 	return true;
 }
 
-static char *number_format(const struct conf_row *row, const void *base)
+static char *integer_format(const struct conf_row *row, const void *field)
 {
-	return xasprintf("%" PRId64, integer_get(row, base));
+	return xasprintf("%" PRId64, integer_get(row, field));
 }
 
-const struct conf_type conf_type_number = {CONF_PLAIN, number_parse_field, number_format, NULL};
+const struct conf_type conf_type_number = {CONF_PLAIN, integer_parse, integer_format};
 
-/* Sets a field in milliseconds; a fraction of one is dropped. */
-static bool ms_take(const struct conf_row *row, const char *text, int64_t us, void *base, char *why,
-		    size_t size)
+/* Sets a field in milliseconds, rounded down. */
+static bool ms_take(const struct conf_row *row, const char *text, int64_t us, void *field,
+		    char *why)
 {
 	if (us / 1000 >= row->min && us / 1000 <= row->max) {
-		*FIELD(int64_t, row, base) = us / 1000;
+		integer_set(row, field, us / 1000);
 		return true;
 	}
-	return refuse(why, size, "expected a time from %g to %.0f seconds, got \"%s\"",
+	return refuse(why, CONF_FAULT_MAX, "expected a time from %g to %.0f seconds, got \"%s\"",
 		      (double)row->min / 1000, (double)row->max / 1000, text);
 }
 
-static bool seconds_parse(const struct conf_row *row, const char *text, void *base, char *why,
-			  size_t size)
+static bool seconds_parse(const struct conf_row *row, const char *text, void *field, char *why)
 {
 	int64_t us;
 
 	if (duration_parse(text, &us))
-		return ms_take(row, text, us, base, why, size);
-	return refuse(why, size, "expected " DURATION_FORMS ", got \"%s\"", text);
+		return ms_take(row, text, us, field, why);
+	return refuse(why, CONF_FAULT_MAX, "expected " DURATION_FORMS ", got \"%s\"", text);
 }
 
-static bool ms_parse(const struct conf_row *row, const char *text, void *base, char *why,
-		     size_t size)
+static bool ms_parse(const struct conf_row *row, const char *text, void *field, char *why)
 {
 	int64_t us;
 
-	/* A number without a unit is one of milliseconds, as the name of the key says. */
+	/* A number without a unit means milliseconds, as the name of the key says. */
 	if (text[strspn(text, "0123456789.")] && duration_parse(text, &us))
-		return ms_take(row, text, us, base, why, size);
-	return number_parse_field(row, text, base, why, size);
+		return ms_take(row, text, us, field, why);
+	return integer_parse(row, text, field, why);
 }
 
-const struct conf_type conf_type_ms = {CONF_PLAIN, ms_parse, number_format, NULL};
+const struct conf_type conf_type_ms = {CONF_PLAIN, ms_parse, integer_format};
 
-static char *seconds_format(const struct conf_row *row, const void *base)
+static char *seconds_format(const struct conf_row *row, const void *field)
 {
-	int64_t ms = *CONST_FIELD(int64_t, row, base);
+	const int64_t ms = integer_get(row, field);
 
 	return ms % 1000 ? xasprintf("%" PRId64 ".%03" PRId64, ms / 1000, ms % 1000)
 			 : xasprintf("%" PRId64, ms / 1000);
 }
 
-const struct conf_type conf_type_seconds = {CONF_PLAIN, seconds_parse, seconds_format, NULL};
+const struct conf_type conf_type_seconds = {CONF_PLAIN, seconds_parse, seconds_format};
 
-static bool mode_parse(const struct conf_row *row, const char *text, void *base, char *why,
-		       size_t size)
+static bool mode_parse(const struct conf_row *row, const char *text, void *field, char *why)
 {
 	size_t len = strlen(text);
 	mode_t mode;
 
 	if (len < 3 || len > 4 || strspn(text, "01234567") != len || (len == 4 && *text != '0'))
-		return refuse(why, size, "expected a file mode from 0000 to 0777, got \"%s\"",
-			      text);
+		return refuse(why, CONF_FAULT_MAX,
+			      "expected a file mode from 0000 to 0777, got \"%s\"", text);
 	mode = (mode_t)strtoul(text, NULL, 8);
 	/* YAML makes 432 of 0660. That mode would let in all users but the owner. */
 	if (!(mode & S_IWUSR) && mode & S_IWOTH)
 		return refuse(
-			why, size,
+			why, CONF_FAULT_MAX,
 			"expected an octal mode that lets the owner connect, got \"%s\"; as a "
 			"decimal number, that is the mode %04lo",
 			text, strtoul(text, NULL, 10));
-	*FIELD(mode_t, row, base) = mode;
+	integer_set(row, field, mode);
 	return true;
 }
 
-static char *mode_format(const struct conf_row *row, const void *base)
+static char *mode_format(const struct conf_row *row, const void *field)
 {
-	return xasprintf("%04o", (unsigned)*CONST_FIELD(mode_t, row, base));
+	return xasprintf("%04o", (unsigned)integer_get(row, field));
 }
 
-const struct conf_type conf_type_mode = {CONF_PLAIN, mode_parse, mode_format, NULL};
+const struct conf_type conf_type_mode = {CONF_PLAIN, mode_parse, mode_format};
 
 /* ------------------------------------------------------------------ words */
-/* Is the text one of the spellings, which bars separate? Capitals don't matter. */
+/* Is the text one of the spellings, such as "no|off|0"? Case is ignored. */
 static bool is_spelling(const char *spellings, const char *text)
 {
 	const size_t len = strlen(text);
@@ -165,66 +156,60 @@ static bool is_spelling(const char *spellings, const char *text)
 	return false;
 }
 
-static bool enum_parse(const struct conf_row *row, const char *text, void *base, char *why,
-		       size_t size)
+static bool enum_parse(const struct conf_row *row, const char *text, void *field, char *why)
 {
-	size_t n = (size_t)snprintf(why, size, "expected");
+	char expected[128] = "";
 
 	for (size_t i = 0; row->words[i]; i++) {
-		const char *word = row->words[i], *glue = i == 0	      ? " "
-							  : row->words[i + 1] ? ", "
-									      : " or ";
+		const char *word = row->words[i], *glue = row->words[i + 1] ? ", " : " or ";
+		const size_t n = strlen(expected);
 
 		if (is_spelling(word, text)) {
-			integer_set(row, base, (int64_t)i);
-			*why = '\0';
+			integer_set(row, field, (int64_t)i);
 			return true;
 		}
-		n += (size_t)snprintf(why + n, size - n, "%s%.*s", glue, (int)strcspn(word, "|"),
-				      word);
+		snprintf(expected + n, sizeof(expected) - n, "%s%.*s", i > 0 ? glue : "",
+			 (int)strcspn(word, "|"), word);
 	}
-	snprintf(why + n, size - n, ", got \"%s\"", text);
-	return false;
+	return refuse(why, CONF_FAULT_MAX, "expected %s, got \"%s\"", expected, text);
 }
 
-static char *enum_format(const struct conf_row *row, const void *base)
+static char *enum_format(const struct conf_row *row, const void *field)
 {
-	const char *word = row->words[integer_get(row, base)];
+	const char *word = row->words[integer_get(row, field)];
 
 	return xstrndup(word, strcspn(word, "|"));
 }
 
-const struct conf_type conf_type_enum = {CONF_PLAIN, enum_parse, enum_format, NULL};
+const struct conf_type conf_type_enum = {CONF_PLAIN, enum_parse, enum_format};
 
 /* ------------------------------------------------------------------ texts */
-static bool text_parse(const struct conf_row *row, const char *text, void *base, char *why,
-		       size_t size)
+static bool text_parse(const struct conf_row *row, const char *text, void *field, char *why)
 {
-	char **field = FIELD(char *, row, base);
 	size_t len = strlen(text);
 
 	if (len == 0)
-		return refuse(why, size, "expected a value, got nothing");
+		return refuse(why, CONF_FAULT_MAX, "expected a value, got nothing");
 	if (len > (size_t)row->max)
-		return refuse(why, size, "expected at most %" PRId64 " bytes, got %zu", row->max,
-			      len);
-	free(*field);
-	*field = xstrdup(text);
+		return refuse(why, CONF_FAULT_MAX, "expected at most %" PRId64 " bytes, got %zu",
+			      row->max, len);
+	*(char **)field = xstrdup(text);
 	return true;
 }
 
-static char *text_format(const struct conf_row *row, const void *base)
+static char *text_format(const struct conf_row *row, const void *field)
 {
-	const char *text = *CONST_FIELD(char *const, row, base);
+	const char *text = *(char *const *)field;
 
+	(void)row;
 	return text ? xstrdup(text) : NULL;
 }
 
-const struct conf_type conf_type_text = {CONF_LITERAL, text_parse, text_format, NULL};
+const struct conf_type conf_type_text = {CONF_LITERAL, text_parse, text_format};
 
-const struct conf_type conf_type_path = {CONF_PATH, text_parse, text_format, NULL};
+const struct conf_type conf_type_path = {CONF_PATH, text_parse, text_format};
 
-static bool file_check(const char *text, char *why, size_t size)
+static bool file_check(const char *text, char *why)
 {
 	char byte;
 	int fd;
@@ -236,7 +221,7 @@ static bool file_check(const char *text, char *why, size_t size)
 	is_ok = fd >= 0 && read(fd, &byte, 1) >= 0;
 	if (!is_ok)
 		snprintf(
-			why, size, "expected a file that can be read: %s: %s%s", text,
+			why, CONF_FAULT_MAX, "expected a file that can be read: %s: %s%s", text,
 			strerror(errno),
 			strncmp(text, "${CREDENTIALS_DIRECTORY}", 24) == 0
 				? ": systemd has given no credentials (LoadCredential= in the unit)"
@@ -246,51 +231,43 @@ static bool file_check(const char *text, char *why, size_t size)
 	return is_ok;
 }
 
-static bool file_parse(const struct conf_row *row, const char *text, void *base, char *why,
-		       size_t size)
+static bool file_parse(const struct conf_row *row, const char *text, void *field, char *why)
 {
-	return file_check(text, why, size) && text_parse(row, text, base, why, size);
+	return file_check(text, why) && text_parse(row, text, field, why);
 }
 
-const struct conf_type conf_type_file = {CONF_FILE, file_parse, text_format, NULL};
+const struct conf_type conf_type_file = {CONF_FILE, file_parse, text_format};
 
-static bool password_parse(const struct conf_row *row, const char *text, void *base, char *why,
-			   size_t size)
+static bool password_parse(const struct conf_row *row, const char *text, void *field, char *why)
 {
-	return file_check(text, why, size) && (!*text || password_file_check(text, why, size)) &&
-	       text_parse(row, text, base, why, size);
+	return file_check(text, why) &&
+	       (!*text || password_file_check(text, why, CONF_FAULT_MAX)) &&
+	       text_parse(row, text, field, why);
 }
 
-const struct conf_type conf_type_password = {CONF_FILE, password_parse, text_format, NULL};
+const struct conf_type conf_type_password = {CONF_FILE, password_parse, text_format};
 
 /* An address with a port, the path of a socket, or `off`. */
-static bool listen_parse(const struct conf_row *row, const char *text, void *base, char *why,
-			 size_t size)
+static bool listen_parse(const struct conf_row *row, const char *text, void *field, char *why)
 {
-	char **field = FIELD(char *, row, base);
-
-	if (strcasecmp(text, "off") == 0) {
-		free(*field);
-		*field = NULL;
+	if (strcasecmp(text, "off") == 0)
 		return true;
-	}
 	if (*text == '/' || address_valid(text))
-		return text_parse(row, text, base, why, size);
+		return text_parse(row, text, field, why);
 	return refuse(
-		why, size,
+		why, CONF_FAULT_MAX,
 		"expected an address such as 127.0.0.1:9121 or [::1]:9121, the path of a socket, "
 		"or off; got \"%s\"",
 		text);
 }
 
-const struct conf_type conf_type_listen = {CONF_PATH, listen_parse, text_format, NULL};
+const struct conf_type conf_type_listen = {CONF_PATH, listen_parse, text_format};
 
 /*
  * Joins words from one line or several with single spaces. Quotes around a word are removed, and so
  * is a backslash between words, which people write at the end of a line that continues.
  */
-static bool words_parse(const struct conf_row *row, const char *text, void *base, char *why,
-			size_t size)
+static bool words_parse(const struct conf_row *row, const char *text, void *field, char *why)
 {
 	static const char spaces[] = " \t\r\n\v\f";
 	char *joined = xcalloc(strlen(text) + 1, 1), *out = joined;
@@ -311,20 +288,12 @@ static bool words_parse(const struct conf_row *row, const char *text, void *base
 			*out++ = ' ';
 		out = mempcpy(out, word, len);
 	}
-	is_ok = text_parse(row, joined, base, why, size);
+	is_ok = text_parse(row, joined, field, why);
 	free(joined);
 	return is_ok;
 }
 
-const struct conf_type conf_type_include = {CONF_LIST, words_parse, text_format, NULL};
-
-/* Hides passwords. */
-static char *url_format(const struct conf_row *row, const void *base)
-{
-	const char *url = *CONST_FIELD(char *const, row, base);
-
-	return url ? url_mask(url) : NULL;
-}
+const struct conf_type conf_type_include = {CONF_LIST, words_parse, text_format};
 
 /* Makes the schemes of urls lower-case. */
 static void lower_schemes(char *urls)
@@ -338,27 +307,26 @@ static void lower_schemes(char *urls)
 	}
 }
 
-static bool urls_parse(const struct conf_row *row, const char *text, void *base, char *why,
-		       size_t size)
+static bool urls_parse(const struct conf_row *row, const char *text, void *field, char *why)
 {
 	for (const char *at = text; *at;) {
 		const struct character c = character_at(at);
 
 		if (c.is_odd && !isspace((unsigned char)*at))
 			return refuse(
-				why, size,
+				why, CONF_FAULT_MAX,
 				"expected ASCII only, found %.*s: type it anew, or write it as "
 				"%%XX",
 				(int)c.len, at);
 		at += c.len;
 	}
-	if (!words_parse(row, text, base, why, size))
+	if (!words_parse(row, text, field, why))
 		return false;
-	lower_schemes(*FIELD(char *, row, base));
+	lower_schemes(*(char **)field);
 	return true;
 }
 
-const struct conf_type conf_type_url = {CONF_LIST, urls_parse, url_format, text_format};
+const struct conf_type conf_type_url = {CONF_LIST, urls_parse, text_format};
 
 /* ------------------------------------------------------------------ users and groups */
 
@@ -368,25 +336,36 @@ const struct conf_type conf_type_url = {CONF_LIST, urls_parse, url_format, text_
 #define NAMES_NOTE " (this build asks /etc and nscd, but no plugin such as LDAP: write the number)"
 #endif
 
-/* Did getpwnam(3) or getgrnam(3) fail, rather than find no such entry? */
-static bool lookup_failed(int error)
-{
-	return error != 0 && error != ENOENT && error != ESRCH && error != EBADF && error != EPERM;
-}
-
-/* The two things that id_find() looks for. */
+/* The values of `what` below, which also stand in messages. */
 static const char user[] = "user", group[] = "group";
 
-static bool id_find(const char *what, const char *name, int64_t *id)
+/* Reads a name or a number. Return: 0; ENOENT: there is no such name; or why the lookup failed. */
+static int id_read(const char *what, const char *text, int64_t *id)
 {
-	const struct passwd *found_user = what == user ? getpwnam(name) : NULL;
-	const struct group *found_group = what == group ? getgrnam(name) : NULL;
+	const struct passwd *found_user;
+	const struct group *found_group;
 
-	if (found_user)
+	errno = 0;
+	if (what == user && (found_user = getpwnam(text)))
 		*id = found_user->pw_uid;
-	if (found_group)
+	else if (what == group && (found_group = getgrnam(text)))
 		*id = found_group->gr_gid;
-	return found_user || found_group;
+	/* chown(2) takes 4294967295 for "unchanged", so it is no id. */
+	else if (!number_parse(span_of(text), 0, UINT32_MAX - INT64_C(1), id))
+		/* getpwnam(3) lists these values for an entry that does not exist. */
+		return errno == 0 || errno == ESRCH || errno == EBADF || errno == EPERM ? ENOENT
+											: errno;
+	return 0;
+}
+
+/* @error: of id_read(). Return: false. */
+static bool id_refuse(const char *what, const char *text, int error, char *why)
+{
+	if (error != ENOENT)
+		return refuse(why, CONF_FAULT_MAX, "expected a %s: looking up \"%s\" failed: %s",
+			      what, text, strerror(error));
+	return refuse(why, CONF_FAULT_MAX, "expected a %s: there is no \"%s\"" NAMES_NOTE, what,
+		      text);
 }
 
 /* Can a directory service add this name later? Not if it is a number, or never valid. */
@@ -395,56 +374,41 @@ static bool may_be_known_later(const char *text)
 	return text[strspn(text, "0123456789")] && text[0] != '-';
 }
 
-static void warn_unknown(const char *what, const char *name, char *why, size_t size)
+static void warn_unknown(const char *what, const char *name, char *why)
 {
-	snprintf(why, size, "there is no %s \"%s\": it stands for nobody until there is" NAMES_NOTE,
-		 what, name);
+	snprintf(why, CONF_FAULT_MAX,
+		 "there is no %s \"%s\": it stands for nobody until there is" NAMES_NOTE, what,
+		 name);
 }
 
-/* Reads a name or a number. */
-static bool id_read(const char *text, const char *what, int64_t *id, char *why, size_t size)
+static bool group_parse(const struct conf_row *row, const char *text, void *field, char *why)
 {
-	errno = 0;
-	/* chown(2) takes 4294967295 for "unchanged", so it is no id. */
-	if (id_find(what, text, id) || number_parse(span_of(text), 0, UINT32_MAX - INT64_C(1), id))
+	struct conf_group *result = field;
+	int64_t id;
+	const int error = id_read(group, text, &id);
+
+	(void)row;
+	if (!error) {
+		*result = (struct conf_group){.is_known = true, .id = (gid_t)id};
 		return true;
-	if (lookup_failed(errno))
-		return refuse(why, size, "expected a %s: looking up \"%s\" failed: %s", what, text,
-			      strerror(errno));
-	return refuse(why, size, "expected a %s: there is no \"%s\"" NAMES_NOTE, what, text);
-}
-
-static bool group_parse(const struct conf_row *row, const char *text, void *base, char *why,
-			size_t size)
-{
-	struct conf_group *field = FIELD(struct conf_group, row, base);
-	char unused[256];
-	int64_t id = 0;
-	const bool is_known = id_read(text, group, &id, unused, sizeof(unused));
-
-	if (!is_known && !may_be_known_later(text))
-		return refuse(why, size, "%s", unused);
-	free(field->unknown);
-	*field = (struct conf_group){
-		.is_known = is_known,
-		.id = (gid_t)id,
-		.unknown = is_known ? NULL : xstrdup(text),
-	};
-	if (!is_known)
-		warn_unknown(group, text, why, size);
+	}
+	if (!may_be_known_later(text))
+		return id_refuse(group, text, error, why);
+	result->unknown = xstrdup(text);
+	warn_unknown(group, text, why);
 	return true;
 }
 
-static char *group_format(const struct conf_row *row, const void *base)
+static char *group_format(const struct conf_row *row, const void *field)
 {
-	const struct conf_group *field = CONST_FIELD(struct conf_group, row, base);
+	const struct conf_group *value = field;
 
-	if (field->is_known)
-		return xasprintf("%" PRIu32, (uint32_t)field->id);
-	return field->unknown ? xstrdup(field->unknown) : NULL;
+	if (value->is_known)
+		return xasprintf("%" PRIu32, (uint32_t)value->id);
+	return text_format(row, &value->unknown);
 }
 
-const struct conf_type conf_type_group = {CONF_PLAIN, group_parse, group_format, NULL};
+const struct conf_type conf_type_group = {CONF_PLAIN, group_parse, group_format};
 
 _Static_assert(sizeof(uid_t) == sizeof(uint32_t) && sizeof(gid_t) == sizeof(uint32_t),
 	       "struct conf_ids has users or groups");
@@ -483,13 +447,13 @@ static void ids_add_unknown(struct conf_ids *ids, const char *name)
 /* Adds several names without commas between them, as in `root, daemon bin`, if all exist. */
 static bool ids_add_words(struct conf_ids *ids, const char *what, const char *name)
 {
-	char *copy = xstrdup(name), *rest = copy, *word, why[256];
+	char *copy = xstrdup(name), *rest = copy, *word;
 	const size_t n = ids->n;
 	bool is_ok = strpbrk(name, " \t");
 	int64_t id;
 
 	while (is_ok && (word = name_next(&rest, " \t"))) {
-		is_ok = id_read(word, what, &id, why, sizeof(why));
+		is_ok = id_read(what, word, &id) == 0;
 		if (is_ok)
 			ids_add(ids, id);
 	}
@@ -501,89 +465,64 @@ static bool ids_add_words(struct conf_ids *ids, const char *what, const char *na
 
 /*
  * Reads names or numbers that are separated by commas or line ends; without any comma, by spaces.
- * A name with a space in it needs a comma. Return: false: a name does not exist.
+ * A name with a space in it needs a comma.
  */
-static bool ids_read(struct conf_ids *ids, const char *what, const char *text, char *why,
-		     size_t size)
+static bool ids_parse(const struct conf_row *row, const char *text, void *field, char *why)
 {
+	const char *what = row->type == &conf_type_users ? user : group;
 	const char *separators = strchr(text, ',') ? ",\n" : " \t\n";
-	char *copy = xstrdup(text), *rest = copy, *name, other[256];
+	char *copy = xstrdup(text), *rest = copy, *name;
+	struct conf_ids *ids = field;
 	bool is_ok = true;
 
 	while ((name = name_next(&rest, separators))) {
 		int64_t id;
+		const int error = id_read(what, name, &id);
 
-		if (id_read(name, what, &id, other, sizeof(other))) {
+		if (!error) {
 			ids_add(ids, id);
 		} else if (ids_add_words(ids, what, name)) {
 			if (is_ok)
-				snprintf(why, size,
+				snprintf(why, CONF_FAULT_MAX,
 					 "\"%s\" is read as several names: write commas between "
 					 "them",
 					 name);
 		} else if (may_be_known_later(name)) {
 			ids_add_unknown(ids, name);
 			if (is_ok)
-				warn_unknown(what, ids->unknown, why, size);
+				warn_unknown(what, ids->unknown, why);
 		} else if (is_ok) {
-			snprintf(why, size, "%s", other);
-			is_ok = false;
+			is_ok = id_refuse(what, name, error, why);
 		} else {
-			/* One fault names all unknown names. */
-			snprintf(why + strlen(why), size - strlen(why), ", nor \"%s\"", name);
+			/* One fault lists all invalid names. */
+			snprintf(why + strlen(why), CONF_FAULT_MAX - strlen(why), ", nor \"%s\"",
+				 name);
 		}
 	}
 	free(copy);
-	if (is_ok && ids->n == 0 && !ids->unknown) {
-		snprintf(why, size, "expected a list of %ss, got nothing", what);
-		is_ok = false;
-	}
-	if (!is_ok) {
-		free(ids->list);
-		free(ids->unknown);
-	}
+	if (is_ok && ids->n == 0 && !ids->unknown)
+		return refuse(why, CONF_FAULT_MAX, "expected a list of %ss, got nothing", what);
 	return is_ok;
 }
 
-/* The field of a row, which is for users or for groups. */
-static struct conf_ids *ids_of(const struct conf_row *row, struct conf_access *access)
+static char *ids_format(const struct conf_row *row, const void *field)
 {
-	return row->type == &conf_type_users ? &access->users : &access->groups;
-}
-
-static bool ids_parse(const struct conf_row *row, const char *text, void *base, char *why,
-		      size_t size)
-{
-	struct conf_access *access = FIELD(struct conf_access, row, base);
-	struct conf_ids *field = ids_of(row, access), ids = {0};
-
-	if (!ids_read(&ids, row->type == &conf_type_users ? user : group, text, why, size))
-		return false;
-	free(field->list);
-	free(field->unknown);
-	*field = ids;
-	access->restricted = true;
-	return true;
-}
-
-static char *ids_format(const struct conf_row *row, const void *base)
-{
-	struct conf_access access = *CONST_FIELD(struct conf_access, row, base);
-	const struct conf_ids *ids = ids_of(row, &access);
+	const struct conf_ids *ids = field;
 	char *text = NULL;
 	size_t len;
 	FILE *out = ids->n > 0 || ids->unknown ? open_memstream(&text, &len) : NULL;
 
+	(void)row;
 	if (!out)
 		return NULL;
 	for (size_t i = 0; i < ids->n; i++)
 		fprintf(out, "%s%" PRIu32, i ? ", " : "", ids->list[i]);
-	/* End with a comma: without any comma, ids_read() would split a name at its space. */
+	/* End with a comma: without any comma, ids_parse() would split a name at its space. */
 	if (ids->unknown)
 		fprintf(out, "%s%s,", ids->n > 0 ? ", " : "", ids->unknown);
 	fclose(out);
 	return text;
 }
 
-const struct conf_type conf_type_users = {CONF_LIST, ids_parse, ids_format, NULL};
-const struct conf_type conf_type_groups = {CONF_LIST, ids_parse, ids_format, NULL};
+const struct conf_type conf_type_users = {CONF_LIST, ids_parse, ids_format};
+const struct conf_type conf_type_groups = {CONF_LIST, ids_parse, ids_format};

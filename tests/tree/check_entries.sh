@@ -50,7 +50,7 @@ for option in $(options_in "$(daemon/redmutexd --help)"); do
 	has_entry daemon/redmutexd.8 "(Fl|,) ${option#-}" "the option $option"
 done
 
-keys=$(grep -oE '\.key = "[a-z_]+"' "$srcdir/daemon/conf/conf_table.c" | cut -d'"' -f2 | sort -u)
+keys=$(grep -oE '\), "[a-z_]+"' "$srcdir/daemon/conf/conf_table.c" | cut -d'"' -f2 | sort -u)
 [ "$(wc -w <<<"$keys")" -gt 30 ]
 for key in $keys; do
 	has_entry daemon/conf/redmutexd.ini.5 "Ic $key" "the key $key"

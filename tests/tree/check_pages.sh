@@ -45,7 +45,7 @@ done
 
 # A test's name is three words or more with underscores; those of pages that name tests by the dozen.
 tests=$(cat tests/*.c tests/*/*.c tests/*/*.h | grep -oE 'START_TEST\([a-z0-9_]+\)|VERB_TEST\([a-z0-9_]+\)' | sed 's/.*(//; s/)//' | sort -u)
-keys=$(cat daemon/conf/*.c | grep -oE 'key = "[a-z_]+"' | cut -d'"' -f2)
+keys=$(grep -oE '\), "[a-z_]+"' daemon/conf/conf_table.c | cut -d'"' -f2)
 for page in CONTRIBUTING.md doc/testing.md; do
 	for name in $(grep -oE '`[a-z0-9]+(_[a-z0-9]+){3,}`' "$page" | tr -d '`' | sort -u); do
 		count=$((count + 1))
