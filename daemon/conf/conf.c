@@ -25,12 +25,6 @@ void conf_mutex_deinit(struct conf_mutex *mutex)
 	free(mutex->priority_group.unknown);
 }
 
-void conf_files_add(struct conf *conf, const char *path)
-{
-	conf->files = xrealloc(conf->files, conf->n_files + 1, sizeof(char *));
-	conf->files[conf->n_files++] = xstrdup(path);
-}
-
 void conf_set_socket(struct conf *conf, const char *path, const char *state_file)
 {
 	const size_t len = strlen(conf->socket_path);

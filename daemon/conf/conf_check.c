@@ -18,18 +18,12 @@
 
 enum { KEY_MAX_LEN = 512, OUTPUT_MIN = 4 * PROTO_REPLY_MAX };
 
-/* The value that a section of CONF_MUTEX gives for a key. */
-static const struct conf_given *conf_given_find(const struct conf_section *section, const char *key)
-{
-	return &section->given[conf_row_find(CONF_MUTEX, key) - conf_rows];
-}
-
-/* The line of a key in the section; of the section itself if it inherits the key. */
-static int conf_line_of(const struct conf_section *section, const char *key)
+/* The place of a key in the section; of the section itself if it inherits the key. */
+static struct conf_place place_of(const struct conf_section *section, const char *key)
 {
 	const struct conf_given *given = conf_given_find(section, key);
 
-	return given->text ? given->line : section->line;
+	return given->text ? given->at : section->at;
 }
 
 /* A key with its store, as one text to compare. Return: to be freed. */
@@ -78,10 +72,9 @@ static void take_name(struct conf_load *load, struct conf_section *section)
 		return;
 	/* {name} would be replaced once more in the key. */
 	if (!name_valid(span_of(mutex->name_text)) || strstr(mutex->name_text, "{name}")) {
-		conf_fault_add(
-			load, section->file, conf_line_of(section, "name"),
-			"name: expected UTF-8 without control characters and {name}, got \"%s\"",
-			mutex->name_text);
+		conf_fault(load, place_of(section, "name"),
+			   "name: expected UTF-8 without control characters and {name}, got \"%s\"",
+			   mutex->name_text);
 		return;
 	}
 	mutex->label = mutex->name;
@@ -92,7 +85,7 @@ static void take_name(struct conf_load *load, struct conf_section *section)
 static void check_key(struct conf_load *load, struct conf_section *section)
 {
 	struct conf_mutex *mutex = &section->mutex;
-	int line = conf_line_of(section, "key");
+	const struct conf_place at = place_of(section, "key");
 	const char *template;
 	char *key;
 
@@ -103,21 +96,20 @@ static void check_key(struct conf_load *load, struct conf_section *section)
 	key = store_key_expand(template, mutex->family ? "x" : mutex->name);
 	mutex->key = mutex->family ? xstrdup(template) : xstrdup(key);
 	if (mutex->family && !strstr(template, "{name}"))
-		conf_fault_add(
-			load, section->file, line,
+		conf_fault(
+			load, at,
 			"key: expected {name} in the key of the family %s, or all of its mutexes "
 			"would be one, got \"%s\"",
 			mutex->name, template);
 	if (strlen(key) > KEY_MAX_LEN)
-		conf_fault_add(load, section->file, line, "key: expected at most %d bytes, got %zu",
-			       KEY_MAX_LEN, strlen(key));
+		conf_fault(load, at, "key: expected at most %d bytes, got %zu", KEY_MAX_LEN,
+			   strlen(key));
 	if (mutex->store.url && url_is_cluster(mutex->store.url) && strchr(key, '}') &&
 	    !store_key_has_tag(key))
-		conf_fault_add(
-			load, section->file, line,
-			"key: expected no } in the key of a mutex in a cluster, except as the "
-			"end of a hash tag {...}, got \"%s\"",
-			template);
+		conf_fault(load, at,
+			   "key: expected no } in the key of a mutex in a cluster, except as the "
+			   "end of a hash tag {...}, got \"%s\"",
+			   template);
 	free(key);
 }
 
@@ -202,8 +194,7 @@ static void check_store(struct conf_load *load, const struct conf_section *secti
 			load->defaults_at_fault[aspect] = true;
 		else if (section != load->defaults || load->defaults_at_fault[aspect] ||
 			 !load->url_inherited)
-			conf_fault_add(load, section->file, conf_line_of(section, key), "%s: %s",
-				       key, why);
+			conf_fault(load, place_of(section, key), "%s: %s", key, why);
 		if (aspect == ASPECT_LOGIN)
 			return; /* the other aspects can't be checked with a wrong url */
 	}
@@ -227,19 +218,18 @@ static void check_hold(struct conf_load *load, const struct conf_section *sectio
 	    !is_bad(load, section, "expiration_in_seconds")) {
 		hold = value_text(section, "hold_seconds");
 		ttl = value_text(section, "expiration_in_seconds");
-		conf_fault_add(load, section->file, conf_line_of(section, "hold_seconds"),
-			       "hold_seconds: expected at most the expiration_in_seconds of %s, "
-			       "which is %s, got %s: raise that, or lower this",
-			       section->title, ttl, hold);
+		conf_fault(load, place_of(section, "hold_seconds"),
+			   "hold_seconds: expected at most the expiration_in_seconds of %s, "
+			   "which is %s, got %s: raise that, or lower this",
+			   section->title, ttl, hold);
 		free(hold);
 		free(ttl);
 	}
 	if (settings->hold_ms > 0 && settings->linger_ms > 0 && !is_bad(load, section, "linger_ms"))
-		conf_fault_add(
-			load, section->file, conf_line_of(section, "linger_ms"),
-			"linger_ms: expected 0 beside the hold_seconds of %s: a lease can't be "
-			"kept for the next client while others are kept out",
-			section->title);
+		conf_fault(load, place_of(section, "linger_ms"),
+			   "linger_ms: expected 0 beside the hold_seconds of %s: a lease can't be "
+			   "kept for the next client while others are kept out",
+			   section->title);
 }
 
 static bool ids_given(const struct conf_ids *ids)
@@ -268,8 +258,8 @@ static void check_mutex(struct conf_load *load, struct conf_section *section)
 			section->full_key = conf_full_key(mutex->keyspace, mutex->key);
 	} else if (!is_bad(load, section, "url") && !section->broken &&
 		   !(defaults && defaults->broken)) {
-		conf_fault_add(load, section->file, section->line,
-			       "%s: expected a url, here or in [defaults]", section->title);
+		conf_fault(load, section->at, "%s: expected a url, here or in [defaults]",
+			   section->title);
 	}
 }
 
@@ -285,9 +275,9 @@ static void check_name(struct conf_load *load, struct conf_section *section)
 				strlen(section->mutex.name), section);
 		return;
 	}
-	conf_fault_add(load, section->file, section->line,
-		       "%s: given twice: expected all of its keys in the one at %s:%d",
-		       section->title, first->file, first->line);
+	conf_fault(load, section->at,
+		   "%s: given twice: expected all of its keys in the one at %s:%d", section->title,
+		   first->mutex.file, first->mutex.line);
 	/* Skip check_full_key(), which would also report the keys of these two sections. */
 	free(section->full_key);
 	section->full_key = NULL;
@@ -307,11 +297,11 @@ static void check_full_key(struct conf_load *load, struct conf_section *section)
 	const struct conf_section *first = full_key_find(load, section->full_key);
 
 	if (first)
-		conf_fault_add(
-			load, section->file, section->line,
-			"%s: expected another url or key than %s has at %s:%d: both come out at "
-			"the key \"%s\" of the same store",
-			section->title, first->title, first->file, first->line, section->mutex.key);
+		conf_fault(load, section->at,
+			   "%s: expected another url or key than %s has at %s:%d: both come out at "
+			   "the key \"%s\" of the same store",
+			   section->title, first->title, first->mutex.file, first->mutex.line,
+			   section->mutex.key);
 	else
 		HASH_ADD_KEYPTR(by_full_key, load->by_full_key, section->full_key,
 				strlen(section->full_key), section);
@@ -328,13 +318,13 @@ static void check_key_conflicts(struct conf_load *load, const struct conf_sectio
 		const struct conf_section *host = full_key_find(load, full_key);
 
 		if (host)
-			conf_fault_add(
-				load, section->file, conf_line_of(section, "key"),
+			conf_fault(
+				load, place_of(section, "key"),
 				"%s: expected another key than \"%s\", which is an auxiliary key "
 				"of the key \"%s\" that %s has at %s:%d: give one of the two "
 				"another key, or another store",
 				section->title, section->mutex.key, hosts[i], host->title,
-				host->file, host->line);
+				host->mutex.file, host->mutex.line);
 		free(full_key);
 		free(hosts[i]);
 	}
@@ -375,19 +365,19 @@ static void check_split(struct conf_load *load, const struct conf_section *secti
 	for (size_t i = 0; i < n; i++) {
 		if (!moves_key(load, section, patterns[i]))
 			continue;
-		conf_warning_add(load, section->file, section->line,
-				 "%s: its key is \"%s\", but \"%s\" on a host that has only %s, so "
-				 "both hosts can hold the lock: write into this section, on all "
-				 "hosts at once: key = %s",
-				 section->title, mutex->key, patterns[i]->mutex.key,
-				 patterns[i]->title, patterns[i]->mutex.key);
+		conf_warn(load, section->at,
+			  "%s: its key is \"%s\", but \"%s\" on a host that has only %s, so "
+			  "both hosts can hold the lock: write into this section, on all "
+			  "hosts at once: key = %s",
+			  section->title, mutex->key, patterns[i]->mutex.key, patterns[i]->title,
+			  patterns[i]->mutex.key);
 		return;
 	}
 }
 
 static void check_splits(struct conf_load *load)
 {
-	struct conf_section **keyed = xcalloc(load->n_mutexes + 1, sizeof(*keyed));
+	struct conf_section **keyed = xcalloc(load->n_mutexes, sizeof(*keyed));
 	size_t n = 0;
 
 	for (size_t i = 0; i < load->n_mutexes; i++)
@@ -427,14 +417,12 @@ static void check_collisions(struct conf_load *load)
  * room for two replies. Release 0.1.0 accepted less: such a value is raised, with a warning. */
 static void check_output(struct conf_load *load)
 {
-	const struct conf_row *row = conf_row_find(CONF_REDMUTEXD, "max_output_bytes");
 	size_t *max = &load->conf->max_output_bytes;
 
 	if (*max >= OUTPUT_MIN)
 		return;
-	conf_warning_add(load, load->conf->files[0], load->top->given[row - conf_rows].line,
-			 "max_output_bytes: %zu is taken for %d, which is the least", *max,
-			 OUTPUT_MIN);
+	conf_warn(load, place_of(load->top, "max_output_bytes"),
+		  "max_output_bytes: %zu is taken for %d, which is the least", *max, OUTPUT_MIN);
 	*max = OUTPUT_MIN;
 }
 
@@ -457,6 +445,6 @@ void conf_check(struct conf_load *load)
 	check_collisions(load);
 	check_splits(load);
 	if (load->n_mutexes == 0 && load->n_faults == 0)
-		conf_warning_add(load, load->conf->files[0], 0,
-				 "there is no [mutex] section: nobody can have a lock");
+		conf_warn(load, (struct conf_place){0},
+			  "there is no [mutex] section: nobody can have a lock");
 }

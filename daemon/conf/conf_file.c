@@ -11,10 +11,8 @@
 #include <ctype.h>
 #include <errno.h>
 #include <ini.h>
-#include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/types.h>
 
 #include "util/text.h"
 
@@ -31,16 +29,10 @@ struct reader {
 	FILE *file;
 	char *line; /* getline(3)'s */
 	size_t size;
-	int number;
 	int indent;	   /* columns before the last entry of this section; -1: there was none */
 	const char *entry; /* given to inih, which has not called handle_entry() yet; or NULL */
 	int error;
 };
-
-static void reader_fault(struct reader *r, const char *text)
-{
-	conf_on_fault(r->load, text, r->number);
-}
 
 /* Does a comment behind a value begin with a url, as in `redis://one ; redis://two`? */
 static bool comment_has_url(const char *text)
@@ -76,15 +68,15 @@ static void read_section(struct reader *r, char *header)
 
 	r->indent = -1;
 	if (!end) {
-		reader_fault(r, "expected a ] at the end of the section's name");
-		conf_on_section(r->load, NULL, r->number);
+		conf_on_fault(r->load, "expected a ] at the end of the section's name");
+		conf_on_section(r->load, NULL);
 		return;
 	}
 	*end = '\0';
 	rest = end + 1 + strspn(end + 1, " \t");
 	if (*rest && *rest != ';' && *rest != '#')
-		reader_fault(r, "expected nothing but a comment after the section's ]");
-	conf_on_section(r->load, header, r->number);
+		conf_on_fault(r->load, "expected nothing but a comment after the section's ]");
+	conf_on_section(r->load, header);
 }
 
 /* Handles all kinds of lines but entries, which it leaves in r->entry for inih. */
@@ -104,18 +96,18 @@ static void read_line(struct reader *r, char *text)
 		return;
 	}
 	if (comment_has_url(text))
-		conf_warning_add(r->load, conf_file_now(r->load), r->number,
-				 "the url behind the ; or # is a comment: separate several urls by "
-				 "spaces");
+		conf_warn(r->load, r->load->now,
+			  "the url behind the ; or # is a comment: separate several urls by "
+			  "spaces");
 	text_trim(text);
 	if (strlen(text) > ENTRY_MAX) {
 		char why[128];
 
 		snprintf(why, sizeof(why), "expected a line of at most %d bytes, got %zu",
 			 ENTRY_MAX, strlen(text));
-		reader_fault(r, why);
+		conf_on_fault(r->load, why);
 	} else if (r->indent >= 0 && indent > r->indent) {
-		conf_on_more(r->load, text, r->number);
+		conf_on_more(r->load, text);
 	} else {
 		r->indent = indent;
 		r->entry = text;
@@ -126,29 +118,28 @@ static void read_line(struct reader *r, char *text)
 static void check_taken(struct reader *r)
 {
 	if (r->entry)
-		reader_fault(r, "expected key = value, a [section] or a comment");
+		conf_on_fault(r->load, "expected key = value, a [section] or a comment");
 	r->entry = NULL;
 }
 
 /* Reads the next line. Return: its text, which is writable; NULL: the end. */
 static char *next_line(struct reader *r)
 {
-	ssize_t got;
-	size_t len;
+	const ssize_t got = getline(&r->line, &r->size, r->file);
+	size_t len = (size_t)got;
 	char *line;
 
-	got = getline(&r->line, &r->size, r->file);
 	if (got < 0) {
 		r->error = ferror(r->file) ? errno : 0;
 		return NULL;
 	}
-	r->number++;
-	len = (size_t)got;
+	r->load->now.line++;
 	if (memchr(r->line, '\0', len)) {
-		reader_fault(r, r->number == 1 && text_is_utf16(r->line, len)
-					? "expected a file in UTF-8, this one is in UTF-16: save "
-					  "it as UTF-8, or convert it with iconv -f UTF-16"
-					: "expected text in UTF-8, found a NUL byte");
+		conf_on_fault(r->load,
+			      r->load->now.line == 1 && text_is_utf16(r->line, len)
+				      ? "expected a file in UTF-8, this one is in UTF-16: save "
+					"it as UTF-8, or convert it with iconv -f UTF-16"
+				      : "expected text in UTF-8, found a NUL byte");
 		return NULL;
 	}
 	line = r->line + (text_strip(r->line, &len) - r->line);
@@ -167,8 +158,9 @@ static char *read_next(char *out, int size, void *stream)
 	if (!line)
 		return NULL;
 	if (strchr(line, '\r'))
-		reader_fault(r, "found a carriage return within a line: save the file with the "
-				"line ends of Unix");
+		conf_on_fault(r->load,
+			      "found a carriage return within a line: save the file with the "
+			      "line ends of Unix");
 	else
 		read_line(r, line);
 	sprintf(out, "%.*s\n", size - 2, r->entry ? r->entry : "");
@@ -186,9 +178,9 @@ static int handle_entry(void *arg, const char *section, const char *key, const c
 	value = strpbrk(r->entry, "=:") + 1;
 	r->entry = NULL;
 	if (*key)
-		conf_on_entry(r->load, key, value + strspn(value, " \t\v\f"), r->number);
+		conf_on_entry(r->load, key, value + strspn(value, " \t\v\f"));
 	else
-		reader_fault(r, "expected a key before the =");
+		conf_on_fault(r->load, "expected a key before the =");
 	return 1;
 }
 
@@ -196,9 +188,11 @@ int conf_file_read(struct conf_load *load, FILE *file)
 {
 	struct reader r = {.load = load, .file = file, .indent = -1};
 
+	load->skip = false;
 	if (ini_parse_stream(read_next, &r, handle_entry, &r) == -2)
 		r.error = ENOMEM;
 	check_taken(&r);
+	conf_on_section(load, NULL);
 	free(r.line);
 	return r.error;
 }

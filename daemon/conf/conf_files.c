@@ -12,70 +12,56 @@
 
 #include "util/alloc.h"
 
-static const char include_key[] = "include";
+#define HOW_TO_WRITE_ONE                                                                           \
+	": write one, of which the lines \"[mutex *]\" and \"url = redis://localhost:6379\" are "  \
+	"enough, or name another with -c; a sample is " SAMPLE_CONF                                \
+	", and redmutexd.ini(5) has all of it"
 
-/* @missing: out, on failure: there is no such file */
-static FILE *file_open(struct conf_load *load, const char *path, bool *missing, char *why,
-		       size_t size)
+static struct conf_place include_place(const struct conf_load *load)
 {
-	FILE *file = fopen(path, "re");
-	struct stat st;
+	return conf_given_find(load->top, "include")->at;
+}
 
+/* Reports a file that can't be opened. @advice: added if it is the main file */
+static void tell_unopened(struct conf_load *load, const char *why, const char *detail,
+			  const char *advice)
+{
+	if (load->now.file == 0)
+		conf_fault(load, load->now, "%s%s%s", why, detail, advice);
+	else
+		conf_fault(load, include_place(load), "include: %s: %s%s",
+			   load->conf->files[load->now.file], why, detail);
+}
+
+static void read_file(struct conf_load *load, const char *path)
+{
+	struct conf *conf = load->conf;
+	const struct conf_place whole = {.file = conf->n_files};
+	struct stat st = {0};
+	FILE *file;
+	int error;
+
+	conf->files = xrealloc(conf->files, conf->n_files + 1, sizeof(char *));
+	conf->files[conf->n_files++] = xstrdup(path);
+	load->now = whole;
+	file = fopen(path, "re");
 	if (!file) {
-		*missing = errno == ENOENT;
-		snprintf(why, size, "cannot be opened: %s", strerror(errno));
-		return NULL;
+		error = errno;
+		tell_unopened(load, "cannot be opened: ", strerror(error),
+			      error == ENOENT ? HOW_TO_WRITE_ONE : "");
+		return;
 	}
 	if (fstat(fileno(file), &st) == 0 && (S_ISREG(st.st_mode) || S_ISFIFO(st.st_mode))) {
 		/* Other users can't open a file without a name, such as that of an upgrade, so its
 		 * mode does not expose passwords. */
 		load->exposed = S_ISREG(st.st_mode) && st.st_nlink > 0 && st.st_mode & S_IROTH;
-		return file;
+		error = conf_file_read(load, file);
+		if (error)
+			conf_fault(load, whole, "cannot be read: %s", strerror(error));
+	} else {
+		tell_unopened(load, "expected a file, found ",
+			      S_ISDIR(st.st_mode) ? "a folder" : "something else", "");
 	}
-	*missing = false;
-	snprintf(why, size, "expected a file, found %s",
-		 S_ISDIR(st.st_mode) ? "a folder" : "something else");
-	fclose(file);
-	return NULL;
-}
-
-/* There is no configuration: say how to write one. */
-static void tell_missing(struct conf_load *load, const char *path, const char *why)
-{
-	conf_fault_add(load, path, 0,
-		       "%s: write one, of which the lines \"[mutex *]\" and \"url = "
-		       "redis://localhost:6379\" are enough, or name another with -c; a sample "
-		       "is " SAMPLE_CONF ", and redmutexd.ini(5) has all of it",
-		       why);
-}
-
-static int include_line(const struct conf_load *load)
-{
-	return load->top->given[conf_row_find(CONF_REDMUTEXD, include_key) - conf_rows].line;
-}
-
-/* Reads the file whose path is conf->files[load->file]. */
-static void read_file(struct conf_load *load)
-{
-	const char *path = conf_file_now(load);
-	char why[CONF_FAULT_MAX];
-	bool missing;
-	FILE *file = file_open(load, path, &missing, why, sizeof(why));
-	int error;
-
-	if (!file) {
-		if (load->file == 0 && missing)
-			tell_missing(load, path, why);
-		else if (load->file == 0)
-			conf_fault_add(load, path, 0, "%s", why);
-		else
-			conf_fault_add(load, load->conf->files[0], include_line(load),
-				       "include: %s: %s", path, why);
-		return;
-	}
-	error = conf_read_sections(load, file);
-	if (error)
-		conf_fault_add(load, path, 0, "cannot be read: %s", strerror(error));
 	fclose(file);
 }
 
@@ -123,24 +109,9 @@ static void read_found(struct conf_load *load, const glob_t *found)
 		/* Patterns may overlap, and match the main file. */
 		for (size_t j = 0; j < conf->n_files && !is_known; j++)
 			is_known = same_file(conf->files[j], found->gl_pathv[i]);
-		if (is_known)
-			continue;
-		conf_files_add(conf, found->gl_pathv[i]);
-		load->file = conf->n_files - 1;
-		read_file(load);
+		if (!is_known)
+			read_file(load, found->gl_pathv[i]);
 	}
-}
-
-static void tell_unmatched(struct conf_load *load, const char *pattern)
-{
-	const char *main_file = load->conf->files[0];
-
-	if (strpbrk(pattern, "*?[{"))
-		conf_warning_add(load, main_file, include_line(load), "include: no file matches %s",
-				 pattern);
-	else
-		conf_fault_add(load, main_file, include_line(load),
-			       "include: expected a file that exists, or a pattern: %s", pattern);
 }
 
 /* The first comma that is not part of {a,b}, or NULL. */
@@ -160,6 +131,7 @@ static char *find_comma(char *text)
  * the whole text is tried as one pattern first. */
 static void include_patterns(struct conf_load *load, char *pattern)
 {
+	const struct conf_place at = include_place(load);
 	char *path, *comma = find_comma(pattern);
 	glob_t found;
 	int result;
@@ -169,10 +141,10 @@ static void include_patterns(struct conf_load *load, char *pattern)
 #ifndef GLOB_BRACE	/* in musl */
 #define GLOB_BRACE 0
 	if (strchr(pattern, '{')) {
-		conf_fault_add(load, load->conf->files[0], include_line(load),
-			       "include: this build of redmutexd does not know {a,b}, so each "
-			       "pattern needs a word of its own: %s",
-			       pattern);
+		conf_fault(load, at,
+			   "include: this build of redmutexd does not know {a,b}, so each "
+			   "pattern needs a word of its own: %s",
+			   pattern);
 		return;
 	}
 #endif
@@ -183,24 +155,26 @@ static void include_patterns(struct conf_load *load, char *pattern)
 	if (result == 0) {
 		read_found(load, &found);
 	} else if (result == GLOB_ABORTED) {
-		conf_fault_add(load, load->conf->files[0], include_line(load),
-			       "include: expected folders that can be read: %s", pattern);
+		conf_fault(load, at, "include: expected folders that can be read: %s", pattern);
 	} else if (comma) {
 		*comma = '\0';
 		include_patterns(load, pattern);
 		include_patterns(load, comma + 1);
+	} else if (strpbrk(pattern, "*?[{")) {
+		conf_warn(load, at, "include: no file matches %s", pattern);
 	} else {
-		tell_unmatched(load, pattern);
+		conf_fault(load, at, "include: expected a file that exists, or a pattern: %s",
+			   pattern);
 	}
 	globfree(&found);
 	free(path);
 }
 
-void conf_read(struct conf_load *load)
+void conf_read(struct conf_load *load, const char *path)
 {
 	char *patterns, *rest;
 
-	read_file(load);
+	read_file(load, path);
 	if (!load->conf->include)
 		return;
 	patterns = xstrdup(load->conf->include);

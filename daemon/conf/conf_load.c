@@ -9,31 +9,22 @@
 #include <string.h>
 
 #include "common/input.h"
-
 #include "util/alloc.h"
 
 /* ------------------------------------------------------------------ faults */
-static size_t file_index(const struct conf_load *load, const char *file)
-{
-	size_t i = 0;
-
-	while (load->conf->files[i] != file)
-		i++;
-	return i;
-}
-
-static void __attribute__((format(printf, 5, 0)))
-note_add(struct conf_load *load, bool is_warning, const char *file, int line, const char *format,
-	 va_list args)
+void conf_note_add(struct conf_load *load, bool is_warning, struct conf_place at,
+		   const char *format, ...)
 {
 	char text[CONF_FAULT_MAX], visible[2 * CONF_FAULT_MAX];
+	va_list args;
 
+	va_start(args, format);
 	vsnprintf(text, sizeof(text), format, args);
+	va_end(args);
 	load->notes = xrealloc(load->notes, load->n_notes + 1, sizeof(*load->notes));
 	load->notes[load->n_notes] = (struct conf_note){
 		.is_warning = is_warning,
-		.file = file_index(load, file),
-		.line = line,
+		.at = at,
 		.order = load->n_notes,
 		.text = xstrdup(text_visible(text, visible, sizeof(visible))),
 	};
@@ -41,41 +32,23 @@ note_add(struct conf_load *load, bool is_warning, const char *file, int line, co
 	load->n_faults += !is_warning;
 }
 
-void conf_fault_add(struct conf_load *load, const char *file, int line, const char *format, ...)
-{
-	va_list args;
-
-	va_start(args, format);
-	note_add(load, false, file, line, format, args);
-	va_end(args);
-}
-
-void conf_warning_add(struct conf_load *load, const char *file, int line, const char *format, ...)
-{
-	va_list args;
-
-	va_start(args, format);
-	note_add(load, true, file, line, format, args);
-	va_end(args);
-}
-
 static int note_compare(const void *a, const void *b)
 {
 	const struct conf_note *x = a, *y = b;
 
-	if (x->file != y->file)
-		return x->file < y->file ? -1 : 1;
-	if (x->line != y->line)
-		return x->line < y->line ? -1 : 1;
+	if (x->at.file != y->at.file)
+		return x->at.file < y->at.file ? -1 : 1;
+	if (x->at.line != y->at.line)
+		return x->at.line < y->at.line ? -1 : 1;
 	return x->order < y->order ? -1 : 1;
 }
 
-const char *conf_file_now(const struct conf_load *load)
+/* ------------------------------------------------------------------ sections */
+const struct conf_given *conf_given_find(const struct conf_section *section, const char *key)
 {
-	return load->conf->files[load->file];
+	return &section->given[conf_row_find(section->kind, key) - conf_rows];
 }
 
-/* ------------------------------------------------------------------ sections */
 /* Accepts NULL. */
 static void conf_section_free(struct conf_section *section)
 {
@@ -98,19 +71,19 @@ static void end_notes(struct conf_load *load, conf_fault_fn *fault, void *arg)
 
 	if (load->n_notes > 0)
 		qsort(load->notes, load->n_notes, sizeof(*load->notes), note_compare);
-	conf->warnings = xcalloc(load->n_notes + 1, sizeof(*conf->warnings));
+	conf->warnings = xcalloc(load->n_notes, sizeof(*conf->warnings));
 	for (size_t i = 0; i < load->n_notes; i++) {
 		struct conf_note *note = &load->notes[i];
-		const char *file = conf->files[note->file];
+		const char *file = conf->files[note->at.file];
 		char *text;
 
 		if (load->n_faults == 0) {
 			conf->warnings[conf->n_warnings++] =
-				(struct conf_warning){file, note->line, note->text};
+				(struct conf_warning){file, note->at.line, note->text};
 			continue;
 		}
 		text = xasprintf("%s%s", note->is_warning ? CONF_WARNING : "", note->text);
-		fault(arg, file, note->line, text);
+		fault(arg, file, note->at.line, text);
 		free(text);
 		free(note->text);
 	}
@@ -122,8 +95,6 @@ static void hand_over(struct conf_load *load)
 {
 	struct conf *conf = load->conf;
 
-	if (load->n_mutexes == 0)
-		return;
 	conf->mutexes = xcalloc(load->n_mutexes, sizeof(*conf->mutexes));
 	conf->n_mutexes = load->n_mutexes;
 	for (size_t i = 0; i < load->n_mutexes; i++) {
@@ -140,8 +111,7 @@ static struct conf *load_file(const char *path, bool files_may_be_late, conf_fau
 	struct conf *conf = load.conf;
 
 	conf->path = xstrdup(path);
-	conf_files_add(conf, path);
-	conf_read(&load);
+	conf_read(&load, path);
 	conf_check(&load);
 	hand_over(&load);
 	end_notes(&load, fault, arg);

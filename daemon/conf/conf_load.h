@@ -14,10 +14,15 @@
 #include "conf/conf_table.h"
 #include "util/keyed_hash.h"
 
+struct conf_place {
+	size_t file; /* index in conf->files; 0: the main file */
+	int line;    /* 0: the file as a whole */
+};
+
 /* The value that a section gives for one row of the table. */
 struct conf_given {
 	char *text; /* NULL: not given */
-	int line;
+	struct conf_place at;
 	bool bad; /* the value was refused, and its fault is reported */
 };
 
@@ -25,11 +30,10 @@ struct conf_given {
 struct conf_section {
 	enum conf_kind kind;
 	char *title; /* "[mutex backup]" */
-	const char *file;
-	int line;
+	struct conf_place at;
 	char *full_key;		  /* conf_full_key() of a mutex, not a family; or NULL */
 	bool broken;		  /* it has a faulty line: don't report missing keys */
-	struct conf_given *given; /* one a row */
+	struct conf_given *given; /* for each row of the table */
 	struct conf_mutex mutex;
 	UT_hash_handle by_name, by_full_key;
 };
@@ -43,8 +47,7 @@ enum aspect { ASPECT_LOGIN, ASPECT_SENTINEL, ASPECT_TLS, N_ASPECTS };
 /* A fault, or a warning. */
 struct conf_note {
 	bool is_warning;
-	size_t file; /* index in conf->files */
-	int line;
+	struct conf_place at;
 	size_t order;
 	char *text;
 };
@@ -53,7 +56,7 @@ struct conf_note {
 struct conf_load {
 	struct conf *conf;
 	bool files_may_be_late;		     /* as in conf_load_early() */
-	size_t file;			     /* the one being read */
+	struct conf_place now;		     /* the line being read */
 	struct conf_section *top, *defaults; /* NULL: not there */
 	struct conf_section **mutexes;
 	size_t n_mutexes;
@@ -73,48 +76,40 @@ struct conf_load {
 	size_t n_notes, n_faults;
 };
 
-/*
- * conf_fault_add - add a fault, with which the configuration can't be used
- *
- * Faults are reported at the end, in the order of their lines, with odd characters made visible.
+/* Notes are reported at the end, in the order of their lines, with odd characters made visible. */
+void conf_note_add(struct conf_load *load, bool is_warning, struct conf_place at,
+		   const char *format, ...) __attribute__((format(printf, 4, 5)));
+/* A fault makes the configuration unusable. A warning is about a value that is used nevertheless.
  */
-void __attribute__((format(printf, 4, 5)))
-conf_fault_add(struct conf_load *load, const char *file, int line, const char *format, ...);
-/* conf_warning_add - add a warning about a doubtful value that is used nevertheless */
-void __attribute__((format(printf, 4, 5)))
-conf_warning_add(struct conf_load *load, const char *file, int line, const char *format, ...);
+#define conf_fault(load, at, ...) conf_note_add(load, false, at, __VA_ARGS__)
+#define conf_warn(load, at, ...) conf_note_add(load, true, at, __VA_ARGS__)
 
-/* The file that is being read. */
-const char *conf_file_now(const struct conf_load *load);
-
+/* @key: one of the section's kind */
+const struct conf_given *conf_given_find(const struct conf_section *section, const char *key);
 void conf_mutex_deinit(struct conf_mutex *mutex);
-void conf_files_add(struct conf *conf, const char *path);
 
 /*
  * conf_value - interpret quotes, comments, spaces and paths in the text behind a key
- * @file, @line: the place of the text, for warnings
  *
  * Return: the text for row->type->parse(), to be freed.
  */
-char *conf_value(struct conf_load *load, const struct conf_row *row, const char *file, int line,
-		 const char *text);
+char *conf_value(struct conf_load *load, const struct conf_row *row,
+		 const struct conf_given *given);
 
 /* Reads the main file and those that it includes. */
-void conf_read(struct conf_load *load);
-/* Reads the sections of one file. Return: 0, or an errno of the stream. */
-int conf_read_sections(struct conf_load *load, FILE *file);
+void conf_read(struct conf_load *load, const char *path);
 /* Reads a file's lines, and calls the functions below. Return: 0, or an errno of the stream. */
 int conf_file_read(struct conf_load *load, FILE *file);
-/* [header]: the text between the brackets. NULL: the line had a fault, which was reported. */
-void conf_on_section(struct conf_load *load, const char *header, int line);
+/* [header]: the text between the brackets. NULL: the file has ended, or the line had a fault. */
+void conf_on_section(struct conf_load *load, const char *header);
 /* key = value, without comment and outer spaces; key is not empty, value may be. */
-void conf_on_entry(struct conf_load *load, const char *key, const char *value, int line);
+void conf_on_entry(struct conf_load *load, const char *key, const char *value);
 /* A line that is indented more than the entry above, and continues its value; not empty. */
-void conf_on_more(struct conf_load *load, const char *text, int line);
+void conf_on_more(struct conf_load *load, const char *text);
 /* A line that is a comment. */
 void conf_on_comment(struct conf_load *load, const char *text);
-/* A line with a fault; no other function is called for it, except conf_on_section(NULL). */
-void conf_on_fault(struct conf_load *load, const char *text, int line);
+/* Reports a malformed line. */
+void conf_on_fault(struct conf_load *load, const char *text);
 /* Fills in what sections inherit, and checks what must fit together. */
 void conf_check(struct conf_load *load);
 

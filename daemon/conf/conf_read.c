@@ -15,25 +15,24 @@
 
 #include "store/url.h"
 #include "util/alloc.h"
-#include "util/text.h"
 
 enum {
-	HEADER_MAX = 49, /* what stands between the brackets */
+	HEADER_MAX = 49, /* bytes between the brackets */
 	NAME_MAX_LEN = 40,
 };
 
 #define OTHER_NAMES "; any other name goes into the key name = of the section"
 
 /* ------------------------------------------------------------------ sections */
-static struct conf_section *conf_section_new(struct conf_load *load, enum conf_kind kind,
-					     const char *title, int line)
+/* @title: taken over */
+static struct conf_section *section_new(const struct conf_load *load, enum conf_kind kind,
+					char *title)
 {
 	struct conf_section *section = xcalloc(1, sizeof(*section));
 
 	section->kind = kind;
-	section->title = xasprintf("[%s]", title);
-	section->file = conf_file_now(load);
-	section->line = line;
+	section->title = title;
+	section->at = load->now;
 	section->given = xcalloc(conf_n_rows, sizeof(*section->given));
 	return section;
 }
@@ -44,9 +43,9 @@ static void check_exposed(struct conf_load *load, const struct conf_given *given
 	if (!load->exposed || !url_has_password(given->text))
 		return;
 	load->exposed = false;
-	conf_warning_add(load, conf_file_now(load), given->line,
-			 "url: a password, in a file that everybody may read: make the daemon's "
-			 "user its owner, and its mode 0600, or use password_file");
+	conf_warn(load, given->at,
+		  "url: a password, in a file that everybody may read: make the daemon's "
+		  "user its owner, and its mode 0600, or use password_file");
 }
 
 static bool parse_value(struct conf_load *load, const struct conf_row *row, const char *text,
@@ -67,7 +66,6 @@ static bool parse_value(struct conf_load *load, const struct conf_row *row, cons
 /* Parses the value of the last key, once all lines of the value are read. */
 static void end_entry(struct conf_load *load)
 {
-	struct conf_section *section = load->current;
 	const struct conf_row *row = load->row;
 	char why[CONF_FAULT_MAX] = "", *text;
 	struct conf_given *given;
@@ -76,103 +74,92 @@ static void end_entry(struct conf_load *load)
 	load->refused = load->key_left_out = false;
 	if (!row)
 		return;
-	given = &section->given[row - conf_rows];
-	text = conf_value(load, row, section->file, given->line, given->text);
+	given = &load->current->given[row - conf_rows];
+	text = conf_value(load, row, given);
 	free(given->text);
 	given->text = text;
 	if (!parse_value(load, row, text, why)) {
 		given->bad = true;
-		conf_fault_add(load, section->file, given->line, "%s: %s", row->key, why);
+		conf_fault(load, given->at, "%s: %s", row->key, why);
 		return;
 	}
 	if (*why)
-		conf_warning_add(load, section->file, given->line, "%s: %s", row->key, why);
+		conf_warn(load, given->at, "%s: %s", row->key, why);
 	if (row->type == &conf_type_url)
 		check_exposed(load, given);
 }
 
-static void end_section(struct conf_load *load)
-{
-	end_entry(load);
-	load->current = NULL;
-	load->skip = true;
-}
-
-/* Accepts the name of a mutex, or the pattern of a family, in which `*` is allowed. */
-static bool mutex_name_check(const char *name, char *why, size_t size)
+/* Is it a simple name, or a pattern that is one except for its `*`? */
+static bool is_simple(const char *name)
 {
 	char plain[HEADER_MAX + 1];
-	size_t len = strlen(name);
 
-	memcpy(plain, name, len + 1);
+	strcpy(plain, name);
 	for (char *at = plain; (at = strchr(at, '*'));)
 		*at = 'x';
-	if (!name_is_simple((struct span){plain, len}))
-		return refuse(why, size,
-			      "expected a name of A-Z a-z 0-9 . _ - : / and, for a family, *, "
-			      "got \"%s\"" OTHER_NAMES,
-			      name);
-	if (len > NAME_MAX_LEN && !strchr(name, '*'))
-		return refuse(
-			why, size,
-			"expected a name of at most %d characters, got %zu: \"%s\"" OTHER_NAMES,
-			NAME_MAX_LEN, len, name);
-	return true;
+	return name_is_simple(span_of(plain));
 }
 
-static void begin_mutex(struct conf_load *load, const char *name, int line)
+static void begin_mutex(struct conf_load *load, const char *name)
 {
-	struct conf_section *section;
-	char why[CONF_FAULT_MAX], *title;
+	const bool family = strchr(name, '*');
 
-	if (!mutex_name_check(name, why, sizeof(why))) {
-		conf_fault_add(load, conf_file_now(load), line, "[mutex]: %s", why);
+	if (!is_simple(name)) {
+		conf_fault(
+			load, load->now,
+			"[mutex]: expected a name of A-Z a-z 0-9 . _ - : / and, for a family, *, "
+			"got \"%s\"" OTHER_NAMES,
+			name);
 		return;
 	}
-	title = xasprintf("mutex %s", name);
-	section = conf_section_new(load, CONF_MUTEX, title, line);
-	free(title);
-	section->mutex.name = xstrdup(name);
-	section->mutex.family = strchr(name, '*');
-	section->mutex.line = line;
-	section->mutex.file = section->file;
+	if (!family && strlen(name) > NAME_MAX_LEN) {
+		conf_fault(load, load->now,
+			   "[mutex]: expected a name of at most %d characters, got %zu: "
+			   "\"%s\"" OTHER_NAMES,
+			   NAME_MAX_LEN, strlen(name), name);
+		return;
+	}
+	load->current = section_new(load, CONF_MUTEX, xasprintf("[mutex %s]", name));
+	load->current->mutex = (struct conf_mutex){
+		.name = xstrdup(name),
+		.family = family,
+		.file = load->conf->files[load->now.file],
+		.line = load->now.line,
+	};
 	load->mutexes = xrealloc(load->mutexes, load->n_mutexes + 1, sizeof(struct conf_section *));
-	load->mutexes[load->n_mutexes++] = section;
-	load->current = section;
+	load->mutexes[load->n_mutexes++] = load->current;
 }
 
 /* [redmutexd] and [defaults], of which there is one each. */
 static void begin_single(struct conf_load *load, struct conf_section **single, enum conf_kind kind,
-			 const char *title, int line)
+			 const char *title)
 {
-	if (load->file > 0) {
-		conf_fault_add(load, conf_file_now(load), line,
-			       "[%s]: expected [mutex NAME] only: this file is included", title);
-		return;
-	}
-	if (*single) {
-		conf_fault_add(load, conf_file_now(load), line,
-			       "[%s]: given twice: expected all of its keys in the one at line %d",
-			       title, (*single)->line);
-		return;
-	}
-	*single = conf_section_new(load, kind, title, line);
-	load->current = *single;
+	if (load->now.file > 0)
+		conf_fault(load, load->now,
+			   "[%s]: expected [mutex NAME] only: this file is included", title);
+	else if (*single)
+		conf_fault(load, load->now,
+			   "[%s]: given twice: expected all of its keys in the one at line %d",
+			   title, (*single)->at.line);
+	else
+		load->current = *single = section_new(load, kind, xasprintf("[%s]", title));
 }
 
-void conf_on_section(struct conf_load *load, const char *header, int line)
+void conf_on_section(struct conf_load *load, const char *header)
 {
 	char title[HEADER_MAX + 1];
 	size_t len;
 
-	end_section(load);
+	end_entry(load);
+	load->current = NULL;
+	load->skip = true;
 	if (!header)
 		return;
 	if (strlen(header) > HEADER_MAX) {
-		conf_fault_add(load, conf_file_now(load), line,
-			       "[%s]: expected at most %d characters between the brackets, got "
-			       "%zu" OTHER_NAMES,
-			       header, HEADER_MAX, strlen(header));
+		conf_fault(load, load->now,
+			   "[%s]: expected at most %d characters between the brackets, got "
+			   "%zu" OTHER_NAMES,
+			   header, HEADER_MAX, strlen(header));
 		return;
 	}
 	header += strspn(header, " \t");
@@ -181,14 +168,14 @@ void conf_on_section(struct conf_load *load, const char *header, int line)
 	while (len > 0 && isspace((unsigned char)title[len - 1]))
 		title[--len] = '\0';
 	if (strcasecmp(title, "redmutexd") == 0)
-		begin_single(load, &load->top, CONF_REDMUTEXD, title, line);
+		begin_single(load, &load->top, CONF_REDMUTEXD, title);
 	else if (strcasecmp(title, "defaults") == 0)
-		begin_single(load, &load->defaults, CONF_MUTEX, title, line);
+		begin_single(load, &load->defaults, CONF_MUTEX, title);
 	else if (strncasecmp(title, "mutex", 5) == 0 && isspace((unsigned char)title[5]))
-		begin_mutex(load, title + 5 + strspn(title + 5, " \t"), line);
+		begin_mutex(load, title + 5 + strspn(title + 5, " \t"));
 	else
-		conf_fault_add(
-			load, conf_file_now(load), line,
+		conf_fault(
+			load, load->now,
 			"[%s]: unknown section: expected [redmutexd], [defaults] or [mutex NAME]",
 			title);
 }
@@ -203,7 +190,7 @@ static const char *hint_elsewhere(enum conf_kind kind, const char *key)
 	return ": see redmutexd.ini(5) for those that there are";
 }
 
-void conf_on_entry(struct conf_load *load, const char *key, const char *value, int line)
+void conf_on_entry(struct conf_load *load, const char *key, const char *value)
 {
 	struct conf_section *section = load->current;
 	const struct conf_row *row;
@@ -212,30 +199,29 @@ void conf_on_entry(struct conf_load *load, const char *key, const char *value, i
 	end_entry(load);
 	if (!section) {
 		if (!load->skip)
-			conf_fault_add(load, conf_file_now(load), line,
-				       "%s: expected a [section] before the first key", key);
+			conf_fault(load, load->now, "%s: expected a [section] before the first key",
+				   key);
 		return;
 	}
 	row = conf_row_find(section->kind, key);
 	if (!row) {
-		conf_fault_add(load, section->file, line, "%s: unknown key in %s%s", key,
-			       section->title, hint_elsewhere(section->kind, key));
+		conf_fault(load, load->now, "%s: unknown key in %s%s", key, section->title,
+			   hint_elsewhere(section->kind, key));
 		return;
 	}
 	if (section == load->defaults && row == conf_row_find(CONF_MUTEX, "name")) {
-		conf_fault_add(load, section->file, line, "%s: expected in a [mutex] section only",
-			       key);
+		conf_fault(load, load->now, "%s: expected in a [mutex] section only", key);
 		return;
 	}
 	given = &section->given[row - conf_rows];
 	if (given->text) {
-		conf_fault_add(load, section->file, line,
-			       "%s: given twice in %s: expected only the one at line %d", key,
-			       section->title, given->line);
+		conf_fault(load, load->now,
+			   "%s: given twice in %s: expected only the one at line %d", key,
+			   section->title, given->at.line);
 		return;
 	}
 	given->text = xstrdup(value);
-	given->line = line;
+	given->at = load->now;
 	load->row = row;
 }
 
@@ -256,7 +242,7 @@ void conf_on_comment(struct conf_load *load, const char *text)
 	load->key_left_out |= is_entry(text + strspn(text, " \t"));
 }
 
-void conf_on_more(struct conf_load *load, const char *text, int line)
+void conf_on_more(struct conf_load *load, const char *text)
 {
 	const bool is_list = load->row && load->row->type->writing == CONF_LIST;
 	char *joined;
@@ -269,42 +255,31 @@ void conf_on_more(struct conf_load *load, const char *text, int line)
 		char *shown = url_mask(text);
 
 		if (!load->refused)
-			conf_fault_add(
-				load, conf_file_now(load), line,
+			conf_fault(
+				load, load->now,
 				"\"%s\" is indented, and an indented line continues the value "
 				"above, which is the %s of line %d: begin it where that begins%s",
-				shown, load->row->key, given->line,
+				shown, load->row->key, given->at.line,
 				is_list ? "" : "; this key has one line only");
 		load->refused = true;
 		free(shown);
 		return;
 	}
 	if (load->key_left_out)
-		conf_warning_add(
-			load, conf_file_now(load), line,
-			"this line continues the %s of line %d, since the key between them "
-			"is a comment: make this line one, too, if it belongs to that key",
-			load->row->key, given->line);
+		conf_warn(load, load->now,
+			  "this line continues the %s of line %d, since the key between them "
+			  "is a comment: make this line one, too, if it belongs to that key",
+			  load->row->key, given->at.line);
 	load->key_left_out = false;
 	joined = xasprintf("%s\n%s", given->text, text);
 	free(given->text);
 	given->text = joined;
 }
 
-void conf_on_fault(struct conf_load *load, const char *text, int line)
+void conf_on_fault(struct conf_load *load, const char *text)
 {
 	/* The line may have been a required key, so do not report that key as missing. */
 	if (load->current)
 		load->current->broken = true;
-	conf_fault_add(load, conf_file_now(load), line, "%s", text);
-}
-
-int conf_read_sections(struct conf_load *load, FILE *file)
-{
-	int error;
-
-	load->skip = false;
-	error = conf_file_read(load, file);
-	end_section(load);
-	return error;
+	conf_fault(load, load->now, "%s", text);
 }

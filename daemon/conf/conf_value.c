@@ -14,34 +14,21 @@
 
 #include <ctype.h>
 #include <pwd.h>
-#include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "common/input.h"
-
 #include "util/alloc.h"
 
-/* The place of a value, for warnings. */
+/* The value of which warnings speak. */
 struct value {
 	struct conf_load *load;
-	const char *file;
-	int line;
+	struct conf_place at;
 	const char *key;
 };
 
-static void __attribute__((format(printf, 2, 3)))
-warn(const struct value *v, const char *format, ...)
-{
-	char text[CONF_FAULT_MAX];
-	va_list args;
-
-	va_start(args, format);
-	vsnprintf(text, sizeof(text), format, args);
-	va_end(args);
-	conf_warning_add(v->load, v->file, v->line, "%s: %s", v->key, text);
-}
+#define warn(v, format, ...) conf_warn((v)->load, (v)->at, "%s: " format, (v)->key, ##__VA_ARGS__)
 
 /* ------------------------------------------------------------------ quotes and comments */
 
@@ -273,7 +260,7 @@ static char *path_value(const struct value *v, enum conf_writing writing, const 
 
 	if (writing == CONF_PATH || !*path || *path == '/' || *path == '$')
 		return path;
-	other = beside(v->file, path);
+	other = beside(v->load->conf->files[v->at.file], path);
 	if (access(other, F_OK) < 0 && access(path, F_OK) == 0) {
 		warn(v,
 		     "%s is taken from the folder in which the daemon is started: there is no %s",
@@ -287,12 +274,11 @@ static char *path_value(const struct value *v, enum conf_writing writing, const 
 
 /* ------------------------------------------------------------------ a value */
 
-char *conf_value(struct conf_load *load, const struct conf_row *row, const char *file, int line,
-		 const char *text)
+char *conf_value(struct conf_load *load, const struct conf_row *row, const struct conf_given *given)
 {
-	const struct value v = {load, file, line, row->key};
+	const struct value v = {load, given->at, row->key};
 	const enum conf_writing writing = row->type->writing;
-	char *value = xstrdup(text), *path;
+	char *value = xstrdup(given->text), *path;
 
 	if (writing == CONF_LITERAL) {
 		check_literal(&v, value);
