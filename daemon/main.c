@@ -68,7 +68,7 @@ struct program {
 	struct event_base *base;
 	struct server *server;
 	struct event *signals;
-	struct unknown_users *unknown_users;
+	struct unknown_users unknown_users;
 	struct event *watchdog; /* NULL: the service manager wants none */
 	struct handover_env handover;
 	int handover_fd;  /* the previous program's state; -1: none */
@@ -295,7 +295,7 @@ static void put_in_force(struct program *program, struct conf *conf)
 	kept_fault[0] = '\0';
 	tell_warnings(conf, log_fault);
 	raise_limit(conf);
-	unknown_users_watch(program->unknown_users, conf);
+	unknown_users_watch(&program->unknown_users, conf);
 	server_reload(program->server, conf);
 }
 
@@ -550,8 +550,9 @@ static int run(struct program *program, struct conf *conf)
 	program->base = server_base_new();
 	program->server = server_new(&env, program->base, conf);
 	read_signals(program);
-	program->unknown_users = unknown_users_open(program->base, user_known, program);
-	unknown_users_watch(program->unknown_users, conf);
+	program->unknown_users =
+		(struct unknown_users){.base = program->base, .known = user_known, .arg = program};
+	unknown_users_watch(&program->unknown_users, conf);
 	if (serve(program)) {
 		background_ready();
 		if (program->handover_fd < 0)
@@ -573,7 +574,7 @@ static int run(struct program *program, struct conf *conf)
 	if (program->watchdog)
 		event_free(program->watchdog);
 	user_daemon_deinit();
-	unknown_users_close(program->unknown_users);
+	unknown_users_stop(&program->unknown_users);
 	close(event_get_fd(program->signals));
 	event_free(program->signals);
 	event_base_free(program->base);

@@ -5,7 +5,6 @@
 
 #include <errno.h>
 #include <event2/event.h>
-#include <event2/event_struct.h>
 #include <fcntl.h>
 #include <grp.h>
 #include <poll.h>
@@ -23,16 +22,7 @@ enum { PERIOD_MS = 5000, ENTRY_MIN = 1 << 16, ENTRY_MAX = 1 << 26 };
 /* The thread's data. */
 struct search {
 	int fd;	     /* of a pipe to the loop: either side closes its end when it is done */
-	char *names; /* one a line */
-};
-
-struct unknown_users {
-	struct event_base *base;
-	void (*known)(void *arg, const char *conf_text);
-	void *arg;
-	int fd; /* the other end of the pipe; -1: all names are known */
-	struct event event;
-	char *conf_text; /* with its passwords */
+	char *names; /* as from conf_unknown_names() */
 };
 
 /* ------------------------------------------------------------------ in the thread */
@@ -87,13 +77,14 @@ static void *search_run(void *arg)
 
 /* ------------------------------------------------------------------ in the loop */
 
-static void stop(struct unknown_users *users)
+void unknown_users_stop(struct unknown_users *users)
 {
-	if (users->fd < 0)
+	if (!users->event)
 		return;
-	event_del(&users->event);
-	close(users->fd);
-	users->fd = -1;
+	event_del(users->event);
+	close(event_get_fd(users->event));
+	event_free(users->event);
+	users->event = NULL;
 	secret_free(users->conf_text);
 }
 
@@ -112,7 +103,7 @@ void unknown_users_watch(struct unknown_users *users, const struct conf *conf)
 	struct search *search;
 	int ends[2] = {-1, -1}, error;
 
-	stop(users);
+	unknown_users_stop(users);
 	if (!text) {
 		free(unknown);
 		return;
@@ -127,31 +118,10 @@ void unknown_users_watch(struct unknown_users *users, const struct conf *conf)
 			  strerror(error));
 		search_free(search);
 		close(ends[0]);
-		free(text);
+		secret_free(text);
 		return;
 	}
-	users->fd = ends[0];
 	users->conf_text = text;
-	event_assign(&users->event, users->base, users->fd, EV_READ, found_cb, users);
-	event_add(&users->event, NULL);
-}
-
-struct unknown_users *unknown_users_open(struct event_base *base,
-					 void (*known)(void *arg, const char *conf_text), void *arg)
-{
-	struct unknown_users *users = xcalloc(1, sizeof(*users));
-
-	users->base = base;
-	users->known = known;
-	users->arg = arg;
-	users->fd = -1;
-	return users;
-}
-
-void unknown_users_close(struct unknown_users *users)
-{
-	if (!users)
-		return;
-	stop(users);
-	free(users);
+	users->event = event_new(users->base, ends[0], EV_READ, found_cb, users);
+	event_add(users->event, NULL);
 }
