@@ -53,10 +53,11 @@
 
 #define DEFAULT_CONF SYSCONFDIR "/redmutexd.ini"
 
-/* Descriptors besides those of clients and of processes that own locks. */
-enum { OTHER_DESCRIPTORS = 256 };
-/* --exit-idle-time with --user */
-enum { USER_EXIT_IDLE_S = 300 };
+enum {
+	OTHER_DESCRIPTORS = 256, /* besides those of clients and of processes that own locks */
+	USER_EXIT_IDLE_S = 300,	 /* the default of --exit-idle-time with --user */
+	IDLE_CHECKS = 5,	 /* within that time */
+};
 
 struct program {
 	const char *conf_path; /* NULL: the user's own, with --user */
@@ -70,6 +71,9 @@ struct program {
 	struct event *signals;
 	struct unknown_users unknown_users;
 	struct event *watchdog; /* NULL: the service manager wants none */
+	struct event *idle;	/* NULL: the daemon does not end by itself */
+	unsigned n_idle_checks; /* in a row that found no use */
+	uint64_t n_accepted;	/* clients, until the last idle check */
 	struct handover_env handover;
 	int handover_fd;  /* the previous program's state; -1: none */
 	bool has_mutexes; /* in the configuration that is in use */
@@ -77,13 +81,28 @@ struct program {
 
 /* ------------------------------------------------------------------ time and chance */
 
-static int64_t boottime_now_us(struct clock *clock)
+static int64_t now_us(clockid_t id)
 {
 	struct timespec now;
 
-	(void)clock;
-	clock_gettime(CLOCK_BOOTTIME, &now);
+	clock_gettime(id, &now);
 	return (int64_t)now.tv_sec * 1000000 + now.tv_nsec / 1000;
+}
+
+static int64_t boottime_now_us(struct clock *clock)
+{
+	(void)clock;
+	return now_us(CLOCK_BOOTTIME);
+}
+
+/* Return: a timer that calls the function with the program, again and again. */
+static struct event *repeat(struct program *program, event_callback_fn function, uint64_t us)
+{
+	const struct timeval period = {(time_t)(us / 1000000), (suseconds_t)(us % 1000000)};
+	struct event *timer = event_new(program->base, -1, EV_PERSIST, function, program);
+
+	event_add(timer, &period);
+	return timer;
 }
 
 /* Random bytes, taken from the kernel in blocks. */
@@ -134,12 +153,10 @@ static void seed_hashes(void)
 
 static void notify_reloading(void)
 {
-	struct timespec now;
 	char state[64];
 
-	clock_gettime(CLOCK_MONOTONIC, &now);
 	snprintf(state, sizeof(state), "RELOADING=1\nMONOTONIC_USEC=%lld",
-		 (long long)now.tv_sec * 1000000 + now.tv_nsec / 1000);
+		 (long long)now_us(CLOCK_MONOTONIC));
 	sd_notify(0, state);
 }
 
@@ -162,15 +179,11 @@ static void watchdog_cb(evutil_socket_t fd, short what, void *arg)
 /* Feeds the watchdog at once: the last feeding, before an upgrade, may be old. */
 static void watchdog_start(struct program *program)
 {
-	struct timeval half;
 	uint64_t us;
 
 	if (sd_watchdog_enabled(0, &us) <= 0)
 		return;
-	half = (struct timeval){.tv_sec = (time_t)(us / 2 / 1000000),
-				.tv_usec = (suseconds_t)(us / 2 % 1000000)};
-	program->watchdog = event_new(program->base, -1, EV_PERSIST, watchdog_cb, program);
-	event_add(program->watchdog, &half);
+	program->watchdog = repeat(program, watchdog_cb, us / 2);
 	watchdog_feed(program);
 }
 
@@ -379,28 +392,35 @@ static void stop(struct program *program)
 	server_stop(program->server);
 }
 
-static void stop_unused(void *arg)
+/* Ends the daemon when it has had no client and no lock for --exit-idle-time. */
+static void idle_cb(evutil_socket_t fd, short what, void *arg)
 {
 	struct program *program = arg;
+	const uint64_t n_accepted = server_n_accepted(program->server);
 
-	log_info("nobody has used this daemon for %d s", program->exit_idle_s);
-	stop(program);
+	(void)fd;
+	(void)what;
+	server_turn(program->server);
+	if (n_accepted != program->n_accepted || server_is_used(program->server))
+		program->n_idle_checks = 0;
+	else
+		program->n_idle_checks++;
+	program->n_accepted = n_accepted;
+	if (program->n_idle_checks >= IDLE_CHECKS) {
+		log_info("nobody has used this daemon for %d s", program->exit_idle_s);
+		stop(program);
+	}
 }
 
-static void obey(void *arg, int signal_number)
+static void obey(struct program *program, int signal_number)
 {
-	struct program *program = arg;
-
 	server_turn(program->server);
-	if (signal_number == SIGHUP) {
+	if (signal_number == SIGHUP)
 		reload(program);
-		return;
-	}
-	if (signal_number == SIGUSR2) {
+	else if (signal_number == SIGUSR2)
 		handover_start(program->server, &program->handover);
-		return;
-	}
-	stop(program);
+	else
+		stop(program);
 }
 
 static sigset_t watched_signals(void)
@@ -562,8 +582,9 @@ static int run(struct program *program, struct conf *conf)
 		sd_notify(0, "READY=1");
 		watchdog_start(program);
 		if (program->exit_idle_s > 0)
-			user_daemon_end_when_unused(program->base, program->server,
-						    program->exit_idle_s, stop_unused, program);
+			program->idle =
+				repeat(program, idle_cb,
+				       (uint64_t)program->exit_idle_s * 1000000 / IDLE_CHECKS);
 		server_run(program->server);
 		status = EXIT_SUCCESS;
 	} else if (program->handover_fd >= 0) {
@@ -573,7 +594,8 @@ static int run(struct program *program, struct conf *conf)
 	journal_close(env.journal);
 	if (program->watchdog)
 		event_free(program->watchdog);
-	user_daemon_deinit();
+	if (program->idle)
+		event_free(program->idle);
 	unknown_users_stop(&program->unknown_users);
 	close(event_get_fd(program->signals));
 	event_free(program->signals);

@@ -4,7 +4,6 @@
 #include "user_daemon.h"
 
 #include <errno.h>
-#include <event2/event.h>
 #include <fcntl.h>
 #include <pwd.h>
 #include <sched.h>
@@ -20,7 +19,6 @@
 
 #include "common/user_socket.h"
 #include "server/handover_state.h"
-#include "server/server.h"
 #include "user_state.h"
 #include "util/alloc.h"
 #include "util/log.h"
@@ -203,55 +201,4 @@ void background_ready(void)
 		log_warning("the command that started this daemon is gone");
 	close(ready_fd);
 	ready_fd = -1;
-}
-
-/* ------------------------------------------------------------------ the end */
-
-enum { LOOKS = 5 }; /* this many idle checks in a row end the daemon */
-
-static struct {
-	struct event *event;
-	struct server *server;
-	void (*stop)(void *arg);
-	void *arg;
-	unsigned n_unused;
-	uint64_t n_clients; /* accepted until the last look */
-} end;
-
-static void look(evutil_socket_t fd, short what, void *arg)
-{
-	const uint64_t n_clients = server_n_accepted(end.server);
-
-	(void)fd;
-	(void)what;
-	(void)arg;
-	server_turn(end.server);
-	if (n_clients != end.n_clients || server_is_used(end.server))
-		end.n_unused = 0;
-	else
-		end.n_unused++;
-	end.n_clients = n_clients;
-	if (end.n_unused >= LOOKS)
-		end.stop(end.arg);
-}
-
-void user_daemon_end_when_unused(struct event_base *base, struct server *server, int after_s,
-				 void (*stop)(void *arg), void *arg)
-{
-	const int64_t interval_us = (int64_t)after_s * 1000000 / LOOKS;
-	const struct timeval interval = {.tv_sec = interval_us / 1000000,
-					 .tv_usec = interval_us % 1000000};
-
-	end.server = server;
-	end.stop = stop;
-	end.arg = arg;
-	end.event = event_new(base, -1, EV_PERSIST, look, NULL);
-	event_add(end.event, &interval);
-}
-
-void user_daemon_deinit(void)
-{
-	if (end.event)
-		event_free(end.event);
-	end.event = NULL;
 }

@@ -1,11 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 #ifndef REDMUTEXD_USER_DAEMON_H
 #define REDMUTEXD_USER_DAEMON_H
-/* The options --user, --background and --exit-idle-time. */
+/* The options --user and --background. */
 #include "conf/conf.h"
-
-struct event_base;
-struct server;
 
 /* ------------------------------------------------------------------ configuration */
 /*
@@ -33,15 +30,5 @@ struct conf *conf_load_text(const char *text, conf_fault_fn *fault);
 void background_start(const char *path, char **argv);
 /* Closes the standard streams and lets the parent exit, if background_start() made one. */
 void background_ready(void);
-
-/* ------------------------------------------------------------------ the end */
-/*
- * user_daemon_end_when_unused - end the daemon some time after its last client and lock
- * @after_s: how long
- * @stop: ends it
- */
-void user_daemon_end_when_unused(struct event_base *base, struct server *server, int after_s,
-				 void (*stop)(void *arg), void *arg);
-void user_daemon_deinit(void);
 
 #endif
