@@ -11,8 +11,9 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mount.h>
-#include <sys/stat.h>
 #include <unistd.h>
+
+#include "conf/conf.h"
 
 /* Where systemd has the files of LoadCredential=, while the service runs. */
 #define CREDENTIALS "/run/credentials/redmutexd.service"
@@ -51,13 +52,6 @@ static const char *service_conf(void)
 		}
 	}
 	return NULL;
-}
-
-static bool is_same_file(const char *a, const char *b)
-{
-	struct stat x, y;
-
-	return stat(a, &x) == 0 && stat(b, &y) == 0 && x.st_dev == y.st_dev && x.st_ino == y.st_ino;
 }
 
 /* Hides the directories of ProtectHome= and PrivateTmp= from this process, if it may mount. */
@@ -112,7 +106,7 @@ const char *as_service(const char **conf_path)
 	const char *path = geteuid() == 0 ? service_conf() : NULL;
 	const struct passwd *user;
 
-	if (!path || (*conf_path && !is_same_file(*conf_path, path)))
+	if (!path || (*conf_path && !conf_same_file(*conf_path, path)))
 		return NULL;
 	*conf_path = path;
 	hide_directories();

@@ -619,12 +619,9 @@ static void tell_leaving(void *arg, bool leaves)
 /* Return: the file's absolute path if that file is running, to be freed; or NULL. */
 static char *running_path(const char *path)
 {
-	struct stat mine, other;
 	char *cwd, *absolute;
 
-	if (!path || !strchr(path, '/') || stat(path, &other) < 0 ||
-	    stat("/proc/self/exe", &mine) < 0 || mine.st_dev != other.st_dev ||
-	    mine.st_ino != other.st_ino)
+	if (!path || !strchr(path, '/') || !conf_same_file(path, "/proc/self/exe"))
 		return NULL;
 	if (*path == '/')
 		return xstrdup(path);

@@ -10,7 +10,6 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mman.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
@@ -24,22 +23,6 @@
 #include "util/log.h"
 
 /* ------------------------------------------------------------------ configuration */
-
-struct conf *conf_load_text(const char *text, conf_fault_fn *fault)
-{
-	const size_t len = strlen(text);
-	int fd = memfd_create("redmutexd.ini", MFD_CLOEXEC);
-	struct conf *conf = NULL;
-	char path[32];
-
-	if (fd >= 0 && write(fd, text, len) == (ssize_t)len) {
-		snprintf(path, sizeof(path), "/proc/self/fd/%d", fd);
-		conf = conf_load_early(path, fault, NULL);
-	}
-	if (fd >= 0)
-		close(fd);
-	return conf;
-}
 
 /* Return: the folder that a variable names, if it is this user's: su(1) and sudo(8) can leave those
  * of another one; or NULL. */

@@ -15,8 +15,6 @@
 struct conf *user_daemon_load(const char *path, conf_fault_fn *fault);
 /* Has the file changed since it was loaded, or since the last call? @path: as above */
 bool user_daemon_is_outdated(const char *path);
-/* Loads a configuration from its text. */
-struct conf *conf_load_text(const char *text, conf_fault_fn *fault);
 
 /* ------------------------------------------------------------------ in the background */
 /*

@@ -104,6 +104,10 @@ struct conf *conf_load(const char *path, conf_fault_fn *fault, void *arg);
  * mounted later, and stores read these files at each connect.
  */
 struct conf *conf_load_early(const char *path, conf_fault_fn *fault, void *arg);
+/* As conf_load_early(), from a text. */
+struct conf *conf_load_text(const char *text, conf_fault_fn *fault);
+/* Do the two paths lead to the same file? */
+bool conf_same_file(const char *a, const char *b);
 void conf_free(struct conf *conf); /* accepts NULL */
 /* Changes the path of the socket, and that of the state file unless the configuration names one. */
 void conf_set_socket(struct conf *conf, const char *path, const char *state_file);

@@ -65,8 +65,7 @@ static void read_file(struct conf_load *load, const char *path)
 	fclose(file);
 }
 
-/* Do the two paths lead to the same file? */
-static bool same_file(const char *a, const char *b)
+bool conf_same_file(const char *a, const char *b)
 {
 	struct stat x, y;
 
@@ -108,7 +107,7 @@ static void read_found(struct conf_load *load, const glob_t *found)
 
 		/* Patterns may overlap, and match the main file. */
 		for (size_t j = 0; j < conf->n_files && !is_known; j++)
-			is_known = same_file(conf->files[j], found->gl_pathv[i]);
+			is_known = conf_same_file(conf->files[j], found->gl_pathv[i]);
 		if (!is_known)
 			read_file(load, found->gl_pathv[i]);
 	}

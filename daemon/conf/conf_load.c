@@ -7,6 +7,8 @@
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
+#include <unistd.h>
 
 #include "common/input.h"
 #include "util/alloc.h"
@@ -135,4 +137,20 @@ struct conf *conf_load(const char *path, conf_fault_fn *fault, void *arg)
 struct conf *conf_load_early(const char *path, conf_fault_fn *fault, void *arg)
 {
 	return load_file(path, true, fault, arg);
+}
+
+struct conf *conf_load_text(const char *text, conf_fault_fn *fault)
+{
+	const size_t len = strlen(text);
+	const int fd = memfd_create("redmutexd.ini", MFD_CLOEXEC);
+	struct conf *conf = NULL;
+	char path[32];
+
+	if (fd < 0)
+		return NULL;
+	snprintf(path, sizeof(path), "/proc/self/fd/%d", fd);
+	if (write(fd, text, len) == (ssize_t)len)
+		conf = conf_load_early(path, fault, NULL);
+	close(fd);
+	return conf;
 }
