@@ -17,8 +17,8 @@ import sys
 import threading
 import time
 from typing import (
-    TYPE_CHECKING, Any, Callable, ClassVar, Coroutine, Generic, Iterator, Mapping, NamedTuple, Optional,
-    Sequence, TypeVar, Union, cast,
+    TYPE_CHECKING, Any, Callable, ClassVar, Coroutine, Generic, Mapping, NamedTuple, Optional, Sequence, TypeVar,
+    Union, cast,
 )  # fmt: skip
 
 from ._callers import Caller, caller, is_stuck
@@ -30,8 +30,8 @@ from ._errors import (
 from ._session import BaseLock, Call, now_ns, released
 from ._sockets import RETRY, owner_descriptor
 from ._wire import (
-    TTL_MIN_MS, Info, Wish, checked_lock, checked_name, checked_names, checked_pattern,
-    checked_wait, info_of, info_of_answer, infos_of_list, milliseconds, socket_name, wait_option,
+    TTL_MIN_MS, Info, Wish, checked_lock, checked_name, checked_names, checked_wait, info_of, infos_of_list,
+    milliseconds, socket_name, wait_option,
 )  # fmt: skip
 
 if TYPE_CHECKING:
@@ -339,9 +339,6 @@ class ClientLocks(Held, Sequence[L]):
 
     def __len__(self) -> int:
         return len(self._locks)
-
-    def __iter__(self) -> Iterator[L]:
-        return iter(self._locks)
 
     @property
     def fences(self) -> dict[str, Optional[int]]:
@@ -748,12 +745,13 @@ async def wait(client: AnyClient, name: str, timeout: Optional[float] = None) ->
 
 async def info(client: AnyClient, name: str) -> Info:
     """The state of a mutex and its holder."""
-    return info_of_answer(name, (await client._call("INFO", [checked_name(name)])).reply)
+    reply = (await client._call("INFO", [checked_name(name)])).reply
+    return info_of(name, reply, [info_of(name, slot) for slot in reply.items])
 
 
 async def list_mutexes(client: AnyClient, pattern: Optional[str] = None) -> list[Info]:
     """The mutexes that are configured or in use and that this user may use."""
-    words = [] if pattern is None else [checked_pattern(pattern)]
+    words = [] if pattern is None else [checked_name(pattern, "pattern")]
     return infos_of_list((await client._call("LIST", words)).reply)
 
 

@@ -7,7 +7,7 @@ redmutex(1) exits for it, and the first line of the docstring the sentence for p
 
 from __future__ import annotations
 
-from typing import ClassVar, Optional
+from typing import ClassVar
 
 
 class Error(Exception):
@@ -131,6 +131,6 @@ class LockLost(UnlockFail, exit_status=76):
 BY_CODE: dict[str, type[ProtocolError]] = {cls.code: cls for cls in ProtocolError.__subclasses__()}
 
 
-def from_code(code: str, text: Optional[str]) -> ProtocolError:
+def from_code(code: str, text: str) -> ProtocolError:
     """The error for an `ERR` line; a code that is not known is treated as `internal`."""
-    return BY_CODE.get(code, Internal)(text or "")
+    return BY_CODE.get(code, Internal)(text)

@@ -46,7 +46,6 @@ class Call:
         self.wake: Callable[[], object] = bool  # wakes the caller that waits for the outcome
         self.done = self.abandoned = False
         self.unrested = False  # the release of a lock that reached no caller
-        self.items: list[Reply] = []
         self.reply = Reply(None, "")
         self.lock: Optional[BaseLock] = None
         self.error: Optional[Error] = None
@@ -274,7 +273,7 @@ class Session:
             if reply.tag not in (None, self._finished):
                 raise ValueError(f"an answer to {reply.tag:.32}, which is not open")
         elif reply.kind == "ITEM":
-            call.items.append(reply)
+            call.reply.items.append(reply)
         else:
             self._finish(call, reply)
             self._finished = call.tag
@@ -294,7 +293,7 @@ class Session:
                 lock._expiring(int(reason) / 1000)
 
     def _finish(self, call: Call, reply: Reply) -> None:
-        reply.items = call.items
+        reply.items = call.reply.items
         call.reply = reply
         if reply.kind == "ERR":
             call.error = from_code(reply.code, f"{call.name}: {reply.text}" if call.name else reply.text)

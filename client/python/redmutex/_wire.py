@@ -60,10 +60,6 @@ def checked_names(names: Sequence[str]) -> list[str]:
     return sorted(checked_name(name) for name in names)
 
 
-def checked_pattern(pattern: str) -> str:
-    return checked_name(pattern, "pattern")
-
-
 def checked_lock(string: str) -> str:
     if not _WORD.fullmatch(string):
         raise Invalid("that is no lock string")
@@ -272,11 +268,6 @@ def info_of(name: str, reply: Reply, places: Sequence[Info] = ()) -> Info:
         "family": reply.options.get("family") == "yes",
     }
     return Info(name=name, places=tuple(places), **known, **more)
-
-
-def info_of_answer(name: str, reply: Reply) -> Info:
-    """Of INFO: the slots come as items in front of the last line."""
-    return info_of(name, reply, [info_of(name, item) for item in reply.items])
 
 
 def infos_of_list(reply: Reply) -> list[Info]:
