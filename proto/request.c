@@ -252,10 +252,8 @@ struct refusal {
 	size_t size;
 };
 
-static enum proto_error refuse(struct refusal refusal, const char *format, ...)
-	__attribute__((format(printf, 2, 3)));
-
-static enum proto_error refuse(struct refusal refusal, const char *format, ...)
+static enum proto_error __attribute__((format(printf, 2, 3)))
+refuse(struct refusal refusal, const char *format, ...)
 {
 	va_list args;
 
@@ -381,11 +379,13 @@ enum proto_error request_parse(struct span line, struct request *request, char *
 	struct span word = word_next(&rest);
 	enum proto_error error;
 	bool tagged = word.len > 0 && *word.at == '@';
-	struct span own_tag;
 	int verb;
 
-	request->tag = none;
+	memset(request, 0, offsetof(struct request, note));
 	request->verb = N_VERBS;
+	request->tag = request->name = request->lock = request->target = request->pattern = none;
+	request->protocol = PROTO_VERSION;
+	request->note[0] = '\0';
 	if (tagged) {
 		struct span tag = {word.at + 1, word.len - 1};
 
@@ -402,20 +402,13 @@ enum proto_error request_parse(struct span line, struct request *request, char *
 	if (word.len == 0)
 		return refuse(refusal, "a command is missing: after its tag, a line goes on with a "
 				       "verb such as PING");
-	own_tag = request->tag;
 	verb = verb_find(word);
 	if (verb < 0) {
 		refuse(refusal, "there is no command \"%.*s\"", word.len < 32 ? (int)word.len : 32,
 		       word.at);
 		return PROTO_E_UNKNOWN_COMMAND;
 	}
-
-	memset(request, 0, offsetof(struct request, note));
-	request->tag = own_tag;
 	request->verb = (enum verb)verb;
-	request->name = request->lock = request->target = request->pattern = none;
-	request->protocol = PROTO_VERSION;
-	request->note[0] = '\0';
 
 	error = parse_words(&rest, request, refusal);
 	if (error == PROTO_OK)
