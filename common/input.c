@@ -132,15 +132,11 @@ static const struct {
 
 struct character character_at(const char *at)
 {
-	struct character c = {.len = 1, .number = -1, .is_odd = true};
-	const size_t len = utf8_read(at, &c.number);
+	struct character c = {0};
 
-	if (len == 0) {
-		c.number = -1;
-		return c;
-	}
-	c.len = len;
-	c.is_odd = false;
+	c.len = utf8_read(at, &c.number);
+	if (c.len == 0)
+		return (struct character){.len = 1, .number = -1, .is_odd = true};
 	for (size_t i = 0; i < sizeof(odd) / sizeof(*odd); i++)
 		c.is_odd |= c.number >= odd[i].first && c.number <= odd[i].last;
 	return c;

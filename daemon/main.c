@@ -271,15 +271,16 @@ static struct conf *load_conf(struct program *program, conf_fault_fn *fault)
 		conf = conf_load_early(program->conf_path, fault, NULL);
 	else
 		conf = conf_load(program->conf_path, fault, NULL);
-	if (conf && conf->n_mutexes == 0 && program->has_mutexes) {
+	if (!conf)
+		return NULL;
+	if (conf->n_mutexes == 0 && program->has_mutexes) {
 		fault(NULL, conf_name(program), 0,
 		      "there is no [mutex] section any more: restart the daemon if that is meant");
 		conf_free(conf);
 		return NULL;
 	}
-	if (conf)
-		program->has_mutexes = conf->n_mutexes > 0;
-	if (conf && program->is_of_user)
+	program->has_mutexes = conf->n_mutexes > 0;
+	if (program->is_of_user)
 		user_slots_apply(conf);
 	return conf;
 }
@@ -637,8 +638,7 @@ static char *running_path(const char *path)
  */
 static char *program_path(const char *name)
 {
-	static const char deleted[] = " (deleted)";
-	char *path = running_path(name), link[4096];
+	char *path = running_path(name), link[4096], *mark;
 	ssize_t len;
 
 	if (!path)
@@ -649,9 +649,9 @@ static char *program_path(const char *name)
 	if (len < 0)
 		return xstrdup(name);
 	link[len] = '\0';
-	if ((size_t)len > strlen(deleted) &&
-	    strcmp(link + (size_t)len - strlen(deleted), deleted) == 0)
-		link[(size_t)len - strlen(deleted)] = '\0';
+	mark = strrchr(link, ' ');
+	if (mark && strcmp(mark, " (deleted)") == 0)
+		*mark = '\0';
 	return xstrdup(link);
 }
 

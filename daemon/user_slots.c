@@ -44,8 +44,8 @@ static bool read_line(FILE *in, unsigned *n_slots, char name[PROTO_LINE_MAX])
 /* The section of the user's file that covers the name; NULL: none. */
 static const struct conf_mutex *covering(const struct conf *conf, const char *name)
 {
-	struct section *all = xcalloc(conf->n_mutexes + 1, sizeof(*all));
-	struct section **list = xcalloc(conf->n_mutexes + 1, sizeof(*list));
+	struct section *all = xcalloc(conf->n_mutexes, sizeof(*all));
+	struct section **list = xcalloc(conf->n_mutexes, sizeof(*list));
 	const struct conf_mutex *at = conf->mutexes;
 	const struct section *found;
 	struct sections *sections;

@@ -48,18 +48,15 @@ static void unlink_old(const char *folder, const char *file)
 static bool has_home(const struct passwd *user)
 {
 	const char *home = user->pw_dir;
-	char *parent = xstrdup(home);
+	char copy[PATH_MAX];
 	struct stat st, root;
-	bool is_hidden;
 
-	if (stat(home, &st) == 0) {
-		free(parent);
+	if (stat(home, &st) == 0)
 		return st.st_uid == geteuid() || user->pw_uid == 0;
-	}
-	is_hidden = errno != ENOENT || (stat(dirname(parent), &st) == 0 && stat("/", &root) == 0 &&
-					st.st_dev != root.st_dev);
-	free(parent);
-	return is_hidden;
+	if (errno != ENOENT)
+		return true;
+	snprintf(copy, sizeof(copy), "%s", home);
+	return stat(dirname(copy), &st) == 0 && stat("/", &root) == 0 && st.st_dev != root.st_dev;
 }
 
 /*
@@ -84,10 +81,10 @@ static void take_over_old(const char *path)
 			      : open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
 		while (out >= 0 && (n = read(in, block, sizeof(block))) > 0)
 			n = write(out, block, (size_t)n);
-		if (out >= 0)
+		if (out >= 0) {
 			unlink(n == 0 ? old : path);
-		if (out >= 0)
 			close(out);
+		}
 		if (in >= 0)
 			close(in);
 		free(old);

@@ -86,21 +86,19 @@ static void check_key(struct conf_load *load, struct conf_section *section)
 {
 	struct conf_mutex *mutex = &section->mutex;
 	const struct conf_place at = place_of(section, "key");
-	const char *template;
 	char *key;
 
 	if (!mutex->key_text)
 		mutex->key_text =
 			xstrdup(mutex->family ? "red_mutex_lock:{name}" : "red_mutex_lock");
-	template = mutex->key_text;
-	key = store_key_expand(template, mutex->family ? "x" : mutex->name);
-	mutex->key = mutex->family ? xstrdup(template) : xstrdup(key);
-	if (mutex->family && !strstr(template, "{name}"))
+	key = store_key_expand(mutex->key_text, mutex->family ? "x" : mutex->name);
+	mutex->key = mutex->family ? xstrdup(mutex->key_text) : xstrdup(key);
+	if (mutex->family && !strstr(mutex->key_text, "{name}"))
 		conf_fault(
 			load, at,
 			"key: expected {name} in the key of the family %s, or all of its mutexes "
 			"would be one, got \"%s\"",
-			mutex->name, template);
+			mutex->name, mutex->key_text);
 	if (strlen(key) > KEY_MAX_LEN)
 		conf_fault(load, at, "key: expected at most %d bytes, got %zu", KEY_MAX_LEN,
 			   strlen(key));
@@ -109,7 +107,7 @@ static void check_key(struct conf_load *load, struct conf_section *section)
 		conf_fault(load, at,
 			   "key: expected no } in the key of a mutex in a cluster, except as the "
 			   "end of a hash tag {...}, got \"%s\"",
-			   template);
+			   mutex->key_text);
 	free(key);
 }
 
