@@ -21,7 +21,7 @@ static const struct unit {
 	{"days", 86400000000},
 };
 
-/* Return: microseconds of the unit that `text` begins with, or 0. */
+/* Return: the microseconds of a unit; 0: there is no such unit. */
 static int64_t unit_of(const char *text, size_t len)
 {
 	for (size_t i = 0; i < sizeof(units) / sizeof(*units); i++) {
@@ -107,7 +107,7 @@ bool is_lock_string(const char *text)
 
 /* ------------------------------------------------------------------ odd characters */
 
-/* Ranges of characters that people don't see, or take for others. */
+/* Ranges of characters that are invisible, or look like others. */
 static const struct {
 	long first, last;
 } odd[] = {

@@ -3,7 +3,7 @@
 #define REDMUTEX_COMMON_INPUT_H
 /*
  * Values that people type on a command line or in the configuration. This header includes none
- * of proto/, since the commands use some of their names themselves.
+ * of proto/, whose names would collide with those in the command line.
  */
 #include <stdbool.h>
 #include <stddef.h>

@@ -37,13 +37,14 @@ unsigned long user_socket_uid(void)
 		if (uid >= inside && uid - inside < n)
 			found = outside + (uid - inside);
 	fclose(map);
-	/* In nested namespaces, the map leads to the one in between. Root owns /proc. */
+	/* In nested namespaces, 0 may be the root of the namespace in between. The true root
+	 * owns /proc. */
 	if (found == 0 && uid != 0 && stat("/proc", &st) == 0 && st.st_uid != uid)
 		return uid;
 	return found;
 }
 
-/* Is it a folder of this user's alone? */
+/* Is it a folder that only this user can use? */
 static bool is_own_folder(const char *folder)
 {
 	struct stat st;

@@ -2,7 +2,7 @@
 #ifndef REDMUTEX_COMMON_USER_SOCKET_H
 #define REDMUTEX_COMMON_USER_SOCKET_H
 /*
- * Where the daemon is that a user runs alone: REDMUTEX_SOCKET=user, and `redmutex --user`.
+ * The sockets of a user's own daemon: REDMUTEX_SOCKET=user, and `redmutex --user`.
  *
  * A user has one such daemon on a machine: the one that has bound the abstract socket. Every mount
  * and pid namespace sees it, whatever the environment says. So a login, cron, a service with a /tmp
@@ -42,16 +42,17 @@ enum { USER_SOCKET_SIZE = 108 }; /* of sockaddr_un.sun_path */
 size_t user_socket_name(enum user_socket which, char name[USER_SOCKET_SIZE]);
 
 /*
- * user_socket_uid - this process's user, as the whole machine knows him
+ * user_socket_uid - this process's user id outside of any user namespace
  *
- * In a user namespace, such as that of `unshare -r`, the user has another number. Nested namespaces
- * hide the true one. A sandbox such as bwrap(1) keeps it as the inner number; otherwise it is 0.
+ * In a user namespace, such as that of `unshare -r`, the user has another number. Nested
+ * namespaces hide the true number. Then the result is the inner number, which a sandbox such as
+ * bwrap(1) leaves unchanged, or else 0.
  */
 unsigned long user_socket_uid(void);
 
 /*
  * user_socket_is_own - is that the effective user of this process?
- * @uid: from SO_PEERCRED. Under fakeroot(1), geteuid(2) has another one.
+ * @uid: from SO_PEERCRED. Under fakeroot(1), it differs from geteuid(2).
  */
 bool user_socket_is_own(uid_t uid);
 

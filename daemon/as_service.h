@@ -6,8 +6,8 @@
  * as_service - go on with the user, groups, credentials and hidden directories of redmutexd.service
  * @conf_path: the configuration to be checked. If it is NULL, it is set to that of the service.
  *
- * For root, whose `redmutexd -t` would accept files that the service can't read. Does nothing for
- * other users, for another configuration than the service's, or if systemd does not know the
+ * Without this, root's `redmutexd -t` would accept files that the service can't read. Does nothing
+ * for other users, for another configuration than the service's, or if systemd does not know the
  * service. Return: the name of the user; NULL: this process is still root.
  */
 const char *as_service(const char **conf_path);

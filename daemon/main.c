@@ -79,7 +79,7 @@ struct program {
 	bool has_mutexes; /* in the configuration that is in use */
 };
 
-/* ------------------------------------------------------------------ time and chance */
+/* ------------------------------------------------------------------ time and random bytes */
 
 static int64_t now_us(clockid_t id)
 {
@@ -176,7 +176,7 @@ static void watchdog_cb(evutil_socket_t fd, short what, void *arg)
 	watchdog_feed(program);
 }
 
-/* Feeds the watchdog at once: the last feeding, before an upgrade, may be old. */
+/* Feeds the watchdog at once: during an upgrade, it was not fed for a while. */
 static void watchdog_start(struct program *program)
 {
 	uint64_t us;
@@ -187,7 +187,7 @@ static void watchdog_start(struct program *program)
 	watchdog_feed(program);
 }
 
-/* Return: the socket that was handed over; -1: none; -2: something else was. */
+/* Return: the socket from the service manager; -1: none; -2: it has passed something else. */
 static int inherited_socket(void)
 {
 	int n = sd_listen_fds(1);
@@ -233,7 +233,7 @@ static void print_fault(void *arg, const char *file, int line, const char *text)
 	fprintf(stderr, "%s%s: %s%s\n", text_visible(file, name, sizeof(name)), number, kind, text);
 }
 
-/* Logs a fault. */
+/* As print_fault(), but to the log. */
 static void log_fault(void *arg, const char *file, int line, const char *text)
 {
 	const enum log_level level = arg ? LOG_LEVEL_WARNING : LOG_LEVEL_ERROR;
@@ -300,7 +300,7 @@ static void raise_limit(const struct conf *conf)
 			    (unsigned long long)want);
 }
 
-/* The first fault of a file that a user's own daemon can't read again; "": there is none. */
+/* The first fault of the last reload of a user's own daemon; "": there was none. */
 static char kept_fault[512];
 
 /* @conf: taken over */
@@ -339,8 +339,8 @@ static void keep_fault(void *arg, const char *file, int line, const char *text)
 
 /*
  * Called before a client of a user's own daemon is accepted. Nobody tells such a daemon to read its
- * configuration again, and nobody reads its log. So a fault is told to each command, as if the
- * daemon did not run yet. Locks that are held stay held.
+ * configuration again, and nobody reads its log. So each command is told of a fault, as it
+ * would be if it had to start the daemon. Locks that are held stay held.
  */
 static const char *reload_changed(void *arg)
 {
@@ -466,8 +466,7 @@ static void read_signals(struct program *program)
 	event_add(program->signals, NULL);
 }
 
-/* Return: false when the daemon must not run. Only a user's own daemon can't run without a journal.
- */
+/* Return: false: the daemon must not run. Only with --user is a journal required. */
 static bool open_journal(const struct program *program, const struct conf *conf,
 			 struct journal_file **journal)
 {
@@ -517,7 +516,7 @@ static bool serve(struct program *program)
 		return server_listen(program->server) == 0;
 	if (!handover_finish(program->server, program->handover_fd))
 		return false;
-	/* Release 0.3.0 had no abstract socket. */
+	/* Release 0.3.0 had no abstract socket to hand over. */
 	fd = program->is_of_user ? user_place_bind() : -1;
 	return fd < 0 || server_add_socket(program->server, fd) == 0;
 }
@@ -555,7 +554,7 @@ static int run(struct program *program, struct conf *conf)
 
 	/* Must precede the start of threads and the report that the daemon is ready. */
 	sigprocmask(SIG_BLOCK, &signals, NULL);
-	/* An impossible write(2) only fails: it does not end the daemon. */
+	/* A write(2) to a closed socket, or beyond the size limit, must not end the daemon. */
 	signal(SIGPIPE, SIG_IGN);
 	signal(SIGXFSZ, SIG_IGN);
 	if (program->is_of_user && program->handover_fd < 0)
@@ -605,7 +604,7 @@ static int run(struct program *program, struct conf *conf)
 	return status;
 }
 
-/* ------------------------------------------------------------------ being replaced */
+/* ------------------------------------------------------------------ upgrades */
 
 static void tell_leaving(void *arg, bool leaves)
 {
@@ -666,8 +665,8 @@ static int inherited_state(void)
 }
 
 /*
- * The configuration was good in the upgrade's trial of this program. If it has a fault by now, the
- * previous program's stays in use, since locks are held.
+ * Loads the configuration. In an upgrade, the file may have become invalid since the trial run.
+ * Then the previous program's configuration, @before, stays in use, since locks are held.
  */
 static struct conf *load_or_inherit_conf(struct program *program, char *before,
 					 conf_fault_fn *fault)
@@ -722,7 +721,7 @@ static void print_usage(FILE *out)
 }
 
 /*
- * Opens the standard streams that are closed. Otherwise a socket or the state file would get such a
+ * Opens the standard streams that are closed. Otherwise a socket or the state file would get their
  * number, and the log would be written to it. Descriptors from systemd have higher numbers.
  */
 static bool occupy_streams(void)
@@ -775,7 +774,7 @@ int main(int argc, char **argv)
 		return EX_OSERR;
 	while ((c = getopt_long(argc, argv, "c:thV", options, NULL)) != -1) {
 		switch (c) {
-		case 0: /* it has set its variable */
+		case 0: /* getopt_long() has set the flag */
 			break;
 		case 'c':
 			program.conf_path = optarg;
@@ -861,7 +860,7 @@ int main(int argc, char **argv)
 	tell_warnings(conf, log_fault);
 	if (program.listen_fd >= 0 && !user)
 		check_inherited_socket(program.listen_fd, conf);
-	/* A relative path has to work at the next reload, too. */
+	/* Stay in the directory if the next reload needs it for a relative path. */
 	if (background && (!program.conf_path || program.conf_path[0] == '/') && chdir("/") < 0)
 		log_warning("/: %s", strerror(errno));
 	program.handover = (struct handover_env){

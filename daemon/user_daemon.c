@@ -24,8 +24,8 @@
 
 /* ------------------------------------------------------------------ configuration */
 
-/* Return: the folder that a variable names, if it is this user's: su(1) and sudo(8) can leave those
- * of another one; or NULL. */
+/* Return: the folder that a variable names; NULL if it is not this user's. After su(1) or sudo(8),
+ * variables may still name the folders of another user. */
 static const char *own_folder(const char *variable)
 {
 	const char *folder = getenv(variable);
@@ -95,12 +95,12 @@ bool user_daemon_is_outdated(const char *path)
 
 /* ------------------------------------------------------------------ in the background */
 
-static int ready_fd = -1; /* the parent reads from it */
+static int ready_fd = -1; /* the pipe at which the parent waits */
 
 /*
- * Runs the program again, with a few variables and without the caller's descriptors. Some servers
- * end every process that has the variables of a job which is over, and fakeroot(1) comes in by
- * LD_PRELOAD.
+ * Runs the program again, with a few variables and without the caller's descriptors. Some CI
+ * servers kill each process that has the variables of a finished job. And LD_PRELOAD would keep
+ * fakeroot(1) in the daemon.
  */
 static void run_clean(const char *path, char **argv)
 {

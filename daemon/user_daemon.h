@@ -7,10 +7,10 @@
 /* ------------------------------------------------------------------ configuration */
 /*
  * user_daemon_load - the configuration for the socket of this user's own daemon
- * @path: the file; NULL: ~/.config/redmutexd.ini and, where there is none, a configuration in which
- *	each name is a lock in memory
+ * @path: the file; NULL: ~/.config/redmutexd.ini. If that does not exist, each name is a lock in
+ *	memory.
  *
- * Return: to be freed; NULL after a fault, which was told.
+ * Return: to be freed; NULL after a fault, which was reported.
  */
 struct conf *user_daemon_load(const char *path, conf_fault_fn *fault);
 /* Has the file changed since it was loaded, or since the last call? @path: as above */
@@ -18,12 +18,12 @@ bool user_daemon_is_outdated(const char *path);
 
 /* ------------------------------------------------------------------ in the background */
 /*
- * background_start - go on in a child that has nothing of the caller's
+ * background_start - continue in a child that is detached from the caller
  * @path: of this program
  *
- * The child has a session, a clean environment, and the usual limits and priority. Does not return
- * in the parent: it exits with 0 when the child calls background_ready(), or with the child's
- * status when that ends before.
+ * The child has its own session, a clean environment, and the usual limits and priority. Does not
+ * return in the parent: it exits with 0 when the child calls background_ready(), or with the
+ * child's status when that ends before.
  */
 void background_start(const char *path, char **argv);
 /* Closes the standard streams and lets the parent exit, if background_start() made one. */

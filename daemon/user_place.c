@@ -20,11 +20,11 @@
 
 enum {
 	PAUSE_US = 10000,
-	TRIES = 100,	     /* while a process has bound the place and does not listen */
+	TRIES = 100,	     /* while another process has bound the socket and does not listen */
 	REPLACE_TRIES = 700, /* for release 0.3.0: a trial of the new program may take 5 s */
 };
 
-/* Return: its length */
+/* Makes the address of the abstract socket. Return: its length */
 static socklen_t place_address(struct sockaddr_un *address)
 {
 	*address = (struct sockaddr_un){.sun_family = AF_UNIX};
@@ -49,7 +49,7 @@ int user_place_bind(void)
 	return -1;
 }
 
-/* Did the service manager bind the place? */
+/* Is this socket from the service manager the abstract one? */
 static bool is_place(int fd)
 {
 	struct sockaddr_un place, address = {0};
@@ -126,7 +126,7 @@ static bool has_old_state(const char *process)
 
 	snprintf(path, sizeof(path), "%s/fd/*", process);
 	if (glob(path, GLOB_NOSORT, NULL, &links) != 0)
-		return false; /* it is another user's */
+		return false; /* the process is another user's */
 	for (size_t i = 0; !found && i < links.gl_pathc; i++) {
 		const ssize_t len = readlink(links.gl_pathv[i], target, sizeof(target) - 1);
 
@@ -158,7 +158,7 @@ static pid_t find_old(void)
 	return found;
 }
 
-/* Exits when the daemon has continued as the present program, or if it does not. */
+/* Upgrades the old daemon. Exits when that serves the abstract socket, or after a timeout. */
 static void replace_old(pid_t pid, bool in_background)
 {
 	struct ucred rival;
@@ -175,7 +175,7 @@ static void replace_old(pid_t pid, bool in_background)
 	exit(EXIT_FAILURE);
 }
 
-/* ------------------------------------------------------------------ taking it */
+/* ------------------------------------------------------------------ becoming the daemon */
 
 int user_place_take(bool in_background, int *handed_fd)
 {

@@ -4,17 +4,16 @@
 /* The abstract socket that makes a process the user's own daemon; see common/user_socket.h. */
 #include <stdbool.h>
 
-/* user_place_bind - Return: the socket, which listens; or -1 with errno */
+/* Binds the abstract socket. Return: the socket, which listens; or -1 with errno */
 int user_place_bind(void);
 
 /*
  * user_place_take - become the user's own daemon
- * @in_background: somebody wants a daemon, and it does not matter which one: exit with 0 if another
- *	one serves
+ * @in_background: the caller accepts any daemon, so exit with 0 if another one serves
  * @handed_fd: the service manager's socket, or -1; set to -1 if it is the abstract socket
  *
- * A daemon of release 0.3.0 did not bind that socket. If one still runs, it is made to continue as
- * the program that is installed now, which then has the place, with all locks.
+ * A daemon of release 0.3.0 did not bind that socket. If one still runs, it is upgraded to the
+ * installed program, which binds the socket and keeps all locks.
  *
  * Exits after an error if there is another daemon. Return: the socket, which listens.
  */

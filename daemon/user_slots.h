@@ -10,7 +10,7 @@
 
 #include "conf/conf.h"
 
-/* Adds the sections. A number is left out if the configuration does not allow it any more. */
+/* Adds the sections. Skips a mutex whose slots the configuration decides by now. */
 void user_slots_apply(struct conf *conf);
 /*
  * user_slots_set - keep the number of slots of a mutex, for the next user_slots_apply()

@@ -21,7 +21,7 @@
 #include "util/alloc.h"
 #include "util/log.h"
 
-/* Removes the links of earlier boots to the file. */
+/* Removes the links to the file that boot_link() named in earlier boots. */
 static void unlink_old(const char *folder, const char *file)
 {
 	char *pattern = xasprintf("%s/*", folder), target[PATH_MAX];
@@ -61,7 +61,7 @@ static bool has_home(const struct passwd *user)
 
 /*
  * Moves the state file of release 0.3.0, which stood beside the socket, to where this release has
- * it. Other files than state files are refused by journal_open().
+ * it. journal_open() checks its content.
  */
 static void take_over_old(const char *path)
 {
@@ -167,7 +167,7 @@ void user_state_prepare(const char *path)
 	if (folder && strncmp(path, folder, len) == 0 && path[len] == '/') {
 		for (char *end = strstr(folder, "/.local/"); end; end = strchr(end + 1, '/')) {
 			*end = '\0';
-			mkdir(folder, 0700); /* but for the home, which exists */
+			mkdir(folder, 0700); /* the first one is the home, which exists */
 			*end = '/';
 		}
 		mkdir(folder, 0700);

@@ -5,8 +5,8 @@
  * Where a user's own daemon keeps its state file.
  *
  * When a daemon ends, the next one may start in another situation: a service with a /tmp of its
- * own, another login. It has to find the locks that are still held. So the file is in the user's
- * home, as the system knows it, and not in /tmp or below $HOME.
+ * own, another login. It has to find the locks that are still held. So the file is in the home
+ * that passwd(5) names, and depends neither on /tmp nor on $HOME.
  */
 /*
  * user_state_file - the path of the state file

@@ -138,7 +138,7 @@ size_t number_print(int64_t number, char out[NUMBER_LEN_MAX])
 	uint64_t rest = number < 0 ? -(uint64_t)number : (uint64_t)number;
 	char text[NUMBER_LEN_MAX], *const end = text + sizeof(text), *at = end;
 
-	/* Most numbers have one or two digits: the length that precedes each word to a store. */
+	/* Most numbers have one or two digits: they are the lengths of words in Redis commands. */
 	if (number >= 0 && number < 100) {
 		const size_t len = number < 10 ? 1 : 2;
 

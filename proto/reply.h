@@ -30,7 +30,7 @@ void reply_option(struct reply_writer *w, enum option option, const char *value)
 void reply_option_number(struct reply_writer *w, enum option option, int64_t value);
 /* The text behind an error code. Bytes that may not stand in a line become '?'. It may be cut. */
 void reply_text(struct reply_writer *w, const char *text);
-/* Writes the LF. Return: the length of the line; one too long for the buffer is cut at a word. */
+/* Writes the LF. Return: the length of the line; if it was too long, it is cut at a word. */
 size_t reply_end(struct reply_writer *w);
 
 /* Writes a whole line `ERR code text`. @text: NULL: that of proto_error_text() */

@@ -47,9 +47,9 @@ static inline bool request_has(const struct request *request, enum option option
 /*
  * request_parse - parse a request line
  * @line: from line_next(), not empty
- * @request: out; on failure only `tag` and `verb` are set, since the refusal depends on them. It
- *	repeats the tag (empty: none, or a malformed one). The verb tells whether the refusal has to
- *	wait for earlier answers (N_VERBS: there is no such verb).
+ * @request: out; on failure only `tag` and `verb` are valid. The refusal repeats the tag
+ *	(empty: none, or a malformed one). The verb tells whether the refusal has to wait for
+ *	earlier answers (N_VERBS: there is no such verb).
  * @why, @why_size: on failure, what is wrong and what is expected, for the text of the refusal;
  *	printable ASCII
  *

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: MIT
 """Makes a wheel of the folder redmutex, with the standard library alone.
 
-pip would download any other build tool, which a machine without access to a package index can't.
+pip would have to download any other build tool, and some machines can't reach a package index.
 """
 
 import base64
@@ -35,7 +35,7 @@ Classifier: Typing :: Typed
 
 
 def licence() -> Dict[str, bytes]:
-    """It stands at the top of the source tree, and beside this file in a source distribution."""
+    """The licence is at the top of the source tree, and beside this file in a source distribution."""
     for path in ("LICENSE", "../../LICENSE"):
         if os.path.exists(os.path.join(HERE, path)):
             return {"LICENSE": read(path)}
@@ -62,7 +62,7 @@ def write_wheel(folder: str, files: Dict[str, bytes]) -> str:
     wheel = f"redmutex-{VERSION}-py3-none-any.whl"
     with zipfile.ZipFile(os.path.join(folder, wheel), "w", zipfile.ZIP_DEFLATED) as archive:
         for name, content in files.items():
-            # With one date and one mode, so that the same source makes the same wheel.
+            # A fixed date and mode, so that the same source makes the same wheel.
             entry = zipfile.ZipInfo(name)
             entry.compress_type = zipfile.ZIP_DEFLATED
             entry.external_attr = 0o100644 << 16
@@ -70,7 +70,7 @@ def write_wheel(folder: str, files: Dict[str, bytes]) -> str:
     return wheel
 
 
-# ---------------------------------------------------------------------- what pip and build call
+# ---------------------------------------------------------------------- the hooks for pip and build
 
 
 def build_wheel(wheel_directory: str, config_settings: Settings = None,

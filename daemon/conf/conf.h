@@ -12,7 +12,7 @@
 #include "store/settings.h"
 #include "util/log.h"
 
-/* Users or groups. A name that the system does not know is no fault, and stands for nobody: its
+/* Users or groups. A name that the system does not know matches nobody. That is no fault: a
  * directory service, such as LDAP, may not be reachable yet. */
 struct conf_ids {
 	uint32_t *list; /* uid_t or gid_t */
@@ -29,7 +29,7 @@ struct conf_access {
 struct conf_group {
 	bool is_known; /* false: not given, or not known yet */
 	gid_t id;
-	char *unknown; /* NULL: none */
+	char *unknown; /* its name, if that is not known yet; or NULL */
 };
 
 /* One [mutex ...] section, [defaults] filled in. */
@@ -39,17 +39,17 @@ struct conf_mutex {
 	char *label;	 /* with name_text: the name between the brackets */
 	bool family;
 	char *key_text; /* as written, or its default */
-	char *key;	/* a family's has {name} in it; others are ready for use */
+	char *key;	/* with {name} replaced, except in a family */
 	struct mutex_settings settings;
 	struct store_settings store;
 	char *keyspace; /* urls_keyspace(); NULL: the url has a fault */
 	struct conf_access access;
 	struct conf_group priority_group; /* allow_priority */
-	int line;			  /* where its section begins */
+	int line;			  /* of the section header */
 	const char *file;		  /* borrowed from the conf */
 };
 
-/* A doubtful value in a file, which can be used nevertheless. */
+/* A warning about a doubtful value, which is used nevertheless. */
 struct conf_warning {
 	const char *file; /* borrowed from the conf */
 	int line;	  /* 0: the file as a whole */
@@ -78,7 +78,7 @@ struct conf {
 	char *include;		    /* the patterns as written; NULL: none */
 	struct conf_mutex *mutexes; /* in the order of the file */
 	size_t n_mutexes;
-	char **files; /* all that were read, the main one first */
+	char **files; /* their paths, the main file first */
 	size_t n_files;
 	struct conf_warning *warnings; /* in the order of the files */
 	size_t n_warnings;
@@ -87,14 +87,15 @@ struct conf {
 #define CONF_WARNING "warning: "
 
 /*
- * Called for each fault. If there is one, also for the warnings, which begin with CONF_WARNING.
+ * Called for each fault. If there are faults, also called for each warning: its text
+ * begins with CONF_WARNING.
  * @line: 0: the file as a whole
  * @text: what is wrong, and what is expected
  */
 typedef void conf_fault_fn(void *arg, const char *file, int line, const char *text);
 
 /*
- * conf_load - read a file, all of it, and report every fault in it
+ * conf_load - read a whole file, and report every fault in it
  *
  * Return: the configuration, to be freed; NULL when there was any fault.
  */
@@ -116,7 +117,7 @@ void conf_set_socket(struct conf *conf, const char *path, const char *state_file
  * conf_dump - write the effective configuration as an INI file, defaults filled in
  *
  * The output loads to an equal configuration, but passwords in urls are replaced by `***`, and the
- * sections of included files stand in it.
+ * sections of included files replace the key `include`.
  */
 void conf_dump(const struct conf *conf, FILE *out);
 /* The text of conf_dump() with passwords. Return: to be wiped and freed; NULL: out of memory. */

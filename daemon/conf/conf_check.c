@@ -70,7 +70,7 @@ static void take_name(struct conf_load *load, struct conf_section *section)
 
 	if (!mutex->name_text)
 		return;
-	/* {name} would be replaced once more in the key. */
+	/* A {name} in the name would be replaced again when the key is made. */
 	if (!name_valid(span_of(mutex->name_text)) || strstr(mutex->name_text, "{name}")) {
 		conf_fault(load, place_of(section, "name"),
 			   "name: expected UTF-8 without control characters and {name}, got \"%s\"",
@@ -172,9 +172,9 @@ static const char *key_at_fault(const struct conf_load *load, const struct conf_
 }
 
 /*
- * Reports a fault if no store can be made of the section's keys. If a mutex inherits the keys with
- * the fault, it is reported for [defaults], which is checked last, and so only once. Keys that are
- * missing in [defaults] are no fault if each mutex adds them.
+ * Reports a fault if no store can be made of the section's keys. A fault in inherited keys is
+ * reported only once: for [defaults], which is checked last. Keys that are missing in [defaults]
+ * are no fault if each mutex adds them.
  */
 static void check_store(struct conf_load *load, const struct conf_section *section)
 {
@@ -386,8 +386,9 @@ static void check_splits(struct conf_load *load)
 
 		if (gives_key(section))
 			continue;
-		/* Patterns without a key differ only from the one mutex that has the short default,
-		 * so that thousands of sections are not compared with each other. */
+		/* Patterns that give no key have the default one. It differs only from the short
+		 * default of a single mutex. So most sections skip these patterns, which may be
+		 * thousands. */
 		if (section->mutex.family || gives_key(load->defaults))
 			check_split(load, section, keyed, n);
 		else
@@ -410,7 +411,7 @@ static void check_collisions(struct conf_load *load)
 	HASH_CLEAR(by_full_key, load->by_full_key);
 }
 
-/* ------------------------------------------------------------------ all of it */
+/* ------------------------------------------------------------------ the whole configuration */
 /* The daemon stops reading requests while half of max_output_bytes is unread, so this half needs
  * room for two replies. Release 0.1.0 accepted less: such a value is raised, with a warning. */
 static void check_output(struct conf_load *load)

@@ -9,7 +9,7 @@
 #include "conf/conf_table.h"
 #include "store/url.h"
 
-/* After a downgrade, release 0.2.0 reads this text. It takes 199 bytes of a line, with the LF. */
+/* After a downgrade, release 0.2.0 reads this text. It cuts lines at 199 bytes, with the LF. */
 enum { LINE_MAX_LEN = 198 };
 
 static void dump_value(const struct conf_row *row, const char *text, FILE *out)

@@ -72,6 +72,7 @@ bool conf_same_file(const char *a, const char *b)
 	return stat(a, &x) == 0 && stat(b, &y) == 0 && x.st_dev == y.st_dev && x.st_ino == y.st_ino;
 }
 
+/* Makes glob(3) fail at a folder that exists and can't be read. */
 static int glob_refuse(const char *path, int error)
 {
 	(void)path;

@@ -57,7 +57,7 @@ struct conf_load {
 	struct conf *conf;
 	bool files_may_be_late;		     /* as in conf_load_early() */
 	struct conf_place now;		     /* the line being read */
-	struct conf_section *top, *defaults; /* NULL: not there */
+	struct conf_section *top, *defaults; /* [redmutexd], [defaults]; or NULL */
 	struct conf_section **mutexes;
 	size_t n_mutexes;
 	/* Tables of check_collisions(): the first mutex of each name, and of each full key. */
@@ -69,7 +69,7 @@ struct conf_load {
 	/* The key whose value may continue on the next line; NULL: none. */
 	const struct conf_row *row;
 	bool refused;			   /* a continued line was refused: report only the first */
-	bool key_left_out;		   /* after that key, there was another one in a comment */
+	bool key_left_out;		   /* a commented-out key has followed that key */
 	bool url_inherited;		   /* a mutex has its url from [defaults] */
 	bool defaults_at_fault[N_ASPECTS]; /* for each aspect: keys of [defaults] have a fault */
 	struct conf_note *notes;

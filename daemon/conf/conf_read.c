@@ -225,7 +225,7 @@ void conf_on_entry(struct conf_load *load, const char *key, const char *value)
 	load->row = row;
 }
 
-/* Is it `key = value`, with a known key? */
+/* Is the text `key = value`, with a known key? */
 static bool is_entry(const char *text)
 {
 	const size_t len = strcspn(text, " \t=:");

@@ -2,8 +2,8 @@
 #ifndef REDMUTEXD_CONF_CONF_TABLE_H
 #define REDMUTEXD_CONF_CONF_TABLE_H
 /*
- * All keys of the INI file, one row each. Reading, defaults, dumping, reloading and a test of the
- * manual walk the same table: to add a key, add a field and a row, and a paragraph to the manual.
+ * All keys of the INI file, one row each. Reading, defaults, dumps, reloads and a test of the
+ * manual all use this table. A new key needs a field, a row, and a paragraph in the manual.
  */
 #include <stdbool.h>
 #include <stddef.h>
@@ -18,7 +18,7 @@ enum conf_kind {
 
 struct conf_row;
 
-/* How conf_value() finds out what a text means. */
+/* How conf_value() interprets the text behind a key. */
 enum conf_writing {
 	CONF_LITERAL, /* as it stands: quotes and # are part of the value */
 	CONF_PLAIN,   /* quotes around it and a comment that begins with # are removed */
@@ -42,11 +42,11 @@ struct conf_type {
 
 /* In conf_types.c. */
 extern const struct conf_type conf_type_number;
-extern const struct conf_type conf_type_seconds; /* kept in milliseconds */
-extern const struct conf_type conf_type_ms; /* in milliseconds, also when read without a unit */
+extern const struct conf_type conf_type_seconds; /* stored as milliseconds */
+extern const struct conf_type conf_type_ms;	 /* a number without a unit means milliseconds */
 extern const struct conf_type conf_type_mode;
 extern const struct conf_type conf_type_enum;	  /* row->words */
-extern const struct conf_type conf_type_text;	  /* taken as it stands */
+extern const struct conf_type conf_type_text;	  /* literal */
 extern const struct conf_type conf_type_path;	  /* of a socket or a file that the daemon makes */
 extern const struct conf_type conf_type_file;	  /* a file that exists and can be read */
 extern const struct conf_type conf_type_password; /* a file with a password */
@@ -60,7 +60,7 @@ struct conf_row {
 	const char *key;
 	const struct conf_type *type;
 	const char *default_text; /* NULL: none */
-	int64_t min, max;	  /* numbers, inclusive; texts: bytes */
+	int64_t min, max;	  /* range of a number; max: bytes of a text */
 	const char *const *words; /* of an enum or a bool, see conf_table.c; NULL at the end */
 	bool frozen;		  /* a running daemon cannot change it */
 };

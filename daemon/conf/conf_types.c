@@ -54,7 +54,7 @@ static bool integer_parse(const struct conf_row *row, const char *text, void *fi
 	size_t len = strlen(text);
 	int64_t number;
 
-	/* Templates write 1000 as 1000.0. */
+	/* Some template engines write 1000 as 1000.0. */
 	if (point && point[1] && !point[1 + strspn(point + 1, "0")])
 		len = (size_t)(point - text);
 	if (!number_parse((struct span){text, len}, row->min, row->max, &number))
@@ -124,7 +124,7 @@ static bool mode_parse(const struct conf_row *row, const char *text, void *field
 		return refuse(why, CONF_FAULT_MAX,
 			      "expected a file mode from 0000 to 0777, got \"%s\"", text);
 	mode = (mode_t)strtoul(text, NULL, 8);
-	/* YAML makes 432 of 0660. That mode would let in all users but the owner. */
+	/* YAML turns 0660 into 432. That mode would let in all users but the owner. */
 	if (!(mode & S_IWUSR) && mode & S_IWOTH)
 		return refuse(
 			why, CONF_FAULT_MAX,

@@ -5,8 +5,8 @@
  * A doubtful `key` or username is used as it is written, with a warning. If a new release read it
  * in another way, upgraded hosts would use another key for the same mutex than the other hosts.
  *
- * Warnings guess at typing errors only where one would split a lock, let other users in, or make a
- * wrong login.
+ * There are warnings only for typing errors that would give two hosts different keys, let other
+ * users in, or break a login.
  */
 #include "config.h"
 
@@ -21,7 +21,7 @@
 #include "common/input.h"
 #include "util/alloc.h"
 
-/* The value of which warnings speak. */
+/* The place and key of a value, for warnings. */
 struct value {
 	struct conf_load *load;
 	struct conf_place at;
@@ -84,7 +84,7 @@ static bool is_space(long character)
 
 /*
  * Removes spaces at both ends, no-break spaces and the like among them.
- * @inside: also replace those between other characters by common ones
+ * @inside: also replace unusual spaces within the text by ASCII spaces
  */
 static void plain_spaces(char *text, bool inside)
 {
@@ -107,7 +107,7 @@ static void plain_spaces(char *text, bool inside)
 
 /* ------------------------------------------------------------------ doubtful values */
 
-/* Is it a Greek or Cyrillic letter beside a Latin one, for which it was probably taken? */
+/* Is it a Greek or Cyrillic letter beside a Latin one? Then it probably only looks Latin. */
 static bool is_mixed(const char *text, const char *at, const struct character *c)
 {
 	return c->number >= 0x370 && c->number <= 0x52f &&
@@ -115,7 +115,7 @@ static bool is_mixed(const char *text, const char *at, const struct character *c
 		isalpha((unsigned char)at[c->len]));
 }
 
-/* Warns of characters that people don't see, or take for others. */
+/* Warns of characters that are invisible, or look like others. */
 static void check_characters(const struct value *v, const char *text)
 {
 	char found[256] = "";
@@ -253,7 +253,7 @@ static char *beside(const char *file, const char *path)
 	return whole;
 }
 
-/* Return: the path that is meant, to be freed. */
+/* Expands a path; that of a CONF_FILE also becomes absolute. Return: to be freed. */
 static char *path_value(const struct value *v, enum conf_writing writing, const char *text)
 {
 	char *path = fill_in(text), *other;

@@ -60,7 +60,7 @@ class Connection(BaseConnection):
         super().__init__()
         self.connecting = threading.Lock()
         self.leader: Optional[Bell] = None
-        self.polled: Optional[socket.socket] = None  # the leader waits for it, and closes it if it has ended
+        self.polled: Optional[socket.socket] = None  # the leader polls it, and closes it once it has ended
         self.watched: set[str] = set()  # the strings of the locks with callbacks
         self.callbacks: deque[Callable[[], object]] = deque()
         self.caller: Optional[threading.Thread] = None
@@ -249,8 +249,8 @@ class Guard(_core.BaseGuard[T]):
         blocking: False: one try.
         timeout: how many seconds to wait; -1: for as long as it takes.
 
-        With either, False is returned when somebody else holds the lock, like that of a
-        `threading.Lock`. Without both it waits as `lock()` was told, and raises `AlreadyLocked`.
+        With either argument, it returns False if somebody else holds the lock, as a `threading.Lock`
+        does. With neither, it waits for the `wait=` of `lock()`, and then raises `AlreadyLocked`.
         """
         return run_blocking(_core.acquire(self, blocking, timeout)) or False
 
@@ -290,12 +290,12 @@ class Client(_core.BaseClient[Lock, Guard[Lock], Guard[Locks]]):
     """A connection to the daemon, made when it is first needed, and made again when it was lost.
 
     socket: the daemon's; default: REDMUTEX_SOCKET of the environment, or /run/redmutexd/redmutexd.sock.
-    timeout: how many seconds a call waits for the daemon's answer, on top of `wait=`. A store that
-        does not answer is told as `Unavailable` before that.
-    connect_timeout: how long to wait while too many others connect.
+    timeout: how many seconds a call waits for the daemon's answer, on top of `wait=`. If the store
+        does not answer, `Unavailable` is raised before that.
+    connect_timeout: how long to wait while the daemon's backlog of connections is full.
     reconnect: for how many seconds a call tries to connect; 0: a connection that was lost stays so
-        until `connect()`. By default the first connection is tried once, and one that was lost for
-        5 s, or for as long as the call would wait for the lock, but at least 1 s. Open requests
+        until `connect()`. By default the first connection is tried once. After a loss, a call tries for
+        as long as it would wait for the lock, but for 1 s at least and 5 s at most. Open requests
         are repeated, except `break_()`; a waiter is at the end of the queue then.
 
     The loss of the connection ends the locks (`disconnected`), unless they have another `owner=`.

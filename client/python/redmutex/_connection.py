@@ -20,7 +20,7 @@ from ._sockets import RETRY
 
 READ_SIZE = 65536
 LONGEST_PAUSE = 86400.0
-LEASE_PAUSE = 1.0  # the longest one while a lock is held: timeouts stand still while the machine sleeps
+LEASE_PAUSE = 1.0  # the longest pause while a lock is held: timeouts stand still while the machine sleeps
 CLOSE_TIMEOUT = 1.0  # for the answers to cancelled requests
 
 
@@ -52,17 +52,17 @@ class BaseConnection:
         if hasattr(self, "sock"):
             self.sock.close()
 
-    # ---- methods of the two kinds
+    # ---- implemented by _client.py and aio.py
 
     connecting: Any  #: a lock, held during a try to connect
 
     async def wait(self, done: Callable[[], object], timeout: Optional[float],
                    call: Optional[Call] = None) -> bool:  # fmt: skip
-        """Waits until done() is true. It is checked when the call is answered, and at each news of a lock."""
+        """Waits until done() is true. It is checked when the call is answered, and when a lock changes."""
         raise NotImplementedError
 
     def look(self, lock: BaseLock) -> None:
-        """Learns what the daemon has said of a lock by now, and whether its lease is over."""
+        """Brings a lock up to date with the daemon's messages and with the clock."""
         raise NotImplementedError
 
     def call_back(self, function: Callable[..., Any], *args: object) -> None:
@@ -74,7 +74,7 @@ class BaseConnection:
         raise NotImplementedError
 
     def keep_reading(self) -> None:
-        """Has the socket read while `session.abandoned` is not empty, even if the program makes no call."""
+        """Keeps reading the socket while `session.abandoned` is not empty, even if the program makes no call."""
 
     def close_socket(self) -> None:
         """Called with the mutex, when the session has ended."""
@@ -90,11 +90,11 @@ class BaseConnection:
                 self.flush()
 
     def turn(self) -> bool:
-        """Reads once, looks at the leases, and sends. Return: whether there was something to read."""
+        """Reads once, checks the leases, and sends. Return: whether there was something to read."""
         with self.mutex:
             try:
                 return self._turn()
-            except BaseException:  # a signal handler has raised it: other threads may wait for the rest
+            except BaseException:  # from a signal handler: finish the turn, other threads may wait for it
                 self._turn()
                 raise
 

@@ -61,7 +61,7 @@ def run_blocking(coroutine: Coroutine[Any, Any, R]) -> R:
 def blocking(
     function: Callable[Concatenate[S, P], Coroutine[Any, Any, R]],
 ) -> Callable[Concatenate[S, P], R]:
-    """A function of this module as a method of a blocking class, documented alike."""
+    """Makes a blocking method of a coroutine of this module, with the same docstring."""
 
     @functools.wraps(function)
     def method(self: S, /, *args: Any, **options: Any) -> R:
@@ -219,7 +219,7 @@ def enter(locks: Held) -> None:
 
 
 async def check(locks: Held) -> float:
-    """Raises `LockLost` when a lock does not stand any more.
+    """Raises `LockLost` if a lock was lost.
 
     Call it between the steps of the work. It is cheap: it waits for the daemon only if the known lease
     is over.
@@ -263,7 +263,7 @@ async def release(locks: Held, rest: bool = True) -> None:
 
 
 async def leave(locks: Held, failed: bool) -> None:
-    """The end of a with block. failed: the block has raised an exception, which no other one replaces."""
+    """The end of a with block. failed: the block has raised an exception, so raise no other."""
     for lock in locks._all():
         lock._in_block = False
         lock._left()
@@ -301,7 +301,7 @@ async def _release_one(lock: ClientLock, rest: bool) -> None:
     was_held = lock._is_held()
     session = lock._connection.session
     n_ended = session.n_ended
-    # A daemon that stops keeps others out for another second: a block that ends in it was protected.
+    # A daemon that stops keeps others out for another second, so a block that ends by then was protected.
     if not (lock._reason() == "shutdown" and lock._n_ended == n_ended):
         lock._raise_if_gone()
     lock._releasing = True
@@ -345,7 +345,7 @@ class ClientLocks(Held, Sequence[L]):
         return {lock.name: lock.fence for lock in self._locks}
 
 
-# ---------------------------------------------------------------------- what lock() returns
+# ---------------------------------------------------------------------- the results of lock()
 
 T = TypeVar("T", bound=Held)
 
@@ -383,7 +383,7 @@ class BaseGuard(Generic[T]):
         me = caller()
         locks: Sequence[Any] = []
         if me.at_prompt and not in_block and not patient and wait != 0:
-            # A cell of a notebook that runs again gets the locks that it has.
+            # A notebook cell that runs again reuses the locks of its last run.
             own = [await self._client._own_lock(name, me) for name in self._names]
             locks = own if all(lock and not lock._in_block for lock in own) else []
         locks = locks or await self._client._acquire(self._wishes, wait, me, patient)
@@ -404,7 +404,7 @@ class BaseGuard(Generic[T]):
         return False
 
     def _leave(self, in_block: bool) -> Optional[T]:
-        """Takes out the grant that the caller means: of the same call, task or thread, else the newest."""
+        """Removes and returns the caller's grant: that of the same call, task or thread, else the newest."""
         me = caller()
 
         def likeness(grant: Grant) -> tuple[bool, ...]:
@@ -446,7 +446,7 @@ async def release_last(guard: BaseGuard[T], rest: bool = True) -> None:
 
 
 async def locked(guard: BaseGuard[T]) -> bool:
-    """Is it locked, by whomever, on whatever host? Of several: is any of them?"""
+    """Does anybody on any host hold the mutex, or one of several?"""
     for name in guard._names:
         if await exists(guard._client, name):
             return True
@@ -585,7 +585,7 @@ class BaseClient(Generic[L, One, All]):
     async def _call(self, verb: str, words: Sequence[str] = (), options: Mapping[str, str] = {}, *,
                     again: bool = True, wait: Optional[float] = 0, wish: Optional[Wish] = None,
                     me: Optional[Caller] = None, over: Optional[BaseConnection] = None) -> Call:  # fmt: skip
-        """Asks the daemon, and again over a new connection when it was restarted meanwhile.
+        """Sends a request, and repeats it over a new connection if the daemon was restarted meanwhile.
 
         again: False: the request is not repeated.
         wait: how long ACQUIRE and WAIT may wait.
@@ -723,7 +723,7 @@ async def extend_string(client: AnyClient, name: str, string: str, ttl: Optional
 
 
 async def exists(client: AnyClient, name: str) -> bool:
-    """Is the mutex locked, by whomever, on whatever host?"""
+    """Does anybody on any host hold the mutex?"""
     return (await client._call("EXISTS", [checked_name(name)])).reply.words[:1] == ["true"]
 
 
@@ -766,7 +766,7 @@ async def queue(client: AnyClient, name: str) -> list[Info]:
 
 
 async def set_slots(client: AnyClient, name: str, slots: int) -> None:
-    """Lets this number of callers hold a mutex of the user's own daemon at once. The daemon keeps it."""
+    """Lets this number of callers hold a mutex of the user's own daemon at once. The number persists."""
     await client._call("SLOTS", [checked_name(name)], {"slots": str(int(slots))})
 
 

@@ -20,7 +20,7 @@ from ._wire import REPLY_MAX, Reply, Wish, parse_reply, request_line
 
 MS_NS = 1_000_000
 NEVER_NS = 1 << 63
-PAUSE_NS = 10 * MS_NS  # between two walks over all locks
+PAUSE_NS = 10 * MS_NS  # between two checks of all locks
 POLL_NS = 1000 * MS_NS  # between two queries for a lock of which the daemon sends no events
 NOTICE_NS = 5000 * MS_NS  # the daemon warns of the end of a lease this long before, or a third of the lease
 # If the known lease is over when the daemon is asked for it, the daemon has this time to answer:
@@ -45,7 +45,7 @@ class Call:
         self.new_lock: Optional[Callable[[Call], BaseLock]] = None
         self.wake: Callable[[], object] = bool  # wakes the caller that waits for the outcome
         self.done = self.abandoned = False
-        self.unrested = False  # the release of a lock that reached no caller
+        self.unrested = False  # a RELEASE with rest=no
         self.reply = Reply(None, "")
         self.lock: Optional[BaseLock] = None
         self.error: Optional[Error] = None
@@ -77,7 +77,7 @@ class BaseLock:
         self._gone: Optional[Error] = None  # why the lock is not held any more
         self._releasing = False
         self._ttl_ns = call.ttl_ns()
-        self._warned = ""  # "clock" or "daemon": which has told the holder that the present lease runs out
+        self._warned = ""  # "clock" or "daemon": the source of the warning that the holder got for this lease
         self._until_ns = call.sent_ns + self._ttl_ns
         self._prolong(self._until_ns, call.sent_ns)
         # The lease of a request that waited began at an unknown time: guess, until the first query is answered.
@@ -93,7 +93,7 @@ class BaseLock:
         self._until_ns = self._certain_ns = until_ns
         self._query_ns = sent_ns + (min(pause_ns, POLL_NS) if self._polled else pause_ns)
         self._answer_by_ns = 0  # while a query is open: the lock is lost at this time
-        self._warn_ns = NEVER_NS  # when to warn the holder in the daemon's place
+        self._warn_ns = NEVER_NS  # when to warn the holder if the daemon does not
         if sent_ns < self._notice_ns():
             self._query_ns = min(self._query_ns, self._notice_ns())  # the daemon may hang before its warning
         elif self._polled:
@@ -197,7 +197,7 @@ class Session:
             self.unreleased.append(lock)
 
     def give_up(self, lock: BaseLock, error: Error, rest: bool = True) -> None:
-        """Ends a lock here, though the daemon may still have it."""
+        """Ends a lock in this process at once, and releases it without waiting for the answer."""
         if lock._gone is None:
             self.release(lock, rest)
             self.forget(lock, error)
@@ -248,7 +248,7 @@ class Session:
     # ---- replies
 
     def feed(self) -> None:
-        """Handles `received`. Raises Internal if that makes no sense: the socket is of no use then."""
+        """Handles `received`. Raises Internal at a malformed line: the socket is of no use then."""
         buffer = bytearray().join(self.received)
         self.received = [buffer]
         try:

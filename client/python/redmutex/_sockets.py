@@ -16,14 +16,14 @@ from ._wire import socket_name
 if TYPE_CHECKING:
     from ._core import AnyClient
 
-RETRY = 0.01  # seconds between two looks at a socket that is full
+RETRY = 0.01  # seconds between two tries at a socket that is full
 
 
 async def connected_socket(client: AnyClient) -> socket.socket:
     """A socket that does not block and is connected; raises ConnectFailed, Denied or TimedOut.
 
-    A connect(2) that blocks would wait for its turn while the daemon's backlog is full. But Python
-    takes one that a signal interrupts for a finished one, so the socket is asked again and again.
+    A connect(2) that blocks would wait for its turn while the daemon's backlog is full. But if a
+    signal interrupts it, Python reports success. So a connect(2) that does not block is retried.
     """
     path = socket_name(client.socket)
     if path == "user":

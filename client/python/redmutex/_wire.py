@@ -174,7 +174,7 @@ def request_line(tag: str, words: Sequence[str], options: Mapping[str, str]) -> 
 
 @dataclass
 class Reply:
-    """A line of the daemon's, and the items that came before it."""
+    """A line from the daemon, and the ITEM lines that came before it."""
 
     tag: Optional[str]
     kind: str  # OK, ERR, ITEM, EVENT
