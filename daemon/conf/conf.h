@@ -46,7 +46,7 @@ struct conf_mutex {
 	struct conf_access access;
 	struct conf_group priority_group; /* allow_priority */
 	int line;			  /* of the section header */
-	const char *file;		  /* borrowed from the conf */
+	const char *file;		  /* borrowed from the conf; NULL: added by user_slots.c */
 };
 
 /* A warning about a doubtful value, which is used nevertheless. */

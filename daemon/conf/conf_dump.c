@@ -57,8 +57,9 @@ static void dump(const struct conf *conf, bool secrets, FILE *out)
 	for (size_t i = 0; i < conf->n_mutexes; i++) {
 		const struct conf_mutex *mutex = &conf->mutexes[i];
 
-		fprintf(out, "\n; %s:%d\n[mutex %s]\n", mutex->file, mutex->line,
-			mutex->label ? mutex->label : mutex->name);
+		if (mutex->file)
+			fprintf(out, "\n; %s:%d", mutex->file, mutex->line);
+		fprintf(out, "\n[mutex %s]\n", mutex->label ? mutex->label : mutex->name);
 		dump_rows(CONF_MUTEX, mutex, secrets, out);
 	}
 }

@@ -259,6 +259,20 @@ START_TEST(files_that_are_not_there_at_the_start_are_inherited)
 	}
 END_TEST
 
+/* The daemon of --user adds such sections for `redmutex slots`. */
+START_TEST(a_section_from_no_file_is_dumped_without_a_place)
+	{
+		struct conf *conf = load_good("[mutex a]\nurl = x:\n");
+		char *text;
+
+		conf->mutexes[0].file = NULL;
+		text = dump(conf);
+		ck_assert_ptr_nonnull(strstr(text, "\n\n[mutex a]\n"));
+		free(text);
+		conf_free(conf);
+	}
+END_TEST
+
 START_TEST(the_home_and_variables_begin_a_path)
 	{
 		static const char *const paths[] = {"~/s", "$HOME/s", "${HOME}/s",
@@ -402,6 +416,7 @@ int main(void)
 	tcase_add_test(tcase, a_tag_around_the_name_is_no_placeholder);
 	tcase_add_test(tcase, any_name_stands_in_a_key_and_comes_back_from_a_dump);
 	tcase_add_test(tcase, files_that_are_not_there_at_the_start_are_inherited);
+	tcase_add_test(tcase, a_section_from_no_file_is_dumped_without_a_place);
 	tcase_add_test(tcase, the_home_and_variables_begin_a_path);
 	tcase_add_test(tcase, a_password_file_stands_beside_the_file_that_names_it);
 	tcase_add_loop_test(tcase, a_password_file_is_looked_into, 0,
