@@ -167,7 +167,7 @@ static const struct record_row queue_rows[] = {
 	 * Not fields: requests, tries, n, n_tries, alone, last_position, is_reordered. The queue is
 	 * filled again from the records of its requests.
 	 */
-	/* Not fields: users, stand_ins, passed, n_passed. queue_save() writes their records. */
+	/* Not fields: users, stand_ins, passed, n_passed. save_order() writes their records. */
 	RECORD_ROWS_END,
 };
 

@@ -46,8 +46,6 @@ core_sources = \
 	daemon/core/order.h \
 	daemon/core/queue.c \
 	daemon/core/queue.h \
-	daemon/core/queue_save.c \
-	daemon/core/queue_save.h \
 	daemon/core/released.c \
 	daemon/core/released.h \
 	daemon/core/renew.c \

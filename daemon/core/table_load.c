@@ -14,8 +14,8 @@
 #include "core/kept.h"
 #include "core/mutex.h"
 #include "core/queue.h"
-#include "core/queue_save.h"
 #include "core/slot.h"
+#include "core/stand_in.h"
 #include "core/state.h"
 #include "core/table.h"
 #include "core/table_save.h"
@@ -425,9 +425,22 @@ static bool load_waiter(struct table_loader *load)
 	return true;
 }
 
-static bool load_order(struct table_loader *load)
+static bool load_turn(struct table_loader *load)
 {
-	return queue_load(load->mutex, load->record) || refuse(load, "a kept place is malformed");
+	order_user(load->mutex, (uid_t)get(load, "uid", UINT32_MAX), flag(load, "served"));
+	return true;
+}
+
+static bool load_stand_in(struct table_loader *load)
+{
+	struct stand_in saved = {.request.credentials.uid = (uid_t)get(load, "uid", UINT32_MAX)};
+
+	if (record_get_rows(load->record, stand_in_rows, &saved))
+		return refuse(load, "a kept place is malformed");
+	saved.request.options.shared = flag(load, "shared");
+	saved.request.state = flag(load, "queued") ? REQUEST_WAITING : REQUEST_IDLE;
+	stand_in_restore(load->mutex, &saved, get(load, "due_us", INT64_MAX));
+	return true;
 }
 
 static bool load_onlooker(struct table_loader *load)
@@ -628,7 +641,7 @@ static bool load_record(struct table_loader *load)
 	} parts[] = {
 		{"place", load_other_slot},  {"lock", load_lock},	{"waiter", load_waiter},
 		{"onlooker", load_onlooker}, {"removal", load_cleanup}, {"dead", load_dead},
-		{"request", load_request},   {"turn", load_order},	{"stand_in", load_order},
+		{"request", load_request},   {"turn", load_turn},	{"stand_in", load_stand_in},
 	};
 
 	if (record_is(load->record, "mutex"))

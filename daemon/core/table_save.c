@@ -14,12 +14,13 @@
 #include "core/kept.h"
 #include "core/mutex.h"
 #include "core/queue.h"
-#include "core/queue_save.h"
 #include "core/slot.h"
+#include "core/stand_in.h"
 #include "core/state.h"
 #include "core/table.h"
 #include "core/task.h"
 #include "proto/name.h"
+#include "util/alloc.h"
 
 const char *const save_verb_words[STORE_REST + 1] = {
 	[STORE_ACQUIRE] = "acquire",
@@ -266,6 +267,42 @@ static void save_waiter(struct table_saver *save, const struct lock_request *req
 	record_end(w);
 }
 
+static void save_stand_in(struct record_writer *w, const struct lock_request *request)
+{
+	const struct stand_in *stand_in = container_of(request, struct stand_in, request);
+
+	record_begin(w, "stand_in");
+	record_put_rows(w, stand_in_rows, stand_in);
+	record_put_number(w, "uid", request->credentials.uid);
+	record_put_number(w, "shared", request->options.shared);
+	record_put_number(w, "queued", request->state == REQUEST_WAITING);
+	record_put_number(w, "due_us", stand_in->timer.due_us);
+	record_end(w);
+}
+
+/*
+ * Writes the users, and the stand-ins that are not in the queue. Daemons up to 0.3.0 skip the
+ * records `turn` and `stand_in`, and serve the waiters in the order of their records.
+ */
+static void save_order(struct record_writer *w, const struct queue *queue)
+{
+	const struct queue_user *user;
+	const struct stand_in *stand_in;
+	const struct lock_request *request;
+
+	TAILQ_FOREACH (user, &queue->users, entry) {
+		record_begin(w, "turn");
+		record_put_number(w, "uid", user->uid);
+		record_put_number(w, "served", user->was_served);
+		record_end(w);
+	}
+	TAILQ_FOREACH (stand_in, &queue->stand_ins, entry)
+		if (stand_in->string[0])
+			save_stand_in(w, &stand_in->request);
+	TAILQ_FOREACH (request, &queue->passed, entry)
+		save_stand_in(w, request);
+}
+
 /* Older versions of the daemon, which do not know WAIT, skip this record. */
 static void save_onlooker(struct table_saver *save, const struct lock_request *request)
 {
@@ -411,10 +448,10 @@ void table_save_mutex(struct table_saver *save, const struct mutex *mutex)
 	save_mutex(save, mutex);
 	save_locks(save, &mutex->first_slot);
 	save_other_slots(save, mutex);
-	queue_save(save->w, &mutex->pending->queue);
+	save_order(save->w, &mutex->pending->queue);
 	TAILQ_FOREACH (request, &mutex->pending->queue.requests, entry) {
 		if (request->is_stand_in)
-			queue_save_stand_in(save->w, request);
+			save_stand_in(save->w, request);
 		else
 			save_waiter(save, request);
 	}

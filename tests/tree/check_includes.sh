@@ -82,7 +82,7 @@ order_of()
 		# one mutex
 		echo mutex
 		# all of them, and what outlives the process
-		echo table adopt kept queue_save table_save table_ahead table_load
+		echo table adopt kept table_save table_ahead table_load
 		;;
 	store)
 		echo env backoff counters settings server_error resp slots url
