@@ -68,7 +68,7 @@ const struct record_row lock_rows[] = {
 	RECORD_STRING(struct lock, note, "note"),
 	TIME(struct lock, hold_until_us, "hold_until_us"),
 	COUNT(struct lock, journal_cell, "slot"),
-	/* Not fields: owner, acquirer. save_lock() writes the numbers of these holders. */
+	/* Not fields: owner, acquirer. save_locks() writes the numbers of these holders. */
 	/*
 	 * Not fields: mutex, slot, slot_no, shared, unreported, dead, timer, index, slot_entry,
 	 * owned_entry, acquired_entry. slot_add_lock() sets these members. When a table is saved,

@@ -46,11 +46,36 @@ unsigned table_n_checks(const struct table *table)
 	return table->n_checks;
 }
 
-/* ------------------------------------------------------------------ saving */
-
 static void put_section(struct table_saver *save, const char *key, const struct section *section)
 {
 	record_put_number(save->w, key, (int64_t)save->namer->section(save->namer, section));
+}
+
+static void put_holder(struct table_saver *save, const char *key, const struct holder *holder)
+{
+	if (holder)
+		record_put_number(save->w, key, (int64_t)save->namer->holder(save->namer, holder));
+}
+
+static void put_request(struct table_saver *save, const char *key,
+			const struct lock_request *request)
+{
+	if (request)
+		record_put_number(save->w, key,
+				  (int64_t)save->namer->request(save->namer, request));
+}
+
+/* Begins the record of a request. Return: false: its client is gone, so it is not saved */
+static bool begin_request(struct table_saver *save, const char *type,
+			  const struct lock_request *request)
+{
+	const uint64_t name = save->namer->request(save->namer, request);
+
+	if (!name)
+		return false;
+	record_begin(save->w, type);
+	record_put_number(save->w, "ask", (int64_t)name);
+	return true;
 }
 
 /* Writes the present keys. After a reload, the section may have other keys, or fewer slots. */
@@ -76,13 +101,6 @@ static enum mutex_state unsettled_state(const struct slot *slot)
 										 : slot->state;
 }
 
-/* May a server of a quorum store the value after the others have answered? */
-static bool may_follow(const struct slot *slot)
-{
-	return claim_stands(&slot->claim) &&
-	       store_may_follow(slot->key_set->store, &slot->key_set->keys[0], slot->claim.value);
-}
-
 /* The claim to save: the answers to open commands count as lost. */
 static struct claim unsettled_claim(const struct slot *slot)
 {
@@ -99,17 +117,21 @@ static struct claim unsettled_claim(const struct slot *slot)
 	if (lost)
 		claim_note_late_command(&claim, op->ttl_ms, now_us);
 	TAILQ_FOREACH (task, &slot->mutex->pending->renewals, entry) {
-		if (!task_is_extension_of(task, slot) || !task->command.op->written)
+		if (!task_is_extension_of(task, slot) || !task->op.written)
 			continue;
-		claim_note_late_command(&claim, task->command.op->ttl_ms, now_us);
+		claim_note_late_command(&claim, task->op.ttl_ms, now_us);
 		claim.prolonged = true;
 	}
 	claim.prolonged |= lost && op->verb == STORE_REPLACE;
 	if (slot->main.busy && op->verb == STORE_ACQUIRE)
 		/* The ACQUIRE may be carried out as late as now, so count its lease from now. */
 		claim.lease = lease_make(now_us, op->ttl_ms * MS_US);
-	claim.unsettled |= may_follow(slot) || (lost && op->verb == STORE_ACQUIRE) ||
-			   (lost && store_is_quorum(slot->key_set->store));
+	if (lost && (op->verb == STORE_ACQUIRE || store_is_quorum(slot->key_set->store)))
+		claim.unsettled = true;
+	/* A server of a quorum may store the value after the others have answered. */
+	if (claim_stands(&claim) &&
+	    store_may_follow(slot->key_set->store, &slot->key_set->keys[0], claim.value))
+		claim.unsettled = true;
 	return claim;
 }
 
@@ -132,10 +154,7 @@ static void save_main_command(struct table_saver *save, const struct slot *slot)
 			  command->repeated || (command->busy && op->written));
 	record_put_number(w, "retry_us", command->busy ? 0 : command->retry_us);
 	record_put_number(w, "turn", slot->choice == FAIR_PAUSE);
-	if (slot->release_request)
-		record_put_number(
-			w, "release_ask",
-			(int64_t)save->namer->request(save->namer, slot->release_request));
+	put_request(save, "release_ask", slot->release_request);
 }
 
 /* Writes a slot into the record that was begun. */
@@ -206,14 +225,12 @@ static void save_mutex(struct table_saver *save, const struct mutex *mutex)
 {
 	struct record_writer *w = save->w;
 	const struct slot *slot = &mutex->first_slot;
-	const struct holder *holder = sole_holder(mutex);
 	const enum mutex_state state =
 		slot->state != MUTEX_FREE ? unsettled_state(slot) : mutex->pending->wait.state;
 
 	record_begin(w, "mutex");
 	/* put_off() in table_load.c needs "quiet" and "name" first, and the lock's record next. */
-	if (holder)
-		record_put_number(w, "quiet", (int64_t)save->namer->holder(save->namer, holder));
+	put_holder(save, "quiet", sole_holder(mutex));
 	/*
 	 * Releases before 0.4.0 have simple names only. They don't know the field "any_name", so
 	 * they refuse to take over a lock that no client could release, and the running daemon goes
@@ -232,29 +249,26 @@ static void save_mutex(struct table_saver *save, const struct mutex *mutex)
 	record_end(w);
 }
 
-static void save_lock(struct table_saver *save, const struct lock *lock)
+static void save_locks(struct table_saver *save, const struct slot *slot)
 {
-	struct record_writer *w = save->w;
+	const struct lock *lock;
 
-	assert(!lock->unreported);
-	record_begin(w, "lock");
-	record_put_rows(w, lock_rows, lock);
-	record_put_number(w, "owner", (int64_t)save->namer->holder(save->namer, lock->owner));
-	if (lock->acquirer)
-		record_put_number(w, "acquirer",
-				  (int64_t)save->namer->holder(save->namer, lock->acquirer));
-	record_end(w);
+	TAILQ_FOREACH (lock, &slot->locks, slot_entry) {
+		assert(!lock->unreported);
+		record_begin(save->w, "lock");
+		record_put_rows(save->w, lock_rows, lock);
+		put_holder(save, "owner", lock->owner);
+		put_holder(save, "acquirer", lock->acquirer);
+		record_end(save->w);
+	}
 }
 
 static void save_waiter(struct table_saver *save, const struct lock_request *request)
 {
 	struct record_writer *w = save->w;
-	const uint64_t name = save->namer->request(save->namer, request);
 
-	if (!name)
+	if (!begin_request(save, "waiter", request))
 		return;
-	record_begin(w, "waiter");
-	record_put_number(w, "ask", (int64_t)name);
 	record_put_number(w, "round", request->round);
 	record_put_number(w, "contested",
 			  queue_was_contested(&request->mutex->pending->queue, request));
@@ -307,12 +321,9 @@ static void save_order(struct record_writer *w, const struct queue *queue)
 static void save_onlooker(struct table_saver *save, const struct lock_request *request)
 {
 	struct record_writer *w = save->w;
-	const uint64_t name = save->namer->request(save->namer, request);
 
-	if (!name)
+	if (!begin_request(save, "onlooker", request))
 		return;
-	record_begin(w, "onlooker");
-	record_put_number(w, "ask", (int64_t)name);
 	record_put_number(w, "asked_us", request->arrived_us);
 	record_put_number(w, "wait_us", request->wait_us);
 	record_put_number(w, "due_us", request->timer.due_us);
@@ -323,7 +334,6 @@ static void save_cleanup(struct table_saver *save, const struct task *task)
 {
 	struct record_writer *w = save->w;
 	const struct command *command = &task->command;
-	const struct lock_request *request = TAILQ_FIRST(&task->requests);
 
 	record_begin(w, "removal");
 	put_key_set(save, task->key_set);
@@ -339,15 +349,14 @@ static void save_cleanup(struct table_saver *save, const struct task *task)
 		record_put_text(w, "next", command->op->next);
 		record_put_number(w, "at_slot", command->op->key - task->key_set->keys + 1);
 	}
-	if (request)
-		record_put_number(w, "ask", (int64_t)save->namer->request(save->namer, request));
+	put_request(save, "ask", TAILQ_FIRST(&task->requests));
 	record_end(w);
 }
 
 static void save_dead(struct table_saver *save, const struct task *task)
 {
 	record_begin(save->w, "dead");
-	record_put_text(save->w, "value", task->command.op->value);
+	record_put_text(save->w, "value", task->op.value);
 	record_put_number(save->w, "until_us", task->until_us);
 	record_end(save->w);
 }
@@ -359,12 +368,8 @@ static void save_requests(struct table_saver *save, const struct request_list *r
 	const struct lock_request *request;
 
 	TAILQ_FOREACH (request, requests, entry) {
-		const uint64_t name = save->namer->request(save->namer, request);
-
-		if (!name)
+		if (!begin_request(save, "request", request))
 			continue;
-		record_begin(w, "request");
-		record_put_number(w, "ask", (int64_t)name);
 		record_put_text(w, "kind", save_kind_words[request->kind]);
 		record_put_number(w, "asked_us", request->arrived_us);
 		record_end(w);
@@ -393,14 +398,6 @@ void table_save_head(struct table_saver *save)
 		record_put_number(w, "fence", table->sections->all[i]->fence_seen);
 		record_end(w);
 	}
-}
-
-static void save_locks(struct table_saver *save, const struct slot *slot)
-{
-	const struct lock *lock;
-
-	TAILQ_FOREACH (lock, &slot->locks, slot_entry)
-		save_lock(save, lock);
 }
 
 /* Writes all slots but the first one, which is in the record of the mutex. */
