@@ -10,10 +10,6 @@
 #include "core/stand_in.h"
 #include "core/task.h"
 
-/* Limits that keep sums of these values from overflowing. */
-#define TIME_MAX (INT64_MAX / 8)
-#define TTL_MAX_MS INT64_C(315360000000)
-
 #define TIME(type, member, key) RECORD_NUMBER(type, member, key, 0, TIME_MAX, 0)
 #define MOMENT(type, member, key) RECORD_MOMENT(type, member, key, TIME_MAX)
 #define TTL(type, member, key) RECORD_NUMBER(type, member, key, 0, TTL_MAX_MS, 0)

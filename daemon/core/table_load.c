@@ -23,10 +23,6 @@
 #include "proto/name.h"
 #include "util/alloc.h"
 
-/* Limits that keep sums of these values from overflowing. */
-#define TIME_MAX (INT64_MAX / 8)
-#define TTL_MAX_MS INT64_C(315360000000)
-
 /*
  * Number of loaded locks that are compared with the store in a millisecond. This takes a third of
  * the daemon's time, so that clients are served meanwhile.
@@ -47,11 +43,9 @@ struct table_loader {
 	size_t size;
 };
 
-static bool refuse(struct table_loader *load, const char *format, ...)
-	__attribute__((format(printf, 2, 3)));
-
 /* Notes why the records are invalid. Return: always false */
-static bool refuse(struct table_loader *load, const char *format, ...)
+__attribute__((format(printf, 2, 3))) static bool refuse(struct table_loader *load,
+							 const char *format, ...)
 {
 	char text[160];
 	va_list args;
@@ -84,11 +78,17 @@ static int64_t get_moment(const struct table_loader *load, const char *key)
 	return get(load, key, TIME_MAX);
 }
 
-/* Reads a lock string, which may be missing. Return: false: it is malformed */
+/* Is the text a lock string, or empty? */
+static bool is_lock_string(const char *string)
+{
+	return !*string || strlen(string) == LOCK_STRING_LEN;
+}
+
+/* Reads a lock string. Return: false: it is missing or malformed */
 static bool get_string(const struct table_loader *load, const char *key, char out[LOCK_STRING_SIZE])
 {
 	return record_copy_text(load->record, key, out, LOCK_STRING_SIZE) &&
-	       (!*out || strlen(out) == LOCK_STRING_LEN);
+	       strlen(out) == LOCK_STRING_LEN;
 }
 
 /* Sets by_us, which is missing in the records of release 0.1.0. */
@@ -96,11 +96,6 @@ static void complete_lease(struct lease *lease)
 {
 	if (lease->by_us < lease->from_us)
 		lease->by_us = lease->from_us;
-}
-
-static bool is_lock_string(const char *string)
-{
-	return !*string || strlen(string) == LOCK_STRING_LEN;
 }
 
 static struct section *get_section(const struct table_loader *load, const char *key)
@@ -161,7 +156,7 @@ static void release_instead(struct slot *slot)
 
 static bool load_main_command(struct table_loader *load, struct slot *slot)
 {
-	const struct mutex *mutex = load->mutex;
+	struct mutex *mutex = load->mutex;
 	const int verb = record_word(load->record, "verb", save_verb_words, STORE_RELEASE + 1);
 	struct lock_request *request;
 	struct store_op *op;
@@ -189,9 +184,9 @@ static bool load_main_command(struct table_loader *load, struct slot *slot)
 	if (verb != STORE_RELEASE && slot->main.repeated && store_is_quorum(slot->key_set->store)) {
 		release_instead(slot);
 	} else if (verb == STORE_ACQUIRE) {
-		if (load->mutex->pending->wait.attempt)
+		if (mutex->pending->wait.attempt)
 			return refuse(load, "it asks twice");
-		mutex_pending(load->mutex)->wait.attempt = slot;
+		mutex_pending(mutex)->wait.attempt = slot;
 	}
 	if (record_has(load->record, "release_ask")) {
 		request = get_request(load, "release_ask");
@@ -308,7 +303,6 @@ static bool load_mutex(struct table_loader *load)
 		record_copy_text(load->record, field, name, sizeof(name)) ? strlen(name) : 0;
 	struct section *covers = len ? table_section(table, name, len) : NULL;
 	struct section *section = covers ? covers : get_section(load, "section");
-	struct key_set *key_set;
 	const int state = record_has(load->record, "state") ? get_state(load, "state") : -1;
 	const int waiting = get_state(load, "waiting");
 
@@ -328,8 +322,7 @@ static bool load_mutex(struct table_loader *load)
 		TAILQ_REMOVE(&table->mutexes, load->mutex, entry);
 		TAILQ_INSERT_TAIL(&table->mutexes, load->mutex, entry);
 	}
-	key_set = get_key_set(load);
-	set_key_set(load, key_set);
+	set_key_set(load, get_key_set(load));
 	mutex_set_waiting(load->mutex,
 			  is_waiting(state) ? (enum mutex_state)state : (enum mutex_state)waiting);
 	return load_fields(load) &&
@@ -392,19 +385,21 @@ static bool load_lock(struct table_loader *load)
 	return !load->was_put_off || end_putting_off(load);
 }
 
-/* How long the upgrade took. Tries get this time in addition, since no answer could arrive. */
-static int64_t paused_us(const struct mutex *mutex)
+/* When the wait is over. Tries get the time of the upgrade in addition: no answer could arrive. */
+static int64_t get_due_us(const struct table_loader *load, const struct lock_request *request)
 {
-	const int64_t saved_us = mutex->table->unsettled_until_us - STORE_UNSETTLED_US;
+	const int64_t due_us = get_moment(load, "due_us");
+	const int64_t saved_us = load->table->unsettled_until_us - STORE_UNSETTLED_US;
 
-	return saved_us > 0 ? max_us(0, mutex_now_us(mutex) - saved_us) : 0;
+	if (!request_is_try(request) || due_us == CLOCK_NEVER || saved_us <= 0)
+		return due_us;
+	return due_us + max_us(0, mutex_now_us(load->mutex) - saved_us);
 }
 
 static bool load_waiter(struct table_loader *load)
 {
 	struct mutex *mutex = load->mutex;
 	struct lock_request *request = get_request(load, "ask");
-	int64_t due_us;
 
 	if (!request || !request->owner)
 		return refuse(load, "who waits for it is not known");
@@ -415,10 +410,8 @@ static bool load_waiter(struct table_loader *load)
 		record_has(load->record, "hold_ms") || record_has(load->record, "shared")
 			? record_number(load->record, "hold_ms")
 			: -1;
-	due_us = get_moment(load, "due_us");
-	if (request_is_try(request) && due_us != CLOCK_NEVER)
-		due_us += paused_us(mutex);
-	mutex_restore_waiter(mutex, request, (uint32_t)get(load, "round", UINT32_MAX), due_us);
+	mutex_restore_waiter(mutex, request, (uint32_t)get(load, "round", UINT32_MAX),
+			     get_due_us(load, request));
 	request->n_contested -= flag(load, "contested");
 	if (flag(load, "made_out"))
 		mutex->first_slot.requester = request;
@@ -446,48 +439,38 @@ static bool load_stand_in(struct table_loader *load)
 static bool load_onlooker(struct table_loader *load)
 {
 	struct lock_request *request = get_request(load, "ask");
-	int64_t due_us = get_moment(load, "due_us");
 
 	if (!request)
 		return refuse(load, "who waits for it is not known");
 	open_request(load, request, REQUEST_WAIT, get(load, "asked_us", TIME_MAX));
 	request->wait_us = get_moment(load, "wait_us");
-	if (request_is_try(request) && due_us != CLOCK_NEVER)
-		due_us += paused_us(load->mutex);
-	onlooker_restore(load->mutex, request, due_us);
+	onlooker_restore(load->mutex, request, get_due_us(load, request));
 	return true;
 }
 
 static bool load_cleanup(struct table_loader *load)
 {
-	struct mutex *mutex = load->mutex;
-	struct key_set *key_set;
-	struct claim claim = {0};
-	int64_t at_us = get_moment(load, "at_us");
+	struct claim claim = {.shared = flag(load, "shared")};
+	const int64_t at_us = get_moment(load, "at_us");
 	struct task *task;
 	struct store_op *op;
 	struct lock_request *request = NULL;
 
-	if (!get_section(load, "place") || !get_string(load, "value", claim.value) ||
-	    !claim_stands(&claim))
+	if (!get_section(load, "place") || !get_string(load, "value", claim.value))
 		return refuse(load, "what is to be removed from its store is not known");
 	if (record_has(load->record, "ask")) {
 		request = get_request(load, "ask");
 		if (!request)
 			return refuse(load, "who releases it is not known");
 	}
-	if (at_us == CLOCK_NEVER)
-		at_us = 0;
-	claim.shared = flag(load, "shared");
-	task = cleanup_start(mutex, &claim, CLOCK_NEVER, CLOCK_NEVER);
+	task = cleanup_start(load->mutex, &claim, CLOCK_NEVER, CLOCK_NEVER);
 	/* Cannot fail: only text can be malformed, and these rows are numbers. */
 	record_get_rows(load->record, task_rows, task);
 	if (!load->table->env.journal)
 		task->journal_cell = 0;
-	op = task->command.op;
-	key_set = get_key_set(load);
+	op = &task->op;
 	key_set_unref(task->key_set);
-	task->key_set = key_set;
+	task->key_set = get_key_set(load);
 	key_set_address(task->key_set, op, 0);
 	op->ttl_ms = get(load, "op_ttl_ms", TTL_MAX_MS);
 	if (task->hold_until_us) {
@@ -502,7 +485,7 @@ static bool load_cleanup(struct table_loader *load)
 		task->unsettled_until_us =
 			max_us(task->unsettled_until_us, load->table->unsettled_until_us);
 	task->command.backoff_us = get(load, "backoff_us", SECOND_US);
-	timer_set(&load->table->timers, &task->timer, at_us);
+	timer_set(&load->table->timers, &task->timer, at_us == CLOCK_NEVER ? 0 : at_us);
 	if (request) {
 		open_request(load, request, REQUEST_RELEASE, 0);
 		TAILQ_INSERT_TAIL(&task->requests, request, entry);
@@ -514,29 +497,30 @@ static bool load_dead(struct table_loader *load)
 {
 	char string[LOCK_STRING_SIZE];
 
-	if (!get_string(load, "value", string) || !*string)
+	if (!get_string(load, "value", string))
 		return refuse(load, "what is dead of it is no lock string");
 	cleanup_note_revoked(load->mutex, string, get(load, "until_us", TIME_MAX));
 	return true;
 }
 
-static bool refuse_state(struct table_loader *load)
-{
-	return refuse(load, "it is %s, which does not fit the rest",
-		      mutex_state_word(mutex_state(load->mutex)));
-}
-
-/* Applies a configuration that may have changed. Harmless when it is called again. */
-static void meet_configuration(struct table_loader *load)
+/*
+ * Checks the state of the loaded mutex, and applies a configuration that may have changed. Harmless
+ * when it is called again. Return: false: the state is not legal
+ */
+static bool meet_configuration(struct table_loader *load)
 {
 	struct mutex *mutex = load->mutex;
 
+	if (!mutex_makes_sense(mutex))
+		return refuse(load, "it is %s, which does not fit the rest",
+			      mutex_state_word(mutex_state(mutex)));
 	if (load->next_key_set)
 		mutex->next_key_set = load->next_key_set;
 	load->next_key_set = NULL;
 	if (mutex->leaving)
 		mutex_refuse_waiters(mutex, OUTCOME_UNKNOWN_MUTEX);
 	mutex_refuse_unfit(mutex);
+	return true;
 }
 
 /* Starts a request again. These records come last, since requests send commands at once. */
@@ -548,9 +532,8 @@ static bool load_request(struct table_loader *load)
 
 	if (!request)
 		return refuse(load, "who asked about it is not known");
-	if (!mutex_makes_sense(mutex))
-		return refuse_state(load);
-	meet_configuration(load);
+	if (!meet_configuration(load))
+		return false;
 	switch (kind) {
 	case REQUEST_EXTEND:
 	case REQUEST_EXISTS:
@@ -577,9 +560,8 @@ static bool finish_mutex(struct table_loader *load)
 
 	if (!mutex)
 		return true;
-	if (!mutex_makes_sense(mutex))
-		return refuse_state(load);
-	meet_configuration(load);
+	if (!meet_configuration(load))
+		return false;
 	/*
 	 * The store may have lost the lock during the upgrade, so compare it. The comparisons of
 	 * many locks are spread over time, so that clients are served between them.
@@ -737,6 +719,8 @@ static bool load_records(struct table_loader *load, struct record_reader *reader
 	load->mutex = *reader->why ? NULL : load->mutex;
 	good = good && (!*reader->why || refuse(load, "%s", reader->why)) && finish_mutex(load);
 	load->record = NULL;
+	if (later)
+		later->n_held = load->n_held;
 	if (load->next_key_set)
 		key_set_unref(load->next_key_set);
 	return good;
@@ -830,16 +814,13 @@ bool table_load(struct table *table, struct record_reader reader, struct table_f
 	const uint32_t n = 2 * (uint32_t)(text.len / QUIET_SIZE_MIN);
 	struct table_loader load = {.table = table, .finder = finder, .why = why, .size = size};
 	struct put_off *later;
-	bool good;
 
 	if (!finder->release)
 		return load_records(&load, &reader, NULL);
 	later = put_off_new(table, text, finder);
 	later->memory = xcalloc(1, backlog_bytes(n));
 	backlog_init(&later->backlog, later->memory, n);
-	good = load_records(&load, &reader, later);
-	later->n_held = load.n_held;
-	return good;
+	return load_records(&load, &reader, later);
 }
 
 bool table_can_index(const struct table_ahead *ahead)
@@ -855,14 +836,11 @@ bool table_load_indexed(struct table *table, const struct table_ahead *ahead,
 {
 	struct table_loader load = {.table = table, .finder = finder, .why = why, .size = size};
 	struct put_off *later = put_off_new(table, ahead->text, finder);
-	bool good;
 
 	backlog_open(&later->backlog, ahead->index, ahead->index_size);
 	later->store = ahead->store;
 	if (later->store)
 		later->store->backlog = &later->backlog;
 	load.n_indexed = backlog_n_added(&later->backlog);
-	good = load_records(&load, &reader, later);
-	later->n_held = load.n_held;
-	return good;
+	return load_records(&load, &reader, later);
 }
