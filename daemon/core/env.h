@@ -38,7 +38,7 @@ struct table_env {
 	struct clock *clock;
 	struct entropy *entropy;
 	struct journal *journal; /* NULL: there is none */
-	struct ledger *ledger;	 /* counts the locks of each user; NULL: not counted */
+	struct ledger *ledger;	 /* counts the locks and commands of each user */
 	/* Called when the state of a mutex has changed, for the debug log. May be NULL. */
 	void (*trace)(const struct mutex *mutex, enum mutex_state from, enum mutex_state to);
 };

@@ -425,16 +425,15 @@ bool slot_charge_lingering(struct slot *slot)
 	struct ledger *ledger = slot->mutex->table->env.ledger;
 	char why[REQUEST_TEXT_SIZE];
 
-	slot->is_charged =
-		ledger && ledger->class->charge(ledger, &slot->last_holder, CHARGE_LOCK, why);
-	return slot->is_charged || !ledger;
+	slot->is_charged = ledger->class->charge(ledger, &slot->last_holder, CHARGE_LOCK, why);
+	return slot->is_charged;
 }
 
 void slot_charge_release(struct slot *slot)
 {
 	struct ledger *ledger = slot->mutex->table->env.ledger;
 
-	if (slot->is_charged || !ledger)
+	if (slot->is_charged)
 		return;
 	slot->is_charged = ledger->class->charge(ledger, &slot->last_holder, CHARGE_LOCK, NULL);
 	slot->key_set->store->n_unreleased += slot->is_charged;

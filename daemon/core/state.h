@@ -294,8 +294,7 @@ static inline void table_charge_lock(struct table *table, const struct credentia
 {
 	struct ledger *ledger = table->env.ledger;
 
-	if (ledger)
-		ledger->class->charge(ledger, credentials, holder_charge(owner), NULL);
+	ledger->class->charge(ledger, credentials, holder_charge(owner), NULL);
 }
 
 /* Ends the charge for a lock. @from_us: see ledger.h */
@@ -304,8 +303,7 @@ static inline void table_give_back_lock(struct table *table, const struct creden
 {
 	struct ledger *ledger = table->env.ledger;
 
-	if (ledger)
-		ledger->class->give_back(ledger, credentials, holder_charge(owner), from_us);
+	ledger->class->give_back(ledger, credentials, holder_charge(owner), from_us);
 }
 
 /* Is `settled` reliable in the answers of stores? See unsettled_until_us. */

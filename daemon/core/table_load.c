@@ -609,10 +609,9 @@ static void load_charged(struct table_loader *load)
 	const struct credentials credentials = {.uid = (uid_t)get(load, "uid", UINT32_MAX)};
 	struct ledger *ledger = load->table->env.ledger;
 
-	if (ledger)
-		ledger->class->inherit(ledger, &credentials,
-				       flag(load, "lasting") ? CHARGE_LASTING_LOCK : CHARGE_LOCK,
-				       (uint32_t)get(load, "n", load->n_indexed));
+	ledger->class->inherit(ledger, &credentials,
+			       flag(load, "lasting") ? CHARGE_LASTING_LOCK : CHARGE_LOCK,
+			       (uint32_t)get(load, "n", load->n_indexed));
 }
 
 static bool load_record(struct table_loader *load)

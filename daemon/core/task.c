@@ -205,8 +205,6 @@ bool request_exceeds_limit(struct mutex *mutex, struct lock_request *request)
 				    "max_waiters: too many commands are open for %s", mutex->name);
 		return true;
 	}
-	if (!ledger)
-		return false;
 	request->is_charged =
 		ledger->class->charge(ledger, &request->credentials, CHARGE_COMMAND, request->text);
 	if (!request->is_charged)

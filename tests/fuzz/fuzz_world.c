@@ -144,11 +144,33 @@ static struct section *section_new(const char *name, const char *key, enum hando
 	return section;
 }
 
+/* The ledger has no limits, and counts nothing. */
+static bool charge(struct ledger *ledger, const struct credentials *credentials, enum charge what,
+		   char *why)
+{
+	(void)ledger, (void)credentials, (void)what, (void)why;
+	return true;
+}
+
+static void give_back(struct ledger *ledger, const struct credentials *credentials,
+		      enum charge what, int64_t from_us)
+{
+	(void)ledger, (void)credentials, (void)what, (void)from_us;
+}
+
+static void inherit(struct ledger *ledger, const struct credentials *credentials, enum charge what,
+		    uint32_t n)
+{
+	(void)ledger, (void)credentials, (void)what, (void)n;
+}
+
 void world_begin(uint64_t seed, struct journal *journal)
 {
 	static struct entropy entropy = {fill};
+	static const struct ledger_class ledger_class = {charge, give_back, inherit};
+	static struct ledger ledger = {&ledger_class};
 	const struct table_env env = {
-		.clock = &world_clock, .entropy = &entropy, .journal = journal};
+		.clock = &world_clock, .entropy = &entropy, .journal = journal, .ledger = &ledger};
 	struct section *sections[] = {
 		section_new("m", "key", HANDOFF_STORE),
 		section_new("own", "own", HANDOFF_LOCAL),
