@@ -12,6 +12,7 @@
 #include "core/slot.h"
 #include "core/view.h"
 #include "util/alloc.h"
+#include "util/histogram.h"
 
 /* How long nobody can join a shared lock when other hosts are to get their turn. */
 #define EMPTYING_US (500 * MS_US)
@@ -33,7 +34,7 @@ static void grant(struct slot *slot, struct lock_request *request, const struct 
 {
 	struct mutex *mutex = slot->mutex;
 	struct table *table = mutex->table;
-	const int64_t now_us = mutex_now_us(mutex);
+	const int64_t now_us = mutex_now_us(mutex), waited_us = now_us - request->arrived_us;
 	const int64_t hold_ms = request_hold_ms(mutex, request);
 	struct lock *lock = xcalloc(1, sizeof(*lock));
 
@@ -57,7 +58,8 @@ static void grant(struct slot *slot, struct lock_request *request, const struct 
 	mutex->fairness.passes_in_row++;
 	slot_set_state(slot, MUTEX_HELD);
 	lock_journal(lock);
-	stats_count_wait(&table->stats, now_us - request->arrived_us);
+	table->stats.grants++;
+	HISTOGRAM_COUNT(table->stats.wait_buckets, table->stats.wait_us_sum, waited_us);
 	request->lock = lock;
 	request_answer(request, OUTCOME_OK);
 	lock_rearm_timer(lock);

@@ -5,8 +5,7 @@
  * A lease is the time for which the store has promised a lock. It is counted from before the
  * command was written, and reduced by the drift between two clocks. Promise 1 depends on it.
  */
-#include <stdbool.h>
-#include <stdint.h>
+#include "core/clock.h"
 
 /*
  * The lease of a renewed lock in the daemon's own memory: three years. No other host can get such a
@@ -32,25 +31,51 @@ struct lease {
  *	up to 4000 s	2 s, since 1 % of a day would be a quarter of an hour
  *	above that	0.05 % (500 ppm), the worst drift of a disciplined quartz clock
  */
-int64_t lease_drift_us(int64_t ttl_us);
+static inline int64_t lease_drift_us(int64_t ttl_us)
+{
+	return 2 * MS_US + max_us(min_us(ttl_us / 100, 2 * SECOND_US), ttl_us / 2000);
+}
 
 /* A lease that was requested at from_us and not answered yet. */
-struct lease lease_make(int64_t from_us, int64_t ttl_us);
+static inline struct lease lease_make(int64_t from_us, int64_t ttl_us)
+{
+	return (struct lease){
+		.ttl_us = ttl_us,
+		.from_us = from_us,
+		.end_us = from_us + ttl_us - lease_drift_us(ttl_us),
+		.by_us = from_us,
+	};
+}
 
 /* A lease that was requested at from_us and answered at by_us. */
-struct lease lease_answered(int64_t from_us, int64_t by_us, int64_t ttl_us);
+static inline struct lease lease_answered(int64_t from_us, int64_t by_us, int64_t ttl_us)
+{
+	struct lease lease = lease_make(from_us, ttl_us);
+
+	lease.by_us = by_us;
+	return lease;
+}
 
 /* Time left of the lease; 0: it is over. */
-int64_t lease_left_us(const struct lease *lease, int64_t now_us);
+static inline int64_t lease_left_us(const struct lease *lease, int64_t now_us)
+{
+	return max_us(0, lease->end_us - now_us);
+}
 
 /*
  * lease_gone_us - when the store must have removed the key, if nobody extended it
  *
  * The store has started the lease at by_us at the latest, and its clock may be slow by the drift.
  */
-int64_t lease_gone_us(const struct lease *lease);
+static inline int64_t lease_gone_us(const struct lease *lease)
+{
+	return lease->by_us + lease->ttl_us + lease_drift_us(lease->ttl_us);
+}
 
 /* How long before the end of a lease its holder is notified: a third of the lease, at most 5 s. */
-int64_t lease_notice_us(const struct lease *lease);
+static inline int64_t lease_notice_us(const struct lease *lease)
+{
+	return min_us(lease->ttl_us / 3, 5 * SECOND_US);
+}
 
 #endif

@@ -34,7 +34,6 @@ core_sources = \
 	daemon/core/kept.h \
 	daemon/core/keys.c \
 	daemon/core/keys.h \
-	daemon/core/lease.c \
 	daemon/core/lease.h \
 	daemon/core/ledger.h \
 	daemon/core/lock_request.h \
@@ -62,7 +61,6 @@ core_sources = \
 	daemon/core/stand_in.h \
 	daemon/core/state.c \
 	daemon/core/state.h \
-	daemon/core/stats.c \
 	daemon/core/stats.h \
 	daemon/core/store.h \
 	daemon/core/table.c \

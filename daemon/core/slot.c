@@ -13,6 +13,7 @@
 #include "core/queue.h"
 #include "core/view.h"
 #include "util/alloc.h"
+#include "util/histogram.h"
 
 /* ------------------------------------------------------------------ slots */
 
@@ -632,6 +633,7 @@ void slot_end_lock(struct lock *lock)
 	struct slot *slot = lock->slot;
 	struct mutex *mutex = slot->mutex;
 	struct table *table = mutex->table;
+	const int64_t held_us = mutex_now_us(mutex) - lock->granted_us;
 
 	TAILQ_REMOVE(&slot->locks, lock, slot_entry);
 	slot->n_locks--;
@@ -648,7 +650,7 @@ void slot_end_lock(struct lock *lock)
 		lock->unreported->lock = NULL;
 		slot->claim.hold_until_us = 0; /* no hold: the client never got the lock */
 	}
-	stats_count_hold(&table->stats, mutex_now_us(mutex) - lock->granted_us);
+	HISTOGRAM_COUNT(table->stats.hold_buckets, table->stats.hold_us_sum, held_us);
 	slot->last_holder = lock->credentials;
 	table_give_back_lock(table, &lock->credentials, lock->owner, slot->claim.hold_until_us);
 	lock_untie(lock);

@@ -18,9 +18,4 @@ struct table_stats {
 	uint64_t wait_us_sum, hold_us_sum;
 };
 
-/* Counts a grant and how long its client waited. */
-void stats_count_wait(struct table_stats *stats, int64_t us);
-/* Counts how long a lock was held. */
-void stats_count_hold(struct table_stats *stats, int64_t us);
-
 #endif
