@@ -105,7 +105,7 @@ static void retry_leftovers(struct task *task)
 		/* Cleanups of one value meet then, and take each other's RELEASE for a leftover. */
 		*backoff_us = LEFTOVER_MIN_US;
 	}
-	timer_set(&task->mutex->table->timers, &task->timer, at_us);
+	task_set_timer(task, at_us);
 }
 
 /* Is the value gone for good? A late command could store it again. */
@@ -170,7 +170,7 @@ static void cleanup_answered(struct task *task)
 	if (op->leftover || store_is_quorum(task->key_set->store))
 		retry_leftovers(task);
 	else
-		timer_set(&mutex->table->timers, &task->timer, now_us + SECOND_US);
+		task_set_timer(task, now_us + SECOND_US);
 }
 
 static void cleanup_failed(struct task *task)
@@ -186,9 +186,8 @@ static void cleanup_failed(struct task *task)
 		task_free(task);
 		return;
 	}
-	timer_set(
-		&mutex->table->timers, &task->timer,
-		now_us + command_back_off_us(mutex->table->env.entropy, &task->command.backoff_us));
+	task_set_timer(task, now_us + command_back_off_us(mutex->table->env.entropy,
+							  &task->command.backoff_us));
 }
 
 bool cleanup_replied(struct task *task)
@@ -222,7 +221,7 @@ void cleanup_note_revoked(struct mutex *mutex, const char *string, int64_t until
 	strcpy(task->op.value, string);
 	task->until_us = until_us;
 	hash(task);
-	timer_set(&mutex->table->timers, &task->timer, until_us);
+	task_set_timer(task, until_us);
 }
 
 bool cleanup_knows_revoked(const struct mutex *mutex, const char *string)

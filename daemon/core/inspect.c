@@ -226,7 +226,7 @@ void inspect_done(struct task *task)
 	const int64_t now_us = mutex_now_us(mutex);
 
 	if (TAILQ_EMPTY(&task->requests)) {
-		/* inspect_timed_out() has answered all requests. */
+		/* The answer came too late: task_run_due() has answered all requests. */
 		task_free(task);
 		return;
 	}
@@ -237,17 +237,11 @@ void inspect_done(struct task *task)
 	if (may_linger(task) && (!task->retry_until_us || now_us < task->retry_until_us)) {
 		if (!task->retry_until_us)
 			task->retry_until_us = now_us + GIVE_UP_US;
-		timer_set(&mutex->table->timers, &task->timer,
-			  min_us(now_us + GIVE_UP_US / 4, task->retry_until_us));
+		task_set_timer(task, min_us(now_us + GIVE_UP_US / 4, task->retry_until_us));
 		return;
 	}
 	task_answer(task, op_is_answered(op) ? OUTCOME_OK : OUTCOME_UNAVAILABLE);
 	task_free(task);
-}
-
-void inspect_timed_out(struct task *task)
-{
-	task_answer(task, OUTCOME_OK);
 }
 
 /* ------------------------------------------------------------------ WAIT */
@@ -510,7 +504,7 @@ void break_done(struct task *task)
 	cleanup_broken(task);
 	if (has_unreported_lock(task))
 		/* Deliver the answer to the ACQUIRE first, and report the loss after it. */
-		timer_set(&task->mutex->table->timers, &task->timer, 0);
+		task_set_timer(task, 0);
 	else
 		break_finish(task);
 }

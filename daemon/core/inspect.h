@@ -6,8 +6,6 @@
 
 void inspect_start(struct mutex *mutex, struct lock_request *request);
 void inspect_done(struct task *task);
-/* Answers that the mutex is locked: another daemon did not give up its claim in time. */
-void inspect_timed_out(struct task *task);
 /* Handles a WAIT, which is answered when the mutex is free, and gets no lock. */
 void onlooker_add(struct mutex *mutex, struct lock_request *request);
 /* Adds a WAIT of the previous process. */

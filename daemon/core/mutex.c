@@ -377,48 +377,37 @@ static void notify_next_user(struct mutex *mutex, const struct key_set *key_set,
 			     (struct mutex_event){EVENT_MESSAGE, .message = STORE_MESSAGE_FREE});
 }
 
+static void cleanup_done(struct task *task)
+{
+	struct mutex *mutex = task->mutex;
+
+	/* A store does not send a daemon its own messages, so wake the waiters here. */
+	if (cleanup_replied(task))
+		mutex_note_free(mutex);
+}
+
+/* Handles the answer to a task of each kind. TASK_REVOKED has no command. */
+static void (*const task_done[])(struct task *task) = {
+	[TASK_CLEANUP] = cleanup_done,
+	[TASK_RESTORE] = task_free, /* after a failure, the next comparison finds the lock lost */
+	[TASK_RENEW] = renewal_done,
+	[TASK_INSPECT] = inspect_done,
+	[TASK_ONLOOK] = onlook_done,
+	[TASK_EXTEND] = extend_done,
+	[TASK_BREAK] = break_done,
+	[TASK_SERVE] = host_queue_served,
+};
+
 static void task_replied(struct task *task)
 {
 	struct mutex *mutex = task->mutex;
-	const struct store_op *op = task->command.op;
 	struct slot *slot;
 
-	notify_next_user(mutex, task->key_set, op);
+	notify_next_user(mutex, task->key_set, &task->op);
 	TAILQ_FOREACH (slot, &mutex->slots, entry)
 		if (slot->key_set && key_set_equal(task->key_set, slot->key_set))
-			slot_note_settled(slot, op, task->command.sent_us);
-	switch (task->kind) {
-	case TASK_REVOKED:
-		assert(!"it has no command");
-		break;
-	case TASK_CLEANUP:
-		/* A store does not send a daemon its own messages, so wake the waiters here. */
-		if (cleanup_replied(task))
-			mutex_note_free(mutex);
-		break;
-	case TASK_RESTORE:
-		/* If the restore failed, the next comparison finds that the lock is lost. */
-		task_free(task);
-		break;
-	case TASK_INSPECT:
-		inspect_done(task);
-		break;
-	case TASK_ONLOOK:
-		onlook_done(task);
-		break;
-	case TASK_RENEW:
-		renewal_done(task);
-		break;
-	case TASK_EXTEND:
-		extend_done(task);
-		break;
-	case TASK_BREAK:
-		break_done(task);
-		break;
-	case TASK_SERVE:
-		host_queue_served(task);
-		break;
-	}
+			slot_note_settled(slot, &task->op, task->command.sent_us);
+	task_done[task->kind](task);
 }
 
 static void subscription(struct mutex *mutex)
@@ -503,10 +492,28 @@ static void retry_now(struct mutex *mutex)
 	if (mutex->pending->wait.state == MUTEX_ELSEWHERE && mutex->pending->failure.any)
 		mutex_pending(mutex)->wait.look_us = 0;
 	TAILQ_FOREACH (task, &mutex->pending->tasks, entry)
-		task_retry_now(task);
+		if (!task->command.busy && task->command.backoff_us)
+			task_set_timer(task, mutex_now_us(mutex));
 }
 
 /* ------------------------------------------------------------------ time */
+
+/* Handles the timer of a task. May free the task. */
+static void task_run_due(struct task *task)
+{
+	if (task->command.busy) {
+		/* A repeated LOOK is still open: its requests get the result of the last one. */
+		task_answer(task, OUTCOME_OK);
+	} else if (task->kind == TASK_BREAK) {
+		break_finish(task);
+	} else if (task->kind == TASK_REVOKED) {
+		task_free(task);
+	} else {
+		task_submit(task);
+		if (task->retry_until_us)
+			task_set_timer(task, task->retry_until_us);
+	}
+}
 
 static void run_due(struct mutex *mutex)
 {
@@ -604,40 +611,19 @@ static void acquire_run(struct mutex *mutex, struct lock_request *request)
 		mutex_enqueue(mutex, request);
 }
 
-static void request_run(struct lock_request *request)
-{
-	struct mutex *mutex = request->mutex;
-
-	switch (request->kind) {
-	case REQUEST_ACQUIRE:
-		acquire_run(mutex, request);
-		break;
-	case REQUEST_RELEASE:
-		lock_release(mutex, request);
-		break;
-	case REQUEST_EXTEND:
-		lock_extend(mutex, request);
-		break;
-	case REQUEST_EXISTS:
-	case REQUEST_INFO:
-		inspect_start(mutex, request);
-		break;
-	case REQUEST_BREAK:
-		break_start(mutex, request);
-		break;
-	case REQUEST_WAIT:
-		onlooker_add(mutex, request);
-		break;
-	case N_REQUEST_KINDS:
-		break;
-	}
-}
+/* Handles a new request of each kind. */
+static void (*const request_run[N_REQUEST_KINDS])(struct mutex *, struct lock_request *) = {
+	[REQUEST_ACQUIRE] = acquire_run, [REQUEST_RELEASE] = lock_release,
+	[REQUEST_EXTEND] = lock_extend,	 [REQUEST_EXISTS] = inspect_start,
+	[REQUEST_INFO] = inspect_start,	 [REQUEST_BREAK] = break_start,
+	[REQUEST_WAIT] = onlooker_add,
+};
 
 static void take_event(struct mutex *mutex, const struct mutex_event *event)
 {
 	switch (event->kind) {
 	case EVENT_REQUEST:
-		request_run(event->request);
+		request_run[event->request->kind](mutex, event->request);
 		break;
 	case EVENT_CANCELLED:
 		request_answer(event->request, OUTCOME_CANCELLED);
@@ -671,12 +657,7 @@ static void take_event(struct mutex *mutex, const struct mutex_event *event)
 		task_replied(event->task);
 		break;
 	case EVENT_TASK_DUE:
-		if (event->task->command.busy)
-			inspect_timed_out(event->task);
-		else if (event->task->kind == TASK_BREAK)
-			break_finish(event->task);
-		else
-			task_run_due(event->task);
+		task_run_due(event->task);
 		break;
 	case EVENT_MUTEX_DUE:
 		run_due(mutex);

@@ -485,7 +485,7 @@ static bool load_cleanup(struct table_loader *load)
 		task->unsettled_until_us =
 			max_us(task->unsettled_until_us, load->table->unsettled_until_us);
 	task->command.backoff_us = get(load, "backoff_us", SECOND_US);
-	timer_set(&load->table->timers, &task->timer, at_us == CLOCK_NEVER ? 0 : at_us);
+	task_set_timer(task, at_us == CLOCK_NEVER ? 0 : at_us);
 	if (request) {
 		open_request(load, request, REQUEST_RELEASE, 0);
 		TAILQ_INSERT_TAIL(&task->requests, request, entry);

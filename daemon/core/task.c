@@ -129,8 +129,13 @@ void task_submit(struct task *task)
 	}
 	op->release.thorough = task->kind == TASK_CLEANUP && TAILQ_EMPTY(&task->requests);
 	task->mutex->table->n_commands++;
-	task->mutex->table->n_checks += task->command.op->verb == STORE_CHECK;
+	task->mutex->table->n_checks += op->verb == STORE_CHECK;
 	command_submit(&task->command, task->key_set->store, now_us);
+}
+
+void task_set_timer(struct task *task, int64_t due_us)
+{
+	timer_set(&task->mutex->table->timers, &task->timer, due_us);
 }
 
 void task_submit_at(struct task *task, int64_t when_us)
@@ -138,24 +143,7 @@ void task_submit_at(struct task *task, int64_t when_us)
 	if (when_us <= mutex_now_us(task->mutex))
 		task_submit(task);
 	else
-		timer_set(&task->mutex->table->timers, &task->timer, when_us);
-}
-
-void task_run_due(struct task *task)
-{
-	if (task->kind == TASK_REVOKED) {
-		task_free(task);
-		return;
-	}
-	task_submit(task);
-	if (task->retry_until_us)
-		timer_set(&task->mutex->table->timers, &task->timer, task->retry_until_us);
-}
-
-void task_retry_now(struct task *task)
-{
-	if (!task->command.busy && task->command.backoff_us)
-		timer_set(&task->mutex->table->timers, &task->timer, mutex_now_us(task->mutex));
+		task_set_timer(task, when_us);
 }
 
 void task_answer(struct task *task, enum outcome outcome)

@@ -58,9 +58,8 @@ void task_release_at_once(struct task *task);
 void task_submit(struct task *task);
 /* Sends the command at that moment, or now if it has passed. */
 void task_submit_at(struct task *task, int64_t when_us);
-/* Handles the task's timer while no command is open. May free the task. */
-void task_run_due(struct task *task);
-void task_retry_now(struct task *task);
+/* Plans an EVENT_TASK_DUE. For most tasks, it sends the command. */
+void task_set_timer(struct task *task, int64_t due_us);
 /* Answers all requests that wait for the task. */
 void task_answer(struct task *task, enum outcome outcome);
 /* Is the task about the keys that the mutex has now? */
