@@ -85,9 +85,7 @@ static uint64_t slots_here(const struct task *task, enum mutex_state state)
 
 static bool is_held_here(const struct mutex *mutex, unsigned slot_no)
 {
-	const struct lock *lock = NULL;
-
-	while ((lock = mutex_next_lock(mutex, lock)))
+	for (const struct lock *lock = NULL; (lock = mutex_next_lock(mutex, lock));)
 		if (lock->slot_no == slot_no)
 			return true;
 	return false;
@@ -460,14 +458,9 @@ static bool is_about_slot(const struct task *task, const struct slot *slot)
 /* Did the BREAK remove a lock whose client still waits for the answer to its ACQUIRE? */
 static bool has_unreported_lock(const struct task *task)
 {
-	const struct slot *slot;
-	const struct lock *lock;
-
-	TAILQ_FOREACH (slot, &task->mutex->slots, entry)
-		if (is_about_slot(task, slot))
-			TAILQ_FOREACH (lock, &slot->locks, slot_entry)
-				if (lock->unreported)
-					return true;
+	for (const struct lock *lock = NULL; (lock = mutex_lock_after(task->mutex, lock));)
+		if (lock->unreported && is_about_slot(task, lock->slot))
+			return true;
 	return false;
 }
 

@@ -145,20 +145,23 @@ static bool is_valid(const struct lock *lock)
 	return !lock->dead && lock_left_us(lock) > 0;
 }
 
+struct lock *mutex_lock_after(const struct mutex *mutex, const struct lock *after)
+{
+	const struct slot *slot = after ? after->slot : &mutex->first_slot;
+	struct lock *lock = after ? TAILQ_NEXT(after, slot_entry) : TAILQ_FIRST(&slot->locks);
+
+	while (!lock && (slot = TAILQ_NEXT(slot, entry)))
+		lock = TAILQ_FIRST(&slot->locks);
+	return lock;
+}
+
 const struct lock *mutex_next_lock(const struct mutex *mutex, const struct lock *after)
 {
-	const struct slot *slot = after ? after->slot : TAILQ_FIRST(&mutex->slots);
-	const struct lock *lock = after ? TAILQ_NEXT(after, slot_entry) : TAILQ_FIRST(&slot->locks);
+	const struct lock *lock = mutex_lock_after(mutex, after);
 
-	for (;;) {
-		for (; lock; lock = TAILQ_NEXT(lock, slot_entry))
-			if (is_valid(lock))
-				return lock;
-		slot = TAILQ_NEXT(slot, entry);
-		if (!slot)
-			return NULL;
-		lock = TAILQ_FIRST(&slot->locks);
-	}
+	while (lock && !is_valid(lock))
+		lock = mutex_lock_after(mutex, lock);
+	return lock;
 }
 
 const struct lock *mutex_lock(const struct mutex *mutex)

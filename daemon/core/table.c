@@ -38,11 +38,17 @@ struct clock *table_clock(const struct table *table)
 
 /* ------------------------------------------------------------------ answers */
 
+/* Releases a lock whose owner has ended, or was told that the daemon stops. */
+static void release_ownerless(struct lock *lock)
+{
+	mutex_step(lock->mutex, &(struct mutex_event){EVENT_OWNER_GONE, .lock = lock});
+}
+
 /* Ends a lock that its client must not get any more, since its owner or its lease has ended. */
 static void end_too_late(struct lock *lock)
 {
 	if (lock->owner->gone && !CORE_FAULT(dead_waiter_granted))
-		mutex_step(lock->mutex, &(struct mutex_event){EVENT_OWNER_GONE, .lock = lock});
+		release_ownerless(lock);
 	else if (lock_left_us(lock) == 0 && !CORE_FAULT(late_reply_granted))
 		mutex_step(lock->mutex, &(struct mutex_event){EVENT_LOCK_DUE, .lock = lock});
 }
@@ -189,8 +195,7 @@ static void catch_up(struct table *table, struct mutex *mutex)
 			for (int i = 0; i < TABLE_PORTION && (lock = TAILQ_FIRST(&slot->locks)) &&
 					lock->owner->gone;
 			     i++)
-				mutex_step(mutex,
-					   &(struct mutex_event){EVENT_OWNER_GONE, .lock = lock});
+				release_ownerless(lock);
 	configure_mutex(table, mutex);
 }
 
@@ -519,7 +524,7 @@ static bool release_one(struct table *table, struct holder *holder)
 	}
 	lock = CORE_FAULT(drop_forgets_lock) ? NULL : TAILQ_FIRST(&holder->owned);
 	if (lock)
-		mutex_step(lock->mutex, &(struct mutex_event){EVENT_OWNER_GONE, .lock = lock});
+		release_ownerless(lock);
 	return lock || take_linked(table, holder);
 }
 
@@ -577,17 +582,13 @@ void table_stop(struct table *table)
 {
 	struct mutex_list *const mutexes = all_mutexes(table);
 	struct mutex *mutex;
-	struct slot *slot;
-	struct lock *lock;
 
 	table->stopping = true;
 	TAILQ_FOREACH (mutex, mutexes, entry) {
 		mutex_refuse_waiters(mutex, OUTCOME_SHUTTING_DOWN);
-		TAILQ_FOREACH (slot, &mutex->slots, entry) {
-			TAILQ_FOREACH (lock, &slot->locks, slot_entry)
-				if (lock_is_to_stop(lock))
-					lock_stop(lock);
-		}
+		for (struct lock *lock = NULL; (lock = mutex_lock_after(mutex, lock));)
+			if (lock_is_to_stop(lock))
+				lock_stop(lock);
 		mutex_step(mutex, &(struct mutex_event){.kind = EVENT_CHANGED});
 	}
 }
@@ -595,31 +596,15 @@ void table_stop(struct table *table)
 void table_stop_release(struct table *table)
 {
 	struct mutex *mutex;
-	struct slot *slot;
 	struct lock *lock, *next;
 
 	TAILQ_FOREACH (mutex, &table->mutexes, entry) {
-		TAILQ_FOREACH (slot, &mutex->slots, entry) {
-			for (lock = TAILQ_FIRST(&slot->locks); lock; lock = next) {
-				next = TAILQ_NEXT(lock, slot_entry);
-				if (lock->dead)
-					mutex_step(mutex, &(struct mutex_event){EVENT_OWNER_GONE,
-										.lock = lock});
-			}
+		for (lock = mutex_lock_after(mutex, NULL); lock; lock = next) {
+			next = mutex_lock_after(mutex, lock);
+			if (lock->dead)
+				release_ownerless(lock);
 		}
 	}
-}
-
-static bool slot_is_stopped(const struct slot *slot)
-{
-	const struct lock *lock;
-
-	if (slot->main.busy || (slot->state != MUTEX_FREE && slot->state != MUTEX_HELD))
-		return false;
-	TAILQ_FOREACH (lock, &slot->locks, slot_entry)
-		if (lock->dead)
-			return false;
-	return true;
 }
 
 bool table_stopped(const struct table *table)
@@ -632,7 +617,8 @@ bool table_stopped(const struct table *table)
 		return false;
 	TAILQ_FOREACH (mutex, &table->mutexes, entry) {
 		TAILQ_FOREACH (slot, &mutex->slots, entry)
-			if (!slot_is_stopped(slot))
+			if (slot->main.busy || slot->n_dead > 0 ||
+			    (slot->state != MUTEX_FREE && slot->state != MUTEX_HELD))
 				return false;
 		TAILQ_FOREACH (task, &mutex->pending->tasks, entry)
 			/*

@@ -184,8 +184,6 @@ static bool has_room(const struct ahead *ahead, const struct mutex *mutex)
 static unsigned write_mutex(struct tracker *tracker, struct mutex *mutex)
 {
 	const size_t at = record_offset(tracker->save.w);
-	const struct slot *slot;
-	const struct lock *lock;
 
 	if (!has_room(tracker->ahead, mutex) || !mutex_is_quiet(mutex, true)) {
 		set_list(tracker, mutex, AHEAD_BUSY);
@@ -195,10 +193,8 @@ static unsigned write_mutex(struct tracker *tracker, struct mutex *mutex)
 	table_save_mutex(&tracker->save, mutex);
 	mutex->ahead_no = ahead_add(tracker->ahead, BACKLOG_MUTEX, mutex->name, at);
 	tracker->notes[mutex->ahead_no].mutex = mutex;
-	TAILQ_FOREACH (slot, &mutex->slots, entry) {
-		TAILQ_FOREACH (lock, &slot->locks, slot_entry)
-			link_lock(tracker, lock);
-	}
+	for (const struct lock *lock = NULL; (lock = mutex_lock_after(mutex, lock));)
+		link_lock(tracker, lock);
 	return 1 + mutex->n_locks / 2;
 }
 

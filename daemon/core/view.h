@@ -74,6 +74,8 @@ unsigned mutex_slot_limit(const struct mutex *mutex);
 bool mutex_is_full(const struct mutex *mutex, const struct lock_request *request);
 /* The slot whose claim has that value, or is to get it; NULL: none. */
 struct slot *mutex_find_slot(const struct mutex *mutex, const char *value);
+/* The next lock in any slot, valid or not; NULL: none. @after: NULL: the first */
+struct lock *mutex_lock_after(const struct mutex *mutex, const struct lock *after);
 /* The lock with that string, valid or not; NULL: none. */
 struct lock *mutex_lock_of(const struct mutex *mutex, const char *string);
 
