@@ -67,12 +67,10 @@ void mutex_free(struct mutex *mutex)
 
 bool mutex_is_idle(const struct mutex *mutex)
 {
-	return mutex->n_used_slots == 0 && mutex->pending->queue.n == 0 &&
-	       mutex->pending->n_onlookers == 0 && TAILQ_EMPTY(&mutex->pending->tasks) &&
-	       TAILQ_EMPTY(&mutex->pending->renewals) && !mutex->subscription &&
-	       (mutex->section->family || mutex->leaving) &&
+	return mutex->n_used_slots == 0 && (mutex->section->family || mutex->leaving) &&
+	       !pending_has_work(mutex->pending) && !mutex->subscription &&
 	       !fairness_is_yielding(&mutex->fairness, mutex_now_us(mutex)) &&
-	       !mutex_is_resting(mutex) && TAILQ_EMPTY(&mutex->pending->queue.stand_ins);
+	       !mutex_is_resting(mutex);
 }
 
 void mutex_take_off_idle(struct mutex *mutex)

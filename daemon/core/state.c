@@ -211,21 +211,16 @@ int64_t mutex_lock_left_us(const struct mutex *mutex)
 
 const struct pending no_pending;
 
-static void queue_init(struct queue *queue)
-{
-	TAILQ_INIT(&queue->requests);
-	TAILQ_INIT(&queue->tries);
-	TAILQ_INIT(&queue->alone);
-	TAILQ_INIT(&queue->users);
-	TAILQ_INIT(&queue->stand_ins);
-	TAILQ_INIT(&queue->passed);
-}
-
 struct pending *pending_begin(struct mutex *mutex)
 {
 	struct pending *pending = xcalloc(1, sizeof(*pending));
 
-	queue_init(&pending->queue);
+	TAILQ_INIT(&pending->queue.requests);
+	TAILQ_INIT(&pending->queue.tries);
+	TAILQ_INIT(&pending->queue.alone);
+	TAILQ_INIT(&pending->queue.users);
+	TAILQ_INIT(&pending->queue.stand_ins);
+	TAILQ_INIT(&pending->queue.passed);
 	TAILQ_INIT(&pending->onlookers);
 	TAILQ_INIT(&pending->tasks);
 	TAILQ_INIT(&pending->renewals);
@@ -237,30 +232,28 @@ void pending_end(struct mutex *mutex)
 {
 	const struct pending *pending = mutex->pending;
 
-	assert(pending->queue.n == 0 && pending->n_onlookers == 0 && TAILQ_EMPTY(&pending->tasks) &&
-	       TAILQ_EMPTY(&pending->renewals));
 	if (!mutex_has_pending(mutex))
 		return;
+	assert(!pending_has_work(pending));
 	free(pending->failure.text);
 	free((struct pending *)pending);
 	mutex->pending = &no_pending;
 }
 
-/* Is nothing left that the next request would need? */
-static bool is_over(const struct pending *pending)
+/* Has the wait left nothing that the next request would need? */
+static bool wait_is_over(const struct wait_state *wait)
 {
-	const struct wait_state *wait = &pending->wait;
-
-	return pending->queue.n == 0 && pending->n_onlookers == 0 && TAILQ_EMPTY(&pending->tasks) &&
-	       TAILQ_EMPTY(&pending->renewals) && wait->state == MUTEX_FREE && !wait->attempt &&
-	       !wait->retry_at_once && !wait->n_contested && !wait->retry_until_us &&
-	       !wait->rest_until_us && !wait->backoff_us && !pending->failure.any &&
-	       TAILQ_EMPTY(&pending->queue.stand_ins);
+	return wait->state == MUTEX_FREE && !wait->attempt && !wait->retry_at_once &&
+	       !wait->n_contested && !wait->retry_until_us && !wait->rest_until_us &&
+	       !wait->backoff_us;
 }
 
 void pending_trim(struct mutex *mutex)
 {
-	if (mutex_has_pending(mutex) && is_over(mutex->pending))
+	const struct pending *pending = mutex->pending;
+
+	if (mutex_has_pending(mutex) && !pending_has_work(pending) &&
+	    wait_is_over(&pending->wait) && !pending->failure.any)
 		pending_end(mutex);
 }
 
@@ -309,6 +302,7 @@ static void check_slot(const struct slot *slot)
 
 void mutex_check(const struct mutex *mutex)
 {
+	const struct wait_state *wait = &mutex->pending->wait;
 	const struct slot *slot;
 	unsigned n = 0;
 
@@ -317,14 +311,12 @@ void mutex_check(const struct mutex *mutex)
 		n += slot->state != MUTEX_FREE;
 	}
 	assert(n == mutex->n_used_slots);
-	assert(mutex->pending->wait.state == MUTEX_FREE ||
-	       mutex->pending->wait.state == MUTEX_ELSEWHERE ||
-	       mutex->pending->wait.state == MUTEX_YIELDING);
+	assert(wait->state == MUTEX_FREE || wait->state == MUTEX_ELSEWHERE ||
+	       wait->state == MUTEX_YIELDING);
 	/* If requests wait for other hosts, the queue is not empty and no attempt is open. */
-	assert(mutex->pending->wait.state == MUTEX_FREE ||
-	       (!mutex->pending->wait.attempt && mutex->pending->queue.n > 0));
+	assert(wait->state == MUTEX_FREE || (!wait->attempt && mutex->pending->queue.n > 0));
 	/* If a mutex has one slot and this daemon uses it, no request waits for other hosts. */
-	assert(mutex->pending->wait.state == MUTEX_FREE || n == 0 || mutex_has_slots(mutex));
+	assert(wait->state == MUTEX_FREE || n == 0 || mutex_has_slots(mutex));
 	assert(mutex->pending->queue.n >= mutex->pending->queue.n_tries);
 }
 

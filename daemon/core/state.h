@@ -332,6 +332,13 @@ static inline bool mutex_has_pending(const struct mutex *mutex)
 	return mutex->pending != &no_pending;
 }
 
+/* Does a request or a stand-in wait, or is a task left? */
+static inline bool pending_has_work(const struct pending *pending)
+{
+	return pending->queue.n > 0 || pending->n_onlookers > 0 || !TAILQ_EMPTY(&pending->tasks) ||
+	       !TAILQ_EMPTY(&pending->renewals) || !TAILQ_EMPTY(&pending->queue.stand_ins);
+}
+
 /* Return: mutex->pending, to be changed; allocated if needed, and valid until pending_trim(). */
 static inline struct pending *mutex_pending(struct mutex *mutex)
 {

@@ -192,13 +192,10 @@ static bool slot_is_quiet(const struct slot *slot, int64_t until_us)
 
 bool mutex_is_quiet(const struct mutex *mutex, bool until_next_event)
 {
-	const struct pending *pending = mutex->pending;
 	const int64_t now_us = mutex_now_us(mutex);
 	const struct slot *slot;
 
-	if (pending->queue.n > 0 || !TAILQ_EMPTY(&pending->queue.stand_ins) ||
-	    pending->n_onlookers > 0 || !TAILQ_EMPTY(&pending->tasks) ||
-	    !TAILQ_EMPTY(&pending->renewals) || mutex->next_key_set || mutex->leaving ||
+	if (pending_has_work(mutex->pending) || mutex->next_key_set || mutex->leaving ||
 	    mutex_is_idle(mutex))
 		return false;
 	TAILQ_FOREACH (slot, &mutex->slots, entry) {
