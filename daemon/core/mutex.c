@@ -417,7 +417,7 @@ static void subscription(struct mutex *mutex)
 	if (mutex->pending->n_onlookers > 0)
 		mutex_pending(mutex)->onlook_us = 0;
 	if (mutex->pending->queue.n > 0)
-		mutex_check_now(mutex);
+		mutex_check_by(mutex, 0);
 	/* Locks that are passed on without the store would never show that other hosts wait. */
 	if (settings_want_internal(&mutex->section->settings) && !mutex->pending->wait.attempt)
 		host_queue_probe(mutex);
@@ -441,7 +441,7 @@ static void freed(struct mutex *mutex)
 	if (mutex_has_slots(mutex))
 		mutex_check_soon(mutex);
 	else
-		mutex_check_now(mutex);
+		mutex_check_by(mutex, 0);
 	mutex_hear_free(mutex);
 }
 

@@ -160,16 +160,6 @@ int64_t slot_renewal_due_us(const struct slot *slot)
 	return min_us(check_due_us(slot), extension_due_us(slot));
 }
 
-/* Finds the shortest and the longest lease of the present locks. */
-static void sum_up_needs(struct slot *slot)
-{
-	const struct lock *lock;
-
-	slot->min_ttl_us = slot->max_ttl_us = 0;
-	TAILQ_FOREACH (lock, &slot->locks, slot_entry)
-		slot_note_need(slot, lock);
-}
-
 static void renewal_start(struct slot *slot, bool extend)
 {
 	struct mutex *mutex = slot->mutex;
@@ -177,7 +167,12 @@ static void renewal_start(struct slot *slot, bool extend)
 	int64_t ttl_us = slot->claim.lease.ttl_us;
 
 	if (slot->claim.shared) {
-		sum_up_needs(slot);
+		const struct lock *lock;
+
+		/* Locks may have ended: find the shortest and the longest lease anew. */
+		slot->min_ttl_us = slot->max_ttl_us = 0;
+		TAILQ_FOREACH (lock, &slot->locks, slot_entry)
+			slot_note_need(slot, lock);
 		ttl_us = max_us(ttl_us, slot->max_ttl_us);
 		if (is_to_be_prolonged(slot))
 			ttl_us = max_us(ttl_us,
@@ -218,24 +213,15 @@ void slot_check_now(struct slot *slot)
 	slot->renewal_retry_us = mutex_now_us(slot->mutex);
 }
 
-void mutex_check_now(struct mutex *mutex)
-{
-	struct slot *slot;
-
-	TAILQ_FOREACH (slot, &mutex->slots, entry)
-		slot_check_now(slot);
-}
-
 void mutex_check_by(struct mutex *mutex, int64_t by_us)
 {
 	struct slot *slot;
 
-	mutex_check_now(mutex);
-	if (by_us <= mutex_now_us(mutex))
-		return;
-	TAILQ_FOREACH (slot, &mutex->slots, entry)
-		if (slot->state == MUTEX_HELD)
+	TAILQ_FOREACH (slot, &mutex->slots, entry) {
+		slot_check_now(slot);
+		if (slot->state == MUTEX_HELD && by_us > mutex_now_us(mutex))
 			slot->renewal_retry_us = min_us(by_us, extension_due_us(slot));
+	}
 }
 
 void mutex_check_old(struct mutex *mutex)
@@ -259,11 +245,6 @@ void mutex_check_soon(struct mutex *mutex)
 }
 
 /* ------------------------------------------------------------------ answers to renewals */
-
-static void confirmed(struct slot *slot, int64_t sent_us)
-{
-	slot->claim.confirmed_us = max_us(slot->claim.confirmed_us, sent_us);
-}
 
 /* Shortens the lease if another EXTEND is open that asks for less time. */
 static void cap_by_pending(struct slot *slot)
@@ -318,23 +299,21 @@ static void prolong_holder(struct slot *slot, struct lock *lock, int64_t sent_us
 static void prolonged(struct slot *slot, const struct task *task, struct lock *lock,
 		      int64_t holder_ttl_us)
 {
-	const struct command *command = &task->command;
-	const int64_t sent_us = command->sent_us;
+	const int64_t sent_us = task->command.sent_us;
 	struct claim *claim = &slot->claim;
 	const struct lease old = claim->lease;
 	int64_t old_end_us = lock ? lock_end_us(lock) : 0;
 
-	confirmed(slot, sent_us);
+	claim->confirmed_us = max_us(claim->confirmed_us, sent_us);
 	if (sent_us < claim->lease.from_us)
 		return;
 	claim->prolonged = false;
-	claim->lease =
-		lease_answered(sent_us, mutex_now_us(slot->mutex), command->op->ttl_ms * MS_US);
+	claim->lease = lease_answered(sent_us, mutex_now_us(slot->mutex), task->op.ttl_ms * MS_US);
 	cap_by_pending(slot);
 	if (claim->late_ttl_ms)
 		claim_cap(claim, sent_us, claim->late_ttl_ms);
-	if (command->op->extend.cut_ms)
-		claim_cap(claim, sent_us, command->op->extend.cut_ms);
+	if (task->op.extend.cut_ms)
+		claim_cap(claim, sent_us, task->op.extend.cut_ms);
 	/* A lease that was promised is not shortened. */
 	if (claim->lease.end_us < old.end_us)
 		claim->lease = old;
@@ -404,7 +383,7 @@ static void note_reply(struct slot *slot, struct task *task)
 	switch (op->status) {
 	case STORE_OK:
 		slot->renewal_backoff_us = 0;
-		confirmed(slot, task->command.sent_us);
+		slot->claim.confirmed_us = max_us(slot->claim.confirmed_us, task->command.sent_us);
 		/*
 		 * If this command announced a client of this daemon (writer_ms), the writer that
 		 * the store reports may be that client. So it says nothing about other hosts.
@@ -426,14 +405,20 @@ static void note_reply(struct slot *slot, struct task *task)
 	}
 }
 
-void renewal_done(struct task *task)
+/* The slot whose claim the task is about; NULL: the claim has ended, or has another value now. */
+static struct slot *slot_of(const struct task *task)
 {
 	struct slot *slot = mutex_find_slot(task->mutex, task->op.value);
 
-	if (slot && task_is_about(task, slot)) {
-		slot->renewal = slot->renewal == task ? NULL : slot->renewal;
+	return slot && task_is_about(task, slot) ? slot : NULL;
+}
+
+void renewal_done(struct task *task)
+{
+	struct slot *slot = slot_of(task);
+
+	if (slot)
 		note_reply(slot, task);
-	}
 	task_free(task);
 }
 
@@ -502,13 +487,20 @@ void lock_extend(struct mutex *mutex, struct lock_request *request)
 		extend_start(lock, request, requested_ttl_ms(lock, request));
 }
 
+/* The lock that an EXTEND names; NULL: it has ended, and another client may hold the slot. */
+static struct lock *lock_in(const struct slot *slot, const struct lock_request *request)
+{
+	struct lock *lock = mutex_lock_of(slot->mutex, request->string);
+
+	return lock && lock->slot == slot ? lock : NULL;
+}
+
 /*
  * Handles the requests that arrived while an EXTEND was open. They share one command with the ttl
  * of the latest request. Under an internal claim, each lock has its own ttl.
  */
 static void extend_next(struct slot *slot)
 {
-	struct mutex *mutex = slot->mutex;
 	struct request_list requests = TAILQ_HEAD_INITIALIZER(requests);
 	struct lock_request *request;
 	int64_t ttl_ms = 0;
@@ -520,10 +512,10 @@ static void extend_next(struct slot *slot)
 		ttl_ms = requested_ttl_ms(TAILQ_FIRST(&slot->locks),
 					  TAILQ_LAST(&requests, request_list));
 	while ((request = TAILQ_FIRST(&requests))) {
-		struct lock *lock = mutex_lock_of(mutex, request->string);
+		struct lock *lock = lock_in(slot, request);
 
 		TAILQ_REMOVE(&requests, request, entry);
-		if (!lock || lock->slot != slot)
+		if (!lock)
 			request_answer(request, OUTCOME_UNLOCK_FAIL);
 		else if (slot->claim.internal || !slot->extension)
 			extend_start(lock, request,
@@ -535,16 +527,14 @@ static void extend_next(struct slot *slot)
 
 static void answer_extensions(struct task *task, struct slot *slot)
 {
-	struct mutex *mutex = task->mutex;
 	const struct store_op *op = &task->op;
 	struct lock_request *request;
 
 	while ((request = TAILQ_FIRST(&task->requests))) {
-		/* The lock may have ended since, and another client may hold the claim. */
-		struct lock *lock = mutex_lock_of(mutex, request->string);
+		struct lock *lock = lock_in(slot, request);
 
 		TAILQ_REMOVE(&task->requests, request, entry);
-		if (!lock || lock->slot != slot || (op_is_answered(op) && op->status != STORE_OK)) {
+		if (!lock || (op_is_answered(op) && op->status != STORE_OK)) {
 			request_answer(request, OUTCOME_UNLOCK_FAIL);
 		} else if (op->status == STORE_OK) {
 			if (slot->claim.internal) {
@@ -564,32 +554,35 @@ static void answer_extensions(struct task *task, struct slot *slot)
 	}
 }
 
-void extend_done(struct task *task)
+/* Applies the answer to an EXTEND to the claim, and answers the requests. */
+static void note_extend_reply(struct slot *slot, struct task *task)
 {
-	struct mutex *mutex = task->mutex;
 	const struct store_op *op = &task->op;
-	struct slot *slot = mutex_find_slot(mutex, op->value);
-	const struct lock_request *request = TAILQ_FIRST(&task->requests), *next;
-	struct lock *lock = mutex_lock_of(mutex, request->string);
-	const bool about = slot && task_is_about(task, slot);
-	const bool held = about && lock && lock->slot == slot;
+	const struct lock_request *next = TAILQ_LAST(&slot->extend_next, request_list);
+	struct lock *lock = lock_in(slot, TAILQ_FIRST(&task->requests));
 
-	if (about && slot->extension == task)
+	if (slot->extension == task)
 		slot->extension = NULL;
-	if (about && slot->claim.internal)
-		slot_note_extension(slot, task, NULL, 0);
-	else if (about)
-		slot_note_extension(slot, task, held ? lock : NULL, held ? op->ttl_ms * MS_US : 0);
-	next = about ? TAILQ_LAST(&slot->extend_next, request_list) : NULL;
-	if (held && next && !CORE_FAULT(shorter_extension_forgotten))
+	slot_note_extension(slot, task, slot->claim.internal ? NULL : lock, op->ttl_ms * MS_US);
+	if (lock && next && !CORE_FAULT(shorter_extension_forgotten))
 		shorten(lock, requested_ttl_ms(lock, next));
 	/* The store does not answer, so the EXTENDs that wait for the next command fail, too. */
-	if (about && !op_is_answered(op))
+	if (!op_is_answered(op))
 		TAILQ_CONCAT(&task->requests, &slot->extend_next, entry);
-	answer_extensions(task, about ? slot : NULL);
-	if (held && op_is_answered(op) && op->status != STORE_OK)
+	answer_extensions(task, slot);
+	if (lock && op_is_answered(op) && op->status != STORE_OK)
 		slot_lose(slot, LOST_REPLACED);
-	else if (about)
+	else
 		extend_next(slot);
+}
+
+void extend_done(struct task *task)
+{
+	struct slot *slot = slot_of(task);
+
+	if (slot)
+		note_extend_reply(slot, task);
+	else
+		task_answer(task, OUTCOME_UNLOCK_FAIL);
 	task_free(task);
 }

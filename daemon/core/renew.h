@@ -13,8 +13,7 @@ int64_t slot_renewal_due_us(const struct slot *slot);
 void slot_run_renewal(struct slot *slot, int64_t now_us);
 /* Compares a held claim with the store as soon as the event has been handled. */
 void slot_check_now(struct slot *slot);
-void mutex_check_now(struct mutex *mutex);
-/* Plans a comparison of all held claims with the store, at by_us or earlier. */
+/* Plans a comparison of all held claims with the store, at by_us or earlier; 0: now. */
 void mutex_check_by(struct mutex *mutex, int64_t by_us);
 /*
  * Compares claims with the store if that was last done more than a second ago. Called when a client
