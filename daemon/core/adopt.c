@@ -31,7 +31,7 @@ struct mutex *table_recall(struct table *table, const char *name, size_t len,
 	struct mutex *mutex = table_find(table, name, len);
 	struct section *section = section_with_store(table, store);
 
-	if (mutex && mutex_is_at(mutex, store, key)) {
+	if (mutex && key_set_is(mutex->key_set, store, key)) {
 		mutex_know_slots(mutex, n_slots);
 		return mutex;
 	}
@@ -46,13 +46,10 @@ struct mutex *table_recall(struct table *table, const char *name, size_t len,
 }
 
 /* The journal entry of the claim, or a new one. */
-static uint32_t journal_cell(const struct mutex *mutex, const struct claim *claim)
+static uint32_t journal_cell(struct mutex *mutex, const struct claim *claim)
 {
-	struct journal *journal = mutex->table->env.journal;
-
-	if (claim->journal_cell || !journal)
-		return claim->journal_cell;
-	return journal->class->claim(journal, mutex, claim->value, claim->shared);
+	return claim->journal_cell ? claim->journal_cell
+				   : mutex_journal_claim(mutex, claim->value, claim->shared);
 }
 
 void table_remove_claim(struct table *table, struct mutex *mutex, const struct claim *claim,

@@ -49,11 +49,9 @@ void claim_cap(struct claim *claim, int64_t sent_us, int64_t ttl_ms)
 	claim->prolonged = true;
 }
 
-int64_t claim_gone_us(const struct claim *claim, bool may_outlast)
+int64_t claim_gone_us(const struct claim *claim)
 {
-	if (claim->prolonged || may_outlast)
-		return CLOCK_NEVER;
-	return lease_gone_us(&claim->lease) + SECOND_US;
+	return claim->prolonged ? CLOCK_NEVER : lease_gone_us(&claim->lease) + SECOND_US;
 }
 
 int64_t claim_hold_left_us(const struct claim *claim, int64_t now_us)

@@ -60,11 +60,8 @@ void claim_note_unsettled(struct claim *claim, int64_t ttl_ms, int64_t now_us);
 void claim_note_settled(struct claim *claim, int64_t sent_us);
 /* Shortens the lease: a command that was sent at sent_us may have set the expiry to ttl_ms. */
 void claim_cap(struct claim *claim, int64_t sent_us, int64_t ttl_ms);
-/*
- * When the key has expired at the latest; CLOCK_NEVER: not known.
- * @may_outlast: an EXTEND is open, so the key may expire later than the lease
- */
-int64_t claim_gone_us(const struct claim *claim, bool may_outlast);
+/* When the key has expired at the latest, if no EXTEND is open; CLOCK_NEVER: not known. */
+int64_t claim_gone_us(const struct claim *claim);
 /* How much of the hold is left; 0: it is over. */
 int64_t claim_hold_left_us(const struct claim *claim, int64_t now_us);
 

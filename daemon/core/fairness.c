@@ -18,7 +18,7 @@
 
 bool fairness_has_outsider(const struct fairness *fairness, int64_t now_us)
 {
-	return fairness->contender_us && now_us < fairness->contender_us;
+	return now_us < fairness->contender_us;
 }
 
 bool fairness_is_contended(const struct fairness *fairness, int64_t now_us)
@@ -28,7 +28,7 @@ bool fairness_is_contended(const struct fairness *fairness, int64_t now_us)
 
 bool fairness_is_yielding(const struct fairness *fairness, int64_t now_us)
 {
-	return fairness->yield_until_us && now_us < fairness->yield_until_us;
+	return now_us < fairness->yield_until_us;
 }
 
 enum fair_choice fairness_choose(const struct fairness *fairness, uint32_t handoff_limit,
@@ -58,11 +58,6 @@ void fairness_note_taken(struct fairness *fairness)
 	fairness->pause_after_us =
 		min_us(2 * max_us(fairness->pause_after_us, PAUSE_AFTER_US), PAUSE_AFTER_MAX_US);
 	fairness->pausing = false;
-}
-
-void fairness_note_used(struct fairness *fairness, int64_t now_us)
-{
-	fairness->busy_us = now_us;
 }
 
 void fairness_note_others(struct fairness *fairness)

@@ -43,8 +43,6 @@ bool fairness_is_yielding(const struct fairness *fairness, int64_t now_us);
 void fairness_note_contender(struct fairness *fairness, int64_t now_us);
 /* Notes that this daemon got the mutex from the store. */
 void fairness_note_taken(struct fairness *fairness);
-/* Notes that local clients begin to use the mutex. */
-void fairness_note_used(struct fairness *fairness, int64_t now_us);
 /* Notes that another daemon has, or had, the mutex. */
 void fairness_note_others(struct fairness *fairness);
 /* Notes that the claim was released. @choice: what fairness_choose() returned for it */

@@ -20,17 +20,13 @@ enum core_fault {
 /* The mistake that is switched on. The test program defines and sets it. */
 extern enum core_fault core_fault_on;
 
-/* scripts/coverage measures the core without the branches that only a mistake takes. */
-#ifdef CORE_FAULTS_OFF
-#define CORE_FAULT(name) false
-#else
-#define CORE_FAULT(name) (core_fault_on == CORE_FAULT_##name)
 #endif
 
+/* With CORE_FAULTS_OFF, scripts/coverage leaves out the branches that only a mistake takes. */
+#if defined(CORE_FAULTS) && !defined(CORE_FAULTS_OFF)
+#define CORE_FAULT(name) (core_fault_on == CORE_FAULT_##name)
 #else
-
 #define CORE_FAULT(name) false
-
 #endif
 
 /* Deliberate mistakes in stores and in serve/, which tests/torture has to notice. */

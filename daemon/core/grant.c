@@ -52,7 +52,8 @@ static void grant(struct slot *slot, struct lock_request *request, const struct 
 	if (hold_ms > 0)
 		lock->hold_until_us = lease->from_us + hold_ms * MS_US;
 	slot->claim.hold_until_us = lock->hold_until_us;
-	slot->renewal_retry_us = slot->n_locks ? slot->renewal_retry_us : CLOCK_NEVER;
+	if (!slot->n_locks)
+		slot->renewal_retry_us = CLOCK_NEVER;
 	slot->admitted = true;
 	slot_add_lock(slot, lock, request->owner, request->acquirer);
 	mutex->fairness.passes_in_row++;
@@ -63,6 +64,19 @@ static void grant(struct slot *slot, struct lock_request *request, const struct 
 	request->lock = lock;
 	request_answer(request, OUTCOME_OK);
 	lock_rearm_timer(lock);
+}
+
+/* The lease that the request would get if it began now. */
+static struct lease lease_from_now(const struct mutex *mutex, const struct lock_request *request)
+{
+	return lease_make(mutex_now_us(mutex), request_ttl_ms(mutex, request) * MS_US);
+}
+
+/* Who is to hold the mutex after the present local holders? */
+static enum fair_choice next_choice(const struct mutex *mutex)
+{
+	return fairness_choose(&mutex->fairness, mutex->section->settings.handoff_limit,
+			       mutex_now_us(mutex));
 }
 
 /* Can more clients join this shared lock? */
@@ -86,12 +100,8 @@ static int64_t reopens_us(const struct slot *slot)
 /* Is the shared lock closed to new clients for now, so that other hosts get their turn? */
 static bool is_emptying(const struct slot *slot)
 {
-	const struct mutex *mutex = slot->mutex;
-	const int64_t now_us = mutex_now_us(mutex);
-
-	return slot->n_locks > 0 && now_us < reopens_us(slot) &&
-	       fairness_choose(&mutex->fairness, mutex->section->settings.handoff_limit, now_us) !=
-		       FAIR_LOCAL;
+	return slot->n_locks > 0 && mutex_now_us(slot->mutex) < reopens_us(slot) &&
+	       next_choice(slot->mutex) != FAIR_LOCAL;
 }
 
 int64_t slot_reopens_us(const struct slot *slot)
@@ -105,11 +115,8 @@ int64_t slot_reopens_us(const struct slot *slot)
 
 bool slot_lacks_time(const struct slot *slot, const struct lock_request *request)
 {
-	const struct mutex *mutex = slot->mutex;
-	const struct lease lease =
-		lease_make(mutex_now_us(mutex), request_ttl_ms(mutex, request) * MS_US);
-
-	return slot->n_locks > 0 && lease.end_us > slot->claim.lease.end_us;
+	return slot->n_locks > 0 &&
+	       lease_from_now(slot->mutex, request).end_us > slot->claim.lease.end_us;
 }
 
 void slot_share_out(struct slot *slot)
@@ -122,8 +129,7 @@ void slot_share_out(struct slot *slot)
 	if (!queue_first(&mutex->pending->queue) || mutex_slot_limit(mutex) > 1)
 		return;
 	while ((request = mutex_first_waiter(mutex)) && request->options.shared && is_open(slot)) {
-		const struct lease lease =
-			lease_make(mutex_now_us(mutex), request_ttl_ms(mutex, request) * MS_US);
+		const struct lease lease = lease_from_now(mutex, request);
 
 		if (is_emptying(slot)) {
 			mutex_note_put_off(mutex);
@@ -312,9 +318,7 @@ enum next_action next_action(const struct slot *slot)
 	    slot->writer_elsewhere || (slot->state != MUTEX_ACQUIRING && !slot_stays_here(slot)) ||
 	    (claim_hold_left_us(&slot->claim, now_us) > 0 && !CORE_FAULT(hold_passed_over)))
 		return NEXT_RELEASE;
-	if (!is_new(slot) &&
-	    fairness_choose(&mutex->fairness, mutex->section->settings.handoff_limit, now_us) !=
-		    FAIR_LOCAL)
+	if (!is_new(slot) && next_choice(mutex) != FAIR_LOCAL)
 		return NEXT_RELEASE;
 	return first ? next_for_waiter(slot, first) : next_without_waiter(slot);
 }
@@ -346,7 +350,7 @@ static void grant_first(struct slot *slot)
 	if (claim->internal && (!is_new(slot) || !is_made_for(slot, first))) {
 		/* The lock gets its own lease. If needed, renewals extend that of the claim. */
 		claim->passes_in_lease += !is_new(slot);
-		lease = lease_make(mutex_now_us(mutex), request_ttl_ms(mutex, first) * MS_US);
+		lease = lease_from_now(mutex, first);
 	}
 	grant(slot, first, &lease);
 	if (mutex_is_full(mutex, TAILQ_FIRST(&mutex->pending->queue.tries)))
@@ -371,13 +375,11 @@ static void replace(struct slot *slot)
 static enum fair_choice choice_after_release(const struct slot *slot)
 {
 	const struct mutex *mutex = slot->mutex;
-	const struct mutex_settings *settings = &mutex->section->settings;
-	const enum fair_choice choice =
-		fairness_choose(&mutex->fairness, settings->handoff_limit, mutex_now_us(mutex));
+	const enum fair_choice choice = next_choice(mutex);
 
 	if (is_new(slot) || (choice == FAIR_PAUSE && !queue_first(&mutex->pending->queue) &&
 			     !(slot->release_request && slot->release_request->reacquires) &&
-			     settings->linger_ms == 0))
+			     mutex->section->settings.linger_ms == 0))
 		return FAIR_LOCAL;
 	return choice;
 }

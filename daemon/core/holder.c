@@ -37,8 +37,6 @@ void lock_untie(struct lock *lock)
 	struct holder *owner = lock->owner;
 
 	lock_forget_acquirer(lock);
-	if (!owner)
-		return;
 	lock->owner = NULL;
 	TAILQ_REMOVE(&owner->owned, lock, owned_entry);
 	if (--owner->n_owned == 0 && owner->class && owner->class->idle)

@@ -30,12 +30,9 @@ void lock_string_make(struct entropy *entropy, char out[LOCK_STRING_SIZE])
 
 void lock_string_make_rest(struct entropy *entropy, char out[LOCK_STRING_SIZE])
 {
-	char fresh[LOCK_STRING_SIZE];
-
-	lock_string_make(entropy, fresh);
+	lock_string_make(entropy, out);
+	memmove(out + 1, out, LOCK_STRING_LEN - 1);
 	*out = '~';
-	memcpy(out + 1, fresh, LOCK_STRING_LEN - 1);
-	out[LOCK_STRING_LEN] = '\0';
 }
 
 bool lock_string_equal(const char *a, const char *b)

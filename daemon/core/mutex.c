@@ -58,8 +58,7 @@ void mutex_free(struct mutex *mutex)
 	section_note_fence(mutex->section, mutex->fence_seen);
 	while ((slot = TAILQ_FIRST(&mutex->slots)))
 		slot_deinit(slot);
-	if (mutex->next_key_set)
-		key_set_unref(mutex->next_key_set);
+	key_set_unref(mutex->next_key_set);
 	key_set_unref(mutex->key_set);
 	section_unref(mutex->section);
 	free(mutex);
@@ -142,11 +141,6 @@ static void mutex_move(struct mutex *mutex)
 		mutex_pending(mutex)->wait.rest_until_us = 0;
 }
 
-bool mutex_is_at(const struct mutex *mutex, const struct store *store, const char *key)
-{
-	return key_set_is(mutex->key_set, store, key);
-}
-
 bool mutex_put_back(struct mutex *mutex, struct section *section, const char *key, unsigned n_slots)
 {
 	if (mutex_state(mutex) != MUTEX_FREE || mutex->next_key_set)
@@ -157,28 +151,24 @@ bool mutex_put_back(struct mutex *mutex, struct section *section, const char *ke
 	return true;
 }
 
-/* Gives number 1 to a slot whose claim was made before the mutex had several slots. */
-static void name_first_slot(struct slot *slot)
-{
-	struct lock *lock;
-
-	if (slot->claim.slot_no || (slot->state != MUTEX_HELD && slot->state != MUTEX_LINGERING))
-		return;
-	slot->claim.slot_no = 1;
-	TAILQ_FOREACH (lock, &slot->locks, slot_entry) {
-		lock->slot_no = 1;
-		lock_journal(lock);
-	}
-}
-
 /* Adds the keys of more slots. The first key stays the same, so the mutex need not be free. */
 static void grow_key_set(struct mutex *mutex, struct key_set *key_set)
 {
 	struct slot *slot;
+	struct lock *lock;
 
 	set_keys(mutex, key_set);
-	TAILQ_FOREACH (slot, &mutex->slots, entry)
-		name_first_slot(slot);
+	/* A claim that was made before the mutex had several slots is in slot 1. */
+	TAILQ_FOREACH (slot, &mutex->slots, entry) {
+		if (slot->claim.slot_no ||
+		    (slot->state != MUTEX_HELD && slot->state != MUTEX_LINGERING))
+			continue;
+		slot->claim.slot_no = 1;
+		TAILQ_FOREACH (lock, &slot->locks, slot_entry) {
+			lock->slot_no = 1;
+			lock_journal(lock);
+		}
+	}
 }
 
 void mutex_know_slots(struct mutex *mutex, unsigned n_slots)
@@ -198,8 +188,7 @@ void mutex_set_section(struct mutex *mutex, struct section *section)
 		forget_look(mutex);
 	mutex->section = section_ref(section);
 	section_unref(old);
-	if (mutex->next_key_set)
-		key_set_unref(mutex->next_key_set);
+	key_set_unref(mutex->next_key_set);
 	mutex->next_key_set = NULL;
 	key_set = key_set_new(section, mutex->name);
 	if (!key_set_equal(key_set, mutex->key_set)) {
@@ -242,12 +231,11 @@ static void note_fence_origin(struct mutex *mutex, const struct store_op *op)
 static void retry(struct slot *slot)
 {
 	struct mutex *mutex = slot->mutex;
-	const bool acquire = slot->main.op->verb == STORE_ACQUIRE;
 
 	if (slot->state == MUTEX_RELEASING) {
 		slot_charge_release(slot);
 		slot_fill_release(slot);
-	} else if (acquire) {
+	} else if (slot->main.op->verb == STORE_ACQUIRE) {
 		const struct lock_request *request = mutex_first_waiter(mutex);
 
 		if (!request || request->options.shared != slot->claim.shared) {
@@ -515,13 +503,12 @@ static void task_run_due(struct task *task)
 
 static void run_due(struct mutex *mutex)
 {
+	const struct wait_state *wait = &mutex->pending->wait;
 	const int64_t now_us = mutex_now_us(mutex);
 
 	watch_run(mutex, now_us);
-	if ((mutex->pending->wait.state == MUTEX_ELSEWHERE &&
-	     now_us >= mutex->pending->wait.look_us) ||
-	    (mutex->pending->wait.state == MUTEX_YIELDING &&
-	     now_us >= mutex->fairness.yield_until_us))
+	if ((wait->state == MUTEX_ELSEWHERE && now_us >= wait->look_us) ||
+	    (wait->state == MUTEX_YIELDING && now_us >= mutex->fairness.yield_until_us))
 		mutex_start_attempt(mutex);
 }
 
@@ -582,7 +569,7 @@ static void finish_event(struct mutex *mutex)
 	mutex_onlook(mutex);
 	/* Pauses after long use are for programs that poll. None can poll an in-process store. */
 	if (mutex->n_locks > 0 && !mutex->fairness.busy_us && !mutex->key_set->store->in_process)
-		fairness_note_used(&mutex->fairness, mutex_now_us(mutex));
+		mutex->fairness.busy_us = mutex_now_us(mutex);
 	watch_update(mutex);
 	timer_set(timers, &mutex->timer, next_due_us(mutex));
 	TAILQ_FOREACH (slot, &mutex->slots, entry) {

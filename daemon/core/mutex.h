@@ -45,8 +45,6 @@ bool mutex_is_idle(const struct mutex *mutex);
 void mutex_take_off_idle(struct mutex *mutex);
 /* Adds the mutex to table->idle: in front if it has no section any more, to be freed first. */
 void mutex_note_idle(struct mutex *mutex);
-/* Does the mutex use this key of this store? */
-bool mutex_is_at(const struct mutex *mutex, const struct store *store, const char *key);
 /*
  * Makes an unused mutex use the keys that it had before a crash, in the section's store. It returns
  * to the configured keys when the locks at the old keys are gone.

@@ -151,18 +151,6 @@ int64_t request_due_us(const struct lock_request *request, int64_t from_us)
 	return request->wait_us == CLOCK_NEVER ? CLOCK_NEVER : from_us + request->wait_us;
 }
 
-static void answer_unavailable(struct lock_request *request)
-{
-	const struct mutex *mutex = request->mutex;
-
-	if (mutex->pending->failure.any)
-		request_answer_text(request, OUTCOME_UNAVAILABLE, "%s",
-				    mutex->pending->failure.text);
-	else
-		request_answer_text(request, OUTCOME_UNAVAILABLE, "%s: no answer in time",
-				    mutex->key_set->store->name);
-}
-
 static void answer_locked(struct lock_request *request)
 {
 	const struct wait_state *wait = &request->mutex->pending->wait;
@@ -188,8 +176,13 @@ static void answer_locked(struct lock_request *request)
 
 void request_refuse(struct lock_request *request, enum outcome outcome)
 {
-	if (outcome == OUTCOME_UNAVAILABLE)
-		answer_unavailable(request);
+	const struct mutex *mutex = request->mutex;
+
+	if (outcome == OUTCOME_UNAVAILABLE && mutex->pending->failure.any)
+		request_answer_text(request, outcome, "%s", mutex->pending->failure.text);
+	else if (outcome == OUTCOME_UNAVAILABLE)
+		request_answer_text(request, outcome, "%s: no answer in time",
+				    mutex->key_set->store->name);
 	else if (outcome == OUTCOME_ALREADY_LOCKED)
 		answer_locked(request);
 	else

@@ -14,7 +14,7 @@ void released_note(struct released_list *list, const char *mutex, const struct c
 	const size_t size = strlen(mutex) + 1;
 	struct released *released = xcalloc(1, sizeof(*released) + size), **at;
 
-	released->gone_us = claim_gone_us(claim, false);
+	released->gone_us = claim_gone_us(claim);
 	released->hold_until_us = claim->hold_until_us;
 	released->slot_no = claim->slot_no;
 	released->shared = claim->shared;

@@ -64,7 +64,7 @@ struct key_set *key_set_ref(struct key_set *key_set)
 
 void key_set_unref(struct key_set *key_set)
 {
-	if (--key_set->n_refs)
+	if (!key_set || --key_set->n_refs)
 		return;
 	for (unsigned i = 0; i < key_set->n_keys; i++)
 		store_key_deinit(&key_set->keys[i]);

@@ -86,6 +86,7 @@ struct key_set *key_set_new(struct section *section, const char *name);
 /* The key `key` and its slot keys, at least n_keys of them, in the store of the section. */
 struct key_set *key_set_new_at(struct section *section, const char *key, unsigned n_keys);
 struct key_set *key_set_ref(struct key_set *key_set);
+/* Accepts NULL. */
 void key_set_unref(struct key_set *key_set);
 bool key_set_is(const struct key_set *key_set, const struct store *store, const char *key);
 /* Are they the same keys of the same store? */

@@ -41,8 +41,7 @@ void slot_deinit(struct slot *slot)
 	assert(!slot->n_locks && !slot->main.busy && !slot->release_request);
 	timer_stop(&mutex->table->timers, &slot->timer);
 	TAILQ_REMOVE(&mutex->slots, slot, entry);
-	if (slot->key_set)
-		key_set_unref(slot->key_set);
+	key_set_unref(slot->key_set);
 	free(slot->announce);
 	free(slot->main.op);
 	if (slot != &mutex->first_slot)
@@ -131,8 +130,7 @@ void slot_vacate(struct slot *slot)
 		mutex_pending(mutex)->wait.attempt = NULL;
 	if (slot->is_charged && slot->state == MUTEX_RELEASING)
 		slot->key_set->store->n_unreleased--;
-	if (slot->key_set)
-		key_set_unref(slot->key_set);
+	key_set_unref(slot->key_set);
 	slot->key_set = NULL;
 	slot->unwanted = slot->writer_elsewhere = slot->admitted = slot->writer_announced =
 		slot->check_soon = false;
@@ -164,7 +162,7 @@ bool slot_may_outlast_lease(const struct slot *slot)
 
 int64_t slot_gone_us(const struct slot *slot)
 {
-	return claim_gone_us(&slot->claim, slot_may_outlast_lease(slot));
+	return slot_may_outlast_lease(slot) ? CLOCK_NEVER : claim_gone_us(&slot->claim);
 }
 
 void slot_refuse_extensions(struct slot *slot, enum outcome outcome)
@@ -527,9 +525,7 @@ void lock_rearm_timer(struct lock *lock)
 
 void lock_stop(struct lock *lock)
 {
-	if (lock->acquirer)
-		lock->acquirer->class->lost(lock->acquirer, lock, LOST_SHUTDOWN);
-	lock->mutex->table->stats.lost[LOST_SHUTDOWN]++;
+	lock_notify_lost(lock, LOST_SHUTDOWN);
 	lock->dead = true;
 	lock->slot->n_dead++;
 	lock_rearm_timer(lock);
@@ -575,9 +571,10 @@ void lock_set_lease(struct lock *lock, const struct lease *lease)
 
 void lock_notify_lost(struct lock *lock, enum lost_reason reason)
 {
-	if (!lock->dead)
-		lock->mutex->table->stats.lost[reason]++;
-	if (lock->acquirer && !lock->unreported && !lock->dead && !CORE_FAULT(loss_not_reported))
+	if (lock->dead)
+		return;
+	lock->mutex->table->stats.lost[reason]++;
+	if (lock->acquirer && !lock->unreported && !CORE_FAULT(loss_not_reported))
 		lock->acquirer->class->lost(lock->acquirer, lock, reason);
 }
 
@@ -586,22 +583,6 @@ static void lock_due(struct timer *timer)
 	struct lock *lock = container_of(timer, struct lock, timer);
 
 	mutex_report(lock->mutex, (struct mutex_event){EVENT_LOCK_DUE, .lock = lock});
-}
-
-static void index_shared(struct mutex *mutex, struct lock *lock)
-{
-	struct shared_lock *entry = xcalloc(1, sizeof(*entry));
-
-	entry->lock = lock;
-	lock->index = entry;
-	HASH_ADD_KEYPTR(hh, mutex->shared_locks, lock->string, LOCK_STRING_LEN, entry);
-}
-
-static void unindex_shared(struct mutex *mutex, struct lock *lock)
-{
-	HASH_DELETE(hh, mutex->shared_locks, lock->index);
-	free(lock->index);
-	lock->index = NULL;
 }
 
 void slot_add_lock(struct slot *slot, struct lock *lock, struct holder *owner,
@@ -620,8 +601,12 @@ void slot_add_lock(struct slot *slot, struct lock *lock, struct holder *owner,
 	TAILQ_INSERT_TAIL(&slot->locks, lock, slot_entry);
 	slot->n_locks++;
 	mutex->n_locks++;
-	if (lock->shared)
-		index_shared(mutex, lock);
+	if (lock->shared) {
+		lock->index = xcalloc(1, sizeof(*lock->index));
+		lock->index->lock = lock;
+		HASH_ADD_KEYPTR(hh, mutex->shared_locks, lock->string, LOCK_STRING_LEN,
+				lock->index);
+	}
 	lock_tie(lock, owner, acquirer);
 	table_charge_lock(mutex->table, &lock->credentials, owner);
 	slot->n_renewed += lock->renew;
@@ -640,8 +625,10 @@ void slot_end_lock(struct lock *lock)
 	slot->n_renewed -= lock->renew;
 	slot->n_dead -= lock->dead;
 	mutex->n_locks--;
-	if (lock->shared)
-		unindex_shared(mutex, lock);
+	if (lock->shared) {
+		HASH_DELETE(hh, mutex->shared_locks, lock->index);
+		free(lock->index);
+	}
 	timer_stop(&table->timers, &lock->timer);
 	if (slot->claim.journal_cell && !table->abandoned && !lock->shared)
 		table->env.journal->class->revoke(table->env.journal, slot->claim.journal_cell);

@@ -24,8 +24,6 @@ enum { IDLE_MAX = 256 };
 /* Numbers of answers and timers that are handled at a time. The others wait for the next turn. */
 enum { ANSWERS_MAX = 200, TIMERS_MAX = 200 };
 
-/* ------------------------------------------------------------------ counting */
-
 const struct table_stats *table_stats(const struct table *table)
 {
 	return &table->stats;
@@ -100,7 +98,18 @@ bool table_deliver_request(struct table *table, struct lock_request *request)
 	return true;
 }
 
-static void forget(struct table *table, struct mutex *mutex);
+/* Takes the mutex out of the table, and frees it. */
+static void forget(struct table *table, struct mutex *mutex)
+{
+	struct table_cursor *cursor;
+
+	while ((cursor = LIST_FIRST(&mutex->cursors)))
+		table_cursor_move(cursor, TAILQ_NEXT(mutex, entry));
+	mutex_take_off_idle(mutex);
+	HASH_DELETE(hh, table->by_name, mutex);
+	TAILQ_REMOVE(&table->mutexes, mutex, entry);
+	mutex_free(mutex);
+}
 
 static void run_timers(struct table *table)
 {
@@ -142,15 +151,6 @@ bool table_deliver(struct table *table)
 }
 
 /* ------------------------------------------------------------------ names */
-
-/* An event that is reported to many mutexes, a portion in each turn. */
-struct table_walk {
-	TAILQ_ENTRY(table_walk) entry;
-	enum event_kind kind;	    /* the event; EVENT_CHANGED also applies a new configuration */
-	const struct store *store;  /* only mutexes of this store; NULL: all */
-	struct table_cursor cursor; /* where the walk is, if it has begun */
-	bool has_begun;
-};
 
 /* Stores the claims again that an in-process store had at the mutex's key before a crash. */
 static void recover_keys(struct table *table, const struct mutex *mutex)
@@ -232,18 +232,6 @@ struct mutex *table_add_mutex(struct table *table, struct section *section, cons
 		keyed_hash_expect(table->by_name->hh.tbl, backlog_n_added(table->backlog) / 2);
 	TAILQ_INSERT_TAIL(&table->mutexes, mutex, entry);
 	return mutex;
-}
-
-static void forget(struct table *table, struct mutex *mutex)
-{
-	struct table_cursor *cursor;
-
-	while ((cursor = LIST_FIRST(&mutex->cursors)))
-		table_cursor_move(cursor, TAILQ_NEXT(mutex, entry));
-	mutex_take_off_idle(mutex);
-	HASH_DELETE(hh, table->by_name, mutex);
-	TAILQ_REMOVE(&table->mutexes, mutex, entry);
-	mutex_free(mutex);
 }
 
 struct section *table_section(struct table *table, const char *name, size_t len)
@@ -354,22 +342,16 @@ static struct mutex_list *all_mutexes(struct table *table)
 	return &table->mutexes;
 }
 
-/* ------------------------------------------------------------------ configuration */
-
-/* New members of a family start with the highest fence of former ones. */
-static void inherit_fences(const struct sections *sections, const struct sections *old)
-{
-	for (size_t i = 0; i < old->n_families; i++) {
-		const struct section *before = old->families[i];
-		struct section *family;
-
-		HASH_FIND_STR(sections->by_name, before->name, family);
-		if (family)
-			section_note_fence(family, before->fence_seen);
-	}
-}
-
 /* ------------------------------------------------------------------ events for all mutexes */
+
+/* An event that is reported to many mutexes, a portion in each turn. */
+struct table_walk {
+	TAILQ_ENTRY(table_walk) entry;
+	enum event_kind kind;	    /* the event; EVENT_CHANGED also applies a new configuration */
+	const struct store *store;  /* only mutexes of this store; NULL: all */
+	struct table_cursor cursor; /* where the walk is, if it has begun */
+	bool has_begun;
+};
 
 /* Reports the first waiting event to a portion of the mutexes. Return: was there an event? */
 static bool walk_on(struct table *table)
@@ -419,13 +401,13 @@ static void release_again(struct timer *timer)
 {
 	struct table *table = container_of(timer, struct table, again_timer);
 	const int64_t now_us = clock_now_us(table->env.clock);
-	const struct released *released;
 
 	for (int i = 0; i < TABLE_PORTION; i++) {
+		const struct released *released =
+			released_at(&table->released, table->release_again - 1);
 		struct claim claim = {0};
 		struct mutex *mutex;
 
-		released = released_at(&table->released, table->release_again - 1);
 		if (!released)
 			return;
 		mutex = released->gone_us > now_us
@@ -458,6 +440,19 @@ void table_store_event(struct table *table, struct store *store, enum store_even
 	}
 	tell_all(table, event == STORE_EVENT_CHANGED ? EVENT_STORE_CHANGED : EVENT_STORE_BACK,
 		 store);
+}
+
+/* New members of a family start with the highest fence of former ones. */
+static void inherit_fences(const struct sections *sections, const struct sections *old)
+{
+	for (size_t i = 0; i < old->n_families; i++) {
+		const struct section *before = old->families[i];
+		struct section *family;
+
+		HASH_FIND_STR(sections->by_name, before->name, family);
+		if (family)
+			section_note_fence(family, before->fence_seen);
+	}
 }
 
 void table_configure(struct table *table, struct section **sections, size_t n_sections)

@@ -720,8 +720,7 @@ static bool load_records(struct table_loader *load, struct record_reader *reader
 	load->record = NULL;
 	if (later)
 		later->n_held = load->n_held;
-	if (load->next_key_set)
-		key_set_unref(load->next_key_set);
+	key_set_unref(load->next_key_set);
 	return good;
 }
 

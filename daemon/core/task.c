@@ -202,11 +202,9 @@ bool request_exceeds_limit(struct mutex *mutex, struct lock_request *request)
 
 void task_take_claim(struct task *task, const struct claim *claim)
 {
-	struct store_op *op = &task->op;
-
-	strcpy(op->value, claim->value);
-	op->shared = claim->shared;
-	key_set_address(task->key_set, op, 0);
+	strcpy(task->op.value, claim->value);
+	task->op.shared = claim->shared;
+	key_set_address(task->key_set, &task->op, 0);
 }
 
 void task_restore_claim(struct mutex *mutex, const struct claim *claim, int64_t ttl_ms)
