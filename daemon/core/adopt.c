@@ -7,10 +7,7 @@
 #include <string.h>
 
 #include "core/cleanup.h"
-#include "core/mutex.h"
 #include "core/slot.h"
-#include "core/state.h"
-#include "core/view.h"
 #include "util/alloc.h"
 
 /* The pause between two portions of removals, and the longest one while stores are behind. */

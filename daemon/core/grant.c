@@ -10,7 +10,6 @@
 #include "core/host_queue.h"
 #include "core/queue.h"
 #include "core/slot.h"
-#include "core/view.h"
 #include "util/alloc.h"
 #include "util/histogram.h"
 

@@ -14,7 +14,6 @@
 #include "core/lease.h"
 #include "core/lock_string.h"
 #include "core/timer.h"
-#include "util/keyed_hash.h"
 
 struct lock_request;
 struct holder;

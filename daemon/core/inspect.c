@@ -13,7 +13,6 @@
 #include "core/queue.h"
 #include "core/renew.h"
 #include "core/slot.h"
-#include "core/view.h"
 #include "util/alloc.h"
 
 /*

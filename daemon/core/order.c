@@ -7,7 +7,6 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#include "core/view.h"
 #include "util/alloc.h"
 
 /* With this many users in a queue, a new one replaces one that does not wait any more. */

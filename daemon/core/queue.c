@@ -10,7 +10,6 @@
 #include <stdlib.h>
 
 #include "core/stand_in.h"
-#include "core/view.h"
 #include "util/alloc.h"
 
 bool queue_refuse_new(struct lock_request *request)

@@ -8,7 +8,6 @@
 #include "core/host_queue.h"
 #include "core/queue.h"
 #include "core/slot.h"
-#include "core/view.h"
 
 /* A held claim is compared with the store at least this often. */
 #define CHECK_US (10 * SECOND_US)

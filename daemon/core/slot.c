@@ -11,7 +11,6 @@
 #include "core/cleanup.h"
 #include "core/host_queue.h"
 #include "core/queue.h"
-#include "core/view.h"
 #include "util/alloc.h"
 #include "util/histogram.h"
 

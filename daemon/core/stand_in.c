@@ -7,7 +7,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "core/view.h"
 #include "util/alloc.h"
 
 /* The lease outlasts the turn, so the lock ends by a release, which wakes other hosts. */

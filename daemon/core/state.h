@@ -7,13 +7,11 @@
 #include "core/env.h"
 #include "core/fairness.h"
 #include "core/fault.h"
-#include "core/lease.h"
 #include "core/lock_request.h"
 #include "core/released.h"
 #include "core/sections.h"
 #include "core/spread.h"
 #include "core/stats.h"
-#include "util/keyed_hash.h"
 
 TAILQ_HEAD(task_list, task);
 TAILQ_HEAD(lock_list, lock);

@@ -12,11 +12,8 @@
 #include "core/acquire.h"
 #include "core/backlog.h"
 #include "core/cleanup.h"
-#include "core/mutex.h"
 #include "core/queue.h"
 #include "core/slot.h"
-#include "core/state.h"
-#include "core/task.h"
 #include "util/alloc.h"
 
 /* Number of unused family members that are kept for their next use. */

@@ -8,16 +8,11 @@
 #include "core/table_save.h"
 
 #include <assert.h>
-#include <stdlib.h>
-#include <string.h>
 
 #include "core/kept.h"
-#include "core/mutex.h"
 #include "core/queue.h"
 #include "core/slot.h"
 #include "core/stand_in.h"
-#include "core/state.h"
-#include "core/table.h"
 #include "core/task.h"
 #include "proto/name.h"
 #include "util/alloc.h"
