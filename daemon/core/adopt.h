@@ -2,9 +2,8 @@
 #ifndef REDMUTEXD_CORE_ADOPT_H
 #define REDMUTEXD_CORE_ADOPT_H
 /*
- * Recovery after a crash. Each claim in the journal of the crashed process is either removed from
- * the store or adopted with its lock, before a client can use its mutex. The claim keeps its
- * journal entry.
+ * Recovery after a crash. Before a client can use a mutex, each of its claims in the journal is
+ * either removed from the store or adopted with its lock. The claim keeps its journal entry.
  */
 #include "core/table.h"
 
@@ -35,8 +34,8 @@ void table_remove_claim(struct table *table, struct mutex *mutex, const struct c
 
 /*
  * table_remove_later - put off many removals and adoptions, and spread them over time
- * @removals: taken over; its take_over() calls table_remove_claim() or table_adopt() for an entry
- * @urgent: links to the entries that the table begins to take at once; valid as long as @removals,
+ * @removals: the table frees it; its take_over() calls table_remove_claim() or table_adopt()
+ * @urgent: links to the entries that do not wait for @from_us; valid as long as @removals,
  *	whose take_over() counts them down
  * @from_us: when the table begins to take the others, 100 in a millisecond at most
  *

@@ -13,8 +13,8 @@ struct ahead {
 	struct record_writer *w;
 	struct backlog index;
 	/*
-	 * Owned: outdated records that are not void yet. The text does not change at the event,
-	 * since another process may be reading it.
+	 * Owned: outdated records that are not void yet. ahead_void() changes the text later, since
+	 * another process may be reading it when a mutex changes.
 	 */
 	struct backlog_range *outdated;
 	size_t n_outdated, outdated_size;

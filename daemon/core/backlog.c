@@ -59,7 +59,7 @@ void backlog_init(struct backlog *backlog, void *memory, uint32_t n)
 		.format = INDEX_FORMAT,
 		.size = n,
 		.n_buckets = n_buckets_for(n),
-		/* Clients can predict these no better than the key of this process. */
+		/* Derived from the key of this process: clients cannot predict it. */
 		.key = {keyed_hash(" 0", 2), keyed_hash(" 1", 2)},
 	};
 	use_index(backlog, index);

@@ -4,9 +4,9 @@
 /*
  * Work on mutexes that the previous process has left, and that can wait: after an upgrade, loading
  * the quiet mutexes and the keys of an in-process store; after a crash, adopting or removing locks.
- * Doing it before the first client is served would take half a second. So each has an entry in the
- * backlog. An entry is taken when its name is looked up, when one of its holders ends, or in the
- * background.
+ * Doing it before the first client is served would take half a second. So each piece of work has an
+ * entry in the backlog. An entry is taken when its name is looked up, when one of its holders ends,
+ * or in the background.
  *
  * The entries are in an index without pointers, so one process can make it and the next can use it.
  */
@@ -17,7 +17,7 @@
 #include "core/holder.h"
 #include "proto/name.h"
 
-/* Where the owner of the backlog finds the work: bytes of records, or slots of the journal. */
+/* Where the owner of the backlog finds the work: bytes of records, or cells of the journal. */
 struct backlog_range {
 	uint32_t at, len; /* len is above 0 */
 };
@@ -39,7 +39,7 @@ struct backlog {
 	bool is_taking;		       /* take_over() is running */
 };
 
-/* The bytes of an index for at most n entries. */
+/* The size in bytes of an index for at most n entries. */
 size_t backlog_bytes(uint32_t n);
 /* Makes an empty backlog. @memory: borrowed; backlog_bytes(n) zeros */
 void backlog_init(struct backlog *backlog, void *memory, uint32_t n);

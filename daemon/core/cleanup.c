@@ -102,7 +102,7 @@ static void retry_leftovers(struct task *task)
 	/* Send one more RELEASE when late commands are ruled out: only its answer is final. */
 	if (task->unsettled_until_us > now_us && task->unsettled_until_us <= at_us) {
 		at_us = task->unsettled_until_us;
-		/* Cleanups of one value meet then, and take each other's RELEASE for a leftover. */
+		/* Retry soon: a RELEASE of another cleanup may look like a leftover. */
 		*backoff_us = LEFTOVER_MIN_US;
 	}
 	task_set_timer(task, at_us);
@@ -131,7 +131,7 @@ static bool cleanup_is_over(const struct task *task)
 	       now_us >= task->unsettled_until_us;
 }
 
-/* The value may come back after a failover, like one that a slot has released. */
+/* Notes the removal, since a failover may bring the value back: see released.h. */
 static void note_removed(const struct task *task)
 {
 	struct claim claim = {.shared = task->op.shared, .prolonged = true};

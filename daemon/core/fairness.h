@@ -20,7 +20,7 @@ struct fairness {
 	int64_t pause_after_us;
 	/* Until this time, this daemon leaves the mutex to other hosts; 0: it may acquire it. */
 	int64_t yield_until_us;
-	/* Before this time, requests waited for the turns of others; after it, for the store. */
+	/* Before this time, requests waited for other hosts; after it, for the store. */
 	int64_t yielded_us;
 };
 

@@ -2,7 +2,7 @@
 #ifndef REDMUTEXD_CORE_FAULT_H
 #define REDMUTEXD_CORE_FAULT_H
 /*
- * Deliberate mistakes, by which the simulation proves that it would notice them. They exist only in
+ * Deliberate mistakes, which prove that the simulation would notice such faults. They exist only in
  * the copy of the core that is compiled with CORE_FAULTS. Elsewhere CORE_FAULT(name) is false.
  */
 #include <stdbool.h>

@@ -71,7 +71,7 @@ static struct lease lease_from_now(const struct mutex *mutex, const struct lock_
 	return lease_make(mutex_now_us(mutex), request_ttl_ms(mutex, request) * MS_US);
 }
 
-/* Who is to hold the mutex after the present local holders? */
+/* The next holder of the mutex after the present local ones. */
 static enum fair_choice next_choice(const struct mutex *mutex)
 {
 	return fairness_choose(&mutex->fairness, mutex->section->settings.handoff_limit,
@@ -88,8 +88,9 @@ static bool is_open(const struct slot *slot)
 }
 
 /*
- * When new clients can join the shared lock again. They are kept out so that its holders release it
- * and other hosts get a turn. If a holder keeps it even so, waiting longer would not help.
+ * When new clients can join the shared lock again. They are kept out so that the claim ends with
+ * its present holders, and other hosts get a turn. The time is limited, since one holder may keep
+ * its lock for long.
  */
 static int64_t reopens_us(const struct slot *slot)
 {
@@ -144,7 +145,7 @@ void slot_share_out(struct slot *slot)
 		mutex_refuse_all_tries(mutex, !later);
 }
 
-/* Does the text that other hosts see about the holder (slot->announce) fit this request? */
+/* Is slot->announce the text that other hosts should see for this request? */
 static bool is_announced(const struct slot *slot, const struct lock_request *request)
 {
 	const char *wanted = slot->mutex->section->settings.announce ? request->announce : NULL;
@@ -368,8 +369,8 @@ static void replace(struct slot *slot)
 }
 
 /*
- * Who gets the mutex after the release? A pause for programs that poll is needed only if this
- * daemon would acquire the mutex again at once. Otherwise the mutex is free for them anyway.
+ * The next holder after the release. A pause for programs that poll is needed only if this daemon
+ * would acquire the mutex again at once. Otherwise the mutex is free for them anyway.
  */
 static enum fair_choice choice_after_release(const struct slot *slot)
 {
@@ -411,7 +412,7 @@ static void proceed(struct slot *slot)
 		break;
 	case NEXT_RELEASE:
 		slot->choice = choice_after_release(slot);
-		/* Until now, is_emptying() has kept requests out, and not a slow store. */
+		/* Until now, requests waited because of is_emptying(), not for the store. */
 		if (slot->claim.shared && slot->choice != FAIR_LOCAL)
 			mutex_note_put_off(slot->mutex);
 		slot_start_release(slot);
@@ -575,7 +576,10 @@ void lock_release(struct mutex *mutex, struct lock_request *request)
 
 /* ------------------------------------------------------------------ replies to REPLACE */
 
-/* Ends the value that a REPLACE has not left in the store. @gone_us: when it has expired */
+/*
+ * Forgets the old value after a REPLACE, or the new one after a failed REPLACE. Starts a cleanup if
+ * the store may still have it. @gone_us: when the value has expired
+ */
 static void forget_value(struct slot *slot, struct claim *claim, int64_t gone_us)
 {
 	struct mutex *mutex = slot->mutex;

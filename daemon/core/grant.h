@@ -2,20 +2,21 @@
 #ifndef REDMUTEXD_CORE_GRANT_H
 #define REDMUTEXD_CORE_GRANT_H
 /*
- * Who holds a claim: locks are granted, released and lost here, and next_action() decides what
- * happens to a claim without a holder (promise 6).
+ * Locks are granted, released and lost here. next_action() decides what happens to a claim without
+ * a holder (promise 6).
  */
 #include "core/state.h"
 
 /*
- * A shared lock accepts no new clients for a moment, to give other hosts a turn. Return: when new
- * clients can join it again; CLOCK_NEVER: none waits for that
+ * When clients can join a shared lock again that is closed to give other hosts a turn; CLOCK_NEVER:
+ * it is not closed, or no client waits to join it.
  */
 int64_t slot_reopens_us(const struct slot *slot);
 /* Is the shared claim's lease too short for this request? */
 bool slot_lacks_time(const struct slot *slot, const struct lock_request *request);
 /* Grants the shared lock to all clients that can join it now. */
 void slot_share_out(struct slot *slot);
+
 /* What happens next to a claim that no client holds. */
 enum next_action {
 	NEXT_GRANT,   /* the first request in the queue gets a lock under the claim */
@@ -33,13 +34,15 @@ void mutex_proceed(struct mutex *mutex);
 void mutex_stop_keeping(struct mutex *mutex, bool only_shared);
 /* May another local client get the claim? Not if a reload changed its keys or the daemon stops. */
 bool slot_stays_here(const struct slot *slot);
-/* Ends a lock. @request: the RELEASE, answered when it is complete; NULL: the owner is gone */
+/* Ends a lock. @request: the RELEASE, which may be answered later; NULL: the owner is gone */
 void slot_release_lock(struct lock *lock, struct lock_request *request);
 /* Handles the loss of the claim: ends all its locks and notifies their holders. */
 void slot_lose(struct slot *slot, enum lost_reason reason);
 /* Handles what is due for a lock: its end, a renewal, or a notification. */
 void lock_run_due(struct lock *lock);
+/* Handles a RELEASE. */
 void lock_release(struct mutex *mutex, struct lock_request *request);
+/* Handles the answer to a REPLACE. */
 void slot_replace_done(struct slot *slot);
 /* Handles the answer to a RELEASE or REST. */
 void slot_release_done(struct slot *slot);

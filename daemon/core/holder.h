@@ -57,10 +57,10 @@ struct holder {
 	const struct holder_class *class;
 	enum holder_kind kind;
 	pid_t pid; /* HOLDER_PID */
-	/* HOLDER_PID: start time, since process numbers are used again, see proc(5) */
+	/* HOLDER_PID: the start time, since pids are used again, see proc(5) */
 	uint64_t born;
 	TAILQ_HEAD(, lock) owned;    /* locks that end with this holder */
-	TAILQ_HEAD(, lock) acquired; /* this session acquired them, and is told of a loss */
+	TAILQ_HEAD(, lock) acquired; /* locks whose loss this session is told of */
 	unsigned n_owned, n_acquired;
 	unsigned n_asking; /* number of its open ACQUIREs */
 	struct holder_backlog backlog;
@@ -101,7 +101,7 @@ struct lock {
 	struct holder *acquirer; /* NULL: that session has ended */
 	/* The ACQUIRE, until its answer is delivered; then NULL. */
 	struct lock_request *unreported;
-	struct timer timer;	   /* the next thing that is due for the lock */
+	struct timer timer;	   /* for its end, renewal or notice */
 	struct shared_lock *index; /* of a shared lock: its entry in the mutex's index */
 	TAILQ_ENTRY(lock) slot_entry;
 	TAILQ_ENTRY(lock) owned_entry;

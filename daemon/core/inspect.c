@@ -172,7 +172,7 @@ static void report_found(struct task *task)
 	}
 }
 
-/* Compares slots with the store if the LOOK found them free, but this daemon holds them. */
+/* Compares a slot with the store if this daemon holds it, but the LOOK has found it free. */
 static void check_missing(const struct task *task)
 {
 	const struct store_op *op = &task->op;
@@ -192,6 +192,7 @@ static void check_missing(const struct task *task)
 	}
 }
 
+/* Does an INFO wait for the task? It reports each slot, even if the mutex is not locked. */
 static bool wants_all_slots(const struct task *task)
 {
 	const struct lock_request *request = TAILQ_FIRST(&task->requests);
@@ -255,6 +256,7 @@ static bool is_held_here_alone(const struct mutex *mutex)
 	return n == n_slots;
 }
 
+/* Answers the WAITs that had arrived by this time. @only_tries: only those with wait=0 */
 static void answer_onlookers(struct mutex *mutex, enum outcome outcome, int64_t arrived_by_us,
 			     bool only_tries)
 {
@@ -411,7 +413,7 @@ static void break_slot(struct slot *slot, enum store_status status)
 {
 	if (slot->state == MUTEX_HELD && status == STORE_GONE) {
 		/*
-		 * The BREAK found no lock, but it may have removed ours from some servers of a
+		 * The BREAK found no lock, but it may have removed this one from some servers of a
 		 * quorum. A comparison tells whether the lock is still valid.
 		 */
 		slot_check_now(slot);

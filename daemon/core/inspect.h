@@ -4,7 +4,9 @@
 /* EXISTS and INFO look at the store, WAIT waits until a mutex is free, and BREAK removes locks. */
 #include "core/task.h"
 
+/* Handles an EXISTS or INFO. */
 void inspect_start(struct mutex *mutex, struct lock_request *request);
+/* Handles the answer to their LOOK. Frees the task, unless it has to look again. */
 void inspect_done(struct task *task);
 /* Handles a WAIT, which is answered when the mutex is free, and gets no lock. */
 void onlooker_add(struct mutex *mutex, struct lock_request *request);
@@ -22,6 +24,7 @@ void onlook_done(struct task *task);
 void break_start(struct mutex *mutex, struct lock_request *request);
 /* Ends the locks that BREAK removed, answers the request, and frees the task. */
 void break_finish(struct task *task);
+/* Handles the answer to a BREAK. Calls break_finish(), or sets the timer of the task for it. */
 void break_done(struct task *task);
 
 #endif

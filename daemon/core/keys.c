@@ -31,7 +31,7 @@ static size_t count_marks(const char *template)
 char *store_key_expand(const char *template, const char *name)
 {
 	const size_t len = strlen(template);
-	/* Allocate for a template that consists of marks only: counting them would cost more. */
+	/* Allocate for the most marks that can fit: counting them would take longer. */
 	char *key = xcalloc(len + len / NAME_MARK_LEN * strlen(name) + 1, 1), *out = key;
 
 	for (const char *next; *template && (next = strstr(template, name_mark));

@@ -6,7 +6,7 @@
 
 /*
  * The key K of a lock. Its auxiliary keys are {K}:fence and so on, or K:fence if K has a hash tag.
- * So all are in the same hash slot of a cluster.
+ * So all these keys are in the same hash slot of a cluster.
  */
 struct store_key {
 	char *key;
@@ -52,9 +52,8 @@ char *store_key_expand(const char *template, const char *name);
 char *store_key_name(const char *template, const char *key);
 
 /*
- * Does Redis Cluster hash only a part of the key? It does if there is a `}` with something between
- * it and the first `{`
- * (https://redis.io/docs/latest/operate/oss_and_stack/reference/cluster-spec/#hash-tags).
+ * Does Redis Cluster hash only a part of the key? It does if the first `{` is followed by text and
+ * a `}` (https://redis.io/docs/latest/operate/oss_and_stack/reference/cluster-spec/#hash-tags).
  */
 bool store_key_has_tag(const char *key);
 

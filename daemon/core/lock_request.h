@@ -109,7 +109,7 @@ struct lock_request {
 	uint32_t round;
 	uint32_t n_contested; /* value of queue->n_contested when the request arrived */
 	int64_t arrived_us;
-	int64_t queued_us; /* when it arrived, or the waiter whose place it has */
+	int64_t queued_us; /* arrived_us, or that of the waiter whose place it has */
 	struct timer timer;
 	bool is_charged;	 /* the request counts as an open command, see ledger.h */
 	bool is_pinned;		 /* its turn has come, so no request passes it */

@@ -406,11 +406,12 @@ static void subscription(struct mutex *mutex)
 		mutex_pending(mutex)->onlook_us = 0;
 	if (mutex->pending->queue.n > 0)
 		mutex_check_by(mutex, 0);
-	/* Locks that are passed on without the store would never show that other hosts wait. */
+	/* Local passes send no command, so ask the store whether other hosts wait. */
 	if (settings_want_internal(&mutex->section->settings) && !mutex->pending->wait.attempt)
 		host_queue_probe(mutex);
 }
 
+/* Handles the message that another daemon has released the mutex. */
 static void freed(struct mutex *mutex)
 {
 	const struct mutex_settings *settings = &mutex->section->settings;
@@ -425,7 +426,7 @@ static void freed(struct mutex *mutex)
 		fairness_note_contender(&mutex->fairness, mutex_now_us(mutex));
 	if (mutex->pending->wait.state == MUTEX_YIELDING)
 		fairness_note_others(&mutex->fairness);
-	/* The released lock may be one of this daemon, so compare its locks with the store. */
+	/* The released lock may be a local one, so compare the local locks with the store. */
 	if (mutex_has_slots(mutex))
 		mutex_check_soon(mutex);
 	else
@@ -457,7 +458,7 @@ static void take_message(struct mutex *mutex, enum store_message message)
 		mutex_try_again(mutex);
 		break;
 	case STORE_MESSAGE_FIRST:
-		/* Look whether the host before has taken its turn, and when its lease ends. */
+		/* Look whether the previous host has taken its turn, and when its lease ends. */
 		mutex_look_within(mutex, host_queue_patience_us(1));
 		break;
 	}

@@ -46,8 +46,8 @@ void mutex_take_off_idle(struct mutex *mutex);
 /* Adds the mutex to table->idle: in front if it has no section any more, to be freed first. */
 void mutex_note_idle(struct mutex *mutex);
 /*
- * Makes an unused mutex use the keys that it had before a crash, in the section's store. It returns
- * to the configured keys when the locks at the old keys are gone.
+ * Makes an unused mutex use the keys that it had before a crash, in the section's store. The mutex
+ * returns to the configured keys when the locks at the old keys are gone.
  * @n_slots: minimum number of slots. Return: false: the mutex is in use
  */
 bool mutex_put_back(struct mutex *mutex, struct section *section, const char *key,

@@ -30,7 +30,7 @@ static int64_t rank(const struct lock_request *request)
 		       : 0;
 }
 
-/* Is the request a waiter whose place follows from its user's places or turns? */
+/* Is the request a waiter without a rank or pin? Only those exchange places and take turns. */
 static bool is_ordinary(const struct lock_request *request)
 {
 	return !request->is_pinned && rank(request) == 0 && !request_is_try(request);
@@ -38,7 +38,7 @@ static bool is_ordinary(const struct lock_request *request)
 
 /* ------------------------------------------------------------------ users */
 
-/* The number of slots that the user holds alone. */
+/* The number of slots that the user holds in exclusive mode. */
 static unsigned n_slots_of(const struct mutex *mutex, uid_t uid)
 {
 	const struct slot *slot;
@@ -274,7 +274,7 @@ void order_add_at(struct lock_request *request, struct lock_request *other)
 	const bool same_mode = request->options.shared == other->options.shared;
 
 	assert(!request_is_try(request));
-	/* The request does not get a place that the other one had by its rank. */
+	/* A place that the other request got by its higher rank is not passed on. */
 	if (rank(other) > rank(request)) {
 		order_add(request);
 		return;
@@ -397,7 +397,7 @@ void order_note_grant(struct lock_request *request)
 	queue->served_queued_us = max_us(queue->served_queued_us, request->queued_us);
 	if (!has_turns(request->mutex) || queue->n == 1)
 		return;
-	/* Joining another user's turn does not count, or the user's writer would wait for ever. */
+	/* Joining another user's turn costs no turn, or this user's writer would starve. */
 	if (request->is_pinned && request->options.shared)
 		return;
 	user = order_user(request->mutex, request->credentials.uid, true);
@@ -462,7 +462,7 @@ static unsigned number_by_position(struct queue *queue, const struct lock_reques
 	return (unsigned)(request->position - queue_first(queue)->position + 1);
 }
 
-/* The place of a request that waits for a turn: the queue without those that come later. */
+/* The place of a request that waits for a turn: queue->n minus the requests served after it. */
 static unsigned number_by_turns(const struct queue *queue, const struct lock_request *request)
 {
 	const struct queue_user *user;

@@ -17,11 +17,11 @@
  */
 #include "core/state.h"
 
-/* A user who waits for a mutex with turns = users, or did so since its queue was last empty. */
+/* A user who waits for a mutex with turns = users, or has waited since the queue was last empty. */
 struct queue_user {
 	uid_t uid;
 	bool was_served;
-	struct request_list waiters; /* those that wait for a turn, linked by user_entry */
+	struct request_list waiters; /* requests that wait for a turn, linked by user_entry */
 	unsigned n_waiters;
 	TAILQ_ENTRY(queue_user) entry;
 };
@@ -76,8 +76,8 @@ struct queue_user *order_user(struct mutex *mutex, uid_t uid, bool was_served);
 const struct lock_request **order_line_up(const struct mutex *mutex);
 /*
  * The place of a waiting ACQUIRE in that order: 1 is served next. With turns = users, this takes a
- * step for each user and each later waiter of the same user. Only requests that need no turn there,
- * and stand-ins that were passed over, make it line up the whole queue.
+ * step for each user and each later waiter of the same user. It calls order_line_up() only for a
+ * request that needs no turn, or if stand-ins were passed over.
  */
 unsigned order_number(const struct lock_request *request);
 

@@ -86,14 +86,15 @@ void request_refuse(struct lock_request *request, enum outcome outcome);
 /* Refuses the tries that arrived before the last answered attempt was sent. */
 void mutex_refuse_tries(struct mutex *mutex, enum outcome outcome);
 /*
- * Answers "locked" to the tries that have no chance, after the store has found the mutex locked. A
- * try behind a waiter has no chance either, since the waiter comes first.
+ * Answers "locked" to the tries of the mode for which the store has found the mutex locked. A try
+ * behind a waiter gets this answer in any mode, since the waiter comes first.
  * @shared: the mutex is locked for shared requests; false: for exclusive ones
  * @any_mode: the mutex is locked for both modes
  */
 void mutex_refuse_tries_of(struct mutex *mutex, bool shared, bool any_mode);
 /* Answers all tries with "locked": a local client holds the mutex. @shared: shared tries, too */
 void mutex_refuse_all_tries(struct mutex *mutex, bool shared);
+/* Answers all waiting ACQUIREs and WAITs, and frees the stand-ins. */
 void mutex_refuse_waiters(struct mutex *mutex, enum outcome outcome);
 /* Applies a new configuration to the queue: answers the requests that it does not allow. */
 void mutex_refuse_unfit(struct mutex *mutex);
@@ -101,6 +102,7 @@ void mutex_refuse_unfit(struct mutex *mutex);
 struct lock_request *mutex_first_waiter(struct mutex *mutex);
 /* Remembers why the store refused or lost a command, for later answers to requests. */
 void mutex_note_failure(struct mutex *mutex, const struct store_op *op);
+/* Forgets the failure, since the store has answered. */
 void mutex_note_success(struct mutex *mutex);
 /* After mutex_note_failure(): answers the tries, and all waiters if the failure is permanent. */
 void mutex_store_failed(struct mutex *mutex);

@@ -12,26 +12,26 @@
 
 #include "core/claim.h"
 
-/* For a second or more of the busiest daemon. With longer names they take up to 5 MB. */
+/* Enough for a second of the busiest daemon. With long names, the values take up to 5 MB. */
 enum { RELEASED_MAX = 16384 };
 
 struct released {
 	int64_t gone_us;       /* the value has expired by then, if it is stored again */
 	int64_t hold_until_us; /* as in struct claim */
-	unsigned slot_no;      /* the same */
+	unsigned slot_no;      /* as in struct claim */
 	bool shared;
 	char value[LOCK_STRING_SIZE];
-	char mutex[]; /* its name */
+	char mutex[]; /* the name of the mutex */
 };
 
 struct released_list {
 	struct released **ring; /* RELEASED_MAX entries; NULL: no value was removed yet */
-	uint64_t n; /* number of values so far; that of number i is at i % RELEASED_MAX */
+	uint64_t n;		/* number of values so far; value i is at ring[i % RELEASED_MAX] */
 };
 
 /* Notes that a store has removed the value of this claim. */
 void released_note(struct released_list *list, const char *mutex, const struct claim *claim);
-/* Return: value number i; NULL: there is none, or no more. Valid until the next released_note(). */
+/* Return: value number i; NULL: not noted, or overwritten. Valid until the next released_note(). */
 const struct released *released_at(const struct released_list *list, uint64_t i);
 void released_deinit(struct released_list *list);
 

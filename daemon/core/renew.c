@@ -52,8 +52,8 @@ static bool has_writer_waiting(const struct slot *slot)
 }
 
 /*
- * The latest time for a renewal to succeed: the end of the lock. A shared claim has many locks, so
- * there the end of the claim's lease counts.
+ * The deadline of a renewal: the end of the lock. A shared claim has many locks, so there the end
+ * of the claim's lease counts.
  */
 static int64_t renewal_end_us(const struct slot *slot)
 {
@@ -61,7 +61,7 @@ static int64_t renewal_end_us(const struct slot *slot)
 				  : lock_end_us(TAILQ_FIRST(&slot->locks));
 }
 
-/* Does anybody need the claim for longer than its lease? */
+/* Does a holder or waiter need the claim for longer than its lease? */
 static bool wants_extension(const struct slot *slot)
 {
 	const struct claim *claim = &slot->claim;
@@ -245,7 +245,7 @@ void mutex_check_soon(struct mutex *mutex)
 
 /* ------------------------------------------------------------------ answers to renewals */
 
-/* Shortens the lease if another EXTEND is open that asks for less time. */
+/* Shortens the lease if another open EXTEND asks for less time. */
 static void cap_by_pending(struct slot *slot)
 {
 	const struct task *task;
@@ -284,7 +284,7 @@ static void prolong_holder(struct slot *slot, struct lock *lock, int64_t sent_us
 
 		if (!claim->internal || lease.end_us > lock->lease.end_us)
 			lock->lease = lease;
-		/* A lock that is not renewed cannot last longer than its claim. */
+		/* Unless the claim is internal, the lock cannot outlast it. */
 		if (!claim->internal)
 			lock->lease.end_us = min_us(lock->lease.end_us, claim->lease.end_us);
 		slot_note_need(slot, lock);
@@ -295,8 +295,9 @@ static void prolong_holder(struct slot *slot, struct lock *lock, int64_t sent_us
 	lock_rearm_timer(lock);
 }
 
-static void prolonged(struct slot *slot, const struct task *task, struct lock *lock,
-		      int64_t holder_ttl_us)
+/* Handles an EXTEND that the store has carried out. Parameters: see slot_note_extension(). */
+static void prolong_claim(struct slot *slot, const struct task *task, struct lock *lock,
+			  int64_t holder_ttl_us)
 {
 	const int64_t sent_us = task->command.sent_us;
 	struct claim *claim = &slot->claim;
@@ -339,7 +340,7 @@ static void slot_note_extension(struct slot *slot, const struct task *task, stru
 	if (op->status == STORE_UNKNOWN || (op->status == STORE_OK && !slot->n_locks))
 		slot->claim.prolonged = true;
 	else if (op->status == STORE_OK)
-		prolonged(slot, task, lock, holder_ttl_us);
+		prolong_claim(slot, task, lock, holder_ttl_us);
 }
 
 /* A failed renewal is tried again after a fraction of the remaining lease. */

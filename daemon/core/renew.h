@@ -25,7 +25,9 @@ void mutex_check_old(struct mutex *mutex);
 void mutex_check_soon(struct mutex *mutex);
 /* Handles the answer to a renewal or comparison, and frees the task. */
 void renewal_done(struct task *task);
+/* Handles an EXTEND of a client. */
 void lock_extend(struct mutex *mutex, struct lock_request *request);
+/* Handles the answer to its command, and frees the task. */
 void extend_done(struct task *task);
 
 #endif

@@ -51,13 +51,15 @@ struct section {
 	struct mutex_settings settings;
 	struct store *store; /* not owned; exists for longer than the section */
 	char *keyspace; /* equal for urls that lead to the same keys; NULL: the store has its own */
-	void *access;	/* private to the server: who may use the mutex */
+	void *access;	/* private to the server: the access rules */
 	void (*free)(struct section *section);
 
 	/* Set by the table. */
 	unsigned n_refs; /* references by the table, mutexes and open commands */
-	/* Of several patterns that fit a name, the one with the most characters wins, then the
-	 * first. */
+	/*
+	 * Of several patterns that fit a name, the one with the highest rank wins. It has the most
+	 * characters other than `*`, and among equals comes first in the file.
+	 */
 	size_t rank;
 	int64_t fence_seen; /* highest fence of all its mutexes that were freed */
 	UT_hash_handle hh;  /* in sections->by_name */

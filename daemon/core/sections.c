@@ -43,7 +43,7 @@ static const struct spot *spot_find(const struct sections *sections, const struc
 	struct spot *spot = NULL;
 	char *location;
 
-	/* Callers ask for the keys of exact sections. Most configurations have families only. */
+	/* Callers want the keys of sections without a pattern, and usually there are none. */
 	if (sections->n_families == sections->n)
 		return NULL;
 	location = location_of(section, key);
@@ -151,8 +151,8 @@ struct section *sections_cover(const struct sections *sections, const char *name
 }
 
 /*
- * The family member that has this key. If several names have it, that is the one of the family with
- * the highest rank. @name: out, to be freed. Return: its family; NULL: none
+ * The family member that has this key. If several members have it, the family with the highest rank
+ * wins. @name: out, to be freed. Return: its family; NULL: none
  */
 static const struct section *member_at(const struct sections *sections,
 				       const struct section *section, const char *key, char **name)

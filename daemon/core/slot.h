@@ -23,8 +23,8 @@ static inline bool slot_is_unheld(const struct slot *slot)
 }
 
 /*
- * Has the first of those who share the lock ended? The table releases the locks of ended holders in
- * portions, so perhaps no living client has the lock any more.
+ * Has the owner of the slot's oldest lock ended? The table releases such locks in portions, so the
+ * owners of all other locks may have ended, too.
  */
 static inline bool slot_may_be_free(const struct slot *slot)
 {
@@ -47,7 +47,7 @@ void mutex_set_waiting(struct mutex *mutex, enum mutex_state state);
 void mutex_reset_wait(struct mutex *mutex);
 /* Frees a slot that has no claim, no lock and no open command. */
 void slot_vacate(struct slot *slot);
-/* The same after the claim has ended: the queue stops waiting, so that it tries again. */
+/* Like slot_vacate(), and the queue stops waiting for other hosts, so that it tries again. */
 void slot_end(struct slot *slot);
 /* May the key outlive the claim's lease? Yes if claim.prolonged is set, or an EXTEND is open. */
 bool slot_may_outlast_lease(const struct slot *slot);
@@ -71,6 +71,7 @@ void slot_note_fence(struct slot *slot, int64_t fence);
 struct store_op *slot_new_op(struct slot *slot, enum store_verb verb);
 /* Frees the command if it is not needed any more. */
 void slot_drop_op(struct slot *slot);
+/* Sends the command, to the keys that its verb needs. */
 void slot_submit(struct slot *slot);
 /* Fills in an ACQUIRE or REPLACE for the first request in the queue. */
 void slot_prepare_command(struct slot *slot, enum store_verb verb);
@@ -82,6 +83,7 @@ void slot_note_answer(struct slot *slot);
 void slot_start_replace(struct slot *slot);
 /* Removes the value that a REPLACE may have stored or may still store. */
 void slot_remove_next(struct slot *slot);
+/* Answers the RELEASE of a client, if one waits for the command. */
 void slot_answer_release(struct slot *slot, enum outcome outcome);
 /* Charges a lingering claim to its last holder, as a lock. Return: false: over a limit */
 bool slot_charge_lingering(struct slot *slot);
@@ -100,10 +102,10 @@ int64_t lock_end_us(const struct lock *lock);
 int64_t lock_renewal_due_us(const struct lock *lock);
 /* When to notify the holder that the lock is about to end. */
 int64_t lock_notice_due_us(const struct lock *lock);
-/* Has the holder to be told now that the daemon stops? Not before its ACQUIRE is answered. */
+/* Must the holder be told now that the daemon stops? Not before its ACQUIRE is answered. */
 bool lock_is_to_stop(const struct lock *lock);
 void lock_rearm_timer(struct lock *lock);
-/* Notifies the holder that the daemon stops. It keeps the lock for a short time, to finish. */
+/* Notifies the holder that the daemon stops. The lock stays for a moment: see table_stop(). */
 void lock_stop(struct lock *lock);
 /* Makes renewals take the lock's lease into account. */
 void slot_note_need(struct slot *slot, const struct lock *lock);

@@ -4,8 +4,8 @@
 /*
  * The order of hosts at a quorum, whose independent servers can't have a common queue. If all
  * waiting daemons tried at each release, they would block each other, and the same ones would win.
- * So each daemon counts the releases that it has waited for. The hosts that it has not yet seen go
- * by may be older, and it waits a step for each of them.
+ * So each daemon counts the releases that it has waited for. Each release was the turn of one host.
+ * The remaining hosts may have waited for longer, so the daemon waits one step for each of them.
  */
 #include <stdint.h>
 

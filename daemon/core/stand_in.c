@@ -70,7 +70,7 @@ static void pass_over(struct stand_in *stand_in)
 	timer_set(&mutex->table->timers, &stand_in->timer, stand_in->until_us);
 }
 
-/* Takes a stand-in that is not in the queue out of queue->passed. Return: its lock, or NULL */
+/* For a stand-in outside the queue: returns its lock, or else takes it out of queue->passed. */
 static struct lock *withdraw(struct stand_in *stand_in)
 {
 	struct mutex *mutex = stand_in->request.mutex;
@@ -163,7 +163,7 @@ struct stand_in *stand_in_find(const struct lock_request *request)
 
 	if (!request->options.keep_ms)
 		return NULL;
-	/* Several equal commands may be away. The one that comes back gets the oldest place. */
+	/* Several waiters may have this ticket. The first to come back gets the oldest place. */
 	TAILQ_FOREACH (stand_in, &request->mutex->pending->queue.stand_ins, entry) {
 		if (stand_in->request.credentials.uid == request->credentials.uid &&
 		    stand_in->request.options.ticket == request->options.ticket &&

@@ -19,13 +19,13 @@ struct stand_in {
 	struct lock_request request;
 	char string[LOCK_STRING_SIZE]; /* of its lock; "": it has none */
 	int64_t until_us;	       /* the end of keep= */
-	struct timer timer;	       /* the end of its turn, or until_us */
+	struct timer timer;	       /* due at the end of its turn, or at until_us */
 	TAILQ_ENTRY(stand_in) entry;   /* in queue->stand_ins */
 };
 
 /* Leaves a stand-in at the place of a waiter with keep=, which the caller removes next. */
 void stand_in_leave(struct lock_request *waiter);
-/* Takes the answer to a stand-in, which has left the queue. Frees it, unless it got a lock. */
+/* Handles the answer to a stand-in that has left the queue. Frees it, unless it got a lock. */
 void stand_in_answered(struct lock_request *request, enum outcome outcome);
 /* Returns the stand-ins that were passed over to the queue, after a grant to a client. */
 void stand_ins_requeue(struct mutex *mutex);

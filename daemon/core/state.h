@@ -25,9 +25,9 @@ struct mutex_event;
 
 /* The ACQUIREs that wait for a mutex. The functions are in queue.h. */
 struct queue {
-	struct request_list requests; /* all of them, in the order in which they are served */
-	struct request_list tries;    /* those with wait=0, linked by try_entry */
-	struct request_list alone;    /* those for exclusive mode, linked by alone_entry */
+	struct request_list requests; /* all, in the order in which they are served */
+	struct request_list tries;    /* requests with wait=0, linked by try_entry */
+	struct request_list alone;    /* requests for exclusive mode, linked by alone_entry */
 	unsigned n, n_tries;
 	int64_t last_position;		  /* the highest request->position so far */
 	bool is_reordered;		  /* the first request may not be the oldest */
@@ -77,7 +77,7 @@ struct slot {
 	bool writer_announced;
 	uint32_t next_journal_cell;
 	enum mutex_state state;
-	enum fair_choice choice; /* who is served after the open release */
+	enum fair_choice choice; /* the next holder after the open release */
 
 	/* The command that changes the claim: ACQUIRE, REPLACE, RELEASE or REST. */
 	struct command main;
@@ -107,7 +107,7 @@ struct slot {
 	/* The next three members are used by shared claims only. */
 	int64_t needed_until_us;	/* the latest end of any lock under the claim */
 	int64_t min_ttl_us, max_ttl_us; /* shortest and longest lease of the locks */
-	struct timer timer;		/* the next thing that is due for the slot */
+	struct timer timer;		/* for the next retry, renewal or end of lingering */
 };
 
 TAILQ_HEAD(slot_list, slot);
@@ -145,7 +145,7 @@ struct wait_state {
 struct host_entry {
 	unsigned position;     /* as the store said last; 0: the daemon is not in the queue */
 	bool called;	       /* its turn has come, and no attempt was sent since */
-	bool is_overtaken;     /* the last answer may be older than the message that it is first */
+	bool is_overtaken;     /* STORE_MESSAGE_FIRST may be newer than the last answer */
 	bool was_used;	       /* the daemon has entered the queue under this subscription */
 	int64_t told_first_us; /* when it was last told that it is first; 0: never */
 	int64_t outsider_us;   /* until then, assume that a daemon waits outside the queue */
@@ -156,7 +156,7 @@ struct subscription {
 	struct mutex *mutex;
 	struct store_watch watch;
 	struct host_entry entry; /* a store drops the entry of a daemon that does not listen */
-	struct spread spread;	 /* at a quorum, in the place of an entry */
+	struct spread spread;	 /* used instead of `entry` at a quorum */
 	/* When to end the unused subscription; CLOCK_NEVER: not planned. */
 	int64_t unwatch_us;
 };
@@ -215,7 +215,7 @@ struct mutex {
 	uint32_t ahead_no;
 	TAILQ_ENTRY(mutex) ahead_entry;
 
-	struct timer timer; /* the next thing that is due for the mutex */
+	struct timer timer; /* for the next attempt, LOOK or end of the subscription */
 };
 
 /* Keeps track of the mutexes whose records an upgrade has written ahead. */
@@ -245,18 +245,18 @@ struct table {
 	struct backlog *backlog;
 	/* Claims of a crashed process that are not handled yet; NULL: none. See adopt.h. */
 	struct backlog *removals;
-	/* Valid with `removals`: links to those that do not wait for grace_end_us. */
+	/* Valid with `removals`: links to the entries that do not wait for grace_end_us. */
 	struct holder_backlog *urgent;
 	int64_t grace_end_us;
 	struct timer removal_timer;
-	int64_t removed_us;	   /* when the last portion of them was begun */
+	int64_t removed_us;	   /* when the last portion of removals began */
 	struct ahead_watch *ahead; /* NULL: no upgrade writes ahead */
 	struct holder_list ending; /* holders that have ended, and still have locks */
 	struct walk_list walks;	   /* events that are reported to many mutexes */
 	bool stopping;
 	bool abandoned;
 	int64_t turned_us;    /* time of the last table_turn() */
-	bool has_late_timers; /* more were due than a portion */
+	bool has_late_timers; /* the last portion has left due timers */
 	int64_t compared_us;  /* when the last comparison after an upgrade is due; 0: none */
 	/*
 	 * Until then, late commands of the previous process may still be carried out. The stores of
@@ -265,7 +265,7 @@ struct table {
 	int64_t unsettled_until_us;
 	struct table_stats stats;
 	struct released_list released;
-	uint64_t release_again; /* number of values of this list to be removed once more */
+	uint64_t release_again; /* values of `released` below this number are removed again */
 	struct timer again_timer;
 };
 
@@ -274,7 +274,7 @@ static inline int64_t mutex_now_us(const struct mutex *mutex)
 	return clock_now_us(mutex->table->env.clock);
 }
 
-/* Has the mutex keys for several slots? It keeps them when a reload configures fewer slots. */
+/* Does the mutex have keys for several slots? It keeps them after a reload to fewer slots. */
 static inline bool mutex_has_slots(const struct mutex *mutex)
 {
 	return mutex->key_set->n_keys > 1;

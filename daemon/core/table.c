@@ -126,7 +126,7 @@ bool table_deliver(struct table *table)
 	}
 	/*
 	 * A very short lease may be over directly after the answer, so run the timers again. But
-	 * many late timers wait for the next turns, so that clients are heard between the portions.
+	 * many late timers wait for the next turns, so that requests are read between the portions.
 	 */
 	if ((any || !table->has_late_timers) &&
 	    timers_next_us(&table->timers) <= table->turned_us) {
@@ -135,7 +135,7 @@ bool table_deliver(struct table *table)
 	}
 	/*
 	 * After the last delivery no caller has a pointer to an unused mutex, so it can be freed.
-	 * During a reload it is kept until its highest fence is noted in the new section.
+	 * During a reload, the mutex is kept until the new section has its highest fence.
 	 */
 	while (TAILQ_EMPTY(&table->answers) && TAILQ_EMPTY(&table->walks) &&
 	       (mutex = TAILQ_FIRST(&table->idle)) &&
@@ -178,9 +178,8 @@ static void configure_mutex(struct table *table, struct mutex *mutex)
 }
 
 /*
- * Releases locks of ended holders and applies a reload, unless table_go_on() has done it. Thousands
- * may share a lock. Then a portion of those that have had it for longest is released: see
- * slot_may_be_free().
+ * Does the work of table_go_on() for one mutex: releases the locks of ended holders, and applies a
+ * reload. Of a shared claim, only the oldest portion of locks is released: see slot_may_be_free().
  */
 static void catch_up(struct table *table, struct mutex *mutex)
 {
@@ -387,10 +386,10 @@ static void tell_all(struct table *table, enum event_kind kind, const struct sto
 		walk_on(table);
 }
 
-/* When to remove values again: the old master may still answer commands in flight until then. */
+/* The delay after a failover: until then, the old master may still answer open commands. */
 #define AGAIN_AFTER_US (100 * MS_US)
 #define AGAIN_PAUSE_US (5 * MS_US)
-/* The most commands for one mutex. There may be thousands of values, and clients have a limit. */
+/* The most open tasks of one mutex. Thousands would make request_exceeds_limit() refuse clients. */
 enum { AGAIN_OPEN_MAX = 100 };
 
 /* Removes a portion of the released values once more, the newest first. */
@@ -490,7 +489,7 @@ int64_t table_next_us(struct table *table)
 
 /* ------------------------------------------------------------------ holders */
 
-/* Loads one more of the mutexes that the holder has a lock of. Return: false: all are loaded */
+/* Loads one more mutex in which the holder has a lock. Return: false: all are loaded */
 static bool take_linked(struct table *table, struct holder *holder)
 {
 	return table->backlog && backlog_take_linked(table->backlog, &holder->backlog);
@@ -503,7 +502,7 @@ struct lock *table_lock_of(struct table *table, struct holder *holder)
 	return TAILQ_FIRST(&holder->owned);
 }
 
-/* Parts a holder that has ended from one of its locks. Return: false: it has none */
+/* Releases or unlinks one lock of a holder that has ended. Return: false: it has none */
 static bool release_one(struct table *table, struct holder *holder)
 {
 	struct lock *lock = TAILQ_FIRST(&holder->acquired);

@@ -15,8 +15,8 @@
 #include "core/stats.h"
 
 /*
- * Of work that may concern thousands of mutexes or requests, the table does this number at a time,
- * which takes 2 ms. Clients are answered between the portions.
+ * Work on thousands of mutexes or requests is done in portions of this size, which take 2 ms.
+ * Clients are answered between the portions.
  */
 #ifdef CORE_FAULTS
 enum { TABLE_PORTION = 1 }; /* so that the simulation also postpones work */
@@ -83,9 +83,9 @@ int64_t table_next_us(struct table *table);
 /*
  * table_go_on - do a portion of the work that can wait
  *
- * That is: release the locks of holders that have ended, and apply a reload or an event of a store
- * to each mutex. It is done at once for a mutex that a client names. Call it at the end of each
- * turn. Return: was there anything to do?
+ * Releases the locks of holders that have ended, loads the backlog, and applies a reload or an
+ * event of a store to each mutex. A mutex that a client names does not wait for this function. Call
+ * it at the end of each turn. Return: was there anything to do?
  */
 bool table_go_on(struct table *table);
 
@@ -94,7 +94,7 @@ void table_store_event(struct table *table, struct store *store, enum store_even
 
 /*
  * table_take_over - load mutexes of the previous process that are not loaded yet, see backlog.h
- * @n: the most that are loaded at once
+ * @n: the maximum number of mutexes
  *
  * Return: whether more are left
  */

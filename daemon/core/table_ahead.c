@@ -15,10 +15,10 @@
  * shared lock that changes all the time would use up the room of all others.
  */
 enum { CROWD = 64 };
-/* The most mutexes by which a portion grows. */
+/* A portion grows by the number of mutexes that have changed, up to this limit. */
 enum { FRESH_MAX = 2 * TABLE_PORTION };
 
-/* The lists of mutexes that have no true record, see mutex->ahead_list. */
+/* The lists of mutexes that have no up-to-date record, see mutex->ahead_list. */
 enum {
 	AHEAD_NO_LIST,
 	AHEAD_CHANGED, /* table_write_ahead() has not looked at the mutex since its last event */
@@ -26,7 +26,7 @@ enum {
 	N_AHEAD_LISTS
 };
 
-/* Counts the locks with true records that have the same holder, or the same charge. */
+/* Counts the locks of one holder, or of one charge, whose records are up to date. */
 struct tally {
 	uint64_t key; /* the number of the holder, or charge_key() */
 	struct holder_backlog links;
@@ -59,7 +59,7 @@ static struct tracker *tracker_of(const struct table *table)
 
 /* ------------------------------------------------------------------ changes */
 
-/* Return: NULL: the mutex has no true record. Its number may be of an upgrade that was given up. */
+/* Return: NULL: no record is up to date. ahead_no may be left from an upgrade that failed. */
 static struct note *note_of(const struct tracker *tracker, const struct mutex *mutex)
 {
 	if (mutex->ahead_no > backlog_n_added(&tracker->ahead->index))
@@ -180,7 +180,7 @@ static bool has_room(const struct ahead *ahead, const struct mutex *mutex)
 	return ahead_has_room(ahead, 1 + 2 * mutex->n_locks + n_kept);
 }
 
-/* Writes the mutex if it is quiet. Return: the work that was, in mutexes with one lock */
+/* Writes the mutex if it is quiet. Return: the cost, which is 1 for a mutex with one lock */
 static unsigned write_mutex(struct tracker *tracker, struct mutex *mutex)
 {
 	const size_t at = record_offset(tracker->save.w);

@@ -3,8 +3,8 @@
 #define REDMUTEXD_CORE_TABLE_AHEAD_H
 /*
  * Most mutexes are quiet, and their records stay the same for seconds. An upgrade writes these
- * ahead while clients are served, so that little is left to do at the switch. A record that an
- * event has outdated is made void, and written again.
+ * records ahead while clients are served, so that little is left to do at the switch. A record that
+ * an event has outdated is made void, and written again.
  */
 #include "core/ahead.h"
 #include "core/table_save.h"
@@ -17,13 +17,13 @@
 void table_ahead_begin(struct table *table, struct ahead *ahead, struct table_namer *namer);
 /* Writes a portion. Return: whether more is left. */
 bool table_write_ahead(struct table *table);
-/* Has table_write_ahead() seen each mutex once? Only then table_ahead_finish() can be called. */
+/* Has table_write_ahead() seen each mutex once? table_ahead_finish() requires that. */
 bool table_ahead_has_all(const struct table *table);
 /* Outdates the records of a holder's locks. To be called before the holder gets another number. */
 void table_ahead_rename(struct table *table, const struct holder *holder);
-/* About the number of mutexes that have no true record. */
+/* Roughly the number of mutexes that have no up-to-date record. */
 size_t table_n_unsaved(const struct table *table);
-/* Like table_save(), but leaves out the records that were written ahead and are still true. */
+/* Like table_save(), but leaves out the records that were written ahead and are up to date. */
 void table_ahead_finish(struct table *table);
 /* Stops keeping track of changes. Does nothing without table_ahead_begin(). */
 void table_ahead_end(struct table *table);

@@ -20,7 +20,7 @@
 #include "util/alloc.h"
 
 /*
- * Number of loaded locks that are compared with the store in a millisecond. This takes a third of
+ * Number of loaded locks that are compared with the store per millisecond. This takes a third of
  * the daemon's time, so that clients are served meanwhile.
  */
 enum { CHECKS_A_MS = 100 };
@@ -29,7 +29,7 @@ struct table_loader {
 	struct table *table;
 	struct table_finder *finder;
 	const struct record *record;
-	struct mutex *mutex;	      /* the one that is being loaded; NULL: none yet */
+	struct mutex *mutex;	      /* the mutex being loaded; NULL: none yet */
 	struct slot *slot;	      /* the slot to which the next locks belong */
 	struct key_set *next_key_set; /* becomes mutex->next_key_set, see meet_configuration() */
 	uint32_t n_indexed;	      /* the number of entries in the index; 0: there is none */
@@ -335,7 +335,7 @@ static bool load_other_slot(struct table_loader *load)
 	return load_slot(load, mutex_add_slot(load->mutex), (enum mutex_state)state);
 }
 
-/* Ends what has stood for a lock while it was put off: the links of its holders, and a charge. */
+/* Drops the holders' links and the charge that represented the lock in the backlog. */
 static bool end_putting_off(struct table_loader *load)
 {
 	struct holder *owner = get_holder(load, "owner");
@@ -650,12 +650,12 @@ struct put_off {
 	struct table *table;
 	struct table_finder *finder;
 	struct span text;    /* the ranges of the backlog are in it */
-	void *memory;	     /* owned; of the index; NULL: the previous process has made it */
-	struct store *store; /* the one to which entries of keys belong; NULL: none */
+	void *memory;	     /* owned; the index; NULL: the previous process has made it */
+	struct store *store; /* gets the entries of keys; NULL: none */
 	unsigned n_held;
 };
 
-/* The user who holds the lock in these records. Charges do not need the process. */
+/* The uid of the lock in these records. A charge does not need the pid. */
 static struct credentials credentials_in(struct span records)
 {
 	static const char key[] = " uid=";
@@ -667,8 +667,8 @@ static struct credentials credentials_in(struct span records)
 }
 
 /*
- * Without an index, the first field "quiet" tells that one connection holds a quiet mutex. Only
- * notes the two records of such a mutex, to load them later. Return: whether they were noted
+ * Adds the next mutex to the backlog if its record begins with the field "quiet". One connection
+ * holds such a mutex, so it has two records. Return: whether it was added
  */
 static bool put_off(struct put_off *later, struct record_reader *reader)
 {

@@ -224,9 +224,8 @@ static void save_mutex(struct table_saver *save, const struct mutex *mutex)
 	/* put_off() in table_load.c needs "quiet" and "name" first, and the lock's record next. */
 	put_holder(save, "quiet", sole_holder(mutex));
 	/*
-	 * Releases before 0.4.0 have simple names only. They don't know the field "any_name", so
-	 * they refuse to take over a lock that no client could release, and the running daemon goes
-	 * on.
+	 * Releases before 0.4.0 allow simple names only, so no client could release this lock
+	 * there. They do not know "any_name": a downgrade fails, and this daemon goes on.
 	 */
 	record_put_text(w, name_is_simple(span_of(mutex->name)) ? "name" : "any_name", mutex->name);
 	put_section(save, "section", mutex->section);

@@ -42,7 +42,7 @@ struct table_finder {
 
 /* The records that table_write_ahead() has written, and their index. */
 struct table_ahead {
-	struct span text; /* from the first byte of all records on */
+	struct span text; /* all records, from their first byte on */
 	void *index;	  /* writable */
 	size_t index_size;
 	/* The in-process store, which has to exist until finder->release(); NULL: none. */
@@ -51,7 +51,7 @@ struct table_ahead {
 
 /* Number of open commands. @n_breaks: out, how many of them are BREAKs */
 unsigned table_n_commands(const struct table *table, unsigned *n_breaks);
-/* How many of them are comparisons. The new process compares all locks anyway. */
+/* Number of open comparisons. An upgrade need not wait for them: it compares all locks anyway. */
 unsigned table_n_checks(const struct table *table);
 
 /*
@@ -73,8 +73,9 @@ void table_save_head(struct table_saver *save);
 /* Writes a mutex with all that belongs to it. */
 void table_save_mutex(struct table_saver *save, const struct mutex *mutex);
 /*
- * Can the next process load the mutex later? Then no request or command is open, and no lock ends
- * within ten seconds. @until_next_event: also at any time before its next renewal or comparison
+ * Can the next process load the mutex later? It can if no request or command is open, and no lock
+ * ends within ten seconds.
+ * @until_next_event: count these seconds from the next renewal or comparison, and not from now
  */
 bool mutex_is_quiet(const struct mutex *mutex, bool until_next_event);
 
@@ -91,7 +92,7 @@ bool table_load(struct table *table, struct record_reader reader, struct table_f
 		char *why, size_t size);
 
 /*
- * table_load_indexed - load the last records, and put off those written ahead unread
+ * table_load_indexed - load the last records now, and the records written ahead later
  * @ahead: its memory has to stay valid until finder->release(), which must not be NULL
  * @reader: of the records of table_ahead_finish() only, which are in ahead->text
  *
@@ -100,7 +101,7 @@ bool table_load(struct table *table, struct record_reader reader, struct table_f
 bool table_load_indexed(struct table *table, const struct table_ahead *ahead,
 			struct record_reader reader, struct table_finder *finder, char *why,
 			size_t size);
-/* Has the index the format of this release? Without it, table_load() reads all records. */
+/* Does the index have the format of this release? If not, table_load() reads all records. */
 bool table_can_index(const struct table_ahead *ahead);
 
 /* Names of commands and requests in records. */

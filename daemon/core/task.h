@@ -58,7 +58,7 @@ void task_release_at_once(struct task *task);
 void task_submit(struct task *task);
 /* Sends the command at that moment, or now if it has passed. */
 void task_submit_at(struct task *task, int64_t when_us);
-/* Plans an EVENT_TASK_DUE. For most tasks, it sends the command. */
+/* Plans an EVENT_TASK_DUE, at which most kinds of tasks send their command. */
 void task_set_timer(struct task *task, int64_t due_us);
 /* Answers all requests that wait for the task. */
 void task_answer(struct task *task, enum outcome outcome);

@@ -38,7 +38,7 @@ int64_t timers_next_us(const struct timers *timers);
 
 /*
  * timers_run - call fire() of timers that are due, the earliest first
- * @max: the most that are called
+ * @max: the maximum number of calls
  *
  * A timer is stopped before its call. fire() may set, stop or free any timer.
  */

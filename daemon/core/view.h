@@ -70,7 +70,7 @@ const struct claim *lock_claim(const struct lock *lock);
 /* ------------------------------------------------------------------ for the core */
 /* How many slots this daemon may use. It is 1 while the mutex moves to another key. */
 unsigned mutex_slot_limit(const struct mutex *mutex);
-/* Is every slot held, or about to be held by another request than this one? */
+/* Is every slot held, lingering, or about to go to another request than this one? */
 bool mutex_is_full(const struct mutex *mutex, const struct lock_request *request);
 /* The slot whose claim has that value, or is to get it; NULL: none. */
 struct slot *mutex_find_slot(const struct mutex *mutex, const char *value);
