@@ -181,13 +181,13 @@ static bool load_main_command(struct table_loader *load, struct slot *slot)
 		release_instead(slot);
 	} else if (verb == STORE_ACQUIRE) {
 		if (mutex->pending->wait.attempt)
-			return refuse(load, "it asks twice");
+			return refuse(load, "two slots have an open ACQUIRE");
 		mutex_pending(mutex)->wait.attempt = slot;
 	}
 	if (record_has(load->record, "release_ask")) {
 		request = get_request(load, "release_ask");
 		if (!request || verb == STORE_ACQUIRE)
-			return refuse(load, "who releases it is not known");
+			return refuse(load, "the client of a RELEASE is not known");
 		open_request(load, request, REQUEST_RELEASE, 0);
 		slot->release_request = request;
 	}
@@ -203,7 +203,7 @@ static bool load_slot(struct table_loader *load, struct slot *slot, enum mutex_s
 	if (record_get_rows(load->record, claim_rows, claim) ||
 	    record_get_rows(load->record, slot_rows, slot) || !is_lock_string(claim->value) ||
 	    !is_lock_string(slot->next))
-		return refuse(load, "what stands in its store is no lock string");
+		return refuse(load, "the value of its claim is no lock string");
 	load->slot = slot;
 	complete_lease(&claim->lease);
 	if (!load->table->env.journal || !claim_stands(claim))
@@ -217,11 +217,11 @@ static bool load_slot(struct table_loader *load, struct slot *slot, enum mutex_s
 	slot->choice =
 		flag(load, "stay_out") ? flag(load, "turn") ? FAIR_PAUSE : FAIR_REMOTE : FAIR_LOCAL;
 	if (*slot->next && state != MUTEX_SETTLING && state != MUTEX_RELEASING)
-		return refuse(load, "a string is to follow by no command");
+		return refuse(load, "it has a next value, but no command to store it");
 	if (state == MUTEX_FREE)
-		return !claim_stands(claim) || refuse(load, "it is free, and something stands");
+		return !claim_stands(claim) || refuse(load, "it is free, but has a claim");
 	if (!claim_stands(claim) || claim->lease.ttl_us == 0)
-		return refuse(load, "it is %s, which does not fit the rest",
+		return refuse(load, "the state %s does not fit its other fields",
 			      mutex_state_word(state));
 	if (state == MUTEX_SETTLING)
 		state = *slot->next ? MUTEX_HANDING_ON : MUTEX_ACQUIRING;
@@ -239,7 +239,7 @@ static bool load_fields(struct table_loader *load)
 	/* Cannot fail: only text can be malformed, and these rows are numbers. */
 	record_get_rows(load->record, mutex_rows, mutex);
 	if (record_get_rows(load->record, pending_rows, pending))
-		return refuse(load, "what troubles its store can't be read");
+		return refuse(load, "the error text of its store is malformed");
 	pending->failure.any &= pending->failure.text != NULL;
 	mutex->fence_seen = max_us(mutex->fence_seen, mutex->section->fence_seen);
 	return true;
@@ -362,13 +362,13 @@ static bool load_lock(struct table_loader *load)
 	if (slot->state != MUTEX_HELD || (slot->n_locks > 0 && !slot->claim.shared))
 		return refuse(load, "a lock does not fit its state");
 	if (!owner || (record_has(load->record, "acquirer") && !acquirer))
-		return refuse(load, "who holds it is not known");
+		return refuse(load, "the holder of a lock is not known");
 	lock = xcalloc(1, sizeof(*lock));
 	if (record_get_rows(load->record, lock_rows, lock) ||
 	    strlen(lock->string) != LOCK_STRING_LEN) {
 		free(lock->note);
 		free(lock);
-		return refuse(load, "its lock has no string, or no note that can be read");
+		return refuse(load, "the string or the note of a lock is malformed");
 	}
 	complete_lease(&lock->lease);
 	if (!load->table->env.journal)
@@ -398,7 +398,7 @@ static bool load_waiter(struct table_loader *load)
 	struct lock_request *request = get_request(load, "ask");
 
 	if (!request || !request->owner)
-		return refuse(load, "who waits for it is not known");
+		return refuse(load, "the client of a waiter is not known");
 	open_request(load, request, REQUEST_ACQUIRE, get(load, "asked_us", TIME_MAX));
 	record_get_rows(load->record, waiter_rows, request);
 	request->options.shared = flag(load, "shared");
@@ -437,7 +437,7 @@ static bool load_onlooker(struct table_loader *load)
 	struct lock_request *request = get_request(load, "ask");
 
 	if (!request)
-		return refuse(load, "who waits for it is not known");
+		return refuse(load, "the client of a waiter is not known");
 	open_request(load, request, REQUEST_WAIT, get(load, "asked_us", TIME_MAX));
 	request->wait_us = get_moment(load, "wait_us");
 	onlooker_restore(load->mutex, request, get_due_us(load, request));
@@ -453,11 +453,11 @@ static bool load_cleanup(struct table_loader *load)
 	struct lock_request *request = NULL;
 
 	if (!get_section(load, "place") || !get_string(load, "value", claim.value))
-		return refuse(load, "what is to be removed from its store is not known");
+		return refuse(load, "a cleanup has no section, or no value");
 	if (record_has(load->record, "ask")) {
 		request = get_request(load, "ask");
 		if (!request)
-			return refuse(load, "who releases it is not known");
+			return refuse(load, "the client of a RELEASE is not known");
 	}
 	task = cleanup_start(load->mutex, &claim, CLOCK_NEVER, CLOCK_NEVER);
 	/* Cannot fail: only text can be malformed, and these rows are numbers. */
@@ -471,7 +471,7 @@ static bool load_cleanup(struct table_loader *load)
 	op->ttl_ms = get(load, "op_ttl_ms", TTL_MAX_MS);
 	if (task->hold_until_us) {
 		if (!get_string(load, "next", op->next) || *op->next != '~')
-			return refuse(load, "what it is to be put to rest by is not known");
+			return refuse(load, "a cleanup with a hold has no resting string");
 		op->verb = STORE_REST;
 		key_set_address(task->key_set, op, (unsigned)get(load, "at_slot", STORE_SLOTS_MAX));
 	}
@@ -494,7 +494,7 @@ static bool load_dead(struct table_loader *load)
 	char string[LOCK_STRING_SIZE];
 
 	if (!get_string(load, "value", string))
-		return refuse(load, "what is dead of it is no lock string");
+		return refuse(load, "a revoked value is no lock string");
 	cleanup_note_revoked(load->mutex, string, get(load, "until_us", TIME_MAX));
 	return true;
 }
@@ -508,7 +508,7 @@ static bool meet_configuration(struct table_loader *load)
 	struct mutex *mutex = load->mutex;
 
 	if (!mutex_makes_sense(mutex))
-		return refuse(load, "it is %s, which does not fit the rest",
+		return refuse(load, "the state %s does not fit its other fields",
 			      mutex_state_word(mutex_state(mutex)));
 	if (load->next_key_set)
 		mutex->next_key_set = load->next_key_set;
@@ -527,7 +527,7 @@ static bool load_request(struct table_loader *load)
 	struct lock_request *request = get_request(load, "ask");
 
 	if (!request)
-		return refuse(load, "who asked about it is not known");
+		return refuse(load, "the client of a request is not known");
 	if (!meet_configuration(load))
 		return false;
 	switch (kind) {
@@ -544,7 +544,7 @@ static bool load_request(struct table_loader *load)
 				    mutex->key_set->store->name);
 		return true;
 	default:
-		return refuse(load, "what is asked about it is not known");
+		return refuse(load, "the kind of a request is not known");
 	}
 }
 
