@@ -496,27 +496,29 @@ static void command_slots(struct session *session, const struct request *request
 }
 
 /* The argument of write_metric(). */
-struct stats_reader {
+struct stats_reply {
 	struct session *session;
 	struct span tag;
 };
 
 static void write_metric(void *arg, const char *name, const char *value)
 {
-	const struct stats_reader *reader = arg;
+	const struct stats_reply *reply = arg;
 	struct reply_writer w;
 
-	session_line_begin(reader->session, &w, reader->tag, "ITEM");
+	session_line_begin(reply->session, &w, reply->tag, "ITEM");
 	reply_word(&w, name);
 	reply_word(&w, value);
-	session_line_end(reader->session, &w);
+	session_line_end(reply->session, &w);
 }
 
+/* Leaves out the metrics of sections, since the client may not be allowed to use all of them. */
 static void command_stats(struct session *session, const struct request *request)
 {
-	struct stats_reader reader = {session, request->tag};
+	struct stats_reply reply = {session, request->tag};
+	const struct stats_reader reader = {.number = write_metric, .arg = &reply};
+	const size_t n = stats_walk(session->server, &reader);
 	struct reply_writer w;
-	size_t n = stats_walk(session->server, write_metric, &reader);
 
 	session_line_begin(session, &w, request->tag, "OK");
 	reply_number(&w, (int64_t)n);

@@ -40,7 +40,6 @@ daemon_serve_libserve_a_SOURCES = \
 	daemon/serve/socket_path.h \
 	daemon/serve/state.h \
 	daemon/serve/stats.c \
-	daemon/serve/stats.def \
 	daemon/serve/stats.h \
 	daemon/serve/turns.c \
 	daemon/serve/turns.h

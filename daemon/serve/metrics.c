@@ -18,7 +18,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "serve/gauges.h"
 #include "serve/socket_path.h"
 #include "serve/state.h"
 #include "serve/stats.h"
@@ -77,33 +76,14 @@ struct metrics {
 
 /* ------------------------------------------------------------------ the page */
 
-static const char *type_word(enum stats_type type)
+static void write_metric(void *arg, const char *name, const char *type, const char *help)
 {
-	switch (type) {
-	case STATS_COUNTER:
-		return "counter";
-	case STATS_HISTOGRAM:
-		return "histogram";
-	default:
-		return "gauge";
-	}
+	evbuffer_add_printf(arg, "# HELP %s %s\n# TYPE %s %s\n", name, help, name, type);
 }
 
 static void write_number(void *arg, const char *name, const char *value)
 {
 	evbuffer_add_printf(arg, "%s %s\n", name, value);
-}
-
-static void write_page(struct server *server, struct evbuffer *out)
-{
-	gauges_update(server);
-	for (size_t i = 0; i < n_stats_metrics; i++) {
-		const struct stats_metric *metric = &stats_metrics[i];
-
-		evbuffer_add_printf(out, "# HELP %s %s\n# TYPE %s %s\n", metric->name, metric->help,
-				    metric->name, type_word(metric->type));
-		stats_walk_metric(server, metric, write_number, out);
-	}
 }
 
 /* ------------------------------------------------------------------ HTTP */
@@ -126,13 +106,14 @@ static void visit_end(struct visit *visit)
 static void answer(struct visit *visit, const char *status, const char *header, const char *text)
 {
 	struct evbuffer *body = evbuffer_new();
+	const struct stats_reader page = {write_metric, write_number, body, .wants_sections = true};
 
 	if (!body)
 		return; /* out of memory: sweep_cb() ends the connection */
 	if (text)
 		evbuffer_add_printf(body, "%s\n", text);
 	else
-		write_page(visit->metrics->server, body);
+		stats_walk(visit->metrics->server, &page);
 	evbuffer_add_printf(bufferevent_get_output(visit->bev),
 			    "HTTP/1.1 %s\r\n"
 			    "Content-Type: text/plain; %scharset=utf-8\r\n"

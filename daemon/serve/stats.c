@@ -4,7 +4,6 @@
 
 #include "serve/stats.h"
 
-#include <assert.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/resource.h>
@@ -31,31 +30,6 @@ enum proto_error outcome_error(enum outcome outcome)
 	return errors[outcome];
 }
 
-/* The outcomes by which an ACQUIRE fails: all but OK and UNLOCK_FAIL. */
-enum { N_REFUSALS = N_OUTCOMES - 2 };
-
-static enum outcome refusal(unsigned value)
-{
-	return (enum outcome)(value + (value + 1 < OUTCOME_UNLOCK_FAIL ? 1 : 2));
-}
-
-/* Return: the seconds since then; 0 for CLOCK_NEVER. */
-static double age(struct server *server, int64_t since_us)
-{
-	return since_us == CLOCK_NEVER ? 0 : SECONDS(server_now_us(server) - since_us);
-}
-
-static double get_longest_held(struct server *server, const struct section *section)
-{
-	return age(server, ((const struct section_access *)section->access)->gauges.held_since_us);
-}
-
-static double get_longest_wait(struct server *server, const struct section *section)
-{
-	return age(server,
-		   ((const struct section_access *)section->access)->gauges.waiting_since_us);
-}
-
 /* The resident memory in bytes, see proc(5); 0: not known. */
 static double resident_memory(void)
 {
@@ -80,116 +54,19 @@ static double cpu_seconds(void)
 	       SECONDS(usage.ru_utime.tv_usec + usage.ru_stime.tv_usec);
 }
 
-/* ------------------------------------------------------------------ how long things took */
-
-static void histogram_add(struct stats_histogram *histogram, const uint64_t *buckets,
-			  size_t n_buckets, uint64_t sum_us)
-{
-	assert(n_buckets <= STATS_BUCKETS_MAX);
-	histogram->n_buckets = n_buckets;
-	histogram->sum_us += sum_us;
-	for (size_t i = 0; i < n_buckets; i++)
-		histogram->buckets[i] += buckets[i];
-}
-
-void stats_count_turn(struct server *server, int64_t us)
-{
-	HISTOGRAM_COUNT(server->stats.turn_buckets, server->stats.turn_us_sum, us);
-}
-
-/* ------------------------------------------------------------------ words of labels */
-
-static const char *verb_label(unsigned value)
-{
-	return verb_word((enum verb)value);
-}
-
-static const char *error_label(unsigned value)
-{
-	return proto_error_word((enum proto_error)(value + 1));
-}
-
-static const char *refusal_label(unsigned value)
-{
-	return proto_error_word(outcome_error(refusal(value)));
-}
-
-static const char *version_label(unsigned value)
-{
-	(void)value;
-	return PACKAGE_VERSION;
-}
-
-static const char *lost_label(unsigned value)
-{
-	return lost_word((enum lost_reason)value);
-}
-
-/* ------------------------------------------------------------------ the table */
-
-/* In place of a store's counters, for metrics that do not belong to a store. */
-static const struct store_stats no_stats;
-
-/* stats.def is included twice: first for a function for each metric, then for its row. */
-#define COUNTERS                                                                                   \
-	const struct server_stats *const serve = &server->stats;                                   \
-	const struct gauges *const gauges = &server->gauges.last;                                  \
-	const struct table_stats *const core = table_stats(server->table);                         \
-	const struct store_stats *const stats = store ? &store->store->stats : &no_stats;          \
-	(void)serve, (void)gauges, (void)core, (void)stats
-
-#define NUMBER(a_name, a_type, a_value, a_help)                                                    \
-	static double get_##a_name(struct server *server, const struct server_store *store,        \
-				   unsigned i)                                                     \
-	{                                                                                          \
-		COUNTERS;                                                                          \
-		(void)i;                                                                           \
-		return (double)(a_value);                                                          \
-	}
-#define NUMBERS(a_name, a_type, a_n, a_label, a_word, a_value, a_help)                             \
-	NUMBER(a_name, a_type, a_value, a_help)
-#define STORE NUMBER
-#define SECTION(a_name, a_function, a_help)
-#define TIME(a_name, a_stats, a_buckets, a_sum, a_help)                                            \
-	static void get_##a_name(struct server *server, const struct server_store *store,          \
-				 struct stats_histogram *histogram)                                \
-	{                                                                                          \
-		COUNTERS;                                                                          \
-		histogram_add(histogram, (a_stats)->a_buckets,                                     \
-			      sizeof((a_stats)->a_buckets) / sizeof(uint64_t), (a_stats)->a_sum);  \
-	}
-#define STORE_TIME TIME
-#include "serve/stats.def"
-#undef NUMBER
-#undef NUMBERS
-#undef STORE
-#undef SECTION
-#undef TIME
-#undef STORE_TIME
-
-#define ROW(a_name, a_type, a_n, a_help, ...)                                                      \
-	{.name = #a_name, .type = STATS_##a_type, .help = (a_help), .n = (a_n), __VA_ARGS__},
-#define NUMBER(a_name, a_type, a_value, a_help) ROW(a_name, a_type, 1, a_help, .get = get_##a_name)
-#define NUMBERS(a_name, a_type, a_n, a_label, a_word, a_value, a_help)                             \
-	ROW(a_name, a_type, a_n, a_help, .get = get_##a_name, .label = (a_label), .word = (a_word))
-#define STORE(a_name, a_type, a_value, a_help)                                                     \
-	ROW(a_name, a_type, 1, a_help, .get = get_##a_name, .of_store = 1)
-#define SECTION(a_name, a_function, a_help)                                                        \
-	ROW(a_name, GAUGE, 1, a_help, .of_section = (a_function))
-#define TIME(a_name, a_stats, a_buckets, a_sum, a_help)                                            \
-	ROW(a_name, HISTOGRAM, 1, a_help, .add = get_##a_name)
-#define STORE_TIME(a_name, a_stats, a_buckets, a_sum, a_help)                                      \
-	ROW(a_name, HISTOGRAM, 1, a_help, .add = get_##a_name, .of_store = 1)
-
-const struct stats_metric stats_metrics[] = {
-#include "serve/stats.def"
-};
-const size_t n_stats_metrics = sizeof(stats_metrics) / sizeof(*stats_metrics);
-
-/* ------------------------------------------------------------------ telling */
+/* ------------------------------------------------------------------ formatting */
 
 /* The longest value of a label. Longer ones are cut, and get a hash so that they still differ. */
-enum { WORD_MAX = 400, WORD_SIZE = 2 * WORD_MAX + 16, LABELS_SIZE = WORD_SIZE + 80 };
+enum { WORD_MAX = 400, LABEL_SIZE = 2 * WORD_MAX + 48 };
+
+/* The state of a walk over the metrics. */
+struct walk {
+	struct server *server;
+	const struct stats_reader *reader;
+	const char *name;	/* of the current metric */
+	char label[LABEL_SIZE]; /* of the next numbers, as key="value"; empty: none */
+	size_t n;		/* how many numbers the reader has got */
+};
 
 /* A 32-bit hash (FNV-1a). */
 static uint32_t text_hash(const char *text)
@@ -202,161 +79,286 @@ static uint32_t text_hash(const char *text)
 }
 
 /*
- * Formats a label's value for Prometheus. Spaces and unprintable bytes become commas, since STATS
- * separates words by spaces. So several urls become a list with commas.
- * @is_name: the text is a name, which stays as it is: STATS has no metrics of sections
+ * Sets the label of the next numbers. Spaces and unprintable bytes become commas, since STATS
+ * separates words by spaces. So several urls become a list with commas. The name of a section stays
+ * as it is: STATS has no metrics of sections.
  */
-static void word_escape(const char *text, bool is_name, char out[WORD_SIZE])
+static void set_label(struct walk *walk, const char *key, const char *text)
 {
-	size_t n = 0;
+	const bool is_section = strcmp(key, "mutex") == 0;
+	char *out = walk->label + sprintf(walk->label, "%s=\"", key);
 
 	for (size_t i = 0; i < WORD_MAX && text[i]; i++) {
 		if (text[i] == '"' || text[i] == '\\')
-			out[n++] = '\\';
-		out[n++] = is_name || (text[i] > ' ' && text[i] < 127) ? text[i] : ',';
+			*out++ = '\\';
+		*out++ = is_section || (text[i] > ' ' && text[i] < 127) ? text[i] : ',';
 	}
-	out[n] = '\0';
 	if (strlen(text) > WORD_MAX)
-		snprintf(out + n, WORD_SIZE - n, "...#%08x", (unsigned)text_hash(text));
+		out += sprintf(out, "...#%08x", (unsigned)text_hash(text));
+	strcpy(out, "\"");
 }
 
-/* The state of a walk over the numbers of one metric. */
-struct teller {
-	const struct stats_metric *metric;
-	stats_fn *tell;
-	void *arg;
-	size_t n; /* how many numbers were passed to `tell` */
-};
-
-static void tell_number(struct teller *teller, const char *suffix, const char *labels,
-			double number)
+static void begin(struct walk *walk, const char *type, const char *name, const char *help)
 {
-	char name[LABELS_SIZE + 128], value[64];
-
-	snprintf(name, sizeof(name), *labels ? "%s%s{%s}" : "%s%s%s", teller->metric->name, suffix,
-		 labels);
-	if (number == (double)(int64_t)number)
-		snprintf(value, sizeof(value), "%.0f", number);
-	else
-		snprintf(value, sizeof(value), "%.6f", number);
-	teller->tell(teller->arg, name, value);
-	teller->n++;
+	walk->name = name;
+	walk->label[0] = '\0';
+	if (walk->reader->metric)
+		walk->reader->metric(walk->reader->arg, name, type, help);
 }
 
-/* @label: a label that all numbers of the histogram get; empty: none */
-static void tell_histogram(struct teller *teller, const char *label,
-			   const struct stats_histogram *histogram)
+static void tell_number(struct walk *walk, const char *suffix, const char *labels, double number)
 {
-	char labels[LABELS_SIZE];
+	char name[LABEL_SIZE + 192], value[64];
+
+	snprintf(name, sizeof(name), *labels ? "%s%s{%s}" : "%s%s%s", walk->name, suffix, labels);
+	snprintf(value, sizeof(value), number == (double)(int64_t)number ? "%.0f" : "%.6f", number);
+	walk->reader->number(walk->reader->arg, name, value);
+	walk->n++;
+}
+
+static void tell_labelled(struct walk *walk, const char *key, const char *text, double number)
+{
+	set_label(walk, key, text);
+	tell_number(walk, "", walk->label, number);
+}
+
+/* @buckets: as in util/histogram.h, so not cumulated */
+static void tell_histogram(struct walk *walk, const uint64_t *buckets, size_t n_buckets,
+			   uint64_t sum_us)
+{
+	char labels[LABEL_SIZE + 64], limit[32];
 	uint64_t n = 0;
 
-	for (size_t i = 0; i < histogram->n_buckets; i++) {
-		n += histogram->buckets[i];
-		if (i + 1 < histogram->n_buckets)
-			snprintf(labels, sizeof(labels), "%s%sle=\"%.6f\"", label,
-				 *label ? "," : "", SECONDS(histogram_limit_us(i)));
-		else
-			snprintf(labels, sizeof(labels), "%s%sle=\"+Inf\"", label,
-				 *label ? "," : "");
-		tell_number(teller, "_bucket", labels, (double)n);
+	for (size_t i = 0; i < n_buckets; i++) {
+		n += buckets[i];
+		snprintf(limit, sizeof(limit), "%.6f", SECONDS(histogram_limit_us(i)));
+		snprintf(labels, sizeof(labels), "%s%sle=\"%s\"", walk->label,
+			 *walk->label ? "," : "", i + 1 < n_buckets ? limit : "+Inf");
+		tell_number(walk, "_bucket", labels, (double)n);
 	}
-	tell_number(teller, "_sum", label, SECONDS(histogram->sum_us));
-	tell_number(teller, "_count", label, (double)n);
+	tell_number(walk, "_sum", walk->label, SECONDS(sum_us));
+	tell_number(walk, "_count", walk->label, (double)n);
 }
 
-static bool same_name(const struct server_store *a, const struct server_store *b)
+static void counter(struct walk *walk, const char *name, double number, const char *help)
 {
-	return strcmp(a->store->name, b->store->name) == 0;
+	begin(walk, "counter", name, help);
+	tell_number(walk, "", "", number);
+}
+
+static void gauge(struct walk *walk, const char *name, double number, const char *help)
+{
+	begin(walk, "gauge", name, help);
+	tell_number(walk, "", "", number);
+}
+
+/* ------------------------------------------------------------------ the metrics */
+
+static void walk_clients(struct walk *walk)
+{
+	const struct server_stats *stats = &walk->server->stats;
+
+	gauge(walk, "redmutexd_clients", walk->server->n_sessions, "Connections that are open.");
+	counter(walk, "redmutexd_clients_accepted_total", stats->clients_accepted,
+		"Connections that were accepted.");
+	counter(walk, "redmutexd_clients_refused_total", stats->clients_refused,
+		"Connections that were closed at once because of a limit.");
+	counter(walk, "redmutexd_clients_dropped_total", stats->clients_dropped,
+		"Connections that were closed because their client did not read.");
+	begin(walk, "counter", "redmutexd_requests_total", "Requests by verb.");
+	for (enum verb verb = 0; verb < N_VERBS; verb++)
+		tell_labelled(walk, "verb", verb_word(verb), stats->requests[verb]);
+	begin(walk, "counter", "redmutexd_errors_total", "ERR replies by code.");
+	for (enum proto_error error = PROTO_OK + 1; error < N_PROTO_ERRORS; error++)
+		tell_labelled(walk, "code", proto_error_word(error), stats->errors[error]);
+}
+
+static void walk_gauges(struct walk *walk)
+{
+	const struct gauges *gauges = &walk->server->gauges.last;
+
+	gauge(walk, "redmutexd_mutexes", gauges->mutexes, "Mutexes that are configured or in use.");
+	gauge(walk, "redmutexd_held", gauges->held, "Locks that are held through this daemon.");
+	gauge(walk, "redmutexd_waiters", gauges->waiters, "Requests that wait for a lock.");
+	gauge(walk, "redmutexd_longest_queue", gauges->longest_queue,
+	      "The number of waiters of the mutex that has most waiters.");
+	gauge(walk, "redmutexd_slots", gauges->slots,
+	      "Slots of all mutexes with slots that are configured or in use.");
+	gauge(walk, "redmutexd_slots_taken", gauges->slots_taken,
+	      "Slots that are held through this daemon.");
+	gauge(walk, "redmutexd_shared_holders", gauges->shared_holders,
+	      "Locks that are held through this daemon and shared.");
+}
+
+/* For each section: the age of its oldest lock or, if @of_waiters, of its oldest waiter. */
+static void section_ages(struct walk *walk, const char *name, bool of_waiters, const char *help)
+{
+	const struct table *table = walk->server->table;
+
+	if (!walk->reader->wants_sections)
+		return;
+	begin(walk, "gauge", name, help);
+	for (size_t i = 0; i < table_n_sections(table); i++) {
+		const struct section *section = table_section_at(table, i);
+		const struct section_access *mine = section->access;
+		const int64_t since_us =
+			of_waiters ? mine->gauges.waiting_since_us : mine->gauges.held_since_us;
+		const int64_t us =
+			since_us == CLOCK_NEVER ? 0 : server_now_us(walk->server) - since_us;
+
+		tell_labelled(walk, "mutex", section->name, SECONDS(us));
+	}
+}
+
+static void walk_locks(struct walk *walk)
+{
+	const struct table_stats *stats = table_stats(walk->server->table);
+
+	section_ages(
+		walk, "redmutexd_longest_held_seconds", false,
+		"The longest time for which a lock of this section is held now; 0 if none is.");
+	section_ages(
+		walk, "redmutexd_longest_wait_seconds", true,
+		"The longest time for which a request of this section waits now; 0 if none does.");
+	counter(walk, "redmutexd_grants_total", stats->grants, "Locks that were granted.");
+	counter(walk, "redmutexd_passes_total", stats->passes,
+		"Granted locks that passed from one client of this daemon to the next.");
+	counter(walk, "redmutexd_releases_total", stats->releases,
+		"Locks that their holders released.");
+	begin(walk, "counter", "redmutexd_refused_total",
+	      "Requests for a lock that were refused, by error code.");
+	for (enum outcome outcome = OUTCOME_OK + 1; outcome < N_OUTCOMES; outcome++) {
+		if (outcome != OUTCOME_UNLOCK_FAIL) /* no ACQUIRE ends with it */
+			tell_labelled(walk, "reason", proto_error_word(outcome_error(outcome)),
+				      stats->refused[outcome]);
+	}
+	begin(walk, "counter", "redmutexd_lost_total", "Locks that were lost, by reason.");
+	for (enum lost_reason reason = 0; reason < N_LOST_REASONS; reason++)
+		tell_labelled(walk, "reason", lost_word(reason), stats->lost[reason]);
+	counter(walk, "redmutexd_renewals_total", stats->renewals,
+		"Commands that prolonged a lease.");
+	counter(walk, "redmutexd_checks_total", stats->checks,
+		"Commands that compared a held lock with its store.");
+	counter(walk, "redmutexd_settled_total", stats->settled,
+		"Commands whose answer was lost, and whose result became known later.");
+	begin(walk, "histogram", "redmutexd_wait_seconds",
+	      "How long granted locks were waited for.");
+	tell_histogram(walk, stats->wait_buckets, N_BUCKETS(stats->wait_buckets),
+		       stats->wait_us_sum);
+	begin(walk, "histogram", "redmutexd_hold_seconds", "How long locks were held.");
+	tell_histogram(walk, stats->hold_buckets, N_BUCKETS(stats->hold_buckets),
+		       stats->hold_us_sum);
+}
+
+static void walk_loop(struct walk *walk)
+{
+	const struct server_stats *stats = &walk->server->stats;
+
+	begin(walk, "histogram", "redmutexd_loop_lag_seconds",
+	      "How long a turn of the event loop took, in which other clients had to wait.");
+	tell_histogram(walk, stats->turn_buckets, N_BUCKETS(stats->turn_buckets),
+		       stats->turn_us_sum);
+	counter(walk, "redmutexd_turns_total", stats->turns, "Turns of the event loop.");
+	counter(walk, "redmutexd_reloads_total", stats->reloads, "Reloads of the configuration.");
+	gauge(walk, "redmutexd_reload_failed", stats->reload_failed,
+	      "1 if the configuration was invalid when it was read last; the one before is in "
+	      "use.");
+	counter(walk, "redmutexd_upgrades_total", stats->upgrades,
+		"Upgrades of the running program.");
 }
 
 /*
- * Tells the sum for all stores with the same url, since no two numbers may have the same labels.
- * Does nothing if `first` is not the first of these stores.
+ * Adds up the counters of all stores with the url of `first`, since no two numbers may have the
+ * same labels. Sets that label. Return: false: an earlier store has the same url.
  */
-static void tell_store(struct teller *teller, struct server *server, struct server_store *first)
+static bool sum_url(struct walk *walk, const struct server_store *first, struct store_stats *sum)
 {
-	const struct stats_metric *metric = teller->metric;
-	struct stats_histogram histogram = {0};
-	char word[WORD_SIZE], label[LABELS_SIZE];
-	struct server_store *store;
-	double number = 0;
+	const struct server_store *store;
+	bool has_first = false;
 
-	LIST_FOREACH (store, &server->stores, entry) {
-		if (same_name(store, first))
-			break;
-	}
-	if (store != first)
-		return;
-	for (; store; store = LIST_NEXT(store, entry)) {
-		if (!same_name(store, first))
+	*sum = (struct store_stats){0};
+	LIST_FOREACH (store, &walk->server->stores, entry) {
+		const struct store_stats *stats = &store->store->stats;
+
+		if (strcmp(store->store->name, first->store->name) != 0)
 			continue;
-		if (metric->type == STATS_HISTOGRAM)
-			metric->add(server, store, &histogram);
-		else
-			number += metric->get(server, store, 0);
+		if (!has_first && store != first)
+			return false;
+		has_first = true;
+		sum->commands += stats->commands;
+		sum->replies += stats->replies;
+		sum->errors += stats->errors;
+		sum->timeouts += stats->timeouts;
+		sum->connects += stats->connects;
+		sum->disconnects += stats->disconnects;
+		sum->latency_us_sum += stats->latency_us_sum;
+		for (size_t i = 0; i < N_BUCKETS(sum->latency_buckets); i++)
+			sum->latency_buckets[i] += stats->latency_buckets[i];
 	}
-	word_escape(first->store->name, false, word);
-	snprintf(label, sizeof(label), "store=\"%s\"", word);
-	if (metric->type == STATS_HISTOGRAM)
-		tell_histogram(teller, label, &histogram);
-	else
-		tell_number(teller, "", label, number);
+	set_label(walk, "store", first->store->name);
+	return true;
 }
 
-static void tell_sections(struct teller *teller, struct server *server)
+static void walk_stores(struct walk *walk)
 {
-	const struct table *table = server->table;
-	char word[WORD_SIZE], label[LABELS_SIZE];
+	const struct server_store *store;
+	struct store_stats sum;
+	const struct {
+		const char *name;
+		const uint64_t *number;
+		const char *help;
+	} counters[] = {
+		{"redmutexd_store_commands_total", &sum.commands,
+		 "Commands that were written to the store."},
+		{"redmutexd_store_replies_total", &sum.replies, "Answers of the store."},
+		{"redmutexd_store_errors_total", &sum.errors, "Answers that were refusals."},
+		{"redmutexd_store_timeouts_total", &sum.timeouts,
+		 "Answers that did not come in time."},
+		{"redmutexd_store_connects_total", &sum.connects,
+		 "Connections that became usable."},
+		{"redmutexd_store_disconnects_total", &sum.disconnects,
+		 "Usable connections that ended."},
+	};
 
-	for (size_t i = 0; i < table_n_sections(table); i++) {
-		const struct section *section = table_section_at(table, i);
-
-		word_escape(section->name, true, word);
-		snprintf(label, sizeof(label), "mutex=\"%s\"", word);
-		tell_number(teller, "", label, teller->metric->of_section(server, section));
-	}
-}
-
-size_t stats_walk_metric(struct server *server, const struct stats_metric *metric, stats_fn *tell,
-			 void *arg)
-{
-	struct teller teller = {metric, tell, arg, 0};
-	char word[WORD_SIZE], label[LABELS_SIZE] = "";
-	struct server_store *store;
-
-	if (metric->of_section) {
-		tell_sections(&teller, server);
-		return teller.n;
-	}
-	if (metric->of_store) {
-		LIST_FOREACH (store, &server->stores, entry)
-			tell_store(&teller, server, store);
-		return teller.n;
-	}
-	if (metric->type == STATS_HISTOGRAM) {
-		struct stats_histogram histogram = {0};
-
-		metric->add(server, NULL, &histogram);
-		tell_histogram(&teller, label, &histogram);
-		return teller.n;
-	}
-	for (unsigned value = 0; value < metric->n; value++) {
-		if (metric->label) {
-			word_escape(metric->word(value), false, word);
-			snprintf(label, sizeof(label), "%s=\"%s\"", metric->label, word);
+	for (size_t i = 0; i < sizeof(counters) / sizeof(*counters); i++) {
+		begin(walk, "counter", counters[i].name, counters[i].help);
+		LIST_FOREACH (store, &walk->server->stores, entry) {
+			if (sum_url(walk, store, &sum))
+				tell_number(walk, "", walk->label, *counters[i].number);
 		}
-		tell_number(&teller, "", label, metric->get(server, NULL, value));
 	}
-	return teller.n;
+	begin(walk, "gauge", "redmutexd_store_connections", "Connections that are usable.");
+	LIST_FOREACH (store, &walk->server->stores, entry) {
+		if (sum_url(walk, store, &sum))
+			tell_number(walk, "", walk->label, sum.connects - sum.disconnects);
+	}
+	begin(walk, "histogram", "redmutexd_store_latency_seconds",
+	      "How long the store took to answer.");
+	LIST_FOREACH (store, &walk->server->stores, entry) {
+		if (sum_url(walk, store, &sum))
+			tell_histogram(walk, sum.latency_buckets, N_BUCKETS(sum.latency_buckets),
+				       sum.latency_us_sum);
+	}
 }
 
-size_t stats_walk(struct server *server, stats_fn *tell, void *arg)
+size_t stats_walk(struct server *server, const struct stats_reader *reader)
 {
-	size_t n = 0;
+	struct walk walk = {.server = server, .reader = reader};
 
 	gauges_update(server);
-	for (size_t i = 0; i < n_stats_metrics; i++)
-		if (!stats_metrics[i].of_section)
-			n += stats_walk_metric(server, &stats_metrics[i], tell, arg);
-	return n;
+	begin(&walk, "gauge", "redmutexd_build_info", "The version of the daemon; always 1.");
+	tell_labelled(&walk, "version", PACKAGE_VERSION, 1);
+	gauge(&walk, "redmutexd_uptime_seconds",
+	      SECONDS(server_now_us(server) - server->stats.started_us),
+	      "Time since the daemon started.");
+	walk_clients(&walk);
+	walk_gauges(&walk);
+	walk_locks(&walk);
+	walk_loop(&walk);
+	walk_stores(&walk);
+	gauge(&walk, "process_resident_memory_bytes", resident_memory(),
+	      "Memory that the daemon uses.");
+	counter(&walk, "process_cpu_seconds_total", cpu_seconds(),
+		"Processor time that the daemon has used.");
+	return walk.n;
 }

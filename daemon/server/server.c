@@ -24,10 +24,10 @@
 #include "serve/session.h"
 #include "serve/session_end.h"
 #include "serve/state.h"
-#include "serve/stats.h"
 #include "serve/turns.h"
 #include "server/handover.h"
 #include "util/alloc.h"
+#include "util/histogram.h"
 #include "util/log.h"
 
 #define MS_US INT64_C(1000)
@@ -298,7 +298,8 @@ static void measure_turn(struct server *server, bool busy)
 		return;
 	now_us = server_now_us(server);
 	if (server->turn_from_us != 0)
-		stats_count_turn(server, now_us - server->turn_from_us);
+		HISTOGRAM_COUNT(server->stats.turn_buckets, server->stats.turn_us_sum,
+				now_us - server->turn_from_us);
 	server->turn_from_us = busy ? now_us : 0;
 }
 

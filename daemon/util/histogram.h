@@ -24,9 +24,10 @@ static inline size_t histogram_bucket(int64_t us, size_t n_buckets)
 	return bucket;
 }
 
+#define N_BUCKETS(buckets) (sizeof(buckets) / sizeof(*(buckets)))
+
 /* Counts a duration in an array of buckets, and adds it to their sum. */
 #define HISTOGRAM_COUNT(buckets, sum_us, us)                                                       \
-	((buckets)[histogram_bucket(us, sizeof(buckets) / sizeof(*(buckets)))]++,                  \
-	 (sum_us) += (uint64_t)(us))
+	((buckets)[histogram_bucket(us, N_BUCKETS(buckets))]++, (sum_us) += (uint64_t)(us))
 
 #endif
