@@ -254,19 +254,15 @@ void listener_inherit(struct listener *listener, const char *path, int lock_fd)
 }
 
 void listener_save(struct listener *listener, struct record_writer *w,
-		   void (*keep)(void *arg, int fd), void *arg)
+		   void (*put_fd)(void *arg, const char *key, int fd), void *arg)
 {
 	static const char *const keys[SOCKETS_MAX] = {"fd", "fd2"};
 
-	for (int i = 0; i < SOCKETS_MAX && i < listener->n_sockets; i++) {
-		record_put_number(w, keys[i], listener->sockets[i].fd);
-		keep(arg, listener->sockets[i].fd);
-	}
+	for (int i = 0; i < SOCKETS_MAX && i < listener->n_sockets; i++)
+		put_fd(arg, keys[i], listener->sockets[i].fd);
 	record_put_text(w, "path", listener->path);
-	if (listener->lock_fd < 0)
-		return;
-	record_put_number(w, "lock_fd", listener->lock_fd);
-	keep(arg, listener->lock_fd);
+	if (listener->lock_fd >= 0)
+		put_fd(arg, "lock_fd", listener->lock_fd);
 }
 
 /* Return: a descriptor that holds the lock file, or a negative errno that was logged. */

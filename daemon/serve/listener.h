@@ -29,10 +29,9 @@ int listener_adopt(struct listener *listener, int fd);
  * @lock_fd: holds the lock file; -1: there is none
  */
 void listener_inherit(struct listener *listener, const char *path, int lock_fd);
-/* Writes the sockets and the fields for listener_inherit() to a record. Calls keep() with each
- * descriptor it needs. */
+/* Adds the sockets and the arguments of listener_inherit() to a record, descriptors by put_fd(). */
 void listener_save(struct listener *listener, struct record_writer *w,
-		   void (*keep)(void *arg, int fd), void *arg);
+		   void (*put_fd)(void *arg, const char *key, int fd), void *arg);
 
 /* Accepts waiting clients. Only needed while the event loop does not run. */
 void listener_accept(struct listener *listener);

@@ -417,14 +417,13 @@ struct metrics *metrics_open(struct server *server)
 	return metrics;
 }
 
-void metrics_save(struct metrics *metrics, struct record_writer *w, void (*keep)(void *arg, int fd),
-		  void *arg)
+void metrics_save(struct metrics *metrics, struct record_writer *w,
+		  void (*put_fd)(void *arg, const char *key, int fd), void *arg)
 {
 	if (!metrics->place)
 		return;
 	record_put_text(w, "place", metrics->place);
-	record_put_number(w, "fd", metrics->fd);
-	keep(arg, metrics->fd);
+	put_fd(arg, "fd", metrics->fd);
 }
 
 struct metrics *metrics_inherit(struct server *server, const char *place, int fd)

@@ -23,8 +23,8 @@ void metrics_reload(struct metrics *metrics);
  * metrics_inherit() continues in the new program.
  * @place: the previous program's metrics_listen
  */
-void metrics_save(struct metrics *metrics, struct record_writer *w, void (*keep)(void *arg, int fd),
-		  void *arg);
+void metrics_save(struct metrics *metrics, struct record_writer *w,
+		  void (*put_fd)(void *arg, const char *key, int fd), void *arg);
 struct metrics *metrics_inherit(struct server *server, const char *place, int fd);
 void metrics_close(struct metrics *metrics); /* accepts NULL */
 

@@ -80,49 +80,6 @@ struct handover {
 	char output[OUTPUT_SIZE]; /* the beginning of the child's output, as a string */
 };
 
-/* ------------------------------------------------------------------ descriptors */
-
-static bool is_ready(const struct handover_fds *fds, size_t fd)
-{
-	return fd < fds->n_ready && fds->is_ready[fd];
-}
-
-/* Makes execve(2) close all descriptors that are not ready. Return: false: the kernel can't */
-static bool close_others_on_exec(const struct handover_fds *fds)
-{
-	unsigned first = STDERR_FILENO + 1;
-
-	for (unsigned fd = first; fd < fds->n_ready; fd++) {
-		if (!fds->is_ready[fd])
-			continue;
-		if (first < fd && !handover_close_range_on_exec(first, fd - 1))
-			return false;
-		first = fd + 1;
-	}
-	return handover_close_range_on_exec(first, ~0U);
-}
-
-/* Lets the next program inherit these descriptors, but not those that libraries have opened. */
-static void inherit_only(const struct handover_fds *fds)
-{
-	const bool keeps_ready = close_others_on_exec(fds);
-
-	if (!keeps_ready)
-		handover_close_on_exec();
-	for (size_t i = 0; i < fds->n; i++) {
-		if (!keeps_ready || !is_ready(fds, (size_t)fds->fds[i]))
-			fcntl(fds->fds[i], F_SETFD, 0);
-	}
-}
-
-static void fds_free(const struct handover_fds *fds)
-{
-	if (fds->unread_fd > 0)
-		close(fds->unread_fd);
-	free(fds->fds);
-	free(fds->is_ready);
-}
-
 /* ------------------------------------------------------------------ the state */
 
 static void state_end(struct handover *handover)
@@ -163,11 +120,11 @@ static bool state_go_on(struct handover *handover)
 }
 
 /* Completes the state: see saver_finish(). Return: its descriptor, borrowed; -1: logged */
-static int state_finish(struct handover *handover, int64_t since_us, struct handover_fds *fds)
+static int state_finish(struct handover *handover, int64_t since_us)
 {
 	int fd;
 
-	saver_finish(handover->saver, since_us, fds);
+	saver_finish(handover->saver, since_us);
 	fd = record_flush(&handover->w);
 	if (fd >= 0)
 		return fd;
@@ -434,12 +391,10 @@ static void trial_watch(struct handover *handover)
 
 static bool trial_start(struct handover *handover)
 {
-	struct handover_fds fds = {0};
-	const int state_fd = state_finish(handover, 0, &fds);
+	const int state_fd = state_finish(handover, 0);
 	int output_fd;
 	pid_t pid;
 
-	fds_free(&fds);
 	if (state_fd < 0)
 		return false;
 	output_fd = memfd_create("redmutexd_trial", MFD_CLOEXEC);
@@ -499,7 +454,6 @@ static bool has_list(const struct server *server)
  */
 static void execute(struct handover *handover)
 {
-	struct handover_fds fds = {0};
 	struct server *server = handover->server;
 	struct sweeper sweeper = {0};
 	int state_fd, error;
@@ -508,18 +462,16 @@ static void execute(struct handover *handover)
 	/* A LIST goes on where it is, so it needs the records in the order of the mutexes. */
 	if (has_list(server))
 		state_begin(handover);
-	state_fd = state_finish(handover, handover->since_us, &fds);
-	if (state_fd < 0) {
-		fds_free(&fds);
+	state_fd = state_finish(handover, handover->since_us);
+	if (state_fd < 0)
 		return;
-	}
 	if (handover->env.leaving)
 		handover->env.leaving(handover->env.arg, true);
 	/* Earlier releases would not collect it. */
 	if (handover->release >= RELEASE(0, 4) &&
 	    table_n_mutexes(server->table) + server->n_sessions >= SWEEPER_OBJECTS_MIN)
 		sweeper_start(&sweeper);
-	inherit_only(&fds);
+	saver_pass_fds(handover->saver);
 	fcntl(state_fd, F_SETFD, 0);
 	snprintf(text, sizeof(text), "%d", state_fd);
 	setenv(HANDOVER_VARIABLE, text, 1);
@@ -528,7 +480,6 @@ static void execute(struct handover *handover)
 	sweeper_stop(&sweeper);
 	unsetenv(HANDOVER_VARIABLE);
 	handover_close_on_exec();
-	fds_free(&fds);
 	if (handover->env.leaving)
 		handover->env.leaving(handover->env.arg, false);
 	log_error("upgrade: can't execute %s: %s; going on with redmutexd " PACKAGE_VERSION,

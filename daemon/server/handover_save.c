@@ -39,11 +39,20 @@ enum { OUTPUT_FILED = 1025 };
 /* The room of the smallest index. Unused room takes no memory. */
 enum { ENTRIES_MIN = 100000 };
 
+/* What becomes of a descriptor when the next program is executed. */
+enum fd_fate {
+	FD_CLOSED,
+	FD_PASSED, /* a record names it, so the next program has to inherit it */
+	FD_READY,  /* the same, and make_ready() has cleared its FD_CLOEXEC already */
+};
+
 struct saver {
 	struct table_namer namer;
 	struct server *server;
 	struct record_writer *w;
-	struct handover_fds *fds;
+	unsigned char *fates; /* owned; an enum fd_fate for each descriptor below n_fates */
+	size_t n_fates;
+	int unread_fd; /* owned; the file with unread output; 0: none */
 	bool rehearse;
 	/* References to the sections that have a number. Some are not configured any more. */
 	struct section **sections;
@@ -65,7 +74,10 @@ struct saver {
 	uint64_t n_ahead_records;
 };
 
-bool handover_close_range_on_exec(unsigned first, unsigned last)
+/* ------------------------------------------------------------------ descriptors */
+
+/* Makes execve(2) close these descriptors. Return: false: the kernel is older than Linux 5.11 */
+static bool close_range_on_exec(unsigned first, unsigned last)
 {
 #ifdef SYS_close_range /* one call: thousands would lengthen the pause of an upgrade */
 	return syscall(SYS_close_range, first, last, 1U << 2 /* CLOSE_RANGE_CLOEXEC */) == 0;
@@ -81,7 +93,7 @@ void handover_close_on_exec(void)
 	const struct dirent *entry;
 	DIR *dir;
 
-	if (handover_close_range_on_exec(STDERR_FILENO + 1, ~0U))
+	if (close_range_on_exec(STDERR_FILENO + 1, ~0U))
 		return;
 	dir = opendir("/proc/self/fd");
 	while (dir && (entry = readdir(dir))) {
@@ -94,16 +106,60 @@ void handover_close_on_exec(void)
 		closedir(dir);
 }
 
-static void keep_fd(void *arg, int fd)
+/* Notes that the next program needs the descriptor. One that is FD_READY stays so. */
+static void pass_fd(struct saver *save, int fd, enum fd_fate fate)
 {
-	struct handover_fds *fds = arg;
+	const size_t at = (size_t)fd;
 
-	if (fds->n == fds->size) {
-		fds->size = fds->size ? 2 * fds->size : 64;
-		fds->fds = xrealloc(fds->fds, fds->size, sizeof(*fds->fds));
+	if (save->rehearse)
+		return;
+	if (at >= save->n_fates) {
+		save->fates = xrealloc(save->fates, 2 * at + 1, 1);
+		memset(save->fates + save->n_fates, FD_CLOSED, 2 * at + 1 - save->n_fates);
+		save->n_fates = 2 * at + 1;
 	}
-	fds->fds[fds->n++] = fd;
+	if (save->fates[at] != FD_READY)
+		save->fates[at] = fate;
 }
+
+/* Adds a field with a descriptor to the open record, and passes the descriptor on. */
+static void put_fd(void *arg, const char *key, int fd)
+{
+	struct saver *save = arg;
+
+	record_put_number(save->w, key, fd);
+	pass_fd(save, fd, FD_PASSED);
+}
+
+/* Makes execve(2) close all descriptors that are not FD_READY. Return: false: the kernel can't */
+static bool close_others_on_exec(const struct saver *save)
+{
+	unsigned first = STDERR_FILENO + 1;
+
+	for (unsigned fd = first; fd < save->n_fates; fd++) {
+		if (save->fates[fd] != FD_READY)
+			continue;
+		if (first < fd && !close_range_on_exec(first, fd - 1))
+			return false;
+		first = fd + 1;
+	}
+	return close_range_on_exec(first, ~0U);
+}
+
+void saver_pass_fds(const struct saver *save)
+{
+	const bool keeps_ready =
+		close_others_on_exec(save); /* also those that libraries have opened */
+
+	if (!keeps_ready)
+		handover_close_on_exec();
+	for (size_t fd = 0; fd < save->n_fates; fd++) {
+		if (save->fates[fd] == FD_PASSED || (save->fates[fd] == FD_READY && !keeps_ready))
+			fcntl((int)fd, F_SETFD, 0);
+	}
+}
+
+/* ------------------------------------------------------------------ records */
 
 static uint64_t name_holder(struct table_namer *namer, const struct holder *holder)
 {
@@ -200,12 +256,6 @@ static void save_section(struct saver *save, const struct section *section)
 	record_end(w);
 }
 
-static void save_sections(struct saver *save)
-{
-	for (size_t i = 0; i < save->n_sections; i++)
-		save_section(save, save->sections[i]);
-}
-
 /* A session or a watched process, with its number. */
 struct numbered {
 	struct holder *holder;
@@ -267,9 +317,8 @@ static void save_owners(struct saver *save)
 	HASH_ITER (hh, save->server->owners, owner, next) {
 		record_begin(w, "owner");
 		record_put_rows(w, owner_rows, owner);
-		record_put_number(w, "fd", owner->pidfd);
+		put_fd(save, "fd", owner->pidfd);
 		record_end(w);
-		keep_fd(save->fds, owner->pidfd);
 	}
 }
 
@@ -304,17 +353,15 @@ static void save_call(struct saver *save, struct call *call)
 }
 
 /* Appends the output to the file of unread output. Return: its offset there; -1: failure */
-static int64_t file_output(struct handover_fds *fds, const struct buffer *out)
+static int64_t file_output(struct saver *save, const struct buffer *out)
 {
 	int64_t at;
 
-	if (fds->unread_fd == 0) {
-		fds->unread_fd = memfd_create("redmutexd_unread", MFD_CLOEXEC);
-		keep_fd(fds, fds->unread_fd);
-	}
-	at = lseek(fds->unread_fd, 0, SEEK_END);
+	if (save->unread_fd == 0)
+		save->unread_fd = memfd_create("redmutexd_unread", MFD_CLOEXEC);
+	at = lseek(save->unread_fd, 0, SEEK_END);
 	for (size_t done = 0; done < out->len;) {
-		const ssize_t n = pwrite(fds->unread_fd, buffer_bytes(out) + done, out->len - done,
+		const ssize_t n = pwrite(save->unread_fd, buffer_bytes(out) + done, out->len - done,
 					 (off_t)(at + (int64_t)done));
 
 		if (n < 0 && errno != EINTR)
@@ -333,7 +380,7 @@ static void save_output(struct saver *save, const struct session *session)
 	if (out->len == 0 || save->rehearse)
 		return;
 	if (out->len >= OUTPUT_FILED) {
-		at = file_output(save->fds, out);
+		at = file_output(save, out);
 		if (w->pause)
 			w->pause(w->arg);
 	}
@@ -341,7 +388,7 @@ static void save_output(struct saver *save, const struct session *session)
 		record_put_bytes(w, "out", buffer_bytes(out), out->len);
 		return;
 	}
-	record_put_number(w, "out_fd", save->fds->unread_fd);
+	put_fd(save, "out_fd", save->unread_fd);
 	record_put_number(w, "out_at", at);
 	record_put_number(w, "out_len", (int64_t)out->len);
 }
@@ -356,16 +403,13 @@ static void save_session(struct saver *save, struct session *session, uint64_t i
 	record_begin(w, "session");
 	record_put_number(w, "id", (int64_t)id);
 	record_put_rows(w, session_rows, session);
-	record_put_number(w, "fd", session->fd);
+	put_fd(save, "fd", session->fd);
 	if (session->in.len > 0)
 		record_put_bytes(w, "in", buffer_bytes(&session->in), session->in.len);
 	save_output(save, session);
-	for (unsigned i = 0; i < session->passed.n; i++) {
-		record_put_number(w, passed_keys[i], session->passed.list[i].fd);
-		keep_fd(save->fds, session->passed.list[i].fd);
-	}
+	for (unsigned i = 0; i < session->passed.n; i++)
+		put_fd(save, passed_keys[i], session->passed.list[i].fd);
 	record_end(w);
-	keep_fd(save->fds, session->fd);
 	TAILQ_FOREACH (call, &session->calls, entry) {
 		if (call->save_id != 0)
 			save_call(save, call);
@@ -394,32 +438,6 @@ static void sort_sessions(struct saver *save)
 	free(all);
 }
 
-/* Has make_ready() seen the session? A session that came later has a higher number, or none. */
-static bool is_ready(const struct saver *save, const struct session *session)
-{
-	return session->save_id >= 1 && session->save_id <= save->last_ready;
-}
-
-/* Notes the descriptors of these sessions. Call it before sort_sessions() changes the numbers. */
-static void note_ready(const struct saver *save)
-{
-	struct handover_fds *fds = save->fds;
-	const struct session *session;
-
-	TAILQ_FOREACH (session, &save->server->sessions, entry) {
-		const size_t fd = (size_t)session->fd;
-
-		if (!is_ready(save, session))
-			continue;
-		if (fd >= fds->n_ready) {
-			fds->is_ready = xrealloc(fds->is_ready, 2 * fd, sizeof(bool));
-			memset(fds->is_ready + fds->n_ready, 0, 2 * fd - fds->n_ready);
-			fds->n_ready = 2 * fd;
-		}
-		fds->is_ready[fd] = true;
-	}
-}
-
 /* Numbers the open sessions and their calls. */
 static void name_sessions(struct saver *save)
 {
@@ -427,7 +445,14 @@ static void name_sessions(struct saver *save)
 	struct session *session;
 	struct call *call;
 
-	note_ready(save);
+	/*
+	 * Finds the sessions that make_ready() has seen, before sort_sessions() changes the
+	 * numbers. A session that came later has a higher number, or none.
+	 */
+	TAILQ_FOREACH (session, &save->server->sessions, entry) {
+		if (session->save_id >= 1 && session->save_id <= save->last_ready)
+			pass_fd(save, session->fd, FD_READY);
+	}
 	sort_sessions(save);
 	TAILQ_FOREACH (session, &save->server->sessions, entry) {
 		TAILQ_FOREACH (call, &session->calls, entry)
@@ -490,10 +515,9 @@ static void save_head(struct saver *save, int64_t since_us)
 	if (!journal)
 		return;
 	record_begin(w, "journal");
-	record_put_number(w, "fd", journal->fd);
+	put_fd(save, "fd", journal->fd);
 	record_put_text(w, "path", journal->path);
 	record_end(w);
-	keep_fd(save->fds, journal->fd);
 }
 
 /* Not of the type `layout`: release 0.3.0 would then skip the records that were written ahead. */
@@ -508,10 +532,8 @@ static void save_parts(struct saver *save, size_t table_at, size_t rest_at, size
 	record_put_number(w, "table_at", (int64_t)table_at);
 	record_put_number(w, "rest_at", (int64_t)rest_at);
 	record_put_number(w, "sessions_at", (int64_t)sessions_at);
-	if (save->index && !save->rehearse) {
-		record_put_number(w, "index_fd", save->index_fd);
-		keep_fd(save->fds, save->index_fd);
-	}
+	if (save->index && !save->rehearse)
+		put_fd(save, "index_fd", save->index_fd);
 	record_end(w);
 }
 
@@ -528,7 +550,7 @@ static size_t n_unsaved(const struct saver *save)
 	return table_n_unsaved(server->table);
 }
 
-void saver_finish(struct saver *save, int64_t since_us, struct handover_fds *fds)
+void saver_finish(struct saver *save, int64_t since_us)
 {
 	struct server *server = save->server;
 	struct record_writer *w = save->w;
@@ -538,7 +560,6 @@ void saver_finish(struct saver *save, int64_t since_us, struct handover_fds *fds
 	size_t table_at, rest_at, sessions_at;
 	uint64_t id = 0;
 
-	save->fds = fds;
 	save->rehearse = since_us == 0;
 	save->head_at = record_offset(w);
 	save->n_ahead_records = w->n_records;
@@ -563,13 +584,14 @@ void saver_finish(struct saver *save, int64_t since_us, struct handover_fds *fds
 		table_save(server->table, w, &save->namer);
 
 	rest_at = record_offset(w);
-	save_sections(save);
+	for (size_t i = 0; i < save->n_sections; i++)
+		save_section(save, save->sections[i]);
 	save_counters(save);
 	record_begin(w, "listener");
-	listener_save(server->listener, w, keep_fd, fds);
+	listener_save(server->listener, w, put_fd, save);
 	record_end(w);
 	record_begin(w, "metrics");
-	metrics_save(server->metrics, w, keep_fd, fds);
+	metrics_save(server->metrics, w, put_fd, save);
 	record_end(w);
 	save_owners(save);
 	accounts_save(&server->accounts, w);
@@ -706,6 +728,9 @@ void saver_free(struct saver *save)
 		((struct section_access *)save->sections[i]->access)->save_id = 0;
 		section_unref(save->sections[i]);
 	}
+	if (save->unread_fd > 0)
+		close(save->unread_fd);
+	free(save->fates);
 	free(save->sections);
 	free(save->session_fds);
 	free(save);

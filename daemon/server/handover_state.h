@@ -11,20 +11,8 @@ struct record_writer;
 struct saver;
 struct server;
 
-/* The descriptors that the next program inherits. The records contain their numbers. */
-struct handover_fds {
-	int *fds; /* owned */
-	size_t n, size;
-	/* Owned; [n_ready], by descriptor: it stays open over execve(2) already. */
-	bool *is_ready;
-	size_t n_ready;
-	int unread_fd; /* owned; the file with unread output; 0: none */
-};
-
 /* Makes execve(2) close all descriptors but the standard ones. */
 void handover_close_on_exec(void);
-/* Makes execve(2) close these descriptors. Return: false: the kernel is older than Linux 5.11 */
-bool handover_close_range_on_exec(unsigned first, unsigned last);
 
 /* Maps a file with records. Return: its text, for records_unmap(); NULL: errno says why */
 char *records_map(int fd, size_t *len);
@@ -51,12 +39,13 @@ size_t saver_n_portions(const struct saver *saver);
  * saver_finish - write the rest of the state, and its end
  * @since_us: when the daemon stopped reading requests. 0: the state is only for a check of the new
  * program: it lacks unread output and the content of stores, and no socket is touched
- * @fds: out, initially empty: the descriptors that the next program needs
  *
  * Call it at the end of a turn, when all answers of the core have been delivered. If
  * saver_write_ahead() was called, table_ahead_has_all() has to be true.
  */
-void saver_finish(struct saver *saver, int64_t since_us, struct handover_fds *fds);
+void saver_finish(struct saver *saver, int64_t since_us);
+/* Lets only the descriptors that the finished state names stay open over execve(2). */
+void saver_pass_fds(const struct saver *saver);
 /*
  * Undoes saver_finish() after the check, so that the state can go on. From then on until
  * saver_free(), connections may stay open over execve(2).

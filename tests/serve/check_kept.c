@@ -105,7 +105,6 @@ START_TEST(what_release_0_1_0_saved_of_clients_comes_back)
 		static const char *const types[] = {"store", "owner", "session", "call", NULL};
 		const char *srcdir = getenv("srcdir");
 		struct record_reader before, after;
-		struct handover_fds fds = {0};
 		struct saver *saver;
 		struct record_writer w = {0};
 		struct record record, again;
@@ -126,7 +125,7 @@ START_TEST(what_release_0_1_0_saved_of_clients_comes_back)
 		server->metrics = metrics_open(server);
 		record_open(&w, "test");
 		saver = saver_new(server, &w);
-		saver_finish(saver, 0, &fds);
+		saver_finish(saver, 0);
 		saver_free(saver);
 		ck_assert(record_reader_init(&before, data, len));
 		ck_assert(record_reader_init(&after, w.data, w.len));
@@ -140,7 +139,6 @@ START_TEST(what_release_0_1_0_saved_of_clients_comes_back)
 		}
 		ck_assert_uint_eq(n, 7);
 		record_writer_deinit(&w);
-		free(fds.fds);
 		records_unmap(data, len);
 		server_free(server);
 		event_base_free(base);
