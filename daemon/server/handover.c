@@ -607,70 +607,37 @@ int handover_check(const struct server_env *env, struct conf *conf, int fd)
 	return fflush(stdout) == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }
 
-/*
- * Finds the first record of that type. Searches only the head, up to the first `store`.
- * Return: the mapped state, to which the record points, for records_unmap(); NULL: none.
- */
-static char *find_record(int fd, const char *type, struct record_reader *reader,
-			 struct record *record, size_t *len)
-{
-	char *data = records_map(fd, len);
-
-	if (data && record_reader_begin(reader, data, *len)) {
-		records_find_head(data, *len, reader);
-		while (record_next(reader, record) && !record_is(record, "store")) {
-			if (record_is(record, type))
-				return data;
-		}
-	}
-	records_unmap(data, *len);
-	return NULL;
-}
-
 /* Logs for how long no requests were read, and the previous program's version. */
 static void log_pause(struct server *server, int fd)
 {
-	struct record_reader reader;
-	struct record record;
-	size_t len;
-	char *data = find_record(fd, "handover", &reader, &record, &len);
+	struct head_record head;
 
-	if (!data)
-		return;
-	log_info("redmutexd " PACKAGE_VERSION
-		 " goes on for redmutexd %s with %u clients, after a pause of %lld us",
-		 reader.program, server->n_sessions,
-		 (long long)(server_now_us(server) - record_number(&record, "since_us")));
-	records_unmap(data, len);
+	if (head_record_find(&head, fd, "handover"))
+		log_info("redmutexd " PACKAGE_VERSION
+			 " goes on for redmutexd %s with %u clients, after a pause of %lld us",
+			 head.reader.program, server->n_sessions,
+			 (long long)(server_now_us(server) -
+				     record_number(&head.record, "since_us")));
+	records_unmap(head.data, head.len);
 }
 
 int handover_journal(int fd, char **path)
 {
-	struct record_reader reader;
-	struct record record;
-	size_t len;
-	char *data = find_record(fd, "journal", &reader, &record, &len);
+	struct head_record head;
 	int journal_fd;
 
-	*path = data ? record_text(&record, "path") : NULL;
-	if (!*path)
-		return -1;
-	journal_fd = (int)record_number_within(&record, "fd", STDERR_FILENO + 1, INT32_MAX, -1);
-	records_unmap(data, len);
+	*path = head_record_find(&head, fd, "journal") ? record_text(&head.record, "path") : NULL;
+	journal_fd = *path ? record_fd(&head.record, "fd") : -1;
+	records_unmap(head.data, head.len);
 	return journal_fd;
 }
 
 char *handover_conf(int fd)
 {
-	struct record_reader reader;
-	struct record record;
-	size_t len;
-	char *data = find_record(fd, "conf", &reader, &record, &len), *text;
+	struct head_record head;
+	char *text = head_record_find(&head, fd, "conf") ? record_text(&head.record, "text") : NULL;
 
-	if (!data)
-		return NULL;
-	text = record_text(&record, "text");
-	records_unmap(data, len);
+	records_unmap(head.data, head.len);
 	return text;
 }
 

@@ -159,16 +159,17 @@ static struct section *find_section(struct table_finder *finder, uint64_t name)
 	return names_find(&container_of(finder, struct load, finder)->sections, name);
 }
 
+int record_fd(const struct record *record, const char *key)
+{
+	return (int)record_number_within(record, key, STDERR_FILENO + 1, INT32_MAX, -1);
+}
+
 /* Return: the descriptor that a field names, or a dummy for a check; -1: none. */
 static int load_fd(struct load *load, const char *key)
 {
-	int fd = (int)get(load, key, INT32_MAX);
-
-	if (!record_has(load->record, key))
-		return -1;
-	if (load->rehearse)
+	if (load->rehearse && record_has(load->record, key))
 		return eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-	return fd > STDERR_FILENO ? fd : -1;
+	return record_fd(load->record, key);
 }
 
 static bool load_listener(struct load *load)
@@ -697,14 +698,21 @@ static struct layout find_layout(const char *data, size_t len, struct record_rea
 	sessions = find_part(data, &record, "sessions_at", rest, at);
 	if (sessions)
 		layout.sections.end = sessions;
-	layout.index_fd =
-		(int)record_number_within(&record, "index_fd", STDERR_FILENO + 1, INT32_MAX, -1);
+	layout.index_fd = record_fd(&record, "index_fd");
 	return layout;
 }
 
-void records_find_head(const char *data, size_t len, struct record_reader *reader)
+bool head_record_find(struct head_record *head, int fd, const char *type)
 {
-	*reader = find_layout(data, len, *reader).head;
+	head->data = records_map(fd, &head->len);
+	if (!head->data || !record_reader_begin(&head->reader, head->data, head->len))
+		return false;
+	head->reader = find_layout(head->data, head->len, head->reader).head;
+	while (record_next(&head->reader, &head->record) && !record_is(&head->record, "store")) {
+		if (record_is(&head->record, type))
+			return true;
+	}
+	return false;
 }
 
 /* Maps the index, if there is one, and closes its file. */

@@ -502,7 +502,7 @@ static void save_conf(const struct conf *conf, struct record_writer *w)
 	secret_free(text);
 }
 
-/* find_record() of the new program stops at the first store. These records precede it. */
+/* head_record_find() of the new program stops at the first store. These records precede it. */
 static void save_head(struct saver *save, int64_t since_us)
 {
 	const struct journal_file *journal = save->server->env.journal;

@@ -6,8 +6,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-struct record_reader;
-struct record_writer;
+#include "util/record.h"
+
 struct saver;
 struct server;
 
@@ -54,8 +54,19 @@ void saver_pass_fds(const struct saver *saver);
  */
 bool saver_reopen(struct saver *saver, bool knows_index);
 
-/* Moves a reader from the header to the head of the state, if the state tells where that is. */
-void records_find_head(const char *data, size_t len, struct record_reader *reader);
+/* Return: the inherited descriptor that a field names; -1: none. */
+int record_fd(const struct record *record, const char *key);
+
+/* A record in the head of the state, and the mapped file into which it points. */
+struct head_record {
+	char *data; /* for records_unmap(), even if the record was not found */
+	size_t len;
+	struct record_reader reader;
+	struct record record;
+};
+
+/* Maps the state, and searches its head for a record of that type, up to the first `store`. */
+bool head_record_find(struct head_record *head, int fd, const char *type);
 
 /*
  * server_load - load the state
