@@ -247,9 +247,9 @@ int listener_adopt(struct listener *listener, int fd)
 	return 0;
 }
 
-void listener_inherit(struct listener *listener, const char *path, int lock_fd)
+void listener_inherit(struct listener *listener, char *path, int lock_fd)
 {
-	listener->path = path ? xstrdup(path) : NULL;
+	listener->path = path;
 	listener->lock_fd = lock_fd;
 }
 
@@ -331,7 +331,7 @@ int listener_bind(struct listener *listener, const struct conf *conf)
 		return error;
 	}
 	add_socket(listener, fd);
-	listener_inherit(listener, path, lock_fd);
+	listener_inherit(listener, xstrdup(path), lock_fd);
 	return 0;
 }
 

@@ -25,10 +25,10 @@ int listener_adopt(struct listener *listener, int fd);
 
 /*
  * listener_inherit - take over the socket file of the previous process
- * @path: of the socket, which listener_close() removes; NULL: the service manager keeps it
+ * @path: taken over; of the socket, which listener_close() removes; NULL: no file is removed
  * @lock_fd: holds the lock file; -1: there is none
  */
-void listener_inherit(struct listener *listener, const char *path, int lock_fd);
+void listener_inherit(struct listener *listener, char *path, int lock_fd);
 /* Adds the sockets and the arguments of listener_inherit() to a record, descriptors by put_fd(). */
 void listener_save(struct listener *listener, struct record_writer *w,
 		   void (*put_fd)(void *arg, const char *key, int fd), void *arg);

@@ -59,7 +59,7 @@ struct load {
 	struct greeter *greeter;  /* answers PING and HELLO until all is loaded; NULL: not needed */
 	unsigned n_steps;
 	struct server *server;
-	const struct record *record;
+	struct record record; /* the one that is being loaded */
 	bool rehearse;
 	struct names stores, sections, owners, sessions, calls;
 	struct server_store *store; /* the last store loaded; `stored` records belong to it */
@@ -89,11 +89,8 @@ void records_unmap(char *data, size_t len)
 		munmap(data, len);
 }
 
-static bool refuse(struct load *load, const char *format, ...)
-	__attribute__((format(printf, 2, 3)));
-
-/* Return: false. */
-static bool refuse(struct load *load, const char *format, ...)
+/* Writes the reason why the state can't be loaded. Return: false. */
+__attribute__((format(printf, 2, 3))) static bool refuse(struct load *load, const char *format, ...)
 {
 	va_list args;
 
@@ -105,20 +102,20 @@ static bool refuse(struct load *load, const char *format, ...)
 
 static int64_t get(const struct load *load, const char *key, int64_t max)
 {
-	return record_number_within(load->record, key, 0, max, 0);
+	return record_number_within(&load->record, key, 0, max, 0);
 }
 
 static bool flag(const struct load *load, const char *key)
 {
-	return record_number(load->record, key) != 0;
+	return record_number(&load->record, key) != 0;
 }
 
 /* Adds the object of this record. Return: false if its number is not the next one. */
 static bool names_add(struct load *load, struct names *names, void *thing)
 {
-	if ((uint64_t)record_number(load->record, "id") != names->n + 1)
-		return refuse(load, "a %.*s is out of order", (int)load->record->type.len,
-			      load->record->type.at);
+	if ((uint64_t)record_number(&load->record, "id") != names->n + 1)
+		return refuse(load, "a %.*s is out of order", (int)load->record.type.len,
+			      load->record.type.at);
 	if ((names->n & (names->n + 1)) == 0) /* doubles the array when n is 0, 1, 3, 7, ... */
 		names->things = xrealloc(names->things, 2 * names->n + 2, sizeof(*names->things));
 	names->things[names->n++] = thing;
@@ -167,9 +164,9 @@ int record_fd(const struct record *record, const char *key)
 /* Return: the descriptor that a field names, or a dummy for a check; -1: none. */
 static int load_fd(struct load *load, const char *key)
 {
-	if (load->rehearse && record_has(load->record, key))
+	if (load->rehearse && record_has(&load->record, key))
 		return eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-	return record_fd(load->record, key);
+	return record_fd(&load->record, key);
 }
 
 static bool load_listener(struct load *load)
@@ -180,18 +177,15 @@ static bool load_listener(struct load *load)
 
 	if (server->listener || fd < 0)
 		return refuse(load, "the listening socket is missing");
-	path = record_text(load->record, "path");
+	path = record_text(&load->record, "path");
 	server->listener = listener_new(server);
 	listener_inherit(server->listener, path, load_fd(load, "lock_fd"));
 	if (listener_adopt(server->listener, fd) < 0 ||
-	    (fd2 >= 0 && listener_adopt(server->listener, fd2) < 0)) {
-		free(path);
+	    (fd2 >= 0 && listener_adopt(server->listener, fd2) < 0))
 		return refuse(load, "the listening socket can't be used");
-	}
 	if (path && strcmp(path, server->conf->socket_path) != 0)
 		log_warning("socket has changed, which takes effect when the daemon is started "
 			    "again");
-	free(path);
 	return true;
 }
 
@@ -209,7 +203,7 @@ static bool load_lookout(struct load *load)
 static bool load_metrics(struct load *load)
 {
 	struct server *server = load->server;
-	char *place = load->rehearse ? NULL : record_text(load->record, "place");
+	char *place = load->rehearse ? NULL : record_text(&load->record, "place");
 	const int fd = place && *place ? load_fd(load, "fd") : -1;
 
 	if (fd >= 0 && !server->metrics)
@@ -225,7 +219,7 @@ static bool load_store(struct load *load)
 	char text[256];
 	bool good;
 
-	record_get_rows(load->record, store_settings_rows, &settings);
+	record_get_rows(&load->record, store_settings_rows, &settings);
 	good = store_settings_check(&settings, text, sizeof(text));
 	load->store = good ? server_use_store(load->server, &settings) : NULL;
 	store_settings_deinit(&settings);
@@ -236,7 +230,7 @@ static bool load_store(struct load *load)
 		load->local->n_sections++;
 	}
 	stats = &load->store->store->stats;
-	record_get_rows(load->record, store_stats_rows, stats);
+	record_get_rows(&load->record, store_stats_rows, stats);
 	/* execve(2) has closed all earlier connections to the store: they count as disconnects. */
 	stats->disconnects = stats->connects;
 	return names_add(load, &load->stores, load->store);
@@ -250,7 +244,7 @@ static bool load_login(struct load *load)
 
 	if (!load->store || load->sections.n > 0)
 		return refuse(load, "a login of before comes too late");
-	record_get_rows(load->record, store_settings_rows, &settings);
+	record_get_rows(&load->record, store_settings_rows, &settings);
 	if (store_settings_check(&settings, text, sizeof(text)))
 		server_keep_login(load->store, &settings);
 	store_settings_deinit(&settings);
@@ -275,7 +269,7 @@ static bool load_stored(struct load *load)
 {
 	greet_sometimes(load);
 	if (load->store && load->store->store->class->load)
-		load->store->store->class->load(load->store->store, load->record);
+		load->store->store->class->load(load->store->store, &load->record);
 	return true;
 }
 
@@ -283,7 +277,7 @@ static bool load_stored(struct load *load)
 static struct conf_ids load_ids(const struct load *load, const char *key)
 {
 	uint64_t *numbers = xcalloc(ACCESS_MAX, sizeof(*numbers));
-	struct conf_ids ids = {.n = record_numbers(load->record, key, numbers, ACCESS_MAX)};
+	struct conf_ids ids = {.n = record_numbers(&load->record, key, numbers, ACCESS_MAX)};
 
 	ids.list = xcalloc(ids.n, sizeof(*ids.list));
 	for (size_t i = 0; i < ids.n; i++)
@@ -297,16 +291,16 @@ static bool load_section(struct load *load)
 	const struct server_store *store =
 		names_find(&load->stores, (uint64_t)get(load, "store", INT64_MAX));
 	struct conf_mutex conf = {
-		.name = record_text(load->record, "name"),
+		.name = record_text(&load->record, "name"),
 		.family = flag(load, "family"),
-		.key = record_text(load->record, "key"),
+		.key = record_text(&load->record, "key"),
 		.access = {.restricted = flag(load, "restricted")},
 	};
 	const bool good = store && conf.name && *conf.name && conf.key && *conf.key;
 	struct section *section;
 
 	if (good) {
-		record_get_rows(load->record, mutex_settings_rows, &conf.settings);
+		record_get_rows(&load->record, mutex_settings_rows, &conf.settings);
 		conf.store = store->settings;
 		conf.access.users = load_ids(load, "users");
 		conf.access.groups = load_ids(load, "groups");
@@ -321,7 +315,7 @@ static bool load_section(struct load *load)
 
 static bool load_rest(struct load *load)
 {
-	accounts_load(&load->server->accounts, load->record);
+	accounts_load(&load->server->accounts, &load->record);
 	return true;
 }
 
@@ -330,7 +324,7 @@ static bool load_owner(struct load *load)
 	struct owner before = {0}, *owner;
 	const int fd = load_fd(load, "fd");
 
-	record_get_rows(load->record, owner_rows, &before);
+	record_get_rows(&load->record, owner_rows, &before);
 	HASH_FIND(hh, load->server->owners, &before.pid, sizeof(before.pid), owner);
 	if (fd < 0 || owner)
 		return refuse(load, "a process that owns locks is not known");
@@ -341,9 +335,9 @@ static bool load_owner(struct load *load)
 static bool load_buffer(struct load *load, const char *key, struct buffer *buffer)
 {
 	size_t len;
-	char *bytes = record_bytes(load->record, key, &len);
+	char *bytes = record_bytes(&load->record, key, &len);
 	bool good = bytes ? buffer_append(&load->server->buffers, buffer, bytes, len)
-			  : !record_has(load->record, key);
+			  : !record_has(&load->record, key);
 
 	free(bytes);
 	return good || refuse(load, "what a client sent, or was to read, is incomplete");
@@ -369,7 +363,7 @@ static bool load_output(struct load *load, struct buffer *out)
 	const int64_t at = get(load, "out_at", INT64_MAX),
 		      len = get(load, "out_len", RECORD_SIZE_MAX);
 
-	if (load->rehearse || !record_has(load->record, "out_fd"))
+	if (load->rehearse || !record_has(&load->record, "out_fd"))
 		return load_buffer(load, "out", out);
 	if (load->bytes_fd < 0)
 		load->bytes_fd = load_fd(load, "out_fd");
@@ -387,12 +381,12 @@ static bool load_session(struct load *load)
 
 	/* The greeter may run now: the calls of the previous session are all loaded. */
 	greet_sometimes(load);
-	record_get_rows(load->record, peer_rows, &peer);
+	record_get_rows(&load->record, peer_rows, &peer);
 	if (fd < 0 || session_inherit(server, fd, &peer) < 0)
 		return refuse(load, "the connection of process %d can't be taken over: %s",
 			      (int)peer.pid, fd < 0 ? "it is closed" : strerror(errno));
 	session = TAILQ_LAST(&server->sessions, session_list);
-	record_get_rows(load->record, session_rows, session);
+	record_get_rows(&load->record, session_rows, session);
 	load->session = session;
 	if (!load_buffer(load, "in", &session->in) || !load_output(load, &session->out) ||
 	    !names_add(load, &load->sessions, session))
@@ -428,9 +422,9 @@ static bool load_call(struct load *load)
 	const char *bad;
 	int found = -1;
 
-	if (record_copy_text(load->record, "verb", verb, sizeof(verb)))
+	if (record_copy_text(&load->record, "verb", verb, sizeof(verb)))
 		found = verb_find(span_of(verb));
-	if (found < 0 || !session || !record_copy_text(load->record, "tag", tag, sizeof(tag)))
+	if (found < 0 || !session || !record_copy_text(&load->record, "tag", tag, sizeof(tag)))
 		return refuse(load, "a request of before is not known: %s", verb);
 	request.verb = (enum verb)found;
 	request.tag = span_of(tag);
@@ -445,7 +439,7 @@ static bool load_call(struct load *load)
 		return refuse(load, "a request of before can't be taken over");
 	if (request.verb == VERB_QUIT)
 		session->quit = call;
-	bad = record_get_rows(load->record, call_rows, call);
+	bad = record_get_rows(&load->record, call_rows, call);
 	if (bad)
 		return refuse(load, "the %s of a request makes no sense", bad);
 	return names_add(load, &load->calls, call) &&
@@ -454,33 +448,31 @@ static bool load_call(struct load *load)
 
 static bool load_server(struct load *load)
 {
-	record_get_rows(load->record, server_stats_rows, &load->server->stats);
+	record_get_rows(&load->record, server_stats_rows, &load->server->stats);
 	load->server->stats.upgrades++;
+	return true;
+}
+
+/* Loads a counter of requests or errors. @find: the index of its word; -1: not known */
+static bool load_count(struct load *load, uint64_t *counters, int (*find)(struct span word))
+{
+	char word[64];
+	const bool has_word = record_copy_text(&load->record, "word", word, sizeof(word));
+	const int i = has_word ? find(span_of(word)) : -1;
+
+	if (i >= 0)
+		counters[i] = (uint64_t)get(load, "n", INT64_MAX);
 	return true;
 }
 
 static bool load_requests(struct load *load)
 {
-	for (int i = 0; i < N_VERBS; i++) {
-		char word[64];
-
-		if (record_copy_text(load->record, "word", word, sizeof(word)) &&
-		    strcmp(word, verb_word((enum verb)i)) == 0)
-			load->server->stats.requests[i] = (uint64_t)get(load, "n", INT64_MAX);
-	}
-	return true;
+	return load_count(load, load->server->stats.requests, verb_find);
 }
 
 static bool load_errors(struct load *load)
 {
-	for (int i = 1; i < N_PROTO_ERRORS; i++) {
-		char word[64];
-
-		if (record_copy_text(load->record, "word", word, sizeof(word)) &&
-		    strcmp(word, proto_error_word((enum proto_error)i)) == 0)
-			load->server->stats.errors[i] = (uint64_t)get(load, "n", INT64_MAX);
-	}
-	return true;
+	return load_count(load, load->server->stats.errors, proto_error_find);
 }
 
 /* Continues a LIST. All mutexes must have been loaded. */
@@ -488,7 +480,7 @@ static bool load_list(struct load *load)
 {
 	struct call *call = names_find(&load->calls, (uint64_t)get(load, "call", INT64_MAX));
 
-	if (!call || call->verb != VERB_LIST || call->list || !list_load(call, load->record))
+	if (!call || call->verb != VERB_LIST || call->list || !list_load(call, &load->record))
 		return refuse(load, "a LIST can't be taken over");
 	return true;
 }
@@ -496,7 +488,7 @@ static bool load_list(struct load *load)
 static bool load_look(struct load *load)
 {
 	struct call *call = names_find(&load->calls, (uint64_t)get(load, "call", INT64_MAX));
-	char *name = record_text(load->record, "mutex");
+	char *name = record_text(&load->record, "mutex");
 	struct mutex *mutex = name ? table_find(load->server->table, name, strlen(name)) : NULL;
 
 	free(name);
@@ -507,70 +499,58 @@ static bool load_look(struct load *load)
 	return true;
 }
 
-/* The most entries in one of the lists below, with the NULL at its end. */
-enum { PARTS_MAX = 16 };
+/* The records are loaded in this order. The mutexes come between the last two stages. */
+enum stage {
+	STAGE_CLIENTS, /* first, so that the greeter can answer them */
+	STAGE_STORES,
+	STAGE_SECTIONS,
+	STAGE_LAST,
+};
 
-struct load_part {
+static const struct {
+	enum stage stage;
 	const char *type;
 	bool (*load)(struct load *load);
+} loaders[] = {
+	{STAGE_CLIENTS, "listener", load_listener},
+	{STAGE_CLIENTS, "lookout", load_lookout},
+	{STAGE_CLIENTS, "owner", load_owner},
+	{STAGE_CLIENTS, "rest", load_rest},
+	{STAGE_CLIENTS, "session", load_session},
+	{STAGE_CLIENTS, "call", load_call},
+	{STAGE_STORES, "store", load_store},
+	{STAGE_STORES, "login", load_login},
+	{STAGE_STORES, "stored", load_stored},
+	{STAGE_SECTIONS, "section", load_section},
+	{STAGE_LAST, "list", load_list},
+	{STAGE_LAST, "look", load_look},
+	{STAGE_LAST, "server", load_server},
+	{STAGE_LAST, "requests", load_requests},
+	{STAGE_LAST, "errors", load_errors},
+	{STAGE_LAST, "metrics", load_metrics},
 };
 
-/*
- * Sessions are loaded first, so that the greeter can answer them. Stores and sections are loaded
- * before the mutexes, which use them, and `last_parts` after the mutexes.
- */
-static const struct load_part session_parts[] = {
-	{"listener", load_listener},
-	{"lookout", load_lookout},
-	{"owner", load_owner},
-	{"rest", load_rest},
-	{"session", load_session},
-	{"call", load_call},
-	{NULL, NULL},
-};
-static const struct load_part store_parts[] = {
-	{"store", load_store},
-	{"login", load_login},
-	{"stored", load_stored},
-	{NULL, NULL},
-};
-static const struct load_part section_parts[] = {
-	{"section", load_section},
-	{NULL, NULL},
-};
-static const struct load_part last_parts[] = {
-	{"list", load_list},
-	{"look", load_look},
-	{"server", load_server},
-	{"requests", load_requests},
-	{"errors", load_errors},
-	{"metrics", load_metrics},
-	{NULL, NULL},
-};
+enum { N_LOADERS = sizeof(loaders) / sizeof(*loaders) };
 
-static bool load_parts(struct load *load, struct record_reader reader,
-		       const struct load_part *parts)
+/* Loads the records of one stage, and skips all others. */
+static bool load_stage(struct load *load, struct record_reader reader, enum stage stage)
 {
-	const char *types[PARTS_MAX];
-	struct record record;
-	bool good = true;
-	size_t n = 0;
+	const char *types[N_LOADERS + 1] = {NULL};
 
 	if (load->greeter)
 		greeter_work(load->greeter);
-	do
-		types[n] = parts[n].type;
-	while (parts[n++].type);
-	/* cppcheck-suppress autoVariables ; load->record is reset below */
-	load->record = &record;
-	while (good && record_next_of(&reader, types, &record)) {
-		for (const struct load_part *part = parts; good && part->type; part++) {
-			if (record_is(&record, part->type) && !part->load(load))
-				good = false;
+	for (size_t i = 0, n = 0; i < N_LOADERS; i++) {
+		if (loaders[i].stage == stage)
+			types[n++] = loaders[i].type;
+	}
+	while (record_next_of(&reader, types, &load->record)) {
+		for (size_t i = 0; i < N_LOADERS; i++) {
+			if (loaders[i].stage == stage &&
+			    record_is(&load->record, loaders[i].type) && !loaders[i].load(load))
+				return false;
 		}
 	}
-	load->record = NULL;
-	return good && (!*reader.why || refuse(load, "%s", reader.why));
+	return !*reader.why || refuse(load, "%s", reader.why);
 }
 
 /* Will each loaded request be answered? It must be in the table, or belong to a LIST. */
@@ -752,7 +732,7 @@ static bool load_mutexes(struct load *load, const struct layout *layout)
 		reader.at = layout->ahead;
 	keys.at = layout->ahead;
 	keys.end = layout->head.at;
-	return load_parts(load, keys, store_parts) &&
+	return load_stage(load, keys, STAGE_STORES) &&
 	       table_load(table, reader, &load->finder, load->why, load->size);
 }
 
@@ -797,10 +777,10 @@ static bool load_all(struct load *load, struct record_reader reader)
 
 		load->greeter = greeter_new(load->server, (size_t)(reader.end - from) / MUTEX_SIZE);
 	}
-	if (!load_parts(load, layout.rest, session_parts) ||
-	    !load_parts(load, layout.head, store_parts) ||
-	    !load_parts(load, layout.sections, section_parts) || !load_mutexes(load, &layout) ||
-	    !load_parts(load, has_list(load) ? layout.rest : layout.sections, last_parts) ||
+	if (!load_stage(load, layout.rest, STAGE_CLIENTS) ||
+	    !load_stage(load, layout.head, STAGE_STORES) ||
+	    !load_stage(load, layout.sections, STAGE_SECTIONS) || !load_mutexes(load, &layout) ||
+	    !load_stage(load, has_list(load) ? layout.rest : layout.sections, STAGE_LAST) ||
 	    !check_calls(load))
 		return false;
 	if (!load->server->listener)
@@ -817,13 +797,10 @@ bool server_load(struct server *server, int fd, bool rehearse, char *why, size_t
 	bool good;
 
 	*load = (struct load){
-		.finder =
-			{
-				.holder = find_holder,
-				.request = find_request,
-				.section = find_section,
-				.pause = pause_table,
-			},
+		.finder.holder = find_holder,
+		.finder.request = find_request,
+		.finder.section = find_section,
+		.finder.pause = pause_table,
 		.n_refs = 1,
 		.server = server,
 		.rehearse = rehearse,
