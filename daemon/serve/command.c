@@ -4,6 +4,7 @@
 
 #include "serve/command.h"
 
+#include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -32,10 +33,20 @@ static const char at_auxiliary[] =
 	"the key of this name is another mutex's, or an auxiliary key of it (fence, holder, slot, "
 	"...): take another name";
 
-static void refuse(struct session *session, const struct request *request, enum proto_error error,
-		   const char *text)
+/* Answers the request with an error. Return: false, for the caller to return. */
+__attribute__((format(printf, 4, 5))) static bool refuse(struct session *session,
+							 const struct request *request,
+							 enum proto_error error, const char *format,
+							 ...)
 {
+	char text[1024];
+	va_list args;
+
+	va_start(args, format);
+	vsnprintf(text, sizeof(text), format, args);
+	va_end(args);
 	session_error(session, request->tag, error, text);
+	return false;
 }
 
 /*
@@ -54,9 +65,10 @@ static struct mutex *command_mutex(struct session *session, const struct request
 		family = table_section(table, request->name.at, request->name.len);
 	section = mutex ? mutex_section(mutex) : family;
 	if (!section) {
-		refuse(session, request, PROTO_E_UNKNOWN_MUTEX,
-		       table_covers(table, request->name.at, request->name.len) ? at_auxiliary
-										: NULL);
+		session_error(session, request->tag, PROTO_E_UNKNOWN_MUTEX,
+			      table_covers(table, request->name.at, request->name.len)
+				      ? at_auxiliary
+				      : NULL);
 		return NULL;
 	}
 	if (!server_allows(section, session)) {
@@ -74,7 +86,7 @@ static bool is_refused(struct session *session, const struct request *request,
 
 	if (!account_refuses(session->account, kind, why, sizeof(why)))
 		return false;
-	refuse(session, request, PROTO_E_LIMIT, why);
+	refuse(session, request, PROTO_E_LIMIT, "%s", why);
 	return true;
 }
 
@@ -84,11 +96,10 @@ static struct call *command_call(struct session *session, const struct request *
 {
 	const unsigned max = session->server->conf->max_pending_per_client;
 	struct call *call;
-	char text[80];
 
 	if (session->n_calls >= max) {
-		snprintf(text, sizeof(text), "max_pending_per_client: %u requests are open", max);
-		refuse(session, request, PROTO_E_LIMIT, text);
+		refuse(session, request, PROTO_E_LIMIT,
+		       "max_pending_per_client: %u requests are open", max);
 		return NULL;
 	}
 	if (request_waits(request) && is_refused(session, request, ACCOUNT_WAITERS))
@@ -111,14 +122,10 @@ static bool may_have_another_lock(struct session *session, const struct request 
 {
 	const unsigned max = session->server->conf->max_locks_per_client;
 	const struct holder *holder = &session->holder;
-	char text[80];
 
-	if (holder->n_acquired + holder->backlog.n + holder->n_asking >= max) {
-		snprintf(text, sizeof(text), "max_locks_per_client: no more than %u at a time",
-			 max);
-		refuse(session, request, PROTO_E_LIMIT, text);
-		return false;
-	}
+	if (holder->n_acquired + holder->backlog.n + holder->n_asking >= max)
+		return refuse(session, request, PROTO_E_LIMIT,
+			      "max_locks_per_client: no more than %u at a time", max);
 	return !is_refused(session, request, ACCOUNT_LOCKS) &&
 	       (request->owner == REQUEST_OWNER_CONNECTION ||
 		!is_refused(session, request, ACCOUNT_LASTING_LOCKS));
@@ -162,16 +169,12 @@ static bool check_mode(struct session *session, const struct request *request,
 {
 	if (!request->options.shared)
 		return true;
-	if (settings->n_slots > 1) {
-		refuse(session, request, PROTO_E_UNSUPPORTED,
-		       "mode=shared: this mutex has slots, each of which one holds alone");
-		return false;
-	}
-	if (request->options.hold_ms > 0) {
-		refuse(session, request, PROTO_E_UNSUPPORTED,
-		       "hold= with mode=shared: a shared lock leaves no rest");
-		return false;
-	}
+	if (settings->n_slots > 1)
+		return refuse(session, request, PROTO_E_UNSUPPORTED,
+			      "mode=shared: this mutex has slots, each of which one holds alone");
+	if (request->options.hold_ms > 0)
+		return refuse(session, request, PROTO_E_UNSUPPORTED,
+			      "hold= with mode=shared: a shared lock leaves no rest");
 	return true;
 }
 
@@ -181,24 +184,18 @@ static bool check_hold(struct session *session, const struct request *request,
 {
 	const long long ttl_ms =
 		request_has(request, OPTION_TTL) ? request->options.ttl_ms : settings->ttl_ms;
-	char text[160];
 
-	if (request_has(request, OPTION_HOLD)) {
-		if (request->options.hold_ms <= ttl_ms)
-			return true;
-		snprintf(text, sizeof(text),
-			 "hold=%lld is longer than the lock lasts, which is %lld ms: give ttl= too",
-			 (long long)request->options.hold_ms, ttl_ms);
-	} else {
-		if (request->options.shared || ttl_ms >= settings->hold_ms)
-			return true;
-		snprintf(text, sizeof(text),
-			 "ttl=%lld is less than hold_seconds of this mutex, which is %lld ms: "
-			 "give hold= too",
-			 ttl_ms, (long long)settings->hold_ms);
-	}
-	refuse(session, request, PROTO_E_SYNTAX, text);
-	return false;
+	if (request_has(request, OPTION_HOLD))
+		return request->options.hold_ms <= ttl_ms ||
+		       refuse(session, request, PROTO_E_SYNTAX,
+			      "hold=%lld is longer than the lock lasts, which is %lld ms: give "
+			      "ttl= too",
+			      (long long)request->options.hold_ms, ttl_ms);
+	return request->options.shared || ttl_ms >= settings->hold_ms ||
+	       refuse(session, request, PROTO_E_SYNTAX,
+		      "ttl=%lld is less than hold_seconds of this mutex, which is %lld ms: "
+		      "give hold= too",
+		      ttl_ms, (long long)settings->hold_ms);
 }
 
 static int64_t wait_us(const struct request *request)
@@ -251,9 +248,7 @@ static bool get_owner(struct session *session, const struct request *request, st
 	} else {
 		return true;
 	}
-	if (!*owner)
-		refuse(session, request, error, why);
-	return *owner;
+	return *owner || refuse(session, request, error, "%s", why);
 }
 
 static void command_acquire(struct session *session, const struct request *request)
@@ -271,7 +266,7 @@ static void command_acquire(struct session *session, const struct request *reque
 		return;
 	if (session->gone) {
 		/* The client is gone. Without the lock string nobody could release the lock. */
-		refuse(session, request, PROTO_E_CANCELLED, NULL);
+		session_error(session, request->tag, PROTO_E_CANCELLED, NULL);
 		return;
 	}
 	if (!get_owner(session, request, &owner))
@@ -384,16 +379,13 @@ static bool extends_hold(struct session *session, const struct request *request,
 	const struct lock *lock = named_lock(mutex, request);
 	const int64_t hold_ms =
 		lock ? (lock->hold_until_us - server_now_us(session->server)) / MS_US : 0;
-	char text[160];
 
-	if (!request_has(request, OPTION_TTL) || request->options.ttl_ms >= hold_ms)
-		return true;
-	snprintf(text, sizeof(text),
-		 "ttl=%lld is less than what is left of the time for which others are kept out, "
-		 "which is %lld ms",
-		 (long long)request->options.ttl_ms, (long long)hold_ms);
-	refuse(session, request, PROTO_E_SYNTAX, text);
-	return false;
+	return !request_has(request, OPTION_TTL) || request->options.ttl_ms >= hold_ms ||
+	       refuse(session, request, PROTO_E_SYNTAX,
+		      "ttl=%lld is less than what is left of the time for which others are kept "
+		      "out, "
+		      "which is %lld ms",
+		      (long long)request->options.ttl_ms, (long long)hold_ms);
 }
 
 static void command_extend(struct session *session, const struct request *request)
@@ -404,9 +396,7 @@ static void command_extend(struct session *session, const struct request *reques
 	if (!mutex || !extends_hold(session, request, mutex))
 		return;
 	call = command_call(session, request, mutex);
-	if (!call)
-		return;
-	if (!take_lock_string(call, request))
+	if (!call || !take_lock_string(call, request))
 		return;
 	call->request.options.ttl_ms = request->options.ttl_ms;
 	mutex_request(call->mutex, &call->request, REQUEST_EXTEND);
@@ -420,7 +410,7 @@ static void info_of_lock(struct session *session, const struct request *request,
 	struct reply_writer w;
 
 	if (!lock) {
-		refuse(session, request, PROTO_E_UNLOCK_FAIL, NULL);
+		session_error(session, request->tag, PROTO_E_UNLOCK_FAIL, NULL);
 		return;
 	}
 	session_line_begin(session, &w, request->tag, "OK");
@@ -487,7 +477,7 @@ static void command_slots(struct session *session, const struct request *request
 		n_slots = mutex_section(mutex)->settings.n_slots;
 	} else if (!env->set_slots ||
 		   !env->set_slots(env->arg, mutex_name(mutex), n_slots, why, sizeof(why))) {
-		refuse(session, request, PROTO_E_UNSUPPORTED, why);
+		refuse(session, request, PROTO_E_UNSUPPORTED, "%s", why);
 		return;
 	}
 	session_line_begin(session, &w, request->tag, "OK");
