@@ -47,8 +47,7 @@ static void answer_ok(struct call *call)
 		reply_option_number(&w, OPTION_TTL, call->request.ttl_left_ms);
 		break;
 	case VERB_INFO:
-		look_write_answer(session->server, &w, call->mutex, &call->request);
-		look_write_place(session, &w, call->mutex);
+		look_write_answer(session, &w, call->mutex, &call->request);
 		break;
 	default:
 		break;

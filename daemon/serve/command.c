@@ -402,47 +402,30 @@ static void command_extend(struct session *session, const struct request *reques
 	mutex_request(call->mutex, &call->request, REQUEST_EXTEND);
 }
 
-/* Answers INFO about one lock. The daemon knows its own locks, so it does not ask the store. */
-static void info_of_lock(struct session *session, const struct request *request,
-			 const struct mutex *mutex)
-{
-	const struct lock *lock = named_lock(mutex, request);
-	struct reply_writer w;
-
-	if (!lock) {
-		session_error(session, request->tag, PROTO_E_UNLOCK_FAIL, NULL);
-		return;
-	}
-	session_line_begin(session, &w, request->tag, "OK");
-	look_write_lock(session->server, &w, lock);
-	session_line_end(session, &w);
-}
-
+/* The daemon knows its own locks, so it asks the store only about other holders. */
 static void command_info(struct session *session, const struct request *request)
 {
 	struct mutex *mutex = command_mutex(session, request);
+	const bool names_lock = request->lock.len > 0;
 	const struct lock *lock;
 	struct reply_writer w;
 	struct call *call;
 
 	if (!mutex)
 		return;
-	if (request->lock.len > 0) {
-		info_of_lock(session, request, mutex);
-		return;
-	}
-	lock = look_here(mutex);
+	lock = names_lock ? named_lock(mutex, request) : look_here(mutex);
 	if (lock) {
 		session_line_begin(session, &w, request->tag, "OK");
-		look_write_here(session->server, &w, lock);
-		look_write_place(session, &w, mutex);
+		if (names_lock)
+			look_write_lock(session->server, &w, lock);
+		else
+			look_write_here(session, &w, lock);
 		session_line_end(session, &w);
-		return;
+	} else if (names_lock) {
+		session_error(session, request->tag, PROTO_E_UNLOCK_FAIL, NULL);
+	} else if ((call = command_call(session, request, mutex))) {
+		mutex_request(mutex, &call->request, REQUEST_INFO);
 	}
-	call = command_call(session, request, mutex);
-	if (!call)
-		return;
-	mutex_request(mutex, &call->request, REQUEST_INFO);
 }
 
 static void command_list(struct session *session, const struct request *request)

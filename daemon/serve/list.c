@@ -102,10 +102,7 @@ void list_cancel(struct call *call)
 
 static bool list_wants(const struct list *list, const char *name)
 {
-	const struct span pattern = span_of(list->pattern);
-	const struct span span = span_of(name);
-
-	return pattern.len == 0 || pattern_matches(pattern, span);
+	return !*list->pattern || pattern_matches(span_of(list->pattern), span_of(name));
 }
 
 static void item_begin(struct list *list, struct reply_writer *w, const char *name)
@@ -139,14 +136,13 @@ static void list_mutex(struct list *list, struct mutex *mutex)
 	    !server_allows(mutex_section(mutex), session))
 		return;
 	lock = look_here(mutex);
-	if (lock) {
-		item_begin(list, &w, mutex_name(mutex));
-		look_write_here(session->server, &w, lock);
-		look_write_place(session, &w, mutex);
-		session_line_end(session, &w);
+	if (!lock) {
+		list_look(list, mutex);
 		return;
 	}
-	list_look(list, mutex);
+	item_begin(list, &w, mutex_name(mutex));
+	look_write_here(session, &w, lock);
+	session_line_end(session, &w);
 }
 
 static void look_done(struct lock_request *request)
@@ -166,8 +162,7 @@ static void look_done(struct lock_request *request)
 		return;
 	}
 	item_begin(list, &w, mutex_name(mutex));
-	look_write_answer(session->server, &w, mutex, request);
-	look_write_place(session, &w, mutex);
+	look_write_answer(session, &w, mutex, request);
 	session_line_end(session, &w);
 	look_write_slots(session, call_tag(list->call), mutex, request);
 	free(look);
@@ -202,13 +197,6 @@ static void list_finish(struct list *list)
 	list_free(list);
 }
 
-/* Were all mutexes and all sections visited? */
-static bool list_is_through(const struct list *list)
-{
-	return list_visited_all(list) &&
-	       list->next_section >= table_n_sections(list->call->session->server->table);
-}
-
 bool list_waits(const struct call *call)
 {
 	const struct list *list = call->list;
@@ -235,7 +223,7 @@ bool list_step(struct call *call)
 
 			if (mutex)
 				list_mutex(list, mutex);
-		} else if (list_is_through(list)) {
+		} else if (list->next_section >= table_n_sections(table)) {
 			list_finish(list);
 			return true;
 		} else {
@@ -276,13 +264,12 @@ bool list_load(struct call *call, const struct record *record)
 {
 	struct table *table = call->session->server->table;
 	char pattern[PROTO_NAME_MAX + 1];
-	char *next = record_text(record, "next");
 	struct list *list;
+	char *next;
 
-	if (!record_copy_text(record, "pattern", pattern, sizeof(pattern))) {
-		free(next);
+	if (!record_copy_text(record, "pattern", pattern, sizeof(pattern)))
 		return false;
-	}
+	next = record_text(record, "next");
 	list_open(call, span_of(pattern));
 	list = call->list;
 	list_begin(list);

@@ -35,7 +35,8 @@ static void write_head(struct reply_writer *w, const char *locked, const char *h
 		reply_option(w, OPTION_STORE, refuses);
 }
 
-void look_write_place(struct session *session, struct reply_writer *w, const struct mutex *mutex)
+/* Writes the place of the client's oldest ACQUIRE that waits for the mutex, if there is one. */
+static void write_place(struct session *session, struct reply_writer *w, const struct mutex *mutex)
 {
 	const struct call *call;
 
@@ -70,7 +71,7 @@ static const char *comm_of(struct session *session)
 {
 	const int64_t now_us = server_now_us(session->server);
 
-	if (!session->comm_us || now_us - session->comm_us > INT64_C(1000000)) {
+	if (!session->comm_us || now_us - session->comm_us > SECOND_US) {
 		session->comm_us = now_us;
 		if (!process_comm(session->peer.pid, session->comm, sizeof(session->comm)))
 			session->comm[0] = '\0';
@@ -96,13 +97,10 @@ static void write_client(struct reply_writer *w, const struct credentials *crede
 		reply_option(w, OPTION_NOTE, note);
 }
 
-static void write_asker(struct reply_writer *w, const struct lock *lock)
+/* Writes the client that has acquired a lock, the times, and the owner. */
+static void write_holder(struct server *server, struct reply_writer *w, const struct lock *lock)
 {
 	write_client(w, &lock->credentials, lock->acquirer, lock->note);
-}
-
-static void write_times(struct server *server, struct reply_writer *w, const struct lock *lock)
-{
 	reply_option_number(w, OPTION_HELD, (server_now_us(server) - lock->granted_us) / MS_US);
 	reply_option_number(w, OPTION_TTL, lock_left_us(lock) / MS_US);
 	if (lock->fence)
@@ -115,7 +113,7 @@ void look_write_lock(struct server *server, struct reply_writer *w, const struct
 	reply_option_number(w, OPTION_TTL, lock_left_us(lock) / MS_US);
 	if (lock->fence)
 		reply_option_number(w, OPTION_FENCE, lock->fence);
-	write_asker(w, lock);
+	write_client(w, &lock->credentials, lock->acquirer, lock->note);
 	reply_option_number(w, OPTION_HELD, (server_now_us(server) - lock->granted_us) / MS_US);
 	write_owner(w, lock->owner);
 	if (look_slot(lock))
@@ -149,21 +147,21 @@ const struct lock *look_here(const struct mutex *mutex)
 	return has_slots(mutex) ? NULL : mutex_lock(mutex);
 }
 
-void look_write_here(struct server *server, struct reply_writer *w, const struct lock *lock)
+void look_write_here(struct session *session, struct reply_writer *w, const struct lock *lock)
 {
 	write_head(w, "true", "here", lock->mutex);
-	write_asker(w, lock);
-	write_times(server, w, lock);
-	if (!lock->shared)
-		return;
-	reply_option(w, OPTION_MODE, "shared");
-	reply_option_number(w, OPTION_HOLDERS, mutex_n_locks(lock->mutex));
+	write_holder(session->server, w, lock);
+	if (lock->shared) {
+		reply_option(w, OPTION_MODE, "shared");
+		reply_option_number(w, OPTION_HOLDERS, mutex_n_locks(lock->mutex));
+	}
+	write_place(session, w, lock->mutex);
 }
 
-/* Writes another daemon's announcement. It is not trusted, so only known options are copied. */
+/* Another daemon's announcement is not trusted: copies only known options. Accepts NULL. */
 static void write_announced(struct reply_writer *w, const char *text)
 {
-	struct span line = span_of(text), word;
+	struct span line = span_of(text ? text : ""), word;
 	uint64_t wanted = OPTION_BIT(OPTION_HOST) | OPTION_BIT(OPTION_PID) |
 			  OPTION_BIT(OPTION_USER) | OPTION_BIT(OPTION_NOTE);
 	char value[PROTO_NOTE_MAX + 1];
@@ -216,50 +214,37 @@ static const char *slots_holder(const struct mutex *mutex, const struct lock_req
 	return holder;
 }
 
-/* Writes the options of a mutex with slots. Each slot has its own line: see look_write_slots(). */
-static void write_slots_head(struct reply_writer *w, const struct mutex *mutex,
-			     const struct lock_request *request)
-{
-	const struct mutex_settings *settings = &mutex_section(mutex)->settings;
-
-	write_head(w,
-		   request->outcome != OUTCOME_OK ? "unknown"
-		   : request->locked		  ? "true"
-						  : "false",
-		   slots_holder(mutex, request), mutex);
-	reply_option_number(w, OPTION_SLOTS, settings->n_slots > 1 ? settings->n_slots : 1);
-	if (request->outcome == OUTCOME_OK)
-		reply_option_number(w, OPTION_TAKEN, request->n_taken);
-}
-
-void look_write_answer(struct server *server, struct reply_writer *w, const struct mutex *mutex,
+void look_write_answer(struct session *session, struct reply_writer *w, const struct mutex *mutex,
 		       const struct lock_request *request)
 {
 	const struct lock *lock = look_here(mutex);
+	const unsigned n_slots = mutex_section(mutex)->settings.n_slots;
+	const bool is_known = request->outcome == OUTCOME_OK;
+	const char *locked = !is_known ? "unknown" : request->locked ? "true" : "false";
 
 	if (lock) {
-		look_write_here(server, w, lock);
+		look_write_here(session, w, lock);
 		return;
 	}
-	if (has_slots(mutex)) {
-		write_slots_head(w, mutex, request);
-		return;
-	}
-	if (request->outcome != OUTCOME_OK || !request->locked) {
-		write_head(w, request->outcome == OUTCOME_OK ? "false" : "unknown", "none", mutex);
-		return;
-	}
-	write_head(w, "true", request->resting_ms >= 0 ? "none" : "elsewhere", mutex);
-	if (request->resting_ms >= 0) {
+	if (has_slots(mutex)) { /* each slot has its own line: see look_write_slots() */
+		write_head(w, locked, slots_holder(mutex, request), mutex);
+		reply_option_number(w, OPTION_SLOTS, n_slots > 1 ? n_slots : 1);
+		if (is_known)
+			reply_option_number(w, OPTION_TAKEN, request->n_taken);
+	} else if (!is_known || !request->locked) {
+		write_head(w, locked, "none", mutex);
+	} else if (request->resting_ms >= 0) {
+		write_head(w, locked, "none", mutex);
 		reply_option_number(w, OPTION_RESTING, request->resting_ms);
-		return;
-	}
-	if (request->holder)
+	} else {
+		write_head(w, locked, "elsewhere", mutex);
 		write_announced(w, request->holder);
-	if (request->ttl_left_ms >= 0)
-		reply_option_number(w, OPTION_TTL, request->ttl_left_ms);
-	if (request->is_shared)
-		reply_option(w, OPTION_MODE, "shared");
+		if (request->ttl_left_ms >= 0)
+			reply_option_number(w, OPTION_TTL, request->ttl_left_ms);
+		if (request->is_shared)
+			reply_option(w, OPTION_MODE, "shared");
+	}
+	write_place(session, w, mutex);
 }
 
 /* ------------------------------------------------------------------ slots */
@@ -279,8 +264,7 @@ static void write_slot_here(struct session *session, struct span tag, const stru
 	struct reply_writer w;
 
 	slot_begin(session, &w, tag, lock->mutex, lock->slot_no, "here");
-	write_asker(&w, lock);
-	write_times(session->server, &w, lock);
+	write_holder(session->server, &w, lock);
 	session_line_end(session, &w);
 }
 
@@ -295,8 +279,7 @@ static void write_slot(struct session *session, struct span tag, const struct mu
 		return;
 	}
 	slot_begin(session, &w, tag, mutex, look->slot_no, look->resting ? "none" : "elsewhere");
-	if (look->holder)
-		write_announced(&w, look->holder);
+	write_announced(&w, look->holder);
 	if (look->ttl_left_ms >= 0)
 		reply_option_number(&w, look->resting ? OPTION_RESTING : OPTION_TTL,
 				    look->ttl_left_ms);
@@ -330,12 +313,11 @@ static void write_waiter(struct reply_writer *w, const struct lock_request *requ
 	reply_option_number(w, OPTION_PRIORITY, request->options.priority);
 	if (request->options.shared)
 		reply_option(w, OPTION_MODE, "shared");
-	if (request->is_stand_in)
-		reply_option_number(
-			w, OPTION_AWAY,
-			max_us(container_of(request, struct stand_in, request)->until_us - now_us,
-			       0) /
-				MS_US);
+	if (request->is_stand_in) {
+		const struct stand_in *stand_in = container_of(request, struct stand_in, request);
+
+		reply_option_number(w, OPTION_AWAY, max_us(stand_in->until_us - now_us, 0) / MS_US);
+	}
 }
 
 void look_answer_queue(struct session *session, struct span tag, const struct mutex *mutex,

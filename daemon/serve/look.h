@@ -20,14 +20,11 @@ void look_write_lock(struct server *server, struct reply_writer *w, const struct
  */
 const struct lock *look_here(const struct mutex *mutex);
 /* Writes the options of the mutex, which is held here by this lock. */
-void look_write_here(struct server *server, struct reply_writer *w, const struct lock *lock);
+void look_write_here(struct session *session, struct reply_writer *w, const struct lock *lock);
 
 /* Writes the options from the store's answer, whose outcome is OK or UNAVAILABLE. */
-void look_write_answer(struct server *server, struct reply_writer *w, const struct mutex *mutex,
+void look_write_answer(struct session *session, struct reply_writer *w, const struct mutex *mutex,
 		       const struct lock_request *request);
-
-/* Writes the place of the client's oldest ACQUIRE that waits for the mutex, if there is one. */
-void look_write_place(struct session *session, struct reply_writer *w, const struct mutex *mutex);
 
 /* Writes an ITEM line for each slot that is taken or rests. A mutex without slots has none. */
 void look_write_slots(struct session *session, struct span tag, const struct mutex *mutex,
