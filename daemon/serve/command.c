@@ -573,6 +573,7 @@ void command_check_access(struct session *session)
 	struct call *call, *next;
 
 	for (call = TAILQ_FIRST(&session->calls); call; call = next) {
+		const struct mutex *mutex;
 		const char *name;
 
 		next = TAILQ_NEXT(call, entry);
@@ -580,12 +581,8 @@ void command_check_access(struct session *session)
 			continue;
 		/* table_peek() applies the reload to the mutex, so its section is the new one. */
 		name = mutex_name(call->mutex);
-		if (server_allows(
-			    mutex_section(table_peek(session->server->table, name, strlen(name))),
-			    session))
-			continue;
-		session_error(session, call_tag(call), PROTO_E_DENIED, not_named);
-		call_answered(call);
-		request_cancel(&call->request);
+		mutex = table_peek(session->server->table, name, strlen(name));
+		if (!server_allows(mutex_section(mutex), session))
+			call_refuse(call, PROTO_E_DENIED, not_named);
 	}
 }

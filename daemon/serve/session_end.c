@@ -17,26 +17,28 @@
 #include "serve/session_output.h"
 #include "serve/turns.h"
 
-/* Cancels a call whose answer nobody needs. The core may still deliver a result. */
+/* Ends an open call without a reply. The core may still deliver a result. */
 static void call_abandon(struct call *call)
 {
+	call_answered(call);
 	if (call->list)
 		list_cancel(call);
 	else if (verb_may_wait(call->verb))
 		request_cancel(&call->request);
 }
 
+void call_refuse(struct call *call, enum proto_error error, const char *text)
+{
+	session_error(call->session, call_tag(call), error, text);
+	call_abandon(call);
+}
+
 void call_cancel(struct call *call)
 {
-	struct table *table = call->session->server->table;
-
 	if (verb_may_wait(call->verb))
 		request_cancel(&call->request); /* the core answers CANCELLED */
-	if (table_deliver_request(table, &call->request))
-		return;
-	session_error(call->session, call_tag(call), PROTO_E_CANCELLED, NULL);
-	call_answered(call);
-	call_abandon(call);
+	if (!table_deliver_request(call->session->server->table, &call->request))
+		call_refuse(call, PROTO_E_CANCELLED, NULL);
 }
 
 void session_close(struct session *session)
@@ -67,10 +69,8 @@ void session_kill(struct session *session)
 		return;
 	for (call = TAILQ_FIRST(&session->calls); call; call = next) {
 		next = TAILQ_NEXT(call, entry);
-		if (!call->open)
-			continue;
-		call_answered(call); /* no reply: the client sees the end of the connection */
-		call_abandon(call);
+		if (call->open)
+			call_abandon(call); /* the client sees the end of the connection */
 	}
 	table_drop_holder(session->server->table, &session->holder);
 	session_close(session);
@@ -160,16 +160,15 @@ void session_look_for_hang_up(struct session *session)
 
 void session_quit(struct session *session, struct call *quit)
 {
-	struct server *server = session->server;
-	struct call *call, *next_call;
+	struct call *call, *next;
 
 	session->quit = quit;
-	for (call = TAILQ_FIRST(&session->calls); call; call = next_call) {
-		next_call = TAILQ_NEXT(call, entry);
+	for (call = TAILQ_FIRST(&session->calls); call; call = next) {
+		next = TAILQ_NEXT(call, entry);
 		if (call->open && (verb_may_wait(call->verb) || call->verb == VERB_LIST))
 			call_cancel(call);
 	}
-	turns_add(server, session);
+	turns_add(session->server, session);
 }
 
 bool session_release(struct session *session)

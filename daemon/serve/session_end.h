@@ -7,6 +7,8 @@
  */
 #include "serve/state.h"
 
+/* Answers the call with an error, and withdraws its request. May free it. */
+void call_refuse(struct call *call, enum proto_error error, const char *text);
 /* Answers the call with CANCELLED, or with its result if that is ready. May free it. */
 void call_cancel(struct call *call);
 /* The client has closed its sending side: cancels waiting requests, and carries out the others. */

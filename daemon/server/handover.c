@@ -22,7 +22,7 @@
 #include "core/table_ahead.h"
 #include "serve/call.h"
 #include "serve/passed.h"
-#include "serve/session_output.h"
+#include "serve/session_end.h"
 #include "serve/state.h"
 #include "server/handover_state.h"
 #include "server/sweeper.h"
@@ -427,12 +427,9 @@ static void end_waits(struct server *server)
 
 	TAILQ_FOREACH (session, &server->sessions, entry) {
 		TAILQ_FOREACH (call, &session->calls, entry) {
-			if (call->verb != VERB_WAIT || !call->open)
-				continue;
-			session_error(session, call_tag(call), PROTO_E_UNKNOWN_COMMAND,
-				      "the daemon goes back to a release that has no WAIT");
-			call_answered(call);
-			request_cancel(&call->request);
+			if (call->verb == VERB_WAIT && call->open)
+				call_refuse(call, PROTO_E_UNKNOWN_COMMAND,
+					    "the daemon goes back to a release that has no WAIT");
 		}
 	}
 }
