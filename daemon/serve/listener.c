@@ -94,8 +94,7 @@ static void complain(struct listener *listener, const char *what, const char *wh
 static void turn_away(struct listener *listener, int fd, enum proto_error error, const char *text)
 {
 	char line[PROTO_REPLY_MAX];
-	const struct span no_tag = {"", 0};
-	size_t len = reply_error(line, sizeof(line), no_tag, error, text);
+	size_t len = reply_error(line, sizeof(line), NO_TAG, error, text);
 
 	listener->server->stats.clients_refused++;
 	complain(listener, "clients are turned away", text);

@@ -348,9 +348,8 @@ char *look_announce(struct session *session, const char *note)
 {
 	struct reply_writer w;
 	char line[PROTO_REPLY_MAX];
-	const struct span no_tag = {"", 0};
 
-	reply_begin(&w, line, sizeof(line), no_tag, "");
+	reply_begin(&w, line, sizeof(line), NO_TAG, "");
 	reply_option(&w, OPTION_HOST, session->server->host);
 	if (session->peer.pid > 0)
 		reply_option_number(&w, OPTION_PID, session->peer.pid);

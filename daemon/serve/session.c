@@ -18,13 +18,11 @@
 #include "serve/turns.h"
 #include "util/log.h"
 
-static const struct span no_tag = {"", 0};
-
 /* ------------------------------------------------------------------ reading */
 
 static void session_line_too_long(struct session *session)
 {
-	session_error(session, no_tag, PROTO_E_LINE_TOO_LONG, NULL);
+	session_error(session, NO_TAG, PROTO_E_LINE_TOO_LONG, NULL);
 	session->eof = true;
 	session->readable = false;
 	session_hang_up(session);

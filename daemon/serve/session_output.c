@@ -7,6 +7,7 @@
 #include <errno.h>
 #include <sys/socket.h>
 
+#include "proto/name.h"
 #include "serve/turns.h"
 #include "util/alloc.h"
 #include "util/log.h"
@@ -89,7 +90,11 @@ static void session_output(struct session *session, const char *bytes, size_t le
 	account_charge(session->account, ACCOUNT_OUTPUT, session->out.size - size);
 }
 
-void session_limit_events(struct session *session)
+/*
+ * Drops a client that leaves more than max_output_bytes unread. Only EVENT lines can cause that: no
+ * request is read from a client that leaves much unread.
+ */
+static void limit_events(struct session *session)
 {
 	char who[PEER_TEXT_SIZE];
 	const struct log_about about = {.pid = (int)session->peer.pid};
@@ -179,7 +184,7 @@ void session_drop_output(struct session *session)
 	output_consume(session, session->out.len);
 }
 
-static const struct span no_tag = {"", 0};
+/* ------------------------------------------------------------------ events */
 
 const char *lost_word(enum lost_reason reason)
 {
@@ -199,7 +204,7 @@ static bool loss_is_worth_a_line(struct server *server)
 {
 	int64_t now_us = server_now_us(server);
 
-	if (now_us - server->losses_from_us >= 1000000) {
+	if (now_us - server->losses_from_us >= SECOND_US) {
 		server->losses_from_us = now_us;
 		server->n_losses = 0;
 	}
@@ -223,33 +228,35 @@ static void log_lost(const struct session *session, const struct lock *lock,
 			  peer_text(&session->peer, who), lost_word(reason));
 }
 
+/* Writes an EVENT line about a lock. @detail: its last word */
+static void write_event(struct session *session, const char *event, const struct lock *lock,
+			const char *detail)
+{
+	struct reply_writer w;
+
+	session_line_begin(session, &w, NO_TAG, "EVENT");
+	reply_word(&w, event);
+	reply_name(&w, span_of(mutex_name(lock->mutex)));
+	reply_word(&w, lock->string);
+	reply_word(&w, detail);
+	session_line_end(session, &w);
+	limit_events(session);
+}
+
 static void session_lost(struct holder *holder, const struct lock *lock, enum lost_reason reason)
 {
 	struct session *session = container_of(holder, struct session, holder);
-	struct reply_writer w;
 
 	log_lost(session, lock, reason);
-	session_line_begin(session, &w, no_tag, "EVENT");
-	reply_word(&w, "LOST");
-	reply_name(&w, span_of(mutex_name(lock->mutex)));
-	reply_word(&w, lock->string);
-	reply_word(&w, lost_word(reason));
-	session_line_end(session, &w);
-	session_limit_events(session);
+	write_event(session, "LOST", lock, lost_word(reason));
 }
 
 static void session_expiring(struct holder *holder, const struct lock *lock, int64_t left_ms)
 {
-	struct session *session = container_of(holder, struct session, holder);
-	struct reply_writer w;
+	char left[NUMBER_LEN_MAX + 1] = "";
 
-	session_line_begin(session, &w, no_tag, "EVENT");
-	reply_word(&w, "EXPIRING");
-	reply_name(&w, span_of(mutex_name(lock->mutex)));
-	reply_word(&w, lock->string);
-	reply_number(&w, left_ms);
-	session_line_end(session, &w);
-	session_limit_events(session);
+	number_print(left_ms, left);
+	write_event(container_of(holder, struct session, holder), "EXPIRING", lock, left);
 }
 
 const struct holder_class session_holder_class = {

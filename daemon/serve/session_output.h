@@ -14,12 +14,6 @@ void session_ok(struct session *session, struct span tag);
 void session_error(struct session *session, struct span tag, enum proto_error error,
 		   const char *text);
 
-/*
- * Drops a client that leaves more than max_output_bytes unread. To be called after an EVENT line.
- * Replies need no check: no request is read from a client that leaves much unread.
- */
-void session_limit_events(struct session *session);
-
 /* Does the client have so much to read that LIST pauses? */
 bool session_has_enough(struct session *session);
 /* Does the client, or its user, leave so much unread that no more requests are read? */

@@ -120,6 +120,8 @@ struct call {
 	struct lock_request request;
 };
 
+#define NO_TAG ((struct span){"", 0})
+
 static inline struct span call_tag(const struct call *call)
 {
 	return (struct span){call->tag, call->tag_len};
