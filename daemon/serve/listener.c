@@ -154,7 +154,7 @@ static void serve_client(struct listener *listener, int fd)
 	account = account_find(&server->accounts, peer.uid);
 	if (is_refused(server, account, fd, why, sizeof(why)))
 		turn_away(listener, fd, PROTO_E_LIMIT, why);
-	else if (session_open(server, fd, &peer) < 0)
+	else if (!session_open(server, fd, &peer, false))
 		turn_away(listener, fd, PROTO_E_LIMIT, "the daemon is out of memory");
 	else
 		return;

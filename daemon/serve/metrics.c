@@ -398,7 +398,7 @@ void metrics_reload(struct metrics *metrics)
 	settle(metrics);
 }
 
-static struct metrics *metrics_new(struct server *server)
+struct metrics *metrics_open(struct server *server, const char *old_place, int old_fd)
 {
 	struct metrics *metrics = xcalloc(1, sizeof(*metrics));
 
@@ -406,13 +406,8 @@ static struct metrics *metrics_new(struct server *server)
 	for (size_t i = 0; i < VISITS_MAX; i++)
 		metrics->visits[i].metrics = metrics;
 	event_assign(&metrics->retry_event, server->base, -1, 0, retry_cb, metrics);
-	return metrics;
-}
-
-struct metrics *metrics_open(struct server *server)
-{
-	struct metrics *metrics = metrics_new(server);
-
+	if (old_place)
+		serve(metrics, old_place, old_fd);
 	settle(metrics);
 	return metrics;
 }
@@ -424,15 +419,6 @@ void metrics_save(struct metrics *metrics, struct record_writer *w,
 		return;
 	record_put_text(w, "place", metrics->place);
 	put_fd(arg, "fd", metrics->fd);
-}
-
-struct metrics *metrics_inherit(struct server *server, const char *place, int fd)
-{
-	struct metrics *metrics = metrics_new(server);
-
-	serve(metrics, place, fd);
-	settle(metrics); /* the configuration may have changed */
-	return metrics;
 }
 
 void metrics_close(struct metrics *metrics)

@@ -11,21 +11,17 @@ struct server;
 
 /*
  * metrics_open - serve the metrics, if an address is configured
+ * @old_place, @old_fd: after an upgrade, the fields of metrics_save(); otherwise NULL and -1
  *
  * If that fails, logs the reason and tries again later, since locks can be served without metrics.
  * Return: never NULL.
  */
-struct metrics *metrics_open(struct server *server);
+struct metrics *metrics_open(struct server *server, const char *old_place, int old_fd);
 /* Serves the metrics at the address of the new configuration. */
 void metrics_reload(struct metrics *metrics);
-/*
- * For an upgrade: metrics_save() writes the listening socket to a record, with which
- * metrics_inherit() continues in the new program.
- * @place: the previous program's metrics_listen
- */
+/* For an upgrade: adds the listening socket and its address to a record. */
 void metrics_save(struct metrics *metrics, struct record_writer *w,
 		  void (*put_fd)(void *arg, const char *key, int fd), void *arg);
-struct metrics *metrics_inherit(struct server *server, const char *place, int fd);
 void metrics_close(struct metrics *metrics); /* accepts NULL */
 
 #endif

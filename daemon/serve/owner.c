@@ -35,21 +35,25 @@ static void owner_idle(struct holder *holder)
 /* No `lost` and `expiring`: they go to the session that acquired the lock. */
 static const struct holder_class owner_class = {.idle = owner_idle};
 
-/* The process has ended: releases its locks, and cancels its waiting ACQUIREs. */
-static void owner_end(struct owner *owner)
+static void owner_unwatch(struct owner *owner)
 {
-	struct server *server = owner->server;
-	struct call *call;
-
-	log_debug("process %d ended, releasing its locks", (int)owner->pid);
 	event_del(&owner->event);
 	close(owner->pidfd);
 	owner->pidfd = -1;
-	HASH_DELETE(hh, server->owners, owner);
+	HASH_DELETE(hh, owner->server->owners, owner);
+}
+
+/* The process has ended: releases its locks, and cancels its waiting ACQUIREs. */
+static void owner_end(struct owner *owner)
+{
+	struct call *call;
+
+	log_debug("process %d ended, releasing its locks", (int)owner->pid);
+	owner_unwatch(owner);
 	LIST_FOREACH (call, &owner->calls, owner_entry)
 		request_cancel(&call->request);
 	if (!DAEMON_FAULT(owner_locks_kept))
-		table_drop_holder(server->table, &owner->holder);
+		table_drop_holder(owner->server->table, &owner->holder);
 	owner_mark(owner);
 }
 
@@ -76,16 +80,28 @@ static struct owner *find_running(struct server *server, pid_t pid)
 	return NULL;
 }
 
-static struct owner *owner_new(struct server *server, pid_t pid, int pidfd, uid_t uid,
-			       uint64_t born)
+/* Makes up an unused pid below 0. */
+static pid_t hidden_pid(struct server *server)
+{
+	struct owner *owner;
+	pid_t pid;
+
+	do {
+		server->hidden_pid = server->hidden_pid > INT32_MIN ? server->hidden_pid - 1 : -1;
+		pid = server->hidden_pid;
+		HASH_FIND(hh, server->owners, &pid, sizeof(pid), owner);
+	} while (owner);
+	return pid;
+}
+
+struct owner *owner_new(struct server *server, pid_t pid, int pidfd, uid_t uid, uint64_t born)
 {
 	struct owner *owner = xcalloc(1, sizeof(*owner));
 
 	holder_init(&owner->holder, &owner_class, HOLDER_PID);
-	owner->holder.pid = pid;
+	owner->pid = owner->holder.pid = pid > 0 ? pid : hidden_pid(server);
 	owner->holder.born = born;
 	owner->server = server;
-	owner->pid = pid;
 	owner->uid = uid;
 	owner->pidfd = pidfd;
 	LIST_INIT(&owner->calls);
@@ -192,20 +208,6 @@ static pid_t pidfd_pid(int pidfd)
 	return pid;
 }
 
-/* Makes up an unused pid below 0. */
-static pid_t hidden_pid(struct server *server)
-{
-	struct owner *owner;
-	pid_t pid;
-
-	do {
-		server->hidden_pid = server->hidden_pid > INT32_MIN ? server->hidden_pid - 1 : -1;
-		pid = server->hidden_pid;
-		HASH_FIND(hh, server->owners, &pid, sizeof(pid), owner);
-	} while (owner);
-	return pid;
-}
-
 struct owner *owner_get_pidfd(struct session *session, int pidfd, enum proto_error *error,
 			      const char **why)
 {
@@ -236,7 +238,7 @@ struct owner *owner_get_pidfd(struct session *session, int pidfd, enum proto_err
 		close(pidfd);
 		return NULL;
 	}
-	return owner_new(server, pid > 0 ? pid : hidden_pid(server), pidfd, uid, born);
+	return owner_new(server, pid, pidfd, uid, born);
 }
 
 /*
@@ -258,11 +260,10 @@ static struct owner *owner_trust(struct server *server, pid_t pid, uint64_t born
 
 struct owner *owner_find(struct server *server, pid_t pid, uint64_t born, uid_t uid)
 {
-	struct owner *owner;
+	struct owner *owner = find_running(server, pid);
 	enum proto_error error;
 	const char *why;
 
-	owner = find_running(server, pid);
 	if (!owner)
 		owner = owner_open(server, pid, uid, &error, &why);
 	if (!owner)
@@ -283,18 +284,10 @@ void owner_remove_call(struct owner *owner, struct call *call)
 	owner_mark(owner);
 }
 
-struct owner *owner_inherit(struct server *server, pid_t pid, uid_t uid, uint64_t born, int pidfd)
-{
-	return owner_new(server, pid > 0 ? pid : hidden_pid(server), pidfd, uid, born);
-}
-
 static void owner_free(struct owner *owner)
 {
-	if (owner->pidfd >= 0) {
-		event_del(&owner->event);
-		close(owner->pidfd);
-		HASH_DELETE(hh, owner->server->owners, owner);
-	}
+	if (owner->pidfd >= 0)
+		owner_unwatch(owner);
 	free(owner);
 }
 

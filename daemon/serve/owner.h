@@ -63,8 +63,8 @@ struct owner *owner_get_pidfd(struct session *session, int pidfd, enum proto_err
  */
 struct owner *owner_find(struct server *server, pid_t pid, uint64_t born, uid_t uid);
 
-/* Restores an owner after an upgrade. @pid: 0: the daemon can't see it. @pidfd: taken over */
-struct owner *owner_inherit(struct server *server, pid_t pid, uid_t uid, uint64_t born, int pidfd);
+/* Watches a process without any check. @pid: 0: the daemon can't see it. @pidfd: taken over */
+struct owner *owner_new(struct server *server, pid_t pid, int pidfd, uid_t uid, uint64_t born);
 
 void owner_add_call(struct owner *owner, struct call *call);
 void owner_remove_call(struct owner *owner, struct call *call);

@@ -391,12 +391,14 @@ static void session_write_cb(evutil_socket_t fd, short what, void *arg)
 	server_mark_dirty(session->server, session);
 }
 
-static int session_new(struct server *server, int fd, const struct peer *peer, bool is_watched)
+struct session *session_open(struct server *server, int fd, const struct peer *peer,
+			     bool is_inherited)
 {
+	const int bytes = SESSION_SOCKET_BYTES;
 	struct session *session = calloc(1, sizeof(*session));
 
 	if (!session)
-		return -ENOMEM;
+		return NULL;
 	session->server = server;
 	session->peer = *peer;
 	session->fd = fd;
@@ -414,9 +416,9 @@ static int session_new(struct server *server, int fd, const struct peer *peer, b
 		     EV_READ | EV_CLOSED | EV_ET | EV_PERSIST, session_read_cb, session);
 	event_assign(&session->write_event, server->base, fd, EV_WRITE | EV_ET, session_write_cb,
 		     session);
-	if (is_watched && event_add(&session->read_event, NULL) < 0) {
+	if (!is_inherited && event_add(&session->read_event, NULL) < 0) {
 		free(session);
-		return -ENOMEM;
+		return NULL;
 	}
 	session->account = account_find(&server->accounts, peer->uid);
 	account_charge(session->account, ACCOUNT_CLIENTS, 1);
@@ -424,12 +426,10 @@ static int session_new(struct server *server, int fd, const struct peer *peer, b
 	TAILQ_INSERT_TAIL(&server->sessions, session, entry);
 	server->n_sessions++;
 	server->stats.clients_accepted++;
-	return 0;
-}
-
-int session_inherit(struct server *server, int fd, const struct peer *peer)
-{
-	return session_new(server, fd, peer, false);
+	if (!is_inherited && peer->uid != 0 &&
+	    session->account->charged[ACCOUNT_CLIENTS] > SESSION_FEW)
+		setsockopt(fd, SOL_SOCKET, SO_SNDBUF, &bytes, sizeof(bytes));
+	return session;
 }
 
 void session_watch(struct session *session)
@@ -456,17 +456,4 @@ bool sessions_watch_some(struct server *server)
 		TAILQ_INSERT_TAIL(&server->sessions, session, entry);
 	}
 	return true;
-}
-
-int session_open(struct server *server, int fd, const struct peer *peer)
-{
-	const int bytes = SESSION_SOCKET_BYTES, error = session_new(server, fd, peer, true);
-	const struct account *account;
-
-	if (error)
-		return error;
-	account = account_find(&server->accounts, peer->uid);
-	if (account->charged[ACCOUNT_CLIENTS] > SESSION_FEW && account->uid != 0)
-		setsockopt(fd, SOL_SOCKET, SO_SNDBUF, &bytes, sizeof(bytes));
-	return 0;
 }

@@ -11,14 +11,14 @@
 #include "serve/state.h"
 
 /*
- * session_open - serve a new client
+ * session_open - serve a client
  * @fd: non-blocking; taken over on success
+ * @is_inherited: the client comes from the previous program; session_watch() has to follow
  *
- * Return: 0, or a negative errno.
+ * Return: NULL: memory is out.
  */
-int session_open(struct server *server, int fd, const struct peer *peer);
-/* Makes a session for a client of the previous program. session_watch() has to follow. */
-int session_inherit(struct server *server, int fd, const struct peer *peer);
+struct session *session_open(struct server *server, int fd, const struct peer *peer,
+			     bool is_inherited);
 /* Makes the loop report the input of an inherited session, also earlier input. May be repeated. */
 void session_watch(struct session *session);
 /* Watches a portion of the first server->n_unwatched sessions. Return: false: none was left */

@@ -207,7 +207,7 @@ static bool load_metrics(struct load *load)
 	const int fd = place && *place ? load_fd(load, "fd") : -1;
 
 	if (fd >= 0 && !server->metrics)
-		server->metrics = metrics_inherit(server, place, fd);
+		server->metrics = metrics_open(server, place, fd);
 	free(place);
 	return true;
 }
@@ -328,7 +328,7 @@ static bool load_owner(struct load *load)
 	HASH_FIND(hh, load->server->owners, &before.pid, sizeof(before.pid), owner);
 	if (fd < 0 || owner)
 		return refuse(load, "a process that owns locks is not known");
-	owner = owner_inherit(load->server, before.pid, before.uid, before.holder.born, fd);
+	owner = owner_new(load->server, before.pid, fd, before.uid, before.holder.born);
 	return names_add(load, &load->owners, owner);
 }
 
@@ -374,7 +374,6 @@ static bool load_output(struct load *load, struct buffer *out)
 
 static bool load_session(struct load *load)
 {
-	struct server *server = load->server;
 	const int fd = load_fd(load, "fd");
 	struct peer peer = {0};
 	struct session *session;
@@ -382,10 +381,10 @@ static bool load_session(struct load *load)
 	/* The greeter may run now: the calls of the previous session are all loaded. */
 	greet_sometimes(load);
 	record_get_rows(&load->record, peer_rows, &peer);
-	if (fd < 0 || session_inherit(server, fd, &peer) < 0)
+	session = fd < 0 ? NULL : session_open(load->server, fd, &peer, true);
+	if (!session)
 		return refuse(load, "the connection of process %d can't be taken over: %s",
 			      (int)peer.pid, fd < 0 ? "it is closed" : strerror(errno));
-	session = TAILQ_LAST(&server->sessions, session_list);
 	record_get_rows(&load->record, session_rows, session);
 	load->session = session;
 	if (!load_buffer(load, "in", &session->in) || !load_output(load, &session->out) ||

@@ -306,7 +306,7 @@ static void measure_turn(struct server *server, bool busy)
 void server_run(struct server *server)
 {
 	if (!server->metrics)
-		server->metrics = metrics_open(server);
+		server->metrics = metrics_open(server, NULL, -1);
 	for (;;) {
 		bool busy = end_turn(server);
 
@@ -387,7 +387,7 @@ struct event_base *server_base_new(void)
 	struct event_base *base = NULL;
 
 	/*
-	 * Sessions need both features: see session_new(). The loop needs no locks, since only
+	 * Sessions need both features: see session_open(). The loop needs no locks, since only
 	 * one thread uses it.
 	 */
 	if (config &&

@@ -122,7 +122,7 @@ START_TEST(what_release_0_1_0_saved_of_clients_comes_back)
 		ck_assert_msg(server_load(server, fd, true, why, sizeof(why)), "%s", why);
 		data = records_map(fd, &len);
 		close(fd);
-		server->metrics = metrics_open(server);
+		server->metrics = metrics_open(server, NULL, -1);
 		record_open(&w, "test");
 		saver = saver_new(server, &w);
 		saver_finish(saver, 0);
@@ -167,7 +167,7 @@ START_TEST(a_ping_is_answered_while_other_requests_wait)
 		int ends[2];
 
 		ck_assert_int_eq(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, ends), 0);
-		ck_assert_int_eq(session_inherit(server, ends[0], &peer), 0);
+		ck_assert_ptr_nonnull(session_open(server, ends[0], &peer, true));
 		ck_assert_int_eq(write(ends[1], pings, strlen(pings)), strlen(pings));
 		greeter_work(greeter);
 		expect_read(ends[1], "OK\n@a OK\n");

@@ -129,7 +129,7 @@ static void ask(const char *requests, unsigned n_lines)
 
 	now_us = INT64_C(1000000000);
 	ck_assert_int_eq(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, ends), 0);
-	ck_assert_int_eq(session_open(server, ends[0], &peer), 0);
+	ck_assert_ptr_nonnull(session_open(server, ends[0], &peer, false));
 	asker.fd = ends[1];
 	event_assign(&event, base, ready_fd, EV_READ | EV_PERSIST, ask_cb, &asker);
 	event_add(&event, NULL);
@@ -181,7 +181,7 @@ START_TEST(a_line_in_single_bytes_is_read_in_several_turns)
 		int ends[2];
 
 		ck_assert_int_eq(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, ends), 0);
-		ck_assert_int_eq(session_open(server, ends[0], &peer), 0);
+		ck_assert_ptr_nonnull(session_open(server, ends[0], &peer, false));
 		send_singly(ends[1], line, strlen(line));
 		session = TAILQ_FIRST(&server->sessions);
 		session->readable = true;
