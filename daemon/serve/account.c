@@ -186,7 +186,6 @@ static bool ledger_charge(struct ledger *ledger, const struct credentials *crede
 {
 	struct accounts *accounts = container_of(ledger, struct accounts, ledger);
 	struct account *account = account_find(accounts, credentials->uid);
-
 	const enum account_kind kind = what == CHARGE_COMMAND ? ACCOUNT_COMMANDS : ACCOUNT_LOCKS;
 
 	if (why && account_refuses(account, kind, why, REQUEST_TEXT_SIZE))

@@ -36,7 +36,7 @@ enum { ACCEPTS_PER_TURN = 64 };
 enum { FEW_CLIENTS = 8, SPARE_PART = 8 };
 
 /* Refusals are logged at most once in this time. */
-#define COMPLAINT_US INT64_C(10000000)
+#define COMPLAINT_US (10 * SECOND_US)
 
 /* A socket file and an abstract socket. */
 enum { SOCKETS_MAX = 2 };
@@ -237,10 +237,8 @@ int listener_adopt(struct listener *listener, int fd)
 	int flags = fcntl(fd, F_GETFL);
 
 	if (flags < 0 || fcntl(fd, F_SETFL, flags | O_NONBLOCK) < 0) {
-		int error = errno;
-
-		log_error("can't use the socket that was handed over: %s", strerror(error));
-		return -error;
+		log_error("can't use the socket that was handed over: %s", strerror(errno));
+		return -errno;
 	}
 	add_socket(listener, fd);
 	return 0;
@@ -285,21 +283,21 @@ static int take_lock_file(const char *socket_path)
 	return -error;
 }
 
-/* Gives the socket file its configured mode and group. */
-static int socket_apply(const char *path, const struct conf *conf)
+/* Gives the socket file its configured group and mode, and listens. Return: as listener_bind() */
+static int socket_listen(int fd, const char *path, const struct conf *conf)
 {
 	if (conf->socket_group.is_known && lchown(path, (uid_t)-1, conf->socket_group.id) < 0) {
-		int error = errno;
-
 		log_error("%s: can't give it to group %u: %s", path,
-			  (unsigned)conf->socket_group.id, strerror(error));
-		return -error;
+			  (unsigned)conf->socket_group.id, strerror(errno));
+		return -errno;
 	}
 	if (chmod(path, conf->socket_mode) < 0) {
-		int error = errno;
-
-		log_error("%s: can't set its mode: %s", path, strerror(error));
-		return -error;
+		log_error("%s: can't set its mode: %s", path, strerror(errno));
+		return -errno;
+	}
+	if (listen(fd, SOMAXCONN) < 0) {
+		log_error("%s: can't listen: %s", path, strerror(errno));
+		return -errno;
 	}
 	return 0;
 }
@@ -318,11 +316,7 @@ int listener_bind(struct listener *listener, const struct conf *conf)
 		close(lock_fd);
 		return fd;
 	}
-	error = socket_apply(path, conf);
-	if (!error && listen(fd, SOMAXCONN) < 0) {
-		error = -errno;
-		log_error("%s: can't listen: %s", path, strerror(-error));
-	}
+	error = socket_listen(fd, path, conf);
 	if (error) {
 		unlink(path);
 		close(fd);

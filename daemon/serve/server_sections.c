@@ -56,16 +56,6 @@ struct server_store *server_use_store(struct server *server, const struct store_
 	return store;
 }
 
-static void store_close(struct server_store *store)
-{
-	LIST_REMOVE(store, entry);
-	store_free(store->next);
-	store_free(store->store);
-	store_settings_deinit(&store->before);
-	store_settings_deinit(&store->settings);
-	free(store);
-}
-
 /*
  * Tries a new login on separate connections, so that the store stays usable if the password is
  * wrong. Return: false: the settings are for another store.
@@ -104,8 +94,14 @@ void server_reap_stores(struct server *server)
 
 	for (store = LIST_FIRST(&server->stores); store; store = next) {
 		next = LIST_NEXT(store, entry);
-		if (store->n_sections == 0)
-			store_close(store);
+		if (store->n_sections > 0)
+			continue;
+		LIST_REMOVE(store, entry);
+		store_free(store->next);
+		store_free(store->store);
+		store_settings_deinit(&store->before);
+		store_settings_deinit(&store->settings);
+		free(store);
 	}
 }
 

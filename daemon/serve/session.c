@@ -20,14 +20,6 @@
 
 /* ------------------------------------------------------------------ reading */
 
-static void session_line_too_long(struct session *session)
-{
-	session_error(session, NO_TAG, PROTO_E_LINE_TOO_LONG, NULL);
-	session->eof = true;
-	session->readable = false;
-	session_hang_up(session);
-}
-
 /* Does the verb only inform its client, and change nothing? */
 static bool only_asks(enum verb verb)
 {
@@ -79,7 +71,10 @@ static bool session_lines(struct session *session, struct span *bytes)
 		if (status == LINE_PARTIAL)
 			return true;
 		if (status == LINE_TOO_LONG) {
-			session_line_too_long(session);
+			session_error(session, NO_TAG, PROTO_E_LINE_TOO_LONG, NULL);
+			session->eof = true;
+			session->readable = false;
+			session_hang_up(session);
 			bytes->at += bytes->len;
 			bytes->len = 0;
 			return true;

@@ -30,7 +30,7 @@ int socket_path_bind(const char *path)
 	struct sockaddr_un address = {.sun_family = AF_UNIX};
 	struct stat status;
 	mode_t mask;
-	int fd, error;
+	int fd, error = 0;
 
 	if (strlen(path) >= sizeof(address.sun_path))
 		return -ENAMETOOLONG;
@@ -42,17 +42,13 @@ int socket_path_bind(const char *path)
 	fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 	if (fd < 0)
 		return -errno;
-	if (unlink(path) < 0 && errno != ENOENT) {
-		error = errno;
-		close(fd);
-		return -error;
-	}
 	mask = umask(0177); /* only this user may connect until the caller has set the mode */
-	error = bind(fd, (struct sockaddr *)&address, sizeof(address)) < 0 ? errno : 0;
+	if ((unlink(path) < 0 && errno != ENOENT) ||
+	    bind(fd, (struct sockaddr *)&address, sizeof(address)) < 0)
+		error = errno;
 	umask(mask);
-	if (error) {
-		close(fd);
-		return -error;
-	}
-	return fd;
+	if (!error)
+		return fd;
+	close(fd);
+	return -error;
 }

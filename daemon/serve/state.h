@@ -19,14 +19,11 @@
 #include "serve/passed.h"
 #include "serve/peer.h"
 
-struct conf_mutex;
 struct handover;
 struct list;
 struct listener;
 struct metrics;
 struct owner;
-struct section;
-struct server;
 
 /* ------------------------------------------------------------------ a client */
 

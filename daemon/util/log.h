@@ -30,6 +30,7 @@ struct log_about {
 	int pid; /* of the client; 0: none */
 };
 
+/* Keeps errno. */
 void log_write(enum log_level level, const struct log_about *about, const char *format, ...)
 	__attribute__((format(printf, 3, 4)));
 
