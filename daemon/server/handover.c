@@ -31,11 +31,10 @@
 #include "util/log.h"
 #include "util/record.h"
 
-#define MS_US INT64_C(1000)
 /* The longest wait for open store commands. The new program repeats those that are left. */
 #define DRAIN_US (200 * MS_US)
 /* The longest wait for a good moment to stop reading requests: see is_calm(). */
-#define CALM_US (1000 * MS_US)
+#define CALM_US SECOND_US
 /* The time that a LIST gets for each mutex. */
 #define LIST_US 20
 
@@ -48,6 +47,9 @@ enum {
 
 /* The new program prints these words and its version if it can read the state. */
 static const char ready_words[] = "ready to take over: redmutexd ";
+
+/* The end of each message about an upgrade that has failed. */
+#define GOING_ON "; going on with redmutexd " PACKAGE_VERSION
 
 /* A release as one number, without its patch level. */
 #define RELEASE(major, minor) (1000 * (major) + (minor))
@@ -128,35 +130,25 @@ static int state_finish(struct handover *handover, int64_t since_us)
 	fd = record_flush(&handover->w);
 	if (fd >= 0)
 		return fd;
-	log_error("upgrade: can't write the state: %s; going on with redmutexd " PACKAGE_VERSION,
-		  strerror(-fd));
+	log_error("upgrade: can't write the state: %s" GOING_ON, strerror(-fd));
 	return -1;
 }
 
 /* ------------------------------------------------------------------ the end of an attempt */
 
-static void trial_end(struct handover *handover)
+/* Waits for the end of the child. Return: its status, as of waitpid(2). */
+static int trial_end(struct handover *handover)
 {
-	if (!handover->pid)
-		return;
+	int status = 0;
+
 	event_del(&handover->exit_event);
 	event_del(&handover->limit_event);
 	close(handover->pidfd);
 	close(handover->output_fd);
+	while (waitpid(handover->pid, &status, 0) < 0 && errno == EINTR)
+		;
 	handover->pid = 0;
-}
-
-/* Kills the child and its children. */
-static void trial_kill(struct handover *handover)
-{
-	const pid_t pid = handover->pid;
-
-	if (!pid)
-		return;
-	kill(-pid, SIGKILL);
-	kill(pid, SIGKILL);
-	trial_end(handover);
-	waitpid(pid, NULL, 0);
+	return status;
 }
 
 void handover_cancel(struct server *server)
@@ -165,22 +157,16 @@ void handover_cancel(struct server *server)
 
 	if (!handover)
 		return;
-	trial_kill(handover);
+	if (handover->pid) { /* kills the child and its children */
+		kill(-handover->pid, SIGKILL);
+		kill(handover->pid, SIGKILL);
+		trial_end(handover);
+	}
 	state_end(handover);
 	server->handover = NULL;
 	if (handover->state == HANDOVER_DRAINING)
 		server_drain(server, false);
 	free(handover);
-}
-
-static void log_output(struct handover *handover)
-{
-	char *rest = handover->output, *line;
-
-	while ((line = strsep(&rest, "\n"))) {
-		if (*line)
-			log_warning("upgrade: it says: %s", line);
-	}
 }
 
 /* ------------------------------------------------------------------ the trial */
@@ -190,6 +176,18 @@ static void trial_read(struct handover *handover)
 	const ssize_t n = pread(handover->output_fd, handover->output, OUTPUT_SIZE - 1, 0);
 
 	handover->output[n > 0 ? n : 0] = '\0';
+}
+
+/* Logs the child's output, and gives up the upgrade. */
+static void trial_fail(struct handover *handover)
+{
+	char *rest = handover->output, *line;
+
+	while ((line = strsep(&rest, "\n"))) {
+		if (*line)
+			log_warning("upgrade: it says: %s", line);
+	}
+	handover_cancel(handover->server);
 }
 
 static unsigned long release_of(const char *version)
@@ -204,15 +202,13 @@ static void trial_exit_cb(evutil_socket_t fd, short what, void *arg)
 {
 	struct handover *handover = arg;
 	const char *words;
-	int status = 0;
+	int status;
 
 	(void)fd;
 	(void)what;
 	server_turn(handover->server);
 	trial_read(handover);
-	while (waitpid(handover->pid, &status, 0) < 0 && errno == EINTR)
-		;
-	trial_end(handover);
+	status = trial_end(handover);
 	words = strstr(handover->output, ready_words);
 	if (WIFEXITED(status) && WEXITSTATUS(status) == 0 && words) {
 		words += strlen(ready_words);
@@ -225,15 +221,13 @@ static void trial_exit_cb(evutil_socket_t fd, short what, void *arg)
 		return;
 	}
 	if (WIFSIGNALED(status))
-		log_error("upgrade: %s was ended by signal %d when it was tried; going on with "
-			  "redmutexd " PACKAGE_VERSION,
+		log_error("upgrade: %s was ended by signal %d when it was tried" GOING_ON,
 			  handover->env.path, WTERMSIG(status));
 	else
 		log_error("upgrade: %s can't take over, it exited with status %d when it was "
-			  "tried; going on with redmutexd " PACKAGE_VERSION,
+			  "tried" GOING_ON,
 			  handover->env.path, WEXITSTATUS(status));
-	log_output(handover);
-	handover_cancel(handover->server);
+	trial_fail(handover);
 }
 
 /* The longest time for the check. A state with more mutexes takes longer to read. */
@@ -254,11 +248,9 @@ static void trial_limit_cb(evutil_socket_t fd, short what, void *arg)
 		return;
 	}
 	trial_read(handover);
-	log_error("upgrade: %s did not say within %d s whether it can take over; going on with "
-		  "redmutexd " PACKAGE_VERSION,
+	log_error("upgrade: %s did not say within %d s whether it can take over" GOING_ON,
 		  handover->env.path, trial_limit_s(handover->server));
-	log_output(handover);
-	handover_cancel(handover->server);
+	trial_fail(handover);
 }
 
 /* Inserts --handover-check into argv. Return: to be freed. */
@@ -376,45 +368,39 @@ static pid_t trial_spawn(const struct handover *handover, int state_fd, int outp
 	return pid;
 }
 
-static void trial_watch(struct handover *handover)
+static bool trial_start(struct handover *handover)
 {
 	const struct timeval limit = {trial_limit_s(handover->server), 0};
 	struct event_base *base = handover->server->base;
-
-	event_assign(&handover->exit_event, base, handover->pidfd, EV_READ, trial_exit_cb,
-		     handover);
-	event_assign(&handover->limit_event, base, -1, 0, trial_limit_cb, handover);
-	event_add(&handover->exit_event, NULL);
-	event_add(&handover->limit_event, &limit);
-	handover->state = HANDOVER_TRIAL;
-}
-
-static bool trial_start(struct handover *handover)
-{
 	const int state_fd = state_finish(handover, 0);
-	int output_fd;
+	int output_fd, pidfd;
 	pid_t pid;
 
 	if (state_fd < 0)
 		return false;
 	output_fd = memfd_create("redmutexd_trial", MFD_CLOEXEC);
 	pid = output_fd < 0 ? -1 : trial_spawn(handover, state_fd, output_fd);
-	if (pid > 0) {
-		handover->pidfd = (int)syscall(SYS_pidfd_open, pid, 0);
-		if (handover->pidfd >= 0) {
-			handover->pid = pid;
-			handover->output_fd = output_fd;
-			trial_watch(handover);
-			return true;
+	pidfd = pid > 0 ? (int)syscall(SYS_pidfd_open, pid, 0) : -1;
+	if (pidfd < 0) {
+		log_error("upgrade: can't try %s: %s" GOING_ON, handover->env.path,
+			  strerror(errno));
+		if (pid > 0) {
+			kill(pid, SIGKILL);
+			waitpid(pid, NULL, 0);
 		}
-		kill(pid, SIGKILL);
-		waitpid(pid, NULL, 0);
+		if (output_fd >= 0)
+			close(output_fd);
+		return false;
 	}
-	log_error("upgrade: can't try %s: %s; going on with redmutexd " PACKAGE_VERSION,
-		  handover->env.path, strerror(errno));
-	if (output_fd >= 0)
-		close(output_fd);
-	return false;
+	handover->state = HANDOVER_TRIAL;
+	handover->pid = pid;
+	handover->pidfd = pidfd;
+	handover->output_fd = output_fd;
+	event_assign(&handover->exit_event, base, pidfd, EV_READ, trial_exit_cb, handover);
+	event_assign(&handover->limit_event, base, -1, 0, trial_limit_cb, handover);
+	event_add(&handover->exit_event, NULL);
+	event_add(&handover->limit_event, &limit);
+	return true;
 }
 
 /* ------------------------------------------------------------------ its execution */
@@ -479,8 +465,7 @@ static void execute(struct handover *handover)
 	handover_close_on_exec();
 	if (handover->env.leaving)
 		handover->env.leaving(handover->env.arg, false);
-	log_error("upgrade: can't execute %s: %s; going on with redmutexd " PACKAGE_VERSION,
-		  handover->env.path, strerror(error));
+	log_error("upgrade: can't execute %s: %s" GOING_ON, handover->env.path, strerror(error));
 }
 
 void handover_start(struct server *server, const struct handover_env *env)

@@ -61,10 +61,7 @@ static const struct record_row holder_rows[] = {
 	RECORD_NUMBER(struct holder, born, "born", 0, INT64_MAX, 0),
 	/* Not fields: class, kind, pid. They follow from the session or process. */
 	/* Not fields: owned, acquired, n_owned, n_acquired, n_asking. Locks name their holder. */
-	/*
-	 * Not fields: backlog, is_ending, ending_entry. They are not in use when the state is
-	 * saved.
-	 */
+	/* Not fields: backlog, is_ending, ending_entry. They are unused when the state is saved. */
 	RECORD_ROWS_END,
 };
 
@@ -124,10 +121,7 @@ static const struct record_row options_rows[] = {
 static const struct record_row request_rows[] = {
 	RECORD_PART(struct lock_request, options, options_rows),
 	RECORD_TEXT(struct lock_request, string, "string"),
-	/*
-	 * Not fields: done, owner, acquirer, credentials, note, announce. They are set
-	 * from the call.
-	 */
+	/* Not fields: done, owner, acquirer, credentials, note, announce. The call sets them. */
 	/*
 	 * Not fields: position, kind, state, mutex, round, n_contested,
 	 * arrived_us, timer, is_charged, entry, try_entry, alone_entry, user_entry, user,
@@ -150,10 +144,7 @@ const struct record_row call_rows[] = {
 	/* Not fields: verb, open, tag, tag_len. save_call() writes them without rows. */
 	/* Not fields: owner, owner_entry. They follow from the owner of the request. */
 	/* Not fields: list, listing_entry. A LIST has a record of its own. */
-	/*
-	 * Not fields: session, entry, tag_entry, mutex. They follow from the session and the
-	 * request.
-	 */
+	/* Not fields: session, entry, tag_entry, mutex. They follow from session and request. */
 	RECORD_ROWS_END,
 };
 

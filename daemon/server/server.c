@@ -30,9 +30,6 @@
 #include "util/histogram.h"
 #include "util/log.h"
 
-#define MS_US INT64_C(1000)
-#define SECOND_US (1000 * MS_US)
-
 /*
  * After SIGTERM, clients have GRACE_US to release their locks, and the event loop ends after
  * STOP_US at the latest. The daemon promises to end within two seconds. The rest of that time is
@@ -48,10 +45,10 @@ static int64_t next_due_us(struct server *server)
 {
 	int64_t due_us = table_next_us(server->table);
 
-	if (server->phase != SERVER_RUNNING && server->phase_end_us < due_us)
-		due_us = server->phase_end_us;
-	if (server->handover && handover_due_us(server) < due_us)
-		due_us = handover_due_us(server);
+	if (server->phase != SERVER_RUNNING)
+		due_us = min_us(due_us, server->phase_end_us);
+	if (server->handover)
+		due_us = min_us(due_us, handover_due_us(server));
 	if (!server->draining)
 		due_us = min_us(due_us, gauges_due_us(server));
 	return due_us;
@@ -67,9 +64,7 @@ static bool timer_arm(struct server *server)
 	int64_t due_us = next_due_us(server), left_us;
 	struct itimerspec when = {0};
 
-	if (due_us == CLOCK_NEVER)
-		return false;
-	if (due_us >= server->timer_due_us)
+	if (due_us >= server->timer_due_us) /* also if it is CLOCK_NEVER */
 		return false;
 	left_us = due_us - server_now_us(server);
 	if (left_us <= 0)
@@ -454,17 +449,12 @@ static struct holder *find_owner(void *arg, const struct journal_entry *entry)
 	struct server *server = arg;
 	struct owner *owner;
 
-	switch (entry->kind) {
-	case HOLDER_NOBODY:
+	if (entry->kind == HOLDER_NOBODY)
 		return table_nobody(server->table);
-	case HOLDER_PID:
-		owner = entry->same_boot ? owner_find(server, entry->pid, entry->born,
-						      entry->lock.credentials.uid)
-					 : NULL;
-		return owner ? &owner->holder : NULL;
-	default:
+	if (entry->kind != HOLDER_PID || !entry->same_boot)
 		return NULL;
-	}
+	owner = owner_find(server, entry->pid, entry->born, entry->lock.credentials.uid);
+	return owner ? &owner->holder : NULL;
 }
 
 /* Return: 0, or a negative errno that was logged. */
