@@ -16,9 +16,7 @@
 #include "util/alloc.h"
 #include "util/log.h"
 
-enum { V1_PART_SIZE = 512, V1_BOOT_SIZE = 16 };
-
-enum { V1_NAME_MAX = 128 };
+enum { V1_PART_SIZE = 512, V1_BOOT_SIZE = 16, V1_NAME_MAX = 128 };
 
 struct v1_claim {
 	uint64_t commit;  /* 0: the cell is free */
@@ -55,26 +53,34 @@ struct v1_grant {
 
 #define V1_HOLD UINT32_C(0x80000000)
 
-struct v1_cell {
-	_Alignas(8) unsigned char claim[V1_PART_SIZE];
-	_Alignas(8) unsigned char grants[2][V1_PART_SIZE];
-};
+_Static_assert(3 * V1_PART_SIZE == STATE_FILE_V1_CELL_SIZE, "a cell is three parts");
 
-_Static_assert(sizeof(struct v1_cell) == STATE_FILE_V1_CELL_SIZE, "a cell is three parts");
+/* @cell: from 0 on. @part: 0: the claim; 1, 2: the grants */
+static const void *part_at(const char *file, size_t cell, size_t part)
+{
+	return file + STATE_FILE_HEADER_SIZE + cell * STATE_FILE_V1_CELL_SIZE + part * V1_PART_SIZE;
+}
 
-/* ------------------------------------------------------------------ what is whole */
+static bool is_free(const char *file, size_t cell)
+{
+	return ((const struct v1_claim *)part_at(file, cell, 0))->commit == 0;
+}
+
+/* ------------------------------------------------------------------ checksums */
+
+static uint64_t checksum_to(const void *from, const char *end)
+{
+	return journal_checksum(from, (size_t)(end - (const char *)from));
+}
 
 static bool claim_is_whole(const struct v1_claim *claim)
 {
 	const size_t name_len = claim->name_len & ~JOURNAL_SHARED;
 	const size_t key_len = claim->key_len <= JOURNAL_KEY_MAX ? claim->key_len : 0;
 
-	return claim->commit != 0 && name_len <= V1_NAME_MAX &&
+	return name_len <= V1_NAME_MAX &&
 	       (key_len == claim->key_len || claim->key_len == UINT16_MAX) &&
-	       claim->commit ==
-		       journal_checksum(claim->boot, offsetof(struct v1_claim, text) -
-							     offsetof(struct v1_claim, boot) +
-							     name_len + key_len);
+	       claim->commit == checksum_to(claim->boot, claim->text + name_len + key_len);
 }
 
 static size_t note_len(const struct v1_grant *grant)
@@ -86,40 +92,9 @@ static bool grant_is_whole(const struct v1_grant *grant, const struct v1_claim *
 {
 	const size_t tail_len = grant->note_len & V1_HOLD ? sizeof(int64_t) : 0;
 
-	return grant->commit != 0 && note_len(grant) <= JOURNAL_NOTE_MAX &&
-	       grant->claim == claim->commit &&
+	return note_len(grant) <= JOURNAL_NOTE_MAX && grant->claim == claim->commit &&
 	       grant->commit ==
-		       journal_checksum(&grant->claim, offsetof(struct v1_grant, note) -
-							       offsetof(struct v1_grant, claim) +
-							       note_len(grant) + tail_len);
-}
-
-/* A grant that is not whole has commit 0 until it is, so any other one is damaged. */
-static bool cell_is_whole(const struct v1_cell *cell)
-{
-	const struct v1_claim *claim = (const struct v1_claim *)cell->claim;
-	bool is_whole = claim_is_whole(claim);
-
-	for (unsigned i = 0; i < 2 && is_whole; i++) {
-		const struct v1_grant *grant = (const struct v1_grant *)cell->grants[i];
-
-		is_whole = grant->commit == 0 || grant_is_whole(grant, claim);
-	}
-	return is_whole;
-}
-
-static const struct v1_grant *latest_grant(const struct v1_cell *cell)
-{
-	const struct v1_claim *claim = (const struct v1_claim *)cell->claim;
-	const struct v1_grant *latest = NULL;
-
-	for (unsigned i = 0; i < 2; i++) {
-		const struct v1_grant *grant = (const struct v1_grant *)cell->grants[i];
-
-		if (grant_is_whole(grant, claim) && (!latest || grant->grant_no > latest->grant_no))
-			latest = grant;
-	}
-	return latest;
+		       checksum_to(&grant->claim, grant->note + note_len(grant) + tail_len);
 }
 
 /* ------------------------------------------------------------------ conversion */
@@ -166,36 +141,46 @@ static void put_grant(struct journal_space *space, uint32_t number, const struct
 	space_put_grant(space, number, &grant, old->note);
 }
 
-/* Return: false: the entry is damaged. */
-static bool put_cell(struct journal_space *space, uint32_t number, const struct v1_cell *cell)
+/* Converts a cell. Return: false: its entry is damaged. */
+static bool put_cell(struct journal_space *space, const char *file, uint32_t cell)
 {
-	const struct v1_claim *claim = (const struct v1_claim *)cell->claim;
-	const struct v1_grant *grant = latest_grant(cell);
+	const struct v1_claim *claim = part_at(file, cell, 0);
+	const struct v1_grant *latest = NULL;
+	const uint32_t number = cell + 1;
 
-	if (!cell_is_whole(cell))
+	if (!claim_is_whole(claim))
 		return false;
+	for (size_t part = 1; part <= 2; part++) {
+		const struct v1_grant *grant = part_at(file, cell, part);
+
+		if (grant->commit == 0) /* there is none, or it was being written */
+			continue;
+		if (!grant_is_whole(grant, claim))
+			return false;
+		if (!latest || grant->grant_no > latest->grant_no)
+			latest = grant;
+	}
 	if (!put_claim(space, number, claim)) {
 		space_drop(space, number);
 		return true; /* the entry is not damaged: no cell was free, which was logged */
 	}
-	if (grant)
-		put_grant(space, number, grant);
-	if (grant && grant->grant_no <= claim->revoked)
+	if (latest)
+		put_grant(space, number, latest);
+	if (latest && latest->grant_no <= claim->revoked)
 		space_revoke(space, number);
 	return true;
 }
 
-static int put_cells(struct journal_space *space, const struct v1_cell *cells, uint32_t n)
+static int put_cells(struct journal_space *space, const char *file, uint32_t n)
 {
 	uint32_t n_damaged = 0;
 	int error;
 
-	while (n > 0 && ((const struct v1_claim *)cells[n - 1].claim)->commit == 0)
+	while (n > 0 && is_free(file, n - 1))
 		n--;
 	error = space_reserve(space, n);
-	for (uint32_t i = 0; i < n && !error; i++)
-		if (((const struct v1_claim *)cells[i].claim)->commit != 0)
-			n_damaged += !put_cell(space, i + 1, &cells[i]);
+	for (uint32_t cell = 0; cell < n && !error; cell++)
+		n_damaged += !is_free(file, cell) && !put_cell(space, file, cell);
 	if (n_damaged > 0)
 		log_error("%s: %u entries are damaged; what they stood for is left to expire",
 			  space->path, n_damaged);
@@ -220,8 +205,7 @@ static int copy(const char *path, int old_fd, int fd, struct clock *clock)
 		return -errno;
 	error = space_open(&space, path, fd, clock);
 	if (!error) {
-		error = put_cells(&space, (const struct v1_cell *)(old + STATE_FILE_HEADER_SIZE),
-				  n);
+		error = put_cells(&space, old, n);
 		space_close(&space);
 	}
 	munmap((void *)old, (size_t)status.st_size);
