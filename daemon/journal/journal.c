@@ -99,15 +99,10 @@ static int file_new(const struct journal_env *env, int fd, struct journal_file *
 	struct journal_file *file;
 	int error;
 
-	if (state_file_version(fd) == 1) {
-		const int new_fd = journal_v1_replace(env->path, fd, env->now.clock);
-
-		if (new_fd < 0) {
-			close(fd);
-			return new_fd;
-		}
-		fd = new_fd;
-	}
+	if (state_file_version(fd) == 1)
+		fd = journal_v1_replace(env->path, fd, env->now.clock);
+	if (fd < 0)
+		return fd;
 	file = xcalloc(1, sizeof(*file));
 	file->journal.class = &journal_class;
 	file->path = xstrdup(env->path);

@@ -12,9 +12,6 @@
 #include "proto/name.h"
 #include "proto/proto.h"
 
-#define MS_US INT64_C(1000)
-#define SECOND_US (1000 * MS_US)
-
 _Static_assert(sizeof(struct journal_cell) == JOURNAL_CELL_SIZE, "no byte is lost");
 _Static_assert(sizeof(struct journal_more) == JOURNAL_CELL_SIZE, "no byte is lost");
 _Static_assert(sizeof(((struct journal_cell *)0)->text) +
@@ -297,10 +294,11 @@ bool journal_cell_read(const struct journal_cell *cell, const char *text,
 		       const struct journal_now *now, struct journal_entry *entry)
 {
 	const char *note = text + journal_claim_text_len(&cell->claim);
-	const bool is_granted = claim_valid(cell, text) && grant_valid(cell, note);
+	const bool is_claimed = claim_valid(cell, text);
+	const bool is_granted = is_claimed && grant_valid(cell, note);
 
 	/* With a damaged grant, the lock may be held by anybody, unless it was released. */
-	if (!claim_valid(cell, text) ||
+	if (!is_claimed ||
 	    (!is_granted && cell->grant_commit != 0 && cell->revoked != cell->grant_commit))
 		return false;
 	*entry = (struct journal_entry){.state = JOURNAL_CLAIMED, .unsettled = true};

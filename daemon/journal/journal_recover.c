@@ -17,7 +17,7 @@
  * After a crash, locks of connections stay in the store for this time. So their clients notice the
  * loss before others get the locks.
  */
-#define GRACE_US INT64_C(1000000)
+#define GRACE_US SECOND_US
 /* This many urgent entries are handled before the first client is served, which takes 5 ms. */
 enum { URGENT_AT_ONCE = 500 };
 
@@ -68,28 +68,7 @@ static const struct store *find_store(struct recovery *recovery, const struct mu
 	return NULL;
 }
 
-/* The entry's mutex, with the keys from before the crash; NULL: its store or key is not known. */
-static struct mutex *recall(struct recovery *recovery, const struct journal_entry *entry)
-{
-	const size_t len = strlen(entry->name);
-	struct mutex *mutex = table_find(recovery->table, entry->name, len);
-	const struct store *store = find_store(recovery, mutex, entry->store_hash);
-	const unsigned n_slots =
-		entry->n_slots > entry->lock.slot_no ? entry->n_slots : entry->lock.slot_no;
-	const char *key = entry->key;
-
-	if (!store)
-		return NULL;
-	if (!*key) {
-		/* The entry has only the hash of a long key. Get the key from the configuration. */
-		if (!mutex || journal_hash(mutex_key(mutex)->key) != entry->key_hash)
-			return NULL;
-		key = mutex_key(mutex)->key;
-	}
-	return table_recall(recovery->table, entry->name, len, store, key, n_slots);
-}
-
-/* @why: NULL: logged already, or not worth a line for each lock */
+/* Leaves the entry's value to expire. @why: NULL: logged already, or not worth a line each time */
 static void leave(struct recovery *recovery, uint32_t cell, const struct journal_entry *entry,
 		  const char *why)
 {
@@ -101,12 +80,36 @@ static void leave(struct recovery *recovery, uint32_t cell, const struct journal
 	recovery->n_left++;
 }
 
+/*
+ * The entry's mutex, with the keys from before the crash. NULL: its store or key is not known, so
+ * the entry was dropped.
+ */
+static struct mutex *recall(struct recovery *recovery, uint32_t cell,
+			    const struct journal_entry *entry)
+{
+	const size_t len = strlen(entry->name);
+	struct mutex *mutex = table_find(recovery->table, entry->name, len);
+	const struct store *store = find_store(recovery, mutex, entry->store_hash);
+	const unsigned n_slots =
+		entry->n_slots > entry->lock.slot_no ? entry->n_slots : entry->lock.slot_no;
+	const char *key = entry->key;
+
+	/* The entry may have only the hash of a long key. Then the configuration has the key. */
+	if (!*key && mutex && journal_hash(mutex_key(mutex)->key) == entry->key_hash)
+		key = mutex_key(mutex)->key;
+	mutex = store && *key ? table_recall(recovery->table, entry->name, len, store, key, n_slots)
+			      : NULL;
+	if (!mutex)
+		leave(recovery, cell, entry, "its store or key is not configured any more");
+	return mutex;
+}
+
 static struct claim claim_of(const struct journal_entry *entry, uint32_t cell)
 {
 	struct claim claim = {
 		.journal_cell = cell,
 		.lease = entry->lease,
-		.ttl_ms = entry->lease.ttl_us / 1000,
+		.ttl_ms = entry->lease.ttl_us / MS_US,
 		.unsettled = entry->unsettled,
 		.shared = entry->shared,
 		.slot_no = entry->lock.slot_no,
@@ -138,21 +141,20 @@ static void remove_entry(struct recovery *recovery, uint32_t cell,
 		leave(recovery, cell, entry, NULL);
 		return;
 	}
-	mutex = recall(recovery, entry);
-	if (!mutex) {
-		leave(recovery, cell, entry, "its store or key is not configured any more");
+	mutex = recall(recovery, cell, entry);
+	if (!mutex)
 		return;
-	}
 	table_remove_claim(recovery->table, mutex, &claim, grace ? recovery->grace_end_us : 0);
 	recovery->n_removed++;
 }
 
+/* Is it known that the lease of the lock, or of its value, is over? */
 static bool lease_is_over(const struct recovery *recovery, const struct journal_entry *entry)
 {
 	const int64_t now_us = clock_now_us(table_clock(recovery->table));
 
-	return lease_left_us(&entry->lock.lease, now_us) == 0 ||
-	       lease_left_us(&entry->lease, now_us) == 0;
+	return entry->lease_known && (lease_left_us(&entry->lock.lease, now_us) == 0 ||
+				      lease_left_us(&entry->lease, now_us) == 0);
 }
 
 static void adopt_entry(struct recovery *recovery, uint32_t cell, struct journal_entry *entry)
@@ -161,7 +163,7 @@ static void adopt_entry(struct recovery *recovery, uint32_t cell, struct journal
 	struct holder *owner = recovery->find_owner(recovery->arg, entry);
 	struct mutex *mutex;
 
-	if (!owner || (entry->lease_known && lease_is_over(recovery, entry))) {
+	if (!owner || lease_is_over(recovery, entry)) {
 		remove_entry(recovery, cell, entry);
 		return;
 	}
@@ -169,11 +171,9 @@ static void adopt_entry(struct recovery *recovery, uint32_t cell, struct journal
 		leave(recovery, cell, entry, "the clock was set back since");
 		return;
 	}
-	mutex = recall(recovery, entry);
-	if (!mutex) {
-		leave(recovery, cell, entry, "its store or key is not configured any more");
+	mutex = recall(recovery, cell, entry);
+	if (!mutex)
 		return;
-	}
 	entry->lock.owner = owner;
 	entry->lock.note = *entry->note ? entry->note : NULL;
 	if (table_adopt(recovery->table, mutex, &entry->lock, &claim))
@@ -225,7 +225,7 @@ static bool is_adoptable(const struct recovery *recovery, const struct journal_e
 {
 	return entry->state == JOURNAL_GRANTED && recovery->find_owner(recovery->arg, entry) &&
 	       (entry->kind == HOLDER_PID || !recovery->file->is_copy) &&
-	       !(entry->lease_known && lease_is_over(recovery, entry));
+	       !lease_is_over(recovery, entry);
 }
 
 /*

@@ -18,7 +18,7 @@
 #include "util/log.h"
 
 /* The pause before the next attempt to make the file larger, if one has failed. */
-#define RETRY_US INT64_C(10000000)
+#define RETRY_US (10 * SECOND_US)
 /* If more chunks than this are not searched yet, the file grows instead. */
 enum { SEARCHED_AT_ONCE = 16 };
 
@@ -99,15 +99,19 @@ static bool is_free(const struct journal_space *space, uint32_t number)
 
 /* ------------------------------------------------------------------ growing */
 
+/* The offset in the file at which the mapped chunks end. */
+static off_t mapped_end(const struct journal_space *space)
+{
+	return STATE_FILE_HEADER_SIZE + (off_t)space->n_chunks * STATE_FILE_CHUNK_SIZE;
+}
+
 /* Maps the next n chunks, which the file already has. */
 static int map_chunks(struct journal_space *space, uint32_t n)
 {
 	const size_t size = (size_t)n * STATE_FILE_CHUNK_SIZE;
-	const off_t offset =
-		STATE_FILE_HEADER_SIZE + (off_t)space->n_chunks * STATE_FILE_CHUNK_SIZE;
 	/* A new chunk is written soon. Most pages of a whole file are not, after an upgrade. */
 	char *chunks = mmap(NULL, size, PROT_READ | PROT_WRITE,
-			    MAP_SHARED | (n == 1 ? MAP_POPULATE : 0), space->fd, offset);
+			    MAP_SHARED | (n == 1 ? MAP_POPULATE : 0), space->fd, mapped_end(space));
 
 	if (chunks == MAP_FAILED)
 		return -errno;
@@ -125,9 +129,7 @@ static int add_chunk(struct journal_space *space)
 	if (space->n_chunks == STATE_FILE_MAX_CHUNKS)
 		return -EFBIG;
 	/* Reserve disk space: on a full disk, writing to a hole would cause a SIGBUS. */
-	error = posix_fallocate(
-		space->fd, STATE_FILE_HEADER_SIZE + (off_t)space->n_chunks * STATE_FILE_CHUNK_SIZE,
-		STATE_FILE_CHUNK_SIZE);
+	error = posix_fallocate(space->fd, mapped_end(space), STATE_FILE_CHUNK_SIZE);
 	return error ? -error : map_chunks(space, 1);
 }
 
@@ -204,9 +206,7 @@ void space_shrink(struct journal_space *space)
 	while (space->n_chunks > 1 && last <= (space->n_chunks - 1) * STATE_FILE_CHUNK_CELLS)
 		munmap(space->chunks[--space->n_chunks], STATE_FILE_CHUNK_SIZE);
 	space->n_unsearched = space->n_chunks;
-	if (space->n_chunks < before &&
-	    ftruncate(space->fd,
-		      STATE_FILE_HEADER_SIZE + (off_t)space->n_chunks * STATE_FILE_CHUNK_SIZE) < 0)
+	if (space->n_chunks < before && ftruncate(space->fd, mapped_end(space)) < 0)
 		log_warning("%s can't be made smaller: %s", space->path, strerror(errno));
 }
 
@@ -300,7 +300,7 @@ bool space_put_claim(struct journal_space *space, uint32_t number,
 	struct journal_cell *cell = cell_at(space, number);
 	const size_t len = journal_claim_text_len(claim);
 
-	assert(cell->claim_commit == 0 || !space_has_entry(space, number));
+	assert(!space_has_entry(space, number));
 	commit(&cell->claim_commit, 0);
 	cell->grant_commit = cell->revoked = 0;
 	memset(cell->more, 0, sizeof(cell->more));
@@ -438,8 +438,7 @@ static int map_all(struct journal_space *space, const struct stat *status)
 	if (n_whole > 0 && status->st_blocks * 512 >= status->st_size)
 		error = map_chunks(space, n_whole);
 	/* A truncated file is extended: the missing part reads as free cells. */
-	while (!error &&
-	       (!space->n_chunks || space->n_chunks * (off_t)STATE_FILE_CHUNK_SIZE < size))
+	while (!error && (!space->n_chunks || mapped_end(space) < status->st_size))
 		error = add_chunk(space);
 	space->n_unsearched = space->n_chunks;
 	return error;
@@ -457,10 +456,7 @@ int space_open(struct journal_space *space, const char *path, int fd, struct clo
 		return -errno;
 	space->last = (struct journal_last *)(header + STATE_FILE_LAST_AT);
 	space->origin = (struct journal_origin *)(header + STATE_FILE_ORIGIN_AT);
-	if (fstat(fd, &status) < 0)
-		error = -errno;
-	else
-		error = map_all(space, &status);
+	error = fstat(fd, &status) < 0 ? -errno : map_all(space, &status);
 	if (error)
 		space_close(space);
 	else

@@ -229,9 +229,8 @@ int journal_v1_replace(const char *path, int fd, struct clock *clock)
 		if (new_fd >= 0)
 			close(new_fd);
 		unlink(new_path);
-	} else {
-		close(fd);
 	}
+	close(fd);
 	free(new_path);
 	return error ? error : new_fd;
 }

@@ -7,7 +7,7 @@ struct clock;
 /*
  * journal_v1_replace - replace a file of version 1 by one of the current version
  * @path: of both files
- * @fd: of the old file, locked; closed on success
+ * @fd: of the old file, locked; taken over
  *
  * Entries keep the numbers of their cells. If the process is killed, the old file remains.
  * Return: a descriptor of the new file, locked; or a negative errno, whose reason was logged.
