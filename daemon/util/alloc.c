@@ -19,10 +19,7 @@ enum { SMALL_MAX = 1024 };
 static void *check(void *p)
 {
 	if (!p) {
-		static const char text[] = "redmutexd: out of memory\n";
-
-		/* No log_error() here: it may want memory. */
-		fputs(text, stderr);
+		fputs("redmutexd: out of memory\n", stderr); /* log_error() may need memory */
 		abort();
 	}
 	return p;

@@ -71,24 +71,17 @@ void log_to_journal(void)
 
 /*
  * Copies text with everything that is not printable ASCII as \xNN, so that no client can forge a
- * line or control the terminal of a reader. `out` has four times the room.
+ * line or control the terminal of a reader. @out: has room for 4 * len + 1 bytes
  */
 static size_t text_escape(char *out, const char *text, size_t len)
 {
-	static const char digits[] = "0123456789abcdef";
 	char *at = out;
 
 	for (size_t i = 0; i < len; i++) {
-		unsigned char c = (unsigned char)text[i];
-
-		if (c >= ' ' && c <= '~') {
-			*at++ = (char)c;
-			continue;
-		}
-		*at++ = '\\';
-		*at++ = 'x';
-		*at++ = digits[c >> 4];
-		*at++ = digits[c & 15];
+		if (text[i] >= ' ' && text[i] <= '~')
+			*at++ = text[i];
+		else
+			at += sprintf(at, "\\x%02x", (unsigned char)text[i]);
 	}
 	return (size_t)(at - out);
 }

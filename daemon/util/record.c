@@ -7,7 +7,6 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <limits.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -16,8 +15,8 @@
 #include <unistd.h>
 
 #include "proto/name.h"
-
 #include "util/alloc.h"
+#include "util/text.h"
 
 /* Bytes that are written to a file at once. */
 enum { FILE_PIECE = 256 << 10 };
@@ -197,13 +196,8 @@ void record_use_file(struct record_writer *w)
 
 int record_flush(struct record_writer *w)
 {
-	int error;
+	const int error = w->failed ? -ENOMEM : write_out(w);
 
-	if (!w->has_file && !w->failed)
-		record_use_file(w);
-	if (w->failed)
-		return -ENOMEM;
-	error = write_out(w);
 	return error ? error : w->fd;
 }
 
@@ -251,11 +245,6 @@ bool record_rewind(struct record_writer *w, size_t offset, uint64_t n_records)
 }
 
 /* ------------------------------------------------------------------ reading */
-
-static bool span_is(struct span span, const char *text)
-{
-	return strlen(text) == span.len && memcmp(span.at, text, span.len) == 0;
-}
 
 enum { IN_WORD = 1, IN_VALUE = 2 };
 
@@ -313,6 +302,9 @@ static const char *line_end(const struct record_reader *reader)
 	return memchr(reader->at, '\n', (size_t)(reader->end - reader->at));
 }
 
+/* Sets reader->why. Return: false. */
+#define fail(reader, ...) refuse((reader)->why, sizeof((reader)->why), __VA_ARGS__)
+
 /* Return: false at the end of the text, and for a malformed line: see reader->why. */
 static bool next_line(struct record_reader *reader, struct record *record)
 {
@@ -321,31 +313,17 @@ static bool next_line(struct record_reader *reader, struct record *record)
 
 	if (reader->at == reader->end) {
 		if (reader->cut_off)
-			snprintf(reader->why, sizeof(reader->why), "the last line is cut off");
+			fail(reader, "the last line is cut off");
 		return false;
 	}
 	end = parse_line(reader->at, record);
 	if (!end) {
 		len = (size_t)(line_end(reader) - reader->at);
-		snprintf(reader->why, sizeof(reader->why), "a line is malformed: %.*s",
-			 (int)(len < 40 ? len : 40), reader->at);
+		fail(reader, "a line is malformed: %.*s", (int)(len < 40 ? len : 40), reader->at);
 		return false;
 	}
 	reader->at = end + 1;
 	return true;
-}
-
-static bool fail(struct record_reader *reader, const char *format, ...)
-	__attribute__((format(printf, 2, 3)));
-
-static bool fail(struct record_reader *reader, const char *format, ...)
-{
-	va_list args;
-
-	va_start(args, format);
-	vsnprintf(reader->why, sizeof(reader->why), format, args);
-	va_end(args);
-	return false;
 }
 
 bool record_reader_begin(struct record_reader *reader, const char *data, size_t len)
@@ -405,7 +383,7 @@ bool record_next_of(struct record_reader *reader, const char *const *types, stru
 					  (size_t)(skip(reader->at, IN_WORD) - reader->at)};
 
 		for (size_t i = 0; types[i]; i++) {
-			if (span_is(type, types[i]))
+			if (span_equals(type, types[i]))
 				return record_next(reader, record);
 		}
 		record_skip(reader, 1);
@@ -450,7 +428,7 @@ struct span record_skip(struct record_reader *reader, unsigned n)
 
 bool record_is(const struct record *record, const char *type)
 {
-	return span_is(record->type, type);
+	return span_equals(record->type, type);
 }
 
 static const struct span *find(const struct record *record, struct record_key wanted)

@@ -89,7 +89,7 @@ void record_end(struct record_writer *w);
  * twice. Call it before anything is written.
  */
 void record_use_file(struct record_writer *w);
-/* Return: the unnamed file with the whole text so far, borrowed; or a negative errno. */
+/* After record_use_file(). Return: the file with the whole text so far, borrowed; or -errno. */
 int record_flush(struct record_writer *w);
 
 /* The offset of the next record in the text. */
