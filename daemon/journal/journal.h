@@ -12,7 +12,6 @@
  * The file has mode 0600, and the daemon keeps it locked. Damaged entries are dropped.
  */
 #include <stdbool.h>
-#include <stdint.h>
 
 #include "core/adopt.h"
 #include "core/env.h"

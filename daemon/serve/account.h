@@ -9,7 +9,6 @@
  */
 #include <stdbool.h>
 #include <stddef.h>
-#include <stdint.h>
 #include <sys/queue.h>
 #include <sys/types.h>
 
@@ -20,7 +19,6 @@
 struct conf;
 struct record;
 struct record_writer;
-struct session;
 TAILQ_HEAD(session_list, session);
 
 enum account_kind {

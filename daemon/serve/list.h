@@ -5,7 +5,6 @@
 #include "proto/proto.h"
 
 struct call;
-struct list;
 struct mutex;
 struct record;
 struct record_writer;

@@ -9,7 +9,6 @@
 #include <string.h>
 
 #include "core/stand_in.h"
-#include "core/table.h"
 #include "proto/line.h"
 #include "proto/name.h"
 #include "serve/session_output.h"

@@ -11,9 +11,8 @@
 #include <sys/queue.h>
 #include <sys/types.h>
 
-#include "proto/proto.h"
-
 #include "core/holder.h"
+#include "proto/proto.h"
 #include "util/keyed_hash.h"
 
 struct call;

@@ -13,7 +13,6 @@
  * several turns.
  */
 #include <stdbool.h>
-#include <stdint.h>
 
 struct account;
 struct server;

@@ -20,7 +20,6 @@
 #include <unistd.h>
 
 #include "core/table_ahead.h"
-#include "serve/call.h"
 #include "serve/passed.h"
 #include "serve/session_end.h"
 #include "serve/state.h"

@@ -22,7 +22,6 @@
 #include "core/table_ahead.h"
 #include "journal/journal.h"
 #include "serve/answer.h"
-#include "serve/call.h"
 #include "serve/list.h"
 #include "serve/listener.h"
 #include "serve/metrics.h"

@@ -5,7 +5,6 @@
 #include "server/kept.h"
 
 #include "core/store.h"
-#include "core/table.h"
 #include "proto/proto.h"
 #include "serve/owner.h"
 #include "serve/passed.h"

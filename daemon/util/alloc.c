@@ -11,7 +11,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
-#include <unistd.h>
 
 /* The largest blocks in the cache explained at xcalloc(). */
 enum { SMALL_MAX = 1024 };

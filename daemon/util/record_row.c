@@ -5,8 +5,6 @@
 #include "util/record_row.h"
 
 #include <assert.h>
-#include <stdlib.h>
-#include <string.h>
 
 /* Reads an integer of row->size bytes. It is signed if the row allows negative numbers. */
 static inline int64_t load_number(const struct record_row *row, const void *member)
