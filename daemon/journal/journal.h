@@ -25,10 +25,10 @@ struct journal_file {
 	struct journal_now now;
 	struct journal_space space; /* the entries */
 	struct journal_origin here;
-	/* Until journal_recover() has ended: whose entries the file has. */
-	bool is_copy;	      /* those of another machine, which may still hold the locks */
-	bool is_earlier_boot; /* those of an earlier boot of this machine */
-	bool hides_processes; /* those of a daemon in another pid namespace */
+	/* Where the entries come from. Valid until journal_recover() returns. */
+	bool is_copy;	      /* another machine, which may still hold the locks */
+	bool is_earlier_boot; /* an earlier boot of this machine */
+	bool hides_processes; /* a daemon in another pid namespace */
 };
 
 enum {
@@ -73,11 +73,7 @@ void journal_clear(struct journal_file *file);
 /* Closes the file. Its entries stay for the next start. Accepts NULL. */
 void journal_close(struct journal_file *file);
 
-/*
- * journal_owner_fn - who holds this lock now?
- *
- * Return: the holder, or NULL when there is none any more.
- */
+/* Finds the holder of a lock from before the crash. Return: NULL: it has ended. */
 typedef struct holder *journal_owner_fn(void *arg, const struct journal_entry *entry);
 
 /*

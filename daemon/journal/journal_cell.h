@@ -114,7 +114,7 @@ uint64_t journal_grant_sum(const struct journal_grant *grant, uint64_t claim_com
 
 /* ------------------------------------------------------------------ reading */
 
-/* What became of an entry's lock. */
+/* The state of an entry's lock. */
 enum journal_state {
 	JOURNAL_CLAIMED, /* never granted, but a late command may still store the value */
 	JOURNAL_GRANTED,

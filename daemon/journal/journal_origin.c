@@ -82,7 +82,7 @@ static bool is_known(const struct journal_origin *file)
 /* Tells apart two machines with the same machine id. */
 static bool same_hardware(const struct journal_origin *file, const struct journal_origin *here)
 {
-	/* A container has no card of its own. Its name is the best that is left. */
+	/* A container has no network card of its own, so compare the host names. */
 	if (!file->cards[0] || !here->cards[0])
 		return file->host_name == here->host_name;
 	for (unsigned i = 0; i < ORIGIN_CARDS_MAX && file->cards[i]; i++)
@@ -105,8 +105,7 @@ bool origin_is_elsewhere(const struct journal_origin *file, const struct journal
 	if (!origin_is_earlier_boot(file, here) && file->device == here->device &&
 	    file->inode == here->inode)
 		return false;
-	/* A file can get another name, or come to another disk. A copy for a second daemon has
-	 * both. */
+	/* A moved file has a new path or a new inode. A copy for a second daemon has both. */
 	return (file->path != here->path && file->inode != here->inode) ||
 	       file->machine_id != here->machine_id || !same_hardware(file, here);
 }

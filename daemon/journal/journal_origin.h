@@ -28,13 +28,13 @@ void origin_find(struct journal_origin *here, const char *path, int fd,
 		 const unsigned char boot[JOURNAL_BOOT_SIZE]);
 /* The commit word of a valid origin. */
 uint64_t origin_sum(const struct journal_origin *origin);
-/* Was the file written on another machine? No, if its origin is not known. */
+/* Was the file written on another machine? False if its origin is not known. */
 bool origin_is_elsewhere(const struct journal_origin *file, const struct journal_origin *here);
-/* Was the machine started again since the file was written? No, if that is not known. */
+/* Has the machine rebooted since the file was written? False if that is not known. */
 bool origin_is_earlier_boot(const struct journal_origin *file, const struct journal_origin *here);
 /*
- * Do the processes in the file perhaps still run, in a pid namespace that this process can't see?
- * With another network namespace as well, that was another container, which has ended.
+ * May the processes in the file still run, in a pid namespace that this process can't see? False if
+ * the network namespace differs, too: then another container wrote the file, and has ended.
  */
 bool origin_hides_processes(const struct journal_origin *file, const struct journal_origin *here);
 

@@ -24,7 +24,7 @@ enum { URGENT_AT_ONCE = 500 };
 /* The role of a backlog entry. It is stored as the `len` of its range, and `at` is the cell. */
 enum entry_role {
 	ROLE_WAITING = 1, /* a value that stays in the store for GRACE_US anyway */
-	ROLE_URGENT,	  /* a lock that may be adopted, or a value that is removed at once */
+	ROLE_URGENT,	  /* a lock that may be adopted, or a value to remove at once */
 	ROLE_KEY,	  /* a second entry for a cell, by the key in an in-process store */
 };
 
@@ -47,7 +47,7 @@ struct recovery {
 	uint32_t n_cells;
 	struct holder_backlog urgent; /* links to the entries that are left in ROLE_URGENT */
 	uint32_t n_waiting;	      /* the entries that are left in ROLE_WAITING */
-	uint64_t last_hash;	      /* of the store of the last entry that was sorted */
+	uint64_t last_hash;	      /* the store of the last entry in put_off(), and its hash */
 	const struct store *last_store;
 	struct handled_value *handled;
 	unsigned n_adopted, n_removed, n_left, n_damaged;
@@ -230,7 +230,7 @@ static bool is_adoptable(const struct recovery *recovery, const struct journal_e
 
 /*
  * Notes the cell's value if its lock is to be adopted. Only a shared value can be in two entries.
- * Otherwise the file is damaged, and the second entry is not adopted. Return: whether it is
+ * Otherwise the file is damaged, and the second entry is not adopted. Return: adopt the lock?
  */
 static bool note_adoptable(struct recovery *recovery, uint32_t cell)
 {
@@ -406,7 +406,7 @@ static void put_off_all(struct recovery *recovery)
 void journal_recover(struct journal_file *file, struct table *table, journal_owner_fn *find_owner,
 		     void *arg)
 {
-	/* Then no urgent entry is put off, since the file gets the new origin below. */
+	/* Urgent entries from elsewhere are handled at once: the file gets a new origin below. */
 	const bool is_from_elsewhere =
 		file->is_copy || file->is_earlier_boot || file->hides_processes;
 	struct recovery *recovery = xcalloc(1, sizeof(*recovery));
@@ -432,6 +432,6 @@ void journal_recover(struct journal_file *file, struct table *table, journal_own
 	if (recovery->urgent.n + recovery->n_waiting == 0)
 		table_begin_removals(table, SIZE_MAX); /* frees the recovery */
 	file->is_copy = file->is_earlier_boot = file->hides_processes = false;
-	/* Not before: if this start is killed, the next one must see that the locks are foreign. */
+	/* This comes last: if the daemon is killed earlier, the next one needs the old origin. */
 	space_put_origin(&file->space, &file->here);
 }

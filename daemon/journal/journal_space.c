@@ -19,7 +19,7 @@
 
 /* The pause before the next attempt to make the file larger, if one has failed. */
 #define RETRY_US (10 * SECOND_US)
-/* If more chunks than this are not searched yet, the file grows instead. */
+/* The most chunks that space_take() searches at once. With more left, it grows the file. */
 enum { SEARCHED_AT_ONCE = 16 };
 
 /* The last grant. If a crash interrupts the copy to its cell, the next start copies it again. */
@@ -109,7 +109,7 @@ static off_t mapped_end(const struct journal_space *space)
 static int map_chunks(struct journal_space *space, uint32_t n)
 {
 	const size_t size = (size_t)n * STATE_FILE_CHUNK_SIZE;
-	/* A new chunk is written soon. Most pages of a whole file are not, after an upgrade. */
+	/* Prefault a new chunk, which is written soon, but not a whole file, which is not. */
 	char *chunks = mmap(NULL, size, PROT_READ | PROT_WRITE,
 			    MAP_SHARED | (n == 1 ? MAP_POPULATE : 0), space->fd, mapped_end(space));
 

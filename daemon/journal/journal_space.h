@@ -51,7 +51,7 @@ void space_close(struct journal_space *space);
 uint32_t space_n_cells(const struct journal_space *space);
 /* Is there an entry in the cell, even a damaged one? */
 bool space_has_entry(const struct journal_space *space, uint32_t number);
-/* Grows the file to at least n_cells. All count as taken. Return: 0, or a negative errno. */
+/* Grows the file to at least n_cells. All cells count as taken. Return: 0, or a negative errno. */
 int space_reserve(struct journal_space *space, uint32_t n_cells);
 /*
  * Cuts free cells off the end of the file. That frees memory, since the file often is on a tmpfs.
@@ -81,7 +81,7 @@ struct journal_glance {
 	struct span name, key; /* in `text`; the key is empty if only its hash is known */
 	uint64_t store_hash;
 	bool shared;
-	bool is_granted, is_of_connection; /* it was held until the end; by a connection */
+	bool is_granted, is_of_connection; /* the lock was not released; a connection held it */
 	char text[JOURNAL_TEXT_MAX];
 };
 

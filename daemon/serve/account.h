@@ -2,8 +2,8 @@
 #ifndef REDMUTEXD_SERVE_ACCOUNT_H
 #define REDMUTEXD_SERVE_ACCOUNT_H
 /*
- * Each user has an account. It is charged for what the user's clients cause, such as connections,
- * requests and locks, until that has ended. A lock is charged to the user who acquired it, even if
+ * Each user has an account. The connections, requests and locks of the user's clients are charged
+ * to it until they end. A lock is charged to the user who acquired it, even if
  * it is bound to another user's process. At a limit the daemon refuses the user's next requests, or
  * stops reading them. Root has an account without limits.
  */
@@ -41,7 +41,7 @@ struct account {
 	/* Queued sessions. Those that have used much time lately are in `behind`. See turns.h. */
 	struct session_list fresh, behind;
 	struct session_list held;	 /* sessions on hold until the user is below its limits */
-	TAILQ_ENTRY(account) turn_entry; /* in server->turns, if in_turn */
+	TAILQ_ENTRY(account) turn_entry; /* in server->turns, while in_turn is set */
 	bool in_turn;
 	unsigned n_fresh_in_row; /* sessions of `fresh` that ran while one of `behind` waited */
 	char *name; /* owned; the user's name, or the uid as text; NULL until it is needed */
@@ -74,14 +74,10 @@ bool account_refuses(const struct account *account, enum account_kind kind, char
 
 /* For an upgrade: writes a record `rest` for each resting lock. */
 void accounts_save(const struct accounts *accounts, struct record_writer *w);
-/* Loads one of these records. */
+/* Charges a resting lock again, from its record `rest`. */
 void accounts_load(struct accounts *accounts, const struct record *record);
 
-/*
- * account_name - the user's name
- *
- * Only /etc/passwd is read: a directory service could block the daemon.
- */
+/* The user's name. Only /etc/passwd is read: a directory service could block the daemon. */
 const char *account_name(struct account *account);
 
 #endif

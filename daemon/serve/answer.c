@@ -65,7 +65,10 @@ static void answer_error(struct call *call)
 	session_error(call->session, call_tag(call), outcome_error(request->outcome), text);
 }
 
-/* Releases a lock whose client is gone. Nobody else could do that without the lock string. */
+/*
+ * Releases a lock whose grant has not reached its client, since nobody knows the lock string. The
+ * call becomes the RELEASE. Return: false: the call got no lock.
+ */
 static bool give_back(struct call *call)
 {
 	struct lock *lock = call->request.lock;

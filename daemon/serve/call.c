@@ -79,7 +79,7 @@ struct call *call_new_silent(struct session *session)
 	return call;
 }
 
-/* Is there anything that an open request may have held up? */
+/* Does the session have work that may have waited for an open request? */
 static bool has_work(const struct session *session)
 {
 	return session->in.len > 0 || session->readable || session->eof || session->quit ||

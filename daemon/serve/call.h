@@ -19,7 +19,7 @@ static inline bool request_waits(const struct request *request)
 struct call *call_new(struct session *session, const struct request *request);
 /* Starts a RELEASE that the daemon sends itself when a client quits. It has no reply. */
 struct call *call_new_silent(struct session *session);
-/* To be called when the reply is written. If later requests had to wait for it, they run now. */
+/* To be called after the reply. Queues the session if later requests had to wait for the call. */
 void call_answered(struct call *call);
 /* Frees a call that is answered, and that the core has finished. */
 void call_free(struct call *call);

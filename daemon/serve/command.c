@@ -78,7 +78,7 @@ static struct mutex *command_mutex(struct session *session, const struct request
 	return mutex ? mutex : table_add_member(table, family, request->name.at, request->name.len);
 }
 
-/* Is the user at a limit? If so, refuses the request. @kind: which limit */
+/* Is the user at the limit for this kind of charge? If so, refuses the request. */
 static bool is_refused(struct session *session, const struct request *request,
 		       enum account_kind kind)
 {
@@ -372,7 +372,7 @@ static const struct lock *named_lock(const struct mutex *mutex, const struct req
 	return mutex_find_lock(mutex, string);
 }
 
-/* Refuses an EXTEND that would end the lock before the end of its hold=. */
+/* Does the extended lock last until its hold is over? If not, refuses the request. */
 static bool extends_hold(struct session *session, const struct request *request,
 			 const struct mutex *mutex)
 {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #ifndef REDMUTEXD_SERVE_ENV_H
 #define REDMUTEXD_SERVE_ENV_H
-/* What the server needs from outside. */
+/* The clock, stores, sockets and hooks that the main program gives to the server. */
 #include "core/clock.h"
 #include "core/store.h"
 #include "store/env.h"
@@ -31,7 +31,7 @@ struct server_env {
 	 * configuration sets slots. Return: false: it is refused; `why` has the reason.
 	 */
 	bool (*set_slots)(void *arg, const char *name, unsigned n_slots, char *why, size_t size);
-	void *arg;		      /* for these two functions */
+	void *arg;		      /* for before_accept() and set_slots() */
 	struct journal_file *journal; /* NULL: none, so no lock is recovered after a crash */
 };
 

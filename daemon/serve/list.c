@@ -73,7 +73,7 @@ static bool list_visited_all(const struct list *list)
 	return list->begun && !list->cursor.next;
 }
 
-/* Frees the walk and its answered call. No request to a store may be open. */
+/* Frees the walk and its answered call. The stores must have answered all looks. */
 static void list_free(struct list *list)
 {
 	struct call *call = list->call;
@@ -201,7 +201,7 @@ bool list_waits(const struct call *call)
 {
 	const struct list *list = call->list;
 
-	/* Visit sections of families last, after the stores have answered about all mutexes. */
+	/* Families are listed last, so they wait until the stores have answered all looks. */
 	return list->n_looks == LIST_LOOKS || (list->n_looks > 0 && list_visited_all(list));
 }
 

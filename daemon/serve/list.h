@@ -28,7 +28,7 @@ void list_cancel(struct call *call);
  * mutex that a store was asked about.
  */
 void list_save(struct call *call, struct record_writer *w);
-/* Restore a walk from its records `list` and `look`. Return: false: out of memory. */
+/* These restore a walk from its records `list` and `look`. Return: false: the pattern is bad. */
 bool list_load(struct call *call, const struct record *record);
 void list_load_look(struct call *call, struct mutex *mutex);
 

@@ -30,8 +30,8 @@
 
 enum { ACCEPTS_PER_TURN = 64 };
 /*
- * When max_clients are connected, users with few connections can still connect, so that two users
- * with many can't keep others out. There is room for 1/SPARE_PART of max_clients.
+ * Beyond max_clients, users with fewer than FEW_CLIENTS connections can still connect, up to
+ * another 1/SPARE_PART of max_clients. So users with many connections can't keep all others out.
  */
 enum { FEW_CLIENTS = 8, SPARE_PART = 8 };
 

@@ -3,8 +3,8 @@
 #define REDMUTEXD_SERVE_LISTENER_H
 /*
  * The sockets that clients connect to: one in the file system, or that of the service manager, and
- * the abstract one of a user's own daemon. A lock file beside the first keeps a second daemon from
- * taking over the path while the first one runs.
+ * the abstract one of a user's own daemon. A lock file beside the socket file keeps a second daemon
+ * from taking over the path.
  */
 #include "conf/conf.h"
 
@@ -42,8 +42,8 @@ void listener_resume(struct listener *listener);
 /*
  * Accepts no more clients. Removes the socket file if the daemon made it. Accepts NULL.
  *
- * A user's own daemon keeps its sockets open until the process has ended: whoever connects waits
- * for that, and starts the next daemon only then.
+ * A user's own daemon keeps its sockets open until the process has ended: a client that
+ * connects meanwhile waits for that end, and only then starts the next daemon.
  */
 void listener_close(struct listener *listener);
 

@@ -128,8 +128,8 @@ unsigned look_slot(const struct lock *lock)
 }
 
 /*
- * Does the mutex have slots? If a reload has removed them, they count while a client holds one. If
- * a reload has added them with another key, they count once the mutex uses that key.
+ * Does the mutex have slots? Slots that a reload has removed remain while a client holds one. Slots
+ * that a reload has added, together with another key, exist once the mutex uses that key.
  */
 static bool has_slots(const struct mutex *mutex)
 {

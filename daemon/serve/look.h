@@ -11,7 +11,7 @@ struct session;
 /* The lock's slot number; 0: its mutex has no slots. */
 unsigned look_slot(const struct lock *lock);
 
-/* Writes the options about one lock, without `locked` and `holder`. */
+/* Writes the answer to an INFO that names a lock by its string. */
 void look_write_lock(struct server *server, struct reply_writer *w, const struct lock *lock);
 
 /*
@@ -19,10 +19,10 @@ void look_write_lock(struct server *server, struct reply_writer *w, const struct
  * on to look_write_here(): a second search may find that its lease is over.
  */
 const struct lock *look_here(const struct mutex *mutex);
-/* Writes the options of the mutex, which is held here by this lock. */
+/* Writes the options of a mutex that this lock holds, and the client's place in its queue. */
 void look_write_here(struct session *session, struct reply_writer *w, const struct lock *lock);
 
-/* Writes the options from the store's answer, whose outcome is OK or UNAVAILABLE. */
+/* Writes the same options from the store's answer, whose outcome is OK or UNAVAILABLE. */
 void look_write_answer(struct session *session, struct reply_writer *w, const struct mutex *mutex,
 		       const struct lock_request *request);
 

@@ -40,7 +40,7 @@ enum {
 	ASKING_MAX_US = 2000000,
 	READING_MAX_US = 10000000,
 	/*
-	 * While VISITS_MAX clients are connected, others may have to wait for a place. So each
+	 * While VISITS_MAX clients are connected, others may be waiting to be accepted. So each
 	 * client then gets only 1/CROWDED_PART of ASKING_MAX_US and READING_MAX_US.
 	 */
 	CROWDED_PART = 8,
@@ -343,7 +343,7 @@ static void stop_serving(struct metrics *metrics)
 	metrics->place = NULL;
 }
 
-/* Tries again later. Then the address may exist, the port be free, or the directory be created. */
+/* Retries later, since a missing address or directory may appear, and a port may become free. */
 static void retry_later(struct metrics *metrics, const char *place, int error)
 {
 	const struct timeval pause = {RETRY_S, 0};
@@ -358,7 +358,7 @@ static void retry_later(struct metrics *metrics, const char *place, int error)
 		  metrics->place ? "where it was" : "without metrics", RETRY_S);
 }
 
-/* Serves the metrics at the configured address. */
+/* Opens, moves or closes the socket, so that it matches the configuration. */
 static void settle(struct metrics *metrics)
 {
 	const char *place = metrics->server->conf->metrics_listen;

@@ -19,6 +19,7 @@
 #include "util/alloc.h"
 #include "util/log.h"
 
+/* Makes owner_reap() check at the end of the turn whether the owner is still needed. */
 static void owner_mark(struct owner *owner)
 {
 	if (owner->marked)
@@ -231,7 +232,7 @@ struct owner *owner_get_pidfd(struct session *session, int pidfd, enum proto_err
 		close(pidfd);
 		return owner;
 	}
-	/* As in owner_open(), what /proc has shown is valid only if the process still runs. */
+	/* As in owner_open(), the data from /proc is valid only if the process still runs. */
 	if (pid > 0 && (!process_status(pid, &uid, &same_namespace) || !process_born(pid, &born)))
 		pid = 0;
 	if (pidfd_ended(pidfd)) {

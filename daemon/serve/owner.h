@@ -23,7 +23,7 @@ struct owner {
 	struct holder holder; /* HOLDER_PID */
 	struct server *server;
 	pid_t pid; /* below 0: not visible in the daemon's pid namespace */
-	uid_t uid; /* the process's real uid, or the client's if /proc does not show it */
+	uid_t uid; /* the process's real uid; the client's if /proc does not show the process */
 	int pidfd; /* -1: the process has ended */
 	struct event event;
 	LIST_HEAD(, call) calls; /* open ACQUIREs */
@@ -58,7 +58,7 @@ struct owner *owner_get_pidfd(struct session *session, int pidfd, enum proto_err
  * @born: when the process was started: see process_born()
  * @uid: the process's user if /proc does not show it (hidepid=)
  *
- * Return: borrowed, as of owner_get(); NULL: there is no such process, or it can't be watched.
+ * Return: borrowed, see owner_get(); NULL: there is no such process, or it can't be watched.
  */
 struct owner *owner_find(struct server *server, pid_t pid, uint64_t born, uid_t uid);
 

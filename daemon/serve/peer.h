@@ -8,7 +8,7 @@
 #include <sys/types.h>
 
 struct peer {
-	pid_t pid; /* 0: it is in a pid namespace that the daemon can't see */
+	pid_t pid; /* 0: the client is in a pid namespace that the daemon can't see */
 	uid_t uid;
 	gid_t gid;
 };
@@ -27,7 +27,7 @@ bool peer_in_group(const struct peer *peer, int fd, gid_t group);
 
 enum { PEER_TEXT_SIZE = 64 };
 
-/* Describes the client in the log, by its user and, if visible, its process. Return: out. */
+/* Describes the client for the log, by its user and, if visible, its process. Return: out. */
 const char *peer_text(const struct peer *peer, char out[PEER_TEXT_SIZE]);
 
 /*

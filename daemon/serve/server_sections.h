@@ -27,7 +27,7 @@ void server_reap_stores(struct server *server);
 
 /* May the session's client use the mutexes of that section? */
 bool server_allows(const struct section *section, struct session *session);
-/* Does the client's priority count against other users? */
+/* May the client's priority= overtake the waiters of other users? */
 bool server_allows_priority(const struct section *section, struct session *session);
 
 #endif

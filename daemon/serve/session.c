@@ -90,7 +90,7 @@ static bool session_lines(struct session *session, struct span *bytes)
 	}
 }
 
-/* Carries out lines that were read earlier. */
+/* Carries out lines that were read earlier. Return: can more be read? */
 static bool session_buffered_lines(struct session *session)
 {
 	const size_t len = session->in.len;
@@ -213,7 +213,7 @@ static void session_run(struct session *session)
 		hungry = session_buffered_lines(session);
 		if (!hungry || !session->readable || session->eof || !session_read(session))
 			break;
-		/* A read may give one byte, and a line take a thousand reads. */
+		/* Check here, too: a client can send one line in a thousand pieces. */
 		if (turns_slice_is_over(session->server, session))
 			return;
 	}

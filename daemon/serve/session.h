@@ -21,7 +21,7 @@ struct session *session_open(struct server *server, int fd, const struct peer *p
 			     bool is_inherited);
 /* Makes the loop report the input of an inherited session, also earlier input. May be repeated. */
 void session_watch(struct session *session);
-/* Watches a portion of the first server->n_unwatched sessions. Return: false: none was left */
+/* Calls session_watch() for a portion of the unwatched sessions. Return: false: none was left */
 bool sessions_watch_some(struct server *server);
 
 /* Carries out requests that were read, and reads more, for one time slice. */

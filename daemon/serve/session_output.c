@@ -102,7 +102,7 @@ static void limit_events(struct session *session)
 
 	if (session->out.len <= server->conf->max_output_bytes || session->doomed)
 		return;
-	/* Output that was not written yet does not count: the client could not read it. */
+	/* Write first: output that was never offered to the client must not count against it. */
 	if (session->writable)
 		session_write(session);
 	if (session->broken || session->out.len <= server->conf->max_output_bytes)
@@ -197,7 +197,7 @@ const char *lost_word(enum lost_reason reason)
 	return words[reason];
 }
 
-/* Lost locks that are logged in a second. A store that fails loses all of its locks at once. */
+/* The most lost locks that are logged in a second: a store that fails loses all at once. */
 enum { LOSSES_LOGGED = 20 };
 
 static bool loss_is_worth_a_line(struct server *server)

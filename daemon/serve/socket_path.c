@@ -12,7 +12,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-/* Does nobody listen on the socket? The service manager may, and it has no lock file. */
+/* Does nobody listen on the socket? A lock file can't tell: the service manager takes none. */
 static bool socket_is_free(const struct sockaddr_un *address)
 {
 	int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);

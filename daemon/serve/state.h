@@ -30,7 +30,7 @@ struct owner;
 enum {
 	/* Input up to this length is only peeked at, and read later: see session_peek(). */
 	SESSION_PEEKED_MAX = 256,
-	/* Requests that session_greet() answers at a time. The client may send them faster. */
+	/* The most requests that one session_greet() answers, since a client may never stop. */
 	SESSION_GREETINGS_MAX = 32,
 	/* LIST pauses while the client leaves more bytes than this unread. */
 	SESSION_OUTPUT_LOW = 65536,
@@ -85,7 +85,7 @@ struct session {
 	bool writable; /* the socket took all of the last write */
 	bool paused;   /* no more output is made until the client has read some */
 	bool hung_up;  /* the client sends no more, so none of its requests may wait */
-	bool eof;      /* all that the client sent was read */
+	bool eof;      /* the input was read to its end */
 	bool gone;     /* the client can't read replies any more */
 	bool broken;   /* writing failed, which is handled at the end of the turn */
 	bool doomed;   /* to be closed at the end of the turn */
@@ -96,6 +96,7 @@ static inline struct credentials session_credentials(const struct session *sessi
 {
 	return (struct credentials){.pid = session->peer.pid, .uid = session->peer.uid};
 }
+
 /* ------------------------------------------------------------------ a request under way */
 
 struct call {
@@ -148,7 +149,7 @@ struct server_stats {
 	uint64_t clients_dropped; /* because they did not read their EVENT lines */
 	uint64_t turns;
 	uint64_t reloads;
-	uint64_t reload_failed; /* 1: the last one was refused */
+	uint64_t reload_failed; /* 1: the last reload was refused */
 	uint64_t upgrades;
 	int64_t started_us;
 	uint64_t turn_buckets[16], turn_us_sum; /* buckets as in util/histogram.h */
@@ -190,7 +191,7 @@ struct server_store {
 /* The server's part of a section, in section->access. */
 struct section_access {
 	struct conf_access access;
-	struct conf_group priority_group; /* without its name, if that is not known */
+	struct conf_group priority_group; /* only `id` and `is_known` are set */
 	struct server_store *store;
 	struct section_gauges gauges, next_gauges; /* see struct gauges_state */
 	uint64_t save_id;			   /* its number in the records of an upgrade */
@@ -219,7 +220,7 @@ struct server {
 
 	struct session_list sessions; /* all sessions that are not closed */
 	unsigned n_sessions;	      /* not closed */
-	unsigned n_unwatched; /* the loop may not watch this many sessions yet, from the first on */
+	unsigned n_unwatched; /* after an upgrade: the first n sessions may not be watched yet */
 	bool has_room;	      /* a client has left, so the listener may accept again */
 	struct session_list dirty; /* sessions to write to or to close at the end of the turn */
 	struct session_list dead;  /* closed sessions whose calls are still in the core */
@@ -246,11 +247,11 @@ struct server {
 	uint64_t n_entries;	/* the number of callbacks that the loop has called */
 	unsigned n_heard;	/* the number of sessions that read in this turn */
 	bool crowded;		/* SERVER_CROWD or more sessions read in the last turn with input */
-	unsigned n_asking;	/* above 0: requests are expected to need a store */
+	unsigned n_asking;	/* turns left in which requests are expected to need a store */
 	uint64_t n_written;	/* the number of commands to all stores, as of the last turn */
 	int64_t timed_us;	/* when the table ran timers in this turn; 0: not yet */
 	int64_t turn_from_us;	/* when the first callback of this turn was called; 0: none was */
-	int64_t losses_from_us; /* the begin of the second for which n_losses counts lost locks */
+	int64_t losses_from_us; /* the start of the second in which n_losses locks were lost */
 	unsigned n_losses;
 	struct metrics *metrics;
 	char host[65]; /* the host name */

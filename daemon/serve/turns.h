@@ -9,8 +9,8 @@
  * TURNS_SLICE_US at a time. Sessions that have used little time lately run before busy ones of the
  * same user.
  *
- * What follows from requests, such as the answers to thousands of waiters, also is spread over
- * several turns.
+ * Work that requests cause, such as the answers to thousands of waiters, is spread over several
+ * turns as well.
  */
 #include <stdbool.h>
 
@@ -26,7 +26,7 @@ enum {
 	/* Until sessions have used this much in a turn, each runs when the loop reports it. */
 	TURNS_AT_ONCE_US = 2000,
 	TURNS_SLICE_US = 200,
-	/* Lately used time that makes a session busy. It shrinks by 1 us in TURNS_DECAY us. */
+	/* A session is busy from this used_us on. used_us shrinks by 1 in each TURNS_DECAY us. */
 	TURNS_FRESH_US = 300,
 	TURNS_DECAY = 32,
 	/* How many sessions that are not busy may run before a busy one of the same user does. */
@@ -37,7 +37,7 @@ enum {
 void turns_add(struct server *server, struct session *session);
 /* Queues a session before its user's others: its client is gone, so its locks have to be freed. */
 void turns_add_first(struct server *server, struct session *session);
-/* Removes the session from the queue, or from those that are on hold. */
+/* Removes the session from its queue, or ends its hold. */
 void turns_remove(struct server *server, struct session *session);
 /* Is there time left in this turn for a session that the loop has just reported? */
 bool turns_have_time(const struct server *server);

@@ -34,7 +34,7 @@
 #define DRAIN_US (200 * MS_US)
 /* The longest wait for a good moment to stop reading requests: see is_calm(). */
 #define CALM_US SECOND_US
-/* The time that a LIST gets for each mutex. */
+/* For each mutex, the wait is longer by this time, so that a LIST can end. */
 #define LIST_US 20
 
 enum {
@@ -54,7 +54,7 @@ static const char ready_words[] = "ready to take over: redmutexd ";
 #define RELEASE(major, minor) (1000 * (major) + (minor))
 
 enum handover_state {
-	HANDOVER_ASKED,	   /* waits until the work of the previous process is done */
+	HANDOVER_ASKED,	   /* waits for the end of the recovery after a crash or an upgrade */
 	HANDOVER_WRITING,  /* quiet mutexes are written ahead */
 	HANDOVER_TRIAL,	   /* a child runs the new program, which checks the state */
 	HANDOVER_AGREED,   /* the check succeeded; mutexes that have changed are written again */
@@ -99,7 +99,7 @@ static void state_begin(struct handover *handover)
 	handover->saver = saver_new(handover->server, &handover->w);
 }
 
-/* Clients may change mutexes as fast as they are written, so the portions are limited. */
+/* Limits the number of portions, since clients may change mutexes as fast as they are written. */
 static void enter_writing(struct handover *handover, enum handover_state state)
 {
 	handover->state = state;
@@ -441,7 +441,7 @@ static void execute(struct handover *handover)
 	int state_fd, error;
 	char text[16];
 
-	/* A LIST goes on where it is, so it needs the records in the order of the mutexes. */
+	/* A LIST continues at its position, so write all mutexes anew, in the table's order. */
 	if (has_list(server))
 		state_begin(handover);
 	state_fd = state_finish(handover, handover->since_us);
@@ -449,7 +449,7 @@ static void execute(struct handover *handover)
 		return;
 	if (handover->env.leaving)
 		handover->env.leaving(handover->env.arg, true);
-	/* Earlier releases would not collect it. */
+	/* Earlier releases do not know the sweeper, and would leave it as a zombie. */
 	if (handover->release >= RELEASE(0, 4) &&
 	    table_n_mutexes(server->table) + server->n_sessions >= SWEEPER_OBJECTS_MIN)
 		sweeper_start(&sweeper);
@@ -488,9 +488,9 @@ void handover_start(struct server *server, const struct handover_env *env)
 }
 
 /*
- * Would the pause be short if it began now? Not in the middle of many comparisons, whose mutexes
- * are written at the switch, and not during a LIST. After CALM_US any moment is good enough. A
- * LIST of many mutexes gets more time, since all of them are written at the switch otherwise.
+ * Would the pause be short if it began now? Mutexes with open commands are written during the
+ * pause, and all mutexes are if a LIST is under way. After CALM_US, plus LIST_US for each mutex,
+ * any moment is good enough.
  */
 static bool is_calm(struct handover *handover, unsigned n_commands)
 {
@@ -513,7 +513,7 @@ bool handover_step(struct server *server, bool has_more)
 	if (handover->state == HANDOVER_TRIAL)
 		return false;
 	if (handover->state == HANDOVER_ASKED) {
-		/* The comparisons after an upgrade would outdate the records at once. */
+		/* Recovery compares each lock with its store, which would void the records. */
 		if (has_more || server_now_us(server) < table_recovered_us(server->table))
 			return has_more;
 		state_begin(handover);

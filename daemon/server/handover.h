@@ -4,12 +4,11 @@
 /*
  * Replaces the running program by a new one. No lock, waiter or connection is lost (promise 8).
  *
- * While it serves clients, the daemon writes the records of quiet mutexes to a memfd. It completes
- * this state, and runs the new program on it as a child, with --handover-check. If the child
- * reports in time that it can read the state, the daemon writes the mutexes again that have
- * changed. Then it stops reading requests, waits a moment for open store commands, completes the
- * state anew, and executes the new program in place: in the same process, with the same
- * descriptors.
+ * 1. While it serves clients, the daemon writes its state to a memfd, quiet mutexes first.
+ * 2. A child runs the new program with --handover-check, and reports whether it can read the state.
+ * 3. The daemon writes the mutexes again that have changed meanwhile.
+ * 4. It stops reading requests, waits a moment for open store commands, and completes the state.
+ * 5. It executes the new program in the same process, with the same descriptors.
  */
 #include <stdbool.h>
 #include <stdint.h>

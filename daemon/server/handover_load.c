@@ -36,7 +36,7 @@
 enum { HEAP_A_BYTE = 12 };
 /* About how many mutexes, or keys of a store, are loaded in a millisecond. */
 enum { STEPS_A_MS = 256 };
-/* About the number of bytes that the records of a mutex and its lock have. */
+/* The typical size of the records of a mutex and its lock. */
 enum { MUTEX_SIZE = 512 };
 /* A state of this many bytes is unmapped by a thread. */
 enum { LARGE_STATE = 8 << 20 };
@@ -49,7 +49,7 @@ struct names {
 	size_t n;
 };
 
-/* What is needed to load the state. The table may load some mutexes later: see core/backlog.h. */
+/* A load in progress. It can outlive server_load(), if the table loads mutexes later. */
 struct load {
 	struct table_finder finder;
 	int n_refs; /* one for server_load(), and one for the table until all mutexes are loaded */
@@ -273,7 +273,7 @@ static bool load_stored(struct load *load)
 	return true;
 }
 
-/* Return: owned. */
+/* Reads ids as put_ids() in handover_save.c writes them. Return: owned. */
 static struct conf_ids load_ids(const struct load *load, const char *key)
 {
 	uint64_t *numbers = xcalloc(ACCESS_MAX, sizeof(*numbers));
@@ -576,7 +576,7 @@ static void *unmap_main(void *arg)
 	return NULL;
 }
 
-/* The kernel takes 60 ms to free the records of 200,000 locks. Clients do not wait for that. */
+/* Unmaps a large state in a thread: the kernel takes 60 ms to free that of 200,000 locks. */
 static void unmap_aside(char *data, size_t len)
 {
 	struct iovec *mapping = xcalloc(1, sizeof(*mapping));
@@ -630,8 +630,8 @@ static bool has_list(const struct load *load)
 
 /*
  * Readers for the parts of the state: see handover_state.h. Release 0.3.0 writes nothing ahead, and
- * has the offsets in a record `layout`. Earlier releases tell none. Then each reader gets the whole
- * state, and skips the records of the other parts.
+ * has the offsets in a record `layout`. Earlier releases write no offsets: then each reader gets
+ * the whole state, and skips the records of the other parts.
  */
 struct layout {
 	struct record_reader head, table, rest;

@@ -35,7 +35,7 @@
 
 /* Unread output of at least this many bytes goes to a separate file, not into the record. */
 enum { OUTPUT_FILED = 1025 };
-/* The room of the smallest index. Unused room takes no memory. */
+/* Spare entries of each index. Unused entries take no memory. */
 enum { ENTRIES_MIN = 100000 };
 
 /* What becomes of a descriptor when the next program is executed. */
@@ -56,9 +56,9 @@ struct saver {
 	/* References to the sections that have a number. Some are not configured any more. */
 	struct section **sections;
 	size_t n_sections;
-	uint64_t last_session, last_owner; /* their highest numbers */
+	uint64_t last_session, last_owner; /* the highest numbers given out */
 	uint64_t last_ready; /* sessions up to this number stay open over execve(2); 0: none */
-	/* Owned: the sockets of the sessions 1 to n_numbered after the check; 0: it had ended. */
+	/* Owned: after the check, the sockets of the sessions 1 to n_numbered; 0: closed. */
 	int *session_fds;
 	uint64_t n_numbered;
 	/* The index of the records that are written ahead, in a mapped file. NULL: there is none */
@@ -68,7 +68,7 @@ struct saver {
 	size_t n_entries;    /* about the number of entries and links that the index needs */
 	struct ahead ahead;  /* valid with an index */
 	bool has_keys_ahead; /* the keys of an in-process store are written ahead, too */
-	/* The text before saver_finish(). */
+	/* The length of the text before saver_finish(), and its number of records. */
 	size_t head_at;
 	uint64_t n_ahead_records;
 };
@@ -262,8 +262,8 @@ struct numbered {
 };
 
 /*
- * Gives n holders the numbers 1 to n. A gap, which an ended holder has left, goes to one without a
- * number, or with one that is too high. Return: the holders by number, to be freed
+ * Gives n holders the numbers 1 to n. Holders without a number, or with one above n, get the
+ * numbers of those that have ended. Return: the holders by number, to be freed
  */
 static struct holder **number_holders(struct table *table, const struct numbered *all, size_t n)
 {
@@ -618,8 +618,8 @@ bool saver_reopen(struct saver *save, bool knows_index)
 }
 
 /*
- * Lets a portion of the sessions stay open over execve(2). At the switch, a system call for each of
- * 10,000 would be a fifth of the pause. Return: whether more are left
+ * Lets a portion of the sessions stay open over execve(2). A system call for each of 10,000
+ * sessions would otherwise take a fifth of the pause. Return: whether more are left
  */
 static bool make_ready(struct saver *save)
 {
@@ -656,7 +656,7 @@ static bool begin_ahead(struct saver *save)
 	return true;
 }
 
-/* @ahead: NULL: ends the writing. Return: whether more keys are left */
+/* Writes a portion of in-process keys. @ahead: NULL: stop writing. Return: more are left */
 static bool write_keys_ahead(const struct server *server, struct ahead *ahead)
 {
 	const struct server_store *store;
@@ -705,7 +705,7 @@ struct saver *saver_new(struct server *server, struct record_writer *w)
 		owner->save_id = 0;
 		n_links += owner->holder.n_owned;
 	}
-	/* A lock in memory has a key, too. */
+	/* Each lock needs a link to its holder and, in an in-process store, a key. */
 	save->n_entries = table_n_mutexes(server->table) + 2 * n_links;
 	return save;
 }

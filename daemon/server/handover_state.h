@@ -32,7 +32,7 @@ struct saver *saver_new(struct server *server, struct record_writer *w);
 void saver_free(struct saver *saver); /* accepts NULL */
 /* Writes a portion of the quiet mutexes, or of those that have changed. Return: more are left */
 bool saver_write_ahead(struct saver *saver);
-/* More calls of saver_write_ahead() than it takes to write everything once. */
+/* An upper bound for the calls of saver_write_ahead() that write everything once. */
 size_t saver_n_portions(const struct saver *saver);
 
 /*

@@ -116,7 +116,7 @@ static const struct record_row options_rows[] = {
 	RECORD_ROWS_END,
 };
 
-/* The client's request. table_save() writes how far the core has got with it. */
+/* The client's request. table_save() writes its progress in the core. */
 static const struct record_row request_rows[] = {
 	RECORD_PART(struct lock_request, options, options_rows),
 	RECORD_TEXT(struct lock_request, string, "string"),

@@ -19,8 +19,8 @@ extern const struct record_row call_rows[];
 extern const char *const passed_keys[];
 
 /*
- * Records refer to holders by numbers. This one stands for no holder, even numbers stand for
- * sessions, and other odd numbers for processes.
+ * Records refer to holders by numbers. Session n has the number 2n, process n has 2n + 1, and
+ * this one stands for no holder.
  */
 enum { HOLDER_NAME_NOBODY = 1 };
 

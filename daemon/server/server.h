@@ -59,7 +59,7 @@ uint64_t server_n_accepted(const struct server *server);
  * Some keys can't be changed in a running daemon. If they have changed, that is only logged.
  */
 void server_reload(struct server *server, struct conf *conf);
-/* Notes for STATS that another configuration was invalid. */
+/* Notes for STATS that a reload has found the configuration invalid. */
 void server_reload_failed(struct server *server);
 
 /*

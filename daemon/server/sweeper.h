@@ -22,7 +22,7 @@ struct sweeper {
 void sweeper_start(struct sweeper *sweeper);
 /* Ends the sweeper, if there is one, after a failed execve(2). */
 void sweeper_stop(const struct sweeper *sweeper);
-/* In the new program: collects the sweeper when it has ended. */
+/* In the new program: reaps the sweeper once it has ended. */
 void sweeper_collect(struct event_base *base);
 
 #endif

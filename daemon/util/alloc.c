@@ -12,7 +12,7 @@
 #include <string.h>
 #include <sys/mman.h>
 
-/* The largest blocks in the cache explained at xcalloc(). */
+/* The largest blocks in glibc's cache of freed blocks: see xcalloc(). */
 enum { SMALL_MAX = 1024 };
 
 static void *check(void *p)
@@ -78,7 +78,7 @@ void secret_free(char *text)
 /* The size of large pages on most machines, and the defaults of malloc(3). */
 enum { LARGE_PAGE = 2 << 20, HEAP_STEP = 128 << 10, MAPPINGS_MAX = 65536 };
 
-/* Asks the kernel for large pages in this range. Without any, nothing changes. */
+/* Asks the kernel for large pages in this range. If it has none, nothing changes. */
 static void use_large_pages(const void *from, const void *to)
 {
 	const uintptr_t mask = LARGE_PAGE - 1;
@@ -111,7 +111,7 @@ void heap_settle(void)
 	mallopt(M_TRIM_THRESHOLD, 8 * HEAP_STEP);
 	malloc_trim(HEAP_STEP);
 }
-#else /* other heaps can't be told */
+#else /* other C libraries have no such settings */
 void heap_expect(size_t size)
 {
 	(void)size;

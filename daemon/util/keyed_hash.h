@@ -20,7 +20,7 @@ uint64_t keyed_hash_with(const uint64_t key[2], const void *bytes, size_t len);
 
 /*
  * Call this after each addition to a table that is going to have n items. A table walks over all
- * its items when it doubles its buckets. This makes it do so early, while they are few.
+ * its items when it doubles its buckets, so this function doubles them while the items are few.
  */
 void keyed_hash_expect(UT_hash_table *table, size_t n);
 

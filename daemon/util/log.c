@@ -18,7 +18,7 @@
 #include <unistd.h>
 
 enum {
-	TEXT_MAX = 2048, /* bytes of a formatted text; what is longer is cut */
+	TEXT_MAX = 2048, /* bytes of a formatted text; a longer one is cut */
 	WORD_MAX = 16,	 /* "warning: " and the LF */
 };
 
@@ -34,7 +34,7 @@ static const struct {
 
 static enum log_level wanted_level = LOG_LEVEL_INFO;
 static bool is_serving;
-static int journal_fd = -1; /* when standard error is the journal */
+static int journal_fd = -1; /* a socket for journald; -1: write to standard error */
 
 void log_set_level(enum log_level level)
 {
@@ -53,7 +53,7 @@ void log_serve(void)
 
 void log_open(void)
 {
-	/* systemd tells which stream the journal reads; ours may have been redirected since. */
+	/* systemd names the journal's stream. Standard error may have been redirected since. */
 	const char *stream = getenv("JOURNAL_STREAM");
 	unsigned long long device, inode;
 	struct stat st;
@@ -132,7 +132,7 @@ static void stderr_write(enum log_level level, const char *text, size_t len)
  * Sends a datagram of journald's native protocol (https://systemd.io/JOURNAL_NATIVE_PROTOCOL/). Not
  * by sd_journal_sendv(3), which waits for a journald that hangs.
  *
- * Return: false when it was not taken.
+ * Return: false: the datagram could not be sent.
  */
 static bool journal_write(enum log_level level, const struct log_about *about, const char *text,
 			  size_t len)

@@ -6,7 +6,7 @@
 /*
  * path_error - say why a path can't be used, and what helps
  * @error: an errno
- * @text: for the words; they are cut to its size
+ * @text: out: the message, cut to @size
  *
  * A service may see other files than its administrator does. So if systemd has started this
  * process, the text also names the setting of the unit that may be the cause, such as ProtectHome=.

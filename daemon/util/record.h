@@ -2,13 +2,12 @@
 #ifndef REDMUTEXD_UTIL_RECORD_H
 #define REDMUTEXD_UTIL_RECORD_H
 /*
- * State as text that describes itself, for another process of this program or the next release of
- * it. One record a line: a type, then fields `key=value` separated by single spaces. In values
- * what is not printable ASCII, the space and `%` are percent-encoded. The first record is the
- * header with the format's version, the last one says how many there were.
+ * A text format in which a daemon passes its state to the next program, which may be another
+ * release. Each line is a record: a type, then fields `key=value` separated by single spaces.
+ * Values are percent-encoded. The first record has the version, the last one counts the records.
  *
- * Readers ignore types and keys that they do not know, and what is missing is 0 or empty; so a
- * release may add both without another version. Nothing that is read is trusted.
+ * Readers ignore unknown types and keys, and a missing field is 0 or empty. So a release may add
+ * types and keys without a new version. Readers trust nothing in the text.
  */
 #include <stdbool.h>
 #include <stddef.h>
@@ -17,8 +16,7 @@
 
 #include "proto/span.h"
 
-/* Rises when an older reader would misread the records. Since version 2, the replies that clients
- * have not read yet are in a file of their own. */
+/* Rises if older readers would misread the records. Version 2 has a file for unread replies. */
 enum { RECORD_VERSION = 2 };
 
 enum { RECORD_FIELDS_MAX = 96, RECORD_SIZE_MAX = 1 << 30 };
@@ -154,7 +152,7 @@ static inline bool record_may_have(const struct record *record, struct record_ke
 	return record->index[key.hash] != 0;
 }
 bool record_has(const struct record *record, const char *key);
-/* Return: the number; 0 if it is missing; `fallback` if that is not within the limits. */
+/* Return: the number, which is 0 if it is missing; `fallback` if it is outside of the limits. */
 int64_t record_number_of(const struct record *record, struct record_key key, int64_t min,
 			 int64_t max, int64_t fallback);
 static inline int64_t record_number_within(const struct record *record, const char *key,

@@ -74,7 +74,7 @@ struct record_row {
 		.kind = RECORD_ROW_END                                                             \
 	}
 
-/* Adds a field for each row to the open record. What is 0, empty or NULL is left out. */
+/* Adds a field for each row to the open record. Members that are 0, empty or NULL get none. */
 void record_put_rows(struct record_writer *w, const struct record_row *rows, const void *base);
 /*
  * Sets each member that has a row. A STRING is allocated, and the previous one is not freed.

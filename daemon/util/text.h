@@ -5,11 +5,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-/*
- * refuse - write the reason for a refusal into a caller's buffer
- *
- * Return: false, for the caller to return.
- */
+/* Writes the reason for a refusal into a buffer. Return: false, for the caller to return. */
 bool refuse(char *why, size_t size, const char *format, ...) __attribute__((format(printf, 3, 4)));
 
 /*
@@ -20,15 +16,10 @@ bool refuse(char *why, size_t size, const char *format, ...) __attribute__((form
  */
 const char *text_strip(const char *text, size_t *len);
 
-/* Does it begin with the byte order mark of UTF-16, in which Windows saves what it calls Unicode?
- */
+/* Does the text begin with a byte order mark of UTF-16, which Windows calls "Unicode"? */
 bool text_is_utf16(const char *text, size_t len);
 
-/*
- * address_valid - is it an address with a port: 127.0.0.1:9121 or [::1]:9121?
- *
- * Host names are not accepted, since they would have to be looked up.
- */
+/* Is the text like 127.0.0.1:9121 or [::1]:9121? Host names are refused: they need a lookup. */
 bool address_valid(const char *text);
 
 #endif
