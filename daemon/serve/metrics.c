@@ -212,7 +212,7 @@ static void visit_begin(struct visit *visit, int fd)
 		return;
 	}
 	visit->is_taken = true;
-	visit->is_answered = false;
+	visit->is_head = visit->is_answered = false;
 	visit->n_bytes = 0;
 	visit->since_us = server_now_us(visit->metrics->server);
 	visit->max_us = ASKING_MAX_US;

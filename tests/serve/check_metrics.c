@@ -560,6 +560,19 @@ START_TEST(head_is_answered_without_the_page)
 	}
 END_TEST
 
+/* The daemon uses the struct of the HEAD request again, a quarter of a second after its end. */
+START_TEST(an_earlier_head_request_does_not_cut_off_a_refusal)
+	{
+		static char request[8192 + 1];
+
+		ck_assert_int_eq(ask(visit_path(place), "HEAD /metrics HTTP/1.0\r\n\r\n"), 200);
+		usleep(600000);
+		memset(request, 'x', sizeof(request) - 1);
+		ck_assert_int_eq(ask(visit_path(place), request), 431);
+		ck_assert_str_eq(body, "This is too long.\n");
+	}
+END_TEST
+
 /* As `nc -N` does. */
 START_TEST(who_has_no_more_to_ask_is_answered)
 	{
@@ -963,6 +976,7 @@ static Suite *metrics_suite(void)
 	tcase_add_test(visitors, who_has_no_more_to_ask_is_answered);
 	tcase_add_test(visitors, a_client_whose_socket_has_a_long_name_is_answered);
 	tcase_add_test(visitors, head_is_answered_without_the_page);
+	tcase_add_test(visitors, an_earlier_head_request_does_not_cut_off_a_refusal);
 	tcase_add_test(visitors, a_head_without_end_is_refused);
 	tcase_add_test(visitors, those_who_say_nothing_hold_up_nobody);
 	tcase_add_test(visitors, who_does_not_ask_soon_is_shown_out);
