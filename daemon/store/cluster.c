@@ -357,8 +357,8 @@ static bool cluster_flush(struct store *store)
 		cluster->sweep = false;
 		cluster_sweep(cluster);
 	}
-	if (!TAILQ_EMPTY(&cluster->closed) && !event_pending(&cluster->pause, EV_TIMEOUT, NULL))
-		timer_in(&cluster->pause, PAUSE_MS);
+	if (!TAILQ_EMPTY(&cluster->closed) && !evtimer_pending(&cluster->pause, NULL))
+		timer_in_us(&cluster->pause, PAUSE_MS * MS_US);
 	return any;
 }
 
@@ -369,7 +369,8 @@ static void cluster_free(struct store *store)
 
 	cluster->ending = true;
 	event_del(&cluster->pause);
-	cluster_map_deinit(cluster);
+	conn_deinit(&cluster->scout);
+	free(cluster->asked.host);
 	while (!LIST_EMPTY(&cluster->nodes))
 		node_close(LIST_FIRST(&cluster->nodes));
 	while ((detour = TAILQ_FIRST(&cluster->closed))) {

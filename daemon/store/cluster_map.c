@@ -47,7 +47,7 @@ void cluster_refresh(struct cluster *cluster)
 	int64_t ms = REFRESH_SOON_MS - (cluster_now_us(cluster) - cluster->round_ended_us) / 1000;
 
 	if (!cluster->in_round && !cluster->ending)
-		timer_in(&cluster->refresh, ms > 0 ? ms : 0);
+		conn_wake_in(&cluster->scout, ms);
 }
 
 /*
@@ -106,7 +106,7 @@ static void cluster_end_round(struct cluster *cluster)
 
 	cluster->in_round = false;
 	cluster->round_ended_us = cluster_now_us(cluster);
-	timer_in(&cluster->refresh, *cluster->failure ? ROUND_RETRY_MS : REFRESH_INTERVAL_MS);
+	conn_wake_in(&cluster->scout, *cluster->failure ? ROUND_RETRY_MS : REFRESH_INTERVAL_MS);
 	if (!*cluster->failure)
 		complaint_end(&cluster->complaint);
 	else if (complaint_note(&cluster->complaint, cluster->failure, cluster->round_ended_us))
@@ -174,7 +174,7 @@ static void cluster_not_told(struct cluster *cluster, const char *error, bool la
 		 error);
 	cluster->lasting = lasting;
 	if (cluster_choose(cluster))
-		timer_in(&cluster->refresh, 0);
+		conn_wake_in(&cluster->scout, 0);
 	else
 		cluster_end_round(cluster);
 }
@@ -209,22 +209,11 @@ static void scout_closed(struct conn *conn, const char *why)
 	cluster_not_told(container_of(conn, struct cluster, scout), why, conn->lasting);
 }
 
-static const struct conn_class scout_class = {
-	.opened = scout_opened,
-	.reply = scout_reply,
-	.closed = scout_closed,
-};
-
-static void cluster_refresh_cb(evutil_socket_t fd, short what, void *arg)
+static void scout_woken(struct conn *conn)
 {
-	struct cluster *cluster = arg;
+	struct cluster *cluster = container_of(conn, struct cluster, scout);
 	struct conn_address address = {.tls = cluster->tls};
 
-	(void)fd;
-	(void)what;
-	store_env_turn(cluster->env);
-	if (cluster->scout.state != CONN_CLOSED)
-		return;
 	if (!cluster->in_round) {
 		cluster->in_round = true;
 		cluster->n_rounds++;
@@ -233,20 +222,19 @@ static void cluster_refresh_cb(evutil_socket_t fd, short what, void *arg)
 	}
 	address.host = cluster->asked.host;
 	address.port = cluster->asked.port;
-	conn_open(&cluster->scout, &address, cluster->settings.connect_timeout_ms);
+	conn_open(conn, &address, cluster->settings.connect_timeout_ms);
 }
+
+static const struct conn_class scout_class = {
+	.opened = scout_opened,
+	.reply = scout_reply,
+	.closed = scout_closed,
+	.woken = scout_woken,
+};
 
 void cluster_map_init(struct cluster *cluster)
 {
 	conn_init(&cluster->scout, cluster->env, &cluster->setup.login, &scout_class);
-	event_assign(&cluster->refresh, cluster->env->base, -1, 0, cluster_refresh_cb, cluster);
 	cluster->round_ended_us = cluster_now_us(cluster);
-	timer_in(&cluster->refresh, 0);
-}
-
-void cluster_map_deinit(struct cluster *cluster)
-{
-	event_del(&cluster->refresh);
-	conn_deinit(&cluster->scout);
-	free(cluster->asked.host);
+	conn_wake_in(&cluster->scout, 0);
 }

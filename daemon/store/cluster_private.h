@@ -92,10 +92,9 @@ struct cluster {
 	/*
 	 * The map from hash slots to nodes. In a round, one node after the other is asked for the
 	 * map until one answers. `scout` is a connection for this only, so that commands for locks
-	 * don't wait.
+	 * don't wait. Its timer tells when to ask the next node.
 	 */
 	struct conn scout;
-	struct event refresh;
 	struct url_host asked; /* the node that was asked last for the map; owned */
 	unsigned n_rounds, n_asked;
 	bool in_round;
@@ -148,7 +147,6 @@ bool cluster_go_on(struct cluster *cluster);
 
 /* ------------------------------------------------------------------ cluster_map.c */
 void cluster_map_init(struct cluster *cluster);
-void cluster_map_deinit(struct cluster *cluster);
 /* Asks the nodes for a new map, but not sooner than REFRESH_SOON_MS after the last round. */
 void cluster_refresh(struct cluster *cluster);
 

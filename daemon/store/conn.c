@@ -24,6 +24,7 @@
 #include "util/path_error.h"
 
 enum {
+	WHY_SIZE = 256,
 	ADDRESS_SIZE = 64, /* room for the longest IPv6 address with its interface */
 	/* Limits for replies. Replies to this daemon's commands are much smaller. */
 	REPLY_MAX = 1 << 24,	      /* bytes */
@@ -79,41 +80,6 @@ static void conn_prepare_reader(struct conn *conn)
 
 static void conn_read_cb(evutil_socket_t fd, short what, void *arg);
 static void conn_write_cb(evutil_socket_t fd, short what, void *arg);
-static void conn_timer_cb(evutil_socket_t fd, short what, void *arg);
-static void conn_connect_next(struct conn *conn, int error);
-
-static struct addrinfo *find_address(struct addrinfo *list, const struct sockaddr_storage *wanted)
-{
-	while (list && memcmp(list->ai_addr, wanted, list->ai_addrlen) != 0)
-		list = list->ai_next;
-	return list;
-}
-
-static void conn_resolved(struct resolver *resolver, struct addrinfo *list, const char *error)
-{
-	struct conn *conn = container_of(resolver, struct conn, resolver);
-	struct addrinfo *known;
-
-	if (error) {
-		conn_fail(conn, "%s", error);
-		return;
-	}
-	conn->addresses = conn->next_address = list;
-	known = find_address(list, conn->shun ? &conn->peer : &conn->first);
-	if (known && conn->shun)
-		known = known->ai_next;
-	if (known)
-		conn->next_address = known;
-	conn_connect_next(conn, 0);
-}
-
-void conn_init(struct conn *conn, const struct store_env *env, const struct login *login,
-	       const struct conn_class *class)
-{
-	*conn = (struct conn){.class = class, .env = env, .login = login};
-	resolver_init(&conn->resolver, env, conn_resolved);
-	event_assign(&conn->timer, env->base, -1, 0, conn_timer_cb, conn);
-}
 
 void conn_deinit(struct conn *conn)
 {
@@ -146,6 +112,9 @@ void conn_close(struct conn *conn)
 {
 	if (conn->state > CONN_RESOLVING && !conn->established)
 		conn->shun = true;
+	if (conn->established && clock_now_us(conn->env->clock) - conn->established_us >= SECOND_US)
+		conn_reset_pause(conn);
+	conn->established = false;
 	conn_free_context(conn);
 	event_del(&conn->timer);
 	resolver_cancel(&conn->resolver);
@@ -162,21 +131,22 @@ void conn_close(struct conn *conn)
 
 void conn_fail(struct conn *conn, const char *format, ...)
 {
+	char why[WHY_SIZE];
 	va_list ap;
 
 	assert(conn->state != CONN_CLOSED);
 	va_start(ap, format);
-	vsnprintf(conn->why, sizeof(conn->why), format, ap);
+	vsnprintf(why, sizeof(why), format, ap);
 	va_end(ap);
 	conn_close(conn);
-	conn->class->closed(conn, conn->why);
+	conn->class->closed(conn, why);
 }
 
 /* Closes the connection, with the reason that hiredis or OpenSSL gives. */
 static void conn_fail_by_context(struct conn *conn)
 {
 	const redisContext *context = conn->context;
-	char why[sizeof(conn->why)];
+	char why[WHY_SIZE];
 
 	if (conn->session && tls_failure(conn->session, why, sizeof(why), &conn->lasting))
 		conn_fail(conn, "%s", why);
@@ -194,7 +164,7 @@ static void conn_fail_by_context(struct conn *conn)
 
 static void conn_set_open(struct conn *conn)
 {
-	char why[sizeof(conn->why)];
+	char why[WHY_SIZE];
 
 	conn->state = CONN_OPEN;
 	event_add(&conn->read_event, NULL);
@@ -231,7 +201,7 @@ static void conn_secure(struct conn *conn)
 /* Called when the socket is connected. Starts the TLS handshake, or logs in if there is no TLS. */
 static void conn_connected(struct conn *conn)
 {
-	char why[sizeof(conn->why)];
+	char why[WHY_SIZE];
 
 	if (!conn->tls) {
 		conn_set_open(conn);
@@ -299,11 +269,36 @@ static void conn_connect_next(struct conn *conn, int error)
 	conn_fail(conn, "%s", strerror(error));
 }
 
+static struct addrinfo *find_address(struct addrinfo *list, const struct sockaddr_storage *wanted)
+{
+	while (list && memcmp(list->ai_addr, wanted, list->ai_addrlen) != 0)
+		list = list->ai_next;
+	return list;
+}
+
+static void conn_resolved(struct resolver *resolver, struct addrinfo *list, const char *error)
+{
+	struct conn *conn = container_of(resolver, struct conn, resolver);
+	struct addrinfo *known;
+
+	if (error) {
+		conn_fail(conn, "%s", error);
+		return;
+	}
+	conn->addresses = conn->next_address = list;
+	known = find_address(list, conn->shun ? &conn->peer : &conn->first);
+	if (known && conn->shun)
+		known = known->ai_next;
+	if (known)
+		conn->next_address = known;
+	conn_connect_next(conn, 0);
+}
+
 static void conn_connect_unix(struct conn *conn, const char *path)
 {
 	struct sockaddr_storage peer;
 	socklen_t len = sizeof(peer);
-	char text[sizeof(conn->why)];
+	char text[WHY_SIZE];
 	int error;
 
 	conn->state = CONN_CONNECTING;
@@ -325,11 +320,11 @@ void conn_open(struct conn *conn, const struct conn_address *address, int64_t ti
 {
 	assert(conn->state == CONN_CLOSED);
 	conn->timeout_ms = timeout_ms;
-	conn->established = conn->lasting = false;
+	conn->lasting = false;
 	conn->first = address->first ? *address->first : (struct sockaddr_storage){0};
 	conn->tls = address->tls;
 	conn->host = address->tls ? xstrdup(address->host) : NULL;
-	timer_in(&conn->timer, timeout_ms);
+	timer_in_us(&conn->timer, timeout_ms * MS_US);
 	if (address->path) {
 		conn_connect_unix(conn, address->path);
 		return;
@@ -341,8 +336,23 @@ void conn_open(struct conn *conn, const struct conn_address *address, int64_t ti
 void conn_established(struct conn *conn)
 {
 	conn->established = true;
+	conn->established_us = clock_now_us(conn->env->clock);
 	conn->shun = false;
 	event_del(&conn->timer);
+}
+
+int64_t conn_next_pause_ms(struct conn *conn)
+{
+	const int64_t pause_ms = conn->pause_ms;
+
+	conn->pause_ms = min_us(2 * pause_ms, conn->class->max_pause_ms);
+	return backoff_spread_ms(conn->env->entropy, pause_ms);
+}
+
+void conn_wake_in(struct conn *conn, int64_t ms)
+{
+	assert(conn->state == CONN_CLOSED || conn->established);
+	timer_in_us(&conn->timer, ms * MS_US);
 }
 
 static void conn_timer_cb(evutil_socket_t fd, short what, void *arg)
@@ -354,16 +364,24 @@ static void conn_timer_cb(evutil_socket_t fd, short what, void *arg)
 		[CONN_SECURING] = "connected, but no TLS",
 		[CONN_OPEN] = "connected, but not answered",
 	};
-	const unsigned generation = conn->generation;
 
 	(void)fd;
 	(void)what;
 	store_env_turn(conn->env);
-	/* If this process was held up, the reply may have arrived in time. */
-	conn_poll(conn);
-	if (generation == conn->generation && conn->state != CONN_CLOSED && !conn->established)
+	if (conn->state == CONN_CLOSED || conn->established)
+		conn->class->woken(conn);
+	else if (conn_poll(conn) && !conn->established)
 		conn_fail(conn, "%s within %lld ms", missing[conn->state],
 			  (long long)conn->timeout_ms);
+}
+
+void conn_init(struct conn *conn, const struct store_env *env, const struct login *login,
+	       const struct conn_class *class)
+{
+	*conn = (struct conn){.class = class, .env = env, .login = login};
+	conn_reset_pause(conn);
+	resolver_init(&conn->resolver, env, conn_resolved);
+	event_assign(&conn->timer, env->base, -1, 0, conn_timer_cb, conn);
 }
 
 /* ------------------------------------------------------------------ bytes */
@@ -394,8 +412,7 @@ static ssize_t conn_write(struct conn *conn, char *why, size_t size)
 
 void conn_flush(struct conn *conn)
 {
-	unsigned generation = conn->generation;
-	char why[sizeof(conn->why)];
+	char why[WHY_SIZE];
 	ssize_t n;
 
 	if (conn->state != CONN_OPEN || resp_len(&conn->out) == 0 ||
@@ -404,8 +421,7 @@ void conn_flush(struct conn *conn)
 	n = conn_write(conn, why, sizeof(why));
 	if (n < 0) {
 		/* The server may have sent the reason before it closed. Read that first. */
-		conn_poll(conn);
-		if (generation == conn->generation)
+		if (conn_poll(conn))
 			conn_fail(conn, "%s", why);
 		return;
 	}
@@ -469,7 +485,7 @@ static void conn_logged_in(struct conn *conn, const redisReply *reply)
 	conn_fail(conn, "%s", reply->str);
 }
 
-/* Reads once. Return: whether there may be more to read. */
+/* Reads once. Return: whether the connection is still open, and there may be more to read. */
 static bool conn_read(struct conn *conn)
 {
 	unsigned generation = conn->generation;
@@ -513,19 +529,18 @@ static bool conn_read(struct conn *conn)
 	return false;
 }
 
-void conn_poll(struct conn *conn)
+bool conn_poll(struct conn *conn)
 {
-	unsigned generation = conn->generation;
+	const unsigned generation = conn->generation;
 
-	while (conn->state == CONN_OPEN && generation == conn->generation && conn_read(conn))
-		;
+	while (conn->state == CONN_OPEN && conn_read(conn))
+		continue;
+	return generation == conn->generation;
 }
 
 static void conn_read_cb(evutil_socket_t fd, short what, void *arg)
 {
 	struct conn *conn = arg;
-	unsigned generation = conn->generation;
-	bool more;
 
 	(void)fd;
 	(void)what;
@@ -538,8 +553,6 @@ static void conn_read_cb(evutil_socket_t fd, short what, void *arg)
 	 * Read only once, so that other connections get their turn: the loop calls again if the
 	 * socket has more. But read all that OpenSSL has decrypted, which the loop can't see.
 	 */
-	do
-		more = conn_read(conn);
-	while (more && generation == conn->generation && conn->session &&
-	       tls_pending(conn->session));
+	while (conn_read(conn) && conn->session && tls_pending(conn->session))
+		continue;
 }

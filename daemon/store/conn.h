@@ -51,6 +51,9 @@ struct conn_class {
 	void (*reply)(struct conn *conn, const redisReply *reply);
 	/* The connection has failed, or the server closed it. See conn->lasting. */
 	void (*closed)(struct conn *conn, const char *why);
+	/* The time that was given to conn_wake_in() is over. */
+	void (*woken)(struct conn *conn);
+	int64_t first_pause_ms, max_pause_ms; /* for conn_next_pause_ms() */
 };
 
 enum conn_state {
@@ -71,9 +74,9 @@ struct conn {
 	struct tls_session *session; /* owned by the context; NULL: no TLS, or no handshake yet */
 	char *host;	     /* host name for checking the certificate; owned; NULL: no TLS */
 	unsigned generation; /* changed by conn_close(), so that callers notice the end */
-	bool established;    /* conn_established() was called, and has stopped the timeout */
+	bool established;    /* conn_established() was called, and the connection is still open */
 	bool logs_in;	     /* the next reply answers AUTH */
-	int64_t timeout_ms;
+	int64_t timeout_ms, established_us, pause_ms;
 	struct resolver resolver;
 	struct addrinfo *addresses, *next_address; /* the host's (owned), and the next to try */
 	/*
@@ -83,12 +86,12 @@ struct conn {
 	 */
 	struct sockaddr_storage peer, first;
 	bool shun;
-	struct event read_event, write_event, timer;
+	struct event read_event, write_event;
+	struct event timer; /* for conn_wake_in(), or the timeout of conn_open() */
 	/* The owner appends commands. conn_flush() keeps what the kernel does not take. */
 	struct resp out;
 	size_t n_elements, n_bytes; /* size of the reply that is being read */
 	bool lasting; /* for closed(): retrying after the last failure will not help */
-	char why[256];
 };
 
 /* @login: borrowed; its members may change */
@@ -108,8 +111,12 @@ void conn_open(struct conn *conn, const struct conn_address *address, int64_t ti
 void conn_established(struct conn *conn);
 /* Writes conn->out, with one write(2) if the kernel takes all of it. May call closed(). */
 void conn_flush(struct conn *conn);
-/* Reads the replies that have arrived. May call reply() and closed(). */
-void conn_poll(struct conn *conn);
+/*
+ * Reads the replies that have arrived, and may call reply() and closed(). Call it before a timeout
+ * is reported: if this process was held up, the reply may have arrived in time.
+ * Return: false if the connection was closed meanwhile.
+ */
+bool conn_poll(struct conn *conn);
 /*
  * Closes the connection without calling closed(). Bytes that are not written yet are dropped. The
  * server may still carry out commands that it has received.
@@ -117,5 +124,22 @@ void conn_poll(struct conn *conn);
 void conn_close(struct conn *conn);
 /* Closes the connection and calls closed(). */
 void conn_fail(struct conn *conn, const char *format, ...) __attribute__((format(printf, 2, 3)));
+
+/*
+ * Plans a call of woken() instead of the one planned before. The connection must be closed or
+ * established. Opening or closing it cancels the call.
+ */
+void conn_wake_in(struct conn *conn, int64_t ms);
+/*
+ * Return: how long to wait before the next attempt to connect. The pause doubles with each call,
+ * and is the shortest again after a connection was established for a second.
+ */
+int64_t conn_next_pause_ms(struct conn *conn);
+
+/* The next pause is the shortest again. */
+static inline void conn_reset_pause(struct conn *conn)
+{
+	conn->pause_ms = conn->class->first_pause_ms;
+}
 
 #endif

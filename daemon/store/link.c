@@ -13,8 +13,6 @@
 #include "util/alloc.h"
 
 enum {
-	BACKOFF_FIRST_MS = 20,
-	BACKOFF_MAX_MS = 1000,
 	BACKOFF_LASTING_MS = 2000,
 	/*
 	 * If an op waits, the link connects again after ASKED_PAUSE_US. After a long outage, the
@@ -51,7 +49,7 @@ void link_note_answered(struct link *link)
 static void link_retry_in(struct link *link, int64_t ms)
 {
 	link->retry_us = link_now_us(link) + ms * 1000;
-	timer_in(&link->retry_timer, ms);
+	conn_wake_in(&link->conn, ms);
 }
 
 int64_t link_turn_ms(const struct link_setup *setup)
@@ -77,7 +75,7 @@ void link_hurry(struct link *link)
 static void link_retry_later(struct link *link)
 {
 	struct entropy *entropy = link->setup->env->entropy;
-	const int64_t pause_ms = backoff_next_ms(&link->backoff, entropy);
+	const int64_t pause_ms = conn_next_pause_ms(&link->conn);
 
 	link->turn_ms = link_turn_ms(link->setup);
 	link_retry_in(link, link->lasting ? backoff_spread_ms(entropy, BACKOFF_LASTING_MS)
@@ -119,8 +117,6 @@ static void link_set_down(struct link *link, const char *why, bool lasting)
 	link->lasting = lasting;
 	link->setup->stats->disconnects += was_up || link->resumes;
 	link->resumes = false;
-	if (was_up)
-		backoff_note_end(&link->backoff, now_us - link->up_since_us);
 	link_retry_later(link);
 	if (was_up && link->doubt.open)
 		link->doubt.over_us = CLOCK_NEVER;
@@ -160,7 +156,7 @@ void link_reconnect(struct link *link)
 {
 	link_drain(link, "it is to be reached anew");
 	link->lasting = false;
-	backoff_reset(&link->backoff);
+	conn_reset_pause(&link->conn);
 	if (link->state == LINK_CONNECTING) {
 		/* Close at once: no op is in flight during the handshake. Waiting ops stay. */
 		conn_close(&link->conn);
@@ -178,18 +174,14 @@ void link_give_up(struct link *link, int64_t ms)
 
 /* ------------------------------------------------------------------ connecting */
 
-static void link_retry_cb(evutil_socket_t fd, short what, void *arg)
+/* Makes the next attempt to connect. */
+static void link_woken(struct conn *conn)
 {
-	struct link *link = arg;
-	const struct conn_address *address;
+	struct link *link = link_of(conn);
 	const char *why = NULL;
+	const struct conn_address *address = link->setup->class->where(link->setup, &why);
 
-	(void)fd;
-	(void)what;
-	store_env_turn(link->setup->env);
-	event_del(&link->retry_timer); /* a command of this turn may have set it again */
 	assert(link->state == LINK_DOWN);
-	address = link->setup->class->where(link->setup, &why);
 	if (!address && !why) {
 		link_retry_in(link, WHERE_WAIT_MS);
 		return;
@@ -213,7 +205,6 @@ static void link_set_up(struct link *link)
 {
 	conn_established(&link->conn);
 	link->state = LINK_UP;
-	link->up_since_us = link_now_us(link);
 	link->origin_until_us = 0;
 	link->lasting = false;
 	link->setup->stats->connects += !link->resumes;
@@ -222,7 +213,7 @@ static void link_set_up(struct link *link)
 	 * settled only after STORE_UNSETTLED_US.
 	 */
 	if (link->doubt.open)
-		link->doubt.over_us = link->up_since_us + STORE_UNSETTLED_US;
+		link->doubt.over_us = link->conn.established_us + STORE_UNSETTLED_US;
 	link->setup->class->up(link);
 	link->failed = link->resumes = false;
 }
@@ -292,7 +283,7 @@ static void link_reply(struct conn *conn, const redisReply *reply)
 static bool link_was_idle(const struct link *link)
 {
 	return link->state == LINK_UP && link_is_quiet(link) &&
-	       link_now_us(link) - link->up_since_us >= IDLE_AFTER_US;
+	       link_now_us(link) - link->conn.established_us >= IDLE_AFTER_US;
 }
 
 static void link_resume(struct link *link)
@@ -302,7 +293,6 @@ static void link_resume(struct link *link)
 	link->down_since_us = link_now_us(link);
 	if (link->doubt.open)
 		link->doubt.over_us = CLOCK_NEVER;
-	backoff_reset(&link->backoff);
 	link->turn_ms = link_turn_ms(link->setup);
 	link_retry_in(link, link->turn_ms);
 }
@@ -321,6 +311,9 @@ static const struct conn_class link_conn_class = {
 	.opened = link_opened,
 	.reply = link_reply,
 	.closed = link_closed,
+	.woken = link_woken,
+	.first_pause_ms = LINK_FIRST_PAUSE_MS,
+	.max_pause_ms = LINK_MAX_PAUSE_MS,
 };
 
 /* ------------------------------------------------------------------ birth and end */
@@ -328,11 +321,9 @@ static const struct conn_class link_conn_class = {
 void link_init(struct link *link, const struct link_setup *setup, int64_t delay_ms)
 {
 	*link = (struct link){.setup = setup};
-	backoff_init(&link->backoff, BACKOFF_FIRST_MS, BACKOFF_MAX_MS);
 	TAILQ_INIT(&link->waiting);
 	TAILQ_INIT(&link->sent);
 	conn_init(&link->conn, setup->env, &setup->login, &link_conn_class);
-	event_assign(&link->retry_timer, setup->env->base, -1, 0, link_retry_cb, link);
 	event_assign(&link->deadline_timer, setup->env->base, -1, 0, link_deadline_cb, link);
 	link_retry_in(link, delay_ms);
 }
@@ -342,12 +333,10 @@ void link_deinit(struct link *link)
 	static const char why[] = "no longer used";
 
 	conn_deinit(&link->conn);
-	event_del(&link->retry_timer);
-	event_del(&link->deadline_timer);
 	if (!TAILQ_EMPTY(&link->sent))
 		link_doubt(link);
 	link_answer_all(link, &link->sent, STORE_UNKNOWN, false, why);
 	link_answer_all(link, &link->waiting, STORE_REFUSED, false, why);
-	event_del(&link->deadline_timer); /* ops that done() has submitted may have set it */
+	event_del(&link->deadline_timer); /* last, since ops that done() submits set it */
 	assert(TAILQ_EMPTY(&link->waiting));
 }

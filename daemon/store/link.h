@@ -24,7 +24,7 @@ struct link_setup;
 
 TAILQ_HEAD(link_ops, store_op);
 
-enum { LINK_TEXT_SIZE = 256 };
+enum { LINK_TEXT_SIZE = 256, LINK_FIRST_PAUSE_MS = 20, LINK_MAX_PAUSE_MS = 1000 };
 
 /*
  * The members of op->link:
@@ -136,12 +136,11 @@ struct link {
 	enum link_phase phase;
 	char too_few[LINK_TEXT_SIZE];  /* the error text if too few replicas have the lock */
 	char declined[LINK_TEXT_SIZE]; /* the last error in reply to MULTI or a queued command */
-	struct event retry_timer, deadline_timer;
+	struct event deadline_timer;
 	int64_t wake_us; /* the time of deadline_timer, if it is set */
-	struct backoff backoff;
-	int64_t up_since_us, down_since_us;
+	int64_t down_since_us;
 	int64_t failing_since_us; /* first failure since the link was last up, if `failed` */
-	int64_t retry_us;	  /* the time of retry_timer, if it is set */
+	int64_t retry_us;	  /* the time of the next attempt to connect, if LINK_DOWN */
 	int64_t turn_ms;	  /* link_turn_ms() of the next attempt */
 	uint32_t origin;	  /* token for store_fence.origin, until origin_until_us */
 	int64_t origin_until_us;

@@ -68,30 +68,20 @@ static int64_t link_first_deadline_us(const struct link_ops *ops)
 	return first_us;
 }
 
-static void link_wake_at(struct link *link, int64_t deadline_us, int64_t now_us)
+static void link_wake_at(struct link *link, int64_t deadline_us)
 {
-	int64_t left_us = deadline_us > now_us ? deadline_us - now_us : 0;
-
 	link->wake_us = deadline_us;
-	timer_in_us(&link->deadline_timer, left_us);
+	timer_in_us(&link->deadline_timer, deadline_us - link_now_us(link));
 }
 
 /* Sets the timer for the first deadline of all ops, if there is any. */
-static void link_arm_deadline(struct link *link, int64_t now_us)
+static void link_arm_deadline(struct link *link)
 {
 	const int64_t first_us =
 		min_us(link_first_deadline_us(&link->sent), link_first_deadline_us(&link->waiting));
 
 	if (first_us != CLOCK_NEVER)
-		link_wake_at(link, first_us, now_us);
-}
-
-/* Sets the timer for the deadline of a new op, unless the timer is due before that anyway. */
-static void link_arm_for(struct link *link, const struct store_op *op, int64_t now_us)
-{
-	if (!event_pending(&link->deadline_timer, EV_TIMEOUT, NULL) ||
-	    link->wake_us > op->deadline_us)
-		link_wake_at(link, op->deadline_us, now_us);
+		link_wake_at(link, first_us);
 }
 
 void link_prepare(const struct link *link, struct store_op *op)
@@ -112,7 +102,8 @@ void link_submit(struct link *link, struct store_op *op)
 		TAILQ_INSERT_AFTER(&link->waiting, before, op, entry);
 	else
 		TAILQ_INSERT_HEAD(&link->waiting, op, entry);
-	link_arm_for(link, op, link_now_us(link));
+	if (!evtimer_pending(&link->deadline_timer, NULL) || link->wake_us > op->deadline_us)
+		link_wake_at(link, op->deadline_us);
 	link_hurry(link);
 }
 
@@ -121,7 +112,7 @@ void link_take_over(struct link *link, struct link *from)
 	assert(link != from && TAILQ_EMPTY(&link->waiting));
 	TAILQ_CONCAT(&link->waiting, &from->waiting, entry);
 	link->hung |= from->hung;
-	link_arm_deadline(link, link_now_us(link));
+	link_arm_deadline(link);
 }
 
 bool link_is_quiet(const struct link *link)
@@ -188,7 +179,6 @@ void link_deadline_cb(evutil_socket_t fd, short what, void *arg)
 	(void)fd;
 	(void)what;
 	store_env_turn(link->setup->env);
-	/* If this process was held up, the reply may have arrived in time. */
 	if (link_first_deadline_us(&link->sent) <= link_now_us(link))
 		conn_poll(&link->conn);
 	now_us = link_now_us(link);
@@ -200,7 +190,7 @@ void link_deadline_cb(evutil_socket_t fd, short what, void *arg)
 		link_fail(link, text, false);
 	}
 	link_refuse_late(link, now_us);
-	link_arm_deadline(link, now_us);
+	link_arm_deadline(link);
 }
 
 /* Notes whether the server will count this daemon among the channel's subscribers. */

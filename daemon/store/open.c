@@ -210,7 +210,7 @@ static void servers_arm(void *arg, int64_t due_us)
 	if (due_us == CLOCK_NEVER)
 		evtimer_del(&servers->timer);
 	else
-		timer_in_us(&servers->timer, max_us(due_us - clock_now_us(servers->env->clock), 0));
+		timer_in_us(&servers->timer, due_us - clock_now_us(servers->env->clock));
 }
 
 static void servers_closed(void *arg)

@@ -22,7 +22,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "store/backoff.h"
 #include "store/complaint.h"
 #include "util/alloc.h"
 #include "util/log.h"
@@ -34,18 +33,6 @@ enum {
 	RETRY_MAX_MS = 2000,
 	HOST_SIZE = 256,
 	WHY_SIZE = 256,
-};
-
-struct sentinel_peer;
-
-/* One of the two connections to a sentinel. */
-struct peer_line {
-	struct sentinel_peer *peer;
-	struct conn conn;
-	struct event timer; /* next connection attempt, next question, or timeout */
-	struct backoff backoff;
-	int64_t up_since_us;
-	bool up;
 };
 
 /* A sentinel's answer about the master. */
@@ -60,7 +47,8 @@ struct opinion {
 struct sentinel_peer {
 	struct sentinel *sentinel;
 	struct conn_address address;
-	struct peer_line ask, ear;
+	struct conn ask;    /* its timer: the next attempt to connect, question, or timeout */
+	struct conn ear;    /* subscribes to the messages */
 	unsigned n_answers; /* number of replies that are still to come */
 	int64_t asked_us;   /* when the last question was sent */
 	bool wanted;	    /* ask again after ASK_SOON_MS */
@@ -80,8 +68,6 @@ struct sentinel {
 	unsigned n_peers;
 	struct sentinel_peer peers[];
 };
-
-static void peer_complain(struct sentinel_peer *peer, const char *text);
 
 static int64_t sentinel_now_us(const struct sentinel *sentinel)
 {
@@ -150,14 +136,17 @@ static void sentinel_decide(struct sentinel *sentinel)
 
 /* ------------------------------------------------------------------ asking */
 
-static void peer_write_question(struct sentinel_peer *peer, const char *about)
+/* Notes the reason for which a sentinel does not name the master, and logs it once. */
+static void peer_complain(struct sentinel_peer *peer, const char *text)
 {
-	struct resp *out = &peer->ask.conn.out;
+	struct sentinel *sentinel = peer->sentinel;
 
-	resp_command(out, "SENTINEL", 2);
-	resp_text(out, about);
-	resp_text(out, peer->sentinel->name);
-	peer->n_answers++;
+	peer->tried = true;
+	snprintf(sentinel->why, sizeof(sentinel->why),
+		 "no sentinel has named the master %.64s; %.64s:%d: %.100s", sentinel->name,
+		 peer->address.host, peer->address.port, text);
+	if (complaint_note(&peer->complaint, text, sentinel_now_us(sentinel)))
+		log_warning("sentinel %s:%d: %s", peer->address.host, peer->address.port, text);
 }
 
 static void peer_ask(struct sentinel_peer *peer)
@@ -165,19 +154,21 @@ static void peer_ask(struct sentinel_peer *peer)
 	peer->wanted = false;
 	peer->asked_us = sentinel_now_us(peer->sentinel);
 	peer->answer = (struct opinion){0};
-	peer_write_question(peer, "GET-MASTER-ADDR-BY-NAME");
-	peer_write_question(peer, "MASTER");
-	timer_in(&peer->ask.timer, peer->sentinel->setup.connect_timeout_ms);
-	conn_flush(&peer->ask.conn);
+	resp_command(&peer->ask.out, "SENTINEL GET-MASTER-ADDR-BY-NAME", 1);
+	resp_text(&peer->ask.out, peer->sentinel->name);
+	resp_command(&peer->ask.out, "SENTINEL MASTER", 1);
+	resp_text(&peer->ask.out, peer->sentinel->name);
+	peer->n_answers = 2;
+	conn_wake_in(&peer->ask, peer->sentinel->setup.connect_timeout_ms);
+	conn_flush(&peer->ask);
 }
 
 /* Sets the timer for the next question: soon if it is wanted, else after the usual time. */
 static void peer_ask_later(struct sentinel_peer *peer)
 {
-	int64_t ms = peer->wanted ? ASK_SOON_MS : ASK_INTERVAL_MS;
+	const int64_t past_ms = (sentinel_now_us(peer->sentinel) - peer->asked_us) / MS_US;
 
-	ms -= (sentinel_now_us(peer->sentinel) - peer->asked_us) / 1000;
-	timer_in(&peer->ask.timer, ms > 0 ? ms : 0);
+	conn_wake_in(&peer->ask, (peer->wanted ? ASK_SOON_MS : ASK_INTERVAL_MS) - past_ms);
 }
 
 void sentinel_ask(struct sentinel *sentinel)
@@ -185,7 +176,7 @@ void sentinel_ask(struct sentinel *sentinel)
 	for (unsigned i = 0; i < sentinel->n_peers; i++) {
 		struct sentinel_peer *peer = &sentinel->peers[i];
 
-		if (peer->wanted || !peer->ask.up)
+		if (peer->wanted || !peer->ask.established)
 			continue;
 		peer->wanted = true;
 		if (peer->n_answers == 0)
@@ -225,10 +216,12 @@ static void peer_read_epoch(struct sentinel_peer *peer, const redisReply *reply)
 	}
 }
 
-static void peer_answered(struct sentinel_peer *peer, const redisReply *reply)
+static void ask_reply(struct conn *conn, const redisReply *reply)
 {
+	struct sentinel_peer *peer = container_of(conn, struct sentinel_peer, ask);
+
 	if (peer->n_answers == 0) {
-		conn_fail(&peer->ask.conn, "an answer to nothing that was asked");
+		conn_fail(conn, "an answer to nothing that was asked");
 		return;
 	}
 	/* The sentinel may answer an error, such as "ERR No such master with that name". */
@@ -250,11 +243,63 @@ static void peer_answered(struct sentinel_peer *peer, const redisReply *reply)
 	sentinel_decide(peer->sentinel);
 }
 
+static void ask_opened(struct conn *conn)
+{
+	conn_established(conn);
+	peer_ask(container_of(conn, struct sentinel_peer, ask));
+}
+
+static void ask_closed(struct conn *conn, const char *why)
+{
+	struct sentinel_peer *peer = container_of(conn, struct sentinel_peer, ask);
+
+	peer->n_answers = 0;
+	peer->wanted = false;
+	peer->opinion.valid = false; /* not valid until the sentinel answers again */
+	peer_complain(peer, why);
+	conn_wake_in(conn, conn_next_pause_ms(conn));
+}
+
+static void ask_woken(struct conn *conn)
+{
+	struct sentinel_peer *peer = container_of(conn, struct sentinel_peer, ask);
+
+	if (conn->state == CONN_CLOSED) {
+		conn_open(conn, &peer->address, peer->sentinel->setup.connect_timeout_ms);
+	} else if (peer->n_answers == 0) {
+		peer_ask(peer);
+	} else if (conn_poll(conn) && peer->n_answers > 0) {
+		conn_fail(conn, "it does not answer");
+		/* Close the other connection, too: without traffic, its failure stays unnoticed. */
+		if (peer->ear.established)
+			conn_fail(&peer->ear, "it does not answer");
+	}
+}
+
+static const struct conn_class ask_class = {
+	.opened = ask_opened,
+	.reply = ask_reply,
+	.closed = ask_closed,
+	.woken = ask_woken,
+	.first_pause_ms = RETRY_MIN_MS,
+	.max_pause_ms = RETRY_MAX_MS,
+};
+
 /* ------------------------------------------------------------------ listening */
 
-/* Handles what comes over the subscribed connection. After a message, asks all sentinels. */
-static void peer_heard(struct sentinel_peer *peer, const redisReply *reply)
+static void ear_opened(struct conn *conn)
 {
+	conn_established(conn);
+	/* The messages by which a sentinel announces another master. */
+	resp_command(&conn->out, "SUBSCRIBE +switch-master", 0);
+	resp_command(&conn->out, "SUBSCRIBE +promoted-slave", 0);
+}
+
+/* Asks all sentinels after a message. */
+static void ear_reply(struct conn *conn, const redisReply *reply)
+{
+	struct sentinel_peer *peer = container_of(conn, struct sentinel_peer, ear);
+
 	if (reply->type == REDIS_REPLY_ERROR && !peer->deaf_told) {
 		/* The connection stays open. A new one would only repeat the refused SUBSCRIBE. */
 		peer->deaf_told = true;
@@ -268,129 +313,27 @@ static void peer_heard(struct sentinel_peer *peer, const redisReply *reply)
 	}
 }
 
-/* ------------------------------------------------------------------ connections */
-
-static struct peer_line *line_of(struct conn *conn)
+static void ear_closed(struct conn *conn, const char *why)
 {
-	return container_of(conn, struct peer_line, conn);
+	(void)why; /* ask_closed() logs the reason */
+	conn_wake_in(conn, conn_next_pause_ms(conn));
 }
 
-static bool line_is_ear(const struct peer_line *line)
+static void ear_woken(struct conn *conn)
 {
-	return line == &line->peer->ear;
+	const struct sentinel_peer *peer = container_of(conn, struct sentinel_peer, ear);
+
+	conn_open(conn, &peer->address, peer->sentinel->setup.connect_timeout_ms);
 }
 
-/* Notes the reason for which a sentinel does not name the master, and logs it once. */
-static void peer_complain(struct sentinel_peer *peer, const char *text)
-{
-	struct sentinel *sentinel = peer->sentinel;
-
-	peer->tried = true;
-	snprintf(sentinel->why, sizeof(sentinel->why),
-		 "no sentinel has named the master %.64s; %.64s:%d: %.100s", sentinel->name,
-		 peer->address.host, peer->address.port, text);
-	if (complaint_note(&peer->complaint, text, sentinel_now_us(sentinel)))
-		log_warning("sentinel %s:%d: %s", peer->address.host, peer->address.port, text);
-}
-
-static void line_closed(struct conn *conn, const char *why)
-{
-	struct peer_line *line = line_of(conn);
-	struct sentinel_peer *peer = line->peer;
-	bool was_up = line->up;
-
-	line->up = false;
-	if (!line_is_ear(line)) {
-		peer->n_answers = 0;
-		peer->wanted = false;
-		peer->opinion.valid = false; /* not valid until the sentinel answers again */
-		peer_complain(peer, why);
-	}
-	if (was_up)
-		backoff_note_end(&line->backoff,
-				 sentinel_now_us(peer->sentinel) - line->up_since_us);
-	timer_in(&line->timer, backoff_next_ms(&line->backoff, peer->sentinel->setup.env->entropy));
-}
-
-static void line_opened(struct conn *conn)
-{
-	struct peer_line *line = line_of(conn);
-
-	line->up = true;
-	line->up_since_us = sentinel_now_us(line->peer->sentinel);
-	conn_established(conn);
-	if (line_is_ear(line)) {
-		/* The messages by which a sentinel announces another master. */
-		resp_command(&conn->out, "SUBSCRIBE +switch-master", 0);
-		resp_command(&conn->out, "SUBSCRIBE +promoted-slave", 0);
-	} else {
-		peer_ask(line->peer);
-	}
-}
-
-static void line_reply(struct conn *conn, const redisReply *reply)
-{
-	struct peer_line *line = line_of(conn);
-
-	if (line_is_ear(line))
-		peer_heard(line->peer, reply);
-	else
-		peer_answered(line->peer, reply);
-}
-
-static const struct conn_class line_class = {
-	.opened = line_opened,
-	.reply = line_reply,
-	.closed = line_closed,
+static const struct conn_class ear_class = {
+	.opened = ear_opened,
+	.reply = ear_reply,
+	.closed = ear_closed,
+	.woken = ear_woken,
+	.first_pause_ms = RETRY_MIN_MS,
+	.max_pause_ms = RETRY_MAX_MS,
 };
-
-/* Closes the connections to a sentinel that did not answer in time. */
-static void peer_is_gone(struct sentinel_peer *peer)
-{
-	unsigned generation = peer->ask.conn.generation;
-
-	/* If this process was held up, the reply may have arrived in time. */
-	conn_poll(&peer->ask.conn);
-	if (generation != peer->ask.conn.generation || peer->n_answers == 0)
-		return;
-	conn_fail(&peer->ask.conn, "it does not answer");
-	/* Close the subscribed connection, too: without traffic, its failure stays unnoticed. */
-	if (peer->ear.up)
-		conn_fail(&peer->ear.conn, "it does not answer");
-}
-
-static void line_timer_cb(evutil_socket_t fd, short what, void *arg)
-{
-	struct peer_line *line = arg;
-	const struct sentinel_setup *setup = &line->peer->sentinel->setup;
-
-	(void)fd;
-	(void)what;
-	store_env_turn(setup->env);
-	if (line->conn.state == CONN_CLOSED)
-		conn_open(&line->conn, &line->peer->address, setup->connect_timeout_ms);
-	else if (line->up && line->peer->n_answers > 0)
-		peer_is_gone(line->peer);
-	else if (line->up)
-		peer_ask(line->peer);
-}
-
-static void line_init(struct peer_line *line, struct sentinel_peer *peer)
-{
-	const struct store_env *env = peer->sentinel->setup.env;
-
-	line->peer = peer;
-	backoff_init(&line->backoff, RETRY_MIN_MS, RETRY_MAX_MS);
-	conn_init(&line->conn, env, peer->sentinel->setup.login, &line_class);
-	event_assign(&line->timer, env->base, -1, 0, line_timer_cb, line);
-	timer_in(&line->timer, 0);
-}
-
-static void line_deinit(struct peer_line *line)
-{
-	event_del(&line->timer);
-	conn_deinit(&line->conn);
-}
 
 /* ------------------------------------------------------------------ the whole */
 
@@ -426,8 +369,10 @@ struct sentinel *sentinel_new(const struct sentinel_setup *setup)
 			.port = url->hosts[i].port,
 			.tls = setup->tls,
 		};
-		line_init(&peer->ask, peer);
-		line_init(&peer->ear, peer);
+		conn_init(&peer->ask, setup->env, setup->login, &ask_class);
+		conn_init(&peer->ear, setup->env, setup->login, &ear_class);
+		conn_wake_in(&peer->ask, 0);
+		conn_wake_in(&peer->ear, 0);
 	}
 	return sentinel;
 }
@@ -437,8 +382,8 @@ void sentinel_free(struct sentinel *sentinel)
 	if (!sentinel)
 		return;
 	for (unsigned i = 0; i < sentinel->n_peers; i++) {
-		line_deinit(&sentinel->peers[i].ask);
-		line_deinit(&sentinel->peers[i].ear);
+		conn_deinit(&sentinel->peers[i].ask);
+		conn_deinit(&sentinel->peers[i].ear);
 	}
 	free(sentinel);
 }

@@ -18,8 +18,6 @@ enum {
 	/* Without data for this time, send a PING; for twice this time, close the connection. */
 	PING_INTERVAL_MS = 2000,
 	IDLE_CLOSE_US = 30 * 1000000,
-	BACKOFF_FIRST_MS = 20,
-	BACKOFF_MAX_MS = 1000,
 };
 
 struct watcher_channel {
@@ -52,8 +50,6 @@ struct watcher_reply {
 	enum watcher_request kind;
 	struct watcher_channel *channel; /* NULL for REPLY_SETNAME and REPLY_PING */
 };
-
-static void watcher_connect(struct watcher *watcher);
 
 static struct watcher *watcher_of(struct conn *conn)
 {
@@ -269,10 +265,10 @@ static bool watcher_settle(struct watcher *watcher, struct watcher_channel *chan
 	bool wanted = !LIST_EMPTY(&channel->watches);
 
 	watcher_unmark(watcher, channel);
-	if (watcher->up && wanted && !channel->asked && !channel->denied) {
+	if (watcher->conn.established && wanted && !channel->asked && !channel->denied) {
 		channel->asked = true;
 		watcher_ask(watcher, REPLY_SUBSCRIBE, "SUBSCRIBE", channel);
-	} else if (watcher->up && !wanted && channel->asked) {
+	} else if (watcher->conn.established && !wanted && channel->asked) {
 		channel->asked = false;
 		watcher_ask(watcher, REPLY_UNSUBSCRIBE, "UNSUBSCRIBE", channel);
 	}
@@ -280,6 +276,17 @@ static bool watcher_settle(struct watcher *watcher, struct watcher_channel *chan
 		return watcher_call(channel, true, STORE_MESSAGE_FREE);
 	watcher_drop_unused(watcher, channel);
 	return false;
+}
+
+static void watcher_connect(struct watcher *watcher)
+{
+	const char *why;
+	const struct conn_address *address = watcher->setup->class->where(watcher->setup, &why);
+
+	if (address)
+		conn_open(&watcher->conn, address, watcher->setup->connect_timeout_ms);
+	else
+		conn_wake_in(&watcher->conn, LINK_MAX_PAUSE_MS);
 }
 
 bool watcher_flush(struct watcher *watcher)
@@ -291,7 +298,8 @@ bool watcher_flush(struct watcher *watcher)
 		return false;
 	if (watcher->n_watched > 0) {
 		watcher->idle_since_us = CLOCK_NEVER;
-		if (watcher->conn.state == CONN_CLOSED && !watcher->retrying)
+		if (watcher->conn.state == CONN_CLOSED &&
+		    !evtimer_pending(&watcher->conn.timer, NULL))
 			watcher_connect(watcher);
 	} else if (watcher->idle_since_us == CLOCK_NEVER) {
 		watcher->idle_since_us = clock_now_us(watcher->setup->env->clock);
@@ -309,31 +317,13 @@ bool watcher_flush(struct watcher *watcher)
 
 /* ------------------------------------------------------------------ connecting */
 
-static void watcher_connect(struct watcher *watcher)
-{
-	const char *why = "";
-	const struct conn_address *address = watcher->setup->class->where(watcher->setup, &why);
-
-	watcher->retrying = false;
-	if (address) {
-		conn_open(&watcher->conn, address, watcher->setup->connect_timeout_ms);
-	} else {
-		watcher->retrying = true;
-		timer_in(&watcher->timer, BACKOFF_MAX_MS);
-	}
-}
-
 static void watcher_set_down(struct watcher *watcher)
 {
 	struct watcher_channel *channel, *next;
 
-	if (watcher->up)
-		backoff_note_end(&watcher->backoff,
-				 clock_now_us(watcher->setup->env->clock) - watcher->up_since_us);
-	watcher->up = watcher->pinged = false;
+	watcher->pinged = false;
 	while (watcher_next_reply(watcher).kind != REPLY_NONE)
 		continue;
-	event_del(&watcher->timer);
 	HASH_ITER (hh, watcher->channels, channel, next) {
 		struct store_watch *watch;
 
@@ -343,11 +333,9 @@ static void watcher_set_down(struct watcher *watcher)
 			watch->is_ready = false;
 		watcher_mark(watcher, channel);
 	}
-	if (watcher->n_watched == 0)
-		return;
-	watcher->retrying = true;
-	timer_in(&watcher->timer, backoff_next_ms(&watcher->backoff, watcher->setup->env->entropy) +
-					  link_turn_ms(watcher->setup));
+	if (watcher->n_watched > 0)
+		conn_wake_in(&watcher->conn,
+			     conn_next_pause_ms(&watcher->conn) + link_turn_ms(watcher->setup));
 }
 
 static void watcher_close(struct watcher *watcher)
@@ -358,7 +346,7 @@ static void watcher_close(struct watcher *watcher)
 
 void watcher_reconnect(struct watcher *watcher)
 {
-	backoff_reset(&watcher->backoff);
+	conn_reset_pause(&watcher->conn);
 	if (watcher->conn.state != CONN_CLOSED)
 		watcher_close(watcher);
 }
@@ -368,9 +356,8 @@ static void watcher_set_up(struct watcher *watcher)
 	struct watcher_channel *channel, *next;
 
 	conn_established(&watcher->conn);
-	watcher->up = watcher->heard = true;
-	watcher->up_since_us = clock_now_us(watcher->setup->env->clock);
-	timer_in(&watcher->timer, PING_INTERVAL_MS);
+	watcher->heard = true;
+	conn_wake_in(&watcher->conn, PING_INTERVAL_MS);
 	HASH_ITER (hh, watcher->channels, channel, next)
 		watcher_mark(watcher, channel);
 	/* The flush at the end of this turn writes the subscriptions. */
@@ -384,42 +371,37 @@ static void watcher_opened(struct conn *conn)
 	watcher_expect(watcher, REPLY_SETNAME, NULL);
 }
 
-static void watcher_timer_cb(evutil_socket_t fd, short what, void *arg)
+/* Has there been no watch for IDLE_CLOSE_US? */
+static bool watcher_is_idle(const struct watcher *watcher)
 {
-	struct watcher *watcher = arg;
-	int64_t now_us;
+	return watcher->n_watched == 0 &&
+	       watcher->idle_since_us <= clock_now_us(watcher->setup->env->clock) - IDLE_CLOSE_US;
+}
 
-	(void)fd;
-	(void)what;
-	store_env_turn(watcher->setup->env);
-	if (watcher->retrying) {
-		watcher->retrying = false;
+static void watcher_woken(struct conn *conn)
+{
+	struct watcher *watcher = watcher_of(conn);
+
+	if (conn->state == CONN_CLOSED) {
 		if (watcher->n_watched > 0)
 			watcher_connect(watcher);
 		return;
 	}
-	now_us = clock_now_us(watcher->setup->env->clock);
-	if (watcher->idle_since_us != CLOCK_NEVER && watcher->n_watched == 0 &&
-	    now_us - watcher->idle_since_us >= IDLE_CLOSE_US) {
+	if (watcher_is_idle(watcher)) {
 		watcher_close(watcher);
-		return;
-	}
-	if (!watcher->heard && watcher->pinged) {
-		const unsigned generation = watcher->conn.generation;
-
-		/* If this process was held up, the reply may have arrived in time. */
-		conn_poll(&watcher->conn);
-		if (generation == watcher->conn.generation && !watcher->heard)
-			watcher_close(watcher);
-	} else if (!watcher->heard) {
+	} else if (!watcher->heard && !watcher->pinged) {
 		watcher->pinged = true;
 		watcher_ask(watcher, REPLY_PING, "PING", NULL);
-		conn_flush(&watcher->conn);
+		conn_flush(conn);
+	} else if (!watcher->heard) {
+		/* The reply to the PING may have arrived without having been read. */
+		if (conn_poll(conn) && !watcher->heard)
+			watcher_close(watcher);
 	}
-	if (!watcher->up)
+	if (!conn->established)
 		return;
 	watcher->heard = false;
-	timer_in(&watcher->timer, PING_INTERVAL_MS);
+	conn_wake_in(conn, PING_INTERVAL_MS);
 }
 
 /* ------------------------------------------------------------------ listening */
@@ -544,16 +526,17 @@ static const struct conn_class watcher_conn_class = {
 	.opened = watcher_opened,
 	.reply = watcher_reply,
 	.closed = watcher_closed,
+	.woken = watcher_woken,
+	.first_pause_ms = LINK_FIRST_PAUSE_MS,
+	.max_pause_ms = LINK_MAX_PAUSE_MS,
 };
 
 void watcher_init(struct watcher *watcher, const struct link_setup *setup)
 {
 	*watcher = (struct watcher){.setup = setup, .idle_since_us = CLOCK_NEVER};
-	backoff_init(&watcher->backoff, BACKOFF_FIRST_MS, BACKOFF_MAX_MS);
 	TAILQ_INIT(&watcher->dirty);
 	TAILQ_INIT(&watcher->replies);
 	conn_init(&watcher->conn, setup->env, &setup->login, &watcher_conn_class);
-	event_assign(&watcher->timer, setup->env->base, -1, 0, watcher_timer_cb, watcher);
 }
 
 void watcher_deinit(struct watcher *watcher)
@@ -562,7 +545,6 @@ void watcher_deinit(struct watcher *watcher)
 
 	assert(watcher->n_watched == 0);
 	conn_deinit(&watcher->conn);
-	event_del(&watcher->timer);
 	HASH_ITER (hh, watcher->channels, channel, next) {
 		HASH_DEL(watcher->channels, channel);
 		free(channel);

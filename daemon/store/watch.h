@@ -17,11 +17,9 @@ TAILQ_HEAD(watcher_channels, watcher_channel);
 
 struct watcher {
 	const struct link_setup *setup;
-	struct conn conn;
-	struct event timer; /* the next attempt to connect, or the next check of the connection */
-	bool retrying, up, heard, pinged;
-	int64_t up_since_us;
-	struct backoff backoff;
+	struct conn conn; /* its timer: the next attempt to connect, or the next check for data */
+	bool heard;	  /* data have come since the last check */
+	bool pinged;	  /* a PING is unanswered */
 	int64_t idle_since_us; /* since when there is no watch; CLOCK_NEVER: there is one */
 
 	struct watcher_channel *channels;    /* a hash by name */
