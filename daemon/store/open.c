@@ -7,7 +7,6 @@
 #include <assert.h>
 #include <event2/event.h>
 #include <event2/event_struct.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -23,43 +22,13 @@
 #include "util/text.h"
 
 /* The urls in the setting `url`, which spaces separate. */
-struct url_words {
-	char *text; /* owned; may contain passwords */
+struct url_list {
+	char *text; /* a copy of the setting, which may contain passwords */
+	size_t len;
 	char *words[QUORUM_MEMBERS_MAX + 1];
 	unsigned n; /* one more than allowed if there are too many */
+	struct url urls[QUORUM_MEMBERS_MAX];
 };
-
-static void words_init(struct url_words *words, const char *text)
-{
-	static const char spaces[] = " \t\r\n";
-	char *save = NULL, *word;
-
-	*words = (struct url_words){.text = xstrdup(text)};
-	for (word = strtok_r(words->text, spaces, &save); word && words->n <= QUORUM_MEMBERS_MAX;
-	     word = strtok_r(NULL, spaces, &save))
-		words->words[words->n++] = word;
-}
-
-static void words_deinit(struct url_words *words, size_t size)
-{
-	explicit_bzero(words->text, size);
-	free(words->text);
-}
-
-/*
- * For a single server, only the url decides about TLS. Sentinels and clusters name further servers,
- * so any of the tls_ settings turns on TLS for these, too.
- */
-static bool parse(const struct store_settings *settings, const char *word, struct url *url,
-		  char *why, size_t size)
-{
-	if (!url_parse(url, word, why, size))
-		return false;
-	if (url->scheme == URL_SENTINEL || url->scheme == URL_CLUSTER)
-		url->tls = url->tls || settings->tls_ca || settings->tls_cert ||
-			   settings->tls_key || settings->tls_server_name;
-	return true;
-}
 
 /* ------------------------------------------------------------------ checking */
 
@@ -96,95 +65,97 @@ static bool same_server(const struct url *a, const struct url *b)
 	return a->port == b->port && strcasecmp(a->host, b->host) == 0;
 }
 
-/* Checks urls[n] against the settings and the urls before it. @several: there are several urls */
-static bool check_url(const struct store_settings *settings, const struct url *urls, unsigned n,
-		      bool several, char *why, size_t size)
-{
-	const char *clash = find_clash(settings, &urls[n]);
-
-	if (clash)
-		return refuse(why, size, "%s", clash);
-	if (several && urls[n].scheme != URL_REDIS && urls[n].scheme != URL_UNIX)
-		return refuse(
-			why, size,
-			"'%s' cannot be one of several: expected redis://, rediss:// and unix:// "
-			"urls of independent servers",
-			urls[n].name);
-	for (unsigned i = 0; i < n; i++) {
-		if (!same_server(&urls[i], &urls[n]))
-			continue;
-		return refuse(why, size,
-			      "'%s' and '%s' are the same server: expected independent ones",
-			      urls[i].name, urls[n].name);
-	}
-	return true;
-}
-
 /*
  * Checks that the word after the i-th url is a url, too. If not, it may be the rest of a password
  * with a space in it. So the message quotes the word only if the setting has no password.
  */
-static bool check_next(const struct url_words *words, const char *urls, unsigned i, char *why,
-		       size_t size)
+static bool check_next(struct url_list *list, const char *text, unsigned i, char *why, size_t size)
 {
-	const char *word = i + 1 < words->n ? words->words[i + 1] : "://";
-	struct url url;
+	const char *word = i + 1 < list->n ? list->words[i + 1] : "://";
 
 	if (strstr(word, "://") || strcmp(word, "local:") == 0)
 		return true;
-	if (strpbrk(urls, "@?") || !url_parse(&url, words->words[i], why, size))
+	if (strpbrk(text, "@?") || !url_parse(&list->urls[i], list->words[i], why, size))
 		return refuse(why, size, "a space ends a url: write %%20 for one in a password");
-	url_deinit(&url);
 	return refuse(why, size, "\"%s\" is no url: spaces and indented lines separate urls", word);
+}
+
+/* Parses the n-th url, and checks it against the settings and the urls before it. */
+static bool parse_url(struct url_list *list, const struct store_settings *settings, unsigned n,
+		      char *why, size_t size)
+{
+	struct url *url = &list->urls[n];
+	const char *clash;
+
+	if (!url_parse(url, list->words[n], why, size))
+		return false;
+	/*
+	 * For a single server, only the url decides about TLS. Sentinels and clusters name further
+	 * servers, so any of the tls_ settings turns on TLS for these, too.
+	 */
+	if (url->scheme == URL_SENTINEL || url->scheme == URL_CLUSTER)
+		url->tls = url->tls || settings->tls_ca || settings->tls_cert ||
+			   settings->tls_key || settings->tls_server_name;
+	clash = find_clash(settings, url);
+	if (clash)
+		return refuse(why, size, "%s", clash);
+	if (list->n > 1 && url->scheme != URL_REDIS && url->scheme != URL_UNIX)
+		return refuse(why, size,
+			      "'%s' cannot be one of several: expected redis://, rediss:// and "
+			      "unix:// urls of independent servers",
+			      url->name);
+	for (unsigned i = 0; i < n; i++) {
+		if (same_server(&list->urls[i], url))
+			return refuse(
+				why, size,
+				"'%s' and '%s' are the same server: expected independent ones",
+				list->urls[i].name, url->name);
+	}
+	return true;
+}
+
+/* Splits, parses and checks the urls. Call url_list_deinit() afterwards, also after a failure. */
+static bool url_list_init(struct url_list *list, const struct store_settings *settings, char *why,
+			  size_t size)
+{
+	static const char spaces[] = " \t\r\n";
+	const char *text = settings->url ? settings->url : "";
+	char *save = NULL, *word;
+
+	*list = (struct url_list){.text = xstrdup(text), .len = strlen(text)};
+	for (word = strtok_r(list->text, spaces, &save); word && list->n <= QUORUM_MEMBERS_MAX;
+	     word = strtok_r(NULL, spaces, &save))
+		list->words[list->n++] = word;
+	if (list->n == 0)
+		return refuse(why, size, "the url is missing");
+	if (list->n > QUORUM_MEMBERS_MAX)
+		return refuse(why, size, "expected at most %d urls", QUORUM_MEMBERS_MAX);
+	for (unsigned i = 0; i < list->n; i++) {
+		if (!check_next(list, text, i, why, size) ||
+		    !parse_url(list, settings, i, why, size))
+			return false;
+	}
+	return true;
+}
+
+static void url_list_deinit(struct url_list *list)
+{
+	for (unsigned i = 0; i < QUORUM_MEMBERS_MAX; i++)
+		url_deinit(&list->urls[i]);
+	explicit_bzero(list->text, list->len);
+	free(list->text);
 }
 
 bool store_settings_check(const struct store_settings *settings, char *why, size_t size)
 {
-	const char *text = settings->url ? settings->url : "";
-	struct url urls[QUORUM_MEMBERS_MAX];
-	struct url_words words;
-	unsigned n = 0;
-	bool good;
+	struct url_list list;
+	const bool good = url_list_init(&list, settings, why, size);
 
-	words_init(&words, text);
-	good = words.n > 0 && words.n <= QUORUM_MEMBERS_MAX;
-	if (words.n == 0)
-		snprintf(why, size, "the url is missing");
-	else if (!good)
-		snprintf(why, size, "expected at most %d urls", QUORUM_MEMBERS_MAX);
-	while (good && n < words.n) {
-		good = check_next(&words, text, n, why, size) &&
-		       parse(settings, words.words[n], &urls[n], why, size);
-		if (good)
-			good = check_url(settings, urls, n++, words.n > 1, why, size);
-	}
-	while (n > 0)
-		url_deinit(&urls[--n]);
-	words_deinit(&words, strlen(text));
+	url_list_deinit(&list);
 	return good;
 }
 
 /* ------------------------------------------------------------------ opening */
-
-static struct store *open_one(const struct store_env *env, const struct store_settings *settings,
-			      struct store_listener *listener)
-{
-	struct store *store;
-	struct url url;
-	char why[256];
-	const bool good = parse(settings, settings->url, &url, why, sizeof(why));
-
-	assert(good);
-	(void)good;
-	if (url.scheme == URL_LOCAL)
-		store = memory_open(env, listener);
-	else if (url.scheme == URL_CLUSTER)
-		store = cluster_open(env, settings, &url, listener);
-	else
-		store = redis_open(env, settings, &url, listener, NULL);
-	url_deinit(&url);
-	return store;
-}
 
 /* A quorum of several servers, and the timer by which the event loop runs it. */
 struct servers {
@@ -222,25 +193,22 @@ static void servers_closed(void *arg)
 }
 
 /* Return: the urls without their passwords, to be freed. */
-static char *servers_name(const struct url_words *words)
+static char *servers_name(const struct url_list *list)
 {
-	char *name = xstrdup(""), why[256];
+	char *name = xstrdup(list->urls[0].name);
 
-	for (unsigned i = 0; i < words->n; i++) {
+	for (unsigned i = 1; i < list->n; i++) {
 		char *before = name;
-		struct url url;
 
-		url_parse(&url, words->words[i], why, sizeof(why));
-		name = xasprintf("%s%s%s", before, i > 0 ? " " : "", url.name);
-		url_deinit(&url);
+		name = xasprintf("%s %s", before, list->urls[i].name);
 		free(before);
 	}
 	return name;
 }
 
 static struct store *open_several(const struct store_env *env,
-				  const struct store_settings *settings,
-				  const struct url_words *words, struct store_listener *listener)
+				  const struct store_settings *settings, struct url_list *list,
+				  struct store_listener *listener)
 {
 	struct servers *servers = xcalloc(1, sizeof(*servers));
 	struct store_settings one = *settings; /* shares the strings of `settings` */
@@ -251,15 +219,16 @@ static struct store *open_several(const struct store_env *env,
 		.closed = servers_closed,
 		.arg = servers,
 	};
-	char *name = servers_name(words);
+	char *name = servers_name(list);
 
 	servers->env = env;
 	evtimer_assign(&servers->timer, env->base, servers_timer_cb, servers);
 	servers->quorum = quorum_new(&quorum_env, name, listener);
-	for (unsigned i = 0; i < words->n; i++) {
-		one.url = words->words[i];
+	for (unsigned i = 0; i < list->n; i++) {
+		one.url = list->words[i];
 		quorum_add(servers->quorum,
-			   open_one(env, &one, quorum_member_listener(servers->quorum)));
+			   redis_open(env, &one, &list->urls[i],
+				      quorum_member_listener(servers->quorum), NULL));
 	}
 	free(name);
 	return servers->quorum;
@@ -268,14 +237,21 @@ static struct store *open_several(const struct store_env *env,
 struct store *store_open(const struct store_env *env, const struct store_settings *settings,
 			 struct store_listener *listener)
 {
-	struct url_words words;
+	struct url_list list;
 	struct store *store;
+	char why[256];
+	const bool good = url_list_init(&list, settings, why, sizeof(why));
 
-	words_init(&words, settings->url);
-	if (words.n > 1)
-		store = open_several(env, settings, &words, listener);
+	assert(good);
+	(void)good;
+	if (list.n > 1)
+		store = open_several(env, settings, &list, listener);
+	else if (list.urls->scheme == URL_LOCAL)
+		store = memory_open(env, listener);
+	else if (list.urls->scheme == URL_CLUSTER)
+		store = cluster_open(env, settings, list.urls, listener);
 	else
-		store = open_one(env, settings, listener);
-	words_deinit(&words, strlen(settings->url));
+		store = redis_open(env, settings, list.urls, listener, NULL);
+	url_list_deinit(&list);
 	return store;
 }

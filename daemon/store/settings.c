@@ -4,7 +4,6 @@
 
 #include "store/settings.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 #include "util/alloc.h"
@@ -31,19 +30,21 @@ const struct record_row store_settings_rows[] = {
 	RECORD_ROWS_END,
 };
 
-static const void *member(const struct store_settings *settings, const struct record_row *row)
+/* Return: the member of a row of the kind RECORD_ROW_STRING. */
+static char **text_of(const struct store_settings *settings, const struct record_row *row)
 {
-	return (const char *)settings + row->offset;
+	return (char **)((char *)settings + row->offset);
 }
 
-static bool member_is_equal(const struct record_row *row, const void *a, const void *b)
+static bool member_is_equal(const struct record_row *row, const struct store_settings *a,
+			    const struct store_settings *b)
 {
 	const char *x, *y;
 
 	if (row->kind != RECORD_ROW_STRING)
-		return memcmp(a, b, row->size) == 0;
-	x = *(char *const *)a;
-	y = *(char *const *)b;
+		return memcmp((char *)a + row->offset, (char *)b + row->offset, row->size) == 0;
+	x = *text_of(a, row);
+	y = *text_of(b, row);
 	return x && y ? strcmp(x, y) == 0 : x == y;
 }
 
@@ -55,18 +56,17 @@ static bool is_memory(const struct store_settings *settings)
 
 bool store_settings_same_login(const struct store_settings *a, const struct store_settings *b)
 {
-	const struct record_row *row = store_settings_rows, *end = row + N_LOGIN_ROWS;
-
-	while (row < end && member_is_equal(row, member(a, row), member(b, row)))
-		row++;
-	return row == end;
+	for (unsigned i = 0; i < N_LOGIN_ROWS; i++)
+		if (!member_is_equal(&store_settings_rows[i], a, b))
+			return false;
+	return true;
 }
 
 void store_settings_take_login(struct store_settings *to, const struct store_settings *from)
 {
 	for (unsigned i = 0; i < N_LOGIN_ROWS; i++) {
-		char **text = (char **)member(to, &store_settings_rows[i]);
-		const char *other = *(char **)member(from, &store_settings_rows[i]);
+		char **text = text_of(to, &store_settings_rows[i]);
+		const char *other = *text_of(from, &store_settings_rows[i]);
 
 		secret_free(*text);
 		*text = other ? xstrdup(other) : NULL;
@@ -78,7 +78,7 @@ bool store_settings_equal(const struct store_settings *a, const struct store_set
 	if (is_memory(a) && is_memory(b))
 		return true;
 	for (const struct record_row *row = store_settings_rows; row->kind; row++)
-		if (!member_is_equal(row, member(a, row), member(b, row)))
+		if (!member_is_equal(row, a, b))
 			return false;
 	return true;
 }
@@ -86,18 +86,15 @@ bool store_settings_equal(const struct store_settings *a, const struct store_set
 void store_settings_copy(struct store_settings *to, const struct store_settings *from)
 {
 	*to = *from;
-	for (const struct record_row *row = store_settings_rows; row->kind; row++) {
-		char **text = (char **)member(to, row);
-
-		if (row->kind == RECORD_ROW_STRING && *text)
-			*text = xstrdup(*text);
-	}
+	for (const struct record_row *row = store_settings_rows; row->kind; row++)
+		if (row->kind == RECORD_ROW_STRING && *text_of(from, row))
+			*text_of(to, row) = xstrdup(*text_of(from, row));
 }
 
 void store_settings_deinit(struct store_settings *settings)
 {
 	for (const struct record_row *row = store_settings_rows; row->kind; row++)
 		if (row->kind == RECORD_ROW_STRING)
-			secret_free(*(char **)member(settings, row));
+			secret_free(*text_of(settings, row));
 	*settings = (struct store_settings){0};
 }

@@ -55,6 +55,17 @@ struct url_parts {
 	bool is_ambiguous; /* the host may end at the first slash, or begin after the last `@` */
 };
 
+/* The state of url_parse(). */
+struct parser {
+	struct url *url; /* the result so far */
+	struct url_parts parts;
+	char *why;
+	size_t size; /* of `why` */
+};
+
+/* Says what is wrong with the url. Return: false */
+#define fault(p, ...) refuse((p)->why, (p)->size, __VA_ARGS__)
+
 void url_take_login(struct url *to, const struct url *from)
 {
 	free(to->user);
@@ -87,10 +98,10 @@ static int url_number(const char *text, const char *end, int max)
 }
 
 /*
- * Return: a decoded copy; NULL on failure. Then @why says in which part of the url the fault is
- * (@what), but does not quote the part, which may be a password.
+ * Return: a decoded copy; NULL on failure. The message names the part of the url (@what), but does
+ * not quote it, since it may be a password.
  */
-static char *url_decode(const char *text, const char *end, const char *what, char *why, size_t size)
+static char *url_decode(struct parser *p, const char *text, const char *end, const char *what)
 {
 	const struct span part = {text, (size_t)(end - text)};
 	char *copy = xcalloc(part.len + 1, 1);
@@ -98,10 +109,10 @@ static char *url_decode(const char *text, const char *end, const char *what, cha
 	if (percent_decode(part, copy, part.len + 1) >= 0)
 		return copy;
 	free(copy);
-	refuse(why, size,
-	       "a percent sign in the url's %s is not followed by two hexadecimal digits "
-	       "(write %%25 for a percent sign)",
-	       what);
+	fault(p,
+	      "a percent sign in the url's %s is not followed by two hexadecimal digits "
+	      "(write %%25 for a percent sign)",
+	      what);
 	return NULL;
 }
 
@@ -198,7 +209,7 @@ static struct url_parts url_split(const char *text, const char *end)
 /* ------------------------------------------------------------------ login, database */
 
 /* Takes over @value. A second value is a fault, even if it is the same. */
-static bool url_set_text(char **to, char *value, const char *what, char *why, size_t size)
+static bool set_text(struct parser *p, char **to, char *value, const char *what)
 {
 	if (!value)
 		return false;
@@ -207,35 +218,32 @@ static bool url_set_text(char **to, char *value, const char *what, char *why, si
 		return true;
 	}
 	secret_free(value);
-	return *to ? refuse(why, size, "the url says its %s twice", what)
-		   : refuse(why, size, "the url's %s is empty", what);
+	return fault(p, *to ? "the url says its %s twice" : "the url's %s is empty", what);
 }
 
-static bool url_parse_login(struct url *url, const struct url_parts *p, char *why, size_t size)
+/* Reads the user or the password of the login. Both may be empty. */
+static bool parse_login_part(struct parser *p, char **to, const char *text, const char *end,
+			     const char *what)
 {
-	const char *colon, *user_end;
-
-	if (!p->login)
-		return true;
-	colon = memchr(p->login, ':', (size_t)(p->login_end - p->login));
-	user_end = colon ? colon : p->login_end;
-	if (user_end > p->login &&
-	    !url_set_text(&url->user, url_decode(p->login, user_end, "user", why, size), "user",
-			  why, size))
-		return false;
-	return !colon || colon + 1 == p->login_end ||
-	       url_set_text(&url->password,
-			    url_decode(colon + 1, p->login_end, "password", why, size), "password",
-			    why, size);
+	return text >= end || set_text(p, to, url_decode(p, text, end, what), what);
 }
 
-static bool url_set_db(struct url *url, const char *text, const char *end, char *why, size_t size)
+static bool parse_login(struct parser *p)
 {
-	if (url->db >= 0)
-		return refuse(why, size, "the url says its database twice");
-	url->db = url_number(text, end, URL_DB_MAX);
-	return url->db >= 0 ||
-	       refuse(why, size, "the url's database must be a number of at most %d", URL_DB_MAX);
+	const char *login = p->parts.login, *end = p->parts.login_end;
+	const char *colon = find_any(login, end, ":");
+
+	return parse_login_part(p, &p->url->user, login, colon, "user") &&
+	       parse_login_part(p, &p->url->password, colon + 1, end, "password");
+}
+
+static bool parse_db(struct parser *p, const char *text, const char *end)
+{
+	if (p->url->db >= 0)
+		return fault(p, "the url says its database twice");
+	p->url->db = url_number(text, end, URL_DB_MAX);
+	return p->url->db >= 0 ||
+	       fault(p, "the url's database must be a number of at most %d", URL_DB_MAX);
 }
 
 static bool is_one_of(const char *name, const char *a, const char *b)
@@ -244,39 +252,35 @@ static bool is_one_of(const char *name, const char *a, const char *b)
 }
 
 /* Reads one parameter of a url, which is decoded already. Takes over @value. */
-static bool url_parse_parameter(struct url *url, const char *name, char *value, char *why,
-				size_t size)
+static bool parse_parameter(struct parser *p, const char *name, char *value)
 {
 	bool good;
 
 	if (is_one_of(name, "username", "user"))
-		return url_set_text(&url->user, value, "user", why, size);
+		return set_text(p, &p->url->user, value, "user");
 	if (is_one_of(name, "password", "pass"))
-		return url_set_text(&url->password, value, "password", why, size);
+		return set_text(p, &p->url->password, value, "password");
 	if (is_one_of(name, "db", "virtual_host"))
-		good = url_set_db(url, value, value + strlen(value), why, size);
+		good = parse_db(p, value, value + strlen(value));
 	else
-		good = refuse(why, size,
-			      "the url has a parameter other than db, username and "
-			      "password");
+		good = fault(p, "the url has a parameter other than db, username and password");
 	secret_free(value);
 	return good;
 }
 
 /* Parses name=value&name=value. */
-static bool url_parse_query(struct url *url, const char *query, char *why, size_t size)
+static bool parse_query(struct parser *p)
 {
-	while (query) {
-		const char *end = query + strcspn(query, "&");
-		const char *equals = memchr(query, '=', (size_t)(end - query));
+	for (const char *query = p->parts.query; query;) {
+		const char *end = strchrnul(query, '&'), *equals = find_any(query, end, "=");
 		char *name, *value;
 		bool good;
 
-		if (!equals)
-			return refuse(why, size, "what follows the url's ? is to be name=value");
-		name = url_decode(query, equals, "parameters", why, size);
-		value = name ? url_decode(equals + 1, end, "parameters", why, size) : NULL;
-		good = value && url_parse_parameter(url, name, value, why, size);
+		if (equals == end)
+			return fault(p, "what follows the url's ? is to be name=value");
+		name = url_decode(p, query, equals, "parameters");
+		value = name ? url_decode(p, equals + 1, end, "parameters") : NULL;
+		good = value && parse_parameter(p, name, value);
 		free(name);
 		if (!good)
 			return false;
@@ -287,179 +291,160 @@ static bool url_parse_query(struct url *url, const char *query, char *why, size_
 
 /* ------------------------------------------------------------------ hosts and paths */
 
-/* Parses host[:port]. An IPv6 address stands in brackets. Nothing may follow before @end. */
-static bool url_parse_host(const char *text, const char *end, int default_port, char **host,
-			   int *port, char *why, size_t size)
+/*
+ * Parses host[:port]. An IPv6 address stands in brackets. Nothing may follow before @end.
+ * @port: stays as it is if the text has none
+ */
+static bool parse_host(struct parser *p, const char *text, const char *end, char **host, int *port)
 {
-	const char *host_end, *tail;
+	const char *host_end = find_any(text, end, *text == '[' ? "]" : ":"), *tail = host_end;
 
-	if (memchr(text, ',', (size_t)(end - text)))
-		return refuse(why, size,
-			      "a url of this kind has one host: several urls are "
-			      "separated by spaces, not by commas");
+	if (find_any(text, end, ",") < end)
+		return fault(p, "a url of this kind has one host: several urls are "
+				"separated by spaces, not by commas");
 	if (*text == '[') {
-		host_end = memchr(text, ']', (size_t)(end - text));
-		if (!host_end)
-			return refuse(why, size, "the ] after the url's address is missing");
+		if (host_end == end)
+			return fault(p, "the ] after the url's address is missing");
 		text++;
-		tail = host_end + 1;
-	} else {
-		host_end = memchr(text, ':', (size_t)(end - text));
-		if (!host_end)
-			host_end = end;
-		tail = host_end;
+		tail++;
 	}
 	if (text == host_end)
-		return refuse(why, size, "the url's host is missing; expected host[:port]");
-	*port = default_port;
+		return fault(p, "the url's host is missing; expected host[:port]");
 	if (tail < end)
 		*port = *tail == ':' ? url_number(tail + 1, end, 65535) : -1;
 	if (*port < 1)
-		return refuse(why, size,
-			      "the url's port must be a number from 1 to 65535 (an IPv6 address "
-			      "stands in [ ], a password before an @)");
+		return fault(p, "the url's port must be a number from 1 to 65535 (an IPv6 address "
+				"stands in [ ], a password before an @)");
 	for (const char *at = text; at < host_end; at++)
 		if (!isalnum((unsigned char)*at) && !strchr("._-:%", *at))
-			return refuse(why, size,
-				      "the url's host has a character that no host can have: "
-				      "several urls are separated by spaces, and nothing is filled "
-				      "in for a placeholder");
-	*host = url_decode(text, host_end, "host", why, size);
+			return fault(p,
+				     "the url's host has a character that no host can have: "
+				     "several urls are separated by spaces, and nothing is filled "
+				     "in for a placeholder");
+	*host = url_decode(p, text, host_end, "host");
 	return *host != NULL;
 }
 
 /* Parses host[:port],host[:port],... */
-static bool url_parse_hosts(struct url *url, const struct url_parts *p, int default_port, char *why,
-			    size_t size)
+static bool parse_hosts(struct parser *p, int default_port)
 {
-	const char *text = p->hosts;
+	struct url *url = p->url;
 
 	url->hosts = xcalloc(URL_HOSTS_MAX, sizeof(*url->hosts));
-	for (;;) {
-		const char *comma = memchr(text, ',', (size_t)(p->hosts_end - text));
+	for (const char *text = p->parts.hosts, *end; text <= p->parts.hosts_end; text = end + 1) {
 		struct url_host *host = &url->hosts[url->n_hosts];
 
 		if (url->n_hosts == URL_HOSTS_MAX)
-			return refuse(why, size, "the url names more than %d servers",
-				      URL_HOSTS_MAX);
-		if (!url_parse_host(text, comma ? comma : p->hosts_end, default_port, &host->host,
-				    &host->port, why, size))
+			return fault(p, "the url names more than %d servers", URL_HOSTS_MAX);
+		end = find_any(text, p->parts.hosts_end, ",");
+		host->port = default_port;
+		if (!parse_host(p, text, end, &host->host, &host->port))
 			return false;
 		url->n_hosts++;
-		if (!comma)
-			return true;
-		text = comma + 1;
 	}
+	return true;
 }
 
-/* Parses the number of the database: /db or /db/. It may be missing. */
-static bool url_parse_path_db(struct url *url, const char *path, const char *end, char *why,
-			      size_t size)
+/* Parses the rest of the path, the number of the database: /db or /db/. It may be missing. */
+static bool parse_path_db(struct parser *p, const char *rest)
 {
-	if (end - path > 2 && end[-1] == '/')
+	const char *end = p->parts.path_end;
+
+	if (end - rest > 2 && end[-1] == '/')
 		end--;
-	return end - path < 2 || url_set_db(url, path + 1, end, why, size);
+	return end - rest < 2 || parse_db(p, rest + 1, end);
 }
 
 /* Parses /master[/db]. */
-static bool url_parse_master(struct url *url, const struct url_parts *p, char *why, size_t size)
+static bool parse_master(struct parser *p)
 {
-	const char *name = p->path < p->path_end ? p->path + 1 : p->path;
-	const char *end = memchr(name, '/', (size_t)(p->path_end - name));
+	const char *name = p->parts.path + (p->parts.path < p->parts.path_end);
+	const char *end = find_any(name, p->parts.path_end, "/");
 
-	if (!end)
-		end = p->path_end;
 	if (name == end || url_number(name, end, URL_DB_MAX) >= 0)
-		return refuse(why, size,
-			      "the master's name is missing; expected "
-			      "redis-sentinel://host:port,host:port/master-name[/db]");
-	url->master = url_decode(name, end, "master's name", why, size);
-	return url->master && url_parse_path_db(url, end, p->path_end, why, size);
+		return fault(p, "the master's name is missing; expected "
+				"redis-sentinel://host:port,host:port/master-name[/db]");
+	p->url->master = url_decode(p, name, end, "master's name");
+	return p->url->master && parse_path_db(p, end);
 }
 
-static bool url_parse_path(struct url *url, const struct url_parts *p, char *why, size_t size)
+static bool parse_socket_path(struct parser *p)
 {
-	if (p->hosts < p->hosts_end || p->path == p->path_end)
-		return refuse(why, size,
-			      "a unix:// url needs an absolute path: unix:///path[?db=n]");
-	url->path = url_decode(p->path, p->path_end, "path", why, size);
-	if (url->path && strlen(url->path) > URL_PATH_MAX)
-		return refuse(why, size, "a socket's path has at most %d bytes", URL_PATH_MAX);
-	return url->path != NULL;
+	if (p->parts.hosts < p->parts.hosts_end || p->parts.path == p->parts.path_end)
+		return fault(p, "a unix:// url needs an absolute path: unix:///path[?db=n]");
+	p->url->path = url_decode(p, p->parts.path, p->parts.path_end, "path");
+	if (p->url->path && strlen(p->url->path) > URL_PATH_MAX)
+		return fault(p, "a socket's path has at most %d bytes", URL_PATH_MAX);
+	return p->url->path != NULL;
 }
 
 /* Parses the hosts and the path, whose form depends on the scheme. */
-static bool url_parse_place(struct url *url, const struct url_parts *p, char *why, size_t size)
+static bool parse_place(struct parser *p)
 {
+	struct url *url = p->url;
+
 	switch (url->scheme) {
 	case URL_UNIX:
-		return url_parse_path(url, p, why, size);
+		return parse_socket_path(p);
 	case URL_SENTINEL:
-		return url_parse_hosts(url, p, URL_SENTINEL_PORT, why, size) &&
-		       url_parse_master(url, p, why, size);
+		return parse_hosts(p, URL_SENTINEL_PORT) && parse_master(p);
 	case URL_CLUSTER:
-		return url_parse_hosts(url, p, URL_REDIS_PORT, why, size) &&
-		       url_parse_path_db(url, p->path, p->path_end, why, size);
+		return parse_hosts(p, URL_REDIS_PORT) && parse_path_db(p, p->parts.path);
 	default:
-		return url_parse_host(p->hosts, p->hosts_end, URL_REDIS_PORT, &url->host,
-				      &url->port, why, size) &&
-		       url_parse_path_db(url, p->path, p->path_end, why, size);
+		url->port = URL_REDIS_PORT;
+		return parse_host(p, p->parts.hosts, p->parts.hosts_end, &url->host, &url->port) &&
+		       parse_path_db(p, p->parts.path);
 	}
-}
-
-/* Makes the name for people: no login, and no parameter but the database. */
-static char *url_make_name(const struct url *url, const struct url_parts *p, bool shows_db)
-{
-	char db[24] = "";
-
-	if (!shows_db && url->db > 0)
-		snprintf(db, sizeof(db), "?db=%d", url->db);
-	return xasprintf("%s%.*s%s", p->kind->name, (int)(p->path_end - p->hosts), p->hosts, db);
 }
 
 /* ------------------------------------------------------------------ a whole url */
 
-static bool url_parse_parts(struct url *url, const struct url_parts *p, char *why, size_t size)
+static bool parse_url(struct parser *p)
 {
-	bool in_path;
+	const struct url_parts *parts = &p->parts;
+	struct url *url = p->url;
+	char db[24] = "";
+	bool db_is_in_path;
 
-	for (const char *c = p->start; *c; c++) {
+	for (const char *c = parts->start; *c; c++) {
 		if (*c <= ' ' || *c > '~')
-			return refuse(why, size,
-				      "a url has no spaces and nothing but ASCII in it "
-				      "(percent-encode what else is needed)");
+			return fault(p, "a url has no spaces and nothing but ASCII in it "
+					"(percent-encode what else is needed)");
 	}
-	if (!p->kind)
-		return refuse(why, size, "the url is of an unknown kind; expected %s", url_forms);
-	url->scheme = p->kind->scheme;
-	url->tls = p->kind->tls;
+	if (!parts->kind)
+		return fault(p, "the url is of an unknown kind; expected %s", url_forms);
+	url->scheme = parts->kind->scheme;
+	url->tls = parts->kind->tls;
 	url->sentinel_tls = url->tls && url->scheme == URL_SENTINEL;
 	if (url->scheme == URL_LOCAL) {
-		url->name = xstrdup(p->kind->name);
+		url->name = xstrdup(parts->kind->name);
 		return true;
 	}
-	if (p->is_ambiguous)
-		return refuse(why, size,
-			      "the url can be read in two ways, for an @ follows its first "
-			      "slash: in a user and a password write %%2F for a /, %%23 "
-			      "for a # and %%40 for an @");
-	if (strchr(p->hosts, '#'))
-		return refuse(why, size, "a url of a store has no fragment (write %%23 for a #)");
-	if (!url_parse_login(url, p, why, size) || !url_parse_place(url, p, why, size))
+	if (parts->is_ambiguous)
+		return fault(p, "the url can be read in two ways, for an @ follows its first "
+				"slash: in a user and a password write %%2F for a /, %%23 "
+				"for a # and %%40 for an @");
+	if (strchr(parts->hosts, '#'))
+		return fault(p, "a url of a store has no fragment (write %%23 for a #)");
+	if ((parts->login && !parse_login(p)) || !parse_place(p))
 		return false;
-	in_path = url->db >= 0;
-	if (!url_parse_query(url, p->query, why, size))
+	db_is_in_path = url->db >= 0;
+	if (!parse_query(p))
 		return false;
-	url->name = url_make_name(url, p, in_path);
+	/* The name for people has no login, and no parameter but the database. */
+	if (!db_is_in_path && url->db > 0)
+		snprintf(db, sizeof(db), "?db=%d", url->db);
+	url->name = xasprintf("%s%.*s%s", parts->kind->name, (int)(parts->path_end - parts->hosts),
+			      parts->hosts, db);
 	return true;
 }
 
 bool url_parse(struct url *url, const char *text, char *why, size_t size)
 {
-	const struct url_parts p = url_split(text, text + strlen(text));
+	struct parser p = {url, url_split(text, text + strlen(text)), why, size};
 
 	*url = (struct url){.db = -1}; /* -1: no database was given so far */
-	if (!url_parse_parts(url, &p, why, size)) {
+	if (!parse_url(&p)) {
 		url_deinit(url);
 		return false;
 	}
@@ -486,10 +471,9 @@ static char *put(char *out, const char *from, const char *to)
 static bool parameter_is_harmless(const char *name, const char *name_end, const char *end)
 {
 	static const char *const harmless[] = {"db", "virtual_host", "user", "username"};
-	const size_t len = (size_t)(name_end - name);
 
 	for (size_t i = 0; name_end < end && i < sizeof(harmless) / sizeof(*harmless); i++)
-		if (strlen(harmless[i]) == len && memcmp(harmless[i], name, len) == 0)
+		if (span_equals((struct span){name, (size_t)(name_end - name)}, harmless[i]))
 			return !memchr(name, '#', (size_t)(end - name));
 	return false;
 }
@@ -505,11 +489,8 @@ static char *url_put_masked(char *out, const char *text, const char *url_end)
 		return stpcpy(out, "***");
 	if (p.login) {
 		colon = find_any(p.login, p.login_end, ":");
-		if (colon < p.login_end)
-			out = stpcpy(put(out, p.login, colon + 1), "***");
-		else
-			out = put(out, p.login, p.login_end);
-		*out++ = '@';
+		out = put(out, p.login, colon);
+		out = stpcpy(out, colon < p.login_end ? ":***@" : "@");
 	}
 	out = put(out, p.hosts, p.path_end);
 	if (at)
@@ -607,16 +588,13 @@ static char *url_keyspace(const char *text)
 
 char *urls_keyspace(const char *urls)
 {
-	char *copy = xstrdup(urls), *rest = copy, **keyspaces, *joined;
-	size_t n = 1;
+	char *copy = xstrdup(urls), *rest = copy, **keyspaces = NULL, *joined;
+	size_t n = 0;
 
-	for (const char *at = urls; (at = strchr(at, ' ')); at++)
-		n++;
-	keyspaces = xcalloc(n, sizeof(*keyspaces));
-	n = 0;
-	do
+	do {
+		keyspaces = xrealloc(keyspaces, n + 1, sizeof(*keyspaces));
 		keyspaces[n++] = url_keyspace(strsep(&rest, " "));
-	while (rest);
+	} while (rest);
 	joined = join_sorted(keyspaces, n, '\n');
 	free(keyspaces);
 	explicit_bzero(copy, strlen(urls));
