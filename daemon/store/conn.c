@@ -7,6 +7,7 @@
 #include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <netdb.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <stdarg.h>
@@ -118,9 +119,8 @@ void conn_close(struct conn *conn)
 	conn_free_context(conn);
 	event_del(&conn->timer);
 	resolver_cancel(&conn->resolver);
-	if (conn->addresses)
-		addresses_free(conn->addresses);
-	conn->addresses = conn->next_address = NULL;
+	free(conn->addresses);
+	conn->addresses = NULL;
 	free(conn->host);
 	conn->host = NULL;
 	conn->tls = NULL;
@@ -246,14 +246,12 @@ static int conn_take_context(struct conn *conn, redisContext *context)
 static void conn_connect_next(struct conn *conn, int error)
 {
 	conn->state = CONN_CONNECTING;
-	while (conn->next_address) {
-		const struct addrinfo *address = conn->next_address;
+	while (conn->next_address < conn->addresses->n) {
+		const struct sockaddr *peer = (struct sockaddr *)&conn->peer;
 		char number[ADDRESS_SIZE], port[8];
 
-		conn->next_address = address->ai_next;
-		conn->peer = (struct sockaddr_storage){0};
-		memcpy(&conn->peer, address->ai_addr, address->ai_addrlen);
-		if (getnameinfo(address->ai_addr, address->ai_addrlen, number, sizeof(number), port,
+		conn->peer = conn->addresses->at[conn->next_address++];
+		if (getnameinfo(peer, sizeof(conn->peer), number, sizeof(number), port,
 				sizeof(port), NI_NUMERICHOST | NI_NUMERICSERV) != 0) {
 			error = EAFNOSUPPORT;
 			continue;
@@ -269,28 +267,21 @@ static void conn_connect_next(struct conn *conn, int error)
 	conn_fail(conn, "%s", strerror(error));
 }
 
-static struct addrinfo *find_address(struct addrinfo *list, const struct sockaddr_storage *wanted)
-{
-	while (list && memcmp(list->ai_addr, wanted, list->ai_addrlen) != 0)
-		list = list->ai_next;
-	return list;
-}
-
-static void conn_resolved(struct resolver *resolver, struct addrinfo *list, const char *error)
+static void conn_resolved(struct resolver *resolver, struct addresses *all, const char *error)
 {
 	struct conn *conn = container_of(resolver, struct conn, resolver);
-	struct addrinfo *known;
+	const struct sockaddr_storage *known = conn->shun ? &conn->peer : &conn->first;
+	size_t i = 0;
 
 	if (error) {
 		conn_fail(conn, "%s", error);
 		return;
 	}
-	conn->addresses = conn->next_address = list;
-	known = find_address(list, conn->shun ? &conn->peer : &conn->first);
-	if (known && conn->shun)
-		known = known->ai_next;
-	if (known)
-		conn->next_address = known;
+	while (i < all->n && memcmp(&all->at[i], known, sizeof(*known)) != 0)
+		i++;
+	i += conn->shun;
+	conn->addresses = all;
+	conn->next_address = i < all->n ? i : 0;
 	conn_connect_next(conn, 0);
 }
 

@@ -78,7 +78,8 @@ struct conn {
 	bool logs_in;	     /* the next reply answers AUTH */
 	int64_t timeout_ms, established_us, pause_ms;
 	struct resolver resolver;
-	struct addrinfo *addresses, *next_address; /* the host's (owned), and the next to try */
+	struct addresses *addresses; /* of the host; owned */
+	size_t next_address;	     /* index of the next one to try */
 	/*
 	 * `peer` is the address that was tried last. If that attempt ended before
 	 * conn_established(), `shun` is set, and the next attempt begins with the address after

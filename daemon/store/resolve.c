@@ -8,9 +8,9 @@
 #include <errno.h>
 #include <event2/event.h>
 #include <event2/event_struct.h>
+#include <netdb.h>
 #include <netinet/in.h>
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -49,36 +49,25 @@ static unsigned n_lookups, n_resolvers;
 
 /* ------------------------------------------------------------------ addresses */
 
-/* Return: a copy of the list, with this port in each address. */
-static struct addrinfo *addresses_copy(const struct addrinfo *list, int port)
+/* Return: the addresses of the list, each with this port; to be freed. */
+static struct addresses *addresses_of(const struct addrinfo *list, int port)
 {
-	struct addrinfo *first = NULL, **at = &first;
+	struct addresses *all;
+	size_t n = 0;
 
-	for (; list; list = list->ai_next, at = &(*at)->ai_next) {
-		struct addrinfo *copy = xcalloc(1, sizeof(*copy) + sizeof(struct sockaddr_storage));
+	for (const struct addrinfo *info = list; info; info = info->ai_next)
+		n++;
+	all = xcalloc(1, sizeof(*all) + n * sizeof(*all->at));
+	for (; list; list = list->ai_next) {
+		struct sockaddr_storage *address = &all->at[all->n++];
 
-		*copy = *list;
-		copy->ai_next = NULL;
-		copy->ai_canonname = NULL;
-		copy->ai_addr = (struct sockaddr *)(copy + 1);
-		memcpy(copy->ai_addr, list->ai_addr, list->ai_addrlen);
+		memcpy(address, list->ai_addr, list->ai_addrlen);
 		if (list->ai_family == AF_INET6)
-			((struct sockaddr_in6 *)copy->ai_addr)->sin6_port = htons((uint16_t)port);
+			((struct sockaddr_in6 *)address)->sin6_port = htons((uint16_t)port);
 		else
-			((struct sockaddr_in *)copy->ai_addr)->sin_port = htons((uint16_t)port);
-		*at = copy;
+			((struct sockaddr_in *)address)->sin_port = htons((uint16_t)port);
 	}
-	return first;
-}
-
-void addresses_free(struct addrinfo *list)
-{
-	struct addrinfo *next;
-
-	for (; list; list = next) {
-		next = list->ai_next;
-		free(list);
-	}
+	return all;
 }
 
 /* ------------------------------------------------------------------ threads */
@@ -135,10 +124,11 @@ static void lookup_cb(evutil_socket_t fd, short what, void *arg)
 					     : gai_strerror(lookup->error));
 	lookup_end(lookup);
 	while ((resolver = LIST_FIRST(&lookup->resolvers))) {
-		struct addrinfo *list = addresses_copy(lookup->list, resolver->port);
-
 		resolver_cancel(resolver);
-		resolver->done(resolver, list, list ? NULL : error);
+		if (lookup->list)
+			resolver->done(resolver, addresses_of(lookup->list, resolver->port), NULL);
+		else
+			resolver->done(resolver, NULL, error);
 	}
 	lookup_unref(lookup);
 }
@@ -158,10 +148,10 @@ static struct lookup *lookup_find(const char *host)
 static struct lookup *lookup_new(const struct store_env *env, const char *host)
 {
 	struct lookup *lookup;
-	int error = EAGAIN;
+	int error;
 
 	if (n_lookups == LOOKUPS_MAX) {
-		errno = error;
+		errno = EAGAIN;
 		return NULL;
 	}
 	lookup = xcalloc(1, sizeof(*lookup));
@@ -220,10 +210,8 @@ void resolver_start(struct resolver *resolver, const char *host, int port)
 	assert(!resolver->lookup);
 	numeric.ai_flags |= AI_NUMERICHOST;
 	if (getaddrinfo(host, NULL, &numeric, &list) == 0) {
-		struct addrinfo *copy = addresses_copy(list, port);
-
+		resolver->done(resolver, addresses_of(list, port), NULL);
 		freeaddrinfo(list);
-		resolver->done(resolver, copy, NULL);
 		return;
 	}
 	lookup = lookup_find(host);

@@ -5,8 +5,8 @@
  * Resolves host names in threads, so a slow name server does not block the loop. All resolvers of
  * the process share one thread per host, and LOOKUPS_MAX threads.
  */
-#include <netdb.h>
 #include <sys/queue.h>
+#include <sys/socket.h>
 
 #include "store/env.h"
 
@@ -16,8 +16,14 @@ struct resolver;
 /* Below TasksMax of the service. While so many hosts hang, the names of others are not found. */
 enum { LOOKUPS_MAX = 48 };
 
-/* Called from the loop, with a list (to be freed by addresses_free()) or an error. */
-typedef void resolver_done_fn(struct resolver *resolver, struct addrinfo *list, const char *error);
+/* The addresses of a host. Unused bytes are 0, so memcmp() can compare addresses. */
+struct addresses {
+	size_t n;
+	struct sockaddr_storage at[];
+};
+
+/* Called from the loop, with the addresses (to be freed) or an error. */
+typedef void resolver_done_fn(struct resolver *resolver, struct addresses *all, const char *error);
 
 struct resolver {
 	const struct store_env *env;
@@ -39,7 +45,5 @@ void resolver_deinit(struct resolver *resolver);
  */
 void resolver_start(struct resolver *resolver, const char *host, int port);
 void resolver_cancel(struct resolver *resolver);
-
-void addresses_free(struct addrinfo *list);
 
 #endif
