@@ -13,7 +13,6 @@
 #include <string.h>
 
 #include "store/tls.h"
-#include "util/log.h"
 
 static struct cluster *cluster_of(struct store *store)
 {
@@ -54,19 +53,13 @@ static void node_done(void *arg, struct store_op *op)
 	hash_slot->n_ops--;
 	node->n_ops--;
 	cluster->store.refuses = node->store->refuses;
-	switch (op->status) {
-	case STORE_REFUSED:
-		if (strstr(op->text, "CLUSTERDOWN") || strstr(op->text, "cluster is down"))
-			cluster_refresh(cluster);
-		break;
-	case STORE_UNKNOWN:
+	if (op->status == STORE_UNKNOWN)
 		hash_slot_doubt(cluster, hash_slot, node);
-		/* fall through */
-	default:
-		if (hash_slot->detour)
-			detour_refuse_overtaken(cluster, hash_slot->detour, op->key);
-		break;
-	}
+	if (op->status != STORE_REFUSED && hash_slot->detour)
+		detour_refuse_overtaken(cluster, hash_slot->detour, op->key);
+	if (op->status == STORE_REFUSED &&
+	    (strstr(op->text, "CLUSTERDOWN") || strstr(op->text, "cluster is down")))
+		cluster_refresh(cluster);
 	if (!hash_slot_is_settled(cluster, hash_slot, node))
 		op->settled = false;
 	op->done(op);
@@ -296,9 +289,9 @@ static void cluster_submit(struct store *store, struct store_op *op)
 		store_submit(hash_slot->node->store, op);
 		return;
 	}
-	op->submitted_us = cluster_now_us(cluster);
-	op->deadline_us = op->submitted_us + cluster->settings.command_timeout_ms * 1000;
-	detour_park(hash_slot_close(cluster, hash_slot), op);
+	link_prepare(&cluster->setup, op);
+	hash_slot_close(cluster, hash_slot);
+	TAILQ_INSERT_TAIL(&hash_slot->detour->parked, op, entry);
 	if (!hash_slot->node)
 		cluster_refresh(cluster);
 }
@@ -314,12 +307,6 @@ static struct watcher *cluster_watcher(void *arg, const struct store_watch *watc
 static void cluster_watch(struct store *store, struct store_watch *watch)
 {
 	watcher_watch(cluster_watcher(cluster_of(store), watch), watch);
-}
-
-static void cluster_unwatch(struct store *store, struct store_watch *watch)
-{
-	(void)store;
-	watcher_unwatch(watcher_with(watch), watch);
 }
 
 /* Moves each subscription to the hash slot's own node, since only that node counts subscribers. */
@@ -426,7 +413,7 @@ static const struct store_class cluster_class = {
 	.take_login = cluster_take_login,
 	.submit = cluster_submit,
 	.watch = cluster_watch,
-	.unwatch = cluster_unwatch,
+	.unwatch = watcher_unwatch,
 	.flush = cluster_flush,
 	.free = cluster_free,
 };
@@ -448,11 +435,14 @@ struct store *cluster_open(const struct store_env *env, const struct store_setti
 		.name = cluster->url.name,
 		.has_queue = true,
 	};
-	cluster->setup.login = login_of(&cluster->url, &cluster->settings);
+	cluster->setup = (struct link_setup){
+		.env = env,
+		.login = login_of(&cluster->url, &cluster->settings),
+		.db = cluster->url.db,
+		.command_timeout_ms = settings->command_timeout_ms,
+	};
 	LIST_INIT(&cluster->nodes);
 	TAILQ_INIT(&cluster->closed);
-	cluster->setup.env = env;
-	cluster->setup.db = cluster->url.db;
 	watcher_init(&cluster->unplaced, &cluster->setup);
 	event_assign(&cluster->pause, env->base, -1, 0, cluster_pause_cb, cluster);
 	cluster_map_init(cluster);

@@ -105,12 +105,6 @@ bool hash_slot_is_settled(struct cluster *cluster, struct hash_slot *hash_slot,
 
 /* ------------------------------------------------------------------ parking */
 
-void detour_park(struct detour *detour, struct store_op *op)
-{
-	memset(&op->link, 0, sizeof(op->link));
-	TAILQ_INSERT_TAIL(&detour->parked, op, entry);
-}
-
 /* Puts the op before all ops that no node has had yet, since it was submitted before them. */
 void detour_park_returned(struct detour *detour, struct store_op *op)
 {

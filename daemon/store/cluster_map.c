@@ -12,8 +12,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "util/log.h"
-
 /* CRC16 with polynomial 0x1021, start value 0, most significant bit first; four bits at a time. */
 static uint16_t crc16(const char *bytes, size_t len)
 {
@@ -101,7 +99,6 @@ static void cluster_refuse_homeless(struct cluster *cluster)
 /* Ends a round of asking for the map, whether a node has sent it or not. */
 static void cluster_end_round(struct cluster *cluster)
 {
-	const struct log_about about = {.store = cluster->store.name};
 	const bool changed = cluster->changed;
 
 	cluster->in_round = false;
@@ -110,8 +107,8 @@ static void cluster_end_round(struct cluster *cluster)
 	if (!*cluster->failure)
 		complaint_end(&cluster->complaint);
 	else if (complaint_note(&cluster->complaint, cluster->failure, cluster->round_ended_us))
-		log_write(cluster->lasting ? LOG_LEVEL_ERROR : LOG_LEVEL_WARNING, &about, "%s: %s",
-			  cluster->store.name, cluster->failure);
+		store_log(&cluster->store, cluster->lasting ? LOG_LEVEL_ERROR : LOG_LEVEL_WARNING,
+			  "%s", cluster->failure);
 	cluster->sweep = true;
 	cluster->changed = false;
 	cluster_refuse_homeless(cluster);
@@ -125,7 +122,6 @@ static void cluster_end_round(struct cluster *cluster)
 /* Reads one range of the map: first and last hash slot, master (host, port, ...), replicas. */
 static void map_range(struct cluster *cluster, struct node **map, const redisReply *range)
 {
-	const struct url_host *asked = &cluster->asked;
 	const redisReply *master;
 	const char *host;
 	struct node *node;
@@ -144,7 +140,8 @@ static void map_range(struct cluster *cluster, struct node **map, const redisRep
 	host = master->element[0]->type == REDIS_REPLY_STRING ? master->element[0]->str : "";
 	if (strcmp(host, "?") == 0)
 		return;
-	node = cluster_node(cluster, *host ? host : asked->host, (int)master->element[1]->integer);
+	node = cluster_node(cluster, *host ? host : cluster->asked.host,
+			    (int)master->element[1]->integer);
 	for (long long i = range->element[0]->integer; i <= range->element[1]->integer; i++)
 		map[i] = node;
 }
@@ -167,11 +164,9 @@ static void cluster_map(struct cluster *cluster, const redisReply *hash_slots)
 /* The node that was asked has not sent the map. Asks the next one. */
 static void cluster_not_told(struct cluster *cluster, const char *error, bool lasting)
 {
-	const struct url_host *asked = &cluster->asked;
-
 	snprintf(cluster->failure, sizeof(cluster->failure),
-		 "its hash slots are not known: node %.100s:%d: %.120s", asked->host, asked->port,
-		 error);
+		 "its hash slots are not known: node %.100s:%d: %.120s", cluster->asked.host,
+		 cluster->asked.port, error);
 	cluster->lasting = lasting;
 	if (cluster_choose(cluster))
 		conn_wake_in(&cluster->scout, 0);

@@ -10,12 +10,7 @@
  */
 #include "store/cluster.h"
 
-#include <event2/event.h>
-#include <event2/event_struct.h>
-
-#include "store/backoff.h"
 #include "store/complaint.h"
-#include "store/conn.h"
 #include "store/redis.h"
 #include "store/url.h"
 #include "store/watch.h"
@@ -81,7 +76,7 @@ struct cluster {
 	LIST_HEAD(, node) nodes;
 	unsigned n_nodes;
 	TAILQ_HEAD(, detour) closed;
-	struct link_setup setup; /* settings of `unplaced`; `scout` uses the login in them */
+	struct link_setup setup; /* for `unplaced`, the login of `scout`, and deadlines of ops */
 	struct watcher unplaced; /* has the watches whose node is not known; never connects */
 	struct event pause;	 /* wakes the loop to send parked ops */
 	bool changed; /* hash slots got another master since the last STORE_EVENT_CHANGED */
@@ -132,8 +127,6 @@ void hash_slot_doubt(struct cluster *cluster, struct hash_slot *hash_slot, struc
 /* Is an answer about this hash slot settled? @node: has given it; NULL: the cluster itself */
 bool hash_slot_is_settled(struct cluster *cluster, struct hash_slot *hash_slot,
 			  const struct node *node);
-/* Parks an op that no node has had yet. */
-void detour_park(struct detour *detour, struct store_op *op);
 /* Parks an op that a node has sent back. op->link.how says how to write it next. */
 void detour_park_returned(struct detour *detour, struct store_op *op);
 /* Refuses all parked ops of a hash slot. Ops that done() submits meanwhile stay parked. */

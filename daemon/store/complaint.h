@@ -14,11 +14,7 @@ struct complaint {
 	int64_t told_us;
 };
 
-/*
- * complaint_note - note a reason
- *
- * Return: whether to log the reason: it is a new one, and not too many were logged lately.
- */
+/* Return: whether to log the reason: it is a new one, and not too many were logged lately. */
 bool complaint_note(struct complaint *complaint, const char *text, int64_t now_us);
 /* Notes that the server can be used. If it fails again, the reason is logged in any case. */
 void complaint_end(struct complaint *complaint);

@@ -14,8 +14,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/socket.h>
-#include <unistd.h>
 
 #include "store/backoff.h"
 #include "store/login.h"
@@ -168,7 +166,8 @@ static void conn_set_open(struct conn *conn)
 
 	conn->state = CONN_OPEN;
 	event_add(&conn->read_event, NULL);
-	if (!login_write(conn->login, &conn->out, &conn->logs_in, why, sizeof(why))) {
+	conn->logs_in = conn->login->password || conn->login->password_file;
+	if (conn->logs_in && !login_write(conn->login, &conn->out, why, sizeof(why))) {
 		conn->lasting = true;
 		conn_fail(conn, "%s", why);
 		return;
@@ -385,12 +384,12 @@ static ssize_t conn_write(struct conn *conn, char *why, size_t size)
 	bool lasting;
 	ssize_t n;
 
-	if (conn->session)
+	if (conn->session) {
 		tls_prepare();
-	if (conn->session)
 		n = tls_write(conn->session, bytes, len);
-	else
+	} else {
 		n = send(conn->context->fd, bytes, len, MSG_NOSIGNAL);
+	}
 	if (n >= 0)
 		return n;
 	if (!conn->session && (errno == EAGAIN || errno == EINTR))
@@ -431,14 +430,9 @@ static void conn_write_cb(evutil_socket_t fd, short what, void *arg)
 	store_env_turn(conn->env);
 	if (conn->state == CONN_OPEN) {
 		conn_flush(conn);
-		return;
-	}
-	if (conn->state == CONN_SECURING) {
+	} else if (conn->state == CONN_SECURING) {
 		conn_secure(conn);
-		return;
-	}
-	getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &len);
-	if (error) {
+	} else if (getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &len) == 0 && error) {
 		conn_free_context(conn);
 		conn_connect_next(conn, error);
 	} else {

@@ -58,7 +58,6 @@ void handshake_begin(struct handshake *shake, int db, const struct script_names 
 		     struct resp *out)
 {
 	const unsigned n_scripts = loaded ? 0 : N_SCRIPTS;
-	char command[24];
 
 	*shake = (struct handshake){
 		.step = db > 0 ? STEP_SELECT : STEP_SETNAME,
@@ -68,21 +67,23 @@ void handshake_begin(struct handshake *shake, int db, const struct script_names 
 	};
 	if (loaded)
 		shake->names = *loaded;
-	snprintf(command, sizeof(command), "SELECT %d", db);
-	if (db > 0)
-		resp_command(out, command, 0);
+	if (db > 0) {
+		resp_command(out, "SELECT", 1);
+		resp_integer(out, db);
+	}
 	for (unsigned step = STEP_SETNAME; step < STEP_SCRIPT; step++)
 		resp_command(out, steps[step].command, 0);
-	for (unsigned id = 0; id < n_scripts; id++)
-		script_write_load(out, id);
+	for (unsigned id = 0; id < n_scripts; id++) {
+		resp_command(out, "SCRIPT LOAD", 1);
+		resp_text(out, script_texts[id]);
+	}
 }
 
 void handshake_kill(struct handshake *shake, int64_t client_id, struct resp *out)
 {
-	char command[48];
-
-	snprintf(command, sizeof(command), "CLIENT KILL ID %lld", (long long)client_id);
-	resp_command(out, command, 0);
+	resp_command(out, "CLIENT KILL ID", 1);
+	resp_integer(out, client_id);
+	shake->kills = true;
 	shake->step = shake->last_step = STEP_KILL;
 }
 
@@ -151,15 +152,6 @@ static enum handshake_result handshake_fail(struct handshake *shake, bool lastin
 }
 
 /*
- * May the user run scripts, although a probe has failed? Yes, if it has failed only because there
- * is no such script, or because the user has no right to PROBE_KEY.
- */
-static bool probe_is_let_in(const char *error)
-{
-	return !server_error_is_about_scripts(error);
-}
-
-/*
  * Most commands may be refused: locks work without them, with less certainty or speed. SELECT
  * may not. A server that is busy, or wants a login, refuses all commands and is tried again.
  */
@@ -187,7 +179,8 @@ static enum handshake_result handshake_take_error(struct handshake *shake, unsig
 		break;
 	case STEP_EVAL:
 	case STEP_EVALSHA:
-		if (!probe_is_let_in(error)) {
+		/* An unknown script, or no right to PROBE_KEY, still shows that scripts run. */
+		if (server_error_is_about_scripts(error)) {
 			shake->missing |= step_bit(step);
 			snprintf(shake->why, sizeof(shake->why), "%s", error);
 		}

@@ -32,7 +32,8 @@ struct handshake {
 	int version;	     /* see SERVER_VERSION(); 0: not known */
 	bool needs_replicas; /* min-replicas-to-write is set */
 	uint32_t missing;    /* a bit for each command that the server refused */
-	bool killed;	     /* the connection that handshake_kill() named has ended */
+	bool kills;	     /* handshake_kill() was called */
+	bool killed;	     /* the connection that it named has ended */
 
 	/* The reason for HANDSHAKE_FAILED, and whether it lasts until an administrator acts. */
 	bool lasting;

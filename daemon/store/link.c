@@ -6,7 +6,6 @@
 
 #include <assert.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "core/fault.h"
@@ -187,7 +186,6 @@ static void link_woken(struct conn *conn)
 		return;
 	}
 	link->state = LINK_CONNECTING;
-	link->kills = false;
 	if (address)
 		conn_open(&link->conn, address, link->setup->connect_timeout_ms);
 	else
@@ -226,14 +224,12 @@ static void link_greeted(struct link *link)
 	if (link->doubt.open && link->doubt.run_id[0] && shake->run_id[0]) {
 		if (strcmp(link->doubt.run_id, shake->run_id) != 0) {
 			link->doubt.open = false; /* a new server process has no late commands */
-		} else if (link->doubt.client_id > 0 && !link->kills) {
-			link->kills = true;
+		} else if (link->doubt.client_id > 0 && !shake->kills) {
 			handshake_kill(shake, link->doubt.client_id, &link->conn.out);
 			conn_flush(&link->conn);
 			return;
 		}
 	}
-	link->kills = false;
 	if (shake->is_replica)
 		link_fail(link, "it is a replica, not a master", false);
 	else
@@ -246,16 +242,10 @@ static void link_handshake_reply(struct link *link, const redisReply *reply)
 
 	if (link->shake.killed)
 		link->doubt.open = false;
-	switch (result) {
-	case HANDSHAKE_GOES_ON:
-		break;
-	case HANDSHAKE_DONE:
+	if (result == HANDSHAKE_DONE)
 		link_greeted(link);
-		break;
-	case HANDSHAKE_FAILED:
+	else if (result == HANDSHAKE_FAILED)
 		link_fail(link, link->shake.why, link->shake.lasting);
-		break;
-	}
 }
 
 static void link_reply(struct conn *conn, const redisReply *reply)

@@ -150,7 +150,6 @@ struct link {
 	bool lasting; /* the failure lasts until an administrator acts */
 
 	struct handshake shake; /* the first commands, and what their replies have told */
-	bool kills;		/* the server was told to end the lost connection: see `doubt` */
 
 	/*
 	 * Set if an earlier connection ended with commands in flight. The server may still carry
@@ -174,7 +173,7 @@ void link_init(struct link *link, const struct link_setup *setup, int64_t delay_
 void link_deinit(struct link *link);
 
 /* Sets the op's deadline, and clears op->link. */
-void link_prepare(const struct link *link, struct store_op *op);
+void link_prepare(const struct link_setup *setup, struct store_op *op);
 /* Adds an op to the queue. Its deadline and op->link must be set, as link_prepare() does. */
 void link_submit(struct link *link, struct store_op *op);
 /* Moves the waiting ops of @from, which is not connected, to @link, which has none. */

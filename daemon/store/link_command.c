@@ -42,11 +42,10 @@ bool link_answer_all(struct link *link, struct link_ops *ops, enum store_status 
 {
 	struct link_ops now = TAILQ_HEAD_INITIALIZER(now);
 	bool any = !TAILQ_EMPTY(ops);
+	struct store_op *op;
 
 	TAILQ_CONCAT(&now, ops, entry);
-	while (!TAILQ_EMPTY(&now)) {
-		struct store_op *op = TAILQ_FIRST(&now);
-
+	while ((op = TAILQ_FIRST(&now))) {
 		TAILQ_REMOVE(&now, op, entry);
 		link_answer_failure(link, op, status, lasting, why);
 	}
@@ -61,10 +60,8 @@ static int64_t link_first_deadline_us(const struct link_ops *ops)
 	const struct store_op *op;
 	int64_t first_us = CLOCK_NEVER;
 
-	TAILQ_FOREACH (op, ops, entry) {
-		if (op->deadline_us < first_us)
-			first_us = op->deadline_us;
-	}
+	TAILQ_FOREACH (op, ops, entry)
+		first_us = min_us(first_us, op->deadline_us);
 	return first_us;
 }
 
@@ -84,11 +81,11 @@ static void link_arm_deadline(struct link *link)
 		link_wake_at(link, first_us);
 }
 
-void link_prepare(const struct link *link, struct store_op *op)
+void link_prepare(const struct link_setup *setup, struct store_op *op)
 {
 	memset(&op->link, 0, sizeof(op->link));
-	op->submitted_us = link_now_us(link);
-	op->deadline_us = op->submitted_us + link->setup->command_timeout_ms * 1000;
+	op->submitted_us = clock_now_us(setup->env->clock);
+	op->deadline_us = op->submitted_us + setup->command_timeout_ms * 1000;
 }
 
 void link_submit(struct link *link, struct store_op *op)
@@ -369,8 +366,11 @@ static void link_write_first(struct link *link)
 	link->setup->stats->commands++;
 	if (link_waits_for_replicas(link, op)) {
 		/* Leave half of the time for removing the lock if too few replicas confirm it. */
-		script_write_wait(&link->conn.out, link->setup->wait_replicas,
-				  (op->deadline_us - link_now_us(link)) / 2000);
+		const int64_t wait_ms = (op->deadline_us - link_now_us(link)) / 2 / MS_US;
+
+		resp_command(&link->conn.out, "WAIT", 2);
+		resp_integer(&link->conn.out, link->setup->wait_replicas);
+		resp_integer(&link->conn.out, wait_ms > 0 ? wait_ms : 1); /* 0: no timeout */
 		link->setup->stats->commands++;
 	}
 }
@@ -431,13 +431,17 @@ bool link_flush(struct link *link)
 	return false;
 }
 
-static void link_count_reply(struct link *link, const struct store_op *op)
+/* Takes the first op out of `sent`, and counts its reply. */
+static inline struct store_op *link_take_sent(struct link *link)
 {
 	struct store_stats *stats = link->setup->stats;
-	int64_t latency_us = link_now_us(link) - op->submitted_us;
+	struct store_op *op = TAILQ_FIRST(&link->sent);
+	const int64_t latency_us = link_now_us(link) - op->submitted_us;
 
+	TAILQ_REMOVE(&link->sent, op, entry);
 	HISTOGRAM_COUNT(stats->latency_buckets, stats->latency_us_sum, latency_us);
 	stats->replies++;
+	return op;
 }
 
 /*
@@ -543,24 +547,21 @@ static void link_op_error(struct link *link, struct store_op *op, const char *wh
 	snprintf(error, sizeof(error), "%.*s", link_error_len(whole), whole);
 	class = server_error_classify(error);
 	needs_scripts = server_error_is_about_scripts(error);
-	link->setup->stats->errors++;
 	if (op->verb == STORE_CHECK && strncmp(error, "WRONGTYPE", 9) == 0) {
-		link->setup->stats->errors--;
 		link_fail_op(op, STORE_HELD, false, NULL);
 		script_read_other_type(op, &link->room, NULL);
 		link_answer(link, op);
 		return;
 	}
 	if (class == SERVER_ERROR_NO_SCRIPT) {
-		link->setup->stats->errors--;
 		link_no_script(link, op);
 		return;
 	}
 	if (class == SERVER_ERROR_REDIRECT) {
-		link->setup->stats->errors--;
 		link_redirected(link, op, error);
 		return;
 	}
+	link->setup->stats->errors++;
 	if (class == SERVER_ERROR_OTHER && !needs_scripts) {
 		log_warning("%s: unexpected error: %s", link->setup->name, error);
 		link_answer_failure(link, op, STORE_UNKNOWN, false, error);
@@ -590,15 +591,15 @@ static int64_t link_others(int64_t n, enum link_listens before, enum link_listen
 	return before == LINK_LISTENS ? n - 1 : n;
 }
 
-static void link_count_others(struct link *link, struct store_op *op, enum link_listens before)
+static void link_count_others(struct link *link, struct store_op *op)
 {
 	enum link_listens now;
 
 	if (op->contenders <= 0 && op->receivers <= 0)
 		return;
 	now = link->setup->class->listens(link, op->key);
-	op->contenders = link_others(op->contenders, before, now);
-	op->receivers = link_others(op->receivers, before, now);
+	op->contenders = link_others(op->contenders, op->link.listens, now);
+	op->receivers = link_others(op->receivers, op->link.listens, now);
 }
 
 /* Handles an error in answer to EXEC. */
@@ -644,7 +645,7 @@ static void link_op_reply(struct link *link, const redisReply *reply)
 	op->text = NULL;
 	is_read = !is_error && script_read(op, reply, &link->room);
 	if (is_read) {
-		link_count_others(link, op, op->link.listens);
+		link_count_others(link, op);
 		if (op->fence.wanted)
 			link_note_fence_origin(link, op);
 		if (op->status == STORE_OK && op->fence.is_new)
@@ -656,8 +657,7 @@ static void link_op_reply(struct link *link, const redisReply *reply)
 	/* A success is answered after the replicas have confirmed it, other answers at once. */
 	if (waits && is_read && op->status == STORE_OK)
 		return;
-	TAILQ_REMOVE(&link->sent, op, entry);
-	link_count_reply(link, op);
+	link_take_sent(link);
 	if (link_has_again(link) && !is_error && link_overtakes(link, op, is_read))
 		return;
 	if (is_error && in_transaction) {
@@ -677,16 +677,6 @@ static void link_op_reply(struct link *link, const redisReply *reply)
 
 /* ------------------------------------------------------------------ replicas */
 
-/* Takes the op that waited for replicas out of `sent`. */
-static struct store_op *link_take_waiting(struct link *link)
-{
-	struct store_op *op = TAILQ_FIRST(&link->sent);
-
-	TAILQ_REMOVE(&link->sent, op, entry);
-	link_count_reply(link, op);
-	return op;
-}
-
 /* Takes the reply to WAIT: the number of replicas that have the lock. */
 static void link_wait_reply(struct link *link, const redisReply *reply)
 {
@@ -698,18 +688,19 @@ static void link_wait_reply(struct link *link, const redisReply *reply)
 	if (!op)
 		return; /* the op had failed, and was answered before */
 	if (is_number && reply->integer >= (long long)link->setup->wait_replicas) {
-		link_answer(link, link_take_waiting(link));
+		link_answer(link, link_take_sent(link));
 		return;
 	}
-	snprintf(link->too_few, sizeof(link->too_few), "%lld of %u replicas have it",
-		 reply->integer, link->setup->wait_replicas);
-	if (!is_number)
+	if (is_number)
+		snprintf(link->too_few, sizeof(link->too_few), "%lld of %u replicas have it",
+			 reply->integer, link->setup->wait_replicas);
+	else
 		snprintf(link->too_few, sizeof(link->too_few), "it does not wait for replicas: %s",
 			 reply->type == REDIS_REPLY_ERROR ? reply->str : "no number");
 	link->setup->stats->errors++;
 	if (op->verb == STORE_EXTEND) {
 		/* The longer expiry does no harm, so keep it. The core repeats the EXTEND. */
-		link_answer_failure(link, link_take_waiting(link), STORE_UNKNOWN, false,
+		link_answer_failure(link, link_take_sent(link), STORE_UNKNOWN, false,
 				    link->too_few);
 		return;
 	}
@@ -729,7 +720,7 @@ static void link_take_back_reply(struct link *link, const redisReply *reply)
 	if (link_takes_reply_ahead(link, TAILQ_FIRST(&link->sent), reply))
 		return;
 	link->phase = PHASE_COMMAND;
-	link_answer_failure(link, link_take_waiting(link), is_gone ? STORE_REFUSED : STORE_UNKNOWN,
+	link_answer_failure(link, link_take_sent(link), is_gone ? STORE_REFUSED : STORE_UNKNOWN,
 			    false, link->too_few);
 }
 

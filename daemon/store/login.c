@@ -84,10 +84,9 @@ bool password_file_check(const char *path, char *why, size_t size)
 static ssize_t login_password(const struct login *login, char from_file[PASSWORD_MAX + 1],
 			      const char **password, char *why, size_t size)
 {
-	*password = from_file;
+	*password = login->password_file ? from_file : login->password;
 	if (login->password_file)
 		return password_file_read(login->password_file, from_file, why, size);
-	*password = login->password;
 	return login->password ? (ssize_t)strlen(login->password) : -1;
 }
 
@@ -102,21 +101,18 @@ void login_hide(const struct login *login, char *text)
 	explicit_bzero(from_file, sizeof(from_file));
 }
 
-bool login_write(const struct login *login, struct resp *out, bool *is_written, char *why,
-		 size_t size)
+bool login_write(const struct login *login, struct resp *out, char *why, size_t size)
 {
-	const bool is_given = login->password || login->password_file;
 	char from_file[PASSWORD_MAX + 1];
 	const char *password;
 	const ssize_t len = login_password(login, from_file, &password, why, size);
 
-	*is_written = len >= 0;
-	if (*is_written) {
+	if (len >= 0) {
 		resp_command(out, "AUTH", login->user ? 2 : 1);
 		if (login->user)
 			resp_text(out, login->user);
 		resp_bytes(out, password, (size_t)len);
 	}
 	explicit_bzero(from_file, sizeof(from_file));
-	return len >= 0 || !is_given;
+	return len >= 0;
 }

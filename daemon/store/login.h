@@ -20,15 +20,8 @@ struct login {
 /* Return: the login that a url and its settings give; borrows their strings. */
 struct login login_of(const struct url *url, const struct store_settings *settings);
 
-/*
- * login_write - write the AUTH, if there is a password
- * @is_written: out
- * @why: on failure, what is wrong with the password file
- *
- * Return: false when the password cannot be read.
- */
-bool login_write(const struct login *login, struct resp *out, bool *is_written, char *why,
-		 size_t size);
+/* Writes the AUTH of a login with a password. Return: false: @why says what the file's fault is. */
+bool login_write(const struct login *login, struct resp *out, char *why, size_t size);
 
 /*
  * password_file_check - does the file have a usable password?

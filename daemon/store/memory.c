@@ -139,25 +139,20 @@ static struct memory_key *memory_add(struct memory *memory, const char *name)
 }
 
 /*
- * The same rule as in Redis: the wall clock in microseconds, or one more than the last fence if
- * that is larger. So fences keep growing over restarts, and when a mutex moves to another kind of
- * store.
+ * Gives the op a fence, by the same rule as in Redis: the wall clock in microseconds, or one more
+ * than the last fence if that is larger. So fences keep growing over restarts, and when a mutex
+ * moves to another kind of store.
  */
-static int64_t memory_next_fence(const struct memory *memory, int64_t floor)
+static void memory_count(struct memory *memory, struct store_op *op)
 {
 	struct timespec now;
 
-	clock_gettime(CLOCK_REALTIME, &now);
-	return max_us((int64_t)now.tv_sec * 1000000 + now.tv_nsec / 1000,
-		      max_us(memory->fence, floor) + 1);
-}
-
-static void memory_count(struct memory *memory, struct store_op *op)
-{
 	if (!op->fence.wanted)
 		return;
+	clock_gettime(CLOCK_REALTIME, &now);
 	op->fence.is_new = memory->fence == 0;
-	op->fence.value = memory_next_fence(memory, op->fence.floor);
+	op->fence.value = max_us(now.tv_sec * SECOND_US + now.tv_nsec / 1000,
+				 max_us(memory->fence, op->fence.floor) + 1);
 	if (!(op->fence.proposed && op->fence.is_new))
 		memory->fence = op->fence.value;
 }
@@ -170,15 +165,6 @@ static bool memory_is(const struct memory_key *entry, const char *value)
 static int64_t memory_left_ms(const struct memory_key *entry, int64_t now_us)
 {
 	return (entry->expires_us - now_us + 999) / 1000;
-}
-
-/* Answers HELD. @entry: the key that keeps the client out */
-static void memory_hold(struct store_op *op, const struct memory_key *entry, int64_t now_us)
-{
-	op->status = STORE_HELD;
-	op->acquire.other = store_other(entry->value);
-	op->kind = store_kind(entry->value);
-	op->pttl_ms = memory_left_ms(entry, now_us);
 }
 
 /* ------------------------------------------------------------------ writers */
@@ -396,9 +382,12 @@ static void memory_join(struct memory *memory, struct store_op *op, struct memor
 
 	op->writer_waits = writer != NULL;
 	if (is_other || (writer && !member)) {
-		memory_hold(op, entry ? entry : writer, now_us);
-		if (!is_other)
-			op->kind = STORE_KIND_SHARED;
+		const struct memory_key *obstacle = entry ? entry : writer;
+
+		op->status = STORE_HELD;
+		op->acquire.other = store_other(obstacle->value);
+		op->kind = is_other ? store_kind(entry->value) : STORE_KIND_SHARED;
+		op->pttl_ms = memory_left_ms(obstacle, now_us);
 		return;
 	}
 	if (!entry) {
@@ -489,12 +478,13 @@ static bool memory_flush(struct store *store)
 {
 	struct memory *memory = memory_of(store);
 	struct memory_ops turn = TAILQ_HEAD_INITIALIZER(turn);
+	struct store_op *op;
+	struct store_watch *watch;
 	bool called = false;
 
 	/* Ops that done() submits are for the next call, so that the caller runs in between. */
 	TAILQ_CONCAT(&turn, &memory->submitted, entry);
-	while (!TAILQ_EMPTY(&turn)) {
-		struct store_op *op = TAILQ_FIRST(&turn);
+	while ((op = TAILQ_FIRST(&turn))) {
 		int64_t now_us = clock_now_us(memory->clock);
 
 		TAILQ_REMOVE(&turn, op, entry);
@@ -502,9 +492,7 @@ static bool memory_flush(struct store *store)
 		memory_answer(memory, op, now_us);
 		called = true;
 	}
-	while (!LIST_EMPTY(&memory->new_watches)) {
-		struct store_watch *watch = LIST_FIRST(&memory->new_watches);
-
+	while ((watch = LIST_FIRST(&memory->new_watches))) {
 		LIST_REMOVE(watch, entry);
 		LIST_INSERT_HEAD(&memory->watches, watch, entry);
 		watch->is_ready = true;
@@ -584,37 +572,26 @@ static void memory_save(struct store *store, struct record_writer *w)
 		memory_save_key(entry, w);
 }
 
-/* Loads a member of a shared lock. The lock's own record was loaded before. */
-static void memory_load_member(struct memory *memory, const char *name, const struct record *record)
-{
-	char value[LOCK_STRING_SIZE];
-	struct memory_key *entry;
-
-	HASH_FIND_STR(memory->keys, name, entry);
-	if (entry && record_copy_text(record, "value", value, sizeof(value)))
-		memory_add_member(entry, value)->expires_us = record_number(record, "expires_us");
-}
-
+/* Loads the last fence, a key, or a member of a shared lock whose key was loaded before. */
 static void memory_load(struct store *store, const struct record *record)
 {
 	struct memory *memory = memory_of(store);
-	const int64_t fence = record_number(record, "last_fence");
-	char *name = record_text(record, "key"), *shared = record_text(record, "shared");
-	char value[LOCK_STRING_SIZE];
-	struct memory_key *entry = NULL;
+	const bool is_member = record_has(record, "shared");
+	const int64_t expires_us = record_number(record, "expires_us");
+	char *name = record_text(record, is_member ? "shared" : "key"), value[LOCK_STRING_SIZE];
+	struct memory_key *entry;
 
-	if (fence > memory->fence)
-		memory->fence = fence;
-	if (shared)
-		memory_load_member(memory, shared, record);
-	free(shared);
-	if (name)
+	memory->fence = max_us(memory->fence, record_number(record, "last_fence"));
+	if (name && record_copy_text(record, "value", value, sizeof(value))) {
 		HASH_FIND_STR(memory->keys, name, entry);
-	if (name && !entry && record_copy_text(record, "value", value, sizeof(value))) {
-		entry = memory_add(memory, name);
-		memcpy(entry->value, value, sizeof(value));
-		entry->announced = record_text(record, "announced");
-		entry->expires_us = record_number(record, "expires_us");
+		if (is_member && entry) {
+			memory_add_member(entry, value)->expires_us = expires_us;
+		} else if (!is_member && !entry) {
+			entry = memory_add(memory, name);
+			memcpy(entry->value, value, sizeof(value));
+			entry->announced = record_text(record, "announced");
+			entry->expires_us = expires_us;
+		}
 	}
 	free(name);
 }

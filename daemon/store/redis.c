@@ -9,7 +9,6 @@
 
 #include "store/redis.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -20,7 +19,6 @@
 #include "store/watch.h"
 #include "util/alloc.h"
 #include "util/keyed_hash.h"
-#include "util/log.h"
 
 enum {
 	ENDLESS_TOLD_MAX = 256,
@@ -32,7 +30,6 @@ enum {
 
 struct redis {
 	struct store store;
-	const struct store_env *env;
 	struct store_settings settings;
 	struct url url;
 	struct conn_address address;
@@ -109,11 +106,10 @@ static void redis_move_ops(struct redis *redis)
 {
 	for (unsigned i = 0; i < redis->setup.n_links; i++) {
 		struct link *link = &redis->links[i];
-		struct link *quiet = link->state == LINK_DOWN && !TAILQ_EMPTY(&link->waiting)
-					     ? redis_find_quiet(redis)
-					     : NULL;
+		struct link *quiet;
 
-		if (quiet)
+		if (link->state == LINK_DOWN && !TAILQ_EMPTY(&link->waiting) &&
+		    (quiet = redis_find_quiet(redis)))
 			link_take_over(quiet, link);
 	}
 }
@@ -153,7 +149,7 @@ void redis_submit_again(struct store *store, struct store_op *op)
 
 static void redis_submit(struct store *store, struct store_op *op)
 {
-	link_prepare(redis_of(store)->links, op);
+	link_prepare(&redis_of(store)->setup, op);
 	redis_submit_again(store, op);
 }
 
@@ -203,7 +199,6 @@ static void redis_moved(void *arg)
 static void redis_note_endless(struct redis *redis, const char *key)
 {
 	const uint64_t hash = keyed_hash(key, strlen(key));
-	struct log_about about = {.store = redis->store.name};
 
 	for (unsigned i = 0; i < redis->n_endless; i++) {
 		if (redis->endless[i] == hash)
@@ -212,19 +207,16 @@ static void redis_note_endless(struct redis *redis, const char *key)
 	if (redis->n_endless == ENDLESS_TOLD_MAX)
 		return;
 	redis->endless[redis->n_endless++] = hash;
-	log_write(LOG_LEVEL_WARNING, &about,
-		  "%s: what stands at the key %s has no expiry, and was set by another program: "
+	store_log(&redis->store, LOG_LEVEL_WARNING,
+		  "what stands at the key %s has no expiry, and was set by another program: "
 		  "nobody gets the lock until it is deleted%s",
-		  redis->store.name, key,
-		  redis->n_endless == ENDLESS_TOLD_MAX ? "; further ones are not told" : "");
+		  key, redis->n_endless == ENDLESS_TOLD_MAX ? "; further ones are not told" : "");
 }
 
 static void redis_complain(struct redis *redis, enum log_level level, const char *text)
 {
-	struct log_about about = {.store = redis->store.name};
-
-	if (complaint_note(&redis->complaint, text, clock_now_us(redis->env->clock)))
-		log_write(level, &about, "%s: %s", redis->store.name, text);
+	if (complaint_note(&redis->complaint, text, clock_now_us(redis->setup.env->clock)))
+		store_log(&redis->store, level, "%s", text);
 }
 
 /* Notes whether the server takes writes, for its log and for INFO. */
@@ -280,37 +272,32 @@ static bool redis_redirected(struct link *link, struct store_op *op, const char 
 }
 
 /* Logs settings by which a server may lose locks that are held. */
-static void redis_warn(struct redis *redis, const struct link *link)
+static void redis_warn(const struct store *store, const struct handshake *shake)
 {
-	struct log_about about = {.store = redis->store.name};
 	char missing[LINK_TEXT_SIZE];
 
-	if (link->shake.maxmemory > 0 && *link->shake.maxmemory_policy &&
-	    strcmp(link->shake.maxmemory_policy, "noeviction") != 0)
-		log_write(LOG_LEVEL_WARNING, &about,
-			  "%s: with maxmemory-policy %s it may drop locks that are held; set it to "
+	if (shake->maxmemory > 0 && *shake->maxmemory_policy &&
+	    strcmp(shake->maxmemory_policy, "noeviction") != 0)
+		store_log(store, LOG_LEVEL_WARNING,
+			  "with maxmemory-policy %s it may drop locks that are held; set it to "
 			  "noeviction",
-			  redis->store.name, link->shake.maxmemory_policy);
-	if (!link->shake.has_log && !link->shake.has_snapshots)
-		log_write(LOG_LEVEL_WARNING, &about,
-			  "%s: it keeps nothing on disk, so that locks that are held are forgotten "
-			  "when it is restarted; set appendonly to yes",
-			  redis->store.name);
-	else if (!link->shake.has_log)
-		log_write(LOG_LEVEL_INFO, &about,
-			  "%s: it keeps no more than snapshots on disk, so that it forgets the "
-			  "latest "
-			  "locks when it crashes; set appendonly to yes",
-			  redis->store.name);
-	if (link->shake.version > 0 && link->shake.version < SERVER_VERSION(6, 0, 0))
-		log_write(LOG_LEVEL_WARNING, &about,
-			  "%s: it is older than Redis 6.0, with which nothing here was tried",
-			  redis->store.name);
-	handshake_missing(&link->shake, missing, sizeof(missing));
+			  shake->maxmemory_policy);
+	if (!shake->has_log && !shake->has_snapshots)
+		store_log(store, LOG_LEVEL_WARNING,
+			  "it keeps nothing on disk, so that locks that are held are forgotten "
+			  "when it is restarted; set appendonly to yes");
+	else if (!shake->has_log)
+		store_log(store, LOG_LEVEL_INFO,
+			  "it keeps no more than snapshots on disk, so that it forgets the latest "
+			  "locks when it crashes; set appendonly to yes");
+	if (shake->version > 0 && shake->version < SERVER_VERSION(6, 0, 0))
+		store_log(store, LOG_LEVEL_WARNING,
+			  "it is older than Redis 6.0, with which nothing here was tried");
+	handshake_missing(shake, missing, sizeof(missing));
 	if (*missing)
-		log_write(LOG_LEVEL_WARNING, &about,
-			  "%s: it does not know or allow %s; locks work, but not at their best",
-			  redis->store.name, missing);
+		store_log(store, LOG_LEVEL_WARNING,
+			  "it does not know or allow %s; locks work, but not at their best",
+			  missing);
 }
 
 /* May the server be another one than before, or have other data? */
@@ -353,7 +340,7 @@ static void redis_up(struct link *link)
 	redis->store.refuses = NULL;
 	complaint_end(&redis->complaint);
 	if (warn) {
-		redis_warn(redis, link);
+		redis_warn(&redis->store, &link->shake);
 		redis->n_endless = 0;
 	}
 	if (changed && !first)
@@ -367,7 +354,7 @@ static int64_t redis_spare_ms(const struct redis *redis)
 {
 	return redis->setup.wait_replicas > 0
 		       ? 0
-		       : backoff_spread_ms(redis->env->entropy, SPARE_AFTER_MS);
+		       : backoff_spread_ms(redis->setup.env->entropy, SPARE_AFTER_MS);
 }
 
 static void redis_down(struct link *link, const char *text, bool lasting)
@@ -414,11 +401,6 @@ static const struct link_class redis_link_class = {
 static void redis_watch(struct store *store, struct store_watch *watch)
 {
 	watcher_watch(&redis_of(store)->watcher, watch);
-}
-
-static void redis_unwatch(struct store *store, struct store_watch *watch)
-{
-	watcher_unwatch(&redis_of(store)->watcher, watch);
 }
 
 static bool redis_flush(struct store *store)
@@ -495,7 +477,7 @@ static const struct store_class redis_class = {
 	.take_login = redis_take_login,
 	.submit = redis_submit,
 	.watch = redis_watch,
-	.unwatch = redis_unwatch,
+	.unwatch = watcher_unwatch,
 	.flush = redis_flush,
 	.free = redis_free,
 };
@@ -513,7 +495,6 @@ struct store *redis_open(const struct store_env *env, const struct store_setting
 
 	if (owner)
 		redis->owner = *owner;
-	redis->env = env;
 	store_settings_copy(&redis->settings, settings);
 	redis->url = *url;
 	*url = (struct url){0};
@@ -533,7 +514,7 @@ struct store *redis_open(const struct store_env *env, const struct store_setting
 		.has_queue = true,
 	};
 	redis->setup = (struct link_setup){
-		.env = redis->env,
+		.env = env,
 		.class = &redis_link_class,
 		.name = redis->url.name,
 		.db = redis->url.db,
@@ -550,8 +531,7 @@ struct store *redis_open(const struct store_env *env, const struct store_setting
 			.env = env,
 			.url = &redis->url,
 			.login = &redis->sentinel_login,
-			.tls = redis->url.sentinel_tls ? redis->own_tls : NULL,
-			.master_tls = redis->own_tls,
+			.tls = redis->own_tls,
 			.connect_timeout_ms = settings->connect_timeout_ms,
 			.moved = redis_moved,
 			.arg = redis,

@@ -364,12 +364,6 @@ static enum script_id add_exclusive(struct words *words, const struct store_op *
 
 /* ------------------------------------------------------------------ commands */
 
-void script_write_load(struct resp *out, enum script_id id)
-{
-	resp_command(out, "SCRIPT LOAD", 1);
-	resp_text(out, script_texts[id]);
-}
-
 /*
  * Put before a script that is sent with the lock's key as its only declared key. The other keys are
  * sent as arguments, and this text moves them to KEYS. %zu: the number of keys; %s: the script
@@ -486,13 +480,6 @@ const redisReply *script_guarded_reply(const redisReply *reply)
 bool script_needs_replicas(const struct store_op *op)
 {
 	return op->verb == STORE_ACQUIRE || op->verb == STORE_REPLACE || op->verb == STORE_EXTEND;
-}
-
-void script_write_wait(struct resp *out, unsigned n_replicas, int64_t timeout_ms)
-{
-	resp_command(out, "WAIT", 2);
-	resp_integer(out, n_replicas);
-	resp_integer(out, timeout_ms > 0 ? timeout_ms : 1); /* 0 would mean no timeout */
 }
 
 void script_write_take_back(struct resp *out, const struct store_op *op,

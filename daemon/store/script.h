@@ -88,9 +88,6 @@ struct script_caller {
  */
 char *script_channel(const struct store_key *key, int db);
 
-/* Writes the SCRIPT LOAD of a script. */
-void script_write_load(struct resp *out, enum script_id id);
-
 enum script_form {
 	SCRIPT_SHORT, /* EVALSHA */
 	SCRIPT_WHOLE, /* EVAL with the script's text, after which EVALSHA works again */
@@ -116,8 +113,6 @@ const redisReply *script_guarded_reply(const redisReply *reply);
 
 /* Does the op only succeed when enough replicas have its result? */
 bool script_needs_replicas(const struct store_op *op);
-/* Writes a WAIT, which ends when n_replicas have all earlier commands, or after the timeout. */
-void script_write_wait(struct resp *out, unsigned n_replicas, int64_t timeout_ms);
 /* Writes a RELEASE of the lock that an ACQUIRE or REPLACE has just set. */
 void script_write_take_back(struct resp *out, const struct store_op *op,
 			    const struct script_caller *caller, enum script_form form);

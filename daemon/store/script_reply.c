@@ -111,13 +111,14 @@ static bool is_fence(int64_t number)
 /* Reads the reply to EXEC. The fence is 0 if it is too small, since the fence counter was lost. */
 static bool script_read_transaction(struct store_op *op, const redisReply *reply)
 {
+	int64_t fence;
+
 	if (reply->type != REDIS_REPLY_ARRAY || reply->elements != 2 ||
 	    !script_read_plain(op, reply->element[0]))
 		return false;
-	if (op->status == STORE_OK && reply_integer(reply, 1, &op->fence.value) &&
-	    op->fence.value > op->fence.floor && is_fence(op->fence.value))
-		return true;
-	op->fence.value = 0;
+	if (op->status == STORE_OK && reply_integer(reply, 1, &fence) && fence > op->fence.floor &&
+	    is_fence(fence))
+		op->fence.value = fence;
 	return true;
 }
 

@@ -358,7 +358,7 @@ struct sentinel *sentinel_new(const struct sentinel_setup *setup)
 	sentinel->setup = *setup;
 	sentinel->name = url->master;
 	sentinel->address.host = sentinel->current.host;
-	sentinel->address.tls = setup->master_tls;
+	sentinel->address.tls = setup->tls;
 	sentinel->n_peers = url->n_hosts;
 	for (unsigned i = 0; i < sentinel->n_peers; i++) {
 		struct sentinel_peer *peer = &sentinel->peers[i];
@@ -367,7 +367,7 @@ struct sentinel *sentinel_new(const struct sentinel_setup *setup)
 		peer->address = (struct conn_address){
 			.host = url->hosts[i].host,
 			.port = url->hosts[i].port,
-			.tls = setup->tls,
+			.tls = url->sentinel_tls ? setup->tls : NULL,
 		};
 		conn_init(&peer->ask, setup->env, setup->login, &ask_class);
 		conn_init(&peer->ear, setup->env, setup->login, &ear_class);

@@ -14,11 +14,9 @@ struct sentinel;
 
 struct sentinel_setup {
 	const struct store_env *env;
-	const struct url *url; /* URL_SENTINEL: the sentinels, and the master's name */
-	const struct login
-		*login;		/* for the sentinels, not for the master; its members may change */
-	struct tls *tls;	/* for the sentinels; borrowed; NULL: no TLS */
-	struct tls *master_tls; /* for the master; borrowed; NULL: no TLS */
+	const struct url *url;	   /* URL_SENTINEL: the sentinels, and the master's name */
+	const struct login *login; /* for the sentinels only; its members may change */
+	struct tls *tls; /* for the master, and with url->sentinel_tls for all; NULL: no TLS */
 	int64_t connect_timeout_ms;
 	/* The master's address has changed. Never called from inside a function of this header. */
 	void (*moved)(void *arg);

@@ -9,8 +9,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "store/script.h"
-#include "store/server_error.h"
+#include "proto/name.h"
+
 #include "util/alloc.h"
 #include "util/keyed_hash.h"
 
@@ -66,55 +66,13 @@ static struct watcher_channel *watcher_find(const struct watcher *watcher, const
 	return channel;
 }
 
-static struct watcher_channel *watcher_find_of(const struct watcher *watcher,
-					       const struct store_key *key)
-{
-	struct watcher_channel *channel;
-	char *name;
-
-	if (!watcher->channels)
-		return NULL;
-	name = script_channel(key, watcher->setup->db);
-	channel = watcher_find(watcher, name);
-	free(name);
-	return channel;
-}
-
-static struct watcher_channel *watcher_add(struct watcher *watcher, const char *name)
-{
-	const size_t len = strlen(name);
-	struct watcher_channel *channel = xcalloc(1, sizeof(*channel) + len + 1);
-
-	channel->watcher = watcher;
-	memcpy(channel->name, name, len + 1);
-	LIST_INIT(&channel->watches);
-	HASH_ADD_KEYPTR(hh, watcher->channels, channel->name, len, channel);
-	return channel;
-}
-
-static void watcher_mark(struct watcher *watcher, struct watcher_channel *channel)
+/* Lets the next flush subscribe to the channel, unsubscribe, or free it. */
+static void watcher_mark(struct watcher_channel *channel)
 {
 	if (channel->is_dirty)
 		return;
 	channel->is_dirty = true;
-	TAILQ_INSERT_TAIL(&watcher->dirty, channel, dirty_entry);
-}
-
-static void watcher_unmark(struct watcher *watcher, struct watcher_channel *channel)
-{
-	if (channel->is_dirty)
-		TAILQ_REMOVE(&watcher->dirty, channel, dirty_entry);
-	channel->is_dirty = false;
-}
-
-/* Frees a channel without watches. Must not be called inside a callback of a watch. */
-static void watcher_drop_unused(struct watcher *watcher, struct watcher_channel *channel)
-{
-	if (!LIST_EMPTY(&channel->watches) || channel->asked || channel->n_pending > 0)
-		return;
-	watcher_unmark(watcher, channel);
-	HASH_DEL(watcher->channels, channel);
-	free(channel);
+	TAILQ_INSERT_TAIL(&channel->watcher->dirty, channel, dirty_entry);
 }
 
 /*
@@ -149,8 +107,11 @@ void watcher_watch(struct watcher *watcher, struct store_watch *watch)
 	struct watcher_channel *channel = watcher_find(watcher, name);
 
 	if (!channel) {
-		channel = watcher_add(watcher, name);
+		channel = xcalloc(1, sizeof(*channel) + strlen(name) + 1);
+		channel->watcher = watcher;
 		channel->with_own = watch->queues;
+		strcpy(channel->name, name);
+		HASH_ADD_STR(watcher->channels, name, channel);
 	}
 	free(name);
 	if (LIST_EMPTY(&channel->watches))
@@ -158,29 +119,23 @@ void watcher_watch(struct watcher *watcher, struct store_watch *watch)
 	watch->is_ready = false;
 	watch->private = channel;
 	LIST_INSERT_HEAD(&channel->watches, watch, entry);
-	watcher_mark(watcher, channel);
+	watcher_mark(channel);
 }
 
-void watcher_unwatch(struct watcher *watcher, struct store_watch *watch)
+void watcher_unwatch(struct store *store, struct store_watch *watch)
 {
 	struct watcher_channel *channel = watch->private;
 
+	(void)store;
 	if (channel->cursor == watch)
 		channel->cursor = LIST_NEXT(watch, entry);
 	LIST_REMOVE(watch, entry);
 	watch->is_ready = false;
 	watch->private = NULL;
 	if (LIST_EMPTY(&channel->watches)) {
-		watcher->n_watched--;
-		watcher_mark(watcher, channel);
+		channel->watcher->n_watched--;
+		watcher_mark(channel);
 	}
-}
-
-struct watcher *watcher_with(const struct store_watch *watch)
-{
-	const struct watcher_channel *channel = watch->private;
-
-	return channel->watcher;
 }
 
 void watcher_hand_over(struct watcher *watcher,
@@ -197,7 +152,7 @@ void watcher_hand_over(struct watcher *watcher,
 
 			next = LIST_NEXT(watch, entry);
 			if (to != watcher) {
-				watcher_unwatch(watcher, watch);
+				watcher_unwatch(NULL, watch);
 				watcher_watch(to, watch);
 			}
 		}
@@ -206,8 +161,14 @@ void watcher_hand_over(struct watcher *watcher,
 
 enum link_listens watcher_listens(const struct watcher *watcher, const struct store_key *key)
 {
-	const struct watcher_channel *channel = watcher_find_of(watcher, key);
+	const struct watcher_channel *channel;
+	char *name;
 
+	if (!watcher->channels)
+		return LINK_DEAF;
+	name = script_channel(key, watcher->setup->db);
+	channel = watcher_find(watcher, name);
+	free(name);
 	if (!channel || (!channel->asked && channel->n_pending == 0))
 		return LINK_DEAF;
 	return channel->n_pending > 0 ? LINK_UNSURE : LINK_LISTENS;
@@ -259,12 +220,16 @@ static void watcher_ask(struct watcher *watcher, enum watcher_request kind, cons
 	watcher_expect(watcher, kind, channel);
 }
 
-/* Sends one command for each channel, since a forbidden channel makes the whole command fail. */
+/*
+ * Brings a marked channel up to date; may free it. Each channel has a command of its own, since a
+ * forbidden channel makes the whole command fail. Return: whether a callback of a watch was called.
+ */
 static bool watcher_settle(struct watcher *watcher, struct watcher_channel *channel)
 {
 	bool wanted = !LIST_EMPTY(&channel->watches);
 
-	watcher_unmark(watcher, channel);
+	TAILQ_REMOVE(&watcher->dirty, channel, dirty_entry);
+	channel->is_dirty = channel->this_round = false;
 	if (watcher->conn.established && wanted && !channel->asked && !channel->denied) {
 		channel->asked = true;
 		watcher_ask(watcher, REPLY_SUBSCRIBE, "SUBSCRIBE", channel);
@@ -274,7 +239,10 @@ static bool watcher_settle(struct watcher *watcher, struct watcher_channel *chan
 	}
 	if (wanted && channel->confirmed)
 		return watcher_call(channel, true, STORE_MESSAGE_FREE);
-	watcher_drop_unused(watcher, channel);
+	if (!wanted && !channel->asked && channel->n_pending == 0) {
+		HASH_DEL(watcher->channels, channel);
+		free(channel);
+	}
 	return false;
 }
 
@@ -307,10 +275,8 @@ bool watcher_flush(struct watcher *watcher)
 	/* Callbacks may mark further channels. The next flush handles those. */
 	TAILQ_FOREACH (channel, &watcher->dirty, dirty_entry)
 		channel->this_round = true;
-	while ((channel = TAILQ_FIRST(&watcher->dirty)) && channel->this_round) {
-		channel->this_round = false;
+	while ((channel = TAILQ_FIRST(&watcher->dirty)) && channel->this_round)
 		any = watcher_settle(watcher, channel) || any;
-	}
 	conn_flush(&watcher->conn);
 	return any;
 }
@@ -331,7 +297,7 @@ static void watcher_set_down(struct watcher *watcher)
 		channel->n_pending = 0;
 		LIST_FOREACH (watch, &channel->watches, entry)
 			watch->is_ready = false;
-		watcher_mark(watcher, channel);
+		watcher_mark(channel);
 	}
 	if (watcher->n_watched > 0)
 		conn_wake_in(&watcher->conn,
@@ -353,22 +319,16 @@ void watcher_reconnect(struct watcher *watcher)
 
 static void watcher_set_up(struct watcher *watcher)
 {
-	struct watcher_channel *channel, *next;
-
 	conn_established(&watcher->conn);
-	watcher->heard = true;
 	conn_wake_in(&watcher->conn, PING_INTERVAL_MS);
-	HASH_ITER (hh, watcher->channels, channel, next)
-		watcher_mark(watcher, channel);
 	/* The flush at the end of this turn writes the subscriptions. */
+	for (struct watcher_channel *each = watcher->channels; each; each = each->hh.next)
+		watcher_mark(each);
 }
 
 static void watcher_opened(struct conn *conn)
 {
-	struct watcher *watcher = watcher_of(conn);
-
-	resp_command(&conn->out, "CLIENT SETNAME redmutexd-watch", 0);
-	watcher_expect(watcher, REPLY_SETNAME, NULL);
+	watcher_ask(watcher_of(conn), REPLY_SETNAME, "CLIENT SETNAME redmutexd-watch", NULL);
 }
 
 /* Has there been no watch for IDLE_CLOSE_US? */
@@ -409,12 +369,10 @@ static void watcher_woken(struct conn *conn)
 /* Is @word in a message such as "free,want <id>"? @id: the space before the sender's id */
 static bool message_says(const char *text, const char *id, const char *word)
 {
-	const size_t len = strlen(word);
-
 	while (text < id) {
 		const size_t n = strcspn(text, ", ");
 
-		if (n == len && memcmp(text, word, len) == 0)
+		if (span_equals((struct span){text, n}, word))
 			return true;
 		text += n + 1;
 	}
@@ -439,7 +397,6 @@ static void watcher_message(struct watcher *watcher, const redisReply *reply)
 	const char *name = reply->element[1]->str, *text = reply->element[2]->str;
 	const char *id = text ? strchr(text, ' ') : NULL;
 	struct watcher_channel *channel;
-	bool free, want;
 
 	if (!name || !id)
 		return;
@@ -447,17 +404,15 @@ static void watcher_message(struct watcher *watcher, const redisReply *reply)
 		watcher_own_message(watcher, name, STORE_MESSAGE_TURN);
 	if (message_says(text, id, "first"))
 		watcher_own_message(watcher, name, STORE_MESSAGE_FIRST);
-	free = message_says(text, id, "free");
-	want = message_says(text, id, "want");
 	channel = watcher_find(watcher, name);
 	if (!channel || strcmp(id + 1, watcher->setup->env->daemon_id) == 0)
 		return;
 	/* Report "want" first: on "free" the core needs to know whether other daemons wait. */
-	if (want)
+	if (message_says(text, id, "want"))
 		watcher_call(channel, false,
 			     message_says(text, id, "enter") ? STORE_MESSAGE_ENTER
 							     : STORE_MESSAGE_WANT);
-	if (free)
+	if (message_says(text, id, "free"))
 		watcher_call(channel, false, STORE_MESSAGE_FREE);
 }
 
@@ -476,7 +431,7 @@ static void watcher_answered(struct watcher *watcher, struct watcher_channel *ch
 		watcher_call(channel, true, STORE_MESSAGE_FREE);
 		return;
 	}
-	watcher_mark(watcher, channel); /* the next flush frees the channel if it is not needed */
+	watcher_mark(channel); /* the next flush frees the channel if it is not needed */
 }
 
 static void watcher_reply(struct conn *conn, const redisReply *reply)

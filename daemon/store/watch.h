@@ -34,9 +34,8 @@ void watcher_init(struct watcher *watcher, const struct link_setup *setup);
 void watcher_deinit(struct watcher *watcher);
 
 void watcher_watch(struct watcher *watcher, struct store_watch *watch);
-void watcher_unwatch(struct watcher *watcher, struct store_watch *watch);
-/* Return: the watcher that has the watch. */
-struct watcher *watcher_with(const struct store_watch *watch);
+/* For store_class.unwatch. The watch knows its watcher, so @store is not used. */
+void watcher_unwatch(struct store *store, struct store_watch *watch);
 /*
  * watcher_hand_over - move watches to other watchers
  * @where: returns the right watcher for a watch
