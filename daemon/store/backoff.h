@@ -7,7 +7,7 @@
 
 #include "core/clock.h"
 
-/* Return: a random time of up to max_ms, which is less than a minute. */
+/* Return: a random time from 0 to @max_ms. @max_ms must be less than a minute. */
 static inline int64_t backoff_random_ms(struct entropy *entropy, int64_t max_ms)
 {
 	uint16_t chance;

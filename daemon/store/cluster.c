@@ -377,6 +377,7 @@ static void cluster_free(struct store *store)
 	free(cluster);
 }
 
+/* Each node takes the login of the same node in @other, once that node has logged in. */
 static bool cluster_take_login(struct store *store, const struct store *other)
 {
 	struct cluster *cluster = cluster_of(store);

@@ -149,7 +149,7 @@ void detour_refuse_all(struct cluster *cluster, struct detour *detour, const cha
 
 /*
  * Refuses parked ops that have too little time left for a node's answer, since a timeout would
- * close the connection to the node. Behind the first op with enough time, all ops have enough.
+ * close the connection to the node. The ops are in the order of their deadlines.
  */
 static bool detour_refuse_late(struct cluster *cluster, struct detour *detour)
 {

@@ -161,7 +161,7 @@ static void cluster_map(struct cluster *cluster, const redisReply *hash_slots)
 	cluster->known = true;
 }
 
-/* The node that was asked has not sent the map. Asks the next one. */
+/* Called if the node that was asked has not sent the map. Asks the next node, or ends the round. */
 static void cluster_not_told(struct cluster *cluster, const char *error, bool lasting)
 {
 	snprintf(cluster->failure, sizeof(cluster->failure),

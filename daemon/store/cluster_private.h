@@ -43,7 +43,7 @@ struct node {
 	int64_t idle_since_us;
 };
 
-/* Exists for a hash slot that moves to another node, or that has an unsettled command. */
+/* The state of a hash slot while it moves to another node, or has an unsettled command. */
 struct detour {
 	TAILQ_ENTRY(detour) entry; /* link in cluster->closed, the list of closed hash slots */
 	struct hash_slot *hash_slot;
@@ -56,7 +56,7 @@ struct detour {
 	char why[LINK_TEXT_SIZE]; /* why a node sent the last op back, for people */
 	/* A node may still carry out a command that was lost with its connection. */
 	bool in_doubt;
-	/* That node; NULL: there are several such nodes, or the node was closed. */
+	/* The node of the lost command; NULL: there are several, or the node was closed. */
 	struct node *unsettled;
 	int64_t doubt_over_us;
 };
@@ -96,7 +96,7 @@ struct cluster {
 	int64_t round_ended_us;
 	bool known; /* a map has been received */
 	bool lasting;
-	char failure[LINK_TEXT_SIZE]; /* why no node sent a map last time; empty: one did */
+	char failure[LINK_TEXT_SIZE]; /* why the last round got no map; empty: it got one */
 	struct complaint complaint;
 	struct hash_slot hash_slots[N_HASH_SLOTS];
 };

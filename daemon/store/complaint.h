@@ -9,7 +9,7 @@
 #include <stdint.h>
 
 struct complaint {
-	char text[256]; /* the last reason; empty: the server can be used */
+	char text[256]; /* the reason that was logged last; empty: the server can be used */
 	unsigned n;	/* number of reasons that were logged since the server was last usable */
 	int64_t told_us;
 };

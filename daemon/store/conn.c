@@ -51,7 +51,7 @@ static void *conn_make_array(const redisReadTask *task, reply_count n)
 	return of_hiredis.createArray(task, n);
 }
 
-/* Each lock gets this reply twice. To allocate it would add 3 % to the cost of a lock. */
+/* A lock with a fence gets this reply twice. Allocating it would add 3 % to the lock's cost. */
 static redisReply queued = {.type = REDIS_REPLY_STATUS, .str = (char[]){"QUEUED"}, .len = 6};
 
 static void *conn_make_string(const redisReadTask *task, char *text, size_t len)
@@ -215,7 +215,7 @@ static void conn_connected(struct conn *conn)
 		conn_fail(conn, "%s", why);
 }
 
-/* Takes over the context of a connection attempt. Return: 0, or an errno. */
+/* Stores the context of a new socket, and sets up its events. Return: 0, or an errno. */
 static int conn_take_context(struct conn *conn, redisContext *context)
 {
 	int error = context && context->err ? errno : 0, on = 1;

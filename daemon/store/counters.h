@@ -16,14 +16,17 @@
 enum { COUNTERS_MAX = 2500, COUNTER_N_TTLS = 5 };
 
 struct counters {
-	/* For each ttl: grows by ttl / COUNTERS_MAX with each counter, and starts from now. */
+	/*
+	 * For each ttl: a new counter moves this time ahead by ttl / COUNTERS_MAX. The ttl is used
+	 * up while the time is a whole ttl in the future.
+	 */
 	int64_t booked_until_us[COUNTER_N_TTLS];
 };
 
-/* Scripts renew a ttl once in ten minutes, so the first one keeps a counter for an hour. */
+/* The longest ttl is an hour plus ten minutes, since scripts renew it only every ten minutes. */
 static const int64_t counter_ttls_ms[COUNTER_N_TTLS] = {70 * 60000, 5 * 60000, 20000, 1000, 100};
 
-/* The longest ttl that is not used up, as an index. The shortest is always available. */
+/* Return: the index of the longest ttl that is not used up. The shortest is always available. */
 static inline unsigned char counters_choose(const struct counters *counters, int64_t now_us)
 {
 	unsigned char i = 0;
@@ -34,7 +37,7 @@ static inline unsigned char counters_choose(const struct counters *counters, int
 	return i;
 }
 
-/* Notes that the server has made a counter. @i: as counters_choose() gave it for the command */
+/* Notes that a command has created a counter. @i: the command's result of counters_choose() */
 static inline void counters_note_new(struct counters *counters, unsigned i, int64_t now_us)
 {
 	counters->booked_until_us[i] = max_us(counters->booked_until_us[i], now_us) +

@@ -12,7 +12,7 @@ struct store_env {
 	struct clock *clock;
 	struct entropy *entropy;
 	char daemon_id[33]; /* random hex digits, by which a daemon recognises its messages */
-	/* Called first in each callback from the loop, to handle what is due. May be NULL. */
+	/* Called first in each callback from the loop, to run the core's timers. May be NULL. */
 	void (*turn)(void *arg);
 	void *arg;
 };

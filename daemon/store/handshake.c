@@ -87,7 +87,7 @@ void handshake_kill(struct handshake *shake, int64_t client_id, struct resp *out
 	shake->step = shake->last_step = STEP_KILL;
 }
 
-/* ------------------------------------------------------------------ what the server says */
+/* ------------------------------------------------------------------ replies */
 
 /* Copies the value of the line "field:value" from a text of INFO; empty: no such line. */
 static void info_field(const char *info, const char *field, char *value, size_t size)
@@ -179,7 +179,7 @@ static enum handshake_result handshake_take_error(struct handshake *shake, unsig
 		break;
 	case STEP_EVAL:
 	case STEP_EVALSHA:
-		/* An unknown script, or no right to PROBE_KEY, still shows that scripts run. */
+		/* Errors about the unknown digest, or the right to PROBE_KEY, are expected. */
 		if (server_error_is_about_scripts(error)) {
 			shake->missing |= step_bit(step);
 			snprintf(shake->why, sizeof(shake->why), "%s", error);

@@ -2,8 +2,8 @@
 #ifndef REDMUTEXD_STORE_HANDSHAKE_H
 #define REDMUTEXD_STORE_HANDSHAKE_H
 /*
- * The first commands on a connection after the login: database, name. The replies tell which server
- * it is, which commands it allows, and the digests of the scripts.
+ * The first commands after the login. They select the database, name the connection and load the
+ * scripts. Their replies tell which server this is, and which commands it allows.
  */
 #include <hiredis/hiredis.h>
 #include <stdbool.h>
@@ -33,7 +33,7 @@ struct handshake {
 	bool needs_replicas; /* min-replicas-to-write is set */
 	uint32_t missing;    /* a bit for each command that the server refused */
 	bool kills;	     /* handshake_kill() was called */
-	bool killed;	     /* the connection that it named has ended */
+	bool killed;	     /* the server has confirmed that the killed connection has ended */
 
 	/* The reason for HANDSHAKE_FAILED, and whether it lasts until an administrator acts. */
 	bool lasting;

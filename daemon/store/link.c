@@ -21,7 +21,7 @@ enum {
 	ASKED_SHARE = 10,
 	WHERE_WAIT_MS = 5, /* pause before where() is called again */
 	IDLE_AFTER_US = 1000000,
-	/* The most that link_turn_ms() returns. Commands wait for a connection longer than that. */
+	/* The limit of link_turn_ms(). It is shorter than the usual timeout of a waiting op. */
 	TURN_MAX_MS = 500,
 };
 
@@ -43,7 +43,7 @@ void link_note_answered(struct link *link)
 		link->doubt.over_us = link_now_us(link) + STORE_UNSETTLED_US;
 }
 
-/* ------------------------------------------------------------------ down and up again */
+/* ------------------------------------------------------------------ failures and retries */
 
 static void link_retry_in(struct link *link, int64_t ms)
 {
@@ -216,7 +216,10 @@ static void link_set_up(struct link *link)
 	link->failed = link->resumes = false;
 }
 
-/* Called after the handshake. First tells the server to close the lost connection in `doubt`. */
+/*
+ * Called after the handshake. If the server may still have the lost connection in `doubt`, sends a
+ * CLIENT KILL first, and is called again after its reply.
+ */
 static void link_greeted(struct link *link)
 {
 	struct handshake *shake = &link->shake;
@@ -267,8 +270,8 @@ static void link_reply(struct conn *conn, const redisReply *reply)
 
 /*
  * Servers and proxies close connections that have been idle for a while. That is no fault: the link
- * reconnects at once, and counts as connected meanwhile. A connection that was closed within a
- * second was not idle: there the usual back-off keeps both sides from reconnecting all the time.
+ * reconnects at once, and counts as connected meanwhile. A connection that is closed within its
+ * first second counts as a failure, so that the link backs off instead of reconnecting in a loop.
  */
 static bool link_was_idle(const struct link *link)
 {
@@ -306,7 +309,7 @@ static const struct conn_class link_conn_class = {
 	.max_pause_ms = LINK_MAX_PAUSE_MS,
 };
 
-/* ------------------------------------------------------------------ birth and end */
+/* ------------------------------------------------------------------ creation and end */
 
 void link_init(struct link *link, const struct link_setup *setup, int64_t delay_ms)
 {

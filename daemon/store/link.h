@@ -31,7 +31,8 @@ enum { LINK_TEXT_SIZE = 256, LINK_FIRST_PAUSE_MS = 20, LINK_MAX_PAUSE_MS = 1000 
  *
  *	how		enum link_how: the way to write the op
  *	listens		enum link_listens: did this daemon subscribe when the op was written?
- *	n_ahead		replies that come before the op's own: to ASKING, MULTI, queued commands
+ *	n_ahead		number of replies before the op's own: to ASKING, the probe of a LOOK,
+ *			MULTI and queued commands
  *	counter_ttl	the result of counters_choose() when the op was written
  *	again		the server lacked the op's script, so the op is sent with the script's text
  *	returned	for cluster_detour.c: a node has sent the op back
@@ -105,8 +106,8 @@ struct link_setup {
 /*
  * link_turn_ms - a random pause before a connection to a server that was away
  *
- * All hosts come back at the same time. With this pause, the server gets about one connection in a
- * millisecond.
+ * Without it, all hosts would reconnect at the same time. With it, the server gets about one new
+ * connection in a millisecond.
  */
 int64_t link_turn_ms(const struct link_setup *setup);
 
@@ -199,7 +200,7 @@ bool link_settled(struct link *link);
 void link_note_answered(struct link *link);
 /* Writes the waiting ops. Return: whether done() was called. */
 bool link_flush(struct link *link);
-/* Connects again after this time only. The link must be down. */
+/* Postpones the next attempt to connect: it is due in @ms. The link must be down. */
 void link_give_up(struct link *link, int64_t ms);
 /*
  * link_reconnect - connect again, because the server or the login has changed

@@ -220,9 +220,9 @@ static void link_write_prefix(struct link *link, struct store_op *op)
 }
 
 /*
- * Would the server grant a lock now? A server that is full or read-only still answers LOOK. So a
- * write that needs memory goes before it. This write changes nothing: there is a channel with that
- * name, but never a key.
+ * Does a probe go before the op? A server that is full or read-only grants no locks, but still
+ * answers a LOOK. The probe is a SET XX, which such a server refuses. It changes nothing, since its
+ * key has the name of the channel and never exists.
  */
 static bool link_probes(const struct store_op *op)
 {
@@ -238,7 +238,7 @@ static void link_write_probe(struct link *link, struct store_op *op)
 	op->link.n_ahead++;
 }
 
-/* Takes a reply to ASKING, MULTI or a queued command. Return: false if it is the op's own reply. */
+/* Takes a reply that op->link.n_ahead counts. Return: false if it is the op's own reply. */
 static bool link_takes_reply_ahead(struct link *link, struct store_op *op, const redisReply *reply)
 {
 	if (op->link.n_ahead == 0)
@@ -317,7 +317,7 @@ static void link_prepare_fence(struct link *link, struct store_op *op, enum scri
 /* Sets fence.origin in the answer: the token with which the next op gets its fence by an INCR. */
 static void link_note_fence_origin(const struct link *link, struct store_op *op)
 {
-	/* A host in the queue keeps its token for its turn. Only a stored fence makes a new one. */
+	/* A daemon that waits in the queue of hosts keeps its old token, for use in its turn. */
 	if (op->status == STORE_HELD && op->queuing.on)
 		return;
 	if (op->status != STORE_OK || !op->fence.value)
@@ -491,6 +491,7 @@ static void link_overtaken(struct link *link, struct store_op *op, bool was_free
 /*
  * Called when an op was carried out before earlier ones, whose scripts were missing. If the op has
  * changed nothing, it is carried out once more, after the earlier ones of its mutex.
+ * @is_read: the reply was understood, and the op has its answer
  * Return: whether the op is carried out once more.
  */
 static bool link_overtakes(struct link *link, struct store_op *op, bool is_read)
@@ -581,7 +582,10 @@ static void link_op_error(struct link *link, struct store_op *op, const char *wh
 	link_answer_failure(link, op, STORE_REFUSED, lasting, error);
 }
 
-/* Return: how many of n subscribers are other daemons; -1: there may be one, or none. */
+/*
+ * Return: how many of n subscribers are other daemons; -1: there may be one, or none.
+ * @before, @now: whether this daemon subscribed when the op was written, and when it was answered
+ */
 static int64_t link_others(int64_t n, enum link_listens before, enum link_listens now)
 {
 	if (n <= 0)
@@ -610,8 +614,8 @@ static void link_transaction_error(struct link *link, struct store_op *op, const
 	const bool aborted = strncmp(error, "EXECABORT", 9) == 0;
 
 	/*
-	 * The server refused a command of the transaction, or a node of a cluster EXEC itself,
-	 * since the hash slot has moved meanwhile. None of the commands was carried out.
+	 * No command was carried out: the server has refused one of them, or a node of a cluster
+	 * has refused the EXEC because the hash slot has moved meanwhile.
 	 */
 	if (aborted || server_error_classify(error) == SERVER_ERROR_REDIRECT) {
 		if (script_is_transaction(op))

@@ -28,7 +28,7 @@ struct memory_key {
 	char *announced; /* the announcement of the holder, or NULL */
 	int64_t expires_us;
 	LIST_HEAD(, memory_member) members; /* of a shared lock, whose `value` is STORE_MARKER */
-	/* The key is written ahead if written_in is memory->attempt. Then it has this entry. */
+	/* If written_in is memory->attempt, the key is written ahead as the entry ahead_no. */
 	uint32_t written_in, ahead_no;
 	TAILQ_ENTRY(memory_key) entry; /* in memory->written, or else in memory->unwritten */
 	char name[];
@@ -67,7 +67,7 @@ static void memory_drop_member(struct memory_member *member)
 	free(member);
 }
 
-/* To be called before a key changes. */
+/* To be called before a key changes. Voids the records that were written ahead for it. */
 static void memory_outdate(struct memory *memory, struct memory_key *entry)
 {
 	if (entry->written_in != memory->attempt)
@@ -108,7 +108,7 @@ static void memory_sweep(struct memory *memory, int64_t now_us)
 	}
 }
 
-/* Finds a key for a command, which may change it. */
+/* Finds a key that has not expired. Outdates it, since the caller may change it. */
 static struct memory_key *memory_find(struct memory *memory, const char *name, int64_t now_us)
 {
 	struct memory_key *entry;

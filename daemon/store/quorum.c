@@ -378,7 +378,7 @@ void quorum_submit_round(struct quorum *quorum, struct store_op *op)
 	round->ask = *op;
 	round->ask.key = copy_keys(op->key, slots_of(op).n);
 	round->ask.announce = op->announce ? xstrdup(op->announce) : NULL;
-	round->ask.acquire.plain = false; /* a plain ACQUIRE would not tell who holds the lock */
+	round->ask.acquire.plain = false; /* a plain ACQUIRE does not report the other value */
 	round->ask.fence.wanted =
 		op->fence.wanted && (op->verb == STORE_ACQUIRE || op->verb == STORE_REPLACE);
 	round->ask.fence.proposed = round->ask.fence.wanted;
@@ -471,7 +471,7 @@ static void member_event(struct store_listener *listener, struct store *member,
 		store_tell(&quorum->store, event);
 }
 
-/* ------------------------------------------------------------------ birth and end */
+/* ------------------------------------------------------------------ creation and end */
 
 /* Answers all open commands, and those that done() submits meanwhile. */
 static void answer_all(struct round_list *rounds)

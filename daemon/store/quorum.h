@@ -12,12 +12,12 @@
  *			REFUSED; it is UNKNOWN only if the quorum is freed meanwhile.
  *	EXTEND, REPLACE	Once a majority has the value, members that have lost it get it again.
  *	leftover	Members may still have a value that is no lock. The caller removes it.
- *	settled		An answer is settled if those of a majority are.
+ *	settled		An answer is settled if a majority of the members gave settled answers.
  */
 #include "core/clock.h"
 #include "core/store.h"
 
-/* Given to a quorum by its owner. */
+/* The clock and the timer that the owner of a quorum provides. */
 struct quorum_env {
 	struct clock *clock;
 	/*

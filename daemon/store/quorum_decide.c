@@ -12,7 +12,7 @@
 #include "store/quorum_private.h"
 #include "util/histogram.h"
 
-/* ------------------------------------------------------------------ what follows */
+/* ------------------------------------------------------------------ follow-up commands */
 
 void quorum_raise_part(struct part *part)
 {
@@ -70,7 +70,7 @@ void quorum_follow_up(struct part *part)
 		fill_part(part, footprint);
 }
 
-/* ------------------------------------------------------------------ what members report */
+/* ------------------------------------------------------------------ the members' answers */
 
 /* Return: the number of members that have answered, and not failed. */
 static unsigned n_definite(const struct round *round)
@@ -207,7 +207,7 @@ static bool is_left(const struct round *round)
 	       (round->next_is_dead && footprint_is_left(round->next_footprint));
 }
 
-/* Return: why there is no majority of members that grant locks; NULL: there is one. */
+/* Return: the value for store.refuses: a member's reason, unless a majority grants locks. */
 static const char *refusal(const struct quorum *quorum)
 {
 	const char *word = NULL;
@@ -300,8 +300,8 @@ static unsigned n_not_ours(const struct round *round)
 }
 
 /*
- * Have so many members failed that neither OK nor its opposite can get a majority?
- * @n_against: the members that count for the opposite
+ * Can the missing answers neither give OK a majority nor rule it out, since members have failed?
+ * @n_against: the number of members that certainly lack the value
  */
 static bool is_undecidable(const struct round *round, unsigned n_against)
 {
@@ -471,7 +471,7 @@ static void decide_extend(struct round *round)
 	}
 }
 
-/* Answers a LOOK with the state of each slot that the members' answers add up to. */
+/* Answers a LOOK. Combines the members' answers into one state for each slot. */
 static void answer_look(struct round *round)
 {
 	struct store_slot found[STORE_SLOTS_MAX];

@@ -91,7 +91,7 @@ bool footprint_is_left_on(const struct footprint *footprint, const struct part *
 
 /*
  * Finds the footprint of @value, and counts the round as its user.
- * @stands: if there is no footprint, one is made with this value of `stands`; -1: none is made
+ * @stands: for a new footprint, the members that may have the value; -1: make no new footprint
  *
  * Return: NULL if there is no footprint, or if it belongs to another key.
  */

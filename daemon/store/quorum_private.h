@@ -31,8 +31,8 @@ struct part {
 	unsigned index;
 	bool followed; /* `next` was submitted */
 	bool busy;     /* `op` or `next` is unanswered */
-	bool answered; /* `op` was answered, or given up */
-	bool waits;    /* `op` is sent after another removal of the value is answered */
+	bool answered; /* `op` was answered, or has timed out */
+	bool waits;    /* `op` is held back until another removal of the value is answered */
 };
 
 /* A command that was submitted to the quorum. It is freed when all members have answered. */
@@ -40,7 +40,7 @@ struct round {
 	struct quorum *quorum;
 	uint64_t number;     /* rounds are numbered in the order of submission */
 	struct store_op *op; /* the submitted op; NULL once it is answered */
-	struct store_op ask; /* the op for members; owns its keys and its announcement */
+	struct store_op ask; /* template of the members' ops; owns its keys and announcement */
 	bool cleanup;	     /* a thorough RELEASE: answered when no member has the value */
 	bool raising; /* a majority has the lock; the round waits until a majority has the fence */
 	bool writer_waits; /* a member has noted that a writer waits */
@@ -162,7 +162,7 @@ void round_fail(struct round *round, enum store_status status);
 void round_fail_if_any(struct round *round);
 /* Sends a member the fence or the value again, if its answer shows that it lacks them. */
 void quorum_follow_up(struct part *part);
-/* Writes the fence, once, to a member that has the lock and a smaller counter or none. */
+/* Sends one RAISE to a member that has the lock, if its fence counter is smaller or missing. */
 void quorum_raise_part(struct part *part);
 
 /* ------------------------------------------------------------------ quorum_footprint.c */

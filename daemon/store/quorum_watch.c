@@ -13,7 +13,7 @@
 struct ear {
 	struct store_watch watch;
 	struct channel *channel;
-	bool ready;
+	bool ready;	  /* the subscription has been ready at least once */
 	int64_t heard_us; /* when a release was heard that is not passed on yet; or CLOCK_NEVER */
 };
 

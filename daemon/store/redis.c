@@ -49,8 +49,8 @@ struct redis {
 	char run_id[SERVER_ID_SIZE], history[SERVER_ID_SIZE];
 	uint64_t endless[ENDLESS_TOLD_MAX]; /* hashes of keys without expiry that were logged */
 	unsigned n_endless;
-	bool was_up;
-	bool down_told;
+	bool was_up;	/* a link has been up before */
+	bool down_told; /* a link has failed since one last came up */
 	struct complaint complaint;
 };
 
@@ -175,7 +175,7 @@ bool redis_is_up(const struct store *store)
 	return false;
 }
 
-/* ------------------------------------------------------------------ what the connections tell */
+/* ------------------------------------------------------------------ callbacks of the links */
 
 static const struct conn_address *redis_where(const struct link_setup *setup, const char **why)
 {
@@ -185,7 +185,7 @@ static const struct conn_address *redis_where(const struct link_setup *setup, co
 	return redis->sentinel ? sentinel_where(redis->sentinel, why) : &redis->address;
 }
 
-/* The sentinels have named another master. */
+/* Connects anew, since the sentinels have named another master, or the login has changed. */
 static void redis_moved(void *arg)
 {
 	struct redis *redis = arg;
@@ -271,7 +271,7 @@ static bool redis_redirected(struct link *link, struct store_op *op, const char 
 	return true;
 }
 
-/* Logs settings by which a server may lose locks that are held. */
+/* Logs settings by which a server may lose locks, and commands that it refuses. */
 static void redis_warn(const struct store *store, const struct handshake *shake)
 {
 	char missing[LINK_TEXT_SIZE];
@@ -349,7 +349,7 @@ static void redis_up(struct link *link)
 		store_tell(&redis->store, STORE_EVENT_UP);
 }
 
-/* When a spare link connects. With wait_replicas each link is needed for its own commands. */
+/* Return: the delay before a spare link connects. With wait_replicas, no link is a spare. */
 static int64_t redis_spare_ms(const struct redis *redis)
 {
 	return redis->setup.wait_replicas > 0

@@ -36,7 +36,7 @@ struct lookup {
 	int error, system_errno;
 	/* Used only by the loop. */
 	LIST_ENTRY(lookup) entry;
-	LIST_HEAD(, resolver) resolvers; /* those that want the answer */
+	LIST_HEAD(, resolver) resolvers; /* the resolvers that wait for the answer */
 	const struct store_env *env;
 	struct event event;
 };
@@ -92,8 +92,8 @@ static void *lookup_run(void *arg)
 	if (lookup->error)
 		lookup->list = NULL;
 	/*
-	 * eventfd_write() can't fail: the counter is far from its maximum, and the loop keeps the
-	 * descriptor open.
+	 * eventfd_write() can't fail: the counter is far from its maximum, and this thread's
+	 * reference keeps the descriptor open.
 	 */
 	eventfd_write(lookup->done_fd, 1);
 	lookup_unref(lookup);
@@ -102,7 +102,7 @@ static void *lookup_run(void *arg)
 
 /* ------------------------------------------------------------------ look-ups */
 
-/* No resolver finds the look-up any more. The caller has its reference. */
+/* Removes a look-up from the loop and the list. The caller has to drop the loop's reference. */
 static void lookup_end(struct lookup *lookup)
 {
 	event_del(&lookup->event);
@@ -144,7 +144,7 @@ static struct lookup *lookup_find(const char *host)
 	return NULL;
 }
 
-/* Return: NULL: there can't be another thread; errno says why. */
+/* Return: the look-up; NULL if no thread can be started, with the reason in errno. */
 static struct lookup *lookup_new(const struct store_env *env, const char *host)
 {
 	struct lookup *lookup;

@@ -3,7 +3,7 @@
 #define REDMUTEXD_STORE_RESOLVE_H
 /*
  * Resolves host names in threads, so a slow name server does not block the loop. All resolvers of
- * the process share one thread per host, and LOOKUPS_MAX threads.
+ * the process share one thread for each host. At most LOOKUPS_MAX threads run at a time.
  */
 #include <sys/queue.h>
 #include <sys/socket.h>
@@ -13,7 +13,7 @@
 struct lookup;
 struct resolver;
 
-/* Below TasksMax of the service. While so many hosts hang, the names of others are not found. */
+/* Below TasksMax of the service. While this many look-ups hang, further ones fail. */
 enum { LOOKUPS_MAX = 48 };
 
 /* The addresses of a host. Unused bytes are 0, so memcmp() can compare addresses. */

@@ -74,7 +74,7 @@ static inline char *resp_room(struct resp *resp, size_t n)
 static inline char *print_head(char *to, char kind, size_t number)
 {
 	*to++ = kind;
-	if (number < 100) { /* most numbers are, and this is faster */
+	if (number < 100) { /* a fast path for the usual case */
 		*to = (char)('0' + number / 10);
 		to += number >= 10;
 		*to++ = (char)('0' + number % 10);

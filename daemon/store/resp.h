@@ -17,7 +17,7 @@ struct resp {
 void resp_deinit(struct resp *resp);
 /* Empties the buffer and wipes it, since it may contain a password. */
 void resp_clear(struct resp *resp);
-/* Wipes all but the bytes that are still to be written, since they may contain a password. */
+/* Wipes the bytes that were written, which may contain a password. Keeps the unwritten ones. */
 void resp_wipe(struct resp *resp);
 /* Drops the first n bytes, which were written. Frees a large buffer once it is empty. */
 void resp_consume(struct resp *resp, size_t n);

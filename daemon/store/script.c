@@ -78,7 +78,7 @@
 
 /* ------------------------------------------------------------------ words of a script */
 
-/* Collects the keys and arguments of a script, since a command begins with their number. */
+/* The keys and arguments of a script. They are collected first: a command begins with its size. */
 struct words {
 	size_t n, n_keys, n_numbers;
 	struct {
@@ -306,7 +306,7 @@ static enum script_id add_acquire(struct words *words, const struct store_op *op
 	return id;
 }
 
-/* Adds the keys and arguments of the script for any other op. Return: the script */
+/* Adds the keys and arguments of the script for an op on an exclusive lock. Return: the script */
 static enum script_id add_exclusive(struct words *words, const struct store_op *op,
 				    const struct script_caller *caller)
 {

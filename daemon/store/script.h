@@ -104,7 +104,7 @@ enum script_form {
 	SCRIPT_LOCATE,
 };
 
-/* script_write - write the command that carries out an op */
+/* Writes the command that carries out an op. */
 void script_write(struct resp *out, const struct store_op *op, const struct script_caller *caller,
 		  enum script_form form);
 
@@ -121,7 +121,7 @@ void script_write_take_back(struct resp *out, const struct store_op *op,
 bool script_is_transaction(const struct store_op *op);
 enum { SCRIPT_N_QUEUED = 3 };
 
-/* Memory for arrays and texts of an answer that the reply does not contain as such. */
+/* Memory for the parts of an answer that can't point into the reply. */
 struct script_room {
 	struct store_slot found[STORE_SLOTS_MAX];
 	char text[256];

@@ -95,7 +95,7 @@ static bool reply_flag(const redisReply *reply, size_t i, bool *flag)
 	return true;
 }
 
-/* Reads the reply to SET NX: OK, or nil if the key is taken. QUEUED would be an error. */
+/* Reads the reply to SET NX: OK, or nil if the key is taken. No other status is valid. */
 static bool script_read_plain(struct store_op *op, const redisReply *reply)
 {
 	op->status = reply->type == REDIS_REPLY_NIL ? STORE_HELD : STORE_OK;
@@ -141,7 +141,7 @@ static bool script_read_check(struct store_op *op, const redisReply *reply)
 	return true;
 }
 
-/* Names the key of a slot that has another type than a lock. @type: NULL: not known */
+/* Sets op->text: the key of this slot has another type than a lock. @type: NULL: not known */
 static void script_set_text(struct store_op *op, struct script_room *room, unsigned slot,
 			    const char *type)
 {
@@ -273,7 +273,7 @@ static const redisReply *script_read_queued(struct store_op *op, const redisRepl
 {
 	int64_t outcome, position;
 
-	/* The script has given or taken a turn the short way, or has not used the queue. */
+	/* A bare number: the script has only given or taken a turn, or has not used the queue. */
 	if (reply->type == REDIS_REPLY_INTEGER) {
 		op->queued.served = op->verb == STORE_RELEASE && reply->integer == SCRIPT_GAVE_TURN;
 		op->queued.others = op->verb == STORE_ACQUIRE;

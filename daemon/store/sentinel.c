@@ -4,15 +4,15 @@
  *
  * There are two connections to each sentinel. One asks for the master's address every
  * ASK_INTERVAL_MS, and when the known master can't be used. The other subscribes to the messages of
- * a failover. A message only causes new questions, since it may be late or about another master.
+ * a failover. A message may be late or about another master, so it only triggers new questions.
  *
  * Sentinels may disagree. The answer with the highest configuration epoch belongs to the latest
  * failover and is followed. A lower epoch is followed only if most sentinels answer it, since they
  * may have been set up anew. The link that connects to the named server checks that it is a master.
  *
  * A question has two commands. GET-MASTER-ADDR-BY-NAME answers the address, and MASTER the epoch.
- * The address that MASTER answers, too, is not used: during a failover, the leading sentinel
- * answers the old address there, together with the new epoch.
+ * MASTER has an address, too, but that is not used: during a failover, the leading sentinel
+ * reports the old address there, together with the new epoch.
  */
 #include "config.h"
 
@@ -55,8 +55,8 @@ struct sentinel_peer {
 	bool tried;	    /* the sentinel has answered, or could not be reached */
 	bool deaf_told;	    /* it was logged that the sentinel refuses SUBSCRIBE */
 	struct complaint complaint;
-	struct opinion answer; /* the current answer, which may be incomplete */
-	struct opinion opinion;
+	struct opinion answer;	/* the answer that is being read */
+	struct opinion opinion; /* the last complete answer */
 };
 
 struct sentinel {
@@ -335,7 +335,7 @@ static const struct conn_class ear_class = {
 	.max_pause_ms = RETRY_MAX_MS,
 };
 
-/* ------------------------------------------------------------------ the whole */
+/* ------------------------------------------------------------------ all sentinels */
 
 const struct conn_address *sentinel_where(const struct sentinel *sentinel, const char **why)
 {

@@ -44,7 +44,7 @@ bool server_error_is_about_scripts(const char *text);
 const char *server_error_refusal(const char *text);
 
 /*
- * server_error_trim - make an error fit to be shown
+ * server_error_trim - remove secrets from an error, before it is logged or passed on
  *
  * Removes the arguments that the server repeats of an unknown command, replaces possible lock
  * strings with asterisks, and unprintable characters with question marks.

@@ -8,7 +8,7 @@
 
 #include "util/alloc.h"
 
-/* The first rows: the url and the login. */
+/* The number of rows at the start of the table that have the url and the login. */
 enum { N_LOGIN_ROWS = 5 };
 
 const struct record_row store_settings_rows[] = {

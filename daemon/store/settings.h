@@ -14,7 +14,7 @@ struct store_settings {
 	int64_t connect_timeout_ms; /* at least 1 */
 	int64_t command_timeout_ms; /* at least 1 */
 	char *username;
-	char *password_file;	      /* read at each connect; a line end at its end is ignored */
+	char *password_file;	      /* read at each connect; final line ends are ignored */
 	char *sentinel_username;      /* for the sentinels, which have their own users */
 	char *sentinel_password_file; /* as password_file */
 	unsigned wait_replicas;	      /* replicas that must have a lock before it is granted */
@@ -35,7 +35,7 @@ extern const struct record_row store_settings_rows[];
 bool store_settings_equal(const struct store_settings *a, const struct store_settings *b);
 /* Do both settings have the same servers, user and password? */
 bool store_settings_same_login(const struct store_settings *a, const struct store_settings *b);
-/* @from: has the same servers */
+/* Copies the url, the users and the password files. @from must have the same servers. */
 void store_settings_take_login(struct store_settings *to, const struct store_settings *from);
 /* @to: owns nothing yet */
 void store_settings_copy(struct store_settings *to, const struct store_settings *from);

@@ -115,7 +115,7 @@ static SSL_CTX *tls_make_context(const struct tls *tls, char *why, size_t size)
 	}
 	SSL_CTX_set_min_proto_version(ctx, TLS1_2_VERSION);
 	SSL_CTX_set_options(ctx, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION);
-	/* Unwritten bytes are given to OpenSSL again, perhaps moved and with more after them. */
+	/* When a write is repeated, the buffer may have moved and grown. */
 	SSL_CTX_set_mode(ctx, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
 #ifdef SSL_OP_IGNORE_UNEXPECTED_EOF
 	/* Many servers send no close_notify: accept that. The parser notices a cut-off reply. */
@@ -242,7 +242,7 @@ void tls_end(struct tls_session *session)
 
 void tls_prepare(void)
 {
-	/* hiredis calls SSL_get_error(), which would take an older error for one of this call. */
+	/* Otherwise SSL_get_error() in hiredis would report the error of an earlier call. */
 	ERR_clear_error();
 	errno = 0;
 }

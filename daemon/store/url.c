@@ -146,8 +146,8 @@ static bool looks_like_host(const char *text, const char *end)
 }
 
 /*
- * Where the login may begin. Some people write it behind the third slash, as in
- * unix:///user:password@/path. The first directory of a real path has no colon.
+ * Return: where the login begins, if there is one. Some people write it behind the third slash, as
+ * in unix:///user:password@/path. The colon tells it from the first directory of a real path.
  */
 static const char *login_start(const char *text, const char *end)
 {
@@ -208,7 +208,7 @@ static struct url_parts url_split(const char *text, const char *end)
 
 /* ------------------------------------------------------------------ login, database */
 
-/* Takes over @value. A second value is a fault, even if it is the same. */
+/* Sets the user or password, and takes over @value. Even an equal second value is a fault. */
 static bool set_text(struct parser *p, char **to, char *value, const char *what)
 {
 	if (!value)

@@ -27,7 +27,7 @@ struct url_host {
 	int port;
 };
 
-/* Strings are owned, and NULL where the url says nothing. */
+/* Strings are owned, and NULL if the url does not have that part. */
 struct url {
 	enum url_scheme scheme;
 	char *name;		/* for people: without user and password */
@@ -61,8 +61,8 @@ void url_deinit(struct url *url);
 void url_take_login(struct url *to, const struct url *from);
 
 /*
- * The following functions take the value of a key `url`: one url or several, separated by single
- * spaces, valid or not.
+ * The following functions take the value of the setting `url`: one url or several, separated by
+ * single spaces, valid or not.
  */
 
 /*

@@ -26,9 +26,10 @@ struct watcher_channel {
 	TAILQ_ENTRY(watcher_channel) dirty_entry;
 	LIST_HEAD(, store_watch) watches;
 	struct store_watch *cursor; /* the next watch to call, during watcher_call() */
-	bool is_dirty, this_round;
-	bool asked;	    /* the last command was SUBSCRIBE, not UNSUBSCRIBE */
-	bool confirmed;	    /* the subscription was confirmed */
+	bool is_dirty;		    /* the channel is in watcher->dirty */
+	bool this_round;	    /* it was there when the current flush began */
+	bool asked;		    /* the last command was SUBSCRIBE, not UNSUBSCRIBE */
+	bool confirmed;		    /* the subscription was confirmed */
 	bool denied;	    /* the subscription was refused: not tried again on this connection */
 	bool with_own;	    /* the daemon's own channel belongs to the subscription */
 	bool own_denied;    /* the server has refused the own channel */
@@ -42,7 +43,7 @@ enum watcher_request {
 	REPLY_PING,
 	REPLY_SUBSCRIBE,
 	REPLY_UNSUBSCRIBE,
-	REPLY_OWN, /* to one of the two before, for the daemon's own channel */
+	REPLY_OWN, /* to SUBSCRIBE or UNSUBSCRIBE of the daemon's own channel */
 };
 
 struct watcher_reply {
@@ -77,7 +78,8 @@ static void watcher_mark(struct watcher_channel *channel)
 
 /*
  * Calls the watches of a channel. A callback may remove its own watch and others: then
- * watcher_unwatch() moves the cursor on. @fresh: calls ready() of those that are not ready yet
+ * watcher_unwatch() moves the cursor on.
+ * @fresh: true: calls ready() of the watches that are not ready yet; false: calls message() of all
  */
 static bool watcher_call(struct watcher_channel *channel, bool fresh, enum store_message message)
 {
@@ -202,7 +204,7 @@ static struct watcher_reply watcher_next_reply(struct watcher *watcher)
 static void watcher_ask(struct watcher *watcher, enum watcher_request kind, const char *verb,
 			struct watcher_channel *channel)
 {
-	/* The own channel comes first, so that it works when the other one is confirmed. */
+	/* The daemon's own channel comes first, so it works once the key's channel is confirmed. */
 	if (channel && channel->with_own) {
 		char suffix[sizeof(":") + sizeof(watcher->setup->env->daemon_id)];
 
