@@ -256,15 +256,11 @@ bool handshake_scripts_evade_replicas(const struct handshake *shake)
 
 void handshake_missing(const struct handshake *shake, char *text, size_t size)
 {
-	const char *last = "";
-
 	text[0] = '\0';
 	for (unsigned step = 0; step <= STEP_SCRIPT; step++) {
-		size_t len = strlen(text);
+		const size_t len = strlen(text);
 
-		if (!(shake->missing & step_bit(step)) || strcmp(steps[step].name, last) == 0)
-			continue;
-		last = steps[step].name;
-		snprintf(text + len, size - len, "%s%s", len > 0 ? ", " : "", last);
+		if (shake->missing & step_bit(step))
+			snprintf(text + len, size - len, "%s%s", len ? ", " : "", steps[step].name);
 	}
 }
