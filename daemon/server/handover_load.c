@@ -224,7 +224,7 @@ static bool load_store(struct load *load)
 	load->store = good ? server_use_store(load->server, &settings) : NULL;
 	store_settings_deinit(&settings);
 	if (!good)
-		return refuse(load, "a store of before can't be opened: %s", text);
+		return refuse(load, "a store of the old process can't be opened: %s", text);
 	if (load->store->store->class->load && !load->local) {
 		load->local = load->store;
 		load->local->n_sections++;
@@ -243,7 +243,7 @@ static bool load_login(struct load *load)
 	char text[256];
 
 	if (!load->store || load->sections.n > 0)
-		return refuse(load, "a login of before comes too late");
+		return refuse(load, "the record of a login is out of order");
 	record_get_rows(&load->record, store_settings_rows, &settings);
 	if (store_settings_check(&settings, text, sizeof(text)))
 		server_keep_login(load->store, &settings);
@@ -310,7 +310,7 @@ static bool load_section(struct load *load)
 	free(conf.name);
 	free(conf.key);
 	return good ? names_add(load, &load->sections, section)
-		    : refuse(load, "a section of before is incomplete");
+		    : refuse(load, "a section of the old process is incomplete");
 }
 
 static bool load_rest(struct load *load)
@@ -340,7 +340,7 @@ static bool load_buffer(struct load *load, const char *key, struct buffer *buffe
 			  : !record_has(&load->record, key);
 
 	free(bytes);
-	return good || refuse(load, "what a client sent, or was to read, is incomplete");
+	return good || refuse(load, "the input or output of a client is incomplete");
 }
 
 /* Loads the descriptors that came with requests that are not carried out yet. */
@@ -369,7 +369,7 @@ static bool load_output(struct load *load, struct buffer *out)
 		load->bytes_fd = load_fd(load, "out_fd");
 	load->n_steps += (unsigned)(len / BUFFER_BLOCK); /* a block takes as long as a record */
 	return buffer_append_file(&load->server->buffers, out, load->bytes_fd, at, (size_t)len) ||
-	       refuse(load, "what a client was to read is incomplete");
+	       refuse(load, "the output of a client is incomplete");
 }
 
 static bool load_session(struct load *load)
@@ -402,7 +402,7 @@ static bool load_acquire(struct load *load, struct call *call)
 	struct holder *owner = find_holder(&load->finder, (uint64_t)get(load, "owner", INT64_MAX));
 
 	if (!owner || (owner->kind == HOLDER_CONNECTION && owner != &session->holder))
-		return refuse(load, "who is to own a lock is not known");
+		return refuse(load, "the owner in a request is not known");
 	call->request.owner = owner;
 	call->request.acquirer = &session->holder;
 	call->request.note = call->note;
@@ -424,7 +424,7 @@ static bool load_call(struct load *load)
 	if (record_copy_text(&load->record, "verb", verb, sizeof(verb)))
 		found = verb_find(span_of(verb));
 	if (found < 0 || !session || !record_copy_text(&load->record, "tag", tag, sizeof(tag)))
-		return refuse(load, "a request of before is not known: %s", verb);
+		return refuse(load, "the verb of a request is not known: %s", verb);
 	request.verb = (enum verb)found;
 	request.tag = span_of(tag);
 	request.wait_ms = flag(load, "waits");
@@ -435,7 +435,7 @@ static bool load_call(struct load *load)
 	else
 		call = request.verb == VERB_RELEASE ? call_new_silent(session) : NULL;
 	if (!call)
-		return refuse(load, "a request of before can't be taken over");
+		return refuse(load, "a request of the old process can't be taken over");
 	if (request.verb == VERB_QUIT)
 		session->quit = call;
 	bad = record_get_rows(&load->record, call_rows, call);
