@@ -535,7 +535,7 @@ static bool is_locked_for(const struct mutex *mutex, const struct lock_request *
 	 * last holder may still use the lock, and a try is told that the mutex is locked.
 	 */
 	if (request->options.shared && mutex->first_slot.claim.shared &&
-	    !mutex->first_slot.writer_elsewhere &&
+	    !slot_awaits_writer(&mutex->first_slot) &&
 	    (!request_is_try(request) || mutex->first_slot.state != MUTEX_LINGERING ||
 	     mutex->first_slot.blocked_us <= mutex_now_us(mutex)) &&
 	    !queue_is_behind_alone(&mutex->pending->queue, request))

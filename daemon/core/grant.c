@@ -78,12 +78,26 @@ static enum fair_choice next_choice(const struct mutex *mutex)
 			       mutex_now_us(mutex));
 }
 
+bool slot_awaits_writer(const struct slot *slot)
+{
+	const struct queue *queue = &slot->mutex->pending->queue;
+	const struct lock_request *writer = TAILQ_FIRST(&queue->alone);
+
+	/*
+	 * The announcement of a local writer hides those of other hosts. So a request that has
+	 * passed that writer, as by its priority, waits until a renewal has looked without
+	 * announcing.
+	 */
+	return slot->writer_elsewhere || (slot->writer_announced && writer &&
+					  writer->arrived_us < queue_first(queue)->arrived_us);
+}
+
 /* Can more clients join this shared lock? */
 static bool is_open(const struct slot *slot)
 {
 	const struct mutex *mutex = slot->mutex;
 
-	return slot->claim.shared && !slot->writer_elsewhere && !mutex->leaving &&
+	return slot->claim.shared && !slot_awaits_writer(slot) && !mutex->leaving &&
 	       !mutex->next_key_set && !mutex->table->stopping;
 }
 

@@ -14,6 +14,8 @@
 int64_t slot_reopens_us(const struct slot *slot);
 /* Is the shared claim's lease too short for this request? */
 bool slot_lacks_time(const struct slot *slot, const struct lock_request *request);
+/* Is the shared lock closed, since a writer waits on another host, or may do so? */
+bool slot_awaits_writer(const struct slot *slot);
 /* Grants the shared lock to all clients that can join it now. */
 void slot_share_out(struct slot *slot);
 

@@ -35,7 +35,7 @@ static bool is_to_be_prolonged(const struct slot *slot)
 {
 	const struct lock_request *first = queue_first(&slot->mutex->pending->queue);
 
-	return slot->claim.shared && !slot->writer_elsewhere && first && first->options.shared &&
+	return slot->claim.shared && !slot_awaits_writer(slot) && first && first->options.shared &&
 	       slot_lacks_time(slot, first);
 }
 
@@ -162,6 +162,7 @@ int64_t slot_renewal_due_us(const struct slot *slot)
 static void renewal_start(struct slot *slot, bool extend)
 {
 	struct mutex *mutex = slot->mutex;
+	const bool announces = has_writer_waiting(slot);
 	/* Never shorten the lease: the next local holder may rely on it before the answer. */
 	int64_t ttl_us = slot->claim.lease.ttl_us;
 
@@ -183,12 +184,12 @@ static void renewal_start(struct slot *slot, bool extend)
 	}
 	slot->renewal_retry_us = CLOCK_NEVER;
 	slot->admitted = slot->check_soon = false;
-	slot->writer_announced = has_writer_waiting(slot);
+	slot->writer_announced |= announces;
 	mutex->table->stats.renewals += extend;
 	mutex->table->stats.checks += !extend;
 	slot->renewal = task_new_for_slot(slot, TASK_RENEW, extend ? STORE_EXTEND : STORE_CHECK,
 					  ttl_us / MS_US);
-	slot->renewal->op.writer_ms = slot->writer_announced ? WRITER_MS : 0;
+	slot->renewal->op.writer_ms = announces ? WRITER_MS : 0;
 	task_submit(slot->renewal);
 }
 
@@ -390,6 +391,7 @@ static void note_reply(struct slot *slot, struct task *task)
 		 */
 		slot->writer_elsewhere = slot->claim.shared && op->writer_waits && !op->writer_ms &&
 					 !CORE_FAULT(writer_ignored);
+		slot->writer_announced = op->writer_ms > 0;
 		if (slot->claim.shared && op->verb == STORE_EXTEND)
 			mutex_note_success(mutex);
 		host_queue_note_contenders(mutex, op);

@@ -73,7 +73,7 @@ struct slot {
 	bool writer_elsewhere;
 	/* A client has joined since the store was last asked whether writers wait. */
 	bool admitted;
-	/* The store was told that a client of this daemon waits for exclusive mode. */
+	/* The last answered renewal, or a later one, announced a writer of this daemon. */
 	bool writer_announced;
 	uint32_t next_journal_cell;
 	enum mutex_state state;

@@ -571,6 +571,41 @@ START_TEST(a_wish_from_another_host_keeps_new_ones_out_until_it_is_over)
 	}
 END_TEST
 
+/* Otherwise such requests could keep a writer of another host out for ever. */
+START_TEST(a_request_that_passes_a_local_writer_joins_only_if_no_other_host_has_one)
+	{
+		struct store_op *op;
+
+		world_begin();
+		join(&ra, &a, 60000);
+		world_acquire(&rc, &c, CLOCK_NEVER);
+		world_pass_ms(1);
+		op = world_expect(STORE_CHECK);
+		ck_assert_int_gt(op->writer_ms, 0);
+		op->writer_waits = true;
+		world_answer(op, STORE_OK);
+		world_acquire_as(&rb, &b,
+				 (struct lock_request){.wait_us = CLOCK_NEVER,
+						       .options.shared = true,
+						       .options.priority = 1});
+		for (int n_left = 1; n_left >= 0; n_left--) {
+			world_pass_ms(1000);
+			op = world_expect(STORE_CHECK);
+			ck_assert_int_eq(op->writer_ms, 0);
+			ck_assert(!rb.done);
+			op->writer_waits = n_left > 0;
+			world_answer(op, STORE_OK);
+		}
+		OUTCOME(rb, OUTCOME_OK);
+		world_reply(STORE_CHECK, STORE_OK); /* announces the writer again */
+		request_cancel(&rc.request);
+		table_deliver(table);
+		let_go_beside_others(ra.string);
+		leave(rb.string);
+		world_end();
+	}
+END_TEST
+
 START_TEST(who_wants_it_alone_tries_when_one_that_was_kept_out_by_a_wish_has_left)
 	{
 		struct store_op *op;
@@ -1101,6 +1136,8 @@ static Suite *suite(void)
 	tcase_add_test(tc, a_waiter_that_came_later_does_not_change_what_a_try_is_told);
 	tcase_add_test(tc, who_waits_for_it_alone_wishes_and_who_tries_does_not);
 	tcase_add_test(tc, a_wish_from_another_host_keeps_new_ones_out_until_it_is_over);
+	tcase_add_test(tc,
+		       a_request_that_passes_a_local_writer_joins_only_if_no_other_host_has_one);
 	tcase_add_test(tc, who_wants_it_alone_tries_when_one_that_was_kept_out_by_a_wish_has_left);
 	tcase_add_test(tc, who_came_to_share_it_behind_one_that_gave_up_tries_at_once);
 	tcase_add_test(tc, who_came_to_share_it_while_one_that_gave_up_had_asked_tries_at_once);
