@@ -320,7 +320,8 @@ void oracle_acquired(struct daemon *daemon, int key)
 
 		if (other == daemon || !waiter || world->traits.outsiders & 1u << i ||
 		    other->reloads || !is_refused(waiter) || !waiter->request.wait_us ||
-		    waiter->arrived_us > winner->arrived_us - 10 * MS ||
+		    waiter->arrived_us + world->server.keys[key].entry_delay_us[i] >
+			    winner->arrived_us - 10 * MS ||
 		    was_ahead(daemon, key, waiter) ||
 		    awaits_fewer_slots(other, waiter->mutex,
 				       daemon->settings[winner->mutex].n_slots))

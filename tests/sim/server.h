@@ -12,6 +12,7 @@ struct server_call {
 	int key;       /* with slots, the key of the first */
 	int daemon;    /* the sender */
 	unsigned born; /* its process */
+	int64_t submitted_us;
 	char value[LOCK_STRING_SIZE], next[LOCK_STRING_SIZE], announce[16];
 	int64_t ttl_ms, floor, writer_ms;
 	bool fenced, plain, want, quiet, proposed, shared;

@@ -128,6 +128,8 @@ void hosts_enter(struct sim_server *server, const struct server_call *call)
 	assert(queue->n < MAX_QUEUED);
 	server->keys[key_base(call->key)].entered_us[call->daemon] =
 		server->world->now_us - call->queuing.waited_us;
+	server->keys[key_base(call->key)].entry_delay_us[call->daemon] =
+		server->world->now_us - call->submitted_us;
 	for (; i > 0 && queue->hosts[i - 1].since_us > since_us; i--)
 		queue->hosts[i] = queue->hosts[i - 1];
 	queue->hosts[i] = (struct sim_host){call->daemon, call->born, since_us};

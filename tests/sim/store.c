@@ -579,6 +579,7 @@ static void sim_submit(struct store *base, struct store_op *op)
 	cmd->store = store;
 	cmd->call.daemon = store->daemon->index;
 	cmd->call.born = store->daemon->n_born;
+	cmd->call.submitted_us = world->now_us;
 	cmd->call.queuing = op->queuing;
 	cmd->op = op;
 	cmd->call.verb = op->verb;

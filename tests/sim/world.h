@@ -207,6 +207,9 @@ struct sim_key {
 	unsigned streak[MAX_DAEMONS];
 	/* The time of each daemon's entry in the queue of hosts, until its next grant; 0: none. */
 	int64_t entered_us[MAX_DAEMONS];
+	/* How long the command of that entry took to reach the server. The entry is later by that.
+	 */
+	int64_t entry_delay_us[MAX_DAEMONS];
 	struct sim_host guard; /* the process that gave the last turn, and when */
 	TAILQ_HEAD(, sim_lock) locks;
 };
