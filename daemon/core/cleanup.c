@@ -21,9 +21,9 @@ static void hash(struct task *task)
 }
 
 /* Return: a task that hash() has entered with this string; NULL: there is none. */
-static const struct task *find_task(const struct mutex *mutex, const char *string)
+static struct task *find_task(const struct mutex *mutex, const char *string)
 {
-	const struct task *task;
+	struct task *task;
 
 	HASH_FIND(hh, mutex->pending->strings, string, strlen(string), task);
 	return task;
@@ -145,8 +145,10 @@ static void cleanup_answered(struct task *task)
 	struct mutex *mutex = task->mutex;
 	const struct store_op *op = &task->op;
 	const int64_t now_us = mutex_now_us(mutex);
+	const bool is_outdated = task->is_outdated;
 	bool is_over;
 
+	task->is_outdated = false;
 	/* An earlier RELEASE without an answer may have removed the value: answer OK. */
 	task_answer(task, op->status == STORE_OK || task->command.repeated ? OUTCOME_OK
 									   : OUTCOME_UNLOCK_FAIL);
@@ -154,6 +156,10 @@ static void cleanup_answered(struct task *task)
 	if (op->status == STORE_OK) {
 		task->foreign = false;
 		note_removed(task);
+	}
+	if (is_outdated) {
+		task_set_timer(task, now_us);
+		return;
 	}
 	is_over = cleanup_is_over(task);
 	/* One REST is enough. If a late command stores the value again, a RELEASE removes it. */
@@ -179,6 +185,7 @@ static void cleanup_failed(struct task *task)
 	const struct store_op *op = &task->op;
 	const int64_t now_us = mutex_now_us(mutex);
 
+	task->is_outdated = false;
 	task->command.repeated |= op->status == STORE_UNKNOWN;
 	task_answer(task, OUTCOME_UNAVAILABLE);
 	/* Do not retry: a client can repeat its RELEASE, and an expired value is gone. */
@@ -204,12 +211,14 @@ bool cleanup_replied(struct task *task)
 	return removed;
 }
 
-bool cleanup_is_under_way(const struct mutex *mutex, const char *value, int64_t since_us)
+bool cleanup_repeat(struct mutex *mutex, const char *value, int64_t since_us)
 {
-	const struct task *task = find_task(mutex, value);
+	struct task *task = find_task(mutex, value);
 
-	return task && task->kind == TASK_CLEANUP &&
-	       (!task->command.busy || task->command.sent_us >= since_us);
+	if (!task || task->kind != TASK_CLEANUP)
+		return false;
+	task->is_outdated |= task->command.busy && task->command.sent_us < since_us;
+	return true;
 }
 
 /* ------------------------------------------------------------------ revoked strings */

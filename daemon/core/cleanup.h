@@ -23,8 +23,11 @@ void cleanup_leftovers(struct mutex *mutex, const struct claim *claim, int64_t u
 void cleanup_release_foreign(struct mutex *mutex, struct lock_request *request);
 /* Handles the answer to a cleanup. May free the task. Return: whether a value was removed. */
 bool cleanup_replied(struct task *task);
-/* Has a cleanup sent a command for this value since since_us, or is it going to? */
-bool cleanup_is_under_way(const struct mutex *mutex, const char *value, int64_t since_us);
+/*
+ * Makes the cleanup of this value send another command, if its open one was sent before since_us.
+ * Return: false: the value has no cleanup
+ */
+bool cleanup_repeat(struct mutex *mutex, const char *value, int64_t since_us);
 /* Remembers the string of a lost lock until until_us, so its RELEASE fails without a command. */
 void cleanup_note_revoked(struct mutex *mutex, const char *string, int64_t until_us);
 /* Is this the string of a lost lock, or of a claim that is being removed? */

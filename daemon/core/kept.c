@@ -117,6 +117,7 @@ const struct record_row task_rows[] = {
 	COUNT(struct task, journal_cell, "slot"),
 	/* Not fields: kind, key_set, command, op, requests, timer. save_cleanup() writes them. */
 	/* Not fields: mutex, is_hashed, hh, entry. cleanup_start() sets these members. */
+	/* Not fields: is_outdated. The new process sends the open command again anyway. */
 	/* Not fields: retry_until_us, n_turns. Cleanups do not use these members. */
 	RECORD_ROWS_END,
 };

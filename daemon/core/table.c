@@ -413,7 +413,7 @@ static void release_again(struct timer *timer)
 			break;
 		table->release_again--;
 		/* Otherwise each failover would add a cleanup of the same value. */
-		if (!mutex || cleanup_is_under_way(mutex, released->value, now_us - AGAIN_AFTER_US))
+		if (!mutex || cleanup_repeat(mutex, released->value, now_us - AGAIN_AFTER_US))
 			continue;
 		strcpy(claim.value, released->value);
 		claim.shared = released->shared;

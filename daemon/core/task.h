@@ -36,7 +36,8 @@ struct task {
 	bool foreign;
 	/* CLEANUP: the previous process sent the commands, so `settled` does not cover them. */
 	bool inherited;
-	bool answered; /* CLEANUP: the store has answered that the value is gone */
+	bool answered;	  /* CLEANUP: the store has answered that the value is gone */
+	bool is_outdated; /* CLEANUP: the open command is older than a failover: repeat it */
 	/* CLEANUP: end of the hold. Until then the command is REST, and not RELEASE; 0: no hold. */
 	int64_t hold_until_us;
 	/* INSPECT: look again until then, since a claim may be released soon; 0: look once. */

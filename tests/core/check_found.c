@@ -1010,6 +1010,25 @@ START_TEST(several_failovers_share_the_cleanup_of_a_string)
 	}
 END_TEST
 
+START_TEST(a_cleanup_whose_command_is_older_than_a_failover_sends_one_more)
+	{
+		world_begin();
+		world_hold(&ra, &a);
+		world_release_ok(ra.string);
+		for (int i = 0; i < 3; i++) {
+			table_store_event(table, &world_store, STORE_EVENT_CHANGED);
+			world_pass_ms(150);
+			ck_assert_uint_eq(world_n_open(), 1);
+		}
+		expect_removal(ra.string, STORE_GONE);
+		world_pass_ms(1);
+		expect_removal(ra.string, STORE_OK);
+		world_pass_ms(10000);
+		ck_assert_uint_eq(world_n_open(), 0);
+		world_end();
+	}
+END_TEST
+
 START_TEST(a_waiter_gets_what_a_failover_had_locked_again)
 	{
 		world_begin();
@@ -1113,6 +1132,7 @@ static Suite *suite(void)
 	tcase_add_test(tc, after_a_failover_a_slot_is_put_to_rest_again_at_its_own_key);
 	tcase_add_test(tc, after_a_failover_the_string_of_a_failed_replace_is_released_again);
 	tcase_add_test(tc, several_failovers_share_the_cleanup_of_a_string);
+	tcase_add_test(tc, a_cleanup_whose_command_is_older_than_a_failover_sends_one_more);
 	tcase_add_test(tc, a_waiter_gets_what_a_failover_had_locked_again);
 	return suite;
 }
