@@ -29,6 +29,17 @@ inside "$redmutex" ping >/dev/null || fail "no answer over a socket that waits"
 is_state redmutexd.service active || fail "the daemon was not activated"
 ok "activation: the first client starts it"
 
+# ---------------------------------------------------------------------- restarts
+# These come before the faults below, which use up the socket's trigger limit for a minute. The systemd
+# of Debian 13 keeps that count over a daemon-reload.
+inside systemctl restart redmutexd.socket || fail "the socket can't be restarted"
+inside "$redmutex" ping >/dev/null || fail "no answer after a restart of the socket"
+is_state redmutexd.socket active || fail "the socket is not active after its restart"
+inside systemctl kill --kill-whom=main --signal=KILL redmutexd.service
+await "the daemon is restarted" is_state redmutexd.service active
+inside "$redmutex" ping >/dev/null || fail "no answer after a crash"
+ok "restart of the socket, and a crash: clients are served"
+
 # ---------------------------------------------------------------------- the configuration
 pid=$(property MainPID)
 cp "$root$conf" "$root$conf.good"
@@ -106,15 +117,6 @@ inside redis-cli --no-auth-warning -a secret config set requirepass '' >/dev/nul
 mv "$root$conf.good" "$root$conf"
 inside systemctl reload redmutexd.service || fail "reload"
 ok "a password on a disk that is mounted late costs its own mutex only, until it is there"
-
-# ---------------------------------------------------------------------- restarts
-inside systemctl restart redmutexd.socket || fail "the socket can't be restarted"
-inside "$redmutex" ping >/dev/null || fail "no answer after a restart of the socket"
-is_state redmutexd.socket active || fail "the socket is not active after its restart"
-inside systemctl kill --kill-whom=main --signal=KILL redmutexd.service
-await "the daemon is restarted" is_state redmutexd.service active
-inside "$redmutex" ping >/dev/null || fail "no answer after a crash"
-ok "restart of the socket, and a crash: clients are served"
 
 # A drop-in names another configuration, with a password that only systemd can read.
 install -m 600 /dev/null "$root/etc/secret"
