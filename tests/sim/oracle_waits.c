@@ -327,6 +327,10 @@ static void note_first(struct daemon *daemon, struct sim_request *request)
 {
 	const struct sim_request *other;
 
+	if (daemon->world->traits.order != ORDER_PLAIN && oracle_is_outranked(request)) {
+		request->first_us = 0;
+		return;
+	}
 	/* Clients of the same daemon share it, so an exclusive request has to wait for them. */
 	if (!request->request.options.shared && believes_in_lock(daemon, request->key))
 		request->first_us = 0;
