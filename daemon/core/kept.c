@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The members that survive an upgrade, and their names in the records. A comment with "Not fields:"
+ * The members that survive an upgrade, and their names in the records. A comment with "No row:"
  * lists members without a row, and says why they have none.
  */
 #include "config.h"
@@ -30,7 +30,7 @@ const struct record_row claim_rows[] = {
 	RECORD_NUMBER(struct claim, slot_no, "slot", 0, STORE_SLOTS_MAX, 0),
 	RECORD_FLAG(struct claim, shared, "shared"),
 	/*
-	 * Not fields: internal. table_save.c writes this member as "own": 1 is false, 2 is true. A
+	 * No row: internal. table_save.c writes this member as "own": 1 is false, 2 is true. A
 	 * record without "own" is from release 0.1.0.
 	 */
 	RECORD_PART(struct claim, lease, lease_rows),
@@ -64,9 +64,9 @@ const struct record_row lock_rows[] = {
 	RECORD_STRING(struct lock, note, "note"),
 	TIME(struct lock, hold_until_us, "hold_until_us"),
 	COUNT(struct lock, journal_cell, "slot"),
-	/* Not fields: owner, acquirer. save_locks() writes the numbers of these holders. */
+	/* No row: owner, acquirer. save_locks() writes the numbers of these holders. */
 	/*
-	 * Not fields: mutex, slot, slot_no, shared, unreported, dead, timer, index, slot_entry,
+	 * No row: mutex, slot, slot_no, shared, unreported, dead, timer, index, slot_entry,
 	 * owned_entry, acquired_entry. slot_add_lock() sets these members. When a table is saved,
 	 * no lock is unreported or dead.
 	 */
@@ -82,25 +82,25 @@ const struct record_row slot_rows[] = {
 	MOMENT(struct slot, renewal_retry_us, "upkeep_retry_us"),
 	RECORD_NUMBER(struct slot, renewal_backoff_us, "upkeep_backoff_us", 0, SECOND_US, 0),
 	/*
-	 * Not fields: state, claim, main, announce, release_request, choice, requester. These
+	 * No row: state, claim, main, announce, release_request, choice, requester. These
 	 * members depend on the open command, to which the new process gets no answer. So
 	 * table_save.c writes them as if the answer had been lost.
 	 */
 	/*
-	 * Not fields: renewal, extension, extend_next. The requests that wait for these commands
+	 * No row: renewal, extension, extend_next. The requests that wait for these commands
 	 * have records of their own, and are started again.
 	 */
 	/*
-	 * Not fields: check_soon, admitted, writer_announced. The new process compares all locks
+	 * No row: check_soon, admitted, writer_announced. The new process compares all locks
 	 * with the store soon, so it does not need these members.
 	 */
-	/* Not fields: unwanted. A claim with this flag is being released already. */
+	/* No row: unwanted. A claim with this flag is being released already. */
 	/*
-	 * Not fields: linger_us, last_holder, is_charged, reacquired_soon. They belong to lingering
+	 * No row: linger_us, last_holder, is_charged, reacquired_soon. They belong to lingering
 	 * claims. The new process releases these, since it may have missed messages of other hosts.
 	 */
 	/*
-	 * Not fields: mutex, entry, key_set, locks, n_locks, n_renewed, n_dead, needed_until_us,
+	 * No row: mutex, entry, key_set, locks, n_locks, n_renewed, n_dead, needed_until_us,
 	 * min_ttl_us, max_ttl_us, timer. They are set while the mutex and its locks are loaded.
 	 */
 	RECORD_ROWS_END,
@@ -115,10 +115,10 @@ const struct record_row task_rows[] = {
 	RECORD_FLAG(struct task, answered, "answered"),
 	TIME(struct task, hold_until_us, "hold_until_us"),
 	COUNT(struct task, journal_cell, "slot"),
-	/* Not fields: kind, key_set, command, op, requests, timer. save_cleanup() writes them. */
-	/* Not fields: mutex, is_hashed, hh, entry. cleanup_start() sets these members. */
-	/* Not fields: is_outdated. The new process sends the open command again anyway. */
-	/* Not fields: retry_until_us, n_turns. Cleanups do not use these members. */
+	/* No row: kind, key_set, command, op, requests, timer. save_cleanup() writes them. */
+	/* No row: mutex, is_hashed, hh, entry. cleanup_start() sets these members. */
+	/* No row: is_outdated. The new process sends the open command again anyway. */
+	/* No row: retry_until_us, n_turns. Cleanups do not use these members. */
 	RECORD_ROWS_END,
 };
 
@@ -127,8 +127,8 @@ static const struct record_row options_rows[] = {
 	RECORD_NUMBER(struct lock_options, priority, "priority", 0, LOCK_PRIORITY_MAX, 0),
 	RECORD_NUMBER(struct lock_options, keep_ms, "keep_ms", 0, LOCK_KEEP_MAX_MS, 0),
 	TOTAL(struct lock_options, ticket, "ticket"),
-	/* Not fields: shared, hold_ms. table_save.c writes them: a missing hold is not 0. */
-	/* Not fields: ttl_ms, renew. They are in the record of the client's call. */
+	/* No row: shared, hold_ms. table_save.c writes them: a missing hold is not 0. */
+	/* No row: ttl_ms, renew. They are in the record of the client's call. */
 	RECORD_ROWS_END,
 };
 
@@ -146,7 +146,7 @@ const struct record_row stand_in_rows[] = {
 	RECORD_PART(struct stand_in, request, waiter_rows),
 	RECORD_TEXT(struct stand_in, string, "string"),
 	TIME(struct stand_in, until_us, "until_us"),
-	/* Not fields: timer, entry. stand_in_restore() sets these members. */
+	/* No row: timer, entry. stand_in_restore() sets these members. */
 	RECORD_ROWS_END,
 };
 
@@ -157,14 +157,14 @@ static const struct record_row queue_rows[] = {
 	COUNT(struct queue, denied_shared_round, "told_shared_round"),
 	TIME(struct queue, served_queued_us, "served_queued_us"),
 	/*
-	 * Not fields: n_contested. Instead, the record of each waiter says whether there was a
+	 * No row: n_contested. Instead, the record of each waiter says whether there was a
 	 * contested answer since the waiter arrived.
 	 */
 	/*
-	 * Not fields: requests, tries, n, n_tries, alone, last_position, is_reordered. The queue is
+	 * No row: requests, tries, n, n_tries, alone, last_position, is_reordered. The queue is
 	 * filled again from the records of its requests.
 	 */
-	/* Not fields: users, stand_ins, passed, n_passed. save_order() writes their records. */
+	/* No row: users, stand_ins, passed, n_passed. save_order() writes their records. */
 	RECORD_ROWS_END,
 };
 
@@ -176,7 +176,7 @@ static const struct record_row fairness_rows[] = {
 	RECORD_FLAG(struct fairness, pausing, "pausing"),
 	TIME(struct fairness, yield_until_us, "stay_out_us"),
 	TIME(struct fairness, yielded_us, "stayed_out_us"),
-	/* Not fields: queued_us. The new process asks the store when it has subscribed. */
+	/* No row: queued_us. The new process asks the store when it has subscribed. */
 	RECORD_ROWS_END,
 };
 
@@ -187,8 +187,8 @@ static const struct record_row wait_rows[] = {
 	RECORD_NUMBER(struct wait_state, n_contested, "n_contested", 0, UINT16_MAX, 0),
 	TIME(struct wait_state, rest_until_us, "rest_until_us"),
 	TIME(struct wait_state, rested_us, "rested_us"),
-	/* Not fields: state, attempt. They follow from the states of the mutex and its slots. */
-	/* Not fields: backoff_us. The new process starts with the shortest pause. */
+	/* No row: state, attempt. They follow from the states of the mutex and its slots. */
+	/* No row: backoff_us. The new process starts with the shortest pause. */
 	RECORD_ROWS_END,
 };
 
@@ -203,10 +203,10 @@ const struct record_row pending_rows[] = {
 	RECORD_PART(struct pending, queue, queue_rows),
 	RECORD_PART(struct pending, wait, wait_rows),
 	RECORD_PART(struct pending, failure, failure_rows),
-	/* Not fields: tasks, renewals, onlookers. Cleanups and requests have their own records. */
-	/* Not fields: guard. The first host of the queue looks after the turn, too. */
-	/* Not fields: strings, n_tasks. They are set while the tasks are loaded. */
-	/* Not fields: inspection, onlooking, onlook_us, n_onlookers. Set when requests start. */
+	/* No row: tasks, renewals, onlookers. Cleanups and requests have their own records. */
+	/* No row: guard. The first host of the queue looks after the turn, too. */
+	/* No row: strings, n_tasks. They are set while the tasks are loaded. */
+	/* No row: inspection, onlooking, onlook_us, n_onlookers. Set when requests start. */
 	RECORD_ROWS_END,
 };
 
@@ -214,14 +214,14 @@ const struct record_row mutex_rows[] = {
 	RECORD_NUMBER(struct mutex, fence_seen, "fence_seen", 0, STORE_FENCE_LIMIT, 0),
 	RECORD_PART(struct mutex, fairness, fairness_rows),
 	/*
-	 * Not fields: name, section, key_set, next_key_set, leaving. save_mutex() writes the name
+	 * No row: name, section, key_set, next_key_set, leaving. save_mutex() writes the name
 	 * and the present keys. The others follow from the configuration.
 	 */
-	/* Not fields: first_slot, slots, pending. These structs have rows of their own. */
-	/* Not fields: ahead_list, ahead_no, ahead_entry. They belong to the writing of records. */
-	/* Not fields: n_used_slots, n_locks, shared_locks. Loading the slots sets them. */
+	/* No row: first_slot, slots, pending. These structs have rows of their own. */
+	/* No row: ahead_list, ahead_no, ahead_entry. They belong to the writing of records. */
+	/* No row: n_used_slots, n_locks, shared_locks. Loading the slots sets them. */
 	/*
-	 * Not fields: table, is_idle, hh, entry, idle_entry, cursors, subscription, fence_origin,
+	 * No row: table, is_idle, hh, entry, idle_entry, cursors, subscription, fence_origin,
 	 * configured, timer. The new process sets these members anew.
 	 */
 	RECORD_ROWS_END,

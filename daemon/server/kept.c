@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Which members an upgrade keeps, and under which keys. "Not fields:" lists all other members. */
+/* Which members an upgrade keeps, and under which keys. "No row:" lists all other members. */
 #include "config.h"
 
 #include "server/kept.h"
@@ -40,7 +40,7 @@ const struct record_row store_stats_rows[] = {
 };
 
 const struct record_row server_stats_rows[] = {
-	/* Not fields: requests, errors. They have records of their own, for each verb and error. */
+	/* No row: requests, errors. They have records of their own, for each verb and error. */
 	RECORD_NUMBER(struct server_stats, clients_accepted, "clients_accepted", 0, INT64_MAX, 0),
 	RECORD_NUMBER(struct server_stats, clients_refused, "clients_refused", 0, INT64_MAX, 0),
 	RECORD_NUMBER(struct server_stats, clients_dropped, "clients_dropped", 0, INT64_MAX, 0),
@@ -58,9 +58,9 @@ const struct record_row server_stats_rows[] = {
 static const struct record_row holder_rows[] = {
 	RECORD_FLAG(struct holder, gone, "dropped"),
 	RECORD_NUMBER(struct holder, born, "born", 0, INT64_MAX, 0),
-	/* Not fields: class, kind, pid. They follow from the session or process. */
-	/* Not fields: owned, acquired, n_owned, n_acquired, n_asking. Locks name their holder. */
-	/* Not fields: backlog, is_ending, ending_entry. They are unused when the state is saved. */
+	/* No row: class, kind, pid. They follow from the session or process. */
+	/* No row: owned, acquired, n_owned, n_acquired, n_asking. Locks name their holder. */
+	/* No row: backlog, is_ending, ending_entry. They are unused when the state is saved. */
 	RECORD_ROWS_END,
 };
 
@@ -69,9 +69,9 @@ const struct record_row owner_rows[] = {
 	RECORD_NUMBER(struct owner, pid, "pid", 0, INT32_MAX, 0),
 	RECORD_NUMBER(struct owner, uid, "uid", 0, UINT32_MAX, 0),
 	RECORD_PART(struct owner, holder, holder_rows),
-	/* Not fields: pidfd. save_owners() writes the descriptor's number. */
-	/* Not fields: calls. The record of each call tells its owner. */
-	/* Not fields: server, event, marked, idle_entry, hh. They are made anew. */
+	/* No row: pidfd. save_owners() writes the descriptor's number. */
+	/* No row: calls. The record of each call tells its owner. */
+	/* No row: server, event, marked, idle_entry, hh. They are made anew. */
 	RECORD_ROWS_END,
 };
 
@@ -91,18 +91,18 @@ const struct record_row session_rows[] = {
 	RECORD_FLAG(struct session, eof, "eof"),
 	RECORD_FLAG(struct session, gone, "gone"),
 	RECORD_FLAG(struct session, broken, "broken"),
-	/* Not fields: save_id, fd, in, out, passed. save_session() writes them without rows. */
+	/* No row: save_id, fd, in, out, passed. save_session() writes them without rows. */
 	/*
-	 * Not fields: calls, listings, barrier, quit, n_calls, n_open, n_waits. Each call has a
+	 * No row: calls, listings, barrier, quit, n_calls, n_open, n_waits. Each call has a
 	 * record of its own.
 	 */
-	/* Not fields: n_peeked. Peeked bytes are removed from the socket before. */
+	/* No row: n_peeked. Peeked bytes are removed from the socket before. */
 	/*
-	 * Not fields: line_at, came, closed, readable, writable, paused, doomed. The new program
+	 * No row: line_at, came, closed, readable, writable, paused, doomed. The new program
 	 * checks the socket again.
 	 */
 	/*
-	 * Not fields: server, entry, ready_entry, dirty_entry, ready, behind, held, dirty,
+	 * No row: server, entry, ready_entry, dirty_entry, ready, behind, held, dirty,
 	 * account, read_event, write_event, used_us, used_from_us, slice_end_us, comm, comm_us.
 	 * They are made anew.
 	 */
@@ -120,15 +120,15 @@ static const struct record_row options_rows[] = {
 static const struct record_row request_rows[] = {
 	RECORD_PART(struct lock_request, options, options_rows),
 	RECORD_TEXT(struct lock_request, string, "string"),
-	/* Not fields: done, owner, acquirer, credentials, note, announce. The call sets them. */
+	/* No row: done, owner, acquirer, credentials, note, announce. The call sets them. */
 	/*
-	 * Not fields: position, kind, state, mutex, round, n_contested,
+	 * No row: position, kind, state, mutex, round, n_contested,
 	 * arrived_us, timer, is_charged, entry, try_entry, alone_entry, user_entry, user,
 	 * is_stand_in. table_save() writes what the new program needs of them.
 	 */
-	/* Not fields: reacquires, no_rest, slot_no, from. The core does not need them any more. */
+	/* No row: reacquires, no_rest, slot_no, from. The core does not need them any more. */
 	/*
-	 * Not fields: outcome, text, lock, locked, ttl_left_ms, holder, resting_ms, is_shared,
+	 * No row: outcome, text, lock, locked, ttl_left_ms, holder, resting_ms, is_shared,
 	 * n_taken, slots, n_slot_infos. They are the answer, which does not exist yet.
 	 */
 	RECORD_ROWS_END,
@@ -140,10 +140,10 @@ const struct record_row call_rows[] = {
 	RECORD_STRING(struct call, note, "note"),
 	RECORD_STRING(struct call, announce, "announce"),
 	RECORD_PART(struct call, request, request_rows),
-	/* Not fields: verb, open, tag, tag_len. save_call() writes them without rows. */
-	/* Not fields: owner, owner_entry. They follow from the owner of the request. */
-	/* Not fields: list, listing_entry. A LIST has a record of its own. */
-	/* Not fields: session, entry, tag_entry, mutex. They follow from session and request. */
+	/* No row: verb, open, tag, tag_len. save_call() writes them without rows. */
+	/* No row: owner, owner_entry. They follow from the owner of the request. */
+	/* No row: list, listing_entry. A LIST has a record of its own. */
+	/* No row: session, entry, tag_entry, mutex. They follow from session and request. */
 	RECORD_ROWS_END,
 };
 

@@ -3,7 +3,7 @@
 #define REDMUTEXD_SERVER_KEPT_H
 /*
  * The state of clients and requests that an upgrade keeps, as rows for util/record_row.h. A member
- * without a row is in a comment "Not fields:", with the reason.
+ * without a row is in a comment "No row:", with the reason.
  */
 #include "util/record_row.h"
 

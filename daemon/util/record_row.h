@@ -21,7 +21,7 @@
  *	record_put_rows(w, owner_rows, &owner->kept);
  *	bad_key = record_get_rows(record, owner_rows, &owner->kept);
  *
- * A comment in the table names the members that have no row, behind "Not fields:".
+ * A comment in the table names the members that have no row, behind "No row:".
  * tests/tree/check_rows.sh fails when a member is missing in both. tests/util/rows.h
  * writes a struct, reads it again, and compares the two.
  */

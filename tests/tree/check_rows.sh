@@ -26,7 +26,7 @@ files=$(find daemon proto -name '*.[ch]' ! -name 'record_row.h' | sort)
 # shellcheck disable=SC2086 # it is a list
 rows=$(grep -l RECORD_ROWS_END $files | xargs cat | tr -d '\n' | grep -oE '\b[A-Z_]+\(struct [a-z_]+,[ \t]*[a-z_]+' |
 	sed -E 's/.*\(struct ([a-z_]+),[ \t]*/\1 /' | sort -u || true)
-# Members that a comment of the table lists behind "Not fields:".
+# Members that a comment of the table lists behind "No row:".
 rows+=$'\n'$(awk '
 	/record_row [a-z_]+\[\] = \{/ { inside = 1; text = struct = "" }
 	!inside { next }
@@ -38,7 +38,7 @@ rows+=$'\n'$(awk '
 	!struct && match($0, /\(struct [a-z_]+,/) { struct = substr($0, RSTART + 8, RLENGTH - 9) }
 	/RECORD_ROWS_END/ {
 		inside = 0
-		while (match(text, /Not fields: [a-z_, ]+\./)) {
+		while (match(text, /No row: [a-z_, ]+\./)) {
 			n = split(substr(text, RSTART + 12, RLENGTH - 13), names, /, +/)
 			text = substr(text, RSTART + RLENGTH)
 			for (i = 1; i <= n; i++)
