@@ -9,7 +9,7 @@
 
 #include "util/alloc.h"
 
-/* With this many users in a queue, a new one replaces one that does not wait any more. */
+/* Once a queue has this many users, adding a user frees one that has no waiters. */
 enum { USERS_KEPT = 1024 };
 
 static struct queue *queue_of(const struct lock_request *request)
@@ -22,7 +22,7 @@ static bool has_turns(const struct mutex *mutex)
 	return mutex->section->settings.turns == TURNS_USERS;
 }
 
-/* The priority that counts among the requests of all users. */
+/* The rank is the priority against waiters of all users. It is 0 without may_overtake. */
 static int64_t rank(const struct lock_request *request)
 {
 	return request->may_overtake || CORE_FAULT(priority_passes_others)
@@ -30,7 +30,7 @@ static int64_t rank(const struct lock_request *request)
 		       : 0;
 }
 
-/* Is the request a waiter without a rank or pin? Only those exchange places and take turns. */
+/* Is the request an unpinned waiter of rank 0? Only these exchange places and take turns. */
 static bool is_ordinary(const struct lock_request *request)
 {
 	return !request->is_pinned && rank(request) == 0 && !request_is_try(request);
@@ -96,7 +96,7 @@ struct queue_user *order_user(struct mutex *mutex, uid_t uid, bool was_served)
 
 /* ------------------------------------------------------------------ the lists */
 
-/* Gives the request the next position, and appends it to the lists beside queue->requests. */
+/* Gives the request the next position, and appends it to `alone`, `tries` and its user's list. */
 static void index_last(struct queue *queue, struct lock_request *request)
 {
 	request->position = ++queue->last_position;
@@ -122,7 +122,7 @@ static void leave_user(struct lock_request *request)
 	request->user->n_waiters--;
 }
 
-/* Makes the positions and the other lists follow queue->requests, whose order has changed. */
+/* Rebuilds the positions, `alone`, `tries` and the users' lists after a change of the order. */
 static void index_all(struct queue *queue)
 {
 	struct lock_request *request;
@@ -136,7 +136,7 @@ static void index_all(struct queue *queue)
 	queue->is_reordered = true;
 }
 
-/* @next: NULL: at the end */
+/* Inserts the request before `next`, or at the end if `next` is NULL. */
 static void link_before(struct queue *queue, struct lock_request *request,
 			struct lock_request *next)
 {
@@ -228,8 +228,8 @@ static bool pass_all(struct queue *queue, struct lock_request *request)
 }
 
 /*
- * Gives the request the place of its user's first waiter of a lower priority. Each of these waiters
- * gets the place of the next. Return: has the order changed?
+ * Gives the request the place of its user's first waiter of a lower priority. Each such waiter
+ * moves back to the place of the next such waiter. Return: has the order changed?
  */
 static bool pass_own(struct queue *queue, struct lock_request *request)
 {
@@ -274,7 +274,7 @@ void order_add_at(struct lock_request *request, struct lock_request *other)
 	const bool same_mode = request->options.shared == other->options.shared;
 
 	assert(!request_is_try(request));
-	/* A place that the other request got by its higher rank is not passed on. */
+	/* The request must not inherit a place that `other` got by its higher rank. */
 	if (rank(other) > rank(request)) {
 		order_add(request);
 		return;
@@ -288,7 +288,7 @@ void order_add_at(struct lock_request *request, struct lock_request *other)
 		index_all(queue);
 		return;
 	}
-	/* The usual case needs no walk: thousands of waiters may leave their places at once. */
+	/* Avoid index_all() in the usual case: thousands of waiters may leave at once. */
 	request->position = other->position;
 	request->user = other->user;
 	if (!request->options.shared)
@@ -328,7 +328,7 @@ struct lock_request *order_newest(const struct lock_request *request)
 
 /* ------------------------------------------------------------------ turns */
 
-/* The first waiter of the user whose turn it is. One user at least has a waiter. */
+/* The first waiter of the user whose turn it is. At least one user must have a waiter. */
 static struct lock_request *next_turn(const struct mutex *mutex)
 {
 	const struct queue_user *user, *best = NULL;
@@ -397,7 +397,7 @@ void order_note_grant(struct lock_request *request)
 	queue->served_queued_us = max_us(queue->served_queued_us, request->queued_us);
 	if (!has_turns(request->mutex) || queue->n == 1)
 		return;
-	/* Joining another user's turn costs no turn, or this user's writer would starve. */
+	/* Joining another user's shared lock is no turn, or this user's writer would starve. */
 	if (request->is_pinned && request->options.shared)
 		return;
 	user = order_user(request->mutex, request->credentials.uid, true);
@@ -440,7 +440,7 @@ const struct lock_request **order_line_up(const struct mutex *mutex)
 		if (!request->user)
 			line[queue->n_passed + n++] = request;
 	line_up_turns(queue, line + queue->n_passed, n);
-	/* These stand-ins follow the next waiter that is present. */
+	/* The passed-over stand-ins come after the first waiter that is no stand-in. */
 	for (n = 0; n < queue->n && (n == 0 || line[n - 1]->is_stand_in); n++)
 		line[n] = line[queue->n_passed + n];
 	TAILQ_FOREACH (request, &queue->passed, entry)
@@ -449,8 +449,8 @@ const struct lock_request **order_line_up(const struct mutex *mutex)
 }
 
 /*
- * The place of a request in queue->requests. Positions have no gaps as long as requests join at the
- * end and leave at the head, so only another change makes a walk necessary, once.
+ * The place of a request in queue->requests, from 1 on. Positions are consecutive while requests
+ * join at the end and leave at the head. After any other change, they are renumbered here, once.
  */
 static unsigned number_by_position(struct queue *queue, const struct lock_request *request)
 {
@@ -466,7 +466,7 @@ static unsigned number_by_position(struct queue *queue, const struct lock_reques
 static unsigned number_by_turns(const struct queue *queue, const struct lock_request *request)
 {
 	const struct queue_user *user;
-	/* Turns of each user until the request is served; one less for users behind its own. */
+	/* Turns that each user gets until the request is served; later users get one less. */
 	unsigned n_turns = request->user->n_waiters, number = queue->n;
 
 	for (const struct lock_request *at = request; (at = TAILQ_NEXT(at, user_entry));)

@@ -4,16 +4,16 @@
 /*
  * The order of a queue (promise 2). Requests are served first come, first served, except for:
  *
- *	priority	A waiter passes its own user's waiters of a lower priority. They exchange
- *			places, so no other user waits longer. With `may_overtake`, it passes all
- *			waiters of a lower rank.
- *	turns		With turns = users, the next user is the one with the fewest slots,
- *			and among equals the one whose last grant is oldest.
- *	kept places	See stand_in.h.
+ * 	priority	A waiter passes its own user's waiters of a lower priority. They exchange
+ * 			places, so no other user waits longer. With `may_overtake`, it passes all
+ * 			waiters of a lower rank.
+ * 	turns		With turns = users, the next user is the one with the fewest slots,
+ * 			and among equals the one whose last grant is oldest.
+ * 	kept places	See stand_in.h.
  *
  * The rest of the core serves the head of queue->requests. Appending and removing a request take
- * constant time, and choosing a turn takes a step for each user. Functions that put a request into
- * the middle walk through the queue.
+ * constant time, and choosing a turn takes O(users). Functions that put a request into the middle
+ * walk through the queue.
  */
 #include "core/state.h"
 
@@ -54,12 +54,12 @@ void order_make_try(struct lock_request *request);
 /* Applies the setting `turns` to the waiters, after a reload or an upgrade. */
 void order_update(struct mutex *mutex);
 
-/* The waiter with newest= that competes with this request; NULL: none. */
+/* The waiter with newest= that supersedes this request, or is superseded by it; NULL: none. */
 struct lock_request *order_newest(const struct lock_request *request);
 
 /*
  * Moves the waiter whose turn it is to the head of the queue. Call it only if the first request has
- * a `user`: pinned requests and higher ranks stand at the head, and need no turn.
+ * a `user`. Otherwise the head is a request that is served without a turn, such as a pinned one.
  */
 void order_choose_turn(struct mutex *mutex);
 /* Notes a grant; with turns = users, it ends the user's turn. Call it before order_remove(). */
@@ -75,9 +75,9 @@ struct queue_user *order_user(struct mutex *mutex, uid_t uid, bool was_served);
  */
 const struct lock_request **order_line_up(const struct mutex *mutex);
 /*
- * The place of a waiting ACQUIRE in that order: 1 is served next. With turns = users, this takes a
- * step for each user and each later waiter of the same user. It calls order_line_up() only for a
- * request that needs no turn, or if stand-ins were passed over.
+ * The place of a waiting ACQUIRE in that order: 1 is served next. With turns = users, the time is
+ * linear in the users and in the later waiters of the same user. The slower order_line_up() is used
+ * only for a request that needs no turn, or if stand-ins were passed over.
  */
 unsigned order_number(const struct lock_request *request);
 

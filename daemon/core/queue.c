@@ -49,7 +49,7 @@ struct lock *queue_join(struct lock_request *request, uint32_t round)
 
 /* ------------------------------------------------------------------ answers */
 
-/* Takes a waiting request out of its list. */
+/* Removes a waiting request from the queue, or a WAIT from the list of onlookers. */
 static void leave(struct lock_request *request, enum outcome outcome)
 {
 	struct pending *pending = mutex_pending(request->mutex);

@@ -48,7 +48,7 @@ static inline bool queue_was_contested(const struct queue *queue,
 	return queue->n_contested != request->n_contested;
 }
 
-/* Notes that the requests in the queue have waited for other holders so far, not for the store. */
+/* Notes that until now other holders have delayed the waiters, and not a slow store. */
 static inline void mutex_note_put_off(struct mutex *mutex)
 {
 	if (mutex->pending->queue.n > 0)
@@ -59,35 +59,35 @@ static inline void mutex_note_put_off(struct mutex *mutex)
 #define SHARED_TTL_MS(ttl_ms) ((ttl_ms) + (ttl_ms) / 2)
 
 /*
- * queue_refuse_new - answer a new ACQUIRE if a newer one waits, or if the queue is full
+ * queue_refuse_new - refuse a new ACQUIRE if a waiter has a higher newest=, or the queue is full
  *
  * Return: was it answered?
  */
 bool queue_refuse_new(struct lock_request *request);
 /*
  * queue_join - add a new ACQUIRE to the queue, and answer the waiter that it supersedes
- * @round: the first attempt that counts for it
+ * @round: the number of the first attempt whose answer applies to the request
  *
- * Return: the lock that kept the mutex for this request, which the caller releases; or NULL
+ * Return: the lock of the request's stand-in, which the caller releases; or NULL
  */
 struct lock *queue_join(struct lock_request *request, uint32_t round);
 /* Answers a request: the next table_deliver() calls its done(). */
 void request_answer(struct lock_request *request, enum outcome outcome);
 void request_answer_text(struct lock_request *request, enum outcome outcome, const char *format,
 			 ...) __attribute__((format(printf, 3, 4)));
-/* The lease that the request asks for, or the default; or LEASE_LASTING_MS. */
+/* The request's ttl, or the default. LEASE_LASTING_MS for most renewed in-process locks. */
 int64_t request_ttl_ms(const struct mutex *mutex, const struct lock_request *request);
 /* The minimum time for which the request keeps others out, or the default. */
 int64_t request_hold_ms(const struct mutex *mutex, const struct lock_request *request);
-/* When a wait from from_us on is over. A try waits for the store, for command_timeout_ms. */
+/* The deadline of a wait that begins at from_us. A try gets command_timeout_ms for the store. */
 int64_t request_due_us(const struct lock_request *request, int64_t from_us);
 /* Like request_answer(), but also says why the store failed, or how long the mutex rests. */
 void request_refuse(struct lock_request *request, enum outcome outcome);
 /* Refuses the tries that arrived before the last answered attempt was sent. */
 void mutex_refuse_tries(struct mutex *mutex, enum outcome outcome);
 /*
- * Answers "locked" to the tries of the mode for which the store has found the mutex locked. A try
- * behind a waiter gets this answer in any mode, since the waiter comes first.
+ * Answers "locked" to the tries that ask for the mode which the store has just denied. A try behind
+ * a waiter gets this answer in any mode, since the waiter comes first.
  * @shared: the mutex is locked for shared requests; false: for exclusive ones
  * @any_mode: the mutex is locked for both modes
  */
@@ -98,7 +98,7 @@ void mutex_refuse_all_tries(struct mutex *mutex, bool shared);
 void mutex_refuse_waiters(struct mutex *mutex, enum outcome outcome);
 /* Applies a new configuration to the queue: answers the requests that it does not allow. */
 void mutex_refuse_unfit(struct mutex *mutex);
-/* The request that is served next; NULL: none. Cancels those before it whose owner has ended. */
+/* The request to serve next; NULL: none. Cancels requests at the head whose owner has ended. */
 struct lock_request *mutex_first_waiter(struct mutex *mutex);
 /* Remembers why the store refused or lost a command, for later answers to requests. */
 void mutex_note_failure(struct mutex *mutex, const struct store_op *op);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The values that were removed last. */
+/* A ring of the values that were most recently removed from the stores. */
 #include "config.h"
 
 #include "core/released.h"

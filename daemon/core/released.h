@@ -2,21 +2,22 @@
 #ifndef REDMUTEXD_CORE_RELEASED_H
 #define REDMUTEXD_CORE_RELEASED_H
 /*
- * The values that this daemon removed from its stores last. A server acknowledges a removal before
- * its replicas and its disk have it. After a failover, or a restart with older data, a key may have
- * such a value again, and nobody would get the mutex until the value expires. So the table removes
- * these values once more (table_store_event()). That is safe, since no value is used twice.
+ * The values that this daemon most recently removed from its stores. A server acknowledges a
+ * removal before its replicas and its disk have it. After a failover, or a restart with older data,
+ * a key may have such a value again, and nobody would get the mutex until the value expires. So the
+ * table removes these values once more (table_store_event()). That is safe, since no value is used
+ * twice.
  */
 #include <stdbool.h>
 #include <stdint.h>
 
 #include "core/claim.h"
 
-/* Enough for a second of the busiest daemon. With long names, the values take up to 5 MB. */
+/* Covers one second of releases at the highest rate. With long names, this takes up to 5 MB. */
 enum { RELEASED_MAX = 16384 };
 
 struct released {
-	int64_t gone_us;       /* the value has expired by then, if it is stored again */
+	int64_t gone_us;       /* if the value comes back, it has expired by this time */
 	int64_t hold_until_us; /* as in struct claim */
 	unsigned slot_no;      /* as in struct claim */
 	bool shared;

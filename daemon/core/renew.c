@@ -15,13 +15,13 @@
 #define WRITER_CHECK_US SECOND_US
 /* After a message that a slot was released, held claims are compared with the store this soon. */
 #define SOON_US (100 * MS_US)
-/* When a client is refused, claims that the store confirmed longer ago than this are checked. */
+/* Refusing a client triggers a comparison of the claims whose last confirmation is this old. */
 #define OLD_US SECOND_US
-/* Renewals are due at multiples of this time, so that many of them leave in one write. */
+/* Renewals are due at multiples of this time, so that many are sent in one write. */
 #define GRID_US (50 * MS_US)
 /*
- * Comparisons at the longest interval have a coarser grid, so that a daemon at rest wakes up less
- * often. The grid gets finer when more than CHECKS_AT_ONCE would be due at a time.
+ * Comparisons every CHECK_US are due at multiples of this longer time, so that an idle daemon wakes
+ * up less often. The time is halved while over CHECKS_AT_ONCE comparisons would be due together.
  */
 #define CHECK_GRID_US (16 * GRID_US)
 enum { CHECKS_AT_ONCE = 512 };
@@ -30,7 +30,7 @@ enum { CHECKS_AT_ONCE = 512 };
 
 /* ------------------------------------------------------------------ when to renew */
 
-/* Is the lease too short for a client that waits to join the shared lock? */
+/* Must the shared claim's lease be extended before the first waiter can join the lock? */
 static bool is_to_be_prolonged(const struct slot *slot)
 {
 	const struct lock_request *first = queue_first(&slot->mutex->pending->queue);
@@ -52,8 +52,8 @@ static bool has_writer_waiting(const struct slot *slot)
 }
 
 /*
- * The deadline of a renewal: the end of the lock. A shared claim has many locks, so there the end
- * of the claim's lease counts.
+ * The deadline of a renewal: the end of the slot's lock. A shared claim has many locks, so its
+ * deadline is the end of the claim's lease.
  */
 static int64_t renewal_end_us(const struct slot *slot)
 {
@@ -151,7 +151,7 @@ int64_t slot_renewal_due_us(const struct slot *slot)
 	if (CORE_FAULT(check_skipped) ||
 	    (slot->mutex->table->stopping && slot->n_dead == slot->n_locks))
 		return CLOCK_NEVER;
-	/* An open comparison does not delay an extension. */
+	/* An open comparison does not delay an EXTEND. An open EXTEND delays both. */
 	if (slot->renewal)
 		return slot->renewal->op.verb == STORE_CHECK ? extension_due_us(slot) : CLOCK_NEVER;
 	if (slot->renewal_retry_us != CLOCK_NEVER)
@@ -163,7 +163,7 @@ static void renewal_start(struct slot *slot, bool extend)
 {
 	struct mutex *mutex = slot->mutex;
 	const bool announces = has_writer_waiting(slot);
-	/* Never shorten the lease: the next local holder may rely on it before the answer. */
+	/* Never ask for a shorter ttl: a new local holder may rely on the old lease meanwhile. */
 	int64_t ttl_us = slot->claim.lease.ttl_us;
 
 	if (slot->claim.shared) {
@@ -246,7 +246,7 @@ void mutex_check_soon(struct mutex *mutex)
 
 /* ------------------------------------------------------------------ answers to renewals */
 
-/* Shortens the lease if another open EXTEND asks for less time. */
+/* Shortens the claim's lease if an EXTEND that is still open may set an earlier expiry. */
 static void cap_by_pending(struct slot *slot)
 {
 	const struct task *task;
@@ -285,7 +285,7 @@ static void prolong_holder(struct slot *slot, struct lock *lock, int64_t sent_us
 
 		if (!claim->internal || lease.end_us > lock->lease.end_us)
 			lock->lease = lease;
-		/* Unless the claim is internal, the lock cannot outlast it. */
+		/* Only under an internal claim may the lock's lease end after the claim's. */
 		if (!claim->internal)
 			lock->lease.end_us = min_us(lock->lease.end_us, claim->lease.end_us);
 		slot_note_need(slot, lock);
@@ -315,7 +315,7 @@ static void prolong_claim(struct slot *slot, const struct task *task, struct loc
 		claim_cap(claim, sent_us, claim->late_ttl_ms);
 	if (task->op.extend.cut_ms)
 		claim_cap(claim, sent_us, task->op.extend.cut_ms);
-	/* A lease that was promised is not shortened. */
+	/* Keep the old lease if it ends later: holders already rely on it. */
 	if (claim->lease.end_us < old.end_us)
 		claim->lease = old;
 	claim_lease_changed(slot, &old);
@@ -344,7 +344,7 @@ static void slot_note_extension(struct slot *slot, const struct task *task, stru
 		prolong_claim(slot, task, lock, holder_ttl_us);
 }
 
-/* A failed renewal is tried again after a fraction of the remaining lease. */
+/* The pause before a failed renewal is retried: backs off, up to a quarter of the lease left. */
 static int64_t renewal_pause_us(struct slot *slot)
 {
 	const int64_t left_us = renewal_end_us(slot) - mutex_now_us(slot->mutex);
@@ -360,7 +360,7 @@ static void renewal_failed(struct slot *slot, const struct store_op *op)
 	const int64_t pause_us = renewal_pause_us(slot);
 
 	slot->renewal_retry_us = mutex_now_us(mutex) + pause_us;
-	/* While a store cannot be reached, all renewals are retried: send them in few writes. */
+	/* In an outage all renewals are retried: align them, so that they share few writes. */
 	if (pause_us >= 4 * GRID_US)
 		slot->renewal_retry_us -= slot->renewal_retry_us % GRID_US;
 	if (is_to_be_prolonged(slot)) {
@@ -386,8 +386,8 @@ static void note_reply(struct slot *slot, struct task *task)
 		slot->renewal_backoff_us = 0;
 		slot->claim.confirmed_us = max_us(slot->claim.confirmed_us, task->command.sent_us);
 		/*
-		 * If this command announced a client of this daemon (writer_ms), the writer that
-		 * the store reports may be that client. So it says nothing about other hosts.
+		 * If this command announced a local writer (writer_ms), writer_waits may mean that
+		 * writer, and does not show that a writer waits on another host.
 		 */
 		slot->writer_elsewhere = slot->claim.shared && op->writer_waits && !op->writer_ms &&
 					 !CORE_FAULT(writer_ignored);
@@ -489,7 +489,7 @@ void lock_extend(struct mutex *mutex, struct lock_request *request)
 		extend_start(lock, request, requested_ttl_ms(lock, request));
 }
 
-/* The lock that an EXTEND names; NULL: it has ended, and another client may hold the slot. */
+/* The lock that an EXTEND names; NULL: it has ended, even if the slot has a new lock by now. */
 static struct lock *lock_in(const struct slot *slot, const struct lock_request *request)
 {
 	struct lock *lock = mutex_lock_of(slot->mutex, request->string);

@@ -16,9 +16,9 @@ void slot_check_now(struct slot *slot);
 /* Plans a comparison of all held claims with the store, at by_us or earlier; 0: now. */
 void mutex_check_by(struct mutex *mutex, int64_t by_us);
 /*
- * Compares claims with the store if that was last done more than a second ago. Called when a client
- * is refused: without waiters there is no subscription, so a release through another daemon would
- * go unnoticed.
+ * Compares the held claims that the store last confirmed over a second ago. Called when a client is
+ * refused: without waiters there is no subscription, so a release through another daemon would go
+ * unnoticed.
  */
 void mutex_check_old(struct mutex *mutex);
 /* Compares all slots with the store soon, since a message does not say which one was released. */
@@ -27,7 +27,7 @@ void mutex_check_soon(struct mutex *mutex);
 void renewal_done(struct task *task);
 /* Handles an EXTEND of a client. */
 void lock_extend(struct mutex *mutex, struct lock_request *request);
-/* Handles the answer to its command, and frees the task. */
+/* Handles the store's answer to a client's EXTEND, and frees the task. */
 void extend_done(struct task *task);
 
 #endif

@@ -10,7 +10,7 @@
 #include "util/keyed_hash.h"
 
 enum handoff {
-	HANDOFF_STORE, /* each pass to the next client is a command to the store */
+	HANDOFF_STORE, /* handing the lock to the next client takes a store command */
 	HANDOFF_LOCAL, /* local clients pass the lock on inside the daemon's lease */
 };
 
@@ -43,15 +43,15 @@ static inline bool settings_want_internal(const struct mutex_settings *settings)
 	return settings->handoff == HANDOFF_LOCAL || settings->linger_ms > 0;
 }
 
-/* The reader of the configuration creates sections for the table. The last user calls `free`. */
+/* The configuration reader creates sections for the table. section_unref() calls `free`. */
 struct section {
 	char *name; /* the name of a mutex, or a pattern with `*` */
 	bool family;
 	char *key; /* the lock's key; of a family: contains {name} */
 	struct mutex_settings settings;
 	struct store *store; /* not owned; exists for longer than the section */
-	char *keyspace; /* equal for urls that lead to the same keys; NULL: the store has its own */
-	void *access;	/* private to the server: the access rules */
+	char *keyspace;	     /* same for all urls that reach the same keys; NULL: keys not shared */
+	void *access;	     /* private to the server: the access rules */
 	void (*free)(struct section *section);
 
 	/* Set by the table. */
@@ -65,7 +65,7 @@ struct section {
 	UT_hash_handle hh;  /* in sections->by_name */
 };
 
-/* Adds or drops a reference. The last one frees the section. */
+/* Add or drop a reference. Dropping the last reference frees the section. */
 struct section *section_ref(struct section *section);
 void section_unref(struct section *section);
 /* Remembers the fence for mutexes that are created later. */

@@ -43,7 +43,7 @@ static const struct spot *spot_find(const struct sections *sections, const struc
 	struct spot *spot = NULL;
 	char *location;
 
-	/* Callers want the keys of sections without a pattern, and usually there are none. */
+	/* Callers look for keys of sections without a pattern. Usually all sections have one. */
 	if (sections->n_families == sections->n)
 		return NULL;
 	location = location_of(section, key);
@@ -151,8 +151,8 @@ struct section *sections_cover(const struct sections *sections, const char *name
 }
 
 /*
- * The family member that has this key. If several members have it, the family with the highest rank
- * wins. @name: out, to be freed. Return: its family; NULL: none
+ * Finds the mutex of a family that has this key. Among several, the family with the highest rank
+ * wins. @name: out, the mutex's name, to be freed. Return: its family; NULL: none
  */
 static const struct section *member_at(const struct sections *sections,
 				       const struct section *section, const char *key, char **name)
@@ -197,7 +197,7 @@ static bool is_taken(const struct sections *sections, const struct section *fami
 	char *name;
 	const struct section *user;
 
-	/* With one template, a key belongs to one name only. */
+	/* If all families have the same `key` setting, two names never get the same key. */
 	if (sections->n_templates == 1)
 		return false;
 	user = member_at(sections, family, key, &name);

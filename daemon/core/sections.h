@@ -4,9 +4,9 @@
 /*
  * All sections of a configuration: which one covers a name, and which mutex uses a key.
  *
- * Two mutexes must not use the same key, not even as an auxiliary key. A member of a family that
- * would do so cannot exist: see sections_exclude(). Two sections without a pattern that would do so
- * are an error, which the reader of the configuration reports.
+ * Two mutexes must not use the same key, not even as an auxiliary key. A mutex of a family (a
+ * "member") whose key collides cannot exist: see sections_exclude(). A collision between two
+ * sections without a pattern is an error, which the reader of the configuration reports.
  */
 #include "core/section.h"
 
@@ -16,7 +16,7 @@ struct sections {
 	struct section *by_name;   /* uthash: all sections, by name or pattern */
 	struct section **families; /* the sections with a pattern */
 	size_t n_families;
-	/* One family for each different `key`. Usually all families have the same. */
+	/* One family for each distinct `key` setting. Usually all families have the same one. */
 	struct section **templates;
 	size_t n_templates;
 	struct spot *spots; /* uthash: keys that no member of a family can use */
@@ -34,9 +34,9 @@ char *sections_user(const struct sections *sections, const struct section *secti
  * @family: the section that covers the name
  *
  * A mutex with a section of its own always exists. If two family members have the same key, only
- * that of the more specific family exists, or else that of the first family in the file. If the key
- * of member A is an auxiliary key of member B, only B exists. The result does not depend on which
- * members are in use, so all hosts agree.
+ * the one whose family has the higher section->rank exists. If the key of member A is an auxiliary
+ * key of member B, only B exists. The result does not depend on which members are in use, so all
+ * hosts agree.
  */
 bool sections_exclude(const struct sections *sections, const struct section *family,
 		      const char *name);

@@ -212,7 +212,7 @@ void slot_drop_claim(struct slot *slot, bool gone)
 	if (CORE_FAULT(leftover_not_removed)) {
 		claim->journal_cell = 0;
 	} else if (!gone) {
-		/* Wait: the holder may use the lock until the lease ends on the slowest clock. */
+		/* Delay the removal: a holder with a slow clock may still rely on its lease. */
 		cleanup_start(mutex, claim, lease_gone_us(&claim->lease), slot_gone_us(slot));
 	} else if (claim->unsettled) {
 		claim->hold_until_us = 0;
@@ -263,7 +263,7 @@ void slot_note_fence(struct slot *slot, int64_t fence)
 
 /* ------------------------------------------------------------------ the main command */
 
-/* The command is allocated when it is needed: it is half as large as the rest of a slot. */
+/* The command is allocated only while needed, since it would make each slot 50% larger. */
 struct main_op {
 	struct store_op op; /* must be first: freeing it frees the struct */
 	struct slot *slot;
@@ -444,7 +444,7 @@ void slot_fill_release(struct slot *slot)
 	struct store_op *op = slot_new_op(slot, STORE_RELEASE);
 
 	op->ttl_ms = slot->claim.ttl_ms;
-	/* Other daemons get a turn after the release, so tell them now that clients wait here. */
+	/* Other daemons go first after the release, so tell them now that clients wait here. */
 	op->want = slot->choice != FAIR_LOCAL &&
 		   (!slot->key_set->store->has_queue ||
 		    fairness_has_outsider(&mutex->fairness, mutex_now_us(mutex)));
@@ -589,7 +589,7 @@ void slot_add_lock(struct slot *slot, struct lock *lock, struct holder *owner,
 {
 	struct mutex *mutex = slot->mutex;
 
-	/* If slots were configured after the claim was acquired, its key is that of slot 1. */
+	/* A claim from before the mutex had slots is at the first key, which is now slot 1. */
 	if (!slot->claim.slot_no && mutex_has_slots(mutex))
 		slot->claim.slot_no = 1;
 	lock->mutex = mutex;

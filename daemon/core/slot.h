@@ -5,7 +5,7 @@
  * The claim of a slot in the store, the command that changes it, and the locks under it.
  *
  * A slot has at most one open command. The value that it stores does not change until the store has
- * answered, so that a lost answer is settled by sending the same command again.
+ * answered, so that the same command can be sent again if its answer is lost.
  */
 #include "core/state.h"
 
@@ -15,7 +15,7 @@ static inline bool slot_has_command(enum mutex_state state)
 	return state == MUTEX_ACQUIRING || state == MUTEX_HANDING_ON || state == MUTEX_RELEASING;
 }
 
-/* Does the claim exist without a holder or open command? Then next_action() decides about it. */
+/* Has the claim neither a lock nor a command? Then next_action() decides what becomes of it. */
 static inline bool slot_is_unheld(const struct slot *slot)
 {
 	return claim_stands(&slot->claim) && !slot->n_locks && !slot->main.busy &&
@@ -23,8 +23,8 @@ static inline bool slot_is_unheld(const struct slot *slot)
 }
 
 /*
- * Has the owner of the slot's oldest lock ended? The table releases such locks in portions, so the
- * owners of all other locks may have ended, too.
+ * Has the owner of the slot's oldest lock ended? The table releases the locks of ended owners in
+ * portions, so the slot may turn out to have no live holder at all.
  */
 static inline bool slot_may_be_free(const struct slot *slot)
 {
@@ -33,7 +33,7 @@ static inline bool slot_may_be_free(const struct slot *slot)
 	return first && first->owner->gone;
 }
 
-/* How long one announcement of a waiting writer lasts. Until then nobody joins a shared lock. */
+/* How long one announcement of a waiting writer keeps new clients out of a shared lock. */
 #define WRITER_MS 1500
 
 void slot_init(struct slot *slot, struct mutex *mutex);
@@ -53,7 +53,7 @@ void slot_end(struct slot *slot);
 bool slot_may_outlast_lease(const struct slot *slot);
 /* When the claim's key has expired at the latest; CLOCK_NEVER: not known. */
 int64_t slot_gone_us(const struct slot *slot);
-/* Answers the EXTENDs that wait, since their lock has ended. */
+/* Refuses the EXTENDs in slot->extend_next, since their lock has ended. */
 void slot_refuse_extensions(struct slot *slot, enum outcome outcome);
 /* Starts a cleanup that removes the claim from the store, and forgets the claim. */
 void slot_remove_claim(struct slot *slot);
@@ -63,15 +63,15 @@ void slot_leave_behind(struct slot *slot);
 void slot_drop_claim(struct slot *slot, bool gone);
 /* Forgets a claim that the store has lost. Single servers of a quorum may still have it. */
 void slot_claim_is_gone(struct slot *slot, const struct store_op *op);
-/* Notes which lost commands can't arrive any more after this answer: see store_op.settled. */
+/* Updates the claim if this answer shows that no late command is left: see store_op.settled. */
 void slot_note_settled(struct slot *slot, const struct store_op *op, int64_t sent_us);
-/* Stores the fence that the store gave with a new claim. */
+/* Records the fence that the store gave with a new claim. */
 void slot_note_fence(struct slot *slot, int64_t fence);
-/* Allocates and begins the next command of the slot. Return: the command, to be filled in */
+/* Allocates or clears the slot's command, and sets its verb. Return: the command, to fill in */
 struct store_op *slot_new_op(struct slot *slot, enum store_verb verb);
 /* Frees the command if it is not needed any more. */
 void slot_drop_op(struct slot *slot);
-/* Sends the command, to the keys that its verb needs. */
+/* Sends the slot's command. Its verb decides whether it goes to one slot's key or to all. */
 void slot_submit(struct slot *slot);
 /* Fills in an ACQUIRE or REPLACE for the first request in the queue. */
 void slot_prepare_command(struct slot *slot, enum store_verb verb);
@@ -96,9 +96,9 @@ void slot_charge_release(struct slot *slot);
 void slot_fill_release(struct slot *slot);
 /* Removes a claim without locks from the store, then answers release_request. */
 void slot_start_release(struct slot *slot);
-/* The end of the lock: the holder cannot rely on it from then on. */
+/* When the lock ends: with its own lease or with the claim's lease, whichever is earlier. */
 int64_t lock_end_us(const struct lock *lock);
-/* When to extend a lock that ends before its internal claim does; CLOCK_NEVER: not at all. */
+/* When to renew the lock's own lease under an internal claim; CLOCK_NEVER: not at all. */
 int64_t lock_renewal_due_us(const struct lock *lock);
 /* When to notify the holder that the lock is about to end. */
 int64_t lock_notice_due_us(const struct lock *lock);
@@ -113,7 +113,7 @@ void slot_note_need(struct slot *slot, const struct lock *lock);
 void lock_journal(struct lock *lock);
 /* Sets the holder's lease, which cannot last longer than the claim. */
 void lock_set_lease(struct lock *lock, const struct lease *lease);
-/* Notifies the session that acquired the lock. */
+/* Tells the session that acquired the lock that the lock is lost. */
 void lock_notify_lost(struct lock *lock, enum lost_reason reason);
 /* Adds a lock that was granted, adopted after a crash, or loaded. */
 void slot_add_lock(struct slot *slot, struct lock *lock, struct holder *owner,

@@ -4,17 +4,18 @@
 /*
  * The order of hosts at a quorum, whose independent servers can't have a common queue. If all
  * waiting daemons tried at each release, they would block each other, and the same ones would win.
- * So each daemon counts the releases that it has waited for. Each release was the turn of one host.
- * The remaining hosts may have waited for longer, so the daemon waits one step for each of them.
+ * So each daemon counts the releases that it has waited for. Each release means that one more host
+ * has been served. The hosts not yet served may have waited for longer, so the daemon delays its
+ * attempt by one step for each of them.
  */
 #include <stdint.h>
 
 #include "core/clock.h"
 
-/* A step is the time of an attempt, within these limits. */
+/* A step is the duration of the last attempt, clamped to these limits. */
 #define SPREAD_STEP_MIN_US (5 * MS_US)
 #define SPREAD_STEP_MAX_US (20 * MS_US)
-/* The longest delay. Daemons that listen may have no waiters any more. */
+/* The delay is limited, since the subscribed daemons that it counts may no longer have waiters. */
 #define SPREAD_MAX_US (200 * MS_US)
 
 struct spread {
@@ -24,7 +25,7 @@ struct spread {
 	int64_t due_us;	    /* when to try after the last release; 0: that attempt was started */
 };
 
-/* How long the daemon leaves a free mutex to the others. Two daemons alternate without help. */
+/* How long to delay the attempt after a release. Two daemons alternate without any delay. */
 static inline int64_t spread_delay_us(const struct spread *spread)
 {
 	const int64_t step_us =

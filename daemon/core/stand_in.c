@@ -9,7 +9,7 @@
 
 #include "util/alloc.h"
 
-/* The lease outlasts the turn, so the lock ends by a release, which wakes other hosts. */
+/* Longer than a stand-in holds its lock: a release wakes other hosts, and an expiry would not. */
 enum { LEASE_MS = STAND_IN_TURN_MS + 2000 };
 
 static void stand_in_due(struct timer *timer);
@@ -173,7 +173,7 @@ struct stand_in *stand_in_find(const struct lock_request *request)
 	return best;
 }
 
-/* The request behind the first waiter that is present; NULL: none. */
+/* The request behind the first waiter that is no stand-in; NULL: none. */
 static struct lock_request *behind_next(const struct queue *queue)
 {
 	struct lock_request *next = queue_first(queue);

@@ -5,9 +5,10 @@
  * Kept places (promise 2). If a waiter with keep= leaves without a lock, a stand-in takes its place
  * until the same user comes again with the same ticket, or the time of keep= is over.
  *
- * For the rest of the core a stand-in is a waiter like any other. So at its turn it gets a lock,
- * which keeps the mutex for the absent client, on all hosts. After STAND_IN_TURN_MS it releases the
- * lock and is passed over: it waits in queue->passed until the next client has got a lock.
+ * For the rest of the core a stand-in is a waiter like any other. So at the head of the queue it
+ * gets a lock, which keeps the mutex for the absent client, on all hosts. After STAND_IN_TURN_MS it
+ * releases the lock and is passed over: it waits in queue->passed until the next client has got a
+ * lock.
  */
 #include "core/order.h"
 
@@ -19,7 +20,7 @@ struct stand_in {
 	struct lock_request request;
 	char string[LOCK_STRING_SIZE]; /* of its lock; "": it has none */
 	int64_t until_us;	       /* the end of keep= */
-	struct timer timer;	       /* due at the end of its turn, or at until_us */
+	struct timer timer;	       /* due when its lock is to be released, or at until_us */
 	TAILQ_ENTRY(stand_in) entry;   /* in queue->stand_ins */
 };
 
@@ -27,7 +28,7 @@ struct stand_in {
 void stand_in_leave(struct lock_request *waiter);
 /* Handles the answer to a stand-in that has left the queue. Frees it, unless it got a lock. */
 void stand_in_answered(struct lock_request *request, enum outcome outcome);
-/* Returns the stand-ins that were passed over to the queue, after a grant to a client. */
+/* Moves the stand-ins from queue->passed back into the queue, after a grant to a client. */
 void stand_ins_requeue(struct mutex *mutex);
 /* Frees the stand-ins that are not in the queue. Their locks end with their leases. */
 void stand_ins_free(struct mutex *mutex);
@@ -43,7 +44,7 @@ struct lock *stand_in_relieve(struct stand_in *stand_in, struct lock_request *re
 
 /*
  * stand_in_restore - add a stand-in of the previous process
- * @saved: its members that an upgrade keeps; request.state says whether it was in the queue
+ * @saved: the fields from its record; request.state says whether it was in the queue
  */
 void stand_in_restore(struct mutex *mutex, const struct stand_in *saved, int64_t due_us);
 

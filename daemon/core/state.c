@@ -240,7 +240,7 @@ void pending_end(struct mutex *mutex)
 	mutex->pending = &no_pending;
 }
 
-/* Has the wait left nothing that the next request would need? */
+/* Is the wait state empty, so that freeing it loses nothing that a later request needs? */
 static bool wait_is_over(const struct wait_state *wait)
 {
 	return wait->state == MUTEX_FREE && !wait->attempt && !wait->retry_at_once &&
@@ -269,7 +269,7 @@ enum {
 	ATTEMPT = 1 << 6, /* the open attempt of the mutex is in this slot */
 };
 
-/* What a slot has in each state, and what it may have. */
+/* For each state, the flags that a slot must have, and the further flags that it may have. */
 static const struct {
 	unsigned has, may_have;
 } legal[N_MUTEX_STATES] = {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #ifndef REDMUTEXD_CORE_STATE_H
 #define REDMUTEXD_CORE_STATE_H
-/* The structs that the files of the core share. mutex_check() asserts which values go together. */
+/* The structs that the files of the core share. mutex_check() asserts which states are legal. */
 #include "core/claim.h"
 #include "core/command.h"
 #include "core/env.h"
@@ -25,15 +25,15 @@ struct mutex_event;
 
 /* The ACQUIREs that wait for a mutex. The functions are in queue.h. */
 struct queue {
-	struct request_list requests; /* all, in the order in which they are served */
+	struct request_list requests; /* all requests; the first is served next */
 	struct request_list tries;    /* requests with wait=0, linked by try_entry */
 	struct request_list alone;    /* requests for exclusive mode, linked by alone_entry */
 	unsigned n, n_tries;
 	int64_t last_position;		  /* the highest request->position so far */
 	bool is_reordered;		  /* the first request may not be the oldest */
-	TAILQ_HEAD(, queue_user) users;	  /* owned; by their last grant, see order.h */
+	TAILQ_HEAD(, queue_user) users;	  /* owned; oldest grant first, see order.h */
 	TAILQ_HEAD(, stand_in) stand_ins; /* owned; they keep places, see stand_in.h */
-	struct request_list passed;	  /* the stand-ins that were passed over; not part of `n` */
+	struct request_list passed;	  /* stand-ins that were passed over; not in `n` */
 	unsigned n_passed;
 	int64_t served_queued_us; /* the latest queued_us of the requests that got a lock */
 	/*
@@ -58,8 +58,9 @@ struct slot {
 	struct key_set *key_set; /* reference-counted keys of the claim; NULL: the slot is free */
 	struct claim claim;
 	/*
-	 * The value that the open REPLACE or REST stores. While a RELEASE is open, it is the lock
-	 * string that the client has released: a second RELEASE of this string fails.
+	 * The new value that the open REPLACE or REST writes to the key. While a RELEASE is open:
+	 * the lock string that the client has released, so that a second RELEASE of this string
+	 * fails.
 	 */
 	char next[LOCK_STRING_SIZE];
 	bool next_internal;   /* becomes claim.internal when `next` is stored */
@@ -73,15 +74,15 @@ struct slot {
 	bool writer_elsewhere;
 	/* A client has joined since the store was last asked whether writers wait. */
 	bool admitted;
-	/* The last answered renewal, or a later one, announced a writer of this daemon. */
+	/* The store knows of a local writer: the last answered or the open renewal announces it. */
 	bool writer_announced;
 	uint32_t next_journal_cell;
 	enum mutex_state state;
-	enum fair_choice choice; /* the next holder after the open release */
+	enum fair_choice choice; /* whether a local client or another host is next */
 
 	/* The command that changes the claim: ACQUIRE, REPLACE, RELEASE or REST. */
 	struct command main;
-	/* The request for which the slot's command was sent; NULL: it does not wait any more. */
+	/* The request for which `main` was sent; NULL: that request has left the queue. */
 	struct lock_request *requester;
 	char *announce; /* owned; tells other hosts who has the lock */
 	/* The client's RELEASE, which is answered when the store has answered. */
@@ -93,9 +94,9 @@ struct slot {
 	unsigned n_dead;		/* locks whose holders were told that the daemon stops */
 	int64_t linger_us;		/* LINGERING: release the claim at this moment */
 	struct credentials last_holder; /* the client that had or wanted the claim last */
-	/* LINGERING, RELEASING: the claim counts as a lock of last_holder. */
+	/* LINGERING, RELEASING: the claim counts towards the lock limit of last_holder. */
 	bool is_charged;
-	/* The last holder may use the lock until then, so nobody else gets it; 0: no such time. */
+	/* No grant before this time, since the last holder may still use its lock; 0: none. */
 	int64_t blocked_us;
 
 	/* Renewals and comparisons with the store, see renew.c. */
@@ -121,10 +122,10 @@ struct shared_lock {
 /* Why the store did not serve the mutex the last time. */
 struct failure {
 	bool any, lasting;
-	char *text; /* the reason, for people; owned; NULL: no failure */
+	char *text; /* error message; owned; NULL: no failure */
 };
 
-/* How the queue of a mutex waits while no attempt is open. */
+/* Why and until when the queue of a mutex waits before its next attempt. */
 struct wait_state {
 	/* MUTEX_ELSEWHERE or MUTEX_YIELDING; MUTEX_FREE: the queue does not wait. */
 	enum mutex_state state;
@@ -133,7 +134,7 @@ struct wait_state {
 	unsigned n_contested; /* number of contested answers in a row */
 	struct slot *attempt; /* the slot whose ACQUIRE is open; NULL: none */
 	int64_t look_us;      /* ELSEWHERE: start an attempt at this moment */
-	/* Do not answer tries with "locked" before this moment; 0: no such moment. */
+	/* Until then, tries are retried instead of being answered "locked"; 0: no such time. */
 	int64_t retry_until_us;
 	int64_t rest_until_us; /* the mutex rests until then; 0: it does not rest */
 	/* When this daemon released the mutex that rests now; 0: another daemon released it. */
@@ -143,11 +144,11 @@ struct wait_state {
 
 /* The local state of this daemon's entry in the queue of hosts, see host_queue.h. */
 struct host_entry {
-	unsigned position;     /* as the store said last; 0: the daemon is not in the queue */
+	unsigned position;     /* last reported by the store; 0: not in the queue */
 	bool called;	       /* its turn has come, and no attempt was sent since */
-	bool is_overtaken;     /* STORE_MESSAGE_FIRST may be newer than the last answer */
+	bool is_overtaken;     /* a FIRST or TURN message may be newer than the answer */
 	bool was_used;	       /* the daemon has entered the queue under this subscription */
-	int64_t told_first_us; /* when it was last told that it is first; 0: never */
+	int64_t told_first_us; /* time of the last STORE_MESSAGE_FIRST; 0: never */
 	int64_t outsider_us;   /* until then, assume that a daemon waits outside the queue */
 };
 
@@ -171,16 +172,16 @@ struct pending {
 	struct failure failure;
 	struct task_list tasks;
 	struct task_list renewals; /* tasks of the kinds TASK_RENEW and TASK_EXTEND */
-	/* uthash: tasks that remove or remember a lock string, by that string. */
+	/* uthash: the cleanups and the tasks of the kind TASK_REVOKED, by their lock string. */
 	struct task *strings;
 	unsigned n_tasks;	       /* length of `tasks`, see request_exceeds_limit() */
 	struct request_list onlookers; /* requests of WAIT, in the order of their arrival */
 	unsigned n_onlookers;
 	int64_t onlook_us;	/* when to send the next LOOK for the requests of WAIT */
 	struct task *onlooking; /* the LOOK that is open for all requests of WAIT; NULL: none */
-	/* A LOOK that has not been written yet, so that more requests may join it; NULL: none. */
+	/* A LOOK that is not sent yet, so more requests can share its answer; NULL: none. */
 	struct task *inspection;
-	struct task *guard; /* serves the queue of hosts after a turn; NULL: none */
+	struct task *guard; /* gives the next host a turn if one expires; NULL: none */
 };
 
 struct mutex {
@@ -195,7 +196,7 @@ struct mutex {
 	TAILQ_ENTRY(mutex) idle_entry; /* in table->idle, if is_idle */
 	struct cursor_list cursors;    /* cursors that return this mutex next */
 
-	/* Owned; read it here, change it through mutex_pending() */
+	/* Owned. To change it, get a writable pointer from mutex_pending(). */
 	const struct pending *pending;
 	struct fairness fairness;
 	struct subscription *subscription; /* owned; NULL: none */
@@ -207,10 +208,11 @@ struct mutex {
 	struct shared_lock *shared_locks; /* uthash, by lock string */
 	int64_t fence_seen;		  /* the highest fence that the store has given */
 	uint32_t fence_origin;		  /* the last store_fence.origin; 0: none */
-	uint32_t configured;		  /* value of table->configured when it got its settings */
+	/* The value of table->configured when the mutex last got its settings. */
+	uint32_t configured;
 	bool leaving; /* no section covers the name any more: the mutex ends when it is free */
 	bool is_idle; /* the mutex is in table->idle, but may be in use */
-	/* While an upgrade writes ahead, see table_ahead.c: the mutex's list, or its entry. */
+	/* For table_ahead.c: the list that the mutex is in, and the number of its index entry. */
 	uint8_t ahead_list;
 	uint32_t ahead_no;
 	TAILQ_ENTRY(mutex) ahead_entry;
@@ -226,26 +228,26 @@ struct ahead_watch {
 
 struct table {
 	struct table_env env;
-	/* mutex_step(), which lower files call through mutex_report() */
+	/* Points to mutex_step(), so that the files which mutex.c uses can report events. */
 	void (*step)(struct mutex *mutex, const struct mutex_event *event);
 	struct timers timers;
 	struct mutex *by_name; /* uthash */
 	struct mutex_list mutexes;
-	/* Members of families that nobody uses, the longest unused first. */
+	/* Unused mutexes of families, least recently used first. */
 	struct mutex_list idle;
 	unsigned n_idle;
 	struct sections *sections;
 	uint32_t configured; /* number of times that the table got a configuration */
 	struct request_list answers;
 	unsigned n_commands; /* store commands that are not answered */
-	unsigned n_checks;   /* the comparisons among them */
+	unsigned n_checks;   /* how many of these commands are CHECKs */
 	unsigned n_breaks;   /* open BREAKs */
 	struct holder nobody;
 	/* Mutexes of the previous process that are not loaded yet; NULL: none. */
 	struct backlog *backlog;
 	/* Claims of a crashed process that are not handled yet; NULL: none. See adopt.h. */
 	struct backlog *removals;
-	/* Valid with `removals`: links to the entries that do not wait for grace_end_us. */
+	/* While `removals` is set: links to its entries that are handled before grace_end_us. */
 	struct holder_backlog *urgent;
 	int64_t grace_end_us;
 	struct timer removal_timer;
@@ -256,7 +258,7 @@ struct table {
 	bool stopping;
 	bool abandoned;
 	int64_t turned_us;    /* time of the last table_turn() */
-	bool has_late_timers; /* the last portion has left due timers */
+	bool has_late_timers; /* timers were still due after the last run_timers() */
 	int64_t compared_us;  /* when the last comparison after an upgrade is due; 0: none */
 	/*
 	 * Until then, late commands of the previous process may still be carried out. The stores of
@@ -265,7 +267,8 @@ struct table {
 	int64_t unsettled_until_us;
 	struct table_stats stats;
 	struct released_list released;
-	uint64_t release_again; /* values of `released` below this number are removed again */
+	/* The entries of `released` below this number are still to be removed once more. */
+	uint64_t release_again;
 	struct timer again_timer;
 };
 
@@ -295,7 +298,7 @@ static inline void table_charge_lock(struct table *table, const struct credentia
 	ledger->class->charge(ledger, credentials, holder_charge(owner), NULL);
 }
 
-/* Ends the charge for a lock. @from_us: see ledger.h */
+/* Stops counting a lock towards its user's limits. @from_us: when the charge ends; 0: now */
 static inline void table_give_back_lock(struct table *table, const struct credentials *credentials,
 					const struct holder *owner, int64_t from_us)
 {
@@ -337,7 +340,7 @@ static inline bool pending_has_work(const struct pending *pending)
 	       !TAILQ_EMPTY(&pending->renewals) || !TAILQ_EMPTY(&pending->queue.stand_ins);
 }
 
-/* Return: mutex->pending, to be changed; allocated if needed, and valid until pending_trim(). */
+/* Return: a writable mutex->pending, allocated if needed. It is valid until pending_trim(). */
 static inline struct pending *mutex_pending(struct mutex *mutex)
 {
 	return mutex_has_pending(mutex) ? (struct pending *)mutex->pending : pending_begin(mutex);

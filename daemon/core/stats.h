@@ -6,14 +6,14 @@
 
 /* All times are in microseconds. */
 struct table_stats {
-	/* `passes`: grants of a lock that another client of this daemon had until then. */
+	/* `passes`: grants that hand the mutex from one client of this daemon to the next. */
 	uint64_t grants, passes;
 	uint64_t releases;
 	uint64_t refused[N_OUTCOMES]; /* refused ACQUIREs, by outcome */
 	uint64_t lost[N_LOST_REASONS];
 	uint64_t renewals, checks;
 	uint64_t settled; /* commands that were repeated after a lost answer, and then answered */
-	/* Bucket i: times up to 2^i * 64 us that fit no lower bucket. The last: all others. */
+	/* Bucket i counts times up to 2^i * 64 us, without lower buckets. The last has no limit. */
 	uint64_t wait_buckets[24], hold_buckets[24];
 	uint64_t wait_us_sum, hold_us_sum;
 };

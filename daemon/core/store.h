@@ -7,9 +7,9 @@
  * of milliseconds, by the store's clock.
  *
  * The caller owns a struct store_op and submits it. The store calls op->done exactly once, never
- * inside store_submit(), and soon after its command timeout at the latest. Until then the op must
- * not move. Commands for the same key are carried out in the order in which they were submitted,
- * also across reconnections. Exception: late commands, see `settled`.
+ * inside store_submit(), and at the latest shortly after the command timeout. Until then the op
+ * must stay at its address. Commands for the same key are carried out in the order in which they
+ * were submitted, also across reconnections. Exception: late commands, see `settled`.
  */
 #include <stdbool.h>
 #include <stddef.h>
@@ -22,19 +22,20 @@
 
 /*
  * How long a command may still be carried out after its connection was lost. A server reads all
- * connections in each turn of its loop, so only the network can delay a command. Meanwhile, a value
- * that the command may store is removed repeatedly, and no answer about its key is `settled`.
+ * connections in each iteration of its loop, so only the network can delay a command. During this
+ * time, a value that the command may store is removed repeatedly, and no answer about its key is
+ * `settled`.
  */
 #define STORE_UNSETTLED_US INT64_C(60000000)
 
-/* All fences are below this limit, up to which Lua's numbers are exact: they are doubles. */
+/* All fences are below this limit, since Lua's numbers are doubles and not exact above it. */
 #define STORE_FENCE_LIMIT (INT64_C(1) << 53)
 
 enum store_verb {
 	/*
 	 * Stores `value` for ttl_ms if the key is free. If the key already has this value, the
-	 * answer is OK and the expiry starts again: so a lost answer is settled by the same
-	 * command.
+	 * answer is OK and the expiry starts again: so after a lost answer, the same command can be
+	 * sent again.
 	 *
 	 * With acquire.plain this is a bare SET NX PX, which does not recognise its own value and
 	 * does not report pttl_ms. If its answer is OK with a fence of 0, the value is stored, but
@@ -115,18 +116,19 @@ enum store_status {
 
 /* How long a free key is kept for the host whose turn it is, and how long a gap lasts, in ms. */
 #define STORE_TURN_MS 100
-/* A store reports this position for all later ones in the queue, too. */
+/* The highest position that a store reports: hosts further back in the queue get it, too. */
 #define STORE_POSITION_FAR 10
 
 /* How a command uses the queue of hosts, which host_queue.h explains. */
 struct store_queuing {
 	/*
-	 * ACQUIRE: take a free key only as the first host, or as this daemon's turn, and leave the
-	 * queue then. Needs `enter`, and `shared` or writer_ms. RELEASE, for one key: give the key
-	 * to the first host instead of publishing that it is free. REST: let the first host look.
+	 * Use the queue. ACQUIRE: take the key only if it is free and this daemon is the first
+	 * host, or if it has this daemon's turn; then leave the queue. This needs `enter`, and
+	 * `shared` or writer_ms. RELEASE of one key: give the first host a turn instead of
+	 * publishing that the key is free. REST: tell the first host to look at the key.
 	 */
 	bool on;
-	/* Enter the queue if the answer is HELD. RELEASE: if hosts wait, before a turn is given. */
+	/* ACQUIRE: enter the queue if HELD. RELEASE: enter it if hosts wait, then give the turn. */
 	bool enter;
 	bool leave;    /* SERVE: leave the queue first, and give up a turn */
 	bool called;   /* ACQUIRE: after STORE_MESSAGE_TURN; takes a free key or any host's turn */
@@ -137,7 +139,7 @@ struct store_queuing {
 
 /* The queue of hosts after a command. All members are 0 if the store did not read it. */
 struct store_queued {
-	unsigned char position; /* of this daemon, 1 to STORE_POSITION_FAR; 0: not in the queue */
+	unsigned char position; /* this daemon's, 1 to STORE_POSITION_FAR; 0: not queued */
 	bool others;		/* other hosts are in the queue, or may be */
 	bool served;		/* the command has given a turn, or has left a key free for a gap */
 };
@@ -165,9 +167,10 @@ struct store_slots {
 struct store_fence {
 	int64_t floor; /* the new fence has to be larger; RAISE: the new fence */
 	/*
-	 * A token of the answer, to be passed on with the next command for the mutex. A server may
-	 * have lost its fence counter, so a store compares fences with the server's clock. While
-	 * the token is valid, the store can skip this comparison. 0: no token
+	 * The store sets this token in the answer, and the caller passes it on with the next
+	 * command for the mutex. A server may have lost its fence counter, so a store compares
+	 * fences with the server's clock. A valid token lets the store skip this comparison. 0: no
+	 * token
 	 */
 	uint32_t origin;
 	bool wanted; /* increase the fence counter and return it; false: the rest is unused */
@@ -189,8 +192,8 @@ struct store_acquire {
 	bool contested;	  /* HELD: daemons may have blocked each other; retry at a random time */
 	unsigned slot_no; /* OK: number of the acquired slot, from 1 on; 0: no slots */
 	/*
-	 * HELD: store_other() of the value; 0: not known. An answer about slots names only a turn,
-	 * and only if it expires before the other values.
+	 * HELD: store_other() of the value that the key has; 0: not known. With slots, it is set
+	 * only if the value that expires first is a turn.
 	 */
 	uint64_t other;
 };
@@ -202,9 +205,9 @@ struct store_release {
 
 struct store_extend {
 	/*
-	 * The answer of a quorum, with OK: the key may already expire after this time, since an
-	 * earlier command with this ttl may still reach some servers; 0: no such command. The
-	 * caller itself has to remember commands that were answered UNKNOWN.
+	 * Set by a quorum, with OK: the key may expire after only this many ms, since an earlier
+	 * command with this shorter ttl may still reach some servers; 0: no such command. Commands
+	 * that were answered UNKNOWN are not included: the caller has to remember them.
 	 */
 	int64_t cut_ms;
 };
@@ -232,8 +235,8 @@ struct store_op;
 typedef void store_done_fn(struct store_op *op);
 
 /*
- * A command and its answer. Pointers of the command have to stay valid until done() is called, and
- * the answer is valid inside done().
+ * A command and its answer. Pointers in the command have to stay valid until done() is called. The
+ * answer is valid only inside done().
  */
 struct store_op {
 	/* The command. */
@@ -250,8 +253,9 @@ struct store_op {
 	 */
 	bool shared;
 	/*
-	 * Tell other daemons that a client of this one waits. A RELEASE that succeeds does so, an
-	 * ACQUIRE if the answer is HELD, and a LOOK if a slot is taken. A plain ACQUIRE cannot.
+	 * Tell other daemons that a client of this daemon waits. The message is published by a
+	 * RELEASE that succeeds, an ACQUIRE that is answered HELD, and a LOOK that finds a slot
+	 * taken. A plain ACQUIRE cannot publish it.
 	 */
 	bool want;
 	bool unannounced;     /* RELEASE, EXTEND: the lock has no key STORE_HOLDER */
@@ -292,18 +296,18 @@ struct store_op {
 	/* Number of daemons that got the message that a client waits (`want`); -1: not known. */
 	int64_t receivers;
 	/*
-	 * REFUSED and UNKNOWN: names the store and the reason, for people. HELD with the kind
+	 * REFUSED and UNKNOWN: an error message with the store and the reason. HELD with the kind
 	 * STORE_KIND_OTHER: names the type of the key. Never NULL in these cases.
 	 */
 	const char *text;
 
-	/* The parts of single verbs. They are no union: callers change the verb of a filled op. */
+	/* Parts that only some verbs use. Not a union: callers change the verb of a filled op. */
 	struct store_fence fence;
 	struct store_acquire acquire;
 	struct store_release release;
 	struct store_extend extend;
 	struct store_look look;
-	/* BREAK with OK: the deleted value; of several, that of the lowest slot. May be NULL. */
+	/* BREAK with OK: the deleted value (with slots: of the lowest one). May be NULL. */
 	const char *broken;
 
 	/* Private to the store. The caller may read only `written`. */
@@ -325,7 +329,7 @@ struct store_op {
 /*
  * After the mutex is free, a waiting writer excludes shared requests for this time, in ms. The
  * writer's daemon may first leave the mutex to other hosts (fairness.c). That takes less time, so
- * the writer still gets its turn.
+ * no shared request gets ahead of the writer.
  */
 #define STORE_WRITER_LEFT_MS 300
 
@@ -347,7 +351,7 @@ static inline uint64_t store_other(const char *value)
 	return other;
 }
 
-/* Is this the store_other() of a turn? Two bytes of a daemon's id may follow the prefix. */
+/* Is `other` the store_other() of a turn? That is "~turn." and maybe 2 bytes of a daemon's id. */
 static inline bool store_other_is_turn(uint64_t other)
 {
 	const uint64_t prefix = store_other("~turn.");
@@ -370,7 +374,7 @@ enum store_message {
  */
 struct store_watch {
 	const struct store_key *key;
-	bool queues; /* subscribe to the messages for this daemon alone, too */
+	bool queues; /* also subscribe to this daemon's own channel, for TURN and FIRST */
 	/* The subscription works (again). Earlier messages may be lost, so look at the key. */
 	void (*ready)(struct store_watch *watch);
 	void (*message)(struct store_watch *watch, enum store_message message);
@@ -388,7 +392,7 @@ enum store_event {
 	STORE_EVENT_CHANGED,
 };
 
-/* Passed to the function that opens a store. Gets its events, but never inside other calls. */
+/* Receives the events of a store, but never from inside another call to the store. */
 struct store_listener {
 	void (*event)(struct store_listener *listener, struct store *store, enum store_event event);
 };
@@ -404,7 +408,7 @@ struct store_stats {
 	uint64_t connects;	 /* connections that became usable */
 	uint64_t disconnects;	 /* usable connections that ended */
 	uint64_t latency_us_sum; /* from submission to answer */
-	/* Bucket i: latencies up to 2^i * 64 us that fit no lower bucket. The last: all others. */
+	/* Bucket i counts times up to 2^i * 64 us, without lower buckets. The last has no limit. */
 	uint64_t latency_buckets[16];
 };
 
@@ -413,8 +417,9 @@ struct store_class {
 	void (*watch)(struct store *store, struct store_watch *watch);
 	void (*unwatch)(struct store *store, struct store_watch *watch);
 	/*
-	 * Called at the end of each turn: sends the submitted commands, and completes those that
-	 * need no server. May call done() and other callbacks. Return: whether it called any
+	 * Called at the end of each iteration of the event loop: sends the submitted commands, and
+	 * completes those that need no server. May call done() and other callbacks. Return: whether
+	 * it called any
 	 */
 	bool (*flush)(struct store *store);
 	/* Frees a store that has no subscriptions. Open commands first get REFUSED or UNKNOWN. */
@@ -430,16 +435,17 @@ struct store_class {
 	 * records of the type `stored`, and load() reads one of them.
 	 *
 	 * write_ahead() writes at most n keys to `ahead`, and returns whether more are left. From
-	 * then on the store outdates a key when it changes, and save() leaves out the others. A
-	 * call with NULL ends that.
+	 * then on, the store marks the record of a key as outdated when the key changes, and save()
+	 * leaves out the keys whose records are up to date. A call with `ahead` NULL ends this
+	 * mode.
 	 */
 	bool (*write_ahead)(struct store *store, struct ahead *ahead, size_t n);
 	void (*save)(struct store *store, struct record_writer *w);
 	void (*load)(struct store *store, const struct record *record);
 	/*
 	 * For quorums, which answer a command before all servers have answered; NULL for others.
-	 * May one of the missing servers still store `value`? Only the process that sent the
-	 * command can ask this. Other processes have to assume it.
+	 * May one of the missing servers still store `value`? The answer is valid only in the
+	 * process that sent the command. After an upgrade or a crash, assume yes.
 	 */
 	bool (*may_follow)(const struct store *store, const struct store_key *key,
 			   const char *value);
@@ -455,11 +461,12 @@ struct store {
 	/* The value of store= in INFO: why the store refuses new locks; NULL: it does not. */
 	const char *refuses;
 	/*
-	 * Set by the core: claims whose release was not answered in time. At UNRELEASED_MAX, no new
-	 * claims are made, since a store that hangs must not make the daemon grow.
+	 * Set by the core: number of claims whose release was not answered in time. At
+	 * UNRELEASED_MAX, no new claims are made, so that a hanging store cannot use up the
+	 * daemon's memory.
 	 */
 	unsigned n_unreleased;
-	/* Set by the core: has the keys of an in-process store that are not loaded yet; or NULL. */
+	/* Set by the core: the keys of an in-process store that are not loaded yet; NULL: none. */
 	struct backlog *backlog;
 	struct store_stats stats;
 };
@@ -489,7 +496,8 @@ static inline void store_submit(struct store *store, struct store_op *op)
 
 /*
  * May a server of a quorum that has not answered yet still store `value`? The store can tell only
- * if this process sent the commands with `value`. For other values, ask store_is_quorum().
+ * if this process sent the commands with `value`. For other values, assume yes if
+ * store_is_quorum().
  */
 static inline bool store_may_follow(const struct store *store, const struct store_key *key,
 				    const char *value)

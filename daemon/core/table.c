@@ -16,9 +16,9 @@
 #include "core/slot.h"
 #include "util/alloc.h"
 
-/* Number of unused family members that are kept for their next use. */
+/* Number of unused mutexes of families that are kept for their next use. */
 enum { IDLE_MAX = 256 };
-/* Numbers of answers and timers that are handled at a time. The others wait for the next turn. */
+/* The most answers and timers that one call handles. The rest waits for the next call. */
 enum { ANSWERS_MAX = 200, TIMERS_MAX = 200 };
 
 const struct table_stats *table_stats(const struct table *table)
@@ -39,7 +39,7 @@ static void release_ownerless(struct lock *lock)
 	mutex_step(lock->mutex, &(struct mutex_event){EVENT_OWNER_GONE, .lock = lock});
 }
 
-/* Ends a lock that its client must not get any more, since its owner or its lease has ended. */
+/* Ends a lock whose owner or lease has ended before the client was told of the grant. */
 static void end_too_late(struct lock *lock)
 {
 	if (lock->owner->gone && !CORE_FAULT(dead_waiter_granted))
@@ -125,8 +125,9 @@ bool table_deliver(struct table *table)
 		any = true;
 	}
 	/*
-	 * A very short lease may be over directly after the answer, so run the timers again. But
-	 * many late timers wait for the next turns, so that requests are read between the portions.
+	 * A very short lease may be over directly after the answer, so run the timers again. But if
+	 * due timers have piled up, leave them to table_turn(), so that sockets are read between
+	 * the portions.
 	 */
 	if ((any || !table->has_late_timers) &&
 	    timers_next_us(&table->timers) <= table->turned_us) {
@@ -149,7 +150,7 @@ bool table_deliver(struct table *table)
 
 /* ------------------------------------------------------------------ names */
 
-/* Stores the claims again that an in-process store had at the mutex's key before a crash. */
+/* After a crash, restores the claims that an in-process store had at the mutex's key. */
 static void recover_keys(struct table *table, const struct mutex *mutex)
 {
 	const struct key_set *key_set = mutex->next_key_set ? mutex->next_key_set : mutex->key_set;
@@ -179,7 +180,8 @@ static void configure_mutex(struct table *table, struct mutex *mutex)
 
 /*
  * Does the work of table_go_on() for one mutex: releases the locks of ended holders, and applies a
- * reload. Of a shared claim, only the oldest portion of locks is released: see slot_may_be_free().
+ * reload. Under a shared claim, at most TABLE_PORTION of the oldest locks are released: see
+ * slot_may_be_free().
  */
 static void catch_up(struct table *table, struct mutex *mutex)
 {
@@ -340,7 +342,7 @@ static struct mutex_list *all_mutexes(struct table *table)
 
 /* ------------------------------------------------------------------ events for all mutexes */
 
-/* An event that is reported to many mutexes, a portion in each turn. */
+/* An event that is reported to many mutexes, a portion in each iteration of the event loop. */
 struct table_walk {
 	TAILQ_ENTRY(table_walk) entry;
 	enum event_kind kind;	    /* the event; EVENT_CHANGED also applies a new configuration */
@@ -386,10 +388,10 @@ static void tell_all(struct table *table, enum event_kind kind, const struct sto
 		walk_on(table);
 }
 
-/* The delay after a failover: until then, the old master may still answer open commands. */
+/* Delay of release_again() after a failover: the old master may still answer open commands. */
 #define AGAIN_AFTER_US (100 * MS_US)
 #define AGAIN_PAUSE_US (5 * MS_US)
-/* The most open tasks of one mutex. Thousands would make request_exceeds_limit() refuse clients. */
+/* release_again() pauses at this many tasks of a mutex, or clients would hit the task limit. */
 enum { AGAIN_OPEN_MAX = 100 };
 
 /* Removes a portion of the released values once more, the newest first. */
@@ -412,7 +414,7 @@ static void release_again(struct timer *timer)
 		if (mutex && mutex->pending->n_tasks >= AGAIN_OPEN_MAX)
 			break;
 		table->release_again--;
-		/* Otherwise each failover would add a cleanup of the same value. */
+		/* Reuse a cleanup of this value, or each failover would add another one. */
 		if (!mutex || cleanup_repeat(mutex, released->value, now_us - AGAIN_AFTER_US))
 			continue;
 		strcpy(claim.value, released->value);
@@ -438,7 +440,7 @@ void table_store_event(struct table *table, struct store *store, enum store_even
 		 store);
 }
 
-/* New members of a family start with the highest fence of former ones. */
+/* Carries each family's highest fence over a reload, so that its new mutexes start from it. */
 static void inherit_fences(const struct sections *sections, const struct sections *old)
 {
 	for (size_t i = 0; i < old->n_families; i++) {
@@ -554,7 +556,7 @@ bool table_go_on(struct table *table)
 		release_some(table, holder);
 		return true;
 	}
-	/* Loading changes the order of the list of mutexes, so load them before a walk begins. */
+	/* Load the backlog before a walk begins: loading changes the order of table->mutexes. */
 	if (table->backlog) {
 		table_take_over(table, TABLE_PORTION);
 		return true;

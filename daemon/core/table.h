@@ -2,12 +2,11 @@
 #ifndef REDMUTEXD_CORE_TABLE_H
 #define REDMUTEXD_CORE_TABLE_H
 /*
- * The table has all mutexes by name, and their timers. Sections with a pattern cover a family of
- * names: its members are created when a client names them, and freed some time after their last
- * use.
+ * The table has all mutexes by name, and their timers. A mutex of a family (a "member") is created
+ * when a client names it, and freed some time after its last use.
  *
- * The loop calls table_turn() before it reads sockets, table_deliver() afterwards, and wakes up at
- * table_next_us().
+ * The event loop calls table_turn() before it reads sockets, table_deliver() afterwards, and wakes
+ * up at table_next_us().
  */
 
 #include "core/env.h"
@@ -15,7 +14,7 @@
 #include "core/stats.h"
 
 /*
- * Work on thousands of mutexes or requests is done in portions of this size, which take 2 ms.
+ * Work on thousands of mutexes or requests is done in portions of this size, about 2 ms each.
  * Clients are answered between the portions.
  */
 #ifdef CORE_FAULTS
@@ -30,11 +29,11 @@ void table_free(struct table *table);
 
 /*
  * table_configure - use a new configuration
- * @sections: in the order of the file; the table takes the sections over, but not the array
+ * @sections: in the order of the file; the table then owns the sections, but not the array
  *
  * A mutex without a section ends at its next release, and its waiters are answered UNKNOWN_MUTEX.
  * If the key or store of a mutex has changed, the mutex moves there when it is free. Other settings
- * count from the next lock on.
+ * apply from the next lock on.
  */
 void table_configure(struct table *table, struct section **sections, size_t n_sections);
 
@@ -48,7 +47,7 @@ struct mutex *table_find(struct table *table, const char *name, size_t len);
 /* Creates a mutex that exists for as long as its section. */
 struct mutex *table_add_mutex(struct table *table, struct section *section, const char *name,
 			      size_t len);
-/* Creates a member of a family, which exists for as long as it is used. */
+/* Creates a mutex of a family, which exists for as long as it is used. */
 struct mutex *table_add_member(struct table *table, struct section *section, const char *name,
 			       size_t len);
 /* The mutex of that name if it exists; NULL otherwise. */
@@ -65,8 +64,8 @@ struct section *table_covers(const struct table *table, const char *name, size_t
 /*
  * table_turn - run a portion of the timers that are due
  *
- * Call it first in each turn. No function relies on a timer to know that a lease is over, so the
- * other timers can wait. Return: the present time
+ * Call it first in each iteration of the event loop. The remaining due timers can safely wait,
+ * since no function relies on a timer to know that a lease is over. Return: the present time
  */
 int64_t table_turn(struct table *table);
 /*
@@ -75,7 +74,7 @@ int64_t table_turn(struct table *table);
  * Return: false: nothing was left to do
  */
 bool table_deliver(struct table *table);
-/* Delivers this answer before others. Return: false: the request is not answered yet. */
+/* Calls the request's done() now, ahead of other answers. Return: false: not answered yet */
 bool table_deliver_request(struct table *table, struct lock_request *request);
 /* When table_turn() is needed next, or CLOCK_NEVER. */
 int64_t table_next_us(struct table *table);
@@ -84,8 +83,9 @@ int64_t table_next_us(struct table *table);
  * table_go_on - do a portion of the work that can wait
  *
  * Releases the locks of holders that have ended, loads the backlog, and applies a reload or an
- * event of a store to each mutex. A mutex that a client names does not wait for this function. Call
- * it at the end of each turn. Return: was there anything to do?
+ * event of a store to each mutex. When a client names a mutex, the lookup brings that mutex up to
+ * date at once. Call this function at the end of each iteration of the event loop. Return: was
+ * there anything to do?
  */
 bool table_go_on(struct table *table);
 
@@ -102,7 +102,7 @@ bool table_take_over(struct table *table, size_t n);
 /* Are all locks of the previous process loaded, or adopted? */
 bool table_is_whole(const struct table *table);
 size_t table_n_mutexes(const struct table *table);
-/* Takes at most n urgent entries of table_remove_later(). Return: whether more are left */
+/* Handles at most n urgent entries of table_remove_later(). Return: whether more are left */
 bool table_recover_urgent(struct table *table, size_t n);
 /* Begins at most n removals that table_remove_later() has put off. Return: whether more are left */
 bool table_begin_removals(struct table *table, size_t n);
@@ -119,7 +119,7 @@ int64_t table_recovered_us(const struct table *table);
  * holder has to exist until another call returns true
  */
 bool table_drop_holder(struct table *table, struct holder *holder);
-/* The first lock that ends with this holder; NULL: the holder has none. */
+/* The first lock that this holder owns; NULL: none. */
 struct lock *table_lock_of(struct table *table, struct holder *holder);
 /* The holder to which locks with owner=none belong. */
 struct holder *table_nobody(struct table *table);
@@ -145,8 +145,8 @@ struct clock *table_clock(const struct table *table);
 
 /* ------------------------------------------------------------------ walking */
 /*
- * Visits all mutexes, also across turns. No mutex is visited twice. A family member that is created
- * meanwhile may be left out.
+ * A cursor visits all mutexes, and stays valid across iterations of the event loop. No mutex is
+ * visited twice. A mutex of a family that is created meanwhile may be left out.
  */
 struct table_cursor {
 	struct mutex *next; /* the mutex to visit next; NULL: the walk is over */
@@ -158,7 +158,7 @@ void table_cursor_open(struct table *table, struct table_cursor *cursor);
 /* Return: the next mutex, valid until the next call; NULL: the walk is over */
 struct mutex *table_cursor_next(struct table_cursor *cursor);
 void table_cursor_close(struct table_cursor *cursor);
-/* Makes that mutex the next one; NULL: ends the walk. */
+/* Sets the mutex that the cursor visits next; NULL ends the walk. */
 void table_cursor_move(struct table_cursor *cursor, struct mutex *mutex);
 
 /* The sections in the order of the configuration file. */

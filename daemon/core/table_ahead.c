@@ -11,8 +11,8 @@
 #include "util/alloc.h"
 
 /*
- * A mutex with more locks than this is written only into the first half of the index. Otherwise one
- * shared lock that changes all the time would use up the room of all others.
+ * A mutex with more locks than this is written ahead only while half of the index is free.
+ * Otherwise one shared lock that changes all the time would fill the index.
  */
 enum { CROWD = 64 };
 /* A portion grows by the number of mutexes that have changed, up to this limit. */
@@ -26,18 +26,21 @@ enum {
 	N_AHEAD_LISTS
 };
 
-/* Counts the locks of one holder, or of one charge, whose records are up to date. */
+/* Counts the locks with up-to-date records, for one holder or for one user and kind of charge. */
 struct tally {
 	uint64_t key; /* the number of the holder, or charge_key() */
 	struct holder_backlog links;
 	UT_hash_handle hh;
 };
 
-/* The mutex of an index entry, or the tallies of a link. A mutex's links follow its entry. */
+/*
+ * One note for each number in the index. A number is either the entry of a mutex, or a link from a
+ * holder to that entry. The links of a mutex directly follow its entry.
+ */
 struct note {
-	const struct mutex *mutex; /* of an entry; NULL: its records are outdated */
-	struct tally *holder;	   /* of a link */
-	struct tally *charge;	   /* of the link to a lock's owner */
+	const struct mutex *mutex; /* for an entry: its mutex; NULL: the records are outdated */
+	struct tally *holder;	   /* for a link: the holder's tally */
+	struct tally *charge;	   /* for the link of a lock's owner: the user's tally */
 };
 
 struct tracker {
@@ -59,7 +62,7 @@ static struct tracker *tracker_of(const struct table *table)
 
 /* ------------------------------------------------------------------ changes */
 
-/* Return: NULL: no record is up to date. ahead_no may be left from an upgrade that failed. */
+/* The note of the mutex's up-to-date entry; NULL: none. A failed upgrade leaves stale ahead_no. */
 static struct note *note_of(const struct tracker *tracker, const struct mutex *mutex)
 {
 	if (mutex->ahead_no > backlog_n_added(&tracker->ahead->index))
@@ -162,7 +165,7 @@ static struct note *link_holder(struct tracker *tracker, const struct mutex *mut
 	return &tracker->notes[number];
 }
 
-/* The next process has to load the lock before it frees its owner, or its acquirer. */
+/* Links the lock to its owner and acquirer, so the next process loads it before freeing them. */
 static void link_lock(struct tracker *tracker, const struct lock *lock)
 {
 	struct note *note = link_holder(tracker, lock->mutex, lock->owner);
@@ -202,7 +205,7 @@ bool table_write_ahead(struct table *table)
 {
 	struct tracker *tracker = tracker_of(table);
 	struct mutex_list *changed = &tracker->lists[AHEAD_CHANGED];
-	/* A busy daemon has long turns. It catches up only if the portion grows with them. */
+	/* Under load, many mutexes change between two calls. The portion grows to catch up. */
 	const size_t portion =
 		TABLE_PORTION + (tracker->n_fresh < FRESH_MAX ? tracker->n_fresh : FRESH_MAX);
 	const bool has_outdated = ahead_void(tracker->ahead, 2 * portion);

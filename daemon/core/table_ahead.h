@@ -2,9 +2,9 @@
 #ifndef REDMUTEXD_CORE_TABLE_AHEAD_H
 #define REDMUTEXD_CORE_TABLE_AHEAD_H
 /*
- * Most mutexes are quiet, and their records stay the same for seconds. An upgrade writes these
- * records ahead while clients are served, so that little is left to do at the switch. A record that
- * an event has outdated is made void, and written again.
+ * Most mutexes are quiet (see mutex_is_quiet()), and their records stay the same for seconds. An
+ * upgrade writes these records ahead while clients are served, so that little is left to write when
+ * the new process takes over. If a mutex changes, its record is marked void and written again.
  */
 #include "core/ahead.h"
 #include "core/table_save.h"
@@ -15,11 +15,11 @@
  * stay the same: see table_ahead_rename()
  */
 void table_ahead_begin(struct table *table, struct ahead *ahead, struct table_namer *namer);
-/* Writes a portion. Return: whether more is left. */
+/* Writes the records of a portion of the mutexes. Return: whether more are left */
 bool table_write_ahead(struct table *table);
 /* Has table_write_ahead() seen each mutex once? table_ahead_finish() requires that. */
 bool table_ahead_has_all(const struct table *table);
-/* Outdates the records of a holder's locks. To be called before the holder gets another number. */
+/* Marks the records of a holder's locks as outdated. Call it before the holder's number changes. */
 void table_ahead_rename(struct table *table, const struct holder *holder);
 /* Roughly the number of mutexes that have no up-to-date record. */
 size_t table_n_unsaved(const struct table *table);

@@ -33,7 +33,7 @@ struct table_loader {
 	struct slot *slot;	      /* the slot to which the next locks belong */
 	struct key_set *next_key_set; /* becomes mutex->next_key_set, see meet_configuration() */
 	uint32_t n_indexed;	      /* the number of entries in the index; 0: there is none */
-	bool was_put_off;	      /* the records are those of an entry of the backlog */
+	bool was_put_off;	      /* the mutex is loaded from the backlog */
 	unsigned n_held;	      /* number of loaded mutexes with a lock */
 	char *why;
 	size_t size;
@@ -120,7 +120,7 @@ static struct holder *get_holder(const struct table_loader *load, const char *ke
 	return load->finder->holder(load->finder, (uint64_t)get(load, key, INT64_MAX));
 }
 
-/* The request whose number is in this field, if the core does not have it yet; NULL: none. */
+/* The request whose number is in this field; NULL: unknown, or already loaded. */
 static struct lock_request *get_request(const struct table_loader *load, const char *key)
 {
 	struct lock_request *request =
@@ -139,8 +139,9 @@ static void open_request(struct table_loader *load, struct lock_request *request
 }
 
 /*
- * Only the old process knew which servers of a quorum have the value. Sending the command again
- * could leave copies, so the value is released everywhere, and the waiters get a new one.
+ * Turns an unanswered ACQUIRE or REPLACE at a quorum into a RELEASE. Only the old process knew
+ * which servers have the value, so repeating the command could leave copies behind. The waiters get
+ * a new value afterwards.
  */
 static void release_instead(struct slot *slot)
 {
@@ -335,7 +336,7 @@ static bool load_other_slot(struct table_loader *load)
 	return load_slot(load, mutex_add_slot(load->mutex), (enum mutex_state)state);
 }
 
-/* Drops the holders' links and the charge that represented the lock in the backlog. */
+/* Undoes the links and the charge that stood for this lock while it was in the backlog. */
 static bool end_putting_off(struct table_loader *load)
 {
 	struct holder *owner = get_holder(load, "owner");
@@ -381,7 +382,7 @@ static bool load_lock(struct table_loader *load)
 	return !load->was_put_off || end_putting_off(load);
 }
 
-/* When the wait is over. Tries get the time of the upgrade in addition: no answer could arrive. */
+/* The request's deadline. For a try, adds the duration of the upgrade: no answer could arrive. */
 static int64_t get_due_us(const struct table_loader *load, const struct lock_request *request)
 {
 	const int64_t due_us = get_moment(load, "due_us");
@@ -548,7 +549,7 @@ static bool load_request(struct table_loader *load)
 	}
 }
 
-/* Starts the mutex after its last record. */
+/* Checks the mutex after its last record is loaded, and lets it resume its work. */
 static bool finish_mutex(struct table_loader *load)
 {
 	struct mutex *mutex = load->mutex;
@@ -649,9 +650,9 @@ struct put_off {
 	struct backlog backlog;
 	struct table *table;
 	struct table_finder *finder;
-	struct span text;    /* the ranges of the backlog are in it */
-	void *memory;	     /* owned; the index; NULL: the previous process has made it */
-	struct store *store; /* gets the entries of keys; NULL: none */
+	struct span text;    /* the records, to which the backlog's ranges refer */
+	void *memory;	     /* owned memory of the index; NULL: the index is inherited */
+	struct store *store; /* in-process store that loads the keys; NULL: none */
 	unsigned n_held;
 };
 
@@ -667,8 +668,8 @@ static struct credentials credentials_in(struct span records)
 }
 
 /*
- * Adds the next mutex to the backlog if its record begins with the field "quiet". One connection
- * holds such a mutex, so it has two records. Return: whether it was added
+ * Adds the next mutex to the backlog if its record begins with the field "quiet". Such a mutex has
+ * exactly two records: its own, and that of its only lock. Return: whether it was added
  */
 static bool put_off(struct put_off *later, struct record_reader *reader)
 {
@@ -728,7 +729,7 @@ static void load_key(struct store *store, struct record_reader *reader)
 		store->class->load(store, &record);
 }
 
-/* An abandoned table loads no mutex. It only ends the links and charges for the locks. */
+/* Instead of loading a mutex into an abandoned table, undoes the links and charges of its locks. */
 static void drop_records(struct table_loader *load, struct record_reader *reader)
 {
 	static const char *const types[] = {"lock", NULL};

@@ -21,7 +21,7 @@ const char *const save_verb_words[STORE_REST + 1] = {
 	[STORE_ACQUIRE] = "acquire",
 	[STORE_REPLACE] = "replace",
 	[STORE_RELEASE] = "release",
-	[STORE_REST] = "release", /* the hold in the record makes it a REST again */
+	[STORE_REST] = "release", /* sent as a REST again if the saved hold is not over */
 };
 
 const char *const save_kind_words[N_REQUEST_KINDS] = {
@@ -73,7 +73,7 @@ static bool begin_request(struct table_saver *save, const char *type,
 	return true;
 }
 
-/* Writes the present keys. After a reload, the section may have other keys, or fewer slots. */
+/* Writes the keys in use, since after a reload the section may have other keys or fewer slots. */
 static void put_key_set(struct table_saver *save, const struct key_set *key_set)
 {
 	put_section(save, "place", key_set->section);
@@ -81,7 +81,7 @@ static void put_key_set(struct table_saver *save, const struct key_set *key_set)
 	record_put_number(save->w, "n_keys", key_set->n_keys);
 }
 
-/* Is only a LOOK open? The new process repeats it. */
+/* Is the slot's open command a LOOK? It sets no value, so the slot is saved as free. */
 static bool only_looks(const struct slot *slot)
 {
 	return slot->state == MUTEX_ACQUIRING && slot->main.op->verb == STORE_LOOK;
@@ -119,11 +119,11 @@ static struct claim unsettled_claim(const struct slot *slot)
 	}
 	claim.prolonged |= lost && op->verb == STORE_REPLACE;
 	if (slot->main.busy && op->verb == STORE_ACQUIRE)
-		/* The ACQUIRE may be carried out as late as now, so count its lease from now. */
+		/* The open ACQUIRE may set the key's expiry only now, so the lease starts now. */
 		claim.lease = lease_make(now_us, op->ttl_ms * MS_US);
 	if (lost && (op->verb == STORE_ACQUIRE || store_is_quorum(slot->key_set->store)))
 		claim.unsettled = true;
-	/* A server of a quorum may store the value after the others have answered. */
+	/* A quorum's slow server may still set the value, even after the new process removes it. */
 	if (claim_stands(&claim) &&
 	    store_may_follow(slot->key_set->store, &slot->key_set->keys[0], claim.value))
 		claim.unsettled = true;
@@ -202,7 +202,7 @@ bool mutex_is_quiet(const struct mutex *mutex, bool until_next_event)
 	return true;
 }
 
-/* Return: the connection that holds a quiet mutex alone, in its first slot; NULL: none does. */
+/* The connection that has the only lock of a quiet mutex, in the first slot; NULL: none. */
 static const struct holder *sole_holder(const struct mutex *mutex)
 {
 	const struct lock *lock = TAILQ_FIRST(&mutex->first_slot.locks);
@@ -224,8 +224,9 @@ static void save_mutex(struct table_saver *save, const struct mutex *mutex)
 	/* put_off() in table_load.c needs "quiet" and "name" first, and the lock's record next. */
 	put_holder(save, "quiet", sole_holder(mutex));
 	/*
-	 * Releases before 0.4.0 allow simple names only, so no client could release this lock
-	 * there. They do not know "any_name": a downgrade fails, and this daemon goes on.
+	 * Versions before 0.4.0 allow simple names only, so after a downgrade no client could
+	 * release a lock with any other name. These versions do not know the field "any_name", so
+	 * the downgrade fails, and this daemon keeps running.
 	 */
 	record_put_text(w, name_is_simple(span_of(mutex->name)) ? "name" : "any_name", mutex->name);
 	put_section(save, "section", mutex->section);
@@ -286,7 +287,7 @@ static void save_stand_in(struct record_writer *w, const struct lock_request *re
 }
 
 /*
- * Writes the users, and the stand-ins that are not in the queue. Daemons up to 0.3.0 skip the
+ * Writes queue->users, and the stand-ins that are not in the queue. Daemons up to 0.3.0 skip the
  * records `turn` and `stand_in`, and serve the waiters in the order of their records.
  */
 static void save_order(struct record_writer *w, const struct queue *queue)

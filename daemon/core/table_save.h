@@ -4,9 +4,9 @@
 /*
  * Upgrades: writes everything that the table knows as records, and loads it in the new process.
  *
- * The new process does not get the answers to open commands. It repeats those that store or remove
- * a value, with the same value. It sends a new LOOK or EXTEND for the requests that wait for one.
- * Only BREAK cannot be repeated.
+ * The new process does not get the answers to open commands. It repeats the commands that set or
+ * remove a value, with the same value. It sends a new LOOK or EXTEND for the requests that wait for
+ * one. Only BREAK cannot be repeated.
  */
 #include "core/table.h"
 #include "util/record.h"
@@ -57,7 +57,7 @@ unsigned table_n_checks(const struct table *table);
 /*
  * table_save - write all records
  *
- * Call table_deliver() first, since no answer may be left. The table does not change.
+ * All answers must be delivered first, by table_deliver(). The table does not change.
  */
 void table_save(struct table *table, struct record_writer *w, struct table_namer *namer);
 
@@ -70,7 +70,7 @@ struct table_saver {
 
 /* Writes the records that belong to no mutex. */
 void table_save_head(struct table_saver *save);
-/* Writes a mutex with all that belongs to it. */
+/* Writes a mutex with its slots, locks, waiters and tasks. */
 void table_save_mutex(struct table_saver *save, const struct mutex *mutex);
 /*
  * Can the next process load the mutex later? It can if no request or command is open, and no lock
@@ -85,8 +85,8 @@ bool mutex_is_quiet(const struct mutex *mutex, bool until_next_event);
  * @reader: records of other types are skipped
  * @why: out, the reason for a failure
  *
- * Return: false: the records are invalid. Then only table_abandon() may follow, after which the
- * loaded requests are answered.
+ * Return: false: the records are invalid. The caller must then call table_abandon(), which answers
+ * the requests that were already loaded.
  */
 bool table_load(struct table *table, struct record_reader reader, struct table_finder *finder,
 		char *why, size_t size);
@@ -94,9 +94,9 @@ bool table_load(struct table *table, struct record_reader reader, struct table_f
 /*
  * table_load_indexed - load the last records now, and the records written ahead later
  * @ahead: its memory has to stay valid until finder->release(), which must not be NULL
- * @reader: of the records of table_ahead_finish() only, which are in ahead->text
+ * @reader: covers only the part of ahead->text that table_ahead_finish() wrote
  *
- * The index has to be one for which table_can_index() is true. Otherwise as table_load().
+ * table_can_index() must be true. The other parameters and the result are as for table_load().
  */
 bool table_load_indexed(struct table *table, const struct table_ahead *ahead,
 			struct record_reader reader, struct table_finder *finder, char *why,

@@ -178,8 +178,8 @@ bool task_is_extension_of(const struct task *task, const struct slot *slot)
 }
 
 /*
- * The most tasks of a mutex, unless max_waiters is larger. A small max_waiters must not be the
- * limit: cleanups are tasks, too, and a few of them would block the requests of clients.
+ * Requests are refused at this many tasks of a mutex, or at max_waiters if that is larger. A small
+ * max_waiters must not be the limit: a few cleanups would then block the requests of clients.
  */
 enum { MUTEX_TASKS_MAX = 1000 };
 

@@ -10,9 +10,9 @@
 enum task_kind {
 	/* Removes a value from the store, and repeats that until the store has confirmed it. */
 	TASK_CLEANUP,
-	/* Sends nothing: keeps the string of a lost lock for as long as the store may have it. */
+	/* Sends nothing: remembers the string of a lost lock while the store may still have it. */
 	TASK_REVOKED,
-	TASK_RESTORE, /* stores a claim again that an in-process store lost in a crash */
+	TASK_RESTORE, /* puts a claim back into an in-process store after a crash */
 	TASK_RENEW,   /* extends a held claim, or compares it with the store */
 	TASK_INSPECT,
 	TASK_ONLOOK, /* looks whether the mutex is free, for all requests of WAIT */
@@ -32,7 +32,7 @@ struct task {
 	int64_t until_us; /* CLEANUP: when the value has expired in any case */
 	/* CLEANUP: until then a late command may store the value again; 0: none can. */
 	int64_t unsettled_until_us;
-	/* CLEANUP: this daemon never granted the string. Its RELEASE is not retried. */
+	/* CLEANUP: a client's RELEASE of a string that this daemon does not know. Not retried. */
 	bool foreign;
 	/* CLEANUP: the previous process sent the commands, so `settled` does not cover them. */
 	bool inherited;
@@ -57,7 +57,7 @@ void task_free(struct task *task);
 /* Replaces a REST command by a RELEASE, which searches all slots for the value. */
 void task_release_at_once(struct task *task);
 void task_submit(struct task *task);
-/* Sends the command at that moment, or now if it has passed. */
+/* Sends the command at when_us, or now if that time has passed. */
 void task_submit_at(struct task *task, int64_t when_us);
 /* Plans an EVENT_TASK_DUE, at which most kinds of tasks send their command. */
 void task_set_timer(struct task *task, int64_t due_us);
@@ -71,9 +71,9 @@ bool task_is_about(const struct task *task, const struct slot *slot);
 bool task_is_extension_of(const struct task *task, const struct slot *slot);
 /* Are too many commands open for the mutex or the client? Answers the request if so. */
 bool request_exceeds_limit(struct mutex *mutex, struct lock_request *request);
-/* Gives the command the value of this claim, and the keys of all slots. */
+/* Sets the command's value to the claim's, and addresses the command to all slots. */
 void task_take_claim(struct task *task, const struct claim *claim);
-/* Stores a claim of the previous process again, for ttl_ms. */
+/* Writes a claim of the previous process back to the store, to expire after ttl_ms. */
 void task_restore_claim(struct mutex *mutex, const struct claim *claim, int64_t ttl_ms);
 
 #endif

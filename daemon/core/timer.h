@@ -29,7 +29,7 @@ void timers_init(struct timers *timers);
 void timers_deinit(struct timers *timers); /* no timer may be set */
 
 void timer_init(struct timer *timer, timer_fn *fire);
-/* Sets or moves a timer. CLOCK_NEVER stops it. Ends the process if memory is out. */
+/* Sets or moves a timer. CLOCK_NEVER stops it. Ends the process if memory runs out. */
 void timer_set(struct timers *timers, struct timer *timer, int64_t due_us);
 void timer_stop(struct timers *timers, struct timer *timer);
 

@@ -70,9 +70,9 @@ const struct claim *lock_claim(const struct lock *lock);
 /* ------------------------------------------------------------------ for the core */
 /* How many slots this daemon may use. It is 1 while the mutex moves to another key. */
 unsigned mutex_slot_limit(const struct mutex *mutex);
-/* Is every slot held, lingering, or about to go to another request than this one? */
+/* Is every slot held, lingering, or being handed on to a request other than `request`? */
 bool mutex_is_full(const struct mutex *mutex, const struct lock_request *request);
-/* The slot whose claim has that value, or is to get it; NULL: none. */
+/* The slot that has this value as its claim's value or as `next`; NULL: none. */
 struct slot *mutex_find_slot(const struct mutex *mutex, const char *value);
 /* The next lock in any slot, valid or not; NULL: none. @after: NULL: the first */
 struct lock *mutex_lock_after(const struct mutex *mutex, const struct lock *after);
