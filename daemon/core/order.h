@@ -4,12 +4,12 @@
 /*
  * The order of a queue (promise 2). Requests are served first come, first served, except for:
  *
- * 	priority	A waiter passes its own user's waiters of a lower priority. They exchange
- * 			places, so no other user waits longer. With `may_overtake`, it passes all
- * 			waiters of a lower rank.
- * 	turns		With turns = users, the next user is the one with the fewest slots,
- * 			and among equals the one whose last grant is oldest.
- * 	kept places	See stand_in.h.
+ *	priority	A waiter passes its own user's waiters of a lower priority. They exchange
+ *			places, so no other user waits longer. With `may_overtake`, it passes all
+ *			waiters of a lower rank.
+ *	turns		With turns = users, the next user is the one with the fewest slots,
+ *			and among equals the one whose last grant is oldest.
+ *	kept places	See stand_in.h.
  *
  * The rest of the core serves the head of queue->requests. Appending and removing a request take
  * constant time, and choosing a turn takes O(users). Functions that put a request into the middle
