@@ -16,7 +16,7 @@ static inline int64_t backoff_random_ms(struct entropy *entropy, int64_t max_ms)
 	return chance % (max_ms + 1);
 }
 
-/* Return: a random time of at least half the pause, so that daemons don't connect all at once. */
+/* Return: a random time from half of @pause_ms to all of it, to spread daemons' reconnects. */
 static inline int64_t backoff_spread_ms(struct entropy *entropy, int64_t pause_ms)
 {
 	return pause_ms / 2 + backoff_random_ms(entropy, pause_ms / 2);

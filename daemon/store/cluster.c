@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * Locks in Redis Cluster. Each op goes to the node of its key's hash slot. cluster_detour.c handles
- * ops that a node sends back.
+ * ops that a node redirects (MOVED, ASK, TRYAGAIN).
  */
 #include "config.h"
 
@@ -149,7 +149,7 @@ static void cluster_sweep(struct cluster *cluster)
 		if (node->n_hash_slots > 0 || node->n_ops > 0 ||
 		    redis_watcher(node->store)->n_watched > 0)
 			continue;
-		/* Keep a node that lost a command for longer: its links may still settle it. */
+		/* Keep a node with late commands longer: a reconnect can rule them out. */
 		keep_us = redis_is_settled(node->store) ? IDLE_NODE_US : STORE_UNSETTLED_US;
 		if (now_us - node->idle_since_us >= keep_us)
 			node_close(node);
@@ -196,10 +196,10 @@ static bool op_needs_auxiliaries(const struct store_op *op)
 /*
  * Chooses how to send an op again while its hash slot moves from one node to another. Until the
  * move is over, a node refuses a command if it lacks some of the declared keys, and neither node
- * has the keys that do not exist yet. So the op is sent with the lock's key as its only declared
- * key, to the node that has this key. An op that uses other keys, too, waits until one node has all
- * of them: a key that has not moved yet would seem not to exist, and if the op created it, the move
- * could not finish.
+ * has the keys that do not exist yet. So the op declares only the lock's key, and goes to the node
+ * that has this key. An op that uses other keys, too, waits until one node has all of them: a key
+ * that has not moved yet would seem not to exist, and if the op created it, the move could not
+ * finish.
  * @asked: true: the node answered ASK; false: it answered TRYAGAIN
  * @knows_all: true: ASK means that the node has none of the keys; false: ASK means that at least
  *	one is missing, so the node is asked next whether it has any
@@ -326,7 +326,7 @@ static void cluster_pause_cb(evutil_socket_t fd, short what, void *arg)
 
 	(void)fd;
 	(void)what;
-	/* Nothing else to do: the flush at the end of this turn sends the parked ops. */
+	/* Only wake the event loop: its next flush sends the parked ops. */
 	store_env_turn(cluster->env);
 }
 
@@ -377,7 +377,7 @@ static void cluster_free(struct store *store)
 	free(cluster);
 }
 
-/* Each node takes the login of the same node in @other, once that node has logged in. */
+/* Copies the login of each node in @other to the same node here, once that login has worked. */
 static bool cluster_take_login(struct store *store, const struct store *other)
 {
 	struct cluster *cluster = cluster_of(store);
@@ -401,7 +401,7 @@ static bool cluster_take_login(struct store *store, const struct store *other)
 		url_take_login(&cluster->url, &from->url);
 		cluster->setup.login = login_of(&cluster->url, &cluster->settings);
 	}
-	/* Nodes without hash slots get the login, too: a failover may give them some again. */
+	/* Nodes without hash slots get the login, too: a failover may give them hash slots. */
 	LIST_FOREACH (mine, &cluster->nodes, entry) {
 		node = cluster_find_node(from, mine->host, mine->port);
 		if (all && good && (!node || node->n_hash_slots == 0))

@@ -22,7 +22,7 @@ enum { N_HASH_SLOTS = 16384 };
  */
 unsigned hash_slot_of_key(const char *key);
 
-/* @url: of a cluster; taken over, and left empty */
+/* @url: a cluster's url; the store takes over its strings, and leaves it empty */
 struct store *cluster_open(const struct store_env *env, const struct store_settings *settings,
 			   struct url *url, struct store_listener *listener);
 

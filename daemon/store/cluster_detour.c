@@ -5,8 +5,8 @@
  * A node may answer that another one has the key (MOVED, ASK), or that the client should try again
  * (TRYAGAIN). Then the hash slot is closed: that op and all later ones for the hash slot are
  * parked. Once no node has an unanswered op for the hash slot, they are sent on in their order;
- * when all of them are answered the hash slot is open again. So the ops for a key keep their order
- * on whatever node.
+ * when all of them are answered the hash slot is open again. So the ops for a key keep their order,
+ * whichever node carries them out.
  */
 #include "config.h"
 
@@ -82,10 +82,10 @@ void hash_slot_doubt(struct cluster *cluster, struct hash_slot *hash_slot, struc
 }
 
 /*
- * Return: whether no lost command for the hash slot can still be carried out. If only @node has
- * lost commands, its own links have checked that already. Commands that another node has lost are
- * settled by the links of that node, or after STORE_UNSETTLED_US. They matter even if the hash slot
- * has left that node, since it may move back.
+ * Return: whether no lost command for the hash slot can still be carried out. Commands that @node
+ * has lost are ignored here, since the links of @node check them. Commands that another node has
+ * lost count until the links of that node rule them out, or for STORE_UNSETTLED_US. They count even
+ * if the hash slot has left that node, since the hash slot may move back.
  */
 bool hash_slot_is_settled(struct cluster *cluster, struct hash_slot *hash_slot,
 			  const struct node *node)
@@ -105,7 +105,7 @@ bool hash_slot_is_settled(struct cluster *cluster, struct hash_slot *hash_slot,
 
 /* ------------------------------------------------------------------ parking */
 
-/* Puts the op before all ops that no node has had yet, since it was submitted before them. */
+/* Parks the op ahead of the ops that were never sent, since it was submitted earlier. */
 void detour_park_returned(struct detour *detour, struct store_op *op)
 {
 	struct store_op *next;
@@ -214,7 +214,7 @@ static void detour_send(struct detour *detour)
 		op->link.returned = false;
 }
 
-/* Sends parked ops on, or opens the hash slot again. It may free the detour. */
+/* Sends parked ops, or reopens the hash slot if none is left. May free the detour. */
 static void detour_go_on(struct cluster *cluster, struct detour *detour)
 {
 	struct hash_slot *hash_slot = detour->hash_slot;

@@ -49,8 +49,8 @@ void cluster_refresh(struct cluster *cluster)
 }
 
 /*
- * Chooses the next node to ask for the map: first the connected nodes, beginning with another one
- * in each round, then the nodes of the url. Return: false if none is left.
+ * Chooses the next node to ask for the map: first the connected nodes, then the nodes of the url.
+ * Each round begins with a different connected node. Return: false if none is left.
  */
 static bool cluster_choose(struct cluster *cluster)
 {
@@ -136,7 +136,7 @@ static void map_range(struct cluster *cluster, struct node **map, const redisRep
 	    master->element[1]->type != REDIS_REPLY_INTEGER || master->element[1]->integer < 1 ||
 	    master->element[1]->integer > 65535)
 		return;
-	/* An empty host means the node that was asked; "?" means a host that it can't name. */
+	/* An empty host means the node that was asked; "?" means that the host is unknown. */
 	host = master->element[0]->type == REDIS_REPLY_STRING ? master->element[0]->str : "";
 	if (strcmp(host, "?") == 0)
 		return;

@@ -23,7 +23,7 @@ enum {
 	REFRESH_SOON_MS = 100, /* the shortest time between two rounds of asking for the map */
 	ROUND_RETRY_MS = 500,  /* pause after a round in which no node sent the map */
 	PAUSE_MS = 5,	       /* pause before an op for a moving hash slot is sent again */
-	QUICK_TRIES = 6,       /* how often parked ops are sent before any pause */
+	QUICK_TRIES = 6,       /* parked ops are sent this many times without a pause */
 	NAME_SHOWN = 100,      /* the most characters of a url that a message shows */
 	IDLE_NODE_US = 10 * 1000000,
 };
@@ -53,7 +53,7 @@ struct detour {
 	struct node *target;	/* the node that the last ASK named; NULL: none */
 	unsigned n_tries;
 	int64_t not_before_us;
-	char why[LINK_TEXT_SIZE]; /* why a node sent the last op back, for people */
+	char why[LINK_TEXT_SIZE]; /* the last redirection, for error messages */
 	/* A node may still carry out a command that was lost with its connection. */
 	bool in_doubt;
 	/* The node of the lost command; NULL: there are several, or the node was closed. */
@@ -76,18 +76,18 @@ struct cluster {
 	LIST_HEAD(, node) nodes;
 	unsigned n_nodes;
 	TAILQ_HEAD(, detour) closed;
-	struct link_setup setup; /* for `unplaced`, the login of `scout`, and deadlines of ops */
+	struct link_setup setup; /* used by `unplaced` and `scout`, and for the deadlines of ops */
 	struct watcher unplaced; /* has the watches whose node is not known; never connects */
 	struct event pause;	 /* wakes the loop to send parked ops */
 	bool changed; /* hash slots got another master since the last STORE_EVENT_CHANGED */
-	bool watches_are_strays; /* some watches may be at a node that lost their hash slot */
+	bool watches_are_strays; /* some watches may have to move to another node */
 	bool sweep;		 /* close unused nodes in the next flush */
 	bool ending;
 
 	/*
 	 * The map from hash slots to nodes. In a round, one node after the other is asked for the
 	 * map until one answers. `scout` is a connection for this only, so that commands for locks
-	 * don't wait. Its timer tells when to ask the next node.
+	 * don't wait. The timer of `scout` tells when to ask the next node.
 	 */
 	struct conn scout;
 	struct url_host asked; /* the node that was asked last for the map; owned */
@@ -124,18 +124,24 @@ struct detour *hash_slot_close(struct cluster *cluster, struct hash_slot *hash_s
 void hash_slot_assign(struct cluster *cluster, struct hash_slot *hash_slot, struct node *node);
 /* Notes that a command for the hash slot was lost with the connection to this node. */
 void hash_slot_doubt(struct cluster *cluster, struct hash_slot *hash_slot, struct node *node);
-/* Is an answer about this hash slot settled? @node: has given it; NULL: the cluster itself */
+/*
+ * Return: false if a late command for this hash slot may still be carried out. @node is the node
+ * that has answered the op; NULL: no node has, the op is refused here.
+ */
 bool hash_slot_is_settled(struct cluster *cluster, struct hash_slot *hash_slot,
 			  const struct node *node);
-/* Parks an op that a node has sent back. op->link.how says how to write it next. */
+/* Parks an op that a node has redirected. op->link.how says how to send it again. */
 void detour_park_returned(struct detour *detour, struct store_op *op);
 /* Refuses all parked ops of a hash slot. Ops that done() submits meanwhile stay parked. */
 void detour_refuse_all(struct cluster *cluster, struct detour *detour, const char *why,
 		       bool lasting);
-/* Refuses the parked ops of a mutex that are older than an op that was carried out. */
+/*
+ * Called when an op for @key may have been carried out. Refuses the earlier ops of the same mutex
+ * that a node has redirected, since they would now be carried out in the wrong order.
+ */
 void detour_refuse_overtaken(struct cluster *cluster, struct detour *detour,
 			     const struct store_key *key);
-/* Sends parked ops on, and refuses late ones. Return: whether it called done(). */
+/* Sends parked ops, and refuses those near their deadline. Return: whether it called done(). */
 bool cluster_go_on(struct cluster *cluster);
 
 /* ------------------------------------------------------------------ cluster_map.c */

@@ -51,7 +51,7 @@ static void *conn_make_array(const redisReadTask *task, reply_count n)
 	return of_hiredis.createArray(task, n);
 }
 
-/* A lock with a fence gets this reply twice. Allocating it would add 3 % to the lock's cost. */
+/* A lock with a fence gets QUEUED twice. A static reply saves 3 % of the lock's cost. */
 static redisReply queued = {.type = REDIS_REPLY_STATUS, .str = (char[]){"QUEUED"}, .len = 6};
 
 static void *conn_make_string(const redisReadTask *task, char *text, size_t len)
@@ -215,7 +215,7 @@ static void conn_connected(struct conn *conn)
 		conn_fail(conn, "%s", why);
 }
 
-/* Stores the context of a new socket, and sets up its events. Return: 0, or an errno. */
+/* Keeps the hiredis context of a new socket, and sets up its events. Return: 0, or an errno. */
 static int conn_take_context(struct conn *conn, redisContext *context)
 {
 	int error = context && context->err ? errno : 0, on = 1;
@@ -241,7 +241,7 @@ static int conn_take_context(struct conn *conn, redisContext *context)
 	return 0;
 }
 
-/* Tries the host's remaining addresses one after the other. @error: why the last one failed */
+/* Tries the host's remaining addresses one after the other. @error: errno of the last one */
 static void conn_connect_next(struct conn *conn, int error)
 {
 	conn->state = CONN_CONNECTING;
@@ -459,7 +459,7 @@ static bool conn_has_too_much(const struct conn *conn)
 		!memchr(reader->buf + reader->pos, '\n', REPLY_LINE_MAX));
 }
 
-/* Takes the reply to AUTH. */
+/* Handles the reply to AUTH. An error closes the connection. */
 static void conn_logged_in(struct conn *conn, const redisReply *reply)
 {
 	conn->logs_in = false;
@@ -535,8 +535,8 @@ static void conn_read_cb(evutil_socket_t fd, short what, void *arg)
 		return;
 	}
 	/*
-	 * Read only once, so that other connections get their turn: the loop calls again if the
-	 * socket has more. But read all that OpenSSL has decrypted, which the loop can't see.
+	 * Read only once, so that other connections don't starve: the loop calls again if the
+	 * socket has more data. But read all that OpenSSL has decrypted, which the loop can't see.
 	 */
 	while (conn_read(conn) && conn->session && tls_pending(conn->session))
 		continue;

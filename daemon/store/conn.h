@@ -10,8 +10,8 @@
  * addresses only: it would resolve a name at once, and block the loop.
  *
  * The asynchronous API of hiredis is not used, because it keeps the queue of open commands itself.
- * The link needs this queue: it writes once a turn, has a deadline for each answer, and has to know
- * which commands were written when a connection ends.
+ * The link needs this queue: it writes once per iteration of the event loop, has a deadline for
+ * each answer, and has to know which commands were written when a connection ends.
  *
  * Commands are written from a buffer of this file. hiredis would copy them, passwords included,
  * into memory that it frees without wiping it. OpenSSL's writes may raise SIGPIPE, so the process
@@ -38,7 +38,7 @@ struct conn_address {
 	const char *path; /* NULL: connect by TCP */
 	const char *host;
 	int port;
-	/* The address to begin with, if the host still has it; NULL: any. */
+	/* The IP address to try first, if the host name still resolves to it; NULL: any. */
 	const struct sockaddr_storage *first;
 	struct tls *tls; /* settings for TLS, which outlive the connection; NULL: no TLS */
 };
@@ -73,13 +73,13 @@ struct conn {
 	struct tls *tls;
 	struct tls_session *session; /* owned by the context; NULL: no TLS, or no handshake yet */
 	char *host;	     /* host name for checking the certificate; owned; NULL: no TLS */
-	unsigned generation; /* changed by conn_close(), so that callers notice the end */
+	unsigned generation; /* changed by conn_close(), so that callers can detect a close */
 	bool established;    /* conn_established() was called, and the connection is still open */
 	bool logs_in;	     /* the next reply answers AUTH */
 	int64_t timeout_ms, established_us, pause_ms;
 	struct resolver resolver;
-	struct addresses *addresses; /* of the host; owned */
-	size_t next_address;	     /* index of the next one to try */
+	struct addresses *addresses; /* the host's IP addresses; owned */
+	size_t next_address;	     /* index of the next address to try */
 	/*
 	 * `peer` is the address that was tried last. If that attempt ended before
 	 * conn_established(), `shun` is set, and the next attempt begins with the address after
@@ -89,10 +89,10 @@ struct conn {
 	bool shun;
 	struct event read_event, write_event;
 	struct event timer; /* for conn_wake_in(), or the timeout of conn_open() */
-	/* The owner appends commands. conn_flush() keeps what the kernel does not take. */
+	/* Output buffer. The owner appends commands, and conn_flush() sends them. */
 	struct resp out;
 	size_t n_elements, n_bytes; /* size of the reply that is being read */
-	bool lasting; /* for closed(): retrying after the last failure will not help */
+	bool lasting; /* read in closed(): the failure lasts until an administrator acts */
 };
 
 /* @login: borrowed; its members may change */
@@ -103,7 +103,7 @@ void conn_deinit(struct conn *conn);
 
 /*
  * conn_open - connect
- * @timeout_ms: the longest time until conn_established() is called
+ * @timeout_ms: the connection fails unless conn_established() is called within this time
  *
  * Calls opened() or closed(), perhaps before it returns. Does not keep @address.
  */
@@ -127,17 +127,17 @@ void conn_close(struct conn *conn);
 void conn_fail(struct conn *conn, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
 /*
- * Plans a call of woken() instead of the one planned before. The connection must be closed or
- * established. Opening or closing it cancels the call.
+ * Schedules a call of woken() in @ms, and cancels any call scheduled before. The connection must be
+ * closed or established. Opening or closing the connection cancels the call.
  */
 void conn_wake_in(struct conn *conn, int64_t ms);
 /*
  * Return: how long to wait before the next attempt to connect. The pause doubles with each call,
- * and is the shortest again after a connection was established for a second.
+ * and is reset to first_pause_ms after a connection that has lasted for at least a second.
  */
 int64_t conn_next_pause_ms(struct conn *conn);
 
-/* The next pause is the shortest again. */
+/* Restarts the backoff of conn_next_pause_ms(). */
 static inline void conn_reset_pause(struct conn *conn)
 {
 	conn->pause_ms = conn->class->first_pause_ms;

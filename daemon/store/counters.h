@@ -4,10 +4,11 @@
 /*
  * How long a server keeps the fence counters of this daemon.
  *
- * A counter outlives its lock, and each new name makes one. After it has expired, the next fence is
- * the server's clock, which is ahead of the counter unless it is wrong by more than the counter's
- * ttl. So a long ttl is safer, but a stream of new names must not fill the server. Each ttl is
- * given to COUNTERS_MAX new counters within its own duration, and further ones get a shorter ttl.
+ * A counter outlives its lock, and each new mutex name creates a counter. After a counter has
+ * expired, the next fence is taken from the server's clock. That fence is large enough unless the
+ * clock is wrong by more than the counter's ttl. So a long ttl is safer, but a stream of new names
+ * must not fill the server. Therefore each ttl has a rate limit of COUNTERS_MAX new counters per
+ * ttl. Counters beyond the limit get the next shorter ttl.
  */
 #include <stdint.h>
 
@@ -17,13 +18,13 @@ enum { COUNTERS_MAX = 2500, COUNTER_N_TTLS = 5 };
 
 struct counters {
 	/*
-	 * For each ttl: a new counter moves this time ahead by ttl / COUNTERS_MAX. The ttl is used
-	 * up while the time is a whole ttl in the future.
+	 * The rate limit of each ttl. A new counter moves this time ahead by ttl / COUNTERS_MAX.
+	 * The ttl is used up while the time is a whole ttl in the future.
 	 */
 	int64_t booked_until_us[COUNTER_N_TTLS];
 };
 
-/* The longest ttl is an hour plus ten minutes, since scripts renew it only every ten minutes. */
+/* The longest ttl is an hour, plus the ten minutes that may pass until a script renews it. */
 static const int64_t counter_ttls_ms[COUNTER_N_TTLS] = {70 * 60000, 5 * 60000, 20000, 1000, 100};
 
 /* Return: the index of the longest ttl that is not used up. The shortest is always available. */

@@ -12,8 +12,8 @@
 
 /*
  * EVAL and EVALSHA are tried once to learn whether the user may run scripts. They have a key
- * because some proxies choose a server by it. The user needs no right to that key. The digest sent
- * belongs to no script.
+ * because some proxies choose a server by it. The user needs no right to that key. PROBE_SHA is the
+ * digest of no script.
  */
 #define PROBE_KEY "redmutexd"
 #define PROBE_SHA "0000000000000000000000000000000000000000"
@@ -152,8 +152,9 @@ static enum handshake_result handshake_fail(struct handshake *shake, bool lastin
 }
 
 /*
- * Most commands may be refused: locks work without them, with less certainty or speed. SELECT
- * may not. A server that is busy, or wants a login, refuses all commands and is tried again.
+ * Handles an error reply. Most errors are tolerated: locks work without the command, with less
+ * certainty or speed. The handshake fails if SELECT is refused, or if the server refuses all
+ * commands because it is busy or wants a login.
  */
 static enum handshake_result handshake_take_error(struct handshake *shake, unsigned step,
 						  const char *error)

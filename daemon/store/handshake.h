@@ -22,12 +22,12 @@ struct handshake {
 	struct script_names names;
 	int64_t client_id;	      /* id of this connection, from CLIENT ID; 0: not known */
 	char run_id[SERVER_ID_SIZE];  /* id of the server's process; empty: not known */
-	char history[SERVER_ID_SIZE]; /* id of the server's data; empty: not known */
+	char history[SERVER_ID_SIZE]; /* replication id (master_replid); empty: not known */
 	int64_t n_clients;	      /* connections of all clients; 0: not known */
 	bool is_replica;
 	int64_t maxmemory;
 	char maxmemory_policy[32];
-	/* Does the server keep a log or snapshots on disk? Also true if that is not known. */
+	/* Does the server write an append-only file, and snapshots? True if not known. */
 	bool has_log, has_snapshots;
 	int version;	     /* see SERVER_VERSION(); 0: not known */
 	bool needs_replicas; /* min-replicas-to-write is set */

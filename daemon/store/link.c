@@ -21,7 +21,7 @@ enum {
 	ASKED_SHARE = 10,
 	WHERE_WAIT_MS = 5, /* pause before where() is called again */
 	IDLE_AFTER_US = 1000000,
-	/* The limit of link_turn_ms(). It is shorter than the usual timeout of a waiting op. */
+	/* Upper limit of link_turn_ms(), so that a waiting op usually does not time out. */
 	TURN_MAX_MS = 500,
 };
 
@@ -217,8 +217,9 @@ static void link_set_up(struct link *link)
 }
 
 /*
- * Called after the handshake. If the server may still have the lost connection in `doubt`, sends a
- * CLIENT KILL first, and is called again after its reply.
+ * Called after the handshake. If the lost connection (link->doubt) may still be open on the server,
+ * sends a CLIENT KILL for it, so that its commands can't be carried out late. Then this function is
+ * called again after the reply.
  */
 static void link_greeted(struct link *link)
 {
@@ -330,6 +331,6 @@ void link_deinit(struct link *link)
 		link_doubt(link);
 	link_answer_all(link, &link->sent, STORE_UNKNOWN, false, why);
 	link_answer_all(link, &link->waiting, STORE_REFUSED, false, why);
-	event_del(&link->deadline_timer); /* last, since ops that done() submits set it */
+	event_del(&link->deadline_timer); /* last, since done() may submit ops, which set it */
 	assert(TAILQ_EMPTY(&link->waiting));
 }

@@ -35,10 +35,10 @@ enum { LINK_TEXT_SIZE = 256, LINK_FIRST_PAUSE_MS = 20, LINK_MAX_PAUSE_MS = 1000 
  *			MULTI and queued commands
  *	counter_ttl	the result of counters_choose() when the op was written
  *	again		the server lacked the op's script, so the op is sent with the script's text
- *	returned	for cluster_detour.c: a node has sent the op back
+ *	returned	for cluster_detour.c: a node has redirected the op
  */
 
-/* How to write an op that a node of a cluster has sent back. */
+/* How to write an op that a node of a cluster has redirected. */
 enum link_how {
 	LINK_PLAINLY,
 	/* write the op with the lock's key as its only declared key, see SCRIPT_ALONE */
@@ -74,14 +74,14 @@ struct link_class {
 	 * something. The connection stays open.
 	 */
 	void (*denied)(const struct link_setup *setup, const char *text, bool is_op);
-	/* The server refuses a write with this error, or has carried one out (NULL). */
+	/* The server has answered a write. @error: why it refused; NULL: the write succeeded. */
 	void (*wrote)(const struct link_setup *setup, const char *error);
 	/* Does this daemon subscribe to that key's channel? */
 	enum link_listens (*listens)(struct link *link, const struct store_key *key);
 	/*
 	 * The server did not carry the op out: another node has the key (MOVED, ASK), or the client
-	 * should try again (TRYAGAIN). The op is the owner's again, to be submitted once more or to
-	 * be answered. Return: false if the store is no cluster, so the link answers the op.
+	 * should try again (TRYAGAIN). The owner gets the op back, and must submit it again or
+	 * answer it. Return: false if the store is no cluster; then the link refuses the op.
 	 */
 	bool (*redirected)(struct link *link, struct store_op *op, const char *error);
 };
@@ -104,7 +104,7 @@ struct link_setup {
 };
 
 /*
- * link_turn_ms - a random pause before a connection to a server that was away
+ * link_turn_ms - a random pause before reconnecting to a server
  *
  * Without it, all hosts would reconnect at the same time. With it, the server gets about one new
  * connection in a millisecond.
@@ -124,7 +124,7 @@ enum link_state {
  */
 enum link_phase {
 	PHASE_COMMAND,	 /* the reply to an op's command */
-	PHASE_WAIT,	 /* the reply to the op's WAIT; it is ignored if the op has failed */
+	PHASE_WAIT,	 /* the reply to the op's WAIT; ignored if the op has failed */
 	PHASE_TAKE_BACK, /* the reply to the removal of a lock that too few replicas have */
 };
 
@@ -142,7 +142,7 @@ struct link {
 	int64_t down_since_us;
 	int64_t failing_since_us; /* first failure since the link was last up, if `failed` */
 	int64_t retry_us;	  /* the time of the next attempt to connect, if LINK_DOWN */
-	int64_t turn_ms;	  /* link_turn_ms() of the next attempt */
+	int64_t turn_ms;	  /* random extra pause before the next attempt to connect */
 	uint32_t origin;	  /* token for store_fence.origin, until origin_until_us */
 	int64_t origin_until_us;
 	bool failed;  /* the connection has failed since the link was last up */
@@ -168,16 +168,16 @@ struct link {
 	char last_failure[LINK_TEXT_SIZE];
 };
 
-/* @delay_ms: when to connect */
+/* @delay_ms: the delay before the first attempt to connect */
 void link_init(struct link *link, const struct link_setup *setup, int64_t delay_ms);
-/* Answers all ops. None may be submitted any more. */
+/* Closes the connection, and fails all ops. No op may be submitted afterwards. */
 void link_deinit(struct link *link);
 
 /* Sets the op's deadline, and clears op->link. */
 void link_prepare(const struct link_setup *setup, struct store_op *op);
 /* Adds an op to the queue. Its deadline and op->link must be set, as link_prepare() does. */
 void link_submit(struct link *link, struct store_op *op);
-/* Moves the waiting ops of @from, which is not connected, to @link, which has none. */
+/* Moves the waiting ops of @from to @link. @from is not connected; @link has no waiting ops. */
 void link_take_over(struct link *link, struct link *from);
 /* Has the link neither waiting ops nor ops in flight? Then a new op can be written at once. */
 bool link_is_quiet(const struct link *link);

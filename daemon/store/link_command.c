@@ -54,7 +54,7 @@ bool link_answer_all(struct link *link, struct link_ops *ops, enum store_status 
 
 /* ------------------------------------------------------------------ commands */
 
-/* Return: the earliest deadline. It can be at any op, since a cluster submits some ops again. */
+/* Return: the earliest deadline. Checks all ops, since a cluster resubmits older ops. */
 static int64_t link_first_deadline_us(const struct link_ops *ops)
 {
 	const struct store_op *op;
@@ -220,9 +220,9 @@ static void link_write_prefix(struct link *link, struct store_op *op)
 }
 
 /*
- * Does a probe go before the op? A server that is full or read-only grants no locks, but still
- * answers a LOOK. The probe is a SET XX, which such a server refuses. It changes nothing, since its
- * key has the name of the channel and never exists.
+ * Is a test write (probe) sent before the op? A LOOK alone would not show that a server is full or
+ * read-only, and so grants no locks. The probe is a SET XX, which such a server refuses. It changes
+ * nothing, since its key has the name of the channel and never exists.
  */
 static bool link_probes(const struct store_op *op)
 {
@@ -238,7 +238,7 @@ static void link_write_probe(struct link *link, struct store_op *op)
 	op->link.n_ahead++;
 }
 
-/* Takes a reply that op->link.n_ahead counts. Return: false if it is the op's own reply. */
+/* Consumes a reply that comes before the op's own reply. Return: false if none is left. */
 static bool link_takes_reply_ahead(struct link *link, struct store_op *op, const redisReply *reply)
 {
 	if (op->link.n_ahead == 0)
@@ -253,8 +253,9 @@ static bool link_takes_reply_ahead(struct link *link, struct store_op *op, const
 }
 
 /*
- * Does the op need script_caller.guards? Old servers ignore min-replicas-to-write for scripts, so a
- * master that has lost its replicas would grant locks.
+ * Must the op's script be sent in a transaction with a dummy write (script_caller.guards)? Old
+ * servers ignore min-replicas-to-write for scripts, so a master that has lost its replicas would
+ * grant locks.
  */
 static bool link_guards(const struct link *link, const struct store_op *op)
 {
@@ -274,7 +275,7 @@ static bool link_guards(const struct link *link, const struct store_op *op)
  *
  *  - INCR answers less than the daemon has seen: the counter was deleted, or has expired.
  *  - The connection is new: the server may be another one, or have restarted with older data.
- *  - ORIGIN_US have passed: until then, no master loses data without closing its connections.
+ *  - ORIGIN_US have passed: within that time, no master loses data and keeps its connections.
  *  - The server is a member of a quorum: it misses some grants.
  */
 #define ORIGIN_US (10 * INT64_C(1000000))
@@ -282,8 +283,8 @@ static bool link_guards(const struct link *link, const struct store_op *op)
 /*
  * Return: the token for store_fence.origin. It changes with each connection, and every
  * ORIGIN_US. If the last fence of a mutex came with the same token, the server still has the fence
- * counter, so an INCR gives the next fence. Otherwise, the counter is first compared with the
- * clock.
+ * counter, so an INCR gives the next fence. Otherwise, a script first raises the counter to the
+ * server's clock.
  */
 static uint32_t link_fence_origin(struct link *link)
 {
@@ -314,7 +315,7 @@ static void link_prepare_fence(struct link *link, struct store_op *op, enum scri
 		op->acquire.plain = false;
 }
 
-/* Sets fence.origin in the answer: the token with which the next op gets its fence by an INCR. */
+/* Sets fence.origin in the answer: the token that lets the next op use a bare INCR. */
 static void link_note_fence_origin(const struct link *link, struct store_op *op)
 {
 	/* A daemon that waits in the queue of hosts keeps its old token, for use in its turn. */
@@ -375,7 +376,7 @@ static void link_write_first(struct link *link)
 	}
 }
 
-/* Are there ops to be written again with their script's text? They head the queue. */
+/* Do any ops wait to be resent with their script's text? Such ops are first in the queue. */
 static bool link_has_again(const struct link *link)
 {
 	return !TAILQ_EMPTY(&link->waiting) && TAILQ_FIRST(&link->waiting)->link.again;
@@ -392,7 +393,7 @@ static void link_write(struct link *link)
 
 	/*
 	 * Before ops are written again, wait for the answers to all ops in flight. The server may
-	 * lack their scripts, too, and then all are written again in their order.
+	 * lack their scripts, too. Then these ops are written again as well, in the original order.
 	 */
 	if ((one_by_one || link_has_again(link)) && !link_nothing_in_flight(link))
 		return;
@@ -489,10 +490,11 @@ static void link_overtaken(struct link *link, struct store_op *op, bool was_free
 }
 
 /*
- * Called when an op was carried out before earlier ones, whose scripts were missing. If the op has
- * changed nothing, it is carried out once more, after the earlier ones of its mutex.
+ * Called when an op was carried out ahead of earlier ops whose scripts were missing. If the op has
+ * changed nothing, it is queued again behind the earlier ops of its mutex. Otherwise these earlier
+ * ops go to link_overtaken().
  * @is_read: the reply was understood, and the op has its answer
- * Return: whether the op is carried out once more.
+ * Return: whether the op was queued again.
  */
 static bool link_overtakes(struct link *link, struct store_op *op, bool is_read)
 {
@@ -569,8 +571,9 @@ static void link_op_error(struct link *link, struct store_op *op, const char *wh
 		return;
 	}
 	/*
-	 * Connect again: that reads the password file, and fails if the user may run no scripts. A
-	 * bare SET would still acquire locks then, but nobody could release them.
+	 * Reconnect. This rereads the password file, and the handshake fails if the user may not
+	 * run scripts. On the old connection, a bare SET would acquire locks that nobody could
+	 * release.
 	 */
 	if (class == SERVER_ERROR_REPLICA || class == SERVER_ERROR_LOGIN || needs_scripts)
 		link_drain(link, error);
@@ -681,7 +684,7 @@ static void link_op_reply(struct link *link, const redisReply *reply)
 
 /* ------------------------------------------------------------------ replicas */
 
-/* Takes the reply to WAIT: the number of replicas that have the lock. */
+/* Handles the reply to WAIT: the number of replicas that have the lock. */
 static void link_wait_reply(struct link *link, const redisReply *reply)
 {
 	const struct script_caller caller = link_caller(link);
@@ -716,7 +719,7 @@ static void link_wait_reply(struct link *link, const redisReply *reply)
 	conn_flush(&link->conn);
 }
 
-/* Takes the reply to the removal of a lock that too few replicas have. */
+/* Handles the reply to the removal of a lock that too few replicas have. */
 static void link_take_back_reply(struct link *link, const redisReply *reply)
 {
 	bool is_gone = reply->type != REDIS_REPLY_ERROR;

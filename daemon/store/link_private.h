@@ -24,7 +24,7 @@ static inline bool link_nothing_in_flight(const struct link *link)
 void link_fail(struct link *link, const char *why, bool lasting);
 /* Shortens the pause before the next attempt to connect, since an op waits. */
 void link_hurry(struct link *link);
-/* Writes no more, and closes the connection after the last answer. */
+/* Stops writing ops, and closes the connection after the last answer. */
 void link_drain(struct link *link, const char *why);
 /* Closes a draining connection if its last answer has come. */
 void link_end_drained(struct link *link);
@@ -33,9 +33,9 @@ void link_end_drained(struct link *link);
 /* Answers all ops of a list, but none that done() submits meanwhile. Return: were there any? */
 bool link_answer_all(struct link *link, struct link_ops *ops, enum store_status status,
 		     bool lasting, const char *why);
-/* Called when the first deadline is over. */
+/* Callback of deadline_timer. Fails expired ops; a timeout in flight closes the connection. */
 void link_deadline_cb(evutil_socket_t fd, short what, void *arg);
-/* Takes the next reply to a command. The connection may be closed on return. */
+/* Handles the next reply to a command. The connection may be closed on return. */
 void link_command_reply(struct link *link, const redisReply *reply);
 
 #endif

@@ -20,7 +20,7 @@ struct login {
 /* Return: the login that a url and its settings give; borrows their strings. */
 struct login login_of(const struct url *url, const struct store_settings *settings);
 
-/* Writes the AUTH of a login with a password. Return: false: @why says why its file is unusable. */
+/* Writes the AUTH command. Return: false if the password file is unusable; see @why. */
 bool login_write(const struct login *login, struct resp *out, char *why, size_t size);
 
 /*

@@ -27,8 +27,11 @@ struct memory_key {
 	char value[LOCK_STRING_SIZE];
 	char *announced; /* the announcement of the holder, or NULL */
 	int64_t expires_us;
-	LIST_HEAD(, memory_member) members; /* of a shared lock, whose `value` is STORE_MARKER */
-	/* If written_in is memory->attempt, the key is written ahead as the entry ahead_no. */
+	LIST_HEAD(, memory_member) members; /* only if shared: `value` is STORE_MARKER */
+	/*
+	 * For an upgrade: if written_in equals memory->attempt, the key's records were already
+	 * written for the new process, as entry number ahead_no.
+	 */
 	uint32_t written_in, ahead_no;
 	TAILQ_ENTRY(memory_key) entry; /* in memory->written, or else in memory->unwritten */
 	char name[];
@@ -42,7 +45,7 @@ struct memory {
 	struct clock *clock;
 	struct memory_key *keys;  /* a hash by name */
 	struct memory_key *swept; /* where memory_sweep() continues; NULL: at the beginning */
-	struct ahead *ahead;	  /* NULL: no upgrade writes ahead */
+	struct ahead *ahead;	  /* NULL unless an upgrade is being prepared */
 	uint32_t attempt;	  /* counts the upgrades, from 1 on */
 	struct memory_keys written, unwritten;
 	/* The last fence. All keys use the same counter, since fences only have to grow. */
@@ -67,7 +70,7 @@ static void memory_drop_member(struct memory_member *member)
 	free(member);
 }
 
-/* To be called before a key changes. Voids the records that were written ahead for it. */
+/* To be called before a key changes. Invalidates its records for an upgrade in progress. */
 static void memory_outdate(struct memory *memory, struct memory_key *entry)
 {
 	if (entry->written_in != memory->attempt)
@@ -108,7 +111,7 @@ static void memory_sweep(struct memory *memory, int64_t now_us)
 	}
 }
 
-/* Finds a key that has not expired. Outdates it, since the caller may change it. */
+/* Finds a key that has not expired. Calls memory_outdate(), since the caller may change it. */
 static struct memory_key *memory_find(struct memory *memory, const char *name, int64_t now_us)
 {
 	struct memory_key *entry;
@@ -169,7 +172,7 @@ static int64_t memory_left_ms(const struct memory_key *entry, int64_t now_us)
 
 /* ------------------------------------------------------------------ writers */
 
-/* Return: the entry that says that a client waits for exclusive mode; NULL: no client waits. */
+/* Return: the key that exists while a writer waits; NULL: no writer waits. */
 static struct memory_key *memory_find_writer(struct memory *memory, const struct store_op *op,
 					     int64_t now_us)
 {
@@ -213,7 +216,7 @@ static int memory_find_all(struct memory *memory, struct store_op *op, int64_t n
 	return at;
 }
 
-/* Reports the entries in memory->found: GONE if an ACQUIRE could take a slot, otherwise HELD. */
+/* Fills in the answer from memory->found: GONE if an ACQUIRE could take a slot, else HELD. */
 static void memory_report(struct memory *memory, struct store_op *op, int64_t now_us)
 {
 	for (unsigned i = 0; i < slots_of(op).n; i++) {
@@ -240,7 +243,7 @@ static void memory_put(struct memory_key *entry, struct store_op *op, const char
 	op->status = STORE_OK;
 }
 
-/* Stores the value, or answers HELD. @at: the index of the key that has it already; -1: none */
+/* Takes a free slot, or answers HELD. @at: the slot that has the op's value already; -1: none */
 static void memory_acquire(struct memory *memory, struct store_op *op, int at, int64_t now_us)
 {
 	const struct store_slots slots = slots_of(op);
@@ -267,7 +270,7 @@ static void memory_acquire(struct memory *memory, struct store_op *op, int at, i
 		memory_drop(memory, writer);
 }
 
-/* Removes the selected locks. The answer has the value of the first one. */
+/* Removes the selected locks. op->broken gets the value of the first removed lock. */
 static void memory_break(struct memory *memory, struct store_op *op)
 {
 	const struct store_slots slots = slots_of(op);
@@ -482,7 +485,7 @@ static bool memory_flush(struct store *store)
 	struct store_watch *watch;
 	bool called = false;
 
-	/* Ops that done() submits are for the next call, so that the caller runs in between. */
+	/* Ops that done() submits wait for the next flush, so that the event loop can run. */
 	TAILQ_CONCAT(&turn, &memory->submitted, entry);
 	while ((op = TAILQ_FIRST(&turn))) {
 		int64_t now_us = clock_now_us(memory->clock);

@@ -26,13 +26,13 @@ struct url_list {
 	char *text; /* a copy of the setting, which may contain passwords */
 	size_t len;
 	char *words[QUORUM_MEMBERS_MAX + 1];
-	unsigned n; /* one more than allowed if there are too many */
+	unsigned n; /* number of urls; QUORUM_MEMBERS_MAX + 1: there are too many */
 	struct url urls[QUORUM_MEMBERS_MAX];
 };
 
 /* ------------------------------------------------------------------ checking */
 
-/* Return: which settings contradict each other, or which one lacks another; NULL: none. */
+/* Return: a message about contradictory or incomplete settings; NULL: they are consistent. */
 static const char *find_clash(const struct store_settings *settings, const struct url *url)
 {
 	if (url->scheme == URL_LOCAL)

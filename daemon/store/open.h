@@ -13,7 +13,7 @@
  * store_settings_check - can a store be made of these settings?
  * @why: on failure, the fault and what is expected, without any password
  *
- * Opens no file and no connection. Return: whether store_open() will take them.
+ * Opens no file and no connection. Return: whether store_open() accepts the settings.
  */
 bool store_settings_check(const struct store_settings *settings, char *why, size_t size);
 

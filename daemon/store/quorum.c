@@ -11,7 +11,7 @@
  * Fences. Redlock has none
  * (https://martin.kleppmann.com/2016/02/08/how-to-do-distributed-locking.html asks for them). Here
  * every member keeps a fence counter beside the lock, as a single server does. A grant takes two
- * rounds, like a write to the register of Attiya, Bar-Noy and Dolev (Sharing Memory Robustly in
+ * phases, like a write to the register of Attiya, Bar-Noy and Dolev (Sharing Memory Robustly in
  * Message-Passing Systems, JACM 42(1), 1995):
  *
  *  1. Each member proposes a number larger than its counter. Members that take the lock also set
@@ -21,7 +21,7 @@
  *     at least the fence. Only then is the lock granted.
  *
  * Why fences grow. Let G be a grant and H a later one. W is the majority that had the fence of G
- * after round 2. T is the majority that took the lock for H in round 1. Two majorities have a
+ * after phase 2. T is the majority that took the lock for H in phase 1. Two majorities have a
  * member in common, so let m be a member of both. A member has one value at a time. So m took the
  * value of H after it had lost the value of G, and by then it had the fence of G. So it proposed a
  * larger number for H. (The other order is impossible. If m had the value of H before that of G,
@@ -29,15 +29,15 @@
  * holds for any clocks, and whichever minority is down.
  *
  * Lost data. A member that has lost its counter says so, and proposes its clock, which may be
- * behind the last fence. It gets a new counter only in round 2 of a grant, while that lock is held.
- * After a failed attempt, or from an older grant, the new counter could be too small and would look
- * valid. If a majority of the members proposes from a counter, with or without taking the lock, the
- * fence is large enough. Proof: let L be the members of W that have lost their data and got no new
- * counter since. At most n - |L| members have a counter. Of these, |W| - |L| have one from G or
- * from a later grant. As |W| - |L| + majority > n - |L|, one of these is among the majority that
- * proposes from a counter. So fences grow as long as the members that can't be reached and those
- * without a counter are together a minority. Members may even lose their data one after the other,
- * if a grant gives each a new counter before the next one loses its data.
+ * behind the last fence. It gets a new counter only in phase 2 of a grant, while that lock is held.
+ * A counter that came from a failed attempt, or from an older grant, could be too small and would
+ * look valid. If a majority of the members proposes from a counter, with or without taking the
+ * lock, the fence is large enough. Proof: let L be the members of W that have lost their data and
+ * got no new counter since. At most n - |L| members have a counter. Of these, |W| - |L| have one
+ * from G or from a later grant. As |W| - |L| + majority > n - |L|, one of these is among the
+ * majority that proposes from a counter. So fences grow as long as the members that can't be
+ * reached and those without a counter are together a minority. Members may even lose their data one
+ * after the other, if a grant gives each a new counter before the next one loses its data.
  *
  * If only a minority proposes from a counter, the quorum waits for the other members during half of
  * the command's time. The fence is large enough if a member of W is among those that answer. If no
@@ -45,10 +45,10 @@
  * not new, fences grow by the servers' clocks and by the highest fence that the asking daemon
  * remembers, as after a single server has lost its data.
  *
- * The proof has a condition: the lock was requested for H only after G was granted, or a member
- * that lost its data stays away for as long as the longest lease. Redlock asks for the second, too
- * ("delayed restarts" on its page). Otherwise that member can give a second holder a majority while
- * the first holder still has one.
+ * The proof needs one of two conditions. Either the lock was requested for H only after G was
+ * granted, or a member that lost its data stays down for as long as the longest lease. Redlock also
+ * asks for the second condition ("delayed restarts" on its page). If neither holds, that member can
+ * give a second holder a majority while the first holder still has one.
  *
  * Shared locks. Each daemon that shares a lock has a value of its own. On each server, the lock's
  * key then has a marker, and a second key has the values of these daemons. Joining, extending and
@@ -78,7 +78,10 @@
 
 #include "store/quorum_private.h"
 
-/* A command may take 1/LEASE_SHARE of a lease. For short leases, it may take up to SHORT_US. */
+/*
+ * A command times out after 1/LEASE_SHARE of its lease. With a short lease it still gets SHORT_US,
+ * but at most half of the lease.
+ */
 #define LEASE_SHARE 5
 #define SHORT_US (20 * MS_US)
 
@@ -120,7 +123,7 @@ static void rearm(struct quorum *quorum)
 
 /* ------------------------------------------------------------------ answers of members */
 
-/* Copies the parts of a member's answer that are valid in done() only. */
+/* Copies the parts of a member's answer that would be invalid after done() has returned. */
 static void keep_answer(struct store_op *op)
 {
 	const unsigned n_slots = slots_of(op).n;
@@ -220,7 +223,7 @@ static void note_answer(struct part *part)
 	round->receivers = max_us(round->receivers, op->receivers);
 }
 
-/* Continues the removal of a value after a member has answered a command that concerns it. */
+/* Resumes a cleanup that has waited for this member to answer another removal of the value. */
 static void cleanup_go_on(struct footprint *footprint, unsigned index)
 {
 	struct round *round = footprint ? footprint->cleanup : NULL;
@@ -264,7 +267,7 @@ static void next_done(struct store_op *next)
 	round_go_on(round);
 }
 
-/* Called when the time is over. Counts members without an answer as lost, and decides. */
+/* Called when the round times out. Counts silent members as UNKNOWN, and answers the op. */
 static void round_expire(struct round *round)
 {
 	const struct quorum *quorum = round->quorum;
@@ -283,7 +286,7 @@ static void round_expire(struct round *round)
 		count_part(part);
 	}
 	round_decide(round);
-	/* A member that breaks the contract may leave the command undecided: answer it anyway. */
+	/* Answers that violate core/store.h can leave the round undecided. Fail the op then. */
 	if (round->op)
 		round_fail_if_any(round);
 	if (!round->n_busy)
@@ -325,7 +328,7 @@ void quorum_submit_next(struct part *part, enum store_verb verb, int64_t ttl_ms)
 	next->ttl_ms = ttl_ms;
 	next->fence.wanted = next->want = false;
 	next->fence.floor = verb == STORE_RAISE ? round->fence : 0;
-	/* A RAISE is for the fence counter of the mutex, not for a member of a shared lock. */
+	/* A RAISE is for the fence counter of the mutex, so it is never a shared op. */
 	next->shared = round->ask.shared && verb != STORE_RAISE;
 	if (replaces(round->ask.verb))
 		strcpy(next->value, round->ask.next);
@@ -378,11 +381,11 @@ void quorum_submit_round(struct quorum *quorum, struct store_op *op)
 	round->ask = *op;
 	round->ask.key = copy_keys(op->key, slots_of(op).n);
 	round->ask.announce = op->announce ? xstrdup(op->announce) : NULL;
-	round->ask.acquire.plain = false; /* a plain ACQUIRE does not report the other value */
+	round->ask.acquire.plain = false; /* a plain ACQUIRE doesn't report who has the key */
 	round->ask.fence.wanted =
 		op->fence.wanted && (op->verb == STORE_ACQUIRE || op->verb == STORE_REPLACE);
 	round->ask.fence.proposed = round->ask.fence.wanted;
-	round->ask.fence.origin = 0; /* compare with the clock: a member may have missed grants */
+	round->ask.fence.origin = 0; /* no bare INCR: a member may have missed grants */
 	round->ask.settled = false;
 	round->ask.done = part_done;
 	round->contenders = round->receivers = -1;
@@ -435,8 +438,9 @@ static bool quorum_flush(struct store *store)
 		TAILQ_REMOVE(&quorum->submitted, round, entry);
 		TAILQ_INSERT_TAIL(&quorum->rounds, round, entry);
 		round->flushed = true;
+		/* Members may answer from now on, so the core must not add requests to the op. */
 		if (round->op)
-			round->op->written = true; /* sent: later requests can't share the answer */
+			round->op->written = true;
 		/* If no member had to be asked, no answer will come. So decide the round now. */
 		if (round->op && round->cleanup && round_n_open(round) == 0) {
 			round_go_on(round);
@@ -473,7 +477,7 @@ static void member_event(struct store_listener *listener, struct store *member,
 
 /* ------------------------------------------------------------------ creation and end */
 
-/* Answers all open commands, and those that done() submits meanwhile. */
+/* Fails the ops of all open rounds, including those that done() submits meanwhile. */
 static void answer_all(struct round_list *rounds)
 {
 	struct round *round, *next;

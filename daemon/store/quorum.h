@@ -21,8 +21,8 @@
 struct quorum_env {
 	struct clock *clock;
 	/*
-	 * The time for a command, at least 1. A command with a ttl gets at most a fifth of its ttl,
-	 * since waiting for a slow member uses up the lease.
+	 * The timeout of a command, at least 1. A command with a ttl gets less if the ttl is short
+	 * (see LEASE_SHARE), since waiting for a slow member uses up the lease.
 	 */
 	int64_t timeout_ms;
 	/* Plans the next call of quorum_run(), for due_us; CLOCK_NEVER: cancels that call. */
@@ -45,12 +45,12 @@ struct store *quorum_new(const struct quorum_env *env, const char *name,
 /* Return: the listener to pass when a member is opened. */
 struct store_listener *quorum_member_listener(struct store *quorum);
 
-/* Takes over a member. All members are added before the first command: 1 to QUORUM_MEMBERS_MAX. */
+/* Adds a member, which the quorum will free. Add 1 to QUORUM_MEMBERS_MAX before any command. */
 void quorum_add(struct store *quorum, struct store *member);
 
 /*
- * To be called when env.arm() has asked for it. Answers commands whose members have not answered in
- * time, so it may call done().
+ * To be called at the time that was passed to env.arm(). Answers commands whose members have not
+ * answered in time, so it may call done().
  */
 void quorum_run(struct store *quorum);
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Decides a command by the members' answers: when it is certain, how the op is answered, and which
- * commands follow. quorum.c explains why fences grow.
+ * Decides a command by the members' answers: when the outcome is certain, how the op is answered,
+ * and which commands follow. quorum.c explains why fences grow.
  */
 #include "config.h"
 
@@ -35,7 +35,7 @@ static int64_t stands_for_us(const struct round *round, const struct footprint *
 /* Sets the lock again on a member that has lost it, while a majority has it. */
 static void fill_part(struct part *part, const struct footprint *footprint)
 {
-	/* Use the time left on the others, so that the lock expires on all members together. */
+	/* Use the remaining ttl, so that the lock expires on all members together. */
 	const int64_t left_us = stands_for_us(part->round, footprint);
 
 	/* A late answer must not undo what a later command has done on the member. */
@@ -72,7 +72,7 @@ void quorum_follow_up(struct part *part)
 
 /* ------------------------------------------------------------------ the members' answers */
 
-/* Return: the number of members that have answered, and not failed. */
+/* Return: the number of members that have answered OK, HELD or GONE. */
 static unsigned n_definite(const struct round *round)
 {
 	return round->n[STORE_OK] + round->n[STORE_HELD] + round->n[STORE_GONE];
@@ -197,7 +197,7 @@ static unsigned n_settled(const struct round *round)
 	return n;
 }
 
-/* Return: the value for store_op.leftover. */
+/* Return: store_op.leftover: may a member still have a value that is nobody's lock? */
 static bool is_left(const struct round *round)
 {
 	if (round->ask.verb == STORE_BREAK || (round->value_is_dead && !round->value_footprint))
@@ -232,7 +232,7 @@ static void round_answer(struct round *round, enum store_status status)
 	footprints_end(round);
 	if (round->value_footprint && round->value_footprint->cleanup == round)
 		round->value_footprint->cleanup = NULL;
-	/* Follow-up commands have to come before those that done() submits. */
+	/* Submit follow-up commands now, so that they precede any commands from done(). */
 	for (unsigned i = 0; i < quorum->n; i++)
 		if (round->parts[i].answered && !round->parts[i].busy)
 			quorum_follow_up(&round->parts[i]);
@@ -300,7 +300,8 @@ static unsigned n_not_ours(const struct round *round)
 }
 
 /*
- * Can the missing answers neither give OK a majority nor rule it out, since members have failed?
+ * Have so many members failed that the outcome stays unknown, whatever the remaining members
+ * answer? Then a majority can neither confirm the value nor deny it.
  * @n_against: the number of members that certainly lack the value
  */
 static bool is_undecidable(const struct round *round, unsigned n_against)
@@ -400,9 +401,9 @@ static void decide_replace(struct round *round)
 }
 
 /*
- * Decides a RELEASE. OK means that the lock was held until now, and is released. Single members may
- * still have its value. That does no harm: a majority has no lock, so others can acquire it. For a
- * cleanup, OK means that at least one member had the value.
+ * Decides a RELEASE. OK means that the lock was held until now, and is released. A minority of the
+ * members may still have its value. That does no harm: a majority has no lock, so others can
+ * acquire it. For a cleanup, OK means that at least one member had the value.
  */
 static void decide_release(struct round *round)
 {
@@ -422,7 +423,7 @@ static void decide_release(struct round *round)
 	}
 }
 
-/* Return: the ttl to which a lost command may shorten the extended lock; 0: there is none. */
+/* Return: the ttl to which a late command may still shorten the lock; 0: no such risk. */
 static int64_t cut_ms(const struct round *round)
 {
 	const struct footprint *footprint = round->value_footprint;
@@ -494,7 +495,7 @@ static void decide_look(struct round *round)
 {
 	const struct quorum *quorum = round->quorum;
 	const unsigned n_slots = slots_of(&round->ask).n;
-	/* An ACQUIRE of a slot begins with a LOOK. Leave half of the time for its attempts. */
+	/* An ACQUIRE of a slot begins with a LOOK, which may use only half of the timeout. */
 	const bool must_end =
 		n_slots > 1 && round->hurried && n_definite(round) >= majority(quorum);
 	bool is_certain = true;

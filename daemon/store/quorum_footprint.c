@@ -2,11 +2,11 @@
 /*
  * Keeps track of the members that have a value, or may still get it by an open command.
  *
- * A round is answered before its slowest members are. Without footprints, nearly each release and
- * each failed attempt would need a second RELEASE to all members. Measured by bench/hosts with
- * three and five servers, that costs 34 to 42 % more commands, and one simulation in a hundred
- * keeps a value that nobody holds. Repeating the RELEASE until the value has expired more than
- * triples the commands.
+ * A round is answered before its slowest members have answered. Without footprints, nearly each
+ * release and each failed attempt would need a second RELEASE to all members. Measured by
+ * bench/hosts with three and five servers, that costs 34 to 42 % more commands, and one simulated
+ * run in a hundred still leaves a value that nobody holds. Repeating the RELEASE until the value
+ * has expired more than triples the commands.
  */
 #include "config.h"
 
@@ -23,7 +23,7 @@ struct footprint *footprint_find(const struct quorum *quorum, const char *value)
 	return footprint;
 }
 
-/* Unhashes a footprint that rounds may still use. */
+/* Removes a footprint from the hash table without freeing it: rounds may still use it. */
 static void footprint_hide(struct quorum *quorum, struct footprint *footprint)
 {
 	if (footprint->hidden)
@@ -90,8 +90,8 @@ bool footprint_is_left_on(const struct footprint *footprint, const struct part *
 }
 
 /*
- * Finds the footprint of @value, and counts the round as its user.
- * @stands: for a new footprint, the members that may have the value; -1: make no new footprint
+ * Finds or creates the footprint of @value, and takes a reference to it for the round.
+ * @stands: for a new footprint, a mask of the members that may have the value; -1: create none
  *
  * Return: NULL if there is no footprint, or if it belongs to another key.
  */
@@ -100,7 +100,7 @@ static struct footprint *footprint_take(const struct round *round, const char *v
 	struct quorum *quorum = round->quorum;
 	struct footprint *footprint = footprint_find(quorum, value);
 
-	/* The value may have been stored at another key: of another slot, or before a reload. */
+	/* The value may have been set at another slot's key, or at the key from before a reload. */
 	if (footprint && strcmp(footprint->key, round->ask.key->key) != 0) {
 		if (stands < 0 || !footprint->dead || footprint_is_left(footprint))
 			return NULL;

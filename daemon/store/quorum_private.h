@@ -23,7 +23,7 @@ struct round;
 
 /* The commands for one member in a round, and their state. */
 struct part {
-	/* The command for the member. After the answer, the op owns the texts and arrays in it. */
+	/* The command for the member. Once answered, it owns copies of the answer's texts. */
 	struct store_op op;
 	/* A second command: a RAISE of the fence counter, or an ACQUIRE that sets a lost value. */
 	struct store_op next;
@@ -41,7 +41,7 @@ struct round {
 	uint64_t number;     /* rounds are numbered in the order of submission */
 	struct store_op *op; /* the submitted op; NULL once it is answered */
 	struct store_op ask; /* template of the members' ops; owns its keys and announcement */
-	bool cleanup;	     /* a thorough RELEASE: answered when no member has the value */
+	bool cleanup;	     /* a RELEASE that waits for all members that may have the value */
 	bool raising; /* a majority has the lock; the round waits until a majority has the fence */
 	bool writer_waits; /* a member has noted that a writer waits */
 	int64_t submitted_us, timeout_us;
@@ -74,7 +74,7 @@ TAILQ_HEAD(round_list, round);
 struct footprint {
 	UT_hash_handle hh;
 	char value[LOCK_STRING_SIZE];
-	unsigned n_rounds; /* rounds that use it */
+	unsigned n_rounds; /* reference count: rounds that use this footprint */
 	/* `stands`, `appears` and `strays` have a bit for each member. */
 	uint16_t stands;    /* the member may have the value */
 	uint16_t appears;   /* a lost command may still set the value */
@@ -154,9 +154,9 @@ void quorum_submit_next(struct part *part, enum store_verb verb, int64_t ttl_ms)
 void quorum_submit_round(struct quorum *quorum, struct store_op *op);
 
 /* ------------------------------------------------------------------ quorum_decide.c */
-/* Answers the op if enough members have answered. To be called only while it is unanswered. */
+/* Answers the op if enough members have answered. round->op must not be NULL. */
 void round_decide(struct round *round);
-/* Answers that too few members have answered. The text says how many, and why the first failed. */
+/* Fails the op, since too few members have answered. The text gives the first member's error. */
 void round_fail(struct round *round, enum store_status status);
 /* Calls round_fail(): REFUSED if all members have refused the command, otherwise UNKNOWN. */
 void round_fail_if_any(struct round *round);
@@ -174,7 +174,7 @@ bool footprint_may_follow(const struct footprint *footprint);
 bool footprint_is_left(const struct footprint *footprint);
 /* May this member have the value, or still get it? Unanswered removals make no difference. */
 bool footprint_is_left_on(const struct footprint *footprint, const struct part *part);
-/* Ends a round's use of a footprint. Accepts NULL. */
+/* Drops a round's reference to a footprint, and may free the footprint. Accepts NULL. */
 void footprint_drop(struct quorum *quorum, struct footprint *footprint);
 void footprint_free(struct quorum *quorum, struct footprint *footprint);
 /* Finds or makes the footprints of the values that the round's command may set or remove. */

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * Acquires one of several slots over a quorum. Each slot is a lock with a majority of its own, so
- * this takes several steps: look at all slots, choose one that most members call free, and acquire
- * it like any other lock. The value, which is random, decides which slot is tried, so daemons that
- * compete try different ones. After a failed attempt, its value is removed from the members before
- * the next slot is tried. So a value is at one slot only.
+ * this takes several steps: look at all slots, choose one that most members report as free, and
+ * acquire it like any other lock. The value, which is random, decides which slot is tried, so
+ * daemons that compete try different ones. After a failed attempt, its value is removed from the
+ * members before the next slot is tried. So a value is at one slot only.
  */
 #include "config.h"
 
@@ -13,7 +13,7 @@
 
 #include "store/quorum_private.h"
 
-/* An ACQUIRE of one of several slots. It is freed with the answer. */
+/* An ACQUIRE of one of several slots. Freed when the op is answered. */
 struct slots {
 	struct quorum *quorum;
 	struct store_op *op; /* the submitted op */
@@ -102,7 +102,7 @@ static void slots_looked(struct slots *slots)
 		return;
 	}
 	op->pttl_ms = sub->pttl_ms;
-	/* Search all slots for the value: it may be at a slot that is no longer given out. */
+	/* Search all slots: an earlier ACQUIRE may have set the value at an unselected slot. */
 	slots->untried = UINT64_MAX >> (STORE_SLOTS_MAX - op->slots.n);
 	known = slot_of_footprint(slots);
 	if (sub->status == STORE_HELD && known < 0) {
@@ -156,6 +156,7 @@ void quorum_acquire_slot(struct quorum *quorum, struct store_op *op)
 	slots->quorum = quorum;
 	slots->op = op;
 	slots->end_us = now_us(quorum) + quorum->env.timeout_ms * MS_US;
-	op->written = true; /* later requests can't share this op: a slot may be chosen already */
+	/* The core must not add requests to the op, since a slot may be chosen already. */
+	op->written = true;
 	slots_ask(slots, STORE_LOOK);
 }

@@ -6,7 +6,7 @@
 
 #include "store/quorum_private.h"
 
-/* Messages of several members within this time belong to one release. */
+/* "Free" messages of different members within this time count as one release. */
 #define HEARD_US SECOND_US
 
 /* A member's subscription to a channel. */
@@ -14,7 +14,7 @@ struct ear {
 	struct store_watch watch;
 	struct channel *channel;
 	bool ready;	  /* the subscription has been ready at least once */
-	int64_t heard_us; /* when a release was heard that is not passed on yet; or CLOCK_NEVER */
+	int64_t heard_us; /* time of a "free" message not yet passed on; CLOCK_NEVER: none */
 };
 
 /* A channel that the core watches through the quorum. */

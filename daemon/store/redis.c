@@ -22,9 +22,9 @@
 
 enum {
 	ENDLESS_TOLD_MAX = 256,
-	/* Spare links connect some time after the first one, which clients wait for. */
+	/* Spare links connect this much later, so that they don't delay the first link. */
 	SPARE_AFTER_MS = 2000,
-	/* A spare link that the server has no room for tries again after this time. */
+	/* A spare link refused with "max number of clients" tries again after this time. */
 	SPARE_REFUSED_MS = 60000,
 };
 
@@ -34,23 +34,23 @@ struct redis {
 	struct url url;
 	struct conn_address address;
 	struct sockaddr_storage serving; /* address at which a link has reached the master */
-	struct tls *own_tls;		 /* NULL: no TLS, or that of `owner` */
+	struct tls *own_tls;		 /* NULL: no TLS, or owner.tls is used */
 	struct redis_owner owner;	 /* for a node of a cluster; else all NULL */
 	struct sentinel *sentinel;	 /* finds the master; NULL: the server is at `address` */
 	struct login sentinel_login;
 	struct link_setup setup;
 	struct script_names names; /* for setup.loaded */
 	struct counters counters;  /* for setup.counters */
-	struct link *links;	   /* setup.n_links of them */
-	/* Index of the link that gets the ops; with wait_replicas: of the busy link chosen last. */
+	struct link *links;	   /* an array of setup.n_links links */
+	/* Index of the link that gets the ops. With wait_replicas: the round-robin position. */
 	unsigned current;
 	struct watcher watcher;
-	/* The process and the data of the server that was connected last; empty: not known. */
+	/* Process id and replication id of the server connected last; empty: not known. */
 	char run_id[SERVER_ID_SIZE], history[SERVER_ID_SIZE];
 	uint64_t endless[ENDLESS_TOLD_MAX]; /* hashes of keys without expiry that were logged */
 	unsigned n_endless;
 	bool was_up;	/* a link has been up before */
-	bool down_told; /* a link has failed since one last came up */
+	bool down_told; /* a link has failed, and no link has come up since */
 	struct complaint complaint;
 };
 
@@ -85,7 +85,7 @@ static struct link *redis_find_quiet(const struct redis *redis)
 
 /*
  * Chooses a link for an op with wait_replicas: the link that has earlier ops of the same mutex,
- * otherwise one without ops, otherwise the next one in turn.
+ * otherwise one without ops, otherwise the next link, round-robin.
  */
 static struct link *redis_choose_link(struct redis *redis, const struct store_op *op)
 {
@@ -101,7 +101,7 @@ static struct link *redis_choose_link(struct redis *redis, const struct store_op
 	return &redis->links[redis->current];
 }
 
-/* With wait_replicas: gives the ops of lost links to links without ops. */
+/* With wait_replicas: moves the waiting ops of disconnected links to idle links. */
 static void redis_move_ops(struct redis *redis)
 {
 	for (unsigned i = 0; i < redis->setup.n_links; i++) {
@@ -115,11 +115,10 @@ static void redis_move_ops(struct redis *redis)
 }
 
 /*
- * Return: the link that gets all commands. With one connection, the answers to all that a client
- * has asked for arrive together, so the client wakes up once. (With a connection for each key,
- * locking two keys took a sixth longer.) When this link is lost, another one takes over its
- * unwritten ops. Ops in flight may be carried out late, so redis_done() checks that all links are
- * settled.
+ * Return: the link that gets all commands. With one connection, the answers to all requests of a
+ * client arrive together, so the client wakes up once. (With a connection for each key, locking two
+ * keys took a sixth longer.) When this link is lost, another one takes over its unwritten ops. Ops
+ * in flight may be carried out late, so redis_done() checks that all links are settled.
  */
 static struct link *redis_current_link(struct redis *redis)
 {
@@ -219,7 +218,7 @@ static void redis_complain(struct redis *redis, enum log_level level, const char
 		store_log(&redis->store, level, "%s", text);
 }
 
-/* Notes whether the server takes writes, for its log and for INFO. */
+/* Records whether the server refuses writes, for the request INFO, and logs a change. */
 static void redis_wrote(const struct link_setup *setup, const char *error)
 {
 	struct redis *redis = redis_of_setup(setup);
@@ -300,7 +299,7 @@ static void redis_warn(const struct store *store, const struct handshake *shake)
 			  missing);
 }
 
-/* May the server be another one than before, or have other data? */
+/* May the server have been replaced or restarted, or have other data, since the last connect? */
 static bool redis_changed(const struct redis *redis, const struct link *link)
 {
 	if (!*link->shake.run_id)

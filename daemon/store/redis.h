@@ -9,7 +9,7 @@
 struct url;
 struct watcher;
 
-/* Logs a line that begins with the name of a store, which the journal also gets as a field. */
+/* Logs a line that begins with the store's name. journald also gets the name as a field. */
 #define store_log(subject, level, format, ...)                                                     \
 	log_write(level, &(struct log_about){.store = (subject)->name}, "%s: " format,             \
 		  (subject)->name, ##__VA_ARGS__)
@@ -34,16 +34,16 @@ struct redis_owner {
 };
 
 /*
- * @url: of one server; taken over and left empty
+ * @url: the url of one server; the store takes over its strings, and leaves it empty
  * @owner: copied; NULL: the server is no node of a cluster
  */
 struct store *redis_open(const struct store_env *env, const struct store_settings *settings,
 			 struct url *url, struct store_listener *listener,
 			 const struct redis_owner *owner);
-/* Submits an op that was parked or sent back. Its deadline and op->link are set already. */
+/* Submits an op that was parked or redirected. Its deadline and op->link are set already. */
 void redis_submit_again(struct store *store, struct store_op *op);
 bool redis_is_up(const struct store *store);
-/* See link_settled(). */
+/* Can no command that was lost on any link still be carried out? See link_settled(). */
 bool redis_is_settled(struct store *store);
 struct watcher *redis_watcher(struct store *store);
 

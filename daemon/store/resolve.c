@@ -43,7 +43,7 @@ struct lookup {
 
 static const struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM};
 
-/* The running look-ups. They end with the last resolver. */
+/* The running look-ups. They are abandoned when the last resolver is deinitialised. */
 static LIST_HEAD(, lookup) lookups = LIST_HEAD_INITIALIZER(lookups);
 static unsigned n_lookups, n_resolvers;
 

@@ -13,7 +13,7 @@
 struct lookup;
 struct resolver;
 
-/* Below TasksMax of the service. While this many look-ups hang, further ones fail. */
+/* Stays below TasksMax= of the systemd unit. While this many look-ups hang, further ones fail. */
 enum { LOOKUPS_MAX = 48 };
 
 /* The addresses of a host. Unused bytes are 0, so memcmp() can compare addresses. */

@@ -70,7 +70,7 @@ static inline char *resp_room(struct resp *resp, size_t n)
 	return resp->data + resp->end;
 }
 
-/* Writes a kind and a number, as in "*3\r\n" or "$5\r\n". Return: one past the end. */
+/* Writes a RESP type byte and a length, as in "*3\r\n" or "$5\r\n". Return: one past the end. */
 static inline char *print_head(char *to, char kind, size_t number)
 {
 	*to++ = kind;
@@ -86,7 +86,7 @@ static inline char *print_head(char *to, char kind, size_t number)
 	return to;
 }
 
-/* Writes a word that has two parts. */
+/* Writes one bulk string: @part followed by @rest. */
 static inline void resp_word(struct resp *resp, const void *part, size_t len, const void *rest,
 			     size_t rest_len)
 {

@@ -32,11 +32,11 @@ static inline size_t resp_len(const struct resp *resp)
  * follow, each by a call of one of the functions below.
  */
 void resp_command(struct resp *resp, const char *words, size_t n_more);
-/* Appends a command, or a part of one, that is already encoded. That is faster. */
+/* Appends a command, or a part of one, that is already in RESP. This saves encoding it. */
 void resp_encoded(struct resp *resp, const char *encoded);
 void resp_bytes(struct resp *resp, const void *bytes, size_t len);
 void resp_text(struct resp *resp, const char *text);
-/* Appends one word that consists of two texts. */
+/* Appends one word: @text followed by @rest. */
 void resp_joined(struct resp *resp, const char *text, const char *rest);
 void resp_integer(struct resp *resp, int64_t number);
 

@@ -78,7 +78,7 @@
 
 /* ------------------------------------------------------------------ words of a script */
 
-/* The keys and arguments of a script. They are collected first: a command begins with its size. */
+/* The keys and arguments of a script. Collected first, since RESP begins with their number. */
 struct words {
 	size_t n, n_keys, n_numbers;
 	struct {
@@ -109,7 +109,7 @@ static void add_auxiliary(struct words *words, const struct store_key *key,
 	add(words, key->stem, store_key_suffix(key, auxiliary));
 }
 
-/* Return: the end of the channel's name. It follows the stem {K}, with which the name begins. */
+/* Return: the part of the channel's name after the stem {K}, such as ":free" or ":free:3". */
 static const char *channel_suffix(const struct store_key *key, int db, char *text, size_t size)
 {
 	const char *suffix = store_key_suffix(key, STORE_CHANNEL);
@@ -170,7 +170,7 @@ static void add_free(struct words *words, const struct store_op *op,
 	add_queuing(words, op, caller);
 }
 
-/* If a client waits, adds the name of the channel, and the message that tells other daemons so. */
+/* If a client waits, adds the channel, and the message "want" that tells other daemons. */
 static void add_want(struct words *words, const struct store_op *op,
 		     const struct script_caller *caller)
 {
@@ -365,8 +365,8 @@ static enum script_id add_exclusive(struct words *words, const struct store_op *
 /* ------------------------------------------------------------------ commands */
 
 /*
- * Put before a script that is sent with the lock's key as its only declared key. The other keys are
- * sent as arguments, and this text moves them to KEYS. %zu: the number of keys; %s: the script
+ * A prefix for a script that is sent with the lock's key as its only declared key. The other keys
+ * are sent as arguments, and this text moves them to KEYS. %zu: the number of keys; %s: the script
  */
 static const char take_keys[] = "local KEYS = {KEYS[1]}\n"
 				"for i = 2, %zu do KEYS[i] = table.remove(ARGV, 1) end\n%s";

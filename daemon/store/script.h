@@ -20,9 +20,9 @@
  * there was no counter before). RELEASE, EXTEND and a REPLACE without a fence answer the number of
  * subscribers of the channel. A RELEASE may answer SCRIPT_GAVE_TURN instead.
  *
- * Only ACQUIRE and RELEASE have separate scripts for one key and for several slots, since every
- * lock pays for them. With one key, the ACQUIRE for slots takes the server twice as long, and a
- * RELEASE for both cases takes a tenth longer.
+ * Only ACQUIRE and RELEASE have separate scripts for one key and for several slots, since they run
+ * for every lock and must be fast. For a single key, the server would need twice as long with the
+ * ACQUIRE script for slots, and a tenth longer with a combined RELEASE script.
  *
  * A script does everything that may fail before its first write. So after an error nothing has
  * changed, except that the fence counter may have grown. A server that is out of memory refuses the
@@ -54,7 +54,8 @@ enum script_id {
 /*
  * The first member of the array that a script answers. SCRIPT_OTHER: the key has another type and
  * is no lock. The next members are this type and the key's remaining time in ms. SCRIPT_QUEUED: the
- * script has used the queue of hosts. Its answer follows, and then the members of store_op.queued.
+ * script has used the queue of hosts. The next member is the script's usual answer, followed by the
+ * members of store_op.queued.
  */
 enum script_outcome { SCRIPT_DONE, SCRIPT_HELD, SCRIPT_GONE, SCRIPT_OTHER, SCRIPT_QUEUED };
 
@@ -111,7 +112,7 @@ void script_write(struct resp *out, const struct store_op *op, const struct scri
 /* Return: the script's own reply. @reply: the reply to EXEC of a script with caller->guards */
 const redisReply *script_guarded_reply(const redisReply *reply);
 
-/* Does the op only succeed when enough replicas have its result? */
+/* Do wait_replicas and min-replicas-to-write apply to the op? */
 bool script_needs_replicas(const struct store_op *op);
 /* Writes a RELEASE of the lock that an ACQUIRE or REPLACE has just set. */
 void script_write_take_back(struct resp *out, const struct store_op *op,
@@ -130,9 +131,9 @@ struct script_room {
 /*
  * script_read - turn a reply that is no error into the answer to an op
  *
- * Sets all fields of the answer but `settled`. Texts and arrays point into the reply and the room.
- * The numbers of contenders and receivers still include this daemon if it subscribes to the
- * channel. All numbers are in their ranges and all texts are printable, whatever the server sent.
+ * Sets all fields of the answer but `settled`. Texts and arrays point into @reply and @room. The
+ * numbers of contenders and receivers still include this daemon if it subscribes to the channel.
+ * All numbers are in their ranges and all texts are printable, whatever the server sent.
  *
  * Return: false if this can't be a reply to the op's command.
  */

@@ -16,7 +16,7 @@ static const int64_t PTTL_MAX_MS = INT64_C(315360000000);
 
 enum { HOLDER_MAX = 1024, BROKEN_MAX = 512 };
 
-/* Return: whether member i is an integer, or a string of digits. */
+/* Reads member i of an array. Return: false unless it is an integer or a string of digits. */
 static bool reply_integer(const redisReply *reply, size_t i, int64_t *integer)
 {
 	const redisReply *member;
@@ -69,7 +69,8 @@ static bool reply_pttl(const redisReply *reply, size_t i, int64_t *pttl_ms)
 
 /*
  * Return: the number of subscribers; -1: not known. Valkey 9.1 answers PUBSUB NUMSUB with an
- * impossible number for some channels. The number only tells whether other daemons wait.
+ * impossible number for some channels. That is tolerated, since the number is only a hint that
+ * other daemons wait.
  */
 static int64_t count_of(int64_t number)
 {
@@ -108,7 +109,7 @@ static bool is_fence(int64_t number)
 	return number >= 1 && number < STORE_FENCE_LIMIT;
 }
 
-/* Reads the reply to EXEC. The fence is 0 if it is too small, since the fence counter was lost. */
+/* Reads the reply to EXEC. The fence stays 0 if INCR answers too little: the counter was lost. */
 static bool script_read_transaction(struct store_op *op, const redisReply *reply)
 {
 	int64_t fence;
@@ -141,7 +142,7 @@ static bool script_read_check(struct store_op *op, const redisReply *reply)
 	return true;
 }
 
-/* Sets op->text: the key of this slot has another type than a lock. @type: NULL: not known */
+/* Sets op->text: the key of this slot is no Redis string, so no lock. @type: NULL: not known */
 static void script_set_text(struct store_op *op, struct script_room *room, unsigned slot,
 			    const char *type)
 {
@@ -268,7 +269,7 @@ void script_read_other_type(struct store_op *op, struct script_room *room, const
 	script_set_text(op, room, 0, type);
 }
 
-/* Reads the answer of the queue of hosts. Return: the rest of the reply; NULL: it is malformed */
+/* Sets op->queued from the reply. Return: the script's usual answer in it; NULL: malformed */
 static const redisReply *script_read_queued(struct store_op *op, const redisReply *reply)
 {
 	int64_t outcome, position;

@@ -47,7 +47,7 @@ struct opinion {
 struct sentinel_peer {
 	struct sentinel *sentinel;
 	struct conn_address address;
-	struct conn ask;    /* its timer: the next attempt to connect, question, or timeout */
+	struct conn ask;    /* asks for the master; its timer reconnects, asks, or times out */
 	struct conn ear;    /* subscribes to the messages */
 	unsigned n_answers; /* number of replies that are still to come */
 	int64_t asked_us;   /* when the last question was sent */
@@ -106,7 +106,7 @@ static bool sentinel_may_follow(const struct sentinel *sentinel, const struct op
 	return sentinel_count_for(sentinel, best) > sentinel->n_peers / 2;
 }
 
-/* Follows the best answer of the sentinels that can be reached. */
+/* Switches to the master named with the highest epoch, if sentinel_may_follow() allows it. */
 static void sentinel_decide(struct sentinel *sentinel)
 {
 	const struct opinion *best = NULL;
@@ -163,7 +163,7 @@ static void peer_ask(struct sentinel_peer *peer)
 	conn_flush(&peer->ask);
 }
 
-/* Sets the timer for the next question: soon if it is wanted, else after the usual time. */
+/* Sets the timer for the next question: after ASK_SOON_MS if `wanted`, else ASK_INTERVAL_MS. */
 static void peer_ask_later(struct sentinel_peer *peer)
 {
 	const int64_t past_ms = (sentinel_now_us(peer->sentinel) - peer->asked_us) / MS_US;
@@ -295,7 +295,7 @@ static void ear_opened(struct conn *conn)
 	resp_command(&conn->out, "SUBSCRIBE +promoted-slave", 0);
 }
 
-/* Asks all sentinels after a message. */
+/* On a failover message, asks all sentinels for the master's address. */
 static void ear_reply(struct conn *conn, const redisReply *reply)
 {
 	struct sentinel_peer *peer = container_of(conn, struct sentinel_peer, ear);

@@ -16,7 +16,8 @@ struct sentinel_setup {
 	const struct store_env *env;
 	const struct url *url;	   /* URL_SENTINEL: the sentinels, and the master's name */
 	const struct login *login; /* for the sentinels only; its members may change */
-	struct tls *tls; /* for the master, and with url->sentinel_tls for all; NULL: no TLS */
+	/* TLS for the master, and for the sentinels if url->sentinel_tls is set; NULL: no TLS. */
+	struct tls *tls;
 	int64_t connect_timeout_ms;
 	/* The master's address has changed. Never called from inside a function of this header. */
 	void (*moved)(void *arg);

@@ -34,8 +34,8 @@ static const struct {
 };
 
 /*
- * The kinds of errors whose first word is ERR. They are recognised by a part of their text, in any
- * case: Valkey 9.1 has "Attempted" where older servers have "Script attempted".
+ * The kinds of errors whose first word is ERR. They are recognised by a part of their text,
+ * ignoring case: Valkey 9.1 has "Attempted" where older servers have "Script attempted".
  */
 static const struct {
 	const char *part;
@@ -48,13 +48,13 @@ static const struct {
 	{"unknown command", SERVER_ERROR_NO_COMMAND},
 	{"unknown subcommand", SERVER_ERROR_NO_COMMAND},
 	{"DB index is out of range", SERVER_ERROR_DENIED},
-	/* The user lacks a right that a script needs: one text of Redis 7, two of Redis 6. */
+	/* An ACL forbids a script's command or key. First Redis 7's text, then two of Redis 6. */
 	{"ACL failure in script", SERVER_ERROR_DENIED},
 	{"can't run this command", SERVER_ERROR_DENIED},
 	{"can't access at least one of the keys", SERVER_ERROR_DENIED},
 	/* The cluster is down, and a script has tried to write although only reads are allowed. */
 	{"while the cluster is down", SERVER_ERROR_BUSY},
-	/* A script was sent with SCRIPT_ALONE, and has used a key that another node has. */
+	/* While a hash slot moves, a script has used an undeclared key that is on another node. */
 	{"attempted to access a non local key", SERVER_ERROR_REDIRECT},
 };
 

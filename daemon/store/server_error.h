@@ -19,8 +19,8 @@ enum server_error {
  * server_error_classify - the kind of an error
  * @text: as received, without the minus sign
  *
- * Redis before 7 puts "ERR Error running script" before an error of a script's command. The kind is
- * that of the error behind these words.
+ * Redis before 7 puts "ERR Error running script" before an error of a script's command. This prefix
+ * is skipped, and the command's error is classified.
  */
 enum server_error server_error_classify(const char *text);
 
@@ -28,25 +28,25 @@ enum server_error server_error_classify(const char *text);
 bool server_error_is_lasting(const char *text);
 
 /*
- * Does a node say that no node serves the key's hash slot? Other nodes may know one, for example
- * just after a failover. Commands for other hash slots work.
+ * Does a node say that no node serves the key's hash slot? Other nodes may know its master, for
+ * example just after a failover. Commands for other hash slots work.
  */
 bool server_error_is_unserved(const char *text);
 
-/* Does the error say that the user may not run scripts, or that the server has none? */
+/* Does the error say that the user may not run scripts, or that the server has no scripting? */
 bool server_error_is_about_scripts(const char *text);
 
 /*
  * server_error_refusal - why does a server refuse writes, while it may still answer reads?
  *
- * Return: a word of PROTOCOL.md for the option store=; NULL: for another reason
+ * Return: the value for store= (see PROTOCOL.md), such as "full"; NULL: any other error
  */
 const char *server_error_refusal(const char *text);
 
 /*
  * server_error_trim - remove secrets from an error, before it is logged or passed on
  *
- * Removes the arguments that the server repeats of an unknown command, replaces possible lock
+ * Removes the arguments that the server echoes after "unknown command", replaces possible lock
  * strings with asterisks, and unprintable characters with question marks.
  */
 void server_error_trim(char *text);

@@ -30,7 +30,7 @@ const struct record_row store_settings_rows[] = {
 	RECORD_ROWS_END,
 };
 
-/* Return: the member of a row of the kind RECORD_ROW_STRING. */
+/* Return: the address of the string in @settings that a RECORD_ROW_STRING row describes. */
 static char **text_of(const struct store_settings *settings, const struct record_row *row)
 {
 	return (char **)((char *)settings + row->offset);
@@ -48,7 +48,7 @@ static bool member_is_equal(const struct record_row *row, const struct store_set
 	return x && y ? strcmp(x, y) == 0 : x == y;
 }
 
-/* Is the store the daemon's memory? There is only one, whatever the other settings are. */
+/* Is the store the daemon's memory? There is only one such store: other settings don't matter. */
 static bool is_memory(const struct store_settings *settings)
 {
 	return settings->url && strcmp(settings->url, "local:") == 0;

@@ -37,7 +37,7 @@ bool store_settings_equal(const struct store_settings *a, const struct store_set
 bool store_settings_same_login(const struct store_settings *a, const struct store_settings *b);
 /* Copies the url, the users and the password files. @from must have the same servers. */
 void store_settings_take_login(struct store_settings *to, const struct store_settings *from);
-/* @to: owns nothing yet */
+/* Makes a deep copy. @to is overwritten without being freed. */
 void store_settings_copy(struct store_settings *to, const struct store_settings *from);
 void store_settings_deinit(struct store_settings *settings);
 

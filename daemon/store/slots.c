@@ -26,7 +26,7 @@ enum store_status slots_sum_up(struct store_op *op, const struct store_slot *fou
 		op->kind = STORE_KIND_LOCK;
 		return STORE_GONE;
 	}
-	/* A shared lock from before a reload takes one of several slots, like any other lock. */
+	/* A reload can add slots to a shared mutex. Its shared lock then counts as a plain lock. */
 	if (slots.n > 1 && op->kind == STORE_KIND_SHARED)
 		op->kind = STORE_KIND_LOCK;
 	return STORE_HELD;

@@ -145,8 +145,8 @@ static SSL_CTX *tls_make_context(const struct tls *tls, char *why, size_t size)
 
 /*
  * Makes the context, and makes it again after a file has changed. If the new files can't be used,
- * for example while they are being written, the last good context stays. Return: whether there is
- * one.
+ * for example while they are being written, the last good context stays. Return: whether there is a
+ * usable context.
  */
 static bool tls_refresh(struct tls *tls, char *why, size_t size)
 {

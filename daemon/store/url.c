@@ -63,7 +63,7 @@ struct parser {
 	size_t size; /* of `why` */
 };
 
-/* Says what is wrong with the url. Return: false */
+/* Writes the error message to p->why. Return: false */
 #define fault(p, ...) refuse((p)->why, (p)->size, __VA_ARGS__)
 
 void url_take_login(struct url *to, const struct url *from)
@@ -147,7 +147,8 @@ static bool looks_like_host(const char *text, const char *end)
 
 /*
  * Return: where the login begins, if there is one. Some people write it behind the third slash, as
- * in unix:///user:password@/path. The colon tells it from the first directory of a real path.
+ * in unix:///user:password@/path. A colon before the next slash distinguishes such a login from a
+ * directory.
  */
 static const char *login_start(const char *text, const char *end)
 {
@@ -187,7 +188,7 @@ static void split_login(struct url_parts *p, const char *text)
 	p->hosts = at ? at + 1 : text;
 }
 
-/* Splits [text, end), which may be no valid url. */
+/* Splits [text, end) into the parts of a url. Never fails, even if the url is invalid. */
 static struct url_parts url_split(const char *text, const char *end)
 {
 	const char *slashes = memmem(text, (size_t)(end - text), "://", 3);
@@ -208,7 +209,7 @@ static struct url_parts url_split(const char *text, const char *end)
 
 /* ------------------------------------------------------------------ login, database */
 
-/* Sets the user or password, and takes over @value. Even an equal second value is a fault. */
+/* Sets the user or password, and takes over @value. Setting either twice is an error. */
 static bool set_text(struct parser *p, char **to, char *value, const char *what)
 {
 	if (!value)

@@ -15,7 +15,7 @@
 #include "util/keyed_hash.h"
 
 enum {
-	/* Without data for this time, send a PING; for twice this time, close the connection. */
+	/* After this much silence, send a PING; after twice as much, close the connection. */
 	PING_INTERVAL_MS = 2000,
 	IDLE_CLOSE_US = 30 * 1000000,
 };
@@ -27,11 +27,11 @@ struct watcher_channel {
 	LIST_HEAD(, store_watch) watches;
 	struct store_watch *cursor; /* the next watch to call, during watcher_call() */
 	bool is_dirty;		    /* the channel is in watcher->dirty */
-	bool this_round;	    /* it was there when the current flush began */
+	bool this_round;	    /* the channel was already dirty when this flush began */
 	bool asked;		    /* the last command was SUBSCRIBE, not UNSUBSCRIBE */
 	bool confirmed;		    /* the subscription was confirmed */
 	bool denied;	    /* the subscription was refused: not tried again on this connection */
-	bool with_own;	    /* the daemon's own channel belongs to the subscription */
+	bool with_own;	    /* also subscribes to the daemon's own channel, <name>:<daemon id> */
 	bool own_denied;    /* the server has refused the own channel */
 	unsigned n_pending; /* number of replies that are still to come */
 	char name[];
@@ -204,7 +204,7 @@ static struct watcher_reply watcher_next_reply(struct watcher *watcher)
 static void watcher_ask(struct watcher *watcher, enum watcher_request kind, const char *verb,
 			struct watcher_channel *channel)
 {
-	/* The daemon's own channel comes first, so it works once the key's channel is confirmed. */
+	/* The own channel goes first, so the reply for the key's channel confirms both. */
 	if (channel && channel->with_own) {
 		char suffix[sizeof(":") + sizeof(watcher->setup->env->daemon_id)];
 
@@ -223,8 +223,9 @@ static void watcher_ask(struct watcher *watcher, enum watcher_request kind, cons
 }
 
 /*
- * Brings a marked channel up to date; may free it. Each channel has a command of its own, since a
- * forbidden channel makes the whole command fail. Return: whether a callback of a watch was called.
+ * Subscribes to a dirty channel, unsubscribes from it, or frees it, as its watches require. Each
+ * channel has a command of its own, since a forbidden channel makes the whole command fail. Return:
+ * whether a callback of a watch was called.
  */
 static bool watcher_settle(struct watcher *watcher, struct watcher_channel *channel)
 {
@@ -323,7 +324,7 @@ static void watcher_set_up(struct watcher *watcher)
 {
 	conn_established(&watcher->conn);
 	conn_wake_in(&watcher->conn, PING_INTERVAL_MS);
-	/* The flush at the end of this turn writes the subscriptions. */
+	/* The flush at the end of this loop iteration writes the subscriptions. */
 	for (struct watcher_channel *each = watcher->channels; each; each = each->hh.next)
 		watcher_mark(each);
 }
@@ -453,7 +454,7 @@ static void watcher_reply(struct conn *conn, const redisReply *reply)
 	case REPLY_NONE:
 		watcher_close(watcher);
 		break;
-	case REPLY_SETNAME: /* may be refused */
+	case REPLY_SETNAME: /* a refusal is ignored, unless the login is wrong */
 		if (reply->type == REDIS_REPLY_ERROR &&
 		    server_error_classify(reply->str) == SERVER_ERROR_LOGIN)
 			watcher_close(watcher);

@@ -17,9 +17,9 @@ TAILQ_HEAD(watcher_channels, watcher_channel);
 
 struct watcher {
 	const struct link_setup *setup;
-	struct conn conn; /* its timer: the next attempt to connect, or the next check for data */
-	bool heard;	  /* data have come since the last check */
-	bool pinged;	  /* a PING is unanswered */
+	struct conn conn;      /* its timer reconnects, or checks that data still arrive */
+	bool heard;	       /* data have come since the last check */
+	bool pinged;	       /* a PING is unanswered */
 	int64_t idle_since_us; /* since when there is no watch; CLOCK_NEVER: there is one */
 
 	struct watcher_channel *channels;    /* a hash by name */
@@ -28,7 +28,7 @@ struct watcher {
 	TAILQ_HEAD(, watcher_reply) replies; /* expected replies, in their order */
 };
 
-/* @setup: borrowed. Without a class the watcher only keeps watches, and must not be flushed. */
+/* @setup: borrowed. With setup->class NULL, the watcher only holds watches: never flush it. */
 void watcher_init(struct watcher *watcher, const struct link_setup *setup);
 /* There must be no watch. */
 void watcher_deinit(struct watcher *watcher);
