@@ -39,7 +39,7 @@ rows+=$'\n'$(awk '
 	/RECORD_ROWS_END/ {
 		inside = 0
 		while (match(text, /No row: [a-z_, ]+\./)) {
-			n = split(substr(text, RSTART + 12, RLENGTH - 13), names, /, +/)
+			n = split(substr(text, RSTART + 8, RLENGTH - 9), names, /, +/)
 			text = substr(text, RSTART + RLENGTH)
 			for (i = 1; i <= n; i++)
 				print struct, names[i]
