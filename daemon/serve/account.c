@@ -15,8 +15,8 @@
 
 /*
  * The number of open requests at which the daemon reads no more from a user. It is above the
- * default of max_waiters_per_user, which limits open store commands. So if a store hangs, the
- * user's requests are refused before the daemon stops reading them.
+ * default of max_waiters_per_user, the limit for open store commands. So if a store hangs, the user
+ * gets errors from that lower limit, and the daemon keeps reading the user's requests.
  */
 enum { CALLS_MAX = 4096 };
 
@@ -30,7 +30,7 @@ static const struct {
 	[ACCOUNT_LASTING_LOCKS] = {"max_locks_per_client", "locks that outlive their connection"},
 	[ACCOUNT_WAITERS] = {"max_waiters_per_user", "requests that wait"},
 	[ACCOUNT_COMMANDS] = {"max_waiters_per_user", "requests that wait for stores"},
-	/* ACCOUNT_CALLS and ACCOUNT_OUTPUT refuse nothing: at these limits no request is read. */
+	/* ACCOUNT_CALLS and ACCOUNT_OUTPUT need no text: at their limits, reading just stops. */
 };
 
 static size_t limit_of(const struct conf *conf, enum account_kind kind)
@@ -101,7 +101,7 @@ void account_give_back(struct account *account, enum account_kind kind, size_t n
 
 /* ------------------------------------------------------------------ rests */
 
-/* The charge for a resting lock. It is given back when the rest ends. */
+/* A released lock still counts towards its user's limit while its mutex rests (hold=). */
 struct rest {
 	struct account *account;
 	struct timer timer;
@@ -116,15 +116,15 @@ static void rest_end(struct timer *timer)
 }
 
 /*
- * Gives back the charges of locks whose rest is over. It runs when a user is at its limit, and for
- * each new rest, so the event loop needs no timer for it.
+ * Stops counting the locks whose rest is over. Called when a user is at its limit, and for each new
+ * rest. That is often enough, so the event loop need not wake up when a rest ends.
  */
 static void end_rests(struct accounts *accounts)
 {
 	timers_run(&accounts->rests, clock_now_us(accounts->clock), SIZE_MAX);
 }
 
-/* Charges a resting lock until its rest ends. */
+/* Counts one more lock towards the user's limit, until the rest ends at until_us. */
 static void account_rest(struct account *account, int64_t until_us)
 {
 	struct accounts *accounts = account->accounts;

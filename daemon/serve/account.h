@@ -33,14 +33,14 @@ enum account_kind {
 	N_ACCOUNT_KINDS
 };
 
-/* Exists while anything is charged to it. */
+/* What one user has in use. The account exists while anything is charged to it. */
 struct account {
 	struct accounts *accounts;
 	uid_t uid;
 	size_t charged[N_ACCOUNT_KINDS], n_charged; /* per kind, and in total */
-	/* Queued sessions. Those that have used much time lately are in `behind`. See turns.h. */
+	/* Sessions that wait to run. `behind` has the busy ones, `fresh` the rest: see turns.h. */
 	struct session_list fresh, behind;
-	struct session_list held;	 /* sessions on hold until the user is below its limits */
+	struct session_list held;	 /* sessions suspended until the user is below its limits */
 	TAILQ_ENTRY(account) turn_entry; /* in server->turns, while in_turn is set */
 	bool in_turn;
 	unsigned n_fresh_in_row; /* sessions of `fresh` that ran while one of `behind` waited */
@@ -49,7 +49,7 @@ struct account {
 };
 
 struct accounts {
-	struct ledger ledger; /* the interface for the core */
+	struct ledger ledger; /* lets the core charge locks and commands to users */
 	struct conf *const *conf;
 	struct account *by_uid;
 	struct account *last; /* the last result of account_find(); or NULL */
@@ -62,7 +62,7 @@ void accounts_init(struct accounts *accounts, struct conf *const *conf, struct c
 /* Frees all accounts, even if something is still charged to them. */
 void accounts_deinit(struct accounts *accounts);
 
-/* Finds or makes the user's account. It is freed when its last charge is given back. */
+/* Finds or makes the user's account. account_give_back() frees it when nothing is charged. */
 struct account *account_find(struct accounts *accounts, uid_t uid);
 void account_charge(struct account *account, enum account_kind kind, size_t n);
 void account_give_back(struct account *account, enum account_kind kind, size_t n);
@@ -74,7 +74,7 @@ bool account_refuses(const struct account *account, enum account_kind kind, char
 
 /* For an upgrade: writes a record `rest` for each resting lock. */
 void accounts_save(const struct accounts *accounts, struct record_writer *w);
-/* Charges a resting lock again, from its record `rest`. */
+/* After an upgrade: reads a record `rest`, and charges that resting lock to its user again. */
 void accounts_load(struct accounts *accounts, const struct record *record);
 
 /* The user's name. Only /etc/passwd is read: a directory service could block the daemon. */

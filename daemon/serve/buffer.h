@@ -18,7 +18,7 @@ struct buffer_pool {
 
 void buffer_pool_deinit(struct buffer_pool *pool);
 
-/* A buffer of zeros is empty. */
+/* A zero-initialized struct buffer is a valid, empty buffer. */
 struct buffer {
 	char *data;
 	size_t start, len, size;

@@ -59,7 +59,7 @@ struct call *call_new(struct session *session, const struct request *request)
 	if (request->tag.len > 0) {
 		call->tag_len = (uint8_t)request->tag.len;
 		memcpy(call->tag, request->tag.at, request->tag.len);
-		/* LIST_INSERT_HEAD() evaluates its argument three times, so it gets a variable. */
+		/* Compute the hash once: LIST_INSERT_HEAD() evaluates `bucket` three times. */
 		bucket = tag_bucket(session, request->tag);
 		LIST_INSERT_HEAD(bucket, call, tag_entry);
 	} else if (request->verb != VERB_QUIT) {
@@ -79,7 +79,7 @@ struct call *call_new_silent(struct session *session)
 	return call;
 }
 
-/* Does the session have work that may have waited for an open request? */
+/* Has the session input, a QUIT or a LIST left to handle? An open call may have delayed these. */
 static bool has_work(const struct session *session)
 {
 	return session->in.len > 0 || session->readable || session->eof || session->quit ||

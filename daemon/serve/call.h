@@ -17,9 +17,9 @@ static inline bool request_waits(const struct request *request)
 
 /* Starts a call. If it has no tag, it is the session's barrier: later requests wait for it. */
 struct call *call_new(struct session *session, const struct request *request);
-/* Starts a RELEASE that the daemon sends itself when a client quits. It has no reply. */
+/* Starts a call without a reply, with which the daemon releases a lock of a client that quits. */
 struct call *call_new_silent(struct session *session);
-/* To be called after the reply. Queues the session if later requests had to wait for the call. */
+/* Marks the call as answered. Schedules its session if later requests had to wait for the call. */
 void call_answered(struct call *call);
 /* Frees a call that is answered, and that the core has finished. */
 void call_free(struct call *call);

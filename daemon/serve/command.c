@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The verbs, one function each. */
+/* The commands of the protocol (ACQUIRE, RELEASE, ...), with one function for each verb. */
 #include "config.h"
 
 #include "serve/command.h"
@@ -220,7 +220,7 @@ static void take_options(struct lock_request *lock_request, const struct request
 
 /*
  * Finds the process that the lock is to be bound to.
- * @owner: out; NULL: the lock is bound to none
+ * @owner: out; NULL: the request names no process
  * Return: false when the request was refused.
  */
 static bool get_owner(struct session *session, const struct request *request, struct owner **owner)
@@ -309,7 +309,7 @@ static bool take_lock_string(struct call *call, const struct request *request)
 	return true;
 }
 
-/* Does the client's next line acquire this mutex again? @ttl_ms: out: its ttl=; 0: none */
+/* Is the client's next line an ACQUIRE of this mutex? @ttl_ms: out: that line's ttl=; 0: none */
 static bool is_acquired_again(const struct session *session, const struct request *request,
 			      int64_t *ttl_ms)
 {
@@ -372,7 +372,7 @@ static const struct lock *named_lock(const struct mutex *mutex, const struct req
 	return mutex_find_lock(mutex, string);
 }
 
-/* Does the extended lock last until its hold is over? If not, refuses the request. */
+/* Is the ttl= of an EXTEND at least the lock's remaining hold? If not, refuses the request. */
 static bool extends_hold(struct session *session, const struct request *request,
 			 const struct mutex *mutex)
 {
@@ -402,7 +402,7 @@ static void command_extend(struct session *session, const struct request *reques
 	mutex_request(call->mutex, &call->request, REQUEST_EXTEND);
 }
 
-/* The daemon knows its own locks, so it asks the store only about other holders. */
+/* Answers at once if a local client holds the mutex. Otherwise, or with slots, asks the store. */
 static void command_info(struct session *session, const struct request *request)
 {
 	struct mutex *mutex = command_mutex(session, request);
@@ -485,7 +485,7 @@ static void write_metric(void *arg, const char *name, const char *value)
 	session_line_end(reply->session, &w);
 }
 
-/* Leaves out the metrics of sections, since the client may not be allowed to use all of them. */
+/* STATS omits the per-section metrics: they could name mutexes that the client may not use. */
 static void command_stats(struct session *session, const struct request *request)
 {
 	struct stats_reply reply = {session, request->tag};

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #ifndef REDMUTEXD_SERVE_COMMAND_H
 #define REDMUTEXD_SERVE_COMMAND_H
-/* The verbs: their permissions, limits and calls to the core. */
+/* Carries out the commands of the protocol: checks permissions and limits, and calls the core. */
 #include "proto/request.h"
 
 struct session;

@@ -13,17 +13,17 @@ typedef struct store *server_open_store_fn(const struct store_env *env,
 					   const struct store_settings *settings,
 					   struct store_listener *listener);
 
-/* What the server borrows from its caller. All of it must outlive the server. */
+/* The server only borrows these objects from its caller, so they must outlive the server. */
 struct server_env {
 	struct clock *clock; /* has to run like CLOCK_BOOTTIME, which the event loop uses */
 	struct entropy *entropy;
 	server_open_store_fn *open_store;
 	int listen_fd;	 /* the service manager's listening socket; -1: bind the configured path */
 	bool is_private; /* serve only root and this process's user */
-	int user_fd;	 /* is_private: the user's abstract socket, listening; -1: none */
+	int user_fd;	 /* if is_private: a listening socket in the abstract namespace; -1: none */
 	/*
 	 * Called before clients are accepted; may reload the configuration. NULL: not needed.
-	 * Return: why no client can be served; or NULL.
+	 * Return: NULL: serve the clients; otherwise the error text with which they are refused.
 	 */
 	const char *(*before_accept)(void *arg);
 	/*

@@ -48,7 +48,7 @@ static void count_locks(struct gauges *gauges, struct section_gauges *section,
 {
 	const struct lock *lock = mutex_lock(mutex);
 
-	/* Do not visit each of thousands of shared locks: the first one is the oldest. */
+	/* Shared locks may be thousands, so skip the loop below. The first lock is the oldest. */
 	if (lock && lock->shared) {
 		gauges->held += mutex_n_locks(mutex);
 		gauges->shared_holders += mutex_n_locks(mutex);

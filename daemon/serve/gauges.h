@@ -5,9 +5,9 @@
  * The numbers of mutexes, locks and waiters, for STATS, LIST and the metrics.
  *
  * Up to GAUGES_AT_ONCE mutexes are counted when a client asks for the numbers. Counting more would
- * keep other clients waiting. So they are counted in the background, a portion in each turn of the
- * event loop, and the numbers are up to a second old. To count a mutex takes 0.25 us, and counting
- * may use 1 % of the time. So above 40,000 mutexes the numbers are older.
+ * keep other clients waiting. So a larger table is counted in the background, a portion in each
+ * turn of the event loop, and the numbers are up to a second old. Counting takes 0.25 us per mutex,
+ * and may use 1 % of the time. So above 40,000 mutexes, counts are over a second apart.
  */
 #include "serve/state.h"
 
@@ -15,7 +15,7 @@ enum { GAUGES_AT_ONCE = 1000, GAUGES_PORTION = 500, GAUGES_US_PER_MUTEX = 25 };
 
 /* Brings the gauges up to date if there are few mutexes. To be called before they are read. */
 void gauges_update(struct server *server);
-/* Counts a portion if there are many mutexes. Return: true: more are left, call it next turn */
+/* Continues the background count, or begins one that is due. Return: true: call it again soon */
 bool gauges_go_on(struct server *server);
 /* Stops an unfinished count. To be called before the sections change or the table is freed. */
 void gauges_stop(struct server *server);

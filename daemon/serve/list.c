@@ -19,7 +19,7 @@
 #include "util/record.h"
 
 enum {
-	LIST_LOOKS = 16,	/* mutexes that stores are asked about at a time */
+	LIST_LOOKS = 16,	/* the most INFO requests to stores that a LIST has open */
 	LIST_STEP_MUTEXES = 32, /* mutexes that one list_step() visits */
 };
 
@@ -73,7 +73,7 @@ static bool list_visited_all(const struct list *list)
 	return list->begun && !list->cursor.next;
 }
 
-/* Frees the walk and its answered call. The stores must have answered all looks. */
+/* Frees the struct list and its answered call. None of its INFO requests may still be open. */
 static void list_free(struct list *list)
 {
 	struct call *call = list->call;
@@ -83,7 +83,7 @@ static void list_free(struct list *list)
 	call_free(call);
 }
 
-/* Ends the walk. The struct stays until the stores have answered. */
+/* Stops visiting mutexes. Does not free the struct list: open INFO requests may point to it. */
 static void list_end(struct list *list)
 {
 	table_cursor_close(&list->cursor);
@@ -201,7 +201,7 @@ bool list_waits(const struct call *call)
 {
 	const struct list *list = call->list;
 
-	/* Families are listed last, so they wait until the stores have answered all looks. */
+	/* Families are listed last, after the stores have answered all INFO requests. */
 	return list->n_looks == LIST_LOOKS || (list->n_looks > 0 && list_visited_all(list));
 }
 

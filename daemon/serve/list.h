@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 #ifndef REDMUTEXD_SERVE_LIST_H
 #define REDMUTEXD_SERVE_LIST_H
-/* LIST walks the table, asks stores about some mutexes, and pauses until its client reads. */
+/*
+ * LIST walks over the table of mutexes, and asks the stores about those that are not held here. It
+ * pauses while its client has much output unread.
+ */
 #include "proto/proto.h"
 
 struct call;
@@ -25,7 +28,7 @@ void list_cancel(struct call *call);
 
 /*
  * Saves the walk for an upgrade: a record `list` with its position, and a record `look` for each
- * mutex that a store was asked about.
+ * mutex about which a store has yet to answer.
  */
 void list_save(struct call *call, struct record_writer *w);
 /* These restore a walk from its records `list` and `look`. Return: false: the pattern is bad. */

@@ -35,16 +35,16 @@ enum { ACCEPTS_PER_TURN = 64 };
  */
 enum { FEW_CLIENTS = 8, SPARE_PART = 8 };
 
-/* Refusals are logged at most once in this time. */
+/* The minimum interval between two log lines about refused clients. */
 #define COMPLAINT_US (10 * SECOND_US)
 
-/* A socket file and an abstract socket. */
+/* The daemon listens on at most one socket file and one abstract socket. */
 enum { SOCKETS_MAX = 2 };
 
 struct listener {
 	struct server *server;
 	char *path;  /* of the socket file that listener_close() removes; NULL: none */
-	int lock_fd; /* holds its lock file; -1: none */
+	int lock_fd; /* has the flock(2) on the file `path`.lock; -1: none */
 	struct {
 		int fd;
 		struct event event;
@@ -103,7 +103,7 @@ static void turn_away(struct listener *listener, int fd, enum proto_error error,
 	passed_close(fd);
 }
 
-/* Is max_clients reached for this user? */
+/* Does max_clients forbid another connection of this user? See FEW_CLIENTS for the exception. */
 static bool is_full(const struct server *server, const struct account *account)
 {
 	const unsigned max = server->conf->max_clients;
@@ -158,7 +158,7 @@ static void serve_client(struct listener *listener, int fd)
 		turn_away(listener, fd, PROTO_E_LIMIT, "the daemon is out of memory");
 	else
 		return;
-	account_give_back(account, ACCOUNT_CLIENTS, 0); /* frees it if nothing is charged to it */
+	account_give_back(account, ACCOUNT_CLIENTS, 0); /* frees the account if it is unused */
 }
 
 static void accept_some(struct listener *listener, int listen_fd)

@@ -2,9 +2,9 @@
 #ifndef REDMUTEXD_SERVE_LISTENER_H
 #define REDMUTEXD_SERVE_LISTENER_H
 /*
- * The sockets that clients connect to: one in the file system, or that of the service manager, and
- * the abstract one of a user's own daemon. A lock file beside the socket file keeps a second daemon
- * from taking over the path.
+ * The sockets that clients connect to. The daemon binds a socket file, or gets its socket from the
+ * service manager. A per-user daemon also listens on an abstract socket. A lock file beside the
+ * socket file keeps a second daemon from taking over the path.
  */
 #include "conf/conf.h"
 
@@ -25,25 +25,25 @@ int listener_adopt(struct listener *listener, int fd);
 
 /*
  * listener_inherit - take over the socket file of the previous process
- * @path: taken over; of the socket, which listener_close() removes; NULL: no file is removed
+ * @path: taken over; the socket file that listener_close() removes; NULL: none
  * @lock_fd: holds the lock file; -1: there is none
  */
 void listener_inherit(struct listener *listener, char *path, int lock_fd);
-/* Adds the sockets and the arguments of listener_inherit() to a record, descriptors by put_fd(). */
+/* For an upgrade: adds the sockets, path and lock file to a record. put_fd() adds a descriptor. */
 void listener_save(struct listener *listener, struct record_writer *w,
 		   void (*put_fd)(void *arg, const char *key, int fd), void *arg);
 
 /* Accepts waiting clients. Only needed while the event loop does not run. */
 void listener_accept(struct listener *listener);
 
-/* Ends a pause for lack of descriptors. To be called when a client has left. */
+/* Resumes accepting clients after a lack of descriptors. To be called when a client has left. */
 void listener_resume(struct listener *listener);
 
 /*
  * Accepts no more clients. Removes the socket file if the daemon made it. Accepts NULL.
  *
- * A user's own daemon keeps its sockets open until the process has ended: a client that
- * connects meanwhile waits for that end, and only then starts the next daemon.
+ * A per-user daemon keeps its sockets open until it exits. So a client that connects meanwhile
+ * waits for the exit, and only then starts the next daemon.
  */
 void listener_close(struct listener *listener);
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The options of INFO and LIST. */
+/* Writes the key=value options in the replies to INFO, LIST and QUEUE. */
 #include "config.h"
 
 #include "serve/look.h"
@@ -14,7 +14,7 @@
 #include "serve/session_output.h"
 #include "util/alloc.h"
 
-enum { QUEUE_ITEMS_MAX = 200 }; /* in the answer to one QUEUE */
+enum { QUEUE_ITEMS_MAX = 200 }; /* the most waiters that one reply to QUEUE lists */
 
 bool look_in_use(const struct mutex *mutex)
 {
@@ -34,7 +34,7 @@ static void write_head(struct reply_writer *w, const char *locked, const char *h
 		reply_option(w, OPTION_STORE, refuses);
 }
 
-/* Writes the place of the client's oldest ACQUIRE that waits for the mutex, if there is one. */
+/* Writes place=: the queue position of the client's oldest ACQUIRE that waits for the mutex. */
 static void write_place(struct session *session, struct reply_writer *w, const struct mutex *mutex)
 {
 	const struct call *call;
@@ -78,7 +78,7 @@ static const char *comm_of(struct session *session)
 	return session->comm[0] ? session->comm : NULL;
 }
 
-/* @acquirer: the client's session; NULL: it has ended. @note: may be NULL */
+/* Describes a client. @acquirer: of its session; NULL: it has disconnected. @note: may be NULL */
 static void write_client(struct reply_writer *w, const struct credentials *credentials,
 			 struct holder *acquirer, const char *note)
 {
@@ -96,7 +96,7 @@ static void write_client(struct reply_writer *w, const struct credentials *crede
 		reply_option(w, OPTION_NOTE, note);
 }
 
-/* Writes the client that has acquired a lock, the times, and the owner. */
+/* Writes the client that has acquired a lock, and the lock's age, ttl, fence and owner. */
 static void write_holder(struct server *server, struct reply_writer *w, const struct lock *lock)
 {
 	write_client(w, &lock->credentials, lock->acquirer, lock->note);
@@ -128,8 +128,9 @@ unsigned look_slot(const struct lock *lock)
 }
 
 /*
- * Does the mutex have slots? Slots that a reload has removed remain while a client holds one. Slots
- * that a reload has added, together with another key, exist once the mutex uses that key.
+ * Does the mutex have several slots? After a reload, that can differ from the configuration:
+ * removed slots remain while a client holds one of them. If the reload has added slots and changed
+ * the key, the slots exist only once the mutex uses the new key.
  */
 static bool has_slots(const struct mutex *mutex)
 {
@@ -157,7 +158,10 @@ void look_write_here(struct session *session, struct reply_writer *w, const stru
 	write_place(session, w, lock->mutex);
 }
 
-/* Another daemon's announcement is not trusted: copies only known options. Accepts NULL. */
+/*
+ * Copies host=, pid=, user= and note= from the text in which another daemon describes its holder.
+ * Other options are dropped, since that text is not trusted. Accepts NULL.
+ */
 static void write_announced(struct reply_writer *w, const char *text)
 {
 	struct span line = span_of(text ? text : ""), word;
@@ -195,8 +199,8 @@ static const struct lock *lock_of_slot(const struct mutex *mutex, unsigned slot)
 }
 
 /*
- * The option `holder` for all slots together: `here` if this daemon holds one. If the store has not
- * answered, slots of other daemons are not known.
+ * The value of holder= for a mutex with slots: `here` if this daemon holds any slot. If the store
+ * has not answered, slots of other daemons are not known.
  */
 static const char *slots_holder(const struct mutex *mutex, const struct lock_request *request)
 {

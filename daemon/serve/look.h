@@ -15,14 +15,14 @@ unsigned look_slot(const struct lock *lock);
 void look_write_lock(struct server *server, struct reply_writer *w, const struct lock *lock);
 
 /*
- * The lock that INFO describes without asking the store; NULL: the store has to be asked. Pass it
- * on to look_write_here(): a second search may find that its lease is over.
+ * The lock that INFO describes without asking the store; NULL: the store has to be asked. Pass the
+ * result to look_write_here(), and do not call this again: the lease may end in between.
  */
 const struct lock *look_here(const struct mutex *mutex);
-/* Writes the options of a mutex that this lock holds, and the client's place in its queue. */
+/* Describes a mutex that is held here by @lock, and the session's position in the mutex's queue. */
 void look_write_here(struct session *session, struct reply_writer *w, const struct lock *lock);
 
-/* Writes the same options from the store's answer, whose outcome is OK or UNAVAILABLE. */
+/* Describes a mutex from the store's answer to INFO. @request: its outcome is OK or UNAVAILABLE */
 void look_write_answer(struct session *session, struct reply_writer *w, const struct mutex *mutex,
 		       const struct lock_request *request);
 
@@ -43,8 +43,8 @@ void look_answer_queue(struct session *session, struct span tag, const struct mu
 char *look_announce(struct session *session, const char *note);
 
 /*
- * Does LIST show the mutex? It shows all mutexes that are configured by name. It shows a member of
- * a family while the member is held, waited for or resting.
+ * Does LIST show the mutex? A mutex that is configured by name is always shown. A mutex of a family
+ * is shown only while it is held, waited for or resting.
  */
 bool look_in_use(const struct mutex *mutex);
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The page of metrics, and where it is served. */
+/* The HTTP server for the page /metrics, and its listening socket. */
 #include "config.h"
 
 #include "serve/metrics.h"
@@ -36,7 +36,7 @@ enum {
 	VISITS_MAX = 16,
 	/* The longest request that is accepted. */
 	HEAD_MAX_BYTES = 8192,
-	/* The longest time to send the request, and then to read the answer. */
+	/* A client's time limits for sending its request, and for reading the answer. */
 	ASKING_MAX_US = 2000000,
 	READING_MAX_US = 10000000,
 	/*
@@ -247,8 +247,8 @@ static void accept_cb(evutil_socket_t listen_fd, short what, void *arg)
 }
 
 /*
- * Ends connections that take too long. Only this function frees structs for new clients, so there
- * are at most VISITS_MAX answers in SWEEP_US.
+ * Ends connections that take too long. Only this function makes a struct visit available again,
+ * which limits the rate of answers to VISITS_MAX per SWEEP_US.
  */
 static void sweep_cb(evutil_socket_t fd, short what, void *arg)
 {
@@ -304,7 +304,7 @@ static int path_listen(const char *path)
 
 	if (fd < 0)
 		return fd;
-	/* Refuse descriptors: closing them could block the daemon, see passed_end(). */
+	/* Forbid SCM_RIGHTS: closing a client's descriptor could block, see passed_end(). */
 	setsockopt(fd, SOL_SOCKET, SO_PASSRIGHTS, &off, sizeof(off));
 	if (chmod(path, 0666) == 0 && listen(fd, BACKLOG) == 0)
 		return fd;

@@ -11,9 +11,10 @@ struct server;
 
 /*
  * metrics_open - serve the metrics, if an address is configured
- * @old_place, @old_fd: after an upgrade, the fields of metrics_save(); otherwise NULL and -1
+ * @old_place, @old_fd: after an upgrade, the address and socket from metrics_save(); else NULL, -1
  *
- * If that fails, logs the reason and tries again later, since locks can be served without metrics.
+ * If it can't listen, logs the reason and tries again later, since locks can be served without
+ * metrics.
  * Return: never NULL.
  */
 struct metrics *metrics_open(struct server *server, const char *old_place, int old_fd);

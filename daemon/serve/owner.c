@@ -19,7 +19,7 @@
 #include "util/alloc.h"
 #include "util/log.h"
 
-/* Makes owner_reap() check at the end of the turn whether the owner is still needed. */
+/* Makes owner_reap() check at the end of this loop turn whether the owner is still needed. */
 static void owner_mark(struct owner *owner)
 {
 	if (owner->marked)
@@ -33,7 +33,7 @@ static void owner_idle(struct holder *holder)
 	owner_mark(container_of(holder, struct owner, holder));
 }
 
-/* No `lost` and `expiring`: they go to the session that acquired the lock. */
+/* An owner needs no callbacks `lost` and `expiring`: the session that acquired the lock is told. */
 static const struct holder_class owner_class = {.idle = owner_idle};
 
 static void owner_unwatch(struct owner *owner)
@@ -81,7 +81,7 @@ static struct owner *find_running(struct server *server, pid_t pid)
 	return NULL;
 }
 
-/* Makes up an unused pid below 0. */
+/* Makes up an unused negative pid, as the hash key for a process whose pid is not visible. */
 static pid_t hidden_pid(struct server *server)
 {
 	struct owner *owner;
@@ -190,8 +190,8 @@ static pid_t pidfd_pid(int pidfd)
 	FILE *file;
 
 	/*
-	 * The link is "anon_inode:[pidfd]", or "pidfd:[N]" since Linux 6.9. Check it first: about
-	 * other descriptors, such as an epoll set, fdinfo may have megabytes.
+	 * The link is "anon_inode:[pidfd]", or "pidfd:[N]" since Linux 6.9. Check it before reading
+	 * fdinfo, which may be megabytes long for an epoll set or the like.
 	 */
 	snprintf(path, sizeof(path), "/proc/self/fd/%d", pidfd);
 	if (readlink(path, line, sizeof(line) - 1) < 0 || *line == '/' || !strstr(line, "pidfd"))
@@ -243,8 +243,9 @@ struct owner *owner_get_pidfd(struct session *session, int pidfd, enum proto_err
 }
 
 /*
- * Makes an owner for a running process that /proc does not show. The pid may have been reused since
- * the crash. But it is more likely that the process still relies on its lock.
+ * After a crash: makes an owner for a running process that /proc does not show. Its start time
+ * can't be checked, so the pid may have been reused. But more likely it is the same process, which
+ * still relies on its lock.
  */
 static struct owner *owner_trust(struct server *server, pid_t pid, uint64_t born, uid_t uid)
 {

@@ -37,8 +37,8 @@ struct owner {
  * owner_get - find or make the owner for a process, on behalf of a session
  * @error, @why: out, on failure: the reason
  *
- * Return: borrowed; freed at the end of the turn unless a call or lock is added. NULL: the session
- * may not bind a lock to that process.
+ * Return: borrowed; freed at the end of this loop turn unless a call or lock is added. NULL: the
+ * session may not bind a lock to that process.
  */
 struct owner *owner_get(struct session *session, pid_t pid, enum proto_error *error,
 			const char **why);
@@ -62,7 +62,7 @@ struct owner *owner_get_pidfd(struct session *session, int pidfd, enum proto_err
  */
 struct owner *owner_find(struct server *server, pid_t pid, uint64_t born, uid_t uid);
 
-/* Watches a process without any check. @pid: 0: the daemon can't see it. @pidfd: taken over */
+/* Makes an owner, and checks nothing. @pid: 0: not visible to the daemon. @pidfd: taken over */
 struct owner *owner_new(struct server *server, pid_t pid, int pidfd, uid_t uid, uint64_t born);
 
 void owner_add_call(struct owner *owner, struct call *call);

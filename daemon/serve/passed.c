@@ -24,7 +24,7 @@ void passed_end(int fd)
 	static const struct linger none;
 
 	setsockopt(fd, SOL_SOCKET, SO_LINGER, &none, sizeof(none));
-	/* The client can set SO_LINGER again. But a disconnected socket never blocks close(2). */
+	/* Also disconnect: then close(2) can't block even if the client sets SO_LINGER again. */
 	(void)connect(fd, &nobody, sizeof(nobody));
 	close(fd);
 }
@@ -117,7 +117,7 @@ void passed_close(int fd)
 {
 	char bytes[4096];
 
-	shutdown(fd, SHUT_RD); /* so that the client can't add more */
+	shutdown(fd, SHUT_RD); /* the client can't send more, so the loop below ends */
 	while (passed_discard(fd, bytes, sizeof(bytes)) > 0)
 		;
 	close(fd);
@@ -125,7 +125,7 @@ void passed_close(int fd)
 
 /*
  * The daemon reserves RESERVE descriptors for itself, but at most 1/RESERVE_PART of the limit.
- * Clients of root may use half of these.
+ * Clients that run as root may use half of the reserve.
  */
 enum { RESERVE = 64, RESERVE_PART = 8 };
 

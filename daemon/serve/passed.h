@@ -35,7 +35,7 @@ ssize_t passed_receive(struct passed *passed, int fd, void *buf, size_t size, in
 
 /* Return: the descriptor for the line that begins at byte `at`, taken over; -1: none. */
 int passed_take(struct passed *passed, uint64_t at);
-/* Closes the descriptors whose bytes all lie before this offset in the client's input. */
+/* Closes the unused descriptors that came with the first `before` bytes of the client's input. */
 void passed_drop(struct passed *passed, uint64_t before);
 
 /*

@@ -70,7 +70,7 @@ bool peer_in_group(const struct peer *peer, int fd, gid_t group)
 }
 
 /*
- * Reads a whole file of a process. Its status may be long, since one line lists up to 65536 groups.
+ * Reads all of /proc/PID/FILE. `status` may be long: it lists up to 65536 groups.
  * Return: to be freed, or NULL.
  */
 static char *proc_read(pid_t pid, const char *file)
@@ -121,7 +121,7 @@ const char *peer_text(const struct peer *peer, char out[PEER_TEXT_SIZE])
 bool process_born(pid_t pid, uint64_t *born)
 {
 	char *text = proc_read(pid, "stat");
-	/* The command name may contain any character, also ')'. So search from the last one on. */
+	/* Field 2, the command name, may contain ' ' and ')'. So count fields from the last ')'. */
 	const char *field = text ? strrchr(text, ')') : NULL;
 
 	for (int i = 2; field && i < 22; i++)

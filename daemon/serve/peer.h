@@ -38,7 +38,7 @@ const char *peer_text(const struct peer *peer, char out[PEER_TEXT_SIZE]);
 bool process_status(pid_t pid, uid_t *uid, bool *same_namespace);
 
 /*
- * process_born - the process's start time, in the kernel's unit since boot
+ * process_born - the process's start time, in clock ticks since boot
  *
  * Pid and start time together identify a process until the next boot. Return: false when there is
  * no such process, or /proc does not show it.

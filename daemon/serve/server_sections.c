@@ -118,7 +118,7 @@ static void section_free(struct section *section)
 	free(section);
 }
 
-/* Copies the ids. Names that the system does not know are left out: they give nobody access. */
+/* Copies only the numeric ids. Unknown user and group names are not needed: they allow nobody. */
 static struct conf_ids ids_copy(const struct conf_ids *ids)
 {
 	struct conf_ids copy = {.list = xcalloc(ids->n, sizeof(*ids->list)), .n = ids->n};
@@ -212,6 +212,6 @@ void server_keep_login(struct server_store *store, const struct store_settings *
 	open->stats = store->store->stats;
 	store->next = store->store;
 	store->store = open;
-	/* The sections still point to the old store, which is now `next`. So make new ones. */
+	/* Rebuild the sections, so that they use store->store and not what is now store->next. */
 	server_configure(server, server->conf);
 }

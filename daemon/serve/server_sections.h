@@ -6,7 +6,7 @@
 
 /* Finds or opens the store with these settings. It stays open while a section uses it. */
 struct server_store *server_use_store(struct server *server, const struct store_settings *settings);
-/* Makes a section from the configuration. No reference to it is counted yet. */
+/* Makes a section from the configuration. Its reference count starts at 0. */
 struct section *server_make_section(struct server *server, const struct conf_mutex *conf);
 /*
  * Makes the table use the sections of server->conf.
@@ -15,14 +15,14 @@ struct section *server_make_section(struct server *server, const struct conf_mut
  */
 void server_configure(struct server *server, const struct conf *old);
 /*
- * Makes a store use the login of the previous program until the configured login works.
- * @store: was not used yet
+ * After an upgrade: makes a store use its previous login until the configured login works.
+ * @store: must not have been used yet
  * @before: the old settings, which differ only by the login
  */
 void server_keep_login(struct server_store *store, const struct store_settings *before);
-/* If the login of store->next was accepted, makes the store use it. */
+/* Switches the store to the new login that store->next tries, if the server has accepted it. */
 void server_try_login(struct server_store *store);
-/* Closes the stores that no section uses any more. To be called at the end of a turn. */
+/* Closes the stores that no section uses any more. To be called at the end of a loop turn. */
 void server_reap_stores(struct server *server);
 
 /* May the session's client use the mutexes of that section? */

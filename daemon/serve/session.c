@@ -58,7 +58,7 @@ static bool session_takes_lines(const struct session *session)
 	return !session->barrier && !session->quit && !session->doomed;
 }
 
-/* Carries out the lines in `bytes`, and removes them from there. Return: can more be read? */
+/* Carries out the lines in `bytes`, and removes them from there. Return: is more input wanted? */
 static bool session_lines(struct session *session, struct span *bytes)
 {
 	for (bool first = true;; first = false) {
@@ -90,7 +90,7 @@ static bool session_lines(struct session *session, struct span *bytes)
 	}
 }
 
-/* Carries out lines that were read earlier. Return: can more be read? */
+/* Carries out lines that were read earlier. Return: is more input wanted? */
 static bool session_buffered_lines(struct session *session)
 {
 	const size_t len = session->in.len;
@@ -110,11 +110,12 @@ static bool session_buffered_lines(struct session *session)
  * Receives into server->input.
  *
  * A client that waits in read(2) wakes up when the daemon takes its request out of the socket, and
- * again when the reply comes. To save the first wake-up, the daemon only peeks at short requests
+ * again when the reply comes. To avoid the first wake-up, the daemon only peeks at short requests
  * here. session_consume() takes them out of the socket later, together with the reply.
  *
- * With few clients, and requests that need no store, requests are taken out of the socket here.
- * Then the first wake-up is useful: the client's CPU is already awake when the reply comes.
+ * The exception: if few clients are active and recent requests needed no store, this function does
+ * not peek. Then the early wake-up is useful: the client's CPU is already awake when the reply
+ * comes.
  *
  * @had_any: out: a descriptor came along
  * Return: as recv(2).
@@ -182,7 +183,7 @@ static bool session_read(struct session *session)
 	return true;
 }
 
-/* Continues the client's LISTs until it has enough to read. Return: false: the slice is over. */
+/* Continues the session's LISTs until they must pause. Return: false: its time slice is over. */
 static bool session_list_on(struct session *session)
 {
 	struct call *call = TAILQ_FIRST(&session->listings), *next;
@@ -213,7 +214,7 @@ static void session_run(struct session *session)
 		hungry = session_buffered_lines(session);
 		if (!hungry || !session->readable || session->eof || !session_read(session))
 			break;
-		/* Check here, too: a client can send one line in a thousand pieces. */
+		/* Check the time after each read, too: one line may come in a thousand pieces. */
 		if (turns_slice_is_over(session->server, session))
 			return;
 	}
@@ -239,9 +240,9 @@ void session_settle(struct session *session)
 		return;
 	}
 	/*
-	 * Takes peeked bytes out of the socket, which wakes up the client. With many clients,
-	 * session_write() does that, together with the reply. Otherwise half of all context
-	 * switches would be to clients that have no reply yet.
+	 * Takes peeked bytes out of the socket, which wakes up the client. With many clients, that
+	 * is left to session_write(), which sends the reply at the same time. Otherwise half of all
+	 * context switches would be to clients that have no reply yet.
 	 */
 	if (!server->crowded)
 		session->broken |= !session_consume(session);
@@ -333,7 +334,7 @@ bool session_is_idle(const struct session *session)
 	       session->out.len == 0 && !session->hung_up && !session->eof && !session->gone;
 }
 
-/* Answers a PING or HELLO in the socket. Return: false: there is none, or it has to wait. */
+/* Answers the next line if it is PING or HELLO. Return: false: it is not, or the socket is full. */
 static bool greet_once(struct session *session)
 {
 	struct server *server = session->server;

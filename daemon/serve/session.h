@@ -19,20 +19,20 @@
  */
 struct session *session_open(struct server *server, int fd, const struct peer *peer,
 			     bool is_inherited);
-/* Makes the loop report the input of an inherited session, also earlier input. May be repeated. */
+/* Adds an inherited session to the event loop, which also reports earlier input. Idempotent. */
 void session_watch(struct session *session);
 /* Calls session_watch() for a portion of the unwatched sessions. Return: false: none was left */
 bool sessions_watch_some(struct server *server);
 
 /* Carries out requests that were read, and reads more, for one time slice. */
 void session_take_turn(struct session *session);
-/* At the end of a turn: writes the output, and closes the session if it has ended. */
+/* At the end of a loop turn: writes the output, and closes the session if it has ended. */
 void session_settle(struct session *session);
 /* Is there nothing to do for the session until its client sends something? */
 bool session_is_idle(const struct session *session);
 /*
- * Answers PING and HELLO, and leaves other requests in the socket. Does nothing for a client that
- * waits for the answer to another request.
+ * During an upgrade: answers PING and HELLO, and leaves other requests in the socket. Does nothing
+ * for a client that waits for the answer to another request.
  */
 void session_greet(struct session *session);
 /* Reads from the client again after a pause. Checks whether it has disconnected meanwhile. */

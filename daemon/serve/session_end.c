@@ -78,7 +78,7 @@ bool session_reap(struct session *session)
 {
 	struct server *server = session->server;
 
-	/* The core never gets a QUIT, so the call is freed here. */
+	/* Free the call of a QUIT here: unlike other calls, it never passes through the core. */
 	if (session->quit && !session->quit->open) {
 		struct call *quit = session->quit;
 

@@ -7,9 +7,9 @@
  */
 #include "serve/state.h"
 
-/* Answers the call with an error, and withdraws its request. May free it. */
+/* Answers the call with an error, and withdraws its request. May free the call. */
 void call_refuse(struct call *call, enum proto_error error, const char *text);
-/* Answers the call with CANCELLED, or with its result if that is ready. May free it. */
+/* Answers the call with CANCELLED, or with its result if that is ready. May free the call. */
 void call_cancel(struct call *call);
 /* The client has closed its sending side: cancels waiting requests, and carries out the others. */
 void session_hang_up(struct session *session);
@@ -19,7 +19,7 @@ void session_gone(struct session *session);
 void session_look_for_hang_up(struct session *session);
 /* Begins a QUIT, and cancels waiting requests. The answer comes when the locks are released. */
 void session_quit(struct session *session, struct call *call);
-/* Releases the connection's locks for QUIT. Return: false: call it again in the next turn */
+/* Releases the connection's locks for QUIT. Return: false: time slice over, call it again */
 bool session_release(struct session *session);
 /* Ends a session without open requests: releases its locks, and closes after the last reply. */
 void session_finish(struct session *session);

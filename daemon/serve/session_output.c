@@ -91,8 +91,8 @@ static void session_output(struct session *session, const char *bytes, size_t le
 }
 
 /*
- * Drops a client that leaves more than max_output_bytes unread. Only EVENT lines can cause that: no
- * request is read from a client that leaves much unread.
+ * Drops a client that leaves more than max_output_bytes unread. Only EVENT lines can cause that,
+ * not replies: the daemon stops reading a client's requests at half of this limit.
  */
 static void limit_events(struct session *session)
 {
@@ -197,7 +197,7 @@ const char *lost_word(enum lost_reason reason)
 	return words[reason];
 }
 
-/* The most lost locks that are logged in a second: a store that fails loses all at once. */
+/* Log at most this many lost locks per second: a failing store loses all its locks at once. */
 enum { LOSSES_LOGGED = 20 };
 
 static bool loss_is_worth_a_line(struct server *server)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #ifndef REDMUTEXD_SERVE_SESSION_OUTPUT_H
 #define REDMUTEXD_SERVE_SESSION_OUTPUT_H
-/* Output to a client: lines are added to session->out, which is written at the end of the turn. */
+/* Output to a client: lines collect in session->out, and are sent at the end of the loop turn. */
 #include "core/holder.h"
 #include "proto/reply.h"
 #include "serve/state.h"
@@ -14,9 +14,12 @@ void session_ok(struct session *session, struct span tag);
 void session_error(struct session *session, struct span tag, enum proto_error error,
 		   const char *text);
 
-/* Does the client have so much to read that LIST pauses? */
+/* Must LIST pause because the client has much output unread? If so, sets session->paused. */
 bool session_has_enough(struct session *session);
-/* Does the client, or its user, leave so much unread that no more requests are read? */
+/*
+ * Must the daemon stop reading the client's requests, because of unread output or the user's
+ * limits? If so, also suspends the session.
+ */
 bool session_may_not_ask(struct session *session);
 /* Has the client read enough for LIST to continue? */
 bool session_has_room(const struct session *session);
@@ -31,7 +34,7 @@ bool session_consume(struct session *session);
 /* The callbacks of session->holder, which write EVENT lines about the client's locks. */
 extern const struct holder_class session_holder_class;
 
-/* The word for the reason in the protocol and in the metrics. */
+/* Why a lock was lost, as the word that EVENT LOST and the metrics use. */
 const char *lost_word(enum lost_reason reason);
 
 #endif

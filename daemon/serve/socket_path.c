@@ -12,7 +12,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-/* Does nobody listen on the socket? A lock file can't tell: the service manager takes none. */
+/* Is the socket unused? Tests it by connect(2): the service manager listens without a lock file. */
 static bool socket_is_free(const struct sockaddr_un *address)
 {
 	int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);

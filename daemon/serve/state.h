@@ -36,7 +36,7 @@ enum {
 	SESSION_OUTPUT_LOW = 65536,
 	/*
 	 * Replies that a client does not read fill its socket, which holds 208 KiB by default. If a
-	 * user has more than SESSION_FEW connections, further ones get smaller sockets.
+	 * user has more than SESSION_FEW connections, each further one gets a smaller send buffer.
 	 */
 	SESSION_FEW = 32,
 	SESSION_SOCKET_BYTES = 4096,
@@ -45,7 +45,7 @@ enum {
 enum session_state {
 	SESSION_LIVE,	 /* reads requests */
 	SESSION_CLOSING, /* all requests are answered; ends when the output is written */
-	SESSION_DEAD,	 /* closed; the core may still have calls of it */
+	SESSION_DEAD,	 /* closed, but the core may still work on its calls */
 };
 
 struct session {
@@ -63,7 +63,7 @@ struct session {
 	struct passed passed;	     /* descriptors that came with requests */
 	uint64_t line_at;	     /* offset of the current line in all input of the session */
 	struct event read_event, write_event;
-	/* Recent use of time, when it was last updated, and the end of the slice: see turns.h. */
+	/* Recent run time, when it last decayed, and the end of the time slice: see turns.h. */
 	int64_t used_us, used_from_us, slice_end_us;
 	unsigned n_calls;  /* on `calls` */
 	unsigned n_open;   /* calls that are not answered, except a QUIT */
@@ -75,8 +75,8 @@ struct session {
 	int64_t comm_us;
 	enum session_state state;
 	/*
-	 * Lists that contain the session. ready: account->fresh or, if `behind` is set,
-	 * account->behind. held: account->held. dirty: server->dirty.
+	 * Each flag says that the session is on a list. ready: account->fresh, or account->behind
+	 * if `behind` is set too. held: account->held. dirty: server->dirty.
 	 */
 	bool ready, behind, held, dirty;
 	bool came;     /* the loop has reported an event that is not handled yet */
@@ -87,11 +87,11 @@ struct session {
 	bool hung_up;  /* the client sends no more, so none of its requests may wait */
 	bool eof;      /* the input was read to its end */
 	bool gone;     /* the client can't read replies any more */
-	bool broken;   /* writing failed, which is handled at the end of the turn */
-	bool doomed;   /* to be closed at the end of the turn */
+	bool broken;   /* writing failed, which is handled at the end of the loop turn */
+	bool doomed;   /* to be closed at the end of the loop turn */
 };
 
-/* The client's credentials: its requests are charged to them, and INFO shows them. */
+/* The client's pid and uid. Its requests are charged to that uid, and INFO shows both. */
 static inline struct credentials session_credentials(const struct session *session)
 {
 	return (struct credentials){.pid = session->peer.pid, .uid = session->peer.uid};
@@ -107,8 +107,8 @@ struct call {
 	TAILQ_ENTRY(call) listing_entry;
 	struct owner *owner;
 	struct mutex *mutex;   /* borrowed; valid while the core has the request */
-	struct list *list;     /* LIST */
-	char *note, *announce; /* owned; ACQUIRE */
+	struct list *list;     /* the progress of a LIST; NULL for other verbs */
+	char *note, *announce; /* owned; only an ACQUIRE has them */
 	enum verb verb;
 	bool open;	  /* not answered yet */
 	bool waits;	  /* it may wait for a mutex */
@@ -128,14 +128,14 @@ static inline struct span call_tag(const struct call *call)
 /* ------------------------------------------------------------------ the server */
 
 enum {
-	/* Bytes that are read at a time. With an incomplete line, they fit into one block. */
+	/* Bytes per read. They fit into one block, even behind an incomplete line. */
 	SERVER_INPUT_SIZE = BUFFER_BLOCK - PROTO_LINE_MAX,
 	SERVER_TAG_BUCKETS = 4096,
-	/* The server is crowded if this many sessions read in one turn: see session_peek(). */
+	/* `crowded` is set if this many sessions have input in a loop turn: see session_peek(). */
 	SERVER_CROWD = 3,
-	/* After this many turns without a store command, requests are expected to need none. */
+	/* After this many loop turns without a store command, expect requests to need none. */
 	SERVER_ASKING_TURNS = 8,
-	/* After this many sessions, the stores send their commands before the turn ends. */
+	/* Within a loop turn, buffered store commands are sent after every this many sessions. */
 	SERVER_HEARD_AHEAD = 32,
 	/* The most free calls that are kept for the next requests. */
 	SERVER_CALLS_KEPT = 4096,
@@ -162,7 +162,7 @@ struct gauges {
 };
 
 struct section_gauges {
-	unsigned n_members; /* members of a family that are in use */
+	unsigned n_members; /* mutexes of this family that are in use */
 	/* When the oldest lock was granted, and the first waiter arrived; CLOCK_NEVER: none. */
 	int64_t held_since_us, waiting_since_us;
 };
@@ -181,7 +181,7 @@ struct server_store {
 	struct store_listener listener;
 	struct store_settings settings;
 	struct store *store;
-	struct store *next;	      /* has a new login that is not accepted yet; or NULL */
+	struct store *next;	      /* a second instance that tries a new login; or NULL */
 	struct store_settings before; /* the old settings of `store`, while `next` is tried */
 	unsigned n_sections;	      /* the store is freed when this is 0 */
 	uint64_t save_id;	      /* its number in the records of an upgrade */
@@ -222,12 +222,12 @@ struct server {
 	unsigned n_sessions;	      /* not closed */
 	unsigned n_unwatched; /* after an upgrade: the first n sessions may not be watched yet */
 	bool has_room;	      /* a client has left, so the listener may accept again */
-	struct session_list dirty; /* sessions to write to or to close at the end of the turn */
+	struct session_list dirty; /* sessions to write to or close at the end of the loop turn */
 	struct session_list dead;  /* closed sessions whose calls are still in the core */
 
 	struct accounts accounts;
 	TAILQ_HEAD(, account) turns;	/* the accounts with queued sessions, the next one first */
-	int64_t worked_us;		/* the time that sessions used in this turn, see turns.h */
+	int64_t worked_us;		/* run time of sessions in this loop turn, see turns.h */
 	struct owner *owners;		/* by pid */
 	pid_t hidden_pid;		/* the last pid that owner_get_pidfd() made up */
 	LIST_HEAD(, owner) idle_owners; /* owners that may be unused: see owner_reap() */
@@ -245,12 +245,12 @@ struct server {
 	int timer_fd;
 	int64_t timer_due_us;	/* when the timer fires; CLOCK_NEVER: it is not set */
 	uint64_t n_entries;	/* the number of callbacks that the loop has called */
-	unsigned n_heard;	/* the number of sessions that read in this turn */
-	bool crowded;		/* SERVER_CROWD or more sessions read in the last turn with input */
-	unsigned n_asking;	/* turns left in which requests are expected to need a store */
+	unsigned n_heard;	/* the number of sessions that had input in this loop turn */
+	bool crowded;		/* n_heard reached SERVER_CROWD in the last loop turn with input */
+	unsigned n_asking;	/* loop turns left in which requests are expected to need a store */
 	uint64_t n_written;	/* the number of commands to all stores, as of the last turn */
-	int64_t timed_us;	/* when the table ran timers in this turn; 0: not yet */
-	int64_t turn_from_us;	/* when the first callback of this turn was called; 0: none was */
+	int64_t timed_us;	/* when the table ran timers in this loop turn; 0: not yet */
+	int64_t turn_from_us;	/* when the first callback of this loop turn ran; 0: none has */
 	int64_t losses_from_us; /* the start of the second in which n_losses locks were lost */
 	unsigned n_losses;
 	struct metrics *metrics;

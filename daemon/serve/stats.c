@@ -64,7 +64,7 @@ struct walk {
 	struct server *server;
 	const struct stats_reader *reader;
 	const char *name;	/* of the current metric */
-	char label[LABEL_SIZE]; /* of the next numbers, as key="value"; empty: none */
+	char label[LABEL_SIZE]; /* the label for the next numbers, as key="value"; or "" */
 	size_t n;		/* how many numbers the reader has got */
 };
 
@@ -80,8 +80,8 @@ static uint32_t text_hash(const char *text)
 
 /*
  * Sets the label of the next numbers. Spaces and unprintable bytes become commas, since STATS
- * separates words by spaces. So several urls become a list with commas. The name of a section stays
- * as it is: STATS has no metrics of sections.
+ * separates words by spaces. So several urls become a list with commas. The name of a section is
+ * not changed, since STATS does not show per-section metrics.
  */
 static void set_label(struct walk *walk, const char *key, const char *text)
 {
@@ -122,7 +122,7 @@ static void tell_labelled(struct walk *walk, const char *key, const char *text, 
 	tell_number(walk, "", walk->label, number);
 }
 
-/* @buckets: as in util/histogram.h, so not cumulated */
+/* Passes a histogram to the reader, cumulated for Prometheus. @buckets: as in util/histogram.h */
 static void tell_histogram(struct walk *walk, const uint64_t *buckets, size_t n_buckets,
 			   uint64_t sum_us)
 {
@@ -268,8 +268,8 @@ static void walk_loop(struct walk *walk)
 }
 
 /*
- * Adds up the counters of all stores with the url of `first`, since no two numbers may have the
- * same labels. Sets that label. Return: false: an earlier store has the same url.
+ * Adds up the counters of all stores with the url of `first`, and sets the label store="url": no
+ * two numbers may have the same label. Return: false: an earlier store has this url, so skip it.
  */
 static bool sum_url(struct walk *walk, const struct server_store *first, struct store_stats *sum)
 {

@@ -12,13 +12,12 @@ struct server;
 
 /* Receives the metrics. The units are seconds and bytes. Only names of counters end in _total. */
 struct stats_reader {
-	/* Called before the numbers of each metric. May be NULL. @help: a line without a backslash
-	 */
+	/* Called before each metric's numbers; may be NULL. @help: one line, no backslash */
 	void (*metric)(void *arg, const char *name, const char *type, const char *help);
 	/* @name: with labels, as Prometheus writes it */
 	void (*number)(void *arg, const char *name, const char *value);
 	void *arg;
-	/* Also pass the metrics of each section of mutexes. Only their names can contain spaces. */
+	/* Also pass the per-section metrics. Only these can have spaces in their labels. */
 	bool wants_sections;
 };
 

@@ -7,7 +7,7 @@
 #include "core/table.h"
 #include "serve/state.h"
 
-/* Has the session used little time lately? */
+/* Has the session had little run time lately? First lets its used_us decay up to now_us. */
 static bool is_fresh(struct session *session, int64_t now_us)
 {
 	const int64_t forgiven_us = (now_us - session->used_from_us) / TURNS_DECAY;

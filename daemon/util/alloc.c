@@ -12,7 +12,7 @@
 #include <string.h>
 #include <sys/mman.h>
 
-/* The largest blocks in glibc's cache of freed blocks: see xcalloc(). */
+/* The size in bytes up to which glibc caches freed blocks per thread: see xcalloc(). */
 enum { SMALL_MAX = 1024 };
 
 static void *check(void *p)
@@ -96,7 +96,11 @@ void heap_expect(size_t size)
 		return;
 	if (size > INT32_MAX / 2) /* mallopt(3) takes an int */
 		size = INT32_MAX / 2;
-	/* Take the block from the heap, not from mmap(2): later small blocks use its memory. */
+	/*
+	 * Grow the heap by allocating and freeing one large block, whose memory later allocations
+	 * reuse. The two settings keep malloc(3) from using mmap(2) for the block, and free(3) from
+	 * shrinking the heap again.
+	 */
 	mallopt(M_MMAP_MAX, 0);
 	mallopt(M_TRIM_THRESHOLD, INT32_MAX);
 	piece = malloc(size + LARGE_PAGE);

@@ -17,15 +17,15 @@ void secret_free(char *text);
 
 /*
  * heap_expect - prepare the heap for many small allocations
- * @size: of all of them together
+ * @size: their total size in bytes
  *
- * Takes large pages if the kernel has them: the first use of each page is a fault, which can take
- * 10 us on a virtual machine. heap_settle() returns unused memory to the system.
+ * Asks for large pages to have fewer page faults, each of which can take 10 us on a virtual
+ * machine. Call heap_settle() after the allocations: it returns unused memory to the system.
  */
 void heap_expect(size_t size);
 void heap_settle(void);
 
-/* The struct that has `member` at `pointer`. */
+/* Converts a pointer to a struct's `member` into a pointer to the struct. */
 #define container_of(pointer, type, member) ((type *)((char *)(pointer)-offsetof(type, member)))
 
 #endif

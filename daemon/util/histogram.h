@@ -26,7 +26,7 @@ static inline size_t histogram_bucket(int64_t us, size_t n_buckets)
 
 #define N_BUCKETS(buckets) (sizeof(buckets) / sizeof(*(buckets)))
 
-/* Counts a duration in an array of buckets, and adds it to their sum. */
+/* Counts a duration in an array of buckets, and adds the duration to sum_us. */
 #define HISTOGRAM_COUNT(buckets, sum_us, us)                                                       \
 	((buckets)[histogram_bucket(us, N_BUCKETS(buckets))]++, (sum_us) += (uint64_t)(us))
 

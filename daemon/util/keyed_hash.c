@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* SipHash-1-3, as its authors describe it: one round a word, three at the end. */
+/* SipHash-1-3, as its authors describe it: one SipRound per 8 bytes, and three at the end. */
 #include "config.h"
 
 #include "util/keyed_hash.h"
@@ -9,7 +9,7 @@
 
 static uint64_t seed[2];
 
-/* Eight bytes, the lowest first. */
+/* Reads 8 bytes as a little-endian number. */
 static inline uint64_t word(const unsigned char *bytes)
 {
 	uint64_t value;

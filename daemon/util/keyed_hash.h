@@ -12,15 +12,15 @@
 
 enum { KEYED_HASH_KEY = 16 };
 
-/* Call it before the first table is made. Without it, as in tests, every run is the same. */
+/* Sets the key, before the first table is made. Tests omit it, and get the same hashes each run. */
 void keyed_hash_seed(const unsigned char key[KEYED_HASH_KEY]);
 uint64_t keyed_hash(const void *bytes, size_t len);
-/* The same with a key of the caller, for a table that another process will use. */
+/* Like keyed_hash(), but with the caller's key, for a table that another process will use. */
 uint64_t keyed_hash_with(const uint64_t key[2], const void *bytes, size_t len);
 
 /*
- * Call this after each addition to a table that is going to have n items. A table walks over all
- * its items when it doubles its buckets, so this function doubles them while the items are few.
+ * Call this after each addition to a table that is going to have n items. Doubling the buckets
+ * rehashes all items, so this function doubles them early, while the items are few.
  */
 void keyed_hash_expect(UT_hash_table *table, size_t n);
 

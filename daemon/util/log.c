@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Log lines to standard error or to the journal. */
+/* Log lines to standard error or to systemd's journal. */
 #include "config.h"
 
 #include "util/log.h"
@@ -19,7 +19,7 @@
 
 enum {
 	TEXT_MAX = 2048, /* bytes of a formatted text; a longer one is cut */
-	WORD_MAX = 16,	 /* "warning: " and the LF */
+	WORD_MAX = 16,	 /* room for the longest prefix, "warning: ", and the LF */
 };
 
 static const struct {
@@ -53,7 +53,7 @@ void log_serve(void)
 
 void log_open(void)
 {
-	/* systemd names the journal's stream. Standard error may have been redirected since. */
+	/* JOURNAL_STREAM identifies journald's stream. Check that standard error still is that. */
 	const char *stream = getenv("JOURNAL_STREAM");
 	unsigned long long device, inode;
 	struct stat st;
@@ -86,7 +86,7 @@ static size_t text_escape(char *out, const char *text, size_t len)
 	return (size_t)(at - out);
 }
 
-/* One write a line, so that lines of several processes on one terminal or pipe do not mix. */
+/* Uses a single write(2), so that lines of processes that share a terminal or pipe do not mix. */
 static void line_write(enum log_level level, const char *text, size_t len)
 {
 	char line[WORD_MAX + 4 * TEXT_MAX];
@@ -100,7 +100,7 @@ static void line_write(enum log_level level, const char *text, size_t len)
 		continue;
 }
 
-/* Can standard error take a line at once? An error counts as yes, and write(2) finds it. */
+/* Can standard error take a line at once? Also true on an error, which write(2) then meets. */
 static bool is_ready(void)
 {
 	struct pollfd fd = {.fd = STDERR_FILENO, .events = POLLOUT};
@@ -129,8 +129,8 @@ static void stderr_write(enum log_level level, const char *text, size_t len)
 }
 
 /*
- * Sends a datagram of journald's native protocol (https://systemd.io/JOURNAL_NATIVE_PROTOCOL/). Not
- * by sd_journal_sendv(3), which waits for a journald that hangs.
+ * Sends a datagram of journald's native protocol (https://systemd.io/JOURNAL_NATIVE_PROTOCOL/).
+ * sd_journal_sendv(3) is not used, since it blocks if journald hangs.
  *
  * Return: false: the datagram could not be sent.
  */

@@ -2,7 +2,7 @@
 #ifndef REDMUTEXD_UTIL_LOG_H
 #define REDMUTEXD_UTIL_LOG_H
 /*
- * Log lines for administrators. They go to standard error, or to the journal if that is where
+ * Log lines for administrators. They go to standard error, or to systemd's journal if that is where
  * standard error goes. Bytes that are not printable ASCII are escaped.
  */
 #include <stdbool.h>
@@ -10,9 +10,9 @@
 
 enum log_level { LOG_LEVEL_ERROR, LOG_LEVEL_WARNING, LOG_LEVEL_INFO, LOG_LEVEL_DEBUG };
 
-/* Call once at start: finds out whether standard error is the journal. */
+/* Call once at start: finds out whether standard error goes to journald. */
 void log_open(void);
-/* Sends all further lines to the journal if there is one, whatever standard error is. */
+/* Sends all further lines to journald if it runs, wherever standard error goes. */
 void log_to_journal(void);
 /*
  * Call it before the daemon serves clients. From then on, a line that standard error can't take at
@@ -23,14 +23,14 @@ void log_serve(void);
 void log_set_level(enum log_level level);
 bool log_wants(enum log_level level);
 
-/* The subject of a line, for the journal's fields; any member may be NULL. */
+/* The subject of a line, for journald's fields; any member may be NULL. */
 struct log_about {
 	const char *mutex;
 	const char *store;
 	int pid; /* of the client; 0: none */
 };
 
-/* Keeps errno. */
+/* Logs one line. Leaves errno unchanged. @about: may be NULL */
 void log_write(enum log_level level, const struct log_about *about, const char *format, ...)
 	__attribute__((format(printf, 3, 4)));
 

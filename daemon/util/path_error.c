@@ -13,7 +13,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* Folders that a unit may hide or replace. */
+/* Directories that a systemd unit may hide from its service, and the setting that does so. */
 static const struct {
 	const char *folder, *setting;
 } hidden[] = {
@@ -28,7 +28,7 @@ static bool is_service(void)
 	return pid && atoi(pid) == getpid();
 }
 
-/* The group's name in /etc/group, or its number. A directory service could take too long. */
+/* The group's name in /etc/group, or its number. getgrgid(3) could block on LDAP or NIS. */
 static void name_group(gid_t gid, char *name, size_t size)
 {
 	FILE *file = fopen("/etc/group", "re");

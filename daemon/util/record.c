@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Records, one a line, written and read. */
+/* Writes and reads records, the lines in which an upgrade passes on the daemon's state. */
 #include "config.h"
 
 #include "util/record.h"
@@ -17,7 +17,7 @@
 #include "util/alloc.h"
 #include "util/text.h"
 
-/* Bytes that are written to a file at once. */
+/* The writer moves its buffer to the file when the buffer has this many bytes. */
 enum { FILE_PIECE = 256 << 10 };
 
 static const char header_type[] = "redmutexd_state";
@@ -64,7 +64,7 @@ static void put(struct record_writer *w, const char *bytes, size_t len)
 	w->len += len;
 }
 
-/* Writes " key=", for which there is room. Return: where the value goes. */
+/* Writes " key=". The caller has reserved the room. Return: where the value goes. */
 static char *copy_key(char *out, struct record_key key)
 {
 	*out++ = ' ';
@@ -88,7 +88,7 @@ void record_begin(struct record_writer *w, const char *type)
 	put(w, type, strlen(type));
 }
 
-/* Return: 0, or a negative errno. */
+/* Moves the buffered text to the file. Return: 0, or a negative errno. */
 static int write_out(struct record_writer *w)
 {
 	if (w->n_filed + w->len > RECORD_SIZE_MAX)
@@ -254,7 +254,7 @@ static const unsigned char classes[256] = {
 	['{' ... '~'] = IN_VALUE,
 };
 
-/* Return: the first byte outside of the class. The end of a line is in no class. */
+/* Skips the bytes of a character class. Always stops at a newline, which is in no class. */
 static inline const char *skip(const char *at, unsigned char class)
 {
 	while (classes[(unsigned char)*at] & class)
@@ -281,7 +281,7 @@ static inline const char *parse_field(const char *at, struct record *record)
 	return end;
 }
 
-/* Parses a line that has an end. Return: its end; NULL: it is malformed. */
+/* Parses a line, which must end with a newline. Return: that newline; NULL: malformed line. */
 static const char *parse_line(const char *line, struct record *record)
 {
 	const char *at = skip(line, IN_WORD);

@@ -16,7 +16,7 @@
 
 #include "proto/span.h"
 
-/* Rises if older readers would misread the records. Version 2 has a file for unread replies. */
+/* Raise it if older readers would misread records. Version 2 added a file for unread replies. */
 enum { RECORD_VERSION = 2 };
 
 enum { RECORD_FIELDS_MAX = 96, RECORD_SIZE_MAX = 1 << 30 };
@@ -47,7 +47,7 @@ static inline struct record_key record_key(const char *key)
 }
 
 /* ------------------------------------------------------------------ writing */
-/* All zeros: empty. */
+/* A zero-initialized writer is valid and empty. */
 struct record_writer {
 	char *data;
 	size_t len, size;
@@ -57,18 +57,18 @@ struct record_writer {
 	bool has_file;
 	int fd;
 	size_t n_filed; /* bytes moved from `data` to the file */
-	/* Called about every millisecond while a long text is written, for other work. Or NULL. */
+	/* Lets the caller do other work, about every millisecond of writing; or NULL. */
 	void (*pause)(void *arg);
 	void *arg;
 };
 
-/* Writes the header. @program: the version of the program that writes, for people */
+/* Writes the header. @program: the version of the writing program, only for human readers */
 void record_open(struct record_writer *w, const char *program);
 /* Writes the last record. */
 void record_close(struct record_writer *w);
 void record_writer_deinit(struct record_writer *w);
 
-/* Each record has a type, then fields, then its end. Keys and types are words of a-z, 0-9, `_`. */
+/* Begins a record; record_put_*() and record_end() follow. Types and keys match [a-z0-9_]+. */
 void record_begin(struct record_writer *w, const char *type);
 void record_put_number_of(struct record_writer *w, struct record_key key, int64_t value);
 static inline void record_put_number(struct record_writer *w, const char *key, int64_t value)
@@ -76,7 +76,7 @@ static inline void record_put_number(struct record_writer *w, const char *key, i
 	if (value != 0) /* a missing number reads as 0 */
 		record_put_number_of(w, record_key(key), value);
 }
-void record_put_text(struct record_writer *w, const char *key, const char *text); /* not if NULL */
+void record_put_text(struct record_writer *w, const char *key, const char *text); /* NULL: no-op */
 void record_put_bytes(struct record_writer *w, const char *key, const void *bytes, size_t len);
 /* Several numbers, separated by commas. Zeros at the end are left out. */
 void record_put_numbers(struct record_writer *w, const char *key, const uint64_t *values, size_t n);
@@ -98,7 +98,7 @@ static inline size_t record_offset(const struct record_writer *w)
 /* Makes all readers skip the records in this range: their types begin with `_` from now on. */
 void record_void(struct record_writer *w, size_t offset, size_t len);
 /*
- * Cuts off the text behind its first n_records, which end at this offset. Return: false: another
+ * Truncates the text to `offset` bytes, which hold its first n_records. Return: false: another
  * process has changed the file, or the file can't be cut. The writer has failed then.
  */
 bool record_rewind(struct record_writer *w, size_t offset, uint64_t n_records);
@@ -108,12 +108,12 @@ struct record {
 	struct span type;
 	struct span keys[RECORD_FIELDS_MAX], values[RECORD_FIELDS_MAX]; /* encoded */
 	size_t n_fields;
-	unsigned char index[256]; /* by hash: 1 + the first field with it; 0: none */
+	unsigned char index[256]; /* by key hash: 1 + the index of its first field; 0: none */
 };
 
-/* A copy continues from the same place, so that copies can read records of different types. */
+/* A reader may be copied: each copy reads on independently, for example for one type of records. */
 struct record_reader {
-	const char *at, *end; /* whole lines */
+	const char *at, *end; /* the unread text, up to the end of its last complete line */
 	bool cut_off;	      /* an incomplete line follows */
 	int64_t version;
 	char why[160]; /* what is wrong, after a failure */
@@ -131,7 +131,7 @@ bool record_reader_init(struct record_reader *reader, const char *data, size_t l
 bool record_reader_begin(struct record_reader *reader, const char *data, size_t len);
 /* The next record; its members point into the text. Return: false at the end. */
 bool record_next(struct record_reader *reader, struct record *record);
-/* The next record of one of these types, which end with NULL. Skips others without a check. */
+/* Like record_next(), but skips records of other types unchecked. @types: NULL-terminated */
 bool record_next_of(struct record_reader *reader, const char *const *types, struct record *record);
 
 /*

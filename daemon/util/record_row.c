@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Structs as fields of records. */
+/* Saves the members of a struct as fields of a record, and loads them again. */
 #include "config.h"
 
 #include "util/record_row.h"

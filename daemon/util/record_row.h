@@ -2,8 +2,8 @@
 #ifndef REDMUTEXD_UTIL_RECORD_ROW_H
 #define REDMUTEXD_UTIL_RECORD_ROW_H
 /*
- * A struct as fields of a record. A table has a row for each member: the name of its field, the
- * valid values, and the value that replaces invalid ones. A missing field is 0 or empty.
+ * Saves a struct as a record, and loads it again. A table has a row for each member: the name of
+ * its field, the valid values, and the replacement for invalid ones. A missing field is 0 or empty.
  *
  *	struct owner_kept {
  *		uid_t uid;
@@ -22,7 +22,7 @@
  *	bad_key = record_get_rows(record, owner_rows, &owner->kept);
  *
  * A comment in the table names the members that have no row, behind "No row:".
- * tests/tree/check_rows.sh fails when a member is missing in both. tests/util/rows.h
+ * tests/tree/check_rows.sh fails when a member is named in neither. tests/util/rows.h
  * writes a struct, reads it again, and compares the two.
  */
 #include "util/record.h"
@@ -31,12 +31,12 @@ enum record_row_kind {
 	RECORD_ROW_END,
 	RECORD_ROW_FLAG,    /* bool */
 	RECORD_ROW_NUMBER,  /* an integer of any width */
-	RECORD_ROW_MOMENT,  /* an int64_t, as a NUMBER; or INT64_MAX, which stands for never */
-	RECORD_ROW_WORD,    /* an enum, by its words */
+	RECORD_ROW_MOMENT,  /* a point in time as an int64_t; INT64_MAX means never */
+	RECORD_ROW_WORD,    /* an enum, saved as the name of its value */
 	RECORD_ROW_TEXT,    /* an array of char */
 	RECORD_ROW_STRING,  /* a char * that its struct owns; NULL: no field */
 	RECORD_ROW_NUMBERS, /* an array of uint64_t */
-	RECORD_ROW_PART, /* a struct with rows of its own, whose fields stand beside the others */
+	RECORD_ROW_PART,    /* a nested struct with its own table; saved in the same record */
 };
 
 struct record_row {
@@ -44,7 +44,7 @@ struct record_row {
 	struct record_key key;
 	size_t offset, size;	       /* of the member */
 	int64_t min, max, fallback;    /* NUMBER, MOMENT */
-	const char *const *words;      /* WORD: by number; max + 1 of them, NULL: no such value */
+	const char *const *words;      /* WORD: the names of the values 0 to max; NULL: unused */
 	const struct record_row *part; /* PART */
 };
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Texts that people read or write. */
+/* Helpers for error messages, and for text that people have typed. */
 #include "config.h"
 
 #include "util/text.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #ifndef REDMUTEXD_UTIL_TEXT_H
 #define REDMUTEXD_UTIL_TEXT_H
-/* Texts that people read or write. */
+/* Helpers for error messages, and for text that people have typed. */
 #include <stdbool.h>
 #include <stddef.h>
 
@@ -9,10 +9,10 @@
 bool refuse(char *why, size_t size, const char *format, ...) __attribute__((format(printf, 3, 4)));
 
 /*
- * text_strip - take off a byte order mark before a text, and the line ends behind it
+ * text_strip - skip a leading UTF-8 byte order mark, and drop trailing CRs and LFs
  * @len: in and out
  *
- * Return: where the text begins. Nothing is terminated.
+ * Return: where the text begins. No NUL is written: the text ends after *len bytes.
  */
 const char *text_strip(const char *text, size_t *len);
 
