@@ -31,7 +31,7 @@
 #define CONTESTED_US (40 * MS_US)
 /* How long an unneeded subscription is kept, since it may be needed again. */
 #define UNWATCH_US SECOND_US
-/* The same after the daemon was in the queue of hosts, which it enters faster while it listens. */
+/* Replaces UNWATCH_US once the queue of hosts was used: a subscribed daemon enters it faster. */
 #define UNWATCH_QUEUED_US (5 * SECOND_US)
 
 /* ------------------------------------------------------------------ messages of other daemons */
@@ -95,7 +95,7 @@ static bool watch_is_needed(const struct mutex *mutex)
 	TAILQ_FOREACH (slot, &mutex->slots, entry) {
 		if (slot->state != MUTEX_HELD && slot->state != MUTEX_LINGERING)
 			continue;
-		/* Other daemons publish when they want or release the mutex, so subscribe. */
+		/* Subscribe, to hear when other daemons want or release the mutex. */
 		if (settings->linger_ms > 0 || mutex->pending->queue.n > 0 ||
 		    mutex->fairness.queued_us ||
 		    (settings->handoff == HANDOFF_LOCAL && slot->claim.passes_in_lease > 0))
@@ -136,7 +136,7 @@ void watch_run(struct mutex *mutex, int64_t now_us)
 
 /*
  * Shared locks are stored at the key of the first slot. After a reload from several slots to one,
- * exclusive locks may still exist at the other keys, so look there first.
+ * exclusive locks may still exist at the other keys, so check those keys before a shared ACQUIRE.
  */
 static void look_at_slots(struct slot *slot)
 {
@@ -233,7 +233,7 @@ int64_t next_look_us(struct mutex *mutex, const struct store_op *op)
 	return max_us(left_us + MS_US + command_jitter_us(entropy, LOOK_MIN_US), LOOK_MIN_US);
 }
 
-/* Lets the queue wait for a message of another daemon, until look_us at the latest. */
+/* Makes the waiters wait for another daemon's message. Without one, tries again at look_us. */
 static void wait_elsewhere(struct mutex *mutex, int64_t look_us)
 {
 	if (mutex->pending->queue.n == 0) {
@@ -261,7 +261,7 @@ static void held_elsewhere(struct mutex *mutex, const struct store_op *op)
 		wait_elsewhere(mutex, now_us);
 		return;
 	}
-	/* A few `contested` answers do not mean "locked": the mutex may be free. */
+	/* A `contested` mutex may be free: count it as locked only after CONTESTED_TRIES. */
 	if (!op->acquire.contested || wait->n_contested >= CONTESTED_TRIES)
 		note_denied(&mutex_pending(mutex)->queue, op->shared, any_mode);
 	mutex_pending(mutex)->queue.n_contested += op->acquire.contested;
@@ -342,7 +342,7 @@ void mutex_attempt_done(struct slot *slot)
 	struct claim *claim = &slot->claim;
 	const int64_t now_us = mutex_now_us(mutex);
 
-	/* Servers of a quorum may have stored the value only now, so count its expiry from now. */
+	/* A server of a quorum may have stored the value just now: count its expiry from now. */
 	if (op->leftover)
 		claim->lease = lease_make(now_us, op->ttl_ms * MS_US);
 	mutex_pending(mutex)->queue.answered_round = mutex->pending->queue.round;
@@ -431,7 +431,7 @@ static void note_free(struct mutex *mutex)
 		mutex_pending(mutex)->wait.rest_until_us = 0;
 	if (mutex->pending->n_onlookers)
 		mutex_pending(mutex)->onlook_us = 0;
-	/* Other hosts had their turn and released the mutex, so this daemon stops yielding. */
+	/* Another host has had the mutex and released it, so this daemon stops yielding. */
 	if (mutex->pending->wait.state == MUTEX_YIELDING)
 		mutex->fairness.yield_until_us = 0;
 }
@@ -442,7 +442,10 @@ void mutex_note_free(struct mutex *mutex)
 	mutex_try_again(mutex);
 }
 
-/* Counts a release at a quorum. Return: how long to leave the mutex to hosts that may be older */
+/*
+ * Counts another daemon's release at a quorum. Return: the delay before the next attempt, so that
+ * hosts that may have waited longer get the mutex first (spread.h)
+ */
 static int64_t spread_after_release(struct mutex *mutex)
 {
 	int64_t delay_us;
@@ -452,7 +455,7 @@ static int64_t spread_after_release(struct mutex *mutex)
 		return 0;
 	mutex->subscription->spread.n_releases++;
 	delay_us = spread_delay_us(&mutex->subscription->spread);
-	/* Hosts that came at the same time have counted the same releases. */
+	/* Add jitter: hosts that began to wait at the same time compute the same delay. */
 	return delay_us + command_jitter_us(mutex->table->env.entropy, delay_us);
 }
 
@@ -508,7 +511,7 @@ static void make_it_a_try(struct mutex *mutex, struct lock_request *request)
 		mutex_start_attempt(mutex);
 }
 
-/* Did the request wait mostly for the turns of other daemons, and not for a slow store? */
+/* Did the request spend most of its time waiting for other holders, and not for a slow store? */
 static bool is_put_off(const struct mutex *mutex, const struct lock_request *request)
 {
 	const int64_t yielded_us = mutex->fairness.yielded_us;
@@ -530,9 +533,9 @@ static bool is_locked_for(const struct mutex *mutex, const struct lock_request *
 	if (mutex->pending->wait.state == MUTEX_YIELDING)
 		return true;
 	/*
-	 * This daemon has the lock in shared mode. The request can share it as soon as the store
-	 * has extended it, so the mutex is not locked for the request. But until blocked_us, the
-	 * last holder may still use the lock, and a try is told that the mutex is locked.
+	 * This daemon has a shared claim, which a shared request can join as soon as the store has
+	 * extended the lease. So the mutex is not locked for that request. Exception: a try before
+	 * blocked_us, while the last holder may still use the lock.
 	 */
 	if (request->options.shared && mutex->first_slot.claim.shared &&
 	    !slot_awaits_writer(&mutex->first_slot) &&
@@ -567,8 +570,8 @@ static void wait_over(struct timer *timer)
 }
 
 /*
- * Does the open attempt count for new requests, too? Not if its command was written already, or if
- * the number of slots has changed since.
+ * May the open attempt also answer a request that arrives now? Not if its command was written to
+ * the store already, or if the number of slots has changed since the attempt began.
  */
 static bool is_in_time(const struct slot *attempt)
 {
@@ -599,7 +602,7 @@ void mutex_restore_waiter(struct mutex *mutex, struct lock_request *request, uin
 			  int64_t due_us)
 {
 	request->round = round;
-	if (!request->queued_us) /* not in the records of 0.3.0 */
+	if (!request->queued_us) /* release 0.3.0 did not save queued_us */
 		request->queued_us = request->arrived_us;
 	order_append(request);
 	timer_set(&mutex->table->timers, &request->timer, due_us);
@@ -664,7 +667,7 @@ void mutex_enqueue(struct mutex *mutex, struct lock_request *request)
 	} else if (mutex->leaving) {
 		request_answer(request, OUTCOME_UNKNOWN_MUTEX);
 	} else if (request_is_try(request) && is_taken_here(mutex, request)) {
-		/* A local client has the lock, unless the store lost it: compare it soon. */
+		/* The store may have lost the local client's lock, so check that lock soon. */
 		mutex_check_old(mutex);
 		request_answer(request, OUTCOME_ALREADY_LOCKED);
 	} else if (!queue_refuse_new(request)) {
@@ -687,6 +690,6 @@ void waiter_hung_up(struct lock_request *request)
 		request_answer(request, OUTCOME_CANCELLED);
 		return;
 	}
-	/* No attempt was answered since the request arrived, so it still gets the next answer. */
+	/* The store has not answered for this request yet: let its next answer decide. */
 	make_it_a_try(mutex, request);
 }

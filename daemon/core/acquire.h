@@ -2,12 +2,12 @@
 #ifndef REDMUTEXD_CORE_ACQUIRE_H
 #define REDMUTEXD_CORE_ACQUIRE_H
 /*
- * ACQUIRE: the attempts to get a mutex from the store, and how clients wait while other hosts have
- * it.
+ * ACQUIRE: the attempts to get a mutex from the store, and how clients wait while other hosts hold
+ * the mutex.
  *
  * Waiting clients cost the store next to nothing (promise 3): a message tells a daemon when to try,
  * so nobody has to poll. A daemon also looks at the key once a second, in case a message was lost.
- * In the queue of hosts (host_queue.h), only the first one looks that often.
+ * In the queue of hosts (host_queue.h), only the first host looks that often.
  */
 #include "core/state.h"
 
@@ -25,26 +25,26 @@ void watch_run(struct mutex *mutex, int64_t now_us);
 void mutex_start_attempt(struct mutex *mutex);
 /* Handles the answer to the ACQUIRE of a slot. */
 void mutex_attempt_done(struct slot *slot);
-/* Handles the answer to look_at_slots(), and sends the ACQUIRE of the shared lock. */
+/* Handles the answer to look_at_slots(): sends the shared ACQUIRE if the other slots are free. */
 void mutex_slots_looked_at(struct slot *slot);
-/* Starts an attempt now, or after the open one, since the mutex may be free. */
+/* The mutex may be free: starts an attempt for the waiters, now or after the open attempt. */
 void mutex_try_again(struct mutex *mutex);
-/* When to look again at a lock of another host. @op: the answer that found it locked */
+/* Microseconds until the next look at another host's lock. @op: the answer that found the lock */
 int64_t next_look_us(struct mutex *mutex, const struct store_op *op);
 /* Wakes the waiters after a cleanup or BREAK of this daemon has freed the mutex. */
 void mutex_note_free(struct mutex *mutex);
 /* Wakes the waiters after another daemon has freed the mutex, unless other hosts come first. */
 void mutex_hear_free(struct mutex *mutex);
-/* Makes waiters for other hosts start their next attempt within this time. */
+/* If clients wait for another host's lock, makes the next attempt start within within_us. */
 void mutex_look_within(struct mutex *mutex, int64_t within_us);
 /* Starts an attempt if clients wait and a slot is free. */
 void mutex_acquire_next(struct mutex *mutex);
 /* Handles an ACQUIRE whose waiting time is over. */
 void waiter_timed_out(struct lock_request *request);
-/* Adds a waiting request of the previous process. @round: the value of request->round there */
+/* Queues a waiter of the previous process again. @round: its request->round in that process */
 void mutex_restore_waiter(struct mutex *mutex, struct lock_request *request, uint32_t round,
 			  int64_t due_us);
-/* Sets the core's members of a new request. From now on the core has to answer it. */
+/* Initializes the core's members of a new request. From now on the core owes it an answer. */
 void request_init(struct mutex *mutex, struct lock_request *request, enum request_kind kind);
 /* Handles an ACQUIRE: answers it at once if that is possible, or puts it into the queue. */
 void mutex_enqueue(struct mutex *mutex, struct lock_request *request);

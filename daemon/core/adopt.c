@@ -10,7 +10,7 @@
 #include "core/slot.h"
 #include "util/alloc.h"
 
-/* The pause between two portions of removals, and the longest one while stores are behind. */
+/* The pause between two batches of removals, and its maximum while many commands are open. */
 #define REMOVAL_PAUSE_US (2 * MS_US)
 #define REMOVAL_PAUSE_MAX_US (20 * MS_US)
 
@@ -70,7 +70,7 @@ void table_remove_claim(struct table *table, struct mutex *mutex, const struct c
 	mutex_step(mutex, &(struct mutex_event){.kind = EVENT_CHANGED});
 }
 
-/* Begins a portion of the removals. Commands of clients would wait behind a long queue of them. */
+/* Starts one batch of removals. Starting all at once would delay the commands of clients. */
 static void remove_some(struct timer *timer)
 {
 	struct table *table = container_of(timer, struct table, removal_timer);
@@ -98,7 +98,7 @@ void table_remove_later(struct table *table, struct backlog *removals,
 	timer_set(&table->timers, &table->removal_timer, urgent->n > 0 ? 0 : from_us);
 }
 
-/* The slot that has this claim already, or a free one; NULL: the mutex is in use. */
+/* The slot that already has this claim, or else a free slot; NULL: the mutex is in use. */
 static struct slot *slot_for(struct mutex *mutex, const struct claim *claim)
 {
 	struct slot *slot = mutex_find_slot(mutex, claim->value);
@@ -124,7 +124,7 @@ static void take_claim(struct slot *slot, const struct claim *claim, const struc
 
 	slot->key_set = key_set_ref(mutex->key_set);
 	slot->claim = *claim;
-	/* The journal entry belongs to the shared lock, not to the claim: see lock_journal(). */
+	/* A shared lock keeps the journal entry (lock_journal()), so the claim needs a new one. */
 	if (claim->shared)
 		slot->claim.journal_cell = 0;
 	slot->claim.journal_cell = journal_cell(mutex, &slot->claim);
@@ -133,7 +133,7 @@ static void take_claim(struct slot *slot, const struct claim *claim, const struc
 		slot->claim.lease = lease_make(now_us, lock->lease.ttl_us);
 	slot->claim.unsettled |= store_is_quorum(mutex->key_set->store);
 	if (slot->claim.unsettled)
-		/* Distrust `settled`: it does not cover late commands of the previous process. */
+		/* Distrust store_op.settled: it ignores the previous process's commands. */
 		mutex->table->unsettled_until_us = now_us + STORE_UNSETTLED_US;
 	slot->claim.prolonged = true; /* the journal may lack the last renewal */
 	slot->claim.ttl_ms = claim->lease.ttl_us / MS_US;
@@ -160,7 +160,7 @@ struct lock *table_adopt(struct table *table, struct mutex *mutex, const struct 
 	copy->unreported = NULL; /* its ACQUIRE ended with the previous process */
 	if (CORE_FAULT(adopted_counted_anew))
 		copy->lease = slot->claim.lease;
-	/* The lock has lost its owner, so only its lease can end it. */
+	/* The owner is gone and only expiry ends the lock: replace its lease of years by ttl_ms. */
 	if (!lock->renew && lock->lease.ttl_us == LEASE_LASTING_MS * MS_US)
 		copy->lease = lease_make(now_us, mutex->section->settings.ttl_ms * MS_US);
 	copy->note = lock->note ? xstrdup(lock->note) : NULL;

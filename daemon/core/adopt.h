@@ -10,7 +10,7 @@
 struct backlog;
 
 /*
- * table_recall - the mutex of that name, with the keys that it had before the crash
+ * table_recall - find or create a mutex, and give it the keys that it had before the crash
  * @store: the store of the mutex before the crash
  * @n_slots: the mutex had at least this many slots; 0 and 1 are the same
  *
@@ -33,21 +33,21 @@ void table_remove_claim(struct table *table, struct mutex *mutex, const struct c
 			int64_t after_us);
 
 /*
- * table_remove_later - put off many removals and adoptions, and spread them over time
- * @removals: the table frees it; its take_over() calls table_remove_claim() or table_adopt()
+ * table_remove_later - schedule the removals and adoptions of a backlog, spread over time
+ * @removals: owned by the table; its take_over() calls table_remove_claim() or table_adopt()
  * @urgent: links to the entries that do not wait for @from_us; valid as long as @removals,
- *	whose take_over() counts them down
- * @from_us: when the table begins to take the others, 100 in a millisecond at most
+ *	whose take_over() decrements urgent->n
+ * @from_us: when the table begins to handle the other entries, at most 100 per millisecond
  *
- * An entry is taken at once when its mutex is looked up. An in-process store has lost its claims,
- * and a new configuration may give their keys to other mutexes. So these claims need entries of the
- * kind BACKLOG_KEY, too.
+ * An entry is handled at once when its mutex is looked up. A claim in an in-process store also
+ * needs an entry of the kind BACKLOG_KEY: the store lost the claim in the crash, and a new
+ * configuration may give its key to another mutex.
  */
 void table_remove_later(struct table *table, struct backlog *removals,
 			struct holder_backlog *urgent, int64_t from_us);
 
 /*
- * table_adopt - take over a lock
+ * table_adopt - take over a lock that the crashed process had granted
  * @lock: copied; the strings remain the caller's
  * @claim: the claim in the store under which the lock was granted
  *

@@ -21,14 +21,14 @@ void ahead_deinit(struct ahead *ahead)
 
 bool ahead_has_room(const struct ahead *ahead, uint32_t n_entries)
 {
-	/* Void records must leave room for those that are written at the switch. */
+	/* Void records take space, too. Keep half of the size limit for the switch of processes. */
 	return backlog_room(&ahead->index) >= n_entries && !ahead->w->failed &&
 	       record_offset(ahead->w) < RECORD_SIZE_MAX / 2;
 }
 
 uint32_t ahead_add(struct ahead *ahead, enum backlog_kind kind, const char *name, size_t at)
 {
-	/* A writer that has failed adds no text, and the upgrade is given up. */
+	/* After a write error the upgrade fails anyway, but backlog_add() needs a len above 0. */
 	const size_t len = ahead->w->failed ? 1 : record_offset(ahead->w) - at;
 
 	return backlog_add(&ahead->index, kind, span_of(name),

@@ -2,9 +2,10 @@
 #ifndef REDMUTEXD_CORE_AHEAD_H
 #define REDMUTEXD_CORE_AHEAD_H
 /*
- * Records that an upgrade writes ahead, while clients are served. Each mutex, and each key of an
- * in-process store, has an entry in an index, which becomes the backlog of the next process. When
- * one of them changes, its entry is outdated, and its records are written again.
+ * Records that an upgrade writes ahead of the switch to the next process, while clients are served.
+ * Each mutex, and each key of an in-process store, has an entry in an index, which becomes the
+ * backlog of the next process. When a mutex or key changes, its entry is outdated, and its records
+ * are written again.
  */
 #include "core/backlog.h"
 #include "util/record.h"
@@ -13,23 +14,23 @@ struct ahead {
 	struct record_writer *w;
 	struct backlog index;
 	/*
-	 * Owned: outdated records that are not void yet. ahead_void() changes the text later, since
-	 * another process may be reading it when a mutex changes.
+	 * Owned: the ranges of outdated records that ahead_void() has yet to mark as void. They are
+	 * not marked at once, since another process may be reading the records.
 	 */
 	struct backlog_range *outdated;
 	size_t n_outdated, outdated_size;
 };
 
-/* @w, @index: borrowed; the index is backlog_bytes(n_entries) zeros */
+/* @w, @index: borrowed; @index points to backlog_bytes(n_entries) zeroed bytes */
 void ahead_init(struct ahead *ahead, struct record_writer *w, void *index, uint32_t n_entries);
 void ahead_deinit(struct ahead *ahead);
 
-/* Can records with this number of entries and links be written? */
+/* Is there room for more records, and for n_entries more entries or links in the index? */
 bool ahead_has_room(const struct ahead *ahead, uint32_t n_entries);
-/* Adds an entry for the records from offset @at to the end of the text. Return: its number */
+/* Adds an entry for the records that were written from offset @at on. Return: its number */
 uint32_t ahead_add(struct ahead *ahead, enum backlog_kind kind, const char *name, size_t at);
 void ahead_outdate(struct ahead *ahead, uint32_t number);
-/* Makes the records of at most n outdated entries void. Return: whether more are left */
+/* Makes readers skip the records of at most n outdated entries. Return: whether more are left */
 bool ahead_void(struct ahead *ahead, size_t n);
 
 #endif

@@ -8,7 +8,7 @@
 
 #include "util/keyed_hash.h"
 
-/* Rises with each change of these two structs, or of the hash. */
+/* Increase this when struct backlog_index, struct backlog_entry or the hash function changes. */
 enum { INDEX_FORMAT = 1 };
 
 /* The buckets follow this struct, and the entries follow the buckets. */
@@ -18,14 +18,14 @@ struct backlog_index {
 	uint64_t key[2]; /* for the hashes of names */
 };
 
-/* An entry, or a link to one. */
+/* An entry, or a link from a holder to an entry. */
 struct backlog_entry {
-	struct backlog_range range; /* len is 0 in a link, and after the entry has left */
+	struct backlog_range range; /* len is 0 in a link, and in a removed entry */
 	union {
 		uint32_t hash;
-		uint32_t target; /* the number of a link's entry */
+		uint32_t target; /* in a link: the number of the entry that it points to */
 	};
-	uint32_t next; /* the older entry of the bucket, or link of the holder; 0: none */
+	uint32_t next; /* the bucket's next older entry, or the holder's next older link; 0: none */
 };
 
 static uint32_t n_buckets_for(uint32_t n)
@@ -59,7 +59,7 @@ void backlog_init(struct backlog *backlog, void *memory, uint32_t n)
 		.format = INDEX_FORMAT,
 		.size = n,
 		.n_buckets = n_buckets_for(n),
-		/* Derived from the key of this process: clients cannot predict it. */
+		/* Derived from this process's secret hash key, so clients cannot predict hashes. */
 		.key = {keyed_hash(" 0", 2), keyed_hash(" 1", 2)},
 	};
 	use_index(backlog, index);
@@ -86,7 +86,7 @@ uint32_t backlog_n_added(const struct backlog *backlog)
 	return backlog->index->n;
 }
 
-/* The highest bit is the kind, so that a name never takes an entry of the other kind. */
+/* The highest bit is the kind, so that a lookup never matches an entry of the other kind. */
 static uint32_t hash_of(const struct backlog *backlog, enum backlog_kind kind, struct span name)
 {
 	const uint32_t hash = (uint32_t)keyed_hash_with(backlog->index->key, name.at, name.len);
@@ -134,7 +134,7 @@ struct backlog_range backlog_remove(struct backlog *backlog, uint32_t number)
 	return range;
 }
 
-/* Return: false: the entry has left the backlog before. */
+/* Removes the entry and calls take_over(). Return: false: it was removed already, or is a link */
 static bool take(struct backlog *backlog, uint32_t number)
 {
 	if (backlog->entries[number].range.len == 0)

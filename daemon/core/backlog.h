@@ -4,11 +4,11 @@
 /*
  * Work on mutexes that the previous process has left, and that can wait: after an upgrade, loading
  * the quiet mutexes and the keys of an in-process store; after a crash, adopting or removing locks.
- * Doing it before the first client is served would take half a second. So each piece of work has an
- * entry in the backlog. An entry is taken when its name is looked up, when one of its holders ends,
- * or in the background.
+ * Doing this work before the first client is served would take half a second. So each piece of work
+ * has an entry in the backlog. To take an entry means to remove it and do its work. That happens
+ * when its name is looked up, when one of its holders ends, or in the background.
  *
- * The entries are in an index without pointers, so one process can make it and the next can use it.
+ * The entries are in an index without pointers, so the next process can use the same index.
  */
 #include <stdbool.h>
 #include <stddef.h>
@@ -22,11 +22,11 @@ struct backlog_range {
 	uint32_t at, len; /* len is above 0 */
 };
 
-/* Mutexes and keys may have the same names. */
+/* What the name of an entry refers to. A mutex and a key may have the same name. */
 enum backlog_kind { BACKLOG_MUTEX, BACKLOG_KEY };
 
 struct backlog {
-	/* Does the work of an entry, after it has left the backlog. */
+	/* Does the work of an entry that was just removed from the backlog. */
 	void (*take_over)(struct backlog *backlog, struct backlog_range range);
 	/* Frees the backlog, even if entries are left. */
 	void (*free)(struct backlog *backlog);
@@ -41,7 +41,7 @@ struct backlog {
 
 /* The size in bytes of an index for at most n entries. */
 size_t backlog_bytes(uint32_t n);
-/* Makes an empty backlog. @memory: borrowed; backlog_bytes(n) zeros */
+/* Makes an empty backlog. @memory: borrowed; backlog_bytes(n) zeroed bytes */
 void backlog_init(struct backlog *backlog, void *memory, uint32_t n);
 /* Uses an index that another process has made. Return: false: it is of another format */
 bool backlog_open(struct backlog *backlog, void *memory, size_t size);
@@ -54,26 +54,26 @@ uint32_t backlog_n_added(const struct backlog *backlog);
 uint32_t backlog_add(struct backlog *backlog, enum backlog_kind kind, struct span name,
 		     struct backlog_range range);
 /*
- * backlog_link - add a link from a holder to an entry, which takes the room of an entry
+ * backlog_link - link a holder to the entry with this number
  *
- * An entry can have many holders. The caller counts `of_holder->n` down when the entry is taken or
- * removed. Return: the number of the link
+ * A link needs as much room in the index as an entry. An entry can have many holders. The caller
+ * decrements `of_holder->n` when the entry is taken or removed. Return: the number of the link
  */
 uint32_t backlog_link(struct backlog *backlog, uint32_t number, struct holder_backlog *of_holder);
-/* Removes an entry without its work. Return: its range */
+/* Removes an entry without calling take_over(). Return: its range */
 struct backlog_range backlog_remove(struct backlog *backlog, uint32_t number);
 
 /*
- * Takes the entries of that name, and rarely one of another name with the same hash. Does nothing
- * inside take_over(), which looks up the name of its own entry.
+ * Removes the entries with this name (or, rarely, with the same hash), and calls take_over() for
+ * each. Does nothing if called from take_over(), which looks up the name of its own entry.
  */
 void backlog_take_name(struct backlog *backlog, enum backlog_kind kind, struct span name);
-/* Removes the entries that backlog_take_name() would take, and calls note() for each. */
+/* Removes the same entries as backlog_take_name(), but calls note() for each. */
 void backlog_remove_name(struct backlog *backlog, enum backlog_kind kind, struct span name,
 			 void (*note)(struct backlog *backlog, struct backlog_range range));
-/* Takes one entry of a holder. Return: false: none was left */
+/* Removes one entry linked to the holder, and calls take_over(). Return: false: none was left */
 bool backlog_take_linked(struct backlog *backlog, struct holder_backlog *of_holder);
-/* Takes at most n entries. Return: whether more are left */
+/* Removes at most n entries, and calls take_over() for each. Return: whether more are left */
 bool backlog_take(struct backlog *backlog, size_t n);
 
 #endif

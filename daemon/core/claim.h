@@ -3,7 +3,7 @@
 #define REDMUTEXD_CORE_CLAIM_H
 /*
  * A claim is a value of this daemon that a store has, or may still get. These functions apply the
- * effects of a lost command to it: in the running daemon, after an upgrade and after a crash.
+ * effects of a lost command to a claim: in the running daemon, after an upgrade and after a crash.
  */
 #include <stdbool.h>
 #include <stdint.h>
@@ -28,12 +28,12 @@ struct claim {
 	/* Number of the slot, from 1 on; 0: the mutex has no slots, or the number is not known. */
 	unsigned slot_no;
 	uint32_t journal_cell; /* journal entry of the value, see env.h; 0: none */
-	/* Number of local passes under this fence, see promise 9. */
+	/* How often the lock was passed to a local client under this fence, see promise 9. */
 	unsigned passes_in_lease;
-	struct lease lease; /* promised by the store; a lock under the claim has its own */
+	struct lease lease; /* promised by the store; each lock has a separate lease */
 	int64_t ttl_ms;	    /* ttl that the last command set, or that the next one will set */
 	int64_t fence;	    /* from the store; clients see another number, see FENCE_STEP */
-	/* When the command was sent whose answer last confirmed that the value is stored. */
+	/* The send time of the last command that confirmed that the store has the value. */
 	int64_t confirmed_us;
 	/* The end of the hold: other clients are kept out until then; 0: no hold. */
 	int64_t hold_until_us;
@@ -54,13 +54,13 @@ static inline bool claim_stands(const struct claim *claim)
 void claim_forget(struct claim *claim);
 /* Notes that a command which sets the expiry to ttl_ms was not answered. */
 void claim_note_late_command(struct claim *claim, int64_t ttl_ms, int64_t now_us);
-/* Notes that an ACQUIRE may still be carried out, so that its lease counts from now. */
+/* Notes that a lost ACQUIRE may still be carried out, and restarts the claim's lease at now_us. */
 void claim_note_unsettled(struct claim *claim, int64_t ttl_ms, int64_t now_us);
 /* Notes that no command from before sent_us can be carried out any more. */
 void claim_note_settled(struct claim *claim, int64_t sent_us);
 /* Shortens the lease: a command that was sent at sent_us may have set the expiry to ttl_ms. */
 void claim_cap(struct claim *claim, int64_t sent_us, int64_t ttl_ms);
-/* When the key has expired at the latest, if no EXTEND is open; CLOCK_NEVER: not known. */
+/* The time by which the key has expired, if no EXTEND is open; CLOCK_NEVER: not known. */
 int64_t claim_gone_us(const struct claim *claim);
 /* How much of the hold is left; 0: it is over. */
 int64_t claim_hold_left_us(const struct claim *claim, int64_t now_us);

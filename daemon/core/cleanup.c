@@ -12,7 +12,7 @@
 #define LEFTOVER_MIN_US (50 * MS_US)
 #define LEFTOVER_MAX_US (8 * SECOND_US)
 
-/* Makes the task findable by its string. */
+/* Adds the task to pending->strings, so that find_task() finds it by its lock string. */
 static void hash(struct task *task)
 {
 	HASH_ADD_KEYPTR(hh, mutex_pending(task->mutex)->strings, task->op.value,
@@ -20,7 +20,7 @@ static void hash(struct task *task)
 	task->is_hashed = true;
 }
 
-/* Return: a task that hash() has entered with this string; NULL: there is none. */
+/* Return: the task in pending->strings with this lock string; NULL: there is none. */
 static struct task *find_task(const struct mutex *mutex, const char *string)
 {
 	struct task *task;
@@ -99,16 +99,16 @@ static void retry_leftovers(struct task *task)
 
 	*backoff_us = *backoff_us ? min_us(2 * *backoff_us, LEFTOVER_MAX_US) : LEFTOVER_MIN_US;
 	at_us = now_us + *backoff_us;
-	/* Send one more RELEASE when late commands are ruled out: only its answer is final. */
+	/* Send a RELEASE as soon as no late command can arrive: only that answer is final. */
 	if (task->unsettled_until_us > now_us && task->unsettled_until_us <= at_us) {
 		at_us = task->unsettled_until_us;
-		/* Retry soon: a RELEASE of another cleanup may look like a leftover. */
+		/* Reset the back-off: another cleanup's RELEASE may cause a false `leftover`. */
 		*backoff_us = LEFTOVER_MIN_US;
 	}
 	task_set_timer(task, at_us);
 }
 
-/* Is the value gone for good? A late command could store it again. */
+/* Can the cleanup end? Not while a late command may store the value again. */
 static bool cleanup_is_over(const struct task *task)
 {
 	const struct store_op *op = &task->op;
@@ -124,7 +124,7 @@ static bool cleanup_is_over(const struct task *task)
 	if (op->verb == STORE_REST && task->key_set->n_keys > 1 &&
 	    (task->inherited || task->unsettled_until_us))
 		return false;
-	/* Some servers of a quorum may keep the value: go on until it has expired there. */
+	/* Some servers of a quorum may keep the value: retry until it has expired there. */
 	if (op->leftover)
 		return now_us >= task->until_us && now_us >= task->unsettled_until_us;
 	return (op->settled && !task->inherited && table_trusts_settled(task->mutex->table)) ||
@@ -188,7 +188,7 @@ static void cleanup_failed(struct task *task)
 	task->is_outdated = false;
 	task->command.repeated |= op->status == STORE_UNKNOWN;
 	task_answer(task, OUTCOME_UNAVAILABLE);
-	/* Do not retry: a client can repeat its RELEASE, and an expired value is gone. */
+	/* Give up if the value has expired, or is foreign: then the client can retry by itself. */
 	if (task->foreign || (now_us >= task->until_us && !task->unsettled_until_us)) {
 		task_free(task);
 		return;
@@ -202,7 +202,7 @@ bool cleanup_replied(struct task *task)
 	const bool removed = task->op.status == STORE_OK && !task->op.release.quiet &&
 			     task_is_at_current_keys(task);
 
-	/* If the command is repeated, the value may have kept others out for a while. */
+	/* Only the first RELEASE is quiet: by a retry, the value may have made others wait. */
 	task->op.release.quiet = false;
 	if (op_is_answered(&task->op))
 		cleanup_answered(task);

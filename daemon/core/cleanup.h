@@ -5,7 +5,7 @@
 #include "core/task.h"
 
 /*
- * Removes the value of a claim, and repeats that until the store has confirmed it.
+ * Removes the value of a claim from the store, and retries until the store confirms the removal.
  * @not_before_us: when to begin; 0: now. @until_us: when the value has expired in any case
  */
 struct task *cleanup_start(struct mutex *mutex, const struct claim *claim, int64_t not_before_us,
@@ -14,8 +14,8 @@ struct task *cleanup_start(struct mutex *mutex, const struct claim *claim, int64
 void cleanup_start_inherited(struct mutex *mutex, const struct claim *claim, int64_t not_before_us);
 /*
  * Starts a cleanup for a value that some servers may still have: see store_op.leftover.
- * @quiet: for an attempt that got no majority. The removal wakes nobody, since each waiter that it
- *	woke would leave such a value in turn.
+ * @quiet: for an attempt that got no majority. The removal wakes no waiters, since their attempts
+ *	would leave new leftovers.
  */
 void cleanup_leftovers(struct mutex *mutex, const struct claim *claim, int64_t until_us,
 		       bool quiet);
@@ -24,7 +24,7 @@ void cleanup_release_foreign(struct mutex *mutex, struct lock_request *request);
 /* Handles the answer to a cleanup. May free the task. Return: whether a value was removed. */
 bool cleanup_replied(struct task *task);
 /*
- * Makes the cleanup of this value send another command, if its open one was sent before since_us.
+ * Makes the cleanup of this value repeat its open command, if that was sent before since_us.
  * Return: false: the value has no cleanup
  */
 bool cleanup_repeat(struct mutex *mutex, const char *value, int64_t since_us);

@@ -18,7 +18,7 @@
 struct clock {
 	/* Microseconds since an arbitrary moment. Never goes back, and includes time in suspend. */
 	int64_t (*now_us)(struct clock *clock);
-	int64_t stopped_us; /* the time while clock_stop() is in effect; 0: the clock runs */
+	int64_t stopped_us; /* the frozen time after clock_stop(); 0: the clock runs */
 };
 
 struct entropy {
@@ -44,8 +44,8 @@ static inline int64_t clock_now_us(struct clock *clock)
 
 /*
  * Stops the clock while one event is handled: a request line, an answer or a timer. So all
- * functions agree on whether a lease is over, and reading the clock costs little. Return: false: a
- * calling function has stopped it already; true: call clock_go_on() afterwards
+ * functions agree on whether a lease is over, and reading the clock costs little. Return: true:
+ * call clock_go_on() afterwards; false: the clock was stopped already
  */
 static inline bool clock_stop(struct clock *clock)
 {

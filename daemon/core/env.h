@@ -8,24 +8,25 @@
 #include "core/view.h"
 
 /*
- * The journal is a file that survives a crash. The core reports each value before the command that
- * may store it, and again when the store has confirmed that the value is gone. The next start
- * adopts or removes what is left.
+ * The journal is a file that survives a crash. The core notes each value there before it sends a
+ * command that may store the value, and drops the entry when the store has confirmed that the value
+ * is gone. The next start adopts or removes the values that still have an entry.
  */
 struct journal;
 
 struct journal_class {
 	/*
-	 * `value` may be stored from now on. With `shared` it is a member of a shared lock. Return:
-	 * its entry, for the other functions; 0: the journal is full, which is no error.
+	 * Adds an entry for `value`, which the store may have from now on. @shared: the value is a
+	 * member of a shared lock. Return: the entry, for the other functions; 0: the journal is
+	 * full, which is no error.
 	 */
 	uint32_t (*claim)(struct journal *journal, const struct mutex *mutex, const char *value,
 			  bool shared);
-	/* A lock was granted under the claim of this entry, or its owner or lease changed. */
+	/* Notes a lock under this entry's claim: it is new, or its owner or lease has changed. */
 	void (*grant)(struct journal *journal, uint32_t journal_cell, const struct lock *lock);
-	/* The value of this entry is not stored any more. */
+	/* Removes the entry, since the store does not have its value any more. */
 	void (*drop)(struct journal *journal, uint32_t journal_cell);
-	/* No client holds the lock of this entry any more. The value may still be stored. */
+	/* Notes that no client holds this entry's lock any more. The store may keep the value. */
 	void (*revoke)(struct journal *journal, uint32_t journal_cell);
 };
 

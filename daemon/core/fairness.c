@@ -7,7 +7,7 @@
 #include "core/clock.h"
 #include "core/fault.h"
 
-/* How long another daemon is believed to wait after its message. */
+/* After another daemon has asked for the mutex, assume for this time that it still waits. */
 #define CONTENDER_US (3 * SECOND_US)
 /* How long this daemon leaves the mutex to others after a release. */
 #define YIELD_US (100 * MS_US)
@@ -54,7 +54,7 @@ void fairness_note_taken(struct fairness *fairness)
 {
 	if (!fairness->pausing)
 		return;
-	/* Nobody took the mutex during the pause, so the next pause comes after a longer time. */
+	/* Nobody took the mutex during the pause, so double the time until the next pause. */
 	fairness->pause_after_us =
 		min_us(2 * max_us(fairness->pause_after_us, PAUSE_AFTER_US), PAUSE_AFTER_MAX_US);
 	fairness->pausing = false;
@@ -72,10 +72,10 @@ void fairness_note_others(struct fairness *fairness)
 void fairness_note_freed(struct fairness *fairness, enum fair_choice choice, int64_t now_us)
 {
 	fairness->busy_us = 0;
-	/* Count local passes from 0 again if other daemons get a turn now, or if none waits. */
+	/* Reset the count of local grants if others get a chance now, or if no daemon waits. */
 	if (choice != FAIR_LOCAL || !fairness_is_contended(fairness, now_us))
 		fairness->passes_in_row = 0;
-	/* Hosts in the queue need no head start: the store gives them their turn. */
+	/* Do not yield to hosts in the queue of hosts: the store keeps the key for their turn. */
 	if (choice == FAIR_LOCAL ||
 	    (choice == FAIR_REMOTE && !fairness_has_outsider(fairness, now_us)))
 		return;

@@ -2,9 +2,9 @@
 #ifndef REDMUTEXD_CORE_FAIRNESS_H
 #define REDMUTEXD_CORE_FAIRNESS_H
 /*
- * Fairness between hosts (promise 7). Other daemons that wait get their turn after a number of
- * local passes. Programs that poll the store cannot say that they wait. So if local clients use a
- * mutex without a break, this daemon leaves it free for a moment now and then.
+ * Fairness between hosts (promise 7). Other daemons that wait get the mutex after a limited number
+ * of grants to local clients. Programs that poll the store cannot say that they wait. So if local
+ * clients use a mutex without a break, this daemon leaves it free briefly now and then.
  */
 #include <stdbool.h>
 #include <stdint.h>
@@ -20,11 +20,11 @@ struct fairness {
 	int64_t pause_after_us;
 	/* Until this time, this daemon leaves the mutex to other hosts; 0: it may acquire it. */
 	int64_t yield_until_us;
-	/* Before this time, requests waited for other hosts; after it, for the store. */
+	/* When requests last waited for other holders. Any wait after that is for the store. */
 	int64_t yielded_us;
 };
 
-/* The next holder of a mutex after a local one. */
+/* Who gets the mutex next, after a local client has released it. */
 enum fair_choice {
 	FAIR_LOCAL,  /* the next local client */
 	FAIR_REMOTE, /* other daemons, which are known to wait */
@@ -35,9 +35,9 @@ enum fair_choice fairness_choose(const struct fairness *fairness, uint32_t hando
 				 int64_t now_us);
 /* Is another daemon believed to wait? */
 bool fairness_is_contended(const struct fairness *fairness, int64_t now_us);
-/* Is a daemon believed to wait that the queue of hosts does not serve? */
+/* Is another daemon believed to wait outside the queue of hosts? */
 bool fairness_has_outsider(const struct fairness *fairness, int64_t now_us);
-/* Does this daemon leave the mutex to other daemons for now? */
+/* Does this daemon hold back its attempts for now, so that others can get the mutex? */
 bool fairness_is_yielding(const struct fairness *fairness, int64_t now_us);
 
 void fairness_note_contender(struct fairness *fairness, int64_t now_us);

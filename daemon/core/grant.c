@@ -13,7 +13,7 @@
 #include "util/alloc.h"
 #include "util/histogram.h"
 
-/* How long nobody can join a shared lock when other hosts are to get their turn. */
+/* How long a shared lock stays closed to new clients, so that other hosts can get the mutex. */
 #define EMPTYING_US (500 * MS_US)
 /* How long a claim is kept for a client that sends ACQUIRE directly after its RELEASE. */
 #define RETURN_US MS_US
@@ -71,7 +71,7 @@ static struct lease lease_from_now(const struct mutex *mutex, const struct lock_
 	return lease_make(mutex_now_us(mutex), request_ttl_ms(mutex, request) * MS_US);
 }
 
-/* The next holder of the mutex after the present local ones. */
+/* Who gets the mutex after its present local holders: a local client, other hosts, or nobody. */
 static enum fair_choice next_choice(const struct mutex *mutex)
 {
 	return fairness_choose(&mutex->fairness, mutex->section->settings.handoff_limit,
@@ -84,9 +84,9 @@ bool slot_awaits_writer(const struct slot *slot)
 	const struct lock_request *writer = TAILQ_FIRST(&queue->alone);
 
 	/*
-	 * The announcement of a local writer hides those of other hosts. So a request that has
-	 * passed that writer, as by its priority, waits until a renewal has looked without
-	 * announcing.
+	 * While this daemon announces its own writer, the store cannot show whether writers of
+	 * other hosts wait, too. So a request that has overtaken the local writer (by priority, for
+	 * example) waits until a renewal without the announcement has checked that.
 	 */
 	return slot->writer_elsewhere || (slot->writer_announced && writer &&
 					  writer->arrived_us < queue_first(queue)->arrived_us);
@@ -103,15 +103,15 @@ static bool is_open(const struct slot *slot)
 
 /*
  * When new clients can join the shared lock again. They are kept out so that the claim ends with
- * its present holders, and other hosts get a turn. The time is limited, since one holder may keep
- * its lock for long.
+ * its present holders, and other hosts can get the mutex. The time is limited, since one holder may
+ * keep its lock for long.
  */
 static int64_t reopens_us(const struct slot *slot)
 {
 	return TAILQ_FIRST(&slot->locks)->granted_us + EMPTYING_US;
 }
 
-/* Is the shared lock closed to new clients for now, so that other hosts get their turn? */
+/* Is the shared lock closed to new clients for now, so that other hosts can get the mutex? */
 static bool is_emptying(const struct slot *slot)
 {
 	return slot->n_locks > 0 && mutex_now_us(slot->mutex) < reopens_us(slot) &&
@@ -202,7 +202,7 @@ static enum keep_reason keep_reason(const struct slot *slot)
 		       : KEEP_NOT;
 }
 
-/* Lets the claim linger for as long as the reason asks. KEEP_NOT: only until blocked_us. */
+/* Lets the claim linger: for linger_ms (KEEP_LINGER), until blocked_us (KEEP_NOT), or RETURN_US. */
 static void keep(struct slot *slot, enum keep_reason reason)
 {
 	const int64_t us = reason == KEEP_LINGER ? slot->mutex->section->settings.linger_ms * MS_US
@@ -257,7 +257,7 @@ static bool lease_suffices(const struct slot *slot, const struct lock_request *r
 	       (hold_us == 0 || mutex_now_us(mutex) + hold_us <= claim->lease.end_us);
 }
 
-/* Is enough of the lease left for another local holder? */
+/* Can the claim serve another local holder? That takes a third of its lease, and a spare fence. */
 static bool is_fresh(const struct slot *slot)
 {
 	const struct claim *claim = &slot->claim;
@@ -292,14 +292,14 @@ static enum next_action next_without_waiter(const struct slot *slot)
 		return mutex_now_us(slot->mutex) < slot->linger_us ? NEXT_KEEP : NEXT_RELEASE;
 	if (keep_reason(slot) == KEEP_NOT)
 		return NEXT_RELEASE;
-	/* A value that the last holder knows is of no use for the next one. */
+	/* The last holder knows the value unless it is internal, so the next needs a new one. */
 	return slot->state == MUTEX_HELD && !slot->claim.internal ? NEXT_REPLACE : NEXT_KEEP;
 }
 
 /*
- * The state of the slot tells why nobody holds the claim: the store has just given it (ACQUIRING,
- * HANDING_ON), its last holder has released it (HELD), or it was kept (LINGERING). The first row
- * that applies counts:
+ * The state of the slot tells why nobody holds the claim: the claim is new (ACQUIRING, HANDING_ON),
+ * its last holder has released it (HELD), or it was kept (LINGERING). The first matching row
+ * decides:
  *
  *	the claim is unwanted (see struct slot)				RELEASE
  *	the last holder may still use the lock				WAIT
@@ -362,7 +362,7 @@ static void grant_first(struct slot *slot)
 		return;
 	}
 	if (claim->internal && (!is_new(slot) || !is_made_for(slot, first))) {
-		/* The lock gets its own lease. If needed, renewals extend that of the claim. */
+		/* The lock's lease starts now. If the claim's lease is shorter, it is renewed. */
 		claim->passes_in_lease += !is_new(slot);
 		lease = lease_from_now(mutex, first);
 	}
@@ -383,8 +383,8 @@ static void replace(struct slot *slot)
 }
 
 /*
- * The next holder after the release. A pause for programs that poll is needed only if this daemon
- * would acquire the mutex again at once. Otherwise the mutex is free for them anyway.
+ * Who gets the mutex after the release. A pause for programs that poll is needed only if this
+ * daemon would acquire the mutex again at once. Otherwise the mutex is free for them anyway.
  */
 static enum fair_choice choice_after_release(const struct slot *slot)
 {
@@ -426,7 +426,7 @@ static void proceed(struct slot *slot)
 		break;
 	case NEXT_RELEASE:
 		slot->choice = choice_after_release(slot);
-		/* Until now, requests waited because of is_emptying(), not for the store. */
+		/* So far, requests waited because the shared lock was closed, not for the store. */
 		if (slot->claim.shared && slot->choice != FAIR_LOCAL)
 			mutex_note_put_off(slot->mutex);
 		slot_start_release(slot);
@@ -441,7 +441,7 @@ void mutex_proceed(struct mutex *mutex)
 	TAILQ_FOREACH (slot, &mutex->slots, entry) {
 		if (!slot_is_unheld(slot))
 			continue;
-		/* Cancel the first requests of the queue if their clients have gone. */
+		/* Called for its side effect: cancels first waiters whose owners are gone. */
 		mutex_first_waiter(mutex);
 		proceed(slot);
 	}
@@ -461,7 +461,7 @@ void slot_release_lock(struct lock *lock, struct lock_request *request)
 		request_answer(request, OUTCOME_OK); /* other clients still share it */
 }
 
-/* Notifies the holder of a release by another client. */
+/* Tells the lock's acquirer if another client has released the lock. */
 static void notify_released(struct lock *lock, const struct lock_request *request)
 {
 	if (request->from && lock->acquirer && request->from != lock->acquirer &&
@@ -485,7 +485,7 @@ static void outlive_holder(struct slot *slot)
 	}
 	if (!claim->internal)
 		cleanup_note_revoked(mutex, claim->value, lease_gone_us(&claim->lease));
-	/* The key has expired, unless it was prolonged or a late command may store it again. */
+	/* No cleanup is needed, unless the key may outlast the lease or be stored again. */
 	slot_drop_claim(slot, (!slot_may_outlast_lease(slot) && !claim->unsettled) ||
 				      CORE_FAULT(prolonged_key_left));
 	slot_end(slot);
@@ -499,7 +499,7 @@ static void lock_lose(struct lock *lock, enum lost_reason reason)
 	const int64_t free_us = lock->lease.from_us + lock->lease.ttl_us;
 
 	if (!claim->internal && lease_left_us(&claim->lease, free_us) > 0) {
-		/* Do not wait for the end of the claim's lease: a cleanup removes the claim. */
+		/* The key would outlast this lock: have a cleanup remove it when the lock ends. */
 		claim->lease = lock->lease;
 		claim->prolonged = true;
 	}
@@ -528,7 +528,7 @@ void slot_lose(struct slot *slot, enum lost_reason reason)
 		slot_remove_claim(slot);
 	else
 		slot_drop_claim(slot, true);
-	/* A server that lost a lock may have lost fences, too: have the fence counter checked. */
+	/* A server that lost a lock may have lost fences, too: check the counter next time. */
 	slot->mutex->fence_origin = 0;
 	fairness_note_others(&slot->mutex->fairness);
 	slot_end(slot);
@@ -591,8 +591,8 @@ void lock_release(struct mutex *mutex, struct lock_request *request)
 /* ------------------------------------------------------------------ replies to REPLACE */
 
 /*
- * Forgets the old value after a REPLACE, or the new one after a failed REPLACE. Starts a cleanup if
- * the store may still have it. @gone_us: when the value has expired
+ * Forgets the value that a REPLACE left unused: the old one, or after a failure the new one. Starts
+ * a cleanup if the store may still have it. @gone_us: the time by which the value expires
  */
 static void forget_value(struct slot *slot, struct claim *claim, int64_t gone_us)
 {
@@ -707,7 +707,7 @@ void slot_replace_done(struct slot *slot)
 
 /* ------------------------------------------------------------------ replies to RELEASE */
 
-/* Lets the daemons that wait at a quorum try first: this one has just had its turn. */
+/* Delays the next attempt at a quorum, so that the other waiting daemons can try first. */
 static void yield_to_older(struct mutex *mutex, const struct store_op *op)
 {
 	const int64_t delay_us = spread_delay_us(&(struct spread){.n_others = op->contenders});

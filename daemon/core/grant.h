@@ -8,13 +8,13 @@
 #include "core/state.h"
 
 /*
- * When clients can join a shared lock again that is closed to give other hosts a turn; CLOCK_NEVER:
- * it is not closed, or no client waits to join it.
+ * A shared lock closes to new clients for a while, so that other hosts can get the mutex. Return:
+ * when it opens again; CLOCK_NEVER: it is not closed, or no client waits to join it
  */
 int64_t slot_reopens_us(const struct slot *slot);
-/* Is the shared claim's lease too short for this request? */
+/* Would the lease that the request asks for end later than the lease of the shared claim? */
 bool slot_lacks_time(const struct slot *slot, const struct lock_request *request);
-/* Is the shared lock closed, since a writer waits on another host, or may do so? */
+/* Is the shared lock closed to new clients because a writer may be waiting on another host? */
 bool slot_awaits_writer(const struct slot *slot);
 /* Grants the shared lock to all clients that can join it now. */
 void slot_share_out(struct slot *slot);
@@ -25,10 +25,10 @@ enum next_action {
 	NEXT_REPLACE, /* the claim gets a new value, for the first request in the queue */
 	NEXT_KEEP,    /* the claim is kept for a client that may come soon */
 	NEXT_RELEASE, /* the claim is removed from the store */
-	NEXT_WAIT,    /* nothing, while the last holder may still use the lock */
+	NEXT_WAIT,    /* nothing happens yet: the last holder may still use the lock */
 };
 
-/* Has no side effects. The comment above the definition lists the rules. */
+/* Decides what happens to a claim without a holder, and changes nothing. Rules: see grant.c. */
 enum next_action next_action(const struct slot *slot);
 /* Carries out next_action() for each claim without a holder. */
 void mutex_proceed(struct mutex *mutex);
@@ -40,7 +40,7 @@ bool slot_stays_here(const struct slot *slot);
 void slot_release_lock(struct lock *lock, struct lock_request *request);
 /* Handles the loss of the claim: ends all its locks and notifies their holders. */
 void slot_lose(struct slot *slot, enum lost_reason reason);
-/* Handles what is due for a lock: its end, a renewal, or a notification. */
+/* Handles the timer of a lock: ends the lock, renews it, or warns its holder of the expiry. */
 void lock_run_due(struct lock *lock);
 /* Handles a RELEASE. */
 void lock_release(struct mutex *mutex, struct lock_request *request);

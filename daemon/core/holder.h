@@ -3,8 +3,8 @@
 #define REDMUTEXD_CORE_HOLDER_H
 /*
  * Locks and their holders. The owner of a lock is the connection or process with which the lock
- * ends. The acquirer is the session that sent the ACQUIRE, and is notified of a loss. Often both
- * are the same.
+ * ends. The acquirer is the session that sent the ACQUIRE, and is notified of a loss. Often one
+ * session is both.
  */
 #include <stdbool.h>
 #include <stdint.h>
@@ -52,12 +52,12 @@ struct holder_backlog {
 	uint32_t first, n;
 };
 
-/* Part of a session or a watched process. The table has one for HOLDER_NOBODY. */
+/* Embedded in each session and each watched process. table->nobody is the one of HOLDER_NOBODY. */
 struct holder {
 	const struct holder_class *class;
 	enum holder_kind kind;
 	pid_t pid; /* HOLDER_PID */
-	/* HOLDER_PID: the start time, since pids are used again, see proc(5) */
+	/* HOLDER_PID: the start time of the process (proc(5)), to detect a reused pid */
 	uint64_t born;
 	TAILQ_HEAD(, lock) owned;    /* locks that end with this holder */
 	TAILQ_HEAD(, lock) acquired; /* locks whose loss this session is told of */
@@ -86,14 +86,14 @@ struct lock {
 	/* The holder was told that the lock is about to end, and no renewal has succeeded since. */
 	bool expiring_sent;
 	bool shared; /* held in shared mode */
-	/* The holder was notified that the daemon stops; the lock stays for a moment. */
+	/* The holder was told LOST_SHUTDOWN. The lock is kept a moment longer, then released. */
 	bool dead;
 	uint8_t slot_no; /* as reported to clients, from 1 on; 0: the mutex has no slots */
 	/* The journal entry of a shared lock that can outlive its connection; 0: none. */
 	uint32_t journal_cell;
 	struct credentials credentials;
 	int64_t fence;	    /* the number that clients see; 0: the mutex has no fences */
-	struct lease lease; /* the holder's; that of the claim may be longer */
+	struct lease lease; /* of this lock; the claim's lease may be longer */
 	int64_t granted_us;
 	int64_t hold_until_us;	 /* end of the hold: others are kept out until then; 0: no hold */
 	char *note;		 /* owned; NULL: none */
@@ -101,18 +101,21 @@ struct lock {
 	struct holder *acquirer; /* NULL: that session has ended */
 	/* The ACQUIRE, until its answer is delivered; then NULL. */
 	struct lock_request *unreported;
-	struct timer timer;	   /* for its end, renewal or notice */
-	struct shared_lock *index; /* of a shared lock: its entry in the mutex's index */
+	struct timer timer;	   /* for its end, renewal or expiry warning */
+	struct shared_lock *index; /* shared lock: its entry in mutex->shared_locks */
 	TAILQ_ENTRY(lock) slot_entry;
 	TAILQ_ENTRY(lock) owned_entry;
 	TAILQ_ENTRY(lock) acquired_entry;
 };
 
-/* Adds the lock to the list of its owner and, unless it is NULL, to that of its acquirer. */
+/* Adds the lock to the lists of its owner and its acquirer. @acquirer: may be NULL */
 void lock_tie(struct lock *lock, struct holder *owner, struct holder *acquirer);
 /* Removes the lock from the list of its acquirer. */
 void lock_forget_acquirer(struct lock *lock);
-/* Removes the lock from both lists. Calls the owner's idle() if it was the owner's last lock. */
+/*
+ * Removes the lock from the lists of its owner and its acquirer. Calls the owner's idle() if the
+ * owner has no lock left.
+ */
 void lock_untie(struct lock *lock);
 
 #endif

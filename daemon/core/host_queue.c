@@ -9,12 +9,12 @@
 
 /* After this time, a turn or a gap is certainly over. */
 #define TURN_OVER_US ((STORE_TURN_MS + 10) * MS_US)
-/* How long a daemon outside the queue is believed to wait after its message. */
+/* After a daemon outside the queue has asked for the mutex, assume for this time that it waits. */
 #define OUTSIDER_US (2 * SECOND_US)
 
 /*
- * The most turns that a guard gives in a row. Hosts that can't use their turns, as with fewer slots
- * after a reload, must not keep it busy for ever.
+ * The most turns that a guard gives in a row. Hosts that cannot use their turns (for example, after
+ * a reload to fewer slots) must not keep the guard busy for ever.
  */
 enum { GUARD_TURNS_MAX = 100 };
 
@@ -48,16 +48,16 @@ static bool is_gap_wanted(const struct mutex *mutex)
 	return mutex->subscription && mutex_now_us(mutex) < mutex->subscription->entry.outsider_us;
 }
 
-/* Can the next host use the key that this RELEASE frees? Not a slot that a reload has removed. */
+/* Can the next host use the key that this RELEASE frees? Not if a reload has removed the slot. */
 static bool can_pass_on(const struct slot *slot, const struct store_op *op)
 {
 	return !op->slots.n && slot->claim.slot_no <= mutex_n_slots(slot->mutex);
 }
 
 /*
- * The time by which the store orders this host: the arrival of its first waiter. If a younger one
- * has passed that waiter, the younger one's time counts. Otherwise one old waiter with a low
- * priority would get this host all turns, for as long as others pass it.
+ * The time by which the store orders this host: the arrival of its first waiter. If a later request
+ * has overtaken that waiter, the later arrival counts. Otherwise one old waiter with a low priority
+ * would win every turn for this host, for as long as other requests overtake it.
  */
 static int64_t entry_time_us(const struct queue *queue)
 {
@@ -84,7 +84,7 @@ void host_queue_prepare(struct slot *slot, struct store_op *op)
 	case STORE_RELEASE:
 		if (!can_pass_on(slot, op))
 			return;
-		/* The next local waiter may be older than those of other hosts. */
+		/* Enter the queue now: the next local waiter may be older than other hosts'. */
 		queuing->enter = host_queue_may_enter(mutex) && !mutex->next_key_set;
 		queuing->expected = mutex->fairness.queued_us != 0;
 		break;
@@ -114,7 +114,7 @@ static struct task *serve_new(struct mutex *mutex)
 	return task;
 }
 
-/* Plans to serve the next host when the turn that was just given is over. */
+/* Schedules a SERVE for the end of the turn just given, in case its host does not use the turn. */
 static void guard(struct mutex *mutex, unsigned n_turns)
 {
 	struct task *task = mutex->pending->guard;
@@ -127,7 +127,7 @@ static void guard(struct mutex *mutex, unsigned n_turns)
 	task_submit_at(task, mutex_now_us(mutex) + TURN_OVER_US);
 }
 
-/* Notes whether other hosts wait. A message that came after the command was sent is newer. */
+/* Notes from an answer whether other hosts wait. A message newer than the command overrides it. */
 static void note_others(struct mutex *mutex, const struct command *command)
 {
 	const struct store_queued *queued = &command->op->queued;
@@ -160,7 +160,7 @@ void host_queue_probe(struct mutex *mutex)
 		task_submit(serve_new(mutex));
 }
 
-/* Is an attempt open, or will one follow by itself? */
+/* Is an attempt open, or planned, or due after the open release? */
 static bool will_attempt(const struct mutex *mutex)
 {
 	const struct slot *slot;
@@ -210,7 +210,7 @@ void host_queue_note_answer(struct slot *slot)
 		entry->called = false;
 		return;
 	}
-	/* Messages take another connection, so one may have overtaken this answer. */
+	/* Messages use another connection, so a TURN or FIRST may be newer than this answer. */
 	entry->is_overtaken = entry->called || entry->told_first_us >= slot->main.sent_us;
 	if (entry->is_overtaken)
 		entry->position = 1;
@@ -220,7 +220,7 @@ void host_queue_note_contenders(struct mutex *mutex, const struct store_op *op)
 {
 	if (op->contenders <= 0 || mutex->section->settings.linger_ms > 0)
 		return;
-	/* A daemon that listens hears of those outside the queue by their messages. */
+	/* With a subscription, WANT messages already reveal the daemons outside the queue. */
 	if (!hears_turns(mutex))
 		fairness_note_contender(&mutex->fairness, mutex_now_us(mutex));
 	else if (op->verb != STORE_RELEASE)
@@ -262,8 +262,8 @@ int64_t host_queue_look_us(const struct mutex *mutex, const struct store_op *op,
 	if (position <= 1 || (op->kind == STORE_KIND_SHARED && !op->shared))
 		return usual_us;
 	/*
-	 * The hosts before this one may have ended, and no message says that a key has expired.
-	 * After a turn, however, its guard serves the next host.
+	 * Check soon after the key expires: no message announces that, and the hosts ahead may have
+	 * ended. An expired turn needs no such check: its guard serves the next host.
 	 */
 	if (position < STORE_POSITION_FAR && op->pttl_ms >= 0 &&
 	    !store_other_is_turn(op->acquire.other))

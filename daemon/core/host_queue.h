@@ -6,29 +6,31 @@
  * store, ordered by the arrival of its first waiter. A grant costs the same with any number of
  * hosts:
  *
- * - A waiter is refused: the daemon subscribes, and enters with its next attempt.
- * - A lock is released: the store takes the first host out, keeps the key for it (a turn), and
- *   tells it so. It also tells the next host that it is the first now.
+ * - A waiter is refused: the daemon subscribes, and enters the queue with its next attempt.
+ * - A lock is released: the store removes the first host from the queue, keeps the key for that
+ *   host (a turn), and notifies it. The store also tells the next host that it is first now.
  * - The turn comes: an attempt replaces the turn by a lock.
  * - The waiters give up: the daemon leaves the queue, and passes its turn on.
  * - A host has ended: nobody listens to its channel, so the store drops its entry, at its turn or
  *   when another host finds it at the head.
- * - A host is silent: its turn expires. The first host looks then. So does the daemon that gave the
- *   turn (the guard), since the first may be silent, too.
- * - The holder has died: the first host looks when the lease ends, the others less often.
- * - The queue is lost: the daemon that enters an empty queue says so, and all enter again.
+ * - A host is silent: its turn expires, and the host that is first now checks the key. So does the
+ *   daemon that gave the turn (the guard), since that host may be silent, too.
+ * - The holder has died: the first host checks the key when the lease ends, the others less often.
+ * - The queue is lost: a daemon that enters an empty queue publishes that, and the other waiting
+ *   daemons enter again.
  *
  * Programs that poll, and daemons before release 0.4.0, do not enter the queue. For them it has a
- * gap every few seconds, in which the key stays free. They take a turn for a lock, and wait.
+ * gap every few seconds, in which the key stays free. A turn looks like a lock to them, so they
+ * wait.
  *
  * The queue decides the order only. Exclusion depends on the lock's key alone, so a message or an
  * entry that is lost or late costs no more than time.
  */
 #include "core/state.h"
 
-/* Can the daemon enter the queue for its first waiter? It must hear when its turn comes. */
+/* Can the daemon enter the queue for its first waiter? It needs a subscription to hear its turn. */
 bool host_queue_may_enter(const struct mutex *mutex);
-/* Sets op->queuing for the command of a slot, which is sent next. */
+/* Sets op->queuing in the command that the slot is about to send. */
 void host_queue_prepare(struct slot *slot, struct store_op *op);
 /* Notes what the answer to the command of a slot says about the queue. */
 void host_queue_note_answer(struct slot *slot);
@@ -39,11 +41,11 @@ void host_queue_note_message(struct mutex *mutex, enum store_message message);
 /* The daemon's position in the queue, from 1 on; 0: it is not in the queue. */
 unsigned host_queue_position(const struct mutex *mutex);
 /*
- * How long to wait for the turn before the next attempt, after this one was refused.
- * @usual_us: the time for a daemon outside the queue
+ * The delay from the refused attempt @op to the next attempt, unless the turn comes earlier.
+ * @usual_us: the delay for a daemon outside the queue
  */
 int64_t host_queue_look_us(const struct mutex *mutex, const struct store_op *op, int64_t usual_us);
-/* How long the hosts before this one can take to get a free key, if all of them are silent. */
+/* How long it takes until the turns of n_before silent hosts have expired. */
 int64_t host_queue_patience_us(unsigned n_before);
 /* Asks the store whether hosts wait, since their messages may have been missed. */
 void host_queue_probe(struct mutex *mutex);

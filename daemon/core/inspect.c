@@ -39,7 +39,7 @@ static bool answer_from_here(struct mutex *mutex, struct lock_request *request)
 	return true;
 }
 
-/* Sends a LOOK at all slots. With linger_ms, it asks other daemons for their lingering claims. */
+/* Sends a LOOK at all slots. With linger_ms, it asks other daemons to release lingering claims. */
 static struct task *look_start(struct mutex *mutex, enum task_kind kind)
 {
 	struct task *task = task_new(mutex, kind, STORE_LOOK);
@@ -58,18 +58,18 @@ void inspect_start(struct mutex *mutex, struct lock_request *request)
 	/* Another daemon may have released or broken the lock, so compare it with the store. */
 	if (request->kind == REQUEST_EXISTS)
 		mutex_check_old(mutex);
-	/* A LOOK cannot tell a lingering shared claim from a shared lock of another host. */
+	/* Release a lingering shared claim first: a LOOK would take it for another host's lock. */
 	mutex_stop_keeping(mutex, true);
 	mutex_proceed(mutex);
 	if (answer_from_here(mutex, request) || request_exceeds_limit(mutex, request))
 		return;
-	/* One LOOK answers all requests that arrive before it is written. */
+	/* Requests share a LOOK as long as it has not been written to the store. */
 	if (!task || task->op.written || !task->command.busy || task->retry_until_us)
 		task = mutex_pending(mutex)->inspection = look_start(mutex, TASK_INSPECT);
 	TAILQ_INSERT_TAIL(&task->requests, request, entry);
 }
 
-/* A bit for each slot that this daemon has in this state. */
+/* A bit mask of this daemon's slots that are in the given state; bit 0 is slot 1. */
 static uint64_t slots_here(const struct task *task, enum mutex_state state)
 {
 	const struct slot *slot;
@@ -192,7 +192,7 @@ static void check_missing(const struct task *task)
 	}
 }
 
-/* Does an INFO wait for the task? It reports each slot, even if the mutex is not locked. */
+/* Does an INFO wait for the task? An INFO reports each slot, even if the mutex is not locked. */
 static bool wants_all_slots(const struct task *task)
 {
 	const struct lock_request *request = TAILQ_FIRST(&task->requests);
@@ -202,7 +202,10 @@ static bool wants_all_slots(const struct task *task)
 	return request;
 }
 
-/* May this be another daemon's lingering claim? The LOOK asked for its release, so look again. */
+/*
+ * May the LOOK have found another daemon's lingering claim? The LOOK has asked that daemon to
+ * release the claim, so a second LOOK may find the mutex free.
+ */
 static bool may_linger(const struct task *task)
 {
 	const struct store_op *op = &task->op;
@@ -256,7 +259,7 @@ static bool is_held_here_alone(const struct mutex *mutex)
 	return n == n_slots;
 }
 
-/* Answers the WAITs that had arrived by this time. @only_tries: only those with wait=0 */
+/* Answers the WAITs that arrived up to arrived_by_us. @only_tries: only those with wait=0 */
 static void answer_onlookers(struct mutex *mutex, enum outcome outcome, int64_t arrived_by_us,
 			     bool only_tries)
 {
@@ -298,7 +301,7 @@ void onlooker_add(struct mutex *mutex, struct lock_request *request)
 		onlooker_restore(mutex, request, request_due_us(request, request->arrived_us));
 }
 
-/* Lets the request wait for the store's next answer, since its own time was too short for one. */
+/* The WAIT ended before the store had answered: treats it as wait=0, so the next answer decides. */
 static void await_first_answer(struct lock_request *request)
 {
 	request->wait_us = 0;
@@ -445,7 +448,7 @@ static void cleanup_broken(struct task *task)
 	cleanup_leftovers(mutex, &claim, mutex_now_us(mutex) + BROKEN_US, false);
 }
 
-/* Does the BREAK concern this slot? */
+/* Does the BREAK cover the key of this slot, and is the slot held or lingering? */
 static bool is_about_slot(const struct task *task, const struct slot *slot)
 {
 	const struct store_op *op = &task->op;

@@ -6,7 +6,7 @@
 
 /* Handles an EXISTS or INFO. */
 void inspect_start(struct mutex *mutex, struct lock_request *request);
-/* Handles the answer to their LOOK. Frees the task, unless it has to look again. */
+/* Handles the answer to the LOOK for EXISTS and INFO. Frees the task, unless it looks again. */
 void inspect_done(struct task *task);
 /* Handles a WAIT, which is answered when the mutex is free, and gets no lock. */
 void onlooker_add(struct mutex *mutex, struct lock_request *request);
@@ -24,7 +24,7 @@ void onlook_done(struct task *task);
 void break_start(struct mutex *mutex, struct lock_request *request);
 /* Ends the locks that BREAK removed, answers the request, and frees the task. */
 void break_finish(struct task *task);
-/* Handles the answer to a BREAK. Calls break_finish(), or sets the timer of the task for it. */
+/* Handles the answer to a BREAK. Calls break_finish(), at once or from the task's timer. */
 void break_done(struct task *task);
 
 #endif

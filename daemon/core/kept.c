@@ -106,7 +106,7 @@ const struct record_row slot_rows[] = {
 	RECORD_ROWS_END,
 };
 
-/* For cleanups. Other tasks are started anew by their requests. */
+/* Only cleanups are saved. Other tasks are started anew by their requests. */
 const struct record_row task_rows[] = {
 	MOMENT(struct task, until_us, "until_us"),
 	TIME(struct task, unsettled_until_us, "doubt_us"),
@@ -127,7 +127,7 @@ static const struct record_row options_rows[] = {
 	RECORD_NUMBER(struct lock_options, priority, "priority", 0, LOCK_PRIORITY_MAX, 0),
 	RECORD_NUMBER(struct lock_options, keep_ms, "keep_ms", 0, LOCK_KEEP_MAX_MS, 0),
 	TOTAL(struct lock_options, ticket, "ticket"),
-	/* No row: shared, hold_ms. table_save.c writes them: a missing hold is not 0. */
+	/* No row: shared, hold_ms. table_save.c writes them: an unset hold_ms is not 0. */
 	/* No row: ttl_ms, renew. They are in the record of the client's call. */
 	RECORD_ROWS_END,
 };
@@ -204,7 +204,7 @@ const struct record_row pending_rows[] = {
 	RECORD_PART(struct pending, wait, wait_rows),
 	RECORD_PART(struct pending, failure, failure_rows),
 	/* No row: tasks, renewals, onlookers. Cleanups and requests have their own records. */
-	/* No row: guard. The first host of the queue looks after the turn, too. */
+	/* No row: guard. The first host of the queue also checks the key when a turn ends. */
 	/* No row: strings, n_tasks. They are set while the tasks are loaded. */
 	/* No row: inspection, onlooking, onlook_us, n_onlookers. Set when requests start. */
 	RECORD_ROWS_END,
@@ -218,7 +218,7 @@ const struct record_row mutex_rows[] = {
 	 * and the present keys. The others follow from the configuration.
 	 */
 	/* No row: first_slot, slots, pending. These structs have rows of their own. */
-	/* No row: ahead_list, ahead_no, ahead_entry. They belong to the writing of records. */
+	/* No row: ahead_list, ahead_no, ahead_entry. They are only used to write records. */
 	/* No row: n_used_slots, n_locks, shared_locks. Loading the slots sets them. */
 	/*
 	 * No row: table, is_idle, hh, entry, idle_entry, cursors, subscription, fence_origin,

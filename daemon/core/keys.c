@@ -31,7 +31,7 @@ static size_t count_marks(const char *template)
 char *store_key_expand(const char *template, const char *name)
 {
 	const size_t len = strlen(template);
-	/* Allocate for the most marks that can fit: counting them would take longer. */
+	/* Allocate as if the template were all {name} marks: that is faster than counting them. */
 	char *key = xcalloc(len + len / NAME_MARK_LEN * strlen(name) + 1, 1), *out = key;
 
 	for (const char *next; *template && (next = strstr(template, name_mark));

@@ -15,8 +15,8 @@ struct store_key {
 };
 
 /*
- * The auxiliary keys of a mutex. Their names are built for each command, since storing them would
- * take as much memory as a lock.
+ * The auxiliary keys of a mutex. Their names are built anew for each command, since keeping the
+ * names would take as much memory as a lock.
  */
 enum store_auxiliary {
 	STORE_FENCE,   /* the fence counter */
@@ -30,7 +30,7 @@ enum store_auxiliary {
 
 enum { STORE_SLOTS_MAX = 64 };
 
-/* Ends the process if memory is out. */
+/* Sets up the key @name and its auxiliary names. Ends the process if memory is out. */
 void store_key_init(struct store_key *key, const char *name);
 /*
  * The key of a slot. In a mutex with the key K, slot 1 has the key K, slot 2 {K}:slot:2, and so on.
@@ -60,11 +60,11 @@ bool store_key_has_tag(const char *key);
 enum { STORE_HOSTS_MAX = 2 };
 
 /*
- * store_key_hosts - the lock keys with which this key collides
- * @hosts: out, to be freed
+ * store_key_hosts - find the lock keys whose auxiliary keys collide with @key
+ * @hosts: out, those lock keys; the caller frees them
  *
  * A mutex with the key K keeps its fence counter at {K}:fence. So no mutex may have its lock there:
- * it would take the counter for a lock. {K} collides with K, too, since both have the same
+ * it would mistake the counter for a lock. {K} collides with K, too, since both have the same
  * auxiliary keys. Return: number of keys
  */
 unsigned store_key_hosts(const char *key, char *hosts[STORE_HOSTS_MAX]);

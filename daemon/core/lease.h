@@ -2,8 +2,8 @@
 #ifndef REDMUTEXD_CORE_LEASE_H
 #define REDMUTEXD_CORE_LEASE_H
 /*
- * A lease is the time for which the store has promised a lock. It is counted from before the
- * command was written, and reduced by the drift between two clocks. Promise 1 depends on it.
+ * A lease is the time for which the store has promised a lock. It starts before the command is
+ * written, and is shortened by the possible clock drift. Promise 1 depends on it.
  */
 #include "core/clock.h"
 
@@ -18,7 +18,7 @@ struct lease {
 	int64_t from_us; /* when the command was submitted */
 	/* from_us + ttl_us - drift: from then on, the holder must not rely on the lock. */
 	int64_t end_us;
-	int64_t by_us; /* when the answer came: the store counts from before this moment */
+	int64_t by_us; /* when the answer came: the store started the lease no later */
 };
 
 /*

@@ -2,8 +2,8 @@
 #ifndef REDMUTEXD_CORE_LEDGER_H
 #define REDMUTEXD_CORE_LEDGER_H
 /*
- * The core charges its clients for locks and commands. It knows neither users nor limits: the
- * implementation finds both by the credentials.
+ * The core charges its clients for locks and commands. The core knows neither users nor limits: the
+ * ledger looks them up by the client's credentials.
  */
 #include "core/holder.h"
 
@@ -32,14 +32,14 @@ struct ledger_class {
 	bool (*charge)(struct ledger *ledger, const struct credentials *credentials,
 		       enum charge what, char *why);
 	/*
-	 * Ends a charge. Called exactly once for each.
+	 * Ends a charge. Called exactly once for each charge.
 	 *
 	 * @from_us: when the charge ends; 0: now. If the hold of a lock goes on after its release,
 	 * the lock counts until the hold is over.
 	 */
 	void (*give_back)(struct ledger *ledger, const struct credentials *credentials,
 			  enum charge what, int64_t from_us);
-	/* Charges n locks of the previous process in any case. give_back() is called for each. */
+	/* Charges n locks of the previous process, ignoring limits. Each gets its give_back(). */
 	void (*inherit)(struct ledger *ledger, const struct credentials *credentials,
 			enum charge what, uint32_t n);
 };

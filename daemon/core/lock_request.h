@@ -66,7 +66,7 @@ struct lock_request {
 	int64_t wait_us; /* ACQUIRE, WAIT: 0: answer at once; CLOCK_NEVER: wait for ever */
 	/* ACQUIRE; `renew` is ignored for HOLDER_NOBODY. EXTEND and RELEASE use `ttl_ms`. */
 	struct lock_options options;
-	bool may_overtake;	       /* ACQUIRE: its priority also counts against other users */
+	bool may_overtake;	       /* ACQUIRE: its priority may overtake other users, too */
 	const char *note;	       /* ACQUIRE: text for INFO; NULL: none */
 	const char *announce;	       /* ACQUIRE: tells other hosts who has the lock; NULL: none */
 	char string[LOCK_STRING_SIZE]; /* RELEASE, EXTEND: names the lock */
@@ -101,7 +101,7 @@ struct lock_request {
 	enum request_kind kind;
 	enum request_state state;
 	struct mutex *mutex; /* NULL: the core does not have the request */
-	int64_t position;    /* in the queue: the lowest is served first */
+	int64_t position;    /* place in the queue: the lowest is served first */
 	/*
 	 * Number of the first attempt whose answer counts for the request, see struct queue. WAIT
 	 * uses this member as a flag: 1 if the mutex was found locked.
@@ -109,12 +109,12 @@ struct lock_request {
 	uint32_t round;
 	uint32_t n_contested; /* value of queue->n_contested when the request arrived */
 	int64_t arrived_us;
-	int64_t queued_us; /* arrived_us, or that of the waiter whose place it has */
+	int64_t queued_us; /* arrived_us, or the arrival of the waiter whose place it took */
 	struct timer timer;
 	bool is_charged;	 /* the request counts as an open command, see ledger.h */
-	bool is_pinned;		 /* its turn has come, so no request passes it */
+	bool is_pinned;		 /* it is due to be served: no request may overtake it */
 	bool is_stand_in;	 /* it belongs to a struct stand_in, and to no client */
-	struct queue_user *user; /* the user for whose turn it waits; NULL: it needs no turn */
+	struct queue_user *user; /* its user, with turns = users (order.h); NULL: needs no turn */
 	/* Link in the queue or in a task's list, later in the table's list of answers. */
 	TAILQ_ENTRY(lock_request) entry;
 	/* While the request is REQUEST_WAITING: its links in queue->tries, ->alone and ->users. */

@@ -8,10 +8,10 @@
 
 enum { LOCK_STRING_LEN = 44, LOCK_STRING_SIZE = LOCK_STRING_LEN + 1 };
 
-/* Writes a new string. */
+/* Writes a new random lock string. */
 void lock_string_make(struct entropy *entropy, char out[LOCK_STRING_SIZE]);
 
-/* Writes a resting string: `~` and the beginning of a lock string. */
+/* Writes the value for the key of a resting mutex: `~` and 43 characters of a new lock string. */
 void lock_string_make_rest(struct entropy *entropy, char out[LOCK_STRING_SIZE]);
 
 /* Compares in constant time, so that a client cannot guess a string piece by piece. */

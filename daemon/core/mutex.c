@@ -98,14 +98,14 @@ void mutex_note_idle(struct mutex *mutex)
 
 /* ------------------------------------------------------------------ keys and settings */
 
-/* Makes new requests send another LOOK: the open one asks about the old keys or slots. */
+/* Keeps new requests from sharing the open LOOK, which asks about the old keys or slots. */
 static void forget_look(struct mutex *mutex)
 {
 	if (mutex->pending->inspection)
 		mutex_pending(mutex)->inspection = NULL;
 }
 
-/* Takes over the key set. The subscription and the open LOOK were for the old keys. */
+/* Switches to key_set, and owns it. Drops the subscription and the open LOOK of the old keys. */
 static void set_keys(struct mutex *mutex, struct key_set *key_set)
 {
 	watch_stop(mutex);
@@ -115,8 +115,9 @@ static void set_keys(struct mutex *mutex, struct key_set *key_set)
 }
 
 /*
- * Gives the mutex its newly configured keys as soon as it is free at the old ones. If the old store
- * does not answer, the mutex does not wait for it: cleanups remove the old claims later.
+ * Switches the mutex to its newly configured keys as soon as no lock is left at the old keys. If
+ * the old store does not answer, the mutex does not wait for it: cleanups remove the old claims
+ * later.
  */
 static void mutex_move(struct mutex *mutex)
 {
@@ -211,10 +212,10 @@ static bool op_tells_too_little(const struct store_op *op)
 }
 
 /*
- * Keeps store_fence.origin, with which the next ACQUIRE can be plain. After a failure, the next
- * ACQUIRE has to check the fence counter. After a shared lock, it has to delete the key
- * STORE_WRITER. A plain ACQUIRE does neither, so fence_origin is cleared in these cases. Waiting in
- * the queue of hosts is no failure: the token makes the ACQUIRE at this host's turn shorter.
+ * Saves the token store_fence.origin, which allows the next ACQUIRE to be plain (a bare SET). The
+ * token is cleared if the next ACQUIRE must do more: check the fence counter after a failure, or
+ * delete the key STORE_WRITER after a shared lock. Waiting in the queue of hosts is no failure: the
+ * token stays, and shortens the ACQUIRE at this host's turn.
  */
 static void note_fence_origin(struct mutex *mutex, const struct store_op *op)
 {
@@ -305,7 +306,7 @@ static int64_t slot_due_us(const struct slot *slot)
 		due_us = min_us(due_us, slot_reopens_us(slot));
 		return min_us(due_us, slot_renewal_due_us(slot));
 	case MUTEX_LINGERING:
-		/* The last holder may use the lock until blocked_us, so nothing is due before. */
+		/* Linger until blocked_us, since the last holder may use the lock that long. */
 		if (slot->blocked_us)
 			return min_us(due_us, slot->blocked_us);
 		return min_us(due_us, min_us(slot->linger_us, slot->claim.lease.end_us));
@@ -372,7 +373,7 @@ static void cleanup_done(struct task *task)
 		mutex_note_free(mutex);
 }
 
-/* Handles the answer to a task of each kind. TASK_REVOKED has no command. */
+/* The handlers for the answers to tasks, by kind. TASK_REVOKED has no command. */
 static void (*const task_done[])(struct task *task) = {
 	[TASK_CLEANUP] = cleanup_done,
 	[TASK_RESTORE] = task_free, /* after a failure, the next comparison finds the lock lost */
@@ -406,7 +407,7 @@ static void subscription(struct mutex *mutex)
 		mutex_pending(mutex)->onlook_us = 0;
 	if (mutex->pending->queue.n > 0)
 		mutex_check_by(mutex, 0);
-	/* Local passes send no command, so ask the store whether other hosts wait. */
+	/* Passing a lock locally sends no command, so ask the store whether other hosts wait. */
 	if (settings_want_internal(&mutex->section->settings) && !mutex->pending->wait.attempt)
 		host_queue_probe(mutex);
 }
@@ -418,8 +419,8 @@ static void freed(struct mutex *mutex)
 
 	/*
 	 * Do more clients wait at the daemon that released the mutex? With handoff = local, the
-	 * store does not tell, so assume that they do. With linger_ms, assume that none does: the
-	 * daemon probably released a claim that no client held.
+	 * store does not tell, so assume that clients wait there. With linger_ms, assume that none
+	 * waits: the daemon probably released a claim that no client held.
 	 */
 	if (settings->handoff == HANDOFF_LOCAL && settings->linger_ms == 0 &&
 	    !mutex->key_set->store->has_queue)
@@ -450,7 +451,7 @@ static void take_message(struct mutex *mutex, enum store_message message)
 		break;
 	case STORE_MESSAGE_ENTER:
 		mutex_stop_keeping(mutex, false);
-		/* The queue was empty, so this daemon's entry is lost. */
+		/* Another daemon found the queue empty, so this daemon has to enter it again. */
 		if (host_queue_position(mutex))
 			mutex_try_again(mutex);
 		break;
@@ -464,7 +465,7 @@ static void take_message(struct mutex *mutex, enum store_message message)
 	}
 }
 
-/* Retries at once what failed while the store could not be reached. */
+/* Retries at once the commands that failed while the store could not be reached. */
 static void retry_now(struct mutex *mutex)
 {
 	struct task *task;
@@ -489,7 +490,7 @@ static void retry_now(struct mutex *mutex)
 static void task_run_due(struct task *task)
 {
 	if (task->command.busy) {
-		/* A repeated LOOK is still open: its requests get the result of the last one. */
+		/* A repeated LOOK is too slow: answer with the result of the previous LOOK. */
 		task_answer(task, OUTCOME_OK);
 	} else if (task->kind == TASK_BREAK) {
 		break_finish(task);
@@ -536,7 +537,7 @@ static int64_t next_due_us(const struct mutex *mutex)
 
 /* ------------------------------------------------------------------ events */
 
-/* Does the first waiter need another attempt, because the last one was for the other mode? */
+/* Does the first waiter need another attempt, as the last was for the other lock mode? */
 static bool is_first_unanswered(const struct mutex *mutex)
 {
 	const struct pending *pending = mutex->pending;
@@ -547,7 +548,7 @@ static bool is_first_unanswered(const struct mutex *mutex)
 	       queue_denied_round(&pending->queue, first) != pending->queue.answered_round;
 }
 
-/* Does everything that follows from an event, and sets the timers. */
+/* Ends each event: grants and releases locks, starts attempts, and sets the timers. */
 static void finish_event(struct mutex *mutex)
 {
 	struct timers *timers = &mutex->table->timers;
@@ -568,7 +569,7 @@ static void finish_event(struct mutex *mutex)
 		mutex_start_attempt(mutex);
 	host_queue_update(mutex);
 	mutex_onlook(mutex);
-	/* Pauses after long use are for programs that poll. None can poll an in-process store. */
+	/* Time the use, for FAIR_PAUSE. An in-process store needs no pause: nobody can poll it. */
 	if (mutex->n_locks > 0 && !mutex->fairness.busy_us && !mutex->key_set->store->in_process)
 		mutex->fairness.busy_us = mutex_now_us(mutex);
 	watch_update(mutex);
@@ -597,7 +598,7 @@ static void acquire_run(struct mutex *mutex, struct lock_request *request)
 		mutex_enqueue(mutex, request);
 }
 
-/* Handles a new request of each kind. */
+/* The handlers for new requests, by kind. */
 static void (*const request_run[N_REQUEST_KINDS])(struct mutex *, struct lock_request *) = {
 	[REQUEST_ACQUIRE] = acquire_run, [REQUEST_RELEASE] = lock_release,
 	[REQUEST_EXTEND] = lock_extend,	 [REQUEST_EXISTS] = inspect_start,

@@ -2,8 +2,8 @@
 #ifndef REDMUTEXD_CORE_MUTEX_H
 #define REDMUTEXD_CORE_MUTEX_H
 /*
- * A mutex has a name, clients that hold or want it, and keys in a store. It knows no sockets, no
- * Redis and no protocol: time and stores are interfaces.
+ * A mutex has a name, clients that hold or want it, and keys in a store. This code knows no
+ * sockets, no Redis and no protocol: it reaches the clock and the stores through interfaces.
  */
 #include "core/lock_request.h"
 #include "core/section.h"
@@ -23,14 +23,15 @@ struct table;
  */
 void mutex_request(struct mutex *mutex, struct lock_request *request, enum request_kind kind);
 
-/* Cancels a waiting ACQUIRE or WAIT. Return: false: it does not wait any more. */
+/* Cancels a waiting ACQUIRE or WAIT. Return: false: too late, it is not waiting. */
 bool request_cancel(struct lock_request *request);
 
 /*
  * request_hang_up - stop waiting, since the client has closed its sending side
  *
- * A client may do so directly after its request, and still read the answer. So a request that the
- * store has not had time to answer goes on as if it had wait=0. Any other request is cancelled.
+ * A client may close that side directly after its request, and still read the answer. So a request
+ * that the store has not had time to answer continues as if it had wait=0. Any other waiting
+ * request is cancelled.
  */
 void request_hang_up(struct lock_request *request);
 
