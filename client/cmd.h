@@ -50,7 +50,7 @@ struct subcommand {
 
 /* The command line of this process, with a member for each option of any subcommand. */
 extern struct cmd_line {
-	const struct subcommand *sub; /* NULL while the options before its name are parsed */
+	const struct subcommand *sub; /* NULL while the global options are parsed */
 	char **words;		      /* the arguments after the options, followed by NULL */
 	int n_words;
 	char *name;  /* the first word: a mutex, or a pattern; NULL: there is none */
@@ -58,9 +58,9 @@ extern struct cmd_line {
 	size_t title_size;
 
 	const char *socket; /* NULL: -s was not given */
-	int user;	    /* the user's own daemon is meant, by --user or REDMUTEX_SOCKET=user */
+	int user;	    /* use the user's own daemon: --user or REDMUTEX_SOCKET=user */
 	redmutex_t *rm;	    /* stays open until the process ends */
-	bool nothing_ran;   /* add "nothing ran" to errors, or they look like the command's own */
+	bool nothing_ran;   /* add "nothing ran" to errors: they aren't from run's command */
 
 	struct redmutex_acquire_options lock;
 	int64_t begun_us, deadline_us; /* of -w, for all locks together; INT64_MAX: no deadline */
@@ -74,17 +74,17 @@ extern struct cmd_line {
 	char *shell_text, *on_lost;
 	bool ignore_loss; /* --on-lost=ignore */
 	int64_t grace_ms; /* between SIGTERM and SIGKILL when a lock is lost */
-	int nested;	  /* go on under locks that an outer `run` holds */
+	int nested;	  /* --nested: reuse locks that an outer `run` holds */
 	int no_fork, unlock;
 	/* How to treat work that the command leaves in the background: default, -o, --children. */
 	enum { CMD_HOLD_FOR_REST, CMD_LEAVE_REST, CMD_AWAIT_REST } rest;
 } cmd;
 
-/* cmd_parse - take a name and its options off cmd.words. Exits after --help or a usage error. */
+/* cmd_parse - parse and remove cmd.words[0] and its options. Exits on --help or a usage error. */
 void cmd_parse(void);
 /* cmd_print_commands - print the help of the program */
 void cmd_print_commands(FILE *to);
-/* name_take - take the first name off *list, in place. `\,` stands for a comma.
+/* name_take - split the first name off *list, in place. `\,` stands for a comma.
  * @list: out: the rest, or NULL. @is_list: a bare comma ends the name. Return: NULL at the end */
 char *name_take(char **list, bool is_list);
 
@@ -124,10 +124,10 @@ int cmd_signal_next(void);
 int cmd_obey(int (*next)(void));
 /* stop_signals - the signals by which a terminal stops a process */
 sigset_t stop_signals(void);
-/* cmd_stop - let a pending one of them stop this process. Returns after SIGCONT, or at once if a
+/* cmd_stop - let a pending stop signal stop this process. Returns after SIGCONT, or at once if a
  * SIGCONT has already cancelled the stop, or if no shell could continue this process. */
 void cmd_stop(void);
-/* cmd_die_of - die of a signal, without a core file. Returns in process 1, which can't. */
+/* cmd_die_of - kill this process by a signal, without a core file. Returns only in pid 1. */
 void cmd_die_of(int signo);
 
 /* ---- the daemon ---- */
@@ -140,18 +140,18 @@ struct cmd_wait {
 	int fd;			  /* next_signal() is called when it is readable */
 	int (*next_signal)(void); /* as cmd_signal_next(); a signal ends or pauses the wait */
 	void (*stop)(void);	  /* as cmd_stop(); called after the request was cancelled */
-	void (*meanwhile)(void);  /* work for the time until the answer; may be NULL */
+	void (*meanwhile)(void);  /* called right after the request is sent; may be NULL */
 	const bool *pointless;	  /* the wait ends when this becomes true; may be NULL */
 	pid_t front;		  /* the process that the user has started */
-	bool nested;		  /* wait for a turn under the lock of an outer `run` instead */
+	bool nested;		  /* send no ACQUIRE: wait until cmd_take_turn() succeeds */
 
 	uint64_t id;		     /* of the open request */
 	struct redmutex_info info;   /* the last answer to INFO */
-	struct redmutex_info oldest; /* the same, or the slot that has been held for longest */
+	struct redmutex_info oldest; /* `info`, or with slots the one that is held longest */
 	int64_t begun_us, seen_us;   /* when the wait began, and when `info` came; 0: not yet */
 	int64_t look_us, tell_us;    /* when to update the waiting line; when to log a line */
 	bool looking;		     /* an INFO is open */
-	bool shown, told;	     /* a live line is on the terminal; a line has been written */
+	bool shown, told;	     /* the waiting line is on the terminal; a line was logged */
 	bool troubled;		     /* the last line named a fault of the daemon or its store */
 
 	/* The outcome. */
@@ -169,12 +169,12 @@ const char *cmd_socket_path(void);
 void cmd_connect(bool ping);
 /* cmd_await_pong - send PING, and cmd_await() the answer. Return: the request with its outcome. */
 const struct cmd_wait *cmd_await_pong(void);
-/* cmd_list_slots - ask for the slots of a mutex that are taken or rest
+/* cmd_list_slots - ask the daemon for the taken or resting slots of a mutex
  * @slots: out: borrowed until the next call. Return: how many (0 without slots), or an error. */
 int cmd_list_slots(const struct redmutex_info *mutex, const struct redmutex_info **slots);
 /* cmd_on_answer - the callback of a request; its argument is the struct cmd_wait */
 redmutex_done_fn cmd_on_answer;
-/* cmd_sent - note the start of a request. @error: as the library's call has returned it */
+/* cmd_sent - reset @wait for a new request. @error: the result of the call that started it */
 void cmd_sent(struct cmd_wait *wait, int error);
 /* cmd_await - send the request, and wait for an answer that should come at once. If the daemon
  * hangs, the user is told after a second.
@@ -184,9 +184,9 @@ int cmd_await(struct cmd_wait *wait);
 bool cmd_wait(struct cmd_wait *wait);
 /* cmd_wait_failed - print why cmd_wait() has failed, unless silent. Return: the exit status. */
 int cmd_wait_failed(const struct cmd_wait *wait);
-/* cmd_wait_here - cmd_wait() for a command without a guard. Exits if that fails. */
+/* cmd_wait_here - cmd_wait() in a process that handles its own signals. Exits on failure. */
 void cmd_wait_here(struct cmd_wait *wait);
-/* cmd_give_back - release a lock that was not used, without a rest */
+/* cmd_give_back - release an unused lock; others need not wait for the end of its hold */
 void cmd_give_back(struct cmd_wait *wait);
 
 static inline int64_t least(int64_t a, int64_t b)
@@ -197,22 +197,22 @@ static inline int64_t after_ms(int64_t ms)
 {
 	return redmutex_now_us() + ms * 1000;
 }
-/* cmd_timeout - the timeout for poll(2) until a time, or for an hour if that is sooner */
+/* cmd_timeout - milliseconds left until until_us, for poll(2); at most an hour */
 int cmd_timeout(int64_t until_us);
 
-/* ---- locks inside each other ---- */
+/* ---- nested locks ---- */
 
 /* cmd_held_around - how many locks of this mutex do ancestors of this process hold?
  * @for_ever: count only those that an ancestor keeps until this process has ended */
 int cmd_held_around(const struct redmutex_info *info, bool for_ever);
 /* cmd_is_nested - is the command to run under an outer lock of the mutex? */
 bool cmd_is_nested(const char *name);
-/* cmd_take_turn - try to become the only nested call under that lock, until this process ends */
+/* cmd_take_turn - try to exclude the other nested runs under the outer lock, until exit */
 bool cmd_take_turn(const char *name);
 /* cmd_add_held - add a lock of this `run` to REDMUTEX_HELD */
 void cmd_add_held(const char *name);
-/* cmd_outer_item - the item for a mutex in a list that an outer `run` has put into the environment
- * Return: its beginning; it ends at a comma. NULL: there is none. */
+/* cmd_outer_item - find a mutex's item in a list that an outer `run` has put into the environment
+ * Return: the start of the item, which ends at a comma or NUL; NULL: there is none. */
 const char *cmd_outer_item(const char *variable, const char *name);
 
 /* ---- output ---- */
@@ -237,10 +237,10 @@ const char *store_trouble(const struct redmutex_info *info);
 extern const char *const holder_words[]; /* for enum redmutex_holder */
 
 void json_string(const char *text);
-/* json_text, json_number - write a comma and a member, unless it is empty or below 0 */
+/* json_text, json_number - write `,"key":value`; skip an empty text or a negative number */
 void json_text(const char *key, const char *text);
 void json_number(const char *key, int64_t number);
-/* json_fence - the same, also as a string: JavaScript and jq 1.6 keep 53 bits of a number */
+/* json_fence - write a fence as number and as string: JavaScript and jq 1.6 keep only 53 bits */
 void json_fence(int64_t fence);
 /* json_info - write @before, and the state of a mutex as an object without its closing brace */
 void json_info(const char *before, const struct redmutex_info *info);
@@ -252,31 +252,31 @@ int screen_width(int fd);
 /* columns_cut - how many bytes of UTF-8 text fit into `columns`
  * @wide: the columns of a character that is not ASCII; 2 is always enough */
 size_t columns_cut(const char *text, int columns, int wide);
-/* name_fit - shorten a name to `columns` in its middle: long names often differ at their ends */
+/* name_fit - cut out the middle of a name to fit `columns`: long names often differ at the end */
 void name_fit(char *name, int columns);
 
 /* The table of mutexes that `list` or `top` prints. */
 extern struct mutex_table {
 	int width; /* of the terminal; 0: no limit */
 	int name_width;
-	bool narrow; /* it has fewer columns */
+	bool narrow; /* a narrow terminal: the table has fewer columns */
 	size_t n;
 	struct redmutex_info rows[1000];
 } table;
-/* table_head - choose the widths for the rows and the terminal, and print the head */
+/* table_head - fit the columns to table.rows and the terminal's @width, and print the heading */
 void table_head(int width);
-/* table_row - print a row. @job: follows it, on a terminal in a line of its own; may be NULL */
+/* table_row - print a row. @job: text after the row, on a terminal in its own line; may be NULL */
 void table_row(const struct redmutex_info *info, const char *job);
 
 /* ---- the job of a holder or waiter on this machine ---- */
 
-/* job_program - the name of the job's program, which is no secret; "": not known */
+/* job_program - the name of the job's program, which every user may see; "": not known */
 struct text job_program(const struct redmutex_info *info);
 /* job_text - command and directory, without control characters; valid until the next call
  * Return: NULL: /proc does not show the job, or the caller is neither its user nor root. */
 const char *job_text(const struct redmutex_info *info);
-/* job_of_holder - the same for a holder, with the start of its lock and whether it is idle. For the
- * first holder, this function and job_json() watch the processes for a fifth of a second. */
+/* job_of_holder - job_text(), plus when the holder got its lock and whether it is idle. The first
+ * call of this function or job_json() for a holder takes 200 ms, to sample the processor time. */
 const char *job_of_holder(const struct redmutex_info *info);
 /* job_json - print the members `command` and `directory`, and for a holder `idle`, if known */
 void job_json(const struct redmutex_info *info);

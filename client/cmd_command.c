@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The command of `redmutex run`: its environment, and its start with the witness. */
+/* The command of `redmutex run`: sets its environment, and starts it and the witness. */
 #include "config.h"
 
 #include <errno.h>
@@ -10,14 +10,14 @@
 
 #include "client/cmd_run.h"
 
-enum { STACK_SIZE = 65536, FRONT_MS = 10 /* between two looks of the witness at the front */ };
+enum { STACK_SIZE = 65536, FRONT_MS = 10 /* how often the witness checks on the front */ };
 
-static int fds[2] = {-1, -1}; /* the guard's end of a socket, and that of the witness */
+static int fds[2] = {-1, -1}; /* a socket pair: [0] is the guard's, [1] the witness's */
 
 /* ---- the environment ---- */
 
-/* Sets a list with an item for each mutex, or removes the variable if all items are empty.
- * @offset: of a number in struct cmd_wait; 0: the lock string */
+/* Sets the variable to a list with an item for each mutex, or unsets it if all items are empty.
+ * @offset: where the item, a number, is in struct cmd_wait; 0: the item is the lock string */
 static void set_list(const char *variable, size_t offset)
 {
 	char list[RUN_NAMES_MAX * REDMUTEX_LOCK_SIZE + 1], *at = list;
@@ -42,7 +42,7 @@ void run_set_names(void)
 	for (struct cmd_wait *wait = run.locks; wait < run.locks + run.n_locks; wait++) {
 		const char *slot = cmd_outer_item("REDMUTEX_SLOT", wait->name);
 
-		wait->lock.slot = slot != NULL ? atoi(slot) : 0; /* a nested call inherits it */
+		wait->lock.slot = slot != NULL ? atoi(slot) : 0; /* nested runs inherit the slot */
 		/* Escape commas for name_take(). A name that is cut here gets no lock anyway. */
 		for (size_t i = 0; i < REDMUTEX_NAME_SIZE - 1 && wait->name[i] != '\0'; i++) {
 			if (wait->name[i] == ',')
@@ -99,7 +99,7 @@ static int be_witness(void *arg)
 		signo = has_got(signo);
 		send(fds[1], &signo, 1, MSG_NOSIGNAL);
 	}
-	/* The guard was killed. The front ends the command and this process, unless it dies. */
+	/* The guard was killed. The front cleans up; if it dies too, kill the command here. */
 	while ((parent = getppid()) == run.guard || parent == run.front)
 		poll(NULL, 0, FRONT_MS);
 	return run.command > 0 && kill(run.command, SIGKILL) < 0;
@@ -117,7 +117,7 @@ bool run_witness_saw(int signo)
 
 /* ---- the start ---- */
 
-/* As execvp(3) of glibc. That of musl does not give a script without `#!` to the shell. */
+/* execvp(3) that passes a script without `#!` to the shell, as glibc does and musl does not. */
 static void execute(char **argv)
 {
 	size_t n = 1;
@@ -164,7 +164,7 @@ int run_start_command(void)
 	if (cmd.verbose)
 		cmd_tell("executing %s", run.argv[0]);
 	socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, fds);
-	pid = vfork(); /* a tenth of the time of `run` would go into fork(2) */
+	pid = vfork(); /* fork(2) would take a tenth of the time of `run` */
 	if (pid == 0) {
 		if (run.group != 0)
 			setpgid(0, run.group);

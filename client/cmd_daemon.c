@@ -47,7 +47,7 @@ const char *cmd_socket_path(void)
 	return path != NULL && path[0] != '\0' ? path : REDMUTEX_DEFAULT_SOCKET;
 }
 
-/* Is the user a member of the group? A process that is older than the membership lacks it. */
+/* Is the user in the group, by the database? Processes started before the user joined lack it. */
 static bool is_member(const struct group *group)
 {
 	const struct passwd *user = getpwuid(getuid());
@@ -177,7 +177,7 @@ void cmd_connect(bool ping)
 static struct redmutex_info listed[REDMUTEX_SLOTS_MAX];
 static int n_listed;
 
-/* @arg: the name of the mutex. If it has a `*`, LIST brings other mutexes, too. */
+/* @arg: the name of the mutex. If it contains a `*`, LIST returns other mutexes, too. */
 static void take_slot(redmutex_t *rm, const struct redmutex_info *info, void *arg)
 {
 	(void)rm;
@@ -219,7 +219,7 @@ const char *cmd_reason(const char *subject, int error, const char *text)
 	return text[0] != '\0' ? text : redmutex_strerror(error);
 }
 
-/* Adds a time in ms as people type it, such as 22h, and never rounds it. Return: its end. */
+/* Appends @digits, in ms, in an exact unit, such as 22h. Return: the text after the digits. */
 static const char *add_time(struct text *words, const char *digits)
 {
 	char *end;
@@ -234,7 +234,7 @@ static const char *add_time(struct text *words, const char *digits)
 	return end;
 }
 
-/* Adds the beginning of an error text in the words of the command line: `ttl=2000` becomes
+/* Appends the next piece of an error text, translated for the command line: `ttl=2000` becomes
  * `-t 2s`, and `3600000 ms` becomes `1h`. Return: the rest of the text. */
 static const char *add_typed(struct text *words, const char *text)
 {

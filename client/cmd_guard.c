@@ -22,10 +22,10 @@ enum {
 	EXPIRING_MS = 5000,
 	/* SIGKILL is sent when this time or a twentieth of the lease is left, whichever is less. */
 	SPARE_MS = 100,
-	HUNG_UP_GRACE_MS = 250, /* the grace when the daemon stops: it keeps the lock for 1 s */
-	LINGER_MS = 100,	/* for processes that end by themselves right after the command */
-	SEARCH_MS = 500, /* between two searches for services, or for what the command has left */
-	WAITED_MS = 10,	 /* after a longer wait for a lock, check whether the front is stopped */
+	HUNG_UP_GRACE_MS = 250, /* --grace at most: a stopping daemon keeps the lock only 1 s */
+	LINGER_MS = 100,	/* how long the command's children get to exit right after it */
+	SEARCH_MS = 500,	/* between two searches for services or background work */
+	WAITED_MS = 10,	    /* after a longer wait for a lock, check whether the front is stopped */
 	KILL_AGAIN_MS = 20, /* between two SIGKILLs: the tree may have forked since the last one */
 };
 
@@ -38,13 +38,13 @@ static struct {
 	int status; /* of the command, from waitpid(2) */
 
 	bool front_ended;
-	bool interrupted;  /* the front has got a signal that asks for the end */
+	bool interrupted;  /* the front has got SIGINT, SIGQUIT, SIGTERM or SIGHUP */
 	bool lost;	   /* a lock is lost, or about to be */
-	bool pointless;	   /* the loss is not ignored: start no command, and end all work */
+	bool pointless;	   /* a lock is lost, with --on-lost=kill: start nothing, end all work */
 	char reason[384];  /* the message about the loss, until it is written */
 	int64_t look_us;   /* when to look at the leases again */
 	int64_t kill_us;   /* when SIGKILL is due; INT64_MAX: it is not */
-	int64_t search_us; /* when to search for services, or for what the command has left */
+	int64_t search_us; /* when to search for services or background work */
 	int group_signo;   /* the last signal that was sent to the whole group */
 	int64_t group_us;  /* when group_signo came */
 } guard = {.kill_us = INT64_MAX};
@@ -67,8 +67,8 @@ static void leave_services(enum tree_look look)
 		tree_leave_services(guard.ended ? 0 : run.command, look);
 }
 
-/* A lock is lost or about to expire: ends the command. If that has ended already, its work in the
- * background goes on: it may be an application that a deployment has started. */
+/* A lock is lost or about to expire: ends the command. If the command has already exited, its
+ * background work is spared: it may be an application that a deployment has started. */
 static void lose(const char *name, const char *reason, int64_t grace_ms)
 {
 	if (guard.lost)
@@ -163,7 +163,7 @@ static void signal_children(int signo)
 		tree_signal(signo == SIGINT || signo == SIGQUIT ? SIGTERM : signo);
 }
 
-/* Passes a signal of the front on to the command, unless the command has got it with its group. */
+/* Forwards a signal from the front to the command, unless its whole process group has got it. */
 static void pass_on(void)
 {
 	const int relayed = read_signal(), signo = abs(relayed);
@@ -188,7 +188,7 @@ static void pass_on(void)
 		return;
 	}
 	group = getpgid(run.command);
-	if (group > 0 && group != run.group) /* the command has its own, as timeout(1) */
+	if (group > 0 && group != run.group) /* it made its own group, as timeout(1) does */
 		kill(-group, signo);
 	else if (signo == SIGCONT) /* a relayed stop may have come after the group's SIGCONT */
 		kill(run.command, signo);
@@ -198,8 +198,8 @@ static void pass_on(void)
 
 /* ---- the command ---- */
 
-/* The witness leaves the front's group first. If the last member of a group with a parent outside
- * of it ends, as under cron, and another member is stopped, the kernel sends the group SIGHUP. */
+/* Kills the witness, after moving it out of the front's process group. Its exit could otherwise
+ * orphan that group, as under cron: the kernel then sends SIGHUP if a process in it is stopped. */
 static void end_witness(void)
 {
 	if (run.witness > 0)
@@ -226,7 +226,7 @@ static void reap(void)
 		guard.status = status;
 		guard.search_us = after_ms(LINGER_MS);
 		end_witness();
-		/* If the whole group was killed, the front dies next: then -o spares no work. */
+		/* If the whole group got SIGKILL, the front dies next: kill all work despite -o. */
 		if (cmd.rest == CMD_LEAVE_REST && status == SIGKILL && !guard.pointless)
 			guard.front_ended = poll(&(struct pollfd){guard.front_fd, POLLRDHUP, 0}, 1,
 						 RUN_ANSWER_MS) > 0;
@@ -249,7 +249,7 @@ static bool is_over(void)
 	return tree_find(NULL) == 0;
 }
 
-/* Replaces inherited descriptors by /dev/null: the reader of a pipe waits for its end. */
+/* Replaces inherited descriptors by /dev/null: the reader of a pipe would otherwise see no EOF. */
 static void close_inherited(void)
 {
 	const int null_fd = open("/dev/null", O_RDWR | O_CLOEXEC);
@@ -259,7 +259,7 @@ static void close_inherited(void)
 	for (size_t i = 0; i < paths.gl_pathc; i++) {
 		const int fd = atoi(paths.gl_pathv[i] + strlen("/proc/self/fd/"));
 
-		if (fcntl(fd, F_GETFD) == 0) /* this program opens all with FD_CLOEXEC */
+		if (fcntl(fd, F_GETFD) == 0) /* no FD_CLOEXEC: so it is inherited */
 			dup2(null_fd, fd);
 	}
 	globfree(&paths);
@@ -325,7 +325,7 @@ static void supervise(void)
 
 /* ---- the locks ---- */
 
-/* Releases all locks. Return: were all still held? */
+/* Releases all locks. Return: false: the daemon answered that one of them was no longer held. */
 static bool release_all(void)
 {
 	bool held = true;
@@ -341,7 +341,7 @@ static bool release_all(void)
 	return held;
 }
 
-/* Waits for one lock. Return: false: there is none, and guard.status is set. */
+/* Waits for one lock. Return: false: it was not acquired, and guard.status is set. */
 static bool acquire(struct cmd_wait *wait)
 {
 	struct process front;
@@ -356,7 +356,7 @@ static bool acquire(struct cmd_wait *wait)
 		if (wait->nested || redmutex_now_us() - wait->begun_us < WAITED_MS * 1000 ||
 		    !process_read(wait->front, &front) || !front.stopped)
 			return true;
-		/* SIGSTOP is not relayed. Others get the lock until the front continues. */
+		/* The front got SIGSTOP, which it can't relay: free the lock until it continues. */
 		cmd_give_back(wait);
 		pause_front();
 	}
@@ -387,7 +387,7 @@ void run_guard(int front_fd, int signal_fd)
 	guard.signal_fd = signal_fd;
 	run.guard = getpid();
 	prctl(PR_SET_NAME, RUN_GUARD_NAME);
-	strncpy(cmd.title, RUN_GUARD_NAME, cmd.title_size); /* and NULs up to its end */
+	strncpy(cmd.title, RUN_GUARD_NAME, cmd.title_size); /* also erases the rest of the title */
 	if (run.group != 0)
 		setpgid(0, 0);
 	redmutex_take_over(cmd.rm);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * The job of a holder or waiter on this machine: its command line, its directory, and whether it
- * works. The command reads all of that from /proc, so the daemon needs no rights for it.
+ * is busy. redmutex(1) reads these from /proc itself, so the daemon needs no rights for that.
  */
 #include "config.h"
 
@@ -12,13 +12,13 @@
 
 #include "client/cmd_run.h"
 
-enum { COMMAND_SIZE = 8192, WATCH_MS = 200 /* between the two looks at the processor time */ };
+enum { COMMAND_SIZE = 8192, WATCH_MS = 200 /* between two samples of the processor time */ };
 
 struct job {
 	struct process process;	      /* the one that the user has started */
-	char arguments[COMMAND_SIZE]; /* of that process, each with its NUL */
+	char arguments[COMMAND_SIZE]; /* the process's argv, each ending in NUL */
 	const char *first, *end;      /* the arguments that belong to the job */
-	char command[COMMAND_SIZE];   /* the same with quotes, as a shell would read them */
+	char command[COMMAND_SIZE];   /* the job's arguments, quoted for a shell */
 	char directory[PATH_MAX];     /* "": not known */
 };
 
@@ -93,7 +93,7 @@ struct text job_program(const struct redmutex_info *info)
 
 /* ---- processor time ---- */
 
-/* All processes but this one, by pid. */
+/* All processes but this one, sorted by pid. */
 struct snapshot {
 	struct process *list;
 	size_t n;
@@ -133,7 +133,7 @@ static struct snapshot snapshot_take(void)
 	return all;
 }
 
-/* Looks twice. A process is busy if it or a descendant is new, or has used processor time. */
+/* Compares two snapshots. A process is busy if it or a descendant is new or used processor time. */
 static struct snapshot snapshot_watch(void)
 {
 	const struct snapshot before = snapshot_take();
@@ -156,7 +156,7 @@ static struct snapshot snapshot_watch(void)
 	return now;
 }
 
-/* The first call looks at all processes twice; later ones use the result. */
+/* The first call watches all processes for WATCH_MS; later calls reuse the result. */
 static bool job_is_idle(const struct job *job)
 {
 	static struct snapshot all;

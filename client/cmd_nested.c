@@ -46,10 +46,10 @@ static pid_t find_run(const char *name, bool shared)
 }
 
 /*
- * Is the holder of this lock an ancestor? A daemon in another pid namespace has other numbers for
- * processes, so the name must match, too.
- * @for_ever: does it keep the lock until this process ends? `redmutex run` does. A shell with
- * `acquire --pid`, or a program with the library, may release it.
+ * Is the holder of this lock an ancestor? A daemon in another pid namespace reports other pids,
+ * so the process name must match, too.
+ * @for_ever: the ancestor must keep the lock until this process ends, as `redmutex run` does.
+ * A shell with `acquire --pid`, or a program with the library, may release it earlier.
  */
 static bool is_around(const struct redmutex_info *info, bool for_ever)
 {
@@ -68,7 +68,7 @@ static bool is_around(const struct redmutex_info *info, bool for_ever)
 	/* INFO names only one of several holders, and the front of `run` may have ended. */
 	if ((shared && info->holders > 1) || !process_read(pid, &process))
 		return find_run(info->name, shared) > 0;
-	/* The parent is this guard's own front: INFO may show its lock before the grant arrives. */
+	/* Skip the parent, this guard's front: INFO may show our own lock before the grant does. */
 	return process_is_ancestor(pid) && strcmp(process.comm, info->comm) == 0 &&
 	       (!for_ever || (process.is_redmutex && pid != getppid()));
 }
@@ -95,7 +95,7 @@ bool cmd_is_nested(const char *name)
 	       info.mode == cmd.lock.mode && cmd_held_around(&info, false) > 0;
 }
 
-/* The calls lock a byte of a file that exists as long as the outer guard: nothing is left over. */
+/* Nested runs exclude each other by locking a byte of the outer guard's /proc file: no cleanup. */
 bool cmd_take_turn(const char *name)
 {
 	struct flock byte = {.l_type = F_WRLCK, .l_len = 1};

@@ -22,7 +22,7 @@
 #define LOCK "run acquire"
 #define WAIT "run acquire wait"
 #define JSON "acquire release exists extend info list queue stats top break ping"
-#define TOP "redmutex" /* before the name of the command */
+#define TOP "redmutex" /* the global options, before the subcommand */
 #define ALL TOP " run wait check slots " JSON
 
 /* Rows of one command with the same letter are names for one option. */
@@ -33,14 +33,14 @@ static const struct option_row {
 	const char *value; /* the word for its value in --help; NULL: it takes none */
 	enum {
 		TYPE_FLAG,
-		TYPE_NOW, /* sets the present time */
+		TYPE_NOW, /* sets the member to the current time */
 		TYPE_TEXT,
 		TYPE_NUMBER,
 		TYPE_TIME,
-		TYPE_HOLD, /* a time, of which 0 sets REDMUTEX_NO_HOLD */
+		TYPE_HOLD, /* a time; 0 is stored as REDMUTEX_NO_HOLD */
 	} type;
-	size_t offset;	  /* of the member of struct cmd_line that it sets: see set_member() */
-	int64_t min, max; /* of a number, or of a time in ms; of a flag: the number that it sets */
+	size_t offset;	  /* where set_member() stores the value in struct cmd_line */
+	int64_t min, max; /* the range of a number, or of a time in ms; a flag stores `min` */
 	const char *help; /* NULL: --help leaves it out */
 } rows[] = {
 	{WAIT, 'n', "nonblock", FLAG(no_wait, 1), "exit 1 at once when it is locked"},
@@ -193,7 +193,7 @@ static int64_t read_number(const struct option_row *row)
 	return row->type == TYPE_HOLD && number == 0 ? REDMUTEX_NO_HOLD : number;
 }
 
-/* Sets the member of an option that getopt_long() has found. */
+/* Stores an option that getopt_long() has found in its member of `cmd`. */
 static void set_member(int letter)
 {
 	const struct option_row *row = rows;
@@ -248,7 +248,7 @@ char *name_take(char **list, bool is_list)
 	return name;
 }
 
-/* Checks the arguments of a subcommand, and sets what follows from them. */
+/* Checks the arguments of a subcommand, and derives the other members of `cmd` from them. */
 static void complete(void)
 {
 	const char *variable = getenv("REDMUTEX_SOCKET");
@@ -282,12 +282,12 @@ static void complete(void)
 void cmd_parse(void)
 {
 	struct option names[N_ROWS + 1] = {{NULL, 0, NULL, 0}};
-	/* Only the last word can lack its value. musl moves that word, and optind beyond it. */
+	/* For the error "needs a value", which is about the last word: musl moves that word. */
 	const char *last = cmd.words[cmd.n_words - 1];
 	char letters[2 * N_ROWS + 3], *at = letters;
 	int n = 0, letter;
 
-	/* The options of the program and of `run` end at the first word: a command follows. */
+	/* Global options and those of `run` end at the first non-option: a command follows. */
 	at = stpcpy(at, cmd.sub == NULL || cmd.sub->run == cmd_run ? "+:" : ":");
 	for (const struct option_row *row = rows; row < rows + N_ROWS; row++) {
 		if (!is_taken(row))

@@ -40,7 +40,7 @@ struct text visible(const char *text)
 struct text time_text(int64_t ms)
 {
 	static const struct {
-		int64_t ms, below; /* the unit for times below this */
+		int64_t ms, below; /* a unit of `ms`, used for times shorter than `below` */
 		const char *word;
 	} units[] = {{1, 1000, "ms"},
 		     {1000, 120000, "s"},
@@ -106,7 +106,7 @@ static void add_holder(struct text *text, const struct redmutex_info *info, bool
 	/* Name the process that the lock is bound to, since `redmutex acquire` has ended by now. */
 	if (!info->comm[0] && !info->host[0] && strcmp(info->owner, "connection") != 0) {
 		pid = process_of_owner(info->owner);
-		/* If the process is of another user, the daemon has another pid namespace. */
+		/* A different uid means that the pid is from another pid namespace. */
 		if (process_read((pid_t)pid, &process) && process.uid == info->uid)
 			what = text_of("%.15s", process.comm);
 	}
@@ -138,7 +138,7 @@ static struct text describe(const struct redmutex_info *info, bool with_pid)
 	if (info->note[0] != '\0' &&
 	    (strchr(info->note, ' ') != NULL || strcmp(info->comm, "redmutex") != 0))
 		text_add(&text, ": %s", info->note);
-	for (char *at = text.s; *at != '\0'; at++) /* other users have chosen these texts */
+	for (char *at = text.s; *at != '\0'; at++) /* untrusted text: mask control bytes */
 		if ((unsigned char)*at < ' ' || *at == 0x7f)
 			*at = '?';
 	return text;

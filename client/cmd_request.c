@@ -99,13 +99,13 @@ int cmd_acquire(void)
 		json_number("slot", lock->slot > 0 ? lock->slot : -1);
 	}
 	puts(cmd.json ? "}" : lock->lock);
-	/* Nobody has got the lock string, so nobody could release the lock. */
+	/* If the lock string can't be printed, nobody can release the lock later: do it now. */
 	if (fflush(stdout) != 0 || ferror(stdout))
 		cmd_give_back(&request);
 	return EXIT_DONE;
 }
 
-/* Return: the lock string that the arguments mean, without white space and quotes around it. */
+/* Return: the lock string from the argument, stdin or REDMUTEX_LOCK, without spaces and quotes. */
 static const char *read_lock_string(void)
 {
 	static const char around[] = " \t\r\n\"'";
@@ -129,7 +129,7 @@ static const char *read_lock_string(void)
 	return word + strspn(word, around);
 }
 
-/* Sends RELEASE or EXTEND without a PING before it: a daemon that pauses carries it out later. */
+/* Sends RELEASE or EXTEND without a PING before it: a paused daemon still executes it later. */
 int cmd_change_lock(void)
 {
 	const bool releases = strcmp(cmd.sub->name, "release") == 0;

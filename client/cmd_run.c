@@ -49,8 +49,8 @@ static void relay_signals(void)
 		if (signo != SIGCHLD)
 			send(guard_fd, &signo, sizeof(signo), MSG_NOSIGNAL);
 	}
-	/* No shell can continue the first group of a session, as under `ssh -t`. The kernel stops
-	 * that group only because the guard looks like a shell: so undo the stop. */
+	/* No shell can continue the session leader's process group, as under `ssh -t`. The kernel
+	 * stops that group only because the guard looks like a shell: so undo the stop. */
 	if (signo < 0 && getsid(0) == getpgrp() && getpgrp() != 0) {
 		kill(0, SIGCONT);
 	} else if (signo < 0) {
@@ -58,7 +58,7 @@ static void relay_signals(void)
 		while (poll(&answer, 1, RUN_ANSWER_MS) > 0 && !hear_guard())
 			continue;
 		cmd_stop();
-		raise(SIGCONT); /* for the guard, also if this process was not stopped */
+		raise(SIGCONT); /* is relayed to resume the guard, even if no stop happened */
 	}
 }
 
@@ -73,7 +73,7 @@ static bool has_ended(int *status)
 	return false;
 }
 
-/* The guard was killed: ends what the command has started. Return: the exit status. */
+/* The guard was killed: kills the command and its work. Return: the exit status. */
 static int replace_guard(int status)
 {
 	if (cmd.rest != CMD_AWAIT_REST)
@@ -123,7 +123,7 @@ static int run_front(void)
 	status = end.value;
 	if (!WIFSIGNALED(status))
 		return WEXITSTATUS(status);
-	/* A shell ends its loop when it sees that this process died of the keyboard's signal. */
+	/* Die of the same signal: only then does a calling shell leave its loop on Ctrl-C. */
 	if (sigismember(&got, WTERMSIG(status)) == 1)
 		cmd_die_of(WTERMSIG(status));
 	return EXIT_SIGNAL + WTERMSIG(status);
@@ -184,7 +184,7 @@ static void split_names(char *text)
 		run.locks[run.n_locks].meanwhile = run_read_holder;
 		run.locks[run.n_locks++].name = name;
 	}
-	/* All commands acquire in the same order, so that no two of them wait for each other. */
+	/* Every `run` acquires its locks in the same order, which prevents deadlocks. */
 	qsort(run.locks, run.n_locks, sizeof(*run.locks), compare_names);
 	for (unsigned i = 1; i < run.n_locks; i++)
 		if (compare_names(&run.locks[i - 1], &run.locks[i]) == 0)
@@ -208,7 +208,7 @@ static bool is_program(const char *name)
 	return found;
 }
 
-/* Takes what follows the name: [--] COMMAND, or -c TEXT. Return: the words of COMMAND. */
+/* Parses what follows NAME: [--] COMMAND, or -c TEXT. Return: the words of COMMAND. */
 static char **take_command(char **words)
 {
 	if (words[0] != NULL && strcmp(words[0], "--") == 0)
@@ -249,6 +249,6 @@ int cmd_run(void)
 	split_names(cmd.name);
 	cmd_connect(false);
 	run_set_names();
-	/* No output is buffered, and exit(3) would cost a fiftieth of the time. */
+	/* No output is buffered, and exit(3) would add 2 % to the time of `run`. */
 	_exit(cmd.no_fork ? run_without_guard() : run_front());
 }

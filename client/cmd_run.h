@@ -15,8 +15,8 @@
  * closes the connection, so that the daemon releases the locks. The guard has a process group of
  * its own, since whole groups are killed, too.
  *
- * Beside the command, in its group, runs the witness. It tells the guard whether a signal of the
- * front has reached the whole group: a program that is told twice to end often skips its cleanup.
+ * Beside the command, in its group, runs the witness. It tells the guard whether a signal went to
+ * the whole group. Then the guard doesn't forward it: a program signalled twice may skip cleanup.
  */
 #include "client/cmd.h"
 #include "client/cmd_tree.h"
@@ -33,11 +33,11 @@ enum {
 /* The mutexes and the processes of `run`; the options are in `cmd`. */
 extern struct run_job {
 	char **argv;	  /* the command */
-	sigset_t signals; /* the signal mask of the command: that of this process at its start */
+	sigset_t signals; /* this process's original signal mask, which the command gets */
 	pid_t front, guard;
 	pid_t command, witness; /* 0: not started; the witness may also have ended, or be -1 */
-	pid_t group; /* of the front; 0: it is outside of the pid namespace, and can't be joined */
-	struct process holder; /* of the locks: the guard, or with -F the only process */
+	pid_t group; /* the front's process group; 0: outside the pid namespace, can't be joined */
+	struct process holder; /* holds the locks: the guard, or with -F the only process */
 	unsigned n_locks;
 	struct cmd_wait locks[RUN_NAMES_MAX]; /* sorted by the bytes of their names */
 } run;
@@ -48,7 +48,7 @@ struct run_report {
 		RUN_MAY_STOP, /* the answer to a signal that stops the front */
 		RUN_STARTED,  /* value: the pid of the command */
 		RUN_ENDED,    /* value: as from waitpid(2) */
-		RUN_GOES_ON,  /* the same, but the guard sends SIGCHLD and goes on */
+		RUN_GOES_ON,  /* as RUN_ENDED, but the guard sends SIGCHLD and keeps running */
 	} event;
 	int value;
 };
@@ -60,12 +60,12 @@ void run_read_holder(void);
 /* run_set_environment - set the other variables, which are lists with an item for each mutex */
 void run_set_environment(void);
 /* run_start_command - start command and witness in the front's process group. The witness kills the
- * command if front and guard are killed. Return: 0, or the exit status if there is no command. */
+ * command if front and guard are killed. Return: 0, or an exit status if the start failed. */
 int run_start_command(void);
-/* run_witness_saw - did this signal of the front reach the whole group? */
+/* run_witness_saw - did this signal, which the front has got, reach its whole process group? */
 bool run_witness_saw(int signo);
 /* run_without_guard - -F: acquire the locks for this process, and become the command
- * Return: the exit status, if there is no command. */
+ * Return: only if the command can't be executed: the exit status. */
 int run_without_guard(void);
 /* run_guard - become the guard: acquire, run the command, release
  * @front_fd: a socket, on which the front relays cmd_signal_next(), and the guard reports

@@ -8,7 +8,7 @@
 
 static bool begun; /* the first item of a list has been printed */
 
-/* Return: the text before an item of a list. */
+/* Return: the text to print before a list item: @first for the first item, else @later. */
 static const char *before_item(const char *first, const char *later)
 {
 	const char *text = begun ? later : first;
@@ -94,7 +94,7 @@ static int compare_rows(const void *a, const void *b)
 	return order != 0 ? order : (x->slot > y->slot) - (x->slot < y->slot);
 }
 
-/* Sorts and empties the table: a longer list is printed in parts. */
+/* Sorts, prints and empties the table. A list that exceeds the table is printed in parts. */
 static void print_rows(void)
 {
 	qsort(table.rows, table.n, sizeof(*table.rows), compare_rows);
@@ -208,7 +208,7 @@ int cmd_stats(void)
 /* The exit statuses of monitoring plugins. */
 enum { CHECK_FINE = 0, CHECK_WARNING = 1, CHECK_CRITICAL = 2, CHECK_UNKNOWN = 3 };
 
-/* Prints the line. Replaces each |, after which monitoring expects numbers. Return: @status */
+/* Prints the status line, with / for each |: monitoring expects numbers after |. Return: @status */
 static int verdict(int status, const char *text)
 {
 	static const char *const words[] = {"OK", "WARNING", "CRITICAL", "UNKNOWN"};

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Blocks signals, and handles them between two steps of the program. There are no handlers. */
+/* Blocks signals, so that the program can poll for them. There are no signal handlers. */
 #include "config.h"
 
 #include <sys/prctl.h>

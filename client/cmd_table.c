@@ -145,7 +145,7 @@ static const char *locked_word(const struct redmutex_info *info)
 								 : "no";
 }
 
-/* The column HOLDER, without what other columns show. */
+/* The text of the column HOLDER, without the words that other columns already show. */
 static struct text holder_of(struct redmutex_info info)
 {
 	const int room =
@@ -168,7 +168,7 @@ static struct text holder_of(struct redmutex_info info)
 void table_row(const struct redmutex_info *info, const char *job)
 {
 	const int64_t ms = table.narrow ? info->held_ms : info->ttl_ms;
-	/* A lease of years stands for one without an end. */
+	/* A lease of a year or more counts as endless: no time is shown. */
 	const bool has_time = ms >= 0 && (table.narrow || ms < 365 * INT64_C(86400000));
 	struct text name = name_of(info), line;
 

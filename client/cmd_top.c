@@ -10,7 +10,7 @@
 
 /* ---- mutexes and rates ---- */
 
-/* The sums of one LIST, also of the mutexes for which the table has no room. */
+/* Totals of the last LIST, including the mutexes that do not fit into the table. */
 static long n_seen, n_used, n_waiting;
 
 /* The counters whose rates are shown. */
@@ -22,7 +22,7 @@ static struct counter {
 	{"redmutexd_passes_total", "passed on", "passed_on_per_s", 0, 0},
 	{"redmutexd_releases_total", "released", "released_per_s", 0, 0},
 };
-static int64_t counted_us; /* when they were read; 0: not yet */
+static int64_t counted_us; /* when the counters were last read; 0: not yet */
 
 static bool in_use(const struct redmutex_info *info)
 {
@@ -199,7 +199,7 @@ static int watch(void)
 {
 	int status;
 
-	/* A rate needs two samples. The first table of the text omits the rates; JSON has them. */
+	/* A rate needs two samples. Text omits the rates at first; JSON takes an extra sample. */
 	if (cmd.json && (status = sample(false)) < 0)
 		return status;
 	for (int64_t i = 0; (cmd.count == 0 || i < cmd.count) && fflush(stdout) == 0; i++) {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The processes above and below this one, from /proc. */
+/* The ancestors and descendants of this process, from /proc. */
 #include "config.h"
 
 #include "client/cmd_run.h"
@@ -13,7 +13,7 @@
 #include <sys/wait.h>
 
 enum {
-	LEFT_MAX = 1024, /* children that are left alone */
+	LEFT_MAX = 1024, /* the most processes that tree_leave() can exempt */
 	DETACH_MS = 500, /* most services have detached themselves after this time */
 	PAUSE_MAX_MS = 500,
 };
@@ -107,7 +107,7 @@ static void add_member(pid_t pid, pid_t parent)
 }
 
 /* Adds the children of a process, which are listed for each of its threads. A kernel without
- * CONFIG_PROC_CHILDREN has no such lists: then all processes are asked for their parents. */
+ * CONFIG_PROC_CHILDREN has no such lists: then the parent of every process is checked. */
 static void add_children(pid_t pid, bool has_lists)
 {
 	const struct text lists = text_of("/proc/%d/task/*/children", (int)pid);
@@ -130,7 +130,7 @@ static void add_children(pid_t pid, bool has_lists)
 	globfree(&paths);
 }
 
-/* Finds the children, or all descendants; also those that have ended. */
+/* Fills `members` with the children, or if @deep with all descendants; zombies included. */
 static void search(bool deep)
 {
 	const bool has_lists = access("/proc/thread-self/children", F_OK) == 0;
@@ -142,7 +142,7 @@ static void search(bool deep)
 	n_left = n;
 	n_members = 0;
 	for (size_t i = 0;; i++) {
-		/* Search the own children first and last: orphans may have come meanwhile. */
+		/* Read this process's children first and last: it may adopt orphans meanwhile. */
 		if (i == n_members)
 			add_children(getpid(), has_lists);
 		if (i == n_members || !deep)

@@ -2,7 +2,7 @@
 #ifndef REDMUTEX_CMD_TREE_H
 #define REDMUTEX_CMD_TREE_H
 /*
- * The processes above and below this one, from /proc.
+ * The ancestors and descendants of this process, from /proc.
  *
  * When a process ends, its children become children of the nearest ancestor that has called
  * prctl(PR_SET_CHILD_SUBREAPER). So a process can't leave the tree, not even in a process group or
@@ -21,19 +21,19 @@ struct process {
 	unsigned long long start; /* in clock ticks since boot */
 	/* Processor time in clock ticks: its own, and that of the children that it has reaped. */
 	unsigned long long own_ticks, reaped_ticks;
-	bool ended; /* but not reaped */
+	bool ended; /* a zombie: ended, but not reaped yet */
 	bool busy;  /* it runs, or waits for a processor or a disk */
 	bool stopped;
 	bool ignores_hangup;
-	bool is_redmutex, is_guard; /* by its name: this program; the guard of `redmutex run` */
+	bool is_redmutex, is_guard; /* `comm` is "redmutex"; `comm` is RUN_GUARD_NAME */
 	char comm[64];
 };
 
 enum tree_look {
 	TREE_ALL,      /* all descendants */
 	TREE_CHILDREN, /* only the children: cheap, and repeated while the command runs */
-	/* All descendants, after a signal has killed parents. An orphan is no service if the last
-	 * TREE_CHILDREN should have found it, unless nohup(1) has started it. */
+	/* All descendants, after a signal has made new orphans. An orphan is a service only if it
+	 * is too young for the last TREE_CHILDREN search to have found it, or runs under nohup. */
 	TREE_AFTER_SIGNAL,
 };
 
@@ -46,11 +46,11 @@ bool process_read(pid_t pid, struct process *process);
 /* process_is_ancestor - is it this process, its parent, or further up? */
 bool process_is_ancestor(pid_t pid);
 
-/* tree_leave - leave a child of this process alone from now on, with everything below it */
+/* tree_leave - exclude a process and its descendants from all later searches and signals */
 void tree_leave(pid_t pid);
-/* tree_leave_children - the same for all present children: call this before the first fork */
+/* tree_leave_children - tree_leave() for all present children: call it before the first fork */
 void tree_leave_children(void);
-/* tree_leave_services - the same for all services. @command is none, even in its own session.
+/* tree_leave_services - tree_leave() for all services. @command never counts as a service.
  * Call this before the first signal: the end of a parent makes its children look like services. */
 void tree_leave_services(pid_t command, enum tree_look look);
 /* tree_find - the living descendants of this process, parents before their children. A process that

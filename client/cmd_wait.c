@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Waiting for a lock, as run and acquire do, and what a person or a log is told meanwhile. */
+/* Waits for a lock, for run and acquire, and reports the progress to the terminal or a log. */
 #include "config.h"
 
 #include "client/cmd.h"
@@ -8,16 +8,16 @@
 #include <sys/stat.h>
 
 enum {
-	LOOK_MS = 50,	/* until the first INFO, and between two tries for a nested call's turn */
-	SHOW_MS = 1000, /* between two updates of the live line */
+	LOOK_MS = 50,	       /* until the first INFO, and between two calls of cmd_take_turn() */
+	SHOW_MS = 1000,	       /* between two updates of the waiting line on a terminal */
 	ELSEWHERE_MS = 5000,   /* between two INFOs for that line, unless the holder is local */
 	TELL_FIRST_MS = 10000, /* until the first line for a log */
-	TELL_MS = 30000,       /* between two such lines */
+	TELL_MS = 30000,       /* between two lines for a log */
 };
 
 /* ---- the waiting line ---- */
 
-/* Is one line rewritten in place? Not below make(1) or a script: other jobs write there, too. */
+/* Is the waiting line live (redrawn in place)? Not under make(1) or a script: others print, too. */
 static bool is_live(const struct cmd_wait *wait)
 {
 	return !cmd.quiet && is_screen(STDERR_FILENO) && tcgetpgrp(STDERR_FILENO) == wait->front;
@@ -52,7 +52,7 @@ static struct text describe(const struct cmd_wait *wait, const char *state, int 
 	return text;
 }
 
-/* Updates the live line, or writes a line if one is due. @trouble: is told at once; may be NULL */
+/* Updates the live line, or logs a line if one is due. @trouble: a fault to show now, or NULL */
 static void show(struct cmd_wait *wait, const char *trouble)
 {
 	const char *state = wait->nested ? "another call inside the same lock runs" : trouble;
@@ -91,8 +91,8 @@ static void on_look(redmutex_t *rm, const struct redmutex_result *result, void *
 		return;
 	wait->info = wait->oldest = *info;
 	wait->seen_us = redmutex_now_us();
-	/* Does this process wait for an outer lock? A shared request is soon granted beside a
-	 * shared outer lock, unless a writer waits: so it may be judged only at a later answer. */
+	/* Does this process wait for an outer lock? A shared request under a shared outer lock is
+	 * soon granted unless a writer waits: so that case may have to wait for a later INFO. */
 	if (first ? !shares || info->mode != REDMUTEX_MODE_SHARED || info->waiters > 1 : shares)
 		wait->inside = cmd_held_around(info, true) >= (info->slots > 1 ? info->slots : 1);
 	for (int i = 0, n = cmd_list_slots(info, &slots); i < n; i++)
@@ -227,7 +227,7 @@ void cmd_wait_here(struct cmd_wait *wait)
 	if (cmd_wait(wait))
 		return;
 	status = cmd_wait_failed(wait);
-	/* A shell ends its loop when it sees that this process died of the keyboard's signal. */
+	/* Die of the same signal: only then does a calling shell leave its loop on Ctrl-C. */
 	if (wait->signo == SIGINT || wait->signo == SIGQUIT)
 		cmd_die_of(wait->signo);
 	cmd_exit(status);

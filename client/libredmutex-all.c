@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* A mutex, and the caller's place for its lock. */
+/* The name of a mutex, and the caller's struct that receives its lock. */
 struct wanted {
 	const char *name;
 	struct redmutex_lock *lock;
@@ -51,7 +51,7 @@ static int acquire_sorted(struct redmutex *rm, const struct wanted *wanted, size
 	if (error == 0)
 		return 0;
 	snprintf(text, sizeof(text), "%s", redmutex_error_text(rm));
-	give_back(rm, wanted, got); /* may note errors of its own */
+	give_back(rm, wanted, got); /* may overwrite the error text */
 	return rm_error_note(rm, error, "%s", text);
 }
 
@@ -79,7 +79,7 @@ int redmutex_acquire_all(redmutex_t *rm, const char *const *names, size_t n,
 	wanted = calloc(n > 0 ? n : 1, sizeof(*wanted));
 	if (wanted == NULL)
 		return rm_error(rm, REDMUTEX_ENOMEM);
-	/* The caller's locks may be of an older version, and smaller than ours. */
+	/* Step by locks->size: a caller built with an older header has smaller structs. */
 	for (size_t i = 0; i < n; i++)
 		wanted[i] = (struct wanted){names[i], (void *)((char *)locks + i * locks->size)};
 	qsort(wanted, n, sizeof(*wanted), compare);

@@ -90,7 +90,7 @@ static void sleep_wait(struct redmutex *rm, struct rm_wait *wait, int64_t deadli
 	pthread_cond_destroy(&wait->cond);
 }
 
-/* Has the caller of a blocking call ended its wait? */
+/* Has redmutex_interrupt() or redmutex_interrupt_one() ended the wait of this blocking call? */
 static bool is_interrupted(const struct redmutex *rm, const struct rm_call *call)
 {
 	const int *interrupt = call->ask.options.interrupt;

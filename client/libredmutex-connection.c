@@ -62,7 +62,8 @@ static void close_descriptors(struct redmutex *rm)
 	rm_close_fd(&rm->timer_fd);
 }
 
-/* A child must not lock the mutex: a thread of its parent may have held it during the fork. */
+/* Is this a forked child? If so, closes its copies of the descriptors. A child must not lock
+ * rm->mutex: a thread of its parent may have held it during the fork. */
 static bool forked(struct redmutex *rm)
 {
 	if (rm->pid == getpid())
@@ -90,7 +91,7 @@ int rm_enter(struct redmutex *rm)
 
 void rm_leave(struct redmutex *rm)
 {
-	/* Inside a callback, skip the update: this thread makes it when it has finished reading. */
+	/* Inside a callback, skip rm_loop_update(): it runs after this thread stops reading. */
 	if (rm->reading == 0 || !rm_may_read(rm))
 		rm_loop_update(rm);
 	if (rm->reading == 0 && !LIST_EMPTY(&rm->waiting))
@@ -131,7 +132,7 @@ static void destroy(struct redmutex *rm)
 	close_descriptors(rm);
 	free(rm->out);
 	free(rm->path);
-	/* A second redmutex_close() probably sees this mark and returns. */
+	/* Best effort against a double close: redmutex_close() returns at once if pid is 0. */
 	*(volatile pid_t *)&rm->pid = 0;
 	free(rm);
 }
@@ -236,7 +237,7 @@ bool rm_retry(struct redmutex *rm, bool block)
 
 	if (TAILQ_EMPTY(&rm->unsent))
 		return false;
-	/* Calls with an outcome need no connection. They come first, so test the last call. */
+	/* Calls whose `outcome` is set need no connection. They sort first, so test the last. */
 	if (rm->fd < 0 && TAILQ_LAST(&rm->unsent, rm_call_list)->outcome == 0 &&
 	    redmutex_now_us() >= rm_unsent_due(rm)) {
 		error = connect_once(rm, block);
@@ -254,7 +255,7 @@ bool rm_retry(struct redmutex *rm, bool block)
 
 /*
  * Tries until there is a connection.
- * @until_us: when to give up; for a full queue of connections, not before connect_timeout_ms
+ * @until_us: when to give up; a full listen queue is retried for at least connect_timeout_ms
  */
 static int connect_until(struct redmutex *rm, int64_t until_us)
 {
@@ -283,7 +284,7 @@ static bool options_copy(const struct redmutex_connect_options *given,
 	       options->timeout_ms >= REDMUTEX_FOREVER && options->reconnect_ms >= REDMUTEX_FOREVER;
 }
 
-/* A time of the options, or its default. It is limited, so that calculations don't overflow. */
+/* Return: @ms, capped so that calculations don't overflow; @default_ms if @ms is 0. */
 static int64_t time_or(int64_t ms, int64_t default_ms)
 {
 	return ms != 0 ? rm_min(ms, PROTO_TTL_MAX_MS) : default_ms;

@@ -4,8 +4,8 @@
  *
  * The daemon reports a loss by an event. If it hangs, only this machine's clock tells that a lease
  * is over. So the library asks the daemon for the end of a lease when half of it is left. If the
- * lease ends without an answer, the lock is lost. Its release is sent all the same, since the
- * daemon may wake up and renew it.
+ * lease ends without an answer, the lock is lost. The library still sends a RELEASE, since the
+ * daemon may wake up and renew the lock.
  */
 #include "config.h"
 
@@ -21,10 +21,10 @@ enum {
 	CHECK_WAIT_MS = 1000, /* how long to wait for the daemon's answer when a lease is over */
 	NOTICE_MS = 5000,     /* the daemon warns of the end of a lease this long before */
 	ASK_MIN_US = 10000,   /* don't ask again if there is less time than this */
-	/* If the library looks at the end of a lease later than this, the program was paused or
+	/* If the end of a lease is handled more than this late, the program was paused or
 	 * made no call. The daemon may have renewed the lease meanwhile. */
 	LATE_US = 100000,
-	POLL_US = 1000000, /* between two queries for a lock of which the daemon sends no events */
+	POLL_US = 1000000, /* between two queries for a lock with rm_lease.polled set */
 	LOST_MAX = 1000,   /* lost locks whose reason is remembered */
 };
 
@@ -70,7 +70,8 @@ static void unschedule(struct redmutex *rm, struct rm_lease *lease)
 	lease->due_us = 0;
 }
 
-/* Most leases of a program are equally long: the search from the end is short. */
+/* Sets the next step of a lease, and sorts the lease into rm->held by due_us. The search starts
+ * at the tail, which is quick since most leases of a program are equally long. */
 static void schedule(struct redmutex *rm, struct rm_lease *lease, enum rm_lease_step step,
 		     int64_t due_us)
 {
@@ -104,7 +105,7 @@ static void forget(struct redmutex *rm, struct rm_lease *lease)
 /* Sets the end of a lease, and schedules a query for the time when half of it is left. */
 static void prolong(struct redmutex *rm, struct rm_lease *lease, int64_t until_us)
 {
-	/* A renewed lease gets a new warning. Two answers about the same lease differ a little. */
+	/* A renewed lease gets a new warning. A slightly later end is only jitter, no renewal. */
 	if (until_us > lease->until_us + lease->ttl_us / 8)
 		lease->warning = WARNED_NOT;
 	lease->until_us = until_us;
@@ -143,9 +144,9 @@ void rm_lease_granted(struct redmutex *rm, struct rm_call *call, const struct re
 }
 
 /*
- * The end of a lease after the answer to a request that can't shorten it. The daemon has counted
- * @ttl_ms from some moment between the request and now. So a late answer understates the lease, and
- * the end that was certain before still counts, as far as the answer allows.
+ * The earliest possible end of a lease, given the answer to a request that can't shorten it.
+ * The daemon measured @ttl_ms between @sent_us and now, so sent_us + ttl_ms may be too early.
+ * The end that was certain before therefore stays valid, but no later than now + ttl_ms.
  */
 static int64_t earliest_end_us(const struct rm_lease *lease, int64_t sent_us, int64_t ttl_ms)
 {
@@ -231,7 +232,7 @@ static void lose(struct redmutex *rm, struct rm_lease *lease, const char *reason
 {
 	unschedule(rm, lease);
 	snprintf(lease->reason, sizeof(lease->reason), "%s", reason);
-	/* Keep the lease for a while, so that redmutex_check() can tell the reason. */
+	/* Keep the struct in rm->lost, so that redmutex_check() can tell the reason. */
 	TAILQ_INSERT_TAIL(&rm->lost, lease, turn);
 	if (++rm->n_lost > LOST_MAX)
 		forget(rm, TAILQ_FIRST(&rm->lost));
@@ -251,8 +252,8 @@ static void expire(struct redmutex *rm, struct rm_lease *lease)
 }
 
 /*
- * Takes all leases out first: a callback may connect again and acquire new ones. Locks that do not
- * end with the connection stay: the next daemon is asked for them.
+ * Moves the lost leases to a local list first: a callback may reconnect and acquire new locks.
+ * Locks that do not end with the connection are kept: the next daemon is asked about them.
  */
 void rm_leases_lost(struct redmutex *rm)
 {
@@ -290,7 +291,7 @@ static int64_t warning_due_us(const struct rm_lease *lease)
 	return lease->until_us - rm_min(lease->ttl_us / 3, NOTICE_MS * 1000);
 }
 
-/* Warns in the daemon's place, if it is time for that. Calls back. */
+/* Calls on_expiring without an event from the daemon, if the warning is due. Calls back. */
 static void warn_by_clock(struct redmutex *rm, struct rm_lease *lease, int64_t now_us)
 {
 	if (now_us < warning_due_us(lease) || now_us >= lease->until_us)
@@ -299,8 +300,8 @@ static void warn_by_clock(struct redmutex *rm, struct rm_lease *lease, int64_t n
 	tell(rm, lease, (lease->until_us - now_us) / 1000);
 }
 
-/* When to ask again about a lease that was not renewed. The daemon may hang by the time of its
- * warning, so a query is sent then at the latest. */
+/* When to ask again about a lease that was not renewed. At the latest when the warning is due: the
+ * daemon may hang by then, and send no warning itself. */
 static int64_t next_query_us(const struct rm_lease *lease, int64_t now_us)
 {
 	const int64_t half_us = now_us + (lease->until_us - now_us) / 2;
@@ -314,7 +315,7 @@ static bool is_about(const struct redmutex *rm, const struct redmutex_info *info
 {
 	if (info->holder != REDMUTEX_HOLDER_HERE)
 		return false;
-	/* Without fences to compare, a holder with our process id is taken for this connection. */
+	/* Without fences to compare, a holder with our process id counts as this connection. */
 	return lease->fence > 0 ? info->fence == lease->fence
 				: info->fence <= 0 && info->pid == rm->client;
 }
@@ -460,7 +461,7 @@ static int64_t left_of(const struct rm_lease *lease)
 
 /*
  * Asks the daemon how much time is left of a lease that seems to be over, and waits for the answer.
- * An answer may come so late that the time in it is over, too: then the daemon is asked again.
+ * If the answer comes so late that the time it reports has passed too, asks again.
  * If the daemon hangs, this wait happens only once, and not for each lock. Return: false when a
  * callback closed the connection.
  */

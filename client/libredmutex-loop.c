@@ -32,7 +32,7 @@ void rm_loop_remove(struct redmutex *rm)
 		watch(rm, EPOLL_CTL_DEL, rm->fd, 0);
 }
 
-/* Sets the timer, unless it expires early enough anyway. That saves most locks a system call. */
+/* Sets the timer, unless it already expires by due_us. That saves a system call for most locks. */
 static void set_timer(struct redmutex *rm, int64_t due_us)
 {
 	struct itimerspec timer = {.it_value = {0, 0}};
@@ -136,8 +136,8 @@ int redmutex_dispatch(redmutex_t *rm)
 		return error;
 	if (!rm_read(rm))
 		return REDMUTEX_ECLOSED;
-	/* The program made no call for so long that a lease seems to be over. It must not go on
-	 * working before the daemon has confirmed the renewal. */
+	/* A lease may seem to be over after a long time without a call. The program must not go
+	 * on working before the daemon has confirmed the renewal. */
 	while (rm_may_read(rm) && rm_leases_in_doubt(rm)) {
 		rm_reader_enter(rm);
 		rm_receive(rm, true, INT64_MAX);

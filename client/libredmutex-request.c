@@ -60,7 +60,7 @@ int rm_hello(struct redmutex *rm)
 	return append(rm, &request);
 }
 
-/* The rest of a wait, in ms. */
+/* The milliseconds left until the deadline, rounded up. */
 static int64_t wait_until(int64_t deadline_us)
 {
 	const int64_t left_us = rm_min(deadline_us - redmutex_now_us(), PROTO_TTL_MAX_MS * 1000);
@@ -69,8 +69,8 @@ static int64_t wait_until(int64_t deadline_us)
 }
 
 /*
- * Writes the request of a call in words that this daemon understands.
- * @send: false: only check that this can be done
+ * Writes the request of a call to the output, without the words that an old daemon rejects.
+ * @send: false: only validate the request, and leave the output unchanged
  */
 static int call_write(struct redmutex *rm, struct rm_call *call, bool send)
 {
@@ -129,7 +129,7 @@ static int call_write(struct redmutex *rm, struct rm_call *call, bool send)
 		rm->out_len = begin;
 	if (!send || error < 0 || request.owner != REQUEST_OWNER_PID)
 		return error;
-	/* In another pid namespace the number means another process: send a descriptor. */
+	/* In another pid namespace the pid means another process: send a pidfd instead. */
 	rm->out_len = begin;
 	error = rm_pass_owner(rm, request.owner_pid);
 	if (error > 0)
@@ -163,14 +163,14 @@ void rm_call_free(struct rm_call *call)
 	free(call);
 }
 
-/* Puts a call into rm->unsent. It waits for a connection no longer than for its mutex. */
+/* Puts a call into rm->unsent. The deadline for its lock also limits the wait to connect. */
 static void call_defer(struct redmutex *rm, struct rm_call *call)
 {
 	const struct redmutex_acquire_options *options = &call->ask.options;
 	struct rm_call *before;
 
 	call->unsent = true;
-	/* A daemon that is stopping has to close the connection first. */
+	/* Still connected to a stopping daemon: reconnect_ms counts only once it has closed. */
 	call->give_up_us = rm->fd >= 0 ? INT64_MAX : rm_time_after(rm->reconnect_ms);
 	if (rm_call_waits(call) && options->wait_ms == 0 && options->deadline_us < call->give_up_us)
 		call->give_up_us = options->deadline_us;
@@ -268,8 +268,8 @@ int rm_start(struct redmutex *rm, const struct rm_ask *ask, struct rm_call **cal
 		rm_call_free(call);
 		return error;
 	}
-	/* Don't repeat requests whose items were handed out already, nor a BREAK, which could
-	 * remove the next lock. */
+	/* Never resend a list request, since callbacks may have got some of its items, or a
+	 * BREAK, which could remove the next holder's lock. */
 	if (ask->verb != VERB_LIST && ask->verb != VERB_STATS && ask->verb != VERB_BREAK &&
 	    ask->verb != VERB_CANCEL && ask->verb != VERB_QUEUE)
 		call->resends = RESENDS;
@@ -337,13 +337,13 @@ static int64_t number_or(const struct reply *reply, enum option option, int64_t 
 	return reply_find_number(reply, option, &number) ? number : otherwise;
 }
 
-/* Like number_or(), for a time: it is limited, so that calculations with it don't overflow. */
+/* Like number_or(), for a time, which is capped so that calculations with it don't overflow. */
 static int64_t time_or(const struct reply *reply, enum option option, int64_t otherwise)
 {
 	return rm_min(number_or(reply, option, otherwise), PROTO_TTL_MAX_MS);
 }
 
-/* Decodes the value of an option. Out is empty if it is absent, malformed or too long. */
+/* Decodes the value of an option. @out is "" if the value is absent, malformed or too long. */
 static void text_of(const struct reply *reply, enum option option, char *out, size_t size)
 {
 	struct span value = reply_find(reply, option);
@@ -477,7 +477,7 @@ static void finish(struct redmutex *rm, struct rm_call *call, struct redmutex_re
 	rm_call_free(call);
 }
 
-/* Ends a call that the daemon has not answered: with its outcome, if it has one. Calls back. */
+/* Ends an unanswered call with call->outcome if that is set, else with @error. Calls back. */
 static void fail(struct redmutex *rm, struct rm_call *call, int error, const char *text)
 {
 	struct redmutex_result result = {.error = call->outcome != 0 ? call->outcome : error,
@@ -560,7 +560,7 @@ int rm_line(struct redmutex *rm, struct span line)
 		item(rm, call, &reply);
 		return 0;
 	}
-	/* A daemon 0.1.0 does not know these words, and has done nothing: ask without them. */
+	/* Daemon 0.1.0 refuses rest= and the lock in INFO, without effect: resend without them. */
 	if (result.error == REDMUTEX_ESYNTAX && call->has_new_words) {
 		rm->old = true;
 		if (call_write(rm, call, true) == 0)
@@ -608,7 +608,7 @@ bool rm_calls_unsent(struct redmutex *rm, int error, const char *text)
 	return ended;
 }
 
-/* Takes all calls out first: a callback may connect again and start new ones. */
+/* Moves all calls to a local list first: a callback may reconnect and start new calls. */
 void rm_calls_lost(struct redmutex *rm, int error, const char *text)
 {
 	struct rm_call_list gone = TAILQ_HEAD_INITIALIZER(gone);

@@ -20,7 +20,7 @@
 enum {
 	DRAIN_READS = 64, /* the most reads in one call, even if the daemon sends without end */
 	SLEEP_MAX_MS = 3600000,
-	/* The timeout of poll(2) stands still while the machine sleeps. */
+	/* The longest poll(2) while a lock is held: its timeout pauses in suspend, leases don't. */
 	LEASE_SLEEP_MAX_MS = 1000,
 };
 
@@ -95,7 +95,7 @@ int rm_pass_owner(struct redmutex *rm, int64_t pid)
 	return 1;
 }
 
-/* Sends the output from `from` on. A line with a descriptor begins a message of its own. */
+/* Sends the output from `from` on. The line that carries rm->pidfd starts a new sendmsg(2). */
 static ssize_t send_from(struct redmutex *rm, size_t from)
 {
 	union {
@@ -124,8 +124,8 @@ static ssize_t send_from(struct redmutex *rm, size_t from)
 }
 
 /*
- * A daemon that has closed the connection may have sent the reason before. So an error is only
- * noted here, and the thread that reads finds the end of the connection.
+ * A daemon that has closed the connection may have sent the reason before. So a send error only
+ * sets out_broken. The reading thread handles the loss after it has read all replies.
  */
 void rm_flush(struct redmutex *rm)
 {
@@ -182,11 +182,11 @@ void rm_sleep(struct redmutex *rm, short events, int64_t until_us)
 	woken = poll(fds, 2, (int)rm_min(left_ms, max_ms)) > 0 && fds[1].revents != 0 &&
 		read(rm->wake_fd, &count, sizeof(count)) > 0;
 	pthread_mutex_lock(&rm->mutex);
-	if (woken) /* by a signal handler, perhaps, which can't wake the other threads */
+	if (woken) /* perhaps by a signal handler, which can't wake the other threads itself */
 		rm_wake_all(rm);
 }
 
-/* Takes every whole line off the input. Calls back. */
+/* Removes each complete line from rm->in, and passes it to rm_line(). Calls back. */
 static void consume(struct redmutex *rm)
 {
 	while (rm->fd >= 0 && rm->in_start < rm->in_end) {
@@ -234,7 +234,7 @@ void rm_receive(struct redmutex *rm, bool block, int64_t deadline_us)
 	const bool ended = rm_retry(rm, block);
 
 	rm_flush(rm);
-	/* Don't sleep if requests have ended: that of the caller may be among them. */
+	/* Don't sleep if requests have ended: the caller's request may be one of them. */
 	if (block && !ended) {
 		deadline_us = rm_min(deadline_us, rm_min(rm_unsent_due(rm), rm_leases_due_us(rm)));
 		rm_sleep(rm, rm->out_len > 0 ? POLLIN | POLLOUT : POLLIN, deadline_us);

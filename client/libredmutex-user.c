@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* REDMUTEX_SOCKET=user: finds the daemon that this user runs alone, and starts it if none runs. */
+/* REDMUTEX_SOCKET=user: finds the user's own daemon, and starts it if none runs. */
 #include "config.h"
 
 #include "client/libredmutex.h"
@@ -19,16 +19,16 @@
 #include "common/user_socket.h"
 
 enum {
-	ANSWER_MS = 1000, /* a daemon that has not answered PING by then hangs, but it runs */
+	ANSWER_MS = 1000, /* timeout of PING; a silent daemon still counts as running */
 	START_MS = 30000, /* how long a new daemon may take until it serves */
-	STARTS = 8,	  /* how often the daemon may end before it has answered */
+	STARTS = 8,	  /* the most attempts to start a daemon that keeps exiting */
 	/* Between two starts in the background: the daemon may be unable to start here. */
 	START_PAUSE_MS = 5000,
 };
 
 /* ---- finding the daemon ---- */
 
-/* Does the daemon answer PING, or hang? A daemon that is ending closes the connection instead. */
+/* Sends PING. Return: true if the daemon answers or hangs; false if it closes, as when it exits. */
 static bool is_served(int fd, bool block)
 {
 	static const char ping[] = "PING\n";
@@ -138,7 +138,7 @@ static int spawn_daemon(int out_fd, pid_t *pid)
 	return error;
 }
 
-/* Reads what the daemon prints until it serves, or ends. Only the last bytes are kept. */
+/* Reads the daemon's output until the daemon serves or exits. Only the last bytes are kept. */
 static void read_output(int fd, char *text, size_t size)
 {
 	const int64_t until_us = rm_time_after(START_MS);
@@ -200,7 +200,7 @@ static int start(struct redmutex *rm)
 			   ECONNREFUSED);
 }
 
-/* Starts the daemon unless a start is in progress. Return: an error: it does not serve yet. */
+/* Starts the daemon unless a start is in progress. Return: always an error, as it is not up yet. */
 static int start_without_wait(struct redmutex *rm)
 {
 	int null, error = 0;

@@ -5,7 +5,7 @@
  * The private header of the library. Its files, libredmutex-*.c:
  *
  *	connection	connecting, reconnecting and closing; which threads may use the connection
- *	user		finds and starts the daemon that a user runs alone
+ *	user		finds and starts the user's own daemon
  *	stream		sends and receives bytes
  *	loop		the descriptor that an event loop waits for
  *	request		writes requests, and hands each reply to the call that waits for it
@@ -15,7 +15,7 @@
  *	error		names and sentences of errors
  *
  * Functions are called with rm->mutex held, and return with it held, unless they say otherwise.
- * "Calls back" means: the function calls the user's callbacks, and releases the mutex meanwhile.
+ * "Calls back" means: the function calls the user's callbacks, and unlocks rm->mutex meanwhile.
  * Any lease or call may be freed on its return.
  */
 #include <pthread.h>
@@ -64,13 +64,13 @@ struct rm_lease {
 	int64_t due_us;	  /* when `step` is due; 0: never, the lease is not in rm->held */
 	enum rm_lease_step step;
 	enum rm_warning warning;
-	uint64_t query_id;  /* the INFO that was sent last; 0: it has been answered */
+	uint64_t query_id;  /* the call id of the last INFO; 0: it has been answered */
 	int64_t certain_us; /* if `guessed`: the earliest end that is possible */
 	bool guessed;	    /* the lease began while the request waited: until_us may be too late */
 	bool bound;	    /* the lock ends with the connection */
 	bool polled;	    /* acquired over an earlier connection: the daemon sends no events */
 	bool releasing;	    /* RELEASE was sent: the holder must not rely on the lock any more */
-	bool checked;	    /* redmutex_check() runs, and reports an expiry in place of on_lost */
+	bool checked;	    /* in redmutex_check(), which reports an expiry instead of on_lost */
 };
 
 /* The outcome of a blocking call. It is on the stack of the thread that waits for it. */
@@ -79,7 +79,7 @@ struct rm_wait {
 	pthread_cond_t cond;
 	bool linked; /* the thread sleeps, and is in rm->waiting */
 	bool done;
-	bool gone; /* a callback closed the connection, which is freed */
+	bool gone; /* a callback closed the connection: `rm` is freed */
 	struct redmutex_result result;
 	char text[RM_TEXT_SIZE];
 	struct redmutex_lock lock;
@@ -138,7 +138,7 @@ TAILQ_HEAD(rm_lease_queue, rm_lease);
 struct redmutex {
 	pthread_mutex_t mutex;
 	pid_t pid;	 /* the process that may use the connection; 0: it was closed */
-	pid_t client;	 /* the process that connected, which the daemon takes for its client */
+	pid_t client;	 /* the process that connected: the daemon sees this pid as its client */
 	bool old;	 /* the daemon is 0.1.0: no INFO of a single lock, no rest= */
 	bool silent;	 /* the daemon did not answer a call in time, and has sent nothing since */
 	bool ending;	 /* the daemon is stopping: ACQUIREs wait for the next daemon */
@@ -176,7 +176,7 @@ struct redmutex {
 
 	uint64_t last_id;
 	struct rm_call_list sent[RM_BUCKETS]; /* by id */
-	struct rm_call_list unsent;	      /* calls with an outcome, then by give_up_us */
+	struct rm_call_list unsent;	      /* first calls with `outcome`, then by give_up_us */
 	struct rm_lease_list leases[RM_BUCKETS];
 	struct rm_lease_queue held, lost; /* see rm_lease.turn */
 	unsigned n_lost;
@@ -233,7 +233,7 @@ bool rm_retry(struct redmutex *rm, bool block);
  * Return: a descriptor, or -1 with errno.
  */
 int rm_open_socket(const char *name, size_t len);
-/* rm_connect_failed - note that rm->path can't be reached because of errno. Return: the error. */
+/* rm_connect_failed - set the error text for a failed connect, from errno. Return: the error. */
 int rm_connect_failed(struct redmutex *rm);
 /*
  * rm_above_streams - move a descriptor above 0, 1 and 2. If the program has closed these, its
@@ -246,7 +246,7 @@ void rm_close_fd(int *fd);
 /*
  * rm_user_connect - connect to the user's own daemon, and start it if there is none
  *
- * Return: 0, with rm->fd; or an error, which was noted, with errno.
+ * Return: 0, with rm->fd; or an error, with its text and errno set.
  */
 int rm_user_connect(struct redmutex *rm, bool block);
 
@@ -262,7 +262,7 @@ void rm_lost(struct redmutex *rm, int error, const char *text);
 void rm_wake_all(struct redmutex *rm);
 
 /*
- * rm_sleep - wait for events of the socket, or for rm_wake_all(). Releases the mutex.
+ * rm_sleep - wait for events of the socket, or for rm_wake_all(). Unlocks rm->mutex meanwhile.
  * @events: for poll(2)
  * @until_us: the end of the wait; INT64_MAX: none
  */
@@ -274,14 +274,14 @@ void rm_sleep(struct redmutex *rm, short events, int64_t until_us);
  * @block: wait until there is something to read
  * @deadline_us: the end of that wait; INT64_MAX: none
  *
- * Connects first if requests wait for a connection. When the connection is lost, rm_lost() was
- * called on return.
+ * Connects first if requests wait for a connection. Calls rm_lost() if it finds that the
+ * connection is lost.
  */
 void rm_receive(struct redmutex *rm, bool block, int64_t deadline_us);
 
 /*
  * rm_read - handle all lines that have arrived, without blocking. Calls back. While another thread
- * reads, the output is sent, and nothing else.
+ * reads, it only sends the output.
  *
  * Return: false: a callback closed the connection, which is freed.
  */
@@ -296,9 +296,9 @@ int rm_grow_output(struct redmutex *rm);
 
 /*
  * rm_pass_owner - send a descriptor of a process with the next request, if the daemon is in another
- * pid namespace, where the number of the process means another one
+ * pid namespace, where @pid would mean a different process
  *
- * Return: 1: the descriptor will be sent; 0: the number can be used; or an error.
+ * Return: 1: the descriptor will be sent; 0: the pid can be sent as it is; or an error.
  */
 int rm_pass_owner(struct redmutex *rm, int64_t pid);
 
@@ -349,8 +349,8 @@ int rm_hello(struct redmutex *rm);
 int rm_line(struct redmutex *rm, struct span line);
 
 /*
- * rm_calls_unsent - send the requests that wait for a connection. If there is none, those whose
- * time is over end with an error. Calls back. Return: have any ended?
+ * rm_calls_unsent - send the requests that wait for a connection. Without a connection, ends the
+ * calls that are past give_up_us with @error. Calls back. Return: has any call ended?
  */
 bool rm_calls_unsent(struct redmutex *rm, int error, const char *text);
 
@@ -386,7 +386,7 @@ int64_t rm_leases_due_us(const struct redmutex *rm);
 bool rm_leases_in_doubt(const struct redmutex *rm);
 /* rm_leases_lost - report the locks that ended with the connection. Calls back. */
 void rm_leases_lost(struct redmutex *rm);
-/* rm_leases_connected - ask the new daemon for the locks that did not end with the connection. */
+/* rm_leases_connected - ask the new daemon about the locks that did not end with the connection. */
 void rm_leases_connected(struct redmutex *rm);
 
 /* ---- calls ---- */
@@ -408,7 +408,7 @@ bool rm_acquire_options(const struct redmutex_acquire_options *given,
 /*
  * rm_await - wait for the outcome of a call, which must not be used afterwards. Calls back.
  * @wait: out: the outcome; `gone` is set when a callback closed the connection
- * @until_us: the end of the wait, if it is earlier than that of the call
+ * @until_us: the end of the wait, if it is earlier than the call's own timeout
  *
  * Return: 0 or an error.
  */

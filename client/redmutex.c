@@ -84,7 +84,7 @@ static const struct subcommand *find_command(const char *name)
 	return NULL;
 }
 
-/* Is this `wait --condition`, or an abbreviation? The parser may exit before that word. */
+/* Is this `wait --condition`, or an abbreviation? cmd_parse() may exit before it gets there. */
 static bool is_condition(int argc, char *const *argv)
 {
 	const struct subcommand *sub = NULL;

@@ -20,8 +20,8 @@
  * redmutex_error_text() describes the error and names the mutex.
  *
  * Locks. redmutex_acquire() does not wait unless wait_ms says so; the command line and the Python
- * module do. Locks are not recursive: a thread that acquires a lock twice waits for itself. Two
- * threads exclude each other even if they share a connection.
+ * module wait by default. Locks are not recursive: a thread that acquires a lock twice
+ * waits for itself. Two threads exclude each other even if they share a connection.
  *
  * Losses. A lost lock is reported to the callback of redmutex_on_lost(), in time even if the daemon
  * hangs: the library knows the end of each lease by this machine's clock. It starts no thread, so
@@ -131,8 +131,8 @@ struct redmutex_connect_options {
 	 * and later calls return the latter until redmutex_reconnect(). Locks that ended with
 	 * the connection stay lost. Open requests are sent again, an acquisition to the end of the
 	 * queue; requests for lists, and redmutex_break(), end with REDMUTEX_ECLOSED. An
-	 * acquisition waits no longer than for its lock: with wait_ms = 0 it fails if the daemon is
-	 * away. The option applies to redmutex_connect(), too.
+	 * acquisition waits for a connection only as long as for its lock: with wait_ms = 0 it
+	 * fails if no daemon runs. The option applies to redmutex_connect(), too.
 	 */
 	int64_t reconnect_ms;
 };
@@ -170,8 +170,8 @@ struct redmutex_acquire_options {
 	/* How long to wait for the lock, in ms; 0: not at all; REDMUTEX_FOREVER. */
 	int64_t wait_ms;
 	/*
-	 * When to stop waiting, on the clock of redmutex_now_us(); 0: after wait_ms. Only one of
-	 * the two may be set.
+	 * When to stop waiting, on the clock of redmutex_now_us(); 0: after wait_ms. If this is
+	 * set, wait_ms must be 0.
 	 */
 	int64_t deadline_us;
 	/* The lease, 10 to 315360000000 ms; 0: expiration_in_seconds of the mutex. */
@@ -206,8 +206,8 @@ struct redmutex_acquire_options {
 	 */
 	int *interrupt;
 	/*
-	 * 0 to 100: among the waiters of this user, the highest is served first. It passes the
-	 * waiters of other users only if allow_priority of the mutex says so. Since: 0.4
+	 * 0 to 100: among the waiters of this user, the highest is served first. The request passes
+	 * other users' waiters only if allow_priority of the mutex says so. Since: 0.4
 	 */
 	int64_t priority;
 	/*
@@ -473,7 +473,7 @@ REDMUTEX_EXPORT int redmutex_interrupt_one(redmutex_t *rm, int *interrupt);
  * The child calls this before any other function, which would return REDMUTEX_EFORKED. After the
  * fork, the parent must not use the connection any more. But the parent still has a copy of the
  * descriptor, so the locks last until both processes have ended or closed their copy. The daemon
- * still takes the parent for its client. Since: 0.2
+ * still sees the parent as its client. Since: 0.2
  */
 REDMUTEX_EXPORT void redmutex_take_over(redmutex_t *rm);
 
@@ -576,8 +576,8 @@ REDMUTEX_EXPORT int redmutex_acquire_all(redmutex_t *rm, const char *const *name
  *
  * The release is sent together with the connection's next request, or by redmutex_flush(),
  * redmutex_dispatch(), redmutex_check() or redmutex_close(), whichever comes first. Until then, the
- * mutex stays locked. A loop of acquire and release_nowait of one mutex wakes its caller once a
- * turn rather than twice, and costs the store one command rather than two.
+ * mutex stays locked. A loop of acquire and release_nowait of one mutex wakes its caller once per
+ * iteration rather than twice, and costs the store one command rather than two.
  * Failures go to the callback of redmutex_on_release_failed().
  * Return: 0: the release will be sent; or an error. Since: 0.1
  */
@@ -663,7 +663,7 @@ REDMUTEX_EXPORT int redmutex_break(redmutex_t *rm, const char *name);
 
 /*
  * redmutex_break_slot - redmutex_break() for one slot of a mutex that has several
- * @slot: from 1; 0: all of them
+ * @slot: the number of the slot, from 1; 0: all slots
  *
  * Return: as redmutex_break(). Since: 0.2
  */
@@ -731,11 +731,11 @@ REDMUTEX_EXPORT int redmutex_events(redmutex_t *rm);
 /*
  * redmutex_dispatch - send requests, read replies, and call the callbacks
  *
- * Does not block, with one exception: if the program did not call for so long that a lease is over,
- * the call waits for at most 1 s for the daemon to say that it was renewed. While another thread
- * reads for the connection, it only sends. Return: 0; REDMUTEX_ECLOSED while the connection is
- * lost: open requests have ended and losses have been reported by then, and with reconnect_ms the
- * program just goes on polling; REDMUTEX_EFORKED. Since: 0.1
+ * Does not block, with one exception: if a lease seems to be over after a long time without a call,
+ * the call waits up to 1 s for the daemon to confirm a renewal. While another thread reads for the
+ * connection, the call only sends. Return: 0; REDMUTEX_ECLOSED while the connection is lost: open
+ * requests have ended and losses have been reported by then, and with reconnect_ms the program
+ * just goes on polling; REDMUTEX_EFORKED. Since: 0.1
  */
 REDMUTEX_EXPORT int redmutex_dispatch(redmutex_t *rm);
 

@@ -41,7 +41,7 @@ static FILE *ask_getent(char *database, unsigned id)
 	posix_spawn_file_actions_init(&actions);
 	posix_spawn_file_actions_adddup2(&actions, fd, STDOUT_FILENO);
 	posix_spawnattr_init(&attributes);
-	/* In a process group of its own, it is not stopped by Ctrl-Z while this process waits. */
+	/* getent gets its own process group, so Ctrl-Z can't stop it while this process waits. */
 	posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETPGROUP);
 	if (posix_spawn(&pid, "/usr/bin/getent", &actions, &attributes, argv, environ) == 0)
 		waitpid(pid, NULL, 0);
@@ -83,7 +83,7 @@ struct group *__wrap_getgrgid(gid_t gid)
 	return group != NULL ? group : find_group(ask_getent("group", gid), gid);
 }
 
-/* `list` and `top` ask for each row, so answers are kept: only name, uid and gid, which suffice. */
+/* Caches the entries, since `list` and `top` look up each row. Only name, uid and gid are set. */
 struct passwd *__wrap_getpwuid(uid_t uid)
 {
 	static struct known {
@@ -107,7 +107,7 @@ struct passwd *__wrap_getpwuid(uid_t uid)
 	return known->user.pw_name != NULL ? &known->user : NULL;
 }
 
-/* For the library's code. The command has no threads, so the entry needs no room of its own. */
+/* For the library's code. The command has no threads, so the cached entry can be returned. */
 int __wrap_getpwuid_r(uid_t uid, struct passwd *entry, char *room, size_t size,
 		      struct passwd **found)
 {

@@ -2,8 +2,8 @@
 #ifndef REDMUTEX_COMMON_INPUT_H
 #define REDMUTEX_COMMON_INPUT_H
 /*
- * Values that people type on a command line or in the configuration. This header includes none
- * of proto/, whose names would collide with those in the command line.
+ * Values that people type on a command line or in the configuration. This header includes nothing
+ * from proto/, whose identifiers would collide with those of client/cmd*.c.
  */
 #include <stdbool.h>
 #include <stddef.h>
@@ -13,7 +13,7 @@
 
 /*
  * duration_parse - "90", "0.5", "500ms", "5 min", "1h30m" to microseconds, rounded up
- * @us: set only on success; INT64_MAX for longer times
+ * @us: set only on success; INT64_MAX if the time overflows
  *
  * A number without a unit means seconds, and stands alone: "1h30" is malformed. Units are those of
  * systemd.time(7), up to days.
@@ -37,7 +37,7 @@ struct character {
 	bool is_odd;
 };
 
-/* @at: not at the end of the text */
+/* Decodes the character at @at, which must not be the text's final NUL. */
 struct character character_at(const char *at);
 
 /*

@@ -37,8 +37,8 @@ unsigned long user_socket_uid(void)
 		if (uid >= inside && uid - inside < n)
 			found = outside + (uid - inside);
 	fclose(map);
-	/* In nested namespaces, 0 may be the root of the namespace in between. The true root
-	 * owns /proc. */
+	/* In nested user namespaces, the mapped uid 0 may only be root of the parent namespace.
+	 * The real root is recognized by owning /proc. */
 	if (found == 0 && uid != 0 && stat("/proc", &st) == 0 && st.st_uid != uid)
 		return uid;
 	return found;

@@ -34,10 +34,10 @@ enum { USER_SOCKET_SIZE = 108 }; /* of sockaddr_un.sun_path */
  * user_socket_name - the address of one of the sockets
  * @name: out: for sockaddr_un.sun_path
  *
- * Anybody may create the directory in /tmp, so it counts only if it is no link, belongs to this
+ * Anybody may create the directory in /tmp, so it is used only if it is no link, belongs to this
  * user and has the mode 0700.
  *
- * Return: the length of the name, without a final NUL; 0: this socket does not count here
+ * Return: the length of the name, without a final NUL; 0: this socket can't be used here
  */
 size_t user_socket_name(enum user_socket which, char name[USER_SOCKET_SIZE]);
 
@@ -51,7 +51,7 @@ size_t user_socket_name(enum user_socket which, char name[USER_SOCKET_SIZE]);
 unsigned long user_socket_uid(void);
 
 /*
- * user_socket_is_own - is that the effective user of this process?
+ * user_socket_is_own - is @uid the effective user of this process?
  * @uid: from SO_PEERCRED. Under fakeroot(1), it differs from geteuid(2).
  */
 bool user_socket_is_own(uid_t uid);

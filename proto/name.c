@@ -99,7 +99,7 @@ bool lock_string_valid(struct span lock)
 		return false;
 	if (!span_is((struct span){lock.at, PROTO_LOCK_LEN - 1}, CHAR_BASE64))
 		return false;
-	/* 43 characters are 258 bits: two more than 32 bytes have. These are zero. */
+	/* 43 characters hold 258 bits, 32 bytes only 256: the last two bits must be zero. */
 	return memchr("AEIMQUYcgkosw048", lock.at[PROTO_LOCK_LEN - 2], 16) != NULL;
 }
 
@@ -232,7 +232,7 @@ int percent_decode(struct span value, char *out, size_t size)
 
 /*
  * Each `*` first matches no character. At a mismatch, the last `*` takes one character more.
- * Earlier ones need not be tried again: the last one can take the same characters.
+ * An earlier `*` never needs a retry: the last `*` can take the same characters.
  */
 bool pattern_matches(struct span pattern, struct span name)
 {

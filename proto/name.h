@@ -68,7 +68,7 @@ int percent_decode_bytes(struct span value, char *out, size_t size);
  */
 bool pattern_matches(struct span pattern, struct span name);
 
-/* Reads a character of a text that ends with NUL. Return: its length; 0: it is not UTF-8. */
+/* Decodes one character of a C string into *number. Return: its bytes; 0: it is not UTF-8. */
 size_t utf8_read(const char *at, long *number);
 
 #endif

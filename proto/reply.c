@@ -87,7 +87,7 @@ void reply_span(struct reply_writer *w, struct span word)
 	put(w, word.at, word.len);
 }
 
-/* A bare `=` would make the word look like an option. */
+/* Encodes `=`, too: a bare one would make the name look like an option. */
 void reply_name(struct reply_writer *w, struct span name)
 {
 	char escape[4];

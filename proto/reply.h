@@ -33,7 +33,7 @@ void reply_text(struct reply_writer *w, const char *text);
 /* Writes the LF. Return: the length of the line; if it was too long, it is cut at a word. */
 size_t reply_end(struct reply_writer *w);
 
-/* Writes a whole line `ERR code text`. @text: NULL: that of proto_error_text() */
+/* Writes a whole line `ERR code text`. @text: NULL: use proto_error_text() */
 size_t reply_error(char *out, size_t size, struct span tag, enum proto_error error,
 		   const char *text);
 
@@ -49,7 +49,7 @@ enum { REPLY_WORDS_MAX = 8, REPLY_OPTIONS_MAX = 32 };
 struct reply {
 	enum reply_kind kind;
 	struct span tag;
-	enum proto_error error; /* of an ERR; one that is not known reads as PROTO_E_INTERNAL */
+	enum proto_error error; /* of an ERR; an unknown code becomes PROTO_E_INTERNAL */
 	struct span code;	/* of an ERR, as it stood in the line */
 	struct span text;	/* of an ERR */
 	struct span words[REPLY_WORDS_MAX];
@@ -66,7 +66,7 @@ bool reply_parse(struct span line, struct reply *reply);
 
 /* The raw value of an option; len 0 when it is absent. */
 struct span reply_find(const struct reply *reply, enum option option);
-/* Reads the value as a number. Return: false: the option is absent, or no number of at least 0. */
+/* Reads the value as a number. Return: false: the option is absent, or is not all digits. */
 bool reply_find_number(const struct reply *reply, enum option option, int64_t *out);
 
 #endif

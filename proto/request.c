@@ -171,8 +171,8 @@ static void note_format(const struct request *request, struct reply_writer *w)
 static const struct option_rule {
 	const char *expected;
 	size_t offset;	      /* of its field in struct request */
-	const char *words[2]; /* of a bool, for false and true; NULL: not to be written */
-	int64_t min, max;     /* of an int64_t */
+	const char *words[2]; /* a bool's words for false and true; NULL: not allowed */
+	int64_t min, max;     /* the range of an int64_t */
 	/* For values that the members above can't describe; otherwise NULL. */
 	bool (*parse)(struct span value, struct request *request);
 	void (*format)(const struct request *request, struct reply_writer *w);
@@ -416,7 +416,7 @@ enum proto_error request_parse(struct span line, struct request *request, char *
 	return error != PROTO_OK ? error : check_agreement(request, refusal);
 }
 
-/* Checks words before they are written, since a space in a word would make two of it. All other
+/* Checks words before they are written, since a space in a word would split it in two. All other
  * faults are found by request_parse() in the finished line. */
 int request_format(const struct request *request, char *out, size_t size, char *why,
 		   size_t why_size)

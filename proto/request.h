@@ -13,12 +13,12 @@ enum request_owner {
 };
 
 /*
- * A request. Its spans point into the parsed line or into `decoded`, or to strings of the caller
- * who writes it.
+ * A request. Its spans point into the parsed line or into `decoded`, or, for request_format(), to
+ * the caller's strings.
  */
 struct request {
 	enum verb verb;
-	struct span tag;     /* empty: none, so the request runs alone: PROTOCOL.md, section 5 */
+	struct span tag; /* empty: an untagged request, which runs alone (PROTOCOL.md, section 5) */
 	struct span name;    /* of a mutex: all verbs that have one */
 	struct span lock;    /* RELEASE, EXTEND, INFO (empty: about the whole mutex) */
 	struct span target;  /* CANCEL: the tag to cancel */
@@ -61,8 +61,8 @@ enum proto_error request_parse(struct span line, struct request *request, char *
 
 /*
  * request_format - write a request line, with its LF
- * @request: an option is written if its bit is set in `given`; a number of `options` also if it
- *	is not 0
+ * @request: an option is written if its bit is set in `given`. The numbers in `options` are also
+ *	written whenever they are not 0.
  * @why, @why_size: on failure, what is wrong, as for request_parse()
  *
  * Return: the length, or -1 when it does not fit into size or into PROTO_LINE_MAX, or when a field

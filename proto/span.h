@@ -5,13 +5,13 @@
 #include <stddef.h>
 #include <string.h>
 
-/* Borrowed bytes; not terminated. An absent one has len 0. */
+/* Borrowed bytes; not terminated. An absent value has len 0. */
 struct span {
 	const char *at;
 	size_t len;
 };
 
-/* The bytes of a string; of NULL: none. */
+/* The bytes of a string; an empty span for NULL. */
 static inline struct span span_of(const char *string)
 {
 	return (struct span){string, string != NULL ? strlen(string) : 0};
