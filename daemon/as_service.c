@@ -54,7 +54,7 @@ static const char *service_conf(void)
 	return NULL;
 }
 
-/* Hides the directories of ProtectHome= and PrivateTmp= from this process, if it may mount. */
+/* Hides from this process what ProtectHome= and PrivateTmp= hide, if it is allowed to mount. */
 static void hide_directories(void)
 {
 	char value[VALUE_SIZE];

@@ -3,12 +3,12 @@
 #define REDMUTEXD_AS_SERVICE_H
 
 /*
- * as_service - go on with the user, groups, credentials and hidden directories of redmutexd.service
+ * as_service - switch to the user, groups, credentials and hidden directories of redmutexd.service
  * @conf_path: the configuration to be checked. If it is NULL, it is set to that of the service.
  *
  * Without this, root's `redmutexd -t` would accept files that the service can't read. Does nothing
- * for other users, for another configuration than the service's, or if systemd does not know the
- * service. Return: the name of the user; NULL: this process is still root.
+ * if the caller is not root, if the configuration is not the service's, or if systemd does not know
+ * the service. Return: the name of the service's user; NULL: this process has kept its user.
  */
 const char *as_service(const char **conf_path);
 

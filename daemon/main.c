@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* redmutexd: handles options, signals and the service manager, and connects its rooms. */
+/* redmutexd: handles options, signals and the service manager, and sets up the server. */
 #include "config.h"
 
 #include <errno.h>
@@ -54,9 +54,9 @@
 #define DEFAULT_CONF SYSCONFDIR "/redmutexd.ini"
 
 enum {
-	OTHER_DESCRIPTORS = 256, /* besides those of clients and of processes that own locks */
+	OTHER_DESCRIPTORS = 256, /* in addition to those for clients and watched processes */
 	USER_EXIT_IDLE_S = 300,	 /* the default of --exit-idle-time with --user */
-	IDLE_CHECKS = 5,	 /* within that time */
+	IDLE_CHECKS = 5,	 /* how often idle_cb() runs within --exit-idle-time */
 };
 
 struct program {
@@ -64,19 +64,19 @@ struct program {
 	bool is_of_user;
 	bool is_starting; /* the configuration is read for a start or an upgrade */
 	int listen_fd;	  /* from the service manager; -1: none */
-	int user_fd;	 /* the abstract socket, with --user; -1: none, or from before an upgrade */
-	int exit_idle_s; /* 0: never */
+	int user_fd;	  /* the abstract socket of --user; -1: none, or an upgrade passes it on */
+	int exit_idle_s;  /* 0: never */
 	struct event_base *base;
 	struct server *server;
 	struct event *signals;
 	struct unknown_users unknown_users;
 	struct event *watchdog; /* NULL: the service manager wants none */
 	struct event *idle;	/* NULL: the daemon does not end by itself */
-	unsigned n_idle_checks; /* in a row that found no use */
-	uint64_t n_accepted;	/* clients, until the last idle check */
+	unsigned n_idle_checks; /* consecutive checks that found the daemon unused */
+	uint64_t n_accepted;	/* server_n_accepted() at the last idle check */
 	struct handover_env handover;
 	int handover_fd;  /* the previous program's state; -1: none */
-	bool has_mutexes; /* in the configuration that is in use */
+	bool has_mutexes; /* the configuration in use has a [mutex] section */
 };
 
 /* ------------------------------------------------------------------ time and random bytes */
@@ -95,7 +95,7 @@ static int64_t boottime_now_us(struct clock *clock)
 	return now_us(CLOCK_BOOTTIME);
 }
 
-/* Return: a timer that calls the function with the program, again and again. */
+/* Return: a timer that calls @function every @us microseconds, with @program as its argument. */
 static struct event *repeat(struct program *program, event_callback_fn function, uint64_t us)
 {
 	const struct timeval period = {(time_t)(us / 1000000), (suseconds_t)(us % 1000000)};
@@ -176,7 +176,7 @@ static void watchdog_cb(evutil_socket_t fd, short what, void *arg)
 	watchdog_feed(program);
 }
 
-/* Feeds the watchdog at once: during an upgrade, it was not fed for a while. */
+/* Starts the watchdog's timer, and feeds it at once: an upgrade may have left it unfed. */
 static void watchdog_start(struct program *program)
 {
 	uint64_t us;
@@ -187,7 +187,7 @@ static void watchdog_start(struct program *program)
 	watchdog_feed(program);
 }
 
-/* Return: the socket from the service manager; -1: none; -2: it has passed something else. */
+/* Return: the socket from the service manager; -1: none; -2: it has passed unusable descriptors. */
 static int inherited_socket(void)
 {
 	int n = sd_listen_fds(1);
@@ -258,8 +258,8 @@ static const char *conf_name(const struct program *program)
 }
 
 /*
- * Reads the configuration. If all mutexes are gone from it, that is a fault: a full disk or an
- * interrupted copy may have cut the file. Return: NULL after a fault.
+ * Reads the configuration. A file without mutexes is a fault if the configuration in use has some:
+ * a full disk or an interrupted copy may have truncated the file. Return: NULL after a fault.
  */
 static struct conf *load_conf(struct program *program, conf_fault_fn *fault)
 {
@@ -285,7 +285,7 @@ static struct conf *load_conf(struct program *program, conf_fault_fn *fault)
 	return conf;
 }
 
-/* Allows as many descriptors as clients may need. */
+/* Raises RLIMIT_NOFILE to the number of descriptors that max_clients may need. */
 static void raise_limit(const struct conf *conf)
 {
 	const rlim_t want = (rlim_t)conf->max_clients + OTHER_DESCRIPTORS;
@@ -338,9 +338,10 @@ static void keep_fault(void *arg, const char *file, int line, const char *text)
 }
 
 /*
- * Called before a client of a user's own daemon is accepted. Nobody tells such a daemon to read its
- * configuration again, and nobody reads its log. So each command is told of a fault, as it
- * would be if it had to start the daemon. Locks that are held stay held.
+ * Reloads the configuration of a user's own daemon if the file has changed. Called before each
+ * client is accepted, since nobody sends such a daemon a SIGHUP. Nobody reads its log either, so
+ * each client is told of a fault, as if it had tried to start the daemon. Held locks stay held.
+ * Return: the fault for the client; NULL: none
  */
 static const char *reload_changed(void *arg)
 {
@@ -372,8 +373,8 @@ static bool set_slots(void *arg, const char *name, unsigned n_slots, char *why, 
 }
 
 /*
- * Called when a user or group of the configuration was found. Loads the text of that configuration
- * again, not the file, which may have changed.
+ * Called when an unknown user or group of the configuration has become known. Reloads the saved
+ * text of that configuration, not the file, which may have been edited since.
  */
 static void user_known(void *arg, const char *conf_text)
 {
@@ -436,7 +437,7 @@ static sigset_t watched_signals(void)
 	return set;
 }
 
-/* Reads one signal at a time, since an upgrade keeps only signals that were not read yet. */
+/* Reads one signal at a time: only signals that are still unread survive an upgrade. */
 static void signal_cb(evutil_socket_t fd, short what, void *arg)
 {
 	struct signalfd_siginfo info;
@@ -466,7 +467,10 @@ static void read_signals(struct program *program)
 	event_add(program->signals, NULL);
 }
 
-/* Return: false: the daemon must not run. Only with --user is a journal required. */
+/*
+ * Opens the journal. Return: false: the daemon must not run, since another daemon has the file, or
+ * since --user needs the file and can't open it. Otherwise a daemon runs without a journal.
+ */
 static bool open_journal(const struct program *program, const struct conf *conf,
 			 struct journal_file **journal)
 {
@@ -616,7 +620,7 @@ static void tell_leaving(void *arg, bool leaves)
 	}
 }
 
-/* Return: the file's absolute path if that file is running, to be freed; or NULL. */
+/* Return: @path made absolute, to be freed; NULL: it does not lead to the running program. */
 static char *running_path(const char *path)
 {
 	char *cwd, *absolute;
@@ -632,8 +636,8 @@ static char *running_path(const char *path)
 }
 
 /*
- * Return: the path by which the program was started, so that an upgrade follows a symbolic link
- * again; or else the file that the kernel runs.
+ * Return: the path that an upgrade executes. That is the path by which the program was started, so
+ * that a symbolic link is followed again; if that is not known, the target of /proc/self/exe.
  */
 static char *program_path(const char *name)
 {
@@ -654,7 +658,7 @@ static char *program_path(const char *name)
 	return xstrdup(link);
 }
 
-/* Return: in an upgrade or its trial, a descriptor for the previous program's state; or -1. */
+/* Return: the descriptor of the previous program's state; -1: not started by an upgrade. */
 static int inherited_state(void)
 {
 	const char *text = getenv(HANDOVER_VARIABLE);
@@ -665,8 +669,9 @@ static int inherited_state(void)
 }
 
 /*
- * Loads the configuration. In an upgrade, the file may have become invalid since the trial run.
- * Then the previous program's configuration, @before, stays in use, since locks are held.
+ * Loads the configuration. In an upgrade, the file may have become invalid since --handover-check.
+ * Exiting would lose the locks, so the daemon then uses @before, the previous program's
+ * configuration.
  */
 static struct conf *load_or_inherit_conf(struct program *program, char *before,
 					 conf_fault_fn *fault)
@@ -721,8 +726,9 @@ static void print_usage(FILE *out)
 }
 
 /*
- * Opens the standard streams that are closed. Otherwise a socket or the state file would get their
- * number, and the log would be written to it. Descriptors from systemd have higher numbers.
+ * Opens /dev/null for each standard stream that is closed. Otherwise a socket or the state file
+ * would get that descriptor, and the log would be written to it. Descriptors from systemd have
+ * higher numbers, so they are not affected.
  */
 static bool occupy_streams(void)
 {
@@ -860,7 +866,7 @@ int main(int argc, char **argv)
 	tell_warnings(conf, log_fault);
 	if (program.listen_fd >= 0 && !user)
 		check_inherited_socket(program.listen_fd, conf);
-	/* Stay in the directory if the next reload needs it for a relative path. */
+	/* Leave the working directory, unless a reload needs it for a relative path of -c. */
 	if (background && (!program.conf_path || program.conf_path[0] == '/') && chdir("/") < 0)
 		log_warning("/: %s", strerror(errno));
 	program.handover = (struct handover_env){

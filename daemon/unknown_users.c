@@ -21,7 +21,7 @@ enum { PERIOD_MS = 5000, ENTRY_MIN = 1 << 16, ENTRY_MAX = 1 << 26 };
 
 /* The thread's data. */
 struct search {
-	int fd;	     /* of a pipe to the loop: either side closes its end when it is done */
+	int fd;	     /* a pipe to the event loop; each side closes its end when it is done */
 	char *names; /* as from conf_unknown_names() */
 };
 
@@ -42,7 +42,7 @@ static bool is_known(const char *line)
 	struct group group, *found_group = NULL;
 	int error = ERANGE;
 
-	/* The entry of a group has the names of all its members. */
+	/* Retry with larger buffers: a group's entry lists all its members, and may be huge. */
 	for (size_t size = ENTRY_MIN; error == ERANGE && size <= ENTRY_MAX; size *= 4) {
 		char *entry = xcalloc(1, size);
 

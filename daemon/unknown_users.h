@@ -10,17 +10,17 @@
 struct event;
 struct event_base;
 
-/* The owner sets the first three members, and the others to 0. */
+/* The caller sets `base`, `known` and `arg`, and zeroes the other members. */
 struct unknown_users {
 	struct event_base *base;
 	/* Called when a name has become known, with the text of the configuration that has it. */
 	void (*known)(void *arg, const char *conf_text);
 	void *arg;
 	struct event *event; /* for the pipe from the thread; NULL: no thread runs */
-	char *conf_text;     /* with its passwords */
+	char *conf_text;     /* the text for known(); it contains passwords */
 };
 
-/* Watches for the unknown names of this configuration, and no longer for those of another. */
+/* Starts to look up the unknown names of @conf, and stops the lookups for an earlier one. */
 void unknown_users_watch(struct unknown_users *users, const struct conf *conf);
 void unknown_users_stop(struct unknown_users *users);
 

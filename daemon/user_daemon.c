@@ -36,7 +36,7 @@ static const char *own_folder(const char *variable)
 		       : NULL;
 }
 
-/* Return: the user's file, to be freed; NULL: there is none. */
+/* Return: the path of the user's configuration file, to be freed; NULL: there is none. */
 static char *find_file(void)
 {
 	const char *folder = own_folder("XDG_CONFIG_HOME"), *home = own_folder("HOME");
@@ -95,12 +95,12 @@ bool user_daemon_is_outdated(const char *path)
 
 /* ------------------------------------------------------------------ in the background */
 
-static int ready_fd = -1; /* the pipe at which the parent waits */
+static int ready_fd = -1; /* the pipe on which the parent waits for background_ready() */
 
 /*
- * Runs the program again, with a few variables and without the caller's descriptors. Some CI
- * servers kill each process that has the variables of a finished job. And LD_PRELOAD would keep
- * fakeroot(1) in the daemon.
+ * Executes the program again, with only a few environment variables and without the caller's
+ * descriptors; in that second run, it just returns. Some CI servers kill each process that has the
+ * variables of a finished job. And LD_PRELOAD would keep fakeroot(1) in the daemon.
  */
 static void run_clean(const char *path, char **argv)
 {

@@ -6,7 +6,7 @@
 
 /* ------------------------------------------------------------------ configuration */
 /*
- * user_daemon_load - the configuration for the socket of this user's own daemon
+ * user_daemon_load - load the configuration of this user's own daemon, and set its paths
  * @path: the file; NULL: ~/.config/redmutexd.ini. If that does not exist, each name is a lock in
  *	memory.
  *
@@ -21,12 +21,12 @@ bool user_daemon_is_outdated(const char *path);
  * background_start - continue in a child that is detached from the caller
  * @path: of this program
  *
- * The child has its own session, a clean environment, and the usual limits and priority. Does not
- * return in the parent: it exits with 0 when the child calls background_ready(), or with the
- * child's status when that ends before.
+ * The child has its own session, a clean environment, and the usual limits and priority. The parent
+ * does not return: it exits with 0 when the child calls background_ready(), or with the child's
+ * status if the child ends first.
  */
 void background_start(const char *path, char **argv);
-/* Closes the standard streams and lets the parent exit, if background_start() made one. */
+/* After background_start(): redirects the standard streams to /dev/null; the parent then exits. */
 void background_ready(void);
 
 #endif

@@ -20,8 +20,8 @@
 
 enum {
 	PAUSE_US = 10000,
-	TRIES = 100,	     /* while another process has bound the socket and does not listen */
-	REPLACE_TRIES = 700, /* for release 0.3.0: a trial of the new program may take 5 s */
+	TRIES = 100,	     /* to bind, while another process has the socket and does not listen */
+	REPLACE_TRIES = 700, /* to see release 0.3.0 upgraded; its check may take 5 s */
 };
 
 /* Makes the address of the abstract socket. Return: its length */
@@ -61,8 +61,9 @@ static bool is_place(int fd)
 }
 
 /*
- * Finds the process that serves the abstract socket. Waits until it answers PING, or has ended. A
- * process that hangs counts as serving. Return: false: there is none
+ * Finds the process that serves the abstract socket, and waits up to a second for its answer to
+ * PING. A process that hangs counts as serving; one that ends meanwhile does not.
+ * Return: false: no process serves the socket
  */
 static bool find_rival(struct ucred *peer)
 {
@@ -85,7 +86,7 @@ static bool find_rival(struct ucred *peer)
 	return is_served;
 }
 
-/* Exits: there is another daemon. */
+/* Exits, since another process serves the socket: with 0 for --background if it is this user's. */
 static void give_way(const struct ucred *rival, bool in_background)
 {
 	if (!user_socket_is_own(rival->uid))
@@ -116,7 +117,7 @@ static bool is_of_user(const char *process)
 	return memmem(text, len, "\0--user", sizeof("\0--user"));
 }
 
-/* Does the process keep its state file beside its socket? */
+/* Does the process keep its state file beside its socket, as release 0.3.0 does? */
 static bool has_old_state(const char *process)
 {
 	static const char file[] = "/redmutexd.sock.held";
@@ -158,7 +159,7 @@ static pid_t find_old(void)
 	return found;
 }
 
-/* Upgrades the old daemon. Exits when that serves the abstract socket, or after a timeout. */
+/* Tells the old daemon to upgrade. Exits once it serves the abstract socket, or on a timeout. */
 static void replace_old(pid_t pid, bool in_background)
 {
 	struct ucred rival;
@@ -183,7 +184,7 @@ int user_place_take(bool in_background, int *handed_fd)
 	int fd = *handed_fd;
 	pid_t old;
 
-	/* An empty container has no /tmp for the other socket and the state file. */
+	/* An empty container has no /tmp, which the socket file and the state file may need. */
 	if (access("/tmp", F_OK) < 0 && mkdir("/tmp", 0700) == 0)
 		chmod("/tmp", 01777);
 	if (is_place(fd)) {

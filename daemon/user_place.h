@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 #ifndef REDMUTEXD_USER_PLACE_H
 #define REDMUTEXD_USER_PLACE_H
-/* The abstract socket that makes a process the user's own daemon; see common/user_socket.h. */
+/*
+ * The process that binds the user's abstract socket is the user's own daemon; see
+ * common/user_socket.h.
+ */
 #include <stdbool.h>
 
 /* Binds the abstract socket. Return: the socket, which listens; or -1 with errno */
@@ -15,7 +18,7 @@ int user_place_bind(void);
  * A daemon of release 0.3.0 did not bind that socket. If one still runs, it is upgraded to the
  * installed program, which binds the socket and keeps all locks.
  *
- * Exits after an error if there is another daemon. Return: the socket, which listens.
+ * Exits if there is another daemon. Return: the abstract socket, which listens.
  */
 int user_place_take(bool in_background, int *handed_fd);
 

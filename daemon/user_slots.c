@@ -41,7 +41,7 @@ static bool read_line(FILE *in, unsigned *n_slots, char name[PROTO_LINE_MAX])
 	return false;
 }
 
-/* The section of the user's file that covers the name; NULL: none. */
+/* The section of the user's configuration file that covers the name; NULL: none. */
 static const struct conf_mutex *covering(const struct conf *conf, const char *name)
 {
 	struct section *all = xcalloc(conf->n_mutexes, sizeof(*all));
@@ -64,7 +64,7 @@ static const struct conf_mutex *covering(const struct conf *conf, const char *na
 	return at;
 }
 
-/* May a command set the slots of a mutex of this section? Else `why` says what to do instead. */
+/* May `redmutex slots` change a mutex of this section? If not, `why` says what to do instead. */
 static bool is_open(const struct conf_mutex *section, char *why, size_t size)
 {
 	if (!section)
@@ -82,14 +82,14 @@ static bool is_open(const struct conf_mutex *section, char *why, size_t size)
 	return false;
 }
 
-/* Adds a section for one member of a family. It has no `file`, unlike those of the user. */
+/* Adds a section for one mutex of a family. Its `file` is NULL, unlike in configured sections. */
 static void add_section(struct conf *conf, const struct conf_mutex *family, const char *name,
 			unsigned n_slots)
 {
 	/* The daemon serves its own user only, so the section needs no `access`. */
 	struct conf_mutex section = {
 		.name = xstrdup(name),
-		.name_text = xstrdup(name), /* for a dump: brackets take simple names only */
+		.name_text = xstrdup(name), /* for dumps: a header allows simple names only */
 		.label = xstrdup("slots"),
 		.key_text = xstrdup(family->key_text),
 		.key = store_key_expand(family->key, name),
@@ -129,7 +129,7 @@ void user_slots_apply(struct conf *conf)
 	free(path);
 }
 
-/* Writes the lines of `path` to `out`, with another number for this name. Return: 0 or an errno */
+/* Copies the file @path to @out, with @n_slots as the number for @name. Return: 0 or an errno */
 static int copy_changed(const char *path, FILE *out, const char *name, unsigned n_slots)
 {
 	FILE *in = fopen(path, "re");

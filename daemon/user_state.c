@@ -21,7 +21,7 @@
 #include "util/alloc.h"
 #include "util/log.h"
 
-/* Removes the links to the file that boot_link() named in earlier boots. */
+/* Removes the links of earlier boots (see boot_link()) that point to the state file @file. */
 static void unlink_old(const char *folder, const char *file)
 {
 	char *pattern = xasprintf("%s/*", folder), target[PATH_MAX];
@@ -41,9 +41,10 @@ static void unlink_old(const char *folder, const char *file)
 }
 
 /*
- * Does the user have a home, even if this process can't use it? A service with ProtectHome= sees an
- * empty directory on another file system in its place. A process that is root only in nested user
- * namespaces does not own root's home, and must not start a daemon in root's name.
+ * Does the user have a home directory, even one that this process can't use? A service with
+ * ProtectHome= sees an empty file system where the homes are; its user has a home. So does root,
+ * for a process that is root only in nested user namespaces: that process does not own root's home,
+ * and must not start a daemon in root's name.
  */
 static bool has_home(const struct passwd *user)
 {
@@ -60,8 +61,8 @@ static bool has_home(const struct passwd *user)
 }
 
 /*
- * Moves the state file of release 0.3.0, which stood beside the socket, to where this release has
- * it. journal_open() checks its content.
+ * Moves the state file of release 0.3.0, which was beside the socket, to @path. journal_open()
+ * checks its content.
  */
 static void take_over_old(const char *path)
 {
@@ -102,8 +103,8 @@ static char *find_folder(void)
 }
 
 /*
- * Several machines can share a home, so the file has the name of the host. A machine can get
- * another name while it runs, so a link with the id of the boot leads to the file.
+ * Several machines can share a home, so the state file is named after the host. The host name can
+ * change while the machine runs, so a symbolic link, named after the boot id, leads to the file.
  * Return: the path of that link, to be freed
  */
 static char *boot_link(const char *folder)
@@ -139,7 +140,7 @@ char *user_state_file(const char *socket_path)
 	return path;
 }
 
-/* Exits if the state file is to be in the directory in /tmp, and another user can write there. */
+/* Exits if the state file @path is in /tmp/redmutexd-UID, and another user can write there. */
 static void check_tmp_folder(const char *path)
 {
 	char *folder = xasprintf("/tmp/redmutexd-%lu", user_socket_uid()), name[USER_SOCKET_SIZE];

@@ -4,9 +4,9 @@
 /*
  * Where a user's own daemon keeps its state file.
  *
- * When a daemon ends, the next one may start in another situation: a service with a /tmp of its
- * own, another login. It has to find the locks that are still held. So the file is in the home
- * that passwd(5) names, and depends neither on /tmp nor on $HOME.
+ * The next daemon has to find the locks that are still held, even if it starts from another login,
+ * or in a service with its own /tmp. So the file is in the home directory that passwd(5) names, and
+ * depends neither on /tmp nor on $HOME.
  */
 /*
  * user_state_file - the path of the state file
@@ -17,8 +17,8 @@
 char *user_state_file(const char *socket_path);
 
 /*
- * Creates the directory of the file, and moves the state of a daemon of release 0.3.0 there. Exits
- * after an error if that directory is in /tmp and not this user's alone.
+ * Creates the directory of the state file, and moves a state file of release 0.3.0 there. Logs an
+ * error and exits if that directory is in /tmp and not private to this user.
  */
 void user_state_prepare(const char *path);
 

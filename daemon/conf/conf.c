@@ -79,7 +79,7 @@ void conf_frozen_changes(const struct conf *old, const struct conf *new,
 	}
 }
 
-/* @names: with commas between them; NULL: none */
+/* Prints a line "@what NAME" for each name. @names: separated by commas; NULL: none */
 static void print_names(FILE *out, const char *what, const char *names)
 {
 	for (const char *at = names; at && *at; at += strspn(at, ", ")) {

@@ -17,7 +17,7 @@
 struct conf_ids {
 	uint32_t *list; /* uid_t or gid_t */
 	size_t n;
-	char *unknown; /* names, with commas; NULL: none */
+	char *unknown; /* the names that are not known yet, separated by commas; NULL: none */
 };
 
 /* The users and groups that may use a mutex; without either list, everybody who can connect. */
@@ -32,11 +32,11 @@ struct conf_group {
 	char *unknown; /* its name, if that is not known yet; or NULL */
 };
 
-/* One [mutex ...] section, [defaults] filled in. */
+/* One [mutex ...] section, with the values from [defaults] filled in. */
 struct conf_mutex {
 	char *name;
-	char *name_text; /* the key `name`; NULL: the name is that between the brackets */
-	char *label;	 /* with name_text: the name between the brackets */
+	char *name_text; /* value of the key `name`; NULL: the section header has the name */
+	char *label;	 /* the name in the section header, if name_text replaces it */
 	bool family;
 	char *key_text; /* as written, or its default */
 	char *key;	/* with {name} replaced, except in a family */
@@ -44,7 +44,7 @@ struct conf_mutex {
 	struct store_settings store;
 	char *keyspace; /* urls_keyspace(); NULL: the url has a fault */
 	struct conf_access access;
-	struct conf_group priority_group; /* allow_priority */
+	struct conf_group priority_group; /* the group of the key allow_priority */
 	int line;			  /* of the section header */
 	const char *file;		  /* borrowed from the conf; NULL: added by user_slots.c */
 };
@@ -78,7 +78,7 @@ struct conf {
 	char *include;		    /* the patterns as written; NULL: none */
 	struct conf_mutex *mutexes; /* in the order of the file */
 	size_t n_mutexes;
-	char **files; /* their paths, the main file first */
+	char **files; /* the paths of all files that were read, the main file first */
 	size_t n_files;
 	struct conf_warning *warnings; /* in the order of the files */
 	size_t n_warnings;
@@ -87,8 +87,8 @@ struct conf {
 #define CONF_WARNING "warning: "
 
 /*
- * Called for each fault. If there are faults, also called for each warning: its text
- * begins with CONF_WARNING.
+ * Called for each fault (error) in a configuration. If there are faults, it is also called for each
+ * warning, with a text that begins with CONF_WARNING.
  * @line: 0: the file as a whole
  * @text: what is wrong, and what is expected
  */
@@ -110,7 +110,7 @@ struct conf *conf_load_text(const char *text, conf_fault_fn *fault);
 /* Do the two paths lead to the same file? */
 bool conf_same_file(const char *a, const char *b);
 void conf_free(struct conf *conf); /* accepts NULL */
-/* Changes the path of the socket, and that of the state file unless the configuration names one. */
+/* Sets the socket's path. Also sets the state file's path, unless the configuration names one. */
 void conf_set_socket(struct conf *conf, const char *path, const char *state_file);
 
 /*
@@ -124,8 +124,8 @@ void conf_dump(const struct conf *conf, FILE *out);
 char *conf_text(const struct conf *conf);
 
 /*
- * conf_frozen_changes - which keys differ that a running daemon cannot change?
- * @changed: called with each of them
+ * conf_frozen_changes - find the changed keys that take effect only after a restart
+ * @changed: called with each such key
  */
 void conf_frozen_changes(const struct conf *old, const struct conf *new,
 			 void (*changed)(void *arg, const char *key), void *arg);

@@ -18,7 +18,7 @@
 
 enum { KEY_MAX_LEN = 512, OUTPUT_MIN = 4 * PROTO_REPLY_MAX };
 
-/* The place of a key in the section; of the section itself if it inherits the key. */
+/* The file and line of a key in the section; of the section's header if it inherits the key. */
 static struct conf_place place_of(const struct conf_section *section, const char *key)
 {
 	const struct conf_given *given = conf_given_find(section, key);
@@ -26,7 +26,7 @@ static struct conf_place place_of(const struct conf_section *section, const char
 	return given->text ? given->at : section->at;
 }
 
-/* A key with its store, as one text to compare. Return: to be freed. */
+/* Joins a store's keyspace and a key into one text, to find collisions. Return: to be freed. */
 static char *conf_full_key(const char *keyspace, const char *key)
 {
 	return xasprintf("%s %s", keyspace, key);
@@ -34,9 +34,9 @@ static char *conf_full_key(const char *keyspace, const char *key)
 
 /* ------------------------------------------------------------------ inheritance */
 /*
- * Fills in the keys that a section does not give, from another section if there is one, otherwise
- * from the table. A key with a fault is filled in, too, so that later checks don't complain about
- * it again.
+ * Fills in the keys that a section does not give: from the section @from if that gives them,
+ * otherwise with the defaults of conf_rows. A key with a fault is filled in, too, so that later
+ * checks don't report it again.
  */
 static void inherit(struct conf_load *load, enum conf_kind kind, struct conf_section *section,
 		    const struct conf_section *from)
@@ -46,7 +46,7 @@ static void inherit(struct conf_load *load, enum conf_kind kind, struct conf_sec
 
 	for (size_t i = 0; i < conf_n_rows; i++) {
 		const struct conf_row *row = &conf_rows[i];
-		/* A file was checked in [defaults], where it may have been accepted as late. */
+		/* Don't check a file again: [defaults] may have accepted it as not readable yet. */
 		const struct conf_type *type =
 			row->type->writing == CONF_FILE ? &conf_type_text : row->type;
 		const char *text = row->default_text;
@@ -111,7 +111,7 @@ static void check_key(struct conf_load *load, struct conf_section *section)
 	free(key);
 }
 
-/* Has the value of a key, here or inherited, been refused already? */
+/* Has a fault been reported for the key's value, in this section or in [defaults]? */
 static bool is_bad(const struct conf_load *load, const struct conf_section *section,
 		   const char *key)
 {
@@ -128,7 +128,7 @@ static const char *const aspect_keys[N_ASPECTS][5] = {
 	[ASPECT_TLS] = {"tls_cert", "tls_key", "tls_ca", "tls_server_name"},
 };
 
-/* Was a value of the aspect's keys, own or inherited, refused before? */
+/* Has a fault been reported for a key of this aspect, in this section or in [defaults]? */
 static bool aspect_is_bad(const struct conf_load *load, const struct conf_section *section,
 			  enum aspect aspect)
 {
@@ -139,9 +139,9 @@ static bool aspect_is_bad(const struct conf_load *load, const struct conf_sectio
 }
 
 /*
- * Does store_settings_check() accept the section's url with its login and one more group of keys? A
- * group with a value that was refused before is left out, since its fault is reported already.
- * @aspect: the group, see conf_load.h; N_ASPECTS: check the url alone
+ * Does store_settings_check() accept the section's url, its login, and the keys of one aspect? An
+ * aspect with an invalid value is left out, since that fault is reported already.
+ * @aspect: a group of keys, see conf_load.h; N_ASPECTS: check the url alone
  */
 static bool aspect_check(const struct conf_load *load, const struct conf_section *section,
 			 enum aspect aspect, char *why, size_t size)
@@ -172,9 +172,9 @@ static const char *key_at_fault(const struct conf_load *load, const struct conf_
 }
 
 /*
- * Reports a fault if no store can be made of the section's keys. A fault in inherited keys is
- * reported only once: for [defaults], which is checked last. Keys that are missing in [defaults]
- * are no fault if each mutex adds them.
+ * Reports a fault if the section's keys don't describe a valid store. A fault in inherited keys is
+ * reported only once: for [defaults], which is checked last. [defaults] may lack a required key if
+ * each mutex adds it.
  */
 static void check_store(struct conf_load *load, const struct conf_section *section)
 {
@@ -204,7 +204,7 @@ static char *value_text(const struct conf_section *section, const char *key)
 	return conf_row_format(conf_row_find(CONF_MUTEX, key), &section->mutex);
 }
 
-/* A hold lasts no longer than the lease, and excludes linger_ms. */
+/* hold_seconds must not exceed the lease, and can't be combined with linger_ms. */
 static void check_hold(struct conf_load *load, const struct conf_section *section)
 {
 	const struct mutex_settings *settings = &section->mutex.settings;
@@ -250,7 +250,7 @@ static void check_mutex(struct conf_load *load, struct conf_section *section)
 	if (mutex->store.url) {
 		check_store(load, section);
 		mutex->keyspace = urls_keyspace(mutex->store.url);
-		/* A refused url or key says nothing about collisions. */
+		/* An invalid url or key is left out of the search for collisions. */
 		if (!mutex->family && !is_bad(load, section, "url") &&
 		    !is_bad(load, section, "key"))
 			section->full_key = conf_full_key(mutex->keyspace, mutex->key);
@@ -276,7 +276,7 @@ static void check_name(struct conf_load *load, struct conf_section *section)
 	conf_fault(load, section->at,
 		   "%s: given twice: expected all of its keys in the one at %s:%d", section->title,
 		   first->mutex.file, first->mutex.line);
-	/* Skip check_full_key(), which would also report the keys of these two sections. */
+	/* Skip check_full_key(), which would report the same two sections a second time. */
 	free(section->full_key);
 	section->full_key = NULL;
 }
@@ -333,7 +333,10 @@ static bool gives_key(const struct conf_section *section)
 	return section && conf_given_find(section, "key")->text;
 }
 
-/* Would a host with only the pattern use another key of the same store for this mutex? */
+/*
+ * Would a host that has the family @pattern, but not @section, use another key for the section's
+ * mutex, in the same store?
+ */
 static bool moves_key(const struct conf_load *load, const struct conf_section *section,
 		      const struct conf_section *pattern)
 {
@@ -351,7 +354,10 @@ static bool moves_key(const struct conf_load *load, const struct conf_section *s
 	return differs;
 }
 
-/* Warns if the section, which gives no key, moves a lock away from the key of a pattern. */
+/*
+ * Warns if a section without `key` gets another key than a family that covers its name. A host that
+ * has only the family could then hold the lock at the same time.
+ */
 static void check_split(struct conf_load *load, const struct conf_section *section,
 			struct conf_section *const *patterns, size_t n)
 {
@@ -386,9 +392,11 @@ static void check_splits(struct conf_load *load)
 
 		if (gives_key(section))
 			continue;
-		/* Patterns that give no key have the default one. It differs only from the short
-		 * default of a single mutex. So most sections skip these patterns, which may be
-		 * thousands. */
+		/*
+		 * Usually it is enough to compare with the families that give a key; the others may
+		 * be thousands. Their default key differs only from the default of a single mutex,
+		 * which lacks {name}.
+		 */
 		if (section->mutex.family || gives_key(load->defaults))
 			check_split(load, section, keyed, n);
 		else
@@ -412,8 +420,11 @@ static void check_collisions(struct conf_load *load)
 }
 
 /* ------------------------------------------------------------------ the whole configuration */
-/* The daemon stops reading requests while half of max_output_bytes is unread, so this half needs
- * room for two replies. Release 0.1.0 accepted less: such a value is raised, with a warning. */
+/*
+ * The daemon stops reading a client's requests while half of max_output_bytes is unread, so each
+ * half needs room for two replies. A smaller value is raised with a warning, not refused, since
+ * release 0.1.0 accepted it.
+ */
 static void check_output(struct conf_load *load)
 {
 	size_t *max = &load->conf->max_output_bytes;

@@ -9,7 +9,7 @@
 #include "conf/conf_table.h"
 #include "store/url.h"
 
-/* After a downgrade, release 0.2.0 reads this text. It cuts lines at 199 bytes, with the LF. */
+/* After a downgrade, release 0.2.0 reads the dump. It cuts lines after 199 bytes, LF included. */
 enum { LINE_MAX_LEN = 198 };
 
 static void dump_value(const struct conf_row *row, const char *text, FILE *out)
@@ -26,7 +26,7 @@ static void dump_value(const struct conf_row *row, const char *text, FILE *out)
 		}
 		return;
 	}
-	/* Spaces around = would make a long line too long, and a `;` the start of a comment. */
+	/* Omit the spaces around = in a long line, and before a `;`: " ;" begins a comment. */
 	fprintf(out, "%s%s%s\n", row->key, is_long || *text == ';' ? "=" : " = ", text);
 }
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Reads the lines of an INI file: a layer around inih, which by itself cuts long lines and names
- * silently, ignores text after the ] of a section, reports no line numbers and one fault at most,
- * and treats indented lines differently in each release.
+ * Reads the lines of an INI file with the library inih, and makes up for its gaps. inih silently
+ * cuts long lines and names, ignores text after the ] of a section, reports no line numbers and one
+ * fault at most, and treats indented lines differently in each release.
  */
 #include "config.h"
 
@@ -16,21 +16,21 @@
 
 #include "util/text.h"
 
-enum { ENTRY_MAX = 4096 }; /* bytes of a line without its comment */
+enum { ENTRY_MAX = 4096 }; /* the most bytes of a line, without its comment */
 
 /*
- * inih calls read_next() for a line, then handle_entry() if that was an entry, then read_next() for
- * the next line. Sections, indented lines and comments differ from one build of inih to the next,
- * so read_next() deals with them, and gives inih entries only. inih takes no more than 199 bytes of
- * a line, which are enough for the key: handle_entry() takes the value from the whole entry.
+ * inih calls read_next() for each line, and then handle_entry() if the line is an entry (key =
+ * value). Builds of inih differ in how they treat sections, indented lines and comments. So
+ * read_next() handles these lines itself, and gives inih only entries. inih reads at most 199 bytes
+ * of a line, which is enough for the key; handle_entry() takes the value from the uncut line.
  */
 struct reader {
 	struct conf_load *load;
 	FILE *file;
-	char *line; /* getline(3)'s */
+	char *line; /* the buffer of getline(3) */
 	size_t size;
-	int indent;	   /* columns before the last entry of this section; -1: there was none */
-	const char *entry; /* given to inih, which has not called handle_entry() yet; or NULL */
+	int indent;	   /* indentation of this section's last entry, in columns; -1: none */
+	const char *entry; /* the line given to inih, until it calls handle_entry(); or NULL */
 	int error;
 };
 
@@ -79,7 +79,7 @@ static void read_section(struct reader *r, char *header)
 	conf_on_section(r->load, header);
 }
 
-/* Handles all kinds of lines but entries, which it leaves in r->entry for inih. */
+/* Handles a line. If it is an entry (key = value), only stores it in r->entry for inih. */
 static void read_line(struct reader *r, char *text)
 {
 	int indent = 0;
@@ -147,7 +147,7 @@ static char *next_line(struct reader *r)
 	return line;
 }
 
-/* inih's reader, which has fgets(3)'s contract. */
+/* Gives inih the next line. Parameters and result are those of fgets(3). */
 static char *read_next(char *out, int size, void *stream)
 {
 	struct reader *r = stream;

@@ -52,8 +52,10 @@ static void read_file(struct conf_load *load, const char *path)
 		return;
 	}
 	if (fstat(fileno(file), &st) == 0 && (S_ISREG(st.st_mode) || S_ISFIFO(st.st_mode))) {
-		/* Other users can't open a file without a name, such as that of an upgrade, so its
-		 * mode does not expose passwords. */
+		/*
+		 * The mode exposes no passwords if the file has no name, like the memfd of an
+		 * upgrade: other users can't open it.
+		 */
 		load->exposed = S_ISREG(st.st_mode) && st.st_nlink > 0 && st.st_mode & S_IROTH;
 		error = conf_file_read(load, file);
 		if (error)
@@ -79,7 +81,7 @@ static int glob_refuse(const char *path, int error)
 	return error != ENOENT && error != ENOTDIR;
 }
 
-/* A pattern of `include`, relative to the folder of the main file, as a path for glob(3). */
+/* Makes a path for glob(3) from a pattern of `include`, relative to the main file's directory. */
 static char *include_path(const struct conf *conf, const char *pattern)
 {
 	const char *slash = strrchr(conf->path, '/');
@@ -138,7 +140,7 @@ static void include_patterns(struct conf_load *load, char *pattern)
 
 	if (!*pattern)
 		return; /* the list ended with a comma */
-#ifndef GLOB_BRACE	/* in musl */
+#ifndef GLOB_BRACE	/* musl lacks it */
 #define GLOB_BRACE 0
 	if (strchr(pattern, '{')) {
 		conf_fault(load, at,

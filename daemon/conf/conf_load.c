@@ -66,7 +66,7 @@ static void conf_section_free(struct conf_section *section)
 }
 
 /* ------------------------------------------------------------------ a whole load */
-/* Reports the faults, with the warnings. Without faults the configuration keeps the warnings. */
+/* Reports all faults and warnings. If there is no fault, saves the warnings in the conf instead. */
 static void end_notes(struct conf_load *load, conf_fault_fn *fault, void *arg)
 {
 	struct conf *conf = load->conf;
@@ -92,7 +92,7 @@ static void end_notes(struct conf_load *load, conf_fault_fn *fault, void *arg)
 	free(load->notes);
 }
 
-/* Moves the mutexes out of the sections. */
+/* Moves each section's struct conf_mutex into conf->mutexes. */
 static void hand_over(struct conf_load *load)
 {
 	struct conf *conf = load->conf;

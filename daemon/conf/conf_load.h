@@ -19,7 +19,7 @@ struct conf_place {
 	int line;    /* 0: the file as a whole */
 };
 
-/* The value that a section gives for one row of the table. */
+/* The value that a section gives for one key of conf_rows. */
 struct conf_given {
 	char *text; /* NULL: not given */
 	struct conf_place at;
@@ -31,15 +31,15 @@ struct conf_section {
 	enum conf_kind kind;
 	char *title; /* "[mutex backup]" */
 	struct conf_place at;
-	char *full_key;		  /* conf_full_key() of a mutex, not a family; or NULL */
+	char *full_key;		  /* from conf_full_key(); NULL: a family, or it has a fault */
 	bool broken;		  /* it has a faulty line: don't report missing keys */
-	struct conf_given *given; /* for each row of the table */
+	struct conf_given *given; /* an array, indexed like conf_rows */
 	struct conf_mutex mutex;
 	UT_hash_handle by_name, by_full_key;
 };
 
 /*
- * Groups of keys that say how to talk to the store of a url. conf_check.c checks one group after
+ * An aspect is a group of keys for the connection to a store. conf_check.c checks one aspect after
  * the other, so that each fault is reported with its own line.
  */
 enum aspect { ASPECT_LOGIN, ASPECT_SENTINEL, ASPECT_TLS, N_ASPECTS };
@@ -60,7 +60,7 @@ struct conf_load {
 	struct conf_section *top, *defaults; /* [redmutexd], [defaults]; or NULL */
 	struct conf_section **mutexes;
 	size_t n_mutexes;
-	/* Tables of check_collisions(): the first mutex of each name, and of each full key. */
+	/* Hash tables of check_collisions(): the first section with each name and each full_key. */
 	struct conf_section *by_name, *by_full_key;
 	/* The section being read. NULL, with `skip` set: its header has a fault. */
 	struct conf_section *current;
@@ -68,23 +68,25 @@ struct conf_load {
 	bool exposed; /* every user may read the file, and no warning has said so yet */
 	/* The key whose value may continue on the next line; NULL: none. */
 	const struct conf_row *row;
-	bool refused;			   /* a continued line was refused: report only the first */
-	bool key_left_out;		   /* a commented-out key has followed that key */
+	bool refused;			   /* a continuation of `row` was refused: report no more */
+	bool key_left_out;		   /* a commented-out key has followed the line of `row` */
 	bool url_inherited;		   /* a mutex has its url from [defaults] */
 	bool defaults_at_fault[N_ASPECTS]; /* for each aspect: keys of [defaults] have a fault */
 	struct conf_note *notes;
 	size_t n_notes, n_faults;
 };
 
-/* Notes are reported at the end, in the order of their lines, with odd characters made visible. */
+/*
+ * Adds a fault or a warning, with invisible characters made visible. The notes are reported at the
+ * end of the load, in the order of their lines.
+ */
 void conf_note_add(struct conf_load *load, bool is_warning, struct conf_place at,
 		   const char *format, ...) __attribute__((format(printf, 4, 5)));
-/* A fault makes the configuration unusable. A warning is about a value that is used nevertheless.
- */
+/* A fault makes the configuration unusable. After a warning, the value is used nevertheless. */
 #define conf_fault(load, at, ...) conf_note_add(load, false, at, __VA_ARGS__)
 #define conf_warn(load, at, ...) conf_note_add(load, true, at, __VA_ARGS__)
 
-/* @key: one of the section's kind */
+/* Finds what the section gives for a key. @key: must exist for this kind of section */
 const struct conf_given *conf_given_find(const struct conf_section *section, const char *key);
 void conf_mutex_deinit(struct conf_mutex *mutex);
 
@@ -100,11 +102,11 @@ char *conf_value(struct conf_load *load, const struct conf_row *row,
 void conf_read(struct conf_load *load, const char *path);
 /* Reads a file's lines, and calls the functions below. Return: 0, or an errno of the stream. */
 int conf_file_read(struct conf_load *load, FILE *file);
-/* [header]: the text between the brackets. NULL: the file has ended, or the line had a fault. */
+/* Begins a section. @header: the text between [ and ]; NULL: end of file, or a faulty header */
 void conf_on_section(struct conf_load *load, const char *header);
-/* key = value, without comment and outer spaces; key is not empty, value may be. */
+/* A line key = value, without its comment and outer spaces. @value may be empty, @key is not. */
 void conf_on_entry(struct conf_load *load, const char *key, const char *value);
-/* A line that is indented more than the entry above, and continues its value; not empty. */
+/* A line that continues the value above, since it is indented more. @text is not empty. */
 void conf_on_more(struct conf_load *load, const char *text);
 /* A line that is a comment. */
 void conf_on_comment(struct conf_load *load, const char *text);

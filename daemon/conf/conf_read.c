@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Makes sections of the entries of a file. */
+/* Collects the entries (key = value) of a file into sections. */
 #include "config.h"
 
 #include "conf/conf_load.h"
@@ -89,7 +89,7 @@ static void end_entry(struct conf_load *load)
 		check_exposed(load, given);
 }
 
-/* Is it a simple name, or a pattern that is one except for its `*`? */
+/* Is the name simple, as name_is_simple() defines it, if each `*` counts as a letter? */
 static bool is_simple(const char *name)
 {
 	char plain[HEADER_MAX + 1];
@@ -130,7 +130,7 @@ static void begin_mutex(struct conf_load *load, const char *name)
 	load->mutexes[load->n_mutexes++] = load->current;
 }
 
-/* [redmutexd] and [defaults], of which there is one each. */
+/* Begins [redmutexd] or [defaults]. Each may occur only once, and only in the main file. */
 static void begin_single(struct conf_load *load, struct conf_section **single, enum conf_kind kind,
 			 const char *title)
 {
@@ -180,7 +180,7 @@ void conf_on_section(struct conf_load *load, const char *header)
 			title);
 }
 
-/* The commonest mistake is a key in a section of the other kind. */
+/* Return: a hint for an unknown key. Most often the key belongs in the other kind of section. */
 static const char *hint_elsewhere(enum conf_kind kind, const char *key)
 {
 	if (kind == CONF_REDMUTEXD && conf_row_find(CONF_MUTEX, key))

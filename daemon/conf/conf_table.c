@@ -13,7 +13,7 @@
 /* Bytes of a path that fit into a struct sockaddr_un, see unix(7). */
 enum { SOCKET_PATH_MAX = 107 };
 
-/* Words with all their spellings, the usual one first. */
+/* The values of enums. Each string lists the spellings of one value, the usual one first. */
 static const char *const bool_words[] = {"no|off|false|n|0", "yes|on|true|y|1", NULL};
 static const char *const handoff_words[] = {
 	[HANDOFF_STORE] = "store",

@@ -31,9 +31,9 @@ enum conf_writing {
 struct conf_type {
 	enum conf_writing writing;
 	/*
-	 * Sets a field to the value of a text; no field is set twice in a load without faults.
-	 * `why` has room for CONF_FAULT_MAX bytes. On failure it says what was expected and what
-	 * was found. On success it is unchanged, or says how a doubtful text was read.
+	 * Parses a text into a field. A load without faults sets each field only once. `why` has
+	 * room for CONF_FAULT_MAX bytes. On failure, `why` says what was expected and what was
+	 * found. On success it is unchanged, or has a warning about a doubtful text.
 	 */
 	bool (*parse)(const struct conf_row *row, const char *text, void *field, char *why);
 	/* Makes a text of the field. Return: to be freed; NULL: not given. */
@@ -60,7 +60,7 @@ struct conf_row {
 	const char *key;
 	const struct conf_type *type;
 	const char *default_text; /* NULL: none */
-	int64_t min, max;	  /* range of a number; max: bytes of a text */
+	int64_t min, max;	  /* the range of a number; for a text, max is its most bytes */
 	const char *const *words; /* of an enum or a bool, see conf_table.c; NULL at the end */
 	bool frozen;		  /* a running daemon cannot change it */
 };
@@ -70,7 +70,10 @@ extern const size_t conf_n_rows;
 
 /* Return: the row of a key, or NULL. */
 const struct conf_row *conf_row_find(enum conf_kind kind, const char *key);
-/* The text of a row's field, to be freed; NULL: not given. @base: the struct of the row's kind */
+/*
+ * Return: the text of a row's field, to be freed; NULL: not given.
+ * @base: the struct conf or struct conf_mutex that has the field
+ */
 char *conf_row_format(const struct conf_row *row, const void *base);
 
 #endif

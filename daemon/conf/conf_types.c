@@ -26,7 +26,7 @@
 #include "util/text.h"
 
 /* ------------------------------------------------------------------ numbers */
-/* The field of a number or a word: an integer of 64 or 32 bits, an enum or a bool. */
+/* Sets a field according to its size: an integer of 64 or 32 bits, an enum or a bool. */
 static void integer_set(const struct conf_row *row, void *field, int64_t value)
 {
 	if (row->size == sizeof(int64_t))
@@ -124,7 +124,7 @@ static bool mode_parse(const struct conf_row *row, const char *text, void *field
 		return refuse(why, CONF_FAULT_MAX,
 			      "expected a file mode from 0000 to 0777, got \"%s\"", text);
 	mode = (mode_t)strtoul(text, NULL, 8);
-	/* YAML turns 0660 into 432. That mode would let in all users but the owner. */
+	/* YAML turns 0660 into 432. Read as octal, that lets in all users but the owner. */
 	if (!(mode & S_IWUSR) && mode & S_IWOTH)
 		return refuse(
 			why, CONF_FAULT_MAX,
@@ -336,10 +336,10 @@ const struct conf_type conf_type_url = {CONF_LIST, urls_parse, text_format};
 #define NAMES_NOTE " (this build asks /etc and nscd, but no plugin such as LDAP: write the number)"
 #endif
 
-/* The values of `what` below, which also stand in messages. */
+/* The parameter `what` below is one of these two strings. Messages print it, too. */
 static const char user[] = "user", group[] = "group";
 
-/* Reads a name or a number. Return: 0; ENOENT: there is no such name; or why the lookup failed. */
+/* Finds the id for a name or a number. Return: 0; ENOENT: no such name; or the lookup's errno. */
 static int id_read(const char *what, const char *text, int64_t *id)
 {
 	const struct passwd *found_user;
@@ -368,7 +368,7 @@ static bool id_refuse(const char *what, const char *text, int error, char *why)
 		      text);
 }
 
-/* Can a directory service add this name later? Not if it is a number, or never valid. */
+/* Could a directory service such as LDAP add this name later? Not a number or an invalid name. */
 static bool may_be_known_later(const char *text)
 {
 	return text[strspn(text, "0123456789")] && text[0] != '-';
@@ -444,7 +444,10 @@ static void ids_add_unknown(struct conf_ids *ids, const char *name)
 	ids->unknown = names;
 }
 
-/* Adds several names without commas between them, as in `root, daemon bin`, if all exist. */
+/*
+ * Adds names that are separated only by spaces, like the last two in `root, daemon bin`.
+ * Return: false: there is no space, or a name is unknown; then nothing is added.
+ */
 static bool ids_add_words(struct conf_ids *ids, const char *what, const char *name)
 {
 	char *copy = xstrdup(name), *rest = copy, *word;
@@ -464,8 +467,8 @@ static bool ids_add_words(struct conf_ids *ids, const char *what, const char *na
 }
 
 /*
- * Reads names or numbers that are separated by commas or line ends; without any comma, by spaces.
- * A name with a space in it needs a comma.
+ * Reads a list of names or numbers. Commas and line ends separate them. In a list without any
+ * comma, spaces separate them, too. So a name that contains a space needs a comma in its list.
  */
 static bool ids_parse(const struct conf_row *row, const char *text, void *field, char *why)
 {

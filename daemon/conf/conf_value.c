@@ -83,8 +83,8 @@ static bool is_space(long character)
 }
 
 /*
- * Removes spaces at both ends, no-break spaces and the like among them.
- * @inside: also replace unusual spaces within the text by ASCII spaces
+ * Removes spaces at both ends, including no-break spaces and other Unicode spaces.
+ * @inside: also replace such spaces within the text by ASCII spaces
  */
 static void plain_spaces(char *text, bool inside)
 {
@@ -147,8 +147,8 @@ static void check_characters(const struct value *v, const char *text)
 /*
  * Does a placeholder of a template begin here: ${NAME}, $(NAME), {{ name }}, <%= name %>?
  *
- * Its name has only letters, digits, _ and a dot, so that a warning shows no part of a real
- * password. Return: its length, or 0.
+ * Only names of letters, digits, _ and dots count, so that the warning shows no part of a real
+ * password. Return: the length of the placeholder, or 0.
  */
 static size_t placeholder_at(const char *text)
 {
@@ -209,7 +209,7 @@ static void check_literal(const struct value *v, char *text)
 
 /* ------------------------------------------------------------------ paths */
 
-/* Return: an absolute path, or NULL. */
+/* Return: the absolute path in an environment variable, or NULL. HOME defaults to passwd(5). */
 static const char *folder_of(const char *variable)
 {
 	const char *path = getenv(variable);
@@ -241,7 +241,7 @@ static char *fill_in(const char *path)
 	return folder ? xasprintf("%s%s", folder, path + len) : xstrdup(path);
 }
 
-/* The path of a file beside another one. Return: absolute, to be freed. */
+/* Resolves @path relative to the directory of @file. Return: an absolute path, to be freed. */
 static char *beside(const char *file, const char *path)
 {
 	const char *slash = strrchr(file, '/');
@@ -253,7 +253,7 @@ static char *beside(const char *file, const char *path)
 	return whole;
 }
 
-/* Expands a path; that of a CONF_FILE also becomes absolute. Return: to be freed. */
+/* Expands ~ or a variable in a path, and makes a CONF_FILE absolute. Return: to be freed. */
 static char *path_value(const struct value *v, enum conf_writing writing, const char *text)
 {
 	char *path = fill_in(text), *other;

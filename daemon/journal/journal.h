@@ -25,7 +25,7 @@ struct journal_file {
 	struct journal_now now;
 	struct journal_space space; /* the entries */
 	struct journal_origin here;
-	/* Where the entries come from. Valid until journal_recover() returns. */
+	/* Who wrote the entries that the file had at the start. Reset by journal_recover(). */
 	bool is_copy;	      /* another machine, which may still hold the locks */
 	bool is_earlier_boot; /* an earlier boot of this machine */
 	bool hides_processes; /* a daemon in another pid namespace */
@@ -66,8 +66,8 @@ int journal_open(const struct journal_env *env, struct journal_file **out);
  */
 int journal_inherit(const struct journal_env *env, int fd, struct journal_file **out);
 /*
- * Removes all entries. For an upgrade from a program that had no state file: the entries are older
- * than that program, so they are out of date.
+ * Removes all entries. Used after an upgrade from a program that ran without a state file: an even
+ * earlier process has written the entries, so they are out of date.
  */
 void journal_clear(struct journal_file *file);
 /* Closes the file. Its entries stay for the next start. Accepts NULL. */
@@ -81,10 +81,10 @@ typedef struct holder *journal_owner_fn(void *arg, const struct journal_entry *e
  * @file, @table: the table is configured, and has this journal
  * @find_owner: called for each lock that was granted and not released
  *
- * Locks whose holder still exists are adopted. All other locks are removed from the stores. If a
- * connection held the lock, that happens after a second, so that its client notices the loss before
- * others get the lock. The table reads most entries later, so the file and @arg have to outlive
- * it. To be called once, before the table takes requests.
+ * Locks whose holder still exists are adopted. All other locks are removed from the stores. The
+ * lock of a connection is removed only after a second, so that its client notices the loss before
+ * others get the lock. The table reads most entries later, so @file and @arg have to outlive the
+ * table. To be called once, before the table takes requests.
  */
 void journal_recover(struct journal_file *file, struct table *table, journal_owner_fn *find_owner,
 		     void *arg);

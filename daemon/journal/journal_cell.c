@@ -130,8 +130,8 @@ void journal_grant_make(struct journal_grant *grant, char *note, const struct jo
 	const struct claim *stands = lock_claim(lock);
 	const struct holder *owner = lock->owner;
 	/*
-	 * A process without a visible pid can't be found after a crash. So its lock is noted
-	 * without a holder, and ends with its lease.
+	 * A process whose pid the daemon can't see can't be found after a crash. So its lock is
+	 * recorded without a holder, and ends with its lease.
 	 */
 	const bool is_lost = owner->kind == HOLDER_PID && owner->pid <= 0;
 	const enum holder_kind kind = is_lost ? HOLDER_NOBODY : owner->kind;
@@ -216,7 +216,7 @@ static void claim_read(const struct journal_claim *claim, const char *text,
 	entry->store_hash = claim->store_hash;
 }
 
-/* Accepts all real times, but none with which later sums could overflow. */
+/* Accepts each time that can really occur, but none so large that later sums could overflow. */
 static bool time_valid(int64_t us)
 {
 	const int64_t limit_us = INT64_C(1) << 60;
@@ -246,8 +246,8 @@ static bool grant_valid(const struct journal_cell *cell, const char *note)
 }
 
 /*
- * Finds what to add to the times of an entry to convert them to this boot's clock. Return: false:
- * they can't be converted, for example since the wall clock was set back.
+ * Computes the offset that converts the times of an entry to this boot's clock.
+ * Return: false: they can't be converted, for example since the wall clock was set back.
  */
 static bool time_shift(const struct journal_now *now, const struct journal_grant *grant,
 		       bool same_boot, int64_t *shift_us)
@@ -297,7 +297,7 @@ bool journal_cell_read(const struct journal_cell *cell, const char *text,
 	const bool is_claimed = claim_valid(cell, text);
 	const bool is_granted = is_claimed && grant_valid(cell, note);
 
-	/* With a damaged grant, the lock may be held by anybody, unless it was released. */
+	/* A damaged grant hides who holds the lock. Reject the entry, unless it was released. */
 	if (!is_claimed ||
 	    (!is_granted && cell->grant_commit != 0 && cell->revoked != cell->grant_commit))
 		return false;

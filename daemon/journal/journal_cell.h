@@ -2,9 +2,9 @@
 #ifndef REDMUTEXD_JOURNAL_JOURNAL_CELL_H
 #define REDMUTEXD_JOURNAL_JOURNAL_CELL_H
 /*
- * An entry of the state file, and its layout in a cell. Each entry is about one value that may be
- * in a store. Its claim has the value and the key, and its grant has the holder and the lease. Both
- * have texts, which continue in other cells if they are long, and a commit word, which is a
+ * An entry of the state file, and its layout in a cell. An entry describes one value that may be in
+ * a store, in two parts: the claim has the value and the key, and the grant has the holder and the
+ * lease. Each part has a text, which continues in other cells if it is long, and a commit word: a
  * checksum that is written last. journal_space.h writes entries to the file.
  */
 #include <stdbool.h>
@@ -18,10 +18,10 @@
 
 enum {
 	JOURNAL_BOOT_SIZE = 8,
-	JOURNAL_CELL_SIZE = 320, /* holds a name, a key and a note that have 80 bytes together */
+	JOURNAL_CELL_SIZE = 320, /* has 80 bytes for the name, the key and the note together */
 	JOURNAL_NAME_MAX = 255,
-	JOURNAL_KEY_MAX = 255,	      /* of a longer key only the hash is written */
-	JOURNAL_CLAIM_TEXT_MAX = 383, /* a name and a key; if both have more, the key is hashed */
+	JOURNAL_KEY_MAX = 255,	      /* a longer key is replaced by its hash */
+	JOURNAL_CLAIM_TEXT_MAX = 383, /* name plus key; if they are longer, the key is hashed */
 	JOURNAL_NOTE_MAX = 256,
 	JOURNAL_TEXT_MAX = JOURNAL_CLAIM_TEXT_MAX + JOURNAL_NOTE_MAX,
 	JOURNAL_MORE_MAX = 2, /* the most cells that continue the text of an entry */
@@ -76,7 +76,7 @@ struct journal_more {
 	char text[JOURNAL_CELL_SIZE - 12];
 };
 
-/* Marks a struct journal_more. Like 0, it is never a checksum. */
+/* The first word of a struct journal_more. No checksum has this value, or 0. */
 #define JOURNAL_MORE UINT64_C(1)
 
 /* ------------------------------------------------------------------ writing */
@@ -87,7 +87,10 @@ struct journal_now {
 	unsigned char boot[JOURNAL_BOOT_SIZE]; /* differs after each boot of the machine */
 };
 
-/* Detects damage, but no forgery: nobody else can write the file. Never 0 or JOURNAL_MORE. */
+/*
+ * A checksum against damage, not forgery: only the daemon can write the file.
+ * Return: never 0 or JOURNAL_MORE.
+ */
 uint64_t journal_checksum(const void *data, size_t size);
 /* A hash that stands for a long key, or for the name of a store. */
 uint64_t journal_hash(const char *text);
@@ -128,11 +131,11 @@ struct journal_entry {
 	char key[JOURNAL_KEY_MAX + 1]; /* empty: too long, so only the hash is known */
 	uint64_t key_hash, store_hash; /* see journal_hash() */
 	char value[LOCK_STRING_SIZE];
-	unsigned n_slots; /* slots of the mutex; the value may be in any; 0: one, or not known */
+	unsigned n_slots; /* number of slots; the value may be in any slot; 0: one, or unknown */
 	bool shared;	  /* the value is a member of a shared lock */
 	bool unsettled;
 
-	/* The rest is valid if the lock was ever granted. Times are of this boot's clock. */
+	/* The members below are valid if the lock was ever granted. Times use this boot's clock. */
 	bool same_boot;
 	enum holder_kind kind;
 	pid_t pid; /* HOLDER_PID */
@@ -150,7 +153,7 @@ bool journal_grant_has_lens(const struct journal_grant *grant);
  * journal_cell_read - read the entry in a cell
  * @text: the text of the claim; the note follows if the grant's note_len is valid
  *
- * Return: false when the cell has no valid claim.
+ * Return: false when the claim is invalid, or the grant is damaged and its lock was not released.
  */
 bool journal_cell_read(const struct journal_cell *cell, const char *text,
 		       const struct journal_now *now, struct journal_entry *entry);

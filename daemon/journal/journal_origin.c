@@ -10,7 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* The hash of a file's first line; without such a file, that of an empty line. */
+/* The hash of a file's first line; the hash of "" if the file can't be read. */
 static uint64_t line_hash(const char *folder, const char *name)
 {
 	char path[512], line[128] = "";
@@ -25,7 +25,7 @@ static uint64_t line_hash(const char *folder, const char *name)
 	return journal_hash(line);
 }
 
-/* Only cards with a device behind them count: bridges and containers get random addresses. */
+/* Hashes the addresses of physical network cards only: bridges and containers get random ones. */
 static void find_cards(uint64_t cards[ORIGIN_CARDS_MAX])
 {
 	const uint64_t permanent = journal_hash("0\n");
@@ -101,11 +101,11 @@ bool origin_is_elsewhere(const struct journal_origin *file, const struct journal
 {
 	if (!is_known(file))
 		return false;
-	/* The same file under the same kernel, whatever the host or the container is called now. */
+	/* The same boot and inode mean this machine, even if its host name has changed. */
 	if (!origin_is_earlier_boot(file, here) && file->device == here->device &&
 	    file->inode == here->inode)
 		return false;
-	/* A moved file has a new path or a new inode. A copy for a second daemon has both. */
+	/* A moved file keeps its path or its inode. A copy for a second daemon keeps neither. */
 	return (file->path != here->path && file->inode != here->inode) ||
 	       file->machine_id != here->machine_id || !same_hardware(file, here);
 }

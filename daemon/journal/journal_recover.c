@@ -21,33 +21,33 @@
 /* This many urgent entries are handled before the first client is served, which takes 5 ms. */
 enum { URGENT_AT_ONCE = 500 };
 
-/* The role of a backlog entry. It is stored as the `len` of its range, and `at` is the cell. */
+/* The role of a backlog entry. Its struct backlog_range has the role in `len`, the cell in `at`. */
 enum entry_role {
 	ROLE_WAITING = 1, /* a value that stays in the store for GRACE_US anyway */
 	ROLE_URGENT,	  /* a lock that may be adopted, or a value to remove at once */
-	ROLE_KEY,	  /* a second entry for a cell, by the key in an in-process store */
+	ROLE_KEY,	  /* an extra entry, to find a cell by its key in an in-process store */
 };
 
-/* A value that is being adopted or removed. Several entries of the file may have it. */
+/* A value that is being adopted or removed. Several entries of the file may have the same value. */
 struct handled_value {
 	char value[LOCK_STRING_SIZE];
 	UT_hash_handle hh;
 };
 
-/* Exists until the table has taken all entries of `later`. */
+/* A recovery in progress. It is freed when the table has processed all entries of `later`. */
 struct recovery {
 	struct backlog later; /* all cells, by the names of their mutexes */
-	void *later_memory;   /* owned; of its index */
+	void *later_memory;   /* owned; the memory for the index of `later` */
 	struct journal_file *file;
 	struct table *table;
 	journal_owner_fn *find_owner;
 	void *arg;
 	int64_t grace_end_us;
-	uint32_t *cells; /* owned; those of the mutex that is being recovered */
+	uint32_t *cells; /* owned; the cells of the mutex that is being recovered */
 	uint32_t n_cells;
-	struct holder_backlog urgent; /* links to the entries that are left in ROLE_URGENT */
-	uint32_t n_waiting;	      /* the entries that are left in ROLE_WAITING */
-	uint64_t last_hash;	      /* the store of the last entry in put_off(), and its hash */
+	struct holder_backlog urgent; /* links to the unprocessed entries in ROLE_URGENT */
+	uint32_t n_waiting;	      /* the number of unprocessed entries in ROLE_WAITING */
+	uint64_t last_hash;	      /* put_off() caches the last store hash, and that store */
 	const struct store *last_store;
 	struct handled_value *handled;
 	unsigned n_adopted, n_removed, n_left, n_damaged;
@@ -68,7 +68,7 @@ static const struct store *find_store(struct recovery *recovery, const struct mu
 	return NULL;
 }
 
-/* Leaves the entry's value to expire. @why: NULL: logged already, or not worth a line each time */
+/* Drops the entry, and leaves its value to expire in the store. @why: for the log; NULL: no line */
 static void leave(struct recovery *recovery, uint32_t cell, const struct journal_entry *entry,
 		  const char *why)
 {
@@ -81,8 +81,8 @@ static void leave(struct recovery *recovery, uint32_t cell, const struct journal
 }
 
 /*
- * The entry's mutex, with the keys from before the crash. NULL: its store or key is not known, so
- * the entry was dropped.
+ * Return: the entry's mutex, set to the store and key from before the crash. NULL: that store or
+ * key is not known, and the entry was dropped.
  */
 static struct mutex *recall(struct recovery *recovery, uint32_t cell,
 			    const struct journal_entry *entry)
@@ -94,7 +94,7 @@ static struct mutex *recall(struct recovery *recovery, uint32_t cell,
 		entry->n_slots > entry->lock.slot_no ? entry->n_slots : entry->lock.slot_no;
 	const char *key = entry->key;
 
-	/* The entry may have only the hash of a long key. Then the configuration has the key. */
+	/* If the entry has only the hash of a long key, take the key from the configuration. */
 	if (!*key && mutex && journal_hash(mutex_key(mutex)->key) == entry->key_hash)
 		key = mutex_key(mutex)->key;
 	mutex = store && *key ? table_recall(recovery->table, entry->name, len, store, key, n_slots)
@@ -125,16 +125,16 @@ static void remove_entry(struct recovery *recovery, uint32_t cell,
 {
 	const struct claim claim = claim_of(entry, cell);
 	/*
-	 * A shared lock may have had connections as holders, too, which the file does not list. So
-	 * their clients get time to notice the loss.
+	 * Connections may have shared the lock, although the file does not list them. So the
+	 * removal of a shared value waits, too, until their clients have noticed the loss.
 	 */
 	const bool grace = entry->shared ||
 			   (entry->state == JOURNAL_GRANTED && entry->kind == HOLDER_CONNECTION);
 	struct mutex *mutex;
 
 	/*
-	 * The machine that wrote a copied file may hold the lock. After a power cut, a claim may
-	 * have been granted although the file does not say so yet.
+	 * Do not remove a value that may be in use. The machine that wrote a copied file may hold
+	 * the lock. After a power cut, a claim may have a grant that never reached the disk.
 	 */
 	if (recovery->file->is_copy ||
 	    (recovery->file->is_earlier_boot && entry->state == JOURNAL_CLAIMED)) {
@@ -204,8 +204,9 @@ static bool note_handled(struct recovery *recovery, const char *value)
 }
 
 /*
- * Reads an entry. If its process can't be seen from here, the lock belongs to nobody from now on,
- * and ends by a release or with its lease. Return: false: it is damaged, or free
+ * Reads an entry. If the holding process is in a pid namespace that the daemon can't see, the lock
+ * gets no holder, and ends by a release or with its lease. Return: false: the cell is damaged or
+ * free
  */
 static bool read_entry(const struct recovery *recovery, uint32_t cell, struct journal_entry *entry)
 {
@@ -229,8 +230,8 @@ static bool is_adoptable(const struct recovery *recovery, const struct journal_e
 }
 
 /*
- * Notes the cell's value if its lock is to be adopted. Only a shared value can be in two entries.
- * Otherwise the file is damaged, and the second entry is not adopted. Return: adopt the lock?
+ * Return: whether the cell's lock is to be adopted; its value is then noted as handled. Only the
+ * value of a shared lock may be in two entries. Any other duplicate is damage, and is not adopted.
  */
 static bool note_adoptable(struct recovery *recovery, uint32_t cell)
 {
@@ -259,8 +260,9 @@ static void remove_cell(struct recovery *recovery, uint32_t cell)
 }
 
 /*
- * Removes values before it adopts locks. Some values are at keys that their mutex had before the
- * configuration changed. The mutex can use these keys again only while it has no lock.
+ * Recovers the cells of one mutex: removes values first, and then adopts locks. A value may be at
+ * an old key of the mutex, from before a change of the configuration. The mutex can switch to an
+ * old key only while it has no lock.
  */
 static void recover_cells(struct recovery *recovery)
 {
@@ -351,7 +353,7 @@ static void recovery_free(struct backlog *backlog)
 	free(recovery);
 }
 
-/* Does the entry's value stay in the store for GRACE_US, unless a lock under it is adopted? */
+/* Can the entry be processed late, since its value stays in the store for GRACE_US anyway? */
 static bool can_wait(const struct journal_file *file, const struct journal_glance *glance)
 {
 	if (file->is_copy)
@@ -361,7 +363,7 @@ static bool can_wait(const struct journal_file *file, const struct journal_glanc
 	return glance->is_granted && glance->is_of_connection;
 }
 
-/* Puts a cell into the backlog, by the name of its mutex. The rest of it is read later. */
+/* Adds a cell to the backlog, under the name of its mutex. The whole entry is read only later. */
 static void put_off(struct recovery *recovery, uint32_t cell, const struct journal_glance *glance)
 {
 	struct backlog *later = &recovery->later;
@@ -406,7 +408,11 @@ static void put_off_all(struct recovery *recovery)
 void journal_recover(struct journal_file *file, struct table *table, journal_owner_fn *find_owner,
 		     void *arg)
 {
-	/* Urgent entries from elsewhere are handled at once: the file gets a new origin below. */
+	/*
+	 * Handling an entry from another machine, boot or pid namespace needs the file's old
+	 * origin, which is replaced below. So all urgent entries of such a file are handled at
+	 * once.
+	 */
 	const bool is_from_elsewhere =
 		file->is_copy || file->is_earlier_boot || file->hides_processes;
 	struct recovery *recovery = xcalloc(1, sizeof(*recovery));

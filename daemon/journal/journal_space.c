@@ -19,7 +19,7 @@
 
 /* The pause before the next attempt to make the file larger, if one has failed. */
 #define RETRY_US (10 * SECOND_US)
-/* The most chunks that space_take() searches at once. With more left, it grows the file. */
+/* With more unsearched chunks than this, space_take() grows the file instead of searching all. */
 enum { SEARCHED_AT_ONCE = 16 };
 
 /* The last grant. If a crash interrupts the copy to its cell, the next start copies it again. */
@@ -109,7 +109,7 @@ static off_t mapped_end(const struct journal_space *space)
 static int map_chunks(struct journal_space *space, uint32_t n)
 {
 	const size_t size = (size_t)n * STATE_FILE_CHUNK_SIZE;
-	/* Prefault a new chunk, which is written soon, but not a whole file, which is not. */
+	/* Prefault a single new chunk, which is written soon. Most of a whole file is not. */
 	char *chunks = mmap(NULL, size, PROT_READ | PROT_WRITE,
 			    MAP_SHARED | (n == 1 ? MAP_POPULATE : 0), space->fd, mapped_end(space));
 
@@ -160,7 +160,7 @@ static bool grow(struct journal_space *space)
 	return false;
 }
 
-/* Lists the free cells of a chunk. The lowest is last, so it is taken first. */
+/* Adds a chunk's free cells to space->free, the lowest last, so that it is taken first. */
 static void search_chunk(struct journal_space *space, uint32_t chunk)
 {
 	const uint32_t first = chunk * STATE_FILE_CHUNK_CELLS + 1;
@@ -173,8 +173,8 @@ static void search_chunk(struct journal_space *space, uint32_t chunk)
 uint32_t space_take(struct journal_space *space)
 {
 	/*
-	 * One call does not search a large file. The search begins at the end, where the previous
-	 * process has grown the file, and goes on with each call.
+	 * Searching a large file at once would take too long, so each call searches one more chunk.
+	 * The search begins at the end of the file, which the previous process has added last.
 	 */
 	if (space->n_unsearched > 0)
 		search_chunk(space, --space->n_unsearched);
@@ -434,7 +434,7 @@ static int map_all(struct journal_space *space, const struct stat *status)
 	const uint32_t n_whole = (uint32_t)(size / STATE_FILE_CHUNK_SIZE);
 	int error = 0;
 
-	/* If the file has no holes, map it at once. Else add_chunk() first reserves disk space. */
+	/* Map a file without holes at once. With holes, add_chunk() reserves disk space first. */
 	if (n_whole > 0 && status->st_blocks * 512 >= status->st_size)
 		error = map_chunks(space, n_whole);
 	/* A truncated file is extended: the missing part reads as free cells. */

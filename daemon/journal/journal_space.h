@@ -26,7 +26,7 @@ struct journal_space {
 	struct journal_origin *origin;
 	struct journal_cell *chunks[STATE_FILE_MAX_CHUNKS]; /* STATE_FILE_CHUNK_CELLS cells each */
 	uint32_t n_chunks;
-	uint32_t n_unsearched; /* the first chunks, which were not searched for free cells yet */
+	uint32_t n_unsearched; /* number of leading chunks not searched for free cells yet */
 	uint32_t *free;	       /* numbers of free cells; the last one is taken first */
 	uint32_t n_free;
 	int64_t retry_us; /* the file could not grow: do not try again before this time */
@@ -42,7 +42,10 @@ struct journal_space {
 int space_open(struct journal_space *space, const char *path, int fd, struct clock *clock);
 /* Records where the file was written. To be called once no entry of another machine is left. */
 void space_put_origin(struct journal_space *space, const struct journal_origin *origin);
-/* Writes the last grant again if its cell has no whole grant, as after a kill or a power cut. */
+/*
+ * Copies the last grant from the header to its cell, if a kill or a power cut has left the cell's
+ * grant incomplete.
+ */
 void space_complete(struct journal_space *space);
 /* Unmaps the file. Its entries stay. */
 void space_close(struct journal_space *space);
@@ -59,9 +62,12 @@ int space_reserve(struct journal_space *space, uint32_t n_cells);
  */
 void space_shrink(struct journal_space *space);
 
-/* Takes a free cell, until space_drop(). Return: its number; 0: there is no free cell. */
+/* Reserves a free cell, until space_drop(). Return: its number; 0: there is no free cell. */
 uint32_t space_take(struct journal_space *space);
-/* Writes a claim into a taken cell. Return: false: no room for its text, so call space_drop(). */
+/*
+ * Writes a claim into a cell from space_take(). Return: false: no room for the claim's text; the
+ * caller has to call space_drop().
+ */
 bool space_put_claim(struct journal_space *space, uint32_t number,
 		     const struct journal_claim *claim, const char *text);
 /* Records the lock that was granted under the claim. Omits the note if no cell is free for it. */
@@ -76,7 +82,7 @@ void space_drop(struct journal_space *space, uint32_t number);
 bool space_read(const struct journal_space *space, uint32_t number, const struct journal_now *now,
 		struct journal_entry *entry);
 
-/* The parts of an entry by which it is sorted after a crash. */
+/* The parts of an entry by which recovery decides how urgent the entry is, and finds it again. */
 struct journal_glance {
 	struct span name, key; /* in `text`; the key is empty if only its hash is known */
 	uint64_t store_hash;
@@ -85,7 +91,10 @@ struct journal_glance {
 	char text[JOURNAL_TEXT_MAX];
 };
 
-/* Much faster than space_read(), since it finds only gross damage. Return: as space_read() */
+/*
+ * Reads a few parts of an entry. Much faster than space_read(), since it verifies no checksum.
+ * Return: false when the cell is empty, or the lengths in its entry are invalid.
+ */
 bool space_glance(const struct journal_space *space, uint32_t number,
 		  struct journal_glance *glance);
 

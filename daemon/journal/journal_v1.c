@@ -34,7 +34,7 @@ struct v1_grant {
 	uint64_t commit; /* 0: none */
 	/* The commit word is the checksum of everything from here on. */
 	uint64_t claim;	   /* the commit word of the claim under which the lock was granted */
-	uint64_t grant_no; /* grows with each grant; of a cell's two grants the higher is valid */
+	uint64_t grant_no; /* grows with each grant; a cell's grant with the higher one is valid */
 	unsigned char boot[V1_BOOT_SIZE];
 	int64_t written_us, wall_us;
 	int64_t from_us, ttl_us;
@@ -55,7 +55,7 @@ struct v1_grant {
 
 _Static_assert(3 * V1_PART_SIZE == STATE_FILE_V1_CELL_SIZE, "a cell is three parts");
 
-/* @cell: from 0 on. @part: 0: the claim; 1, 2: the grants */
+/* Finds a part of a cell. @cell: counted from 0. @part: 0: the claim; 1, 2: the grants */
 static const void *part_at(const char *file, size_t cell, size_t part)
 {
 	return file + STATE_FILE_HEADER_SIZE + cell * STATE_FILE_V1_CELL_SIZE + part * V1_PART_SIZE;
@@ -153,7 +153,7 @@ static bool put_cell(struct journal_space *space, const char *file, uint32_t cel
 	for (size_t part = 1; part <= 2; part++) {
 		const struct v1_grant *grant = part_at(file, cell, part);
 
-		if (grant->commit == 0) /* there is none, or it was being written */
+		if (grant->commit == 0) /* no grant, or an interrupted write */
 			continue;
 		if (!grant_is_whole(grant, claim))
 			return false;

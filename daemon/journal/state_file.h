@@ -10,7 +10,7 @@
 #include "journal/journal_cell.h"
 
 enum {
-	STATE_FILE_HEADER_SIZE = 65536, /* the largest page size: the cells begin at a new page */
+	STATE_FILE_HEADER_SIZE = 65536, /* the largest page size, so the cells are page-aligned */
 	STATE_FILE_LAST_AT = 64,	/* the offset of struct journal_last in the header */
 	STATE_FILE_ORIGIN_AT = 1024,	/* the offset of struct journal_origin in the header */
 	STATE_FILE_CHUNK_CELLS = 1024,	/* cells by which the file grows; they fill whole pages */

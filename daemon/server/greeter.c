@@ -46,7 +46,10 @@ void greeter_work(void *arg)
 		listener_accept(greeter->server->listener);
 	while ((session = greeter->last ? TAILQ_NEXT(greeter->last, entry)
 					: TAILQ_FIRST(&greeter->server->sessions))) {
-		/* Edge-triggered, so a request that has to wait is reported only once. */
+		/*
+		 * Edge-triggered: a request that the greeter leaves in the socket is reported only
+		 * once.
+		 */
 		struct epoll_event event = {.events = EPOLLIN | EPOLLET, .data.ptr = session};
 
 		epoll_ctl(greeter->fd, EPOLL_CTL_ADD, session->fd, &event);

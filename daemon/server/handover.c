@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Replaces the program: checks the new one in a child, waits for open commands, and executes it. */
+/* An upgrade: checks the new program in a child, waits for open commands, and executes it. */
 #include "config.h"
 
 #include "server/handover.h"
@@ -30,11 +30,11 @@
 #include "util/log.h"
 #include "util/record.h"
 
-/* The longest wait for open store commands. The new program repeats those that are left. */
+/* The longest wait for open store commands. The new program repeats the unanswered ones. */
 #define DRAIN_US (200 * MS_US)
 /* The longest wait for a good moment to stop reading requests: see is_calm(). */
 #define CALM_US SECOND_US
-/* For each mutex, the wait is longer by this time, so that a LIST can end. */
+/* Added to CALM_US for each mutex, so that a LIST in progress has time to end. */
 #define LIST_US 20
 
 enum {
@@ -55,10 +55,10 @@ static const char ready_words[] = "ready to take over: redmutexd ";
 
 enum handover_state {
 	HANDOVER_ASKED,	   /* waits for the end of the recovery after a crash or an upgrade */
-	HANDOVER_WRITING,  /* quiet mutexes are written ahead */
+	HANDOVER_WRITING,  /* quiet mutexes are saved while clients are still served */
 	HANDOVER_TRIAL,	   /* a child runs the new program, which checks the state */
 	HANDOVER_AGREED,   /* the check succeeded; mutexes that have changed are written again */
-	HANDOVER_DRAINING, /* only PING and HELLO are answered */
+	HANDOVER_DRAINING, /* waits for open commands; answers only PING and HELLO */
 };
 
 struct handover {
@@ -67,11 +67,11 @@ struct handover {
 	enum handover_state state;
 	struct record_writer w;
 	struct saver *saver; /* writes to `w`; NULL: the state is not begun */
-	size_t n_portions;   /* how many more portions may be written ahead in this state */
-	/* AGREED, DRAINING: when to stop waiting for a good moment, or for open commands. */
+	size_t n_portions;   /* how many more portions state_go_on() may write in this `state` */
+	/* When the wait ends: for is_calm() in AGREED, for open commands in DRAINING. */
 	int64_t until_us;
 	int64_t since_us;
-	unsigned long release; /* of the new program, once it has agreed: see RELEASE() */
+	unsigned long release; /* RELEASE() of the new program; set after the check */
 
 	/* The child that runs the new program for the check. */
 	pid_t pid; /* 0: none */
@@ -90,7 +90,7 @@ static void state_end(struct handover *handover)
 	record_writer_deinit(&handover->w);
 }
 
-/* Begins the state anew, in a memfd. */
+/* Discards the saved state, if any, and begins a new one in a memfd. */
 static void state_begin(struct handover *handover)
 {
 	state_end(handover);
@@ -99,7 +99,10 @@ static void state_begin(struct handover *handover)
 	handover->saver = saver_new(handover->server, &handover->w);
 }
 
-/* Limits the number of portions, since clients may change mutexes as fast as they are written. */
+/*
+ * Begins a phase of writing ahead. The number of portions is limited, since clients may change
+ * mutexes as fast as the daemon writes them.
+ */
 static void enter_writing(struct handover *handover, enum handover_state state)
 {
 	handover->state = state;
@@ -107,7 +110,7 @@ static void enter_writing(struct handover *handover, enum handover_state state)
 	handover->until_us = CLOCK_NEVER;
 }
 
-/* Writes a portion ahead. Return: true: the next turn has to write another one */
+/* Writes a portion of the mutexes ahead. Return: true: call this again in the loop's next turn */
 static bool state_go_on(struct handover *handover)
 {
 	if (!saver_write_ahead(handover->saver))
@@ -120,7 +123,7 @@ static bool state_go_on(struct handover *handover)
 	return true;
 }
 
-/* Completes the state: see saver_finish(). Return: its descriptor, borrowed; -1: logged */
+/* Completes the state with saver_finish(). Return: its descriptor, borrowed; -1: error, logged */
 static int state_finish(struct handover *handover, int64_t since_us)
 {
 	int fd;
@@ -133,9 +136,9 @@ static int state_finish(struct handover *handover, int64_t since_us)
 	return -1;
 }
 
-/* ------------------------------------------------------------------ the end of an attempt */
+/* ------------------------------------------------------------------ giving up an upgrade */
 
-/* Waits for the end of the child. Return: its status, as of waitpid(2). */
+/* Waits for the end of the child. Return: its status, as from waitpid(2). */
 static int trial_end(struct handover *handover)
 {
 	int status = 0;
@@ -270,8 +273,8 @@ static char **trial_argv(char *const *argv)
 }
 
 /*
- * The environment of the child. The parent logs its output, and only the parent notifies the
- * service manager. Return: to be freed, but not its strings.
+ * Makes the child's environment. The child gets no variables of the service manager, since only the
+ * parent logs and notifies. Return: an array to be freed; its strings are borrowed.
  */
 static char **trial_environment(void)
 {
@@ -329,8 +332,9 @@ static _Noreturn void trial_exec(const struct trial_setup *start)
 }
 
 /*
- * After fork(2), the daemon would have to copy each page that it writes to, which can stop it for
- * seconds. posix_spawn(3) can't limit the child, or end it with the daemon.
+ * Uses vfork(2). After fork(2), the daemon would have to copy each page that it writes to, which
+ * can stop it for seconds. posix_spawn(3) can't set resource limits, or make the child end with the
+ * daemon.
  */
 static pid_t trial_vfork(const struct trial_setup *start)
 {
@@ -341,7 +345,7 @@ static pid_t trial_vfork(const struct trial_setup *start)
 	return pid;
 }
 
-/* Starts the child. Signals are blocked until it has reset its handlers. Return: its pid, or -1. */
+/* Starts the child, with signals blocked until it resets the handlers. Return: its pid, or -1. */
 static pid_t trial_spawn(const struct handover *handover, int state_fd, int output_fd)
 {
 	const struct trial_setup start = {
@@ -402,9 +406,9 @@ static bool trial_start(struct handover *handover)
 	return true;
 }
 
-/* ------------------------------------------------------------------ its execution */
+/* ------------------------------------------------------------------ executing the new program */
 
-/* Answers each open WAIT with the error that a release without this verb has for it. */
+/* Before a downgrade to a release without WAIT: refuses each open WAIT as that release would. */
 static void end_waits(struct server *server)
 {
 	struct session *session;
@@ -431,8 +435,8 @@ static bool has_list(const struct server *server)
 }
 
 /*
- * Executes the new program. Returns only on failure, and then the old program can go on. Signals
- * stay blocked meanwhile, so the program that goes on receives them.
+ * Executes the new program. Returns only on failure, and then the old program can continue. Signals
+ * stay blocked meanwhile, so none is lost: whichever program continues reads them.
  */
 static void execute(struct handover *handover)
 {
@@ -441,7 +445,7 @@ static void execute(struct handover *handover)
 	int state_fd, error;
 	char text[16];
 
-	/* A LIST continues at its position, so write all mutexes anew, in the table's order. */
+	/* A LIST resumes at its position in the table, so rewrite all mutexes in that order. */
 	if (has_list(server))
 		state_begin(handover);
 	state_fd = state_finish(handover, handover->since_us);
@@ -449,7 +453,7 @@ static void execute(struct handover *handover)
 		return;
 	if (handover->env.leaving)
 		handover->env.leaving(handover->env.arg, true);
-	/* Earlier releases do not know the sweeper, and would leave it as a zombie. */
+	/* Releases before 0.4 do not reap the sweeper, and would leave it as a zombie. */
 	if (handover->release >= RELEASE(0, 4) &&
 	    table_n_mutexes(server->table) + server->n_sessions >= SWEEPER_OBJECTS_MIN)
 		sweeper_start(&sweeper);
@@ -488,9 +492,9 @@ void handover_start(struct server *server, const struct handover_env *env)
 }
 
 /*
- * Would the pause be short if it began now? Mutexes with open commands are written during the
- * pause, and all mutexes are if a LIST is under way. After CALM_US, plus LIST_US for each mutex,
- * any moment is good enough.
+ * Would the upgrade's pause be short if it began now? The daemon has to write each mutex with an
+ * open command during the pause, and all mutexes if a LIST is in progress. After waiting for
+ * CALM_US, plus LIST_US for each mutex, this returns true anyway.
  */
 static bool is_calm(struct handover *handover, unsigned n_commands)
 {
@@ -513,7 +517,10 @@ bool handover_step(struct server *server, bool has_more)
 	if (handover->state == HANDOVER_TRIAL)
 		return false;
 	if (handover->state == HANDOVER_ASKED) {
-		/* Recovery compares each lock with its store, which would void the records. */
+		/*
+		 * Wait for the end of recovery: it compares each lock with its store, which would
+		 * outdate the records that were written ahead.
+		 */
 		if (has_more || server_now_us(server) < table_recovered_us(server->table))
 			return has_more;
 		state_begin(handover);
@@ -527,7 +534,10 @@ bool handover_step(struct server *server, bool has_more)
 		return false;
 	}
 	if (handover->state == HANDOVER_AGREED) {
-		/* Wait for a BREAK: repeated by the new program, it could break another lock. */
+		/*
+		 * Wait for open BREAKs: if the new program repeated one, it could break a newer
+		 * lock.
+		 */
 		if (n_breaks > 0) {
 			handover->until_us = CLOCK_NEVER;
 			return false;
@@ -588,7 +598,7 @@ int handover_check(const struct server_env *env, struct conf *conf, int fd)
 	return fflush(stdout) == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }
 
-/* Logs for how long no requests were read, and the previous program's version. */
+/* Logs the previous program's version, and for how long the daemon has read no requests. */
 static void log_pause(struct server *server, int fd)
 {
 	struct head_record head;

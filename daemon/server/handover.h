@@ -4,11 +4,14 @@
 /*
  * Replaces the running program by a new one. No lock, waiter or connection is lost (promise 8).
  *
- * 1. While it serves clients, the daemon writes its state to a memfd, quiet mutexes first.
+ * 1. While it serves clients, the daemon writes its state to a memfd, in portions: it "writes
+ *    ahead". It begins with the quiet mutexes: those without an open request or command.
  * 2. A child runs the new program with --handover-check, and reports whether it can read the state.
- * 3. The daemon writes the mutexes again that have changed meanwhile.
+ * 3. The daemon rewrites the mutexes that have changed meanwhile.
  * 4. It stops reading requests, waits a moment for open store commands, and completes the state.
  * 5. It executes the new program in the same process, with the same descriptors.
+ *
+ * "The pause" lasts from step 4 until the new program reads requests.
  */
 #include <stdbool.h>
 #include <stdint.h>
@@ -37,7 +40,7 @@ void handover_cancel(struct server *server);
 /*
  * Continues an upgrade. To be called at the end of each turn of the event loop.
  * @has_more: table_go_on() has work left, which must be done before the table is saved
- * Return: true: the next turn has to begin at once
+ * Return: true: work is left, so the event loop must not sleep
  */
 bool handover_step(struct server *server, bool has_more);
 int64_t handover_due_us(const struct server *server);
@@ -46,11 +49,11 @@ int64_t handover_due_us(const struct server *server);
 
 /*
  * handover_check - could this program go on with the state in fd?
- * @env: its stores and its socket are not opened
+ * @env: for a temporary server, which opens neither the stores nor the socket
  * @conf: taken over
  *
- * Writes "ready" to standard output, or the reason why not to standard error. Return: the exit
- * status. The process has to call _exit(2) with it, since nothing is freed.
+ * Writes "ready to take over" to standard output, or the reason for a failure to standard error.
+ * Return: the exit status. The caller has to pass it to _exit(2), since nothing is freed.
  */
 int handover_check(const struct server_env *env, struct conf *conf, int fd);
 
@@ -61,7 +64,7 @@ int handover_check(const struct server_env *env, struct conf *conf, int fd);
  * Return: its descriptor, or -1.
  */
 int handover_journal(int fd, char **path);
-/* The previous program's configuration, as the text of a file with passwords; to be freed. */
+/* Return: the previous program's configuration as INI text, passwords included; to be freed. */
 char *handover_conf(int fd);
 
 /*

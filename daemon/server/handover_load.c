@@ -38,7 +38,7 @@ enum { HEAP_A_BYTE = 12 };
 enum { STEPS_A_MS = 256 };
 /* The typical size of the records of a mutex and its lock. */
 enum { MUTEX_SIZE = 512 };
-/* A state of this many bytes is unmapped by a thread. */
+/* A state of at least this many bytes is unmapped by a thread: see unmap_aside(). */
 enum { LARGE_STATE = 8 << 20 };
 /* The most users, or groups, that one section may name. */
 enum { ACCESS_MAX = 65536 };
@@ -52,11 +52,11 @@ struct names {
 /* A load in progress. It can outlive server_load(), if the table loads mutexes later. */
 struct load {
 	struct table_finder finder;
-	int n_refs; /* one for server_load(), and one for the table until all mutexes are loaded */
+	int n_refs; /* held by server_load(), and by the table until it has loaded all mutexes */
 	char *data; /* a mapped file */
 	size_t len;
 	struct table_ahead ahead; /* ahead.index is a mapped file, or NULL */
-	struct greeter *greeter;  /* answers PING and HELLO until all is loaded; NULL: not needed */
+	struct greeter *greeter;  /* answers PING and HELLO during the load; NULL: not needed */
 	unsigned n_steps;
 	struct server *server;
 	struct record record; /* the one that is being loaded */
@@ -65,7 +65,7 @@ struct load {
 	struct server_store *store; /* the last store loaded; `stored` records belong to it */
 	struct server_store *local; /* the in-process store, kept open; NULL: none */
 	struct session *session;    /* the last session loaded; `call` records belong to it */
-	int bytes_fd;		    /* the file with unread output; -1: not known yet */
+	int bytes_fd;		    /* the file with the clients' unread output; -1: not seen yet */
 	char *why;
 	size_t size;
 };
@@ -110,7 +110,7 @@ static bool flag(const struct load *load, const char *key)
 	return record_number(&load->record, key) != 0;
 }
 
-/* Adds the object of this record. Return: false if its number is not the next one. */
+/* Adds the current record's object to @names. Return: false: the record's `id` is not n + 1. */
 static bool names_add(struct load *load, struct names *names, void *thing)
 {
 	if ((uint64_t)record_number(&load->record, "id") != names->n + 1)
@@ -161,7 +161,7 @@ int record_fd(const struct record *record, const char *key)
 	return (int)record_number_within(record, key, STDERR_FILENO + 1, INT32_MAX, -1);
 }
 
-/* Return: the descriptor that a field names, or a dummy for a check; -1: none. */
+/* Return: the descriptor in a field of the record, or a dummy with --handover-check; -1: none. */
 static int load_fd(struct load *load, const char *key)
 {
 	if (load->rehearse && record_has(&load->record, key))
@@ -199,7 +199,7 @@ static bool load_lookout(struct load *load)
 	return true;
 }
 
-/* Takes over the socket of the metrics. If there is no record of it, server_run() opens one. */
+/* Takes over the socket of the metrics. Without this record, server_run() opens a new socket. */
 static bool load_metrics(struct load *load)
 {
 	struct server *server = load->server;
@@ -236,7 +236,7 @@ static bool load_store(struct load *load)
 	return names_add(load, &load->stores, load->store);
 }
 
-/* The configured login of a store may not be accepted yet. Then this record has the old login. */
+/* Loads a store's old login. It stays in use until the store accepts the newly configured one. */
 static bool load_login(struct load *load)
 {
 	struct store_settings settings;
@@ -251,7 +251,7 @@ static bool load_login(struct load *load)
 	return true;
 }
 
-/* Lets the greeter work about once in a millisecond. Called for each small record. */
+/* Called for each small record. Runs the greeter about once in a millisecond. */
 static void greet_sometimes(struct load *load)
 {
 	if (!load->greeter || ++load->n_steps < STEPS_A_MS)
@@ -343,7 +343,7 @@ static bool load_buffer(struct load *load, const char *key, struct buffer *buffe
 	return good || refuse(load, "the input or output of a client is incomplete");
 }
 
-/* Loads the descriptors that came with requests that are not carried out yet. */
+/* Loads the descriptors that the client has sent with requests that are still to be carried out. */
 static void load_passed(struct load *load, struct session *session)
 {
 	struct passed *passed = &session->passed;
@@ -367,7 +367,7 @@ static bool load_output(struct load *load, struct buffer *out)
 		return load_buffer(load, "out", out);
 	if (load->bytes_fd < 0)
 		load->bytes_fd = load_fd(load, "out_fd");
-	load->n_steps += (unsigned)(len / BUFFER_BLOCK); /* a block takes as long as a record */
+	load->n_steps += (unsigned)(len / BUFFER_BLOCK); /* a block counts as one record */
 	return buffer_append_file(&load->server->buffers, out, load->bytes_fd, at, (size_t)len) ||
 	       refuse(load, "the output of a client is incomplete");
 }
@@ -452,7 +452,7 @@ static bool load_server(struct load *load)
 	return true;
 }
 
-/* Loads a counter of requests or errors. @find: the index of its word; -1: not known */
+/* Loads the counter of one verb or error. @find: returns the index of that word, or -1 */
 static bool load_count(struct load *load, uint64_t *counters, int (*find)(struct span word))
 {
 	char word[64];
@@ -498,9 +498,9 @@ static bool load_look(struct load *load)
 	return true;
 }
 
-/* The records are loaded in this order. The mutexes come between the last two stages. */
+/* Records are loaded in this order. Mutexes are loaded between STAGE_SECTIONS and STAGE_LAST. */
 enum stage {
-	STAGE_CLIENTS, /* first, so that the greeter can answer them */
+	STAGE_CLIENTS, /* first, so that the greeter can answer the clients */
 	STAGE_STORES,
 	STAGE_SECTIONS,
 	STAGE_LAST,
@@ -552,7 +552,7 @@ static bool load_stage(struct load *load, struct record_reader reader, enum stag
 	return !*reader.why || refuse(load, "%s", reader.why);
 }
 
-/* Will each loaded request be answered? It must be in the table, or belong to a LIST. */
+/* Checks that each loaded call will get an answer: it is in the table, or is a LIST or a QUIT. */
 static bool check_calls(struct load *load)
 {
 	for (size_t i = 0; i < load->calls.n; i++) {
@@ -576,7 +576,7 @@ static void *unmap_main(void *arg)
 	return NULL;
 }
 
-/* Unmaps a large state in a thread: the kernel takes 60 ms to free that of 200,000 locks. */
+/* Unmaps the state, a large one in a thread: with 200,000 locks, munmap(2) takes 60 ms. */
 static void unmap_aside(char *data, size_t len)
 {
 	struct iovec *mapping = xcalloc(1, sizeof(*mapping));
@@ -610,7 +610,7 @@ static void release(struct table_finder *finder)
 	load_unref(container_of(finder, struct load, finder));
 }
 
-/* Ends the process if a mutex can't be loaded later. The next start recovers the locks. */
+/* Exits if a mutex that is loaded later is invalid. The next start recovers the locks. */
 static void fail(struct table_finder *finder, const char *why)
 {
 	(void)finder;
@@ -629,18 +629,23 @@ static bool has_list(const struct load *load)
 }
 
 /*
- * Readers for the parts of the state: see handover_state.h. Release 0.3.0 writes nothing ahead, and
- * has the offsets in a record `layout`. Earlier releases write no offsets: then each reader gets
- * the whole state, and skips the records of the other parts.
+ * A reader for each part of the saved state; handover_state.h lists the parts. The record `parts`
+ * has their offsets. A state from an older release differs:
+ * - 0.3.0 calls that record `layout`, and has no part "ahead".
+ * - Before 0.3.0 there are no offsets. Each reader then covers the whole state, and skips the
+ *   records of the other parts.
  */
 struct layout {
 	struct record_reader head, table, rest;
-	struct record_reader sections; /* `rest` up to the sessions, if their offset is known */
-	const char *ahead;	       /* the first record after the header */
+	struct record_reader sections; /* the start of `rest`, without the sessions if possible */
+	const char *ahead;	       /* where the part "ahead" begins: after the header */
 	int index_fd;		       /* -1: none */
 };
 
-/* Return: the line at the offset in this field, if it is between `from` and `to`; or NULL. */
+/*
+ * Return: the line whose offset is in the field @key; NULL: no line begins there between @from and
+ * @to.
+ */
 static const char *find_part(const char *data, const struct record *record, const char *key,
 			     const char *from, const char *to)
 {
@@ -656,7 +661,7 @@ static struct layout find_layout(const char *data, size_t len, struct record_rea
 	struct record record;
 	const char *newline = data + len, *at, *head, *table, *rest, *sessions;
 
-	/* Go to the last line but one. */
+	/* The record with the offsets is the last line but one. */
 	for (int i = 0; i < 3 && newline; i++)
 		newline = memrchr(data, '\n', (size_t)(newline - data));
 	at = tail.at = newline ? newline + 1 : tail.at;
@@ -694,7 +699,7 @@ bool head_record_find(struct head_record *head, int fd, const char *type)
 	return false;
 }
 
-/* Maps the index, if there is one, and closes its file. */
+/* Maps the index of the records that were written ahead, if there is one, and closes its file. */
 static void map_index(struct load *load, int fd)
 {
 	struct stat status;
@@ -736,8 +741,9 @@ static bool load_mutexes(struct load *load, const struct layout *layout)
 }
 
 /*
- * Adding 10,000 sockets to the loop would double the pause. One poll(2) finds those with input, and
- * the others are added in the next turns.
+ * Lets the event loop serve the loaded sessions. Adding 10,000 sockets to the loop at once would
+ * double the upgrade's pause. So one poll(2) finds the idle sessions that have input, and the other
+ * idle sessions are added in the next turns of the loop.
  */
 static void resume_sessions(struct server *server)
 {
@@ -816,8 +822,8 @@ bool server_load(struct server *server, int fd, bool rehearse, char *why, size_t
 	handover_close_on_exec();
 	heap_expect(HEAP_A_BYTE * load->len);
 	/*
-	 * The child checks the form of all records first. The daemon does not, which shortens the
-	 * pause: it finds an invalid record when it loads it.
+	 * With --handover-check, verify the syntax of all records first. The real load skips this
+	 * pass, to shorten the pause, and notices an invalid record only when it loads it.
 	 */
 	good = rehearse ? record_reader_init(&reader, load->data, load->len)
 			: record_reader_begin(&reader, load->data, load->len);

@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Saves the state of a server as records. Stores, sections, owners, sessions and calls have
- * numbers, from 1 on in the order of their records, by which other records refer to them. The calls
- * of a session follow the session, and the content of a store follows the store. Sessions, owners
- * and sections keep their numbers from the first record that is written ahead.
+ * Saves the state of a server as records. Records refer to stores, sections, owners, sessions and
+ * calls by number; each type is numbered from 1, in the order of its records. The calls of a
+ * session follow the session, and the content of a store follows the store. Records that are
+ * written ahead already use the numbers of sessions, owners and sections, so these numbers are kept
+ * where possible.
  */
 #include "config.h"
 
@@ -33,16 +34,16 @@
 #include "util/log.h"
 #include "util/record.h"
 
-/* Unread output of at least this many bytes goes to a separate file, not into the record. */
+/* If a client has this many bytes or more left to read, they go to a file, not into the record. */
 enum { OUTPUT_FILED = 1025 };
-/* Spare entries of each index. Unused entries take no memory. */
+/* Spare entries in the index of the records that are written ahead. Unused ones take no memory. */
 enum { ENTRIES_MIN = 100000 };
 
 /* What becomes of a descriptor when the next program is executed. */
 enum fd_fate {
 	FD_CLOSED,
 	FD_PASSED, /* a record names it, so the next program has to inherit it */
-	FD_READY,  /* the same, and make_ready() has cleared its FD_CLOEXEC already */
+	FD_READY,  /* as FD_PASSED, and make_ready() has cleared its FD_CLOEXEC already */
 };
 
 struct saver {
@@ -51,14 +52,14 @@ struct saver {
 	struct record_writer *w;
 	unsigned char *fates; /* owned; an enum fd_fate for each descriptor below n_fates */
 	size_t n_fates;
-	int unread_fd; /* owned; the file with unread output; 0: none */
+	int unread_fd; /* owned; the file with output that clients have not read; 0: none */
 	bool rehearse;
 	/* References to the sections that have a number. Some are not configured any more. */
 	struct section **sections;
 	size_t n_sections;
 	uint64_t last_session, last_owner; /* the highest numbers given out */
 	uint64_t last_ready; /* sessions up to this number stay open over execve(2); 0: none */
-	/* Owned: after the check, the sockets of the sessions 1 to n_numbered; 0: closed. */
+	/* Owned; set after the check. The socket of each session 1 to n_numbered; 0: closed. */
 	int *session_fds;
 	uint64_t n_numbered;
 	/* The index of the records that are written ahead, in a mapped file. NULL: there is none */
@@ -68,7 +69,7 @@ struct saver {
 	size_t n_entries;    /* about the number of entries and links that the index needs */
 	struct ahead ahead;  /* valid with an index */
 	bool has_keys_ahead; /* the keys of an in-process store are written ahead, too */
-	/* The length of the text before saver_finish(), and its number of records. */
+	/* The size of the state in bytes, and its number of records, before saver_finish(). */
 	size_t head_at;
 	uint64_t n_ahead_records;
 };
@@ -78,7 +79,7 @@ struct saver {
 /* Makes execve(2) close these descriptors. Return: false: the kernel is older than Linux 5.11 */
 static bool close_range_on_exec(unsigned first, unsigned last)
 {
-#ifdef SYS_close_range /* one call: thousands would lengthen the pause of an upgrade */
+#ifdef SYS_close_range /* one call, since thousands of fcntl(2) would lengthen the pause */
 	return syscall(SYS_close_range, first, last, 1U << 2 /* CLOSE_RANGE_CLOEXEC */) == 0;
 #else
 	(void)first;
@@ -105,7 +106,7 @@ void handover_close_on_exec(void)
 		closedir(dir);
 }
 
-/* Notes that the next program needs the descriptor. One that is FD_READY stays so. */
+/* Notes that the next program needs the descriptor. Never changes the fate FD_READY. */
 static void pass_fd(struct saver *save, int fd, enum fd_fate fate)
 {
 	const size_t at = (size_t)fd;
@@ -130,7 +131,7 @@ static void put_fd(void *arg, const char *key, int fd)
 	pass_fd(save, fd, FD_PASSED);
 }
 
-/* Makes execve(2) close all descriptors that are not FD_READY. Return: false: the kernel can't */
+/* Makes execve(2) close all descriptors that are not FD_READY. Return: false: kernel too old */
 static bool close_others_on_exec(const struct saver *save)
 {
 	unsigned first = STDERR_FILENO + 1;
@@ -148,7 +149,7 @@ static bool close_others_on_exec(const struct saver *save)
 void saver_pass_fds(const struct saver *save)
 {
 	const bool keeps_ready =
-		close_others_on_exec(save); /* also those that libraries have opened */
+		close_others_on_exec(save); /* also descriptors that libraries have opened */
 
 	if (!keeps_ready)
 		handover_close_on_exec();
@@ -183,7 +184,7 @@ static uint64_t name_holder(struct table_namer *namer, const struct holder *hold
 	return HOLDER_NAME_NOBODY;
 }
 
-/* Return: the number of the request's call; 0: it belongs to a LIST, which will repeat it. */
+/* Return: the number of the request's call; 0: a LIST has made the request, and will repeat it. */
 static uint64_t name_request(struct table_namer *namer, const struct lock_request *request)
 {
 	(void)namer;
@@ -262,8 +263,8 @@ struct numbered {
 };
 
 /*
- * Gives n holders the numbers 1 to n. Holders without a number, or with one above n, get the
- * numbers of those that have ended. Return: the holders by number, to be freed
+ * Gives n holders the numbers 1 to n. A holder keeps its number if that is in the range; otherwise
+ * it gets an unused one. Return: an array of the holders, indexed by number; to be freed
  */
 static struct holder **number_holders(struct table *table, const struct numbered *all, size_t n)
 {
@@ -293,7 +294,7 @@ static int compare_owners(const struct owner *a, const struct owner *b)
 	return a->save_id < b->save_id ? -1 : 1;
 }
 
-/* Numbers the watched processes, and sorts them. Mutexes are saved with these numbers. */
+/* Numbers the watched processes, and sorts them by number. Records of mutexes use these numbers. */
 static void sort_owners(struct saver *save)
 {
 	struct server *server = save->server;
@@ -322,8 +323,9 @@ static void save_owners(struct saver *save)
 }
 
 /*
- * Is the call saved? Only open calls are, and RELEASEs that a QUIT waits for. The check gets no
- * WAIT, for which release 0.2.0 would refuse the whole state: see end_waits() in handover.c.
+ * Is the call saved? Only open calls are, and RELEASEs that a QUIT waits for. The state for
+ * --handover-check omits WAITs, since release 0.2.0 would refuse a state that has one: see
+ * end_waits() in handover.c.
  */
 static bool call_travels(const struct call *call, bool rehearse)
 {
@@ -415,7 +417,7 @@ static void save_session(struct saver *save, struct session *session, uint64_t i
 	}
 }
 
-/* Numbers the open sessions, and sorts them. */
+/* Numbers the open sessions, and sorts server->sessions by number. */
 static void sort_sessions(struct saver *save)
 {
 	struct server *server = save->server;
@@ -445,8 +447,8 @@ static void name_sessions(struct saver *save)
 	struct call *call;
 
 	/*
-	 * Finds the sessions that make_ready() has seen, before sort_sessions() changes the
-	 * numbers. A session that came later has a higher number, or none.
+	 * Marks the sockets that make_ready() has handled, before sort_sessions() changes the
+	 * numbers. A session that connected later has a number above last_ready, or none.
 	 */
 	TAILQ_FOREACH (session, &save->server->sessions, entry) {
 		if (session->save_id >= 1 && session->save_id <= save->last_ready)
@@ -501,7 +503,7 @@ static void save_conf(const struct conf *conf, struct record_writer *w)
 	secret_free(text);
 }
 
-/* head_record_find() of the new program stops at the first store. These records precede it. */
+/* Writes the records for head_record_find(). They must precede the first store, where it stops. */
 static void save_head(struct saver *save, int64_t since_us)
 {
 	const struct journal_file *journal = save->server->env.journal;
@@ -519,7 +521,10 @@ static void save_head(struct saver *save, int64_t since_us)
 	record_end(w);
 }
 
-/* Not of the type `layout`: release 0.3.0 would then skip the records that were written ahead. */
+/*
+ * Writes the offsets of the state's parts. The record is not called `layout`, as in release 0.3.0,
+ * since that release would then skip the records that were written ahead.
+ */
 static void save_parts(struct saver *save, size_t table_at, size_t rest_at, size_t sessions_at)
 {
 	struct record_writer *w = save->w;
@@ -618,8 +623,8 @@ bool saver_reopen(struct saver *save, bool knows_index)
 }
 
 /*
- * Lets a portion of the sessions stay open over execve(2). A system call for each of 10,000
- * sessions would otherwise take a fifth of the pause. Return: whether more are left
+ * Clears FD_CLOEXEC on the sockets of the next portion of sessions, before the pause. Within the
+ * pause, 10,000 such system calls would take a fifth of its time. Return: whether sessions are left
  */
 static bool make_ready(struct saver *save)
 {
@@ -635,7 +640,7 @@ static bool make_ready(struct saver *save)
 /* Return: false: there is no memory for the index, so nothing is written ahead. */
 static bool begin_ahead(struct saver *save)
 {
-	/* Most mutexes are written once or twice, and clients make new ones meanwhile. */
+	/* Four times the estimate: mutexes may be written twice, and clients make new ones. */
 	const uint32_t n_entries = 4 * (uint32_t)save->n_entries + ENTRIES_MIN;
 	const size_t size = backlog_bytes(n_entries);
 	const int fd = memfd_create("redmutexd_index", MFD_CLOEXEC);
@@ -656,7 +661,10 @@ static bool begin_ahead(struct saver *save)
 	return true;
 }
 
-/* Writes a portion of in-process keys. @ahead: NULL: stop writing. Return: more are left */
+/*
+ * Writes ahead a portion of the keys of in-process stores. @ahead: NULL ends the writing.
+ * Return: whether keys are left
+ */
 static bool write_keys_ahead(const struct server *server, struct ahead *ahead)
 {
 	const struct server_store *store;
@@ -705,7 +713,10 @@ struct saver *saver_new(struct server *server, struct record_writer *w)
 		owner->save_id = 0;
 		n_links += owner->holder.n_owned;
 	}
-	/* Each lock needs a link to its holder and, in an in-process store, a key. */
+	/*
+	 * The index needs an entry for each mutex, and two for each lock: a link to the holder, and
+	 * the key in an in-process store.
+	 */
 	save->n_entries = table_n_mutexes(server->table) + 2 * n_links;
 	return save;
 }

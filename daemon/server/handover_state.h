@@ -19,38 +19,38 @@ char *records_map(int fd, size_t *len);
 void records_unmap(char *data, size_t len); /* accepts NULL */
 
 /*
- * The state has these parts, whose offsets are in its last record but one:
+ * The state has these parts. Its last record but one, `parts`, has their offsets.
  *
- *	ahead	quiet mutexes and keys, written while clients were served; they have an index
+ *	ahead	quiet mutexes and in-process keys, written before the pause; with an index
  *	head	the records `handover`, `conf` and `journal`; then the stores
  *	table	the other mutexes
  *	rest	sections, counters, sockets and clients
  */
 
-/* Begins the state of a server. @w: has only the header; borrowed until saver_free() */
+/* Begins to save a server. @w: has written only the header; borrowed until saver_free() */
 struct saver *saver_new(struct server *server, struct record_writer *w);
 void saver_free(struct saver *saver); /* accepts NULL */
-/* Writes a portion of the quiet mutexes, or of those that have changed. Return: more are left */
+/* Writes a portion of the quiet mutexes that have no up-to-date record. Return: more are left */
 bool saver_write_ahead(struct saver *saver);
-/* An upper bound for the calls of saver_write_ahead() that write everything once. */
+/* The most calls of saver_write_ahead() that are needed to write everything once. */
 size_t saver_n_portions(const struct saver *saver);
 
 /*
  * saver_finish - write the rest of the state, and its end
- * @since_us: when the daemon stopped reading requests. 0: the state is only for a check of the new
- * program: it lacks unread output and the content of stores, and no socket is touched
+ * @since_us: when the daemon stopped reading requests. 0: the state is only for --handover-check;
+ * then it lacks unread output and the content of stores, and no socket is touched
  *
- * Call it at the end of a turn, when all answers of the core have been delivered. If
+ * Call it at the end of a turn of the loop, when all answers of the core are delivered. If
  * saver_write_ahead() was called, table_ahead_has_all() has to be true.
  */
 void saver_finish(struct saver *saver, int64_t since_us);
-/* Lets only the descriptors that the finished state names stay open over execve(2). */
+/* Keeps the descriptors that the finished state names open over execve(2), and no others. */
 void saver_pass_fds(const struct saver *saver);
 /*
- * Undoes saver_finish() after the check, so that the state can go on. From then on until
- * saver_free(), connections may stay open over execve(2).
- * @knows_index: the new program also finds keys of an in-process store that are written ahead
- * Return: false: the state is useless now
+ * Undoes saver_finish() after --handover-check, so that more can be written ahead. From then until
+ * saver_free(), the sockets of clients may lack FD_CLOEXEC.
+ * @knows_index: the new program can load keys of an in-process store that are written ahead
+ * Return: false: the state can't be continued, and has to be begun anew
  */
 bool saver_reopen(struct saver *saver, bool knows_index);
 

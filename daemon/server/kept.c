@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Which members an upgrade keeps, and under which keys. "No row:" lists all other members. */
+/* The struct members that an upgrade saves, with their keys. "No row:" lists all other members. */
 #include "config.h"
 
 #include "server/kept.h"
@@ -40,7 +40,7 @@ const struct record_row store_stats_rows[] = {
 };
 
 const struct record_row server_stats_rows[] = {
-	/* No row: requests, errors. They have records of their own, for each verb and error. */
+	/* No row: requests, errors. Each verb and each error has a record of its own. */
 	RECORD_NUMBER(struct server_stats, clients_accepted, "clients_accepted", 0, INT64_MAX, 0),
 	RECORD_NUMBER(struct server_stats, clients_refused, "clients_refused", 0, INT64_MAX, 0),
 	RECORD_NUMBER(struct server_stats, clients_dropped, "clients_dropped", 0, INT64_MAX, 0),
@@ -96,7 +96,7 @@ const struct record_row session_rows[] = {
 	 * No row: calls, listings, barrier, quit, n_calls, n_open, n_waits. Each call has a
 	 * record of its own.
 	 */
-	/* No row: n_peeked. Peeked bytes are removed from the socket before. */
+	/* No row: n_peeked. save_session() first removes peeked bytes from the socket. */
 	/*
 	 * No row: line_at, came, closed, readable, writable, paused, doomed. The new program
 	 * checks the socket again.
@@ -109,14 +109,14 @@ const struct record_row session_rows[] = {
 	RECORD_ROWS_END,
 };
 
-/* The options that an EXTEND needs, too. The others are in core/kept.c. */
+/* The options that ACQUIRE and EXTEND have in common. core/kept.c has the other options. */
 static const struct record_row options_rows[] = {
 	RECORD_NUMBER(struct lock_options, ttl_ms, "ttl_ms", 0, PROTO_TTL_MAX_MS, 0),
 	RECORD_FLAG(struct lock_options, renew, "renew"),
 	RECORD_ROWS_END,
 };
 
-/* The client's request. table_save() writes its progress in the core. */
+/* What the client has asked for. table_save() writes how far the core has got with it. */
 static const struct record_row request_rows[] = {
 	RECORD_PART(struct lock_request, options, options_rows),
 	RECORD_TEXT(struct lock_request, string, "string"),

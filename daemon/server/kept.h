@@ -2,8 +2,8 @@
 #ifndef REDMUTEXD_SERVER_KEPT_H
 #define REDMUTEXD_SERVER_KEPT_H
 /*
- * The state of clients and requests that an upgrade keeps, as rows for util/record_row.h. A member
- * without a row is in a comment "No row:", with the reason.
+ * The state of clients and requests that an upgrade keeps, as rows for util/record_row.h. kept.c
+ * lists each struct member without a row in a comment "No row:", with the reason.
  */
 #include "util/record_row.h"
 
@@ -15,12 +15,12 @@ extern const struct record_row peer_rows[];
 extern const struct record_row session_rows[];
 extern const struct record_row call_rows[];
 
-/* Keys of the fields for descriptors that came with requests that are not carried out yet. */
+/* Record keys for the descriptors that a client has sent with requests still to be carried out. */
 extern const char *const passed_keys[];
 
 /*
- * Records refer to holders by numbers. Session n has the number 2n, process n has 2n + 1, and
- * this one stands for no holder.
+ * Records refer to holders by numbers. Session n has the number 2n, and process n has 2n + 1.
+ * HOLDER_NAME_NOBODY stands for no holder.
  */
 enum { HOLDER_NAME_NOBODY = 1 };
 

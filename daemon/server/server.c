@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The event loop, and what the server does in each turn. */
+/* The event loop, and what the server does in each turn (iteration) of it. */
 #include "config.h"
 
 #include "server/server.h"
@@ -55,9 +55,10 @@ static int64_t next_due_us(struct server *server)
 }
 
 /*
- * Sets the timerfd to the time of next_due_us(). libevent's own timers stop while the machine is
- * suspended. If the timerfd is already set to an earlier time, it stays so: one unnecessary turn
- * costs less than to set the timerfd for each lock. Return: true: that time has come already.
+ * Sets the timerfd to next_due_us(). The daemon uses a timerfd since libevent's own timers stop
+ * while the machine is suspended. A timerfd that is set to an earlier time is left alone: one
+ * needless wakeup costs less than a system call for each lock. Return: true: the loop must not
+ * sleep, since the time has come already or the timer can't be set.
  */
 static bool timer_arm(struct server *server)
 {
@@ -117,7 +118,7 @@ static bool any_session(const struct server *server, bool owns)
 	return false;
 }
 
-/* Begins the next phase of a stop, if it is time for that. Return: did it begin? */
+/* Enters the next phase of the daemon's stop, if that is due. Return: whether the phase changed */
 static bool stop_step(struct server *server)
 {
 	const bool over =
@@ -220,7 +221,10 @@ static void reap(struct server *server)
 	server_reap_stores(server);
 }
 
-/* Counts this turn's clients and store commands, by which session_peek() decides how to read. */
+/*
+ * Notes whether many clients have sent requests in this turn, and whether a store got commands.
+ * session_peek() chooses by that how it reads requests.
+ */
 static void note_turn(struct server *server)
 {
 	const struct server_store *store;
@@ -240,8 +244,8 @@ static void note_turn(struct server *server)
 }
 
 /*
- * Does the work that this turn's events have caused, for TURNS_ROUNDS_US. Return: true: more is
- * left to do at once
+ * Does the work that this turn's events have caused, for about TURNS_ROUNDS_US at most.
+ * Return: true: work is left, so the loop must not sleep
  */
 static bool end_turn(struct server *server)
 {
@@ -369,7 +373,7 @@ void server_reload_failed(struct server *server)
 	server->stats.reload_failed = 1;
 }
 
-/* ------------------------------------------------------------------ birth and end */
+/* ------------------------------------------------------------------ creating and freeing */
 
 static void trace(const struct mutex *mutex, enum mutex_state from, enum mutex_state to)
 {
@@ -382,8 +386,8 @@ struct event_base *server_base_new(void)
 	struct event_base *base = NULL;
 
 	/*
-	 * Sessions need both features: see session_open(). The loop needs no locks, since only
-	 * one thread uses it.
+	 * Sessions need edge-triggered events and EV_CLOSED: see session_open(). The loop needs no
+	 * locks, since only one thread uses it.
 	 */
 	if (config &&
 	    !event_config_require_features(config, EV_FEATURE_ET | EV_FEATURE_EARLY_CLOSE) &&
@@ -443,7 +447,7 @@ struct server *server_new(const struct server_env *env, struct event_base *base,
 	return server;
 }
 
-/* Finds the holder of a lock from before a crash. It can't be a connection: all have ended. */
+/* Finds the holder of a lock from before a crash; NULL: it has ended, as all connections have. */
 static struct holder *find_owner(void *arg, const struct journal_entry *entry)
 {
 	struct server *server = arg;
@@ -469,7 +473,7 @@ static int open_listener(struct server *server)
 		error = listener_adopt(server->listener, env->user_fd);
 	if (!error && env->listen_fd >= 0)
 		return listener_adopt(server->listener, env->listen_fd);
-	/* A user's own daemon does without its socket file if it has no safe directory for it. */
+	/* A user's own daemon binds its socket file only if it has a safe directory for it. */
 	if (!error && (env->user_fd < 0 || user_socket_name(USER_SOCKET_TMP, path) > 0))
 		error = listener_bind(server->listener, server->conf);
 	return env->user_fd >= 0 && error != -EADDRINUSE ? 0 : error;
@@ -512,8 +516,8 @@ void server_free(struct server *server)
 	owner_free_all(server);
 
 	/*
-	 * Free the stores first: they answer their open commands, for which the mutexes must exist.
-	 * The structs of the stores are freed after the sections, which point to them.
+	 * Close the stores before the table is freed: they answer their open commands, which refer
+	 * to mutexes. Each struct server_store is freed later, after the sections that point to it.
 	 */
 	LIST_FOREACH (store, &server->stores, entry) {
 		store_free(store->store);

@@ -6,8 +6,8 @@
  * sessions, and runs the event loop.
  *
  * Each turn of the loop reads what clients have sent, lets the core and the stores work until
- * nothing is left to do, and then writes to each client once. Sessions that end are freed at the
- * end of the turn.
+ * nothing is left to do or TURNS_ROUNDS_US is over, and then writes to each client once. Sessions
+ * that end are freed at the end of the turn.
  */
 #include "conf/conf.h"
 #include "serve/env.h"
@@ -25,7 +25,7 @@ struct server;
  * Opens the stores and configures the table. Return: never NULL.
  */
 struct server *server_new(const struct server_env *env, struct event_base *base, struct conf *conf);
-/* Closes everything at once, while server_stop() gives clients time. Accepts NULL. */
+/* Closes everything at once; unlike server_stop(), it gives clients no time. Accepts NULL. */
 void server_free(struct server *server);
 
 /* Creates an event loop with the features that sessions need, or aborts. */
@@ -38,10 +38,10 @@ struct event_base *server_base_new(void);
  */
 int server_listen(struct server *server);
 
-/* Accepts clients on one more socket, which listens. Return: as server_listen(). */
+/* Also accepts clients on @fd, a listening socket. Return: as server_listen(). */
 int server_add_socket(struct server *server, int fd);
 
-/* Stops reading requests, apart from PING and HELLO, or starts again. */
+/* @drain: true: stop reading requests, apart from PING and HELLO; false: read them again */
 void server_drain(struct server *server, bool drain);
 
 /* Runs the event loop until the daemon has stopped. */
@@ -66,7 +66,7 @@ void server_reload_failed(struct server *server);
  * server_stop - stop the daemon, but give clients time
  *
  * Answers waiters at once. Clients have a second to release the locks of their connections. Then
- * the daemon releases them. After two seconds server_run() returns, even if a store has not
+ * the daemon releases these locks. server_run() returns within two seconds, even if a store has not
  * answered.
  */
 void server_stop(struct server *server);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The child in which the kernel frees the old program. */
+/* The sweeper: a child whose exit frees the old program's memory during an upgrade. */
 #include "config.h"
 
 #include "server/sweeper.h"

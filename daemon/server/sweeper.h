@@ -10,15 +10,15 @@
 
 struct event_base;
 
-/* With fewer mutexes and clients than this, a sweeper saves nothing. */
+/* With fewer mutexes plus clients than this, a sweeper saves no time. */
 enum { SWEEPER_OBJECTS_MIN = 5000 };
 
 struct sweeper {
 	pid_t pid;   /* 0: there is none */
-	int pipe[2]; /* the sweeper ends when the daemon's end is closed */
+	int pipe[2]; /* the sweeper exits when the daemon's end of the pipe is closed */
 };
 
-/* To be called right before execve(2). The upgrade works without it, so failure is no error. */
+/* Starts the sweeper, right before execve(2). A failure is ignored: upgrades work without one. */
 void sweeper_start(struct sweeper *sweeper);
 /* Ends the sweeper, if there is one, after a failed execve(2). */
 void sweeper_stop(const struct sweeper *sweeper);
