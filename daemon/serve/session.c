@@ -24,7 +24,7 @@
 static bool only_asks(enum verb verb)
 {
 	return verb != VERB_ACQUIRE && verb != VERB_RELEASE && verb != VERB_EXTEND &&
-	       verb != VERB_BREAK && verb != VERB_CANCEL && verb != VERB_QUIT;
+	       verb != VERB_BREAK && verb != VERB_SLOTS && verb != VERB_CANCEL && verb != VERB_QUIT;
 }
 
 /* Carries out one line. Return: false when the line has to wait for earlier requests. */

@@ -228,6 +228,17 @@ class Slots(Jobs):
         self.assertNotIn("other", self.says("list"))
         self.assertEqual(self.says("slots", "build"), "2\n")
 
+    def test_the_number_counts_if_its_client_has_gone_before_the_daemon_reads_it(self) -> None:
+        self.says("ping")
+        until("the end of the daemon's parent", lambda: len(own_machine.daemons()) == 1)
+        pid = own_machine.daemons()[0]
+        os.kill(pid, signal.SIGSTOP)
+        with socket.socket(socket.AF_UNIX) as client:
+            client.connect(f"\0redmutexd-{os.getuid()}")
+            client.sendall(b"SLOTS build slots=3\n")
+        os.kill(pid, signal.SIGCONT)
+        until("the number", lambda: self.says("slots", "build") == "3\n")
+
     def test_the_configuration_wins_and_says_so(self) -> None:
         self.says("slots", "build", "2")
         os.makedirs(f"{HOME}/.config")
