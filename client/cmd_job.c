@@ -124,7 +124,7 @@ static struct snapshot snapshot_take(void)
 
 		all.n += process_read(atoi(paths.gl_pathv[i] + strlen("/proc/")), process) &&
 			 process->pid != getpid();
-		/* The guard of `redmutex run` wakes up by itself, which is no work of the job. */
+		/* The guard of `redmutex run` wakes up by itself: ignore its CPU time. */
 		if (process->is_guard)
 			process->own_ticks = process->busy = 0;
 	}

@@ -57,12 +57,12 @@ struct run_report {
 void run_set_names(void);
 /* run_read_holder - fill run.holder. That is slow, so it is done while ACQUIRE is unanswered. */
 void run_read_holder(void);
-/* run_set_environment - set the other variables, which are lists with an item for each mutex */
+/* run_set_environment - set REDMUTEX_LOCK, _FENCE, _SLOT and _HELD, with an item for each mutex */
 void run_set_environment(void);
 /* run_start_command - start command and witness in the front's process group. The witness kills the
  * command if front and guard are killed. Return: 0, or an exit status if the start failed. */
 int run_start_command(void);
-/* run_witness_saw - did this signal, which the front has got, reach its whole process group? */
+/* run_witness_saw - was this signal sent to the whole process group, and not only to the front? */
 bool run_witness_saw(int signo);
 /* run_without_guard - -F: acquire the locks for this process, and become the command
  * Return: only if the command can't be executed: the exit status. */

@@ -227,7 +227,7 @@ static void tell(struct redmutex *rm, const struct rm_lease *given, int64_t left
 	pthread_mutex_lock(&rm->mutex);
 }
 
-/* Ends the lease of a lost lock, and reports it. Calls back. */
+/* Ends the lease of a lost lock, and reports the loss. Calls back, so unlocks rm->mutex. */
 static void lose(struct redmutex *rm, struct rm_lease *lease, const char *reason)
 {
 	unschedule(rm, lease);

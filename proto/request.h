@@ -18,7 +18,7 @@ enum request_owner {
  */
 struct request {
 	enum verb verb;
-	struct span tag; /* empty: an untagged request, which runs alone (PROTOCOL.md, section 5) */
+	struct span tag;     /* empty: an untagged request, which runs alone */
 	struct span name;    /* of a mutex: all verbs that have one */
 	struct span lock;    /* RELEASE, EXTEND, INFO (empty: about the whole mutex) */
 	struct span target;  /* CANCEL: the tag to cancel */

@@ -497,7 +497,7 @@ static bool ids_parse(const struct conf_row *row, const char *text, void *field,
 		} else if (is_ok) {
 			is_ok = id_refuse(what, name, error, why);
 		} else {
-			/* One fault lists all invalid names. */
+			/* Append the name, so that one message lists all invalid names. */
 			snprintf(why + strlen(why), CONF_FAULT_MAX - strlen(why), ", nor \"%s\"",
 				 name);
 		}

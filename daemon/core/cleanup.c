@@ -162,7 +162,7 @@ static void cleanup_answered(struct task *task)
 		return;
 	}
 	is_over = cleanup_is_over(task);
-	/* One REST is enough. If a late command stores the value again, a RELEASE removes it. */
+	/* Send REST only once. Later commands are RELEASEs, in case the value is stored again. */
 	if (op->verb == STORE_REST)
 		task_release_at_once(task);
 	if (is_over) {

@@ -22,7 +22,7 @@ static bool has_turns(const struct mutex *mutex)
 	return mutex->section->settings.turns == TURNS_USERS;
 }
 
-/* The rank is the priority against waiters of all users. It is 0 without may_overtake. */
+/* The priority that counts across users: the request's own with may_overtake, otherwise 0. */
 static int64_t rank(const struct lock_request *request)
 {
 	return request->may_overtake || CORE_FAULT(priority_passes_others)

@@ -15,7 +15,7 @@ static inline bool slot_has_command(enum mutex_state state)
 	return state == MUTEX_ACQUIRING || state == MUTEX_HANDING_ON || state == MUTEX_RELEASING;
 }
 
-/* Has the claim neither a lock nor a command? Then next_action() decides what becomes of it. */
+/* Is the claim without a lock, an open command and a planned retry? Then next_action() decides. */
 static inline bool slot_is_unheld(const struct slot *slot)
 {
 	return claim_stands(&slot->claim) && !slot->n_locks && !slot->main.busy &&

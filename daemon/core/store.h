@@ -122,10 +122,12 @@ enum store_status {
 /* How a command uses the queue of hosts, which host_queue.h explains. */
 struct store_queuing {
 	/*
-	 * Use the queue. ACQUIRE: take the key only if it is free and this daemon is the first
-	 * host, or if it has this daemon's turn; then leave the queue. This needs `enter`, and
-	 * `shared` or writer_ms. RELEASE of one key: give the first host a turn instead of
-	 * publishing that the key is free. REST: tell the first host to look at the key.
+	 * Use the queue of hosts:
+	 * - ACQUIRE takes the key only if it has this daemon's turn, or if it is free and this
+	 *   daemon is the first host. Then it leaves the queue. The caller must also set `enter`,
+	 *   and either `shared` or writer_ms.
+	 * - RELEASE of one key gives the first host a turn, instead of publishing that it is free.
+	 * - REST tells the first host to look at the key.
 	 */
 	bool on;
 	/* ACQUIRE: enter the queue if HELD. RELEASE: enter it if hosts wait, then give the turn. */

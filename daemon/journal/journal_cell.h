@@ -76,7 +76,7 @@ struct journal_more {
 	char text[JOURNAL_CELL_SIZE - 12];
 };
 
-/* The first word of a struct journal_more. No checksum has this value, or 0. */
+/* The first word of a struct journal_more. A checksum is never 0 or JOURNAL_MORE. */
 #define JOURNAL_MORE UINT64_C(1)
 
 /* ------------------------------------------------------------------ writing */

@@ -31,7 +31,7 @@ void list_cancel(struct call *call);
  * mutex about which a store has yet to answer.
  */
 void list_save(struct call *call, struct record_writer *w);
-/* These restore a walk from its records `list` and `look`. Return: false: the pattern is bad. */
+/* Restore an open LIST from its records `list` and `look`. list_load() fails for a bad pattern. */
 bool list_load(struct call *call, const struct record *record);
 void list_load_look(struct call *call, struct mutex *mutex);
 

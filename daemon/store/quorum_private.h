@@ -172,7 +172,7 @@ struct footprint *footprint_find(const struct quorum *quorum, const char *value)
 bool footprint_may_follow(const struct footprint *footprint);
 /* May any member have the value, or still get it, or is a removal unanswered? Accepts NULL. */
 bool footprint_is_left(const struct footprint *footprint);
-/* May this member have the value, or still get it? Unanswered removals make no difference. */
+/* May this member have the value, or still get it? An unanswered removal alone does not count. */
 bool footprint_is_left_on(const struct footprint *footprint, const struct part *part);
 /* Drops a round's reference to a footprint, and may free the footprint. Accepts NULL. */
 void footprint_drop(struct quorum *quorum, struct footprint *footprint);
