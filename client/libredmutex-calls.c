@@ -170,9 +170,18 @@ static int submit(struct redmutex *rm, const struct rm_ask *ask, uint64_t *id)
 	return error < 0 ? rm_error_about(ask->name, error) : 0;
 }
 
+/* Starts a request and waits for it, if the error is all that the caller needs of the outcome. */
+static int ask_for_error(struct redmutex *rm, struct rm_ask ask)
+{
+	struct rm_wait wait = {.done = false};
+
+	ask.wait = &wait;
+	return submit(rm, &ask, NULL);
+}
+
 /* These macros take members of struct rm_ask. @outcome: a zeroed rm_wait; NULL: don't wait */
 #define ASK(rm, outcome, ...) submit(rm, &(struct rm_ask){__VA_ARGS__, .wait = outcome}, NULL)
-#define ASK_FOR_ERROR(rm, ...) ASK(rm, &(struct rm_wait){.done = false}, __VA_ARGS__)
+#define ASK_FOR_ERROR(rm, ...) ask_for_error(rm, (struct rm_ask){__VA_ARGS__})
 /* For the asynchronous calls, which all have the parameters rm, fn, arg and id. */
 #define START(...) submit(rm, &(struct rm_ask){__VA_ARGS__, .done = fn, .arg = arg}, id)
 
