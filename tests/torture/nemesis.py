@@ -77,7 +77,8 @@ class Nemesis:
         daemon.disk = os.path.join(daemon.folder, "disk")
         os.mkdir(daemon.disk)
         if self.can_mount:
-            subprocess.run(["mount", "-t", "tmpfs", "-o", "size=2m", "none", daemon.disk], check=True)
+            # At a quorum, the entries of each crash with locks at rest stay for a minute: they fill 2 MB soon.
+            subprocess.run(["mount", "-t", "tmpfs", "-o", "size=16m", "none", daemon.disk], check=True)
         self.configure(daemon, slots=N_SLOTS)
         daemon.start()
         return daemon
