@@ -22,7 +22,7 @@ struct backlog_range {
 	uint32_t at, len; /* len is above 0 */
 };
 
-/* What the name of an entry refers to. A mutex and a key may have the same name. */
+/* The kind of an entry's name. A mutex and a key may have the same name. */
 enum backlog_kind { BACKLOG_MUTEX, BACKLOG_KEY };
 
 struct backlog {

@@ -24,7 +24,7 @@ struct fairness {
 	int64_t yielded_us;
 };
 
-/* Who gets the mutex next, after a local client has released it. */
+/* The next holder of the mutex, after a local client has released it. */
 enum fair_choice {
 	FAIR_LOCAL,  /* the next local client */
 	FAIR_REMOTE, /* other daemons, which are known to wait */

@@ -71,7 +71,7 @@ static struct lease lease_from_now(const struct mutex *mutex, const struct lock_
 	return lease_make(mutex_now_us(mutex), request_ttl_ms(mutex, request) * MS_US);
 }
 
-/* Who gets the mutex after its present local holders: a local client, other hosts, or nobody. */
+/* The next holder after the present local ones: a local client, other hosts, or nobody. */
 static enum fair_choice next_choice(const struct mutex *mutex)
 {
 	return fairness_choose(&mutex->fairness, mutex->section->settings.handoff_limit,
@@ -383,8 +383,8 @@ static void replace(struct slot *slot)
 }
 
 /*
- * Who gets the mutex after the release. A pause for programs that poll is needed only if this
- * daemon would acquire the mutex again at once. Otherwise the mutex is free for them anyway.
+ * The next holder after the release. A pause for programs that poll is needed only if this daemon
+ * would acquire the mutex again at once. Otherwise the mutex is free for them anyway.
  */
 static enum fair_choice choice_after_release(const struct slot *slot)
 {

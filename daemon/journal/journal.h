@@ -25,7 +25,7 @@ struct journal_file {
 	struct journal_now now;
 	struct journal_space space; /* the entries */
 	struct journal_origin here;
-	/* Who wrote the entries that the file had at the start. Reset by journal_recover(). */
+	/* The origin of the entries that the file had at the start. Reset by journal_recover(). */
 	bool is_copy;	      /* another machine, which may still hold the locks */
 	bool is_earlier_boot; /* an earlier boot of this machine */
 	bool hides_processes; /* a daemon in another pid namespace */

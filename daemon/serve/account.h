@@ -33,7 +33,7 @@ enum account_kind {
 	N_ACCOUNT_KINDS
 };
 
-/* What one user has in use. The account exists while anything is charged to it. */
+/* The resources that one user has in use. The account exists while anything is charged to it. */
 struct account {
 	struct accounts *accounts;
 	uid_t uid;

@@ -39,7 +39,7 @@ enum { OUTPUT_FILED = 1025 };
 /* Spare entries in the index of the records that are written ahead. Unused ones take no memory. */
 enum { ENTRIES_MIN = 100000 };
 
-/* What becomes of a descriptor when the next program is executed. */
+/* The fate of a descriptor when the next program is executed. */
 enum fd_fate {
 	FD_CLOSED,
 	FD_PASSED, /* a record names it, so the next program has to inherit it */

@@ -116,7 +116,7 @@ static const struct record_row options_rows[] = {
 	RECORD_ROWS_END,
 };
 
-/* What the client has asked for. table_save() writes how far the core has got with it. */
+/* The request as the client sent it. table_save() writes the core's progress with it. */
 static const struct record_row request_rows[] = {
 	RECORD_PART(struct lock_request, options, options_rows),
 	RECORD_TEXT(struct lock_request, string, "string"),
