@@ -145,10 +145,8 @@ static void cleanup_answered(struct task *task)
 	struct mutex *mutex = task->mutex;
 	const struct store_op *op = &task->op;
 	const int64_t now_us = mutex_now_us(mutex);
-	const bool is_outdated = task->is_outdated;
 	bool is_over;
 
-	task->is_outdated = false;
 	/* An earlier RELEASE without an answer may have removed the value: answer OK. */
 	task_answer(task, op->status == STORE_OK || task->command.repeated ? OUTCOME_OK
 									   : OUTCOME_UNLOCK_FAIL);
@@ -157,7 +155,7 @@ static void cleanup_answered(struct task *task)
 		task->foreign = false;
 		note_removed(task);
 	}
-	if (is_outdated) {
+	if (task->is_outdated) {
 		task_set_timer(task, now_us);
 		return;
 	}
@@ -185,7 +183,6 @@ static void cleanup_failed(struct task *task)
 	const struct store_op *op = &task->op;
 	const int64_t now_us = mutex_now_us(mutex);
 
-	task->is_outdated = false;
 	task->command.repeated |= op->status == STORE_UNKNOWN;
 	task_answer(task, OUTCOME_UNAVAILABLE);
 	/* Give up if the value has expired, or is foreign: then the client can retry by itself. */

@@ -130,6 +130,7 @@ void task_submit(struct task *task)
 	op->release.thorough = task->kind == TASK_CLEANUP && TAILQ_EMPTY(&task->requests);
 	task->mutex->table->n_commands++;
 	task->mutex->table->n_checks += op->verb == STORE_CHECK;
+	task->is_outdated = false;
 	command_submit(&task->command, task->key_set->store, now_us);
 }
 
