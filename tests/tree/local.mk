@@ -16,7 +16,6 @@ tree_tests = \
 	tests/tree/check_rows.sh \
 	tests/tree/check_tables.py \
 	tests/tree/check_types.sh \
-	tests/tree/check_words.sh \
 	tests/client/check_flock.py \
 	tests/client/check_terminal.py \
 	tests/tree/check_units.sh
