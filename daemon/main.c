@@ -172,7 +172,7 @@ static void watchdog_cb(evutil_socket_t fd, short what, void *arg)
 
 	(void)fd;
 	(void)what;
-	server_turn(program->server);
+	server_tick(program->server);
 	watchdog_feed(program);
 }
 
@@ -381,7 +381,7 @@ static void user_known(void *arg, const char *conf_text)
 	struct program *program = arg;
 	struct conf *conf = conf_load_text(conf_text, log_fault);
 
-	server_turn(program->server);
+	server_tick(program->server);
 	if (conf)
 		put_in_force(program, conf);
 }
@@ -402,7 +402,7 @@ static void idle_cb(evutil_socket_t fd, short what, void *arg)
 
 	(void)fd;
 	(void)what;
-	server_turn(program->server);
+	server_tick(program->server);
 	if (n_accepted != program->n_accepted || server_is_used(program->server))
 		program->n_idle_checks = 0;
 	else
@@ -416,7 +416,7 @@ static void idle_cb(evutil_socket_t fd, short what, void *arg)
 
 static void obey(struct program *program, int signal_number)
 {
-	server_turn(program->server);
+	server_tick(program->server);
 	if (signal_number == SIGHUP)
 		reload(program);
 	else if (signal_number == SIGUSR2)

@@ -10,7 +10,7 @@
 #include "util/alloc.h"
 
 /* Longer than a stand-in holds its lock: a release wakes other hosts, and an expiry would not. */
-enum { LEASE_MS = STAND_IN_TURN_MS + 2000 };
+enum { LEASE_MS = STAND_IN_RESERVE_MS + 2000 };
 
 static void stand_in_due(struct timer *timer);
 
@@ -131,7 +131,7 @@ void stand_in_answered(struct lock_request *request, enum outcome outcome)
 	request->state = REQUEST_IDLE;
 	request->is_pinned = false;
 	timer_set(&mutex->table->timers, &stand_in->timer,
-		  min_us(stand_in->until_us, mutex_now_us(mutex) + STAND_IN_TURN_MS * MS_US));
+		  min_us(stand_in->until_us, mutex_now_us(mutex) + STAND_IN_RESERVE_MS * MS_US));
 }
 
 void stand_ins_requeue(struct mutex *mutex)

@@ -6,13 +6,13 @@
  * until the same user comes again with the same ticket, or the time of keep= is over.
  *
  * For the rest of the core a stand-in is a waiter like any other. So at the head of the queue it
- * gets a lock, which keeps the mutex for the absent client, on all hosts. After STAND_IN_TURN_MS it
- * releases the lock and is passed over: it waits in queue->passed until the next client has got a
- * lock.
+ * gets a lock, which keeps the mutex for the absent client, on all hosts. After STAND_IN_RESERVE_MS
+ * it releases the lock and is passed over: it waits in queue->passed until the next client has got
+ * a lock.
  */
 #include "core/order.h"
 
-enum { STAND_IN_TURN_MS = 30000 };
+enum { STAND_IN_RESERVE_MS = 30000 };
 
 /* The mutex owns its stand-ins. Each counts as a lock of its user. */
 struct stand_in {

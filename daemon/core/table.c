@@ -126,7 +126,7 @@ bool table_deliver(struct table *table)
 	}
 	/*
 	 * A very short lease may be over directly after the answer, so run the timers again. But if
-	 * due timers have piled up, leave them to table_turn(), so that sockets are read between
+	 * due timers have piled up, leave them to table_tick(), so that sockets are read between
 	 * the portions.
 	 */
 	if ((any || !table->has_late_timers) &&
@@ -473,7 +473,7 @@ void table_configure(struct table *table, struct section **sections, size_t n_se
 
 /* ------------------------------------------------------------------ time and events */
 
-int64_t table_turn(struct table *table)
+int64_t table_tick(struct table *table)
 {
 	const int64_t now_us = clock_now_us(table->env.clock);
 	const int64_t last_us = table->turned_us;

@@ -5,7 +5,7 @@
  * The table has all mutexes by name, and their timers. A mutex of a family (a "member") is created
  * when a client names it, and freed some time after its last use.
  *
- * The event loop calls table_turn() before it reads sockets, table_deliver() afterwards, and wakes
+ * The event loop calls table_tick() before it reads sockets, table_deliver() afterwards, and wakes
  * up at table_next_us().
  */
 
@@ -62,12 +62,12 @@ struct section *table_section(struct table *table, const char *name, size_t len)
 struct section *table_covers(const struct table *table, const char *name, size_t len);
 
 /*
- * table_turn - run a portion of the timers that are due
+ * table_tick - run a portion of the timers that are due
  *
  * Call it first in each iteration of the event loop. The remaining due timers can safely wait,
  * since no function relies on a timer to know that a lease is over. Return: the present time
  */
-int64_t table_turn(struct table *table);
+int64_t table_tick(struct table *table);
 /*
  * table_deliver - call done() of a portion of the answered requests, in order, and run due timers
  *
@@ -76,7 +76,7 @@ int64_t table_turn(struct table *table);
 bool table_deliver(struct table *table);
 /* Calls the request's done() now, ahead of other answers. Return: false: not answered yet */
 bool table_deliver_request(struct table *table, struct lock_request *request);
-/* When table_turn() is needed next, or CLOCK_NEVER. */
+/* When table_tick() is needed next, or CLOCK_NEVER. */
 int64_t table_next_us(struct table *table);
 
 /*

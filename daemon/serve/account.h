@@ -38,11 +38,12 @@ struct account {
 	struct accounts *accounts;
 	uid_t uid;
 	size_t charged[N_ACCOUNT_KINDS], n_charged; /* per kind, and in total */
-	/* Sessions that wait to run. `behind` has the busy ones, `fresh` the rest: see turns.h. */
+	/* Sessions that wait to run. `behind` has the busy ones, `fresh` the rest: see scheduler.h.
+	 */
 	struct session_list fresh, behind;
-	struct session_list held;	 /* sessions suspended until the user is below its limits */
-	TAILQ_ENTRY(account) turn_entry; /* in server->turns, while in_turn is set */
-	bool in_turn;
+	struct session_list held; /* sessions suspended until the user is below its limits */
+	TAILQ_ENTRY(account) scheduler_entry; /* in server->turns, while is_scheduled is set */
+	bool is_scheduled;
 	unsigned n_fresh_in_row; /* sessions of `fresh` that ran while one of `behind` waited */
 	char *name; /* owned; the user's name, or the uid as text; NULL until it is needed */
 	UT_hash_handle hh;

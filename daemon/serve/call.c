@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "serve/owner.h"
-#include "serve/turns.h"
+#include "serve/scheduler.h"
 #include "util/alloc.h"
 
 static struct tag_list *tag_bucket(struct session *session, struct span tag)
@@ -99,7 +99,7 @@ void call_answered(struct call *call)
 	if (session->barrier == call)
 		session->barrier = NULL;
 	if (!session->barrier && has_work(session))
-		turns_add(session->server, session);
+		scheduler_add(session->server, session);
 }
 
 void call_free(struct call *call)
@@ -116,9 +116,9 @@ void call_free(struct call *call)
 	session->n_calls--;
 	session->n_waits -= call->waits;
 	account_give_back(session->account, call->waits ? ACCOUNT_WAITERS : ACCOUNT_CALLS, 1);
-	turns_relieve(server, session->account);
+	scheduler_relieve(server, session->account);
 	if (session->quit)
-		turns_add(server, session);
+		scheduler_add(server, session);
 	if (server->n_free_calls >= SERVER_CALLS_KEPT) {
 		free(call);
 		return;

@@ -12,9 +12,9 @@
 #include "serve/call.h"
 #include "serve/gauges.h"
 #include "serve/look.h"
+#include "serve/scheduler.h"
 #include "serve/server_sections.h"
 #include "serve/session_output.h"
-#include "serve/turns.h"
 #include "util/alloc.h"
 #include "util/record.h"
 
@@ -57,7 +57,7 @@ void list_open(struct call *call, struct span pattern)
 	memcpy(list->pattern, pattern.at, pattern.len);
 	call->list = list;
 	TAILQ_INSERT_TAIL(&call->session->listings, call, listing_entry);
-	turns_add(call->session->server, call->session);
+	scheduler_add(call->session->server, call->session);
 }
 
 static void list_begin(struct list *list)
@@ -166,7 +166,7 @@ static void look_done(struct lock_request *request)
 	session_line_end(session, &w);
 	look_write_slots(session, call_tag(list->call), mutex, request);
 	free(look);
-	turns_add(session->server, session);
+	scheduler_add(session->server, session);
 }
 
 static void list_family(struct list *list, const struct section *section)
@@ -211,7 +211,7 @@ bool list_step(struct call *call)
 	struct table *table = call->session->server->table;
 
 	if (!table_is_whole(table)) { /* after an upgrade, some mutexes are loaded later */
-		turns_add(call->session->server, call->session);
+		scheduler_add(call->session->server, call->session);
 		return true;
 	}
 	list_begin(list);

@@ -20,15 +20,15 @@
 #include "proto/reply.h"
 #include "serve/passed.h"
 #include "serve/peer.h"
+#include "serve/scheduler.h"
 #include "serve/session.h"
 #include "serve/socket_path.h"
-#include "serve/turns.h"
 #include "util/alloc.h"
 #include "util/log.h"
 #include "util/path_error.h"
 #include "util/record.h"
 
-enum { ACCEPTS_PER_TURN = 64 };
+enum { ACCEPTS_PER_TICK = 64 };
 /*
  * Beyond max_clients, users with fewer than FEW_CLIENTS connections can still connect, up to
  * another 1/SPARE_PART of max_clients. So users with many connections can't keep all others out.
@@ -91,7 +91,8 @@ static void complain(struct listener *listener, const char *what, const char *wh
  * Tells a client why it is refused, and closes the connection. The message fits into the socket's
  * buffer, since nothing was sent to the client before.
  */
-static void turn_away(struct listener *listener, int fd, enum proto_error error, const char *text)
+static void refuse_client(struct listener *listener, int fd, enum proto_error error,
+			  const char *text)
 {
 	char line[PROTO_REPLY_MAX];
 	size_t len = reply_error(line, sizeof(line), NO_TAG, error, text);
@@ -144,18 +145,19 @@ static void serve_client(struct listener *listener, int fd)
 		return;
 	}
 	if (server->env.is_private && peer.uid != 0 && !user_socket_is_own(peer.uid)) {
-		turn_away(listener, fd, PROTO_E_DENIED, "this daemon serves another user alone");
+		refuse_client(listener, fd, PROTO_E_DENIED,
+			      "this daemon serves another user alone");
 		return;
 	}
 	if (listener->closed) {
-		turn_away(listener, fd, PROTO_E_UNAVAILABLE, listener->closed);
+		refuse_client(listener, fd, PROTO_E_UNAVAILABLE, listener->closed);
 		return;
 	}
 	account = account_find(&server->accounts, peer.uid);
 	if (is_refused(server, account, fd, why, sizeof(why)))
-		turn_away(listener, fd, PROTO_E_LIMIT, why);
+		refuse_client(listener, fd, PROTO_E_LIMIT, why);
 	else if (!session_open(server, fd, &peer, false))
-		turn_away(listener, fd, PROTO_E_LIMIT, "the daemon is out of memory");
+		refuse_client(listener, fd, PROTO_E_LIMIT, "the daemon is out of memory");
 	else
 		return;
 	account_give_back(account, ACCOUNT_CLIENTS, 0); /* frees the account if it is unused */
@@ -163,7 +165,7 @@ static void serve_client(struct listener *listener, int fd)
 
 static void accept_some(struct listener *listener, int listen_fd)
 {
-	for (int i = 0; i < ACCEPTS_PER_TURN; i++) {
+	for (int i = 0; i < ACCEPTS_PER_TICK; i++) {
 		int fd = accept4(listen_fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
 
 		if (fd >= 0) {
@@ -195,7 +197,7 @@ static void listener_cb(evutil_socket_t fd, short what, void *arg)
 	const struct server_env *env = &listener->server->env;
 
 	(void)what;
-	server_turn(listener->server);
+	server_tick(listener->server);
 	if (env->before_accept)
 		listener->closed = env->before_accept(env->arg);
 	accept_some(listener, fd);
@@ -207,7 +209,7 @@ static void listener_pause_cb(evutil_socket_t fd, short what, void *arg)
 
 	(void)fd;
 	(void)what;
-	server_turn(listener->server);
+	server_tick(listener->server);
 	listener_resume(listener);
 }
 

@@ -41,5 +41,5 @@ daemon_serve_libserve_a_SOURCES = \
 	daemon/serve/state.h \
 	daemon/serve/stats.c \
 	daemon/serve/stats.h \
-	daemon/serve/turns.c \
-	daemon/serve/turns.h
+	daemon/serve/scheduler.c \
+	daemon/serve/scheduler.h

@@ -17,10 +17,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "serve/scheduler.h"
 #include "serve/socket_path.h"
 #include "serve/state.h"
 #include "serve/stats.h"
-#include "serve/turns.h"
 #include "util/alloc.h"
 #include "util/log.h"
 #include "util/path_error.h"
@@ -163,7 +163,7 @@ static void read_cb(struct bufferevent *bev, void *arg)
 	char *line;
 	size_t len;
 
-	server_turn(visit->metrics->server);
+	server_tick(visit->metrics->server);
 	while (!visit->is_answered && (line = evbuffer_readln(in, &len, EVBUFFER_EOL_CRLF))) {
 		visit->n_bytes += len + 2;
 		if (visit->request && len == 0)
@@ -184,7 +184,7 @@ static void write_cb(struct bufferevent *bev, void *arg)
 {
 	struct visit *visit = arg;
 
-	server_turn(visit->metrics->server);
+	server_tick(visit->metrics->server);
 	/* If the client has closed its sending side, no other event will end the connection. */
 	if (!(bufferevent_get_enabled(bev) & EV_READ))
 		visit_end(visit);
@@ -196,7 +196,7 @@ static void event_cb(struct bufferevent *bev, short what, void *arg)
 {
 	struct visit *visit = arg;
 
-	server_turn(visit->metrics->server);
+	server_tick(visit->metrics->server);
 	/* The client may have closed only its sending side. Then write_cb() ends the connection. */
 	if (what & BEV_EVENT_EOF && evbuffer_get_length(bufferevent_get_output(bev)) > 0)
 		return;
@@ -228,7 +228,7 @@ static void accept_cb(evutil_socket_t listen_fd, short what, void *arg)
 	struct metrics *metrics = arg;
 
 	(void)what;
-	server_turn(metrics->server);
+	server_tick(metrics->server);
 	if (!event_pending(&metrics->sweep_event, EV_TIMEOUT, NULL))
 		event_add(&metrics->sweep_event, &period);
 	for (size_t i = 0; i < VISITS_MAX; i++) {
@@ -259,7 +259,7 @@ static void sweep_cb(evutil_socket_t fd, short what, void *arg)
 
 	(void)fd;
 	(void)what;
-	server_turn(metrics->server);
+	server_tick(metrics->server);
 	for (size_t i = 0; i < VISITS_MAX; i++)
 		n_taken += metrics->visits[i].is_taken;
 	part = n_taken == VISITS_MAX ? CROWDED_PART : 1;
@@ -387,7 +387,7 @@ static void retry_cb(evutil_socket_t fd, short what, void *arg)
 
 	(void)fd;
 	(void)what;
-	server_turn(metrics->server);
+	server_tick(metrics->server);
 	settle(metrics);
 }
 

@@ -14,8 +14,8 @@
 #include "core/fault.h"
 #include "core/table.h"
 #include "serve/passed.h"
+#include "serve/scheduler.h"
 #include "serve/state.h"
-#include "serve/turns.h"
 #include "util/alloc.h"
 #include "util/log.h"
 
@@ -64,7 +64,7 @@ static void owner_cb(evutil_socket_t fd, short what, void *arg)
 
 	(void)fd;
 	(void)what;
-	server_turn(owner->server);
+	server_tick(owner->server);
 	if (owner->pidfd >= 0)
 		owner_end(owner);
 }

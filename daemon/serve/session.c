@@ -13,9 +13,9 @@
 #include "serve/call.h"
 #include "serve/command.h"
 #include "serve/list.h"
+#include "serve/scheduler.h"
 #include "serve/session_end.h"
 #include "serve/session_output.h"
-#include "serve/turns.h"
 #include "util/log.h"
 
 /* ------------------------------------------------------------------ reading */
@@ -82,7 +82,7 @@ static bool session_lines(struct session *session, struct span *bytes)
 		session->server->unread = *bytes;
 		session->line_at = session->passed.n_received - before.len;
 		if (session_may_not_ask(session) ||
-		    (!first && turns_slice_is_over(session->server, session)) ||
+		    (!first && scheduler_slice_is_over(session->server, session)) ||
 		    (line.len > 0 && !session_line(session, line))) {
 			*bytes = before;
 			return false;
@@ -195,10 +195,10 @@ static bool session_list_on(struct session *session)
 				return true;
 			if (list_step(call))
 				break;
-			if (turns_slice_is_over(session->server, session))
+			if (scheduler_slice_is_over(session->server, session))
 				return false;
 		}
-		if (next && turns_slice_is_over(session->server, session))
+		if (next && scheduler_slice_is_over(session->server, session))
 			return false;
 	}
 	return true;
@@ -215,7 +215,7 @@ static void session_run(struct session *session)
 		if (!hungry || !session->readable || session->eof || !session_read(session))
 			break;
 		/* Check the time after each read, too: one line may come in a thousand pieces. */
-		if (turns_slice_is_over(session->server, session))
+		if (scheduler_slice_is_over(session->server, session))
 			return;
 	}
 	if (session->quit) {
@@ -256,7 +256,7 @@ void session_settle(struct session *session)
 	}
 	if (session->paused && session_has_room(session)) {
 		session->paused = false;
-		turns_add(server, session);
+		scheduler_add(server, session);
 	}
 }
 
@@ -275,7 +275,7 @@ static bool session_may_be_gone(const struct session *session)
 	       (session->n_open == 0 || session->n_waits > 0);
 }
 
-void session_take_turn(struct session *session)
+void session_serve(struct session *session)
 {
 	struct server *server = session->server;
 	const int64_t from_us = server_now_us(server);
@@ -283,7 +283,7 @@ void session_take_turn(struct session *session)
 	int64_t now_us;
 
 	session->came = false;
-	session->slice_end_us = from_us + TURNS_SLICE_US;
+	session->slice_end_us = from_us + SCHEDULER_SLICE_US;
 	if (session->closed)
 		session_look_for_hang_up(session);
 	session->closed = false;
@@ -297,7 +297,7 @@ void session_take_turn(struct session *session)
 	now_us = server_now_us(server);
 	server->worked_us += now_us - from_us;
 	session->used_us += now_us - from_us;
-	turns_relieve(server, session->account);
+	scheduler_relieve(server, session->account);
 	if (came)
 		server_heard(server);
 }
@@ -308,7 +308,7 @@ static void session_read_cb(evutil_socket_t fd, short what, void *arg)
 	struct server *server = session->server;
 
 	(void)fd;
-	server_turn(server);
+	server_tick(server);
 	if (session->state == SESSION_DEAD)
 		return;
 	session->readable = true;
@@ -318,14 +318,14 @@ static void session_read_cb(evutil_socket_t fd, short what, void *arg)
 	}
 	session->came = true;
 	session->closed |= (what & EV_CLOSED) != 0;
-	if (session->closed && turns_have_time(server))
-		session_take_turn(session);
+	if (session->closed && scheduler_have_time(server))
+		session_serve(session);
 	else if (session->closed)
-		turns_add_first(server, session);
-	else if (turns_must_wait(server, session))
-		turns_add(server, session);
+		scheduler_add_first(server, session);
+	else if (scheduler_must_wait(server, session))
+		scheduler_add(server, session);
 	else
-		session_take_turn(session);
+		session_serve(session);
 }
 
 bool session_is_idle(const struct session *session)
@@ -372,7 +372,7 @@ void session_resume(struct session *session)
 		return;
 	session->readable = true;
 	session_look_for_hang_up(session);
-	turns_add(session->server, session);
+	scheduler_add(session->server, session);
 	server_mark_dirty(session->server, session);
 }
 
@@ -382,7 +382,7 @@ static void session_write_cb(evutil_socket_t fd, short what, void *arg)
 
 	(void)fd;
 	(void)what;
-	server_turn(session->server);
+	server_tick(session->server);
 	session->writable = true;
 	server_mark_dirty(session->server, session);
 }

@@ -25,7 +25,7 @@ void session_watch(struct session *session);
 bool sessions_watch_some(struct server *server);
 
 /* Carries out requests that were read, and reads more, for one time slice. */
-void session_take_turn(struct session *session);
+void session_serve(struct session *session);
 /* At the end of a loop turn: writes the output, and closes the session if it has ended. */
 void session_settle(struct session *session);
 /* Is there nothing to do for the session until its client sends something? */

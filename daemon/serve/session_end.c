@@ -12,8 +12,8 @@
 #include "core/table.h"
 #include "serve/call.h"
 #include "serve/list.h"
+#include "serve/scheduler.h"
 #include "serve/session_output.h"
-#include "serve/turns.h"
 
 /* Ends an open call without a reply. The core may still deliver a result. */
 static void call_abandon(struct call *call)
@@ -51,7 +51,7 @@ void session_close(struct session *session)
 	passed_drop(&session->passed, UINT64_MAX);
 	buffer_clear(&server->buffers, &session->in);
 	session_drop_output(session);
-	turns_remove(server, session);
+	scheduler_remove(server, session);
 	session->state = SESSION_DEAD;
 	TAILQ_REMOVE(&server->sessions, session, entry);
 	TAILQ_INSERT_TAIL(&server->dead, session, entry);
@@ -139,7 +139,7 @@ void session_gone(struct session *session)
 	}
 	table_drop_holder(session->server->table, &session->holder);
 	server_mark_dirty(session->server, session);
-	turns_add(session->server, session);
+	scheduler_add(session->server, session);
 }
 
 void session_look_for_hang_up(struct session *session)
@@ -166,7 +166,7 @@ void session_quit(struct session *session, struct call *quit)
 		if (call->open && (verb_may_wait(call->verb) || call->verb == VERB_LIST))
 			call_cancel(call);
 	}
-	turns_add(session->server, session);
+	scheduler_add(session->server, session);
 }
 
 bool session_release(struct session *session)
@@ -179,7 +179,7 @@ bool session_release(struct session *session)
 		memcpy(call->request.string, lock->string, sizeof(call->request.string));
 		call->request.from = &session->holder;
 		mutex_request(lock->mutex, &call->request, REQUEST_RELEASE);
-		if (turns_slice_is_over(session->server, session))
+		if (scheduler_slice_is_over(session->server, session))
 			return false;
 	}
 	return true;

@@ -8,7 +8,7 @@
 #include <sys/socket.h>
 
 #include "proto/name.h"
-#include "serve/turns.h"
+#include "serve/scheduler.h"
 #include "util/alloc.h"
 #include "util/log.h"
 
@@ -32,7 +32,7 @@ static void output_consume(struct session *session, size_t len)
 
 	buffer_consume(&session->server->buffers, &session->out, len);
 	account_give_back(session->account, ACCOUNT_OUTPUT, size - session->out.size);
-	turns_relieve(session->server, session->account);
+	scheduler_relieve(session->server, session->account);
 }
 
 bool session_consume(struct session *session)
@@ -168,9 +168,9 @@ bool session_may_not_ask(struct session *session)
 
 	if (output_is_above(session, server->conf->max_output_bytes / 2))
 		return true;
-	if (session->gone || !turns_user_is_full(session->account))
+	if (session->gone || !scheduler_user_is_full(session->account))
 		return false;
-	turns_hold(server, session);
+	scheduler_hold(server, session);
 	return true;
 }
 

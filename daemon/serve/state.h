@@ -63,7 +63,7 @@ struct session {
 	struct passed passed;	     /* descriptors that came with requests */
 	uint64_t line_at;	     /* offset of the current line in all input of the session */
 	struct event read_event, write_event;
-	/* Recent run time, when it last decayed, and the end of the time slice: see turns.h. */
+	/* Recent run time, when it last decayed, and the end of the time slice: see scheduler.h. */
 	int64_t used_us, used_from_us, slice_end_us;
 	unsigned n_calls;  /* on `calls` */
 	unsigned n_open;   /* calls that are not answered, except a QUIT */
@@ -134,7 +134,7 @@ enum {
 	/* `crowded` is set if this many sessions have input in a loop turn: see session_peek(). */
 	SERVER_CROWD = 3,
 	/* After this many loop turns without a store command, expect requests to need none. */
-	SERVER_ASKING_TURNS = 8,
+	SERVER_ASKING_TICKS = 8,
 	/* Within a loop turn, buffered store commands are sent after every this many sessions. */
 	SERVER_HEARD_AHEAD = 32,
 	/* The most free calls that are kept for the next requests. */
@@ -152,7 +152,7 @@ struct server_stats {
 	uint64_t reload_failed; /* 1: the last reload was refused */
 	uint64_t upgrades;
 	int64_t started_us;
-	uint64_t turn_buckets[16], turn_us_sum; /* buckets as in util/histogram.h */
+	uint64_t tick_buckets[16], tick_us_sum; /* buckets as in util/histogram.h */
 };
 
 /* Numbers of mutexes, locks and waiters, see gauges.h. */
@@ -226,11 +226,11 @@ struct server {
 	struct session_list dead;  /* closed sessions whose calls are still in the core */
 
 	struct accounts accounts;
-	TAILQ_HEAD(, account) turns;	/* the accounts with queued sessions, the next one first */
-	int64_t worked_us;		/* run time of sessions in this loop turn, see turns.h */
-	struct owner *owners;		/* by pid */
-	pid_t hidden_pid;		/* the last pid that owner_get_pidfd() made up */
-	LIST_HEAD(, owner) idle_owners; /* owners that may be unused: see owner_reap() */
+	TAILQ_HEAD(, account) turns; /* the accounts with queued sessions, the next one first */
+	int64_t worked_us;	     /* run time of sessions in this loop turn, see scheduler.h */
+	struct owner *owners;	     /* by pid */
+	pid_t hidden_pid;	     /* the last pid that owner_get_pidfd() made up */
+	LIST_HEAD(, owner) idle_owners;		/* owners that may be unused: see owner_reap() */
 	TAILQ_HEAD(call_list, call) free_calls; /* for the next requests; call_new() clears them */
 	unsigned n_free_calls;
 	LIST_HEAD(tag_list, call)
@@ -250,7 +250,7 @@ struct server {
 	unsigned n_asking;	/* loop turns left in which requests are expected to need a store */
 	uint64_t n_written;	/* the number of commands to all stores, as of the last turn */
 	int64_t timed_us;	/* when the table ran timers in this loop turn; 0: not yet */
-	int64_t turn_from_us;	/* when the first callback of this loop turn ran; 0: none has */
+	int64_t tick_from_us;	/* when the first callback of this loop turn ran; 0: none has */
 	int64_t losses_from_us; /* the start of the second in which n_losses locks were lost */
 	unsigned n_losses;
 	struct metrics *metrics;

@@ -256,8 +256,8 @@ static void walk_loop(struct walk *walk)
 
 	begin(walk, "histogram", "redmutexd_loop_lag_seconds",
 	      "How long a turn of the event loop took, in which other clients had to wait.");
-	tell_histogram(walk, stats->turn_buckets, N_BUCKETS(stats->turn_buckets),
-		       stats->turn_us_sum);
+	tell_histogram(walk, stats->tick_buckets, N_BUCKETS(stats->tick_buckets),
+		       stats->tick_us_sum);
 	counter(walk, "redmutexd_turns_total", stats->turns, "Turns of the event loop.");
 	counter(walk, "redmutexd_reloads_total", stats->reloads, "Reloads of the configuration.");
 	gauge(walk, "redmutexd_reload_failed", stats->reload_failed,

@@ -208,7 +208,7 @@ static void trial_exit_cb(evutil_socket_t fd, short what, void *arg)
 
 	(void)fd;
 	(void)what;
-	server_turn(handover->server);
+	server_tick(handover->server);
 	trial_read(handover);
 	status = trial_end(handover);
 	words = strstr(handover->output, ready_words);
@@ -244,7 +244,7 @@ static void trial_limit_cb(evutil_socket_t fd, short what, void *arg)
 
 	(void)fd;
 	(void)what;
-	server_turn(handover->server);
+	server_tick(handover->server);
 	if (pidfd_ended(handover->pidfd)) { /* the child has just ended, so use its result */
 		trial_exit_cb(fd, what, handover);
 		return;

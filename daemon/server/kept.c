@@ -49,8 +49,8 @@ const struct record_row server_stats_rows[] = {
 	RECORD_NUMBER(struct server_stats, reload_failed, "reload_failed", 0, 1, 0),
 	RECORD_NUMBER(struct server_stats, upgrades, "upgrades", 0, INT64_MAX, 0),
 	RECORD_NUMBER(struct server_stats, started_us, "started_us", 0, INT64_MAX, 0),
-	RECORD_NUMBERS(struct server_stats, turn_buckets, "turn_buckets"),
-	RECORD_NUMBER(struct server_stats, turn_us_sum, "turn_us_sum", 0, INT64_MAX, 0),
+	RECORD_NUMBERS(struct server_stats, tick_buckets, "turn_buckets"),
+	RECORD_NUMBER(struct server_stats, tick_us_sum, "turn_us_sum", 0, INT64_MAX, 0),
 	RECORD_ROWS_END,
 };
 

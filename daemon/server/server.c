@@ -20,11 +20,11 @@
 #include "serve/listener.h"
 #include "serve/metrics.h"
 #include "serve/owner.h"
+#include "serve/scheduler.h"
 #include "serve/server_sections.h"
 #include "serve/session.h"
 #include "serve/session_end.h"
 #include "serve/state.h"
-#include "serve/turns.h"
 #include "server/handover.h"
 #include "util/alloc.h"
 #include "util/histogram.h"
@@ -86,7 +86,7 @@ static void timer_cb(evutil_socket_t fd, short what, void *arg)
 	uint64_t n;
 
 	(void)what;
-	server_turn(server);
+	server_tick(server);
 	if (read(fd, &n, sizeof(n)) == sizeof(n))
 		server->timer_due_us = CLOCK_NEVER;
 }
@@ -170,9 +170,9 @@ void server_drain(struct server *server, bool drain)
 
 /* ------------------------------------------------------------------ the turn */
 
-static void turn_cb(void *arg)
+static void tick_cb(void *arg)
 {
-	server_turn(arg);
+	server_tick(arg);
 }
 
 /* Delivers answers, carries out requests and sends commands. Return: whether there was any work. */
@@ -182,8 +182,8 @@ static bool work_round(struct server *server)
 	struct server_store *store;
 	struct session *session;
 
-	while (!server->draining && (session = turns_next(server))) {
-		session_take_turn(session);
+	while (!server->draining && (session = scheduler_next(server))) {
+		session_serve(session);
 		worked = true;
 	}
 	LIST_FOREACH (store, &server->stores, entry) {
@@ -225,7 +225,7 @@ static void reap(struct server *server)
  * Notes whether many clients have sent requests in this turn, and whether a store got commands.
  * session_peek() chooses by that how it reads requests.
  */
-static void note_turn(struct server *server)
+static void note_tick(struct server *server)
 {
 	const struct server_store *store;
 	uint64_t n_written = 0;
@@ -235,7 +235,7 @@ static void note_turn(struct server *server)
 	if (server->n_heard > 0) {
 		server->crowded = server->n_heard >= SERVER_CROWD;
 		if (n_written != server->n_written)
-			server->n_asking = SERVER_ASKING_TURNS;
+			server->n_asking = SERVER_ASKING_TICKS;
 		else if (server->n_asking > 0)
 			server->n_asking--;
 	}
@@ -244,24 +244,24 @@ static void note_turn(struct server *server)
 }
 
 /*
- * Does the work that this turn's events have caused, for about TURNS_ROUNDS_US at most.
+ * Does the work that this turn's events have caused, for about SCHEDULER_ROUNDS_US at most.
  * Return: true: work is left, so the loop must not sleep
  */
-static bool end_turn(struct server *server)
+static bool end_tick(struct server *server)
 {
-	const int64_t end_us = server_now_us(server) + TURNS_ROUNDS_US;
+	const int64_t end_us = server_now_us(server) + SCHEDULER_ROUNDS_US;
 	bool has_more;
 
-	server_turn(server);
+	server_tick(server);
 	do {
 		do {
 			while ((has_more = work_round(server)) &&
 			       (server->phase == SERVER_STOPPED || server_now_us(server) < end_us))
 				;
 		} while (stop_step(server));
-		note_turn(server);
+		note_tick(server);
 		settle_sessions(server);
-	} while (!has_more && !server->draining && turns_go_on(server));
+	} while (!has_more && !server->draining && scheduler_continue(server));
 	reap(server);
 
 	server->stats.turns++;
@@ -289,17 +289,17 @@ static bool poll_busily(struct server *server)
 }
 
 /* Records how long the turn took. @busy: the next turn begins at once, without an event */
-static void measure_turn(struct server *server, bool busy)
+static void measure_tick(struct server *server, bool busy)
 {
 	int64_t now_us;
 
-	if (server->turn_from_us == 0 && !busy)
+	if (server->tick_from_us == 0 && !busy)
 		return;
 	now_us = server_now_us(server);
-	if (server->turn_from_us != 0)
-		HISTOGRAM_COUNT(server->stats.turn_buckets, server->stats.turn_us_sum,
-				now_us - server->turn_from_us);
-	server->turn_from_us = busy ? now_us : 0;
+	if (server->tick_from_us != 0)
+		HISTOGRAM_COUNT(server->stats.tick_buckets, server->stats.tick_us_sum,
+				now_us - server->tick_from_us);
+	server->tick_from_us = busy ? now_us : 0;
 }
 
 void server_run(struct server *server)
@@ -307,9 +307,9 @@ void server_run(struct server *server)
 	if (!server->metrics)
 		server->metrics = metrics_open(server, NULL, -1);
 	for (;;) {
-		bool busy = end_turn(server);
+		bool busy = end_tick(server);
 
-		measure_turn(server, busy);
+		measure_tick(server, busy);
 		if (server->phase == SERVER_STOPPED)
 			return;
 		if (!busy && server->conf->busy_poll_us > 0 && poll_busily(server))
@@ -430,7 +430,7 @@ struct server *server_new(const struct server_env *env, struct event_base *base,
 		.base = base,
 		.clock = env->clock,
 		.entropy = env->entropy,
-		.turn = turn_cb,
+		.tick = tick_cb,
 		.arg = server,
 	};
 	make_id(server);

@@ -6,12 +6,12 @@
  * sessions, and runs the event loop.
  *
  * Each turn of the loop reads what clients have sent, lets the core and the stores work until
- * nothing is left to do or TURNS_ROUNDS_US is over, and then writes to each client once. Sessions
- * that end are freed at the end of the turn.
+ * nothing is left to do or SCHEDULER_ROUNDS_US is over, and then writes to each client once.
+ * Sessions that end are freed at the end of the turn.
  */
 #include "conf/conf.h"
 #include "serve/env.h"
-#include "serve/turns.h"
+#include "serve/scheduler.h"
 
 struct event_base;
 struct server;

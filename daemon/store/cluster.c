@@ -327,7 +327,7 @@ static void cluster_pause_cb(evutil_socket_t fd, short what, void *arg)
 	(void)fd;
 	(void)what;
 	/* Only wake the event loop: its next flush sends the parked ops. */
-	store_env_turn(cluster->env);
+	store_env_tick(cluster->env);
 }
 
 static bool cluster_flush(struct store *store)

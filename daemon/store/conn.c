@@ -357,7 +357,7 @@ static void conn_timer_cb(evutil_socket_t fd, short what, void *arg)
 
 	(void)fd;
 	(void)what;
-	store_env_turn(conn->env);
+	store_env_tick(conn->env);
 	if (conn->state == CONN_CLOSED || conn->established)
 		conn->class->woken(conn);
 	else if (conn_poll(conn) && !conn->established)
@@ -427,7 +427,7 @@ static void conn_write_cb(evutil_socket_t fd, short what, void *arg)
 	socklen_t len = sizeof(error);
 
 	(void)what;
-	store_env_turn(conn->env);
+	store_env_tick(conn->env);
 	if (conn->state == CONN_OPEN) {
 		conn_flush(conn);
 	} else if (conn->state == CONN_SECURING) {
@@ -529,7 +529,7 @@ static void conn_read_cb(evutil_socket_t fd, short what, void *arg)
 
 	(void)fd;
 	(void)what;
-	store_env_turn(conn->env);
+	store_env_tick(conn->env);
 	if (conn->state == CONN_SECURING) {
 		conn_secure(conn);
 		return;

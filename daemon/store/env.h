@@ -13,15 +13,15 @@ struct store_env {
 	struct entropy *entropy;
 	char daemon_id[33]; /* random hex digits, by which a daemon recognises its messages */
 	/* Called first in each callback from the loop, to run the core's timers. May be NULL. */
-	void (*turn)(void *arg);
+	void (*tick)(void *arg);
 	void *arg;
 };
 
 /* To be called first in each callback from the event loop. */
-static inline void store_env_turn(const struct store_env *env)
+static inline void store_env_tick(const struct store_env *env)
 {
-	if (env->turn)
-		env->turn(env->arg);
+	if (env->tick)
+		env->tick(env->arg);
 }
 
 #endif

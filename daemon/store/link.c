@@ -21,8 +21,8 @@ enum {
 	ASKED_SHARE = 10,
 	WHERE_WAIT_MS = 5, /* pause before where() is called again */
 	IDLE_AFTER_US = 1000000,
-	/* Upper limit of link_turn_ms(), so that a waiting op usually does not time out. */
-	TURN_MAX_MS = 500,
+	/* Upper limit of link_tick_ms(), so that a waiting op usually does not time out. */
+	TICK_MAX_MS = 500,
 };
 
 static struct link *link_of(struct conn *conn)
@@ -51,9 +51,9 @@ static void link_retry_in(struct link *link, int64_t ms)
 	conn_wake_in(&link->conn, ms);
 }
 
-int64_t link_turn_ms(const struct link_setup *setup)
+int64_t link_tick_ms(const struct link_setup *setup)
 {
-	return backoff_random_ms(setup->env->entropy, min_us(setup->n_clients, TURN_MAX_MS));
+	return backoff_random_ms(setup->env->entropy, min_us(setup->n_clients, TICK_MAX_MS));
 }
 
 void link_hurry(struct link *link)
@@ -65,7 +65,7 @@ void link_hurry(struct link *link)
 	now_us = link_now_us(link);
 	pause_us = (link->down_since_us - link->failing_since_us) / ASKED_SHARE;
 	due_us = max_us(link->down_since_us + max_us(ASKED_PAUSE_US, pause_us) +
-				link->turn_ms * 1000,
+				link->tick_ms * 1000,
 			now_us);
 	if (due_us < link->retry_us)
 		link_retry_in(link, (due_us - now_us) / 1000);
@@ -76,9 +76,9 @@ static void link_retry_later(struct link *link)
 	struct entropy *entropy = link->setup->env->entropy;
 	const int64_t pause_ms = conn_next_pause_ms(&link->conn);
 
-	link->turn_ms = link_turn_ms(link->setup);
+	link->tick_ms = link_tick_ms(link->setup);
 	link_retry_in(link, link->lasting ? backoff_spread_ms(entropy, BACKOFF_LASTING_MS)
-					  : pause_ms + link->turn_ms);
+					  : pause_ms + link->tick_ms);
 }
 
 /* Notes that the connection ended with commands in flight, which the server may still carry out. */
@@ -162,7 +162,7 @@ void link_reconnect(struct link *link)
 		link->state = LINK_DOWN;
 	}
 	if (link->state == LINK_DOWN)
-		link_retry_in(link, link_turn_ms(link->setup));
+		link_retry_in(link, link_tick_ms(link->setup));
 }
 
 void link_give_up(struct link *link, int64_t ms)
@@ -287,8 +287,8 @@ static void link_resume(struct link *link)
 	link->down_since_us = link_now_us(link);
 	if (link->doubt.open)
 		link->doubt.over_us = CLOCK_NEVER;
-	link->turn_ms = link_turn_ms(link->setup);
-	link_retry_in(link, link->turn_ms);
+	link->tick_ms = link_tick_ms(link->setup);
+	link_retry_in(link, link->tick_ms);
 }
 
 static void link_closed(struct conn *conn, const char *why)

@@ -104,12 +104,12 @@ struct link_setup {
 };
 
 /*
- * link_turn_ms - a random pause before reconnecting to a server
+ * link_tick_ms - a random pause before reconnecting to a server
  *
  * Without it, all hosts would reconnect at the same time. With it, the server gets about one new
  * connection in a millisecond.
  */
-int64_t link_turn_ms(const struct link_setup *setup);
+int64_t link_tick_ms(const struct link_setup *setup);
 
 enum link_state {
 	LINK_DOWN,	 /* no connection; waits until the next attempt */
@@ -142,7 +142,7 @@ struct link {
 	int64_t down_since_us;
 	int64_t failing_since_us; /* first failure since the link was last up, if `failed` */
 	int64_t retry_us;	  /* the time of the next attempt to connect, if LINK_DOWN */
-	int64_t turn_ms;	  /* random extra pause before the next attempt to connect */
+	int64_t tick_ms;	  /* random extra pause before the next attempt to connect */
 	uint32_t origin;	  /* token for store_fence.origin, until origin_until_us */
 	int64_t origin_until_us;
 	bool failed;  /* the connection has failed since the link was last up */

@@ -175,7 +175,7 @@ void link_deadline_cb(evutil_socket_t fd, short what, void *arg)
 
 	(void)fd;
 	(void)what;
-	store_env_turn(link->setup->env);
+	store_env_tick(link->setup->env);
 	if (link_first_deadline_us(&link->sent) <= link_now_us(link))
 		conn_poll(&link->conn);
 	now_us = link_now_us(link);

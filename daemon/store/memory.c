@@ -480,17 +480,17 @@ static void memory_answer(struct memory *memory, struct store_op *op, int64_t no
 static bool memory_flush(struct store *store)
 {
 	struct memory *memory = memory_of(store);
-	struct memory_ops turn = TAILQ_HEAD_INITIALIZER(turn);
+	struct memory_ops tick = TAILQ_HEAD_INITIALIZER(tick);
 	struct store_op *op;
 	struct store_watch *watch;
 	bool called = false;
 
 	/* Ops that done() submits wait for the next flush, so that the event loop can run. */
-	TAILQ_CONCAT(&turn, &memory->submitted, entry);
-	while ((op = TAILQ_FIRST(&turn))) {
+	TAILQ_CONCAT(&tick, &memory->submitted, entry);
+	while ((op = TAILQ_FIRST(&tick))) {
 		int64_t now_us = clock_now_us(memory->clock);
 
-		TAILQ_REMOVE(&turn, op, entry);
+		TAILQ_REMOVE(&tick, op, entry);
 		memory_sweep(memory, now_us);
 		memory_answer(memory, op, now_us);
 		called = true;

@@ -170,7 +170,7 @@ static void servers_timer_cb(evutil_socket_t fd, short what, void *arg)
 
 	(void)fd;
 	(void)what;
-	store_env_turn(servers->env);
+	store_env_tick(servers->env);
 	quorum_run(servers->quorum);
 }
 

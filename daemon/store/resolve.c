@@ -118,7 +118,7 @@ static void lookup_cb(evutil_socket_t fd, short what, void *arg)
 
 	(void)fd;
 	(void)what;
-	store_env_turn(lookup->env);
+	store_env_tick(lookup->env);
 	snprintf(error, sizeof(error), "the host '%s' is not found: %s" HOSTS_NOTE, lookup->host,
 		 lookup->error == EAI_SYSTEM ? strerror(lookup->system_errno)
 					     : gai_strerror(lookup->error));

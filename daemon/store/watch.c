@@ -304,7 +304,7 @@ static void watcher_set_down(struct watcher *watcher)
 	}
 	if (watcher->n_watched > 0)
 		conn_wake_in(&watcher->conn,
-			     conn_next_pause_ms(&watcher->conn) + link_turn_ms(watcher->setup));
+			     conn_next_pause_ms(&watcher->conn) + link_tick_ms(watcher->setup));
 }
 
 static void watcher_close(struct watcher *watcher)

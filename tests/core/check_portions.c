@@ -146,7 +146,7 @@ START_TEST(many_leases_that_end_at_one_moment_end_in_portions)
 		hold_many(HOLDER_CONNECTION);
 		world_now_us += 10 * SECOND_US;
 		while (table_next_us(table) <= world_now_us) {
-			table_turn(table);
+			table_tick(table);
 			ck_assert_uint_le(a.n_lost - n_lost, 200);
 			n_lost = a.n_lost;
 			n_turns++;

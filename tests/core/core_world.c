@@ -260,7 +260,7 @@ struct mutex *world_mutex(void)
 
 static void turn(void)
 {
-	table_turn(table);
+	table_tick(table);
 	table_deliver(table);
 }
 

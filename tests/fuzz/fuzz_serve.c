@@ -465,7 +465,7 @@ static void happen_cb(evutil_socket_t fd, short what, void *arg)
 		;
 	if (input.len == 0)
 		settle();
-	server_turn(server);
+	server_tick(server);
 }
 
 static void remove_folder(void)

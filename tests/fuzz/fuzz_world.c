@@ -214,7 +214,7 @@ void world_live_on(void)
 			now_us = next_us > now_us && next_us < now_us + 100000000
 					 ? next_us
 					 : now_us + (int64_t)below(1000000);
-			table_turn(table);
+			table_tick(table);
 		}
 		world_deliver();
 	}

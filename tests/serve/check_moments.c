@@ -93,7 +93,7 @@ static void ask_cb(evutil_socket_t fd, short what, void *arg)
 
 	(void)fd;
 	(void)what;
-	server_turn(asker->server);
+	server_tick(asker->server);
 	n = recv(asker->fd, asker->bytes + asker->len, sizeof(asker->bytes) - 1 - asker->len,
 		 MSG_DONTWAIT);
 	asker->len += n > 0 ? (size_t)n : 0;
@@ -186,7 +186,7 @@ START_TEST(a_line_in_single_bytes_is_read_in_several_turns)
 		session = TAILQ_FIRST(&server->sessions);
 		session->readable = true;
 		do {
-			session_take_turn(session);
+			session_serve(session);
 			session_settle(session);
 			n_turns++;
 		} while (session->ready && recv(ends[1], bytes, sizeof(bytes), MSG_DONTWAIT) < 0);

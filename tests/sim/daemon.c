@@ -252,7 +252,7 @@ void daemon_reload(struct daemon *daemon)
 	TRACE(world, "d%d: reloads: m%d is %s, at k%d", daemon->index, i,
 	      (intptr_t)(daemon->removed[i] ? "gone" : "there"), daemon_key(daemon, i));
 	daemon_trouble(daemon);
-	table_turn(daemon->table);
+	table_tick(daemon->table);
 	daemon_configure(daemon);
 	daemon_turn(daemon);
 }
@@ -286,7 +286,7 @@ void daemon_turn(struct daemon *daemon)
 	}
 	if (daemon->spins++ > 10000)
 		world_fail(world, "d%d turns for ever in one moment", daemon->index);
-	table_turn(daemon->table);
+	table_tick(daemon->table);
 	oracle_leases(daemon, false);
 	while ((event = TAILQ_FIRST(&daemon->inbox))) {
 		TAILQ_REMOVE(&daemon->inbox, event, entry);
@@ -357,7 +357,7 @@ static void turn_comes(struct world *world, struct event *event)
 
 static void wake_comes(struct world *world, struct event *event)
 {
-	/* daemon_turn() has called table_turn(). */
+	/* daemon_turn() has called table_tick(). */
 	(void)world;
 	(void)event;
 }
@@ -654,7 +654,7 @@ static void stop_goes_on(struct world *world, struct event *event)
 	if (!daemon->released) {
 		TRACE(world, "d%d: the time of grace is over", daemon->index);
 		daemon->released = true;
-		table_turn(daemon->table);
+		table_tick(daemon->table);
 		table_stop_release(daemon->table);
 		daemon_turn(daemon);
 	}
@@ -678,7 +678,7 @@ void daemon_stop(struct daemon *daemon)
 	daemon->stopping = true;
 	daemon->stop_polls = 0;
 	daemon->life.run = stop_goes_on;
-	table_turn(daemon->table);
+	table_tick(daemon->table);
 	table_stop(daemon->table);
 	daemon_turn(daemon);
 	event_set(world, &daemon->life, world->now_us + random_of(world, 0, 300000));

@@ -619,7 +619,7 @@ void oracle_end_and_forget(struct sim_lock *held);
 struct sim_lock *oracle_find(struct world *world, const char *string);
 void oracle_lost(struct daemon *daemon, const struct lock *lock, enum lost_reason reason);
 void oracle_expiring(struct daemon *daemon, const struct lock *lock, int64_t left_ms);
-/* Called after table_turn(), and at the end of a turn. */
+/* Called after table_tick(), and at the end of a turn. */
 void oracle_leases(struct daemon *daemon, bool end_of_turn);
 void oracle_crashed(struct daemon *daemon);
 /* The highest number of slots that any daemon has configured. */

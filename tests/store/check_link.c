@@ -499,7 +499,7 @@ END_TEST
 /* Submits a command in the next turn, as the core does when one of its timers is due. */
 static void submit_in_turn(void *answer)
 {
-	bench.env.turn = NULL;
+	bench.env.tick = NULL;
 	bench_submit(&bench, answer);
 }
 
@@ -516,7 +516,7 @@ START_TEST(a_command_in_the_turn_of_an_early_retry_causes_no_second_attempt)
 		n_accepted = fake.n_accepted;
 		bench.clock.stopped_us = clock_now_us(&bench.clock) + 200 * MS_US;
 		answer_init(&answer, STORE_CHECK, &key, 'a');
-		bench.env.turn = submit_in_turn;
+		bench.env.tick = submit_in_turn;
 		bench.env.arg = &answer;
 		bench_await(&bench, &answer);
 		ck_assert(op_is_answered(&answer.op));

@@ -68,7 +68,7 @@ void bench_init(struct bench *bench)
 		.clock = &bench->clock,
 		.entropy = &bench->entropy,
 		.daemon_id = "00000000000000000000000000000001",
-		.turn = bench_env_turn,
+		.tick = bench_env_turn,
 		.arg = bench,
 	};
 	bench->listener.event = bench_event;

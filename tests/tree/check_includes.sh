@@ -103,7 +103,7 @@ order_of()
 	serve)
 		echo buffer socket_path peer account passed
 		# what is known of clients and their requests
-		echo env state server_sections turns owner call
+		echo env state server_sections scheduler owner call
 		# what clients are told
 		echo session_output look gauges stats metrics list answer
 		# what they want, and their end
