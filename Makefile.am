@@ -112,7 +112,7 @@ check-valgrind: all-am
 # nothing of this build but what other tests do too. Less of what was freed is kept in memory than by
 # default, since at each end leaks are looked for in it.
 # Where nothing is started, all tests of a program share a process: each new one costs 0.1 s.
-SANITIZED_NOT = -e tests/tree/ -e tests/sim/faults -e tests/client/check_flock \
+SANITIZED_NOT = -e tests/tree/ -e tests/sim/mistakes -e tests/client/check_flock \
 	-e 'tests/python/check_(install|lint|types)' -e tests/conformance/check_python
 UNFORKED_TESTS = \
 	$(proto_tests) \

@@ -160,23 +160,23 @@ static void read_output(int fd, char *text, size_t size)
 }
 
 /* Joins the error messages of a log into one line. */
-static void join_faults(char *text, char *faults, size_t size)
+static void join_errors(char *text, char *errors, size_t size)
 {
 	static const char word[] = "error: ";
 	size_t n = 0;
 	char *line;
 
-	faults[0] = '\0';
+	errors[0] = '\0';
 	while ((line = strsep(&text, "\n")) != NULL && n < size)
 		if (strncmp(line, word, strlen(word)) == 0)
-			n += (size_t)snprintf(faults + n, size - n, "%s%s", n > 0 ? "; " : "",
+			n += (size_t)snprintf(errors + n, size - n, "%s%s", n > 0 ? "; " : "",
 					      line + strlen(word));
 }
 
 /* Starts the daemon, and waits until it serves, or finds that another one has bound the socket. */
 static int start(struct redmutex *rm)
 {
-	char text[4096], faults[RM_TEXT_SIZE - 64];
+	char text[4096], errors[RM_TEXT_SIZE - 64];
 	int fds[2], error, status = 0;
 	pid_t pid;
 
@@ -195,8 +195,8 @@ static int start(struct redmutex *rm)
 		continue;
 	if (status == 0)
 		return 0;
-	join_faults(text, faults, sizeof(faults));
-	return not_started(rm, faults[0] != '\0' ? faults : "it ended without a word",
+	join_errors(text, errors, sizeof(errors));
+	return not_started(rm, errors[0] != '\0' ? errors : "it ended without a word",
 			   ECONNREFUSED);
 }
 

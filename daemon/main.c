@@ -37,7 +37,7 @@
 
 #include "as_service.h"
 #include "conf/conf.h"
-#include "core/fault.h"
+#include "core/mistake.h"
 #include "journal/journal.h"
 #include "server/handover.h"
 #include "server/server.h"
@@ -223,7 +223,7 @@ static void check_inherited_socket(int fd, const struct conf *conf)
 /* ------------------------------------------------------------------ configuration */
 
 /* Shows a fault on the terminal. @arg: CONF_WARNING for a warning, else NULL */
-static void print_fault(void *arg, const char *file, int line, const char *text)
+static void print_conf_error(void *arg, const char *file, int line, const char *text)
 {
 	char name[4096], number[16] = "";
 	const char *kind = arg ? arg : "";
@@ -233,8 +233,8 @@ static void print_fault(void *arg, const char *file, int line, const char *text)
 	fprintf(stderr, "%s%s: %s%s\n", text_visible(file, name, sizeof(name)), number, kind, text);
 }
 
-/* As print_fault(), but to the log. */
-static void log_fault(void *arg, const char *file, int line, const char *text)
+/* As print_conf_error(), but to the log. */
+static void log_conf_error(void *arg, const char *file, int line, const char *text)
 {
 	const enum log_level level = arg ? LOG_LEVEL_WARNING : LOG_LEVEL_ERROR;
 
@@ -244,7 +244,7 @@ static void log_fault(void *arg, const char *file, int line, const char *text)
 		log_write(level, NULL, "%s: %s", file, text);
 }
 
-static void tell_warnings(const struct conf *conf, conf_fault_fn *tell)
+static void tell_warnings(const struct conf *conf, conf_error_fn *tell)
 {
 	static char kind[] = CONF_WARNING;
 
@@ -261,7 +261,7 @@ static const char *conf_name(const struct program *program)
  * Reads the configuration. A file without mutexes is a fault if the configuration in use has some:
  * a full disk or an interrupted copy may have truncated the file. Return: NULL after a fault.
  */
-static struct conf *load_conf(struct program *program, conf_fault_fn *fault)
+static struct conf *load_conf(struct program *program, conf_error_fn *fault)
 {
 	struct conf *conf;
 
@@ -301,13 +301,13 @@ static void raise_limit(const struct conf *conf)
 }
 
 /* The first fault of the last reload of a user's own daemon; "": there was none. */
-static char kept_fault[512];
+static char first_error[512];
 
 /* @conf: taken over */
 static void put_in_force(struct program *program, struct conf *conf)
 {
-	kept_fault[0] = '\0';
-	tell_warnings(conf, log_fault);
+	first_error[0] = '\0';
+	tell_warnings(conf, log_conf_error);
 	raise_limit(conf);
 	unknown_users_watch(&program->unknown_users, conf);
 	server_reload(program->server, conf);
@@ -318,7 +318,7 @@ static void reload(struct program *program)
 	struct conf *conf;
 
 	notify_reloading();
-	conf = load_conf(program, log_fault);
+	conf = load_conf(program, log_conf_error);
 	if (conf) {
 		put_in_force(program, conf);
 	} else {
@@ -329,11 +329,11 @@ static void reload(struct program *program)
 	sd_notify(0, "READY=1");
 }
 
-static void keep_fault(void *arg, const char *file, int line, const char *text)
+static void save_first_error(void *arg, const char *file, int line, const char *text)
 {
-	log_fault(arg, file, line, text);
-	if (!kept_fault[0] && strncmp(text, CONF_WARNING, strlen(CONF_WARNING)) != 0)
-		snprintf(kept_fault, sizeof(kept_fault), line > 0 ? "%s:%d: %s" : "%s%.0d: %s",
+	log_conf_error(arg, file, line, text);
+	if (!first_error[0] && strncmp(text, CONF_WARNING, strlen(CONF_WARNING)) != 0)
+		snprintf(first_error, sizeof(first_error), line > 0 ? "%s:%d: %s" : "%s%.0d: %s",
 			 file, line, text);
 }
 
@@ -349,23 +349,23 @@ static const char *reload_changed(void *arg)
 	struct conf *conf;
 
 	if (user_daemon_is_outdated(program->conf_path)) {
-		kept_fault[0] = '\0';
-		conf = load_conf(program, keep_fault);
+		first_error[0] = '\0';
+		conf = load_conf(program, save_first_error);
 		if (conf)
 			put_in_force(program, conf);
 	}
-	return kept_fault[0] ? kept_fault : NULL;
+	return first_error[0] ? first_error : NULL;
 }
 
 /* Called for the verb SLOTS in a user's own daemon. */
 static bool set_slots(void *arg, const char *name, unsigned n_slots, char *why, size_t size)
 {
 	struct program *program = arg;
-	struct conf *conf = load_conf(program, keep_fault);
+	struct conf *conf = load_conf(program, save_first_error);
 	const bool is_set = conf && user_slots_set(conf, name, n_slots, why, size);
 
 	if (!conf)
-		snprintf(why, size, "%s", kept_fault);
+		snprintf(why, size, "%s", first_error);
 	conf_free(conf);
 	if (is_set)
 		reload(program);
@@ -379,7 +379,7 @@ static bool set_slots(void *arg, const char *name, unsigned n_slots, char *why, 
 static void user_known(void *arg, const char *conf_text)
 {
 	struct program *program = arg;
-	struct conf *conf = conf_load_text(conf_text, log_fault);
+	struct conf *conf = conf_load_text(conf_text, log_conf_error);
 
 	server_tick(program->server);
 	if (conf)
@@ -445,7 +445,7 @@ static void signal_cb(evutil_socket_t fd, short what, void *arg)
 	(void)what;
 	if (read(fd, &info, sizeof(info)) == sizeof(info))
 		obey(arg, (int)info.ssi_signo);
-	while (DAEMON_FAULT(signal_behind_lost) && read(fd, &info, sizeof(info)) > 0)
+	while (DAEMON_MISTAKE(signal_behind_lost) && read(fd, &info, sizeof(info)) > 0)
 		;
 }
 
@@ -674,15 +674,15 @@ static int inherited_state(void)
  * configuration.
  */
 static struct conf *load_or_inherit_conf(struct program *program, char *before,
-					 conf_fault_fn *fault)
+					 conf_error_fn *fault)
 {
 	struct conf *conf;
 
 	program->has_mutexes = before && strstr(before, "\n[mutex ");
 	conf = load_conf(program, fault);
-	if (conf || !before || fault == print_fault)
+	if (conf || !before || fault == print_conf_error)
 		return conf;
-	conf = conf_load_text(before, log_fault);
+	conf = conf_load_text(before, log_conf_error);
 	if (conf)
 		log_error("upgrade: going on with the configuration of before; mend %s and reload "
 			  "it",
@@ -842,7 +842,7 @@ int main(int argc, char **argv)
 	program.is_starting = !test && !dump;
 	text = program.handover_fd >= 0 ? handover_conf(program.handover_fd) : NULL;
 	conf = load_or_inherit_conf(&program, text,
-				    test || dump || handover ? print_fault : log_fault);
+				    test || dump || handover ? print_conf_error : log_conf_error);
 	secret_free(text);
 	program.is_starting = false;
 	if (!conf && service_user)
@@ -858,12 +858,12 @@ int main(int argc, char **argv)
 		conf_dump(conf, stdout);
 	if (test || dump) {
 		status = strict && conf->n_warnings > 0 ? EX_CONFIG : EXIT_SUCCESS;
-		tell_warnings(conf, print_fault);
+		tell_warnings(conf, print_conf_error);
 		conf_free(conf);
 		return status;
 	}
 	log_set_level(conf->log_level);
-	tell_warnings(conf, log_fault);
+	tell_warnings(conf, log_conf_error);
 	if (program.listen_fd >= 0 && !user)
 		check_inherited_socket(program.listen_fd, conf);
 	/* Leave the working directory, unless a reload needs it for a relative path of -c. */

@@ -55,7 +55,7 @@ static char *find_file(void)
 	return NULL;
 }
 
-struct conf *user_daemon_load(const char *path, conf_fault_fn *fault)
+struct conf *user_daemon_load(const char *path, conf_error_fn *fault)
 {
 	char *found = path ? NULL : find_file(), *socket_path, *state_file;
 	struct conf *conf;

@@ -12,7 +12,7 @@
  *
  * Return: to be freed; NULL after a fault, which was reported.
  */
-struct conf *user_daemon_load(const char *path, conf_fault_fn *fault);
+struct conf *user_daemon_load(const char *path, conf_error_fn *fault);
 /* Has the file changed since it was loaded, or since the last call? @path: as above */
 bool user_daemon_is_outdated(const char *path);
 

@@ -92,21 +92,21 @@ struct conf {
  * @line: 0: the file as a whole
  * @text: what is wrong, and what is expected
  */
-typedef void conf_fault_fn(void *arg, const char *file, int line, const char *text);
+typedef void conf_error_fn(void *arg, const char *file, int line, const char *text);
 
 /*
  * conf_load - read a whole file, and report every fault in it
  *
  * Return: the configuration, to be freed; NULL when there was any fault.
  */
-struct conf *conf_load(const char *path, conf_fault_fn *fault, void *arg);
+struct conf *conf_load(const char *path, conf_error_fn *on_error, void *arg);
 /*
  * As conf_load(), but a password or TLS file that can't be read is only a warning: its disk may be
  * mounted later, and stores read these files at each connect.
  */
-struct conf *conf_load_early(const char *path, conf_fault_fn *fault, void *arg);
+struct conf *conf_load_early(const char *path, conf_error_fn *on_error, void *arg);
 /* As conf_load_early(), from a text. */
-struct conf *conf_load_text(const char *text, conf_fault_fn *fault);
+struct conf *conf_load_text(const char *text, conf_error_fn *on_error);
 /* Do the two paths lead to the same file? */
 bool conf_same_file(const char *a, const char *b);
 void conf_free(struct conf *conf); /* accepts NULL */

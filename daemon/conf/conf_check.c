@@ -42,7 +42,7 @@ static void inherit(struct conf_load *load, enum conf_kind kind, struct conf_sec
 		    const struct conf_section *from)
 {
 	void *base = kind == CONF_REDMUTEXD ? (void *)load->conf : &section->mutex;
-	char why[CONF_FAULT_MAX] = "";
+	char why[CONF_ERROR_MAX] = "";
 
 	for (size_t i = 0; i < conf_n_rows; i++) {
 		const struct conf_row *row = &conf_rows[i];
@@ -72,7 +72,7 @@ static void take_name(struct conf_load *load, struct conf_section *section)
 		return;
 	/* A {name} in the name would be replaced again when the key is made. */
 	if (!name_valid(span_of(mutex->name_text)) || strstr(mutex->name_text, "{name}")) {
-		conf_fault(load, place_of(section, "name"),
+		conf_error(load, place_of(section, "name"),
 			   "name: expected UTF-8 without control characters and {name}, got \"%s\"",
 			   mutex->name_text);
 		return;
@@ -94,17 +94,17 @@ static void check_key(struct conf_load *load, struct conf_section *section)
 	key = store_key_expand(mutex->key_text, mutex->family ? "x" : mutex->name);
 	mutex->key = mutex->family ? xstrdup(mutex->key_text) : xstrdup(key);
 	if (mutex->family && !strstr(mutex->key_text, "{name}"))
-		conf_fault(
+		conf_error(
 			load, at,
 			"key: expected {name} in the key of the family %s, or all of its mutexes "
 			"would be one, got \"%s\"",
 			mutex->name, mutex->key_text);
 	if (strlen(key) > KEY_MAX_LEN)
-		conf_fault(load, at, "key: expected at most %d bytes, got %zu", KEY_MAX_LEN,
+		conf_error(load, at, "key: expected at most %d bytes, got %zu", KEY_MAX_LEN,
 			   strlen(key));
 	if (mutex->store.url && url_is_cluster(mutex->store.url) && strchr(key, '}') &&
 	    !store_key_has_tag(key))
-		conf_fault(load, at,
+		conf_error(load, at,
 			   "key: expected no } in the key of a mutex in a cluster, except as the "
 			   "end of a hash tag {...}, got \"%s\"",
 			   mutex->key_text);
@@ -158,10 +158,10 @@ static bool aspect_check(const struct conf_load *load, const struct conf_section
 }
 
 /* Return: the key of this section that has the fault; NULL: the fault is in an inherited key. */
-static const char *key_at_fault(const struct conf_load *load, const struct conf_section *section,
+static const char *key_to_blame(const struct conf_load *load, const struct conf_section *section,
 				enum aspect aspect)
 {
-	char why[CONF_FAULT_MAX];
+	char why[CONF_ERROR_MAX];
 	const bool is_url =
 		aspect == ASPECT_LOGIN && !aspect_check(load, section, N_ASPECTS, why, sizeof(why));
 
@@ -178,7 +178,7 @@ static const char *key_at_fault(const struct conf_load *load, const struct conf_
  */
 static void check_store(struct conf_load *load, const struct conf_section *section)
 {
-	char why[CONF_FAULT_MAX];
+	char why[CONF_ERROR_MAX];
 
 	if (!conf_given_find(section, "url")->text)
 		load->url_inherited = true;
@@ -187,12 +187,12 @@ static void check_store(struct conf_load *load, const struct conf_section *secti
 
 		if (aspect_check(load, section, aspect, why, sizeof(why)))
 			continue;
-		key = key_at_fault(load, section, aspect);
+		key = key_to_blame(load, section, aspect);
 		if (!key)
-			load->defaults_at_fault[aspect] = true;
-		else if (section != load->defaults || load->defaults_at_fault[aspect] ||
+			load->defaults_to_blame[aspect] = true;
+		else if (section != load->defaults || load->defaults_to_blame[aspect] ||
 			 !load->url_inherited)
-			conf_fault(load, place_of(section, key), "%s: %s", key, why);
+			conf_error(load, place_of(section, key), "%s: %s", key, why);
 		if (aspect == ASPECT_LOGIN)
 			return; /* the other aspects can't be checked with a wrong url */
 	}
@@ -216,7 +216,7 @@ static void check_hold(struct conf_load *load, const struct conf_section *sectio
 	    !is_bad(load, section, "expiration_in_seconds")) {
 		hold = value_text(section, "hold_seconds");
 		ttl = value_text(section, "expiration_in_seconds");
-		conf_fault(load, place_of(section, "hold_seconds"),
+		conf_error(load, place_of(section, "hold_seconds"),
 			   "hold_seconds: expected at most the expiration_in_seconds of %s, "
 			   "which is %s, got %s: raise that, or lower this",
 			   section->title, ttl, hold);
@@ -224,7 +224,7 @@ static void check_hold(struct conf_load *load, const struct conf_section *sectio
 		free(ttl);
 	}
 	if (settings->hold_ms > 0 && settings->linger_ms > 0 && !is_bad(load, section, "linger_ms"))
-		conf_fault(load, place_of(section, "linger_ms"),
+		conf_error(load, place_of(section, "linger_ms"),
 			   "linger_ms: expected 0 beside the hold_seconds of %s: a lease can't be "
 			   "kept for the next client while others are kept out",
 			   section->title);
@@ -256,7 +256,7 @@ static void check_mutex(struct conf_load *load, struct conf_section *section)
 			section->full_key = conf_full_key(mutex->keyspace, mutex->key);
 	} else if (!is_bad(load, section, "url") && !section->broken &&
 		   !(defaults && defaults->broken)) {
-		conf_fault(load, section->at, "%s: expected a url, here or in [defaults]",
+		conf_error(load, section->at, "%s: expected a url, here or in [defaults]",
 			   section->title);
 	}
 }
@@ -273,7 +273,7 @@ static void check_name(struct conf_load *load, struct conf_section *section)
 				strlen(section->mutex.name), section);
 		return;
 	}
-	conf_fault(load, section->at,
+	conf_error(load, section->at,
 		   "%s: given twice: expected all of its keys in the one at %s:%d", section->title,
 		   first->mutex.file, first->mutex.line);
 	/* Skip check_full_key(), which would report the same two sections a second time. */
@@ -295,7 +295,7 @@ static void check_full_key(struct conf_load *load, struct conf_section *section)
 	const struct conf_section *first = full_key_find(load, section->full_key);
 
 	if (first)
-		conf_fault(load, section->at,
+		conf_error(load, section->at,
 			   "%s: expected another url or key than %s has at %s:%d: both come out at "
 			   "the key \"%s\" of the same store",
 			   section->title, first->title, first->mutex.file, first->mutex.line,
@@ -316,7 +316,7 @@ static void check_key_conflicts(struct conf_load *load, const struct conf_sectio
 		const struct conf_section *host = full_key_find(load, full_key);
 
 		if (host)
-			conf_fault(
+			conf_error(
 				load, place_of(section, "key"),
 				"%s: expected another key than \"%s\", which is an auxiliary key "
 				"of the key \"%s\" that %s has at %s:%d: give one of the two "
@@ -454,7 +454,7 @@ void conf_check(struct conf_load *load)
 		check_store(load, defaults);
 	check_collisions(load);
 	check_splits(load);
-	if (load->n_mutexes == 0 && load->n_faults == 0)
+	if (load->n_mutexes == 0 && load->n_errors == 0)
 		conf_warn(load, (struct conf_place){0},
 			  "there is no [mutex] section: nobody can have a lock");
 }

@@ -68,14 +68,14 @@ static void read_section(struct reader *r, char *header)
 
 	r->indent = -1;
 	if (!end) {
-		conf_on_fault(r->load, "expected a ] at the end of the section's name");
+		conf_on_error(r->load, "expected a ] at the end of the section's name");
 		conf_on_section(r->load, NULL);
 		return;
 	}
 	*end = '\0';
 	rest = end + 1 + strspn(end + 1, " \t");
 	if (*rest && *rest != ';' && *rest != '#')
-		conf_on_fault(r->load, "expected nothing but a comment after the section's ]");
+		conf_on_error(r->load, "expected nothing but a comment after the section's ]");
 	conf_on_section(r->load, header);
 }
 
@@ -105,7 +105,7 @@ static void read_line(struct reader *r, char *text)
 
 		snprintf(why, sizeof(why), "expected a line of at most %d bytes, got %zu",
 			 ENTRY_MAX, strlen(text));
-		conf_on_fault(r->load, why);
+		conf_on_error(r->load, why);
 	} else if (r->indent >= 0 && indent > r->indent) {
 		conf_on_more(r->load, text);
 	} else {
@@ -118,7 +118,7 @@ static void read_line(struct reader *r, char *text)
 static void check_taken(struct reader *r)
 {
 	if (r->entry)
-		conf_on_fault(r->load, "expected key = value, a [section] or a comment");
+		conf_on_error(r->load, "expected key = value, a [section] or a comment");
 	r->entry = NULL;
 }
 
@@ -135,7 +135,7 @@ static char *next_line(struct reader *r)
 	}
 	r->load->now.line++;
 	if (memchr(r->line, '\0', len)) {
-		conf_on_fault(r->load,
+		conf_on_error(r->load,
 			      r->load->now.line == 1 && text_is_utf16(r->line, len)
 				      ? "expected a file in UTF-8, this one is in UTF-16: save "
 					"it as UTF-8, or convert it with iconv -f UTF-16"
@@ -158,7 +158,7 @@ static char *read_next(char *out, int size, void *stream)
 	if (!line)
 		return NULL;
 	if (strchr(line, '\r'))
-		conf_on_fault(r->load,
+		conf_on_error(r->load,
 			      "found a carriage return within a line: save the file with the "
 			      "line ends of Unix");
 	else
@@ -180,7 +180,7 @@ static int handle_entry(void *arg, const char *section, const char *key, const c
 	if (*key)
 		conf_on_entry(r->load, key, value + strspn(value, " \t\v\f"));
 	else
-		conf_on_fault(r->load, "expected a key before the =");
+		conf_on_error(r->load, "expected a key before the =");
 	return 1;
 }
 

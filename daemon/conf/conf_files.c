@@ -27,9 +27,9 @@ static void tell_unopened(struct conf_load *load, const char *why, const char *d
 			  const char *advice)
 {
 	if (load->now.file == 0)
-		conf_fault(load, load->now, "%s%s%s", why, detail, advice);
+		conf_error(load, load->now, "%s%s%s", why, detail, advice);
 	else
-		conf_fault(load, include_place(load), "include: %s: %s%s",
+		conf_error(load, include_place(load), "include: %s: %s%s",
 			   load->conf->files[load->now.file], why, detail);
 }
 
@@ -59,7 +59,7 @@ static void read_file(struct conf_load *load, const char *path)
 		load->exposed = S_ISREG(st.st_mode) && st.st_nlink > 0 && st.st_mode & S_IROTH;
 		error = conf_file_read(load, file);
 		if (error)
-			conf_fault(load, whole, "cannot be read: %s", strerror(error));
+			conf_error(load, whole, "cannot be read: %s", strerror(error));
 	} else {
 		tell_unopened(load, "expected a file, found ",
 			      S_ISDIR(st.st_mode) ? "a folder" : "something else", "");
@@ -143,7 +143,7 @@ static void include_patterns(struct conf_load *load, char *pattern)
 #ifndef GLOB_BRACE	/* musl lacks it */
 #define GLOB_BRACE 0
 	if (strchr(pattern, '{')) {
-		conf_fault(load, at,
+		conf_error(load, at,
 			   "include: this build of redmutexd does not know {a,b}, so each "
 			   "pattern needs a word of its own: %s",
 			   pattern);
@@ -157,7 +157,7 @@ static void include_patterns(struct conf_load *load, char *pattern)
 	if (result == 0) {
 		read_found(load, &found);
 	} else if (result == GLOB_ABORTED) {
-		conf_fault(load, at, "include: expected folders that can be read: %s", pattern);
+		conf_error(load, at, "include: expected folders that can be read: %s", pattern);
 	} else if (comma) {
 		*comma = '\0';
 		include_patterns(load, pattern);
@@ -165,7 +165,7 @@ static void include_patterns(struct conf_load *load, char *pattern)
 	} else if (strpbrk(pattern, "*?[{")) {
 		conf_warn(load, at, "include: no file matches %s", pattern);
 	} else {
-		conf_fault(load, at, "include: expected a file that exists, or a pattern: %s",
+		conf_error(load, at, "include: expected a file that exists, or a pattern: %s",
 			   pattern);
 	}
 	globfree(&found);

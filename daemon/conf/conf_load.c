@@ -17,7 +17,7 @@
 void conf_note_add(struct conf_load *load, bool is_warning, struct conf_place at,
 		   const char *format, ...)
 {
-	char text[CONF_FAULT_MAX], visible[2 * CONF_FAULT_MAX];
+	char text[CONF_ERROR_MAX], visible[2 * CONF_ERROR_MAX];
 	va_list args;
 
 	va_start(args, format);
@@ -31,7 +31,7 @@ void conf_note_add(struct conf_load *load, bool is_warning, struct conf_place at
 		.text = xstrdup(text_visible(text, visible, sizeof(visible))),
 	};
 	load->n_notes++;
-	load->n_faults += !is_warning;
+	load->n_errors += !is_warning;
 }
 
 static int note_compare(const void *a, const void *b)
@@ -67,7 +67,7 @@ static void conf_section_free(struct conf_section *section)
 
 /* ------------------------------------------------------------------ a whole load */
 /* Reports all faults and warnings. If there is no fault, saves the warnings in the conf instead. */
-static void end_notes(struct conf_load *load, conf_fault_fn *fault, void *arg)
+static void end_notes(struct conf_load *load, conf_error_fn *on_error, void *arg)
 {
 	struct conf *conf = load->conf;
 
@@ -79,13 +79,13 @@ static void end_notes(struct conf_load *load, conf_fault_fn *fault, void *arg)
 		const char *file = conf->files[note->at.file];
 		char *text;
 
-		if (load->n_faults == 0) {
+		if (load->n_errors == 0) {
 			conf->warnings[conf->n_warnings++] =
 				(struct conf_warning){file, note->at.line, note->text};
 			continue;
 		}
 		text = xasprintf("%s%s", note->is_warning ? CONF_WARNING : "", note->text);
-		fault(arg, file, note->at.line, text);
+		on_error(arg, file, note->at.line, text);
 		free(text);
 		free(note->text);
 	}
@@ -105,7 +105,7 @@ static void hand_over(struct conf_load *load)
 	}
 }
 
-static struct conf *load_file(const char *path, bool files_may_be_late, conf_fault_fn *fault,
+static struct conf *load_file(const char *path, bool files_may_be_late, conf_error_fn *on_error,
 			      void *arg)
 {
 	struct conf_load load = {.conf = xcalloc(1, sizeof(struct conf)),
@@ -116,8 +116,8 @@ static struct conf *load_file(const char *path, bool files_may_be_late, conf_fau
 	conf_read(&load, path);
 	conf_check(&load);
 	hand_over(&load);
-	end_notes(&load, fault, arg);
-	if (load.n_faults > 0) {
+	end_notes(&load, on_error, arg);
+	if (load.n_errors > 0) {
 		conf_free(conf);
 		conf = NULL;
 	}
@@ -129,17 +129,17 @@ static struct conf *load_file(const char *path, bool files_may_be_late, conf_fau
 	return conf;
 }
 
-struct conf *conf_load(const char *path, conf_fault_fn *fault, void *arg)
+struct conf *conf_load(const char *path, conf_error_fn *on_error, void *arg)
 {
-	return load_file(path, false, fault, arg);
+	return load_file(path, false, on_error, arg);
 }
 
-struct conf *conf_load_early(const char *path, conf_fault_fn *fault, void *arg)
+struct conf *conf_load_early(const char *path, conf_error_fn *on_error, void *arg)
 {
-	return load_file(path, true, fault, arg);
+	return load_file(path, true, on_error, arg);
 }
 
-struct conf *conf_load_text(const char *text, conf_fault_fn *fault)
+struct conf *conf_load_text(const char *text, conf_error_fn *on_error)
 {
 	const size_t len = strlen(text);
 	const int fd = memfd_create("redmutexd.ini", MFD_CLOEXEC);
@@ -150,7 +150,7 @@ struct conf *conf_load_text(const char *text, conf_fault_fn *fault)
 		return NULL;
 	snprintf(path, sizeof(path), "/proc/self/fd/%d", fd);
 	if (write(fd, text, len) == (ssize_t)len)
-		conf = conf_load_early(path, fault, NULL);
+		conf = conf_load_early(path, on_error, NULL);
 	close(fd);
 	return conf;
 }

@@ -71,9 +71,9 @@ struct conf_load {
 	bool refused;			   /* a continuation of `row` was refused: report no more */
 	bool key_left_out;		   /* a commented-out key has followed the line of `row` */
 	bool url_inherited;		   /* a mutex has its url from [defaults] */
-	bool defaults_at_fault[N_ASPECTS]; /* for each aspect: keys of [defaults] have a fault */
+	bool defaults_to_blame[N_ASPECTS]; /* for each aspect: keys of [defaults] have a fault */
 	struct conf_note *notes;
-	size_t n_notes, n_faults;
+	size_t n_notes, n_errors;
 };
 
 /*
@@ -83,7 +83,7 @@ struct conf_load {
 void conf_note_add(struct conf_load *load, bool is_warning, struct conf_place at,
 		   const char *format, ...) __attribute__((format(printf, 4, 5)));
 /* A fault makes the configuration unusable. After a warning, the value is used nevertheless. */
-#define conf_fault(load, at, ...) conf_note_add(load, false, at, __VA_ARGS__)
+#define conf_error(load, at, ...) conf_note_add(load, false, at, __VA_ARGS__)
 #define conf_warn(load, at, ...) conf_note_add(load, true, at, __VA_ARGS__)
 
 /* Finds what the section gives for a key. @key: must exist for this kind of section */
@@ -111,7 +111,7 @@ void conf_on_more(struct conf_load *load, const char *text);
 /* A line that is a comment. */
 void conf_on_comment(struct conf_load *load, const char *text);
 /* Reports a malformed line. */
-void conf_on_fault(struct conf_load *load, const char *text);
+void conf_on_error(struct conf_load *load, const char *text);
 /* Fills in what sections inherit, and checks what must fit together. */
 void conf_check(struct conf_load *load);
 

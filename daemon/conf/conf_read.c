@@ -57,7 +57,7 @@ static bool parse_value(struct conf_load *load, const struct conf_row *row, cons
 	if (!load->files_may_be_late || row->type->writing != CONF_FILE || *text != '/' ||
 	    access(text, R_OK) == 0)
 		return row->type->parse(row, text, field, why);
-	snprintf(why, CONF_FAULT_MAX,
+	snprintf(why, CONF_ERROR_MAX,
 		 "%s: %s; its mutexes are unavailable until the file can be read", text,
 		 strerror(errno));
 	return conf_type_text.parse(row, text, field, why);
@@ -67,7 +67,7 @@ static bool parse_value(struct conf_load *load, const struct conf_row *row, cons
 static void end_entry(struct conf_load *load)
 {
 	const struct conf_row *row = load->row;
-	char why[CONF_FAULT_MAX] = "", *text;
+	char why[CONF_ERROR_MAX] = "", *text;
 	struct conf_given *given;
 
 	load->row = NULL;
@@ -80,7 +80,7 @@ static void end_entry(struct conf_load *load)
 	given->text = text;
 	if (!parse_value(load, row, text, why)) {
 		given->bad = true;
-		conf_fault(load, given->at, "%s: %s", row->key, why);
+		conf_error(load, given->at, "%s: %s", row->key, why);
 		return;
 	}
 	if (*why)
@@ -105,7 +105,7 @@ static void begin_mutex(struct conf_load *load, const char *name)
 	const bool family = strchr(name, '*');
 
 	if (!is_simple(name)) {
-		conf_fault(
+		conf_error(
 			load, load->now,
 			"[mutex]: expected a name of A-Z a-z 0-9 . _ - : / and, for a family, *, "
 			"got \"%s\"" OTHER_NAMES,
@@ -113,7 +113,7 @@ static void begin_mutex(struct conf_load *load, const char *name)
 		return;
 	}
 	if (!family && strlen(name) > NAME_MAX_LEN) {
-		conf_fault(load, load->now,
+		conf_error(load, load->now,
 			   "[mutex]: expected a name of at most %d characters, got %zu: "
 			   "\"%s\"" OTHER_NAMES,
 			   NAME_MAX_LEN, strlen(name), name);
@@ -135,10 +135,10 @@ static void begin_single(struct conf_load *load, struct conf_section **single, e
 			 const char *title)
 {
 	if (load->now.file > 0)
-		conf_fault(load, load->now,
+		conf_error(load, load->now,
 			   "[%s]: expected [mutex NAME] only: this file is included", title);
 	else if (*single)
-		conf_fault(load, load->now,
+		conf_error(load, load->now,
 			   "[%s]: given twice: expected all of its keys in the one at line %d",
 			   title, (*single)->at.line);
 	else
@@ -156,7 +156,7 @@ void conf_on_section(struct conf_load *load, const char *header)
 	if (!header)
 		return;
 	if (strlen(header) > HEADER_MAX) {
-		conf_fault(load, load->now,
+		conf_error(load, load->now,
 			   "[%s]: expected at most %d characters between the brackets, got "
 			   "%zu" OTHER_NAMES,
 			   header, HEADER_MAX, strlen(header));
@@ -174,7 +174,7 @@ void conf_on_section(struct conf_load *load, const char *header)
 	else if (strncasecmp(title, "mutex", 5) == 0 && isspace((unsigned char)title[5]))
 		begin_mutex(load, title + 5 + strspn(title + 5, " \t"));
 	else
-		conf_fault(
+		conf_error(
 			load, load->now,
 			"[%s]: unknown section: expected [redmutexd], [defaults] or [mutex NAME]",
 			title);
@@ -199,23 +199,23 @@ void conf_on_entry(struct conf_load *load, const char *key, const char *value)
 	end_entry(load);
 	if (!section) {
 		if (!load->skip)
-			conf_fault(load, load->now, "%s: expected a [section] before the first key",
+			conf_error(load, load->now, "%s: expected a [section] before the first key",
 				   key);
 		return;
 	}
 	row = conf_row_find(section->kind, key);
 	if (!row) {
-		conf_fault(load, load->now, "%s: unknown key in %s%s", key, section->title,
+		conf_error(load, load->now, "%s: unknown key in %s%s", key, section->title,
 			   hint_elsewhere(section->kind, key));
 		return;
 	}
 	if (section == load->defaults && row == conf_row_find(CONF_MUTEX, "name")) {
-		conf_fault(load, load->now, "%s: expected in a [mutex] section only", key);
+		conf_error(load, load->now, "%s: expected in a [mutex] section only", key);
 		return;
 	}
 	given = &section->given[row - conf_rows];
 	if (given->text) {
-		conf_fault(load, load->now,
+		conf_error(load, load->now,
 			   "%s: given twice in %s: expected only the one at line %d", key,
 			   section->title, given->at.line);
 		return;
@@ -255,7 +255,7 @@ void conf_on_more(struct conf_load *load, const char *text)
 		char *shown = url_mask(text);
 
 		if (!load->refused)
-			conf_fault(
+			conf_error(
 				load, load->now,
 				"\"%s\" is indented, and an indented line continues the value "
 				"above, which is the %s of line %d: begin it where that begins%s",
@@ -276,10 +276,10 @@ void conf_on_more(struct conf_load *load, const char *text)
 	given->text = joined;
 }
 
-void conf_on_fault(struct conf_load *load, const char *text)
+void conf_on_error(struct conf_load *load, const char *text)
 {
 	/* The line may have been a required key, so do not report that key as missing. */
 	if (load->current)
 		load->current->broken = true;
-	conf_fault(load, load->now, "%s", text);
+	conf_error(load, load->now, "%s", text);
 }

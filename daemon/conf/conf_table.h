@@ -9,7 +9,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-enum { CONF_FAULT_MAX = 1024 };
+enum { CONF_ERROR_MAX = 1024 };
 
 enum conf_kind {
 	CONF_REDMUTEXD, /* [redmutexd]; fields of a struct conf */
@@ -32,7 +32,7 @@ struct conf_type {
 	enum conf_writing writing;
 	/*
 	 * Parses a text into a field. A load without faults sets each field only once. `why` has
-	 * room for CONF_FAULT_MAX bytes. On failure, `why` says what was expected and what was
+	 * room for CONF_ERROR_MAX bytes. On failure, `why` says what was expected and what was
 	 * found. On success it is unchanged, or has a warning about a doubtful text.
 	 */
 	bool (*parse)(const struct conf_row *row, const char *text, void *field, char *why);

@@ -58,7 +58,7 @@ static bool integer_parse(const struct conf_row *row, const char *text, void *fi
 	if (point && point[1] && !point[1 + strspn(point + 1, "0")])
 		len = (size_t)(point - text);
 	if (!number_parse((struct span){text, len}, row->min, row->max, &number))
-		return refuse(why, CONF_FAULT_MAX,
+		return refuse(why, CONF_ERROR_MAX,
 			      "expected a number from %" PRId64 " to %" PRId64 ", got \"%s\"",
 			      row->min, row->max, text);
 	integer_set(row, field, number);
@@ -80,7 +80,7 @@ static bool ms_take(const struct conf_row *row, const char *text, int64_t us, vo
 		integer_set(row, field, us / 1000);
 		return true;
 	}
-	return refuse(why, CONF_FAULT_MAX, "expected a time from %g to %.0f seconds, got \"%s\"",
+	return refuse(why, CONF_ERROR_MAX, "expected a time from %g to %.0f seconds, got \"%s\"",
 		      (double)row->min / 1000, (double)row->max / 1000, text);
 }
 
@@ -90,7 +90,7 @@ static bool seconds_parse(const struct conf_row *row, const char *text, void *fi
 
 	if (duration_parse(text, &us))
 		return ms_take(row, text, us, field, why);
-	return refuse(why, CONF_FAULT_MAX, "expected " DURATION_FORMS ", got \"%s\"", text);
+	return refuse(why, CONF_ERROR_MAX, "expected " DURATION_FORMS ", got \"%s\"", text);
 }
 
 static bool ms_parse(const struct conf_row *row, const char *text, void *field, char *why)
@@ -121,13 +121,13 @@ static bool mode_parse(const struct conf_row *row, const char *text, void *field
 	mode_t mode;
 
 	if (len < 3 || len > 4 || strspn(text, "01234567") != len || (len == 4 && *text != '0'))
-		return refuse(why, CONF_FAULT_MAX,
+		return refuse(why, CONF_ERROR_MAX,
 			      "expected a file mode from 0000 to 0777, got \"%s\"", text);
 	mode = (mode_t)strtoul(text, NULL, 8);
 	/* YAML turns 0660 into 432. Read as octal, that lets in all users but the owner. */
 	if (!(mode & S_IWUSR) && mode & S_IWOTH)
 		return refuse(
-			why, CONF_FAULT_MAX,
+			why, CONF_ERROR_MAX,
 			"expected an octal mode that lets the owner connect, got \"%s\"; as a "
 			"decimal number, that is the mode %04lo",
 			text, strtoul(text, NULL, 10));
@@ -171,7 +171,7 @@ static bool enum_parse(const struct conf_row *row, const char *text, void *field
 		snprintf(expected + n, sizeof(expected) - n, "%s%.*s", i > 0 ? glue : "",
 			 (int)strcspn(word, "|"), word);
 	}
-	return refuse(why, CONF_FAULT_MAX, "expected %s, got \"%s\"", expected, text);
+	return refuse(why, CONF_ERROR_MAX, "expected %s, got \"%s\"", expected, text);
 }
 
 static char *enum_format(const struct conf_row *row, const void *field)
@@ -189,9 +189,9 @@ static bool text_parse(const struct conf_row *row, const char *text, void *field
 	size_t len = strlen(text);
 
 	if (len == 0)
-		return refuse(why, CONF_FAULT_MAX, "expected a value, got nothing");
+		return refuse(why, CONF_ERROR_MAX, "expected a value, got nothing");
 	if (len > (size_t)row->max)
-		return refuse(why, CONF_FAULT_MAX, "expected at most %" PRId64 " bytes, got %zu",
+		return refuse(why, CONF_ERROR_MAX, "expected at most %" PRId64 " bytes, got %zu",
 			      row->max, len);
 	*(char **)field = xstrdup(text);
 	return true;
@@ -221,7 +221,7 @@ static bool file_check(const char *text, char *why)
 	is_ok = fd >= 0 && read(fd, &byte, 1) >= 0;
 	if (!is_ok)
 		snprintf(
-			why, CONF_FAULT_MAX, "expected a file that can be read: %s: %s%s", text,
+			why, CONF_ERROR_MAX, "expected a file that can be read: %s: %s%s", text,
 			strerror(errno),
 			strncmp(text, "${CREDENTIALS_DIRECTORY}", 24) == 0
 				? ": systemd has given no credentials (LoadCredential= in the unit)"
@@ -241,7 +241,7 @@ const struct conf_type conf_type_file = {CONF_FILE, file_parse, text_format};
 static bool password_parse(const struct conf_row *row, const char *text, void *field, char *why)
 {
 	return file_check(text, why) &&
-	       (!*text || password_file_check(text, why, CONF_FAULT_MAX)) &&
+	       (!*text || password_file_check(text, why, CONF_ERROR_MAX)) &&
 	       text_parse(row, text, field, why);
 }
 
@@ -255,7 +255,7 @@ static bool listen_parse(const struct conf_row *row, const char *text, void *fie
 	if (*text == '/' || address_valid(text))
 		return text_parse(row, text, field, why);
 	return refuse(
-		why, CONF_FAULT_MAX,
+		why, CONF_ERROR_MAX,
 		"expected an address such as 127.0.0.1:9121 or [::1]:9121, the path of a socket, "
 		"or off; got \"%s\"",
 		text);
@@ -314,7 +314,7 @@ static bool urls_parse(const struct conf_row *row, const char *text, void *field
 
 		if (c.is_odd && !isspace((unsigned char)*at))
 			return refuse(
-				why, CONF_FAULT_MAX,
+				why, CONF_ERROR_MAX,
 				"expected ASCII only, found %.*s: type it anew, or write it as "
 				"%%XX",
 				(int)c.len, at);
@@ -362,9 +362,9 @@ static int id_read(const char *what, const char *text, int64_t *id)
 static bool id_refuse(const char *what, const char *text, int error, char *why)
 {
 	if (error != ENOENT)
-		return refuse(why, CONF_FAULT_MAX, "expected a %s: looking up \"%s\" failed: %s",
+		return refuse(why, CONF_ERROR_MAX, "expected a %s: looking up \"%s\" failed: %s",
 			      what, text, strerror(error));
-	return refuse(why, CONF_FAULT_MAX, "expected a %s: there is no \"%s\"" NAMES_NOTE, what,
+	return refuse(why, CONF_ERROR_MAX, "expected a %s: there is no \"%s\"" NAMES_NOTE, what,
 		      text);
 }
 
@@ -376,7 +376,7 @@ static bool may_be_known_later(const char *text)
 
 static void warn_unknown(const char *what, const char *name, char *why)
 {
-	snprintf(why, CONF_FAULT_MAX,
+	snprintf(why, CONF_ERROR_MAX,
 		 "there is no %s \"%s\": it stands for nobody until there is" NAMES_NOTE, what,
 		 name);
 }
@@ -486,7 +486,7 @@ static bool ids_parse(const struct conf_row *row, const char *text, void *field,
 			ids_add(ids, id);
 		} else if (ids_add_words(ids, what, name)) {
 			if (is_ok)
-				snprintf(why, CONF_FAULT_MAX,
+				snprintf(why, CONF_ERROR_MAX,
 					 "\"%s\" is read as several names: write commas between "
 					 "them",
 					 name);
@@ -498,13 +498,13 @@ static bool ids_parse(const struct conf_row *row, const char *text, void *field,
 			is_ok = id_refuse(what, name, error, why);
 		} else {
 			/* Append the name, so that one message lists all invalid names. */
-			snprintf(why + strlen(why), CONF_FAULT_MAX - strlen(why), ", nor \"%s\"",
+			snprintf(why + strlen(why), CONF_ERROR_MAX - strlen(why), ", nor \"%s\"",
 				 name);
 		}
 	}
 	free(copy);
 	if (is_ok && ids->n == 0 && !ids->unknown)
-		return refuse(why, CONF_FAULT_MAX, "expected a list of %ss, got nothing", what);
+		return refuse(why, CONF_ERROR_MAX, "expected a list of %ss, got nothing", what);
 	return is_ok;
 }
 

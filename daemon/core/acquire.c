@@ -179,7 +179,7 @@ static void start_attempt(struct mutex *mutex, bool looked)
 	slot_set_state(slot, MUTEX_ACQUIRING);
 	mutex_set_waiting(mutex, MUTEX_FREE);
 	if (request->options.shared && mutex_has_slots(mutex) && !looked &&
-	    !CORE_FAULT(slots_not_looked_at)) {
+	    !CORE_MISTAKE(slots_not_looked_at)) {
 		look_at_slots(slot);
 		return;
 	}
@@ -223,7 +223,7 @@ int64_t next_look_us(struct mutex *mutex, const struct store_op *op)
 	struct entropy *entropy = mutex->table->env.entropy;
 	const int64_t left_us = op->pttl_ms >= 0 ? op->pttl_ms * MS_US : INT64_MAX / 2;
 
-	if (CORE_FAULT(lookup_too_often))
+	if (CORE_MISTAKE(lookup_too_often))
 		return LOOK_MIN_US;
 	if (left_us >= LOOK_US)
 		return LOOK_US + command_jitter_us(entropy, LOOK_US / 4);
@@ -317,7 +317,7 @@ static void attempt_granted(struct slot *slot)
 	struct wait_state *wait = &mutex_pending(mutex)->wait;
 	struct claim *claim = &slot->claim;
 	const int64_t now_us = mutex_now_us(mutex);
-	const int64_t from_us = CORE_FAULT(lease_from_reply) ? now_us : slot->main.sent_us;
+	const int64_t from_us = CORE_MISTAKE(lease_from_reply) ? now_us : slot->main.sent_us;
 
 	wait->attempt = NULL;
 	wait->retry_until_us = 0;
@@ -325,7 +325,8 @@ static void attempt_granted(struct slot *slot)
 	wait->rest_until_us = 0;
 	claim->lease = lease_answered(from_us, now_us, op->ttl_ms * MS_US);
 	claim->confirmed_us = from_us;
-	claim->slot_no = op->acquire.slot_no && CORE_FAULT(slot_misnamed) ? 1 : op->acquire.slot_no;
+	claim->slot_no =
+		op->acquire.slot_no && CORE_MISTAKE(slot_misnamed) ? 1 : op->acquire.slot_no;
 	fairness_note_taken(&mutex->fairness);
 	if (mutex->subscription)
 		mutex->subscription->spread.n_releases = 0;
@@ -378,7 +379,7 @@ void mutex_attempt_done(struct slot *slot)
 	case STORE_UNKNOWN:
 		mutex_note_failure(mutex, op);
 		mutex_store_failed(mutex);
-		if (CORE_FAULT(settle_skipped)) {
+		if (CORE_MISTAKE(settle_skipped)) {
 			slot_drop_claim(slot, true);
 			slot_vacate(slot);
 			wait_elsewhere(mutex, now_us + LOOK_US);
@@ -491,7 +492,7 @@ void mutex_acquire_next(struct mutex *mutex)
 		watch_start(mutex);
 		return;
 	}
-	if (CORE_FAULT(wait_forever_on_free) && mutex->pending->queue.n > 1 &&
+	if (CORE_MISTAKE(wait_forever_on_free) && mutex->pending->queue.n > 1 &&
 	    mutex->n_used_slots == 0) {
 		wait_elsewhere(mutex, CLOCK_NEVER);
 		return;
@@ -550,7 +551,7 @@ void waiter_timed_out(struct lock_request *request)
 {
 	struct mutex *mutex = request->mutex;
 
-	if (mutex->pending->failure.any && !CORE_FAULT(failure_called_locked)) {
+	if (mutex->pending->failure.any && !CORE_MISTAKE(failure_called_locked)) {
 		request_refuse(request, OUTCOME_UNAVAILABLE);
 	} else if (mutex->pending->failure.any || is_locked_for(mutex, request)) {
 		request_refuse(request, OUTCOME_ALREADY_LOCKED);
@@ -579,7 +580,7 @@ static bool is_in_time(const struct slot *attempt)
 	const struct store_op *op = attempt->main.op;
 
 	return attempt->state == MUTEX_ACQUIRING && attempt->main.busy &&
-	       (!op->written || CORE_FAULT(try_lock_shared_late)) &&
+	       (!op->written || CORE_MISTAKE(try_lock_shared_late)) &&
 	       (!mutex_has_slots(mutex) || op->slots.limit == mutex_n_slots(mutex));
 }
 
@@ -591,8 +592,8 @@ static void enqueue(struct mutex *mutex, struct lock_request *request)
 
 	if (kept)
 		slot_release_lock(kept, NULL);
-	if ((CORE_FAULT(timeout_not_answered) && request_is_try(request)) ||
-	    (CORE_FAULT(wait_not_timed) && !request_is_try(request)))
+	if ((CORE_MISTAKE(timeout_not_answered) && request_is_try(request)) ||
+	    (CORE_MISTAKE(wait_not_timed) && !request_is_try(request)))
 		return;
 	timer_set(&mutex->table->timers, &request->timer,
 		  request_due_us(request, request->arrived_us));
@@ -651,7 +652,7 @@ static bool is_taken_here(const struct mutex *mutex, const struct lock_request *
 		return false;
 	if (mutex_slot_limit(mutex) > 1)
 		return n_held_slots(mutex) >= mutex_slot_limit(mutex) ||
-		       CORE_FAULT(slots_one_is_all);
+		       CORE_MISTAKE(slots_one_is_all);
 	if (!lock->shared || !request->options.shared)
 		return !slot_may_be_free(lock->slot);
 	return lock->slot->writer_elsewhere || !TAILQ_EMPTY(&mutex->pending->queue.alone);

@@ -129,7 +129,7 @@ static void take_claim(struct slot *slot, const struct claim *claim, const struc
 		slot->claim.journal_cell = 0;
 	slot->claim.journal_cell = journal_cell(mutex, &slot->claim);
 	slot->claim.internal = claim->shared || strcmp(claim->value, lock->string) != 0;
-	if (CORE_FAULT(adopted_counted_anew))
+	if (CORE_MISTAKE(adopted_counted_anew))
 		slot->claim.lease = lease_make(now_us, lock->lease.ttl_us);
 	slot->claim.unsettled |= store_is_quorum(mutex->key_set->store);
 	if (slot->claim.unsettled)
@@ -158,7 +158,7 @@ struct lock *table_adopt(struct table *table, struct mutex *mutex, const struct 
 	copy = xcalloc(1, sizeof(*copy));
 	*copy = *lock;
 	copy->unreported = NULL; /* its ACQUIRE ended with the previous process */
-	if (CORE_FAULT(adopted_counted_anew))
+	if (CORE_MISTAKE(adopted_counted_anew))
 		copy->lease = slot->claim.lease;
 	/* The owner is gone and only expiry ends the lock: replace its lease of years by ttl_ms. */
 	if (!lock->renew && lock->lease.ttl_us == LEASE_LASTING_MS * MS_US)

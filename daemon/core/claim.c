@@ -4,7 +4,7 @@
 
 #include "core/claim.h"
 
-#include "core/fault.h"
+#include "core/mistake.h"
 
 void claim_forget(struct claim *claim)
 {
@@ -43,7 +43,7 @@ void claim_cap(struct claim *claim, int64_t sent_us, int64_t ttl_ms)
 {
 	const struct lease lease = lease_make(sent_us, ttl_ms * MS_US);
 
-	if (lease.end_us >= claim->lease.end_us || CORE_FAULT(shorter_extension_forgotten))
+	if (lease.end_us >= claim->lease.end_us || CORE_MISTAKE(shorter_extension_forgotten))
 		return;
 	claim->lease = lease;
 	claim->prolonged = true;

@@ -5,7 +5,7 @@
 #include "core/fairness.h"
 
 #include "core/clock.h"
-#include "core/fault.h"
+#include "core/mistake.h"
 
 /* After another daemon has asked for the mutex, assume for this time that it still waits. */
 #define CONTENDER_US (3 * SECOND_US)
@@ -37,10 +37,10 @@ enum fair_choice fairness_choose(const struct fairness *fairness, uint32_t hando
 	const int64_t after_us = max_us(fairness->pause_after_us, PAUSE_AFTER_US);
 
 	if (fairness_is_contended(fairness, now_us) && fairness->passes_in_row > handoff_limit &&
-	    !CORE_FAULT(handoff_limit_ignored))
+	    !CORE_MISTAKE(handoff_limit_ignored))
 		return FAIR_REMOTE;
 	if (fairness->busy_us && now_us - fairness->busy_us >= after_us &&
-	    !CORE_FAULT(pollers_left_out))
+	    !CORE_MISTAKE(pollers_left_out))
 		return FAIR_PAUSE;
 	return FAIR_LOCAL;
 }
@@ -80,6 +80,6 @@ void fairness_note_freed(struct fairness *fairness, enum fair_choice choice, int
 	    (choice == FAIR_REMOTE && !fairness_has_outsider(fairness, now_us)))
 		return;
 	fairness->pausing = choice == FAIR_PAUSE;
-	if (!CORE_FAULT(yield_skipped))
+	if (!CORE_MISTAKE(yield_skipped))
 		fairness->yield_until_us = now_us + (choice == FAIR_PAUSE ? PAUSE_US : YIELD_US);
 }

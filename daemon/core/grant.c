@@ -26,7 +26,7 @@ static int64_t client_fence(const struct slot *slot)
 	if (!slot->mutex->section->settings.fence)
 		return 0;
 	return slot->claim.fence * FENCE_STEP +
-	       (CORE_FAULT(local_fence_repeated) ? 0 : slot->claim.passes_in_lease);
+	       (CORE_MISTAKE(local_fence_repeated) ? 0 : slot->claim.passes_in_lease);
 }
 
 static void grant(struct slot *slot, struct lock_request *request, const struct lease *lease)
@@ -219,7 +219,7 @@ void mutex_stop_keeping(struct mutex *mutex, bool only_shared)
 	struct slot *slot;
 
 	TAILQ_FOREACH (slot, &mutex->slots, entry)
-		if (only_shared ? slot->claim.shared : !CORE_FAULT(linger_not_given_up))
+		if (only_shared ? slot->claim.shared : !CORE_MISTAKE(linger_not_given_up))
 			slot->linger_us = 0;
 }
 
@@ -270,7 +270,7 @@ static enum next_action next_for_waiter(const struct slot *slot, const struct lo
 {
 	const struct claim *claim = &slot->claim;
 
-	if (first->options.shared != claim->shared && !CORE_FAULT(mode_ignored))
+	if (first->options.shared != claim->shared && !CORE_MISTAKE(mode_ignored))
 		return NEXT_RELEASE;
 	if (claim->shared)
 		return is_new(slot) || is_fresh(slot) ? NEXT_GRANT : NEXT_RELEASE;
@@ -328,9 +328,9 @@ enum next_action next_action(const struct slot *slot)
 	if (now_us < slot->blocked_us)
 		return NEXT_WAIT;
 	if ((lease_left_us(&slot->claim.lease, now_us) == 0 &&
-	     !(CORE_FAULT(late_reply_granted) && slot->state == MUTEX_ACQUIRING)) ||
+	     !(CORE_MISTAKE(late_reply_granted) && slot->state == MUTEX_ACQUIRING)) ||
 	    slot->writer_elsewhere || (slot->state != MUTEX_ACQUIRING && !slot_stays_here(slot)) ||
-	    (claim_hold_left_us(&slot->claim, now_us) > 0 && !CORE_FAULT(hold_passed_over)))
+	    (claim_hold_left_us(&slot->claim, now_us) > 0 && !CORE_MISTAKE(hold_passed_over)))
 		return NEXT_RELEASE;
 	if (!is_new(slot) && next_choice(mutex) != FAIR_LOCAL)
 		return NEXT_RELEASE;
@@ -465,7 +465,7 @@ void slot_release_lock(struct lock *lock, struct lock_request *request)
 static void notify_released(struct lock *lock, const struct lock_request *request)
 {
 	if (request->from && lock->acquirer && request->from != lock->acquirer &&
-	    !CORE_FAULT(release_not_reported))
+	    !CORE_MISTAKE(release_not_reported))
 		lock_notify_lost(lock, LOST_RELEASED);
 }
 
@@ -487,7 +487,7 @@ static void outlive_holder(struct slot *slot)
 		cleanup_note_revoked(mutex, claim->value, lease_gone_us(&claim->lease));
 	/* No cleanup is needed, unless the key may outlast the lease or be stored again. */
 	slot_drop_claim(slot, (!slot_may_outlast_lease(slot) && !claim->unsettled) ||
-				      CORE_FAULT(prolonged_key_left));
+				      CORE_MISTAKE(prolonged_key_left));
 	slot_end(slot);
 }
 
@@ -518,7 +518,7 @@ void slot_lose(struct slot *slot, enum lost_reason reason)
 	slot->claim.hold_until_us = 0;
 	mutex_note_removed(slot->mutex, &slot->claim);
 	while ((lock = TAILQ_FIRST(&slot->locks))) {
-		if (!told || !CORE_FAULT(shared_loss_reported_to_one))
+		if (!told || !CORE_MISTAKE(shared_loss_reported_to_one))
 			lock_notify_lost(lock, reason);
 		told = true;
 		slot_end_lock(lock);
@@ -555,7 +555,7 @@ void lock_run_due(struct lock *lock)
 	}
 	if (now_us >= lock_notice_due_us(lock)) {
 		lock->expiring_sent = true;
-		if (lock->acquirer && !CORE_FAULT(expiring_not_sent))
+		if (lock->acquirer && !CORE_MISTAKE(expiring_not_sent))
 			lock->acquirer->class->expiring(lock->acquirer, lock,
 							(lock_end_us(lock) - now_us) / MS_US);
 	}
@@ -669,7 +669,7 @@ void slot_replace_done(struct slot *slot)
 	/* A late ACQUIRE may store the old value again, and a late REPLACE the new one. */
 	const bool may_follow = slot->claim.unsettled && slot->main.repeated;
 
-	if (CORE_FAULT(replace_unchecked) && op->status == STORE_HELD)
+	if (CORE_MISTAKE(replace_unchecked) && op->status == STORE_HELD)
 		op->status = STORE_OK;
 	switch (op->status) {
 	case STORE_OK:
@@ -768,7 +768,7 @@ void slot_release_done(struct slot *slot)
 		mutex_store_failed(mutex);
 		if ((now_us >= lease_gone_us(&slot->claim.lease) && !slot->claim.unsettled &&
 		     !slot_may_outlast_lease(slot)) ||
-		    CORE_FAULT(release_given_up)) {
+		    CORE_MISTAKE(release_given_up)) {
 			/* Stop retrying: the value has expired by now. */
 			slot->next[0] = '\0';
 			slot_drop_claim(slot, true);

@@ -33,7 +33,8 @@ bool host_queue_may_enter(const struct mutex *mutex)
 {
 	const struct lock_request *first = queue_first(&mutex->pending->queue);
 
-	return first && !request_is_try(first) && hears_turns(mutex) && !CORE_FAULT(queue_ignored);
+	return first && !request_is_try(first) && hears_turns(mutex) &&
+	       !CORE_MISTAKE(queue_ignored);
 }
 
 int64_t host_queue_patience_us(unsigned n_before)
@@ -95,7 +96,7 @@ void host_queue_prepare(struct slot *slot, struct store_op *op)
 	}
 	queuing->on = true;
 	queuing->gap = is_gap_wanted(mutex);
-	if (queuing->enter && !CORE_FAULT(waited_time_forgotten))
+	if (queuing->enter && !CORE_MISTAKE(waited_time_forgotten))
 		queuing->waited_us = mutex_now_us(mutex) - entry_time_us(&mutex->pending->queue);
 }
 
@@ -119,7 +120,7 @@ static void guard(struct mutex *mutex, unsigned n_turns)
 {
 	struct task *task = mutex->pending->guard;
 
-	if (n_turns >= GUARD_TURNS_MAX || CORE_FAULT(silent_host_unguarded))
+	if (n_turns >= GUARD_TURNS_MAX || CORE_MISTAKE(silent_host_unguarded))
 		return;
 	if (!task || task->command.busy || !task_is_at_current_keys(task))
 		task = mutex_pending(mutex)->guard = serve_new(mutex);

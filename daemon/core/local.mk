@@ -19,9 +19,9 @@ core_sources = \
 	daemon/core/env.h \
 	daemon/core/fairness.c \
 	daemon/core/fairness.h \
-	daemon/core/fault.h \
-	daemon/core/faults.def \
-	daemon/core/faults_outside.def \
+	daemon/core/mistake.h \
+	daemon/core/mistakes.def \
+	daemon/core/mistakes_outside.def \
 	daemon/core/grant.c \
 	daemon/core/grant.h \
 	daemon/core/holder.c \

@@ -244,7 +244,7 @@ static void retry(struct slot *slot)
 			slot->unwanted = true;
 			return;
 		}
-		if (CORE_FAULT(acquire_string_renewed)) {
+		if (CORE_MISTAKE(acquire_string_renewed)) {
 			lock_string_make(mutex->table->env.entropy, slot->claim.value);
 			strcpy(slot->main.op->value, slot->claim.value);
 		}
@@ -401,7 +401,8 @@ static void subscription(struct mutex *mutex)
 {
 	/* Look again, since a message may have been lost before the subscription. */
 	if (mutex->pending->wait.state != MUTEX_YIELDING &&
-	    !(CORE_FAULT(woken_before_subscribed) && mutex->pending->wait.state == MUTEX_ELSEWHERE))
+	    !(CORE_MISTAKE(woken_before_subscribed) &&
+	      mutex->pending->wait.state == MUTEX_ELSEWHERE))
 		mutex_try_again(mutex);
 	if (mutex->pending->n_onlookers > 0)
 		mutex_pending(mutex)->onlook_us = 0;
@@ -438,14 +439,14 @@ static void freed(struct mutex *mutex)
 static void take_message(struct mutex *mutex, enum store_message message)
 {
 	if (mutex->subscription &&
-	    !(message == STORE_MESSAGE_ENTER && CORE_FAULT(contender_ignored)))
+	    !(message == STORE_MESSAGE_ENTER && CORE_MISTAKE(contender_ignored)))
 		host_queue_note_message(mutex, message);
 	switch (message) {
 	case STORE_MESSAGE_FREE:
 		freed(mutex);
 		break;
 	case STORE_MESSAGE_WANT:
-		if (!CORE_FAULT(contender_ignored))
+		if (!CORE_MISTAKE(contender_ignored))
 			fairness_note_contender(&mutex->fairness, mutex_now_us(mutex));
 		mutex_stop_keeping(mutex, false);
 		break;

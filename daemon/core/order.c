@@ -25,7 +25,7 @@ static bool has_turns(const struct mutex *mutex)
 /* The priority that counts across users: the request's own with may_overtake, otherwise 0. */
 static int64_t rank(const struct lock_request *request)
 {
-	return request->may_overtake || CORE_FAULT(priority_passes_others)
+	return request->may_overtake || CORE_MISTAKE(priority_passes_others)
 		       ? request->options.priority
 		       : 0;
 }
@@ -160,8 +160,8 @@ void order_append(struct lock_request *request)
 	struct queue *queue = queue_of(request);
 
 	note_added(queue, request);
-	if ((CORE_FAULT(fifo_broken) && queue->n > 2) ||
-	    (CORE_FAULT(shared_served_first) && request->options.shared))
+	if ((CORE_MISTAKE(fifo_broken) && queue->n > 2) ||
+	    (CORE_MISTAKE(shared_served_first) && request->options.shared))
 		TAILQ_INSERT_HEAD(&queue->requests, request, entry);
 	else
 		TAILQ_INSERT_TAIL(&queue->requests, request, entry);
@@ -253,7 +253,7 @@ static bool pass_own(struct queue *queue, struct lock_request *request)
 /* Return: has the order changed? */
 static bool apply_priority(struct queue *queue, struct lock_request *request)
 {
-	if (request->options.priority == 0 || CORE_FAULT(priority_ignored))
+	if (request->options.priority == 0 || CORE_MISTAKE(priority_ignored))
 		return false;
 	return rank(request) > 0 ? pass_all(queue, request) : pass_own(queue, request);
 }
@@ -356,7 +356,7 @@ void order_choose_turn(struct mutex *mutex)
 	struct queue *queue = &mutex_pending(mutex)->queue;
 	struct lock_request *first = queue_first(queue), *chosen = next_turn(mutex);
 
-	if (chosen == first || CORE_FAULT(turns_ignored))
+	if (chosen == first || CORE_MISTAKE(turns_ignored))
 		return;
 	chosen->position = first->position - 1;
 	TAILQ_REMOVE(&queue->requests, chosen, entry);
@@ -402,7 +402,7 @@ void order_note_grant(struct lock_request *request)
 		return;
 	user = order_user(request->mutex, request->credentials.uid, true);
 	user->was_served = true;
-	if (!CORE_FAULT(turn_not_ended)) {
+	if (!CORE_MISTAKE(turn_not_ended)) {
 		TAILQ_REMOVE(&queue->users, user, entry);
 		TAILQ_INSERT_TAIL(&queue->users, user, entry);
 	}

@@ -92,7 +92,7 @@ void request_answer(struct lock_request *request, enum outcome outcome)
 
 	assert(request->state == REQUEST_WAITING || request->state == REQUEST_WORKING);
 	if (request->state == REQUEST_WAITING) {
-		if (CORE_FAULT(queue_leak) && outcome == OUTCOME_CANCELLED && request->owner &&
+		if (CORE_MISTAKE(queue_leak) && outcome == OUTCOME_CANCELLED && request->owner &&
 		    !request->owner->gone)
 			return;
 		leave(request, outcome);
@@ -251,7 +251,7 @@ void mutex_refuse_unfit(struct mutex *mutex)
 	struct lock_request *request, *next;
 
 	order_update(mutex);
-	if (CORE_FAULT(unfit_waits_on))
+	if (CORE_MISTAKE(unfit_waits_on))
 		return;
 	for (request = queue_first(&mutex->pending->queue); request; request = next) {
 		const int64_t hold_ms = request_hold_ms(mutex, request),
@@ -282,7 +282,7 @@ struct lock_request *mutex_first_waiter(struct mutex *mutex)
 			order_choose_turn(mutex);
 			request = queue_first(&mutex->pending->queue);
 		}
-		if (!request->owner->gone || CORE_FAULT(dead_waiter_granted))
+		if (!request->owner->gone || CORE_MISTAKE(dead_waiter_granted))
 			return request;
 		request_answer(request, OUTCOME_CANCELLED);
 	}

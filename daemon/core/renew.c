@@ -67,7 +67,7 @@ static bool wants_extension(const struct slot *slot)
 	const struct claim *claim = &slot->claim;
 	const struct lock *lock;
 
-	if (CORE_FAULT(renewal_forgotten))
+	if (CORE_MISTAKE(renewal_forgotten))
 		return false;
 	/* The next waiter may get a lock under this claim, so keep its lease long enough. */
 	if (claim->internal && !claim->shared && slot->mutex->pending->queue.n > 0)
@@ -148,7 +148,7 @@ static int64_t check_due_us(const struct slot *slot)
 
 int64_t slot_renewal_due_us(const struct slot *slot)
 {
-	if (CORE_FAULT(check_skipped) ||
+	if (CORE_MISTAKE(check_skipped) ||
 	    (slot->mutex->table->stopping && slot->n_dead == slot->n_locks))
 		return CLOCK_NEVER;
 	/* An open comparison does not delay an EXTEND. An open EXTEND delays both. */
@@ -375,7 +375,7 @@ static void note_reply(struct slot *slot, struct task *task)
 	const struct store_op *op = &task->op;
 	struct lock *lock = slot->claim.shared ? NULL : TAILQ_FIRST(&slot->locks);
 
-	if (CORE_FAULT(renewal_counted_twice))
+	if (CORE_MISTAKE(renewal_counted_twice))
 		task->command.sent_us = mutex_now_us(mutex);
 	if (op->verb == STORE_EXTEND)
 		slot_note_extension(slot, task, lock, lock && lock->renew ? lock->lease.ttl_us : 0);
@@ -390,7 +390,7 @@ static void note_reply(struct slot *slot, struct task *task)
 		 * writer, and does not show that a writer waits on another host.
 		 */
 		slot->writer_elsewhere = slot->claim.shared && op->writer_waits && !op->writer_ms &&
-					 !CORE_FAULT(writer_ignored);
+					 !CORE_MISTAKE(writer_ignored);
 		slot->writer_announced = op->writer_ms > 0;
 		if (slot->claim.shared && op->verb == STORE_EXTEND)
 			mutex_note_success(mutex);
@@ -566,7 +566,7 @@ static void note_extend_reply(struct slot *slot, struct task *task)
 	if (slot->extension == task)
 		slot->extension = NULL;
 	slot_note_extension(slot, task, slot->claim.internal ? NULL : lock, op->ttl_ms * MS_US);
-	if (lock && next && !CORE_FAULT(shorter_extension_forgotten))
+	if (lock && next && !CORE_MISTAKE(shorter_extension_forgotten))
 		shorten(lock, requested_ttl_ms(lock, next));
 	/* The store does not answer, so the EXTENDs that wait for the next command fail, too. */
 	if (!op_is_answered(op))

@@ -209,7 +209,7 @@ void slot_drop_claim(struct slot *slot, bool gone)
 
 	if (!claim_stands(claim))
 		return;
-	if (CORE_FAULT(leftover_not_removed)) {
+	if (CORE_MISTAKE(leftover_not_removed)) {
 		claim->journal_cell = 0;
 	} else if (!gone) {
 		/* Delay the removal: a holder with a slow clock may still rely on its lease. */
@@ -248,7 +248,7 @@ void slot_note_settled(struct slot *slot, const struct store_op *op, int64_t sen
 	if (op->settled && table_trusts_settled(slot->mutex->table)) {
 		claim_note_settled(claim, sent_us);
 		claim->unsettled |= is_elsewhere;
-	} else if (CORE_FAULT(unsettled_trusted) && sent_us >= claim->unsettled_since_us) {
+	} else if (CORE_MISTAKE(unsettled_trusted) && sent_us >= claim->unsettled_since_us) {
 		claim->unsettled = false;
 	}
 }
@@ -309,7 +309,7 @@ void slot_submit(struct slot *slot)
 
 	op->done = replied;
 	if (op->fence.wanted) {
-		op->fence.floor = CORE_FAULT(fence_not_raised) ? 0 : slot->mutex->fence_seen;
+		op->fence.floor = CORE_MISTAKE(fence_not_raised) ? 0 : slot->mutex->fence_seen;
 		op->fence.origin = slot->mutex->fence_origin;
 	}
 	switch (op->verb) {
@@ -317,7 +317,7 @@ void slot_submit(struct slot *slot)
 		key_set_address(slot->key_set, op, 0);
 		if (op->slots.n) {
 			op->slots.limit = mutex_n_slots(slot->mutex);
-			if (CORE_FAULT(slots_never_fewer))
+			if (CORE_MISTAKE(slots_never_fewer))
 				op->slots.limit = op->slots.n;
 			op->slots.selected &= UINT64_MAX >> (64 - op->slots.limit);
 		}
@@ -325,9 +325,9 @@ void slot_submit(struct slot *slot)
 	case STORE_RELEASE:
 		/* If a lost ACQUIRE may have taken another slot, release the value in all slots. */
 		key_set_address(slot->key_set, op,
-				CORE_FAULT(slot_released_at_first) ? 1
-				: slot->claim.unsettled		   ? 0
-								   : slot->claim.slot_no);
+				CORE_MISTAKE(slot_released_at_first) ? 1
+				: slot->claim.unsettled		     ? 0
+								     : slot->claim.slot_no);
 		break;
 	case STORE_LOOK:
 		key_set_address(slot->key_set, op, 0);
@@ -451,17 +451,17 @@ void slot_fill_release(struct slot *slot)
 	op->unannounced = !mutex->section->settings.announce;
 	op->shared = slot->claim.shared;
 	strcpy(op->value, slot->claim.value);
-	if (left_us == 0 || CORE_FAULT(hold_forgotten))
+	if (left_us == 0 || CORE_MISTAKE(hold_forgotten))
 		return;
 	if (!*slot->next)
 		lock_string_make_rest(mutex->table->env.entropy, slot->next);
 	op->verb = STORE_REST;
 	strcpy(op->next, slot->next);
 	/* The rest must not end early if the store's clock is fast, so add the drift. */
-	op->ttl_ms =
-		(left_us + (CORE_FAULT(rest_cut_short) ? -left_us / 4 : lease_drift_us(left_us))) /
-			MS_US +
-		1;
+	op->ttl_ms = (left_us +
+		      (CORE_MISTAKE(rest_cut_short) ? -left_us / 4 : lease_drift_us(left_us))) /
+			     MS_US +
+		     1;
 }
 
 void slot_start_release(struct slot *slot)
@@ -477,9 +477,9 @@ void slot_start_release(struct slot *slot)
 	if (slot->release_request && slot->claim.internal && slot->main.op->verb == STORE_RELEASE)
 		strcpy(slot->next, slot->release_request->string);
 	slot_set_state(slot, MUTEX_RELEASING);
-	if (CORE_FAULT(release_answered_early))
+	if (CORE_MISTAKE(release_answered_early))
 		slot_answer_release(slot, OUTCOME_OK);
-	if (CORE_FAULT(claim_dropped_early))
+	if (CORE_MISTAKE(claim_dropped_early))
 		mutex_journal_drop(mutex, &slot->claim.journal_cell);
 	slot_submit(slot);
 }
@@ -494,7 +494,7 @@ int64_t lock_end_us(const struct lock *lock)
 int64_t lock_renewal_due_us(const struct lock *lock)
 {
 	if (!lock->renew || lock->dead || !lock->slot->claim.internal ||
-	    CORE_FAULT(renewal_forgotten))
+	    CORE_MISTAKE(renewal_forgotten))
 		return CLOCK_NEVER;
 	return lock->lease.from_us + lock->lease.ttl_us / 3;
 }
@@ -504,7 +504,7 @@ int64_t lock_notice_due_us(const struct lock *lock)
 	if (lock->expiring_sent || lock->dead || lock->unreported)
 		return CLOCK_NEVER;
 	return lock_end_us(lock) -
-	       lease_notice_us(&lock->lease) / (CORE_FAULT(expiring_sent_late) ? 2 : 1);
+	       lease_notice_us(&lock->lease) / (CORE_MISTAKE(expiring_sent_late) ? 2 : 1);
 }
 
 bool lock_is_to_stop(const struct lock *lock)
@@ -573,7 +573,7 @@ void lock_notify_lost(struct lock *lock, enum lost_reason reason)
 	if (lock->dead)
 		return;
 	lock->mutex->table->stats.lost[reason]++;
-	if (lock->acquirer && !lock->unreported && !CORE_FAULT(loss_not_reported))
+	if (lock->acquirer && !lock->unreported && !CORE_MISTAKE(loss_not_reported))
 		lock->acquirer->class->lost(lock->acquirer, lock, reason);
 }
 

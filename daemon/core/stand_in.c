@@ -108,7 +108,7 @@ void stand_in_leave(struct lock_request *waiter)
 	struct mutex *mutex = waiter->mutex;
 	struct stand_in *stand_in;
 
-	if (CORE_FAULT(keep_ignored))
+	if (CORE_MISTAKE(keep_ignored))
 		return;
 	stand_in =
 		stand_in_new(mutex, waiter, mutex_now_us(mutex) + waiter->options.keep_ms * MS_US);

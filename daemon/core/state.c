@@ -99,7 +99,7 @@ unsigned mutex_slot_limit(const struct mutex *mutex)
 {
 	const unsigned n_slots = mutex->section->settings.n_slots;
 
-	return n_slots < 2 || mutex->next_key_set || CORE_FAULT(slots_one_by_one) ? 1 : n_slots;
+	return n_slots < 2 || mutex->next_key_set || CORE_MISTAKE(slots_one_by_one) ? 1 : n_slots;
 }
 
 bool mutex_is_full(const struct mutex *mutex, const struct lock_request *request)

@@ -42,9 +42,9 @@ static void release_ownerless(struct lock *lock)
 /* Ends a lock whose owner or lease has ended before the client was told of the grant. */
 static void end_too_late(struct lock *lock)
 {
-	if (lock->owner->gone && !CORE_FAULT(dead_waiter_granted))
+	if (lock->owner->gone && !CORE_MISTAKE(dead_waiter_granted))
 		release_ownerless(lock);
-	else if (lock_left_us(lock) == 0 && !CORE_FAULT(late_reply_granted))
+	else if (lock_left_us(lock) == 0 && !CORE_MISTAKE(late_reply_granted))
 		mutex_step(lock->mutex, &(struct mutex_event){EVENT_LOCK_DUE, .lock = lock});
 }
 
@@ -431,7 +431,7 @@ static void release_again(struct timer *timer)
 void table_store_event(struct table *table, struct store *store, enum store_event event)
 {
 	if (event == STORE_EVENT_CHANGED && table->released.n > 0 &&
-	    !CORE_FAULT(released_trusted)) {
+	    !CORE_MISTAKE(released_trusted)) {
 		table->release_again = table->released.n;
 		timer_set(&table->timers, &table->again_timer,
 			  clock_now_us(table->env.clock) + AGAIN_AFTER_US);
@@ -479,7 +479,7 @@ int64_t table_tick(struct table *table)
 	const int64_t last_us = table->turned_us;
 
 	table->turned_us = now_us;
-	if (!CORE_FAULT(stopped_clock_trusted) || now_us <= last_us + SECOND_US)
+	if (!CORE_MISTAKE(stopped_clock_trusted) || now_us <= last_us + SECOND_US)
 		run_timers(table);
 	return now_us;
 }
@@ -515,7 +515,7 @@ static bool release_one(struct table *table, struct holder *holder)
 			table->ahead->changed(lock->mutex);
 		return true;
 	}
-	lock = CORE_FAULT(drop_forgets_lock) ? NULL : TAILQ_FIRST(&holder->owned);
+	lock = CORE_MISTAKE(drop_forgets_lock) ? NULL : TAILQ_FIRST(&holder->owned);
 	if (lock)
 		release_ownerless(lock);
 	return lock || take_linked(table, holder);

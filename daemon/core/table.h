@@ -17,7 +17,7 @@
  * Work on thousands of mutexes or requests is done in portions of this size, about 2 ms each.
  * Clients are answered between the portions.
  */
-#ifdef CORE_FAULTS
+#ifdef CORE_MISTAKES
 enum { TABLE_PORTION = 1 }; /* so that the simulation also postpones work */
 #else
 enum { TABLE_PORTION = 200 };

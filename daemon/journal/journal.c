@@ -12,7 +12,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "core/fault.h"
+#include "core/mistake.h"
 #include "journal/journal_v1.h"
 #include "journal/state_file.h"
 #include "util/alloc.h"
@@ -33,7 +33,7 @@ static uint32_t journal_claim(struct journal *journal, const struct mutex *mutex
 	char text[JOURNAL_TEXT_MAX];
 	uint32_t number;
 
-	if (DAEMON_FAULT(journal_claim_unwritten))
+	if (DAEMON_MISTAKE(journal_claim_unwritten))
 		return 0;
 	number = space_take(space);
 	if (!number)

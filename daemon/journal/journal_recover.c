@@ -7,7 +7,7 @@
 
 #include "core/adopt.h"
 #include "core/backlog.h"
-#include "core/fault.h"
+#include "core/mistake.h"
 #include "journal/journal.h"
 #include "util/alloc.h"
 #include "util/keyed_hash.h"
@@ -249,7 +249,7 @@ static void remove_cell(struct recovery *recovery, uint32_t cell)
 	if (!read_entry(recovery, cell, &entry)) {
 		journal->class->drop(journal, cell);
 		recovery->n_damaged++;
-	} else if (DAEMON_FAULT(journal_attempt_unread) && entry.state == JOURNAL_CLAIMED) {
+	} else if (DAEMON_MISTAKE(journal_attempt_unread) && entry.state == JOURNAL_CLAIMED) {
 		return;
 	} else if (entry.shared ? !note_handled(recovery, entry.value)
 				: is_handled(recovery, entry.value)) {

@@ -6,7 +6,7 @@
 
 #include <string.h>
 
-#include "core/fault.h"
+#include "core/mistake.h"
 #include "serve/call.h"
 #include "serve/look.h"
 #include "serve/owner.h"
@@ -20,12 +20,12 @@ static void answer_acquire(struct call *call, struct reply_writer *w)
 
 	reply_word(w, lock->string);
 	reply_option_number(w, OPTION_TTL,
-			    lock_left_us(lock) / MS_US * (DAEMON_FAULT(lease_told_long) ? 2 : 1));
+			    lock_left_us(lock) / MS_US * (DAEMON_MISTAKE(lease_told_long) ? 2 : 1));
 	if (lock->fence)
 		reply_option_number(w, OPTION_FENCE, lock->fence);
 	if (look_slot(lock))
 		reply_option_number(w, OPTION_SLOT,
-				    DAEMON_FAULT(slot_told_first) ? 1 : look_slot(lock));
+				    DAEMON_MISTAKE(slot_told_first) ? 1 : look_slot(lock));
 }
 
 static void answer_ok(struct call *call)

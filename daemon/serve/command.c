@@ -9,7 +9,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "core/fault.h"
+#include "core/mistake.h"
 #include "core/table.h"
 #include "proto/line.h"
 #include "proto/name.h"
@@ -209,12 +209,12 @@ static void take_options(struct lock_request *lock_request, const struct request
 {
 	lock_request->wait_us = wait_us(request);
 	lock_request->options = request->options;
-	lock_request->options.shared |= DAEMON_FAULT(mode_unread);
+	lock_request->options.shared |= DAEMON_MISTAKE(mode_unread);
 	if (!request_has(request, OPTION_RENEW))
 		lock_request->options.renew = settings->renew;
 	if (!request_has(request, OPTION_HOLD))
 		lock_request->options.hold_ms = -1;
-	if (lock_request->options.shared || DAEMON_FAULT(hold_unread))
+	if (lock_request->options.shared || DAEMON_MISTAKE(hold_unread))
 		lock_request->options.hold_ms = 0;
 }
 

@@ -11,7 +11,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "core/fault.h"
+#include "core/mistake.h"
 #include "core/table.h"
 #include "serve/passed.h"
 #include "serve/scheduler.h"
@@ -53,7 +53,7 @@ static void owner_end(struct owner *owner)
 	owner_unwatch(owner);
 	LIST_FOREACH (call, &owner->calls, owner_entry)
 		request_cancel(&call->request);
-	if (!DAEMON_FAULT(owner_locks_kept))
+	if (!DAEMON_MISTAKE(owner_locks_kept))
 		table_drop_holder(owner->server->table, &owner->holder);
 	owner_mark(owner);
 }

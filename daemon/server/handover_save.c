@@ -19,7 +19,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "core/fault.h"
+#include "core/mistake.h"
 #include "core/table_ahead.h"
 #include "journal/journal.h"
 #include "serve/answer.h"
@@ -331,7 +331,7 @@ static bool call_travels(const struct call *call, bool rehearse)
 {
 	if (rehearse && call->verb == VERB_WAIT)
 		return false;
-	if (DAEMON_FAULT(upgrade_waiter_dropped) && call->verb == VERB_ACQUIRE)
+	if (DAEMON_MISTAKE(upgrade_waiter_dropped) && call->verb == VERB_ACQUIRE)
 		return false;
 	return call->open || (call->verb == VERB_RELEASE && call->session->quit);
 }

@@ -360,7 +360,7 @@ static void cleanup_part(struct part *part)
 	if (part->waits)
 		return;
 	if ((!footprint || footprint_is_left_on(footprint, part)) &&
-	    !CORE_FAULT(quorum_undo_forgotten)) {
+	    !CORE_MISTAKE(quorum_undo_forgotten)) {
 		part_submit(part, &part->op);
 		return;
 	}

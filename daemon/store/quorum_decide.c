@@ -18,8 +18,9 @@ void quorum_raise_part(struct part *part)
 {
 	const struct store_op *op = &part->op;
 
-	if (CORE_FAULT(quorum_fence_unwritten) || part->busy || part->followed || !part->answered ||
-	    op->status != STORE_OK || (op->fence.value >= part->round->fence && !op->fence.is_new))
+	if (CORE_MISTAKE(quorum_fence_unwritten) || part->busy || part->followed ||
+	    !part->answered || op->status != STORE_OK ||
+	    (op->fence.value >= part->round->fence && !op->fence.is_new))
 		return;
 	quorum_submit_next(part, STORE_RAISE, 0);
 }
@@ -250,7 +251,7 @@ static void round_answer(struct round *round, enum store_status status)
 	op->text = status_is_answer(status) && op->kind != STORE_KIND_OTHER ? NULL : round->text;
 	if (op->verb == STORE_BREAK && status == STORE_OK)
 		op->broken = most_frequent_holder(round, 0);
-	op->leftover = is_left(round) && !CORE_FAULT(quorum_leftover_unnoted);
+	op->leftover = is_left(round) && !CORE_MISTAKE(quorum_leftover_unnoted);
 	quorum->store.refuses = refusal(quorum);
 	count_answer(round, status);
 	op->done(op);
@@ -342,7 +343,7 @@ static void decide_taken(struct round *round)
 		 * is over.
 		 */
 		if (n_old > 0 && n_old < need && round_n_open(round) > 0 && !round->hurried &&
-		    !CORE_FAULT(quorum_counters_unawaited))
+		    !CORE_MISTAKE(quorum_counters_unawaited))
 			return;
 		for (unsigned i = 0; i < round->quorum->n; i++)
 			round->fence = max_us(round->fence, round->parts[i].op.fence.value);
@@ -351,7 +352,7 @@ static void decide_taken(struct round *round)
 			quorum_raise_part(&round->parts[i]);
 	}
 	if (round->ask.fence.wanted && n_raised(round, false) < need &&
-	    !CORE_FAULT(quorum_fence_unwritten)) {
+	    !CORE_MISTAKE(quorum_fence_unwritten)) {
 		if (n_raised(round, true) >= need && !round->over)
 			return;
 		/* The lock can't be granted, since too few members have got the fence. */

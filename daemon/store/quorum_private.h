@@ -12,7 +12,7 @@
  */
 #include "store/quorum.h"
 
-#include "core/fault.h"
+#include "core/mistake.h"
 #include "core/timer.h"
 #include "store/slots.h"
 #include "util/alloc.h"
@@ -116,7 +116,7 @@ static inline struct quorum *quorum_of(struct store *store)
 
 static inline unsigned majority(const struct quorum *quorum)
 {
-	return quorum->n / 2 + !CORE_FAULT(quorum_half_is_enough);
+	return quorum->n / 2 + !CORE_MISTAKE(quorum_half_is_enough);
 }
 
 /* Return: how many members may fail while a majority is left. */

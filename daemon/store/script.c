@@ -72,7 +72,7 @@
 
 #include "proto/name.h"
 
-#include "core/fault.h"
+#include "core/mistake.h"
 #include "store/slots.h"
 #include "util/alloc.h"
 
@@ -218,7 +218,7 @@ static enum script_id add_shared(struct words *words, const struct store_op *op,
 		add_want(words, op, caller);
 		return SCRIPT_JOIN;
 	case STORE_RELEASE:
-		add(words, DAEMON_FAULT(store_member_left) ? "" : STORE_MARKER, "");
+		add(words, DAEMON_MISTAKE(store_member_left) ? "" : STORE_MARKER, "");
 		add_free(words, op, caller);
 		return SCRIPT_LEAVE;
 	default: /* EXTEND, CHECK */
@@ -295,7 +295,7 @@ static enum script_id add_acquire(struct words *words, const struct store_op *op
 		add_number(words, op->slots.limit);
 	}
 	add(words, op->value, "");
-	add_number(words, DAEMON_FAULT(store_lease_cut) ? op->ttl_ms / 10 : op->ttl_ms);
+	add_number(words, DAEMON_MISTAKE(store_lease_cut) ? op->ttl_ms / 10 : op->ttl_ms);
 	if (id == SCRIPT_ACQUIRE_WRITER) {
 		add(words, STORE_MARKER, "");
 		add_number(words, op->writer_ms);
@@ -332,13 +332,13 @@ static enum script_id add_exclusive(struct words *words, const struct store_op *
 		return slots.n > 1 ? SCRIPT_RELEASE_SLOT : SCRIPT_RELEASE;
 	case STORE_EXTEND:
 		add(words, op->value, "");
-		add_number(words, DAEMON_FAULT(store_renewal_cut) ? op->ttl_ms / 10 : op->ttl_ms);
+		add_number(words, DAEMON_MISTAKE(store_renewal_cut) ? op->ttl_ms / 10 : op->ttl_ms);
 		add_channel(words, op, caller);
 		return SCRIPT_EXTEND;
 	case STORE_REST:
 		add(words, op->value, "");
 		add(words, op->next, "");
-		add_number(words, DAEMON_FAULT(store_rest_cut) ? op->ttl_ms / 10 : op->ttl_ms);
+		add_number(words, DAEMON_MISTAKE(store_rest_cut) ? op->ttl_ms / 10 : op->ttl_ms);
 		add_want(words, op, caller);
 		return SCRIPT_REST;
 	case STORE_RAISE:

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "core/fault.h"
+#include "core/mistake.h"
 #include "store/script.h"
 #include "store/slots.h"
 
@@ -201,7 +201,7 @@ static bool script_read_fence(struct store_op *op, const redisReply *reply)
 	    !reply_flag(reply, new_at, &op->fence.is_new))
 		return false;
 	op->fence.value -=
-		DAEMON_FAULT(store_fence_old) && op->verb == STORE_REPLACE ? 1000000000 : 0;
+		DAEMON_MISTAKE(store_fence_old) && op->verb == STORE_REPLACE ? 1000000000 : 0;
 	return true;
 }
 

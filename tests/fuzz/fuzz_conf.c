@@ -50,15 +50,15 @@ static void count_fault(void *arg, const char *file, int line, const char *text)
 /* Return: NULL if there were faults */
 static struct conf *load(const char *text, size_t len)
 {
-	unsigned n_faults = 0;
+	unsigned n_errors = 0;
 	struct conf *conf;
 	char path[64];
 	int fd = memfd_create("conf", MFD_CLOEXEC);
 
 	CHECK(fd >= 0 && write(fd, text, len) == (ssize_t)len);
 	snprintf(path, sizeof(path), "/proc/self/fd/%d", fd);
-	conf = conf_load(path, count_fault, &n_faults);
-	CHECK((conf == NULL) == (n_faults > 0));
+	conf = conf_load(path, count_fault, &n_errors);
+	CHECK((conf == NULL) == (n_errors > 0));
 	close(fd);
 	return conf;
 }

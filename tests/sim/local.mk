@@ -2,7 +2,7 @@
 # The core a second time, with its deliberate mistakes, and a world to run it in.
 check_LIBRARIES += tests/sim/libfaultycore.a
 tests_sim_libfaultycore_a_SOURCES = $(core_sources)
-tests_sim_libfaultycore_a_CPPFLAGS = $(AM_CPPFLAGS) -DCORE_FAULTS
+tests_sim_libfaultycore_a_CPPFLAGS = $(AM_CPPFLAGS) -DCORE_MISTAKES
 
 check_PROGRAMS += tests/sim/sim
 tests_sim_sim_SOURCES = \
@@ -37,7 +37,7 @@ tests_sim_sim_SOURCES = \
 	tests/sim/upgrade.c \
 	tests/sim/world.c \
 	tests/sim/world.h
-tests_sim_sim_CPPFLAGS = $(AM_CPPFLAGS) -DCORE_FAULTS -I$(srcdir)/tests/sim
+tests_sim_sim_CPPFLAGS = $(AM_CPPFLAGS) -DCORE_MISTAKES -I$(srcdir)/tests/sim
 tests_sim_sim_LDADD = tests/sim/libfaultycore.a daemon/util/libutil.a proto/libproto.a $(LIBSYSTEMD_LIBS)
-TESTS += tests/sim/seeds.sh tests/sim/faults.sh
-EXTRA_DIST += tests/sim/seeds.sh tests/sim/faults.sh
+TESTS += tests/sim/seeds.sh tests/sim/mistakes.sh
+EXTRA_DIST += tests/sim/seeds.sh tests/sim/mistakes.sh

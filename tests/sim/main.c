@@ -12,18 +12,18 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "core/fault.h"
+#include "core/mistake.h"
 #include "world.h"
 
-enum core_fault core_fault_on = CORE_FAULT_none;
+enum core_mistake core_mistake_on = CORE_MISTAKE_none;
 
 static const struct {
 	const char *name, *text;
 } faults[] = {
 	{"none", "nothing is done wrong"},
-#define FAULT(name, text) {#name, text},
-#include "core/faults.def"
-#undef FAULT
+#define MISTAKE(name, text) {#name, text},
+#include "core/mistakes.def"
+#undef MISTAKE
 };
 
 static struct world world;
@@ -64,9 +64,9 @@ static uint64_t number(const char *text)
 
 static void set_fault(const char *name)
 {
-	for (size_t i = 0; i < N_CORE_FAULTS; i++) {
+	for (size_t i = 0; i < N_CORE_MISTAKES; i++) {
 		if (!strcmp(faults[i].name, name)) {
-			core_fault_on = (enum core_fault)i;
+			core_mistake_on = (enum core_mistake)i;
 			return;
 		}
 	}
@@ -126,7 +126,7 @@ int main(int argc, char **argv)
 			world.verbose = true;
 			break;
 		case 'l':
-			for (size_t i = 1; i < N_CORE_FAULTS; i++)
+			for (size_t i = 1; i < N_CORE_MISTAKES; i++)
 				printf("%-24s %s\n", faults[i].name, faults[i].text);
 			return 0;
 		case 'h':

@@ -23,7 +23,7 @@ EXTRA_DIST += \
 	tests/torture/timeline.py \
 	tests/torture/worker
 
-# The daemon once more, with the deliberate mistakes of daemon/core/faults_outside.def that the
+# The daemon once more, with the deliberate mistakes of daemon/core/mistakes_outside.def that the
 # torture has to notice. Built by faults.sh only.
 EXTRA_PROGRAMS += tests/torture/faultyd
 tests_torture_faultyd_SOURCES = \
@@ -32,8 +32,8 @@ tests_torture_faultyd_SOURCES = \
 	$(daemon_serve_libserve_a_SOURCES) \
 	$(daemon_server_libserver_a_SOURCES) \
 	$(daemon_store_libstore_a_SOURCES) \
-	tests/torture/fault_on.c
-tests_torture_faultyd_CPPFLAGS = $(daemon_redmutexd_CPPFLAGS) -DDAEMON_FAULTS
+	tests/torture/mistake_on.c
+tests_torture_faultyd_CPPFLAGS = $(daemon_redmutexd_CPPFLAGS) -DDAEMON_MISTAKES
 tests_torture_faultyd_LDADD = $(daemon_libs)
 CLEANFILES += tests/torture/faultyd
-EXTRA_DIST += tests/torture/faults.sh
+EXTRA_DIST += tests/torture/mistakes.sh

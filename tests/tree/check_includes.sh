@@ -67,7 +67,7 @@ order_of()
 	case $1 in
 	core)
 		# plain data with functions of its own, and the contract with stores
-		echo clock fault lock_string timer lease claim fairness spread keys store command holder
+		echo clock mistake lock_string timer lease claim fairness spread keys store command holder
 		echo ledger backlog ahead section sections lock_request view stats env released
 		# what is known of mutexes
 		echo state

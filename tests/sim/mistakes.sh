@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: MIT
-# Checks that the simulation notices each deliberate mistake in daemon/core/faults.def.
+# Checks that the simulation notices each deliberate mistake in daemon/core/mistakes.def.
 sim=${SIM:-tests/sim/sim}
 n=0 missed=0
 for fault in $("$sim" --list-faults | cut -d' ' -f1); do

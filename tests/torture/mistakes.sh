@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: MIT
 #
-# Checks that the torture test notices the deliberate mistakes of daemon/core/faults_outside.def, or only those that
+# Checks that the torture test notices the deliberate mistakes of daemon/core/mistakes_outside.def, or only those that
 # are named. Run it in a build directory. Each mistake takes ten minutes at most.
 set -uo pipefail
 here=$(dirname "$0")
@@ -10,7 +10,7 @@ missed=0
 make -s tests/torture/client tests/torture/faultyd || exit 1
 faults=("$@")
 [ $# -gt 0 ] ||
-	mapfile -t faults < <(sed -nE 's/^FAULT\(([a-z_]+),.*/\1/p' "$here/../../daemon/core/faults_outside.def")
+	mapfile -t faults < <(sed -nE 's/^MISTAKE\(([a-z_]+),.*/\1/p' "$here/../../daemon/core/mistakes_outside.def")
 for fault in "${faults[@]}"; do
 	from=$SECONDS
 	said=$(REDMUTEXD_FAULT=$fault REDMUTEXD=$PWD/tests/torture/faultyd \

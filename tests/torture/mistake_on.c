@@ -6,27 +6,27 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "core/fault.h"
+#include "core/mistake.h"
 
-enum daemon_fault daemon_fault_on = DAEMON_FAULT_none;
+enum daemon_mistake daemon_mistake_on = DAEMON_MISTAKE_none;
 
 static const char *const names[] = {
 	"none",
-#define FAULT(name, text) #name,
-#include "core/faults_outside.def"
-#undef FAULT
+#define MISTAKE(name, text) #name,
+#include "core/mistakes_outside.def"
+#undef MISTAKE
 };
 
 __attribute__((constructor)) static void switch_fault_on(void)
 {
 	const char *name = getenv("REDMUTEXD_FAULT");
 
-	for (int i = 0; name && i < N_DAEMON_FAULTS; i++) {
+	for (int i = 0; name && i < N_DAEMON_MISTAKES; i++) {
 		if (strcmp(names[i], name) == 0) {
-			daemon_fault_on = (enum daemon_fault)i;
+			daemon_mistake_on = (enum daemon_mistake)i;
 			return;
 		}
 	}
-	fprintf(stderr, "REDMUTEXD_FAULT names no fault of daemon/core/faults_outside.def\n");
+	fprintf(stderr, "REDMUTEXD_FAULT names no fault of daemon/core/mistakes_outside.def\n");
 	exit(64);
 }
