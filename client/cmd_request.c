@@ -106,7 +106,7 @@ int cmd_acquire(void)
 }
 
 /* Return: the lock string from the argument, stdin or REDMUTEX_LOCK, without spaces and quotes. */
-static const char *read_lock_string(void)
+static const char *read_token(void)
 {
 	static const char around[] = " \t\r\n\"'";
 	static char word[256];
@@ -133,7 +133,7 @@ static const char *read_lock_string(void)
 int cmd_change_lock(void)
 {
 	const bool releases = strcmp(cmd.sub->name, "release") == 0;
-	const char *lock = read_lock_string(), *text = request.text;
+	const char *lock = read_token(), *text = request.text;
 
 	cmd_connect(false);
 	cmd_sent(&request, releases ? redmutex_release_async(cmd.rm, cmd.name, lock, cmd_on_answer,
@@ -142,7 +142,7 @@ int cmd_change_lock(void)
 							    cmd_on_answer, &request, NULL));
 	if (cmd_await(&request) == REDMUTEX_ETIMEDOUT)
 		text = "the daemon does not answer, and carries this out when it goes on";
-	else if (request.error == REDMUTEX_EUNLOCK_FAIL && is_lock_string(lock))
+	else if (request.error == REDMUTEX_EUNLOCK_FAIL && is_token(lock))
 		text = "that lock is not held: it is over, or the string is that of another mutex";
 	else if (request.error == REDMUTEX_EUNLOCK_FAIL)
 		text = "that is no lock string: expected the one that acquire printed";

@@ -100,9 +100,9 @@ size_t note_fitting(const char *text)
 	}
 }
 
-bool is_lock_string(const char *text)
+bool is_token(const char *text)
 {
-	return lock_string_valid(span_of(text));
+	return token_valid(span_of(text));
 }
 
 /* ------------------------------------------------------------------ odd characters */

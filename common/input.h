@@ -24,7 +24,7 @@ bool duration_parse(const char *text, int64_t *us);
 size_t note_fitting(const char *text);
 
 /* Does the text have the form of a lock string? */
-bool is_lock_string(const char *text);
+bool is_token(const char *text);
 
 /* One character of a text in UTF-8. */
 struct character {

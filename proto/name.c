@@ -93,7 +93,7 @@ bool tag_valid(struct span tag)
 	return tag.len >= 1 && tag.len <= PROTO_TAG_MAX && span_is(tag, CHAR_TAG);
 }
 
-bool lock_string_valid(struct span lock)
+bool token_valid(struct span lock)
 {
 	if (lock.len != PROTO_LOCK_LEN || lock.at[PROTO_LOCK_LEN - 1] != '=')
 		return false;

@@ -24,7 +24,7 @@ bool name_decode(struct span *word, char room[PROTO_NAME_MAX + 1]);
 bool tag_valid(struct span tag);
 
 /* PROTO_LOCK_LEN characters of standard base64 that decode to 32 bytes. */
-bool lock_string_valid(struct span lock);
+bool token_valid(struct span lock);
 
 /*
  * number_parse - an unsigned decimal number, digits only, no sign, no space

@@ -166,7 +166,7 @@ static void start_attempt(struct mutex *mutex, bool looked)
 	}
 	assert(!claim_stands(&slot->claim) && !slot->n_locks);
 	slot->key_set = key_set_ref(mutex->key_set);
-	lock_string_make(mutex->table->env.entropy, slot->claim.value);
+	token_make(mutex->table->env.entropy, slot->claim.value);
 	slot->claim.shared = request->options.shared;
 	slot->claim.internal = request->options.shared || settings_want_internal(settings);
 	if (mutex->pending->wait.state == MUTEX_YIELDING)

@@ -9,14 +9,14 @@
 #include <stdint.h>
 
 #include "core/lease.h"
-#include "core/lock_string.h"
+#include "core/token.h"
 
 /* Clients see the fence claim.fence * FENCE_STEP + claim.passes_in_lease. */
 #define FENCE_STEP 1024
 
 struct claim {
-	char value[LOCK_STRING_SIZE]; /* empty: there is no claim */
-	bool shared;		      /* value is a member of a shared lock */
+	char value[TOKEN_SIZE]; /* empty: there is no claim */
+	bool shared;		/* value is a member of a shared lock */
 	/* No client knows the value: locks under the claim have strings of their own. */
 	bool internal;
 	bool unsettled; /* a late command may store the value again after it was removed */

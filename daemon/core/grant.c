@@ -38,7 +38,7 @@ static void grant(struct slot *slot, struct lock_request *request, const struct 
 	struct lock *lock = xcalloc(1, sizeof(*lock));
 
 	if (slot->claim.internal)
-		lock_string_make(table->env.entropy, lock->string);
+		token_make(table->env.entropy, lock->string);
 	else
 		strcpy(lock->string, slot->claim.value);
 	lock->fence = client_fence(slot);
@@ -574,7 +574,7 @@ void lock_release(struct mutex *mutex, struct lock_request *request)
 			notify_released(lock, request);
 			slot_release_lock(lock, request);
 		}
-	} else if (strlen(request->string) != LOCK_STRING_LEN ||
+	} else if (strlen(request->string) != TOKEN_LEN ||
 		   settings_want_internal(&mutex->section->settings) ||
 		   mutex_find_slot(mutex, request->string) ||
 		   cleanup_knows_revoked(mutex, request->string)) {

@@ -12,8 +12,8 @@
 #include <sys/types.h>
 
 #include "core/lease.h"
-#include "core/lock_string.h"
 #include "core/timer.h"
+#include "core/token.h"
 
 struct lock_request;
 struct holder;
@@ -81,7 +81,7 @@ struct credentials {
 struct lock {
 	struct mutex *mutex;
 	struct slot *slot; /* the slot under whose claim it was granted */
-	char string[LOCK_STRING_SIZE];
+	char string[TOKEN_SIZE];
 	bool renew;
 	/* The holder was told that the lock is about to end, and no renewal has succeeded since. */
 	bool expiring_sent;

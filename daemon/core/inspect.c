@@ -437,7 +437,7 @@ static void cleanup_broken(struct task *task)
 	const char *broken = task->op.broken;
 	struct claim claim = {0};
 
-	if (!task->op.leftover || !broken || strlen(broken) != LOCK_STRING_LEN ||
+	if (!task->op.leftover || !broken || strlen(broken) != TOKEN_LEN ||
 	    !task_is_at_current_keys(task) || mutex_find_slot(mutex, broken))
 		return;
 	/* BREAK does not report the values of a shared lock: the holders' daemons remove them. */

@@ -7,7 +7,7 @@
 
 #include "core/kept.h"
 
-#include "core/stand_in.h"
+#include "core/placeholder.h"
 #include "core/task.h"
 
 #define TIME(type, member, key) RECORD_NUMBER(type, member, key, 0, TIME_MAX, 0)
@@ -142,11 +142,11 @@ const struct record_row waiter_rows[] = {
 	RECORD_ROWS_END,
 };
 
-const struct record_row stand_in_rows[] = {
-	RECORD_PART(struct stand_in, request, waiter_rows),
-	RECORD_TEXT(struct stand_in, string, "string"),
-	TIME(struct stand_in, until_us, "until_us"),
-	/* No row: timer, entry. stand_in_restore() sets these members. */
+const struct record_row placeholder_rows[] = {
+	RECORD_PART(struct placeholder, request, waiter_rows),
+	RECORD_TEXT(struct placeholder, string, "string"),
+	TIME(struct placeholder, until_us, "until_us"),
+	/* No row: timer, entry. placeholder_restore() sets these members. */
 	RECORD_ROWS_END,
 };
 
@@ -164,7 +164,7 @@ static const struct record_row queue_rows[] = {
 	 * No row: requests, tries, n, n_tries, alone, last_position, is_reordered. The queue is
 	 * filled again from the records of its requests.
 	 */
-	/* No row: users, stand_ins, passed, n_passed. save_order() writes their records. */
+	/* No row: users, placeholders, passed, n_passed. save_order() writes their records. */
 	RECORD_ROWS_END,
 };
 

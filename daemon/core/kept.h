@@ -16,7 +16,7 @@ extern const struct record_row lock_rows[];
 extern const struct record_row slot_rows[];
 extern const struct record_row task_rows[];
 extern const struct record_row waiter_rows[];
-extern const struct record_row stand_in_rows[];
+extern const struct record_row placeholder_rows[];
 extern const struct record_row pending_rows[]; /* only of mutexes that have pending work */
 extern const struct record_row mutex_rows[];
 extern const struct record_row table_stats_rows[];

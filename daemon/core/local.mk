@@ -37,8 +37,8 @@ core_sources = \
 	daemon/core/lease.h \
 	daemon/core/ledger.h \
 	daemon/core/lock_request.h \
-	daemon/core/lock_string.c \
-	daemon/core/lock_string.h \
+	daemon/core/token.c \
+	daemon/core/token.h \
 	daemon/core/mutex.c \
 	daemon/core/mutex.h \
 	daemon/core/order.c \
@@ -57,8 +57,8 @@ core_sources = \
 	daemon/core/slot.c \
 	daemon/core/slot.h \
 	daemon/core/spread.h \
-	daemon/core/stand_in.c \
-	daemon/core/stand_in.h \
+	daemon/core/placeholder.c \
+	daemon/core/placeholder.h \
 	daemon/core/state.c \
 	daemon/core/state.h \
 	daemon/core/stats.h \

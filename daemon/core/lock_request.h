@@ -66,10 +66,10 @@ struct lock_request {
 	int64_t wait_us; /* ACQUIRE, WAIT: 0: answer at once; CLOCK_NEVER: wait for ever */
 	/* ACQUIRE; `renew` is ignored for HOLDER_NOBODY. EXTEND and RELEASE use `ttl_ms`. */
 	struct lock_options options;
-	bool may_overtake;	       /* ACQUIRE: its priority may overtake other users, too */
-	const char *note;	       /* ACQUIRE: text for INFO; NULL: none */
-	const char *announce;	       /* ACQUIRE: tells other hosts who has the lock; NULL: none */
-	char string[LOCK_STRING_SIZE]; /* RELEASE, EXTEND: names the lock */
+	bool may_overtake;	 /* ACQUIRE: its priority may overtake other users, too */
+	const char *note;	 /* ACQUIRE: text for INFO; NULL: none */
+	const char *announce;	 /* ACQUIRE: tells other hosts who has the lock; NULL: none */
+	char string[TOKEN_SIZE]; /* RELEASE, EXTEND: names the lock */
 	/*
 	 * RELEASE: the client's next ACQUIRE follows at once, so keep the claim for it. `ttl_ms` is
 	 * the lease that this ACQUIRE will ask for.
@@ -113,7 +113,7 @@ struct lock_request {
 	struct timer timer;
 	bool is_charged;	 /* the request counts as an open command, see ledger.h */
 	bool is_pinned;		 /* it is due to be served: no request may overtake it */
-	bool is_stand_in;	 /* it belongs to a struct stand_in, and to no client */
+	bool is_placeholder;	 /* it belongs to a struct placeholder, and to no client */
 	struct queue_user *user; /* its user, with turns = users (order.h); NULL: needs no turn */
 	/* Link in the queue or in a task's list, later in the table's list of answers. */
 	TAILQ_ENTRY(lock_request) entry;

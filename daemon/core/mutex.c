@@ -245,7 +245,7 @@ static void retry(struct slot *slot)
 			return;
 		}
 		if (CORE_MISTAKE(acquire_string_renewed)) {
-			lock_string_make(mutex->table->env.entropy, slot->claim.value);
+			token_make(mutex->table->env.entropy, slot->claim.value);
 			strcpy(slot->main.op->value, slot->claim.value);
 		}
 		slot->main.op->acquire.plain = false;

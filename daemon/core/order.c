@@ -441,7 +441,7 @@ const struct lock_request **order_line_up(const struct mutex *mutex)
 			line[queue->n_passed + n++] = request;
 	line_up_turns(queue, line + queue->n_passed, n);
 	/* The passed-over stand-ins come after the first waiter that is no stand-in. */
-	for (n = 0; n < queue->n && (n == 0 || line[n - 1]->is_stand_in); n++)
+	for (n = 0; n < queue->n && (n == 0 || line[n - 1]->is_placeholder); n++)
 		line[n] = line[queue->n_passed + n];
 	TAILQ_FOREACH (request, &queue->passed, entry)
 		line[n++] = request;

@@ -9,7 +9,7 @@
  *			waiters of a lower rank.
  *	turns		With turns = users, the next user is the one with the fewest slots,
  *			and among equals the one whose last grant is oldest.
- *	kept places	See stand_in.h.
+ *	kept places	See placeholder.h.
  *
  * The rest of the core serves the head of queue->requests. Appending and removing a request take
  * constant time, and choosing a turn takes O(users). Functions that put a request into the middle

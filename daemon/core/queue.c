@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "core/stand_in.h"
+#include "core/placeholder.h"
 #include "util/alloc.h"
 
 bool queue_refuse_new(struct lock_request *request)
@@ -22,7 +22,7 @@ bool queue_refuse_new(struct lock_request *request)
 
 	if (rival && rival->options.newest > request->options.newest)
 		request_answer(request, OUTCOME_SUPERSEDED);
-	else if (n >= mutex->section->settings.max_waiters && !rival && !stand_in_find(request))
+	else if (n >= mutex->section->settings.max_waiters && !rival && !placeholder_find(request))
 		request_answer_text(request, OUTCOME_LIMIT, "max_waiters: %u already wait for %s",
 				    n, mutex->name);
 	return request->state == REQUEST_ANSWERED;
@@ -31,13 +31,13 @@ bool queue_refuse_new(struct lock_request *request)
 struct lock *queue_join(struct lock_request *request, uint32_t round)
 {
 	struct lock_request *older = order_newest(request);
-	struct stand_in *stand_in = stand_in_find(request);
+	struct placeholder *placeholder = placeholder_find(request);
 	struct lock *kept = NULL;
 
 	request->round = round;
 	request->queued_us = older ? older->queued_us : request->arrived_us;
-	if (stand_in)
-		kept = stand_in_relieve(stand_in, request);
+	if (placeholder)
+		kept = placeholder_relieve(placeholder, request);
 	else if (older)
 		order_add_at(request, older);
 	else
@@ -63,10 +63,10 @@ static void leave(struct lock_request *request, enum outcome outcome)
 		order_note_grant(request);
 	else if (request->options.keep_ms &&
 		 (outcome == OUTCOME_CANCELLED || outcome == OUTCOME_ALREADY_LOCKED))
-		stand_in_leave(request);
+		placeholder_leave(request);
 	order_remove(request);
-	if (pending->queue.n_passed > 0 && outcome == OUTCOME_OK && !request->is_stand_in)
-		stand_ins_requeue(request->mutex);
+	if (pending->queue.n_passed > 0 && outcome == OUTCOME_OK && !request->is_placeholder)
+		placeholders_requeue(request->mutex);
 }
 
 /* Ends the charge for the request. A lock that it got is charged separately. */
@@ -97,8 +97,8 @@ void request_answer(struct lock_request *request, enum outcome outcome)
 			return;
 		leave(request, outcome);
 	}
-	if (request->is_stand_in) {
-		stand_in_answered(request, outcome);
+	if (request->is_placeholder) {
+		placeholder_answered(request, outcome);
 		return;
 	}
 	settle_account(request);
@@ -241,7 +241,7 @@ void mutex_refuse_waiters(struct mutex *mutex, enum outcome outcome)
 		request_refuse(request, outcome);
 	while ((request = TAILQ_FIRST(&mutex->pending->onlookers)))
 		request_refuse(request, outcome);
-	stand_ins_free(mutex);
+	placeholders_free(mutex);
 	order_update(mutex);
 }
 

@@ -241,7 +241,7 @@ void slot_note_settled(struct slot *slot, const struct store_op *op, int64_t sen
 	/* May a lost ACQUIRE have taken another slot? Only an answer about all slots can tell. */
 	const bool is_elsewhere =
 		claim->unsettled && !claim->shared && slot->key_set->n_keys > 1 &&
-		!(op->slots.n && op_is_answered(op) && lock_string_equal(op->value, claim->value));
+		!(op->slots.n && op_is_answered(op) && token_equal(op->value, claim->value));
 
 	if (!claim->late_ttl_ms && !claim->unsettled)
 		return;
@@ -388,7 +388,7 @@ void slot_start_replace(struct slot *slot)
 	struct mutex *mutex = slot->mutex;
 
 	assert(claim_stands(&slot->claim) && !slot->n_locks);
-	lock_string_make(mutex->table->env.entropy, slot->next);
+	token_make(mutex->table->env.entropy, slot->next);
 	slot->next_journal_cell = mutex_journal_claim(mutex, slot->next, false);
 	slot->next_internal = settings_want_internal(&mutex->section->settings);
 	slot->reacquired_soon = false;
@@ -454,7 +454,7 @@ void slot_fill_release(struct slot *slot)
 	if (left_us == 0 || CORE_MISTAKE(hold_forgotten))
 		return;
 	if (!*slot->next)
-		lock_string_make_rest(mutex->table->env.entropy, slot->next);
+		token_make_rest(mutex->table->env.entropy, slot->next);
 	op->verb = STORE_REST;
 	strcpy(op->next, slot->next);
 	/* The rest must not end early if the store's clock is fast, so add the drift. */
@@ -603,8 +603,7 @@ void slot_add_lock(struct slot *slot, struct lock *lock, struct holder *owner,
 	if (lock->shared) {
 		lock->index = xcalloc(1, sizeof(*lock->index));
 		lock->index->lock = lock;
-		HASH_ADD_KEYPTR(hh, mutex->shared_locks, lock->string, LOCK_STRING_LEN,
-				lock->index);
+		HASH_ADD_KEYPTR(hh, mutex->shared_locks, lock->string, TOKEN_LEN, lock->index);
 	}
 	lock_tie(lock, owner, acquirer);
 	table_charge_lock(mutex->table, &lock->credentials, owner);

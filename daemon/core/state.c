@@ -119,8 +119,8 @@ struct slot *mutex_find_slot(const struct mutex *mutex, const char *value)
 	struct slot *slot;
 
 	TAILQ_FOREACH (slot, &mutex->slots, entry)
-		if (slot->state != MUTEX_FREE && (lock_string_equal(slot->claim.value, value) ||
-						  lock_string_equal(slot->next, value)))
+		if (slot->state != MUTEX_FREE &&
+		    (token_equal(slot->claim.value, value) || token_equal(slot->next, value)))
 			return slot;
 	return NULL;
 }
@@ -180,14 +180,14 @@ struct lock *mutex_lock_of(const struct mutex *mutex, const char *string)
 	struct slot *slot;
 	struct lock *lock;
 
-	if (mutex->shared_locks && strlen(string) == LOCK_STRING_LEN) {
-		HASH_FIND(hh, mutex->shared_locks, string, LOCK_STRING_LEN, shared);
+	if (mutex->shared_locks && strlen(string) == TOKEN_LEN) {
+		HASH_FIND(hh, mutex->shared_locks, string, TOKEN_LEN, shared);
 		if (shared)
 			return shared->lock;
 	}
 	TAILQ_FOREACH (slot, &mutex->slots, entry) {
 		lock = TAILQ_FIRST(&slot->locks);
-		if (lock && !lock->shared && lock_string_equal(lock->string, string))
+		if (lock && !lock->shared && token_equal(lock->string, string))
 			return lock;
 	}
 	return NULL;
@@ -219,7 +219,7 @@ struct pending *pending_begin(struct mutex *mutex)
 	TAILQ_INIT(&pending->queue.tries);
 	TAILQ_INIT(&pending->queue.alone);
 	TAILQ_INIT(&pending->queue.users);
-	TAILQ_INIT(&pending->queue.stand_ins);
+	TAILQ_INIT(&pending->queue.placeholders);
 	TAILQ_INIT(&pending->queue.passed);
 	TAILQ_INIT(&pending->onlookers);
 	TAILQ_INIT(&pending->tasks);

@@ -29,11 +29,11 @@ struct queue {
 	struct request_list tries;    /* requests with wait=0, linked by try_entry */
 	struct request_list alone;    /* requests for exclusive mode, linked by alone_entry */
 	unsigned n, n_tries;
-	int64_t last_position;		  /* the highest request->position so far */
-	bool is_reordered;		  /* the first request may not be the oldest */
-	TAILQ_HEAD(, queue_user) users;	  /* owned; oldest grant first, see order.h */
-	TAILQ_HEAD(, stand_in) stand_ins; /* owned; they keep places, see stand_in.h */
-	struct request_list passed;	  /* stand-ins that were passed over; not in `n` */
+	int64_t last_position;			/* the highest request->position so far */
+	bool is_reordered;			/* the first request may not be the oldest */
+	TAILQ_HEAD(, queue_user) users;		/* owned; oldest grant first, see order.h */
+	TAILQ_HEAD(, placeholder) placeholders; /* owned; they keep places, see placeholder.h */
+	struct request_list passed;		/* stand-ins that were passed over; not in `n` */
 	unsigned n_passed;
 	int64_t served_queued_us; /* the latest queued_us of the requests that got a lock */
 	/*
@@ -62,7 +62,7 @@ struct slot {
 	 * the lock string that the client has released, so that a second RELEASE of this string
 	 * fails.
 	 */
-	char next[LOCK_STRING_SIZE];
+	char next[TOKEN_SIZE];
 	bool next_internal;   /* becomes claim.internal when `next` is stored */
 	bool reacquired_soon; /* the releasing client will soon send ACQUIRE: keep the claim */
 	/* Release the claim even if clients wait: a REPLACE was refused, or settings changed. */
@@ -337,7 +337,7 @@ static inline bool mutex_has_pending(const struct mutex *mutex)
 static inline bool pending_has_work(const struct pending *pending)
 {
 	return pending->queue.n > 0 || pending->n_onlookers > 0 || !TAILQ_EMPTY(&pending->tasks) ||
-	       !TAILQ_EMPTY(&pending->renewals) || !TAILQ_EMPTY(&pending->queue.stand_ins);
+	       !TAILQ_EMPTY(&pending->renewals) || !TAILQ_EMPTY(&pending->queue.placeholders);
 }
 
 /* Return: a writable mutex->pending, allocated if needed. It is valid until pending_trim(). */

@@ -18,7 +18,7 @@
 #include <sys/queue.h>
 
 #include "core/keys.h"
-#include "core/lock_string.h"
+#include "core/token.h"
 
 /*
  * How long a command may still be carried out after its connection was lost. A server reads all
@@ -245,8 +245,8 @@ struct store_op {
 	enum store_verb verb;
 	const struct store_key *key;
 	struct store_slots slots;
-	char value[LOCK_STRING_SIZE];
-	char next[LOCK_STRING_SIZE]; /* REPLACE, REST: the new value */
+	char value[TOKEN_SIZE];
+	char next[TOKEN_SIZE]; /* REPLACE, REST: the new value */
 	/*
 	 * `value` is a member of a shared lock. ACQUIRE adds the member: HELD if the key has an
 	 * exclusive lock, or if a writer waits and `value` is no member yet. EXTEND and CHECK are

@@ -12,9 +12,9 @@
 #include "core/cleanup.h"
 #include "core/inspect.h"
 #include "core/kept.h"
+#include "core/placeholder.h"
 #include "core/queue.h"
 #include "core/slot.h"
-#include "core/stand_in.h"
 #include "core/table_save.h"
 #include "proto/name.h"
 #include "util/alloc.h"
@@ -75,16 +75,15 @@ static int64_t get_moment(const struct table_loader *load, const char *key)
 }
 
 /* Is the text a lock string, or empty? */
-static bool is_lock_string(const char *string)
+static bool is_token(const char *string)
 {
-	return !*string || strlen(string) == LOCK_STRING_LEN;
+	return !*string || strlen(string) == TOKEN_LEN;
 }
 
 /* Reads a lock string. Return: false: it is missing or malformed */
-static bool get_string(const struct table_loader *load, const char *key, char out[LOCK_STRING_SIZE])
+static bool get_string(const struct table_loader *load, const char *key, char out[TOKEN_SIZE])
 {
-	return record_copy_text(load->record, key, out, LOCK_STRING_SIZE) &&
-	       strlen(out) == LOCK_STRING_LEN;
+	return record_copy_text(load->record, key, out, TOKEN_SIZE) && strlen(out) == TOKEN_LEN;
 }
 
 /* Sets by_us, which is missing in the records of release 0.1.0. */
@@ -202,8 +201,8 @@ static bool load_slot(struct table_loader *load, struct slot *slot, enum mutex_s
 	const int64_t own = get(load, "own", 2);
 
 	if (record_get_rows(load->record, claim_rows, claim) ||
-	    record_get_rows(load->record, slot_rows, slot) || !is_lock_string(claim->value) ||
-	    !is_lock_string(slot->next))
+	    record_get_rows(load->record, slot_rows, slot) || !is_token(claim->value) ||
+	    !is_token(slot->next))
 		return refuse(load, "the value of its claim is no lock string");
 	load->slot = slot;
 	complete_lease(&claim->lease);
@@ -365,8 +364,7 @@ static bool load_lock(struct table_loader *load)
 	if (!owner || (record_has(load->record, "acquirer") && !acquirer))
 		return refuse(load, "the holder of a lock is not known");
 	lock = xcalloc(1, sizeof(*lock));
-	if (record_get_rows(load->record, lock_rows, lock) ||
-	    strlen(lock->string) != LOCK_STRING_LEN) {
+	if (record_get_rows(load->record, lock_rows, lock) || strlen(lock->string) != TOKEN_LEN) {
 		free(lock->note);
 		free(lock);
 		return refuse(load, "the string or the note of a lock is malformed");
@@ -421,15 +419,15 @@ static bool load_turn(struct table_loader *load)
 	return true;
 }
 
-static bool load_stand_in(struct table_loader *load)
+static bool load_placeholder(struct table_loader *load)
 {
-	struct stand_in saved = {.request.credentials.uid = (uid_t)get(load, "uid", UINT32_MAX)};
+	struct placeholder saved = {.request.credentials.uid = (uid_t)get(load, "uid", UINT32_MAX)};
 
-	if (record_get_rows(load->record, stand_in_rows, &saved))
+	if (record_get_rows(load->record, placeholder_rows, &saved))
 		return refuse(load, "a kept place is malformed");
 	saved.request.options.shared = flag(load, "shared");
 	saved.request.state = flag(load, "queued") ? REQUEST_WAITING : REQUEST_IDLE;
-	stand_in_restore(load->mutex, &saved, get(load, "due_us", INT64_MAX));
+	placeholder_restore(load->mutex, &saved, get(load, "due_us", INT64_MAX));
 	return true;
 }
 
@@ -492,7 +490,7 @@ static bool load_cleanup(struct table_loader *load)
 
 static bool load_dead(struct table_loader *load)
 {
-	char string[LOCK_STRING_SIZE];
+	char string[TOKEN_SIZE];
 
 	if (!get_string(load, "value", string))
 		return refuse(load, "a revoked value is no lock string");
@@ -617,9 +615,11 @@ static bool load_record(struct table_loader *load)
 		const char *type;
 		bool (*load)(struct table_loader *load);
 	} parts[] = {
-		{"place", load_other_slot},  {"lock", load_lock},	{"waiter", load_waiter},
-		{"onlooker", load_onlooker}, {"removal", load_cleanup}, {"dead", load_dead},
-		{"request", load_request},   {"turn", load_turn},	{"stand_in", load_stand_in},
+		{"place", load_other_slot},	{"lock", load_lock},
+		{"waiter", load_waiter},	{"onlooker", load_onlooker},
+		{"removal", load_cleanup},	{"dead", load_dead},
+		{"request", load_request},	{"turn", load_turn},
+		{"stand_in", load_placeholder},
 	};
 
 	if (record_is(load->record, "mutex"))

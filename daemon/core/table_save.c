@@ -10,9 +10,9 @@
 #include <assert.h>
 
 #include "core/kept.h"
+#include "core/placeholder.h"
 #include "core/queue.h"
 #include "core/slot.h"
-#include "core/stand_in.h"
 #include "core/task.h"
 #include "proto/name.h"
 #include "util/alloc.h"
@@ -273,27 +273,27 @@ static void save_waiter(struct table_saver *save, const struct lock_request *req
 	record_end(w);
 }
 
-static void save_stand_in(struct record_writer *w, const struct lock_request *request)
+static void save_placeholder(struct record_writer *w, const struct lock_request *request)
 {
-	const struct stand_in *stand_in = container_of(request, struct stand_in, request);
+	const struct placeholder *placeholder = container_of(request, struct placeholder, request);
 
 	record_begin(w, "stand_in");
-	record_put_rows(w, stand_in_rows, stand_in);
+	record_put_rows(w, placeholder_rows, placeholder);
 	record_put_number(w, "uid", request->credentials.uid);
 	record_put_number(w, "shared", request->options.shared);
 	record_put_number(w, "queued", request->state == REQUEST_WAITING);
-	record_put_number(w, "due_us", stand_in->timer.due_us);
+	record_put_number(w, "due_us", placeholder->timer.due_us);
 	record_end(w);
 }
 
 /*
  * Writes queue->users, and the stand-ins that are not in the queue. Daemons up to 0.3.0 skip the
- * records `turn` and `stand_in`, and serve the waiters in the order of their records.
+ * records `turn` and `placeholder`, and serve the waiters in the order of their records.
  */
 static void save_order(struct record_writer *w, const struct queue *queue)
 {
 	const struct queue_user *user;
-	const struct stand_in *stand_in;
+	const struct placeholder *placeholder;
 	const struct lock_request *request;
 
 	TAILQ_FOREACH (user, &queue->users, entry) {
@@ -302,11 +302,11 @@ static void save_order(struct record_writer *w, const struct queue *queue)
 		record_put_number(w, "served", user->was_served);
 		record_end(w);
 	}
-	TAILQ_FOREACH (stand_in, &queue->stand_ins, entry)
-		if (stand_in->string[0])
-			save_stand_in(w, &stand_in->request);
+	TAILQ_FOREACH (placeholder, &queue->placeholders, entry)
+		if (placeholder->string[0])
+			save_placeholder(w, &placeholder->request);
 	TAILQ_FOREACH (request, &queue->passed, entry)
-		save_stand_in(w, request);
+		save_placeholder(w, request);
 }
 
 /* Older versions of the daemon, which do not know WAIT, skip this record. */
@@ -439,8 +439,8 @@ void table_save_mutex(struct table_saver *save, const struct mutex *mutex)
 	save_other_slots(save, mutex);
 	save_order(save->w, &mutex->pending->queue);
 	TAILQ_FOREACH (request, &mutex->pending->queue.requests, entry) {
-		if (request->is_stand_in)
-			save_stand_in(save->w, request);
+		if (request->is_placeholder)
+			save_placeholder(save->w, request);
 		else
 			save_waiter(save, request);
 	}

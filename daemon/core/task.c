@@ -170,7 +170,7 @@ bool task_is_at_current_keys(const struct task *task)
 bool task_is_about(const struct task *task, const struct slot *slot)
 {
 	return slot->key_set && key_set_equal(task->key_set, slot->key_set) &&
-	       lock_string_equal(task->op.value, slot->claim.value);
+	       token_equal(task->op.value, slot->claim.value);
 }
 
 bool task_is_extension_of(const struct task *task, const struct slot *slot)

@@ -20,9 +20,8 @@ _Static_assert(sizeof(((struct journal_cell *)0)->text) +
 	       "the longest texts fit");
 _Static_assert((int)PROTO_NAME_MAX <= JOURNAL_NAME_MAX, "each name fits");
 /* Padding has undefined values, so data under a checksum must have none. */
-_Static_assert(sizeof(struct journal_claim) == 8 + LOCK_STRING_LEN + 4, "no padding");
-_Static_assert(sizeof(struct journal_grant) ==
-		       JOURNAL_BOOT_SIZE + 10 * 8 + 4 * 4 + LOCK_STRING_LEN + 4,
+_Static_assert(sizeof(struct journal_claim) == 8 + TOKEN_LEN + 4, "no padding");
+_Static_assert(sizeof(struct journal_grant) == JOURNAL_BOOT_SIZE + 10 * 8 + 4 * 4 + TOKEN_LEN + 4,
 	       "no padding");
 
 /* ------------------------------------------------------------------ checksums */
@@ -167,7 +166,7 @@ void journal_grant_make(struct journal_grant *grant, char *note, const struct jo
 
 static bool lock_chars_valid(const char *string)
 {
-	return lock_string_valid((struct span){string, LOCK_STRING_LEN});
+	return token_valid((struct span){string, TOKEN_LEN});
 }
 
 bool journal_claim_has_lens(const struct journal_claim *claim)
@@ -212,7 +211,7 @@ static void claim_read(const struct journal_claim *claim, const char *text,
 		memcpy(entry->key, text + name_len, claim->key_len);
 		entry->key_hash = journal_hash(entry->key);
 	}
-	memcpy(entry->value, claim->value, LOCK_STRING_LEN);
+	memcpy(entry->value, claim->value, TOKEN_LEN);
 	entry->store_hash = claim->store_hash;
 }
 
@@ -286,7 +285,7 @@ static void grant_read(const struct journal_now *now, const struct journal_grant
 		.hold_until_us = grant->hold_until_us ? grant->hold_until_us + shift_us : 0,
 		.credentials = {.pid = grant->asker_pid, .uid = grant->asker_uid},
 	};
-	memcpy(entry->lock.string, grant->string, LOCK_STRING_LEN);
+	memcpy(entry->lock.string, grant->string, TOKEN_LEN);
 	memcpy(entry->note, note, grant->note_len);
 }
 

@@ -32,7 +32,7 @@ enum {
 /* Numbers have this machine's byte order: no other machine reads the file. */
 struct journal_claim {
 	uint64_t store_hash;
-	char value[LOCK_STRING_LEN];
+	char value[TOKEN_LEN];
 	uint16_t name_bits; /* the name's length, and the bits JOURNAL_SHARED and JOURNAL_SLOTS */
 	uint16_t key_len;   /* JOURNAL_KEY_HASHED: the text has the key's hash, not the key */
 };
@@ -55,7 +55,7 @@ struct journal_grant {
 	uint32_t asker_uid;
 	uint8_t kind, renew, unsettled;
 	uint8_t told_slot; /* the number of the slot times 2, plus 1 if EXPIRING was sent */
-	char string[LOCK_STRING_LEN];
+	char string[TOKEN_LEN];
 	uint32_t note_len;
 };
 
@@ -130,7 +130,7 @@ struct journal_entry {
 	char name[JOURNAL_NAME_MAX + 1];
 	char key[JOURNAL_KEY_MAX + 1]; /* empty: too long, so only the hash is known */
 	uint64_t key_hash, store_hash; /* see journal_hash() */
-	char value[LOCK_STRING_SIZE];
+	char value[TOKEN_SIZE];
 	unsigned n_slots; /* number of slots; the value may be in any slot; 0: one, or unknown */
 	bool shared;	  /* the value is a member of a shared lock */
 	bool unsettled;

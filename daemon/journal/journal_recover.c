@@ -30,7 +30,7 @@ enum entry_role {
 
 /* A value that is being adopted or removed. Several entries of the file may have the same value. */
 struct handled_value {
-	char value[LOCK_STRING_SIZE];
+	char value[TOKEN_SIZE];
 	UT_hash_handle hh;
 };
 

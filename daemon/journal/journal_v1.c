@@ -24,7 +24,7 @@ struct v1_claim {
 	/* The commit word is the checksum of everything from here on. */
 	unsigned char boot[V1_BOOT_SIZE];
 	uint64_t store_hash, key_hash;
-	char value[LOCK_STRING_LEN];
+	char value[TOKEN_LEN];
 	uint16_t name_len; /* the top bit is the flag JOURNAL_SHARED */
 	uint16_t key_len;  /* UINT16_MAX: too long, so there is only key_hash */
 	char text[];	   /* the name, the key */
@@ -46,7 +46,7 @@ struct v1_grant {
 	uint32_t asker_uid;
 	uint8_t kind, renew, unsettled;
 	uint8_t told_slot;
-	char string[LOCK_STRING_LEN];
+	char string[TOKEN_LEN];
 	uint32_t note_len; /* the top bit is the flag V1_HOLD */
 	char note[];	   /* if V1_HOLD is set, an int64_t hold_until_us follows */
 };

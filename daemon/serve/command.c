@@ -297,15 +297,15 @@ static void command_acquire(struct session *session, const struct request *reque
 }
 
 /* Copies the lock string to the call. Refuses the request if the string is invalid. */
-static bool take_lock_string(struct call *call, const struct request *request)
+static bool take_token(struct call *call, const struct request *request)
 {
-	if (!lock_string_valid(request->lock)) {
+	if (!token_valid(request->lock)) {
 		session_error(call->session, request->tag, PROTO_E_UNLOCK_FAIL, NULL);
 		call_answered(call);
 		call_free(call);
 		return false;
 	}
-	memcpy(call->request.string, request->lock.at, LOCK_STRING_LEN);
+	memcpy(call->request.string, request->lock.at, TOKEN_LEN);
 	return true;
 }
 
@@ -332,7 +332,7 @@ static void command_release(struct session *session, const struct request *reque
 {
 	struct call *call = command_mutex_call(session, request);
 
-	if (!call || !take_lock_string(call, request))
+	if (!call || !take_token(call, request))
 		return;
 	call->request.reacquires =
 		is_acquired_again(session, request, &call->request.options.ttl_ms);
@@ -364,11 +364,11 @@ static void command_exists(struct session *session, const struct request *reques
 /* Finds the lock that the request names by its string. Return: NULL when it is not held here. */
 static const struct lock *named_lock(const struct mutex *mutex, const struct request *request)
 {
-	char string[LOCK_STRING_SIZE] = "";
+	char string[TOKEN_SIZE] = "";
 
-	if (request->lock.len != LOCK_STRING_LEN)
+	if (request->lock.len != TOKEN_LEN)
 		return NULL;
-	memcpy(string, request->lock.at, LOCK_STRING_LEN);
+	memcpy(string, request->lock.at, TOKEN_LEN);
 	return mutex_find_lock(mutex, string);
 }
 
@@ -396,7 +396,7 @@ static void command_extend(struct session *session, const struct request *reques
 	if (!mutex || !extends_hold(session, request, mutex))
 		return;
 	call = command_call(session, request, mutex);
-	if (!call || !take_lock_string(call, request))
+	if (!call || !take_token(call, request))
 		return;
 	call->request.options.ttl_ms = request->options.ttl_ms;
 	mutex_request(call->mutex, &call->request, REQUEST_EXTEND);

@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "core/stand_in.h"
+#include "core/placeholder.h"
 #include "proto/line.h"
 #include "proto/name.h"
 #include "serve/session_output.h"
@@ -311,15 +311,17 @@ void look_write_slots(struct session *session, struct span tag, const struct mut
 static void write_waiter(struct reply_writer *w, const struct lock_request *request, int64_t now_us)
 {
 	write_client(w, &request->credentials, request->acquirer,
-		     request->is_stand_in ? NULL : request->note);
+		     request->is_placeholder ? NULL : request->note);
 	reply_option_number(w, OPTION_WAITED, (now_us - request->queued_us) / MS_US);
 	reply_option_number(w, OPTION_PRIORITY, request->options.priority);
 	if (request->options.shared)
 		reply_option(w, OPTION_MODE, "shared");
-	if (request->is_stand_in) {
-		const struct stand_in *stand_in = container_of(request, struct stand_in, request);
+	if (request->is_placeholder) {
+		const struct placeholder *placeholder =
+			container_of(request, struct placeholder, request);
 
-		reply_option_number(w, OPTION_AWAY, max_us(stand_in->until_us - now_us, 0) / MS_US);
+		reply_option_number(w, OPTION_AWAY,
+				    max_us(placeholder->until_us - now_us, 0) / MS_US);
 	}
 }
 

@@ -124,7 +124,7 @@ static const struct record_row request_rows[] = {
 	/*
 	 * No row: position, kind, state, mutex, round, n_contested,
 	 * arrived_us, timer, is_charged, entry, try_entry, alone_entry, user_entry, user,
-	 * is_stand_in. table_save() writes what the new program needs of them.
+	 * is_placeholder. table_save() writes what the new program needs of them.
 	 */
 	/* No row: reacquires, no_rest, slot_no, from. The core does not need them any more. */
 	/*

@@ -18,13 +18,13 @@
 /* A member of a shared lock: the value of one claim, with an expiry of its own. */
 struct memory_member {
 	LIST_ENTRY(memory_member) entry;
-	char value[LOCK_STRING_SIZE];
+	char value[TOKEN_SIZE];
 	int64_t expires_us;
 };
 
 struct memory_key {
 	UT_hash_handle hh;
-	char value[LOCK_STRING_SIZE];
+	char value[TOKEN_SIZE];
 	char *announced; /* the announcement of the holder, or NULL */
 	int64_t expires_us;
 	LIST_HEAD(, memory_member) members; /* only if shared: `value` is STORE_MARKER */
@@ -52,7 +52,7 @@ struct memory {
 	int64_t fence;
 	struct memory_key *found[STORE_SLOTS_MAX]; /* entries at the command's keys, or NULL */
 	/* Parts of the answer to the current command. */
-	char broken[LOCK_STRING_SIZE];
+	char broken[TOKEN_SIZE];
 	struct store_slot slots[STORE_SLOTS_MAX];
 	struct memory_ops submitted;
 	LIST_HEAD(, store_watch) new_watches; /* subscriptions whose ready() was not called yet */
@@ -236,7 +236,7 @@ static void memory_report(struct memory *memory, struct store_op *op, int64_t no
 static void memory_put(struct memory_key *entry, struct store_op *op, const char *value,
 		       int64_t now_us)
 {
-	memcpy(entry->value, value, LOCK_STRING_SIZE);
+	memcpy(entry->value, value, TOKEN_SIZE);
 	entry->expires_us = now_us + op->ttl_ms * 1000;
 	free(entry->announced);
 	entry->announced = op->announce ? xstrdup(op->announce) : NULL;
@@ -362,7 +362,7 @@ static struct memory_member *memory_add_member(struct memory_key *entry, const c
 {
 	struct memory_member *member = xcalloc(1, sizeof(*member));
 
-	memcpy(member->value, value, LOCK_STRING_SIZE);
+	memcpy(member->value, value, TOKEN_SIZE);
 	LIST_INSERT_HEAD(&entry->members, member, entry);
 	return member;
 }
@@ -395,7 +395,7 @@ static void memory_join(struct memory *memory, struct store_op *op, struct memor
 	}
 	if (!entry) {
 		entry = memory_add(memory, op->key->key);
-		memcpy(entry->value, STORE_MARKER, LOCK_STRING_SIZE);
+		memcpy(entry->value, STORE_MARKER, TOKEN_SIZE);
 	}
 	if (!member)
 		member = memory_add_member(entry, op->value);
@@ -581,7 +581,7 @@ static void memory_load(struct store *store, const struct record *record)
 	struct memory *memory = memory_of(store);
 	const bool is_member = record_has(record, "shared");
 	const int64_t expires_us = record_number(record, "expires_us");
-	char *name = record_text(record, is_member ? "shared" : "key"), value[LOCK_STRING_SIZE];
+	char *name = record_text(record, is_member ? "shared" : "key"), value[TOKEN_SIZE];
 	struct memory_key *entry;
 
 	memory->fence = max_us(memory->fence, record_number(record, "last_fence"));

@@ -73,7 +73,7 @@ TAILQ_HEAD(round_list, round);
  */
 struct footprint {
 	UT_hash_handle hh;
-	char value[LOCK_STRING_SIZE];
+	char value[TOKEN_SIZE];
 	unsigned n_rounds; /* reference count: rounds that use this footprint */
 	/* `stands`, `appears` and `strays` have a bit for each member. */
 	uint16_t stands;    /* the member may have the value */

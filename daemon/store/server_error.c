@@ -62,7 +62,7 @@ static const struct {
  * Replaces words in base64 by asterisks. They may be lock strings, and anybody who knows a lock
  * string can release the lock. Hexadecimal digests stay, since servers name scripts by them.
  */
-static void hide_lock_strings(char *text)
+static void hide_tokens(char *text)
 {
 	static const char base64[] =
 		"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/=";
@@ -82,7 +82,7 @@ void server_error_trim(char *text)
 
 	if (repeated)
 		explicit_bzero(repeated, strlen(repeated));
-	hide_lock_strings(text);
+	hide_tokens(text);
 	for (char *c = text; *c; c++) {
 		if (*c < ' ' || *c > '~')
 			*c = '?';

@@ -30,7 +30,7 @@ static uint32_t note_claim(struct journal *journal, const struct mutex *mutex, c
 	(void)journal;
 	(void)mutex;
 	(void)shared;
-	ck_assert_uint_eq(strlen(value), LOCK_STRING_LEN);
+	ck_assert_uint_eq(strlen(value), TOKEN_LEN);
 	note("claim", ++last_cell);
 	return last_cell;
 }

@@ -177,7 +177,7 @@ END_TEST
 
 START_TEST(a_release_of_what_was_never_ours_is_said_once)
 	{
-		char string[LOCK_STRING_SIZE];
+		char string[TOKEN_SIZE];
 
 		world_settings.ttl_ms = 100;
 		world_begin();
@@ -690,7 +690,7 @@ static void expect_removals(const char *old, const char *next)
 
 START_TEST(a_lost_replace_may_follow_the_string_that_comes_back)
 	{
-		char old[LOCK_STRING_SIZE], next[LOCK_STRING_SIZE];
+		char old[TOKEN_SIZE], next[TOKEN_SIZE];
 
 		world_begin();
 		lose_acquire_and_replace(old, next);
@@ -707,7 +707,7 @@ END_TEST
 
 START_TEST(a_replace_that_found_nothing_may_follow_the_string_that_comes_back)
 	{
-		char old[LOCK_STRING_SIZE], next[LOCK_STRING_SIZE];
+		char old[TOKEN_SIZE], next[TOKEN_SIZE];
 
 		world_begin();
 		lose_acquire_and_replace(old, next);
@@ -723,7 +723,7 @@ END_TEST
 
 START_TEST(what_an_acquire_may_have_left_on_some_servers_is_asked_for_again)
 	{
-		char string[LOCK_STRING_SIZE];
+		char string[TOKEN_SIZE];
 		struct store_op *op;
 
 		world_begin();
@@ -807,7 +807,7 @@ END_TEST
 
 START_TEST(pauses_between_removals_are_short_again_when_late_commands_are_ruled_out)
 	{
-		char value[LOCK_STRING_SIZE];
+		char value[TOKEN_SIZE];
 		int64_t until_us;
 
 		world_begin();

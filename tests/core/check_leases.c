@@ -110,7 +110,7 @@ END_TEST
 
 START_TEST(a_lost_lock_is_dead_while_its_key_stands_for_a_little_longer)
 	{
-		char lost[LOCK_STRING_SIZE];
+		char lost[TOKEN_SIZE];
 
 		world_begin();
 		world_hold(&ra, &a);
@@ -407,7 +407,7 @@ END_TEST
 
 START_TEST(an_acquire_without_an_answer_is_asked_again_by_its_own_string)
 	{
-		char string[LOCK_STRING_SIZE];
+		char string[TOKEN_SIZE];
 
 		world_begin();
 		world_acquire(&ra, &a, CLOCK_NEVER);
@@ -425,7 +425,7 @@ END_TEST
 
 START_TEST(an_acquire_without_an_answer_is_removed_when_nobody_wants_it)
 	{
-		char string[LOCK_STRING_SIZE];
+		char string[TOKEN_SIZE];
 
 		world_begin();
 		world_acquire(&ra, &a, 0);

@@ -16,7 +16,7 @@ START_TEST(a_free_mutex_is_granted_with_a_string_a_lease_and_a_fence)
 	{
 		world_begin();
 		world_hold(&ra, &a);
-		ck_assert_uint_eq(strlen(ra.string), LOCK_STRING_LEN);
+		ck_assert_uint_eq(strlen(ra.string), TOKEN_LEN);
 		ck_assert_int_eq(ra.fence, 7 * 1024);
 		/* 10 s less 2 ms and 1 %. */
 		ck_assert_int_eq(mutex_lock_left_us(world_mutex()), 9898000);
@@ -204,7 +204,7 @@ static void answer_counted(enum store_status status, int64_t fence, uint32_t ori
 
 START_TEST(a_plain_answer_that_tells_too_little_is_asked_for_in_full)
 	{
-		char value[LOCK_STRING_SIZE];
+		char value[TOKEN_SIZE];
 
 		world_begin();
 		world_acquire(&ra, &a, 0);
@@ -236,7 +236,7 @@ END_TEST
 
 START_TEST(what_is_ours_without_a_fence_is_settled)
 	{
-		char value[LOCK_STRING_SIZE];
+		char value[TOKEN_SIZE];
 
 		world_begin();
 		world_acquire(&ra, &a, 0);

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "core/stand_in.h"
+#include "core/placeholder.h"
 #include "core_upgrade.h"
 #include "tests/suite.h"
 
@@ -406,7 +406,7 @@ START_TEST(the_mutex_is_kept_for_an_absent_waiter_whose_turn_has_come)
 	{
 		begin_with_a_kept_place();
 		release(call_of(0));
-		pass_s(STAND_IN_RESERVE_MS / 1000 - 1);
+		pass_s(PLACEHOLDER_RESERVE_MS / 1000 - 1);
 		if (_i)
 			upgrade();
 		ASK(4, 2, .options.priority = 9, .may_overtake = true);
@@ -423,7 +423,7 @@ START_TEST(after_half_a_minute_an_absent_waiter_moves_behind_the_next)
 		release(call_of(0));
 		if (_i)
 			upgrade();
-		pass_s(STAND_IN_RESERVE_MS / 1000);
+		pass_s(PLACEHOLDER_RESERVE_MS / 1000);
 		ck_assert(holds(2));
 		line_is("-3");
 		ASK_KEEP(1, 1, 7);
@@ -444,12 +444,12 @@ START_TEST(absent_waiters_do_not_take_turns_with_each_other)
 		leave(1);
 		leave(2);
 		release(call_of(0));
-		pass_s(STAND_IN_RESERVE_MS / 1000);
+		pass_s(PLACEHOLDER_RESERVE_MS / 1000);
 		if (_i)
 			upgrade();
 		line_is("3-4");
 		ASK_KEEP(1, 1, 1);
-		pass_s(STAND_IN_RESERVE_MS / 1000);
+		pass_s(PLACEHOLDER_RESERVE_MS / 1000);
 		ck_assert(holds(3));
 		line_is("-14");
 		upgrade_end();
@@ -462,7 +462,7 @@ START_TEST(a_place_outlasts_its_turn_while_nobody_waits)
 		leave(2);
 		leave(3);
 		release(call_of(0));
-		pass_s(STAND_IN_RESERVE_MS / 1000);
+		pass_s(PLACEHOLDER_RESERVE_MS / 1000);
 		ck_assert_int_eq(mutex_state(world_mutex()), MUTEX_FREE);
 		line_is("-");
 		if (_i == 1)

@@ -7,9 +7,9 @@
 #include <string.h>
 
 #include "core/lease.h"
-#include "core/lock_string.h"
 #include "core/store.h"
 #include "core/timer.h"
+#include "core/token.h"
 #include "tests/suite.h"
 
 #define MS INT64_C(1000)
@@ -53,20 +53,18 @@ static void fill_with(struct entropy *entropy, void *buf, size_t size)
 		((unsigned char *)buf)[i] = (unsigned char)(i * 8);
 }
 
-START_TEST(a_lock_string_is_base64_of_32_bytes)
+START_TEST(a_token_is_base64_of_32_bytes)
 	{
 		struct entropy entropy = {fill_with};
-		char string[LOCK_STRING_SIZE];
+		char string[TOKEN_SIZE];
 
-		lock_string_make(&entropy, string);
+		token_make(&entropy, string);
 		/* printf of the bytes 0, 8, ..., 248 | base64 */
 		ck_assert_str_eq(string, "AAgQGCAoMDhASFBYYGhweICIkJigqLC4wMjQ2ODo8Pg=");
-		ck_assert(
-			lock_string_equal(string, "AAgQGCAoMDhASFBYYGhweICIkJigqLC4wMjQ2ODo8Pg="));
-		ck_assert(
-			!lock_string_equal(string, "AAgQGCAoMDhASFBYYGhweICIkJigqLC4wMjQ2ODo8Ph="));
-		ck_assert(!lock_string_equal(string, ""));
-		ck_assert(!lock_string_equal("", ""));
+		ck_assert(token_equal(string, "AAgQGCAoMDhASFBYYGhweICIkJigqLC4wMjQ2ODo8Pg="));
+		ck_assert(!token_equal(string, "AAgQGCAoMDhASFBYYGhweICIkJigqLC4wMjQ2ODo8Ph="));
+		ck_assert(!token_equal(string, ""));
+		ck_assert(!token_equal("", ""));
 	}
 END_TEST
 
@@ -172,7 +170,7 @@ static Suite *parts_suite(void)
 		tc, drift_is_a_hundredth_capped_at_two_seconds_but_half_a_thousandth_at_least, 0,
 		LENGTH(drifts));
 	tcase_add_test(tc, a_lease_ends_before_the_store_forgets_it);
-	tcase_add_test(tc, a_lock_string_is_base64_of_32_bytes);
+	tcase_add_test(tc, a_token_is_base64_of_32_bytes);
 	tcase_add_test(tc, timers_fire_in_order_however_they_were_set);
 	tcase_add_test(tc, a_timer_may_set_itself_again);
 	tcase_add_loop_test(tc, auxiliary_keys_lie_in_the_slot_of_their_key, 0, LENGTH(keys));

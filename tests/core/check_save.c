@@ -14,7 +14,7 @@
 
 START_TEST(a_held_lock_stays_held_with_its_lease_and_fence)
 	{
-		char string[LOCK_STRING_SIZE];
+		char string[TOKEN_SIZE];
 		int64_t left_us;
 
 		upgrade_begin();
@@ -379,7 +379,7 @@ END_TEST
 
 START_TEST(an_acquire_under_way_is_settled_with_its_own_string)
 	{
-		char string[LOCK_STRING_SIZE];
+		char string[TOKEN_SIZE];
 
 		upgrade_begin();
 		world_acquire(call_of(0), client_of(0), 5000);
@@ -414,7 +414,7 @@ END_TEST
 
 START_TEST(a_string_that_may_come_late_is_removed_again_and_again)
 	{
-		char string[LOCK_STRING_SIZE];
+		char string[TOKEN_SIZE];
 
 		upgrade_begin();
 		world_acquire(call_of(0), client_of(0), 0);
@@ -437,7 +437,7 @@ END_TEST
 
 START_TEST(what_was_lost_before_may_come_late_although_nothing_is_open)
 	{
-		char string[LOCK_STRING_SIZE];
+		char string[TOKEN_SIZE];
 		struct store_op *op;
 
 		upgrade_begin();
@@ -499,7 +499,7 @@ END_TEST
 
 START_TEST(a_hand_over_under_way_is_settled_with_the_same_strings)
 	{
-		char value[LOCK_STRING_SIZE], next[LOCK_STRING_SIZE];
+		char value[TOKEN_SIZE], next[TOKEN_SIZE];
 
 		upgrade_begin();
 		upgrade_hold(0);
@@ -521,7 +521,7 @@ END_TEST
 
 START_TEST(what_some_of_several_servers_may_have_got_is_given_back_from_all)
 	{
-		char string[LOCK_STRING_SIZE];
+		char string[TOKEN_SIZE];
 
 		upgrade_begin();
 		world_be_several(false);
@@ -544,7 +544,7 @@ END_TEST
 
 START_TEST(a_hand_over_over_several_servers_is_given_up_for_both_strings)
 	{
-		char value[LOCK_STRING_SIZE], next[LOCK_STRING_SIZE];
+		char value[TOKEN_SIZE], next[TOKEN_SIZE];
 
 		upgrade_begin();
 		world_be_several(false);

@@ -74,7 +74,7 @@ END_TEST
 
 START_TEST(who_shares_what_is_shared_here_costs_no_command)
 	{
-		char member[LOCK_STRING_SIZE];
+		char member[TOKEN_SIZE];
 
 		world_begin();
 		world_share(&ra, &a, 0, 0);
@@ -759,7 +759,7 @@ END_TEST
 
 START_TEST(who_comes_while_the_membership_is_given_back_joins_anew)
 	{
-		char member[LOCK_STRING_SIZE];
+		char member[TOKEN_SIZE];
 
 		world_begin();
 		join(&ra, &a, 0);
@@ -779,7 +779,7 @@ END_TEST
 
 START_TEST(a_join_without_an_answer_is_asked_again_by_its_own_string)
 	{
-		char member[LOCK_STRING_SIZE];
+		char member[TOKEN_SIZE];
 
 		world_begin();
 		world_share(&ra, &a, CLOCK_NEVER, 0);

@@ -106,7 +106,7 @@ static bool may_follow(const struct store *store, const struct store_key *key, c
 {
 	ck_assert_ptr_eq(store, &world_store);
 	ck_assert_str_eq(key->key, "key");
-	ck_assert_uint_eq(strlen(value), LOCK_STRING_LEN);
+	ck_assert_uint_eq(strlen(value), TOKEN_LEN);
 	return follows;
 }
 

@@ -14,7 +14,7 @@ struct client {
 	unsigned n_lost, n_expiring;
 	/* Of the last notices of a loss and of a coming end. */
 	enum lost_reason reason;
-	char lost[LOCK_STRING_SIZE];
+	char lost[TOKEN_SIZE];
 	int64_t left_ms;
 };
 
@@ -22,7 +22,7 @@ struct call {
 	struct lock_request request;
 	bool done;
 	/* Of the granted lock. */
-	char string[LOCK_STRING_SIZE];
+	char string[TOKEN_SIZE];
 	int64_t fence;
 };
 

@@ -191,7 +191,7 @@ void world_begin(uint64_t seed, struct journal *journal)
 			.acquirer = &holders[i % N_HOLDERS],
 			.options.renew = i % 2,
 		};
-		memset(requests[i].string, 'a' + i, LOCK_STRING_LEN);
+		memset(requests[i].string, 'a' + i, TOKEN_LEN);
 	}
 }
 

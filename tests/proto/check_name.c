@@ -74,9 +74,9 @@ static const struct {
 	{S(""), false},
 };
 
-START_TEST(a_lock_string_is_32_bytes_of_base64)
+START_TEST(a_token_is_32_bytes_of_base64)
 	{
-		ck_assert_int_eq(lock_string_valid(locks[_i].lock), locks[_i].valid);
+		ck_assert_int_eq(token_valid(locks[_i].lock), locks[_i].valid);
 	}
 END_TEST
 
@@ -322,7 +322,7 @@ int main(void)
 
 	tcase_add_test(names, each_byte_is_of_the_classes_that_the_grammar_says);
 	tcase_add_test(names, names_and_tags_have_their_lengths);
-	tcase_add_loop_test(names, a_lock_string_is_32_bytes_of_base64, 0,
+	tcase_add_loop_test(names, a_token_is_32_bytes_of_base64, 0,
 			    sizeof(locks) / sizeof(*locks));
 	tcase_add_loop_test(names, a_number_is_digits_in_a_range, 0,
 			    sizeof(numbers) / sizeof(*numbers));

@@ -152,7 +152,7 @@ END_TEST
 START_TEST(a_claim_that_was_never_granted_is_read_as_such)
 	{
 		struct journal_entry entry;
-		char value[LOCK_STRING_SIZE];
+		char value[TOKEN_SIZE];
 
 		open_file();
 		world_begin();
@@ -281,7 +281,7 @@ START_TEST(it_grows_and_gives_cells_back)
 	{
 		enum { N = 3 * STATE_FILE_CHUNK_CELLS - 5 };
 		static uint32_t cells[N];
-		char value[LOCK_STRING_SIZE] = "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=";
+		char value[TOKEN_SIZE] = "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=";
 		const struct journal_class *class;
 
 		open_file();
@@ -311,7 +311,7 @@ START_TEST(after_an_upgrade_each_free_cell_is_found_once)
 	{
 		enum { N = 3 * STATE_FILE_CHUNK_CELLS };
 		static bool taken[N + 1];
-		char value[LOCK_STRING_SIZE] = "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=";
+		char value[TOKEN_SIZE] = "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=";
 		const struct journal_class *class;
 		unsigned n = 0;
 
@@ -770,7 +770,7 @@ static uint32_t random_below(uint32_t limit)
 static struct holder *owner_at_random(void *arg, const struct journal_entry *entry)
 {
 	(void)arg;
-	ck_assert_uint_eq(strlen(entry->lock.string), LOCK_STRING_LEN);
+	ck_assert_uint_eq(strlen(entry->lock.string), TOKEN_LEN);
 	return entry->kind == HOLDER_NOBODY ? table_nobody(table) : NULL;
 }
 
@@ -1094,7 +1094,7 @@ END_TEST
 
 /* A record of the killed process, in memory that it shares with the test. */
 struct witness {
-	char held[LOCK_STRING_SIZE];
+	char held[TOKEN_SIZE];
 	uint64_t n;
 };
 

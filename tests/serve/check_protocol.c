@@ -157,7 +157,7 @@ START_TEST(extend_sets_the_time_that_is_left)
 	}
 END_TEST
 
-START_TEST(info_tells_all_but_the_lock_string)
+START_TEST(info_tells_all_but_the_token)
 	{
 		char *lock = acquire(c, "a note=it%%27s%%20me ttl=60000");
 		char pattern[200];
@@ -860,7 +860,7 @@ static Suite *protocol_suite(void)
 	tcase_add_test(verbs, any_connection_that_knows_the_lock_may_release_it);
 	tcase_add_test(verbs, ttl_and_fence_are_as_promised);
 	tcase_add_test(verbs, extend_sets_the_time_that_is_left);
-	tcase_add_test(verbs, info_tells_all_but_the_lock_string);
+	tcase_add_test(verbs, info_tells_all_but_the_token);
 	tcase_add_test(verbs, info_of_a_lock_tells_of_that_lock_alone);
 	tcase_add_test(verbs, options_that_a_mutex_cannot_carry_out_are_refused);
 	tcase_add_test(verbs, list_shows_exact_mutexes_members_in_use_and_families);

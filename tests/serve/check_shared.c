@@ -438,7 +438,7 @@ END_TEST
 
 /* ------------------------------------------------------------------ on a server */
 
-START_TEST(the_key_holds_a_marker_that_is_no_lock_string)
+START_TEST(the_key_holds_a_marker_that_is_no_token)
 	{
 		char *first = share(c, "a"), *second = share(y, "a");
 
@@ -719,7 +719,7 @@ static Suite *shared_suite(void)
 	tcase_add_checked_fixture(redis, setup_redis, teardown);
 	add_tests_of_all_stores(redis);
 	tcase_add_test(redis, a_renewed_one_outlives_its_time);
-	tcase_add_test(redis, the_key_holds_a_marker_that_is_no_lock_string);
+	tcase_add_test(redis, the_key_holds_a_marker_that_is_no_token);
 	tcase_add_test(redis, a_foreign_exclusive_holder_keeps_shared_ones_out);
 	tcase_add_test(redis, hosts_share_and_exclude_each_other);
 	tcase_add_test(redis, a_further_local_client_costs_no_command);

@@ -54,7 +54,7 @@ static void teardown(void)
 	redis_server_stop(&redis);
 }
 
-START_TEST(the_store_has_the_lock_string_as_long_as_it_is_held)
+START_TEST(the_store_has_the_token_as_long_as_it_is_held)
 	{
 		char *lock = acquire(c, "a");
 
@@ -601,7 +601,7 @@ static Suite *store_suite(void)
 	TCase *tcase = tcase_create("redis");
 
 	tcase_add_checked_fixture(tcase, setup, teardown);
-	tcase_add_test(tcase, the_store_has_the_lock_string_as_long_as_it_is_held);
+	tcase_add_test(tcase, the_store_has_the_token_as_long_as_it_is_held);
 	tcase_add_test(tcase, info_tells_of_a_lock_elsewhere_what_was_announced);
 	tcase_add_loop_test(tcase, a_store_that_grants_no_locks_is_told_though_nobody_wants_one, 0,
 			    sizeof(refusals) / sizeof(refusals[0]));

@@ -92,7 +92,7 @@ static struct sim_request *make_request(struct client *client, int mutex)
 }
 
 /* Keeps the requests of a mutex in the order in which it has to serve them. */
-static void stand_in_line(struct sim_request *request)
+static void placeholder_line(struct sim_request *request)
 {
 	struct sim_request *other;
 
@@ -131,7 +131,7 @@ static void hand_over(struct sim_request *request, enum request_kind kind)
 		/* If another client has acquired the lock, that client gets LOST at once. */
 		if (held->daemon == request->daemon && held->live && held->lock && held->client &&
 		    held->client != request->client && held->lock->acquirer && !held->lock->dead)
-			memcpy(released, held->string, LOCK_STRING_SIZE);
+			memcpy(released, held->string, TOKEN_SIZE);
 		if (held->daemon == request->daemon)
 			oracle_end_and_forget(held);
 		else
@@ -140,7 +140,7 @@ static void hand_over(struct sim_request *request, enum request_kind kind)
 	if (kind == REQUEST_RELEASE)
 		request->request.from = &request->client->session;
 	request->client->n_requests++;
-	stand_in_line(request);
+	placeholder_line(request);
 	mutex_request(mutex, &request->request, kind);
 	if (*released)
 		world_fail(request->daemon->world, "nobody was told that %.6s is released",
@@ -272,10 +272,10 @@ static void with_string(struct client *client, enum request_kind kind, int mutex
 	struct sim_request *request = make_request(client, mutex);
 
 	if (string) {
-		memcpy(request->request.string, string, LOCK_STRING_SIZE);
+		memcpy(request->request.string, string, TOKEN_SIZE);
 	} else {
 		request->wrong = true;
-		lock_string_make(&client->daemon->entropy, request->request.string);
+		token_make(&client->daemon->entropy, request->request.string);
 	}
 	hand_over(request, kind);
 }
@@ -285,7 +285,7 @@ void client_forget_lock(struct client *client, struct sim_lock *held)
 	if (client->held != held)
 		return;
 	client->held = NULL;
-	memcpy(client->last_string, held->string, LOCK_STRING_SIZE);
+	memcpy(client->last_string, held->string, TOKEN_SIZE);
 	client->last_mutex = held->mutex;
 	if (client->phase == CLIENT_HOLDING)
 		client->phase = CLIENT_IDLE;
@@ -550,7 +550,7 @@ static void release_and_come_back(struct client *client, int mutex, const char *
 {
 	struct sim_request *request = make_request(client, mutex);
 
-	memcpy(request->request.string, string, LOCK_STRING_SIZE);
+	memcpy(request->request.string, string, TOKEN_SIZE);
 	request->request.reacquires = true;
 	request->comes_back = when == 1;
 	hand_over(request, REQUEST_RELEASE);
@@ -567,7 +567,7 @@ static void act_holding(struct client *client)
 
 	client->extends = false;
 	if (lot < 65) {
-		char string[LOCK_STRING_SIZE];
+		char string[TOKEN_SIZE];
 		int mutex = held->mutex;
 
 		memcpy(string, held->string, sizeof(string));
@@ -584,7 +584,7 @@ static void act_holding(struct client *client)
 	} else if (lot < 75) {
 		struct sim_request *request = make_request(client, held->mutex);
 
-		memcpy(request->request.string, held->string, LOCK_STRING_SIZE);
+		memcpy(request->request.string, held->string, TOKEN_SIZE);
 		if (chance(world, 5000))
 			request->request.options.ttl_ms = random_of(
 				world, 10 + left_of_hold_ms(held), 2 * world->traits.ttl_ms);

@@ -114,7 +114,7 @@ static uint32_t journal_claim(struct journal *journal, const struct mutex *mutex
 		.mutex = mutex_index(mutex_name(mutex)),
 		.n_slots = mutex_n_keys(mutex),
 	};
-	snprintf(daemon->cells[i].value, LOCK_STRING_SIZE, "%s", value);
+	snprintf(daemon->cells[i].value, TOKEN_SIZE, "%s", value);
 	snprintf(daemon->cells[i].key, sizeof(daemon->cells[i].key), "%s", mutex_key(mutex)->key);
 	TRACE(daemon->world, "d%d: journal %d: claim %t", daemon->index, i + 1, trace_tag(value));
 	return i + 1;
@@ -137,7 +137,7 @@ static void journal_grant(struct journal *journal, uint32_t cell_number, const s
 	      trace_tag(cell->value), trace_tag(lock->string));
 	cell->granted = true;
 	cell->claim = *lock_claim(lock);
-	memcpy(cell->string, lock->string, LOCK_STRING_SIZE);
+	memcpy(cell->string, lock->string, TOKEN_SIZE);
 	cell->kind = lock->owner->kind;
 	cell->owner =
 		cell->kind == HOLDER_PID ? container_of(lock->owner, struct client, process) : NULL;
@@ -431,7 +431,7 @@ static void recover_cell(struct daemon *daemon, unsigned i, struct sim_lock *hel
 	struct lock lock = cell->lock;
 	struct mutex *mutex;
 
-	memcpy(claim.value, cell->value, LOCK_STRING_SIZE);
+	memcpy(claim.value, cell->value, TOKEN_SIZE);
 	claim.hold_until_us = cell->claim.hold_until_us;
 	claim.slot_no = cell->claim.slot_no;
 	mutex = table_recall(daemon->table, name, strlen(name), daemon->base, cell->key,

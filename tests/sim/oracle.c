@@ -19,8 +19,8 @@ bool sim_lock_is_valid_at(const struct sim_lock *held, int64_t at_us)
 /* ------------------------------------------------------------------ lost values */
 void strings_add(struct strings *strings, const char *string)
 {
-	strings->list = xrealloc(strings->list, strings->n + 1, LOCK_STRING_SIZE);
-	memcpy(strings->list[strings->n++], string, LOCK_STRING_SIZE);
+	strings->list = xrealloc(strings->list, strings->n + 1, TOKEN_SIZE);
+	memcpy(strings->list[strings->n++], string, TOKEN_SIZE);
 }
 
 bool strings_have(const struct strings *strings, const char *string)
@@ -221,8 +221,8 @@ struct sim_lock *oracle_granted(struct sim_request *request)
 	held->key = key_index(mutex_key(lock->mutex)->key);
 	held->at_key = slot_key(held->key, lock->slot_no ? lock->slot_no : 1);
 	held->shared = lock->shared;
-	memcpy(held->string, lock->string, LOCK_STRING_SIZE);
-	memcpy(held->value, cell->value, LOCK_STRING_SIZE);
+	memcpy(held->string, lock->string, TOKEN_SIZE);
+	memcpy(held->value, cell->value, TOKEN_SIZE);
 	held->client = request->client;
 	held->kind = lock->owner->kind;
 	held->owner = held->kind == HOLDER_NOBODY ? NULL : request->client;

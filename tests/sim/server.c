@@ -145,7 +145,7 @@ void server_remove(struct sim_server *server, int index, enum remove_cause cause
 	assert(key->stands);
 	if ((cause == REMOVED_RELEASED || cause == REMOVED_REPLACED) && !key->foreign &&
 	    !key_is_turn(key) && store_kind(key->value) == STORE_KIND_LOCK) {
-		memcpy(key->removed, key->value, LOCK_STRING_SIZE);
+		memcpy(key->removed, key->value, TOKEN_SIZE);
 		key->removed_us = at_us;
 		key->removed_expire_ms = key->expire_ms;
 	}
@@ -180,7 +180,7 @@ void server_set(struct sim_server *server, int index, const char *value, int64_t
 	key->forever = !ttl_ms;
 	key->expire_ms = server_ms(server) + ttl_ms;
 	key->since_us = world->now_us;
-	memcpy(key->value, value, LOCK_STRING_SIZE);
+	memcpy(key->value, value, TOKEN_SIZE);
 	if (foreign)
 		memset(key->streak, 0, sizeof(key->streak));
 }
@@ -408,7 +408,7 @@ static void release(struct sim_server *server, struct server_call *call, int ind
 
 static void break_key(struct sim_server *server, struct server_call *call, int index)
 {
-	memcpy(call->broken, server->keys[index].value, LOCK_STRING_SIZE);
+	memcpy(call->broken, server->keys[index].value, TOKEN_SIZE);
 	server_remove(server, index, REMOVED_VANISHED, server->world->now_us);
 	call->status = STORE_OK;
 }
@@ -651,7 +651,7 @@ static void join(struct sim_server *server, struct server_call *call, struct sim
 		claim(server, call, call->key, STORE_MARKER);
 	if (!member) {
 		member = xcalloc(1, sizeof(*member));
-		memcpy(member->value, call->value, LOCK_STRING_SIZE);
+		memcpy(member->value, call->value, TOKEN_SIZE);
 		member->since_us = server->world->now_us;
 		LIST_INSERT_HEAD(&key->members, member, entry);
 	}

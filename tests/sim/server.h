@@ -13,7 +13,7 @@ struct server_call {
 	int daemon;    /* the sender */
 	unsigned born; /* its process */
 	int64_t submitted_us;
-	char value[LOCK_STRING_SIZE], next[LOCK_STRING_SIZE], announce[16];
+	char value[TOKEN_SIZE], next[TOKEN_SIZE], announce[16];
 	int64_t ttl_ms, floor, writer_ms;
 	bool fenced, plain, want, quiet, proposed, shared;
 	bool counts_on;		      /* the counter need not be compared with the clock */
@@ -28,7 +28,7 @@ struct server_call {
 	uint64_t other;
 	enum store_kind kind;
 	int64_t fence, pttl_ms, contenders, receivers;
-	char broken[LOCK_STRING_SIZE];
+	char broken[TOKEN_SIZE];
 	unsigned slot;
 	uint64_t taken, resting;
 	struct store_slot found[MAX_SLOTS]; /* without `holder`, which is in `holders` */

@@ -50,10 +50,10 @@ static void drop(struct sim_server *server, struct sim_queue *queue, unsigned i)
 		queue->expire_us = now_us(server) + 1000000;
 }
 
-static void turn_value(char value[LOCK_STRING_SIZE], int daemon, unsigned born)
+static void turn_value(char value[TOKEN_SIZE], int daemon, unsigned born)
 {
-	memset(value, 0, LOCK_STRING_SIZE);
-	snprintf(value, LOCK_STRING_SIZE, "~turn.%d.%u", daemon, born);
+	memset(value, 0, TOKEN_SIZE);
+	snprintf(value, TOKEN_SIZE, "~turn.%d.%u", daemon, born);
 }
 
 void hosts_open(struct sim_server *server, const struct server_call *call)
@@ -94,7 +94,7 @@ bool hosts_is_first(struct sim_server *server, const struct server_call *call)
 
 bool hosts_is_own_turn(const struct server_call *call, const struct sim_key *key)
 {
-	char value[LOCK_STRING_SIZE];
+	char value[TOKEN_SIZE];
 
 	turn_value(value, call->daemon, call->born);
 	return call->queuing.on && key_is(key, value);
@@ -198,7 +198,7 @@ static int free_key(struct sim_server *server, const struct server_call *call)
 void hosts_serve(struct sim_server *server, struct server_call *call)
 {
 	struct sim_queue *queue = queue_of(server, call);
-	char value[LOCK_STRING_SIZE];
+	char value[TOKEN_SIZE];
 	bool gave = false;
 
 	for (int key; (key = free_key(server, call)) >= 0;) {

@@ -586,8 +586,8 @@ static void sim_submit(struct store *base, struct store_op *op)
 	cmd->call.key = key_index(op->key->key);
 	cmd->call.pttl_ms = -2;
 	cmd->call.contenders = cmd->call.receivers = -1;
-	memcpy(cmd->call.value, op->value, LOCK_STRING_SIZE);
-	memcpy(cmd->call.next, op->next, LOCK_STRING_SIZE);
+	memcpy(cmd->call.value, op->value, TOKEN_SIZE);
+	memcpy(cmd->call.next, op->next, TOKEN_SIZE);
 	if (op->announce)
 		snprintf(cmd->call.announce, sizeof(cmd->call.announce), "%s", op->announce);
 	cmd->call.ttl_ms = op->ttl_ms;

@@ -148,7 +148,7 @@ static void request_again(struct names *names, struct sim_request *old)
 		.no_rest = base->no_rest,
 		.slot_no = base->slot_no,
 	};
-	memcpy(request->request.string, base->string, LOCK_STRING_SIZE);
+	memcpy(request->request.string, base->string, TOKEN_SIZE);
 	if (base->owner && base->owner->kind == HOLDER_NOBODY)
 		request->of_nobody = true;
 	if (old->client && old->client->acquire == old)

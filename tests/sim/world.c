@@ -129,7 +129,7 @@ static void foreigner(struct world *world, struct event *event)
 	struct traits *traits = &world->traits;
 	int index = (int)random_below(&world->random, traits->n_exact);
 	struct sim_key *key;
-	char value[LOCK_STRING_SIZE];
+	char value[TOKEN_SIZE];
 
 	if (world->calm && !world->ending) {
 		/* These programs end, and remove their locks. */
@@ -151,7 +151,7 @@ static void foreigner(struct world *world, struct event *event)
 	} else if (key->stands && traits->rude && chance(world, 300)) {
 		server_remove(&world->server, index, REMOVED_VANISHED, world->now_us);
 	} else if (!key->stands) {
-		lock_string_make(&world->daemons[0].entropy, value);
+		token_make(&world->daemons[0].entropy, value);
 		value[0] = '!';
 		server_set(&world->server, index, value,
 			   traits->rude && chance(world, 1000)

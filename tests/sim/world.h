@@ -112,9 +112,9 @@ struct sim_lock {
 	int mutex, key;
 	int at_key; /* the key of its slot */
 	bool shared;
-	char string[LOCK_STRING_SIZE];
-	char value[LOCK_STRING_SIZE]; /* the value of its slot in the store */
-	struct client *client;	      /* its session is notified; NULL: it has ended */
+	char string[TOKEN_SIZE];
+	char value[TOKEN_SIZE]; /* the value of its slot in the store */
+	struct client *client;	/* its session is notified; NULL: it has ended */
 	/* The lock ends with this client's connection or process; NULL: with neither. */
 	struct client *owner;
 	enum holder_kind kind;
@@ -139,7 +139,7 @@ struct sim_lock {
 /* ------------------------------------------------------------------ the server */
 /* A member of a shared lock. Each daemon is one member, for all of its clients. */
 struct sim_member {
-	char value[LOCK_STRING_SIZE];
+	char value[TOKEN_SIZE];
 	int64_t expire_ms, since_us;
 	LIST_ENTRY(sim_member) entry;
 };
@@ -171,13 +171,13 @@ struct sim_key {
 	bool stands, foreign,
 		forever;    /* has a value; of a program without a daemon; without expiry */
 	bool freed_quietly; /* no message was sent when the last value went */
-	char value[LOCK_STRING_SIZE];
+	char value[TOKEN_SIZE];
 	char announce[16];
 	int64_t expire_ms; /* by the server's clock */
 	int64_t fence;
 	unsigned subscribers; /* bit i: daemon i */
 	/* The last value that a daemon removed, which a failover brings back. */
-	char removed[LOCK_STRING_SIZE];
+	char removed[TOKEN_SIZE];
 	int64_t removed_us, removed_expire_ms;
 	/* A node that never had a fence counter or lost it, and got none from a grant since. */
 	bool no_counter;
@@ -238,7 +238,7 @@ struct sim_server {
 
 /* ------------------------------------------------------------------ strings */
 struct strings {
-	char (*list)[LOCK_STRING_SIZE];
+	char (*list)[TOKEN_SIZE];
 	size_t n;
 };
 
@@ -305,7 +305,7 @@ struct client {
 	unsigned n_requests; /* number of open requests */
 	struct sim_request *acquire;
 	struct sim_lock *held;
-	char last_string[LOCK_STRING_SIZE];
+	char last_string[TOKEN_SIZE];
 	int last_mutex;
 	struct event event;
 	struct event process_event;
@@ -314,8 +314,8 @@ struct client {
 
 struct journal_cell {
 	bool used, granted, shared;
-	char value[LOCK_STRING_SIZE];
-	char string[LOCK_STRING_SIZE];
+	char value[TOKEN_SIZE];
+	char string[TOKEN_SIZE];
 	int mutex;
 	enum holder_kind kind;
 	struct client *owner;
@@ -384,13 +384,13 @@ struct daemon {
 	bool moved[N_EXACT], removed[N_EXACT];
 	/* The most slots that the mutex has had at its key, as far as the daemon knows. */
 	unsigned known_slots[N_EXACT];
-	char joined[N_EXACT][LOCK_STRING_SIZE]; /* the value of the last shared lock */
-	int64_t granted_us[N_KEYS];		/* when it last granted the mutex */
-	int64_t writer_left_us[N_KEYS];		/* when an exclusive waiter was last answered */
-	int64_t let_in_us[N_KEYS];		/* when a client last joined a shared lock */
-	int64_t letting_in_us[N_KEYS];		/* since when that happens without a long pause */
+	char joined[N_EXACT][TOKEN_SIZE]; /* the value of the last shared lock */
+	int64_t granted_us[N_KEYS];	  /* when it last granted the mutex */
+	int64_t writer_left_us[N_KEYS];	  /* when an exclusive waiter was last answered */
+	int64_t let_in_us[N_KEYS];	  /* when a client last joined a shared lock */
+	int64_t letting_in_us[N_KEYS];	  /* since when that happens without a long pause */
 	/* The shared value for which the store has reported a writer of another host, and when. */
-	char closed[N_KEYS][LOCK_STRING_SIZE];
+	char closed[N_KEYS][TOKEN_SIZE];
 	int64_t closed_us[N_KEYS]; /* by the daemon's clock */
 	/* When it last stopped yielding; CLOCK_NEVER: it yields now. */
 	int64_t yielded_us[N_MUTEXES];
@@ -449,7 +449,7 @@ struct world {
 	struct strings expired; /* values that expired on a node */
 	/* Values that may stay: their RELEASE by another daemon was answered UNAVAILABLE. */
 	struct strings left;
-	char released[LOCK_STRING_SIZE]; /* a lock whose holder has to be notified now */
+	char released[TOKEN_SIZE]; /* a lock whose holder has to be notified now */
 	uint64_t n_order_events;
 	uint64_t n_grants, n_refused, n_lost, n_unavailable, n_commands;
 	struct trace_entry trace[TRACE_SIZE];

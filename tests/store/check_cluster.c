@@ -66,7 +66,7 @@ START_TEST(each_verb_works_on_each_master_and_the_key_is_the_configured_one)
 			ck_assert_int_eq(
 				redis_server_ask_integer(node, "EXISTS %s:fence", mine.stem), 1);
 			ck_assert_int_eq(redis_server_ask_integer(node, "STRLEN %s", mine.key),
-					 LOCK_STRING_LEN);
+					 TOKEN_LEN);
 			answer = acquire_fenced(&mine, 'x');
 			ck_assert_int_eq(answer->op.status, STORE_HELD);
 			ck_assert_int_gt(answer->op.pttl_ms, 50000);

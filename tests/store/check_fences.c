@@ -38,7 +38,7 @@ struct node {
 	enum node_state state;
 	int64_t until_us; /* the end of this state */
 	int64_t clock_us; /* how far its clock is off */
-	char value[LOCK_STRING_SIZE];
+	char value[TOKEN_SIZE];
 	int64_t expires_us;
 	int64_t fence;	  /* 0: no counter */
 	int64_t delay_us; /* of each message, at most */
@@ -71,7 +71,7 @@ struct daemon {
 	struct store_op op;
 	bool busy;
 	int64_t sent_us, end_us;
-	char value[LOCK_STRING_SIZE], next[LOCK_STRING_SIZE];
+	char value[TOKEN_SIZE], next[TOKEN_SIZE];
 	LIST_HEAD(, removal) removals;
 };
 
@@ -310,8 +310,8 @@ static const struct store_class member_class = {
 
 static void make_value(char *value)
 {
-	memset(value, 0, LOCK_STRING_SIZE);
-	snprintf(value, LOCK_STRING_SIZE, "%08u%036d", ++next_value, 0);
+	memset(value, 0, TOKEN_SIZE);
+	snprintf(value, TOKEN_SIZE, "%08u%036d", ++next_value, 0);
 }
 
 static void daemon_done(struct store_op *op);

@@ -165,9 +165,9 @@ static const char *repeat_password(struct fake_redis *server, const redisReply *
 START_TEST(what_a_hostile_server_repeats_is_not_shown)
 	{
 		const struct answer *answer;
-		char value[LOCK_STRING_SIZE], url[128], said[128];
+		char value[TOKEN_SIZE], url[128], said[128];
 
-		lock_string_make(&bench.entropy, value);
+		token_make(&bench.entropy, value);
 		fake.answer = say_to_locks;
 		snprintf(said, sizeof(said), "-ERR you say %s, do you?\r\n", value);
 		says = said;

@@ -362,7 +362,7 @@ END_TEST
 START_TEST(what_may_come_after_an_answer_is_known_until_it_cannot)
 	{
 		struct asker asker;
-		char value[LOCK_STRING_SIZE];
+		char value[TOKEN_SIZE];
 
 		begin_quorum(3);
 		set_value(value, 'a');

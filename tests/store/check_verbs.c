@@ -226,7 +226,7 @@ CLAIM(break_removes_whatever_stands_there_and_tells_what_it_was)
 	ck_assert_int_eq(ASK(STORE_ACQUIRE, 'a'), STORE_OK);
 	answer = bench_do(&bench, STORE_BREAK, &key, 'z');
 	ck_assert_int_eq(answer->op.status, STORE_OK);
-	ck_assert_uint_eq(strlen(answer->broken), LOCK_STRING_LEN);
+	ck_assert_uint_eq(strlen(answer->broken), TOKEN_LEN);
 	ck_assert_int_eq(answer->broken[0], 'a');
 	ck_assert_int_eq(ASK(STORE_LOOK, 'z'), STORE_GONE);
 }

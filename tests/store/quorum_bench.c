@@ -60,8 +60,8 @@ static void member_unwatch(struct store *store, struct store_watch *watch)
 
 void set_value(char *value, char c)
 {
-	memset(value, c, LOCK_STRING_SIZE - 1);
-	value[LOCK_STRING_SIZE - 1] = '\0';
+	memset(value, c, TOKEN_SIZE - 1);
+	value[TOKEN_SIZE - 1] = '\0';
 }
 
 static bool member_flush(struct store *store)
@@ -74,7 +74,7 @@ void answer(unsigned index, enum store_status status)
 {
 	struct member *member = &members[index];
 	struct store_op *op = TAILQ_FIRST(&member->open);
-	char broken[LOCK_STRING_SIZE];
+	char broken[TOKEN_SIZE];
 	struct store_slot found[STORE_SLOTS_MAX];
 
 	ck_assert_msg(op, "member %u was asked nothing", index);

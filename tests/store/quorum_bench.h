@@ -50,7 +50,7 @@ struct asker {
 	enum store_status status;
 	bool contested, settled, lasting, left;
 	int64_t fence, pttl_ms, cut_ms;
-	char broken[LOCK_STRING_SIZE];
+	char broken[TOKEN_SIZE];
 	enum store_kind kind;
 	bool writer_waits;
 	unsigned slot;

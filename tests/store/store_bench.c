@@ -154,8 +154,8 @@ void answer_init(struct answer *answer, enum store_verb verb, const struct store
 	*answer = (struct answer){0};
 	answer->op.verb = verb;
 	answer->op.key = key;
-	memset(answer->op.value, value, LOCK_STRING_LEN);
-	memset(answer->op.next, value + 1, LOCK_STRING_LEN);
+	memset(answer->op.value, value, TOKEN_LEN);
+	memset(answer->op.next, value + 1, TOKEN_LEN);
 	answer->op.ttl_ms = 60000;
 	answer->op.done = answer_done;
 }

@@ -67,12 +67,12 @@ order_of()
 	case $1 in
 	core)
 		# plain data with functions of its own, and the contract with stores
-		echo clock mistake lock_string timer lease claim fairness spread keys store command holder
+		echo clock mistake token timer lease claim fairness spread keys store command holder
 		echo ledger backlog ahead section sections lock_request view stats env released
 		# what is known of mutexes
 		echo state
 		# who waits, and what runs beside the slots
-		echo order stand_in queue task cleanup host_queue
+		echo order placeholder queue task cleanup host_queue
 		# a claim of this daemon, and the command that changes it
 		echo slot
 		# who has it, and what follows a holder

@@ -2,13 +2,13 @@
 /* Lock strings: 32 random bytes in base64 (RFC 4648 section 4). */
 #include "config.h"
 
-#include "core/lock_string.h"
+#include "core/token.h"
 
 #include <string.h>
 
 static const char alphabet[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 
-void lock_string_make(struct entropy *entropy, char out[LOCK_STRING_SIZE])
+void token_make(struct entropy *entropy, char out[TOKEN_SIZE])
 {
 	uint8_t bytes[33];
 	char *p = out;
@@ -28,21 +28,20 @@ void lock_string_make(struct entropy *entropy, char out[LOCK_STRING_SIZE])
 	*p = '\0';
 }
 
-void lock_string_make_rest(struct entropy *entropy, char out[LOCK_STRING_SIZE])
+void token_make_rest(struct entropy *entropy, char out[TOKEN_SIZE])
 {
-	lock_string_make(entropy, out);
-	memmove(out + 1, out, LOCK_STRING_LEN - 1);
+	token_make(entropy, out);
+	memmove(out + 1, out, TOKEN_LEN - 1);
 	*out = '~';
 }
 
-bool lock_string_equal(const char *a, const char *b)
+bool token_equal(const char *a, const char *b)
 {
 	unsigned char differs = 0;
 
-	if (strnlen(a, LOCK_STRING_SIZE) != LOCK_STRING_LEN ||
-	    strnlen(b, LOCK_STRING_SIZE) != LOCK_STRING_LEN)
+	if (strnlen(a, TOKEN_SIZE) != TOKEN_LEN || strnlen(b, TOKEN_SIZE) != TOKEN_LEN)
 		return false;
-	for (int i = 0; i < LOCK_STRING_LEN; i++)
+	for (int i = 0; i < TOKEN_LEN; i++)
 		differs |= (unsigned char)(a[i] ^ b[i]);
 	return !differs;
 }
