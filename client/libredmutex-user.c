@@ -43,7 +43,7 @@ static bool is_served(int fd, bool block)
 }
 
 /* Another user has bound the abstract socket. Return: the error, whose text names that user. */
-static int place_is_taken(const struct redmutex *rm, const struct ucred *peer)
+static int singleton_is_bound(const struct redmutex *rm, const struct ucred *peer)
 {
 	char room[1024], number[24];
 	struct passwd entry, *found = NULL;
@@ -81,7 +81,7 @@ static int try_socket(struct redmutex *rm, enum user_socket which, bool block)
 		return 0;
 	rm_close_fd(&rm->fd);
 	return which == USER_SOCKET_ABSTRACT && !user_socket_is_own(peer.uid)
-		       ? place_is_taken(rm, &peer)
+		       ? singleton_is_bound(rm, &peer)
 		       : REDMUTEX_ECLOSED;
 }
 
@@ -99,8 +99,8 @@ static int spawn_daemon(int out_fd, pid_t *pid)
 	/* Where the daemon is if this program is redmutex(1), installed or in a build directory. */
 	static const char *const beside[] = {"../daemon", "../sbin", "."};
 	char *const argv[] = {"redmutexd", "--user", "--background", NULL};
-	char folder[3072], path[4096];
-	const ssize_t len = readlink("/proc/self/exe", folder, sizeof(folder) - 1);
+	char directory[3072], path[4096];
+	const ssize_t len = readlink("/proc/self/exe", directory, sizeof(directory) - 1);
 	posix_spawn_file_actions_t actions;
 	posix_spawnattr_t attributes;
 	sigset_t signals;
@@ -117,15 +117,15 @@ static int spawn_daemon(int out_fd, pid_t *pid)
 	sigfillset(&signals);
 	posix_spawnattr_setsigdefault(&attributes, &signals);
 
-	folder[len > 0 ? len : 0] = '\0';
+	directory[len > 0 ? len : 0] = '\0';
 	error = ENOENT;
 #ifdef SINGLE /* this program is the daemon, too */
-	error = posix_spawn(pid, folder, &actions, &attributes, argv, environ);
+	error = posix_spawn(pid, directory, &actions, &attributes, argv, environ);
 #endif
 	if (len > 0)
-		*strrchr(folder, '/') = '\0';
+		*strrchr(directory, '/') = '\0';
 	for (size_t i = 0; error != 0 && i < sizeof(beside) / sizeof(*beside); i++) {
-		snprintf(path, sizeof(path), "%s/%s/redmutexd", folder, beside[i]);
+		snprintf(path, sizeof(path), "%s/%s/redmutexd", directory, beside[i]);
 		error = posix_spawn(pid, path, &actions, &attributes, argv, environ);
 	}
 	if (error != 0)

@@ -45,11 +45,11 @@ unsigned long user_socket_uid(void)
 }
 
 /* Is it a folder that only this user can use? */
-static bool is_own_folder(const char *folder)
+static bool is_own_directory(const char *directory)
 {
 	struct stat st;
 
-	return lstat(folder, &st) == 0 && S_ISDIR(st.st_mode) && st.st_uid == geteuid() &&
+	return lstat(directory, &st) == 0 && S_ISDIR(st.st_mode) && st.st_uid == geteuid() &&
 	       (st.st_mode & 07777) == 0700;
 }
 
@@ -57,7 +57,7 @@ size_t user_socket_name(enum user_socket which, char name[USER_SOCKET_SIZE])
 {
 	const char *runtime_dir = secure_getenv("XDG_RUNTIME_DIR");
 	const unsigned long uid = user_socket_uid();
-	char folder[USER_SOCKET_SIZE];
+	char directory[USER_SOCKET_SIZE];
 	int len = 0;
 
 	switch (which) {
@@ -65,9 +65,9 @@ size_t user_socket_name(enum user_socket which, char name[USER_SOCKET_SIZE])
 		len = snprintf(name, USER_SOCKET_SIZE, "%credmutexd-%lu", '\0', uid);
 		break;
 	case USER_SOCKET_TMP:
-		snprintf(folder, sizeof(folder), "/tmp/redmutexd-%lu", uid);
-		if (is_own_folder(folder))
-			len = snprintf(name, USER_SOCKET_SIZE, "%s/redmutexd.sock", folder);
+		snprintf(directory, sizeof(directory), "/tmp/redmutexd-%lu", uid);
+		if (is_own_directory(directory))
+			len = snprintf(name, USER_SOCKET_SIZE, "%s/redmutexd.sock", directory);
 		break;
 	case USER_SOCKET_RUNTIME_DIR:
 		if (runtime_dir != NULL && runtime_dir[0] == '/')

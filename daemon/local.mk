@@ -24,8 +24,8 @@ daemon_redmutexd_SOURCES = \
 	daemon/unknown_users.h \
 	daemon/user_daemon.c \
 	daemon/user_daemon.h \
-	daemon/user_place.c \
-	daemon/user_place.h \
+	daemon/user_singleton.c \
+	daemon/user_singleton.h \
 	daemon/user_slots.c \
 	daemon/user_slots.h \
 	daemon/user_state.c \

@@ -44,7 +44,7 @@
 #include "store/open.h"
 #include "unknown_users.h"
 #include "user_daemon.h"
-#include "user_place.h"
+#include "user_singleton.h"
 #include "user_slots.h"
 #include "user_state.h"
 #include "util/alloc.h"
@@ -244,12 +244,13 @@ static void log_conf_error(void *arg, const char *file, int line, const char *te
 		log_write(level, NULL, "%s: %s", file, text);
 }
 
-static void tell_warnings(const struct conf *conf, conf_error_fn *tell)
+static void report_warnings(const struct conf *conf, conf_error_fn *report)
 {
 	static char kind[] = CONF_WARNING;
 
 	for (size_t i = 0; i < conf->n_warnings; i++)
-		tell(kind, conf->warnings[i].file, conf->warnings[i].line, conf->warnings[i].text);
+		report(kind, conf->warnings[i].file, conf->warnings[i].line,
+		       conf->warnings[i].text);
 }
 
 static const char *conf_name(const struct program *program)
@@ -304,10 +305,10 @@ static void raise_limit(const struct conf *conf)
 static char first_error[512];
 
 /* @conf: taken over */
-static void put_in_force(struct program *program, struct conf *conf)
+static void apply_config(struct program *program, struct conf *conf)
 {
 	first_error[0] = '\0';
-	tell_warnings(conf, log_conf_error);
+	report_warnings(conf, log_conf_error);
 	raise_limit(conf);
 	unknown_users_watch(&program->unknown_users, conf);
 	server_reload(program->server, conf);
@@ -320,7 +321,7 @@ static void reload(struct program *program)
 	notify_reloading();
 	conf = load_conf(program, log_conf_error);
 	if (conf) {
-		put_in_force(program, conf);
+		apply_config(program, conf);
 	} else {
 		server_reload_failed(program->server);
 		log_error("%s is not taken over; the daemon goes on with what it had",
@@ -352,7 +353,7 @@ static const char *reload_changed(void *arg)
 		first_error[0] = '\0';
 		conf = load_conf(program, save_first_error);
 		if (conf)
-			put_in_force(program, conf);
+			apply_config(program, conf);
 	}
 	return first_error[0] ? first_error : NULL;
 }
@@ -383,7 +384,7 @@ static void user_known(void *arg, const char *conf_text)
 
 	server_tick(program->server);
 	if (conf)
-		put_in_force(program, conf);
+		apply_config(program, conf);
 }
 
 /* ------------------------------------------------------------------ running */
@@ -414,7 +415,7 @@ static void idle_cb(evutil_socket_t fd, short what, void *arg)
 	}
 }
 
-static void obey(struct program *program, int signal_number)
+static void handle_signal(struct program *program, int signal_number)
 {
 	server_tick(program->server);
 	if (signal_number == SIGHUP)
@@ -444,7 +445,7 @@ static void signal_cb(evutil_socket_t fd, short what, void *arg)
 
 	(void)what;
 	if (read(fd, &info, sizeof(info)) == sizeof(info))
-		obey(arg, (int)info.ssi_signo);
+		handle_signal(arg, (int)info.ssi_signo);
 	while (DAEMON_MISTAKE(signal_behind_lost) && read(fd, &info, sizeof(info)) > 0)
 		;
 }
@@ -521,21 +522,21 @@ static bool serve(struct program *program)
 	if (!handover_finish(program->server, program->handover_fd))
 		return false;
 	/* Release 0.3.0 had no abstract socket to hand over. */
-	fd = program->is_of_user ? user_place_bind() : -1;
+	fd = program->is_of_user ? singleton_bind() : -1;
 	return fd < 0 || server_add_socket(program->server, fd) == 0;
 }
 
 /* Creates the folder of the socket and the state file, if no service manager has done that. */
-static bool make_socket_folder(const char *socket_path, mode_t mode)
+static bool make_socket_directory(const char *socket_path, mode_t mode)
 {
 	char *path = xstrdup(socket_path);
-	const char *folder = dirname(path);
-	bool is_there = mkdir(folder, mode) == 0 || errno == EEXIST;
+	const char *directory = dirname(path);
+	bool is_there = mkdir(directory, mode) == 0 || errno == EEXIST;
 
 	if (!is_there)
 		log_error("the socket's folder %s can't be made: %s; make it, or write another "
 			  "\"socket = \" in [redmutexd]",
-			  folder, strerror(errno));
+			  directory, strerror(errno));
 	free(path);
 	return is_there;
 }
@@ -564,7 +565,7 @@ static int run(struct program *program, struct conf *conf)
 	if (program->is_of_user && program->handover_fd < 0)
 		user_state_prepare(conf->state_file);
 	if ((program->handover_fd < 0 && env.listen_fd < 0 &&
-	     !make_socket_folder(conf->socket_path, program->is_of_user ? 0700 : 0755)) ||
+	     !make_socket_directory(conf->socket_path, program->is_of_user ? 0700 : 0755)) ||
 	    !open_journal(program, conf, &env.journal)) {
 		conf_free(conf);
 		return EXIT_FAILURE;
@@ -610,7 +611,7 @@ static int run(struct program *program, struct conf *conf)
 
 /* ------------------------------------------------------------------ upgrades */
 
-static void tell_leaving(void *arg, bool leaves)
+static void report_leaving(void *arg, bool leaves)
 {
 	if (leaves) {
 		watchdog_feed(arg);
@@ -837,7 +838,7 @@ int main(int argc, char **argv)
 		if (program.listen_fd < -1)
 			return EX_CONFIG;
 		if (user)
-			program.user_fd = user_place_take(background, &program.listen_fd);
+			program.user_fd = singleton_take(background, &program.listen_fd);
 	}
 	program.is_starting = !test && !dump;
 	text = program.handover_fd >= 0 ? handover_conf(program.handover_fd) : NULL;
@@ -858,12 +859,12 @@ int main(int argc, char **argv)
 		conf_dump(conf, stdout);
 	if (test || dump) {
 		status = strict && conf->n_warnings > 0 ? EX_CONFIG : EXIT_SUCCESS;
-		tell_warnings(conf, print_conf_error);
+		report_warnings(conf, print_conf_error);
 		conf_free(conf);
 		return status;
 	}
 	log_set_level(conf->log_level);
-	tell_warnings(conf, log_conf_error);
+	report_warnings(conf, log_conf_error);
 	if (program.listen_fd >= 0 && !user)
 		check_inherited_socket(program.listen_fd, conf);
 	/* Leave the working directory, unless a reload needs it for a relative path of -c. */
@@ -872,7 +873,7 @@ int main(int argc, char **argv)
 	program.handover = (struct handover_env){
 		.path = path,
 		.argv = argv,
-		.leaving = tell_leaving,
+		.leaving = report_leaving,
 		.arg = &program,
 	};
 	return run(&program, conf);

@@ -26,25 +26,26 @@
 
 /* Return: the folder that a variable names; NULL if it is not this user's. After su(1) or sudo(8),
  * variables may still name the folders of another user. */
-static const char *own_folder(const char *variable)
+static const char *own_directory(const char *variable)
 {
-	const char *folder = getenv(variable);
+	const char *directory = getenv(variable);
 	struct stat st;
 
-	return folder && folder[0] == '/' && stat(folder, &st) == 0 && st.st_uid == geteuid()
-		       ? folder
+	return directory && directory[0] == '/' && stat(directory, &st) == 0 &&
+			       st.st_uid == geteuid()
+		       ? directory
 		       : NULL;
 }
 
 /* Return: the path of the user's configuration file, to be freed; NULL: there is none. */
 static char *find_file(void)
 {
-	const char *folder = own_folder("XDG_CONFIG_HOME"), *home = own_folder("HOME");
+	const char *directory = own_directory("XDG_CONFIG_HOME"), *home = own_directory("HOME");
 	const struct passwd *user = home ? NULL : getpwuid((uid_t)user_socket_uid());
 	char *path;
 
-	if (folder)
-		path = xasprintf("%s/redmutexd.ini", folder);
+	if (directory)
+		path = xasprintf("%s/redmutexd.ini", directory);
 	else
 		path = xasprintf("%s/.config/redmutexd.ini", home   ? home
 							     : user ? user->pw_dir

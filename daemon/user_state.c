@@ -22,9 +22,9 @@
 #include "util/log.h"
 
 /* Removes the links of earlier boots (see boot_link()) that point to the state file @file. */
-static void unlink_old(const char *folder, const char *file)
+static void unlink_old(const char *directory, const char *file)
 {
-	char *pattern = xasprintf("%s/*", folder), target[PATH_MAX];
+	char *pattern = xasprintf("%s/*", directory), target[PATH_MAX];
 	glob_t links;
 
 	if (glob(pattern, GLOB_NOSORT, NULL, &links) == 0) {
@@ -93,7 +93,7 @@ static void take_over_old(const char *path)
 }
 
 /* Return: the folder of state files, to be freed; NULL: the user has no home. */
-static char *find_folder(void)
+static char *find_directory(void)
 {
 	const struct passwd *user = getpwuid((uid_t)user_socket_uid());
 
@@ -107,7 +107,7 @@ static char *find_folder(void)
  * change while the machine runs, so a symbolic link, named after the boot id, leads to the file.
  * Return: the path of that link, to be freed
  */
-static char *boot_link(const char *folder)
+static char *boot_link(const char *directory)
 {
 	char boot[37] = "boot";
 	FILE *in = fopen("/proc/sys/kernel/random/boot_id", "re");
@@ -116,71 +116,72 @@ static char *boot_link(const char *folder)
 		strcpy(boot, "boot");
 	if (in)
 		fclose(in);
-	return xasprintf("%s/%s", folder, boot);
+	return xasprintf("%s/%s", directory, boot);
 }
 
 char *user_state_file(const char *socket_path)
 {
-	char *folder = find_folder(), *link, *path;
+	char *directory = find_directory(), *link, *path;
 	char host[HOST_NAME_MAX + 1] = "", file[HOST_NAME_MAX + 8];
 	ssize_t len;
 
-	if (!folder)
+	if (!directory)
 		return xasprintf("%s.held", socket_path);
-	link = boot_link(folder);
+	link = boot_link(directory);
 	len = readlink(link, file, sizeof(file) - 1);
 	file[len > 0 ? len : 0] = '\0';
 	if (len <= 0) {
 		gethostname(host, sizeof(host) - 1);
 		snprintf(file, sizeof(file), "%s.held", host);
 	}
-	path = xasprintf("%s/%s", folder, file);
+	path = xasprintf("%s/%s", directory, file);
 	free(link);
-	free(folder);
+	free(directory);
 	return path;
 }
 
 /* Exits if the state file @path is in /tmp/redmutexd-UID, and another user can write there. */
-static void check_tmp_folder(const char *path)
+static void check_tmp_directory(const char *path)
 {
-	char *folder = xasprintf("/tmp/redmutexd-%lu", user_socket_uid()), name[USER_SOCKET_SIZE];
-	const size_t len = strlen(folder);
+	char *directory = xasprintf("/tmp/redmutexd-%lu", user_socket_uid()),
+	     name[USER_SOCKET_SIZE];
+	const size_t len = strlen(directory);
 	const struct passwd *owner;
 	struct stat st;
 
-	mkdir(folder, 0700);
-	if (strncmp(path, folder, len) == 0 && path[len] == '/' && lstat(folder, &st) == 0 &&
+	mkdir(directory, 0700);
+	if (strncmp(path, directory, len) == 0 && path[len] == '/' && lstat(directory, &st) == 0 &&
 	    user_socket_name(USER_SOCKET_TMP, name) == 0) {
 		owner = getpwuid(st.st_uid);
 		log_error("%s has to be a directory of yours with the mode 700; it belongs to %s "
 			  "(uid %u): remove it, as that user or as root",
-			  folder, owner ? owner->pw_name : "a user", (unsigned)st.st_uid);
+			  directory, owner ? owner->pw_name : "a user", (unsigned)st.st_uid);
 		exit(EXIT_FAILURE);
 	}
-	free(folder);
+	free(directory);
 }
 
 void user_state_prepare(const char *path)
 {
-	char *folder = find_folder(), *link;
-	const size_t len = folder ? strlen(folder) : 0;
+	char *directory = find_directory(), *link;
+	const size_t len = directory ? strlen(directory) : 0;
 
-	if (folder && strncmp(path, folder, len) == 0 && path[len] == '/') {
-		for (char *end = strstr(folder, "/.local/"); end; end = strchr(end + 1, '/')) {
+	if (directory && strncmp(path, directory, len) == 0 && path[len] == '/') {
+		for (char *end = strstr(directory, "/.local/"); end; end = strchr(end + 1, '/')) {
 			*end = '\0';
-			mkdir(folder, 0700); /* the first one is the home, which exists */
+			mkdir(directory, 0700); /* the first one is the home, which exists */
 			*end = '/';
 		}
-		mkdir(folder, 0700);
-		link = boot_link(folder);
+		mkdir(directory, 0700);
+		link = boot_link(directory);
 		if (access(link, F_OK) < 0) {
-			unlink_old(folder, path + len + 1);
+			unlink_old(directory, path + len + 1);
 			if (symlink(path + len + 1, link) < 0 && errno != EEXIST)
 				log_warning("%s: %s", link, strerror(errno));
 		}
 		free(link);
 	}
-	free(folder);
-	check_tmp_folder(path);
+	free(directory);
+	check_tmp_directory(path);
 	take_over_old(path);
 }

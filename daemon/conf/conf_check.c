@@ -19,7 +19,7 @@
 enum { KEY_MAX_LEN = 512, OUTPUT_MIN = 4 * PROTO_REPLY_MAX };
 
 /* The file and line of a key in the section; of the section's header if it inherits the key. */
-static struct conf_place place_of(const struct conf_section *section, const char *key)
+static struct conf_location location_of(const struct conf_section *section, const char *key)
 {
 	const struct conf_given *given = conf_given_find(section, key);
 
@@ -72,7 +72,7 @@ static void take_name(struct conf_load *load, struct conf_section *section)
 		return;
 	/* A {name} in the name would be replaced again when the key is made. */
 	if (!name_valid(span_of(mutex->name_text)) || strstr(mutex->name_text, "{name}")) {
-		conf_error(load, place_of(section, "name"),
+		conf_error(load, location_of(section, "name"),
 			   "name: expected UTF-8 without control characters and {name}, got \"%s\"",
 			   mutex->name_text);
 		return;
@@ -85,7 +85,7 @@ static void take_name(struct conf_load *load, struct conf_section *section)
 static void check_key(struct conf_load *load, struct conf_section *section)
 {
 	struct conf_mutex *mutex = &section->mutex;
-	const struct conf_place at = place_of(section, "key");
+	const struct conf_location at = location_of(section, "key");
 	char *key;
 
 	if (!mutex->key_text)
@@ -192,7 +192,7 @@ static void check_store(struct conf_load *load, const struct conf_section *secti
 			load->defaults_to_blame[aspect] = true;
 		else if (section != load->defaults || load->defaults_to_blame[aspect] ||
 			 !load->url_inherited)
-			conf_error(load, place_of(section, key), "%s: %s", key, why);
+			conf_error(load, location_of(section, key), "%s: %s", key, why);
 		if (aspect == ASPECT_LOGIN)
 			return; /* the other aspects can't be checked with a wrong url */
 	}
@@ -216,7 +216,7 @@ static void check_hold(struct conf_load *load, const struct conf_section *sectio
 	    !is_bad(load, section, "expiration_in_seconds")) {
 		hold = value_text(section, "hold_seconds");
 		ttl = value_text(section, "expiration_in_seconds");
-		conf_error(load, place_of(section, "hold_seconds"),
+		conf_error(load, location_of(section, "hold_seconds"),
 			   "hold_seconds: expected at most the expiration_in_seconds of %s, "
 			   "which is %s, got %s: raise that, or lower this",
 			   section->title, ttl, hold);
@@ -224,7 +224,7 @@ static void check_hold(struct conf_load *load, const struct conf_section *sectio
 		free(ttl);
 	}
 	if (settings->hold_ms > 0 && settings->linger_ms > 0 && !is_bad(load, section, "linger_ms"))
-		conf_error(load, place_of(section, "linger_ms"),
+		conf_error(load, location_of(section, "linger_ms"),
 			   "linger_ms: expected 0 beside the hold_seconds of %s: a lease can't be "
 			   "kept for the next client while others are kept out",
 			   section->title);
@@ -317,7 +317,7 @@ static void check_key_conflicts(struct conf_load *load, const struct conf_sectio
 
 		if (host)
 			conf_error(
-				load, place_of(section, "key"),
+				load, location_of(section, "key"),
 				"%s: expected another key than \"%s\", which is an auxiliary key "
 				"of the key \"%s\" that %s has at %s:%d: give one of the two "
 				"another key, or another store",
@@ -431,7 +431,7 @@ static void check_output(struct conf_load *load)
 
 	if (*max >= OUTPUT_MIN)
 		return;
-	conf_warn(load, place_of(load->top, "max_output_bytes"),
+	conf_warn(load, location_of(load->top, "max_output_bytes"),
 		  "max_output_bytes: %zu is taken for %d, which is the least", *max, OUTPUT_MIN);
 	*max = OUTPUT_MIN;
 }
@@ -455,6 +455,6 @@ void conf_check(struct conf_load *load)
 	check_collisions(load);
 	check_splits(load);
 	if (load->n_mutexes == 0 && load->n_errors == 0)
-		conf_warn(load, (struct conf_place){0},
+		conf_warn(load, (struct conf_location){0},
 			  "there is no [mutex] section: nobody can have a lock");
 }

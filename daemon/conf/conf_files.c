@@ -17,26 +17,26 @@
 	"enough, or name another with -c; a sample is " SAMPLE_CONF                                \
 	", and redmutexd.ini(5) has all of it"
 
-static struct conf_place include_place(const struct conf_load *load)
+static struct conf_location include_location(const struct conf_load *load)
 {
 	return conf_given_find(load->top, "include")->at;
 }
 
 /* Reports a file that can't be opened. @advice: added if it is the main file */
-static void tell_unopened(struct conf_load *load, const char *why, const char *detail,
-			  const char *advice)
+static void report_unopened(struct conf_load *load, const char *why, const char *detail,
+			    const char *advice)
 {
 	if (load->now.file == 0)
 		conf_error(load, load->now, "%s%s%s", why, detail, advice);
 	else
-		conf_error(load, include_place(load), "include: %s: %s%s",
+		conf_error(load, include_location(load), "include: %s: %s%s",
 			   load->conf->files[load->now.file], why, detail);
 }
 
 static void read_file(struct conf_load *load, const char *path)
 {
 	struct conf *conf = load->conf;
-	const struct conf_place whole = {.file = conf->n_files};
+	const struct conf_location whole = {.file = conf->n_files};
 	struct stat st = {0};
 	FILE *file;
 	int error;
@@ -47,8 +47,8 @@ static void read_file(struct conf_load *load, const char *path)
 	file = fopen(path, "re");
 	if (!file) {
 		error = errno;
-		tell_unopened(load, "cannot be opened: ", strerror(error),
-			      error == ENOENT ? HOW_TO_WRITE_ONE : "");
+		report_unopened(load, "cannot be opened: ", strerror(error),
+				error == ENOENT ? HOW_TO_WRITE_ONE : "");
 		return;
 	}
 	if (fstat(fileno(file), &st) == 0 && (S_ISREG(st.st_mode) || S_ISFIFO(st.st_mode))) {
@@ -61,8 +61,8 @@ static void read_file(struct conf_load *load, const char *path)
 		if (error)
 			conf_error(load, whole, "cannot be read: %s", strerror(error));
 	} else {
-		tell_unopened(load, "expected a file, found ",
-			      S_ISDIR(st.st_mode) ? "a folder" : "something else", "");
+		report_unopened(load, "expected a file, found ",
+				S_ISDIR(st.st_mode) ? "a folder" : "something else", "");
 	}
 	fclose(file);
 }
@@ -133,7 +133,7 @@ static char *find_comma(char *text)
  * the whole text is tried as one pattern first. */
 static void include_patterns(struct conf_load *load, char *pattern)
 {
-	const struct conf_place at = include_place(load);
+	const struct conf_location at = include_location(load);
 	char *path, *comma = find_comma(pattern);
 	glob_t found;
 	int result;

@@ -14,7 +14,7 @@
 #include "util/alloc.h"
 
 /* ------------------------------------------------------------------ faults */
-void conf_note_add(struct conf_load *load, bool is_warning, struct conf_place at,
+void conf_note_add(struct conf_load *load, bool is_warning, struct conf_location at,
 		   const char *format, ...)
 {
 	char text[CONF_ERROR_MAX], visible[2 * CONF_ERROR_MAX];

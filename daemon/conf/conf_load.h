@@ -14,7 +14,7 @@
 #include "conf/conf_table.h"
 #include "util/keyed_hash.h"
 
-struct conf_place {
+struct conf_location {
 	size_t file; /* index in conf->files; 0: the main file */
 	int line;    /* 0: the file as a whole */
 };
@@ -22,7 +22,7 @@ struct conf_place {
 /* The value that a section gives for one key of conf_rows. */
 struct conf_given {
 	char *text; /* NULL: not given */
-	struct conf_place at;
+	struct conf_location at;
 	bool bad; /* the value was refused, and its fault is reported */
 };
 
@@ -30,7 +30,7 @@ struct conf_given {
 struct conf_section {
 	enum conf_kind kind;
 	char *title; /* "[mutex backup]" */
-	struct conf_place at;
+	struct conf_location at;
 	char *full_key;		  /* from conf_full_key(); NULL: a family, or it has a fault */
 	bool broken;		  /* it has a faulty line: don't report missing keys */
 	struct conf_given *given; /* an array, indexed like conf_rows */
@@ -47,7 +47,7 @@ enum aspect { ASPECT_LOGIN, ASPECT_SENTINEL, ASPECT_TLS, N_ASPECTS };
 /* A fault, or a warning. */
 struct conf_note {
 	bool is_warning;
-	struct conf_place at;
+	struct conf_location at;
 	size_t order;
 	char *text;
 };
@@ -56,7 +56,7 @@ struct conf_note {
 struct conf_load {
 	struct conf *conf;
 	bool files_may_be_late;		     /* as in conf_load_early() */
-	struct conf_place now;		     /* the line being read */
+	struct conf_location now;	     /* the line being read */
 	struct conf_section *top, *defaults; /* [redmutexd], [defaults]; or NULL */
 	struct conf_section **mutexes;
 	size_t n_mutexes;
@@ -80,7 +80,7 @@ struct conf_load {
  * Adds a fault or a warning, with invisible characters made visible. The notes are reported at the
  * end of the load, in the order of their lines.
  */
-void conf_note_add(struct conf_load *load, bool is_warning, struct conf_place at,
+void conf_note_add(struct conf_load *load, bool is_warning, struct conf_location at,
 		   const char *format, ...) __attribute__((format(printf, 4, 5)));
 /* A fault makes the configuration unusable. After a warning, the value is used nevertheless. */
 #define conf_error(load, at, ...) conf_note_add(load, false, at, __VA_ARGS__)

@@ -24,7 +24,7 @@
 /* The place and key of a value, for warnings. */
 struct value {
 	struct conf_load *load;
-	struct conf_place at;
+	struct conf_location at;
 	const char *key;
 };
 
@@ -120,12 +120,12 @@ static void check_characters(const struct value *v, const char *text)
 {
 	char found[256] = "";
 	size_t n = 0;
-	int place = 0;
+	int location = 0;
 
 	for (const char *at = text; *at;) {
 		const struct character c = character_at(at);
 
-		place++;
+		location++;
 		if ((c.is_odd || is_mixed(text, at, &c)) && n < sizeof(found) - 64) {
 			n += (size_t)snprintf(found + n, sizeof(found) - n, "%s", n ? ", " : "");
 			n += (size_t)(c.is_odd ? snprintf(found + n, sizeof(found) - n, "%.*s",
@@ -133,7 +133,7 @@ static void check_characters(const struct value *v, const char *text)
 					       : snprintf(found + n, sizeof(found) - n, "<U+%04lX>",
 							  (unsigned long)c.number));
 			n += (size_t)snprintf(found + n, sizeof(found) - n, " as character %d",
-					      place);
+					      location);
 		}
 		at += c.len;
 	}
@@ -210,7 +210,7 @@ static void check_literal(const struct value *v, char *text)
 /* ------------------------------------------------------------------ paths */
 
 /* Return: the absolute path in an environment variable, or NULL. HOME defaults to passwd(5). */
-static const char *folder_of(const char *variable)
+static const char *directory_of(const char *variable)
 {
 	const char *path = getenv(variable);
 	const struct passwd *user;
@@ -225,7 +225,7 @@ static const char *folder_of(const char *variable)
 static char *fill_in(const char *path)
 {
 	const size_t len = strcspn(path, "/");
-	const char *folder;
+	const char *directory;
 	char *name;
 
 	if (len == 1 && *path == '~')
@@ -236,9 +236,9 @@ static char *fill_in(const char *path)
 		name = xstrndup(path + 1, len - 1);
 	else
 		return xstrdup(path);
-	folder = folder_of(name);
+	directory = directory_of(name);
 	free(name);
-	return folder ? xasprintf("%s%s", folder, path + len) : xstrdup(path);
+	return directory ? xasprintf("%s%s", directory, path + len) : xstrdup(path);
 }
 
 /* Resolves @path relative to the directory of @file. Return: an absolute path, to be freed. */

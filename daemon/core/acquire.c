@@ -172,7 +172,7 @@ static void start_attempt(struct mutex *mutex, bool looked)
 	if (mutex->pending->wait.state == MUTEX_YIELDING)
 		mutex_note_put_off(mutex);
 	if (mutex->subscription)
-		mutex->subscription->spread.due_us = 0;
+		mutex->subscription->stagger.due_us = 0;
 	pending->wait.retry_at_once = false;
 	pending->wait.attempt = slot;
 	pending->queue.round++;
@@ -228,7 +228,7 @@ int64_t next_look_us(struct mutex *mutex, const struct store_op *op)
 	if (left_us >= LOOK_US)
 		return LOOK_US + command_jitter_us(entropy, LOOK_US / 4);
 	/* A resting mutex has no holder who could release it: look again when the rest ends. */
-	if (op->kind == STORE_KIND_REST)
+	if (op->kind == STORE_KIND_COOLDOWN)
 		return left_us + MS_US;
 	return max_us(left_us + MS_US + command_jitter_us(entropy, LOOK_MIN_US), LOOK_MIN_US);
 }
@@ -252,7 +252,7 @@ static void held_elsewhere(struct mutex *mutex, const struct store_op *op)
 {
 	struct wait_state *wait = &mutex_pending(mutex)->wait;
 	const int64_t now_us = mutex_now_us(mutex);
-	const bool rests = op->kind == STORE_KIND_REST;
+	const bool rests = op->kind == STORE_KIND_COOLDOWN;
 	/* A waiting writer blocks only shared requests, and a shared lock only exclusive ones. */
 	const bool any_mode = !op->writer_waits && op->kind != STORE_KIND_SHARED;
 	int64_t look_us;
@@ -267,9 +267,9 @@ static void held_elsewhere(struct mutex *mutex, const struct store_op *op)
 	mutex_pending(mutex)->queue.n_contested += op->acquire.contested;
 	if (mutex->n_used_slots == 0)
 		fairness_note_others(&mutex->fairness);
-	if (!rests || now_us >= wait->rest_until_us)
-		wait->rested_us = 0; /* the mutex does not rest any more */
-	wait->rest_until_us = rests && op->pttl_ms >= 0 ? now_us + op->pttl_ms * MS_US : 0;
+	if (!rests || now_us >= wait->cooldown_until_us)
+		wait->cooldown_ended_us = 0; /* the mutex does not rest any more */
+	wait->cooldown_until_us = rests && op->pttl_ms >= 0 ? now_us + op->pttl_ms * MS_US : 0;
 	if (mutex->section->settings.linger_ms > 0 && op->receivers != 0 &&
 	    (op->kind == STORE_KIND_LOCK || (op->kind == STORE_KIND_SHARED && !op->shared)) &&
 	    mutex->pending->queue.n_tries > 0 &&
@@ -296,8 +296,8 @@ static void held_elsewhere(struct mutex *mutex, const struct store_op *op)
 	    (!op->want || (op->verb == STORE_ACQUIRE && host_queue_may_enter(mutex))))
 		wait->retry_at_once = true;
 	look_us = now_us + host_queue_look_us(mutex, op, next_look_us(mutex, op));
-	if (mutex->subscription && mutex->subscription->spread.due_us)
-		look_us = min_us(look_us, mutex->subscription->spread.due_us);
+	if (mutex->subscription && mutex->subscription->stagger.due_us)
+		look_us = min_us(look_us, mutex->subscription->stagger.due_us);
 	wait_elsewhere(mutex, look_us);
 }
 
@@ -322,14 +322,14 @@ static void attempt_granted(struct slot *slot)
 	wait->attempt = NULL;
 	wait->retry_until_us = 0;
 	wait->n_contested = 0;
-	wait->rest_until_us = 0;
+	wait->cooldown_until_us = 0;
 	claim->lease = lease_answered(from_us, now_us, op->ttl_ms * MS_US);
 	claim->confirmed_us = from_us;
 	claim->slot_no =
 		op->acquire.slot_no && CORE_MISTAKE(slot_misnamed) ? 1 : op->acquire.slot_no;
 	fairness_note_taken(&mutex->fairness);
 	if (mutex->subscription)
-		mutex->subscription->spread.n_releases = 0;
+		mutex->subscription->stagger.n_releases = 0;
 	slot->unwanted = is_one_too_many(slot);
 	/* If the store's answer came so late that the lease is over already, the tries fail. */
 	if (lease_left_us(&claim->lease, now_us) == 0)
@@ -354,8 +354,8 @@ void mutex_attempt_done(struct slot *slot)
 	case STORE_HELD:
 	case STORE_GONE:
 		if (mutex->subscription && op->receivers >= 0) {
-			mutex->subscription->spread.n_others = op->receivers;
-			mutex->subscription->spread.attempt_us = now_us - slot->main.sent_us;
+			mutex->subscription->stagger.n_others = op->receivers;
+			mutex->subscription->stagger.attempt_us = now_us - slot->main.sent_us;
 		}
 		slot_claim_is_gone(slot, op);
 		slot_vacate(slot);
@@ -428,8 +428,8 @@ void mutex_look_within(struct mutex *mutex, int64_t within_us)
 
 static void note_free(struct mutex *mutex)
 {
-	if (mutex->pending->wait.rest_until_us)
-		mutex_pending(mutex)->wait.rest_until_us = 0;
+	if (mutex->pending->wait.cooldown_until_us)
+		mutex_pending(mutex)->wait.cooldown_until_us = 0;
 	if (mutex->pending->n_onlookers)
 		mutex_pending(mutex)->onlook_us = 0;
 	/* Another host has had the mutex and released it, so this daemon stops yielding. */
@@ -445,17 +445,17 @@ void mutex_note_free(struct mutex *mutex)
 
 /*
  * Counts another daemon's release at a quorum. Return: the delay before the next attempt, so that
- * hosts that may have waited longer get the mutex first (spread.h)
+ * hosts that may have waited longer get the mutex first (stagger.h)
  */
-static int64_t spread_after_release(struct mutex *mutex)
+static int64_t stagger_after_release(struct mutex *mutex)
 {
 	int64_t delay_us;
 
 	if (!mutex->subscription || !store_is_quorum(mutex->key_set->store) ||
 	    mutex->pending->queue.n == 0)
 		return 0;
-	mutex->subscription->spread.n_releases++;
-	delay_us = spread_delay_us(&mutex->subscription->spread);
+	mutex->subscription->stagger.n_releases++;
+	delay_us = stagger_delay_us(&mutex->subscription->stagger);
 	/* Add jitter: hosts that began to wait at the same time compute the same delay. */
 	return delay_us + command_jitter_us(mutex->table->env.entropy, delay_us);
 }
@@ -463,13 +463,13 @@ static int64_t spread_after_release(struct mutex *mutex)
 void mutex_hear_free(struct mutex *mutex)
 {
 	const unsigned position = host_queue_position(mutex);
-	const int64_t delay_us = spread_after_release(mutex);
+	const int64_t delay_us = stagger_after_release(mutex);
 
 	note_free(mutex);
 	if (delay_us && mutex->pending->wait.state == MUTEX_YIELDING)
 		mutex->fairness.yield_until_us = mutex_now_us(mutex) + delay_us;
 	else if (delay_us && mutex->pending->wait.attempt)
-		mutex->subscription->spread.due_us = mutex_now_us(mutex) + delay_us;
+		mutex->subscription->stagger.due_us = mutex_now_us(mutex) + delay_us;
 	else if (delay_us && mutex->pending->queue.n_tries == 0)
 		mutex_pending(mutex)->wait.look_us = mutex_now_us(mutex) + delay_us;
 	else if (position <= 1 || mutex->pending->wait.state != MUTEX_ELSEWHERE)

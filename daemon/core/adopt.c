@@ -77,15 +77,15 @@ static void remove_some(struct timer *timer)
 	const int64_t now_us = clock_now_us(table->env.clock);
 
 	timer_set(&table->timers, timer, now_us + REMOVAL_PAUSE_US);
-	if (table->n_commands > TABLE_PORTION && now_us < table->removed_us + REMOVAL_PAUSE_MAX_US)
+	if (table->n_commands > TABLE_BATCH && now_us < table->removed_us + REMOVAL_PAUSE_MAX_US)
 		return;
 	table->removed_us = now_us;
-	if (table_recover_urgent(table, TABLE_PORTION / 2 + 1))
+	if (table_recover_urgent(table, TABLE_BATCH / 2 + 1))
 		return;
 	if (now_us < table->grace_end_us)
 		timer_set(&table->timers, timer, table->grace_end_us);
 	else
-		table_begin_removals(table, TABLE_PORTION);
+		table_begin_removals(table, TABLE_BATCH);
 }
 
 void table_remove_later(struct table *table, struct backlog *removals,

@@ -40,8 +40,8 @@ static struct task *cleanup_new(struct mutex *mutex, const struct claim *claim, 
 	task->unsettled_until_us = claim->unsettled ? mutex_now_us(mutex) + STORE_UNSETTLED_US : 0;
 	task->journal_cell = claim->journal_cell;
 	if (claim->hold_until_us > mutex_now_us(mutex) && !claim->shared) {
-		op->verb = STORE_REST;
-		token_make_rest(mutex->table->env.entropy, op->next);
+		op->verb = STORE_COOLDOWN;
+		token_make_cooldown(mutex->table->env.entropy, op->next);
 		task->hold_until_us = claim->hold_until_us;
 		key_set_address(task->key_set, op, claim->slot_no ? claim->slot_no : 1);
 	}
@@ -121,7 +121,7 @@ static bool cleanup_is_over(const struct task *task)
 	 * A REST looks for the value at one slot only. A lost ACQUIRE may have stored it at another
 	 * slot, so a RELEASE has to follow, which searches all slots.
 	 */
-	if (op->verb == STORE_REST && task->key_set->n_keys > 1 &&
+	if (op->verb == STORE_COOLDOWN && task->key_set->n_keys > 1 &&
 	    (task->inherited || task->unsettled_until_us))
 		return false;
 	/* Some servers of a quorum may keep the value: retry until it has expired there. */
@@ -161,7 +161,7 @@ static void cleanup_answered(struct task *task)
 	}
 	is_over = cleanup_is_over(task);
 	/* Send REST only once. Later commands are RELEASEs, in case the value is stored again. */
-	if (op->verb == STORE_REST)
+	if (op->verb == STORE_COOLDOWN)
 		task_release_at_once(task);
 	if (is_over) {
 		task_free(task);

@@ -45,7 +45,7 @@ static inline int64_t clock_now_us(struct clock *clock)
 /*
  * Stops the clock while one event is handled: a request line, an answer or a timer. So all
  * functions agree on whether a lease is over, and reading the clock costs little. Return: true:
- * call clock_go_on() afterwards; false: the clock was stopped already
+ * call clock_continue() afterwards; false: the clock was stopped already
  */
 static inline bool clock_stop(struct clock *clock)
 {
@@ -55,7 +55,7 @@ static inline bool clock_stop(struct clock *clock)
 	return true;
 }
 
-static inline void clock_go_on(struct clock *clock)
+static inline void clock_continue(struct clock *clock)
 {
 	clock->stopped_us = 0;
 }

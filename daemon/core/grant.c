@@ -710,7 +710,7 @@ void slot_replace_done(struct slot *slot)
 /* Delays the next attempt at a quorum, so that the other waiting daemons can try first. */
 static void yield_to_older(struct mutex *mutex, const struct store_op *op)
 {
-	const int64_t delay_us = spread_delay_us(&(struct spread){.n_others = op->contenders});
+	const int64_t delay_us = stagger_delay_us(&(struct stagger){.n_others = op->contenders});
 
 	if (delay_us)
 		mutex->fairness.yield_until_us =
@@ -725,9 +725,9 @@ static void released(struct slot *slot)
 	const enum fair_choice choice = slot->choice;
 	const int64_t now_us = mutex_now_us(mutex);
 
-	if (op->verb == STORE_REST && op->status == STORE_OK) {
-		mutex_pending(mutex)->wait.rest_until_us = slot->claim.hold_until_us;
-		mutex_pending(mutex)->wait.rested_us = now_us;
+	if (op->verb == STORE_COOLDOWN && op->status == STORE_OK) {
+		mutex_pending(mutex)->wait.cooldown_until_us = slot->claim.hold_until_us;
+		mutex_pending(mutex)->wait.cooldown_ended_us = now_us;
 	}
 	slot->next[0] = '\0';
 	mutex_note_removed(mutex, &slot->claim);

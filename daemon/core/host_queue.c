@@ -89,7 +89,7 @@ void host_queue_prepare(struct slot *slot, struct store_op *op)
 		queuing->enter = host_queue_may_enter(mutex) && !mutex->next_key_set;
 		queuing->expected = mutex->fairness.queued_us != 0;
 		break;
-	case STORE_REST:
+	case STORE_COOLDOWN:
 		break;
 	default:
 		return;

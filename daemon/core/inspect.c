@@ -105,7 +105,7 @@ static void report_slots(struct mutex *mutex, const struct store_op *op, uint64_
 		request->slots[request->n_slot_infos++] = (struct slot_info){
 			.slot_no = i + 1,
 			.here = is_held_here(mutex, i + 1),
-			.resting = slot->kind == STORE_KIND_REST,
+			.resting = slot->kind == STORE_KIND_COOLDOWN,
 			.ttl_left_ms = slot->pttl_ms,
 			/* If memory is out, the holder is not known. */
 			.holder = slot->holder ? strdup(slot->holder) : NULL,
@@ -163,7 +163,7 @@ static void report_found(struct task *task)
 			report_slots(mutex, op, taken, request);
 		if (!locked)
 			continue;
-		if (op->kind == STORE_KIND_REST)
+		if (op->kind == STORE_KIND_COOLDOWN)
 			request->resting_ms = op->pttl_ms >= 0 ? op->pttl_ms : 0;
 		request->is_shared = op->kind == STORE_KIND_SHARED;
 		if (request->kind == REQUEST_INFO && announced(op, taken))
@@ -377,8 +377,8 @@ void onlook_done(struct task *task)
 		answer_onlookers(mutex, OUTCOME_OK, sent_us, false);
 		pending->onlook_us = 0;
 	} else {
-		if (op->kind == STORE_KIND_REST && op->pttl_ms >= 0)
-			pending->wait.rest_until_us = now_us + op->pttl_ms * MS_US;
+		if (op->kind == STORE_KIND_COOLDOWN && op->pttl_ms >= 0)
+			pending->wait.cooldown_until_us = now_us + op->pttl_ms * MS_US;
 		answer_onlookers(mutex, OUTCOME_ALREADY_LOCKED, sent_us, true);
 		pending->onlook_us = now_us + next_look_us(mutex, op);
 		last = TAILQ_LAST(&pending->onlookers, request_list);
@@ -483,7 +483,7 @@ void break_finish(struct task *task)
 		break_slot(slot, status);
 	}
 	if (!any && task_is_at_current_keys(task)) {
-		mutex_pending(mutex)->wait.rest_until_us = 0;
+		mutex_pending(mutex)->wait.cooldown_until_us = 0;
 		mutex_note_free(mutex);
 	}
 	task_free(task);

@@ -5,8 +5,8 @@ core_sources = \
 	daemon/core/acquire.h \
 	daemon/core/adopt.c \
 	daemon/core/adopt.h \
-	daemon/core/ahead.c \
-	daemon/core/ahead.h \
+	daemon/core/presave.c \
+	daemon/core/presave.h \
 	daemon/core/backlog.c \
 	daemon/core/backlog.h \
 	daemon/core/claim.c \
@@ -30,8 +30,8 @@ core_sources = \
 	daemon/core/host_queue.h \
 	daemon/core/inspect.c \
 	daemon/core/inspect.h \
-	daemon/core/kept.c \
-	daemon/core/kept.h \
+	daemon/core/saved_fields.c \
+	daemon/core/saved_fields.h \
 	daemon/core/keys.c \
 	daemon/core/keys.h \
 	daemon/core/lease.h \
@@ -56,7 +56,7 @@ core_sources = \
 	daemon/core/sections.h \
 	daemon/core/slot.c \
 	daemon/core/slot.h \
-	daemon/core/spread.h \
+	daemon/core/stagger.h \
 	daemon/core/placeholder.c \
 	daemon/core/placeholder.h \
 	daemon/core/state.c \
@@ -65,8 +65,8 @@ core_sources = \
 	daemon/core/store.h \
 	daemon/core/table.c \
 	daemon/core/table.h \
-	daemon/core/table_ahead.c \
-	daemon/core/table_ahead.h \
+	daemon/core/table_presave.c \
+	daemon/core/table_presave.h \
 	daemon/core/table_load.c \
 	daemon/core/table_save.c \
 	daemon/core/table_save.h \

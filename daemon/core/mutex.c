@@ -50,8 +50,8 @@ void mutex_free(struct mutex *mutex)
 	struct slot *slot;
 
 	assert(!mutex->n_locks);
-	if (mutex->table->ahead)
-		mutex->table->ahead->freed(mutex);
+	if (mutex->table->presave)
+		mutex->table->presave->freed(mutex);
 	pending_end(mutex);
 	watch_stop(mutex);
 	timer_stop(&mutex->table->timers, &mutex->timer);
@@ -69,7 +69,7 @@ bool mutex_is_idle(const struct mutex *mutex)
 	return mutex->n_used_slots == 0 && (mutex->section->family || mutex->leaving) &&
 	       !pending_has_work(mutex->pending) && !mutex->subscription &&
 	       !fairness_is_yielding(&mutex->fairness, mutex_now_us(mutex)) &&
-	       !mutex_is_resting(mutex);
+	       !mutex_is_cooling_down(mutex);
 }
 
 void mutex_take_off_idle(struct mutex *mutex)
@@ -138,8 +138,8 @@ static void mutex_move(struct mutex *mutex)
 	mutex->next_key_set = NULL;
 	mutex->fence_origin = 0;
 	mutex->fairness.contender_us = mutex->fairness.yield_until_us = 0;
-	if (mutex->pending->wait.rest_until_us)
-		mutex_pending(mutex)->wait.rest_until_us = 0;
+	if (mutex->pending->wait.cooldown_until_us)
+		mutex_pending(mutex)->wait.cooldown_until_us = 0;
 }
 
 bool mutex_put_back(struct mutex *mutex, struct section *section, const char *key, unsigned n_slots)
@@ -288,7 +288,7 @@ static void slot_take_reply(struct slot *slot)
 		slot_replace_done(slot);
 		break;
 	case STORE_RELEASE:
-	case STORE_REST:
+	case STORE_COOLDOWN:
 		slot_release_done(slot);
 		break;
 	default:
@@ -520,8 +520,8 @@ static int64_t next_due_us(const struct mutex *mutex)
 	int64_t due_us = min_us(watch_due_us(mutex), mutex_onlook_due_us(mutex));
 
 	/* A resting mutex of a family can be freed when its rest ends. */
-	if (mutex->section->family && mutex_is_resting(mutex))
-		due_us = min_us(due_us, mutex->pending->wait.rest_until_us);
+	if (mutex->section->family && mutex_is_cooling_down(mutex))
+		due_us = min_us(due_us, mutex->pending->wait.cooldown_until_us);
 	switch (mutex->pending->wait.state) {
 	case MUTEX_ELSEWHERE:
 		return min_us(due_us, mutex->pending->wait.look_us);
@@ -583,8 +583,8 @@ static void finish_event(struct mutex *mutex)
 	pending_trim(mutex);
 	if (mutex_is_idle(mutex))
 		mutex_note_idle(mutex);
-	if (mutex->table->ahead)
-		mutex->table->ahead->changed(mutex);
+	if (mutex->table->presave)
+		mutex->table->presave->changed(mutex);
 }
 
 static void acquire_run(struct mutex *mutex, struct lock_request *request)
@@ -675,7 +675,7 @@ void mutex_step(struct mutex *mutex, const struct mutex_event *event)
 
 	take_event(mutex, event);
 	if (stopped)
-		clock_go_on(clock);
+		clock_continue(clock);
 }
 
 /* ------------------------------------------------------------------ requests */

@@ -10,7 +10,7 @@
 #include "util/alloc.h"
 
 /* Once a queue has this many users, adding a user frees one that has no waiters. */
-enum { USERS_KEPT = 1024 };
+enum { USERS_MAX = 1024 };
 
 static struct queue *queue_of(const struct lock_request *request)
 {
@@ -89,7 +89,7 @@ struct queue_user *order_user(struct mutex *mutex, uid_t uid, bool was_served)
 		TAILQ_INSERT_BEFORE(first_served, user, entry);
 	else
 		TAILQ_INSERT_TAIL(&queue->users, user, entry);
-	if (n >= USERS_KEPT && first_idle)
+	if (n >= USERS_MAX && first_idle)
 		user_free(queue, first_idle);
 	return user;
 }

@@ -55,7 +55,7 @@ static void placeholder_free(struct placeholder *placeholder)
 
 	timer_stop(&table->timers, &placeholder->timer);
 	TAILQ_REMOVE(&mutex_pending(mutex)->queue.placeholders, placeholder, entry);
-	table_give_back_lock(table, &placeholder->request.credentials, &table->nobody, 0);
+	table_credit_lock(table, &placeholder->request.credentials, &table->nobody, 0);
 	free(placeholder);
 }
 

@@ -80,7 +80,7 @@ static void settle_account(struct lock_request *request)
 	request->is_charged = false;
 	if (request->kind != REQUEST_ACQUIRE)
 		return;
-	table_give_back_lock(table, &request->credentials, request->owner, 0);
+	table_credit_lock(table, &request->credentials, request->owner, 0);
 	if (request->acquirer)
 		request->acquirer->n_asking--;
 }
@@ -153,7 +153,8 @@ int64_t request_due_us(const struct lock_request *request, int64_t from_us)
 static void answer_locked(struct lock_request *request)
 {
 	const struct wait_state *wait = &request->mutex->pending->wait;
-	const int64_t now_us = mutex_now_us(request->mutex), left_us = wait->rest_until_us - now_us;
+	const int64_t now_us = mutex_now_us(request->mutex),
+		      left_us = wait->cooldown_until_us - now_us;
 	const double left = (double)left_us / SECOND_US;
 
 	if (left_us <= 0 || mutex_lock(request->mutex)) {
@@ -161,11 +162,11 @@ static void answer_locked(struct lock_request *request)
 		return;
 	}
 	request->resting_ms = left_us / MS_US;
-	if (wait->rested_us)
+	if (wait->cooldown_ended_us)
 		request_answer_text(
 			request, OUTCOME_ALREADY_LOCKED,
 			"nobody holds it: it was released %.1f s ago and rests for %.1f s more",
-			(double)(now_us - wait->rested_us) / SECOND_US, left);
+			(double)(now_us - wait->cooldown_ended_us) / SECOND_US, left);
 	else
 		request_answer_text(request, OUTCOME_ALREADY_LOCKED,
 				    "nobody holds it: it was released before its hold was over, "

@@ -454,8 +454,8 @@ void slot_fill_release(struct slot *slot)
 	if (left_us == 0 || CORE_MISTAKE(hold_forgotten))
 		return;
 	if (!*slot->next)
-		token_make_rest(mutex->table->env.entropy, slot->next);
-	op->verb = STORE_REST;
+		token_make_cooldown(mutex->table->env.entropy, slot->next);
+	op->verb = STORE_COOLDOWN;
 	strcpy(op->next, slot->next);
 	/* The rest must not end early if the store's clock is fast, so add the drift. */
 	op->ttl_ms = (left_us +
@@ -637,7 +637,7 @@ void slot_end_lock(struct lock *lock)
 	}
 	HISTOGRAM_COUNT(table->stats.hold_buckets, table->stats.hold_us_sum, held_us);
 	slot->last_holder = lock->credentials;
-	table_give_back_lock(table, &lock->credentials, lock->owner, slot->claim.hold_until_us);
+	table_credit_lock(table, &lock->credentials, lock->owner, slot->claim.hold_until_us);
 	lock_untie(lock);
 	free(lock->note);
 	free(lock);

@@ -59,11 +59,11 @@ unsigned mutex_n_waiters(const struct mutex *mutex)
 	return mutex->pending->queue.n + mutex->pending->queue.n_passed;
 }
 
-bool mutex_is_resting(const struct mutex *mutex)
+bool mutex_is_cooling_down(const struct mutex *mutex)
 {
 	const struct wait_state *wait = &mutex->pending->wait;
 
-	return wait->rested_us && wait->rest_until_us > mutex_now_us(mutex);
+	return wait->cooldown_ended_us && wait->cooldown_until_us > mutex_now_us(mutex);
 }
 
 int64_t mutex_waiting_since_us(const struct mutex *mutex)
@@ -244,7 +244,7 @@ void pending_end(struct mutex *mutex)
 static bool wait_is_over(const struct wait_state *wait)
 {
 	return wait->state == MUTEX_FREE && !wait->attempt && !wait->retry_at_once &&
-	       !wait->n_contested && !wait->retry_until_us && !wait->rest_until_us &&
+	       !wait->n_contested && !wait->retry_until_us && !wait->cooldown_until_us &&
 	       !wait->backoff_us;
 }
 

@@ -10,7 +10,7 @@
 #include "core/mistake.h"
 #include "core/released.h"
 #include "core/sections.h"
-#include "core/spread.h"
+#include "core/stagger.h"
 #include "core/stats.h"
 
 TAILQ_HEAD(task_list, task);
@@ -136,9 +136,9 @@ struct wait_state {
 	int64_t look_us;      /* ELSEWHERE: start an attempt at this moment */
 	/* Until then, tries are retried instead of being answered "locked"; 0: no such time. */
 	int64_t retry_until_us;
-	int64_t rest_until_us; /* the mutex rests until then; 0: it does not rest */
+	int64_t cooldown_until_us; /* the mutex rests until then; 0: it does not rest */
 	/* When this daemon released the mutex that rests now; 0: another daemon released it. */
-	int64_t rested_us;
+	int64_t cooldown_ended_us;
 	int64_t backoff_us; /* the pause after the next refusal by the store */
 };
 
@@ -157,7 +157,7 @@ struct subscription {
 	struct mutex *mutex;
 	struct store_watch watch;
 	struct host_entry entry; /* a store drops the entry of a daemon that does not listen */
-	struct spread spread;	 /* used instead of `entry` at a quorum */
+	struct stagger stagger;	 /* used instead of `entry` at a quorum */
 	/* When to end the unused subscription; CLOCK_NEVER: not planned. */
 	int64_t unwatch_us;
 };
@@ -212,16 +212,16 @@ struct mutex {
 	uint32_t configured;
 	bool leaving; /* no section covers the name any more: the mutex ends when it is free */
 	bool is_idle; /* the mutex is in table->idle, but may be in use */
-	/* For table_ahead.c: the list that the mutex is in, and the number of its index entry. */
-	uint8_t ahead_list;
-	uint32_t ahead_no;
-	TAILQ_ENTRY(mutex) ahead_entry;
+	/* For table_presave.c: the list that the mutex is in, and the number of its index entry. */
+	uint8_t presave_list;
+	uint32_t presave_no;
+	TAILQ_ENTRY(mutex) presave_entry;
 
 	struct timer timer; /* for the next attempt, LOOK or end of the subscription */
 };
 
 /* Keeps track of the mutexes whose records an upgrade has written ahead. */
-struct ahead_watch {
+struct presave_watch {
 	void (*changed)(struct mutex *mutex); /* called at the end of each event */
 	void (*freed)(struct mutex *mutex);
 };
@@ -251,10 +251,10 @@ struct table {
 	struct holder_backlog *urgent;
 	int64_t grace_end_us;
 	struct timer removal_timer;
-	int64_t removed_us;	   /* when the last portion of removals began */
-	struct ahead_watch *ahead; /* NULL: no upgrade writes ahead */
-	struct holder_list ending; /* holders that have ended, and still have locks */
-	struct walk_list walks;	   /* events that are reported to many mutexes */
+	int64_t removed_us;	       /* when the last portion of removals began */
+	struct presave_watch *presave; /* NULL: no upgrade writes ahead */
+	struct holder_list ending;     /* holders that have ended, and still have locks */
+	struct walk_list walks;	       /* events that are reported to many mutexes */
 	bool stopping;
 	bool abandoned;
 	int64_t turned_us;    /* time of the last table_tick() */
@@ -299,8 +299,8 @@ static inline void table_charge_lock(struct table *table, const struct credentia
 }
 
 /* Stops counting a lock towards its user's limits. @from_us: when the charge ends; 0: now */
-static inline void table_give_back_lock(struct table *table, const struct credentials *credentials,
-					const struct holder *owner, int64_t from_us)
+static inline void table_credit_lock(struct table *table, const struct credentials *credentials,
+				     const struct holder *owner, int64_t from_us)
 {
 	struct ledger *ledger = table->env.ledger;
 

@@ -81,7 +81,7 @@ enum store_verb {
 	 *
 	 * Answers: OK | HELD | GONE
 	 */
-	STORE_REST,
+	STORE_COOLDOWN,
 	/*
 	 * Only if store->has_queue: gives each free key to the first host in the queue, as its
 	 * turn. Selects slots like ACQUIRE.
@@ -95,7 +95,7 @@ enum store_verb {
 enum store_kind {
 	STORE_KIND_LOCK, /* a lock string, a turn, or the value of another program */
 	/* A resting string: nobody holds the mutex, or can lock it before this value expires. */
-	STORE_KIND_REST,
+	STORE_KIND_COOLDOWN,
 	STORE_KIND_SHARED, /* a shared lock */
 	STORE_KIND_OTHER,  /* the key has another type and is not a lock */
 };
@@ -228,7 +228,7 @@ struct store_look {
 	const struct store_slot *found; /* one for each slot; may be NULL if none is taken */
 };
 
-struct ahead;
+struct presave;
 struct backlog;
 struct record;
 struct record_writer;
@@ -340,7 +340,7 @@ static inline enum store_kind store_kind(const char *value)
 {
 	if (*value != '~' || strncmp(value, "~turn.", 6) == 0)
 		return STORE_KIND_LOCK;
-	return strncmp(value, "~shared.", 8) == 0 ? STORE_KIND_SHARED : STORE_KIND_REST;
+	return strncmp(value, "~shared.", 8) == 0 ? STORE_KIND_SHARED : STORE_KIND_COOLDOWN;
 }
 
 /* Identifies a value by its first 8 bytes, for store_acquire.other. */
@@ -436,12 +436,12 @@ struct store_class {
 	 * For stores with their data in this process; NULL for others. save() writes the data as
 	 * records of the type `stored`, and load() reads one of them.
 	 *
-	 * write_ahead() writes at most n keys to `ahead`, and returns whether more are left. From
+	 * write_presave() writes at most n keys to `ahead`, and returns whether more are left. From
 	 * then on, the store marks the record of a key as outdated when the key changes, and save()
 	 * leaves out the keys whose records are up to date. A call with `ahead` NULL ends this
 	 * mode.
 	 */
-	bool (*write_ahead)(struct store *store, struct ahead *ahead, size_t n);
+	bool (*write_presave)(struct store *store, struct presave *presave, size_t n);
 	void (*save)(struct store *store, struct record_writer *w);
 	void (*load)(struct store *store, const struct record *record);
 	/*
@@ -513,7 +513,7 @@ static inline bool store_is_quorum(const struct store *store)
 }
 
 /* For implementations: passes an event to the store's listener, if it has one. */
-static inline void store_tell(struct store *store, enum store_event event)
+static inline void store_notify(struct store *store, enum store_event event)
 {
 	if (store->listener)
 		store->listener->event(store->listener, store, event);

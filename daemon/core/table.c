@@ -84,7 +84,7 @@ static void deliver(struct table *table, struct lock_request *request)
 	TAILQ_REMOVE(&table->answers, request, entry);
 	call_done(request);
 	if (stopped)
-		clock_go_on(table->env.clock);
+		clock_continue(table->env.clock);
 }
 
 bool table_deliver_request(struct table *table, struct lock_request *request)
@@ -179,8 +179,8 @@ static void configure_mutex(struct table *table, struct mutex *mutex)
 }
 
 /*
- * Does the work of table_go_on() for one mutex: releases the locks of ended holders, and applies a
- * reload. Under a shared claim, at most TABLE_PORTION of the oldest locks are released: see
+ * Does the work of table_continue() for one mutex: releases the locks of ended holders, and applies
+ * a reload. Under a shared claim, at most TABLE_BATCH of the oldest locks are released: see
  * slot_may_be_free().
  */
 static void catch_up(struct table *table, struct mutex *mutex)
@@ -190,7 +190,7 @@ static void catch_up(struct table *table, struct mutex *mutex)
 
 	if (!TAILQ_EMPTY(&table->ending))
 		TAILQ_FOREACH (slot, &mutex->slots, entry)
-			for (int i = 0; i < TABLE_PORTION && (lock = TAILQ_FIRST(&slot->locks)) &&
+			for (int i = 0; i < TABLE_BATCH && (lock = TAILQ_FIRST(&slot->locks)) &&
 					lock->owner->gone;
 			     i++)
 				release_ownerless(lock);
@@ -362,7 +362,7 @@ static bool walk_on(struct table *table)
 	if (!walk->has_begun)
 		table_cursor_move(&walk->cursor, TAILQ_FIRST(&table->mutexes));
 	walk->has_begun = true;
-	for (int i = 0; i < TABLE_PORTION && (mutex = walk->cursor.next); i++) {
+	for (int i = 0; i < TABLE_BATCH && (mutex = walk->cursor.next); i++) {
 		table_cursor_move(&walk->cursor, TAILQ_NEXT(mutex, entry));
 		if (walk->kind == EVENT_CHANGED)
 			configure_mutex(table, mutex);
@@ -376,8 +376,8 @@ static bool walk_on(struct table *table)
 	return true;
 }
 
-/* Reports an event to all mutexes: at once if there are few, otherwise by table_go_on(). */
-static void tell_all(struct table *table, enum event_kind kind, const struct store *store)
+/* Reports an event to all mutexes: at once if there are few, otherwise by table_continue(). */
+static void notify_all(struct table *table, enum event_kind kind, const struct store *store)
 {
 	struct table_walk *walk = xcalloc(1, sizeof(*walk));
 
@@ -400,7 +400,7 @@ static void release_again(struct timer *timer)
 	struct table *table = container_of(timer, struct table, again_timer);
 	const int64_t now_us = clock_now_us(table->env.clock);
 
-	for (int i = 0; i < TABLE_PORTION; i++) {
+	for (int i = 0; i < TABLE_BATCH; i++) {
 		const struct released *released =
 			released_at(&table->released, table->release_again - 1);
 		struct claim claim = {0};
@@ -436,8 +436,8 @@ void table_store_event(struct table *table, struct store *store, enum store_even
 		timer_set(&table->timers, &table->again_timer,
 			  clock_now_us(table->env.clock) + AGAIN_AFTER_US);
 	}
-	tell_all(table, event == STORE_EVENT_CHANGED ? EVENT_STORE_CHANGED : EVENT_STORE_BACK,
-		 store);
+	notify_all(table, event == STORE_EVENT_CHANGED ? EVENT_STORE_CHANGED : EVENT_STORE_BACK,
+		   store);
 }
 
 /* Carries each family's highest fence over a reload, so that its new mutexes start from it. */
@@ -460,7 +460,7 @@ void table_configure(struct table *table, struct section **sections, size_t n_se
 	table->sections = sections_new(sections, n_sections);
 	table->configured++;
 	inherit_fences(table->sections, old);
-	tell_all(table, EVENT_CHANGED, NULL);
+	notify_all(table, EVENT_CHANGED, NULL);
 	for (size_t i = 0; i < n_sections; i++) {
 		struct section *section = table->sections->all[i];
 		const size_t len = strlen(section->name);
@@ -511,8 +511,8 @@ static bool release_one(struct table *table, struct holder *holder)
 
 	if (lock) {
 		lock_forget_acquirer(lock);
-		if (table->ahead)
-			table->ahead->changed(lock->mutex);
+		if (table->presave)
+			table->presave->changed(lock->mutex);
 		return true;
 	}
 	lock = CORE_MISTAKE(drop_forgets_lock) ? NULL : TAILQ_FIRST(&holder->owned);
@@ -526,7 +526,7 @@ static void release_some(struct table *table, struct holder *holder)
 {
 	bool has_more = true;
 
-	for (int i = 0; i < TABLE_PORTION && has_more; i++)
+	for (int i = 0; i < TABLE_BATCH && has_more; i++)
 		has_more = release_one(table, holder);
 	has_more &= holder->n_acquired + holder->n_owned + holder->backlog.n > 0;
 	if (has_more && !holder->is_ending)
@@ -548,7 +548,7 @@ bool table_drop_holder(struct table *table, struct holder *holder)
 	return !holder->is_ending;
 }
 
-bool table_go_on(struct table *table)
+bool table_continue(struct table *table)
 {
 	struct holder *holder = TAILQ_FIRST(&table->ending);
 
@@ -558,7 +558,7 @@ bool table_go_on(struct table *table)
 	}
 	/* Load the backlog before a walk begins: loading changes the order of table->mutexes. */
 	if (table->backlog) {
-		table_take_over(table, TABLE_PORTION);
+		table_take_over(table, TABLE_BATCH);
 		return true;
 	}
 	return walk_on(table);

@@ -18,9 +18,9 @@
  * Clients are answered between the portions.
  */
 #ifdef CORE_MISTAKES
-enum { TABLE_PORTION = 1 }; /* so that the simulation also postpones work */
+enum { TABLE_BATCH = 1 }; /* so that the simulation also postpones work */
 #else
-enum { TABLE_PORTION = 200 };
+enum { TABLE_BATCH = 200 };
 #endif
 
 struct table *table_new(const struct table_env *env);
@@ -80,14 +80,14 @@ bool table_deliver_request(struct table *table, struct lock_request *request);
 int64_t table_next_us(struct table *table);
 
 /*
- * table_go_on - do a portion of the work that can wait
+ * table_continue - do a portion of the work that can wait
  *
  * Releases the locks of holders that have ended, loads the backlog, and applies a reload or an
  * event of a store to each mutex. When a client names a mutex, the lookup brings that mutex up to
  * date at once. Call this function at the end of each iteration of the event loop. Return: was
  * there anything to do?
  */
-bool table_go_on(struct table *table);
+bool table_continue(struct table *table);
 
 /* Handles an event of a store. The store's listener has to pass each event on to this function. */
 void table_store_event(struct table *table, struct store *store, enum store_event event);
@@ -115,7 +115,7 @@ int64_t table_recovered_us(const struct table *table);
 /*
  * table_drop_holder - release the locks of a holder that has ended
  *
- * The holder gets no more notifications. Return: false: table_go_on() releases the rest, and the
+ * The holder gets no more notifications. Return: false: table_continue() releases the rest, and the
  * holder has to exist until another call returns true
  */
 bool table_drop_holder(struct table *table, struct holder *holder);

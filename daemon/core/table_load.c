@@ -11,9 +11,9 @@
 #include "core/backlog.h"
 #include "core/cleanup.h"
 #include "core/inspect.h"
-#include "core/kept.h"
 #include "core/placeholder.h"
 #include "core/queue.h"
+#include "core/saved_fields.h"
 #include "core/slot.h"
 #include "core/table_save.h"
 #include "proto/name.h"
@@ -347,7 +347,7 @@ static bool end_putting_off(struct table_loader *load)
 	owner->backlog.n--;
 	if (acquirer && acquirer != owner)
 		acquirer->backlog.n--;
-	table_give_back_lock(load->table, &credentials, owner, 0);
+	table_credit_lock(load->table, &credentials, owner, 0);
 	return true;
 }
 
@@ -471,7 +471,7 @@ static bool load_cleanup(struct table_loader *load)
 	if (task->hold_until_us) {
 		if (!get_string(load, "next", op->next) || *op->next != '~')
 			return refuse(load, "a cleanup with a hold has no resting string");
-		op->verb = STORE_REST;
+		op->verb = STORE_COOLDOWN;
 		key_set_address(task->key_set, op, (unsigned)get(load, "at_slot", STORE_SLOTS_MAX));
 	}
 	task->command.repeated = flag(load, "repeated");
@@ -818,22 +818,22 @@ bool table_load(struct table *table, struct record_reader reader, struct table_f
 	return load_records(&load, &reader, later);
 }
 
-bool table_can_index(const struct table_ahead *ahead)
+bool table_can_index(const struct table_presave *presave)
 {
 	struct backlog backlog;
 
-	return ahead->index && backlog_open(&backlog, ahead->index, ahead->index_size);
+	return presave->index && backlog_open(&backlog, presave->index, presave->index_size);
 }
 
-bool table_load_indexed(struct table *table, const struct table_ahead *ahead,
+bool table_load_indexed(struct table *table, const struct table_presave *presave,
 			struct record_reader reader, struct table_finder *finder, char *why,
 			size_t size)
 {
 	struct table_loader load = {.table = table, .finder = finder, .why = why, .size = size};
-	struct put_off *later = put_off_new(table, ahead->text, finder);
+	struct put_off *later = put_off_new(table, presave->text, finder);
 
-	backlog_open(&later->backlog, ahead->index, ahead->index_size);
-	later->store = ahead->store;
+	backlog_open(&later->backlog, presave->index, presave->index_size);
+	later->store = presave->store;
 	if (later->store)
 		later->store->backlog = &later->backlog;
 	load.n_indexed = backlog_n_added(&later->backlog);

@@ -9,19 +9,19 @@
 
 #include <assert.h>
 
-#include "core/kept.h"
 #include "core/placeholder.h"
 #include "core/queue.h"
+#include "core/saved_fields.h"
 #include "core/slot.h"
 #include "core/task.h"
 #include "proto/name.h"
 #include "util/alloc.h"
 
-const char *const save_verb_words[STORE_REST + 1] = {
+const char *const save_verb_words[STORE_COOLDOWN + 1] = {
 	[STORE_ACQUIRE] = "acquire",
 	[STORE_REPLACE] = "replace",
 	[STORE_RELEASE] = "release",
-	[STORE_REST] = "release", /* sent as a REST again if the saved hold is not over */
+	[STORE_COOLDOWN] = "release", /* sent as a REST again if the saved hold is not over */
 };
 
 const char *const save_kind_words[N_REQUEST_KINDS] = {
@@ -337,7 +337,7 @@ static void save_cleanup(struct table_saver *save, const struct task *task)
 	record_put_number(w, "shared", command->op->shared);
 	record_put_number(w, "backoff_us", command->backoff_us);
 	record_put_rows(w, task_rows, task);
-	if (command->op->verb == STORE_REST) {
+	if (command->op->verb == STORE_COOLDOWN) {
 		record_put_text(w, "next", command->op->next);
 		record_put_number(w, "at_slot", command->op->key - task->key_set->keys + 1);
 	}

@@ -40,8 +40,8 @@ struct table_finder {
 	void (*pause)(struct table_finder *finder);
 };
 
-/* The records that table_write_ahead() has written, and their index. */
-struct table_ahead {
+/* The records that table_presave() has written, and their index. */
+struct table_presave {
 	struct span text; /* all records, from their first byte on */
 	void *index;	  /* writable */
 	size_t index_size;
@@ -61,7 +61,7 @@ unsigned table_n_checks(const struct table *table);
  */
 void table_save(struct table *table, struct record_writer *w, struct table_namer *namer);
 
-/* The parts of table_save(), for table_ahead.c. */
+/* The parts of table_save(), for table_presave.c. */
 struct table_saver {
 	struct table *table;
 	struct record_writer *w;
@@ -94,18 +94,18 @@ bool table_load(struct table *table, struct record_reader reader, struct table_f
 /*
  * table_load_indexed - load the last records now, and the records written ahead later
  * @ahead: its memory has to stay valid until finder->release(), which must not be NULL
- * @reader: covers only the part of ahead->text that table_ahead_finish() wrote
+ * @reader: covers only the part of ahead->text that table_presave_finish() wrote
  *
  * table_can_index() must be true. The other parameters and the result are as for table_load().
  */
-bool table_load_indexed(struct table *table, const struct table_ahead *ahead,
+bool table_load_indexed(struct table *table, const struct table_presave *presave,
 			struct record_reader reader, struct table_finder *finder, char *why,
 			size_t size);
 /* Does the index have the format of this release? If not, table_load() reads all records. */
-bool table_can_index(const struct table_ahead *ahead);
+bool table_can_index(const struct table_presave *presave);
 
 /* Names of commands and requests in records. */
-extern const char *const save_verb_words[STORE_REST + 1];
+extern const char *const save_verb_words[STORE_COOLDOWN + 1];
 extern const char *const save_kind_words[N_REQUEST_KINDS];
 
 #endif

@@ -119,7 +119,7 @@ void task_submit(struct task *task)
 	struct store_op *op = &task->op;
 	const int64_t now_us = mutex_now_us(task->mutex);
 
-	if (task->kind == TASK_CLEANUP && op->verb == STORE_REST) {
+	if (task->kind == TASK_CLEANUP && op->verb == STORE_COOLDOWN) {
 		const int64_t left_us = task->hold_until_us - now_us;
 
 		if (left_us > 0)

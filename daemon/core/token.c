@@ -28,7 +28,7 @@ void token_make(struct entropy *entropy, char out[TOKEN_SIZE])
 	*p = '\0';
 }
 
-void token_make_rest(struct entropy *entropy, char out[TOKEN_SIZE])
+void token_make_cooldown(struct entropy *entropy, char out[TOKEN_SIZE])
 {
 	token_make(entropy, out);
 	memmove(out + 1, out, TOKEN_LEN - 1);

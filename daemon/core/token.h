@@ -12,7 +12,7 @@ enum { TOKEN_LEN = 44, TOKEN_SIZE = TOKEN_LEN + 1 };
 void token_make(struct entropy *entropy, char out[TOKEN_SIZE]);
 
 /* Writes the value for the key of a resting mutex: `~` and 43 characters of a new lock string. */
-void token_make_rest(struct entropy *entropy, char out[TOKEN_SIZE]);
+void token_make_cooldown(struct entropy *entropy, char out[TOKEN_SIZE]);
 
 /* Compares in constant time, so that a client cannot guess a string piece by piece. */
 bool token_equal(const char *a, const char *b);

@@ -11,12 +11,12 @@
 #include <unistd.h>
 
 /* The hash of a file's first line; the hash of "" if the file can't be read. */
-static uint64_t line_hash(const char *folder, const char *name)
+static uint64_t line_hash(const char *directory, const char *name)
 {
 	char path[512], line[128] = "";
 	FILE *in;
 
-	snprintf(path, sizeof(path), "%s/%s", folder, name);
+	snprintf(path, sizeof(path), "%s/%s", directory, name);
 	in = fopen(path, "re");
 	if (in && !fgets(line, sizeof(line), in))
 		*line = '\0';

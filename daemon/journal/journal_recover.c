@@ -286,7 +286,7 @@ static void recover_cells(struct recovery *recovery)
 
 /* ------------------------------------------------------------------ the backlog */
 
-static void tell_damage(struct recovery *recovery)
+static void report_damage(struct recovery *recovery)
 {
 	if (recovery->n_damaged > 0)
 		log_error("%s: %u entries are damaged; what they stood for is left to expire",
@@ -295,11 +295,11 @@ static void tell_damage(struct recovery *recovery)
 }
 
 /* To be called when no urgent entry is left. */
-static void tell_result(struct recovery *recovery)
+static void report_result(struct recovery *recovery)
 {
 	const unsigned n_removed = recovery->n_removed + recovery->n_waiting;
 
-	tell_damage(recovery);
+	report_damage(recovery);
 	if (recovery->n_adopted + n_removed + recovery->n_left > 0)
 		log_info("of the last run: %u locks are still held, %u are being removed, %u are "
 			 "left to expire",
@@ -335,7 +335,7 @@ static void recover_mutex(struct backlog *backlog, struct backlog_range range)
 	qsort(recovery->cells, recovery->n_cells, sizeof(*recovery->cells), compare_cells);
 	recover_cells(recovery);
 	if (had_urgent && recovery->urgent.n == 0)
-		tell_result(recovery);
+		report_result(recovery);
 }
 
 static void recovery_free(struct backlog *backlog)
@@ -343,7 +343,7 @@ static void recovery_free(struct backlog *backlog)
 	struct recovery *recovery = container_of(backlog, struct recovery, later);
 	struct handled_value *handled, *next;
 
-	tell_damage(recovery);
+	report_damage(recovery);
 	HASH_ITER (hh, recovery->handled, handled, next) {
 		HASH_DEL(recovery->handled, handled);
 		free(handled);
@@ -432,7 +432,7 @@ void journal_recover(struct journal_file *file, struct table *table, journal_own
 			    "their leases end",
 			    file->path, recovery->urgent.n);
 	if (recovery->urgent.n == 0)
-		tell_result(recovery);
+		report_result(recovery);
 	table_remove_later(table, &recovery->later, &recovery->urgent, recovery->grace_end_us);
 	table_recover_urgent(table, is_from_elsewhere ? SIZE_MAX : URGENT_AT_ONCE);
 	if (recovery->urgent.n + recovery->n_waiting == 0)

@@ -90,7 +90,7 @@ void account_charge(struct account *account, enum account_kind kind, size_t n)
 	account->n_charged += n;
 }
 
-void account_give_back(struct account *account, enum account_kind kind, size_t n)
+void account_credit(struct account *account, enum account_kind kind, size_t n)
 {
 	assert(account->charged[kind] >= n);
 	account->charged[kind] -= n;
@@ -111,7 +111,7 @@ static void rest_end(struct timer *timer)
 {
 	struct rest *rest = container_of(timer, struct rest, timer);
 
-	account_give_back(rest->account, ACCOUNT_LOCKS, 1);
+	account_credit(rest->account, ACCOUNT_LOCKS, 1);
 	free(rest);
 }
 
@@ -119,13 +119,13 @@ static void rest_end(struct timer *timer)
  * Stops counting the locks whose rest is over. Called when a user is at its limit, and for each new
  * rest. That is often enough, so the event loop need not wake up when a rest ends.
  */
-static void end_rests(struct accounts *accounts)
+static void end_cooldowns(struct accounts *accounts)
 {
 	timers_run(&accounts->rests, clock_now_us(accounts->clock), SIZE_MAX);
 }
 
 /* Counts one more lock towards the user's limit, until the rest ends at until_us. */
-static void account_rest(struct account *account, int64_t until_us)
+static void account_cooldown(struct account *account, int64_t until_us)
 {
 	struct accounts *accounts = account->accounts;
 	struct rest *rest = xcalloc(1, sizeof(*rest));
@@ -134,7 +134,7 @@ static void account_rest(struct account *account, int64_t until_us)
 	rest->account = account;
 	timer_init(&rest->timer, rest_end);
 	timer_set(&accounts->rests, &rest->timer, until_us);
-	end_rests(accounts);
+	end_cooldowns(accounts);
 }
 
 void accounts_save(const struct accounts *accounts, struct record_writer *w)
@@ -154,7 +154,7 @@ void accounts_load(struct accounts *accounts, const struct record *record)
 {
 	const int64_t uid = record_number_within(record, "uid", 0, UINT32_MAX, 0);
 
-	account_rest(account_find(accounts, (uid_t)uid), record_number(record, "until_us"));
+	account_cooldown(account_find(accounts, (uid_t)uid), record_number(record, "until_us"));
 }
 
 /* ------------------------------------------------------------------ limits */
@@ -166,7 +166,7 @@ bool account_is_full(const struct account *account, enum account_kind kind)
 	if (account->uid == 0 || account->charged[kind] < limit_of(conf, kind))
 		return false;
 	if (kind == ACCOUNT_LOCKS)
-		end_rests(account->accounts);
+		end_cooldowns(account->accounts);
 	return account->charged[kind] >= limit_of(conf, kind);
 }
 
@@ -195,17 +195,17 @@ static bool ledger_charge(struct ledger *ledger, const struct credentials *crede
 	return true;
 }
 
-static void ledger_give_back(struct ledger *ledger, const struct credentials *credentials,
-			     enum charge what, int64_t from_us)
+static void ledger_credit(struct ledger *ledger, const struct credentials *credentials,
+			  enum charge what, int64_t from_us)
 {
 	struct accounts *accounts = container_of(ledger, struct accounts, ledger);
 	struct account *account = account_find(accounts, credentials->uid);
 
 	if (from_us > clock_now_us(accounts->clock) && account->uid != 0)
-		account_rest(account, from_us);
+		account_cooldown(account, from_us);
 	if (what == CHARGE_LASTING_LOCK)
-		account_give_back(account, ACCOUNT_LASTING_LOCKS, 1);
-	account_give_back(account, what == CHARGE_COMMAND ? ACCOUNT_COMMANDS : ACCOUNT_LOCKS, 1);
+		account_credit(account, ACCOUNT_LASTING_LOCKS, 1);
+	account_credit(account, what == CHARGE_COMMAND ? ACCOUNT_COMMANDS : ACCOUNT_LOCKS, 1);
 }
 
 static void ledger_inherit(struct ledger *ledger, const struct credentials *credentials,
@@ -220,7 +220,7 @@ static void ledger_inherit(struct ledger *ledger, const struct credentials *cred
 
 static const struct ledger_class ledger_class = {
 	.charge = ledger_charge,
-	.give_back = ledger_give_back,
+	.give_back = ledger_credit,
 	.inherit = ledger_inherit,
 };
 

@@ -63,10 +63,10 @@ void accounts_init(struct accounts *accounts, struct conf *const *conf, struct c
 /* Frees all accounts, even if something is still charged to them. */
 void accounts_deinit(struct accounts *accounts);
 
-/* Finds or makes the user's account. account_give_back() frees it when nothing is charged. */
+/* Finds or makes the user's account. account_credit() frees it when nothing is charged. */
 struct account *account_find(struct accounts *accounts, uid_t uid);
 void account_charge(struct account *account, enum account_kind kind, size_t n);
-void account_give_back(struct account *account, enum account_kind kind, size_t n);
+void account_credit(struct account *account, enum account_kind kind, size_t n);
 
 /* Is the user at the limit for this kind of charge? */
 bool account_is_full(const struct account *account, enum account_kind kind);

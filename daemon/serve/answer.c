@@ -8,7 +8,7 @@
 
 #include "core/mistake.h"
 #include "serve/call.h"
-#include "serve/look.h"
+#include "serve/describe.h"
 #include "serve/owner.h"
 #include "serve/session_output.h"
 #include "serve/stats.h"
@@ -23,9 +23,9 @@ static void answer_acquire(struct call *call, struct reply_writer *w)
 			    lock_left_us(lock) / MS_US * (DAEMON_MISTAKE(lease_told_long) ? 2 : 1));
 	if (lock->fence)
 		reply_option_number(w, OPTION_FENCE, lock->fence);
-	if (look_slot(lock))
+	if (describe_slot_of(lock))
 		reply_option_number(w, OPTION_SLOT,
-				    DAEMON_MISTAKE(slot_told_first) ? 1 : look_slot(lock));
+				    DAEMON_MISTAKE(slot_told_first) ? 1 : describe_slot_of(lock));
 }
 
 static void answer_ok(struct call *call)
@@ -34,7 +34,7 @@ static void answer_ok(struct call *call)
 	struct reply_writer w;
 
 	if (call->verb == VERB_INFO)
-		look_write_slots(session, call_tag(call), call->mutex, &call->request);
+		describe_slots(session, call_tag(call), call->mutex, &call->request);
 	session_line_begin(session, &w, call_tag(call), "OK");
 	switch (call->verb) {
 	case VERB_ACQUIRE:
@@ -47,7 +47,7 @@ static void answer_ok(struct call *call)
 		reply_option_number(&w, OPTION_TTL, call->request.ttl_left_ms);
 		break;
 	case VERB_INFO:
-		look_write_answer(session, &w, call->mutex, &call->request);
+		describe_answer(session, &w, call->mutex, &call->request);
 		break;
 	default:
 		break;

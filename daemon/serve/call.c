@@ -115,11 +115,11 @@ void call_free(struct call *call)
 	TAILQ_REMOVE(&session->calls, call, entry);
 	session->n_calls--;
 	session->n_waits -= call->waits;
-	account_give_back(session->account, call->waits ? ACCOUNT_WAITERS : ACCOUNT_CALLS, 1);
+	account_credit(session->account, call->waits ? ACCOUNT_WAITERS : ACCOUNT_CALLS, 1);
 	scheduler_relieve(server, session->account);
 	if (session->quit)
 		scheduler_add(server, session);
-	if (server->n_free_calls >= SERVER_CALLS_KEPT) {
+	if (server->n_free_calls >= SERVER_SPARE_CALLS) {
 		free(call);
 		return;
 	}

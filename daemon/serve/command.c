@@ -14,8 +14,8 @@
 #include "proto/line.h"
 #include "proto/name.h"
 #include "serve/call.h"
+#include "serve/describe.h"
 #include "serve/list.h"
-#include "serve/look.h"
 #include "serve/owner.h"
 #include "serve/server_sections.h"
 #include "serve/session_end.h"
@@ -233,7 +233,7 @@ static bool get_owner(struct session *session, const struct request *request, st
 	if (request->owner == REQUEST_OWNER_PID) {
 		*owner = owner_get(session, (pid_t)request->owner_pid, &error, &why);
 	} else if (request->owner == REQUEST_OWNER_PIDFD) {
-		pidfd = passed_take(&session->passed, session->line_at);
+		pidfd = fd_passing_take(&session->passed, session->line_at);
 		error = PROTO_E_DENIED;
 		why = "owner=pidfd: no pidfd came along with this line, or the daemon has too many "
 		      "open files";
@@ -277,7 +277,7 @@ static void command_acquire(struct session *session, const struct request *reque
 	if (request->note[0])
 		call->note = xstrdup(request->note);
 	if (settings->announce)
-		call->announce = look_announce(session, call->note);
+		call->announce = describe_announce(session, call->note);
 	call->request.acquirer = &session->holder;
 	call->request.owner = &session->holder;
 	if (owner) {
@@ -413,13 +413,13 @@ static void command_info(struct session *session, const struct request *request)
 
 	if (!mutex)
 		return;
-	lock = names_lock ? named_lock(mutex, request) : look_here(mutex);
+	lock = names_lock ? named_lock(mutex, request) : describe_local(mutex);
 	if (lock) {
 		session_line_begin(session, &w, request->tag, "OK");
 		if (names_lock)
-			look_write_lock(session->server, &w, lock);
+			describe_lock(session->server, &w, lock);
 		else
-			look_write_here(session, &w, lock);
+			describe_here(session, &w, lock);
 		session_line_end(session, &w);
 	} else if (names_lock) {
 		session_error(session, request->tag, PROTO_E_UNLOCK_FAIL, NULL);
@@ -441,8 +441,8 @@ static void command_queue(struct session *session, const struct request *request
 	const struct mutex *mutex = command_mutex(session, request);
 
 	if (mutex)
-		look_answer_queue(session, request->tag, mutex,
-				  request->place ? (unsigned)request->place : 1);
+		describe_queue(session, request->tag, mutex,
+			       request->place ? (unsigned)request->place : 1);
 }
 
 static void command_slots(struct session *session, const struct request *request)
@@ -563,7 +563,7 @@ void command_run(struct session *session, const struct request *request)
 
 	handlers[request->verb](session, request);
 	if (stopped)
-		clock_go_on(clock);
+		clock_continue(clock);
 }
 
 /* ------------------------------------------------------------------ a new configuration */

@@ -6,7 +6,7 @@
 
 #include <limits.h>
 
-#include "serve/look.h"
+#include "serve/describe.h"
 
 static struct section_access *section_at(const struct server *server, size_t index)
 {
@@ -74,7 +74,7 @@ static void count_mutex(struct gauges *gauges, const struct mutex *mutex)
 	gauges->waiters += n_waiters;
 	if (n_waiters > gauges->longest_queue)
 		gauges->longest_queue = n_waiters;
-	section->n_members += look_in_use(mutex);
+	section->n_members += describe_in_use(mutex);
 	section->waiting_since_us =
 		min_us(section->waiting_since_us, mutex_waiting_since_us(mutex));
 	count_locks(gauges, section, mutex);
@@ -115,7 +115,7 @@ int64_t gauges_due_us(const struct server *server)
 								 : CLOCK_NEVER;
 }
 
-bool gauges_go_on(struct server *server)
+bool gauges_continue(struct server *server)
 {
 	if (!server->gauges.is_counting) {
 		const int64_t due_us = gauges_due_us(server);
@@ -124,5 +124,5 @@ bool gauges_go_on(struct server *server)
 			return false;
 		begin(server);
 	}
-	return count(server, GAUGES_PORTION);
+	return count(server, GAUGES_BATCH);
 }

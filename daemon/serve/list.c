@@ -10,8 +10,8 @@
 #include "core/table.h"
 #include "proto/name.h"
 #include "serve/call.h"
+#include "serve/describe.h"
 #include "serve/gauges.h"
-#include "serve/look.h"
 #include "serve/scheduler.h"
 #include "serve/server_sections.h"
 #include "serve/session_output.h"
@@ -132,16 +132,16 @@ static void list_mutex(struct list *list, struct mutex *mutex)
 	const struct lock *lock;
 	struct reply_writer w;
 
-	if (!list_wants(list, mutex_name(mutex)) || !look_in_use(mutex) ||
+	if (!list_wants(list, mutex_name(mutex)) || !describe_in_use(mutex) ||
 	    !server_allows(mutex_section(mutex), session))
 		return;
-	lock = look_here(mutex);
+	lock = describe_local(mutex);
 	if (!lock) {
 		list_look(list, mutex);
 		return;
 	}
 	item_begin(list, &w, mutex_name(mutex));
-	look_write_here(session, &w, lock);
+	describe_here(session, &w, lock);
 	session_line_end(session, &w);
 }
 
@@ -162,9 +162,9 @@ static void look_done(struct lock_request *request)
 		return;
 	}
 	item_begin(list, &w, mutex_name(mutex));
-	look_write_answer(session, &w, mutex, request);
+	describe_answer(session, &w, mutex, request);
 	session_line_end(session, &w);
-	look_write_slots(session, call_tag(list->call), mutex, request);
+	describe_slots(session, call_tag(list->call), mutex, request);
 	free(look);
 	scheduler_add(session->server, session);
 }

@@ -18,7 +18,7 @@
 
 #include "common/user_socket.h"
 #include "proto/reply.h"
-#include "serve/passed.h"
+#include "serve/fd_passing.h"
 #include "serve/peer.h"
 #include "serve/scheduler.h"
 #include "serve/session.h"
@@ -36,7 +36,7 @@ enum { ACCEPTS_PER_TICK = 64 };
 enum { FEW_CLIENTS = 8, SPARE_PART = 8 };
 
 /* The minimum interval between two log lines about refused clients. */
-#define COMPLAINT_US (10 * SECOND_US)
+#define WARNING_INTERVAL_US (10 * SECOND_US)
 
 /* The daemon listens on at most one socket file and one abstract socket. */
 enum { SOCKETS_MAX = 2 };
@@ -53,7 +53,7 @@ struct listener {
 	const char *closed; /* why no client is served; NULL: clients are served */
 	struct event pause_event;
 	bool paused;
-	int64_t complain_us; /* refusals before this time are not logged */
+	int64_t next_warning_us; /* refusals before this time are not logged */
 };
 
 static void listener_pause(struct listener *listener)
@@ -76,14 +76,14 @@ void listener_resume(struct listener *listener)
 		event_add(&listener->sockets[i].event, NULL);
 }
 
-/* Logs why clients are refused, at most once in COMPLAINT_US. */
-static void complain(struct listener *listener, const char *what, const char *why)
+/* Logs why clients are refused, at most once in WARNING_INTERVAL_US. */
+static void warn_throttled(struct listener *listener, const char *what, const char *why)
 {
 	int64_t now_us = server_now_us(listener->server);
 
-	if (now_us < listener->complain_us)
+	if (now_us < listener->next_warning_us)
 		return;
-	listener->complain_us = now_us + COMPLAINT_US;
+	listener->next_warning_us = now_us + WARNING_INTERVAL_US;
 	log_warning("%s: %s", what, why);
 }
 
@@ -98,10 +98,10 @@ static void refuse_client(struct listener *listener, int fd, enum proto_error er
 	size_t len = reply_error(line, sizeof(line), NO_TAG, error, text);
 
 	listener->server->stats.clients_refused++;
-	complain(listener, "clients are turned away", text);
+	warn_throttled(listener, "clients are turned away", text);
 	if (send(fd, line, len, MSG_NOSIGNAL | MSG_DONTWAIT) < 0)
 		log_debug("a client that was turned away did not hear why: %s", strerror(errno));
-	passed_close(fd);
+	fd_passing_close(fd);
 }
 
 /* Does max_clients forbid another connection of this user? See FEW_CLIENTS for the exception. */
@@ -141,7 +141,7 @@ static void serve_client(struct listener *listener, int fd)
 
 	if (peer_init(&peer, fd) < 0) {
 		log_warning("can't tell who a client is: %s", strerror(errno));
-		passed_close(fd);
+		fd_passing_close(fd);
 		return;
 	}
 	if (server->env.is_private && peer.uid != 0 && !user_socket_is_own(peer.uid)) {
@@ -160,7 +160,7 @@ static void serve_client(struct listener *listener, int fd)
 		refuse_client(listener, fd, PROTO_E_LIMIT, "the daemon is out of memory");
 	else
 		return;
-	account_give_back(account, ACCOUNT_CLIENTS, 0); /* frees the account if it is unused */
+	account_credit(account, ACCOUNT_CLIENTS, 0); /* frees the account if it is unused */
 }
 
 static void accept_some(struct listener *listener, int listen_fd)
@@ -173,7 +173,8 @@ static void accept_some(struct listener *listener, int listen_fd)
 			continue;
 		}
 		if (errno == EMFILE || errno == ENFILE || errno == ENOBUFS || errno == ENOMEM) {
-			complain(listener, "clients have to wait to be accepted", strerror(errno));
+			warn_throttled(listener, "clients have to wait to be accepted",
+				       strerror(errno));
 			listener_pause(listener);
 			return;
 		}

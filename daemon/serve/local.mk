@@ -18,14 +18,14 @@ daemon_serve_libserve_a_SOURCES = \
 	daemon/serve/list.h \
 	daemon/serve/listener.c \
 	daemon/serve/listener.h \
-	daemon/serve/look.c \
-	daemon/serve/look.h \
+	daemon/serve/describe.c \
+	daemon/serve/describe.h \
 	daemon/serve/metrics.c \
 	daemon/serve/metrics.h \
 	daemon/serve/owner.c \
 	daemon/serve/owner.h \
-	daemon/serve/passed.c \
-	daemon/serve/passed.h \
+	daemon/serve/fd_passing.c \
+	daemon/serve/fd_passing.h \
 	daemon/serve/peer.c \
 	daemon/serve/peer.h \
 	daemon/serve/server_sections.c \

@@ -33,21 +33,21 @@
 enum { BACKLOG = 128, RETRY_S = 2 };
 
 enum {
-	VISITS_MAX = 16,
+	HTTP_CONNS_MAX = 16,
 	/* The longest request that is accepted. */
 	HEAD_MAX_BYTES = 8192,
 	/* A client's time limits for sending its request, and for reading the answer. */
 	ASKING_MAX_US = 2000000,
 	READING_MAX_US = 10000000,
 	/*
-	 * While VISITS_MAX clients are connected, others may be waiting to be accepted. So each
+	 * While HTTP_CONNS_MAX clients are connected, others may be waiting to be accepted. So each
 	 * client then gets only 1/CROWDED_PART of ASKING_MAX_US and READING_MAX_US.
 	 */
 	CROWDED_PART = 8,
 	SWEEP_US = ASKING_MAX_US / CROWDED_PART,
 };
 
-struct visit {
+struct http_conn {
 	struct metrics *metrics;
 	struct bufferevent *bev; /* NULL: the connection has ended */
 	/*
@@ -70,7 +70,7 @@ struct metrics {
 	/* The members below are valid only while `place` is set. */
 	int fd; /* the listening socket */
 	struct event event, sweep_event;
-	struct visit visits[VISITS_MAX];
+	struct http_conn http_conns[HTTP_CONNS_MAX];
 };
 
 /* ------------------------------------------------------------------ the page */
@@ -94,15 +94,16 @@ static void write_number(void *arg, const char *name, const char *value)
  * local client has a long name (evhttp_get_request_connection(), fixed in Debian's
  * 2.1.12-stable-8+deb12u1).
  */
-static void visit_end(struct visit *visit)
+static void http_conn_close(struct http_conn *http_conn)
 {
-	bufferevent_free(visit->bev);
-	visit->bev = NULL;
-	free(visit->request);
-	visit->request = NULL;
+	bufferevent_free(http_conn->bev);
+	http_conn->bev = NULL;
+	free(http_conn->request);
+	http_conn->request = NULL;
 }
 
-static void answer(struct visit *visit, const char *status, const char *header, const char *text)
+static void answer(struct http_conn *http_conn, const char *status, const char *header,
+		   const char *text)
 {
 	struct evbuffer *body = evbuffer_new();
 	const struct stats_reader page = {write_metric, write_number, body, .wants_sections = true};
@@ -112,20 +113,20 @@ static void answer(struct visit *visit, const char *status, const char *header, 
 	if (text)
 		evbuffer_add_printf(body, "%s\n", text);
 	else
-		stats_walk(visit->metrics->server, &page);
-	evbuffer_add_printf(bufferevent_get_output(visit->bev),
+		stats_walk(http_conn->metrics->server, &page);
+	evbuffer_add_printf(bufferevent_get_output(http_conn->bev),
 			    "HTTP/1.1 %s\r\n"
 			    "Content-Type: text/plain; %scharset=utf-8\r\n"
 			    "Content-Length: %zu\r\n"
 			    "Connection: close\r\n%s\r\n",
 			    status, text ? "" : "version=0.0.4; ", evbuffer_get_length(body),
 			    header);
-	if (!visit->is_head)
-		bufferevent_write_buffer(visit->bev, body);
+	if (!http_conn->is_head)
+		bufferevent_write_buffer(http_conn->bev, body);
 	evbuffer_free(body);
-	visit->is_answered = true;
-	visit->since_us = server_now_us(visit->metrics->server);
-	visit->max_us = READING_MAX_US;
+	http_conn->is_answered = true;
+	http_conn->since_us = server_now_us(http_conn->metrics->server);
+	http_conn->max_us = READING_MAX_US;
 }
 
 /* Does the request ask for /metrics? Its target may be a whole url, and have a query. */
@@ -139,89 +140,91 @@ static bool is_page(const char *target)
 	       (target[strlen(page)] == '\0' || target[strlen(page)] == '?');
 }
 
-static void answer_request(struct visit *visit)
+static void answer_request(struct http_conn *http_conn)
 {
-	char *rest = visit->request;
+	char *rest = http_conn->request;
 	const char *method = strsep(&rest, " "), *target = strsep(&rest, " ");
 
-	visit->is_head = strcmp(method, "HEAD") == 0;
+	http_conn->is_head = strcmp(method, "HEAD") == 0;
 	if (!rest || strncmp(rest, "HTTP/1.", 7) != 0)
-		answer(visit, "400 Bad Request", "", "This is no request of HTTP/1.");
+		answer(http_conn, "400 Bad Request", "", "This is no request of HTTP/1.");
 	else if (!is_page(target))
-		answer(visit, "404 Not Found", "", "There is only /metrics here.");
-	else if (!visit->is_head && strcmp(method, "GET") != 0)
-		answer(visit, "405 Method Not Allowed", "Allow: GET, HEAD\r\n",
+		answer(http_conn, "404 Not Found", "", "There is only /metrics here.");
+	else if (!http_conn->is_head && strcmp(method, "GET") != 0)
+		answer(http_conn, "405 Method Not Allowed", "Allow: GET, HEAD\r\n",
 		       "There are only GET and HEAD.");
 	else
-		answer(visit, "200 OK", "", NULL);
+		answer(http_conn, "200 OK", "", NULL);
 }
 
 static void read_cb(struct bufferevent *bev, void *arg)
 {
-	struct visit *visit = arg;
+	struct http_conn *http_conn = arg;
 	struct evbuffer *in = bufferevent_get_input(bev);
 	char *line;
 	size_t len;
 
-	server_tick(visit->metrics->server);
-	while (!visit->is_answered && (line = evbuffer_readln(in, &len, EVBUFFER_EOL_CRLF))) {
-		visit->n_bytes += len + 2;
-		if (visit->request && len == 0)
-			answer_request(visit);
-		if (visit->request)
+	server_tick(http_conn->metrics->server);
+	while (!http_conn->is_answered && (line = evbuffer_readln(in, &len, EVBUFFER_EOL_CRLF))) {
+		http_conn->n_bytes += len + 2;
+		if (http_conn->request && len == 0)
+			answer_request(http_conn);
+		if (http_conn->request)
 			free(line);
 		else
-			visit->request = line;
+			http_conn->request = line;
 	}
-	if (!visit->is_answered && visit->n_bytes + evbuffer_get_length(in) >= HEAD_MAX_BYTES)
-		answer(visit, "431 Request Header Fields Too Large", "", "This is too long.");
-	if (visit->is_answered) /* closing a socket with unread input would discard the answer */
+	if (!http_conn->is_answered &&
+	    http_conn->n_bytes + evbuffer_get_length(in) >= HEAD_MAX_BYTES)
+		answer(http_conn, "431 Request Header Fields Too Large", "", "This is too long.");
+	if (http_conn
+		    ->is_answered) /* closing a socket with unread input would discard the answer */
 		evbuffer_drain(in, evbuffer_get_length(in));
 }
 
 /* The answer is written. The client closes the connection after it has read the answer. */
 static void write_cb(struct bufferevent *bev, void *arg)
 {
-	struct visit *visit = arg;
+	struct http_conn *http_conn = arg;
 
-	server_tick(visit->metrics->server);
+	server_tick(http_conn->metrics->server);
 	/* If the client has closed its sending side, no other event will end the connection. */
 	if (!(bufferevent_get_enabled(bev) & EV_READ))
-		visit_end(visit);
-	else if (visit->is_answered)
+		http_conn_close(http_conn);
+	else if (http_conn->is_answered)
 		shutdown(bufferevent_getfd(bev), SHUT_WR);
 }
 
 static void event_cb(struct bufferevent *bev, short what, void *arg)
 {
-	struct visit *visit = arg;
+	struct http_conn *http_conn = arg;
 
-	server_tick(visit->metrics->server);
+	server_tick(http_conn->metrics->server);
 	/* The client may have closed only its sending side. Then write_cb() ends the connection. */
 	if (what & BEV_EVENT_EOF && evbuffer_get_length(bufferevent_get_output(bev)) > 0)
 		return;
-	visit_end(visit);
+	http_conn_close(http_conn);
 }
 
-static void visit_begin(struct visit *visit, int fd)
+static void http_conn_open(struct http_conn *http_conn, int fd)
 {
-	visit->bev =
-		bufferevent_socket_new(visit->metrics->server->base, fd, BEV_OPT_CLOSE_ON_FREE);
-	if (!visit->bev) {
+	http_conn->bev =
+		bufferevent_socket_new(http_conn->metrics->server->base, fd, BEV_OPT_CLOSE_ON_FREE);
+	if (!http_conn->bev) {
 		close(fd);
 		return;
 	}
-	visit->is_taken = true;
-	visit->is_head = visit->is_answered = false;
-	visit->n_bytes = 0;
-	visit->since_us = server_now_us(visit->metrics->server);
-	visit->max_us = ASKING_MAX_US;
-	bufferevent_setcb(visit->bev, read_cb, write_cb, event_cb, visit);
-	bufferevent_setwatermark(visit->bev, EV_READ, 0, HEAD_MAX_BYTES);
-	bufferevent_enable(visit->bev, EV_READ | EV_WRITE);
+	http_conn->is_taken = true;
+	http_conn->is_head = http_conn->is_answered = false;
+	http_conn->n_bytes = 0;
+	http_conn->since_us = server_now_us(http_conn->metrics->server);
+	http_conn->max_us = ASKING_MAX_US;
+	bufferevent_setcb(http_conn->bev, read_cb, write_cb, event_cb, http_conn);
+	bufferevent_setwatermark(http_conn->bev, EV_READ, 0, HEAD_MAX_BYTES);
+	bufferevent_enable(http_conn->bev, EV_READ | EV_WRITE);
 }
 
-/* Accepts up to VISITS_MAX clients. Others wait until sweep_cb() has ended connections. */
+/* Accepts up to HTTP_CONNS_MAX clients. Others wait until sweep_cb() has ended connections. */
 static void accept_cb(evutil_socket_t listen_fd, short what, void *arg)
 {
 	const struct timeval period = {0, SWEEP_US};
@@ -231,24 +234,24 @@ static void accept_cb(evutil_socket_t listen_fd, short what, void *arg)
 	server_tick(metrics->server);
 	if (!event_pending(&metrics->sweep_event, EV_TIMEOUT, NULL))
 		event_add(&metrics->sweep_event, &period);
-	for (size_t i = 0; i < VISITS_MAX; i++) {
+	for (size_t i = 0; i < HTTP_CONNS_MAX; i++) {
 		int fd;
 
-		if (metrics->visits[i].is_taken)
+		if (metrics->http_conns[i].is_taken)
 			continue;
 		fd = accept4(listen_fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
 		if (fd < 0 && errno == EAGAIN)
 			return;
 		if (fd < 0) /* perhaps no descriptor is left */
 			break;
-		visit_begin(&metrics->visits[i], fd);
+		http_conn_open(&metrics->http_conns[i], fd);
 	}
 	event_del(&metrics->event);
 }
 
 /*
  * Ends connections that take too long. Only this function makes a struct visit available again,
- * which limits the rate of answers to VISITS_MAX per SWEEP_US.
+ * which limits the rate of answers to HTTP_CONNS_MAX per SWEEP_US.
  */
 static void sweep_cb(evutil_socket_t fd, short what, void *arg)
 {
@@ -260,16 +263,16 @@ static void sweep_cb(evutil_socket_t fd, short what, void *arg)
 	(void)fd;
 	(void)what;
 	server_tick(metrics->server);
-	for (size_t i = 0; i < VISITS_MAX; i++)
-		n_taken += metrics->visits[i].is_taken;
-	part = n_taken == VISITS_MAX ? CROWDED_PART : 1;
-	for (size_t i = 0; i < VISITS_MAX; i++) {
-		struct visit *visit = &metrics->visits[i];
+	for (size_t i = 0; i < HTTP_CONNS_MAX; i++)
+		n_taken += metrics->http_conns[i].is_taken;
+	part = n_taken == HTTP_CONNS_MAX ? CROWDED_PART : 1;
+	for (size_t i = 0; i < HTTP_CONNS_MAX; i++) {
+		struct http_conn *http_conn = &metrics->http_conns[i];
 
-		if (visit->bev && now_us - visit->since_us >= visit->max_us / part)
-			visit_end(visit);
-		n_taken -= visit->is_taken && !visit->bev;
-		visit->is_taken = visit->bev != NULL;
+		if (http_conn->bev && now_us - http_conn->since_us >= http_conn->max_us / part)
+			http_conn_close(http_conn);
+		n_taken -= http_conn->is_taken && !http_conn->bev;
+		http_conn->is_taken = http_conn->bev != NULL;
 	}
 	if (n_taken == 0)
 		event_del(&metrics->sweep_event);
@@ -304,7 +307,7 @@ static int path_listen(const char *path)
 
 	if (fd < 0)
 		return fd;
-	/* Forbid SCM_RIGHTS: closing a client's descriptor could block, see passed_end(). */
+	/* Forbid SCM_RIGHTS: closing a client's descriptor could block, see fd_passing_end(). */
 	setsockopt(fd, SOL_SOCKET, SO_PASSRIGHTS, &off, sizeof(off));
 	if (chmod(path, 0666) == 0 && listen(fd, BACKLOG) == 0)
 		return fd;
@@ -329,10 +332,10 @@ static void stop_serving(struct metrics *metrics)
 {
 	if (!metrics->place)
 		return;
-	for (size_t i = 0; i < VISITS_MAX; i++) {
-		if (metrics->visits[i].bev)
-			visit_end(&metrics->visits[i]);
-		metrics->visits[i].is_taken = false;
+	for (size_t i = 0; i < HTTP_CONNS_MAX; i++) {
+		if (metrics->http_conns[i].bev)
+			http_conn_close(&metrics->http_conns[i]);
+		metrics->http_conns[i].is_taken = false;
 	}
 	event_del(&metrics->event);
 	event_del(&metrics->sweep_event);
@@ -397,16 +400,16 @@ void metrics_reload(struct metrics *metrics)
 	settle(metrics);
 }
 
-struct metrics *metrics_open(struct server *server, const char *old_place, int old_fd)
+struct metrics *metrics_open(struct server *server, const char *old_address, int old_fd)
 {
 	struct metrics *metrics = xcalloc(1, sizeof(*metrics));
 
 	metrics->server = server;
-	for (size_t i = 0; i < VISITS_MAX; i++)
-		metrics->visits[i].metrics = metrics;
+	for (size_t i = 0; i < HTTP_CONNS_MAX; i++)
+		metrics->http_conns[i].metrics = metrics;
 	event_assign(&metrics->retry_event, server->base, -1, 0, retry_cb, metrics);
-	if (old_place)
-		serve(metrics, old_place, old_fd);
+	if (old_address)
+		serve(metrics, old_address, old_fd);
 	settle(metrics);
 	return metrics;
 }

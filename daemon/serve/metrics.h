@@ -11,13 +11,14 @@ struct server;
 
 /*
  * metrics_open - serve the metrics, if an address is configured
- * @old_place, @old_fd: after an upgrade, the address and socket from metrics_save(); else NULL, -1
+ * @old_address, @old_fd: after an upgrade, the address and socket from metrics_save(); else NULL,
+ * -1
  *
  * If it can't listen, logs the reason and tries again later, since locks can be served without
  * metrics.
  * Return: never NULL.
  */
-struct metrics *metrics_open(struct server *server, const char *old_place, int old_fd);
+struct metrics *metrics_open(struct server *server, const char *old_address, int old_fd);
 /* Serves the metrics at the address of the new configuration. */
 void metrics_reload(struct metrics *metrics);
 /* For an upgrade: adds the listening socket and its address to a record. */

@@ -13,7 +13,7 @@
 
 #include "core/mistake.h"
 #include "core/table.h"
-#include "serve/passed.h"
+#include "serve/fd_passing.h"
 #include "serve/scheduler.h"
 #include "serve/state.h"
 #include "util/alloc.h"
@@ -223,7 +223,7 @@ struct owner *owner_get_pidfd(struct session *session, int pidfd, enum proto_err
 	*why = pid < 0 ? "owner=pidfd: the descriptor that came along is no pidfd"
 		       : "owner=pidfd: that process has ended";
 	if (pid < 0 || pidfd_ended(pidfd)) {
-		passed_end(pidfd);
+		fd_passing_end(pidfd);
 		return NULL;
 	}
 	if (pid > 0)

@@ -101,7 +101,7 @@ static bool session_buffered_lines(struct session *session)
 		return session_takes_lines(session);
 	bytes = (struct span){buffer_bytes(&session->in), len};
 	hungry = session_lines(session, &bytes);
-	passed_drop(&session->passed, session->passed.n_received - bytes.len);
+	fd_passing_drop(&session->passed, session->passed.n_received - bytes.len);
 	buffer_consume(&session->server->buffers, &session->in, len - bytes.len);
 	return hungry;
 }
@@ -127,13 +127,13 @@ static ssize_t session_peek(struct session *session, bool *had_any)
 	ssize_t n;
 
 	do
-		n = passed_receive(&session->passed, session->fd, server->input, SERVER_INPUT_SIZE,
-				   how, had_any);
+		n = fd_passing_receive(&session->passed, session->fd, server->input,
+				       SERVER_INPUT_SIZE, how, had_any);
 	while (n < 0 && errno == EINTR);
 	if (how != MSG_PEEK || n <= 0)
 		return n;
 	if (n > SESSION_PEEKED_MAX)
-		return passed_discard(session->fd, server->input, (size_t)n);
+		return fd_passing_discard(session->fd, server->input, (size_t)n);
 	session->n_peeked = (unsigned)n;
 	server_mark_dirty(server, session);
 	return n;
@@ -171,7 +171,7 @@ static bool session_read(struct session *session)
 	bytes.len = (size_t)n;
 	if (session->in.len == 0) {
 		session_lines(session, &bytes);
-		passed_drop(&session->passed, session->passed.n_received - bytes.len);
+		fd_passing_drop(&session->passed, session->passed.n_received - bytes.len);
 	}
 	if (!buffer_append(&server->buffers, &session->in, bytes.at, bytes.len)) {
 		log_warning("out of memory for the requests of %s, dropping it",
@@ -354,7 +354,8 @@ static bool greet_once(struct session *session)
 		return false;
 	}
 	server->stats.requests[request.verb]++;
-	return passed_discard(session->fd, server->input, (size_t)(bytes.at - server->input)) > 0;
+	return fd_passing_discard(session->fd, server->input, (size_t)(bytes.at - server->input)) >
+	       0;
 }
 
 void session_greet(struct session *session)
@@ -442,7 +443,7 @@ bool sessions_watch_some(struct server *server)
 
 	if (server->n_unwatched == 0)
 		return false;
-	for (int i = 0; i < TABLE_PORTION && server->n_unwatched > 0; i++) {
+	for (int i = 0; i < TABLE_BATCH && server->n_unwatched > 0; i++) {
 		server->n_unwatched--;
 		session = TAILQ_FIRST(&server->sessions);
 		if (!session)

@@ -45,10 +45,11 @@ void session_close(struct session *session)
 
 	event_del(&session->read_event);
 	event_del(&session->write_event);
-	/* passed_close() reads the rest of the input. Otherwise the client would get ECONNRESET. */
-	passed_close(session->fd);
+	/* fd_passing_close() reads the rest of the input. Otherwise the client would get
+	 * ECONNRESET. */
+	fd_passing_close(session->fd);
 	session->fd = -1;
-	passed_drop(&session->passed, UINT64_MAX);
+	fd_passing_drop(&session->passed, UINT64_MAX);
 	buffer_clear(&server->buffers, &session->in);
 	session_drop_output(session);
 	scheduler_remove(server, session);
@@ -94,7 +95,7 @@ bool session_reap(struct session *session)
 	if (session->dirty)
 		TAILQ_REMOVE(&server->dirty, session, dirty_entry);
 	TAILQ_REMOVE(&server->dead, session, entry);
-	account_give_back(session->account, ACCOUNT_CLIENTS, 1);
+	account_credit(session->account, ACCOUNT_CLIENTS, 1);
 	peer_deinit(&session->peer);
 	free(session);
 	return true;

@@ -31,7 +31,7 @@ static void output_consume(struct session *session, size_t len)
 	const size_t size = session->out.size;
 
 	buffer_consume(&session->server->buffers, &session->out, len);
-	account_give_back(session->account, ACCOUNT_OUTPUT, size - session->out.size);
+	account_credit(session->account, ACCOUNT_OUTPUT, size - session->out.size);
 	scheduler_relieve(session->server, session->account);
 }
 
@@ -40,7 +40,7 @@ bool session_consume(struct session *session)
 	char bytes[SESSION_PEEKED_MAX];
 
 	while (session->n_peeked > 0) {
-		ssize_t n = passed_discard(session->fd, bytes, session->n_peeked);
+		ssize_t n = fd_passing_discard(session->fd, bytes, session->n_peeked);
 
 		if (n <= 0)
 			return false;

@@ -16,7 +16,7 @@
 #include "serve/account.h"
 #include "serve/buffer.h"
 #include "serve/env.h"
-#include "serve/passed.h"
+#include "serve/fd_passing.h"
 #include "serve/peer.h"
 
 struct handover;
@@ -138,7 +138,7 @@ enum {
 	/* Within a loop turn, buffered store commands are sent after every this many sessions. */
 	SERVER_HEARD_AHEAD = 32,
 	/* The most free calls that are kept for the next requests. */
-	SERVER_CALLS_KEPT = 4096,
+	SERVER_SPARE_CALLS = 4096,
 };
 
 /* Counters for STATS and the metrics. */

@@ -106,7 +106,7 @@ static void begin(struct walk *walk, const char *type, const char *name, const c
 		walk->reader->metric(walk->reader->arg, name, type, help);
 }
 
-static void tell_number(struct walk *walk, const char *suffix, const char *labels, double number)
+static void emit_number(struct walk *walk, const char *suffix, const char *labels, double number)
 {
 	char name[LABEL_SIZE + 192], value[64];
 
@@ -116,14 +116,14 @@ static void tell_number(struct walk *walk, const char *suffix, const char *label
 	walk->n++;
 }
 
-static void tell_labelled(struct walk *walk, const char *key, const char *text, double number)
+static void emit_labelled(struct walk *walk, const char *key, const char *text, double number)
 {
 	set_label(walk, key, text);
-	tell_number(walk, "", walk->label, number);
+	emit_number(walk, "", walk->label, number);
 }
 
 /* Passes a histogram to the reader, cumulated for Prometheus. @buckets: as in util/histogram.h */
-static void tell_histogram(struct walk *walk, const uint64_t *buckets, size_t n_buckets,
+static void emit_histogram(struct walk *walk, const uint64_t *buckets, size_t n_buckets,
 			   uint64_t sum_us)
 {
 	char labels[LABEL_SIZE + 64], limit[32];
@@ -134,22 +134,22 @@ static void tell_histogram(struct walk *walk, const uint64_t *buckets, size_t n_
 		snprintf(limit, sizeof(limit), "%.6f", SECONDS(histogram_limit_us(i)));
 		snprintf(labels, sizeof(labels), "%s%sle=\"%s\"", walk->label,
 			 *walk->label ? "," : "", i + 1 < n_buckets ? limit : "+Inf");
-		tell_number(walk, "_bucket", labels, (double)n);
+		emit_number(walk, "_bucket", labels, (double)n);
 	}
-	tell_number(walk, "_sum", walk->label, SECONDS(sum_us));
-	tell_number(walk, "_count", walk->label, (double)n);
+	emit_number(walk, "_sum", walk->label, SECONDS(sum_us));
+	emit_number(walk, "_count", walk->label, (double)n);
 }
 
 static void counter(struct walk *walk, const char *name, double number, const char *help)
 {
 	begin(walk, "counter", name, help);
-	tell_number(walk, "", "", number);
+	emit_number(walk, "", "", number);
 }
 
 static void gauge(struct walk *walk, const char *name, double number, const char *help)
 {
 	begin(walk, "gauge", name, help);
-	tell_number(walk, "", "", number);
+	emit_number(walk, "", "", number);
 }
 
 /* ------------------------------------------------------------------ the metrics */
@@ -167,10 +167,10 @@ static void walk_clients(struct walk *walk)
 		"Connections that were closed because their client did not read.");
 	begin(walk, "counter", "redmutexd_requests_total", "Requests by verb.");
 	for (enum verb verb = 0; verb < N_VERBS; verb++)
-		tell_labelled(walk, "verb", verb_word(verb), stats->requests[verb]);
+		emit_labelled(walk, "verb", verb_word(verb), stats->requests[verb]);
 	begin(walk, "counter", "redmutexd_errors_total", "ERR replies by code.");
 	for (enum proto_error error = PROTO_OK + 1; error < N_PROTO_ERRORS; error++)
-		tell_labelled(walk, "code", proto_error_word(error), stats->errors[error]);
+		emit_labelled(walk, "code", proto_error_word(error), stats->errors[error]);
 }
 
 static void walk_gauges(struct walk *walk)
@@ -206,7 +206,7 @@ static void section_ages(struct walk *walk, const char *name, bool of_waiters, c
 		const int64_t us =
 			since_us == CLOCK_NEVER ? 0 : server_now_us(walk->server) - since_us;
 
-		tell_labelled(walk, "mutex", section->name, SECONDS(us));
+		emit_labelled(walk, "mutex", section->name, SECONDS(us));
 	}
 }
 
@@ -229,12 +229,12 @@ static void walk_locks(struct walk *walk)
 	      "Requests for a lock that were refused, by error code.");
 	for (enum outcome outcome = OUTCOME_OK + 1; outcome < N_OUTCOMES; outcome++) {
 		if (outcome != OUTCOME_UNLOCK_FAIL) /* no ACQUIRE ends with it */
-			tell_labelled(walk, "reason", proto_error_word(outcome_error(outcome)),
+			emit_labelled(walk, "reason", proto_error_word(outcome_error(outcome)),
 				      stats->refused[outcome]);
 	}
 	begin(walk, "counter", "redmutexd_lost_total", "Locks that were lost, by reason.");
 	for (enum lost_reason reason = 0; reason < N_LOST_REASONS; reason++)
-		tell_labelled(walk, "reason", lost_word(reason), stats->lost[reason]);
+		emit_labelled(walk, "reason", lost_word(reason), stats->lost[reason]);
 	counter(walk, "redmutexd_renewals_total", stats->renewals,
 		"Commands that prolonged a lease.");
 	counter(walk, "redmutexd_checks_total", stats->checks,
@@ -243,10 +243,10 @@ static void walk_locks(struct walk *walk)
 		"Commands whose answer was lost, and whose result became known later.");
 	begin(walk, "histogram", "redmutexd_wait_seconds",
 	      "How long granted locks were waited for.");
-	tell_histogram(walk, stats->wait_buckets, N_BUCKETS(stats->wait_buckets),
+	emit_histogram(walk, stats->wait_buckets, N_BUCKETS(stats->wait_buckets),
 		       stats->wait_us_sum);
 	begin(walk, "histogram", "redmutexd_hold_seconds", "How long locks were held.");
-	tell_histogram(walk, stats->hold_buckets, N_BUCKETS(stats->hold_buckets),
+	emit_histogram(walk, stats->hold_buckets, N_BUCKETS(stats->hold_buckets),
 		       stats->hold_us_sum);
 }
 
@@ -256,7 +256,7 @@ static void walk_loop(struct walk *walk)
 
 	begin(walk, "histogram", "redmutexd_loop_lag_seconds",
 	      "How long a turn of the event loop took, in which other clients had to wait.");
-	tell_histogram(walk, stats->tick_buckets, N_BUCKETS(stats->tick_buckets),
+	emit_histogram(walk, stats->tick_buckets, N_BUCKETS(stats->tick_buckets),
 		       stats->tick_us_sum);
 	counter(walk, "redmutexd_turns_total", stats->turns, "Turns of the event loop.");
 	counter(walk, "redmutexd_reloads_total", stats->reloads, "Reloads of the configuration.");
@@ -324,19 +324,19 @@ static void walk_stores(struct walk *walk)
 		begin(walk, "counter", counters[i].name, counters[i].help);
 		LIST_FOREACH (store, &walk->server->stores, entry) {
 			if (sum_url(walk, store, &sum))
-				tell_number(walk, "", walk->label, *counters[i].number);
+				emit_number(walk, "", walk->label, *counters[i].number);
 		}
 	}
 	begin(walk, "gauge", "redmutexd_store_connections", "Connections that are usable.");
 	LIST_FOREACH (store, &walk->server->stores, entry) {
 		if (sum_url(walk, store, &sum))
-			tell_number(walk, "", walk->label, sum.connects - sum.disconnects);
+			emit_number(walk, "", walk->label, sum.connects - sum.disconnects);
 	}
 	begin(walk, "histogram", "redmutexd_store_latency_seconds",
 	      "How long the store took to answer.");
 	LIST_FOREACH (store, &walk->server->stores, entry) {
 		if (sum_url(walk, store, &sum))
-			tell_histogram(walk, sum.latency_buckets, N_BUCKETS(sum.latency_buckets),
+			emit_histogram(walk, sum.latency_buckets, N_BUCKETS(sum.latency_buckets),
 				       sum.latency_us_sum);
 	}
 }
@@ -347,7 +347,7 @@ size_t stats_walk(struct server *server, const struct stats_reader *reader)
 
 	gauges_update(server);
 	begin(&walk, "gauge", "redmutexd_build_info", "The version of the daemon; always 1.");
-	tell_labelled(&walk, "version", PACKAGE_VERSION, 1);
+	emit_labelled(&walk, "version", PACKAGE_VERSION, 1);
 	gauge(&walk, "redmutexd_uptime_seconds",
 	      SECONDS(server_now_us(server) - server->stats.started_us),
 	      "Time since the daemon started.");

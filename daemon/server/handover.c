@@ -19,8 +19,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "core/table_ahead.h"
-#include "serve/passed.h"
+#include "core/table_presave.h"
+#include "serve/fd_passing.h"
 #include "serve/session_end.h"
 #include "serve/state.h"
 #include "server/handover_state.h"
@@ -67,7 +67,7 @@ struct handover {
 	enum handover_state state;
 	struct record_writer w;
 	struct saver *saver; /* writes to `w`; NULL: the state is not begun */
-	size_t n_portions;   /* how many more portions state_go_on() may write in this `state` */
+	size_t n_batches;    /* how many more portions state_continue() may write in this `state` */
 	/* When the wait ends: for is_calm() in AGREED, for open commands in DRAINING. */
 	int64_t until_us;
 	int64_t since_us;
@@ -106,20 +106,20 @@ static void state_begin(struct handover *handover)
 static void enter_writing(struct handover *handover, enum handover_state state)
 {
 	handover->state = state;
-	handover->n_portions = saver_n_portions(handover->saver);
+	handover->n_batches = saver_n_batches(handover->saver);
 	handover->until_us = CLOCK_NEVER;
 }
 
 /* Writes a portion of the mutexes ahead. Return: true: call this again in the loop's next turn */
-static bool state_go_on(struct handover *handover)
+static bool state_continue(struct handover *handover)
 {
-	if (!saver_write_ahead(handover->saver))
+	if (!saver_presave(handover->saver))
 		return false;
-	if (!table_ahead_has_all(handover->server->table))
+	if (!table_presave_has_all(handover->server->table))
 		return true;
-	if (handover->n_portions == 0)
+	if (handover->n_batches == 0)
 		return false;
-	handover->n_portions--;
+	handover->n_batches--;
 	return true;
 }
 
@@ -504,7 +504,7 @@ static bool is_calm(struct handover *handover, unsigned n_commands)
 
 	handover->until_us = min_us(handover->until_us, now_us + CALM_US + n_mutexes * LIST_US);
 	return now_us >= handover->until_us ||
-	       (n_commands <= TABLE_PORTION && table_next_us(server->table) > now_us &&
+	       (n_commands <= TABLE_BATCH && table_next_us(server->table) > now_us &&
 		!has_list(server));
 }
 
@@ -526,7 +526,7 @@ bool handover_step(struct server *server, bool has_more)
 		state_begin(handover);
 		enter_writing(handover, HANDOVER_WRITING);
 	}
-	if ((handover->state != HANDOVER_DRAINING && state_go_on(handover)) || has_more)
+	if ((handover->state != HANDOVER_DRAINING && state_continue(handover)) || has_more)
 		return true;
 	if (handover->state == HANDOVER_WRITING) {
 		if (!trial_start(handover))

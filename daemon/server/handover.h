@@ -39,7 +39,7 @@ void handover_cancel(struct server *server);
 
 /*
  * Continues an upgrade. To be called at the end of each turn of the event loop.
- * @has_more: table_go_on() has work left, which must be done before the table is saved
+ * @has_more: table_continue() has work left, which must be done before the table is saved
  * Return: true: work is left, so the event loop must not sleep
  */
 bool handover_step(struct server *server, bool has_more);

@@ -26,7 +26,7 @@
 #include "serve/server_sections.h"
 #include "serve/session.h"
 #include "server/greeter.h"
-#include "server/kept.h"
+#include "server/saved_fields.h"
 #include "store/open.h"
 #include "util/alloc.h"
 #include "util/record.h"
@@ -55,8 +55,8 @@ struct load {
 	int n_refs; /* held by server_load(), and by the table until it has loaded all mutexes */
 	char *data; /* a mapped file */
 	size_t len;
-	struct table_ahead ahead; /* ahead.index is a mapped file, or NULL */
-	struct greeter *greeter;  /* answers PING and HELLO during the load; NULL: not needed */
+	struct table_presave presave; /* ahead.index is a mapped file, or NULL */
+	struct greeter *greeter;      /* answers PING and HELLO during the load; NULL: not needed */
 	unsigned n_steps;
 	struct server *server;
 	struct record record; /* the one that is being loaded */
@@ -313,7 +313,7 @@ static bool load_section(struct load *load)
 		    : refuse(load, "a section of the old process is incomplete");
 }
 
-static bool load_rest(struct load *load)
+static bool load_cooldown(struct load *load)
 {
 	accounts_load(&load->server->accounts, &load->record);
 	return true;
@@ -350,7 +350,7 @@ static void load_passed(struct load *load, struct session *session)
 	int fd;
 
 	passed->n_received = session->in.len;
-	while (passed->n < PASSED_MAX && (fd = load_fd(load, passed_keys[passed->n])) >= 0) {
+	while (passed->n < PASSED_FDS_MAX && (fd = load_fd(load, passed_keys[passed->n])) >= 0) {
 		passed->list[passed->n].fd = fd;
 		passed->list[passed->n].from = 0;
 		passed->list[passed->n++].end = passed->n_received;
@@ -514,7 +514,7 @@ static const struct {
 	{STAGE_CLIENTS, "listener", load_listener},
 	{STAGE_CLIENTS, "lookout", load_lookout},
 	{STAGE_CLIENTS, "owner", load_owner},
-	{STAGE_CLIENTS, "rest", load_rest},
+	{STAGE_CLIENTS, "rest", load_cooldown},
 	{STAGE_CLIENTS, "session", load_session},
 	{STAGE_CLIENTS, "call", load_call},
 	{STAGE_STORES, "store", load_store},
@@ -600,7 +600,7 @@ static void load_unref(struct load *load)
 	free(load->sessions.things);
 	free(load->calls.things);
 	unmap_aside(load->data, load->len);
-	records_unmap(load->ahead.index, load->ahead.index_size);
+	records_unmap(load->presave.index, load->presave.index_size);
 	free(load);
 	heap_settle();
 }
@@ -638,7 +638,7 @@ static bool has_list(const struct load *load)
 struct layout {
 	struct record_reader head, table, rest;
 	struct record_reader sections; /* the start of `rest`, without the sessions if possible */
-	const char *ahead;	       /* where the part "ahead" begins: after the header */
+	const char *presave;	       /* where the part "ahead" begins: after the header */
 	int index_fd;		       /* -1: none */
 };
 
@@ -710,7 +710,7 @@ static void map_index(struct load *load, int fd)
 	index = mmap(NULL, (size_t)status.st_size, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
 	close(fd);
 	if (index != MAP_FAILED)
-		load->ahead = (struct table_ahead){
+		load->presave = (struct table_presave){
 			.text = {load->data, load->len},
 			.index = index,
 			.index_size = (size_t)status.st_size,
@@ -723,18 +723,18 @@ static bool load_mutexes(struct load *load, const struct layout *layout)
 	struct record_reader reader = layout->table, keys = layout->head;
 
 	load->store = load->local;
-	load->ahead.store = load->local ? load->local->store : NULL;
+	load->presave.store = load->local ? load->local->store : NULL;
 	if (!load->rehearse && !has_list(load)) {
 		load->finder.release = release;
 		load->finder.fail = fail;
 		load->n_refs++;
-		if (table_can_index(&load->ahead))
-			return table_load_indexed(table, &load->ahead, reader, &load->finder,
+		if (table_can_index(&load->presave))
+			return table_load_indexed(table, &load->presave, reader, &load->finder,
 						  load->why, load->size);
 	}
-	if (layout->ahead != layout->head.at)
-		reader.at = layout->ahead;
-	keys.at = layout->ahead;
+	if (layout->presave != layout->head.at)
+		reader.at = layout->presave;
+	keys.at = layout->presave;
 	keys.end = layout->head.at;
 	return load_stage(load, keys, STAGE_STORES) &&
 	       table_load(table, reader, &load->finder, load->why, load->size);
@@ -762,7 +762,7 @@ static void resume_sessions(struct server *server)
 		session_watch(session);
 		session_resume(session);
 	}
-	is_polled = n > TABLE_PORTION && poll(polls, n, 0) >= 0;
+	is_polled = n > TABLE_BATCH && poll(polls, n, 0) >= 0;
 	for (size_t i = 0; i < n; i++) {
 		if (!is_polled || polls[i].revents)
 			session_watch(idle[i]);
@@ -778,7 +778,8 @@ static bool load_all(struct load *load, struct record_reader reader)
 
 	map_index(load, layout.index_fd);
 	if (!load->rehearse) {
-		const char *from = table_can_index(&load->ahead) ? layout.head.at : layout.ahead;
+		const char *from =
+			table_can_index(&load->presave) ? layout.head.at : layout.presave;
 
 		load->greeter = greeter_new(load->server, (size_t)(reader.end - from) / MUTEX_SIZE);
 	}

@@ -20,7 +20,7 @@
 #include <unistd.h>
 
 #include "core/mistake.h"
-#include "core/table_ahead.h"
+#include "core/table_presave.h"
 #include "journal/journal.h"
 #include "serve/answer.h"
 #include "serve/list.h"
@@ -29,7 +29,7 @@
 #include "serve/owner.h"
 #include "serve/session_output.h"
 #include "server/greeter.h"
-#include "server/kept.h"
+#include "server/saved_fields.h"
 #include "util/alloc.h"
 #include "util/log.h"
 #include "util/record.h"
@@ -66,12 +66,12 @@ struct saver {
 	void *index;
 	size_t index_size;
 	int index_fd;
-	size_t n_entries;    /* about the number of entries and links that the index needs */
-	struct ahead ahead;  /* valid with an index */
-	bool has_keys_ahead; /* the keys of an in-process store are written ahead, too */
+	size_t n_entries;	/* about the number of entries and links that the index needs */
+	struct presave presave; /* valid with an index */
+	bool has_presaved_keys; /* the keys of an in-process store are written ahead, too */
 	/* The size of the state in bytes, and its number of records, before saver_finish(). */
 	size_t head_at;
-	uint64_t n_ahead_records;
+	uint64_t n_presaved_records;
 };
 
 /* ------------------------------------------------------------------ descriptors */
@@ -273,7 +273,7 @@ static struct holder **number_holders(struct table *table, const struct numbered
 
 	for (size_t i = 0; i < n; i++) {
 		if (*all[i].id > n) {
-			table_ahead_rename(table, all[i].holder);
+			table_presave_rename(table, all[i].holder);
 			*all[i].id = 0;
 		}
 		sorted[*all[i].id] = all[i].holder;
@@ -548,7 +548,7 @@ static size_t n_unsaved(const struct saver *save)
 	const struct server_store *store;
 
 	LIST_FOREACH (store, &server->stores, entry) {
-		if (store->store->class->save && !save->has_keys_ahead)
+		if (store->store->class->save && !save->has_presaved_keys)
 			return table_n_mutexes(server->table);
 	}
 	return table_n_unsaved(server->table);
@@ -566,7 +566,7 @@ void saver_finish(struct saver *save, int64_t since_us)
 
 	save->rehearse = since_us == 0;
 	save->head_at = record_offset(w);
-	save->n_ahead_records = w->n_records;
+	save->n_presaved_records = w->n_records;
 	sort_owners(save);
 	name_sessions(save);
 	greeter = save->rehearse ? NULL : greeter_new(server, n_unsaved(save));
@@ -583,7 +583,7 @@ void saver_finish(struct saver *save, int64_t since_us)
 		save_store(save, store, ++id);
 	table_at = record_offset(w);
 	if (save->index)
-		table_ahead_finish(server->table);
+		table_presave_finish(server->table);
 	else
 		table_save(server->table, w, &save->namer);
 
@@ -618,8 +618,8 @@ bool saver_reopen(struct saver *save, bool knows_index)
 	save->session_fds = xcalloc(save->n_numbered + 1, sizeof(*save->session_fds));
 	TAILQ_FOREACH (session, &save->server->sessions, entry)
 		save->session_fds[session->save_id] = session->fd;
-	save->has_keys_ahead = knows_index;
-	return record_rewind(save->w, save->head_at, save->n_ahead_records);
+	save->has_presaved_keys = knows_index;
+	return record_rewind(save->w, save->head_at, save->n_presaved_records);
 }
 
 /*
@@ -628,7 +628,7 @@ bool saver_reopen(struct saver *save, bool knows_index)
  */
 static bool make_ready(struct saver *save)
 {
-	for (int i = 0; i < 2 * TABLE_PORTION && save->last_ready < save->n_numbered; i++) {
+	for (int i = 0; i < 2 * TABLE_BATCH && save->last_ready < save->n_numbered; i++) {
 		const int fd = save->session_fds[++save->last_ready];
 
 		if (fd > 0)
@@ -638,7 +638,7 @@ static bool make_ready(struct saver *save)
 }
 
 /* Return: false: there is no memory for the index, so nothing is written ahead. */
-static bool begin_ahead(struct saver *save)
+static bool begin_presave(struct saver *save)
 {
 	/* Four times the estimate: mutexes may be written twice, and clients make new ones. */
 	const uint32_t n_entries = 4 * (uint32_t)save->n_entries + ENTRIES_MIN;
@@ -656,8 +656,8 @@ static bool begin_ahead(struct saver *save)
 	save->index = index;
 	save->index_size = size;
 	save->index_fd = fd;
-	ahead_init(&save->ahead, save->w, index, n_entries);
-	table_ahead_begin(save->server->table, &save->ahead, &save->namer);
+	presave_init(&save->presave, save->w, index, n_entries);
+	table_presave_begin(save->server->table, &save->presave, &save->namer);
 	return true;
 }
 
@@ -665,33 +665,33 @@ static bool begin_ahead(struct saver *save)
  * Writes ahead a portion of the keys of in-process stores. @ahead: NULL ends the writing.
  * Return: whether keys are left
  */
-static bool write_keys_ahead(const struct server *server, struct ahead *ahead)
+static bool presave_keys(const struct server *server, struct presave *presave)
 {
 	const struct server_store *store;
 	bool has_more = false;
 
 	LIST_FOREACH (store, &server->stores, entry) {
-		if (store->store->class->write_ahead)
-			has_more |= store->store->class->write_ahead(store->store, ahead,
-								     5 * (size_t)TABLE_PORTION);
+		if (store->store->class->write_presave)
+			has_more |= store->store->class->write_presave(store->store, presave,
+								       5 * (size_t)TABLE_BATCH);
 	}
 	return has_more;
 }
 
-bool saver_write_ahead(struct saver *save)
+bool saver_presave(struct saver *save)
 {
 	bool has_more;
 
-	if (!save->index && !begin_ahead(save))
+	if (!save->index && !begin_presave(save))
 		return false;
-	has_more = table_write_ahead(save->server->table);
+	has_more = table_presave(save->server->table);
 	has_more |= make_ready(save);
-	return (save->has_keys_ahead && write_keys_ahead(save->server, &save->ahead)) || has_more;
+	return (save->has_presaved_keys && presave_keys(save->server, &save->presave)) || has_more;
 }
 
-size_t saver_n_portions(const struct saver *save)
+size_t saver_n_batches(const struct saver *save)
 {
-	return (save->n_entries + save->server->n_sessions) / TABLE_PORTION + 2;
+	return (save->n_entries + save->server->n_sessions) / TABLE_BATCH + 2;
 }
 
 struct saver *saver_new(struct server *server, struct record_writer *w)
@@ -725,12 +725,12 @@ void saver_free(struct saver *save)
 {
 	if (!save)
 		return;
-	table_ahead_end(save->server->table);
+	table_presave_end(save->server->table);
 	if (save->last_ready > 0)
 		handover_close_on_exec();
 	if (save->index) {
-		write_keys_ahead(save->server, NULL);
-		ahead_deinit(&save->ahead);
+		presave_keys(save->server, NULL);
+		presave_deinit(&save->presave);
 		munmap(save->index, save->index_size);
 		close(save->index_fd);
 	}

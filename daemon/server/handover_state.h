@@ -31,9 +31,9 @@ void records_unmap(char *data, size_t len); /* accepts NULL */
 struct saver *saver_new(struct server *server, struct record_writer *w);
 void saver_free(struct saver *saver); /* accepts NULL */
 /* Writes a portion of the quiet mutexes that have no up-to-date record. Return: more are left */
-bool saver_write_ahead(struct saver *saver);
-/* The most calls of saver_write_ahead() that are needed to write everything once. */
-size_t saver_n_portions(const struct saver *saver);
+bool saver_presave(struct saver *saver);
+/* The most calls of saver_presave() that are needed to write everything once. */
+size_t saver_n_batches(const struct saver *saver);
 
 /*
  * saver_finish - write the rest of the state, and its end
@@ -41,7 +41,7 @@ size_t saver_n_portions(const struct saver *saver);
  * then it lacks unread output and the content of stores, and no socket is touched
  *
  * Call it at the end of a turn of the loop, when all answers of the core are delivered. If
- * saver_write_ahead() was called, table_ahead_has_all() has to be true.
+ * saver_presave() was called, table_presave_has_all() has to be true.
  */
 void saver_finish(struct saver *saver, int64_t since_us);
 /* Keeps the descriptors that the finished state names open over execve(2), and no others. */

@@ -8,8 +8,8 @@ daemon_server_libserver_a_SOURCES = \
 	daemon/server/handover_load.c \
 	daemon/server/handover_save.c \
 	daemon/server/handover_state.h \
-	daemon/server/kept.c \
-	daemon/server/kept.h \
+	daemon/server/saved_fields.c \
+	daemon/server/saved_fields.h \
 	daemon/server/server.c \
 	daemon/server/server.h \
 	daemon/server/sweeper.c \

@@ -266,11 +266,11 @@ static bool end_tick(struct server *server)
 
 	server->stats.turns++;
 	server->worked_us = server->timed_us = 0;
-	has_more |= sessions_watch_some(server) || table_go_on(server->table);
+	has_more |= sessions_watch_some(server) || table_continue(server->table);
 	if (server->handover && handover_step(server, has_more))
 		return true;
 	if (!server->draining)
-		has_more |= gauges_go_on(server);
+		has_more |= gauges_continue(server);
 	return timer_arm(server) || has_more || (!server->draining && !TAILQ_EMPTY(&server->turns));
 }
 
@@ -327,7 +327,7 @@ bool server_is_used(struct server *server)
 	table_cursor_open(server->table, &cursor);
 	while (!is_used && (mutex = table_cursor_next(&cursor)))
 		is_used = mutex_state(mutex) != MUTEX_FREE || mutex_n_waiters(mutex) > 0 ||
-			  mutex_is_resting(mutex);
+			  mutex_is_cooling_down(mutex);
 	table_cursor_close(&cursor);
 	return is_used;
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Locks in Redis Cluster. Each op goes to the node of its key's hash slot. cluster_detour.c handles
- * ops that a node redirects (MOVED, ASK, TRYAGAIN).
+ * Locks in Redis Cluster. Each op goes to the node of its key's hash slot. cluster_redirect.c
+ * handles ops that a node redirects (MOVED, ASK, TRYAGAIN).
  */
 #include "config.h"
 
@@ -19,10 +19,10 @@ static struct cluster *cluster_of(struct store *store)
 	return container_of(store, struct cluster, store);
 }
 
-void cluster_tell(struct cluster *cluster, enum store_event event)
+void cluster_notify(struct cluster *cluster, enum store_event event)
 {
 	if (!cluster->ending)
-		store_tell(&cluster->store, event);
+		store_notify(&cluster->store, event);
 }
 
 /* ------------------------------------------------------------------ nodes */
@@ -32,7 +32,7 @@ static void node_event(struct store_listener *listener, struct store *store, enu
 	struct node *node = container_of(listener, struct node, listener);
 
 	(void)store;
-	cluster_tell(node->cluster, event);
+	cluster_notify(node->cluster, event);
 }
 
 static void node_down(void *arg)
@@ -55,8 +55,8 @@ static void node_done(void *arg, struct store_op *op)
 	cluster->store.refuses = node->store->refuses;
 	if (op->status == STORE_UNKNOWN)
 		hash_slot_doubt(cluster, hash_slot, node);
-	if (op->status != STORE_REFUSED && hash_slot->detour)
-		detour_refuse_overtaken(cluster, hash_slot->detour, op->key);
+	if (op->status != STORE_REFUSED && hash_slot->redirect)
+		redirect_refuse_overtaken(cluster, hash_slot->redirect, op->key);
 	if (op->status == STORE_REFUSED &&
 	    (strstr(op->text, "CLUSTERDOWN") || strstr(op->text, "cluster is down")))
 		cluster_refresh(cluster);
@@ -126,12 +126,12 @@ static void node_close(struct node *node)
 
 		if (hash_slot->node == node)
 			hash_slot->node = NULL;
-		if (hash_slot->detour && hash_slot->detour->source == node)
-			hash_slot->detour->source = NULL;
-		if (hash_slot->detour && hash_slot->detour->target == node)
-			hash_slot->detour->target = NULL;
-		if (hash_slot->detour && hash_slot->detour->unsettled == node)
-			hash_slot->detour->unsettled = NULL;
+		if (hash_slot->redirect && hash_slot->redirect->source == node)
+			hash_slot->redirect->source = NULL;
+		if (hash_slot->redirect && hash_slot->redirect->target == node)
+			hash_slot->redirect->target = NULL;
+		if (hash_slot->redirect && hash_slot->redirect->unsettled == node)
+			hash_slot->redirect->unsettled = NULL;
 	}
 	store_free(node->store);
 	free(node->host);
@@ -231,7 +231,7 @@ static void node_redirected(void *arg, struct store_op *op, bool knows_all, cons
 	struct node *node = arg, *target = NULL;
 	struct cluster *cluster = node->cluster;
 	struct hash_slot *hash_slot = cluster_hash_slot(cluster, op->key);
-	struct detour *detour = hash_slot_close(cluster, hash_slot);
+	struct redirect *redirect = hash_slot_close(cluster, hash_slot);
 	bool moved = strncmp(error, "MOVED ", 6) == 0, asked = strncmp(error, "ASK ", 4) == 0;
 	enum link_how how = LINK_PLAINLY;
 	bool pause = false;
@@ -239,9 +239,9 @@ static void node_redirected(void *arg, struct store_op *op, bool knows_all, cons
 	assert(hash_slot->n_ops > 0 && node->n_ops > 0);
 	hash_slot->n_ops--;
 	node->n_ops--;
-	snprintf(detour->why, sizeof(detour->why), "node %s:%d says: %.200s", node->host,
+	snprintf(redirect->why, sizeof(redirect->why), "node %s:%d says: %.200s", node->host,
 		 node->port, error);
-	log_debug("%s: %s", cluster->store.name, detour->why);
+	log_debug("%s: %s", cluster->store.name, redirect->why);
 	if (moved || asked)
 		target = node_of_redirection(node, error);
 	if (moved) {
@@ -256,14 +256,14 @@ static void node_redirected(void *arg, struct store_op *op, bool knows_all, cons
 	} else {
 		how = next_how(op, asked, knows_all, &pause);
 		if (target) {
-			detour->source = node;
-			detour->target = target;
+			redirect->source = node;
+			redirect->target = target;
 		}
 		/*
 		 * The answer to LINK_LOCATING names no node. If no ASK has named the target before,
 		 * send the op to the hash slot's own node again, after a pause.
 		 */
-		if (how == LINK_ASKING && !detour->target) {
+		if (how == LINK_ASKING && !redirect->target) {
 			how = LINK_PLAINLY;
 			pause = true;
 		}
@@ -271,9 +271,9 @@ static void node_redirected(void *arg, struct store_op *op, bool knows_all, cons
 	if (target)
 		target->idle_since_us = cluster_now_us(cluster);
 	op->link.how = how;
-	detour_park_returned(detour, op);
-	if (pause || detour->n_tries > QUICK_TRIES)
-		detour->not_before_us = cluster_now_us(cluster) + PAUSE_MS * 1000;
+	redirect_park_returned(redirect, op);
+	if (pause || redirect->n_tries > QUICK_TRIES)
+		redirect->not_before_us = cluster_now_us(cluster) + PAUSE_MS * 1000;
 }
 
 /* ------------------------------------------------------------------ the store */
@@ -283,7 +283,7 @@ static void cluster_submit(struct store *store, struct store_op *op)
 	struct cluster *cluster = cluster_of(store);
 	struct hash_slot *hash_slot = cluster_hash_slot(cluster, op->key);
 
-	if (hash_slot->node && !(hash_slot->detour && hash_slot->detour->closed)) {
+	if (hash_slot->node && !(hash_slot->redirect && hash_slot->redirect->closed)) {
 		hash_slot->n_ops++;
 		hash_slot->node->n_ops++;
 		store_submit(hash_slot->node->store, op);
@@ -291,7 +291,7 @@ static void cluster_submit(struct store *store, struct store_op *op)
 	}
 	link_prepare(&cluster->setup, op);
 	hash_slot_close(cluster, hash_slot);
-	TAILQ_INSERT_TAIL(&hash_slot->detour->parked, op, entry);
+	TAILQ_INSERT_TAIL(&hash_slot->redirect->parked, op, entry);
 	if (!hash_slot->node)
 		cluster_refresh(cluster);
 }
@@ -333,7 +333,7 @@ static void cluster_pause_cb(evutil_socket_t fd, short what, void *arg)
 static bool cluster_flush(struct store *store)
 {
 	struct cluster *cluster = cluster_of(store);
-	bool any = cluster_go_on(cluster);
+	bool any = cluster_continue(cluster);
 	struct node *node;
 
 	if (cluster->watches_are_strays)
@@ -352,7 +352,7 @@ static bool cluster_flush(struct store *store)
 static void cluster_free(struct store *store)
 {
 	struct cluster *cluster = cluster_of(store);
-	struct detour *detour;
+	struct redirect *redirect;
 
 	cluster->ending = true;
 	event_del(&cluster->pause);
@@ -360,15 +360,15 @@ static void cluster_free(struct store *store)
 	free(cluster->asked.host);
 	while (!LIST_EMPTY(&cluster->nodes))
 		node_close(LIST_FIRST(&cluster->nodes));
-	while ((detour = TAILQ_FIRST(&cluster->closed))) {
-		detour_refuse_all(cluster, detour, "no longer used", false);
-		if (!TAILQ_EMPTY(&detour->parked))
+	while ((redirect = TAILQ_FIRST(&cluster->closed))) {
+		redirect_refuse_all(cluster, redirect, "no longer used", false);
+		if (!TAILQ_EMPTY(&redirect->parked))
 			continue;
-		TAILQ_REMOVE(&cluster->closed, detour, entry);
-		detour->closed = false;
+		TAILQ_REMOVE(&cluster->closed, redirect, entry);
+		redirect->closed = false;
 	}
 	for (unsigned i = 0; i < N_HASH_SLOTS; i++)
-		free(cluster->hash_slots[i].detour);
+		free(cluster->hash_slots[i].redirect);
 	watcher_deinit(&cluster->unplaced);
 	if (cluster->tls)
 		tls_free(cluster->tls);

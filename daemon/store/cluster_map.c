@@ -78,21 +78,21 @@ static bool cluster_choose(struct cluster *cluster)
 /* Called after the nodes were asked for the map. Refuses the ops of hash slots without a node. */
 static void cluster_refuse_homeless(struct cluster *cluster)
 {
-	struct detour *detour;
+	struct redirect *redirect;
 
 	/* done() may append detours to this list, but it never frees one. */
-	TAILQ_FOREACH (detour, &cluster->closed, entry) {
+	TAILQ_FOREACH (redirect, &cluster->closed, entry) {
 		char why[LINK_TEXT_SIZE];
 
-		if (detour->hash_slot->node || detour->hash_slot->n_ops > 0)
+		if (redirect->hash_slot->node || redirect->hash_slot->n_ops > 0)
 			continue;
 		if (*cluster->failure)
 			snprintf(why, sizeof(why), "%s", cluster->failure);
 		else
 			snprintf(why, sizeof(why),
 				 "hash slot %u is served by no node (CLUSTERDOWN)",
-				 (unsigned)(detour->hash_slot - cluster->hash_slots));
-		detour_refuse_all(cluster, detour, why, cluster->lasting);
+				 (unsigned)(redirect->hash_slot - cluster->hash_slots));
+		redirect_refuse_all(cluster, redirect, why, cluster->lasting);
 	}
 }
 
@@ -105,8 +105,9 @@ static void cluster_end_round(struct cluster *cluster)
 	cluster->round_ended_us = cluster_now_us(cluster);
 	conn_wake_in(&cluster->scout, *cluster->failure ? ROUND_RETRY_MS : REFRESH_INTERVAL_MS);
 	if (!*cluster->failure)
-		complaint_end(&cluster->complaint);
-	else if (complaint_note(&cluster->complaint, cluster->failure, cluster->round_ended_us))
+		log_throttle_end(&cluster->log_throttle);
+	else if (log_throttle_note(&cluster->log_throttle, cluster->failure,
+				   cluster->round_ended_us))
 		store_log(&cluster->store, cluster->lasting ? LOG_LEVEL_ERROR : LOG_LEVEL_WARNING,
 			  "%s", cluster->failure);
 	cluster->sweep = true;
@@ -114,8 +115,8 @@ static void cluster_end_round(struct cluster *cluster)
 	cluster_refuse_homeless(cluster);
 	if (changed) {
 		log_info("%s: some hash slots have another master", cluster->store.name);
-		cluster_tell(cluster, STORE_EVENT_CHANGED);
-		cluster_tell(cluster, STORE_EVENT_UP);
+		cluster_notify(cluster, STORE_EVENT_CHANGED);
+		cluster_notify(cluster, STORE_EVENT_UP);
 	}
 }
 

@@ -5,12 +5,12 @@
  * Shared by the files of a cluster:
  *
  *	cluster.c		the nodes, and the store that consists of them
- *	cluster_detour.c	commands for hash slots that move from one node to another
+ *	cluster_redirect.c	commands for hash slots that move from one node to another
  *	cluster_map.c		which node serves which hash slot
  */
 #include "store/cluster.h"
 
-#include "store/complaint.h"
+#include "store/log_throttle.h"
 #include "store/redis.h"
 #include "store/url.h"
 #include "store/watch.h"
@@ -44,8 +44,8 @@ struct node {
 };
 
 /* The state of a hash slot while it moves to another node, or has an unsettled command. */
-struct detour {
-	TAILQ_ENTRY(detour) entry; /* link in cluster->closed, the list of closed hash slots */
+struct redirect {
+	TAILQ_ENTRY(redirect) entry; /* link in cluster->closed, the list of closed hash slots */
 	struct hash_slot *hash_slot;
 	bool closed;		/* new ops for the hash slot are parked */
 	struct link_ops parked; /* ops that wait, in the order of their submission */
@@ -62,9 +62,9 @@ struct detour {
 };
 
 struct hash_slot {
-	struct node *node;     /* NULL: not known */
-	struct detour *detour; /* NULL: none */
-	unsigned n_ops;	       /* ops for this hash slot that nodes have not answered */
+	struct node *node;	   /* NULL: not known */
+	struct redirect *redirect; /* NULL: none */
+	unsigned n_ops;		   /* ops for this hash slot that nodes have not answered */
 };
 
 struct cluster {
@@ -75,7 +75,7 @@ struct cluster {
 	struct tls *tls; /* NULL: no TLS */
 	LIST_HEAD(, node) nodes;
 	unsigned n_nodes;
-	TAILQ_HEAD(, detour) closed;
+	TAILQ_HEAD(, redirect) closed;
 	struct link_setup setup; /* used by `unplaced` and `scout`, and for the deadlines of ops */
 	struct watcher unplaced; /* has the watches whose node is not known; never connects */
 	struct event pause;	 /* wakes the loop to send parked ops */
@@ -97,7 +97,7 @@ struct cluster {
 	bool known; /* a map has been received */
 	bool lasting;
 	char failure[LINK_TEXT_SIZE]; /* why the last round got no map; empty: it got one */
-	struct complaint complaint;
+	struct log_throttle log_throttle;
 	struct hash_slot hash_slots[N_HASH_SLOTS];
 };
 
@@ -113,13 +113,13 @@ static inline struct hash_slot *cluster_hash_slot(struct cluster *cluster,
 }
 
 /* ------------------------------------------------------------------ cluster.c */
-void cluster_tell(struct cluster *cluster, enum store_event event);
+void cluster_notify(struct cluster *cluster, enum store_event event);
 /* Finds the node at that address, or opens it. Return: NULL if there are too many. */
 struct node *cluster_node(struct cluster *cluster, const char *host, int port);
 
-/* ------------------------------------------------------------------ cluster_detour.c */
+/* ------------------------------------------------------------------ cluster_redirect.c */
 /* Parks all ops that are submitted for the hash slot from now on. */
-struct detour *hash_slot_close(struct cluster *cluster, struct hash_slot *hash_slot);
+struct redirect *hash_slot_close(struct cluster *cluster, struct hash_slot *hash_slot);
 /* Notes which node serves the hash slot; NULL: none. */
 void hash_slot_assign(struct cluster *cluster, struct hash_slot *hash_slot, struct node *node);
 /* Notes that a command for the hash slot was lost with the connection to this node. */
@@ -131,18 +131,18 @@ void hash_slot_doubt(struct cluster *cluster, struct hash_slot *hash_slot, struc
 bool hash_slot_is_settled(struct cluster *cluster, struct hash_slot *hash_slot,
 			  const struct node *node);
 /* Parks an op that a node has redirected. op->link.how says how to send it again. */
-void detour_park_returned(struct detour *detour, struct store_op *op);
+void redirect_park_returned(struct redirect *redirect, struct store_op *op);
 /* Refuses all parked ops of a hash slot. Ops that done() submits meanwhile stay parked. */
-void detour_refuse_all(struct cluster *cluster, struct detour *detour, const char *why,
-		       bool lasting);
+void redirect_refuse_all(struct cluster *cluster, struct redirect *redirect, const char *why,
+			 bool lasting);
 /*
  * Called when an op for @key may have been carried out. Refuses the earlier ops of the same mutex
  * that a node has redirected, since they would now be carried out in the wrong order.
  */
-void detour_refuse_overtaken(struct cluster *cluster, struct detour *detour,
-			     const struct store_key *key);
+void redirect_refuse_overtaken(struct cluster *cluster, struct redirect *redirect,
+			       const struct store_key *key);
 /* Sends parked ops, and refuses those near their deadline. Return: whether it called done(). */
-bool cluster_go_on(struct cluster *cluster);
+bool cluster_continue(struct cluster *cluster);
 
 /* ------------------------------------------------------------------ cluster_map.c */
 void cluster_map_init(struct cluster *cluster);

@@ -190,7 +190,7 @@ static enum handshake_result handshake_take_error(struct handshake *shake, unsig
 		shake->missing |= step_bit(step);
 		break;
 	}
-	return HANDSHAKE_GOES_ON;
+	return HANDSHAKE_CONTINUES;
 }
 
 /* Scripts need EVAL, or SCRIPT LOAD and EVALSHA. Without scripts, no lock could be released. */
@@ -221,7 +221,7 @@ enum handshake_result handshake_take(struct handshake *shake, const redisReply *
 		handshake_read_info(shake, reply->str);
 	}
 	if (step < shake->last_step)
-		return HANDSHAKE_GOES_ON;
+		return HANDSHAKE_CONTINUES;
 	if (shake->needs_replicas && handshake_scripts_evade_replicas(shake) &&
 	    !handshake_allows_transactions(shake))
 		return handshake_fail(

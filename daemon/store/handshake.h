@@ -43,7 +43,7 @@ struct handshake {
 /* A version of Redis as a number. Valkey reports a compatible version of Redis. */
 #define SERVER_VERSION(major, minor, patch) ((major)*10000 + (minor)*100 + (patch))
 
-enum handshake_result { HANDSHAKE_GOES_ON, HANDSHAKE_DONE, HANDSHAKE_FAILED };
+enum handshake_result { HANDSHAKE_CONTINUES, HANDSHAKE_DONE, HANDSHAKE_FAILED };
 
 /*
  * Writes the first commands.
@@ -53,7 +53,7 @@ void handshake_begin(struct handshake *shake, int db, const struct script_names 
 		     struct resp *out);
 /* To be called after HANDSHAKE_DONE. Writes a CLIENT KILL. Its reply goes to handshake_take(). */
 void handshake_kill(struct handshake *shake, int64_t client_id, struct resp *out);
-/* Reads the next reply. To be called for each reply until the result is not HANDSHAKE_GOES_ON. */
+/* Reads the next reply. To be called for each reply until the result is not HANDSHAKE_CONTINUES. */
 enum handshake_result handshake_take(struct handshake *shake, const redisReply *reply);
 /* Does the server allow MULTI and EXEC? */
 bool handshake_allows_transactions(const struct handshake *shake);

@@ -35,7 +35,7 @@ enum { LINK_TEXT_SIZE = 256, LINK_FIRST_PAUSE_MS = 20, LINK_MAX_PAUSE_MS = 1000 
  *			MULTI and queued commands
  *	counter_ttl	the result of counters_choose() when the op was written
  *	again		the server lacked the op's script, so the op is sent with the script's text
- *	returned	for cluster_detour.c: a node has redirected the op
+ *	returned	for cluster_redirect.c: a node has redirected the op
  */
 
 /* How to write an op that a node of a cluster has redirected. */

@@ -4,11 +4,11 @@ daemon_store_libstore_a_SOURCES = \
 	daemon/store/backoff.h \
 	daemon/store/cluster.c \
 	daemon/store/cluster.h \
-	daemon/store/cluster_detour.c \
+	daemon/store/cluster_redirect.c \
 	daemon/store/cluster_map.c \
 	daemon/store/cluster_private.h \
-	daemon/store/complaint.c \
-	daemon/store/complaint.h \
+	daemon/store/log_throttle.c \
+	daemon/store/log_throttle.h \
 	daemon/store/conn.c \
 	daemon/store/conn.h \
 	daemon/store/counters.h \
@@ -61,6 +61,7 @@ lua_scripts = \
 	daemon/store/lua/acquire_slot.lua \
 	daemon/store/lua/acquire_writer.lua \
 	daemon/store/lua/break.lua \
+	daemon/store/lua/cooldown.lua \
 	daemon/store/lua/extend.lua \
 	daemon/store/lua/join.lua \
 	daemon/store/lua/leave.lua \
@@ -69,7 +70,6 @@ lua_scripts = \
 	daemon/store/lua/release.lua \
 	daemon/store/lua/release_slot.lua \
 	daemon/store/lua/replace.lua \
-	daemon/store/lua/rest.lua \
 	daemon/store/lua/serve.lua \
 	daemon/store/lua/stay.lua
 lua_blocks = \

@@ -9,7 +9,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "core/ahead.h"
+#include "core/presave.h"
 #include "store/slots.h"
 #include "util/alloc.h"
 #include "util/keyed_hash.h"
@@ -30,9 +30,9 @@ struct memory_key {
 	LIST_HEAD(, memory_member) members; /* only if shared: `value` is STORE_MARKER */
 	/*
 	 * For an upgrade: if written_in equals memory->attempt, the key's records were already
-	 * written for the new process, as entry number ahead_no.
+	 * written for the new process, as entry number presave_no.
 	 */
-	uint32_t written_in, ahead_no;
+	uint32_t written_in, presave_no;
 	TAILQ_ENTRY(memory_key) entry; /* in memory->written, or else in memory->unwritten */
 	char name[];
 };
@@ -45,7 +45,7 @@ struct memory {
 	struct clock *clock;
 	struct memory_key *keys;  /* a hash by name */
 	struct memory_key *swept; /* where memory_sweep() continues; NULL: at the beginning */
-	struct ahead *ahead;	  /* NULL unless an upgrade is being prepared */
+	struct presave *presave;  /* NULL unless an upgrade is being prepared */
 	uint32_t attempt;	  /* counts the upgrades, from 1 on */
 	struct memory_keys written, unwritten;
 	/* The last fence. All keys use the same counter, since fences only have to grow. */
@@ -75,7 +75,7 @@ static void memory_outdate(struct memory *memory, struct memory_key *entry)
 {
 	if (entry->written_in != memory->attempt)
 		return;
-	ahead_outdate(memory->ahead, entry->ahead_no);
+	presave_outdate(memory->presave, entry->presave_no);
 	entry->written_in = 0;
 	TAILQ_REMOVE(&memory->written, entry, entry);
 	TAILQ_INSERT_TAIL(&memory->unwritten, entry, entry);
@@ -306,7 +306,7 @@ static void memory_carry_out_exclusive(struct memory *memory, struct store_op *o
 	case STORE_SERVE: /* there are no other hosts */
 		op->status = STORE_OK;
 		break;
-	case STORE_REST:
+	case STORE_COOLDOWN:
 		if (ours)
 			memory_put(entry, op, op->next, now_us);
 		else if (memory_is(entry, op->next))
@@ -538,24 +538,24 @@ static void memory_save_key(const struct memory_key *entry, struct record_writer
 	}
 }
 
-static bool memory_write_ahead(struct store *store, struct ahead *ahead, size_t n)
+static bool memory_presave(struct store *store, struct presave *presave, size_t n)
 {
 	struct memory *memory = memory_of(store);
 	struct memory_key *entry;
 
-	memory->ahead = ahead;
-	if (!ahead) {
+	memory->presave = presave;
+	if (!presave) {
 		memory->attempt++;
 		TAILQ_CONCAT(&memory->unwritten, &memory->written, entry);
 		return false;
 	}
-	while ((entry = TAILQ_FIRST(&memory->unwritten)) && ahead_has_room(ahead, 1)) {
-		const size_t at = record_offset(ahead->w);
+	while ((entry = TAILQ_FIRST(&memory->unwritten)) && presave_has_room(presave, 1)) {
+		const size_t at = record_offset(presave->w);
 
 		if (n-- == 0)
 			return true;
-		memory_save_key(entry, ahead->w);
-		entry->ahead_no = ahead_add(ahead, BACKLOG_KEY, entry->name, at);
+		memory_save_key(entry, presave->w);
+		entry->presave_no = presave_add(presave, BACKLOG_KEY, entry->name, at);
 		entry->written_in = memory->attempt;
 		TAILQ_REMOVE(&memory->unwritten, entry, entry);
 		TAILQ_INSERT_TAIL(&memory->written, entry, entry);
@@ -605,7 +605,7 @@ static const struct store_class memory_class = {
 	.unwatch = memory_unwatch,
 	.flush = memory_flush,
 	.free = memory_free,
-	.write_ahead = memory_write_ahead,
+	.write_presave = memory_presave,
 	.save = memory_save,
 	.load = memory_load,
 };

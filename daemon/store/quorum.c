@@ -170,7 +170,7 @@ static void round_free(struct round *round)
 }
 
 /* Decides the round if it is not answered yet. The round may be freed on return. */
-static void round_go_on(struct round *round)
+static void round_continue(struct round *round)
 {
 	if (round->op)
 		round_decide(round);
@@ -224,7 +224,7 @@ static void note_answer(struct part *part)
 }
 
 /* Resumes a cleanup that has waited for this member to answer another removal of the value. */
-static void cleanup_go_on(struct footprint *footprint, unsigned index)
+static void cleanup_continue(struct footprint *footprint, unsigned index)
 {
 	struct round *round = footprint ? footprint->cleanup : NULL;
 	struct part *part = round ? &round->parts[index] : NULL;
@@ -232,7 +232,7 @@ static void cleanup_go_on(struct footprint *footprint, unsigned index)
 	if (!part || !part->waits || footprint->n_removing[index] > 0)
 		return;
 	cleanup_part(part);
-	round_go_on(round);
+	round_continue(round);
 }
 
 static void part_done(struct store_op *op)
@@ -245,10 +245,10 @@ static void part_done(struct store_op *op)
 	note_answer(part);
 	if (round->op && round->raising)
 		quorum_raise_part(part);
-	cleanup_go_on(round->value_footprint, part->index);
+	cleanup_continue(round->value_footprint, part->index);
 	if (!round->op)
 		quorum_follow_up(part);
-	round_go_on(round);
+	round_continue(round);
 }
 
 static void next_done(struct store_op *next)
@@ -263,8 +263,8 @@ static void next_done(struct store_op *next)
 		part->op.fence.is_new = false;
 	}
 	footprints_note(part, next);
-	cleanup_go_on(round->value_footprint, part->index);
-	round_go_on(round);
+	cleanup_continue(round->value_footprint, part->index);
+	round_continue(round);
 }
 
 /* Called when the round times out. Counts silent members as UNKNOWN, and answers the op. */
@@ -304,7 +304,7 @@ static void round_timer_fired(struct timer *timer)
 	}
 	round->hurried = true;
 	timer_set(&quorum->timers, timer, round->submitted_us + round->timeout_us);
-	round_go_on(round);
+	round_continue(round);
 }
 
 /* ------------------------------------------------------------------ asking */
@@ -443,7 +443,7 @@ static bool quorum_flush(struct store *store)
 			round->op->written = true;
 		/* If no member had to be asked, no answer will come. So decide the round now. */
 		if (round->op && round->cleanup && round_n_open(round) == 0) {
-			round_go_on(round);
+			round_continue(round);
 			any = true;
 		}
 	}
@@ -472,7 +472,7 @@ static void member_event(struct store_listener *listener, struct store *member,
 
 	(void)member;
 	if (!quorum->ending)
-		store_tell(&quorum->store, event);
+		store_notify(&quorum->store, event);
 }
 
 /* ------------------------------------------------------------------ creation and end */

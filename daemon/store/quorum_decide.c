@@ -541,7 +541,7 @@ void round_decide(struct round *round)
 		decide_acquire(round);
 		break;
 	case STORE_REPLACE:
-	case STORE_REST:
+	case STORE_COOLDOWN:
 		decide_replace(round);
 		break;
 	case STORE_RELEASE:

@@ -133,7 +133,7 @@ static inline int64_t now_us(const struct quorum *quorum)
 /* Does the verb replace one value by another? */
 static inline bool replaces(enum store_verb verb)
 {
-	return verb == STORE_REPLACE || verb == STORE_REST;
+	return verb == STORE_REPLACE || verb == STORE_COOLDOWN;
 }
 
 /* Return: the number of members for whose answers the round still waits. */

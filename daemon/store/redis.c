@@ -12,7 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "store/complaint.h"
+#include "store/log_throttle.h"
 #include "store/sentinel.h"
 #include "store/tls.h"
 #include "store/url.h"
@@ -51,7 +51,7 @@ struct redis {
 	unsigned n_endless;
 	bool was_up;	/* a link has been up before */
 	bool down_told; /* a link has failed, and no link has come up since */
-	struct complaint complaint;
+	struct log_throttle log_throttle;
 };
 
 static struct redis *redis_of(struct store *store)
@@ -212,9 +212,9 @@ static void redis_note_endless(struct redis *redis, const char *key)
 		  key, redis->n_endless == ENDLESS_TOLD_MAX ? "; further ones are not told" : "");
 }
 
-static void redis_complain(struct redis *redis, enum log_level level, const char *text)
+static void redis_log_failure(struct redis *redis, enum log_level level, const char *text)
 {
-	if (complaint_note(&redis->complaint, text, clock_now_us(redis->setup.env->clock)))
+	if (log_throttle_note(&redis->log_throttle, text, clock_now_us(redis->setup.env->clock)))
 		store_log(&redis->store, level, "%s", text);
 }
 
@@ -228,10 +228,10 @@ static void redis_wrote(const struct link_setup *setup, const char *error)
 		return;
 	redis->store.refuses = word;
 	if (word) {
-		redis_complain(redis, LOG_LEVEL_ERROR, error);
+		redis_log_failure(redis, LOG_LEVEL_ERROR, error);
 	} else {
 		log_info("%s: it grants locks again", redis->store.name);
-		complaint_end(&redis->complaint);
+		log_throttle_end(&redis->log_throttle);
 	}
 }
 
@@ -337,15 +337,15 @@ static void redis_up(struct link *link)
 		log_info("%s: it is there again", redis->store.name);
 	redis->down_told = false;
 	redis->store.refuses = NULL;
-	complaint_end(&redis->complaint);
+	log_throttle_end(&redis->log_throttle);
 	if (warn) {
 		redis_warn(&redis->store, &link->shake);
 		redis->n_endless = 0;
 	}
 	if (changed && !first)
-		store_tell(&redis->store, STORE_EVENT_CHANGED);
+		store_notify(&redis->store, STORE_EVENT_CHANGED);
 	if (failed)
-		store_tell(&redis->store, STORE_EVENT_UP);
+		store_notify(&redis->store, STORE_EVENT_UP);
 }
 
 /* Return: the delay before a spare link connects. With wait_replicas, no link is a spare. */
@@ -369,14 +369,14 @@ static void redis_down(struct link *link, const char *text, bool lasting)
 	if (redis->sentinel)
 		sentinel_ask(redis->sentinel);
 	redis->down_told = true;
-	redis_complain(redis, lasting ? LOG_LEVEL_ERROR : LOG_LEVEL_WARNING, text);
+	redis_log_failure(redis, lasting ? LOG_LEVEL_ERROR : LOG_LEVEL_WARNING, text);
 	if (redis->owner.down)
 		redis->owner.down(redis->owner.arg);
 }
 
 static void redis_denied(const struct link_setup *setup, const char *text, bool is_op)
 {
-	redis_complain(redis_of_setup(setup), is_op ? LOG_LEVEL_ERROR : LOG_LEVEL_WARNING, text);
+	redis_log_failure(redis_of_setup(setup), is_op ? LOG_LEVEL_ERROR : LOG_LEVEL_WARNING, text);
 }
 
 static enum link_listens redis_listens(struct link *link, const struct store_key *key)

@@ -335,12 +335,12 @@ static enum script_id add_exclusive(struct words *words, const struct store_op *
 		add_number(words, DAEMON_MISTAKE(store_renewal_cut) ? op->ttl_ms / 10 : op->ttl_ms);
 		add_channel(words, op, caller);
 		return SCRIPT_EXTEND;
-	case STORE_REST:
+	case STORE_COOLDOWN:
 		add(words, op->value, "");
 		add(words, op->next, "");
 		add_number(words, DAEMON_MISTAKE(store_rest_cut) ? op->ttl_ms / 10 : op->ttl_ms);
 		add_want(words, op, caller);
-		return SCRIPT_REST;
+		return SCRIPT_COOLDOWN;
 	case STORE_RAISE:
 		add_number(words, op->fence.floor);
 		add_number(words, caller->counter_ttl_ms);

@@ -254,7 +254,7 @@ static bool script_read_done(struct store_op *op, const redisReply *reply, struc
 		return op->shared && reply_count(reply, 1, &op->contenders) &&
 		       reply_flag(reply, 2, &op->writer_waits);
 	case STORE_RAISE:
-	case STORE_REST:
+	case STORE_COOLDOWN:
 	case STORE_SERVE:
 		return true;
 	default:

@@ -22,7 +22,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "store/complaint.h"
+#include "store/log_throttle.h"
 #include "util/alloc.h"
 #include "util/log.h"
 
@@ -54,7 +54,7 @@ struct sentinel_peer {
 	bool wanted;	    /* ask again after ASK_SOON_MS */
 	bool tried;	    /* the sentinel has answered, or could not be reached */
 	bool deaf_told;	    /* it was logged that the sentinel refuses SUBSCRIBE */
-	struct complaint complaint;
+	struct log_throttle log_throttle;
 	struct opinion answer;	/* the answer that is being read */
 	struct opinion opinion; /* the last complete answer */
 };
@@ -76,7 +76,7 @@ static int64_t sentinel_now_us(const struct sentinel *sentinel)
 
 /* ------------------------------------------------------------------ opinions */
 
-static bool opinion_same_place(const struct opinion *a, const struct opinion *b)
+static bool opinion_same_address(const struct opinion *a, const struct opinion *b)
 {
 	return a->port == b->port && strcmp(a->host, b->host) == 0;
 }
@@ -88,7 +88,7 @@ static unsigned sentinel_count_for(const struct sentinel *sentinel, const struct
 	for (unsigned i = 0; i < sentinel->n_peers; i++) {
 		const struct opinion *opinion = &sentinel->peers[i].opinion;
 
-		n += opinion->valid && opinion_same_place(opinion, wanted);
+		n += opinion->valid && opinion_same_address(opinion, wanted);
 	}
 	return n;
 }
@@ -120,7 +120,7 @@ static void sentinel_decide(struct sentinel *sentinel)
 	}
 	if (!best)
 		return;
-	if (current->valid && opinion_same_place(current, best)) {
+	if (current->valid && opinion_same_address(current, best)) {
 		current->epoch = best->epoch;
 		return;
 	}
@@ -137,7 +137,7 @@ static void sentinel_decide(struct sentinel *sentinel)
 /* ------------------------------------------------------------------ asking */
 
 /* Notes the reason for which a sentinel does not name the master, and logs it once. */
-static void peer_complain(struct sentinel_peer *peer, const char *text)
+static void peer_log_failure(struct sentinel_peer *peer, const char *text)
 {
 	struct sentinel *sentinel = peer->sentinel;
 
@@ -145,7 +145,7 @@ static void peer_complain(struct sentinel_peer *peer, const char *text)
 	snprintf(sentinel->why, sizeof(sentinel->why),
 		 "no sentinel has named the master %.64s; %.64s:%d: %.100s", sentinel->name,
 		 peer->address.host, peer->address.port, text);
-	if (complaint_note(&peer->complaint, text, sentinel_now_us(sentinel)))
+	if (log_throttle_note(&peer->log_throttle, text, sentinel_now_us(sentinel)))
 		log_warning("sentinel %s:%d: %s", peer->address.host, peer->address.port, text);
 }
 
@@ -226,17 +226,17 @@ static void ask_reply(struct conn *conn, const redisReply *reply)
 	}
 	/* The sentinel may answer an error, such as "ERR No such master with that name". */
 	if (reply->type == REDIS_REPLY_ERROR)
-		peer_complain(peer, reply->str);
+		peer_log_failure(peer, reply->str);
 	if (--peer->n_answers > 0) {
 		peer_read_address(peer, reply);
 		return;
 	}
 	peer_read_epoch(peer, reply);
 	peer->tried = true;
-	if (peer->answer.valid && *peer->complaint.text) {
+	if (peer->answer.valid && *peer->log_throttle.text) {
 		log_info("sentinel %s:%d: it is there again", peer->address.host,
 			 peer->address.port);
-		complaint_end(&peer->complaint);
+		log_throttle_end(&peer->log_throttle);
 	}
 	peer->opinion = peer->answer;
 	peer_ask_later(peer);
@@ -256,7 +256,7 @@ static void ask_closed(struct conn *conn, const char *why)
 	peer->n_answers = 0;
 	peer->wanted = false;
 	peer->opinion.valid = false; /* not valid until the sentinel answers again */
-	peer_complain(peer, why);
+	peer_log_failure(peer, why);
 	conn_wake_in(conn, conn_next_pause_ms(conn));
 }
 

@@ -380,7 +380,7 @@ static bool parse_socket_path(struct parser *p)
 }
 
 /* Parses the hosts and the path, whose form depends on the scheme. */
-static bool parse_place(struct parser *p)
+static bool parse_address(struct parser *p)
 {
 	struct url *url = p->url;
 
@@ -427,7 +427,7 @@ static bool parse_url(struct parser *p)
 				"for a # and %%40 for an @");
 	if (strchr(parts->hosts, '#'))
 		return fault(p, "a url of a store has no fragment (write %%23 for a #)");
-	if ((parts->login && !parse_login(p)) || !parse_place(p))
+	if ((parts->login && !parse_login(p)) || !parse_address(p))
 		return false;
 	db_is_in_path = url->db >= 0;
 	if (!parse_query(p))

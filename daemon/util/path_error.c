@@ -15,7 +15,7 @@
 
 /* Directories that a systemd unit may hide from its service, and the setting that does so. */
 static const struct {
-	const char *folder, *setting;
+	const char *directory, *setting;
 } hidden[] = {
 	{"/tmp/", "PrivateTmp="},   {"/var/tmp/", "PrivateTmp="},   {"/home/", "ProtectHome="},
 	{"/root/", "ProtectHome="}, {"/run/user/", "ProtectHome="},
@@ -55,10 +55,10 @@ const char *path_error(const char *path, int error, char *text, size_t size)
 		return text;
 	for (size_t i = 0; i < sizeof(hidden) / sizeof(*hidden); i++) {
 		if ((error == ENOENT || error == EACCES) &&
-		    strncmp(path, hidden[i].folder, strlen(hidden[i].folder)) == 0) {
+		    strncmp(path, hidden[i].directory, strlen(hidden[i].directory)) == 0) {
 			snprintf(text, size,
 				 "%s; the service has another %s than you: see %s in its unit",
-				 strerror(error), hidden[i].folder, hidden[i].setting);
+				 strerror(error), hidden[i].directory, hidden[i].setting);
 			return text;
 		}
 	}

@@ -301,7 +301,7 @@ static void end_process(void)
 static bool load_indexed(void)
 {
 	return upgrade_load_indexed(
-		&(struct table_ahead){{w.data, w.len}, memory, backlog_bytes(N_ENTRIES), NULL},
+		&(struct table_presave){{w.data, w.len}, memory, backlog_bytes(N_ENTRIES), NULL},
 		rest_at);
 }
 
@@ -395,7 +395,7 @@ START_TEST(a_waiter_that_came_since_is_kept)
 	{
 		write_ahead_holding(60000);
 		world_acquire(call_of(1), client_of(1), 5000);
-		ck_assert(!table_write_ahead(table));
+		ck_assert(!table_presave(table));
 		end_process();
 		call_of(1)->done = false; /* the old table has answered it when it was abandoned */
 		ck_assert(load_indexed());
@@ -413,7 +413,7 @@ START_TEST(a_changed_lock_is_written_again_until_the_index_is_full)
 		for (int i = 0; i <= _i; i++) {
 			compare();
 			ck_assert_uint_eq(table_n_unsaved(table), 1);
-			ck_assert(!table_write_ahead(table));
+			ck_assert(!table_presave(table));
 		}
 		replace_indexed();
 		ck_assert(is_written_ahead() == (_i == 0));
@@ -436,7 +436,7 @@ END_TEST
 START_TEST(the_locks_of_a_holder_that_gets_another_number_are_written_again)
 	{
 		write_ahead_holding(60000);
-		table_ahead_rename(table, &client_of(0)->holder);
+		table_presave_rename(table, &client_of(0)->holder);
 		replace_indexed();
 		ck_assert(!is_written_ahead());
 		ck_assert(is_held());

@@ -526,7 +526,7 @@ START_TEST(what_a_dead_connection_had_of_slots_is_removed_or_rests_at_its_key)
 		strcpy(claim.value, left_too);
 		claim.hold_until_us = world_now_us + 1000000;
 		table_remove_claim(table, world_mutex(), &claim, 0);
-		op = world_expect(STORE_REST);
+		op = world_expect(STORE_COOLDOWN);
 		ck_assert_str_eq(op->key->key, "{key}:slot:2");
 		world_answer(op, STORE_OK);
 		/* A command that was lost may have taken another slot as well. */
@@ -547,7 +547,7 @@ START_TEST(what_is_asked_again_when_its_hold_is_over_is_looked_for_at_all_slots)
 		claim.hold_until_us = world_now_us + 100000;
 		table_remove_claim(table, world_mutex(), &claim, 0);
 		world_pass_ms(200);
-		world_reply(STORE_REST, STORE_UNKNOWN);
+		world_reply(STORE_COOLDOWN, STORE_UNKNOWN);
 		world_pass_ms(1000);
 		ck_assert_uint_eq(world_expect(STORE_RELEASE)->slots.n, 2);
 		world_reply(STORE_RELEASE, STORE_OK);

@@ -267,7 +267,7 @@ START_TEST(a_claim_that_ends_before_the_hold_of_the_next_is_not_passed_on_here)
 		world_answer_ok(STORE_REPLACE, 8);
 		OUTCOME(rb, OUTCOME_OK);
 		world_release(&rd, rb.string);
-		world_reply(STORE_REST, STORE_OK);
+		world_reply(STORE_COOLDOWN, STORE_OK);
 		OUTCOME(rd, OUTCOME_OK);
 		world_end();
 	}
@@ -497,7 +497,7 @@ START_TEST(a_rest_that_another_daemon_left_is_not_said_to_be_the_last_one_here)
 		ra.request.options.hold_ms = -1;
 		world_answer_ok(STORE_ACQUIRE, 7);
 		world_release(&rd, ra.string);
-		world_reply(STORE_REST, STORE_OK);
+		world_reply(STORE_COOLDOWN, STORE_OK);
 		world_acquire(&rb, &b, 0);
 		world_reply_resting(STORE_ACQUIRE, 99);
 		ck_assert_ptr_nonnull(strstr(rb.request.text, "it was released 0.0 s ago"));
@@ -964,12 +964,12 @@ START_TEST(after_a_failover_a_slot_is_put_to_rest_again_at_its_own_key)
 		ra.request.options.hold_ms = -1;
 		world_give_slot(2, 7);
 		world_release(&released, ra.string);
-		snprintf(key, sizeof(key), "%s", world_expect(STORE_REST)->key->key);
-		world_reply(STORE_REST, STORE_OK);
+		snprintf(key, sizeof(key), "%s", world_expect(STORE_COOLDOWN)->key->key);
+		world_reply(STORE_COOLDOWN, STORE_OK);
 		table_store_event(table, &world_store, STORE_EVENT_CHANGED);
 		world_pass_ms(100);
-		ck_assert_str_eq(world_expect(STORE_REST)->key->key, key);
-		world_reply(STORE_REST, STORE_OK);
+		ck_assert_str_eq(world_expect(STORE_COOLDOWN)->key->key, key);
+		world_reply(STORE_COOLDOWN, STORE_OK);
 		world_end();
 	}
 END_TEST

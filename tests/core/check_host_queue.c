@@ -84,8 +84,8 @@ START_TEST(the_second_host_looks_after_the_last_moments_of_all_but_a_turn)
 			const char *value;
 		} cases[] = {
 			{STORE_KIND_SHARED, 46, 156, 156, "~shared."},
-			{STORE_KIND_REST, 46, 156, 156, "~AAAAAAA"},
-			{STORE_KIND_REST, -1, 2000, 2250, "~AAAAAAA"},
+			{STORE_KIND_COOLDOWN, 46, 156, 156, "~AAAAAAA"},
+			{STORE_KIND_COOLDOWN, -1, 2000, 2250, "~AAAAAAA"},
 			{STORE_KIND_LOCK, 46, 156, 156, "AAAAAAAA"},
 			{STORE_KIND_LOCK, 46, 156, 156, ""}, /* one of several slots */
 			/* A guard sees to what follows a turn. */

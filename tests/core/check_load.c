@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "core/kept.h"
+#include "core/saved_fields.h"
 #include "core/task.h"
 #include "core_upgrade.h"
 #include "tests/splitmix.h"

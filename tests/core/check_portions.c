@@ -11,7 +11,7 @@
 #include "core_world.h"
 #include "tests/suite.h"
 
-enum { MANY = 5 * TABLE_PORTION };
+enum { MANY = 5 * TABLE_BATCH };
 
 static struct call *calls; /* [MANY] */
 
@@ -78,9 +78,9 @@ START_TEST(many_locks_of_an_ended_holder_are_released_in_portions)
 		hold_many(HOLDER_CONNECTION);
 		ck_assert(!table_drop_holder(table, &a.holder));
 		n_released = answer_releases();
-		while (table_go_on(table)) {
+		while (table_continue(table)) {
 			n = answer_releases();
-			ck_assert_uint_le(n, TABLE_PORTION);
+			ck_assert_uint_le(n, TABLE_BATCH);
 			n_released += n;
 		}
 		ck_assert_uint_eq(n_released, MANY);
@@ -102,7 +102,7 @@ START_TEST(a_lock_is_not_granted_if_its_owner_has_ended_before_the_answer)
 		table_drop_holder(table, &a.holder);
 		table_deliver(table);
 		OUTCOME(last, OUTCOME_UNAVAILABLE);
-		while (table_go_on(table))
+		while (table_continue(table))
 			answer_releases();
 		ck_assert_int_eq(b.n_lost, 0);
 		end();
@@ -132,7 +132,7 @@ START_TEST(the_table_has_not_stopped_while_releases_are_left)
 		table_stop(table);
 		answer_releases();
 		ck_assert(!table_stopped(table));
-		while (table_go_on(table))
+		while (table_continue(table))
 			answer_releases();
 		ck_assert(table_stopped(table));
 		end();
@@ -175,9 +175,9 @@ START_TEST(a_try_waits_until_all_ended_holders_of_a_shared_lock_are_released)
 		n = a.holder.n_owned;
 		world_acquire(&rb, &b, 0);
 		/* The daemon does not release all of them for one request. */
-		ck_assert_uint_ge(a.holder.n_owned + TABLE_PORTION, n);
+		ck_assert_uint_ge(a.holder.n_owned + TABLE_BATCH, n);
 		ck_assert(!rb.done);
-		while (table_go_on(table))
+		while (table_continue(table))
 			table_deliver(table);
 		world_reply(STORE_RELEASE, STORE_OK);
 		world_answer_ok(STORE_ACQUIRE, 2);
@@ -194,10 +194,10 @@ START_TEST(a_store_that_comes_back_is_asked_in_portions)
 		table_store_event(table, &world_store, STORE_EVENT_CHANGED);
 		do {
 			n = world_n_open();
-			ck_assert_uint_le(n, TABLE_PORTION);
+			ck_assert_uint_le(n, TABLE_BATCH);
 			for (unsigned i = 0; i < n; i++)
 				world_reply(STORE_CHECK, STORE_OK);
-		} while (table_go_on(table));
+		} while (table_continue(table));
 		ck_assert_int_eq(a.n_lost, 0);
 		end();
 	}
@@ -212,8 +212,8 @@ START_TEST(a_reload_reaches_a_mutex_when_a_client_names_it)
 		section = family();
 		table_configure(table, &section, 1);
 		ck_assert_int_eq(mutex_section(member(MANY - 1))->settings.ttl_ms, 4711);
-		ck_assert(table_go_on(table));
-		while (table_go_on(table))
+		ck_assert(table_continue(table));
+		while (table_continue(table))
 			;
 		for (int i = 0; i < MANY; i++)
 			ck_assert_ptr_eq(mutex_section(member(i)), section);
@@ -289,10 +289,10 @@ START_TEST(removals_after_a_crash_are_spread)
 		world_pass_ms(999);
 		ck_assert_uint_eq(table_n_mutexes(table), 0);
 		world_pass_ms(1);
-		for (int n = 0; n < MANY; n += TABLE_PORTION) {
+		for (int n = 0; n < MANY; n += TABLE_BATCH) {
 			ck_assert_int_eq(table_recovered_us(table),
-					 n + TABLE_PORTION < MANY ? CLOCK_NEVER : 0);
-			ck_assert_uint_eq(answer_releases(), TABLE_PORTION);
+					 n + TABLE_BATCH < MANY ? CLOCK_NEVER : 0);
+			ck_assert_uint_eq(answer_releases(), TABLE_BATCH);
 			world_pass_ms(2);
 		}
 		ck_assert_ptr_null(removals_memory);
@@ -308,7 +308,7 @@ START_TEST(a_removal_whose_mutex_is_named_comes_first_but_not_early)
 		world_pass_ms(999);
 		ck_assert_uint_eq(world_n_open(), 0);
 		world_pass_ms(1);
-		ck_assert_uint_eq(answer_releases(), TABLE_PORTION + 1);
+		ck_assert_uint_eq(answer_releases(), TABLE_BATCH + 1);
 		member(MANY - 2);
 		ck_assert_int_eq(atoi(world_expect(STORE_RELEASE)->value), MANY - 2);
 		end();
@@ -320,9 +320,9 @@ START_TEST(removals_slow_down_while_the_store_is_behind)
 	{
 		recover_many();
 		world_pass_ms(1020);
-		ck_assert_uint_eq(world_n_open(), 2 * TABLE_PORTION);
+		ck_assert_uint_eq(world_n_open(), 2 * TABLE_BATCH);
 		world_pass_ms(2);
-		ck_assert_uint_eq(world_n_open(), 3 * TABLE_PORTION);
+		ck_assert_uint_eq(world_n_open(), 3 * TABLE_BATCH);
 		end();
 	}
 END_TEST

@@ -291,8 +291,8 @@ START_TEST(who_waits_for_less_than_others_are_kept_out_now_is_told_so)
 		world_answer_ok(STORE_REPLACE, 8);
 		OUTCOME(rc, OUTCOME_OK);
 		world_release(&released, rc.string);
-		ck_assert_int_ge(world_expect(STORE_REST)->ttl_ms, 5000);
-		world_reply(STORE_REST, STORE_OK);
+		ck_assert_int_ge(world_expect(STORE_COOLDOWN)->ttl_ms, 5000);
+		world_reply(STORE_COOLDOWN, STORE_OK);
 		world_end();
 	}
 END_TEST
@@ -326,7 +326,7 @@ START_TEST(a_lock_asked_for_on_the_terms_of_before_is_made_to_last_for_its_hold)
 		OUTCOME(ra, OUTCOME_OK);
 		ck_assert_int_gt(mutex_lock_left_us(world_mutex()), 30000000);
 		world_release(&released, ra.string);
-		world_reply(STORE_REST, STORE_OK);
+		world_reply(STORE_COOLDOWN, STORE_OK);
 		world_end();
 	}
 END_TEST

@@ -252,7 +252,7 @@ START_TEST(a_waiter_keeps_others_out_for_as_long_as_it_has_said)
 		world_answer_ok(STORE_REPLACE, 8);
 		expect_done(1, OUTCOME_OK);
 		table_drop_holder(table, &client_of(1)->holder);
-		world_reply(STORE_REST, STORE_OK);
+		world_reply(STORE_COOLDOWN, STORE_OK);
 		upgrade_end();
 	}
 END_TEST
@@ -780,7 +780,7 @@ START_TEST(fences_grow_over_it)
 	}
 END_TEST
 
-START_TEST(counters_go_on)
+START_TEST(counters_continue)
 	{
 		upgrade_begin();
 		upgrade_hold(0);
@@ -995,7 +995,7 @@ static Suite *suite(void)
 	tcase_add_test(tcase, a_break_is_not_said_twice);
 	tcase_add_test(tcase, a_lingering_claim_is_given_back);
 	tcase_add_test(tcase, fences_grow_over_it);
-	tcase_add_test(tcase, counters_go_on);
+	tcase_add_test(tcase, counters_continue);
 	suite_add_tcase(suite, tcase);
 
 	tcase = tcase_create("configuration");

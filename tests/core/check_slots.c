@@ -297,7 +297,7 @@ START_TEST(a_slot_rests_by_itself)
 		world_give_slot(2, 7);
 		OUTCOME(ra, OUTCOME_OK);
 		world_release(&released, ra.string);
-		op = world_expect(STORE_REST);
+		op = world_expect(STORE_COOLDOWN);
 		ck_assert_str_eq(op->key->key, "{key}:slot:2");
 		ck_assert_int_ge(op->ttl_ms, 500);
 		world_answer(op, STORE_OK);

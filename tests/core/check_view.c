@@ -75,7 +75,7 @@ static void answer_slots(const char *host)
 	const struct store_slot found[] = {
 		{true, STORE_KIND_LOCK, 900, "host=here"},
 		{.taken = false},
-		{true, STORE_KIND_REST, 300, host},
+		{true, STORE_KIND_COOLDOWN, 300, host},
 	};
 
 	op->look.taken = 5;

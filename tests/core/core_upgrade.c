@@ -88,15 +88,15 @@ void upgrade_save(struct record_writer *w)
 	record_close(w);
 }
 
-static struct ahead written;
+static struct presave written;
 
 void upgrade_save_ahead(struct record_writer *w, void *index, uint32_t n_entries)
 {
 	*w = (struct record_writer){0};
 	record_open(w, "test");
-	ahead_init(&written, w, index, n_entries);
-	table_ahead_begin(table, &written, &namer);
-	while (table_write_ahead(table))
+	presave_init(&written, w, index, n_entries);
+	table_presave_begin(table, &written, &namer);
+	while (table_presave(table))
 		;
 }
 
@@ -104,7 +104,7 @@ size_t upgrade_save_rest(struct record_writer *w)
 {
 	const size_t rest_at = record_offset(w);
 
-	table_ahead_finish(table);
+	table_presave_finish(table);
 	record_close(w);
 	upgrade_give_up();
 	return rest_at;
@@ -112,8 +112,8 @@ size_t upgrade_save_rest(struct record_writer *w)
 
 void upgrade_give_up(void)
 {
-	table_ahead_end(table);
-	ahead_deinit(&written);
+	table_presave_end(table);
+	presave_deinit(&written);
 }
 
 char *upgrade_find(const struct record_writer *w, const char *text)
@@ -201,16 +201,16 @@ static void note_pause(struct table_finder *unused)
 static struct table_finder patient = {find_holder,  find_request, find_section,
 				      note_release, note_fault,	  note_pause};
 
-bool upgrade_load_indexed(const struct table_ahead *ahead, size_t rest_at)
+bool upgrade_load_indexed(const struct table_presave *presave, size_t rest_at)
 {
 	struct record_reader reader;
 
 	upgrade_n_released = upgrade_n_pauses = 0;
 	*upgrade_fault = '\0';
-	ck_assert(table_can_index(ahead));
-	ck_assert(record_reader_init(&reader, ahead->text.at, ahead->text.len));
-	reader.at = ahead->text.at + rest_at;
-	return table_load_indexed(table, ahead, reader, &patient, upgrade_fault,
+	ck_assert(table_can_index(presave));
+	ck_assert(record_reader_init(&reader, presave->text.at, presave->text.len));
+	reader.at = presave->text.at + rest_at;
+	return table_load_indexed(table, presave, reader, &patient, upgrade_fault,
 				  sizeof(upgrade_fault));
 }
 

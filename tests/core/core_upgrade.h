@@ -5,7 +5,7 @@
  * Upgrades in the simulated time of core_world.h: the table is saved and freed, and a new table
  * loads the records. Clients and requests get new addresses, so tests refer to them by number.
  */
-#include "core/table_ahead.h"
+#include "core/table_presave.h"
 #include "core_world.h"
 #include "util/record.h"
 
@@ -45,7 +45,7 @@ bool upgrade_load(const char *data, size_t len, char *why, size_t size);
  */
 void upgrade_load_later(const char *data, size_t len);
 /* The same with an index. @rest_at: from upgrade_save_rest() */
-bool upgrade_load_indexed(const struct table_ahead *ahead, size_t rest_at);
+bool upgrade_load_indexed(const struct table_presave *presave, size_t rest_at);
 /* How often the core called release() and pause() of struct table_finder. */
 extern unsigned upgrade_n_released;
 extern unsigned upgrade_n_pauses;

@@ -436,7 +436,7 @@ void world_reply_resting(enum store_verb verb, int64_t pttl_ms)
 {
 	struct store_op *op = world_expect(verb);
 
-	op->kind = STORE_KIND_REST;
+	op->kind = STORE_KIND_COOLDOWN;
 	op->pttl_ms = pttl_ms;
 	world_answer(op, STORE_HELD);
 }

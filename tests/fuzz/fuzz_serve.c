@@ -468,7 +468,7 @@ static void happen_cb(evutil_socket_t fd, short what, void *arg)
 	server_tick(server);
 }
 
-static void remove_folder(void)
+static void remove_directory(void)
 {
 	unlink(socket_address.sun_path);
 	unlink(metrics_address.sun_path);
@@ -478,7 +478,7 @@ static void remove_folder(void)
 static void begin(void)
 {
 	CHECK(mkdtemp(folder) != NULL);
-	atexit(remove_folder);
+	atexit(remove_directory);
 	signal(SIGPIPE, SIG_IGN); /* as in the daemon */
 	snprintf(socket_address.sun_path, sizeof(socket_address.sun_path), "%s/socket", folder);
 	snprintf(metrics_address.sun_path, sizeof(metrics_address.sun_path), "%s/metrics", folder);

@@ -59,7 +59,7 @@ static void become_nobody_else(void)
 	snprintf(folder, sizeof(folder), "/tmp/redmutexd-%lu", user_socket_uid());
 }
 
-START_TEST(the_folder_in_tmp_has_to_be_the_users_alone)
+START_TEST(the_directory_in_tmp_has_to_be_the_users_alone)
 	{
 		const bool is_root = geteuid() == 0;
 
@@ -95,7 +95,7 @@ int main(void)
 
 	tcase_add_test(tcase, the_abstract_name_has_the_user_and_nothing_of_the_environment);
 	tcase_add_test(tcase, the_places_of_old_daemons_follow_the_environment);
-	tcase_add_test(tcase, the_folder_in_tmp_has_to_be_the_users_alone);
+	tcase_add_test(tcase, the_directory_in_tmp_has_to_be_the_users_alone);
 	suite_add_tcase(suite, tcase);
 	return suite_run(suite);
 }

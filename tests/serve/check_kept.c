@@ -19,7 +19,7 @@
 #include "serve/state.h"
 #include "server/greeter.h"
 #include "server/handover_state.h"
-#include "server/kept.h"
+#include "server/saved_fields.h"
 #include "server/server.h"
 #include "store/open.h"
 #include "tests/suite.h"

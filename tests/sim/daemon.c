@@ -302,7 +302,7 @@ void daemon_turn(struct daemon *daemon)
 		free(request);
 	}
 	oracle_leases(daemon, true);
-	daemon->has_more = table_go_on(daemon->table);
+	daemon->has_more = table_continue(daemon->table);
 	if (world->traits.upgrades)
 		daemon_write_ahead(daemon);
 	if (daemon->has_more)

@@ -418,7 +418,7 @@ bool oracle_at_rest(struct world *world, const char **why)
 
 			/* A member of a family exists while it rests. */
 			if (held || !rest ||
-			    ((!member || mutex_is_resting(mutex)) &&
+			    ((!member || mutex_is_cooling_down(mutex)) &&
 			     mutex_state(mutex) == MUTEX_FREE))
 				continue;
 			snprintf(text, sizeof(text), "d%d still has %s, which is %s", i,

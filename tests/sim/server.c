@@ -446,7 +446,7 @@ static void see_slot(struct sim_server *server, struct server_call *call, unsign
 	call->found[i].kind = store_kind(key->value);
 	memcpy(call->holders[i], key->announce, sizeof(key->announce));
 	call->taken |= bit;
-	call->resting |= call->found[i].kind == STORE_KIND_REST ? bit : 0;
+	call->resting |= call->found[i].kind == STORE_KIND_COOLDOWN ? bit : 0;
 }
 
 static void execute_one(struct sim_server *server, struct server_call *call)
@@ -491,7 +491,7 @@ static void execute_one(struct sim_server *server, struct server_call *call)
 			publish_free(server, call);
 		}
 		break;
-	case STORE_REST:
+	case STORE_COOLDOWN:
 		rest(server, call, key, same);
 		break;
 	case STORE_SERVE:
@@ -510,7 +510,7 @@ static void answer_slots_held(struct sim_server *server, struct server_call *cal
 {
 	call->status = STORE_HELD;
 	call->kind =
-		call->taken && call->taken == call->resting ? STORE_KIND_REST : STORE_KIND_LOCK;
+		call->taken && call->taken == call->resting ? STORE_KIND_COOLDOWN : STORE_KIND_LOCK;
 	for (unsigned i = 0; i < call->n_slots; i++) {
 		const struct sim_key *key = &server->keys[slot_key(call->key, i + 1)];
 		const int64_t ms = call->found[i].pttl_ms;
@@ -713,7 +713,7 @@ static bool refuses(const struct sim_server *server, const struct server_call *c
 		return true;
 	/* Only commands that may need memory. */
 	return call->verb == STORE_ACQUIRE || call->verb == STORE_REPLACE ||
-	       call->verb == STORE_REST || call->verb == STORE_RAISE ||
+	       call->verb == STORE_COOLDOWN || call->verb == STORE_RAISE ||
 	       (call->verb == STORE_EXTEND && call->shared);
 }
 

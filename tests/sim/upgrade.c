@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "core/state.h"
-#include "core/table_ahead.h"
+#include "core/table_presave.h"
 #include "nodes.h"
 #include "util/alloc.h"
 #include "util/record.h"
@@ -30,7 +30,7 @@ struct names {
 struct upgrade {
 	struct names names;
 	struct record_writer w;
-	struct ahead ahead;
+	struct presave presave;
 	void *index;	/* NULL: nothing is written ahead */
 	size_t rest_at; /* the offset of the first record that was not written ahead */
 };
@@ -180,17 +180,17 @@ static void find_locks(struct daemon *daemon)
 static bool load_table(struct daemon *daemon, struct upgrade *upgrade, char *why, size_t size)
 {
 	const struct record_writer *w = &upgrade->w;
-	const struct table_ahead ahead = {
+	const struct table_presave presave = {
 		{w->data, w->len}, upgrade->index, backlog_bytes(INDEX_ENTRIES), NULL};
 	struct table_finder *finder = &upgrade->names.finder;
 	struct record_reader reader;
 
 	if (!record_reader_init(&reader, w->data, w->len))
 		return false;
-	if (!table_can_index(&ahead) || chance(daemon->world, 2000))
+	if (!table_can_index(&presave) || chance(daemon->world, 2000))
 		return table_load(daemon->table, reader, finder, why, size);
 	reader.at = w->data + upgrade->rest_at;
-	return table_load_indexed(daemon->table, &ahead, reader, finder, why, size);
+	return table_load_indexed(daemon->table, &presave, reader, finder, why, size);
 }
 
 static void take_over(struct daemon *daemon, struct upgrade *upgrade)
@@ -227,7 +227,7 @@ static void take_over_rest(struct daemon *daemon, struct names *names)
 	if (chance(world, 1000))
 		daemon_configure(daemon);
 	find_locks(daemon);
-	while (table_go_on(daemon->table))
+	while (table_continue(daemon->table))
 		;
 	if (!names->released)
 		world_fail(world, "d%d: still needs what was there before it", daemon->index);
@@ -258,7 +258,7 @@ static void upgrade_free(struct upgrade *upgrade)
 	for (unsigned i = 0; i < upgrade->names.n_sections; i++)
 		section_unref(upgrade->names.sections[i]);
 	record_writer_deinit(&upgrade->w);
-	ahead_deinit(&upgrade->ahead);
+	presave_deinit(&upgrade->presave);
 	free(upgrade->index);
 	free(upgrade);
 }
@@ -267,19 +267,19 @@ void daemon_give_up_upgrade(struct daemon *daemon)
 {
 	if (!daemon->upgrade)
 		return;
-	table_ahead_end(daemon->table);
+	table_presave_end(daemon->table);
 	unref_old_sections(&daemon->upgrade->names);
 	upgrade_free(daemon->upgrade);
 	daemon->upgrade = NULL;
 }
 
-static void begin_ahead(struct daemon *daemon)
+static void begin_presave(struct daemon *daemon)
 {
 	struct upgrade *upgrade = daemon->upgrade = upgrade_new(daemon);
 
 	upgrade->index = xcalloc(1, backlog_bytes(INDEX_ENTRIES));
-	ahead_init(&upgrade->ahead, &upgrade->w, upgrade->index, INDEX_ENTRIES);
-	table_ahead_begin(daemon->table, &upgrade->ahead, &upgrade->names.namer);
+	presave_init(&upgrade->presave, &upgrade->w, upgrade->index, INDEX_ENTRIES);
+	table_presave_begin(daemon->table, &upgrade->presave, &upgrade->names.namer);
 }
 
 /*
@@ -305,11 +305,11 @@ static void check_ahead(struct daemon *daemon, struct upgrade *upgrade)
 
 static void save_table(struct daemon *daemon, struct upgrade *upgrade)
 {
-	while (!table_ahead_has_all(daemon->table))
-		table_write_ahead(daemon->table);
+	while (!table_presave_has_all(daemon->table))
+		table_presave(daemon->table);
 	upgrade->rest_at = record_offset(&upgrade->w);
 	if (upgrade->index)
-		table_ahead_finish(daemon->table);
+		table_presave_finish(daemon->table);
 	else
 		table_save(daemon->table, &upgrade->w, &upgrade->names.namer);
 	record_close(&upgrade->w);
@@ -327,9 +327,9 @@ void daemon_write_ahead(struct daemon *daemon)
 	if (chance(world, 50))
 		daemon_give_up_upgrade(daemon);
 	if (!daemon->upgrade)
-		begin_ahead(daemon);
-	while (table_write_ahead(daemon->table) &&
-	       (!table_ahead_has_all(daemon->table) || chance(world, 9000)))
+		begin_presave(daemon);
+	while (table_presave(daemon->table) &&
+	       (!table_presave_has_all(daemon->table) || chance(world, 9000)))
 		;
 	if (daemon->table->stopping || !chance(world, 500))
 		return;
@@ -357,7 +357,7 @@ void daemon_upgrade(struct daemon *daemon)
 	upgrade = daemon->upgrade ? daemon->upgrade : upgrade_new(daemon);
 	daemon->upgrade = NULL;
 	save_table(daemon, upgrade);
-	table_ahead_end(daemon->table);
+	table_presave_end(daemon->table);
 	unref_old_sections(&upgrade->names);
 	TAILQ_FOREACH (request, &daemon->requests, entry)
 		request_again(&upgrade->names, request);

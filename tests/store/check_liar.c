@@ -280,7 +280,7 @@ static void ask_anything(struct answer *answer)
 {
 	struct store_op *op = &answer->op;
 
-	answer_init(answer, (enum store_verb)roll(STORE_REST + 1), &keys[roll(N_KEYS)],
+	answer_init(answer, (enum store_verb)roll(STORE_COOLDOWN + 1), &keys[roll(N_KEYS)],
 		    (char)('a' + roll(4)));
 	op->fence.wanted = roll(2);
 	op->want = roll(2);

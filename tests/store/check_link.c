@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "fake_redis.h"
-#include "store/complaint.h"
+#include "store/log_throttle.h"
 #include "store/script.h"
 #include "store/server_error.h"
 #include "store_bench.h"
@@ -1122,17 +1122,17 @@ END_TEST
 START_TEST(reasons_that_take_turns_are_told_a_few_times_and_then_once_a_minute)
 	{
 		static const char *const reasons[] = {"no route to it", "no answer"};
-		struct complaint complaint = {0};
+		struct log_throttle log_throttle = {0};
 		int64_t now_us = 5 * SECOND_US;
 		int n = 0;
 
-		ck_assert(complaint_note(&complaint, reasons[0], now_us));
-		ck_assert(!complaint_note(&complaint, reasons[0], now_us + 3600 * SECOND_US));
+		ck_assert(log_throttle_note(&log_throttle, reasons[0], now_us));
+		ck_assert(!log_throttle_note(&log_throttle, reasons[0], now_us + 3600 * SECOND_US));
 		for (int i = 1; i <= 600; i++)
-			n += complaint_note(&complaint, reasons[i % 2], now_us += SECOND_US);
+			n += log_throttle_note(&log_throttle, reasons[i % 2], now_us += SECOND_US);
 		ck_assert_int_eq(n, 3 + 9);
-		complaint_end(&complaint);
-		ck_assert(complaint_note(&complaint, reasons[0], now_us));
+		log_throttle_end(&log_throttle);
+		ck_assert(log_throttle_note(&log_throttle, reasons[0], now_us));
 	}
 END_TEST
 

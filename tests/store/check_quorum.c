@@ -104,14 +104,14 @@ static const struct outcome {
 	{STORE_BREAK, "ORR", 'U', false, "..."},
 	{STORE_BREAK, "RRR", 'U', false, "..."},
 
-	{STORE_REST, "OOO", 'O', false, "..."},
-	{STORE_REST, "OO-", 'O', false, "..?"},
-	{STORE_REST, "OOR", 'O', false, "..x"},
-	{STORE_REST, "OOG", 'O', false, "..."},
-	{STORE_REST, "OGG", 'G', false, "???"},
-	{STORE_REST, "OHH", 'H', false, "???"},
-	{STORE_REST, "ORR", 'U', false, "..."},
-	{STORE_REST, "RRR", 'U', false, "..."},
+	{STORE_COOLDOWN, "OOO", 'O', false, "..."},
+	{STORE_COOLDOWN, "OO-", 'O', false, "..?"},
+	{STORE_COOLDOWN, "OOR", 'O', false, "..x"},
+	{STORE_COOLDOWN, "OOG", 'O', false, "..."},
+	{STORE_COOLDOWN, "OGG", 'G', false, "???"},
+	{STORE_COOLDOWN, "OHH", 'H', false, "???"},
+	{STORE_COOLDOWN, "ORR", 'U', false, "..."},
+	{STORE_COOLDOWN, "RRR", 'U', false, "..."},
 
 	{STORE_RAISE, "OOU", 'O', false, "..."},
 	{STORE_RAISE, "ORR", 'U', false, "..."},
@@ -540,7 +540,7 @@ START_TEST(rests_and_shared_locks_exclude_over_members_in_memory)
 		while (store_flush(quorum))
 			;
 		ck_assert_int_eq(asker.status, STORE_HELD);
-		ask_ttl(&asker, STORE_REST, 'x', false, 100);
+		ask_ttl(&asker, STORE_COOLDOWN, 'x', false, 100);
 		while (store_flush(quorum))
 			;
 		ck_assert_int_eq(asker.status, STORE_OK);

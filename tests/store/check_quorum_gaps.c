@@ -265,7 +265,7 @@ START_TEST(a_rest_is_filled_in_for_what_is_left_of_it)
 
 		begin_quorum(3);
 		take('a');
-		ask_ttl(&asker, STORE_REST, 'a', false, 5000);
+		ask_ttl(&asker, STORE_COOLDOWN, 'a', false, 5000);
 		answer(0, STORE_OK);
 		answer(1, STORE_GONE);
 		test_us += 5000;
@@ -288,7 +288,7 @@ START_TEST(a_rest_that_is_missing_on_most_is_none_and_leaves_nothing)
 
 		begin_quorum(3);
 		take('a');
-		ask(&asker, STORE_REST, 'a', false);
+		ask(&asker, STORE_COOLDOWN, 'a', false);
 		answer(0, STORE_OK);
 		answer(1, STORE_GONE);
 		answer(2, STORE_HELD);
@@ -305,7 +305,8 @@ START_TEST(most_of_the_members_say_what_stands_there)
 		static const struct {
 			enum store_kind kinds[3], kind;
 		} cases[] = {
-			{{STORE_KIND_LOCK, STORE_KIND_REST, STORE_KIND_REST}, STORE_KIND_REST},
+			{{STORE_KIND_LOCK, STORE_KIND_COOLDOWN, STORE_KIND_COOLDOWN},
+			 STORE_KIND_COOLDOWN},
 			{{STORE_KIND_SHARED, STORE_KIND_SHARED, STORE_KIND_LOCK},
 			 STORE_KIND_SHARED},
 			{{STORE_KIND_OTHER, STORE_KIND_OTHER, STORE_KIND_OTHER}, STORE_KIND_OTHER},

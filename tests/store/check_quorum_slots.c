@@ -120,13 +120,13 @@ START_TEST(slots_rest_only_if_none_is_free)
 		begin_slots();
 		for (unsigned i = 0; i < 3; i++) {
 			members[i].taken = 7;
-			members[i].kind = STORE_KIND_REST;
+			members[i].kind = STORE_KIND_COOLDOWN;
 		}
 		ask_slots(&asker, STORE_ACQUIRE, 'a', 0, 3);
 		for (unsigned i = 0; i < 3; i++)
 			answer(i, STORE_HELD);
 		ck_assert_int_eq(asker.status, STORE_HELD);
-		ck_assert_int_eq(asker.kind, STORE_KIND_REST);
+		ck_assert_int_eq(asker.kind, STORE_KIND_COOLDOWN);
 		/* The fourth slot is free, but another daemon takes it first. */
 		ask_slots(&asker, STORE_ACQUIRE, 'b', 0, N_SLOTS);
 		for (unsigned i = 0; i < 3; i++) {

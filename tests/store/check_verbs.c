@@ -369,7 +369,7 @@ CLAIM(a_lock_is_put_to_rest_and_rests_until_its_time_is_over)
 {
 	struct answer answer;
 
-	answer_init(&answer, STORE_REST, &key, 'a');
+	answer_init(&answer, STORE_COOLDOWN, &key, 'a');
 	answer.op.next[0] = '~';
 	bench_submit(&bench, &answer);
 	bench_await(&bench, &answer);
@@ -383,16 +383,16 @@ CLAIM(a_lock_is_put_to_rest_and_rests_until_its_time_is_over)
 	}
 	answer = *bench_do(&bench, STORE_ACQUIRE, &key, 'c');
 	ck_assert_int_eq(answer.op.status, STORE_HELD);
-	ck_assert_int_eq(answer.op.kind, STORE_KIND_REST);
+	ck_assert_int_eq(answer.op.kind, STORE_KIND_COOLDOWN);
 	ck_assert_int_le(answer.op.pttl_ms, 60000);
 	answer = *bench_do(&bench, STORE_LOOK, &key, 'c');
 	ck_assert_int_eq(answer.op.status, STORE_HELD);
-	ck_assert_int_eq(answer.op.kind, STORE_KIND_REST);
+	ck_assert_int_eq(answer.op.kind, STORE_KIND_COOLDOWN);
 	ck_assert_int_eq(ASK(STORE_RELEASE, 'a'), STORE_HELD);
 	/* A short one. */
 	ck_assert_int_eq(ASK(STORE_BREAK, 'a'), STORE_OK);
 	ck_assert_int_eq(ASK(STORE_ACQUIRE, 'a'), STORE_OK);
-	answer_init(&answer, STORE_REST, &key, 'a');
+	answer_init(&answer, STORE_COOLDOWN, &key, 'a');
 	answer.op.next[0] = '~';
 	answer.op.ttl_ms = 30;
 	bench_submit(&bench, &answer);
@@ -404,7 +404,7 @@ CLAIM(a_lock_is_put_to_rest_and_rests_until_its_time_is_over)
 CLAIM(what_is_no_lock_is_told_by_its_type)
 {
 	static const enum store_verb verbs[] = {STORE_RELEASE, STORE_EXTEND, STORE_REPLACE,
-						STORE_CHECK, STORE_REST};
+						STORE_CHECK, STORE_COOLDOWN};
 	const struct answer *answer;
 
 	if (kind == MEMORY)
@@ -531,7 +531,7 @@ CLAIM(a_look_at_slots_tells_who_holds_each_for_how_long_and_which_rest)
 
 	take_slot('a', "first");
 	take_slot('b', "second");
-	answer_init(&answer, STORE_REST, &slot_keys[1], 'b');
+	answer_init(&answer, STORE_COOLDOWN, &slot_keys[1], 'b');
 	answer.op.next[0] = '~';
 	answer.op.ttl_ms = 5000;
 	bench_submit(&bench, &answer);
@@ -595,7 +595,7 @@ static void rest_slot(unsigned slot_no, char value, int64_t ttl_ms)
 {
 	struct answer answer;
 
-	answer_init(&answer, STORE_REST, &slot_keys[slot_no - 1], value);
+	answer_init(&answer, STORE_COOLDOWN, &slot_keys[slot_no - 1], value);
 	answer.op.next[0] = '~';
 	answer.op.ttl_ms = ttl_ms;
 	bench_submit(&bench, &answer);
@@ -618,7 +618,7 @@ CLAIM(slots_rest_only_if_all_that_are_taken_do)
 	rest_slot(1, 'a', 50000);
 	for (int i = 0; i < 2; i++) {
 		ck_assert_int_eq(ask_slots(verbs[i], 'x', 2, 7, NULL)->op.status, STORE_HELD);
-		ck_assert_int_eq(slotted.op.kind, STORE_KIND_REST);
+		ck_assert_int_eq(slotted.op.kind, STORE_KIND_COOLDOWN);
 		ck_assert(slotted.op.pttl_ms > 0 && slotted.op.pttl_ms <= 30000);
 	}
 }

@@ -67,8 +67,8 @@ order_of()
 	case $1 in
 	core)
 		# plain data with functions of its own, and the contract with stores
-		echo clock mistake token timer lease claim fairness spread keys store command holder
-		echo ledger backlog ahead section sections lock_request view stats env released
+		echo clock mistake token timer lease claim fairness stagger keys store command holder
+		echo ledger backlog presave section sections lock_request view stats env released
 		# what is known of mutexes
 		echo state
 		# who waits, and what runs beside the slots
@@ -82,17 +82,17 @@ order_of()
 		# one mutex
 		echo mutex
 		# all of them, and what outlives the process
-		echo table adopt kept table_save table_ahead table_load
+		echo table adopt saved_fields table_save table_presave table_load
 		;;
 	store)
 		echo env backoff counters settings server_error resp slots url
 		# one connection, and what is said on it
-		echo complaint tls resolve login conn script script_reply handshake
+		echo log_throttle tls resolve login conn script script_reply handshake
 		echo link+link_private+link_command
 		# one server, and where it is
 		echo watch sentinel redis
 		# stores made of others
-		echo cluster+cluster_private+cluster_detour+cluster_map
+		echo cluster+cluster_private+cluster_redirect+cluster_map
 		echo quorum+quorum_private+quorum_footprint+quorum_slots+quorum_decide+quorum_watch
 		# from a url to a store
 		echo memory open
@@ -101,16 +101,16 @@ order_of()
 		echo journal_cell journal_origin state_file journal_space journal_v1 journal journal_recover
 		;;
 	serve)
-		echo buffer socket_path peer account passed
+		echo buffer socket_path peer account fd_passing
 		# what is known of clients and their requests
 		echo env state server_sections scheduler owner call
 		# what clients are told
-		echo session_output look gauges stats metrics list answer
+		echo session_output describe gauges stats metrics list answer
 		# what they want, and their end
 		echo session_end command session listener
 		;;
 	server)
-		echo greeter sweeper kept handover_state handover_save handover_load handover+server
+		echo greeter sweeper saved_fields handover_state handover_save handover_load handover+server
 		;;
 	esac
 }

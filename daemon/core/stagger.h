@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef REDMUTEXD_CORE_SPREAD_H
-#define REDMUTEXD_CORE_SPREAD_H
+#ifndef REDMUTEXD_CORE_STAGGER_H
+#define REDMUTEXD_CORE_STAGGER_H
 /*
  * The order of hosts at a quorum, whose independent servers can't have a common queue. If all
  * waiting daemons tried at each release, they would block each other, and the same ones would win.
@@ -13,12 +13,12 @@
 #include "core/clock.h"
 
 /* A step is the duration of the last attempt, clamped to these limits. */
-#define SPREAD_STEP_MIN_US (5 * MS_US)
-#define SPREAD_STEP_MAX_US (20 * MS_US)
+#define STAGGER_STEP_MIN_US (5 * MS_US)
+#define STAGGER_STEP_MAX_US (20 * MS_US)
 /* The delay is limited, since the subscribed daemons that it counts may no longer have waiters. */
-#define SPREAD_MAX_US (200 * MS_US)
+#define STAGGER_MAX_US (200 * MS_US)
 
-struct spread {
+struct stagger {
 	int64_t n_others;   /* other daemons that listen to the mutex's channel */
 	int64_t n_releases; /* releases by other daemons since this one had the mutex */
 	int64_t attempt_us; /* how long the last attempt took */
@@ -26,14 +26,14 @@ struct spread {
 };
 
 /* How long to delay the attempt after a release. Two daemons alternate without any delay. */
-static inline int64_t spread_delay_us(const struct spread *spread)
+static inline int64_t stagger_delay_us(const struct stagger *stagger)
 {
 	const int64_t step_us =
-		min_us(max_us(spread->attempt_us, SPREAD_STEP_MIN_US), SPREAD_STEP_MAX_US);
+		min_us(max_us(stagger->attempt_us, STAGGER_STEP_MIN_US), STAGGER_STEP_MAX_US);
 
-	if (spread->n_others < 2 || spread->n_releases >= spread->n_others)
+	if (stagger->n_others < 2 || stagger->n_releases >= stagger->n_others)
 		return 0;
-	return min_us((spread->n_others - spread->n_releases) * step_us, SPREAD_MAX_US);
+	return min_us((stagger->n_others - stagger->n_releases) * step_us, STAGGER_MAX_US);
 }
 
 #endif

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef REDMUTEXD_CORE_KEPT_H
-#define REDMUTEXD_CORE_KEPT_H
+#ifndef REDMUTEXD_CORE_SAVED_FIELDS_H
+#define REDMUTEXD_CORE_SAVED_FIELDS_H
 /*
  * Which values of the core survive an upgrade: one row for each member of a struct, see
  * util/record_row.h.

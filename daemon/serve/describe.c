@@ -2,7 +2,7 @@
 /* Writes the key=value options in the replies to INFO, LIST and QUEUE. */
 #include "config.h"
 
-#include "serve/look.h"
+#include "serve/describe.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -16,10 +16,10 @@
 
 enum { QUEUE_ITEMS_MAX = 200 }; /* the most waiters that one reply to QUEUE lists */
 
-bool look_in_use(const struct mutex *mutex)
+bool describe_in_use(const struct mutex *mutex)
 {
 	return !mutex_section(mutex)->family || mutex_state(mutex) != MUTEX_FREE ||
-	       mutex_n_waiters(mutex) > 0 || mutex_is_resting(mutex);
+	       mutex_n_waiters(mutex) > 0 || mutex_is_cooling_down(mutex);
 }
 
 static void write_head(struct reply_writer *w, const char *locked, const char *holder,
@@ -35,7 +35,8 @@ static void write_head(struct reply_writer *w, const char *locked, const char *h
 }
 
 /* Writes place=: the queue position of the client's oldest ACQUIRE that waits for the mutex. */
-static void write_place(struct session *session, struct reply_writer *w, const struct mutex *mutex)
+static void write_position(struct session *session, struct reply_writer *w,
+			   const struct mutex *mutex)
 {
 	const struct call *call;
 
@@ -107,7 +108,7 @@ static void write_holder(struct server *server, struct reply_writer *w, const st
 	write_owner(w, lock->owner);
 }
 
-void look_write_lock(struct server *server, struct reply_writer *w, const struct lock *lock)
+void describe_lock(struct server *server, struct reply_writer *w, const struct lock *lock)
 {
 	reply_option_number(w, OPTION_TTL, lock_left_us(lock) / MS_US);
 	if (lock->fence)
@@ -115,13 +116,13 @@ void look_write_lock(struct server *server, struct reply_writer *w, const struct
 	write_client(w, &lock->credentials, lock->acquirer, lock->note);
 	reply_option_number(w, OPTION_HELD, (server_now_us(server) - lock->granted_us) / MS_US);
 	write_owner(w, lock->owner);
-	if (look_slot(lock))
-		reply_option_number(w, OPTION_SLOT, look_slot(lock));
+	if (describe_slot_of(lock))
+		reply_option_number(w, OPTION_SLOT, describe_slot_of(lock));
 	if (lock->shared)
 		reply_option(w, OPTION_MODE, "shared");
 }
 
-unsigned look_slot(const struct lock *lock)
+unsigned describe_slot_of(const struct lock *lock)
 {
 	return lock->slot_no > 1 || mutex_section(lock->mutex)->settings.n_slots > 1 ? lock->slot_no
 										     : 0;
@@ -136,18 +137,18 @@ static bool has_slots(const struct mutex *mutex)
 {
 	const struct lock *lock = mutex_lock(mutex);
 
-	while (lock && lock->slot_no && !look_slot(lock))
+	while (lock && lock->slot_no && !describe_slot_of(lock))
 		lock = mutex_next_lock(mutex, lock);
 	return (mutex_section(mutex)->settings.n_slots > 1 && mutex_n_keys(mutex) > 1) ||
 	       (lock && lock->slot_no);
 }
 
-const struct lock *look_here(const struct mutex *mutex)
+const struct lock *describe_local(const struct mutex *mutex)
 {
 	return has_slots(mutex) ? NULL : mutex_lock(mutex);
 }
 
-void look_write_here(struct session *session, struct reply_writer *w, const struct lock *lock)
+void describe_here(struct session *session, struct reply_writer *w, const struct lock *lock)
 {
 	write_head(w, "true", "here", lock->mutex);
 	write_holder(session->server, w, lock);
@@ -155,7 +156,7 @@ void look_write_here(struct session *session, struct reply_writer *w, const stru
 		reply_option(w, OPTION_MODE, "shared");
 		reply_option_number(w, OPTION_HOLDERS, mutex_n_locks(lock->mutex));
 	}
-	write_place(session, w, lock->mutex);
+	write_position(session, w, lock->mutex);
 }
 
 /*
@@ -217,19 +218,19 @@ static const char *slots_holder(const struct mutex *mutex, const struct lock_req
 	return holder;
 }
 
-void look_write_answer(struct session *session, struct reply_writer *w, const struct mutex *mutex,
-		       const struct lock_request *request)
+void describe_answer(struct session *session, struct reply_writer *w, const struct mutex *mutex,
+		     const struct lock_request *request)
 {
-	const struct lock *lock = look_here(mutex);
+	const struct lock *lock = describe_local(mutex);
 	const unsigned n_slots = mutex_section(mutex)->settings.n_slots;
 	const bool is_known = request->outcome == OUTCOME_OK;
 	const char *locked = !is_known ? "unknown" : request->locked ? "true" : "false";
 
 	if (lock) {
-		look_write_here(session, w, lock);
+		describe_here(session, w, lock);
 		return;
 	}
-	if (has_slots(mutex)) { /* each slot has its own line: see look_write_slots() */
+	if (has_slots(mutex)) { /* each slot has its own line: see describe_slots() */
 		write_head(w, locked, slots_holder(mutex, request), mutex);
 		reply_option_number(w, OPTION_SLOTS, n_slots > 1 ? n_slots : 1);
 		if (is_known)
@@ -247,7 +248,7 @@ void look_write_answer(struct session *session, struct reply_writer *w, const st
 		if (request->is_shared)
 			reply_option(w, OPTION_MODE, "shared");
 	}
-	write_place(session, w, mutex);
+	write_position(session, w, mutex);
 }
 
 /* ------------------------------------------------------------------ slots */
@@ -289,8 +290,8 @@ static void write_slot(struct session *session, struct span tag, const struct mu
 	session_line_end(session, &w);
 }
 
-void look_write_slots(struct session *session, struct span tag, const struct mutex *mutex,
-		      const struct lock_request *request)
+void describe_slots(struct session *session, struct span tag, const struct mutex *mutex,
+		    const struct lock_request *request)
 {
 	const struct lock *lock;
 
@@ -325,8 +326,8 @@ static void write_waiter(struct reply_writer *w, const struct lock_request *requ
 	}
 }
 
-void look_answer_queue(struct session *session, struct span tag, const struct mutex *mutex,
-		       unsigned first)
+void describe_queue(struct session *session, struct span tag, const struct mutex *mutex,
+		    unsigned first)
 {
 	const struct lock_request **line = order_line_up(mutex);
 	const unsigned n_waiters = mutex_n_waiters(mutex);
@@ -349,7 +350,7 @@ void look_answer_queue(struct session *session, struct span tag, const struct mu
 
 /* ------------------------------------------------------------------ for other hosts */
 
-char *look_announce(struct session *session, const char *note)
+char *describe_announce(struct session *session, const char *note)
 {
 	struct reply_writer w;
 	char line[PROTO_REPLY_MAX];

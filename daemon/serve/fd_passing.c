@@ -2,7 +2,7 @@
 /* Descriptors that clients send with their requests. */
 #include "config.h"
 
-#include "serve/passed.h"
+#include "serve/fd_passing.h"
 
 #include <poll.h>
 #include <string.h>
@@ -14,11 +14,11 @@
 
 /*
  * The most descriptors that a message can have (SCM_MAX_FD). If the buffer were smaller, the kernel
- * would close the rest of them, which can block the daemon: see passed_end().
+ * would close the rest of them, which can block the daemon: see fd_passing_end().
  */
 enum { MESSAGE_FDS_MAX = 253 };
 
-void passed_end(int fd)
+void fd_passing_end(int fd)
 {
 	static const struct sockaddr nobody = {.sa_family = AF_UNSPEC};
 	static const struct linger none;
@@ -33,9 +33,9 @@ static void keep(struct passed *passed, int fd, size_t n_bytes)
 {
 	struct account *account = passed->account;
 
-	if (!account || passed->n == PASSED_MAX || account_is_full(account, ACCOUNT_DESCRIPTORS) ||
-	    descriptors_scarce(fd, account->uid)) {
-		passed_end(fd);
+	if (!account || passed->n == PASSED_FDS_MAX ||
+	    account_is_full(account, ACCOUNT_DESCRIPTORS) || descriptors_scarce(fd, account->uid)) {
+		fd_passing_end(fd);
 		return;
 	}
 	account_charge(account, ACCOUNT_DESCRIPTORS, 1);
@@ -54,8 +54,8 @@ static void take_over(struct passed *passed, const struct cmsghdr *head, size_t 
 		keep(passed, fds[i], n_bytes);
 }
 
-ssize_t passed_receive(struct passed *passed, int fd, void *buf, size_t size, int flags,
-		       bool *had_any)
+ssize_t fd_passing_receive(struct passed *passed, int fd, void *buf, size_t size, int flags,
+			   bool *had_any)
 {
 	union {
 		struct cmsghdr head;
@@ -87,38 +87,38 @@ static int shift(struct passed *passed)
 {
 	int fd = passed->list[0].fd;
 
-	account_give_back(passed->account, ACCOUNT_DESCRIPTORS, 1);
+	account_credit(passed->account, ACCOUNT_DESCRIPTORS, 1);
 	passed->n--;
 	memmove(&passed->list[0], &passed->list[1], passed->n * sizeof(passed->list[0]));
 	return fd;
 }
 
-int passed_take(struct passed *passed, uint64_t at)
+int fd_passing_take(struct passed *passed, uint64_t at)
 {
-	passed_drop(passed, at);
+	fd_passing_drop(passed, at);
 	return passed->n > 0 && passed->list[0].from <= at ? shift(passed) : -1;
 }
 
-void passed_drop(struct passed *passed, uint64_t before)
+void fd_passing_drop(struct passed *passed, uint64_t before)
 {
 	while (passed->n > 0 && passed->list[0].end <= before)
-		passed_end(shift(passed));
+		fd_passing_end(shift(passed));
 }
 
-ssize_t passed_discard(int fd, void *buf, size_t size)
+ssize_t fd_passing_discard(int fd, void *buf, size_t size)
 {
 	struct passed passed = {0};
 	bool had_any;
 
-	return passed_receive(&passed, fd, buf, size, MSG_DONTWAIT, &had_any);
+	return fd_passing_receive(&passed, fd, buf, size, MSG_DONTWAIT, &had_any);
 }
 
-void passed_close(int fd)
+void fd_passing_close(int fd)
 {
 	char bytes[4096];
 
 	shutdown(fd, SHUT_RD); /* the client can't send more, so the loop below ends */
-	while (passed_discard(fd, bytes, sizeof(bytes)) > 0)
+	while (fd_passing_discard(fd, bytes, sizeof(bytes)) > 0)
 		;
 	close(fd);
 }

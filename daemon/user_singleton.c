@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "config.h"
 
-#include "user_place.h"
+#include "user_singleton.h"
 
 #include <errno.h>
 #include <glob.h>
@@ -25,17 +25,17 @@ enum {
 };
 
 /* Makes the address of the abstract socket. Return: its length */
-static socklen_t place_address(struct sockaddr_un *address)
+static socklen_t singleton_address(struct sockaddr_un *address)
 {
 	*address = (struct sockaddr_un){.sun_family = AF_UNIX};
 	return (socklen_t)(offsetof(struct sockaddr_un, sun_path) +
 			   user_socket_name(USER_SOCKET_ABSTRACT, address->sun_path));
 }
 
-int user_place_bind(void)
+int singleton_bind(void)
 {
 	struct sockaddr_un address;
-	const socklen_t len = place_address(&address);
+	const socklen_t len = singleton_address(&address);
 	const int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 	int saved;
 
@@ -50,10 +50,10 @@ int user_place_bind(void)
 }
 
 /* Is this socket from the service manager the abstract one? */
-static bool is_place(int fd)
+static bool is_singleton_socket(int fd)
 {
 	struct sockaddr_un place, address = {0};
-	const socklen_t len = place_address(&place);
+	const socklen_t len = singleton_address(&place);
 	socklen_t size = sizeof(address);
 
 	return fd >= 0 && getsockname(fd, (struct sockaddr *)&address, &size) == 0 && size == len &&
@@ -71,7 +71,7 @@ static bool find_rival(struct ucred *peer)
 	const struct timeval patience = {.tv_sec = 1};
 	const int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
 	struct sockaddr_un address;
-	const socklen_t len = place_address(&address);
+	const socklen_t len = singleton_address(&address);
 	socklen_t size = sizeof(*peer);
 	bool is_served;
 	char byte;
@@ -178,7 +178,7 @@ static void replace_old(pid_t pid, bool in_background)
 
 /* ------------------------------------------------------------------ becoming the daemon */
 
-int user_place_take(bool in_background, int *handed_fd)
+int singleton_take(bool in_background, int *handed_fd)
 {
 	struct ucred rival;
 	int fd = *handed_fd;
@@ -187,12 +187,12 @@ int user_place_take(bool in_background, int *handed_fd)
 	/* An empty container has no /tmp, which the socket file and the state file may need. */
 	if (access("/tmp", F_OK) < 0 && mkdir("/tmp", 0700) == 0)
 		chmod("/tmp", 01777);
-	if (is_place(fd)) {
+	if (is_singleton_socket(fd)) {
 		*handed_fd = -1;
 		return fd;
 	}
 	for (int i = 0; i < TRIES; i++) {
-		fd = user_place_bind();
+		fd = singleton_bind();
 		if (fd >= 0) {
 			old = find_old();
 			if (old == 0)

@@ -2,7 +2,7 @@
 /* Writes quiet mutexes ahead of an upgrade, and keeps track of those that change. */
 #include "config.h"
 
-#include "core/table_ahead.h"
+#include "core/table_presave.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -16,14 +16,14 @@
  */
 enum { CROWD = 64 };
 /* A portion grows by the number of mutexes that have changed, up to this limit. */
-enum { FRESH_MAX = 2 * TABLE_PORTION };
+enum { FRESH_MAX = 2 * TABLE_BATCH };
 
-/* The lists of mutexes that have no up-to-date record, see mutex->ahead_list. */
+/* The lists of mutexes that have no up-to-date record, see mutex->presave_list. */
 enum {
-	AHEAD_NO_LIST,
-	AHEAD_CHANGED, /* table_write_ahead() has not looked at the mutex since its last event */
-	AHEAD_BUSY,    /* the mutex is not quiet */
-	N_AHEAD_LISTS
+	PRESAVE_NO_LIST,
+	PRESAVE_CHANGED, /* table_presave() has not looked at the mutex since its last event */
+	PRESAVE_BUSY,	 /* the mutex is not quiet */
+	N_PRESAVE_LISTS
 };
 
 /* Counts the locks with up-to-date records, for one holder or for one user and kind of charge. */
@@ -44,11 +44,11 @@ struct note {
 };
 
 struct tracker {
-	struct ahead_watch watch;
-	struct ahead *ahead;
+	struct presave_watch watch;
+	struct presave *presave;
 	struct table_saver save;
 	struct table_cursor cursor; /* of the first walk over all mutexes */
-	struct mutex_list lists[N_AHEAD_LISTS];
+	struct mutex_list lists[N_PRESAVE_LISTS];
 	size_t n_listed;
 	unsigned n_fresh;		 /* mutexes that have changed since the last portion */
 	struct note *notes;		 /* by the numbers of the entries */
@@ -57,31 +57,32 @@ struct tracker {
 
 static struct tracker *tracker_of(const struct table *table)
 {
-	return table->ahead ? container_of(table->ahead, struct tracker, watch) : NULL;
+	return table->presave ? container_of(table->presave, struct tracker, watch) : NULL;
 }
 
 /* ------------------------------------------------------------------ changes */
 
-/* The note of the mutex's up-to-date entry; NULL: none. A failed upgrade leaves stale ahead_no. */
+/* The note of the mutex's up-to-date entry; NULL: none. A failed upgrade leaves stale presave_no.
+ */
 static struct note *note_of(const struct tracker *tracker, const struct mutex *mutex)
 {
-	if (mutex->ahead_no > backlog_n_added(&tracker->ahead->index))
+	if (mutex->presave_no > backlog_n_added(&tracker->presave->index))
 		return NULL;
-	return tracker->notes[mutex->ahead_no].mutex == mutex ? &tracker->notes[mutex->ahead_no]
-							      : NULL;
+	return tracker->notes[mutex->presave_no].mutex == mutex ? &tracker->notes[mutex->presave_no]
+								: NULL;
 }
 
 static void set_list(struct tracker *tracker, struct mutex *mutex, uint8_t list)
 {
-	if (mutex->ahead_list == list)
+	if (mutex->presave_list == list)
 		return;
-	if (mutex->ahead_list != AHEAD_NO_LIST) {
-		TAILQ_REMOVE(&tracker->lists[mutex->ahead_list], mutex, ahead_entry);
+	if (mutex->presave_list != PRESAVE_NO_LIST) {
+		TAILQ_REMOVE(&tracker->lists[mutex->presave_list], mutex, presave_entry);
 		tracker->n_listed--;
 	}
-	mutex->ahead_list = list;
-	if (list != AHEAD_NO_LIST) {
-		TAILQ_INSERT_TAIL(&tracker->lists[list], mutex, ahead_entry);
+	mutex->presave_list = list;
+	if (list != PRESAVE_NO_LIST) {
+		TAILQ_INSERT_TAIL(&tracker->lists[list], mutex, presave_entry);
 		tracker->n_listed++;
 	}
 }
@@ -94,7 +95,7 @@ static void outdate(struct mutex *mutex, uint8_t list)
 	set_list(tracker, mutex, list);
 	if (!note)
 		return;
-	ahead_outdate(tracker->ahead, mutex->ahead_no);
+	presave_outdate(tracker->presave, mutex->presave_no);
 	note->mutex = NULL;
 	while ((++note)->holder) {
 		note->holder->links.n--;
@@ -105,20 +106,20 @@ static void outdate(struct mutex *mutex, uint8_t list)
 
 static void note_changed(struct mutex *mutex)
 {
-	tracker_of(mutex->table)->n_fresh += mutex->ahead_list != AHEAD_CHANGED;
-	outdate(mutex, AHEAD_CHANGED);
+	tracker_of(mutex->table)->n_fresh += mutex->presave_list != PRESAVE_CHANGED;
+	outdate(mutex, PRESAVE_CHANGED);
 }
 
 static void note_freed(struct mutex *mutex)
 {
-	outdate(mutex, AHEAD_NO_LIST);
+	outdate(mutex, PRESAVE_NO_LIST);
 }
 
-void table_ahead_rename(struct table *table, const struct holder *holder)
+void table_presave_rename(struct table *table, const struct holder *holder)
 {
 	const struct lock *lock;
 
-	if (!table->ahead)
+	if (!table->presave)
 		return;
 	TAILQ_FOREACH (lock, &holder->owned, owned_entry)
 		note_changed(lock->mutex);
@@ -128,7 +129,7 @@ void table_ahead_rename(struct table *table, const struct holder *holder)
 
 size_t table_n_unsaved(const struct table *table)
 {
-	return table->ahead ? tracker_of(table)->n_listed : table_n_mutexes(table);
+	return table->presave ? tracker_of(table)->n_listed : table_n_mutexes(table);
 }
 
 /* ------------------------------------------------------------------ writing */
@@ -159,7 +160,7 @@ static struct note *link_holder(struct tracker *tracker, const struct mutex *mut
 	struct table_namer *namer = tracker->save.namer;
 	struct tally *tally = tally_of(&tracker->holders, namer->holder(namer, holder));
 	const uint32_t number =
-		backlog_link(&tracker->ahead->index, mutex->ahead_no, &tally->links);
+		backlog_link(&tracker->presave->index, mutex->presave_no, &tally->links);
 
 	tracker->notes[number].holder = tally;
 	return &tracker->notes[number];
@@ -176,11 +177,11 @@ static void link_lock(struct tracker *tracker, const struct lock *lock)
 		link_holder(tracker, lock->mutex, lock->acquirer);
 }
 
-static bool has_room(const struct ahead *ahead, const struct mutex *mutex)
+static bool has_room(const struct presave *presave, const struct mutex *mutex)
 {
-	const uint32_t n_kept = mutex->n_locks > CROWD ? backlog_n_added(&ahead->index) : 0;
+	const uint32_t n_unchanged = mutex->n_locks > CROWD ? backlog_n_added(&presave->index) : 0;
 
-	return ahead_has_room(ahead, 1 + 2 * mutex->n_locks + n_kept);
+	return presave_has_room(presave, 1 + 2 * mutex->n_locks + n_unchanged);
 }
 
 /* Writes the mutex if it is quiet. Return: the cost, which is 1 for a mutex with one lock */
@@ -188,45 +189,45 @@ static unsigned write_mutex(struct tracker *tracker, struct mutex *mutex)
 {
 	const size_t at = record_offset(tracker->save.w);
 
-	if (!has_room(tracker->ahead, mutex) || !mutex_is_quiet(mutex, true)) {
-		set_list(tracker, mutex, AHEAD_BUSY);
+	if (!has_room(tracker->presave, mutex) || !mutex_is_quiet(mutex, true)) {
+		set_list(tracker, mutex, PRESAVE_BUSY);
 		return 1;
 	}
-	set_list(tracker, mutex, AHEAD_NO_LIST);
+	set_list(tracker, mutex, PRESAVE_NO_LIST);
 	table_save_mutex(&tracker->save, mutex);
-	mutex->ahead_no = ahead_add(tracker->ahead, BACKLOG_MUTEX, mutex->name, at);
-	tracker->notes[mutex->ahead_no].mutex = mutex;
+	mutex->presave_no = presave_add(tracker->presave, BACKLOG_MUTEX, mutex->name, at);
+	tracker->notes[mutex->presave_no].mutex = mutex;
 	for (const struct lock *lock = NULL; (lock = mutex_lock_after(mutex, lock));)
 		link_lock(tracker, lock);
 	return 1 + mutex->n_locks / 2;
 }
 
-bool table_write_ahead(struct table *table)
+bool table_presave(struct table *table)
 {
 	struct tracker *tracker = tracker_of(table);
-	struct mutex_list *changed = &tracker->lists[AHEAD_CHANGED];
+	struct mutex_list *changed = &tracker->lists[PRESAVE_CHANGED];
 	/* Under load, many mutexes change between two calls. The portion grows to catch up. */
-	const size_t portion =
-		TABLE_PORTION + (tracker->n_fresh < FRESH_MAX ? tracker->n_fresh : FRESH_MAX);
-	const bool has_outdated = ahead_void(tracker->ahead, 2 * portion);
+	const size_t batch =
+		TABLE_BATCH + (tracker->n_fresh < FRESH_MAX ? tracker->n_fresh : FRESH_MAX);
+	const bool has_outdated = presave_void(tracker->presave, 2 * batch);
 	struct mutex *mutex;
 
 	tracker->n_fresh = 0;
 	/* Half a portion: this walk reads memory that has been unused for long, which is slow. */
-	for (unsigned n = 0; n <= TABLE_PORTION / 2 && (mutex = tracker->cursor.next);) {
+	for (unsigned n = 0; n <= TABLE_BATCH / 2 && (mutex = tracker->cursor.next);) {
 		table_cursor_move(&tracker->cursor, TAILQ_NEXT(mutex, entry));
 		n += note_of(tracker, mutex) ? 1 : write_mutex(tracker, mutex);
 	}
 	if (tracker->cursor.next)
 		return true;
-	for (size_t n = 0; n < portion && (mutex = TAILQ_FIRST(changed));)
+	for (size_t n = 0; n < batch && (mutex = TAILQ_FIRST(changed));)
 		n += write_mutex(tracker, mutex);
 	return has_outdated || !TAILQ_EMPTY(changed);
 }
 
-bool table_ahead_has_all(const struct table *table)
+bool table_presave_has_all(const struct table *table)
 {
-	return !table->ahead || !tracker_of(table)->cursor.next;
+	return !table->presave || !tracker_of(table)->cursor.next;
 }
 
 /* Writes what the index lacks: the links of each holder, and the charges of each user. */
@@ -255,37 +256,38 @@ static void save_tallies(const struct tracker *tracker)
 	}
 }
 
-void table_ahead_finish(struct table *table)
+void table_presave_finish(struct table *table)
 {
 	struct tracker *tracker = tracker_of(table);
 	const struct mutex *mutex;
 
 	assert(!tracker->cursor.next);
 	table_save_head(&tracker->save);
-	ahead_void(tracker->ahead, SIZE_MAX);
+	presave_void(tracker->presave, SIZE_MAX);
 	save_tallies(tracker);
-	for (int i = AHEAD_CHANGED; i < N_AHEAD_LISTS; i++) {
-		TAILQ_FOREACH (mutex, &tracker->lists[i], ahead_entry)
+	for (int i = PRESAVE_CHANGED; i < N_PRESAVE_LISTS; i++) {
+		TAILQ_FOREACH (mutex, &tracker->lists[i], presave_entry)
 			table_save_mutex(&tracker->save, mutex);
 	}
 }
 
 /* ------------------------------------------------------------------ beginning and end */
 
-void table_ahead_begin(struct table *table, struct ahead *ahead, struct table_namer *namer)
+void table_presave_begin(struct table *table, struct presave *presave, struct table_namer *namer)
 {
 	struct tracker *tracker = xcalloc(1, sizeof(*tracker));
 
-	assert(!table->ahead);
-	tracker->watch = (struct ahead_watch){.changed = note_changed, .freed = note_freed};
-	tracker->ahead = ahead;
-	tracker->save = (struct table_saver){table, ahead->w, namer};
-	for (int i = 0; i < N_AHEAD_LISTS; i++)
+	assert(!table->presave);
+	tracker->watch = (struct presave_watch){.changed = note_changed, .freed = note_freed};
+	tracker->presave = presave;
+	tracker->save = (struct table_saver){table, presave->w, namer};
+	for (int i = 0; i < N_PRESAVE_LISTS; i++)
 		TAILQ_INIT(&tracker->lists[i]);
 	/* Numbers begin with 1, and outdate() reads the note behind the last link. */
-	tracker->notes = xcalloc((size_t)backlog_room(&ahead->index) + 2, sizeof(*tracker->notes));
+	tracker->notes =
+		xcalloc((size_t)backlog_room(&presave->index) + 2, sizeof(*tracker->notes));
 	table_cursor_open(table, &tracker->cursor);
-	table->ahead = &tracker->watch;
+	table->presave = &tracker->watch;
 }
 
 static void free_tallies(struct tally *tallies)
@@ -299,18 +301,18 @@ static void free_tallies(struct tally *tallies)
 	}
 }
 
-void table_ahead_end(struct table *table)
+void table_presave_end(struct table *table)
 {
 	struct tracker *tracker = tracker_of(table);
 	struct mutex *mutex;
 
 	if (!tracker)
 		return;
-	table->ahead = NULL;
+	table->presave = NULL;
 	table_cursor_close(&tracker->cursor);
-	for (int i = AHEAD_CHANGED; i < N_AHEAD_LISTS; i++) {
-		TAILQ_FOREACH (mutex, &tracker->lists[i], ahead_entry)
-			mutex->ahead_list = AHEAD_NO_LIST;
+	for (int i = PRESAVE_CHANGED; i < N_PRESAVE_LISTS; i++) {
+		TAILQ_FOREACH (mutex, &tracker->lists[i], presave_entry)
+			mutex->presave_list = PRESAVE_NO_LIST;
 	}
 	free_tallies(tracker->holders);
 	free_tallies(tracker->charges);

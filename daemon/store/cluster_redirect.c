@@ -18,36 +18,36 @@
 
 /* ------------------------------------------------------------------ hash slots */
 
-static struct detour *hash_slot_detour(struct hash_slot *hash_slot)
+static struct redirect *hash_slot_redirect(struct hash_slot *hash_slot)
 {
-	if (!hash_slot->detour) {
-		hash_slot->detour = xcalloc(1, sizeof(*hash_slot->detour));
-		hash_slot->detour->hash_slot = hash_slot;
-		TAILQ_INIT(&hash_slot->detour->parked);
+	if (!hash_slot->redirect) {
+		hash_slot->redirect = xcalloc(1, sizeof(*hash_slot->redirect));
+		hash_slot->redirect->hash_slot = hash_slot;
+		TAILQ_INIT(&hash_slot->redirect->parked);
 	}
-	return hash_slot->detour;
+	return hash_slot->redirect;
 }
 
-struct detour *hash_slot_close(struct cluster *cluster, struct hash_slot *hash_slot)
+struct redirect *hash_slot_close(struct cluster *cluster, struct hash_slot *hash_slot)
 {
-	struct detour *detour = hash_slot_detour(hash_slot);
+	struct redirect *redirect = hash_slot_redirect(hash_slot);
 
-	if (!detour->closed) {
-		detour->closed = true;
-		detour->n_tries = 0;
-		detour->not_before_us = 0;
-		TAILQ_INSERT_TAIL(&cluster->closed, detour, entry);
+	if (!redirect->closed) {
+		redirect->closed = true;
+		redirect->n_tries = 0;
+		redirect->not_before_us = 0;
+		TAILQ_INSERT_TAIL(&cluster->closed, redirect, entry);
 	}
-	return detour;
+	return redirect;
 }
 
-static void hash_slot_drop_detour(struct hash_slot *hash_slot)
+static void hash_slot_drop_redirect(struct hash_slot *hash_slot)
 {
-	struct detour *detour = hash_slot->detour;
+	struct redirect *redirect = hash_slot->redirect;
 
-	if (detour && !detour->closed && !detour->in_doubt) {
-		free(detour);
-		hash_slot->detour = NULL;
+	if (redirect && !redirect->closed && !redirect->in_doubt) {
+		free(redirect);
+		hash_slot->redirect = NULL;
 	}
 }
 
@@ -72,13 +72,13 @@ void hash_slot_assign(struct cluster *cluster, struct hash_slot *hash_slot, stru
 
 void hash_slot_doubt(struct cluster *cluster, struct hash_slot *hash_slot, struct node *node)
 {
-	struct detour *detour = hash_slot_detour(hash_slot);
+	struct redirect *redirect = hash_slot_redirect(hash_slot);
 
-	detour->unsettled = detour->in_doubt && detour->unsettled != node ? NULL : node;
+	redirect->unsettled = redirect->in_doubt && redirect->unsettled != node ? NULL : node;
 	if (cluster->ending)
-		detour->unsettled = NULL;
-	detour->in_doubt = true;
-	detour->doubt_over_us = cluster_now_us(cluster) + STORE_UNSETTLED_US;
+		redirect->unsettled = NULL;
+	redirect->in_doubt = true;
+	redirect->doubt_over_us = cluster_now_us(cluster) + STORE_UNSETTLED_US;
 }
 
 /*
@@ -90,35 +90,35 @@ void hash_slot_doubt(struct cluster *cluster, struct hash_slot *hash_slot, struc
 bool hash_slot_is_settled(struct cluster *cluster, struct hash_slot *hash_slot,
 			  const struct node *node)
 {
-	struct detour *detour = hash_slot->detour;
+	struct redirect *redirect = hash_slot->redirect;
 
-	if (!detour || !detour->in_doubt)
+	if (!redirect || !redirect->in_doubt)
 		return true;
-	if (detour->doubt_over_us <= cluster_now_us(cluster) ||
-	    (detour->unsettled && redis_is_settled(detour->unsettled->store))) {
-		detour->in_doubt = false;
-		hash_slot_drop_detour(hash_slot);
+	if (redirect->doubt_over_us <= cluster_now_us(cluster) ||
+	    (redirect->unsettled && redis_is_settled(redirect->unsettled->store))) {
+		redirect->in_doubt = false;
+		hash_slot_drop_redirect(hash_slot);
 		return true;
 	}
-	return node && detour->unsettled == node;
+	return node && redirect->unsettled == node;
 }
 
 /* ------------------------------------------------------------------ parking */
 
 /* Parks the op ahead of the ops that were never sent, since it was submitted earlier. */
-void detour_park_returned(struct detour *detour, struct store_op *op)
+void redirect_park_returned(struct redirect *redirect, struct store_op *op)
 {
 	struct store_op *next;
 
 	op->link.returned = true;
 	op->link.again = false;
-	TAILQ_FOREACH (next, &detour->parked, entry) {
+	TAILQ_FOREACH (next, &redirect->parked, entry) {
 		if (!next->link.returned) {
 			TAILQ_INSERT_BEFORE(next, op, entry);
 			return;
 		}
 	}
-	TAILQ_INSERT_TAIL(&detour->parked, op, entry);
+	TAILQ_INSERT_TAIL(&redirect->parked, op, entry);
 }
 
 /* Refuses an op that no node has carried out. */
@@ -134,13 +134,13 @@ static void cluster_refuse(struct cluster *cluster, struct store_op *op, const c
 	op->done(op);
 }
 
-void detour_refuse_all(struct cluster *cluster, struct detour *detour, const char *why,
-		       bool lasting)
+void redirect_refuse_all(struct cluster *cluster, struct redirect *redirect, const char *why,
+			 bool lasting)
 {
 	struct link_ops now = TAILQ_HEAD_INITIALIZER(now);
 	struct store_op *op;
 
-	TAILQ_CONCAT(&now, &detour->parked, entry);
+	TAILQ_CONCAT(&now, &redirect->parked, entry);
 	while ((op = TAILQ_FIRST(&now))) {
 		TAILQ_REMOVE(&now, op, entry);
 		cluster_refuse(cluster, op, why, lasting);
@@ -151,25 +151,25 @@ void detour_refuse_all(struct cluster *cluster, struct detour *detour, const cha
  * Refuses parked ops that have too little time left for a node's answer, since a timeout would
  * close the connection to the node. The ops are in the order of their deadlines.
  */
-static bool detour_refuse_late(struct cluster *cluster, struct detour *detour)
+static bool redirect_refuse_late(struct cluster *cluster, struct redirect *redirect)
 {
 	int64_t enough_us = cluster->settings.command_timeout_ms * 1000 / 4;
 	struct store_op *op;
 	bool any = false;
 	char why[LINK_TEXT_SIZE];
 
-	while ((op = TAILQ_FIRST(&detour->parked)) &&
+	while ((op = TAILQ_FIRST(&redirect->parked)) &&
 	       op->deadline_us - enough_us <= cluster_now_us(cluster)) {
-		TAILQ_REMOVE(&detour->parked, op, entry);
+		TAILQ_REMOVE(&redirect->parked, op, entry);
 		cluster->store.stats.timeouts++;
-		if (*detour->why)
-			snprintf(why, sizeof(why), "%s", detour->why);
+		if (*redirect->why)
+			snprintf(why, sizeof(why), "%s", redirect->why);
 		else if (*cluster->failure)
 			snprintf(why, sizeof(why), "%s", cluster->failure);
 		else
 			snprintf(why, sizeof(why),
 				 "the node of hash slot %u does not answer in time",
-				 (unsigned)(detour->hash_slot - cluster->hash_slots));
+				 (unsigned)(redirect->hash_slot - cluster->hash_slots));
 		cluster_refuse(cluster, op, why, false);
 		any = true;
 	}
@@ -180,15 +180,15 @@ static bool detour_refuse_late(struct cluster *cluster, struct detour *detour)
  * Return: the node to which an op with this `how` is sent; NULL: not known. LINK_LOCATING goes to
  * the node that answered ASK, since only that node knows which keys have moved away.
  */
-static struct node *detour_node(const struct detour *detour, enum link_how how)
+static struct node *redirect_node(const struct redirect *redirect, enum link_how how)
 {
 	switch (how) {
 	case LINK_ASKING:
-		return detour->target;
+		return redirect->target;
 	case LINK_LOCATING:
-		return detour->source;
+		return redirect->source;
 	default:
-		return detour->hash_slot->node;
+		return redirect->hash_slot->node;
 	}
 }
 
@@ -196,73 +196,73 @@ static struct node *detour_node(const struct detour *detour, enum link_how how)
  * Sends the first parked op, and those directly behind it with the same link.how. Clears `returned`
  * of the ops that stay, so that an op that the node sends back is put before them.
  */
-static void detour_send(struct detour *detour)
+static void redirect_send(struct redirect *redirect)
 {
-	struct hash_slot *hash_slot = detour->hash_slot;
-	struct store_op *op = TAILQ_FIRST(&detour->parked);
+	struct hash_slot *hash_slot = redirect->hash_slot;
+	struct store_op *op = TAILQ_FIRST(&redirect->parked);
 	enum link_how how = op->link.how;
-	struct node *node = detour_node(detour, how);
+	struct node *node = redirect_node(redirect, how);
 
-	detour->n_tries++;
-	while ((op = TAILQ_FIRST(&detour->parked)) && op->link.how == how) {
-		TAILQ_REMOVE(&detour->parked, op, entry);
+	redirect->n_tries++;
+	while ((op = TAILQ_FIRST(&redirect->parked)) && op->link.how == how) {
+		TAILQ_REMOVE(&redirect->parked, op, entry);
 		hash_slot->n_ops++;
 		node->n_ops++;
 		redis_submit_again(node->store, op);
 	}
-	TAILQ_FOREACH (op, &detour->parked, entry)
+	TAILQ_FOREACH (op, &redirect->parked, entry)
 		op->link.returned = false;
 }
 
 /* Sends parked ops, or reopens the hash slot if none is left. May free the detour. */
-static void detour_go_on(struct cluster *cluster, struct detour *detour)
+static void redirect_continue(struct cluster *cluster, struct redirect *redirect)
 {
-	struct hash_slot *hash_slot = detour->hash_slot;
-	struct store_op *op = TAILQ_FIRST(&detour->parked);
+	struct hash_slot *hash_slot = redirect->hash_slot;
+	struct store_op *op = TAILQ_FIRST(&redirect->parked);
 
 	if (hash_slot->n_ops > 0)
 		return;
 	if (!op) {
-		detour->closed = false;
-		detour->source = detour->target = NULL;
-		detour->why[0] = '\0';
-		TAILQ_REMOVE(&cluster->closed, detour, entry);
-		hash_slot_drop_detour(hash_slot);
-	} else if (detour->not_before_us <= cluster_now_us(cluster)) {
+		redirect->closed = false;
+		redirect->source = redirect->target = NULL;
+		redirect->why[0] = '\0';
+		TAILQ_REMOVE(&cluster->closed, redirect, entry);
+		hash_slot_drop_redirect(hash_slot);
+	} else if (redirect->not_before_us <= cluster_now_us(cluster)) {
 		/* If the node that ASK named was closed meanwhile, use the hash slot's own node. */
-		if (!detour_node(detour, op->link.how))
+		if (!redirect_node(redirect, op->link.how))
 			op->link.how = LINK_PLAINLY;
-		if (detour_node(detour, op->link.how))
-			detour_send(detour);
+		if (redirect_node(redirect, op->link.how))
+			redirect_send(redirect);
 	}
 }
 
-bool cluster_go_on(struct cluster *cluster)
+bool cluster_continue(struct cluster *cluster)
 {
-	struct detour *detour, *next;
+	struct redirect *redirect, *next;
 	bool any = false;
 
-	for (detour = TAILQ_FIRST(&cluster->closed); detour; detour = next) {
+	for (redirect = TAILQ_FIRST(&cluster->closed); redirect; redirect = next) {
 		/* done() may append detours to this list, but it never frees one. */
-		any = detour_refuse_late(cluster, detour) || any;
-		next = TAILQ_NEXT(detour, entry);
-		detour_go_on(cluster, detour);
+		any = redirect_refuse_late(cluster, redirect) || any;
+		next = TAILQ_NEXT(redirect, entry);
+		redirect_continue(cluster, redirect);
 	}
 	return any;
 }
 
-void detour_refuse_overtaken(struct cluster *cluster, struct detour *detour,
-			     const struct store_key *key)
+void redirect_refuse_overtaken(struct cluster *cluster, struct redirect *redirect,
+			       const struct store_key *key)
 {
 	struct store_op *op, *next;
 
-	for (op = TAILQ_FIRST(&detour->parked); op && op->link.returned; op = next) {
+	for (op = TAILQ_FIRST(&redirect->parked); op && op->link.returned; op = next) {
 		next = TAILQ_NEXT(op, entry);
 		if (strcmp(op->key->stem, key->stem) != 0) /* all keys of a mutex have one stem */
 			continue;
-		TAILQ_REMOVE(&detour->parked, op, entry);
+		TAILQ_REMOVE(&redirect->parked, op, entry);
 		cluster_refuse(cluster, op, "its hash slot moved, and another command was faster",
 			       false);
-		next = TAILQ_FIRST(&detour->parked);
+		next = TAILQ_FIRST(&redirect->parked);
 	}
 }

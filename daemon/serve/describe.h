@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef REDMUTEXD_SERVE_LOOK_H
-#define REDMUTEXD_SERVE_LOOK_H
+#ifndef REDMUTEXD_SERVE_DESCRIBE_H
+#define REDMUTEXD_SERVE_DESCRIBE_H
 /* Describes mutexes and their holders, for INFO and LIST here, and for INFO on other hosts. */
 #include "core/mutex.h"
 #include "proto/reply.h"
@@ -9,43 +9,43 @@ struct server;
 struct session;
 
 /* The lock's slot number; 0: its mutex has no slots. */
-unsigned look_slot(const struct lock *lock);
+unsigned describe_slot_of(const struct lock *lock);
 
 /* Writes the answer to an INFO that names a lock by its string. */
-void look_write_lock(struct server *server, struct reply_writer *w, const struct lock *lock);
+void describe_lock(struct server *server, struct reply_writer *w, const struct lock *lock);
 
 /*
  * The lock that INFO describes without asking the store; NULL: the store has to be asked. Pass the
- * result to look_write_here(), and do not call this again: the lease may end in between.
+ * result to describe_here(), and do not call this again: the lease may end in between.
  */
-const struct lock *look_here(const struct mutex *mutex);
+const struct lock *describe_local(const struct mutex *mutex);
 /* Describes a mutex that is held here by @lock, and the session's position in the mutex's queue. */
-void look_write_here(struct session *session, struct reply_writer *w, const struct lock *lock);
+void describe_here(struct session *session, struct reply_writer *w, const struct lock *lock);
 
 /* Describes a mutex from the store's answer to INFO. @request: its outcome is OK or UNAVAILABLE */
-void look_write_answer(struct session *session, struct reply_writer *w, const struct mutex *mutex,
-		       const struct lock_request *request);
+void describe_answer(struct session *session, struct reply_writer *w, const struct mutex *mutex,
+		     const struct lock_request *request);
 
 /* Writes an ITEM line for each slot that is taken or rests. A mutex without slots has none. */
-void look_write_slots(struct session *session, struct span tag, const struct mutex *mutex,
-		      const struct lock_request *request);
+void describe_slots(struct session *session, struct span tag, const struct mutex *mutex,
+		    const struct lock_request *request);
 
 /* Answers QUEUE. @first: the place of the first waiter to list, from 1 on */
-void look_answer_queue(struct session *session, struct span tag, const struct mutex *mutex,
-		       unsigned first);
+void describe_queue(struct session *session, struct span tag, const struct mutex *mutex,
+		    unsigned first);
 
 /*
- * look_announce - describe the client, for INFO on other hosts
+ * describe_announce - describe the client, for INFO on other hosts
  * @note: decoded; NULL: none
  *
  * Return: percent-encoded options as in a reply, to be freed.
  */
-char *look_announce(struct session *session, const char *note);
+char *describe_announce(struct session *session, const char *note);
 
 /*
  * Does LIST show the mutex? A mutex that is configured by name is always shown. A mutex of a family
  * is shown only while it is held, waited for or resting.
  */
-bool look_in_use(const struct mutex *mutex);
+bool describe_in_use(const struct mutex *mutex);
 
 #endif

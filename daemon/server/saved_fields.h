@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef REDMUTEXD_SERVER_KEPT_H
-#define REDMUTEXD_SERVER_KEPT_H
+#ifndef REDMUTEXD_SERVER_SAVED_FIELDS_H
+#define REDMUTEXD_SERVER_SAVED_FIELDS_H
 /*
- * The state of clients and requests that an upgrade keeps, as rows for util/record_row.h. kept.c
- * lists each struct member without a row in a comment "No row:", with the reason.
+ * The state of clients and requests that an upgrade keeps, as rows for util/record_row.h.
+ * saved_fields.c lists each struct member without a row in a comment "No row:", with the reason.
  */
 #include "util/record_row.h"
 

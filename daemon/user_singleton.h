@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef REDMUTEXD_USER_PLACE_H
-#define REDMUTEXD_USER_PLACE_H
+#ifndef REDMUTEXD_USER_SINGLETON_H
+#define REDMUTEXD_USER_SINGLETON_H
 /*
  * The process that binds the user's abstract socket is the user's own daemon; see
  * common/user_socket.h.
@@ -8,10 +8,10 @@
 #include <stdbool.h>
 
 /* Binds the abstract socket. Return: the socket, which listens; or -1 with errno */
-int user_place_bind(void);
+int singleton_bind(void);
 
 /*
- * user_place_take - become the user's own daemon
+ * singleton_take - become the user's own daemon
  * @in_background: the caller accepts any daemon, so exit with 0 if another one serves
  * @handed_fd: the service manager's socket, or -1; set to -1 if it is the abstract socket
  *
@@ -20,6 +20,6 @@ int user_place_bind(void);
  *
  * Exits if there is another daemon. Return: the abstract socket, which listens.
  */
-int user_place_take(bool in_background, int *handed_fd);
+int singleton_take(bool in_background, int *handed_fd);
 
 #endif

@@ -5,7 +5,7 @@
  */
 #include "config.h"
 
-#include "core/kept.h"
+#include "core/saved_fields.h"
 
 #include "core/placeholder.h"
 #include "core/task.h"
@@ -185,8 +185,8 @@ static const struct record_row wait_rows[] = {
 	MOMENT(struct wait_state, look_us, "look_us"),
 	TIME(struct wait_state, retry_until_us, "retry_until_us"),
 	RECORD_NUMBER(struct wait_state, n_contested, "n_contested", 0, UINT16_MAX, 0),
-	TIME(struct wait_state, rest_until_us, "rest_until_us"),
-	TIME(struct wait_state, rested_us, "rested_us"),
+	TIME(struct wait_state, cooldown_until_us, "rest_until_us"),
+	TIME(struct wait_state, cooldown_ended_us, "rested_us"),
 	/* No row: state, attempt. They follow from the states of the mutex and its slots. */
 	/* No row: backoff_us. The new process starts with the shortest pause. */
 	RECORD_ROWS_END,
@@ -218,7 +218,7 @@ const struct record_row mutex_rows[] = {
 	 * and the present keys. The others follow from the configuration.
 	 */
 	/* No row: first_slot, slots, pending. These structs have rows of their own. */
-	/* No row: ahead_list, ahead_no, ahead_entry. They are only used to write records. */
+	/* No row: presave_list, presave_no, presave_entry. They are only used to write records. */
 	/* No row: n_used_slots, n_locks, shared_locks. Loading the slots sets them. */
 	/*
 	 * No row: table, is_idle, hh, entry, idle_entry, cursors, subscription, fence_origin,

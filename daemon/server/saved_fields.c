@@ -2,12 +2,12 @@
 /* The struct members that an upgrade saves, with their keys. "No row:" lists all other members. */
 #include "config.h"
 
-#include "server/kept.h"
+#include "server/saved_fields.h"
 
 #include "core/store.h"
 #include "proto/proto.h"
+#include "serve/fd_passing.h"
 #include "serve/owner.h"
-#include "serve/passed.h"
 #include "serve/state.h"
 
 const struct record_row mutex_settings_rows[] = {
@@ -109,7 +109,7 @@ const struct record_row session_rows[] = {
 	RECORD_ROWS_END,
 };
 
-/* The options that ACQUIRE and EXTEND have in common. core/kept.c has the other options. */
+/* The options that ACQUIRE and EXTEND have in common. core/saved_fields.c has the other options. */
 static const struct record_row options_rows[] = {
 	RECORD_NUMBER(struct lock_options, ttl_ms, "ttl_ms", 0, PROTO_TTL_MAX_MS, 0),
 	RECORD_FLAG(struct lock_options, renew, "renew"),
@@ -147,6 +147,6 @@ const struct record_row call_rows[] = {
 	RECORD_ROWS_END,
 };
 
-const char *const passed_keys[PASSED_MAX] = {
+const char *const passed_keys[PASSED_FDS_MAX] = {
 	"passed0", "passed1", "passed2", "passed3", "passed4", "passed5", "passed6", "passed7",
 };

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef REDMUTEXD_SERVE_PASSED_H
-#define REDMUTEXD_SERVE_PASSED_H
+#ifndef REDMUTEXD_SERVE_FD_PASSING_H
+#define REDMUTEXD_SERVE_FD_PASSING_H
 /*
  * Descriptors that a client has sent with its requests (SCM_RIGHTS). A descriptor belongs to a line
  * that begins among the bytes that were received with it. Descriptors that no line uses are closed.
@@ -11,7 +11,7 @@
 
 struct account;
 
-enum { PASSED_MAX = 8 }; /* descriptors that a session can have; more are closed on arrival */
+enum { PASSED_FDS_MAX = 8 }; /* descriptors that a session can have; more are closed on arrival */
 
 struct passed {
 	struct account *account; /* charged for the descriptors; NULL: each is closed on arrival */
@@ -20,35 +20,35 @@ struct passed {
 	struct {
 		int fd;
 		uint64_t from, end; /* the range of bytes that were received with it */
-	} list[PASSED_MAX];
+	} list[PASSED_FDS_MAX];
 };
 
 /*
- * passed_receive - recvmsg(2), which also takes descriptors
+ * fd_passing_receive - recvmsg(2), which also takes descriptors
  * @had_any: out: a descriptor came, whether it was kept or not. The kernel ends a read after the
  * bytes with a descriptor, so a short read does not mean that the socket is empty.
  *
  * Return: as recv(2).
  */
-ssize_t passed_receive(struct passed *passed, int fd, void *buf, size_t size, int flags,
-		       bool *had_any);
+ssize_t fd_passing_receive(struct passed *passed, int fd, void *buf, size_t size, int flags,
+			   bool *had_any);
 
 /* Return: the descriptor for the line that begins at byte `at`, taken over; -1: none. */
-int passed_take(struct passed *passed, uint64_t at);
+int fd_passing_take(struct passed *passed, uint64_t at);
 /* Closes the unused descriptors that came with the first `before` bytes of the client's input. */
-void passed_drop(struct passed *passed, uint64_t before);
+void fd_passing_drop(struct passed *passed, uint64_t before);
 
 /*
- * passed_end - close a descriptor that a client has sent
+ * fd_passing_end - close a descriptor that a client has sent
  *
  * If it is a socket with SO_LINGER, a plain close(2) could block the daemon for as long as the
  * client likes.
  */
-void passed_end(int fd);
+void fd_passing_end(int fd);
 /* Receives bytes, and closes the descriptors that come with them. Return: as recv(2). */
-ssize_t passed_discard(int fd, void *buf, size_t size);
+ssize_t fd_passing_discard(int fd, void *buf, size_t size);
 /* Closes a client's socket, and all descriptors that were sent through it but not received yet. */
-void passed_close(int fd);
+void fd_passing_close(int fd);
 
 /*
  * descriptors_scarce - is this one of the last descriptors that the process may have?
