@@ -83,7 +83,7 @@ include daemon/store/local.mk
 include daemon/conf/local.mk
 include daemon/journal/local.mk
 include daemon/serve/local.mk
-include daemon/server/local.mk
+include daemon/upgrade/local.mk
 include daemon/local.mk
 include client/local.mk
 include client/python/local.mk

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-# The rooms, each before those that it uses, and what they are made with.
+# The layers in link order, followed by the system libraries that they need.
 core_libs = \
 	daemon/core/libcore.a \
 	daemon/util/libutil.a \
@@ -7,7 +7,7 @@ core_libs = \
 	proto/libproto.a \
 	$(LIBSYSTEMD_LIBS)
 daemon_libs = \
-	daemon/server/libserver.a \
+	daemon/libserver.a \
 	daemon/serve/libserve.a \
 	daemon/journal/libjournal.a \
 	daemon/conf/libconf.a \
@@ -22,14 +22,14 @@ daemon_redmutexd_SOURCES = \
 	daemon/main.c \
 	daemon/unknown_users.c \
 	daemon/unknown_users.h \
-	daemon/user_daemon.c \
-	daemon/user_daemon.h \
-	daemon/user_singleton.c \
-	daemon/user_singleton.h \
-	daemon/user_slots.c \
-	daemon/user_slots.h \
-	daemon/user_state.c \
-	daemon/user_state.h
+	daemon/user/daemon.c \
+	daemon/user/daemon.h \
+	daemon/user/singleton.c \
+	daemon/user/singleton.h \
+	daemon/user/slots.c \
+	daemon/user/slots.h \
+	daemon/user/state.c \
+	daemon/user/state.h
 daemon_redmutexd_CPPFLAGS = $(AM_CPPFLAGS) -DSYSCONFDIR='"$(sysconfdir)"'
 daemon_redmutexd_LDADD = $(daemon_libs)
 

@@ -46,7 +46,7 @@ struct conf_mutex {
 	struct conf_access access;
 	struct conf_group priority_group; /* the group of the key allow_priority */
 	int line;			  /* of the section header */
-	const char *file;		  /* borrowed from the conf; NULL: added by user_slots.c */
+	const char *file;		  /* borrowed from the conf; NULL: added by user/slots.c */
 };
 
 /* A warning about a doubtful value, which is used nevertheless. */

@@ -21,7 +21,7 @@
 #include "proto/name.h"
 
 #include "conf/conf.h"
-#include "store/login.h"
+#include "store/redis/login.h"
 #include "util/alloc.h"
 #include "util/text.h"
 

@@ -5,8 +5,8 @@ core_sources = \
 	daemon/core/acquire.h \
 	daemon/core/adopt.c \
 	daemon/core/adopt.h \
-	daemon/core/presave.c \
-	daemon/core/presave.h \
+	daemon/core/upgrade/presave.c \
+	daemon/core/upgrade/presave.h \
 	daemon/core/backlog.c \
 	daemon/core/backlog.h \
 	daemon/core/claim.c \
@@ -30,8 +30,8 @@ core_sources = \
 	daemon/core/host_queue.h \
 	daemon/core/inspect.c \
 	daemon/core/inspect.h \
-	daemon/core/saved_fields.c \
-	daemon/core/saved_fields.h \
+	daemon/core/upgrade/saved_fields.c \
+	daemon/core/upgrade/saved_fields.h \
 	daemon/core/keys.c \
 	daemon/core/keys.h \
 	daemon/core/lease.h \
@@ -65,11 +65,11 @@ core_sources = \
 	daemon/core/store.h \
 	daemon/core/table.c \
 	daemon/core/table.h \
-	daemon/core/table_presave.c \
-	daemon/core/table_presave.h \
-	daemon/core/table_load.c \
-	daemon/core/table_save.c \
-	daemon/core/table_save.h \
+	daemon/core/upgrade/table_presave.c \
+	daemon/core/upgrade/table_presave.h \
+	daemon/core/upgrade/table_load.c \
+	daemon/core/upgrade/table_save.c \
+	daemon/core/upgrade/table_save.h \
 	daemon/core/task.c \
 	daemon/core/task.h \
 	daemon/core/timer.c \

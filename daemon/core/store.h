@@ -319,7 +319,7 @@ struct store_op {
 	int64_t deadline_us;
 	int64_t submitted_us;
 	void *private;
-	/* Only for stores in Redis. store/link.h describes the members. */
+	/* Only for stores in Redis. store/redis/link.h describes the members. */
 	struct {
 		unsigned char how, listens, n_ahead, counter_ttl;
 		bool again, returned;

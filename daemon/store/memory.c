@@ -9,7 +9,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "core/presave.h"
+#include "core/upgrade/presave.h"
 #include "store/slots.h"
 #include "util/alloc.h"
 #include "util/keyed_hash.h"

@@ -12,11 +12,11 @@
 #include <strings.h>
 
 #include "store/backoff.h"
-#include "store/cluster.h"
+#include "store/cluster/cluster.h"
 #include "store/memory.h"
-#include "store/quorum.h"
-#include "store/redis.h"
-#include "store/tls.h"
+#include "store/quorum/quorum.h"
+#include "store/redis/redis.h"
+#include "store/redis/tls.h"
 #include "store/url.h"
 #include "util/alloc.h"
 #include "util/text.h"

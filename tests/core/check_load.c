@@ -8,8 +8,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "core/saved_fields.h"
 #include "core/task.h"
+#include "core/upgrade/saved_fields.h"
 #include "core_upgrade.h"
 #include "tests/splitmix.h"
 #include "tests/suite.h"

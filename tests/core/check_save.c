@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "core/adopt.h"
-#include "core/table_save.h"
+#include "core/upgrade/table_save.h"
 #include "core_upgrade.h"
 #include "tests/suite.h"
 

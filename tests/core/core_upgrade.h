@@ -5,7 +5,7 @@
  * Upgrades in the simulated time of core_world.h: the table is saved and freed, and a new table
  * loads the records. Clients and requests get new addresses, so tests refer to them by number.
  */
-#include "core/table_presave.h"
+#include "core/upgrade/table_presave.h"
 #include "core_world.h"
 #include "util/record.h"
 

@@ -7,8 +7,8 @@
 #include <hiredis/hiredis.h>
 #include <string.h>
 
-#include "store/script.h"
-#include "store/server_error.h"
+#include "store/redis/script.h"
+#include "store/redis/server_error.h"
 
 static char own[] = "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=";
 

@@ -34,7 +34,7 @@
 #include "proto/line.h"
 #include "proto/reply.h"
 #include "proto/request.h"
-#include "server/server.h"
+#include "server.h"
 #include "store/memory.h"
 #include "util/alloc.h"
 

@@ -12,7 +12,7 @@
 #include <setjmp.h>
 #include <string.h>
 
-#include "core/table_save.h"
+#include "core/upgrade/table_save.h"
 #include "util/alloc.h"
 #include "util/record.h"
 

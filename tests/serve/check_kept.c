@@ -17,13 +17,13 @@
 #include "serve/owner.h"
 #include "serve/session.h"
 #include "serve/state.h"
-#include "server/greeter.h"
-#include "server/handover_state.h"
-#include "server/saved_fields.h"
-#include "server/server.h"
+#include "server.h"
 #include "store/open.h"
 #include "tests/suite.h"
 #include "tests/util/rows.h"
+#include "upgrade/greeter.h"
+#include "upgrade/handover_state.h"
+#include "upgrade/saved_fields.h"
 
 START_TEST(settings_and_statistics_come_back)
 	{

@@ -13,7 +13,7 @@
 
 #include "serve/session.h"
 #include "serve/state.h"
-#include "server/server.h"
+#include "server.h"
 #include "store/open.h"
 #include "tests/harness.h"
 #include "tests/suite.h"

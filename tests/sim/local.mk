@@ -6,14 +6,14 @@ tests_sim_libfaultycore_a_CPPFLAGS = $(AM_CPPFLAGS) -DCORE_MISTAKES
 
 check_PROGRAMS += tests/sim/sim
 tests_sim_sim_SOURCES = \
-	daemon/store/quorum.c \
-	daemon/store/quorum.h \
-	daemon/store/quorum_decide.c \
-	daemon/store/quorum_footprint.c \
-	daemon/store/quorum_private.h \
-	daemon/store/quorum_slots.c \
+	daemon/store/quorum/quorum.c \
+	daemon/store/quorum/quorum.h \
+	daemon/store/quorum/decide.c \
+	daemon/store/quorum/footprint.c \
+	daemon/store/quorum/internal.h \
+	daemon/store/quorum/slots.c \
 	daemon/store/slots.c \
-	daemon/store/quorum_watch.c \
+	daemon/store/quorum/watch.c \
 	tests/sim/client.c \
 	tests/sim/daemon.c \
 	tests/sim/event.c \

@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "store/quorum.h"
+#include "store/quorum/quorum.h"
 #include "util/alloc.h"
 
 #define MS INT64_C(1000)

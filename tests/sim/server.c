@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* A simulated server: its keys, and each verb as the scripts of daemon/store/lua/ do it. */
+/* A simulated server: its keys, and each verb as the scripts of daemon/store/redis/lua/ do it. */
 #include "config.h"
 
 #include "server.h"

@@ -3,7 +3,7 @@
 #define REDMUTEXD_TESTS_SIM_SERVER_H
 /*
  * A command at a simulated server, and its answer. The server does what the scripts of
- * daemon/store/lua/ do.
+ * daemon/store/redis/lua/ do.
  */
 #include "world.h"
 

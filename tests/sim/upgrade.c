@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "core/state.h"
-#include "core/table_presave.h"
+#include "core/upgrade/table_presave.h"
 #include "nodes.h"
 #include "util/alloc.h"
 #include "util/record.h"

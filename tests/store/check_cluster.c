@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "cluster_bench.h"
-#include "store/cluster.h"
+#include "store/cluster/cluster.h"
 #include "tests/suite.h"
 
 static const struct {

@@ -11,7 +11,7 @@
 #include <string.h>
 
 #include "cluster_bench.h"
-#include "store/cluster.h"
+#include "store/cluster/cluster.h"
 #include "tests/suite.h"
 
 /* ------------------------------------------------------------------ moving hash slots */

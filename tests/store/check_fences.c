@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Tests what store/quorum.c says about its fences. Some daemons have a quorum of the same nodes.
- * The nodes are slow, stop, lose answers and data, and their clocks are wrong, all at random from a
- * seed. The daemons do not remember fences, so only the nodes can make them grow.
+ * Tests what store/quorum/quorum.c says about its fences. Some daemons have a quorum of the same
+ * nodes. The nodes are slow, stop, lose answers and data, and their clocks are wrong, all at random
+ * from a seed. The daemons do not remember fences, so only the nodes can make them grow.
  *
  * After each grant, nobody else holds the lock, and the fence is greater than the last one. At the
  * end, no node has a value.
@@ -14,7 +14,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "store/quorum.h"
+#include "store/quorum/quorum.h"
 #include "tests/sim/random.h"
 #include "tests/suite.h"
 #include "util/alloc.h"

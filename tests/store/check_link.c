@@ -8,9 +8,9 @@
 #include <string.h>
 
 #include "fake_redis.h"
-#include "store/log_throttle.h"
-#include "store/script.h"
-#include "store/server_error.h"
+#include "store/redis/log_throttle.h"
+#include "store/redis/script.h"
+#include "store/redis/server_error.h"
 #include "store_bench.h"
 #include "tests/suite.h"
 

@@ -12,7 +12,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "store/counters.h"
+#include "store/redis/counters.h"
 #include "store_bench.h"
 #include "tests/redis_server.h"
 #include "tests/suite.h"

@@ -12,7 +12,7 @@
 #include <string.h>
 
 #include "fake_redis.h"
-#include "store/resolve.h"
+#include "store/redis/resolve.h"
 #include "store_bench.h"
 #include "tests/redis_server.h"
 #include "tests/suite.h"

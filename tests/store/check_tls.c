@@ -12,7 +12,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "store/tls.h"
+#include "store/redis/tls.h"
 #include "store_bench.h"
 #include "tests/redis_server.h"
 #include "tests/suite.h"

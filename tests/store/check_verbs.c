@@ -9,7 +9,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "store/cluster.h"
+#include "store/cluster/cluster.h"
 #include "store_bench.h"
 #include "tests/redis_server.h"
 #include "util/alloc.h"

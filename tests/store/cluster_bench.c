@@ -9,7 +9,7 @@
 #include <string.h>
 #include <sys/mman.h>
 
-#include "store/cluster.h"
+#include "store/cluster/cluster.h"
 
 struct redis_server nodes[N_NODES];
 char node_ids[N_NODES][41];

@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "core/store.h"
-#include "store/quorum.h"
+#include "store/quorum/quorum.h"
 #include "util/alloc.h"
 
 enum { MEMBERS_MAX = 5, TIMEOUT_MS = 1000, TTL_MS = 10000 };

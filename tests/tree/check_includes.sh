@@ -4,44 +4,45 @@
 # Checks which directory includes which, and that each header compiles by itself. Reads the sources in
 # $srcdir, compiles headers with $CC, and looks into the objects that were built in this directory.
 set -euo pipefail
+shopt -s extglob
 export LC_ALL=C
 
 srcdir=${srcdir:-.}
 CC=${CC:-cc}
 CPPFLAGS=${CPPFLAGS:-}
 build=$PWD
-faults=$(mktemp)
-trap 'rm -f "$faults"' EXIT
+errors=$(mktemp)
+trap 'rm -f "$errors"' EXIT
 
-fault()
+error()
 {
-	echo "$*" | tee -a "$faults"
+	echo "$*" | tee -a "$errors"
 }
 
-# find_room FILE: $room is the row of the tables below that rules it
-find_room()
+# find_layer FILE: sets $layer to the row of the tables below that applies to FILE
+find_layer()
 {
 	case $1 in
-	proto/*) room=proto ;;
-	common/*) room=common ;;
-	daemon/util/*) room=util ;;
-	daemon/core/*) room=core ;;
-	daemon/store/*) room=store ;;
-	daemon/conf/*) room=conf ;;
-	daemon/journal/*) room=journal ;;
-	daemon/serve/*) room=serve ;;
-	daemon/server/*) room=server ;;
-	daemon/*) room=main ;;
-	client/redmutex.h) room=public ;;
-	client/redmutex.c | client/cmd*) room='command' ;;
-	client/*) room=library ;;
+	proto/*) layer=proto ;;
+	common/*) layer=common ;;
+	daemon/user/*) layer=main ;;
+	daemon/*/*)
+		layer=${1#daemon/}
+		layer=${layer%%/*}
+		;;
+	daemon/server.[ch]) layer=server ;;
+	daemon/*) layer=main ;;
+	client/redmutex.h | client/lib/redmutex.h) layer=public ;;
+	client/redmutex.c | client/cmd* | client/cli/*) layer='command' ;;
+	client/*) layer=library ;;
 	esac
 }
 
-# own headers that a room may include, as a pattern of what stands between the quotes
+# The project's headers that a layer may include, as patterns for the text between the quotes.
 own_allowed()
 {
 	local stores='store/open.h|store/settings.h|store/env.h'
+	local serve="serve/*|conf/*|core/*|$stores|util/*|common/*|proto/*"
 
 	case $1 in
 	proto) echo 'proto/*|*.def' ;;
@@ -49,51 +50,53 @@ own_allowed()
 	util) echo 'util/*|proto/name.h|proto/span.h' ;;
 	core) echo 'core/*|util/*|proto/name.h|proto/lock_options.h' ;;
 	store) echo 'store/*|core/*|util/*|proto/name.h' ;;
-	conf) echo "conf/*|core/*|$stores|store/url.h|store/login.h|util/*|common/*|proto/*" ;;
+	conf) echo "conf/*|core/*|$stores|store/url.h|store/redis/login.h|util/*|common/*|proto/*" ;;
 	journal) echo "journal/*|core/*|util/*|proto/*" ;;
-	serve) echo "serve/*|conf/*|core/*|$stores|util/*|common/*|proto/*" ;;
-	server) echo "server/*|journal/*|serve/*|conf/*|core/*|$stores|util/*|common/*|proto/*" ;;
-	main) echo "as_service.h|unknown_users.h|user_*.h|server/*|journal/*|serve/*|conf/*|core/*|$stores|util/*|common/*|proto/*" ;;
+	serve) echo "$serve" ;;
+	server) echo "server.h|upgrade/handover.h|journal/*|$serve" ;;
+	upgrade) echo "upgrade/*|server.h|journal/*|$serve" ;;
+	main) echo "+([a-z_]).h|user/*|upgrade/*|journal/*|$serve" ;;
 	public) echo '' ;;
-	command) echo 'redmutex.h|client/redmutex.h|cmd.h|client/cmd*.h|common/*' ;;
-	library) echo 'client/*|redmutex.h|common/*|proto/*' ;;
+	command) echo 'client/redmutex.h|client/lib/redmutex.h|client/cmd*.h|client/cli/*|common/*' ;;
+	library) echo 'client/*|common/*|proto/*' ;;
 	esac
 }
 
-# The files of a room that form a tree, lowest first: each may include and call what stands before
-# it. Those with a + between them are one machine in several files.
+# The files of a layer, lowest first: each may include and call the files before it. Files joined
+# by + are parts of one state machine.
 order_of()
 {
 	case $1 in
 	core)
-		# plain data with functions of its own, and the contract with stores
+		# plain data with its functions, and the contract with stores
 		echo clock mistake token timer lease claim fairness stagger keys store command holder
-		echo ledger backlog presave section sections lock_request view stats env released
-		# what is known of mutexes
+		echo ledger backlog upgrade/presave section sections lock_request view stats env released
+		# the state of mutexes
 		echo state
-		# who waits, and what runs beside the slots
+		# waiters, and commands that run beside the slots
 		echo order placeholder queue task cleanup host_queue
 		# a claim of this daemon, and the command that changes it
 		echo slot
-		# who has it, and what follows a holder
+		# its holder, and the next one
 		echo grant
-		# what clients ask for
+		# requests of clients
 		echo renew acquire inspect
 		# one mutex
 		echo mutex
-		# all of them, and what outlives the process
-		echo table adopt saved_fields table_save table_presave table_load
+		# all mutexes, and the state that outlives the process
+		echo table adopt
+		echo upgrade/{saved_fields,table_save,table_presave,table_load}
 		;;
 	store)
-		echo env backoff counters settings server_error resp slots url
-		# one connection, and what is said on it
-		echo log_throttle tls resolve login conn script script_reply handshake
-		echo link+link_private+link_command
-		# one server, and where it is
-		echo watch sentinel redis
-		# stores made of others
-		echo cluster+cluster_private+cluster_redirect+cluster_map
-		echo quorum+quorum_private+quorum_footprint+quorum_slots+quorum_decide+quorum_watch
+		echo env backoff redis/counters settings redis/{server_error,resp} slots url
+		# one connection and its commands
+		echo redis/{log_throttle,tls,resolve,login,conn,script,script_reply,handshake}
+		echo redis/link+redis/link_private+redis/link_command
+		# one server, and how to find it
+		echo redis/{watch,sentinel,redis}
+		# stores made of other stores
+		echo cluster/cluster+cluster/internal+cluster/redirect+cluster/map
+		echo quorum/quorum+quorum/internal+quorum/footprint+quorum/slots+quorum/decide+quorum/watch
 		# from a url to a store
 		echo memory open
 		;;
@@ -102,32 +105,33 @@ order_of()
 		;;
 	serve)
 		echo buffer socket_path peer account fd_passing
-		# what is known of clients and their requests
+		# the state of clients and their requests
 		echo env state server_sections scheduler owner call
-		# what clients are told
+		# replies
 		echo session_output describe gauges stats metrics list answer
-		# what they want, and their end
+		# requests and connections
 		echo session_end command session listener
 		;;
-	server)
-		echo greeter sweeper saved_fields handover_state handover_save handover_load handover+server
+	upgrade)
+		echo greeter sweeper saved_fields handover_state handover_save handover_load handover
 		;;
 	esac
 }
+ordered_layers='core store journal serve upgrade'
 
-# by room and file, without the ending: where it stands in the order of its room
+# The position of each file in the order of its layer, by path without the suffix.
 declare -A rank
-for room in core store journal serve server; do
+for layer in $ordered_layers; do
 	n=0
-	for rung in $(order_of "$room"); do
+	for rung in $(order_of "$layer"); do
 		n=$((n + 1))
 		for name in ${rung//+/ }; do
-			rank[$room/$name]=$n
+			rank[$layer/$name]=$n
 		done
 	done
 done
 
-# system headers that a room must not include
+# system headers that a layer must not include
 system_forbidden()
 {
 	local world='event.h|event2/*|hiredis/*|ini.h|systemd/*'
@@ -139,7 +143,7 @@ system_forbidden()
 	store) echo "ini.h|systemd/*" ;;
 	conf) echo "event.h|event2/*|hiredis/*|systemd/*|$sockets" ;;
 	journal) echo "$world|$sockets" ;;
-	serve | server) echo "hiredis/*|ini.h" ;;
+	serve | server | upgrade) echo "hiredis/*|ini.h" ;;
 	main) echo "hiredis/*|ini.h" ;;
 	public) echo "$world|$sockets" ;;
 	command | library) echo "$world|uthash.h" ;;
@@ -173,46 +177,42 @@ sources()
 }
 
 declare -A own system
-for room in proto common util core store conf journal serve server main public command library; do
-	own[$room]=$(own_allowed "$room")
-	system[$room]=$(system_forbidden "$room")
+for layer in proto common util core store conf journal serve server upgrade main public command library; do
+	own[$layer]=$(own_allowed "$layer")
+	system[$layer]=$(system_forbidden "$layer")
 done
 
 mapfile -t files < <(sources)
 n=0
 for file in "${files[@]}"; do
-	find_room "$file"
+	find_layer "$file"
 	self=${file#daemon/}
 	n=$((n + 1))
-	case $room in
-	core | store | journal | serve | server)
-		[ -n "${rank[${self%.[ch]}]:-}" ] ||
-			fault "$file: has no place in the order of files of $room"
-		;;
-	esac
+	[[ " $ordered_layers " != *" $layer "* || -n ${rank[${self%.[ch]}]:-} ]] ||
+		error "$file: missing from the order of files in $layer"
 done
 # One grep(1) for all of them, since thousands of processes took half a minute.
 while IFS=: read -r file line what; do
-	find_room "$file"
+	find_layer "$file"
 	self=${file#daemon/}
 	mine=${rank[${self%.[ch]}]:-}
 	name=${what:1:-1}
 	case $what in
 	'"config.h"') ;;
-	'"'*) matches "$name" "${own[$room]}" || fault "$file:$line: $room must not know $what" ;;
-	'<'*) ! matches "$name" "${system[$room]}" || fault "$file:$line: $room must not know $what" ;;
+	'"'*) matches "$name" "${own[$layer]}" || error "$file:$line: $layer must not include $what" ;;
+	'<'*) ! matches "$name" "${system[$layer]}" || error "$file:$line: $layer must not include $what" ;;
 	esac
-	[[ -n $mine && $what == "\"$room/"*.h\" ]] || continue
+	[[ -n $mine && $what == "\"$layer/"*.h\" ]] || continue
 	[ "${rank[${name%.h}]:-0}" -le "$mine" ] ||
-		fault "$file:$line: must not know daemon/$name, which stands above it"
+		error "$file:$line: must not include daemon/$name, which comes after it"
 done < <(cd "$srcdir" && grep -nE '^[[:blank:]]*#[[:blank:]]*include' "${files[@]}" |
 	sed -E 's/^([^:]*:[0-9]*:)[^"<]*(["<][^">]*[">]).*/\1\2/')
-echo "$n files looked at for what they include"
+echo "$n files checked for their includes"
 
 # Headers are compiled twice in one file each, which proves the guard too.
 n=0
 alone=$(mktemp -d)
-trap 'rm -rf "$faults" "$alone"' EXIT
+trap 'rm -rf "$errors" "$alone"' EXIT
 for file in "${files[@]}"; do
 	[[ $file == *.h ]] || continue
 	n=$((n + 1))
@@ -220,32 +220,32 @@ for file in "${files[@]}"; do
 done
 # shellcheck disable=SC2086 # these are lists
 $CC $CPPFLAGS -std=gnu11 -D_GNU_SOURCE -Wall -Wextra -Werror -I"$build" -I"$srcdir" \
-	-I"$srcdir/daemon" -fsyntax-only "$alone"/*.c || fault "a header does not compile by itself"
+	-I"$srcdir/daemon" -fsyntax-only "$alone"/*.c || error "a header does not compile by itself"
 echo "$n headers compiled by themselves"
 
 # What was built shows what no include does: a declaration of one's own, or a libc call.
 forbidden='socket|connect|bind|listen|accept4?|send(to|msg)?|recv(from|msg)?|poll|epoll_.*|select'
 forbidden+='|event_.*|evbuffer_.*|bufferevent_.*|redis.*|sd_.*'
 forbidden+='|time|gettimeofday|clock_gettime|getrandom|random|rand'
-for room in proto daemon/core; do
+for layer in proto daemon/core; do
 	extra=
-	[ "$room" = proto ] && extra='|malloc|calloc|realloc|reallocarray|strn?dup|v?asprintf|open|read|write'
-	objects=$(find "$room" -name '*.o')
+	[ "$layer" = proto ] && extra='|malloc|calloc|realloc|reallocarray|strn?dup|v?asprintf|open|read|write'
+	objects=$(find "$layer" -name '*.o')
 	if [ -z "$objects" ]; then
-		fault "$room: there are no objects in $build"
+		error "$layer: there are no objects in $build"
 		continue
 	fi
 	# shellcheck disable=SC2086 # it is a list
 	hits=$(nm -uA $objects | sed -nE "s/^([^:]*):.* U ($forbidden$extra)(@.*)?$/\1: must not call \2/p")
-	[ -z "$hits" ] || fault "$hits"
-	echo "$room: $(echo "$objects" | wc -w) objects looked at for what they call"
+	[ -z "$hits" ] || error "$hits"
+	echo "$layer: $(echo "$objects" | wc -w) objects checked for forbidden calls"
 done
 
 # Nor does an include show who calls whom where a header has the insides of several files.
-for room in core store journal serve server; do
-	objects=$(find "daemon/$room" -name '*.o' ! -name 'tests_*')
+for layer in $ordered_layers; do
+	objects=$(find "daemon/$layer" -name '*.o' ! -name 'tests_*')
 	# shellcheck disable=SC2086 # it is a list
-	hits=$(nm -A $objects | awk -v order="$(order_of "$room" | tr '\n' ' ')" -v room="$room" '
+	hits=$(nm -A $objects | awk -v order="$(order_of "$layer" | tr '\n' ' ')" -v layer="$layer" '
 		BEGIN {
 			n = split(order, rungs, " ")
 			for (i = 1; i <= n; i++) {
@@ -256,7 +256,7 @@ for room in core store journal serve server; do
 		}
 		{
 			file = $1
-			sub(/^.*\//, "", file)
+			sub("^daemon/" layer "/", "", file)
 			sub(/\.o:.*$/, "", file)
 			if ($(NF - 1) ~ /^[TDRB]$/)
 				home[$NF] = file
@@ -268,12 +268,12 @@ for room in core store journal serve server; do
 				split(call, part, " ")
 				other = home[part[2]]
 				if (rank[part[1]] && rank[other] > rank[part[1]])
-					print "daemon/" room "/" part[1] ".c: must not call " part[2] \
-						"(), which stands above it in " other ".c"
+					print "daemon/" layer "/" part[1] ".c: must not call " part[2] \
+						"(), which comes after it in " other ".c"
 			}
 		}')
-	[ -z "$hits" ] || fault "$hits"
-	echo "$room: $(echo "$objects" | wc -w) objects looked at for whom they call"
+	[ -z "$hits" ] || error "$hits"
+	echo "$layer: $(echo "$objects" | wc -w) objects checked for the order of calls"
 done
 
-[ ! -s "$faults" ]
+[ ! -s "$errors" ]

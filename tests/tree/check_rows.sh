@@ -44,7 +44,7 @@ rows+=$'\n'$(awk '
 			for (i = 1; i <= n; i++)
 				print struct, names[i]
 		}
-	}' daemon/*/saved_fields.c)
+	}' daemon/{,core/}upgrade/saved_fields.c)
 n=0
 while read -r struct; do
 	n=$((n + 1))
@@ -72,7 +72,7 @@ while read -r member; do
 		grep -qE "^\s+\.$member = |entry->lock\.$member\b|entry->$member\b" daemon/journal/journal_cell.c && continue
 	echo "struct lock: $member survives an upgrade, but not a crash: see daemon/journal/journal_cell.c"
 	exit 1
-done < <(grep -oE '[A-Z_]+\(struct lock, [a-z_]+' daemon/core/saved_fields.c | sed 's/.* //')
+done < <(grep -oE '[A-Z_]+\(struct lock, [a-z_]+' daemon/core/upgrade/saved_fields.c | sed 's/.* //')
 echo "$n members of a lock are in the state file"
 [ "$n" -ge 10 ]
 
@@ -94,8 +94,8 @@ options=$(awk '
 n=0
 for option in $options; do
 	n=$((n + 1))
-	grep -qE "[A-Z_]+\(struct lock_request, $option," daemon/*/saved_fields.c ||
-		grep -qE "request(->|\.)$option = " daemon/core/table_load.c daemon/server/handover_load.c && continue
+	grep -qE "[A-Z_]+\(struct lock_request, $option," daemon/{,core/}upgrade/saved_fields.c ||
+		grep -qE "request(->|\.)$option = " daemon/core/upgrade/table_load.c daemon/upgrade/handover_load.c && continue
 	echo "struct lock_request: an ACQUIRE that waits would lose $option by an upgrade"
 	exit 1
 done

@@ -1,0 +1,244 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * The members that survive an upgrade, and their names in the records. A comment with "No row:"
+ * lists members without a row, and says why they have none.
+ */
+#include "config.h"
+
+#include "core/upgrade/saved_fields.h"
+
+#include "core/placeholder.h"
+#include "core/task.h"
+
+#define TIME(type, member, key) RECORD_NUMBER(type, member, key, 0, TIME_MAX, 0)
+#define MOMENT(type, member, key) RECORD_MOMENT(type, member, key, TIME_MAX)
+#define TTL(type, member, key) RECORD_NUMBER(type, member, key, 0, TTL_MAX_MS, 0)
+#define COUNT(type, member, key) RECORD_NUMBER(type, member, key, 0, UINT32_MAX, 0)
+#define TOTAL(type, member, key) RECORD_NUMBER(type, member, key, 0, INT64_MAX, 0)
+
+static const struct record_row lease_rows[] = {
+	RECORD_NUMBER(struct lease, ttl_us, "lease_ttl_us", 0, TTL_MAX_MS *MS_US, 0),
+	TIME(struct lease, from_us, "lease_from_us"),
+	TIME(struct lease, end_us, "lease_end_us"),
+	TIME(struct lease, by_us, "lease_by_us"),
+	RECORD_ROWS_END,
+};
+
+const struct record_row claim_rows[] = {
+	RECORD_TEXT(struct claim, value, "value"),
+	COUNT(struct claim, journal_cell, "value_slot"),
+	RECORD_NUMBER(struct claim, slot_no, "slot", 0, STORE_SLOTS_MAX, 0),
+	RECORD_FLAG(struct claim, shared, "shared"),
+	/*
+	 * No row: internal. table_save.c writes this member as "own": 1 is false, 2 is true. A
+	 * record without "own" is from release 0.1.0.
+	 */
+	RECORD_PART(struct claim, lease, lease_rows),
+	TTL(struct claim, ttl_ms, "ttl_ms"),
+	RECORD_NUMBER(struct claim, fence, "fence", 0, STORE_FENCE_LIMIT, 0),
+	RECORD_NUMBER(struct claim, passes_in_lease, "passes_in_lease", 0, FENCE_STEP - 1, 0),
+	TIME(struct claim, confirmed_us, "confirmed_us"),
+	TIME(struct claim, hold_until_us, "hold_until_us"),
+	RECORD_FLAG(struct claim, unsettled, "doubtful"),
+	TIME(struct claim, unsettled_since_us, "doubtful_us"),
+	RECORD_FLAG(struct claim, prolonged, "prolonged"),
+	TTL(struct claim, late_ttl_ms, "stray_ttl_ms"),
+	TIME(struct claim, late_since_us, "stray_us"),
+	RECORD_ROWS_END,
+};
+
+static const struct record_row credentials_rows[] = {
+	RECORD_NUMBER(struct credentials, pid, "pid", 0, INT32_MAX, 0),
+	RECORD_NUMBER(struct credentials, uid, "uid", 0, UINT32_MAX, 0),
+	RECORD_ROWS_END,
+};
+
+const struct record_row lock_rows[] = {
+	RECORD_TEXT(struct lock, string, "string"),
+	TOTAL(struct lock, fence, "fence"),
+	RECORD_PART(struct lock, lease, lease_rows),
+	RECORD_FLAG(struct lock, renew, "renew"),
+	RECORD_FLAG(struct lock, expiring_sent, "expiring_told"),
+	TIME(struct lock, granted_us, "granted_us"),
+	RECORD_PART(struct lock, credentials, credentials_rows),
+	RECORD_STRING(struct lock, note, "note"),
+	TIME(struct lock, hold_until_us, "hold_until_us"),
+	COUNT(struct lock, journal_cell, "slot"),
+	/* No row: owner, acquirer. save_locks() writes the numbers of these holders. */
+	/*
+	 * No row: mutex, slot, slot_no, shared, unreported, dead, timer, index, slot_entry,
+	 * owned_entry, acquired_entry. slot_add_lock() sets these members. When a table is saved,
+	 * no lock is unreported or dead.
+	 */
+	RECORD_ROWS_END,
+};
+
+const struct record_row slot_rows[] = {
+	RECORD_TEXT(struct slot, next, "next"),
+	COUNT(struct slot, next_journal_cell, "next_slot"),
+	RECORD_FLAG(struct slot, next_internal, "next_own"),
+	RECORD_FLAG(struct slot, writer_elsewhere, "closed"),
+	TIME(struct slot, blocked_us, "blocked_us"),
+	MOMENT(struct slot, renewal_retry_us, "upkeep_retry_us"),
+	RECORD_NUMBER(struct slot, renewal_backoff_us, "upkeep_backoff_us", 0, SECOND_US, 0),
+	/*
+	 * No row: state, claim, main, announce, release_request, choice, requester. These
+	 * members depend on the open command, to which the new process gets no answer. So
+	 * table_save.c writes them as if the answer had been lost.
+	 */
+	/*
+	 * No row: renewal, extension, extend_next. The requests that wait for these commands
+	 * have records of their own, and are started again.
+	 */
+	/*
+	 * No row: check_soon, admitted, writer_announced. The new process compares all locks
+	 * with the store soon, so it does not need these members.
+	 */
+	/* No row: unwanted. A claim with this flag is being released already. */
+	/*
+	 * No row: linger_us, last_holder, is_charged, reacquired_soon. They belong to lingering
+	 * claims. The new process releases these, since it may have missed messages of other hosts.
+	 */
+	/*
+	 * No row: mutex, entry, key_set, locks, n_locks, n_renewed, n_dead, needed_until_us,
+	 * min_ttl_us, max_ttl_us, timer. They are set while the mutex and its locks are loaded.
+	 */
+	RECORD_ROWS_END,
+};
+
+/* Only cleanups are saved. Other tasks are started anew by their requests. */
+const struct record_row task_rows[] = {
+	MOMENT(struct task, until_us, "until_us"),
+	TIME(struct task, unsettled_until_us, "doubt_us"),
+	RECORD_FLAG(struct task, foreign, "foreign"),
+	RECORD_FLAG(struct task, inherited, "inherited"),
+	RECORD_FLAG(struct task, answered, "answered"),
+	TIME(struct task, hold_until_us, "hold_until_us"),
+	COUNT(struct task, journal_cell, "slot"),
+	/* No row: kind, key_set, command, op, requests, timer. save_cleanup() writes them. */
+	/* No row: mutex, is_hashed, hh, entry. cleanup_start() sets these members. */
+	/* No row: is_outdated. The new process sends the open command again anyway. */
+	/* No row: retry_until_us, n_turns. Cleanups do not use these members. */
+	RECORD_ROWS_END,
+};
+
+static const struct record_row options_rows[] = {
+	TOTAL(struct lock_options, newest, "newest"),
+	RECORD_NUMBER(struct lock_options, priority, "priority", 0, LOCK_PRIORITY_MAX, 0),
+	RECORD_NUMBER(struct lock_options, keep_ms, "keep_ms", 0, LOCK_KEEP_MAX_MS, 0),
+	TOTAL(struct lock_options, ticket, "ticket"),
+	/* No row: shared, hold_ms. table_save.c writes them: an unset hold_ms is not 0. */
+	/* No row: ttl_ms, renew. They are in the record of the client's call. */
+	RECORD_ROWS_END,
+};
+
+/* For an ACQUIRE that waits. */
+const struct record_row waiter_rows[] = {
+	MOMENT(struct lock_request, wait_us, "wait_us"),
+	RECORD_PART(struct lock_request, options, options_rows),
+	RECORD_FLAG(struct lock_request, may_overtake, "may_overtake"),
+	RECORD_FLAG(struct lock_request, is_pinned, "pinned"),
+	TIME(struct lock_request, queued_us, "queued_us"),
+	RECORD_ROWS_END,
+};
+
+const struct record_row placeholder_rows[] = {
+	RECORD_PART(struct placeholder, request, waiter_rows),
+	RECORD_TEXT(struct placeholder, string, "string"),
+	TIME(struct placeholder, until_us, "until_us"),
+	/* No row: timer, entry. placeholder_restore() sets these members. */
+	RECORD_ROWS_END,
+};
+
+static const struct record_row queue_rows[] = {
+	COUNT(struct queue, round, "round"),
+	COUNT(struct queue, answered_round, "answered_round"),
+	COUNT(struct queue, denied_round, "told_round"),
+	COUNT(struct queue, denied_shared_round, "told_shared_round"),
+	TIME(struct queue, served_queued_us, "served_queued_us"),
+	/*
+	 * No row: n_contested. Instead, the record of each waiter says whether there was a
+	 * contested answer since the waiter arrived.
+	 */
+	/*
+	 * No row: requests, tries, n, n_tries, alone, last_position, is_reordered. The queue is
+	 * filled again from the records of its requests.
+	 */
+	/* No row: users, placeholders, passed, n_passed. save_order() writes their records. */
+	RECORD_ROWS_END,
+};
+
+static const struct record_row fairness_rows[] = {
+	TIME(struct fairness, contender_us, "contender_us"),
+	COUNT(struct fairness, passes_in_row, "passes_in_row"),
+	TIME(struct fairness, busy_us, "busy_us"),
+	RECORD_NUMBER(struct fairness, pause_after_us, "pause_after_us", 0, 10 * SECOND_US, 0),
+	RECORD_FLAG(struct fairness, pausing, "pausing"),
+	TIME(struct fairness, yield_until_us, "stay_out_us"),
+	TIME(struct fairness, yielded_us, "stayed_out_us"),
+	/* No row: queued_us. The new process asks the store when it has subscribed. */
+	RECORD_ROWS_END,
+};
+
+static const struct record_row wait_rows[] = {
+	RECORD_FLAG(struct wait_state, retry_at_once, "again"),
+	MOMENT(struct wait_state, look_us, "look_us"),
+	TIME(struct wait_state, retry_until_us, "retry_until_us"),
+	RECORD_NUMBER(struct wait_state, n_contested, "n_contested", 0, UINT16_MAX, 0),
+	TIME(struct wait_state, cooldown_until_us, "rest_until_us"),
+	TIME(struct wait_state, cooldown_ended_us, "rested_us"),
+	/* No row: state, attempt. They follow from the states of the mutex and its slots. */
+	/* No row: backoff_us. The new process starts with the shortest pause. */
+	RECORD_ROWS_END,
+};
+
+static const struct record_row failure_rows[] = {
+	RECORD_FLAG(struct failure, any, "trouble"),
+	RECORD_FLAG(struct failure, lasting, "trouble_lasting"),
+	RECORD_STRING(struct failure, text, "trouble_text"),
+	RECORD_ROWS_END,
+};
+
+const struct record_row pending_rows[] = {
+	RECORD_PART(struct pending, queue, queue_rows),
+	RECORD_PART(struct pending, wait, wait_rows),
+	RECORD_PART(struct pending, failure, failure_rows),
+	/* No row: tasks, renewals, onlookers. Cleanups and requests have their own records. */
+	/* No row: guard. The first host of the queue also checks the key when a turn ends. */
+	/* No row: strings, n_tasks. They are set while the tasks are loaded. */
+	/* No row: inspection, onlooking, onlook_us, n_onlookers. Set when requests start. */
+	RECORD_ROWS_END,
+};
+
+const struct record_row mutex_rows[] = {
+	RECORD_NUMBER(struct mutex, fence_seen, "fence_seen", 0, STORE_FENCE_LIMIT, 0),
+	RECORD_PART(struct mutex, fairness, fairness_rows),
+	/*
+	 * No row: name, section, key_set, next_key_set, leaving. save_mutex() writes the name
+	 * and the present keys. The others follow from the configuration.
+	 */
+	/* No row: first_slot, slots, pending. These structs have rows of their own. */
+	/* No row: presave_list, presave_no, presave_entry. They are only used to write records. */
+	/* No row: n_used_slots, n_locks, shared_locks. Loading the slots sets them. */
+	/*
+	 * No row: table, is_idle, hh, entry, idle_entry, cursors, subscription, fence_origin,
+	 * configured, timer. The new process sets these members anew.
+	 */
+	RECORD_ROWS_END,
+};
+
+const struct record_row table_stats_rows[] = {
+	TOTAL(struct table_stats, grants, "grants"),
+	TOTAL(struct table_stats, passes, "passes"),
+	TOTAL(struct table_stats, releases, "releases"),
+	TOTAL(struct table_stats, renewals, "renewals"),
+	TOTAL(struct table_stats, checks, "checks"),
+	TOTAL(struct table_stats, settled, "settled"),
+	TOTAL(struct table_stats, wait_us_sum, "wait_us_sum"),
+	TOTAL(struct table_stats, hold_us_sum, "hold_us_sum"),
+	RECORD_NUMBERS(struct table_stats, refused, "refused"),
+	RECORD_NUMBERS(struct table_stats, lost, "lost"),
+	RECORD_NUMBERS(struct table_stats, wait_buckets, "wait_buckets"),
+	RECORD_NUMBERS(struct table_stats, hold_buckets, "hold_buckets"),
+	RECORD_ROWS_END,
+};

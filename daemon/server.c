@@ -1,0 +1,539 @@
+/* SPDX-License-Identifier: MIT */
+/* The event loop, and what the server does in each turn (iteration) of it. */
+#include "config.h"
+
+#include "server.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/timerfd.h>
+#include <unistd.h>
+
+#include "common/user_socket.h"
+#include "journal/journal.h"
+#include "serve/answer.h"
+#include "serve/command.h"
+#include "serve/gauges.h"
+#include "serve/listener.h"
+#include "serve/metrics.h"
+#include "serve/owner.h"
+#include "serve/scheduler.h"
+#include "serve/server_sections.h"
+#include "serve/session.h"
+#include "serve/session_end.h"
+#include "serve/state.h"
+#include "upgrade/handover.h"
+#include "util/alloc.h"
+#include "util/histogram.h"
+#include "util/log.h"
+
+/*
+ * After SIGTERM, clients have GRACE_US to release their locks, and the event loop ends after
+ * STOP_US at the latest. The daemon promises to end within two seconds. The rest of that time is
+ * for the exit of the process, which takes longer on a busy machine.
+ */
+#define GRACE_US SECOND_US
+#define STOP_US (1600 * MS_US)
+
+/* ------------------------------------------------------------------ time */
+
+/* When the event loop has to wake up, even without an event; CLOCK_NEVER: not at all. */
+static int64_t next_due_us(struct server *server)
+{
+	int64_t due_us = table_next_us(server->table);
+
+	if (server->phase != SERVER_RUNNING)
+		due_us = min_us(due_us, server->phase_end_us);
+	if (server->handover)
+		due_us = min_us(due_us, handover_due_us(server));
+	if (!server->draining)
+		due_us = min_us(due_us, gauges_due_us(server));
+	return due_us;
+}
+
+/*
+ * Sets the timerfd to next_due_us(). The daemon uses a timerfd since libevent's own timers stop
+ * while the machine is suspended. A timerfd that is set to an earlier time is left alone: one
+ * needless wakeup costs less than a system call for each lock. Return: true: the loop must not
+ * sleep, since the time has come already or the timer can't be set.
+ */
+static bool timer_arm(struct server *server)
+{
+	int64_t due_us = next_due_us(server), left_us;
+	struct itimerspec when = {0};
+
+	if (due_us >= server->timer_due_us) /* also if it is CLOCK_NEVER */
+		return false;
+	left_us = due_us - server_now_us(server);
+	if (left_us <= 0)
+		return true;
+	when.it_value.tv_sec = left_us / SECOND_US;
+	when.it_value.tv_nsec = left_us % SECOND_US * 1000;
+	if (timerfd_settime(server->timer_fd, 0, &when, NULL) < 0) {
+		log_error("can't set a timer: %s", strerror(errno));
+		return true;
+	}
+	server->timer_due_us = due_us;
+	return false;
+}
+
+static void timer_cb(evutil_socket_t fd, short what, void *arg)
+{
+	struct server *server = arg;
+	uint64_t n;
+
+	(void)what;
+	server_tick(server);
+	if (read(fd, &n, sizeof(n)) == sizeof(n))
+		server->timer_due_us = CLOCK_NEVER;
+}
+
+static void timer_open(struct server *server)
+{
+	server->timer_fd = timerfd_create(CLOCK_BOOTTIME, TFD_NONBLOCK | TFD_CLOEXEC);
+	if (server->timer_fd < 0) {
+		log_error("can't have a timer: %s", strerror(errno));
+		abort();
+	}
+	server->timer_due_us = CLOCK_NEVER;
+	event_assign(&server->timer_event, server->base, server->timer_fd, EV_READ | EV_PERSIST,
+		     timer_cb, server);
+	event_add(&server->timer_event, NULL);
+}
+
+/* ------------------------------------------------------------------ stopping */
+
+/* @owns: true: does any client own a lock? false: does any client wait for an answer? */
+static bool any_session(const struct server *server, bool owns)
+{
+	const struct session *session;
+
+	TAILQ_FOREACH (session, &server->sessions, entry) {
+		if (owns ? session->holder.n_owned > 0 : session->n_open > 0)
+			return true;
+	}
+	return false;
+}
+
+/* Enters the next phase of the daemon's stop, if that is due. Return: whether the phase changed */
+static bool stop_step(struct server *server)
+{
+	const bool over =
+		server->phase != SERVER_RUNNING && server_now_us(server) >= server->phase_end_us;
+
+	if (server->phase == SERVER_GRACE && (over || !any_session(server, true))) {
+		table_stop_release(server->table);
+		server->phase = SERVER_RELEASING;
+		server->phase_end_us += STOP_US - GRACE_US;
+		return true;
+	}
+	if (server->phase == SERVER_RELEASING &&
+	    (over || (table_stopped(server->table) && !any_session(server, false)))) {
+		if (!table_stopped(server->table))
+			log_warning("stopping before every store was told: what is left there is "
+				    "removed at the next start, or expires");
+		table_abandon(server->table);
+		server->phase = SERVER_STOPPED;
+		return true;
+	}
+	return false;
+}
+
+void server_stop(struct server *server)
+{
+	if (server->phase != SERVER_RUNNING)
+		return;
+	log_info("stopping");
+	handover_cancel(server);
+	listener_close(server->listener);
+	server->listener = NULL;
+	table_stop(server->table);
+	server->phase = SERVER_GRACE;
+	server->phase_end_us = server_now_us(server) + GRACE_US;
+}
+
+/* ------------------------------------------------------------------ draining */
+
+void server_drain(struct server *server, bool drain)
+{
+	struct session *session;
+
+	server->draining = drain;
+	if (drain)
+		return;
+	TAILQ_FOREACH (session, &server->sessions, entry)
+		session_resume(session);
+}
+
+/* ------------------------------------------------------------------ the turn */
+
+static void tick_cb(void *arg)
+{
+	server_tick(arg);
+}
+
+/* Delivers answers, carries out requests and sends commands. Return: whether there was any work. */
+static bool work_round(struct server *server)
+{
+	bool worked = table_deliver(server->table);
+	struct server_store *store;
+	struct session *session;
+
+	while (!server->draining && (session = scheduler_next(server))) {
+		session_serve(session);
+		worked = true;
+	}
+	LIST_FOREACH (store, &server->stores, entry) {
+		if (store->next)
+			server_try_login(store);
+		worked |= store_flush(store->store);
+	}
+	return worked;
+}
+
+/* Writes to clients, and closes connections that have ended. */
+static void settle_sessions(struct server *server)
+{
+	struct session *session;
+
+	while ((session = TAILQ_FIRST(&server->dirty))) {
+		TAILQ_REMOVE(&server->dirty, session, dirty_entry);
+		session->dirty = false;
+		session_settle(session);
+	}
+}
+
+static void reap(struct server *server)
+{
+	struct session *session, *next;
+
+	for (session = TAILQ_FIRST(&server->dead); session; session = next) {
+		next = TAILQ_NEXT(session, entry);
+		session_reap(session);
+	}
+	if (server->has_room && server->listener)
+		listener_resume(server->listener);
+	server->has_room = false;
+	owner_reap(server);
+	server_reap_stores(server);
+}
+
+/*
+ * Notes whether many clients have sent requests in this turn, and whether a store got commands.
+ * session_peek() chooses by that how it reads requests.
+ */
+static void note_tick(struct server *server)
+{
+	const struct server_store *store;
+	uint64_t n_written = 0;
+
+	LIST_FOREACH (store, &server->stores, entry)
+		n_written += store->store->stats.commands;
+	if (server->n_heard > 0) {
+		server->crowded = server->n_heard >= SERVER_CROWD;
+		if (n_written != server->n_written)
+			server->n_asking = SERVER_ASKING_TICKS;
+		else if (server->n_asking > 0)
+			server->n_asking--;
+	}
+	server->n_written = n_written;
+	server->n_heard = 0;
+}
+
+/*
+ * Does the work that this turn's events have caused, for about SCHEDULER_ROUNDS_US at most.
+ * Return: true: work is left, so the loop must not sleep
+ */
+static bool end_tick(struct server *server)
+{
+	const int64_t end_us = server_now_us(server) + SCHEDULER_ROUNDS_US;
+	bool has_more;
+
+	server_tick(server);
+	do {
+		do {
+			while ((has_more = work_round(server)) &&
+			       (server->phase == SERVER_STOPPED || server_now_us(server) < end_us))
+				;
+		} while (stop_step(server));
+		note_tick(server);
+		settle_sessions(server);
+	} while (!has_more && !server->draining && scheduler_continue(server));
+	reap(server);
+
+	server->stats.turns++;
+	server->worked_us = server->timed_us = 0;
+	has_more |= sessions_watch_some(server) || table_continue(server->table);
+	if (server->handover && handover_step(server, has_more))
+		return true;
+	if (!server->draining)
+		has_more |= gauges_continue(server);
+	return timer_arm(server) || has_more || (!server->draining && !TAILQ_EMPTY(&server->turns));
+}
+
+/* Polls for busy_poll_us before the loop sleeps. Return: whether there was an event. */
+static bool poll_busily(struct server *server)
+{
+	const int64_t until_us = server_now_us(server) + server->conf->busy_poll_us;
+	const uint64_t before = server->n_entries;
+
+	do {
+		event_base_loop(server->base, EVLOOP_ONCE | EVLOOP_NONBLOCK);
+		if (server->n_entries != before)
+			return true;
+	} while (server_now_us(server) < until_us);
+	return false;
+}
+
+/* Records how long the turn took. @busy: the next turn begins at once, without an event */
+static void measure_tick(struct server *server, bool busy)
+{
+	int64_t now_us;
+
+	if (server->tick_from_us == 0 && !busy)
+		return;
+	now_us = server_now_us(server);
+	if (server->tick_from_us != 0)
+		HISTOGRAM_COUNT(server->stats.tick_buckets, server->stats.tick_us_sum,
+				now_us - server->tick_from_us);
+	server->tick_from_us = busy ? now_us : 0;
+}
+
+void server_run(struct server *server)
+{
+	if (!server->metrics)
+		server->metrics = metrics_open(server, NULL, -1);
+	for (;;) {
+		bool busy = end_tick(server);
+
+		measure_tick(server, busy);
+		if (server->phase == SERVER_STOPPED)
+			return;
+		if (!busy && server->conf->busy_poll_us > 0 && poll_busily(server))
+			continue;
+		event_base_loop(server->base, EVLOOP_ONCE | (busy ? EVLOOP_NONBLOCK : 0));
+	}
+}
+
+bool server_is_used(struct server *server)
+{
+	struct table_cursor cursor;
+	struct mutex *mutex;
+	bool is_used = server->n_sessions > 0;
+
+	table_cursor_open(server->table, &cursor);
+	while (!is_used && (mutex = table_cursor_next(&cursor)))
+		is_used = mutex_state(mutex) != MUTEX_FREE || mutex_n_waiters(mutex) > 0 ||
+			  mutex_is_cooling_down(mutex);
+	table_cursor_close(&cursor);
+	return is_used;
+}
+
+uint64_t server_n_accepted(const struct server *server)
+{
+	return server->stats.clients_accepted;
+}
+
+/* ------------------------------------------------------------------ configuration */
+
+static void log_frozen(void *arg, const char *key)
+{
+	(void)arg;
+	log_warning("%s has changed, which takes effect when the daemon is started again", key);
+}
+
+void server_reload(struct server *server, struct conf *conf)
+{
+	struct conf *old = server->conf;
+	struct session *session;
+
+	if (server->phase != SERVER_RUNNING) {
+		conf_free(conf); /* while it stops, the daemon keeps the old configuration */
+		return;
+	}
+	conf_frozen_changes(old, conf, log_frozen, NULL);
+	server->conf = conf;
+	log_set_level(conf->log_level);
+	gauges_stop(server);
+	server_configure(server, old);
+	TAILQ_FOREACH (session, &server->sessions, entry)
+		command_check_access(session);
+	metrics_reload(server->metrics);
+	server->stats.reloads++;
+	server->stats.reload_failed = 0;
+	conf_free(old);
+	log_info("%s: read again, %zu sections", conf->path, conf->n_mutexes);
+}
+
+void server_reload_failed(struct server *server)
+{
+	server->stats.reload_failed = 1;
+}
+
+/* ------------------------------------------------------------------ creating and freeing */
+
+static void trace(const struct mutex *mutex, enum mutex_state from, enum mutex_state to)
+{
+	log_debug("%s: %s -> %s", mutex_name(mutex), mutex_state_word(from), mutex_state_word(to));
+}
+
+struct event_base *server_base_new(void)
+{
+	struct event_config *config = event_config_new();
+	struct event_base *base = NULL;
+
+	/*
+	 * Sessions need edge-triggered events and EV_CLOSED: see session_open(). The loop needs no
+	 * locks, since only one thread uses it.
+	 */
+	if (config &&
+	    !event_config_require_features(config, EV_FEATURE_ET | EV_FEATURE_EARLY_CLOSE) &&
+	    !event_config_set_flag(config, EVENT_BASE_FLAG_NOLOCK))
+		base = event_base_new_with_config(config);
+	if (!base) {
+		log_error("can't have an event loop: %s", strerror(errno));
+		abort();
+	}
+	event_config_free(config);
+	return base;
+}
+
+static void make_id(struct server *server)
+{
+	unsigned char bytes[16];
+
+	server->env.entropy->fill(server->env.entropy, bytes, sizeof(bytes));
+	for (size_t i = 0; i < sizeof(bytes); i++)
+		snprintf(server->store_env.daemon_id + 2 * i, 3, "%02x", bytes[i]);
+}
+
+struct server *server_new(const struct server_env *env, struct event_base *base, struct conf *conf)
+{
+	struct server *server = xcalloc(1, sizeof(*server));
+	struct table_env table_env = {
+		.clock = env->clock,
+		.entropy = env->entropy,
+		.journal = env->journal ? &env->journal->journal : NULL,
+		.ledger = &server->accounts.ledger,
+		.trace = trace,
+	};
+
+	server->env = *env;
+	server->base = base;
+	server->conf = conf;
+	accounts_init(&server->accounts, &server->conf, env->clock);
+	server->answer = answer_request;
+	server->store_env = (struct store_env){
+		.base = base,
+		.clock = env->clock,
+		.entropy = env->entropy,
+		.tick = tick_cb,
+		.arg = server,
+	};
+	make_id(server);
+	gethostname(server->host, sizeof(server->host) - 1);
+	TAILQ_INIT(&server->sessions);
+	TAILQ_INIT(&server->turns);
+	TAILQ_INIT(&server->dirty);
+	TAILQ_INIT(&server->dead);
+	TAILQ_INIT(&server->free_calls);
+	server->stats.started_us = server_now_us(server);
+	timer_open(server);
+	server->table = table_new(&table_env);
+	server_configure(server, NULL);
+	return server;
+}
+
+/* Finds the holder of a lock from before a crash; NULL: it has ended, as all connections have. */
+static struct holder *find_owner(void *arg, const struct journal_entry *entry)
+{
+	struct server *server = arg;
+	struct owner *owner;
+
+	if (entry->kind == HOLDER_NOBODY)
+		return table_nobody(server->table);
+	if (entry->kind != HOLDER_PID || !entry->same_boot)
+		return NULL;
+	owner = owner_find(server, entry->pid, entry->born, entry->lock.credentials.uid);
+	return owner ? &owner->holder : NULL;
+}
+
+/* Return: 0, or a negative errno that was logged. */
+static int open_listener(struct server *server)
+{
+	const struct server_env *env = &server->env;
+	char path[USER_SOCKET_SIZE];
+	int error = 0;
+
+	server->listener = listener_new(server);
+	if (env->user_fd >= 0)
+		error = listener_adopt(server->listener, env->user_fd);
+	if (!error && env->listen_fd >= 0)
+		return listener_adopt(server->listener, env->listen_fd);
+	/* A user's own daemon binds its socket file only if it has a safe directory for it. */
+	if (!error && (env->user_fd < 0 || user_socket_name(USER_SOCKET_TMP, path) > 0))
+		error = listener_bind(server->listener, server->conf);
+	return env->user_fd >= 0 && error != -EADDRINUSE ? 0 : error;
+}
+
+int server_listen(struct server *server)
+{
+	const int error = open_listener(server);
+
+	if (!error && server->env.journal)
+		journal_recover(server->env.journal, server->table, find_owner, server);
+	return error;
+}
+
+int server_add_socket(struct server *server, int fd)
+{
+	return listener_adopt(server->listener, fd);
+}
+
+void server_free(struct server *server)
+{
+	struct server_store *store;
+	struct session *session;
+	struct call *call;
+
+	if (!server)
+		return;
+	handover_cancel(server);
+	metrics_close(server->metrics);
+	server->metrics = NULL;
+	listener_close(server->listener);
+	server->listener = NULL;
+	table_abandon(server->table);
+	while ((session = TAILQ_FIRST(&server->sessions)))
+		session_kill(session);
+	while (table_deliver(server->table))
+		;
+	reap(server);
+	assert(TAILQ_EMPTY(&server->dead));
+	owner_free_all(server);
+
+	/*
+	 * Close the stores before the table is freed: they answer their open commands, which refer
+	 * to mutexes. Each struct server_store is freed later, after the sections that point to it.
+	 */
+	LIST_FOREACH (store, &server->stores, entry) {
+		store_free(store->store);
+		store->store = NULL;
+	}
+	gauges_stop(server);
+	table_free(server->table);
+	accounts_deinit(&server->accounts);
+	server_reap_stores(server);
+	while ((call = TAILQ_FIRST(&server->free_calls))) {
+		TAILQ_REMOVE(&server->free_calls, call, entry);
+		free(call);
+	}
+	buffer_pool_deinit(&server->buffers);
+	event_del(&server->timer_event);
+	close(server->timer_fd);
+	conf_free(server->conf);
+	free(server);
+}

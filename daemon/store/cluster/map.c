@@ -1,0 +1,236 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Finds out which node of a cluster serves which hash slot. One node after the other is asked,
+ * until one answers: at the start, every REFRESH_INTERVAL_MS, and soon after a connection was lost
+ * or a node has answered that it does not serve a hash slot.
+ */
+#include "config.h"
+
+#include "store/cluster/internal.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+/* CRC16 with polynomial 0x1021, start value 0, most significant bit first; four bits at a time. */
+static uint16_t crc16(const char *bytes, size_t len)
+{
+	static const uint16_t table[16] = {
+		0x0000, 0x1021, 0x2042, 0x3063, 0x4084, 0x50a5, 0x60c6, 0x70e7,
+		0x8108, 0x9129, 0xa14a, 0xb16b, 0xc18c, 0xd1ad, 0xe1ce, 0xf1ef,
+	};
+	uint16_t crc = 0;
+
+	for (size_t i = 0; i < len; i++) {
+		unsigned byte = (unsigned char)bytes[i];
+
+		crc = (uint16_t)(crc << 4 ^ table[crc >> 12 ^ byte >> 4]);
+		crc = (uint16_t)(crc << 4 ^ table[crc >> 12 ^ (byte & 15)]);
+	}
+	return crc;
+}
+
+unsigned hash_slot_of_key(const char *key)
+{
+	const char *open = strchr(key, '{');
+	const char *close = open ? strchr(open, '}') : NULL;
+
+	if (close && close > open + 1)
+		return crc16(open + 1, (size_t)(close - open - 1)) % N_HASH_SLOTS;
+	return crc16(key, strlen(key)) % N_HASH_SLOTS;
+}
+
+void cluster_refresh(struct cluster *cluster)
+{
+	int64_t ms = REFRESH_SOON_MS - (cluster_now_us(cluster) - cluster->round_ended_us) / 1000;
+
+	if (!cluster->in_round && !cluster->ending)
+		conn_wake_in(&cluster->scout, ms);
+}
+
+/*
+ * Chooses the next node to ask for the map: first the connected nodes, then the nodes of the url.
+ * Each round begins with a different connected node. Return: false if none is left.
+ */
+static bool cluster_choose(struct cluster *cluster)
+{
+	const unsigned n = cluster->n_nodes < CANDIDATES_MAX ? cluster->n_nodes : CANDIDATES_MAX;
+	const struct node *node;
+
+	free(cluster->asked.host);
+	cluster->asked.host = NULL;
+	while (!cluster->asked.host && cluster->n_asked < n) {
+		unsigned skip = (cluster->n_rounds + cluster->n_asked++) % cluster->n_nodes;
+
+		node = LIST_FIRST(&cluster->nodes);
+		while (skip-- > 0)
+			node = LIST_NEXT(node, entry);
+		if (redis_is_up(node->store))
+			cluster->asked = (struct url_host){xstrdup(node->host), node->port};
+	}
+	if (!cluster->asked.host && cluster->n_asked < n + cluster->url.n_hosts) {
+		cluster->asked = cluster->url.hosts[cluster->n_asked++ - n];
+		cluster->asked.host = xstrdup(cluster->asked.host);
+	}
+	return cluster->asked.host;
+}
+
+/* Called after the nodes were asked for the map. Refuses the ops of hash slots without a node. */
+static void cluster_refuse_homeless(struct cluster *cluster)
+{
+	struct redirect *redirect;
+
+	/* done() may append detours to this list, but it never frees one. */
+	TAILQ_FOREACH (redirect, &cluster->closed, entry) {
+		char why[LINK_TEXT_SIZE];
+
+		if (redirect->hash_slot->node || redirect->hash_slot->n_ops > 0)
+			continue;
+		if (*cluster->failure)
+			snprintf(why, sizeof(why), "%s", cluster->failure);
+		else
+			snprintf(why, sizeof(why),
+				 "hash slot %u is served by no node (CLUSTERDOWN)",
+				 (unsigned)(redirect->hash_slot - cluster->hash_slots));
+		redirect_refuse_all(cluster, redirect, why, cluster->lasting);
+	}
+}
+
+/* Ends a round of asking for the map, whether a node has sent it or not. */
+static void cluster_end_round(struct cluster *cluster)
+{
+	const bool changed = cluster->changed;
+
+	cluster->in_round = false;
+	cluster->round_ended_us = cluster_now_us(cluster);
+	conn_wake_in(&cluster->scout, *cluster->failure ? ROUND_RETRY_MS : REFRESH_INTERVAL_MS);
+	if (!*cluster->failure)
+		log_throttle_end(&cluster->log_throttle);
+	else if (log_throttle_note(&cluster->log_throttle, cluster->failure,
+				   cluster->round_ended_us))
+		store_log(&cluster->store, cluster->lasting ? LOG_LEVEL_ERROR : LOG_LEVEL_WARNING,
+			  "%s", cluster->failure);
+	cluster->sweep = true;
+	cluster->changed = false;
+	cluster_refuse_homeless(cluster);
+	if (changed) {
+		log_info("%s: some hash slots have another master", cluster->store.name);
+		cluster_notify(cluster, STORE_EVENT_CHANGED);
+		cluster_notify(cluster, STORE_EVENT_UP);
+	}
+}
+
+/* Reads one range of the map: first and last hash slot, master (host, port, ...), replicas. */
+static void map_range(struct cluster *cluster, struct node **map, const redisReply *range)
+{
+	const redisReply *master;
+	const char *host;
+	struct node *node;
+
+	if (range->type != REDIS_REPLY_ARRAY || range->elements < 3 ||
+	    range->element[0]->type != REDIS_REPLY_INTEGER ||
+	    range->element[1]->type != REDIS_REPLY_INTEGER || range->element[0]->integer < 0 ||
+	    range->element[1]->integer >= N_HASH_SLOTS)
+		return;
+	master = range->element[2];
+	if (master->type != REDIS_REPLY_ARRAY || master->elements < 2 ||
+	    master->element[1]->type != REDIS_REPLY_INTEGER || master->element[1]->integer < 1 ||
+	    master->element[1]->integer > 65535)
+		return;
+	/* An empty host means the node that was asked; "?" means that the host is unknown. */
+	host = master->element[0]->type == REDIS_REPLY_STRING ? master->element[0]->str : "";
+	if (strcmp(host, "?") == 0)
+		return;
+	node = cluster_node(cluster, *host ? host : cluster->asked.host,
+			    (int)master->element[1]->integer);
+	for (long long i = range->element[0]->integer; i <= range->element[1]->integer; i++)
+		map[i] = node;
+}
+
+static void cluster_map(struct cluster *cluster, const redisReply *hash_slots)
+{
+	struct node **map = xcalloc(N_HASH_SLOTS, sizeof(struct node *));
+
+	for (size_t i = 0; i < hash_slots->elements; i++)
+		map_range(cluster, map, hash_slots->element[i]);
+	for (unsigned i = 0; i < N_HASH_SLOTS; i++)
+		hash_slot_assign(cluster, &cluster->hash_slots[i], map[i]);
+	free(map);
+	if (!cluster->known)
+		log_info("%s: a cluster of %u master%s", cluster->store.name, cluster->n_nodes,
+			 cluster->n_nodes == 1 ? "" : "s");
+	cluster->known = true;
+}
+
+/* Called if the node that was asked has not sent the map. Asks the next node, or ends the round. */
+static void cluster_not_told(struct cluster *cluster, const char *error, bool lasting)
+{
+	snprintf(cluster->failure, sizeof(cluster->failure),
+		 "its hash slots are not known: node %.100s:%d: %.120s", cluster->asked.host,
+		 cluster->asked.port, error);
+	cluster->lasting = lasting;
+	if (cluster_choose(cluster))
+		conn_wake_in(&cluster->scout, 0);
+	else
+		cluster_end_round(cluster);
+}
+
+static void scout_opened(struct conn *conn)
+{
+	resp_command(&conn->out, "CLUSTER SLOTS", 0);
+}
+
+static void scout_reply(struct conn *conn, const redisReply *reply)
+{
+	struct cluster *cluster = container_of(conn, struct cluster, scout);
+
+	conn_close(conn);
+	if (reply->type == REDIS_REPLY_ERROR) {
+		cluster_not_told(cluster, reply->str, server_error_is_lasting(reply->str));
+	} else if (reply->type != REDIS_REPLY_ARRAY) {
+		cluster_not_told(cluster, "an answer to CLUSTER SLOTS that makes no sense", false);
+	} else if (reply->elements == 0) {
+		cluster_not_told(cluster, "it knows of no hash slots: it is in no cluster (yet)",
+				 false);
+	} else {
+		cluster->failure[0] = '\0';
+		cluster->lasting = false;
+		cluster_map(cluster, reply);
+		cluster_end_round(cluster);
+	}
+}
+
+static void scout_closed(struct conn *conn, const char *why)
+{
+	cluster_not_told(container_of(conn, struct cluster, scout), why, conn->lasting);
+}
+
+static void scout_woken(struct conn *conn)
+{
+	struct cluster *cluster = container_of(conn, struct cluster, scout);
+	struct conn_address address = {.tls = cluster->tls};
+
+	if (!cluster->in_round) {
+		cluster->in_round = true;
+		cluster->n_rounds++;
+		cluster->n_asked = 0;
+		cluster_choose(cluster);
+	}
+	address.host = cluster->asked.host;
+	address.port = cluster->asked.port;
+	conn_open(conn, &address, cluster->settings.connect_timeout_ms);
+}
+
+static const struct conn_class scout_class = {
+	.opened = scout_opened,
+	.reply = scout_reply,
+	.closed = scout_closed,
+	.woken = scout_woken,
+};
+
+void cluster_map_init(struct cluster *cluster)
+{
+	conn_init(&cluster->scout, cluster->env, &cluster->setup.login, &scout_class);
+	cluster->round_ended_us = cluster_now_us(cluster);
+	conn_wake_in(&cluster->scout, 0);
+}

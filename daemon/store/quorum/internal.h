@@ -1,0 +1,199 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef REDMUTEXD_STORE_QUORUM_INTERNAL_H
+#define REDMUTEXD_STORE_QUORUM_INTERNAL_H
+/*
+ * Shared by the files of a quorum:
+ *
+ *	quorum.c	members, and the rounds in which they are asked
+ *	decide.c	decides how the quorum answers, and which commands follow
+ *	footprint.c	keeps track of the values that members have, or may get
+ *	slots.c	acquires one of several slots
+ *	watch.c	messages on a channel
+ */
+#include "store/quorum/quorum.h"
+
+#include "core/mistake.h"
+#include "core/timer.h"
+#include "store/slots.h"
+#include "util/alloc.h"
+#include "util/keyed_hash.h"
+
+struct quorum;
+struct round;
+
+/* The commands for one member in a round, and their state. */
+struct part {
+	/* The command for the member. Once answered, it owns copies of the answer's texts. */
+	struct store_op op;
+	/* A second command: a RAISE of the fence counter, or an ACQUIRE that sets a lost value. */
+	struct store_op next;
+	struct round *round;
+	unsigned index;
+	bool followed; /* `next` was submitted */
+	bool busy;     /* `op` or `next` is unanswered */
+	bool answered; /* `op` was answered, or has timed out */
+	bool waits;    /* `op` is held back until another removal of the value is answered */
+};
+
+/* A command that was submitted to the quorum. It is freed when all members have answered. */
+struct round {
+	struct quorum *quorum;
+	uint64_t number;     /* rounds are numbered in the order of submission */
+	struct store_op *op; /* the submitted op; NULL once it is answered */
+	struct store_op ask; /* template of the members' ops; owns its keys and announcement */
+	bool cleanup;	     /* a RELEASE that waits for all members that may have the value */
+	bool raising; /* a majority has the lock; the round waits until a majority has the fence */
+	bool writer_waits; /* a member has noted that a writer waits */
+	int64_t submitted_us, timeout_us;
+	struct timer timer;
+	bool flushed; /* the round is in quorum->rounds, and no longer in quorum->submitted */
+	bool hurried; /* half of the timeout is over */
+	bool over;    /* the command has timed out */
+	unsigned n_busy, n_answered;
+	unsigned n[STORE_UNKNOWN + 1]; /* number of answers with each status */
+	unsigned n_lasting;
+	unsigned n_new; /* members that answered OK and had no fence counter */
+	bool granted;	/* the answer was OK */
+	/* No client has a lock with the op's `value` any more, or with its `next`. */
+	bool value_is_dead, next_is_dead;
+	struct footprint *value_footprint, *next_footprint; /* or NULL */
+	int64_t contenders, receivers;
+	int64_t fence;
+	char text[200];
+	TAILQ_ENTRY(round) entry;
+	struct part parts[];
+};
+
+TAILQ_HEAD(round_list, round);
+
+/*
+ * Tells which members have a value, or may get it by an unanswered command. A removal of the value
+ * goes only to these members. A footprint is kept while a round uses it or a member may have the
+ * value.
+ */
+struct footprint {
+	UT_hash_handle hh;
+	char value[TOKEN_SIZE];
+	unsigned n_rounds; /* reference count: rounds that use this footprint */
+	/* `stands`, `appears` and `strays` have a bit for each member. */
+	uint16_t stands;    /* the member may have the value */
+	uint16_t appears;   /* a lost command may still set the value */
+	uint16_t strays;    /* a lost command may still shorten the value's expiry to cut_ms */
+	int64_t cut_ms;	    /* the shortest ttl of the lost commands in `strays` */
+	int64_t appears_us; /* no lost command is carried out after this time */
+	/* There may be several unanswered commands for a member, so they are counted. */
+	uint16_t n_setting[QUORUM_MEMBERS_MAX];	 /* unanswered commands that set the value */
+	uint16_t n_removing[QUORUM_MEMBERS_MAX]; /* unanswered commands that remove the value */
+	struct round *cleanup; /* the round that waits until no member has the value; or NULL */
+	bool ending;	       /* a command was sent that removes or replaces the value */
+	bool dead;	       /* the value is nobody's lock any more */
+	bool hidden;	       /* no longer in quorum->footprints */
+	bool strange;	       /* the value is known only from a RELEASE, and no member had it */
+	uint64_t round;	       /* the number of the last round that used this footprint */
+	int64_t until_us;      /* at this time, the value has expired on all members */
+	char key[];
+};
+
+struct quorum {
+	struct store store;
+	struct store_listener member_listener;
+	struct quorum_env env;
+	struct store *members[QUORUM_MEMBERS_MAX];
+	unsigned n;
+	uint64_t n_rounds; /* number of rounds so far */
+	struct timers timers;
+	int64_t armed_us; /* the time given to env.arm() last */
+	struct round_list submitted, rounds;
+	struct footprint *footprints; /* a hash by value */
+	struct footprint *swept; /* where footprint_sweep() continues; NULL: at the beginning */
+	bool ending;
+};
+
+static inline struct quorum *quorum_of(struct store *store)
+{
+	return container_of(store, struct quorum, store);
+}
+
+static inline unsigned majority(const struct quorum *quorum)
+{
+	return quorum->n / 2 + !CORE_MISTAKE(quorum_half_is_enough);
+}
+
+/* Return: how many members may fail while a majority is left. */
+static inline unsigned spare(const struct quorum *quorum)
+{
+	return quorum->n - majority(quorum);
+}
+
+static inline int64_t now_us(const struct quorum *quorum)
+{
+	return clock_now_us(quorum->env.clock);
+}
+
+/* Does the verb replace one value by another? */
+static inline bool replaces(enum store_verb verb)
+{
+	return verb == STORE_REPLACE || verb == STORE_COOLDOWN;
+}
+
+/* Return: the number of members for whose answers the round still waits. */
+static inline unsigned round_n_open(const struct round *round)
+{
+	return round->quorum->n - round->n_answered;
+}
+
+static inline uint16_t bit_of(const struct part *part)
+{
+	return (uint16_t)(1u << part->index);
+}
+
+/* ------------------------------------------------------------------ quorum.c */
+/* Submits part->next: a RAISE, or an ACQUIRE that sets the value of the round again. */
+void quorum_submit_next(struct part *part, enum store_verb verb, int64_t ttl_ms);
+/* Submits a command to all members. */
+void quorum_submit_round(struct quorum *quorum, struct store_op *op);
+
+/* ------------------------------------------------------------------ decide.c */
+/* Answers the op if enough members have answered. round->op must not be NULL. */
+void round_decide(struct round *round);
+/* Fails the op, since too few members have answered. The text gives the first member's error. */
+void round_fail(struct round *round, enum store_status status);
+/* Calls round_fail(): REFUSED if all members have refused the command, otherwise UNKNOWN. */
+void round_fail_if_any(struct round *round);
+/* Sends a member the fence or the value again, if its answer shows that it lacks them. */
+void quorum_follow_up(struct part *part);
+/* Sends one RAISE to a member that has the lock, if its fence counter is smaller or missing. */
+void quorum_raise_part(struct part *part);
+
+/* ------------------------------------------------------------------ footprint.c */
+/* Return: the footprint of that value, or NULL. It may belong to any key. */
+struct footprint *footprint_find(const struct quorum *quorum, const char *value);
+/* May a member still get the value by a command that is not answered? */
+bool footprint_may_follow(const struct footprint *footprint);
+/* May any member have the value, or still get it, or is a removal unanswered? Accepts NULL. */
+bool footprint_is_left(const struct footprint *footprint);
+/* May this member have the value, or still get it? An unanswered removal alone does not count. */
+bool footprint_is_left_on(const struct footprint *footprint, const struct part *part);
+/* Drops a round's reference to a footprint, and may free the footprint. Accepts NULL. */
+void footprint_drop(struct quorum *quorum, struct footprint *footprint);
+void footprint_free(struct quorum *quorum, struct footprint *footprint);
+/* Finds or makes the footprints of the values that the round's command may set or remove. */
+void footprints_begin(struct round *round);
+/* Notes that a command was sent to a member. */
+void footprints_note_sent(const struct part *part, enum store_verb verb);
+/* Notes a member's answer to a command. */
+void footprints_note(const struct part *part, const struct store_op *op);
+/*
+ * Marks the values that are nobody's lock after this round. So a late answer to an earlier command
+ * does not make them look like locks again.
+ */
+void footprints_end(const struct round *round);
+
+/* ------------------------------------------------------------------ slots.c */
+void quorum_acquire_slot(struct quorum *quorum, struct store_op *op);
+
+/* ------------------------------------------------------------------ watch.c */
+void quorum_watch(struct store *store, struct store_watch *watch);
+void quorum_unwatch(struct store *store, struct store_watch *watch);
+
+#endif

@@ -1,0 +1,65 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef REDMUTEXD_STORE_REDIS_HANDSHAKE_H
+#define REDMUTEXD_STORE_REDIS_HANDSHAKE_H
+/*
+ * The first commands after the login. They select the database, name the connection and load the
+ * scripts. Their replies tell which server this is, and which commands it allows.
+ */
+#include <hiredis/hiredis.h>
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "store/redis/resp.h"
+#include "store/redis/script.h"
+
+enum { SERVER_ID_SIZE = 41, HANDSHAKE_TEXT_SIZE = 256 };
+
+struct handshake {
+	unsigned step, last_step; /* the command whose reply comes next, and the last command */
+
+	/* Learned from the replies. */
+	struct script_names names;
+	int64_t client_id;	      /* id of this connection, from CLIENT ID; 0: not known */
+	char run_id[SERVER_ID_SIZE];  /* id of the server's process; empty: not known */
+	char history[SERVER_ID_SIZE]; /* replication id (master_replid); empty: not known */
+	int64_t n_clients;	      /* connections of all clients; 0: not known */
+	bool is_replica;
+	int64_t maxmemory;
+	char maxmemory_policy[32];
+	/* Does the server write an append-only file, and snapshots? True if not known. */
+	bool has_log, has_snapshots;
+	int version;	     /* see SERVER_VERSION(); 0: not known */
+	bool needs_replicas; /* min-replicas-to-write is set */
+	uint32_t missing;    /* a bit for each command that the server refused */
+	bool kills;	     /* handshake_kill() was called */
+	bool killed;	     /* the server has confirmed that the killed connection has ended */
+
+	/* The reason for HANDSHAKE_FAILED, and whether it lasts until an administrator acts. */
+	bool lasting;
+	char why[HANDSHAKE_TEXT_SIZE];
+};
+
+/* A version of Redis as a number. Valkey reports a compatible version of Redis. */
+#define SERVER_VERSION(major, minor, patch) ((major)*10000 + (minor)*100 + (patch))
+
+enum handshake_result { HANDSHAKE_CONTINUES, HANDSHAKE_DONE, HANDSHAKE_FAILED };
+
+/*
+ * Writes the first commands.
+ * @loaded: the digests of scripts that the server has already; NULL: loads the scripts
+ */
+void handshake_begin(struct handshake *shake, int db, const struct script_names *loaded,
+		     struct resp *out);
+/* To be called after HANDSHAKE_DONE. Writes a CLIENT KILL. Its reply goes to handshake_take(). */
+void handshake_kill(struct handshake *shake, int64_t client_id, struct resp *out);
+/* Reads the next reply. To be called for each reply until the result is not HANDSHAKE_CONTINUES. */
+enum handshake_result handshake_take(struct handshake *shake, const redisReply *reply);
+/* Does the server allow MULTI and EXEC? */
+bool handshake_allows_transactions(const struct handshake *shake);
+/* Does the server ignore min-replicas-to-write for commands of a script? */
+bool handshake_scripts_evade_replicas(const struct handshake *shake);
+/* Writes the names of the refused commands, such as "CLIENT ID, INFO", or nothing. */
+void handshake_missing(const struct handshake *shake, char *text, size_t size);
+
+#endif

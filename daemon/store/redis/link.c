@@ -1,0 +1,336 @@
+/* SPDX-License-Identifier: MIT */
+/* A connection for commands that reconnects by itself. */
+#include "config.h"
+
+#include "store/redis/link_private.h"
+
+#include <assert.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "core/mistake.h"
+#include "util/alloc.h"
+
+enum {
+	BACKOFF_LASTING_MS = 2000,
+	/*
+	 * If an op waits, the link connects again after ASKED_PAUSE_US. After a long outage, the
+	 * pause is 1/ASKED_SHARE of the outage, so that many daemons don't keep the server busy.
+	 */
+	ASKED_PAUSE_US = 100000,
+	ASKED_SHARE = 10,
+	WHERE_WAIT_MS = 5, /* pause before where() is called again */
+	IDLE_AFTER_US = 1000000,
+	/* Upper limit of link_tick_ms(), so that a waiting op usually does not time out. */
+	TICK_MAX_MS = 500,
+};
+
+static struct link *link_of(struct conn *conn)
+{
+	return container_of(conn, struct link, conn);
+}
+
+bool link_settled(struct link *link)
+{
+	if (link->doubt.open && link->doubt.over_us <= link_now_us(link))
+		link->doubt.open = false;
+	return !link->doubt.open;
+}
+
+void link_note_answered(struct link *link)
+{
+	if (link->state != LINK_UP && link->doubt.open && link->doubt.over_us == CLOCK_NEVER)
+		link->doubt.over_us = link_now_us(link) + STORE_UNSETTLED_US;
+}
+
+/* ------------------------------------------------------------------ failures and retries */
+
+static void link_retry_in(struct link *link, int64_t ms)
+{
+	link->retry_us = link_now_us(link) + ms * 1000;
+	conn_wake_in(&link->conn, ms);
+}
+
+int64_t link_tick_ms(const struct link_setup *setup)
+{
+	return backoff_random_ms(setup->env->entropy, min_us(setup->n_clients, TICK_MAX_MS));
+}
+
+void link_hurry(struct link *link)
+{
+	int64_t now_us, pause_us, due_us;
+
+	if (link->state != LINK_DOWN || link->lasting)
+		return;
+	now_us = link_now_us(link);
+	pause_us = (link->down_since_us - link->failing_since_us) / ASKED_SHARE;
+	due_us = max_us(link->down_since_us + max_us(ASKED_PAUSE_US, pause_us) +
+				link->tick_ms * 1000,
+			now_us);
+	if (due_us < link->retry_us)
+		link_retry_in(link, (due_us - now_us) / 1000);
+}
+
+static void link_retry_later(struct link *link)
+{
+	struct entropy *entropy = link->setup->env->entropy;
+	const int64_t pause_ms = conn_next_pause_ms(&link->conn);
+
+	link->tick_ms = link_tick_ms(link->setup);
+	link_retry_in(link, link->lasting ? backoff_spread_ms(entropy, BACKOFF_LASTING_MS)
+					  : pause_ms + link->tick_ms);
+}
+
+/* Notes that the connection ended with commands in flight, which the server may still carry out. */
+static void link_doubt(struct link *link)
+{
+	if (link->doubt.open) {
+		/*
+		 * Two lost connections have unsettled commands now. CLIENT KILL of one would not
+		 * settle the commands of the other, so neither is killed.
+		 */
+		link->doubt.client_id = 0;
+	} else {
+		link->doubt.client_id = link->shake.client_id;
+		memcpy(link->doubt.run_id, link->shake.run_id, sizeof(link->doubt.run_id));
+	}
+	link->doubt.open = true;
+	link->doubt.over_us = CLOCK_NEVER;
+}
+
+/* Called after each lost or failed connection. Answers its ops, and plans the next attempt. */
+static void link_set_down(struct link *link, const char *why, bool lasting)
+{
+	const bool was_up = link->state == LINK_UP || link->state == LINK_DRAINING;
+	int64_t now_us = link_now_us(link);
+	char text[LINK_TEXT_SIZE];
+
+	assert(link->conn.state == CONN_CLOSED && link->state != LINK_DOWN);
+	snprintf(text, sizeof(text), "%s", why);
+	memcpy(link->last_failure, text, sizeof(text));
+	link->state = LINK_DOWN;
+	link->down_since_us = now_us;
+	if (!link->failed)
+		link->failing_since_us = now_us;
+	link->failed = true;
+	link->lasting = lasting;
+	link->setup->stats->disconnects += was_up || link->resumes;
+	link->resumes = false;
+	link_retry_later(link);
+	if (was_up && link->doubt.open)
+		link->doubt.over_us = CLOCK_NEVER;
+	if (!TAILQ_EMPTY(&link->sent))
+		link_doubt(link);
+	link->phase = PHASE_COMMAND;
+	link->setup->class->down(link, text, lasting);
+	link_answer_all(link, &link->sent,
+			DAEMON_MISTAKE(store_answer_denied) ? STORE_REFUSED : STORE_UNKNOWN, false,
+			text);
+	/* If an attempt to connect has failed, refuse the ops that waited for it. */
+	if (!was_up)
+		link_answer_all(link, &link->waiting, STORE_REFUSED, lasting, text);
+}
+
+void link_fail(struct link *link, const char *why, bool lasting)
+{
+	conn_close(&link->conn);
+	link_set_down(link, why, lasting);
+}
+
+void link_drain(struct link *link, const char *why)
+{
+	if (link->state != LINK_UP)
+		return;
+	link->state = LINK_DRAINING;
+	snprintf(link->last_failure, sizeof(link->last_failure), "%s", why);
+}
+
+void link_end_drained(struct link *link)
+{
+	if (link->state == LINK_DRAINING && link_nothing_in_flight(link))
+		link_fail(link, link->last_failure, false);
+}
+
+void link_reconnect(struct link *link)
+{
+	link_drain(link, "it is to be reached anew");
+	link->lasting = false;
+	conn_reset_pause(&link->conn);
+	if (link->state == LINK_CONNECTING) {
+		/* Close at once: no op is in flight during the handshake. Waiting ops stay. */
+		conn_close(&link->conn);
+		link->state = LINK_DOWN;
+	}
+	if (link->state == LINK_DOWN)
+		link_retry_in(link, link_tick_ms(link->setup));
+}
+
+void link_give_up(struct link *link, int64_t ms)
+{
+	assert(link->state == LINK_DOWN);
+	link_retry_in(link, ms);
+}
+
+/* ------------------------------------------------------------------ connecting */
+
+/* Makes the next attempt to connect. */
+static void link_woken(struct conn *conn)
+{
+	struct link *link = link_of(conn);
+	const char *why = NULL;
+	const struct conn_address *address = link->setup->class->where(link->setup, &why);
+
+	assert(link->state == LINK_DOWN);
+	if (!address && !why) {
+		link_retry_in(link, WHERE_WAIT_MS);
+		return;
+	}
+	link->state = LINK_CONNECTING;
+	if (address)
+		conn_open(&link->conn, address, link->setup->connect_timeout_ms);
+	else
+		link_set_down(link, why, false);
+}
+
+static void link_opened(struct conn *conn)
+{
+	struct link *link = link_of(conn);
+
+	handshake_begin(&link->shake, link->setup->db, link->setup->loaded, &conn->out);
+}
+
+static void link_set_up(struct link *link)
+{
+	conn_established(&link->conn);
+	link->state = LINK_UP;
+	link->origin_until_us = 0;
+	link->lasting = false;
+	link->setup->stats->connects += !link->resumes;
+	/*
+	 * The server has not confirmed the end of the lost connection. So its commands count as
+	 * settled only after STORE_UNSETTLED_US.
+	 */
+	if (link->doubt.open)
+		link->doubt.over_us = link->conn.established_us + STORE_UNSETTLED_US;
+	link->setup->class->up(link);
+	link->failed = link->resumes = false;
+}
+
+/*
+ * Called after the handshake. If the lost connection (link->doubt) may still be open on the server,
+ * sends a CLIENT KILL for it, so that its commands can't be carried out late. Then this function is
+ * called again after the reply.
+ */
+static void link_greeted(struct link *link)
+{
+	struct handshake *shake = &link->shake;
+
+	if (link->doubt.open && link->doubt.run_id[0] && shake->run_id[0]) {
+		if (strcmp(link->doubt.run_id, shake->run_id) != 0) {
+			link->doubt.open = false; /* a new server process has no late commands */
+		} else if (link->doubt.client_id > 0 && !shake->kills) {
+			handshake_kill(shake, link->doubt.client_id, &link->conn.out);
+			conn_flush(&link->conn);
+			return;
+		}
+	}
+	if (shake->is_replica)
+		link_fail(link, "it is a replica, not a master", false);
+	else
+		link_set_up(link);
+}
+
+static void link_handshake_reply(struct link *link, const redisReply *reply)
+{
+	enum handshake_result result = handshake_take(&link->shake, reply);
+
+	if (link->shake.killed)
+		link->doubt.open = false;
+	if (result == HANDSHAKE_DONE)
+		link_greeted(link);
+	else if (result == HANDSHAKE_FAILED)
+		link_fail(link, link->shake.why, link->shake.lasting);
+}
+
+static void link_reply(struct conn *conn, const redisReply *reply)
+{
+	struct link *link = link_of(conn);
+
+	if (link->state == LINK_CONNECTING) {
+		link_handshake_reply(link, reply);
+	} else if (link_nothing_in_flight(link)) {
+		link_fail(link,
+			  reply->type == REDIS_REPLY_ERROR ? reply->str
+							   : "an answer to nothing that was asked",
+			  false);
+	} else {
+		link_command_reply(link, reply);
+		link_end_drained(link);
+	}
+}
+
+/*
+ * Servers and proxies close connections that have been idle for a while. That is no fault: the link
+ * reconnects at once, and counts as connected meanwhile. A connection that is closed within its
+ * first second counts as a failure, so that the link backs off instead of reconnecting in a loop.
+ */
+static bool link_was_idle(const struct link *link)
+{
+	return link->state == LINK_UP && link_is_quiet(link) &&
+	       link_now_us(link) - link->conn.established_us >= IDLE_AFTER_US;
+}
+
+static void link_resume(struct link *link)
+{
+	link->state = LINK_DOWN;
+	link->resumes = true;
+	link->down_since_us = link_now_us(link);
+	if (link->doubt.open)
+		link->doubt.over_us = CLOCK_NEVER;
+	link->tick_ms = link_tick_ms(link->setup);
+	link_retry_in(link, link->tick_ms);
+}
+
+static void link_closed(struct conn *conn, const char *why)
+{
+	struct link *link = link_of(conn);
+
+	if (link_was_idle(link))
+		link_resume(link);
+	else
+		link_set_down(link, why, conn->lasting);
+}
+
+static const struct conn_class link_conn_class = {
+	.opened = link_opened,
+	.reply = link_reply,
+	.closed = link_closed,
+	.woken = link_woken,
+	.first_pause_ms = LINK_FIRST_PAUSE_MS,
+	.max_pause_ms = LINK_MAX_PAUSE_MS,
+};
+
+/* ------------------------------------------------------------------ creation and end */
+
+void link_init(struct link *link, const struct link_setup *setup, int64_t delay_ms)
+{
+	*link = (struct link){.setup = setup};
+	TAILQ_INIT(&link->waiting);
+	TAILQ_INIT(&link->sent);
+	conn_init(&link->conn, setup->env, &setup->login, &link_conn_class);
+	event_assign(&link->deadline_timer, setup->env->base, -1, 0, link_deadline_cb, link);
+	link_retry_in(link, delay_ms);
+}
+
+void link_deinit(struct link *link)
+{
+	static const char why[] = "no longer used";
+
+	conn_deinit(&link->conn);
+	if (!TAILQ_EMPTY(&link->sent))
+		link_doubt(link);
+	link_answer_all(link, &link->sent, STORE_UNKNOWN, false, why);
+	link_answer_all(link, &link->waiting, STORE_REFUSED, false, why);
+	event_del(&link->deadline_timer); /* last, since done() may submit ops, which set it */
+	assert(TAILQ_EMPTY(&link->waiting));
+}

@@ -1,0 +1,748 @@
+/* SPDX-License-Identifier: MIT */
+/* The commands on a connection: waiting, in flight, answered. */
+#include "config.h"
+
+#include "store/redis/link_private.h"
+
+#include <assert.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "store/slots.h"
+#include "util/histogram.h"
+#include "util/log.h"
+
+/* ------------------------------------------------------------------ answers */
+
+static void link_answer(struct link *link, struct store_op *op)
+{
+	op->settled = link_settled(link);
+	link->setup->class->done(link, op);
+}
+
+void link_fail_op(struct store_op *op, enum store_status status, bool lasting, const char *text)
+{
+	store_op_clear(op);
+	op->status = status;
+	op->lasting = lasting;
+	op->text = text;
+}
+
+/* Answers REFUSED or UNKNOWN. */
+static void link_answer_failure(struct link *link, struct store_op *op, enum store_status status,
+				bool lasting, const char *why)
+{
+	snprintf(link->text, sizeof(link->text), "%s: %s", link->setup->name, why);
+	link_fail_op(op, status, lasting, link->text);
+	link_answer(link, op);
+}
+
+bool link_answer_all(struct link *link, struct link_ops *ops, enum store_status status,
+		     bool lasting, const char *why)
+{
+	struct link_ops now = TAILQ_HEAD_INITIALIZER(now);
+	bool any = !TAILQ_EMPTY(ops);
+	struct store_op *op;
+
+	TAILQ_CONCAT(&now, ops, entry);
+	while ((op = TAILQ_FIRST(&now))) {
+		TAILQ_REMOVE(&now, op, entry);
+		link_answer_failure(link, op, status, lasting, why);
+	}
+	return any;
+}
+
+/* ------------------------------------------------------------------ commands */
+
+/* Return: the earliest deadline. Checks all ops, since a cluster resubmits older ops. */
+static int64_t link_first_deadline_us(const struct link_ops *ops)
+{
+	const struct store_op *op;
+	int64_t first_us = CLOCK_NEVER;
+
+	TAILQ_FOREACH (op, ops, entry)
+		first_us = min_us(first_us, op->deadline_us);
+	return first_us;
+}
+
+static void link_wake_at(struct link *link, int64_t deadline_us)
+{
+	link->wake_us = deadline_us;
+	timer_in_us(&link->deadline_timer, deadline_us - link_now_us(link));
+}
+
+/* Sets the timer for the first deadline of all ops, if there is any. */
+static void link_arm_deadline(struct link *link)
+{
+	const int64_t first_us =
+		min_us(link_first_deadline_us(&link->sent), link_first_deadline_us(&link->waiting));
+
+	if (first_us != CLOCK_NEVER)
+		link_wake_at(link, first_us);
+}
+
+void link_prepare(const struct link_setup *setup, struct store_op *op)
+{
+	memset(&op->link, 0, sizeof(op->link));
+	op->submitted_us = clock_now_us(setup->env->clock);
+	op->deadline_us = op->submitted_us + setup->command_timeout_ms * 1000;
+}
+
+void link_submit(struct link *link, struct store_op *op)
+{
+	struct store_op *before = TAILQ_LAST(&link->waiting, link_ops);
+
+	/* Keep the order of deadlines: an op that a cluster submits again is older than others. */
+	while (before && before->deadline_us > op->deadline_us && !before->link.again)
+		before = TAILQ_PREV(before, link_ops, entry);
+	if (before)
+		TAILQ_INSERT_AFTER(&link->waiting, before, op, entry);
+	else
+		TAILQ_INSERT_HEAD(&link->waiting, op, entry);
+	if (!evtimer_pending(&link->deadline_timer, NULL) || link->wake_us > op->deadline_us)
+		link_wake_at(link, op->deadline_us);
+	link_hurry(link);
+}
+
+void link_take_over(struct link *link, struct link *from)
+{
+	assert(link != from && TAILQ_EMPTY(&link->waiting));
+	TAILQ_CONCAT(&link->waiting, &from->waiting, entry);
+	link->hung |= from->hung;
+	link_arm_deadline(link);
+}
+
+bool link_is_quiet(const struct link *link)
+{
+	return link_nothing_in_flight(link) && TAILQ_EMPTY(&link->waiting);
+}
+
+/* Are both ops for the same mutex? All keys of a mutex have the same stem. */
+static bool op_is_of_same(const struct store_op *a, const struct store_op *b)
+{
+	return strcmp(a->key->stem, b->key->stem) == 0;
+}
+
+bool link_has_of_same(const struct link *link, const struct store_op *op)
+{
+	const struct store_op *other;
+
+	TAILQ_FOREACH (other, &link->sent, entry) {
+		if (op_is_of_same(other, op))
+			return true;
+	}
+	TAILQ_FOREACH (other, &link->waiting, entry) {
+		if (op_is_of_same(other, op))
+			return true;
+	}
+	return false;
+}
+
+/* Refuses the waiting ops with a deadline up to @until_us. Return: whether there were any. */
+static bool link_refuse_late(struct link *link, int64_t until_us)
+{
+	const struct link_setup *setup = link->setup;
+	const long long ms = (long long)setup->command_timeout_ms;
+	struct store_op *op;
+	bool any = false;
+
+	while ((op = TAILQ_FIRST(&link->waiting)) && op->deadline_us <= until_us) {
+		char text[LINK_TEXT_SIZE];
+
+		if (link->failed)
+			snprintf(text, sizeof(text), "%s", link->last_failure);
+		else if (link->state == LINK_UP && setup->wait_replicas > 0)
+			snprintf(text, sizeof(text),
+				 "all connections wait for replicas (pool_size = %u) for longer "
+				 "than %lld ms",
+				 setup->n_links, ms);
+		else
+			snprintf(text, sizeof(text), "%s within %lld ms",
+				 link->hung ? "no answer" : "not connected", ms);
+		TAILQ_REMOVE(&link->waiting, op, entry);
+		setup->stats->timeouts++;
+		link_answer_failure(link, op, STORE_REFUSED, link->lasting, text);
+		any = true;
+	}
+	return any;
+}
+
+void link_deadline_cb(evutil_socket_t fd, short what, void *arg)
+{
+	struct link *link = arg;
+	char text[LINK_TEXT_SIZE];
+	int64_t now_us;
+
+	(void)fd;
+	(void)what;
+	store_env_tick(link->setup->env);
+	if (link_first_deadline_us(&link->sent) <= link_now_us(link))
+		conn_poll(&link->conn);
+	now_us = link_now_us(link);
+	if (link_first_deadline_us(&link->sent) <= now_us) {
+		link->setup->stats->timeouts++;
+		snprintf(text, sizeof(text), "no answer within %lld ms",
+			 (long long)link->setup->command_timeout_ms);
+		link->hung = true;
+		link_fail(link, text, false);
+	}
+	link_refuse_late(link, now_us);
+	link_arm_deadline(link);
+}
+
+/* Notes whether the server will count this daemon among the channel's subscribers. */
+static void link_note_listens(struct link *link, struct store_op *op)
+{
+	if (op->verb == STORE_REPLACE || op->verb == STORE_EXTEND || op->verb == STORE_RELEASE ||
+	    op->want || op->queuing.on)
+		op->link.listens = link->setup->class->listens(link, op->key);
+}
+
+static enum script_form op_form(const struct store_op *op)
+{
+	switch (op->link.how) {
+	case LINK_PLAINLY:
+		return op->link.again ? SCRIPT_WHOLE : SCRIPT_SHORT;
+	case LINK_LOCATING:
+		return SCRIPT_LOCATE;
+	default:
+		return SCRIPT_ALONE;
+	}
+}
+
+/* Writes ASKING before an op for the node to which its hash slot moves. */
+static void link_write_prefix(struct link *link, struct store_op *op)
+{
+	if (op->link.how != LINK_ASKING)
+		return;
+	resp_command(&link->conn.out, "ASKING", 0);
+	op->link.n_ahead++;
+}
+
+/*
+ * Is a test write (probe) sent before the op? A LOOK alone would not show that a server is full or
+ * read-only, and so grants no locks. The probe is a SET XX, which such a server refuses. It changes
+ * nothing, since its key has the name of the channel and never exists.
+ */
+static bool link_probes(const struct store_op *op)
+{
+	return op->verb == STORE_LOOK && op->link.how == LINK_PLAINLY;
+}
+
+static void link_write_probe(struct link *link, struct store_op *op)
+{
+	resp_command(&link->conn.out, "SET", 3);
+	resp_joined(&link->conn.out, op->key->stem, store_key_suffix(op->key, STORE_CHANNEL));
+	resp_text(&link->conn.out, "");
+	resp_text(&link->conn.out, "XX");
+	op->link.n_ahead++;
+}
+
+/* Consumes a reply that comes before the op's own reply. Return: false if none is left. */
+static bool link_takes_reply_ahead(struct link *link, struct store_op *op, const redisReply *reply)
+{
+	if (op->link.n_ahead == 0)
+		return false;
+	op->link.n_ahead--;
+	if (reply->type == REDIS_REPLY_ERROR)
+		snprintf(link->declined, sizeof(link->declined), "%s", reply->str);
+	if (link_probes(op))
+		link->setup->class->wrote(link->setup,
+					  reply->type == REDIS_REPLY_ERROR ? reply->str : NULL);
+	return true;
+}
+
+/*
+ * Must the op's script be sent in a transaction with a dummy write (script_caller.guards)? Old
+ * servers ignore min-replicas-to-write for scripts, so a master that has lost its replicas would
+ * grant locks.
+ */
+static bool link_guards(const struct link *link, const struct store_op *op)
+{
+	return handshake_scripts_evade_replicas(&link->shake) && script_needs_replicas(op) &&
+	       !op->acquire.plain && op->link.how != LINK_LOCATING &&
+	       handshake_allows_transactions(&link->shake);
+}
+
+/* ------------------------------------------------------------------ fences */
+
+/*
+ * Each fence must be larger than all earlier ones (promise 9), even if the server has lost the
+ * fence counter or has an old copy of it. So a script raises the counter to the server's clock in
+ * microseconds. The clock is ahead of all earlier fences, since no mutex is granted a million times
+ * a second. After that, a bare INCR is enough for the next fences, and costs less. The script is
+ * used again when the counter may have gone back:
+ *
+ *  - INCR answers less than the daemon has seen: the counter was deleted, or has expired.
+ *  - The connection is new: the server may be another one, or have restarted with older data.
+ *  - ORIGIN_US have passed: within that time, no master loses data and keeps its connections.
+ *  - The server is a member of a quorum: it misses some grants.
+ */
+#define ORIGIN_US (10 * INT64_C(1000000))
+
+/*
+ * Return: the token for store_fence.origin. It changes with each connection, and every
+ * ORIGIN_US. If the last fence of a mutex came with the same token, the server still has the fence
+ * counter, so an INCR gives the next fence. Otherwise, a script first raises the counter to the
+ * server's clock.
+ */
+static uint32_t link_fence_origin(struct link *link)
+{
+	static uint32_t last;
+	const int64_t now_us = link_now_us(link);
+
+	if (now_us >= link->origin_until_us) {
+		link->origin = ++last ? last : ++last;
+		link->origin_until_us = now_us + ORIGIN_US;
+	}
+	return link->origin;
+}
+
+/*
+ * Clears fence.origin if the counter may be lost, or if the op can't be sent as a transaction with
+ * an INCR. Then a script gives the fence, and compares the counter with the server's clock.
+ */
+static void link_prepare_fence(struct link *link, struct store_op *op, enum script_form form)
+{
+	const uint32_t origin = link_fence_origin(link);
+
+	if (op->fence.origin != origin || form != SCRIPT_SHORT ||
+	    !handshake_allows_transactions(&link->shake))
+		op->fence.origin = 0;
+	if (script_is_transaction(op))
+		op->link.n_ahead += SCRIPT_N_QUEUED;
+	else
+		op->acquire.plain = false;
+}
+
+/* Sets fence.origin in the answer: the token that lets the next op use a bare INCR. */
+static void link_note_fence_origin(const struct link *link, struct store_op *op)
+{
+	/* A daemon that waits in the queue of hosts keeps its old token, for use in its turn. */
+	if (op->status == STORE_HELD && op->queuing.on)
+		return;
+	if (op->status != STORE_OK || !op->fence.value)
+		op->fence.origin = 0;
+	else if (!op->fence.origin)
+		op->fence.origin = link->origin;
+}
+
+static struct script_caller link_caller(const struct link *link)
+{
+	return (struct script_caller){
+		.names = &link->shake.names,
+		.daemon_id = link->setup->env->daemon_id,
+		.db = link->setup->db,
+	};
+}
+
+static bool link_waits_for_replicas(const struct link *link, const struct store_op *op)
+{
+	return link->setup->wait_replicas > 0 && script_needs_replicas(op);
+}
+
+static void link_write_first(struct link *link)
+{
+	struct store_op *op = TAILQ_FIRST(&link->waiting);
+	const enum script_form form = op_form(op);
+	struct script_caller caller = link_caller(link);
+
+	TAILQ_REMOVE(&link->waiting, op, entry);
+	link_note_listens(link, op);
+	link_write_prefix(link, op);
+	if (link_probes(op))
+		link_write_probe(link, op);
+	if (op->fence.wanted)
+		link_prepare_fence(link, op, form);
+	if (op->fence.wanted || op->verb == STORE_RAISE) {
+		op->link.counter_ttl = counters_choose(link->setup->counters, link_now_us(link));
+		caller.counter_ttl_ms = counter_ttls_ms[op->link.counter_ttl];
+	}
+	caller.guards = link_guards(link, op);
+	if (caller.guards)
+		op->link.n_ahead += SCRIPT_N_QUEUED;
+	script_write(&link->conn.out, op, &caller, form);
+	op->written = true;
+	TAILQ_INSERT_TAIL(&link->sent, op, entry);
+	link->setup->stats->commands++;
+	if (link_waits_for_replicas(link, op)) {
+		/* Leave half of the time for removing the lock if too few replicas confirm it. */
+		const int64_t wait_ms = (op->deadline_us - link_now_us(link)) / 2 / MS_US;
+
+		resp_command(&link->conn.out, "WAIT", 2);
+		resp_integer(&link->conn.out, link->setup->wait_replicas);
+		resp_integer(&link->conn.out, wait_ms > 0 ? wait_ms : 1); /* 0: no timeout */
+		link->setup->stats->commands++;
+	}
+}
+
+/* Do any ops wait to be resent with their script's text? Such ops are first in the queue. */
+static bool link_has_again(const struct link *link)
+{
+	return !TAILQ_EMPTY(&link->waiting) && TAILQ_FIRST(&link->waiting)->link.again;
+}
+
+static void link_write(struct link *link)
+{
+	/*
+	 * In two cases, only one op is written before the next answer. With wait_replicas, a WAIT
+	 * blocks the connection. After a timeout, the server may hang: each lock that it grants
+	 * late has to be removed again, so it gets no more ops until it answers.
+	 */
+	const bool one_by_one = link->setup->wait_replicas > 0 || link->hung;
+
+	/*
+	 * Before ops are written again, wait for the answers to all ops in flight. The server may
+	 * lack their scripts, too. Then these ops are written again as well, in the original order.
+	 */
+	if ((one_by_one || link_has_again(link)) && !link_nothing_in_flight(link))
+		return;
+	do
+		link_write_first(link);
+	while (!one_by_one && !TAILQ_EMPTY(&link->waiting));
+}
+
+bool link_flush(struct link *link)
+{
+	const struct link_setup *setup = link->setup;
+	const uint64_t disconnects = setup->stats->disconnects;
+	bool any = false;
+
+	if (link->state == LINK_UP && !TAILQ_EMPTY(&link->waiting)) {
+		/*
+		 * Refuse ops that have too little time left for the replicas to confirm them. A
+		 * timeout would close the connection.
+		 */
+		if (setup->wait_replicas > 0)
+			any = link_refuse_late(link, link_now_us(link) +
+							     setup->command_timeout_ms * 1000 / 8);
+		if (!TAILQ_EMPTY(&link->waiting))
+			link_write(link);
+		conn_flush(&link->conn);
+		return any || setup->stats->disconnects != disconnects;
+	}
+	if (link->state == LINK_DRAINING && link_nothing_in_flight(link)) {
+		link_end_drained(link);
+		return true;
+	}
+	/* The link stays down until an administrator acts, so refuse the waiting ops now. */
+	if (link->state == LINK_DOWN && link->lasting)
+		return link_answer_all(link, &link->waiting, STORE_REFUSED, true,
+				       link->last_failure);
+	return false;
+}
+
+/* Takes the first op out of `sent`, and counts its reply. */
+static inline struct store_op *link_take_sent(struct link *link)
+{
+	struct store_stats *stats = link->setup->stats;
+	struct store_op *op = TAILQ_FIRST(&link->sent);
+	const int64_t latency_us = link_now_us(link) - op->submitted_us;
+
+	TAILQ_REMOVE(&link->sent, op, entry);
+	HISTOGRAM_COUNT(stats->latency_buckets, stats->latency_us_sum, latency_us);
+	stats->replies++;
+	return op;
+}
+
+/*
+ * Called when the server does not have the op's script, and so has done nothing. Puts the op into
+ * the queue again. It will be written with the script's text when all ops in flight are answered.
+ */
+static void link_no_script(struct link *link, struct store_op *op)
+{
+	struct store_op *next = TAILQ_FIRST(&link->waiting);
+
+	while (next && next->link.again)
+		next = TAILQ_NEXT(next, entry);
+	op->written = false;
+	op->link.again = true;
+	if (next)
+		TAILQ_INSERT_BEFORE(next, op, entry);
+	else
+		TAILQ_INSERT_TAIL(&link->waiting, op, entry);
+}
+
+static bool op_only_reads(const struct store_op *op)
+{
+	return op->verb == STORE_CHECK || op->verb == STORE_LOOK;
+}
+
+/*
+ * Called for an op whose script was missing, after a later op of the same mutex was carried out.
+ * @was_free: the key was free when the later op was carried out
+ */
+static void link_overtaken(struct link *link, struct store_op *op, bool was_free)
+{
+	const bool is_gone = was_free && op->verb != STORE_ACQUIRE && slots_of(op).n == 1;
+
+	/* A RAISE, or an op that only reads, does no harm after the later op. Leave it queued. */
+	if (op->verb == STORE_RAISE || (op_only_reads(op) && !is_gone))
+		return;
+	TAILQ_REMOVE(&link->waiting, op, entry);
+	if (is_gone) {
+		link_fail_op(op, STORE_GONE, false, NULL);
+		link_answer(link, op);
+	} else {
+		link_answer_failure(link, op, STORE_REFUSED, false,
+				    "its scripts were flushed, and a later command was faster");
+	}
+}
+
+/*
+ * Called when an op was carried out ahead of earlier ops whose scripts were missing. If the op has
+ * changed nothing, it is queued again behind the earlier ops of its mutex. Otherwise these earlier
+ * ops go to link_overtaken().
+ * @is_read: the reply was understood, and the op has its answer
+ * Return: whether the op was queued again.
+ */
+static bool link_overtakes(struct link *link, struct store_op *op, bool is_read)
+{
+	const bool changed = !is_read || (op->status == STORE_OK && !op_only_reads(op));
+	struct store_op *other, *next;
+
+	for (other = TAILQ_FIRST(&link->waiting); other && other->link.again; other = next) {
+		next = TAILQ_NEXT(other, entry);
+		if (!op_is_of_same(other, op))
+			continue;
+		if (!changed) {
+			link_no_script(link, op);
+			return true;
+		}
+		/* If a bare SET NX has succeeded, the key was free. */
+		link_overtaken(link, other, is_read && op->acquire.plain);
+	}
+	return false;
+}
+
+/* Handles MOVED, ASK or TRYAGAIN: a node of a cluster has not carried out the op. */
+static void link_redirected(struct link *link, struct store_op *op, const char *error)
+{
+	const bool names_node = strncmp(error, "MOVED ", 6) == 0 || strncmp(error, "ASK ", 4) == 0;
+	char text[LINK_TEXT_SIZE];
+
+	if (link->setup->class->redirected(link, op, error))
+		return;
+	snprintf(text, sizeof(text), "%s%s",
+		 names_node ? "a node of a cluster, which needs redis-cluster://: " : "", error);
+	if (names_node)
+		link->setup->class->denied(link->setup, text, true);
+	link_answer_failure(link, op, STORE_REFUSED, names_node, text);
+}
+
+/* Return: the length of the error without its end, which names the script's digest and line. */
+static int link_error_len(const char *whole)
+{
+	static const char mark[] = " script: ";
+	const char *tail = strstr(whole, mark);
+
+	while (tail && strspn(tail + sizeof(mark) - 1, "0123456789abcdef") < SCRIPT_SHA_LEN)
+		tail = strstr(tail + 1, mark);
+	return tail ? (int)(tail - whole) : (int)strlen(whole);
+}
+
+static void link_op_error(struct link *link, struct store_op *op, const char *whole)
+{
+	char error[LINK_TEXT_SIZE];
+	enum server_error class;
+	bool needs_scripts, lasting;
+
+	snprintf(error, sizeof(error), "%.*s", link_error_len(whole), whole);
+	class = server_error_classify(error);
+	needs_scripts = server_error_is_about_scripts(error);
+	if (op->verb == STORE_CHECK && strncmp(error, "WRONGTYPE", 9) == 0) {
+		link_fail_op(op, STORE_HELD, false, NULL);
+		script_read_other_type(op, &link->room, NULL);
+		link_answer(link, op);
+		return;
+	}
+	if (class == SERVER_ERROR_NO_SCRIPT) {
+		link_no_script(link, op);
+		return;
+	}
+	if (class == SERVER_ERROR_REDIRECT) {
+		link_redirected(link, op, error);
+		return;
+	}
+	link->setup->stats->errors++;
+	if (class == SERVER_ERROR_OTHER && !needs_scripts) {
+		log_warning("%s: unexpected error: %s", link->setup->name, error);
+		link_answer_failure(link, op, STORE_UNKNOWN, false, error);
+		return;
+	}
+	/*
+	 * Reconnect. This rereads the password file, and the handshake fails if the user may not
+	 * run scripts. On the old connection, a bare SET would acquire locks that nobody could
+	 * release.
+	 */
+	if (class == SERVER_ERROR_REPLICA || class == SERVER_ERROR_LOGIN || needs_scripts)
+		link_drain(link, error);
+	lasting = class != SERVER_ERROR_BUSY && class != SERVER_ERROR_REPLICA;
+	if (lasting)
+		link->setup->class->denied(link->setup, error, true);
+	else
+		link->setup->class->wrote(link->setup, error);
+	link_answer_failure(link, op, STORE_REFUSED, lasting, error);
+}
+
+/*
+ * Return: how many of n subscribers are other daemons; -1: there may be one, or none.
+ * @before, @now: whether this daemon subscribed when the op was written, and when it was answered
+ */
+static int64_t link_others(int64_t n, enum link_listens before, enum link_listens now)
+{
+	if (n <= 0)
+		return n;
+	if (before == LINK_UNSURE || before != now)
+		return n > 1 ? n - 1 : -1;
+	return before == LINK_LISTENS ? n - 1 : n;
+}
+
+static void link_count_others(struct link *link, struct store_op *op)
+{
+	enum link_listens now;
+
+	if (op->contenders <= 0 && op->receivers <= 0)
+		return;
+	now = link->setup->class->listens(link, op->key);
+	op->contenders = link_others(op->contenders, op->link.listens, now);
+	op->receivers = link_others(op->receivers, op->link.listens, now);
+}
+
+/* Handles an error in answer to EXEC. */
+static void link_transaction_error(struct link *link, struct store_op *op, const char *error)
+{
+	static const char because[] = "because of: ";
+	const char *reason = strstr(error, because);
+	const bool aborted = strncmp(error, "EXECABORT", 9) == 0;
+
+	/*
+	 * No command was carried out: the server has refused one of them, or a node of a cluster
+	 * has refused the EXEC because the hash slot has moved meanwhile.
+	 */
+	if (aborted || server_error_classify(error) == SERVER_ERROR_REDIRECT) {
+		if (script_is_transaction(op))
+			link_no_script(link, op); /* written again as a script, without MULTI */
+		else if (reason)
+			link_op_error(link, op, reason + sizeof(because) - 1);
+		else
+			link_op_error(link, op, aborted ? link->declined : error);
+		return;
+	}
+	/* If MULTI was refused, the other commands may have been carried out: answer UNKNOWN. */
+	link->setup->stats->errors++;
+	link_drain(link, error);
+	link_answer_failure(link, op, STORE_UNKNOWN, false, error);
+}
+
+static void link_op_reply(struct link *link, const redisReply *reply)
+{
+	struct store_op *op = TAILQ_FIRST(&link->sent);
+	const bool waits = link_waits_for_replicas(link, op);
+	bool in_transaction = script_is_transaction(op), is_error, is_read;
+
+	if (link_takes_reply_ahead(link, op, reply))
+		return;
+	if (link_guards(link, op)) {
+		in_transaction = reply->type == REDIS_REPLY_ERROR;
+		reply = script_guarded_reply(reply);
+	}
+	is_error = reply->type == REDIS_REPLY_ERROR;
+	op->lasting = false;
+	op->text = NULL;
+	is_read = !is_error && script_read(op, reply, &link->room);
+	if (is_read) {
+		link_count_others(link, op);
+		if (op->fence.wanted)
+			link_note_fence_origin(link, op);
+		if (op->status == STORE_OK && op->fence.is_new)
+			counters_note_new(link->setup->counters, op->link.counter_ttl,
+					  link_now_us(link));
+	}
+	if (waits)
+		link->phase = PHASE_WAIT;
+	/* A success is answered after the replicas have confirmed it, other answers at once. */
+	if (waits && is_read && op->status == STORE_OK)
+		return;
+	link_take_sent(link);
+	if (link_has_again(link) && !is_error && link_overtakes(link, op, is_read))
+		return;
+	if (is_error && in_transaction) {
+		link_transaction_error(link, op, reply->str);
+	} else if (is_error) {
+		link_op_error(link, op, reply->str);
+	} else if (is_read) {
+		link_answer(link, op);
+	} else {
+		/* Later replies may be assigned to wrong commands, too. So close the connection. */
+		log_warning("%s: an answer that makes no sense to a command of kind %d",
+			    link->setup->name, op->verb);
+		TAILQ_INSERT_HEAD(&link->sent, op, entry);
+		link_fail(link, "it answered what makes no sense", false);
+	}
+}
+
+/* ------------------------------------------------------------------ replicas */
+
+/* Handles the reply to WAIT: the number of replicas that have the lock. */
+static void link_wait_reply(struct link *link, const redisReply *reply)
+{
+	const struct script_caller caller = link_caller(link);
+	bool is_number = reply->type == REDIS_REPLY_INTEGER;
+	struct store_op *op = TAILQ_FIRST(&link->sent);
+
+	link->phase = PHASE_COMMAND;
+	if (!op)
+		return; /* the op had failed, and was answered before */
+	if (is_number && reply->integer >= (long long)link->setup->wait_replicas) {
+		link_answer(link, link_take_sent(link));
+		return;
+	}
+	if (is_number)
+		snprintf(link->too_few, sizeof(link->too_few), "%lld of %u replicas have it",
+			 reply->integer, link->setup->wait_replicas);
+	else
+		snprintf(link->too_few, sizeof(link->too_few), "it does not wait for replicas: %s",
+			 reply->type == REDIS_REPLY_ERROR ? reply->str : "no number");
+	link->setup->stats->errors++;
+	if (op->verb == STORE_EXTEND) {
+		/* The longer expiry does no harm, so keep it. The core repeats the EXTEND. */
+		link_answer_failure(link, link_take_sent(link), STORE_UNKNOWN, false,
+				    link->too_few);
+		return;
+	}
+	link->phase = PHASE_TAKE_BACK;
+	link_write_prefix(link, op);
+	op->link.again = true; /* send the script's text, which the server may lack */
+	script_write_take_back(&link->conn.out, op, &caller, op_form(op));
+	link->setup->stats->commands++;
+	conn_flush(&link->conn);
+}
+
+/* Handles the reply to the removal of a lock that too few replicas have. */
+static void link_take_back_reply(struct link *link, const redisReply *reply)
+{
+	bool is_gone = reply->type != REDIS_REPLY_ERROR;
+
+	if (link_takes_reply_ahead(link, TAILQ_FIRST(&link->sent), reply))
+		return;
+	link->phase = PHASE_COMMAND;
+	link_answer_failure(link, link_take_sent(link), is_gone ? STORE_REFUSED : STORE_UNKNOWN,
+			    false, link->too_few);
+}
+
+void link_command_reply(struct link *link, const redisReply *reply)
+{
+	link->hung = false;
+	switch (link->phase) {
+	case PHASE_COMMAND:
+		link_op_reply(link, reply);
+		break;
+	case PHASE_WAIT:
+		link_wait_reply(link, reply);
+		break;
+	case PHASE_TAKE_BACK:
+		link_take_back_reply(link, reply);
+		break;
+	}
+}

@@ -1,0 +1,543 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Locks in one Redis server: links for commands, and a watcher for messages.
+ *
+ * Usually one link has all ops, and the others are spares. With wait_replicas an op blocks its link
+ * until the replicas have answered, so the ops are spread over all links.
+ */
+#include "config.h"
+
+#include "store/redis/redis.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "store/redis/log_throttle.h"
+#include "store/redis/sentinel.h"
+#include "store/redis/tls.h"
+#include "store/redis/watch.h"
+#include "store/url.h"
+#include "util/alloc.h"
+#include "util/keyed_hash.h"
+
+enum {
+	ENDLESS_TOLD_MAX = 256,
+	/* Spare links connect this much later, so that they don't delay the first link. */
+	SPARE_AFTER_MS = 2000,
+	/* A spare link refused with "max number of clients" tries again after this time. */
+	SPARE_REFUSED_MS = 60000,
+};
+
+struct redis {
+	struct store store;
+	struct store_settings settings;
+	struct url url;
+	struct conn_address address;
+	struct sockaddr_storage serving; /* address at which a link has reached the master */
+	struct tls *own_tls;		 /* NULL: no TLS, or owner.tls is used */
+	struct redis_owner owner;	 /* for a node of a cluster; else all NULL */
+	struct sentinel *sentinel;	 /* finds the master; NULL: the server is at `address` */
+	struct login sentinel_login;
+	struct link_setup setup;
+	struct script_names names; /* for setup.loaded */
+	struct counters counters;  /* for setup.counters */
+	struct link *links;	   /* an array of setup.n_links links */
+	/* Index of the link that gets the ops. With wait_replicas: the round-robin position. */
+	unsigned current;
+	struct watcher watcher;
+	/* Process id and replication id of the server connected last; empty: not known. */
+	char run_id[SERVER_ID_SIZE], history[SERVER_ID_SIZE];
+	uint64_t endless[ENDLESS_TOLD_MAX]; /* hashes of keys without expiry that were logged */
+	unsigned n_endless;
+	bool was_up;	/* a link has been up before */
+	bool down_told; /* a link has failed, and no link has come up since */
+	struct log_throttle log_throttle;
+};
+
+static struct redis *redis_of(struct store *store)
+{
+	return container_of(store, struct redis, store);
+}
+
+static struct redis *redis_of_setup(const struct link_setup *setup)
+{
+	return container_of(setup, struct redis, setup);
+}
+
+static struct redis *redis_of_link(struct link *link)
+{
+	return redis_of_setup(link->setup);
+}
+
+/* ------------------------------------------------------------------ links */
+
+/* Return: a link without ops that is up; NULL: none. */
+static struct link *redis_find_quiet(const struct redis *redis)
+{
+	for (unsigned i = 0; i < redis->setup.n_links; i++) {
+		struct link *link = &redis->links[i];
+
+		if (link->state == LINK_UP && link_is_quiet(link))
+			return link;
+	}
+	return NULL;
+}
+
+/*
+ * Chooses a link for an op with wait_replicas: the link that has earlier ops of the same mutex,
+ * otherwise one without ops, otherwise the next link, round-robin.
+ */
+static struct link *redis_choose_link(struct redis *redis, const struct store_op *op)
+{
+	struct link *quiet = redis_find_quiet(redis);
+
+	for (unsigned i = 0; i < redis->setup.n_links; i++) {
+		if (link_has_of_same(&redis->links[i], op))
+			return &redis->links[i];
+	}
+	if (quiet)
+		return quiet;
+	redis->current = redis->current + 1 < redis->setup.n_links ? redis->current + 1 : 0;
+	return &redis->links[redis->current];
+}
+
+/* With wait_replicas: moves the waiting ops of disconnected links to idle links. */
+static void redis_move_ops(struct redis *redis)
+{
+	for (unsigned i = 0; i < redis->setup.n_links; i++) {
+		struct link *link = &redis->links[i];
+		struct link *quiet;
+
+		if (link->state == LINK_DOWN && !TAILQ_EMPTY(&link->waiting) &&
+		    (quiet = redis_find_quiet(redis)))
+			link_take_over(quiet, link);
+	}
+}
+
+/*
+ * Return: the link that gets all commands. With one connection, the answers to all requests of a
+ * client arrive together, so the client wakes up once. (With a connection for each key, locking two
+ * keys took a sixth longer.) When this link is lost, another one takes over its unwritten ops. Ops
+ * in flight may be carried out late, so redis_done() checks that all links are settled.
+ */
+static struct link *redis_current_link(struct redis *redis)
+{
+	struct link *link = &redis->links[redis->current];
+
+	if (link->state == LINK_UP || link->state == LINK_DRAINING)
+		return link;
+	for (unsigned i = 0; i < redis->setup.n_links; i++) {
+		if (redis->links[i].state == LINK_UP) {
+			link_take_over(&redis->links[i], link);
+			redis->current = i;
+			break;
+		}
+	}
+	return &redis->links[redis->current];
+}
+
+void redis_submit_again(struct store *store, struct store_op *op)
+{
+	struct redis *redis = redis_of(store);
+
+	op->written = false;
+	link_submit(redis->setup.wait_replicas > 0 ? redis_choose_link(redis, op)
+						   : redis_current_link(redis),
+		    op);
+}
+
+static void redis_submit(struct store *store, struct store_op *op)
+{
+	link_prepare(&redis_of(store)->setup, op);
+	redis_submit_again(store, op);
+}
+
+bool redis_is_settled(struct store *store)
+{
+	struct redis *redis = redis_of(store);
+
+	for (unsigned i = 0; i < redis->setup.n_links; i++) {
+		if (!link_settled(&redis->links[i]))
+			return false;
+	}
+	return true;
+}
+
+bool redis_is_up(const struct store *store)
+{
+	const struct redis *redis = container_of(store, const struct redis, store);
+
+	for (unsigned i = 0; i < redis->setup.n_links; i++) {
+		if (redis->links[i].state == LINK_UP)
+			return true;
+	}
+	return false;
+}
+
+/* ------------------------------------------------------------------ callbacks of the links */
+
+static const struct conn_address *redis_where(const struct link_setup *setup, const char **why)
+{
+	struct redis *redis = redis_of_setup(setup);
+
+	redis->setup.loaded = redis_is_up(&redis->store) ? &redis->names : NULL;
+	return redis->sentinel ? sentinel_where(redis->sentinel, why) : &redis->address;
+}
+
+/* Connects anew, since the sentinels have named another master, or the login has changed. */
+static void redis_moved(void *arg)
+{
+	struct redis *redis = arg;
+
+	for (unsigned i = 0; i < redis->setup.n_links; i++)
+		link_reconnect(&redis->links[i]);
+	watcher_reconnect(&redis->watcher);
+}
+
+/* Logs a key without expiry, once: waiters would wait for it for ever. */
+static void redis_note_endless(struct redis *redis, const char *key)
+{
+	const uint64_t hash = keyed_hash(key, strlen(key));
+
+	for (unsigned i = 0; i < redis->n_endless; i++) {
+		if (redis->endless[i] == hash)
+			return;
+	}
+	if (redis->n_endless == ENDLESS_TOLD_MAX)
+		return;
+	redis->endless[redis->n_endless++] = hash;
+	store_log(&redis->store, LOG_LEVEL_WARNING,
+		  "what stands at the key %s has no expiry, and was set by another program: "
+		  "nobody gets the lock until it is deleted%s",
+		  key, redis->n_endless == ENDLESS_TOLD_MAX ? "; further ones are not told" : "");
+}
+
+static void redis_log_failure(struct redis *redis, enum log_level level, const char *text)
+{
+	if (log_throttle_note(&redis->log_throttle, text, clock_now_us(redis->setup.env->clock)))
+		store_log(&redis->store, level, "%s", text);
+}
+
+/* Records whether the server refuses writes, for the request INFO, and logs a change. */
+static void redis_wrote(const struct link_setup *setup, const char *error)
+{
+	struct redis *redis = redis_of_setup(setup);
+	const char *word = error ? server_error_refusal(error) : NULL;
+
+	if (word == redis->store.refuses || (error && !word))
+		return;
+	redis->store.refuses = word;
+	if (word) {
+		redis_log_failure(redis, LOG_LEVEL_ERROR, error);
+	} else {
+		log_info("%s: it grants locks again", redis->store.name);
+		log_throttle_end(&redis->log_throttle);
+	}
+}
+
+static void redis_done(struct link *link, struct store_op *op)
+{
+	struct redis *redis = redis_of_link(link);
+
+	if (redis->store.refuses && op->status == STORE_OK && op->verb == STORE_ACQUIRE)
+		redis_wrote(link->setup, NULL);
+	if (op->status == STORE_HELD && op->pttl_ms == -1)
+		redis_note_endless(redis, op->key->key);
+	/* A command for this key may be lost on another link, so all links have to be settled. */
+	if (!redis_is_settled(&redis->store)) {
+		op->settled = false;
+		for (unsigned i = 0; i < redis->setup.n_links && op_is_answered(op); i++)
+			link_note_answered(&redis->links[i]);
+	}
+	if (redis->owner.done)
+		redis->owner.done(redis->owner.arg, op);
+	else
+		op->done(op);
+}
+
+/*
+ * Returns a redirected op to the cluster, and says what the answer ASK means: since Redis 7.0.3,
+ * that the node has none of the command's keys; before that, that at least one is missing
+ * (getNodeByQuery() in src/cluster.c).
+ */
+static bool redis_redirected(struct link *link, struct store_op *op, const char *error)
+{
+	struct redis_owner *owner = &redis_of_link(link)->owner;
+
+	if (!owner->redirected)
+		return false;
+	owner->redirected(owner->arg, op, link->shake.version >= SERVER_VERSION(7, 0, 3), error);
+	return true;
+}
+
+/* Logs settings by which a server may lose locks, and commands that it refuses. */
+static void redis_warn(const struct store *store, const struct handshake *shake)
+{
+	char missing[LINK_TEXT_SIZE];
+
+	if (shake->maxmemory > 0 && *shake->maxmemory_policy &&
+	    strcmp(shake->maxmemory_policy, "noeviction") != 0)
+		store_log(store, LOG_LEVEL_WARNING,
+			  "with maxmemory-policy %s it may drop locks that are held; set it to "
+			  "noeviction",
+			  shake->maxmemory_policy);
+	if (!shake->has_log && !shake->has_snapshots)
+		store_log(store, LOG_LEVEL_WARNING,
+			  "it keeps nothing on disk, so that locks that are held are forgotten "
+			  "when it is restarted; set appendonly to yes");
+	else if (!shake->has_log)
+		store_log(store, LOG_LEVEL_INFO,
+			  "it keeps no more than snapshots on disk, so that it forgets the latest "
+			  "locks when it crashes; set appendonly to yes");
+	if (shake->version > 0 && shake->version < SERVER_VERSION(6, 0, 0))
+		store_log(store, LOG_LEVEL_WARNING,
+			  "it is older than Redis 6.0, with which nothing here was tried");
+	handshake_missing(shake, missing, sizeof(missing));
+	if (*missing)
+		store_log(store, LOG_LEVEL_WARNING,
+			  "it does not know or allow %s; locks work, but not at their best",
+			  missing);
+}
+
+/* May the server have been replaced or restarted, or have other data, since the last connect? */
+static bool redis_changed(const struct redis *redis, const struct link *link)
+{
+	if (!*link->shake.run_id)
+		return link->failed || link->resumes;
+	return strcmp(redis->run_id, link->shake.run_id) != 0 ||
+	       strcmp(redis->history, link->shake.history) != 0;
+}
+
+/*
+ * A host name may also have the addresses of replicas. Replicas pass messages on, but the master
+ * counts only its own subscribers. So the watcher has to use the same address as the links.
+ */
+static void redis_note_serving(struct redis *redis, const struct sockaddr_storage *peer)
+{
+	const struct conn *ear = &redis->watcher.conn;
+
+	redis->serving = *peer;
+	if (ear->state != CONN_CLOSED && memcmp(&ear->peer, peer, sizeof(*peer)) != 0)
+		watcher_reconnect(&redis->watcher);
+}
+
+static void redis_up(struct link *link)
+{
+	struct redis *redis = redis_of_link(link);
+	bool changed = redis_changed(redis, link), first = !redis->was_up;
+	bool failed = link->failed, warn = first || (changed && !link->resumes);
+
+	memcpy(redis->run_id, link->shake.run_id, sizeof(redis->run_id));
+	memcpy(redis->history, link->shake.history, sizeof(redis->history));
+	redis->names = link->shake.names;
+	redis->setup.n_clients = link->shake.n_clients;
+	redis->was_up = true;
+	redis_note_serving(redis, &link->conn.peer);
+	if (redis->down_told)
+		log_info("%s: it is there again", redis->store.name);
+	redis->down_told = false;
+	redis->store.refuses = NULL;
+	log_throttle_end(&redis->log_throttle);
+	if (warn) {
+		redis_warn(&redis->store, &link->shake);
+		redis->n_endless = 0;
+	}
+	if (changed && !first)
+		store_notify(&redis->store, STORE_EVENT_CHANGED);
+	if (failed)
+		store_notify(&redis->store, STORE_EVENT_UP);
+}
+
+/* Return: the delay before a spare link connects. With wait_replicas, no link is a spare. */
+static int64_t redis_spare_ms(const struct redis *redis)
+{
+	return redis->setup.wait_replicas > 0
+		       ? 0
+		       : backoff_spread_ms(redis->setup.env->entropy, SPARE_AFTER_MS);
+}
+
+static void redis_down(struct link *link, const char *text, bool lasting)
+{
+	struct redis *redis = redis_of_link(link);
+
+	if (redis_is_up(&redis->store) && strstr(text, "max number of clients")) {
+		link_give_up(link, SPARE_REFUSED_MS);
+		return;
+	}
+	if (link != &redis->links[redis->current] && redis->setup.wait_replicas == 0)
+		link_give_up(link, redis_spare_ms(redis));
+	if (redis->sentinel)
+		sentinel_ask(redis->sentinel);
+	redis->down_told = true;
+	redis_log_failure(redis, lasting ? LOG_LEVEL_ERROR : LOG_LEVEL_WARNING, text);
+	if (redis->owner.down)
+		redis->owner.down(redis->owner.arg);
+}
+
+static void redis_denied(const struct link_setup *setup, const char *text, bool is_op)
+{
+	redis_log_failure(redis_of_setup(setup), is_op ? LOG_LEVEL_ERROR : LOG_LEVEL_WARNING, text);
+}
+
+static enum link_listens redis_listens(struct link *link, const struct store_key *key)
+{
+	return watcher_listens(&redis_of_link(link)->watcher, key);
+}
+
+static const struct link_class redis_link_class = {
+	.done = redis_done,
+	.where = redis_where,
+	.up = redis_up,
+	.down = redis_down,
+	.denied = redis_denied,
+	.wrote = redis_wrote,
+	.listens = redis_listens,
+	.redirected = redis_redirected,
+};
+
+/* ------------------------------------------------------------------ the store */
+
+static void redis_watch(struct store *store, struct store_watch *watch)
+{
+	watcher_watch(&redis_of(store)->watcher, watch);
+}
+
+static bool redis_flush(struct store *store)
+{
+	struct redis *redis = redis_of(store);
+	bool any = false;
+
+	if (redis->setup.wait_replicas == 0)
+		redis_current_link(redis); /* another link takes over the ops of a lost one */
+	else
+		redis_move_ops(redis);
+	for (unsigned i = 0; i < redis->setup.n_links; i++) {
+		struct link *link = &redis->links[i];
+
+		/* Most links have nothing to do, so skip them. */
+		if (!TAILQ_EMPTY(&link->waiting) || link->state != LINK_UP)
+			any = link_flush(link) || any;
+	}
+	return watcher_flush(&redis->watcher) || any;
+}
+
+static void redis_free(struct store *store)
+{
+	struct redis *redis = redis_of(store);
+
+	sentinel_free(redis->sentinel);
+	redis->sentinel = NULL;
+	for (unsigned i = 0; i < redis->setup.n_links; i++)
+		link_deinit(&redis->links[i]);
+	free(redis->links);
+	watcher_deinit(&redis->watcher);
+	if (redis->own_tls)
+		tls_free(redis->own_tls);
+	store_settings_deinit(&redis->settings);
+	url_deinit(&redis->url);
+	free(redis);
+}
+
+/* Sets the user and the password for the next connections. */
+static void redis_set_login(struct redis *redis)
+{
+	redis->setup.login = login_of(&redis->url, &redis->settings);
+	redis->sentinel_login = (struct login){
+		.user = redis->settings.sentinel_username,
+		.password_file = redis->settings.sentinel_password_file,
+	};
+}
+
+/*
+ * Takes over the login of @other. If the user is another one, connects again, since that user may
+ * have other rights. If only the password differs, the connections stay.
+ */
+static bool redis_take_login(struct store *store, const struct store *other)
+{
+	struct redis *redis = redis_of(store);
+	const struct redis *from = container_of(other, const struct redis, store);
+	const char *old_user = redis->setup.login.user, *user = from->setup.login.user;
+	const bool same_user =
+		strcmp(old_user ? old_user : "default", user ? user : "default") == 0;
+
+	if (store_settings_same_login(&redis->settings, &from->settings))
+		return true;
+	if (!redis_is_up(other))
+		return false;
+	store_settings_take_login(&redis->settings, &from->settings);
+	url_take_login(&redis->url, &from->url);
+	redis_set_login(redis);
+	if (!same_user || !redis_is_up(store))
+		redis_moved(redis);
+	return true;
+}
+
+static const struct store_class redis_class = {
+	.take_login = redis_take_login,
+	.submit = redis_submit,
+	.watch = redis_watch,
+	.unwatch = watcher_unwatch,
+	.flush = redis_flush,
+	.free = redis_free,
+};
+
+struct watcher *redis_watcher(struct store *store)
+{
+	return &redis_of(store)->watcher;
+}
+
+struct store *redis_open(const struct store_env *env, const struct store_settings *settings,
+			 struct url *url, struct store_listener *listener,
+			 const struct redis_owner *owner)
+{
+	struct redis *redis = xcalloc(1, sizeof(*redis));
+
+	if (owner)
+		redis->owner = *owner;
+	store_settings_copy(&redis->settings, settings);
+	redis->url = *url;
+	*url = (struct url){0};
+	if (redis->url.tls && !redis->owner.tls)
+		redis->own_tls = tls_new(&redis->settings);
+	redis->address = (struct conn_address){
+		.path = redis->url.path,
+		.host = redis->url.host,
+		.port = redis->url.port,
+		.first = &redis->serving,
+		.tls = redis->owner.tls ? redis->owner.tls : redis->own_tls,
+	};
+	redis->store = (struct store){
+		.class = &redis_class,
+		.listener = listener,
+		.name = redis->url.name,
+		.has_queue = true,
+	};
+	redis->setup = (struct link_setup){
+		.env = env,
+		.class = &redis_link_class,
+		.name = redis->url.name,
+		.db = redis->url.db,
+		.wait_replicas = settings->wait_replicas,
+		.n_links = settings->pool_size,
+		.connect_timeout_ms = settings->connect_timeout_ms,
+		.command_timeout_ms = settings->command_timeout_ms,
+		.stats = redis->owner.stats ? redis->owner.stats : &redis->store.stats,
+		.counters = &redis->counters,
+	};
+	redis_set_login(redis);
+	if (redis->url.scheme == URL_SENTINEL)
+		redis->sentinel = sentinel_new(&(struct sentinel_setup){
+			.env = env,
+			.url = &redis->url,
+			.login = &redis->sentinel_login,
+			.tls = redis->own_tls,
+			.connect_timeout_ms = settings->connect_timeout_ms,
+			.moved = redis_moved,
+			.arg = redis,
+		});
+	watcher_init(&redis->watcher, &redis->setup);
+	redis->links = xcalloc(redis->setup.n_links, sizeof(*redis->links));
+	for (unsigned i = 0; i < redis->setup.n_links; i++)
+		link_init(&redis->links[i], &redis->setup, i > 0 ? redis_spare_ms(redis) : 0);
+	return &redis->store;
+}

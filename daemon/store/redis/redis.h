@@ -1,0 +1,50 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef REDMUTEXD_STORE_REDIS_REDIS_H
+#define REDMUTEXD_STORE_REDIS_REDIS_H
+/* One Redis server, or the master that Sentinel names: links for commands, and a watcher. */
+#include "store/redis/link.h"
+#include "store/settings.h"
+#include "util/log.h"
+
+struct url;
+struct watcher;
+
+/* Logs a line that begins with the store's name. journald also gets the name as a field. */
+#define store_log(subject, level, format, ...)                                                     \
+	log_write(level, &(struct log_about){.store = (subject)->name}, "%s: " format,             \
+		  (subject)->name, ##__VA_ARGS__)
+
+/*
+ * The owner of a store that is one node of a cluster. The store calls these functions instead of
+ * op->done(). None is called from inside store_submit().
+ */
+struct redis_owner {
+	/* Gives an answered op back. */
+	void (*done)(void *arg, struct store_op *op);
+	/*
+	 * See link_class.redirected. @knows_all: true: if this node answers ASK, it has none of the
+	 * command's keys; false: it lacks at least one of them
+	 */
+	void (*redirected)(void *arg, struct store_op *op, bool knows_all, const char *error);
+	/* The connection was lost, or an attempt to connect failed. */
+	void (*down)(void *arg);
+	void *arg;
+	struct store_stats *stats; /* statistics of the whole cluster */
+	struct tls *tls;	   /* borrowed; NULL: no TLS */
+};
+
+/*
+ * @url: the url of one server; the store takes over its strings, and leaves it empty
+ * @owner: copied; NULL: the server is no node of a cluster
+ */
+struct store *redis_open(const struct store_env *env, const struct store_settings *settings,
+			 struct url *url, struct store_listener *listener,
+			 const struct redis_owner *owner);
+/* Submits an op that was parked or redirected. Its deadline and op->link are set already. */
+void redis_submit_again(struct store *store, struct store_op *op);
+bool redis_is_up(const struct store *store);
+/* Can no command that was lost on any link still be carried out? See link_settled(). */
+bool redis_is_settled(struct store *store);
+struct watcher *redis_watcher(struct store *store);
+
+#endif

@@ -1,0 +1,498 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * The commands of Redis for each verb of a store. The scripts are in lua/.
+ *
+ * These are the keys of a mutex with the key K. If K has a hash tag, they are K:holder and so on.
+ *
+ *	K		the lock: a string with an expiry, as other programs (RedMutex) use it
+ *	{K}:holder	who holds the lock, if that is announced
+ *	{K}:fence	the fence counter, with `fence = yes`
+ *	{K}:slot:<i>	the locks of further slots, from 2 on; announced in {K}:holder:<i>
+ *	{K}:shared	the members of a shared lock, sorted by their expiry
+ *	{K}:wish	exists while a client waits for exclusive mode: nobody can join the lock
+ *	{K}:host-queue	the daemons that wait, sorted by their arrival
+ *
+ * Its channel is {K}:free, or {K}:free:<db> in another database than 0. A daemon in the queue also
+ * has a channel of its own, with :<id> after that name. The commands are:
+ *
+ *	at connect	AUTH, SELECT, CLIENT SETNAME, CLIENT ID, CLIENT KILL ID (only of connections
+ *			that were lost with commands in flight), INFO, CONFIG GET save, EVAL,
+ *			EVALSHA, MULTI, EXEC, SCRIPT LOAD
+ *	scripts		EVALSHA, EVAL. They run the commands of all verbs but check:
+ *	acquire		GET and SET of K; with fences INCR, or TIME, GET and SET, of {K}:fence;
+ *			when announced SET of {K}:holder; if it is taken PTTL of K, PUBLISH to
+ *			{K}:free
+ *	plain acquire	SET of K, without a script; with fences MULTI, INCR of {K}:fence and EXEC
+ *	replace		GET and SET of K; with fences as above; when announced SET of {K}:holder;
+ *			PUBSUB NUMSUB of {K}:free
+ *	release		GET and DEL of K, when announced DEL of {K}:holder, PUBLISH to {K}:free
+ *	extend		GET and PEXPIRE of K, when announced PEXPIRE of {K}:holder, PUBSUB NUMSUB of
+ *			{K}:free
+ *	check		GET of K, without a script
+ *	look		SET of {K}:free, which never exists, to see whether the server takes writes;
+ *			GET and PTTL of K, GET of {K}:holder, PUBLISH to {K}:free
+ *	break		GET of K, DEL of K and {K}:holder, PUBLISH to {K}:free
+ *	rest		GET and SET of K, when announced DEL of {K}:holder
+ *	with slots	the same commands for the keys of all slots
+ *	shared locks	GET, SET, PEXPIRE and DEL of K; TIME, ZSCORE, ZADD, ZREM, ZREVRANGE,
+ *			ZREMRANGEBYSCORE, PEXPIRE and DEL of {K}:shared; GET and PEXPIRE of
+ *			{K}:wish; SET and DEL of {K}:wish for a client that waits for exclusive
+ *			mode; and as above
+ *	queue of hosts	TIME; ZADD, ZREM, ZREVRANGE, ZSCORE and PEXPIRE of {K}:host-queue; SET of K;
+ *			PUBLISH to the channels
+ *	no string at K	TYPE of K, for the error message
+ *	raise		GET and SET of {K}:fence (for majorities of servers only)
+ *	in a cluster	CLUSTER SLOTS, ASKING; PTTL of all of these keys
+ *	Redis < 6.2.7	acquire, replace and extend with a ZREM of K, within MULTI and EXEC
+ *	wait_replicas	WAIT, after acquire, replace and extend
+ *	messages	SUBSCRIBE, UNSUBSCRIBE and PING on a connection of their own, {K}:free
+ *
+ * As an ACL rule for keys and channels that begin with "orders:":
+ *
+ *	~orders:* ~{orders:*}:* resetchannels &{orders:*}:* +auth +select +client|setname +client|id
+ *	+client|kill +info +script|load +evalsha +eval +multi +exec +get +set +incr +del +pttl
+ *	+pexpire +time +type +wait +zadd +zrem +zremrangebyscore +zrevrange +zscore +publish
+ *	+pubsub|numsub +subscribe +unsubscribe +ping
+ *
+ * and for a cluster +cluster|slots +asking; for the sentinels' own users +auth +subscribe
+ * +sentinel|get-master-addr-by-name +sentinel|master &+switch-master &+promoted-slave.
+ *
+ * A server may refuse CLIENT, INFO, SCRIPT, MULTI, EXEC, INCR, PUBLISH, PUBSUB and SUBSCRIBE. Locks
+ * still work, but lost commands are settled later, some warnings are missing, commands are longer,
+ * and waiting clients wake up later. The ACL rule leaves CONFIG out. Users who have it get one more
+ * warning: that the server makes no snapshots.
+ */
+#include "config.h"
+
+#include "store/redis/script.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "proto/name.h"
+
+#include "core/mistake.h"
+#include "store/slots.h"
+#include "util/alloc.h"
+
+/* ------------------------------------------------------------------ words of a script */
+
+/* The keys and arguments of a script. Collected first, since RESP begins with their number. */
+struct words {
+	size_t n, n_keys, n_numbers;
+	struct {
+		const char *text, *rest; /* the two parts of the word */
+	} at[2 * STORE_SLOTS_MAX + 16];
+	char numbers[10][NUMBER_LEN_MAX + 1];
+	char channel[32], mask[STORE_SLOTS_MAX + 1], mode[sizeof("expected,gap,called,leave,")];
+	bool queues; /* the script uses the queue of hosts */
+};
+
+static void add(struct words *words, const char *text, const char *rest)
+{
+	words->at[words->n].text = text;
+	words->at[words->n++].rest = rest;
+}
+
+static void add_number(struct words *words, int64_t number)
+{
+	char *text = words->numbers[words->n_numbers++];
+
+	text[number_print(number, text)] = '\0';
+	add(words, text, "");
+}
+
+static void add_auxiliary(struct words *words, const struct store_key *key,
+			  enum store_auxiliary auxiliary)
+{
+	add(words, key->stem, store_key_suffix(key, auxiliary));
+}
+
+/* Return: the part of the channel's name after the stem {K}, such as ":free" or ":free:3". */
+static const char *channel_suffix(const struct store_key *key, int db, char *text, size_t size)
+{
+	const char *suffix = store_key_suffix(key, STORE_CHANNEL);
+
+	if (db == 0)
+		return suffix;
+	snprintf(text, size, "%s:%d", suffix, db);
+	return text;
+}
+
+char *script_channel(const struct store_key *key, int db)
+{
+	char text[32];
+
+	return xasprintf("%s%s", key->stem, channel_suffix(key, db, text, sizeof(text)));
+}
+
+static void add_channel(struct words *words, const struct store_op *op,
+			const struct script_caller *caller)
+{
+	add(words, op->key->stem,
+	    channel_suffix(op->key, caller->db, words->channel, sizeof(words->channel)));
+}
+
+/* Adds the arguments of lua/blocks/queue.lua from `mode` on, if the queue is used. */
+static void add_queuing(struct words *words, const struct store_op *op,
+			const struct script_caller *caller)
+{
+	const struct store_queuing *queuing = &op->queuing;
+	char *mode = words->mode;
+
+	if (!words->queues)
+		return;
+	*mode = '\0';
+	if (queuing->expected)
+		mode = stpcpy(mode, "expected,");
+	if (queuing->gap)
+		mode = stpcpy(mode, "gap,");
+	if (queuing->called)
+		mode = stpcpy(mode, "called,");
+	if (queuing->leave)
+		strcpy(mode, "leave,");
+	add(words, words->mode, "");
+	add_auxiliary(words, op->key, STORE_HOST_QUEUE);
+	add(words, caller->daemon_id, "");
+	if (queuing->enter)
+		add_number(words, queuing->waited_us);
+}
+
+/* Adds the name of the channel, and the message that the mutex is free. */
+static void add_free(struct words *words, const struct store_op *op,
+		     const struct script_caller *caller)
+{
+	if (op->release.quiet)
+		return;
+	add_channel(words, op, caller);
+	add(words, op->want ? "free,want " : "free ", caller->daemon_id);
+	add_queuing(words, op, caller);
+}
+
+/* If a client waits, adds the channel, and the message "want" that tells other daemons. */
+static void add_want(struct words *words, const struct store_op *op,
+		     const struct script_caller *caller)
+{
+	if (!op->want && !words->queues)
+		return;
+	add_channel(words, op, caller);
+	add(words, "want ", caller->daemon_id);
+	add_queuing(words, op, caller);
+}
+
+/*
+ * Adds two arguments: the number that the fence must exceed, and the ttl of the fence counter. If
+ * the number is negative, the script need not read the clock. If the ttl is negative, the script
+ * must not create a missing counter. If no fence is wanted, the two arguments are empty.
+ */
+static void add_fence(struct words *words, const struct store_op *op, int64_t ttl_ms)
+{
+	if (op->fence.wanted) {
+		add_number(words, op->fence.origin ? -op->fence.floor : op->fence.floor);
+		add_number(words, op->fence.proposed ? -ttl_ms : ttl_ms);
+	} else {
+		add(words, "", "");
+		add(words, "", "");
+	}
+}
+
+/* ------------------------------------------------------------------ scripts */
+
+/* Adds the keys and arguments of the script for an op on a shared lock. Return: the script */
+static enum script_id add_shared(struct words *words, const struct store_op *op,
+				 const struct script_caller *caller)
+{
+	add(words, op->key->key, "");
+	add_auxiliary(words, op->key, STORE_SHARED);
+	add_auxiliary(words, op->key, STORE_WRITER);
+	if (op->verb == STORE_ACQUIRE)
+		add_auxiliary(words, op->key, STORE_FENCE);
+	words->n_keys = words->n;
+	add(words, op->value, "");
+	switch (op->verb) {
+	case STORE_ACQUIRE:
+		add_number(words, op->ttl_ms);
+		add(words, STORE_MARKER, "");
+		add_fence(words, op, caller->counter_ttl_ms);
+		add_want(words, op, caller);
+		return SCRIPT_JOIN;
+	case STORE_RELEASE:
+		add(words, DAEMON_MISTAKE(store_member_left) ? "" : STORE_MARKER, "");
+		add_free(words, op, caller);
+		return SCRIPT_LEAVE;
+	default: /* EXTEND, CHECK */
+		add(words, STORE_MARKER, "");
+		add_number(words, op->writer_ms);
+		if (op->verb == STORE_EXTEND) {
+			add_number(words, op->ttl_ms);
+			add_channel(words, op, caller);
+		}
+		return SCRIPT_STAY;
+	}
+}
+
+/* Does the script use {K}:holder, the key with the announcement of the holder? */
+static bool is_announced(const struct store_op *op)
+{
+	if (op->verb == STORE_ACQUIRE || op->verb == STORE_REPLACE)
+		return op->announce;
+	if (op->verb == STORE_RAISE || op->verb == STORE_SERVE)
+		return false;
+	return op->verb == STORE_LOOK || op->verb == STORE_BREAK || !op->unannounced;
+}
+
+/* Adds the number of slots, and a text with a digit for each: 1 if it is selected, otherwise 0. */
+static void add_mask(struct words *words, struct store_slots slots)
+{
+	for (unsigned i = 0; i < slots.n; i++)
+		words->mask[i] = slots.selected >> i & 1 ? '1' : '0';
+	words->mask[slots.n] = '\0';
+	add_number(words, slots.n);
+	add(words, words->mask, "");
+}
+
+static enum script_id acquire_script(const struct store_op *op)
+{
+	return slots_of(op).n > 1  ? SCRIPT_ACQUIRE_SLOT
+	       : op->writer_ms > 0 ? SCRIPT_ACQUIRE_WRITER
+				   : SCRIPT_ACQUIRE;
+}
+
+/* Is the fence counter among the keys of the script? */
+static bool has_counter(const struct store_op *op)
+{
+	if (op->verb == STORE_ACQUIRE)
+		return op->fence.wanted || acquire_script(op) != SCRIPT_ACQUIRE;
+	return op->verb == STORE_RAISE || (op->verb == STORE_REPLACE && op->fence.wanted);
+}
+
+/* Adds the keys of an op whose lock is exclusive. */
+static void add_keys(struct words *words, const struct store_op *op, unsigned n_slots)
+{
+	for (unsigned i = 0; i < n_slots && op->verb != STORE_RAISE; i++)
+		add(words, op->key[i].key, "");
+	if (op->verb == STORE_ACQUIRE && acquire_script(op) == SCRIPT_ACQUIRE_WRITER) {
+		add_auxiliary(words, op->key, STORE_SHARED);
+		add_auxiliary(words, op->key, STORE_WRITER);
+	}
+	if (has_counter(op))
+		add_auxiliary(words, op->key, STORE_FENCE);
+	for (unsigned i = 0; i < n_slots && is_announced(op); i++)
+		add_auxiliary(words, &op->key[i], STORE_HOLDER);
+	if (op->verb == STORE_BREAK)
+		add_auxiliary(words, op->key, STORE_SHARED);
+	words->n_keys = words->n;
+}
+
+static enum script_id add_acquire(struct words *words, const struct store_op *op,
+				  const struct script_caller *caller)
+{
+	const enum script_id id = acquire_script(op);
+
+	if (id == SCRIPT_ACQUIRE_SLOT) {
+		add_mask(words, slots_of(op));
+		add_number(words, op->slots.limit);
+	}
+	add(words, op->value, "");
+	add_number(words, DAEMON_MISTAKE(store_lease_cut) ? op->ttl_ms / 10 : op->ttl_ms);
+	if (id == SCRIPT_ACQUIRE_WRITER) {
+		add(words, STORE_MARKER, "");
+		add_number(words, op->writer_ms);
+	}
+	add_fence(words, op, caller->counter_ttl_ms);
+	add(words, op->announce ? op->announce : "", "");
+	add_want(words, op, caller);
+	return id;
+}
+
+/* Adds the keys and arguments of the script for an op on an exclusive lock. Return: the script */
+static enum script_id add_exclusive(struct words *words, const struct store_op *op,
+				    const struct script_caller *caller)
+{
+	const struct store_slots slots = slots_of(op);
+
+	add_keys(words, op, slots.n);
+	switch (op->verb) {
+	case STORE_ACQUIRE:
+		return add_acquire(words, op, caller);
+	case STORE_REPLACE:
+		add(words, op->value, "");
+		add(words, op->next, "");
+		add_number(words, op->ttl_ms);
+		add_channel(words, op, caller);
+		add_fence(words, op, caller->counter_ttl_ms);
+		add(words, op->announce ? op->announce : "", "");
+		return SCRIPT_REPLACE;
+	case STORE_RELEASE:
+		if (slots.n > 1)
+			add_number(words, slots.n);
+		add(words, op->value, "");
+		add_free(words, op, caller);
+		return slots.n > 1 ? SCRIPT_RELEASE_SLOT : SCRIPT_RELEASE;
+	case STORE_EXTEND:
+		add(words, op->value, "");
+		add_number(words, DAEMON_MISTAKE(store_renewal_cut) ? op->ttl_ms / 10 : op->ttl_ms);
+		add_channel(words, op, caller);
+		return SCRIPT_EXTEND;
+	case STORE_COOLDOWN:
+		add(words, op->value, "");
+		add(words, op->next, "");
+		add_number(words, DAEMON_MISTAKE(store_rest_cut) ? op->ttl_ms / 10 : op->ttl_ms);
+		add_want(words, op, caller);
+		return SCRIPT_COOLDOWN;
+	case STORE_RAISE:
+		add_number(words, op->fence.floor);
+		add_number(words, caller->counter_ttl_ms);
+		return SCRIPT_RAISE;
+	case STORE_BREAK:
+		add_mask(words, slots);
+		add(words, STORE_MARKER, "");
+		add_free(words, op, caller);
+		return SCRIPT_BREAK;
+	case STORE_SERVE:
+		add_mask(words, slots);
+		add_number(words, slots.limit);
+		add_free(words, op, caller);
+		return SCRIPT_SERVE;
+	default: /* LOOK */
+		add_number(words, slots.n);
+		add_want(words, op, caller);
+		return SCRIPT_LOOK;
+	}
+}
+
+/* ------------------------------------------------------------------ commands */
+
+/*
+ * A prefix for a script that is sent with the lock's key as its only declared key. The other keys
+ * are sent as arguments, and this text moves them to KEYS. %zu: the number of keys; %s: the script
+ */
+static const char take_keys[] = "local KEYS = {KEYS[1]}\n"
+				"for i = 2, %zu do KEYS[i] = table.remove(ARGV, 1) end\n%s";
+
+/*
+ * A script that asks a node whether it has any of the op's keys. It tries to read each key. That
+ * fails for keys that were moved to another node. The script declares no keys, since a node refuses
+ * a script if some of the declared keys were moved.
+ */
+static const char locate_keys[] =
+	"for i = 1, %zu do\n"
+	"  local left = redis.pcall('PTTL', ARGV[i])\n"
+	"  local gone = type(left) == 'table' and string.find(left.err, 'non local key')\n"
+	"  if not gone then\n"
+	"    return redis.error_reply('TRYAGAIN some of its keys have not moved yet')\n"
+	"  end\n"
+	"end\n"
+	"return redis.error_reply('ASK none of its keys is here')\n";
+
+static void write_script(struct resp *out, const struct store_op *op,
+			 const struct script_caller *caller, enum script_form form)
+{
+	struct words words; /* not zeroed, since it is large */
+	size_t n_declared;
+	char *text = NULL;
+	enum script_id id;
+
+	words.n = words.n_numbers = 0;
+	/* While a hash slot moves, the script could create a second queue on the other node. */
+	words.queues = op->queuing.on && form != SCRIPT_ALONE;
+	id = op->shared ? add_shared(&words, op, caller) : add_exclusive(&words, op, caller);
+	n_declared = words.n_keys;
+	if (form == SCRIPT_ALONE) {
+		text = xasprintf(take_keys, words.n_keys, script_texts[id]);
+		n_declared = 1;
+	} else if (form == SCRIPT_LOCATE) {
+		text = xasprintf(locate_keys, words.n_keys);
+		n_declared = 0;
+	}
+	if (form == SCRIPT_SHORT && *caller->names->sha[id]) {
+		resp_command(out, "EVALSHA", 2 + words.n);
+		resp_bytes(out, caller->names->sha[id], SCRIPT_SHA_LEN);
+	} else {
+		resp_command(out, "EVAL", 2 + words.n);
+		resp_text(out, text ? text : script_texts[id]);
+	}
+	free(text);
+	resp_integer(out, (int64_t)n_declared);
+	for (size_t i = 0; i < words.n; i++)
+		resp_joined(out, words.at[i].text, words.at[i].rest);
+}
+
+/* Writes SET NX PX. */
+static void write_plain(struct resp *out, const struct store_op *op)
+{
+	resp_encoded(out, "*6\r\n$3\r\nSET\r\n");
+	resp_text(out, op->key->key);
+	resp_text(out, op->value);
+	resp_encoded(out, "$2\r\nNX\r\n$2\r\nPX\r\n");
+	resp_integer(out, op->ttl_ms);
+}
+
+bool script_is_transaction(const struct store_op *op)
+{
+	return op->acquire.plain && op->fence.wanted && op->fence.origin;
+}
+
+/* Writes SET NX PX and INCR in one transaction, which costs half as much as a script. */
+static void write_transaction(struct resp *out, const struct store_op *op)
+{
+	resp_encoded(out, "*1\r\n$5\r\nMULTI\r\n");
+	write_plain(out, op);
+	resp_encoded(out, "*2\r\n$4\r\nINCR\r\n");
+	resp_joined(out, op->key->stem, store_key_suffix(op->key, STORE_FENCE));
+	resp_encoded(out, "*1\r\n$4\r\nEXEC\r\n");
+}
+
+void script_write(struct resp *out, const struct store_op *op, const struct script_caller *caller,
+		  enum script_form form)
+{
+	if (op->verb == STORE_CHECK && !op->shared) {
+		resp_command(out, "GET", 1);
+		resp_text(out, op->key->key);
+	} else if (script_is_transaction(op)) {
+		write_transaction(out, op);
+	} else if (op->acquire.plain && !op->fence.wanted) {
+		write_plain(out, op);
+	} else if (caller->guards) {
+		/*
+		 * The ZREM changes nothing, but as a write it makes the server check
+		 * min-replicas-to-write. If the key has a lock, only the ZREM fails, and the other
+		 * commands are carried out. A cluster wants all keys in one hash slot, so ZREM uses
+		 * the lock's key.
+		 */
+		resp_command(out, "MULTI", 0);
+		resp_command(out, "ZREM", 2);
+		resp_text(out, op->key->key);
+		resp_text(out, "");
+		write_script(out, op, caller, form);
+		resp_command(out, "EXEC", 0);
+	} else {
+		write_script(out, op, caller, form);
+	}
+}
+
+const redisReply *script_guarded_reply(const redisReply *reply)
+{
+	return reply->type == REDIS_REPLY_ARRAY && reply->elements == 2 ? reply->element[1] : reply;
+}
+
+bool script_needs_replicas(const struct store_op *op)
+{
+	return op->verb == STORE_ACQUIRE || op->verb == STORE_REPLACE || op->verb == STORE_EXTEND;
+}
+
+void script_write_take_back(struct resp *out, const struct store_op *op,
+			    const struct script_caller *caller, enum script_form form)
+{
+	struct store_op release = {
+		.verb = STORE_RELEASE,
+		.key = op->key,
+		.unannounced = !op->announce,
+		.slots.n = op->slots.n,
+		.shared = op->shared,
+	};
+
+	strcpy(release.value, op->verb == STORE_REPLACE ? op->next : op->value);
+	script_write(out, &release, caller, form);
+}

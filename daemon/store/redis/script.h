@@ -1,0 +1,144 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef REDMUTEXD_STORE_REDIS_SCRIPT_H
+#define REDMUTEXD_STORE_REDIS_SCRIPT_H
+/*
+ * The commands and Lua scripts that carry out the verbs of a store, and functions that turn their
+ * replies into answers. script.c begins with a list of all commands, keys and channels.
+ */
+#include <hiredis/hiredis.h>
+#include <stdbool.h>
+
+#include "core/store.h"
+#include "store/redis/resp.h"
+
+/*
+ * The scripts that carry out the verbs in a Redis server. The build makes each from a file in lua/
+ * and the blocks that it includes.
+ *
+ * A script answers an array that begins with a script_outcome. Frequent scripts report success by a
+ * bare number instead, which costs less. ACQUIRE answers the fence (0: none is wanted; negative:
+ * there was no counter before). RELEASE, EXTEND and a REPLACE without a fence answer the number of
+ * subscribers of the channel. A RELEASE may answer SCRIPT_GAVE_TURN instead.
+ *
+ * Only ACQUIRE and RELEASE have separate scripts for one key and for several slots, since they run
+ * for every lock and must be fast. For a single key, the server would need twice as long with the
+ * ACQUIRE script for slots, and a tenth longer with a combined RELEASE script.
+ *
+ * A script does everything that may fail before its first write. So after an error nothing has
+ * changed, except that the fence counter may have grown. A server that is out of memory refuses the
+ * first write, which ends the script. A script also reads all keys before its first write, since a
+ * node may lack some of them while their hash slot moves.
+ *
+ * Members of a shared lock expire at a time of the server's clock, in ms. A script may use the
+ * clock, since Redis replicates the effects of a script and not its text (since 5.0).
+ */
+enum script_id {
+	SCRIPT_ACQUIRE,
+	SCRIPT_ACQUIRE_WRITER,
+	SCRIPT_ACQUIRE_SLOT,
+	SCRIPT_REPLACE,
+	SCRIPT_RELEASE,
+	SCRIPT_RELEASE_SLOT,
+	SCRIPT_EXTEND,
+	SCRIPT_LOOK,
+	SCRIPT_BREAK,
+	SCRIPT_RAISE,
+	SCRIPT_COOLDOWN,
+	SCRIPT_JOIN,
+	SCRIPT_LEAVE,
+	SCRIPT_STAY,
+	SCRIPT_SERVE,
+	N_SCRIPTS
+};
+
+/*
+ * The first member of the array that a script answers. SCRIPT_OTHER: the key has another type and
+ * is no lock. The next members are this type and the key's remaining time in ms. SCRIPT_QUEUED: the
+ * script has used the queue of hosts. The next member is the script's usual answer, followed by the
+ * members of store_op.queued.
+ */
+enum script_outcome { SCRIPT_DONE, SCRIPT_HELD, SCRIPT_GONE, SCRIPT_OTHER, SCRIPT_QUEUED };
+
+enum { SCRIPT_GAVE_TURN = -2 };
+
+extern const char *const script_texts[N_SCRIPTS];
+
+enum { SCRIPT_SHA_LEN = 40 };
+
+/* The digests by which the server knows the scripts; empty: send the script's text. */
+struct script_names {
+	char sha[N_SCRIPTS][SCRIPT_SHA_LEN + 1];
+};
+
+/* Facts about the daemon and the connection, for script_write(). */
+struct script_caller {
+	const struct script_names *names;
+	const char *daemon_id;
+	int db;
+	int64_t counter_ttl_ms; /* for a fence counter that is made or renewed */
+	/*
+	 * Send the script in a transaction, after a write that changes nothing. This makes the
+	 * server check min-replicas-to-write. SCRIPT_N_QUEUED replies come before the script's own.
+	 */
+	bool guards;
+};
+
+/*
+ * The name of a key's channel. All databases of a server share its channels, so the name ends with
+ * the number of the database, unless that is 0. Return: to be freed.
+ */
+char *script_channel(const struct store_key *key, int db);
+
+enum script_form {
+	SCRIPT_SHORT, /* EVALSHA */
+	SCRIPT_WHOLE, /* EVAL with the script's text, after which EVALSHA works again */
+	/*
+	 * EVAL with the lock's key as the only declared key. The others are arguments. While a hash
+	 * slot moves, a node refuses a command if it has only some of the declared keys. A script
+	 * that needs a key of another node ends before its first write.
+	 */
+	SCRIPT_ALONE,
+	/*
+	 * A script that changes nothing, and always fails: with ASK if the node has none of the
+	 * op's keys, and with TRYAGAIN if it has at least one.
+	 */
+	SCRIPT_LOCATE,
+};
+
+/* Writes the command that carries out an op. */
+void script_write(struct resp *out, const struct store_op *op, const struct script_caller *caller,
+		  enum script_form form);
+
+/* Return: the script's own reply. @reply: the reply to EXEC of a script with caller->guards */
+const redisReply *script_guarded_reply(const redisReply *reply);
+
+/* Do wait_replicas and min-replicas-to-write apply to the op? */
+bool script_needs_replicas(const struct store_op *op);
+/* Writes a RELEASE of the lock that an ACQUIRE or REPLACE has just set. */
+void script_write_take_back(struct resp *out, const struct store_op *op,
+			    const struct script_caller *caller, enum script_form form);
+
+/* Is the op written as a transaction? Then SCRIPT_N_QUEUED replies come before its answer. */
+bool script_is_transaction(const struct store_op *op);
+enum { SCRIPT_N_QUEUED = 3 };
+
+/* Memory for the parts of an answer that can't point into the reply. */
+struct script_room {
+	struct store_slot found[STORE_SLOTS_MAX];
+	char text[256];
+};
+
+/*
+ * script_read - turn a reply that is no error into the answer to an op
+ *
+ * Sets all fields of the answer but `settled`. Texts and arrays point into @reply and @room. The
+ * numbers of contenders and receivers still include this daemon if it subscribes to the channel.
+ * All numbers are in their ranges and all texts are printable, whatever the server sent.
+ *
+ * Return: false if this can't be a reply to the op's command.
+ */
+bool script_read(struct store_op *op, const redisReply *reply, struct script_room *room);
+/* Answers HELD for a key that is no lock, since it has another type. @type: NULL: not known */
+void script_read_other_type(struct store_op *op, struct script_room *room, const char *type);
+
+#endif

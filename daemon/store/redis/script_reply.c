@@ -1,0 +1,329 @@
+/* SPDX-License-Identifier: MIT */
+/* Turns replies into answers. Nothing that a server sends is trusted. */
+#include "config.h"
+
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "core/mistake.h"
+#include "store/redis/script.h"
+#include "store/slots.h"
+
+/* Ten years. A longer time is cut to this. */
+static const int64_t PTTL_MAX_MS = INT64_C(315360000000);
+
+enum { HOLDER_MAX = 1024, BROKEN_MAX = 512 };
+
+/* Reads member i of an array. Return: false unless it is an integer or a string of digits. */
+static bool reply_integer(const redisReply *reply, size_t i, int64_t *integer)
+{
+	const redisReply *member;
+	char *end;
+
+	if (i >= reply->elements)
+		return false;
+	member = reply->element[i];
+	if (member->type == REDIS_REPLY_INTEGER) {
+		*integer = member->integer;
+		return true;
+	}
+	if (member->type != REDIS_REPLY_STRING || member->len == 0)
+		return false;
+	*integer = strtoll(member->str, &end, 10);
+	return *end == '\0';
+}
+
+/* Return: member i if it is a string and not empty; else NULL. */
+static const char *reply_text(const redisReply *reply, size_t i)
+{
+	const redisReply *member = i < reply->elements ? reply->element[i] : NULL;
+
+	return member && member->type == REDIS_REPLY_STRING && member->len > 0 ? member->str : NULL;
+}
+
+/* Return: member i if it is a string of up to @max printable ASCII characters; else NULL. */
+static const char *reply_words(const redisReply *reply, size_t i, size_t max)
+{
+	const char *text = reply_text(reply, i);
+	size_t len = 0;
+
+	while (text && text[len]) {
+		if (text[len] < ' ' || text[len] > '~' || ++len > max)
+			return NULL;
+	}
+	return text;
+}
+
+static bool reply_pttl(const redisReply *reply, size_t i, int64_t *pttl_ms)
+{
+	if (!reply_integer(reply, i, pttl_ms))
+		return false;
+	if (*pttl_ms > PTTL_MAX_MS)
+		*pttl_ms = PTTL_MAX_MS;
+	if (*pttl_ms < -2)
+		*pttl_ms = -2;
+	return true;
+}
+
+/*
+ * Return: the number of subscribers; -1: not known. Valkey 9.1 answers PUBSUB NUMSUB with an
+ * impossible number for some channels. That is tolerated, since the number is only a hint that
+ * other daemons wait.
+ */
+static int64_t count_of(int64_t number)
+{
+	return number >= 0 && number <= INT_MAX ? number : -1;
+}
+
+static bool reply_count(const redisReply *reply, size_t i, int64_t *count)
+{
+	const bool is_integer = reply_integer(reply, i, count);
+
+	*count = count_of(*count);
+	return is_integer;
+}
+
+/* Reads a number other than 0 as true. */
+static bool reply_flag(const redisReply *reply, size_t i, bool *flag)
+{
+	int64_t number = 0;
+
+	if (!reply_integer(reply, i, &number))
+		return false;
+	*flag = number != 0;
+	return true;
+}
+
+/* Reads the reply to SET NX: OK, or nil if the key is taken. No other status is valid. */
+static bool script_read_plain(struct store_op *op, const redisReply *reply)
+{
+	op->status = reply->type == REDIS_REPLY_NIL ? STORE_HELD : STORE_OK;
+	return reply->type == REDIS_REPLY_NIL ||
+	       (reply->type == REDIS_REPLY_STATUS && strcmp(reply->str, "OK") == 0);
+}
+
+static bool is_fence(int64_t number)
+{
+	return number >= 1 && number < STORE_FENCE_LIMIT;
+}
+
+/* Reads the reply to EXEC. The fence stays 0 if INCR answers too little: the counter was lost. */
+static bool script_read_transaction(struct store_op *op, const redisReply *reply)
+{
+	int64_t fence;
+
+	if (reply->type != REDIS_REPLY_ARRAY || reply->elements != 2 ||
+	    !script_read_plain(op, reply->element[0]))
+		return false;
+	if (op->status == STORE_OK && reply_integer(reply, 1, &fence) && fence > op->fence.floor &&
+	    is_fence(fence))
+		op->fence.value = fence;
+	return true;
+}
+
+/* Reads the reply to the GET of a CHECK. */
+static bool script_read_check(struct store_op *op, const redisReply *reply)
+{
+	if (reply->type == REDIS_REPLY_NIL) {
+		op->status = STORE_GONE;
+		return true;
+	}
+	if (reply->type != REDIS_REPLY_STRING)
+		return false;
+	if ((size_t)reply->len == strlen(op->value) &&
+	    memcmp(reply->str, op->value, (size_t)reply->len) == 0) {
+		op->status = STORE_OK;
+	} else {
+		op->status = STORE_HELD;
+		op->kind = store_kind(reply->str);
+	}
+	return true;
+}
+
+/* Sets op->text: the key of this slot is no Redis string, so no lock. @type: NULL: not known */
+static void script_set_text(struct store_op *op, struct script_room *room, unsigned slot,
+			    const char *type)
+{
+	snprintf(room->text, sizeof(room->text),
+		 "%s%.32s stands at the key %.160s, which is no lock",
+		 type ? "a " : "something of another type", type ? type : "", op->key[slot].key);
+	op->text = room->text;
+}
+
+/* Reads the reply to a LOOK, which has three members for each slot: see lua/look.lua. */
+static bool script_read_look(struct store_op *op, const redisReply *reply, struct script_room *room)
+{
+	const unsigned n_slots = slots_of(op).n;
+
+	if (reply->elements != 2 + 3 * (size_t)n_slots || !reply_count(reply, 1, &op->receivers))
+		return false;
+	for (unsigned i = 0; i < n_slots; i++) {
+		const size_t at = 2 + 3 * (size_t)i;
+		const char *there = reply_text(reply, at + 1);
+		const char *text = reply_words(reply, at + 2, HOLDER_MAX);
+		struct store_slot *slot = &room->found[i];
+
+		*slot = (struct store_slot){.kind = store_kind(there ? there : ""), .holder = text};
+		if (reply->element[at + 1]->type == REDIS_REPLY_INTEGER) {
+			*slot = (struct store_slot){.kind = STORE_KIND_OTHER};
+			script_set_text(op, room, i, text);
+		}
+		if (!reply_pttl(reply, at, &slot->pttl_ms))
+			return false;
+		slot->taken = slot->pttl_ms != -2;
+	}
+	op->look.found = room->found;
+	op->status = slots_sum_up(op, room->found);
+	return true;
+}
+
+/* Reads the reply to an ACQUIRE that found the key taken. */
+static bool script_read_held(struct store_op *op, const redisReply *reply)
+{
+	const char *there = reply_text(reply, 3);
+
+	op->acquire.other = there ? store_other(there) : 0;
+	op->kind = there ? store_kind(there) : STORE_KIND_LOCK;
+	return reply_pttl(reply, 1, &op->pttl_ms) && reply_count(reply, 2, &op->receivers) &&
+	       (!op->shared || reply_flag(reply, 6, &op->writer_waits));
+}
+
+static bool script_read_fence(struct store_op *op, const redisReply *reply)
+{
+	const size_t at = op->verb == STORE_ACQUIRE && op->status == STORE_HELD ? 4 : 1;
+	const size_t new_at = at == 4 ? 5 : 3;
+
+	if (!op->fence.wanted || (op->verb != STORE_ACQUIRE && op->verb != STORE_REPLACE))
+		return true;
+	if (!reply_integer(reply, at, &op->fence.value) || !is_fence(op->fence.value) ||
+	    !reply_flag(reply, new_at, &op->fence.is_new))
+		return false;
+	op->fence.value -=
+		DAEMON_MISTAKE(store_fence_old) && op->verb == STORE_REPLACE ? 1000000000 : 0;
+	return true;
+}
+
+/* Reads the bare number by which frequent scripts report success. */
+static bool script_read_number(struct store_op *op, int64_t number)
+{
+	op->status = STORE_OK;
+	switch (op->verb) {
+	case STORE_ACQUIRE:
+		if (slots_of(op).n > 1 || number <= -STORE_FENCE_LIMIT)
+			return false;
+		op->fence.is_new = number < 0;
+		op->fence.value = number < 0 ? -number : number;
+		return op->fence.wanted ? is_fence(op->fence.value) : number == 0;
+	case STORE_REPLACE:
+		op->contenders = count_of(number);
+		return !op->fence.wanted;
+	case STORE_EXTEND:
+		if (op->shared)
+			return false;
+		/* fall through */
+	case STORE_RELEASE:
+		op->contenders = count_of(number);
+		return true;
+	default:
+		return false;
+	}
+}
+
+static bool script_read_done(struct store_op *op, const redisReply *reply, struct script_room *room)
+{
+	int64_t slot_no;
+
+	switch (op->verb) {
+	case STORE_ACQUIRE:
+		if (slots_of(op).n == 1 || !reply_integer(reply, 2, &slot_no) || slot_no < 1 ||
+		    slot_no > op->slots.n)
+			return false;
+		op->acquire.slot_no = (unsigned)slot_no;
+		return true;
+	case STORE_LOOK:
+		return script_read_look(op, reply, room);
+	case STORE_REPLACE:
+		return reply_count(reply, 2, &op->contenders);
+	case STORE_BREAK:
+		op->broken = reply_words(reply, 1, BROKEN_MAX);
+		return true;
+	case STORE_EXTEND:
+	case STORE_CHECK:
+		return op->shared && reply_count(reply, 1, &op->contenders) &&
+		       reply_flag(reply, 2, &op->writer_waits);
+	case STORE_RAISE:
+	case STORE_COOLDOWN:
+	case STORE_SERVE:
+		return true;
+	default:
+		return false;
+	}
+}
+
+void script_read_other_type(struct store_op *op, struct script_room *room, const char *type)
+{
+	op->status = STORE_HELD;
+	op->kind = STORE_KIND_OTHER;
+	script_set_text(op, room, 0, type);
+}
+
+/* Sets op->queued from the reply. Return: the script's usual answer in it; NULL: malformed */
+static const redisReply *script_read_queued(struct store_op *op, const redisReply *reply)
+{
+	int64_t outcome, position;
+
+	/* A bare number: the script has only given or taken a turn, or has not used the queue. */
+	if (reply->type == REDIS_REPLY_INTEGER) {
+		op->queued.served = op->verb == STORE_RELEASE && reply->integer == SCRIPT_GAVE_TURN;
+		op->queued.others = op->verb == STORE_ACQUIRE;
+	}
+	if (reply->type != REDIS_REPLY_ARRAY || !reply_integer(reply, 0, &outcome) ||
+	    outcome != SCRIPT_QUEUED)
+		return reply;
+	if (!reply_integer(reply, 2, &position) || position < 0 || position > STORE_POSITION_FAR ||
+	    !reply_flag(reply, 3, &op->queued.others) || !reply_flag(reply, 4, &op->queued.served))
+		return NULL;
+	op->queued.position = (unsigned char)position;
+	return reply->element[1];
+}
+
+bool script_read(struct store_op *op, const redisReply *reply, struct script_room *room)
+{
+	int64_t outcome;
+
+	store_op_clear(op);
+	if (script_is_transaction(op))
+		return script_read_transaction(op, reply);
+	if (op->verb == STORE_ACQUIRE && op->acquire.plain && !op->fence.wanted)
+		return script_read_plain(op, reply);
+	if (op->verb == STORE_CHECK && !op->shared)
+		return script_read_check(op, reply);
+	if (op->queuing.on && !(reply = script_read_queued(op, reply)))
+		return false;
+	if (reply->type == REDIS_REPLY_INTEGER)
+		return script_read_number(op, reply->integer);
+	if (reply->type != REDIS_REPLY_ARRAY || !reply_integer(reply, 0, &outcome))
+		return false;
+	if (op->verb == STORE_LOOK && outcome != SCRIPT_DONE)
+		return false;
+	switch (outcome) {
+	case SCRIPT_DONE:
+		op->status = STORE_OK;
+		return script_read_fence(op, reply) && script_read_done(op, reply, room);
+	case SCRIPT_HELD:
+		op->status = STORE_HELD;
+		return script_read_fence(op, reply) &&
+		       (op->verb != STORE_ACQUIRE || script_read_held(op, reply));
+	case SCRIPT_GONE:
+		op->status = STORE_GONE;
+		return op->verb != STORE_ACQUIRE && script_read_fence(op, reply);
+	case SCRIPT_OTHER:
+		script_read_other_type(op, room, reply_words(reply, 1, sizeof(room->text)));
+		return op->verb != STORE_BREAK && op->verb != STORE_RAISE &&
+		       reply_pttl(reply, 2, &op->pttl_ms);
+	default:
+		return false;
+	}
+}

@@ -1,0 +1,42 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef REDMUTEXD_STORE_REDIS_SENTINEL_H
+#define REDMUTEXD_STORE_REDIS_SENTINEL_H
+/*
+ * Follows the master that Redis Sentinel names
+ * (https://redis.io/docs/latest/develop/reference/sentinel-clients/). All sentinels are asked at
+ * once, since some may be down or know less than the others.
+ */
+#include "store/redis/conn.h"
+#include "store/redis/login.h"
+#include "store/url.h"
+
+struct sentinel;
+
+struct sentinel_setup {
+	const struct store_env *env;
+	const struct url *url;	   /* URL_SENTINEL: the sentinels, and the master's name */
+	const struct login *login; /* for the sentinels only; its members may change */
+	/* TLS for the master, and for the sentinels if url->sentinel_tls is set; NULL: no TLS. */
+	struct tls *tls;
+	int64_t connect_timeout_ms;
+	/* The master's address has changed. Never called from inside a function of this header. */
+	void (*moved)(void *arg);
+	void *arg;
+};
+
+/* @setup: copied; the objects that it points to are borrowed until sentinel_free() */
+struct sentinel *sentinel_new(const struct sentinel_setup *setup);
+void sentinel_free(struct sentinel *sentinel);
+
+/*
+ * sentinel_where - the address of the master
+ *
+ * Return: borrowed until the next turn of the loop; NULL: not known. Then *why is set to the
+ * reason, or to NULL if the address will be known in a moment.
+ */
+const struct conn_address *sentinel_where(const struct sentinel *sentinel, const char **why);
+
+/* Asks the sentinels at once, since the master that they named can't be used. */
+void sentinel_ask(struct sentinel *sentinel);
+
+#endif

@@ -1,0 +1,57 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef REDMUTEXD_STORE_REDIS_WATCH_H
+#define REDMUTEXD_STORE_REDIS_WATCH_H
+/*
+ * The messages of a store, on one connection that subscribes to the channels of all watched keys.
+ * The connection opens with the first watch, and closes a while after the last one.
+ */
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "store/redis/link.h"
+
+struct watcher_channel;
+struct watcher_reply;
+
+TAILQ_HEAD(watcher_channels, watcher_channel);
+
+struct watcher {
+	const struct link_setup *setup;
+	struct conn conn;      /* its timer reconnects, or checks that data still arrive */
+	bool heard;	       /* data have come since the last check */
+	bool pinged;	       /* a PING is unanswered */
+	int64_t idle_since_us; /* since when there is no watch; CLOCK_NEVER: there is one */
+
+	struct watcher_channel *channels;    /* a hash by name */
+	struct watcher_channels dirty;	     /* channels for the next watcher_flush() */
+	size_t n_watched;		     /* channels with a watch */
+	TAILQ_HEAD(, watcher_reply) replies; /* expected replies, in their order */
+};
+
+/* @setup: borrowed. With setup->class NULL, the watcher only holds watches: never flush it. */
+void watcher_init(struct watcher *watcher, const struct link_setup *setup);
+/* There must be no watch. */
+void watcher_deinit(struct watcher *watcher);
+
+void watcher_watch(struct watcher *watcher, struct store_watch *watch);
+/* For store_class.unwatch. The watch knows its watcher, so @store is not used. */
+void watcher_unwatch(struct store *store, struct store_watch *watch);
+/*
+ * watcher_hand_over - move watches to other watchers
+ * @where: returns the right watcher for a watch
+ *
+ * ready() of a moved watch is called again once its new watcher has subscribed. This function must
+ * not be called inside a callback of a watch.
+ */
+void watcher_hand_over(struct watcher *watcher,
+		       struct watcher *(*where)(void *arg, const struct store_watch *watch),
+		       void *arg);
+/* Subscribes and unsubscribes as needed. Return: whether a callback of a watch was called. */
+bool watcher_flush(struct watcher *watcher);
+
+/* Does the server count this daemon among the subscribers of the key's channel? */
+enum link_listens watcher_listens(const struct watcher *watcher, const struct store_key *key);
+/* Connects anew, because the server or the login has changed. */
+void watcher_reconnect(struct watcher *watcher);
+
+#endif

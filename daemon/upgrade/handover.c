@@ -1,0 +1,647 @@
+/* SPDX-License-Identifier: MIT */
+/* An upgrade: checks the new program in a child, waits for open commands, and executes it. */
+#include "config.h"
+
+#include "upgrade/handover.h"
+
+#include <errno.h>
+#include <event2/event.h>
+#include <event2/event_struct.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/prctl.h>
+#include <sys/resource.h>
+#include <sys/syscall.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "core/upgrade/table_presave.h"
+#include "serve/fd_passing.h"
+#include "serve/session_end.h"
+#include "serve/state.h"
+#include "store/open.h"
+#include "upgrade/handover_state.h"
+#include "upgrade/sweeper.h"
+#include "util/alloc.h"
+#include "util/log.h"
+#include "util/record.h"
+
+/* The longest wait for open store commands. The new program repeats the unanswered ones. */
+#define DRAIN_US (200 * MS_US)
+/* The longest wait for a good moment to stop reading requests: see is_calm(). */
+#define CALM_US SECOND_US
+/* Added to CALM_US for each mutex, so that a LIST in progress has time to end. */
+#define LIST_US 20
+
+enum {
+	TRIAL_SECONDS = 5,
+	MUTEXES_A_SECOND = 10000,
+	TRIAL_FD = 3,
+	OUTPUT_SIZE = 4096,
+};
+
+/* The new program prints these words and its version if it can read the state. */
+static const char ready_words[] = "ready to take over: redmutexd ";
+
+/* The end of each message about an upgrade that has failed. */
+#define GOING_ON "; going on with redmutexd " PACKAGE_VERSION
+
+/* A release as one number, without its patch level. */
+#define RELEASE(major, minor) (1000 * (major) + (minor))
+
+enum handover_state {
+	HANDOVER_ASKED,	   /* waits for the end of the recovery after a crash or an upgrade */
+	HANDOVER_WRITING,  /* quiet mutexes are saved while clients are still served */
+	HANDOVER_TRIAL,	   /* a child runs the new program, which checks the state */
+	HANDOVER_AGREED,   /* the check succeeded; mutexes that have changed are written again */
+	HANDOVER_DRAINING, /* waits for open commands; answers only PING and HELLO */
+};
+
+struct handover {
+	struct server *server;
+	struct handover_env env;
+	enum handover_state state;
+	struct record_writer w;
+	struct saver *saver; /* writes to `w`; NULL: the state is not begun */
+	size_t n_batches;    /* how many more portions state_continue() may write in this `state` */
+	/* When the wait ends: for is_calm() in AGREED, for open commands in DRAINING. */
+	int64_t until_us;
+	int64_t since_us;
+	unsigned long release; /* RELEASE() of the new program; set after the check */
+
+	/* The child that runs the new program for the check. */
+	pid_t pid; /* 0: none */
+	int pidfd;
+	int output_fd; /* an unnamed file for the child's output */
+	struct event exit_event, limit_event;
+	char output[OUTPUT_SIZE]; /* the beginning of the child's output, as a string */
+};
+
+/* ------------------------------------------------------------------ the state */
+
+static void state_end(struct handover *handover)
+{
+	saver_free(handover->saver);
+	handover->saver = NULL;
+	record_writer_deinit(&handover->w);
+}
+
+/* Discards the saved state, if any, and begins a new one in a memfd. */
+static void state_begin(struct handover *handover)
+{
+	state_end(handover);
+	record_use_file(&handover->w);
+	record_open(&handover->w, PACKAGE_VERSION);
+	handover->saver = saver_new(handover->server, &handover->w);
+}
+
+/*
+ * Begins a phase of writing ahead. The number of portions is limited, since clients may change
+ * mutexes as fast as the daemon writes them.
+ */
+static void enter_writing(struct handover *handover, enum handover_state state)
+{
+	handover->state = state;
+	handover->n_batches = saver_n_batches(handover->saver);
+	handover->until_us = CLOCK_NEVER;
+}
+
+/* Writes a portion of the mutexes ahead. Return: true: call this again in the loop's next turn */
+static bool state_continue(struct handover *handover)
+{
+	if (!saver_presave(handover->saver))
+		return false;
+	if (!table_presave_has_all(handover->server->table))
+		return true;
+	if (handover->n_batches == 0)
+		return false;
+	handover->n_batches--;
+	return true;
+}
+
+/* Completes the state with saver_finish(). Return: its descriptor, borrowed; -1: error, logged */
+static int state_finish(struct handover *handover, int64_t since_us)
+{
+	int fd;
+
+	saver_finish(handover->saver, since_us);
+	fd = record_flush(&handover->w);
+	if (fd >= 0)
+		return fd;
+	log_error("upgrade: can't write the state: %s" GOING_ON, strerror(-fd));
+	return -1;
+}
+
+/* ------------------------------------------------------------------ giving up an upgrade */
+
+/* Waits for the end of the child. Return: its status, as from waitpid(2). */
+static int trial_end(struct handover *handover)
+{
+	int status = 0;
+
+	event_del(&handover->exit_event);
+	event_del(&handover->limit_event);
+	close(handover->pidfd);
+	close(handover->output_fd);
+	while (waitpid(handover->pid, &status, 0) < 0 && errno == EINTR)
+		;
+	handover->pid = 0;
+	return status;
+}
+
+void handover_cancel(struct server *server)
+{
+	struct handover *handover = server->handover;
+
+	if (!handover)
+		return;
+	if (handover->pid) { /* kills the child and its children */
+		kill(-handover->pid, SIGKILL);
+		kill(handover->pid, SIGKILL);
+		trial_end(handover);
+	}
+	state_end(handover);
+	server->handover = NULL;
+	if (handover->state == HANDOVER_DRAINING)
+		server_drain(server, false);
+	free(handover);
+}
+
+/* ------------------------------------------------------------------ the trial */
+
+static void trial_read(struct handover *handover)
+{
+	const ssize_t n = pread(handover->output_fd, handover->output, OUTPUT_SIZE - 1, 0);
+
+	handover->output[n > 0 ? n : 0] = '\0';
+}
+
+/* Logs the child's output, and gives up the upgrade. */
+static void trial_fail(struct handover *handover)
+{
+	char *rest = handover->output, *line;
+
+	while ((line = strsep(&rest, "\n"))) {
+		if (*line)
+			log_warning("upgrade: it says: %s", line);
+	}
+	handover_cancel(handover->server);
+}
+
+static unsigned long release_of(const char *version)
+{
+	char *rest;
+	const unsigned long major = strtoul(version, &rest, 10);
+
+	return RELEASE(major, *rest == '.' ? strtoul(rest + 1, NULL, 10) : 0);
+}
+
+static void trial_exit_cb(evutil_socket_t fd, short what, void *arg)
+{
+	struct handover *handover = arg;
+	const char *words;
+	int status;
+
+	(void)fd;
+	(void)what;
+	server_tick(handover->server);
+	trial_read(handover);
+	status = trial_end(handover);
+	words = strstr(handover->output, ready_words);
+	if (WIFEXITED(status) && WEXITSTATUS(status) == 0 && words) {
+		words += strlen(ready_words);
+		log_info("upgrade: from redmutexd " PACKAGE_VERSION " to %.*s",
+			 (int)strcspn(words, "\n"), words);
+		handover->release = release_of(words);
+		if (!saver_reopen(handover->saver, handover->release >= RELEASE(0, 4)))
+			state_begin(handover);
+		enter_writing(handover, HANDOVER_AGREED);
+		return;
+	}
+	if (WIFSIGNALED(status))
+		log_error("upgrade: %s was ended by signal %d when it was tried" GOING_ON,
+			  handover->env.path, WTERMSIG(status));
+	else
+		log_error("upgrade: %s can't take over, it exited with status %d when it was "
+			  "tried" GOING_ON,
+			  handover->env.path, WEXITSTATUS(status));
+	trial_fail(handover);
+}
+
+/* The longest time for the check. A state with more mutexes takes longer to read. */
+static int trial_limit_s(const struct server *server)
+{
+	return TRIAL_SECONDS + (int)(table_n_mutexes(server->table) / MUTEXES_A_SECOND);
+}
+
+static void trial_limit_cb(evutil_socket_t fd, short what, void *arg)
+{
+	struct handover *handover = arg;
+
+	(void)fd;
+	(void)what;
+	server_tick(handover->server);
+	if (pidfd_ended(handover->pidfd)) { /* the child has just ended, so use its result */
+		trial_exit_cb(fd, what, handover);
+		return;
+	}
+	trial_read(handover);
+	log_error("upgrade: %s did not say within %d s whether it can take over" GOING_ON,
+		  handover->env.path, trial_limit_s(handover->server));
+	trial_fail(handover);
+}
+
+/* Inserts --handover-check into argv. Return: to be freed. */
+static char **trial_argv(char *const *argv)
+{
+	static char option[] = "--" HANDOVER_OPTION;
+	size_t n = 0;
+	char **out;
+
+	while (argv[n])
+		n++;
+	out = xcalloc(n + 2, sizeof(*out));
+	out[0] = argv[0];
+	out[1] = option;
+	for (size_t i = 1; i < n; i++)
+		out[i + 1] = argv[i];
+	return out;
+}
+
+/*
+ * Makes the child's environment. The child gets no variables of the service manager, since only the
+ * parent logs and notifies. Return: an array to be freed; its strings are borrowed.
+ */
+static char **trial_environment(void)
+{
+	static const char *const withheld[] = {"JOURNAL_STREAM=", "NOTIFY_SOCKET="};
+	static char state[] = HANDOVER_VARIABLE "=3";
+	size_t n = 0;
+	char **out;
+
+	_Static_assert(TRIAL_FD == 3, "the variable names the descriptor");
+	while (environ[n])
+		n++;
+	out = xcalloc(n + 2, sizeof(*out));
+	n = 0;
+	out[n++] = state;
+	for (char **variable = environ; *variable; variable++) {
+		if (strncmp(*variable, withheld[0], strlen(withheld[0])) != 0 &&
+		    strncmp(*variable, withheld[1], strlen(withheld[1])) != 0)
+			out[n++] = *variable;
+	}
+	return out;
+}
+
+struct trial_setup {
+	const char *path;
+	char **argv, **envp;
+	int state_fd, output_fd;
+};
+
+/*
+ * Runs in the child, which shares the daemon's memory, so it makes only system calls. The new
+ * program inherits two files: the state, and one for its output.
+ */
+static _Noreturn void trial_exec(const struct trial_setup *start)
+{
+	const struct rlimit output_limit = {1 << 20, 1 << 20};
+	const struct sigaction action = {.sa_handler = SIG_DFL};
+	const char *why;
+	sigset_t none;
+
+	for (int i = 1; i < NSIG; i++)
+		sigaction(i, &action, NULL);
+	setpgid(0, 0);
+	prctl(PR_SET_PDEATHSIG, SIGKILL);
+	dup2(start->output_fd, STDOUT_FILENO);
+	dup2(start->output_fd, STDERR_FILENO);
+	dup2(start->state_fd, TRIAL_FD);
+	fcntl(TRIAL_FD, F_SETFD, 0);
+	sigemptyset(&none);
+	sigprocmask(SIG_SETMASK, &none, NULL);
+	/* The output is kept in memory, so limit its size. The new program writes no other file. */
+	setrlimit(RLIMIT_FSIZE, &output_limit);
+	execve(start->path, start->argv, start->envp);
+	why = strerror(errno);
+	_exit(write(STDERR_FILENO, why, strlen(why)) < 0 ? EXIT_FAILURE : 127);
+}
+
+/*
+ * Uses vfork(2). After fork(2), the daemon would have to copy each page that it writes to, which
+ * can stop it for seconds. posix_spawn(3) can't set resource limits, or make the child end with the
+ * daemon.
+ */
+static pid_t trial_vfork(const struct trial_setup *start)
+{
+	const pid_t pid = vfork(); /* NOLINT(clang-analyzer-security.insecureAPI.vfork) */
+
+	if (pid == 0)
+		trial_exec(start); /* NOLINT(clang-analyzer-unix.Vfork) */
+	return pid;
+}
+
+/* Starts the child, with signals blocked until it resets the handlers. Return: its pid, or -1. */
+static pid_t trial_spawn(const struct handover *handover, int state_fd, int output_fd)
+{
+	const struct trial_setup start = {
+		.path = handover->env.path,
+		.argv = trial_argv(handover->env.argv),
+		.envp = trial_environment(),
+		.state_fd = state_fd,
+		.output_fd = output_fd,
+	};
+	sigset_t all, before;
+	pid_t pid;
+	int error;
+
+	handover_close_on_exec();
+	sigfillset(&all);
+	sigprocmask(SIG_SETMASK, &all, &before);
+	pid = trial_vfork(&start);
+	error = errno;
+	sigprocmask(SIG_SETMASK, &before, NULL);
+	free(start.argv);
+	free(start.envp);
+	errno = error;
+	return pid;
+}
+
+static bool trial_start(struct handover *handover)
+{
+	const struct timeval limit = {trial_limit_s(handover->server), 0};
+	struct event_base *base = handover->server->base;
+	const int state_fd = state_finish(handover, 0);
+	int output_fd, pidfd;
+	pid_t pid;
+
+	if (state_fd < 0)
+		return false;
+	output_fd = memfd_create("redmutexd_trial", MFD_CLOEXEC);
+	pid = output_fd < 0 ? -1 : trial_spawn(handover, state_fd, output_fd);
+	pidfd = pid > 0 ? (int)syscall(SYS_pidfd_open, pid, 0) : -1;
+	if (pidfd < 0) {
+		log_error("upgrade: can't try %s: %s" GOING_ON, handover->env.path,
+			  strerror(errno));
+		if (pid > 0) {
+			kill(pid, SIGKILL);
+			waitpid(pid, NULL, 0);
+		}
+		if (output_fd >= 0)
+			close(output_fd);
+		return false;
+	}
+	handover->state = HANDOVER_TRIAL;
+	handover->pid = pid;
+	handover->pidfd = pidfd;
+	handover->output_fd = output_fd;
+	event_assign(&handover->exit_event, base, pidfd, EV_READ, trial_exit_cb, handover);
+	event_assign(&handover->limit_event, base, -1, 0, trial_limit_cb, handover);
+	event_add(&handover->exit_event, NULL);
+	event_add(&handover->limit_event, &limit);
+	return true;
+}
+
+/* ------------------------------------------------------------------ executing the new program */
+
+/* Before a downgrade to a release without WAIT: refuses each open WAIT as that release would. */
+static void end_waits(struct server *server)
+{
+	struct session *session;
+	struct call *call;
+
+	TAILQ_FOREACH (session, &server->sessions, entry) {
+		TAILQ_FOREACH (call, &session->calls, entry) {
+			if (call->verb == VERB_WAIT && call->open)
+				call_refuse(call, PROTO_E_UNKNOWN_COMMAND,
+					    "the daemon goes back to a release that has no WAIT");
+		}
+	}
+}
+
+static bool has_list(const struct server *server)
+{
+	const struct session *session;
+
+	TAILQ_FOREACH (session, &server->sessions, entry) {
+		if (!TAILQ_EMPTY(&session->listings))
+			return true;
+	}
+	return false;
+}
+
+/*
+ * Executes the new program. Returns only on failure, and then the old program can continue. Signals
+ * stay blocked meanwhile, so none is lost: whichever program continues reads them.
+ */
+static void execute(struct handover *handover)
+{
+	struct server *server = handover->server;
+	struct sweeper sweeper = {0};
+	int state_fd, error;
+	char text[16];
+
+	/* A LIST resumes at its position in the table, so rewrite all mutexes in that order. */
+	if (has_list(server))
+		state_begin(handover);
+	state_fd = state_finish(handover, handover->since_us);
+	if (state_fd < 0)
+		return;
+	if (handover->env.leaving)
+		handover->env.leaving(handover->env.arg, true);
+	/* Releases before 0.4 do not reap the sweeper, and would leave it as a zombie. */
+	if (handover->release >= RELEASE(0, 4) &&
+	    table_n_mutexes(server->table) + server->n_sessions >= SWEEPER_OBJECTS_MIN)
+		sweeper_start(&sweeper);
+	saver_pass_fds(handover->saver);
+	fcntl(state_fd, F_SETFD, 0);
+	snprintf(text, sizeof(text), "%d", state_fd);
+	setenv(HANDOVER_VARIABLE, text, 1);
+	execv(handover->env.path, handover->env.argv);
+	error = errno;
+	sweeper_stop(&sweeper);
+	unsetenv(HANDOVER_VARIABLE);
+	handover_close_on_exec();
+	if (handover->env.leaving)
+		handover->env.leaving(handover->env.arg, false);
+	log_error("upgrade: can't execute %s: %s" GOING_ON, handover->env.path, strerror(error));
+}
+
+void handover_start(struct server *server, const struct handover_env *env)
+{
+	struct handover *handover;
+
+	if (server->phase != SERVER_RUNNING) {
+		log_warning("upgrade: the daemon stops; nothing is replaced");
+		return;
+	}
+	if (server->handover) {
+		log_warning("upgrade: one is under way already");
+		return;
+	}
+	handover = xcalloc(1, sizeof(*handover));
+	handover->server = server;
+	handover->env = *env;
+	handover->state = HANDOVER_ASKED;
+	server->handover = handover;
+	log_debug("upgrade: trying %s", env->path);
+}
+
+/*
+ * Would the upgrade's pause be short if it began now? The daemon has to write each mutex with an
+ * open command during the pause, and all mutexes if a LIST is in progress. After waiting for
+ * CALM_US, plus LIST_US for each mutex, this returns true anyway.
+ */
+static bool is_calm(struct handover *handover, unsigned n_commands)
+{
+	struct server *server = handover->server;
+	const int64_t now_us = server_now_us(server);
+	const int64_t n_mutexes = (int64_t)table_n_mutexes(server->table);
+
+	handover->until_us = min_us(handover->until_us, now_us + CALM_US + n_mutexes * LIST_US);
+	return now_us >= handover->until_us ||
+	       (n_commands <= TABLE_BATCH && table_next_us(server->table) > now_us &&
+		!has_list(server));
+}
+
+bool handover_step(struct server *server, bool has_more)
+{
+	struct handover *handover = server->handover;
+	unsigned n_breaks;
+	const unsigned n_commands = table_n_commands(server->table, &n_breaks);
+
+	if (handover->state == HANDOVER_TRIAL)
+		return false;
+	if (handover->state == HANDOVER_ASKED) {
+		/*
+		 * Wait for the end of recovery: it compares each lock with its store, which would
+		 * outdate the records that were written ahead.
+		 */
+		if (has_more || server_now_us(server) < table_recovered_us(server->table))
+			return has_more;
+		state_begin(handover);
+		enter_writing(handover, HANDOVER_WRITING);
+	}
+	if ((handover->state != HANDOVER_DRAINING && state_continue(handover)) || has_more)
+		return true;
+	if (handover->state == HANDOVER_WRITING) {
+		if (!trial_start(handover))
+			handover_cancel(server);
+		return false;
+	}
+	if (handover->state == HANDOVER_AGREED) {
+		/*
+		 * Wait for open BREAKs: if the new program repeated one, it could break a newer
+		 * lock.
+		 */
+		if (n_breaks > 0) {
+			handover->until_us = CLOCK_NEVER;
+			return false;
+		}
+		if (!is_calm(handover, n_commands))
+			return false;
+		handover->state = HANDOVER_DRAINING;
+		handover->since_us = server_now_us(server);
+		handover->until_us = handover->since_us + DRAIN_US;
+		server_drain(server, true);
+		if (handover->release < RELEASE(0, 3)) {
+			end_waits(server);
+			return true; /* the next turn delivers the answers of the core */
+		}
+	}
+	if (n_commands > table_n_checks(server->table) &&
+	    server_now_us(server) < handover->until_us)
+		return false;
+	execute(handover);
+	handover_cancel(server);
+	return true;
+}
+
+int64_t handover_due_us(const struct server *server)
+{
+	const struct handover *handover = server->handover;
+
+	return handover->state == HANDOVER_ASKED ? table_recovered_us(server->table)
+						 : handover->until_us;
+}
+
+/* ------------------------------------------------------------------ in the new program */
+
+/* Opens a store in memory in place of the configured one, so that the check sends no commands. */
+static struct store *idle_store(const struct store_env *env, const struct store_settings *settings,
+				struct store_listener *listener)
+{
+	static char url[] = "local:";
+	const struct store_settings local = {.url = url};
+
+	(void)settings;
+	return store_open(env, &local, listener);
+}
+
+int handover_check(const struct server_env *env, struct conf *conf, int fd)
+{
+	struct server_env alone = *env;
+	char why[256] = "";
+	struct server *server;
+
+	alone.open_store = idle_store;
+	server = server_new(&alone, server_base_new(), conf);
+	if (!server_load(server, fd, true, why, sizeof(why))) {
+		fprintf(stderr, "%s\n", why);
+		return EXIT_FAILURE;
+	}
+	printf("%s%s\n", ready_words, PACKAGE_VERSION);
+	return fflush(stdout) == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}
+
+/* Logs the previous program's version, and for how long the daemon has read no requests. */
+static void log_pause(struct server *server, int fd)
+{
+	struct head_record head;
+
+	if (head_record_find(&head, fd, "handover"))
+		log_info("redmutexd " PACKAGE_VERSION
+			 " goes on for redmutexd %s with %u clients, after a pause of %lld us",
+			 head.reader.program, server->n_sessions,
+			 (long long)(server_now_us(server) -
+				     record_number(&head.record, "since_us")));
+	records_unmap(head.data, head.len);
+}
+
+int handover_journal(int fd, char **path)
+{
+	struct head_record head;
+	int journal_fd;
+
+	*path = head_record_find(&head, fd, "journal") ? record_text(&head.record, "path") : NULL;
+	journal_fd = *path ? record_fd(&head.record, "fd") : -1;
+	records_unmap(head.data, head.len);
+	return journal_fd;
+}
+
+char *handover_conf(int fd)
+{
+	struct head_record head;
+	char *text = head_record_find(&head, fd, "conf") ? record_text(&head.record, "text") : NULL;
+
+	records_unmap(head.data, head.len);
+	return text;
+}
+
+bool handover_finish(struct server *server, int fd)
+{
+	char why[256] = "";
+
+	if (!server_load(server, fd, false, why, sizeof(why))) {
+		log_error("upgrade: can't go on with the state of the previous program: %s", why);
+		return false;
+	}
+	sweeper_collect(server->base);
+	log_pause(server, fd);
+	close(fd);
+	return true;
+}

@@ -1,0 +1,183 @@
+/* SPDX-License-Identifier: MIT */
+/* The file of `redmutex --user slots`. Each line has a number, a space and the name of a mutex. */
+#include "config.h"
+
+#include "user/slots.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "core/keys.h"
+#include "core/sections.h"
+#include "proto/name.h"
+#include "proto/proto.h"
+#include "util/alloc.h"
+#include "util/text.h"
+
+enum { NUMBERS_MAX = 1000 };
+
+static char *file_path(const struct conf *conf)
+{
+	return xasprintf("%s.slots", conf->state_file);
+}
+
+/* Reads the next valid line. @in: may be NULL. Return: false: there is none. */
+static bool read_line(FILE *in, unsigned *n_slots, char name[PROTO_LINE_MAX])
+{
+	char line[PROTO_LINE_MAX], *end;
+
+	while (in && fgets(line, sizeof(line), in)) {
+		const unsigned long n = strtoul(line, &end, 10);
+
+		if (n < 2 || n > PROTO_SLOTS_MAX || *end != ' ')
+			continue;
+		snprintf(name, PROTO_LINE_MAX, "%.*s", (int)strcspn(end + 1, "\n"), end + 1);
+		*n_slots = (unsigned)n;
+		if (name_valid(span_of(name)))
+			return true;
+	}
+	return false;
+}
+
+/* The section of the user's configuration file that covers the name; NULL: none. */
+static const struct conf_mutex *covering(const struct conf *conf, const char *name)
+{
+	struct section *all = xcalloc(conf->n_mutexes, sizeof(*all));
+	struct section **list = xcalloc(conf->n_mutexes, sizeof(*list));
+	const struct conf_mutex *at = conf->mutexes;
+	const struct section *found;
+	struct sections *sections;
+	size_t n;
+
+	for (n = 0; n < conf->n_mutexes && at[n].file; n++) {
+		all[n] = (struct section){at[n].name, at[n].family, at[n].key, .n_refs = 1};
+		list[n] = &all[n];
+	}
+	sections = sections_new(list, n);
+	found = sections_cover(sections, name, strlen(name));
+	at = found ? &at[found - all] : NULL;
+	sections_free(sections);
+	free(list);
+	free(all);
+	return at;
+}
+
+/* May `redmutex slots` change a mutex of this section? If not, `why` says what to do instead. */
+static bool is_open(const struct conf_mutex *section, char *why, size_t size)
+{
+	if (!section)
+		snprintf(why, size, "no section of the configuration covers this name");
+	else if (!section->family || section->settings.n_slots > 1)
+		snprintf(why, size, "[mutex %s] in %s:%d wins, with slots = %u: change it there",
+			 section->name, section->file, section->line, section->settings.n_slots);
+	else if (strncmp(section->store.url, "local:", strlen("local:")) != 0)
+		snprintf(why, size,
+			 "other hosts may use this mutex: give it a section with slots in %s, and "
+			 "the same on each host",
+			 section->file);
+	else
+		return true;
+	return false;
+}
+
+/* Adds a section for one mutex of a family. Its `file` is NULL, unlike in configured sections. */
+static void add_section(struct conf *conf, const struct conf_mutex *family, const char *name,
+			unsigned n_slots)
+{
+	/* The daemon serves its own user only, so the section needs no `access`. */
+	struct conf_mutex section = {
+		.name = xstrdup(name),
+		.name_text = xstrdup(name), /* for dumps: a header allows simple names only */
+		.label = xstrdup("slots"),
+		.key_text = xstrdup(family->key_text),
+		.key = store_key_expand(family->key, name),
+		.settings = family->settings,
+		.keyspace = xstrdup(family->keyspace),
+	};
+
+	section.settings.n_slots = n_slots;
+	store_settings_copy(&section.store, &family->store);
+	conf->mutexes = xrealloc(conf->mutexes, conf->n_mutexes + 1, sizeof(*conf->mutexes));
+	conf->mutexes[conf->n_mutexes++] = section;
+}
+
+/* Has add_section() added this name? */
+static bool is_added(const struct conf *conf, const char *name)
+{
+	for (size_t i = conf->n_mutexes; i > 0 && !conf->mutexes[i - 1].file; i--)
+		if (strcmp(conf->mutexes[i - 1].name, name) == 0)
+			return true;
+	return false;
+}
+
+void user_slots_apply(struct conf *conf)
+{
+	char *path = file_path(conf), name[PROTO_LINE_MAX], why[PROTO_LINE_MAX];
+	FILE *in = fopen(path, "re");
+	unsigned n_slots;
+
+	for (int i = 0; i < NUMBERS_MAX && read_line(in, &n_slots, name); i++) {
+		const struct conf_mutex *family = covering(conf, name);
+
+		if (is_open(family, why, sizeof(why)) && !is_added(conf, name))
+			add_section(conf, family, name, n_slots);
+	}
+	if (in)
+		fclose(in);
+	free(path);
+}
+
+/* Copies the file @path to @out, with @n_slots as the number for @name. Return: 0 or an errno */
+static int copy_changed(const char *path, FILE *out, const char *name, unsigned n_slots)
+{
+	FILE *in = fopen(path, "re");
+	char other[PROTO_LINE_MAX];
+	unsigned n, n_lines = 0;
+
+	if (!in && errno != ENOENT)
+		return errno;
+	while (read_line(in, &n, other))
+		if (strcmp(other, name) != 0)
+			n_lines += fprintf(out, "%u %s\n", n, other) > 0;
+	if (in)
+		fclose(in);
+	if (n_slots > 1 && n_lines >= NUMBERS_MAX)
+		return E2BIG;
+	if (n_slots > 1)
+		fprintf(out, "%u %s\n", n_slots, name);
+	return fflush(out) == 0 && fsync(fileno(out)) == 0 ? 0 : errno;
+}
+
+bool user_slots_set(const struct conf *conf, const char *name, unsigned n_slots, char *why,
+		    size_t size)
+{
+	char *path, *next;
+	FILE *out;
+	int error;
+
+	if (strchr(name, '*') || strstr(name, "{name}"))
+		return refuse(why, size,
+			      "a name with * or {name} gets its slots from a section of the "
+			      "configuration only");
+	if (!is_open(covering(conf, name), why, size))
+		return false;
+	path = file_path(conf);
+	next = xasprintf("%s.new", path);
+	out = fopen(next, "we");
+	error = out ? copy_changed(path, out, name, n_slots) : errno;
+	if (out)
+		fclose(out);
+	if (error == 0 && rename(next, path) < 0)
+		error = errno;
+	if (error == E2BIG)
+		snprintf(why, size, "%d mutexes have slots already: set some of them back to 1",
+			 NUMBERS_MAX);
+	else if (error != 0)
+		snprintf(why, size, "%s: %s", path, strerror(error));
+	unlink(next);
+	free(next);
+	free(path);
+	return error == 0;
+}
