@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: MIT
 # The library and the command line on top of its public header.
 
-include_HEADERS += client/redmutex.h
+include_HEADERS += client/lib/redmutex.h
 lib_LTLIBRARIES += client/libredmutex.la
 
 # CURRENT:REVISION:AGE, at each release:
@@ -17,31 +17,31 @@ lib_LTLIBRARIES += client/libredmutex.la
 REDMUTEX_VERSION_INFO = 4:0:4
 
 library_sources = \
-	client/errors.def \
-	client/libredmutex.h \
-	client/libredmutex-all.c \
-	client/libredmutex-calls.c \
-	client/libredmutex-connection.c \
-	client/libredmutex-error.c \
-	client/libredmutex-lease.c \
-	client/libredmutex-loop.c \
-	client/libredmutex-request.c \
-	client/libredmutex-stream.c \
-	client/libredmutex-user.c
+	client/lib/errors.def \
+	client/lib/internal.h \
+	client/lib/all.c \
+	client/lib/calls.c \
+	client/lib/connection.c \
+	client/lib/error.c \
+	client/lib/lease.c \
+	client/lib/loop.c \
+	client/lib/request.c \
+	client/lib/stream.c \
+	client/lib/user.c
 client_libredmutex_la_SOURCES = $(library_sources) $(common_libcommon_a_SOURCES) \
 	$(proto_libproto_a_SOURCES)
 # Flags of its own keep its objects apart from those of the programs.
 client_libredmutex_la_CFLAGS = $(AM_CFLAGS)
 client_libredmutex_la_CPPFLAGS = $(AM_CPPFLAGS) -DSBINDIR='"$(sbindir)"'
 client_libredmutex_la_LDFLAGS = -no-undefined -version-info $(REDMUTEX_VERSION_INFO) \
-	-Wl,--version-script=$(top_srcdir)/client/libredmutex.sym
-client_libredmutex_la_DEPENDENCIES = $(top_srcdir)/client/libredmutex.sym
-EXTRA_DIST += client/libredmutex.sym
+	-Wl,--version-script=$(top_srcdir)/client/lib/libredmutex.sym
+client_libredmutex_la_DEPENDENCIES = $(top_srcdir)/client/lib/libredmutex.sym
+EXTRA_DIST += client/lib/libredmutex.sym
 
-client/redmutex.pc: $(top_srcdir)/client/redmutex.pc.in config.status
+client/redmutex.pc: $(top_srcdir)/client/lib/redmutex.pc.in config.status
 	$(AM_V_GEN)$(MKDIR_P) client && cd $(top_builddir) && ./config.status --file=$@:$<
 pkgconfig_DATA += client/redmutex.pc
-EXTRA_DIST += client/redmutex.pc.in
+EXTRA_DIST += client/lib/redmutex.pc.in
 CLEANFILES += client/redmutex.pc
 
 # The program has the same inside: so it needs no library of ours at run time, and starts fast.
@@ -52,31 +52,31 @@ client_libs = client/libclient.a common/libcommon.a proto/libproto.a
 
 bin_PROGRAMS += client/redmutex
 command_sources = \
-	client/cmd.h \
-	client/cmd_command.c \
-	client/cmd_daemon.c \
-	client/cmd_guard.c \
-	client/cmd_job.c \
-	client/cmd_nested.c \
-	client/cmd_options.c \
-	client/cmd_output.c \
-	client/cmd_request.c \
-	client/cmd_run.c \
-	client/cmd_run.h \
-	client/cmd_show.c \
-	client/cmd_signal.c \
-	client/cmd_table.c \
-	client/cmd_top.c \
-	client/cmd_tree.c \
-	client/cmd_tree.h \
-	client/cmd_wait.c \
-	client/redmutex.c
+	client/cli/cmd.h \
+	client/cli/run/child.c \
+	client/cli/daemon.c \
+	client/cli/run/guard.c \
+	client/cli/job.c \
+	client/cli/run/nested.c \
+	client/cli/options.c \
+	client/cli/output.c \
+	client/cli/request.c \
+	client/cli/run/front.c \
+	client/cli/run/run.h \
+	client/cli/show.c \
+	client/cli/signal.c \
+	client/cli/table.c \
+	client/cli/top.c \
+	client/cli/run/process_tree.c \
+	client/cli/run/process_tree.h \
+	client/cli/wait.c \
+	client/cli/main.c
 client_redmutex_SOURCES = $(command_sources)
 client_redmutex_LDADD = $(client_libs)
 # `run` forks: what is bound before is not looked up again in each of its processes.
 client_redmutex_LDFLAGS = $(AM_LDFLAGS) -Wl,-z,now
 if STATIC_COMMAND
-client_redmutex_SOURCES += client/static_nss.c
+client_redmutex_SOURCES += client/cli/static_nss.c
 client_redmutex_LDFLAGS += -Wc,-static-pie -Wl,--wrap=getgrgid,--wrap=getpwuid,--wrap=getpwuid_r
 endif
 
@@ -92,8 +92,8 @@ client_libsingle_daemon_a_CFLAGS = $(AM_CFLAGS) -Wno-missing-prototypes
 client_redmutex_single_SOURCES = client/single.c client/single.h
 client_redmutex_single_LDADD = client/libsingle-command.a client/libsingle-daemon.a $(daemon_libs)
 
-man_MANS += client/redmutex.1 client/libredmutex.3
-EXTRA_DIST += client/redmutex.1 client/libredmutex.3
+man_MANS += client/cli/redmutex.1 client/lib/libredmutex.3
+EXTRA_DIST += client/cli/redmutex.1 client/lib/libredmutex.3
 
 # bash loads a completion by the name of its command.
 bashcompletiondir = $(datadir)/bash-completion/completions

@@ -12,7 +12,7 @@
 #include <sys/file.h>
 #include <unistd.h>
 
-#include <client/redmutex.h> /* installed: <redmutex.h> */
+#include <client/lib/redmutex.h> /* installed: <redmutex.h> */
 
 /*
  * A safe store has to compare and write in one step (in SQL: UPDATE ... WHERE fence <= ?). Return:

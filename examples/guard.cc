@@ -7,7 +7,7 @@
 #include <stdexcept>
 #include <string>
 
-#include <client/redmutex.h> // installed: <redmutex.h>
+#include <client/lib/redmutex.h> // installed: <redmutex.h>
 
 class Guard
 {

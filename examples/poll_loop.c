@@ -10,7 +10,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include <client/redmutex.h> /* installed: <redmutex.h> */
+#include <client/lib/redmutex.h> /* installed: <redmutex.h> */
 
 struct work {
 	struct redmutex_lock lock;

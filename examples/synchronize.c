@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include <client/redmutex.h> /* installed: <redmutex.h> */
+#include <client/lib/redmutex.h> /* installed: <redmutex.h> */
 
 static int body(redmutex_t *rm, const struct redmutex_lock *lock, void *arg)
 {

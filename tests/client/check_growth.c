@@ -5,7 +5,7 @@
 #include <check.h>
 #include <poll.h>
 
-#include "client/redmutex.h"
+#include "client/lib/redmutex.h"
 #include "client_script.h"
 #include "tests/suite.h"
 

@@ -19,7 +19,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "client/redmutex.h"
+#include "client/lib/redmutex.h"
 #include "tests/hosts.h"
 #include "tests/suite.h"
 

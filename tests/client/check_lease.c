@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "client/redmutex.h"
+#include "client/lib/redmutex.h"
 #include "client_script.h"
 #include "tests/suite.h"
 

@@ -12,7 +12,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "client/redmutex.h"
+#include "client/lib/redmutex.h"
 #include "client_script.h"
 #include "tests/suite.h"
 

@@ -8,14 +8,14 @@ export LC_ALL=C
 
 srcdir=${srcdir:-.}
 library=client/.libs/libredmutex.so
-header=$srcdir/client/redmutex.h
+header=$srcdir/client/lib/redmutex.h
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT
 
 [ -e "$library" ] || { echo "there is no shared library here"; exit 77; }
 
 nm -D --defined-only "$library" | awk '$2 == "T" { sub(/@.*/, "", $3); print $3 }' | sort >"$folder/exported"
-sed -n 's/^\t\(redmutex_[a-z_]*\);$/\1/p' "$srcdir/client/libredmutex.sym" | sort >"$folder/listed"
+sed -n 's/^\t\(redmutex_[a-z_]*\);$/\1/p' "$srcdir/client/lib/libredmutex.sym" | sort >"$folder/listed"
 tr '\n' ' ' <"$header" | grep -o 'REDMUTEX_EXPORT [^(;]*(' | sed 's/(//; s/.*[ *]//' | grep '^redmutex_' | sort >"$folder/declared"
 
 diff "$folder/listed" "$folder/exported" || { echo "exported is not what is listed"; exit 1; }
@@ -32,6 +32,6 @@ libc.so.*) ;;
 esac
 
 while read -r function; do
-	grep -q "^\.Fn $function\b\|^\.Fo $function\b" "$srcdir/client/libredmutex.3" ||
+	grep -q "^\.Fn $function\b\|^\.Fo $function\b" "$srcdir/client/lib/libredmutex.3" ||
 		{ echo "libredmutex.3 lacks $function"; exit 1; }
 done <"$folder/listed"

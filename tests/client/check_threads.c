@@ -16,7 +16,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "client/redmutex.h"
+#include "client/lib/redmutex.h"
 #include "tests/harness.h"
 #include "tests/suite.h"
 

@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "client/redmutex.h"
+#include "client/lib/redmutex.h"
 
 enum { WORDS_MAX = 16 };
 

@@ -15,7 +15,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "client/redmutex.h"
+#include "client/lib/redmutex.h"
 
 #define ONE_OF(...)                                                                                \
 	((const int64_t[]){__VA_ARGS__}[(size_t)rand() % (sizeof((const int64_t[]){__VA_ARGS__}) / \

@@ -33,17 +33,17 @@ options_in()
 commands=$($redmutex --help | sed -n 's/^  \([a-z]*\) .*/\1/p')
 [ -n "$commands" ]
 for command in $commands; do
-	has_entry client/redmutex.1 "redmutex $command" "the command $command"
+	has_entry client/cli/redmutex.1 "redmutex $command" "the command $command"
 	for option in $(options_in "$($redmutex "$command" --help)"); do
-		has_entry client/redmutex.1 "(Fl|,) ${option#-}" "the option $option of $command"
+		has_entry client/cli/redmutex.1 "(Fl|,) ${option#-}" "the option $option of $command"
 	done
 done
 # All options that are parsed: --help leaves some of them out.
 known=$(sed -nE 's/^.*\{("[a-z ]+", |[A-Z]+, )?([^,]+, )?"([a-z-]+)", ([A-Z]+\(|[a-z]+_argument).*/\3/p' \
-	"$srcdir/client/cmd_options.c" "$srcdir/client/redmutex.c" | sort -u)
+	"$srcdir/client/cli/options.c" "$srcdir/client/cli/main.c" | sort -u)
 [ "$(wc -w <<<"$known")" -ge 33 ]
 for option in $known; do
-	has_entry client/redmutex.1 "(Fl|,) -$option" "the option --$option"
+	has_entry client/cli/redmutex.1 "(Fl|,) -$option" "the option --$option"
 done
 
 for option in $(options_in "$(daemon/redmutexd --help)"); do
@@ -58,15 +58,15 @@ done
 
 while read -r function; do
 	count=$((count + 1))
-	grep -qE "^\.F[no] $function\\b" "$srcdir/client/libredmutex.3" || lacks client/libredmutex.3 "$function"
-	grep -qE "^\.Nm $function\\b" "$srcdir/client/libredmutex.3" || lacks "the NAME of client/libredmutex.3" "$function"
-done < <(sed -n 's/^\t\(redmutex_[a-z_]*\);$/\1/p' "$srcdir/client/libredmutex.sym")
+	grep -qE "^\.F[no] $function\\b" "$srcdir/client/lib/libredmutex.3" || lacks client/lib/libredmutex.3 "$function"
+	grep -qE "^\.Nm $function\\b" "$srcdir/client/lib/libredmutex.3" || lacks "the NAME of client/lib/libredmutex.3" "$function"
+done < <(sed -n 's/^\t\(redmutex_[a-z_]*\);$/\1/p' "$srcdir/client/lib/libredmutex.sym")
 
 # The fields of the structs of options.
-fields=$(sed -n '/^struct redmutex_[a-z]*_options {/,/^}/s/^\t[a-z].*[ *]\([a-z_]*\);$/\1/p' "$srcdir/client/redmutex.h")
+fields=$(sed -n '/^struct redmutex_[a-z]*_options {/,/^}/s/^\t[a-z].*[ *]\([a-z_]*\);$/\1/p' "$srcdir/client/lib/redmutex.h")
 [ "$(wc -w <<<"$fields")" -ge 12 ]
 for field in $fields; do
-	[ "$field" = size ] || has_entry client/libredmutex.3 "(Va|,) $field" "the field $field"
+	[ "$field" = size ] || has_entry client/lib/libredmutex.3 "(Va|,) $field" "the field $field"
 done
 
 echo "$count entries were looked for"

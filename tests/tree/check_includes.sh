@@ -32,8 +32,8 @@ find_layer()
 		;;
 	daemon/server.[ch]) layer=server ;;
 	daemon/*) layer=main ;;
-	client/redmutex.h | client/lib/redmutex.h) layer=public ;;
-	client/redmutex.c | client/cmd* | client/cli/*) layer='command' ;;
+	client/lib/redmutex.h | client/lib/redmutex.h) layer=public ;;
+	client/cli/main.c | client/cmd* | client/cli/*) layer='command' ;;
 	client/*) layer=library ;;
 	esac
 }
@@ -57,7 +57,7 @@ own_allowed()
 	upgrade) echo "upgrade/*|server.h|journal/*|$serve" ;;
 	main) echo "+([a-z_]).h|user/*|upgrade/*|journal/*|$serve" ;;
 	public) echo '' ;;
-	command) echo 'client/redmutex.h|client/lib/redmutex.h|client/cmd*.h|client/cli/*|common/*' ;;
+	command) echo 'client/lib/redmutex.h|client/lib/redmutex.h|client/cmd*.h|client/cli/*|common/*' ;;
 	library) echo 'client/*|common/*|proto/*' ;;
 	esac
 }

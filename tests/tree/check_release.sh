@@ -15,7 +15,7 @@ folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT
 cd "$folder"
 for file in client/python/redmutex/_version.py NEWS.md debian/changelog \
-	proto/PROTOCOL.md proto/verbs.def proto/options.def proto/errors.def client/local.mk client/libredmutex.sym client/redmutex.h client/libredmutex-calls.c \
+	proto/PROTOCOL.md proto/verbs.def proto/options.def proto/errors.def client/local.mk client/lib/libredmutex.sym client/lib/redmutex.h client/lib/calls.c \
 	scripts/release scripts/common.sh; do
 	mkdir -p "$(dirname "$file")"
 	cp "$srcdir/$file" "$file"
@@ -70,10 +70,10 @@ refuses "a release that is there already" "there is a release $version already"
 git tag -d "v$version" >/dev/null
 git tag v0.0.1
 scripts/release check >said || { cat said; echo "what has not changed is refused"; failed=1; }
-echo "/* more */" >>client/libredmutex-calls.c
+echo "/* more */" >>client/lib/calls.c
 refuses "a library that changed under the same version" "its version-info did not"
-sed -i '/redmutex_break;/d' client/libredmutex.sym
-refuses "a function that is gone" "client/libredmutex.sym: what stands above is gone"
+sed -i '/redmutex_break;/d' client/lib/libredmutex.sym
+refuses "a function that is gone" "client/lib/libredmutex.sym: what stands above is gone"
 sed -i '/^VERB(BREAK/d' proto/verbs.def
 refuses "a verb that is gone" "which needs another protocol number"
 

@@ -63,12 +63,12 @@ for option in taken:
     expect(what, "proto/request.c", rf"\[OPTION_{option}\] = ")
     if not re.search(rf"\b{request};", read("proto/lock_options.h")):
         expect(what, "daemon/serve/command.c", rf"request->{request}\b")
-        expect(what, "client/libredmutex-request.c", rf"GIVEN\({option},")
-    expect(what, "client/redmutex.h", rf"\b{field};",
-           part("client/redmutex.h", r"^struct redmutex_acquire_options \{", r"^\}"))
-    expect(what, "client/libredmutex.3", rf"^\.It .*\b{field}\b")
-    expect(what, "client/libredmutex-request.c", rf"options->{field}\b")
-    expect(what, "client/cmd_options.c", rf'^\t\{{(LOCK|WAIT|"[a-z ]*acquire[a-z ]*"), [^,]+, "{typed}"')
+        expect(what, "client/lib/request.c", rf"GIVEN\({option},")
+    expect(what, "client/lib/redmutex.h", rf"\b{field};",
+           part("client/lib/redmutex.h", r"^struct redmutex_acquire_options \{", r"^\}"))
+    expect(what, "client/lib/libredmutex.3", rf"^\.It .*\b{field}\b")
+    expect(what, "client/lib/request.c", rf"options->{field}\b")
+    expect(what, "client/cli/options.c", rf'^\t\{{(LOCK|WAIT|"[a-z ]*acquire[a-z ]*"), [^,]+, "{typed}"')
     expect(what, "client/python/redmutex/_wire.py", rf"^    {argument}: ",
            part("client/python/redmutex/_wire.py", "^class Wish:", "^    def "))
     expect(what, "client/python/redmutex", f'"{word}"',
@@ -88,7 +88,7 @@ for option, verbs in re.findall(r"^OPTION\((\w+),.*?, (.*)\)$", options, re.MULT
                rf"> (@\S+ )?{verb} .*\b{word}=", transcripts)
 
 # The options of each command of redmutex(1), by name or letter, are in its section.
-table = read("client/cmd_options.c")
+table = read("client/cli/options.c")
 lists = dict(re.findall(r'^#define (LOCK|WAIT|JSON) "([a-z ]+)"', table, re.MULTILINE))
 row = re.compile(r"""^\t\{("[a-z ]+"|[A-Z]+), ('.'|0), "([a-z-]+)", (.*?)\},""", re.MULTILINE | re.DOTALL)
 typed_options = [found for found in row.findall(table) if not found[3].endswith("NULL")]
@@ -96,24 +96,24 @@ for commands, letter, name, _ in typed_options:
     short = rf"|(Fl|,) {letter[1]}\b" if letter != "0" else ""
     for command in lists.get(commands, commands.strip('"')).split():
         if name == "json":
-            expect(f"the JSON of {command}", "client/redmutex.1", rf"^\.It Cm {command}$")
+            expect(f"the JSON of {command}", "client/cli/redmutex.1", rf"^\.It Cm {command}$")
             continue
         # The section of acquire refers to the options of run.
-        sections = "".join(part("client/redmutex.1", rf"^\.Ss redmutex {section}\b", r"^\.S[hs] ")
+        sections = "".join(part("client/cli/redmutex.1", rf"^\.Ss redmutex {section}\b", r"^\.S[hs] ")
                            for section in (command, "run" if command == "acquire" else command))
-        expect(f"the option --{name} of {command}", "client/redmutex.1", rf"-{name}\b{short}", sections)
+        expect(f"the option --{name} of {command}", "client/cli/redmutex.1", rf"-{name}\b{short}", sections)
 
-errors = rows("proto/errors.def", "ERROR") + rows("client/errors.def", "ERROR")
+errors = rows("proto/errors.def", "ERROR") + rows("client/lib/errors.def", "ERROR")
 for error, _ in errors:
-    expect(f"the error {error}", "client/libredmutex.3", rf"^\.It Dv REDMUTEX_E{error}$")
-outcomes = read("proto/errors.def") + read("client/errors.def")
+    expect(f"the error {error}", "client/lib/libredmutex.3", rf"^\.It Dv REDMUTEX_E{error}$")
+outcomes = read("proto/errors.def") + read("client/lib/errors.def")
 for status in sorted(set(re.findall(r", (\d+)\)$", outcomes, re.MULTILINE))):
-    expect(f"the exit status {status}", "client/redmutex.1", rf"^\.It {status}$",
-           part("client/redmutex.1", r"^\.Sh EXIT STATUS", r"^\.Sh "))
+    expect(f"the exit status {status}", "client/cli/redmutex.1", rf"^\.It {status}$",
+           part("client/cli/redmutex.1", r"^\.Sh EXIT STATUS", r"^\.Sh "))
 
 callable_verbs = [verb for verb, _ in rows("proto/verbs.def", "VERB") if verb not in SILENT]
 for verb in callable_verbs:
-    expect(f"the verb {verb}", "client/libredmutex-calls.c", rf"\.verb = VERB_{verb}\b")
+    expect(f"the verb {verb}", "client/lib/calls.c", rf"\.verb = VERB_{verb}\b")
     expect(f"the verb {verb}", "client/python/redmutex/_core.py", f'"{verb}"')
 
 print(f"{len(taken)} options of ACQUIRE, {len(errors)} errors, {len(callable_verbs)} verbs")

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * The guard of `redmutex run`: acquires the locks, starts the command, and ends the command's work
- * before a lease is over. Its parent is the front: see cmd_run.h.
+ * before a lease is over. Its parent is the front: see run.h.
  */
 #include "config.h"
 
@@ -15,7 +15,7 @@
 #include <sys/wait.h>
 #include <syslog.h>
 
-#include "client/cmd_run.h"
+#include "client/cli/run/run.h"
 
 enum {
 	/* SIGTERM is sent when this time or a third of the lease is left, whichever is less. */

@@ -10,7 +10,7 @@
 #include <poll.h>
 #include <time.h>
 
-#include "client/cmd_run.h"
+#include "client/cli/run/run.h"
 
 enum { COMMAND_SIZE = 8192, WATCH_MS = 200 /* between two samples of the processor time */ };
 

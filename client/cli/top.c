@@ -2,7 +2,7 @@
 /* redmutex top */
 #include "config.h"
 
-#include "client/cmd.h"
+#include "client/cli/cmd.h"
 
 #include <poll.h>
 #include <sys/ioctl.h>

@@ -5,7 +5,7 @@
  */
 #include "config.h"
 
-#include "client/libredmutex.h"
+#include "client/lib/internal.h"
 
 #include <stdlib.h>
 #include <string.h>

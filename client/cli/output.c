@@ -2,8 +2,8 @@
 /* The state of a mutex as a sentence and as JSON. */
 #include "config.h"
 
-#include "client/cmd.h"
-#include "client/cmd_tree.h"
+#include "client/cli/cmd.h"
+#include "client/cli/run/process_tree.h"
 
 #include <pwd.h>
 #include <stdarg.h>

@@ -2,7 +2,7 @@
 /* The bytes of a connection: collects and sends requests, and reads lines. */
 #include "config.h"
 
-#include "client/libredmutex.h"
+#include "client/lib/internal.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -8,7 +8,7 @@
 #include <sys/socket.h>
 #include <sys/wait.h>
 
-#include "client/cmd_run.h"
+#include "client/cli/run/run.h"
 
 enum { STACK_SIZE = 65536, FRONT_MS = 10 /* how often the witness checks on the front */ };
 
@@ -70,7 +70,7 @@ void run_set_environment(void)
 	set_list("REDMUTEX_SLOT", offsetof(struct cmd_wait, lock.slot));
 }
 
-/* ---- the witness; see cmd_run.h ---- */
+/* ---- the witness; see run.h ---- */
 
 /* Has this process got the signal, too? SIGCONT and the signals that stop a process delete each
  * other while they are pending, so any of these counts as that signal. */

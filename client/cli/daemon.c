@@ -2,7 +2,7 @@
 /* Connecting to the daemon, and error messages. */
 #include "config.h"
 
-#include "client/cmd.h"
+#include "client/cli/cmd.h"
 
 #include <ctype.h>
 #include <errno.h>

@@ -2,7 +2,7 @@
 /* Errors: their names, sentences and exit statuses, and the last error text of each thread. */
 #include "config.h"
 
-#include "client/libredmutex.h"
+#include "client/lib/internal.h"
 
 #include <errno.h>
 #include <stdarg.h>
@@ -32,7 +32,7 @@ static struct error_row row_of(int error)
 #define ERROR(id, word, text, status)                                                              \
 	case REDMUTEX_E##id:                                                                       \
 		return (struct error_row){word, text, status};
-#include "client/errors.def"
+#include "client/lib/errors.def"
 #include "proto/errors.def"
 #undef ERROR
 	default:

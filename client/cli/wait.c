@@ -2,7 +2,7 @@
 /* Waits for a lock, for run and acquire, and reports the progress to the terminal or a log. */
 #include "config.h"
 
-#include "client/cmd.h"
+#include "client/cli/cmd.h"
 
 #include <poll.h>
 #include <sys/stat.h>

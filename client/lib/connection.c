@@ -2,7 +2,7 @@
 /* The life of a connection: which threads may enter it, connecting, reconnecting, closing. */
 #include "config.h"
 
-#include "client/libredmutex.h"
+#include "client/lib/internal.h"
 
 #include <errno.h>
 #include <fcntl.h>

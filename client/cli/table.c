@@ -2,7 +2,7 @@
 /* Texts that fit into the terminal, and mutexes as a table. */
 #include "config.h"
 
-#include "client/cmd.h"
+#include "client/cli/cmd.h"
 
 #include <sys/ioctl.h>
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef REDMUTEX_CMD_H
-#define REDMUTEX_CMD_H
+#ifndef REDMUTEX_CLI_CMD_H
+#define REDMUTEX_CLI_CMD_H
 /* Functions that the subcommands of redmutex(1) share. redmutex.c has the list of subcommands. */
 #include <signal.h>
 #include <stdbool.h>
@@ -11,7 +11,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "client/redmutex.h"
+#include "client/lib/redmutex.h"
 #include "common/input.h"
 
 #define PRINTF(n) __attribute__((format(printf, n, n + 1)))

@@ -2,7 +2,7 @@
 /* The ancestors and descendants of this process, from /proc. */
 #include "config.h"
 
-#include "client/cmd_run.h"
+#include "client/cli/run/run.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -2,7 +2,7 @@
 /* The public calls. A blocking call starts a request as an asynchronous one, and waits for it. */
 #include "config.h"
 
-#include "client/libredmutex.h"
+#include "client/lib/internal.h"
 
 #include <poll.h>
 #include <stdio.h>

@@ -2,7 +2,7 @@
 /* Locks that an ancestor of this process holds. */
 #include "config.h"
 
-#include "client/cmd_run.h"
+#include "client/cli/run/run.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -2,7 +2,7 @@
 /* The commands that send one request: exists, ping, break, slots, wait, acquire, release, extend */
 #include "config.h"
 
-#include "client/cmd.h"
+#include "client/cli/cmd.h"
 
 static struct cmd_wait request;
 

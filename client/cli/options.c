@@ -2,7 +2,7 @@
 /* The options of all commands: one table, from which they are parsed and --help is printed. */
 #include "config.h"
 
-#include "client/cmd.h"
+#include "client/cli/cmd.h"
 
 #include <ctype.h>
 #include <getopt.h>

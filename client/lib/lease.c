@@ -9,7 +9,7 @@
  */
 #include "config.h"
 
-#include "client/libredmutex.h"
+#include "client/lib/internal.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -5,7 +5,7 @@
 #include <fcntl.h>
 #include <limits.h>
 
-#include "client/cmd.h"
+#include "client/cli/cmd.h"
 
 #define LOCK_NOTES                                                                                 \
 	"LOCK is its string; - reads it from standard input, which ps(1) does not show;\n"         \

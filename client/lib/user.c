@@ -2,7 +2,7 @@
 /* REDMUTEX_SOCKET=user: finds the user's own daemon, and starts it if none runs. */
 #include "config.h"
 
-#include "client/libredmutex.h"
+#include "client/lib/internal.h"
 
 #include <errno.h>
 #include <fcntl.h>

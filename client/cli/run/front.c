@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* redmutex run: its arguments, and the front. See cmd_run.h for what it does. */
+/* redmutex run: its arguments, and the front. See run.h for what it does. */
 #include "config.h"
 
 #include <errno.h>
@@ -9,7 +9,7 @@
 #include <sys/stat.h>
 #include <sys/wait.h>
 
-#include "client/cmd_run.h"
+#include "client/cli/run/run.h"
 
 struct run_job run;
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef REDMUTEX_CMD_RUN_H
-#define REDMUTEX_CMD_RUN_H
+#ifndef REDMUTEX_CLI_RUN_RUN_H
+#define REDMUTEX_CLI_RUN_RUN_H
 /*
  * redmutex run, as two processes above the command:
  *
@@ -18,8 +18,8 @@
  * Beside the command, in its group, runs the witness. It tells the guard whether a signal went to
  * the whole group. Then the guard doesn't forward it: a program signalled twice may skip cleanup.
  */
-#include "client/cmd.h"
-#include "client/cmd_tree.h"
+#include "client/cli/cmd.h"
+#include "client/cli/run/process_tree.h"
 
 enum {
 	RUN_NAMES_MAX = 64,

@@ -2,7 +2,7 @@
 /* Several mutexes at once. */
 #include "config.h"
 
-#include "client/libredmutex.h"
+#include "client/lib/internal.h"
 
 #include <stdio.h>
 #include <stdlib.h>

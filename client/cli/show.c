@@ -2,7 +2,7 @@
 /* The commands that show the state of the daemon once: info, list, queue, stats, check */
 #include "config.h"
 
-#include "client/cmd.h"
+#include "client/cli/cmd.h"
 
 #include <pwd.h>
 

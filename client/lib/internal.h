@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef REDMUTEX_LIBREDMUTEX_H
-#define REDMUTEX_LIBREDMUTEX_H
+#ifndef REDMUTEX_LIB_INTERNAL_H
+#define REDMUTEX_LIB_INTERNAL_H
 /*
  * The private header of the library. Its files, libredmutex-*.c:
  *
@@ -24,7 +24,7 @@
 #include <sys/queue.h>
 #include <sys/types.h>
 
-#include "client/redmutex.h"
+#include "client/lib/redmutex.h"
 #include "proto/proto.h"
 #include "proto/reply.h"
 #include "proto/request.h"

@@ -6,7 +6,7 @@
  */
 #include "config.h"
 
-#include "client/libredmutex.h"
+#include "client/lib/internal.h"
 
 #include <poll.h>
 #include <sys/epoll.h>

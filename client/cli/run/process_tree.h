@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef REDMUTEX_CMD_TREE_H
-#define REDMUTEX_CMD_TREE_H
+#ifndef REDMUTEX_CLI_RUN_PROCESS_TREE_H
+#define REDMUTEX_CLI_RUN_PROCESS_TREE_H
 /*
  * The ancestors and descendants of this process, from /proc.
  *

@@ -7,7 +7,7 @@
 #include <sys/signalfd.h>
 #include <time.h>
 
-#include "client/cmd.h"
+#include "client/cli/cmd.h"
 
 static const int stops[] = {SIGTSTP, SIGTTIN, SIGTTOU};
 
