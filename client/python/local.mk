@@ -2,14 +2,18 @@
 # The client for Python: nothing is compiled.
 python_package = \
 	client/python/redmutex/__init__.py \
+	client/python/redmutex/_base_client.py \
+	client/python/redmutex/_blocking.py \
 	client/python/redmutex/_callers.py \
 	client/python/redmutex/_client.py \
 	client/python/redmutex/_connection.py \
-	client/python/redmutex/_core.py \
 	client/python/redmutex/_errors.py \
+	client/python/redmutex/_guard.py \
+	client/python/redmutex/_locks.py \
 	client/python/redmutex/_session.py \
 	client/python/redmutex/_sockets.py \
 	client/python/redmutex/_user.py \
+	client/python/redmutex/_verbs.py \
 	client/python/redmutex/_version.py \
 	client/python/redmutex/_wire.py \
 	client/python/redmutex/aio.py \

@@ -803,7 +803,7 @@ class Alone(unittest.TestCase):
         self.assertIs(type(_errors.from_code("of_tomorrow", "x")), redmutex.Internal)
 
     def test_each_code_of_the_library_has_a_class(self):
-        with open(os.path.join(SRCDIR, "client", "errors.def"), encoding="utf-8") as file:
+        with open(os.path.join(SRCDIR, "client", "lib", "errors.def"), encoding="utf-8") as file:
             names = set(re.findall(r'^ERROR\(\w+, "(\w+)"', file.read(), re.MULTILINE))
         ours = {cls.code for cls in _errors.Error.__subclasses__()}
         self.assertEqual(names - {"no_memory"}, ours - {"error"})

@@ -52,6 +52,7 @@ def rows(path, name):
 
 
 simulated = "".join(read(path) for path in [*glob("tests/core/*.c", root_dir=SRCDIR), "tests/sim/client.c"])
+python = "".join(read(path) for path in glob("client/python/redmutex/*.py", root_dir=SRCDIR))
 words = dict(rows("proto/options.def", "OPTION"))
 options = read("proto/options.def")
 taken = re.findall(r"^OPTION\((\w+),.*IN\(ACQUIRE\)", options, re.MULTILINE)
@@ -69,10 +70,8 @@ for option in taken:
     expect(what, "client/lib/libredmutex.3", rf"^\.It .*\b{field}\b")
     expect(what, "client/lib/request.c", rf"options->{field}\b")
     expect(what, "client/cli/options.c", rf'^\t\{{(LOCK|WAIT|"[a-z ]*acquire[a-z ]*"), [^,]+, "{typed}"')
-    expect(what, "client/python/redmutex/_wire.py", rf"^    {argument}: ",
-           part("client/python/redmutex/_wire.py", "^class Wish:", "^    def "))
-    expect(what, "client/python/redmutex", f'"{word}"',
-           read("client/python/redmutex/_wire.py") + read("client/python/redmutex/_core.py"))
+    expect(what, "client/python/redmutex", rf"^class Wish:(\n(    .*)?)*?\n    {argument}: ", python)
+    expect(what, "client/python/redmutex", f'"{word}"', python)
     expect(what, "doc/python.md", rf"^\| `{argument}=")
     expect(what, "tests/proto/check_request.c", rf"\(got->(options\.)?{request},")
     expect(what, "tests/core or tests/sim/client.c", rf"[.>]{request.removesuffix('_ms')}(_us|_ms)? = ", simulated)
@@ -114,7 +113,7 @@ for status in sorted(set(re.findall(r", (\d+)\)$", outcomes, re.MULTILINE))):
 callable_verbs = [verb for verb, _ in rows("proto/verbs.def", "VERB") if verb not in SILENT]
 for verb in callable_verbs:
     expect(f"the verb {verb}", "client/lib/calls.c", rf"\.verb = VERB_{verb}\b")
-    expect(f"the verb {verb}", "client/python/redmutex/_core.py", f'"{verb}"')
+    expect(f"the verb {verb}", "client/python/redmutex", f'"{verb}"', python)
 
 print(f"{len(taken)} options of ACQUIRE, {len(errors)} errors, {len(callable_verbs)} verbs")
 assert len(taken) >= 8 and len(errors) >= 20 and len(callable_verbs) >= 10 and len(typed_options) >= 28

@@ -15,10 +15,12 @@ import time
 from collections import deque
 from typing import Any, Callable, Coroutine, Literal, Optional, TypeVar, Union, cast, overload
 
-from . import _core
+from . import _base_client, _guard, _locks, _verbs
+from ._base_client import with_fields_of
+from ._blocking import blocking, run_blocking
 from ._connection import BaseConnection, is_ready
-from ._core import T, blocking, run_blocking, with_fields_of
 from ._errors import Error, Invalid
+from ._guard import T
 from ._session import BaseLock, Call, now_ns
 from ._sockets import connected_socket
 from ._wire import Wish
@@ -168,7 +170,7 @@ class Connection(BaseConnection):
 # ---------------------------------------------------------------------- locks
 
 
-class Lost(_core.BaseLost):
+class Lost(_locks.BaseLost):
     """Whether a lock was lost: like a `threading.Event` that only the lock sets."""
 
     def wait(self, timeout: Optional[float] = None) -> bool:
@@ -180,7 +182,7 @@ class Lost(_core.BaseLost):
 H = TypeVar("H", bound="Blocks")
 
 
-class Blocks(_core.Held):
+class Blocks(_locks.Held):
     """The methods that one lock and several locks have in common."""
 
     @property
@@ -188,19 +190,19 @@ class Blocks(_core.Held):
         """An event: `lock.lost.is_set()`, `lock.lost.wait()`, `lock.lost.reason`."""
         return Lost(self)
 
-    check = blocking(_core.check)
-    extend = blocking(_core.extend)
-    release = blocking(_core.release)
+    check = blocking(_locks.check)
+    extend = blocking(_locks.extend)
+    release = blocking(_locks.release)
 
     def __enter__(self: H) -> H:
-        _core.enter(self)
+        _locks.enter(self)
         return self
 
     def __exit__(self, kind: Optional[type[BaseException]], error: object, trace: object) -> None:
-        run_blocking(_core.leave(self, kind is not None))
+        run_blocking(_locks.leave(self, kind is not None))
 
 
-class Lock(Blocks, _core.ClientLock):
+class Lock(Blocks, _locks.ClientLock):
     """A lock that was acquired. Release it, or use it as a context manager that does.
 
     After it was lost, `check()`, `extend()` and `release()` raise `LockLost`.
@@ -221,11 +223,11 @@ class Lock(Blocks, _core.ClientLock):
             self._connection.session.wake_all()
 
 
-class Locks(Blocks, _core.ClientLocks[Lock]):
+class Locks(Blocks, _locks.ClientLocks[Lock]):
     """Several locks that are held together, in the order of their names' bytes."""
 
 
-class Guard(_core.BaseGuard[T]):
+class Guard(_guard.BaseGuard[T]):
     """The result of `lock()`: `with` acquires a lock and releases it, each time anew.
 
     `acquire()` and `release()` do the same without a block, like those of a `threading.Lock`. It may be
@@ -252,10 +254,10 @@ class Guard(_core.BaseGuard[T]):
         With either argument, it returns False if somebody else holds the lock, as a `threading.Lock`
         does. With neither, it waits for the `wait=` of `lock()`, and then raises `AlreadyLocked`.
         """
-        return run_blocking(_core.acquire(self, blocking, timeout)) or False
+        return run_blocking(_guard.acquire(self, blocking, timeout)) or False
 
-    release = blocking(_core.release_last)
-    locked = blocking(_core.locked)
+    release = blocking(_guard.release_last)
+    locked = blocking(_guard.locked)
 
     def __enter__(self) -> T:
         locks: Any = run_blocking(self._enter(self._wish.wait, in_block=True))
@@ -286,7 +288,7 @@ class Guard(_core.BaseGuard[T]):
 # ---------------------------------------------------------------------- the client
 
 
-class Client(_core.BaseClient[Lock, Guard[Lock], Guard[Locks]]):
+class Client(_base_client.BaseClient[Lock, Guard[Lock], Guard[Locks]]):
     """A connection to the daemon, made when it is first needed, and made again when it was lost.
 
     socket: the daemon's; default: REDMUTEX_SOCKET of the environment, or /run/redmutexd/redmutexd.sock.
@@ -305,13 +307,13 @@ class Client(_core.BaseClient[Lock, Guard[Lock], Guard[Locks]]):
     signal handler.
     """
 
-    _kinds = _core.Kinds(Lock, Locks, Guard, Connection)
+    _kinds = _base_client.Kinds(Lock, Locks, Guard, Connection)
     _blocks_thread = True
 
     # ---- connections
 
-    connect = blocking(_core.connect)
-    close = blocking(_core.close)
+    connect = blocking(_base_client.connect)
+    close = blocking(_base_client.close)
 
     def __enter__(self) -> Client:
         return self
@@ -341,17 +343,17 @@ class Client(_core.BaseClient[Lock, Guard[Lock], Guard[Locks]]):
         """As `lock_all()`, but acquires at once; the caller releases."""
         return self.lock_all(*names, **options).acquire()
 
-    release = blocking(_core.release_string)
-    extend = blocking(_core.extend_string)
-    exists = blocking(_core.exists)
-    wait = blocking(_core.wait)
-    info = blocking(_core.info)
-    list = blocking(_core.list_mutexes)
-    stats = blocking(_core.stats)
-    break_ = blocking(_core.break_)
-    queue = blocking(_core.queue)
-    set_slots = blocking(_core.set_slots)
-    ping = blocking(_core.ping)
+    release = blocking(_verbs.release_string)
+    extend = blocking(_verbs.extend_string)
+    exists = blocking(_verbs.exists)
+    wait = blocking(_verbs.wait)
+    info = blocking(_verbs.info)
+    list = blocking(_verbs.list_mutexes)
+    stats = blocking(_verbs.stats)
+    break_ = blocking(_verbs.break_)
+    queue = blocking(_verbs.queue)
+    set_slots = blocking(_verbs.set_slots)
+    ping = blocking(_verbs.ping)
 
 
 _shared = Client()

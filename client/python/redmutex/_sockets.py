@@ -14,7 +14,7 @@ from ._errors import ConnectFailed, Denied, TimedOut
 from ._wire import socket_name
 
 if TYPE_CHECKING:
-    from ._core import AnyClient
+    from ._base_client import AnyClient
 
 RETRY = 0.01  # seconds between two tries at a socket that is full
 

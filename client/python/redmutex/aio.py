@@ -22,9 +22,11 @@ from typing import (
     Any, AsyncContextManager, AsyncGenerator, Callable, Coroutine, Literal, Optional, TypeVar, Union, cast, overload,
 )  # fmt: skip
 
-from . import _core
+from . import _base_client, _guard, _locks, _verbs
+from ._base_client import with_fields_of
+from ._blocking import R
 from ._connection import BaseConnection
-from ._core import R, T, with_fields_of
+from ._guard import T
 from ._session import BaseLock, Call, now_ns
 from ._sockets import connected_socket
 from ._wire import Wish
@@ -128,7 +130,7 @@ def settle(future: "asyncio.Future[None]") -> None:
         future.set_result(None)
 
 
-class Lost(_core.BaseLost):
+class Lost(_locks.BaseLost):
     """Whether a lock was lost: like an `asyncio.Event` that only the lock sets."""
 
     async def wait(self) -> bool:
@@ -139,7 +141,7 @@ class Lost(_core.BaseLost):
 class Interruption:
     """Cancels the task when a lock of its block is lost, as `asyncio.timeout()` does at its time."""
 
-    def __init__(self, locks: _core.Held) -> None:
+    def __init__(self, locks: _locks.Held) -> None:
         self.task: Any = asyncio.current_task()
         self.others = self.task.cancelling() if hasattr(self.task, "cancelling") else 0  # Python 3.11
         self.over = self.cancelled = False
@@ -163,7 +165,7 @@ class Interruption:
 H = TypeVar("H", bound="Blocks")
 
 
-class Blocks(_core.Held):
+class Blocks(_locks.Held):
     """The methods that one lock and several locks have in common."""
 
     _interruption: Optional[Interruption] = None
@@ -173,33 +175,33 @@ class Blocks(_core.Held):
         """An event: `lock.lost.is_set()`, `await lock.lost.wait()`, `lock.lost.reason`."""
         return Lost(self)
 
-    check = _core.check
-    extend = _core.extend
-    release = _core.release
+    check = _locks.check
+    extend = _locks.extend
+    release = _locks.release
 
     async def __aenter__(self: H) -> H:
-        _core.enter(self)
+        _locks.enter(self)
         if self._all()[0]._wish.cancel:
             self._interruption = Interruption(self)
         return self
 
     async def __aexit__(self, kind: object, error: Optional[BaseException], trace: object) -> None:
         interrupted = self._interruption is not None and self._interruption.ended(kind)
-        await _core.leave(self, kind is not None)
+        await _locks.leave(self, kind is not None)
         loss = self._loss()
         if interrupted and loss is not None:
             raise loss from error
 
 
-class Lock(Blocks, _core.ClientLock):
+class Lock(Blocks, _locks.ClientLock):
     """A lock that was acquired, see `redmutex.Lock`. Its methods are coroutines."""
 
 
-class Locks(Blocks, _core.ClientLocks[Lock]):
+class Locks(Blocks, _locks.ClientLocks[Lock]):
     """Several locks that are held together, in the order of their names' bytes."""
 
 
-class Guard(_core.BaseGuard[T], AsyncContextManager[T]):
+class Guard(_guard.BaseGuard[T], AsyncContextManager[T]):
     """The result of `lock()`: `async with` acquires a lock and releases it, each time anew.
 
     `acquire()` and `release()` do the same without a block, like those of an `asyncio.Lock`. It may be
@@ -214,10 +216,10 @@ class Guard(_core.BaseGuard[T], AsyncContextManager[T]):
 
     async def acquire(self, blocking: Optional[bool] = None, timeout: Optional[float] = None) -> Any:
         """See `redmutex.Guard.acquire()`."""
-        return await _core.acquire(self, blocking, timeout) or False
+        return await _guard.acquire(self, blocking, timeout) or False
 
-    release = _core.release_last
-    locked = _core.locked
+    release = _guard.release_last
+    locked = _guard.locked
 
     async def __aenter__(self) -> T:
         locks: Any = await self._enter(self._wish.wait, in_block=True)
@@ -254,7 +256,7 @@ class Guard(_core.BaseGuard[T], AsyncContextManager[T]):
         return cast(F, functools.update_wrapper(call, function))
 
 
-class Client(_core.BaseClient[Lock, Guard[Lock], Guard[Locks]]):
+class Client(_base_client.BaseClient[Lock, Guard[Lock], Guard[Locks]]):
     """A connection to the daemon for each event loop; the arguments are those of `redmutex.Client`.
 
     Callbacks are called by the loop, and may be an `async def`. When a task is cancelled while it
@@ -263,13 +265,13 @@ class Client(_core.BaseClient[Lock, Guard[Lock], Guard[Locks]]):
     loop; in a loop of its own it has a connection of its own, and holds none of the parent's locks.
     """
 
-    _kinds = _core.Kinds(Lock, Locks, Guard, Connection)
+    _kinds = _base_client.Kinds(Lock, Locks, Guard, Connection)
     _blocks_thread = False
 
     # ---- connections
 
-    connect = _core.connect
-    close = _core.close
+    connect = _base_client.connect
+    close = _base_client.close
 
     async def __aenter__(self) -> Client:
         return self
@@ -308,17 +310,17 @@ class Client(_core.BaseClient[Lock, Guard[Lock], Guard[Locks]]):
         """As `lock_all()`, but acquires at once; the caller releases."""
         return await self.lock_all(*names, **options).acquire()
 
-    release = _core.release_string
-    extend = _core.extend_string
-    exists = _core.exists
-    wait = _core.wait
-    info = _core.info
-    list = _core.list_mutexes
-    stats = _core.stats
-    break_ = _core.break_
-    queue = _core.queue
-    set_slots = _core.set_slots
-    ping = _core.ping
+    release = _verbs.release_string
+    extend = _verbs.extend_string
+    exists = _verbs.exists
+    wait = _verbs.wait
+    info = _verbs.info
+    list = _verbs.list_mutexes
+    stats = _verbs.stats
+    break_ = _verbs.break_
+    queue = _verbs.queue
+    set_slots = _verbs.set_slots
+    ping = _verbs.ping
 
 
 _shared = Client()

@@ -1,0 +1,40 @@
+# SPDX-License-Identifier: MIT
+"""Turns the shared coroutines into the methods of the blocking client.
+
+Each operation is written once, as a coroutine. `redmutex.aio` awaits it. In the blocking client every wait blocks the
+thread instead of suspending the coroutine, so the coroutine runs to its end in one step.
+"""
+
+from __future__ import annotations
+
+import functools
+from typing import TYPE_CHECKING, Any, Callable, Coroutine, TypeVar, cast
+
+if TYPE_CHECKING:
+    from typing_extensions import Concatenate, ParamSpec
+
+    P = ParamSpec("P")
+
+R = TypeVar("R")
+S = TypeVar("S")
+
+
+def run_blocking(coroutine: Coroutine[Any, Any, R]) -> R:
+    """Runs a coroutine of a blocking client, which never pauses."""
+    try:
+        coroutine.send(None)
+    except StopIteration as end:
+        return cast(R, end.value)
+    raise RuntimeError("a blocking client does not pause")
+
+
+def blocking(
+    function: Callable[Concatenate[S, P], Coroutine[Any, Any, R]],
+) -> Callable[Concatenate[S, P], R]:
+    """Makes a blocking method of a coroutine of this module, with the same docstring."""
+
+    @functools.wraps(function)
+    def method(self: S, /, *args: Any, **options: Any) -> R:
+        return run_blocking(function(self, *args, **options))
+
+    return method
