@@ -17,13 +17,33 @@ daemon_libs = \
 
 sbin_PROGRAMS += daemon/redmutexd
 daemon_redmutexd_SOURCES = \
-	daemon/as_service.c \
-	daemon/as_service.h \
 	daemon/main.c \
-	daemon/unknown_users.c \
-	daemon/unknown_users.h \
-	daemon/user/daemon.c \
-	daemon/user/daemon.h \
+	daemon/process/background.c \
+	daemon/process/background.h \
+	daemon/process/clock.c \
+	daemon/process/clock.h \
+	daemon/process/idle_exit.c \
+	daemon/process/idle_exit.h \
+	daemon/process/impersonate.c \
+	daemon/process/impersonate.h \
+	daemon/process/lifecycle.c \
+	daemon/process/lifecycle.h \
+	daemon/process/program.c \
+	daemon/process/program.h \
+	daemon/process/random.c \
+	daemon/process/random.h \
+	daemon/process/reload.c \
+	daemon/process/reload.h \
+	daemon/process/self_path.c \
+	daemon/process/self_path.h \
+	daemon/process/service_manager.c \
+	daemon/process/service_manager.h \
+	daemon/process/signals.c \
+	daemon/process/signals.h \
+	daemon/process/unknown_users.c \
+	daemon/process/unknown_users.h \
+	daemon/user/config.c \
+	daemon/user/config.h \
 	daemon/user/singleton.c \
 	daemon/user/singleton.h \
 	daemon/user/slots.c \

@@ -25,7 +25,6 @@ find_layer()
 	case $1 in
 	proto/*) layer=proto ;;
 	common/*) layer=common ;;
-	daemon/user/*) layer=main ;;
 	daemon/*/*)
 		layer=${1#daemon/}
 		layer=${layer%%/*}
@@ -55,7 +54,8 @@ own_allowed()
 	serve) echo "$serve" ;;
 	server) echo "server.h|upgrade/handover.h|journal/*|$serve" ;;
 	upgrade) echo "upgrade/*|server.h|journal/*|$serve" ;;
-	main) echo "+([a-z_]).h|user/*|upgrade/*|journal/*|$serve" ;;
+	user) echo "user/*|journal/*|$serve" ;;
+	process | main) echo "process/*|user/*|upgrade/*|server.h|journal/*|$serve" ;;
 	public) echo '' ;;
 	command) echo 'client/lib/redmutex.h|client/lib/redmutex.h|client/cmd*.h|client/cli/*|common/*' ;;
 	library) echo 'client/*|common/*|proto/*' ;;
@@ -115,9 +115,13 @@ order_of()
 	upgrade)
 		echo greeter sweeper saved_fields handover_state handover_save handover_load handover
 		;;
+	process)
+		echo clock random self_path impersonate background unknown_users
+		echo program service_manager reload idle_exit signals lifecycle
+		;;
 	esac
 }
-ordered_layers='core store journal serve upgrade'
+ordered_layers='core store journal serve upgrade process'
 
 # The position of each file in the order of its layer, by path without the suffix.
 declare -A rank
@@ -144,7 +148,7 @@ system_forbidden()
 	conf) echo "event.h|event2/*|hiredis/*|systemd/*|$sockets" ;;
 	journal) echo "$world|$sockets" ;;
 	serve | server | upgrade) echo "hiredis/*|ini.h" ;;
-	main) echo "hiredis/*|ini.h" ;;
+	user | process | main) echo "hiredis/*|ini.h" ;;
 	public) echo "$world|$sockets" ;;
 	command | library) echo "$world|uthash.h" ;;
 	esac
@@ -177,7 +181,7 @@ sources()
 }
 
 declare -A own system
-for layer in proto common util core store conf journal serve server upgrade main public command library; do
+for layer in proto common util core store conf journal serve server upgrade user process main public command library; do
 	own[$layer]=$(own_allowed "$layer")
 	system[$layer]=$(system_forbidden "$layer")
 done

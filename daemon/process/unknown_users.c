@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "config.h"
 
-#include "unknown_users.h"
+#include "process/unknown_users.h"
 
 #include <errno.h>
 #include <event2/event.h>

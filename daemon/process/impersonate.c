@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "config.h"
 
-#include "as_service.h"
+#include "process/impersonate.h"
 
 #include <grp.h>
 #include <pwd.h>
@@ -100,7 +100,7 @@ static bool become(const char *name, uid_t uid, gid_t gid)
 	return setgroups((size_t)n, groups) == 0 && setgid(gid) == 0 && setuid(uid) == 0;
 }
 
-const char *as_service(const char **conf_path)
+const char *impersonate_service(const char **conf_path)
 {
 	static char name[VALUE_SIZE];
 	const char *path = geteuid() == 0 ? service_conf() : NULL;

@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef REDMUTEXD_AS_SERVICE_H
-#define REDMUTEXD_AS_SERVICE_H
+#ifndef REDMUTEXD_PROCESS_IMPERSONATE_H
+#define REDMUTEXD_PROCESS_IMPERSONATE_H
 
 /*
- * as_service - switch to the user, groups, credentials and hidden directories of redmutexd.service
+ * impersonate_service - assume the user, groups, credentials and mounts of redmutexd.service
  * @conf_path: the configuration to be checked. If it is NULL, it is set to that of the service.
  *
  * Without this, root's `redmutexd -t` would accept files that the service can't read. Does nothing
  * if the caller is not root, if the configuration is not the service's, or if systemd does not know
  * the service. Return: the name of the service's user; NULL: this process has kept its user.
  */
-const char *as_service(const char **conf_path);
+const char *impersonate_service(const char **conf_path);
 
 #endif

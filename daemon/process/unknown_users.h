@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef REDMUTEXD_UNKNOWN_USERS_H
-#define REDMUTEXD_UNKNOWN_USERS_H
+#ifndef REDMUTEXD_PROCESS_UNKNOWN_USERS_H
+#define REDMUTEXD_PROCESS_UNKNOWN_USERS_H
 /*
  * Users and groups of the configuration that the system does not know yet, as may happen at boot
  * with LDAP. A thread looks them up again and again, since a lookup can block.

@@ -1,0 +1,18 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef REDMUTEXD_PROCESS_BACKGROUND_H
+#define REDMUTEXD_PROCESS_BACKGROUND_H
+/* The option --background. */
+
+/*
+ * background_start - continue in a child that is detached from the caller
+ * @path: of this program
+ *
+ * The child has its own session, a clean environment, and the usual limits and priority. The parent
+ * does not return: it exits with 0 when the child calls background_ready(), or with the child's
+ * status if the child ends first.
+ */
+void background_start(const char *path, char **argv);
+/* After background_start(): redirects the standard streams to /dev/null; the parent then exits. */
+void background_ready(void);
+
+#endif

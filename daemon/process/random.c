@@ -1,0 +1,61 @@
+/* SPDX-License-Identifier: MIT */
+#include "config.h"
+
+#include "process/random.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/random.h>
+
+#include "util/alloc.h"
+#include "util/keyed_hash.h"
+#include "util/log.h"
+
+/* Random bytes, taken from the kernel in blocks. */
+struct random {
+	struct entropy entropy;
+	unsigned char block[256]; /* getrandom(2) fills up to 256 bytes despite signals */
+	size_t left;
+};
+
+static void random_fill(struct entropy *entropy, void *buf, size_t size)
+{
+	struct random *random = container_of(entropy, struct random, entropy);
+	unsigned char *out = buf;
+
+	while (size > 0) {
+		size_t n;
+
+		if (random->left == 0) {
+			if (getrandom(random->block, sizeof(random->block), 0) !=
+			    sizeof(random->block)) {
+				log_error("getrandom: %s", strerror(errno));
+				abort();
+			}
+			random->left = sizeof(random->block);
+		}
+		n = size < random->left ? size : random->left;
+		memcpy(out, random->block + sizeof(random->block) - random->left, n);
+		memset(random->block + sizeof(random->block) - random->left, 0, n);
+		random->left -= n;
+		out += n;
+		size -= n;
+	}
+}
+
+struct entropy *kernel_entropy(void)
+{
+	static struct random random = {.entropy = {.fill = random_fill}};
+
+	return &random.entropy;
+}
+
+void seed_hashes(void)
+{
+	unsigned char key[KEYED_HASH_KEY];
+
+	random_fill(kernel_entropy(), key, sizeof(key));
+	keyed_hash_seed(key);
+	explicit_bzero(key, sizeof(key));
+}

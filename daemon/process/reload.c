@@ -1,0 +1,183 @@
+/* SPDX-License-Identifier: MIT */
+#include "config.h"
+
+#include "process/reload.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <sys/resource.h>
+
+#include "common/input.h"
+#include "process/service_manager.h"
+#include "user/config.h"
+#include "user/slots.h"
+#include "util/log.h"
+
+enum { OTHER_DESCRIPTORS = 256 }; /* in addition to those for clients and watched processes */
+
+void print_conf_error(void *arg, const char *file, int line, const char *text)
+{
+	char name[4096], number[16] = "";
+	const char *kind = arg ? arg : "";
+
+	if (line > 0)
+		snprintf(number, sizeof(number), ":%d", line);
+	fprintf(stderr, "%s%s: %s%s\n", text_visible(file, name, sizeof(name)), number, kind, text);
+}
+
+void log_conf_error(void *arg, const char *file, int line, const char *text)
+{
+	const enum log_level level = arg ? LOG_LEVEL_WARNING : LOG_LEVEL_ERROR;
+
+	if (line > 0)
+		log_write(level, NULL, "%s:%d: %s", file, line, text);
+	else
+		log_write(level, NULL, "%s: %s", file, text);
+}
+
+void report_conf_warnings(const struct conf *conf, conf_error_fn *report)
+{
+	static char kind[] = CONF_WARNING;
+
+	for (size_t i = 0; i < conf->n_warnings; i++)
+		report(kind, conf->warnings[i].file, conf->warnings[i].line,
+		       conf->warnings[i].text);
+}
+
+static const char *conf_name(const struct program *program)
+{
+	return program->conf_path ? program->conf_path : "~/.config/redmutexd.ini";
+}
+
+/*
+ * Reads the configuration. A file without mutexes is an error if the configuration in use has some:
+ * a full disk or an interrupted copy may have truncated the file. Return: NULL after an error.
+ */
+static struct conf *load_config(struct program *program, conf_error_fn *report, void *arg)
+{
+	struct conf *conf;
+
+	if (program->is_user_daemon)
+		conf = user_config_load(program->conf_path, report, arg);
+	else if (program->is_starting)
+		conf = conf_load_early(program->conf_path, report, arg);
+	else
+		conf = conf_load(program->conf_path, report, arg);
+	if (!conf)
+		return NULL;
+	if (conf->n_mutexes == 0 && program->has_mutexes) {
+		report(arg, conf_name(program), 0,
+		       "there is no [mutex] section any more: restart the daemon if that is meant");
+		conf_free(conf);
+		return NULL;
+	}
+	program->has_mutexes = conf->n_mutexes > 0;
+	if (program->is_user_daemon)
+		user_slots_apply(conf);
+	return conf;
+}
+
+void raise_descriptor_limit(const struct conf *conf)
+{
+	const rlim_t want = (rlim_t)conf->max_clients + OTHER_DESCRIPTORS;
+	struct rlimit limit;
+
+	if (getrlimit(RLIMIT_NOFILE, &limit) < 0 || limit.rlim_cur >= want)
+		return;
+	limit.rlim_cur = limit.rlim_max < want ? limit.rlim_max : want;
+	if (setrlimit(RLIMIT_NOFILE, &limit) < 0 || limit.rlim_cur < want)
+		log_warning("%llu file descriptors are allowed, and max_clients = %u may need %llu",
+			    (unsigned long long)limit.rlim_cur, conf->max_clients,
+			    (unsigned long long)want);
+}
+
+/* @conf: taken over */
+static void apply_config(struct program *program, struct conf *conf)
+{
+	program->conf_error[0] = '\0';
+	report_conf_warnings(conf, log_conf_error);
+	raise_descriptor_limit(conf);
+	unknown_users_watch(&program->unknown_users, conf);
+	server_reload(program->server, conf);
+}
+
+void reload_config(struct program *program)
+{
+	struct conf *conf;
+
+	service_notify_reloading();
+	conf = load_config(program, log_conf_error, NULL);
+	if (conf) {
+		apply_config(program, conf);
+	} else {
+		server_reload_failed(program->server);
+		log_error("%s is not taken over; the daemon goes on with what it had",
+			  conf_name(program));
+	}
+	service_notify_ready();
+}
+
+/* As log_conf_error(), and saves the first error for clients. @arg: the program */
+static void save_first_error(void *arg, const char *file, int line, const char *text)
+{
+	struct program *program = arg;
+
+	log_conf_error(NULL, file, line, text);
+	if (!program->conf_error[0] && strncmp(text, CONF_WARNING, strlen(CONF_WARNING)) != 0)
+		snprintf(program->conf_error, sizeof(program->conf_error),
+			 line > 0 ? "%s:%d: %s" : "%s%.0d: %s", file, line, text);
+}
+
+const char *reload_if_changed(void *arg)
+{
+	struct program *program = arg;
+	struct conf *conf;
+
+	if (user_config_has_changed(program->conf_path)) {
+		program->conf_error[0] = '\0';
+		conf = load_config(program, save_first_error, program);
+		if (conf)
+			apply_config(program, conf);
+	}
+	return program->conf_error[0] ? program->conf_error : NULL;
+}
+
+bool reload_with_slots(void *arg, const char *name, unsigned n_slots, char *why, size_t size)
+{
+	struct program *program = arg;
+	struct conf *conf = load_config(program, save_first_error, program);
+	const bool is_set = conf && user_slots_set(conf, name, n_slots, why, size);
+
+	if (!conf)
+		snprintf(why, size, "%s", program->conf_error);
+	conf_free(conf);
+	if (is_set)
+		reload_config(program);
+	return is_set;
+}
+
+void reload_with_known_users(void *arg, const char *conf_text)
+{
+	struct program *program = arg;
+	struct conf *conf = conf_load_text(conf_text, log_conf_error);
+
+	server_tick(program->server);
+	if (conf)
+		apply_config(program, conf);
+}
+
+struct conf *load_initial_config(struct program *program, char *before, conf_error_fn *report)
+{
+	struct conf *conf;
+
+	program->has_mutexes = before && strstr(before, "\n[mutex ");
+	conf = load_config(program, report, NULL);
+	if (conf || !before || report == print_conf_error)
+		return conf;
+	conf = conf_load_text(before, log_conf_error);
+	if (conf)
+		log_error("upgrade: going on with the configuration of before; mend %s and reload "
+			  "it",
+			  conf_name(program));
+	return conf;
+}

@@ -1,0 +1,43 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef REDMUTEXD_PROCESS_RELOAD_H
+#define REDMUTEXD_PROCESS_RELOAD_H
+/* Loads the configuration, at the start and whenever it changes, and reports its errors. */
+#include "conf/conf.h"
+#include "process/program.h"
+
+/* Prints an error on standard error. @arg: CONF_WARNING for a warning, else NULL */
+void print_conf_error(void *arg, const char *file, int line, const char *text);
+/* As print_conf_error(), but to the log. */
+void log_conf_error(void *arg, const char *file, int line, const char *text);
+/* Passes each warning of @conf to one of the two functions above. */
+void report_conf_warnings(const struct conf *conf, conf_error_fn *report);
+
+/*
+ * load_initial_config - load the configuration for a start, an upgrade or a check
+ * @before: in an upgrade, the previous program's configuration; else NULL
+ *
+ * The file may have become invalid since --handover-check. Exiting would lose the locks, so the
+ * daemon then uses @before. Return: NULL after an error, which was passed to @report.
+ */
+struct conf *load_initial_config(struct program *program, char *before, conf_error_fn *report);
+
+/* Raises RLIMIT_NOFILE to the number of descriptors that max_clients may need. */
+void raise_descriptor_limit(const struct conf *conf);
+
+/* Reloads the file. After an error, the daemon keeps its configuration. */
+void reload_config(struct program *program);
+
+/* The following are callbacks, whose @arg is the program. */
+
+/*
+ * server_env.before_accept for --user: reloads the file if it has changed, since nobody sends that
+ * daemon a SIGHUP. Nobody reads its log either, so an error is reported to each new client. Held
+ * locks stay held.
+ */
+const char *reload_if_changed(void *arg);
+/* server_env.set_slots for --user. */
+bool reload_with_slots(void *arg, const char *name, unsigned n_slots, char *why, size_t size);
+/* unknown_users.known: reloads @conf_text, not the file, which may have been edited since. */
+void reload_with_known_users(void *arg, const char *conf_text);
+
+#endif

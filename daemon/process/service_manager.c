@@ -1,0 +1,99 @@
+/* SPDX-License-Identifier: MIT */
+#include "config.h"
+
+#include "process/service_manager.h"
+
+#include <stdio.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/un.h>
+
+#include "process/clock.h"
+#include "util/log.h"
+
+#ifdef HAVE_LIBSYSTEMD
+#include <systemd/sd-daemon.h>
+#else
+/* There is no service manager to talk to. */
+#define SD_LISTEN_FDS_START 3
+#define sd_notify(unset, state) ((void)(state))
+#define sd_watchdog_enabled(unset, us) (*(us) = 0, 0)
+#define sd_listen_fds(unset) 0
+#define sd_is_socket(fd, family, type, listening) 0
+#endif
+
+void service_notify_ready(void)
+{
+	sd_notify(0, "READY=1");
+}
+
+void service_notify_stopping(void)
+{
+	sd_notify(0, "STOPPING=1");
+}
+
+void service_notify_reloading(void)
+{
+	char state[64];
+
+	snprintf(state, sizeof(state), "RELOADING=1\nMONOTONIC_USEC=%lld",
+		 (long long)monotonic_now_us());
+	sd_notify(0, state);
+}
+
+void service_watchdog_feed(const struct program *program)
+{
+	if (program->watchdog)
+		sd_notify(0, "WATCHDOG=1");
+}
+
+static void watchdog_cb(evutil_socket_t fd, short what, void *arg)
+{
+	struct program *program = arg;
+
+	(void)fd;
+	(void)what;
+	server_tick(program->server);
+	service_watchdog_feed(program);
+}
+
+void service_watchdog_start(struct program *program)
+{
+	uint64_t us;
+
+	if (sd_watchdog_enabled(0, &us) <= 0)
+		return;
+	program->watchdog = program_repeat(program, watchdog_cb, us / 2);
+	service_watchdog_feed(program);
+}
+
+int service_socket_take(void)
+{
+	int n = sd_listen_fds(1);
+
+	if (n <= 0)
+		return -1;
+	if (n == 1 && sd_is_socket(SD_LISTEN_FDS_START, AF_UNIX, SOCK_STREAM, 1) > 0)
+		return SD_LISTEN_FDS_START;
+	log_error("%d sockets were handed over; one listening Unix stream socket is expected", n);
+	return -2;
+}
+
+void service_socket_check(int fd, const struct conf *conf)
+{
+	struct sockaddr_un address = {.sun_path = ""};
+	socklen_t size = sizeof(address) - 1;
+	struct stat file;
+
+	if (getsockname(fd, (struct sockaddr *)&address, &size) < 0 ||
+	    stat(address.sun_path, &file) < 0)
+		return;
+	if ((file.st_mode & 0777) != conf->socket_mode &&
+	    conf->socket_mode != 0660) /* the default */
+		log_warning("socket_mode has no effect on the socket of systemd, which has mode "
+			    "%04o: set SocketMode= with: systemctl edit redmutexd.socket",
+			    (unsigned)(file.st_mode & 0777));
+	if (conf->socket_group.is_known && file.st_gid != conf->socket_group.id)
+		log_warning("socket_group has no effect on the socket of systemd: set SocketGroup= "
+			    "with: systemctl edit redmutexd.socket");
+}
