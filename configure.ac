@@ -102,12 +102,12 @@ AS_IF([test "x$enable_sanitizers" != xno],
 		[AC_MSG_RESULT([no])
 		AC_MSG_ERROR([the compiler lacks the sanitizers' libraries (Debian: libclang-rt-14-dev for clang 14)])])])
 
-# The command is started for each lock, and the dynamic linker takes a sixth of that time. This
-# check follows the sanitizers, which rule static linking out.
+# A static command starts 0.7 ms sooner, but misses the security updates of the C library. This
+# check comes after the sanitizers, which rule out static linking.
 AC_ARG_ENABLE([static-command],
-	[AS_HELP_STRING([--disable-static-command],
-		[link redmutex(1) with the shared C library: it starts more slowly, but gets that library's updates])],
-	[], [enable_static_command=check])
+	[AS_HELP_STRING([--enable-static-command],
+		[link redmutex(1) statically; it then needs a rebuild for each update of the C library])],
+	[], [enable_static_command=no])
 static_command=no
 AS_IF([test "x$enable_static_command" != xno],
 	[AC_MSG_CHECKING([whether the command can be linked statically])
