@@ -1,5 +1,4 @@
 # SPDX-License-Identifier: MIT
-# A fragment a room, so that who works on one touches no other.
 if HAVE_CHECK
 # Of most: a daemon of the test's own, clients for it, and a redis-server.
 LDADD = tests/libharness.a tests/libredisserver.a $(HIREDIS_LIBS) $(CHECK_LIBS)
@@ -19,5 +18,5 @@ include tests/machines/local.mk
 include tests/tree/local.mk
 endif
 
-# What every test program ends with.
-EXTRA_DIST += tests/README.md tests/own_machine.py tests/splitmix.h tests/suite.h
+LOG_DRIVER = $(top_srcdir)/tests/driver
+EXTRA_DIST += tests/README.md tests/driver tests/own_machine.py tests/splitmix.h tests/suite.h
