@@ -194,8 +194,7 @@ START_TEST(denied_is_77_and_a_limit_75)
 	{
 		pid_t holder, waiter;
 
-		if (getuid() != 0)
-			return;
+		test_skip_unless_root();
 		daemon_stop(daemon_);
 		shell_spawn("max_waiters = 1\n");
 		ck_assert_int_eq(chmod(daemon_->dir, 0755), 0);

@@ -546,6 +546,8 @@ int main(void)
 		tcase_add_test(leases,
 			       a_program_that_was_away_for_long_keeps_a_lock_that_was_renewed);
 		suite_add_tcase(suite, leases);
+	} else {
+		suite_skip("hosts and leases", "redis-server is not installed");
 	}
 
 	tcase_add_checked_fixture(hung, setup, teardown);

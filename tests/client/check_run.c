@@ -444,8 +444,9 @@ START_TEST(what_may_not_be_killed_is_named_and_waited_for)
 		double cpu_s;
 		int status;
 
-		if (getuid() != 0 || sh("command -v setpriv >/dev/null") != 0)
-			return;
+		test_skip_unless_root();
+		if (sh("command -v setpriv >/dev/null") != 0)
+			test_skip("setpriv is not installed");
 		ck_assert_ptr_nonnull(mkdtemp(programs));
 		ck_assert_int_eq(chmod(daemon_->dir, 0755), 0);
 		ck_assert_int_eq(chmod(daemon_->socket_path, 0666), 0);
@@ -455,9 +456,8 @@ START_TEST(what_may_not_be_killed_is_named_and_waited_for)
 				    "chmod 4755 $P/become; chmod 755 $P"),
 				 0);
 		if (sh("setpriv --reuid 65534 --clear-groups $P/become --reuid 0 true") != 0) {
-			fprintf(stderr, "not tried: no set-uid programs in %s\n", programs);
 			sh("rm -r $P");
-			return;
+			test_skip("set-uid programs do not work in the temporary directory");
 		}
 		getrusage(RUSAGE_CHILDREN, &before);
 		status = sh("setpriv --reuid 65534 --clear-groups $P/redmutex run -t 2 m -- "

@@ -83,7 +83,7 @@ wait
 status=0
 for test; do
 	if [ -e "$logs/${test##*/}.passed" ]; then
-		echo "$test: $(grep Checks: "$logs/${test##*/}")"
+		echo "$test: $(grep '^tests: ' "$logs/${test##*/}")"
 	else
 		cat "$logs/${test##*/}"
 		status=1
@@ -173,7 +173,7 @@ test_aarch64()
 	isolated with_file "${file[0]}" "$PWD" "${emulate[@]}" \
 		sh -c "$run_tests" - "$PWD" "${tests[@]}" |
 		tee "$work/log" || true
-	[ "$(grep -ac '%: Checks: ' "$work/log")" = ${#tests[@]} ]
+	[ "$(grep -acE '(^|: )tests: [0-9]+ passed' "$work/log")" = ${#tests[@]} ]
 	! grep -aE '^[^ ]+:[0-9]+:[FE]:' "$work/log" | grep -avF -f <(printf '%s\n' "${not_emulated[@]}")
 }
 

@@ -65,7 +65,7 @@ START_TEST(the_directory_in_tmp_has_to_be_the_users_alone)
 
 		become_nobody_else();
 		if (!is_root && access(folder, F_OK) == 0)
-			return; /* it is in use */
+			test_skip("a daemon of this user has the directory");
 		ck_assert_uint_eq(user_socket_name(USER_SOCKET_TMP, name), 0);
 		ck_assert_int_eq(mkdir(folder, 0700), 0);
 		ck_assert_uint_ne(user_socket_name(USER_SOCKET_TMP, name), 0);

@@ -17,8 +17,7 @@ START_TEST(only_allowed_users_and_groups_may_use_a_mutex)
 		struct client *user, *member, *other, *root;
 		char text[300];
 
-		if (geteuid() != 0)
-			return;
+		test_skip_unless_root();
 		snprintf(text, sizeof(text),
 			 "[mutex users]\nkey = u\nallow_users = %d\n"
 			 "[mutex groups]\nkey = g\nallow_groups = %d\n[mutex all]\nkey = all\n",
@@ -65,8 +64,7 @@ START_TEST(a_reload_refuses_waiters_who_may_not_any_more)
 		struct client *c, *user, *other;
 		char text[200];
 
-		if (geteuid() != 0)
-			return;
+		test_skip_unless_root();
 		daemon = daemon_spawn("socket_mode = 0666", "[mutex a]\nkey = a\n");
 		c = client_connect(daemon);
 		user = client_connect_as(daemon, A_USER, A_USER, A_USER);
@@ -95,8 +93,7 @@ START_TEST(the_admin_group_may_break)
 		struct client *admin, *other;
 		char text[100];
 
-		if (geteuid() != 0)
-			return;
+		test_skip_unless_root();
 		snprintf(text, sizeof(text), "admin_group = %d\nsocket_mode = 0666", A_GROUP);
 		daemon = daemon_spawn(text, sections);
 		admin = client_connect_as(daemon, A_USER, A_USER, A_GROUP);
@@ -141,6 +138,7 @@ int main(void)
 	Suite *suite = suite_create("serve_access");
 	TCase *tcase = tcase_create("access");
 
+	suite_become_root();
 	tcase_add_test(tcase, only_allowed_users_and_groups_may_use_a_mutex);
 	tcase_add_test(tcase, a_reload_refuses_waiters_who_may_not_any_more);
 	tcase_add_test(tcase, the_admin_group_may_break);

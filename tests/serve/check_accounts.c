@@ -95,8 +95,7 @@ START_TEST(a_lock_counts_for_who_asked_whoever_it_is_bound_to)
 		struct client *c, *d;
 		int pidfd;
 
-		if (geteuid() != 0)
-			return;
+		test_skip_unless_root();
 		daemon = daemon_spawn("max_locks_per_client = 2\nsocket_mode = 0666", sections);
 		pidfd = (int)syscall(SYS_pidfd_open, getpid(), 0);
 		for (int i = 0; i < 3; i++) {
@@ -168,6 +167,7 @@ int main(void)
 	Suite *suite = suite_create("serve_accounts");
 	TCase *tc = tcase_create("accounts");
 
+	suite_become_root();
 	tcase_add_test(tc, a_lock_that_keeps_others_out_counts_until_that_is_over);
 	tcase_add_test(tc, locks_of_all_connections_count_for_their_user);
 	tcase_add_test(tc, a_lock_counts_for_who_asked_whoever_it_is_bound_to);

@@ -55,8 +55,7 @@ START_TEST(a_user_too_often_hears_why_and_root_is_not_counted)
 		struct daemon *daemon;
 		struct client *c, *d, *r[3];
 
-		if (geteuid() != 0)
-			return;
+		test_skip_unless_root();
 		daemon = daemon_spawn("max_clients_per_user = 1\nsocket_mode = 0666", sections);
 		c = client_connect_as(daemon, A_USER, A_USER, A_GROUP);
 		d = client_connect_as(daemon, A_USER, A_USER, A_GROUP);
@@ -85,8 +84,7 @@ START_TEST(users_with_few_connections_can_connect_when_others_have_taken_all)
 		struct daemon *daemon;
 		struct client *all[N], *c;
 
-		if (geteuid() != 0)
-			return;
+		test_skip_unless_root();
 		daemon = daemon_spawn("max_clients = 16\nsocket_mode = 0666", sections);
 		for (int i = 0; i < N; i++) {
 			all[i] = client_connect_as(daemon, A_USER, A_USER, A_GROUP);
@@ -204,8 +202,7 @@ START_TEST(a_user_that_does_not_read_is_read_from_no_more_and_others_are)
 		const long long until_ms = now_ms() + HARNESS_WAIT_MS;
 		unsigned n = 0;
 
-		if (geteuid() != 0)
-			return;
+		test_skip_unless_root();
 		daemon = daemon_spawn("max_output_bytes = 10000000\n"
 				      "max_output_bytes_per_user = 100000\nsocket_mode = 0666",
 				      sections);
@@ -259,8 +256,7 @@ START_TEST(max_waiters_per_user_counts_all_mutexes_of_a_user)
 		struct daemon *daemon;
 		struct client *c, *d, *e;
 
-		if (geteuid() != 0)
-			return;
+		test_skip_unless_root();
 		daemon = daemon_spawn("max_waiters_per_user = 2\nsocket_mode = 0666", sections);
 		c = client_connect(daemon);
 		d = client_connect_as(daemon, 12345, 12345, 12345);
@@ -425,6 +421,7 @@ int main(void)
 	Suite *suite = suite_create("serve_connections");
 	TCase *tcase = tcase_create("connections");
 
+	suite_become_root();
 	tcase_add_test(tcase, a_client_too_many_hears_why);
 	tcase_add_test(tcase, a_user_too_often_hears_why_and_root_is_not_counted);
 	tcase_add_test(tcase, users_with_few_connections_can_connect_when_others_have_taken_all);

@@ -155,10 +155,8 @@ START_TEST(a_lock_of_a_process_that_can_not_be_seen_survives)
 		if (system("boot=$(cat /proc/sys/kernel/random/boot_id) && unshare -m sh -c '"
 			   "mount -t proc -o hidepid=2 proc /proc && "
 			   "grep -q \"$0\" /proc/sys/kernel/random/boot_id' \"$boot\" "
-			   "2>/dev/null") != 0) {
-			fprintf(stderr, "not tried: no /proc of its own\n");
-			return;
-		}
+			   "2>/dev/null") != 0)
+			test_skip("cannot mount a private /proc");
 		daemon = daemon_spawn("", "[mutex m]\nkey = m\n");
 		c = client_connect(daemon);
 		pid = sleeper_start();
@@ -691,6 +689,6 @@ static Suite *crash_suite(void)
 int main(void)
 {
 	if (!redis_server_installed())
-		return 77;
+		return suite_skip_all("redis-server is not installed");
 	return suite_run(crash_suite());
 }

@@ -564,10 +564,8 @@ START_TEST(a_name_server_that_hangs_does_not_delay_another_store)
 		char sections[400];
 		long long began;
 
-		if (!enter_a_world_without_names()) {
-			fprintf(stderr, "not tried, a world without names: %s\n", strerror(errno));
-			return;
-		}
+		if (!enter_a_world_without_names())
+			test_skip("cannot create network and mount namespaces");
 		snprintf(sections, sizeof(sections),
 			 "[mutex ill]\nurl = redis://nowhere.example.com\nconnect_timeout_ms = %d\n"
 			 "command_timeout_ms = %d\n[mutex well]\ncommand_timeout_ms = 10000\n"
@@ -635,9 +633,7 @@ static Suite *faults_suite(void)
 
 int main(void)
 {
-	if (!redis_server_installed()) {
-		fputs("there is no redis-server to run\n", stderr);
-		return 77;
-	}
+	if (!redis_server_installed())
+		return suite_skip_all("redis-server is not installed");
 	return suite_run(faults_suite());
 }

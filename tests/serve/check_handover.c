@@ -333,8 +333,7 @@ START_TEST(credentials_come_along)
 	{
 		struct client *other;
 
-		if (geteuid() != 0)
-			return;
+		test_skip_unless_root();
 		other = client_connect_as(daemon_, 65534, 65534, 65534);
 		upgrade();
 		say(other, "BREAK a");
@@ -627,11 +626,14 @@ int main(void)
 	Suite *suite = suite_create("serve handover");
 	TCase *tcase;
 
+	suite_become_root();
 	tcase = tcase_create("memory");
 	tcase_add_test(tcase, the_memory_of_the_daemon_comes_along);
 	suite_add_tcase(suite, tcase);
-	if (!redis_server_installed())
+	if (!redis_server_installed()) {
+		suite_skip("with Redis", "redis-server is not installed");
 		return suite_run(suite);
+	}
 
 	tcase = tcase_create("stays");
 	tcase_set_timeout(tcase, 60);

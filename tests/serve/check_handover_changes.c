@@ -495,7 +495,7 @@ int main(void)
 	TCase *tcase;
 
 	if (!redis_server_installed())
-		return 77;
+		return suite_skip_all("redis-server is not installed");
 	tcase = tcase_create("no good");
 	tcase_set_timeout(tcase, 60);
 	tcase_add_checked_fixture(tcase, setup_upgrades, teardown_upgrades);
@@ -514,8 +514,10 @@ int main(void)
 	tcase_add_test(tcase, an_upgrade_of_a_large_daemon_leaves_no_process_behind);
 	tcase_add_loop_test(tcase, what_changes_during_the_trial_is_not_lost, 2, 4);
 	for (int i = 0; i < 2; i++) {
-		if (!getenv(releases[i]))
+		if (!getenv(releases[i])) {
+			suite_skip(releases[i], "not set to an installation of that release");
 			continue;
+		}
 		tcase_add_loop_test(tcase, locks_and_waiters_go_to_an_earlier_release_and_come_back,
 				    i, i + 1);
 		tcase_add_loop_test(tcase, what_changes_during_the_trial_is_not_lost, i, i + 1);

@@ -414,8 +414,10 @@ int main(void)
 	tcase_add_test(tcase, many_clients_keep_what_they_have);
 	tcase_add_test(tcase, what_many_hold_is_theirs_until_they_let_go_or_go);
 	suite_add_tcase(suite, tcase);
-	if (!redis_server_installed())
+	if (!redis_server_installed()) {
+		suite_skip("with Redis", "redis-server is not installed");
 		return suite_run(suite);
+	}
 
 	tcase = tcase_create("load");
 	tcase_set_timeout(tcase, 180);

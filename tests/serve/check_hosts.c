@@ -631,9 +631,7 @@ static Suite *hosts_suite(void)
 
 int main(void)
 {
-	if (!redis_server_installed()) {
-		fputs("there is no redis-server to run\n", stderr);
-		return 77;
-	}
+	if (!redis_server_installed())
+		return suite_skip_all("redis-server is not installed");
 	return suite_run(hosts_suite());
 }

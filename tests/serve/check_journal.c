@@ -1041,8 +1041,7 @@ END_TEST
 
 START_TEST(a_file_of_another_user_is_not_trusted)
 	{
-		if (geteuid() != 0)
-			return; /* nobody else can make one */
+		test_skip_unless_root();
 		open_file();
 		close_file();
 		ck_assert_int_eq(chown(path, 12345, 12345), 0);
@@ -1249,5 +1248,6 @@ static Suite *journal_suite(void)
 
 int main(void)
 {
+	suite_become_root();
 	return suite_run(journal_suite());
 }

@@ -89,6 +89,6 @@ static Suite *key_conflicts_suite(void)
 int main(void)
 {
 	if (!redis_server_installed())
-		return 77;
+		return suite_skip_all("redis-server is not installed");
 	return suite_run(key_conflicts_suite());
 }

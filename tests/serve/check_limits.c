@@ -137,8 +137,10 @@ static void fill_clients_of_user(struct daemon *daemon)
 {
 	struct client *c, *d;
 
-	if (geteuid() != 0)
+	if (geteuid() != 0) {
+		suite_skip("max_clients_per_user", "needs root");
 		return;
+	}
 	c = client_connect_limited(daemon);
 	say(c, "PING");
 	expect(c, "OK");
@@ -608,7 +610,7 @@ START_TEST(filling_a_limit_costs_others_nothing)
 
 		if (limit->redis) {
 			if (!redis_server_installed())
-				return;
+				test_skip("redis-server is not installed");
 			redis_server_start(&redis, false, NULL);
 			snprintf(sections + strlen(sections), sizeof(sections) - strlen(sections),
 				 "[mutex redis]\nurl = %s\nkey = {name}\n[mutex hung-*]\n"
@@ -640,8 +642,9 @@ START_TEST(commands_that_a_store_does_not_answer_are_bounded_for_a_user)
 		struct daemon *daemon;
 		char sections[300];
 
-		if (geteuid() != 0 || !redis_server_installed())
-			return;
+		test_skip_unless_root();
+		if (!redis_server_installed())
+			test_skip("redis-server is not installed");
 		redis_server_start(&redis, false, NULL);
 		snprintf(sections, sizeof(sections),
 			 "[mutex hung-*]\nurl = %s\ncommand_timeout_ms = 60000\n", redis.unix_url);
@@ -710,6 +713,7 @@ int main(void)
 	Suite *suite = suite_create("serve_limits");
 	TCase *tc = tcase_create("limits"), *crowds = tcase_create("crowds");
 
+	suite_become_root();
 	tcase_add_loop_test(tc, filling_a_limit_costs_others_nothing, 0, FIRST_CROWD);
 	tcase_add_loop_test(tc, commands_that_a_store_does_not_answer_are_bounded_for_a_user, 0, 3);
 	tcase_add_loop_test(tc, nothing_is_looked_up_for_who_is_gone, 0, 2);
@@ -720,6 +724,8 @@ int main(void)
 	if (geteuid() == 0)
 		tcase_add_loop_test(crowds, filling_a_limit_costs_others_nothing, FIRST_CROWD,
 				    sizeof(limits) / sizeof(*limits));
+	else
+		suite_skip("crowds", "needs root");
 	suite_add_tcase(suite, crowds);
 	return suite_run(suite);
 }

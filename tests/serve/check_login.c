@@ -313,7 +313,7 @@ int main(void)
 	TCase *tcase = tcase_create("login");
 
 	if (!redis_server_installed())
-		return 77;
+		return suite_skip_all("redis-server is not installed");
 	tcase_set_timeout(tcase, 60);
 	tcase_add_checked_fixture(tcase, setup, teardown);
 	tcase_add_loop_test(tcase, locks_go_on_with_the_new_login, 0,

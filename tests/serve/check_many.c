@@ -263,8 +263,7 @@ START_TEST(a_thousand_greedy_connections_of_a_user_cost_others_nothing)
 		struct rlimit limit;
 		bool in_time = false;
 
-		if (geteuid() != 0)
-			return;
+		test_skip_unless_root();
 		getrlimit(RLIMIT_NOFILE, &limit);
 		limit.rlim_cur = limit.rlim_max;
 		setrlimit(RLIMIT_NOFILE, &limit);
@@ -272,7 +271,7 @@ START_TEST(a_thousand_greedy_connections_of_a_user_cost_others_nothing)
 			const struct costs costs = measure();
 
 			if (!IS_MEASURED)
-				return;
+				test_skip("sanitizers distort time and memory");
 			ck_assert_int_le(costs.memory_kib, MEMORY_MAX_KIB);
 			in_time = costs.slowest_us < SERVED_MS * 1000 &&
 				  costs.slowest_in_upgrade_us < PAUSE_MS * 1000 &&
@@ -288,6 +287,7 @@ int main(void)
 	Suite *suite = suite_create("serve_many");
 	TCase *tc = tcase_create("many");
 
+	suite_become_root();
 	tcase_add_test(tc, a_thousand_greedy_connections_of_a_user_cost_others_nothing);
 	tcase_set_timeout(tc, 200);
 	suite_add_tcase(suite, tc);

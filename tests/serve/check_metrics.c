@@ -258,8 +258,10 @@ static void check_promtool(void)
 {
 	FILE *promtool;
 
-	if (!is_installed("promtool"))
+	if (!is_installed("promtool")) {
+		suite_skip("promtool check metrics", "promtool is not installed");
 		return;
+	}
 	promtool = popen("promtool check metrics", "we");
 	ck_assert_ptr_nonnull(promtool);
 	fputs(body, promtool);
@@ -756,7 +758,7 @@ START_TEST(it_listens_at_an_address)
 		char line[64];
 
 		if (port == 0)
-			return; /* this machine has no such addresses */
+			test_skip("this machine has no address of this family");
 		snprintf(line, sizeof(line), "metrics_listen = %s:%d", _i ? "[::1]" : "127.0.0.1",
 			 port);
 		daemon_reload(d, line, sections, "read again");
@@ -926,7 +928,7 @@ START_TEST(promtool_takes_the_alerts)
 		char command[512];
 
 		if (!is_installed("promtool"))
-			return;
+			test_skip("promtool is not installed");
 		snprintf(command, sizeof(command),
 			 "promtool check rules %s/etc/redmutexd-alerts.yml", srcdir ? srcdir : ".");
 		ck_assert_int_eq(system(command), 0);

@@ -358,7 +358,7 @@ int main(void)
 	Suite *suite = suite_create("serve_modes");
 
 	if (!redis_server_installed())
-		return 77;
+		return suite_skip_all("redis-server is not installed");
 	suite_add_tcase(suite, case_of("quorum", start_quorum));
 	suite_add_tcase(suite, case_of("replicas", start_replicas));
 	suite_add_tcase(suite, case_of("sentinel", start_sentinel));

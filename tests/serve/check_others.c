@@ -232,7 +232,7 @@ static Suite *others_suite(void)
 	suite_add_tcase(suite, cli);
 
 	if (!python()) {
-		fputs("not tried, there is no python3 with the module redis\n", stderr);
+		suite_skip("python3-redis", "python3-redis is not installed");
 		return suite;
 	}
 	snake = tcase_create("python3-redis");
@@ -246,9 +246,7 @@ static Suite *others_suite(void)
 
 int main(void)
 {
-	if (!redis_server_installed() || system("redis-cli --version >/dev/null 2>&1") != 0) {
-		fputs("there is no redis-server or no redis-cli to run\n", stderr);
-		return 77;
-	}
+	if (!redis_server_installed() || system("redis-cli --version >/dev/null 2>&1") != 0)
+		return suite_skip_all("redis-server or redis-cli is not installed");
 	return suite_run(others_suite());
 }

@@ -131,8 +131,7 @@ START_TEST(a_process_of_somebody_else_is_denied)
 		struct client *c, *r;
 		pid_t pid;
 
-		if (geteuid() != 0)
-			return;
+		test_skip_unless_root();
 		daemon = daemon_spawn("socket_mode = 0666", sections);
 		c = client_connect_as(daemon, A_USER, A_USER, A_GROUP);
 		r = client_connect(daemon);
@@ -199,16 +198,14 @@ START_TEST(a_peer_in_another_pid_namespace_is_denied)
 		int status;
 		pid_t pid;
 
-		if (geteuid() != 0)
-			return;
+		test_skip_unless_root();
 		daemon = daemon_spawn("", sections);
 		pid = fork();
 		if (pid == 0) {
 			pid_t inner;
 
-			/* 77: the kernel does not let us try. */
 			if (unshare(CLONE_NEWPID) < 0)
-				_exit(77);
+				_exit(EXIT_SKIP);
 			inner = fork();
 			if (inner == 0) {
 				c = client_connect(daemon);
@@ -223,8 +220,10 @@ START_TEST(a_peer_in_another_pid_namespace_is_denied)
 		}
 		ck_assert_int_eq(waitpid(pid, &status, 0), pid);
 		ck_assert(WIFEXITED(status));
-		ck_assert(WEXITSTATUS(status) == 0 || WEXITSTATUS(status) == 77);
 		ck_assert_int_eq(daemon_stop(daemon), 0);
+		if (WEXITSTATUS(status) == EXIT_SKIP)
+			test_skip("cannot create a pid namespace");
+		ck_assert_int_eq(WEXITSTATUS(status), 0);
 	}
 END_TEST
 
@@ -279,8 +278,7 @@ START_TEST(a_process_in_a_thousand_groups_may_own_a_lock)
 		struct client *c;
 		gid_t groups[N];
 
-		if (geteuid() != 0)
-			return;
+		test_skip_unless_root();
 		for (int i = 0; i < N; i++)
 			groups[i] = (gid_t)(20000000 + i);
 		ck_assert_int_eq(setgroups(N, groups), 0);
@@ -297,6 +295,7 @@ int main(void)
 	Suite *suite = suite_create("serve_owners");
 	TCase *tcase = tcase_create("owners");
 
+	suite_become_root();
 	tcase_add_test(tcase, sigkill_frees_a_lock_at_once);
 	tcase_add_test(tcase, a_lock_lives_until_the_last_copy_of_its_descriptor_is_closed);
 	tcase_add_test(tcase, a_lock_of_a_process_ends_with_that_process);

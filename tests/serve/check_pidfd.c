@@ -221,8 +221,7 @@ START_TEST(having_it_is_the_right_whoever_the_process_belongs_to)
 	{
 		struct client *other;
 
-		if (geteuid() != 0)
-			return;
+		test_skip_unless_root();
 		other = client_connect_as(daemon_, 65534, 65534, 65534);
 		say(other, "ACQUIRE a owner=pid:%d", (int)pid);
 		expect(other, "ERR denied *");
@@ -350,5 +349,6 @@ static Suite *pidfd_suite(void)
 
 int main(void)
 {
+	suite_become_root();
 	return suite_run(pidfd_suite());
 }

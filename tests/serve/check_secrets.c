@@ -291,7 +291,7 @@ int main(void)
 	TCase *tcase = tcase_create("secrets");
 
 	if (!redis_server_installed())
-		return 77;
+		return suite_skip_all("redis-server is not installed");
 	tcase_set_timeout(tcase, 60);
 	tcase_add_test(tcase, a_password_is_never_shown_however_it_fails);
 	tcase_add_test(tcase, a_server_that_repeats_what_it_does_not_know_shows_no_password);

@@ -283,7 +283,7 @@ int main(void)
 	TCase *two = tcase_create("two"), *five = tcase_create("five");
 
 	if (!redis_server_installed())
-		return 77;
+		return suite_skip_all("redis-server is not installed");
 	tcase_set_timeout(two, 60);
 	tcase_add_checked_fixture(two, setup_two, teardown);
 	tcase_add_test(two, a_store_that_hangs_costs_the_clients_of_another_nothing);

@@ -629,9 +629,7 @@ static Suite *store_suite(void)
 
 int main(void)
 {
-	if (!redis_server_installed()) {
-		fputs("there is no redis-server to run\n", stderr);
-		return 77;
-	}
+	if (!redis_server_installed())
+		return suite_skip_all("redis-server is not installed");
 	return suite_run(store_suite());
 }

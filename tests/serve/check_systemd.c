@@ -247,12 +247,11 @@ int main(void)
 
 #else
 
-#include <stdio.h>
+#include "tests/suite.h"
 
 int main(void)
 {
-	puts("built without libsystemd: nobody is told anything");
-	return 77;
+	return suite_skip_all("built without libsystemd");
 }
 
 #endif

@@ -412,7 +412,7 @@ int main(void)
 	int status;
 
 	if (!redis_server_installed())
-		return 77;
+		return suite_skip_all("redis-server is not installed");
 	tcase_add_unchecked_fixture(verbs, start_cluster, NULL);
 	tcase_add_checked_fixture(verbs, open_cluster, close_cluster);
 	tcase_set_timeout(verbs, 120);

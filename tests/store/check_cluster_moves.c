@@ -667,7 +667,7 @@ int main(void)
 	int status;
 
 	if (!redis_server_installed())
-		return 77;
+		return suite_skip_all("redis-server is not installed");
 	tcase_add_unchecked_fixture(moves, start_cluster, NULL);
 	tcase_add_checked_fixture(moves, open_cluster, close_cluster);
 	tcase_set_timeout(moves, 120);

@@ -264,7 +264,7 @@ START_TEST(a_host_is_found_by_its_name)
 
 		/* A bare root without /etc/hosts knows no name at all. */
 		if (getaddrinfo("localhost", NULL, NULL, &found) != 0)
-			return;
+			test_skip("localhost cannot be resolved");
 		freeaddrinfo(found);
 		snprintf(url, sizeof(url), "redis://localhost:%d", server.port);
 		bench_open(&bench, url, NULL);
@@ -653,7 +653,7 @@ START_TEST(a_password_out_of_a_file_is_in_no_memory_once_it_was_said)
 		int fd;
 
 #ifdef __SANITIZE_ADDRESS__
-		return; /* it keeps what was freed, and has more memory than can be read */
+		test_skip("AddressSanitizer keeps freed memory");
 #endif
 		start_with_secret();
 		bench_open(&bench, server.unix_url, with_file);
@@ -844,7 +844,7 @@ int main(void)
 	      *secrets = tcase_create("secrets"), *login = tcase_create("login");
 
 	if (!redis_server_installed())
-		return 77;
+		return suite_skip_all("redis-server is not installed");
 	tcase_set_timeout(absent, 60);
 	tcase_add_checked_fixture(absent, setup, teardown);
 	tcase_add_test(absent, what_is_not_there_is_refused_with_the_reason);

@@ -333,7 +333,7 @@ int main(void)
 	TCase *tcase = tcase_create("replicas");
 
 	if (!redis_server_installed())
-		return 77;
+		return suite_skip_all("redis-server is not installed");
 	tcase_set_timeout(tcase, 60);
 	tcase_add_checked_fixture(tcase, setup, teardown);
 	tcase_add_test(tcase, what_is_granted_passed_on_and_renewed_is_on_the_replicas);

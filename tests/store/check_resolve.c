@@ -257,7 +257,7 @@ int main(void)
 	TCase *tcase = tcase_create("resolve");
 
 	if (!redis_server_installed())
-		return 77;
+		return suite_skip_all("redis-server is not installed");
 	tcase_set_timeout(tcase, 60);
 	tcase_add_checked_fixture(tcase, setup, teardown);
 	tcase_add_test(tcase, a_look_up_ends_at_the_connect_timeout_and_is_used_when_it_comes);

@@ -752,6 +752,6 @@ static Suite *sentinel_suite(void)
 int main(void)
 {
 	if (!redis_server_installed())
-		return 77;
+		return suite_skip_all("redis-server is not installed");
 	return suite_run(sentinel_suite());
 }

@@ -68,7 +68,7 @@ int main(void)
 	TCase *tcase = tcase_create("server");
 
 	if (!redis_server_installed())
-		return 77;
+		return suite_skip_all("redis-server is not installed");
 	tcase_set_timeout(tcase, 60);
 	tcase_add_test(tcase, a_server_is_started_asked_and_leaves_nothing);
 	tcase_add_test(tcase, a_server_dies_with_the_process_that_started_it);

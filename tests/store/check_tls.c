@@ -681,8 +681,10 @@ int main(void)
 		tcase_add_loop_test(clusters, all_nodes_of_a_cluster_speak_tls, 0, 2);
 		tcase_add_test(clusters, a_redirection_in_a_cluster_leads_to_tls);
 		tcase_add_test(clusters, a_cluster_of_another_authority_is_not_believed);
+	} else {
+		suite_skip("connections over TLS",
+			   tls_supported() ? "redis-server is not installed" : "built without TLS");
 	}
-	/* Empty where there is nothing to speak TLS with. */
 	suite_add_tcase(suite, tls);
 	suite_add_tcase(suite, clients);
 	suite_add_tcase(suite, sentinels);

@@ -931,8 +931,6 @@ static int run(int first, int end)
 {
 	Suite *suite = suite_create("store_verbs");
 	TCase *tcase = tcase_create("verbs");
-	SRunner *runner;
-	int failed;
 
 	tcase_set_timeout(tcase, 120);
 	if (end > REDIS_UNIX)
@@ -974,16 +972,16 @@ static int run(int first, int end)
 	ADD(a_watch_is_told_when_it_is_ready_and_not_of_our_own_doing);
 	ADD(ten_thousand_at_once_are_answered_in_order);
 	suite_add_tcase(suite, tcase);
-	runner = srunner_create(suite);
-	srunner_run_all(runner, CK_NORMAL);
-	failed = srunner_ntests_failed(runner);
-	srunner_free(runner);
-	return failed;
+	return suite_run(suite) != EXIT_SUCCESS;
 }
 
 int main(void)
 {
-	int failed = run(MEMORY, redis_server_installed() ? N_KINDS : REDIS_UNIX);
+	int failed;
+
+	if (!redis_server_installed())
+		suite_skip("Redis", "redis-server is not installed");
+	failed = run(MEMORY, redis_server_installed() ? N_KINDS : REDIS_UNIX);
 
 	/* Whatever else there is that speaks the protocol. */
 	for (size_t i = 1; redis_server_programs[i] && !redis_server_is_given(); i++) {

@@ -383,7 +383,7 @@ int main(void)
 	TCase *tcase = tcase_create("watch");
 
 	if (!redis_server_installed())
-		return 77;
+		return suite_skip_all("redis-server is not installed");
 	tcase_set_timeout(tcase, 60);
 	tcase_add_checked_fixture(tcase, setup, teardown);
 	tcase_add_test(tcase, a_release_and_a_break_by_others_are_heard);
