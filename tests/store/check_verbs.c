@@ -12,6 +12,7 @@
 #include "store/cluster/cluster.h"
 #include "store_bench.h"
 #include "tests/redis_server.h"
+#include "tests/suite.h"
 #include "util/alloc.h"
 
 enum kind { MEMORY, REDIS_UNIX, REDIS_TCP, CLUSTER, N_KINDS };
