@@ -845,6 +845,60 @@ START_TEST(a_try_waits_a_moment_for_a_lock_that_may_only_linger)
 	}
 END_TEST
 
+/* The other daemon releases the lock 1 to 9 ms after this one has asked, as a try or as a waiter.
+ */
+START_TEST(a_lingering_lock_reaches_another_daemon_within_20_ms)
+	{
+		const int64_t wait_ms[] = {0, CLOCK_NEVER};
+		const int64_t release_ms = 1 + _i / 2;
+		int64_t start_us;
+
+		world_settings.linger_ms = 5000;
+		world_begin();
+		start_us = world_now_us;
+		world_acquire(&ra, &a, wait_ms[_i % 2]);
+		for (int64_t ms = 0; !ra.done; ms++) {
+			ck_assert_int_le(ms, 20);
+			if (ms == 0 && world_watch())
+				world_watch_ready();
+			if (ms == release_ms && world_watch())
+				world_message(STORE_MESSAGE_FREE);
+			if (world_first() && ms >= release_ms) {
+				world_answer_ok(STORE_ACQUIRE, 4);
+				continue;
+			}
+			if (world_first()) {
+				ck_assert(world_first()->want);
+				world_expect(STORE_ACQUIRE)->receivers = 1;
+				world_reply(STORE_ACQUIRE, STORE_HELD);
+			}
+			world_pass_ms(1);
+		}
+		OUTCOME(ra, OUTCOME_OK);
+		ck_assert_int_le(world_now_us - start_us, 20000);
+		world_end();
+	}
+END_TEST
+
+START_TEST(a_lingering_lock_is_reported_as_free_by_another_daemon)
+	{
+		world_settings.linger_ms = 5000;
+		world_begin();
+		world_request(&ra, REQUEST_EXISTS);
+		for (int ms = 0; !ra.done; ms++) {
+			ck_assert_int_le(ms, 20);
+			if (world_first()) {
+				world_expect(STORE_LOOK)->receivers = 1;
+				world_reply(STORE_LOOK, ms < _i ? STORE_HELD : STORE_GONE);
+			}
+			world_pass_ms(1);
+		}
+		OUTCOME(ra, OUTCOME_OK);
+		ck_assert(!ra.request.locked);
+		world_end();
+	}
+END_TEST
+
 START_TEST(a_try_is_refused_when_nobody_lets_go_within_20_ms)
 	{
 		world_settings.linger_ms = 200;
@@ -948,6 +1002,8 @@ static Suite *suite(void)
 	tcase_add_test(tc, at_the_end_of_the_counter_the_store_is_asked_again);
 	tcase_add_test(tc, a_lingering_lease_serves_the_next_local_client);
 	tcase_add_test(tc, a_try_waits_a_moment_for_a_lock_that_may_only_linger);
+	tcase_add_loop_test(tc, a_lingering_lock_reaches_another_daemon_within_20_ms, 0, 18);
+	tcase_add_loop_test(tc, a_lingering_lock_is_reported_as_free_by_another_daemon, 1, 10);
 	tcase_add_test(tc, a_try_is_refused_when_nobody_lets_go_within_20_ms);
 	return suite;
 }

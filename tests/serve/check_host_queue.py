@@ -192,9 +192,16 @@ class Modes(Hosts):
             holder = self.next_granted(waiters)
             waiters.remove(holder)
             until("all other hosts in the queue", lambda: len(self.queued()) == len(others))
-        # Each message to all hosts counts its receivers. A busy machine may cause a few.
-        counted = re.search(rb"cmdstat_pubsub[^:]*:calls=(\d+)", self.redis.ask("INFO", "commandstats"))
-        self.assertLess(int(counted[1]) if counted else 0, 20)
+        # A turn is published to one host. Only a message to all hosts counts its receivers with PUBSUB.
+        self.assertRegex(self.redis.ask("INFO", "commandstats"), rb"cmdstat_publish:calls=\d\d")
+        n_calls = self.n_pubsub_calls()
+        self.redis.ask("PUBSUB", "NUMSUB", "job")
+        self.assertGreater(self.n_pubsub_calls(), n_calls, "the server does not count PUBSUB")
+        self.assertLess(n_calls, 20)
+
+    def n_pubsub_calls(self) -> int:
+        """Redis omits the counter of a command that was never called."""
+        return sum(map(int, re.findall(rb"cmdstat_pubsub[^:]*:calls=(\d+)", self.redis.ask("INFO", "commandstats"))))
 
     def test_a_request_that_does_not_wait_never_enters(self) -> None:
         here, there = self.hosts(2)

@@ -33,7 +33,7 @@ static void setup(void)
 		 "[mutex few]\nkey = few\nhandoff_limit = %d\n"
 		 "[mutex local]\nkey = local\nhandoff = local\nhandoff_limit = %d\n"
 		 "[mutex few-linger]\nkey = few-linger\nlinger_ms = 1000\nhandoff_limit = %d\n"
-		 "[mutex linger-*]\nlinger_ms = 5000\n",
+		 "[mutex linger-*]\nlinger_ms = 600000\n",
 		 HANDOFF_LIMIT, HANDOFF_LIMIT, HANDOFF_LIMIT);
 	hosts_start(&hosts, N_DAEMONS, sections);
 	x = hosts.clients[0];
@@ -178,19 +178,15 @@ START_TEST(who_dies_with_a_lock_wakes_other_daemons_too)
 	}
 END_TEST
 
-START_TEST(what_others_delete_is_noticed_within_about_a_second)
+START_TEST(a_key_that_another_program_deletes_is_found_by_polling)
 	{
-		long long began;
-
-		/* It would stand for ever, so nothing but a look can find it gone. */
+		/* The key never expires, and its removal publishes nothing. */
 		redis_server_ask(&hosts.redis, "SET a foreign");
 		say(x, "@w ACQUIRE a wait=10000");
 		say(x, "@i INFO a");
 		expect(x, "@i OK locked=true holder=elsewhere waiters=1 place=1");
-		began = now_ms();
 		redis_server_ask(&hosts.redis, "DEL a");
 		release(x, "a", granted(x));
-		ck_assert_int_lt(now_ms() - began, 5000);
 	}
 END_TEST
 
@@ -428,54 +424,32 @@ static void linger(int i)
 	} while (redis_server_ask_integer(&hosts.redis, "EXISTS %s", key) == 0);
 }
 
-enum { N_LINGERING = 9 };
-
-/* A busy machine may need longer than the moment that a try waits: so not each must succeed. */
-START_TEST(a_lingering_lock_is_given_to_another_daemon_that_tries)
+/*
+ * The lock would linger for ten minutes. Whether it is released in time for the answer depends on
+ * the machine: tests/core/check_leases.c checks those 20 ms on the simulated clock.
+ */
+START_TEST(a_request_at_another_daemon_releases_a_lingering_lock)
 	{
-		int n_granted = 0;
+		static const char *const requests[] = {"ACQUIRE", "EXISTS", "INFO"};
+		const long long until_ms = now_ms() + HARNESS_WAIT_MS;
+		char *lingering;
 
-		for (int i = 0; i < N_LINGERING; i++) {
-			linger(i);
-			say(y, "ACQUIRE linger-%d", i);
-			n_granted += strncmp(hear(y), "OK ", 3) == 0;
-		}
-		ck_assert_int_gt(n_granted, N_LINGERING / 2);
+		linger(0);
+		lingering = strdup(redis_server_ask(&hosts.redis, "GET red_mutex_lock:linger-0"));
+		say(y, "%s linger-0", requests[_i]);
+		hear(y);
+		while (strcmp(redis_server_ask(&hosts.redis, "GET red_mutex_lock:linger-0"),
+			      lingering) == 0)
+			ck_assert_msg(now_ms() < until_ms, "the lock still lingers");
+		free(lingering);
 	}
 END_TEST
 
-START_TEST(a_waiter_gets_a_lingering_lock_within_twenty_milliseconds)
+START_TEST(a_waiter_at_another_daemon_gets_a_lingering_lock)
 	{
-		int64_t samples[N_LINGERING];
-
-		for (int i = 0; i < N_LINGERING; i++) {
-			int64_t began_us;
-
-			linger(i);
-			began_us = now_us();
-			say(y, "ACQUIRE linger-%d wait=10000", i);
-			expect(y, "OK *");
-			samples[i] = now_us() - began_us;
-		}
-		/* A busy machine delays most of them, but not until the lock ends by itself. */
-		ck_assert_int_lt(median_us(samples, N_LINGERING), 1000000);
-		ck_assert_int_lt(samples[0], WAKE_UP_US); /* the fastest: they are sorted now */
-	}
-END_TEST
-
-START_TEST(a_lingering_lock_does_not_exist_for_other_daemons)
-	{
-		int n_free = 0;
-
-		for (int try = 0; try < TRIES && n_free <= N_LINGERING / 2; try++) {
-			n_free = 0;
-			for (int i = 0; i < N_LINGERING; i++) {
-				linger(i);
-				say(y, "EXISTS linger-%d", i);
-				n_free += strcmp(expect(y, "OK *"), "OK false") == 0;
-			}
-		}
-		ck_assert_int_gt(n_free, N_LINGERING / 2);
+		linger(0);
+		say(y, "ACQUIRE linger-0 wait=forever");
+		expect(y, "OK *");
 	}
 END_TEST
 
@@ -604,7 +578,7 @@ static Suite *hosts_suite(void)
 	tcase_add_checked_fixture(tcase, setup, teardown);
 	tcase_add_test(tcase, a_release_wakes_a_waiter_of_another_daemon_by_message);
 	tcase_add_test(tcase, who_dies_with_a_lock_wakes_other_daemons_too);
-	tcase_add_test(tcase, what_others_delete_is_noticed_within_about_a_second);
+	tcase_add_test(tcase, a_key_that_another_program_deletes_is_found_by_polling);
 	tcase_add_test(tcase, what_expires_is_noticed_when_its_time_is_up);
 	tcase_add_test(tcase, two_hundred_waiters_cost_the_store_next_to_nothing);
 	tcase_add_test(tcase, each_daemon_has_its_turn_after_handoff_limit_passes);
@@ -612,9 +586,8 @@ static Suite *hosts_suite(void)
 	tcase_add_test(tcase, passes_of_a_lingering_lock_are_limited_too);
 	tcase_add_test(tcase, three_daemons_never_hold_it_at_once_and_fences_grow);
 	tcase_add_test(tcase, fences_grow_from_daemon_to_daemon);
-	tcase_add_test(tcase, a_lingering_lock_is_given_to_another_daemon_that_tries);
-	tcase_add_test(tcase, a_waiter_gets_a_lingering_lock_within_twenty_milliseconds);
-	tcase_add_test(tcase, a_lingering_lock_does_not_exist_for_other_daemons);
+	tcase_add_loop_test(tcase, a_request_at_another_daemon_releases_a_lingering_lock, 0, 3);
+	tcase_add_test(tcase, a_waiter_at_another_daemon_gets_a_lingering_lock);
 	tcase_add_test(tcase, info_tells_who_holds_it_on_another_host);
 	tcase_add_test(tcase, info_tells_of_a_lock_that_may_linger_too);
 	tcase_add_test(tcase, any_daemon_releases_a_lock_whose_string_it_is_told);

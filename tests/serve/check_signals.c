@@ -16,11 +16,8 @@
 #include "tests/harness.h"
 #include "tests/suite.h"
 
-/*
- * Tests send a signal at up to MOMENTS_MAX moments of an upgrade. On a busy machine there are
- * fewer, so that all upgrades of a test end within ALL_MOMENTS_US.
- */
-enum { MOMENTS_MAX = 200, ALL_MOMENTS_US = 15000000 };
+/* A signal is sent at this many evenly spaced moments of an upgrade. */
+enum { N_MOMENTS = 200 };
 
 static struct daemon *daemon_;
 static struct client *c;
@@ -93,24 +90,16 @@ static long long upgrade_us(void)
 	return now_us() - from_us;
 }
 
-static int moments(long long upgrade_us)
-{
-	const long long n = ALL_MOMENTS_US / upgrade_us;
-
-	return n < 1 ? 1 : n < MOMENTS_MAX ? (int)n : MOMENTS_MAX;
-}
-
 START_TEST(no_reload_is_lost_at_any_moment_of_an_upgrade)
 	{
 		const long long all_us = upgrade_us();
 		char *lock = acquire(c, "a");
 		const long long upgrades = stat_of("redmutexd_upgrades_total"),
 				reloads = stat_of("redmutexd_reloads_total");
-		const int n = moments(all_us);
 
-		for (int i = 1; i <= n; i++) {
+		for (int i = 1; i <= N_MOMENTS; i++) {
 			kill(daemon_->pid, SIGUSR2);
-			sleep_us(all_us * i / n);
+			sleep_us(all_us * i / N_MOMENTS);
 			kill(daemon_->pid, SIGHUP);
 			await_stat("redmutexd_upgrades_total", upgrades + i);
 			await_stat("redmutexd_reloads_total", reloads + i);
@@ -124,11 +113,10 @@ END_TEST
 START_TEST(no_stop_is_lost_at_any_moment_of_an_upgrade)
 	{
 		const long long all_us = upgrade_us();
-		const int n = moments(all_us);
 
-		for (int i = 0; i < n; i++) {
+		for (int i = 0; i < N_MOMENTS; i++) {
 			kill(daemon_->pid, SIGUSR2);
-			sleep_us(all_us * i / n);
+			sleep_us(all_us * i / N_MOMENTS);
 			client_close(c);
 			ck_assert_int_eq(daemon_stop(daemon_), 0);
 			setup();
@@ -203,7 +191,7 @@ static Suite *suite(void)
 	Suite *suite = suite_create("serve signals");
 	TCase *tcase = tcase_create("signals and streams");
 
-	tcase_set_timeout(tcase, 180);
+	tcase_set_timeout(tcase, 900);
 	tcase_add_checked_fixture(tcase, setup, teardown);
 	tcase_add_test(tcase, no_reload_is_lost_at_any_moment_of_an_upgrade);
 	tcase_add_test(tcase, no_stop_is_lost_at_any_moment_of_an_upgrade);
