@@ -291,7 +291,9 @@ static void check_saved(const char *path)
 	ck_assert_msg(upgrade_load(data, len, why, sizeof(why)), "%s: %s", path, why);
 	ck_assert_msg(goes_on(data, mutex_state(world_mutex())), "%s: is %s", path,
 		      mutex_state_word(mutex_state(world_mutex())));
-	ck_assert_msg(mutex_n_waiters(world_mutex()) == count(data, "\nwaiter "), "%s", path);
+	ck_assert_msg(mutex_n_waiters(world_mutex()) ==
+			      count(data, "\nwaiter ") + count(data, "\nstand_in "),
+		      "%s", path);
 	lock = mutex_lock(world_mutex());
 	ck_assert_msg((lock != NULL) == (count(data, "\nlock ") > 0), "%s", path);
 	if (lock)
@@ -301,12 +303,12 @@ static void check_saved(const char *path)
 	free(data);
 }
 
-START_TEST(what_older_releases_saved_goes_on)
+START_TEST(records_of_older_releases_are_loaded)
 	{
 		static const struct {
 			const char *release;
 			size_t n_files; /* at least */
-		} releases[] = {{"0.1.0", 19}, {"0.2.0", 25}, {"0.3.0", 22}};
+		} releases[] = {{"0.1.0", 19}, {"0.2.0", 25}, {"0.3.0", 22}, {"0.4.0", 22}};
 		const char *srcdir = getenv("srcdir");
 		char pattern[512];
 		glob_t found;
@@ -348,7 +350,7 @@ static Suite *suite(void)
 	suite_add_tcase(suite, tcase);
 
 	tcase = tcase_create("releases");
-	tcase_add_loop_test(tcase, what_older_releases_saved_goes_on, 0, 3);
+	tcase_add_loop_test(tcase, records_of_older_releases_are_loaded, 0, 4);
 	suite_add_tcase(suite, tcase);
 
 	tcase = tcase_create("trust");

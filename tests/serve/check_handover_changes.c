@@ -297,8 +297,9 @@ START_TEST(no_record_hides_mutexes_from_release_0_3_0)
 	}
 END_TEST
 
-/* Variables that name installations of the releases 0.2.0 and 0.3.0. */
-static const char *const releases[] = {"REDMUTEX_0_2", "REDMUTEX_0_3"};
+/* Variables that name installations of earlier releases. */
+static const char *const releases[] = {"REDMUTEX_0_2", "REDMUTEX_0_3", "REDMUTEX_0_4"};
+enum { N_RELEASES = sizeof(releases) / sizeof(*releases) };
 
 static void go_to_release(const char *variable)
 {
@@ -313,7 +314,7 @@ static void go_to_release(const char *variable)
 START_TEST(locks_and_waiters_go_to_an_earlier_release_and_come_back)
 	{
 		enum { N = 600 };
-		const bool has_wait = _i == 1;
+		const bool has_wait = _i >= 1;
 		struct client *gone = client_connect(daemon_), *holder = client_connect(daemon_);
 		char *lock = acquire(c, "a"), *locks[N];
 
@@ -396,7 +397,7 @@ START_TEST(what_changes_during_the_trial_is_not_lost)
 		char *locks[ALL], *next, *taken;
 		FILE *gate;
 
-		if (_i < 2)
+		if (_i < N_RELEASES)
 			ck_assert_int_gt(asprintf(&next, "%s/sbin/redmutexd", getenv(releases[_i])),
 					 0);
 		else
@@ -406,7 +407,7 @@ START_TEST(what_changes_during_the_trial_is_not_lost)
 				holders[i / EACH] = client_connect(daemon_);
 			locks[i] = acquire(holders[i / EACH], "fam-%d ttl=600000", i);
 		}
-		if (_i == 3) {
+		if (_i == N_RELEASES + 1) {
 			fclose(hold_trial("false"));
 			await_log_count("can't take over", 1);
 		}
@@ -512,8 +513,9 @@ int main(void)
 	tcase_add_test(tcase, a_release_without_wait_takes_over_all_but_the_waits);
 	tcase_add_test(tcase, no_record_hides_mutexes_from_release_0_3_0);
 	tcase_add_test(tcase, an_upgrade_of_a_large_daemon_leaves_no_process_behind);
-	tcase_add_loop_test(tcase, what_changes_during_the_trial_is_not_lost, 2, 4);
-	for (int i = 0; i < 2; i++) {
+	tcase_add_loop_test(tcase, what_changes_during_the_trial_is_not_lost, N_RELEASES,
+			    N_RELEASES + 2);
+	for (int i = 0; i < N_RELEASES; i++) {
 		if (!getenv(releases[i])) {
 			suite_skip(releases[i], "not set to an installation of that release");
 			continue;
