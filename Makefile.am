@@ -55,11 +55,13 @@ EXTRA_DIST += \
 	.clang-format \
 	.clang-tidy \
 	.codespellrc \
+	.flake8 \
 	CONTRIBUTING.md \
 	LICENSE \
 	doc/architecture.md \
 	doc/limits.md \
 	doc/testing.md \
+	mypy.ini \
 	scripts/common.sh \
 	scripts/compile-commands \
 	scripts/coverage \
