@@ -49,7 +49,7 @@ def enter():
     if os.getuid() != 0:
         unshare.append("--map-root-user")
     if subprocess.run([*unshare, "true"], stderr=subprocess.DEVNULL).returncode != 0:
-        print("not looked at: namespaces are not allowed here")
+        print("SKIP: namespaces are not allowed here")
         sys.exit(world.SKIPPED)
     os.environ["OWN_MACHINE_UID"] = str(os.getuid())
     places = [world.BUILD, world.SRCDIR, world.BUILD, os.environ.get("REDMUTEX_0_3", ""), "--"]

@@ -28,7 +28,7 @@ cgroup=redmutexd-nspawn-$$
 
 skip()
 {
-	echo "not looked at: $*"
+	echo "SKIP: $*"
 	exit 77
 }
 

@@ -388,7 +388,7 @@ def main() -> int:
     cells = [names for names in cells if all(word in " / ".join(names) for word in sys.argv[1:])]
     playable = sorted(filter(is_playable, cells), key=lambda names: names[1])
     if len(playable) < len(cells):
-        print(f"not looked at: {len(cells) - len(playable)} cells need root, Redis or flock(1)")
+        print(f"SKIP: {len(cells) - len(playable)} cells need root, Redis or flock(1)")
     world.limit(300 + len(playable))
     with tempfile.TemporaryFile("a+") as failures:
         total, failed = len(playable), play_all(playable, failures)

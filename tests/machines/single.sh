@@ -26,7 +26,7 @@ shift 2
 
 skip()
 {
-	echo "not looked at: $machine: $*"
+	echo "SKIP: $machine: $*"
 	exit 0
 }
 

@@ -91,7 +91,7 @@ if [ "${1:-}" != --installed ]; then
 fi
 n_built=0
 for kind in make:make autotools:autoreconf cmake:cmake meson:meson; do
-	command -v "${kind#*:}" >/dev/null || { echo "not looked at: ${kind#*:} is not installed"; continue; }
+	command -v "${kind#*:}" >/dev/null || { echo "SKIP: ${kind#*:} is not installed"; continue; }
 	kind=${kind%:*}
 	mkdir "$folder/$kind"
 	cp "$srcdir/examples/order.c" "$folder/$kind"
