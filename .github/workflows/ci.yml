@@ -1,23 +1,28 @@
 # SPDX-License-Identifier: MIT
-# .ci/run is all of it; here is only where to run it. `bash .ci/run` does the same on any Debian 12 or 13.
+# Each job runs one group of steps of .ci/run, which does the same on any Debian 12 or 13.
 name: ci
 on:
   push:
   pull_request:
+  workflow_dispatch:
   schedule:
-    - cron: "17 3 * * 1"
+    - cron: "17 3 * * *"
 permissions:
   contents: read
 jobs:
   debian:
+    name: ${{ matrix.group }} (Debian ${{ matrix.release }})
     strategy:
       fail-fast: false
       matrix:
         release: ["12", "13"]
+        group: >-
+          ${{ fromJSON(contains(fromJSON('["push", "pull_request"]'), github.event_name)
+          && '["lint", "tests", "sanitized"]' || '["lint", "tests", "sanitized", "heavy"]') }}
     runs-on: ubuntu-24.04
     container:
       image: debian:${{ matrix.release }}
-      # For the container with a systemd in it; without, .ci/run says that it was not looked at.
+      # Tests create namespaces, and run systemd in a container. Without this they are skipped.
       options: --privileged
     timeout-minutes: 90
     steps:
@@ -25,13 +30,13 @@ jobs:
       - uses: actions/checkout@v4
         with:
           fetch-depth: 0
-      - run: bash .ci/run
+      - run: bash .ci/run ${{ matrix.group }}
         env:
           CI: "true"
       - uses: actions/upload-artifact@v4
         if: always()
         with:
-          name: logs-debian-${{ matrix.release }}
+          name: logs-${{ matrix.group }}-debian-${{ matrix.release }}
           path: |
             build/ci/*.log
             build/ci/coverage/*.txt
