@@ -11,7 +11,7 @@
 #include "tests/suite.h"
 
 static struct redis_server server;
-static struct daemon *daemon;
+static struct daemon *daemon_;
 static struct client *c, *d;
 
 static void setup(void)
@@ -24,16 +24,16 @@ static void setup(void)
 		 "{shop}:{name}\nannounce = yes\n"
 		 "[mutex counter]\nkey = {plain:x}:fence\n[mutex plain:*]\nkey = {name}\n",
 		 server.unix_url);
-	daemon = daemon_spawn("", sections);
-	c = client_connect(daemon);
-	d = client_connect(daemon);
+	daemon_ = daemon_spawn("", sections);
+	c = client_connect(daemon_);
+	d = client_connect(daemon_);
 }
 
 static void teardown(void)
 {
 	client_close(c);
 	client_close(d);
-	ck_assert_int_eq(daemon_stop(daemon), 0);
+	ck_assert_int_eq(daemon_stop(daemon_), 0);
 	redis_server_stop(&server);
 }
 
