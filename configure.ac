@@ -65,7 +65,7 @@ AC_ARG_VAR([PYTHON], [the Python that gets the module redmutex (default: python3
 : ${PYTHON:=python3}
 AC_SUBST([pythondir], ['$(shell $(top_srcdir)/client/python/pythondir.sh "$(prefix)" $(PYTHON))'])
 
-# Tests are built by `make check` only; without Check there are none.
+# Only `make check` needs Check.
 PKG_CHECK_MODULES([CHECK], [check >= 0.15], [have_check=yes], [have_check=no])
 AM_CONDITIONAL([HAVE_CHECK], [test "$have_check" = yes])
 

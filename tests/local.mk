@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: MIT
-if HAVE_CHECK
-# Of most: a daemon of the test's own, clients for it, and a redis-server.
+# The fragments are included even without Check: automake would leave the EXTRA_DIST of a false
+# conditional out of the tarball.
+
+# Most tests start a daemon, clients and a redis-server.
 LDADD = tests/libharness.a tests/libredisserver.a $(HIREDIS_LIBS) $(CHECK_LIBS)
 
 include tests/proto/local.mk
@@ -16,7 +18,22 @@ include tests/fuzz/local.mk
 include tests/torture/local.mk
 include tests/machines/local.mk
 include tests/tree/local.mk
+
+# Through a variable, since a literal "check-am:" would replace automake's rule.
+check_rule = check-am
+$(check_rule) check-fast: require-check
+require-check:
+if !HAVE_CHECK
+	@echo "the tests need the Check library" >&2; \
+		echo "hint: install it (Debian: check), and run configure again" >&2; exit 1
 endif
+
+# The tests that start no server.
+fast_tests = $(proto_tests) $(util_tests) $(core_tests) $(conf_tests)
+check-fast: $(BUILT_SOURCES)
+	@$(MAKE) $(AM_MAKEFLAGS) check-TESTS TESTS="$(fast_tests)" \
+		check_PROGRAMS="$(fast_tests)" check_LIBRARIES=
+.PHONY: check-fast require-check
 
 LOG_DRIVER = $(top_srcdir)/tests/driver
 EXTRA_DIST += tests/README.md tests/driver tests/own_machine.py tests/splitmix.h tests/suite.h

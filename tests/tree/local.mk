@@ -2,6 +2,7 @@
 # What holds for the tree as a whole.
 tree_tests = \
 	tests/tree/check_completion.py \
+	tests/tree/check_dist.sh \
 	tests/tree/check_entries.sh \
 	tests/tree/check_examples.py \
 	tests/tree/check_includes.sh \
