@@ -9,9 +9,12 @@ python_package = \
 	client/python/redmutex/_connection.py \
 	client/python/redmutex/_errors.py \
 	client/python/redmutex/_guard.py \
+	client/python/redmutex/_info.py \
 	client/python/redmutex/_locks.py \
+	client/python/redmutex/_options.py \
 	client/python/redmutex/_session.py \
 	client/python/redmutex/_sockets.py \
+	client/python/redmutex/_threads.py \
 	client/python/redmutex/_user.py \
 	client/python/redmutex/_verbs.py \
 	client/python/redmutex/_version.py \

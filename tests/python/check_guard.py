@@ -72,7 +72,7 @@ class Forms(Base):
         self.assertTrue(self.other.exists("a"))
         lock.release()
         self.assertFalse(lock.locked())
-        with self.assertRaisesRegex(redmutex.UnlockFail, "^a: "):
+        with self.assertRaisesRegex(redmutex.UnlockFail, "^cannot release 'a'"):
             lock.release()
 
     def test_acquire_without_success_returns_false_when_told_how_to_wait(self):
@@ -82,7 +82,7 @@ class Forms(Base):
         self.assertIs(lock.acquire(False), False)
         self.assertIs(lock.acquire(timeout=0.01), False)
         self.assertIs(lock.acquire(blocking=True), False)
-        with self.assertRaisesRegex(redmutex.AlreadyLocked, "^a: "):
+        with self.assertRaisesRegex(redmutex.AlreadyLocked, "^lock 'a' is already held by this process"):
             lock.acquire()
         with self.assertRaises(ValueError):
             lock.acquire(blocking=False, timeout=1)
@@ -215,7 +215,7 @@ class Decorators(Base):
             yield
 
         for lock, function in ((redmutex.lock, task), (redmutex.lock, values), (redmutex.aio.lock, lambda: 0)):
-            with self.assertRaisesRegex(TypeError, "it needs @redmutex"):
+            with self.assertRaisesRegex(TypeError, "use @redmutex"):
                 lock("a")(function)
         with self.assertRaisesRegex(redmutex.Invalid, "redmutex.aio"):
             redmutex.lock("a", on_lost=task)
@@ -313,9 +313,9 @@ class AsOthersUseIt(Base):
         self.assertEqual(repr(lock), "<redmutex.Guard a: not held>")
         line = sys._getframe().f_lineno + 1
         with lock as held:
-            self.assertRegex(repr(lock), f"^<redmutex.Guard a: held since .*check_guard.py:{line}>$")
-            self.assertRegex(repr(held), f"^<redmutex.Lock a fence=[0-9]+: held since .*check_guard.py:{line}>$")
-        self.assertEqual(repr(held).partition(": ")[2], "this lock was released already>")
+            self.assertRegex(repr(lock), f"^<redmutex.Guard a: acquired at .*check_guard.py:{line}>$")
+            self.assertRegex(repr(held), f"^<redmutex.Lock a fence=[0-9]+: acquired at .*check_guard.py:{line}>$")
+        self.assertEqual(repr(held).partition(": ")[2], "not held>")
 
 
 class Waiting(Base):
@@ -374,7 +374,7 @@ class Waiting(Base):
 class Nested(Base):
     def assert_deadlock(self, raised, name, line):
         self.assertIsInstance(raised.exception, redmutex.AlreadyLocked)
-        self.assertIn(f"{name}: ", str(raised.exception))
+        self.assertIn(f"lock '{name}' ", str(raised.exception))
         self.assertIn(f"check_guard.py:{line}", str(raised.exception))
 
     def test_lock_inside_itself_is_told_with_its_line(self):

@@ -24,7 +24,7 @@ sys.path.insert(0, os.path.join(SRCDIR, "client", "python"))
 
 import redmutex  # noqa: E402
 import redmutex.aio  # noqa: E402
-from redmutex import _errors, _session, _wire  # noqa: E402
+from redmutex import _errors, _info, _options, _session, _wire  # noqa: E402
 
 SECTIONS = """
 [defaults]
@@ -112,8 +112,8 @@ class WithLocks(Base):
             self.assertTrue(lock.held and self.other.exists("a"))
             self.assertGreater(lock.left, 3000)
             self.assertGreater(lock.fence, 0)
-            self.assertRegex(lock.string, r"^[A-Za-z0-9+/]{43}=$")
-            self.assertNotIn(lock.string, repr(lock))
+            self.assertRegex(lock.token, r"^[A-Za-z0-9+/]{43}=$")
+            self.assertNotIn(lock.token, repr(lock))
             self.assertIsNone(lock.slot)
             self.assertGreater(lock.check(), 3000)
         self.assertFalse(self.other.exists("a"))
@@ -193,14 +193,14 @@ class WithLocks(Base):
             self.assertLess(lock.left, 20)
             self.assertGreater(lock.extend(60), 50)
             self.assertGreater(lock.left, 50)
-            self.assertGreater(self.other.extend("a", lock.string, 90), 80)
+            self.assertGreater(self.other.extend("a", lock.token, 90), 80)
 
     def test_release_by_string_over_another_connection(self):
         lock = self.client.acquire("a", owner="none", ttl=30)
-        self.other.release("a", lock.string)
+        self.other.release("a", lock.token)
         self.assertFalse(self.client.exists("a"))
         with self.assertRaises(redmutex.UnlockFail):
-            self.other.release("a", lock.string)
+            self.other.release("a", lock.token)
 
     def test_info_says_who_holds_it(self):
         with self.client.lock("a", note="nächtlich, 100 %", owner=os.getpid(), ttl=50):
@@ -343,7 +343,7 @@ class WithLocks(Base):
         lock = self.client.acquire("a", owner="none", ttl=30)
         self.client.close()
         self.assertTrue(self.other.exists("a"))
-        self.other.release("a", lock.string)
+        self.other.release("a", lock.token)
 
     def test_owner_pid_ends_with_its_process(self):
         process = subprocess.Popen(["sleep", "60"])
@@ -708,15 +708,14 @@ class WithLocks(Base):
         client.close()
 
     def test_lock_is_bound_to_a_process_though_the_connection_was_just_lost(self):
-        connected = self.client._connected
+        connect = self.client._connect
 
-        async def connected_and_lost(deadline):
-            self.client._connected = connected
-            connection = await connected(deadline)
+        async def connect_and_lose(connection):
+            self.client._connect = connect
+            await connect(connection)
             connection.end(redmutex.Closed())
-            return connection
 
-        self.client._connected = connected_and_lost
+        self.client._connect = connect_and_lose
         with self.client.lock("a", owner=os.getpid()) as lock:
             self.assertTrue(lock.held)
 
@@ -836,25 +835,24 @@ class Alone(unittest.TestCase):
             with self.assertRaises(redmutex.Invalid):
                 client.lock_all(*names)
         with self.assertRaises(redmutex.LineTooLong):
-            _wire.request_line("1", ["PING"], {"note": "x" * 1024})
+            _wire.request_line("1", "PING", [], {"note": "x" * 1024})
 
     def test_options_are_written_as_the_protocol_has_them(self):
-        wish = _wire.Wish("a", 5, 1.5, True, 17, None, "a b%", True, 0.25)
+        options = _options.LockOptions("a", 5, 1.5, True, 17, None, "a b%", True, 0.25)
         self.assertEqual(
-            wish.options(),
+            options.encoded,
             {"ttl": "1500", "renew": "yes", "owner": "pid:17", "note": "a%20b%25", "mode": "shared",
              "hold": "250"},
         )  # fmt: skip
-        self.assertEqual(_wire.Wish("a").options(), {"renew": "yes"})
-        self.assertEqual(_wire.Wish("a", ttl=3).options(), {"ttl": "3000"})
-        self.assertEqual(_wire.Wish("a", owner="none").options(), {"owner": "none"})
-        waits = [_wire.wait_option(wait) for wait in (0.0101, None, 0)]
-        self.assertEqual(waits, [{"wait": "11"}, {"wait": "forever"}, {"wait": "0"}])
+        self.assertEqual(_options.LockOptions("a").encoded, {"renew": "yes"})
+        self.assertEqual(_options.LockOptions("a", ttl=3).encoded, {"ttl": "3000"})
+        self.assertEqual(_options.LockOptions("a", owner="none").encoded, {"owner": "none"})
+        self.assertEqual([_options.milliseconds("wait", wait, 0) for wait in (0.0101, 0)], ["11", "0"])
 
     def test_a_lock_that_nobody_waits_for_goes_back_without_a_rest(self):
         session, lock = self.session(), "A" * 43 + "="
-        call = session.start("ACQUIRE", ["a"])
-        call.new_lock = lambda call: _session.BaseLock(_wire.Wish("a"), call)
+        call = session.send(_session.Call("ACQUIRE", ["a"]))
+        call.new_lock = lambda call: _session.BaseLock(_options.LockOptions("a"), call)
         session.abandon(call)
         self.assertEqual(self.feed(session, f"@{call.tag} OK {lock} ttl=900000\n"), f"@4 RELEASE a {lock} rest=no\n")
         # Daemons of 0.1.0 do not know rests.
@@ -870,14 +868,14 @@ class Alone(unittest.TestCase):
         session.out.clear()
         session.received.append(text.encode("latin-1"))
         session.feed()
-        session.tend()
+        session.check_leases()
         return session.out.decode()
 
     def test_lease_of_a_request_that_waited_is_asked_for_at_once(self):
         """The grant may have been lying in the socket for most of the lease."""
         session, lock = self.session(), "A" * 43 + "="
-        call = session.start("ACQUIRE", ["a"])
-        call.new_lock = lambda call: _session.BaseLock(_wire.Wish("a"), call)
+        call = session.send(_session.Call("ACQUIRE", ["a"]))
+        call.new_lock = lambda call: _session.BaseLock(_options.LockOptions("a"), call)
         call.sent_ns -= 1000 * 10**9
         self.assertEqual(self.feed(session, f"@2 OK {lock} ttl=900000\n"), f"@3 INFO a {lock}\n")
         # An event that has waited in the socket says nothing of the lease.
@@ -891,8 +889,8 @@ class Alone(unittest.TestCase):
         clock.start()
         self.addCleanup(clock.stop)
         session = self.session()
-        call = session.start("ACQUIRE", ["a"], {"owner": "none"})
-        call.new_lock = lambda call: _session.BaseLock(_wire.Wish("a"), call)
+        call = session.send(_session.Call("ACQUIRE", ["a"], {"owner": "none"}))
+        call.new_lock = lambda call: _session.BaseLock(_options.LockOptions("a"), call)
         self.now_ns += waited * 10**9
         self.feed(session, f"@2 OK {'A' * 43}= ttl=90000\n")
         call.lock._expiring = self.warnings.append
@@ -902,7 +900,7 @@ class Alone(unittest.TestCase):
         """Goes on to `until_s` after the ACQUIRE. end_s: the end that the daemon reports; None: it is silent."""
         while (left_ns := (until_s + 1) * 10**9 - self.now_ns) > 0:
             self.now_ns += min(left_ns, _session.PAUSE_NS)
-            session.tend()
+            session.check_leases()
             for tag, call in [*session._calls.items()] if end_s else ():
                 if call.verb in ("INFO", "EXTEND"):
                     self.feed(session, f"@{tag} OK ttl={((end_s + 1) * 10**9 - self.now_ns) // 10**6}\n")
@@ -910,7 +908,7 @@ class Alone(unittest.TestCase):
     def test_late_answer_does_not_shorten_a_lease_that_is_certain(self):
         for verb in ("INFO", "EXTEND"):
             session, lock = self.leased(waited=20)
-            session.start(verb, ["a", lock.string])
+            session.start(verb, ["a", lock.token])
             self.live(session, 43)
             self.live(session, 44, end_s=110)  # counted from the request, the lease would end at 87 s
             self.live(session, 89)
@@ -924,7 +922,7 @@ class Alone(unittest.TestCase):
             self.live(session, hangs_s, end_s=90)
             self.live(session, 86)
             self.assertEqual([round(left) for left in self.warnings], [5], hangs_s)
-            self.feed(session, f"EVENT EXPIRING a {lock.string} 4000\n")
+            self.feed(session, f"EVENT EXPIRING a {lock.token} 4000\n")
             self.live(session, 89, end_s=90)
             self.assertEqual(len(self.warnings), 1)
             self.live(session, 100, end_s=170)
@@ -946,7 +944,7 @@ class Alone(unittest.TestCase):
         self.assertEqual([round(left) for left in self.warnings], [5])
 
     def test_replies_of_later_versions_are_understood(self):
-        reply = _wire.parse_reply("@7 OK AAAA ttl=5 colour=green fence=9007199254740993")
+        reply = _wire.Reply("@7 OK AAAA ttl=5 colour=green fence=9007199254740993")
         self.assertEqual((reply.tag, reply.words, reply.number("fence")), ("7", ["AAAA"], 2**53 + 1))
         self.feed(self.session(), "EVENT SOMETHING new\r\nEVENT OTHER a b c d e\n")
         for nonsense in ("WHAT\n", "@77 OK\n", "\xff\n", "x" * 5000):
@@ -954,14 +952,13 @@ class Alone(unittest.TestCase):
                 self.feed(self.session(), nonsense)
 
     def test_slots_of_a_list_belong_to_their_mutex(self):
-        reply = _wire.Reply("1", "OK")
-        reply.items = [
-            _wire.parse_reply("ITEM gpu locked=false holder=here waiters=0 slots=3 taken=2"),
-            _wire.parse_reply("ITEM gpu slot=1 holder=here pid=7 ttl=1500"),
-            _wire.parse_reply("ITEM gpu slot=3 holder=none resting=250"),
-            _wire.parse_reply("ITEM other locked=unknown holder=none waiters=0"),
+        items = [
+            _wire.Reply("ITEM gpu locked=false holder=here waiters=0 slots=3 taken=2"),
+            _wire.Reply("ITEM gpu slot=1 holder=here pid=7 ttl=1500"),
+            _wire.Reply("ITEM gpu slot=3 holder=none resting=250"),
+            _wire.Reply("ITEM other locked=unknown holder=none waiters=0"),
         ]
-        gpu, other = _wire.infos_of_list(reply)
+        gpu, other = _info.infos_of_list(items)
         self.assertEqual((gpu.slots, gpu.taken, len(gpu.places)), (3, 2, 2))
         self.assertEqual((gpu.places[0].slot, gpu.places[0].pid, gpu.places[0].ttl), (1, 7, 1.5))
         self.assertEqual((gpu.places[1].resting, other.locked, other.places), (0.25, None, ()))

@@ -176,9 +176,9 @@ for number, cell in enumerate(sys.argv[1:]):
             stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, timeout=WAIT_S,
         )  # fmt: skip
         self.assertEqual(done.stderr.count("Error") + done.stderr.count("redmutex._errors."), 1, done.stderr)
-        self.assertIn("Deadlock: a: this process holds it itself, since cell-0:1", done.stderr)
+        self.assertIn("Deadlock: lock 'a' is already held by this process (acquired at cell-0:1)", done.stderr)
         self.assertEqual(
-            done.stdout, "False <redmutex.Guard a: held since cell-1:1>\nFalse <redmutex.Guard a: not held>\n"
+            done.stdout, "False <redmutex.Guard a: acquired at cell-1:1>\nFalse <redmutex.Guard a: not held>\n"
         )
 
     def test_spawned_process_gets_a_lock_of_its_own(self):

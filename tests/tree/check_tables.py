@@ -70,7 +70,7 @@ for option in taken:
     expect(what, "client/lib/libredmutex.3", rf"^\.It .*\b{field}\b")
     expect(what, "client/lib/request.c", rf"options->{field}\b")
     expect(what, "client/cli/options.c", rf'^\t\{{(LOCK|WAIT|"[a-z ]*acquire[a-z ]*"), [^,]+, "{typed}"')
-    expect(what, "client/python/redmutex", rf"^class Wish:(\n(    .*)?)*?\n    {argument}: ", python)
+    expect(what, "client/python/redmutex", rf"^class LockOptions:(\n(    .*)?)*?\n    {argument}: ", python)
     expect(what, "client/python/redmutex", f'"{word}"', python)
     expect(what, "doc/python.md", rf"^\| `{argument}=")
     expect(what, "tests/proto/check_request.c", rf"\(got->(options\.)?{request},")

@@ -6,8 +6,8 @@
     with redmutex.lock("nightly", wait=60) as lock:
         store(report, fence=lock.fence)
 
-The functions of this module are the methods of a client that the whole process shares; `Client` makes
-another one. Times are seconds. All errors derive from `Error`. `redmutex.aio` has the same for asyncio.
+The module's functions use one client that the whole process shares. Create a `Client` to use another socket or other
+timeouts. Times are in seconds. All exceptions derive from `Error`. For asyncio, use `redmutex.aio`.
 """
 
 from __future__ import annotations
@@ -18,8 +18,9 @@ from ._errors import (
     Limit, LineTooLong, LockLost, ProtocolError, ShuttingDown, Superseded, Syntax, TimedOut, Unavailable,
     UnknownCommand, UnknownMutex, UnlockFail, Unsupported,
 )  # fmt: skip
+from ._info import Info
+from ._sockets import DEFAULT_SOCKET
 from ._version import __version__
-from ._wire import DEFAULT_SOCKET, Info
 
 __all__ = [
     "__version__", "DEFAULT_SOCKET", "AlreadyLocked", "Cancelled", "Client", "Closed", "ConnectFailed",
@@ -32,7 +33,7 @@ __all__ = [
 
 
 def client() -> Client:
-    """The client that the functions of this module use."""
+    """Return the shared client that the module's functions use."""
     return _shared
 
 

@@ -9,17 +9,17 @@ import os
 import sys
 import time
 from typing import (
-    TYPE_CHECKING, Any, Callable, ClassVar, Generic, Mapping, NamedTuple, Optional, Sequence, TypeVar, Union, cast,
+    TYPE_CHECKING, Any, Callable, ClassVar, Generic, Mapping, NamedTuple, Optional, Sequence, TypeVar, Union,
 )  # fmt: skip
 
+from . import _verbs
 from ._callers import Caller, is_stuck
 from ._connection import BaseConnection
 from ._errors import AlreadyLocked, Closed, ConnectFailed, Deadlock, Error, ShuttingDown, TimedOut
-from ._locks import ClientLock, L, _by_name, _release_each
+from ._locks import ClientLock, L, held_by_process, release_each
+from ._options import LockOptions, checked_names, milliseconds
 from ._session import Call, now_ns
-from ._sockets import RETRY, owner_descriptor
-from ._verbs import info
-from ._wire import Wish, checked_names, checked_wait, socket_name, wait_option
+from ._sockets import RETRY, connected_socket, daemon_address, open_pidfd
 
 if TYPE_CHECKING:
     from typing_extensions import Concatenate, ParamSpec
@@ -27,16 +27,18 @@ if TYPE_CHECKING:
     P = ParamSpec("P")
 
 R = TypeVar("R")
+One = TypeVar("One")
+All = TypeVar("All")
 
 CONNECT_TIMEOUT = 10.0
-ANSWER_TIMEOUT = 10.0
-RECONNECT = 5.0
-RECONNECT_LEAST = 1.0  # for a call that does not wait for a lock: a restart takes less
-RETRY_MAX = 0.2  # between two tries to connect
+REPLY_TIMEOUT = 10.0
+RECONNECT_MAX = 5.0  # how long a call waits for a restarting daemon
+RECONNECT_MIN = 1.0  # the same for a call that does not wait for a lock
+RETRY_MAX = 0.2  # the longest pause between two attempts to connect
 
 
 def with_fields_of(model: Callable[P, Any]) -> Callable[[Callable[..., R]], Callable[Concatenate[Any, P], R]]:
-    """For type checkers and help(): a method takes the fields of a class, all but the first as **options."""
+    """Tell type checkers and help() that a method's **options are the fields of `model`, except the first."""
 
     def decorate(function: Callable[..., R]) -> Callable[Concatenate[Any, P], R]:
         signature = inspect.signature(function)
@@ -49,8 +51,8 @@ def with_fields_of(model: Callable[P, Any]) -> Callable[[Callable[..., R]], Call
     return decorate
 
 
-class Kinds(NamedTuple):
-    """The classes of one kind of client."""
+class Classes(NamedTuple):
+    """The classes that one kind of client uses."""
 
     lock: Callable[..., Any]
     locks: Callable[..., Any]
@@ -58,157 +60,168 @@ class Kinds(NamedTuple):
     connection: Callable[[], BaseConnection]
 
 
-One = TypeVar("One")
-All = TypeVar("All")
-
-
 class BaseClient(Generic[L, One, All]):
-    """One and All are the results of `lock()` and `lock_all()`."""
+    """`One` and `All` are the types that `lock()` and `lock_all()` return."""
 
-    _kinds: ClassVar[Kinds]
-    _blocks_thread: ClassVar[bool]  #: no other task of the thread runs while a call waits
+    _classes: ClassVar[Classes]
+    _blocks_thread: ClassVar[bool]  #: whether a waiting call also stops the thread's other tasks
 
-    def __init__(self, socket: Optional[str] = None, *, timeout: float = ANSWER_TIMEOUT,
-                 connect_timeout: float = CONNECT_TIMEOUT,
-                 reconnect: Optional[float] = None) -> None:  # fmt: skip
+    def __init__(
+        self,
+        socket: Optional[str] = None,
+        *,
+        timeout: float = REPLY_TIMEOUT,
+        connect_timeout: float = CONNECT_TIMEOUT,
+        reconnect: Optional[float] = None,
+    ) -> None:
         self.socket = socket
         self.timeout = timeout
         self.connect_timeout = connect_timeout
         self.reconnect = reconnect
         self._connections: dict[Any, BaseConnection] = {}
-        self._has_met_daemon = False  # forked children and later event loops wait for a restart, too
+        self._was_connected = False  # if so, forked children and later event loops also wait for a restart
 
     def __reduce__(self) -> Union[str, tuple[Any, ...]]:
-        """Another process gets a client with connections of its own."""
+        """Pickle the client without its connections."""
         if self is getattr(sys.modules[type(self).__module__], "_shared", None):
             return "_shared"
         times = {"timeout": self.timeout, "connect_timeout": self.connect_timeout, "reconnect": self.reconnect}
         return functools.partial(type(self), self.socket, **times), ()
 
-    @with_fields_of(Wish)
+    # ---- acquiring
+
+    @with_fields_of(LockOptions)
     def lock(self, name: str, **options: Any) -> One:
-        """A lock for `with`. Nothing is asked of the daemon yet.
+        """Return a lock object for use in a `with` statement. This does not acquire the lock yet.
 
-        wait: for how many seconds; 0: one try; default: for as long as it takes, first come, first
-            served. When it is over, `AlreadyLocked` is raised.
-        ttl: the lease in seconds; default: `expiration_in_seconds` of the mutex.
-        renew: True: the daemon renews the lease for as long as the owner lives; False: its end is
-            final; default: True, or with `ttl=` as the mutex is configured.
-        shared: any number may share it, while nobody holds it alone.
-        hold: keep others out for at least this many seconds, also after the release.
-        newest: of the callers that wait with it on this host, only the latest goes on waiting; the
-            others get `Superseded`. For work that newer work outdates, such as a deployment.
-        priority: 0 to 100: among the waiters of this user, the highest is served first.
-        keep: if the wait ends without the lock, keep the place in the queue for this many seconds.
-        ticket: a caller of this user with `keep=` and the same number gets the kept place.
-        owner: the lock ends with it: "connection", a process id, or "none": only by release or expiry.
-            Default: the connection. With the user's own daemon, the lock also outlives that daemon.
-        owner_pidfd: the owner as a pidfd, for a process in any namespace.
-        note: a text about the holder, which `info()` shows.
-        on_lost: called with the lock as soon as it is lost.
-        on_expiring: called with the lock and the seconds that are left, when a third of the lease or
-            5 s is left and nothing has prolonged it. `extend()` may still help.
-        cancel: of `redmutex.aio`: the loss cancels the `async with` block, which raises `LockLost`.
+        All times are in seconds.
 
-        The end of the with block raises `LockLost` if the lock was lost meanwhile and the block did
-        not raise itself.
+        wait: Raise `AlreadyLocked` after waiting this long. 0 tries once. The default is no limit.
+        ttl: The lease. The lock ends after this time unless it is extended or renewed.
+        renew: Whether the daemon renews the lease while the owner lives. The default is True without `ttl`,
+            and the configured value with it.
+        shared: Hold the lock together with other callers that pass `shared=True`.
+        hold: Keep others out for at least this long after the grant, even if the lock is released earlier.
+        newest: Replace an earlier waiter on this host that passed `newest=True`. That waiter gets `Superseded`.
+        priority: 0 to 100. Among this user's waiters, the highest priority is served first.
+        keep: If the wait ends without the lock, keep the position in the queue for this long.
+        ticket: Identifies a kept position. This user's next request with `keep` and the same ticket gets it back.
+        owner: What the lock ends with: "connection", a process ID, or "none" (only a release or the end of the
+            lease). The default is this client.
+        owner_pidfd: The owner as a pidfd, for a process in any pid namespace.
+        note: A description of the holder, shown by `info()`.
+        on_lost: Called with the lock when it is lost.
+        on_expiring: Called with the lock and the seconds left when the lease is about to expire, which is 5 seconds
+            or a third of the lease before its end, whichever is less. `extend()` may still succeed then.
+        cancel: In `redmutex.aio`, cancel the `async with` block when the lock is lost.
+
+        If the lock is lost, leaving the block raises `LockLost`, unless the block raised an exception of its own.
         """
-        return cast(One, self._kinds.guard(self, [Wish(name, **options)], False))
+        guard: One = self._classes.guard(self, [LockOptions(name, **options)], False)
+        return guard
 
     def lock_all(self, *names: str, **options: Any) -> All:
-        """Several locks, all or none; the arguments are those of `lock()`.
+        """Return a lock object that acquires all of the names or none. It takes the same options as `lock()`.
 
-        They are acquired one after the other in the order of their bytes, so that no two such calls
-        wait for each other. The wait is for all of them together; when it is over, the locks acquired
-        so far are released.
+        The locks are acquired in sorted order, so two such calls cannot deadlock. `wait` limits the total time; when it
+        runs out, the locks acquired so far are released.
         """
-        return cast(All, self._kinds.guard(self, [Wish(name, **options) for name in checked_names(names)], True))
+        guard: All = self._classes.guard(self, [LockOptions(name, **options) for name in checked_names(names)], True)
+        return guard
 
-    async def _acquire(self, wishes: Sequence[Wish], wait: Optional[float], me: Caller, patient: bool) -> Sequence[L]:
-        """patient: wait also for the caller's own locks: another thread may release them."""
+    async def _acquire(
+        self, requests: Sequence[LockOptions], wait: Optional[float], me: Caller, patient: bool
+    ) -> Sequence[L]:
         deadline = None if wait is None else time.monotonic() + wait
-        had: list[L] = []
+        locks: list[L] = []
         try:
-            for wish in wishes:
+            for request in requests:
                 left = None if deadline is None else max(0.0, deadline - time.monotonic())
-                had.append(await self._acquire_one(wish, left, me, patient))
-            for lock in had[:-1]:
+                locks.append(await self._acquire_one(request, left, me, patient))
+            for lock in locks[:-1]:
                 lock._raise_if_gone()
         except BaseException:
-            await _release_each(had, rest=False)
+            await release_each(locks, rest=False)
             raise
-        return had
+        return locks
 
-    async def _acquire_one(self, wish: Wish, wait: Optional[float], me: Caller, patient: bool) -> L:
-        name, wait = wish.name, checked_wait("wait", wait)
-        stuck = None if patient or wait == 0 else await self._own_lock(name, me)
-        options = wish.options()
-        if wish.owner is None and wish.ends_with_client and self.reconnect != 0 and socket_name(self.socket) == "user":
-            # That daemon may end with any login or job. The next one adopts the locks of processes.
-            options["owner"] = f"pid:{os.getpid()}"
-        if wish.newest:
-            options["newest"] = str(now_ns() // 1000)
+    async def _acquire_one(self, request: LockOptions, wait: Optional[float], me: Caller, patient: bool) -> L:
+        own = None if patient or wait == 0 else await self._own_lock(request.name, me)
+        options = {**request.encoded, "newest": str(now_ns() // 1000)} if request.newest else request.encoded
         try:
-            call = await self._call("ACQUIRE", [name], options, wait=0 if stuck else wait, wish=wish, me=me)
-            return cast(L, call.lock)
+            # Try once even with a lock of the caller's own, because both may be shared.
+            call = await self._call("ACQUIRE", [request.name], options, wait=0 if own else wait, request=request, me=me)
         except AlreadyLocked:
-            holders = [stuck] if stuck else self._locks_here(name)
-            if not holders:
-                raise
-            kind = Deadlock if stuck else AlreadyLocked
-            raise kind(f"{name}: this process holds it itself, since {holders[-1]._since.line}") from None
-
-    def _locks_here(self, name: str) -> list[ClientLock]:
-        daemon = socket_name(self.socket)
-        return [lock for lock in [*_by_name.get(name, {}).values()] if socket_name(lock._client.socket) == daemon]
+            if own:
+                raise Deadlock(own._held_here()) from None
+            if here := held_by_process(request.name, self.socket):
+                raise AlreadyLocked(here[-1]._held_here()) from None
+            raise
+        return call.lock  # type: ignore[return-value]
 
     async def _own_lock(self, name: str, me: Caller) -> Optional[ClientLock]:
-        """A lock of the caller's own that can't end while the caller waits for another of that name."""
-        here = [
+        """Return a lock of the caller's that cannot end while the caller waits for the same name."""
+        own = [
             lock
-            for lock in self._locks_here(name)
-            if is_stuck(lock._since, lock._in_block, me, self._blocks_thread) and lock._is_held()
+            for lock in held_by_process(name, self.socket)
+            if is_stuck(lock._caller, lock._in_block, me, self._blocks_thread) and lock.held
         ]
-        if here and here[0].slot is not None:
-            slots = (await info(self, name)).slots
-            if slots is None or len(here) < slots:
-                return None  # one is free, or somebody else may release it
-        return here[-1] if here else None
+        if own and own[0].slot is not None:
+            slots = (await _verbs.info(self, name)).slots
+            if slots is None or len(own) < slots:
+                return None  # a slot is free, or someone else may release one
+        return own[-1] if own else None
 
-    async def _call(self, verb: str, words: Sequence[str] = (), options: Mapping[str, str] = {}, *,
-                    again: bool = True, wait: Optional[float] = 0, wish: Optional[Wish] = None,
-                    me: Optional[Caller] = None, over: Optional[BaseConnection] = None) -> Call:  # fmt: skip
-        """Sends a request, and repeats it over a new connection if the daemon was restarted meanwhile.
+    # ---- requests
 
-        again: False: the request is not repeated.
-        wait: how long ACQUIRE and WAIT may wait.
-        over: use only the present socket of this connection.
+    async def _call(
+        self,
+        verb: str,
+        words: Sequence[str] = (),
+        options: Mapping[str, str] = {},
+        *,
+        repeat: bool = True,
+        over: Optional[BaseConnection] = None,
+        wait: Optional[float] = 0,
+        request: Optional[LockOptions] = None,
+        me: Optional[Caller] = None,
+    ) -> Call:
+        """Send a request and return the answered call, or raise its error.
+
+        repeat: If the daemon restarts before it replies, send the request again.
+        over: Use only the current socket of this connection.
+        wait: How long ACQUIRE or WAIT may wait.
+        request, me: What ACQUIRE asks for, and for whom.
         """
-        give_up = None if wait is None else time.monotonic() + wait
+        deadline = None if wait is None else time.monotonic() + wait
         waits = verb in ("ACQUIRE", "WAIT")
-        longest = wait if waits and wait is not None else RECONNECT
         repeated = False
         while True:
-            connection = over or await self._connected(self._patience(longest))
-            session, n_ended = connection.session, connection.session.n_ended
-            left = None if give_up is None else max(0.0, give_up - time.monotonic())
+            connection = over or self._connection
+            session = connection.session
+            if session.ended is not None and not over:
+                await self._ensure_connected(connection, wait if waits and wait is not None else RECONNECT_MAX)
+            n_ended = session.n_ended
+            left = None if deadline is None else wait and max(0.0, deadline - time.monotonic())
             if repeated and wait and left == 0:
-                raise AlreadyLocked(f"{words[0]}: the connection was lost, and the wait is over")
-            pidfd = owner_descriptor(options, connection.sock)
-            call = Call(verb, words, {**options, **(wait_option(left) if waits else {}),
-                                      **({} if pidfd is None else {"owner": "pidfd"})})  # fmt: skip
-            if wish is not None:
-                call.new_lock = functools.partial(self._kinds.lock, self, connection, me, wish)
+                raise AlreadyLocked(f"timed out waiting for lock {words[0]!r} while the daemon was restarting")
+            call = Call(verb, words, options)
+            if waits:
+                call.options = {**options, "wait": "forever" if left is None else milliseconds("wait", left, 0)}
+            pidfd = None
+            if request is not None:
+                call.new_lock = functools.partial(self._classes.lock, self, connection, me, request)
+                pidfd = self._set_owner(call, request, connection)
             try:
-                await connection.ask(call, None if left is None else left + self.timeout,
-                                     wish.owner_pidfd if wish and pidfd is None else pidfd)  # fmt: skip
+                descriptor = request.owner_pidfd if request and pidfd is None else pidfd
+                await connection.ask(call, None if left is None else left + self.timeout, descriptor)
                 if call.error is not None:
                     raise call.error
                 return call
             except (Closed, ShuttingDown):
-                if not again or over or connection.closed or self.reconnect == 0:
+                if not repeat or over or connection.closed or self.reconnect == 0:
                     raise
-                # A daemon that stops closes the connection before the next one can start.
+                # A stopping daemon closes the connection before the next one can start.
                 if not await connection.wait(lambda: session.n_ended > n_ended or session.ended, self.timeout):
                     raise
             finally:
@@ -217,65 +230,81 @@ class BaseClient(Generic[L, One, All]):
             repeated = True
             await self._pause(RETRY)
 
-    # ---- connections
+    def _set_owner(self, call: Call, request: LockOptions, connection: BaseConnection) -> Optional[int]:
+        """Set the owner= that suits this daemon. Return a new pidfd to send with the request, if it needs one."""
+        pid = request.owner
+        if pid is None and request.ends_with_client and connection.address == "user" and self.reconnect != 0:
+            # The user's daemon may end with any login or job. The next one adopts the locks of processes.
+            pid = connection.pid
+        if not isinstance(pid, int):
+            return None
+        call.options = {**call.options, "owner": "pidfd" if connection.needs_pidfd else f"pid:{pid}"}
+        return open_pidfd(pid) if connection.needs_pidfd else None
 
-    def _place(self) -> object:
-        """Each place has its own connection: a process, or an event loop in it."""
-        raise NotImplementedError
+    # ---- connections
 
     @property
     def _connection(self) -> BaseConnection:
-        place = self._place()
-        return self._connections.get(place) or self._connections.setdefault(place, self._kinds.connection())
+        scope = self._scope()
+        return self._connections.get(scope) or self._connections.setdefault(scope, self._classes.connection())
 
-    async def _connected(self, patience: float) -> BaseConnection:
-        """The connection, with a socket. Tries to connect for `patience` seconds."""
-        connection, deadline, pause = self._connection, time.monotonic() + patience, RETRY
+    async def _ensure_connected(self, connection: BaseConnection, wait: float) -> None:
+        """Connect, with retries, for a call that would wait `wait` seconds for a lock."""
+        if self.reconnect is not None:
+            patience = self.reconnect
+        else:
+            patience = min(max(wait, RECONNECT_MIN), RECONNECT_MAX) if self._was_connected else 0
+        deadline, pause = time.monotonic() + patience, RETRY
         while connection.session.ended is not None:
             if connection.closed or (self.reconnect == 0 and connection.session.n_ended > 0):
                 raise Closed("the client was closed" if connection.closed else "")
             try:
                 await self._connect(connection)
-                break
+                return
             except (ConnectFailed, TimedOut):
                 left = deadline - time.monotonic()
                 if left <= 0:
                     raise
             await self._pause(min(pause, left))
             pause = min(2 * pause, RETRY_MAX)
-        self._has_met_daemon = True
-        return connection
 
-    def _patience(self, wait: float) -> float:
-        """How long a call tries to connect, if it would wait for a lock for `wait` seconds."""
-        if self.reconnect is not None:
-            return self.reconnect
-        return min(max(wait, RECONNECT_LEAST), RECONNECT) if self._has_met_daemon else 0
-
-    async def _rejoin(self, connection: BaseConnection) -> None:
-        """Connects again for the locks that have outlived a socket, even if the program makes no call."""
+    async def _reconnect(self, connection: BaseConnection) -> None:
+        """Reconnect for the locks that have outlived a socket, even if the program makes no calls."""
         session = connection.session
         while True:
             await self._pause(RETRY)
             with connection.mutex:
                 needed = session.ended is not None and (session.locks or session.unreleased)
-                connection.rejoining = bool(needed) and not connection.closed and self.reconnect != 0
-                if not connection.rejoining:
+                connection.reconnecting = bool(needed) and not connection.closed and self.reconnect != 0
+                if not connection.reconnecting:
                     return
             try:
                 await self._connect(connection)
             except Error:
                 await self._pause(RETRY_MAX)
 
+    async def _open(self, connection: BaseConnection) -> None:
+        """Try once to connect, unless another thread or task already has. Called with `connection.connecting`."""
+        if connection.session.ended is not None:
+            address = daemon_address(self.socket)
+            connection.open(await connected_socket(self, address), address)
+            self._was_connected = True
+
+    # ---- implemented by each client
+
+    def _scope(self) -> object:
+        """Identifies what needs a connection of its own: a process, or an event loop in a process."""
+        raise NotImplementedError
+
     async def _connect(self, connection: BaseConnection) -> None:
-        """Tries once to connect, unless another thread or task has done it meanwhile."""
+        """Call _open() with `connection.connecting` held."""
         raise NotImplementedError
 
     async def _pause(self, seconds: float) -> None:
         raise NotImplementedError
 
-    async def _apart(self, function: Callable[[], R]) -> R:
-        """Calls a function that may block, without stopping an event loop."""
+    async def _in_thread(self, function: Callable[[], R]) -> R:
+        """Call a blocking function without stopping an event loop."""
         return function()
 
 
@@ -283,13 +312,12 @@ AnyClient = BaseClient[Any, Any, Any]
 
 
 async def connect(client: AnyClient) -> None:
-    """Tries once to connect, if there is no connection. Otherwise the first call connects."""
+    """Connect now, with a single attempt. Without this, the first call connects."""
     client._connection.closed = False
     await client._connect(client._connection)
-    client._has_met_daemon = True
 
 
 async def close(client: AnyClient) -> None:
-    """Ends the connection of this process or event loop, and the locks that end with it."""
+    """Close the connection of this process or event loop, and release its locks, except those with another `owner`."""
     client._connection.closed = True
     await client._connection.close("the client was closed")

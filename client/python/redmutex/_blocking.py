@@ -8,7 +8,7 @@ thread instead of suspending the coroutine, so the coroutine runs to its end in 
 from __future__ import annotations
 
 import functools
-from typing import TYPE_CHECKING, Any, Callable, Coroutine, TypeVar, cast
+from typing import TYPE_CHECKING, Any, Callable, Coroutine, TypeVar
 
 if TYPE_CHECKING:
     from typing_extensions import Concatenate, ParamSpec
@@ -20,18 +20,17 @@ S = TypeVar("S")
 
 
 def run_blocking(coroutine: Coroutine[Any, Any, R]) -> R:
-    """Runs a coroutine of a blocking client, which never pauses."""
+    """Run a coroutine that never suspends."""
     try:
         coroutine.send(None)
     except StopIteration as end:
-        return cast(R, end.value)
-    raise RuntimeError("a blocking client does not pause")
+        result: R = end.value
+        return result
+    raise RuntimeError("a coroutine of the blocking client was suspended")
 
 
-def blocking(
-    function: Callable[Concatenate[S, P], Coroutine[Any, Any, R]],
-) -> Callable[Concatenate[S, P], R]:
-    """Makes a blocking method of a coroutine of this module, with the same docstring."""
+def blocking(function: Callable[Concatenate[S, P], Coroutine[Any, Any, R]]) -> Callable[Concatenate[S, P], R]:
+    """Wrap a coroutine function as a blocking method with the same docstring."""
 
     @functools.wraps(function)
     def method(self: S, /, *args: Any, **options: Any) -> R:

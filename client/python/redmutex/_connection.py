@@ -1,9 +1,8 @@
 # SPDX-License-Identifier: MIT
-"""A session and its socket: the input and output that the two kinds of clients share."""
+"""A session and its socket: the I/O that the blocking client and the asyncio client share."""
 
 from __future__ import annotations
 
-import contextlib
 import itertools
 import os
 import select
@@ -16,16 +15,16 @@ from typing import Any, Callable, Coroutine, Optional
 
 from ._errors import Closed, Error, TimedOut
 from ._session import BaseLock, Call, Output, Session, now_ns
-from ._sockets import RETRY
+from ._sockets import RETRY, is_in_other_namespace
 
 READ_SIZE = 65536
-LONGEST_PAUSE = 86400.0
-LEASE_PAUSE = 1.0  # the longest pause while a lock is held: timeouts stand still while the machine sleeps
-CLOSE_TIMEOUT = 1.0  # for the answers to cancelled requests
+IDLE_PAUSE = 86400.0  # the longest sleep without locks
+LEASE_PAUSE = 1.0  # the longest sleep while a lock is held, because timeouts stop while the machine is suspended
+CLOSE_TIMEOUT = 1.0  # how long close() waits for the replies to cancelled requests
 
 
 def append_result(results: list[Any], function: Callable[..., object], *args: object) -> None:
-    """results.append(function(*args)), but no signal handler can run between the call and the append."""
+    """Like results.append(function(*args)), but no signal handler can run between the call and the append."""
     results.extend(itertools.starmap(function, [args]))
 
 
@@ -36,89 +35,95 @@ def is_ready(sock: socket.socket, event: int, timeout: float = 0) -> bool:
 
 
 class BaseConnection:
-    """A client's connection in one process and event loop. After a restart of the daemon it gets a new socket."""
+    """A client's connection in one process or event loop. It gets a new socket after the daemon restarts."""
 
-    sock: socket.socket  #: the present one, or the last; it never blocks
+    sock: socket.socket  #: the current socket, or the last one; non-blocking
 
     def __init__(self) -> None:
         self.pid = os.getpid()
-        self.mutex = threading.RLock()  # for the session; never held during a wait
+        self.mutex = threading.RLock()  # protects the session; never held while waiting
         self.session = Session()
-        self.closed = False  # by the user
-        self.rejoining = False  # the connection is being made again in the background
+        self.address = ""  # a socket path, or "user"
+        self.needs_pidfd = False  # our pids mean nothing to the daemon
+        self.closed = False  # the program has called close()
+        self.reconnecting = False  # a background thread or task is reconnecting
         connections.add(self)
 
     def __del__(self) -> None:
         if hasattr(self, "sock"):
             self.sock.close()
 
-    # ---- implemented by _client.py and aio.py
+    # ---- implemented by each client
 
-    connecting: Any  #: a lock, held during a try to connect
+    connecting: Any  #: a lock, held during an attempt to connect
 
-    async def wait(self, done: Callable[[], object], timeout: Optional[float],
-                   call: Optional[Call] = None) -> bool:  # fmt: skip
-        """Waits until done() is true. It is checked when the call is answered, and when a lock changes."""
+    async def wait(self, done: Callable[[], object], timeout: Optional[float], call: Optional[Call] = None) -> bool:
+        """Wait until done() is true; return False on timeout. It is checked when `call` ends or a lock changes."""
         raise NotImplementedError
 
-    def look(self, lock: BaseLock) -> None:
-        """Brings a lock up to date with the daemon's messages and with the clock."""
+    def update(self, lock: BaseLock) -> None:
+        """Bring a lock up to date with the daemon's messages and the clock."""
         raise NotImplementedError
 
     def call_back(self, function: Callable[..., Any], *args: object) -> None:
-        """Calls a function of the user's soon, in a place where it may call the client."""
+        """Schedule one of the program's callbacks, in a context where it may use the client."""
         raise NotImplementedError
 
     def in_background(self, function: Callable[[], Coroutine[Any, Any, None]]) -> None:
-        """Runs the function in a thread or task of its own."""
+        """Run the function in a new thread or task."""
         raise NotImplementedError
 
     def keep_reading(self) -> None:
-        """Keeps reading the socket while `session.abandoned` is not empty, even if the program makes no call."""
+        """Read the socket while `session.abandoned` is not empty, even if the program makes no more calls."""
 
     def close_socket(self) -> None:
-        """Called with the mutex, when the session has ended."""
+        """Called with the mutex held, after the session has ended."""
         raise NotImplementedError
 
     # ---- reading and writing
 
-    def open(self, sock: socket.socket) -> None:
+    def open(self, sock: socket.socket, address: str) -> None:
         with self.mutex:
-            self.sock = sock
+            self.sock, self.address = sock, address
+            self.needs_pidfd = hasattr(os, "pidfd_open") and is_in_other_namespace(sock)
             self.session.open()
-            if self.session.n_ended > 0:  # the first HELLO is sent with the first request
+            if self.session.n_ended > 0:  # the first HELLO goes out with the first request
                 self.flush()
 
-    def turn(self) -> bool:
-        """Reads once, checks the leases, and sends. Return: whether there was something to read."""
+    def tick(self) -> bool:
+        """Read once, check the leases, and send. Return whether anything was read."""
         with self.mutex:
             try:
-                return self._turn()
-            except BaseException:  # from a signal handler: finish the turn, other threads may wait for it
-                self._turn()
+                return self._tick()
+            except BaseException:  # raised by a signal handler; other threads may depend on this tick
+                self._tick()
                 raise
 
-    def _turn(self) -> bool:
+    def _tick(self) -> bool:
         session, size = self.session, -1
         try:
             if session.ended is None:
-                with contextlib.suppress(BlockingIOError):
+                try:
                     append_result(session.received, self.sock.recv, READ_SIZE)
                     size = len(session.received[-1])
-                session.feed()
+                except BlockingIOError:
+                    pass
+                if any(session.received):
+                    session.feed()
                 if size == 0:
                     self.end(Closed())
         except ConnectionError:
             self.end(Closed())
         except Error as error:
             self.end(error)
-        if size < READ_SIZE:  # otherwise the answer to a query may be among the rest
-            session.tend()
-        self.flush()
+        if size < READ_SIZE:  # otherwise the reply to a lease query may still be unread
+            session.check_leases()
+        if session.out:
+            self.flush()
         return size > 0
 
     def flush(self, descriptor: Optional[int] = None) -> bool:
-        """Sends as much as the socket takes; called with the mutex. Return: whether nothing is left."""
+        """Send as much as the socket accepts, with the mutex held. Return whether everything was sent."""
         out = self.session.out
         rights = [] if descriptor is None else [(SOL_SOCKET, SCM_RIGHTS, struct.pack("i", descriptor))]
         try:
@@ -128,22 +133,22 @@ class BaseConnection:
         except BlockingIOError:
             return False
         except ConnectionError:
-            pass  # the next read finds the end of the connection, and perhaps the reason
+            pass  # the next read finds the end of the connection, and possibly the reason
         if out:
             self.session.out = Output()
         return True
 
-    def due(self) -> float:
-        """In how many seconds it is time for another turn, even if nothing arrives."""
+    def next_tick(self) -> float:
+        """Seconds until the next tick is due, even if nothing arrives."""
         if self.session.out and self.session.ended is None:
             return RETRY
-        return min(max(0, self.session.due_ns - now_ns()) / 1e9, LEASE_PAUSE if self.session.locks else LONGEST_PAUSE)
+        return min(max(0, self.session.due_ns - now_ns()) / 1e9, LEASE_PAUSE if self.session.locks else IDLE_PAUSE)
 
     def _send(self, call: Call, descriptor: Optional[int]) -> bool:
-        """Return: False: not yet. A descriptor has to go with the first byte of its line."""
+        """Return False if the call has to wait: a descriptor must be sent with the first byte of its line."""
         with self.mutex:
             if descriptor is not None and self.session.ended is None:
-                os.fstat(descriptor)  # sendmsg() would fail for all requests
+                os.fstat(descriptor)  # a bad descriptor would make sendmsg() fail for all requests
                 if not (self.flush() and is_ready(self.sock, select.POLLOUT)):
                     return False
             self.session.send(call)
@@ -151,12 +156,12 @@ class BaseConnection:
             return True
 
     async def ask(self, call: Call, timeout: Optional[float], descriptor: Optional[int] = None) -> None:
-        """Sends a request and waits for its outcome, which may be an error."""
+        """Send a request and wait for its outcome, which may be `call.error`."""
         try:
             while not self._send(call, descriptor):
                 await self.wait(lambda: False, RETRY)
             if not await self.wait(lambda: call.done, timeout, call):
-                raise TimedOut(f"the daemon did not answer {call.verb} within {timeout:g} s")
+                raise TimedOut(f"redmutexd did not reply to {call.verb} within {timeout:.3g}s")
         except BaseException:
             with self.mutex:
                 self.session.abandon(call)
@@ -165,38 +170,39 @@ class BaseConnection:
             raise
 
     async def refresh(self, lock: BaseLock) -> None:
-        """If the known lease is over, waits until the lock is renewed or lost."""
+        """If the known lease has ended, wait until the lock is renewed or lost."""
         await self.wait(lambda: now_ns() < lock._until_ns or lock._gone or lock._releasing, None)
 
-    # ---- the end
+    # ---- closing
 
     def end(self, error: Error) -> None:
-        """Ends the present socket."""
+        """End the current socket."""
         with self.mutex:
             if self.session.ended is None:
                 self.session.end(error)
                 self.close_socket()
 
-    def close_now(self, why: str) -> None:
-        """Ends the socket and the locks. This is no loss: the user wants it."""
+    def close_now(self, reason: str) -> None:
+        """End the socket and its locks at the program's request, which does not count as a loss."""
         with self.mutex:
             for lock in [*self.session.locks.values()]:
-                if lock._wish.ends_with_client and not lock._bound:
+                if lock._options.ends_with_client and not lock._bound:
                     self.session.release(lock)
-                self.session.forget(lock, Closed(f"{lock.name}: its connection was closed, and the lock with it"))
+                self.session.forget(lock, Closed(f"lock {lock.name!r} is no longer usable: {reason}"))
             self.flush()
-            self.end(Closed(why))
+            self.end(Closed(reason))
 
-    async def close(self, why: str) -> None:
-        """First releases the locks that were granted to cancelled requests, if they would outlive the socket."""
+    async def close(self, reason: str) -> None:
+        """Like close_now(), but first release locks granted to cancelled requests, if they would outlive the socket."""
         try:
-            await self.wait(lambda: all("owner" not in call.options for call in [*self.session.abandoned]),
-                            CLOSE_TIMEOUT)  # fmt: skip
+            await self.wait(
+                lambda: all("owner" not in call.options for call in [*self.session.abandoned]), CLOSE_TIMEOUT
+            )
         finally:
-            self.close_now(why)
+            self.close_now(reason)
 
     def leave_to_parent(self) -> None:
-        """In a child: closes its copy of the socket, which the daemon does not notice."""
+        """In a forked child: close the inherited socket. The daemon does not notice."""
         self.__del__()
         self.session.fork()
 

@@ -1,8 +1,7 @@
 # SPDX-License-Identifier: MIT
-"""The errors: a class for each code of the protocol, and a few that no daemon sends.
+"""The exceptions: one for each error code of the protocol, and a few that the client raises itself.
 
-The classes are the table: `code` is the protocol's word, `exit_status` the status with which
-redmutex(1) exits for it, and the first line of the docstring the sentence for people.
+The first line of each docstring is the exception's default message.
 """
 
 from __future__ import annotations
@@ -11,9 +10,9 @@ from typing import ClassVar
 
 
 class Error(Exception):
-    """Something went wrong; the base of all errors of this package.
+    """Base class of all exceptions in this package.
 
-    `str(error)` says what happened, in the daemon's own words where it sent any.
+    `code` is the protocol's error code, and `exit_status` is the status that redmutex(1) exits with for the same error.
     """
 
     code: ClassVar[str] = "error"
@@ -24,72 +23,74 @@ class Error(Exception):
         cls.exit_status = exit_status or cls.exit_status
 
     def __init__(self, text: str = "") -> None:
-        sentence = (type(self).__doc__ or "").split("\n", 1)[0].rstrip(".")
-        super().__init__(text or sentence)
+        super().__init__(text or (type(self).__doc__ or "").split("\n", 1)[0].rstrip("."))
 
 
 class ProtocolError(Error):
-    """The daemon refused a request; the base of the classes that stand for its codes."""
+    """The daemon refused the request.
+
+    Each error code of the protocol has a subclass.
+    """
 
 
 class AlreadyLocked(ProtocolError, code="already_locked", exit_status=1):
-    """Somebody else holds the lock, and the wait is over."""
+    """The lock is held, and did not become free in time."""
 
 
 class Deadlock(AlreadyLocked, exit_status=64):
-    """This thread or task holds the lock itself, and would wait for ever."""
+    """The caller already holds the lock, and would wait forever."""
 
 
 class UnlockFail(ProtocolError, RuntimeError, code="unlock_fail", exit_status=1):
-    """That lock is not held (any more)."""
+    """The lock is not held."""
 
 
 class UnknownMutex(ProtocolError, code="unknown_mutex", exit_status=64):
-    """No section of the daemon's configuration covers the name."""
+    """The name matches no section of the daemon's configuration."""
 
 
 class Denied(ProtocolError, code="denied", exit_status=77):
-    """This user may not do that, or not use the daemon's socket."""
+    """Permission denied."""
 
 
 class Unavailable(ProtocolError, code="unavailable", exit_status=69):
-    """The store did not answer in time, or said that it can't serve."""
+    """The store is unreachable, or refused the command."""
 
 
 class Limit(ProtocolError, code="limit", exit_status=75):
-    """A limit of the daemon's configuration is reached."""
+    """A limit in the daemon's configuration was reached."""
 
 
 class Cancelled(ProtocolError, code="cancelled", exit_status=75):
-    """The request was given up, or the process that was to own the lock has ended."""
+    """The request was cancelled, or the lock's intended owner exited."""
 
 
 class ShuttingDown(ProtocolError, code="shutting_down", exit_status=75):
-    """The daemon is stopping."""
+    """The daemon is shutting down."""
 
 
 class Syntax(ProtocolError, code="syntax", exit_status=64):
-    """The daemon did not understand the request."""
+    """The daemon rejected the request as malformed."""
 
 
 class UnknownCommand(ProtocolError, code="unknown_command", exit_status=70):
-    """The daemon is older than this package."""
+    """The daemon is too old for this request."""
 
 
 class LineTooLong(ProtocolError, code="line_too_long", exit_status=70):
-    """The request does not fit into a line."""
+    """The request is too long."""
 
 
 class Unsupported(ProtocolError, code="unsupported", exit_status=70):
-    """The daemon speaks another version of the protocol, or that mutex does not support the request."""
+    """The daemon or this lock's configuration does not support the request."""
 
 
 class Internal(ProtocolError, code="internal", exit_status=70):
-    """The daemon failed, or what it sent makes no sense."""
+    """The daemon reported an internal error, or sent an invalid reply."""
 
 
 class Superseded(ProtocolError, code="superseded", exit_status=1):
-    """A newer request has taken the place of this one in the queue."""
+    """A newer request replaced this one in the queue."""
 
 
 class Forked(Error, code="forked", exit_status=70):
@@ -97,30 +98,31 @@ class Forked(Error, code="forked", exit_status=70):
 
 
 class ConnectFailed(Error, code="connect", exit_status=69):
-    """No connection to the daemon could be made."""
+    """Cannot connect to the daemon."""
 
 
 class Closed(Error, code="closed", exit_status=69):
-    """The connection to the daemon was lost, or is closed."""
+    """The connection to the daemon is closed."""
 
 
 class TimedOut(Error, TimeoutError, code="timed_out", exit_status=69):
-    """The daemon did not answer in time."""
+    """The daemon did not reply in time."""
 
 
 class Invalid(Error, ValueError, code="invalid", exit_status=64):
-    """An argument is malformed."""
+    """Invalid argument."""
 
 
 class LockLost(UnlockFail, exit_status=76):
     """A lock was lost while it was held.
 
-    `reason` is the protocol's word for the cause (`expired`, `replaced`, `released`, `unavailable`,
-    `broken`, `shutdown`), or `disconnected` if it ended with the connection.
+    `name` is the lock's name. `reason` is "expired", "replaced", "released", "unavailable", "broken", "shutdown" or
+    "disconnected".
     """
 
     def __init__(self, name: str, reason: str) -> None:
-        super().__init__(f"{name}: the lock was lost: {reason}")
+        cause = f" ({LOSS_CAUSES[reason]})" if reason in LOSS_CAUSES else ""
+        super().__init__(f"lock {name!r} was lost: {reason}{cause}")
         self.name = name
         self.reason = reason
 
@@ -128,9 +130,19 @@ class LockLost(UnlockFail, exit_status=76):
         return (LockLost, (self.name, self.reason))
 
 
+LOSS_CAUSES = {
+    "expired": "its lease ran out",
+    "replaced": "its key in the store was deleted or overwritten",
+    "released": "another client released it",
+    "unavailable": "the store was unreachable until the lease ran out",
+    "broken": "an administrator removed it",
+    "shutdown": "the daemon was stopped",
+    "disconnected": "the connection to the daemon closed",
+}
+
 BY_CODE: dict[str, type[ProtocolError]] = {cls.code: cls for cls in ProtocolError.__subclasses__()}
 
 
 def from_code(code: str, text: str) -> ProtocolError:
-    """The error for an `ERR` line; a code that is not known is treated as `internal`."""
+    """Return the exception for an ERR reply. An unknown code counts as `internal`."""
     return BY_CODE.get(code, Internal)(text)

@@ -3,15 +3,14 @@
 
 from __future__ import annotations
 
-import contextlib
 import threading
-from typing import TYPE_CHECKING, Any, Generic, NamedTuple, Optional, Sequence, TypeVar, cast
+from typing import TYPE_CHECKING, Any, Generic, Optional, Sequence, TypeVar
 
-from ._callers import Caller, caller
+from . import _locks, _verbs
+from ._callers import Caller
 from ._errors import AlreadyLocked, Deadlock, Invalid, UnlockFail
-from ._locks import Held, class_name, release
-from ._verbs import exists
-from ._wire import Wish, checked_wait
+from ._locks import Held, class_name
+from ._options import LockOptions, checked_wait
 
 if TYPE_CHECKING:
     from ._base_client import AnyClient
@@ -19,104 +18,113 @@ if TYPE_CHECKING:
 T = TypeVar("T", bound=Held)
 
 
-class Grant(NamedTuple):
-    """The locks that a guard has acquired, for a block or by acquire()."""
+class Grant(Generic[T]):
+    """The locks that one caller acquired, for a `with` block or with acquire()."""
 
-    caller: Caller
-    in_block: bool
-    locks: Any
+    def __init__(self, caller: Caller, in_block: bool, locks: T) -> None:
+        self.caller, self.in_block, self.locks = caller, in_block, locks
 
 
 class BaseGuard(Generic[T]):
-    def __init__(self, client: AnyClient, wishes: Sequence[Wish], several: bool) -> None:
-        self._client, self._wishes, self._several = client, wishes, several
-        self._names = [wish.name for wish in wishes]
-        self._wish = wishes[0]  # the others differ only in their names
-        self._grants: list[Grant] = []
+    def __init__(self, client: AnyClient, requests: Sequence[LockOptions], several: bool) -> None:
+        self._client, self._requests, self._several = client, requests, several
+        self._options = requests[0]  # the others differ only in their names
+        self._grants: list[Grant[T]] = []
 
     def __reduce__(self) -> tuple[Any, ...]:
-        """Another process gets the guard, and none of the locks."""
-        return type(self), (self._client, self._wishes, self._several)
+        """Pickle the guard without its locks."""
+        return type(self), (self._client, self._requests, self._several)
 
     def __repr__(self) -> str:
-        held = [grant.caller.line for grant in self._grants if grant.locks.held]
-        state = f"held since {', '.join(held)}" if held else "not held"
-        return f"<{class_name(self)} {', '.join(self._names)}: {state}>"
+        lines = [grant.caller.line for grant in self._grants if grant.locks.held]
+        state = f"acquired at {', '.join(lines)}" if lines else "not held"
+        return f"<{class_name(self)} {self._names()}: {state}>"
+
+    def _names(self) -> str:
+        return ", ".join(request.name for request in self._requests)
 
     def _is_owned(self) -> bool:
-        """For threading.Condition."""
-        me = caller()
+        """Called by threading.Condition."""
+        me = Caller()
         return any(grant.caller.is_same(me) for grant in self._grants)
 
-    async def _enter(self, wait: Optional[float], in_block: bool, patient: bool = False) -> T:
-        me = caller()
+    async def _acquire(self, me: Caller, wait: Optional[float], in_block: bool, patient: bool = False) -> T:
+        """patient: wait for the caller's own locks too, since another thread may release them."""
         locks: Sequence[Any] = []
         if me.at_prompt and not in_block and not patient and wait != 0:
-            # A notebook cell that runs again reuses the locks of its last run.
-            own = [await self._client._own_lock(name, me) for name in self._names]
+            # A notebook cell that runs again reuses the locks of its previous run.
+            own = [await self._client._own_lock(request.name, me) for request in self._requests]
             locks = own if all(lock and not lock._in_block for lock in own) else []
-        locks = locks or await self._client._acquire(self._wishes, wait, me, patient)
-        # Drop grants that were released without this guard, and the caller's own lost ones.
+        locks = locks or await self._client._acquire(self._requests, wait, me, patient)
+        # Drop the grants that were released directly, and the caller's own lost ones.
         for grant in [*self._grants]:
             ended = all(lock._gone for lock in grant.locks._all())
             if ended and not grant.in_block and (grant.caller.is_same(me) or not grant.locks._reason()):
-                self._take(grant)
-        acquired = self._client._kinds.locks(locks) if self._several else locks[0]
+                self._remove(grant)
+        acquired: T = self._client._classes.locks(locks) if self._several else locks[0]
         self._grants.append(Grant(me, in_block, acquired))
-        return cast(T, acquired)
+        return acquired
 
-    def _take(self, grant: Grant) -> bool:
-        """Return: False: another thread has taken the grant out of the list."""
-        with contextlib.suppress(ValueError):
+    def _remove(self, grant: Grant[T]) -> bool:
+        """Return False if another thread removed the grant first."""
+        try:
             self._grants.remove(grant)
-            return True
-        return False
+        except ValueError:
+            return False
+        return True
 
-    def _leave(self, in_block: bool) -> Optional[T]:
-        """Removes and returns the caller's grant: that of the same call, task or thread, else the newest."""
-        me = caller()
-
-        def likeness(grant: Grant) -> tuple[bool, ...]:
-            theirs = grant.caller
-            return in_block and theirs.frame == me.frame, theirs.is_same(me), grant.in_block == in_block
-
+    def _pop(self, in_block: bool) -> Optional[T]:
+        """Remove and return the locks to release: those of the same call, task or thread, or else the newest."""
         while grants := self._grants[::-1]:
-            grant = max(grants, key=likeness)
-            if self._take(grant):
-                return cast(T, grant.locks)
+            grant = grants[0] if len(grants) == 1 else closest(grants, Caller(), in_block)
+            if self._remove(grant):
+                return grant.locks
         return None
 
 
+def closest(grants: Sequence[Grant[T]], me: Caller, in_block: bool) -> Grant[T]:
+    def likeness(grant: Grant[T]) -> tuple[bool, ...]:
+        return in_block and grant.caller.frame == me.frame, grant.caller.is_same(me), grant.in_block == in_block
+
+    return max(grants, key=likeness)
+
+
+# ---- the methods of Guard
+
+
 async def acquire(guard: BaseGuard[T], blocking: Optional[bool], timeout: Optional[float]) -> Optional[T]:
-    """Return: None when somebody else holds the lock and the caller said how long to wait."""
-    wait = guard._wish.wait
+    """Return None if the lock is busy and the caller passed `blocking` or `timeout`."""
+    wait = guard._options.wait
     if blocking is not None and not blocking:
         if timeout not in (None, -1):
-            raise Invalid("blocking=False does not wait: it goes without timeout=")
+            raise Invalid("timeout cannot be used with blocking=False")
         wait = 0
     elif timeout is not None:
         if timeout > threading.TIMEOUT_MAX:
-            raise OverflowError("the timeout is too large")
+            raise OverflowError("timeout is too large")
         wait = None if timeout == -1 else checked_wait("timeout", timeout)
     try:
-        return await guard._enter(wait, in_block=False, patient=timeout is not None)
+        return await guard._acquire(Caller(), wait, in_block=False, patient=timeout is not None)
     except AlreadyLocked as error:
         if isinstance(error, Deadlock) or (blocking is None and timeout is None):
             raise
         return None
 
 
-async def release_last(guard: BaseGuard[T], rest: bool = True) -> None:
-    """Releases the last lock of this thread or task, else the last lock of any other one."""
-    locks = guard._leave(in_block=False)
+async def release(guard: BaseGuard[T], rest: bool = True) -> None:
+    """Release the lock that this thread or task acquired last, or else one that another acquired.
+
+    With `rest=False`, a lock with `hold=` skips its cooldown.
+    """
+    locks = guard._pop(in_block=False)
     if locks is None:
-        raise UnlockFail(f"{', '.join(guard._names)}: not acquired through this object, or released already")
-    await release(locks, rest)
+        raise UnlockFail(f"cannot release {guard._names()!r}: not acquired through this object, or already released")
+    await _locks.release(locks, rest)
 
 
 async def locked(guard: BaseGuard[T]) -> bool:
-    """Does anybody on any host hold the mutex, or one of several?"""
-    for name in guard._names:
-        if await exists(guard._client, name):
+    """Return whether anyone, on any host, holds the lock (or any of the locks)."""
+    for request in guard._requests:
+        if await _verbs.exists(guard._client, request.name):
             return True
     return False

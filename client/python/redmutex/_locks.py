@@ -9,20 +9,21 @@ import os
 import threading
 from typing import TYPE_CHECKING, Any, Callable, Optional, Sequence, TypeVar
 
-from ._callers import Caller, caller
+from . import _verbs
+from ._callers import Caller
 from ._connection import BaseConnection
 from ._errors import Closed, ConnectFailed, Error, LockLost, TimedOut, Unavailable, UnlockFail
+from ._options import LockOptions
 from ._session import BaseLock, Call, now_ns, released
-from ._verbs import extend_string, release_string
-from ._wire import Wish
+from ._sockets import daemon_address
 
 if TYPE_CHECKING:
     from ._base_client import AnyClient
 
 
-def class_name(thing: object) -> str:
-    """The name of the class as users write it."""
-    return f"{type(thing).__module__}.{type(thing).__name__}".replace("._client", "")
+def class_name(instance: object) -> str:
+    """The public name of the object's class."""
+    return f"{type(instance).__module__}.{type(instance).__name__}".replace("._client", "")
 
 
 class Held:
@@ -33,19 +34,19 @@ class Held:
 
     @property
     def held(self) -> bool:
-        """The lock was neither released nor lost, and its lease is not over."""
-        return all(lock._is_held() for lock in self._all())
+        """True until the lock is released or lost, or its lease expires."""
+        return all(lock._left() > 0 for lock in self._all())
 
     @property
     def left(self) -> float:
-        """Seconds that are left of the lease as far as it is known; 0 for a lock that is not held.
+        """Seconds for which the lease is known to last, or 0 if the lock is not held.
 
-        Counted from before the request was sent, on a clock that goes on while the machine sleeps.
+        The time is counted from before the request was sent, and includes any time that the machine was suspended.
         """
         return min(lock._left() for lock in self._all())
 
     def _loss(self) -> Optional[LockLost]:
-        """The loss of the first lock that was lost."""
+        """The exception for the first lost lock, if there is one."""
         losses = (lock._gone for lock in self._all() if isinstance(lock._gone, LockLost))
         return copy.copy(next(losses, None))
 
@@ -55,19 +56,20 @@ class Held:
 
 
 class BaseLost:
-    """Whether a lock was lost: an event that only the lock itself sets."""
+    """An event that is set when a lock is lost."""
 
     def __init__(self, locks: Held) -> None:
         self._locks = locks
 
     @property
     def reason(self) -> str:
-        """Why, in the protocol's word; empty while it was not lost."""
+        """Why the lock was lost, as in `LockLost.reason`; empty if it was not."""
         for lock in self._locks._all():
-            lock._is_held()
+            lock._left()
         return self._locks._reason()
 
     def is_set(self) -> bool:
+        """Return whether the lock was lost."""
         return self.reason != ""
 
     __bool__ = is_set
@@ -76,7 +78,7 @@ class BaseLost:
         return f"<lost: {self.reason}>" if self else "<not lost>"
 
 
-_by_name: dict[str, dict[str, ClientLock]] = {}  # all locks that this process holds, by name and string
+_by_name: dict[str, dict[str, ClientLock]] = {}  # the locks that this process holds, by name and token
 _by_name_mutex = threading.Lock()
 
 
@@ -89,75 +91,110 @@ def _after_fork_in_child() -> None:
 os.register_at_fork(after_in_child=_after_fork_in_child)
 
 
-class ClientLock(BaseLock, Held):
-    """A lock that a client acquired. It lives in `_by_name` until it is released or lost."""
+def held_by_process(name: str, socket: Optional[str]) -> list[ClientLock]:
+    """The locks of this name that any client in this process holds at one daemon, oldest first."""
+    if name not in _by_name:
+        return []
+    address = daemon_address(socket)
+    return [lock for lock in [*_by_name.get(name, {}).values()] if lock._connection.address == address]
 
-    def __init__(self, client: AnyClient, connection: BaseConnection, since: Caller, wish: Wish, call: Call) -> None:
-        super().__init__(wish, call)
+
+class ClientLock(BaseLock, Held):
+    """A lock that a client acquired. `_by_name` keeps it alive until it is released or lost."""
+
+    _in_block = False
+    _interrupt: Optional[Callable[[], object]] = None  # cancels the block when the lock is lost
+
+    def __init__(
+        self, client: AnyClient, connection: BaseConnection, caller: Caller, options: LockOptions, call: Call
+    ) -> None:
+        super().__init__(options, call)
         self._client = client
         self._connection = connection
         self._n_ended = connection.session.n_ended  # differs once the socket of the grant has ended
-        self._since = since
-        self._in_block = False
-        self._interrupt: Optional[Callable[[], object]] = None  # cancels the block, at a loss
+        self._caller = caller
         with _by_name_mutex:
-            _by_name.setdefault(self.name, {})[self.string] = self
+            _by_name.setdefault(self.name, {})[self.token] = self
 
     def __repr__(self) -> str:
         self._left()
-        state = str(self._gone).partition(": ")[2] if self._gone else f"held since {self._since.line}"
-        more = [f" {key}={value}" for key in ("fence", "slot") if (value := getattr(self, key)) is not None]
-        return f"<{class_name(self)} {self.name}{''.join(more)}: {state}>"
+        if isinstance(self._gone, LockLost):
+            state = f"lost ({self._gone.reason})"
+        else:
+            state = "not held" if self._gone else f"acquired at {self._caller.line}"
+        details = [f" {key}={value}" for key in ("fence", "slot") if (value := getattr(self, key)) is not None]
+        return f"<{class_name(self)} {self.name}{''.join(details)}: {state}>"
 
     def _all(self) -> Sequence[ClientLock]:
         return (self,)
 
+    def _held_here(self) -> str:
+        """The message for a caller that cannot get the lock because its own process holds it."""
+        return f"lock {self.name!r} is already held by this process (acquired at {self._caller.line})"
+
     def _end(self, error: Error) -> None:
-        super()._end(error)
+        self._gone = error
         with _by_name_mutex:
-            if _by_name.get(self.name, {}).pop(self.string, None) and not _by_name[self.name]:
+            if _by_name.get(self.name, {}).pop(self.token, None) and not _by_name[self.name]:
                 del _by_name[self.name]
         if isinstance(error, LockLost):
             if self._interrupt is not None:
                 self._connection.call_back(self._interrupt)
-            if self._wish.on_lost is not None:
-                self._connection.call_back(self._wish.on_lost, self)
+            if self._options.on_lost is not None:
+                self._connection.call_back(self._options.on_lost, self)
 
     def _expiring(self, left: float) -> None:
-        if self._wish.on_expiring is not None:
-            self._connection.call_back(self._wish.on_expiring, self, left)
+        if self._options.on_expiring is not None:
+            self._connection.call_back(self._options.on_expiring, self, left)
 
     def _disconnected(self) -> None:
-        if not self._connection.rejoining:
-            self._connection.rejoining = True
-            self._connection.in_background(functools.partial(self._client._rejoin, self._connection))
-
-    def _is_held(self) -> bool:
-        return self._left() > 0
+        if not self._connection.reconnecting:
+            self._connection.reconnecting = True
+            self._connection.in_background(functools.partial(self._client._reconnect, self._connection))
 
     def _left(self) -> float:
+        """Bring the lock up to date, and return the seconds left of its lease."""
         if self._gone is None and self._connection.pid != os.getpid():
-            self._connection.leave_to_parent()  # a fork that Python does not know of
+            self._connection.leave_to_parent()  # after a fork that bypassed Python's hooks
         if self._gone is None:
-            self._connection.look(self)
+            self._connection.update(self)
         if self._gone is not None or self._releasing:
             return 0.0
         return max(0, self._until_ns - now_ns()) / 1e9
 
 
-def enter(locks: Held) -> None:
-    """The beginning of a with block."""
-    for lock in locks._all():
-        lock._since, lock._in_block = caller(), True
+L = TypeVar("L", bound=ClientLock)
+
+
+class ClientLocks(Held, Sequence[L]):
+    """Several locks that are held together, sorted by name."""
+
+    def __init__(self, locks: Sequence[L]) -> None:
+        self._locks = [*locks]
+
+    def _all(self) -> Sequence[L]:
+        return self._locks
+
+    def __getitem__(self, index: Any) -> Any:
+        """Return one of the locks, by index or by name."""
+        return {lock.name: lock for lock in self._locks}[index] if isinstance(index, str) else self._locks[index]
+
+    def __len__(self) -> int:
+        return len(self._locks)
+
+    @property
+    def fences(self) -> dict[str, Optional[int]]:
+        """The fence of each lock, by name."""
+        return {lock.name: lock.fence for lock in self._locks}
+
+
+# ---- the methods of Lock and Locks
 
 
 async def check(locks: Held) -> float:
-    """Raises `LockLost` if a lock was lost.
+    """Return the seconds left of the lease, or raise `LockLost` if the lock was lost.
 
-    Call it between the steps of the work. It is cheap: it waits for the daemon only if the known lease
-    is over.
-
-    Returns: seconds that are left of the lease.
+    This is cheap enough to call between the steps of a job. It waits for the daemon only if the known lease has ended.
     """
     for lock in locks._all():
         if lock._left() <= 0:
@@ -167,16 +204,13 @@ async def check(locks: Held) -> float:
 
 
 async def extend(locks: Held, ttl: Optional[float] = None) -> float:
-    """Makes the lease last `ttl` seconds from now; default: as long as the last time.
-
-    Returns: seconds that are left.
-    """
+    """Make the lease last `ttl` seconds from now, and return the seconds left. The default is the previous ttl."""
     left = []
     for lock in locks._all():
         lock._left()
         lock._raise_if_gone()
         try:
-            left.append(await extend_string(lock._client, lock.name, lock.string, ttl))
+            left.append(await _verbs.extend(lock._client, lock.name, lock.token, ttl))
         except UnlockFail as error:
             lock._raise_if_gone()
             raise LockLost(lock.name, "expired") from error
@@ -184,38 +218,44 @@ async def extend(locks: Held, ttl: Optional[float] = None) -> float:
 
 
 async def release(locks: Held, rest: bool = True) -> None:
-    """Releases the lock, and returns when that has happened.
+    """Release the lock and wait for the daemon to confirm it.
 
-    rest=False: a lock with `hold=` does not keep others out until the hold is over.
+    With `rest=False`, a lock with `hold=` skips its cooldown.
 
-    Raises `LockLost` if the lock was lost before. Raises `Unavailable` if the store does not answer;
-    the daemon then releases the lock as soon as it can.
+    Raises `LockLost` if the lock was lost earlier. Raises `Unavailable` if the store is unreachable; the daemon then
+    releases the lock as soon as it can.
     """
-    for error in await _release_each(locks._all(), rest):
+    for error in await release_each(locks._all(), rest):
         raise error
 
 
-async def leave(locks: Held, failed: bool) -> None:
-    """The end of a with block. failed: the block has raised an exception, so raise no other."""
+def enter_block(locks: Held, caller: Caller) -> None:
     for lock in locks._all():
-        lock._in_block = False
-        lock._left()
-    # Skip locks that were released inside the block, and those of the parent process.
-    held = [lock for lock in locks._all() if lock._gone is None or isinstance(lock._gone, LockLost)]
-    for error in await _release_each(held, rest=True):
+        lock._caller, lock._in_block = caller, True
+
+
+async def leave_block(locks: Held, failed: bool) -> None:
+    """Release at the end of a `with` block. If the block `failed` with an exception, raise no other."""
+    for error in await release_each(locks._all(), rest=True, leaving=True):
         if not failed and not isinstance(error, (Unavailable, TimedOut)):  # the daemon releases it later
             raise error
 
 
-async def _release_each(locks: Sequence[ClientLock], rest: bool) -> list[Error]:
-    """Return: the errors. If the wait is interrupted, the remaining locks are released without waiting."""
+async def release_each(locks: Sequence[ClientLock], rest: bool, leaving: bool = False) -> list[Error]:
+    """Return the errors. If the wait is interrupted, release the remaining locks without waiting.
+
+    leaving: skip the locks that were released inside their block, and those of the parent process.
+    """
     errors = []
     try:
         for lock in reversed(locks):
-            try:
-                await _release_one(lock, rest)
-            except Error as error:
-                errors.append(error)
+            lock._in_block = False
+            was_held = lock._left() > 0
+            if lock._gone is None or not leaving or isinstance(lock._gone, LockLost):
+                try:
+                    await _release_one(lock, was_held, rest)
+                except Error as error:
+                    errors.append(error)
     except BaseException:
         for lock in locks:
             _give_up(lock, rest)
@@ -230,19 +270,17 @@ def _give_up(lock: ClientLock, rest: bool) -> None:
             lock._connection.flush()
 
 
-async def _release_one(lock: ClientLock, rest: bool) -> None:
-    was_held = lock._is_held()
+async def _release_one(lock: ClientLock, was_held: bool, rest: bool) -> None:
     session = lock._connection.session
     n_ended = session.n_ended
-    # A daemon that stops keeps others out for another second, so a block that ends by then was protected.
-    if not (lock._reason() == "shutdown" and lock._n_ended == n_ended):
+    # A stopping daemon keeps others out for one more second, so a block that ends by then was protected.
+    if not was_held and not (lock._reason() == "shutdown" and lock._n_ended == n_ended):
         lock._raise_if_gone()
     lock._releasing = True
     try:
-        await release_string(lock._client, lock.name, lock.string, rest=rest,
-                             over=lock._connection if lock._bound else None)  # fmt: skip
+        await _verbs.send_release(lock._client, lock.name, lock.token, rest, lock._connection if lock._bound else None)
     except UnlockFail as error:
-        # It is no loss if the lease ended while the daemon hung, or if the request had to be repeated.
+        # The lock was not lost if its lease ended while the daemon hung, or if the request had to be repeated.
         if session.n_ended == n_ended and not (was_held and lock._until_ns < now_ns()):
             lock._gone = LockLost(lock.name, "expired")
             raise LockLost(lock.name, "expired") from error
@@ -252,27 +290,3 @@ async def _release_one(lock: ClientLock, rest: bool) -> None:
     finally:
         if lock._releasing:  # the daemon has not refused
             _give_up(lock, rest)
-
-
-L = TypeVar("L", bound=ClientLock)
-
-
-class ClientLocks(Held, Sequence[L]):
-    """Several locks that are held together, in the order of their names' bytes."""
-
-    def __init__(self, locks: Sequence[L]) -> None:
-        self._locks = [*locks]
-
-    def _all(self) -> Sequence[L]:
-        return self._locks
-
-    def __getitem__(self, index: Any) -> Any:
-        """By index, or by name."""
-        return {lock.name: lock for lock in self._locks}[index] if isinstance(index, str) else self._locks[index]
-
-    def __len__(self) -> int:
-        return len(self._locks)
-
-    @property
-    def fences(self) -> dict[str, Optional[int]]:
-        return {lock.name: lock.fence for lock in self._locks}

@@ -5,49 +5,51 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Optional
 
-from ._callers import caller
+from ._callers import Caller
 from ._connection import BaseConnection
 from ._errors import AlreadyLocked, Deadlock, Syntax
-from ._wire import TTL_MIN_MS, Info, checked_lock, checked_name, checked_wait, info_of, infos_of_list, milliseconds
+from ._info import Info, info_of, infos_of_list
+from ._options import TTL_MIN_MS, checked_name, checked_token, checked_wait, milliseconds
 
 if TYPE_CHECKING:
     from ._base_client import AnyClient
 
 
-async def release_string(client: AnyClient, name: str, string: str, *, rest: bool = True,
-                         over: Optional[BaseConnection] = None) -> None:  # fmt: skip
-    """Releases a lock by its string, whichever connection to the daemon has acquired it."""
-    words = [checked_name(name), checked_lock(string)]
+async def release(client: AnyClient, name: str, string: str, *, rest: bool = True) -> None:
+    """Release the lock whose token is `string`, whichever client of the daemon acquired it."""
+    await send_release(client, checked_name(name), checked_token(string), rest, None)
+
+
+async def send_release(client: AnyClient, name: str, token: str, rest: bool, over: Optional[BaseConnection]) -> None:
     try:
-        await client._call("RELEASE", words, {} if rest else {"rest": "no"}, over=over)
+        await client._call("RELEASE", [name, token], {} if rest else {"rest": "no"}, over=over)
     except Syntax:
         if rest:
             raise
-        # Daemon 0.1.0 knows no rest=, and has no rests.
-        await client._call("RELEASE", words, over=over)
+        await client._call("RELEASE", [name, token], over=over)  # redmutexd 0.1.0 has no cooldowns, and rejects rest=
 
 
-async def extend_string(client: AnyClient, name: str, string: str, ttl: Optional[float] = None) -> float:
-    """Gives a lock a new lease by its string. Returns: seconds that are left."""
-    options = {} if ttl is None else {"ttl": str(milliseconds("ttl", ttl, TTL_MIN_MS))}
-    call = await client._call("EXTEND", [checked_name(name), checked_lock(string)], options)
+async def extend(client: AnyClient, name: str, string: str, ttl: Optional[float] = None) -> float:
+    """Make the lock whose token is `string` last `ttl` seconds from now, and return the seconds left."""
+    options = {} if ttl is None else {"ttl": milliseconds("ttl", ttl, TTL_MIN_MS)}
+    call = await client._call("EXTEND", [checked_name(name), checked_token(string)], options)
     return call.reply.seconds("ttl") or 0.0
 
 
 async def exists(client: AnyClient, name: str) -> bool:
-    """Does anybody on any host hold the mutex?"""
+    """Return whether anyone, on any host, holds the lock."""
     return (await client._call("EXISTS", [checked_name(name)])).reply.words[:1] == ["true"]
 
 
 async def wait(client: AnyClient, name: str, timeout: Optional[float] = None) -> bool:
-    """Waits until the mutex is free, without acquiring it: somebody else may have the lock on return.
+    """Wait until the lock is free, without acquiring it. Return False if `timeout` seconds pass first.
 
-    timeout: for how many seconds; default: as long as it takes. Returns: whether it is free.
+    Someone else may already hold the lock again when this returns.
     """
     timeout = checked_wait("timeout", timeout)
-    stuck = None if timeout == 0 else await client._own_lock(name, caller())
-    if stuck and await exists(client, name):
-        raise Deadlock(f"{name}: this process holds it itself, since {stuck._since.line}")
+    own = None if timeout == 0 else await client._own_lock(checked_name(name), Caller())
+    if own and await exists(client, name):
+        raise Deadlock(own._held_here())
     try:
         await client._call("WAIT", [checked_name(name)], wait=timeout)
         return True
@@ -56,44 +58,44 @@ async def wait(client: AnyClient, name: str, timeout: Optional[float] = None) ->
 
 
 async def info(client: AnyClient, name: str) -> Info:
-    """The state of a mutex and its holder."""
-    reply = (await client._call("INFO", [checked_name(name)])).reply
-    return info_of(name, reply, [info_of(name, slot) for slot in reply.items])
+    """Return the state of a lock and its holder."""
+    call = await client._call("INFO", [checked_name(name)])
+    return info_of(name, call.reply, [info_of(name, slot) for slot in call.items])
 
 
-async def list_mutexes(client: AnyClient, pattern: Optional[str] = None) -> list[Info]:
-    """The mutexes that are configured or in use and that this user may use."""
+async def list_locks(client: AnyClient, pattern: Optional[str] = None) -> list[Info]:
+    """List the locks that are configured or in use, and that this user may use. In `pattern`, * matches any text."""
     words = [] if pattern is None else [checked_name(pattern, "pattern")]
-    return infos_of_list((await client._call("LIST", words)).reply)
+    return infos_of_list((await client._call("LIST", words)).items)
 
 
 async def queue(client: AnyClient, name: str) -> list[Info]:
-    """The waiters of a mutex on this host, in the order in which they will be served."""
+    """List a lock's waiters on this host, in the order in which they will be served."""
     waiters: list[Info] = []
     while True:
-        reply = (await client._call("QUEUE", [checked_name(name)], {"place": str(len(waiters) + 1)})).reply
-        waiters += [info_of(name, item) for item in reply.items]
-        if not reply.items or len(waiters) >= (reply.number("waiters") or 0):
+        call = await client._call("QUEUE", [checked_name(name)], {"place": str(len(waiters) + 1)})
+        waiters += [info_of(name, item) for item in call.items]
+        if not call.items or len(waiters) >= (call.reply.number("waiters") or 0):
             return waiters
 
 
 async def set_slots(client: AnyClient, name: str, slots: int) -> None:
-    """Lets this number of callers hold a mutex of the user's own daemon at once. The number persists."""
+    """Set how many callers can hold a lock at once. This needs the user's daemon, which remembers the number."""
     await client._call("SLOTS", [checked_name(name)], {"slots": str(int(slots))})
 
 
 async def stats(client: AnyClient) -> dict[str, float]:
-    """Numbers about the daemon since it started."""
-    items = (await client._call("STATS")).reply.items
+    """Return the daemon's metrics, by name."""
+    items = (await client._call("STATS")).items
     return {item.words[0]: float(item.words[1]) for item in items if len(item.words) > 1}
 
 
 async def break_(client: AnyClient, name: str, slot: Optional[int] = None) -> None:
-    """Takes the lock away from its holder; for root, the daemon's own user and its admin_group."""
+    """Take a lock away from its holder. Only root, the daemon's user and members of `admin_group` may do this."""
     options = {} if slot is None else {"slot": str(slot)}
-    await client._call("BREAK", [checked_name(name)], options, again=False)
+    await client._call("BREAK", [checked_name(name)], options, repeat=False)
 
 
 async def ping(client: AnyClient) -> None:
-    """Raises an error if the daemon does not answer."""
+    """Check that the daemon responds, and raise an exception if it does not."""
     await client._call("PING")

@@ -1,13 +1,13 @@
 # SPDX-License-Identifier: MIT
-"""The same for asyncio, on any event loop.
+"""Named locks from redmutexd for asyncio, on any event loop.
 
     import redmutex.aio
 
     async with redmutex.aio.lock("nightly", wait=60) as lock:
         await store(report, fence=lock.fence)
 
-The functions are those of `redmutex`; those that wait are coroutines. They use a client that the
-whole process shares; `Client` makes one more.
+This module has the same names as `redmutex`, and the functions that wait are coroutines. They use one client that the
+whole process shares. Create a `Client` to use another socket or other timeouts.
 """
 
 from __future__ import annotations
@@ -25,11 +25,11 @@ from typing import (
 from . import _base_client, _guard, _locks, _verbs
 from ._base_client import with_fields_of
 from ._blocking import R
+from ._callers import Caller
 from ._connection import BaseConnection
 from ._guard import T
+from ._options import LockOptions
 from ._session import BaseLock, Call, now_ns
-from ._sockets import connected_socket
-from ._wire import Wish
 
 __all__ = [
     "Client", "Guard", "Lock", "Locks", "Lost", "acquire", "acquire_all", "break_", "client", "exists",
@@ -37,11 +37,11 @@ __all__ = [
 ]  # fmt: skip
 
 F = TypeVar("F", bound=Callable[..., Any])
-running: "set[asyncio.Task[Any]]" = set()  # a loop has only weak references to its tasks
+running: "set[asyncio.Task[Any]]" = set()  # a loop keeps only weak references to its tasks
 
 
 class Connection(BaseConnection):
-    """The event loop watches the socket, and the time."""
+    """A connection whose socket and timers are watched by the event loop."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -52,21 +52,21 @@ class Connection(BaseConnection):
         self.end_of_loop: Optional[AsyncGenerator[None, None]] = None
 
     async def close_with_the_loop(self) -> AsyncGenerator[None, None]:
-        """asyncio.run() closes asynchronous generators after all tasks. There is no other hook for its end."""
+        """Runs when asyncio.run() closes asynchronous generators, which is its only hook after the last task."""
         try:
             yield
         finally:
             self.end_of_loop = None
-            await self.close("the event loop has ended")
+            await self.close("the event loop was closed")
 
-    def open(self, sock: socket.socket) -> None:
-        super().open(sock)
-        self.loop.add_reader(sock, self.turn)
+    def open(self, sock: socket.socket, address: str) -> None:
+        super().open(sock, address)
+        self.loop.add_reader(sock, self.tick)
 
-    def turn(self) -> bool:
-        more = super().turn()
+    def tick(self) -> bool:
+        more = super().tick()
         now = self.loop.time()
-        due = now + self.due()
+        due = now + self.next_tick()
         if self.session.ended is not None and not self.session.locks:
             return more
         if self.timer_due <= now or due < self.timer_due:
@@ -76,11 +76,10 @@ class Connection(BaseConnection):
         return more
 
     def on_timer(self) -> None:
-        self.timer_due = 0  # a loop may call a timer a little before its time
-        self.turn()
+        self.timer_due = 0  # a timer can fire slightly early
+        self.tick()
 
-    async def wait(self, done: Callable[[], object], timeout: Optional[float],
-                   call: Optional[Call] = None) -> bool:  # fmt: skip
+    async def wait(self, done: Callable[[], object], timeout: Optional[float], call: Optional[Call] = None) -> bool:
         end = None if timeout is None else self.loop.time() + timeout
         while not done():
             if end is not None and self.loop.time() >= end:
@@ -99,9 +98,9 @@ class Connection(BaseConnection):
                     timer.cancel()
         return True
 
-    def look(self, lock: BaseLock) -> None:
-        if lock._until_ns <= now_ns():  # the loop was busy for long
-            self.turn()
+    def update(self, lock: BaseLock) -> None:
+        if lock._until_ns <= now_ns():  # the loop was blocked
+            self.tick()
 
     def close_socket(self) -> None:
         if self.timer is not None:
@@ -131,15 +130,15 @@ def settle(future: "asyncio.Future[None]") -> None:
 
 
 class Lost(_locks.BaseLost):
-    """Whether a lock was lost: like an `asyncio.Event` that only the lock sets."""
+    """A read-only `asyncio.Event` that is set when a lock is lost."""
 
     async def wait(self) -> bool:
-        """Waits until the lock is lost."""
+        """Wait until the lock is lost."""
         return bool(self) or await self._locks._all()[-1]._connection.wait(self._locks._reason, None)
 
 
 class Interruption:
-    """Cancels the task when a lock of its block is lost, as `asyncio.timeout()` does at its time."""
+    """Cancels the task when one of its locks is lost, in the way that `asyncio.timeout()` does."""
 
     def __init__(self, locks: _locks.Held) -> None:
         self.task: Any = asyncio.current_task()
@@ -156,7 +155,7 @@ class Interruption:
             self.task.cancel()
 
     def ended(self, kind: object) -> bool:
-        """At the end of the block. Return: whether this cancellation alone has ended the block."""
+        """Called at the end of the block. Return whether it was ended by this cancellation alone."""
         self.over = True
         others = self.task.uncancel() if self.cancelled and hasattr(self.task, "uncancel") else self.others
         return self.cancelled and kind is asyncio.CancelledError and others <= self.others
@@ -166,13 +165,13 @@ H = TypeVar("H", bound="Blocks")
 
 
 class Blocks(_locks.Held):
-    """The methods that one lock and several locks have in common."""
+    """The methods that `Lock` and `Locks` share."""
 
     _interruption: Optional[Interruption] = None
 
     @property
     def lost(self) -> Lost:
-        """An event: `lock.lost.is_set()`, `await lock.lost.wait()`, `lock.lost.reason`."""
+        """An event that is set when the lock is lost. It has `is_set()`, `wait()` and `reason`."""
         return Lost(self)
 
     check = _locks.check
@@ -180,32 +179,35 @@ class Blocks(_locks.Held):
     release = _locks.release
 
     async def __aenter__(self: H) -> H:
-        _locks.enter(self)
-        if self._all()[0]._wish.cancel:
+        return self._enter(Caller())
+
+    def _enter(self: H, caller: Caller) -> H:
+        _locks.enter_block(self, caller)
+        if self._all()[0]._options.cancel:
             self._interruption = Interruption(self)
         return self
 
     async def __aexit__(self, kind: object, error: Optional[BaseException], trace: object) -> None:
         interrupted = self._interruption is not None and self._interruption.ended(kind)
-        await _locks.leave(self, kind is not None)
+        await _locks.leave_block(self, kind is not None)
         loss = self._loss()
         if interrupted and loss is not None:
             raise loss from error
 
 
 class Lock(Blocks, _locks.ClientLock):
-    """A lock that was acquired, see `redmutex.Lock`. Its methods are coroutines."""
+    """An acquired lock, like `redmutex.Lock`. Its methods are coroutines."""
 
 
 class Locks(Blocks, _locks.ClientLocks[Lock]):
-    """Several locks that are held together, in the order of their names' bytes."""
+    """Several acquired locks, sorted by name. Index it by position or by name."""
 
 
 class Guard(_guard.BaseGuard[T], AsyncContextManager[T]):
-    """The result of `lock()`: `async with` acquires a lock and releases it, each time anew.
+    """The reusable lock object that `lock()` returns. Each `async with` block acquires and releases the lock.
 
-    `acquire()` and `release()` do the same without a block, like those of an `asyncio.Lock`. It may be
-    kept, shared by tasks, and stand above an `async def` as a decorator.
+    It also has `acquire()`, `release()` and `locked()`, like an `asyncio.Lock`. It can be shared between tasks, and
+    used as a decorator on an `async def`.
     """
 
     @overload
@@ -215,23 +217,25 @@ class Guard(_guard.BaseGuard[T], AsyncContextManager[T]):
                       ) -> Union[T, Literal[False]]: ...  # fmt: skip
 
     async def acquire(self, blocking: Optional[bool] = None, timeout: Optional[float] = None) -> Any:
-        """See `redmutex.Guard.acquire()`."""
+        """Acquire the lock; see `redmutex.Guard.acquire()`."""
         return await _guard.acquire(self, blocking, timeout) or False
 
-    release = _guard.release_last
+    release = _guard.release
     locked = _guard.locked
 
     async def __aenter__(self) -> T:
-        locks: Any = await self._enter(self._wish.wait, in_block=True)
-        return cast(T, await locks.__aenter__())
+        me = Caller()
+        locks = await self._acquire(me, self._options.wait, in_block=True)
+        cast(Blocks, locks)._enter(me)
+        return locks
 
     async def __aexit__(self, kind: object, error: Optional[BaseException], trace: object) -> None:
-        locks: Any = self._leave(in_block=True)
+        locks: Any = self._pop(in_block=True)
         if locks is not None:
             await locks.__aexit__(kind, error, trace)
 
     def __call__(self, function: F) -> F:
-        """Holds the lock during each call; of an async generator, until it has ended."""
+        """Decorate a function so that each call holds the lock. A generator holds it until it finishes."""
 
         async def generate(*args: Any, **options: Any) -> Any:
             async with self:
@@ -252,20 +256,22 @@ class Guard(_guard.BaseGuard[T], AsyncContextManager[T]):
         if inspect.isasyncgenfunction(function):
             return cast(F, functools.update_wrapper(generate, function))
         if not inspect.iscoroutinefunction(function):
-            raise TypeError(f"{function.__name__}() is no async def: it needs @redmutex.lock(...)")
+            raise TypeError(f"{function.__name__}() is not an async function; use @redmutex.lock(...)")
         return cast(F, functools.update_wrapper(call, function))
 
 
 class Client(_base_client.BaseClient[Lock, Guard[Lock], Guard[Locks]]):
-    """A connection to the daemon for each event loop; the arguments are those of `redmutex.Client`.
+    """A client with one connection for each event loop. It takes the same arguments as `redmutex.Client`.
 
-    Callbacks are called by the loop, and may be an `async def`. When a task is cancelled while it
-    waits for a lock, the daemon forgets the request, and a lock that was granted meanwhile goes back.
-    Locks are released when the loop's program ends. A forked child must not go on with its parent's
-    loop; in a loop of its own it has a connection of its own, and holds none of the parent's locks.
+    Callbacks run in the loop, and may be async functions. A task that is cancelled while it waits for a lock leaves the
+    queue, and the lock is released if it was granted in the meantime. When `asyncio.run()` returns, the loop's locks
+    are released.
+
+    A forked child must not use its parent's loop. In a new loop it gets its own connection, and it holds none of the
+    parent's locks.
     """
 
-    _kinds = _base_client.Kinds(Lock, Locks, Guard, Connection)
+    _classes = _base_client.Classes(Lock, Locks, Guard, Connection)
     _blocks_thread = False
 
     # ---- connections
@@ -279,16 +285,15 @@ class Client(_base_client.BaseClient[Lock, Guard[Lock], Guard[Locks]]):
     async def __aexit__(self, *_: object) -> None:
         await self.close()
 
-    def _place(self) -> object:
+    def _scope(self) -> object:
         for (pid, loop), connection in [*self._connections.items()]:
             if pid == os.getpid() and loop.is_closed() and self._connections.pop((pid, loop), None):
-                connection.close_now("the event loop has ended")
+                connection.close_now("the event loop was closed")
         return os.getpid(), asyncio.get_running_loop()
 
     async def _connect(self, connection: Any) -> None:
         async with connection.connecting:
-            if connection.session.ended is not None:
-                connection.open(await connected_socket(self))
+            await self._open(connection)
             if connection.end_of_loop is None:
                 connection.end_of_loop = connection.close_with_the_loop()
                 await connection.end_of_loop.__anext__()
@@ -296,26 +301,26 @@ class Client(_base_client.BaseClient[Lock, Guard[Lock], Guard[Locks]]):
     async def _pause(self, seconds: float) -> None:
         await asyncio.sleep(seconds)
 
-    async def _apart(self, function: Callable[[], R]) -> R:
+    async def _in_thread(self, function: Callable[[], R]) -> R:
         return await asyncio.get_running_loop().run_in_executor(None, function)
 
     # ---- calls
 
-    @with_fields_of(Wish)
+    @with_fields_of(LockOptions)
     async def acquire(self, name: str, **options: Any) -> Lock:
-        """As `lock()`, but acquires at once; the caller releases."""
+        """Acquire a lock now and return it. The caller must release it. See `lock()` for the options."""
         return await self.lock(name, **options).acquire()
 
     async def acquire_all(self, *names: str, **options: Any) -> Locks:
-        """As `lock_all()`, but acquires at once; the caller releases."""
+        """Acquire several locks now and return them. The caller must release them. See `lock_all()`."""
         return await self.lock_all(*names, **options).acquire()
 
-    release = _verbs.release_string
-    extend = _verbs.extend_string
+    release = _verbs.release
+    extend = _verbs.extend
     exists = _verbs.exists
     wait = _verbs.wait
     info = _verbs.info
-    list = _verbs.list_mutexes
+    list = _verbs.list_locks
     stats = _verbs.stats
     break_ = _verbs.break_
     queue = _verbs.queue
@@ -327,7 +332,7 @@ _shared = Client()
 
 
 def client() -> Client:
-    """The client that the functions of this module use."""
+    """Return the shared client that the module's functions use."""
     return _shared
 
 

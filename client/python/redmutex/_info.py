@@ -1,0 +1,75 @@
+# SPDX-License-Identifier: MIT
+"""`Info`: what the daemon reports about a lock, a slot or a waiter."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, fields
+from typing import Any, Callable, Optional, Sequence
+
+from ._wire import Reply, percent_decode
+
+
+@dataclass(frozen=True)
+class Info:
+    """The state of a lock, of one of its slots, or of a waiter. Times are in seconds. Unknown fields are None."""
+
+    name: str
+    locked: Optional[bool]  #: None if the store is unreachable
+    holder: Optional[str]  #: "here", "elsewhere" or "none"
+    waiters: Optional[int]  #: the number of waiters on this host
+    pid: Optional[int] = None
+    uid: Optional[int] = None
+    comm: Optional[str] = None  #: the process name
+    note: Optional[str] = None
+    held: Optional[float] = None  #: time since the lock was granted
+    ttl: Optional[float] = None  #: time until the lease expires
+    fence: Optional[int] = None
+    owner: Optional[str] = None  #: "connection", "none", "pid:N" or "pidfd"
+    host: Optional[str] = None  #: the holder's host, if it is another one
+    user: Optional[str] = None  #: the holder's user name on that host
+    shared: bool = False
+    holders: Optional[int] = None  #: the number of shared holders on this host
+    slots: Optional[int] = None  #: the number of slots
+    taken: Optional[int] = None  #: the number of slots in use
+    resting: Optional[float] = None  #: time until the cooldown ends
+    slot: Optional[int] = None  #: the slot's number, for an entry of `places`
+    family: bool = False  #: whether `name` is a pattern from the configuration
+    members: Optional[int] = None  #: the number of names in use that match the pattern
+    store: Optional[str] = None  #: why the store refuses new locks, such as "full"
+    place: Optional[int] = None  #: a waiter's position in the queue, from 1
+    priority: Optional[int] = None  #: a waiter's priority
+    waited: Optional[float] = None  #: time since a waiter joined the queue
+    away: Optional[float] = None  #: time until an absent waiter's kept position expires
+    places: tuple["Info", ...] = ()  #: the slots that are held or cooling down
+
+
+READERS: dict[Any, Callable[[Reply, str], Any]] = {
+    "Optional[int]": Reply.number,
+    "Optional[float]": Reply.seconds,
+    "Optional[str]": Reply.decoded,
+}
+
+
+def info_of(name: str, reply: Reply, places: Sequence[Info] = ()) -> Info:
+    """Convert a reply. Most fields are named after an option, and their type selects the parser."""
+    values = {field.name: READERS[field.type](reply, field.name) for field in fields(Info) if field.type in READERS}
+    return Info(
+        name=name,
+        locked={"true": True, "false": False}.get(reply.options.get("locked", "")),
+        shared=reply.options.get("mode") == "shared",
+        family=reply.options.get("family") == "yes",
+        places=tuple(places),
+        **values,
+    )
+
+
+def infos_of_list(items: Sequence[Reply]) -> list[Info]:
+    """Convert the items of LIST, where each lock is followed by its slots."""
+    grouped: list[tuple[str, Reply, list[Info]]] = []
+    for item in items:
+        name = percent_decode(item.words[0]) if item.words else ""
+        if "slot" in item.options and grouped and grouped[-1][0] == name:
+            grouped[-1][2].append(info_of(name, item))
+        else:
+            grouped.append((name, item, []))
+    return [info_of(*group) for group in grouped]

@@ -1,0 +1,134 @@
+# SPDX-License-Identifier: MIT
+"""Validates arguments, and converts those of `lock()` to the options of ACQUIRE."""
+
+from __future__ import annotations
+
+import math
+import re
+from dataclasses import dataclass
+from typing import Any, Callable, Optional, Sequence, Union
+
+from ._errors import Invalid
+from ._wire import percent_encode
+
+NAME_MAX = 255
+NOTE_MAX = 256
+TTL_MIN_MS = 10
+TIME_MAX_MS = 315360000000
+KEEP_MAX_MS = 86400000
+PRIORITY_MAX = 100
+
+_NAME = re.compile(r"[^\x00-\x1f\x7f-\x9f\ud800-\udfff]+")  # no control characters or surrogates
+_WORD = re.compile(r"[!-~]{1,128}")
+
+
+def checked_name(name: str, what: str = "lock name") -> str:
+    if not isinstance(name, str) or not _NAME.fullmatch(name) or len(name.encode()) > NAME_MAX:
+        raise Invalid(f"invalid {what} {name!r}: expected 1 to {NAME_MAX} bytes of UTF-8 without control characters")
+    return name
+
+
+def checked_names(names: Sequence[str]) -> list[str]:
+    """Return the names in byte order, the order in which every client acquires several locks."""
+    if not names:
+        raise Invalid("at least one lock name is required")
+    ordered = sorted(map(checked_name, names))
+    for name, following in zip(ordered, ordered[1:]):
+        if name == following:
+            raise Invalid(f"duplicate lock name {name!r}")
+    return ordered
+
+
+def checked_token(token: str) -> str:
+    if not _WORD.fullmatch(token):
+        raise Invalid("invalid lock token")
+    return token
+
+
+def milliseconds(argument: str, seconds: float, min_ms: int, max_ms: int = TIME_MAX_MS) -> str:
+    """Return a time as the protocol writes it: in whole milliseconds, rounded up."""
+    if math.isfinite(seconds) and min_ms <= (result := math.ceil(round(seconds * 1000, 3))) <= max_ms:
+        return str(result)
+    raise Invalid(f"{argument} must be between {min_ms / 1000:g} and {max_ms // 1000} seconds, not {seconds!r}")
+
+
+def integer(argument: str, number: object, minimum: int, maximum: int) -> str:
+    if not isinstance(number, int) or not minimum <= number <= maximum:
+        raise Invalid(f"{argument} must be an integer between {minimum} and {maximum}, not {number!r}")
+    return str(int(number))
+
+
+def checked_wait(argument: str, seconds: Optional[float]) -> Optional[float]:
+    """Return the time limit of a wait, or None if it is unlimited."""
+    if seconds is None or TIME_MAX_MS / 1000 <= seconds < math.inf:
+        return None
+    milliseconds(argument, seconds, 0)
+    return seconds
+
+
+@dataclass
+class LockOptions:
+    """The arguments of `lock()`. A new option needs a field here and a line in `_encode()`."""
+
+    name: str
+    wait: Optional[float] = None
+    ttl: Optional[float] = None
+    renew: Optional[bool] = None
+    owner: Union[str, int, None] = None
+    owner_pidfd: Optional[int] = None
+    note: Optional[str] = None
+    shared: bool = False
+    hold: Optional[float] = None
+    newest: bool = False
+    priority: int = 0
+    keep: Optional[float] = None
+    ticket: int = 0
+    on_lost: Optional[Callable[[Any], object]] = None
+    on_expiring: Optional[Callable[[Any, float], object]] = None
+    cancel: bool = False
+
+    def __post_init__(self) -> None:
+        checked_name(self.name)
+        self.wait = checked_wait("wait", self.wait)
+        #: Whether closing the client releases the lock.
+        self.ends_with_client = self.owner in (None, "connection") and self.owner_pidfd is None
+        #: The options of ACQUIRE that are the same for every request.
+        self.encoded = self._encode()
+
+    def _encode(self) -> dict[str, str]:
+        options: dict[str, str] = {}
+        if self.ttl is not None:
+            options["ttl"] = milliseconds("ttl", self.ttl, TTL_MIN_MS)
+        if self.renew is not None:
+            options["renew"] = "yes" if self.renew else "no"
+        elif self.ttl is None and self.owner != "none":
+            options["renew"] = "yes"  # without a ttl, a lock lasts until it is released
+        if not self.ends_with_client:
+            options["owner"] = self._encode_owner()
+        if self.note:
+            options["note"] = percent_encode(self.note)
+            if len(options["note"]) > NOTE_MAX:
+                raise Invalid(f"note too long ({len(options['note'])} bytes when percent-encoded, limit {NOTE_MAX})")
+        if self.shared:
+            options["mode"] = "shared"
+        if self.hold is not None:
+            options["hold"] = milliseconds("hold", self.hold, 0)
+        if self.priority:
+            options["priority"] = integer("priority", self.priority, 0, PRIORITY_MAX)
+        if self.keep:
+            options["keep"] = milliseconds("keep", self.keep, 0, KEEP_MAX_MS)
+            options["ticket"] = integer("ticket", self.ticket, 0, 2**63 - 1)
+        return options
+
+    def _encode_owner(self) -> str:
+        if self.owner_pidfd is not None:
+            if self.owner not in (None, "connection"):
+                raise Invalid("owner and owner_pidfd cannot be used together")
+            return "pidfd"
+        if self.owner == "none":
+            if self.renew:
+                raise Invalid("renew=True cannot be used with owner='none', because the lock would never end")
+            return "none"
+        if not isinstance(self.owner, int) or self.owner < 1:
+            raise Invalid(f"owner must be 'connection', 'none' or a process ID, not {self.owner!r}")
+        return f"pid:{self.owner}"

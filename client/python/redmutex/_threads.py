@@ -1,0 +1,159 @@
+# SPDX-License-Identifier: MIT
+"""The blocking client's connection, which any number of threads share."""
+
+from __future__ import annotations
+
+import contextlib
+import functools
+import select
+import socket
+import sys
+import threading
+import time
+from collections import deque
+from typing import Any, Callable, Coroutine, Optional
+
+from ._blocking import run_blocking
+from ._connection import BaseConnection, is_ready
+from ._session import BaseLock, Call, now_ns
+
+
+def start_thread(function: Callable[[], object]) -> Optional[threading.Thread]:
+    thread = threading.Thread(target=function, name="redmutex", daemon=True)
+    try:
+        thread.start()
+    except RuntimeError:  # since Python 3.12.1, atexit handlers cannot start threads
+        return None
+    return thread
+
+
+class Bell:
+    """Wakes one thread. Unlike a threading.Event, it remains usable if a signal handler raises inside it."""
+
+    def __init__(self) -> None:
+        self.silent = threading.Lock()
+        self.silent.acquire()
+
+    def ring(self) -> None:
+        try:
+            self.silent.release()
+        except RuntimeError:
+            pass  # already rung
+
+    def wait(self, timeout: Optional[float]) -> bool:
+        return self.silent.acquire(True, -1 if timeout is None else min(timeout, threading.TIMEOUT_MAX))
+
+
+class Connection(BaseConnection):
+    """No thread is dedicated to reading. One of the waiting threads, the leader, reads for all of them.
+
+    While locks with callbacks are held, an extra thread, the watcher, waits like any other and runs the callbacks.
+    """
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.connecting = threading.Lock()
+        self.leader: Optional[Bell] = None
+        self.polled: Optional[socket.socket] = None  # the leader is polling it, and closes it if it has ended
+        self.watched: set[str] = set()  # the tokens of the locks with callbacks
+        self.callbacks: deque[Callable[[], object]] = deque()
+        self.watcher: Optional[threading.Thread] = None
+
+    async def wait(self, done: Callable[[], object], timeout: Optional[float], call: Optional[Call] = None) -> bool:
+        deadline = None if timeout is None else time.monotonic() + timeout
+        bell = Bell()
+        try:
+            self.session.waiters[bell] = bell.ring
+            if call is not None:
+                call.wake = bell.ring
+            while not done():
+                left = None if deadline is None else deadline - time.monotonic()
+                if left is not None and left <= 0:
+                    return False
+                with self.mutex:
+                    self.leader = self.leader or bell
+                if self.leader is not bell:
+                    bell.wait(left)
+                elif not done():  # the previous leader may have read the reply
+                    self.lead(bell, self.next_tick() if left is None else min(self.next_tick(), left))
+            return True
+        finally:
+            try:
+                self.resign(bell)
+            except BaseException:  # raised by a signal handler; the other threads still need a leader
+                self.resign(bell)
+                raise
+
+    def lead(self, bell: Bell, timeout: float) -> None:
+        with self.mutex:
+            self.polled = self.sock if self.session.ended is None else None
+        if self.polled is None:
+            bell.wait(timeout)
+        else:
+            is_ready(self.polled, select.POLLIN, timeout)
+        with self.mutex:
+            self.stop_polling()
+            self.tick()
+
+    def stop_polling(self) -> None:
+        if self.polled is not None and (self.polled is not self.sock or self.session.ended is not None):
+            self.polled.close()
+        self.polled = None
+
+    def resign(self, bell: Bell) -> None:
+        """End a wait, and let another thread read."""
+        with self.mutex:
+            self.session.waiters.pop(bell, None)
+            if self.leader is bell:
+                self.stop_polling()
+                self.leader = None
+            if self.leader is None and self.session.waiters:
+                for wake in [*self.session.waiters.values()][:1]:
+                    wake()
+
+    def update(self, lock: BaseLock) -> None:
+        with self.mutex:
+            if self.leader is None:
+                while self.tick():
+                    pass
+        if lock._until_ns <= now_ns():
+            run_blocking(self.refresh(lock))
+
+    def close_socket(self) -> None:
+        with contextlib.suppress(OSError):
+            self.sock.shutdown(socket.SHUT_RDWR)  # wakes the leader
+        if self.polled is not self.sock:
+            self.sock.close()
+
+    # ---- the package's own threads
+
+    def in_background(self, function: Callable[[], Coroutine[Any, Any, None]]) -> None:
+        start_thread(lambda: run_blocking(function()))
+
+    def keep_reading(self) -> None:
+        if self.watcher is None and self.needs_reader():
+            self.watcher = start_thread(self.watch)
+
+    def needs_reader(self) -> bool:
+        return bool(self.watched or self.session.abandoned)
+
+    def call_back(self, function: Callable[..., Any], *args: object) -> None:
+        self.callbacks.append(functools.partial(function, *args))
+        self.session.wake_all()
+
+    def watch(self) -> None:
+        while True:
+            run_blocking(self.wait(lambda: self.callbacks or not self.needs_reader(), None))
+            with self.mutex:
+                if not self.callbacks:
+                    if self.needs_reader():
+                        continue
+                    self.watcher = None
+                    return
+            self.run_callback()
+
+    def run_callback(self) -> None:
+        try:
+            self.callbacks.popleft()()
+        except Exception:
+            threading.excepthook(threading.ExceptHookArgs((*sys.exc_info(), threading.current_thread())))
