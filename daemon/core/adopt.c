@@ -160,8 +160,8 @@ struct lock *table_adopt(struct table *table, struct mutex *mutex, const struct 
 	copy->unreported = NULL; /* its ACQUIRE ended with the previous process */
 	if (CORE_MISTAKE(adopted_counted_anew))
 		copy->lease = slot->claim.lease;
-	/* The owner is gone and only expiry ends the lock: replace its lease of years by ttl_ms. */
-	if (!lock->renew && lock->lease.ttl_us == LEASE_LASTING_MS * MS_US)
+	/* The owner is gone and only expiry ends the lock: replace its lasting lease by ttl_ms. */
+	if (!lock->renew && lease_is_lasting(&lock->lease))
 		copy->lease = lease_make(now_us, mutex->section->settings.ttl_ms * MS_US);
 	copy->note = lock->note ? xstrdup(lock->note) : NULL;
 	copy->journal_cell = claim->shared ? claim->journal_cell : 0;

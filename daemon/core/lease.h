@@ -5,13 +5,19 @@
  * A lease is the time for which the store has promised a lock. It starts before the command is
  * written, and is shortened by the possible clock drift. Promise 1 depends on it.
  */
+#include <stdbool.h>
+
 #include "core/clock.h"
 
 /*
- * The lease of a renewed lock in the daemon's own memory: three years. No other host can get such a
- * lock, so it must not end because the machine has slept through its renewals.
+ * The lease of a renewed lock in the daemon's own memory. No other host can get such a lock, so it
+ * must not end because the machine has slept through its renewals. 24 days still fit into the 31
+ * bits of milliseconds that poll(2) takes, so clients can use the lease as a timeout. The odd
+ * millisecond tells it from a lease of 24 days that a client has requested.
  */
-#define LEASE_LASTING_MS INT64_C(100000000000)
+#define LEASE_LASTING_MS (24 * INT64_C(86400000) + 1)
+/* The same lease in state files and upgrade records of release 0.4.0. */
+#define LEASE_LASTING_0_4_MS INT64_C(100000000000)
 
 struct lease {
 	int64_t ttl_us;	 /* as requested */
@@ -54,6 +60,13 @@ static inline struct lease lease_answered(int64_t from_us, int64_t by_us, int64_
 
 	lease.by_us = by_us;
 	return lease;
+}
+
+/* True if the daemon chose this lease for a renewed lock in its own memory. */
+static inline bool lease_is_lasting(const struct lease *lease)
+{
+	return lease->ttl_us == LEASE_LASTING_MS * MS_US ||
+	       lease->ttl_us == LEASE_LASTING_0_4_MS * MS_US;
 }
 
 /* Time left of the lease; 0: it is over. */

@@ -430,8 +430,8 @@ static int64_t requested_ttl_ms(const struct lock *lock, const struct lock_reque
 {
 	const int64_t ttl_ms = lock->lease.ttl_us / MS_US;
 
-	if (lock->renew && ttl_ms == LEASE_LASTING_MS && lock->slot->key_set->store->in_process)
-		return ttl_ms;
+	if (lock->renew && lease_is_lasting(&lock->lease) && lock->slot->key_set->store->in_process)
+		return LEASE_LASTING_MS;
 	return request->options.ttl_ms ? request->options.ttl_ms : ttl_ms;
 }
 

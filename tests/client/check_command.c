@@ -415,7 +415,7 @@ START_TEST(people_read_who_holds_it_and_for_how_long)
 		/* The holder is named after the command, not after `redmutex run`. */
 		ck_assert_ptr_nonnull(strstr(text, "'s sh (pid "));
 		ck_assert_int_eq(fnmatch("*) for [1-9] s\n*", text, 0), 0);
-		ck_assert_ptr_nonnull(strstr(text, "left of its lease: 3 years\n"));
+		ck_assert_ptr_nonnull(strstr(text, "left of its lease: 23 days\n"));
 		/* The owner is named, not `redmutex acquire`, which has ended. */
 		ck_assert_int_eq(sh("$X acquire --pid $$ m >/dev/null && $X info m | "
 				    "grep \"^m: held by .*'s sh (pid $$) for \""),

@@ -735,9 +735,10 @@ START_TEST(a_store_that_ended_with_its_process_gets_back_what_it_had)
 	}
 END_TEST
 
-START_TEST(a_lease_of_years_is_not_adopted_without_its_owner)
+START_TEST(a_lasting_lease_is_not_adopted_without_its_owner)
 	{
-		const struct lease lease = lease_make(world_now_us, LEASE_LASTING_MS * MS_US);
+		const int64_t ttl_ms = _i ? LEASE_LASTING_0_4_MS : LEASE_LASTING_MS;
+		const struct lease lease = lease_make(world_now_us, ttl_ms * MS_US);
 		struct claim claim = {.lease = lease, .journal_cell = 9};
 		struct lock lock = {.lease = lease};
 
@@ -803,7 +804,7 @@ static Suite *crash_suite(void)
 	tcase_add_test(tc, nobody_is_adopted_beside_one_who_holds_by_the_same_string);
 	tcase_add_test(tc, a_mutex_that_is_not_configured_any_more_ends_with_what_was_left);
 	tcase_add_test(tc, a_store_that_is_not_configured_any_more_is_out_of_reach);
-	tcase_add_test(tc, a_lease_of_years_is_not_adopted_without_its_owner);
+	tcase_add_loop_test(tc, a_lasting_lease_is_not_adopted_without_its_owner, 0, 2);
 	tcase_add_test(tc, a_store_that_ended_with_its_process_gets_back_what_it_had);
 	return suite;
 }

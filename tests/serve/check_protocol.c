@@ -363,14 +363,14 @@ START_TEST(a_lock_that_is_not_renewed_is_announced_and_lost)
 	}
 END_TEST
 
-START_TEST(a_renewed_lock_in_memory_has_a_lease_of_years)
+START_TEST(a_renewed_lock_in_memory_has_a_lease_of_24_days)
 	{
 		char *lock = acquire(c, "a ttl=3000 renew=yes");
 
 		say(c, "INFO a %s", lock);
-		expect(c, "OK ttl=999???????? *");
+		expect(c, "OK ttl=2072?????? *");
 		say(c, "EXTEND a %s ttl=3000", lock);
-		expect(c, "OK ttl=999????????");
+		expect(c, "OK ttl=2072??????");
 		say(c, "RELEASE a %s", lock);
 		expect(c, "OK");
 		free(lock);
@@ -871,7 +871,7 @@ static Suite *protocol_suite(void)
 	tcase_add_test(verbs, a_wait_ends_in_time);
 	tcase_add_test(verbs, waiters_are_served_in_their_order);
 	tcase_add_test(verbs, a_lock_that_is_not_renewed_is_announced_and_lost);
-	tcase_add_test(verbs, a_renewed_lock_in_memory_has_a_lease_of_years);
+	tcase_add_test(verbs, a_renewed_lock_in_memory_has_a_lease_of_24_days);
 	suite_add_tcase(suite, verbs);
 
 	tcase_add_checked_fixture(order, setup, teardown);
