@@ -205,13 +205,26 @@ static bool is_taken(const struct sections *sections, const struct section *fami
 	return user && user != family;
 }
 
+bool section_splits_keys(const struct section *family, const char *name)
+{
+	char *key;
+	bool splits;
+
+	if (!family->store->has_hash_slots)
+		return false;
+	key = store_key_expand(family->key, name);
+	splits = strchr(key, '}') && !store_key_has_tag(key);
+	free(key);
+	return splits;
+}
+
 bool sections_exclude(const struct sections *sections, const struct section *family,
 		      const char *name)
 {
 	char *hosts[STORE_HOSTS_MAX], *key = store_key_expand(family->key, name);
 	const struct spot *spot = spot_find(sections, family, key);
-	bool is_forbidden =
-		(spot && (spot->collides || spot->lock)) || is_taken(sections, family, key);
+	bool is_forbidden = (spot && (spot->collides || spot->lock)) ||
+			    is_taken(sections, family, key) || section_splits_keys(family, name);
 	const unsigned n = store_key_hosts(key, hosts);
 
 	for (unsigned i = 0; i < n; i++) {

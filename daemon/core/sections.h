@@ -30,13 +30,18 @@ struct section *sections_cover(const struct sections *sections, const char *name
 char *sections_user(const struct sections *sections, const struct section *section,
 		    const char *key);
 /*
+ * True if the store is a cluster, and the keys of this family member would be in different hash
+ * slots: a `}` in a key K without a hash tag ends the tag of {K}:fence early.
+ */
+bool section_splits_keys(const struct section *family, const char *name);
+/*
  * sections_exclude - is this family member impossible, because another mutex has its keys?
  * @family: the section that covers the name
  *
  * A mutex with a section of its own always exists. If two family members have the same key, only
  * the one whose family has the higher section->rank exists. If the key of member A is an auxiliary
  * key of member B, only B exists. The result does not depend on which members are in use, so all
- * hosts agree.
+ * hosts agree. A member for which section_splits_keys() is true is impossible, too.
  */
 bool sections_exclude(const struct sections *sections, const struct section *family,
 		      const char *name);

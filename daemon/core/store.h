@@ -459,7 +459,8 @@ struct store {
 	struct store_listener *listener; /* may be NULL */
 	const char *name;		 /* the url without its password, for logs and errors */
 	bool in_process;		 /* the data end with this process */
-	bool has_queue; /* the store keeps a queue of hosts, see struct store_queuing */
+	bool has_queue;	     /* the store keeps a queue of hosts, see struct store_queuing */
+	bool has_hash_slots; /* a cluster: the keys of one command must be in one hash slot */
 	/* The value of store= in INFO: why the store refuses new locks; NULL: it does not. */
 	const char *refuses;
 	/*

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "core/mistake.h"
+#include "core/sections.h"
 #include "core/table.h"
 #include "proto/line.h"
 #include "proto/name.h"
@@ -29,10 +30,6 @@
 static const char not_named[] = "allow_users and allow_groups of this mutex do not name you; a "
 				"process that began before you joined a group is not in it";
 
-static const char at_auxiliary[] =
-	"the key of this name is another mutex's, or an auxiliary key of it (fence, holder, slot, "
-	"...): take another name";
-
 /* Answers the request with an error. Return: false, for the caller to return. */
 __attribute__((format(printf, 4, 5))) static bool refuse(struct session *session,
 							 const struct request *request,
@@ -47,6 +44,23 @@ __attribute__((format(printf, 4, 5))) static bool refuse(struct session *session
 	va_end(args);
 	session_error(session, request->tag, error, text);
 	return false;
+}
+
+/* The reason why no mutex can have this name; NULL: no section covers it. */
+static const char *why_excluded(const struct table *table, struct span name)
+{
+	const struct section *family = table_covers(table, name.at, name.len);
+	char text[PROTO_NAME_MAX + 1];
+
+	if (!family)
+		return NULL;
+	snprintf(text, sizeof(text), "%.*s", (int)name.len, name.at);
+	if (section_splits_keys(family, text))
+		return "in a Redis Cluster, a name may contain '}' only at the end of a hash tag, "
+		       "as "
+		       "in 'job{42}'; use another name";
+	return "the key of this name is another mutex's, or an auxiliary key of it (fence, holder, "
+	       "slot, ...): take another name";
 }
 
 /*
@@ -66,9 +80,7 @@ static struct mutex *command_mutex(struct session *session, const struct request
 	section = mutex ? mutex_section(mutex) : family;
 	if (!section) {
 		session_error(session, request->tag, PROTO_E_UNKNOWN_MUTEX,
-			      table_covers(table, request->name.at, request->name.len)
-				      ? at_auxiliary
-				      : NULL);
+			      why_excluded(table, request->name));
 		return NULL;
 	}
 	if (!server_allows(section, session)) {

@@ -138,6 +138,41 @@ class OrderInACluster(Order):
         until("the cluster", lambda: b"cluster_state:ok" in node.ask("CLUSTER", "INFO"))
         return node, f"redis-cluster://{node.address}"
 
+    def test_a_name_whose_keys_span_hash_slots_is_refused(self) -> None:
+        client = self.client(world.Daemon(f"[mutex *]\nurl = {self.url}\n"))
+        for name in ("a}b", "a{}b", "}{"):
+            self.assertRegex(client.ask(f"ACQUIRE {name}"), "^ERR unknown_mutex .*hash tag")
+        for name in ("job{42}", "a{b"):
+            self.assertRegex(client.ask(f"ACQUIRE {name}"), "^OK")
+
+
+class Permissions(Hosts):
+    def setUp(self) -> None:
+        super().setUp()
+        if b"redis_version:6.0." in self.redis.ask("INFO", "server"):
+            self.skipTest("this server has no rules for channels")
+
+    def wait_for_tagged_name(self, without: str = "") -> world.Daemon:
+        """Lets a client wait, with the ACL rule of the manual less one word."""
+        with open(f"{world.SRCDIR}/daemon/redmutexd.8", encoding="utf-8") as manual:
+            rule = re.search(r"^ACL SETUSER locker .*?(?=^\.Ed)", manual.read(), re.M | re.S)[0]
+        self.redis.ask(*(word for word in rule.split() if word != without))
+        password = os.path.join(self.redis.folder, "password")
+        with open(password, "w", encoding="utf-8") as file:
+            file.write("secret")
+        login = f"username = locker\npassword_file = {password}\n"
+        host = world.Daemon(f"[mutex *]\nurl = {self.url}\nkey = orders:{{name}}\n{login}")
+        self.redis.ask("SET", "orders:job{42}", "foreign", "PX", 600000)
+        self.client(host).say("ACQUIRE job{42} wait=600000")
+        return host
+
+    def test_the_rule_of_the_manual_covers_names_with_a_hash_tag(self) -> None:
+        self.wait_for_tagged_name()
+        until("the host in the queue", lambda: self.redis.ask("EXISTS", "orders:job{42}:host-queue"))
+
+    def test_a_refused_subscription_is_logged(self) -> None:
+        self.wait_for_tagged_name(without="&orders:*").until_it_logs("allow +subscribe and the channels")
+
 
 class Modes(Hosts):
     def test_a_slot_goes_to_the_host_that_came_first(self) -> None:

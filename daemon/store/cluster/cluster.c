@@ -435,6 +435,7 @@ struct store *cluster_open(const struct store_env *env, const struct store_setti
 		.listener = listener,
 		.name = cluster->url.name,
 		.has_queue = true,
+		.has_hash_slots = true,
 	};
 	cluster->setup = (struct link_setup){
 		.env = env,

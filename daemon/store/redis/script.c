@@ -47,15 +47,7 @@
  *	wait_replicas	WAIT, after acquire, replace and extend
  *	messages	SUBSCRIBE, UNSUBSCRIBE and PING on a connection of their own, {K}:free
  *
- * As an ACL rule for keys and channels that begin with "orders:":
- *
- *	~orders:* ~{orders:*}:* resetchannels &{orders:*}:* +auth +select +client|setname +client|id
- *	+client|kill +info +script|load +evalsha +eval +multi +exec +get +set +incr +del +pttl
- *	+pexpire +time +type +wait +zadd +zrem +zremrangebyscore +zrevrange +zscore +publish
- *	+pubsub|numsub +subscribe +unsubscribe +ping
- *
- * and for a cluster +cluster|slots +asking; for the sentinels' own users +auth +subscribe
- * +sentinel|get-master-addr-by-name +sentinel|master &+switch-master &+promoted-slave.
+ * redmutexd(8) has an ACL rule that allows all of these.
  *
  * A server may refuse CLIENT, INFO, SCRIPT, MULTI, EXEC, INCR, PUBLISH, PUBSUB and SUBSCRIBE. Locks
  * still work, but lost commands are settled later, some warnings are missing, commands are longer,

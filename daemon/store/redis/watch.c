@@ -419,12 +419,24 @@ static void watcher_message(struct watcher *watcher, const redisReply *reply)
 		watcher_call(channel, false, STORE_MESSAGE_FREE);
 }
 
+/* Logs that the server has refused a subscription, with the permission that is missing. */
+static void watcher_log_refusal(const struct watcher *watcher, const char *error)
+{
+	char text[LINK_TEXT_SIZE];
+
+	snprintf(text, sizeof(text),
+		 "cannot subscribe, so waiters poll; allow +subscribe and the channels in the ACL "
+		 "rule of redmutexd(8): %.120s",
+		 error);
+	watcher->setup->class->denied(watcher->setup, text, false);
+}
+
 static void watcher_answered(struct watcher *watcher, struct watcher_channel *channel,
 			     enum watcher_request kind, const redisReply *reply)
 {
 	channel->n_pending--;
 	if (reply->type == REDIS_REPLY_ERROR) {
-		watcher->setup->class->denied(watcher->setup, reply->str, false);
+		watcher_log_refusal(watcher, reply->str);
 		if (kind == REPLY_SUBSCRIBE && channel->n_pending == 0) {
 			channel->asked = false;
 			channel->denied = true;
