@@ -78,6 +78,7 @@ lua_blocks = \
 	daemon/store/redis/lua/blocks/give_turn.lua \
 	daemon/store/redis/lua/blocks/keep_fence.lua \
 	daemon/store/redis/lua/blocks/next_fence.lua \
+	daemon/store/redis/lua/blocks/notify.lua \
 	daemon/store/redis/lua/blocks/pass_on.lua \
 	daemon/store/redis/lua/blocks/publish.lua \
 	daemon/store/redis/lua/blocks/queue.lua \

@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: MIT
 """The queue of hosts (promise 7), with real daemons on one Redis. Each daemon stands for a host."""
 
+import itertools
 import os
 import re
 import select
@@ -100,6 +101,13 @@ class Hosts(unittest.TestCase):
         ready = select.select(clients, [], [], WAIT_S)[0]
         ready[0].granted()
         return ready[0]
+
+    def count_broadcasts(self, monitor: Client) -> int:
+        """The messages to all hosts that a MONITOR has seen since the last call."""
+        self.redis.ask("ECHO", "counted")
+        lines = iter(monitor.hear, None)
+        seen = itertools.takewhile(lambda line: not line.endswith('"counted"'), lines)
+        return sum('"PUBLISH" "{job}:free" ' in line for line in seen)
 
     def assert_order(self, line_up: Callable[[], tuple[Client, list[Client]]]) -> None:
         """The waiters get the lock in their order. A busy machine may cost a daemon its turn: then again."""
@@ -219,7 +227,8 @@ class Modes(Hosts):
     def test_a_release_is_not_published_to_all_hosts(self) -> None:
         first, *others = hosts = self.hosts(4)
         holder, waiters = self.holder(first), [self.waiter(host) for host in others]
-        self.redis.ask("CONFIG", "RESETSTAT")
+        monitor = self.client(self.redis)
+        monitor.ask("MONITOR")
         for _ in range(10 * len(hosts)):
             holder.release()
             holder.say("ACQUIRE job wait=600000")
@@ -227,16 +236,7 @@ class Modes(Hosts):
             holder = self.next_granted(waiters)
             waiters.remove(holder)
             until("all other hosts in the queue", lambda: len(self.queued()) == len(others))
-        # A turn is published to one host. Only a message to all hosts counts its receivers with PUBSUB.
-        self.assertRegex(self.redis.ask("INFO", "commandstats"), rb"cmdstat_publish:calls=\d\d")
-        n_calls = self.n_pubsub_calls()
-        self.redis.ask("PUBSUB", "NUMSUB", "job")
-        self.assertGreater(self.n_pubsub_calls(), n_calls, "the server does not count PUBSUB")
-        self.assertLess(n_calls, 20)
-
-    def n_pubsub_calls(self) -> int:
-        """Redis omits the counter of a command that was never called."""
-        return sum(map(int, re.findall(rb"cmdstat_pubsub[^:]*:calls=(\d+)", self.redis.ask("INFO", "commandstats"))))
+        self.assertLess(self.count_broadcasts(monitor), 20)  # a busy machine may cause a few
 
     def test_a_request_that_does_not_wait_never_enters(self) -> None:
         here, there = self.hosts(2)
@@ -262,6 +262,7 @@ class Mishaps(Hosts):
 
     def test_a_host_that_has_ended_gets_no_turn(self) -> None:
         hosts = self.hosts(3)
+        self.client(self.redis).ask("PSUBSCRIBE *")  # PUBLISH counts this subscriber, too
         holder, _, waiter = self.holder(hosts[0]), self.waiter(hosts[1]), self.waiter(hosts[2])
         living = self.queued()[1]
         hosts[1].kill()
@@ -276,6 +277,7 @@ class Mishaps(Hosts):
 
     def test_hosts_that_have_ended_do_not_keep_the_next_one_far_back(self) -> None:
         first, last = self.hosts(2)
+        self.client(self.redis).ask("PSUBSCRIBE *")
         self.holder(first)
         self.redis.ask("ZADD", QUEUE, *(word for i in range(25) for word in (i + 1, f"{i:032x}")))
         self.client(last).say("ACQUIRE job wait=600000")
@@ -343,6 +345,8 @@ class Mishaps(Hosts):
     def test_a_release_in_a_gap_is_published(self) -> None:
         hosts = self.hosts(3)
         holder, waiters = self.holder(hosts[0]), [self.waiter(host) for host in hosts[1:]]
+        monitor = self.client(self.redis)
+        monitor.ask("MONITOR")
         holder.release()
         end_s = time.monotonic() + WAIT_S
         # On a busy machine, the gap may be over before the release: then again.
@@ -352,12 +356,11 @@ class Mishaps(Hosts):
             holder = self.next_granted(waiters)
             waiters.remove(holder)
             until("two hosts in the queue", lambda: len(self.queued()) == 2)
-            self.redis.ask("CONFIG", "RESETSTAT")
+            self.count_broadcasts(monitor)
             now_s, now_us = map(int, self.redis.ask("TIME"))
             self.redis.ask("ZADD", QUEUE, -int((now_s + TURN_S) * 1e6 + now_us), "*")
             holder.release()
-            # Each message to all hosts counts its receivers.
-            if b"cmdstat_pubsub" in self.redis.ask("INFO", "commandstats"):
+            if self.count_broadcasts(monitor):
                 break
             self.assertLess(time.monotonic(), end_s)
         self.next_granted(waiters)

@@ -5,10 +5,10 @@ if mode == 'expected,' and not waited then
   local entries = redis.pcall('ZREVRANGE', queue, '-3', '-1')
   local first, second = entries[#entries], entries[#entries - 1]
   if second == '*' then second = entries[#entries - 2] end
+  --include notify
   -- Redis writes to the last receiver first.
-  if first and first ~= '*' and
-    (not second or redis.pcall('PUBLISH', channel .. ':' .. second, 'first ' .. me) ~= 0) and
-    redis.pcall('PUBLISH', channel .. ':' .. first, 'turn ' .. me) ~= 0 and
+  if first and first ~= '*' and (not second or notify(second, 'first')) and
+    notify(first, 'turn') and
     redis.pcall('SET', lock, '~turn.' .. first, 'PX', '100').ok then
     redis.pcall('ZREM', queue, first)
     return -2

@@ -58,11 +58,11 @@ local function drop(host)
   expire_if_empty()
 end
 
+--include notify
+
 -- Sends a message to the first host that still listens, and returns its id.
 local function tell_first(word)
-  while hosts[1] and redis.pcall('PUBLISH', channel .. ':' .. hosts[1], word .. ' ' .. me) == 0 do
-    drop(hosts[1])
-  end
+  while hosts[1] and not notify(hosts[1], word) do drop(hosts[1]) end
   return hosts[1]
 end
 
