@@ -66,18 +66,19 @@ static bool same_server(const struct url *a, const struct url *b)
 }
 
 /*
- * Checks that the word after the i-th url is a url, too. If not, it may be the rest of a password
- * with a space in it. So the message quotes the word only if the setting has no password.
+ * Checks that the word after the i-th url is a url, too. If not, it may be a password or part of
+ * one, so the message never quotes it.
  */
-static bool check_next(struct url_list *list, const char *text, unsigned i, char *why, size_t size)
+static bool check_next(const struct url_list *list, unsigned i, char *why, size_t size)
 {
 	const char *word = i + 1 < list->n ? list->words[i + 1] : "://";
 
 	if (strstr(word, "://") || strcmp(word, "local:") == 0)
 		return true;
-	if (strpbrk(text, "@?") || !url_parse(&list->urls[i], list->words[i], why, size))
-		return refuse(why, size, "a space ends a url: write %%20 for one in a password");
-	return refuse(why, size, "\"%s\" is no url: spaces and indented lines separate urls", word);
+	return refuse(why, size,
+		      "word %u is not a url; spaces separate urls, so write %%20 for a space in a "
+		      "password",
+		      i + 2);
 }
 
 /* Parses the n-th url, and checks it against the settings and the urls before it. */
@@ -131,8 +132,7 @@ static bool url_list_init(struct url_list *list, const struct store_settings *se
 	if (list->n > QUORUM_MEMBERS_MAX)
 		return refuse(why, size, "expected at most %d urls", QUORUM_MEMBERS_MAX);
 	for (unsigned i = 0; i < list->n; i++) {
-		if (!check_next(list, text, i, why, size) ||
-		    !parse_url(list, settings, i, why, size))
+		if (!check_next(list, i, why, size) || !parse_url(list, settings, i, why, size))
 			return false;
 	}
 	return true;
