@@ -16,6 +16,8 @@
 
 #include "util/text.h"
 
+#define BLANKS " \t\xc2\xa0" /* with the bytes of a no-break space */
+
 enum { ENTRY_MAX = 4096 }; /* the most bytes of a line, without its comment */
 
 /*
@@ -30,6 +32,7 @@ struct reader {
 	char *line; /* the buffer of getline(3) */
 	size_t size;
 	int indent;	   /* indentation of this section's last entry, in columns; -1: none */
+	bool has_tab;	   /* that indentation includes a tab */
 	const char *entry; /* the line given to inih, until it calls handle_entry(); or NULL */
 	int error;
 };
@@ -73,7 +76,7 @@ static void read_section(struct reader *r, char *header)
 		return;
 	}
 	*end = '\0';
-	rest = end + 1 + strspn(end + 1, " \t");
+	rest = end + 1 + strspn(end + 1, BLANKS);
 	if (*rest && *rest != ';' && *rest != '#')
 		conf_on_error(r->load, "expected nothing but a comment after the section's ]");
 	conf_on_section(r->load, header);
@@ -82,14 +85,14 @@ static void read_section(struct reader *r, char *header)
 /* Handles a line. If it is an entry (key = value), only stores it in r->entry for inih. */
 static void read_line(struct reader *r, char *text)
 {
+	const bool has_tab = memchr(text, '\t', strspn(text, " \t"));
 	int indent = 0;
 
 	for (; isspace((unsigned char)*text); text++)
 		indent = *text == '\t' ? (indent | 7) + 1 : indent + 1;
 	if (*text == ';' || *text == '#')
 		conf_on_comment(r->load, text + 1);
-	/* A line of no-break spaces (C2 A0) is empty, too. */
-	if (!text[strspn(text, " \t\xc2\xa0")] || *text == ';' || *text == '#')
+	if (!text[strspn(text, BLANKS)] || *text == ';' || *text == '#')
 		return;
 	if (*text == '[') {
 		read_section(r, text + 1);
@@ -108,8 +111,13 @@ static void read_line(struct reader *r, char *text)
 		conf_on_error(r->load, why);
 	} else if (r->indent >= 0 && indent > r->indent) {
 		conf_on_more(r->load, text);
+	} else if (r->indent >= 0 && r->has_tab && !has_tab && indent > 0 && !conf_is_entry(text)) {
+		conf_on_error(r->load,
+			      "this line is not indented further than the key above, whose tab "
+			      "counts as 8 spaces; to continue that value, indent with two tabs");
 	} else {
 		r->indent = indent;
+		r->has_tab = has_tab;
 		r->entry = text;
 	}
 }

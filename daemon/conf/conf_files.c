@@ -172,16 +172,55 @@ static void include_patterns(struct conf_load *load, char *pattern)
 	free(path);
 }
 
+#define SPACES " \t\r\n\v\f"
+
+static bool matches_a_file(const struct conf *conf, const char *pattern)
+{
+	char *path = include_path(conf, pattern);
+	glob_t found;
+	const bool matches = glob(path, GLOB_BRACE, NULL, &found) == 0;
+
+	globfree(&found);
+	free(path);
+	return matches;
+}
+
+/* True if quotes enclose a list of patterns, as in "a.ini b.ini", rather than one with spaces. */
+static bool is_quoted_list(const struct conf *conf, const char *text)
+{
+	char *copy, *rest;
+	bool is_list = false;
+
+	if (matches_a_file(conf, text))
+		return false;
+	copy = xstrdup(text);
+	for (const char *word = strtok_r(copy, SPACES ",", &rest); word && !is_list;
+	     word = strtok_r(NULL, SPACES ",", &rest))
+		is_list = strcmp(word, text) != 0 && matches_a_file(conf, word);
+	free(copy);
+	return is_list;
+}
+
+/* Includes the patterns of a list. Spaces separate them, except inside quotes. */
+static void include_list(struct conf_load *load, const char *list)
+{
+	while (*(list += strspn(list, SPACES ","))) {
+		const char *quote = strchr("\"'", *list) ? strchr(list + 1, *list) : NULL;
+		const size_t len = quote ? (size_t)(quote + 1 - list) : strcspn(list, SPACES);
+		char *pattern = quote ? xstrndup(list + 1, len - 2) : xstrndup(list, len);
+
+		if (quote && is_quoted_list(load->conf, pattern))
+			include_list(load, pattern);
+		else if (strcmp(pattern, "\\") != 0) /* people end a continued line with one */
+			include_patterns(load, pattern);
+		free(pattern);
+		list += len;
+	}
+}
+
 void conf_read(struct conf_load *load, const char *path)
 {
-	char *patterns, *rest;
-
 	read_file(load, path);
-	if (!load->conf->include)
-		return;
-	patterns = xstrdup(load->conf->include);
-	for (char *pattern = strtok_r(patterns, " ", &rest); pattern;
-	     pattern = strtok_r(NULL, " ", &rest))
-		include_patterns(load, pattern);
-	free(patterns);
+	if (load->conf->include)
+		include_list(load, load->conf->include);
 }

@@ -108,6 +108,8 @@ void conf_on_section(struct conf_load *load, const char *header);
 void conf_on_entry(struct conf_load *load, const char *key, const char *value);
 /* A line that continues the value above, since it is indented more. @text is not empty. */
 void conf_on_more(struct conf_load *load, const char *text);
+/* True if the text is `key = value` with a known key. */
+bool conf_is_entry(const char *text);
 /* A line that is a comment. */
 void conf_on_comment(struct conf_load *load, const char *text);
 /* Reports a malformed line. */

@@ -225,8 +225,7 @@ void conf_on_entry(struct conf_load *load, const char *key, const char *value)
 	load->row = row;
 }
 
-/* Is the text `key = value`, with a known key? */
-static bool is_entry(const char *text)
+bool conf_is_entry(const char *text)
 {
 	const size_t len = strcspn(text, " \t=:");
 	char *key = xstrndup(text, len);
@@ -239,7 +238,7 @@ static bool is_entry(const char *text)
 
 void conf_on_comment(struct conf_load *load, const char *text)
 {
-	load->key_left_out |= is_entry(text + strspn(text, " \t"));
+	load->key_left_out |= conf_is_entry(text + strspn(text, " \t"));
 }
 
 void conf_on_more(struct conf_load *load, const char *text)
@@ -251,7 +250,7 @@ void conf_on_more(struct conf_load *load, const char *text)
 	if (!load->row)
 		return;
 	given = &load->current->given[load->row - conf_rows];
-	if (!is_list || is_entry(text)) {
+	if (!is_list || conf_is_entry(text)) {
 		char *shown = url_mask(text);
 
 		if (!load->refused)

@@ -64,7 +64,7 @@ const struct conf_row conf_rows[] = {
 	{TOP(metrics_listen), "metrics_listen", &conf_type_listen, .max = SOCKET_PATH_MAX},
 	{TOP(include), "include", &conf_type_include, .max = 65536},
 
-	{MUTEX(name_text), "name", &conf_type_text, .max = PROTO_NAME_MAX},
+	{MUTEX(name_text), "name", &conf_type_name, .max = PROTO_NAME_MAX},
 	{MUTEX(store.url), "url", &conf_type_url, .max = 65536},
 	{MUTEX(key_text), "key", &conf_type_text, .max = 512},
 	{MUTEX(settings.ttl_ms), "expiration_in_seconds", &conf_type_seconds, "3600",

@@ -20,7 +20,8 @@ struct conf_row;
 
 /* How conf_value() interprets the text behind a key. */
 enum conf_writing {
-	CONF_LITERAL, /* as it stands: quotes and # are part of the value */
+	CONF_LITERAL, /* quotes and # are part of the value */
+	CONF_NAME,    /* as CONF_LITERAL, but quotes around it are removed */
 	CONF_PLAIN,   /* quotes around it and a comment that begins with # are removed */
 	CONF_LIST,    /* without comments; each word may have quotes; indented lines continue it */
 	CONF_PATH,    /* as CONF_PLAIN, with ~ and variables filled in */
@@ -45,8 +46,8 @@ extern const struct conf_type conf_type_number;
 extern const struct conf_type conf_type_seconds; /* stored as milliseconds */
 extern const struct conf_type conf_type_ms;	 /* a number without a unit means milliseconds */
 extern const struct conf_type conf_type_mode;
-extern const struct conf_type conf_type_enum;	  /* row->words */
-extern const struct conf_type conf_type_text;	  /* literal */
+extern const struct conf_type conf_type_enum;		      /* row->words */
+extern const struct conf_type conf_type_text, conf_type_name; /* literal */
 extern const struct conf_type conf_type_path;	  /* of a socket or a file that the daemon makes */
 extern const struct conf_type conf_type_file;	  /* a file that exists and can be read */
 extern const struct conf_type conf_type_password; /* a file with a password */
@@ -75,5 +76,8 @@ const struct conf_row *conf_row_find(enum conf_kind kind, const char *key);
  * @base: the struct conf or struct conf_mutex that has the field
  */
 char *conf_row_format(const struct conf_row *row, const void *base);
+
+/* True if one pair of quotes encloses the whole text, as opposed to several of its words. */
+bool conf_is_quoted(const char *text);
 
 #endif

@@ -184,6 +184,13 @@ static char *enum_format(const struct conf_row *row, const void *field)
 const struct conf_type conf_type_enum = {CONF_PLAIN, enum_parse, enum_format};
 
 /* ------------------------------------------------------------------ texts */
+bool conf_is_quoted(const char *text)
+{
+	const size_t len = strlen(text);
+
+	return len > 1 && strchr("\"'", *text) && strchr(text + 1, *text) == text + len - 1;
+}
+
 static bool text_parse(const struct conf_row *row, const char *text, void *field, char *why)
 {
 	size_t len = strlen(text);
@@ -206,6 +213,18 @@ static char *text_format(const struct conf_row *row, const void *field)
 }
 
 const struct conf_type conf_type_text = {CONF_LITERAL, text_parse, text_format};
+
+/* Adds quotes where reading the name back would remove its own quotes or blanks. */
+static char *name_format(const struct conf_row *row, const void *field)
+{
+	const char *name = *(char *const *)field;
+
+	if (name && (conf_is_quoted(name) || *name == ' ' || name[strlen(name) - 1] == ' '))
+		return xasprintf(strchr(name, '"') ? "'%s'" : "\"%s\"", name);
+	return text_format(row, field);
+}
+
+const struct conf_type conf_type_name = {CONF_NAME, text_parse, name_format};
 
 const struct conf_type conf_type_path = {CONF_PATH, text_parse, text_format};
 
@@ -293,7 +312,8 @@ static bool words_parse(const struct conf_row *row, const char *text, void *fiel
 	return is_ok;
 }
 
-const struct conf_type conf_type_include = {CONF_LIST, words_parse, text_format};
+/* conf_files.c splits the patterns, since quotes may group words. */
+const struct conf_type conf_type_include = {CONF_LIST, text_parse, text_format};
 
 /* Makes the schemes of urls lower-case. */
 static void lower_schemes(char *urls)

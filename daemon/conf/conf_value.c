@@ -43,14 +43,6 @@ static char *find_comment(char *text)
 	return NULL;
 }
 
-/* Are there quotes around the whole text, and not around several words of it? */
-static bool is_quoted(const char *text)
-{
-	const size_t len = strlen(text);
-
-	return len > 1 && strchr("\"'", *text) && strchr(text + 1, *text) == text + len - 1;
-}
-
 /* Removes the comment of each line. */
 static void cut_comments(char *text)
 {
@@ -69,7 +61,7 @@ static void cut_quotes(char *text)
 {
 	const size_t len = strlen(text);
 
-	if (!is_quoted(text))
+	if (!conf_is_quoted(text))
 		return;
 	memmove(text, text + 1, len - 2);
 	text[len - 2] = '\0';
@@ -198,7 +190,12 @@ static void check_literal(const struct value *v, char *text)
 {
 	const char last = *text ? text[strlen(text) - 1] : 'x';
 
-	if (strchr(";\"'", last))
+	if (*text && strchr("\"'", *text) && !strchr(text + 1, *text))
+		warn(v,
+		     "the value is read as %s, with no closing quote; ' ;' begins a comment even "
+		     "inside quotes",
+		     text);
+	else if (strchr(";\"'", last))
 		warn(v, "%s is taken as it stands: the %c at its end is part of it", text, last);
 	else if (find_comment(text))
 		warn(v,
@@ -280,15 +277,19 @@ char *conf_value(struct conf_load *load, const struct conf_row *row, const struc
 	const enum conf_writing writing = row->type->writing;
 	char *value = xstrdup(given->text), *path;
 
-	if (writing == CONF_LITERAL) {
-		check_literal(&v, value);
+	if (writing <= CONF_NAME) {
+		if (writing == CONF_NAME && conf_is_quoted(value))
+			cut_quotes(value);
+		else
+			check_literal(&v, value);
 		check_characters(&v, value);
 	} else {
 		cut_comments(value);
 		plain_spaces(value, writing < CONF_PATH);
-		cut_quotes(value);
+		if (row->type != &conf_type_include)
+			cut_quotes(value);
 	}
-	if (writing == CONF_LITERAL || row->type == &conf_type_url)
+	if (writing <= CONF_NAME || row->type == &conf_type_url)
 		check_placeholders(&v, value);
 	if (writing < CONF_PATH)
 		return value;

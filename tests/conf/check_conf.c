@@ -337,6 +337,27 @@ START_TEST(included_files_add_mutexes_in_order)
 	}
 END_TEST
 
+START_TEST(quotes_keep_a_pattern_with_spaces_together)
+	{
+		static const char *const lists[] = {
+			"\"my files/*.ini\" b.inc",
+			"'my files/*.ini', \"b.inc\" \"no files/*.ini\"",
+			"\"*/a.ini b.inc\"",
+		};
+		struct conf *conf;
+		char text[256];
+
+		snprintf(text, sizeof(text), "%s/my files", dir);
+		ck_assert_int_eq(mkdir(text, 0700), 0);
+		write_text("my files/a.ini", "[mutex a]\nurl = x:\n");
+		write_text("b.inc", "[mutex b]\nurl = y:\n");
+		snprintf(text, sizeof(text), "[redmutexd]\ninclude = %s\n", lists[_i]);
+		conf = load_good(text);
+		ck_assert_uint_eq(conf->n_mutexes, 2);
+		conf_free(conf);
+	}
+END_TEST
+
 START_TEST(faults_of_included_files_are_told_with_their_name)
 	{
 		char expected[1024];
@@ -704,6 +725,7 @@ static Suite *conf_suite(void)
 	tcase = tcase_create("include");
 	tcase_add_checked_fixture(tcase, setup, teardown);
 	tcase_add_test(tcase, included_files_add_mutexes_in_order);
+	tcase_add_loop_test(tcase, quotes_keep_a_pattern_with_spaces_together, 0, 3);
 	tcase_add_test(tcase, faults_of_included_files_are_told_with_their_name);
 	tcase_add_test(tcase, wild_characters_in_the_folder_are_no_pattern);
 	suite_add_tcase(suite, tcase);

@@ -204,6 +204,9 @@ static const struct {
 	{"[mutex a] url = local:\nurl = local:\n",
 	 "r.ini:1: expected nothing but a comment after the section's ]\n"},
 	/* indented lines */
+	{"[mutex a]\n\turl = redis://a\n    redis://b\n",
+	 "r.ini:3: this line is not indented further than the key above, whose tab counts as 8 "
+	 "spaces; to continue that value, indent with two tabs\n"},
 	{"[mutex a]\nurl = x:\n  renew = yes\n",
 	 "r.ini:3: \"renew = yes\" is indented, and an indented line continues the value above, "
 	 "which is the url of line 2: begin it where that begins\n"},

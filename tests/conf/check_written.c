@@ -60,6 +60,12 @@ static const struct {
 	 "1\n",
 	 "allow_users = 0, 1"},
 	{"[redmutexd]\nsocket =\xc2\xa0/x\n[mutex a]\nurl = x:\n", "socket = /x"},
+	{"[mutex a]\xc2\xa0\nurl = x:\n", "url = x:"},
+	{"[mutex a]\n\turl = x:\n    renew = yes\n", "renew = yes"},
+	{"[mutex a]\nurl = x:\nname = \"Build and test\"\n", "name = Build and test"},
+	{"[mutex a]\nurl = x:\nname = \"build #1\"\n", "name = build #1"},
+	{"[mutex a]\nurl = x:\nname = '\"a\"'\n", "name = '\"a\"'"},
+	{"[mutex a]\nurl = x:\nname = ' a'\n", "name = \" a\""},
 	{"[mutex a]\r\r\nurl = x:\r\r\n", "url = x:"},
 	/* Beside a pattern, a section without a key may be in another store, or have the key that
 	 * the pattern gives. A lock in memory is on no other host. */
@@ -108,6 +114,9 @@ static const struct {
 	 "them\n"},
 	{"[mutex a]\nurl = x:\nkey = \"a\"\n", "key = \"a\"",
 	 "r.ini:3: key: \"a\"" STANDS "the \" at its end is part of it\n"},
+	{"[mutex a]\nurl = x:\nkey = \"a ; b\"\n", "key = \"a",
+	 "r.ini:3: key: the value is read as \"a, with no closing quote; ' ;' begins a comment "
+	 "even inside quotes\n"},
 	{"[mutex a]\nurl = x:\nkey = locks:a;\n", "key = locks:a;",
 	 "r.ini:3: key: locks:a;" STANDS "the ; at its end is part of it\n"},
 	{"[mutex a]\nurl = x:\nkey = locks:a'\n", "key = locks:a'",
