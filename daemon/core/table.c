@@ -148,6 +148,11 @@ bool table_deliver(struct table *table)
 	return any;
 }
 
+bool table_has_answers(const struct table *table)
+{
+	return !TAILQ_EMPTY(&table->answers);
+}
+
 /* ------------------------------------------------------------------ names */
 
 /* After a crash, restores the claims that an in-process store had at the mutex's key. */

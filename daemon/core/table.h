@@ -74,6 +74,8 @@ int64_t table_tick(struct table *table);
  * Return: false: nothing was left to do
  */
 bool table_deliver(struct table *table);
+/* True if answers wait for table_deliver(). The table cannot be saved until then. */
+bool table_has_answers(const struct table *table);
 /* Calls the request's done() now, ahead of other answers. Return: false: not answered yet */
 bool table_deliver_request(struct table *table, struct lock_request *request);
 /* When table_tick() is needed next, or CLOCK_NEVER. */

@@ -41,7 +41,8 @@ serve_tests = \
 	tests/serve/check_store \
 	tests/serve/check_systemd
 check_PROGRAMS += $(serve_tests)
-TESTS += $(serve_tests)
+TESTS += $(serve_tests) tests/serve/check_churn.py
+EXTRA_DIST += tests/serve/check_churn.py
 
 tests_serve_check_journal_LDADD = daemon/journal/libjournal.a $(core_world_libs)
 tests_serve_check_kept_LDADD = $(daemon_libs) $(CHECK_LIBS)

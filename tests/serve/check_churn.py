@@ -1,0 +1,123 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: MIT
+"""Random clients come and go while the daemon is reloaded and upgraded, and its store stalls.
+
+The daemon must survive, and a bystander must keep its lock. CHURN_SEEDS=1-100 runs more seeds.
+"""
+
+import os
+import random
+import signal
+import socket
+import sys
+import time
+import unittest
+from typing import List
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
+import world
+
+NAMES = ("a", "b", "slots", "elsewhere", "mine")
+REQUESTS = (
+    "ACQUIRE {}", "ACQUIRE {} wait=forever", "ACQUIRE {} wait=20", "ACQUIRE {} wait=forever mode=shared",
+    "ACQUIRE {} wait=forever keep=100", "ACQUIRE {} wait=forever priority=5", "ACQUIRE {} ttl=30",
+    "WAIT {} wait=forever", "INFO {}", "INFO {}", "EXISTS {}", "QUEUE {}", "LIST", "STATS", "CANCEL 1", "QUIT",
+)
+
+
+@unittest.skipUnless(world.REDIS, "redis-server is not installed")
+class Churn(unittest.TestCase):
+    def setUp(self) -> None:
+        self.redis = world.Redis()
+        self.addCleanup(self.redis.end)
+        self.redis.ask("SET", "elsewhere", "another host")
+        self.daemon = world.Daemon(
+            f"[defaults]\nurl = {self.redis.url}\nkey = {{name}}\ncommand_timeout_ms = 30000\n"
+            "[mutex *]\n[mutex slots]\nslots = 2\n",
+            "log_level = debug",
+        )
+        self.addCleanup(self.daemon.end)
+        self.bystander = self.connect()
+        self.token = self.ask("ACQUIRE mine wait=forever").split()[1]
+
+    def connect(self) -> socket.socket:
+        client = socket.socket(socket.AF_UNIX)
+        self.addCleanup(client.close)
+        client.settimeout(world.WAIT_S)
+        client.connect(self.daemon.path)
+        return client
+
+    def ask(self, request: str) -> str:
+        try:
+            self.bystander.sendall(f"{request}\n".encode())
+            with self.bystander.makefile() as replies:
+                lines = [replies.readline()]
+                while lines[-1].startswith("ITEM"):
+                    lines.append(replies.readline())
+        except OSError:
+            lines = [""]
+        self.assertTrue(lines[-1].startswith("OK"), lines[-1] or self.daemon.log_text()[-2000:])
+        return "".join(lines)
+
+    def n_upgrades(self) -> int:
+        return int(self.ask("STATS").partition("redmutexd_upgrades_total ")[2].split()[0])
+
+    def finish_upgrade(self, n_before: int) -> None:
+        self.redis.signal(signal.SIGCONT)
+        world.until("the upgrade", lambda: self.n_upgrades() > n_before)
+        self.ask(f"EXTEND mine {self.token}")
+
+    def test_a_waiter_with_an_open_info_disconnects_while_an_upgrade_waits_for_the_store(self) -> None:
+        for n in range(5):
+            waiter = self.connect()
+            waiter.sendall(b"@w ACQUIRE mine wait=forever\n")
+            world.until("the waiter", lambda: "waiters=1" in self.ask("INFO mine"))
+            self.redis.signal(signal.SIGSTOP)
+            waiter.sendall(b"@i INFO elsewhere\n@p PING\n")
+            waiter.recv(100)
+            self.daemon.signal(signal.SIGUSR2)
+            self.daemon.until_it_logs("upgrade: from ", n + 1)
+            waiter.close()
+            self.finish_upgrade(n)
+
+    def act(self, chance: random.Random, clients: List[socket.socket]) -> None:
+        """One random action of a client, of the store or of the administrator."""
+        draw = chance.random()
+        if draw < 0.15 or not clients:
+            clients.append(self.connect())
+        elif draw < 0.27:
+            clients.pop(chance.randrange(len(clients))).close()
+        elif draw < 0.29:
+            chance.choice(clients).shutdown(socket.SHUT_WR)
+        elif draw < 0.35:
+            self.redis.signal(chance.choice((signal.SIGSTOP, signal.SIGCONT)))
+        elif draw < 0.37:
+            self.daemon.signal(signal.SIGHUP)
+        else:
+            request = chance.choice(REQUESTS).format(chance.choice(NAMES))
+            chance.choice(clients).sendall(f"@{chance.randrange(20)} {request}\n".encode())
+
+    def test_random_clients_with_reloads_and_upgrades(self) -> None:
+        first, _, last = os.environ.get("CHURN_SEEDS", "1-12").partition("-")
+        for n, seed in enumerate(range(int(first), int(last or first) + 1)):
+            print(f"seed {seed}", flush=True)
+            chance = random.Random(seed)
+            clients: List[socket.socket] = []
+            for step in range(400):
+                if step == 200:
+                    self.daemon.signal(signal.SIGUSR2)
+                if step >= 200:
+                    time.sleep(chance.random() / 500)  # spreads the actions over the upgrade
+                try:
+                    self.act(chance, clients)
+                except (BrokenPipeError, ConnectionResetError):
+                    pass  # this client has sent QUIT, or has shut down its socket
+            self.finish_upgrade(n)
+            for client in clients:
+                client.close()
+        self.bystander.close()
+        self.assertEqual(self.daemon.stop(), 0, self.daemon.log_text()[-2000:])
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
