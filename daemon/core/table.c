@@ -16,8 +16,6 @@
 #include "core/slot.h"
 #include "util/alloc.h"
 
-/* Number of unused mutexes of families that are kept for their next use. */
-enum { IDLE_MAX = 256 };
 /* The most answers and timers that one call handles. The rest waits for the next call. */
 enum { ANSWERS_MAX = 200, TIMERS_MAX = 200 };
 
@@ -140,7 +138,7 @@ bool table_deliver(struct table *table)
 	 */
 	while (TAILQ_EMPTY(&table->answers) && TAILQ_EMPTY(&table->walks) &&
 	       (mutex = TAILQ_FIRST(&table->idle)) &&
-	       (table->n_idle > IDLE_MAX || mutex->leaving)) {
+	       (table->n_idle > TABLE_IDLE_MAX || mutex->leaving)) {
 		mutex_take_off_idle(mutex);
 		if (mutex_is_idle(mutex))
 			forget(table, mutex);

@@ -23,6 +23,12 @@ enum { TABLE_BATCH = 1 }; /* so that the simulation also postpones work */
 enum { TABLE_BATCH = 200 };
 #endif
 
+/*
+ * The number of unused mutexes of families that stay in memory, at up to 1.5 KB each. Their next
+ * lock gets its fence without a script.
+ */
+enum { TABLE_IDLE_MAX = 4096 };
+
 struct table *table_new(const struct table_env *env);
 /* Accepts NULL. No request may be open: see table_stop(). */
 void table_free(struct table *table);

@@ -631,7 +631,7 @@ START_TEST(what_a_member_saw_of_fences_outlives_it_and_a_reload)
 		OUTCOME(rb, OUTCOME_OK);
 		table_drop_holder(table, &b.holder);
 		world_reply(STORE_RELEASE, STORE_OK);
-		for (unsigned i = 0; i < 1000; i++) {
+		for (unsigned i = 0; i < TABLE_IDLE_MAX + 1000; i++) {
 			char name[20];
 
 			snprintf(name, sizeof(name), "other-%u", i);

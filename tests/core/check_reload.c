@@ -240,7 +240,7 @@ START_TEST(members_of_a_family_end_when_nobody_needs_them)
 		ck_assert_ptr_null(table_cursor_next(&cursor));
 		table_cursor_close(&cursor);
 		/* Many others push it out. */
-		for (unsigned i = 0; i < 1000; i++) {
+		for (unsigned i = 0; i < TABLE_IDLE_MAX + 1000; i++) {
 			char name[16];
 
 			snprintf(name, sizeof(name), "other-%u", i);

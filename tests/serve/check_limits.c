@@ -563,7 +563,7 @@ static const struct limit {
 	{"LIST unread", "", list_without_reading, 64000, false},
 	{"LIST of nothing", "", list_what_is_not_there, 64000, false},
 	{"STATS", "", ask_for_stats, 64000, false},
-	{"names", "", ask_for_many_names, 4000, false},
+	{"names", "", ask_for_many_names, 9000, false},
 	{"errands", "", leave_tasks, 64000, true},
 	{"connections that come and go", "", come_and_go, 4000, false},
 	{"a crowd, PING", "socket_mode = 0666", crowd_pings, 64000, false},
