@@ -51,26 +51,7 @@ client_libclient_a_CPPFLAGS = $(client_libredmutex_la_CPPFLAGS)
 client_libs = client/libclient.a common/libcommon.a proto/libproto.a
 
 bin_PROGRAMS += client/redmutex
-command_sources = \
-	client/cli/cmd.h \
-	client/cli/run/child.c \
-	client/cli/daemon.c \
-	client/cli/run/guard.c \
-	client/cli/job.c \
-	client/cli/run/nested.c \
-	client/cli/options.c \
-	client/cli/output.c \
-	client/cli/request.c \
-	client/cli/run/front.c \
-	client/cli/run/run.h \
-	client/cli/show.c \
-	client/cli/signal.c \
-	client/cli/table.c \
-	client/cli/top.c \
-	client/cli/run/process_tree.c \
-	client/cli/run/process_tree.h \
-	client/cli/wait.c \
-	client/cli/main.c
+include client/cli/local.mk
 client_redmutex_SOURCES = $(command_sources)
 client_redmutex_LDADD = $(client_libs)
 # `run` forks: what is bound before is not looked up again in each of its processes.

@@ -3,7 +3,7 @@
 #define REDMUTEX_COMMON_INPUT_H
 /*
  * Values that people type on a command line or in the configuration. This header includes nothing
- * from proto/, whose identifiers would collide with those of client/cmd*.c.
+ * from proto/, whose identifiers would collide with those of client/cli/.
  */
 #include <stdbool.h>
 #include <stddef.h>

@@ -5,12 +5,21 @@
  */
 #include "config.h"
 
+#include "client/cli/job.h"
+
 #include <glob.h>
 #include <limits.h>
 #include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 #include <time.h>
+#include <unistd.h>
 
-#include "client/cli/run/run.h"
+#include "client/cli/json.h"
+#include "client/cli/message.h"
+#include "client/cli/process.h"
+#include "common/input.h"
 
 enum { COMMAND_SIZE = 8192, WATCH_MS = 200 /* between two samples of the processor time */ };
 
@@ -118,7 +127,7 @@ static struct snapshot snapshot_take(void)
 
 	glob("/proc/[0-9]*", GLOB_NOSORT, NULL, &paths);
 	if ((all.list = calloc(paths.gl_pathc + 1, sizeof(*all.list))) == NULL)
-		cmd_die(EXIT_OS, "calloc: %m");
+		die(EXIT_OS, "calloc: %m");
 	for (size_t i = 0; i < paths.gl_pathc; i++) {
 		struct process *process = &all.list[all.n];
 

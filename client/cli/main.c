@@ -1,74 +1,45 @@
 /* SPDX-License-Identifier: MIT */
-/* redmutex: the command line. Finds the subcommand and runs it. */
+/* redmutex: parses the global options, finds the subcommand and runs it. */
 #include "config.h"
 
 #include <fcntl.h>
-#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
 
-#include "client/cli/cmd.h"
+#include "client/cli/commands/commands.h"
+#include "client/cli/errors.h"
+#include "client/cli/message.h"
 
-#define LOCK_NOTES                                                                                 \
-	"LOCK is its string; - reads it from standard input, which ps(1) does not show;\n"         \
-	"by default it is that of REDMUTEX_LOCK in the environment.\n"
-
-static const struct subcommand commands[] = {
-	{"run", cmd_run, 1, INT_MAX, "[OPTION ...] NAME[,...] -- COMMAND [ARG ...]",
-	 "run a command while holding a lock, or several", .connects = true,
-	 .notes = "Exits as the command did, or with 76 when the lock was lost.\n"},
-	{"acquire", cmd_acquire, 1, 1, "[OPTION ...] --pid PID | --detach NAME",
-	 "acquire a lock for a process, or for no one, and print its string", .connects = true},
-	{"release", cmd_change_lock, 1, 2, "NAME [LOCK | -] [--json]",
-	 "give back a lock, named by the string that acquire printed", .connects = true,
-	 .notes = LOCK_NOTES
-	 "Exits 1 when that lock is not held: it expired, was released, or never was.\n"},
-	{"exists", cmd_exists, 1, 1, "NAME [--json]",
-	 .summary = "exit 0 when somebody holds a lock, on whatever host; else 1"},
-	{"extend", cmd_change_lock, 1, 2, "[-t TIME] [--json] NAME [LOCK | -]",
-	 "give a lock a new lease", .connects = true, .notes = LOCK_NOTES},
-	{"info", cmd_info, 1, 1, "NAME [--json]",
-	 .summary = "say who holds a mutex, for how long, and how many wait"},
-	{"list", cmd_list, 0, 1, "[PATTERN] [--json]",
-	 "show the mutexes that are configured or in use, and who holds them",
-	 .notes = "In PATTERN, * stands for any run of characters.\n"},
-	{"queue", cmd_queue, 1, 1, "NAME [--json]",
-	 .summary = "show who waits for a mutex, in order, and since when"},
-	{"slots", cmd_slots, 1, 2, "NAME [N]",
-	 "let N commands hold a mutex at once, with --user; or print N", .connects = true},
-	{"wait", cmd_until_free, 1, 1, "[-n | -w TIME] [--condition] NAME",
-	 "wait until a mutex is free, and take nothing", .connects = true},
-	{"stats", cmd_stats, 0, 0, "[--json]", .summary = "show the daemon's statistics"},
-	{"top", cmd_top, 0, 0, "[-d TIME] [-n COUNT] [--json]",
-	 "watch the mutexes, the most contended first",
-	 .notes = "On a terminal it is a live screen; q ends it.\n"},
-	/* For monitoring, 1 and 2 mean a warning and a critical state. */
-	{"check", cmd_check, 1, 1, "NAME [--max-held TIME] [--max-waiters N]",
-	 "say how a mutex stands, for programs that watch over it", .connects = true,
-	 .usage_status = 3,
-	 .notes = "Exits 3 when that can't be known: no such mutex, no answer.\n"},
-	{"break", cmd_break, 1, 1, "NAME [--slot I] [--json]",
-	 "take a lock away from whoever holds it; for administrators",
-	 .notes = "Its holder is told, but may still be at work: only fences keep it out.\n"
-		  "A rest ends, too.\n"},
-	{"ping", cmd_ping, 0, 0, "[--json]", .summary = "see whether the daemon answers"},
+static const struct subcommand *const subcommands[] = {
+	/* clang-format off */
+	&run_subcommand,
+	&acquire_subcommand,
+	&release_subcommand,
+	&exists_subcommand,
+	&extend_subcommand,
+	&info_subcommand,
+	&list_subcommand,
+	&queue_subcommand,
+	&slots_subcommand,
+	&wait_subcommand,
+	&stats_subcommand,
+	&top_subcommand,
+	&check_subcommand,
+	&break_subcommand,
+	&ping_subcommand,
+	/* clang-format on */
 };
 
 /* --condition: systemd skips the unit for a status of 1 to 254, and reports 255 as a failure. */
 enum { CONDITION_FAILED = 255 };
 
-struct cmd_line cmd = {
-	.lock = {.size = sizeof(cmd.lock), .wait_ms = REDMUTEX_FOREVER},
-	.busy_status = 1,
-	.delay_ms = 1000,
-	.max_held_ms = INT64_MAX,
-	.max_waiters = INT64_MAX,
-	.grace_ms = 1000,
-};
-
-void cmd_print_commands(FILE *to)
+static void print_overview(FILE *to)
 {
 	fprintf(to, "usage: redmutex [--user | -s SOCKET] COMMAND ...\n\n");
-	for (size_t i = 0; i < COUNT(commands); i++)
-		fprintf(to, "  %-8s %s\n", commands[i].name, commands[i].summary);
+	for (size_t i = 0; i < COUNT(subcommands); i++)
+		fprintf(to, "  %-8s %s\n", subcommands[i]->name, subcommands[i]->summary);
 	fputs("\nredmutex COMMAND --help says more about each.\n"
 	      "--user, or REDMUTEX_SOCKET=user, is for locks of your own on this machine: it\n"
 	      "starts a daemon if there is none. Otherwise the socket is that of -s, or of\n"
@@ -76,25 +47,27 @@ void cmd_print_commands(FILE *to)
 	      to);
 }
 
-static const struct subcommand *find_command(const char *name)
+static const struct subcommand *find_subcommand(const char *name)
 {
-	for (size_t i = 0; i < COUNT(commands); i++)
-		if (strcmp(name, commands[i].name) == 0)
-			return &commands[i];
+	for (size_t i = 0; i < COUNT(subcommands); i++)
+		if (strcmp(name, subcommands[i]->name) == 0)
+			return subcommands[i];
 	return NULL;
 }
 
-/* Is this `wait --condition`, or an abbreviation? cmd_parse() may exit before it gets there. */
+/* True for `wait --condition`, also abbreviated. A usage error may end the parsing before it. */
 static bool is_condition(int argc, char *const *argv)
 {
-	const struct subcommand *sub = NULL;
+	const struct subcommand *subcommand = NULL;
 
-	for (int i = 1; i < argc && strcmp(argv[i], "--") != 0; i++)
-		if (sub == NULL && strcmp(argv[i - 1], "-s") != 0)
-			sub = find_command(argv[i]);
-		else if (strlen(argv[i]) > 2 &&
-			 strncmp(argv[i], "--condition", strlen(argv[i])) == 0)
-			return sub != NULL && sub->run == cmd_until_free;
+	for (int i = 1; i < argc && strcmp(argv[i], "--") != 0; i++) {
+		const size_t len = strlen(argv[i]);
+
+		if (subcommand == NULL && strcmp(argv[i - 1], "-s") != 0)
+			subcommand = find_subcommand(argv[i]);
+		else if (len > strlen("--") && strncmp(argv[i], "--condition", len) == 0)
+			return subcommand == &wait_subcommand;
+	}
 	return false;
 }
 
@@ -105,57 +78,79 @@ static bool is_condition(int argc, char *const *argv)
  */
 static void occupy_streams(void)
 {
-	for (int fd = STDIN_FILENO; fd <= STDERR_FILENO; fd++)
-		if (fcntl(fd, F_GETFD) < 0 &&
-		    open("/dev/null", (fd == STDIN_FILENO ? O_WRONLY : O_RDONLY) | O_CLOEXEC) < 0)
+	for (int fd = STDIN_FILENO; fd <= STDERR_FILENO; fd++) {
+		const int mode = fd == STDIN_FILENO ? O_WRONLY : O_RDONLY;
+
+		if (fcntl(fd, F_GETFD) < 0 && open("/dev/null", mode | O_CLOEXEC) < 0)
 			exit(EXIT_OS);
-}
-
-/* Copies the arguments: `run` changes the originals, which ps(1) shows. */
-static void copy_arguments(int argc, char **argv)
-{
-	char *at;
-
-	cmd.title = argv[0];
-	cmd.title_size = (size_t)(argv[argc - 1] - argv[0]) + strlen(argv[argc - 1]);
-	cmd.words = calloc(1, (size_t)(argc + 1) * sizeof(*argv) + cmd.title_size + 1);
-	if (cmd.words == NULL)
-		exit(EXIT_OS);
-	at = memcpy(cmd.words + argc + 1, argv[0], cmd.title_size + 1);
-	for (; cmd.n_words < argc; cmd.n_words++)
-		cmd.words[cmd.n_words] = at + (argv[cmd.n_words] - argv[0]);
-}
-
-void cmd_exit(int status)
-{
-	if (fflush(stdout) != 0 || ferror(stdout)) {
-		cmd_complain("cannot write the output: %m");
-		status = EXIT_OUTPUT;
 	}
-	exit(cmd.condition && status > 1 ? CONDITION_FAILED : status);
+}
+
+/* Copies the arguments. The originals must stay intact for ps(1), until `run` overwrites them. */
+static void copy_arguments(struct invocation *inv, int argc, char **argv)
+{
+	const char *last = argv[argc - 1];
+	const size_t size = (size_t)(last - argv[0]) + strlen(last);
+	char *strings;
+
+	inv->title = (struct process_title){argv[0], size};
+	inv->args = calloc(1, (size_t)(argc + 1) * sizeof(*argv) + size + 1);
+	if (inv->args == NULL)
+		exit(EXIT_OS);
+	strings = memcpy(inv->args + argc + 1, argv[0], size + 1);
+	for (int i = 0; i < argc; i++)
+		inv->args[i] = strings + (argv[i] - argv[0]);
+	inv->n_args = argc;
+}
+
+/* Parses and removes the options before the subcommand. */
+static void parse_global_options(struct invocation *inv)
+{
+	bool help = false, version = false;
+	const struct option_spec specs[] = {
+		OPT_STRING('s', "socket", &inv->conn.socket, "SOCKET", NULL),
+		OPT_BOOL(0, "user", &inv->conn.user, NULL),
+		OPT_FINAL('h', "help", &help, NULL),
+		OPT_FINAL('V', "version", &version, NULL),
+	};
+	struct text error;
+	int first;
+
+	options_add(&inv->options, specs, COUNT(specs));
+	first = options_parse(&inv->options, inv->n_args, inv->args, true, &error);
+	if (first < 0)
+		usage_error(inv, "%s", error.s);
+	if (version)
+		exit_with_version();
+	if (help) {
+		print_overview(stdout);
+		finish(EXIT_DONE);
+	}
+	inv->options.n = 0;
+	inv->args += first;
+	inv->n_args -= first;
 }
 
 int main(int argc, char **argv)
 {
+	static struct invocation inv;
 	int status;
 
-	cmd.condition = is_condition(argc, argv);
+	if (is_condition(argc, argv))
+		set_failure_status(CONDITION_FAILED);
 	occupy_streams();
-	copy_arguments(argc, argv);
-	cmd_parse();
-	if (cmd.n_words == 0) {
-		cmd_print_commands(stderr);
-		cmd_exit(EXIT_USAGE);
+	copy_arguments(&inv, argc, argv);
+	parse_global_options(&inv);
+	if (inv.n_args == 0) {
+		print_overview(stderr);
+		finish(EXIT_USAGE);
 	}
-	if ((cmd.sub = find_command(cmd.words[0])) == NULL)
-		cmd_usage("there is no command %s", cmd.words[0]);
-	/* With POSIXLY_CORRECT, getopt_long(3) would accept no options behind the name of a mutex.
-	 * `run` accepts none there anyway, and its command inherits the variable. */
-	if (cmd.sub->run != cmd_run)
-		unsetenv("POSIXLY_CORRECT");
-	cmd_parse();
-	if (!cmd.sub->connects)
-		cmd_connect(true);
-	status = cmd.sub->run();
-	cmd_exit(status < 0 ? cmd_failed(cmd.name, status, redmutex_error_text(cmd.rm)) : status);
+	inv.subcommand = find_subcommand(inv.args[0]);
+	if (inv.subcommand == NULL)
+		usage_error(&inv, "there is no command %s", inv.args[0]);
+	status = inv.subcommand->main(&inv);
+	if (status < 0)
+		status = report_error(inv.conn.user, inv.name, status,
+				      redmutex_error_text(inv.conn.rm));
+	finish(status);
 }

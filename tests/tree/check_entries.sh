@@ -30,6 +30,13 @@ options_in()
 	grep -oE -- '(^|[ ,[|(])--?[A-Za-z][A-Za-z-]*' <<<"$1" | grep -oE -- '-[A-Za-z-]+' | sort -u
 }
 
+# section_of COMMAND: its part of redmutex(1). The section of acquire refers to the options of run.
+section_of()
+{
+	awk -v name="${1/#acquire/(acquire|run)}" '/^\.S[hs] / { inside = $0 ~ "^.Ss redmutex " name "( |$)" } inside' \
+		"$srcdir/client/cli/redmutex.1"
+}
+
 commands=$($redmutex --help | sed -n 's/^  \([a-z]*\) .*/\1/p')
 [ -n "$commands" ]
 for command in $commands; do
@@ -37,10 +44,17 @@ for command in $commands; do
 	for option in $(options_in "$($redmutex "$command" --help)"); do
 		has_entry client/cli/redmutex.1 "(Fl|,) ${option#-}" "the option $option of $command"
 	done
+	section=$(section_of "$command")
+	while read -r letter name; do
+		if [ "$name" = json ]; then
+			has_entry client/cli/redmutex.1 "Cm $command" "the JSON of $command"
+		elif ! grep -qE -- "-$name\\b|(Fl|,) $letter\\b" <<<"$section"; then
+			lacks "the section of $command in client/cli/redmutex.1" "the option --$name"
+		fi
+	done < <($redmutex "$command" --help | sed -nE 's/^  -(.), --([a-z-]+).*/\1 \2/p; s/^      --([a-z-]+).*/-\1 \1/p')
 done
 # All options that are parsed: --help leaves some of them out.
-known=$(sed -nE 's/^.*\{("[a-z ]+", |[A-Z]+, )?([^,]+, )?"([a-z-]+)", ([A-Z]+\(|[a-z]+_argument).*/\3/p' \
-	"$srcdir/client/cli/options.c" "$srcdir/client/cli/main.c" | sort -u)
+known=$(grep -rhoE --include='*.c' 'OPT_[A-Z]+\([^,]+, "[a-z-]+"' "$srcdir/client/cli" | cut -d'"' -f2 | sort -u)
 [ "$(wc -w <<<"$known")" -ge 33 ]
 for option in $known; do
 	has_entry client/cli/redmutex.1 "(Fl|,) -$option" "the option --$option"

@@ -31,9 +31,10 @@ find_layer()
 		;;
 	daemon/server.[ch]) layer=server ;;
 	daemon/*) layer=main ;;
-	client/lib/redmutex.h | client/lib/redmutex.h) layer=public ;;
-	client/cli/main.c | client/cmd* | client/cli/*) layer='command' ;;
-	client/*) layer=library ;;
+	client/lib/redmutex.h) layer=public ;;
+	client/cli/*) layer=cli ;;
+	client/lib/*) layer=lib ;;
+	client/*) layer=single ;;
 	esac
 }
 
@@ -57,8 +58,9 @@ own_allowed()
 	user) echo "user/*|journal/*|$serve" ;;
 	process | main) echo "process/*|user/*|upgrade/*|server.h|journal/*|$serve" ;;
 	public) echo '' ;;
-	command) echo 'client/lib/redmutex.h|client/lib/redmutex.h|client/cmd*.h|client/cli/*|common/*' ;;
-	library) echo 'client/*|common/*|proto/*' ;;
+	cli) echo 'client/lib/redmutex.h|client/cli/*|common/*' ;;
+	lib) echo 'client/lib/*|common/*|proto/*' ;;
+	single) echo 'client/single.h' ;;
 	esac
 }
 
@@ -119,9 +121,28 @@ order_of()
 		echo clock random self_path impersonate background unknown_users
 		echo program service_manager reload idle_exit signals lifecycle
 		;;
+	lib)
+		echo internal error
+		# one connection, whose replies and timers call back into its requests and leases
+		echo connection+user+stream+loop+request+lease+calls
+		echo all
+		;;
+	cli)
+		echo util text message signals process names terminal live_screen json options
+		# the daemon, and the arguments that select it
+		echo errors connection subcommand
+		# describing locks
+		echo job holder table
+		# waiting for a lock
+		echo wait_options nested waiting_line wait
+		echo commands/commands
+		echo run/{state,process_tree,environment,child,guard,front,run}
+		echo commands/{lock,inspect,queue,top,monitor,admin}
+		echo main static_nss
+		;;
 	esac
 }
-ordered_layers='core store journal serve upgrade process'
+ordered_layers='lib cli core store journal serve upgrade process'
 
 # The position of each file in the order of its layer, by path without the suffix.
 declare -A rank
@@ -150,7 +171,7 @@ system_forbidden()
 	serve | server | upgrade) echo "hiredis/*|ini.h" ;;
 	user | process | main) echo "hiredis/*|ini.h" ;;
 	public) echo "$world|$sockets" ;;
-	command | library) echo "$world|uthash.h" ;;
+	cli | lib | single) echo "$world|uthash.h" ;;
 	esac
 }
 
@@ -181,7 +202,7 @@ sources()
 }
 
 declare -A own system
-for layer in proto common util core store conf journal serve server upgrade user process main public command library; do
+for layer in proto common util core store conf journal serve server upgrade user process main public cli lib single; do
 	own[$layer]=$(own_allowed "$layer")
 	system[$layer]=$(system_forbidden "$layer")
 done
@@ -190,7 +211,7 @@ mapfile -t files < <(sources)
 n=0
 for file in "${files[@]}"; do
 	find_layer "$file"
-	self=${file#daemon/}
+	self=${file#*/}
 	n=$((n + 1))
 	[[ " $ordered_layers " != *" $layer "* || -n ${rank[${self%.[ch]}]:-} ]] ||
 		error "$file: missing from the order of files in $layer"
@@ -198,7 +219,7 @@ done
 # One grep(1) for all of them, since thousands of processes took half a minute.
 while IFS=: read -r file line what; do
 	find_layer "$file"
-	self=${file#daemon/}
+	self=${file#*/}
 	mine=${rank[${self%.[ch]}]:-}
 	name=${what:1:-1}
 	case $what in
@@ -206,9 +227,10 @@ while IFS=: read -r file line what; do
 	'"'*) matches "$name" "${own[$layer]}" || error "$file:$line: $layer must not include $what" ;;
 	'<'*) ! matches "$name" "${system[$layer]}" || error "$file:$line: $layer must not include $what" ;;
 	esac
-	[[ -n $mine && $what == "\"$layer/"*.h\" ]] || continue
+	name=${name#client/}
+	[[ -n $mine && $what == \"* && $name == "$layer/"*.h ]] || continue
 	[ "${rank[${name%.h}]:-0}" -le "$mine" ] ||
-		error "$file:$line: must not include daemon/$name, which comes after it"
+		error "$file:$line: must not include $what, which comes after it"
 done < <(cd "$srcdir" && grep -nE '^[[:blank:]]*#[[:blank:]]*include' "${files[@]}" |
 	sed -E 's/^([^:]*:[0-9]*:)[^"<]*(["<][^">]*[">]).*/\1\2/')
 echo "$n files checked for their includes"
@@ -247,9 +269,11 @@ done
 
 # Nor does an include show who calls whom where a header has the insides of several files.
 for layer in $ordered_layers; do
-	objects=$(find "daemon/$layer" -name '*.o' ! -name 'tests_*')
+	dir=daemon/$layer
+	[ -d "$srcdir/$dir" ] || dir=client/$layer
+	objects=$(find "$dir" -name '*.o' ! -name 'tests_*')
 	# shellcheck disable=SC2086 # it is a list
-	hits=$(nm -A $objects | awk -v order="$(order_of "$layer" | tr '\n' ' ')" -v layer="$layer" '
+	hits=$(nm -A $objects | awk -v order="$(order_of "$layer" | tr '\n' ' ')" -v dir="$dir" '
 		BEGIN {
 			n = split(order, rungs, " ")
 			for (i = 1; i <= n; i++) {
@@ -260,8 +284,9 @@ for layer in $ordered_layers; do
 		}
 		{
 			file = $1
-			sub("^daemon/" layer "/", "", file)
+			sub("^" dir "/", "", file)
 			sub(/\.o:.*$/, "", file)
+			sub(/[a-z_]+-/, "", file) # the prefix of a target with flags of its own
 			if ($(NF - 1) ~ /^[TDRB]$/)
 				home[$NF] = file
 			else if ($(NF - 1) == "U")
@@ -272,7 +297,7 @@ for layer in $ordered_layers; do
 				split(call, part, " ")
 				other = home[part[2]]
 				if (rank[part[1]] && rank[other] > rank[part[1]])
-					print "daemon/" layer "/" part[1] ".c: must not call " part[2] \
+					print dir "/" part[1] ".c: must not call " part[2] \
 						"(), which comes after it in " other ".c"
 			}
 		}')

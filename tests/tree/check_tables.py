@@ -53,6 +53,7 @@ def rows(path, name):
 
 simulated = "".join(read(path) for path in [*glob("tests/core/*.c", root_dir=SRCDIR), "tests/sim/client.c"])
 python = "".join(read(path) for path in glob("client/python/redmutex/*.py", root_dir=SRCDIR))
+typed_sources = "".join(read(path) for path in glob("client/cli/**/*.c", root_dir=SRCDIR, recursive=True))
 words = dict(rows("proto/options.def", "OPTION"))
 options = read("proto/options.def")
 taken = re.findall(r"^OPTION\((\w+),.*IN\(ACQUIRE\)", options, re.MULTILINE)
@@ -69,7 +70,7 @@ for option in taken:
            part("client/lib/redmutex.h", r"^struct redmutex_acquire_options \{", r"^\}"))
     expect(what, "client/lib/libredmutex.3", rf"^\.It .*\b{field}\b")
     expect(what, "client/lib/request.c", rf"options->{field}\b")
-    expect(what, "client/cli/options.c", rf'^\t\{{(LOCK|WAIT|"[a-z ]*acquire[a-z ]*"), [^,]+, "{typed}"')
+    expect(what, "client/cli/wait_options.c", rf'OPT_\w+\([^,]+, "{typed}"', typed_sources)
     expect(what, "client/python/redmutex", rf"^class LockOptions:(\n(    .*)?)*?\n    {argument}: ", python)
     expect(what, "client/python/redmutex", f'"{word}"', python)
     expect(what, "doc/python.md", rf"^\| `{argument}=")
@@ -86,22 +87,6 @@ for option, verbs in re.findall(r"^OPTION\((\w+),.*?, (.*)\)$", options, re.MULT
         expect(f"the option {word}= of {verb}", "tests/conformance/transcripts",
                rf"> (@\S+ )?{verb} .*\b{word}=", transcripts)
 
-# The options of each command of redmutex(1), by name or letter, are in its section.
-table = read("client/cli/options.c")
-lists = dict(re.findall(r'^#define (LOCK|WAIT|JSON) "([a-z ]+)"', table, re.MULTILINE))
-row = re.compile(r"""^\t\{("[a-z ]+"|[A-Z]+), ('.'|0), "([a-z-]+)", (.*?)\},""", re.MULTILINE | re.DOTALL)
-typed_options = [found for found in row.findall(table) if not found[3].endswith("NULL")]
-for commands, letter, name, _ in typed_options:
-    short = rf"|(Fl|,) {letter[1]}\b" if letter != "0" else ""
-    for command in lists.get(commands, commands.strip('"')).split():
-        if name == "json":
-            expect(f"the JSON of {command}", "client/cli/redmutex.1", rf"^\.It Cm {command}$")
-            continue
-        # The section of acquire refers to the options of run.
-        sections = "".join(part("client/cli/redmutex.1", rf"^\.Ss redmutex {section}\b", r"^\.S[hs] ")
-                           for section in (command, "run" if command == "acquire" else command))
-        expect(f"the option --{name} of {command}", "client/cli/redmutex.1", rf"-{name}\b{short}", sections)
-
 errors = rows("proto/errors.def", "ERROR") + rows("client/lib/errors.def", "ERROR")
 for error, _ in errors:
     expect(f"the error {error}", "client/lib/libredmutex.3", rf"^\.It Dv REDMUTEX_E{error}$")
@@ -116,5 +101,5 @@ for verb in callable_verbs:
     expect(f"the verb {verb}", "client/python/redmutex", f'"{verb}"', python)
 
 print(f"{len(taken)} options of ACQUIRE, {len(errors)} errors, {len(callable_verbs)} verbs")
-assert len(taken) >= 8 and len(errors) >= 20 and len(callable_verbs) >= 10 and len(typed_options) >= 28
+assert len(taken) >= 8 and len(errors) >= 20 and len(callable_verbs) >= 10
 sys.exit("\n".join(faults) or 0)

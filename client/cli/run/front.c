@@ -1,254 +1,157 @@
 /* SPDX-License-Identifier: MIT */
-/* redmutex run: its arguments, and the front. See run.h for what it does. */
+/* The front of `run`: relays signals to the guard, and exits as the command did. See state.h. */
 #include "config.h"
+
+#include "client/cli/run/front.h"
 
 #include <errno.h>
 #include <poll.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
-#include <sys/stat.h>
 #include <sys/wait.h>
+#include <unistd.h>
 
-#include "client/cli/run/run.h"
+#include "client/cli/message.h"
+#include "client/cli/run/guard.h"
+#include "client/cli/run/process_tree.h"
 
-struct run_job run;
+struct front {
+	struct run *run;
+	int guard_fd;
+	sigset_t received;	  /* the signals that this process has received */
+	struct guard_report last; /* the last report other than GUARD_MAY_STOP */
+};
 
-/* ---- the front ---- */
-
-static int guard_fd;
-static sigset_t got;				 /* signals that this process has received */
-static struct run_report end = {RUN_STARTED, 0}; /* the last report other than RUN_MAY_STOP */
-
-/* Reads the reports of the guard. Return: has it answered a stop signal, or ended? */
-static bool hear_guard(void)
+/* Return: true if the guard has answered a stop signal, or has ended. */
+static bool read_reports(struct front *front)
 {
-	struct run_report report;
 	bool may_stop = false;
-	ssize_t n;
 
-	/* ECONNRESET comes once if the guard has ended without reading all signals. */
-	while ((n = recv(guard_fd, &report, sizeof(report), MSG_DONTWAIT)) > 0 ||
-	       (n < 0 && errno == ECONNRESET)) {
-		if (n < 0 || report.event == RUN_MAY_STOP)
+	for (;;) {
+		struct guard_report report;
+		const ssize_t n = recv(front->guard_fd, &report, sizeof(report), MSG_DONTWAIT);
+
+		if (n == 0)
+			return true;
+		/* ECONNRESET comes once if the guard has ended without reading all signals. */
+		if (n < 0 && errno != ECONNRESET)
+			return may_stop;
+		if (n < 0 || report.event == GUARD_MAY_STOP)
 			may_stop = true;
 		else
-			end = report;
+			front->last = report;
 	}
-	return may_stop || n == 0;
 }
 
-/* Relays all pending signals to the guard. Before this process stops, it waits for the guard to
- * give up its place in the queue and to erase its line on the terminal. */
-static void relay_signals(void)
+/* Stops this process, once the guard has left the queue and erased its line on the terminal. */
+static void obey_stop(struct front *front, int signo)
 {
-	struct pollfd answer = {.fd = guard_fd, .events = POLLIN};
+	struct pollfd answer = {.fd = front->guard_fd, .events = POLLIN};
+
+	/* No shell can continue the session leader's process group, as under `ssh -t`. The kernel
+	 * stops that group only because the guard looks like a shell, so undo the stop. */
+	if (getsid(0) == getpgrp() && getpgrp() != 0) {
+		kill(0, SIGCONT);
+		return;
+	}
+	send(front->guard_fd, &signo, sizeof(signo), MSG_NOSIGNAL);
+	while (poll(&answer, 1, RUN_ANSWER_MS) > 0 && !read_reports(front))
+		continue;
+	signals_stop();
+	raise(SIGCONT); /* is relayed to resume the guard, even if no stop happened */
+}
+
+static void relay_signals(struct front *front)
+{
 	int signo;
 
-	while ((signo = cmd_signal_next()) > 0) {
-		sigaddset(&got, signo);
+	while ((signo = signals_next()) > 0) {
+		sigaddset(&front->received, signo);
 		if (signo != SIGCHLD)
-			send(guard_fd, &signo, sizeof(signo), MSG_NOSIGNAL);
+			send(front->guard_fd, &signo, sizeof(signo), MSG_NOSIGNAL);
 	}
-	/* No shell can continue the session leader's process group, as under `ssh -t`. The kernel
-	 * stops that group only because the guard looks like a shell: so undo the stop. */
-	if (signo < 0 && getsid(0) == getpgrp() && getpgrp() != 0) {
-		kill(0, SIGCONT);
-	} else if (signo < 0) {
-		send(guard_fd, &signo, sizeof(signo), MSG_NOSIGNAL);
-		while (poll(&answer, 1, RUN_ANSWER_MS) > 0 && !hear_guard())
-			continue;
-		cmd_stop();
-		raise(SIGCONT); /* is relayed to resume the guard, even if no stop happened */
-	}
+	if (signo < 0)
+		obey_stop(front, signo);
 }
 
-/* Has the guard ended? If it was stopped instead, continues it: it has to watch the leases. */
-static bool has_ended(int *status)
+/* Return: true if the guard has ended. A stopped guard is continued: it has to watch the leases. */
+static bool reap_guard(pid_t guard, int *status)
 {
-	if (waitpid(run.guard, status, WNOHANG | WUNTRACED) != run.guard)
+	if (waitpid(guard, status, WNOHANG | WUNTRACED) != guard)
 		return false;
 	if (!WIFSTOPPED(*status))
 		return true;
-	kill(run.guard, SIGCONT);
+	kill(guard, SIGCONT);
 	return false;
 }
 
 /* The guard was killed: kills the command and its work. Return: the exit status. */
-static int replace_guard(int status)
+static int replace_guard(const struct front *front, int guard_status)
 {
-	if (cmd.rest != CMD_AWAIT_REST)
-		tree_leave_services(end.value, TREE_ALL);
+	if (front->run->background != BACKGROUND_AWAIT)
+		tree_leave_services(front->last.value, TREE_ALL);
 	if (tree_kill())
-		cmd_tell("%s was killed: ended the command", RUN_GUARD_NAME);
-	return WIFSIGNALED(status) ? EXIT_SIGNAL + WTERMSIG(status) : EXIT_OS;
+		print_notice("%s was killed: ended the command", GUARD_NAME);
+	return WIFSIGNALED(guard_status) ? EXIT_SIGNAL + WTERMSIG(guard_status) : EXIT_OS;
 }
 
-/* Starts the guard, and becomes the front. Return: the exit status. */
-static int run_front(void)
+/* Return: the exit status for a command that has ended with @status from waitpid(2). */
+static int mirror_status(const struct front *front, int status)
 {
-	struct pollfd signals = {.events = POLLIN};
-	int sockets[2], status = 0;
-	bool ended = false;
-
-	if (readlink("/proc/self", &(char){0}, 1) < 0)
-		cmd_die(EXIT_OS,
-			"/proc is not mounted, and without it nobody could end what the command "
-			"starts; mount it, or take the lock by: redmutex acquire --pid $$ NAME");
-	tree_leave_children();
-	prctl(PR_SET_CHILD_SUBREAPER, 1);
-	run.front = getpid();
-	run.group = getpgrp();
-	signals.fd = cmd_signals_block(&run.signals);
-	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, sockets) < 0 ||
-	    (run.guard = fork()) < 0)
-		cmd_die(EXIT_OS, "cannot start: %m");
-	if (run.guard == 0) {
-		close(sockets[1]);
-		run_guard(sockets[0], signals.fd);
-		setpgid(0, run.group); /* spares that group a SIGHUP: see end_witness() */
-		_exit(EXIT_DONE);
-	}
-	close(sockets[0]);
-	guard_fd = sockets[1];
-	sigemptyset(&got);
-	while (!ended && end.event != RUN_GOES_ON) {
-		poll(&signals, 1, -1); /* the guard's last report comes with SIGCHLD */
-		relay_signals();
-		ended = has_ended(&status);
-		hear_guard(); /* if the guard has ended, its last report has come */
-	}
-	relay_signals(); /* the signal that has ended the command may be pending here, too */
-	if (end.event == RUN_STARTED)
-		return replace_guard(status);
-	status = end.value;
 	if (!WIFSIGNALED(status))
 		return WEXITSTATUS(status);
 	/* Die of the same signal: only then does a calling shell leave its loop on Ctrl-C. */
-	if (sigismember(&got, WTERMSIG(status)) == 1)
-		cmd_die_of(WTERMSIG(status));
+	if (sigismember(&front->received, WTERMSIG(status)) == 1)
+		signals_die_of(WTERMSIG(status));
 	return EXIT_SIGNAL + WTERMSIG(status);
 }
 
-/* ---- the arguments ---- */
-
-/* Return: the command of `-c TEXT`. */
-static char **shell_command(void)
+/* Return: the socket to the guard. */
+static int start_guard(struct run *run, int signal_fd)
 {
-	static char *argv[] = {NULL, "-c", NULL, NULL};
-	char *shell = getenv("SHELL");
-	const char *name = shell != NULL ? strrchr(shell, '/') : NULL;
+	int sockets[2];
 
-	/* nologin and false exit with 1 at once, which would look like a mutex that is locked. */
-	if (name != NULL && (strcmp(name, "/nologin") == 0 || strcmp(name, "/false") == 0))
-		cmd_die(EXIT_CANNOT_EXECUTE,
-			"-c: %s, from SHELL in the environment, runs no command; try: "
-			"SHELL=/bin/sh redmutex ...",
-			shell);
-	argv[0] = shell != NULL && shell[0] != '\0' ? shell : "/bin/sh";
-	argv[2] = cmd.shell_text;
-	return argv;
-}
-
-/* The default note of the lock: the command's name, or the first word of a shell text. */
-static const char *name_command(void)
-{
-	static const char in_paths[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
-				       "0123456789._-+/";
-	static char name[REDMUTEX_NOTE_SIZE + 1];
-	const char *text = cmd.shell_text ? cmd.shell_text + strspn(cmd.shell_text, " \t\n") : "";
-	size_t len = strspn(text, in_paths);
-	const char *slash;
-
-	if (len == 0 || strchr(" \t\n;&|<>()", text[len]) == NULL)
-		len = strlen(text = run.argv[0]);
-	slash = memrchr(text, '/', len - 1);
-	len -= slash != NULL ? slash + 1 - text : 0;
-	memcpy(name, slash != NULL ? slash + 1 : text, least(len, sizeof(name) - 1));
-	name[note_fitting(name)] = '\0';
-	return name;
-}
-
-static int compare_names(const void *a, const void *b)
-{
-	return strcmp(((const struct cmd_wait *)a)->name, ((const struct cmd_wait *)b)->name);
-}
-
-/* Fills run.locks from `a,b,c`. */
-static void split_names(char *text)
-{
-	for (char *name; (name = name_take(&text, true)) != NULL;) {
-		if (run.n_locks == RUN_NAMES_MAX)
-			cmd_usage("more than %d mutexes", RUN_NAMES_MAX);
-		if (name[0] == '\0')
-			cmd_usage("the name of a mutex is empty");
-		run.locks[run.n_locks].meanwhile = run_read_holder;
-		run.locks[run.n_locks++].name = name;
+	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, sockets) < 0 ||
+	    (run->guard = fork()) < 0)
+		die(EXIT_OS, "cannot start: %m");
+	if (run->guard == 0) {
+		close(sockets[1]);
+		guard_main(run, sockets[0], signal_fd);
+		setpgid(0, run->group); /* spares that group a SIGHUP: see witness_stop() */
+		_exit(EXIT_DONE);
 	}
-	/* Every `run` acquires its locks in the same order, which prevents deadlocks. */
-	qsort(run.locks, run.n_locks, sizeof(*run.locks), compare_names);
-	for (unsigned i = 1; i < run.n_locks; i++)
-		if (compare_names(&run.locks[i - 1], &run.locks[i]) == 0)
-			cmd_usage("%s is named twice", run.locks[i].name);
+	close(sockets[0]);
+	return sockets[1];
 }
 
-/* Is this the name of a program in PATH? */
-static bool is_program(const char *name)
+int front_main(struct run *run)
 {
-	const char *list = getenv("PATH");
-	char *folders = strdup(list != NULL ? list : ""), *rest = folders, *folder;
-	struct stat st;
-	bool found = false;
+	struct front front = {.run = run, .last = {GUARD_STARTED, 0}};
+	struct pollfd signals = {.events = POLLIN};
+	int guard_status = 0;
+	bool guard_ended = false;
+	char byte;
 
-	while (!found && strchr(name, '/') == NULL && (folder = strsep(&rest, ":")) != NULL) {
-		const struct text path = text_of("%s/%s", folder, name);
+	if (readlink("/proc/self", &byte, 1) < 0)
+		die(EXIT_OS,
+		    "/proc is not mounted, and without it nobody could end what the command "
+		    "starts; mount it, or take the lock by: redmutex acquire --pid $$ NAME");
+	tree_leave_children();
+	prctl(PR_SET_CHILD_SUBREAPER, 1);
+	run->front = getpid();
+	run->group = getpgrp();
+	signals.fd = signals_block(&run->signals).fd;
+	front.guard_fd = start_guard(run, signals.fd);
+	sigemptyset(&front.received);
 
-		found = access(path.s, X_OK) == 0 && stat(path.s, &st) == 0 && S_ISREG(st.st_mode);
+	while (!guard_ended && front.last.event != GUARD_DETACHED) {
+		poll(&signals, 1, -1); /* the guard's last report comes with SIGCHLD */
+		relay_signals(&front);
+		guard_ended = reap_guard(run->guard, &guard_status);
+		read_reports(&front); /* if the guard has ended, its last report has come */
 	}
-	free(folders);
-	return found;
-}
-
-/* Parses what follows NAME: [--] COMMAND, or -c TEXT. Return: the words of COMMAND. */
-static char **take_command(char **words)
-{
-	if (words[0] != NULL && strcmp(words[0], "--") == 0)
-		return words + 1;
-	if (words[0] != NULL && words[1] != NULL && cmd.shell_text == NULL &&
-	    (strcmp(words[0], "-c") == 0 || strcmp(words[0], "--command") == 0)) {
-		cmd.shell_text = words[1];
-		return words + 2;
-	}
-	/* `run -- go test` would run test(1) under a lock with the name `go`. */
-	if (cmd.shell_text == NULL && strcmp(words[-2], "--") == 0 && is_program(cmd.name))
-		cmd_usage("%s is a program, and the name of the lock is missing; write: "
-			  "redmutex run NAME -- %s ...",
-			  cmd.name, cmd.name);
-	return words;
-}
-
-int cmd_run(void)
-{
-	if (cmd.unlock)
-		cmd_usage("there is no -u: what acquire gave is given back by: "
-			  "redmutex release NAME LOCK");
-	cmd.ignore_loss = cmd.on_lost != NULL && strcmp(cmd.on_lost, "ignore") == 0;
-	if (cmd.on_lost != NULL && !cmd.ignore_loss && strcmp(cmd.on_lost, "kill") != 0)
-		cmd_usage("--on-lost takes kill or ignore: %s", cmd.on_lost);
-	run.argv = take_command(cmd.words + 1);
-	if ((cmd.shell_text != NULL) == (run.argv[0] != NULL))
-		cmd_usage(run.argv[0] != NULL ? "either -c or a command" : "a command is needed");
-	if (cmd.no_fork && (cmd.rest != CMD_HOLD_FOR_REST || cmd.nested))
-		cmd_usage("-F leaves no process for -o, --children and --nested");
-	if (run.argv[0] != NULL && run.argv[0][0] == '\0')
-		cmd_die(EXIT_NOT_FOUND, "run: the command is empty: is a variable not set?");
-	cmd.nothing_ran = true;
-	if (cmd.shell_text != NULL)
-		run.argv = shell_command();
-	if (cmd.lock.note == NULL)
-		cmd.lock.note = name_command();
-	split_names(cmd.name);
-	cmd_connect(false);
-	run_set_names();
-	/* No output is buffered, and exit(3) would add 2 % to the time of `run`. */
-	_exit(cmd.no_fork ? run_without_guard() : run_front());
+	relay_signals(&front); /* the signal that has ended the command may be pending here, too */
+	if (front.last.event == GUARD_STARTED)
+		return replace_guard(&front, guard_status);
+	return mirror_status(&front, front.last.value);
 }

@@ -1,21 +1,31 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * The guard of `redmutex run`: acquires the locks, starts the command, and ends the command's work
- * before a lease is over. Its parent is the front: see run.h.
+ * before a lease is over. Its parent is the front: see state.h.
  */
 #include "config.h"
+
+#include "client/cli/run/guard.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <glob.h>
 #include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 #include <sys/prctl.h>
 #include <sys/signalfd.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
 #include <syslog.h>
+#include <unistd.h>
 
-#include "client/cli/run/run.h"
+#include "client/cli/message.h"
+#include "client/cli/nested.h"
+#include "client/cli/run/child.h"
+#include "client/cli/run/environment.h"
+#include "client/cli/run/process_tree.h"
 
 enum {
 	/* SIGTERM is sent when this time or a third of the lease is left, whichever is less. */
@@ -29,223 +39,232 @@ enum {
 	KILL_AGAIN_MS = 20, /* between two SIGKILLs: the tree may have forked since the last one */
 };
 
-static struct {
-	int front_fd;  /* -1: the front has left, and this process is in the background */
+struct guard {
+	struct run *run;
+	struct signal_source front; /* fd -1: the front has exited; this is a background process */
 	int signal_fd; /* for SIGCHLD; other signals count only if the front relays them */
 
-	bool ended; /* the command has ended; what it has started may go on */
+	bool ended; /* the command has ended; what it has started may continue */
 	bool alone; /* no child is left */
 	int status; /* of the command, from waitpid(2) */
 
 	bool front_ended;
 	bool interrupted;  /* the front has got SIGINT, SIGQUIT, SIGTERM or SIGHUP */
 	bool lost;	   /* a lock is lost, or about to be */
-	bool pointless;	   /* a lock is lost, with --on-lost=kill: start nothing, end all work */
+	bool aborting;	   /* a lock is lost, with --on-lost=kill: start nothing, end all work */
 	char reason[384];  /* the message about the loss, until it is written */
-	int64_t look_us;   /* when to look at the leases again */
+	int64_t check_us;  /* when to check the leases again */
 	int64_t kill_us;   /* when SIGKILL is due; INT64_MAX: it is not */
 	int64_t search_us; /* when to search for services or background work */
 	int group_signo;   /* the last signal that was sent to the whole group */
 	int64_t group_us;  /* when group_signo came */
-} guard = {.kill_us = INT64_MAX};
+};
 
-static void report(int event, int value)
+/* Return: the status that waitpid(2) reports for a process that has exited with @code. */
+static int exited_with(int code)
 {
-	const struct run_report report = {event, value};
+	return code << 8;
+}
 
-	send(guard.front_fd, &report, sizeof(report), MSG_NOSIGNAL);
+static void report(int front_fd, enum guard_event event, int value)
+{
+	const struct guard_report message = {event, value};
+
+	send(front_fd, &message, sizeof(message), MSG_NOSIGNAL);
 }
 
 /* ---- the end of a lock ---- */
 
 /* Exempts services from the locks, unless --children covers them or the work is being ended. */
-static void leave_services(enum tree_look look)
+static void leave_services(struct guard *guard, enum tree_look look)
 {
-	if (look == TREE_ALL && (guard.front_ended || WIFSIGNALED(guard.status)))
+	struct run *run = guard->run;
+
+	if (look == TREE_ALL && (guard->front_ended || WIFSIGNALED(guard->status)))
 		look = TREE_AFTER_SIGNAL;
-	if (!guard.pointless && cmd.rest != CMD_AWAIT_REST)
-		tree_leave_services(guard.ended ? 0 : run.command, look);
+	if (!guard->aborting && run->background != BACKGROUND_AWAIT)
+		tree_leave_services(guard->ended ? 0 : run->command, look);
 }
 
 /* A lock is lost or about to expire: ends the command. If the command has already exited, its
  * background work is spared: it may be an application that a deployment has started. */
-static void lose(const char *name, const char *reason, int64_t grace_ms)
+static void lose(struct guard *guard, const char *name, const char *reason, int64_t grace_ms)
 {
-	if (guard.lost)
+	struct run *run = guard->run;
+
+	if (guard->lost)
 		return;
-	guard.lost = true;
-	if (guard.front_fd < 0)
+	guard->lost = true;
+	if (guard->front.fd < 0)
 		syslog(LOG_WARNING, "%s: %s; what %s has left in the background goes on", name,
-		       reason, run.argv[0]);
-	if (guard.ended && cmd.rest != CMD_AWAIT_REST)
+		       reason, run->argv[0]);
+	if (guard->ended && run->background != BACKGROUND_AWAIT)
 		return;
-	snprintf(guard.reason, sizeof(guard.reason), "%s: %s%s", name, reason,
-		 cmd.ignore_loss ? "; the command goes on without it" : "");
-	if (cmd_tell("%s", guard.reason))
-		guard.reason[0] = '\0';
-	if (cmd.ignore_loss)
+	snprintf(guard->reason, sizeof(guard->reason), "%s: %s%s", name, reason,
+		 run->ignore_loss ? "; the command goes on without it" : "");
+	if (print_notice("%s", guard->reason))
+		guard->reason[0] = '\0';
+	if (run->ignore_loss)
 		return;
-	leave_services(TREE_ALL);
-	guard.pointless = true;
-	guard.kill_us = after_ms(grace_ms);
+	leave_services(guard, TREE_ALL);
+	guard->aborting = true;
+	guard->kill_us = after_ms(grace_ms);
 	tree_signal(SIGTERM);
 }
 
 static void on_lost(redmutex_t *rm, const struct redmutex_event *event, void *arg)
 {
-	int64_t grace_ms = cmd.grace_ms;
+	struct guard *guard = arg;
+	int64_t grace_ms = guard->run->grace_ms;
 
-	(void)rm, (void)arg;
+	(void)rm;
 	if (strcmp(event->reason, "expired") == 0 || strcmp(event->reason, "unavailable") == 0)
 		grace_ms = 0;
 	else if (strcmp(event->reason, "shutdown") == 0 ||
 		 strcmp(event->reason, "disconnected") == 0)
 		grace_ms = least(grace_ms, HUNG_UP_GRACE_MS);
-	lose(event->name, text_of("the lock was lost: %s", event->reason).s, grace_ms);
+	lose(guard, event->name, text_of("the lock was lost: %s", event->reason).s, grace_ms);
 }
 
 /*
  * Ends the command before a lease is over. The guard uses its own clock, since a daemon that hangs
- * sends no warning. It looks again after half of the time that is left: by then redmutex_check()
+ * sends no warning. It checks again after half of the time that is left: by then redmutex_check()
  * knows of a renewal.
  */
-static void check_leases(void)
+static void check_leases(struct guard *guard)
 {
-	guard.look_us = INT64_MAX;
-	for (unsigned i = 0; i < run.n_locks && !guard.lost && !cmd.ignore_loss; i++) {
-		const struct redmutex_lock *lock = &run.locks[i].lock;
+	struct run *run = guard->run;
+
+	guard->check_us = INT64_MAX;
+	for (unsigned i = 0; i < run->n_locks && !guard->lost && !run->ignore_loss; i++) {
+		const struct redmutex_lock *lock = &run->locks[i].exchange.lock;
 		const int64_t margin_ms = least(lock->ttl_ms / 3, EXPIRING_MS);
 		int64_t left_ms;
 
-		if (!run.locks[i].held)
+		if (!run->locks[i].exchange.held)
 			continue;
-		if (redmutex_check(cmd.rm, lock->lock, &left_ms) < 0)
+		if (redmutex_check(run->conn->rm, lock->lock, &left_ms) < 0)
 			left_ms = 0;
 		if (left_ms <= margin_ms)
-			lose(run.locks[i].name,
-			     cmd.lock.renew == REDMUTEX_RENEW_YES
+			lose(guard, run->locks[i].name,
+			     run->options.acquire.renew == REDMUTEX_RENEW_YES
 				     ? "the lease runs out and is not renewed: ending the command"
 				     : "the lease runs out and is not renewed: ending the command; "
 				       "with --renew the lock lasts as long as the command",
 			     left_ms - least(lock->ttl_ms / 20, SPARE_MS));
-		guard.look_us = least(guard.look_us, after_ms((left_ms - margin_ms) / 2 + 1));
+		guard->check_us = least(guard->check_us, after_ms((left_ms - margin_ms) / 2 + 1));
 	}
 }
 
 /* ---- signals ---- */
 
-/* Reads a signal from the front. Return: as cmd_signal_next(); SIGKILL: the front is dead. */
-static int read_signal(void)
+/* Reads a signal from the front. Return: as signals_next(); SIGKILL: the front is dead. */
+static int read_signal(int front_fd)
 {
 	int signo;
-	const ssize_t n = recv(guard.front_fd, &signo, sizeof(signo), MSG_DONTWAIT);
+	const ssize_t n = recv(front_fd, &signo, sizeof(signo), MSG_DONTWAIT);
 
-	return n > 0 ? signo : n < 0 && (errno == EAGAIN || errno == EINTR) ? 0 : SIGKILL;
+	if (n > 0)
+		return signo;
+	return n < 0 && (errno == EAGAIN || errno == EINTR) ? 0 : SIGKILL;
 }
 
-/* The `stop` of struct cmd_wait: lets the front stop, and returns when it continues. */
-static void pause_front(void)
+/* Lets the front stop, and returns when it continues. */
+static void pause_front(int front_fd)
 {
-	struct pollfd front = {.fd = guard.front_fd, .events = POLLIN};
+	struct pollfd front = {.fd = front_fd, .events = POLLIN};
 	int signo;
 
-	report(RUN_MAY_STOP, 0);
+	report(front_fd, GUARD_MAY_STOP, 0);
 	do
 		poll(&front, 1, -1);
-	while ((signo = read_signal()) != SIGKILL && signo != SIGCONT);
+	while ((signo = read_signal(front_fd)) != SIGKILL && signo != SIGCONT);
 }
 
 /* --children: signals the processes that the command has left. They may have their own session
  * and ignore Ctrl-C, so the signals of the keyboard become SIGTERM. */
-static void signal_children(int signo)
+static void signal_children(struct guard *guard, int signo)
 {
-	if (cmd.rest == CMD_AWAIT_REST)
+	if (guard->run->background == BACKGROUND_AWAIT)
 		tree_signal(signo == SIGINT || signo == SIGQUIT ? SIGTERM : signo);
 }
 
 /* Forwards a signal from the front to the command, unless its whole process group has got it. */
-static void pass_on(void)
+static void forward_signal(struct guard *guard)
 {
-	const int relayed = read_signal(), signo = abs(relayed);
+	struct run *run = guard->run;
+	const int relayed = read_signal(guard->front.fd), signo = abs(relayed);
 	pid_t group;
 
-	guard.front_ended |= signo == SIGKILL;
-	if (signo == 0 || guard.front_ended)
+	guard->front_ended |= signo == SIGKILL;
+	if (signo == 0 || guard->front_ended)
 		return;
 	if (relayed < 0)
-		report(RUN_MAY_STOP, 0);
-	guard.interrupted |=
+		report(guard->front.fd, GUARD_MAY_STOP, 0);
+	guard->interrupted |=
 		signo == SIGINT || signo == SIGQUIT || signo == SIGTERM || signo == SIGHUP;
-	if (guard.ended) {
-		signal_children(signo);
+	if (guard->ended) {
+		signal_children(guard, signo);
 		return;
 	}
 	/* timeout(1) signals `run`, then its group. Only one signal goes to the command. */
-	if (signo == guard.group_signo && redmutex_now_us() < guard.group_us + RUN_GROUP_MS * 1000)
+	if (signo == guard->group_signo &&
+	    redmutex_now_us() < guard->group_us + RUN_GROUP_MS * 1000)
 		return;
-	if (!run_witness_saw(signo)) {
-		kill(run.command, signo);
+	if (!witness_saw(run, signo)) {
+		kill(run->command, signo);
 		return;
 	}
-	group = getpgid(run.command);
-	if (group > 0 && group != run.group) /* it made its own group, as timeout(1) does */
+	group = getpgid(run->command);
+	if (group > 0 && group != run->group) /* it made its own group, as timeout(1) does */
 		kill(-group, signo);
 	else if (signo == SIGCONT) /* a relayed stop may have come after the group's SIGCONT */
-		kill(run.command, signo);
-	guard.group_signo = signo;
-	guard.group_us = redmutex_now_us();
+		kill(run->command, signo);
+	guard->group_signo = signo;
+	guard->group_us = redmutex_now_us();
 }
 
 /* ---- the command ---- */
 
-/* Kills the witness, after moving it out of the front's process group. Its exit could otherwise
- * orphan that group, as under cron: the kernel then sends SIGHUP if a process in it is stopped. */
-static void end_witness(void)
+static void reap(struct guard *guard)
 {
-	if (run.witness > 0)
-		setpgid(run.witness, run.guard);
-	if (run.witness > 0 && kill(run.witness, SIGKILL) == 0)
-		waitpid(run.witness, NULL, 0);
-	run.witness = 0;
-}
-
-static void reap(void)
-{
+	struct run *run = guard->run;
 	struct signalfd_siginfo info;
 	int status;
 	pid_t pid;
 
-	if (read(guard.signal_fd, &info, sizeof(info)) < 0)
+	if (read(guard->signal_fd, &info, sizeof(info)) < 0)
 		return;
 	while ((pid = waitpid(-1, &status, WNOHANG)) > 0) {
-		if (pid == run.witness) /* killed with its group */
-			run.witness = 0;
-		if (pid != run.command)
+		if (pid == run->witness) /* killed with its group */
+			run->witness = 0;
+		if (pid != run->command)
 			continue;
-		guard.ended = true;
-		guard.status = status;
-		guard.search_us = after_ms(LINGER_MS);
-		end_witness();
+		guard->ended = true;
+		guard->status = status;
+		guard->search_us = after_ms(LINGER_MS);
+		witness_stop(run);
 		/* If the whole group got SIGKILL, the front dies next: kill all work despite -o. */
-		if (cmd.rest == CMD_LEAVE_REST && status == SIGKILL && !guard.pointless)
-			guard.front_ended = poll(&(struct pollfd){guard.front_fd, POLLRDHUP, 0}, 1,
-						 RUN_ANSWER_MS) > 0;
-		if (guard.interrupted && status != 0)
-			signal_children(SIGTERM);
+		if (run->background == BACKGROUND_IGNORE && status == SIGKILL && !guard->aborting)
+			guard->front_ended = poll(&(struct pollfd){guard->front.fd, POLLRDHUP, 0},
+						  1, RUN_ANSWER_MS) > 0;
+		if (guard->interrupted && status != 0)
+			signal_children(guard, SIGTERM);
 	}
-	guard.alone = pid < 0 && errno == ECHILD;
+	guard->alone = pid < 0 && errno == ECHILD;
 }
 
 /* Has all work ended that the locks cover? */
-static bool is_over(void)
+static bool is_over(struct guard *guard)
 {
-	const int rest = guard.pointless ? CMD_AWAIT_REST : (int)cmd.rest;
+	const int policy = guard->aborting ? BACKGROUND_AWAIT : guard->run->background;
 
-	if (!guard.ended)
+	if (!guard->ended)
 		return false;
-	if (guard.alone || rest == CMD_LEAVE_REST || (rest == CMD_HOLD_FOR_REST && guard.lost))
+	if (guard->alone || policy == BACKGROUND_IGNORE ||
+	    (policy == BACKGROUND_HOLD && guard->lost))
 		return true;
-	leave_services(TREE_ALL);
+	leave_services(guard, TREE_ALL);
 	return tree_find(NULL) == 0;
 }
 
@@ -266,159 +285,205 @@ static void close_inherited(void)
 }
 
 /* The command has left work in the background: lets the front end, and keeps the locks. */
-static void go_on(void)
+static void detach(struct guard *guard)
 {
-	const struct process *rest;
-	const size_t n = tree_find(&rest);
+	struct run *run = guard->run;
+	const struct process *work;
+	const size_t n = tree_find(&work);
 
-	if (guard.front_fd < 0 || guard.pointless || cmd.rest != CMD_HOLD_FOR_REST || n == 0)
+	if (guard->front.fd < 0 || guard->aborting || run->background != BACKGROUND_HOLD || n == 0)
 		return;
-	if (!cmd.quiet)
-		cmd_tell("%s stays locked: %s has ended and left %s (pid %d)%s at work; see "
-			 "--children and -o",
-			 run.locks[0].name, run.argv[0], rest->comm, (int)rest->pid,
-			 n > 1 ? " and others" : "");
-	report(RUN_GOES_ON, guard.status);
-	kill(run.front, SIGCHLD);
-	close(guard.front_fd);
-	guard.front_fd = -1;
+	if (!run->options.quiet)
+		print_notice("%s stays locked: %s has ended and left %s (pid %d)%s at work; see "
+			     "--children and -o",
+			     run->locks[0].name, run->argv[0], work->comm, (int)work->pid,
+			     n > 1 ? " and others" : "");
+	report(guard->front.fd, GUARD_DETACHED, guard->status);
+	kill(run->front, SIGCHLD);
+	close(guard->front.fd);
+	guard->front.fd = -1;
 	close_inherited();
 	if (chdir("/") < 0)
 		syslog(LOG_WARNING, "/: %m");
 }
 
-static void supervise(void)
+static void supervise(struct guard *guard)
 {
+	struct run *run = guard->run;
 	struct pollfd fds[3] = {
-		{.events = POLLIN}, {.events = POLLIN}, {.fd = guard.signal_fd, .events = POLLIN}};
+		{.events = POLLIN}, {.events = POLLIN}, {.fd = guard->signal_fd, .events = POLLIN}};
 
-	while (!guard.front_ended && !is_over()) {
-		const int64_t next_us = least(guard.look_us, least(guard.kill_us, guard.search_us));
+	while (!guard->front_ended && !is_over(guard)) {
+		const int64_t next_us =
+			least(guard->check_us, least(guard->kill_us, guard->search_us));
 
-		fds[0].fd = redmutex_fd(cmd.rm); /* negative once the connection is lost */
-		fds[1].fd = guard.front_fd;
-		if (poll(fds, 3, cmd_timeout(next_us)) < 0)
+		fds[0].fd = redmutex_fd(run->conn->rm); /* negative once the connection is lost */
+		fds[1].fd = guard->front.fd;
+		if (poll(fds, 3, poll_timeout(next_us)) < 0)
 			continue;
 		/* The locks come first: the command must not run without them. */
 		if (fds[0].fd >= 0 && fds[0].revents != 0)
-			redmutex_dispatch(cmd.rm);
-		if (redmutex_now_us() >= guard.look_us)
-			check_leases();
-		if (redmutex_now_us() >= guard.kill_us) {
+			redmutex_dispatch(run->conn->rm);
+		if (redmutex_now_us() >= guard->check_us)
+			check_leases(guard);
+		if (redmutex_now_us() >= guard->kill_us) {
 			tree_signal(SIGKILL);
-			guard.kill_us = after_ms(KILL_AGAIN_MS);
+			guard->kill_us = after_ms(KILL_AGAIN_MS);
 		}
 		if (fds[2].revents != 0)
-			reap();
+			reap(guard);
 		if (fds[1].revents != 0)
-			pass_on();
-		if (redmutex_now_us() < guard.search_us || guard.front_ended)
+			forward_signal(guard);
+		if (redmutex_now_us() < guard->search_us || guard->front_ended)
 			continue;
-		guard.search_us = after_ms(SEARCH_MS);
-		if (!guard.ended)
-			leave_services(TREE_CHILDREN);
-		else if (!is_over())
-			go_on();
+		guard->search_us = after_ms(SEARCH_MS);
+		if (!guard->ended)
+			leave_services(guard, TREE_CHILDREN);
+		else if (!is_over(guard))
+			detach(guard);
 	}
-	end_witness();
+	witness_stop(run);
 }
 
 /* ---- the locks ---- */
 
-/* Releases all locks. Return: false: the daemon answered that one of them was no longer held. */
-static bool release_all(void)
+static bool is_still_held(const struct run *run, const struct lock_wait *wait)
 {
-	bool held = true;
-
-	for (struct cmd_wait *wait = run.locks; wait < run.locks + run.n_locks; wait++) {
-		wait->done = true;
-		if (wait->held && redmutex_check(cmd.rm, wait->lock.lock, NULL) == 0)
-			cmd_sent(wait, redmutex_release_async(cmd.rm, wait->name, wait->lock.lock,
-							      cmd_on_answer, wait, NULL));
-	}
-	for (unsigned i = 0; i < run.n_locks && cmd_await(&run.locks[i]) != REDMUTEX_ETIMEDOUT; i++)
-		held = held && run.locks[i].error != REDMUTEX_EUNLOCK_FAIL;
-	return held;
+	return wait->exchange.held &&
+	       redmutex_check(run->conn->rm, wait->exchange.lock.lock, NULL) == 0;
 }
 
-/* Waits for one lock. Return: false: it was not acquired, and guard.status is set. */
-static bool acquire(struct cmd_wait *wait)
+/* Releases all locks. Return: false if the daemon answered that one was no longer held. */
+static bool release_all(struct run *run)
+{
+	bool were_held = true;
+
+	for (unsigned i = 0; i < run->n_locks; i++) {
+		struct lock_wait *wait = &run->locks[i];
+		struct exchange *exchange = &wait->exchange;
+		int error;
+
+		exchange->done = true;
+		if (!is_still_held(run, wait))
+			continue;
+		error = redmutex_release_async(run->conn->rm, wait->name, exchange->lock.lock,
+					       exchange_on_answer, exchange, NULL);
+		exchange_begin(run->conn, exchange, error);
+	}
+	for (unsigned i = 0; i < run->n_locks; i++) {
+		const int error = exchange_await(run->conn, &run->locks[i].exchange);
+
+		if (error == REDMUTEX_ETIMEDOUT)
+			break;
+		if (error == REDMUTEX_EUNLOCK_FAIL)
+			were_held = false;
+	}
+	return were_held;
+}
+
+/* True if the front got SIGSTOP, which it can't relay, during a wait. */
+static bool is_front_stopped(const struct run *run, const struct lock_wait *wait)
 {
 	struct process front;
 
-	wait->fd = guard.front_fd;
-	wait->next_signal = read_signal;
-	wait->stop = pause_front;
-	wait->pointless = &guard.pointless;
-	wait->front = run.front;
-	wait->nested = cmd_is_nested(wait->name);
-	while (cmd_wait(wait) && !guard.pointless) {
-		if (wait->nested || redmutex_now_us() - wait->begun_us < WAITED_MS * 1000 ||
-		    !process_read(wait->front, &front) || !front.stopped)
+	return !wait->nested && redmutex_now_us() - wait->line.begun_us >= WAITED_MS * 1000 &&
+	       process_read(run->front, &front) && front.stopped;
+}
+
+/* Waits for one lock. Return: false if it was not acquired; then guard->status is set. */
+static bool acquire(struct guard *guard, struct lock_wait *wait)
+{
+	struct run *run = guard->run;
+	int status;
+
+	wait->aborted = &guard->aborting;
+	wait->nested = nested_applies(run->conn, &run->options, wait->name, run->nested);
+	while (lock_wait_run(wait, &guard->front, run->front) && !guard->aborting) {
+		if (!is_front_stopped(run, wait))
 			return true;
-		/* The front got SIGSTOP, which it can't relay: free the lock until it continues. */
-		cmd_give_back(wait);
-		pause_front();
+		/* Free the lock until the front continues. */
+		lock_wait_undo(wait);
+		pause_front(guard->front.fd);
 	}
-	guard.status = (guard.pointless ? EXIT_LOST : cmd_wait_failed(wait)) << 8;
-	if (wait->signo != 0)
-		guard.status = wait->signo;
+	status = guard->aborting ? EXIT_LOST : lock_wait_report(wait);
+	guard->status = wait->exchange.signo != 0 ? wait->exchange.signo : exited_with(status);
 	return false;
 }
 
 /* Acquires the locks one after the other, and starts the command. Return: as acquire(). */
-static bool start(void)
+static bool start(struct guard *guard)
 {
-	for (unsigned i = 0; i < run.n_locks; i++)
-		if (!acquire(&run.locks[i]))
+	struct run *run = guard->run;
+
+	for (unsigned i = 0; i < run->n_locks; i++)
+		if (!acquire(guard, &run->locks[i]))
 			return false;
-	if (cmd.verbose)
-		cmd_tell("getting the lock%s took %.6f seconds", run.n_locks > 1 ? "s" : "",
-			 (double)(redmutex_now_us() - cmd.begun_us) / 1e6);
-	check_leases();
-	run_set_environment();
-	guard.status = (guard.pointless ? EXIT_LOST : run_start_command()) << 8;
-	return run.command > 0;
+	if (run->options.verbose)
+		print_notice("getting the lock%s took %.6f seconds", run->n_locks > 1 ? "s" : "",
+			     (double)(redmutex_now_us() - run->options.begun_us) / 1e6);
+	check_leases(guard);
+	environment_set_locks(run);
+	guard->status = exited_with(guard->aborting ? EXIT_LOST : child_start(run));
+	return run->command > 0;
 }
 
-void run_guard(int front_fd, int signal_fd)
+/* The command has not started: releases the locks that were acquired. */
+static void undo_start(struct run *run)
 {
-	guard.front_fd = front_fd;
-	guard.signal_fd = signal_fd;
-	run.guard = getpid();
-	prctl(PR_SET_NAME, RUN_GUARD_NAME);
-	strncpy(cmd.title, RUN_GUARD_NAME, cmd.title_size); /* also erases the rest of the title */
-	if (run.group != 0)
+	for (unsigned i = 0; i < run->n_locks; i++)
+		if (is_still_held(run, &run->locks[i]))
+			lock_wait_undo(&run->locks[i]);
+	witness_stop(run);
+}
+
+/* Gives this process the name, the process group and the connection of a guard. */
+static void become_guard(struct guard *guard)
+{
+	struct run *run = guard->run;
+
+	run->guard = getpid();
+	prctl(PR_SET_NAME, GUARD_NAME);
+	strncpy(run->title.start, GUARD_NAME, run->title.size); /* also erases the remainder */
+	if (run->group != 0)
 		setpgid(0, 0);
-	redmutex_take_over(cmd.rm);
+	redmutex_take_over(run->conn->rm);
 	/* The user's own daemon may end before the command: the next one takes over the lock. */
-	if (cmd.user) {
-		cmd.lock.owner = REDMUTEX_OWNER_PID;
-		cmd.lock.owner_pid = run.guard;
+	if (run->conn->user) {
+		run->options.acquire.owner = REDMUTEX_OWNER_PID;
+		run->options.acquire.owner_pid = run->guard;
 	}
 	prctl(PR_SET_CHILD_SUBREAPER, 1);
-	redmutex_on_lost(cmd.rm, on_lost, NULL);
-	if (!start()) { /* don't test the status: with -E 0 it is 0 without a lock */
-		for (struct cmd_wait *wait = run.locks; wait < run.locks + run.n_locks; wait++)
-			if (wait->held && redmutex_check(cmd.rm, wait->lock.lock, NULL) == 0)
-				cmd_give_back(wait);
-		end_witness();
-		report(RUN_ENDED, guard.status);
+	redmutex_on_lost(run->conn->rm, on_lost, guard);
+}
+
+void guard_main(struct run *run, int front_fd, int signal_fd)
+{
+	struct guard guard = {
+		.run = run,
+		.front = {.fd = front_fd, .next = read_signal, .stop = pause_front},
+		.signal_fd = signal_fd,
+		.kill_us = INT64_MAX,
+	};
+
+	become_guard(&guard);
+	if (!start(&guard)) { /* don't test the status: with -E 0 it is 0 without a lock */
+		undo_start(run);
+		report(guard.front.fd, GUARD_ENDED, guard.status);
 		return;
 	}
-	cmd.nothing_ran = false;
-	report(RUN_STARTED, run.command);
-	tree_leave(run.witness);
+	set_nothing_ran(false);
+	report(guard.front.fd, GUARD_STARTED, run->command);
+	tree_leave(run->witness);
 	guard.search_us = after_ms(SEARCH_MS);
-	supervise();
+	supervise(&guard);
 	if (guard.front_ended) {
-		leave_services(TREE_ALL);
+		leave_services(&guard, TREE_ALL);
 		tree_kill();
 		return;
 	}
-	if ((!release_all() && !cmd.ignore_loss) || guard.pointless)
-		guard.status = EXIT_LOST << 8;
+	if ((!release_all(run) && !run->ignore_loss) || guard.aborting)
+		guard.status = exited_with(EXIT_LOST);
 	if (guard.reason[0] != '\0')
-		cmd_complain("%s", guard.reason);
-	report(RUN_ENDED, guard.status);
+		print_error("%s", guard.reason);
+	report(guard.front.fd, GUARD_ENDED, guard.status);
 }

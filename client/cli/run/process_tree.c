@@ -1,16 +1,22 @@
 /* SPDX-License-Identifier: MIT */
-/* The ancestors and descendants of this process, from /proc. */
+/* The descendants of this process, from /proc. */
 #include "config.h"
 
-#include "client/cli/run/run.h"
+#include "client/cli/run/process_tree.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <glob.h>
 #include <poll.h>
 #include <pwd.h>
-#include <sys/stat.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 #include <sys/wait.h>
+#include <unistd.h>
+
+#include "client/cli/message.h"
+#include "client/cli/text.h"
 
 enum {
 	LEFT_MAX = 1024, /* the most processes that tree_leave() can exempt */
@@ -22,68 +28,6 @@ static struct process *members;
 static size_t n_members;
 static pid_t left[LEFT_MAX]; /* see tree_leave() */
 static size_t n_left;
-
-size_t process_file(pid_t pid, const char *name, char *out, size_t size)
-{
-	const int fd = open(text_of("/proc/%d/%s", (int)pid, name).s, O_RDONLY | O_CLOEXEC);
-	const ssize_t len = fd >= 0 ? read(fd, out, size - 1) : 0;
-
-	if (fd >= 0)
-		close(fd);
-	out[len > 0 ? len : 0] = '\0';
-	return len > 0 ? (size_t)len : 0;
-}
-
-pid_t process_of_owner(const char *owner)
-{
-	return strncmp(owner, "pid:", 4) == 0 ? atoi(owner + 4) : -1;
-}
-
-bool process_read(pid_t pid, struct process *process)
-{
-	/* The numbers of the fields in proc(5). NAME is in parentheses, and may hold any byte. */
-	enum { STATE = 3, PARENT = 4, SESSION = 6, THREADS = 20, START = 22, IGNORED = 33 };
-	enum { UTIME = 14, STIME, CUTIME, CSTIME };
-	unsigned long long fields[IGNORED + 1];
-	char line[1024], *name, *rest, *at;
-	struct stat st;
-
-	process_file(pid, "stat", line, sizeof(line));
-	if ((name = strchr(line, '(')) == NULL || (rest = strrchr(name, ')')) == NULL ||
-	    stat(text_of("/proc/%d/stat", (int)pid).s, &st) < 0)
-		return false;
-	at = rest + strlen(") R");
-	for (int i = STATE + 1; i <= IGNORED; i++)
-		fields[i] = strtoull(at, &at, 10);
-	*process = (struct process){
-		.pid = pid,
-		.parent = (pid_t)fields[PARENT],
-		.session = (pid_t)fields[SESSION],
-		.uid = st.st_uid,
-		.start = fields[START],
-		.own_ticks = fields[UTIME] + fields[STIME],
-		.reaped_ticks = fields[CUTIME] + fields[CSTIME],
-		/* A process whose first thread has ended is a zombie while other threads run. */
-		.ended = (rest[2] == 'Z' || rest[2] == 'X') && fields[THREADS] <= 1,
-		.busy = rest[2] == 'R' || rest[2] == 'D',
-		.stopped = rest[2] == 'T',
-		.ignores_hangup = (fields[IGNORED] & 1ULL << (SIGHUP - 1)) != 0,
-	};
-	snprintf(process->comm, sizeof(process->comm), "%.*s", (int)(rest - name - 1), name + 1);
-	process->is_redmutex = strcmp(process->comm, "redmutex") == 0;
-	process->is_guard = strcmp(process->comm, RUN_GUARD_NAME) == 0;
-	return true;
-}
-
-bool process_is_ancestor(pid_t pid)
-{
-	struct process process = {.parent = getpid()};
-
-	while (process.parent > 0 && process.parent != pid)
-		if (!process_read(process.parent, &process))
-			return false;
-	return pid > 0 && process.parent == pid;
-}
 
 static void add_member(pid_t pid, pid_t parent)
 {
@@ -212,9 +156,10 @@ static void name_denied(const struct process *process)
 	static bool told;
 	const struct passwd *user = told ? NULL : getpwuid(process->uid);
 
-	told = told || cmd_tell("may not end %s (pid %d) of %s: waiting until it ends by itself",
-				process->comm, (int)process->pid,
-				user != NULL ? user->pw_name : "another user");
+	told = told ||
+	       print_notice("may not end %s (pid %d) of %s: waiting until it ends by itself",
+			    process->comm, (int)process->pid,
+			    user != NULL ? user->pw_name : "another user");
 }
 
 size_t tree_signal(int signo)

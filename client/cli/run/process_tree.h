@@ -2,7 +2,7 @@
 #ifndef REDMUTEX_CLI_RUN_PROCESS_TREE_H
 #define REDMUTEX_CLI_RUN_PROCESS_TREE_H
 /*
- * The ancestors and descendants of this process, from /proc.
+ * The descendants of this process, from /proc.
  *
  * When a process ends, its children become children of the nearest ancestor that has called
  * prctl(PR_SET_CHILD_SUBREAPER). So a process can't leave the tree, not even in a process group or
@@ -15,19 +15,7 @@
 #include <stdbool.h>
 #include <sys/types.h>
 
-struct process {
-	pid_t pid, parent, session;
-	uid_t uid;
-	unsigned long long start; /* in clock ticks since boot */
-	/* Processor time in clock ticks: its own, and that of the children that it has reaped. */
-	unsigned long long own_ticks, reaped_ticks;
-	bool ended; /* a zombie: ended, but not reaped yet */
-	bool busy;  /* it runs, or waits for a processor or a disk */
-	bool stopped;
-	bool ignores_hangup;
-	bool is_redmutex, is_guard; /* `comm` is "redmutex"; `comm` is RUN_GUARD_NAME */
-	char comm[64];
-};
+#include "client/cli/process.h"
 
 enum tree_look {
 	TREE_ALL,      /* all descendants */
@@ -36,15 +24,6 @@ enum tree_look {
 	 * is too young for the last TREE_CHILDREN search to have found it, or runs under nohup. */
 	TREE_AFTER_SIGNAL,
 };
-
-/* process_file - read /proc/PID/@name, and add a NUL. Return: the length; 0: it is unreadable. */
-size_t process_file(pid_t pid, const char *name, char *out, size_t size);
-/* process_of_owner - the process in the `owner` of a struct redmutex_info; -1: it names none */
-pid_t process_of_owner(const char *owner);
-/* process_read - read /proc/PID/stat. Return: false: it can't be read. */
-bool process_read(pid_t pid, struct process *process);
-/* process_is_ancestor - is it this process, its parent, or further up? */
-bool process_is_ancestor(pid_t pid);
 
 /* tree_leave - exclude a process and its descendants from all later searches and signals */
 void tree_leave(pid_t pid);

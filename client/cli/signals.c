@@ -1,29 +1,43 @@
 /* SPDX-License-Identifier: MIT */
-/* Blocks signals, so that the program can poll for them. There are no signal handlers. */
+/* Signals are blocked and polled for. The program has no signal handlers. */
 #include "config.h"
+
+#include "client/cli/signals.h"
 
 #include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/signalfd.h>
 #include <time.h>
 
-#include "client/cli/cmd.h"
+#include "client/cli/message.h"
 
 static const int stops[] = {SIGTSTP, SIGTTIN, SIGTTOU};
 
-int cmd_signals_block(sigset_t *old)
+static int next_own(int fd)
 {
+	(void)fd;
+	return signals_next();
+}
+
+static void stop_own(int fd)
+{
+	(void)fd;
+	signals_stop();
+}
+
+struct signal_source signals_block(sigset_t *old)
+{
+	struct signal_source source = {.next = next_own, .stop = stop_own};
 	sigset_t all;
-	int fd;
 
 	/* While SIGCHLD is ignored, as some parents leave it, waitpid(2) reports no child. */
 	signal(SIGCHLD, SIG_DFL);
 	sigfillset(&all);
 	sigprocmask(SIG_BLOCK, &all, old);
-	fd = signalfd(-1, &all, SFD_CLOEXEC | SFD_NONBLOCK);
-	if (fd < 0)
-		cmd_die(EXIT_OS, "signalfd: %m");
-	return fd;
+	source.fd = signalfd(-1, &all, SFD_CLOEXEC | SFD_NONBLOCK);
+	if (source.fd < 0)
+		die(EXIT_OS, "signalfd: %m");
+	return source;
 }
 
 static bool is_ignored(int signo)
@@ -33,7 +47,7 @@ static bool is_ignored(int signo)
 	return sigaction(signo, NULL, &action) == 0 && action.sa_handler == SIG_IGN;
 }
 
-int cmd_signal_next(void)
+int signals_next(void)
 {
 	static const struct timespec at_once;
 	sigset_t others, pending;
@@ -53,17 +67,17 @@ int cmd_signal_next(void)
 	return 0;
 }
 
-int cmd_obey(int (*next)(void))
+int signals_take(const struct signal_source *source)
 {
 	int signo;
 
 	do
-		signo = next();
+		signo = source->next(source->fd);
 	while (signo == SIGCHLD || signo == SIGCONT || signo == SIGURG || signo == SIGWINCH);
 	return signo;
 }
 
-sigset_t stop_signals(void)
+sigset_t signals_stop_set(void)
 {
 	sigset_t set;
 
@@ -73,15 +87,15 @@ sigset_t stop_signals(void)
 	return set;
 }
 
-void cmd_stop(void)
+void signals_stop(void)
 {
-	sigset_t set = stop_signals(), old;
+	sigset_t set = signals_stop_set(), old;
 
 	sigprocmask(SIG_UNBLOCK, &set, &old);
 	sigprocmask(SIG_SETMASK, &old, NULL);
 }
 
-void cmd_die_of(int signo)
+void signals_die_of(int signo)
 {
 	sigset_t one;
 

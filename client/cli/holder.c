@@ -1,61 +1,15 @@
 /* SPDX-License-Identifier: MIT */
-/* The state of a mutex as a sentence and as JSON. */
+/* The state of a lock and its holder, in words. */
 #include "config.h"
 
-#include "client/cli/cmd.h"
-#include "client/cli/run/process_tree.h"
+#include "client/cli/holder.h"
 
 #include <pwd.h>
-#include <stdarg.h>
+#include <string.h>
 
-struct text text_of(const char *format, ...)
-{
-	struct text text;
-	va_list args;
-
-	va_start(args, format);
-	vsnprintf(text.s, sizeof(text.s), format, args);
-	va_end(args);
-	return text;
-}
-
-void text_add(struct text *text, const char *format, ...)
-{
-	const size_t len = strlen(text->s);
-	va_list args;
-
-	va_start(args, format);
-	vsnprintf(text->s + len, sizeof(text->s) - len, format, args);
-	va_end(args);
-}
-
-struct text visible(const char *text)
-{
-	struct text out;
-
-	text_visible(text, out.s, sizeof(out.s));
-	return out;
-}
-
-struct text time_text(int64_t ms)
-{
-	static const struct {
-		int64_t ms, below; /* a unit of `ms`, used for times shorter than `below` */
-		const char *word;
-	} units[] = {{1, 1000, "ms"},
-		     {1000, 120000, "s"},
-		     {60000, 7200000, "min"},
-		     {3600000, 172800000, "h"},
-		     {86400000, INT64_C(63072000000), "days"},
-		     {INT64_C(31536000000), INT64_MAX, "years"}};
-	size_t i = 0;
-
-	while (ms >= units[i].below)
-		i++;
-	return text_of("%jd %s", ms / units[i].ms, units[i].word);
-}
-
-const char *const holder_words[] = {"none", "here", "elsewhere"};
+#include "client/cli/job.h"
+#include "client/cli/process.h"
+#include "client/cli/terminal.h"
 
 const char *store_trouble(const struct redmutex_info *info)
 {
@@ -151,68 +105,4 @@ struct text info_holder(const struct redmutex_info *info, int columns)
 	if (columns > 0 && text.s[columns_cut(text.s, columns, 1)] != '\0')
 		return describe(info, false);
 	return text;
-}
-
-/* ---- JSON ---- */
-
-void json_string(const char *text)
-{
-	putchar('"');
-	for (struct character c; *text != '\0'; text += c.len) {
-		c = character_at(text);
-		if (c.number < ' ' || c.number == 0x7f)
-			printf("\\u%04lx", c.number < 0 ? 0xfffd : (unsigned long)c.number);
-		else
-			printf("%s%.*s", strchr("\"\\", *text) ? "\\" : "", (int)c.len, text);
-	}
-	putchar('"');
-}
-
-void json_text(const char *key, const char *text)
-{
-	if (text[0] == '\0')
-		return;
-	printf(",\"%s\":", key);
-	json_string(text);
-}
-
-void json_number(const char *key, int64_t number)
-{
-	if (number >= 0)
-		printf(",\"%s\":%jd", key, (intmax_t)number);
-}
-
-void json_fence(int64_t fence)
-{
-	if (fence > 0)
-		printf(",\"fence\":%1$jd,\"fence_text\":\"%1$jd\"", (intmax_t)fence);
-}
-
-void json_info(const char *before, const struct redmutex_info *info)
-{
-	printf("%s{\"name\":", before);
-	json_string(info->name);
-	printf(",\"locked\":%s", info->locked == REDMUTEX_LOCKED	   ? "true"
-				 : info->locked == REDMUTEX_LOCKED_UNKNOWN ? "null"
-									   : "false");
-	json_text("holder", holder_words[info->holder]);
-	json_number("waiters", info->waiters);
-	json_number("pid", info->pid);
-	json_number("uid", info->uid);
-	json_text("comm", info->comm);
-	json_text("note", info->note);
-	json_number("held_ms", info->held_ms);
-	json_number("ttl_ms", info->ttl_ms);
-	json_fence(info->fence);
-	json_text("owner", info->owner);
-	json_text("host", info->host);
-	json_text("user", info->user);
-	json_number("members", info->members);
-	json_text("mode", info->mode == REDMUTEX_MODE_SHARED ? "shared" : "");
-	json_number("holders", info->holders);
-	json_number("slots", info->slots);
-	json_number("taken", info->taken);
-	json_number("slot", info->slot);
-	json_number("resting_ms", info->resting_ms);
-	json_text("store", info->store);
 }

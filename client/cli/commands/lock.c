@@ -1,0 +1,255 @@
+/* SPDX-License-Identifier: MIT */
+/* The commands for scripts that handle a lock themselves: acquire, release, extend, wait */
+#include "config.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "client/cli/commands/commands.h"
+#include "client/cli/errors.h"
+#include "client/cli/json.h"
+#include "client/cli/message.h"
+#include "client/cli/names.h"
+#include "client/cli/wait.h"
+#include "common/input.h"
+
+#define TOKEN_NOTES                                                                                \
+	"LOCK is its string; - reads it from standard input, which ps(1) does not show;\n"         \
+	"by default it is that of REDMUTEX_LOCK in the environment.\n"
+
+enum { TOKEN_INPUT_SIZE = 256 };
+
+/* ---- acquire ---- */
+
+static void choose_owner(const struct invocation *inv, struct redmutex_acquire_options *acquire,
+			 bool detach)
+{
+	const bool has_pid = acquire->owner_pid != 0;
+
+	if (has_pid == detach)
+		usage_error(
+			inv,
+			"a lock can't outlive its owner, and this command ends at once: give %s "
+			"of --pid PID (the lock ends with that process: --pid $$ in a script) "
+			"and --detach (it ends by release or expiry), or use: redmutex run",
+			has_pid ? "only one" : "one");
+	/* Bash replaces the subshell of `$( )` by its last command. */
+	if (acquire->owner_pid == getpid())
+		usage_error(inv,
+			    "--pid %d is this command itself, and the lock would end at once; in a "
+			    "subshell, write: me=$BASHPID; lock=$(redmutex acquire --pid $me %s)",
+			    (int)getpid(), inv->name);
+	if (detach && acquire->renew == REDMUTEX_RENEW_YES)
+		usage_error(inv,
+			    "--renew needs a process whose end ends the renewals: --pid PID, not "
+			    "--detach");
+	acquire->owner = has_pid ? REDMUTEX_OWNER_PID : REDMUTEX_OWNER_NONE;
+}
+
+static void json_lock(const char *name, const struct redmutex_lock *lock)
+{
+	printf("{\"name\":");
+	json_string(name);
+	printf(",\"lock\":\"%s\",\"ttl_ms\":%jd", lock->lock, (intmax_t)lock->ttl_ms);
+	json_fence(lock->fence);
+	json_number("slot", lock->slot > 0 ? lock->slot : -1);
+	puts("}");
+}
+
+static int acquire_main(struct invocation *inv)
+{
+	struct wait_options options;
+	struct lock_wait wait = {
+		.conn = &inv->conn, .options = &options, .purpose = WAIT_TO_ACQUIRE};
+	bool detach = false, json = false;
+	const struct option_spec specs[] = {
+		OPT_NUMBER(0, "pid", &options.acquire.owner_pid, "PID", 1, INT32_MAX,
+			   "end the lock with process PID: --pid $$ in a script"),
+		OPT_BOOL(0, "detach", &detach, "end the lock only by its release or expiry"),
+		OPT_JSON(&json),
+	};
+
+	wait_options_init(&options, &inv->options);
+	wait_options_add_lock(&options, &inv->options);
+	subcommand_parse(inv, specs, COUNT(specs));
+	wait_options_complete(&options, !detach);
+	wait_options_set_ticket(&options, NULL, inv->args);
+	choose_owner(inv, &options.acquire, detach);
+
+	inv->conn.quiet = options.quiet;
+	connection_open(&inv->conn);
+	wait.name = inv->name;
+	lock_wait_or_exit(&wait);
+	if (json)
+		json_lock(inv->name, &wait.exchange.lock);
+	else
+		puts(wait.exchange.lock.lock);
+	/* If the token can't be printed, nobody can release the lock later. */
+	if (fflush(stdout) != 0 || ferror(stdout))
+		lock_wait_undo(&wait);
+	return EXIT_DONE;
+}
+
+const struct subcommand acquire_subcommand = {
+	.name = "acquire",
+	.main = acquire_main,
+	.min_args = 1,
+	.max_args = 1,
+	.usage = "[OPTION ...] --pid PID | --detach NAME",
+	.summary = "acquire a lock for a process, or for no one, and print its string",
+};
+
+/* ---- release and extend ---- */
+
+/* Reads the token from the argument, standard input or REDMUTEX_LOCK, without spaces and quotes.
+ * Return: a pointer into @buffer. */
+static const char *read_token(const struct invocation *inv, char buffer[TOKEN_INPUT_SIZE])
+{
+	static const char padding[] = " \t\r\n\"'";
+	const char *source = inv->args[1];
+	size_t len;
+
+	if (source == NULL)
+		source = names_outer_item("REDMUTEX_LOCK", inv->name);
+	if (source == NULL)
+		source = getenv("REDMUTEX_LOCK");
+	if (source == NULL)
+		usage_error(inv, "a lock string is needed");
+	if (strcmp(source, "-") != 0)
+		snprintf(buffer, TOKEN_INPUT_SIZE, "%.*s", (int)strcspn(source, ","), source);
+	else if (fgets(buffer, TOKEN_INPUT_SIZE, stdin) == NULL)
+		usage_error(inv, "there is no lock string in standard input");
+
+	len = strlen(buffer);
+	if (len == TOKEN_INPUT_SIZE - 1)
+		usage_error(inv, "that is no lock string: it is too long");
+	while (len > 0 && strchr(padding, buffer[len - 1]) != NULL)
+		buffer[--len] = '\0';
+	if (len == 0)
+		usage_error(inv, "the lock string is empty");
+	return buffer + strspn(buffer, padding);
+}
+
+/*
+ * Waits for the answer to RELEASE or EXTEND. No PING precedes these requests, since a paused daemon
+ * still executes them later.
+ * @error: the result of the call that started the request. Return: the exit status.
+ */
+static int await_change(struct invocation *inv, const char *token, struct exchange *exchange,
+			int error)
+{
+	const char *text = exchange->text;
+
+	exchange_begin(&inv->conn, exchange, error);
+	error = exchange_await(&inv->conn, exchange);
+	if (error == 0)
+		return EXIT_DONE;
+	if (error == REDMUTEX_ETIMEDOUT)
+		text = "the daemon does not answer, and carries this out when it goes on";
+	else if (error == REDMUTEX_EUNLOCK_FAIL && is_token(token))
+		text = "that lock is not held: it is over, or the string is that of another mutex";
+	else if (error == REDMUTEX_EUNLOCK_FAIL)
+		text = "that is no lock string: expected the one that acquire printed";
+	return report_error(inv->conn.user, inv->name, error, text);
+}
+
+static int release_main(struct invocation *inv)
+{
+	bool json = false;
+	const struct option_spec specs[] = {OPT_JSON(&json)};
+	struct exchange exchange = {0};
+	char buffer[TOKEN_INPUT_SIZE];
+	const char *token;
+	int error, status;
+
+	subcommand_parse(inv, specs, COUNT(specs));
+	token = read_token(inv, buffer);
+	connection_open(&inv->conn);
+	error = redmutex_release_async(inv->conn.rm, inv->name, token, exchange_on_answer,
+				       &exchange, NULL);
+	status = await_change(inv, token, &exchange, error);
+	if (exchange.error == 0 && json)
+		puts("{\"released\":true}");
+	return status;
+}
+
+const struct subcommand release_subcommand = {
+	.name = "release",
+	.main = release_main,
+	.min_args = 1,
+	.max_args = 2,
+	.usage = "NAME [LOCK | -] [--json]",
+	.summary = "give back a lock, named by the string that acquire printed",
+	.notes = TOKEN_NOTES
+	"Exits 1 when that lock is not held: it expired, was released, or never was.\n",
+};
+
+static int extend_main(struct invocation *inv)
+{
+	int64_t ttl_ms = 0;
+	bool json = false;
+	const struct option_spec specs[] = {
+		OPT_TIME('t', "ttl", &ttl_ms, 10, TIME_MAX_MS,
+			 "the new lease; default: as long as the last one"),
+		OPT_JSON(&json),
+	};
+	struct exchange exchange = {0};
+	char buffer[TOKEN_INPUT_SIZE];
+	const char *token;
+	int error, status;
+
+	subcommand_parse(inv, specs, COUNT(specs));
+	token = read_token(inv, buffer);
+	connection_open(&inv->conn);
+	error = redmutex_extend_async(inv->conn.rm, inv->name, token, ttl_ms, exchange_on_answer,
+				      &exchange, NULL);
+	status = await_change(inv, token, &exchange, error);
+	if (exchange.error == 0 && json)
+		printf("{\"ttl_ms\":%jd}\n", exchange.lock.ttl_ms);
+	return status;
+}
+
+const struct subcommand extend_subcommand = {
+	.name = "extend",
+	.main = extend_main,
+	.min_args = 1,
+	.max_args = 2,
+	.usage = "[-t TIME] [--json] NAME [LOCK | -]",
+	.summary = "give a lock a new lease",
+	.notes = TOKEN_NOTES,
+};
+
+/* ---- wait ---- */
+
+static int wait_main(struct invocation *inv)
+{
+	struct wait_options options;
+	struct lock_wait wait = {
+		.conn = &inv->conn, .options = &options, .purpose = WAIT_UNTIL_FREE};
+	const struct option_spec specs[] = {
+		/* main.c acts on this option, before any usage error. */
+		OPT_BOOL(0, "condition", &options.ignored,
+			 "for ExecCondition=: exit 255 for all but 0 and 1"),
+	};
+
+	wait_options_init(&options, &inv->options);
+	subcommand_parse(inv, specs, COUNT(specs));
+	wait_options_complete(&options, false);
+
+	inv->conn.quiet = options.quiet;
+	connection_open(&inv->conn);
+	wait.name = inv->name;
+	lock_wait_or_exit(&wait);
+	return EXIT_DONE;
+}
+
+const struct subcommand wait_subcommand = {
+	.name = "wait",
+	.main = wait_main,
+	.min_args = 1,
+	.max_args = 1,
+	.usage = "[-n | -w TIME] [--condition] NAME",
+	.summary = "wait until a mutex is free, and take nothing",
+};

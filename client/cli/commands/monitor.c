@@ -1,0 +1,201 @@
+/* SPDX-License-Identifier: MIT */
+/* The commands for monitoring: check, stats, ping */
+#include "config.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "client/cli/commands/commands.h"
+#include "client/cli/errors.h"
+#include "client/cli/holder.h"
+#include "client/cli/json.h"
+#include "client/cli/message.h"
+
+/* ---- check ---- */
+
+/* The exit statuses of monitoring plugins. */
+enum check_status { CHECK_OK = 0, CHECK_WARNING = 1, CHECK_CRITICAL = 2, CHECK_UNKNOWN = 3 };
+
+/* INT64_MAX: no limit */
+struct check_limits {
+	int64_t held_ms, waiters;
+};
+
+/* Prints the status line, with / for each |: monitoring expects numbers after |. Return: @status */
+static int print_verdict(enum check_status status, const char *name, const char *text)
+{
+	static const char *const words[] = {"OK", "WARNING", "CRITICAL", "UNKNOWN"};
+	struct text line = visible(text_of("%s: %.512s: %s", words[status], name, text).s);
+
+	for (char *bar = strchr(line.s, '|'); bar != NULL; bar = strchr(bar, '|'))
+		*bar = '/';
+	puts(line.s);
+	return (int)status;
+}
+
+static int judge(const char *name, const struct check_limits *limits,
+		 const struct redmutex_info *info, const struct redmutex_info *slots, int n_slots)
+{
+	int64_t held_ms = info->held_ms; /* of the slot that has been held longest */
+	bool untimed = info->locked == REDMUTEX_LOCKED && held_ms < 0 && info->slots <= 1;
+	struct text text = info_holder(info, 0);
+	enum check_status status = CHECK_OK;
+
+	for (int i = 0; i < n_slots; i++) {
+		if (slots[i].resting_ms >= 0)
+			continue;
+		if (slots[i].held_ms > held_ms)
+			held_ms = slots[i].held_ms;
+		if (slots[i].held_ms < 0)
+			untimed = true;
+	}
+	if (info->locked == REDMUTEX_LOCKED_UNKNOWN)
+		status = CHECK_UNKNOWN;
+	else if (store_trouble(info) || (held_ms > limits->held_ms && !info_rests(info)))
+		status = CHECK_CRITICAL;
+	else if (info->waiters > limits->waiters)
+		status = CHECK_WARNING;
+
+	text_add(&text, ", %jd waiting here", info->waiters > 0 ? info->waiters : 0);
+	if (store_trouble(info))
+		text_add(&text, "; %s", store_trouble(info));
+	else if (status == CHECK_CRITICAL)
+		text_add(&text, "; held for more than %s", time_text(limits->held_ms).s);
+	else if (status == CHECK_WARNING)
+		text_add(&text, "; more than %jd wait", limits->waiters);
+	else if (untimed && !info_rests(info) && limits->held_ms != INT64_MAX)
+		text_add(&text, "; for how long is not known here");
+	return print_verdict(status, name, text.s);
+}
+
+static int print_unknown(const char *name, int error, const char *text)
+{
+	return print_verdict(CHECK_UNKNOWN, name, error_reason(name, error, text));
+}
+
+static int check_main(struct invocation *inv)
+{
+	struct check_limits limits = {INT64_MAX, INT64_MAX};
+	const struct option_spec specs[] = {
+		OPT_TIME(0, "max-held", &limits.held_ms, 0, TIME_MAX_MS,
+			 "exit 2 when it has been held for longer"),
+		OPT_NUMBER(0, "max-waiters", &limits.waiters, "N", 0, INT32_MAX,
+			   "exit 1 when more than N wait for it on this host"),
+	};
+	struct connection *conn = &inv->conn;
+	struct redmutex_info info = REDMUTEX_INFO_INIT;
+	const struct redmutex_info *slots;
+	const struct exchange *ping;
+	int n_slots, error;
+
+	subcommand_parse(inv, specs, COUNT(specs));
+	/* Not connection_open(): every failure is a verdict on standard output. */
+	error = redmutex_connect(&conn->rm, conn->socket, NULL);
+	if (error < 0)
+		return print_unknown(inv->name, error, redmutex_error_text(NULL));
+	ping = connection_ping(conn);
+	if (ping->error < 0)
+		return print_unknown(inv->name, ping->error, ping->text);
+	error = redmutex_info(conn->rm, inv->name, &info);
+	if (error < 0)
+		return print_unknown(inv->name, error, redmutex_error_text(NULL));
+	n_slots = connection_list_slots(conn, &info, &slots);
+	if (n_slots < 0)
+		return print_unknown(inv->name, n_slots, redmutex_error_text(NULL));
+	return judge(inv->name, &limits, &info, slots, n_slots);
+}
+
+const struct subcommand check_subcommand = {
+	.name = "check",
+	.main = check_main,
+	.min_args = 1,
+	.max_args = 1,
+	.usage_status = CHECK_UNKNOWN,
+	.usage = "NAME [--max-held TIME] [--max-waiters N]",
+	.summary = "say how a mutex stands, for programs that watch over it",
+	.notes = "Exits 3 when that can't be known: no such mutex, no answer.\n",
+};
+
+/* ---- stats ---- */
+
+/* Is the text a valid number in JSON? A version such as 0.4.0 is not. */
+static bool is_number(const char *value)
+{
+	const char *rest = value + (value[0] == '0' ? 1 : strspn(value, "0123456789"));
+
+	if (rest > value && rest[0] == '.' && rest[1] != '\0')
+		rest += 1 + strspn(rest + 1, "0123456789");
+	return rest > value && *rest == '\0';
+}
+
+static void print_metric(redmutex_t *rm, const char *metric, const char *value, void *arg)
+{
+	(void)rm, (void)arg;
+	printf("%s %s\n", metric, value);
+}
+
+static void json_metric(redmutex_t *rm, const char *metric, const char *value, void *arg)
+{
+	bool *begun = arg;
+
+	(void)rm;
+	putchar(*begun ? ',' : '{');
+	*begun = true;
+	json_string(metric);
+	putchar(':');
+	if (is_number(value))
+		fputs(value, stdout);
+	else
+		json_string(value);
+}
+
+static int stats_main(struct invocation *inv)
+{
+	bool json = false, begun = false;
+	const struct option_spec specs[] = {OPT_JSON(&json)};
+	int error;
+
+	subcommand_parse(inv, specs, COUNT(specs));
+	connection_open_checked(&inv->conn);
+	error = redmutex_stats(inv->conn.rm, json ? json_metric : print_metric, &begun);
+	if (error == 0 && json)
+		puts(begun ? "}" : "{}");
+	return error;
+}
+
+const struct subcommand stats_subcommand = {
+	.name = "stats",
+	.main = stats_main,
+	.usage = "[--json]",
+	.summary = "show the daemon's statistics",
+};
+
+/* ---- ping ---- */
+
+static int ping_main(struct invocation *inv)
+{
+	bool json = false;
+	const struct option_spec specs[] = {OPT_JSON(&json)};
+	int64_t begun_us, took_us;
+	int error;
+
+	subcommand_parse(inv, specs, COUNT(specs));
+	connection_open_checked(&inv->conn);
+	begun_us = redmutex_now_us();
+	error = redmutex_ping(inv->conn.rm);
+	took_us = redmutex_now_us() - begun_us;
+	if (error < 0)
+		return error;
+	if (json)
+		printf("{\"ok\":true,\"us\":%jd}\n", took_us);
+	else
+		printf("redmutexd answers, after %jd us\n", took_us);
+	return EXIT_DONE;
+}
+
+const struct subcommand ping_subcommand = {
+	.name = "ping",
+	.main = ping_main,
+	.usage = "[--json]",
+	.summary = "see whether the daemon answers",
+};

@@ -1,0 +1,243 @@
+/* SPDX-License-Identifier: MIT */
+/* redmutex top: the busiest locks, updated periodically */
+#include "config.h"
+
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/ioctl.h>
+#include <unistd.h>
+
+#include "client/cli/commands/commands.h"
+#include "client/cli/json.h"
+#include "client/cli/live_screen.h"
+#include "client/cli/message.h"
+#include "client/cli/table.h"
+
+/* The counters whose rates are shown. */
+static const struct {
+	const char *metric, *word, *key;
+} rates[] = {
+	{"redmutexd_grants_total", "granted", "granted_per_s"},
+	{"redmutexd_passes_total", "passed on", "passed_on_per_s"},
+	{"redmutexd_releases_total", "released", "released_per_s"},
+};
+
+struct top {
+	redmutex_t *rm;
+	int64_t delay_ms;
+	int64_t count; /* of updates; 0: no limit */
+	bool json;
+	bool is_live; /* `screen` is open */
+	struct live_screen screen;
+
+	/* The totals of the last LIST, including the locks that do not fit into the table. */
+	long n_seen, n_used, n_waiting;
+	double counters[COUNT(rates)], per_second[COUNT(rates)];
+	int64_t counted_us; /* when the counters were last read; 0: not yet */
+	struct lock_table table;
+};
+
+/* ---- sampling ---- */
+
+static bool in_use(const struct redmutex_info *info)
+{
+	return info->locked == REDMUTEX_LOCKED || info->waiters > 0 || info->taken > 0;
+}
+
+static void collect_row(redmutex_t *rm, const struct redmutex_info *info, void *arg)
+{
+	struct top *top = arg;
+
+	(void)rm;
+	if (info->slot > 0) /* the row of its lock counts the slot */
+		return;
+	top->n_seen++;
+	top->n_used += in_use(info);
+	top->n_waiting += info->waiters > 0 ? (long)info->waiters : 0;
+	if (top->table.n < COUNT(top->table.rows) && info->members < 0)
+		top->table.rows[top->table.n++] = *info;
+}
+
+/* Sorts by waiters, then by the time for which the lock is held. */
+static int compare(const void *a, const void *b)
+{
+	const struct redmutex_info *x = a, *y = b;
+
+	if (x->waiters != y->waiters)
+		return x->waiters < y->waiters ? 1 : -1;
+	if (in_use(x) != in_use(y))
+		return in_use(x) ? -1 : 1;
+	/* An unknown state may be a fault, so it comes before free mutexes. */
+	if ((x->locked == REDMUTEX_LOCKED_UNKNOWN) != (y->locked == REDMUTEX_LOCKED_UNKNOWN))
+		return x->locked == REDMUTEX_LOCKED_UNKNOWN ? -1 : 1;
+	return (x->held_ms < y->held_ms) - (x->held_ms > y->held_ms);
+}
+
+static void collect_counter(redmutex_t *rm, const char *metric, const char *text, void *arg)
+{
+	struct top *top = arg;
+	const double value = strtod(text, NULL);
+	const double seconds = (double)(redmutex_now_us() - top->counted_us) / 1e6;
+
+	(void)rm;
+	for (size_t i = 0; i < COUNT(rates); i++) {
+		if (strcmp(metric, rates[i].metric) != 0)
+			continue;
+		/* After a restart, the daemon counts from 0. */
+		if (top->counted_us != 0 && value > top->counters[i])
+			top->per_second[i] = (value - top->counters[i]) / seconds;
+		else
+			top->per_second[i] = 0;
+		top->counters[i] = value;
+	}
+}
+
+static int sample_counters(struct top *top)
+{
+	const int error = redmutex_stats(top->rm, collect_counter, top);
+
+	top->counted_us = redmutex_now_us();
+	return error;
+}
+
+static int sample_locks(struct top *top)
+{
+	int error;
+
+	top->table.n = 0;
+	top->n_seen = top->n_used = top->n_waiting = 0;
+	error = redmutex_list(top->rm, NULL, collect_row, top);
+	qsort(top->table.rows, top->table.n, sizeof(*top->table.rows), compare);
+	return error;
+}
+
+/* ---- output ---- */
+
+static void show_json(const struct top *top)
+{
+	printf("{\"mutexes\":%ld,\"in_use\":%ld,\"waiting\":%ld", top->n_seen, top->n_used,
+	       top->n_waiting);
+	for (size_t i = 0; i < COUNT(rates); i++)
+		printf(",\"%s\":%.1f", rates[i].key, top->per_second[i]);
+	printf(",\"top\":[");
+	for (size_t i = 0; i < top->table.n; i++) {
+		fputs(i > 0 ? "," : "", stdout);
+		json_info(&top->table.rows[i]);
+		putchar('}');
+	}
+	puts("]}");
+}
+
+/* Prints the table. On a live screen, it replaces the last one. */
+static void show_text(struct top *top, bool first)
+{
+	/* Clear each line as it is written: clearing the screen first would flicker. */
+	const char *clear = top->is_live ? "\033[K" : "";
+	struct lock_table *table = &top->table;
+	const size_t n = table->n;
+	struct winsize window = {.ws_row = 0};
+	struct text line = {""};
+
+	if (top->is_live && ioctl(STDOUT_FILENO, TIOCGWINSZ, &window) == 0 && window.ws_row > 6 &&
+	    n > window.ws_row - 5U)
+		table->n = window.ws_row - 6U; /* one line says how many are not shown */
+	printf("%s%s%ld mutexes, %ld in use, %ld waiting\n%s", top->is_live ? "\033[H" : "", clear,
+	       top->n_seen, top->n_used, top->n_waiting, clear);
+	for (size_t i = 0; i < COUNT(rates) && !first; i++)
+		text_add(&line, "%s%.1f/s %s", i > 0 ? ", " : "", top->per_second[i],
+			 rates[i].word);
+	printf("%.*s%s%s\n%s", window.ws_col > 0 ? window.ws_col : (int)sizeof(line.s), line.s,
+	       top->is_live || !first ? "\n" : "", clear, clear);
+	table_head(table, window.ws_col);
+	for (size_t i = 0; i < table->n; i++) {
+		fputs(clear, stdout);
+		table_row(table, &table->rows[i], NULL);
+	}
+	if (table->n < n)
+		printf("%sand %zu more", clear, n - table->n);
+	fputs(top->is_live ? "\033[J" : "", stdout);
+}
+
+static bool is_disconnect(int error)
+{
+	return error == REDMUTEX_ECLOSED || error == REDMUTEX_ECONNECT ||
+	       error == REDMUTEX_ETIMEDOUT || error == REDMUTEX_ESHUTTING_DOWN;
+}
+
+/* Samples and prints once. A live screen survives a lost connection. Return: 0 or an error. */
+static int update(struct top *top, bool first)
+{
+	int error = sample_locks(top);
+
+	if (error == 0)
+		error = sample_counters(top);
+	if (top->is_live && is_disconnect(error)) {
+		fputs("\033[H\033[Kredmutexd is away; trying again\033[J", stdout);
+		fflush(stdout);
+		redmutex_reconnect(top->rm);
+		return 0;
+	}
+	if (error == 0 && top->json)
+		show_json(top);
+	else if (error == 0)
+		show_text(top, first);
+	return error;
+}
+
+/* Return: the exit status, or an error. */
+static int watch(struct top *top)
+{
+	/* A rate needs two samples. Text omits the rates at first; JSON takes an extra sample. */
+	int status = top->json ? sample_counters(top) : 0;
+
+	for (int64_t i = 0; status == 0 && (top->count == 0 || i < top->count); i++) {
+		if (fflush(stdout) != 0)
+			break;
+		if (top->is_live && i > 0) {
+			status = live_screen_sleep(&top->screen, top->delay_ms);
+			if (status != LIVE_SCREEN_CONTINUE)
+				break;
+		} else if (top->counted_us != 0) {
+			poll(NULL, 0, (int)top->delay_ms);
+		}
+		status = update(top, i == 0);
+	}
+	return status;
+}
+
+static int top_main(struct invocation *inv)
+{
+	static struct top top;
+	const struct option_spec specs[] = {
+		OPT_TIME('d', "delay", &top.delay_ms, 100, DAY_MS,
+			 "time between two updates; default: 1"),
+		OPT_NUMBER('n', "count", &top.count, "COUNT", 1, 1000000000,
+			   "number of updates; default: 1, or no limit on a terminal"),
+		OPT_JSON(&top.json),
+	};
+	int status;
+
+	top.delay_ms = 1000;
+	subcommand_parse(inv, specs, COUNT(specs));
+	connection_open_checked(&inv->conn);
+	top.rm = inv->conn.rm;
+	if (top.count == 0 && !isatty(STDOUT_FILENO))
+		top.count = 1;
+	top.is_live = !top.json && top.count == 0;
+	if (top.is_live)
+		live_screen_open(&top.screen);
+	status = watch(&top);
+	if (top.is_live)
+		live_screen_close(&top.screen);
+	return status;
+}
+
+const struct subcommand top_subcommand = {
+	.name = "top",
+	.main = top_main,
+	.usage = "[-d TIME] [-n COUNT] [--json]",
+	.summary = "watch the mutexes, the most contended first",
+	.notes = "On a terminal it is a live screen; q ends it.\n",
+};

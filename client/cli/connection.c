@@ -1,0 +1,167 @@
+/* SPDX-License-Identifier: MIT */
+/* The connection to the daemon, and requests that it should answer at once. */
+#include "config.h"
+
+#include "client/cli/connection.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "client/cli/errors.h"
+#include "client/cli/message.h"
+#include "common/user_socket.h"
+
+enum {
+	SILENCE_MS = 1000, /* until the notice that the daemon does not answer */
+	GIVE_UP_MS = 10000,
+};
+
+/* ---- requests ---- */
+
+void exchange_on_answer(redmutex_t *rm, const struct redmutex_result *result, void *arg)
+{
+	struct exchange *exchange = arg;
+
+	(void)rm;
+	exchange->done = true;
+	exchange->error = result->error;
+	snprintf(exchange->text, sizeof(exchange->text), "%s", result->text);
+	exchange->held = result->lock != NULL;
+	if (exchange->held)
+		exchange->lock = *result->lock;
+	else
+		exchange->lock = (struct redmutex_lock){.ttl_ms = result->ttl_ms};
+}
+
+void exchange_begin(struct connection *conn, struct exchange *exchange, int error)
+{
+	exchange->done = error < 0;
+	exchange->error = error;
+	exchange->text[0] = '\0';
+	if (error < 0)
+		snprintf(exchange->text, sizeof(exchange->text), "%s",
+			 redmutex_error_text(conn->rm));
+}
+
+int exchange_await(struct connection *conn, struct exchange *exchange)
+{
+	struct pollfd fds[2] = {{.fd = redmutex_fd(conn->rm), .events = POLLIN},
+				{.events = POLLIN}};
+	const int64_t notice_us = after_ms(SILENCE_MS), give_up_us = after_ms(GIVE_UP_MS);
+	const struct signal_source *signals = exchange->signals;
+	bool noticed = conn->quiet;
+
+	redmutex_flush(conn->rm);
+	while (!exchange->done) {
+		const int64_t end_us = exchange->signo > 0 ? notice_us : give_up_us;
+
+		if (redmutex_now_us() >= end_us)
+			break;
+		if (!noticed && redmutex_now_us() >= notice_us) {
+			print_notice("redmutexd or its store does not answer; waiting %d s at most",
+				     GIVE_UP_MS / 1000);
+			noticed = true;
+		}
+		fds[1].fd = signals != NULL && exchange->signo == 0 ? signals->fd : -1;
+		poll(fds, 2, poll_timeout(noticed ? end_us : notice_us));
+		if (fds[1].revents != 0) {
+			exchange->signo = signals_take(signals);
+			if (exchange->signo < 0)
+				break;
+		}
+		redmutex_dispatch(conn->rm);
+	}
+	if (!exchange->done)
+		exchange->error = REDMUTEX_ETIMEDOUT;
+	return exchange->error;
+}
+
+const struct exchange *connection_ping(struct connection *conn)
+{
+	static struct exchange ping;
+
+	exchange_begin(conn, &ping, redmutex_ping_async(conn->rm, exchange_on_answer, &ping, NULL));
+	exchange_await(conn, &ping);
+	return &ping;
+}
+
+struct slot_listing {
+	const char *name;
+	int n;
+	struct redmutex_info slots[REDMUTEX_SLOTS_MAX];
+};
+
+static void collect_slot(redmutex_t *rm, const struct redmutex_info *info, void *arg)
+{
+	struct slot_listing *listing = arg;
+
+	(void)rm;
+	/* If the name contains a `*`, LIST returns other locks, too. */
+	if (info->slot > 0 && strcmp(info->name, listing->name) == 0 &&
+	    listing->n < REDMUTEX_SLOTS_MAX)
+		listing->slots[listing->n++] = *info;
+}
+
+int connection_list_slots(struct connection *conn, const struct redmutex_info *mutex,
+			  const struct redmutex_info **slots)
+{
+	static struct slot_listing listing;
+	int error;
+
+	*slots = listing.slots;
+	if (mutex->slots <= 1)
+		return 0;
+	listing.name = mutex->name;
+	listing.n = 0;
+	error = redmutex_list(conn->rm, mutex->name, collect_slot, &listing);
+	return error < 0 ? error : listing.n;
+}
+
+/* ---- connecting ---- */
+
+const char *connection_path(const struct connection *conn)
+{
+	static char own[USER_SOCKET_SIZE];
+	const char *path = conn->socket != NULL ? conn->socket : getenv("REDMUTEX_SOCKET");
+
+	if (conn->user) {
+		user_socket_name(USER_SOCKET_ABSTRACT, own);
+		own[0] = '@'; /* as ss(8) shows it */
+		return own;
+	}
+	return path != NULL && path[0] != '\0' ? path : REDMUTEX_DEFAULT_SOCKET;
+}
+
+/* @timeout_ms: for the library's blocking calls; 0: its default */
+static void connect_or_die(struct connection *conn, int64_t timeout_ms)
+{
+	const struct redmutex_connect_options options = {
+		.size = sizeof(options),
+		.timeout_ms = timeout_ms,
+		/* The user's own daemon may exit at any time: the library starts the next one. */
+		.reconnect_ms = conn->user ? REDMUTEX_FOREVER : 0,
+	};
+	const int error = redmutex_connect(&conn->rm, conn->socket, &options);
+	const int cause = errno;
+
+	if (error < 0)
+		finish(report_connect_error(conn->user, connection_path(conn), error, cause));
+}
+
+void connection_open(struct connection *conn)
+{
+	connect_or_die(conn, GIVE_UP_MS);
+}
+
+void connection_open_checked(struct connection *conn)
+{
+	const struct exchange *ping;
+
+	connect_or_die(conn, 0);
+	ping = connection_ping(conn);
+	if (ping->error < 0)
+		finish(report_error(conn->user, NULL, ping->error, ping->text));
+}

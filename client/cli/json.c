@@ -1,0 +1,85 @@
+/* SPDX-License-Identifier: MIT */
+/* Writes JSON to standard output. */
+#include "config.h"
+
+#include "client/cli/json.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "common/input.h"
+
+void json_string(const char *text)
+{
+	putchar('"');
+	for (struct character c; *text != '\0'; text += c.len) {
+		c = character_at(text);
+		if (c.number < ' ' || c.number == 0x7f)
+			printf("\\u%04lx", c.number < 0 ? 0xfffd : (unsigned long)c.number);
+		else
+			printf("%s%.*s", strchr("\"\\", *text) ? "\\" : "", (int)c.len, text);
+	}
+	putchar('"');
+}
+
+void json_text(const char *key, const char *text)
+{
+	if (text[0] == '\0')
+		return;
+	printf(",\"%s\":", key);
+	json_string(text);
+}
+
+void json_number(const char *key, int64_t number)
+{
+	if (number >= 0)
+		printf(",\"%s\":%jd", key, (intmax_t)number);
+}
+
+void json_fence(int64_t fence)
+{
+	if (fence > 0)
+		printf(",\"fence\":%1$jd,\"fence_text\":\"%1$jd\"", (intmax_t)fence);
+}
+
+void json_info(const struct redmutex_info *info)
+{
+	static const char *const holder_words[] = {"none", "here", "elsewhere"};
+
+	printf("{\"name\":");
+	json_string(info->name);
+	printf(",\"locked\":%s", info->locked == REDMUTEX_LOCKED	   ? "true"
+				 : info->locked == REDMUTEX_LOCKED_UNKNOWN ? "null"
+									   : "false");
+	json_text("holder", holder_words[info->holder]);
+	json_number("waiters", info->waiters);
+	json_number("pid", info->pid);
+	json_number("uid", info->uid);
+	json_text("comm", info->comm);
+	json_text("note", info->note);
+	json_number("held_ms", info->held_ms);
+	json_number("ttl_ms", info->ttl_ms);
+	json_fence(info->fence);
+	json_text("owner", info->owner);
+	json_text("host", info->host);
+	json_text("user", info->user);
+	json_number("members", info->members);
+	json_text("mode", info->mode == REDMUTEX_MODE_SHARED ? "shared" : "");
+	json_number("holders", info->holders);
+	json_number("slots", info->slots);
+	json_number("taken", info->taken);
+	json_number("slot", info->slot);
+	json_number("resting_ms", info->resting_ms);
+	json_text("store", info->store);
+}
+
+void json_array_next(struct json_array *array)
+{
+	fputs(array->begun ? ",\n " : "[", stdout);
+	array->begun = true;
+}
+
+void json_array_end(const struct json_array *array)
+{
+	puts(array->begun ? "]" : "[]");
+}

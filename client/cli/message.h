@@ -1,0 +1,45 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef REDMUTEX_CLI_MESSAGE_H
+#define REDMUTEX_CLI_MESSAGE_H
+/* Messages on standard error, and the end of the process. */
+#include <stdbool.h>
+
+#include "client/cli/util.h"
+
+/* Exit statuses, in addition to those of redmutex_exit_status(). */
+enum {
+	EXIT_DONE = 0,
+	EXIT_FREE = 1, /* `exists` */
+	EXIT_USAGE = 64,
+	EXIT_OS = 71,
+	EXIT_OUTPUT = 74,
+	EXIT_LOST = 76,
+	EXIT_CANNOT_EXECUTE = 126,
+	EXIT_NOT_FOUND = 127,
+	EXIT_SIGNAL = 128, /* plus the number of the signal */
+};
+
+/*
+ * print_notice - write a line to standard error, with control characters made visible
+ *
+ * Never blocks, since the guard of `run` has to stop a command in time.
+ * Return: true if the line was written.
+ */
+PRINTF(1) bool print_notice(const char *format, ...);
+
+/* print_error - like print_notice(), but waits until the line can be written */
+PRINTF(1) void print_error(const char *format, ...);
+
+/* die - print_error(), then finish() */
+#define die(status, ...) (print_error(__VA_ARGS__), finish(status))
+
+/* finish - flush standard output and exit; with EXIT_OUTPUT if the output could not be written */
+NORETURN void finish(int status);
+
+/* set_nothing_ran - whether errors are followed by the line "nothing ran" */
+void set_nothing_ran(bool nothing_ran);
+
+/* set_failure_status - make finish() replace every status above 1 by @status */
+void set_failure_status(int status);
+
+#endif

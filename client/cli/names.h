@@ -1,0 +1,23 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef REDMUTEX_CLI_NAMES_H
+#define REDMUTEX_CLI_NAMES_H
+/* Lock names on the command line and in the environment, where a comma separates them. */
+#include <stdbool.h>
+
+/*
+ * names_take - split the first name off *@list, in place. `\,` stands for a comma.
+ * @list: out: the remaining names, or NULL
+ * @is_list: an unescaped comma ends the name
+ *
+ * Return: the name, or NULL at the end of the list.
+ */
+char *names_take(char **list, bool is_list);
+
+/*
+ * names_outer_item - find a lock's item in a list that an outer `run` has exported
+ *
+ * Return: the start of the item, which ends at a comma or NUL; NULL if there is none.
+ */
+const char *names_outer_item(const char *variable, const char *name);
+
+#endif

@@ -1,0 +1,37 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef REDMUTEX_CLI_PROCESS_H
+#define REDMUTEX_CLI_PROCESS_H
+/* Facts about a process, from /proc. */
+#include <stdbool.h>
+#include <sys/types.h>
+
+/* The name of the guard of `run` in ps(1). `pkill -9 redmutex` must not kill it with its front. */
+#define GUARD_NAME "rmx-guard"
+
+struct process {
+	pid_t pid, parent, session;
+	uid_t uid;
+	unsigned long long start; /* in clock ticks since boot */
+	/* Processor time in clock ticks: its own, and that of the children that it has reaped. */
+	unsigned long long own_ticks, reaped_ticks;
+	bool ended; /* a zombie: ended, but not reaped yet */
+	bool busy;  /* it runs, or waits for a processor or a disk */
+	bool stopped;
+	bool ignores_hangup;
+	bool is_redmutex, is_guard; /* `comm` is "redmutex"; `comm` is GUARD_NAME */
+	char comm[64];
+};
+
+/* process_file - read /proc/PID/@name, and add a NUL. Return: the length; 0: it is unreadable. */
+size_t process_file(pid_t pid, const char *name, char *out, size_t size);
+
+/* process_of_owner - the process in the `owner` of a struct redmutex_info; -1: it names none */
+pid_t process_of_owner(const char *owner);
+
+/* process_read - read /proc/PID/stat. Return: false if it can't be read. */
+bool process_read(pid_t pid, struct process *process);
+
+/* process_is_ancestor - true for this process, its parent, and so on */
+bool process_is_ancestor(pid_t pid);
+
+#endif

@@ -1,0 +1,66 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef REDMUTEX_CLI_RUN_STATE_H
+#define REDMUTEX_CLI_RUN_STATE_H
+/*
+ * redmutex run, as two processes above the command:
+ *
+ *	front	the first process, which the shell, cron or make has started. It relays signals to
+ *		the guard, obeys Ctrl-Z, and ends with the command's exit status or signal.
+ *	guard	its child: waits for the locks, starts the command in the front's process group, and
+ *		ends it before a lease is over. If the command leaves work in the background, the
+ *		front ends, and the guard keeps the locks until that work has ended.
+ *
+ * Why two? Both have the connection open, and both are subreapers. When one of them is killed, all
+ * processes of the command are descendants of the other one. That one kills them and only then
+ * closes the connection, so that the daemon releases the locks. The guard has a process group of
+ * its own, since whole groups are killed, too.
+ *
+ * Beside the command, in its group, runs the witness. It tells the guard whether a signal went to
+ * the whole group. Then the guard doesn't forward it: a program signalled twice may skip cleanup.
+ */
+#include <signal.h>
+#include <stdbool.h>
+
+#include "client/cli/process.h"
+#include "client/cli/subcommand.h"
+#include "client/cli/wait.h"
+
+enum {
+	RUN_NAMES_MAX = 64,
+	RUN_GROUP_MS = 5,     /* the time in which a signal for a group reaches all its processes */
+	RUN_ANSWER_MS = 1000, /* how long to wait for guard or witness, which may be stopped */
+};
+
+/* How to treat the work that the command leaves in the background. */
+enum background_policy {
+	BACKGROUND_HOLD,   /* the default: return, but keep the locks until it has ended */
+	BACKGROUND_IGNORE, /* -o: release the locks when the command ends */
+	BACKGROUND_AWAIT,  /* --children: wait for it, and for services, too */
+};
+
+/* One call of `run`. After the fork, front and guard each have their own copy. */
+struct run {
+	struct connection *conn;
+	struct process_title title;
+
+	/* From the command line. */
+	struct wait_options options;
+	char **argv;	  /* the command */
+	int background;	  /* enum background_policy */
+	bool ignore_loss; /* --on-lost=ignore */
+	int64_t grace_ms; /* between SIGTERM and SIGKILL when a lock is lost */
+	bool nested;	  /* --nested: reuse locks that an outer `run` holds */
+
+	/* The processes. */
+	sigset_t signals; /* this process's original signal mask, which the command gets */
+	pid_t front, guard;
+	pid_t command, witness; /* 0: not started; the witness may also have ended, or be -1 */
+	int witness_fds[2];	/* a socket pair: [0] is the guard's, [1] the witness's */
+	pid_t group; /* the front's process group; 0: outside the pid namespace, can't be joined */
+	struct process holder; /* holds the locks: the guard, or with -F the only process */
+
+	unsigned n_locks;
+	struct lock_wait locks[RUN_NAMES_MAX]; /* sorted by the bytes of their names */
+};
+
+#endif
