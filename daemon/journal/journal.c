@@ -4,7 +4,6 @@
 
 #include "journal/journal.h"
 
-#include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -39,10 +38,12 @@ static uint32_t journal_claim(struct journal *journal, const struct mutex *mutex
 	if (!number)
 		return 0;
 	journal_claim_make(&claim, text, mutex, value, shared);
-	if (space_put_claim(space, number, &claim, text))
-		return number;
-	space_drop(space, number);
-	return 0;
+	if (!space_put_claim(space, number, &claim, text)) {
+		space_drop(space, number);
+		number = 0;
+	}
+	space_check(space);
+	return number;
 }
 
 static void journal_grant(struct journal *journal, uint32_t number, const struct lock *lock)
@@ -51,19 +52,29 @@ static void journal_grant(struct journal *journal, uint32_t number, const struct
 	struct journal_grant grant;
 	char note[JOURNAL_NOTE_MAX];
 
+	if (!space_expect_entry(&file->space, number))
+		return;
 	journal_grant_make(&grant, note, &file->now, lock);
 	space_put_grant(&file->space, number, &grant, note);
+	space_check(&file->space);
 }
 
 static void journal_drop(struct journal *journal, uint32_t number)
 {
-	assert(space_has_entry(space_of(journal), number));
-	space_drop(space_of(journal), number);
+	struct journal_space *space = space_of(journal);
+
+	if (space_expect_entry(space, number))
+		space_drop(space, number);
+	space_check(space);
 }
 
 static void journal_revoke(struct journal *journal, uint32_t number)
 {
-	space_revoke(space_of(journal), number);
+	struct journal_space *space = space_of(journal);
+
+	if (space_expect_entry(space, number))
+		space_revoke(space, number);
+	space_check(space);
 }
 
 static const struct journal_class journal_class = {
@@ -162,6 +173,11 @@ void journal_clear(struct journal_file *file)
 		if (space_has_entry(&file->space, number))
 			space_drop(&file->space, number);
 	space_put_origin(&file->space, &file->here);
+}
+
+bool journal_flush(struct journal_file *file)
+{
+	return space_flush(&file->space);
 }
 
 void journal_close(struct journal_file *file)

@@ -9,7 +9,8 @@
  * written stays in the file even if the process is killed. journal_cell.h describes an entry,
  * journal_space.h finds a cell for it, and state_file.h opens the file.
  *
- * The file has mode 0600, and the daemon keeps it locked. Damaged entries are dropped.
+ * The file has mode 0600, and the daemon keeps it locked. Damaged entries are dropped. If the file
+ * cannot be written, the daemon logs that and continues: see mapping.h.
  */
 #include <stdbool.h>
 
@@ -70,6 +71,8 @@ int journal_inherit(const struct journal_env *env, int fd, struct journal_file *
  * earlier process has written the entries, so they are out of date.
  */
 void journal_clear(struct journal_file *file);
+/* Retries writes that have failed, as on a full disk. Return: true if the file is up to date. */
+bool journal_flush(struct journal_file *file);
 /* Closes the file. Its entries stay for the next start. Accepts NULL. */
 void journal_close(struct journal_file *file);
 

@@ -9,7 +9,6 @@
 #include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -17,7 +16,7 @@
 #include "util/alloc.h"
 #include "util/log.h"
 
-/* The pause before the next attempt to make the file larger, if one has failed. */
+/* The pause before the next attempt to write or to grow the file, if one has failed. */
 #define RETRY_US (10 * SECOND_US)
 /* With more unsearched chunks than this, space_take() grows the file instead of searching all. */
 enum { SEARCHED_AT_ONCE = 16 };
@@ -46,12 +45,18 @@ static void commit(uint64_t *word, uint64_t value)
 
 /* ------------------------------------------------------------------ cells */
 
+static uint32_t n_chunks(const struct journal_space *space)
+{
+	return space->mapping.n_parts - 1;
+}
+
 static void *cell_memory(const struct journal_space *space, uint32_t number)
 {
 	const uint32_t index = number - 1;
 
-	assert(number > 0 && index / STATE_FILE_CHUNK_CELLS < space->n_chunks);
-	return space->chunks[index / STATE_FILE_CHUNK_CELLS] + index % STATE_FILE_CHUNK_CELLS;
+	assert(number > 0 && index / STATE_FILE_CHUNK_CELLS < n_chunks(space));
+	return space->mapping.parts[1 + index / STATE_FILE_CHUNK_CELLS] +
+	       (size_t)(index % STATE_FILE_CHUNK_CELLS) * JOURNAL_CELL_SIZE;
 }
 
 static struct journal_cell *cell_at(const struct journal_space *space, uint32_t number)
@@ -61,7 +66,7 @@ static struct journal_cell *cell_at(const struct journal_space *space, uint32_t 
 
 uint32_t space_n_cells(const struct journal_space *space)
 {
-	return space->n_chunks * STATE_FILE_CHUNK_CELLS;
+	return n_chunks(space) * STATE_FILE_CHUNK_CELLS;
 }
 
 bool space_has_entry(const struct journal_space *space, uint32_t number)
@@ -99,25 +104,13 @@ static bool is_free(const struct journal_space *space, uint32_t number)
 
 /* ------------------------------------------------------------------ growing */
 
-/* The offset in the file at which the mapped chunks end. */
-static off_t mapped_end(const struct journal_space *space)
-{
-	return STATE_FILE_HEADER_SIZE + (off_t)space->n_chunks * STATE_FILE_CHUNK_SIZE;
-}
-
 /* Maps the next n chunks, which the file already has. */
 static int map_chunks(struct journal_space *space, uint32_t n)
 {
-	const size_t size = (size_t)n * STATE_FILE_CHUNK_SIZE;
-	/* Prefault a single new chunk, which is written soon. Most of a whole file is not. */
-	char *chunks = mmap(NULL, size, PROT_READ | PROT_WRITE,
-			    MAP_SHARED | (n == 1 ? MAP_POPULATE : 0), space->fd, mapped_end(space));
+	const int error = mapping_add_chunks(&space->mapping, n);
 
-	if (chunks == MAP_FAILED)
-		return -errno;
-	for (uint32_t i = 0; i < n; i++)
-		space->chunks[space->n_chunks++] =
-			(struct journal_cell *)(chunks + (size_t)i * STATE_FILE_CHUNK_SIZE);
+	if (error)
+		return error;
 	space->free = xrealloc(space->free, space_n_cells(space), sizeof(*space->free));
 	return 0;
 }
@@ -126,10 +119,11 @@ static int add_chunk(struct journal_space *space)
 {
 	int error;
 
-	if (space->n_chunks == STATE_FILE_MAX_CHUNKS)
+	if (n_chunks(space) == STATE_FILE_MAX_CHUNKS)
 		return -EFBIG;
-	/* Reserve disk space: on a full disk, writing to a hole would cause a SIGBUS. */
-	error = posix_fallocate(space->fd, mapped_end(space), STATE_FILE_CHUNK_SIZE);
+	/* Reserve disk space, so that the cells can be written even if the disk fills up. */
+	error = posix_fallocate(space->mapping.fd, mapping_end(&space->mapping),
+				STATE_FILE_CHUNK_SIZE);
 	return error ? -error : map_chunks(space, 1);
 }
 
@@ -172,6 +166,8 @@ static void search_chunk(struct journal_space *space, uint32_t chunk)
 
 uint32_t space_take(struct journal_space *space)
 {
+	if (space->is_damaged)
+		return 0;
 	/*
 	 * Searching a large file at once would take too long, so each call searches one more chunk.
 	 * The search begins at the end of the file, which the previous process has added last.
@@ -179,12 +175,12 @@ uint32_t space_take(struct journal_space *space)
 	if (space->n_unsearched > 0)
 		search_chunk(space, --space->n_unsearched);
 	if (space->n_free == 0 && space->n_unsearched > SEARCHED_AT_ONCE && grow(space))
-		search_chunk(space, space->n_chunks - 1);
+		search_chunk(space, n_chunks(space) - 1);
 	while (space->n_unsearched > 0 &&
 	       (space->n_free == 0 || space->n_unsearched <= SEARCHED_AT_ONCE))
 		search_chunk(space, --space->n_unsearched);
 	if (space->n_free == 0 && grow(space))
-		search_chunk(space, space->n_chunks - 1);
+		search_chunk(space, n_chunks(space) - 1);
 	return space->n_free > 0 ? space->free[--space->n_free] : 0;
 }
 
@@ -198,15 +194,16 @@ static void give_back(struct journal_space *space, uint32_t number)
 
 void space_shrink(struct journal_space *space)
 {
-	const uint32_t before = space->n_chunks;
+	const uint32_t before = n_chunks(space);
 	uint32_t last = space_n_cells(space);
 
 	while (last > 0 && is_free(space, last))
 		last--;
-	while (space->n_chunks > 1 && last <= (space->n_chunks - 1) * STATE_FILE_CHUNK_CELLS)
-		munmap(space->chunks[--space->n_chunks], STATE_FILE_CHUNK_SIZE);
-	space->n_unsearched = space->n_chunks;
-	if (space->n_chunks < before && ftruncate(space->fd, mapped_end(space)) < 0)
+	while (n_chunks(space) > 1 && last <= (n_chunks(space) - 1) * STATE_FILE_CHUNK_CELLS)
+		mapping_drop_last(&space->mapping);
+	space->n_unsearched = n_chunks(space);
+	if (n_chunks(space) < before &&
+	    ftruncate(space->mapping.fd, mapping_end(&space->mapping)) < 0)
 		log_warning("%s can't be made smaller: %s", space->path, strerror(errno));
 }
 
@@ -313,14 +310,14 @@ bool space_put_claim(struct journal_space *space, uint32_t number,
 }
 
 /* Copies the last grant from the file's header to its cell. */
-static void apply_last(struct journal_space *space)
+static void apply_last(struct journal_space *space, uint32_t number)
 {
 	const struct journal_last *last = space->last;
-	struct journal_cell *cell = cell_at(space, last->number);
+	struct journal_cell *cell = cell_at(space, number);
 
 	commit(&cell->grant_commit, 0);
 	cell->grant = last->grant;
-	write_text(space, last->number, journal_claim_text_len(&cell->claim), last->note,
+	write_text(space, number, journal_claim_text_len(&cell->claim), last->note,
 		   last->grant.note_len);
 	commit(&cell->grant_commit, last->commit);
 }
@@ -339,7 +336,7 @@ void space_put_grant(struct journal_space *space, uint32_t number, struct journa
 	last->grant = *grant;
 	memcpy(last->note, note, grant->note_len);
 	commit(&last->commit, journal_grant_sum(grant, cell->claim_commit, note));
-	apply_last(space);
+	apply_last(space, number);
 }
 
 static bool grant_is_whole(const struct journal_space *space, uint32_t number)
@@ -357,16 +354,17 @@ static bool grant_is_whole(const struct journal_space *space, uint32_t number)
 void space_complete(struct journal_space *space)
 {
 	const struct journal_last *last = space->last;
+	const uint32_t number = last->number;
 	const struct journal_cell *cell;
 
-	if (last->commit == 0 || last->number == 0 || last->number > space_n_cells(space) ||
-	    !space_has_entry(space, last->number))
+	if (last->commit == 0 || number == 0 || number > space_n_cells(space) ||
+	    !space_has_entry(space, number))
 		return;
-	cell = cell_at(space, last->number);
+	cell = cell_at(space, number);
 	if (journal_claim_has_lens(&cell->claim) && journal_grant_has_lens(&last->grant) &&
 	    last->commit == journal_grant_sum(&last->grant, cell->claim_commit, last->note) &&
-	    !grant_is_whole(space, last->number))
-		apply_last(space);
+	    !grant_is_whole(space, number))
+		apply_last(space, number);
 }
 
 void space_put_origin(struct journal_space *space, const struct journal_origin *origin)
@@ -388,9 +386,12 @@ void space_drop(struct journal_space *space, uint32_t number)
 	const struct journal_cell *cell = cell_at(space, number);
 
 	give_back(space, number);
-	for (unsigned i = 0; i < JOURNAL_MORE_MAX; i++)
+	for (unsigned i = 0; i < JOURNAL_MORE_MAX; i++) {
+		const uint32_t more = cell->more[i];
+
 		if (more_of(space, number, i))
-			give_back(space, cell->more[i]);
+			give_back(space, more);
+	}
 }
 
 bool space_read(const struct journal_space *space, uint32_t number, const struct journal_now *now,
@@ -425,6 +426,54 @@ bool space_glance(const struct journal_space *space, uint32_t number, struct jou
 	return read_text(space, number, glance->text, glance->name.len + glance->key.len);
 }
 
+/* ------------------------------------------------------------------ failures */
+
+static void note_damage(struct journal_space *space)
+{
+	if (!space->is_damaged)
+		log_error("cannot record locks: %s was truncated or is unreadable; no lock will "
+			  "survive a crash until the daemon is upgraded or restarted",
+			  space->path);
+	space->is_damaged = true;
+}
+
+bool space_expect_entry(struct journal_space *space, uint32_t number)
+{
+	if (number <= space_n_cells(space) && space_has_entry(space, number))
+		return true;
+	note_damage(space);
+	return false;
+}
+
+bool space_flush(struct journal_space *space)
+{
+	struct stat status;
+	int error;
+
+	if (space->mapping.has_lost_data || (fstat(space->mapping.fd, &status) == 0 &&
+					     status.st_size < mapping_end(&space->mapping)))
+		note_damage(space);
+	if (space->is_damaged)
+		return false;
+	error = mapping_reattach(&space->mapping);
+	if (error && !space->reattach_us)
+		log_error("cannot record locks in %s: %s; no lock will survive a crash until the "
+			  "file can be written again",
+			  space->path, strerror(-error));
+	if (!error && space->reattach_us)
+		log_info("recording locks in %s again", space->path);
+	space->reattach_us = error ? clock_now_us(space->clock) + RETRY_US : 0;
+	return !error;
+}
+
+bool space_check(struct journal_space *space)
+{
+	if (space->mapping.n_detached == 0)
+		return !space->is_damaged;
+	return !space->is_damaged && clock_now_us(space->clock) >= space->reattach_us &&
+	       space_flush(space);
+}
+
 /* ------------------------------------------------------------------ opening */
 
 /* Maps the whole file, at least one chunk. */
@@ -438,9 +487,9 @@ static int map_all(struct journal_space *space, const struct stat *status)
 	if (n_whole > 0 && status->st_blocks * 512 >= status->st_size)
 		error = map_chunks(space, n_whole);
 	/* A truncated file is extended: the missing part reads as free cells. */
-	while (!error && (!space->n_chunks || mapped_end(space) < status->st_size))
+	while (!error && (!n_chunks(space) || mapping_end(&space->mapping) < status->st_size))
 		error = add_chunk(space);
-	space->n_unsearched = space->n_chunks;
+	space->n_unsearched = n_chunks(space);
 	return error;
 }
 
@@ -450,10 +499,11 @@ int space_open(struct journal_space *space, const char *path, int fd, struct clo
 	char *header;
 	int error;
 
-	*space = (struct journal_space){.path = path, .fd = fd, .clock = clock};
-	header = mmap(NULL, STATE_FILE_HEADER_SIZE, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
-	if (header == MAP_FAILED)
-		return -errno;
+	*space = (struct journal_space){.path = path, .clock = clock};
+	error = mapping_open(&space->mapping, fd);
+	if (error)
+		return error;
+	header = space->mapping.parts[0];
 	space->last = (struct journal_last *)(header + STATE_FILE_LAST_AT);
 	space->origin = (struct journal_origin *)(header + STATE_FILE_ORIGIN_AT);
 	error = fstat(fd, &status) < 0 ? -errno : map_all(space, &status);
@@ -466,8 +516,7 @@ int space_open(struct journal_space *space, const char *path, int fd, struct clo
 
 void space_close(struct journal_space *space)
 {
-	for (uint32_t i = 0; i < space->n_chunks; i++)
-		munmap(space->chunks[i], STATE_FILE_CHUNK_SIZE);
-	munmap((char *)space->last - STATE_FILE_LAST_AT, STATE_FILE_HEADER_SIZE);
+	space_flush(space);
+	mapping_close(&space->mapping);
 	free(space->free);
 }

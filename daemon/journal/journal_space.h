@@ -15,21 +15,22 @@
 
 #include "journal/journal_cell.h"
 #include "journal/journal_origin.h"
-#include "journal/state_file.h"
+#include "journal/mapping.h"
 #include "proto/span.h"
 
 struct journal_space {
 	const char *path; /* borrowed, for messages in the log */
 	struct clock *clock;
-	int fd; /* borrowed */
+	struct mapping mapping;
 	struct journal_last *last;
 	struct journal_origin *origin;
-	struct journal_cell *chunks[STATE_FILE_MAX_CHUNKS]; /* STATE_FILE_CHUNK_CELLS cells each */
-	uint32_t n_chunks;
 	uint32_t n_unsearched; /* number of leading chunks not searched for free cells yet */
 	uint32_t *free;	       /* numbers of free cells; the last one is taken first */
 	uint32_t n_free;
 	int64_t retry_us; /* the file could not grow: do not try again before this time */
+	/* The file could not be written: do not try again before this time; 0: it can be written */
+	int64_t reattach_us;
+	bool is_damaged; /* entries have vanished, so no cell is known to be free */
 };
 
 /*
@@ -49,6 +50,18 @@ void space_put_origin(struct journal_space *space, const struct journal_origin *
 void space_complete(struct journal_space *space);
 /* Unmaps the file. Its entries stay. */
 void space_close(struct journal_space *space);
+
+/*
+ * space_check - find out whether all writes have reached the file
+ *
+ * Logs each change of that state, and retries failed writes every ten seconds. Makes no system call
+ * while all is well.
+ */
+bool space_check(struct journal_space *space);
+/* As space_check(), but retries failed writes now. */
+bool space_flush(struct journal_space *space);
+/* True if the cell still has the entry that was written to it. If not, the file is damaged. */
+bool space_expect_entry(struct journal_space *space, uint32_t number);
 
 /* The number of cells, free ones included. */
 uint32_t space_n_cells(const struct journal_space *space);

@@ -206,6 +206,8 @@ static int copy(const char *path, int old_fd, int fd, struct clock *clock)
 	error = space_open(&space, path, fd, clock);
 	if (!error) {
 		error = put_cells(&space, old, n);
+		if (!error && !space_flush(&space))
+			error = -ENOSPC;
 		space_close(&space);
 	}
 	munmap((void *)old, (size_t)status.st_size);

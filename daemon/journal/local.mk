@@ -12,5 +12,7 @@ daemon_journal_libjournal_a_SOURCES = \
 	daemon/journal/journal_space.h \
 	daemon/journal/journal_v1.c \
 	daemon/journal/journal_v1.h \
+	daemon/journal/mapping.c \
+	daemon/journal/mapping.h \
 	daemon/journal/state_file.c \
 	daemon/journal/state_file.h

@@ -506,14 +506,15 @@ static void save_conf(const struct conf *conf, struct record_writer *w)
 /* Writes the records for head_record_find(). They must precede the first store, where it stops. */
 static void save_head(struct saver *save, int64_t since_us)
 {
-	const struct journal_file *journal = save->server->env.journal;
+	struct journal_file *journal = save->server->env.journal;
 	struct record_writer *w = save->w;
 
 	record_begin(w, "handover");
 	record_put_number(w, "since_us", since_us);
 	record_end(w);
 	save_conf(save->server->conf, w);
-	if (!journal)
+	/* The cells of a file that is out of date do not match the saved locks: start a new one. */
+	if (!journal || !journal_flush(journal))
 		return;
 	record_begin(w, "journal");
 	put_fd(save, "fd", journal->fd);

@@ -576,7 +576,7 @@ static bool read_torn(struct journal_space *space, const unsigned char *bytes,
 	const struct journal_now now = {.clock = &clock_by_hand, .boot = {boot}};
 
 	memcpy(space->last, bytes, LAST_SIZE);
-	memcpy(space->chunks[0], bytes + LAST_SIZE, JOURNAL_CELL_SIZE);
+	memcpy(space->mapping.parts[1], bytes + LAST_SIZE, JOURNAL_CELL_SIZE);
 	space_complete(space);
 	return space_read(space, 1, &now, entry);
 }
@@ -679,7 +679,7 @@ START_TEST(a_wrong_bit_in_a_grant_does_not_make_it_a_lock_that_nobody_got)
 		world_journal = NULL;
 		world_end();
 		memset(file->space.last, 0, LAST_SIZE); /* or that repairs it */
-		bytes = (unsigned char *)file->space.chunks[0];
+		bytes = (unsigned char *)file->space.mapping.parts[1];
 		for (size_t at = offsetof(struct journal_cell, grant_commit);
 		     at < JOURNAL_CELL_SIZE; at++) {
 			const bool in_grant = at < offsetof(struct journal_cell, revoked) ||
@@ -710,7 +710,7 @@ START_TEST(pages_of_two_ages_do_not_make_a_lock_one_that_nobody_got)
 		open_file();
 		world_begin();
 		hold(&ra, &a);
-		bytes = (unsigned char *)file->space.chunks[0];
+		bytes = (unsigned char *)file->space.mapping.parts[1];
 		for (int age = 0; age < 2; age++) {
 			for (uint32_t i = 2; i <= N; i++) {
 				if (age == 0)

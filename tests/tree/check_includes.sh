@@ -103,7 +103,7 @@ order_of()
 		echo memory open
 		;;
 	journal)
-		echo journal_cell journal_origin state_file journal_space journal_v1 journal journal_recover
+		echo journal_cell journal_origin state_file mapping journal_space journal_v1 journal journal_recover
 		;;
 	serve)
 		echo buffer socket_path peer account fd_passing
