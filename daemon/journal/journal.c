@@ -50,12 +50,12 @@ static void journal_grant(struct journal *journal, uint32_t number, const struct
 {
 	struct journal_file *file = container_of(journal, struct journal_file, journal);
 	struct journal_grant grant;
-	char note[JOURNAL_NOTE_MAX];
+	char text[JOURNAL_GRANT_TEXT_MAX];
 
 	if (!space_expect_entry(&file->space, number))
 		return;
-	journal_grant_make(&grant, note, &file->now, lock);
-	space_put_grant(&file->space, number, &grant, note);
+	journal_grant_make(&grant, text, &file->now, lock);
+	space_put_grant(&file->space, number, &grant, text);
 	space_check(&file->space);
 }
 
@@ -122,6 +122,7 @@ static int file_new(const struct journal_env *env, int fd, struct journal_file *
 	error = space_open(&file->space, file->path, fd, env->now.clock);
 	if (!error) {
 		origin_find(&file->here, file->path, fd, env->now.boot);
+		file->now.pid_namespace = file->here.pid_namespace;
 		*out = file;
 		return 0;
 	}

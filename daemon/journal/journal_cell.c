@@ -16,8 +16,9 @@ _Static_assert(sizeof(struct journal_cell) == JOURNAL_CELL_SIZE, "no byte is los
 _Static_assert(sizeof(struct journal_more) == JOURNAL_CELL_SIZE, "no byte is lost");
 _Static_assert(sizeof(((struct journal_cell *)0)->text) +
 			       JOURNAL_MORE_MAX * sizeof(((struct journal_more *)0)->text) >=
-		       JOURNAL_TEXT_MAX,
+		       JOURNAL_CLAIM_TEXT_MAX + JOURNAL_NOTE_MAX,
 	       "the longest texts fit");
+_Static_assert(sizeof(struct journal_extra) <= JOURNAL_EXTRA_MAX, "older releases can read it");
 _Static_assert((int)PROTO_NAME_MAX <= JOURNAL_NAME_MAX, "each name fits");
 /* Padding has undefined values, so data under a checksum must have none. */
 _Static_assert(sizeof(struct journal_claim) == 8 + TOKEN_LEN + 4, "no padding");
@@ -83,11 +84,16 @@ uint64_t journal_claim_sum(const struct journal_claim *claim, const char *text)
 	return finish(add(add(SEED, claim, sizeof(*claim)), text, journal_claim_text_len(claim)));
 }
 
-uint64_t journal_grant_sum(const struct journal_grant *grant, uint64_t claim_commit,
-			   const char *note)
+size_t journal_grant_text_len(const struct journal_grant *grant)
 {
-	return finish(
-		add(add(mix(SEED, claim_commit), grant, sizeof(*grant)), note, grant->note_len));
+	return (size_t)grant->extra_len + grant->note_len;
+}
+
+uint64_t journal_grant_sum(const struct journal_grant *grant, uint64_t claim_commit,
+			   const char *text)
+{
+	return finish(add(add(mix(SEED, claim_commit), grant, sizeof(*grant)), text,
+			  journal_grant_text_len(grant)));
 }
 
 /* ------------------------------------------------------------------ writing */
@@ -123,7 +129,21 @@ static int64_t wall_now_us(void)
 	return now.tv_sec * SECOND_US + now.tv_nsec / 1000;
 }
 
-void journal_grant_make(struct journal_grant *grant, char *note, const struct journal_now *now,
+/* Writes @extra to @text. Return: its length without trailing zero bytes. */
+static uint16_t extra_write(const struct journal_extra *extra, char *text)
+{
+	static const struct journal_extra none;
+	uint16_t len = sizeof(*extra);
+
+	if (memcmp(extra, &none, sizeof(none)) == 0)
+		return 0;
+	memcpy(text, extra, len);
+	while (text[len - 1] == 0)
+		len--;
+	return len;
+}
+
+void journal_grant_make(struct journal_grant *grant, char *text, const struct journal_now *now,
 			const struct lock *lock)
 {
 	const struct claim *stands = lock_claim(lock);
@@ -134,6 +154,9 @@ void journal_grant_make(struct journal_grant *grant, char *note, const struct jo
 	 */
 	const bool is_lost = owner->kind == HOLDER_PID && owner->pid <= 0;
 	const enum holder_kind kind = is_lost ? HOLDER_NOBODY : owner->kind;
+	const struct journal_extra extra = {
+		.pid_namespace = kind == HOLDER_PID ? now->pid_namespace : 0,
+	};
 
 	*grant = (struct journal_grant){
 		.written_us = clock_now_us(now->clock),
@@ -154,12 +177,13 @@ void journal_grant_make(struct journal_grant *grant, char *note, const struct jo
 		.renew = lock->renew && !is_lost,
 		.unsettled = stands->unsettled,
 		.told_slot = (uint8_t)(2 * lock->slot_no + lock->expiring_sent),
-		.note_len = lock->note ? (uint32_t)strnlen(lock->note, JOURNAL_NOTE_MAX) : 0,
+		.note_len = lock->note ? (uint16_t)strnlen(lock->note, JOURNAL_NOTE_MAX) : 0,
+		.extra_len = extra_write(&extra, text),
 	};
 	memcpy(grant->boot, now->boot, sizeof(grant->boot));
 	memcpy(grant->string, lock->string, sizeof(grant->string));
 	if (lock->note)
-		memcpy(note, lock->note, grant->note_len);
+		memcpy(text + grant->extra_len, lock->note, grant->note_len);
 }
 
 /* ------------------------------------------------------------------ reading */
@@ -177,7 +201,7 @@ bool journal_claim_has_lens(const struct journal_claim *claim)
 
 bool journal_grant_has_lens(const struct journal_grant *grant)
 {
-	return grant->note_len <= JOURNAL_NOTE_MAX;
+	return grant->note_len <= JOURNAL_NOTE_MAX && grant->extra_len <= JOURNAL_EXTRA_MAX;
 }
 
 static unsigned claim_n_slots(const struct journal_claim *claim)
@@ -228,20 +252,21 @@ static bool lease_valid(int64_t from_us, int64_t ttl_us)
 	return time_valid(from_us) && ttl_us > 0 && ttl_us <= PROTO_TTL_MAX_MS * MS_US;
 }
 
-static bool grant_valid(const struct journal_cell *cell, const char *note)
+static bool grant_valid(const struct journal_cell *cell, const char *text)
 {
 	const struct journal_grant *grant = &cell->grant;
 
 	return cell->grant_commit != 0 && journal_grant_has_lens(grant) &&
 	       grant->told_slot / 2 <= STORE_SLOTS_MAX &&
-	       cell->grant_commit == journal_grant_sum(grant, cell->claim_commit, note) &&
+	       cell->grant_commit == journal_grant_sum(grant, cell->claim_commit, text) &&
 	       lease_valid(grant->from_us, grant->ttl_us) &&
 	       lease_valid(grant->claim_from_us, grant->claim_ttl_us) && grant->written_us >= 0 &&
 	       time_valid(grant->written_us) && grant->wall_us >= 0 && time_valid(grant->wall_us) &&
 	       grant->granted_us <= grant->written_us && time_valid(grant->granted_us) &&
 	       time_valid(grant->hold_until_us) && grant->fence >= 0 &&
 	       grant->kind <= HOLDER_NOBODY && (grant->kind != HOLDER_PID || grant->pid > 0) &&
-	       lock_chars_valid(grant->string) && !memchr(note, '\0', grant->note_len);
+	       lock_chars_valid(grant->string) &&
+	       !memchr(text + grant->extra_len, '\0', grant->note_len);
 }
 
 /*
@@ -264,16 +289,19 @@ static bool time_shift(const struct journal_now *now, const struct journal_grant
 }
 
 static void grant_read(const struct journal_now *now, const struct journal_grant *grant,
-		       const char *note, struct journal_entry *entry)
+		       const char *text, struct journal_entry *entry)
 {
+	struct journal_extra extra = {0};
 	int64_t shift_us;
 
+	memcpy(&extra, text, grant->extra_len < sizeof(extra) ? grant->extra_len : sizeof(extra));
 	entry->same_boot = memcmp(grant->boot, now->boot, sizeof(grant->boot)) == 0;
 	entry->lease_known = time_shift(now, grant, entry->same_boot, &shift_us);
 	entry->lease = lease_make(grant->claim_from_us + shift_us, grant->claim_ttl_us);
 	entry->kind = (enum holder_kind)grant->kind;
 	entry->pid = grant->pid;
 	entry->born = grant->born;
+	entry->pid_namespace = extra.pid_namespace;
 	entry->unsettled = grant->unsettled != 0;
 	entry->lock = (struct lock){
 		.fence = grant->fence,
@@ -286,15 +314,15 @@ static void grant_read(const struct journal_now *now, const struct journal_grant
 		.credentials = {.pid = grant->asker_pid, .uid = grant->asker_uid},
 	};
 	memcpy(entry->lock.string, grant->string, TOKEN_LEN);
-	memcpy(entry->note, note, grant->note_len);
+	memcpy(entry->note, text + grant->extra_len, grant->note_len);
 }
 
 bool journal_cell_read(const struct journal_cell *cell, const char *text,
 		       const struct journal_now *now, struct journal_entry *entry)
 {
-	const char *note = text + journal_claim_text_len(&cell->claim);
+	const char *grant_text = text + journal_claim_text_len(&cell->claim);
 	const bool is_claimed = claim_valid(cell, text);
-	const bool is_granted = is_claimed && grant_valid(cell, note);
+	const bool is_granted = is_claimed && grant_valid(cell, grant_text);
 
 	/* A damaged grant hides who holds the lock. Reject the entry, unless it was released. */
 	if (!is_claimed ||
@@ -303,7 +331,7 @@ bool journal_cell_read(const struct journal_cell *cell, const char *text,
 	*entry = (struct journal_entry){.state = JOURNAL_CLAIMED, .unsettled = true};
 	claim_read(&cell->claim, text, entry);
 	if (is_granted) {
-		grant_read(now, &cell->grant, note, entry);
+		grant_read(now, &cell->grant, grant_text, entry);
 		entry->state =
 			cell->revoked == cell->grant_commit ? JOURNAL_REVOKED : JOURNAL_GRANTED;
 	}

@@ -23,7 +23,9 @@ enum {
 	JOURNAL_KEY_MAX = 255,	      /* a longer key is replaced by its hash */
 	JOURNAL_CLAIM_TEXT_MAX = 383, /* name plus key; if they are longer, the key is hashed */
 	JOURNAL_NOTE_MAX = 256,
-	JOURNAL_TEXT_MAX = JOURNAL_CLAIM_TEXT_MAX + JOURNAL_NOTE_MAX,
+	JOURNAL_EXTRA_MAX = 160, /* the most that struct journal_extra may grow to */
+	JOURNAL_GRANT_TEXT_MAX = JOURNAL_EXTRA_MAX + JOURNAL_NOTE_MAX,
+	JOURNAL_TEXT_MAX = JOURNAL_CLAIM_TEXT_MAX + JOURNAL_GRANT_TEXT_MAX,
 	JOURNAL_MORE_MAX = 2, /* the most cells that continue the text of an entry */
 };
 
@@ -56,7 +58,21 @@ struct journal_grant {
 	uint8_t kind, renew, unsettled;
 	uint8_t told_slot; /* the number of the slot times 2, plus 1 if EXPIRING was sent */
 	char string[TOKEN_LEN];
-	uint32_t note_len;
+	/* Before release 0.5.0, these two were one note_len of 32 bits. */
+#if __BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__
+	uint16_t note_len, extra_len;
+#else
+	uint16_t extra_len, note_len;
+#endif
+};
+
+/*
+ * The members of a grant that most locks do not need. They begin the grant's text, before the note.
+ * Trailing zero bytes are not stored, and missing bytes read as 0. So a new member goes at the end,
+ * leaves no padding, and is 0 where it does not apply.
+ */
+struct journal_extra {
+	uint64_t pid_namespace; /* HOLDER_PID: the inode of the namespace in which `pid` is valid */
 };
 
 struct journal_cell {
@@ -66,7 +82,7 @@ struct journal_cell {
 	uint32_t more[JOURNAL_MORE_MAX]; /* cells that continue the text; 0: none */
 	struct journal_claim claim;
 	struct journal_grant grant;
-	char text[80]; /* the name, the key, the note */
+	char text[80]; /* the name, the key, the struct journal_extra, the note */
 };
 
 /* A cell that continues the text of another one. */
@@ -85,6 +101,7 @@ struct journal_more {
 struct journal_now {
 	struct clock *clock;		       /* CLOCK_BOOTTIME */
 	unsigned char boot[JOURNAL_BOOT_SIZE]; /* differs after each boot of the machine */
+	uint64_t pid_namespace;		       /* of this process; set by the journal */
 };
 
 /*
@@ -101,19 +118,21 @@ uint64_t journal_hash(const char *text);
  */
 void journal_claim_make(struct journal_claim *claim, char *text, const struct mutex *mutex,
 			const char *value, bool shared);
-/* Makes the grant from the holder and the lease of a lock. @note: out, JOURNAL_NOTE_MAX bytes */
-void journal_grant_make(struct journal_grant *grant, char *note, const struct journal_now *now,
+/* Makes the grant from the holder and the lease of a lock. @text: out, JOURNAL_GRANT_TEXT_MAX bytes
+ */
+void journal_grant_make(struct journal_grant *grant, char *text, const struct journal_now *now,
 			const struct lock *lock);
 
 /* The length of the name at the start of the claim's text. */
 size_t journal_claim_name_len(const struct journal_claim *claim);
-/* The length of the claim's text, after which the note follows. */
+/* The length of the claim's text, after which the grant's text follows. */
 size_t journal_claim_text_len(const struct journal_claim *claim);
+size_t journal_grant_text_len(const struct journal_grant *grant);
 /* The commit word of a valid claim. Its lengths must be valid: see journal_claim_has_lens(). */
 uint64_t journal_claim_sum(const struct journal_claim *claim, const char *text);
 /* The commit word of a valid grant. @claim_commit: of the claim to which it belongs */
 uint64_t journal_grant_sum(const struct journal_grant *grant, uint64_t claim_commit,
-			   const char *note);
+			   const char *text);
 
 /* ------------------------------------------------------------------ reading */
 
@@ -140,7 +159,8 @@ struct journal_entry {
 	enum holder_kind kind;
 	pid_t pid; /* HOLDER_PID */
 	uint64_t born;
-	struct lock lock; /* for table_adopt(), but without its owner */
+	uint64_t pid_namespace; /* HOLDER_PID; 0: as in the file's origin */
+	struct lock lock;	/* for table_adopt(), but without its owner */
 	char note[JOURNAL_NOTE_MAX + 1];
 	struct lease lease; /* the lease of the value in the store */
 	bool lease_known;   /* false: the times can't be converted to the clock of this boot */
@@ -151,7 +171,7 @@ bool journal_claim_has_lens(const struct journal_claim *claim);
 bool journal_grant_has_lens(const struct journal_grant *grant);
 /*
  * journal_cell_read - read the entry in a cell
- * @text: the text of the claim; the note follows if the grant's note_len is valid
+ * @text: the text of the claim; the grant's text follows if its lengths are valid
  *
  * Return: false when the claim is invalid, or the grant is damaged and its lock was not released.
  */

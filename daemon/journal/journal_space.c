@@ -27,7 +27,7 @@ struct journal_last {
 	uint32_t number;
 	uint32_t zero;
 	struct journal_grant grant;
-	char note[JOURNAL_NOTE_MAX];
+	char text[JOURNAL_GRANT_TEXT_MAX];
 };
 
 _Static_assert(STATE_FILE_LAST_AT + sizeof(struct journal_last) <= STATE_FILE_ORIGIN_AT,
@@ -276,9 +276,9 @@ static bool make_room(struct journal_space *space, uint32_t number, size_t len)
 		struct journal_more *more;
 		uint32_t at;
 
-		if (more_of(space, number, i))
+		if (i < JOURNAL_MORE_MAX && more_of(space, number, i))
 			continue;
-		at = space_take(space);
+		at = i < JOURNAL_MORE_MAX ? space_take(space) : 0;
 		if (!at)
 			return false;
 		more = cell_memory(space, at);
@@ -317,26 +317,32 @@ static void apply_last(struct journal_space *space, uint32_t number)
 
 	commit(&cell->grant_commit, 0);
 	cell->grant = last->grant;
-	write_text(space, number, journal_claim_text_len(&cell->claim), last->note,
-		   last->grant.note_len);
+	write_text(space, number, journal_claim_text_len(&cell->claim), last->text,
+		   journal_grant_text_len(&last->grant));
 	commit(&cell->grant_commit, last->commit);
 }
 
-void space_put_grant(struct journal_space *space, uint32_t number, struct journal_grant *grant,
-		     const char *note)
+bool space_put_grant(struct journal_space *space, uint32_t number, struct journal_grant *grant,
+		     const char *text)
 {
 	struct journal_last *last = space->last;
 	const struct journal_cell *cell = cell_at(space, number);
 	const size_t claim_len = journal_claim_text_len(&cell->claim);
+	bool is_whole = true;
 
-	if (!make_room(space, number, claim_len + grant->note_len))
+	if (!make_room(space, number, claim_len + journal_grant_text_len(grant))) {
 		grant->note_len = 0;
+		is_whole = make_room(space, number, claim_len + grant->extra_len);
+	}
+	if (!is_whole)
+		grant->extra_len = 0;
 	commit(&last->commit, 0);
 	last->number = number;
 	last->grant = *grant;
-	memcpy(last->note, note, grant->note_len);
-	commit(&last->commit, journal_grant_sum(grant, cell->claim_commit, note));
+	memcpy(last->text, text, journal_grant_text_len(grant));
+	commit(&last->commit, journal_grant_sum(grant, cell->claim_commit, text));
 	apply_last(space, number);
+	return is_whole;
 }
 
 static bool grant_is_whole(const struct journal_space *space, uint32_t number)
@@ -346,7 +352,7 @@ static bool grant_is_whole(const struct journal_space *space, uint32_t number)
 	char text[JOURNAL_TEXT_MAX];
 
 	return cell->grant_commit != 0 && journal_grant_has_lens(&cell->grant) &&
-	       read_text(space, number, text, claim_len + cell->grant.note_len) &&
+	       read_text(space, number, text, claim_len + journal_grant_text_len(&cell->grant)) &&
 	       cell->grant_commit ==
 		       journal_grant_sum(&cell->grant, cell->claim_commit, text + claim_len);
 }
@@ -362,7 +368,7 @@ void space_complete(struct journal_space *space)
 		return;
 	cell = cell_at(space, number);
 	if (journal_claim_has_lens(&cell->claim) && journal_grant_has_lens(&last->grant) &&
-	    last->commit == journal_grant_sum(&last->grant, cell->claim_commit, last->note) &&
+	    last->commit == journal_grant_sum(&last->grant, cell->claim_commit, last->text) &&
 	    !grant_is_whole(space, number))
 		apply_last(space, number);
 }
@@ -405,7 +411,7 @@ bool space_read(const struct journal_space *space, uint32_t number, const struct
 		return false;
 	len = journal_claim_text_len(&cell->claim);
 	if (cell->grant_commit && journal_grant_has_lens(&cell->grant))
-		len += cell->grant.note_len;
+		len += journal_grant_text_len(&cell->grant);
 	return read_text(space, number, text, len) && journal_cell_read(cell, text, now, entry);
 }
 

@@ -83,9 +83,12 @@ uint32_t space_take(struct journal_space *space);
  */
 bool space_put_claim(struct journal_space *space, uint32_t number,
 		     const struct journal_claim *claim, const char *text);
-/* Records the lock that was granted under the claim. Omits the note if no cell is free for it. */
-void space_put_grant(struct journal_space *space, uint32_t number, struct journal_grant *grant,
-		     const char *note);
+/*
+ * Records the lock that was granted under the claim. Omits the note if there is no room for it.
+ * Return: false if the struct journal_extra had to be omitted, too.
+ */
+bool space_put_grant(struct journal_space *space, uint32_t number, struct journal_grant *grant,
+		     const char *text);
 /* Records that the lock was released. Its value may still be in the store. */
 void space_revoke(struct journal_space *space, uint32_t number);
 /* Frees the cell, even if it has no entry yet. */

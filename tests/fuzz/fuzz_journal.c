@@ -49,7 +49,8 @@ static void put_right(struct journal_cell *cell)
 	if (claim->store_hash)
 		claim->store_hash = journal_hash(WORLD_STORE);
 	cell->claim_commit = journal_claim_sum(claim, cell->text);
-	if (cell->grant_commit && cell->grant.note_len <= sizeof(cell->text) - len) {
+	if (cell->grant_commit &&
+	    journal_grant_text_len(&cell->grant) <= sizeof(cell->text) - len) {
 		const bool is_revoked = cell->revoked == cell->grant_commit;
 
 		cell->grant_commit =

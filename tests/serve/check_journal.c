@@ -549,7 +549,7 @@ END_TEST
 /* ------------------------------------------------------------------ torn and damaged */
 
 /* The bytes that one entry changes: the latest grant in the header, and the first cell. */
-enum { LAST_SIZE = 512, SNAPSHOT_SIZE = LAST_SIZE + JOURNAL_CELL_SIZE };
+enum { LAST_SIZE = 640, SNAPSHOT_SIZE = LAST_SIZE + JOURNAL_CELL_SIZE };
 
 struct snapshot {
 	unsigned char bytes[SNAPSHOT_SIZE];
