@@ -3,7 +3,9 @@
 """The object that redmutex.lock() returns: in a `with` block, with acquire() and release(), and nested."""
 
 import asyncio
+import concurrent.futures
 import contextlib
+import gc
 import os
 import sys
 import threading
@@ -152,6 +154,73 @@ class Forms(Base):
                 await lock.release()
 
         self.run_async(main())
+
+
+class ReleaseAfterFailure(Base):
+    """release() in a `finally` clause also runs when acquire() has failed."""
+
+    def test_thread_cannot_release_the_lock_of_another(self):
+        lock = redmutex.lock("a", wait=0)
+
+        def job(acquire):
+            try:
+                acquire()
+            finally:
+                lock.release()
+
+        with lock as held:
+            for acquire in (lambda: lock.acquire(timeout=0.01), lambda: lock.acquire(False), lock.acquire):
+                self.assertIsInstance(self.in_thread(lambda: job(acquire)), redmutex.UnlockFail)
+                self.assertTrue(held.held)
+
+    def test_lock_that_changed_hands_after_the_failure_is_safe_too(self):
+        lock = redmutex.lock("a")
+        first = self.in_thread(lock.acquire)
+        self.assertFalse(lock.acquire(timeout=0.01))
+        first.release()
+        second = self.in_thread(lock.acquire)
+        self.assertRaises(redmutex.UnlockFail, lock.release)
+        self.assertTrue(second.held)
+        second.release()
+
+    def test_task_cannot_release_the_lock_of_another(self):
+        lock = redmutex.aio.lock("a")
+
+        async def job():
+            try:
+                await lock.acquire(timeout=0.01)
+            finally:
+                await lock.release()
+
+        async def main():
+            async with lock as held:
+                with self.assertRaises(redmutex.UnlockFail):
+                    await asyncio.ensure_future(job())
+                self.assertTrue(held.held)
+
+        self.run_async(main())
+
+    def test_holder_can_still_release_its_own_lock(self):
+        lock = redmutex.lock("a")
+        lock.acquire()
+        self.assertFalse(lock.acquire(False))
+        lock.release()
+        self.assertFalse(lock.locked())
+
+    def test_pool_thread_can_be_handed_a_lock_in_a_later_job(self):
+        lock = redmutex.lock("a")
+        lock.acquire()
+        with concurrent.futures.ThreadPoolExecutor(1) as pool:
+            self.assertFalse(pool.submit(lambda: lock.acquire(False)).result(WAIT_S))
+            pool.submit(lambda: lock.release()).result(WAIT_S)
+        self.assertFalse(lock.locked())
+
+    def test_failures_of_finished_threads_are_forgotten(self):
+        lock = redmutex.lock("a")
+        with lock:
+            for _ in range(5):
+                self.assertFalse(self.in_thread(lambda: lock.acquire(False)))
+            until("the cleanup", lambda: gc.collect() >= 0 and not lock._failed)
 
 
 class Decorators(Base):

@@ -5,11 +5,14 @@ from __future__ import annotations
 
 import sys
 import threading
+import weakref
 from types import FrameType
-from typing import Iterator, Optional
+from typing import Any, Callable, Iterator, Optional
 
 # Modules that acquire locks on behalf of their caller.
 INTERMEDIARIES = ("redmutex.", "contextlib.", "threading.")
+# Modules that run one job after another in the same thread.
+POOLS = ("threading.", "concurrent.futures.", "multiprocessing.pool.", "anyio.", "trio.")
 
 
 class Caller:
@@ -17,7 +20,7 @@ class Caller:
 
     def __init__(self) -> None:
         frame = sys._getframe(1)
-        while frame.f_back is not None and f"{frame.f_globals.get('__name__')}.".startswith(INTERMEDIARIES):
+        while frame.f_back is not None and is_in(frame, INTERMEDIARIES):
             frame = frame.f_back
         self.thread = threading.current_thread()
         self.task = current_task()
@@ -26,8 +29,22 @@ class Caller:
         #: Whether the call was typed at a prompt or into a notebook cell.
         self.at_prompt = hasattr(sys, "ps1") and any(map(is_typed, running_frames()))
 
+    def key(self, on_exit: Optional[Callable[[Any], object]] = None) -> object:
+        """A dictionary key for the task, or else the thread. `on_exit` is called with it when that is gone."""
+        return weakref.ref(self.task or self.thread, on_exit)
+
     def is_same(self, other: Caller) -> bool:
         return self.thread is other.thread and self.task is other.task
+
+
+def is_in(frame: FrameType, modules: tuple[str, ...]) -> bool:
+    return f"{frame.f_globals.get('__name__')}.".startswith(modules)
+
+
+def current_job() -> object:
+    """Identifies the function call that this thread was started for, or that its pool gave it."""
+    outermost = [frame for frame in running_frames() if not is_in(frame, POOLS)][-1]
+    return id(outermost), outermost.f_code
 
 
 def current_task() -> object:

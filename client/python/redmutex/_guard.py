@@ -7,7 +7,7 @@ import threading
 from typing import TYPE_CHECKING, Any, Generic, Optional, Sequence, TypeVar
 
 from . import _locks, _verbs
-from ._callers import Caller
+from ._callers import Caller, current_job
 from ._errors import AlreadyLocked, Deadlock, Invalid, UnlockFail
 from ._locks import Held, class_name
 from ._options import LockOptions, checked_wait
@@ -30,6 +30,7 @@ class BaseGuard(Generic[T]):
         self._client, self._requests, self._several = client, requests, several
         self._options = requests[0]  # the others differ only in their names
         self._grants: list[Grant[T]] = []
+        self._failed: dict[object, object] = {}  # the callers whose last attempt failed, each with its job
 
     def __reduce__(self) -> tuple[Any, ...]:
         """Pickle the guard without its locks."""
@@ -55,7 +56,13 @@ class BaseGuard(Generic[T]):
             # A notebook cell that runs again reuses the locks of its previous run.
             own = [await self._client._own_lock(request.name, me) for request in self._requests]
             locks = own if all(lock and not lock._in_block for lock in own) else []
-        locks = locks or await self._client._acquire(self._requests, wait, me, patient)
+        try:
+            locks = locks or await self._client._acquire(self._requests, wait, me, patient)
+        except BaseException:
+            self._failed[me.key(self._failed.pop)] = current_job()
+            raise
+        if self._failed:
+            self._failed.pop(me.key(), None)
         # Drop the grants that were released directly, and the caller's own lost ones.
         for grant in [*self._grants]:
             ended = all(lock._gone for lock in grant.locks._all())
@@ -72,6 +79,13 @@ class BaseGuard(Generic[T]):
         except ValueError:
             return False
         return True
+
+    def _is_cleaning_up_failure(self) -> bool:
+        """Whether release() follows a failed acquire(), as in a `finally` clause. It must not free another's lock."""
+        if not self._failed:
+            return False
+        me = Caller()
+        return self._failed.pop(me.key(), None) == current_job() and not self._is_owned()
 
     def _pop(self, in_block: bool) -> Optional[T]:
         """Remove and return the locks to release: those of the same call, task or thread, or else the newest."""
@@ -114,8 +128,11 @@ async def acquire(guard: BaseGuard[T], blocking: Optional[bool], timeout: Option
 async def release(guard: BaseGuard[T], rest: bool = True) -> None:
     """Release the lock that this thread or task acquired last, or else one that another acquired.
 
+    Raises `UnlockFail` if there is none, or if the caller holds none and its last attempt to acquire failed.
     With `rest=False`, a lock with `hold=` skips its cooldown.
     """
+    if guard._is_cleaning_up_failure():
+        raise UnlockFail(f"cannot release {guard._names()!r}: the caller's attempt to acquire it failed")
     locks = guard._pop(in_block=False)
     if locks is None:
         raise UnlockFail(f"cannot release {guard._names()!r}: not acquired through this object, or already released")
