@@ -819,6 +819,13 @@ class Alone(unittest.TestCase):
                 if not isinstance(thing, str):
                     self.assertTrue(thing.__doc__, name)
 
+    def test_aio_has_the_same_names(self):
+        self.assertEqual(set(redmutex.__all__) - set(redmutex.aio.__all__), {"__version__", "DEFAULT_SOCKET"})
+        self.assertIs(redmutex.aio.Error, redmutex.Error)
+
+    def test_default_timeout_is_30_seconds(self):
+        self.assertEqual((redmutex.Client().timeout, redmutex.aio.Client().timeout), (30, 30))
+
     def test_arguments_that_cannot_be_meant_are_refused(self):
         client = redmutex.Client("/nowhere")
         for name, options in (

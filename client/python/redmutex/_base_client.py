@@ -31,7 +31,7 @@ One = TypeVar("One")
 All = TypeVar("All")
 
 CONNECT_TIMEOUT = 10.0
-REPLY_TIMEOUT = 10.0
+REPLY_TIMEOUT = 30.0
 RECONNECT_MAX = 5.0  # how long a call waits for a restarting daemon
 RECONNECT_MIN = 1.0  # the same for a call that does not wait for a lock
 RETRY_MAX = 0.2  # the longest pause between two attempts to connect

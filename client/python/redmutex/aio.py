@@ -27,13 +27,23 @@ from ._base_client import with_fields_of
 from ._blocking import R
 from ._callers import Caller
 from ._connection import BaseConnection
+from ._errors import (
+    AlreadyLocked, Cancelled, Closed, ConnectFailed, Deadlock, Denied, Error, Forked, Internal, Invalid,
+    Limit, LineTooLong, LockLost, ProtocolError, ShuttingDown, Superseded, Syntax, TimedOut, Unavailable,
+    UnknownCommand, UnknownMutex, UnlockFail, Unsupported,
+)  # fmt: skip
 from ._guard import T
+from ._info import Info
 from ._options import LockOptions
 from ._session import BaseLock, Call, now_ns
 
 __all__ = [
-    "Client", "Guard", "Lock", "Locks", "Lost", "acquire", "acquire_all", "break_", "client", "exists",
-    "extend", "info", "list", "lock", "lock_all", "ping", "queue", "release", "set_slots", "stats", "wait",
+    "AlreadyLocked", "Cancelled", "Client", "Closed", "ConnectFailed",
+    "Deadlock", "Denied", "Error", "Forked", "Guard", "Info", "Internal", "Invalid", "Limit",
+    "LineTooLong", "Lock", "LockLost", "Locks", "Lost", "ProtocolError", "ShuttingDown", "Superseded",
+    "Syntax", "TimedOut", "Unavailable", "UnknownCommand", "UnknownMutex", "UnlockFail", "Unsupported",
+    "acquire", "acquire_all", "break_", "client", "exists", "extend", "info", "list", "lock", "lock_all",
+    "ping", "queue", "release", "set_slots", "stats", "wait",
 ]  # fmt: skip
 
 F = TypeVar("F", bound=Callable[..., Any])
