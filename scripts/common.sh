@@ -97,6 +97,7 @@ mypy               cmd mypy
 flake8             cmd flake8
 python3-venv       py  ensurepip
 python3-gevent     py  gevent
+python3-pytest     py  pytest
 iproute2           cmd ip
 gcc-aarch64-linux-gnu cmd aarch64-linux-gnu-gcc
 "

@@ -16,6 +16,7 @@ import subprocess
 import sys
 import tempfile
 import time
+import unittest
 
 WAIT_S = 60
 SRCDIR = os.path.abspath(os.environ.get("srcdir", "."))
@@ -57,6 +58,14 @@ def until(what, true, seconds=None):
         if time.monotonic() > end:
             raise AssertionError(f"{what} did not come in {seconds} s")
         time.sleep(0.005)
+
+
+def python_with(module):
+    """Return a Python interpreter that can import the module, or skip the test."""
+    for python in (sys.executable, "/usr/bin/python3"):
+        if shutil.which(python) and subprocess.call([python, "-c", f"import {module}"], stderr=subprocess.DEVNULL) == 0:
+            return python
+    raise unittest.SkipTest(f"{module} is not installed")
 
 
 def accepts(path):

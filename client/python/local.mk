@@ -7,6 +7,7 @@ python_package = \
 	client/python/redmutex/_callers.py \
 	client/python/redmutex/_client.py \
 	client/python/redmutex/_connection.py \
+	client/python/redmutex/_deadlock.py \
 	client/python/redmutex/_errors.py \
 	client/python/redmutex/_guard.py \
 	client/python/redmutex/_info.py \

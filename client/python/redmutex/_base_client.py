@@ -13,10 +13,11 @@ from typing import (
 )  # fmt: skip
 
 from . import _verbs
-from ._callers import Caller, is_stuck
+from ._callers import Caller
 from ._connection import BaseConnection
+from ._deadlock import is_stuck
 from ._errors import AlreadyLocked, Closed, ConnectFailed, Deadlock, Error, ShuttingDown, TimedOut
-from ._locks import ClientLock, L, held_by_process, release_each
+from ._locks import ClientLock, L, held_by_process, release_each, warn_if_still_held
 from ._options import LockOptions, checked_names, milliseconds
 from ._session import Call, now_ns
 from ._sockets import RETRY, connected_socket, daemon_address, open_pidfd
@@ -164,7 +165,7 @@ class BaseClient(Generic[L, One, All]):
         own = [
             lock
             for lock in held_by_process(name, self.socket)
-            if is_stuck(lock._caller, lock._in_block, me, self._blocks_thread) and lock.held
+            if is_stuck(lock._caller, lock._block, me, self._blocks_thread) and lock.held
         ]
         if own and own[0].slot is not None:
             slots = (await _verbs.info(self, name)).slots
@@ -209,6 +210,8 @@ class BaseClient(Generic[L, One, All]):
             if waits:
                 call.options = {**options, "wait": "forever" if left is None else milliseconds("wait", left, 0)}
             pidfd = None
+            if waits and left != 0 and (here := held_by_process(words[0], self.socket)):
+                call.on_long_wait = functools.partial(warn_if_still_held, here)
             if request is not None:
                 call.new_lock = functools.partial(self._classes.lock, self, connection, me, request)
                 pidfd = self._set_owner(call, request, connection)

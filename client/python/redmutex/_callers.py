@@ -65,18 +65,3 @@ def running_frames() -> Iterator[FrameType]:
 def is_typed(frame: FrameType) -> bool:
     """Whether the frame is the top level of a prompt or a cell, rather than a function or a background task."""
     return frame.f_globals is sys.modules["__main__"].__dict__ and frame.f_code.co_name.startswith("<")
-
-
-def is_stuck(holder: Caller, in_block: bool, me: Caller, blocks_thread: bool) -> bool:
-    """Whether the holder cannot release its lock while `me` waits.
-
-    blocks_thread: the wait also stops the thread's other tasks.
-    """
-    if holder.thread is not me.thread:
-        return False
-    if not in_block:
-        # Any thread may release a lock from acquire(), but at a prompt no other thread is expected to.
-        return holder.at_prompt and me.at_prompt
-    if holder.task is not None and (blocks_thread or holder.task is me.task):
-        return True
-    return holder.frame in map(id, running_frames())  # a generator's block may end in another thread

@@ -6,6 +6,7 @@ from __future__ import annotations
 import functools
 import inspect
 import os
+import sys
 import time
 from typing import Any, Callable, Literal, Optional, Sequence, TypeVar, Union, cast, overload
 
@@ -14,6 +15,7 @@ from ._base_client import AnyClient, with_fields_of
 from ._blocking import blocking, run_blocking
 from ._callers import Caller
 from ._connection import BaseConnection
+from ._deadlock import Block
 from ._errors import Error, Invalid
 from ._guard import T
 from ._options import LockOptions
@@ -45,7 +47,7 @@ class Blocks(_locks.Held):
     release = blocking(_locks.release)
 
     def __enter__(self: H) -> H:
-        _locks.enter_block(self, Caller())
+        _locks.enter_block(self, Caller(), Block(sys._getframe(1)))
         return self
 
     def __exit__(self, kind: Optional[type[BaseException]], error: object, trace: object) -> None:
@@ -115,7 +117,7 @@ class Guard(_guard.BaseGuard[T]):
     def __enter__(self) -> T:
         me = Caller()
         locks = run_blocking(self._acquire(me, self._options.wait, in_block=True))
-        _locks.enter_block(locks, me)
+        _locks.enter_block(locks, me, Block(sys._getframe(1)))
         return locks
 
     def __exit__(self, kind: Optional[type[BaseException]], error: object, trace: object) -> None:

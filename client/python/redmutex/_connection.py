@@ -20,6 +20,7 @@ from ._sockets import RETRY, is_in_other_namespace
 READ_SIZE = 65536
 IDLE_PAUSE = 86400.0  # the longest sleep without locks
 LEASE_PAUSE = 1.0  # the longest sleep while a lock is held, because timeouts stop while the machine is suspended
+LONG_WAIT = 10.0  # see Call.on_long_wait
 CLOSE_TIMEOUT = 1.0  # how long close() waits for the replies to cancelled requests
 
 
@@ -160,7 +161,12 @@ class BaseConnection:
         try:
             while not self._send(call, descriptor):
                 await self.wait(lambda: False, RETRY)
-            if not await self.wait(lambda: call.done, timeout, call):
+            left = timeout
+            if call.on_long_wait is not None and (left is None or left > LONG_WAIT):
+                if not await self.wait(lambda: call.done, LONG_WAIT, call):
+                    call.on_long_wait(LONG_WAIT)
+                left = left and left - LONG_WAIT
+            if not await self.wait(lambda: call.done, left, call):
                 raise TimedOut(f"redmutexd did not reply to {call.verb} within {timeout:.3g}s")
         except BaseException:
             with self.mutex:

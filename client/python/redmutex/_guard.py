@@ -55,7 +55,7 @@ class BaseGuard(Generic[T]):
         if me.at_prompt and not in_block and not patient and wait != 0:
             # A notebook cell that runs again reuses the locks of its previous run.
             own = [await self._client._own_lock(request.name, me) for request in self._requests]
-            locks = own if all(lock and not lock._in_block for lock in own) else []
+            locks = own if all(lock and lock._block is None for lock in own) else []
         try:
             locks = locks or await self._client._acquire(self._requests, wait, me, patient)
         except BaseException:

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, Callable, Optional, Sequence, TypeVar
 from . import _verbs
 from ._callers import Caller
 from ._connection import BaseConnection
+from ._deadlock import Block
 from ._errors import Closed, ConnectFailed, Error, LockLost, TimedOut, Unavailable, UnlockFail
 from ._options import LockOptions
 from ._session import BaseLock, Call, now_ns, released
@@ -102,7 +103,7 @@ def held_by_process(name: str, socket: Optional[str]) -> list[ClientLock]:
 class ClientLock(BaseLock, Held):
     """A lock that a client acquired. `_by_name` keeps it alive until it is released or lost."""
 
-    _in_block = False
+    _block: Optional[Block] = None  # the `with` block that will release it
     _interrupt: Optional[Callable[[], object]] = None  # cancels the block when the lock is lost
 
     def __init__(
@@ -161,6 +162,17 @@ class ClientLock(BaseLock, Held):
         if self._gone is not None or self._releasing:
             return 0.0
         return max(0, self._until_ns - now_ns()) / 1e9
+
+
+def warn_if_still_held(locks: Sequence[ClientLock], seconds: float) -> None:
+    """Report a long wait behind this process's own locks, which may be a deadlock that is_stuck() cannot prove."""
+    import logging  # slow to import
+
+    for lock in [lock for lock in locks if lock._gone is None][-1:]:
+        logging.getLogger("redmutex").warning(
+            "possible deadlock: waited %gs for lock %r, which this process acquired at %s",
+            seconds, lock.name, lock._caller.line,
+        )  # fmt: skip
 
 
 L = TypeVar("L", bound=ClientLock)
@@ -229,9 +241,9 @@ async def release(locks: Held, rest: bool = True) -> None:
         raise error
 
 
-def enter_block(locks: Held, caller: Caller) -> None:
+def enter_block(locks: Held, caller: Caller, block: Block) -> None:
     for lock in locks._all():
-        lock._caller, lock._in_block = caller, True
+        lock._caller, lock._block = caller, block
 
 
 async def leave_block(locks: Held, failed: bool) -> None:
@@ -249,7 +261,7 @@ async def release_each(locks: Sequence[ClientLock], rest: bool, leaving: bool = 
     errors = []
     try:
         for lock in reversed(locks):
-            lock._in_block = False
+            lock._block = None
             was_held = lock._left() > 0
             if lock._gone is None or not leaving or isinstance(lock._gone, LockLost):
                 try:

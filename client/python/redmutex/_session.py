@@ -47,6 +47,7 @@ class Call:
     lock: Optional[BaseLock] = None
     new_lock: Optional[Callable[[Call], BaseLock]] = None  #: makes the lock object for a grant
     wake: Optional[Callable[[], object]] = None  #: wakes the caller
+    on_long_wait: Optional[Callable[[float], object]] = None  #: called once, with the seconds waited
 
     def __init__(self, verb: str, words: Sequence[str] = (), options: Mapping[str, str] = {}) -> None:
         self.verb, self.words, self.options = verb, words, options

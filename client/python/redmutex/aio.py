@@ -27,6 +27,7 @@ from ._base_client import with_fields_of
 from ._blocking import R
 from ._callers import Caller
 from ._connection import BaseConnection
+from ._deadlock import Block
 from ._errors import (
     AlreadyLocked, Cancelled, Closed, ConnectFailed, Deadlock, Denied, Error, Forked, Internal, Invalid,
     Limit, LineTooLong, LockLost, ProtocolError, ShuttingDown, Superseded, Syntax, TimedOut, Unavailable,
@@ -192,7 +193,7 @@ class Blocks(_locks.Held):
         return self._enter(Caller())
 
     def _enter(self: H, caller: Caller) -> H:
-        _locks.enter_block(self, caller)
+        _locks.enter_block(self, caller, Block(None))  # its task ends it
         if self._all()[0]._options.cancel:
             self._interruption = Interruption(self)
         return self
