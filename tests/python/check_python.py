@@ -328,6 +328,18 @@ class WithLocks(Base):
             self.assertGreater(lock.left, 50)
             self.assertFalse(lock.lost)
 
+    def test_callbacks_share_one_thread_that_exits_when_idle(self):
+        threads = []
+        with unittest.mock.patch("redmutex._threads.WATCHER_IDLE", WAIT_S):
+            for number in range(5):
+                self.client.acquire("a", on_lost=self.fail).release()
+                self.client.acquire("a", on_lost=lambda _: threads.append(threading.current_thread()))
+                self.other.break_("a")
+                until("the callback", lambda: len(threads) > number)
+        self.assertEqual(len(set(threads)), 1)
+        self.client.acquire("a", on_lost=self.fail).release()
+        until("the end of the thread", lambda: not threads[0].is_alive())
+
     def test_callback_that_raises_stops_no_other(self):
         hooked, told = [], []
         hook, threading.excepthook = threading.excepthook, hooked.append

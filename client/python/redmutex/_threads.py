@@ -17,6 +17,9 @@ from ._blocking import run_blocking
 from ._connection import BaseConnection, is_ready
 from ._session import BaseLock, Call, now_ns
 
+WATCHER_NAP = 0.005  # after its last lock ends, the watcher ignores new ones for this long
+WATCHER_IDLE = 1.0  # it exits after this long without work
+
 
 def start_thread(function: Callable[[], object]) -> Optional[threading.Thread]:
     thread = threading.Thread(target=function, name="redmutex", daemon=True)
@@ -58,6 +61,7 @@ class Connection(BaseConnection):
         self.watched: set[str] = set()  # the tokens of the locks with callbacks
         self.callbacks: deque[Callable[[], object]] = deque()
         self.watcher: Optional[threading.Thread] = None
+        self.watcher_needed = Bell()
 
     async def wait(self, done: Callable[[], object], timeout: Optional[float], call: Optional[Call] = None) -> bool:
         deadline = None if timeout is None else time.monotonic() + timeout
@@ -120,6 +124,7 @@ class Connection(BaseConnection):
             run_blocking(self.refresh(lock))
 
     def close_socket(self) -> None:
+        self.watcher_needed.ring()
         with contextlib.suppress(OSError):
             self.sock.shutdown(socket.SHUT_RDWR)  # wakes the leader
         if self.polled is not self.sock:
@@ -131,26 +136,31 @@ class Connection(BaseConnection):
         start_thread(lambda: run_blocking(function()))
 
     def keep_reading(self) -> None:
-        if self.watcher is None and self.needs_reader():
-            self.watcher = start_thread(self.watch)
+        if self.needs_reader():
+            self.watcher_needed.ring()
+            self.watcher = self.watcher or start_thread(self.watch)
 
     def needs_reader(self) -> bool:
         return bool(self.watched or self.session.abandoned)
 
     def call_back(self, function: Callable[..., Any], *args: object) -> None:
         self.callbacks.append(functools.partial(function, *args))
+        self.watcher_needed.ring()
         self.session.wake_all()
 
     def watch(self) -> None:
         while True:
             run_blocking(self.wait(lambda: self.callbacks or not self.needs_reader(), None))
-            with self.mutex:
-                if not self.callbacks:
-                    if self.needs_reader():
-                        continue
-                    self.watcher = None
-                    return
-            self.run_callback()
+            if self.callbacks:
+                self.run_callback()
+                continue
+            # Short locks come and go during the nap. Their threads read their own replies, which is much faster.
+            time.sleep(WATCHER_NAP)
+            if self.closed or not self.watcher_needed.wait(WATCHER_IDLE):
+                with self.mutex:
+                    if not self.callbacks and not self.needs_reader():
+                        self.watcher = None
+                        return
 
     def run_callback(self) -> None:
         try:
