@@ -175,7 +175,7 @@ for number, cell in enumerate(sys.argv[1:]):
             [sys.executable, "-c", program, *cells], env=dict(os.environ, PYTHONPATH=PACKAGE),
             stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, timeout=WAIT_S,
         )  # fmt: skip
-        self.assertEqual(done.stderr.count("Error") + done.stderr.count("redmutex._errors."), 1, done.stderr)
+        self.assertEqual(done.stderr.count("Traceback"), 1, done.stderr)
         self.assertIn("Deadlock: lock 'a' is already held by this process (acquired at cell-0:1)", done.stderr)
         self.assertEqual(
             done.stdout, "False <redmutex.Guard a: acquired at cell-1:1>\nFalse <redmutex.Guard a: not held>\n"

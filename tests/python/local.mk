@@ -9,6 +9,7 @@ python_tests = \
 	tests/python/check_guard.py \
 	tests/python/check_install.sh \
 	tests/python/check_lint.sh \
+	tests/python/check_messages.py \
 	tests/python/check_python.py \
 	tests/python/check_situations.py \
 	tests/python/check_surroundings.py \

@@ -17,8 +17,10 @@ from ._callers import Caller
 from ._connection import BaseConnection
 from ._deadlock import is_stuck
 from ._errors import AlreadyLocked, Closed, ConnectFailed, Deadlock, Error, ShuttingDown, TimedOut
+from ._guard import How
+from ._info import describe_busy, info_of
 from ._locks import ClientLock, L, held_by_process, release_each, warn_if_still_held
-from ._options import LockOptions, checked_names, milliseconds
+from ._options import LockOptions, checked_names, lock_options, milliseconds
 from ._session import Call, now_ns
 from ._sockets import RETRY, connected_socket, daemon_address, open_pidfd
 
@@ -118,7 +120,7 @@ class BaseClient(Generic[L, One, All]):
 
         If the lock is lost, leaving the block raises `LockLost`, unless the block raised an exception of its own.
         """
-        guard: One = self._classes.guard(self, [LockOptions(name, **options)], False)
+        guard: One = self._classes.guard(self, [lock_options(name, options)], False)
         return guard
 
     def lock_all(self, *names: str, **options: Any) -> All:
@@ -127,18 +129,16 @@ class BaseClient(Generic[L, One, All]):
         The locks are acquired in sorted order, so two such calls cannot deadlock. `wait` limits the total time; when it
         runs out, the locks acquired so far are released.
         """
-        guard: All = self._classes.guard(self, [LockOptions(name, **options) for name in checked_names(names)], True)
+        guard: All = self._classes.guard(self, [lock_options(name, options) for name in checked_names(names)], True)
         return guard
 
-    async def _acquire(
-        self, requests: Sequence[LockOptions], wait: Optional[float], me: Caller, patient: bool
-    ) -> Sequence[L]:
+    async def _acquire(self, requests: Sequence[LockOptions], wait: Optional[float], me: Caller, how: How) -> list[L]:
         deadline = None if wait is None else time.monotonic() + wait
         locks: list[L] = []
         try:
             for request in requests:
                 left = None if deadline is None else max(0.0, deadline - time.monotonic())
-                locks.append(await self._acquire_one(request, left, me, patient))
+                locks.append(await self._acquire_one(request, left, me, how))
             for lock in locks[:-1]:
                 lock._raise_if_gone()
         except BaseException:
@@ -146,19 +146,27 @@ class BaseClient(Generic[L, One, All]):
             raise
         return locks
 
-    async def _acquire_one(self, request: LockOptions, wait: Optional[float], me: Caller, patient: bool) -> L:
-        own = None if patient or wait == 0 else await self._own_lock(request.name, me)
+    async def _acquire_one(self, request: LockOptions, wait: Optional[float], me: Caller, how: How) -> L:
+        own = None if how is How.TIMED or wait == 0 else await self._own_lock(request.name, me)
         options = {**request.encoded, "newest": str(now_ns() // 1000)} if request.newest else request.encoded
         try:
             # Try once even with a lock of the caller's own, because both may be shared.
             call = await self._call("ACQUIRE", [request.name], options, wait=0 if own else wait, request=request, me=me)
-        except AlreadyLocked:
+        except AlreadyLocked as error:
             if own:
                 raise Deadlock(own._held_here()) from None
-            if here := held_by_process(request.name, self.socket):
-                raise AlreadyLocked(here[-1]._held_here()) from None
+            if how in (How.BLOCK, How.PLAIN):  # otherwise nobody sees the message
+                error.args = (await self._describe_holder(request.name) or str(error),)
             raise
         return call.lock  # type: ignore[return-value]
+
+    async def _describe_holder(self, name: str) -> Optional[str]:
+        if here := held_by_process(name, self.socket):
+            return here[-1]._held_here()
+        try:
+            return describe_busy(info_of(name, (await self._call("INFO", [name], over=self._connection)).reply))
+        except Error:
+            return None
 
     async def _own_lock(self, name: str, me: Caller) -> Optional[ClientLock]:
         """Return a lock of the caller's that cannot end while the caller waits for the same name."""

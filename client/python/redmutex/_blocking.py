@@ -10,6 +10,8 @@ from __future__ import annotations
 import functools
 from typing import TYPE_CHECKING, Any, Callable, Coroutine, TypeVar
 
+from ._errors import Error
+
 if TYPE_CHECKING:
     from typing_extensions import Concatenate, ParamSpec
 
@@ -26,6 +28,8 @@ def run_blocking(coroutine: Coroutine[Any, Any, R]) -> R:
     except StopIteration as end:
         result: R = end.value
         return result
+    except Error as error:
+        raise error.with_traceback(None)  # the package's own frames would only bury the message
     raise RuntimeError("a coroutine of the blocking client was suspended")
 
 

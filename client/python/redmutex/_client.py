@@ -17,7 +17,7 @@ from ._callers import Caller
 from ._connection import BaseConnection
 from ._deadlock import Block
 from ._errors import Error, Invalid
-from ._guard import T
+from ._guard import How, T
 from ._options import LockOptions
 from ._threads import Connection
 
@@ -116,7 +116,7 @@ class Guard(_guard.BaseGuard[T]):
 
     def __enter__(self) -> T:
         me = Caller()
-        locks = run_blocking(self._acquire(me, self._options.wait, in_block=True))
+        locks = run_blocking(self._acquire(me, self._options.wait, How.BLOCK))
         _locks.enter_block(locks, me, Block(sys._getframe(1)))
         return locks
 

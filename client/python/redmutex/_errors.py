@@ -15,10 +15,13 @@ class Error(Exception):
     `code` is the protocol's error code, and `exit_status` is the status that redmutex(1) exits with for the same error.
     """
 
+    __module__ = "redmutex"
     code: ClassVar[str] = "error"
     exit_status: ClassVar[int] = 70
 
     def __init_subclass__(cls, code: str = "", exit_status: int = 0) -> None:
+        if cls.__module__ == __name__:
+            cls.__module__ = "redmutex"  # for tracebacks
         cls.code = code or cls.code
         cls.exit_status = exit_status or cls.exit_status
 

@@ -3,12 +3,13 @@
 
 from __future__ import annotations
 
+import enum
 import threading
 from typing import TYPE_CHECKING, Any, Generic, Optional, Sequence, TypeVar
 
 from . import _locks, _verbs
 from ._callers import Caller, current_job
-from ._errors import AlreadyLocked, Deadlock, Invalid, UnlockFail
+from ._errors import AlreadyLocked, Deadlock, Error, Invalid, UnlockFail
 from ._locks import Held, class_name
 from ._options import LockOptions, checked_wait
 
@@ -16,6 +17,15 @@ if TYPE_CHECKING:
     from ._base_client import AnyClient
 
 T = TypeVar("T", bound=Held)
+
+
+class How(enum.Enum):
+    """The ways to acquire a lock."""
+
+    BLOCK = enum.auto()  #: a `with` statement
+    PLAIN = enum.auto()  #: acquire(), which raises AlreadyLocked
+    QUIET = enum.auto()  #: acquire(blocking=...), which returns False instead
+    TIMED = enum.auto()  #: acquire(timeout=...), which also waits for the caller's own locks, like a threading.Lock
 
 
 class Grant(Generic[T]):
@@ -49,17 +59,18 @@ class BaseGuard(Generic[T]):
         me = Caller()
         return any(grant.caller.is_same(me) for grant in self._grants)
 
-    async def _acquire(self, me: Caller, wait: Optional[float], in_block: bool, patient: bool = False) -> T:
-        """patient: wait for the caller's own locks too, since another thread may release them."""
+    async def _acquire(self, me: Caller, wait: Optional[float], how: How) -> T:
         locks: Sequence[Any] = []
-        if me.at_prompt and not in_block and not patient and wait != 0:
+        if me.at_prompt and how in (How.PLAIN, How.QUIET) and wait != 0:
             # A notebook cell that runs again reuses the locks of its previous run.
             own = [await self._client._own_lock(request.name, me) for request in self._requests]
             locks = own if all(lock and lock._block is None for lock in own) else []
         try:
-            locks = locks or await self._client._acquire(self._requests, wait, me, patient)
-        except BaseException:
+            locks = locks or await self._client._acquire(self._requests, wait, me, how)
+        except BaseException as error:
             self._failed[me.key(self._failed.pop)] = current_job()
+            if isinstance(error, Error):
+                raise error.with_traceback(None)  # see run_blocking()
             raise
         if self._failed:
             self._failed.pop(me.key(), None)
@@ -69,7 +80,7 @@ class BaseGuard(Generic[T]):
             if ended and not grant.in_block and (grant.caller.is_same(me) or not grant.locks._reason()):
                 self._remove(grant)
         acquired: T = self._client._classes.locks(locks) if self._several else locks[0]
-        self._grants.append(Grant(me, in_block, acquired))
+        self._grants.append(Grant(me, how is How.BLOCK, acquired))
         return acquired
 
     def _remove(self, grant: Grant[T]) -> bool:
@@ -108,7 +119,7 @@ def closest(grants: Sequence[Grant[T]], me: Caller, in_block: bool) -> Grant[T]:
 
 async def acquire(guard: BaseGuard[T], blocking: Optional[bool], timeout: Optional[float]) -> Optional[T]:
     """Return None if the lock is busy and the caller passed `blocking` or `timeout`."""
-    wait = guard._options.wait
+    wait, how = guard._options.wait, How.PLAIN if blocking is None else How.QUIET
     if blocking is not None and not blocking:
         if timeout not in (None, -1):
             raise Invalid("timeout cannot be used with blocking=False")
@@ -116,11 +127,11 @@ async def acquire(guard: BaseGuard[T], blocking: Optional[bool], timeout: Option
     elif timeout is not None:
         if timeout > threading.TIMEOUT_MAX:
             raise OverflowError("timeout is too large")
-        wait = None if timeout == -1 else checked_wait("timeout", timeout)
+        wait, how = None if timeout == -1 else checked_wait("timeout", timeout), How.TIMED
     try:
-        return await guard._acquire(Caller(), wait, in_block=False, patient=timeout is not None)
+        return await guard._acquire(Caller(), wait, how)
     except AlreadyLocked as error:
-        if isinstance(error, Deadlock) or (blocking is None and timeout is None):
+        if isinstance(error, Deadlock) or how is How.PLAIN:
             raise
         return None
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 
 import math
 import re
-from dataclasses import dataclass
-from typing import Any, Callable, Optional, Sequence, Union
+from dataclasses import dataclass, fields
+from typing import Any, Callable, Mapping, Optional, Sequence, Union
 
 from ._errors import Invalid
 from ._wire import percent_encode
@@ -17,6 +17,14 @@ TTL_MIN_MS = 10
 TIME_MAX_MS = 315360000000
 KEEP_MAX_MS = 86400000
 PRIORITY_MAX = 100
+
+# What the arguments of other lock libraries are called here.
+FOREIGN_ARGUMENTS = {
+    "timeout": "use wait= to limit the wait, or ttl= to limit how long the lock is held",
+    "blocking_timeout": "use wait= to limit the wait",
+    "blocking": "use wait=0 to try once",
+    "expire": "use ttl= to limit how long the lock is held",
+}
 
 _NAME = re.compile(r"[^\x00-\x1f\x7f-\x9f\ud800-\udfff]+")  # no control characters or surrogates
 _WORD = re.compile(r"[!-~]{1,128}")
@@ -132,3 +140,17 @@ class LockOptions:
         if not isinstance(self.owner, int) or self.owner < 1:
             raise Invalid(f"owner must be 'connection', 'none' or a process ID, not {self.owner!r}")
         return f"pid:{self.owner}"
+
+
+ARGUMENTS = frozenset(field.name for field in fields(LockOptions))
+
+
+def lock_options(name: str, options: Mapping[str, Any]) -> LockOptions:
+    """Like LockOptions(name, **options), with a better message for an unknown argument."""
+    for argument in options.keys() - ARGUMENTS:
+        import difflib  # slow to import
+
+        similar = [f"did you mean {match!r}?" for match in difflib.get_close_matches(argument, ARGUMENTS, 1)]
+        hints = [FOREIGN_ARGUMENTS[argument]] if argument in FOREIGN_ARGUMENTS else similar
+        raise TypeError("; ".join([f"lock() got an unexpected keyword argument {argument!r}", *hints]))
+    return LockOptions(name, **options)

@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import errno
 import os
 import socket
 import struct
@@ -10,7 +11,7 @@ import time
 from socket import SO_PEERCRED, SOL_SOCKET
 from typing import TYPE_CHECKING, Optional
 
-from ._errors import ConnectFailed, Denied, TimedOut
+from ._errors import ConnectFailed, Denied, Error, TimedOut
 
 if TYPE_CHECKING:
     from ._base_client import AnyClient
@@ -35,8 +36,9 @@ async def connected_socket(client: AnyClient, address: str) -> socket.socket:
 
         return await client._in_thread(user_socket)
     deadline = time.monotonic() + client.connect_timeout
-    sock = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)  # close-on-exec
+    sock = None
     try:
+        sock = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)  # close-on-exec
         sock.setblocking(False)
         while True:
             try:
@@ -47,12 +49,27 @@ async def connected_socket(client: AnyClient, address: str) -> socket.socket:
                     raise TimedOut(f"cannot connect to {address}: too many pending connections") from None
             await client._pause(RETRY)
     except BaseException as error:
-        sock.close()
+        if sock is not None:
+            sock.close()
         if not isinstance(error, OSError) or isinstance(error, TimedOut):
             raise
-        if isinstance(error, PermissionError):
-            raise Denied(f"cannot connect to {address}: {error}") from error
-        raise ConnectFailed(f"cannot connect to {address}: {error.strerror or error}") from error
+        raise connect_error(address, error) from None
+
+
+def connect_error(address: str, error: OSError) -> Error:
+    if error.errno in (errno.ENOENT, errno.ECONNREFUSED):
+        state = f"no {address}" if error.errno == errno.ENOENT else f"nothing listens on {address}"
+        return ConnectFailed(
+            f"redmutexd is not running ({state})\nhint: start the service, or set REDMUTEX_SOCKET=user for locks of "
+            "your own"
+        )
+    problem = f"cannot connect to {address}: {error.strerror or error}"
+    if error.errno == errno.EACCES:
+        return Denied(f"{problem}\nhint: ask to join the socket's group, or set REDMUTEX_SOCKET=user")
+    if error.errno in (errno.EPERM, errno.EAFNOSUPPORT):
+        kind = Denied if error.errno == errno.EPERM else ConnectFailed
+        return kind(f"{problem}\nhint: a sandbox forbids the connection; allow Unix sockets in it")
+    return ConnectFailed(problem)
 
 
 def peer(sock: socket.socket) -> tuple[int, int]:
@@ -82,4 +99,4 @@ def open_pidfd(pid: int) -> int:
     try:
         return os.pidfd_open(pid)
     except OSError as error:
-        raise Denied(f"cannot use process {pid} as the lock's owner: {error.strerror}") from error
+        raise Denied(f"cannot use process {pid} as the lock's owner: {error.strerror}") from None

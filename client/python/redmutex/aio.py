@@ -33,7 +33,7 @@ from ._errors import (
     Limit, LineTooLong, LockLost, ProtocolError, ShuttingDown, Superseded, Syntax, TimedOut, Unavailable,
     UnknownCommand, UnknownMutex, UnlockFail, Unsupported,
 )  # fmt: skip
-from ._guard import T
+from ._guard import How, T
 from ._info import Info
 from ._options import LockOptions
 from ._session import BaseLock, Call, now_ns
@@ -236,7 +236,7 @@ class Guard(_guard.BaseGuard[T], AsyncContextManager[T]):
 
     async def __aenter__(self) -> T:
         me = Caller()
-        locks = await self._acquire(me, self._options.wait, in_block=True)
+        locks = await self._acquire(me, self._options.wait, How.BLOCK)
         cast(Blocks, locks)._enter(me)
         return locks
 

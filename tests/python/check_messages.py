@@ -1,0 +1,91 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: MIT
+"""The messages of the Python package's exceptions."""
+
+import asyncio
+import os
+import pwd
+import subprocess
+import sys
+import unittest
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
+import world
+from world import SRCDIR, WAIT_S
+
+PACKAGE = os.path.join(SRCDIR, "client", "python")
+sys.path.insert(0, PACKAGE)
+
+import redmutex
+import redmutex.aio
+from redmutex import _info
+
+
+def setUpModule():
+    sections = "[mutex *]\nurl = local:\n[mutex gpu]\nurl = local:\nslots = 2\n"
+    os.environ["REDMUTEX_SOCKET"] = world.Daemon(sections).path
+
+
+class BusyLock(unittest.TestCase):
+    def hold(self, name, **options):
+        """Leave a lock with the daemon that this process does not count as its own."""
+        with redmutex.Client() as client:
+            self.addCleanup(redmutex.release, name, client.acquire(name, owner="none", **options).token, rest=False)
+
+    def message(self, name):
+        with self.assertRaises(redmutex.AlreadyLocked) as raised:
+            with redmutex.lock(name, wait=0):
+                pass
+        return str(raised.exception)
+
+    def test_holder_is_named(self):
+        self.hold("a", note="make test")
+        user = pwd.getpwuid(os.getuid()).pw_name
+        expected = rf"^lock 'a' is held by {user} \(make test, pid {os.getpid()}\) for \d+s$"
+        self.assertRegex(self.message("a"), expected)
+        with self.assertRaisesRegex(redmutex.AlreadyLocked, expected):
+            asyncio.run(redmutex.aio.acquire("a", wait=0.01))
+
+    def test_note_cannot_control_a_terminal(self):
+        self.hold("a", note="\x1b[2J\x9b\u202e\n")
+        self.assertIn(r"(\x1b[2J\x9b\u202e\n, pid", self.message("a"))
+
+    def test_slots(self):
+        self.hold("gpu")
+        self.hold("gpu")
+        self.assertEqual(self.message("gpu"), "lock 'gpu' has 2 of 2 slots in use")
+
+    def test_cooldown(self):
+        redmutex.acquire("nightly", hold=600).release()
+        self.assertRegex(self.message("nightly"), r"^lock 'nightly' is cooling down for another \d+m\d+s$")
+
+    def test_holder_on_another_host(self):
+        for details, expected in (
+            ({}, "lock 'a' is held on another host"),
+            ({"host": "web1", "user": "bob", "held": 90000}, "lock 'a' is held by bob on web1 for 1d1h"),
+        ):
+            self.assertEqual(_info.describe_busy(redmutex.Info("a", True, "elsewhere", 0, **details)), expected)
+
+
+class Mistakes(unittest.TestCase):
+    def test_unknown_argument_names_the_right_one(self):
+        for function in (redmutex.lock, redmutex.acquire, redmutex.lock_all, redmutex.aio.lock):
+            with self.assertRaisesRegex(TypeError, "unexpected keyword argument 'timeout'; use wait="):
+                function("a", timeout=5)
+        with self.assertRaisesRegex(TypeError, "'priorty'; did you mean 'priority'"):
+            redmutex.lock("a", priorty=5)
+        with self.assertRaisesRegex(TypeError, "argument 'xyz'$"):
+            redmutex.lock("a", xyz=5)
+
+    def test_missing_daemon_gives_a_short_traceback_and_a_remedy(self):
+        for program in ("import redmutex\nwith redmutex.lock('a'): pass", "import redmutex\nredmutex.exists('a')"):
+            env = dict(os.environ, PYTHONPATH=PACKAGE, REDMUTEX_SOCKET=os.environ["REDMUTEX_SOCKET"] + "-missing")
+            done = subprocess.run([sys.executable, "-c", program], env=env, capture_output=True, text=True,
+                                  timeout=WAIT_S)  # fmt: skip
+            self.assertEqual(done.stderr.count('  File "'), 3, done.stderr)
+            self.assertRegex(done.stderr, r"\nredmutex.ConnectFailed: redmutexd is not running \(no .*-missing\)\n"
+                                          r"hint: start the service, or set REDMUTEX_SOCKET=user")  # fmt: skip
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
