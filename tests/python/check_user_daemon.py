@@ -59,9 +59,9 @@ class UserDaemon(unittest.TestCase):
 
     def test_program_goes_on_when_it_was_killed(self):
         program = f"""
-import os, redmutex
+import os, signal, redmutex, redmutex._sockets
 redmutex.ping()
-os.system("pkill -KILL -x redmutexd")
+os.kill(redmutex._sockets.peer(redmutex.client()._connection.sock)[0], signal.SIGKILL)
 {SYNC}
 """
         self.assertEqual(self.run_program(program), "gpu True\n")
@@ -109,8 +109,13 @@ with redmutex.lock_all("gpu", "free"):
         self.assertEqual(self.run_program(program), "both\n")
 
     def test_reason_of_a_failure_is_told(self):
-        self.assertIn("ConnectFailed: your own redmutexd does not start: the command redmutex is not found",
+        self.assertIn("ConnectFailed: cannot start your redmutexd: 'redmutex' is not in PATH\nhint: ",
                       self.run_program(SYNC, PATH="/usr/bin:/bin"))  # fmt: skip
+
+    def test_program_in_the_current_directory_is_never_run(self):
+        os.makedirs("/tmp/cwd", exist_ok=True)
+        shutil.copy("/bin/true", "/tmp/cwd/redmutex")
+        self.assertIn("is not in PATH", self.run_program(f"import os; os.chdir('/tmp/cwd')\n{SYNC}", PATH=".::/bin"))
 
     def test_somebody_else_has_the_place(self):
         if os.environ["OWN_MACHINE_UID"] != "0":
@@ -122,7 +127,7 @@ with redmutex.lock_all("gpu", "free"):
                 squatter.listen()
             finally:
                 os.seteuid(0)
-            self.assertIn("Denied: mallory has taken the place", self.run_program(SYNC))
+            self.assertRegex(self.run_program(SYNC), "Denied: .*mallory")
         self.assertEqual(daemons(), [])
 
 

@@ -12,13 +12,13 @@ from __future__ import annotations
 
 import copy
 import functools
-import re
 import time
 from typing import Callable, Mapping, Optional, Sequence
 
 from ._errors import Closed, Error, Forked, Internal, LockLost, Syntax, Unavailable, UnlockFail, from_code
 from ._options import LockOptions
-from ._wire import REPLY_MAX, Reply, request_line
+from ._version import __version__
+from ._wire import REPLY_MAX, Reply, request_line, version_numbers
 
 MS_NS = 1_000_000
 NEVER_NS = 1 << 63
@@ -29,8 +29,6 @@ NOTICE_NS = 5000 * MS_NS  # EVENT EXPIRING comes this long before a lease ends, 
 LAST_ANSWER_NS = 100 * MS_NS  # if the lease had not been renewed just before its end
 ANSWER_NS = 1000 * MS_NS  # if this process was stopped or busy, so that the lease may have been renewed
 RESTART_NS = 5000 * MS_NS  # if the connection was lost too
-
-NAME_BEFORE_0_4 = re.compile(r"[A-Za-z0-9._:/*-]{1,128}")
 
 #: The clock for leases. It keeps running while the machine is suspended.
 now_ns = functools.partial(time.clock_gettime_ns, time.CLOCK_BOOTTIME)
@@ -164,7 +162,7 @@ class Session:
         self.out = Output()
         self.ended: Optional[Error] = Closed()  # why there is no socket
         self.n_ended = 0  # the number of sockets that have ended
-        self.version: tuple[int, ...] = ()  # the daemon's, once it has answered HELLO
+        self.version = ""  # the daemon's, once it has answered HELLO
         self.due_ns = NEVER_NS  # when check_leases() has work to do
         self._calls: dict[str, Call] = {}  # the open requests, by tag
         self._n_calls = 0
@@ -173,7 +171,7 @@ class Session:
     def open(self) -> None:
         """Start on a new socket, and ask about the locks that outlived the previous one."""
         self.received, self.out = [], Output()
-        self.ended, self.version = None, ()
+        self.ended, self.version = None, ""
         self.start("HELLO", options={"protocol": "1"})
         for lock in self.locks.values():
             lock._polled = True
@@ -182,8 +180,8 @@ class Session:
             self.release(self.unreleased.pop())
         self.wake_all()
 
-    def is_older_than(self, *version: int) -> bool:
-        return () < self.version < version
+    def is_older_than(self, version: str) -> bool:
+        return bool(self.version) and version_numbers(self.version) < version_numbers(version)
 
     def wake_all(self) -> None:
         for wake in [*self.waiters.values()]:
@@ -282,6 +280,8 @@ class Session:
     def _handle(self, reply: Reply) -> None:
         """Raises the daemon's error if it refuses the whole connection."""
         call = self._calls.get(reply.tag or "")
+        if "version" in reply.options and (call is None or call.verb == "HELLO"):
+            self.version = reply.options["version"]
         if reply.kind == "EVENT":
             self._handle_event(reply)
         elif reply.kind == "ERR" and (reply.tag is None or (call and call.verb == "HELLO")):
@@ -321,19 +321,15 @@ class Session:
             self.due_ns = min(self.due_ns, lock._query_ns)
             if call.abandoned:
                 self.abandon(call)
-        elif call.verb == "HELLO":
-            self.version = tuple(map(int, re.findall("[0-9]+", reply.options.get("version", ""))))
         if len(call.words) > 1 and call.words[1] in self.locks:
             self._update_lock(self.locks[call.words[1]], call)
         self._done(call)
 
     def _error(self, call: Call) -> Error:
         code, text = call.reply.code, call.reply.text
-        if not call.words:
-            return from_code(code, text)
-        if code == "syntax" and self.is_older_than(0, 4) and not NAME_BEFORE_0_4.fullmatch(call.words[0]):
-            text = f"this name requires redmutexd 0.4.0 or later ({text})"
-        return from_code(code, f"{call.words[0]}: {text}")
+        if code in ("syntax", "unknown_command") and self.is_older_than(__version__):
+            text += f"\nhint: redmutexd {self.version} is older than this package ({__version__}); try upgrading it"
+        return from_code(code, f"{call.words[0]}: {text}" if call.words else text)
 
     def _update_lock(self, lock: BaseLock, call: Call) -> None:
         """Apply the reply to a request that named the lock's token."""

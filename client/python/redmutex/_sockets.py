@@ -34,7 +34,7 @@ async def connected_socket(client: AnyClient, address: str) -> socket.socket:
     if address == "user":
         from ._user import user_socket
 
-        return await client._in_thread(user_socket)
+        return await client._in_thread(lambda: user_socket(is_first=not client._was_connected))
     deadline = time.monotonic() + client.connect_timeout
     sock = None
     try:

@@ -1,43 +1,52 @@
 # SPDX-License-Identifier: MIT
-"""REDMUTEX_SOCKET=user: finds the daemon that this user runs alone, and has redmutex(1) start it if none runs.
+"""REDMUTEX_SOCKET=user: finds the user's own daemon.
 
-common/user_socket.h describes its sockets.
+A healthy daemon is used directly. Everything else is left to `redmutex --user ping`, which starts or upgrades the
+daemon, checks its configuration, and explains any failure. common/user_socket.h describes the sockets.
 """
 
 from __future__ import annotations
 
 import contextlib
 import os
-import shutil
 import socket
 import stat
-from typing import Iterator, Optional
+from typing import Iterator, Mapping, Optional
 
 from ._errors import ConnectFailed, Denied
 from ._sockets import peer
+from ._version import __version__
+from ._wire import REPLY_MAX, Reply, version_numbers
 
-ANSWER_TIMEOUT = 1.0  # a daemon that has not answered by then hangs, but it runs
-STARTS = 8  # how often the daemon may end before it has answered
+HELLO_TIMEOUT = 1.0  # a daemon that stays silent for this long is running, but busy
+ATTEMPTS = 8  # the daemon may exit between being started and being contacted
+
+
+# ---- finding the daemon
 
 
 def kernel_uid() -> int:
-    """The effective user id, which fakeroot(1) can't change."""
+    """The effective user ID, which fakeroot(1) cannot fake."""
     one, other = socket.socketpair()
     with one, other:
         return peer(one)[1]
 
 
-def sockets() -> Iterator[str]:
-    """The abstract socket, the same daemon's socket in /tmp, and those of daemons up to 0.3.0."""
-    uid = own = kernel_uid()
-    with contextlib.suppress(OSError), open("/proc/self/uid_map", encoding="ascii") as rows:  # as user_socket_uid()
+def outer_uid(own: int) -> int:
+    """The user ID outside any user namespace, as user_socket_uid() computes it."""
+    with contextlib.suppress(OSError), open("/proc/self/uid_map", encoding="ascii") as rows:
         ranges = (map(int, row.split()) for row in rows)
         uid = next((outside + own - inside for inside, outside, n in ranges if inside <= own < inside + n), 0)
-        if uid == 0 and os.stat("/proc").st_uid != own:
-            uid = own
+        if uid != 0 or os.stat("/proc").st_uid == own:
+            return uid
+    return own
+
+
+def addresses(uid: int) -> Iterator[str]:
+    """The abstract socket, the same daemon's socket file, and the sockets of daemons up to 0.3.0."""
     yield f"\0redmutexd-{uid}"
     with contextlib.suppress(OSError):
-        status = os.lstat(f"/tmp/redmutexd-{uid}")  # anybody may create it
+        status = os.lstat(f"/tmp/redmutexd-{uid}")  # anyone could have created it
         if status.st_uid == os.geteuid() and status.st_mode == stat.S_IFDIR | 0o700:
             yield f"/tmp/redmutexd-{uid}/redmutexd.sock"
     for runtime_dir in (os.environ.get("XDG_RUNTIME_DIR", ""), f"/run/user/{uid}"):
@@ -45,51 +54,113 @@ def sockets() -> Iterator[str]:
             yield f"{runtime_dir}/redmutexd/redmutexd.sock"
 
 
-def is_served(sock: socket.socket) -> bool:
-    """Does the daemon answer PING, or hang? A daemon that is ending closes the connection instead."""
+def greet(sock: socket.socket) -> Optional[Mapping[str, str]]:
+    """Return the options of the reply to HELLO, or None if the daemon refuses us or is exiting."""
     try:
-        sock.sendall(b"PING\n", socket.MSG_NOSIGNAL)
-        return sock.recv(1, socket.MSG_PEEK) != b""
-    except OSError as error:
-        return isinstance(error, socket.timeout)
+        sock.sendall(b"HELLO protocol=1\n", socket.MSG_NOSIGNAL)
+        # The reply stays in the socket, and the session reads it later.
+        reply = Reply(sock.recv(REPLY_MAX, socket.MSG_PEEK).decode("ascii").partition("\n")[0])
+    except socket.timeout:
+        return {}
+    except ValueError:
+        return None
+    return reply.options if reply.kind == "OK" or reply.code == "limit" else None
 
 
-def find() -> Optional[socket.socket]:
-    """Return: None: no daemon of this user is found."""
-    for path in sockets():
-        with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as sock:
-            sock.settimeout(ANSWER_TIMEOUT)
-            if sock.connect_ex(path) != 0:
-                continue
-            if peer(sock)[1] != kernel_uid():
-                if path.startswith("\0"):
-                    return None  # redmutex(1) says who has taken the place
-            elif is_served(sock):
-                found = sock.dup()
-                found.setblocking(False)
-                return found
+def find() -> tuple[Optional[socket.socket], Mapping[str, str]]:
+    """Return a socket connected to this user's daemon, if there is one, and the daemon's greeting."""
+    with contextlib.suppress(OSError):  # seccomp can forbid Unix sockets altogether
+        own = kernel_uid()
+        for address in addresses(outer_uid(own)):
+            with contextlib.suppress(OSError), socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as sock:
+                sock.settimeout(HELLO_TIMEOUT)
+                sock.connect(address)
+                if peer(sock)[1] == own and (hello := greet(sock)) is not None:
+                    found = sock.dup()
+                    found.setblocking(False)
+                    return found, hello
+    return None, {}
+
+
+def is_outdated(hello: Mapping[str, str]) -> bool:
+    return "version" in hello and version_numbers(hello["version"]) < version_numbers(__version__)
+
+
+def has_other_configuration(hello: Mapping[str, str]) -> bool:
+    """Whether this process sees a configuration file that the daemon does not use."""
+    for directory in (os.environ.get("XDG_CONFIG_HOME", ""), os.path.expanduser("~/.config")):
+        if "config_id" in hello and directory.startswith("/"):
+            with contextlib.suppress(OSError):
+                status = os.stat(f"{directory}/redmutexd.ini")
+                return hello["config_id"] != f"{status.st_dev}:{status.st_ino}"
+    return False
+
+
+# ---- starting the daemon
+
+
+def bundled_program() -> Optional[str]:
+    """The redmutex(1) that was installed from the same wheel as this package, if any."""
+    import csv
+
+    site = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
+    try:
+        with open(f"{site}/redmutex-{__version__}.dist-info/RECORD", encoding="utf-8", newline="") as record:
+            paths = [row[0] for row in csv.reader(record) if row and row[0].endswith("bin/redmutex")]
+    except OSError:
+        return None
+    # pip install --target moves the file to bin/ without updating the record.
+    for path in [*paths, "bin/redmutex"] if paths else []:
+        if os.access(program := os.path.normpath(os.path.join(site, path)), os.X_OK):
+            return program
     return None
 
 
-def start() -> None:
-    """Returns when a daemon serves."""
-    import subprocess  # slow to import
+def find_program() -> Optional[str]:
+    import shutil
 
-    path = os.pathsep.join([os.environ.get("PATH", os.defpath), "/usr/local/bin", "/usr/bin"])
-    program = shutil.which("redmutex", path=path)
-    if program is None:
-        raise ConnectFailed("your own redmutexd does not start: the command redmutex is not found in PATH")
-    done = subprocess.run([program, "--user", "ping"], stdin=subprocess.DEVNULL, capture_output=True, check=False)
+    # Relative entries of PATH would run a program from the current directory.
+    directories = [path for path in [*os.get_exec_path(), "/usr/local/bin", "/usr/bin"] if path.startswith("/")]
+    return bundled_program() or shutil.which("redmutex", path=os.pathsep.join(directories))
+
+
+def run_ping(program: str) -> None:
+    """Return when a suitable daemon is running. Raise the command's error otherwise."""
+    import logging
+    import subprocess
+
+    try:
+        done = subprocess.run([program, "--user", "ping"], stdin=subprocess.DEVNULL, capture_output=True, check=False)
+    except OSError as error:
+        raise ConnectFailed(f"cannot start your redmutexd: cannot run {program}: {error.strerror}") from None
+    message = done.stderr.decode("utf-8", "replace").strip()
     if done.returncode != 0:
-        why = done.stderr.decode("utf-8", "replace").strip().removeprefix("redmutex: ").removeprefix("--user: ")
-        raise (Denied if done.returncode == Denied.exit_status else ConnectFailed)(why)
+        kind = Denied if done.returncode == Denied.exit_status else ConnectFailed
+        raise kind(message.removeprefix("redmutex: ") or f"'{program} --user ping' exited with {done.returncode}")
+    if message:
+        logging.getLogger("redmutex").warning("%s", message)
 
 
-def user_socket() -> socket.socket:
-    """Blocks while the daemon starts."""
-    for _ in range(STARTS):
-        sock = find()
+def user_socket(is_first: bool) -> socket.socket:
+    """Return a connected socket. This blocks while the daemon starts.
+
+    is_first: check the daemon's version and configuration too. A reconnecting client must not be refused for those.
+    """
+    for _ in range(ATTEMPTS):
+        sock, hello = find()
         if sock is not None:
-            return sock
-        start()
-    raise ConnectFailed("your own redmutexd ends before it has answered; try: redmutexd --user")
+            if not (is_first and (has_other_configuration(hello) or (is_outdated(hello) and find_program()))):
+                return sock
+            sock.close()
+        program = find_program()
+        if program is None:
+            raise ConnectFailed(
+                "cannot start your redmutexd: 'redmutex' is not in PATH\n"
+                "hint: install redmutexd, or add its directory to PATH"
+            )
+        run_ping(program)
+        is_first = False
+    raise ConnectFailed(
+        f"cannot reach your redmutexd at /tmp/redmutexd-{outer_uid(os.geteuid())}/redmutexd.sock\n"
+        "hint: see 'redmutex --user status'"
+    )

@@ -31,6 +31,10 @@ def percent_decode(text: str) -> str:
     return raw.decode("utf-8", "replace")
 
 
+def version_numbers(version: str) -> tuple[int, ...]:
+    return tuple(map(int, re.findall("[0-9]+", version)))
+
+
 def request_line(tag: str, verb: str, words: Sequence[str], options: Mapping[str, str]) -> bytes:
     """Format a request. The first word is a name, a pattern or a tag, and is percent-encoded here."""
     parts = ["@" + tag, verb, *words]
