@@ -37,6 +37,9 @@ typedef size_t reply_count;
 #else
 typedef int reply_count;
 #endif
+/* How often the timeout of conn_open() restarts, so that a trickling server still fails. */
+enum { STEPS_MAX = 8 };
+
 static redisReplyObjectFunctions of_hiredis;
 
 static void *conn_make_array(const redisReadTask *task, reply_count n)
@@ -160,6 +163,16 @@ static void conn_fail_by_context(struct conn *conn)
 
 /* ------------------------------------------------------------------ connecting */
 
+/*
+ * Restarts the timeout of conn_open(), since the server has answered one step. A distant server
+ * needs several round trips: for TCP, for TLS, and for scripts that exceed TCP's first window.
+ */
+static void conn_note_progress(struct conn *conn)
+{
+	if (!conn->established && conn->n_steps++ < STEPS_MAX)
+		timer_in_us(&conn->timer, conn->timeout_ms * MS_US);
+}
+
 static void conn_set_open(struct conn *conn)
 {
 	char why[WHY_SIZE];
@@ -179,6 +192,7 @@ static void conn_set_open(struct conn *conn)
 /* Continues the TLS handshake until it has to wait for the socket. */
 static void conn_secure(struct conn *conn)
 {
+	conn_note_progress(conn);
 	switch (tls_handshake(conn->session)) {
 	case TLS_DONE:
 		event_del(&conn->read_event);
@@ -203,6 +217,7 @@ static void conn_connected(struct conn *conn)
 	char why[WHY_SIZE];
 
 	if (!conn->tls) {
+		conn_note_progress(conn);
 		conn_set_open(conn);
 		return;
 	}
@@ -310,6 +325,7 @@ void conn_open(struct conn *conn, const struct conn_address *address, int64_t ti
 {
 	assert(conn->state == CONN_CLOSED);
 	conn->timeout_ms = timeout_ms;
+	conn->n_steps = 0;
 	conn->lasting = false;
 	conn->first = address->first ? *address->first : (struct sockaddr_storage){0};
 	conn->tls = address->tls;
@@ -360,7 +376,7 @@ static void conn_timer_cb(evutil_socket_t fd, short what, void *arg)
 	store_env_tick(conn->env);
 	if (conn->state == CONN_CLOSED || conn->established)
 		conn->class->woken(conn);
-	else if (conn_poll(conn) && !conn->established)
+	else if (conn_poll(conn) && !conn->established && !evtimer_pending(&conn->timer, NULL))
 		conn_fail(conn, "%s within %lld ms", missing[conn->state],
 			  (long long)conn->timeout_ms);
 }
@@ -487,6 +503,8 @@ static bool conn_read(struct conn *conn)
 	}
 	any = context->reader->len != before;
 	conn->n_bytes += context->reader->len - before;
+	if (any)
+		conn_note_progress(conn);
 	/* If the generation has changed, the connection was closed and its context freed. */
 	while (any && generation == conn->generation) {
 		if (redisGetReplyFromReader(context, (void **)&reply) != REDIS_OK) {

@@ -77,6 +77,7 @@ struct conn {
 	bool established;    /* conn_established() was called, and the connection is still open */
 	bool logs_in;	     /* the next reply answers AUTH */
 	int64_t timeout_ms, established_us, pause_ms;
+	unsigned n_steps; /* how often the server has answered before conn_established() */
 	struct resolver resolver;
 	struct addresses *addresses; /* the host's IP addresses; owned */
 	size_t next_address;	     /* index of the next address to try */
@@ -103,7 +104,7 @@ void conn_deinit(struct conn *conn);
 
 /*
  * conn_open - connect
- * @timeout_ms: the connection fails unless conn_established() is called within this time
+ * @timeout_ms: until conn_established(), the connection fails if a round trip takes this long
  *
  * Calls opened() or closed(), perhaps before it returns. Does not keep @address.
  */

@@ -196,6 +196,8 @@ static void link_opened(struct conn *conn)
 {
 	struct link *link = link_of(conn);
 
+	link->opened_us = link_now_us(link);
+	link->round_trip_us = 0;
 	handshake_begin(&link->shake, link->setup->db, link->setup->loaded, &conn->out);
 }
 
@@ -244,6 +246,8 @@ static void link_handshake_reply(struct link *link, const redisReply *reply)
 {
 	enum handshake_result result = handshake_take(&link->shake, reply);
 
+	if (!link->round_trip_us)
+		link->round_trip_us = link_now_us(link) - link->opened_us;
 	if (link->shake.killed)
 		link->doubt.open = false;
 	if (result == HANDSHAKE_DONE)

@@ -166,6 +166,8 @@ struct link {
 	char text[LINK_TEXT_SIZE]; /* for op->text; overwritten by each answer */
 	struct script_room room;   /* for arrays of an answer; overwritten by each answer */
 	char last_failure[LINK_TEXT_SIZE];
+	int64_t opened_us;     /* when the handshake was sent */
+	int64_t round_trip_us; /* the time until its first reply; 0: none yet */
 };
 
 /* @delay_ms: the delay before the first attempt to connect */

@@ -402,6 +402,18 @@ static void link_write(struct link *link)
 	while (!one_by_one && !TAILQ_EMPTY(&link->waiting));
 }
 
+/*
+ * The time that an op must have left when it is written: for a round trip, and for the replicas to
+ * confirm it. An op with less time is refused, since its timeout would close the connection.
+ */
+static int64_t link_least_time_us(const struct link *link)
+{
+	const int64_t timeout_us = link->setup->command_timeout_ms * MS_US;
+	const int64_t least_us = min_us(link->round_trip_us * 5 / 4, timeout_us / 2);
+
+	return link->setup->wait_replicas > 0 ? max_us(least_us, timeout_us / 8) : least_us;
+}
+
 bool link_flush(struct link *link)
 {
 	const struct link_setup *setup = link->setup;
@@ -409,13 +421,7 @@ bool link_flush(struct link *link)
 	bool any = false;
 
 	if (link->state == LINK_UP && !TAILQ_EMPTY(&link->waiting)) {
-		/*
-		 * Refuse ops that have too little time left for the replicas to confirm them. A
-		 * timeout would close the connection.
-		 */
-		if (setup->wait_replicas > 0)
-			any = link_refuse_late(link, link_now_us(link) +
-							     setup->command_timeout_ms * 1000 / 8);
+		any = link_refuse_late(link, link_now_us(link) + link_least_time_us(link));
 		if (!TAILQ_EMPTY(&link->waiting))
 			link_write(link);
 		conn_flush(&link->conn);
