@@ -63,6 +63,7 @@ EXTRA_DIST += \
 	bench/counts \
 	bench/counts.txt \
 	bench/flood \
+	bench/fleet \
 	bench/hosts \
 	bench/pauses \
 	bench/rows \
