@@ -73,7 +73,7 @@ static bool timer_arm(struct server *server)
 	when.it_value.tv_sec = left_us / SECOND_US;
 	when.it_value.tv_nsec = left_us % SECOND_US * 1000;
 	if (timerfd_settime(server->timer_fd, 0, &when, NULL) < 0) {
-		log_error("can't set a timer: %s", strerror(errno));
+		log_error("cannot set a timer: %s", strerror(errno));
 		return true;
 	}
 	server->timer_due_us = due_us;
@@ -95,7 +95,7 @@ static void timer_open(struct server *server)
 {
 	server->timer_fd = timerfd_create(CLOCK_BOOTTIME, TFD_NONBLOCK | TFD_CLOEXEC);
 	if (server->timer_fd < 0) {
-		log_error("can't have a timer: %s", strerror(errno));
+		log_error("cannot create a timer: %s", strerror(errno));
 		abort();
 	}
 	server->timer_due_us = CLOCK_NEVER;
@@ -133,8 +133,8 @@ static bool stop_step(struct server *server)
 	if (server->phase == SERVER_RELEASING &&
 	    (over || (table_stopped(server->table) && !any_session(server, false)))) {
 		if (!table_stopped(server->table))
-			log_warning("stopping before every store was told: what is left there is "
-				    "removed at the next start, or expires");
+			log_warning("stopping before all releases were confirmed; the remaining "
+				    "locks are removed at the next start, or expire");
 		table_abandon(server->table);
 		server->phase = SERVER_STOPPED;
 		return true;
@@ -344,7 +344,7 @@ uint64_t server_n_accepted(const struct server *server)
 static void log_frozen(void *arg, const char *key)
 {
 	(void)arg;
-	log_warning("%s has changed, which takes effect when the daemon is started again", key);
+	log_warning("%s has changed; restart the daemon to apply it", key);
 }
 
 void server_reload(struct server *server, struct conf *conf)
@@ -367,7 +367,7 @@ void server_reload(struct server *server, struct conf *conf)
 	server->stats.reloads++;
 	server->stats.reload_failed = 0;
 	conf_free(old);
-	log_info("%s: read again, %zu sections", conf->path, conf->n_mutexes);
+	log_info("%s: reloaded, %zu sections", conf->path, conf->n_mutexes);
 }
 
 void server_reload_failed(struct server *server)
@@ -396,7 +396,7 @@ struct event_base *server_base_new(void)
 	    !event_config_set_flag(config, EVENT_BASE_FLAG_NOLOCK))
 		base = event_base_new_with_config(config);
 	if (!base) {
-		log_error("can't have an event loop: %s", strerror(errno));
+		log_error("cannot create the event loop: %s", strerror(errno));
 		abort();
 	}
 	event_config_free(config);

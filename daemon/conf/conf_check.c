@@ -73,7 +73,8 @@ static void take_name(struct conf_load *load, struct conf_section *section)
 	/* A {name} in the name would be replaced again when the key is made. */
 	if (!name_valid(span_of(mutex->name_text)) || strstr(mutex->name_text, "{name}")) {
 		conf_error(load, location_of(section, "name"),
-			   "name: expected UTF-8 without control characters and {name}, got \"%s\"",
+			   "name: invalid name \"%s\"; it must be UTF-8, without control "
+			   "characters or {name}",
 			   mutex->name_text);
 		return;
 	}
@@ -96,8 +97,7 @@ static void check_key(struct conf_load *load, struct conf_section *section)
 	if (mutex->family && !strstr(mutex->key_text, "{name}"))
 		conf_error(
 			load, at,
-			"key: expected {name} in the key of the family %s, or all of its mutexes "
-			"would be one, got \"%s\"",
+			"key: all mutexes matching %s would share the key \"%s\"; add {name} to it",
 			mutex->name, mutex->key_text);
 	if (strlen(key) > KEY_MAX_LEN)
 		conf_error(load, at, "key: expected at most %d bytes, got %zu", KEY_MAX_LEN,
@@ -105,8 +105,8 @@ static void check_key(struct conf_load *load, struct conf_section *section)
 	if (mutex->store.url && url_is_cluster(mutex->store.url) && strchr(key, '}') &&
 	    !store_key_has_tag(key))
 		conf_error(load, at,
-			   "key: expected no } in the key of a mutex in a cluster, except as the "
-			   "end of a hash tag {...}, got \"%s\"",
+			   "key: invalid key \"%s\"; in a Redis Cluster, '}' may only close a hash "
+			   "tag {...}",
 			   mutex->key_text);
 	free(key);
 }
@@ -217,17 +217,15 @@ static void check_hold(struct conf_load *load, const struct conf_section *sectio
 		hold = value_text(section, "hold_seconds");
 		ttl = value_text(section, "expiration_in_seconds");
 		conf_error(load, location_of(section, "hold_seconds"),
-			   "hold_seconds: expected at most the expiration_in_seconds of %s, "
-			   "which is %s, got %s: raise that, or lower this",
+			   "hold_seconds: must not exceed expiration_in_seconds of %s (limit %s, "
+			   "found %s)",
 			   section->title, ttl, hold);
 		free(hold);
 		free(ttl);
 	}
 	if (settings->hold_ms > 0 && settings->linger_ms > 0 && !is_bad(load, section, "linger_ms"))
 		conf_error(load, location_of(section, "linger_ms"),
-			   "linger_ms: expected 0 beside the hold_seconds of %s: a lease can't be "
-			   "kept for the next client while others are kept out",
-			   section->title);
+			   "linger_ms: cannot be used with hold_seconds in %s", section->title);
 }
 
 static bool ids_given(const struct conf_ids *ids)
@@ -256,7 +254,7 @@ static void check_mutex(struct conf_load *load, struct conf_section *section)
 			section->full_key = conf_full_key(mutex->keyspace, mutex->key);
 	} else if (!is_bad(load, section, "url") && !section->broken &&
 		   !(defaults && defaults->broken)) {
-		conf_error(load, section->at, "%s: expected a url, here or in [defaults]",
+		conf_error(load, section->at, "%s: missing url; set it here or in [defaults]",
 			   section->title);
 	}
 }
@@ -273,9 +271,8 @@ static void check_name(struct conf_load *load, struct conf_section *section)
 				strlen(section->mutex.name), section);
 		return;
 	}
-	conf_error(load, section->at,
-		   "%s: given twice: expected all of its keys in the one at %s:%d", section->title,
-		   first->mutex.file, first->mutex.line);
+	conf_error(load, section->at, "%s: duplicate section; move its keys to the one at %s:%d",
+		   section->title, first->mutex.file, first->mutex.line);
 	/* Skip check_full_key(), which would report the same two sections a second time. */
 	free(section->full_key);
 	section->full_key = NULL;
@@ -295,11 +292,11 @@ static void check_full_key(struct conf_load *load, struct conf_section *section)
 	const struct conf_section *first = full_key_find(load, section->full_key);
 
 	if (first)
-		conf_error(load, section->at,
-			   "%s: expected another url or key than %s has at %s:%d: both come out at "
-			   "the key \"%s\" of the same store",
-			   section->title, first->title, first->mutex.file, first->mutex.line,
-			   section->mutex.key);
+		conf_error(
+			load, section->at,
+			"%s: conflicts with %s at %s:%d; both use the key \"%s\" in the same store",
+			section->title, first->title, first->mutex.file, first->mutex.line,
+			section->mutex.key);
 	else
 		HASH_ADD_KEYPTR(by_full_key, load->by_full_key, section->full_key,
 				strlen(section->full_key), section);
@@ -316,13 +313,11 @@ static void check_key_conflicts(struct conf_load *load, const struct conf_sectio
 		const struct conf_section *host = full_key_find(load, full_key);
 
 		if (host)
-			conf_error(
-				load, location_of(section, "key"),
-				"%s: expected another key than \"%s\", which is an auxiliary key "
-				"of the key \"%s\" that %s has at %s:%d: give one of the two "
-				"another key, or another store",
-				section->title, section->mutex.key, hosts[i], host->title,
-				host->mutex.file, host->mutex.line);
+			conf_error(load, location_of(section, "key"),
+				   "%s: the key \"%s\" is an auxiliary key of \"%s\", used by %s "
+				   "at %s:%d; change one of the two keys",
+				   section->title, section->mutex.key, hosts[i], host->title,
+				   host->mutex.file, host->mutex.line);
 		free(full_key);
 		free(hosts[i]);
 	}
@@ -370,9 +365,9 @@ static void check_split(struct conf_load *load, const struct conf_section *secti
 		if (!moves_key(load, section, patterns[i]))
 			continue;
 		conf_warn(load, section->at,
-			  "%s: its key is \"%s\", but \"%s\" on a host that has only %s, so "
-			  "both hosts can hold the lock: write into this section, on all "
-			  "hosts at once: key = %s",
+			  "%s: uses the key \"%s\" here, but \"%s\" on a host that has only %s, so "
+			  "both hosts can hold the lock; add this to the section on all hosts at "
+			  "the same time: key = %s",
 			  section->title, mutex->key, patterns[i]->mutex.key, patterns[i]->title,
 			  patterns[i]->mutex.key);
 		return;
@@ -432,7 +427,7 @@ static void check_output(struct conf_load *load)
 	if (*max >= OUTPUT_MIN)
 		return;
 	conf_warn(load, location_of(load->top, "max_output_bytes"),
-		  "max_output_bytes: %zu is taken for %d, which is the least", *max, OUTPUT_MIN);
+		  "max_output_bytes: %zu is too small; using the minimum, %d", *max, OUTPUT_MIN);
 	*max = OUTPUT_MIN;
 }
 
@@ -456,5 +451,5 @@ void conf_check(struct conf_load *load)
 	check_splits(load);
 	if (load->n_mutexes == 0 && load->n_errors == 0)
 		conf_warn(load, (struct conf_location){0},
-			  "there is no [mutex] section: nobody can have a lock");
+			  "no [mutex] section; no locks can be acquired");
 }

@@ -71,14 +71,14 @@ static void read_section(struct reader *r, char *header)
 
 	r->indent = -1;
 	if (!end) {
-		conf_on_error(r->load, "expected a ] at the end of the section's name");
+		conf_on_error(r->load, "missing ']' after the section name");
 		conf_on_section(r->load, NULL);
 		return;
 	}
 	*end = '\0';
 	rest = end + 1 + strspn(end + 1, BLANKS);
 	if (*rest && *rest != ';' && *rest != '#')
-		conf_on_error(r->load, "expected nothing but a comment after the section's ]");
+		conf_on_error(r->load, "unexpected text after the section header");
 	conf_on_section(r->load, header);
 }
 
@@ -100,13 +100,13 @@ static void read_line(struct reader *r, char *text)
 	}
 	if (comment_has_url(text))
 		conf_warn(r->load, r->load->now,
-			  "the url behind the ; or # is a comment: separate several urls by "
-			  "spaces");
+			  "the url after ';' or '#' is a comment and is ignored; separate urls "
+			  "with spaces");
 	text_trim(text);
 	if (strlen(text) > ENTRY_MAX) {
 		char why[128];
 
-		snprintf(why, sizeof(why), "expected a line of at most %d bytes, got %zu",
+		snprintf(why, sizeof(why), "the line is too long (limit %d bytes, found %zu)",
 			 ENTRY_MAX, strlen(text));
 		conf_on_error(r->load, why);
 	} else if (r->indent >= 0 && indent > r->indent) {
@@ -145,9 +145,9 @@ static char *next_line(struct reader *r)
 	if (memchr(r->line, '\0', len)) {
 		conf_on_error(r->load,
 			      r->load->now.line == 1 && text_is_utf16(r->line, len)
-				      ? "expected a file in UTF-8, this one is in UTF-16: save "
-					"it as UTF-8, or convert it with iconv -f UTF-16"
-				      : "expected text in UTF-8, found a NUL byte");
+				      ? "the file is in UTF-16; save it as UTF-8, or convert it "
+					"with iconv -f UTF-16"
+				      : "the file contains a NUL byte; it must be UTF-8 text");
 		return NULL;
 	}
 	line = r->line + (text_strip(r->line, &len) - r->line);
@@ -166,9 +166,9 @@ static char *read_next(char *out, int size, void *stream)
 	if (!line)
 		return NULL;
 	if (strchr(line, '\r'))
-		conf_on_error(r->load,
-			      "found a carriage return within a line: save the file with the "
-			      "line ends of Unix");
+		conf_on_error(
+			r->load,
+			"carriage return inside a line; save the file with Unix line endings");
 	else
 		read_line(r, line);
 	sprintf(out, "%.*s\n", size - 2, r->entry ? r->entry : "");
@@ -188,7 +188,7 @@ static int handle_entry(void *arg, const char *section, const char *key, const c
 	if (*key)
 		conf_on_entry(r->load, key, value + strspn(value, " \t\v\f"));
 	else
-		conf_on_error(r->load, "expected a key before the =");
+		conf_on_error(r->load, "missing key before '='");
 	return 1;
 }
 

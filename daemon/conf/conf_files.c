@@ -13,9 +13,8 @@
 #include "util/alloc.h"
 
 #define HOW_TO_WRITE_ONE                                                                           \
-	": write one, of which the lines \"[mutex *]\" and \"url = redis://localhost:6379\" are "  \
-	"enough, or name another with -c; a sample is " SAMPLE_CONF                                \
-	", and redmutexd.ini(5) has all of it"
+	"; create it with the lines \"[mutex *]\" and \"url = redis://localhost:6379\", or use "   \
+	"-c FILE; there is a sample in " SAMPLE_CONF "; see also redmutexd.ini(5)"
 
 static struct conf_location include_location(const struct conf_load *load)
 {
@@ -47,7 +46,7 @@ static void read_file(struct conf_load *load, const char *path)
 	file = fopen(path, "re");
 	if (!file) {
 		error = errno;
-		report_unopened(load, "cannot be opened: ", strerror(error),
+		report_unopened(load, "cannot open: ", strerror(error),
 				error == ENOENT ? HOW_TO_WRITE_ONE : "");
 		return;
 	}
@@ -59,10 +58,10 @@ static void read_file(struct conf_load *load, const char *path)
 		load->exposed = S_ISREG(st.st_mode) && st.st_nlink > 0 && st.st_mode & S_IROTH;
 		error = conf_file_read(load, file);
 		if (error)
-			conf_error(load, whole, "cannot be read: %s", strerror(error));
+			conf_error(load, whole, "cannot read: %s", strerror(error));
 	} else {
 		report_unopened(load, "expected a file, found ",
-				S_ISDIR(st.st_mode) ? "a folder" : "something else", "");
+				S_ISDIR(st.st_mode) ? "a directory" : "a device or socket", "");
 	}
 	fclose(file);
 }
@@ -144,8 +143,8 @@ static void include_patterns(struct conf_load *load, char *pattern)
 #define GLOB_BRACE 0
 	if (strchr(pattern, '{')) {
 		conf_error(load, at,
-			   "include: this build of redmutexd does not know {a,b}, so each "
-			   "pattern needs a word of its own: %s",
+			   "include: this build does not support {a,b}; list the patterns "
+			   "separately: %s",
 			   pattern);
 		return;
 	}
@@ -157,7 +156,7 @@ static void include_patterns(struct conf_load *load, char *pattern)
 	if (result == 0) {
 		read_found(load, &found);
 	} else if (result == GLOB_ABORTED) {
-		conf_error(load, at, "include: expected folders that can be read: %s", pattern);
+		conf_error(load, at, "include: cannot read a directory of %s", pattern);
 	} else if (comma) {
 		*comma = '\0';
 		include_patterns(load, pattern);
@@ -165,8 +164,7 @@ static void include_patterns(struct conf_load *load, char *pattern)
 	} else if (strpbrk(pattern, "*?[{")) {
 		conf_warn(load, at, "include: no file matches %s", pattern);
 	} else {
-		conf_error(load, at, "include: expected a file that exists, or a pattern: %s",
-			   pattern);
+		conf_error(load, at, "include: no such file: %s", pattern);
 	}
 	globfree(&found);
 	free(path);

@@ -21,7 +21,7 @@ enum {
 	NAME_MAX_LEN = 40,
 };
 
-#define OTHER_NAMES "; any other name goes into the key name = of the section"
+#define OTHER_NAMES "; for other names, set 'name =' in the section"
 
 /* ------------------------------------------------------------------ sections */
 /* @title: taken over */
@@ -44,8 +44,8 @@ static void check_exposed(struct conf_load *load, const struct conf_given *given
 		return;
 	load->exposed = false;
 	conf_warn(load, given->at,
-		  "url: a password, in a file that everybody may read: make the daemon's "
-		  "user its owner, and its mode 0600, or use password_file");
+		  "url: contains a password, and the file is world-readable; use password_file, or "
+		  "give the file to the daemon's user with mode 0600");
 }
 
 static bool parse_value(struct conf_load *load, const struct conf_row *row, const char *text,
@@ -58,7 +58,7 @@ static bool parse_value(struct conf_load *load, const struct conf_row *row, cons
 	    access(text, R_OK) == 0)
 		return row->type->parse(row, text, field, why);
 	snprintf(why, CONF_ERROR_MAX,
-		 "%s: %s; its mutexes are unavailable until the file can be read", text,
+		 "%s: %s; locks that need this file are unavailable until it is readable", text,
 		 strerror(errno));
 	return conf_type_text.parse(row, text, field, why);
 }
@@ -105,11 +105,10 @@ static void begin_mutex(struct conf_load *load, const char *name)
 	const bool family = strchr(name, '*');
 
 	if (!is_simple(name)) {
-		conf_error(
-			load, load->now,
-			"[mutex]: expected a name of A-Z a-z 0-9 . _ - : / and, for a family, *, "
-			"got \"%s\"" OTHER_NAMES,
-			name);
+		conf_error(load, load->now,
+			   "[mutex]: invalid name \"%s\" (allowed: A-Z a-z 0-9 . _ - : / and * for "
+			   "a pattern)" OTHER_NAMES,
+			   name);
 		return;
 	}
 	if (!family && strlen(name) > NAME_MAX_LEN) {
@@ -136,11 +135,11 @@ static void begin_single(struct conf_load *load, struct conf_section **single, e
 {
 	if (load->now.file > 0)
 		conf_error(load, load->now,
-			   "[%s]: expected [mutex NAME] only: this file is included", title);
+			   "[%s]: an included file may contain only [mutex NAME] sections", title);
 	else if (*single)
 		conf_error(load, load->now,
-			   "[%s]: given twice: expected all of its keys in the one at line %d",
-			   title, (*single)->at.line);
+			   "[%s]: duplicate section; move its keys to the one at line %d", title,
+			   (*single)->at.line);
 	else
 		load->current = *single = section_new(load, kind, xasprintf("[%s]", title));
 }
@@ -184,10 +183,10 @@ void conf_on_section(struct conf_load *load, const char *header)
 static const char *hint_elsewhere(enum conf_kind kind, const char *key)
 {
 	if (kind == CONF_REDMUTEXD && conf_row_find(CONF_MUTEX, key))
-		return ": it belongs into [defaults] or [mutex NAME]";
+		return "; move it to [defaults] or [mutex NAME]";
 	if (kind == CONF_MUTEX && conf_row_find(CONF_REDMUTEXD, key))
-		return ": it belongs into [redmutexd]";
-	return ": see redmutexd.ini(5) for those that there are";
+		return "; move it to [redmutexd]";
+	return "; see redmutexd.ini(5) for the valid keys";
 }
 
 void conf_on_entry(struct conf_load *load, const char *key, const char *value)
@@ -210,13 +209,12 @@ void conf_on_entry(struct conf_load *load, const char *key, const char *value)
 		return;
 	}
 	if (section == load->defaults && row == conf_row_find(CONF_MUTEX, "name")) {
-		conf_error(load, load->now, "%s: expected in a [mutex] section only", key);
+		conf_error(load, load->now, "%s: allowed only in a [mutex] section", key);
 		return;
 	}
 	given = &section->given[row - conf_rows];
 	if (given->text) {
-		conf_error(load, load->now,
-			   "%s: given twice in %s: expected only the one at line %d", key,
+		conf_error(load, load->now, "%s: duplicate key in %s (first set at line %d)", key,
 			   section->title, given->at.line);
 		return;
 	}
@@ -254,20 +252,19 @@ void conf_on_more(struct conf_load *load, const char *text)
 		char *shown = url_mask(text);
 
 		if (!load->refused)
-			conf_error(
-				load, load->now,
-				"\"%s\" is indented, and an indented line continues the value "
-				"above, which is the %s of line %d: begin it where that begins%s",
-				shown, load->row->key, given->at.line,
-				is_list ? "" : "; this key has one line only");
+			conf_error(load, load->now,
+				   "\"%s\" is indented, so it continues the value of %s (line %d); "
+				   "align it with that key%s",
+				   shown, load->row->key, given->at.line,
+				   is_list ? "" : ", which takes a single line");
 		load->refused = true;
 		free(shown);
 		return;
 	}
 	if (load->key_left_out)
 		conf_warn(load, load->now,
-			  "this line continues the %s of line %d, since the key between them "
-			  "is a comment: make this line one, too, if it belongs to that key",
+			  "this line continues %s (line %d), because the key in between is "
+			  "commented out; comment it out too if it belongs to that key",
 			  load->row->key, given->at.line);
 	load->key_left_out = false;
 	joined = xasprintf("%s\n%s", given->text, text);

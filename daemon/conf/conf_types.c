@@ -126,11 +126,10 @@ static bool mode_parse(const struct conf_row *row, const char *text, void *field
 	mode = (mode_t)strtoul(text, NULL, 8);
 	/* YAML turns 0660 into 432. Read as octal, that lets in all users but the owner. */
 	if (!(mode & S_IWUSR) && mode & S_IWOTH)
-		return refuse(
-			why, CONF_ERROR_MAX,
-			"expected an octal mode that lets the owner connect, got \"%s\"; as a "
-			"decimal number, that is the mode %04lo",
-			text, strtoul(text, NULL, 10));
+		return refuse(why, CONF_ERROR_MAX,
+			      "mode \"%s\" does not let the owner connect; did you mean the octal "
+			      "mode %04lo?",
+			      text, strtoul(text, NULL, 10));
 	integer_set(row, field, mode);
 	return true;
 }
@@ -196,7 +195,7 @@ static bool text_parse(const struct conf_row *row, const char *text, void *field
 	size_t len = strlen(text);
 
 	if (len == 0)
-		return refuse(why, CONF_ERROR_MAX, "expected a value, got nothing");
+		return refuse(why, CONF_ERROR_MAX, "the value is empty");
 	if (len > (size_t)row->max)
 		return refuse(why, CONF_ERROR_MAX, "expected at most %" PRId64 " bytes, got %zu",
 			      row->max, len);
@@ -239,12 +238,11 @@ static bool file_check(const char *text, char *why)
 	fd = open(text, O_RDONLY | O_CLOEXEC | O_NOCTTY | O_NONBLOCK);
 	is_ok = fd >= 0 && read(fd, &byte, 1) >= 0;
 	if (!is_ok)
-		snprintf(
-			why, CONF_ERROR_MAX, "expected a file that can be read: %s: %s%s", text,
-			strerror(errno),
-			strncmp(text, "${CREDENTIALS_DIRECTORY}", 24) == 0
-				? ": systemd has given no credentials (LoadCredential= in the unit)"
-				: "");
+		snprintf(why, CONF_ERROR_MAX, "cannot read %s: %s%s", text, strerror(errno),
+			 strncmp(text, "${CREDENTIALS_DIRECTORY}", 24) == 0
+				 ? "; systemd passed no credentials, so check LoadCredential= in "
+				   "the unit"
+				 : "");
 	if (fd >= 0)
 		close(fd);
 	return is_ok;
@@ -335,8 +333,7 @@ static bool urls_parse(const struct conf_row *row, const char *text, void *field
 		if (c.is_odd && !isspace((unsigned char)*at))
 			return refuse(
 				why, CONF_ERROR_MAX,
-				"expected ASCII only, found %.*s: type it anew, or write it as "
-				"%%XX",
+				"non-ASCII character %.*s; retype it, or percent-encode it as %%XX",
 				(int)c.len, at);
 		at += c.len;
 	}
@@ -353,7 +350,7 @@ const struct conf_type conf_type_url = {CONF_LIST, urls_parse, text_format};
 #ifdef __GLIBC__
 #define NAMES_NOTE ""
 #else
-#define NAMES_NOTE " (this build asks /etc and nscd, but no plugin such as LDAP: write the number)"
+#define NAMES_NOTE " (this build has no NSS plugins such as LDAP; use the numeric id)"
 #endif
 
 /* The parameter `what` below is one of these two strings. Messages print it, too. */
@@ -382,10 +379,9 @@ static int id_read(const char *what, const char *text, int64_t *id)
 static bool id_refuse(const char *what, const char *text, int error, char *why)
 {
 	if (error != ENOENT)
-		return refuse(why, CONF_ERROR_MAX, "expected a %s: looking up \"%s\" failed: %s",
-			      what, text, strerror(error));
-	return refuse(why, CONF_ERROR_MAX, "expected a %s: there is no \"%s\"" NAMES_NOTE, what,
-		      text);
+		return refuse(why, CONF_ERROR_MAX, "cannot look up %s \"%s\": %s", what, text,
+			      strerror(error));
+	return refuse(why, CONF_ERROR_MAX, "unknown %s \"%s\"" NAMES_NOTE, what, text);
 }
 
 /* Could a directory service such as LDAP add this name later? Not a number or an invalid name. */
@@ -397,8 +393,7 @@ static bool may_be_known_later(const char *text)
 static void warn_unknown(const char *what, const char *name, char *why)
 {
 	snprintf(why, CONF_ERROR_MAX,
-		 "there is no %s \"%s\": it stands for nobody until there is" NAMES_NOTE, what,
-		 name);
+		 "unknown %s \"%s\"; it matches nobody until it exists" NAMES_NOTE, what, name);
 }
 
 static bool group_parse(const struct conf_row *row, const char *text, void *field, char *why)
@@ -507,8 +502,8 @@ static bool ids_parse(const struct conf_row *row, const char *text, void *field,
 		} else if (ids_add_words(ids, what, name)) {
 			if (is_ok)
 				snprintf(why, CONF_ERROR_MAX,
-					 "\"%s\" is read as several names: write commas between "
-					 "them",
+					 "\"%s\" is read as several names; separate them with "
+					 "commas",
 					 name);
 		} else if (may_be_known_later(name)) {
 			ids_add_unknown(ids, name);
@@ -518,13 +513,12 @@ static bool ids_parse(const struct conf_row *row, const char *text, void *field,
 			is_ok = id_refuse(what, name, error, why);
 		} else {
 			/* Append the name, so that one message lists all invalid names. */
-			snprintf(why + strlen(why), CONF_ERROR_MAX - strlen(why), ", nor \"%s\"",
-				 name);
+			snprintf(why + strlen(why), CONF_ERROR_MAX - strlen(why), ", \"%s\"", name);
 		}
 	}
 	free(copy);
 	if (is_ok && ids->n == 0 && !ids->unknown)
-		return refuse(why, CONF_ERROR_MAX, "expected a list of %ss, got nothing", what);
+		return refuse(why, CONF_ERROR_MAX, "the list of %ss is empty", what);
 	return is_ok;
 }
 

@@ -131,8 +131,8 @@ static void check_characters(const struct value *v, const char *text)
 	}
 	if (n > 0)
 		warn(v,
-		     "\"%s\" has %s, which is taken as it stands; if it came from a web page or an "
-		     "editor, type the value anew, on all hosts at once",
+		     "\"%s\" contains %s, which is used literally; if that is a paste error, "
+		     "retype the value on all hosts at the same time",
 		     text, found);
 }
 
@@ -174,16 +174,14 @@ static void check_placeholders(const struct value *v, const char *text)
 		if (len == 0)
 			continue;
 		warn(v,
-		     "%.*s is taken as it stands: nothing is filled in here. A password may stand "
-		     "in a file of its own: password_file = ${CREDENTIALS_DIRECTORY}/NAME is a "
-		     "credential of systemd",
+		     "%.*s is used literally: variables are not expanded here; for a password, use "
+		     "password_file = ${CREDENTIALS_DIRECTORY}/NAME",
 		     (int)len, at);
 		return;
 	}
 	if (strcmp(v->key, "url") == 0 && (strstr(text, ":***@") || strstr(text, "=***")))
-		warn(v, "*** stands where --dump-config hides a password, and is taken for the "
-			"password: write that, or better a password_file, such as "
-			"${CREDENTIALS_DIRECTORY}/NAME for a credential of systemd");
+		warn(v, "the password is \"***\", which is how --dump-config masks passwords; set "
+			"the real password, or use password_file");
 }
 
 static void check_literal(const struct value *v, char *text)
@@ -196,11 +194,11 @@ static void check_literal(const struct value *v, char *text)
 		     "inside quotes",
 		     text);
 	else if (strchr(";\"'", last))
-		warn(v, "%s is taken as it stands: the %c at its end is part of it", text, last);
+		warn(v, "%s is used literally: the final %c is part of the value", text, last);
 	else if (find_comment(text))
 		warn(v,
-		     "\"%s\" is taken as it stands: a comment behind this value begins with a ; or "
-		     "has a line of its own",
+		     "\"%s\" is used literally: '#' is part of the value; use ';' for a comment "
+		     "here",
 		     text);
 }
 
@@ -259,8 +257,7 @@ static char *path_value(const struct value *v, enum conf_writing writing, const 
 		return path;
 	other = beside(v->load->conf->files[v->at.file], path);
 	if (access(other, F_OK) < 0 && access(path, F_OK) == 0) {
-		warn(v,
-		     "%s is taken from the folder in which the daemon is started: there is no %s",
+		warn(v, "%s is read relative to the working directory, because %s does not exist",
 		     path, other);
 		free(other);
 		other = beside("", path);

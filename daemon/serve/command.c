@@ -547,7 +547,7 @@ static void command_break(struct session *session, const struct request *request
 		.store = mutex_store(mutex)->name,
 		.pid = (int)session->peer.pid,
 	};
-	log_write(LOG_LEVEL_INFO, &about, "%s: %s breaks it", about.mutex,
+	log_write(LOG_LEVEL_INFO, &about, "%s: broken by %s", about.mutex,
 		  peer_text(&session->peer, who));
 	call->request.slot_no = (unsigned)request->slot;
 	mutex_request(mutex, &call->request, REQUEST_BREAK);

@@ -98,9 +98,9 @@ static void refuse_client(struct listener *listener, int fd, enum proto_error er
 	size_t len = reply_error(line, sizeof(line), NO_TAG, error, text);
 
 	listener->server->stats.clients_refused++;
-	warn_throttled(listener, "clients are turned away", text);
+	warn_throttled(listener, "refusing new clients", text);
 	if (send(fd, line, len, MSG_NOSIGNAL | MSG_DONTWAIT) < 0)
-		log_debug("a client that was turned away did not hear why: %s", strerror(errno));
+		log_debug("cannot send the reason to a refused client: %s", strerror(errno));
 	fd_passing_close(fd);
 }
 
@@ -140,7 +140,7 @@ static void serve_client(struct listener *listener, int fd)
 	char why[160];
 
 	if (peer_init(&peer, fd) < 0) {
-		log_warning("can't tell who a client is: %s", strerror(errno));
+		log_warning("cannot get a client's credentials: %s", strerror(errno));
 		fd_passing_close(fd);
 		return;
 	}
@@ -173,15 +173,14 @@ static void accept_some(struct listener *listener, int listen_fd)
 			continue;
 		}
 		if (errno == EMFILE || errno == ENFILE || errno == ENOBUFS || errno == ENOMEM) {
-			warn_throttled(listener, "clients have to wait to be accepted",
-				       strerror(errno));
+			warn_throttled(listener, "delaying new clients", strerror(errno));
 			listener_pause(listener);
 			return;
 		}
 		if (errno == EINTR || errno == ECONNABORTED)
 			continue;
 		if (errno != EAGAIN)
-			log_warning("can't accept a client: %s", strerror(errno));
+			log_warning("cannot accept a client: %s", strerror(errno));
 		return;
 	}
 }
@@ -240,7 +239,7 @@ int listener_adopt(struct listener *listener, int fd)
 	int flags = fcntl(fd, F_GETFL);
 
 	if (flags < 0 || fcntl(fd, F_SETFL, flags | O_NONBLOCK) < 0) {
-		log_error("can't use the socket that was handed over: %s", strerror(errno));
+		log_error("cannot use the inherited socket: %s", strerror(errno));
 		return -errno;
 	}
 	add_socket(listener, fd);
@@ -279,7 +278,7 @@ static int take_lock_file(const char *socket_path)
 	if (fd >= 0)
 		close(fd);
 	if (error == EWOULDBLOCK)
-		log_error("another daemon serves %s: it holds %s", socket_path, path);
+		log_error("another daemon is serving %s (it has locked %s)", socket_path, path);
 	else
 		log_error("%s: %s", path, path_error(path, error, text, sizeof(text)));
 	free(path);
@@ -290,12 +289,12 @@ static int take_lock_file(const char *socket_path)
 static int socket_listen(int fd, const char *path, const struct conf *conf)
 {
 	if (conf->socket_group.is_known && lchown(path, (uid_t)-1, conf->socket_group.id) < 0) {
-		log_error("%s: can't give it to group %u: %s", path,
+		log_error("%s: cannot change its group to %u: %s", path,
 			  (unsigned)conf->socket_group.id, strerror(errno));
 		return -errno;
 	}
 	if (chmod(path, conf->socket_mode) < 0) {
-		log_error("%s: can't set its mode: %s", path, strerror(errno));
+		log_error("%s: cannot set its mode: %s", path, strerror(errno));
 		return -errno;
 	}
 	if (listen(fd, SOMAXCONN) < 0) {
@@ -314,8 +313,8 @@ int listener_bind(struct listener *listener, const struct conf *conf)
 		return lock_fd == -EWOULDBLOCK ? -EADDRINUSE : lock_fd;
 	fd = socket_path_bind(path);
 	if (fd < 0) {
-		log_error("%s: can't bind a socket there: %s", path,
-			  fd == -EADDRINUSE ? "somebody listens there" : strerror(-fd));
+		log_error("%s: cannot bind the socket: %s", path,
+			  fd == -EADDRINUSE ? "another process is listening on it" : strerror(-fd));
 		close(lock_fd);
 		return fd;
 	}

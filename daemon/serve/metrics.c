@@ -147,12 +147,12 @@ static void answer_request(struct http_conn *http_conn)
 
 	http_conn->is_head = strcmp(method, "HEAD") == 0;
 	if (!rest || strncmp(rest, "HTTP/1.", 7) != 0)
-		answer(http_conn, "400 Bad Request", "", "This is no request of HTTP/1.");
+		answer(http_conn, "400 Bad Request", "", "Not an HTTP/1 request.");
 	else if (!is_page(target))
-		answer(http_conn, "404 Not Found", "", "There is only /metrics here.");
+		answer(http_conn, "404 Not Found", "", "Not found; try /metrics.");
 	else if (!http_conn->is_head && strcmp(method, "GET") != 0)
 		answer(http_conn, "405 Method Not Allowed", "Allow: GET, HEAD\r\n",
-		       "There are only GET and HEAD.");
+		       "Only GET and HEAD are supported.");
 	else
 		answer(http_conn, "200 OK", "", NULL);
 }
@@ -176,7 +176,8 @@ static void read_cb(struct bufferevent *bev, void *arg)
 	}
 	if (!http_conn->is_answered &&
 	    http_conn->n_bytes + evbuffer_get_length(in) >= HEAD_MAX_BYTES)
-		answer(http_conn, "431 Request Header Fields Too Large", "", "This is too long.");
+		answer(http_conn, "431 Request Header Fields Too Large", "",
+		       "The request header is too long.");
 	if (http_conn
 		    ->is_answered) /* closing a socket with unread input would discard the answer */
 		evbuffer_drain(in, evbuffer_get_length(in));
@@ -356,9 +357,9 @@ static void retry_later(struct metrics *metrics, const char *place, int error)
 	if (error == metrics->error)
 		return;
 	metrics->error = error;
-	log_error("metrics_listen = %s: %s; going on %s, and trying again every %d s", place,
+	log_error("metrics_listen = %s: %s; continuing %s, and retrying every %d s", place,
 		  path_error(place, error, text, sizeof(text)),
-		  metrics->place ? "where it was" : "without metrics", RETRY_S);
+		  metrics->place ? "at the previous address" : "without metrics", RETRY_S);
 }
 
 /* Opens, moves or closes the socket, so that it matches the configuration. */

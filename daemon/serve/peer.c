@@ -113,7 +113,7 @@ const char *peer_text(const struct peer *peer, char out[PEER_TEXT_SIZE])
 		snprintf(out, PEER_TEXT_SIZE, "process %d (uid %u)", (int)peer->pid,
 			 (unsigned)peer->uid);
 	else
-		snprintf(out, PEER_TEXT_SIZE, "a process of another pid namespace (uid %u)",
+		snprintf(out, PEER_TEXT_SIZE, "a process in another pid namespace (uid %u)",
 			 (unsigned)peer->uid);
 	return out;
 }

@@ -82,7 +82,7 @@ static void session_output(struct session *session, const char *bytes, size_t le
 	server_mark_dirty(server, session);
 	if (!buffer_append(&server->buffers, &session->out, bytes, len)) {
 		log_write(LOG_LEVEL_WARNING, &about,
-			  "out of memory for the replies to %s, dropping it",
+			  "out of memory for the replies to %s; closing the connection",
 			  peer_text(&session->peer, who));
 		session->doomed = true;
 		return;
@@ -108,7 +108,7 @@ static void limit_events(struct session *session)
 	if (session->broken || session->out.len <= server->conf->max_output_bytes)
 		return;
 	log_write(LOG_LEVEL_WARNING, &about,
-		  "%s leaves more than max_output_bytes unread, dropping it",
+		  "%s has more than max_output_bytes of unread output; closing the connection",
 		  peer_text(&session->peer, who));
 	server->stats.clients_dropped++;
 	session->doomed = true;
@@ -224,7 +224,7 @@ static void log_lost(const struct session *session, const struct lock *lock,
 
 	if ((reason == LOST_REPLACED || reason == LOST_UNAVAILABLE) &&
 	    loss_is_worth_a_line(session->server))
-		log_write(LOG_LEVEL_WARNING, &about, "%s: %s has lost it: %s", about.mutex,
+		log_write(LOG_LEVEL_WARNING, &about, "%s: %s lost the lock: %s", about.mutex,
 			  peer_text(&session->peer, who), lost_word(reason));
 }
 

@@ -158,17 +158,18 @@ static void walk_clients(struct walk *walk)
 {
 	const struct server_stats *stats = &walk->server->stats;
 
-	gauge(walk, "redmutexd_clients", walk->server->n_sessions, "Connections that are open.");
+	gauge(walk, "redmutexd_clients", walk->server->n_sessions,
+	      "Number of open client connections.");
 	counter(walk, "redmutexd_clients_accepted_total", stats->clients_accepted,
-		"Connections that were accepted.");
+		"Total client connections accepted.");
 	counter(walk, "redmutexd_clients_refused_total", stats->clients_refused,
-		"Connections that were closed at once because of a limit.");
+		"Total client connections refused because of a limit.");
 	counter(walk, "redmutexd_clients_dropped_total", stats->clients_dropped,
-		"Connections that were closed because their client did not read.");
-	begin(walk, "counter", "redmutexd_requests_total", "Requests by verb.");
+		"Total client connections closed because of unread output.");
+	begin(walk, "counter", "redmutexd_requests_total", "Total requests, by verb.");
 	for (enum verb verb = 0; verb < N_VERBS; verb++)
 		emit_labelled(walk, "verb", verb_word(verb), stats->requests[verb]);
-	begin(walk, "counter", "redmutexd_errors_total", "ERR replies by code.");
+	begin(walk, "counter", "redmutexd_errors_total", "Total error replies, by code.");
 	for (enum proto_error error = PROTO_OK + 1; error < N_PROTO_ERRORS; error++)
 		emit_labelled(walk, "code", proto_error_word(error), stats->errors[error]);
 }
@@ -177,17 +178,18 @@ static void walk_gauges(struct walk *walk)
 {
 	const struct gauges *gauges = &walk->server->gauges.last;
 
-	gauge(walk, "redmutexd_mutexes", gauges->mutexes, "Mutexes that are configured or in use.");
-	gauge(walk, "redmutexd_held", gauges->held, "Locks that are held through this daemon.");
-	gauge(walk, "redmutexd_waiters", gauges->waiters, "Requests that wait for a lock.");
+	gauge(walk, "redmutexd_mutexes", gauges->mutexes,
+	      "Number of mutexes configured or in use.");
+	gauge(walk, "redmutexd_held", gauges->held, "Number of locks held through this daemon.");
+	gauge(walk, "redmutexd_waiters", gauges->waiters, "Number of requests waiting for a lock.");
 	gauge(walk, "redmutexd_longest_queue", gauges->longest_queue,
-	      "The number of waiters of the mutex that has most waiters.");
+	      "Length of the longest queue of waiters.");
 	gauge(walk, "redmutexd_slots", gauges->slots,
-	      "Slots of all mutexes with slots that are configured or in use.");
+	      "Number of slots of all mutexes configured or in use.");
 	gauge(walk, "redmutexd_slots_taken", gauges->slots_taken,
-	      "Slots that are held through this daemon.");
+	      "Number of slots held through this daemon.");
 	gauge(walk, "redmutexd_shared_holders", gauges->shared_holders,
-	      "Locks that are held through this daemon and shared.");
+	      "Number of shared locks held through this daemon.");
 }
 
 /* For each section: the age of its oldest lock or, if @of_waiters, of its oldest waiter. */
@@ -214,38 +216,36 @@ static void walk_locks(struct walk *walk)
 {
 	const struct table_stats *stats = table_stats(walk->server->table);
 
-	section_ages(
-		walk, "redmutexd_longest_held_seconds", false,
-		"The longest time for which a lock of this section is held now; 0 if none is.");
-	section_ages(
-		walk, "redmutexd_longest_wait_seconds", true,
-		"The longest time for which a request of this section waits now; 0 if none does.");
-	counter(walk, "redmutexd_grants_total", stats->grants, "Locks that were granted.");
+	section_ages(walk, "redmutexd_longest_held_seconds", false,
+		     "Age of the oldest held lock of this section, or 0.");
+	section_ages(walk, "redmutexd_longest_wait_seconds", true,
+		     "Age of the oldest waiting request of this section, or 0.");
+	counter(walk, "redmutexd_grants_total", stats->grants, "Total locks granted.");
 	counter(walk, "redmutexd_passes_total", stats->passes,
-		"Granted locks that passed from one client of this daemon to the next.");
+		"Total locks handed directly from one client of this daemon to the next.");
 	counter(walk, "redmutexd_releases_total", stats->releases,
-		"Locks that their holders released.");
+		"Total locks released by their holders.");
 	begin(walk, "counter", "redmutexd_refused_total",
-	      "Requests for a lock that were refused, by error code.");
+	      "Total lock requests refused, by error code.");
 	for (enum outcome outcome = OUTCOME_OK + 1; outcome < N_OUTCOMES; outcome++) {
 		if (outcome != OUTCOME_UNLOCK_FAIL) /* no ACQUIRE ends with it */
 			emit_labelled(walk, "reason", proto_error_word(outcome_error(outcome)),
 				      stats->refused[outcome]);
 	}
-	begin(walk, "counter", "redmutexd_lost_total", "Locks that were lost, by reason.");
+	begin(walk, "counter", "redmutexd_lost_total", "Total locks lost, by reason.");
 	for (enum lost_reason reason = 0; reason < N_LOST_REASONS; reason++)
 		emit_labelled(walk, "reason", lost_word(reason), stats->lost[reason]);
 	counter(walk, "redmutexd_renewals_total", stats->renewals,
-		"Commands that prolonged a lease.");
+		"Total commands that extended a lease.");
 	counter(walk, "redmutexd_checks_total", stats->checks,
-		"Commands that compared a held lock with its store.");
+		"Total commands that checked a held lock against its store.");
 	counter(walk, "redmutexd_settled_total", stats->settled,
-		"Commands whose answer was lost, and whose result became known later.");
+		"Total commands whose reply was lost and whose result was determined later.");
 	begin(walk, "histogram", "redmutexd_wait_seconds",
-	      "How long granted locks were waited for.");
+	      "Time spent waiting for locks that were granted.");
 	emit_histogram(walk, stats->wait_buckets, N_BUCKETS(stats->wait_buckets),
 		       stats->wait_us_sum);
-	begin(walk, "histogram", "redmutexd_hold_seconds", "How long locks were held.");
+	begin(walk, "histogram", "redmutexd_hold_seconds", "Time for which locks were held.");
 	emit_histogram(walk, stats->hold_buckets, N_BUCKETS(stats->hold_buckets),
 		       stats->hold_us_sum);
 }
@@ -255,16 +255,14 @@ static void walk_loop(struct walk *walk)
 	const struct server_stats *stats = &walk->server->stats;
 
 	begin(walk, "histogram", "redmutexd_loop_lag_seconds",
-	      "How long a turn of the event loop took, in which other clients had to wait.");
+	      "Duration of event loop iterations, during which other clients wait.");
 	emit_histogram(walk, stats->tick_buckets, N_BUCKETS(stats->tick_buckets),
 		       stats->tick_us_sum);
-	counter(walk, "redmutexd_turns_total", stats->turns, "Turns of the event loop.");
-	counter(walk, "redmutexd_reloads_total", stats->reloads, "Reloads of the configuration.");
+	counter(walk, "redmutexd_turns_total", stats->turns, "Total event loop iterations.");
+	counter(walk, "redmutexd_reloads_total", stats->reloads, "Total configuration reloads.");
 	gauge(walk, "redmutexd_reload_failed", stats->reload_failed,
-	      "1 if the configuration was invalid when it was read last; the one before is in "
-	      "use.");
-	counter(walk, "redmutexd_upgrades_total", stats->upgrades,
-		"Upgrades of the running program.");
+	      "1 if the last reload failed and the previous configuration is still in use.");
+	counter(walk, "redmutexd_upgrades_total", stats->upgrades, "Total upgrades in place.");
 }
 
 /*
@@ -309,15 +307,16 @@ static void walk_stores(struct walk *walk)
 		const char *help;
 	} counters[] = {
 		{"redmutexd_store_commands_total", &sum.commands,
-		 "Commands that were written to the store."},
-		{"redmutexd_store_replies_total", &sum.replies, "Answers of the store."},
-		{"redmutexd_store_errors_total", &sum.errors, "Answers that were refusals."},
-		{"redmutexd_store_timeouts_total", &sum.timeouts,
-		 "Answers that did not come in time."},
+		 "Total commands sent to the store."},
+		{"redmutexd_store_replies_total", &sum.replies,
+		 "Total replies received from the store."},
+		{"redmutexd_store_errors_total", &sum.errors,
+		 "Total error replies from the store."},
+		{"redmutexd_store_timeouts_total", &sum.timeouts, "Total commands that timed out."},
 		{"redmutexd_store_connects_total", &sum.connects,
-		 "Connections that became usable."},
+		 "Total connections to the store established."},
 		{"redmutexd_store_disconnects_total", &sum.disconnects,
-		 "Usable connections that ended."},
+		 "Total established connections to the store that ended."},
 	};
 
 	for (size_t i = 0; i < sizeof(counters) / sizeof(*counters); i++) {
@@ -327,13 +326,13 @@ static void walk_stores(struct walk *walk)
 				emit_number(walk, "", walk->label, *counters[i].number);
 		}
 	}
-	begin(walk, "gauge", "redmutexd_store_connections", "Connections that are usable.");
+	begin(walk, "gauge", "redmutexd_store_connections",
+	      "Number of established connections to the store.");
 	LIST_FOREACH (store, &walk->server->stores, entry) {
 		if (sum_url(walk, store, &sum))
 			emit_number(walk, "", walk->label, sum.connects - sum.disconnects);
 	}
-	begin(walk, "histogram", "redmutexd_store_latency_seconds",
-	      "How long the store took to answer.");
+	begin(walk, "histogram", "redmutexd_store_latency_seconds", "Response time of the store.");
 	LIST_FOREACH (store, &walk->server->stores, entry) {
 		if (sum_url(walk, store, &sum))
 			emit_histogram(walk, sum.latency_buckets, N_BUCKETS(sum.latency_buckets),
@@ -346,7 +345,8 @@ size_t stats_walk(struct server *server, const struct stats_reader *reader)
 	struct walk walk = {.server = server, .reader = reader};
 
 	gauges_update(server);
-	begin(&walk, "gauge", "redmutexd_build_info", "The version of the daemon; always 1.");
+	begin(&walk, "gauge", "redmutexd_build_info",
+	      "Version of the daemon, as a label; the value is always 1.");
 	emit_labelled(&walk, "version", PACKAGE_VERSION, 1);
 	gauge(&walk, "redmutexd_uptime_seconds",
 	      SECONDS(server_now_us(server) - server->stats.started_us),
@@ -357,8 +357,8 @@ size_t stats_walk(struct server *server, const struct stats_reader *reader)
 	walk_loop(&walk);
 	walk_stores(&walk);
 	gauge(&walk, "process_resident_memory_bytes", resident_memory(),
-	      "Memory that the daemon uses.");
+	      "Resident memory of the daemon.");
 	counter(&walk, "process_cpu_seconds_total", cpu_seconds(),
-		"Processor time that the daemon has used.");
+		"Total CPU time used by the daemon.");
 	return walk.n;
 }

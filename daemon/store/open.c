@@ -39,19 +39,19 @@ static const char *find_clash(const struct store_settings *settings, const struc
 		return NULL; /* an unused login is no fault: it may come from [defaults] */
 	if (url->scheme == URL_SENTINEL && settings->sentinel_username &&
 	    !settings->sentinel_password_file)
-		return "sentinel_username needs a password: give sentinel_password_file";
+		return "sentinel_username requires sentinel_password_file";
 	if (url->user && settings->username)
-		return "the user stands both in the url and in username; leave one out";
+		return "the user is set both in the url and in username; remove one";
 	if (url->password && settings->password_file)
-		return "a password stands both in the url and in password_file; leave one out";
+		return "the password is set both in the url and in password_file; remove one";
 	if ((url->user || settings->username) && !url->password && !settings->password_file)
-		return "a user needs a password: give password_file, or user:password in the url";
+		return "a user needs a password; set password_file, or put user:password in the "
+		       "url";
 	if (url->tls && !tls_supported())
-		return "TLS (rediss..., or tls_ keys for sentinels or a cluster) is not possible: "
-		       "this redmutexd was built without it; build it with hiredis 1.0 or later "
-		       "and its hiredis_ssl (libhiredis-dev and libssl-dev of Debian 13)";
+		return "this redmutexd was built without TLS; rebuild it with hiredis 1.0 or later "
+		       "and hiredis_ssl (Debian 13: libhiredis-dev and libssl-dev)";
 	if (url->tls && !settings->tls_cert != !settings->tls_key)
-		return "tls_cert and tls_key need each other: give both, or none";
+		return "tls_cert and tls_key must be set together";
 	return NULL;
 }
 
@@ -102,15 +102,15 @@ static bool parse_url(struct url_list *list, const struct store_settings *settin
 		return refuse(why, size, "%s", clash);
 	if (list->n > 1 && url->scheme != URL_REDIS && url->scheme != URL_UNIX)
 		return refuse(why, size,
-			      "'%s' cannot be one of several: expected redis://, rediss:// and "
-			      "unix:// urls of independent servers",
+			      "'%s' cannot be combined with other urls; only redis://, rediss:// "
+			      "and unix:// urls can",
 			      url->name);
 	for (unsigned i = 0; i < n; i++) {
 		if (same_server(&list->urls[i], url))
-			return refuse(
-				why, size,
-				"'%s' and '%s' are the same server: expected independent ones",
-				list->urls[i].name, url->name);
+			return refuse(why, size,
+				      "'%s' and '%s' are the same server; the servers must be "
+				      "independent",
+				      list->urls[i].name, url->name);
 	}
 	return true;
 }

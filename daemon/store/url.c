@@ -17,8 +17,8 @@
 
 static const char url_forms[] =
 	"local:, redis://[user:password@]host[:port][/db], unix:///path[?db=n], "
-	"redis-sentinel://host:port,.../master-name, redis-cluster://host:port,..., or one that "
-	"begins with rediss for TLS";
+	"redis-sentinel://host:port,.../master-name or redis-cluster://host:port,... (rediss "
+	"instead of redis for TLS)";
 
 /* A kind of url, recognised by its beginning. */
 struct kind {
@@ -109,10 +109,7 @@ static char *url_decode(struct parser *p, const char *text, const char *end, con
 	if (percent_decode(part, copy, part.len + 1) >= 0)
 		return copy;
 	free(copy);
-	fault(p,
-	      "a percent sign in the url's %s is not followed by two hexadecimal digits "
-	      "(write %%25 for a percent sign)",
-	      what);
+	fault(p, "invalid percent-encoding in the url's %s; write %%25 for a percent sign", what);
 	return NULL;
 }
 
@@ -219,7 +216,7 @@ static bool set_text(struct parser *p, char **to, char *value, const char *what)
 		return true;
 	}
 	secret_free(value);
-	return fault(p, *to ? "the url says its %s twice" : "the url's %s is empty", what);
+	return fault(p, *to ? "the url sets the %s twice" : "the url's %s is empty", what);
 }
 
 /* Reads the user or the password of the login. Both may be empty. */
@@ -241,7 +238,7 @@ static bool parse_login(struct parser *p)
 static bool parse_db(struct parser *p, const char *text, const char *end)
 {
 	if (p->url->db >= 0)
-		return fault(p, "the url says its database twice");
+		return fault(p, "the url sets the database twice");
 	p->url->db = url_number(text, end, URL_DB_MAX);
 	return p->url->db >= 0 ||
 	       fault(p, "the url's database must be a number of at most %d", URL_DB_MAX);
@@ -264,7 +261,8 @@ static bool parse_parameter(struct parser *p, const char *name, char *value)
 	if (is_one_of(name, "db", "virtual_host"))
 		good = parse_db(p, value, value + strlen(value));
 	else
-		good = fault(p, "the url has a parameter other than db, username and password");
+		good = fault(p, "unknown parameter in the url; only db, username and password are "
+				"supported");
 	secret_free(value);
 	return good;
 }
@@ -278,7 +276,7 @@ static bool parse_query(struct parser *p)
 		bool good;
 
 		if (equals == end)
-			return fault(p, "what follows the url's ? is to be name=value");
+			return fault(p, "invalid query in the url; expected name=value after '?'");
 		name = url_decode(p, query, equals, "parameters");
 		value = name ? url_decode(p, equals + 1, end, "parameters") : NULL;
 		good = value && parse_parameter(p, name, value);
@@ -301,11 +299,12 @@ static bool parse_host(struct parser *p, const char *text, const char *end, char
 	const char *host_end = find_any(text, end, *text == '[' ? "]" : ":"), *tail = host_end;
 
 	if (find_any(text, end, ",") < end)
-		return fault(p, "a url of this kind has one host: several urls are "
-				"separated by spaces, not by commas");
+		return fault(
+			p,
+			"this kind of url takes one host; separate urls with spaces, not commas");
 	if (*text == '[') {
 		if (host_end == end)
-			return fault(p, "the ] after the url's address is missing");
+			return fault(p, "missing ']' after the IPv6 address in the url");
 		text++;
 		tail++;
 	}
@@ -314,14 +313,12 @@ static bool parse_host(struct parser *p, const char *text, const char *end, char
 	if (tail < end)
 		*port = *tail == ':' ? url_number(tail + 1, end, 65535) : -1;
 	if (*port < 1)
-		return fault(p, "the url's port must be a number from 1 to 65535 (an IPv6 address "
-				"stands in [ ], a password before an @)");
+		return fault(p, "the url's port must be a number from 1 to 65535 (put an IPv6 "
+				"address in [ ], and a password before '@')");
 	for (const char *at = text; at < host_end; at++)
 		if (!isalnum((unsigned char)*at) && !strchr("._-:%", *at))
-			return fault(p,
-				     "the url's host has a character that no host can have: "
-				     "several urls are separated by spaces, and nothing is filled "
-				     "in for a placeholder");
+			return fault(p, "invalid character in the url's host; separate urls with "
+					"spaces, and note that variables are not expanded");
 	*host = url_decode(p, text, host_end, "host");
 	return *host != NULL;
 }
@@ -375,7 +372,7 @@ static bool parse_socket_path(struct parser *p)
 		return fault(p, "a unix:// url needs an absolute path: unix:///path[?db=n]");
 	p->url->path = url_decode(p, p->parts.path, p->parts.path_end, "path");
 	if (p->url->path && strlen(p->url->path) > URL_PATH_MAX)
-		return fault(p, "a socket's path has at most %d bytes", URL_PATH_MAX);
+		return fault(p, "the socket path is longer than %d bytes", URL_PATH_MAX);
 	return p->url->path != NULL;
 }
 
@@ -409,11 +406,12 @@ static bool parse_url(struct parser *p)
 
 	for (const char *c = parts->start; *c; c++) {
 		if (*c <= ' ' || *c > '~')
-			return fault(p, "a url has no spaces and nothing but ASCII in it "
-					"(percent-encode what else is needed)");
+			return fault(
+				p,
+				"spaces and non-ASCII characters in a url must be percent-encoded");
 	}
 	if (!parts->kind)
-		return fault(p, "the url is of an unknown kind; expected %s", url_forms);
+		return fault(p, "unknown url scheme; expected %s", url_forms);
 	url->scheme = parts->kind->scheme;
 	url->tls = parts->kind->tls;
 	url->sentinel_tls = url->tls && url->scheme == URL_SENTINEL;
@@ -422,11 +420,10 @@ static bool parse_url(struct parser *p)
 		return true;
 	}
 	if (parts->is_ambiguous)
-		return fault(p, "the url can be read in two ways, for an @ follows its first "
-				"slash: in a user and a password write %%2F for a /, %%23 "
-				"for a # and %%40 for an @");
+		return fault(p, "ambiguous url: '@' follows the first '/'; in a user or password, "
+				"write %%2F for '/', %%23 for '#' and %%40 for '@'");
 	if (strchr(parts->hosts, '#'))
-		return fault(p, "a url of a store has no fragment (write %%23 for a #)");
+		return fault(p, "the url must not have a fragment; write %%23 for '#'");
 	if ((parts->login && !parse_login(p)) || !parse_address(p))
 		return false;
 	db_is_in_path = url->db >= 0;

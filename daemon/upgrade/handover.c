@@ -48,7 +48,7 @@ enum {
 static const char ready_words[] = "ready to take over: redmutexd ";
 
 /* The end of each message about an upgrade that has failed. */
-#define GOING_ON "; going on with redmutexd " PACKAGE_VERSION
+#define GOING_ON "; continuing with redmutexd " PACKAGE_VERSION
 
 /* A release as one number, without its patch level. */
 #define RELEASE(major, minor) (1000 * (major) + (minor))
@@ -132,7 +132,7 @@ static int state_finish(struct handover *handover, int64_t since_us)
 	fd = record_flush(&handover->w);
 	if (fd >= 0)
 		return fd;
-	log_error("upgrade: can't write the state: %s" GOING_ON, strerror(-fd));
+	log_error("upgrade: cannot save the state: %s" GOING_ON, strerror(-fd));
 	return -1;
 }
 
@@ -187,7 +187,7 @@ static void trial_fail(struct handover *handover)
 
 	while ((line = strsep(&rest, "\n"))) {
 		if (*line)
-			log_warning("upgrade: it says: %s", line);
+			log_warning("upgrade: output of the new program: %s", line);
 	}
 	handover_cancel(handover->server);
 }
@@ -223,11 +223,10 @@ static void trial_exit_cb(evutil_socket_t fd, short what, void *arg)
 		return;
 	}
 	if (WIFSIGNALED(status))
-		log_error("upgrade: %s was ended by signal %d when it was tried" GOING_ON,
+		log_error("upgrade: %s was killed by signal %d during the check" GOING_ON,
 			  handover->env.path, WTERMSIG(status));
 	else
-		log_error("upgrade: %s can't take over, it exited with status %d when it was "
-			  "tried" GOING_ON,
+		log_error("upgrade: %s cannot take over: the check exited with status %d" GOING_ON,
 			  handover->env.path, WEXITSTATUS(status));
 	trial_fail(handover);
 }
@@ -250,8 +249,8 @@ static void trial_limit_cb(evutil_socket_t fd, short what, void *arg)
 		return;
 	}
 	trial_read(handover);
-	log_error("upgrade: %s did not say within %d s whether it can take over" GOING_ON,
-		  handover->env.path, trial_limit_s(handover->server));
+	log_error("upgrade: the check of %s timed out after %d s" GOING_ON, handover->env.path,
+		  trial_limit_s(handover->server));
 	trial_fail(handover);
 }
 
@@ -385,7 +384,7 @@ static bool trial_start(struct handover *handover)
 	pid = output_fd < 0 ? -1 : trial_spawn(handover, state_fd, output_fd);
 	pidfd = pid > 0 ? (int)syscall(SYS_pidfd_open, pid, 0) : -1;
 	if (pidfd < 0) {
-		log_error("upgrade: can't try %s: %s" GOING_ON, handover->env.path,
+		log_error("upgrade: cannot start %s for the check: %s" GOING_ON, handover->env.path,
 			  strerror(errno));
 		if (pid > 0) {
 			kill(pid, SIGKILL);
@@ -417,8 +416,9 @@ static void end_waits(struct server *server)
 	TAILQ_FOREACH (session, &server->sessions, entry) {
 		TAILQ_FOREACH (call, &session->calls, entry) {
 			if (call->verb == VERB_WAIT && call->open)
-				call_refuse(call, PROTO_E_UNKNOWN_COMMAND,
-					    "the daemon goes back to a release that has no WAIT");
+				call_refuse(
+					call, PROTO_E_UNKNOWN_COMMAND,
+					"the daemon is being downgraded to a release without WAIT");
 		}
 	}
 }
@@ -468,7 +468,7 @@ static void execute(struct handover *handover)
 	handover_close_on_exec();
 	if (handover->env.leaving)
 		handover->env.leaving(handover->env.arg, false);
-	log_error("upgrade: can't execute %s: %s" GOING_ON, handover->env.path, strerror(error));
+	log_error("upgrade: cannot execute %s: %s" GOING_ON, handover->env.path, strerror(error));
 }
 
 void handover_start(struct server *server, const struct handover_env *env)
@@ -476,11 +476,11 @@ void handover_start(struct server *server, const struct handover_env *env)
 	struct handover *handover;
 
 	if (server->phase != SERVER_RUNNING) {
-		log_warning("upgrade: the daemon stops; nothing is replaced");
+		log_warning("upgrade: ignored, the daemon is stopping");
 		return;
 	}
 	if (server->handover) {
-		log_warning("upgrade: one is under way already");
+		log_warning("upgrade: already in progress");
 		return;
 	}
 	handover = xcalloc(1, sizeof(*handover));
@@ -488,7 +488,7 @@ void handover_start(struct server *server, const struct handover_env *env)
 	handover->env = *env;
 	handover->state = HANDOVER_ASKED;
 	server->handover = handover;
-	log_debug("upgrade: trying %s", env->path);
+	log_debug("upgrade: checking %s", env->path);
 }
 
 /*
@@ -605,7 +605,7 @@ static void log_pause(struct server *server, int fd)
 
 	if (head_record_find(&head, fd, "handover"))
 		log_info("redmutexd " PACKAGE_VERSION
-			 " goes on for redmutexd %s with %u clients, after a pause of %lld us",
+			 " took over from redmutexd %s with %u clients, after a pause of %lld us",
 			 head.reader.program, server->n_sessions,
 			 (long long)(server_now_us(server) -
 				     record_number(&head.record, "since_us")));

@@ -118,7 +118,8 @@ static void stderr_write(enum log_level level, const char *text, size_t len)
 		return;
 	}
 	if (n_lost > 0 && is_ready()) {
-		snprintf(note, sizeof(note), "%u lines of this log were not read in time", n_lost);
+		snprintf(note, sizeof(note),
+			 "%u log lines were dropped because the output was blocked", n_lost);
 		n_lost = 0;
 		line_write(LOG_LEVEL_WARNING, note, strlen(note));
 	}

@@ -57,18 +57,18 @@ const char *path_error(const char *path, int error, char *text, size_t size)
 		if ((error == ENOENT || error == EACCES) &&
 		    strncmp(path, hidden[i].directory, strlen(hidden[i].directory)) == 0) {
 			snprintf(text, size,
-				 "%s; the service has another %s than you: see %s in its unit",
+				 "%s; the service does not see your %s, because of %s in its unit",
 				 strerror(error), hidden[i].directory, hidden[i].setting);
 			return text;
 		}
 	}
 	if (error == EROFS) {
-		snprintf(text, size, "%s; ReadWritePaths= in the unit has to name the folder",
+		snprintf(text, size, "%s; add the directory to ReadWritePaths= in the unit",
 			 strerror(error));
 	} else if (error == EACCES && stat(path, &status) == 0 && S_ISSOCK(status.st_mode)) {
 		name_group(status.st_gid, group, sizeof(group));
-		snprintf(text, size, "%s; SupplementaryGroups=%s in the unit lets the service in",
-			 strerror(error), group);
+		snprintf(text, size, "%s; add SupplementaryGroups=%s to the unit", strerror(error),
+			 group);
 	}
 	return text;
 }

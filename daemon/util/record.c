@@ -312,7 +312,7 @@ static bool next_line(struct record_reader *reader, struct record *record)
 
 	if (reader->at == reader->end) {
 		if (reader->cut_off)
-			fail(reader, "the last line is cut off");
+			fail(reader, "the last line is truncated");
 		return false;
 	}
 	end = parse_line(reader->at, record);
@@ -333,13 +333,13 @@ bool record_reader_begin(struct record_reader *reader, const char *data, size_t 
 	*reader = (struct record_reader){.at = data, .end = last ? last + 1 : data};
 	reader->cut_off = reader->end != data + len;
 	if (!next_line(reader, &record) || !record_is(&record, header_type))
-		return fail(reader, "it does not begin with %s", header_type);
+		return fail(reader, "missing header %s", header_type);
 	reader->version = record_number(&record, "version");
 	if (reader->version < 1 || reader->version > RECORD_VERSION)
-		return fail(reader, "it is of version %" PRId64 ", and only up to %d is understood",
+		return fail(reader, "unsupported version %" PRId64 " (supported: up to %d)",
 			    reader->version, RECORD_VERSION);
 	if (!record_copy_text(&record, "program", reader->program, sizeof(reader->program)))
-		return fail(reader, "its header is malformed");
+		return fail(reader, "malformed header");
 	return true;
 }
 
@@ -355,7 +355,7 @@ bool record_reader_init(struct record_reader *reader, const char *data, size_t l
 	walk = *reader;
 	while (next_line(&walk, &record)) {
 		if (end)
-			return fail(reader, "something follows its end");
+			return fail(reader, "unexpected data after the end");
 		if (record_is(&record, end_type)) {
 			end = walk.at;
 			if (record_number(&record, "records") != n)
@@ -366,7 +366,7 @@ bool record_reader_init(struct record_reader *reader, const char *data, size_t l
 	if (*walk.why)
 		return fail(reader, "%s", walk.why);
 	if (!end)
-		return fail(reader, "its end is missing");
+		return fail(reader, "missing end record");
 	return true;
 }
 

@@ -64,7 +64,7 @@ class Names(unittest.TestCase):
         locks = {name: self.hold(name) for name in NAMES}
         self.assertEqual({name: self.redis.ask("GET", name).decode() for name in NAMES}, locks)
         self.daemon.signal(signal.SIGUSR2)
-        self.daemon.until_it_logs("goes on for")
+        self.daemon.until_it_logs("after a pause of")
         self.assertEqual(self.held(), sorted(NAMES))
         self.daemon.kill()
         self.daemon.start()
@@ -140,7 +140,7 @@ class Names(unittest.TestCase):
 
         def is_old() -> bool:
             self.daemon.signal(signal.SIGUSR2)
-            return "goes on for" in self.daemon.log_text()
+            return "after a pause of" in self.daemon.log_text()
 
         world.until("the older release", is_old)
         self.assertIn("the daemon is older than 0.4.0", self.redmutex("info", "a b", status=64))

@@ -164,7 +164,7 @@ START_TEST(a_path_may_begin_with_the_credentials_of_systemd)
 		write_text("pass", "secret\n");
 		unsetenv("CREDENTIALS_DIRECTORY");
 		ck_assert_ptr_null(load_text(text));
-		ck_assert_ptr_nonnull(strstr(faults, "systemd has given no credentials"));
+		ck_assert_ptr_nonnull(strstr(faults, "systemd passed no credentials"));
 		setenv("CREDENTIALS_DIRECTORY", dir, 1);
 		conf = load_good(text);
 		snprintf(path, sizeof(path), "%s/pass", dir);
@@ -296,7 +296,7 @@ START_TEST(a_password_that_everybody_may_read_is_warned_of_once_a_file)
 		ck_assert_uint_eq(conf->n_warnings, 1);
 		ck_assert_str_eq(conf->warnings[0].file, main_path);
 		ck_assert_int_eq(conf->warnings[0].line, 3);
-		ck_assert_ptr_nonnull(strstr(conf->warnings[0].text, "its mode 0600"));
+		ck_assert_ptr_nonnull(strstr(conf->warnings[0].text, "mode 0600"));
 		ck_assert_ptr_null(strstr(conf->warnings[0].text, "secret"));
 		conf_free(conf);
 
@@ -367,16 +367,17 @@ START_TEST(faults_of_included_files_are_told_with_their_name)
 			   "fence = 2\n");
 		write_text("2.inc", "key = 1\n[mutex a]\nurl = z:\n[mutex b]\nurl = z:\n");
 		ck_assert_int_eq(mkdir(strcat(strcpy(expected, dir), "/3.inc"), 0700), 0);
-		with_folder(
-			"r.ini:2: include: {}/3.inc: expected a file, found a folder\n"
-			"r.ini:2: include: expected a file that exists, or a pattern: none.inc\n"
-			"1.inc:1: [redmutexd]: expected [mutex NAME] only: this file is included\n"
-			"1.inc:3: [defaults]: expected [mutex NAME] only: this file is included\n"
-			"1.inc:7: fence: expected no or yes, got \"2\"\n"
-			"2.inc:1: key: expected a [section] before the first key\n"
-			"2.inc:2: [mutex a]: given twice: expected all of its keys in the one at "
-			"{}/1.inc:5\n",
-			expected);
+		with_folder("r.ini:2: include: {}/3.inc: expected a file, found a directory\n"
+			    "r.ini:2: include: no such file: none.inc\n"
+			    "1.inc:1: [redmutexd]: an included file may contain only [mutex NAME] "
+			    "sections\n"
+			    "1.inc:3: [defaults]: an included file may contain only [mutex NAME] "
+			    "sections\n"
+			    "1.inc:7: fence: expected no or yes, got \"2\"\n"
+			    "2.inc:1: key: expected a [section] before the first key\n"
+			    "2.inc:2: [mutex a]: duplicate section; move its keys to the one at "
+			    "{}/1.inc:5\n",
+			    expected);
 		expect_faults("[redmutexd]\ninclude = *.inc none.inc\n", expected);
 	}
 END_TEST
@@ -696,8 +697,7 @@ START_TEST(the_sample_loads_and_so_does_every_line_in_it)
 		load_text(sample);
 		/* Only users, groups and files of another host may be missing. */
 		for (char *line = strtok(faults, "\n"); line; line = strtok(NULL, "\n"))
-			ck_assert_msg(strstr(line, "there is no ") ||
-					      strstr(line, "No such file") ||
+			ck_assert_msg(strstr(line, "unknown ") || strstr(line, "No such file") ||
 					      strstr(line, "no file matches"),
 				      "%s", line);
 		free(sample);

@@ -30,16 +30,15 @@ static const struct {
 	 "path of a socket, or off; got \"127.0.0.1:0\"\n"},
 	{"[redmutexd]\nsocket_mode = 1777\n",
 	 "r.ini:2: socket_mode: expected a file mode from 0000 to 0777, got \"1777\"\n"},
-	{"[redmutexd]\nsocket_mode = 432\n", "r.ini:2: socket_mode: expected an octal mode that "
-					     "lets the owner connect, got \"432\"; as "
-					     "a decimal number, that is the mode 0660\n"},
+	{"[redmutexd]\nsocket_mode = 432\n", "r.ini:2: socket_mode: mode \"432\" does not let the "
+					     "owner connect; did you mean the octal mode 0660?\n"},
 	{"[mutex a]\nurl = x:\ncommand_timeout_ms = 1.5\nlinger_ms = 1.5\nslots = 2.5\n",
 	 "r.ini:3: command_timeout_ms: expected a number from 1 to 3600000, got \"1.5\"\n"
 	 "r.ini:4: linger_ms: expected a number from 0 to 315360000000, got \"1.5\"\n"
 	 "r.ini:5: slots: expected a number from 1 to 64, got \"2.5\"\n"},
-	{"[redmutexd]\nsocket =\n", "r.ini:2: socket: expected a value, got nothing\n"},
+	{"[redmutexd]\nsocket =\n", "r.ini:2: socket: the value is empty\n"},
 	{"[redmutexd]\nadmin_group = 4294967295\n",
-	 "r.ini:2: admin_group: expected a group: there is no \"4294967295\"\n"},
+	 "r.ini:2: admin_group: unknown group \"4294967295\"\n"},
 	{"[redmutexd]\nlog_level = loud\n",
 	 "r.ini:2: log_level: expected error, warning, info or debug, got \"loud\"\n"},
 	{"[redmutexd]\nmax_clients = 0\n",
@@ -69,16 +68,14 @@ static const struct {
 	 "r.ini:4: fence: expected no or yes, got \"si\"\n"
 	 "r.ini:5: handoff: expected store or local, got \"none\"\n"},
 	{"[mutex a]\nurl = local:\nallow_users = 4294967295, root, 4294967296\nallow_groups = ,\n",
-	 "r.ini:3: allow_users: expected a user: there is no \"4294967295\", nor \"4294967296\"\n"
-	 "r.ini:4: allow_groups: expected a list of groups, got nothing\n"},
+	 "r.ini:3: allow_users: unknown user \"4294967295\", \"4294967296\"\n"
+	 "r.ini:4: allow_groups: the list of groups is empty\n"},
 	{"[mutex a]\nurl = local:\npassword_file = /nonexistent/x\n",
-	 "r.ini:3: password_file: expected a file that can be read: /nonexistent/x: No such file "
-	 "or "
-	 "directory\n"},
+	 "r.ini:3: password_file: cannot read /nonexistent/x: No such file or directory\n"},
 	{"[mutex a]\nurl = local:\npassword_file = /tmp\n",
-	 "r.ini:3: password_file: expected a file that can be read: /tmp: Is a directory\n"},
+	 "r.ini:3: password_file: cannot read /tmp: Is a directory\n"},
 	{"[mutex a]\nurl = nothing\n", "r.ini:2: url: no kind of url\n"},
-	{"[mutex a]\nurl =\n", "r.ini:2: url: expected a value, got nothing\n"},
+	{"[mutex a]\nurl =\n", "r.ini:2: url: the value is empty\n"},
 	/* sections and keys */
 	{"socket = /x\n", "r.ini:1: socket: expected a [section] before the first key\n"},
 	{"[rdmutexd]\nsocket = /x\n", "r.ini:1: [rdmutexd]: unknown section: expected [redmutexd], "
@@ -86,36 +83,37 @@ static const struct {
 	{"[mutex]\nurl = local:\n",
 	 "r.ini:1: [mutex]: unknown section: expected [redmutexd], [defaults] or [mutex NAME]\n"},
 	{"[mutex a b]\nurl = local:\n",
-	 "r.ini:1: [mutex]: expected a name of A-Z a-z 0-9 . _ - : / and, for a family, *, got "
-	 "\"a b\"; any other name goes into the key name = of the section\n"},
+	 "r.ini:1: [mutex]: invalid name \"a b\" (allowed: A-Z a-z 0-9 . _ - : / and * for a "
+	 "pattern); for other names, set 'name =' in the section\n"},
 	{"[defaults]\nname = a\n[mutex a]\nurl = local:\n",
-	 "r.ini:2: name: expected in a [mutex] section only\n"},
+	 "r.ini:2: name: allowed only in a [mutex] section\n"},
 	{"[mutex a]\nurl = local:\nname = a{name}\n",
-	 "r.ini:3: name: expected UTF-8 without control characters and {name}, got \"a{name}\"\n"},
+	 "r.ini:3: name: invalid name \"a{name}\"; it must be UTF-8, without control characters or "
+	 "{name}\n"},
 	{"[mutex a]\nurl = local:\nexpiration = 3\n",
-	 "r.ini:3: expiration: unknown key in [mutex a]: see redmutexd.ini(5) for those that there "
-	 "are\n"},
+	 "r.ini:3: expiration: unknown key in [mutex a]; see redmutexd.ini(5) for the valid "
+	 "keys\n"},
 	{"[redmutexd]\nrenew = yes\n[mutex a]\nurl = local:\nlog_level = info\n",
-	 "r.ini:2: renew: unknown key in [redmutexd]: it belongs into [defaults] or [mutex NAME]\n"
-	 "r.ini:5: log_level: unknown key in [mutex a]: it belongs into [redmutexd]\n"},
+	 "r.ini:2: renew: unknown key in [redmutexd]; move it to [defaults] or [mutex NAME]\n"
+	 "r.ini:5: log_level: unknown key in [mutex a]; move it to [redmutexd]\n"},
 	{"[mutex a]\nurl = local:\nfence = no\nurl = local:\n",
-	 "r.ini:4: url: given twice in [mutex a]: expected only the one at line 2\n"},
+	 "r.ini:4: url: duplicate key in [mutex a] (first set at line 2)\n"},
 	{"[redmutexd]\nlog_level = info\n[defaults]\nfence = no\n[redmutexd]\nsocket = /x\n"
 	 "[defaults]\nfence = no\n",
-	 "r.ini:5: [redmutexd]: given twice: expected all of its keys in the one at line 1\n"
-	 "r.ini:7: [defaults]: given twice: expected all of its keys in the one at line 3\n"},
+	 "r.ini:5: [redmutexd]: duplicate section; move its keys to the one at line 1\n"
+	 "r.ini:7: [defaults]: duplicate section; move its keys to the one at line 3\n"},
 	{"[mutex a]\nurl = local:\n[mutex b]\nurl = local:b\n[mutex a]\nurl = local:\n",
-	 "r.ini:5: [mutex a]: given twice: expected all of its keys in the one at {}/r.ini:1\n"},
+	 "r.ini:5: [mutex a]: duplicate section; move its keys to the one at {}/r.ini:1\n"},
 	/* an empty section makes no call of inih's handler, and is no fault by itself */
 	{"[redmutexd]\n[defaults]\n; nothing\n[mutex a]\n\n[mutex b]\nurl = local:\n[mutex c]",
-	 "r.ini:4: [mutex a]: expected a url, here or in [defaults]\n"
-	 "r.ini:8: [mutex c]: expected a url, here or in [defaults]\n"},
+	 "r.ini:4: [mutex a]: missing url; set it here or in [defaults]\n"
+	 "r.ini:8: [mutex c]: missing url; set it here or in [defaults]\n"},
 	/* required, and not asked for twice when it was there but wrong */
-	{"[mutex a]\nfence = no\n", "r.ini:1: [mutex a]: expected a url, here or in [defaults]\n"},
+	{"[mutex a]\nfence = no\n",
+	 "r.ini:1: [mutex a]: missing url; set it here or in [defaults]\n"},
 	{"[defaults]\nurl = nothing\n[mutex a]\nkey = a\n[mutex b]\nkey = b\n",
 	 "r.ini:2: url: no kind of url\n"},
-	{"[defaults]\nurl =\n[mutex a]\nkey = a\n",
-	 "r.ini:2: url: expected a value, got nothing\n"},
+	{"[defaults]\nurl =\n[mutex a]\nkey = a\n", "r.ini:2: url: the value is empty\n"},
 	{"[defaults]\nurl = nothing\n", "r.ini:2: url: no kind of url\n"},
 	{"[defaults]\nurl = x:\n[mutex a]\nkey = a\nusername = u\n",
 	 "r.ini:5: username: a user needs a password\n"},
@@ -130,99 +128,87 @@ static const struct {
 	{"[defaults]\nurl = nothing\nusername = u\n[mutex a]\nusername = v\n[mutex b]\nkey = b\n",
 	 "r.ini:2: url: no kind of url\n"},
 	{"[mutex a]\nurl = x:\nusername = u\npassword_file = /nonexistent/x\n",
-	 "r.ini:4: password_file: expected a file that can be read: /nonexistent/x: No such file "
-	 "or "
-	 "directory\n"},
+	 "r.ini:4: password_file: cannot read /nonexistent/x: No such file or directory\n"},
 	/* hold_seconds and slots */
 	{"[mutex a]\nurl = x:\nexpiration_in_seconds = 60\nhold_seconds = 60.001\n",
-	 "r.ini:4: hold_seconds: expected at most the expiration_in_seconds of [mutex a], which is "
-	 "60, got 60.001: raise that, or lower this\n"},
+	 "r.ini:4: hold_seconds: must not exceed expiration_in_seconds of [mutex a] (limit 60, "
+	 "found 60.001)\n"},
 	{"[defaults]\nurl = x:\nhold_seconds = 3601\n[mutex a]\nkey = a\n",
-	 "r.ini:4: hold_seconds: expected at most the expiration_in_seconds of [mutex a], which is "
-	 "3600, got 3601: raise that, or lower this\n"},
+	 "r.ini:4: hold_seconds: must not exceed expiration_in_seconds of [mutex a] (limit 3600, "
+	 "found 3601)\n"},
 	{"[mutex a]\nurl = x:\nhold_seconds = 1\nlinger_ms = 1\n",
-	 "r.ini:4: linger_ms: expected 0 beside the hold_seconds of [mutex a]: a lease can't be "
-	 "kept "
-	 "for the next client while others are kept out\n"},
+	 "r.ini:4: linger_ms: cannot be used with hold_seconds in [mutex a]\n"},
 	{"[mutex a]\nurl = x:\nhold_seconds = 1x\nslots = 0\n[mutex b]\nurl = y:\nslots = 65\n",
 	 "r.ini:3: hold_seconds: " TIME "\"1x\"\n"
 	 "r.ini:4: slots: expected a number from 1 to 64, got \"0\"\n"
 	 "r.ini:7: slots: expected a number from 1 to 64, got \"65\"\n"},
 	/* nothing follows from a value that was refused */
 	{"[defaults]\nurl = x:\n[mutex a]\nfence = no\n[mutex b]\nkey =\n[mutex c]\nurl =\n",
-	 "r.ini:6: key: expected a value, got nothing\n"
-	 "r.ini:8: url: expected a value, got nothing\n"},
+	 "r.ini:6: key: the value is empty\n"
+	 "r.ini:8: url: the value is empty\n"},
 	{"[mutex a]\nurl = x:\nexpiration_in_seconds = 3x\nhold_seconds = 7200\n",
 	 "r.ini:3: expiration_in_seconds: " TIME "\"3x\"\n"},
 	/* keys in the store */
 	{"[mutex a-*]\nurl = local:\nkey = all\n",
-	 "r.ini:3: key: expected {name} in the key of the family a-*, or all of its mutexes would "
-	 "be one, got \"all\"\n"},
+	 "r.ini:3: key: all mutexes matching a-* would share the key \"all\"; add {name} to it\n"},
 	{"[defaults]\nurl = local:\nkey = all\n[mutex a-*]\nfence = no\n",
-	 "r.ini:4: key: expected {name} in the key of the family a-*, or all of its mutexes would "
-	 "be one, got \"all\"\n"},
+	 "r.ini:4: key: all mutexes matching a-* would share the key \"all\"; add {name} to it\n"},
 	{"[mutex a]\nurl = redis-cluster://h:1\nkey = a}b\n[mutex b-*]\nurl = "
 	 "rediss-cluster://h:1\n"
 	 "key = {}{name}\n",
-	 "r.ini:3: key: expected no } in the key of a mutex in a cluster, except as the end of a "
-	 "hash tag {...}, got \"a}b\"\n"
-	 "r.ini:6: key: expected no } in the key of a mutex in a cluster, except as the end of a "
-	 "hash tag {...}, got \"{}{name}\"\n"},
+	 "r.ini:3: key: invalid key \"a}b\"; in a Redis Cluster, '}' may only close a hash tag "
+	 "{...}\n"
+	 "r.ini:6: key: invalid key \"{}{name}\"; in a Redis Cluster, '}' may only close a hash "
+	 "tag {...}\n"},
 	{"[mutex a]\nurl = redis://h\n[mutex b]\nurl = redis://u@H:6379/0\n",
-	 "r.ini:3: [mutex b]: expected another url or key than [mutex a] has at {}/r.ini:1: both "
-	 "come out at the key \"red_mutex_lock\" of the same store\n"},
+	 "r.ini:3: [mutex b]: conflicts with [mutex a] at {}/r.ini:1; both use the key "
+	 "\"red_mutex_lock\" in the same store\n"},
 	{"[defaults]\nurl = x:\nkey = k-{name}\n[mutex a]\nfence = no\n[mutex b]\nkey = k-a\n"
 	 "[mutex c]\nkey = k-a\n",
-	 "r.ini:6: [mutex b]: expected another url or key than [mutex a] has at {}/r.ini:4: both "
-	 "come out at the key \"k-a\" of the same store\n"
-	 "r.ini:8: [mutex c]: expected another url or key than [mutex a] has at {}/r.ini:4: both "
-	 "come out at the key \"k-a\" of the same store\n"},
+	 "r.ini:6: [mutex b]: conflicts with [mutex a] at {}/r.ini:4; both use the key \"k-a\" in "
+	 "the same store\n"
+	 "r.ini:8: [mutex c]: conflicts with [mutex a] at {}/r.ini:4; both use the key \"k-a\" in "
+	 "the same store\n"},
 	/* where another has an auxiliary key */
 	{"[mutex a]\nurl = redis://h\nkey = a\n[mutex b]\nurl = redis://h:6379/0\n"
 	 "key = {a}:fence\n",
-	 "r.ini:6: [mutex b]: expected another key than \"{a}:fence\", which is an auxiliary key "
-	 "of the "
-	 "key \"a\" that [mutex a] has at {}/r.ini:1: give one of the two another key, or another "
-	 "store\n"},
+	 "r.ini:6: [mutex b]: the key \"{a}:fence\" is an auxiliary key of \"a\", used by [mutex "
+	 "a] at {}/r.ini:1; change one of the two keys\n"},
 	{"[defaults]\nurl = x:\nkey = {t}:{name}\n[mutex a:slot:2]\nfence = no\n[mutex a]\n"
 	 "fence = no\n",
-	 "r.ini:4: [mutex a:slot:2]: expected another key than \"{t}:a:slot:2\", which is an "
-	 "auxiliary key of the key \"{t}:a\" that [mutex a] has at {}/r.ini:6: give one of the two "
-	 "another key, or another store\n"},
+	 "r.ini:4: [mutex a:slot:2]: the key \"{t}:a:slot:2\" is an auxiliary key of \"{t}:a\", "
+	 "used by [mutex a] at {}/r.ini:6; change one of the two keys\n"},
 	{"[defaults]\nurl = x:\n[mutex a]\nkey = k\n[mutex b]\nkey = {k}\n",
-	 "r.ini:6: [mutex b]: expected another key than \"{k}\", which is an auxiliary key of the "
-	 "key "
-	 "\"k\" that [mutex a] has at {}/r.ini:3: give one of the two another key, or another "
-	 "store\n"},
+	 "r.ini:6: [mutex b]: the key \"{k}\" is an auxiliary key of \"k\", used by [mutex a] at "
+	 "{}/r.ini:3; change one of the two keys\n"},
 	/* lines */
 	{"[mutex a]\nurl local\nurl = local:\n   \nhm\n",
 	 "r.ini:2: expected key = value, a [section] or a comment\n"
 	 "r.ini:5: expected key = value, a [section] or a comment\n"},
-	{"[mutex a]\n= local:\nurl = local:\n", "r.ini:2: expected a key before the =\n"},
+	{"[mutex a]\n= local:\nurl = local:\n", "r.ini:2: missing key before '='\n"},
 	{"[mutex a\nurl = local:\nnonsense = 1\n[mutex b]\nurl = local:\n",
-	 "r.ini:1: expected a ] at the end of the section's name\n"},
+	 "r.ini:1: missing ']' after the section name\n"},
 	{"[mutex a] url = local:\nurl = local:\n",
-	 "r.ini:1: expected nothing but a comment after the section's ]\n"},
+	 "r.ini:1: unexpected text after the section header\n"},
 	/* indented lines */
 	{"[mutex a]\n\turl = redis://a\n    redis://b\n",
 	 "r.ini:3: this line is not indented further than the key above, whose tab counts as 8 "
 	 "spaces; to continue that value, indent with two tabs\n"},
 	{"[mutex a]\nurl = x:\n  renew = yes\n",
-	 "r.ini:3: \"renew = yes\" is indented, and an indented line continues the value above, "
-	 "which is the url of line 2: begin it where that begins\n"},
+	 "r.ini:3: \"renew = yes\" is indented, so it continues the value of url (line 2); align "
+	 "it with that key\n"},
 	{"[mutex a]\nallow_users = root\n  url = redis://u:secret@h\n  fence = no\n",
-	 "r.ini:1: [mutex a]: expected a url, here or in [defaults]\n"
-	 "r.ini:3: \"url = redis://u:***@h\" is indented, and an indented line continues the value "
-	 "above, which is the allow_users of line 2: begin it where that begins\n"},
+	 "r.ini:1: [mutex a]: missing url; set it here or in [defaults]\n"
+	 "r.ini:3: \"url = redis://u:***@h\" is indented, so it continues the value of allow_users "
+	 "(line 2); align it with that key\n"},
 	{"[mutex a]\nurl = x:\nkey = a\n  b\n  c\n",
-	 "r.ini:4: \"b\" is indented, and an indented line continues the value above, which is the "
-	 "key of line 3: begin it where that begins; this key has one line only\n"},
+	 "r.ini:4: \"b\" is indented, so it continues the value of key (line 3); align it with "
+	 "that key, which takes a single line\n"},
 	{"[mutex a]\nurl = local:\nkey = a\rfence = no\n",
-	 "r.ini:3: found a carriage return within a line: save the file with the line ends of "
-	 "Unix\n"},
+	 "r.ini:3: carriage return inside a line; save the file with Unix line endings\n"},
 	/* warnings are told beside faults */
 	{"[mutex a]\nurl = x:\nkey = 'a'\nfence = si\n",
-	 "r.ini:3: warning: key: 'a' is taken as it stands: the ' at its end is part of it\n"
+	 "r.ini:3: warning: key: 'a' is used literally: the final ' is part of the value\n"
 	 "r.ini:4: fence: expected no or yes, got \"si\"\n"},
 	{"[mutex a]\nurl = local:\nkey = a\nfence = \x1b[2J\n",
 	 "r.ini:4: fence: expected no or yes, got \"<U+001B>[2J\"\n"},
@@ -256,7 +242,7 @@ START_TEST(names_that_inih_would_cut_are_refused)
 		snprintf(text, sizeof(text), "[mutex %041d]\nurl = local:\n", 7);
 		snprintf(expected, sizeof(expected),
 			 "r.ini:1: [mutex]: expected a name of at most 40 characters, got 41: "
-			 "\"%041d\"; any other name goes into the key name = of the section\n",
+			 "\"%041d\"; for other names, set 'name =' in the section\n",
 			 7);
 		expect_faults(text, expected);
 		snprintf(text, sizeof(text), "[mutex %042d*]\nurl = local:\n", 7);
@@ -264,15 +250,13 @@ START_TEST(names_that_inih_would_cut_are_refused)
 		snprintf(text, sizeof(text), "[mutex %043d*]\nurl = local:\n", 7);
 		snprintf(expected, sizeof(expected),
 			 "r.ini:1: [mutex %043d*]: expected at most 49 characters between the "
-			 "brackets, "
-			 "got 50; any other name goes into the key name = of the section\n",
+			 "brackets, got 50; for other names, set 'name =' in the section\n",
 			 7);
 		expect_faults(text, expected);
 		snprintf(text, sizeof(text), "[redmutexd]\nsocket%060d = /x\n", 7);
 		snprintf(expected, sizeof(expected),
-			 "r.ini:2: socket%060d: unknown key in [redmutexd]: see redmutexd.ini(5) "
-			 "for those "
-			 "that there are\n",
+			 "r.ini:2: socket%060d: unknown key in [redmutexd]; see redmutexd.ini(5) "
+			 "for the valid keys\n",
 			 7);
 		expect_faults(text, expected);
 	}
@@ -302,7 +286,8 @@ START_TEST(a_line_has_up_to_4096_bytes)
 		conf_free(conf);
 		/* The url is lost, but was not forgotten: no complaint about that. */
 		snprintf(text, sizeof(text), "[mutex a]\nfence = no\nurl = x:%0*d", 4096 - 7, 2);
-		expect_faults(text, "r.ini:3: expected a line of at most 4096 bytes, got 4097\n");
+		expect_faults(text,
+			      "r.ini:3: the line is too long (limit 4096 bytes, found 4097)\n");
 	}
 END_TEST
 
@@ -312,9 +297,8 @@ START_TEST(a_file_in_utf16_is_refused_once)
 
 		write_bytes("r.ini", text, sizeof(text) - 1);
 		ck_assert_ptr_null(load_main());
-		ck_assert_str_eq(faults,
-				 "r.ini:1: expected a file in UTF-8, this one is in UTF-16: "
-				 "save it as UTF-8, or convert it with iconv -f UTF-16\n");
+		ck_assert_str_eq(faults, "r.ini:1: the file is in UTF-16; save it as UTF-8, or "
+					 "convert it with iconv -f UTF-16\n");
 	}
 END_TEST
 
@@ -324,7 +308,8 @@ START_TEST(bytes_that_are_no_text_are_refused)
 
 		write_bytes("r.ini", nul, sizeof(nul) - 1);
 		ck_assert_ptr_null(load_main());
-		ck_assert_str_eq(faults, "r.ini:3: expected text in UTF-8, found a NUL byte\n");
+		ck_assert_str_eq(faults,
+				 "r.ini:3: the file contains a NUL byte; it must be UTF-8 text\n");
 	}
 END_TEST
 
@@ -332,25 +317,26 @@ START_TEST(what_is_no_file_is_refused)
 	{
 		ck_assert_ptr_null(load_main());
 		/* Nobody has written one yet: what to write, and where more can be seen. */
-		ck_assert_ptr_eq(strstr(faults, "r.ini:0: cannot be opened: No such file or "
-						"directory: write one, of which the lines \"[mutex "
-						"*]\" and \"url = redis://localhost:6379\" are "
-						"enough, or name another with -c; a sample is /"),
-				 faults);
-		ck_assert_ptr_nonnull(strstr(faults, "/redmutexd.ini, and redmutexd.ini(5) "));
+		ck_assert_ptr_eq(
+			strstr(faults,
+			       "r.ini:0: cannot open: No such file or directory; create it with "
+			       "the lines \"[mutex *]\" and \"url = redis://localhost:6379\", or "
+			       "use -c FILE; there is a sample in /"),
+			faults);
+		ck_assert_ptr_nonnull(strstr(faults, "/redmutexd.ini; see also redmutexd.ini(5)"));
 		ck_assert_int_eq(mkdir(main_path, 0700), 0);
 		ck_assert_ptr_null(load_main());
-		ck_assert_str_eq(faults, "r.ini:0: expected a file, found a folder\n");
+		ck_assert_str_eq(faults, "r.ini:0: expected a file, found a directory\n");
 		ck_assert_int_eq(rmdir(main_path), 0);
 		ck_assert_int_eq(symlink("/dev/zero", main_path), 0);
 		ck_assert_ptr_null(load_main());
-		ck_assert_str_eq(faults, "r.ini:0: expected a file, found something else\n");
+		ck_assert_str_eq(faults, "r.ini:0: expected a file, found a device or socket\n");
 		if (geteuid() != 0) {
 			ck_assert_int_eq(unlink(main_path), 0);
 			write_text("r.ini", "");
 			ck_assert_int_eq(chmod(main_path, 0), 0);
 			ck_assert_ptr_null(load_main());
-			ck_assert_str_eq(faults, "r.ini:0: cannot be opened: Permission denied\n");
+			ck_assert_str_eq(faults, "r.ini:0: cannot open: Permission denied\n");
 		}
 	}
 END_TEST

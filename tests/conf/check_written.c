@@ -90,94 +90,98 @@ START_TEST(a_plain_meaning_is_taken_without_a_word)
 	}
 END_TEST
 
-#define STANDS " is taken as it stands: "
-#define ANEW                                                                                       \
-	", which is taken as it stands; if it came from a web page or an editor, type the value "  \
-	"anew, on all hosts at once\n"
-#define COMMENT "a comment behind this value begins with a ; or has a line of its own\n"
-#define FILLED                                                                                     \
-	"nothing is filled in here. A password may stand in a file of its own: password_file = "   \
-	"${CREDENTIALS_DIRECTORY}/NAME is a credential of systemd\n"
-#define BEHIND "the url behind the ; or # is a comment: separate several urls by spaces\n"
-#define NOBODY ": it stands for nobody until there is\n"
+#define LITERAL " is used literally: "
+#define RETYPE                                                                                     \
+	", which is used literally; if that is a paste error, retype the value on all hosts at "   \
+	"the same time\n"
+#define COMMENT "'#' is part of the value; use ';' for a comment here\n"
+#define VARIABLE                                                                                   \
+	"variables are not expanded here; for a password, use password_file = "                    \
+	"${CREDENTIALS_DIRECTORY}/NAME\n"
+#define IGNORED "the url after ';' or '#' is a comment and is ignored; separate urls with spaces\n"
+#define NOBODY "; it matches nobody until it exists\n"
 #define BOTH                                                                                       \
-	", so both hosts can hold the lock: write into this section, on all hosts at once: key = "
+	", so both hosts can hold the lock; add this to the section on all hosts at the same "     \
+	"time: key = "
 
 /* What releases have accepted goes on, read as they did. */
 static const struct {
 	const char *text, *dumped, *warnings;
 } doubtful[] = {
 	{"[redmutexd]\nmax_output_bytes = 4096\n[mutex a]\nurl = x:\n", "max_output_bytes = 16384",
-	 "r.ini:2: max_output_bytes: 4096 is taken for 16384, which is the least\n"},
+	 "r.ini:2: max_output_bytes: 4096 is too small; using the minimum, 16384\n"},
 	{"[mutex a]\nurl = x:\nallow_users = root, daemon bin\n", "allow_users = 0, 1, 2",
-	 "r.ini:3: allow_users: \"daemon bin\" is read as several names: write commas between "
-	 "them\n"},
+	 "r.ini:3: allow_users: \"daemon bin\" is read as several names; separate them with "
+	 "commas\n"},
 	{"[mutex a]\nurl = x:\nkey = \"a\"\n", "key = \"a\"",
-	 "r.ini:3: key: \"a\"" STANDS "the \" at its end is part of it\n"},
+	 "r.ini:3: key: \"a\"" LITERAL "the final \" is part of the value\n"},
 	{"[mutex a]\nurl = x:\nkey = \"a ; b\"\n", "key = \"a",
 	 "r.ini:3: key: the value is read as \"a, with no closing quote; ' ;' begins a comment "
 	 "even inside quotes\n"},
 	{"[mutex a]\nurl = x:\nkey = locks:a;\n", "key = locks:a;",
-	 "r.ini:3: key: locks:a;" STANDS "the ; at its end is part of it\n"},
+	 "r.ini:3: key: locks:a;" LITERAL "the final ; is part of the value\n"},
 	{"[mutex a]\nurl = x:\nkey = locks:a'\n", "key = locks:a'",
-	 "r.ini:3: key: locks:a'" STANDS "the ' at its end is part of it\n"},
+	 "r.ini:3: key: locks:a'" LITERAL "the final ' is part of the value\n"},
 	{"[mutex a]\nurl = x:\nkey = "
 	 "\xd0\xbe\xd1\x87\xd0\xb5\xd1\x80\xd0\xb5\xd0\xb4\xd1\x8c:b\xd0\xb0"
 	 "ckup\n",
 	 "key = \xd0\xbe\xd1\x87\xd0\xb5\xd1\x80\xd0\xb5\xd0\xb4\xd1\x8c:b\xd0\xb0"
 	 "ckup",
 	 "r.ini:3: key: \"\xd0\xbe\xd1\x87\xd0\xb5\xd1\x80\xd0\xb5\xd0\xb4\xd1\x8c:b\xd0\xb0"
-	 "ckup\" has <U+0430> as character 10" ANEW},
+	 "ckup\" contains <U+0430> as character 10" RETYPE},
 	{"[mutex a]\nurl = redis://a ; redis://b ; redis://c\n", "url = redis://a",
-	 "r.ini:2: " BEHIND},
+	 "r.ini:2: " IGNORED},
 	{"[mutex a]\nurl = redis://a\n  redis://b # redis://:secret@c\n",
-	 "url = redis://a redis://b", "r.ini:3: " BEHIND},
+	 "url = redis://a redis://b", "r.ini:3: " IGNORED},
 	{"[mutex a]\nurl = x:\nallow_users = root,\n# allow_groups = 7,\n  1\n",
 	 "allow_users = 0, 1",
-	 "r.ini:5: this line continues the allow_users of line 3, since the key between them is a "
-	 "comment: make this line one, too, if it belongs to that key\n"},
+	 "r.ini:5: this line continues allow_users (line 3), because the key in between is "
+	 "commented out; comment it out too if it belongs to that key\n"},
 	{"[mutex a]\nurl = x:\nkey = a # b\n", "key = a # b",
-	 "r.ini:3: key: \"a # b\"" STANDS COMMENT},
+	 "r.ini:3: key: \"a # b\"" LITERAL COMMENT},
 	{"[mutex a]\nurl = x:\nkey = a\xc2\xa0\n", "key = a\xc2\xa0",
-	 "r.ini:3: key: \"a<U+00A0>\" has <U+00A0> as character 2" ANEW},
+	 "r.ini:3: key: \"a<U+00A0>\" contains <U+00A0> as character 2" RETYPE},
 	{"[mutex a]\nurl = x:\nkey = \xe2\x80\x9cm\xc3\xa4\xe2\x80\x9d\n",
 	 "key = \xe2\x80\x9cm\xc3\xa4\xe2\x80\x9d",
-	 "r.ini:3: key: \"<U+201C>m\xc3\xa4<U+201D>\" has <U+201C> as character 1, <U+201D> as "
-	 "character 4" ANEW},
+	 "r.ini:3: key: \"<U+201C>m\xc3\xa4<U+201D>\" contains <U+201C> as character 1, <U+201D> "
+	 "as "
+	 "character 4" RETYPE},
 	{"[mutex a]\nkey = /m\xfcller\nurl = x:\n", "key = /m\xfcller",
-	 "r.ini:2: key: \"/m<0xFC>ller\" has <0xFC> as character 3" ANEW},
+	 "r.ini:2: key: \"/m<0xFC>ller\" contains <0xFC> as character 3" RETYPE},
 	{"[mutex a]\nurl = x:\nkey = ${ENV}:backup\n", "key = ${ENV}:backup",
-	 "r.ini:3: key: ${ENV}" STANDS FILLED},
+	 "r.ini:3: key: ${ENV}" LITERAL VARIABLE},
 	{"[mutex a]\nurl = redis://:${REDIS_PASSWORD}@h\n", "url = redis://:***@h",
-	 "r.ini:2: url: ${REDIS_PASSWORD}" STANDS FILLED},
+	 "r.ini:2: url: ${REDIS_PASSWORD}" LITERAL VARIABLE},
 	{"[mutex a]\nurl = redis://:{{ redis_password }}@h x:\n",
 	 "url = redis://:{{ redis_password }}@h x:",
-	 "r.ini:2: url: {{ redis_password }}" STANDS FILLED},
+	 "r.ini:2: url: {{ redis_password }}" LITERAL VARIABLE},
 	{"[mutex a]\nurl = redis://:***@h\n", "url = redis://:***@h",
-	 "r.ini:2: url: *** stands where --dump-config hides a password, and is taken for the "
-	 "password: write that, or better a password_file, such as ${CREDENTIALS_DIRECTORY}/NAME "
-	 "for a credential of systemd\n"},
+	 "r.ini:2: url: the password is \"***\", which is how --dump-config masks passwords; set "
+	 "the real password, or use password_file\n"},
 	{"[redmutexd]\ninclude = none.d/*.ini\n[mutex a]\nurl = x:\n",
 	 "url = x:", "r.ini:2: include: no file matches none.d/*.ini\n"},
 	{"[mutex a]\nurl = x:\nallow_users = root, no such user\nallow_groups = no such\n",
 	 "allow_users = 0, no such user,",
-	 "r.ini:3: allow_users: there is no user \"no such user\"" NOBODY
-	 "r.ini:4: allow_groups: there is no group \"no, such\"" NOBODY},
+	 "r.ini:3: allow_users: unknown user \"no such user\"" NOBODY
+	 "r.ini:4: allow_groups: unknown group \"no, such\"" NOBODY},
 	{"[redmutexd]\nadmin_group = nosuch\n[mutex a]\nurl = x:\n", "admin_group = nosuch",
-	 "r.ini:2: admin_group: there is no group \"nosuch\"" NOBODY},
+	 "r.ini:2: admin_group: unknown group \"nosuch\"" NOBODY},
 	{"[mutex *]\nurl = x:\n[mutex a]\nurl = x:\n", "key = red_mutex_lock",
-	 "r.ini:3: [mutex a]: its key is \"red_mutex_lock\", but \"red_mutex_lock:{name}\" on a "
+	 "r.ini:3: [mutex a]: uses the key \"red_mutex_lock\" here, but \"red_mutex_lock:{name}\" "
+	 "on a "
 	 "host that has only [mutex *]" BOTH "red_mutex_lock:{name}\n"},
 	{"[defaults]\nurl = x:\nkey = {name}\n[mutex a]\n[mutex *]\nkey = k:{name}\n",
 	 "key = {name}",
-	 "r.ini:4: [mutex a]: its key is \"a\", but \"k:{name}\" on a host that has only [mutex "
+	 "r.ini:4: [mutex a]: uses the key \"a\" here, but \"k:{name}\" on a host that has only "
+	 "[mutex "
 	 "*]" BOTH "k:{name}\n"},
 	{"[mutex a-*]\nurl = x:\n[mutex a*]\nkey = k:{name}\nurl = x:\n",
 	 "key = red_mutex_lock:{name}",
-	 "r.ini:1: [mutex a-*]: its key is \"red_mutex_lock:{name}\", but \"k:{name}\" on a host "
+	 "r.ini:1: [mutex a-*]: uses the key \"red_mutex_lock:{name}\" here, but \"k:{name}\" on a "
+	 "host "
 	 "that has only [mutex a*]" BOTH "k:{name}\n"},
 	{"", "socket = /run/redmutexd/redmutexd.sock",
-	 "r.ini:0: there is no [mutex] section: nobody can have a lock\n"},
+	 "r.ini:0: no [mutex] section; no locks can be acquired\n"},
 };
 
 START_TEST(a_doubtful_value_is_read_as_before_with_a_warning)
@@ -336,8 +340,8 @@ START_TEST(a_password_file_stands_beside_the_file_that_names_it)
 		snprintf(path, sizeof(path), "%s/p", dir);
 		ck_assert_str_eq(conf->mutexes[0].store.password_file, path);
 		snprintf(expected, sizeof(expected),
-			 "d/r.ini:3: password_file: p is taken from the folder in which the daemon "
-			 "is started: there is no %s/d/p\n",
+			 "d/r.ini:3: password_file: p is read relative to the working directory, "
+			 "because %s/d/p does not exist\n",
 			 dir);
 		ck_assert_str_eq(warnings_of(conf), expected);
 		conf_free(conf);
@@ -351,11 +355,11 @@ static const struct {
 	{"secret", NULL, NULL},
 	{"secret\r\n\r\n", NULL, NULL},
 	{"\xef\xbb\xbfsecret\n", NULL, NULL},
-	{"", "expected a password in {}/p: the file is empty", NULL},
-	{"\n", "expected a password in {}/p: the file is empty", NULL},
+	{"", "the password file {}/p is empty", NULL},
+	{"\n", "the password file {}/p is empty", NULL},
 	{"secret \n", NULL, "{}/p begins or ends with a space, which is part of the password"},
-	{"secret\nold\n", NULL, "{}/p has several lines, and all of them are the password"},
-	{"\xff\xfes", NULL, "{}/p is in UTF-16: save it as UTF-8"},
+	{"secret\nold\n", NULL, "{}/p has several lines, which are all part of the password"},
+	{"\xff\xfes", NULL, "{}/p is in UTF-16; save it as UTF-8"},
 };
 
 START_TEST(a_password_file_is_looked_into)

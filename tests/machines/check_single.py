@@ -96,8 +96,8 @@ class Single(unittest.TestCase):
 
     def test_configuration_is_told_what_the_file_lacks(self) -> None:
         for text, status, cause in (
-            ("[mutex a]\nurl = rediss://host\n", os.EX_CONFIG, "was built without it"),
-            ("[mutex a]\nurl = local:\nallow_users = alice\n", 0, "no plugin such as LDAP"),
+            ("[mutex a]\nurl = rediss://host\n", os.EX_CONFIG, "was built without TLS"),
+            ("[mutex a]\nurl = local:\nallow_users = alice\n", 0, "no NSS plugins such as LDAP"),
             ("[redmutexd]\ninclude = {a,b}.ini\n", os.EX_CONFIG, "does not know {a,b}"),
         ):
             with self.subTest(cause):

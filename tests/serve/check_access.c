@@ -77,7 +77,7 @@ START_TEST(a_reload_refuses_waiters_who_may_not_any_more)
 		say(other, "@p PING");
 		expect(other, "@p OK");
 		snprintf(text, sizeof(text), "[mutex a]\nkey = a\nallow_groups = %d\n", A_GROUP);
-		daemon_reload(daemon, "socket_mode = 0666", text, "read again");
+		daemon_reload(daemon, "socket_mode = 0666", text, "reloaded");
 		expect(user, "@1 ERR denied *");
 		client_close(c);
 		expect(other, "@2 OK *");

@@ -193,13 +193,13 @@ START_TEST(a_password_that_everybody_may_read_is_warned_of_and_not_shown)
 		run_program("--strict", daemon->conf_path, 64, out, sizeof(out));
 		run_program("-t --strict", daemon->conf_path, 78, out, sizeof(out));
 		run_program("-t", daemon->conf_path, 0, out, sizeof(out));
-		ck_assert_ptr_nonnull(strstr(out, ": warning: url: a password"));
+		ck_assert_ptr_nonnull(strstr(out, ": warning: url: contains a password"));
 		ck_assert_ptr_null(strstr(out, "secret"));
 		run_program("--dump-config", daemon->conf_path, 0, out, sizeof(out));
 		ck_assert_ptr_nonnull(strstr(out, "url = redis://u:***@127.0.0.1:1\n"));
 		ck_assert_ptr_null(strstr(out, "secret"));
 		kill(daemon->pid, SIGHUP);
-		daemon_expect_log(daemon, "a password, in a file that everybody may read");
+		daemon_expect_log(daemon, "the file is world-readable");
 		ck_assert_int_eq(daemon_stop(daemon), 0);
 	}
 END_TEST
@@ -233,7 +233,7 @@ START_TEST(a_socket_on_which_somebody_listens_is_left_alone_without_lock_files_t
 		ck_assert_int_eq(system(command), 0);
 		status = daemon_spawn_second(daemon);
 		ck_assert(WIFEXITED(status) && WEXITSTATUS(status) != 0);
-		daemon_expect_log(daemon, "somebody listens there");
+		daemon_expect_log(daemon, "another process is listening on it");
 		c = client_connect(daemon);
 		say(c, "HELLO");
 		expect(c, "OK redmutexd *");
@@ -251,7 +251,7 @@ START_TEST(a_reload_brings_mutexes_and_takes_them_away)
 		say(d, "@w ACQUIRE a wait=forever");
 		say(d, "@p PING");
 		expect(d, "@p OK");
-		daemon_reload(daemon, "", "[mutex c]\nkey = c\n", "read again");
+		daemon_reload(daemon, "", "[mutex c]\nkey = c\n", "reloaded");
 		expect(d, "@w ERR unknown_mutex *");
 		say(d, "ACQUIRE c");
 		expect(d, "OK *");

@@ -474,7 +474,7 @@ END_TEST
 START_TEST(a_reload_afterwards_works)
 	{
 		upgrade();
-		daemon_reload(daemon_, settings, "[mutex other]\nkey = other\n", "read again");
+		daemon_reload(daemon_, settings, "[mutex other]\nkey = other\n", "reloaded");
 		free(acquire(c, "other"));
 	}
 END_TEST
@@ -569,7 +569,7 @@ START_TEST(the_metrics_are_served_where_they_were)
 		ck_assert(metrics_come(path));
 		ck_assert_int_eq(stat(path, &after), 0);
 		ck_assert_uint_eq(before.st_ino, after.st_ino);
-		daemon_reload(daemon_, settings, sections, "read again");
+		daemon_reload(daemon_, settings, sections, "reloaded");
 		ck_assert_int_lt(access(path, F_OK), 0);
 	}
 END_TEST

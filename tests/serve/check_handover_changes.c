@@ -57,14 +57,15 @@ START_TEST(a_program_that_fails_its_trial_is_not_executed)
 		static const struct {
 			const char *script, *log;
 		} cases[] = {
-			{"#!/bin/sh\necho it will not do >&2\nexit 1\n", "it says: it will not do"},
-			{"#!/bin/sh\nexit 0\n", "can't take over, it exited with status 0"},
-			{"#!/bin/sh\nkill -SEGV $$\n", "was ended by signal 11"},
-			{"#!/nowhere/to/be/found\n", "it says: "},
+			{"#!/bin/sh\necho it will not do >&2\nexit 1\n",
+			 "output of the new program: it will not do"},
+			{"#!/bin/sh\nexit 0\n", "cannot take over: the check exited with status 0"},
+			{"#!/bin/sh\nkill -SEGV $$\n", "was killed by signal 11"},
+			{"#!/nowhere/to/be/found\n", "output of the new program: "},
 			/* The daemon's own are blocked: it reads them. A program that is tried can
 			   be ended. */
 			{"#!/bin/sh\ngrep SigBlk /proc/self/status | tr '\\t' ' ' >&2\nexit 1\n",
-			 "it says: SigBlk: 0000000000000000"},
+			 "output of the new program: SigBlk: 0000000000000000"},
 		};
 		char *lock = acquire(c, "a");
 
@@ -97,8 +98,8 @@ START_TEST(a_program_that_says_nothing_for_five_seconds_is_killed)
 		say(c, "RELEASE a %s", lock);
 		expect(c, "OK");
 		kill(daemon_->pid, SIGUSR2);
-		await_log_count("one is under way already", 1);
-		await_log_count("did not say within 5 s", 1);
+		await_log_count("already in progress", 1);
+		await_log_count("timed out after 5 s", 1);
 		ck_assert_int_ge(now_ms() - start_ms, 5000);
 		ck_assert_int_le(now_ms() - start_ms, 9000);
 		copy_program();
@@ -209,7 +210,7 @@ START_TEST(a_configuration_that_is_spoilt_in_the_last_moment_costs_nothing)
 		say(c, "RELEASE a %s", lock);
 		expect(c, "OK");
 		free(acquire(d, "fam-1"));
-		daemon_reload(daemon_, settings, "[mutex other]\nkey = other\n", "read again");
+		daemon_reload(daemon_, settings, "[mutex other]\nkey = other\n", "reloaded");
 		free(acquire(c, "other"));
 		copy_program();
 		free(script);
@@ -274,7 +275,7 @@ START_TEST(a_release_without_wait_takes_over_all_but_the_waits)
 		say(d, "@2 ACQUIRE a wait=forever");
 		await_waiters(c, "a", 1);
 		upgrade();
-		expect(d, "@1 ERR unknown_command *no WAIT*");
+		expect(d, "@1 ERR unknown_command *without WAIT*");
 		say(c, "RELEASE a %s", lock);
 		expect(c, "OK");
 		expect(d, "@2 OK * ttl=*");
@@ -293,7 +294,7 @@ START_TEST(no_record_hides_mutexes_from_release_0_3_0)
 		put_script("#!/bin/sh\n"
 			   "cut -d ' ' -f 1 /proc/self/fd/$REDMUTEXD_HANDOVER_FD |\n"
 			   "grep -x -e mutex -e store -e layout | uniq | xargs echo types:\n");
-		upgrade_fails("it says: types: mutex store\n");
+		upgrade_fails("output of the new program: types: mutex store\n");
 	}
 END_TEST
 
@@ -409,7 +410,7 @@ START_TEST(what_changes_during_the_trial_is_not_lost)
 		}
 		if (_i == N_RELEASES + 1) {
 			fclose(hold_trial("false"));
-			await_log_count("can't take over", 1);
+			await_log_count("cannot take over", 1);
 		}
 		gate = hold_trial(next);
 		/* Half of the holders leave, so the last one needs another number. */
@@ -471,7 +472,7 @@ START_TEST(an_upgrade_of_a_large_daemon_leaves_no_process_behind)
 		gate = hold_trial(real);
 		ck_assert_int_eq(chmod(program, 0), 0);
 		fclose(gate);
-		await_log_count("can't execute", 1);
+		await_log_count("cannot execute", 1);
 		ck_assert(!has_child(daemon_->pid));
 		copy_program();
 		upgrade();

@@ -365,7 +365,7 @@ START_TEST(other_settings_of_connections_leave_the_memory_as_it_is)
 		release(c, "a", lock, "");
 		free(lock);
 		set_sections(sections, sizeof(sections), "local:\npool_size = 3");
-		daemon_reload(daemons[0], "", sections, "read again");
+		daemon_reload(daemons[0], "", sections, "reloaded");
 		expect_rest(c, "a", LONGEST_MS);
 	}
 END_TEST

@@ -99,7 +99,7 @@ static void await_log(const char *text, int n)
 static void reload(const char *text, int n)
 {
 	ck_assert_int_eq(count_log("_secret"), 0);
-	daemon_reload(daemon_, "", text, "read again");
+	daemon_reload(daemon_, "", text, "reloaded");
 	await_log(IN_USE, n);
 }
 
@@ -196,8 +196,7 @@ START_TEST(an_upgrade_right_after_has_the_new_password)
 		start();
 		lock = acquire(c, "a");
 		add_user(redis, "default resetpass >after_secret");
-		daemon_reload(daemon_, "", section_with("?password=after_secret", ""),
-			      "read again");
+		daemon_reload(daemon_, "", section_with("?password=after_secret", ""), "reloaded");
 		kill(daemon_->pid, SIGUSR2);
 		await_log("after a pause of ", 1);
 		expect_held("a", lock);

@@ -444,7 +444,7 @@ START_TEST(thousands_of_locks_are_counted_within_a_moment)
 			;
 		ck_assert_ptr_nonnull(strstr(c->line, " members=1600"));
 		expect(c, "OK *");
-		daemon_reload(d, settings, sections, "read again");
+		daemon_reload(d, settings, sections, "reloaded");
 		client_close(other);
 		expect_soon("redmutexd_held", N_EACH);
 		ck_assert(age_of("held", "fam-*") > 0);
@@ -499,7 +499,7 @@ START_TEST(urls_are_escaped_and_have_no_passwords)
 			      "[mutex q]\nurl = unix:///nowhere/a\"b\\c\n"
 			      "[mutex p]\nurl = redis://me:hunter2@127.0.0.1:1\n"
 			      "[mutex one]\nkey = 1\n[mutex two]\nkey = 2\npool_size = 3\n",
-			      "read again");
+			      "reloaded");
 		scrape();
 		check_form(); /* the last two come out at one url: no sample comes twice */
 		check_promtool();
@@ -507,7 +507,7 @@ START_TEST(urls_are_escaped_and_have_no_passwords)
 		ck_assert_ptr_nonnull(strstr(page, "{store=\"unix:///nowhere/a\\\"b\\\\c\"}"));
 		ck_assert(value_of("redmutexd_store_commands_total{store=\"local:\"}") == 0);
 		ck_assert(value_of("redmutexd_reloads_total") == 1);
-		daemon_reload(d, settings, sections, "read again");
+		daemon_reload(d, settings, sections, "reloaded");
 	}
 END_TEST
 
@@ -571,7 +571,7 @@ START_TEST(an_earlier_head_request_does_not_cut_off_a_refusal)
 		usleep(600000);
 		memset(request, 'x', sizeof(request) - 1);
 		ck_assert_int_eq(ask(visit_path(place), request), 431);
-		ck_assert_str_eq(body, "This is too long.\n");
+		ck_assert_str_eq(body, "The request header is too long.\n");
 	}
 END_TEST
 
@@ -761,23 +761,23 @@ START_TEST(it_listens_at_an_address)
 			test_skip("this machine has no address of this family");
 		snprintf(line, sizeof(line), "metrics_listen = %s:%d", _i ? "[::1]" : "127.0.0.1",
 			 port);
-		daemon_reload(d, line, sections, "read again");
+		daemon_reload(d, line, sections, "reloaded");
 		ck_assert_int_lt(access(place, F_OK), 0);
 		ck_assert_int_eq(
 			ask(visit_port(family, port), "GET /metrics HTTP/1.1\r\nHost: x\r\n\r\n"),
 			200);
-		daemon_reload(d, settings, sections, "read again");
+		daemon_reload(d, settings, sections, "reloaded");
 		scrape();
 	}
 END_TEST
 
 START_TEST(a_reload_turns_it_off_and_on)
 	{
-		daemon_reload(d, "metrics_listen = off", sections, "read again");
+		daemon_reload(d, "metrics_listen = off", sections, "reloaded");
 		ck_assert_int_lt(access(place, F_OK), 0);
-		daemon_reload(d, "", sections, "read again");
+		daemon_reload(d, "", sections, "reloaded");
 		ck_assert_int_lt(access(place, F_OK), 0);
-		daemon_reload(d, settings, sections, "read again");
+		daemon_reload(d, settings, sections, "reloaded");
 		scrape();
 	}
 END_TEST
@@ -792,19 +792,19 @@ START_TEST(what_can_not_be_had_leaves_the_rest_alone)
 		fd = open(file, O_CREAT | O_WRONLY | O_CLOEXEC, 0600);
 		ck_assert_int_ge(fd, 0);
 		close(fd);
-		daemon_reload(d, line, sections, "going on where it was");
+		daemon_reload(d, line, sections, "continuing at the previous address");
 		scrape();
 		ck_assert_int_eq(access(file, F_OK), 0);
 		/* At the start too. */
 		daemon_kill(d);
 		daemon_start(d);
-		daemon_expect_log(d, "going on without metrics");
+		daemon_expect_log(d, "continuing without metrics");
 		client_close(c);
 		c = client_connect(d);
 		free(acquire(c, "a"));
 		/* The one that was killed left its socket behind. */
 		ck_assert_int_eq(access(place, F_OK), 0);
-		daemon_reload(d, settings, sections, "read again");
+		daemon_reload(d, settings, sections, "reloaded");
 		scrape();
 		ck_assert_int_eq(unlink(file), 0);
 	}
@@ -825,7 +825,8 @@ START_TEST(what_can_be_had_later_is_served_then)
 		ck_assert_int_eq(getsockname(fd, (struct sockaddr *)&address, &len), 0);
 		snprintf(line, sizeof(line), "metrics_listen = 127.0.0.1:%d",
 			 ntohs(address.sin_port));
-		daemon_reload(d, line, sections, "Address already in use; going on where it was");
+		daemon_reload(d, line, sections,
+			      "Address already in use; continuing at the previous address");
 		close(fd);
 		daemon_expect_log(d, "metrics are served at 127.0.0.1:");
 		ck_assert_int_eq(ask(visit_port(AF_INET, ntohs(address.sin_port)),
@@ -841,7 +842,7 @@ START_TEST(what_can_be_had_later_is_served_then)
 		daemon_expect_log(d, line);
 		ck_assert_int_eq(ask(visit_path(file), "GET /metrics HTTP/1.1\r\nHost: x\r\n\r\n"),
 				 200);
-		daemon_reload(d, settings, sections, "read again");
+		daemon_reload(d, settings, sections, "reloaded");
 		ck_assert_int_eq(rmdir(folder), 0);
 	}
 END_TEST
@@ -850,7 +851,7 @@ START_TEST(an_upgrade_serves_them_on)
 	{
 		free(acquire(c, "a"));
 		ck_assert_int_eq(kill(d->pid, SIGUSR2), 0);
-		daemon_expect_log(d, "goes on for");
+		daemon_expect_log(d, "took over from");
 		say(c, "PING");
 		expect(c, "OK");
 		scrape();

@@ -180,8 +180,9 @@ START_TEST(a_log_that_nobody_reads_stops_nobody)
 		kill(daemon_->pid, SIGHUP);
 		await_stat("redmutexd_reloads_total", 4);
 		pipe_drain(fd, last, sizeof(last));
-		ck_assert_ptr_nonnull(strstr(last, "4 lines of this log were not read in time"));
-		ck_assert_ptr_nonnull(strstr(last, "read again"));
+		ck_assert_ptr_nonnull(
+			strstr(last, "4 log lines were dropped because the output was blocked"));
+		ck_assert_ptr_nonnull(strstr(last, "reloaded"));
 		close(fd);
 	}
 END_TEST

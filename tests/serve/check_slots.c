@@ -370,7 +370,7 @@ START_TEST(a_reload_may_let_more_in)
 		take_all(c, "s", locks);
 		say(d, "@1 ACQUIRE s wait=forever");
 		set_sections(sections, sizeof(sections), N_SLOTS + 1);
-		daemon_reload(daemons[0], "", sections, "read again");
+		daemon_reload(daemons[0], "", sections, "reloaded");
 		expect(d, "@1 OK * slot=4");
 		free_all(locks);
 	}
@@ -384,7 +384,7 @@ START_TEST(a_mutex_that_is_to_have_slots_at_another_key_has_none_before)
 		expect(c, "OK *");
 		snprintf(sections, sizeof(sections),
 			 "[mutex one]\nurl = %s\nkey = another\nslots = 2\n", store_url);
-		daemon_reload(daemons[0], "", sections, "read again");
+		daemon_reload(daemons[0], "", sections, "reloaded");
 		say(d, "INFO one");
 		expect(d, "OK locked=true holder=here waiters=0 pid=* owner=connection");
 		client_close(c);
@@ -403,7 +403,7 @@ START_TEST(with_fewer_slots_nobody_is_let_in_until_fewer_are_taken)
 		take_all(c, "s", locks);
 		say(d, "@1 ACQUIRE s wait=forever");
 		set_sections(sections, sizeof(sections), N_SLOTS - 1);
-		daemon_reload(daemons[0], "", sections, "read again");
+		daemon_reload(daemons[0], "", sections, "reloaded");
 		release(c, "s", locks[0]); /* 2 and 3 are taken: as many as there may be */
 		say(c, "ACQUIRE s wait=100");
 		expect(c, "ERR already_locked *");
@@ -424,7 +424,7 @@ START_TEST(a_mutex_without_slots_any_more_tells_of_none)
 
 		take_all(c, "s", locks);
 		set_sections(sections, sizeof(sections), 1);
-		daemon_reload(daemons[0], "", sections, "read again");
+		daemon_reload(daemons[0], "", sections, "reloaded");
 		say(c, "INFO s");
 		for (int i = 0; i < N_SLOTS; i++)
 			expect(c, "ITEM s slot=*");
@@ -616,7 +616,7 @@ START_TEST(other_hosts_are_told_who_holds_what_had_slots_before)
 
 		set_sections(sections, sizeof(sections), 1);
 		for (int i = 0; i < 2; i++)
-			daemon_reload(daemons[i], "", sections, "read again");
+			daemon_reload(daemons[i], "", sections, "reloaded");
 		say(c, "ACQUIRE told mode=shared");
 		expect(c, "OK *");
 		say(y, "INFO told");

@@ -537,7 +537,7 @@ START_TEST(a_reload_moves_to_another_store_at_the_next_release)
 			 "[defaults]\nurl = %s\ncommand_timeout_ms = %d\n[mutex a]\nkey = a\n",
 			 other.unix_url, COMMAND_MS);
 		say(d, "@w ACQUIRE a wait=forever");
-		daemon_reload(daemon_, "", sections, "read again");
+		daemon_reload(daemon_, "", sections, "reloaded");
 		ck_assert_str_eq(redis_server_ask(&redis, "GET a"), lock);
 		say(c, "RELEASE a %s", lock);
 		expect(c, "OK");
@@ -576,7 +576,7 @@ START_TEST(a_reload_connects_anew_only_where_settings_have_changed)
 			 "[defaults]\nurl = %s\ncommand_timeout_ms = %d\n[mutex new]\nkey = new\n"
 			 "[mutex a]\nkey = a\nrenew = yes\nexpiration_in_seconds = 7\n",
 			 redis.unix_url, COMMAND_MS);
-		daemon_reload(daemon_, "", sections, "read again");
+		daemon_reload(daemon_, "", sections, "reloaded");
 		free(acquire(d, "new"));
 		say(c, "INFO a");
 		expect(c, "OK locked=true holder=here *");
@@ -586,7 +586,7 @@ START_TEST(a_reload_connects_anew_only_where_settings_have_changed)
 			 "[defaults]\nurl = %s\ncommand_timeout_ms = %d\npool_size = 3\n"
 			 "[mutex a]\nkey = a\n",
 			 redis.unix_url, COMMAND_MS);
-		daemon_reload(daemon_, "", sections, "read again");
+		daemon_reload(daemon_, "", sections, "reloaded");
 		say(d, "ACQUIRE a wait=forever");
 		client_close(c);
 		expect(d, "OK *");

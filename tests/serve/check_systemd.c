@@ -122,7 +122,7 @@ START_TEST(a_reload_begins_and_ends)
 		long long usec, before = now_ms();
 
 		expect_told("READY=1");
-		daemon_reload(d, "", "[mutex b]\nkey = b\n", "read again");
+		daemon_reload(d, "", "[mutex b]\nkey = b\n", "reloaded");
 		ck_assert_int_eq(sscanf(expect_told("RELOADING=1\n"),
 					"RELOADING=1\nMONOTONIC_USEC=%lld", &usec),
 				 1);

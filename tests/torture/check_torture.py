@@ -267,7 +267,7 @@ class AtRest(unittest.TestCase):
                 os.unlink(self.program)
                 os.symlink(os.path.abspath(program), self.program)
                 self.stock.upgrade()
-        self.assertRegex(self.stock.daemon.log_text(), r"goes on for redmutexd 0\.[23]\.")
+        self.assertRegex(self.stock.daemon.log_text(), r"took over from redmutexd 0\.[23]\.")
         self.stock.check()
 
     def test_locks_of_all_kinds_are_adopted_or_removed_after_a_crash(self) -> None:

@@ -175,15 +175,15 @@ END_TEST
 static const struct {
 	const char *text, *why;
 } malformed[] = {
-	{"", "it does not begin with redmutexd_state"},
-	{"thing a=b\n", "it does not begin with redmutexd_state"},
-	{"redmutexd_state\nend records=1\n", "it is of version 0, and only up to 2 is understood"},
+	{"", "missing header redmutexd_state"},
+	{"thing a=b\n", "missing header redmutexd_state"},
+	{"redmutexd_state\nend records=1\n", "unsupported version 0 (supported: up to 2)"},
 	{"redmutexd_state version=99\nend records=1\n",
-	 "it is of version 99, and only up to 2 is understood"},
-	{"redmutexd_state version=1\n", "its end is missing"},
+	 "unsupported version 99 (supported: up to 2)"},
+	{"redmutexd_state version=1\n", "missing end record"},
 	{"redmutexd_state version=1\nthing\nend records=1\n", "records are missing"},
-	{"redmutexd_state version=1\nend records=1\nthing\n", "something follows its end"},
-	{"redmutexd_state version=1\nend records=1", "the last line is cut off"},
+	{"redmutexd_state version=1\nend records=1\nthing\n", "unexpected data after the end"},
+	{"redmutexd_state version=1\nend records=1", "the last line is truncated"},
 	{"redmutexd_state version=1\nthing  a=b\nend records=2\n",
 	 "a line is malformed: thing  a=b"},
 	{"redmutexd_state version=1\nthing a\nend records=2\n", "a line is malformed: thing a"},

@@ -42,7 +42,7 @@ static ssize_t password_file_read(const char *path, char password[PASSWORD_MAX +
 	if (fd >= 0)
 		close(fd);
 	if (got < 0) {
-		snprintf(why, size, "password_file '%s' can't be read: %s", path, strerror(error));
+		snprintf(why, size, "cannot read password_file '%s': %s", path, strerror(error));
 		return -1;
 	}
 	if (got > PASSWORD_MAX) {
@@ -63,11 +63,11 @@ bool password_file_check(const char *path, char *why, size_t size)
 	const char *what = NULL;
 
 	if (len == 0)
-		snprintf(why, size, "expected a password in %s: the file is empty", path);
+		snprintf(why, size, "the password file %s is empty", path);
 	else if (len > 0 && text_is_utf16(password, (size_t)len))
-		what = "is in UTF-16: save it as UTF-8";
+		what = "is in UTF-16; save it as UTF-8";
 	else if (len > 0 && memchr(password, '\n', (size_t)len))
-		what = "has several lines, and all of them are the password";
+		what = "has several lines, which are all part of the password";
 	else if (len > 0 &&
 		 (isspace((unsigned char)password[0]) || isspace((unsigned char)password[len - 1])))
 		what = "begins or ends with a space, which is part of the password";
