@@ -605,7 +605,7 @@ void mutex_restore_waiter(struct mutex *mutex, struct lock_request *request, uin
 	request->round = round;
 	if (!request->queued_us) /* release 0.3.0 did not save queued_us */
 		request->queued_us = request->arrived_us;
-	order_append(request);
+	order_restore(request);
 	timer_set(&mutex->table->timers, &request->timer, due_us);
 }
 

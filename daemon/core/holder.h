@@ -19,6 +19,7 @@ struct lock_request;
 struct holder;
 struct lock;
 struct mutex;
+struct placeholder;
 struct slot;
 
 /* Why a lock was lost. serve/ has the names that the protocol uses. */
@@ -103,6 +104,8 @@ struct lock {
 	struct lock_request *unreported;
 	struct timer timer;	   /* for its end, renewal or expiry warning */
 	struct shared_lock *index; /* shared lock: its entry in mutex->shared_locks */
+	/* The kept place for which this lock reserves the mutex; NULL: a client holds it. */
+	struct placeholder *placeholder;
 	TAILQ_ENTRY(lock) slot_entry;
 	TAILQ_ENTRY(lock) owned_entry;
 	TAILQ_ENTRY(lock) acquired_entry;

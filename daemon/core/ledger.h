@@ -11,6 +11,7 @@ enum charge {
 	/* A lock that ends with its connection at the latest. Charged from its ACQUIRE on. */
 	CHARGE_LOCK,
 	CHARGE_LASTING_LOCK, /* a lock that can outlive its connection */
+	CHARGE_PLACE,	     /* a kept place, as a waiter; it is also charged as a lasting lock */
 	CHARGE_COMMAND,	     /* a command at a store, for a request other than ACQUIRE */
 };
 

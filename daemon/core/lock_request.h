@@ -12,6 +12,7 @@
 
 #include "core/holder.h"
 #include "proto/lock_options.h"
+#include "util/tree.h"
 
 struct mutex;
 struct queue_user;
@@ -101,7 +102,8 @@ struct lock_request {
 	enum request_kind kind;
 	enum request_state state;
 	struct mutex *mutex; /* NULL: the core does not have the request */
-	int64_t position;    /* place in the queue: the lowest is served first */
+	int64_t position;    /* of the place that is stored here: the lowest is served first */
+	int64_t seniority;   /* orders one user's waiters of equal priority: the lowest is first */
 	/*
 	 * Number of the first attempt whose answer counts for the request, see struct queue. WAIT
 	 * uses this member as a flag: 1 if the mutex was found locked.
@@ -114,13 +116,14 @@ struct lock_request {
 	bool is_charged;	 /* the request counts as an open command, see ledger.h */
 	bool is_pinned;		 /* it is due to be served: no request may overtake it */
 	bool is_placeholder;	 /* it belongs to a struct placeholder, and to no client */
-	struct queue_user *user; /* its user, with turns = users (order.h); NULL: needs no turn */
+	struct queue_user *user; /* the pool that it has joined (order.h); NULL: none */
 	/* Link in the queue or in a task's list, later in the table's list of answers. */
 	TAILQ_ENTRY(lock_request) entry;
-	/* While the request is REQUEST_WAITING: its links in queue->tries, ->alone and ->users. */
+	/* While the request is REQUEST_WAITING: its links in struct queue and struct queue_user. */
 	TAILQ_ENTRY(lock_request) try_entry;
-	TAILQ_ENTRY(lock_request) alone_entry;
-	TAILQ_ENTRY(lock_request) user_entry;
+	TAILQ_ENTRY(lock_request) mode_entry;
+	TAILQ_ENTRY(lock_request) newest_entry;
+	struct tree_node line_node, place_node, waiter_node;
 };
 
 #endif

@@ -12,6 +12,9 @@
 /* Once a queue has this many users, adding a user frees one that has no waiters. */
 enum { USERS_MAX = 1024 };
 
+/* The request that this node is embedded in. */
+#define REQUEST_OF(node, member) container_of(node, struct lock_request, member)
+
 static struct queue *queue_of(const struct lock_request *request)
 {
 	return &mutex_pending(request->mutex)->queue;
@@ -22,18 +25,53 @@ static bool has_turns(const struct mutex *mutex)
 	return mutex->section->settings.turns == TURNS_USERS;
 }
 
-/* The priority that counts across users: the request's own with may_overtake, otherwise 0. */
-static int64_t rank(const struct lock_request *request)
+static int64_t priority_of(const struct lock_request *request)
 {
-	return request->may_overtake || CORE_MISTAKE(priority_passes_others)
-		       ? request->options.priority
-		       : 0;
+	return CORE_MISTAKE(priority_ignored) ? 0 : request->options.priority;
 }
 
-/* Is the request an unpinned waiter of rank 0? Only these exchange places and take turns. */
+/* The priority that counts across users. Pinned requests outrank all others. */
+static int64_t rank_of(const struct lock_request *request)
+{
+	if (request->is_pinned)
+		return LOCK_PRIORITY_MAX + 1;
+	return request->may_overtake || CORE_MISTAKE(priority_passes_others) ? priority_of(request)
+									     : 0;
+}
+
+/* True for a waiter of rank 0. Only these exchange places and take turns. */
 static bool is_ordinary(const struct lock_request *request)
 {
-	return !request->is_pinned && rank(request) == 0 && !request_is_try(request);
+	return rank_of(request) == 0 && !request_is_try(request);
+}
+
+static bool is_newest_waiter(const struct lock_request *request)
+{
+	return request->options.newest && !request_is_try(request);
+}
+
+/* ------------------------------------------------------------------ the sort orders */
+
+static bool line_less(const struct tree_node *left, const struct tree_node *right)
+{
+	const struct lock_request *a = REQUEST_OF(left, line_node);
+	const struct lock_request *b = REQUEST_OF(right, line_node);
+
+	return rank_of(a) != rank_of(b) ? rank_of(a) > rank_of(b) : a->position < b->position;
+}
+
+static bool place_less(const struct tree_node *left, const struct tree_node *right)
+{
+	return REQUEST_OF(left, place_node)->position < REQUEST_OF(right, place_node)->position;
+}
+
+static bool waiter_less(const struct tree_node *left, const struct tree_node *right)
+{
+	const struct lock_request *a = REQUEST_OF(left, waiter_node);
+	const struct lock_request *b = REQUEST_OF(right, waiter_node);
+
+	return priority_of(a) != priority_of(b) ? priority_of(a) > priority_of(b)
+						: a->seniority < b->seniority;
 }
 
 /* ------------------------------------------------------------------ users */
@@ -50,12 +88,24 @@ static unsigned n_slots_of(const struct mutex *mutex, uid_t uid)
 	return n;
 }
 
+static unsigned user_n_waiters(const struct queue_user *user)
+{
+	return tree_size(&user->waiters);
+}
+
+/* @index: from 0 to user_n_waiters() - 1 */
+static struct lock_request *user_waiter(const struct queue_user *user, unsigned index)
+{
+	return REQUEST_OF(tree_at(&user->waiters, index), waiter_node);
+}
+
 static void user_free(struct queue *queue, struct queue_user *user)
 {
 	TAILQ_REMOVE(&queue->users, user, entry);
 	free(user);
 }
 
+/* The queue must be empty. */
 static void forget_users(struct queue *queue)
 {
 	struct queue_user *user, *next;
@@ -64,6 +114,7 @@ static void forget_users(struct queue *queue)
 		next = TAILQ_NEXT(user, entry);
 		user_free(queue, user);
 	}
+	queue->has_pools = false;
 }
 
 struct queue_user *order_user(struct mutex *mutex, uid_t uid, bool was_served)
@@ -77,14 +128,13 @@ struct queue_user *order_user(struct mutex *mutex, uid_t uid, bool was_served)
 			return user;
 		if (!first_served && user->was_served)
 			first_served = user;
-		if (!first_idle && TAILQ_EMPTY(&user->waiters))
+		if (!first_idle && user_n_waiters(user) == 0)
 			first_idle = user;
 		n++;
 	}
 	user = xcalloc(1, sizeof(*user));
 	user->uid = uid;
 	user->was_served = was_served || n_slots_of(mutex, uid) > 0;
-	TAILQ_INIT(&user->waiters);
 	if (first_served && !user->was_served)
 		TAILQ_INSERT_BEFORE(first_served, user, entry);
 	else
@@ -94,236 +144,85 @@ struct queue_user *order_user(struct mutex *mutex, uid_t uid, bool was_served)
 	return user;
 }
 
-/* ------------------------------------------------------------------ the lists */
+/* ------------------------------------------------------------------ places */
 
-/* Gives the request the next position, and appends it to `alone`, `tries` and its user's list. */
-static void index_last(struct queue *queue, struct lock_request *request)
+/* The request that occupies the place which is stored in `host`. */
+static struct lock_request *occupant_of(struct lock_request *host)
 {
-	request->position = ++queue->last_position;
-	if (!request->options.shared)
-		TAILQ_INSERT_TAIL(&queue->alone, request, alone_entry);
-	if (request_is_try(request))
-		TAILQ_INSERT_TAIL(&queue->tries, request, try_entry);
-	if (!has_turns(request->mutex) || !is_ordinary(request)) {
-		request->user = NULL;
-		return;
-	}
-	if (!request->user)
-		request->user = order_user(request->mutex, request->credentials.uid, false);
-	TAILQ_INSERT_TAIL(&request->user->waiters, request, user_entry);
-	request->user->n_waiters++;
+	return host->user ? user_waiter(host->user, tree_index(&host->place_node)) : host;
 }
 
-static void leave_user(struct lock_request *request)
+/* The request that stores the place which this one occupies. */
+static struct lock_request *host_of(const struct lock_request *request)
 {
 	if (!request->user)
+		return (struct lock_request *)request;
+	return REQUEST_OF(tree_at(&request->user->places, tree_index(&request->waiter_node)),
+			  place_node);
+}
+
+static void join_pool(struct lock_request *request)
+{
+	if (!is_ordinary(request))
 		return;
-	TAILQ_REMOVE(&request->user->waiters, request, user_entry);
-	request->user->n_waiters--;
+	request->user = order_user(request->mutex, request->credentials.uid, false);
+	tree_insert(&request->user->waiters, &request->waiter_node, waiter_less);
+	tree_insert(&request->user->places, &request->place_node, place_less);
 }
 
-/* Rebuilds the positions, `alone`, `tries` and the users' lists after a change of the order. */
-static void index_all(struct queue *queue)
+/* A queue without priorities and turns needs no pools. Once begun, they last until it is empty. */
+static void begin_pools(struct queue *queue)
 {
-	struct lock_request *request;
-
-	TAILQ_INIT(&queue->alone);
-	TAILQ_INIT(&queue->tries);
-	TAILQ_FOREACH (request, &queue->requests, entry) {
-		leave_user(request);
-		index_last(queue, request);
-	}
-	queue->is_reordered = true;
+	if (queue->has_pools)
+		return;
+	queue->has_pools = true;
+	for (unsigned i = 0; i < tree_size(&queue->line); i++)
+		join_pool(order_in_line(queue, i));
 }
 
-/* Inserts the request before `next`, or at the end if `next` is NULL. */
-static void link_before(struct queue *queue, struct lock_request *request,
-			struct lock_request *next)
+/* Adds the request to the line, and its place to its user's pool. */
+static void enter_line(struct queue *queue, struct lock_request *request)
 {
-	if (next)
-		TAILQ_INSERT_BEFORE(next, request, entry);
-	else
-		TAILQ_INSERT_TAIL(&queue->requests, request, entry);
-}
-
-static void note_added(struct queue *queue, struct lock_request *request)
-{
-	request->n_contested = queue->n_contested;
-	request->state = REQUEST_WAITING;
+	if (has_turns(request->mutex) || request->options.priority > 0)
+		begin_pools(queue);
+	tree_insert(&queue->line, &request->line_node, line_less);
 	request->user = NULL;
-	queue->n++;
-	queue->n_tries += request_is_try(request);
+	if (queue->has_pools)
+		join_pool(request);
 }
 
-void order_append(struct lock_request *request)
+/* Removes the request from the line, together with the place that it occupies. */
+static void leave_line(struct queue *queue, struct lock_request *request)
 {
-	struct queue *queue = queue_of(request);
+	struct lock_request *host = host_of(request);
+	struct queue_user *user = request->user;
+	const int64_t position = host->position;
 
-	note_added(queue, request);
-	if ((CORE_MISTAKE(fifo_broken) && queue->n > 2) ||
-	    (CORE_MISTAKE(shared_served_first) && request->options.shared))
-		TAILQ_INSERT_HEAD(&queue->requests, request, entry);
-	else
-		TAILQ_INSERT_TAIL(&queue->requests, request, entry);
-	index_last(queue, request);
-}
-
-void order_remove(struct lock_request *request)
-{
-	struct queue *queue = queue_of(request);
-	struct slot *slot;
-
-	TAILQ_REMOVE(&queue->requests, request, entry);
-	if (!request->options.shared)
-		TAILQ_REMOVE(&queue->alone, request, alone_entry);
-	leave_user(request);
-	if (request_is_try(request)) {
-		TAILQ_REMOVE(&queue->tries, request, try_entry);
-		queue->n_tries--;
-	}
-	if (--queue->n == 0) {
-		forget_users(queue);
-		queue->is_reordered = false;
-	}
-	/* No slot may point to a request that has ended: a new one may get the same address. */
-	TAILQ_FOREACH (slot, &request->mutex->slots, entry)
-		slot->requester = slot->requester == request ? NULL : slot->requester;
-}
-
-void order_make_try(struct lock_request *request)
-{
-	struct queue *queue = queue_of(request);
-
-	request->wait_us = 0;
-	TAILQ_INSERT_TAIL(&queue->tries, request, try_entry);
-	queue->n_tries++;
-}
-
-void order_update(struct mutex *mutex)
-{
-	struct queue *queue;
-
-	if (!mutex_has_pending(mutex))
+	tree_remove(&queue->line, &host->line_node);
+	if (!user)
 		return;
-	queue = &mutex_pending(mutex)->queue;
-	index_all(queue);
-	if (!has_turns(mutex) || queue->n == 0)
-		forget_users(queue);
-}
-
-/* ------------------------------------------------------------------ priority */
-
-/* Moves the request before the first one of a lower rank. Return: has the order changed? */
-static bool pass_all(struct queue *queue, struct lock_request *request)
-{
-	struct lock_request *other = queue_first(queue);
-
-	while (other != request && (other->is_pinned || rank(other) >= rank(request)))
-		other = TAILQ_NEXT(other, entry);
-	if (other == request)
-		return false;
-	TAILQ_REMOVE(&queue->requests, request, entry);
-	TAILQ_INSERT_BEFORE(other, request, entry);
-	return true;
-}
-
-/*
- * Gives the request the place of its user's first waiter of a lower priority. Each such waiter
- * moves back to the place of the next such waiter. Return: has the order changed?
- */
-static bool pass_own(struct queue *queue, struct lock_request *request)
-{
-	struct lock_request *const end = TAILQ_NEXT(request, entry);
-	struct lock_request *moved = request, *other, *next;
-
-	TAILQ_REMOVE(&queue->requests, request, entry);
-	for (other = queue_first(queue); other != end; other = next) {
-		next = TAILQ_NEXT(other, entry);
-		if (other->credentials.uid != request->credentials.uid || !is_ordinary(other) ||
-		    other->options.priority >= request->options.priority)
-			continue;
-		TAILQ_INSERT_BEFORE(other, moved, entry);
-		TAILQ_REMOVE(&queue->requests, other, entry);
-		moved = other;
-	}
-	link_before(queue, moved, end);
-	return moved != request;
-}
-
-/* Return: has the order changed? */
-static bool apply_priority(struct queue *queue, struct lock_request *request)
-{
-	if (request->options.priority == 0 || CORE_MISTAKE(priority_ignored))
-		return false;
-	return rank(request) > 0 ? pass_all(queue, request) : pass_own(queue, request);
-}
-
-void order_add(struct lock_request *request)
-{
-	/* A try does not wait, so it has nobody to pass. */
-	if (request_is_try(request))
-		request->options.priority = 0;
-	order_append(request);
-	if (apply_priority(queue_of(request), request))
-		index_all(queue_of(request));
-}
-
-void order_add_at(struct lock_request *request, struct lock_request *other)
-{
-	struct queue *queue = queue_of(request);
-	const bool same_mode = request->options.shared == other->options.shared;
-
-	assert(!request_is_try(request));
-	/* The request must not inherit a place that `other` got by its higher rank. */
-	if (rank(other) > rank(request)) {
-		order_add(request);
+	tree_remove(&user->places, &host->place_node);
+	tree_remove(&user->waiters, &request->waiter_node);
+	request->user = NULL;
+	if (host == request)
 		return;
-	}
-	note_added(queue, request);
-	request->is_pinned = other->is_pinned;
-	TAILQ_INSERT_BEFORE(other, request, entry);
-	if (!same_mode || request->options.priority != other->options.priority ||
-	    rank(request) != rank(other)) {
-		apply_priority(queue, request);
-		index_all(queue);
-		return;
-	}
-	/* Avoid index_all() in the usual case: thousands of waiters may leave at once. */
-	request->position = other->position;
-	request->user = other->user;
-	if (!request->options.shared)
-		TAILQ_INSERT_BEFORE(other, request, alone_entry);
-	if (request->user) {
-		TAILQ_INSERT_BEFORE(other, request, user_entry);
-		request->user->n_waiters++;
-	}
-	queue->is_reordered = true;
+	/* The place that is stored in the request remains, so the host stores it from now on. */
+	host->position = request->position;
+	tree_replace(&queue->line, &request->line_node, &host->line_node);
+	tree_replace(&user->places, &request->place_node, &host->place_node);
+	request->position = position;
 }
 
-void order_add_ahead(struct lock_request *request, struct lock_request *from)
+struct lock_request *order_in_line(const struct queue *queue, unsigned index)
 {
-	struct queue *queue = queue_of(request);
+	struct tree_node *node = tree_at(&queue->line, index);
 
-	while (from && (from->is_pinned || (rank(from) > rank(request) && !request->is_pinned)))
-		from = TAILQ_NEXT(from, entry);
-	note_added(queue, request);
-	link_before(queue, request, from);
-	index_all(queue);
+	return node ? occupant_of(REQUEST_OF(node, line_node)) : NULL;
 }
 
-struct lock_request *order_newest(const struct lock_request *request)
+struct lock_request *order_after(const struct lock_request *request)
 {
-	struct lock_request *other;
-
-	if (!request->options.newest || request_is_try(request))
-		return NULL;
-	TAILQ_FOREACH (other, &request->mutex->pending->queue.requests, entry) {
-		if (other->options.newest && !request_is_try(other) &&
-		    (!has_turns(request->mutex) ||
-		     other->credentials.uid == request->credentials.uid))
-			return other;
-	}
-	return NULL;
+	return order_in_line(queue_of(request), tree_index(&host_of(request)->line_node) + 1);
 }
 
 /* ------------------------------------------------------------------ turns */
@@ -337,7 +236,7 @@ static struct lock_request *next_turn(const struct mutex *mutex)
 	TAILQ_FOREACH (user, &mutex->pending->queue.users, entry) {
 		unsigned n;
 
-		if (TAILQ_EMPTY(&user->waiters))
+		if (user_n_waiters(user) == 0)
 			continue;
 		n = n_slots_of(mutex, user->uid);
 		if (!best || n < fewest) {
@@ -348,45 +247,28 @@ static struct lock_request *next_turn(const struct mutex *mutex)
 			break;
 	}
 	assert(best);
-	return TAILQ_FIRST(&best->waiters);
+	return user_waiter(best, 0);
 }
 
-void order_choose_turn(struct mutex *mutex)
+void order_choose_first(struct mutex *mutex)
 {
 	struct queue *queue = &mutex_pending(mutex)->queue;
-	struct lock_request *first = queue_first(queue), *chosen = next_turn(mutex);
 
-	if (chosen == first || CORE_MISTAKE(turns_ignored))
-		return;
-	chosen->position = first->position - 1;
-	TAILQ_REMOVE(&queue->requests, chosen, entry);
-	TAILQ_INSERT_HEAD(&queue->requests, chosen, entry);
-	if (!chosen->options.shared) {
-		TAILQ_REMOVE(&queue->alone, chosen, alone_entry);
-		TAILQ_INSERT_HEAD(&queue->alone, chosen, alone_entry);
-	}
-	queue->is_reordered = true;
+	queue->first = order_in_line(queue, 0);
+	if (queue->first && queue->first->user && has_turns(mutex) && !CORE_MISTAKE(turns_ignored))
+		queue->first = next_turn(mutex);
 }
 
 /* Pins all shared waiters to the head, so that they join the shared lock of this turn. */
 static void pin_sharers(struct queue *queue)
 {
-	struct lock_request *const first_alone = TAILQ_FIRST(&queue->alone);
-	struct lock_request *request, *next;
-	bool is_behind = false;
+	struct lock_request *request;
 
-	for (request = queue_first(queue); request; request = next) {
-		next = TAILQ_NEXT(request, entry);
-		is_behind |= request == first_alone;
-		if (!request->options.shared)
-			continue;
+	TAILQ_FOREACH (request, &queue->sharers, mode_entry) {
+		leave_line(queue, request);
 		request->is_pinned = true;
-		if (!is_behind)
-			continue;
-		TAILQ_REMOVE(&queue->requests, request, entry);
-		TAILQ_INSERT_BEFORE(first_alone, request, entry);
+		enter_line(queue, request);
 	}
-	index_all(queue);
 }
 
 void order_note_grant(struct lock_request *request)
@@ -410,88 +292,272 @@ void order_note_grant(struct lock_request *request)
 		pin_sharers(queue);
 }
 
-/* ------------------------------------------------------------------ places */
+/* ------------------------------------------------------------------ adding and removing */
 
-/* Appends the waiters of all users to the line, one of each user in turn. */
-static void line_up_turns(const struct queue *queue, const struct lock_request **line, unsigned n)
+static struct request_list *mode_list(struct queue *queue, const struct lock_request *request)
 {
-	const struct queue_user *user;
-	unsigned served = n;
-
-	TAILQ_FOREACH (user, &queue->users, entry)
-		if (!TAILQ_EMPTY(&user->waiters))
-			line[n++] = TAILQ_FIRST(&user->waiters);
-	/* When a waiter is served, the next one of its user goes to the end of the line. */
-	for (; served < n; served++)
-		if (TAILQ_NEXT(line[served], user_entry))
-			line[n++] = TAILQ_NEXT(line[served], user_entry);
+	return request->options.shared ? &queue->sharers : &queue->alone;
 }
 
-const struct lock_request **order_line_up(const struct mutex *mutex)
+/* Gives the request a place after all others. Positions follow the clock, but never repeat. */
+static void take_last_position(struct queue *queue, struct lock_request *request)
 {
-	const struct queue *queue = &mutex->pending->queue;
-	const struct lock_request **line =
-		xcalloc(mutex_n_waiters(mutex) + 1, sizeof(struct lock_request *));
-	const struct lock_request *request;
-	unsigned n = 0;
-
-	/* Leave room in front for the stand-ins that were passed over. */
-	TAILQ_FOREACH (request, &queue->requests, entry)
-		if (!request->user)
-			line[queue->n_passed + n++] = request;
-	line_up_turns(queue, line + queue->n_passed, n);
-	/* The passed-over stand-ins come after the first waiter that is no stand-in. */
-	for (n = 0; n < queue->n && (n == 0 || line[n - 1]->is_placeholder); n++)
-		line[n] = line[queue->n_passed + n];
-	TAILQ_FOREACH (request, &queue->passed, entry)
-		line[n++] = request;
-	return line;
+	queue->last_position = max_us(queue->last_position + 1, request->arrived_us);
+	request->position = request->seniority = queue->last_position;
 }
 
-/*
- * The place of a request in queue->requests, from 1 on. Positions are consecutive while requests
- * join at the end and leave at the head. After any other change, they are renumbered here, once.
- */
-static unsigned number_by_position(struct queue *queue, const struct lock_request *request)
+/* Adds a request that has its position. */
+static void add(struct queue *queue, struct lock_request *request)
+{
+	const struct lock_request *last = TAILQ_LAST(&queue->members, request_list);
+	struct request_list *same_mode = mode_list(queue, request);
+
+	request->n_contested = queue->n_contested;
+	request->state = REQUEST_WAITING;
+	queue->n++;
+	queue->is_reordered |= last && request->arrived_us < last->arrived_us;
+	TAILQ_INSERT_TAIL(&queue->members, request, entry);
+	TAILQ_INSERT_TAIL(same_mode, request, mode_entry);
+	if (request_is_try(request)) {
+		TAILQ_INSERT_TAIL(&queue->tries, request, try_entry);
+		queue->n_tries++;
+	}
+	if (is_newest_waiter(request))
+		TAILQ_INSERT_TAIL(&queue->newest, request, newest_entry);
+	enter_line(queue, request);
+	order_choose_first(request->mutex);
+}
+
+void order_add(struct lock_request *request)
+{
+	struct queue *queue = queue_of(request);
+
+	/* A try does not wait, so it has nobody to pass. */
+	if (request_is_try(request))
+		request->options.priority = 0;
+	take_last_position(queue, request);
+	if ((CORE_MISTAKE(fifo_broken) && queue->n > 1) ||
+	    (CORE_MISTAKE(shared_served_first) && request->options.shared))
+		request->position = request->seniority = 1;
+	add(queue, request);
+}
+
+void order_add_at(struct lock_request *request, const struct lock_request *other)
+{
+	assert(!request_is_try(request));
+	request->position = host_of(other)->position;
+	request->seniority = request->credentials.uid == other->credentials.uid ? other->seniority
+										: request->position;
+	request->is_pinned = other->is_pinned;
+	add(queue_of(request), request);
+}
+
+/* Makes sure that a request of the previous process has a position, and that later ones follow. */
+static void note_position(struct queue *queue, struct lock_request *request)
+{
+	if (!request->position) /* releases before 0.5.0 saved the waiters in order instead */
+		take_last_position(queue, request);
+	queue->last_position =
+		max_us(queue->last_position, max_us(request->position, request->seniority));
+}
+
+void order_restore(struct lock_request *request)
+{
+	note_position(queue_of(request), request);
+	add(queue_of(request), request);
+}
+
+void order_remove(struct lock_request *request)
+{
+	struct queue *queue = queue_of(request);
+	struct request_list *same_mode = mode_list(queue, request);
+	struct slot *slot;
+
+	leave_line(queue, request);
+	TAILQ_REMOVE(&queue->members, request, entry);
+	TAILQ_REMOVE(same_mode, request, mode_entry);
+	if (request_is_try(request)) {
+		TAILQ_REMOVE(&queue->tries, request, try_entry);
+		queue->n_tries--;
+	}
+	if (is_newest_waiter(request))
+		TAILQ_REMOVE(&queue->newest, request, newest_entry);
+	if (--queue->n == 0) {
+		forget_users(queue);
+		queue->is_reordered = false;
+	}
+	order_choose_first(request->mutex);
+	/* No slot may point to a request that has ended: a new one may get the same address. */
+	TAILQ_FOREACH (slot, &request->mutex->slots, entry)
+		slot->requester = slot->requester == request ? NULL : slot->requester;
+}
+
+void order_make_try(struct lock_request *request)
+{
+	struct queue *queue = queue_of(request);
+
+	if (is_newest_waiter(request))
+		TAILQ_REMOVE(&queue->newest, request, newest_entry);
+	request->wait_us = 0;
+	TAILQ_INSERT_TAIL(&queue->tries, request, try_entry);
+	queue->n_tries++;
+}
+
+void order_update(struct mutex *mutex)
+{
+	struct queue *queue;
+
+	if (!mutex_has_pending(mutex))
+		return;
+	queue = &mutex_pending(mutex)->queue;
+	if (queue->n == 0)
+		forget_users(queue);
+	else if (has_turns(mutex))
+		begin_pools(queue);
+	order_choose_first(mutex);
+}
+
+void order_add_dormant(struct lock_request *request)
+{
+	struct queue *queue = queue_of(request);
+
+	note_position(queue, request);
+	request->state = REQUEST_IDLE;
+	request->is_pinned = false;
+	tree_insert(&queue->dormant, &request->line_node, line_less);
+}
+
+void order_remove_dormant(struct lock_request *request)
+{
+	tree_remove(&queue_of(request)->dormant, &request->line_node);
+}
+
+struct lock_request *order_newest(const struct lock_request *request)
 {
 	struct lock_request *other;
 
-	if (queue->last_position - queue_first(queue)->position + 1 != queue->n)
-		TAILQ_FOREACH (other, &queue->requests, entry)
-			other->position = ++queue->last_position;
-	return (unsigned)(request->position - queue_first(queue)->position + 1);
+	if (!is_newest_waiter(request))
+		return NULL;
+	TAILQ_FOREACH (other, &request->mutex->pending->queue.newest, newest_entry)
+		if (!has_turns(request->mutex) ||
+		    other->credentials.uid == request->credentials.uid)
+			return other;
+	return NULL;
 }
 
-/* The place of a request that waits for a turn: queue->n minus the requests served after it. */
-static unsigned number_by_turns(const struct queue *queue, const struct lock_request *request)
+/* ------------------------------------------------------------------ numbers */
+/*
+ * With turns = users, the requests that need no turn are listed first. The waiters of the users
+ * follow in cycles: each user's first waiter, then each user's second one, and so on.
+ */
+
+/* The number of waiters that are served in the first n_cycles cycles. */
+static unsigned n_in_cycles(const struct queue *queue, unsigned n_cycles)
 {
 	const struct queue_user *user;
-	/* Turns that each user gets until the request is served; later users get one less. */
-	unsigned n_turns = request->user->n_waiters, number = queue->n;
+	unsigned n = 0;
 
-	for (const struct lock_request *at = request; (at = TAILQ_NEXT(at, user_entry));)
-		n_turns--;
-	TAILQ_FOREACH (user, &queue->users, entry) {
-		if (user->n_waiters > n_turns)
-			number -= user->n_waiters - n_turns;
-		n_turns -= user == request->user;
+	TAILQ_FOREACH (user, &queue->users, entry)
+		n += user_n_waiters(user) < n_cycles ? user_n_waiters(user) : n_cycles;
+	return n;
+}
+
+static unsigned n_without_turn(const struct queue *queue)
+{
+	return queue->n - n_in_cycles(queue, queue->n);
+}
+
+static unsigned index_by_turns(const struct queue *queue, const struct lock_request *request)
+{
+	const unsigned cycle = tree_index(&request->waiter_node);
+	unsigned index = n_without_turn(queue) + n_in_cycles(queue, cycle);
+	const struct queue_user *user;
+
+	for (user = TAILQ_FIRST(&queue->users); user != request->user;
+	     user = TAILQ_NEXT(user, entry))
+		index += user_n_waiters(user) > cycle;
+	return index;
+}
+
+/* The inverse of index_by_turns(). @index: counted from the first waiter that needs a turn */
+static struct lock_request *at_index_by_turns(const struct queue *queue, unsigned index)
+{
+	const struct queue_user *user = TAILQ_FIRST(&queue->users);
+	unsigned cycle = 0, beyond = queue->n;
+
+	while (beyond - cycle > 1) {
+		const unsigned middle = cycle + (beyond - cycle) / 2;
+
+		if (n_in_cycles(queue, middle) <= index)
+			cycle = middle;
+		else
+			beyond = middle;
 	}
-	return number;
+	index -= n_in_cycles(queue, cycle);
+	while (user_n_waiters(user) <= cycle || index-- > 0)
+		user = TAILQ_NEXT(user, entry);
+	return user_waiter(user, cycle);
+}
+
+/* The number of requests that need no turn, among the first `end` of the line. */
+static unsigned n_without_turn_before(const struct queue *queue, unsigned end)
+{
+	struct tree_node *node = tree_at(&queue->line, end);
+	const struct lock_request *bound = REQUEST_OF(node, line_node);
+	const struct queue_user *user;
+	unsigned n = end;
+
+	if (rank_of(bound) > 0)
+		return n;
+	TAILQ_FOREACH (user, &queue->users, entry) {
+		node = tree_lower_bound(&user->places, &bound->place_node, place_less);
+		n -= node ? tree_index(node) : user_n_waiters(user);
+	}
+	return n;
+}
+
+/* The inverse of n_without_turn_before(). */
+static struct lock_request *at_index_without_turn(const struct queue *queue, unsigned index)
+{
+	unsigned at = 0, beyond = queue->n;
+
+	while (beyond - at > 1) {
+		const unsigned middle = at + (beyond - at) / 2;
+
+		if (n_without_turn_before(queue, middle) <= index)
+			at = middle;
+		else
+			beyond = middle;
+	}
+	return order_in_line(queue, at);
 }
 
 unsigned order_number(const struct lock_request *request)
 {
-	struct queue *queue = queue_of(request);
-	const struct lock_request **line;
-	unsigned i = 0;
+	const struct queue *queue = &request->mutex->pending->queue;
+	unsigned index = tree_index(&host_of(request)->line_node);
 
-	if (!has_turns(request->mutex) && queue->n_passed == 0)
-		return number_by_position(queue, request);
-	if (request->user && queue->n_passed == 0)
-		return number_by_turns(queue, request);
-	line = order_line_up(request->mutex);
-	while (line[i] != request)
-		i++;
-	free(line);
-	return i + 1;
+	if (request->state != REQUEST_WAITING)
+		return index + 1; /* in queue->dormant */
+	if (has_turns(request->mutex))
+		index = request->user ? index_by_turns(queue, request)
+				      : n_without_turn_before(queue, index);
+	return tree_size(&queue->dormant) + index + 1;
+}
+
+struct lock_request *order_at_number(const struct mutex *mutex, unsigned number)
+{
+	const struct queue *queue = &mutex->pending->queue;
+	unsigned index = number - 1;
+
+	if (index >= mutex_n_waiters(mutex))
+		return NULL;
+	if (index < tree_size(&queue->dormant))
+		return REQUEST_OF(tree_at(&queue->dormant, index), line_node);
+	index -= tree_size(&queue->dormant);
+	if (!has_turns(mutex))
+		return order_in_line(queue, index);
+	return index < n_without_turn(queue)
+		       ? at_index_without_turn(queue, index)
+		       : at_index_by_turns(queue, index - n_without_turn(queue));
 }

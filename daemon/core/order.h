@@ -11,24 +11,27 @@
  *			and among equals the one whose last grant is oldest.
  *	kept places	See placeholder.h.
  *
- * The rest of the core serves the head of queue->requests. Appending and removing a request take
- * constant time, and choosing a turn takes O(users). Functions that put a request into the middle
- * walk through the queue.
+ * Each request brings one place to queue->line. A user's ordinary waiters pool their places: the
+ * user's nth waiter occupies the user's nth place, whichever request that place is stored in. So a
+ * new waiter with a priority moves any number of others back without touching them.
+ *
+ * The rest of the core serves queue_first(). Unless a comment says otherwise, the functions take
+ * O(log n) for n waiters, plus O(users) if users take turns or have used a priority.
  */
 #include "core/state.h"
 
-/* A user who waits for a mutex with turns = users, or has waited since the queue was last empty. */
+/* A user who waits for the mutex, or has waited since the queue was last empty. */
 struct queue_user {
 	uid_t uid;
 	bool was_served;
-	struct request_list waiters; /* requests that wait for a turn, linked by user_entry */
-	unsigned n_waiters;
+	struct tree waiters; /* by priority, then by seniority; linked by waiter_node */
+	struct tree places;  /* the same requests by position; linked by place_node */
 	TAILQ_ENTRY(queue_user) entry;
 };
 
 static inline struct lock_request *queue_first(const struct queue *queue)
 {
-	return TAILQ_FIRST(&queue->requests);
+	return queue->first;
 }
 
 static inline bool request_is_try(const struct lock_request *request)
@@ -39,46 +42,46 @@ static inline bool request_is_try(const struct lock_request *request)
 /*
  * These functions add a request to the queue of its mutex. The caller has set request->round.
  *
- * order_append()	at the end, whatever its priority is
  * order_add()		at the end, or further ahead by its priority
  * order_add_at()	at the place of `other`, which the caller removes next
- * order_add_ahead()	before `from` (NULL: at the end), but behind pinned and higher ranks
+ * order_restore()	at request->position; at the end if that is 0
  */
-void order_append(struct lock_request *request);
 void order_add(struct lock_request *request);
-void order_add_at(struct lock_request *request, struct lock_request *other);
-void order_add_ahead(struct lock_request *request, struct lock_request *from);
+void order_add_at(struct lock_request *request, const struct lock_request *other);
+void order_restore(struct lock_request *request);
+/* Removes a request. Its `position` is then the place that it had, for order_restore(). */
 void order_remove(struct lock_request *request);
 /* Turns a waiter into a try, which is answered with the next result. */
 void order_make_try(struct lock_request *request);
-/* Applies the setting `turns` to the waiters, after a reload or an upgrade. */
+/* Applies the setting `turns` to the waiters, after a reload or an upgrade. O(n log n). */
 void order_update(struct mutex *mutex);
+
+/* Add and remove a dormant request: it is listed and keeps its position, but is not served. */
+void order_add_dormant(struct lock_request *request);
+void order_remove_dormant(struct lock_request *request);
 
 /* The waiter with newest= that supersedes this request, or is superseded by it; NULL: none. */
 struct lock_request *order_newest(const struct lock_request *request);
 
-/*
- * Moves the waiter whose turn it is to the head of the queue. Call it only if the first request has
- * a `user`. Otherwise the head is a request that is served without a turn, such as a pinned one.
- */
-void order_choose_turn(struct mutex *mutex);
+/* Updates queue_first(). With turns = users, it also changes when a lock begins or ends. */
+void order_choose_first(struct mutex *mutex);
 /* Notes a grant; with turns = users, it ends the user's turn. Call it before order_remove(). */
 void order_note_grant(struct lock_request *request);
 /* Finds or adds a user. Users that were not served yet come first in queue->users. */
 struct queue_user *order_user(struct mutex *mutex, uid_t uid, bool was_served);
 
+/* The request at this index of queue->line, from 0 on, regardless of turns; NULL: none. */
+struct lock_request *order_in_line(const struct queue *queue, unsigned index);
+/* The request after this one in queue->line; NULL: none. */
+struct lock_request *order_after(const struct lock_request *request);
+
 /*
- * order_line_up - the waiters in the order in which they will be served, if none comes or goes
- *
- * With turns = users and several slots, the order also depends on which holder ends first.
- * Return: mutex_n_waiters() requests; the array is to be freed
- */
-const struct lock_request **order_line_up(const struct mutex *mutex);
-/*
- * The place of a waiting ACQUIRE in that order: 1 is served next. With turns = users, the time is
- * linear in the users and in the later waiters of the same user. The slower order_line_up() is used
- * only for a request that needs no turn, or if stand-ins were passed over.
+ * Clients see the waiters numbered from 1 to mutex_n_waiters(): first the dormant ones, then the
+ * others in the order in which they will be served if none comes or goes. With turns = users and
+ * several slots, that order also depends on which holder ends first.
  */
 unsigned order_number(const struct lock_request *request);
+/* The waiter with this number; NULL: none. With turns = users, it takes O(users * log n). */
+struct lock_request *order_at_number(const struct mutex *mutex, unsigned number);
 
 #endif

@@ -5,20 +5,72 @@
 #include "core/placeholder.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include "util/alloc.h"
 
-/* Longer than a stand-in holds its lock: a release wakes other hosts, and an expiry would not. */
+/* Longer than a reservation: a release wakes other hosts, and an expiry would not. */
 enum { LEASE_MS = PLACEHOLDER_RESERVE_MS + 2000 };
 
 static void placeholder_due(struct timer *timer);
 
-/* Makes a stand-in for this waiter. Its request is in no list yet. */
+static struct queue *queue_of(const struct placeholder *placeholder)
+{
+	return &mutex_pending(placeholder->request.mutex)->queue;
+}
+
+static void set_timer(struct placeholder *placeholder, int64_t due_us)
+{
+	timer_set(&placeholder->request.mutex->table->timers, &placeholder->timer,
+		  min_us(due_us, placeholder->until_us));
+}
+
+/* ------------------------------------------------------------------ finding */
+
+/* By user and ticket. Several waiters may have one ticket: the oldest place is returned first. */
+static bool placeholder_less(const struct tree_node *left, const struct tree_node *right)
+{
+	const struct lock_request *a = &container_of(left, struct placeholder, node)->request;
+	const struct lock_request *b = &container_of(right, struct placeholder, node)->request;
+
+	if (a->credentials.uid != b->credentials.uid)
+		return a->credentials.uid < b->credentials.uid;
+	if (a->options.ticket != b->options.ticket)
+		return a->options.ticket < b->options.ticket;
+	return a->queued_us < b->queued_us;
+}
+
+struct placeholder *placeholder_at(const struct queue *queue, unsigned index)
+{
+	struct tree_node *node = tree_at(&queue->placeholders, index);
+
+	return node ? container_of(node, struct placeholder, node) : NULL;
+}
+
+struct placeholder *placeholder_find(const struct mutex *mutex, uid_t uid, int64_t ticket)
+{
+	const struct placeholder key = {
+		.request = {.credentials.uid = uid, .options.ticket = ticket},
+	};
+	struct tree_node *node =
+		tree_lower_bound(&mutex->pending->queue.placeholders, &key.node, placeholder_less);
+	struct placeholder *found;
+
+	if (!node)
+		return NULL;
+	found = container_of(node, struct placeholder, node);
+	if (found->request.credentials.uid != uid || found->request.options.ticket != ticket)
+		return NULL;
+	return found;
+}
+
+/* ------------------------------------------------------------------ beginning and end */
+
+/* Makes a placeholder for this waiter. The caller makes it queued, reserving or dormant. */
 static struct placeholder *placeholder_new(struct mutex *mutex, const struct lock_request *waiter,
-					   int64_t until_us)
+					   const char *note, int64_t until_us)
 {
 	struct table *table = mutex->table;
+	struct ledger *ledger = table->env.ledger;
 	struct queue *queue = &mutex_pending(mutex)->queue;
 	struct placeholder *placeholder = xcalloc(1, sizeof(*placeholder));
 
@@ -29,79 +81,106 @@ static struct placeholder *placeholder_new(struct mutex *mutex, const struct loc
 		.options.ttl_ms = LEASE_MS,
 		.options.priority = waiter->options.priority,
 		.options.ticket = waiter->options.ticket,
+		.options.shared = waiter->options.shared,
 		.may_overtake = waiter->may_overtake,
 		.note = "kept for a waiter that is away",
-		.options.shared = waiter->options.shared,
 		.kind = REQUEST_ACQUIRE,
 		.mutex = mutex,
+		.position = waiter->position,
+		.seniority = waiter->seniority,
 		.round = queue->round + 1,
 		.arrived_us = mutex_now_us(mutex),
 		.queued_us = waiter->queued_us,
 		.is_placeholder = true,
 	};
+	placeholder->note = note ? xstrdup(note) : NULL;
 	placeholder->until_us = until_us;
 	timer_init(&placeholder->timer, placeholder_due);
-	timer_set(&table->timers, &placeholder->timer, until_us);
-	TAILQ_INSERT_TAIL(&queue->placeholders, placeholder, entry);
+	set_timer(placeholder, CLOCK_NEVER);
+	tree_insert(&queue->placeholders, &placeholder->node, placeholder_less);
 	table_charge_lock(table, &placeholder->request.credentials, &table->nobody);
+	ledger->class->charge(ledger, &placeholder->request.credentials, CHARGE_PLACE, NULL);
 	return placeholder;
 }
 
-/* Frees a stand-in whose request is in no list. */
+/* Frees a placeholder that is neither queued, reserving nor dormant. */
 static void placeholder_free(struct placeholder *placeholder)
 {
-	struct mutex *mutex = placeholder->request.mutex;
-	struct table *table = mutex->table;
+	struct table *table = placeholder->request.mutex->table;
+	struct ledger *ledger = table->env.ledger;
 
 	timer_stop(&table->timers, &placeholder->timer);
-	TAILQ_REMOVE(&mutex_pending(mutex)->queue.placeholders, placeholder, entry);
+	tree_remove(&queue_of(placeholder)->placeholders, &placeholder->node);
+	ledger->class->give_back(ledger, &placeholder->request.credentials, CHARGE_PLACE, 0);
 	table_credit_lock(table, &placeholder->request.credentials, &table->nobody, 0);
+	free(placeholder->note);
 	free(placeholder);
 }
 
-static void pass_over(struct placeholder *placeholder)
-{
-	struct mutex *mutex = placeholder->request.mutex;
-	struct queue *queue = &mutex_pending(mutex)->queue;
-
-	placeholder->string[0] = '\0';
-	TAILQ_INSERT_TAIL(&queue->passed, &placeholder->request, entry);
-	queue->n_passed++;
-	timer_set(&mutex->table->timers, &placeholder->timer, placeholder->until_us);
-}
-
-/* For a stand-in outside the queue: returns its lock, or else takes it out of queue->passed. */
+/* Ends a placeholder's state, whichever it is. Return: its reservation; NULL: it had none */
 static struct lock *withdraw(struct placeholder *placeholder)
 {
-	struct mutex *mutex = placeholder->request.mutex;
-	struct queue *queue = &mutex_pending(mutex)->queue;
+	struct lock *lock = placeholder->lock;
 
-	if (placeholder->string[0])
-		return mutex_lock_of(mutex, placeholder->string);
-	TAILQ_REMOVE(&queue->passed, &placeholder->request, entry);
-	queue->n_passed--;
-	return NULL;
+	if (lock) {
+		lock->placeholder = NULL;
+		placeholder->lock = NULL;
+		queue_of(placeholder)->was_reserved = true;
+	} else if (placeholder->request.state == REQUEST_WAITING) {
+		order_remove(&placeholder->request);
+	} else {
+		order_remove_dormant(&placeholder->request);
+	}
+	return lock;
 }
 
 static void placeholder_due(struct timer *timer)
 {
 	struct placeholder *placeholder = container_of(timer, struct placeholder, timer);
 	struct mutex *mutex = placeholder->request.mutex;
-	struct lock *lock;
 
-	if (placeholder->request.state == REQUEST_WAITING) {
-		mutex_report(mutex, (struct mutex_event){EVENT_CANCELLED,
-							 .request = &placeholder->request});
+	if (placeholder->lock) {
+		mutex_report(mutex,
+			     (struct mutex_event){EVENT_OWNER_GONE, .lock = placeholder->lock});
 		return;
 	}
-	lock = withdraw(placeholder);
-	if (mutex_now_us(mutex) < placeholder->until_us)
-		pass_over(placeholder);
-	else
-		placeholder_free(placeholder);
-	mutex_report(mutex,
-		     (struct mutex_event){lock ? EVENT_OWNER_GONE : EVENT_CHANGED, .lock = lock});
+	withdraw(placeholder);
+	placeholder_free(placeholder);
+	mutex_report(mutex, (struct mutex_event){.kind = EVENT_CHANGED});
 }
+
+void placeholders_free(struct mutex *mutex)
+{
+	struct placeholder *placeholder;
+
+	while ((placeholder = placeholder_at(&mutex->pending->queue, 0))) {
+		withdraw(placeholder);
+		placeholder_free(placeholder);
+	}
+}
+
+void placeholders_check_access(struct mutex *mutex)
+{
+	const struct section *section = mutex->section;
+	struct placeholder *placeholder;
+	unsigned i = 0;
+
+	while (section->allows && (placeholder = placeholder_at(&mutex->pending->queue, i))) {
+		if (section->allows(section, placeholder->request.credentials.uid)) {
+			i++;
+		} else if (placeholder->lock) {
+			/* Only an event can release a lock, so let the timer do it. */
+			placeholder->until_us = mutex_now_us(mutex);
+			set_timer(placeholder, CLOCK_NEVER);
+			i++;
+		} else {
+			withdraw(placeholder);
+			placeholder_free(placeholder);
+		}
+	}
+}
+
+/* ------------------------------------------------------------------ leaving and returning */
 
 void placeholder_leave(struct lock_request *waiter)
 {
@@ -110,112 +189,96 @@ void placeholder_leave(struct lock_request *waiter)
 
 	if (CORE_MISTAKE(keep_ignored))
 		return;
-	placeholder = placeholder_new(mutex, waiter,
+	placeholder = placeholder_new(mutex, waiter, waiter->note,
 				      mutex_now_us(mutex) + waiter->options.keep_ms * MS_US);
 	placeholder->request.round = waiter->round;
 	order_add_at(&placeholder->request, waiter);
 }
 
+struct lock *placeholder_relieve(struct placeholder *placeholder, struct lock_request *request)
+{
+	struct lock *lock;
+
+	request->queued_us = placeholder->request.queued_us;
+	if (placeholder->request.state == REQUEST_WAITING) {
+		order_add_at(request, &placeholder->request);
+	} else {
+		request->position = placeholder->request.position;
+		request->seniority = placeholder->request.seniority;
+		request->is_pinned = placeholder->lock != NULL;
+		order_restore(request);
+	}
+	lock = withdraw(placeholder);
+	placeholder_free(placeholder);
+	return lock;
+}
+
+/* ------------------------------------------------------------------ reservations */
+
+static void reserve(struct placeholder *placeholder, struct lock *lock, int64_t until_us)
+{
+	placeholder->lock = lock;
+	lock->placeholder = placeholder;
+	set_timer(placeholder, until_us);
+}
+
 void placeholder_answered(struct lock_request *request, enum outcome outcome)
 {
 	struct placeholder *placeholder = container_of(request, struct placeholder, request);
-	struct mutex *mutex = request->mutex;
 
 	if (outcome != OUTCOME_OK) {
 		placeholder_free(placeholder);
 		return;
 	}
-	strcpy(placeholder->string, request->lock->string);
+	reserve(placeholder, request->lock,
+		mutex_now_us(request->mutex) + PLACEHOLDER_RESERVE_MS * MS_US);
 	request->lock->unreported = NULL;
 	request->lock = NULL;
 	request->state = REQUEST_IDLE;
 	request->is_pinned = false;
-	timer_set(&mutex->table->timers, &placeholder->timer,
-		  min_us(placeholder->until_us,
-			 mutex_now_us(mutex) + PLACEHOLDER_RESERVE_MS * MS_US));
 }
 
-void placeholders_requeue(struct mutex *mutex)
+bool placeholder_skip(struct lock_request *first)
 {
-	struct queue *queue = &mutex_pending(mutex)->queue;
-	struct lock_request *request;
-
-	while ((request = TAILQ_LAST(&queue->passed, request_list))) {
-		withdraw(container_of(request, struct placeholder, request));
-		request->round = queue->round + 1;
-		order_add_ahead(request, queue_first(queue));
-	}
+	if (!first->is_placeholder || !first->mutex->pending->queue.was_reserved)
+		return false;
+	order_remove(first);
+	order_add_dormant(first);
+	return true;
 }
 
-void placeholders_free(struct mutex *mutex)
+void placeholder_broken(struct lock *lock)
 {
-	struct placeholder *placeholder, *next;
+	lock->placeholder->until_us = 0;
+}
 
-	for (placeholder = TAILQ_FIRST(&mutex->pending->queue.placeholders); placeholder;
-	     placeholder = next) {
-		next = TAILQ_NEXT(placeholder, entry);
-		withdraw(placeholder);
+void placeholder_reservation_ended(struct lock *lock)
+{
+	struct placeholder *placeholder = lock->placeholder;
+
+	withdraw(placeholder);
+	if (mutex_now_us(lock->mutex) >= placeholder->until_us) {
 		placeholder_free(placeholder);
+		return;
 	}
-}
-
-struct placeholder *placeholder_find(const struct lock_request *request)
-{
-	struct placeholder *placeholder, *best = NULL;
-
-	if (!request->options.keep_ms)
-		return NULL;
-	/* Several waiters may have this ticket. The first to come back gets the oldest place. */
-	TAILQ_FOREACH (placeholder, &request->mutex->pending->queue.placeholders, entry) {
-		if (placeholder->request.credentials.uid == request->credentials.uid &&
-		    placeholder->request.options.ticket == request->options.ticket &&
-		    (!best || placeholder->request.queued_us < best->request.queued_us))
-			best = placeholder;
-	}
-	return best;
-}
-
-/* The request behind the first waiter that is no stand-in; NULL: none. */
-static struct lock_request *behind_next(const struct queue *queue)
-{
-	struct lock_request *next = queue_first(queue);
-
-	while (next && next->is_placeholder)
-		next = TAILQ_NEXT(next, entry);
-	return next ? TAILQ_NEXT(next, entry) : NULL;
-}
-
-struct lock *placeholder_relieve(struct placeholder *placeholder, struct lock_request *request)
-{
-	const struct queue *queue = &request->mutex->pending->queue;
-	struct lock *lock = NULL;
-
-	request->queued_us = placeholder->request.queued_us;
-	if (placeholder->request.state == REQUEST_WAITING) {
-		order_add_at(request, &placeholder->request);
-		order_remove(&placeholder->request);
-	} else {
-		lock = withdraw(placeholder);
-		request->is_pinned = placeholder->string[0] != '\0';
-		order_add_ahead(request,
-				request->is_pinned ? queue_first(queue) : behind_next(queue));
-	}
-	placeholder_free(placeholder);
-	return lock;
+	order_add_dormant(&placeholder->request);
+	set_timer(placeholder, CLOCK_NEVER);
 }
 
 void placeholder_restore(struct mutex *mutex, const struct placeholder *saved, int64_t due_us)
 {
-	struct placeholder *placeholder = placeholder_new(mutex, &saved->request, saved->until_us);
+	struct placeholder *placeholder =
+		placeholder_new(mutex, &saved->request, saved->note, saved->until_us);
 
 	if (saved->request.state == REQUEST_WAITING) {
 		placeholder->request.is_pinned = saved->request.is_pinned;
-		order_append(&placeholder->request);
-	} else if (saved->string[0]) {
-		strcpy(placeholder->string, saved->string);
-		timer_set(&mutex->table->timers, &placeholder->timer,
-			  min_us(due_us, saved->until_us));
-	} else {
-		pass_over(placeholder);
+		order_restore(&placeholder->request);
+		return;
+	}
+	/* A reserving placeholder needs a position, too. */
+	order_add_dormant(&placeholder->request);
+	if (saved->lock && !saved->lock->placeholder) {
+		order_remove_dormant(&placeholder->request);
+		reserve(placeholder, saved->lock, due_us);
 	}
 }

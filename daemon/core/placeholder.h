@@ -2,49 +2,66 @@
 #ifndef REDMUTEXD_CORE_PLACEHOLDER_H
 #define REDMUTEXD_CORE_PLACEHOLDER_H
 /*
- * Kept places (promise 2). If a waiter with keep= leaves without a lock, a stand-in takes its place
- * until the same user comes again with the same ticket, or the time of keep= is over.
+ * Kept places (promise 2). If a waiter with keep= leaves without a lock, a placeholder takes its
+ * place until the same user returns with the same ticket, or the time of keep= is over.
  *
- * For the rest of the core a stand-in is a waiter like any other. So at the head of the queue it
- * gets a lock, which keeps the mutex for the absent client, on all hosts. After
- * PLACEHOLDER_RESERVE_MS it releases the lock and is passed over: it waits in queue->passed until
- * the next client has got a lock.
+ *	queued -> reserving -> dormant
+ *	   \-------------------^
+ *
+ * A queued placeholder is a waiter like any other. At the head of the queue it gets a lock, which
+ * reserves the mutex for the absent client, on all hosts, for PLACEHOLDER_RESERVE_MS. After that it
+ * is dormant: it keeps its position for the client's return, but delays nobody.
+ *
+ * Between two grants to clients the mutex idles for one reservation at most. So after a
+ * reservation, placeholders that reach the head before the next client become dormant at once.
  */
 #include "core/order.h"
 
 enum { PLACEHOLDER_RESERVE_MS = 30000 };
 
-/* The mutex owns its stand-ins. Each counts as a lock of its user. */
+/* The mutex owns its placeholders. Each counts as a waiter and as a lock of its user. */
 struct placeholder {
-	/* In the queue; in queue->passed; or in neither while the stand-in has a lock. */
-	struct lock_request request;
-	char string[TOKEN_SIZE];	/* of its lock; "": it has none */
-	int64_t until_us;		/* the end of keep= */
-	struct timer timer;		/* due when its lock is to be released, or at until_us */
-	TAILQ_ENTRY(placeholder) entry; /* in queue->placeholders */
+	struct lock_request request; /* REQUEST_WAITING while the placeholder is queued */
+	struct lock *lock;	     /* the reservation; NULL: queued or dormant */
+	char *note;		     /* owned; of the waiter that left; NULL: none */
+	int64_t until_us;	     /* the end of keep= */
+	struct timer timer;	     /* due at the end of the reservation, or at until_us */
+	struct tree_node node;	     /* in queue->placeholders */
 };
 
-/* Leaves a stand-in at the place of a waiter with keep=, which the caller removes next. */
-void placeholder_leave(struct lock_request *waiter);
-/* Handles the answer to a stand-in that has left the queue. Frees it, unless it got a lock. */
-void placeholder_answered(struct lock_request *request, enum outcome outcome);
-/* Moves the stand-ins from queue->passed back into the queue, after a grant to a client. */
-void placeholders_requeue(struct mutex *mutex);
-/* Frees the stand-ins that are not in the queue. Their locks end with their leases. */
-void placeholders_free(struct mutex *mutex);
+/* The placeholder at this index of queue->placeholders; NULL: none. */
+struct placeholder *placeholder_at(const struct queue *queue, unsigned index);
+/* The placeholder that keeps a place for this user and ticket; NULL: none. */
+struct placeholder *placeholder_find(const struct mutex *mutex, uid_t uid, int64_t ticket);
 
-/* The stand-in that keeps a place for this request; NULL: none. */
-struct placeholder *placeholder_find(const struct lock_request *request);
+/* Leaves a placeholder at the place of a waiter with keep=, which the caller removes next. */
+void placeholder_leave(struct lock_request *waiter);
 /*
- * placeholder_relieve - add the request at the place of its stand-in, and free the stand-in
+ * placeholder_relieve - add the request at the place of its placeholder, and free the placeholder
  *
- * Return: the lock of the stand-in, which the caller releases; NULL: it has none
+ * Return: the placeholder's reservation, which the caller releases; NULL: it has none
  */
 struct lock *placeholder_relieve(struct placeholder *placeholder, struct lock_request *request);
+/* Handles the answer to a placeholder that has left the queue. Frees it, unless it got a lock. */
+void placeholder_answered(struct lock_request *request, enum outcome outcome);
+/* Makes the first request dormant if it is a placeholder that may not reserve. Return: did it? */
+bool placeholder_skip(struct lock_request *first);
+
+/* The next two functions take a lock whose `placeholder` is set. */
+/* An administrator has broken the reservation, so the place ends with it. */
+void placeholder_broken(struct lock *lock);
+/* The reservation ends, for whatever reason. May free the placeholder. */
+void placeholder_reservation_ended(struct lock *lock);
+
+/* Frees all placeholders. Their reservations end with their leases. */
+void placeholders_free(struct mutex *mutex);
+/* Frees the placeholders of users whom the mutex's section no longer allows. */
+void placeholders_check_access(struct mutex *mutex);
 
 /*
- * placeholder_restore - add a stand-in of the previous process
- * @saved: the fields from its record; request.state says whether it was in the queue
+ * placeholder_restore - add a placeholder of the previous process
+ * @saved: the fields from its record; request.state says whether it was queued
+ * @due_us: the end of its reservation, if it has one
  */
 void placeholder_restore(struct mutex *mutex, const struct placeholder *saved, int64_t due_us);
 

@@ -12,6 +12,14 @@
 #include "core/placeholder.h"
 #include "util/alloc.h"
 
+/* The placeholder that keeps a place for this request; NULL: none. */
+static struct placeholder *kept_place_of(const struct lock_request *request)
+{
+	if (!request->options.keep_ms)
+		return NULL;
+	return placeholder_find(request->mutex, request->credentials.uid, request->options.ticket);
+}
+
 bool queue_refuse_new(struct lock_request *request)
 {
 	const struct mutex *mutex = request->mutex;
@@ -22,7 +30,7 @@ bool queue_refuse_new(struct lock_request *request)
 
 	if (rival && rival->options.newest > request->options.newest)
 		request_answer(request, OUTCOME_SUPERSEDED);
-	else if (n >= mutex->section->settings.max_waiters && !rival && !placeholder_find(request))
+	else if (n >= mutex->section->settings.max_waiters && !rival && !kept_place_of(request))
 		request_answer_text(request, OUTCOME_LIMIT, "max_waiters: %u already wait for %s",
 				    n, mutex->name);
 	return request->state == REQUEST_ANSWERED;
@@ -31,7 +39,7 @@ bool queue_refuse_new(struct lock_request *request)
 struct lock *queue_join(struct lock_request *request, uint32_t round)
 {
 	struct lock_request *older = order_newest(request);
-	struct placeholder *placeholder = placeholder_find(request);
+	struct placeholder *placeholder = kept_place_of(request);
 	struct lock *kept = NULL;
 
 	request->round = round;
@@ -65,8 +73,8 @@ static void leave(struct lock_request *request, enum outcome outcome)
 		 (outcome == OUTCOME_CANCELLED || outcome == OUTCOME_ALREADY_LOCKED))
 		placeholder_leave(request);
 	order_remove(request);
-	if (pending->queue.n_passed > 0 && outcome == OUTCOME_OK && !request->is_placeholder)
-		placeholders_requeue(request->mutex);
+	if (outcome == OUTCOME_OK && !request->is_placeholder)
+		pending->queue.was_reserved = false;
 }
 
 /* Ends the charge for the request. A lock that it got is charged separately. */
@@ -216,7 +224,7 @@ void mutex_refuse_tries_of(struct mutex *mutex, bool shared, bool any_mode)
 
 		next = TAILQ_NEXT(request, try_entry);
 		if (!is_behind_waiter)
-			front = TAILQ_NEXT(request, entry);
+			front = order_after(request);
 		if (queue_has_answered(&mutex->pending->queue, request) &&
 		    (any_mode || is_behind_waiter || request->options.shared == shared))
 			request_refuse(request, OUTCOME_ALREADY_LOCKED);
@@ -252,9 +260,10 @@ void mutex_refuse_unfit(struct mutex *mutex)
 	struct lock_request *request, *next;
 
 	order_update(mutex);
+	placeholders_check_access(mutex);
 	if (CORE_MISTAKE(unfit_waits_on))
 		return;
-	for (request = queue_first(&mutex->pending->queue); request; request = next) {
+	for (request = TAILQ_FIRST(&mutex->pending->queue.members); request; request = next) {
 		const int64_t hold_ms = request_hold_ms(mutex, request),
 			      ttl_ms = request_ttl_ms(mutex, request);
 
@@ -280,9 +289,11 @@ struct lock_request *mutex_first_waiter(struct mutex *mutex)
 
 	while ((request = queue_first(&mutex->pending->queue))) {
 		if (request->user) {
-			order_choose_turn(mutex);
+			order_choose_first(mutex);
 			request = queue_first(&mutex->pending->queue);
 		}
+		if (placeholder_skip(request))
+			continue;
 		if (!request->owner->gone || CORE_MISTAKE(dead_waiter_granted))
 			return request;
 		request_answer(request, OUTCOME_CANCELLED);

@@ -13,13 +13,14 @@ static inline unsigned queue_n_waiting(const struct queue *queue)
 	return queue->n - queue->n_tries;
 }
 
-/* Is a request for exclusive mode in the queue before this one? */
+/* True if an exclusive request is first, or has waited longer than this shared one. */
 static inline bool queue_is_behind_alone(const struct queue *queue,
 					 const struct lock_request *request)
 {
-	const struct lock_request *first = TAILQ_FIRST(&queue->alone);
+	const struct lock_request *writer = TAILQ_FIRST(&queue->alone);
 
-	return first && first->position < request->position;
+	return writer && request != queue->first &&
+	       (!queue->first->options.shared || writer->seniority < request->seniority);
 }
 
 /* Has an attempt been answered that was sent after the request arrived? */
@@ -68,7 +69,7 @@ bool queue_refuse_new(struct lock_request *request);
  * queue_join - add a new ACQUIRE to the queue, and answer the waiter that it supersedes
  * @round: the number of the first attempt whose answer applies to the request
  *
- * Return: the lock of the request's stand-in, which the caller releases; or NULL
+ * Return: the reservation of the request's placeholder, which the caller releases; or NULL
  */
 struct lock *queue_join(struct lock_request *request, uint32_t round);
 /* Answers a request: the next table_deliver() calls its done(). */
@@ -94,11 +95,14 @@ void mutex_refuse_tries(struct mutex *mutex, enum outcome outcome);
 void mutex_refuse_tries_of(struct mutex *mutex, bool shared, bool any_mode);
 /* Answers all tries with "locked": a local client holds the mutex. @shared: shared tries, too */
 void mutex_refuse_all_tries(struct mutex *mutex, bool shared);
-/* Answers all waiting ACQUIREs and WAITs, and frees the stand-ins. */
+/* Answers all waiting ACQUIREs and WAITs, and frees the placeholders. */
 void mutex_refuse_waiters(struct mutex *mutex, enum outcome outcome);
 /* Applies a new configuration to the queue: answers the requests that it does not allow. */
 void mutex_refuse_unfit(struct mutex *mutex);
-/* The request to serve next; NULL: none. Cancels requests at the head whose owner has ended. */
+/*
+ * The request to serve next; NULL: none. First removes requests from the head whose owner has
+ * ended, and placeholders that may not reserve the mutex.
+ */
 struct lock_request *mutex_first_waiter(struct mutex *mutex);
 /* Remembers why the store refused or lost a command, for later answers to requests. */
 void mutex_note_failure(struct mutex *mutex, const struct store_op *op);

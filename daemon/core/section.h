@@ -5,6 +5,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <sys/types.h>
 
 #include "core/store.h"
 #include "util/keyed_hash.h"
@@ -52,6 +53,8 @@ struct section {
 	struct store *store; /* not owned; exists for longer than the section */
 	char *keyspace;	     /* same for all urls that reach the same keys; NULL: keys not shared */
 	void *access;	     /* private to the server: the access rules */
+	/* True if this user, who need not be connected, may keep a place. NULL: all users may. */
+	bool (*allows)(const struct section *section, uid_t uid);
 	void (*free)(struct section *section);
 
 	/* Set by the table. */

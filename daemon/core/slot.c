@@ -10,6 +10,7 @@
 
 #include "core/cleanup.h"
 #include "core/host_queue.h"
+#include "core/placeholder.h"
 #include "core/queue.h"
 #include "util/alloc.h"
 #include "util/histogram.h"
@@ -573,6 +574,8 @@ void lock_notify_lost(struct lock *lock, enum lost_reason reason)
 	if (lock->dead)
 		return;
 	lock->mutex->table->stats.lost[reason]++;
+	if (lock->placeholder && reason == LOST_BROKEN)
+		placeholder_broken(lock);
 	if (lock->acquirer && !lock->unreported && !CORE_MISTAKE(loss_not_reported))
 		lock->acquirer->class->lost(lock->acquirer, lock, reason);
 }
@@ -636,6 +639,8 @@ void slot_end_lock(struct lock *lock)
 		slot->claim.hold_until_us = 0; /* no hold: the client never got the lock */
 	}
 	HISTOGRAM_COUNT(table->stats.hold_buckets, table->stats.hold_us_sum, held_us);
+	if (lock->placeholder)
+		placeholder_reservation_ended(lock);
 	slot->last_holder = lock->credentials;
 	table_credit_lock(table, &lock->credentials, lock->owner, slot->claim.hold_until_us);
 	lock_untie(lock);

@@ -56,7 +56,7 @@ enum mutex_state mutex_state(const struct mutex *mutex)
 
 unsigned mutex_n_waiters(const struct mutex *mutex)
 {
-	return mutex->pending->queue.n + mutex->pending->queue.n_passed;
+	return mutex->pending->queue.n + tree_size(&mutex->pending->queue.dormant);
 }
 
 bool mutex_is_cooling_down(const struct mutex *mutex)
@@ -72,7 +72,7 @@ int64_t mutex_waiting_since_us(const struct mutex *mutex)
 	const struct lock_request *request;
 	int64_t since_us = CLOCK_NEVER;
 
-	TAILQ_FOREACH (request, &queue->requests, entry) {
+	TAILQ_FOREACH (request, &queue->members, entry) {
 		since_us = min_us(since_us, request->arrived_us);
 		if (!queue->is_reordered)
 			break;
@@ -110,7 +110,7 @@ bool mutex_is_full(const struct mutex *mutex, const struct lock_request *request
 	TAILQ_FOREACH (slot, &mutex->slots, entry)
 		n += slot->n_locks > 0 || slot->state == MUTEX_LINGERING ||
 		     (slot->state == MUTEX_HANDING_ON && !slot->main.repeated &&
-		      TAILQ_FIRST(&mutex->pending->queue.requests) != request);
+		      mutex->pending->queue.first != request);
 	return n >= mutex_slot_limit(mutex);
 }
 
@@ -215,12 +215,12 @@ struct pending *pending_begin(struct mutex *mutex)
 {
 	struct pending *pending = xcalloc(1, sizeof(*pending));
 
-	TAILQ_INIT(&pending->queue.requests);
+	TAILQ_INIT(&pending->queue.members);
 	TAILQ_INIT(&pending->queue.tries);
 	TAILQ_INIT(&pending->queue.alone);
+	TAILQ_INIT(&pending->queue.sharers);
+	TAILQ_INIT(&pending->queue.newest);
 	TAILQ_INIT(&pending->queue.users);
-	TAILQ_INIT(&pending->queue.placeholders);
-	TAILQ_INIT(&pending->queue.passed);
 	TAILQ_INIT(&pending->onlookers);
 	TAILQ_INIT(&pending->tasks);
 	TAILQ_INIT(&pending->renewals);

@@ -25,17 +25,22 @@ struct mutex_event;
 
 /* The ACQUIREs that wait for a mutex. The functions are in queue.h. */
 struct queue {
-	struct request_list requests; /* all requests; the first is served next */
-	struct request_list tries;    /* requests with wait=0, linked by try_entry */
-	struct request_list alone;    /* requests for exclusive mode, linked by alone_entry */
+	struct lock_request *first;  /* the request to serve next; NULL: the queue is empty */
+	struct tree line;	     /* the places of all requests in order, see order.h */
+	struct request_list members; /* all requests, in the order in which they were added */
+	struct request_list tries;   /* requests with wait=0, linked by try_entry */
+	struct request_list alone;   /* requests for exclusive mode, linked by mode_entry */
+	struct request_list sharers; /* requests for shared mode, linked by mode_entry */
+	struct request_list newest;  /* waiters with newest=, linked by newest_entry */
 	unsigned n, n_tries;
-	int64_t last_position;			/* the highest request->position so far */
-	bool is_reordered;			/* the first request may not be the oldest */
-	TAILQ_HEAD(, queue_user) users;		/* owned; oldest grant first, see order.h */
-	TAILQ_HEAD(, placeholder) placeholders; /* owned; they keep places, see placeholder.h */
-	struct request_list passed;		/* stand-ins that were passed over; not in `n` */
-	unsigned n_passed;
-	int64_t served_queued_us; /* the latest queued_us of the requests that got a lock */
+	int64_t last_position;		/* the highest request->position so far */
+	bool is_reordered;		/* the first of `members` may not be the oldest */
+	bool has_pools;			/* ordinary waiters are linked to their `users` */
+	bool was_reserved;		/* a reservation has ended since a client last got a lock */
+	TAILQ_HEAD(, queue_user) users; /* owned; oldest grant first, see order.h */
+	struct tree placeholders;	/* owned; they keep places, see placeholder.h */
+	struct tree dormant;		/* the requests of dormant placeholders; not in `n` */
+	int64_t served_queued_us;	/* the latest queued_us of the requests that got a lock */
 	/*
 	 * Attempts to get the mutex from the store are numbered. An attempt counts for the requests
 	 * that arrived before its command was written: see request->round.
@@ -333,11 +338,11 @@ static inline bool mutex_has_pending(const struct mutex *mutex)
 	return mutex->pending != &no_pending;
 }
 
-/* Does a request or a stand-in wait, or is a task left? */
+/* True if a request or a placeholder waits, or a task is left. */
 static inline bool pending_has_work(const struct pending *pending)
 {
 	return pending->queue.n > 0 || pending->n_onlookers > 0 || !TAILQ_EMPTY(&pending->tasks) ||
-	       !TAILQ_EMPTY(&pending->renewals) || !TAILQ_EMPTY(&pending->queue.placeholders);
+	       !TAILQ_EMPTY(&pending->renewals) || pending->queue.placeholders.root;
 }
 
 /* Return: a writable mutex->pending, allocated if needed. It is valid until pending_trim(). */

@@ -8,6 +8,7 @@
 #include <pwd.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "conf/conf.h"
 #include "util/alloc.h"
@@ -28,7 +29,7 @@ static const struct {
 	[ACCOUNT_DESCRIPTORS] = {"max_locks_per_client", "descriptors that came with requests"},
 	[ACCOUNT_LOCKS] = {"max_locks_per_user", "locks"},
 	[ACCOUNT_LASTING_LOCKS] = {"max_locks_per_client", "locks that outlive their connection"},
-	[ACCOUNT_WAITERS] = {"max_waiters_per_user", "requests that wait"},
+	[ACCOUNT_WAITERS] = {"max_waiters_per_user", "requests that wait, or kept places"},
 	[ACCOUNT_COMMANDS] = {"max_waiters_per_user", "requests that wait for stores"},
 	/* ACCOUNT_CALLS and ACCOUNT_OUTPUT need no text: at their limits, reading just stops. */
 };
@@ -81,6 +82,7 @@ static void account_free(struct account *account)
 		accounts->last = NULL;
 	HASH_DELETE(hh, accounts->by_uid, account);
 	free(account->name);
+	free(account->groups);
 	free(account);
 }
 
@@ -97,6 +99,35 @@ void account_credit(struct account *account, enum account_kind kind, size_t n)
 	account->n_charged -= n;
 	if (account->n_charged == 0)
 		account_free(account);
+}
+
+/* ------------------------------------------------------------------ groups */
+
+void account_set_groups(struct account *account, const gid_t *groups, size_t n)
+{
+	account->groups = xrealloc(account->groups, n, sizeof(*groups));
+	account->n_groups = n;
+	memcpy(account->groups, groups, n * sizeof(*groups));
+}
+
+static void save_groups(const struct account *account, struct record_writer *w)
+{
+	for (size_t i = 0; i < account->n_groups; i++) {
+		record_begin(w, "group");
+		record_put_number(w, "uid", account->uid);
+		record_put_number(w, "gid", account->groups[i]);
+		record_end(w);
+	}
+}
+
+void accounts_load_group(struct accounts *accounts, const struct record *record)
+{
+	struct account *account = account_find(
+		accounts, (uid_t)record_number_within(record, "uid", 0, UINT32_MAX, 0));
+
+	account->groups = xrealloc(account->groups, account->n_groups + 1, sizeof(gid_t));
+	account->groups[account->n_groups++] =
+		(gid_t)record_number_within(record, "gid", 0, UINT32_MAX, 0);
 }
 
 /* ------------------------------------------------------------------ rests */
@@ -139,6 +170,8 @@ static void account_cooldown(struct account *account, int64_t until_us)
 
 void accounts_save(const struct accounts *accounts, struct record_writer *w)
 {
+	for (const struct account *account = accounts->by_uid; account; account = account->hh.next)
+		save_groups(account, w);
 	for (size_t i = 1; i <= accounts->rests.n; i++) {
 		const struct timer *timer = accounts->rests.heap[i];
 
@@ -181,12 +214,19 @@ bool account_refuses(const struct account *account, enum account_kind kind, char
 
 /* ------------------------------------------------------------------ for the core */
 
+static enum account_kind kind_of(enum charge what)
+{
+	if (what == CHARGE_COMMAND)
+		return ACCOUNT_COMMANDS;
+	return what == CHARGE_PLACE ? ACCOUNT_WAITERS : ACCOUNT_LOCKS;
+}
+
 static bool ledger_charge(struct ledger *ledger, const struct credentials *credentials,
 			  enum charge what, char *why)
 {
 	struct accounts *accounts = container_of(ledger, struct accounts, ledger);
 	struct account *account = account_find(accounts, credentials->uid);
-	const enum account_kind kind = what == CHARGE_COMMAND ? ACCOUNT_COMMANDS : ACCOUNT_LOCKS;
+	const enum account_kind kind = kind_of(what);
 
 	if (why && account_refuses(account, kind, why, REQUEST_TEXT_SIZE))
 		return false;
@@ -205,7 +245,7 @@ static void ledger_credit(struct ledger *ledger, const struct credentials *crede
 		account_cooldown(account, from_us);
 	if (what == CHARGE_LASTING_LOCK)
 		account_credit(account, ACCOUNT_LASTING_LOCKS, 1);
-	account_credit(account, what == CHARGE_COMMAND ? ACCOUNT_COMMANDS : ACCOUNT_LOCKS, 1);
+	account_credit(account, kind_of(what), 1);
 }
 
 static void ledger_inherit(struct ledger *ledger, const struct credentials *credentials,

@@ -26,7 +26,7 @@ enum account_kind {
 	ACCOUNT_DESCRIPTORS,   /* descriptors that came with requests and are not used yet */
 	ACCOUNT_LOCKS,	       /* locks that are being acquired, held, lingering or resting */
 	ACCOUNT_LASTING_LOCKS, /* locks that can outlive their connection; also in ACCOUNT_LOCKS */
-	ACCOUNT_WAITERS,       /* requests that may wait for a mutex */
+	ACCOUNT_WAITERS,       /* requests that may wait for a mutex, and kept places */
 	ACCOUNT_CALLS,	       /* all other requests that have not ended */
 	ACCOUNT_COMMANDS,      /* open store commands of requests other than ACQUIRE */
 	ACCOUNT_OUTPUT,	       /* bytes of memory for output that is not written to sockets yet */
@@ -46,6 +46,9 @@ struct account {
 	bool is_scheduled;
 	unsigned n_fresh_in_row; /* sessions of `fresh` that ran while one of `behind` waited */
 	char *name; /* owned; the user's name, or the uid as text; NULL until it is needed */
+	/* Owned. The groups of the user's last client that sent keep=; NULL: not known. */
+	gid_t *groups;
+	size_t n_groups;
 	UT_hash_handle hh;
 };
 
@@ -68,15 +71,20 @@ struct account *account_find(struct accounts *accounts, uid_t uid);
 void account_charge(struct account *account, enum account_kind kind, size_t n);
 void account_credit(struct account *account, enum account_kind kind, size_t n);
 
+/* Remembers a client's groups, so that a reload can check the user's kept places without it. */
+void account_set_groups(struct account *account, const gid_t *groups, size_t n);
+
 /* Is the user at the limit for this kind of charge? */
 bool account_is_full(const struct account *account, enum account_kind kind);
 /* Like account_is_full(). If true, also writes a message for the client to @why. */
 bool account_refuses(const struct account *account, enum account_kind kind, char *why, size_t size);
 
-/* For an upgrade: writes a record `rest` for each resting lock. */
+/* For an upgrade: writes a record `rest` for each resting lock, and `group` for each group. */
 void accounts_save(const struct accounts *accounts, struct record_writer *w);
 /* After an upgrade: reads a record `rest`, and charges that resting lock to its user again. */
 void accounts_load(struct accounts *accounts, const struct record *record);
+/* After an upgrade: reads a record `group`, and adds that group to its user's account. */
+void accounts_load_group(struct accounts *accounts, const struct record *record);
 
 /* The user's name. Only /etc/passwd is read: a directory service could block the daemon. */
 const char *account_name(struct account *account);

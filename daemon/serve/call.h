@@ -12,7 +12,8 @@ static inline bool verb_may_wait(enum verb verb)
 
 static inline bool request_waits(const struct request *request)
 {
-	return verb_may_wait(request->verb) && request->wait_ms != 0;
+	/* With keep=, even wait=0 takes a place in the queue. */
+	return verb_may_wait(request->verb) && (request->wait_ms != 0 || request->options.keep_ms);
 }
 
 /* Starts a call. If it has no tag, it is the session's barrier: later requests wait for it. */

@@ -311,25 +311,23 @@ void describe_slots(struct session *session, struct span tag, const struct mutex
 
 static void write_waiter(struct reply_writer *w, const struct lock_request *request, int64_t now_us)
 {
+	const struct placeholder *placeholder =
+		request->is_placeholder ? container_of(request, struct placeholder, request) : NULL;
+
 	write_client(w, &request->credentials, request->acquirer,
-		     request->is_placeholder ? NULL : request->note);
+		     placeholder ? placeholder->note : request->note);
 	reply_option_number(w, OPTION_WAITED, (now_us - request->queued_us) / MS_US);
 	reply_option_number(w, OPTION_PRIORITY, request->options.priority);
 	if (request->options.shared)
 		reply_option(w, OPTION_MODE, "shared");
-	if (request->is_placeholder) {
-		const struct placeholder *placeholder =
-			container_of(request, struct placeholder, request);
-
+	if (placeholder)
 		reply_option_number(w, OPTION_AWAY,
 				    max_us(placeholder->until_us - now_us, 0) / MS_US);
-	}
 }
 
 void describe_queue(struct session *session, struct span tag, const struct mutex *mutex,
 		    unsigned first)
 {
-	const struct lock_request **line = order_line_up(mutex);
 	const unsigned n_waiters = mutex_n_waiters(mutex);
 	struct reply_writer w;
 	unsigned n = 0;
@@ -338,10 +336,9 @@ void describe_queue(struct session *session, struct span tag, const struct mutex
 		session_line_begin(session, &w, tag, "ITEM");
 		reply_name(&w, span_of(mutex_name(mutex)));
 		reply_option_number(&w, OPTION_PLACE, first + n);
-		write_waiter(&w, line[first + n - 1], server_now_us(session->server));
+		write_waiter(&w, order_at_number(mutex, first + n), server_now_us(session->server));
 		session_line_end(session, &w);
 	}
-	free(line);
 	session_line_begin(session, &w, tag, "OK");
 	reply_number(&w, n);
 	reply_option_number(&w, OPTION_WAITERS, n_waiters);

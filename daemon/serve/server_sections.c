@@ -23,6 +23,19 @@ bool server_allows(const struct section *section, struct session *session)
 	return conf_access_allows(&mine->access, session->peer.uid, groups, n);
 }
 
+/* Like server_allows(), for the user of a kept place. */
+static bool section_allows(const struct section *section, uid_t uid)
+{
+	const struct section_access *mine = section->access;
+	/* The account exists, since the place is charged to it. */
+	const struct account *account = account_find(&mine->store->server->accounts, uid);
+
+	/* Releases before 0.5.0 did not record groups, so their places get the benefit of doubt. */
+	if (!account->groups && mine->access.groups.n > 0)
+		return true;
+	return conf_access_allows(&mine->access, uid, account->groups, account->n_groups);
+}
+
 bool server_allows_priority(const struct section *section, struct session *session)
 {
 	const struct section_access *mine = section->access;
@@ -181,6 +194,7 @@ struct section *server_make_section(struct server *server, const struct conf_mut
 	section->settings = conf->settings;
 	section->store = mine->store->store;
 	section->access = mine;
+	section->allows = section_allows;
 	section->free = section_free;
 	return section;
 }

@@ -319,6 +319,12 @@ static bool load_cooldown(struct load *load)
 	return true;
 }
 
+static bool load_group(struct load *load)
+{
+	accounts_load_group(&load->server->accounts, &load->record);
+	return true;
+}
+
 static bool load_owner(struct load *load)
 {
 	struct owner before = {0}, *owner;
@@ -514,6 +520,7 @@ static const struct {
 	{STAGE_CLIENTS, "listener", load_listener},
 	{STAGE_CLIENTS, "lookout", load_lookout},
 	{STAGE_CLIENTS, "owner", load_owner},
+	{STAGE_CLIENTS, "group", load_group},
 	{STAGE_CLIENTS, "rest", load_cooldown},
 	{STAGE_CLIENTS, "session", load_session},
 	{STAGE_CLIENTS, "call", load_call},

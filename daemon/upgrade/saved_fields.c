@@ -123,8 +123,8 @@ static const struct record_row request_rows[] = {
 	RECORD_TEXT(struct lock_request, string, "string"),
 	/* No row: done, owner, acquirer, credentials, note, announce. The call sets them. */
 	/*
-	 * No row: position, kind, state, mutex, round, n_contested,
-	 * arrived_us, timer, is_charged, entry, try_entry, alone_entry, user_entry, user,
+	 * No row: kind, state, mutex, round, n_contested, arrived_us, timer, is_charged, entry,
+	 * try_entry, mode_entry, newest_entry, line_node, place_node, waiter_node, user,
 	 * is_placeholder. table_save() writes what the new program needs of them.
 	 */
 	/* No row: reacquires, no_rest, slot_no, from. The core does not need them any more. */

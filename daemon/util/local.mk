@@ -16,4 +16,6 @@ daemon_util_libutil_a_SOURCES = \
 	daemon/util/record_row.h \
 	daemon/util/text.c \
 	daemon/util/text.h \
-	daemon/util/thread.h
+	daemon/util/thread.h \
+	daemon/util/tree.c \
+	daemon/util/tree.h

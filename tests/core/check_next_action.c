@@ -231,7 +231,7 @@ START_TEST(each_row_of_the_table_counts)
 		waiter.mutex = &mutex;
 		waiter.round = 1;
 		if (is->waiter != NOBODY)
-			order_append(&waiter);
+			order_add(&waiter);
 		ck_assert_msg(next_action(&slot) == is->expected, "%s: %d", is->name,
 			      (int)next_action(&slot));
 		if (is->waiter != NOBODY)

@@ -82,19 +82,18 @@ static bool holds(int i)
 	return call_of(i)->done && mutex_find_lock(world_mutex(), call_of(i)->string);
 }
 
-/* Asserts the line of waiters, in which - is a stand-in. */
+/* Asserts the line of waiters, in which - is a placeholder. */
 static void line_is(const char *expected)
 {
-	const struct lock_request **line = order_line_up(world_mutex());
+	const struct lock_request *waiter;
 	char got[16] = "";
 
-	for (unsigned i = 0; i < mutex_n_waiters(world_mutex()); i++) {
+	for (unsigned i = 0; (waiter = order_at_number(world_mutex(), i + 1)); i++) {
 		got[i] = '-';
 		for (int j = 0; j < UPGRADE_REQUESTS; j++)
-			got[i] = line[i] == &call_of(j)->request ? (char)('0' + j) : got[i];
-		ck_assert_uint_eq(order_number(line[i]), i + 1);
+			got[i] = waiter == &call_of(j)->request ? (char)('0' + j) : got[i];
+		ck_assert_uint_eq(order_number(waiter), i + 1);
 	}
-	free(line);
 	ck_assert_str_eq(got, expected);
 }
 
@@ -342,7 +341,7 @@ END_TEST
 
 /* ------------------------------------------------------------------ kept places */
 
-/* 0 holds the mutex; a stand-in of user 1 with ticket 7 waits, and behind it 2 and 3. */
+/* 0 holds the mutex; a placeholder of user 1 with ticket 7 waits, and after it 2 and 3. */
 static void begin_with_a_kept_place(void)
 {
 	begin(TURNS_NONE);
@@ -432,26 +431,107 @@ START_TEST(after_half_a_minute_an_absent_waiter_moves_behind_the_next)
 	}
 END_TEST
 
-START_TEST(absent_waiters_do_not_take_turns_with_each_other)
+/* 0 holds the mutex; the places of tickets 1 to 3 are kept, and 4, 5 and 6 wait after them. */
+static void begin_with_three_kept_places(void)
+{
+	begin(TURNS_NONE);
+	upgrade_begin();
+	ASK_PLAIN(0, 1);
+	for (int i = 1; i <= 3; i++) {
+		ASK_KEEP(i, 1, i);
+		leave(i);
+	}
+	for (int i = 4; i <= 6; i++)
+		ASK_PLAIN(i, 1);
+}
+
+START_TEST(abandoned_places_idle_the_mutex_once)
 	{
-		begin(TURNS_NONE);
-		upgrade_begin();
-		ASK_PLAIN(0, 1);
-		ASK_KEEP(1, 1, 1);
-		ASK_KEEP(2, 1, 2);
-		ASK_PLAIN(3, 1);
-		ASK_PLAIN(4, 1);
-		leave(1);
-		leave(2);
+		begin_with_three_kept_places();
+		release(call_of(0));
+		if (_i == 1)
+			upgrade();
+		pass_s(PLACEHOLDER_RESERVE_MS / 1000);
+		ck_assert(holds(4));
+		if (_i == 2)
+			upgrade();
+		line_is("---56");
+		release(call_of(4));
+		ck_assert(holds(5));
+		release(call_of(5));
+		ck_assert(holds(6));
+		upgrade_end();
+	}
+END_TEST
+
+START_TEST(dormant_places_keep_their_order)
+	{
+		begin_with_three_kept_places();
 		release(call_of(0));
 		pass_s(PLACEHOLDER_RESERVE_MS / 1000);
+		ASK_KEEP(1, 1, 1);
+		ASK_KEEP(3, 1, 3);
 		if (_i)
 			upgrade();
-		line_is("3-4");
+		ASK_KEEP(2, 1, 2);
+		served_are("412356");
+		upgrade_end();
+	}
+END_TEST
+
+START_TEST(the_next_place_reserves_after_a_waiter_has_returned)
+	{
+		begin_with_three_kept_places();
+		release(call_of(0));
 		ASK_KEEP(1, 1, 1);
+		release(call_of(1));
+		pass_s(PLACEHOLDER_RESERVE_MS / 1000 - 1);
+		ASK_KEEP(2, 1, 2);
+		ck_assert(holds(2));
+		upgrade_end();
+	}
+END_TEST
+
+START_TEST(breaking_a_reservation_ends_its_place)
+	{
+		begin_with_a_kept_place();
+		release(call_of(0));
+		if (_i)
+			upgrade();
+		world_request(&rf, REQUEST_BREAK);
+		serve();
+		ck_assert(holds(2));
 		pass_s(PLACEHOLDER_RESERVE_MS / 1000);
-		ck_assert(holds(3));
-		line_is("-14");
+		ck_assert_int_eq(world_charged[CHARGE_PLACE], 0);
+		served_are("23");
+		upgrade_end();
+	}
+END_TEST
+
+static bool allows_user_2(const struct section *section, uid_t uid)
+{
+	(void)section;
+	return uid == 2;
+}
+
+/* The place is queued, reserving or dormant. */
+START_TEST(a_place_ends_with_its_users_permission)
+	{
+		struct section *section;
+
+		begin_with_a_kept_place();
+		ASK_KEEP(4, 2, 1);
+		leave(4);
+		if (_i > 0)
+			release(call_of(0));
+		if (_i > 1)
+			pass_s(PLACEHOLDER_RESERVE_MS / 1000);
+		section = world_section("m", "key", &world_settings);
+		section->allows = allows_user_2;
+		table_configure(table, &section, 1);
+		pass_s(1);
+		ck_assert_int_eq(world_charged[CHARGE_PLACE], 1);
+		line_is(_i ? "3-" : "23-");
 		upgrade_end();
 	}
 END_TEST
@@ -475,7 +555,7 @@ START_TEST(a_place_outlasts_its_turn_while_nobody_waits)
 	}
 END_TEST
 
-START_TEST(a_place_counts_as_a_lock_of_its_user_until_it_ends)
+START_TEST(a_place_counts_as_a_lock_and_a_waiter_until_it_ends)
 	{
 		begin(TURNS_NONE);
 		upgrade_begin();
@@ -483,6 +563,7 @@ START_TEST(a_place_counts_as_a_lock_of_its_user_until_it_ends)
 		ASK(1, 1, .options.keep_ms = 5000);
 		leave(1);
 		ck_assert_int_eq(world_charged[CHARGE_LASTING_LOCK], 1);
+		ck_assert_int_eq(world_charged[CHARGE_PLACE], 1);
 		release(call_of(0));
 		pass_s(5);
 		ck_assert_int_eq(world_charged[CHARGE_LASTING_LOCK], 0);
@@ -522,8 +603,12 @@ int main(void)
 	tcase_add_test(tc, a_place_is_given_up_when_its_time_is_over);
 	tcase_add_loop_test(tc, the_mutex_is_kept_for_an_absent_waiter_whose_turn_has_come, 0, 2);
 	tcase_add_loop_test(tc, after_half_a_minute_an_absent_waiter_moves_behind_the_next, 0, 2);
-	tcase_add_loop_test(tc, absent_waiters_do_not_take_turns_with_each_other, 0, 2);
+	tcase_add_loop_test(tc, abandoned_places_idle_the_mutex_once, 0, 3);
+	tcase_add_loop_test(tc, dormant_places_keep_their_order, 0, 2);
+	tcase_add_test(tc, the_next_place_reserves_after_a_waiter_has_returned);
+	tcase_add_loop_test(tc, breaking_a_reservation_ends_its_place, 0, 2);
+	tcase_add_loop_test(tc, a_place_ends_with_its_users_permission, 0, 3);
 	tcase_add_loop_test(tc, a_place_outlasts_its_turn_while_nobody_waits, 0, 2);
-	tcase_add_test(tc, a_place_counts_as_a_lock_of_its_user_until_it_ends);
+	tcase_add_test(tc, a_place_counts_as_a_lock_and_a_waiter_until_it_ends);
 	return suite_run(suite);
 }

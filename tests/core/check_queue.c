@@ -368,7 +368,7 @@ START_TEST(the_queue_is_in_the_order_of_positions_not_of_arrival)
 		world_pass_ms(1);
 		acquire_newest(&rd, &d, 2);
 		queue = &world_mutex()->pending->queue;
-		ck_assert_ptr_eq(TAILQ_FIRST(&queue->requests), &rd.request);
+		ck_assert_ptr_eq(queue_first(queue), &rd.request);
 		ck_assert_ptr_eq(TAILQ_FIRST(&queue->alone), &rd.request);
 		/* It came last, and the shared one is behind it. */
 		ck_assert_int_gt(rd.request.arrived_us, rc.request.arrived_us);

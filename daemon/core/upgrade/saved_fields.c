@@ -64,6 +64,7 @@ const struct record_row lock_rows[] = {
 	RECORD_STRING(struct lock, note, "note"),
 	TIME(struct lock, hold_until_us, "hold_until_us"),
 	COUNT(struct lock, journal_cell, "slot"),
+	/* No row: placeholder. The record of the placeholder names the lock. */
 	/* No row: owner, acquirer. save_locks() writes the numbers of these holders. */
 	/*
 	 * No row: mutex, slot, slot_no, shared, unreported, dead, timer, index, slot_entry,
@@ -139,14 +140,17 @@ const struct record_row waiter_rows[] = {
 	RECORD_FLAG(struct lock_request, may_overtake, "may_overtake"),
 	RECORD_FLAG(struct lock_request, is_pinned, "pinned"),
 	TIME(struct lock_request, queued_us, "queued_us"),
+	TIME(struct lock_request, position, "position"),
+	TIME(struct lock_request, seniority, "seniority"),
 	RECORD_ROWS_END,
 };
 
 const struct record_row placeholder_rows[] = {
 	RECORD_PART(struct placeholder, request, waiter_rows),
-	RECORD_TEXT(struct placeholder, string, "string"),
+	RECORD_STRING(struct placeholder, note, "note"),
 	TIME(struct placeholder, until_us, "until_us"),
-	/* No row: timer, entry. placeholder_restore() sets these members. */
+	/* No row: lock. save_placeholder() writes its token. */
+	/* No row: timer, node. placeholder_restore() sets these members. */
 	RECORD_ROWS_END,
 };
 
@@ -156,15 +160,16 @@ static const struct record_row queue_rows[] = {
 	COUNT(struct queue, denied_round, "told_round"),
 	COUNT(struct queue, denied_shared_round, "told_shared_round"),
 	TIME(struct queue, served_queued_us, "served_queued_us"),
+	RECORD_FLAG(struct queue, was_reserved, "was_reserved"),
 	/*
 	 * No row: n_contested. Instead, the record of each waiter says whether there was a
 	 * contested answer since the waiter arrived.
 	 */
 	/*
-	 * No row: requests, tries, n, n_tries, alone, last_position, is_reordered. The queue is
-	 * filled again from the records of its requests.
+	 * No row: first, line, members, tries, alone, sharers, newest, n, n_tries, last_position,
+	 * is_reordered, has_pools. The queue is filled again from the records of its requests.
 	 */
-	/* No row: users, placeholders, passed, n_passed. save_order() writes their records. */
+	/* No row: users, placeholders, dormant. save_order() writes their records. */
 	RECORD_ROWS_END,
 };
 

@@ -422,13 +422,17 @@ static bool load_turn(struct table_loader *load)
 static bool load_placeholder(struct table_loader *load)
 {
 	struct placeholder saved = {.request.credentials.uid = (uid_t)get(load, "uid", UINT32_MAX)};
+	char string[TOKEN_SIZE];
+	const bool is_valid = !record_get_rows(load->record, placeholder_rows, &saved);
 
-	if (record_get_rows(load->record, placeholder_rows, &saved))
-		return refuse(load, "a kept place is malformed");
 	saved.request.options.shared = flag(load, "shared");
 	saved.request.state = flag(load, "queued") ? REQUEST_WAITING : REQUEST_IDLE;
-	placeholder_restore(load->mutex, &saved, get(load, "due_us", INT64_MAX));
-	return true;
+	if (get_string(load, "string", string))
+		saved.lock = mutex_lock_of(load->mutex, string);
+	if (is_valid)
+		placeholder_restore(load->mutex, &saved, get(load, "due_us", INT64_MAX));
+	free(saved.note);
+	return is_valid || refuse(load, "a kept place is malformed");
 }
 
 static bool load_onlooker(struct table_loader *load)

@@ -279,6 +279,8 @@ static void save_placeholder(struct record_writer *w, const struct lock_request 
 
 	record_begin(w, "stand_in");
 	record_put_rows(w, placeholder_rows, placeholder);
+	if (placeholder->lock)
+		record_put_text(w, "string", placeholder->lock->string);
 	record_put_number(w, "uid", request->credentials.uid);
 	record_put_number(w, "shared", request->options.shared);
 	record_put_number(w, "queued", request->state == REQUEST_WAITING);
@@ -287,14 +289,14 @@ static void save_placeholder(struct record_writer *w, const struct lock_request 
 }
 
 /*
- * Writes queue->users, and the stand-ins that are not in the queue. Daemons up to 0.3.0 skip the
- * records `turn` and `placeholder`, and serve the waiters in the order of their records.
+ * Writes queue->users, and the placeholders that are not queued. Daemons up to 0.3.0 skip the
+ * records `turn` and `stand_in`, and serve the waiters in the order of their records.
  */
-static void save_order(struct record_writer *w, const struct queue *queue)
+static void save_order(struct record_writer *w, const struct mutex *mutex)
 {
+	const struct queue *queue = &mutex->pending->queue;
 	const struct queue_user *user;
 	const struct placeholder *placeholder;
-	const struct lock_request *request;
 
 	TAILQ_FOREACH (user, &queue->users, entry) {
 		record_begin(w, "turn");
@@ -302,11 +304,11 @@ static void save_order(struct record_writer *w, const struct queue *queue)
 		record_put_number(w, "served", user->was_served);
 		record_end(w);
 	}
-	TAILQ_FOREACH (placeholder, &queue->placeholders, entry)
-		if (placeholder->string[0])
+	for (unsigned i = 0; (placeholder = placeholder_at(queue, i)); i++)
+		if (placeholder->lock)
 			save_placeholder(w, &placeholder->request);
-	TAILQ_FOREACH (request, &queue->passed, entry)
-		save_placeholder(w, request);
+	for (unsigned number = 1; number <= tree_size(&queue->dormant); number++)
+		save_placeholder(w, order_at_number(mutex, number));
 }
 
 /* Older versions of the daemon, which do not know WAIT, skip this record. */
@@ -437,8 +439,8 @@ void table_save_mutex(struct table_saver *save, const struct mutex *mutex)
 	save_mutex(save, mutex);
 	save_locks(save, &mutex->first_slot);
 	save_other_slots(save, mutex);
-	save_order(save->w, &mutex->pending->queue);
-	TAILQ_FOREACH (request, &mutex->pending->queue.requests, entry) {
+	save_order(save->w, mutex);
+	for (unsigned i = 0; (request = order_in_line(&mutex->pending->queue, i)); i++) {
 		if (request->is_placeholder)
 			save_placeholder(save->w, request);
 		else
