@@ -64,10 +64,10 @@ struct http_conn {
 
 struct metrics {
 	struct server *server;
-	char *place; /* the address or path of the socket, as configured; NULL: none */
+	char *address; /* the address or path of the socket, as configured; NULL: none */
 	struct event retry_event;
 	int error; /* errno of the last attempt to listen, which was logged; 0: it succeeded */
-	/* The members below are valid only while `place` is set. */
+	/* The members below are valid only while `address` is set. */
 	int fd; /* the listening socket */
 	struct event event, sweep_event;
 	struct http_conn http_conns[HTTP_CONNS_MAX];
@@ -318,12 +318,12 @@ static int path_listen(const char *path)
 	return -error;
 }
 
-static void serve(struct metrics *metrics, const char *place, int fd)
+static void serve(struct metrics *metrics, const char *address, int fd)
 {
 	struct event_base *base = metrics->server->base;
 
 	metrics->fd = fd;
-	metrics->place = xstrdup(place);
+	metrics->address = xstrdup(address);
 	event_assign(&metrics->event, base, fd, EV_READ | EV_PERSIST, accept_cb, metrics);
 	event_assign(&metrics->sweep_event, base, -1, EV_PERSIST, sweep_cb, metrics);
 	event_add(&metrics->event, NULL);
@@ -331,7 +331,7 @@ static void serve(struct metrics *metrics, const char *place, int fd)
 
 static void stop_serving(struct metrics *metrics)
 {
-	if (!metrics->place)
+	if (!metrics->address)
 		return;
 	for (size_t i = 0; i < HTTP_CONNS_MAX; i++) {
 		if (metrics->http_conns[i].bev)
@@ -341,14 +341,14 @@ static void stop_serving(struct metrics *metrics)
 	event_del(&metrics->event);
 	event_del(&metrics->sweep_event);
 	close(metrics->fd);
-	if (*metrics->place == '/')
-		unlink(metrics->place);
-	free(metrics->place);
-	metrics->place = NULL;
+	if (*metrics->address == '/')
+		unlink(metrics->address);
+	free(metrics->address);
+	metrics->address = NULL;
 }
 
 /* Retries later, since a missing address or directory may appear, and a port may become free. */
-static void retry_later(struct metrics *metrics, const char *place, int error)
+static void retry_later(struct metrics *metrics, const char *address, int error)
 {
 	const struct timeval pause = {RETRY_S, 0};
 	char text[256];
@@ -357,32 +357,37 @@ static void retry_later(struct metrics *metrics, const char *place, int error)
 	if (error == metrics->error)
 		return;
 	metrics->error = error;
-	log_error("metrics_listen = %s: %s; continuing %s, and retrying every %d s", place,
-		  path_error(place, error, text, sizeof(text)),
-		  metrics->place ? "at the previous address" : "without metrics", RETRY_S);
+	log_error("metrics_listen = %s: %s; continuing %s, and retrying every %d s", address,
+		  path_error(address, error, text, sizeof(text)),
+		  metrics->address ? "at the previous address" : "without metrics", RETRY_S);
 }
 
 /* Opens, moves or closes the socket, so that it matches the configuration. */
 static void settle(struct metrics *metrics)
 {
-	const char *place = metrics->server->conf->metrics_listen;
+	const char *address = metrics->server->conf->metrics_listen;
 	int fd;
 
 	event_del(&metrics->retry_event);
-	if (place && metrics->place && strcmp(place, metrics->place) == 0)
+	if (address && metrics->address && strcmp(address, metrics->address) == 0)
 		return;
 	/* Open the new socket first. If that fails, the old one stays in use. */
-	fd = !place ? -1 : *place == '/' ? path_listen(place) : address_listen(place);
-	if (place && fd < 0) {
-		retry_later(metrics, place, -fd);
+	fd = !address ? -1 : *address == '/' ? path_listen(address) : address_listen(address);
+	if (address && fd < 0) {
+		retry_later(metrics, address, -fd);
 		return;
 	}
 	stop_serving(metrics);
 	metrics->error = 0;
-	if (!place)
+	if (!address)
 		return;
-	serve(metrics, place, fd);
-	log_info("metrics are served at %s%s", place, *place == '/' ? "" : "/metrics");
+	serve(metrics, address, fd);
+	if (path_is_in_private_tmp(address))
+		log_warning("metrics_listen = %s: PrivateTmp= in the unit hides this socket from "
+			    "other processes; use a path in /run/redmutexd",
+			    address);
+	else
+		log_info("serving metrics at %s%s", address, *address == '/' ? "" : "/metrics");
 }
 
 static void retry_cb(evutil_socket_t fd, short what, void *arg)
@@ -418,9 +423,9 @@ struct metrics *metrics_open(struct server *server, const char *old_address, int
 void metrics_save(struct metrics *metrics, struct record_writer *w,
 		  void (*put_fd)(void *arg, const char *key, int fd), void *arg)
 {
-	if (!metrics->place)
+	if (!metrics->address)
 		return;
-	record_put_text(w, "place", metrics->place);
+	record_put_text(w, "address", metrics->address);
 	put_fd(arg, "fd", metrics->fd);
 }
 

@@ -45,24 +45,36 @@ static void name_group(gid_t gid, char *name, size_t size)
 		fclose(file);
 }
 
+/* Return: the row of `hidden` that covers the path; -1: none */
+static int find_hidden(const char *path)
+{
+	for (size_t i = 0; i < sizeof(hidden) / sizeof(*hidden); i++)
+		if (strncmp(path, hidden[i].directory, strlen(hidden[i].directory)) == 0)
+			return (int)i;
+	return -1;
+}
+
+bool path_is_in_private_tmp(const char *path)
+{
+	const int i = find_hidden(path);
+
+	return i >= 0 && is_service() && strcmp(hidden[i].setting, "PrivateTmp=") == 0;
+}
+
 const char *path_error(const char *path, int error, char *text, size_t size)
 {
+	const int i = find_hidden(path);
 	struct stat status;
 	char group[64];
 
 	snprintf(text, size, "%s", strerror(error));
 	if (!is_service())
 		return text;
-	for (size_t i = 0; i < sizeof(hidden) / sizeof(*hidden); i++) {
-		if ((error == ENOENT || error == EACCES) &&
-		    strncmp(path, hidden[i].directory, strlen(hidden[i].directory)) == 0) {
-			snprintf(text, size,
-				 "%s; the service does not see your %s, because of %s in its unit",
-				 strerror(error), hidden[i].directory, hidden[i].setting);
-			return text;
-		}
-	}
-	if (error == EROFS) {
+	if (i >= 0 && (error == ENOENT || error == EACCES)) {
+		snprintf(text, size,
+			 "%s; the service does not see your %s, because of %s in its unit",
+			 strerror(error), hidden[i].directory, hidden[i].setting);
+	} else if (error == EROFS) {
 		snprintf(text, size, "%s; add the directory to ReadWritePaths= in the unit",
 			 strerror(error));
 	} else if (error == EACCES && stat(path, &status) == 0 && S_ISSOCK(status.st_mode)) {

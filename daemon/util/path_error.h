@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #ifndef REDMUTEXD_UTIL_PATH_ERROR_H
 #define REDMUTEXD_UTIL_PATH_ERROR_H
+#include <stdbool.h>
 #include <stddef.h>
 
 /*
@@ -13,5 +14,9 @@
  * Return: @text
  */
 const char *path_error(const char *path, int error, char *text, size_t size);
+
+/* True if systemd started this process, and PrivateTmp= would hide a socket at @path from others.
+ */
+bool path_is_in_private_tmp(const char *path);
 
 #endif

@@ -562,7 +562,7 @@ START_TEST(the_metrics_are_served_where_they_were)
 
 		snprintf(path, sizeof(path), "%s/metrics", dir);
 		snprintf(lines, sizeof(lines), "%s\nmetrics_listen = %s", settings, path);
-		daemon_reload(daemon_, lines, sections, "metrics are served at");
+		daemon_reload(daemon_, lines, sections, "serving metrics at");
 		ck_assert(metrics_come(path));
 		ck_assert_int_eq(stat(path, &before), 0);
 		upgrade();

@@ -828,7 +828,7 @@ START_TEST(what_can_be_had_later_is_served_then)
 		daemon_reload(d, line, sections,
 			      "Address already in use; continuing at the previous address");
 		close(fd);
-		daemon_expect_log(d, "metrics are served at 127.0.0.1:");
+		daemon_expect_log(d, "serving metrics at 127.0.0.1:");
 		ck_assert_int_eq(ask(visit_port(AF_INET, ntohs(address.sin_port)),
 				     "GET /metrics HTTP/1.1\r\nHost: x\r\n\r\n"),
 				 200);
@@ -838,7 +838,7 @@ START_TEST(what_can_be_had_later_is_served_then)
 		snprintf(line, sizeof(line), "metrics_listen = %s", file);
 		daemon_reload(d, line, sections, "No such file or directory");
 		ck_assert_int_eq(mkdir(folder, 0755), 0);
-		snprintf(line, sizeof(line), "metrics are served at %s", file);
+		snprintf(line, sizeof(line), "serving metrics at %s", file);
 		daemon_expect_log(d, line);
 		ck_assert_int_eq(ask(visit_path(file), "GET /metrics HTTP/1.1\r\nHost: x\r\n\r\n"),
 				 200);

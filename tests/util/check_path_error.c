@@ -36,6 +36,8 @@ START_TEST(a_service_is_told_of_its_unit)
 		ck_assert_ptr_nonnull(strstr(says("/home/me/redis.sock", EACCES), "ProtectHome="));
 		ck_assert_ptr_nonnull(strstr(says("/srv/metrics.sock", EROFS), "ReadWritePaths="));
 		ck_assert_str_eq(says("/srv/redis.sock", ENOENT), strerror(ENOENT));
+		ck_assert(path_is_in_private_tmp("/var/tmp/metrics.sock"));
+		ck_assert(!path_is_in_private_tmp("/run/redmutexd/metrics.sock"));
 	}
 END_TEST
 
@@ -62,6 +64,7 @@ END_TEST
 START_TEST(others_are_told_the_error_alone)
 	{
 		unsetenv("SYSTEMD_EXEC_PID");
+		ck_assert(!path_is_in_private_tmp("/tmp/metrics.sock"));
 		ck_assert_str_eq(says("/tmp/redis.sock", ENOENT), strerror(ENOENT));
 		setenv("SYSTEMD_EXEC_PID", "1", 1);
 		ck_assert_str_eq(says("/tmp/redis.sock", ENOENT), strerror(ENOENT));
