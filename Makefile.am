@@ -65,6 +65,7 @@ EXTRA_DIST += \
 	scripts/common.sh \
 	scripts/compile-commands \
 	scripts/coverage \
+	scripts/debs \
 	scripts/deps \
 	doc/model/counterparts \
 	doc/model/lock.pml \

@@ -1,73 +1,112 @@
 # SPDX-License-Identifier: MIT
-"""Makes a wheel of the folder redmutex, with the standard library alone.
+"""A PEP 517 build backend that needs only the standard library, so that pip can build without a package index.
 
-pip would have to download any other build tool, and some machines can't reach a package index.
+pip gets the pure Python package from it. scripts/package calls build_platform_wheel(), which adds the program.
 """
 
+from __future__ import annotations
+
+import ast
 import base64
 import hashlib
 import io
-import os
 import re
+import stat
 import tarfile
 import zipfile
-from typing import Dict, Mapping, Optional
+from pathlib import Path
+from typing import Any, Mapping, Optional
 
 Settings = Optional[Mapping[str, object]]
-HERE = os.path.dirname(os.path.abspath(__file__))
+Files = dict[str, bytes]
+
+HERE = Path(__file__).resolve().parent
 
 
-def read(path: str) -> bytes:
-    with open(os.path.join(HERE, path), "rb") as file:
-        return file.read()
+def read_project() -> dict[str, Any]:
+    """Return the [project] table. Python has no TOML parser before 3.11, but our values are Python literals too."""
+    table = (HERE / "pyproject.toml").read_text("utf-8").partition("\n[project]\n")[2].partition("\n[")[0]
+    pairs = re.findall(r"^([\w.-]+) = (\[[^]]*\]|.*)", table, re.MULTILINE)
+    return {key: ast.literal_eval(value) for key, value in pairs}
 
 
-VERSION = re.findall(r'__version__ = "(.*)"', read("redmutex/_version.py").decode())[0]
-METADATA = f"""\
-Metadata-Version: 2.1
-Name: redmutex
-Version: {VERSION}
-Summary: Named locks from redmutexd, the local lock broker
-License: MIT
-Requires-Python: >=3.9
-Classifier: Typing :: Typed
-""".encode()
+PROJECT = read_project()
+VERSION = re.findall(r'__version__ = "(.*)"', (HERE / "redmutex/_version.py").read_text("utf-8"))[0]
+STEM = f"{PROJECT['name']}-{VERSION}"
+DIST_INFO = f"{STEM}.dist-info"
+SCRIPTS = f"{STEM}.data/scripts"  # installers move these files to the environment's bin directory
 
 
-def licence() -> Dict[str, bytes]:
-    """The licence is at the top of the source tree, and beside this file in a source distribution."""
-    for path in ("LICENSE", "../../LICENSE"):
-        if os.path.exists(os.path.join(HERE, path)):
-            return {"LICENSE": read(path)}
+def metadata() -> bytes:
+    fields = [
+        ("Metadata-Version", "2.1"),
+        ("Name", PROJECT["name"]),
+        ("Version", VERSION),
+        ("Summary", PROJECT["description"]),
+        ("License", PROJECT["license.text"]),
+        ("Keywords", ",".join(PROJECT["keywords"])),
+        *(("Classifier", classifier) for classifier in PROJECT["classifiers"]),
+        ("Requires-Python", PROJECT["requires-python"]),
+        ("Description-Content-Type", "text/markdown"),
+    ]
+    header = "".join(f"{key}: {value}\n" for key, value in fields)
+    return f"{header}\n".encode() + (HERE / str(PROJECT["readme"])).read_bytes()
+
+
+def license_files() -> Files:
+    """LICENSE is beside this file in a source distribution, and at the top of the source tree."""
+    for path in (HERE / "LICENSE", HERE / "../../LICENSE"):
+        if path.exists():
+            return {"LICENSE": path.read_bytes()}
     return {}
 
 
-def package() -> Dict[str, bytes]:
-    names = [name for name in sorted(os.listdir(os.path.join(HERE, "redmutex"))) if "." in name]
-    return {f"redmutex/{name}": read(f"redmutex/{name}") for name in names}
+def package_files() -> Files:
+    paths = [*(HERE / "redmutex").rglob("*.py"), HERE / "redmutex/py.typed"]
+    return {path.relative_to(HERE).as_posix(): path.read_bytes() for path in sorted(paths)}
 
 
-def write_wheel(folder: str, files: Dict[str, bytes]) -> str:
-    info = f"redmutex-{VERSION}.dist-info"
-    files = dict(files)
-    files[f"{info}/METADATA"] = METADATA
-    files[f"{info}/WHEEL"] = b"Wheel-Version: 1.0\nGenerator: redmutex\nRoot-Is-Purelib: true\nTag: py3-none-any\n"
-    files.update((f"{info}/{name}", content) for name, content in licence().items())
-    record = ""
+def record(files: Files) -> bytes:
+    rows = []
     for name, content in files.items():
         digest = base64.urlsafe_b64encode(hashlib.sha256(content).digest()).rstrip(b"=").decode()
-        record += f"{name},sha256={digest},{len(content)}\n"
-    files[f"{info}/RECORD"] = f"{record}{info}/RECORD,,\n".encode()
+        rows.append(f"{name},sha256={digest},{len(content)}\n")
+    return "".join([*rows, f"{DIST_INFO}/RECORD,,\n"]).encode()
 
-    wheel = f"redmutex-{VERSION}-py3-none-any.whl"
-    with zipfile.ZipFile(os.path.join(folder, wheel), "w", zipfile.ZIP_DEFLATED) as archive:
+
+def write_wheel(directory: str, files: Files, platforms: tuple[str, ...] = ("any",)) -> str:
+    """Write a wheel of the files and the metadata, and return its file name."""
+    purelib = "true" if platforms == ("any",) else "false"
+    tags = "".join(f"Tag: py3-none-{platform}\n" for platform in platforms)
+    files = {
+        **files,
+        **{f"{DIST_INFO}/{name}": content for name, content in license_files().items()},
+        f"{DIST_INFO}/METADATA": metadata(),
+        f"{DIST_INFO}/WHEEL": f"Wheel-Version: 1.0\nGenerator: redmutex\nRoot-Is-Purelib: {purelib}\n{tags}".encode(),
+    }
+    files[f"{DIST_INFO}/RECORD"] = record(files)
+
+    wheel = f"{STEM}-py3-none-{'.'.join(platforms)}.whl"
+    with zipfile.ZipFile(Path(directory, wheel), "w") as archive:
         for name, content in files.items():
-            # A fixed date and mode, so that the same source makes the same wheel.
+            # The date and the mode are fixed, so that the same files give the same wheel.
             entry = zipfile.ZipInfo(name)
             entry.compress_type = zipfile.ZIP_DEFLATED
-            entry.external_attr = 0o100644 << 16
+            entry.external_attr = (stat.S_IFREG | (0o755 if name.startswith(SCRIPTS) else 0o644)) << 16
             archive.writestr(entry, content)
     return wheel
+
+
+def build_platform_wheel(wheel_directory: str, machine: str, program: str, licenses: str) -> str:
+    """Build a wheel that includes the static program for a machine, and the licences of the libraries in it."""
+    files = {
+        **package_files(),
+        f"{SCRIPTS}/redmutex": Path(program).read_bytes(),
+        f"{DIST_INFO}/LICENSES-bundled.txt": Path(licenses).read_bytes(),
+    }
+    # The program needs no C library, so one wheel serves glibc and musl systems.
+    platforms = (f"manylinux2014_{machine}", f"manylinux_2_17_{machine}", f"musllinux_1_1_{machine}")
+    return write_wheel(wheel_directory, files, platforms)
 
 
 # ---------------------------------------------------------------------- the hooks for pip and build
@@ -75,7 +114,7 @@ def write_wheel(folder: str, files: Dict[str, bytes]) -> str:
 
 def build_wheel(wheel_directory: str, config_settings: Settings = None,
                 metadata_directory: Optional[str] = None) -> str:  # fmt: skip
-    return write_wheel(wheel_directory, package())
+    return write_wheel(wheel_directory, package_files())
 
 
 def build_editable(wheel_directory: str, config_settings: Settings = None,
@@ -84,12 +123,12 @@ def build_editable(wheel_directory: str, config_settings: Settings = None,
 
 
 def build_sdist(sdist_directory: str, config_settings: Settings = None) -> str:
-    name = f"redmutex-{VERSION}"
-    files = {"PKG-INFO": METADATA, **licence(), **package()}
-    files.update((path, read(path)) for path in ("pyproject.toml", "build_backend.py"))
-    with tarfile.open(os.path.join(sdist_directory, f"{name}.tar.gz"), "w:gz") as archive:
-        for path, content in files.items():
-            entry = tarfile.TarInfo(f"{name}/{path}")
+    files = {"PKG-INFO": metadata(), **license_files(), **package_files()}
+    for name in ("pyproject.toml", "build_backend.py", PROJECT["readme"]):
+        files[name] = (HERE / name).read_bytes()
+    with tarfile.open(Path(sdist_directory, f"{STEM}.tar.gz"), "w:gz") as archive:
+        for name, content in files.items():
+            entry = tarfile.TarInfo(f"{STEM}/{name}")
             entry.size = len(content)
             archive.addfile(entry, io.BytesIO(content))
-    return f"{name}.tar.gz"
+    return f"{STEM}.tar.gz"

@@ -1,8 +1,8 @@
 #!/bin/bash
 # SPDX-License-Identifier: MIT
 #
-# pip installs the Python package in a new venv: from git, from a wheel and from a source distribution,
-# without downloads. `make install` puts the package where Debian's python3 finds it.
+# Installs the pure Python package into a new venv, without downloads: from git, from a directory, from a wheel and from
+# a source distribution. tests/node/check_packages.py tests the wheels that include the program.
 set -euo pipefail
 src=$(cd "${srcdir:-.}" && pwd)
 work=$(mktemp -d)
@@ -16,7 +16,7 @@ version=$(sed -n 's/^__version__ = "\(.*\)"$/\1/p' "$src/client/python/redmutex/
 export PIP_NO_INDEX=1 PIP_DISABLE_PIP_VERSION_CHECK=1 PIP_CONFIG_FILE=/dev/null
 unset PYTHONPATH
 
-# installs WHAT...: from there, and takes it away again
+# installs ARGUMENT...: installs the package with these arguments of pip, checks it, and uninstalls it
 installs()
 {
 	venv/bin/pip install --quiet "$@"
@@ -45,3 +45,22 @@ installs dist/*.whl
 
 (cd repository/client/python && "$work/venv/bin/python" -c 'import build_backend; build_backend.build_sdist("../../../dist")')
 installs "dist/redmutex-$version.tar.gz"
+
+# The backend reads [project] without a TOML library. Compare the installed metadata with a real parser's result.
+venv/bin/pip install --quiet dist/*.whl
+venv/bin/python - "$src/client/python/pyproject.toml" <<-'END'
+	import importlib.metadata, sys
+
+	try:
+	    import tomllib
+	except ImportError:
+	    from pip._vendor import tomli as tomllib
+
+	with open(sys.argv[1], "rb") as file:
+	    project = tomllib.load(file)["project"]
+	metadata = importlib.metadata.metadata("redmutex")
+	assert metadata["Summary"] == project["description"]
+	assert metadata["License"] == project["license"]["text"]
+	assert metadata["Requires-Python"] == project["requires-python"]
+	assert metadata.get_all("Classifier") == project["classifiers"]
+END
