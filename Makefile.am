@@ -47,6 +47,7 @@ dist_doc_DATA = \
 	doc/containers.md \
 	doc/jobs.md \
 	doc/monitoring.md \
+	doc/node.md \
 	doc/performance.md \
 	doc/python.md \
 	doc/troubleshooting.md
@@ -90,6 +91,7 @@ include daemon/upgrade/local.mk
 include daemon/local.mk
 include client/local.mk
 include client/python/local.mk
+include client/node/local.mk
 include etc/local.mk
 include systemd/local.mk
 include systemd/user/local.mk
@@ -116,7 +118,7 @@ check-valgrind: all-am
 # default, since at each end leaks are looked for in it.
 # Where nothing is started, all tests of a program share a process: each new one costs 0.1 s.
 SANITIZED_NOT = -e tests/tree/ -e tests/sim/mistakes -e tests/client/check_flock \
-	-e 'tests/python/check_(install|lint|types)' -e tests/conformance/check_python
+	-e 'tests/python/check_(install|lint|types)' -e tests/conformance/check_python -e tests/node/
 UNFORKED_TESTS = \
 	$(proto_tests) \
 	$(util_tests) \

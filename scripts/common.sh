@@ -64,6 +64,7 @@ binutils           cmd nm
 openssl            cmd openssl
 mandoc             cmd mandoc
 python3            cmd python3
+nodejs             cmd node
 "
 # The version of clang is in the name of what its sanitizers and its fuzzer need.
 case $(. /etc/os-release 2>/dev/null && echo "${VERSION_ID:-}") in
@@ -98,6 +99,7 @@ flake8             cmd flake8
 python3-venv       py  ensurepip
 python3-gevent     py  gevent
 python3-pytest     py  pytest
+npm                cmd npm
 iproute2           cmd ip
 gcc-aarch64-linux-gnu cmd aarch64-linux-gnu-gcc
 "

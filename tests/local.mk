@@ -13,6 +13,7 @@ include tests/conf/local.mk
 include tests/serve/local.mk
 include tests/client/local.mk
 include tests/python/local.mk
+include tests/node/local.mk
 include tests/sim/local.mk
 include tests/fuzz/local.mk
 include tests/torture/local.mk

@@ -1,0 +1,31 @@
+// SPDX-License-Identifier: MIT
+// The package's entry point, for both require and import. index.d.ts documents the interface.
+"use strict";
+
+const { Client } = require("./lib/client.js");
+const { RedmutexError } = require("./lib/protocol.js");
+
+/** @type {Client | undefined} */
+let shared;
+
+// Created at first use, so that a program can set REDMUTEX_SOCKET after its imports.
+const client = () => (shared ??= new Client());
+
+/**
+ * @template T
+ * @param {string} name
+ * @param {import("./index.js").LockOptions | import("./index.js").LockCallback<T> | undefined} options
+ * @param {import("./index.js").LockCallback<T>} [callback]
+ */
+const lock = (name, options, callback) => client().lock(name, options, callback);
+
+/** @type {typeof import("./index.js").acquire} */
+const acquire = (name, options) => client().acquire(name, options);
+
+/** @type {typeof import("./index.js").exists} */
+const exists = (name) => client().exists(name);
+
+/** @type {typeof import("./index.js").setSlots} */
+const setSlots = (name, slots) => client().setSlots(name, slots);
+
+module.exports = { lock, acquire, exists, setSlots, Client, RedmutexError };

@@ -1,0 +1,243 @@
+// SPDX-License-Identifier: MIT
+// The public calls. index.d.ts documents them.
+"use strict";
+
+const { isMainThread } = require("node:worker_threads");
+const { HeldLock } = require("./lock.js");
+const { RedmutexError, addParents, formatOptions, formatRequest, hasCode } = require("./protocol.js");
+const { Session } = require("./session.js");
+const { keepAlive, now } = require("./time.js");
+
+/** @import { Client as PublicClient, ClientOptions, LockCallback, LockOptions } from "../index.js" */
+/** @import { Options } from "./protocol.js" */
+
+const SERVICE_SOCKET = "/run/redmutexd/redmutexd.sock";
+
+/** @typedef {[expected: string, isValid: (value: unknown) => boolean]} Rule */
+/** @type {Rule} */
+const TIME = ["a number of milliseconds", (value) => typeof value === "number" && value >= 0];
+/** @type {Rule} */
+const FLAG = ["true or false", (value) => typeof value === "boolean"];
+
+/** @type {Record<keyof LockOptions, Rule>} The daemon checks the ranges. */
+const LOCK_RULES = {
+    wait: TIME,
+    signal: ["an AbortSignal", (value) => typeof Object(value).throwIfAborted === "function"],
+    shared: FLAG,
+    take: ['an integer or "all"', (value) => value === "all" || Number.isInteger(value)],
+    priority: ["an integer", Number.isInteger],
+    ttl: TIME,
+    renew: FLAG,
+    hold: TIME,
+    newest: FLAG,
+    nested: FLAG,
+    note: ["a string", (value) => typeof value === "string"],
+};
+
+/**
+ * Rejects unknown options too: a misspelled `wait` would otherwise mean waiting forever.
+ * @param {unknown} options
+ * @param {Record<string, Rule>} rules
+ */
+function checkOptions(options, rules) {
+    if (typeof options !== "object" || options === null) {
+        throw new RedmutexError("invalid", "the options must be an object");
+    }
+    for (const [key, value] of Object.entries(options)) {
+        const rule = Object.hasOwn(rules, key) ? rules[key] : undefined;
+        if (!rule) {
+            throw new RedmutexError("invalid", `unknown option '${key}'\nhint: use ${Object.keys(rules).join(", ")}`);
+        }
+        if (value !== undefined && !rule[1](value)) {
+            throw new RedmutexError("invalid", `option '${key}' must be ${rule[0]}`);
+        }
+    }
+}
+
+/** @param {boolean} flag */
+const yesOrNo = (flag) => (flag ? "yes" : "no");
+
+/**
+ * The options of ACQUIRE that stay the same when the request is repeated.
+ * @param {LockOptions} options
+ * @returns {Options}
+ */
+function wireOptions({ shared, take, priority, ttl, renew = ttl === undefined, hold, newest, note }) {
+    return {
+        mode: shared ? "shared" : undefined,
+        take: take === 1 ? undefined : take,
+        priority: priority || undefined,
+        ttl: ttl && Math.ceil(ttl),
+        renew: yesOrNo(renew),
+        hold: hold && Math.ceil(hold),
+        newest: newest ? Date.now() : undefined,
+        note: note || undefined,
+    };
+}
+
+/** @implements {PublicClient} */
+class Client {
+    #session;
+    /** @type {Set<HeldLock>} */
+    #locks = new Set();
+    /** True if the process owns the locks, so that they survive a restart; false if the connection does. */
+    #ownedByProcess;
+    /** @type {RedmutexError | undefined} */
+    #closed;
+
+    /**
+     * @param {string} [socket]
+     * @param {ClientOptions} [options]
+     */
+    constructor(socket, options = {}) {
+        if (socket !== undefined && typeof socket !== "string") {
+            throw new RedmutexError("invalid", 'the socket must be a path or "user"');
+        }
+        checkOptions(options, { timeout: TIME, reconnect: TIME });
+        const { timeout = 10_000, reconnect = 5000 } = options;
+        this.#session = new Session(socket || process.env.REDMUTEX_SOCKET || SERVICE_SOCKET, timeout, reconnect);
+        // A worker thread can end long before its process, and its locks must end with it.
+        this.#ownedByProcess = isMainThread && reconnect > 0;
+    }
+
+    /**
+     * @template T
+     * @param {string} name
+     * @param {LockOptions | LockCallback<T> | undefined} options
+     * @param {LockCallback<T>} [callback]
+     * @returns {Promise<T>}
+     */
+    async lock(name, options, callback) {
+        if (typeof options === "function") {
+            if (callback !== undefined) {
+                throw new RedmutexError("invalid", "the options must come before the callback");
+            }
+            return this.lock(name, undefined, options);
+        }
+        if (typeof callback !== "function") {
+            throw new RedmutexError("invalid", "lock() needs a callback\nhint: without one, use acquire()");
+        }
+        const lock = await this.acquire(name, options);
+        let result;
+        try {
+            lock.signal.throwIfAborted();
+            result = await keepAlive(callback(lock));
+        } catch (error) {
+            await lock.release().catch(() => undefined);
+            throw error;
+        }
+        await lock.release();
+        return result;
+    }
+
+    /**
+     * @param {string} name
+     * @param {LockOptions} [options]
+     */
+    async acquire(name, options = {}) {
+        checkOptions(options, LOCK_RULES);
+        const lock = await this.#acquire(name, options);
+        await keepAlive(lock.confirmGrant());
+        return lock.handle;
+    }
+
+    /** @param {string} name */
+    async exists(name) {
+        const line = formatRequest("EXISTS", [name]);
+        return this.#call(() => line, ({ words }) => words[0] === "true");
+    }
+
+    /**
+     * @param {string} name
+     * @param {number} slots
+     */
+    async setSlots(name, slots) {
+        const line = formatRequest("SLOTS", [name], { slots: String(slots) });
+        await this.#call(() => line, () => undefined);
+    }
+
+    /** @type {PublicClient["request"]} */
+    async request(verb, words = [], options = {}) {
+        const line = formatRequest(verb, words, options);
+        const wait = options.wait === "forever" ? Infinity : Number(options.wait) || 0;
+        // An unknown request may not be safe to repeat.
+        const reply = await this.#call(() => line, (answer) => answer, { wait, patience: 0 });
+        return { words: reply.words, options: reply.options, items: reply.items };
+    }
+
+    async close() {
+        this.#closed ??= new RedmutexError("closed", "the client is closed");
+        this.#session.abortCalls(this.#closed);
+        await this.#session.flush(); // a grant may have crossed the cancellation
+        await Promise.allSettled([...this.#locks].map((lock) => lock.revoke()));
+        await this.#session.disconnect();
+    }
+
+    /** @type {Session["call"]} */
+    async #call(format, accept, options) {
+        if (this.#closed) {
+            throw this.#closed;
+        }
+        return this.#session.call(format, accept, options);
+    }
+
+    /**
+     * @param {string} name
+     * @param {LockOptions} options
+     * @returns {Promise<HeldLock>}
+     */
+    async #acquire(name, options) {
+        const { wait = Infinity, nested, signal } = options;
+        const fixed = formatRequest("ACQUIRE", [name], wireOptions(options));
+        let ownedByProcess = this.#ownedByProcess;
+        let oldDaemon = false;
+        let usedNewOptions = false;
+        /** @type {{ connection: unknown, time: number } | undefined} */
+        let first;
+
+        /** @param {unknown} connection */
+        const format = (connection) => {
+            const left = first && wait > 0 ? Math.max(1, first.time + wait - now()) : wait;
+            first ??= { connection, time: now() };
+            const line = fixed + formatOptions({
+                wait: left === Infinity ? "forever" : Math.ceil(left),
+                owner: ownedByProcess ? `pid:${process.pid}` : undefined,
+            });
+            // Daemons before 0.5.0 don't know these options.
+            const extended = oldDaemon ? line : addParents(name, line + formatOptions({
+                stoppable: ownedByProcess ? "yes" : undefined,
+                nest: nested === undefined ? undefined : yesOrNo(nested),
+                since: connection === first.connection ? undefined : first.time * 1000,
+            }));
+            usedNewOptions = extended !== line;
+            return extended;
+        };
+        /** @param {import("./connection.js").Answer} grant */
+        const accept = (grant) => {
+            const lock = new HeldLock(this.#session, name, grant, ownedByProcess);
+            this.#ownedByProcess &&= ownedByProcess;
+            this.#locks.add(lock);
+            lock.onRelease = () => this.#locks.delete(lock);
+            return lock;
+        };
+
+        for (;;) {
+            try {
+                return await this.#call(format, accept, { signal, wait, undo: (lock) => lock.release({ rest: "no" }) });
+            } catch (error) {
+                if (hasCode(error, "denied") && ownedByProcess && first) {
+                    ownedByProcess = false; // the daemon refuses pids from another pid namespace
+                } else if (hasCode(error, "syntax") && usedNewOptions) {
+                    oldDaemon = true;
+                } else if (hasCode(error, "already_locked")) {
+                    const { message } = /** @type {Error} */ (error);
+                    throw new RedmutexError("already_locked", `cannot lock '${name}': ${message}`);
+                } else {
+                    throw error;
+                }
+            }
+        }
+    }
+}
+
+module.exports = { Client };

@@ -1,0 +1,230 @@
+// SPDX-License-Identifier: MIT
+// A held lock. The daemon renews its lease; the client only checks that the lease has not run out.
+"use strict";
+
+const { RedmutexError, formatRequest, hasCode } = require("./protocol.js");
+const { RESOLUTION_MS, TICK_MS, alarm, keepAlive, now } = require("./time.js");
+
+/** @import { Lock as PublicLock } from "../index.js" */
+/** @import { Answer, Connection } from "./connection.js" */
+/** @import { Session } from "./session.js" */
+
+const MAX_GRACE_MS = 1000;
+const MIN_TTL_MS = 3 * RESOLUTION_MS; // a shorter lease ends before it could be confirmed
+
+// Node.js before 18.18 has no Symbol.asyncDispose. Compilers fall back to this symbol.
+/** @type {typeof Symbol.asyncDispose} */
+const asyncDispose = Symbol.asyncDispose ?? Symbol.for("Symbol.asyncDispose");
+
+/** The state of a lock. Programs see only its `handle`. */
+class HeldLock {
+    #session;
+    #token;
+    #survivesDisconnect;
+    #lost = new AbortController();
+    /** Aborts when the lock is lost or released. */
+    #ended = new AbortController();
+    /** The connection that receives the lock's events. */
+    #connection;
+    /** True if the daemon is too old for RESUME: there are no events then, so the client polls. */
+    #polling = false;
+    #confirming = false;
+    #ttl = 0;
+    #deadline = 0;
+    #cancelAlarm = () => {};
+    /** @type {Promise<void> | undefined} */
+    #released;
+    onRelease = () => {};
+
+    /**
+     * @param {Session} session
+     * @param {string} name
+     * @param {Answer} grant
+     * @param {boolean} survivesDisconnect True if the process owns the lock, false if the connection does.
+     */
+    constructor(session, name, grant, survivesDisconnect) {
+        const { fence, slot, slot_list: slotList = slot } = grant.options;
+        const token = grant.words[0] ?? "";
+        const slots = slotList?.split(",").map(Number) ?? [];
+        /** @type {PublicLock} */
+        this.handle = {
+            name,
+            signal: this.#lost.signal,
+            fence: fence !== undefined && /^\d+$/.test(fence) ? BigInt(fence) : undefined,
+            slot: slots[0],
+            slots,
+            token,
+            extend: (ttl) => keepAlive(this.#extend(ttl)),
+            release: () => this.release(),
+            [asyncDispose]: () => this.release(),
+        };
+        Object.defineProperty(this.handle, "token", { enumerable: false }); // hidden from console.log()
+
+        this.#session = session;
+        this.#token = token;
+        this.#survivesDisconnect = survivesDisconnect;
+        this.#connection = grant.connection;
+        this.#listen(grant.connection);
+        this.#setLease(grant);
+    }
+
+    /** After a long wait, the age of the grant is unknown. Confirms it before the program relies on it. */
+    async confirmGrant() {
+        if (now() >= this.#deadline) {
+            await this.#confirm();
+        }
+    }
+
+    /** @param {string} reason */
+    lose(reason) {
+        const error = new RedmutexError("lost", `lock '${this.handle.name}' was lost (${reason})`, { reason });
+        this.#stopWatching();
+        this.#lost.abort(error);
+    }
+
+    /** Releases the lock for Client.close(), and aborts its signal. */
+    revoke() {
+        const wasReleased = this.#released !== undefined;
+        const released = this.release(); // first, because release() doesn't wait for the reply once the lock is lost
+        if (!wasReleased) {
+            this.lose("closed");
+        }
+        return released;
+    }
+
+    /** @param {{ rest?: "no" }} [options] */
+    release(options) {
+        return (this.#released ??= keepAlive(this.#release(options)));
+    }
+
+    /** @param {Connection} connection */
+    #listen(connection) {
+        this.#connection = connection;
+        connection.locks.set(this.#token, {
+            onLost: (reason) => this.lose(reason),
+            onClose: () => (this.#survivesDisconnect ? void this.#confirm() : this.lose("disconnected")),
+        });
+    }
+
+    #stopWatching() {
+        this.#cancelAlarm();
+        this.#ended.abort();
+    }
+
+    /**
+     * Counts the lease from when the request was sent, since the answer may have waited for the event loop.
+     * @param {{ options: { ttl?: string | number }, sentAt: number }} answer
+     */
+    #setLease({ options, sentAt }) {
+        this.#ttl = Number(options.ttl) || 0;
+        this.#deadline = sentAt + this.#ttl - RESOLUTION_MS;
+        if (!this.#confirming) {
+            this.#scheduleConfirm();
+        }
+    }
+
+    #scheduleConfirm() {
+        this.#cancelAlarm();
+        if (this.#ended.signal.aborted) {
+            return;
+        }
+        const halfway = this.#deadline - this.#ttl / 2;
+        this.#cancelAlarm = this.#ttl < MIN_TTL_MS
+            ? alarm(this.#deadline, () => this.lose("expired"))
+            : alarm(Math.min(halfway, this.#polling ? now() + TICK_MS : Infinity), () => void this.#confirm());
+    }
+
+    /** Asks the daemon how much of the lease is left. The lock is lost if the lease ends before the answer. */
+    async #confirm() {
+        const { signal } = this.#ended;
+        if (this.#confirming || signal.aborted) {
+            return;
+        }
+        this.#confirming = true;
+        this.#cancelAlarm();
+        // While the event loop was blocked, the daemon has probably renewed the lease. Give it time to report that.
+        const grace = Math.min(this.#ttl / 3, MAX_GRACE_MS);
+        this.#cancelAlarm = alarm(Math.max(this.#deadline, now() + grace), () => this.lose("expired"), grace);
+        await new Promise((resolve) => {
+            signal.addEventListener("abort", resolve);
+            void this.#askForLease().then(resolve).then(() => signal.removeEventListener("abort", resolve));
+        });
+        this.#confirming = false;
+        this.#scheduleConfirm();
+    }
+
+    async #askForLease() {
+        const { signal } = this.#ended;
+        /** @param {Connection} connection */
+        const format = (connection) =>
+            this.#format(connection === this.#connection || this.#polling ? "INFO" : "RESUME");
+        while (!signal.aborted) {
+            try {
+                return await this.#session.request(format, (answer) => {
+                    this.#listen(answer.connection);
+                    this.#setLease(answer);
+                }, { signal, patience: Infinity });
+            } catch (error) {
+                if (signal.aborted) {
+                    return;
+                } else if (hasCode(error, "unknown_command") && !this.#polling) {
+                    this.#polling = true;
+                } else if (hasCode(error, "unlock_fail", "unknown_mutex", "denied")) {
+                    this.lose(this.#connection.closed ? "disconnected" : "expired");
+                } else {
+                    // A limit, for example. The lease still holds, so try again.
+                    await new Promise((resolve) => setTimeout(resolve, Math.min(this.#ttl / 10, TICK_MS)).unref());
+                }
+            }
+        }
+    }
+
+    /** @param {number} [ttl] */
+    async #extend(ttl) {
+        this.#lost.signal.throwIfAborted();
+        const line = this.#format("EXTEND", { ttl: ttl && Math.ceil(ttl) });
+        if (ttl !== undefined && now() + ttl < this.#deadline) {
+            // The daemon may shorten the lease and then fail to answer.
+            this.#setLease({ options: { ttl: Math.max(ttl, MIN_TTL_MS) }, sentAt: now() });
+        }
+        return this.#session.call(() => line, (answer) => {
+            this.#setLease(answer);
+            return this.#ttl;
+        });
+    }
+
+    /** @param {{ rest?: "no" }} [options] */
+    async #release(options) {
+        const withinLease = now() < this.#deadline;
+        let attempts = 0;
+        this.#stopWatching();
+
+        // Even a lock that seems lost may still be held for this process, so this continues until a daemon answers.
+        const format = () => (attempts++, this.#format("RELEASE", options));
+        const outcome = this.#session
+            .request(format, () => "released", { patience: this.#survivesDisconnect ? Infinity : 0 })
+            .catch((/** @type {RedmutexError} */ error) => error.code);
+        const result = this.#lost.signal.aborted ? "lost" : await this.#session.within(outcome);
+
+        // "unavailable" means that the daemon will release the lock later. "unlock_fail" after a repeat usually means
+        // that the first attempt worked. Without an answer, only the lease shows that the lock was held until now.
+        if (result === "unlock_fail" && attempts === 1) {
+            this.lose(withinLease ? "disconnected" : "expired");
+        } else if (result !== "released" && result !== "unavailable" && !withinLease) {
+            this.lose("expired");
+        }
+        this.#connection.locks.delete(this.#token);
+        this.onRelease();
+        this.#lost.signal.throwIfAborted();
+    }
+
+    /**
+     * @param {string} verb
+     * @param {import("./protocol.js").Options} [options]
+     */
+    #format(verb, options) {
+        return formatRequest(verb, [this.handle.name, this.#token], options);
+    }
+}
+
+module.exports = { HeldLock };

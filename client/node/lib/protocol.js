@@ -1,0 +1,128 @@
+// SPDX-License-Identifier: MIT
+// The text of requests and replies, as proto/PROTOCOL.md defines it.
+"use strict";
+
+const { inspect } = require("node:util");
+
+/** @import { ErrorCode, Line } from "../index.js" */
+/** @typedef {Record<string, string | number | undefined>} Options */
+
+const MAX_REQUEST_BYTES = 1000; // the daemon's limit, less room for a tag
+const MAX_NAME_BYTES = 255;
+const MAX_PARENTS = 8;
+const TOKEN_LENGTH = 44;
+const TOKEN = /^[A-Za-z0-9+/]{43}=$/;
+
+/** @type {ErrorCode[]} */
+const DAEMON_CODES = [
+    "already_locked", "cancelled", "deadlock", "denied", "internal", "limit", "line_too_long", "shutting_down",
+    "superseded", "syntax", "unavailable", "unknown_command", "unknown_mutex", "unlock_fail", "unsupported",
+];
+
+class RedmutexError extends Error {
+    /**
+     * @param {ErrorCode} code
+     * @param {string} message
+     * @param {{ reason?: string, cause?: unknown }} [details]
+     */
+    constructor(code, message, details = {}) {
+        super(message, details);
+        this.code = code;
+        if (details.reason !== undefined) {
+            this.reason = details.reason;
+        }
+    }
+}
+RedmutexError.prototype.name = "RedmutexError";
+
+/**
+ * @param {unknown} error
+ * @param {...ErrorCode} codes
+ */
+const hasCode = (error, ...codes) => error instanceof RedmutexError && codes.includes(error.code);
+
+/**
+ * Converts the words after ERR. A code from a later release counts as "internal".
+ * @param {string[]} words
+ */
+function parseError([code, ...text]) {
+    return new RedmutexError(DAEMON_CODES.find((known) => known === code) ?? "internal", text.join(" "));
+}
+
+/** @param {string} text */
+function encode(text) {
+    return text.replace(/[^!-$&-~]+/g, (run) => Buffer.from(run).toString("hex").toUpperCase().replace(/../g, "%$&"));
+}
+
+/** @param {string} text */
+function decode(text) {
+    return text.replace(/(%[0-9a-f]{2})+/gi, (run) => Buffer.from(run.replaceAll("%", ""), "hex").toString());
+}
+
+/** @param {unknown} name */
+function encodeName(name) {
+    if (typeof name !== "string" || !/^[^\p{Cc}\p{Cs}]+$/u.test(name) || Buffer.byteLength(name) > MAX_NAME_BYTES) {
+        const hint = `use 1 to ${MAX_NAME_BYTES} bytes of text without control characters`;
+        throw new RedmutexError("invalid", `invalid lock name ${inspect(name)}\nhint: ${hint}`);
+    }
+    return encode(name).replaceAll("=", "%3D");
+}
+
+/**
+ * Formats options for the end of a request, leaving out undefined ones.
+ * @param {Options} options
+ */
+function formatOptions(options) {
+    const defined = Object.entries(options).filter(([, value]) => value !== undefined);
+    return defined.map(([key, value]) => ` ${encode(`${key}=${value}`)}`).join("");
+}
+
+/**
+ * Formats a request without its tag. The first word is a name.
+ * @param {string} verb
+ * @param {readonly string[]} words
+ * @param {Options} options
+ */
+function formatRequest(verb, words, options = {}) {
+    const encoded = words.map((word, i) => (i === 0 ? encodeName(word) : encode(word)));
+    return [encode(verb), ...encoded].join(" ") + formatOptions(options);
+}
+
+/**
+ * Splits the words after OK or ITEM into words and options.
+ * @param {string[]} parts
+ * @returns {Line}
+ */
+function parseLine(parts) {
+    /** @type {Line} */
+    const line = { words: [], options: {} };
+    for (const part of parts) {
+        const [, key, value = ""] = /^([a-z_]+)=(.*)/.exec(part) ?? [];
+        if (key === undefined || TOKEN.test(part)) {
+            line.words.push(decode(part));
+        } else {
+            line.options[key] = decode(value);
+        }
+    }
+    return line;
+}
+
+/**
+ * Appends the tokens of the enclosing `redmutex run` commands that hold a name: innermost first, as many as fit.
+ * @param {string} name
+ * @param {string} line
+ */
+function addParents(name, line) {
+    const tokens = (process.env.REDMUTEX_HELD ?? "")
+        .split(" ")
+        .filter((word) => TOKEN.test(word.slice(0, TOKEN_LENGTH)) && decode(word.slice(TOKEN_LENGTH)) === `:${name}`)
+        .map((word) => word.slice(0, TOKEN_LENGTH))
+        .reverse();
+    const room = Math.floor((MAX_REQUEST_BYTES - `${line} parent=`.length) / (TOKEN_LENGTH + 1));
+    const parents = tokens.filter((_, i) => i < Math.min(room, MAX_PARENTS));
+    return line + formatOptions({ parent: parents.join(",") || undefined });
+}
+
+module.exports = {
+    MAX_REQUEST_BYTES, RedmutexError, addParents, formatOptions, formatRequest, hasCode, parseError, parseLine,
+};

@@ -1,0 +1,150 @@
+// SPDX-License-Identifier: MIT
+// A client's link to its daemon: connects on demand, and repeats requests across restarts.
+"use strict";
+
+const { setTimeout: sleep } = require("node:timers/promises");
+const { Connection } = require("./connection.js");
+const { RedmutexError, hasCode } = require("./protocol.js");
+const { alarm, keepAlive, now } = require("./time.js");
+const { connectToUserDaemon } = require("./user.js");
+
+/** @import { Answer } from "./connection.js" */
+
+// A restarted daemon restores the order of waiters during its first seconds, so retries are quick for that long.
+const QUICK_RETRIES_MS = 15_000;
+const QUICK_RETRY_MS = 50;
+const SLOW_RETRY_MS = 1000;
+
+class Session {
+    #socket;
+    /** @type {Connection | undefined} The latest connection, which may have ended. */
+    #connection;
+    /** @type {Promise<Connection> | undefined} */
+    #connecting;
+    /** @type {Set<AbortController>} */
+    #calls = new Set();
+
+    /**
+     * @param {string} socket
+     * @param {number} timeout
+     * @param {number} reconnect
+     */
+    constructor(socket, timeout, reconnect) {
+        this.#socket = socket;
+        this.timeout = timeout;
+        this.reconnect = reconnect;
+    }
+
+    /**
+     * Sends a request as Connection.request() does, and again if the daemon exits without answering it.
+     * @template T
+     * @param {(connection: Connection) => string} format Returns the line for each attempt.
+     * @param {(answer: Answer) => T} accept
+     * @param {{ signal?: AbortSignal, patience?: number }} [options] patience: how long to wait for the next daemon.
+     * @returns {Promise<T>}
+     */
+    async request(format, accept, { signal, patience = this.reconnect } = {}) {
+        let downSince;
+        for (;;) {
+            const start = now();
+            try {
+                const connection = await this.#connect();
+                signal?.throwIfAborted();
+                return await connection.request(format(connection), accept, signal);
+            } catch (error) {
+                // An attempt that lasted has reached a working daemon, so this is a new outage.
+                if (downSince === undefined || (now() - start > SLOW_RETRY_MS && !hasCode(error, "connect"))) {
+                    downSince = now();
+                }
+                const restarting = this.#connection && hasCode(error, "closed", "connect", "shutting_down");
+                if (!restarting || now() - downSince >= patience) {
+                    throw error;
+                }
+            }
+            const pause = now() - downSince < QUICK_RETRIES_MS ? QUICK_RETRY_MS : SLOW_RETRY_MS;
+            await sleep(pause, undefined, { ref: false, signal });
+        }
+    }
+
+    /**
+     * Makes a request that the program awaits. It rejects at once when the signal aborts or the daemon times out.
+     * @template T
+     * @param {(connection: Connection) => string} format
+     * @param {(answer: Answer) => T} accept
+     * @param {object} [options]
+     * @param {AbortSignal} [options.signal]
+     * @param {number} [options.patience]
+     * @param {number} [options.wait] How long the request itself may wait in the daemon.
+     * @param {(result: T) => unknown} [options.undo] Called if the request succeeds after the call has rejected.
+     * @returns {Promise<T>}
+     */
+    async call(format, accept, { signal, patience, wait = 0, undo } = {}) {
+        signal?.throwIfAborted();
+        const call = new AbortController();
+        const abort = () => call.abort(signal?.reason);
+        const timeOut = () => call.abort(new RedmutexError("timed_out", "redmutexd did not answer in time"));
+        const cancelAlarm = alarm(now() + wait + this.timeout, timeOut, this.timeout);
+        signal?.addEventListener("abort", abort);
+        this.#calls.add(call);
+
+        const request = this.request(format, accept, { signal: call.signal, patience });
+        try {
+            return await keepAlive(new Promise((resolve, reject) => {
+                call.signal.addEventListener("abort", () => reject(call.signal.reason));
+                request.then(resolve, reject);
+            }));
+        } catch (error) {
+            request.then(undo).catch(() => undefined);
+            throw error;
+        } finally {
+            this.#calls.delete(call);
+            signal?.removeEventListener("abort", abort);
+            cancelAlarm();
+        }
+    }
+
+    /**
+     * Resolves like the promise, or to undefined if that takes longer than the timeout.
+     * @template T
+     * @param {Promise<T>} promise
+     * @returns {Promise<T | undefined>}
+     */
+    within(promise) {
+        return new Promise((resolve, reject) => {
+            const cancelAlarm = alarm(now() + this.timeout, () => resolve(undefined), this.timeout);
+            promise.then(resolve, reject).finally(cancelAlarm);
+        });
+    }
+
+    /** @param {unknown} reason */
+    abortCalls(reason) {
+        this.#calls.forEach((call) => call.abort(reason));
+    }
+
+    /** Waits until the daemon has answered everything that it can answer at once. */
+    async flush() {
+        await keepAlive(this.within(Promise.allSettled([this.#connection?.request("PING", () => undefined)])));
+    }
+
+    async disconnect() {
+        await this.#connecting?.catch(() => undefined);
+        this.#connection?.close();
+    }
+
+    async #connect() {
+        if (process.platform !== "linux") {
+            throw new RedmutexError("unsupported", `redmutex runs only on Linux, not on ${process.platform}`);
+        }
+        if (this.#connection && (!this.#connection.closed || this.reconnect === 0)) {
+            return this.#connection;
+        }
+        const open = () =>
+            this.#socket === "user" ? connectToUserDaemon(!!this.#connection) : Connection.open(this.#socket);
+        this.#connecting ??= open()
+            .then((connection) => (this.#connection = connection))
+            .finally(() => (this.#connecting = undefined));
+        return this.#connecting;
+    }
+}
+
+module.exports = { Session };

@@ -1,0 +1,152 @@
+// SPDX-License-Identifier: MIT
+// Real daemons, scripted daemons and child processes for the tests. Run the tests in a build directory.
+import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import fs from "node:fs";
+import net from "node:net";
+import os from "node:os";
+import path from "node:path";
+import { createInterface } from "node:readline";
+import nodeTest from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { fileURLToPath } from "node:url";
+import { Client } from "../index.js";
+
+export const PACKAGE = fileURLToPath(new URL("..", import.meta.url));
+export const COMMAND = path.resolve("client/redmutex");
+export const DAEMON = path.resolve("daemon/redmutexd");
+export const TOKEN = `${"A".repeat(43)}=`;
+const TIMEOUT_MS = 60_000;
+
+/** Cleanup functions of the running test. Tests run one at a time. */
+let cleanups = [];
+
+export function test(name, body) {
+    nodeTest(name, { timeout: TIMEOUT_MS }, async (context) => {
+        try {
+            await body(context);
+        } finally {
+            for (const cleanup of cleanups.reverse()) {
+                await cleanup();
+            }
+            cleanups = [];
+        }
+    });
+}
+
+/** Polls until the condition returns a true value, and returns it. */
+export async function until(condition) {
+    for (const end = Date.now() + TIMEOUT_MS; Date.now() < end; await sleep(5)) {
+        const value = await condition();
+        if (value) {
+            return value;
+        }
+    }
+    assert.fail(`timed out waiting for ${condition}`);
+}
+
+export const aborted = (signal) => until(() => signal.reason);
+
+export function blockEventLoop(ms) {
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
+}
+
+export function connect(socket, options) {
+    const client = new Client(socket, options);
+    cleanups.push(() => client.close());
+    return client;
+}
+
+function temporaryDirectory() {
+    const directory = fs.mkdtempSync(path.join(os.tmpdir(), "rmx"));
+    cleanups.push(() => fs.rmSync(directory, { recursive: true }));
+    return directory;
+}
+
+function lineReader(input) {
+    const lines = createInterface({ input })[Symbol.asyncIterator]();
+    return async () => (await lines.next()).value;
+}
+
+/** Starts a process. It has readLine(), and `exited`, a promise of its exit status or signal. */
+export function start([program, ...args], env = {}, stderr = "inherit") {
+    const child = spawn(program, args, { env: { ...process.env, ...env }, stdio: ["pipe", "pipe", stderr] });
+    child.readLine = lineReader(child.stdout);
+    child.exited = once(child, "exit").then(([status, signal]) => status ?? signal);
+    cleanups.push(() => child.kill("SIGKILL") && child.exited);
+    return child;
+}
+
+/** The command line that runs a script in which `redmutex` is this package. */
+export const node = (script) =>
+    [process.execPath, "-e", `const redmutex = require(${JSON.stringify(PACKAGE)}); (async () => { ${script} })()`];
+
+async function accepts(socket) {
+    const peer = net.connect(socket);
+    return once(peer, "connect").then(() => true, () => false).finally(() => peer.destroy());
+}
+
+export async function startRedis() {
+    const directory = temporaryDirectory();
+    const socket = `${directory}/redis`;
+    const redis = start(["redis-server", "--port", "0", "--unixsocket", socket, "--save", "", "--dir", directory]);
+    await until(() => accepts(socket));
+    return { process: redis, url: `unix://${socket}` };
+}
+
+/** Starts a daemon with a state file, in which "gpu" has three slots. */
+export async function startDaemon({ url = "local:", program = DAEMON } = {}) {
+    const directory = temporaryDirectory();
+    const socket = `${directory}/sock`;
+    fs.writeFileSync(`${directory}/ini`, [
+        "[redmutexd]", `socket = ${socket}`, `state_file = ${directory}/state`,
+        "[defaults]", `url = ${url}`, "[mutex *]", "[mutex gpu]", "slots = 3", "",
+    ].join("\n"));
+    const daemon = {
+        socket,
+        env: { REDMUTEX_SOCKET: socket },
+        async start() {
+            this.process = start([program, "-c", `${directory}/ini`], {}, "ignore");
+            await until(() => accepts(socket));
+            // Close the clients while their daemon still runs.
+            cleanups.splice(position, 0, cleanups.pop());
+        },
+        async stop(signal) {
+            this.process.kill(signal);
+            await this.process.exited;
+        },
+    };
+    const position = cleanups.length;
+    await daemon.start();
+    return daemon;
+}
+
+/** Resolves when the daemon has this many waiters for a name. */
+export const waiters = (client, name, count) =>
+    until(async () => Number((await client.request("INFO", [name])).options.waiters) === count);
+
+/** Plays the daemon for one connection. expect() checks the next request, and returns a function that answers it. */
+export async function scriptedDaemon() {
+    const socket = `${temporaryDirectory()}/sock`;
+    const server = net.createServer().listen(socket);
+    const accepted = once(server, "connection").then(([peer]) => {
+        peer.on("error", () => undefined); // the client may disconnect first
+        return { peer, readLine: lineReader(peer) };
+    });
+    const client = connect(socket, { timeout: 5000, reconnect: 1 });
+    cleanups.push(async () => {
+        server.close();
+        (await accepted).peer.destroy();
+    });
+    return {
+        client,
+        send: async (text) => (await accepted).peer.write(text),
+        async expect(pattern) {
+            const { peer, readLine } = await accepted;
+            const [, tag, request] = /^(\S+) (.*)/.exec(await readLine());
+            assert.match(request, pattern);
+            return (reply) => peer.write(`${tag} ${reply}\n`);
+        },
+    };
+}

@@ -1,0 +1,204 @@
+// SPDX-License-Identifier: MIT
+// Leases and losses: a blocked event loop, a sleeping machine, and daemons that hang or restart.
+import assert from "node:assert/strict";
+import { execFileSync, spawnSync } from "node:child_process";
+import os from "node:os";
+import {
+    COMMAND, TOKEN, aborted, blockEventLoop, connect, scriptedDaemon, startDaemon, startRedis, test, until, waiters,
+} from "./harness.mjs";
+
+const hasRedis = !spawnSync("redis-server", ["--version"]).error;
+
+/** Runs a function that can move the clock of leases forward, as a sleep of the machine does. */
+async function withClock(body) {
+    const uptime = os.uptime;
+    let slept = 0;
+    os.uptime = () => uptime() + slept / 1000;
+    try {
+        await body((ms) => (slept += ms));
+    } finally {
+        os.uptime = uptime;
+    }
+}
+
+async function scriptedLock(ttl) {
+    const daemon = await scriptedDaemon();
+    const acquired = daemon.client.acquire("a");
+    (await daemon.expect(/^ACQUIRE/))(`OK ${TOKEN} ttl=${ttl}`);
+    return { daemon, lock: await acquired };
+}
+
+test("a broken lock aborts its signal, and lock() rejects unless the callback did", async () => {
+    const client = connect((await startDaemon()).socket);
+    const breakIt = async ({ signal }) => {
+        await client.request("BREAK", ["a"]);
+        await aborted(signal);
+    };
+    await assert.rejects(client.lock("a", breakIt), { name: "RedmutexError", code: "lost", reason: "broken" });
+    await assert.rejects(client.lock("a", (lock) => breakIt(lock).then(() => JSON.parse("{"))), SyntaxError);
+});
+
+test("a loss is reported even if the callback never yields", async () => {
+    const daemon = await startDaemon();
+    const work = () => execFileSync(COMMAND, ["-s", daemon.socket, "break", "a"], { stdio: "ignore" });
+    await assert.rejects(connect(daemon.socket).lock("a", work), { code: "lost", reason: "broken" });
+});
+
+test("a callback does not start if its lock was lost right after the grant", async () => {
+    const daemon = await scriptedDaemon();
+    const locked = daemon.client.lock("a", assert.fail);
+    (await daemon.expect(/^ACQUIRE/))(`OK ${TOKEN} ttl=600000\nEVENT LOST a ${TOKEN} replaced`);
+    await assert.rejects(locked, { code: "lost", reason: "replaced" });
+});
+
+test("a lock with a ttl expires, and extend() moves its end", async () => {
+    const client = connect((await startDaemon()).socket);
+    const lock = await client.acquire("a", { ttl: 60_000 });
+    assert.ok(await lock.extend(600_000) > 500_000);
+    await lock.extend(100).catch((error) => assert.equal(error.code, "unlock_fail")); // on a very busy machine
+    assert.equal((await aborted(lock.signal)).reason, "expired");
+    await assert.rejects(lock.extend(), { code: "lost" });
+    await assert.rejects(lock.release(), { code: "lost" });
+});
+
+test("a lock outlasts an event loop that is blocked for longer than its lease", async (context) => {
+    if (!hasRedis) {
+        return context.skip("redis-server is not installed");
+    }
+    const client = connect((await startDaemon(await startRedis())).socket);
+    await client.lock("a", { ttl: 2000, renew: true }, async ({ signal }) => {
+        blockEventLoop(2500);
+        const end = Date.now() + 1200; // longer than the time that the daemon gets to confirm the lease
+        await until(() => Date.now() > end);
+        assert.equal(signal.aborted, false);
+        assert.equal(await client.exists("a"), true);
+    });
+});
+
+test("a lock is lost by the client's own clock when the daemon hangs, and is released afterwards", async () => {
+    const daemon = await startDaemon();
+    const client = connect(daemon.socket);
+    await withClock(async (sleepFor) => {
+        const lock = await client.acquire("a", { ttl: 600_000 });
+        daemon.process.kill("SIGSTOP");
+        sleepFor(600_000);
+        assert.equal((await aborted(lock.signal)).reason, "expired");
+        await assert.rejects(lock.release(), { code: "lost" });
+        daemon.process.kill("SIGCONT");
+        await client.acquire("a");
+    });
+});
+
+test("an unanswered question is no loss before the end of the lease", () => withClock(async (sleepFor) => {
+    const { daemon, lock } = await scriptedLock(600_000);
+    sleepFor(300_000);
+    (await daemon.expect(/^INFO a A+=$/))("OK ttl=600000");
+    await assertRoundTrip(daemon);
+    sleepFor(400_000); // past the first lease
+    await daemon.expect(/^INFO/);
+    assert.equal(lock.signal.aborted, false);
+    sleepFor(200_000);
+    assert.equal((await aborted(lock.signal)).reason, "expired");
+}));
+
+test("a grant that may be older than its lease is confirmed first", () => withClock(async (sleepFor) => {
+    const daemon = await scriptedDaemon();
+    const locked = daemon.client.lock("a", assert.fail);
+    const grant = await daemon.expect(/^ACQUIRE/);
+    sleepFor(60_000);
+    grant(`OK ${TOKEN} ttl=30000`);
+    (await daemon.expect(/^INFO/))("ERR unlock_fail not held");
+    await assert.rejects(locked, { code: "lost", reason: "expired" });
+}));
+
+async function assertRoundTrip(daemon) {
+    const asked = daemon.client.exists("b");
+    (await daemon.expect(/^EXISTS b$/))("OK true");
+    assert.equal(await asked, true);
+}
+
+test("a call to a hanging daemon times out", async () => {
+    const daemon = await startDaemon();
+    const client = connect(daemon.socket, { timeout: 50 });
+    daemon.process.kill("SIGSTOP");
+    await assert.rejects(client.acquire("a", { wait: 10 }), { code: "timed_out" });
+    daemon.process.kill("SIGCONT");
+});
+
+test("a blocked event loop is no timeout", async () => {
+    const client = connect((await startDaemon()).socket, { timeout: 1000 });
+    const asked = client.exists("a");
+    blockEventLoop(1300);
+    assert.equal(await asked, false);
+});
+
+test("a lock survives a crash of the daemon, its waiter keeps waiting, and losses are still noticed", async () => {
+    const daemon = await startDaemon();
+    const [client, other] = [connect(daemon.socket, { reconnect: 60_000 }), connect(daemon.socket)];
+    const lock = await client.acquire("a");
+    const waiting = client.acquire("a");
+    await waiters(client, "a", 1);
+    await daemon.stop("SIGKILL");
+    await daemon.start();
+    await waiters(other, "a", 1);
+    assert.equal(lock.signal.aborted, false);
+    await other.request("BREAK", ["a"]);
+    await aborted(lock.signal);
+    assert.ok((await waiting).fence > lock.fence);
+});
+
+test("a grant is not missed if the daemon crashes while the event loop is blocked", async () => {
+    const daemon = await startDaemon();
+    const [client, other] = [connect(daemon.socket, { reconnect: 60_000 }), connect(daemon.socket)];
+    const holder = await other.acquire("a");
+    const waiting = client.acquire("a");
+    await waiters(other, "a", 1);
+    execFileSync("sh", ["-ec", `
+        "$0" release a "$1"
+        "$0" ping
+        kill -KILL $2
+        until grep -q '^State:.Z' /proc/$2/status; do sleep 0.01; done`, COMMAND, holder.token, daemon.process.pid,
+    ], { env: { ...process.env, ...daemon.env } });
+    const asked = client.exists("a"); // writes to the dead connection, in which the grant is still unread
+    await daemon.start();
+    assert.equal(await asked, true);
+    await (await waiting).release();
+});
+
+test("a lock that is released while no daemon runs is released in the next one", async () => {
+    const daemon = await startDaemon();
+    const lock = await connect(daemon.socket, { timeout: 1000 }).acquire("a");
+    await daemon.stop("SIGKILL");
+    await lock.release();
+    await daemon.start();
+    await connect(daemon.socket).acquire("a");
+});
+
+test("a wait fails if the daemon does not come back", async () => {
+    const daemon = await startDaemon();
+    const client = connect(daemon.socket, { reconnect: 100, timeout: 1000 });
+    const lock = await client.acquire("a");
+    const waiting = assert.rejects(client.acquire("a"), { code: "connect" });
+    await waiters(client, "a", 1);
+    await daemon.stop("SIGKILL");
+    await waiting;
+    assert.equal(lock.signal.aborted, false);
+});
+
+test("with a daemon of release 0.4.0, locks and waiters survive a crash too", async (context) => {
+    if (!process.env.REDMUTEX_0_4) {
+        return context.skip("REDMUTEX_0_4 is not set");
+    }
+    const daemon = await startDaemon({ program: `${process.env.REDMUTEX_0_4}/sbin/redmutexd` });
+    const [client, other] = [connect(daemon.socket, { reconnect: 60_000 }), connect(daemon.socket)];
+    const lock = await client.acquire("a", { nested: false });
+    const waiting = client.acquire("a");
+    await waiters(client, "a", 1);
+    await daemon.stop("SIGKILL");
+    await daemon.start();
+    await waiters(other, "a", 1);
+    assert.equal(lock.signal.aborted, false);
+    await other.request("BREAK", ["a"]);
+    await aborted(lock.signal);
+    await waiting;
+});

@@ -1,0 +1,256 @@
+// SPDX-License-Identifier: MIT
+// The interface, with a healthy daemon.
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { createRequire } from "node:module";
+import { inspect } from "node:util";
+import { Worker } from "node:worker_threads";
+import * as redmutex from "../index.js";
+import { PACKAGE, TOKEN, aborted, connect, node, scriptedDaemon, start, startDaemon, test, until, waiters }
+    from "./harness.mjs";
+
+async function setUp() {
+    const daemon = await startDaemon();
+    return { daemon, client: connect(daemon.socket), other: connect(daemon.socket) };
+}
+
+test("import and require give the same functions", () => {
+    const required = createRequire(import.meta.url)(PACKAGE);
+    assert.deepEqual(Object.keys(required), ["lock", "acquire", "exists", "setSlots", "Client", "RedmutexError"]);
+    for (const [name, value] of Object.entries(required)) {
+        assert.equal(redmutex[name], value);
+    }
+});
+
+test("lock() holds the lock during its callback and returns the result", async () => {
+    const { client, other } = await setUp();
+    const first = await client.lock("a", async ({ fence, signal }) => {
+        assert.equal(signal.aborted, false);
+        assert.equal(await other.exists("a"), true);
+        await assert.rejects(other.acquire("a", { wait: 0 }), { code: "already_locked", message: /'a'/ });
+        await assert.rejects(other.acquire("a", { wait: 20.5 }), { code: "already_locked" });
+        return fence;
+    });
+    assert.equal(await other.exists("a"), false);
+    assert.equal(typeof first, "bigint");
+    assert.ok(await client.lock("a", { wait: 0 }, ({ fence }) => fence) > first);
+});
+
+test("lock() releases the lock when its callback throws", async () => {
+    const { client, other } = await setUp();
+    await assert.rejects(client.lock("a", () => JSON.parse("{")), SyntaxError);
+    assert.equal(await other.exists("a"), false);
+});
+
+test("callbacks of one process take turns in the order of their calls", async () => {
+    const { client } = await setUp();
+    const events = [];
+    const ids = [...Array(100).keys()];
+    await Promise.all(ids.map((id) => client.lock("a", async () => {
+        events.push(id);
+        await client.exists("b");
+        events.push(id);
+    })));
+    assert.deepEqual(events, ids.flatMap((id) => [id, id]));
+});
+
+test("release() and asyncDispose release once, and the token is not printed", async () => {
+    const { client, other } = await setUp();
+    const lock = await client.acquire("a");
+    assert.equal(lock.token.length, 44);
+    assert.ok(!inspect(lock).includes(lock.token));
+    await lock[Symbol.asyncDispose ?? Symbol.for("Symbol.asyncDispose")]();
+    await other.acquire("a", { wait: 0 });
+    await lock.release();
+    assert.equal(await client.exists("a"), true);
+    assert.equal(lock.signal.aborted, false);
+});
+
+test("shared holders run together and keep an exclusive one out", async () => {
+    const { client, other } = await setUp();
+    await client.acquire("a", { shared: true });
+    await other.acquire("a", { shared: true, wait: 0 });
+    await assert.rejects(other.acquire("a", { wait: 0 }), { code: "already_locked" });
+});
+
+test("each holder of a lock with slots gets its own", async () => {
+    const { client } = await setUp();
+    for (const slot of [1, 2, 3]) {
+        assert.equal(await client.exists("gpu"), false);
+        const lock = await client.acquire("gpu");
+        assert.deepEqual([lock.slot, lock.slots], [slot, [slot]]);
+    }
+    assert.equal(await client.exists("gpu"), true);
+    assert.deepEqual((await client.acquire("a")).slots, []);
+});
+
+test("a higher priority is served first, and a newest waiter replaces the one before", async () => {
+    const { client, other } = await setUp();
+    const holder = await other.acquire("a");
+    const order = [];
+    const replaced = assert.rejects(client.acquire("a", { newest: true }), { code: "superseded" });
+    const done = [
+        client.lock("a", { newest: true }, () => order.push("newest")),
+        client.lock("a", { priority: 9 }, () => order.push("urgent")),
+    ];
+    await replaced;
+    await waiters(other, "a", 2);
+    await holder.release();
+    await Promise.all(done);
+    assert.deepEqual(order, ["urgent", "newest"]);
+});
+
+test("hold keeps others out after the release", async () => {
+    const { client } = await setUp();
+    await client.lock("a", { hold: 600_000 }, () => undefined);
+    assert.ok((await client.request("INFO", ["a"])).options.resting > 500_000);
+});
+
+test("names and notes may be any text", async () => {
+    const { client } = await setUp();
+    const name = "größe = 100% 🔒";
+    await client.acquire(name, { note: "x\nPING y=%41" });
+    const { items } = await client.request("LIST", [name]);
+    assert.deepEqual(items.map(({ words, options }) => [words, options.note]), [[[name], "x\nPING y=%41"]]);
+});
+
+test("invalid arguments are rejected before anything is sent", async () => {
+    const client = connect("/nonexistent/sock");
+    for (const name of ["", "a\nb", "\u0085", "\ud800", "é".repeat(128), 7, undefined]) {
+        await assert.rejects(client.acquire(name), { code: "invalid", message: /invalid lock name/ });
+        await assert.rejects(client.exists(name), { code: "invalid" });
+    }
+    for (const options of [{ timeout: 5 }, { wait: -1 }, { wait: NaN }, { wait: "5" }, { shared: 1 }, { signal: {} },
+        { take: 1.5 }, { toString: 1 }, 5, null]) {
+        await assert.rejects(client.acquire("a", options), { code: "invalid" });
+    }
+    await assert.rejects(client.lock("a", { wait: 0 }), { code: "invalid", message: /needs a callback/ });
+    await assert.rejects(client.lock("a", () => 0, { wait: 0 }), { code: "invalid", message: /before the callback/ });
+    assert.throws(() => new redmutex.Client({ socket: "user" }), { code: "invalid" });
+});
+
+test("a request that is too long does not cost the connection", async () => {
+    const { client } = await setUp();
+    const lock = await client.acquire("a");
+    await assert.rejects(client.acquire("b", { note: "x".repeat(2000) }), { code: "invalid" });
+    await lock.release();
+});
+
+test("a missing daemon is reported with its path", async () => {
+    await assert.rejects(connect("/nonexistent/sock").exists("a"), { code: "connect", message: /\/nonexistent\/sock/ });
+});
+
+test("an aborted wait rejects with the signal's reason and leaves the queue", async () => {
+    const { client, other } = await setUp();
+    await assert.rejects(client.acquire("a", { signal: AbortSignal.abort() }), { name: "AbortError" });
+    await other.acquire("a", { wait: 0 });
+    const controller = new AbortController();
+    const waiting = client.lock("a", { signal: controller.signal }, assert.fail);
+    await waiters(other, "a", 1);
+    controller.abort(new RangeError());
+    await assert.rejects(waiting, RangeError);
+    await waiters(other, "a", 0);
+});
+
+test("a grant that crosses the abort is released without a cooldown", async () => {
+    const daemon = await scriptedDaemon();
+    const controller = new AbortController();
+    const waiting = daemon.client.acquire("a", { signal: controller.signal });
+    const grant = await daemon.expect(/^ACQUIRE a /);
+    controller.abort();
+    await assert.rejects(waiting, { name: "AbortError" });
+    await daemon.expect(/^CANCEL 1$/);
+    grant(`OK ${TOKEN} ttl=600000`);
+    (await daemon.expect(/^RELEASE a A+= rest=no$/))("OK");
+});
+
+test("close() cancels the waits, and aborts and releases the locks", async () => {
+    const { client, other } = await setUp();
+    const lock = await client.acquire("a");
+    const waiting = assert.rejects(client.acquire("a"), { code: "closed" });
+    await waiters(other, "a", 1);
+    await client.close();
+    await waiting;
+    assert.equal((await aborted(lock.signal)).reason, "closed");
+    assert.equal(await other.exists("a"), false);
+    await assert.rejects(client.exists("a"), { code: "closed" });
+});
+
+test("neither an idle connection nor an acquired lock keeps the process alive", async () => {
+    const { daemon, client } = await setUp();
+    const child = start(node(`
+        await redmutex.lock("a", { wait: 600_000 }, () => undefined);
+        await redmutex.acquire("a");
+        console.log(await redmutex.exists("a"));`), daemon.env);
+    assert.equal(await child.readLine(), "true");
+    assert.equal(await child.exited, 0);
+    await client.acquire("a");
+});
+
+test("a wait and a running callback keep the process alive", async () => {
+    const { daemon, client } = await setUp();
+    const holder = await client.acquire("a");
+    const child = start(node(`
+        await redmutex.lock("a", ({ signal }) => {
+            console.log("held");
+            return require("node:events").once(signal, "abort");
+        }).catch((error) => console.log(error.code, error.reason));`), daemon.env);
+    await waiters(client, "a", 1);
+    await holder.release();
+    assert.equal(await child.readLine(), "held");
+    await client.request("BREAK", ["a"]);
+    assert.equal(await child.readLine(), "lost broken");
+    assert.equal(await child.exited, 0);
+});
+
+test("a lock ends when its process is killed", async () => {
+    const { daemon, client } = await setUp();
+    const child = start(node('await redmutex.lock("a", () => new Promise(() => console.log("held")));'), daemon.env);
+    assert.equal(await child.readLine(), "held");
+    assert.equal((await client.request("INFO", ["a"])).options.owner, `pid:${child.pid}`);
+    child.kill("SIGKILL");
+    await client.acquire("a");
+});
+
+test("a lock ends when its worker thread is terminated", async () => {
+    const { daemon, client } = await setUp();
+    const script = 'await redmutex.lock("a", () => new Promise(() => worker_threads.parentPort.postMessage(0)));';
+    const source = `const worker_threads = require("node:worker_threads"); ${node(script).at(-1)}`;
+    const worker = new Worker(source, { eval: true, env: daemon.env });
+    await once(worker, "message");
+    assert.equal(await client.exists("a"), true);
+    await worker.terminate();
+    await until(async () => !await client.exists("a"));
+});
+
+test("the connection owns the lock if the daemon refuses the pid", async () => {
+    const daemon = await scriptedDaemon();
+    const acquired = daemon.client.acquire("a");
+    (await daemon.expect(/ owner=pid:\d+ stoppable=yes$/))("ERR denied another pid namespace");
+    (await daemon.expect(/^ACQUIRE a renew=yes wait=forever$/))(`OK ${TOKEN} ttl=600000`);
+    await acquired;
+    const denied = daemon.client.acquire("b");
+    (await daemon.expect(/^ACQUIRE b renew=yes wait=forever$/))("ERR denied not in allow_users");
+    await assert.rejects(denied, { code: "denied" });
+});
+
+test("the tokens of enclosing locks are sent innermost first, but not to an older daemon", async () => {
+    const daemon = await scriptedDaemon();
+    const [outer, inner, unrelated] = ["B", "C", "D"].map((letter) => `${letter.repeat(43)}=`);
+    process.env.REDMUTEX_HELD = `${outer}:a%20b 17:a%20b ${unrelated}:a ${inner}:a%20b`;
+    try {
+        const refused = daemon.client.acquire("a b", { nested: true });
+        (await daemon.expect(new RegExp(` nest=yes parent=${inner},${outer}$`)))("ERR syntax unknown option");
+        (await daemon.expect(/ owner=pid:\d+$/))("ERR syntax still wrong");
+        await assert.rejects(refused, { code: "syntax", message: "still wrong" });
+    } finally {
+        delete process.env.REDMUTEX_HELD;
+    }
+});
+
+test("an endless reply ends the connection", async () => {
+    const daemon = await scriptedDaemon();
+    const asked = daemon.client.exists("a");
+    await daemon.send("x".repeat(5000));
+    await assert.rejects(asked, { code: "internal" });
+});

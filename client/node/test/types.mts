@@ -1,0 +1,24 @@
+// SPDX-License-Identifier: MIT
+// Never run: tsc checks that the declarations accept correct programs and reject wrong ones.
+import { Client, RedmutexError, acquire, exists, lock, type Lock } from "redmutex";
+
+export const result: number = await lock("a", () => 1);
+export const fence: bigint | undefined = await lock("a", { wait: 60_000, shared: true }, async ({ fence }) => fence);
+export const signal: AbortSignal = await new Client("user").lock("a", { take: "all" }, (held: Lock) => held.signal);
+export const held: boolean = await exists("a");
+
+export async function dispose(): Promise<number | undefined> {
+    await using held = await acquire("a", { signal: AbortSignal.timeout(1000), priority: 5 });
+    return held.slot;
+}
+
+export const isBusy = (error: unknown) => error instanceof RedmutexError && error.code === "already_locked";
+
+// @ts-expect-error The option is called wait.
+await acquire("a", { timeout: 5 });
+// @ts-expect-error The callback is missing.
+await lock("a", { wait: 5 });
+// @ts-expect-error A fence does not fit into a number.
+export const imprecise: number | undefined = (await acquire("a")).fence;
+// @ts-expect-error There is no such code.
+export const isTypo = (error: RedmutexError) => error.code === "locked";

@@ -1,0 +1,102 @@
+// SPDX-License-Identifier: MIT
+// The user's daemon. tests/node/check_user.py runs these tests in namespaces, apart from the real user's daemon.
+import assert from "node:assert/strict";
+import fs from "node:fs";
+import os from "node:os";
+import path from "node:path";
+import { COMMAND, PACKAGE, aborted, connect, node, start, test, until, waiters } from "./harness.mjs";
+
+assert.ok(process.env.OWN_MACHINE_UID, "run this with tests/node/check_user.py");
+const DIRECTORY = `/tmp/redmutexd-${process.env.OWN_MACHINE_UID}`;
+const USER = { REDMUTEX_SOCKET: "user" };
+const TRY_LOCK = 'await redmutex.lock("a", () => console.log("held")).catch((e) => console.log(e.code, e.message));';
+process.env.PATH = `${path.dirname(COMMAND)}:${process.env.PATH}`;
+
+async function killDaemon(client) {
+    const { pid } = (await client.request("HELLO")).options;
+    process.kill(Number(pid), "SIGKILL");
+    await until(() => !fs.existsSync(`/proc/${pid}/exe`));
+}
+
+test("without the command and without a daemon, the error says what to install", async (context) => {
+    if (["/usr/bin/redmutex", "/usr/local/bin/redmutex"].some(fs.existsSync)) {
+        return context.skip("redmutex is installed on this machine");
+    }
+    const child = start(node(TRY_LOCK), { ...USER, PATH: "" });
+    assert.equal(await child.readLine(), "connect cannot start your redmutexd: 'redmutex' is not in PATH");
+});
+
+test("an error in the configuration is reported in the command's words", async () => {
+    const file = `${os.userInfo().homedir}/.config/redmutexd.ini`;
+    fs.mkdirSync(path.dirname(file), { recursive: true });
+    fs.writeFileSync(file, "[defaults]\nno_such_key = 1\n");
+    try {
+        await assert.rejects(connect("user").exists("a"), { code: "connect", message: /no_such_key/ });
+    } finally {
+        fs.rmSync(file);
+    }
+});
+
+test("the first call starts the daemon, whose locks the command shares", async () => {
+    const run = () => start([COMMAND, "--user", "run", "-n", "a", "--", "true"], {}, "ignore").exited;
+    assert.equal(await connect("user").lock("a", run), 1);
+    assert.equal(await run(), 0);
+});
+
+test("a running daemon is used without the command", async () => {
+    await connect("user").exists("a");
+    assert.equal(await start(node(TRY_LOCK), { ...USER, PATH: "" }).readLine(), "held");
+});
+
+test("a socket directory that others can write to is refused", async () => {
+    const client = connect("user");
+    await client.exists("a");
+    fs.chmodSync(DIRECTORY, 0o777);
+    try {
+        assert.match(await start(node(TRY_LOCK), { ...USER, PATH: "" }).readLine(), /^denied refusing to use/);
+    } finally {
+        fs.chmodSync(DIRECTORY, 0o700);
+    }
+});
+
+test("setSlots() admits several holders", async () => {
+    const client = connect("user");
+    await client.setSlots("pool", 2);
+    assert.deepEqual([(await client.acquire("pool")).slot, (await client.acquire("pool")).slot], [1, 2]);
+    await assert.rejects(client.acquire("pool", { wait: 0 }), { code: "already_locked" });
+});
+
+test("a holder starts the next daemon, and keeps its lock", async () => {
+    const client = connect("user");
+    const lock = await client.acquire("a");
+    await killDaemon(client);
+    await until(() => fs.readFileSync("/proc/net/unix", "latin1").includes(`${DIRECTORY}/redmutexd.sock`));
+    const other = connect("user");
+    await assert.rejects(other.acquire("a", { wait: 0 }), { code: "already_locked" });
+    assert.equal(lock.signal.aborted, false);
+    await other.request("BREAK", ["a"]);
+    await aborted(lock.signal);
+});
+
+test("a program in another pid namespace gets a lock that ends with it", async () => {
+    const client = connect("user");
+    const holder = await client.acquire("a");
+    const script = 'await redmutex.lock("a", () => new Promise(() => console.log("held")));';
+    const child = start(["unshare", "--pid", "--fork", "--kill-child", "--mount-proc", ...node(script)], USER);
+    await waiters(client, "a", 1);
+    await holder.release();
+    assert.equal(await child.readLine(), "held");
+    assert.equal((await client.request("INFO", ["a"])).options.owner, "connection");
+    child.kill("SIGKILL");
+    await client.acquire("a");
+});
+
+test("the examples in the documentation run", async () => {
+    const pages = ["README.md", "../../doc/node.md"].map((page) => fs.readFileSync(`${PACKAGE}/${page}`, "utf8"));
+    const examples = [...pages.join("").matchAll(/^```js\n(.*?)^```/gms)].map(([, code]) => code);
+    assert.ok(examples.length > 5);
+    for (const code of examples) {
+        const script = `const deploy = () => undefined; ${code.replace('"redmutex"', `"${PACKAGE}/index.js"`)}`;
+        assert.equal(await start([process.execPath, "--input-type=module", "-e", script], USER).exited, 0, code);
+    }
+});

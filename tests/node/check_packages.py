@@ -1,0 +1,161 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: MIT
+"""Installs the wheel and the npm package in an empty directory, without a network, and takes locks with them.
+
+Run it in a build directory, after `scripts/package wheel` and `npm` with PACKAGE_DIR=./package. .ci/run does that.
+"""
+
+import glob
+import json
+import os
+import platform
+import shutil
+import signal
+import subprocess
+import sys
+import tarfile
+import tempfile
+import unittest
+import zipfile
+
+sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+import own_machine
+import world
+
+own_machine.enter()
+
+WHEELS = f"{world.BUILD}/package/wheel"
+[TARBALL] = glob.glob(f"{world.BUILD}/package/npm/redmutex-*.tgz")
+ELF_MACHINES = {"x86_64": 62, "aarch64": 183}
+WORK = tempfile.mkdtemp()
+ENVIRONMENT = {
+    "HOME": f"{own_machine.HOMES}/me",
+    "PATH": f"{os.path.dirname(shutil.which('node'))}:/usr/bin:/bin",
+    "REDMUTEX_SOCKET": "user",
+    "PIP_CONFIG_FILE": "/dev/null",
+    "PIP_DISABLE_PIP_VERSION_CHECK": "1",
+    "npm_config_update_notifier": "false",
+}
+PYTHON = f"{WORK}/venv/bin/python"
+PIP_INSTALL = [PYTHON, "-m", "pip", "install", "--quiet", "--no-index", "--find-links", WHEELS]
+NPM_COMMAND = f"{WORK}/node_modules/.bin/redmutex"
+
+# Each program tries the lock once, prints "held", and keeps the lock until its input ends. If busy, it exits with 9.
+PYTHON_HOLDER = """
+import sys, redmutex
+try:
+    with redmutex.lock("build", wait=0):
+        print("held", flush=True)
+        sys.stdin.read()
+except redmutex.AlreadyLocked:
+    sys.exit(9)
+"""
+NODE_HOLDER = """
+lock("build", { wait: 0 }, () => {
+    console.log("held");
+    return new Promise((resolve) => process.stdin.resume().on("end", resolve));
+}).catch((error) => error.code === "already_locked" ? process.exit(9) : Promise.reject(error));
+"""
+SHELL_HOLDER = ["--user", "run", "-n", "-E", "9", "build", "--", "sh", "-c", "echo held; cat"]
+HOLDERS = {
+    "Python": [PYTHON, "-c", PYTHON_HOLDER],
+    "import": ["node", "--input-type=module", "-e", f'import {{ lock }} from "redmutex"; {NODE_HOLDER}'],
+    "require": ["node", "-e", f'const {{ lock }} = require("redmutex"); {NODE_HOLDER}'],
+    "wheel's command": [f"{WORK}/venv/bin/redmutex", *SHELL_HOLDER],
+    "npm's command": [NPM_COMMAND, *SHELL_HOLDER],
+}
+
+
+def run(argv, status=0, **variables):
+    done = subprocess.run(argv, cwd=WORK, env={**ENVIRONMENT, **variables}, input="", capture_output=True, text=True)
+    assert done.returncode == status, f"{argv} exited with {done.returncode}: {done.stdout}{done.stderr}"
+    return done
+
+
+def start(argv):
+    return subprocess.Popen(argv, cwd=WORK, env=ENVIRONMENT, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+
+
+def setUpModule():
+    run([sys.executable, "-m", "venv", "venv"])
+    run([*PIP_INSTALL, "redmutex"])
+    with open(f"{WORK}/package.json", "w", encoding="utf-8") as file:
+        json.dump({"private": True, "scripts": {"test": "redmutex --user run build -- redmutex exists build"}}, file)
+    run(["npm", "install", "--offline", "--no-audit", "--no-fund", TARBALL])
+
+
+class Packages(unittest.TestCase):
+    def setUp(self):
+        own_machine.end_daemons()
+
+    def assert_daemon_is(self, program):
+        self.assertEqual({os.readlink(f"/proc/{pid}/exe") for pid in own_machine.daemons()}, {program})
+
+    def test_each_package_starts_the_daemon_that_it_contains(self):
+        from_npm = f"{WORK}/node_modules/redmutex/bin/redmutex-linux-{platform.machine()}"
+        for name, argv in HOLDERS.items():
+            with self.subTest(name):
+                own_machine.end_daemons()
+                self.assertEqual(run(argv).stdout, "held\n")
+                self.assert_daemon_is(f"{WORK}/venv/bin/redmutex" if argv[0].startswith(f"{WORK}/venv") else from_npm)
+
+    def test_python_node_and_the_shell_exclude_each_other(self):
+        for name, argv in HOLDERS.items():
+            with self.subTest(holder=name), start(argv) as holder:
+                self.assertEqual(holder.stdout.readline(), "held\n")
+                for other in HOLDERS.values():
+                    self.assertEqual(run(other, status=9).stdout, "")
+                holder.stdin.close()
+                self.assertEqual(holder.wait(), 0)
+
+    def test_the_wheel_works_in_a_target_directory(self):
+        run([*PIP_INSTALL, "--target", "target", "redmutex"])
+        self.assertEqual(run([sys.executable, "-c", PYTHON_HOLDER], PYTHONPATH="target").stdout, "held\n")
+        self.assert_daemon_is(f"{WORK}/target/bin/redmutex")
+
+    def test_pip_finds_a_wheel_for_each_machine_and_c_library(self):
+        wheels = glob.glob(f"{WHEELS}/*.whl")
+        for machine, number in ELF_MACHINES.items():
+            for libc in ("manylinux2014", "musllinux_1_1"):
+                with self.subTest(machine=machine, libc=libc):
+                    if not any(machine in os.path.basename(wheel) for wheel in wheels):
+                        self.skipTest(f"no wheel was built for {machine}")
+                    target = f"{WORK}/{libc}_{machine}"
+                    run([*PIP_INSTALL, "--only-binary=:all:", f"--platform={libc}_{machine}", "-t", target, "redmutex"])
+                    with open(f"{target}/bin/redmutex", "rb") as program:
+                        self.assertEqual(program.read(20)[18], number)
+
+    def test_the_packages_carry_the_licences_of_the_bundled_libraries(self):
+        with zipfile.ZipFile(glob.glob(f"{WHEELS}/*.whl")[0]) as wheel, tarfile.open(TARBALL) as tarball:
+            [name] = [name for name in wheel.namelist() if name.endswith("/LICENSES-bundled.txt")]
+            for text in (wheel.read(name), tarball.extractfile("package/LICENSES-bundled.txt").read()):
+                for library in (b"musl", b"libevent", b"hiredis", b"inih", b"uthash"):
+                    self.assertIn(library, text)
+
+    def test_the_npm_package_has_declarations_and_neither_scripts_nor_dependencies(self):
+        with open(f"{WORK}/node_modules/redmutex/package.json", encoding="utf-8") as file:
+            package = json.load(file)
+        self.assertEqual([key for key in package if key == "scripts" or key.lower().endswith("dependencies")], [])
+        self.assertTrue(os.path.exists(f"{WORK}/node_modules/redmutex/{package['types']}"))
+        self.assertIn(package["version"], run([NPM_COMMAND, "--version"]).stdout.split())
+
+    def test_a_script_of_package_json_runs_under_the_lock(self):
+        run(["npm", "test"])
+        run([NPM_COMMAND, "exists", "build"], status=1)
+
+    def test_signals_and_the_exit_status_pass_through_the_npm_command(self):
+        script = "trap 'exit 7' TERM; echo ready; while sleep 0.05; do :; done"
+        with start([NPM_COMMAND, "run", "build", "--", "sh", "-c", script]) as job:
+            self.assertEqual(job.stdout.readline(), "ready\n")
+            job.send_signal(signal.SIGTERM)
+            self.assertEqual(job.wait(), 7)
+
+    def test_the_npm_command_names_an_unsupported_system(self):
+        os.mkdir(f"{WORK}/darwin")
+        with open(f"{WORK}/darwin/uname", "w", encoding="utf-8") as file:
+            file.write("#!/bin/sh\necho Darwin arm64\n")
+        os.chmod(f"{WORK}/darwin/uname", 0o755)
+        self.assertIn("Darwin arm64 is not supported", run([NPM_COMMAND], status=69, PATH=f"{WORK}/darwin").stderr)
+
+
+unittest.main(verbosity=2)

@@ -1,0 +1,21 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: MIT
+"""Tests the Node.js client with the user's daemon, in namespaces that hide the real one."""
+
+import os
+import subprocess
+import sys
+
+HERE = os.path.dirname(os.path.abspath(__file__))
+sys.path.insert(0, os.path.dirname(HERE))
+import own_machine
+import world
+
+if subprocess.call([f"{HERE}/need_node.sh"]) != 0:
+    sys.exit(world.SKIPPED)
+own_machine.enter()
+
+environment = {key: value for key, value in os.environ.items() if not key.startswith("XDG_")}
+environment["HOME"] = f"{own_machine.HOMES}/me"
+command = ["node", "--test-reporter=tap", f"{world.SRCDIR}/client/node/test/user.test.mjs"]
+sys.exit(subprocess.call(command, env=environment))

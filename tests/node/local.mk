@@ -1,0 +1,9 @@
+# SPDX-License-Identifier: MIT
+# These run the tests in client/node/test.
+node_tests = \
+	tests/node/check_client.sh \
+	tests/node/check_conformance.sh \
+	tests/node/check_lint.sh \
+	tests/node/check_user.py
+TESTS += $(node_tests)
+EXTRA_DIST += $(node_tests) tests/node/check_packages.py tests/node/install_linters.sh tests/node/need_node.sh
