@@ -1,0 +1,104 @@
+# SPDX-License-Identifier: MIT
+# Builds the files of a tagged release, and attaches them to it with their checksums. It publishes to no registry.
+name: release
+on:
+  push:
+    tags: ["v[0-9]+.[0-9]+.[0-9]+"]
+permissions:
+  contents: read
+defaults:
+  run:
+    shell: bash
+jobs:
+  portable:
+    name: tarball, static files, wheels, npm package
+    runs-on: ubuntu-24.04
+    container:
+      image: debian:13
+      # The test of the packages creates namespaces.
+      options: --privileged
+    timeout-minutes: 45
+    steps:
+      - run: apt-get update && apt-get install -y --no-install-recommends git ca-certificates xz-utils python3-venv
+      - uses: actions/checkout@v4
+      - name: Check that the tag matches the version
+        run: grep -Fx "__version__ = \"${GITHUB_REF_NAME#v}\"" client/python/redmutex/_version.py
+      - name: Build the tarball
+        run: |
+          scripts/deps build
+          autoreconf -fi
+          mkdir -p build && cd build
+          ../configure
+          make dist
+      - name: Build the static files, the wheels and the npm package
+        run: |
+          scripts/package wheel
+          scripts/package npm
+      - name: Install and test the packages
+        working-directory: build
+        run: srcdir=.. ../tests/node/check_packages.py
+      - name: Collect the files
+        run: |
+          mkdir dist
+          cp build/redmutexd-*.tar.xz build/static/redmutex-* build/package/{wheel,npm}/* dist
+      - uses: actions/upload-artifact@v4
+        with:
+          name: portable
+          path: dist/
+          if-no-files-found: error
+  debian:
+    name: packages for Debian ${{ matrix.release }}
+    strategy:
+      matrix:
+        include:
+          - {release: "12", codename: bookworm}
+          - {release: "13", codename: trixie}
+    runs-on: ubuntu-24.04
+    container:
+      image: debian:${{ matrix.release }}
+      # The build runs in a root of its own.
+      options: --privileged
+    timeout-minutes: 90
+    steps:
+      - run: >-
+          apt-get update && apt-get install -y --no-install-recommends
+          git ca-certificates mmdebstrap iproute2 procps systemd-container
+      - uses: actions/checkout@v4
+      - run: scripts/package ${{ matrix.codename }}
+      - name: Collect the files
+        # Both Debian releases produce the same file names.
+        run: |
+          mkdir dist
+          for file in build/package/${{ matrix.codename }}/*.deb; do
+            cp "$file" "dist/$(basename "$file" .deb).debian${{ matrix.release }}.deb"
+          done
+      - uses: actions/upload-artifact@v4
+        with:
+          name: debian-${{ matrix.release }}
+          path: dist/
+          if-no-files-found: error
+  attach:
+    name: attach the files to the release
+    needs: [portable, debian]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 10
+    permissions:
+      contents: write
+    env:
+      GH_TOKEN: ${{ github.token }}
+      GH_REPO: ${{ github.repository }}
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/download-artifact@v4
+        with:
+          path: dist
+          merge-multiple: true
+      - name: Compute the checksums
+        working-directory: dist
+        run: sha256sum -- * >../SHA256SUMS
+      - name: Create the release, with its section of NEWS.md
+        run: |
+          awk '/^## / { sections++; next } sections == 1' NEWS.md >notes.md
+          gh release view "$GITHUB_REF_NAME" >/dev/null ||
+            gh release create "$GITHUB_REF_NAME" --verify-tag --title "redmutexd ${GITHUB_REF_NAME#v}" --notes-file notes.md
+          gh release upload --clobber "$GITHUB_REF_NAME" dist/* SHA256SUMS
