@@ -27,8 +27,8 @@ __all__ = [
     "Deadlock", "Denied", "Error", "Forked", "Guard", "Info", "Internal", "Invalid", "Limit",
     "LineTooLong", "Lock", "LockLost", "Locks", "Lost", "ProtocolError", "ShuttingDown", "Superseded",
     "Syntax", "TimedOut", "Unavailable", "UnknownCommand", "UnknownMutex", "UnlockFail", "Unsupported",
-    "acquire", "acquire_all", "break_", "client", "exists", "extend", "info", "list", "lock", "lock_all",
-    "ping", "queue", "release", "set_slots", "stats", "wait",
+    "acquire", "acquire_all", "break_", "client", "dequeue", "exists", "extend", "info", "list", "lock",
+    "lock_all", "ping", "queue", "release", "set_slots", "stats", "wait",
 ]  # fmt: skip
 
 
@@ -42,6 +42,7 @@ acquire_all = _shared.acquire_all
 break_ = _shared.break_
 queue = _shared.queue
 set_slots = _shared.set_slots
+dequeue = _shared.dequeue
 exists = _shared.exists
 extend = _shared.extend
 info = _shared.info

@@ -104,6 +104,7 @@ class BaseClient(Generic[L, One, All]):
         renew: Whether the daemon renews the lease while the owner lives. The default is True without `ttl`,
             and the configured value with it.
         shared: Hold the lock together with other callers that pass `shared=True`.
+        take: How many slots to hold, or "all". They are granted together, and listed in the lock's `slots`.
         hold: Keep others out for at least this long after the grant, even if the lock is released earlier.
         newest: Replace an earlier waiter on this host that passed `newest=True`. That waiter gets `Superseded`.
         priority: 0 to 100. Among this user's waiters, the highest priority is served first.
@@ -147,7 +148,7 @@ class BaseClient(Generic[L, One, All]):
         return locks
 
     async def _acquire_one(self, request: LockOptions, wait: Optional[float], me: Caller, how: How) -> L:
-        own = None if how is How.TIMED or wait == 0 else await self._own_lock(request.name, me)
+        own = None if how is How.TIMED or wait == 0 else await self._own_lock(request.name, me, request.take)
         options = {**request.encoded, "newest": str(now_ns() // 1000)} if request.newest else request.encoded
         try:
             # Try once even with a lock of the caller's own, because both may be shared.
@@ -168,17 +169,17 @@ class BaseClient(Generic[L, One, All]):
         except Error:
             return None
 
-    async def _own_lock(self, name: str, me: Caller) -> Optional[ClientLock]:
+    async def _own_lock(self, name: str, me: Caller, take: Union[int, str] = 1) -> Optional[ClientLock]:
         """Return a lock of the caller's that cannot end while the caller waits for the same name."""
         own = [
             lock
             for lock in held_by_process(name, self.socket)
             if is_stuck(lock._caller, lock._block, me, self._blocks_thread) and lock.held
         ]
-        if own and own[0].slot is not None:
+        if own and own[0].slots and isinstance(take, int):
             slots = (await _verbs.info(self, name)).slots
-            if slots is None or len(own) < slots:
-                return None  # a slot is free, or someone else may release one
+            if slots is None or sum(len(lock.slots) for lock in own) + take <= slots:
+                return None  # enough slots are free, or others may release them
         return own[-1] if own else None
 
     # ---- requests

@@ -57,8 +57,8 @@ class Blocks(_locks.Held):
 class Lock(Blocks, _locks.ClientLock):
     """An acquired lock. Call `release()`, or use it in a `with` statement, which releases it.
 
-    Its attributes are `name`, `token`, `fence`, `slot` and `shared`. Once it is lost, `check()`, `extend()` and
-    `release()` raise `LockLost`.
+    Its attributes are `name`, `token`, `fence`, `slot`, `slots` and `shared`. Once it is lost, `check()`, `extend()`
+    and `release()` raise `LockLost`.
     """
 
     _connection: Connection
@@ -151,7 +151,8 @@ class Client(_base_client.BaseClient[Lock, Guard[Lock], Guard[Locks]]):
     connect_timeout: Seconds to wait while the daemon has too many pending connections.
     reconnect: Seconds for which a call keeps trying to connect. With 0, a lost connection stays closed until
         `connect()`. By default the first connection is tried once; after that, a call tries for as long as it would
-        wait for its lock, but for 1 to 5 seconds. Unanswered requests are repeated, except `break_()`.
+        wait for its lock, but for 1 to 5 seconds. Unanswered requests are repeated, except `break_()` and
+        `dequeue()`.
 
     Losing the connection ends the locks (`disconnected`), unless they have another `owner`.
 
@@ -203,6 +204,7 @@ class Client(_base_client.BaseClient[Lock, Guard[Lock], Guard[Locks]]):
     stats = blocking(_verbs.stats)
     break_ = blocking(_verbs.break_)
     queue = blocking(_verbs.queue)
+    dequeue = blocking(_verbs.dequeue)
     set_slots = blocking(_verbs.set_slots)
     ping = blocking(_verbs.ping)
 

@@ -63,7 +63,7 @@ class BaseGuard(Generic[T]):
         locks: Sequence[Any] = []
         if me.at_prompt and how in (How.PLAIN, How.QUIET) and wait != 0:
             # A notebook cell that runs again reuses the locks of its previous run.
-            own = [await self._client._own_lock(request.name, me) for request in self._requests]
+            own = [await self._client._own_lock(request.name, me, request.take) for request in self._requests]
             locks = own if all(lock and lock._block is None for lock in own) else []
         try:
             locks = locks or await self._client._acquire(self._requests, wait, me, how)

@@ -42,6 +42,7 @@ class Info:
     waited: Optional[float] = None  #: time since a waiter joined the queue
     away: Optional[float] = None  #: time until an absent waiter's kept position expires
     places: tuple["Info", ...] = ()  #: the slots that are held or cooling down
+    take: Optional[int] = None  #: how many slots the holder has or the waiter wants, if more than one
 
 
 READERS: dict[Any, Callable[[Reply, str], Any]] = {

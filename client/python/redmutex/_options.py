@@ -6,7 +6,7 @@ from __future__ import annotations
 import math
 import re
 from dataclasses import dataclass, fields
-from typing import Any, Callable, Mapping, Optional, Sequence, Union
+from typing import Any, Callable, Literal, Mapping, Optional, Sequence, Union
 
 from ._errors import Invalid
 from ._wire import percent_encode
@@ -17,6 +17,7 @@ TTL_MIN_MS = 10
 TIME_MAX_MS = 315360000000
 KEEP_MAX_MS = 86400000
 PRIORITY_MAX = 100
+SLOTS_MAX = 64
 
 # What the arguments of other lock libraries are called here.
 FOREIGN_ARGUMENTS = {
@@ -94,6 +95,7 @@ class LockOptions:
     on_lost: Optional[Callable[[Any], object]] = None
     on_expiring: Optional[Callable[[Any, float], object]] = None
     cancel: bool = False
+    take: Union[int, Literal["all"]] = 1
 
     def __post_init__(self) -> None:
         checked_name(self.name)
@@ -126,6 +128,12 @@ class LockOptions:
         if self.keep:
             options["keep"] = milliseconds("keep", self.keep, 0, KEEP_MAX_MS)
             options["ticket"] = integer("ticket", self.ticket, 0, 2**63 - 1)
+        if self.take == "all":
+            options["take"] = "all"
+        elif self.take != 1:
+            options["take"] = integer("take", self.take, 1, SLOTS_MAX)
+        if self.shared and self.take != 1:
+            raise Invalid("take cannot be used with shared=True")
         return options
 
     def _encode_owner(self) -> str:

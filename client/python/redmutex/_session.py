@@ -74,8 +74,10 @@ class BaseLock:
         self.token = reply.words[0]
         #: A number that increases with every grant of this name; None with `fence = no`.
         self.fence = reply.number("fence")
-        #: The slot's number, from 1; None if the lock has no slots.
-        self.slot = reply.number("slot")
+        #: The numbers of the slots that are held, from 1; empty if the lock has no slots.
+        self.slots = reply.slot_list()
+        #: The first of `slots`, or None.
+        self.slot = self.slots[0] if self.slots else None
         #: Whether the lock is held in shared mode.
         self.shared = options.shared
         self._options = options

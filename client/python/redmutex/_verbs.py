@@ -9,7 +9,7 @@ from ._callers import Caller
 from ._connection import BaseConnection
 from ._errors import AlreadyLocked, Deadlock, Syntax
 from ._info import Info, info_of, infos_of_list
-from ._options import TTL_MIN_MS, checked_name, checked_token, checked_wait, milliseconds
+from ._options import TTL_MIN_MS, checked_name, checked_token, checked_wait, integer, milliseconds
 
 if TYPE_CHECKING:
     from ._base_client import AnyClient
@@ -77,6 +77,15 @@ async def queue(client: AnyClient, name: str) -> list[Info]:
         waiters += [info_of(name, item) for item in call.items]
         if not call.items or len(waiters) >= (call.reply.number("waiters") or 0):
             return waiters
+
+
+async def dequeue(client: AnyClient, name: str, place: int) -> Info:
+    """Remove the waiter at this position of `queue()`, counted from 1, and return it. The waiter gets `Cancelled`.
+
+    Only an administrator can remove another user's waiter.
+    """
+    options = {"place": integer("place", place, 1, 2**31 - 1)}
+    return info_of(name, (await client._call("DEQUEUE", [checked_name(name)], options, repeat=False)).reply)
 
 
 async def set_slots(client: AnyClient, name: str, slots: int) -> None:

@@ -79,6 +79,11 @@ class Reply:
         value = self.options.get(key)
         return int(value) if value and value.isdigit() and len(value) < 20 else None
 
+    def slot_list(self) -> tuple[int, ...]:
+        """All slots of a lock. `slot_list=` is sent only for more than one."""
+        numbers = self.options.get("slot_list") or self.options.get("slot")
+        return tuple(int(number) for number in numbers.split(",") if number.isdigit()) if numbers else ()
+
     def seconds(self, key: str) -> Optional[float]:
         value = self.number(key)
         return None if value is None else value / 1000
