@@ -12,6 +12,7 @@ python_package = \
 	client/python/redmutex/_guard.py \
 	client/python/redmutex/_info.py \
 	client/python/redmutex/_locks.py \
+	client/python/redmutex/_nesting.py \
 	client/python/redmutex/_options.py \
 	client/python/redmutex/_session.py \
 	client/python/redmutex/_sockets.py \

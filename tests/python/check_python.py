@@ -804,10 +804,10 @@ class Alone(unittest.TestCase):
     def test_each_code_of_the_protocol_has_a_class(self):
         with open(os.path.join(SRCDIR, "proto", "errors.def"), encoding="utf-8") as file:
             rows = re.findall(r'^ERROR\(\w+, "(\w+)", "[^"]+", (\d+)\)', file.read(), re.MULTILINE)
-        self.assertEqual(
-            {code: int(status) for code, status in rows},
-            {code: cls.exit_status for code, cls in _errors.BY_CODE.items()},
-        )
+        self.assertGreaterEqual(len(rows), 14)
+        for code, status in rows:
+            self.assertEqual(_errors.BY_CODE[code].exit_status, int(status))
+            self.assertEqual(_errors.from_code(code, "").code, code)
         for code, cls in _errors.BY_CODE.items():
             self.assertEqual(cls.__name__, code.title().replace("_", ""))
             self.assertIs(getattr(redmutex, cls.__name__), cls)

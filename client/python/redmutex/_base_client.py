@@ -16,10 +16,11 @@ from . import _verbs
 from ._callers import Caller
 from ._connection import BaseConnection
 from ._deadlock import is_stuck
-from ._errors import AlreadyLocked, Closed, ConnectFailed, Deadlock, Error, ShuttingDown, TimedOut
+from ._errors import AlreadyLocked, Closed, ConnectFailed, Deadlock, Error, ShuttingDown, Syntax, TimedOut
 from ._guard import How
 from ._info import describe_busy, info_of
 from ._locks import ClientLock, L, held_by_process, release_each, warn_if_still_held
+from ._nesting import add_parents
 from ._options import LockOptions, checked_names, lock_options, milliseconds
 from ._session import Call, now_ns
 from ._sockets import RETRY, connected_socket, daemon_address, open_pidfd
@@ -38,6 +39,9 @@ REPLY_TIMEOUT = 30.0
 RECONNECT_MAX = 5.0  # how long a call waits for a restarting daemon
 RECONNECT_MIN = 1.0  # the same for a call that does not wait for a lock
 RETRY_MAX = 0.2  # the longest pause between two attempts to connect
+
+# Options that a request can do without. Daemons before 0.5.0 reject them.
+HINTS = frozenset({"nest", "parent", "reclaim", "since", "stoppable"})
 
 
 def with_fields_of(model: Callable[P, Any]) -> Callable[[Callable[..., R]], Callable[Concatenate[Any, P], R]]:
@@ -110,6 +114,8 @@ class BaseClient(Generic[L, One, All]):
         priority: 0 to 100. Among this user's waiters, the highest priority is served first.
         keep: If the wait ends without the lock, keep the position in the queue for this long.
         ticket: Identifies a kept position. This user's next request with `keep` and the same ticket gets it back.
+        nested: Whether to run under a lock of the same name that an enclosing `redmutex run` holds. By default this
+            happens only with the user's daemon, and not with `wait=0`. True also nests under a parent process's lock.
         owner: What the lock ends with: "connection", a process ID, or "none" (only a release or the end of the
             lease). The default is this client.
         owner_pidfd: The owner as a pidfd, for a process in any pid namespace.
@@ -150,9 +156,13 @@ class BaseClient(Generic[L, One, All]):
     async def _acquire_one(self, request: LockOptions, wait: Optional[float], me: Caller, how: How) -> L:
         own = None if how is How.TIMED or wait == 0 else await self._own_lock(request.name, me, request.take)
         options = {**request.encoded, "newest": str(now_ns() // 1000)} if request.newest else request.encoded
+        if own and own._is_nested:
+            options = {"nest": "yes", **options}  # a single try would not nest by default
         try:
             # Try once even with a lock of the caller's own, because both may be shared.
             call = await self._call("ACQUIRE", [request.name], options, wait=0 if own else wait, request=request, me=me)
+        except Deadlock:
+            raise
         except AlreadyLocked as error:
             if own:
                 raise Deadlock(own._held_here()) from None
@@ -176,7 +186,7 @@ class BaseClient(Generic[L, One, All]):
             for lock in held_by_process(name, self.socket)
             if is_stuck(lock._caller, lock._block, me, self._blocks_thread) and lock.held
         ]
-        if own and own[0].slots and isinstance(take, int):
+        if own and own[0].slots and not own[0]._is_nested and isinstance(take, int):
             slots = (await _verbs.info(self, name)).slots
             if slots is None or sum(len(lock.slots) for lock in own) + take <= slots:
                 return None  # enough slots are free, or others may release them
@@ -205,7 +215,7 @@ class BaseClient(Generic[L, One, All]):
         """
         deadline = None if wait is None else time.monotonic() + wait
         waits = verb in ("ACQUIRE", "WAIT")
-        repeated = False
+        repeated = without_hints = False
         while True:
             connection = over or self._connection
             session = connection.session
@@ -215,39 +225,51 @@ class BaseClient(Generic[L, One, All]):
             left = None if deadline is None else wait and max(0.0, deadline - time.monotonic())
             if repeated and wait and left == 0:
                 raise AlreadyLocked(f"timed out waiting for lock {words[0]!r} while the daemon was restarting")
-            call = Call(verb, words, options)
-            if waits:
-                call.options = {**options, "wait": "forever" if left is None else milliseconds("wait", left, 0)}
-            pidfd = None
-            if waits and left != 0 and (here := held_by_process(words[0], self.socket)):
-                call.on_long_wait = functools.partial(warn_if_still_held, here)
-            if request is not None:
-                call.new_lock = functools.partial(self._classes.lock, self, connection, me, request)
-                pidfd = self._set_owner(call, request, connection)
+            call, pidfd = Call(verb, words, options), None
             try:
+                if request is not None:
+                    call.new_lock = functools.partial(self._classes.lock, self, connection, me, request)
+                    pidfd = self._set_owner(call, request, connection)
+                if waits:
+                    self._set_wait(call, left)
+                    if without_hints or session.rejects_hints:
+                        call.options = {key: value for key, value in call.options.items() if key not in HINTS}
                 descriptor = request.owner_pidfd if request and pidfd is None else pidfd
                 await connection.ask(call, None if left is None else left + self.timeout, descriptor)
+                if without_hints and not isinstance(call.error, (Syntax, Closed)):
+                    session.rejects_hints = True
                 if call.error is not None:
                     raise call.error
                 return call
+            except Syntax:
+                if HINTS.isdisjoint(call.options):
+                    raise
+                without_hints = True
             except (Closed, ShuttingDown):
                 if not repeat or over or connection.closed or self.reconnect == 0:
                     raise
                 # A stopping daemon closes the connection before the next one can start.
                 if not await connection.wait(lambda: session.n_ended > n_ended or session.ended, self.timeout):
                     raise
+                repeated, without_hints = True, False
+                await self._pause(RETRY)
             finally:
                 if pidfd is not None:
                     os.close(pidfd)
-            repeated = True
-            await self._pause(RETRY)
+
+    def _set_wait(self, call: Call, left: Optional[float]) -> None:
+        call.options = {**call.options, "wait": "forever" if left is None else milliseconds("wait", left, 0)}
+        add_parents(call)
+        if left != 0 and (here := held_by_process(call.words[0], self.socket)):
+            call.on_long_wait = functools.partial(warn_if_still_held, here)
 
     def _set_owner(self, call: Call, request: LockOptions, connection: BaseConnection) -> Optional[int]:
         """Set the owner= that suits this daemon. Return a new pidfd to send with the request, if it needs one."""
         pid = request.owner
         if pid is None and request.ends_with_client and connection.address == "user" and self.reconnect != 0:
-            # The user's daemon may end with any login or job. The next one adopts the locks of processes.
+            # With the user's daemon the process owns the lock, so that it survives os.exec*(). We still notice a loss.
             pid = connection.pid
+            call.options = {**call.options, "stoppable": "yes"}
         if not isinstance(pid, int):
             return None
         call.options = {**call.options, "owner": "pidfd" if connection.needs_pidfd else f"pid:{pid}"}

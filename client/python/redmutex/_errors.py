@@ -16,7 +16,7 @@ class Error(Exception):
     """
 
     __module__ = "redmutex"
-    code: ClassVar[str] = "error"
+    code: str = "error"
     exit_status: ClassVar[int] = 70
 
     def __init_subclass__(cls, code: str = "", exit_status: int = 0) -> None:
@@ -41,7 +41,7 @@ class AlreadyLocked(ProtocolError, code="already_locked", exit_status=1):
 
 
 class Deadlock(AlreadyLocked, exit_status=64):
-    """The caller already holds the lock, and would wait forever."""
+    """The caller, or a command that it runs under, already holds the lock, so it would wait forever."""
 
 
 class UnlockFail(ProtocolError, RuntimeError, code="unlock_fail", exit_status=1):
@@ -144,8 +144,12 @@ LOSS_CAUSES = {
 }
 
 BY_CODE: dict[str, type[ProtocolError]] = {cls.code: cls for cls in ProtocolError.__subclasses__()}
+BY_CODE["deadlock"] = Deadlock
 
 
 def from_code(code: str, text: str) -> ProtocolError:
     """Return the exception for an ERR reply. An unknown code counts as `internal`."""
-    return BY_CODE.get(code, Internal)(text)
+    error = BY_CODE.get(code, Internal)(text)
+    if code in BY_CODE:
+        error.code = code  # a Deadlock that the client detects itself has the code `already_locked`
+    return error

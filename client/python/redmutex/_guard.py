@@ -131,7 +131,8 @@ async def acquire(guard: BaseGuard[T], blocking: Optional[bool], timeout: Option
     try:
         return await guard._acquire(Caller(), wait, how)
     except AlreadyLocked as error:
-        if isinstance(error, Deadlock) or how is How.PLAIN:
+        has_time_limit = how is How.TIMED and wait is not None
+        if how is How.PLAIN or (isinstance(error, Deadlock) and not has_time_limit):
             raise
         return None
 

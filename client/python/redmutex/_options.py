@@ -96,6 +96,7 @@ class LockOptions:
     on_expiring: Optional[Callable[[Any, float], object]] = None
     cancel: bool = False
     take: Union[int, Literal["all"]] = 1
+    nested: Optional[bool] = None
 
     def __post_init__(self) -> None:
         checked_name(self.name)
@@ -128,6 +129,8 @@ class LockOptions:
         if self.keep:
             options["keep"] = milliseconds("keep", self.keep, 0, KEEP_MAX_MS)
             options["ticket"] = integer("ticket", self.ticket, 0, 2**63 - 1)
+        if self.nested is not None:
+            options["nest"] = "yes" if self.nested else "no"
         if self.take == "all":
             options["take"] = "all"
         elif self.take != 1:

@@ -81,6 +81,7 @@ class BaseLock:
         #: Whether the lock is held in shared mode.
         self.shared = options.shared
         self._options = options
+        self._is_nested = "depth" in reply.options
         self._bound = "owner" not in call.options  # the lock ends with the socket
         self._ttl_ns = ttl_ms * MS_NS
         self._until_ns = call.sent_ns + self._ttl_ns
@@ -165,6 +166,7 @@ class Session:
         self.ended: Optional[Error] = Closed()  # why there is no socket
         self.n_ended = 0  # the number of sockets that have ended
         self.version = ""  # the daemon's, once it has answered HELLO
+        self.rejects_hints = False  # the daemon is older than 0.5.0
         self.due_ns = NEVER_NS  # when check_leases() has work to do
         self._calls: dict[str, Call] = {}  # the open requests, by tag
         self._n_calls = 0
@@ -174,6 +176,7 @@ class Session:
         """Start on a new socket, and ask about the locks that outlived the previous one."""
         self.received, self.out = [], Output()
         self.ended, self.version = None, ""
+        self.rejects_hints = False
         self.start("HELLO", options={"protocol": "1"})
         for lock in self.locks.values():
             lock._polled = True

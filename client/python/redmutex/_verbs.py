@@ -53,7 +53,9 @@ async def wait(client: AnyClient, name: str, timeout: Optional[float] = None) ->
     try:
         await client._call("WAIT", [checked_name(name)], wait=timeout)
         return True
-    except AlreadyLocked:
+    except AlreadyLocked as error:
+        if isinstance(error, Deadlock) and timeout is None:
+            raise
         return False
 
 
