@@ -71,7 +71,11 @@ client_libsingle_daemon_a_SOURCES = $(daemon_redmutexd_SOURCES)
 client_libsingle_daemon_a_CPPFLAGS = $(daemon_redmutexd_CPPFLAGS) -Dmain=redmutexd_main
 client_libsingle_daemon_a_CFLAGS = $(AM_CFLAGS) -Wno-missing-prototypes
 client_redmutex_single_SOURCES = client/single.c client/single.h
-client_redmutex_single_LDADD = client/libsingle-command.a client/libsingle-daemon.a $(daemon_libs)
+client_redmutex_single_LDADD = client/single-command.o client/libsingle-daemon.a $(daemon_libs)
+# The command becomes one object that exports only its main(), so its names can't clash with the daemon's.
+client/single-command.o: client/libsingle-command.a
+	$(AM_V_GEN)$(CC) -r -nostdlib -o $@.tmp -Wl,--whole-archive client/libsingle-command.a && \
+		`$(CC) -print-prog-name=objcopy` --keep-global-symbol=redmutex_main $@.tmp $@ && rm $@.tmp
 
 man_MANS += client/cli/redmutex.1 client/lib/libredmutex.3
 EXTRA_DIST += client/cli/redmutex.1 client/lib/libredmutex.3
