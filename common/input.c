@@ -18,7 +18,8 @@ static const struct unit {
 	{"second", 1000000},   {"seconds", 1000000},  {"m", 60000000},	  {"min", 60000000},
 	{"minute", 60000000},  {"minutes", 60000000}, {"h", 3600000000},  {"hr", 3600000000},
 	{"hour", 3600000000},  {"hours", 3600000000}, {"d", 86400000000}, {"day", 86400000000},
-	{"days", 86400000000},
+	{"days", 86400000000}, {"msecs", 1000},	      {"secs", 1000000},  {"mins", 60000000},
+	{"hrs", 3600000000},
 };
 
 /* Return: the microseconds of a unit; 0: there is no such unit. */
@@ -84,6 +85,21 @@ bool duration_parse(const char *text, int64_t *us)
 	return true;
 }
 
+struct duration_text duration_format(int64_t ms)
+{
+	struct duration_text text;
+
+	if (ms % 1000 != 0)
+		snprintf(text.s, sizeof(text.s), "%jdms", (intmax_t)ms);
+	else if (ms % 60000 != 0 || ms == 0)
+		snprintf(text.s, sizeof(text.s), "%jds", (intmax_t)ms / 1000);
+	else if (ms % 3600000 != 0)
+		snprintf(text.s, sizeof(text.s), "%jdm", (intmax_t)ms / 60000);
+	else
+		snprintf(text.s, sizeof(text.s), "%jdh", (intmax_t)ms / 3600000);
+	return text;
+}
+
 size_t note_fitting(const char *text)
 {
 	size_t size = 0, end = 0;
@@ -107,28 +123,53 @@ bool is_token(const char *text)
 
 /* ------------------------------------------------------------------ odd characters */
 
-/* Ranges of characters that are invisible, or look like others. */
-static const struct {
+struct code_range {
 	long first, last;
-} odd[] = {
-	{0x01, 0x1f},	  /* control characters */
-	{0x7f, 0xa0},	  /* more control characters, and the no-break space */
+};
+
+/* Characters that show as nothing or as a blank, or that control the terminal. */
+static const struct code_range hidden[] = {
+	{0x01, 0x1f},	    /* control characters */
+	{0x7f, 0xa0},	    /* more control characters, and the no-break space */
+	{0xad, 0xad},	    /* the soft hyphen */
+	{0x34f, 0x34f},	    /* the combining grapheme joiner */
+	{0x61c, 0x61c},	    /* the Arabic letter mark */
+	{0x115f, 0x1160},   /* Hangul fillers */
+	{0x1680, 0x1680},   /* the Ogham space */
+	{0x180b, 0x180f},   /* Mongolian selectors */
+	{0x2000, 0x200f},   /* spaces, marks of direction */
+	{0x2028, 0x202f},   /* line ends, overrides of direction, the narrow no-break space */
+	{0x205f, 0x206f},   /* more spaces and marks */
+	{0x3000, 0x3000},   /* the ideographic space */
+	{0x3164, 0x3164},   /* a Hangul filler */
+	{0xfe00, 0xfe0f},   /* variation selectors */
+	{0xfeff, 0xfeff},   /* the byte order mark */
+	{0xffa0, 0xffa0},   /* a Hangul filler */
+	{0xfff9, 0xfffb},   /* annotation marks */
+	{0xe0000, 0xe01ef}, /* tags, and more variation selectors */
+};
+
+/* Characters that look like ASCII, or stand for something that was lost. */
+static const struct code_range lookalikes[] = {
 	{0xab, 0xab},	  /* a typographic quote */
-	{0xad, 0xad},	  /* the soft hyphen */
 	{0xb4, 0xb4},	  /* an accent that is typed for a quote */
 	{0xbb, 0xbb},	  /* a typographic quote */
-	{0x2000, 0x201f}, /* spaces, marks of direction, dashes, typographic quotes */
-	{0x2026, 0x202f}, /* the ellipsis, line ends, the narrow no-break space */
+	{0x2010, 0x201f}, /* dashes, typographic quotes */
+	{0x2026, 0x2027}, /* the ellipsis */
 	{0x2032, 0x203a}, /* primes, and quotes */
-	{0x205f, 0x206f}, /* more spaces and marks */
 	{0x2212, 0x2212}, /* the minus sign */
-	{0x3000, 0x3000}, /* the ideographic space */
-	{0xfe00, 0xfe0f}, /* variation selectors */
-	{0xfeff, 0xfeff}, /* the byte order mark */
 	{0xff01, 0xff5e}, /* ASCII in full width */
-	{0xfff9, 0xfffd}, /* replacement characters */
-	{0xe0000, 0xe01ef},
+	{0xfffc, 0xfffd}, /* replacement characters */
 };
+
+static bool is_in(long number, const struct code_range *ranges, size_t n)
+{
+	for (size_t i = 0; i < n; i++) {
+		if (number >= ranges[i].first && number <= ranges[i].last)
+			return true;
+	}
+	return false;
+}
 
 struct character character_at(const char *at)
 {
@@ -136,9 +177,11 @@ struct character character_at(const char *at)
 
 	c.len = utf8_read(at, &c.number);
 	if (c.len == 0)
-		return (struct character){.len = 1, .number = -1, .is_odd = true};
-	for (size_t i = 0; i < sizeof(odd) / sizeof(*odd); i++)
-		c.is_odd |= c.number >= odd[i].first && c.number <= odd[i].last;
+		return (struct character){
+			.len = 1, .number = -1, .is_odd = true, .is_hidden = true};
+	c.is_hidden = is_in(c.number, hidden, sizeof(hidden) / sizeof(*hidden));
+	c.is_odd = c.is_hidden ||
+		   is_in(c.number, lookalikes, sizeof(lookalikes) / sizeof(*lookalikes));
 	return c;
 }
 

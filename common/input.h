@@ -20,10 +20,16 @@
  */
 bool duration_parse(const char *text, int64_t *us);
 
+/* A duration as text that duration_parse() reads back exactly: 2h, 90s, 1500ms. */
+struct duration_text {
+	char s[24];
+};
+struct duration_text duration_format(int64_t ms);
+
 /* Return: how many bytes of a text fit into a note, in whole characters of UTF-8. */
 size_t note_fitting(const char *text);
 
-/* Does the text have the form of a lock string? */
+/* True if the text has the form of a token. */
 bool is_token(const char *text);
 
 /* One character of a text in UTF-8. */
@@ -35,6 +41,8 @@ struct character {
 	 * quotes and dashes, control characters, bytes that are no UTF-8.
 	 */
 	bool is_odd;
+	/* The character is odd, and shows as nothing or as a blank, or controls the terminal. */
+	bool is_hidden;
 };
 
 /* Decodes the character at @at, which must not be the text's final NUL. */

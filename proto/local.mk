@@ -2,6 +2,7 @@
 noinst_LIBRARIES += proto/libproto.a
 proto_libproto_a_SOURCES = \
 	proto/chars.h \
+	proto/error_texts.h \
 	proto/errors.def \
 	proto/line.c \
 	proto/line.h \

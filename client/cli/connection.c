@@ -61,7 +61,7 @@ int exchange_await(struct connection *conn, struct exchange *exchange)
 		if (redmutex_now_us() >= end_us)
 			break;
 		if (!noticed && redmutex_now_us() >= notice_us) {
-			print_notice("redmutexd or its store does not answer; waiting %d s at most",
+			print_notice("no reply from redmutexd or its store; waiting up to %ds",
 				     GIVE_UP_MS / 1000);
 			noticed = true;
 		}
@@ -133,6 +133,13 @@ const char *connection_path(const struct connection *conn)
 		return own;
 	}
 	return path != NULL && path[0] != '\0' ? path : REDMUTEX_DEFAULT_SOCKET;
+}
+
+struct text connection_command(const struct connection *conn)
+{
+	if (conn->socket != NULL)
+		return text_of("redmutex -s %s", shell_word(conn->socket).s);
+	return text_of("redmutex%s", conn->user ? " --user" : "");
 }
 
 /* @timeout_ms: for the library's blocking calls; 0: its default */

@@ -6,6 +6,7 @@
 #include <stdint.h>
 
 #include "client/cli/signals.h"
+#include "client/cli/text.h"
 #include "client/lib/redmutex.h"
 
 struct connection {
@@ -30,6 +31,9 @@ struct exchange {
 
 /* connection_path - the path of the daemon's socket; for the user's own daemon, its name */
 const char *connection_path(const struct connection *conn);
+
+/* connection_command - `redmutex` and the option that selects this daemon, for use in a hint */
+struct text connection_command(const struct connection *conn);
 
 /* connection_open - connect without waiting for an answer. Exits on failure. */
 void connection_open(struct connection *conn);

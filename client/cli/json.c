@@ -9,13 +9,23 @@
 
 #include "common/input.h"
 
+static void json_escape(long number)
+{
+	if (number < 0) /* not UTF-8 */
+		number = 0xfffd;
+	if (number > 0xffff)
+		printf("\\u%04lx\\u%04lx", 0xd7c0 + (number >> 10), 0xdc00 + (number & 0x3ff));
+	else
+		printf("\\u%04lx", number);
+}
+
 void json_string(const char *text)
 {
 	putchar('"');
 	for (struct character c; *text != '\0'; text += c.len) {
 		c = character_at(text);
-		if (c.number < ' ' || c.number == 0x7f)
-			printf("\\u%04lx", c.number < 0 ? 0xfffd : (unsigned long)c.number);
+		if (c.is_hidden) /* JSON is read on terminals, too */
+			json_escape(c.number);
 		else
 			printf("%s%.*s", strchr("\"\\", *text) ? "\\" : "", (int)c.len, text);
 	}

@@ -42,12 +42,16 @@ command_sources = \
 	client/cli/run/guard.h \
 	client/cli/run/process_tree.c \
 	client/cli/run/process_tree.h \
+	client/cli/run/program.c \
+	client/cli/run/program.h \
 	client/cli/run/run.c \
 	client/cli/run/state.h \
 	client/cli/signals.c \
 	client/cli/signals.h \
 	client/cli/subcommand.c \
 	client/cli/subcommand.h \
+	client/cli/suggest.c \
+	client/cli/suggest.h \
 	client/cli/table.c \
 	client/cli/table.h \
 	client/cli/terminal.c \

@@ -11,25 +11,42 @@
 #include "client/cli/commands/commands.h"
 #include "client/cli/errors.h"
 #include "client/cli/message.h"
+#include "client/cli/suggest.h"
 
-static const struct subcommand *const subcommands[] = {
+/* All subcommands, in the order of --help. */
+static const struct {
+	const struct subcommand *subcommand;
+	const char *heading; /* begins a group; NULL: the group continues */
+} rows[] = {
 	/* clang-format off */
-	&run_subcommand,
-	&acquire_subcommand,
-	&release_subcommand,
-	&exists_subcommand,
-	&extend_subcommand,
-	&info_subcommand,
-	&list_subcommand,
-	&queue_subcommand,
-	&slots_subcommand,
-	&wait_subcommand,
-	&stats_subcommand,
-	&top_subcommand,
-	&check_subcommand,
-	&break_subcommand,
-	&ping_subcommand,
+	{&run_subcommand, "Take and release locks"},
+	{&acquire_subcommand, NULL},
+	{&release_subcommand, NULL},
+	{&extend_subcommand, NULL},
+	{&wait_subcommand, NULL},
+
+	{&list_subcommand, "See what is going on"},
+	{&info_subcommand, NULL},
+	{&queue_subcommand, NULL},
+	{&top_subcommand, NULL},
+	{&exists_subcommand, NULL},
+
+	{&slots_subcommand, "Manage locks"},
+	{&break_subcommand, NULL},
+
+	{&ping_subcommand, "Check and manage the daemon"},
+	{&check_subcommand, NULL},
+	{&stats_subcommand, NULL},
 	/* clang-format on */
+};
+
+/* Words that people know from other tools, and the subcommand to suggest for each. */
+static const struct {
+	const char *word, *subcommand;
+} synonyms[] = {
+	{"exec", "run"},     {"lock", "acquire"}, {"unlock", "release"},
+	{"renew", "extend"}, {"ps", "list"},	  {"show", "info"},
+	{"inspect", "info"}, {"history", "log"},  {"metrics", "stats"},
 };
 
 /* --condition: systemd skips the unit for a status of 1 to 254, and reports 255 as a failure. */
@@ -37,22 +54,65 @@ enum { CONDITION_FAILED = 255 };
 
 static void print_overview(FILE *to)
 {
-	fprintf(to, "usage: redmutex [--user | -s SOCKET] COMMAND ...\n\n");
-	for (size_t i = 0; i < COUNT(subcommands); i++)
-		fprintf(to, "  %-8s %s\n", subcommands[i]->name, subcommands[i]->summary);
-	fputs("\nredmutex COMMAND --help says more about each.\n"
-	      "--user, or REDMUTEX_SOCKET=user, is for locks of your own on this machine: it\n"
-	      "starts a daemon if there is none. Otherwise the socket is that of -s, or of\n"
-	      "REDMUTEX_SOCKET, or " REDMUTEX_DEFAULT_SOCKET ".\n",
+	fputs("Run commands under named, fair locks, on one machine or across many.\n\n"
+	      "Usage: redmutex [--user | -s SOCKET] COMMAND [OPTIONS]\n",
+	      to);
+	for (size_t i = 0; i < COUNT(rows); i++) {
+		if (rows[i].heading != NULL)
+			fprintf(to, "\n%s:\n", rows[i].heading);
+		fprintf(to, "  %-10s  %s\n", rows[i].subcommand->name, rows[i].subcommand->summary);
+	}
+	fputs("\nOptions:\n"
+	      "      --user         Use your own daemon, which starts and stops by itself\n"
+	      "  -s, --socket PATH  Use the daemon at PATH (default: $REDMUTEX_SOCKET, or\n"
+	      "                     " REDMUTEX_DEFAULT_SOCKET ")\n"
+	      "  -h, --help         Show this help\n"
+	      "  -V, --version      Show the version\n"
+	      "\nExamples:\n"
+	      "  redmutex --user run build -- make test     One build at a time\n"
+	      "  redmutex run -n backup -- ./backup.sh      Skip if it is already running\n"
+	      "\nSet REDMUTEX_SOCKET=user to make --user the default.\n"
+	      "See 'redmutex help COMMAND' for the options of a command.\n",
 	      to);
 }
 
 static const struct subcommand *find_subcommand(const char *name)
 {
-	for (size_t i = 0; i < COUNT(subcommands); i++)
-		if (strcmp(name, subcommands[i]->name) == 0)
-			return subcommands[i];
+	if (strcmp(name, "ls") == 0)
+		return &list_subcommand;
+	for (size_t i = 0; i < COUNT(rows); i++)
+		if (strcmp(name, rows[i].subcommand->name) == 0)
+			return rows[i].subcommand;
 	return NULL;
+}
+
+NORETURN static void refuse_subcommand(const struct invocation *inv, const char *name)
+{
+	struct suggestion suggestion = {.typed = name};
+
+	for (size_t i = 0; i < COUNT(rows); i++)
+		suggestion_offer(&suggestion, rows[i].subcommand->name);
+	for (size_t i = 0; i < COUNT(synonyms); i++)
+		if (strcmp(name, synonyms[i].word) == 0 &&
+		    find_subcommand(synonyms[i].subcommand) != NULL)
+			suggestion.best = synonyms[i].subcommand;
+	if (suggestion.best != NULL)
+		usage_error(inv, "unknown command '%s'" HINT "did you mean '%s'?", name,
+			    suggestion.best);
+	usage_error(inv, "unknown command '%s'", name);
+}
+
+/* Handles `help`, and rewrites `help COMMAND` as `COMMAND --help`. */
+static void translate_help(struct invocation *inv)
+{
+	if (strcmp(inv->args[0], "help") != 0)
+		return;
+	if (inv->n_args == 1 || inv->args[1][0] == '-' || strcmp(inv->args[1], "help") == 0) {
+		print_overview(stdout);
+		finish(EXIT_DONE);
+	}
+	inv->args[0] = inv->args[1];
+	inv->args[1] = "--help";
 }
 
 /* True for `wait --condition`, also abbreviated. A usage error may end the parsing before it. */
@@ -145,9 +205,10 @@ int main(int argc, char **argv)
 		print_overview(stderr);
 		finish(EXIT_USAGE);
 	}
+	translate_help(&inv);
 	inv.subcommand = find_subcommand(inv.args[0]);
 	if (inv.subcommand == NULL)
-		usage_error(&inv, "there is no command %s", inv.args[0]);
+		refuse_subcommand(&inv, inv.args[0]);
 	status = inv.subcommand->main(&inv);
 	if (status < 0)
 		status = report_error(inv.conn.user, inv.name, status,

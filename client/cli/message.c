@@ -8,22 +8,27 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
-#include "client/cli/text.h"
 #include "common/input.h"
 
-static bool adds_nothing_ran;
 static int failure_status; /* 0: not set */
 
-__attribute__((format(printf, 2, 0))) static void print_line(const char *trailer,
-							     const char *format, va_list args)
+__attribute__((format(printf, 1, 0))) static void print_message(const char *format, va_list args)
 {
-	struct text text;
-	char shown[2 * sizeof(text.s)];
+	char text[4096], problem[4 * sizeof(text)], hint[4 * sizeof(text)];
+	char *split;
 
-	vsnprintf(text.s, sizeof(text.s), format, args);
-	fprintf(stderr, "redmutex: %s\n%s", text_visible(text.s, shown, sizeof(shown)), trailer);
+	vsnprintf(text, sizeof(text), format, args);
+	split = strstr(text, HINT);
+	hint[0] = '\0';
+	if (split != NULL) {
+		text_visible(split + strlen(HINT), hint, sizeof(hint));
+		*split = '\0';
+	}
+	text_visible(text, problem, sizeof(problem));
+	fprintf(stderr, "redmutex: %s%s%s\n", problem, split != NULL ? HINT : "", hint);
 }
 
 bool print_notice(const char *format, ...)
@@ -34,7 +39,7 @@ bool print_notice(const char *format, ...)
 	if (poll(&out, 1, 0) == 0)
 		return false;
 	va_start(args, format);
-	print_line("", format, args);
+	print_message(format, args);
 	va_end(args);
 	return true;
 }
@@ -44,22 +49,17 @@ void print_error(const char *format, ...)
 	va_list args;
 
 	va_start(args, format);
-	print_line(adds_nothing_ran ? "redmutex: nothing ran\n" : "", format, args);
+	print_message(format, args);
 	va_end(args);
 }
 
 void finish(int status)
 {
 	if (fflush(stdout) != 0 || ferror(stdout)) {
-		print_error("cannot write the output: %m");
+		print_error("write error: %m");
 		status = EXIT_OUTPUT;
 	}
 	exit(failure_status != 0 && status > 1 ? failure_status : status);
-}
-
-void set_nothing_ran(bool nothing_ran)
-{
-	adds_nothing_ran = nothing_ran;
 }
 
 void set_failure_status(int status)

@@ -19,6 +19,9 @@ enum {
 	EXIT_SIGNAL = 128, /* plus the number of the signal */
 };
 
+/* In a message, ends the problem and begins its one hint, which must be safe to paste. */
+#define HINT "\nhint: "
+
 /*
  * print_notice - write a line to standard error, with control characters made visible
  *
@@ -35,9 +38,6 @@ PRINTF(1) void print_error(const char *format, ...);
 
 /* finish - flush standard output and exit; with EXIT_OUTPUT if the output could not be written */
 NORETURN void finish(int status);
-
-/* set_nothing_ran - whether errors are followed by the line "nothing ran" */
-void set_nothing_ran(bool nothing_ran);
 
 /* set_failure_status - make finish() replace every status above 1 by @status */
 void set_failure_status(int status);

@@ -7,13 +7,16 @@
 #include <stdlib.h>
 #include <string.h>
 
-char *names_take(char **list, bool is_list)
+#include "client/cli/message.h"
+#include "common/input.h"
+
+char *names_take(char **list)
 {
 	char *name = *list, *out = name, *at = name;
 
 	if (name == NULL)
 		return NULL;
-	while (*at != '\0' && !(is_list && *at == ',')) {
+	while (*at != '\0' && *at != ',') {
 		if (at[0] == '\\' && at[1] == ',')
 			at++;
 		*out++ = *at++;
@@ -23,14 +26,42 @@ char *names_take(char **list, bool is_list)
 	return name;
 }
 
+struct text names_escape(const char *name)
+{
+	struct text text = {""};
+
+	for (; *name != '\0'; name++)
+		text_add(&text, "%s%c", *name == ',' ? "\\" : "", *name);
+	return text;
+}
+
+void names_warn_if_misleading(const char *name)
+{
+	const size_t len = strlen(name);
+	bool has_hidden = false;
+
+	for (const char *at = name; *at != '\0';) {
+		const struct character c = character_at(at);
+
+		if (c.is_hidden && c.number < 0xa0)
+			return; /* the name is invalid, and an error follows */
+		has_hidden |= c.is_hidden;
+		at += c.len;
+	}
+	if (len > 0 && (name[0] == ' ' || name[len - 1] == ' '))
+		print_notice("warning: lock name '%s' %s with a space", name,
+			     name[0] == ' ' ? "starts" : "ends");
+	else if (has_hidden)
+		print_notice("warning: lock name '%s' contains an invisible character", name);
+}
+
 const char *names_outer_item(const char *variable, const char *name)
 {
 	const char *names = getenv("REDMUTEX_NAME"), *item = getenv(variable), *next;
 	char *copy = names != NULL ? strdup(names) : NULL, *rest = copy;
 
 	/* Walk through both lists in step. */
-	while ((next = names_take(&rest, true)) != NULL && item != NULL &&
-	       strcmp(next, name) != 0) {
+	while ((next = names_take(&rest)) != NULL && item != NULL && strcmp(next, name) != 0) {
 		item = strchr(item, ',');
 		if (item != NULL)
 			item++;

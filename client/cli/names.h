@@ -2,16 +2,21 @@
 #ifndef REDMUTEX_CLI_NAMES_H
 #define REDMUTEX_CLI_NAMES_H
 /* Lock names on the command line and in the environment, where a comma separates them. */
-#include <stdbool.h>
+#include "client/cli/text.h"
 
 /*
  * names_take - split the first name off *@list, in place. `\,` stands for a comma.
  * @list: out: the remaining names, or NULL
- * @is_list: an unescaped comma ends the name
  *
  * Return: the name, or NULL at the end of the list.
  */
-char *names_take(char **list, bool is_list);
+char *names_take(char **list);
+
+/* names_escape - @name with `\,` for each comma, as it has to be typed */
+struct text names_escape(const char *name);
+
+/* names_warn_if_misleading - warn of a name that looks like the name of another lock */
+void names_warn_if_misleading(const char *name);
 
 /*
  * names_outer_item - find a lock's item in a list that an outer `run` has exported

@@ -12,6 +12,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/cli/message.h"
+#include "client/cli/suggest.h"
 #include "common/input.h"
 
 /* getopt_long() reports an option without a letter as this plus its index. */
@@ -26,21 +28,25 @@ void options_add(struct option_set *set, const struct option_spec *specs, size_t
 
 void options_print(const struct option_set *set)
 {
+	if (set->n > 0 && set->specs[0].type != OPTION_TYPE_HEADING && set->specs[0].help != NULL)
+		puts("\nOptions:");
 	for (const struct option_spec *spec = set->specs; spec < set->specs + set->n; spec++) {
-		struct text names = text_of(spec->letter != 0 ? "-%c, " : "    ", spec->letter);
+		struct text names;
 
-		text_add(&names, "--%s %s", spec->name, spec->value_name ? spec->value_name : "");
-		if (spec->help != NULL)
+		if (spec->type == OPTION_TYPE_HEADING) {
+			printf("\n%s:\n", spec->help);
+		} else if (spec->help != NULL) {
+			names = spec->letter != 0 ? text_of("-%c, ", spec->letter)
+						  : text_of("    ");
+			text_add(&names, "--%s", spec->name);
+			if (spec->value_name != NULL)
+				text_add(&names, " %s", spec->value_name);
 			printf("  %-19s  %s\n", names.s, spec->help);
+		}
 	}
 }
 
 /* ---- values ---- */
-
-static struct text name_of(const struct option_spec *spec)
-{
-	return spec->letter != 0 ? text_of("-%c", spec->letter) : text_of("--%s", spec->name);
-}
 
 static bool store_number(const struct option_spec *spec, const char *value, struct text *error)
 {
@@ -49,8 +55,8 @@ static bool store_number(const struct option_spec *spec, const char *value, stru
 
 	if (!isdigit((unsigned char)*value) || *end != '\0' || number < spec->min ||
 	    number > spec->max) {
-		*error = text_of("%s takes a number from %jd to %jd: %s", name_of(spec).s,
-				 spec->min, spec->max, value);
+		*error = text_of("invalid value '%s' for --%s" HINT "use a number from %jd to %jd",
+				 value, spec->name, spec->min, spec->max);
 		return false;
 	}
 	*spec->to.number = number;
@@ -62,10 +68,15 @@ static bool store_time(const struct option_spec *spec, const char *value, struct
 	int64_t us;
 	const int64_t ms = duration_parse(value, &us) ? us / 1000 + (us % 1000 > 0) : -1;
 
+	if (ms < 0) {
+		*error = text_of("invalid time '%s' for --%s" HINT
+				 "use seconds, or a unit: 500ms, 5m, 1h30m",
+				 value, spec->name);
+		return false;
+	}
 	if (ms < spec->min || ms > spec->max) {
-		*error = text_of("%s takes " DURATION_FORMS ", from %g to %.0f seconds: %s",
-				 name_of(spec).s, (double)spec->min / 1000,
-				 (double)spec->max / 1000, value);
+		*error = text_of("time '%s' is out of range for --%s" HINT "use %s to %s", value,
+				 spec->name, time_text(spec->min).s, time_text(spec->max).s);
 		return false;
 	}
 	*spec->to.number = ms;
@@ -78,6 +89,8 @@ static bool store_value(const struct option_spec *spec, char *value, struct text
 	case OPTION_TYPE_BOOL:
 	case OPTION_TYPE_FINAL:
 		*spec->to.flag = true;
+		break;
+	case OPTION_TYPE_HEADING:
 		break;
 	case OPTION_TYPE_CHOICE:
 		*spec->to.choice = (int)spec->min;
@@ -109,12 +122,16 @@ static int code_of(const struct option_set *set, size_t i)
 static void make_tables(const struct option_set *set, bool in_order, struct getopt_tables *tables)
 {
 	char *at = stpcpy(tables->letters, in_order ? "+:" : ":");
+	size_t n_names = 0;
 
 	for (size_t i = 0; i < set->n; i++) {
 		const struct option_spec *spec = &set->specs[i];
 		const int has_arg = spec->value_name != NULL ? required_argument : no_argument;
 
-		tables->names[i] = (struct option){spec->name, has_arg, NULL, code_of(set, i)};
+		if (spec->type == OPTION_TYPE_HEADING)
+			continue;
+		tables->names[n_names++] =
+			(struct option){spec->name, has_arg, NULL, code_of(set, i)};
 		if (spec->letter == 0)
 			continue;
 		*at++ = spec->letter;
@@ -122,7 +139,7 @@ static void make_tables(const struct option_set *set, bool in_order, struct geto
 			*at++ = ':';
 	}
 	*at = '\0';
-	tables->names[set->n] = (struct option){NULL, 0, NULL, 0};
+	tables->names[n_names] = (struct option){NULL, 0, NULL, 0};
 }
 
 static const struct option_spec *find_spec(const struct option_set *set, int code)
@@ -133,8 +150,45 @@ static const struct option_spec *find_spec(const struct option_set *set, int cod
 	return NULL;
 }
 
+bool options_has_letter(const struct option_set *set, char letter)
+{
+	return find_spec(set, letter) != NULL;
+}
+
+bool options_takes_next(const struct option_set *set, const char *word)
+{
+	if (strncmp(word, "--", 2) == 0) {
+		for (const struct option_spec *spec = set->specs; spec < set->specs + set->n;
+		     spec++)
+			if (spec->name != NULL && strcmp(spec->name, word + 2) == 0)
+				return spec->value_name != NULL;
+		return false;
+	}
+	for (const char *at = word + 1; *at != '\0'; at++) {
+		const struct option_spec *spec = find_spec(set, *at);
+
+		if (spec != NULL && spec->value_name != NULL)
+			return at[1] == '\0';
+	}
+	return false;
+}
+
+/* Describes a long option that is unknown, or an ambiguous abbreviation. */
+static struct text describe_unknown(const struct option_set *set, const char *word)
+{
+	const struct text typed = text_of("%.*s", (int)strcspn(word, "="), word);
+	struct suggestion suggestion = {.typed = typed.s + strspn(typed.s, "-")};
+
+	for (const struct option_spec *spec = set->specs; spec < set->specs + set->n; spec++)
+		if (spec->name != NULL)
+			suggestion_offer(&suggestion, spec->name);
+	if (suggestion.best == NULL)
+		return text_of("unknown option '%s'", typed.s);
+	return text_of("unknown option '%s'" HINT "did you mean '--%s'?", typed.s, suggestion.best);
+}
+
 /* Describes the word that getopt_long() has just rejected. */
-static struct text describe_rejected(char **argv)
+static struct text describe_rejected(const struct option_set *set, char **argv)
 {
 	const char *word = argv[optind - 1], *next = argv[optind];
 	const bool is_letter = optopt > 0 && optopt <= UCHAR_MAX;
@@ -143,8 +197,10 @@ static struct text describe_rejected(char **argv)
 	/* optind moves past a word such as `-abc` only after its last letter. Before that, the
 	 * error is in `next`, not in `word`. */
 	if (strncmp(word, "--", 2) == 0 && optopt != 0 && (at == NULL || at[1] == '\0'))
-		return text_of("%.*s takes no value: %s", (int)strcspn(word, "="), word, word);
-	return text_of("there is no such option: %s", is_letter ? text_of("-%c", optopt).s : word);
+		return text_of("option '%.*s' takes no value", (int)strcspn(word, "="), word);
+	if (is_letter)
+		return text_of("unknown option '-%c'", optopt);
+	return describe_unknown(set, word);
 }
 
 int options_parse(const struct option_set *set, int argc, char **argv, bool in_order,
@@ -162,8 +218,8 @@ int options_parse(const struct option_set *set, int argc, char **argv, bool in_o
 		const struct option_spec *spec = find_spec(set, code);
 
 		if (spec == NULL) {
-			*error = code == ':' ? text_of("%s needs a value", last)
-					     : describe_rejected(argv);
+			*error = code == ':' ? text_of("option '%s' requires a value", last)
+					     : describe_rejected(set, argv);
 			return -1;
 		}
 		if (!store_value(spec, optarg, error))

@@ -16,8 +16,9 @@ enum option_type {
 	OPTION_TYPE_CHOICE, /* sets an int to `min` */
 	OPTION_TYPE_STRING,
 	OPTION_TYPE_NUMBER,
-	OPTION_TYPE_TIME,  /* a duration, stored in ms */
-	OPTION_TYPE_FINAL, /* sets a bool and ends the parsing, as --help does */
+	OPTION_TYPE_TIME,    /* a duration, stored in ms */
+	OPTION_TYPE_HEADING, /* not an option: `help` begins a group in --help */
+	OPTION_TYPE_FINAL,   /* sets a bool and ends the parsing, as --help does */
 };
 
 /* One option. Rows with the same letter are names for the same option. */
@@ -49,10 +50,12 @@ struct option_spec {
 	{letter, name, OPTION_TYPE_TIME, {.number = (target)}, "TIME", min_ms, max_ms, help}
 #define OPT_FINAL(letter, name, target, help) \
 	{letter, name, OPTION_TYPE_FINAL, {.flag = (target)}, NULL, 0, 0, help}
+#define OPT_HEADING(text) \
+	{0, NULL, OPTION_TYPE_HEADING, {NULL}, NULL, 0, 0, text}
 /* clang-format on */
-#define OPT_JSON(target) OPT_BOOL(0, "json", target, "print JSON")
+#define OPT_JSON(target) OPT_BOOL(0, "json", target, "Print JSON")
 
-enum { OPTIONS_MAX = 64 };
+enum { OPTIONS_MAX = 80 };
 
 /* The options that a command accepts. */
 struct option_set {
@@ -67,14 +70,20 @@ void options_add(struct option_set *set, const struct option_spec *specs, size_t
  * options_parse - store the options of a command line in their targets
  * @argv: begins with the name of the command; reordered so that other arguments come last
  * @in_order: the options end at the first other argument
- * @error: out: the reason of a failure
+ * @error: out: the reason of a failure, perhaps with a HINT
  *
  * Return: the index of the first other argument, or -1.
  */
 int options_parse(const struct option_set *set, int argc, char **argv, bool in_order,
 		  struct text *error);
 
-/* options_print - write a line of help for each option to standard output */
+/* options_has_letter - true if an option is written as -@letter */
+bool options_has_letter(const struct option_set *set, char letter);
+
+/* options_takes_next - true if @word, such as `-nw` or `--wait`, is followed by its value */
+bool options_takes_next(const struct option_set *set, const char *word);
+
+/* options_print - write the options and their headings to standard output */
 void options_print(const struct option_set *set);
 
 #endif

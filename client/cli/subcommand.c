@@ -12,25 +12,24 @@
 #include "client/cli/message.h"
 #include "client/cli/names.h"
 
-static void print_usage(const struct subcommand *subcommand, FILE *to)
-{
-	fprintf(to, "usage: redmutex [-s SOCKET] %s %s\n", subcommand->name, subcommand->usage);
-}
-
 void usage_error(const struct invocation *inv, const char *format, ...)
 {
 	const struct subcommand *subcommand = inv->subcommand;
-	char text[1024];
+	char text[4096];
 	va_list args;
 
 	va_start(args, format);
 	vsnprintf(text, sizeof(text), format, args);
 	va_end(args);
-	if (subcommand == NULL)
-		die(EXIT_USAGE, "%s; try: redmutex --help", text);
-	print_error("%s: %s", subcommand->name, text);
-	print_usage(subcommand, stderr);
-	finish(subcommand->usage_status != 0 ? subcommand->usage_status : EXIT_USAGE);
+	if (strstr(text, HINT) != NULL)
+		print_error("%s", text);
+	else if (subcommand != NULL)
+		print_error("%s" HINT "usage: redmutex %s %s", text, subcommand->name,
+			    subcommand->usage);
+	else
+		print_error("%s" HINT "see 'redmutex --help'", text);
+	finish(subcommand != NULL && subcommand->usage_status != 0 ? subcommand->usage_status
+								   : EXIT_USAGE);
 }
 
 void exit_with_version(void)
@@ -43,11 +42,13 @@ NORETURN static void exit_with_help(const struct invocation *inv)
 {
 	const struct subcommand *subcommand = inv->subcommand;
 
-	print_usage(subcommand, stdout);
-	printf("\n%s\n\n", subcommand->summary);
+	printf("Usage: redmutex %s %s\n\n%s.\n", subcommand->name, subcommand->usage,
+	       subcommand->summary);
 	options_print(&inv->options);
 	if (subcommand->notes != NULL)
-		fputs(subcommand->notes, stdout);
+		printf("\n%s", subcommand->notes);
+	if (subcommand->examples != NULL)
+		printf("\nExamples:\n%s", subcommand->examples);
 	finish(EXIT_DONE);
 }
 
@@ -58,20 +59,37 @@ static void choose_daemon(struct invocation *inv)
 	const char *variable = getenv("REDMUTEX_SOCKET");
 
 	if (conn->socket != NULL && conn->socket[0] == '\0')
-		usage_error(inv, "-s needs the path of a socket");
+		usage_error(inv, "the socket path is empty" HINT "is a variable unset?");
 	if (conn->user && conn->socket != NULL)
-		usage_error(inv, "--user and -s name two daemons: leave one of them out");
+		usage_error(inv, "--user and --socket cannot be used together");
 	if (conn->user)
 		setenv("REDMUTEX_SOCKET", "user", 1); /* child processes inherit it */
 	else if (conn->socket == NULL && variable != NULL)
 		conn->user = strcmp(variable, "user") == 0;
 }
 
+/* Return: the one lock that @word names. Only `run` takes a list, but a comma means the same. */
+static const char *take_single_name(const struct invocation *inv, char *word)
+{
+	const struct text typed = text_of("%s", word);
+	char *rest = word;
+	const char *name = names_take(&rest);
+
+	if (rest != NULL)
+		usage_error(inv,
+			    "'%s' is a list of locks, but '%s' takes only one" HINT
+			    "name one lock at a time, or write a comma in a name as '\\,'",
+			    typed.s, inv->subcommand->name);
+	names_warn_if_misleading(name);
+	return name;
+}
+
 void subcommand_parse(struct invocation *inv, const struct option_spec *specs, size_t n)
 {
 	const struct subcommand *subcommand = inv->subcommand;
 	bool help = false, version = false;
-	const struct option_spec common[] = {
+	struct option_spec common[] = {
+		OPT_STRING('s', "socket", &inv->conn.socket, "PATH", NULL),
 		OPT_BOOL(0, "user", &inv->conn.user, NULL),
 		OPT_FINAL('h', "help", &help, NULL),
 		OPT_FINAL('V', "version", &version, NULL),
@@ -84,6 +102,8 @@ void subcommand_parse(struct invocation *inv, const struct option_spec *specs, s
 	if (!subcommand->runs_command)
 		unsetenv("POSIXLY_CORRECT");
 	options_add(&inv->options, specs, n);
+	if (options_has_letter(&inv->options, 's')) /* it means --shared, as in flock(1) */
+		common[0].letter = 0;
 	options_add(&inv->options, common, COUNT(common));
 	first = options_parse(&inv->options, inv->n_args, inv->args, subcommand->runs_command,
 			      &error);
@@ -94,16 +114,17 @@ void subcommand_parse(struct invocation *inv, const struct option_spec *specs, s
 	if (help)
 		exit_with_help(inv);
 
+	inv->all_args = inv->args;
 	inv->args += first;
 	inv->n_args -= first;
 	if (inv->n_args < subcommand->min_args)
-		usage_error(inv, "a mutex is needed");
+		usage_error(inv, "missing %s",
+			    inv->n_args == 0 && strstr(subcommand->usage, "NAME") != NULL
+				    ? "lock name"
+				    : "argument");
 	if (inv->n_args > subcommand->max_args)
-		usage_error(inv, "too many arguments");
+		usage_error(inv, "unexpected argument '%s'", inv->args[subcommand->max_args]);
 	choose_daemon(inv);
-	if (!subcommand->runs_command) {
-		char *list = inv->args[0];
-
-		inv->name = names_take(&list, false);
-	}
+	if (!subcommand->runs_command && inv->n_args > 0)
+		inv->name = take_single_name(inv, inv->args[0]);
 }

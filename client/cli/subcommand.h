@@ -24,8 +24,9 @@ struct subcommand {
 	bool runs_command;	/* the options end at the first argument, since a command follows */
 	int usage_status;	/* the exit status for a usage error; 0: EXIT_USAGE */
 	const char *usage;	/* the arguments, as --help shows them */
-	const char *summary;
-	const char *notes; /* printed by --help after the options; may be NULL */
+	const char *summary; /* an imperative sentence without a full stop, of at most 65 columns */
+	const char *notes;   /* printed by --help after the options; may be NULL */
+	const char *examples; /* lines, each indented by two spaces; may be NULL */
 };
 
 /* The memory of the original arguments. Writing there changes the title in ps(1). */
@@ -41,6 +42,7 @@ struct invocation {
 	 * arguments other than options. Ends with NULL. */
 	char **args;
 	int n_args;
+	char **all_args;  /* `args` as it was before subcommand_parse() */
 	const char *name; /* the lock or pattern in the first argument; NULL: there is none */
 	struct option_set options;
 	struct connection conn; /* not yet open when main() is called */
@@ -53,7 +55,7 @@ struct invocation {
  */
 void subcommand_parse(struct invocation *inv, const struct option_spec *specs, size_t n);
 
-/* usage_error - print an error in the arguments, and exit */
+/* usage_error - print an error in the arguments and exit. Without a HINT, the usage is the hint. */
 PRINTF(2) NORETURN void usage_error(const struct invocation *inv, const char *format, ...);
 
 /* exit_with_version - handle --version */

@@ -39,20 +39,65 @@ struct text visible(const char *text)
 	return out;
 }
 
+struct text printable(const char *text)
+{
+	struct text out;
+	size_t n = 0;
+
+	for (struct character c; *text != '\0'; text += c.len) {
+		char plain[8], spelled[16];
+		const char *piece = plain;
+
+		c = character_at(text);
+		snprintf(plain, sizeof(plain), "%.*s", (int)c.len, text);
+		if (c.is_hidden)
+			piece = text_visible(plain, spelled, sizeof(spelled));
+		if (n + strlen(piece) >= sizeof(out.s))
+			break;
+		n = (size_t)(stpcpy(out.s + n, piece) - out.s);
+	}
+	out.s[n] = '\0';
+	return out;
+}
+
+struct text shell_word(const char *word)
+{
+	static const char harmless[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
+				       "0123456789_-+=.,:/@%";
+	static const char quote[] = "'\\''";
+	struct text out = {"'"};
+	size_t n = 1;
+
+	if (word[0] != '\0' && word[strspn(word, harmless)] == '\0')
+		return text_of("%s", word);
+	/* Even a truncated word ends with its closing quote. */
+	for (; *word != '\0' && n + sizeof(quote) + 1 <= sizeof(out.s); word++) {
+		if (*word == '\'')
+			n = (size_t)(stpcpy(out.s + n, quote) - out.s);
+		else
+			out.s[n++] = *word;
+	}
+	out.s[n++] = '\'';
+	out.s[n] = '\0';
+	return out;
+}
+
 struct text time_text(int64_t ms)
 {
 	static const struct {
-		int64_t ms, below; /* a unit of `ms`, used for times shorter than `below` */
-		const char *word;
-	} units[] = {{1, 1000, "ms"},
-		     {1000, 120000, "s"},
-		     {60000, 7200000, "min"},
-		     {3600000, 172800000, "h"},
-		     {86400000, INT64_C(63072000000), "days"},
-		     {INT64_C(31536000000), INT64_MAX, "years"}};
+		int64_t ms;
+		char letter;
+	} units[] = {{86400000, 'd'}, {3600000, 'h'}, {60000, 'm'}, {1000, 's'}};
+	struct text text;
 	size_t i = 0;
 
-	while (ms >= units[i].below)
+	if (ms < 1000)
+		return ms > 0 ? text_of("%jdms", ms) : text_of("0s");
+	while (ms < units[i].ms)
 		i++;
-	return text_of("%jd %s", ms / units[i].ms, units[i].word);
+	text = text_of("%jd%c", ms / units[i].ms, units[i].letter);
+	ms %= units[i].ms;
+	if (i + 1 < COUNT(units) && ms >= units[i + 1].ms)
+		text_add(&text, "%jd%c", ms / units[i + 1].ms, units[i + 1].letter);
+	return text;
 }

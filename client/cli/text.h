@@ -14,10 +14,16 @@ struct text {
 PRINTF(1) struct text text_of(const char *format, ...);
 PRINTF(2) void text_add(struct text *text, const char *format, ...);
 
-/* visible - a copy of untrusted text, with control and invisible characters spelled out */
+/* visible - a copy of a name, with invisible and misleading characters spelled out: <U+00A0> */
 struct text visible(const char *text);
 
-/* time_text - a duration for people */
+/* printable - a copy of untrusted prose; like visible(), but keeps typographic quotes and dashes */
+struct text printable(const char *text);
+
+/* shell_word - @word, quoted if a shell would otherwise split or expand it */
+struct text shell_word(const char *word);
+
+/* time_text - a duration in at most two units, rounded down: 350ms, 41s, 2m3s, 3h59m, 2d */
 struct text time_text(int64_t ms);
 
 #endif

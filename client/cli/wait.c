@@ -12,6 +12,7 @@
 #include "client/cli/errors.h"
 #include "client/cli/holder.h"
 #include "client/cli/message.h"
+#include "client/cli/names.h"
 #include "client/cli/nested.h"
 
 enum {
@@ -32,14 +33,14 @@ static bool is_shared(const struct lock_wait *wait)
 static const char *trouble_of(const struct redmutex_info *info)
 {
 	if (info->locked == REDMUTEX_LOCKED_UNKNOWN)
-		return "its store does not answer";
+		return "store not responding";
 	return store_trouble(info);
 }
 
 /* @trouble: a failure of the daemon or its store, or NULL */
 static void show_line(struct lock_wait *wait, const char *trouble)
 {
-	const char *state = wait->nested ? "another call inside the same lock runs" : trouble;
+	const char *state = wait->nested ? "another nested command is running" : trouble;
 
 	waiting_line_show(&wait->line, state, trouble != NULL);
 }
@@ -101,8 +102,10 @@ static bool needs_info(const struct lock_wait *wait)
 static void refresh_line(struct lock_wait *wait)
 {
 	wait->refresh_us = after_ms(REFRESH_MS);
+	if (wait->on_delay != NULL)
+		wait->on_delay(wait->arg);
 	if (wait->info_pending)
-		show_line(wait, "redmutexd or its store does not answer");
+		show_line(wait, "no reply from redmutexd or its store");
 	else if (needs_info(wait))
 		wait->info_pending =
 			redmutex_info_async(wait->conn->rm, wait->name, on_info, wait, NULL) == 0;
@@ -234,9 +237,10 @@ bool lock_wait_run(struct lock_wait *wait, const struct signal_source *signals, 
 		exchange->signo = 0;
 	if (exchange->error < 0 || exchange->signo != 0 || wait->deadlocked)
 		return false;
-	if (line->logged)
-		print_notice("%s: the wait is over after %s", wait->name,
-			     time_text((redmutex_now_us() - line->begun_us) / 1000).s);
+	/* `run --verbose` reports the time for all its locks together, as flock(1) does. */
+	if (line->logged && !(wait->options->verbose && wait->purpose == WAIT_TO_RUN))
+		print_notice("waited %s for '%s'",
+			     time_text((redmutex_now_us() - line->begun_us) / 1000).s, wait->name);
 	return true;
 }
 
@@ -283,25 +287,49 @@ static bool reports_busy(const struct lock_wait *wait)
 	       has_open_input_pipe();
 }
 
+/* Tells scripts and agents that the lock was busy, so that trying again makes sense. */
+static void report_nothing_ran(const struct lock_wait *wait)
+{
+	if (wait->purpose == WAIT_TO_RUN)
+		print_error("nothing ran");
+}
+
 /* Prints who holds the lock, or how to end its cooldown. */
 static void report_busy(const struct lock_wait *wait)
 {
 	struct redmutex_info info = REDMUTEX_INFO_INIT;
 	const char *name = wait->name;
-	const char *quote = strpbrk(name, " !\"#$&()*;<>?[\\`{|~") ? "'" : "";
 	const int64_t keep_ms = wait->options->acquire.keep_ms;
 	const bool reports = reports_busy(wait);
+	struct text state = text_of("busy");
 
-	if ((!reports && !isatty(STDERR_FILENO)) || redmutex_info(wait->conn->rm, name, &info) < 0)
+	if (!reports && !isatty(STDERR_FILENO))
 		return;
+	/* The lock may have become free since the refusal. */
+	if (redmutex_info(wait->conn->rm, name, &info) == 0 && info.locked == REDMUTEX_LOCKED)
+		state = info_holder(&info, 0);
 	if (info_rests(&info))
-		print_error("%s: %s; end that with: redmutex break %s%s%s", name,
-			    info_holder(&info, 0).s, quote, name, quote);
-	else if (reports && keep_ms > 0)
-		print_error("%s: locked: %s; your place is kept for %s: run the same command again",
-			    name, info_holder(&info, 0).s, time_text(keep_ms).s);
-	else if (reports)
-		print_error("%s: locked: %s", name, info_holder(&info, 0).s);
+		print_error("'%s' is %s" HINT "to end the cooldown: %s break %s%s", name, state.s,
+			    connection_command(wait->conn).s, name[0] == '-' ? "-- " : "",
+			    shell_word(names_escape(name).s).s);
+	else if (!reports)
+		return;
+	else if (keep_ms > 0)
+		print_error("'%s' is %s" HINT
+			    "your position is kept for %s; run the same command again",
+			    name, state.s, time_text(keep_ms).s);
+	else
+		print_error("'%s' is %s", name, state.s);
+	report_nothing_ran(wait);
+}
+
+static void report_interrupt(const struct lock_wait *wait)
+{
+	if (!wait->line.logged)
+		return;
+	print_error("stopped waiting for '%s': %s", wait->name, strsignal(wait->exchange.signo));
+	if (!wait->line.had_trouble)
+		report_nothing_ran(wait);
 }
 
 int lock_wait_report(const struct lock_wait *wait)
@@ -309,22 +337,19 @@ int lock_wait_report(const struct lock_wait *wait)
 	const struct exchange *exchange = &wait->exchange;
 
 	if (exchange->signo != 0) {
-		if (wait->line.logged)
-			print_error("%s: the wait was ended: %s", wait->name,
-				    strsignal(exchange->signo));
+		report_interrupt(wait);
 		return EXIT_SIGNAL + exchange->signo;
 	}
 	if (wait->deadlocked) {
 		const bool may_nest = wait->purpose == WAIT_TO_RUN &&
 				      wait->line.info.mode == wait->options->acquire.mode;
 
-		print_error("%s: this runs inside a lock of it, and would wait for itself "
-			    "without end%s",
-			    wait->name, may_nest ? "; go on under that lock with: --nested" : "");
+		print_error("deadlock: '%s' is held by an enclosing 'redmutex run'%s", wait->name,
+			    may_nest ? HINT "use --nested to run under that lock" : "");
 		return EXIT_USAGE;
 	}
 	if (exchange->error == REDMUTEX_ESUPERSEDED)
-		print_error("%s: superseded: a newer one waits in its place", wait->name);
+		print_error("superseded by a newer command waiting for '%s'", wait->name);
 	else if (exchange->error == REDMUTEX_EALREADY_LOCKED)
 		report_busy(wait);
 	else

@@ -13,18 +13,19 @@ void wait_options_init(struct wait_options *options, struct option_set *set)
 {
 	int64_t *wait_ms = &options->acquire.wait_ms;
 	const struct option_spec specs[] = {
-		OPT_BOOL('n', "nonblock", &options->no_wait, "exit 1 at once when it is locked"),
+		OPT_HEADING("Waiting"),
+		OPT_BOOL('n', "nonblock", &options->no_wait,
+			 "Fail instead of waiting if the lock is busy"),
 		OPT_BOOL('n', "nonblocking", &options->no_wait, NULL),
 		OPT_BOOL('n', "nb", &options->no_wait, NULL),
 		OPT_TIME('w', "wait", wait_ms, 0, TIME_MAX_MS,
-			 "wait at most so long: seconds, or 500ms 5m 1h30m"),
+			 "Give up after TIME (seconds, or 500ms, 5m, 1h30m)"),
 		OPT_TIME('w', "timeout", wait_ms, 0, TIME_MAX_MS, NULL),
 		OPT_NUMBER('E', "conflict-exit-code", &options->busy_status, "CODE", 0, 255,
-			   "exit with CODE instead of 1"),
+			   "Exit with CODE instead of 1 if busy"),
 		OPT_BOOL(0, "verbose", &options->verbose,
-			 "say at once who holds it, and how long it took"),
-		OPT_BOOL(0, "quiet", &options->quiet,
-			 "say nothing about a wait or a mutex that is locked"),
+			 "Report the holder at once, and the time waited"),
+		OPT_BOOL(0, "quiet", &options->quiet, "Print only errors"),
 	};
 
 	*options = (struct wait_options){
@@ -39,27 +40,28 @@ void wait_options_add_lock(struct wait_options *options, struct option_set *set)
 {
 	struct redmutex_acquire_options *acquire = &options->acquire;
 	const struct option_spec specs[] = {
+		OPT_BOOL(0, "newest", &options->newest, "Replace an earlier --newest waiter"),
+		OPT_NUMBER(0, "priority", &acquire->priority, "N", 0, 100,
+			   "Go ahead of your waiters with a lower N (0 to 100)"),
+		OPT_TIME(0, "keep", &acquire->keep_ms, 0, DAY_MS,
+			 "After giving up, keep the queue position for TIME"),
+
+		OPT_HEADING("Holding"),
 		OPT_TIME('t', "ttl", &acquire->ttl_ms, 10, TIME_MAX_MS,
-			 "the lease: the lock ends then, unless it is renewed"),
+			 "Let the lock expire after TIME, unless it is renewed"),
 		OPT_CHOICE(0, "renew", &acquire->renew, REDMUTEX_RENEW_YES,
-			   "renew it while its owner lives; the default without -t"),
+			   "Renew the lease automatically (default without -t)"),
 		OPT_CHOICE(0, "no-renew", &acquire->renew, REDMUTEX_RENEW_NO,
-			   "do not renew it: the lock ends with its lease"),
+			   "Never renew the lease"),
 		OPT_CHOICE('s', "shared", &acquire->mode, REDMUTEX_MODE_SHARED,
-			   "share the lock with others that use -s"),
+			   "Share the lock with other --shared holders"),
 		OPT_CHOICE('x', "exclusive", &acquire->mode, REDMUTEX_MODE_EXCLUSIVE,
-			   "hold it alone; the default"),
+			   "Hold the lock alone (default)"),
 		OPT_CHOICE('e', "exclusive", &acquire->mode, REDMUTEX_MODE_EXCLUSIVE, NULL),
 		OPT_TIME(0, "hold", &options->hold_ms, 0, TIME_MAX_MS,
-			 "keep others out for so long, also after the release"),
-		OPT_BOOL(0, "newest", &options->newest,
-			 "of the commands that wait with it, keep only the newest"),
-		OPT_NUMBER(0, "priority", &acquire->priority, "N", 0, 100,
-			   "pass your own waiters with a lower N; 0 to 100"),
-		OPT_TIME(0, "keep", &acquire->keep_ms, 0, DAY_MS,
-			 "keep the place in the queue for the same call again"),
+			 "Keep others out for at least TIME, even after release"),
 		OPT_STRING(0, "note", &options->note, "TEXT",
-			   "a text that `info` and `list` show to others"),
+			   "Show TEXT to others in 'list' and 'info'"),
 		OPT_BOOL(0, "fcntl", &options->ignored, NULL), /* selects a lock type in flock(1) */
 	};
 

@@ -59,7 +59,7 @@ _redmutex_words()
 		case $prev in
 		-s | --socket) COMPREPLY=($(compgen -f -- "$cur")) ;;
 		*)
-			commands=$("${words[0]}" --help 2>/dev/null | sed -nE 's/^  ([a-z]+) .*/\1/p')
+			commands=$("${words[0]}" --help 2>/dev/null | sed -nE 's/^  ([a-z]+)  .*/\1/p')
 			COMPREPLY=($(compgen -W "$commands --user -s --socket --help --version" -- "$cur"))
 			;;
 		esac

@@ -58,7 +58,7 @@ function __redmutex_add_command -a command
     end
 end
 
-set -l commands (redmutex --help | string replace -rf '^  ([a-z]+) .*' '$1')
+set -l commands (redmutex --help | string replace -rf '^  ([a-z]+)  .*' '$1')
 set -l none "not __fish_seen_subcommand_from $commands"
 
 complete -c redmutex -f
@@ -66,7 +66,7 @@ complete -c redmutex -n $none -s s -l socket -r -F -d 'Socket of the daemon'
 complete -c redmutex -n $none -l user -d 'Ask a daemon of your own'
 complete -c redmutex -n $none -l version -d Version
 complete -c redmutex -n $none -l help -d Help
-complete -c redmutex -n $none -a "(redmutex --help | string replace -rf '^  ([a-z]+) +' '\$1\t')"
+complete -c redmutex -n $none -a "(redmutex --help | string replace -rf '^  ([a-z]+)  +' '\$1\t')"
 for command in $commands
     __redmutex_add_command $command
 end

@@ -125,7 +125,7 @@ class Queue(Jobs):
             self.assertRegex(jobs[-1].stdout.readline(), rf"build, place {place} of {place}: held by \S+'s cat ")
         self.assertRegex(
             self.says("queue", "build"),
-            r"\APLACE USER +WAITING PRIO +PID  COMMAND\n( +[1-4] \w+ +\d+ m?s +0 +\d+  cat \(in /\)\n){4}\Z",
+            r"\APLACE USER +WAITING PRIO +PID  COMMAND\n( +[1-4] \w+ +\w+s +0 +\d+  cat \(in /\)\n){4}\Z",
         )
         for job in jobs:
             until("the next holder", lambda job=job: self.info().get("pid") == job.pid)
@@ -152,9 +152,9 @@ class Queue(Jobs):
     def test_the_same_call_gets_its_place_back(self) -> None:
         call = ("--keep", "10m", "build", "--", "echo", "agent")
         holder = self.hold()
-        self.assertIn("kept for 10 min", self.says("run", "-w", "0.01", *call, status=1))
+        self.assertIn("kept for 10m", self.says("run", "-w", "0.01", *call, status=1))
         self.line_up("build", "--", "echo", "next")
-        self.assertRegex(self.says("queue", "build"), r"\n +1 .* \(away; the place is kept for \d+ min more\)\n")
+        self.assertRegex(self.says("queue", "build"), r"\n +1 .* \(away; the place is kept for \w+ more\)\n")
         self.line_up(*call, cwd="/usr")
         self.line_up(*call, "too")
         self.line_up(*call).kill()
@@ -216,7 +216,7 @@ class Slots(Jobs):
         self.assertEqual(self.says("slots", "build"), "1\n")
         self.hold()
         second = self.line_up("build", "--", "cat")
-        self.assertEqual(self.says("slots", "build", "2"), "")
+        self.assertEqual(self.says("slots", "build", "2"), "build: 2 slots (was 1)\n")
         until("the second slot", lambda: self.info().get("taken") == 2)
         self.says("run", "-n", "build", "true", status=1)
         self.says("slots", "other", "3")

@@ -55,7 +55,7 @@ class Names(unittest.TestCase):
         return done.stdout
 
     def hold(self, name: str) -> str:
-        return self.redmutex("acquire", "-n", "--pid", str(os.getpid()), name).strip()
+        return self.redmutex("acquire", "-n", "--pid", str(os.getpid()), name).split()[-1]
 
     def held(self) -> list[str]:
         return sorted(one["name"] for one in json.loads(self.redmutex("list", "--json")) if one.get("pid"))
@@ -86,12 +86,12 @@ class Names(unittest.TestCase):
                 client.acquire("日" * 85, note="n" * 250)
 
     def test_comma_is_escaped_where_it_separates_names(self) -> None:
-        script = 'echo "$REDMUTEX_NAME"; "$0" extend "a,b c" >/dev/null && "$0" exists "a\\,b c" && ! "$0" exists a'
+        script = 'echo "$REDMUTEX_NAME"; "$0" extend "a\\,b c" >/dev/null && "$0" exists "a\\,b c" && ! "$0" exists a'
         self.assertEqual(self.redmutex("run", "z,a\\,b c", "sh", "-c", script, REDMUTEX), "a\\,b c,z\n")
 
     def test_command_knows_the_lock_around_it(self) -> None:
         self.redmutex("run", "a b%", REDMUTEX, "run", "--nested", "a b%", "true")
-        self.assertIn("inside a lock", self.redmutex("run", "a b%", REDMUTEX, "run", "a b%", "true", status=64))
+        self.assertIn("deadlock", self.redmutex("run", "a b%", REDMUTEX, "run", "a b%", "true", status=64))
 
     def test_auxiliary_keys_are_no_names(self) -> None:
         for name in ("{gpu}:fence", "{gpu}:slot:2", "{gpu}"):

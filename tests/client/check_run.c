@@ -40,7 +40,7 @@ START_TEST(a_daemon_that_stops_or_dies_ends_the_wait)
 		ck_assert_int_eq(status_of(waiter), _i == 0 ? 75 : 69);
 		ck_assert_int_eq(status_of(holder), 76);
 		ck_assert_int_eq(sh(_i == 0 ? "grep -q 'is stopping' $D/said"
-					    : "grep -q 'try: systemctl status' $D/said"),
+					    : "grep -q 'systemctl status' $D/said"),
 				 0);
 		daemon_await(daemon_);
 		shell_setup();
@@ -310,9 +310,10 @@ START_TEST(a_reader_that_has_stopped_keeps_no_command_alive)
 		/* The message comes when the pipe has room: during this call, or after it. */
 		pipe_drain(fd, last, sizeof(last));
 		ck_assert_int_eq(status_of(run), 76);
-		if (!strstr(last, "the lock was lost: broken"))
+		if (!strstr(last, "was lost (broken)"))
 			pipe_drain(fd, last, sizeof(last));
-		ck_assert_ptr_nonnull(strstr(last, "redmutex: m: the lock was lost: broken\n"));
+		ck_assert_ptr_nonnull(
+			strstr(last, "lock 'm' was lost (broken); stopping the command\n"));
 		close(fd);
 		unlink(path);
 	}
@@ -429,7 +430,7 @@ START_TEST(what_keeps_the_lock_is_named)
 	{
 		ck_assert_ptr_nonnull(strstr(
 			output_of("$R run other -- sh -c 'sleep 1 >/dev/null 2>&1 & exit 0'"),
-			"redmutex: other stays locked: sh has ended and left sleep (pid "));
+			"redmutex: 'other' stays locked until sleep (pid "));
 		/* A process that ends right away is not named, unless the machine is too busy. */
 		for (int i = 0; output_of("$R run m -- sh -c 'sleep 0.02 & exit 0'")[0] != '\0';
 		     i++)
@@ -465,8 +466,8 @@ START_TEST(what_may_not_be_killed_is_named_and_waited_for)
 		getrusage(RUSAGE_CHILDREN, &after);
 		sh("rm -r $P");
 		ck_assert_int_eq(status, 76);
-		ck_assert_int_eq(sh("grep -q 'may not end .* of root: waiting' $D/said && test "
-				    "$(wc -l <$D/said) -le 2"),
+		ck_assert_int_eq(sh("grep -q 'cannot kill .* to root; waiting' $D/said && test "
+				    "$(wc -l <$D/said) -le 3"),
 				 0);
 		cpu_s = (double)(after.ru_utime.tv_sec - before.ru_utime.tv_sec +
 				 after.ru_stime.tv_sec - before.ru_stime.tv_sec) +

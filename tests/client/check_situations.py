@@ -29,7 +29,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 import own_machine
 import world
 from situations import (
-    EVENTS, FLOCKS, HOLDERS, MAY_NOT_END, RUNS_OUT, STAYS_LOCKED, WORKS, Step, difference, exists, outcome,
+    EVENTS, FLOCKS, HOLDERS, MAY_NOT_END, RELEASED, RUNS_OUT, STAYS_LOCKED, WORKS, Step, difference, exists, outcome,
 )
 from world import until
 
@@ -248,7 +248,9 @@ class Cell:
 
     def messages(self) -> List[str]:
         said = re.findall(r"^redmutex: (.*)", Path("said").read_text(), re.MULTILINE)
-        optional = ["redmutexd or its store does not answer.*"] if self.event_name in LEASES else []
+        optional = ["no reply from redmutexd or its store.*"] if self.event_name in LEASES else []
+        if any(step.service for step in self.work.steps):
+            optional.append(RELEASED)
         if any(not step.is_command for step in self.ended_steps()):  # on a busy machine, that may take a while
             optional += [pattern for pattern in (STAYS_LOCKED, MAY_NOT_END) if pattern not in self.expected.says]
         return [line for line in said if not any(re.fullmatch(pattern, line) for pattern in optional)]

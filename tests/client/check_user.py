@@ -220,7 +220,7 @@ class Daemon(User):
         for command in commands:
             out, said = command.communicate(timeout=WAIT_S)
             self.assertEqual((out, command.returncode), ("1\n", 0))
-            self.assertRegex(said, r"\A(redmutex: (waiting for gpu|gpu: the wait is over).*\n)*\Z")
+            self.assertRegex(said, r"\A(redmutex: (waiting for gpu|waited ).*\n)*\Z")
         self.assertEqual(len(daemons()), 1)
 
     def test_variable_says_the_same_and_reaches_what_the_command_starts(self):

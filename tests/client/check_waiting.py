@@ -20,9 +20,9 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 from world import BUILD, WAIT_S, Daemon, until  # noqa: E402
 
 SECTIONS = "[defaults]\nurl = local:\nkey = {name}\n[mutex m]\n[mutex n]\n[mutex two]\nslots = 2\n"
-HOLDER = r"held by \S+'s cat \(pid \d+\) for \d+ m?s"
+HOLDER = r"held by \S+'s cat \(pid \d+\) for \w+"
 NOTHING_RAN = "redmutex: nothing ran\n"
-SILENCE = r"redmutex: redmutexd or its store does not answer; waiting 10 s at most\n"
+SILENCE = r"redmutex: no reply from redmutexd or its store; waiting up to 10s\n"
 
 
 class Job:
@@ -65,10 +65,10 @@ def a_log_is_told_after_ten_seconds_and_every_half_minute(daemon: Daemon) -> Non
     quiet = Job(daemon, "redmutex run --quiet m true")
     await_waiters(daemon, 1)
     waiter = Job(daemon, "redmutex run m echo ran")
-    waiter.says(rf"redmutex: waiting for m, place 2 of 2: {HOLDER}; waiting [12]\d s\n")
-    waiter.says(rf"redmutex: waiting for m, place 2 of 2: {HOLDER}; waiting [4-6]\d s\n")
+    waiter.says(rf"redmutex: waiting for m, place 2 of 2: {HOLDER}; waiting [12]\ds\n")
+    waiter.says(rf"redmutex: waiting for m, place 2 of 2: {HOLDER}; waiting ([45]\ds|1m\w*)\n")
     holder.end()
-    waiter.end(0, r"redmutex: m: the wait is over after \d+ s\nran\n")
+    waiter.end(0, r"redmutex: waited \w+ for 'm'\nran\n")
     quiet.end()
 
 
@@ -79,10 +79,10 @@ def the_place_is_that_of_the_daemon(daemon: Daemon) -> None:
     second = Job(daemon, "redmutex run --quiet m true")
     await_waiters(daemon, 2)
     newest = Job(daemon, "exec redmutex run --newest --verbose m true")
-    newest.says(rf"redmutex: waiting for m, place 1 of 2: {HOLDER}; waiting \d+ m?s\n")
-    replaced.end(1, r"(?s).*superseded: .*\n" + NOTHING_RAN)
+    newest.says(rf"redmutex: waiting for m, place 1 of 2: {HOLDER}; waiting \w+\n")
+    replaced.end(1, r"(?s).*superseded by a newer command waiting for 'm'\n")
     newest.process.terminate()
-    newest.end(-signal.SIGTERM, "redmutex: m: the wait was ended: Terminated\n" + NOTHING_RAN)
+    newest.end(-signal.SIGTERM, "redmutex: stopped waiting for 'm': Terminated\n" + NOTHING_RAN)
     holder.end()
     second.end()
 
@@ -98,8 +98,8 @@ def a_holder_of_a_slot_is_named(daemon: Daemon) -> None:
 
 def a_refusal_says_that_nothing_ran(daemon: Daemon) -> None:
     holder = hold(daemon)
-    Job(daemon, "redmutex run -w 0.1 m true").end(1, rf"redmutex: m: locked: {HOLDER}\n" + NOTHING_RAN)
-    Job(daemon, "redmutex -s none run m true").end(69, r"redmutex: cannot connect .*\n" + NOTHING_RAN)
+    Job(daemon, "redmutex run -w 0.1 m true").end(1, rf"redmutex: 'm' is {HOLDER}\n" + NOTHING_RAN)
+    Job(daemon, "redmutex -s none run m true").end(69, r"redmutex: redmutexd is not running .*\nhint: .*\n")
     for options, status in ("-n", 1), ("-w 0.1 -E 0", 0), ("-w 0.1 --quiet", 1):
         Job(daemon, f"redmutex run {options} m true").end(status)
     holder.end()
@@ -112,8 +112,8 @@ def nested_calls_exclude_each_other(daemon: Daemon) -> None:
     second = "redmutex run --nested --verbose -w 2 m true; echo status"
     outer = Job(daemon, f"""redmutex run m sh -c 'mkfifo begun
         (read line <begun; {second} $?) & redmutex run --nested m sh -c "echo >begun; exec cat"'""", fed=True)
-    outer.says(r"redmutex: waiting for m: another call inside the same lock runs; waiting .*\n")
-    outer.says(r"redmutex: m: locked: .*\n")
+    outer.says(r"redmutex: waiting for m: another nested command is running; waiting .*\n")
+    outer.says(r"redmutex: 'm' is .*\n")
     outer.says(NOTHING_RAN)
     outer.says("status 1\n")
     outer.end()
@@ -151,13 +151,13 @@ def its_own_new_lock_is_no_outer_one(daemon: Daemon) -> None:
 
 def a_loss_that_is_ignored_is_told(daemon: Daemon) -> None:
     job = Job(daemon, "redmutex run --on-lost=ignore m sh -c 'redmutex break m; cat; exit 3'", fed=True)
-    job.says("redmutex: m: the lock was lost: broken; the command goes on without it\n")
+    job.says(r"redmutex: lock 'm' was lost \(broken\); the command continues without it\n")
     job.end(3)
 
 
 def work_in_the_background_outlives_a_loss(daemon: Daemon) -> None:
     job = Job(daemon, "redmutex run m sh -c 'exec 9<&0; echo $PPID >guard; cat <&9 &' && echo ended", fed=True)
-    job.says("redmutex: m stays locked: .*\n")
+    job.says("redmutex: 'm' stays locked until .*\n")
     job.says("ended\n")
     guard = Path("/proc", Path(daemon.folder, "guard").read_text().strip(), "exe")
     Job(daemon, "redmutex break m").end()
@@ -165,6 +165,15 @@ def work_in_the_background_outlives_a_loss(daemon: Daemon) -> None:
     assert job.process.stdin is not None
     job.process.stdin.write("goes on\n")
     job.end(0, "goes on\n")
+
+
+def a_service_that_is_left_behind_is_reported(daemon: Daemon) -> None:
+    service = """sh -c 'exec 9<&0; mkfifo up; setsid sh -c "echo >up; read line" <&9 & read line <up; rm up'"""
+    job = Job(daemon, f"redmutex run m {service}; redmutex run -o m {service}; redmutex run --quiet m {service}; "
+                      "redmutex exists m; echo status $?", fed=True)
+    job.says(r"redmutex: released 'm', but sh \(pid \d+\) is still running; use --children .*\n")
+    job.says("status 1\n")
+    job.end()
 
 
 def an_interrupt_ends_the_sessions_that_children_waits_for(daemon: Daemon) -> None:
@@ -183,7 +192,7 @@ def a_pause_of_the_daemon_is_waited_for(daemon: Daemon) -> None:
         job.says(SILENCE)
     daemon.signal(signal.SIGCONT)
     for job in jobs:
-        job.end(0, "(redmutexd answers.*\n)?")
+        job.end(0, "(redmutexd replied.*\n)?")
     Job(daemon, "redmutex exists m").end(1)
 
 
@@ -193,11 +202,11 @@ def a_daemon_that_hangs_is_given_up_and_releases_later(daemon: Daemon) -> None:
     daemon.signal(signal.SIGSTOP)
     begin = time.monotonic()
     jobs = [
-        (Job(daemon, "redmutex release m - <lock"), 69, ".*carries this out when it goes on.*\n"),
-        (Job(daemon, "redmutex run -n m true"), 69, ".*\n" + NOTHING_RAN),
-        (Job(daemon, "redmutex acquire -w 0.1 --detach m"), 69, ".*try: systemctl status redmutexd\n"),
+        (Job(daemon, "redmutex release m - <lock"), 69, ".*apply the request when it resumes\nhint: .*\n"),
+        (Job(daemon, "redmutex run -n m true"), 69, ".*\nhint: .*\n"),
+        (Job(daemon, "redmutex acquire -w 0.1 --detach m"), 69, ".*\nhint: see 'systemctl status redmutexd'\n"),
         (Job(daemon, "redmutex check m"), 3, "UNKNOWN: m: .*\n"),
-        (Job(daemon, "redmutex info m"), 69, ".*\n"),
+        (Job(daemon, "redmutex info m"), 69, ".*\nhint: .*\n"),
     ]
     holder.end(0, SILENCE)
     for job, status, pattern in jobs:
@@ -210,9 +219,9 @@ def a_daemon_that_hangs_is_given_up_and_releases_later(daemon: Daemon) -> None:
 def a_wait_for_a_daemon_that_hangs_is_told_and_can_be_ended(daemon: Daemon) -> None:
     daemon.signal(signal.SIGSTOP)
     waiter = Job(daemon, "exec redmutex run m true")
-    waiter.says(r"redmutex: waiting for m: redmutexd or its store does not answer; waiting \d+ s\n")
+    waiter.says(r"redmutex: waiting for m: no reply from redmutexd or its store; waiting \w+\n")
     waiter.process.terminate()
-    waiter.end(-signal.SIGTERM, ".*\n" + NOTHING_RAN)
+    waiter.end(-signal.SIGTERM, "redmutex: stopped waiting .*\n")
 
 
 CASES = (
@@ -226,6 +235,7 @@ CASES = (
     its_own_new_lock_is_no_outer_one,
     a_loss_that_is_ignored_is_told,
     work_in_the_background_outlives_a_loss,
+    a_service_that_is_left_behind_is_reported,
     an_interrupt_ends_the_sessions_that_children_waits_for,
     a_pause_of_the_daemon_is_waited_for,
     a_daemon_that_hangs_is_given_up_and_releases_later,

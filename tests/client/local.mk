@@ -89,9 +89,10 @@ examples_synchronize_LINK = $(libtool_link)
 
 client_scripts = \
 	tests/client/check_situations.py \
+	tests/client/check_golden.py \
 	tests/client/check_jobs.py \
 	tests/client/check_symbols.sh \
 	tests/client/check_user.py \
 	tests/client/check_waiting.py
 TESTS += $(client_scripts)
-EXTRA_DIST += $(client_scripts) tests/client/situations.py
+EXTRA_DIST += $(client_scripts) tests/client/situations.py tests/client/golden

@@ -97,7 +97,7 @@ class Event:
     needs_daemon: bool = False
 
 
-RUNS_OUT = "m: (the lease runs out and is not renewed: .*|the lock was lost: (expired|unavailable))"
+RUNS_OUT = r"lock 'm' (is about to expire|could not be renewed|was lost \((expired|unavailable)\)); .*"
 EVENTS = {
     "it ends": Event("finish"),
     "it fails": Event("finish"),
@@ -110,16 +110,17 @@ EVENTS = {
     "kill -9 of the group": Event("KILL", "group"),
     "kill -9 of the guard": Event("KILL", "guard"),
     "kill -9 of the command": Event("KILL", "command"),
-    "break": Event("loss", message="m: the lock was lost: broken", needs_daemon=True),
+    "break": Event("loss", message=r"lock 'm' was lost \(broken\); .*", needs_daemon=True),
     "the lease ends": Event("loss", message=RUNS_OUT, needs_daemon=True),
     "the store dies": Event("loss", message=RUNS_OUT, needs_daemon=True),
     "the daemon hangs": Event("loss", message=RUNS_OUT, needs_daemon=True),
-    "the daemon restarts": Event("loss", message="m: the lock was lost: shutdown", needs_daemon=True),
+    "the daemon restarts": Event("loss", message=r"lock 'm' was lost \(shutdown\); .*", needs_daemon=True),
     "the daemon is upgraded": Event("finish", needs_daemon=True),
 }
 STATUSES = {"finish": 0, "loss": 76, "INT": 130, "TERM": 143, "KILL": 137}
-MAY_NOT_END = r"may not end a process \(pid \d+\) of another user: waiting until it ends by itself"
-STAYS_LOCKED = r"m stays locked: \S+ has ended and left .* \(pid \d+\).* at work; see --children and -o"
+MAY_NOT_END = r"cannot kill a process \(pid \d+\), which belongs to another user; waiting for it to exit"
+STAYS_LOCKED = r"'m' stays locked until .* \(pid \d+\).* exits?; use -o .*, or --children to wait"
+RELEASED = r"released 'm', but .* \(pid \d+\).* still running; use --children .*"
 
 
 @dataclass(frozen=True)
@@ -193,7 +194,7 @@ def outcome(event_name: str, work: Work, holder: Holder) -> Outcome:
     elif guarded and kept and keeps == "work" and not command_lives:
         says.append(STAYS_LOCKED)
     if event.target == "guard":
-        says.append("rmx-guard was killed: ended the command")
+        says.append("the helper process rmx-guard was killed; killed the command")
     return Outcome(
         living, locked=event.kind != "loss" and (kept or waits),
         status=event.status or (0 if waits and command_lives else status), waits=waits,

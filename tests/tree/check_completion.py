@@ -95,7 +95,8 @@ def ask_zsh(zsh, typed, expected):
 def rows_of_help(*command):
     """The rows of --help: all commands, or the long options of one command, each with its description."""
     text = terminal.redmutex(*command, "--help").stdout
-    return dict(re.findall(r"^  (?:-., |    )?([a-z-]+)(?: [A-Z]+)?  +(.*)", text, re.MULTILINE))
+    row = r"^  (?:-., |    )(--[a-z-]+)(?: [A-Z]+)?  +(.*)" if command else r"^  ([a-z]+)  +(.*)"
+    return dict(re.findall(row, text, re.MULTILINE))
 
 
 def check_rows(zsh, typed, expected, more):

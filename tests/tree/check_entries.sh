@@ -37,11 +37,11 @@ section_of()
 		"$srcdir/client/cli/redmutex.1"
 }
 
-commands=$($redmutex --help | sed -n 's/^  \([a-z]*\) .*/\1/p')
+commands=$($redmutex --help | sed -n 's/^  \([a-z][a-z]*\)  .*/\1/p')
 [ -n "$commands" ]
 for command in $commands; do
 	has_entry client/cli/redmutex.1 "redmutex $command" "the command $command"
-	for option in $(options_in "$($redmutex "$command" --help)"); do
+	for option in $(options_in "$($redmutex "$command" --help | sed '/^Examples:/,$d')"); do
 		has_entry client/cli/redmutex.1 "(Fl|,) ${option#-}" "the option $option of $command"
 	done
 	section=$(section_of "$command")

@@ -14,8 +14,7 @@ static int break_main(struct invocation *inv)
 	int64_t slot = 0;
 	bool json = false;
 	const struct option_spec specs[] = {
-		OPT_NUMBER(0, "slot", &slot, "I", 1, REDMUTEX_SLOTS_MAX,
-			   "break the lock of slot I only"),
+		OPT_NUMBER(0, "slot", &slot, "N", 1, REDMUTEX_SLOTS_MAX, "Break only slot N"),
 		OPT_JSON(&json),
 	};
 	int error;
@@ -24,7 +23,7 @@ static int break_main(struct invocation *inv)
 	connection_open_checked(&inv->conn);
 	error = redmutex_break_slot(inv->conn.rm, inv->name, slot);
 	if (error == REDMUTEX_EUNLOCK_FAIL)
-		return report_error(inv->conn.user, inv->name, error, "nobody holds it");
+		return report_error(inv->conn.user, inv->name, error, "lock is not held");
 	if (error == 0 && json)
 		puts("{\"broken\":true}");
 	return error;
@@ -35,33 +34,57 @@ const struct subcommand break_subcommand = {
 	.main = break_main,
 	.min_args = 1,
 	.max_args = 1,
-	.usage = "NAME [--slot I] [--json]",
-	.summary = "take a lock away from whoever holds it; for administrators",
-	.notes = "Its holder is told, but may still be at work: only fences keep it out.\n"
-		 "A rest ends, too.\n",
+	.usage = "[OPTIONS] NAME",
+	.summary = "Force a lock to be released, or end its cooldown",
+	.notes = "The holder is notified, but may still be running when the next one starts.\n"
+		 "Only root, the daemon's user and members of admin_group can do this.\n",
+	.examples = "  redmutex break backup\n",
 };
+
+/* Return: the number of slots, which is 1 for an ordinary lock, or an error. */
+static int read_slots(struct invocation *inv)
+{
+	struct redmutex_info info = REDMUTEX_INFO_INIT;
+	const int error = redmutex_info(inv->conn.rm, inv->name, &info);
+
+	if (error < 0)
+		return error;
+	return info.slots > 1 ? (int)info.slots : 1;
+}
 
 static int print_slots(struct invocation *inv)
 {
-	struct redmutex_info info = REDMUTEX_INFO_INIT;
-	int error;
+	int slots;
 
 	connection_open_checked(&inv->conn);
-	error = redmutex_info(inv->conn.rm, inv->name, &info);
-	if (error == 0)
-		printf("%d\n", info.slots > 1 ? (int)info.slots : 1);
-	return error;
+	slots = read_slots(inv);
+	if (slots < 0)
+		return slots;
+	printf("%d\n", slots);
+	return EXIT_DONE;
 }
 
 static int set_slots(struct invocation *inv, const char *word)
 {
 	char *end;
 	const long slots = strtol(word, &end, 10);
+	int before, error;
 
 	if (*end != '\0' || slots < 1 || slots > REDMUTEX_SLOTS_MAX)
-		usage_error(inv, "the number of slots is 1 to %d: %s", REDMUTEX_SLOTS_MAX, word);
+		usage_error(inv, "invalid number of slots '%s'" HINT "use a number from 1 to %d",
+			    word, REDMUTEX_SLOTS_MAX);
 	connection_open_checked(&inv->conn);
-	return redmutex_set_slots(inv->conn.rm, inv->name, slots);
+	before = read_slots(inv); /* if this fails, SLOTS gives the better reason */
+	error = redmutex_set_slots(inv->conn.rm, inv->name, slots);
+	if (error < 0)
+		return error;
+	printf("%s: %ld slot%s", visible(inv->name).s, slots, slots == 1 ? "" : "s");
+	if (before == slots)
+		printf(" (unchanged)");
+	else if (before > 0)
+		printf(" (was %d)", before);
+	putchar('\n');
+	return EXIT_DONE;
 }
 
 static int slots_main(struct invocation *inv)
@@ -76,5 +99,7 @@ const struct subcommand slots_subcommand = {
 	.min_args = 1,
 	.max_args = 2,
 	.usage = "NAME [N]",
-	.summary = "let N commands hold a mutex at once, with --user; or print N",
+	.summary = "Show or set how many commands can hold a lock at once",
+	.notes = "Setting N (1 to 64) needs --user. For the service, edit redmutexd.ini.\n",
+	.examples = "  redmutex --user slots tests 2     Allow two test runs at once\n",
 };

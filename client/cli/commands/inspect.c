@@ -38,8 +38,9 @@ const struct subcommand exists_subcommand = {
 	.main = exists_main,
 	.min_args = 1,
 	.max_args = 1,
-	.usage = "NAME [--json]",
-	.summary = "exit 0 when somebody holds a lock, on whatever host; else 1",
+	.usage = "[--json] NAME",
+	.summary = "Exit with 0 if a lock is held on any host, or with 1 if not",
+	.examples = "  redmutex exists backup && echo \"a backup is running\"\n",
 };
 
 /* ---- info ---- */
@@ -115,8 +116,9 @@ const struct subcommand info_subcommand = {
 	.main = info_main,
 	.min_args = 1,
 	.max_args = 1,
-	.usage = "NAME [--json]",
-	.summary = "say who holds a mutex, for how long, and how many wait",
+	.usage = "[--json] NAME",
+	.summary = "Show a lock's holder and waiters",
+	.examples = "  redmutex --user info build\n",
 };
 
 /* ---- list ---- */
@@ -205,7 +207,9 @@ const struct subcommand list_subcommand = {
 	.name = "list",
 	.main = list_main,
 	.max_args = 1,
-	.usage = "[PATTERN] [--json]",
-	.summary = "show the mutexes that are configured or in use, and who holds them",
-	.notes = "In PATTERN, * stands for any run of characters.\n",
+	.usage = "[OPTIONS] [PATTERN]",
+	.summary = "List held locks and their holders",
+	.notes = "In PATTERN, * matches any text. 'ls' is short for 'list'.\n",
+	.examples = "  redmutex --user list\n"
+		    "  redmutex list --all 'job-*'\n",
 };

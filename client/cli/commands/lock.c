@@ -16,8 +16,8 @@
 #include "common/input.h"
 
 #define TOKEN_NOTES                                                                                \
-	"LOCK is its string; - reads it from standard input, which ps(1) does not show;\n"         \
-	"by default it is that of REDMUTEX_LOCK in the environment.\n"
+	"TOKEN defaults to $REDMUTEX_LOCK. With '-', it is read from standard input,\n"            \
+	"which keeps it out of ps(1).\n"
 
 enum { TOKEN_INPUT_SIZE = 256 };
 
@@ -28,23 +28,22 @@ static void choose_owner(const struct invocation *inv, struct redmutex_acquire_o
 {
 	const bool has_pid = acquire->owner_pid != 0;
 
-	if (has_pid == detach)
-		usage_error(
-			inv,
-			"a lock can't outlive its owner, and this command ends at once: give %s "
-			"of --pid PID (the lock ends with that process: --pid $$ in a script) "
-			"and --detach (it ends by release or expiry), or use: redmutex run",
-			has_pid ? "only one" : "one");
+	if (has_pid && detach)
+		usage_error(inv, "--pid and --detach cannot be used together");
+	if (!has_pid && !detach)
+		usage_error(inv, "'acquire' needs an owner for the lock" HINT
+				 "use '--pid $$' to hold it until your script exits, or --detach "
+				 "until it expires");
 	/* Bash replaces the subshell of `$( )` by its last command. */
 	if (acquire->owner_pid == getpid())
 		usage_error(inv,
-			    "--pid %d is this command itself, and the lock would end at once; in a "
-			    "subshell, write: me=$BASHPID; lock=$(redmutex acquire --pid $me %s)",
-			    (int)getpid(), inv->name);
+			    "pid %d is redmutex itself, so the lock would be released at once" HINT
+			    "me=$BASHPID; token=$(%s acquire --pid $me %s)",
+			    (int)getpid(), connection_command(&inv->conn).s,
+			    shell_word(names_escape(inv->name).s).s);
 	if (detach && acquire->renew == REDMUTEX_RENEW_YES)
-		usage_error(inv,
-			    "--renew needs a process whose end ends the renewals: --pid PID, not "
-			    "--detach");
+		usage_error(inv, "--renew cannot be used with --detach" HINT
+				 "use --pid to renew the lock while a process runs");
 	acquire->owner = has_pid ? REDMUTEX_OWNER_PID : REDMUTEX_OWNER_NONE;
 }
 
@@ -66,8 +65,8 @@ static int acquire_main(struct invocation *inv)
 	bool detach = false, json = false;
 	const struct option_spec specs[] = {
 		OPT_NUMBER(0, "pid", &options.acquire.owner_pid, "PID", 1, INT32_MAX,
-			   "end the lock with process PID: --pid $$ in a script"),
-		OPT_BOOL(0, "detach", &detach, "end the lock only by its release or expiry"),
+			   "Release the lock when process PID exits"),
+		OPT_BOOL(0, "detach", &detach, "Hold the lock until it is released or expires"),
 		OPT_JSON(&json),
 	};
 
@@ -97,8 +96,11 @@ const struct subcommand acquire_subcommand = {
 	.main = acquire_main,
 	.min_args = 1,
 	.max_args = 1,
-	.usage = "[OPTION ...] --pid PID | --detach NAME",
-	.summary = "acquire a lock for a process, or for no one, and print its string",
+	.usage = "[OPTIONS] (--pid PID | --detach) NAME",
+	.summary = "Take a lock and print its token",
+	.examples =
+		"  token=$(redmutex acquire --pid $$ deploy)     Hold it until this script exits\n"
+		"  redmutex acquire --detach -t 4h rig           Reserve it for four hours\n",
 };
 
 /* ---- release and extend ---- */
@@ -116,19 +118,19 @@ static const char *read_token(const struct invocation *inv, char buffer[TOKEN_IN
 	if (source == NULL)
 		source = getenv("REDMUTEX_LOCK");
 	if (source == NULL)
-		usage_error(inv, "a lock string is needed");
+		usage_error(inv, "missing lock token");
 	if (strcmp(source, "-") != 0)
 		snprintf(buffer, TOKEN_INPUT_SIZE, "%.*s", (int)strcspn(source, ","), source);
 	else if (fgets(buffer, TOKEN_INPUT_SIZE, stdin) == NULL)
-		usage_error(inv, "there is no lock string in standard input");
+		usage_error(inv, "no lock token on standard input");
 
 	len = strlen(buffer);
 	if (len == TOKEN_INPUT_SIZE - 1)
-		usage_error(inv, "that is no lock string: it is too long");
+		usage_error(inv, "lock token is too long");
 	while (len > 0 && strchr(padding, buffer[len - 1]) != NULL)
 		buffer[--len] = '\0';
 	if (len == 0)
-		usage_error(inv, "the lock string is empty");
+		usage_error(inv, "lock token is empty" HINT "is a variable unset?");
 	return buffer + strspn(buffer, padding);
 }
 
@@ -147,11 +149,11 @@ static int await_change(struct invocation *inv, const char *token, struct exchan
 	if (error == 0)
 		return EXIT_DONE;
 	if (error == REDMUTEX_ETIMEDOUT)
-		text = "the daemon does not answer, and carries this out when it goes on";
+		text = "no reply from redmutexd; it will apply the request when it resumes";
 	else if (error == REDMUTEX_EUNLOCK_FAIL && is_token(token))
-		text = "that lock is not held: it is over, or the string is that of another mutex";
+		text = "this token has expired, was released, or belongs to another lock";
 	else if (error == REDMUTEX_EUNLOCK_FAIL)
-		text = "that is no lock string: expected the one that acquire printed";
+		text = "invalid lock token; hint: use the token that 'redmutex acquire' printed";
 	return report_error(inv->conn.user, inv->name, error, text);
 }
 
@@ -180,10 +182,10 @@ const struct subcommand release_subcommand = {
 	.main = release_main,
 	.min_args = 1,
 	.max_args = 2,
-	.usage = "NAME [LOCK | -] [--json]",
-	.summary = "give back a lock, named by the string that acquire printed",
-	.notes = TOKEN_NOTES
-	"Exits 1 when that lock is not held: it expired, was released, or never was.\n",
+	.usage = "[--json] NAME [TOKEN | -]",
+	.summary = "Release a lock by its token",
+	.notes = TOKEN_NOTES "Exits with status 1 if the token no longer holds the lock.\n",
+	.examples = "  redmutex release deploy \"$token\"\n",
 };
 
 static int extend_main(struct invocation *inv)
@@ -192,7 +194,7 @@ static int extend_main(struct invocation *inv)
 	bool json = false;
 	const struct option_spec specs[] = {
 		OPT_TIME('t', "ttl", &ttl_ms, 10, TIME_MAX_MS,
-			 "the new lease; default: as long as the last one"),
+			 "Expire TIME from now (default: the previous lease)"),
 		OPT_JSON(&json),
 	};
 	struct exchange exchange = {0};
@@ -216,9 +218,10 @@ const struct subcommand extend_subcommand = {
 	.main = extend_main,
 	.min_args = 1,
 	.max_args = 2,
-	.usage = "[-t TIME] [--json] NAME [LOCK | -]",
-	.summary = "give a lock a new lease",
+	.usage = "[OPTIONS] NAME [TOKEN | -]",
+	.summary = "Extend a lock's lease",
 	.notes = TOKEN_NOTES,
+	.examples = "  redmutex extend -t 1h rig \"$token\"     Expire an hour from now\n",
 };
 
 /* ---- wait ---- */
@@ -231,7 +234,7 @@ static int wait_main(struct invocation *inv)
 	const struct option_spec specs[] = {
 		/* main.c acts on this option, before any usage error. */
 		OPT_BOOL(0, "condition", &options.ignored,
-			 "for ExecCondition=: exit 255 for all but 0 and 1"),
+			 "Exit with 255 on errors, for systemd's ExecCondition="),
 	};
 
 	wait_options_init(&options, &inv->options);
@@ -250,6 +253,7 @@ const struct subcommand wait_subcommand = {
 	.main = wait_main,
 	.min_args = 1,
 	.max_args = 1,
-	.usage = "[-n | -w TIME] [--condition] NAME",
-	.summary = "wait until a mutex is free, and take nothing",
+	.usage = "[OPTIONS] NAME",
+	.summary = "Wait until a lock is free, without taking it",
+	.examples = "  redmutex wait -w 10m backup && systemctl reboot\n",
 };

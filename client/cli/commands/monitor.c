@@ -56,15 +56,15 @@ static int judge(const char *name, const struct check_limits *limits,
 	else if (info->waiters > limits->waiters)
 		status = CHECK_WARNING;
 
-	text_add(&text, ", %jd waiting here", info->waiters > 0 ? info->waiters : 0);
+	text_add(&text, ", %jd waiting", info->waiters > 0 ? info->waiters : 0);
 	if (store_trouble(info))
 		text_add(&text, "; %s", store_trouble(info));
 	else if (status == CHECK_CRITICAL)
-		text_add(&text, "; held for more than %s", time_text(limits->held_ms).s);
+		text_add(&text, "; held longer than %s", time_text(limits->held_ms).s);
 	else if (status == CHECK_WARNING)
-		text_add(&text, "; more than %jd wait", limits->waiters);
+		text_add(&text, "; more than %jd waiting", limits->waiters);
 	else if (untimed && !info_rests(info) && limits->held_ms != INT64_MAX)
-		text_add(&text, "; for how long is not known here");
+		text_add(&text, "; time held is unknown");
 	return print_verdict(status, name, text.s);
 }
 
@@ -78,9 +78,9 @@ static int check_main(struct invocation *inv)
 	struct check_limits limits = {INT64_MAX, INT64_MAX};
 	const struct option_spec specs[] = {
 		OPT_TIME(0, "max-held", &limits.held_ms, 0, TIME_MAX_MS,
-			 "exit 2 when it has been held for longer"),
+			 "Report CRITICAL if it is held for longer than TIME"),
 		OPT_NUMBER(0, "max-waiters", &limits.waiters, "N", 0, INT32_MAX,
-			   "exit 1 when more than N wait for it on this host"),
+			   "Report WARNING if this host has more than N waiters"),
 	};
 	struct connection *conn = &inv->conn;
 	struct redmutex_info info = REDMUTEX_INFO_INIT;
@@ -111,9 +111,10 @@ const struct subcommand check_subcommand = {
 	.min_args = 1,
 	.max_args = 1,
 	.usage_status = CHECK_UNKNOWN,
-	.usage = "NAME [--max-held TIME] [--max-waiters N]",
-	.summary = "say how a mutex stands, for programs that watch over it",
-	.notes = "Exits 3 when that can't be known: no such mutex, no answer.\n",
+	.usage = "[OPTIONS] NAME",
+	.summary = "Check the health of a lock, for Nagios or Icinga",
+	.notes = "Exit status: 0 OK, 1 WARNING, 2 CRITICAL, 3 UNKNOWN.\n",
+	.examples = "  redmutex check --max-held 2h --max-waiters 5 backup\n",
 };
 
 /* ---- stats ---- */
@@ -167,7 +168,8 @@ const struct subcommand stats_subcommand = {
 	.name = "stats",
 	.main = stats_main,
 	.usage = "[--json]",
-	.summary = "show the daemon's statistics",
+	.summary = "Print the daemon's metrics",
+	.examples = "  redmutex stats | grep grants\n",
 };
 
 /* ---- ping ---- */
@@ -189,7 +191,7 @@ static int ping_main(struct invocation *inv)
 	if (json)
 		printf("{\"ok\":true,\"us\":%jd}\n", took_us);
 	else
-		printf("redmutexd answers, after %jd us\n", took_us);
+		printf("redmutexd replied in %.2f ms\n", (double)took_us / 1000);
 	return EXIT_DONE;
 }
 
@@ -197,5 +199,6 @@ const struct subcommand ping_subcommand = {
 	.name = "ping",
 	.main = ping_main,
 	.usage = "[--json]",
-	.summary = "see whether the daemon answers",
+	.summary = "Check that the daemon responds",
+	.examples = "  redmutex --user ping\n",
 };

@@ -71,6 +71,7 @@ const struct subcommand queue_subcommand = {
 	.main = queue_main,
 	.min_args = 1,
 	.max_args = 1,
-	.usage = "NAME [--json]",
-	.summary = "show who waits for a mutex, in order, and since when",
+	.usage = "[--json] [NAME]",
+	.summary = "List the waiters for one lock, or for all",
+	.examples = "  redmutex --user queue build\n",
 };

@@ -212,9 +212,9 @@ static int top_main(struct invocation *inv)
 	static struct top top;
 	const struct option_spec specs[] = {
 		OPT_TIME('d', "delay", &top.delay_ms, 100, DAY_MS,
-			 "time between two updates; default: 1"),
+			 "Update every TIME (default: 1s)"),
 		OPT_NUMBER('n', "count", &top.count, "COUNT", 1, 1000000000,
-			   "number of updates; default: 1, or no limit on a terminal"),
+			   "Exit after COUNT updates (default without a terminal: 1)"),
 		OPT_JSON(&top.json),
 	};
 	int status;
@@ -237,7 +237,9 @@ static int top_main(struct invocation *inv)
 const struct subcommand top_subcommand = {
 	.name = "top",
 	.main = top_main,
-	.usage = "[-d TIME] [-n COUNT] [--json]",
-	.summary = "watch the mutexes, the most contended first",
-	.notes = "On a terminal it is a live screen; q ends it.\n",
+	.usage = "[OPTIONS]",
+	.summary = "Watch the most contended locks",
+	.notes = "On a terminal, the screen is updated until you press q.\n",
+	.examples = "  redmutex top\n"
+		    "  redmutex top -n 1     Print once\n",
 };

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "client/cli/message.h"
+#include "client/cli/run/program.h"
 
 enum {
 	WITNESS_STACK_SIZE = 65536,
@@ -100,23 +101,6 @@ static void execute(char **argv)
 	errno = ENOEXEC;
 }
 
-/* Prints why a command can't be run-> Return: the exit status, as in a shell. */
-static int report_exec_error(const char *command, int error)
-{
-	const char *hint = "";
-
-	if (command[0] == '-')
-		hint = "; options of run stand before the name of the mutex";
-	else if (strpbrk(command, " |&;<>") != NULL)
-		hint = "; a shell runs such a text with: -c";
-	else if (error == ENOENT && strchr(command, '/') == NULL)
-		hint = "; it is in no folder of PATH";
-	else if (error == EACCES)
-		hint = "; try: chmod +x, or run it by its interpreter";
-	print_error("cannot execute %s: %s%s", command, strerror(error), hint);
-	return error == ENOENT ? EXIT_NOT_FOUND : EXIT_CANNOT_EXECUTE;
-}
-
 int child_start(struct run *run)
 {
 	static _Alignas(16) char stack[WITNESS_STACK_SIZE];
@@ -149,7 +133,7 @@ int child_start(struct run *run)
 	if (error != 0) {
 		run->command = 0;
 		waitpid(pid, NULL, 0);
-		return report_exec_error(run->argv[0], error);
+		return program_report_error(run->argv[0], error);
 	}
 	run->command = pid;
 	return 0;
@@ -159,5 +143,5 @@ int child_become(const struct run *run)
 {
 	sigprocmask(SIG_SETMASK, &run->signals, NULL);
 	execute(run->argv);
-	return report_exec_error(run->argv[0], errno);
+	return program_report_error(run->argv[0], errno);
 }

@@ -91,7 +91,7 @@ static int replace_guard(const struct front *front, int guard_status)
 	if (front->run->background != BACKGROUND_AWAIT)
 		tree_leave_services(front->last.value, TREE_ALL);
 	if (tree_kill())
-		print_notice("%s was killed: ended the command", GUARD_NAME);
+		print_notice("the helper process %s was killed; killed the command", GUARD_NAME);
 	return WIFSIGNALED(guard_status) ? EXIT_SIGNAL + WTERMSIG(guard_status) : EXIT_OS;
 }
 
@@ -113,7 +113,7 @@ static int start_guard(struct run *run, int signal_fd)
 
 	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, sockets) < 0 ||
 	    (run->guard = fork()) < 0)
-		die(EXIT_OS, "cannot start: %m");
+		die(EXIT_OS, "cannot fork: %m");
 	if (run->guard == 0) {
 		close(sockets[1]);
 		guard_main(run, sockets[0], signal_fd);
@@ -133,9 +133,8 @@ int front_main(struct run *run)
 	char byte;
 
 	if (readlink("/proc/self", &byte, 1) < 0)
-		die(EXIT_OS,
-		    "/proc is not mounted, and without it nobody could end what the command "
-		    "starts; mount it, or take the lock by: redmutex acquire --pid $$ NAME");
+		die(EXIT_OS, "cannot supervise the command: /proc is not mounted" HINT
+			     "mount /proc, or use 'redmutex acquire --pid $$ NAME'");
 	tree_leave_children();
 	prctl(PR_SET_CHILD_SUBREAPER, 1);
 	run->front = getpid();

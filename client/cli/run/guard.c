@@ -52,7 +52,7 @@ struct guard {
 	bool interrupted;  /* the front has got SIGINT, SIGQUIT, SIGTERM or SIGHUP */
 	bool lost;	   /* a lock is lost, or about to be */
 	bool aborting;	   /* a lock is lost, with --on-lost=kill: start nothing, end all work */
-	char reason[384];  /* the message about the loss, until it is written */
+	char reason[512];  /* the message about the loss, until it is written */
 	int64_t check_us;  /* when to check the leases again */
 	int64_t kill_us;   /* when SIGKILL is due; INT64_MAX: it is not */
 	int64_t search_us; /* when to search for services or background work */
@@ -88,7 +88,8 @@ static void leave_services(struct guard *guard, enum tree_look look)
 
 /* A lock is lost or about to expire: ends the command. If the command has already exited, its
  * background work is spared: it may be an application that a deployment has started. */
-static void lose(struct guard *guard, const char *name, const char *reason, int64_t grace_ms)
+static void lose(struct guard *guard, const char *name, const char *reason, const char *hint,
+		 int64_t grace_ms)
 {
 	struct run *run = guard->run;
 
@@ -96,19 +97,21 @@ static void lose(struct guard *guard, const char *name, const char *reason, int6
 		return;
 	guard->lost = true;
 	if (guard->front.fd < 0)
-		syslog(LOG_WARNING, "%s: %s; what %s has left in the background goes on", name,
+		syslog(LOG_WARNING,
+		       "lock '%s' %s; the background processes of '%s' continue without it", name,
 		       reason, run->argv[0]);
 	if (guard->ended && run->background != BACKGROUND_AWAIT)
 		return;
-	snprintf(guard->reason, sizeof(guard->reason), "%s: %s%s", name, reason,
-		 run->ignore_loss ? "; the command goes on without it" : "");
+	snprintf(guard->reason, sizeof(guard->reason), "lock '%s' %s; %s%s", name, reason,
+		 run->ignore_loss ? "the command continues without it" : "stopping the command",
+		 hint);
 	if (print_notice("%s", guard->reason))
 		guard->reason[0] = '\0';
 	if (run->ignore_loss)
 		return;
+	guard->kill_us = after_ms(grace_ms);
 	leave_services(guard, TREE_ALL);
 	guard->aborting = true;
-	guard->kill_us = after_ms(grace_ms);
 	tree_signal(SIGTERM);
 }
 
@@ -123,7 +126,26 @@ static void on_lost(redmutex_t *rm, const struct redmutex_event *event, void *ar
 	else if (strcmp(event->reason, "shutdown") == 0 ||
 		 strcmp(event->reason, "disconnected") == 0)
 		grace_ms = least(grace_ms, HUNG_UP_GRACE_MS);
-	lose(guard, event->name, text_of("the lock was lost: %s", event->reason).s, grace_ms);
+	lose(guard, event->name, text_of("was lost (%s)", event->reason).s, "", grace_ms);
+}
+
+/* Stops the command, whose lease ends in @left_ms. */
+static void expire(struct guard *guard, const struct lock_wait *wait, int64_t left_ms)
+{
+	const bool renews = guard->run->options.acquire.renew == REDMUTEX_RENEW_YES;
+	const int64_t spare_ms = least(wait->exchange.lock.ttl_ms / 20, SPARE_MS);
+	const int64_t begun_us = redmutex_now_us();
+
+	if (renews)
+		lose(guard, wait->name, "could not be renewed", "", left_ms - spare_ms);
+	else
+		lose(guard, wait->name, "is about to expire",
+		     HINT "use --renew to hold the lock until the command exits",
+		     left_ms - spare_ms);
+	/* SIGKILL has to reach the last process in time, and thousands take a while to find. The
+	 * searches for SIGTERM have just shown how long. */
+	if (guard->aborting)
+		guard->kill_us -= 2 * (redmutex_now_us() - begun_us);
 }
 
 /*
@@ -146,12 +168,7 @@ static void check_leases(struct guard *guard)
 		if (redmutex_check(run->conn->rm, lock->lock, &left_ms) < 0)
 			left_ms = 0;
 		if (left_ms <= margin_ms)
-			lose(guard, run->locks[i].name,
-			     run->options.acquire.renew == REDMUTEX_RENEW_YES
-				     ? "the lease runs out and is not renewed: ending the command"
-				     : "the lease runs out and is not renewed: ending the command; "
-				       "with --renew the lock lasts as long as the command",
-			     left_ms - least(lock->ttl_ms / 20, SPARE_MS));
+			expire(guard, &run->locks[i], left_ms);
 		guard->check_us = least(guard->check_us, after_ms((left_ms - margin_ms) / 2 + 1));
 	}
 }
@@ -284,6 +301,16 @@ static void close_inherited(void)
 	globfree(&paths);
 }
 
+/* Names @first, and counts the others of @n processes. */
+static struct text name_processes(const struct process *first, size_t n)
+{
+	struct text text = text_of("%s (pid %d)", printable(first->comm).s, (int)first->pid);
+
+	if (n > 1)
+		text_add(&text, " and %zu more", n - 1);
+	return text;
+}
+
 /* The command has left work in the background: lets the front end, and keeps the locks. */
 static void detach(struct guard *guard)
 {
@@ -294,10 +321,9 @@ static void detach(struct guard *guard)
 	if (guard->front.fd < 0 || guard->aborting || run->background != BACKGROUND_HOLD || n == 0)
 		return;
 	if (!run->options.quiet)
-		print_notice("%s stays locked: %s has ended and left %s (pid %d)%s at work; see "
-			     "--children and -o",
-			     run->locks[0].name, run->argv[0], work->comm, (int)work->pid,
-			     n > 1 ? " and others" : "");
+		print_notice("'%s' stays locked until %s exit%s; use -o to release it at once, or "
+			     "--children to wait",
+			     run->locks[0].name, name_processes(work, n).s, n > 1 ? "" : "s");
 	report(guard->front.fd, GUARD_DETACHED, guard->status);
 	kill(run->front, SIGCHLD);
 	close(guard->front.fd);
@@ -305,6 +331,24 @@ static void detach(struct guard *guard)
 	close_inherited();
 	if (chdir("/") < 0)
 		syslog(LOG_WARNING, "/: %m");
+}
+
+/* The locks are released: reports a service that the command has started, which has none. */
+static void report_services(const struct guard *guard)
+{
+	const struct run *run = guard->run;
+	struct process service;
+	size_t n;
+
+	if (run->options.quiet || guard->front.fd < 0 || guard->lost ||
+	    run->background != BACKGROUND_HOLD)
+		return;
+	n = tree_find_services(&service);
+	if (n > 0)
+		print_notice("released '%s', but %s %s still running; use --children to hold the "
+			     "lock until %s",
+			     run->locks[0].name, name_processes(&service, n).s,
+			     n > 1 ? "are" : "is", n > 1 ? "they exit" : "it exits");
 }
 
 static void supervise(struct guard *guard)
@@ -471,7 +515,6 @@ void guard_main(struct run *run, int front_fd, int signal_fd)
 		report(guard.front.fd, GUARD_ENDED, guard.status);
 		return;
 	}
-	set_nothing_ran(false);
 	report(guard.front.fd, GUARD_STARTED, run->command);
 	tree_leave(run->witness);
 	guard.search_us = after_ms(SEARCH_MS);
@@ -485,5 +528,6 @@ void guard_main(struct run *run, int front_fd, int signal_fd)
 		guard.status = exited_with(EXIT_LOST);
 	if (guard.reason[0] != '\0')
 		print_error("%s", guard.reason);
+	report_services(&guard);
 	report(guard.front.fd, GUARD_ENDED, guard.status);
 }

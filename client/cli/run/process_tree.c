@@ -6,6 +6,7 @@
 
 #include <errno.h>
 #include <glob.h>
+#include <limits.h>
 #include <poll.h>
 #include <pwd.h>
 #include <signal.h>
@@ -22,32 +23,64 @@ enum {
 	LEFT_MAX = 1024, /* the most processes that tree_leave() can exempt */
 	DETACH_MS = 500, /* most services have detached themselves after this time */
 	PAUSE_MAX_MS = 500,
+	PID_LIMIT = 1 << 22, /* PID_MAX_LIMIT of Linux */
 };
 
+/* The result of the last search. */
 static struct process *members;
-static size_t n_members;
-static pid_t left[LEFT_MAX]; /* see tree_leave() */
+static size_t n_members, members_size;
+static unsigned char seen[PID_LIMIT / CHAR_BIT]; /* a bit for each pid in `members` */
+
+/* The processes that searches skip; see tree_leave(). */
+static struct {
+	pid_t pid;
+	bool is_service;
+} left[LEFT_MAX];
 static size_t n_left;
+
+/* Sets or clears the bit of a pid. Return: its previous value. */
+static bool mark_seen(pid_t pid, bool value)
+{
+	unsigned char *byte = &seen[pid % PID_LIMIT / CHAR_BIT];
+	const unsigned char bit = (unsigned char)(1U << pid % CHAR_BIT);
+	const bool before = (*byte & bit) != 0;
+
+	*byte = (unsigned char)(value ? *byte | bit : *byte & ~bit);
+	return before;
+}
+
+static bool grow_members(void)
+{
+	const size_t size = members_size > 0 ? 2 * members_size : 16;
+	struct process *grown = realloc(members, size * sizeof(*members));
+
+	if (grown == NULL)
+		return false;
+	members = grown;
+	members_size = size;
+	return true;
+}
 
 static void add_member(pid_t pid, pid_t parent)
 {
 	struct process *process;
 
 	for (size_t i = 0; i < n_left; i++)
-		if (left[i] == pid)
+		if (left[i].pid == pid)
 			return;
-	for (size_t i = 0; i < n_members; i++)
-		if (members[i].pid == pid)
-			return;
-	if ((process = realloc(members, (n_members + 1) * sizeof(*members))) == NULL)
+	if (n_members == members_size && !grow_members())
 		return; /* out of memory: a later search finds the process */
-	members = process;
-	process += n_members;
+	if (mark_seen(pid, true))
+		return;
+	process = &members[n_members];
 	/* With the option hidepid, /proc does not show the processes of other users. */
 	if (!process_read(pid, process))
 		*process = (struct process){pid, parent, .session = getsid(pid), .uid = (uid_t)-1,
 					    .comm = "a process"};
-	n_members += process->session >= 0;
+	if (process->session >= 0)
+		n_members++;
+	else
+		mark_seen(pid, false); /* it has ended */
 }
 
 /* Adds the children of a process, which are listed for each of its threads. A kernel without
@@ -81,7 +114,7 @@ static void search(bool deep)
 	size_t n = 0;
 
 	for (size_t i = 0; i < n_left; i++)
-		if (kill(left[i], 0) == 0 || errno != ESRCH) /* a free pid may be used again */
+		if (kill(left[i].pid, 0) == 0 || errno != ESRCH) /* a free pid may be used again */
 			left[n++] = left[i];
 	n_left = n;
 	n_members = 0;
@@ -93,6 +126,8 @@ static void search(bool deep)
 			break;
 		add_children(members[i].pid, has_lists);
 	}
+	for (size_t i = 0; i < n_members; i++)
+		mark_seen(members[i].pid, false);
 }
 
 size_t tree_find(const struct process **processes)
@@ -108,10 +143,17 @@ size_t tree_find(const struct process **processes)
 	return n;
 }
 
+static void leave(pid_t pid, bool as_service)
+{
+	if (pid <= 0 || n_left == LEFT_MAX)
+		return;
+	left[n_left].pid = pid;
+	left[n_left++].is_service = as_service;
+}
+
 void tree_leave(pid_t pid)
 {
-	if (pid > 0 && n_left < LEFT_MAX)
-		left[n_left++] = pid;
+	leave(pid, false);
 }
 
 void tree_leave_children(void)
@@ -147,7 +189,25 @@ void tree_leave_services(pid_t command, enum tree_look look)
 		if (process->pid != command && is_service(process) &&
 		    (look != TREE_AFTER_SIGNAL || process->parent != getpid() ||
 		     process->ignores_hangup || (int64_t)process->start >= settled))
-			tree_leave(process->pid);
+			leave(process->pid, true);
+}
+
+size_t tree_find_services(struct process *first)
+{
+	struct process process;
+	size_t n = 0;
+
+	for (size_t i = 0; i < n_left; i++) {
+		if (!left[i].is_service || !process_read(left[i].pid, &process) || process.ended)
+			continue;
+		/* A detached `redmutex run` holds its own locks, and a daemon needs none. */
+		if (process.is_redmutex || process.is_guard ||
+		    strcmp(process.comm, "redmutexd") == 0)
+			continue;
+		if (n++ == 0)
+			*first = process;
+	}
+	return n;
 }
 
 /* Reports the first process that may not be signalled. */
@@ -157,7 +217,7 @@ static void name_denied(const struct process *process)
 	const struct passwd *user = told ? NULL : getpwuid(process->uid);
 
 	told = told ||
-	       print_notice("may not end %s (pid %d) of %s: waiting until it ends by itself",
+	       print_notice("cannot kill %s (pid %d), which belongs to %s; waiting for it to exit",
 			    process->comm, (int)process->pid,
 			    user != NULL ? user->pw_name : "another user");
 }

@@ -32,6 +32,9 @@ void tree_leave_children(void);
 /* tree_leave_services - tree_leave() for all services. @command never counts as a service.
  * Call this before the first signal: the end of a parent makes its children look like services. */
 void tree_leave_services(pid_t command, enum tree_look look);
+/* tree_find_services - count the living processes that tree_leave_services() has found
+ * @first: out: one of them, if there is any */
+size_t tree_find_services(struct process *first);
 /* tree_find - the living descendants of this process, parents before their children. A process that
  * is forked meanwhile may be missed.
  * @processes: out: borrowed until the next call; NULL: not asked for. Return: how many there are */

@@ -5,7 +5,6 @@
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "client/cli/commands/commands.h"
@@ -14,7 +13,10 @@
 #include "client/cli/run/child.h"
 #include "client/cli/run/environment.h"
 #include "client/cli/run/front.h"
+#include "client/cli/run/program.h"
 #include "common/input.h"
+
+enum { HINT_COMMAND_MAX = 1000 };
 
 /* ---- the command ---- */
 
@@ -28,8 +30,7 @@ static char **shell_command(char *text)
 	/* nologin and false exit with 1 at once, which would look like a mutex that is locked. */
 	if (name != NULL && (strcmp(name, "/nologin") == 0 || strcmp(name, "/false") == 0))
 		die(EXIT_CANNOT_EXECUTE,
-		    "-c: %s, from SHELL in the environment, runs no command; try: "
-		    "SHELL=/bin/sh redmutex ...",
+		    "cannot use -c: SHELL is '%s', which runs no commands" HINT "set SHELL=/bin/sh",
 		    shell);
 	argv[0] = shell != NULL && shell[0] != '\0' ? shell : "/bin/sh";
 	argv[2] = text;
@@ -60,27 +61,62 @@ static const char *default_note(const char *program, const char *shell_text)
 	return note;
 }
 
-/* Is this the name of a program in PATH? */
-static bool is_program(const char *name)
+/* Appends the words from @begin up to @end, or up to NULL, to the command line of a hint. */
+static void add_words(struct text *line, char *const *begin, char *const *end)
 {
-	const char *list = getenv("PATH");
-	char *directories = strdup(list != NULL ? list : ""), *rest = directories, *directory;
-	struct stat st;
-	bool found = false;
+	for (; begin != end && *begin != NULL; begin++) {
+		const struct text word = shell_word(*begin);
 
-	while (!found && strchr(name, '/') == NULL && (directory = strsep(&rest, ":")) != NULL) {
-		const struct text path = text_of("%s/%s", directory, name);
-
-		found = access(path.s, X_OK) == 0 && stat(path.s, &st) == 0 && S_ISREG(st.st_mode);
+		/* Never cut a word: an open quote would not be safe to paste. */
+		if (strlen(line->s) + strlen(word.s) > HINT_COMMAND_MAX) {
+			text_add(line, " ...");
+			return;
+		}
+		text_add(line, " %s", word.s);
 	}
-	free(directories);
-	return found;
+}
+
+/* Refuses `run NAME -w 5 -- make`, and shows the same call with its options in front. */
+NORETURN static void refuse_late_options(const struct invocation *inv)
+{
+	char *const *late = inv->args + 1, *const *end = late, *const * command;
+	const bool has_dashes = strcmp(inv->args[-1], "--") == 0;
+	struct text line = text_of("%s run", connection_command(&inv->conn).s);
+
+	while (*end != NULL && (*end)[0] == '-' && strcmp(*end, "--") != 0)
+		end += options_takes_next(&inv->options, *end) && end[1] != NULL ? 2 : 1;
+	command = *end != NULL && strcmp(*end, "--") == 0 ? end + 1 : end;
+	add_words(&line, inv->all_args + 1, inv->args - has_dashes);
+	add_words(&line, late, end);
+	add_words(&line, inv->args, late);
+	if (*command != NULL)
+		text_add(&line, " --");
+	add_words(&line, command, NULL);
+	usage_error(inv, "'%s' comes after the lock name" HINT "%s", *late, line.s);
+}
+
+/* True for `run make test` and `run -- pip install x`, which would run test(1) or install(1) under
+ * a lock that is named after the program. */
+static bool lacks_name(const struct invocation *inv)
+{
+	const char *name = inv->args[0], *command = inv->args[1];
+
+	return (strcmp(command, "test") == 0 || strcmp(command, "install") == 0) &&
+	       program_exists(name);
+}
+
+NORETURN static void refuse_missing_name(const struct invocation *inv)
+{
+	struct text line = text_of("%s run NAME --", connection_command(&inv->conn).s);
+
+	add_words(&line, inv->args, NULL);
+	usage_error(inv, "missing lock name before '%s %s'" HINT "%s", inv->args[0], inv->args[1],
+		    line.s);
 }
 
 /* Parses what follows NAME: [--] COMMAND, or -c TEXT. Return: the words of COMMAND. */
 static char **take_command(const struct invocation *inv, char **shell_text)
 {
-	const char *name = inv->args[0];
 	char **words = inv->args + 1;
 
 	if (words[0] != NULL && strcmp(words[0], "--") == 0)
@@ -90,12 +126,10 @@ static char **take_command(const struct invocation *inv, char **shell_text)
 		*shell_text = words[1];
 		return words + 2;
 	}
-	/* `run -- go test` would run test(1) under a lock with the name `go`. */
-	if (*shell_text == NULL && strcmp(inv->args[-1], "--") == 0 && is_program(name))
-		usage_error(inv,
-			    "%s is a program, and the name of the lock is missing; write: "
-			    "redmutex run NAME -- %s ...",
-			    name, name);
+	if (words[0] != NULL && words[0][0] == '-' && !program_exists(words[0]))
+		refuse_late_options(inv);
+	if (words[0] != NULL && *shell_text == NULL && lacks_name(inv))
+		refuse_missing_name(inv);
 	return words;
 }
 
@@ -110,6 +144,16 @@ static void read_holder(void *arg)
 		process_read(getpid(), &run->holder);
 }
 
+/* Warns once, when a wait begins. It is no error, since the holder may be about to build it. */
+static void warn_if_missing(void *arg)
+{
+	struct run *run = arg;
+
+	if (!run->program_checked && !run->options.quiet && !program_exists(run->argv[0]))
+		print_notice("warning: command not found: '%s'; waiting anyway", run->argv[0]);
+	run->program_checked = true;
+}
+
 static int compare_names(const void *a, const void *b)
 {
 	return strcmp(*(char *const *)a, *(char *const *)b);
@@ -121,11 +165,13 @@ static void take_names(const struct invocation *inv, struct run *run, char *list
 	char *names[RUN_NAMES_MAX], *name;
 	unsigned n = 0;
 
-	while ((name = names_take(&list, true)) != NULL) {
+	while ((name = names_take(&list)) != NULL) {
 		if (n == RUN_NAMES_MAX)
-			usage_error(inv, "more than %d mutexes", RUN_NAMES_MAX);
+			usage_error(inv, "too many locks (the limit is %d)", RUN_NAMES_MAX);
 		if (name[0] == '\0')
-			usage_error(inv, "the name of a mutex is empty");
+			usage_error(inv, "empty lock name" HINT
+					 "check for a stray comma or an unset variable");
+		names_warn_if_misleading(name);
 		names[n++] = name;
 	}
 	/* Every `run` acquires its locks in the same order, which prevents deadlocks. */
@@ -134,12 +180,13 @@ static void take_names(const struct invocation *inv, struct run *run, char *list
 		struct lock_wait *wait = &run->locks[i];
 
 		if (i > 0 && strcmp(names[i - 1], names[i]) == 0)
-			usage_error(inv, "%s is named twice", names[i]);
+			usage_error(inv, "lock '%s' is named twice", names[i]);
 		wait->conn = run->conn;
 		wait->options = &run->options;
 		wait->name = names[i];
 		wait->purpose = WAIT_TO_RUN;
 		wait->on_sent = read_holder;
+		wait->on_delay = warn_if_missing;
 		wait->arg = run;
 	}
 	run->n_locks = n;
@@ -166,18 +213,19 @@ static bool parse_arguments(struct invocation *inv, struct run *run)
 	char *shell_text = NULL, *on_lost = "kill";
 	bool no_fork = false, unlock = false;
 	const struct option_spec specs[] = {
+		OPT_HEADING("Running"),
 		OPT_STRING('c', "command", &shell_text, "TEXT",
-			   "run TEXT by $SHELL instead of COMMAND"),
+			   "Run TEXT with $SHELL instead of COMMAND"),
 		OPT_CHOICE('o', "close", &run->background, BACKGROUND_IGNORE,
-			   "release it although work goes on in the background"),
+			   "Release the lock even if background jobs remain"),
 		OPT_CHOICE(0, "children", &run->background, BACKGROUND_AWAIT,
-			   "wait for all that the command starts, also services"),
-		OPT_STRING(0, "on-lost", &on_lost, "WHAT",
-			   "when the lock is lost: kill (the default) or ignore"),
+			   "Wait for all descendants, including daemons"),
+		OPT_STRING(0, "on-lost", &on_lost, "MODE",
+			   "If the lock is lost: kill (default) or ignore"),
 		OPT_TIME(0, "grace", &run->grace_ms, 0, TIME_MAX_MS,
-			 "time between SIGTERM and SIGKILL then; default: 1"),
+			 "Time between SIGTERM and SIGKILL (default: 1s)"),
 		OPT_BOOL(0, "nested", &run->nested,
-			 "use the lock that an outer `redmutex run` holds"),
+			 "Run under the lock of an enclosing 'redmutex run'"),
 		OPT_BOOL('F', "no-fork", &no_fork, NULL),
 		OPT_BOOL('u', "unlock", &unlock, NULL),
 	};
@@ -190,22 +238,22 @@ static bool parse_arguments(struct invocation *inv, struct run *run)
 	wait_options_set_ticket(&run->options, shell_text, inv->args);
 
 	if (unlock)
-		usage_error(inv, "there is no -u: what acquire gave is given back by: "
-				 "redmutex release NAME LOCK");
+		usage_error(inv, "option '-u' is not supported" HINT
+				 "use 'redmutex release NAME TOKEN'");
 	run->ignore_loss = strcmp(on_lost, "ignore") == 0;
 	if (!run->ignore_loss && strcmp(on_lost, "kill") != 0)
-		usage_error(inv, "--on-lost takes kill or ignore: %s", on_lost);
+		usage_error(inv, "invalid value '%s' for --on-lost" HINT "use 'kill' or 'ignore'",
+			    on_lost);
 	run->argv = take_command(inv, &shell_text);
 	if (shell_text != NULL && run->argv[0] != NULL)
-		usage_error(inv, "either -c or a command");
+		usage_error(inv, "-c cannot be used together with a command");
 	if (shell_text == NULL && run->argv[0] == NULL)
-		usage_error(inv, "a command is needed");
+		usage_error(inv, "missing command");
 	if (no_fork && (run->background != BACKGROUND_HOLD || run->nested))
-		usage_error(inv, "-F leaves no process for -o, --children and --nested");
+		usage_error(inv, "-F cannot be used with -o, --children or --nested");
 	if (run->argv[0] != NULL && run->argv[0][0] == '\0')
-		die(EXIT_NOT_FOUND, "run: the command is empty: is a variable not set?");
+		die(EXIT_NOT_FOUND, "the command is empty" HINT "is a variable unset?");
 
-	set_nothing_ran(true);
 	if (shell_text != NULL)
 		run->argv = shell_command(shell_text);
 	if (run->options.acquire.note == NULL)
@@ -235,7 +283,10 @@ const struct subcommand run_subcommand = {
 	.min_args = 1,
 	.max_args = INT_MAX,
 	.runs_command = true,
-	.usage = "[OPTION ...] NAME[,...] -- COMMAND [ARG ...]",
-	.summary = "run a command while holding a lock, or several",
-	.notes = "Exits as the command did, or with 76 when the lock was lost.\n",
+	.usage = "[OPTIONS] NAME[,NAME...] -- COMMAND [ARG...]",
+	.summary = "Run a command while holding a lock",
+	.notes = "Exits with the status of COMMAND, with 1 if the lock was busy, or with 76 if\n"
+		 "the lock was lost.\n",
+	.examples = "  redmutex --user run build -- make test       One build at a time\n"
+		    "  redmutex run -w 5m db,cache -- ./migrate     Take two locks, or give up\n",
 };

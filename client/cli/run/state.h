@@ -52,7 +52,8 @@ struct run {
 	bool nested;	  /* --nested: reuse locks that an outer `run` holds */
 
 	/* The processes. */
-	sigset_t signals; /* this process's original signal mask, which the command gets */
+	bool program_checked; /* argv[0] was searched for, to warn early */
+	sigset_t signals;     /* this process's original signal mask, which the command gets */
 	pid_t front, guard;
 	pid_t command, witness; /* 0: not started; the witness may also have ended, or be -1 */
 	int witness_fds[2];	/* a socket pair: [0] is the guard's, [1] the witness's */

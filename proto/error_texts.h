@@ -1,0 +1,21 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef REDMUTEX_PROTO_ERROR_TEXTS_H
+#define REDMUTEX_PROTO_ERROR_TEXTS_H
+/*
+ * The only parts of error texts that clients look for. Released clients and daemons contain these
+ * strings, so they must never change. All other text is for people, and may be reworded.
+ */
+
+/* Separates the problem from its remedy, which redmutex(1) prints on a line of its own. */
+#define PROTO_TEXT_HINT "; hint: "
+
+/* ERR syntax: the daemon does not know an option of this verb; it may be older than the client. */
+#define PROTO_TEXT_UNKNOWN_OPTION "option not taken here"
+
+/* ERR unknown_mutex: the name is unusable, and adding a section for it would not help. */
+#define PROTO_TEXT_OTHER_NAME "take another name"
+
+/* ERR syntax from a daemon before 0.4.0: the name or pattern is valid only in later releases. */
+#define PROTO_TEXT_OLD_NAME_RULE " is 1 to 128 characters"
+
+#endif
