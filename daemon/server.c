@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "common/user_socket.h"
+#include "core/resume.h"
 #include "journal/journal.h"
 #include "serve/answer.h"
 #include "serve/command.h"
@@ -20,6 +21,7 @@
 #include "serve/listener.h"
 #include "serve/metrics.h"
 #include "serve/owner.h"
+#include "serve/resume.h"
 #include "serve/scheduler.h"
 #include "serve/server_sections.h"
 #include "serve/session.h"
@@ -142,17 +144,33 @@ static bool stop_step(struct server *server)
 	return false;
 }
 
-void server_stop(struct server *server)
+static void begin_stop(struct server *server, bool is_restart)
 {
 	if (server->phase != SERVER_RUNNING)
 		return;
-	log_info("stopping");
 	handover_cancel(server);
+	/* A lock can only stay if the next daemon finds it in the state file. */
+	server->is_restarting =
+		is_restart && server->env.journal && journal_flush(server->env.journal);
+	log_info("%s", server->is_restarting && !server->env.is_private ? "stopping for a restart"
+									: "stopping");
 	listener_close(server->listener);
 	server->listener = NULL;
+	if (server->is_restarting)
+		sessions_part(server);
 	table_stop(server->table);
 	server->phase = SERVER_GRACE;
 	server->phase_end_us = server_now_us(server) + GRACE_US;
+}
+
+void server_stop(struct server *server)
+{
+	begin_stop(server, server->env.is_private);
+}
+
+void server_restart(struct server *server)
+{
+	begin_stop(server, true);
 }
 
 /* ------------------------------------------------------------------ draining */
@@ -420,6 +438,7 @@ struct server *server_new(const struct server_env *env, struct event_base *base,
 		.entropy = env->entropy,
 		.journal = env->journal ? &env->journal->journal : NULL,
 		.ledger = &server->accounts.ledger,
+		.probe = &server->survivors.probe,
 		.trace = trace,
 	};
 
@@ -427,6 +446,8 @@ struct server *server_new(const struct server_env *env, struct event_base *base,
 	server->base = base;
 	server->conf = conf;
 	accounts_init(&server->accounts, &server->conf, env->clock);
+	survivors_init(&server->survivors, env->journal ? env->journal->path : NULL,
+		       env->journal ? env->journal->here.pid_namespace : 0);
 	server->answer = answer_request;
 	server->store_env = (struct store_env){
 		.base = base,
@@ -449,18 +470,29 @@ struct server *server_new(const struct server_env *env, struct event_base *base,
 	return server;
 }
 
-/* Finds the holder of a lock from before a crash; NULL: it has ended, as all connections have. */
+/* Finds the holder of a lock of the previous daemon. Return: NULL if the holder has ended. */
 static struct holder *find_owner(void *arg, const struct journal_entry *entry)
 {
 	struct server *server = arg;
-	struct owner *owner;
+	struct holder_id id = {.proof = entry->lock.proof, .uid = entry->lock.credentials.uid};
 
 	if (entry->kind == HOLDER_NOBODY)
 		return table_nobody(server->table);
-	if (entry->kind != HOLDER_PID || !entry->same_boot)
+	if (!entry->same_boot || (entry->kind == HOLDER_CONNECTION && !id.proof))
 		return NULL;
-	owner = owner_find(server, entry->pid, entry->born, entry->lock.credentials.uid);
-	return owner ? &owner->holder : NULL;
+	if (entry->kind == HOLDER_PID) {
+		struct owner *owner;
+		pid_t pid;
+
+		id.pid_namespace = entry->pid_namespace;
+		id.born = entry->born;
+		id.pid = entry->pid;
+		pid = survivors_locate(&server->survivors, &id);
+		owner = pid > 0 ? owner_find(server, pid, id.born, id.uid) : NULL;
+		if (owner)
+			return &owner->holder;
+	}
+	return table_find_absent(server->table, &id, entry->unseen_us);
 }
 
 /* Return: 0, or a negative errno that was logged. */
@@ -485,9 +517,12 @@ int server_listen(struct server *server)
 {
 	const int error = open_listener(server);
 
-	if (!error && server->env.journal)
+	if (error)
+		return error;
+	if (server->env.journal)
 		journal_recover(server->env.journal, server->table, find_owner, server);
-	return error;
+	table_expect_waiters(server->table);
+	return 0;
 }
 
 int server_add_socket(struct server *server, int fd)
@@ -528,6 +563,7 @@ void server_free(struct server *server)
 	gauges_stop(server);
 	table_free(server->table);
 	accounts_deinit(&server->accounts);
+	survivors_deinit(&server->survivors);
 	server_reap_stores(server);
 	while ((call = TAILQ_FIRST(&server->free_calls))) {
 		TAILQ_REMOVE(&server->free_calls, call, entry);

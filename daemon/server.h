@@ -67,8 +67,10 @@ void server_reload_failed(struct server *server);
  *
  * Answers waiters at once. Clients have a second to release the locks of their connections. Then
  * the daemon releases these locks. server_run() returns within two seconds, even if a store has not
- * answered.
+ * answered. For the user's daemon, which any client starts again, this is server_restart().
  */
 void server_stop(struct server *server);
+/* As server_stop(), but resumable locks stay, and their clients only see the connection end. */
+void server_restart(struct server *server);
 
 #endif

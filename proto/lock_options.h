@@ -21,8 +21,11 @@ struct lock_options {
 	int64_t priority; /* 0 to LOCK_PRIORITY_MAX: the highest is served first */
 	int64_t keep_ms;  /* how long the place in the queue is kept after a wait without a lock */
 	int64_t ticket;	  /* identifies a kept place among those of the same user */
-	bool shared;	  /* mode=shared */
-	bool renew;	  /* the lease is extended while the owner lives */
+	/* When the client first asked an earlier daemon, on CLOCK_BOOTTIME; 0: it has not. */
+	int64_t since_us;
+	bool shared;  /* mode=shared */
+	bool reclaim; /* the owner is the client, and gets the lock back after execve(2) */
+	bool renew;   /* the lease is extended while the owner lives */
 };
 
 #endif

@@ -92,7 +92,7 @@ static const struct word_kind *const word_kinds[N_VERBS][WORDS_MAX] = {
 	[VERB_INFO] = {&a_name, &a_lock}, [VERB_LIST] = {&a_pattern},
 	[VERB_CANCEL] = {&a_target},	  [VERB_BREAK] = {&a_name},
 	[VERB_WAIT] = {&a_name},	  [VERB_QUEUE] = {&a_name},
-	[VERB_SLOTS] = {&a_name},
+	[VERB_SLOTS] = {&a_name},	  [VERB_RESUME] = {&a_name, &a_lock},
 };
 
 /* ------------------------------------------------------------------ options */
@@ -206,6 +206,10 @@ static const struct option_rule {
 	[OPTION_PLACE] = {"a number from 1 on", FIELD(place), .min = 1, .max = INT32_MAX},
 	[OPTION_SLOTS] = {"a number from 1 to 64", FIELD(n_slots), .min = 1,
 			  .max = PROTO_SLOTS_MAX},
+	[OPTION_RESUME] = {"yes or no", FIELD(resume), {"no", "yes"}},
+	[OPTION_SINCE] = {"microseconds on CLOCK_BOOTTIME", FIELD(options.since_us),
+			  .max = INT64_MAX},
+	[OPTION_RECLAIM] = {"yes or no", FIELD(options.reclaim), {"no", "yes"}},
 #undef FIELD
 };
 
@@ -363,6 +367,9 @@ static enum proto_error check_agreement(const struct request *request, struct re
 	    request_has(request, OPTION_OWNER) && request->owner == REQUEST_OWNER_NONE)
 		return refuse(refusal, "renew=yes needs an owner whose end ends the renewals: it "
 				       "can't stand with owner=none");
+	if (request->options.reclaim && request->owner != REQUEST_OWNER_PID &&
+	    request->owner != REQUEST_OWNER_PIDFD)
+		return refuse(refusal, "reclaim=yes requires owner=pid:<n> or owner=pidfd");
 	if (request_has(request, OPTION_HOLD) && request_has(request, OPTION_TTL) &&
 	    request->options.hold_ms > request->options.ttl_ms)
 		return refuse(refusal, "hold= is longer than ttl=: others can't be kept out for "

@@ -20,7 +20,7 @@ struct request {
 	enum verb verb;
 	struct span tag;     /* empty: an untagged request, which runs alone */
 	struct span name;    /* of a mutex: all verbs that have one */
-	struct span lock;    /* RELEASE, EXTEND, INFO (empty: about the whole mutex) */
+	struct span lock;    /* RELEASE, EXTEND, RESUME, INFO (empty: about the whole mutex) */
 	struct span target;  /* CANCEL: the tag to cancel */
 	struct span pattern; /* LIST; empty: all */
 	uint64_t given;	     /* OPTION_BIT() of each option that stood in the line */
@@ -30,6 +30,7 @@ struct request {
 	struct lock_options options;
 	enum request_owner owner;
 	int64_t owner_pid; /* REQUEST_OWNER_PID: at least 1 */
+	bool resume;	   /* HELLO: resume=yes */
 	bool no_rest;	   /* RELEASE: rest=no */
 	int64_t slot;	   /* BREAK: 1 to PROTO_SLOTS_MAX; 0 when not given */
 	int64_t place;	   /* QUEUE: the first place to list; 0 when not given */

@@ -164,6 +164,12 @@ static void start_attempt(struct mutex *mutex, bool looked)
 		mutex_reset_wait(mutex);
 		return;
 	}
+	if (mutex_is_gathering(mutex)) {
+		mutex->fairness.yield_until_us =
+			max_us(mutex->fairness.yield_until_us, mutex->table->gather_until_us);
+		mutex_set_waiting(mutex, MUTEX_YIELDING);
+		return;
+	}
 	assert(!claim_stands(&slot->claim) && !slot->n_locks);
 	slot->key_set = key_set_ref(mutex->key_set);
 	token_make(mutex->table->env.entropy, slot->claim.value);

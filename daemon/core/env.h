@@ -2,6 +2,7 @@
 #ifndef REDMUTEXD_CORE_ENV_H
 #define REDMUTEXD_CORE_ENV_H
 /* What the core needs from outside, apart from stores. */
+#include "core/absent.h"
 #include "core/clock.h"
 #include "core/holder.h"
 #include "core/ledger.h"
@@ -22,8 +23,11 @@ struct journal_class {
 	 */
 	uint32_t (*claim)(struct journal *journal, const struct mutex *mutex, const char *value,
 			  bool shared);
-	/* Notes a lock under this entry's claim: it is new, or its owner or lease has changed. */
-	void (*grant)(struct journal *journal, uint32_t journal_cell, const struct lock *lock);
+	/*
+	 * Notes a lock under this entry's claim: it is new, or its owner or lease has changed.
+	 * Return: false if the next daemon might not find it, as on a full disk.
+	 */
+	bool (*grant)(struct journal *journal, uint32_t journal_cell, const struct lock *lock);
 	/* Removes the entry, since the store does not have its value any more. */
 	void (*drop)(struct journal *journal, uint32_t journal_cell);
 	/* Notes that no client holds this entry's lock any more. The store may keep the value. */
@@ -33,13 +37,15 @@ struct journal_class {
 /* The first member of an implementation's struct. */
 struct journal {
 	const struct journal_class *class;
+	bool is_new; /* after an upgrade: it lacks the entries that the saved state refers to */
 };
 
 struct table_env {
 	struct clock *clock;
 	struct entropy *entropy;
-	struct journal *journal; /* NULL: there is none */
-	struct ledger *ledger;	 /* counts the locks and commands of each user */
+	struct journal *journal;  /* NULL: there is none */
+	struct ledger *ledger;	  /* counts the locks and commands of each user */
+	struct life_probe *probe; /* NULL: no absent holder can be seen */
 	/* Called when the state of a mutex has changed, for the debug log. May be NULL. */
 	void (*trace)(const struct mutex *mutex, enum mutex_state from, enum mutex_state to);
 };

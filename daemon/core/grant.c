@@ -48,6 +48,7 @@ static void grant(struct slot *slot, struct lock_request *request, const struct 
 	lock->credentials = request->credentials;
 	lock->note = request->note && *request->note ? xstrdup(request->note) : NULL;
 	lock->unreported = request;
+	lock_take_proof(lock, request);
 	if (hold_ms > 0)
 		lock->hold_until_us = lease->from_us + hold_ms * MS_US;
 	slot->claim.hold_until_us = lock->hold_until_us;
@@ -57,7 +58,8 @@ static void grant(struct slot *slot, struct lock_request *request, const struct 
 	slot_add_lock(slot, lock, request->owner, request->acquirer);
 	mutex->fairness.passes_in_row++;
 	slot_set_state(slot, MUTEX_HELD);
-	lock_journal(lock);
+	if (!lock_journal(lock))
+		lock->proof = 0;
 	table->stats.grants++;
 	HISTOGRAM_COUNT(table->stats.wait_buckets, table->stats.wait_us_sum, waited_us);
 	request->lock = lock;
@@ -98,7 +100,7 @@ static bool is_open(const struct slot *slot)
 	const struct mutex *mutex = slot->mutex;
 
 	return slot->claim.shared && !slot_awaits_writer(slot) && !mutex->leaving &&
-	       !mutex->next_key_set && !mutex->table->stopping;
+	       !mutex->next_key_set && !mutex->table->stopping && !mutex_is_gathering(mutex);
 }
 
 /*
@@ -122,6 +124,8 @@ int64_t slot_reopens_us(const struct slot *slot)
 {
 	const struct lock_request *first = queue_first(&slot->mutex->pending->queue);
 
+	if (mutex_is_gathering(slot->mutex))
+		return slot->mutex->table->gather_until_us;
 	return first && first->options.shared && is_open(slot) && is_emptying(slot)
 		       ? reopens_us(slot)
 		       : CLOCK_NEVER;
@@ -307,6 +311,7 @@ static enum next_action next_without_waiter(const struct slot *slot)
  *	the hold is not over, so the mutex has to rest			RELEASE
  *	a writer waits on another host					RELEASE
  *	a reload has changed the key or the slots, or the daemon stops	RELEASE
+ *	the waiters of the previous daemon are still returning		RELEASE
  *	it is the turn of other hosts, and the claim is not new		RELEASE
  *	a client waits for the other mode (shared or exclusive)		RELEASE
  *	a client waits, and the lease suffices for it			GRANT
@@ -332,7 +337,7 @@ enum next_action next_action(const struct slot *slot)
 	    slot->writer_elsewhere || (slot->state != MUTEX_ACQUIRING && !slot_stays_here(slot)) ||
 	    (claim_hold_left_us(&slot->claim, now_us) > 0 && !CORE_MISTAKE(hold_passed_over)))
 		return NEXT_RELEASE;
-	if (!is_new(slot) && next_choice(mutex) != FAIR_LOCAL)
+	if (mutex_is_gathering(mutex) || (!is_new(slot) && next_choice(mutex) != FAIR_LOCAL))
 		return NEXT_RELEASE;
 	return first ? next_for_waiter(slot, first) : next_without_waiter(slot);
 }

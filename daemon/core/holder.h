@@ -60,12 +60,18 @@ struct holder {
 	pid_t pid; /* HOLDER_PID */
 	/* HOLDER_PID: the start time of the process (proc(5)), to detect a reused pid */
 	uint64_t born;
+	/*
+	 * A session's proof of life: the number of a file lock that its client keeps, and that the
+	 * next daemon can test. 0: none, so the session's locks end with this daemon.
+	 */
+	uint64_t proof;
 	TAILQ_HEAD(, lock) owned;    /* locks that end with this holder */
 	TAILQ_HEAD(, lock) acquired; /* locks whose loss this session is told of */
 	unsigned n_owned, n_acquired;
 	unsigned n_asking; /* number of its open ACQUIREs */
 	struct holder_backlog backlog;
 	bool gone;	/* it has ended, and gets no lock any more */
+	bool is_absent; /* it is part of a struct absent */
 	bool is_ending; /* it is in table->ending */
 	TAILQ_ENTRY(holder) ending_entry;
 };
@@ -89,12 +95,14 @@ struct lock {
 	bool shared; /* held in shared mode */
 	/* The holder was told LOST_SHUTDOWN. The lock is kept a moment longer, then released. */
 	bool dead;
+	bool reclaim;	 /* see lock_options.reclaim */
 	uint8_t slot_no; /* as reported to clients, from 1 on; 0: the mutex has no slots */
 	/* The journal entry of a shared lock that can outlive its connection; 0: none. */
 	uint32_t journal_cell;
 	struct credentials credentials;
 	int64_t fence;	    /* the number that clients see; 0: the mutex has no fences */
 	struct lease lease; /* of this lock; the claim's lease may be longer */
+	uint64_t proof; /* of the acquirer, recorded in the journal; 0: the lock is not resumable */
 	int64_t granted_us;
 	int64_t hold_until_us;	 /* end of the hold: others are kept out until then; 0: no hold */
 	char *note;		 /* owned; NULL: none */

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
 noinst_LIBRARIES += daemon/core/libcore.a
 core_sources = \
+	daemon/core/absent.h \
 	daemon/core/acquire.c \
 	daemon/core/acquire.h \
 	daemon/core/adopt.c \
@@ -49,6 +50,8 @@ core_sources = \
 	daemon/core/released.h \
 	daemon/core/renew.c \
 	daemon/core/renew.h \
+	daemon/core/resume.c \
+	daemon/core/resume.h \
 	daemon/core/outcomes.def \
 	daemon/core/section.c \
 	daemon/core/section.h \

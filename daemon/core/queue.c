@@ -36,6 +36,14 @@ bool queue_refuse_new(struct lock_request *request)
 	return request->state == REQUEST_ANSWERED;
 }
 
+/* Puts a waiter where it would be if it had arrived at since_us. */
+static void rejoin(struct lock_request *request)
+{
+	request->queued_us = min_us(request->options.since_us, request->arrived_us);
+	request->position = request->seniority = request->queued_us;
+	order_restore(request);
+}
+
 struct lock *queue_join(struct lock_request *request, uint32_t round)
 {
 	struct lock_request *older = order_newest(request);
@@ -44,10 +52,15 @@ struct lock *queue_join(struct lock_request *request, uint32_t round)
 
 	request->round = round;
 	request->queued_us = older ? older->queued_us : request->arrived_us;
+	if (request_is_try(request) ||
+	    request->arrived_us >= request->mutex->table->rejoin_until_us)
+		request->options.since_us = 0;
 	if (placeholder)
 		kept = placeholder_relieve(placeholder, request);
 	else if (older)
 		order_add_at(request, older);
+	else if (request->options.since_us && !CORE_MISTAKE(since_ignored))
+		rejoin(request);
 	else
 		order_add(request);
 	if (older)

@@ -49,6 +49,18 @@ static inline bool queue_was_contested(const struct queue *queue,
 	return queue->n_contested != request->n_contested;
 }
 
+/*
+ * True while the first waiter has returned from the previous daemon, and older ones may still be on
+ * their way. No lock is granted meanwhile, or the fastest to reconnect would win (promise 2).
+ */
+static inline bool mutex_is_gathering(const struct mutex *mutex)
+{
+	const struct lock_request *first = queue_first(&mutex->pending->queue);
+
+	return first && first->options.since_us && !CORE_MISTAKE(waiters_not_gathered) &&
+	       mutex_now_us(mutex) < mutex->table->gather_until_us;
+}
+
 /* Notes that until now other holders have delayed the waiters, and not a slow store. */
 static inline void mutex_note_put_off(struct mutex *mutex)
 {

@@ -511,7 +511,8 @@ int64_t lock_notice_due_us(const struct lock *lock)
 bool lock_is_to_stop(const struct lock *lock)
 {
 	return lock->mutex->table->stopping && lock->owner->kind == HOLDER_CONNECTION &&
-	       !lock->dead && !lock->unreported;
+	       (!lock->owner->is_absent || CORE_MISTAKE(absent_holder_stopped)) && !lock->dead &&
+	       !lock->unreported;
 }
 
 void lock_rearm_timer(struct lock *lock)
@@ -539,22 +540,24 @@ void slot_note_need(struct slot *slot, const struct lock *lock)
 		slot->min_ttl_us = lock->lease.ttl_us;
 }
 
-void lock_journal(struct lock *lock)
+void lock_take_proof(struct lock *lock, const struct lock_request *request)
+{
+	lock->reclaim = request->options.reclaim;
+	if (request->acquirer && (request->acquirer == request->owner || lock->reclaim))
+		lock->proof = request->acquirer->proof;
+}
+
+bool lock_journal(struct lock *lock)
 {
 	struct journal *journal = lock->mutex->table->env.journal;
-	uint32_t journal_cell = lock->slot->claim.journal_cell;
+	uint32_t *cell = lock->shared ? &lock->journal_cell : &lock->slot->claim.journal_cell;
 
-	if (lock->shared) {
-		/* Only a shared lock that can outlive its connection has its own journal entry. */
-		if (lock->owner->kind == HOLDER_CONNECTION)
-			return;
-		if (!lock->journal_cell)
-			lock->journal_cell =
-				mutex_journal_claim(lock->mutex, lock->slot->claim.value, true);
-		journal_cell = lock->journal_cell;
-	}
-	if (journal_cell)
-		journal->class->grant(journal, journal_cell, lock);
+	/* A shared lock gets an entry of its own only if it can outlive this daemon. */
+	if (!*cell && lock->shared && lock->owner->kind == HOLDER_CONNECTION && !lock->proof)
+		return false;
+	if (!*cell)
+		*cell = mutex_journal_claim(lock->mutex, lock->slot->claim.value, lock->shared);
+	return *cell && journal->class->grant(journal, *cell, lock);
 }
 
 void lock_set_lease(struct lock *lock, const struct lease *lease)

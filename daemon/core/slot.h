@@ -102,15 +102,20 @@ int64_t lock_end_us(const struct lock *lock);
 int64_t lock_renewal_due_us(const struct lock *lock);
 /* When to notify the holder that the lock is about to end. */
 int64_t lock_notice_due_us(const struct lock *lock);
-/* Must the holder be told now that the daemon stops? Not before its ACQUIRE is answered. */
+/*
+ * True if the holder must be told now that the daemon stops, which is not before its ACQUIRE is
+ * answered. An absent holder cannot be told, and relies on its lease, so its lock stays.
+ */
 bool lock_is_to_stop(const struct lock *lock);
 void lock_rearm_timer(struct lock *lock);
 /* Notifies the holder that the daemon stops. The lock stays for a moment: see table_stop(). */
 void lock_stop(struct lock *lock);
 /* Makes renewals take the lock's lease into account. */
 void slot_note_need(struct slot *slot, const struct lock *lock);
-/* Writes the lock, its owner and its lease to the journal. */
-void lock_journal(struct lock *lock);
+/* Makes a new lock resumable if its request allows that. Call it before lock_journal(). */
+void lock_take_proof(struct lock *lock, const struct lock_request *request);
+/* Writes the lock, its owner and its lease to the journal. Return: true if it was recorded. */
+bool lock_journal(struct lock *lock);
 /* Sets the holder's lease, which cannot last longer than the claim. */
 void lock_set_lease(struct lock *lock, const struct lease *lease);
 /* Tells the session that acquired the lock that the lock is lost. */

@@ -248,6 +248,9 @@ struct table {
 	unsigned n_checks;   /* how many of these commands are CHECKs */
 	unsigned n_breaks;   /* open BREAKs */
 	struct holder nobody;
+	struct absent *absent; /* owned; uthash */
+	/* After a start, waiters may return until rejoin_until_us: see mutex_is_gathering(). */
+	int64_t gather_until_us, rejoin_until_us;
 	/* Mutexes of the previous process that are not loaded yet; NULL: none. */
 	struct backlog *backlog;
 	/* Claims of a crashed process that are not handled yet; NULL: none. See adopt.h. */

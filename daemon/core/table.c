@@ -514,6 +514,11 @@ static bool release_one(struct table *table, struct holder *holder)
 
 	if (lock) {
 		lock_forget_acquirer(lock);
+		/* The owner may have closed its proof by execve(2), and still live. */
+		if (lock->reclaim && lock->proof && !table->abandoned) {
+			lock->proof = 0;
+			lock_journal(lock);
+		}
 		if (table->presave)
 			table->presave->changed(lock->mutex);
 		return true;
@@ -697,6 +702,7 @@ struct table *table_new(const struct table_env *env)
 
 void table_free(struct table *table)
 {
+	struct absent *absent, *next;
 	struct mutex *mutex;
 	struct task *task;
 
@@ -714,6 +720,11 @@ void table_free(struct table *table)
 	assert(table->abandoned || (table->n_commands == 0 && table->n_breaks == 0));
 	while (walk_on(table))
 		;
+	HASH_ITER (hh, table->absent, absent, next) {
+		HASH_DELETE(hh, table->absent, absent);
+		timer_stop(&table->timers, &absent->timer);
+		free(absent);
+	}
 	sections_free(table->sections);
 	released_deinit(&table->released);
 	timer_stop(&table->timers, &table->again_timer);

@@ -137,8 +137,8 @@ struct holder *table_nobody(struct table *table);
  * table_stop - prepare for the end of the daemon
  *
  * All waiters, and all later ACQUIREs, are answered SHUTTING_DOWN. Holders of locks that end with
- * their connection are notified. These locks stay in the store until table_stop_release(), or until
- * their connection ends.
+ * their connection are notified, unless they are absent. These locks stay in the store until
+ * table_stop_release(), or until their connection ends.
  */
 void table_stop(struct table *table);
 /* Releases the locks of the notified holders, whose time to finish is over. */

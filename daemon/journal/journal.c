@@ -46,17 +46,18 @@ static uint32_t journal_claim(struct journal *journal, const struct mutex *mutex
 	return number;
 }
 
-static void journal_grant(struct journal *journal, uint32_t number, const struct lock *lock)
+static bool journal_grant(struct journal *journal, uint32_t number, const struct lock *lock)
 {
 	struct journal_file *file = container_of(journal, struct journal_file, journal);
 	struct journal_grant grant;
 	char text[JOURNAL_GRANT_TEXT_MAX];
+	bool is_whole;
 
 	if (!space_expect_entry(&file->space, number))
-		return;
+		return false;
 	journal_grant_make(&grant, text, &file->now, lock);
-	space_put_grant(&file->space, number, &grant, text);
-	space_check(&file->space);
+	is_whole = space_put_grant(&file->space, number, &grant, text);
+	return space_check(&file->space) && is_whole;
 }
 
 static void journal_drop(struct journal *journal, uint32_t number)
@@ -173,6 +174,7 @@ void journal_clear(struct journal_file *file)
 	for (uint32_t number = 1; number <= space_n_cells(&file->space); number++)
 		if (space_has_entry(&file->space, number))
 			space_drop(&file->space, number);
+	file->journal.is_new = true;
 	space_put_origin(&file->space, &file->here);
 }
 

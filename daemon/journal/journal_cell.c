@@ -8,6 +8,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "core/absent.h"
 #include "core/clock.h"
 #include "proto/name.h"
 #include "proto/proto.h"
@@ -143,19 +144,35 @@ static uint16_t extra_write(const struct journal_extra *extra, char *text)
 	return len;
 }
 
+/* Return: all zeros unless the owner is a process whose pid the daemon can see. */
+static struct holder_id process_id(const struct holder *owner, const struct journal_now *now)
+{
+	if (owner->kind != HOLDER_PID || owner->pid <= 0)
+		return (struct holder_id){0};
+	return (struct holder_id){
+		.pid_namespace = now->pid_namespace, .born = owner->born, .pid = owner->pid};
+}
+
+/* A process without a known pid can only be found by its proof. Else the lease ends its lock. */
+static enum holder_kind recorded_kind(const struct lock *lock, const struct holder_id *id)
+{
+	if (lock->owner->kind != HOLDER_PID || id->pid > 0)
+		return lock->owner->kind;
+	return lock->proof ? HOLDER_CONNECTION : HOLDER_NOBODY;
+}
+
 void journal_grant_make(struct journal_grant *grant, char *text, const struct journal_now *now,
 			const struct lock *lock)
 {
 	const struct claim *stands = lock_claim(lock);
-	const struct holder *owner = lock->owner;
-	/*
-	 * A process whose pid the daemon can't see can't be found after a crash. So its lock is
-	 * recorded without a holder, and ends with its lease.
-	 */
-	const bool is_lost = owner->kind == HOLDER_PID && owner->pid <= 0;
-	const enum holder_kind kind = is_lost ? HOLDER_NOBODY : owner->kind;
+	const struct absent *absent = holder_absence(lock->owner);
+	const struct holder_id id = absent ? absent->id : process_id(lock->owner, now);
+	const enum holder_kind kind = recorded_kind(lock, &id);
 	const struct journal_extra extra = {
-		.pid_namespace = kind == HOLDER_PID ? now->pid_namespace : 0,
+		.pid_namespace = id.pid_namespace,
+		.proof = lock->proof,
+		.unseen_us = absent ? absent->unseen_us : 0,
+		.reclaim = lock->reclaim && kind == HOLDER_PID,
 	};
 
 	*grant = (struct journal_grant){
@@ -169,12 +186,12 @@ void journal_grant_make(struct journal_grant *grant, char *text, const struct jo
 		.granted_us = lock->granted_us,
 		.hold_until_us = lock->hold_until_us,
 		.fence = lock->fence,
-		.born = owner->born,
-		.pid = is_lost ? 0 : owner->pid,
+		.born = id.born,
+		.pid = id.pid,
 		.asker_pid = lock->credentials.pid,
 		.asker_uid = lock->credentials.uid,
 		.kind = (uint8_t)kind,
-		.renew = lock->renew && !is_lost,
+		.renew = lock->renew && kind != HOLDER_NOBODY,
 		.unsettled = stands->unsettled,
 		.told_slot = (uint8_t)(2 * lock->slot_no + lock->expiring_sent),
 		.note_len = lock->note ? (uint16_t)strnlen(lock->note, JOURNAL_NOTE_MAX) : 0,
@@ -302,11 +319,14 @@ static void grant_read(const struct journal_now *now, const struct journal_grant
 	entry->pid = grant->pid;
 	entry->born = grant->born;
 	entry->pid_namespace = extra.pid_namespace;
+	entry->unseen_us = time_valid(extra.unseen_us) ? max_us(extra.unseen_us, 0) : 0;
 	entry->unsettled = grant->unsettled != 0;
 	entry->lock = (struct lock){
 		.fence = grant->fence,
 		.lease = lease_make(grant->from_us + shift_us, grant->ttl_us),
 		.renew = grant->renew != 0,
+		.proof = extra.proof & INT64_MAX,
+		.reclaim = extra.reclaim != 0,
 		.expiring_sent = (grant->told_slot & 1) != 0,
 		.slot_no = grant->told_slot / 2,
 		.granted_us = grant->granted_us + shift_us,

@@ -73,6 +73,9 @@ struct journal_grant {
  */
 struct journal_extra {
 	uint64_t pid_namespace; /* HOLDER_PID: the inode of the namespace in which `pid` is valid */
+	uint64_t proof;		/* see lock.proof */
+	int64_t unseen_us;	/* see struct absent */
+	uint64_t reclaim;	/* 1: see lock_options.reclaim */
 };
 
 struct journal_cell {
@@ -160,6 +163,7 @@ struct journal_entry {
 	pid_t pid; /* HOLDER_PID */
 	uint64_t born;
 	uint64_t pid_namespace; /* HOLDER_PID; 0: as in the file's origin */
+	int64_t unseen_us;	/* see struct absent */
 	struct lock lock;	/* for table_adopt(), but without its owner */
 	char note[JOURNAL_NOTE_MAX + 1];
 	struct lease lease; /* the lease of the value in the store */

@@ -113,6 +113,5 @@ bool origin_is_elsewhere(const struct journal_origin *file, const struct journal
 bool origin_hides_processes(const struct journal_origin *file, const struct journal_origin *here)
 {
 	return is_known(file) && !origin_is_earlier_boot(file, here) &&
-	       file->pid_namespace != here->pid_namespace &&
-	       file->net_namespace == here->net_namespace;
+	       file->pid_namespace != here->pid_namespace;
 }

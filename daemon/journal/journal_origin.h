@@ -20,7 +20,8 @@ struct journal_origin {
 	uint64_t path, machine_id, host_name;
 	/* Addresses of network cards. A cloned machine has the same machine id, but other cards. */
 	uint64_t cards[ORIGIN_CARDS_MAX]; /* 0: there are no more */
-	uint64_t pid_namespace, net_namespace;
+	uint64_t pid_namespace;
+	uint64_t net_namespace; /* only release 0.4.0 reads it */
 };
 
 /* Fills in @here with the origin that this process would write. @path, @fd: of the state file */
@@ -32,11 +33,7 @@ uint64_t origin_sum(const struct journal_origin *origin);
 bool origin_is_elsewhere(const struct journal_origin *file, const struct journal_origin *here);
 /* Has the machine rebooted since the file was written? False if that is not known. */
 bool origin_is_earlier_boot(const struct journal_origin *file, const struct journal_origin *here);
-/*
- * May the holders in the file still run, in a pid namespace that this process can't see? False if
- * the network namespace differs, too: then another container wrote the file, and that container has
- * ended.
- */
+/* True if the pids in the file belong to another pid namespace of this boot. */
 bool origin_hides_processes(const struct journal_origin *file, const struct journal_origin *here);
 
 #endif

@@ -14,8 +14,8 @@
 #include "util/log.h"
 
 /*
- * After a crash, locks of connections stay in the store for this time. So their clients notice the
- * loss before others get the locks.
+ * After a crash, the locks of connections without a proof stay in the store for this time, so that
+ * their clients notice the loss before others get the locks.
  */
 #define GRACE_US SECOND_US
 /* This many urgent entries are handled before the first client is served, which takes 5 ms. */
@@ -124,13 +124,16 @@ static void remove_entry(struct recovery *recovery, uint32_t cell,
 			 const struct journal_entry *entry)
 {
 	const struct claim claim = claim_of(entry, cell);
-	/*
-	 * Connections may have shared the lock, although the file does not list them. So the
-	 * removal of a shared value waits, too, until their clients have noticed the loss.
-	 */
-	const bool grace = entry->shared ||
-			   (entry->state == JOURNAL_GRANTED && entry->kind == HOLDER_CONNECTION);
+	const bool was_connected =
+		entry->state == JOURNAL_GRANTED && entry->kind == HOLDER_CONNECTION;
+	int64_t after_us = 0;
 	struct mutex *mutex;
+
+	/* Connections without a proof may have shared the lock: the file does not list them. */
+	if (entry->shared || (was_connected && !entry->lock.proof))
+		after_us = recovery->grace_end_us;
+	else if (was_connected && claim.hold_until_us)
+		after_us = clock_now_us(table_clock(recovery->table)); /* restores a local hold */
 
 	/*
 	 * Do not remove a value that may be in use. The machine that wrote a copied file may hold
@@ -144,7 +147,7 @@ static void remove_entry(struct recovery *recovery, uint32_t cell,
 	mutex = recall(recovery, cell, entry);
 	if (!mutex)
 		return;
-	table_remove_claim(recovery->table, mutex, &claim, grace ? recovery->grace_end_us : 0);
+	table_remove_claim(recovery->table, mutex, &claim, after_us);
 	recovery->n_removed++;
 }
 
@@ -203,30 +206,30 @@ static bool note_handled(struct recovery *recovery, const char *value)
 	return true;
 }
 
-/*
- * Reads an entry. If the holding process is in a pid namespace that the daemon can't see, the lock
- * gets no holder, and ends by a release or with its lease. Return: false: the cell is damaged or
- * free
- */
+/* Reads an entry. Return: false if the cell is damaged or free. */
 static bool read_entry(const struct recovery *recovery, uint32_t cell, struct journal_entry *entry)
 {
 	const struct journal_file *file = recovery->file;
 
 	if (!space_read(&file->space, cell, &file->now, entry))
 		return false;
-	if (file->hides_processes && entry->state == JOURNAL_GRANTED && entry->kind == HOLDER_PID) {
-		entry->kind = HOLDER_NOBODY;
-		entry->lock.renew = false;
-	}
+	if (entry->kind == HOLDER_PID && !entry->pid_namespace) /* written before release 0.5.0 */
+		entry->pid_namespace = file->hides_processes ? file->space.origin->pid_namespace
+							     : file->here.pid_namespace;
+	if (file->hides_processes)
+		entry->lock.credentials.pid = 0; /* it would name another process here */
 	return true;
 }
 
-/* Does the lock's holder still exist on this machine, and is the lease not over? */
+/* True if the lock's holder may still exist on this machine, and its lease is not over. */
 static bool is_adoptable(const struct recovery *recovery, const struct journal_entry *entry)
 {
-	return entry->state == JOURNAL_GRANTED && recovery->find_owner(recovery->arg, entry) &&
-	       (entry->kind == HOLDER_PID || !recovery->file->is_copy) &&
-	       !lease_is_over(recovery, entry);
+	const struct journal_file *file = recovery->file;
+	const bool is_local_process =
+		entry->kind == HOLDER_PID && entry->pid_namespace == file->here.pid_namespace;
+
+	return entry->state == JOURNAL_GRANTED && (is_local_process || !file->is_copy) &&
+	       recovery->find_owner(recovery->arg, entry) && !lease_is_over(recovery, entry);
 }
 
 /*

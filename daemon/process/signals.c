@@ -22,6 +22,9 @@ static void handle_signal(struct program *program, int signal_number)
 		reload_config(program);
 	} else if (signal_number == SIGUSR2) {
 		handover_start(program->server, &program->handover);
+	} else if (signal_number == SIGUSR1) {
+		service_notify_stopping();
+		server_restart(program->server);
 	} else {
 		service_notify_stopping();
 		server_stop(program->server);
@@ -36,6 +39,7 @@ static sigset_t watched_signals(void)
 	sigaddset(&set, SIGHUP);
 	sigaddset(&set, SIGINT);
 	sigaddset(&set, SIGTERM);
+	sigaddset(&set, SIGUSR1);
 	sigaddset(&set, SIGUSR2);
 	return set;
 }

@@ -14,11 +14,8 @@
 #include "serve/stats.h"
 #include "util/alloc.h"
 
-static void answer_acquire(struct call *call, struct reply_writer *w)
+void answer_write_terms(struct reply_writer *w, const struct lock *lock)
 {
-	const struct lock *lock = call->request.lock;
-
-	reply_word(w, lock->string);
 	reply_option_number(w, OPTION_TTL,
 			    lock_left_us(lock) / MS_US * (DAEMON_MISTAKE(lease_told_long) ? 2 : 1));
 	if (lock->fence)
@@ -26,6 +23,8 @@ static void answer_acquire(struct call *call, struct reply_writer *w)
 	if (describe_slot_of(lock))
 		reply_option_number(w, OPTION_SLOT,
 				    DAEMON_MISTAKE(slot_told_first) ? 1 : describe_slot_of(lock));
+	if (lock->proof)
+		reply_option(w, OPTION_RESUME, "yes");
 }
 
 static void answer_ok(struct call *call)
@@ -38,7 +37,8 @@ static void answer_ok(struct call *call)
 	session_line_begin(session, &w, call_tag(call), "OK");
 	switch (call->verb) {
 	case VERB_ACQUIRE:
-		answer_acquire(call, &w);
+		reply_word(&w, call->request.lock->string);
+		answer_write_terms(&w, call->request.lock);
 		break;
 	case VERB_EXISTS:
 		reply_word(&w, call->request.locked ? "true" : "false");

@@ -10,14 +10,17 @@
 #include <unistd.h>
 
 #include "core/mistake.h"
+#include "core/resume.h"
 #include "core/sections.h"
 #include "core/table.h"
 #include "proto/line.h"
 #include "proto/name.h"
+#include "serve/answer.h"
 #include "serve/call.h"
 #include "serve/describe.h"
 #include "serve/list.h"
 #include "serve/owner.h"
+#include "serve/resume.h"
 #include "serve/server_sections.h"
 #include "serve/session_end.h"
 #include "serve/session_output.h"
@@ -157,17 +160,25 @@ static bool may_break(struct session *session)
 static void command_hello(struct session *session, const struct request *request)
 {
 	struct reply_writer w;
+	uint64_t proof = 0;
+	int proof_fd = -1;
 
 	if (request->protocol != PROTO_VERSION) {
 		refuse(session, request, PROTO_E_UNSUPPORTED, "protocol 1 is spoken here");
 		return;
 	}
+	if (request->resume && (proof_fd = session_open_proof(session, request->tag, &proof)) < 0)
+		return;
 	session_line_begin(session, &w, request->tag, "OK");
 	reply_word(&w, "redmutexd");
 	reply_option(&w, OPTION_VERSION, PACKAGE_VERSION);
 	reply_option_number(&w, OPTION_PROTOCOL, PROTO_VERSION);
 	reply_option_number(&w, OPTION_PID, getpid());
+	if (proof_fd >= 0)
+		reply_option(&w, OPTION_RESUME, "yes");
 	session_line_end(session, &w);
+	if (proof_fd >= 0)
+		session_send_proof(session, proof_fd, proof);
 }
 
 static void command_ping(struct session *session, const struct request *request)
@@ -263,6 +274,27 @@ static bool get_owner(struct session *session, const struct request *request, st
 	return *owner || refuse(session, request, error, "%s", why);
 }
 
+/* Return: true if the request was answered with a lock that its process had before execve(2). */
+static bool reclaim(struct session *session, const struct request *request,
+		    const struct mutex *mutex, struct owner *owner)
+{
+	const struct credentials credentials = session_credentials(session);
+	struct reply_writer w;
+	struct lock *lock;
+
+	if (!request->options.reclaim || !owner || session->server->phase != SERVER_RUNNING)
+		return false;
+	lock = mutex_find_reclaimable(mutex, &owner->holder, request->options.shared);
+	if (!lock || lock->credentials.uid != credentials.uid ||
+	    !lock_resume(lock, &session->holder, &credentials))
+		return false;
+	session_line_begin(session, &w, request->tag, "OK");
+	reply_word(&w, lock->string);
+	answer_write_terms(&w, lock);
+	session_line_end(session, &w);
+	return true;
+}
+
 static void command_acquire(struct session *session, const struct request *request)
 {
 	struct server *server = session->server;
@@ -281,7 +313,7 @@ static void command_acquire(struct session *session, const struct request *reque
 		session_error(session, request->tag, PROTO_E_CANCELLED, NULL);
 		return;
 	}
-	if (!get_owner(session, request, &owner))
+	if (!get_owner(session, request, &owner) || reclaim(session, request, mutex, owner))
 		return;
 	call = command_call(session, request, mutex);
 	if (!call)
@@ -382,6 +414,15 @@ static const struct lock *named_lock(const struct mutex *mutex, const struct req
 		return NULL;
 	memcpy(string, request->lock.at, TOKEN_LEN);
 	return mutex_find_lock(mutex, string);
+}
+
+static void command_resume(struct session *session, const struct request *request)
+{
+	const struct mutex *mutex = command_mutex(session, request);
+
+	if (mutex)
+		session_resume_lock(session, request->tag,
+				    (struct lock *)named_lock(mutex, request));
 }
 
 /* Is the ttl= of an EXTEND at least the lock's remaining hold? If not, refuses the request. */
@@ -568,7 +609,7 @@ void command_run(struct session *session, const struct request *request)
 		[VERB_STATS] = command_stats,	  [VERB_CANCEL] = command_cancel,
 		[VERB_BREAK] = command_break,	  [VERB_QUIT] = command_quit,
 		[VERB_WAIT] = command_wait,	  [VERB_QUEUE] = command_queue,
-		[VERB_SLOTS] = command_slots,
+		[VERB_SLOTS] = command_slots,	  [VERB_RESUME] = command_resume,
 	};
 	struct clock *clock = session->server->env.clock;
 	const bool stopped = clock_stop(clock);

@@ -60,7 +60,7 @@ static void write_owner(struct reply_writer *w, const struct holder *owner)
 
 	snprintf(pid, sizeof(pid), "pid:%d", (int)owner->pid);
 	reply_option(w, OPTION_OWNER,
-		     owner->kind == HOLDER_PID && owner->pid >= 0 ? pid : words[owner->kind]);
+		     owner->kind == HOLDER_PID && owner->pid > 0 ? pid : words[owner->kind]);
 }
 
 /*

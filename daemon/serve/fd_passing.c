@@ -82,6 +82,27 @@ ssize_t fd_passing_receive(struct passed *passed, int fd, void *buf, size_t size
 	return n;
 }
 
+ssize_t fd_passing_send(int fd, const void *buf, size_t size, int passed_fd)
+{
+	union {
+		struct cmsghdr head;
+		char bytes[CMSG_SPACE(sizeof(int))];
+	} control = {.bytes = {0}};
+	struct iovec iovec = {(void *)buf, size};
+	const struct msghdr message = {
+		.msg_iov = &iovec,
+		.msg_iovlen = 1,
+		.msg_control = &control,
+		.msg_controllen = sizeof(control),
+	};
+
+	control.head.cmsg_level = SOL_SOCKET;
+	control.head.cmsg_type = SCM_RIGHTS;
+	control.head.cmsg_len = CMSG_LEN(sizeof(int));
+	memcpy(CMSG_DATA(&control.head), &passed_fd, sizeof(int));
+	return sendmsg(fd, &message, MSG_NOSIGNAL | MSG_DONTWAIT);
+}
+
 /* Removes the first descriptor from the list. */
 static int shift(struct passed *passed)
 {

@@ -33,6 +33,9 @@ struct passed {
 ssize_t fd_passing_receive(struct passed *passed, int fd, void *buf, size_t size, int flags,
 			   bool *had_any);
 
+/* Sends bytes, and a copy of @passed_fd with the first of them. Return: as send(2). */
+ssize_t fd_passing_send(int fd, const void *buf, size_t size, int passed_fd);
+
 /* Return: the descriptor for the line that begins at byte `at`, taken over; -1: none. */
 int fd_passing_take(struct passed *passed, uint64_t at);
 /* Closes the unused descriptors that came with the first `before` bytes of the client's input. */

@@ -28,6 +28,12 @@ daemon_serve_libserve_a_SOURCES = \
 	daemon/serve/fd_passing.h \
 	daemon/serve/peer.c \
 	daemon/serve/peer.h \
+	daemon/serve/proof.c \
+	daemon/serve/proof.h \
+	daemon/serve/resume.c \
+	daemon/serve/resume.h \
+	daemon/serve/survivors.c \
+	daemon/serve/survivors.h \
 	daemon/serve/server_sections.c \
 	daemon/serve/server_sections.h \
 	daemon/serve/session.c \

@@ -132,6 +132,31 @@ bool process_born(pid_t pid, uint64_t *born)
 	return field;
 }
 
+bool process_is_zombie(pid_t pid)
+{
+	char *text = proc_read(pid, "status");
+	/* The first thread of a living process is a zombie if it has called pthread_exit(3). */
+	const bool is_zombie =
+		text && strstr(text, "\nState:\tZ") && strstr(text, "\nThreads:\t1\n");
+
+	free(text);
+	return is_zombie;
+}
+
+bool process_has_inner_pid(pid_t pid, pid_t inner_pid)
+{
+	char *text = proc_read(pid, "status");
+	char *next = text ? strstr(text, "\nNSpid:\t") : NULL;
+	bool has_it = false;
+
+	if (next)
+		(void)strtol(next + strlen("\nNSpid:\t"), &next, 10);
+	while (next && *next == '\t' && !has_it)
+		has_it = strtol(next + 1, &next, 10) == inner_pid;
+	free(text);
+	return has_it;
+}
+
 bool process_comm(pid_t pid, char *out, size_t size)
 {
 	char *text = pid > 0 ? proc_read(pid, "comm") : NULL;

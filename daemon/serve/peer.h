@@ -45,6 +45,12 @@ bool process_status(pid_t pid, uid_t *uid, bool *same_namespace);
  */
 bool process_born(pid_t pid, uint64_t *born);
 
+/* True if the process has exited, and its parent has not reaped it yet. */
+bool process_is_zombie(pid_t pid);
+
+/* True if the process has the number @inner_pid in a pid namespace below the daemon's. */
+bool process_has_inner_pid(pid_t pid, pid_t inner_pid);
+
 /* The process's command name. Return: false when it is not known. */
 bool process_comm(pid_t pid, char *out, size_t size);
 

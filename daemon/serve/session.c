@@ -345,7 +345,7 @@ static bool greet_once(struct session *session)
 
 	if (line_next(&bytes, PROTO_LINE_MAX, &line) != LINE_READY ||
 	    request_parse(line, &request, why, sizeof(why)) != PROTO_OK ||
-	    (request.verb != VERB_PING && request.verb != VERB_HELLO))
+	    (request.verb != VERB_PING && request.verb != VERB_HELLO) || request.resume)
 		return false;
 	command_run(session, &request);
 	session_write(session);

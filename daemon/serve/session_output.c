@@ -70,6 +70,19 @@ void session_write(struct session *session)
 	}
 }
 
+bool session_write_with_fd(struct session *session, int fd)
+{
+	ssize_t n;
+
+	if (session->out.len == 0)
+		return false;
+	n = fd_passing_send(session->fd, buffer_bytes(&session->out), session->out.len, fd);
+	if (n <= 0)
+		return false;
+	output_consume(session, (size_t)n);
+	return true;
+}
+
 static void session_output(struct session *session, const char *bytes, size_t len)
 {
 	char who[PEER_TEXT_SIZE];

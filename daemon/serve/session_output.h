@@ -26,6 +26,8 @@ bool session_has_room(const struct session *session);
 
 /* Writes as much as the socket takes. A failure sets session->broken, and is handled later. */
 void session_write(struct session *session);
+/* Writes output now, with a copy of @fd. Return: false if the socket has not taken it. */
+bool session_write_with_fd(struct session *session, int fd);
 /* Discards all output that is not written yet. */
 void session_drop_output(struct session *session);
 /* Takes peeked bytes out of the socket. Return: false: that failed, so the session is broken. */

@@ -18,6 +18,7 @@
 #include "serve/env.h"
 #include "serve/fd_passing.h"
 #include "serve/peer.h"
+#include "serve/survivors.h"
 
 struct handover;
 struct list;
@@ -212,6 +213,7 @@ struct server {
 	struct gauges_state gauges;
 
 	enum server_phase phase;
+	bool is_restarting;   /* it stops, but leaves resumable locks to the next daemon */
 	int64_t phase_end_us; /* when the next phase begins at the latest */
 
 	struct handover *handover; /* an upgrade; or NULL */
@@ -228,8 +230,9 @@ struct server {
 	struct accounts accounts;
 	TAILQ_HEAD(, account) turns; /* the accounts with queued sessions, the next one first */
 	int64_t worked_us;	     /* run time of sessions in this loop turn, see scheduler.h */
-	struct owner *owners;	     /* by pid */
-	pid_t hidden_pid;	     /* the last pid that owner_get_pidfd() made up */
+	struct survivors survivors;
+	struct owner *owners;			/* by pid */
+	pid_t hidden_pid;			/* the last pid that owner_get_pidfd() made up */
 	LIST_HEAD(, owner) idle_owners;		/* owners that may be unused: see owner_reap() */
 	TAILQ_HEAD(call_list, call) free_calls; /* for the next requests; call_new() clears them */
 	unsigned n_free_calls;

@@ -35,11 +35,12 @@ static uint32_t note_claim(struct journal *journal, const struct mutex *mutex, c
 	return last_cell;
 }
 
-static void note_grant(struct journal *journal, uint32_t cell, const struct lock *lock)
+static bool note_grant(struct journal *journal, uint32_t cell, const struct lock *lock)
 {
 	(void)journal;
 	ck_assert_uint_eq(lock->shared ? lock->journal_cell : lock_claim(lock)->journal_cell, cell);
 	note("grant", cell);
+	return true;
 }
 
 static void note_drop(struct journal *journal, uint32_t cell)

@@ -388,19 +388,20 @@ START_TEST(each_verb_takes_its_options_and_no_other)
 			[OPTION_OWNER] = "connection", [OPTION_NOTE] = "x",
 			[OPTION_MODE] = "shared",      [OPTION_HOLD] = "1",
 			[OPTION_REST] = "no",	       [OPTION_SLOT] = "1",
-			[OPTION_NEWEST] = "1",
+			[OPTION_NEWEST] = "1",	       [OPTION_RESUME] = "yes",
+			[OPTION_RECLAIM] = "no",
 		};
 		static const struct {
 			const char *words;
 			uint64_t options;
 		} forms[N_VERBS] = {
-			[VERB_HELLO] = {"", GIVEN(PROTOCOL)},
+			[VERB_HELLO] = {"", GIVEN(PROTOCOL) | GIVEN(RESUME)},
 			[VERB_PING] = {"", 0},
-			[VERB_ACQUIRE] = {" a", GIVEN(WAIT) | GIVEN(TTL) | GIVEN(RENEW) |
-							GIVEN(OWNER) | GIVEN(NOTE) | GIVEN(MODE) |
-							GIVEN(HOLD) | GIVEN(NEWEST) |
-							GIVEN(PRIORITY) | GIVEN(KEEP) |
-							GIVEN(TICKET)},
+			[VERB_ACQUIRE] = {" a",
+					  GIVEN(WAIT) | GIVEN(TTL) | GIVEN(RENEW) | GIVEN(OWNER) |
+						  GIVEN(NOTE) | GIVEN(MODE) | GIVEN(HOLD) |
+						  GIVEN(NEWEST) | GIVEN(PRIORITY) | GIVEN(KEEP) |
+						  GIVEN(TICKET) | GIVEN(SINCE) | GIVEN(RECLAIM)},
 			[VERB_RELEASE] = {" a b", GIVEN(REST)},
 			[VERB_EXISTS] = {" a", 0},
 			[VERB_EXTEND] = {" a b", GIVEN(TTL)},
@@ -413,6 +414,7 @@ START_TEST(each_verb_takes_its_options_and_no_other)
 			[VERB_QUIT] = {"", 0},
 			[VERB_QUEUE] = {" a", GIVEN(PLACE)},
 			[VERB_SLOTS] = {" a", GIVEN(SLOTS)},
+			[VERB_RESUME] = {" a b", 0},
 		};
 
 		for (int verb = 0; verb < N_VERBS; verb++) {

@@ -54,17 +54,22 @@ class Truncated(Case):
                 self.assertEqual(daemon.log_text().count(NOT_RECORDING), 1)
                 self.assertEqual(daemon.stop(), 0)
 
-    def test_upgrade_keeps_the_locks(self):
+    def test_upgrade_records_the_locks_in_a_new_file(self):
         for is_noticed in (False, True):
             with self.subTest(is_noticed=is_noticed), world.Daemon(SECTIONS) as daemon:
                 token = self.acquire(daemon, "before")
+                self.acquire(daemon, "still-held")
                 os.truncate(daemon.path + ".held", 0)
                 if is_noticed:
                     self.assert_serves(daemon)
                 daemon.signal(signal.SIGUSR2)
                 world.until("the upgrade", lambda: upgrades(daemon) == 1)
                 self.assertEqual(ask(daemon, f"RELEASE before {token}"), "OK")
-                self.assert_serves(daemon)
+                self.acquire(daemon, "after")
+                daemon.kill()
+                daemon.start()
+                for name in ("still-held", "after"):
+                    self.assertEqual(ask(daemon, f"EXISTS {name}"), "OK true")
 
     def test_other_bus_errors_still_kill_the_daemon(self):
         with world.Daemon(SECTIONS, before=("prlimit", "--core=0")) as daemon:

@@ -57,7 +57,7 @@ START_TEST(a_copy_is_told_from_the_file_of_this_machine)
 	}
 END_TEST
 
-START_TEST(processes_of_another_container_on_the_same_network_may_still_run)
+START_TEST(processes_of_another_pid_namespace_may_still_run)
 	{
 		struct journal_origin file = {BOOT, .pid_namespace = 1, .net_namespace = 2};
 		struct journal_origin here = file;
@@ -66,9 +66,8 @@ START_TEST(processes_of_another_container_on_the_same_network_may_still_run)
 		ck_assert(!origin_hides_processes(&file, &here));
 		here.pid_namespace = 3;
 		ck_assert(origin_hides_processes(&file, &here));
-		here.net_namespace = 4; /* the next container of the same kind */
-		ck_assert(!origin_hides_processes(&file, &here));
-		here.net_namespace = 2;
+		here.net_namespace = 4;
+		ck_assert(origin_hides_processes(&file, &here));
 		here.boot[0]++;
 		ck_assert(!origin_hides_processes(&file, &here));
 	}
@@ -98,7 +97,7 @@ int main(void)
 
 	tcase_add_loop_test(tcase, a_copy_is_told_from_the_file_of_this_machine, 0,
 			    sizeof(situations) / sizeof(situations[0]));
-	tcase_add_test(tcase, processes_of_another_container_on_the_same_network_may_still_run);
+	tcase_add_test(tcase, processes_of_another_pid_namespace_may_still_run);
 	tcase_add_test(tcase, this_machine_knows_itself);
 	suite_add_tcase(suite, tcase);
 	return suite_run(suite);

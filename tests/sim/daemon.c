@@ -128,7 +128,7 @@ static struct journal_cell *cell_of(struct journal *journal, uint32_t cell)
 	return &daemon->cells[cell - 1];
 }
 
-static void journal_grant(struct journal *journal, uint32_t cell_number, const struct lock *lock)
+static bool journal_grant(struct journal *journal, uint32_t cell_number, const struct lock *lock)
 {
 	struct daemon *daemon = container_of(journal, struct daemon, journal);
 	struct journal_cell *cell = cell_of(journal, cell_number);
@@ -145,6 +145,7 @@ static void journal_grant(struct journal *journal, uint32_t cell_number, const s
 	cell->lock.note = NULL;
 	cell->lock.mutex = NULL;
 	cell->lock.owner = cell->lock.acquirer = NULL;
+	return true;
 }
 
 static void journal_drop(struct journal *journal, uint32_t cell_number)

@@ -72,7 +72,7 @@ order_of()
 	core)
 		# plain data with its functions, and the contract with stores
 		echo clock mistake token timer lease claim fairness stagger keys store command holder
-		echo ledger backlog upgrade/presave section sections lock_request view stats env released
+		echo absent ledger backlog upgrade/presave section sections lock_request view stats env released
 		# the state of mutexes
 		echo state
 		# waiters, and commands that run beside the slots
@@ -86,7 +86,7 @@ order_of()
 		# one mutex
 		echo mutex
 		# all mutexes, and the state that outlives the process
-		echo table adopt
+		echo table adopt resume
 		echo upgrade/{saved_fields,table_save,table_presave,table_load}
 		;;
 	store)
@@ -106,13 +106,13 @@ order_of()
 		echo journal_cell journal_origin state_file mapping journal_space journal_v1 journal journal_recover
 		;;
 	serve)
-		echo buffer socket_path peer account fd_passing
+		echo buffer socket_path peer account fd_passing proof survivors
 		# the state of clients and their requests
 		echo env state server_sections scheduler owner call
 		# replies
 		echo session_output describe gauges stats metrics list answer
 		# requests and connections
-		echo session_end command session listener
+		echo session_end resume command session listener
 		;;
 	upgrade)
 		echo greeter sweeper saved_fields handover_state handover_save handover_load handover

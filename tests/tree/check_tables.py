@@ -24,8 +24,10 @@ OTHER_NAMES = {
     "ticket": ("ticket", "ticket", "ticket", "keep"),
     "hold": ("hold_ms", "hold_ms", "hold", "hold"),
 }
+# Options of ACQUIRE that clients set by themselves.
+AUTOMATIC = {"since", "reclaim"}
 # Verbs that a client needs no function for.
-SILENT = {"HELLO", "CANCEL", "QUIT"}
+SILENT = {"HELLO", "CANCEL", "QUIT", "RESUME"}
 faults = []
 
 
@@ -63,6 +65,8 @@ for option in taken:
     request, field, argument, typed = OTHER_NAMES.get(word, [word] * 4)
     expect(what, "proto/PROTOCOL.md", rf"^\| `{word}=`", part("proto/PROTOCOL.md", "^### ACQUIRE", "^### "))
     expect(what, "proto/request.c", rf"\[OPTION_{option}\] = ")
+    if word in AUTOMATIC:
+        continue
     if not re.search(rf"\b{request};", read("proto/lock_options.h")):
         expect(what, "daemon/serve/command.c", rf"request->{request}\b")
         expect(what, "client/lib/request.c", rf"GIVEN\({option},")

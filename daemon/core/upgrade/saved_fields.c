@@ -63,6 +63,8 @@ const struct record_row lock_rows[] = {
 	RECORD_PART(struct lock, credentials, credentials_rows),
 	RECORD_STRING(struct lock, note, "note"),
 	TIME(struct lock, hold_until_us, "hold_until_us"),
+	TOTAL(struct lock, proof, "proof"),
+	RECORD_FLAG(struct lock, reclaim, "reclaim"),
 	COUNT(struct lock, journal_cell, "slot"),
 	/* No row: placeholder. The record of the placeholder names the lock. */
 	/* No row: owner, acquirer. save_locks() writes the numbers of these holders. */
@@ -71,6 +73,23 @@ const struct record_row lock_rows[] = {
 	 * owned_entry, acquired_entry. slot_add_lock() sets these members. When a table is saved,
 	 * no lock is unreported or dead.
 	 */
+	RECORD_ROWS_END,
+};
+
+static const struct record_row holder_id_rows[] = {
+	TOTAL(struct holder_id, proof, "absent_proof"),
+	TOTAL(struct holder_id, pid_namespace, "absent_pid_namespace"),
+	TOTAL(struct holder_id, born, "absent_born"),
+	RECORD_NUMBER(struct holder_id, pid, "absent_pid", 0, INT32_MAX, 0),
+	COUNT(struct holder_id, uid, "absent_uid"),
+	RECORD_ROWS_END,
+};
+
+/* An absent holder has no number, so the record of each of its locks describes it. */
+const struct record_row absent_rows[] = {
+	RECORD_PART(struct absent, id, holder_id_rows),
+	TIME(struct absent, unseen_us, "absent_unseen_us"),
+	/* No row: holder, table, timer, hh. table_add_absent() sets these members. */
 	RECORD_ROWS_END,
 };
 
@@ -128,6 +147,8 @@ static const struct record_row options_rows[] = {
 	RECORD_NUMBER(struct lock_options, priority, "priority", 0, LOCK_PRIORITY_MAX, 0),
 	RECORD_NUMBER(struct lock_options, keep_ms, "keep_ms", 0, LOCK_KEEP_MAX_MS, 0),
 	TOTAL(struct lock_options, ticket, "ticket"),
+	RECORD_FLAG(struct lock_options, reclaim, "reclaim"),
+	/* No row: since_us. It only matters while the request joins its queue. */
 	/* No row: shared, hold_ms. table_save.c writes them: an unset hold_ms is not 0. */
 	/* No row: ttl_ms, renew. They are in the record of the client's call. */
 	RECORD_ROWS_END,

@@ -20,5 +20,6 @@ extern const struct record_row placeholder_rows[];
 extern const struct record_row pending_rows[]; /* only of mutexes that have pending work */
 extern const struct record_row mutex_rows[];
 extern const struct record_row table_stats_rows[];
+extern const struct record_row absent_rows[];
 
 #endif

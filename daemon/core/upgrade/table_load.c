@@ -13,6 +13,7 @@
 #include "core/inspect.h"
 #include "core/placeholder.h"
 #include "core/queue.h"
+#include "core/resume.h"
 #include "core/slot.h"
 #include "core/upgrade/saved_fields.h"
 #include "core/upgrade/table_save.h"
@@ -114,6 +115,14 @@ static struct key_set *get_key_set(const struct table_loader *load)
 	return key_set;
 }
 
+/* True if the journal has the cells that the records refer to. */
+static bool has_cells(const struct table_loader *load)
+{
+	const struct journal *journal = load->table->env.journal;
+
+	return journal && !journal->is_new;
+}
+
 static struct holder *get_holder(const struct table_loader *load, const char *key)
 {
 	return load->finder->holder(load->finder, (uint64_t)get(load, key, INT64_MAX));
@@ -206,9 +215,9 @@ static bool load_slot(struct table_loader *load, struct slot *slot, enum mutex_s
 		return refuse(load, "the value of its claim is no lock string");
 	load->slot = slot;
 	complete_lease(&claim->lease);
-	if (!load->table->env.journal || !claim_stands(claim))
+	if (!has_cells(load) || !claim_stands(claim))
 		claim->journal_cell = 0;
-	if (!load->table->env.journal || !*slot->next || *slot->next == '~')
+	if (!has_cells(load) || !*slot->next || *slot->next == '~')
 		slot->next_journal_cell = 0;
 	/* Records of release 0.1.0 lack the field "own", so the settings decide. */
 	claim->internal = own ? own == 2 : settings_want_internal(&mutex->section->settings);
@@ -351,10 +360,22 @@ static bool end_putting_off(struct table_loader *load)
 	return true;
 }
 
+/* Return: the owner of a lock; NULL if it is not known. */
+static struct holder *get_owner(const struct table_loader *load)
+{
+	struct absent saved = {0};
+
+	if (!record_has(load->record, "absent"))
+		return get_holder(load, "owner");
+	if (record_get_rows(load->record, absent_rows, &saved))
+		return NULL;
+	return table_add_absent(load->table, &saved.id, saved.unseen_us);
+}
+
 static bool load_lock(struct table_loader *load)
 {
 	struct slot *slot = load->slot;
-	struct holder *owner = get_holder(load, "owner");
+	struct holder *owner = get_owner(load);
 	struct holder *acquirer =
 		record_has(load->record, "acquirer") ? get_holder(load, "acquirer") : NULL;
 	struct lock *lock;
@@ -370,12 +391,14 @@ static bool load_lock(struct table_loader *load)
 		return refuse(load, "the string or the note of a lock is malformed");
 	}
 	complete_lease(&lock->lease);
-	if (!load->table->env.journal)
+	if (!has_cells(load))
 		lock->journal_cell = 0;
 	lock->renew &= owner->kind != HOLDER_NOBODY;
 	slot_add_lock(slot, lock, owner, acquirer);
 	if (lock->lease.ttl_us == 0)
 		return refuse(load, "its lock has no lease");
+	if (!has_cells(load))
+		lock_journal(lock);
 	lock_rearm_timer(lock);
 	return !load->was_put_off || end_putting_off(load);
 }
@@ -465,7 +488,7 @@ static bool load_cleanup(struct table_loader *load)
 	task = cleanup_start(load->mutex, &claim, CLOCK_NEVER, CLOCK_NEVER);
 	/* Cannot fail: only text can be malformed, and these rows are numbers. */
 	record_get_rows(load->record, task_rows, task);
-	if (!load->table->env.journal)
+	if (!has_cells(load))
 		task->journal_cell = 0;
 	op = &task->op;
 	key_set_unref(task->key_set);

@@ -48,8 +48,12 @@ static void put_section(struct table_saver *save, const char *key, const struct 
 
 static void put_holder(struct table_saver *save, const char *key, const struct holder *holder)
 {
-	if (holder)
+	if (holder && holder->is_absent) {
+		record_put_number(save->w, "absent", 1);
+		record_put_rows(save->w, absent_rows, holder_absence(holder));
+	} else if (holder) {
 		record_put_number(save->w, key, (int64_t)save->namer->holder(save->namer, holder));
+	}
 }
 
 static void put_request(struct table_saver *save, const char *key,
@@ -179,7 +183,8 @@ static bool slot_is_quiet(const struct slot *slot, int64_t until_us)
 	    (slot->state != MUTEX_HELD && slot->state != MUTEX_FREE))
 		return false;
 	TAILQ_FOREACH (lock, &slot->locks, slot_entry) {
-		if (lock->owner->gone || lock->unreported || lock_end_us(lock) <= until_us)
+		if (lock->owner->gone || lock->owner->is_absent || lock->unreported ||
+		    lock_end_us(lock) <= until_us)
 			return false;
 	}
 	return true;

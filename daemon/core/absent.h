@@ -1,0 +1,50 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef REDMUTEXD_CORE_ABSENT_H
+#define REDMUTEXD_CORE_ABSENT_H
+/*
+ * An absent holder has locks from before a restart, but the daemon has neither a connection to it
+ * nor a pidfd. Its locks are renewed as usual, and resume.c checks every second whether it lives.
+ */
+#include "core/holder.h"
+#include "util/alloc.h"
+#include "util/keyed_hash.h"
+
+/* Identifies a holder across restarts. It is a hash key, so it has no padding. */
+struct holder_id {
+	uint64_t proof; /* see holder.proof; 0: none */
+	/* The next three members are 0 unless the holder is a process. */
+	uint64_t pid_namespace; /* the inode of the namespace in which `pid` is valid */
+	uint64_t born;		/* see holder.born */
+	pid_t pid;
+	uid_t uid; /* of the client that acquired the locks */
+};
+
+enum liveness {
+	HOLDER_DEAD,
+	HOLDER_ALIVE,
+	HOLDER_UNSEEN, /* the daemon cannot tell, as for a process in another pid namespace */
+};
+
+/* Finds out whether a holder lives. The first member of an implementation's struct. */
+struct life_probe {
+	enum liveness (*check)(struct life_probe *probe, const struct holder_id *id);
+};
+
+/* The table owns it, and frees it at the first check after its last lock has gone. */
+struct absent {
+	struct holder holder;
+	struct holder_id id;
+	struct table *table;
+	int64_t unseen_us; /* every check since then has answered HOLDER_UNSEEN; 0: the last has not
+			    */
+	struct timer timer;
+	UT_hash_handle hh; /* in table->absent, by id */
+};
+
+/* Return: NULL if the holder is a session, a watched process, or nobody. */
+static inline const struct absent *holder_absence(const struct holder *holder)
+{
+	return holder->is_absent ? container_of(holder, struct absent, holder) : NULL;
+}
+
+#endif

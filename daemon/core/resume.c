@@ -1,0 +1,200 @@
+/* SPDX-License-Identifier: MIT */
+#include "config.h"
+
+#include "core/resume.h"
+
+#include <stdlib.h>
+
+#include "core/slot.h"
+
+#define CHECK_US SECOND_US
+/* Clients retry every 100 ms, so the waiters of the previous daemon are back after this time. */
+#define GATHER_US (250 * MS_US)
+/* A client may not claim an earlier arrival after this time, or it could buy any position. */
+#define REJOIN_US (15 * SECOND_US)
+
+void table_expect_waiters(struct table *table)
+{
+	const int64_t now_us = clock_now_us(table->env.clock);
+
+	table->gather_until_us = now_us + GATHER_US;
+	table->rejoin_until_us = now_us + REJOIN_US;
+}
+
+/* ------------------------------------------------------------------ absent holders */
+
+static enum liveness check(const struct table *table, const struct holder_id *id)
+{
+	struct life_probe *probe = table->env.probe;
+
+	return probe ? probe->check(probe, id) : HOLDER_UNSEEN;
+}
+
+/* How long a lock is renewed for a holder that no daemon can see: one more lease. */
+static int64_t patience_us(const struct lock *lock)
+{
+	return lease_is_lasting(&lock->lease) ? lock->mutex->section->settings.ttl_ms * MS_US
+					      : lock->lease.ttl_us;
+}
+
+/* Without this limit, a holder that died with its pid namespace would keep its locks for ever. */
+static void release_overdue(struct absent *absent, int64_t now_us)
+{
+	struct lock *lock = TAILQ_FIRST(&absent->holder.owned);
+
+	while (lock) {
+		struct lock *next = TAILQ_NEXT(lock, owned_entry);
+
+		if (lock->renew && now_us >= absent->unseen_us + patience_us(lock)) {
+			lock_notify_lost(lock, LOST_EXPIRED);
+			mutex_step(lock->mutex,
+				   &(struct mutex_event){EVENT_OWNER_GONE, .lock = lock});
+		}
+		lock = next;
+	}
+}
+
+static void note_liveness(struct absent *absent, enum liveness liveness)
+{
+	if (liveness != HOLDER_UNSEEN)
+		absent->unseen_us = 0;
+	else if (!absent->unseen_us)
+		absent->unseen_us = clock_now_us(absent->table->env.clock);
+}
+
+static void check_absent(struct timer *timer)
+{
+	struct absent *absent = container_of(timer, struct absent, timer);
+	struct table *table = absent->table;
+	const int64_t now_us = clock_now_us(table->env.clock);
+	enum liveness liveness;
+
+	if (absent->holder.n_owned == 0 && !absent->holder.is_ending) {
+		HASH_DELETE(hh, table->absent, absent);
+		free(absent);
+		return;
+	}
+	timer_set(&table->timers, timer, now_us + CHECK_US);
+	liveness = check(table, &absent->id);
+	note_liveness(absent, liveness);
+	if (liveness == HOLDER_DEAD ? !CORE_MISTAKE(dead_holder_kept)
+				    : CORE_MISTAKE(busy_holder_released))
+		table_drop_holder(table, &absent->holder);
+	else if (liveness == HOLDER_UNSEEN)
+		release_overdue(absent, now_us);
+}
+
+struct holder *table_add_absent(struct table *table, const struct holder_id *id, int64_t unseen_us)
+{
+	static const struct holder_class absent_class; /* only acquirers are notified */
+	struct absent *absent;
+
+	HASH_FIND(hh, table->absent, id, sizeof(*id), absent);
+	if (absent)
+		return &absent->holder;
+	absent = xcalloc(1, sizeof(*absent));
+	holder_init(&absent->holder, &absent_class, id->pid ? HOLDER_PID : HOLDER_CONNECTION);
+	absent->holder.is_absent = true;
+	absent->id = *id;
+	absent->table = table;
+	absent->unseen_us = unseen_us;
+	timer_init(&absent->timer, check_absent);
+	timer_set(&table->timers, &absent->timer, clock_now_us(table->env.clock) + CHECK_US);
+	HASH_ADD(hh, table->absent, id, sizeof(*id), absent);
+	return &absent->holder;
+}
+
+struct holder *table_find_absent(struct table *table, const struct holder_id *id, int64_t unseen_us)
+{
+	enum liveness liveness;
+	struct absent *absent;
+
+	HASH_FIND(hh, table->absent, id, sizeof(*id), absent);
+	if (absent)
+		return absent->holder.gone ? NULL : &absent->holder;
+	liveness = check(table, id);
+	if (liveness == HOLDER_DEAD || CORE_MISTAKE(living_holder_released) ||
+	    (liveness == HOLDER_UNSEEN && CORE_MISTAKE(unseen_taken_as_dead)))
+		return NULL;
+	absent = container_of(table_add_absent(table, id, unseen_us), struct absent, holder);
+	note_liveness(absent, liveness);
+	return &absent->holder;
+}
+
+/* ------------------------------------------------------------------ leaving and returning */
+
+/* The caller reports the change to the mutex. */
+static void move_lock(struct lock *lock, struct holder *owner, struct holder *acquirer,
+		      struct credentials credentials)
+{
+	struct table *table = lock->mutex->table;
+
+	table_credit_lock(table, &lock->credentials, lock->owner, 0);
+	lock_untie(lock);
+	lock->credentials = credentials;
+	lock_tie(lock, owner, acquirer);
+	table_charge_lock(table, &lock->credentials, owner);
+}
+
+bool table_part(struct table *table, struct holder *session, uid_t uid)
+{
+	const struct holder_id id = {.proof = session->proof, .uid = uid};
+	struct lock *lock, *next;
+
+	if (!id.proof || session->gone || check(table, &id) != HOLDER_ALIVE)
+		return false;
+	table_take_over(table, SIZE_MAX);
+	TAILQ_FOREACH (lock, &session->owned, owned_entry)
+		if (!lock->proof)
+			return false;
+	for (lock = TAILQ_FIRST(&session->acquired); lock; lock = next) {
+		next = TAILQ_NEXT(lock, acquired_entry);
+		/* The client will never learn the token of an unreported lock. */
+		if (!lock->unreported)
+			move_lock(lock,
+				  lock->owner == session ? table_add_absent(table, &id, 0)
+							 : lock->owner,
+				  NULL, lock->credentials);
+	}
+	return true;
+}
+
+bool lock_resume(struct lock *lock, struct holder *session, const struct credentials *credentials)
+{
+	/* A client may reconnect from a helper process, so keep the first pid if it is known. */
+	const pid_t pid = lock->credentials.pid ? lock->credentials.pid : credentials->pid;
+	const bool changes_owner = lock->owner->is_absent && lock->proof;
+
+	if (lock->dead || lock->owner->gone || lock_left_us(lock) == 0 || session->gone)
+		return false;
+	if (lock->acquirer && !lock->acquirer->gone)
+		return lock->acquirer == session;
+	move_lock(lock, changes_owner ? session : lock->owner, session,
+		  (struct credentials){.pid = pid, .uid = credentials->uid});
+	lock->reclaim &= !changes_owner;
+	if (!CORE_MISTAKE(resumed_with_old_proof))
+		lock->proof = changes_owner || lock->reclaim ? session->proof : 0;
+	if (!lock_journal(lock))
+		lock->proof = 0;
+	lock->expiring_sent = false; /* nobody has received an earlier warning */
+	lock_rearm_timer(lock);
+	mutex_step(lock->mutex, &(struct mutex_event){.kind = EVENT_CHANGED});
+	return true;
+}
+
+struct lock *mutex_find_reclaimable(const struct mutex *mutex, const struct holder *process,
+				    bool shared)
+{
+	struct lock *lock;
+
+	if (mutex->n_locks == 0 || process->n_owned == 0)
+		return NULL;
+	TAILQ_FOREACH (lock, &process->owned, owned_entry) {
+		const struct holder_id id = {.proof = lock->proof, .uid = lock->credentials.uid};
+
+		if (lock->mutex == mutex && lock->reclaim && lock->shared == shared &&
+		    !lock->acquirer && (!id.proof || check(mutex->table, &id) == HOLDER_DEAD))
+			return lock;
+	}
+	return NULL;
+}

@@ -1,0 +1,56 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef REDMUTEXD_CORE_RESUME_H
+#define REDMUTEXD_CORE_RESUME_H
+/*
+ * Locks that survive a restart of the daemon (promise 8).
+ *
+ *	connected --- table_part(), or a crash ---> absent --- lock_resume() ---> connected
+ *						      |
+ *						      +--- its proof has ended ---> released
+ */
+#include "core/absent.h"
+#include "core/table.h"
+
+/* Makes the table expect the waiters of the previous daemon: see lock_options.since_us. */
+void table_expect_waiters(struct table *table);
+
+/*
+ * table_find_absent - find or create the absent holder with this id, unless it is dead
+ * @unseen_us: see struct absent
+ *
+ * Return: NULL if the holder is dead. Otherwise valid until the next table_tick(), or for as long
+ * as it has a lock.
+ */
+struct holder *table_find_absent(struct table *table, const struct holder_id *id,
+				 int64_t unseen_us);
+/* As table_find_absent(), but leaves the first check to a later table_tick(). Never NULL. */
+struct holder *table_add_absent(struct table *table, const struct holder_id *id, int64_t unseen_us);
+
+/*
+ * table_part - take a session's locks away from it, so that they stay when the daemon exits
+ * @uid: the session's user
+ *
+ * The caller then closes the connection. Return: false, and nothing has changed, if the session
+ * has no living proof, or owns a lock that the next daemon would not keep.
+ */
+bool table_part(struct table *table, struct holder *session, uid_t uid);
+
+/*
+ * lock_resume - make @session the acquirer of a lock, and its owner if the owner is absent
+ * @credentials: the session's
+ *
+ * The caller has checked the user. Return: false if the lock has ended, or belongs to another
+ * connection.
+ */
+bool lock_resume(struct lock *lock, struct holder *session, const struct credentials *credentials);
+
+/*
+ * mutex_find_reclaimable - find a lock that a process has left behind by execve(2)
+ * @process: its owner
+ *
+ * Return: a lock with reclaim=yes in that mode, whose connection and proof are closed; or NULL.
+ */
+struct lock *mutex_find_reclaimable(const struct mutex *mutex, const struct holder *process,
+				    bool shared);
+
+#endif

@@ -1,0 +1,32 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef REDMUTEXD_SERVE_PROOF_H
+#define REDMUTEXD_SERVE_PROOF_H
+/*
+ * Proofs of life. A proof is an open file description with a lock on one byte of an empty file
+ * (F_OFD_SETLK). The client keeps its only descriptor, so the kernel removes the lock when the
+ * client ends, and any later daemon can test it, whichever namespaces the two are in.
+ *
+ * A client can lock further bytes through its descriptor. So each user has separate files, and
+ * cannot keep the locks of others alive.
+ */
+#include <stdint.h>
+#include <sys/types.h>
+
+#include "core/absent.h"
+#include "core/clock.h"
+
+/* Return: the directory of the proofs that belong to this state file; to be freed. */
+char *proof_directory(const char *state_file);
+
+/*
+ * proof_open - create a proof for a client of user @uid
+ * @proof: out: the number that identifies it, which is above 0
+ *
+ * Return: a read-only descriptor, or a negative errno.
+ */
+int proof_open(const char *directory, uid_t uid, struct entropy *entropy, uint64_t *proof);
+
+/* Return: HOLDER_UNSEEN if the proof's file was removed or replaced, or cannot be opened. */
+enum liveness proof_check(const char *directory, uid_t uid, uint64_t proof);
+
+#endif

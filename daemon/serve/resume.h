@@ -1,0 +1,23 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef REDMUTEXD_SERVE_RESUME_H
+#define REDMUTEXD_SERVE_RESUME_H
+/* The sessions' side of locks that survive a restart. core/resume.h has the rules. */
+#include "serve/state.h"
+
+/*
+ * session_open_proof - create the proof for a HELLO with resume=yes
+ * @proof: out: its number
+ *
+ * Return: its descriptor, for session_send_proof(); -1 if the request was refused.
+ */
+int session_open_proof(struct session *session, struct span tag, uint64_t *proof);
+/* Sends the output, which ends with the reply to HELLO, together with @fd. Closes @fd. */
+void session_send_proof(struct session *session, int fd, uint64_t proof);
+
+/* Answers RESUME. @lock: NULL if the token is not known */
+void session_resume_lock(struct session *session, struct span tag, struct lock *lock);
+
+/* Closes each connection whose locks can stay for the next daemon, without answering it. */
+void sessions_part(struct server *server);
+
+#endif
