@@ -672,13 +672,10 @@ class WithLocks(Base):
     def test_async_reconnects(self):
         async def main():
             async with redmutex.aio.Client(reconnect=WAIT_S) as client:
-                lock = await client.lock("a").acquire()
-                self.restart()
-                await lock.lost.wait()
-                self.assertEqual(lock.lost.reason, "disconnected")
                 await client.ping()
-                async with client.lock("a", wait=WAIT_S):
-                    pass
+                self.restart()
+                async with client.lock("a", wait=WAIT_S) as lock:
+                    self.assertTrue(lock.held)
 
         self.run_async(main())
 
@@ -733,7 +730,7 @@ class WithLocks(Base):
 
     def test_waiter_asks_again_over_a_new_connection(self):
         client = redmutex.Client(reconnect=WAIT_S)
-        self.other.acquire("a")
+        redmutex.Client(reconnect=0).acquire("a")
         got = []
         thread = in_thread(lambda: got.append(client.acquire("a", wait=WAIT_S)))
         until("the waiter", lambda: redmutex.info("a").waiters == 1)
@@ -885,7 +882,7 @@ class Alone(unittest.TestCase):
     def feed(self, session, text):
         """Return: the requests that follow from the text."""
         session.out.clear()
-        session.received.append(text.encode("latin-1"))
+        session.received.append((text.encode("latin-1"), ()))
         session.feed()
         session.check_leases()
         return session.out.decode()

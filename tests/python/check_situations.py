@@ -9,12 +9,11 @@
 
 | the daemon | a holder | a waiter, or another call |
 | --- | --- | --- |
-| is restarted | has a second to end its block, else the lock is lost | goes on, at the new daemon |
-| is killed | the lock is lost at once | the same |
-| hangs | the lock is lost when its lease is over by the holder's own clock | waits for its time |
-| is upgraded | nothing | nothing |
+| is stopped | loses the lock, unless its block ends within a second | continues with the next daemon |
+| hangs | loses the lock when the lease ends by its own clock | waits until its time limit |
 
-A lock that is bound to a process outlives a restart, and is lost if its lease ends before the daemon is back.
+A lock that a process owns outlives a stop, and is lost if its lease ends before the daemon is back. For restarts and
+crashes, see check_resume.py.
 """
 
 import asyncio
@@ -265,7 +264,7 @@ class Restarts(Base):
 
     def test_waiters_and_other_calls_go_on(self):
         for number in (signal.SIGTERM, signal.SIGKILL):
-            with redmutex.Client() as client, redmutex.Client() as holder:
+            with redmutex.Client() as client, redmutex.Client(reconnect=0) as holder:
                 lock = holder.acquire("a")
                 pool = self.pool(3)
                 waiting = [pool.submit(client.acquire, "a"), pool.submit(client.wait, "a", WAIT_S)]

@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import inspect
 import os
@@ -38,7 +39,9 @@ CONNECT_TIMEOUT = 10.0
 REPLY_TIMEOUT = 30.0
 RECONNECT_MAX = 5.0  # how long a call waits for a restarting daemon
 RECONNECT_MIN = 1.0  # the same for a call that does not wait for a lock
-RETRY_MAX = 0.2  # the longest pause between two attempts to connect
+RETRY_MAX = 0.05  # the longest pause between two attempts to connect; a new daemon waits 250 ms for its waiters
+OUTAGE = 15.0  # after this long without a daemon, the background attempts slow down
+OUTAGE_RETRY = 1.0
 
 # Options that a request can do without. Daemons before 0.5.0 reject them.
 HINTS = frozenset({"nest", "parent", "reclaim", "since", "stoppable"})
@@ -216,18 +219,26 @@ class BaseClient(Generic[L, One, All]):
         deadline = None if wait is None else time.monotonic() + wait
         waits = verb in ("ACQUIRE", "WAIT")
         repeated = without_hints = False
+        since_ns = 0  # when the request was first sent
         while True:
             connection = over or self._connection
             session = connection.session
             if session.ended is not None and not over:
                 await self._ensure_connected(connection, wait if waits and wait is not None else RECONNECT_MAX)
+            if repeated and session.resuming:
+                # The last daemon may have granted this request. That lock ends when the old proof is closed.
+                await connection.wait(lambda: not session.resuming, self.timeout)
             n_ended = session.n_ended
             left = None if deadline is None else wait and max(0.0, deadline - time.monotonic())
             if repeated and wait and left == 0:
                 raise AlreadyLocked(f"timed out waiting for lock {words[0]!r} while the daemon was restarting")
             call, pidfd = Call(verb, words, options), None
+            since_ns = since_ns or call.sent_ns
             try:
                 if request is not None:
+                    call.wants_proof = request.ends_with_client and self.reconnect != 0
+                    if repeated and wait != 0 and session.had_proof:
+                        call.options = {**options, "since": str(since_ns // 1000)}
                     call.new_lock = functools.partial(self._classes.lock, self, connection, me, request)
                     pidfd = self._set_owner(call, request, connection)
                 if waits:
@@ -267,9 +278,10 @@ class BaseClient(Generic[L, One, All]):
         """Set the owner= that suits this daemon. Return a new pidfd to send with the request, if it needs one."""
         pid = request.owner
         if pid is None and request.ends_with_client and connection.address == "user" and self.reconnect != 0:
-            # With the user's daemon the process owns the lock, so that it survives os.exec*(). We still notice a loss.
+            # With the user's daemon the process owns the lock, so that it survives os.exec*(). The new program gets it
+            # back by asking for it.
             pid = connection.pid
-            call.options = {**call.options, "stoppable": "yes"}
+            call.options = {**call.options, "reclaim": "yes", "stoppable": "yes"}
         if not isinstance(pid, int):
             return None
         call.options = {**call.options, "owner": "pidfd" if connection.needs_pidfd else f"pid:{pid}"}
@@ -304,7 +316,7 @@ class BaseClient(Generic[L, One, All]):
 
     async def _reconnect(self, connection: BaseConnection) -> None:
         """Reconnect for the locks that have outlived a socket, even if the program makes no calls."""
-        session = connection.session
+        session, outage = connection.session, time.monotonic() + OUTAGE
         while True:
             await self._pause(RETRY)
             with connection.mutex:
@@ -314,8 +326,9 @@ class BaseClient(Generic[L, One, All]):
                     return
             try:
                 await self._connect(connection)
+                await connection.wait(lambda: not session.resuming, self.timeout)
             except Error:
-                await self._pause(RETRY_MAX)
+                await self._pause(RETRY_MAX if time.monotonic() < outage else OUTAGE_RETRY)
 
     async def _open(self, connection: BaseConnection) -> None:
         """Try once to connect, unless another thread or task already has. Called with `connection.connecting`."""
@@ -353,5 +366,11 @@ async def connect(client: AnyClient) -> None:
 
 async def close(client: AnyClient) -> None:
     """Close the connection of this process or event loop, and release its locks, except those with another `owner`."""
-    client._connection.closed = True
-    await client._connection.close("the client was closed")
+    connection = client._connection
+    if connection.session.locks:
+        connection.tick()
+        if connection.session.ended is not None and connection.session.locks and client.reconnect != 0:
+            with contextlib.suppress(Error):
+                await client._connect(connection)  # the daemon was restarted, and the next one has the locks
+    connection.closed = True
+    await connection.close("the client was closed")

@@ -154,7 +154,8 @@ class Client(_base_client.BaseClient[Lock, Guard[Lock], Guard[Locks]]):
         wait for its lock, but for 1 to 5 seconds. Unanswered requests are repeated, except `break_()` and
         `dequeue()`.
 
-    Losing the connection ends the locks (`disconnected`), unless they have another `owner`.
+    Locks survive a restart or crash of a daemon that has a state file. Otherwise, and with `reconnect=0`, losing the
+    connection ends the locks (`disconnected`), unless they have another `owner`.
 
     Any number of threads can share a client. A forked child gets its own connection, and holds none of the parent's
     locks. Do not use a client in a signal handler.

@@ -10,7 +10,7 @@ import socket
 import struct
 import threading
 import weakref
-from socket import MSG_NOSIGNAL, SCM_RIGHTS, SOL_SOCKET
+from socket import MSG_CMSG_CLOEXEC, MSG_NOSIGNAL, SCM_RIGHTS, SOL_SOCKET
 from typing import Any, Callable, Coroutine, Optional
 
 from ._errors import Closed, Error, TimedOut
@@ -18,6 +18,8 @@ from ._session import BaseLock, Call, Output, Session, now_ns
 from ._sockets import RETRY, is_in_other_namespace
 
 READ_SIZE = 65536
+DESCRIPTOR = struct.Struct("i")
+ANCILLARY_SIZE = socket.CMSG_LEN(DESCRIPTOR.size)
 IDLE_PAUSE = 86400.0  # the longest sleep without locks
 LEASE_PAUSE = 1.0  # the longest sleep while a lock is held, because timeouts stop while the machine is suspended
 LONG_WAIT = 10.0  # see Call.on_long_wait
@@ -35,8 +37,16 @@ def is_ready(sock: socket.socket, event: int, timeout: float = 0) -> bool:
     return bool(poll.poll(timeout * 1000))
 
 
+def close_all(descriptors: set[int]) -> None:
+    while descriptors:
+        os.close(descriptors.pop())
+
+
 class BaseConnection:
-    """A client's connection in one process or event loop. It gets a new socket after the daemon restarts."""
+    """A client's connection in one process or event loop. It gets a new socket after the daemon restarts.
+
+    With each socket comes a proof: a descriptor whose file lock shows the next daemon that this process is still alive.
+    """
 
     sock: socket.socket  #: the current socket, or the last one; non-blocking
 
@@ -46,6 +56,8 @@ class BaseConnection:
         self.session = Session()
         self.address = ""  # a socket path, or "user"
         self.needs_pidfd = False  # our pids mean nothing to the daemon
+        self.proofs: set[int] = set()  # the current socket's, if it has one
+        self.old_proofs: set[int] = set()  # those of earlier sockets, until their locks are resumed
         self.closed = False  # the program has called close()
         self.reconnecting = False  # a background thread or task is reconnecting
         connections.add(self)
@@ -53,6 +65,8 @@ class BaseConnection:
     def __del__(self) -> None:
         if hasattr(self, "sock"):
             self.sock.close()
+        close_all(self.proofs)
+        close_all(self.old_proofs)
 
     # ---- implemented by each client
 
@@ -101,15 +115,16 @@ class BaseConnection:
                 raise
 
     def _tick(self) -> bool:
-        session, size = self.session, -1
+        session, size, got_proof = self.session, -1, False
         try:
             if session.ended is None:
                 try:
-                    append_result(session.received, self.sock.recv, READ_SIZE)
-                    size = len(session.received[-1])
+                    append_result(session.received, self.sock.recvmsg, READ_SIZE, ANCILLARY_SIZE, MSG_CMSG_CLOEXEC)
+                    size = len(session.received[-1][0])
                 except BlockingIOError:
                     pass
-                if any(session.received):
+                if session.received:
+                    got_proof = self._take_proof()
                     session.feed()
                 if size == 0:
                     self.end(Closed())
@@ -117,16 +132,33 @@ class BaseConnection:
             self.end(Closed())
         except Error as error:
             self.end(error)
-        if size < READ_SIZE:  # otherwise the reply to a lease query may still be unread
+        if size < READ_SIZE and not got_proof:  # otherwise the reply to a lease query may still be unread
             session.check_leases()
         if session.out:
             self.flush()
+        if self.old_proofs:
+            self.close_old_proofs()
         return size > 0
+
+    def _take_proof(self) -> bool:
+        """Keep a descriptor that came with the received data, and return whether there was one. A read ends at it."""
+        found = False
+        for message in self.session.received:
+            for _, kind, data in message[1]:
+                if kind == SCM_RIGHTS and len(data) == DESCRIPTOR.size:
+                    self.proofs.update(DESCRIPTOR.unpack(data))
+                    self.session.has_proof = found = True
+        return found
+
+    def close_old_proofs(self) -> None:
+        """Called with the mutex held. This also frees any lock whose grant never reached us."""
+        if not self.session.needs_old_proofs():
+            close_all(self.old_proofs)
 
     def flush(self, descriptor: Optional[int] = None) -> bool:
         """Send as much as the socket accepts, with the mutex held. Return whether everything was sent."""
         out = self.session.out
-        rights = [] if descriptor is None else [(SOL_SOCKET, SCM_RIGHTS, struct.pack("i", descriptor))]
+        rights = [] if descriptor is None else [(SOL_SOCKET, SCM_RIGHTS, DESCRIPTOR.pack(descriptor))]
         try:
             while self.session.ended is None and (start := sum(out.sent)) < len(out):
                 append_result(out.sent, self.sock.sendmsg, [out[start:]], rights, MSG_NOSIGNAL)
@@ -148,6 +180,8 @@ class BaseConnection:
     def _send(self, call: Call, descriptor: Optional[int]) -> bool:
         """Return False if the call has to wait: a descriptor must be sent with the first byte of its line."""
         with self.mutex:
+            if call.wants_proof and not self.session.asked_for_proof:
+                self.session.ask_for_proof()
             if descriptor is not None and self.session.ended is None:
                 os.fstat(descriptor)  # a bad descriptor would make sendmsg() fail for all requests
                 if not (self.flush() and is_ready(self.sock, select.POLLOUT)):
@@ -187,12 +221,15 @@ class BaseConnection:
             if self.session.ended is None:
                 self.session.end(error)
                 self.close_socket()
+                while self.proofs:
+                    self.old_proofs.add(self.proofs.pop())
+            self.close_old_proofs()
 
     def close_now(self, reason: str) -> None:
         """End the socket and its locks at the program's request, which does not count as a loss."""
         with self.mutex:
             for lock in [*self.session.locks.values()]:
-                if lock._options.ends_with_client and not lock._bound:
+                if lock._options.ends_with_client and (lock._detached or not lock._bound):
                     self.session.release(lock)
                 self.session.forget(lock, Closed(f"lock {lock.name!r} is no longer usable: {reason}"))
             self.flush()
@@ -208,7 +245,9 @@ class BaseConnection:
             self.close_now(reason)
 
     def leave_to_parent(self) -> None:
-        """In a forked child: close the inherited socket. The daemon does not notice."""
+        """In a forked child: close the inherited socket and proofs. The daemon does not notice."""
+        if self.session.ended is None:
+            self._take_proof()
         self.__del__()
         self.session.fork()
 

@@ -112,7 +112,6 @@ class ClientLock(BaseLock, Held):
         super().__init__(options, call)
         self._client = client
         self._connection = connection
-        self._n_ended = connection.session.n_ended  # differs once the socket of the grant has ended
         self._caller = caller
         with _by_name_mutex:
             _by_name.setdefault(self.name, {})[self.token] = self
@@ -280,6 +279,7 @@ def _give_up(lock: ClientLock, rest: bool) -> None:
         with lock._connection.mutex:
             lock._connection.session.give_up(lock, released(lock), rest)
             lock._connection.flush()
+            lock._connection.close_old_proofs()
 
 
 async def _release_one(lock: ClientLock, was_held: bool, rest: bool) -> None:
@@ -289,15 +289,16 @@ async def _release_one(lock: ClientLock, was_held: bool, rest: bool) -> None:
     if not was_held and not (lock._reason() == "shutdown" and lock._n_ended == n_ended):
         lock._raise_if_gone()
     lock._releasing = True
+    over = lock._connection if lock._ends_with_socket() else None
     try:
-        await _verbs.send_release(lock._client, lock.name, lock.token, rest, lock._connection if lock._bound else None)
+        await _verbs.send_release(lock._client, lock.name, lock.token, rest, over)
     except UnlockFail as error:
         # The lock was not lost if its lease ended while the daemon hung, or if the request had to be repeated.
         if session.n_ended == n_ended and not (was_held and lock._until_ns < now_ns()):
-            lock._gone = LockLost(lock.name, "expired")
-            raise LockLost(lock.name, "expired") from error
+            lock._gone = LockLost(lock.name, "disconnected" if lock._detached else "expired")
+            raise copy.copy(lock._gone) from error
     except (Closed, ConnectFailed):
-        if not lock._bound:  # otherwise the lock has ended with the socket
+        if not lock._bound:  # otherwise the lock ends with the socket and its proof
             raise
     finally:
         if lock._releasing:  # the daemon has not refused

@@ -13,9 +13,10 @@ from __future__ import annotations
 import copy
 import functools
 import time
-from typing import Callable, Mapping, Optional, Sequence
+from operator import itemgetter
+from typing import Any, Callable, Mapping, Optional, Sequence
 
-from ._errors import Closed, Error, Forked, Internal, LockLost, Syntax, Unavailable, UnlockFail, from_code
+from ._errors import Closed, Error, Forked, Internal, LockLost, ShuttingDown, Syntax, Unavailable, UnlockFail, from_code
 from ._options import LockOptions
 from ._version import __version__
 from ._wire import REPLY_MAX, Reply, request_line, version_numbers
@@ -40,6 +41,8 @@ class Call:
     tag = ""
     done = False
     abandoned = False  #: the caller has stopped waiting
+    must_arrive = False  #: repeat it over the next socket, although nobody waits for it
+    wants_proof = False  #: an ACQUIRE whose lock should be resumable
     reply: Reply
     error: Optional[Error] = None
     lock: Optional[BaseLock] = None
@@ -61,7 +64,10 @@ class BaseLock:
 
     _gone: Optional[Error] = None  # why the lock is no longer held
     _releasing = False
-    _polled = False  # acquired over an earlier socket, so the daemon sends no events for it
+    _resumable = False  # the next daemon keeps the lock as long as we keep the proof, and RESUME gets it back
+    _polled = False  # acquired over an earlier socket and not resumed, so the daemon sends no events for it
+    _detached = False  # its socket has ended, and no daemon has confirmed the lock since
+    _n_ended = 0  # Session.n_ended when the lock was last granted or resumed
     _warned = ""  # the source of this lease's expiry warning: "clock" or "daemon"
 
     def __init__(self, options: LockOptions, call: Call) -> None:
@@ -82,7 +88,7 @@ class BaseLock:
         self.shared = options.shared
         self._options = options
         self._is_nested = "depth" in reply.options
-        self._bound = "owner" not in call.options  # the lock ends with the socket
+        self._bound = "owner" not in call.options  # the connection owns the lock
         self._ttl_ns = ttl_ms * MS_NS
         self._until_ns = call.sent_ns + self._ttl_ns
         self._set_lease(self._until_ns, call.sent_ns)
@@ -95,6 +101,9 @@ class BaseLock:
     def string(self) -> str:
         """An alias of `token`."""
         return self.token
+
+    def _ends_with_socket(self) -> bool:
+        return self._bound and not self._resumable
 
     def _set_lease(self, until_ns: int, sent_ns: int) -> None:
         """Record the end of the lease, and schedule the next query halfway there."""
@@ -125,6 +134,8 @@ class BaseLock:
 
     def _await_answer(self, now: int, grace_ns: int) -> None:
         self._answer_by_ns = self._until_ns if now < self._until_ns else now + grace_ns
+        if now > self._query_ns + LAST_ANSWER_NS:  # we ask late, so the lease has probably been renewed
+            self._answer_by_ns = max(self._answer_by_ns, now + LAST_ANSWER_NS)
         # Give the daemon a moment to report a renewal before warning the holder.
         silent_ns = now + min((self._until_ns - now) // 8, LAST_ANSWER_NS)
         self._warn_ns = min(self._warn_ns, max(self._notice_ns(), silent_ns))
@@ -158,32 +169,53 @@ class Session:
 
     def __init__(self) -> None:
         self.locks: dict[str, BaseLock] = {}  # by token
-        self.unreleased: list[BaseLock] = []  # released by the program while there was no socket
+        self.unreleased: list[Call] = []  # RELEASEs that nobody waits for, to send over the next socket
         self.abandoned: set[Call] = set()  # open ACQUIREs whose lock must be released if it is granted
         self.waiters: dict[object, Callable[[], object]] = {}  # each with the function that wakes it
-        self.received: list[bytearray] = []
+        self.resuming: set[Call] = set()  # the open RESUMEs
+        self.received: list[tuple[Any, ...]] = []  # the results of recvmsg()
         self.out = Output()
         self.ended: Optional[Error] = Closed()  # why there is no socket
         self.n_ended = 0  # the number of sockets that have ended
         self.version = ""  # the daemon's, once it has answered HELLO
         self.rejects_hints = False  # the daemon is older than 0.5.0
+        self.asked_for_proof = False  # over this socket
+        self.has_proof = False  # the socket's owner has received the descriptor that proves this process is alive
+        self.had_proof = False  # the same for any earlier socket
         self.due_ns = NEVER_NS  # when check_leases() has work to do
         self._calls: dict[str, Call] = {}  # the open requests, by tag
         self._n_calls = 0
         self._last_tag = ""  # the tag of the last final reply
 
     def open(self) -> None:
-        """Start on a new socket, and ask about the locks that outlived the previous one."""
+        """Start on a new socket, and resume or query the locks that outlived the previous one."""
         self.received, self.out = [], Output()
         self.ended, self.version = None, ""
-        self.rejects_hints = False
+        self.rejects_hints = self.asked_for_proof = False
         self.start("HELLO", options={"protocol": "1"})
         for lock in self.locks.values():
-            lock._polled = True
-            self.start("INFO", [lock.name, lock.token])
+            if lock._resumable:
+                self.ask_for_proof()
+                self.resuming.add(self.start("RESUME", [lock.name, lock.token]))
+            else:
+                self._poll(lock)
         while self.unreleased:
-            self.release(self.unreleased.pop())
+            self.send(self.unreleased.pop())
         self.wake_all()
+
+    def ask_for_proof(self) -> None:
+        """Make this socket's locks resumable. A daemon that cannot do that refuses, which is harmless."""
+        if not self.asked_for_proof and self.ended is None:
+            self.asked_for_proof = True
+            self.start("HELLO", options={"resume": "yes"})
+
+    def needs_old_proofs(self) -> bool:
+        """Whether a lock still depends on the proof of an earlier socket."""
+        return any(lock._resumable and lock._detached for lock in self.locks.values())
+
+    def _poll(self, lock: BaseLock) -> None:
+        lock._polled, lock._resumable = True, False
+        self.start("INFO", [lock.name, lock.token])
 
     def is_older_than(self, version: str) -> bool:
         return bool(self.version) and version_numbers(self.version) < version_numbers(version)
@@ -212,10 +244,13 @@ class Session:
 
     def release(self, lock: BaseLock, rest: bool = True) -> None:
         """Release a lock without waiting for the reply, now or over the next socket."""
+        call = Call("RELEASE", [lock.name, lock.token], {} if rest else {"rest": "no"})
+        call.abandoned = True
+        call.must_arrive = not lock._bound  # otherwise closing the socket and its proof releases the lock too
         if self.ended is None:
-            self.start("RELEASE", [lock.name, lock.token], {} if rest else {"rest": "no"})
-        elif not lock._bound:
-            self.unreleased.append(lock)
+            self.send(call)
+        elif call.must_arrive:
+            self.unreleased.append(call)
 
     def give_up(self, lock: BaseLock, error: Error, rest: bool = True) -> None:
         """End a lock in this process now, and release it without waiting for the reply."""
@@ -270,13 +305,15 @@ class Session:
 
     def feed(self) -> None:
         """Handle the complete lines in `received`. After an exception of this package, the socket is unusable."""
-        buffer = bytearray().join(self.received)
-        self.received = [buffer]
+        buffer = bytearray().join(map(itemgetter(0), self.received))
+        self.received = [(buffer, ())]
         try:
             while buffer and (end := buffer.find(b"\n")) >= 0:
                 if end > 0:
                     self._handle(Reply(buffer[:end].decode("ascii").rstrip("\r")))
                 del buffer[: end + 1]
+            if not buffer:
+                self.received = []
             if len(buffer) >= REPLY_MAX:
                 raise ValueError(f"line longer than {REPLY_MAX} bytes")
         except ValueError as error:
@@ -289,7 +326,7 @@ class Session:
             self.version = reply.options["version"]
         if reply.kind == "EVENT":
             self._handle_event(reply)
-        elif reply.kind == "ERR" and (reply.tag is None or (call and call.verb == "HELLO")):
+        elif reply.kind == "ERR" and (reply.tag is None or (call and "protocol" in call.options)):
             raise from_code(reply.code, reply.text)
         elif call is None:
             if reply.tag not in (None, self._last_tag):
@@ -308,6 +345,7 @@ class Session:
         if lock is None:
             return  # released before the event arrived
         if reply.words[0] == "LOST":
+            lock._resumable = False
             self.forget(lock, LockLost(lock.name, detail))
         elif detail.isdigit() and not lock._releasing:
             is_repeat, lock._warned = lock._warned == "clock", "daemon"
@@ -322,6 +360,7 @@ class Session:
                 self.start("RELEASE", call.words)  # redmutexd 0.1.0 has no cooldowns, and rejects rest=
         elif call.new_lock is not None:
             lock = call.lock = call.lock or call.new_lock(call)
+            self._attach(lock, reply)
             self.locks[lock.token] = lock
             self.due_ns = min(self.due_ns, lock._query_ns)
             if call.abandoned:
@@ -329,6 +368,11 @@ class Session:
         if len(call.words) > 1 and call.words[1] in self.locks:
             self._update_lock(self.locks[call.words[1]], call)
         self._done(call)
+
+    def _attach(self, lock: BaseLock, reply: Reply) -> None:
+        """The daemon has granted or resumed the lock over this socket."""
+        lock._resumable = self.has_proof and reply.options.get("resume") == "yes"
+        lock._n_ended = self.n_ended
 
     def _error(self, call: Call) -> Error:
         code, text = call.reply.code, call.reply.text
@@ -347,36 +391,53 @@ class Session:
             lock._ttl_ns, lock._warned = call.ttl_ns(), ""
             may_shorten = "ttl" in call.options
             lock._set_lease(call.sent_ns + lock._ttl_ns if may_shorten else lock._earliest_end_ns(call), call.sent_ns)
-        elif call.verb == "INFO" and call.error is None:
+        elif call.verb in ("INFO", "RESUME") and call.error is None:
+            if call.verb == "RESUME":
+                self._attach(lock, call.reply)
+            lock._detached = False
             lock._set_lease(lock._earliest_end_ns(call), call.sent_ns)
             self.wake_all()
         elif call.verb == "INFO" and isinstance(call.error, UnlockFail):
             self.forget(lock, LockLost(lock.name, "disconnected" if lock._polled else "expired"))
+        elif call.verb == "RESUME" and not isinstance(call.error, ShuttingDown):
+            if lock._bound:
+                self.forget(lock, LockLost(lock.name, "disconnected"))
+            else:
+                self._poll(lock)  # an older daemon may have kept the lock for its process
         self.due_ns = min(self.due_ns, lock._query_ns, lock._warn_ns)
 
     def _done(self, call: Call) -> None:
         call.done = True
         if call.abandoned:
             self.abandoned.discard(call)
+        if call.verb == "RESUME":
+            self.resuming.discard(call)
+            if not self.resuming:
+                self.wake_all()
         if call.wake is not None:
             call.wake()
 
     # ---- disconnecting
 
     def end(self, error: Error) -> None:
-        """The socket is gone: fail the open requests with `error`, and lose the locks that were bound to it."""
+        """The socket is gone: fail the open requests with `error`, and lose the locks that end with it."""
         for call in self._calls.values():
-            if not call.done:
+            if call.must_arrive and not call.done:
+                self.unreleased.append(call)
+            elif not call.done:
                 call.error = copy.copy(error)
                 self._done(call)
         self._calls = {}
         for lock in [*self.locks.values()]:
-            if lock._bound:
+            if lock._ends_with_socket():
                 self.forget(lock, LockLost(lock.name, "disconnected"))
-            else:
+                continue
+            if not lock._detached:  # a daemon that keeps crashing must not postpone the loss
+                lock._detached = True
                 lock._await_answer(now_ns(), RESTART_NS)
-                lock._disconnected()
-                self.due_ns = 0
+            lock._disconnected()
+            self.due_ns = 0
+        self.had_proof, self.has_proof = self.had_proof or self.has_proof, False
         self.ended = error
         self.n_ended += 1
         self.wake_all()
