@@ -15,7 +15,7 @@ async def steps(order, fence):
 
 
 async def work_on(order):
-    """Works until it is done or the lock is lost, whichever comes first."""
+    """Process the order. Losing the lock cancels the work."""
     try:
         async with redmutex.aio.lock(f"order-{order}", wait=10, cancel=True) as lock:
             await steps(order, lock.fence)

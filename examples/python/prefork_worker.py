@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: MIT
-"""Workers that are forked in advance, as in Celery, and tasks that must not overlap.
+"""Pre-forked workers, as in Celery, running tasks that must not overlap.
 
-The parent holds the lock `leader` all the time, so a second copy of this program only stands by. The
-children inherit the client, open their own connections, and acquire a lock for each task. The parent's
-lock does not depend on what they do, or how they end.
+The parent holds the lock `leader` throughout, so a second copy of this program waits as a standby. The
+children inherit the client, open their own connections, and take a lock for each task. Nothing that they
+do affects the parent's lock.
 """
 
 import multiprocessing
@@ -14,17 +14,17 @@ import redmutex
 
 @redmutex.lock("report", wait=60, note="writes the report")
 def write_report(number):
-    """Only one worker at a time runs this function, on all hosts together."""
+    """Only one worker at a time runs this function, across all hosts."""
     return f"report {number} by one worker at a time"
 
 
-def once_an_hour(name):
-    """A task that is skipped if another worker does it."""
+def skip_if_running(name):
+    """A task that is skipped while another worker runs it."""
     try:
         with redmutex.lock(f"order-{name}", wait=0) as lock:
             return f"{name} under fence {lock.fence}"
     except redmutex.AlreadyLocked:
-        return f"{name} is done by somebody else"
+        return f"{name} is already running"
 
 
 def main():
@@ -32,7 +32,7 @@ def main():
         with multiprocessing.get_context("fork").Pool(3) as workers:
             for line in workers.map(write_report, range(6)):
                 print(line)
-            for line in workers.map(once_an_hour, ["a", "b", "c"]):
+            for line in workers.map(skip_if_running, ["a", "b", "c"]):
                 print(line)
             workers.close()
             workers.join()

@@ -4,8 +4,8 @@
 It runs in any WSGI server, with processes or threads, such as `gunicorn --workers 4 wsgi_worker`. The
 command `python3 wsgi_worker.py 8000` uses the server of the standard library.
 
-Each order has its own lock, from a family of mutexes such as `[mutex order-*]`. If another worker has the
-lock for longer than two seconds, the answer is 503, so that the client tries again.
+Each order has its own lock, covered by a pattern such as `[mutex order-*]`. If the lock stays busy for
+two seconds, the response is 503, so that the client retries.
 """
 
 import re
@@ -16,21 +16,21 @@ import redmutex
 
 
 def work_on(order, fence):
-    """Its writes should contain the fence, so that their target can refuse smaller ones."""
-    return f"order {order} was worked on under fence {fence}\n"
+    """Pass the fence with each write, so that the database can reject a stale holder."""
+    return f"order {order} processed under fence {fence}\n"
 
 
 def application(environ, start_response):
     order = environ.get("PATH_INFO", "").strip("/")
     status, headers = "200 OK", [("Content-Type", "text/plain")]
     if not re.fullmatch("[0-9]+", order):
-        status, body = "404 Not Found", "orders have numbers\n"
+        status, body = "404 Not Found", "no such order\n"
     else:
         try:
             with redmutex.lock(f"order-{order}", wait=2) as lock:
                 body = work_on(order, lock.fence)
         except redmutex.AlreadyLocked:
-            status, body = "503 Service Unavailable", f"order {order} is in work\n"
+            status, body = "503 Service Unavailable", f"order {order} is being processed\n"
             headers.append(("Retry-After", "2"))
         except redmutex.Error as error:
             status, body = "500 Internal Server Error", f"{error}\n"

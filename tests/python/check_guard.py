@@ -18,8 +18,8 @@ from world import SRCDIR, WAIT_S, until
 
 sys.path.insert(0, os.path.join(SRCDIR, "client", "python"))
 
-import redmutex  # noqa: E402
-import redmutex.aio  # noqa: E402
+import redmutex
+import redmutex.aio
 
 SECTIONS = """
 [mutex *]
@@ -47,7 +47,7 @@ class Base(unittest.TestCase):
         self.addCleanup(self.other.close)
 
     def in_thread(self, body):
-        """Calls the function in a thread. Return: its result or exception."""
+        """Call the function in a thread, and return its result or exception."""
         outcome = []
 
         def run():
@@ -66,7 +66,7 @@ class Base(unittest.TestCase):
 
 
 class Forms(Base):
-    def test_acquire_and_release_as_of_a_threading_lock(self):
+    def test_acquire_and_release_work_like_threading_lock(self):
         lock = redmutex.lock("a")
         self.assertFalse(lock.locked())
         self.assertTrue(lock.acquire())
@@ -77,7 +77,7 @@ class Forms(Base):
         with self.assertRaisesRegex(redmutex.UnlockFail, "^cannot release 'a'"):
             lock.release()
 
-    def test_acquire_without_success_returns_false_when_told_how_to_wait(self):
+    def test_acquire_with_blocking_or_timeout_returns_false(self):
         held = self.other.acquire("a")
         lock = redmutex.lock("a", wait=0)
         self.assertIs(lock.acquire(blocking=False), False)
@@ -92,7 +92,7 @@ class Forms(Base):
         self.assertTrue(lock.acquire(blocking=False))
         lock.release()
 
-    def test_timeout_of_minus_one_waits_for_as_long_as_it_takes(self):
+    def test_timeout_of_minus_one_waits_without_limit(self):
         held = self.other.acquire("a")
         lock = redmutex.lock("a", wait=0)
 
@@ -276,7 +276,7 @@ class Decorators(Base):
         asyncio.run(main())
         self.assertEqual(seen, ["sent", True])
 
-    def test_wrong_kind_is_refused_where_it_is_written(self):
+    def test_wrong_kind_of_function_is_rejected_when_decorated(self):
         async def task():
             pass
 
@@ -299,11 +299,11 @@ class Cancelling(Base):
                 ended.append(True)
 
     def test_loss_cancels_the_block_and_nothing_else(self):
-        ended, told = [], []
+        ended, notified = [], []
 
         async def tell(lock):
             await asyncio.sleep(0)
-            told.append(lock.lost.reason)
+            notified.append(lock.lost.reason)
 
         async def main():
             task = asyncio.ensure_future(self.block(ended, on_lost=tell))
@@ -313,16 +313,16 @@ class Cancelling(Base):
             with self.assertRaises(redmutex.LockLost) as raised:
                 await task
             self.assertIsInstance(raised.exception.__cause__, asyncio.CancelledError)
-            while not told:
+            while not notified:
                 await asyncio.sleep(0)
             async with redmutex.aio.lock("a", cancel=True):
                 pass
             await asyncio.sleep(0)
 
         self.run_async(main())
-        self.assertEqual((ended, told), ([True], ["broken"]))
+        self.assertEqual((ended, notified), ([True], ["broken"]))
 
-    def test_other_cancellations_stay_what_they_are(self):
+    def test_other_cancellations_propagate(self):
         async def main():
             task = asyncio.ensure_future(self.block([]))
             while not await redmutex.aio.exists("a"):
@@ -364,7 +364,7 @@ class AsOthersUseIt(Base):
             self.assertTrue(all(lock.held for lock in locks))
         self.assertFalse(self.other.exists("a") or self.other.exists("b"))
 
-    def test_timeouts_are_those_of_a_threading_lock(self):
+    def test_timeouts_work_like_threading_lock(self):
         lock = redmutex.lock("a")
         with lock:
             self.assertIs(lock.acquire(0), False)
@@ -377,7 +377,7 @@ class AsOthersUseIt(Base):
             with self.assertRaises(error):
                 lock.acquire(timeout=timeout)
 
-    def test_repr_says_who_holds_it(self):
+    def test_repr_shows_the_acquiring_line(self):
         lock = redmutex.lock("a")
         self.assertEqual(repr(lock), "<redmutex.Guard a: not held>")
         line = sys._getframe().f_lineno + 1
@@ -388,7 +388,7 @@ class AsOthersUseIt(Base):
 
 
 class Waiting(Base):
-    def test_wait_is_over_when_the_lock_is_free_and_takes_nothing(self):
+    def test_wait_returns_when_free_without_acquiring(self):
         held = self.other.acquire("a")
         self.assertFalse(redmutex.wait("a", timeout=0))
         self.assertFalse(redmutex.wait("a", timeout=0.01))
@@ -402,7 +402,7 @@ class Waiting(Base):
         with self.assertRaises(redmutex.Invalid):
             redmutex.wait("a", timeout=-1)
 
-    def test_wait_inside_the_lock_itself_is_told(self):
+    def test_wait_inside_own_block_raises_deadlock(self):
         with redmutex.lock("a"):
             self.assertFalse(redmutex.wait("a", timeout=0))
             with self.assertRaisesRegex(redmutex.Deadlock, "check_guard.py:"):
@@ -446,7 +446,7 @@ class Nested(Base):
         self.assertIn(f"lock '{name}' ", str(raised.exception))
         self.assertIn(f"check_guard.py:{line}", str(raised.exception))
 
-    def test_lock_inside_itself_is_told_with_its_line(self):
+    def test_deadlock_names_the_acquiring_line(self):
         line = sys._getframe().f_lineno + 1
         with redmutex.lock("a"):
             for inner in (redmutex.lock("a"), self.other.lock("a", wait=3600), redmutex.lock_all("a", "b")):
@@ -462,7 +462,7 @@ class Nested(Base):
                 pass
         redmutex.acquire("a", wait=0).release()
 
-    def test_decorated_function_that_calls_itself_is_told(self):
+    def test_recursive_decorated_function_raises_deadlock(self):
         @redmutex.lock("a")
         def work(again):
             if again:
@@ -549,4 +549,4 @@ class Nested(Base):
 
 
 if __name__ == "__main__":
-    unittest.main()
+    unittest.main(verbosity=2)

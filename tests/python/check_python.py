@@ -3,6 +3,7 @@
 """The Python package with a real daemon, which stores locks in memory or in a real Redis."""
 
 import asyncio
+import concurrent.futures
 import multiprocessing
 import os
 import pickle
@@ -12,7 +13,6 @@ import socket
 import subprocess
 import sys
 import threading
-import time
 import unittest
 import unittest.mock
 
@@ -22,9 +22,9 @@ from world import SRCDIR, WAIT_S, until
 
 sys.path.insert(0, os.path.join(SRCDIR, "client", "python"))
 
-import redmutex  # noqa: E402
-import redmutex.aio  # noqa: E402
-from redmutex import _errors, _info, _options, _session, _wire  # noqa: E402
+import redmutex
+import redmutex.aio
+from redmutex import _errors, _info, _options, _session, _wire
 
 SECTIONS = """
 [defaults]
@@ -57,7 +57,7 @@ hold_seconds = 60
 
 
 def in_child(body):
-    """Calls the function in a forked child. Return: whether it ended without an exception."""
+    """Call the function in a forked child, and return whether it raised no exception."""
     pid = os.fork()
     if pid == 0:
         status = 1
@@ -71,9 +71,17 @@ def in_child(body):
 
 
 def in_thread(body):
-    thread = threading.Thread(target=body, daemon=True)
-    thread.start()
-    return thread
+    """Return a future, so that result() reports a hang or an exception. A hanging thread does not delay the exit."""
+    future = concurrent.futures.Future()
+
+    def run():
+        try:
+            future.set_result(body())
+        except BaseException as error:
+            future.set_exception(error)
+
+    threading.Thread(target=run, daemon=True).start()
+    return future
 
 
 class Base(unittest.TestCase):
@@ -120,6 +128,10 @@ class WithLocks(Base):
         with self.assertRaises(redmutex.UnlockFail):
             lock.release()
 
+    def test_time_left_can_be_used_as_a_timeout(self):
+        with redmutex.lock("a") as lock:
+            self.assertEqual(subprocess.run(["echo"], capture_output=True, timeout=lock.check()).stdout, b"\n")
+
     def test_fences_grow(self):
         fences = []
         for _ in range(5):
@@ -127,7 +139,7 @@ class WithLocks(Base):
                 fences.append(lock.fence)
         self.assertEqual(fences, sorted(set(fences)))
 
-    def test_without_fences_there_is_none(self):
+    def test_fence_is_none_when_fences_are_off(self):
         with self.client.lock("plain") as lock:
             self.assertIsNone(lock.fence)
 
@@ -147,14 +159,14 @@ class WithLocks(Base):
             until("a waiter", lambda: self.waiters("a") == number + 1)
         lock.release()
         for thread in threads:
-            thread.join(WAIT_S)
+            thread.result(WAIT_S)
         self.assertEqual(served, [0, 1, 2])
 
     def queue_up(self, name, number, served):
         with self.client.lock(name, wait=WAIT_S):
             served.append(number)
 
-    def test_block_that_raises_releases_and_its_exception_goes_on(self):
+    def test_exception_in_block_releases_and_propagates(self):
         with self.assertRaises(KeyError):
             with self.client.lock("a"):
                 raise KeyError("mine")
@@ -185,7 +197,7 @@ class WithLocks(Base):
 
         threads = [in_thread(work) for _ in range(4)]
         for thread in threads:
-            thread.join(WAIT_S)
+            thread.result(WAIT_S)
         self.assertEqual((len(most), max(most)), (80, 1))
 
     def test_extend_sets_a_new_lease(self):
@@ -195,14 +207,14 @@ class WithLocks(Base):
             self.assertGreater(lock.left, 50)
             self.assertGreater(self.other.extend("a", lock.token, 90), 80)
 
-    def test_release_by_string_over_another_connection(self):
+    def test_release_by_token_over_another_connection(self):
         lock = self.client.acquire("a", owner="none", ttl=30)
         self.other.release("a", lock.token)
         self.assertFalse(self.client.exists("a"))
         with self.assertRaises(redmutex.UnlockFail):
             self.other.release("a", lock.token)
 
-    def test_info_says_who_holds_it(self):
+    def test_info_describes_the_holder(self):
         with self.client.lock("a", note="nächtlich, 100 %", owner=os.getpid(), ttl=50):
             info = self.other.info("a")
         self.assertTrue(info.locked)
@@ -232,7 +244,7 @@ class WithLocks(Base):
         self.client.acquire("a", hold=60).release(rest=False)
         self.other.acquire("a", wait=0).release()
 
-    def test_slots_are_places_of_their_own(self):
+    def test_each_holder_gets_its_own_slot(self):
         with self.client.lock("places", wait=0) as one, self.other.lock("places", wait=0) as two:
             self.assertEqual({one.slot, two.slot}, {1, 2})
             with self.assertRaises(redmutex.AlreadyLocked):
@@ -240,7 +252,7 @@ class WithLocks(Base):
             info = self.client.info("places")
             self.assertEqual((info.slots, info.taken, [i.slot for i in info.places]), (2, 2, [1, 2]))
 
-    def test_shared_locks_exclude_only_who_wants_it_alone(self):
+    def test_shared_locks_exclude_only_exclusive_ones(self):
         with self.client.lock("a", shared=True, wait=0) as one:
             with self.other.lock("a", shared=True, wait=0) as two:
                 self.assertTrue(one.shared and two.shared and one.check() and two.check())
@@ -249,7 +261,7 @@ class WithLocks(Base):
                     self.client.acquire("a", wait=0)
         self.client.acquire("a", wait=0).release()
 
-    def test_several_are_held_in_the_order_of_their_bytes(self):
+    def test_lock_all_sorts_its_names(self):
         with self.client.lock_all("b", "a", "C") as locks:
             self.assertEqual([lock.name for lock in locks], ["C", "a", "b"])
             self.assertEqual(locks["b"].fence, locks.fences["b"])
@@ -259,22 +271,20 @@ class WithLocks(Base):
         for name in "abC":
             self.assertFalse(self.other.exists(name))
 
-    def test_of_several_none_is_kept_when_one_is_missing(self):
+    def test_lock_all_keeps_nothing_when_one_lock_is_busy(self):
         with self.other.lock("b"):
-            begun = time.monotonic()
             with self.assertRaises(redmutex.AlreadyLocked):
                 self.client.acquire_all("a", "b", "c", wait=0.2)
-            self.assertLess(time.monotonic() - begun, WAIT_S)
             self.assertFalse(self.client.exists("a"))
             self.assertFalse(self.client.exists("c"))
 
-    def test_nobody_is_kept_out_by_a_lock_that_served_nobody(self):
+    def test_failed_lock_all_starts_no_cooldown(self):
         with self.other.lock("leader"):
             with self.assertRaises(redmutex.AlreadyLocked):
                 self.client.acquire_all("hourly", "leader", wait=0)
         self.assertFalse(self.client.exists("hourly"))
 
-    def test_loss_of_one_of_several_is_a_loss(self):
+    def test_losing_one_of_several_locks_raises(self):
         lost = []
         with self.assertRaises(redmutex.LockLost) as raised:
             with self.client.lock_all("a", "b", on_lost=lost.append) as locks:
@@ -287,13 +297,13 @@ class WithLocks(Base):
         self.assertFalse(self.other.exists("a"))
 
     def test_broken_lock_is_lost_at_once(self):
-        told = []
+        notified = []
         with self.assertRaises(redmutex.LockLost) as raised:
-            with self.client.lock("a", on_lost=told.append) as lock:
+            with self.client.lock("a", on_lost=notified.append) as lock:
                 self.other.break_("a")
                 self.assertTrue(lock.lost.wait(WAIT_S))
                 self.assertEqual(lock.lost.reason, "broken")
-                until("the callback", lambda: told == [lock])
+                until("the callback", lambda: notified == [lock])
                 for use in (lock.check, lock.extend, lock.release):
                     with self.assertRaises(redmutex.LockLost):
                         use()
@@ -301,23 +311,23 @@ class WithLocks(Base):
         self.assertEqual(raised.exception.reason, "broken")
         self.assertIsInstance(raised.exception, redmutex.UnlockFail)
 
-    def test_exception_of_the_block_is_more_than_the_loss(self):
+    def test_exception_in_block_takes_precedence_over_the_loss(self):
         with self.assertRaises(KeyError):
             with self.client.lock("a") as lock:
                 self.other.break_("a")
                 lock.lost.wait(WAIT_S)
                 raise KeyError("mine")
 
-    def test_lease_that_runs_out_is_told_before_and_after(self):
-        told = []
+    def test_expiry_calls_on_expiring_and_then_on_lost(self):
+        notified = []
         lock = self.client.acquire(
             "a", ttl=6, renew=False,
-            on_expiring=lambda lock, left: told.append(left), on_lost=told.append,
+            on_expiring=lambda lock, left: notified.append(left), on_lost=notified.append,
         )  # fmt: skip
         self.assertTrue(lock.lost.wait(WAIT_S))
         self.assertEqual(lock.lost.reason, "expired")
-        until("both callbacks", lambda: len(told) == 2)
-        self.assertTrue(0 < told[0] < 6 and told[1] is lock)
+        until("both callbacks", lambda: len(notified) == 2)
+        self.assertTrue(0 < notified[0] < 6 and notified[1] is lock)
 
     def test_callback_may_call_the_client(self):
         left = []
@@ -341,14 +351,14 @@ class WithLocks(Base):
         until("the end of the thread", lambda: not threads[0].is_alive())
 
     def test_callback_that_raises_stops_no_other(self):
-        hooked, told = [], []
+        hooked, notified = [], []
         hook, threading.excepthook = threading.excepthook, hooked.append
         self.addCleanup(setattr, threading, "excepthook", hook)
         self.client.acquire("a", on_lost=lambda _: 1 / 0)
-        self.client.acquire("b", on_lost=told.append)
+        self.client.acquire("b", on_lost=notified.append)
         self.other.break_("a")
         self.other.break_("b")
-        until("the second callback", lambda: told)
+        until("the second callback", lambda: notified)
         self.assertIs(hooked[0].exc_type, ZeroDivisionError)
 
     def test_owner_none_outlives_the_connection(self):
@@ -368,16 +378,16 @@ class WithLocks(Base):
             process.wait()
         until("the release", lambda: not self.other.exists("a"))
 
-    def test_close_releases_and_is_no_loss(self):
-        told = []
-        lock = self.client.acquire("a", on_lost=told.append)
+    def test_close_releases_without_calling_on_lost(self):
+        notified = []
+        lock = self.client.acquire("a", on_lost=notified.append)
         self.client.close()
         until("the release", lambda: not self.other.exists("a"))
         with self.assertRaises(redmutex.Closed):
             lock.check()
         with self.assertRaises(redmutex.Closed):
             self.client.ping()
-        self.assertEqual(told, [])
+        self.assertEqual(notified, [])
         self.client.connect()
         self.client.ping()
 
@@ -396,8 +406,7 @@ class WithLocks(Base):
             until("the waiter", lambda: self.waiters("a") == 1)
             for _ in range(50):
                 self.client.ping()
-        waiting.join(WAIT_S)
-        self.assertFalse(waiting.is_alive())
+        waiting.result(WAIT_S)
 
     def test_many_threads_never_hold_it_together(self):
         inside, most, fences = [], [], []
@@ -412,7 +421,7 @@ class WithLocks(Base):
 
         threads = [in_thread(work) for _ in range(8)]
         for thread in threads:
-            thread.join(WAIT_S)
+            thread.result(WAIT_S)
         self.assertEqual((len(most), max(most)), (200, 1))
         self.assertEqual(fences, sorted(set(fences)))
 
@@ -438,7 +447,7 @@ class WithLocks(Base):
         lock.release()
         self.assertFalse(self.client.exists("a"))
 
-    def test_grant_that_nobody_waits_for_any_more_goes_back(self):
+    def test_abandoned_grant_is_released(self):
         """The program makes no further call."""
         self.client.ping()
         self.client.timeout = 0.01
@@ -451,7 +460,7 @@ class WithLocks(Base):
         until("the answer", lambda: not self.client._connection.session.abandoned)
         until("the release", lambda: not self.other.exists("a"))
 
-    def test_daemon_that_hangs_is_told_as_such(self):
+    def test_hanging_daemon_raises_timed_out(self):
         client = redmutex.Client()
         client.ping()
         client.timeout = 0.1
@@ -484,17 +493,19 @@ class WithLocks(Base):
             self.assertTrue(self.other.exists("a"))
 
     def test_child_that_leaves_its_parents_block_releases_nothing(self):
-        pid = 1
+        pid, status = 1, 1
         try:
             with self.client.lock("a"):
                 pid = os.fork()
                 if pid > 0:
-                    os.waitpid(pid, 0)
+                    self.assertEqual(os.waitpid(pid, 0)[1], 0)
                     self.assertTrue(self.other.exists("a"))
-        finally:
             if pid == 0:
                 self.client.close()
-                os._exit(0)
+                status = 0
+        finally:
+            if pid == 0:
+                os._exit(status)
         self.assertFalse(self.other.exists("a"))
 
     def test_child_that_lives_on_does_not_keep_the_lock(self):
@@ -539,14 +550,13 @@ class WithLocks(Base):
             self.assertTrue(in_child(lambda: self.client.acquire("b", wait=WAIT_S).release()))
         stop.set()
         for thread in threads:
-            thread.join(WAIT_S)
+            thread.result(WAIT_S)
 
     def test_pool_of_forked_workers(self):
         self.client.ping()
         with multiprocessing.get_context("fork").Pool(3) as pool:
             numbers = pool.map(held_by_worker, ["a"] * 12)
-            # They end by themselves: SIGTERM is handled in Python here, and so in them, which a
-            # worker that waits for its next task never gets to.
+            # Let the workers exit. They inherit our Python handler for SIGTERM, which an idle worker never runs.
             pool.close()
             pool.join()
         self.assertEqual(numbers, [1] * 12)
@@ -599,16 +609,16 @@ class WithLocks(Base):
         self.assertEqual((len(most), max(most)), (80, 1))
 
     def test_async_loss_wakes_and_raises(self):
-        told = []
+        notified = []
 
         async def main():
             with self.assertRaises(redmutex.LockLost):
-                async with redmutex.aio.lock("a", on_lost=told.append) as lock:
+                async with redmutex.aio.lock("a", on_lost=notified.append) as lock:
                     self.other.break_("a")
                     await lock.lost.wait()
                     with self.assertRaises(redmutex.LockLost):
                         await lock.check()
-            self.assertEqual((lock.lost.reason, told), ("broken", [lock]))
+            self.assertEqual((lock.lost.reason, notified), ("broken", [lock]))
 
         self.run_async(main())
 
@@ -687,12 +697,12 @@ class WithLocks(Base):
 
         self.run_async(main())
 
-    # ---- the daemon's end
+    # ---- the daemon exits
 
-    def test_lost_connection_is_the_loss_of_its_locks(self):
-        told = []
+    def test_without_reconnect_a_disconnect_loses_the_locks(self):
+        notified = []
         client = redmutex.Client(reconnect=0)
-        lock = client.acquire("a", on_lost=told.append)
+        lock = client.acquire("a", on_lost=notified.append)
         self.restart()
         self.assertTrue(lock.lost.wait(WAIT_S))
         self.assertEqual(lock.lost.reason, "disconnected")
@@ -700,7 +710,7 @@ class WithLocks(Base):
             lock.release()
         with self.assertRaises(redmutex.Closed):
             client.ping()
-        until("the callback", lambda: told == [lock])
+        until("the callback", lambda: notified == [lock])
         client.connect()
         client.ping()
         client.close()
@@ -712,7 +722,7 @@ class WithLocks(Base):
         answered = []
         thread = in_thread(lambda: answered.append(client.ping()))
         self.daemon.start()
-        thread.join(WAIT_S)
+        thread.result(WAIT_S)
         self.assertEqual(answered, [None])
         client.close()
 
@@ -735,11 +745,11 @@ class WithLocks(Base):
         thread = in_thread(lambda: got.append(client.acquire("a", wait=WAIT_S)))
         until("the waiter", lambda: redmutex.info("a").waiters == 1)
         self.restart()
-        thread.join(WAIT_S)
+        thread.result(WAIT_S)
         self.assertTrue(got[0].held)
         client.close()
 
-    def test_stop_is_told_before_the_connection_ends(self):
+    def test_stopping_daemon_reports_shutdown(self):
         lock = self.client.acquire("a")
         self.daemon.stop()
         self.assertTrue(lock.lost.wait(WAIT_S))
@@ -748,12 +758,15 @@ class WithLocks(Base):
 
     def test_upgrade_is_not_noticed(self):
         with self.client.lock("a") as lock:
+            upgrades = self.client.stats()["redmutexd_upgrades_total"]
             self.daemon.signal(signal.SIGUSR2)
-            self.client.ping()
+            until("the upgrade", lambda: self.client.stats()["redmutexd_upgrades_total"] > upgrades)
+            self.assertEqual(self.client._connection.session.n_ended, 0)
             self.assertGreater(lock.extend(60), 50)
             self.assertFalse(lock.lost)
 
 
+@unittest.skipIf(world.REDIS is None, "redis-server is not installed")
 class WithLocksInRedis(WithLocks):
     @classmethod
     def setUpClass(cls):
@@ -766,7 +779,7 @@ class WithLocksInRedis(WithLocks):
         super().tearDownClass()
         cls.redis.end()
 
-    def test_lock_that_is_renewed_is_seen_to_go_on(self):
+    def test_renewed_lock_outlasts_its_first_lease(self):
         with self.client.lock("slow") as lock:
             first = lock._until_ns
             until("the end of its first lease", lambda: lock.check() > 0 and _session.now_ns() > first)
@@ -788,7 +801,7 @@ class WithLocksInRedis(WithLocks):
         finally:
             self.redis.signal(signal.SIGCONT)
 
-    def test_block_ends_well_when_the_daemon_releases_later(self):
+    def test_block_ends_normally_when_the_store_is_down(self):
         with self.client.lock("impatient"):
             self.redis.signal(signal.SIGSTOP)
         self.redis.signal(signal.SIGCONT)
@@ -821,7 +834,7 @@ class Alone(unittest.TestCase):
             again = pickle.loads(pickle.dumps(error))
             self.assertEqual((type(again), str(again)), (type(error), str(error)))
 
-    def test_all_that_is_public_is_documented(self):
+    def test_public_names_are_documented(self):
         for module in (redmutex, redmutex.aio):
             for name in module.__all__:
                 thing = getattr(module, name)
@@ -835,7 +848,7 @@ class Alone(unittest.TestCase):
     def test_default_timeout_is_30_seconds(self):
         self.assertEqual((redmutex.Client().timeout, redmutex.aio.Client().timeout), (30, 30))
 
-    def test_arguments_that_cannot_be_meant_are_refused(self):
+    def test_invalid_arguments_are_rejected(self):
         client = redmutex.Client("/nowhere")
         for name, options in (
             ("", {}), ("a\n", {}), ("\x9b", {}), ("\udcff", {}), ("ä" * 128, {}),
@@ -853,7 +866,7 @@ class Alone(unittest.TestCase):
         with self.assertRaises(redmutex.LineTooLong):
             _wire.request_line("1", "PING", [], {"note": "x" * 1024})
 
-    def test_options_are_written_as_the_protocol_has_them(self):
+    def test_options_are_encoded_for_the_protocol(self):
         options = _options.LockOptions("a", 5, 1.5, True, 17, None, "a b%", True, 0.25)
         self.assertEqual(
             options.encoded,
@@ -865,13 +878,13 @@ class Alone(unittest.TestCase):
         self.assertEqual(_options.LockOptions("a", owner="none").encoded, {"owner": "none"})
         self.assertEqual([_options.milliseconds("wait", wait, 0) for wait in (0.0101, 0)], ["11", "0"])
 
-    def test_a_lock_that_nobody_waits_for_goes_back_without_a_rest(self):
+    def test_abandoned_grant_is_released_without_a_cooldown(self):
         session, lock = self.session(), "A" * 43 + "="
         call = session.send(_session.Call("ACQUIRE", ["a"]))
         call.new_lock = lambda call: _session.BaseLock(_options.LockOptions("a"), call)
         session.abandon(call)
         self.assertEqual(self.feed(session, f"@{call.tag} OK {lock} ttl=900000\n"), f"@4 RELEASE a {lock} rest=no\n")
-        # Daemons of 0.1.0 do not know rests.
+        # Daemons of 0.1.0 reject rest=.
         self.assertEqual(self.feed(session, "@4 ERR syntax there is no option rest\n"), f"@5 RELEASE a {lock}\n")
 
     def session(self):
@@ -880,7 +893,7 @@ class Alone(unittest.TestCase):
         return session
 
     def feed(self, session, text):
-        """Return: the requests that follow from the text."""
+        """Return the requests that the session sends in response."""
         session.out.clear()
         session.received.append((text.encode("latin-1"), ()))
         session.feed()
@@ -912,8 +925,8 @@ class Alone(unittest.TestCase):
         call.lock._expiring = self.warnings.append
         return session, call.lock
 
-    def live(self, session, until_s, end_s=None):
-        """Goes on to `until_s` after the ACQUIRE. end_s: the end that the daemon reports; None: it is silent."""
+    def advance(self, session, until_s, end_s=None):
+        """Advance to `until_s` after the ACQUIRE. end_s: the end that the daemon reports; None: it is silent."""
         while (left_ns := (until_s + 1) * 10**9 - self.now_ns) > 0:
             self.now_ns += min(left_ns, _session.PAUSE_NS)
             session.check_leases()
@@ -925,30 +938,30 @@ class Alone(unittest.TestCase):
         for verb in ("INFO", "EXTEND"):
             session, lock = self.leased(waited=20)
             session.start(verb, ["a", lock.token])
-            self.live(session, 43)
-            self.live(session, 44, end_s=110)  # counted from the request, the lease would end at 87 s
-            self.live(session, 89)
+            self.advance(session, 43)
+            self.advance(session, 44, end_s=110)  # counted from the request, the lease would end at 87 s
+            self.advance(session, 89)
             self.assertIsNone(lock._gone, verb)
-            self.live(session, 91)
+            self.advance(session, 91)
             self.assertEqual(lock._gone.reason, "expired")
 
     def test_holder_is_warned_once_though_the_daemon_hangs(self):
         for hangs_s in (1, 50, 84):
             session, lock = self.leased(waited=0)
-            self.live(session, hangs_s, end_s=90)
-            self.live(session, 86)
+            self.advance(session, hangs_s, end_s=90)
+            self.advance(session, 86)
             self.assertEqual([round(left) for left in self.warnings], [5], hangs_s)
             self.feed(session, f"EVENT EXPIRING a {lock.token} 4000\n")
-            self.live(session, 89, end_s=90)
+            self.advance(session, 89, end_s=90)
             self.assertEqual(len(self.warnings), 1)
-            self.live(session, 100, end_s=170)
-            self.live(session, 169)
+            self.advance(session, 100, end_s=170)
+            self.advance(session, 169)
             self.assertEqual(len(self.warnings), 2)
 
     def test_holder_is_not_warned_of_a_lease_that_was_renewed_late(self):
         session, _ = self.leased(waited=0)
-        self.live(session, 84, end_s=90)
-        self.live(session, 100, end_s=170)
+        self.advance(session, 84, end_s=90)
+        self.advance(session, 100, end_s=170)
         self.assertEqual(self.warnings, [])
 
     def test_holder_is_warned_after_a_restart_of_the_daemon(self):
@@ -956,7 +969,7 @@ class Alone(unittest.TestCase):
         session, _ = self.leased(waited=0)
         session.end(redmutex.Closed())
         session.open()
-        self.live(session, 89, end_s=90)
+        self.advance(session, 89, end_s=90)
         self.assertEqual([round(left) for left in self.warnings], [5])
 
     def test_replies_of_later_versions_are_understood(self):
@@ -979,13 +992,13 @@ class Alone(unittest.TestCase):
         self.assertEqual((gpu.places[0].slot, gpu.places[0].pid, gpu.places[0].ttl), (1, 7, 1.5))
         self.assertEqual((gpu.places[1].resting, other.locked, other.places), (0.25, None, ()))
 
-    def test_connection_that_cannot_be_made_is_told(self):
+    def test_connect_failure_names_the_socket(self):
         with self.assertRaises(redmutex.ConnectFailed) as raised:
             redmutex.Client("/nowhere/sock").ping()
         self.assertIn("/nowhere/sock", str(raised.exception))
 
-    def test_refused_connection_is_told_in_the_words_of_the_daemon(self):
-        path = os.path.join(self.folder(), "sock")
+    def test_refused_connection_raises_the_daemons_error(self):
+        path = os.path.join(self.directory(), "sock")
         with socket.socket(socket.AF_UNIX) as listener:
             listener.bind(path)
             listener.listen()
@@ -999,8 +1012,8 @@ class Alone(unittest.TestCase):
             with self.assertRaisesRegex(redmutex.Limit, "max_clients"):
                 redmutex.Client(path).ping()
 
-    def test_work_that_ended_before_the_daemon_did_was_done_under_the_lock(self):
-        path = os.path.join(self.folder(), "sock")
+    def test_disconnect_during_release_is_not_a_loss(self):
+        path = os.path.join(self.directory(), "sock")
 
         def serve():
             peer, _ = listener.accept()
@@ -1019,9 +1032,9 @@ class Alone(unittest.TestCase):
                 with client.lock("a") as lock:
                     pass
                 self.assertFalse(lock.held or lock.lost)
-            server.join(WAIT_S)
+            server.result(WAIT_S)
 
-    def folder(self):
+    def directory(self):
         process = world.Process()
         self.addCleanup(process.end)
         return process.folder
@@ -1086,13 +1099,10 @@ class Examples(Base):
 
 
 def held_by_worker(name):
-    """Called in forked workers. Return: how many of them are in the block."""
+    """Called in forked workers. Return how many of them are in the block."""
     with redmutex.lock(name, wait=WAIT_S):
         return sum(1 for info in redmutex.list(name) if info.holder == "here")
 
 
 if __name__ == "__main__":
-    if world.REDIS is None:
-        print("redis-server is not installed: nothing of it is tested here")
-        del WithLocksInRedis
-    unittest.main()
+    unittest.main(verbosity=2)

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
-"""Who uses a lock from where, and what happens to the daemon meanwhile.
+"""Locks that move between callers, and daemons that stop or hang while locks are held.
 
 | the lock is | by |
 | --- | --- |
@@ -36,8 +36,8 @@ from world import SRCDIR, WAIT_S, until
 PACKAGE = os.path.join(SRCDIR, "client", "python")
 sys.path.insert(0, PACKAGE)
 
-import redmutex  # noqa: E402
-import redmutex.aio  # noqa: E402
+import redmutex
+import redmutex.aio
 
 SECTIONS = """
 [mutex *]
@@ -191,27 +191,25 @@ for number, cell in enumerate(sys.argv[1:]):
         self.assertFalse(self.other.exists("a"))
 
     def test_forks_beside_busy_threads_silence_no_callback(self):
-        stop, told = threading.Event(), []
+        stop, notified = threading.Event(), []
 
         def work(number):
             while not stop.is_set():
                 with redmutex.lock(f"busy-{number}"):
                     pass
 
-        threads = [threading.Thread(target=work, args=(number,), daemon=True) for number in range(3)]
-        for thread in threads:
-            thread.start()
+        workers = self.pool(3).map(work, range(3), timeout=WAIT_S)
+        self.addCleanup(stop.set)
         for number in range(10):
-            redmutex.acquire("a", on_lost=told.append)
+            redmutex.acquire("a", on_lost=notified.append)
             pid = os.fork()
             if pid == 0:
                 os._exit(0)
             os.waitpid(pid, 0)
             self.other.break_("a")
-            until("the callback", lambda: len(told) == number + 1)
+            until("the callback", lambda: len(notified) == number + 1)
         stop.set()
-        for thread in threads:
-            thread.join(WAIT_S)
+        self.assertEqual(list(workers), [None] * 3)
 
     def test_cancellation_at_the_end_of_a_block_releases_all_of_its_locks(self):
         async def work():
@@ -262,7 +260,7 @@ class Restarts(Base):
         self.daemon.wait()
         self.daemon.start()
 
-    def test_waiters_and_other_calls_go_on(self):
+    def test_waiters_and_other_calls_continue(self):
         for number in (signal.SIGTERM, signal.SIGKILL):
             with redmutex.Client() as client, redmutex.Client(reconnect=0) as holder:
                 lock = holder.acquire("a")
@@ -282,7 +280,7 @@ class Restarts(Base):
                 self.assertGreater(waiting[2].result(WAIT_S), 0)
                 self.assertTrue(waiting[1].result(WAIT_S))
 
-    def test_block_that_ends_while_the_daemon_stops_ends_well(self):
+    def test_block_ends_normally_while_the_daemon_stops(self):
         with redmutex.lock("a") as lock:
             self.daemon.signal(signal.SIGTERM)
             self.assertTrue(lock.lost.wait(WAIT_S))
@@ -314,14 +312,14 @@ class Restarts(Base):
         self.assertEqual(len(pauses), 1)
 
     def test_lock_of_a_process_outlives_the_daemon(self):
-        told = threading.Event()
+        notified = threading.Event()
         with redmutex.Client() as client:
-            broken = client.acquire("b", owner=os.getpid(), on_lost=lambda _: told.set())
+            broken = client.acquire("b", owner=os.getpid(), on_lost=lambda _: notified.set())
             with client.lock("a", owner=os.getpid()) as lock:
                 self.restart(signal.SIGKILL)
                 self.assertGreater(lock.check(), 0)
                 self.other.break_("b")
-                self.assertTrue(told.wait(WAIT_S))
+                self.assertTrue(notified.wait(WAIT_S))
             self.assertFalse(broken.held or self.other.exists("a"))
 
     def test_lock_of_a_process_is_lost_if_the_daemon_stays_away(self):
@@ -363,25 +361,25 @@ class Hangs(Base):
         self.addCleanup(self.client.close)
         self.addCleanup(self.daemon.signal, signal.SIGCONT)
 
-    def test_holder_is_told_by_its_own_clock(self):
-        told = threading.Event()
+    def test_holder_notices_expiry_by_its_own_clock(self):
+        notified = threading.Event()
         locks = [
             self.client.acquire("a", ttl=1),
             self.client.acquire("b", ttl=1, renew=False),
-            self.client.acquire("c", ttl=1, on_lost=lambda _: told.set()),
+            self.client.acquire("c", ttl=1, on_lost=lambda _: notified.set()),
         ]
         self.assertTrue(locks[0].held)
         self.daemon.signal(signal.SIGSTOP)
-        self.assertTrue(told.wait(WAIT_S))
+        self.assertTrue(notified.wait(WAIT_S))
         self.assertTrue(locks[0].lost.wait(WAIT_S))
         for lock in locks:
             self.assertFalse(lock.held)
             self.assertEqual(lock.lost.reason, "expired")
             with self.assertRaises(redmutex.LockLost):
                 lock.check()
-        self.assertFalse(self.daemon.process.poll())
+        self.assertIsNone(self.daemon.process.poll())
 
-    def test_holder_without_another_thread_is_told(self):
+    def test_holder_without_callbacks_notices_expiry(self):
         lock, other = self.client.acquire("a", ttl=1), self.client.acquire("b", ttl=1)
         self.daemon.signal(signal.SIGSTOP)
         self.assertTrue(lock.lost.wait(WAIT_S))
@@ -389,30 +387,41 @@ class Hangs(Base):
         with self.assertRaises(redmutex.LockLost):
             other.check()
 
-    def test_task_is_told_by_its_own_clock(self):
-        told = []
+    def test_task_notices_expiry_by_its_own_clock(self):
+        notified = []
 
         async def main():
             async with redmutex.aio.Client() as client:
                 with self.assertRaises(redmutex.LockLost):
-                    async with client.lock("a", ttl=1, on_lost=told.append, cancel=True) as lock:
+                    async with client.lock("a", ttl=1, on_lost=notified.append, cancel=True) as lock:
                         self.daemon.signal(signal.SIGSTOP)
                         await asyncio.sleep(WAIT_S)
-                self.assertEqual((told, lock.held, lock.lost.reason), ([lock], False, "expired"))
+                self.assertEqual((notified, lock.held, lock.lost.reason), ([lock], False, "expired"))
 
         self.run_async(main())
 
-    def test_block_that_ended_in_time_ends_well_though_its_release_comes_late(self):
-        with self.client.lock("a", ttl=1):
+    def test_late_release_of_a_block_that_ended_in_time_is_not_a_loss(self):
+        with self.client.lock("a", ttl=1) as lock:
             self.daemon.signal(signal.SIGSTOP)
             threading.Timer(1.2, self.daemon.signal, [signal.SIGCONT]).start()
+        self.assertFalse(lock.held or lock.lost)
 
 
+@unittest.skipIf(world.REDIS is None, "redis-server is not installed")
 class Leases(Base):
+    """These need Redis: a renewed lock in the daemon's memory has a lease of weeks."""
+
+    @classmethod
+    def setUpClass(cls):
+        redis = world.Redis()
+        cls.addClassCleanup(redis.end)
+        cls.url = redis.url
+        super().setUpClass()
+
     def test_lock_lasts_as_long_as_its_block(self):
         with redmutex.lock("short") as lock:
-            first = time.monotonic() + min(lock.left, 1)  # in memory, the lease is one of years
-            self.assertIs(self.other.lock("short").acquire(timeout=first + 0.5 - time.monotonic()), False)
+            self.assertLessEqual(lock.left, 1)
+            self.assertIs(self.other.lock("short").acquire(timeout=1.5), False)
             self.assertGreater(lock.check(), 0)
 
         async def main():
@@ -423,14 +432,14 @@ class Leases(Base):
 
         self.run_async(main())
 
-    def test_lock_of_a_holder_that_was_stopped_itself_goes_on(self):
+    def test_lock_survives_a_pause_of_its_holder(self):
         lock = self.other.acquire("short")
-        time.sleep(1.2)  # nobody asks meanwhile: for the client this is like a stop of its process
+        time.sleep(1.2)  # to the client, making no calls looks like being stopped
         self.assertTrue(lock.held)
         self.assertGreater(lock.check(), 0)
         lock.release()
 
-    def test_lock_of_a_task_whose_loop_was_blocked_goes_on(self):
+    def test_lock_survives_a_blocked_event_loop(self):
         async def main():
             async with redmutex.aio.lock("short") as lock:
                 time.sleep(1.2)
@@ -442,21 +451,6 @@ class Leases(Base):
         lock = redmutex.acquire("a", ttl=0.2)
         with self.other.lock("a"):
             self.assertEqual(lock.lost.reason, "expired")
-
-
-class LeasesInRedis(Leases):
-    @classmethod
-    def setUpClass(cls):
-        if world.REDIS is None:
-            raise unittest.SkipTest("redis-server is not installed")
-        cls.redis = world.Redis()
-        cls.url = cls.redis.url
-        super().setUpClass()
-
-    @classmethod
-    def tearDownClass(cls):
-        super().tearDownClass()
-        cls.redis.end()
 
 
 class Loops(Base):
@@ -471,16 +465,11 @@ async def main():
 uvloop.install()
 asyncio.run(main())
 """
-        for python in (sys.executable, "/usr/bin/python3"):
-            with contextlib.suppress(OSError):
-                if subprocess.call([python, "-c", "import uvloop"], stderr=subprocess.DEVNULL) == 0:
-                    break
-        else:
-            self.skipTest("uvloop is not installed")
+        python = world.python_with("uvloop")
         env = dict(os.environ, PYTHONPATH=PACKAGE)
         subprocess.run([python, "-X", "dev", "-W", "error", "-c", program], env=env, check=True, timeout=WAIT_S)
         until("the release", lambda: not self.other.exists("a"))
 
 
 if __name__ == "__main__":
-    unittest.main()
+    unittest.main(verbosity=2)

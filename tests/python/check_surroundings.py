@@ -4,7 +4,6 @@
 
 import asyncio
 import os
-import shutil
 import socket
 import subprocess
 import sys
@@ -18,8 +17,8 @@ from world import SRCDIR, WAIT_S
 PACKAGE = os.path.join(SRCDIR, "client", "python")
 sys.path.insert(0, PACKAGE)
 
-import redmutex  # noqa: E402
-import redmutex.aio  # noqa: E402
+import redmutex
+import redmutex.aio
 
 # Python calls hooks before a fork in reverse order, and hooks after it in the order of registration.
 COUNTS_THREADS = """
@@ -67,7 +66,6 @@ with redmutex.lock("a") as lock, redmutex.lock_all("b", "c") as locks:
     assert lock.held and locks.held and not lock.lost
     redmutex.Client().break_("a")
     assert lock.lost.wait(60) and lock.lost.reason == "broken"
-    lock.release = None
     os._exit(0)
 """)  # fmt: skip
         self.assertEqual(printed, ["before 1", "after 1"] * 3)
@@ -89,7 +87,7 @@ for look in (lambda lock: lock.check(), lambda lock: lock.release()):
         look(locks.pop())
     except redmutex.LockLost:
         continue
-    raise SystemExit("not told")
+    raise SystemExit("the loss was not reported")
 """)
 
     def test_callbacks_come_after_a_fork_too(self):
@@ -97,12 +95,12 @@ for look in (lambda lock: lock.check(), lambda lock: lock.release()):
         self.run_program("""
 import os, threading, warnings, redmutex
 warnings.simplefilter("ignore")
-told = threading.Event()
-redmutex.acquire("a", on_lost=lambda _: told.set())
+notified = threading.Event()
+redmutex.acquire("a", on_lost=lambda _: notified.set())
 if os.fork() == 0:
     redmutex.break_("a")
     os._exit(0)
-assert told.wait(60)
+assert notified.wait(60)
 """)
 
     def test_daemon_that_hangs_does_not_stop_a_fork(self):
@@ -132,14 +130,8 @@ atexit.register(last)
 """)
         self.assertEqual(printed, ["True True False"])
 
-    def test_gevent_that_comes_after_the_import(self):
-        for python in (sys.executable, "/usr/bin/python3"):
-            if shutil.which(python) and not subprocess.call(
-                [python, "-c", "import gevent"], stderr=subprocess.DEVNULL
-            ):
-                break
-        else:
-            self.skipTest("gevent is not installed")
+    def test_gevent_can_patch_after_the_import(self):
+        python = world.python_with("gevent")
         printed = self.run_program("""
 import redmutex
 from gevent import monkey; monkey.patch_all()
@@ -214,4 +206,4 @@ print([job.get(60) for job in [gevent.spawn(work, number) for number in range(5)
 
 
 if __name__ == "__main__":
-    unittest.main()
+    unittest.main(verbosity=2)

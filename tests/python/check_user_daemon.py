@@ -29,6 +29,9 @@ ENV = {
     "PYTHONPATH": os.path.join(SRCDIR, "client", "python"),
     "REDMUTEX_SOCKET": "user",
 }
+needs_no_installation = unittest.skipIf(
+    shutil.which("redmutex", path="/usr/local/bin:/usr/bin"), "redmutex is installed"
+)
 
 
 class UserDaemon(unittest.TestCase):
@@ -57,7 +60,7 @@ class UserDaemon(unittest.TestCase):
     def test_task_starts_it(self):
         self.assertEqual(self.run_program(TASKS), "gpu True\n")
 
-    def test_program_goes_on_when_it_was_killed(self):
+    def test_program_continues_after_the_daemon_is_killed(self):
         program = f"""
 import os, signal, redmutex, redmutex._sockets
 redmutex.ping()
@@ -78,7 +81,7 @@ os.kill(redmutex._sockets.peer(redmutex.client()._connection.sock)[0], signal.SI
     def is_held(self):
         return subprocess.call([f"{PROGRAMS}/client/redmutex", "exists", "gpu"], env=ENV, timeout=WAIT_S) == 0
 
-    def test_block_goes_on_under_the_next_daemon(self):
+    def test_block_continues_under_the_next_daemon(self):
         """The daemon ends with the login or the job that has started it."""
         block = "import redmutex\nwith redmutex.lock('gpu'): input('in\\n')\ninput('out\\n')"
         for number in (signal.SIGKILL, signal.SIGTERM):
@@ -108,16 +111,18 @@ with redmutex.lock_all("gpu", "free"):
 """
         self.assertEqual(self.run_program(program), "both\n")
 
-    def test_reason_of_a_failure_is_told(self):
+    @needs_no_installation
+    def test_missing_command_is_reported(self):
         self.assertIn("ConnectFailed: cannot start your redmutexd: 'redmutex' is not in PATH\nhint: ",
                       self.run_program(SYNC, PATH="/usr/bin:/bin"))  # fmt: skip
 
+    @needs_no_installation
     def test_program_in_the_current_directory_is_never_run(self):
         os.makedirs("/tmp/cwd", exist_ok=True)
         shutil.copy("/bin/true", "/tmp/cwd/redmutex")
         self.assertIn("is not in PATH", self.run_program(f"import os; os.chdir('/tmp/cwd')\n{SYNC}", PATH=".::/bin"))
 
-    def test_somebody_else_has_the_place(self):
+    def test_socket_taken_by_another_user_is_reported(self):
         if os.environ["OWN_MACHINE_UID"] != "0":
             self.skipTest("only root can play another user")
         with socket.socket(socket.AF_UNIX) as squatter:
@@ -133,4 +138,4 @@ with redmutex.lock_all("gpu", "free"):
 
 if __name__ == "__main__":
     own_machine.enter()
-    unittest.main()
+    unittest.main(verbosity=2)
