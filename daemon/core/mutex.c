@@ -593,7 +593,7 @@ static void acquire_run(struct mutex *mutex, struct lock_request *request)
 
 	if (store->n_unreleased >= UNRELEASED_MAX && mutex->n_used_slots == 0)
 		request_answer_text(request, OUTCOME_UNAVAILABLE,
-				    "%s: it has not answered the release of %u locks", store->name,
+				    "%s: the release of %u locks is still unconfirmed", store->name,
 				    store->n_unreleased);
 	else
 		mutex_enqueue(mutex, request);

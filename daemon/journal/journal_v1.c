@@ -226,7 +226,7 @@ int journal_v1_replace(const char *path, int fd, struct clock *clock)
 	if (!error && rename(new_path, path) < 0)
 		error = -errno;
 	if (error) {
-		log_error("%s: the entries of an older release can't be taken over: %s", path,
+		log_error("%s: cannot convert the entries of an older release: %s", path,
 			  strerror(-error));
 		if (new_fd >= 0)
 			close(new_fd);

@@ -48,13 +48,13 @@ static int lock_file(int fd)
 static bool status_trusted(const struct stat *status, const char **why)
 {
 	if (!S_ISREG(status->st_mode))
-		*why = "it is no regular file";
+		*why = "not a regular file";
 	else if (status->st_uid != geteuid())
-		*why = "it belongs to another user";
+		*why = "owned by another user";
 	else if (status->st_nlink > 1)
-		*why = "it has other names";
+		*why = "it has hard links";
 	else if (status->st_mode & (S_IWGRP | S_IWOTH))
-		*why = "others may write it";
+		*why = "writable by other users";
 	else
 		return true;
 	return false;
@@ -63,7 +63,7 @@ static bool status_trusted(const struct stat *status, const char **why)
 /* Opens and locks the file, or creates it. Return: as state_file_open(). */
 static int open_locked(const char *path, bool *busy)
 {
-	const char *why = "nothing can be found out about it";
+	const char *why = "cannot get its status";
 	struct stat status, named;
 	char text[256];
 	int fd, error;
@@ -91,7 +91,7 @@ static int open_locked(const char *path, bool *busy)
 		if (error) {
 			*busy = error == -EWOULDBLOCK;
 			if (!*busy)
-				log_error("%s: can't be locked: %s", path, strerror(-error));
+				log_error("cannot lock %s: %s", path, strerror(-error));
 			close(fd);
 			return error;
 		}
@@ -101,7 +101,7 @@ static int open_locked(const char *path, bool *busy)
 			return fd;
 		close(fd);
 	}
-	log_error("%s: others replace it again and again", path);
+	log_error("%s: another process keeps replacing the file", path);
 	return -EAGAIN;
 }
 
@@ -155,15 +155,15 @@ static int set_aside(const char *path, const struct stat *status)
 
 	/* State files have mode 0600. Leave any other file alone: the path may be mistyped. */
 	if ((status->st_mode & 07777) != 0600)
-		log_error("%s is not used: it is no state file of this version", path);
+		log_error("%s is not used: unknown format", path);
 	else if (rename(path, aside) < 0)
-		log_error("%s is no state file of this version, and can't be renamed to %s: %s",
-			  path, aside, strerror(errno));
+		log_error("%s has an unknown format, and cannot be renamed to %s: %s", path, aside,
+			  strerror(errno));
 	else
 		error = 0;
 	if (!error)
-		log_error("%s is no state file of this version, or damaged; it is now %s, and what "
-			  "stood in it is left to expire",
+		log_error("%s is damaged or has an unknown format; renamed it to %s, and its locks "
+			  "are left to expire",
 			  path, aside);
 	free(aside);
 	return error;

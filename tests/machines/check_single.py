@@ -92,13 +92,13 @@ class Single(unittest.TestCase):
     def test_unknown_host_is_named_with_the_cause(self) -> None:
         self.write("etc/redmutexd.ini", "[mutex a]\nurl = redis://printer.local\n")
         self.start_daemon()
-        until("the cause", lambda: "no plugin of nsswitch.conf" in self.ask("acquire", "-n", "--detach", "a")[1])
+        until("the cause", lambda: "no NSS plugins" in self.ask("acquire", "-n", "--detach", "a")[1])
 
     def test_configuration_is_told_what_the_file_lacks(self) -> None:
         for text, status, cause in (
             ("[mutex a]\nurl = rediss://host\n", os.EX_CONFIG, "was built without TLS"),
             ("[mutex a]\nurl = local:\nallow_users = alice\n", 0, "no NSS plugins such as LDAP"),
-            ("[redmutexd]\ninclude = {a,b}.ini\n", os.EX_CONFIG, "does not know {a,b}"),
+            ("[redmutexd]\ninclude = {a,b}.ini\n", os.EX_CONFIG, "does not support {a,b}"),
         ):
             with self.subTest(cause):
                 self.write("etc/redmutexd.ini", text)

@@ -158,7 +158,7 @@ START_TEST(a_server_that_may_drop_locks_is_warned_of)
 		snprintf(sections, sizeof(sections), "[defaults]\nurl = %s\n[mutex a]\nkey = a\n",
 			 redis.unix_url);
 		daemon = daemon_spawn("", sections);
-		daemon_expect_log(daemon, "with maxmemory-policy allkeys-lru it may drop locks");
+		daemon_expect_log(daemon, "maxmemory-policy allkeys-lru can evict held locks");
 		ck_assert_int_eq(daemon_stop(daemon), 0);
 		redis_server_stop(&redis);
 	}
@@ -178,11 +178,11 @@ static const struct {
 	const char *args[5];
 	const char *level, *text; /* NULL: nothing is said of it */
 } disks[] = {
-	{{NULL}, "warning", "it keeps nothing on disk"},
-	{{"--save", "3600 1"}, "info", "it keeps no more than snapshots on disk"},
+	{{NULL}, "warning", "persistence is off"},
+	{{"--save", "3600 1"}, "info", "the server saves only snapshots"},
 	{{"--appendonly", "yes"}, NULL, NULL},
 	/* Without CONFIG the daemon can't tell whether there are snapshots. */
-	{{"--rename-command", "CONFIG", ""}, "info", "it keeps no more than snapshots on disk"},
+	{{"--rename-command", "CONFIG", ""}, "info", "the server saves only snapshots"},
 };
 
 START_TEST(a_server_that_forgets_when_it_restarts_is_warned_of)
@@ -207,7 +207,7 @@ START_TEST(a_server_that_forgets_when_it_restarts_is_warned_of)
 		text = read_all(file);
 		fclose(file);
 		/* Once, though there are several connections. */
-		ck_assert_int_eq(count_of(text, "on disk"), disks[_i].text != NULL);
+		ck_assert_int_eq(count_of(text, "set appendonly"), disks[_i].text != NULL);
 		free(text);
 		ck_assert_int_eq(daemon_stop(daemon), 0);
 		redis_server_stop(&redis);
@@ -229,7 +229,7 @@ START_TEST(a_key_that_stands_for_ever_is_told_once)
 			say(client, "ACQUIRE a");
 			expect(client, "ERR already_locked*");
 		}
-		daemon_expect_log(daemon, "what stands at the key a has no expiry");
+		daemon_expect_log(daemon, "the key a was set by another program and has no expiry");
 		redis_server_ask(&redis, "PEXPIRE a 1");
 		say(client, "ACQUIRE a wait=5000");
 		expect(client, "OK *");
@@ -256,7 +256,7 @@ START_TEST(a_sentinel_that_is_not_there_is_told_once)
 
 		for (int i = 0; i < 3; i++) {
 			say(client, "ACQUIRE a wait=300");
-			expect(client, "ERR unavailable *no sentinel has named the master m*");
+			expect(client, "ERR unavailable *no sentinel reports the master m*");
 		}
 		daemon_expect_log(daemon, "sentinel 127.0.0.1:1: Connection refused");
 		file = fopen(daemon->log_path, "r");
@@ -279,7 +279,7 @@ START_TEST(a_replica_is_not_used_and_said_to_be_one)
 		snprintf(sections, sizeof(sections), "[defaults]\nurl = %s\n[mutex a]\nkey = a\n",
 			 redis.unix_url);
 		daemon = daemon_spawn("", sections);
-		daemon_expect_log(daemon, "it is a replica, not a master");
+		daemon_expect_log(daemon, "the server is a replica, not a master");
 		ck_assert_int_eq(daemon_stop(daemon), 0);
 		redis_server_stop(&redis);
 	}

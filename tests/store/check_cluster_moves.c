@@ -553,7 +553,8 @@ static void expect_too_few(enum store_verb verb, char value)
 	bench_await(&bench, &answer);
 	ck_assert_msg(answer.op.status == STORE_REFUSED, "%d %s", answer.op.status, answer.text);
 	ck_assert(!answer.op.lasting);
-	ck_assert_msg(strstr(answer.text, "0 of 1 replicas have it") != NULL, "%s", answer.text);
+	ck_assert_msg(strstr(answer.text, "only 0 of 1 replicas confirmed the lock") != NULL, "%s",
+		      answer.text);
 	ck_assert_str_eq(redis_server_ask(&nodes[1], "ASKING"), "OK");
 	ck_assert_int_eq(redis_server_ask_integer(&nodes[1], "EXISTS %s", key.key), 0);
 }

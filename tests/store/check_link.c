@@ -191,7 +191,7 @@ START_TEST(an_answer_that_is_no_redis_ends_the_connection)
 		says = "HTTP/1.1 400 Bad Request\r\n\r\n";
 		answer = bench_do(&bench, STORE_ACQUIRE, &key, 'a');
 		ck_assert_int_eq(answer->op.status, STORE_UNKNOWN);
-		ck_assert_ptr_nonnull(strstr(answer->text, "no Redis"));
+		ck_assert_ptr_nonnull(strstr(answer->text, "not a Redis server"));
 		ck_assert_uint_eq(bench.store->stats.disconnects, 1);
 	}
 END_TEST
@@ -619,7 +619,7 @@ START_TEST(what_could_not_be_given_back_is_not_granted)
 		answer = acquire_plainly();
 		ck_assert_int_eq(answer->op.status, STORE_REFUSED);
 		ck_assert(answer->op.lasting);
-		ck_assert_ptr_nonnull(strstr(answer->text, "it lets us run no scripts (EVAL)"));
+		ck_assert_ptr_nonnull(strstr(answer->text, "does not allow scripts (EVAL)"));
 		denies_scripts = false;
 		bench_await_count(&bench, &bench.n_up, 1);
 		ck_assert_int_eq(acquire_plainly()->op.status, STORE_OK);

@@ -452,8 +452,7 @@ START_TEST(an_answer_that_would_fill_the_memory_ends_the_connection)
 		redis_server_ask(&server, "SETRANGE k 20000000 x");
 		answer = bench_do(&bench, STORE_CHECK, &key, 'a');
 		ck_assert_int_eq(answer->op.status, STORE_UNKNOWN);
-		ck_assert_msg(strstr(answer->text, "an answer of more than") != NULL, "%s",
-			      answer->text);
+		ck_assert_msg(strstr(answer->text, "reply too large") != NULL, "%s", answer->text);
 		/* Commands that need only know that the key exists still work. */
 		ck_assert_int_eq(ask(STORE_LOOK, 'a'), STORE_HELD);
 		ck_assert_int_eq(ask(STORE_ACQUIRE, 'a'), STORE_HELD);
@@ -791,7 +790,7 @@ START_TEST(a_user_of_few_rights_has_what_the_manual_lists)
 		share_and_leave();
 		redis_server_ask(&server, "RPUSH k x");
 		ck_assert_str_eq(bench_do(&bench, STORE_LOOK, &key, 'a')->text,
-				 "a list stands at the key k, which is no lock");
+				 "a list is stored at the key k, instead of a lock");
 		ck_assert_int_eq(ask(STORE_BREAK, 'b'), STORE_OK);
 		ck_assert_uint_eq(bench.store->stats.errors, 0);
 		/* Without messages it goes on, and says what it does not know. */

@@ -116,8 +116,8 @@ START_TEST(a_lock_that_one_replica_lacks_is_taken_back)
 		open_store(2, 2);
 		expect_ok(STORE_ACQUIRE, 'a');
 		redis_server_pause(&replicas[0]);
-		refused_and_taken_back(STORE_REPLACE, "1 of 2 replicas have it");
-		refused_and_taken_back(STORE_ACQUIRE, "1 of 2 replicas have it");
+		refused_and_taken_back(STORE_REPLACE, "only 1 of 2 replicas confirmed the lock");
+		refused_and_taken_back(STORE_ACQUIRE, "only 1 of 2 replicas confirmed the lock");
 		redis_server_resume(&replicas[0]);
 		expect_ok(STORE_ACQUIRE, 'a');
 	}
@@ -128,7 +128,7 @@ START_TEST(a_lock_that_no_replica_has_is_taken_back)
 		open_store(2, 2);
 		redis_server_pause(&replicas[0]);
 		redis_server_pause(&replicas[1]);
-		refused_and_taken_back(STORE_ACQUIRE, "0 of 2 replicas have it");
+		refused_and_taken_back(STORE_ACQUIRE, "only 0 of 2 replicas confirmed the lock");
 	}
 END_TEST
 
@@ -150,7 +150,8 @@ START_TEST(a_renewal_that_replicas_lack_is_not_known_and_may_be_tried_again)
 		redis_server_pause(&replicas[1]);
 		answer = bench_do(&bench, STORE_EXTEND, &key, 'a');
 		ck_assert_int_eq(answer->op.status, STORE_UNKNOWN);
-		ck_assert_ptr_nonnull(strstr(answer->text, "1 of 2 replicas have it"));
+		ck_assert_ptr_nonnull(
+			strstr(answer->text, "only 1 of 2 replicas confirmed the lock"));
 		expect_ok(STORE_CHECK, 'a');
 		redis_server_resume(&replicas[1]);
 		expect_ok(STORE_EXTEND, 'a');

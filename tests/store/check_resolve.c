@@ -117,8 +117,9 @@ START_TEST(a_look_up_ends_at_the_connect_timeout_and_is_used_when_it_comes)
 		bench_open(&bench, hanging_url, tune);
 		answer = bench_do(&bench, STORE_ACQUIRE, &key, 'a');
 		ck_assert_int_eq(answer->op.status, STORE_REFUSED);
-		ck_assert_msg(strstr(answer->text, "was not found within 300 ms") != NULL, "%s",
-			      answer->text);
+		ck_assert_msg(strstr(answer->text, "cannot resolve the host name within 300 ms") !=
+				      NULL,
+			      "%s", answer->text);
 		ck_assert_int_ge(bench_now_ms() - began_ms, CONNECT_MS - 20);
 		/* The command itself would wait for longer. */
 		ck_assert_int_lt(bench_now_ms() - began_ms, 10000);

@@ -131,7 +131,7 @@ START_TEST(a_name_that_no_sentinel_knows_is_told)
 		bench_open(&bench, url, NULL);
 		answer = bench_acquire(&bench, &key, 'a', 60000);
 		ck_assert_int_eq(answer->op.status, STORE_REFUSED);
-		ck_assert_msg(strstr(answer->text, "no sentinel has named the master other") &&
+		ck_assert_msg(strstr(answer->text, "no sentinel reports the master other") &&
 				      strstr(answer->text, "No such master"),
 			      "%s", answer->text);
 	}
@@ -378,8 +378,9 @@ START_TEST(a_failover_keeps_what_replicas_have_and_waits_for_those_that_are_left
 		redis_server_pause(left);
 		answer = bench_do(&bench, STORE_REPLACE, &key, 'a');
 		ck_assert_int_eq(answer->op.status, STORE_REFUSED);
-		ck_assert_msg(strstr(answer->text, "0 of 1 replicas have it") != NULL, "%s",
-			      answer->text);
+		ck_assert_msg(strstr(answer->text, "only 0 of 1 replicas confirmed the lock") !=
+				      NULL,
+			      "%s", answer->text);
 		ck_assert_int_eq(acquire('c'), STORE_REFUSED);
 		ck_assert_str_eq(redis_server_ask(promoted, "GET k"), "(nil)");
 		redis_server_resume(left);

@@ -183,8 +183,8 @@ START_TEST(a_certificate_for_another_name_is_not_accepted)
 	{
 		server_name = "other.test";
 		open_at("127.0.0.1", server.port);
-		expect_refused(true, "the certificate of 'other.test' is not accepted: hostname "
-				     "mismatch");
+		expect_refused(true,
+			       "cannot verify the certificate of 'other.test': hostname mismatch");
 	}
 END_TEST
 
@@ -200,7 +200,7 @@ START_TEST(a_certificate_of_another_authority_is_not_accepted)
 	{
 		ca = "other.pem";
 		open_at("127.0.0.1", server.port);
-		expect_refused(true, "the certificate of '127.0.0.1' is not accepted: ");
+		expect_refused(true, "cannot verify the certificate of '127.0.0.1': ");
 	}
 END_TEST
 
@@ -208,7 +208,7 @@ START_TEST(whom_the_system_does_not_trust_is_not_accepted)
 	{
 		ca = NULL;
 		open_at("127.0.0.1", server.port);
-		expect_refused(true, "the certificate of '127.0.0.1' is not accepted: ");
+		expect_refused(true, "cannot verify the certificate of '127.0.0.1': ");
 	}
 END_TEST
 
@@ -445,7 +445,7 @@ START_TEST(a_sentinel_of_another_authority_is_not_believed)
 		ca = "other.pem";
 		start_sentinel(true);
 		open_sentinel("rediss-sentinel");
-		expect_refused(false, "is not accepted: ");
+		expect_refused(false, "cannot verify the certificate");
 	}
 END_TEST
 
@@ -564,7 +564,7 @@ START_TEST(a_cluster_of_another_authority_is_not_believed)
 		open_cluster("rediss-cluster");
 		answer = bench_do(&bench, STORE_ACQUIRE, &key, 'a');
 		ck_assert_int_eq(answer->op.status, STORE_REFUSED);
-		ck_assert_msg(strstr(answer->text, "is not accepted: ") != NULL, "%s",
+		ck_assert_msg(strstr(answer->text, "cannot verify the certificate") != NULL, "%s",
 			      answer->text);
 	}
 END_TEST

@@ -239,7 +239,7 @@ static void node_redirected(void *arg, struct store_op *op, bool knows_all, cons
 	assert(hash_slot->n_ops > 0 && node->n_ops > 0);
 	hash_slot->n_ops--;
 	node->n_ops--;
-	snprintf(redirect->why, sizeof(redirect->why), "node %s:%d says: %.200s", node->host,
+	snprintf(redirect->why, sizeof(redirect->why), "node %s:%d replied: %.200s", node->host,
 		 node->port, error);
 	log_debug("%s: %s", cluster->store.name, redirect->why);
 	if (moved || asked)

@@ -89,8 +89,7 @@ static void cluster_refuse_homeless(struct cluster *cluster)
 		if (*cluster->failure)
 			snprintf(why, sizeof(why), "%s", cluster->failure);
 		else
-			snprintf(why, sizeof(why),
-				 "hash slot %u is served by no node (CLUSTERDOWN)",
+			snprintf(why, sizeof(why), "no node serves hash slot %u (CLUSTERDOWN)",
 				 (unsigned)(redirect->hash_slot - cluster->hash_slots));
 		redirect_refuse_all(cluster, redirect, why, cluster->lasting);
 	}
@@ -114,7 +113,7 @@ static void cluster_end_round(struct cluster *cluster)
 	cluster->changed = false;
 	cluster_refuse_homeless(cluster);
 	if (changed) {
-		log_info("%s: some hash slots have another master", cluster->store.name);
+		log_info("%s: some hash slots moved to another master", cluster->store.name);
 		cluster_notify(cluster, STORE_EVENT_CHANGED);
 		cluster_notify(cluster, STORE_EVENT_UP);
 	}
@@ -166,7 +165,7 @@ static void cluster_map(struct cluster *cluster, const redisReply *hash_slots)
 static void cluster_not_told(struct cluster *cluster, const char *error, bool lasting)
 {
 	snprintf(cluster->failure, sizeof(cluster->failure),
-		 "its hash slots are not known: node %.100s:%d: %.120s", cluster->asked.host,
+		 "cannot get the map of hash slots: node %.100s:%d: %.120s", cluster->asked.host,
 		 cluster->asked.port, error);
 	cluster->lasting = lasting;
 	if (cluster_choose(cluster))
@@ -188,9 +187,9 @@ static void scout_reply(struct conn *conn, const redisReply *reply)
 	if (reply->type == REDIS_REPLY_ERROR) {
 		cluster_not_told(cluster, reply->str, server_error_is_lasting(reply->str));
 	} else if (reply->type != REDIS_REPLY_ARRAY) {
-		cluster_not_told(cluster, "an answer to CLUSTER SLOTS that makes no sense", false);
+		cluster_not_told(cluster, "invalid reply to CLUSTER SLOTS", false);
 	} else if (reply->elements == 0) {
-		cluster_not_told(cluster, "it knows of no hash slots: it is in no cluster (yet)",
+		cluster_not_told(cluster, "the node has no hash slots; it has not joined a cluster",
 				 false);
 	} else {
 		cluster->failure[0] = '\0';

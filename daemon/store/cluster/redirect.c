@@ -167,8 +167,7 @@ static bool redirect_refuse_late(struct cluster *cluster, struct redirect *redir
 		else if (*cluster->failure)
 			snprintf(why, sizeof(why), "%s", cluster->failure);
 		else
-			snprintf(why, sizeof(why),
-				 "the node of hash slot %u does not answer in time",
+			snprintf(why, sizeof(why), "timed out waiting for the node of hash slot %u",
 				 (unsigned)(redirect->hash_slot - cluster->hash_slots));
 		cluster_refuse(cluster, op, why, false);
 		any = true;
@@ -261,8 +260,8 @@ void redirect_refuse_overtaken(struct cluster *cluster, struct redirect *redirec
 		if (strcmp(op->key->stem, key->stem) != 0) /* all keys of a mutex have one stem */
 			continue;
 		TAILQ_REMOVE(&redirect->parked, op, entry);
-		cluster_refuse(cluster, op, "its hash slot moved, and another command was faster",
-			       false);
+		cluster_refuse(cluster, op,
+			       "the hash slot moved, and a later command overtook this one", false);
 		next = TAILQ_FIRST(&redirect->parked);
 	}
 }

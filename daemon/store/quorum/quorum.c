@@ -484,7 +484,7 @@ static void answer_all(struct round_list *rounds)
 
 	for (round = TAILQ_FIRST(rounds); round; round = next) {
 		if (round->op) {
-			round_note_text(round, "the store is being closed");
+			round_note_text(round, "the store is closing");
 			round_fail(round, round->op->written ? STORE_UNKNOWN : STORE_REFUSED);
 		}
 		next = TAILQ_NEXT(round, entry);

@@ -152,11 +152,11 @@ static void conn_fail_by_context(struct conn *conn)
 	if (conn->session && tls_failure(conn->session, why, sizeof(why), &conn->lasting))
 		conn_fail(conn, "%s", why);
 	else if (conn->n_elements > REPLY_ELEMENTS_MAX)
-		conn_fail(conn, "an answer of more than %d members", REPLY_ELEMENTS_MAX);
+		conn_fail(conn, "reply too large (over %d elements)", REPLY_ELEMENTS_MAX);
 	else if (context->err == REDIS_ERR_EOF)
 		conn_fail(conn, "the server closed the connection");
 	else if (context->err == REDIS_ERR_PROTOCOL)
-		conn_fail(conn, "this is no Redis: %s", context->errstr);
+		conn_fail(conn, "not a Redis server: %s", context->errstr);
 	else
 		conn_fail(conn, "%s", context->errstr);
 }
@@ -365,10 +365,10 @@ static void conn_timer_cb(evutil_socket_t fd, short what, void *arg)
 {
 	struct conn *conn = arg;
 	static const char *const missing[] = {
-		[CONN_RESOLVING] = "the host's address was not found",
+		[CONN_RESOLVING] = "cannot resolve the host name",
 		[CONN_CONNECTING] = "no connection",
-		[CONN_SECURING] = "connected, but no TLS",
-		[CONN_OPEN] = "connected, but not answered",
+		[CONN_SECURING] = "connected, but no TLS handshake",
+		[CONN_OPEN] = "connected, but no reply",
 	};
 
 	(void)fd;
@@ -512,7 +512,7 @@ static bool conn_read(struct conn *conn)
 			return false;
 		}
 		if (!reply && conn_has_too_much(conn))
-			conn_fail(conn, "an answer of more than %d bytes",
+			conn_fail(conn, "reply too large (over %d bytes)",
 				  conn->n_bytes > REPLY_MAX ? REPLY_MAX : REPLY_LINE_MAX);
 		if (!reply)
 			return generation == conn->generation;

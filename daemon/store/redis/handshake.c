@@ -226,15 +226,15 @@ enum handshake_result handshake_take(struct handshake *shake, const redisReply *
 	    !handshake_allows_transactions(shake))
 		return handshake_fail(
 			shake, true, "",
-			"it ignores its min-replicas-to-write for scripts, unless MULTI and EXEC "
-			"are allowed; allow them, or use Redis 6.2.7 or later");
+			"the server ignores min-replicas-to-write for scripts unless MULTI and "
+			"EXEC are allowed; allow them, or use Redis 6.2.7 or later");
 	if (handshake_may_run_scripts(shake))
 		return HANDSHAKE_DONE;
 	memcpy(refusal, shake->why, sizeof(refusal));
-	return handshake_fail(shake, true,
-			      "it lets us run no scripts (EVAL), without which no lock could be "
-			      "given back: ",
-			      refusal);
+	return handshake_fail(
+		shake, true,
+		"the server does not allow scripts (EVAL), which are needed to release locks: ",
+		refusal);
 }
 
 bool handshake_allows_transactions(const struct handshake *shake)

@@ -153,7 +153,7 @@ void link_end_drained(struct link *link)
 
 void link_reconnect(struct link *link)
 {
-	link_drain(link, "it is to be reached anew");
+	link_drain(link, "reconnecting");
 	link->lasting = false;
 	conn_reset_pause(&link->conn);
 	if (link->state == LINK_CONNECTING) {
@@ -237,7 +237,7 @@ static void link_greeted(struct link *link)
 		}
 	}
 	if (shake->is_replica)
-		link_fail(link, "it is a replica, not a master", false);
+		link_fail(link, "the server is a replica, not a master", false);
 	else
 		link_set_up(link);
 }
@@ -263,9 +263,7 @@ static void link_reply(struct conn *conn, const redisReply *reply)
 	if (link->state == LINK_CONNECTING) {
 		link_handshake_reply(link, reply);
 	} else if (link_nothing_in_flight(link)) {
-		link_fail(link,
-			  reply->type == REDIS_REPLY_ERROR ? reply->str
-							   : "an answer to nothing that was asked",
+		link_fail(link, reply->type == REDIS_REPLY_ERROR ? reply->str : "unexpected reply",
 			  false);
 	} else {
 		link_command_reply(link, reply);

@@ -490,8 +490,9 @@ static void link_overtaken(struct link *link, struct store_op *op, bool was_free
 		link_fail_op(op, STORE_GONE, false, NULL);
 		link_answer(link, op);
 	} else {
-		link_answer_failure(link, op, STORE_REFUSED, false,
-				    "its scripts were flushed, and a later command was faster");
+		link_answer_failure(
+			link, op, STORE_REFUSED, false,
+			"the scripts were flushed, and a later command overtook this one");
 	}
 }
 
@@ -530,7 +531,7 @@ static void link_redirected(struct link *link, struct store_op *op, const char *
 	if (link->setup->class->redirected(link, op, error))
 		return;
 	snprintf(text, sizeof(text), "%s%s",
-		 names_node ? "a node of a cluster, which needs redis-cluster://: " : "", error);
+		 names_node ? "the server is a cluster node; use redis-cluster://: " : "", error);
 	if (names_node)
 		link->setup->class->denied(link->setup, text, true);
 	link_answer_failure(link, op, STORE_REFUSED, names_node, text);
@@ -681,10 +682,10 @@ static void link_op_reply(struct link *link, const redisReply *reply)
 		link_answer(link, op);
 	} else {
 		/* Later replies may be assigned to wrong commands, too. So close the connection. */
-		log_warning("%s: an answer that makes no sense to a command of kind %d",
-			    link->setup->name, op->verb);
+		log_warning("%s: invalid reply to a command of kind %d", link->setup->name,
+			    op->verb);
 		TAILQ_INSERT_HEAD(&link->sent, op, entry);
-		link_fail(link, "it answered what makes no sense", false);
+		link_fail(link, "invalid reply from the server", false);
 	}
 }
 
@@ -705,10 +706,11 @@ static void link_wait_reply(struct link *link, const redisReply *reply)
 		return;
 	}
 	if (is_number)
-		snprintf(link->too_few, sizeof(link->too_few), "%lld of %u replicas have it",
-			 reply->integer, link->setup->wait_replicas);
+		snprintf(link->too_few, sizeof(link->too_few),
+			 "only %lld of %u replicas confirmed the lock", reply->integer,
+			 link->setup->wait_replicas);
 	else
-		snprintf(link->too_few, sizeof(link->too_few), "it does not wait for replicas: %s",
+		snprintf(link->too_few, sizeof(link->too_few), "cannot wait for replicas: %s",
 			 reply->type == REDIS_REPLY_ERROR ? reply->str : "no number");
 	link->setup->stats->errors++;
 	if (op->verb == STORE_EXTEND) {

@@ -207,9 +207,10 @@ static void redis_note_endless(struct redis *redis, const char *key)
 		return;
 	redis->endless[redis->n_endless++] = hash;
 	store_log(&redis->store, LOG_LEVEL_WARNING,
-		  "what stands at the key %s has no expiry, and was set by another program: "
-		  "nobody gets the lock until it is deleted%s",
-		  key, redis->n_endless == ENDLESS_TOLD_MAX ? "; further ones are not told" : "");
+		  "the key %s was set by another program and has no expiry; the lock is blocked "
+		  "until it is deleted%s",
+		  key,
+		  redis->n_endless == ENDLESS_TOLD_MAX ? "; further such keys are not logged" : "");
 }
 
 static void redis_log_failure(struct redis *redis, enum log_level level, const char *text)
@@ -230,7 +231,7 @@ static void redis_wrote(const struct link_setup *setup, const char *error)
 	if (word) {
 		redis_log_failure(redis, LOG_LEVEL_ERROR, error);
 	} else {
-		log_info("%s: it grants locks again", redis->store.name);
+		log_info("%s: the server accepts locks again", redis->store.name);
 		log_throttle_end(&redis->log_throttle);
 	}
 }
@@ -278,25 +279,25 @@ static void redis_warn(const struct store *store, const struct handshake *shake)
 	if (shake->maxmemory > 0 && *shake->maxmemory_policy &&
 	    strcmp(shake->maxmemory_policy, "noeviction") != 0)
 		store_log(store, LOG_LEVEL_WARNING,
-			  "with maxmemory-policy %s it may drop locks that are held; set it to "
-			  "noeviction",
+			  "maxmemory-policy %s can evict held locks; set it to noeviction",
 			  shake->maxmemory_policy);
 	if (!shake->has_log && !shake->has_snapshots)
 		store_log(store, LOG_LEVEL_WARNING,
-			  "it keeps nothing on disk, so that locks that are held are forgotten "
-			  "when it is restarted; set appendonly to yes");
+			  "persistence is off, so a restart of the server loses held locks; set "
+			  "appendonly to yes");
 	else if (!shake->has_log)
 		store_log(store, LOG_LEVEL_INFO,
-			  "it keeps no more than snapshots on disk, so that it forgets the latest "
-			  "locks when it crashes; set appendonly to yes");
+			  "the server saves only snapshots, so a crash loses the latest locks; set "
+			  "appendonly to yes");
 	if (shake->version > 0 && shake->version < SERVER_VERSION(6, 0, 0))
 		store_log(store, LOG_LEVEL_WARNING,
-			  "it is older than Redis 6.0, with which nothing here was tried");
+			  "the server is older than Redis 6.0, which is not supported");
 	handshake_missing(shake, missing, sizeof(missing));
 	if (*missing)
-		store_log(store, LOG_LEVEL_WARNING,
-			  "it does not know or allow %s; locks work, but not at their best",
-			  missing);
+		store_log(
+			store, LOG_LEVEL_WARNING,
+			"the server does not support or allow %s; locks work, but less efficiently",
+			missing);
 }
 
 /* May the server have been replaced or restarted, or have other data, since the last connect? */
@@ -334,7 +335,7 @@ static void redis_up(struct link *link)
 	redis->was_up = true;
 	redis_note_serving(redis, &link->conn.peer);
 	if (redis->down_told)
-		log_info("%s: it is there again", redis->store.name);
+		log_info("%s: connection restored", redis->store.name);
 	redis->down_told = false;
 	redis->store.refuses = NULL;
 	log_throttle_end(&redis->log_throttle);

@@ -23,7 +23,7 @@
 #ifdef __GLIBC__
 #define HOSTS_NOTE ""
 #else
-#define HOSTS_NOTE " (this build asks /etc/hosts and DNS, but no plugin of nsswitch.conf)"
+#define HOSTS_NOTE " (this build uses /etc/hosts and DNS, but no NSS plugins)"
 #endif
 
 /* A look-up, shared by the loop and the thread. The last of them to finish frees it. */
@@ -119,7 +119,7 @@ static void lookup_cb(evutil_socket_t fd, short what, void *arg)
 	(void)fd;
 	(void)what;
 	store_env_tick(lookup->env);
-	snprintf(error, sizeof(error), "the host '%s' is not found: %s" HOSTS_NOTE, lookup->host,
+	snprintf(error, sizeof(error), "cannot resolve the host '%s': %s" HOSTS_NOTE, lookup->host,
 		 lookup->error == EAI_SYSTEM ? strerror(lookup->system_errno)
 					     : gai_strerror(lookup->error));
 	lookup_end(lookup);
@@ -220,7 +220,7 @@ void resolver_start(struct resolver *resolver, const char *host, int port)
 	if (!lookup) {
 		char text[128];
 
-		snprintf(text, sizeof(text), "looking up the host is not possible: %s",
+		snprintf(text, sizeof(text), "cannot start resolving the host: %s",
 			 strerror(errno));
 		resolver->done(resolver, NULL, text);
 		return;

@@ -147,8 +147,8 @@ static void script_set_text(struct store_op *op, struct script_room *room, unsig
 			    const char *type)
 {
 	snprintf(room->text, sizeof(room->text),
-		 "%s%.32s stands at the key %.160s, which is no lock",
-		 type ? "a " : "something of another type", type ? type : "", op->key[slot].key);
+		 "%s%.32s is stored at the key %.160s, instead of a lock",
+		 type ? "a " : "a value of another type", type ? type : "", op->key[slot].key);
 	op->text = room->text;
 }
 

@@ -127,8 +127,8 @@ static void sentinel_decide(struct sentinel *sentinel)
 	if (!sentinel_may_follow(sentinel, best))
 		return;
 	if (current->valid)
-		log_info("sentinel: the master %s is at %s:%d now, no longer at %s:%d",
-			 sentinel->name, best->host, best->port, current->host, current->port);
+		log_info("sentinel: the master %s moved to %s:%d from %s:%d", sentinel->name,
+			 best->host, best->port, current->host, current->port);
 	*current = *best;
 	sentinel->address.port = current->port;
 	sentinel->setup.moved(sentinel->setup.arg);
@@ -143,7 +143,7 @@ static void peer_log_failure(struct sentinel_peer *peer, const char *text)
 
 	peer->tried = true;
 	snprintf(sentinel->why, sizeof(sentinel->why),
-		 "no sentinel has named the master %.64s; %.64s:%d: %.100s", sentinel->name,
+		 "no sentinel reports the master %.64s; %.64s:%d: %.100s", sentinel->name,
 		 peer->address.host, peer->address.port, text);
 	if (log_throttle_note(&peer->log_throttle, text, sentinel_now_us(sentinel)))
 		log_warning("sentinel %s:%d: %s", peer->address.host, peer->address.port, text);
@@ -221,7 +221,7 @@ static void ask_reply(struct conn *conn, const redisReply *reply)
 	struct sentinel_peer *peer = container_of(conn, struct sentinel_peer, ask);
 
 	if (peer->n_answers == 0) {
-		conn_fail(conn, "an answer to nothing that was asked");
+		conn_fail(conn, "unexpected reply");
 		return;
 	}
 	/* The sentinel may answer an error, such as "ERR No such master with that name". */
@@ -234,7 +234,7 @@ static void ask_reply(struct conn *conn, const redisReply *reply)
 	peer_read_epoch(peer, reply);
 	peer->tried = true;
 	if (peer->answer.valid && *peer->log_throttle.text) {
-		log_info("sentinel %s:%d: it is there again", peer->address.host,
+		log_info("sentinel %s:%d: connection restored", peer->address.host,
 			 peer->address.port);
 		log_throttle_end(&peer->log_throttle);
 	}
@@ -269,10 +269,10 @@ static void ask_woken(struct conn *conn)
 	} else if (peer->n_answers == 0) {
 		peer_ask(peer);
 	} else if (conn_poll(conn) && peer->n_answers > 0) {
-		conn_fail(conn, "it does not answer");
+		conn_fail(conn, "not responding");
 		/* Close the other connection, too: without traffic, its failure stays unnoticed. */
 		if (peer->ear.established)
-			conn_fail(&peer->ear, "it does not answer");
+			conn_fail(&peer->ear, "not responding");
 	}
 }
 
@@ -303,8 +303,8 @@ static void ear_reply(struct conn *conn, const redisReply *reply)
 	if (reply->type == REDIS_REPLY_ERROR && !peer->deaf_told) {
 		/* The connection stays open. A new one would only repeat the refused SUBSCRIBE. */
 		peer->deaf_told = true;
-		log_warning("sentinel %s:%d does not let us listen to it, so that a failover is "
-			    "noticed up to %d s later: %s",
+		log_warning("sentinel %s:%d refuses SUBSCRIBE, so failovers are detected up to %d "
+			    "s late: %s",
 			    peer->address.host, peer->address.port, ASK_INTERVAL_MS / 1000,
 			    reply->str);
 	} else if (reply->type == REDIS_REPLY_ARRAY && reply->elements == 3 &&

@@ -110,7 +110,7 @@ static SSL_CTX *tls_make_context(const struct tls *tls, char *why, size_t size)
 	ERR_clear_error();
 	ctx = SSL_CTX_new(TLS_client_method());
 	if (!ctx) {
-		snprintf(why, size, "TLS is not possible: %s", last_reason());
+		snprintf(why, size, "cannot set up TLS: %s", last_reason());
 		return NULL;
 	}
 	SSL_CTX_set_min_proto_version(ctx, TLS1_2_VERSION);
@@ -137,7 +137,7 @@ static SSL_CTX *tls_make_context(const struct tls *tls, char *why, size_t size)
 		what = "tls_key", path = key;
 	if (!what)
 		return ctx;
-	snprintf(why, size, "%s '%s' can't be used: %s", what, path, last_reason());
+	snprintf(why, size, "cannot use %s '%s': %s", what, path, last_reason());
 	SSL_CTX_free(ctx);
 	ERR_clear_error();
 	return NULL;
@@ -162,7 +162,7 @@ static bool tls_refresh(struct tls *tls, char *why, size_t size)
 		SSL_CTX_free(tls->ctx);
 		tls->ctx = ctx;
 	} else if (tls->ctx) {
-		log_warning("%s; what was there before is used on", why);
+		log_warning("%s; keeping the previous files", why);
 	}
 	return tls->ctx;
 }
@@ -210,7 +210,7 @@ struct tls_session *tls_begin(struct tls *tls, redisContext *context, const char
 	ssl = SSL_new(tls->ctx);
 	name = tls_name(server_name ? server_name : host);
 	if (!ssl || !tls_expect(ssl, name)) {
-		snprintf(why, size, "TLS with '%s' is not possible: %s", name, last_reason());
+		snprintf(why, size, "cannot set up TLS with '%s': %s", name, last_reason());
 		SSL_free(ssl);
 		free(name);
 		return NULL;
@@ -298,7 +298,7 @@ bool tls_failure(const struct tls_session *session, char *why, size_t size, bool
 
 	if (verified != X509_V_OK) {
 		*lasting = true;
-		snprintf(why, size, "the certificate of '%s' is not accepted: %s", session->name,
+		snprintf(why, size, "cannot verify the certificate of '%s': %s", session->name,
 			 X509_verify_cert_error_string(verified));
 		return true;
 	}
