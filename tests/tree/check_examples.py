@@ -45,9 +45,9 @@ PAGES = {
     "daemon/redmutexd.8": "console",
     "proto/redmutex-protocol.7": "session",
 }
-# Of other products, shown beside ours; ours in Python and YAML are run by check_python.py and
-# check_monitoring.py.
-FOREIGN = ("text", "python", "java", "yaml")
+# Examples for other products, and ours that other tests run: check_python.py, check_monitoring.py and
+# tests/node/check_user.py.
+FOREIGN = ("text", "python", "js", "java", "yaml")
 # How to build and install, which other tests do or which needs root.
 NOT_RUN = (
     "scripts/package",

@@ -92,11 +92,13 @@ test("a program in another pid namespace gets a lock that ends with it", async (
 });
 
 test("the examples in the documentation run", async () => {
-    const pages = ["README.md", "../../doc/node.md"].map((page) => fs.readFileSync(`${PACKAGE}/${page}`, "utf8"));
+    const pages = ["README.md", "../../doc/node.md", "../../doc/coming-from.md"]
+        .map((page) => fs.readFileSync(`${PACKAGE}/${page}`, "utf8"));
+    const stubs = "const deploy = () => undefined, rebuildCache = deploy;";
     const examples = [...pages.join("").matchAll(/^```js\n(.*?)^```/gms)].map(([, code]) => code);
     assert.ok(examples.length > 5);
     for (const code of examples) {
-        const script = `const deploy = () => undefined; ${code.replace('"redmutex"', `"${PACKAGE}/index.js"`)}`;
+        const script = `${stubs} ${code.replace('"redmutex"', `"${PACKAGE}/index.js"`)}`;
         assert.equal(await start([process.execPath, "--input-type=module", "-e", script], USER).exited, 0, code);
     }
 });
