@@ -23,9 +23,10 @@ struct lock_options {
 	int64_t ticket;	  /* identifies a kept place among those of the same user */
 	/* When the client first asked an earlier daemon, on CLOCK_BOOTTIME; 0: it has not. */
 	int64_t since_us;
-	bool shared;  /* mode=shared */
-	bool reclaim; /* the owner is the client, and gets the lock back after execve(2) */
-	bool renew;   /* the lease is extended while the owner lives */
+	bool shared;	/* mode=shared */
+	bool reclaim;	/* the owner is the client, and gets the lock back after execve(2) */
+	bool renew;	/* the lease is extended while the owner lives */
+	bool stoppable; /* the holder stops its work if the lock is lost */
 };
 
 #endif

@@ -185,6 +185,7 @@ static const struct option_rule {
 	[OPTION_TTL] = {"milliseconds from 10 to 315360000000", FIELD(options.ttl_ms),
 			.min = PROTO_TTL_MIN_MS, .max = PROTO_TTL_MAX_MS},
 	[OPTION_RENEW] = {"yes or no", FIELD(options.renew), {"no", "yes"}},
+	[OPTION_STOPPABLE] = {"yes or no", FIELD(options.stoppable), {"no", "yes"}},
 	[OPTION_OWNER] = {"connection, none, pidfd or pid:<n>, where n is a process id",
 			  .parse = owner_parse, .format = owner_format},
 	[OPTION_NOTE] = {"at most 256 bytes, in which what is not printable ASCII, the space and "

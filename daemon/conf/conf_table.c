@@ -69,6 +69,8 @@ const struct conf_row conf_rows[] = {
 	{MUTEX(key_text), "key", &conf_type_text, .max = 512},
 	{MUTEX(settings.ttl_ms), "expiration_in_seconds", &conf_type_seconds, "3600",
 	 .min = PROTO_TTL_MIN_MS, .max = PROTO_TTL_MAX_MS},
+	{MUTEX(settings.host_timeout_ms), "host_timeout_seconds", &conf_type_optional_seconds, "0",
+	 .max = PROTO_TTL_MAX_MS},
 	{MUTEX(settings.renew), "renew", &conf_type_enum, "no", .words = bool_words},
 	{MUTEX(settings.fence), "fence", &conf_type_enum, "yes", .words = bool_words},
 	{MUTEX(settings.handoff), "handoff", &conf_type_enum, "store", .words = handoff_words},

@@ -115,6 +115,30 @@ static char *seconds_format(const struct conf_row *row, const void *field)
 
 const struct conf_type conf_type_seconds = {CONF_PLAIN, seconds_parse, seconds_format};
 
+/* Takes 0, which turns the feature off, or at least a second. */
+static bool optional_seconds_parse(const struct conf_row *row, const char *text, void *field,
+				   char *why)
+{
+	int64_t ms = 0; /* the field has this type, too */
+
+	if (!seconds_parse(row, text, &ms, why))
+		return false;
+	if (ms > 0 && ms < 1000)
+		return refuse(why, CONF_ERROR_MAX, "expected 0 or at least 1 second, got \"%s\"",
+			      text);
+	integer_set(row, field, ms);
+	return true;
+}
+
+/* A dump omits the value 0, so that releases without the key can read it after a downgrade. */
+static char *optional_seconds_format(const struct conf_row *row, const void *field)
+{
+	return integer_get(row, field) ? seconds_format(row, field) : NULL;
+}
+
+const struct conf_type conf_type_optional_seconds = {CONF_PLAIN, optional_seconds_parse,
+						     optional_seconds_format};
+
 static bool mode_parse(const struct conf_row *row, const char *text, void *field, char *why)
 {
 	size_t len = strlen(text);

@@ -235,12 +235,25 @@ static bool is_new(const struct slot *slot)
 	return slot->state == MUTEX_ACQUIRING || slot->state == MUTEX_HANDING_ON;
 }
 
-/* Was the claim acquired for this very request? Then the lock has the lease of the claim. */
+/* The lease of a lock that begins with its claim. For a long hold, the claim's lease is longer. */
+static struct lease lease_with_claim(const struct slot *slot, const struct lock_request *request)
+{
+	const struct lease *lease = &slot->claim.lease;
+	const int64_t ttl_ms = request_ttl_ms(slot->mutex, request);
+
+	return ttl_ms < slot->claim.ttl_ms
+		       ? lease_answered(lease->from_us, lease->by_us, ttl_ms * MS_US)
+		       : *lease;
+}
+
+/* Was the claim acquired for this very request? Then the lock has lease_with_claim(). */
 static bool is_made_for(const struct slot *slot, const struct lock_request *request)
 {
 	const struct claim *claim = &slot->claim;
 
-	return request_ttl_ms(slot->mutex, request) == claim->ttl_ms &&
+	return request_claim_ttl_ms(slot->mutex, request) == claim->ttl_ms &&
+	       (lease_with_claim(slot, request).end_us > mutex_now_us(slot->mutex) ||
+		CORE_MISTAKE(late_reply_granted)) &&
 	       is_announced(slot, request) &&
 	       (!claim->internal || (request == slot->requester && claim->passes_in_lease == 0));
 }
@@ -358,7 +371,7 @@ static void grant_first(struct slot *slot)
 	struct mutex *mutex = slot->mutex;
 	struct claim *claim = &slot->claim;
 	struct lock_request *first = queue_first(&mutex->pending->queue);
-	struct lease lease = claim->lease;
+	struct lease lease = lease_with_claim(slot, first);
 
 	if (claim->shared) {
 		slot_share_out(slot);
@@ -382,7 +395,7 @@ static void replace(struct slot *slot)
 	const bool reacquired_soon = !queue_first(&slot->mutex->pending->queue);
 
 	if (reacquired_soon)
-		slot->claim.ttl_ms = request_ttl_ms(slot->mutex, slot->release_request);
+		slot->claim.ttl_ms = request_claim_ttl_ms(slot->mutex, slot->release_request);
 	slot_start_replace(slot);
 	slot->reacquired_soon = reacquired_soon;
 }

@@ -19,6 +19,9 @@
 /* The same lease in state files and upgrade records of release 0.4.0. */
 #define LEASE_LASTING_0_4_MS INT64_C(100000000000)
 
+/* The longest lease that the state file and upgrade records can describe: ten years. */
+#define LEASE_MAX_MS INT64_C(315360000000)
+
 struct lease {
 	int64_t ttl_us;	 /* as requested */
 	int64_t from_us; /* when the command was submitted */
@@ -40,6 +43,12 @@ struct lease {
 static inline int64_t lease_drift_us(int64_t ttl_us)
 {
 	return 2 * MS_US + max_us(min_us(ttl_us / 100, 2 * SECOND_US), ttl_us / 2000);
+}
+
+/* The ttl of a value that must stay for @us, even if the store's clock is fast. */
+static inline int64_t lease_covering_ms(int64_t us)
+{
+	return min_us((us + lease_drift_us(us)) / MS_US + 1, LEASE_MAX_MS);
 }
 
 /* A lease that was requested at from_us and not answered yet. */

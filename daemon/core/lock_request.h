@@ -126,4 +126,7 @@ struct lock_request {
 	struct tree_node line_node, place_node, waiter_node;
 };
 
+/* True if host_timeout_seconds limits the lease of an ACQUIRE with these options. */
+bool request_has_host_timeout(const struct mutex *mutex, const struct lock_request *request);
+
 #endif

@@ -142,18 +142,39 @@ void request_answer_text(struct lock_request *request, enum outcome outcome, con
 	request_answer(request, outcome);
 }
 
+bool request_has_host_timeout(const struct mutex *mutex, const struct lock_request *request)
+{
+	const struct lock_options *options = &request->options;
+
+	return mutex->section->settings.host_timeout_ms && options->renew && options->stoppable &&
+	       !options->ttl_ms && !mutex->key_set->store->in_process;
+}
+
 int64_t request_ttl_ms(const struct mutex *mutex, const struct lock_request *request)
 {
-	const int64_t ttl_ms =
-		request->options.ttl_ms ? request->options.ttl_ms : mutex->section->settings.ttl_ms;
+	const struct mutex_settings *settings = &mutex->section->settings;
+	const struct holder *owner = request->owner;
+	const int64_t ttl_ms = request->options.ttl_ms ? request->options.ttl_ms : settings->ttl_ms;
 
+	if (request_has_host_timeout(mutex, request) && !CORE_MISTAKE(host_timeout_ignored))
+		return min_us(ttl_ms, settings->host_timeout_ms);
 	if (!request->options.renew || !mutex->key_set->store->in_process)
 		return ttl_ms;
 	/* After a crash, only the lease can end the lock of a process whose pid is not known. */
-	if (request->owner->kind == HOLDER_NOBODY ||
-	    (request->owner->kind == HOLDER_PID && request->owner->pid <= 0))
+	if (owner &&
+	    (owner->kind == HOLDER_NOBODY || (owner->kind == HOLDER_PID && owner->pid <= 0)))
 		return ttl_ms;
 	return max_us(ttl_ms, LEASE_LASTING_MS);
+}
+
+int64_t request_claim_ttl_ms(const struct mutex *mutex, const struct lock_request *request)
+{
+	const int64_t ttl_ms = request_ttl_ms(mutex, request);
+	const int64_t hold_ms = request_hold_ms(mutex, request);
+
+	return hold_ms > ttl_ms && request_has_host_timeout(mutex, request)
+		       ? lease_covering_ms(hold_ms * MS_US)
+		       : ttl_ms;
 }
 
 int64_t request_hold_ms(const struct mutex *mutex, const struct lock_request *request)
@@ -278,7 +299,7 @@ void mutex_refuse_unfit(struct mutex *mutex)
 		return;
 	for (request = TAILQ_FIRST(&mutex->pending->queue.members); request; request = next) {
 		const int64_t hold_ms = request_hold_ms(mutex, request),
-			      ttl_ms = request_ttl_ms(mutex, request);
+			      ttl_ms = request_claim_ttl_ms(mutex, request);
 
 		next = TAILQ_NEXT(request, entry);
 		if (request->options.shared && n_slots > 1)

@@ -68,8 +68,12 @@ static inline void mutex_note_put_off(struct mutex *mutex)
 		mutex->fairness.yielded_us = mutex_now_us(mutex);
 }
 
-/* A shared claim has a longer lease than its first lock, so that other clients can join at once. */
-#define SHARED_TTL_MS(ttl_ms) ((ttl_ms) + (ttl_ms) / 2)
+/*
+ * A shared claim lasts a little longer than its newest lock, so that further clients can join
+ * without a command. The extra time is short, since a dead host's claim blocks other hosts.
+ */
+#define SHARED_SLACK_MS 500
+#define SHARED_TTL_MS(ttl_ms) min_us((ttl_ms) + min_us((ttl_ms) / 2, SHARED_SLACK_MS), LEASE_MAX_MS)
 
 /*
  * queue_refuse_new - refuse a new ACQUIRE if a waiter has a higher newest=, or the queue is full
@@ -90,6 +94,8 @@ void request_answer_text(struct lock_request *request, enum outcome outcome, con
 			 ...) __attribute__((format(printf, 3, 4)));
 /* The request's ttl, or the default. LEASE_LASTING_MS for most renewed in-process locks. */
 int64_t request_ttl_ms(const struct mutex *mutex, const struct lock_request *request);
+/* The ttl of the request's value in the store: its lease, or a hold beyond the host timeout. */
+int64_t request_claim_ttl_ms(const struct mutex *mutex, const struct lock_request *request);
 /* The minimum time for which the request keeps others out, or the default. */
 int64_t request_hold_ms(const struct mutex *mutex, const struct lock_request *request);
 /* The deadline of a wait that begins at from_us. A try gets command_timeout_ms for the store. */

@@ -89,16 +89,91 @@ static int64_t renewal_due_us(const struct lease *lease)
 	return align_us(lease->from_us + lease->ttl_us / 3, lease->ttl_us / 3);
 }
 
+/*
+ * True if a renewed lock is limited by the host timeout. Renewals then replace the comparisons, so
+ * that most of the lease is left when an outage begins.
+ */
+static bool is_renewed_often(const struct slot *slot)
+{
+	const int64_t timeout_us = slot->mutex->section->settings.host_timeout_ms * MS_US;
+	const int64_t ttl_us =
+		slot->claim.shared ? slot->min_ttl_us : TAILQ_FIRST(&slot->locks)->lease.ttl_us;
+
+	return slot->n_renewed > 0 && ttl_us <= timeout_us;
+}
+
+/* The ttl that would make a value expire with this lease. */
+static int64_t remaining_ttl_ms(const struct lease *lease, int64_t now_us)
+{
+	return max_us(lease->from_us + lease->ttl_us - now_us, 0) / MS_US + 1;
+}
+
+/* The ttl that an exclusive claim needs from now on. */
+static int64_t exclusive_ttl_ms(const struct slot *slot)
+{
+	const struct claim *claim = &slot->claim;
+	const int64_t hold_us = claim_hold_left_us(claim, mutex_now_us(slot->mutex));
+	int64_t ttl_ms = TAILQ_FIRST(&slot->locks)->lease.ttl_us / MS_US;
+
+	if (hold_us > 0 && !CORE_MISTAKE(hold_cut_by_renewal))
+		ttl_ms = max_us(ttl_ms, lease_covering_ms(hold_us));
+	/* A long lease lets an internal claim pass to any next client without a command. */
+	if (claim->internal && !is_renewed_often(slot))
+		ttl_ms = max_us(ttl_ms, claim->lease.ttl_us / MS_US);
+	return ttl_ms;
+}
+
+/* The ttl that a shared claim needs from now on, for its locks and for the first waiter. */
+static int64_t shared_ttl_ms(const struct slot *slot)
+{
+	const struct mutex *mutex = slot->mutex;
+	const struct lease *lease = &slot->claim.lease;
+	const struct lock *lock;
+	int64_t ttl_ms = 0;
+
+	/* The waiter's lease begins at the answer, so add the last round trip. */
+	if (is_to_be_prolonged(slot))
+		ttl_ms = SHARED_TTL_MS(request_ttl_ms(mutex, queue_first(&mutex->pending->queue))) +
+			 (lease->by_us - lease->from_us) / MS_US;
+	TAILQ_FOREACH (lock, &slot->locks, slot_entry)
+		ttl_ms = max_us(ttl_ms,
+				lock->renew ? lock->lease.ttl_us / MS_US
+					    : remaining_ttl_ms(&lock->lease, mutex_now_us(mutex)));
+	return ttl_ms;
+}
+
+/* The ttl of the next renewal. It must not undo an open EXTEND of a lock under this claim. */
+static int64_t renewal_ttl_ms(const struct slot *slot)
+{
+	const int64_t ttl_ms = slot->claim.shared ? shared_ttl_ms(slot) : exclusive_ttl_ms(slot);
+
+	return slot->claim.internal && slot->extension ? max_us(ttl_ms, slot->extension->op.ttl_ms)
+						       : ttl_ms;
+}
+
+/* True if the claim lasts much longer than @ttl_ms, as after a lock with a longer lease. */
+static bool is_too_long(const struct slot *slot, int64_t ttl_ms)
+{
+	return !slot->key_set->store->in_process &&
+	       remaining_ttl_ms(&slot->claim.lease, mutex_now_us(slot->mutex)) >
+		       ttl_ms + 2 * SHARED_SLACK_MS;
+}
+
 /* When to send the next EXTEND; CLOCK_NEVER: not at all. */
 static int64_t extension_due_us(const struct slot *slot)
 {
 	const struct lock *lock = TAILQ_FIRST(&slot->locks);
-	const int64_t due_us = renewal_due_us(&slot->claim.lease);
+	int64_t due_us = renewal_due_us(&slot->claim.lease);
 
 	if (is_to_be_prolonged(slot))
 		return 0;
 	if (!wants_extension(slot))
 		return CLOCK_NEVER;
+	if (is_renewed_often(slot)) {
+		if (!slot->claim.shared && is_too_long(slot, renewal_ttl_ms(slot)))
+			return 0;
+		due_us = min_us(due_us, align_us(slot->claim.lease.from_us + CHECK_US, CHECK_US));
+	}
 	if (slot->claim.internal)
 		return due_us;
 	return min_us(due_us, renewal_due_us(&lock->lease));
@@ -159,36 +234,65 @@ int64_t slot_renewal_due_us(const struct slot *slot)
 	return min_us(check_due_us(slot), extension_due_us(slot));
 }
 
+/* Adapts all locks to the new lease of their claim. */
+static void claim_lease_changed(struct slot *slot, const struct lease *old)
+{
+	struct lock *lock;
+
+	TAILQ_FOREACH (lock, &slot->locks, slot_entry) {
+		if (lock_end_us(lock) != min_us(lock->lease.end_us, old->end_us))
+			lock->expiring_sent = false;
+		if (lock->shared)
+			lock_journal(lock);
+		lock_rearm_timer(lock);
+	}
+}
+
+/* Shortens the claim's lease before a renewal with this ttl, so that no later lock relies on it. */
+static void cap_by_renewal(struct slot *slot, int64_t ttl_ms)
+{
+	const struct lease old = slot->claim.lease;
+
+	claim_cap(&slot->claim, mutex_now_us(slot->mutex), ttl_ms);
+	if (slot->claim.lease.end_us == old.end_us)
+		return;
+	claim_lease_changed(slot, &old);
+	if (!slot->claim.shared)
+		lock_journal(TAILQ_FIRST(&slot->locks));
+}
+
+/* Finds what the locks of a shared claim need, since some may have ended. */
+static void recount_needs(struct slot *slot)
+{
+	const struct lock *lock;
+
+	slot->min_ttl_us = slot->needed_until_us = 0;
+	TAILQ_FOREACH (lock, &slot->locks, slot_entry)
+		slot_note_need(slot, lock);
+}
+
 static void renewal_start(struct slot *slot, bool extend)
 {
 	struct mutex *mutex = slot->mutex;
 	const bool announces = has_writer_waiting(slot);
-	/* Never ask for a shorter ttl: a new local holder may rely on the old lease meanwhile. */
-	int64_t ttl_us = slot->claim.lease.ttl_us;
+	const int64_t ttl_ms = renewal_ttl_ms(slot);
 
 	if (slot->claim.shared) {
-		const struct lock *lock;
-
-		/* Locks may have ended: find the shortest and the longest lease anew. */
-		slot->min_ttl_us = slot->max_ttl_us = 0;
-		TAILQ_FOREACH (lock, &slot->locks, slot_entry)
-			slot_note_need(slot, lock);
-		ttl_us = max_us(ttl_us, slot->max_ttl_us);
-		if (is_to_be_prolonged(slot))
-			ttl_us = max_us(ttl_us,
-					SHARED_TTL_MS(request_ttl_ms(
-						mutex, queue_first(&mutex->pending->queue))) *
-						MS_US);
-	} else {
-		ttl_us = max_us(ttl_us, TAILQ_FIRST(&slot->locks)->lease.ttl_us);
+		recount_needs(slot);
+		extend |= is_too_long(slot, ttl_ms);
 	}
+	/* Comparisons come a little early, see spread_us(). A renewal replaces them. */
+	extend |= is_renewed_often(slot) &&
+		  mutex_now_us(mutex) >= slot->claim.lease.from_us + CHECK_US / 2;
+	if (extend)
+		cap_by_renewal(slot, ttl_ms);
 	slot->renewal_retry_us = CLOCK_NEVER;
 	slot->admitted = slot->check_soon = false;
 	slot->writer_announced |= announces;
 	mutex->table->stats.renewals += extend;
 	mutex->table->stats.checks += !extend;
-	slot->renewal = task_new_for_slot(slot, TASK_RENEW, extend ? STORE_EXTEND : STORE_CHECK,
-					  ttl_us / MS_US);
+	slot->renewal =
+		task_new_for_slot(slot, TASK_RENEW, extend ? STORE_EXTEND : STORE_CHECK, ttl_ms);
 	slot->renewal->op.writer_ms = announces ? WRITER_MS : 0;
 	task_submit(slot->renewal);
 }
@@ -256,20 +360,6 @@ static void cap_by_pending(struct slot *slot)
 			claim_cap(&slot->claim, task->command.sent_us, task->op.ttl_ms);
 }
 
-/* Adapts all locks to the new lease of their claim. */
-static void claim_lease_changed(struct slot *slot, const struct lease *old)
-{
-	struct lock *lock;
-
-	TAILQ_FOREACH (lock, &slot->locks, slot_entry) {
-		if (lock_end_us(lock) != min_us(lock->lease.end_us, old->end_us))
-			lock->expiring_sent = false;
-		if (lock->shared)
-			lock_journal(lock);
-		lock_rearm_timer(lock);
-	}
-}
-
 /* Extends the holder's lease. @old_end_us: end of the lock before the claim's lease changed */
 static void prolong_holder(struct slot *slot, struct lock *lock, int64_t sent_us,
 			   int64_t holder_ttl_us, int64_t old_end_us)
@@ -278,12 +368,13 @@ static void prolong_holder(struct slot *slot, struct lock *lock, int64_t sent_us
 
 	if (holder_ttl_us) {
 		/*
-		 * Under an internal claim, the daemon can grant an EXTEND by itself. If it has done
-		 * so after it sent this command, the holder's lease may be longer now: keep it.
+		 * The daemon grants some EXTENDs by itself, see is_covered(). If it has done so
+		 * after it sent this command, the holder's lease may be longer now: keep it.
 		 */
 		const struct lease lease = lease_make(sent_us, holder_ttl_us);
 
-		if (!claim->internal || lease.end_us > lock->lease.end_us)
+		if (lease.end_us > lock->lease.end_us ||
+		    (!claim->internal && holder_ttl_us != lock->lease.ttl_us))
 			lock->lease = lease;
 		/* Only under an internal claim may the lock's lease end after the claim's. */
 		if (!claim->internal)
@@ -451,6 +542,20 @@ static void shorten(struct lock *lock, int64_t ttl_ms)
 	lock_rearm_timer(lock);
 }
 
+/*
+ * True if the lock can get this lease without a command: its internal claim lasts long enough, or
+ * its value stays in the store for a longer hold, which a command would cut short.
+ */
+static bool is_covered(const struct lock *lock, const struct lease *lease)
+{
+	const struct claim *claim = &lock->slot->claim;
+
+	if (claim->internal)
+		return claim->lease.end_us >= lease->end_us;
+	return lease->ttl_us == lock->lease.ttl_us &&
+	       claim->hold_until_us > lease->from_us + lease->ttl_us;
+}
+
 static void extend_start(struct lock *lock, struct lock_request *request, int64_t ttl_ms)
 {
 	struct slot *slot = lock->slot;
@@ -458,7 +563,7 @@ static void extend_start(struct lock *lock, struct lock_request *request, int64_
 	const int64_t now_us = mutex_now_us(slot->mutex);
 	const struct lease lease = lease_make(now_us, ttl_ms * MS_US);
 
-	if (claim->internal && claim->lease.end_us >= lease.end_us) {
+	if (is_covered(lock, &lease)) {
 		lock_set_lease(lock, &lease);
 		lock->expiring_sent = false;
 		lock_rearm_timer(lock);
@@ -473,7 +578,7 @@ static void extend_start(struct lock *lock, struct lock_request *request, int64_
 		return;
 	}
 	if (claim->shared)
-		ttl_ms = max_us(SHARED_TTL_MS(ttl_ms), claim->lease.ttl_us / MS_US);
+		ttl_ms = max_us(SHARED_TTL_MS(ttl_ms), remaining_ttl_ms(&claim->lease, now_us));
 	slot->extension = task_new_for_slot(slot, TASK_EXTEND, STORE_EXTEND, ttl_ms);
 	TAILQ_INSERT_TAIL(&slot->extension->requests, request, entry);
 	task_submit(slot->extension);

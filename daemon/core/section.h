@@ -23,6 +23,8 @@ enum turns {
 /* The settings of a mutex. redmutexd.ini(5) describes them. */
 struct mutex_settings {
 	int64_t ttl_ms; /* the default lease; at least 10 */
+	/* The lease of renewed locks whose holders stop at a loss, if it is shorter; 0: none. */
+	int64_t host_timeout_ms;
 	bool renew;
 	bool fence;
 	enum handoff handoff;

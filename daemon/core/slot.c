@@ -136,7 +136,7 @@ void slot_vacate(struct slot *slot)
 		slot->check_soon = false;
 	slot->choice = FAIR_LOCAL;
 	slot->blocked_us = slot->needed_until_us = 0;
-	slot->min_ttl_us = slot->max_ttl_us = 0;
+	slot->min_ttl_us = 0;
 	slot_set_state(slot, MUTEX_FREE);
 }
 
@@ -357,7 +357,7 @@ void slot_prepare_command(struct slot *slot, enum store_verb verb)
 				 : NULL;
 	slot->requester = request;
 	if (request)
-		slot->claim.ttl_ms = request_ttl_ms(mutex, request);
+		slot->claim.ttl_ms = request_claim_ttl_ms(mutex, request);
 	if (request && verb == STORE_ACQUIRE)
 		slot->last_holder = request->credentials;
 	slot->main.repeated = false;
@@ -535,7 +535,6 @@ void lock_stop(struct lock *lock)
 void slot_note_need(struct slot *slot, const struct lock *lock)
 {
 	slot->needed_until_us = max_us(slot->needed_until_us, lock->lease.end_us);
-	slot->max_ttl_us = max_us(slot->max_ttl_us, lock->lease.ttl_us);
 	if (!slot->min_ttl_us || lock->lease.ttl_us < slot->min_ttl_us)
 		slot->min_ttl_us = lock->lease.ttl_us;
 }

@@ -110,10 +110,10 @@ struct slot {
 	struct task *extension;		 /* the open EXTEND of a client; NULL: none */
 	struct request_list extend_next; /* EXTENDs that arrived while one was open */
 
-	/* The next three members are used by shared claims only. */
-	int64_t needed_until_us;	/* the latest end of any lock under the claim */
-	int64_t min_ttl_us, max_ttl_us; /* shortest and longest lease of the locks */
-	struct timer timer;		/* for the next retry, renewal or end of lingering */
+	/* The next two members are used by shared claims only. */
+	int64_t needed_until_us; /* the latest end of any lock under the claim */
+	int64_t min_ttl_us;	 /* the shortest lease of the locks */
+	struct timer timer;	 /* for the next retry, renewal or end of lingering */
 };
 
 TAILQ_HEAD(slot_list, slot);

@@ -201,6 +201,38 @@ static bool check_mode(struct session *session, const struct request *request,
 	return true;
 }
 
+static int64_t wait_us(const struct request *request)
+{
+	return request->wait_ms == PROTO_WAIT_FOREVER ? CLOCK_NEVER : request->wait_ms * MS_US;
+}
+
+/* Sets the options of the lock, from the request or else from the settings of the mutex. */
+static void take_options(struct lock_request *lock_request, const struct request *request,
+			 const struct mutex_settings *settings)
+{
+	lock_request->options = request->options;
+	lock_request->options.shared |= DAEMON_MISTAKE(mode_unread);
+	if (!request_has(request, OPTION_RENEW))
+		lock_request->options.renew = settings->renew;
+	if (!request_has(request, OPTION_STOPPABLE))
+		lock_request->options.stoppable = request->owner == REQUEST_OWNER_CONNECTION;
+	/* A lock without an owner is never renewed. */
+	lock_request->options.stoppable &= request->owner != REQUEST_OWNER_NONE;
+	if (!request_has(request, OPTION_HOLD))
+		lock_request->options.hold_ms = -1;
+	if (lock_request->options.shared || DAEMON_MISTAKE(hold_unread))
+		lock_request->options.hold_ms = 0;
+}
+
+/* Does host_timeout_seconds limit the lease of this ACQUIRE? Then its hold may have any length. */
+static bool has_host_timeout(const struct mutex *mutex, const struct request *request)
+{
+	struct lock_request probe = {0};
+
+	take_options(&probe, request, &mutex_section(mutex)->settings);
+	return request_has_host_timeout(mutex, &probe);
+}
+
 /* Is hold= at most the lock's ttl? Return: false when the request was refused. */
 static bool check_hold(struct session *session, const struct request *request,
 		       const struct mutex_settings *settings)
@@ -219,26 +251,6 @@ static bool check_hold(struct session *session, const struct request *request,
 		      "ttl=%lld is less than hold_seconds of this mutex, which is %lld ms: "
 		      "give hold= too",
 		      ttl_ms, (long long)settings->hold_ms);
-}
-
-static int64_t wait_us(const struct request *request)
-{
-	return request->wait_ms == PROTO_WAIT_FOREVER ? CLOCK_NEVER : request->wait_ms * MS_US;
-}
-
-/* Sets the options of the lock, from the request or else from the settings of the mutex. */
-static void take_options(struct lock_request *lock_request, const struct request *request,
-			 const struct mutex_settings *settings)
-{
-	lock_request->wait_us = wait_us(request);
-	lock_request->options = request->options;
-	lock_request->options.shared |= DAEMON_MISTAKE(mode_unread);
-	if (!request_has(request, OPTION_RENEW))
-		lock_request->options.renew = settings->renew;
-	if (!request_has(request, OPTION_HOLD))
-		lock_request->options.hold_ms = -1;
-	if (lock_request->options.shared || DAEMON_MISTAKE(hold_unread))
-		lock_request->options.hold_ms = 0;
 }
 
 /*
@@ -306,7 +318,10 @@ static void command_acquire(struct session *session, const struct request *reque
 	if (!mutex || !may_have_another_lock(session, request))
 		return;
 	settings = &mutex_section(mutex)->settings;
-	if (!check_mode(session, request, settings) || !check_hold(session, request, settings))
+	if (!check_mode(session, request, settings))
+		return;
+	if (!(request_has(request, OPTION_HOLD) && has_host_timeout(mutex, request)) &&
+	    !check_hold(session, request, settings))
 		return;
 	if (session->gone) {
 		/* The client is gone. Without the lock string nobody could release the lock. */
@@ -330,6 +345,7 @@ static void command_acquire(struct session *session, const struct request *reque
 	} else if (request->owner == REQUEST_OWNER_NONE) {
 		call->request.owner = table_nobody(server->table);
 	}
+	call->request.wait_us = wait_us(request);
 	take_options(&call->request, request, settings);
 	call->request.may_overtake = request->options.priority > 0 &&
 				     server_allows_priority(mutex_section(mutex), session);
@@ -353,9 +369,9 @@ static bool take_token(struct call *call, const struct request *request)
 	return true;
 }
 
-/* Is the client's next line an ACQUIRE of this mutex? @ttl_ms: out: that line's ttl=; 0: none */
+/* Is the client's next line an ACQUIRE of this mutex? If so, copies its options to the call. */
 static bool is_acquired_again(const struct session *session, const struct request *request,
-			      int64_t *ttl_ms)
+			      struct call *call)
 {
 	struct span unread = session->server->unread, line;
 	struct request next;
@@ -368,7 +384,7 @@ static bool is_acquired_again(const struct session *session, const struct reques
 	    next.name.len != request->name.len ||
 	    memcmp(next.name.at, request->name.at, next.name.len) != 0)
 		return false;
-	*ttl_ms = next.options.ttl_ms;
+	take_options(&call->request, &next, &mutex_section(call->mutex)->settings);
 	return true;
 }
 
@@ -378,8 +394,7 @@ static void command_release(struct session *session, const struct request *reque
 
 	if (!call || !take_token(call, request))
 		return;
-	call->request.reacquires =
-		is_acquired_again(session, request, &call->request.options.ttl_ms);
+	call->request.reacquires = is_acquired_again(session, request, call);
 	call->request.from = &session->holder;
 	call->request.no_rest = request->no_rest;
 	mutex_request(call->mutex, &call->request, REQUEST_RELEASE);

@@ -12,6 +12,8 @@
 
 const struct record_row mutex_settings_rows[] = {
 	RECORD_NUMBER(struct mutex_settings, ttl_ms, "ttl_ms", 10, PROTO_TTL_MAX_MS, 10),
+	RECORD_NUMBER(struct mutex_settings, host_timeout_ms, "host_timeout_ms", 0,
+		      PROTO_TTL_MAX_MS, 0),
 	RECORD_FLAG(struct mutex_settings, renew, "renew"),
 	RECORD_FLAG(struct mutex_settings, fence, "fence"),
 	RECORD_NUMBER(struct mutex_settings, handoff, "handoff_local", 0, HANDOFF_LOCAL, 0),

@@ -266,7 +266,7 @@ START_TEST(more_time_within_the_membership_costs_no_command_and_beyond_it_one)
 		join(&ra, &a, 10000);
 		world_share(&rb, &b, 0, 0);
 		strcpy(extension.request.string, rb.string);
-		extension.request.options.ttl_ms = 14000;
+		extension.request.options.ttl_ms = 10400;
 		world_request(&extension, REQUEST_EXTEND);
 		OUTCOME(extension, OUTCOME_OK);
 		ck_assert_uint_eq(world_n_open(), 0);
@@ -670,11 +670,28 @@ START_TEST(one_who_holds_on_to_it_keeps_nobody_from_sharing_it)
 		while (world_n_open())
 			world_reply(STORE_CHECK, STORE_OK);
 		world_share(&rb, &b, 0, 0);
+		world_reply(STORE_EXTEND, STORE_OK);
 		OUTCOME(rb, OUTCOME_OK);
 		/* After a grant to a reader, the table checks for waiting writers. */
+		world_pass_ms(1000);
 		world_reply(STORE_CHECK, STORE_OK);
 		let_go_beside_others(rb.string);
 		leave(ra.string);
+		world_end();
+	}
+END_TEST
+
+START_TEST(a_shared_claim_is_shortened_after_its_longest_lock)
+	{
+		world_begin();
+		join(&ra, &a, 3600000);
+		world_share(&rb, &b, 0, 60000);
+		let_go_beside_others(ra.string);
+		world_pass_ms(1000);
+		ck_assert_int_le(world_expect(STORE_EXTEND)->ttl_ms, 59100);
+		world_reply(STORE_EXTEND, STORE_OK);
+		ck_assert_int_gt(lock_left_us(mutex_find_lock(world_mutex(), rb.string)), 58000000);
+		leave(rb.string);
 		world_end();
 	}
 END_TEST
@@ -694,7 +711,7 @@ START_TEST(those_who_share_it_in_turns_leave_it_free_now_and_then)
 			world_share(next, &b, CLOCK_NEVER, 0);
 			world_pass_ms(20);
 			while (world_n_open())
-				world_reply(STORE_CHECK, STORE_OK);
+				world_answer(world_first(), STORE_OK);
 			world_release(&released, old->string);
 			now = next;
 			next = old;
@@ -987,15 +1004,15 @@ END_TEST
 START_TEST(who_may_not_share_it_since_it_is_the_turn_of_others_finds_it_locked)
 	{
 		world_begin();
-		world_share(&ra, &a, 0, 0);
+		world_share(&ra, &a, 0, 5000);
 		world_answer_ok(STORE_ACQUIRE, 7);
 		world_pass_ms(900);
-		world_share(&rb, &b, 0, 5000);
+		world_share(&rb, &b, 0, 4000);
 		OUTCOME(rb, OUTCOME_OK);
 		world_release(&rd, ra.string);
 		world_pass_ms(100);
 		world_reply(STORE_CHECK, STORE_OK);
-		world_share(&rc, &c, 0, 5000);
+		world_share(&rc, &c, 0, 4000);
 		ck_assert(!rc.done);
 		world_pass_ms(1);
 		world_release(&rd, rb.string);
@@ -1013,14 +1030,14 @@ START_TEST(a_try_that_was_kept_out_until_its_last_moment_finds_it_locked)
 
 		world_settings.command_timeout_ms = 200;
 		world_begin();
-		world_share(&ra, &a, 0, 0);
+		world_share(&ra, &a, 0, 5000);
 		world_answer_ok(STORE_ACQUIRE, 7);
 		world_pass_ms(900);
-		world_share(&rb, &b, 0, 5000);
+		world_share(&rb, &b, 0, 4000);
 		world_release(&rd, ra.string);
 		world_pass_ms(100);
 		world_reply(STORE_CHECK, STORE_OK);
-		world_share(&rc, &c, 0, 5000);
+		world_share(&rc, &c, 0, 4000);
 		world_pass_ms(199);
 		ck_assert(!rc.done);
 		world_release(&rd, rb.string);
@@ -1073,7 +1090,7 @@ START_TEST(a_late_extension_takes_nothing_of_what_a_shared_lock_was_given_since)
 		ck_assert(!rb.done);
 		world_answer(late, STORE_OK);
 		OUTCOME(rb, OUTCOME_OK);
-		ck_assert_int_gt(rb.request.ttl_left_ms, 1000);
+		ck_assert_int_gt(rb.request.ttl_left_ms, 500);
 		table_drop_holder(table, &a.holder);
 		while (world_first()->verb != STORE_RELEASE)
 			world_answer(world_first(), STORE_OK);
@@ -1142,6 +1159,7 @@ static Suite *suite(void)
 	tcase_add_test(tc, who_came_to_share_it_behind_one_that_gave_up_tries_at_once);
 	tcase_add_test(tc, who_came_to_share_it_while_one_that_gave_up_had_asked_tries_at_once);
 	tcase_add_test(tc, one_who_holds_on_to_it_keeps_nobody_from_sharing_it);
+	tcase_add_test(tc, a_shared_claim_is_shortened_after_its_longest_lock);
 	tcase_add_test(tc, those_who_share_it_in_turns_leave_it_free_now_and_then);
 
 	tc = tcase_create("memberships");

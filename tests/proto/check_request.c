@@ -21,7 +21,7 @@
 	ESC_5 ESC_5 ESC_5 ESC_5 ESC_5 ESC_5 ESC_5 ESC_5 ESC_5 ESC_5 ESC_5 ESC_5 ESC_5 ESC_5 ESC_5  \
 		ESC_5 ESC_5
 
-enum { WHY_SIZE = 256, WHY_MAX = 200 };
+enum { WHY_SIZE = 256, WHY_MAX = 250 };
 
 #define GIVEN(id) OPTION_BIT(OPTION_##id)
 
@@ -64,6 +64,9 @@ static const struct {
 	{"ACQUIRE a renew=yes",
 	 NULL,
 	 {.verb = VERB_ACQUIRE, .given = GIVEN(RENEW), .options.renew = true}},
+	{"ACQUIRE a stoppable=yes",
+	 NULL,
+	 {.verb = VERB_ACQUIRE, .given = GIVEN(STOPPABLE), .options.stoppable = true}},
 	{"ACQUIRE a renew=no", NULL, {.verb = VERB_ACQUIRE, .given = GIVEN(RENEW)}},
 	{"ACQUIRE a owner=connection", NULL, {.verb = VERB_ACQUIRE, .given = GIVEN(OWNER)}},
 	{"ACQUIRE a owner=none",
@@ -178,6 +181,7 @@ static void assert_same(const struct request *got, const struct request *expecte
 	ck_assert_int_eq(got->wait_ms, expected->wait_ms);
 	ck_assert_int_eq(got->options.ttl_ms, expected->options.ttl_ms);
 	ck_assert_int_eq(got->options.renew, expected->options.renew);
+	ck_assert_int_eq(got->options.stoppable, expected->options.stoppable);
 	ck_assert_int_eq(got->owner, expected->owner);
 	ck_assert_int_eq(got->owner_pid, expected->owner_pid);
 	ck_assert_str_eq(got->note, expected->note);

@@ -36,6 +36,53 @@ class Distance(Fleet):
             client.granted()
 
 
+class HostTimeout(Fleet):
+    def key_ttl_s(self, options: str, settings: str = "host_timeout_seconds = 60") -> int:
+        """The expiry of the key of a new lock, rounded to ten seconds."""
+        store = network.start_store("one")
+        client = self.client(world.Daemon(f"[mutex job]\nurl = {store.url}\nkey = job\n{settings}\n"))
+        client.acquire(options)
+        return round(store.servers[0].ask("PTTL", "job") / 1000, -1)
+
+    def test_only_renewed_stoppable_locks_without_a_ttl_get_it(self) -> None:
+        pid = f"owner=pid:{os.getpid()}"
+        for options, ttl_s in (
+            ("renew=yes", 60),
+            ("renew=yes mode=shared", 60),
+            (f"renew=yes {pid} stoppable=yes", 60),
+            ("renew=yes hold=7200000", 7200),
+            ("renew=yes ttl=300000", 300),
+            ("renew=yes stoppable=no", 3600),
+            (f"renew=yes {pid}", 3600),
+            ("renew=no", 3600),
+            ("renew=no mode=shared", 3600),
+        ):
+            with self.subTest(options):
+                self.assertAlmostEqual(self.key_ttl_s(options), ttl_s, delta=10)
+
+    def test_other_settings(self) -> None:
+        for settings, options, ttl_s in (
+            ("", "renew=yes", 3600),
+            ("host_timeout_seconds = 600\nexpiration_in_seconds = 100", "renew=yes", 100),
+            ("host_timeout_seconds = 60\nhold_seconds = 600", "renew=yes", 600),
+            ("host_timeout_seconds = 60\nrenew = yes", "owner=none stoppable=yes", 3600),
+        ):
+            with self.subTest(settings):
+                self.assertAlmostEqual(self.key_ttl_s(options, settings), ttl_s, delta=10)
+
+    def test_a_host_that_is_cut_off_loses_its_lock_before_another_gets_it(self) -> None:
+        urls = [network.start_store(kind).url for kind in network.STORES]
+        links = network.Network([0, 0]).links
+        pairs = [[self.client(self.host(link, url, "host_timeout_seconds = 2")) for link in links] for url in urls]
+        for holder, waiter in pairs:
+            holder.acquire("renew=yes")
+            waiter.say("ACQUIRE job wait=30000")
+        links[0].cut()
+        for holder, waiter in pairs:
+            waiter.granted()
+            self.assertRegex(holder.socket.recv(4096), rb"EVENT LOST job \S+ unavailable")
+
+
 if __name__ == "__main__":
     network.enter()
     unittest.main()

@@ -44,6 +44,10 @@ check_PROGRAMS += $(serve_tests)
 TESTS += $(serve_tests) tests/serve/check_churn.py
 EXTRA_DIST += tests/serve/check_churn.py
 
+fleet_tests = tests/serve/check_fleet.py
+TESTS += $(fleet_tests)
+EXTRA_DIST += $(fleet_tests) tests/network.py
+
 tests_serve_check_journal_LDADD = daemon/journal/libjournal.a $(core_world_libs)
 tests_serve_check_kept_LDADD = $(daemon_libs) $(CHECK_LIBS)
 tests_serve_check_moments_LDADD = $(LDADD) $(daemon_libs)

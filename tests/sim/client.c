@@ -236,6 +236,13 @@ static void acquire(struct client *client, int mutex)
 	request->request.options.shared =
 		client->daemon->settings[mutex].n_slots == 1 && chance(world, traits->shares);
 	request->request.options.renew = chance(world, 5000);
+	if (traits->host_timeout_ms) {
+		request->request.options.stoppable = request->owner && chance(world, 8000);
+		/* Only such a lock may have a hold beyond its lease. */
+		if (oracle_has_host_timeout(&request->request, &client->daemon->settings[mutex]) &&
+		    chance(world, 500))
+			request->request.options.hold_ms = 2 * traits->host_timeout_ms;
+	}
 	if (chance(world, 1000))
 		request->request.note = "a note";
 	choose_order(client, &request->request);

@@ -203,6 +203,13 @@ static const struct journal_cell *cell_of(struct daemon *daemon, const struct lo
 	return NULL;
 }
 
+bool oracle_has_host_timeout(const struct lock_request *request,
+			     const struct mutex_settings *settings)
+{
+	return settings->host_timeout_ms && request->options.renew && request->options.stoppable &&
+	       !request->options.ttl_ms;
+}
+
 struct sim_lock *oracle_granted(struct sim_request *request)
 {
 	struct daemon *daemon = request->daemon;
@@ -242,6 +249,8 @@ struct sim_lock *oracle_granted(struct sim_request *request)
 	      held->end_us - local_now(daemon));
 	ttl_ms = request->request.options.ttl_ms ? request->request.options.ttl_ms
 						 : section->settings.ttl_ms;
+	if (oracle_has_host_timeout(&request->request, &section->settings))
+		ttl_ms = min_us(ttl_ms, section->settings.host_timeout_ms);
 	if (lock->lease.ttl_us != ttl_ms * MS || lock->owner != request->request.owner ||
 	    lock->acquirer != request->request.acquirer ||
 	    lock->shared != request->request.options.shared ||
@@ -251,7 +260,7 @@ struct sim_lock *oracle_granted(struct sim_request *request)
 	hold_ms = request->request.options.shared	  ? 0
 		  : request->request.options.hold_ms >= 0 ? request->request.options.hold_ms
 							  : section->settings.hold_ms;
-	if (hold_ms > ttl_ms ||
+	if ((hold_ms > ttl_ms && !oracle_has_host_timeout(&request->request, &section->settings)) ||
 	    lock->hold_until_us != (hold_ms ? lock->lease.from_us + hold_ms * MS : 0))
 		world_fail(world, "d%d: %.6s keeps others out for another time than it should",
 			   daemon->index, held->string);

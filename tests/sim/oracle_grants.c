@@ -140,6 +140,12 @@ void oracle_check_promised(struct sim_lock *held)
 	if (over_us > 0)
 		world_fail(world, "d%d: the lease of %.6s ends %lld us after its key",
 			   daemon->index, held->string, (long long)over_us);
+	/* If the host dies, only the key keeps others out until a long hold is over. */
+	if (held->lock->hold_until_us > held->lock->lease.from_us + held->lock->lease.ttl_us + MS &&
+	    server_us(&world->server, daemon_true_us(daemon, held->lock->hold_until_us)) >
+		    key_expire_ms(key, held->value) * MS)
+		world_fail(world, "d%d: the key of %.6s expires before its hold is over",
+			   daemon->index, held->string);
 }
 
 /* Nobody acquires the mutex before the hold of the last lock is over. */

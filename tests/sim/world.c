@@ -201,6 +201,7 @@ static void choose_settings(struct world *world)
 				continue;
 			}
 			settings->ttl_ms = traits->ttl_ms;
+			settings->host_timeout_ms = traits->host_timeout_ms;
 			settings->renew = renew;
 			settings->fence = fence;
 			settings->handoff = (mixed ? chance(world, 5000) : local) ? HANDOFF_LOCAL
@@ -236,6 +237,8 @@ static void choose_traits(struct world *world)
 	t->think_us = PICK(world, 10, 1000, 20000);
 	t->busy = (unsigned)PICK(world, 0, 500, 3000);
 	t->short_ttls = chance(world, 3000);
+	if (t->short_ttls && t->ttl_ms >= 5000 && world->seed % 3 > 0)
+		t->host_timeout_ms = world->seed % 3 == 1 ? 300 : 1000;
 	t->breaks = chance(world, 2000);
 	t->patient = chance(world, 2000);
 	t->shares = (unsigned)PICK(world, 0, 0, 3000, 9000);

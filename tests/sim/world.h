@@ -419,9 +419,10 @@ struct traits {
 	bool server_faults, data_loss, crashes, stops, reloads, freezes, foreign, rude, breaks;
 	int64_t timeout_ms;
 	int64_t ttl_ms;
-	bool short_ttls; /* clients may set a ttl */
-	bool patient;	 /* clients wait without a timeout */
-	unsigned shares; /* probability that an ACQUIRE is shared, in 1/10 000 */
+	int64_t host_timeout_ms; /* 0: none */
+	bool short_ttls;	 /* clients may set a ttl */
+	bool patient;		 /* clients wait without a timeout */
+	unsigned shares;	 /* probability that an ACQUIRE is shared, in 1/10 000 */
 	/* The exception from first come, first served that clients use. */
 	enum { ORDER_PLAIN, ORDER_PRIORITY, ORDER_TURNS, ORDER_KEEP } order;
 	bool faultless; /* there are no faults at all */
@@ -605,6 +606,8 @@ void oracle_partly_lost(struct world *world, int at_key, const char *value);
 bool oracle_relies_on(const struct sim_lock *held);
 /* May this value stay at rest, since its lock has no owner? */
 bool oracle_nobody_holds(struct world *world, int at_key, const char *value);
+bool oracle_has_host_timeout(const struct lock_request *request,
+			     const struct mutex_settings *settings);
 struct sim_lock *oracle_granted(struct sim_request *request);
 void oracle_answered(struct sim_request *request);
 void oracle_requested(struct sim_request *request);

@@ -121,7 +121,7 @@ const struct record_row slot_rows[] = {
 	 */
 	/*
 	 * No row: mutex, entry, key_set, locks, n_locks, n_renewed, n_dead, needed_until_us,
-	 * min_ttl_us, max_ttl_us, timer. They are set while the mutex and its locks are loaded.
+	 * min_ttl_us, timer. They are set while the mutex and its locks are loaded.
 	 */
 	RECORD_ROWS_END,
 };
@@ -147,6 +147,7 @@ static const struct record_row options_rows[] = {
 	RECORD_NUMBER(struct lock_options, priority, "priority", 0, LOCK_PRIORITY_MAX, 0),
 	RECORD_NUMBER(struct lock_options, keep_ms, "keep_ms", 0, LOCK_KEEP_MAX_MS, 0),
 	TOTAL(struct lock_options, ticket, "ticket"),
+	RECORD_FLAG(struct lock_options, stoppable, "stoppable"),
 	RECORD_FLAG(struct lock_options, reclaim, "reclaim"),
 	/* No row: since_us. It only matters while the request joins its queue. */
 	/* No row: shared, hold_ms. table_save.c writes them: an unset hold_ms is not 0. */
