@@ -15,6 +15,14 @@
 #define PAUSE_AFTER_US SECOND_US
 #define PAUSE_AFTER_MAX_US (4800 * MS_US)
 #define PAUSE_US (120 * MS_US)
+/*
+ * While hosts are in the queue, local clients pass the mutex on for SLICE_US. That keeps short
+ * locks fast, since a change of host costs one more round trip than a local pass. Clients that
+ * waited when the slice began are served until they have held the mutex for BATCH_US in all. That
+ * time excludes round trips, so a distant host serves as many of them as a nearby one.
+ */
+#define SLICE_US (10 * MS_US)
+#define BATCH_US (18 * MS_US)
 
 bool fairness_has_outsider(const struct fairness *fairness, int64_t now_us)
 {
@@ -45,6 +53,26 @@ enum fair_choice fairness_choose(const struct fairness *fairness, uint32_t hando
 	return FAIR_LOCAL;
 }
 
+bool fairness_is_slice_over(const struct fairness *fairness, int64_t next_queued_us,
+			    int64_t pass_us, int64_t now_us)
+{
+	const int64_t used_us = now_us - fairness->slice_us;
+
+	/* A daemon outside the queue uses all of its handoff_limit, so this one does, too. */
+	if (!fairness->queued_us || !fairness->passes_in_row ||
+	    fairness_has_outsider(fairness, now_us))
+		return false;
+	if (next_queued_us > fairness->slice_us)
+		return used_us >= SLICE_US;
+	return used_us - (fairness->passes_in_row - 1) * pass_us >= BATCH_US;
+}
+
+void fairness_note_grant(struct fairness *fairness, int64_t now_us)
+{
+	if (fairness->passes_in_row++ == 0)
+		fairness->slice_us = now_us;
+}
+
 void fairness_note_contender(struct fairness *fairness, int64_t now_us)
 {
 	fairness->contender_us = now_us + CONTENDER_US;
@@ -71,7 +99,9 @@ void fairness_note_others(struct fairness *fairness)
 
 void fairness_note_freed(struct fairness *fairness, enum fair_choice choice, int64_t now_us)
 {
-	fairness->busy_us = 0;
+	/* If no host took its turn, programs that poll have had no chance either. */
+	if (choice != FAIR_REMOTE || fairness_has_outsider(fairness, now_us))
+		fairness->busy_us = 0;
 	/* Reset the count of local grants if others get a chance now, or if no daemon waits. */
 	if (choice != FAIR_LOCAL || !fairness_is_contended(fairness, now_us))
 		fairness->passes_in_row = 0;

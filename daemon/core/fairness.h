@@ -2,9 +2,9 @@
 #ifndef REDMUTEXD_CORE_FAIRNESS_H
 #define REDMUTEXD_CORE_FAIRNESS_H
 /*
- * Fairness between hosts (promise 7). Other daemons that wait get the mutex after a limited number
- * of grants to local clients. Programs that poll the store cannot say that they wait. So if local
- * clients use a mutex without a break, this daemon leaves it free briefly now and then.
+ * Fairness between hosts (promise 7). Other daemons that wait get the mutex after a limited time
+ * or number of grants to local clients. Programs that poll the store cannot say that they wait. So
+ * if local clients use a mutex without a break, this daemon leaves it free briefly now and then.
  */
 #include <stdbool.h>
 #include <stdint.h>
@@ -14,6 +14,7 @@ struct fairness {
 	/* When other hosts were last seen in the queue of hosts; 0: none is known to be there. */
 	int64_t queued_us;
 	unsigned passes_in_row; /* number of local grants since other daemons had a chance */
+	int64_t slice_us;	/* the time of the first of these grants */
 	bool pausing;		/* the last release began a pause for programs that poll */
 	int64_t busy_us;	/* start of uninterrupted use by local clients; 0: not in use */
 	/* The mutex is left free for pollers after this time of constant use; 0: after 1 s. */
@@ -33,6 +34,13 @@ enum fair_choice {
 
 enum fair_choice fairness_choose(const struct fairness *fairness, uint32_t handoff_limit,
 				 int64_t now_us);
+/*
+ * fairness_is_slice_over - have local clients used up their time, while other hosts queue?
+ * @next_queued_us: the arrival of the next local waiter; CLOCK_NEVER: there is none
+ * @pass_us: how long it takes to pass the mutex to a local client
+ */
+bool fairness_is_slice_over(const struct fairness *fairness, int64_t next_queued_us,
+			    int64_t pass_us, int64_t now_us);
 /* Is another daemon believed to wait? */
 bool fairness_is_contended(const struct fairness *fairness, int64_t now_us);
 /* Is another daemon believed to wait outside the queue of hosts? */
@@ -40,6 +48,8 @@ bool fairness_has_outsider(const struct fairness *fairness, int64_t now_us);
 /* Does this daemon hold back its attempts for now, so that others can get the mutex? */
 bool fairness_is_yielding(const struct fairness *fairness, int64_t now_us);
 
+/* Notes that a local client got a lock. */
+void fairness_note_grant(struct fairness *fairness, int64_t now_us);
 void fairness_note_contender(struct fairness *fairness, int64_t now_us);
 /* Notes that this daemon got the mutex from the store. */
 void fairness_note_taken(struct fairness *fairness);

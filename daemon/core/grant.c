@@ -56,7 +56,7 @@ static void grant(struct slot *slot, struct lock_request *request, const struct 
 		slot->renewal_retry_us = CLOCK_NEVER;
 	slot->admitted = true;
 	slot_add_lock(slot, lock, request->owner, request->acquirer);
-	mutex->fairness.passes_in_row++;
+	fairness_note_grant(&mutex->fairness, now_us);
 	slot_set_state(slot, MUTEX_HELD);
 	if (!lock_journal(lock))
 		lock->proof = 0;
@@ -74,10 +74,21 @@ static struct lease lease_from_now(const struct mutex *mutex, const struct lock_
 }
 
 /* The next holder after the present local ones: a local client, other hosts, or nobody. */
-static enum fair_choice next_choice(const struct mutex *mutex)
+static enum fair_choice next_choice(const struct slot *slot)
 {
-	return fairness_choose(&mutex->fairness, mutex->section->settings.handoff_limit,
-			       mutex_now_us(mutex));
+	const struct mutex *mutex = slot->mutex;
+	const struct lock_request *next = queue_first(&mutex->pending->queue);
+	const int64_t now_us = mutex_now_us(mutex);
+	const int64_t pass_us = slot->claim.internal ? 0 : slot->key_set->store->round_trip_us;
+	const enum fair_choice choice =
+		fairness_choose(&mutex->fairness, mutex->section->settings.handoff_limit, now_us);
+
+	/* A shared lock needs no time slice: it closes when a writer waits on another host. */
+	if (choice == FAIR_LOCAL && !slot->claim.shared &&
+	    fairness_is_slice_over(&mutex->fairness, next ? next->queued_us : CLOCK_NEVER, pass_us,
+				   now_us))
+		return FAIR_REMOTE;
+	return choice;
 }
 
 bool slot_awaits_writer(const struct slot *slot)
@@ -117,7 +128,7 @@ static int64_t reopens_us(const struct slot *slot)
 static bool is_emptying(const struct slot *slot)
 {
 	return slot->n_locks > 0 && mutex_now_us(slot->mutex) < reopens_us(slot) &&
-	       next_choice(slot->mutex) != FAIR_LOCAL;
+	       next_choice(slot) != FAIR_LOCAL;
 }
 
 int64_t slot_reopens_us(const struct slot *slot)
@@ -350,7 +361,7 @@ enum next_action next_action(const struct slot *slot)
 	    slot->writer_elsewhere || (slot->state != MUTEX_ACQUIRING && !slot_stays_here(slot)) ||
 	    (claim_hold_left_us(&slot->claim, now_us) > 0 && !CORE_MISTAKE(hold_passed_over)))
 		return NEXT_RELEASE;
-	if (mutex_is_gathering(mutex) || (!is_new(slot) && next_choice(mutex) != FAIR_LOCAL))
+	if (mutex_is_gathering(mutex) || (!is_new(slot) && next_choice(slot) != FAIR_LOCAL))
 		return NEXT_RELEASE;
 	return first ? next_for_waiter(slot, first) : next_without_waiter(slot);
 }
@@ -407,7 +418,7 @@ static void replace(struct slot *slot)
 static enum fair_choice choice_after_release(const struct slot *slot)
 {
 	const struct mutex *mutex = slot->mutex;
-	const enum fair_choice choice = next_choice(mutex);
+	const enum fair_choice choice = next_choice(slot);
 
 	if (is_new(slot) || (choice == FAIR_PAUSE && !queue_first(&mutex->pending->queue) &&
 			     !(slot->release_request && slot->release_request->reacquires) &&

@@ -151,10 +151,14 @@ struct wait_state {
 struct host_entry {
 	unsigned position;     /* last reported by the store; 0: not in the queue */
 	bool called;	       /* its turn has come, and no attempt was sent since */
+	bool freed;	       /* a release gave no turn, and no attempt was sent since */
 	bool is_overtaken;     /* a FIRST or TURN message may be newer than the answer */
 	bool was_used;	       /* the daemon has entered the queue under this subscription */
 	int64_t told_first_us; /* time of the last STORE_MESSAGE_FIRST; 0: never */
-	int64_t outsider_us;   /* until then, assume that a daemon waits outside the queue */
+	/* When the last release without a local waiter was answered; 0: a client came since. */
+	int64_t released_us;
+	bool client_returns; /* last time, a client came right after such a release */
+	int64_t outsider_us; /* until then, assume that a daemon waits outside the queue */
 };
 
 /* The subscription to the channel on which other daemons publish releases and requests. */

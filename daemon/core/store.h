@@ -469,6 +469,8 @@ struct store {
 	 * daemon's memory.
 	 */
 	unsigned n_unreleased;
+	/* Set by the core: the usual time until a command is answered; 0: not known yet. */
+	int64_t round_trip_us;
 	/* Set by the core: the keys of an in-process store that are not loaded yet; NULL: none. */
 	struct backlog *backlog;
 	struct store_stats stats;

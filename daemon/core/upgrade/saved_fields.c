@@ -198,6 +198,7 @@ static const struct record_row queue_rows[] = {
 static const struct record_row fairness_rows[] = {
 	TIME(struct fairness, contender_us, "contender_us"),
 	COUNT(struct fairness, passes_in_row, "passes_in_row"),
+	TIME(struct fairness, slice_us, "slice_us"),
 	TIME(struct fairness, busy_us, "busy_us"),
 	RECORD_NUMBER(struct fairness, pause_after_us, "pause_after_us", 0, 10 * SECOND_US, 0),
 	RECORD_FLAG(struct fairness, pausing, "pausing"),
