@@ -42,8 +42,8 @@ daemon_redmutexd_SOURCES = \
 	daemon/process/signals.h \
 	daemon/process/unknown_users.c \
 	daemon/process/unknown_users.h \
-	daemon/user/config.c \
-	daemon/user/config.h \
+	daemon/user/user_config.c \
+	daemon/user/user_config.h \
 	daemon/user/singleton.c \
 	daemon/user/singleton.h \
 	daemon/user/slots.c \

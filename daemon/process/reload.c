@@ -9,8 +9,8 @@
 
 #include "common/input.h"
 #include "process/service_manager.h"
-#include "user/config.h"
 #include "user/slots.h"
+#include "user/user_config.h"
 #include "util/log.h"
 
 enum { OTHER_DESCRIPTORS = 256 }; /* in addition to those for clients and watched processes */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef REDMUTEXD_USER_CONFIG_H
-#define REDMUTEXD_USER_CONFIG_H
+#ifndef REDMUTEXD_USER_USER_CONFIG_H
+#define REDMUTEXD_USER_USER_CONFIG_H
 /* The configuration of the user's daemon. */
 #include "conf/conf.h"
 

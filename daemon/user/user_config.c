@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "config.h"
 
-#include "user/config.h"
+#include "user/user_config.h"
 
 #include <errno.h>
 #include <pwd.h>
