@@ -11,6 +11,7 @@ python_tests = \
 	tests/python/check_lint.sh \
 	tests/python/check_messages.py \
 	tests/python/check_python.py \
+	tests/python/check_resume.py \
 	tests/python/check_situations.py \
 	tests/python/check_surroundings.py \
 	tests/python/check_types.sh \

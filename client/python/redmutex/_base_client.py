@@ -211,7 +211,7 @@ class BaseClient(Generic[L, One, All]):
     ) -> Call:
         """Send a request and return the answered call, or raise its error.
 
-        repeat: If the daemon restarts before it replies, send the request again.
+        repeat: If the daemon restarts before it replies, send the request again, even if it may have been carried out.
         over: Use only the current socket of this connection.
         wait: How long ACQUIRE or WAIT may wait.
         request, me: What ACQUIRE asks for, and for whom.
@@ -257,7 +257,7 @@ class BaseClient(Generic[L, One, All]):
                     raise
                 without_hints = True
             except (Closed, ShuttingDown):
-                if not repeat or over or connection.closed or self.reconnect == 0:
+                if (call.is_written and not repeat) or over or connection.closed or self.reconnect == 0:
                     raise
                 # A stopping daemon closes the connection before the next one can start.
                 if not await connection.wait(lambda: session.n_ended > n_ended or session.ended, self.timeout):
@@ -278,10 +278,12 @@ class BaseClient(Generic[L, One, All]):
         """Set the owner= that suits this daemon. Return a new pidfd to send with the request, if it needs one."""
         pid = request.owner
         if pid is None and request.ends_with_client and connection.address == "user" and self.reconnect != 0:
-            # With the user's daemon the process owns the lock, so that it survives os.exec*(). The new program gets it
-            # back by asking for it.
-            pid = connection.pid
-            call.options = {**call.options, "reclaim": "yes", "stoppable": "yes"}
+            pid = connection.pid  # with the user's daemon, a lock survives os.exec*()
+            call.options = {**call.options, "stoppable": "yes"}
+            # The new program reclaims it. That must never hit a lock that only lacks a connection at the moment.
+            others = held_by_process(request.name, self.socket)
+            if all(lock._connection is connection and lock._resumable for lock in others):
+                call.options = {**call.options, "reclaim": "yes"}
         if not isinstance(pid, int):
             return None
         call.options = {**call.options, "owner": "pidfd" if connection.needs_pidfd else f"pid:{pid}"}

@@ -58,6 +58,7 @@ class BaseConnection:
         self.needs_pidfd = False  # our pids mean nothing to the daemon
         self.proofs: set[int] = set()  # the current socket's, if it has one
         self.old_proofs: set[int] = set()  # those of earlier sockets, until their locks are resumed
+        self.is_broken = False  # a write to the current socket has failed
         self.closed = False  # the program has called close()
         self.reconnecting = False  # a background thread or task is reconnecting
         connections.add(self)
@@ -99,7 +100,7 @@ class BaseConnection:
 
     def open(self, sock: socket.socket, address: str) -> None:
         with self.mutex:
-            self.sock, self.address = sock, address
+            self.sock, self.address, self.is_broken = sock, address, False
             self.needs_pidfd = hasattr(os, "pidfd_open") and is_in_other_namespace(sock)
             self.session.open()
             if self.session.n_ended > 0:  # the first HELLO goes out with the first request
@@ -166,7 +167,7 @@ class BaseConnection:
         except BlockingIOError:
             return False
         except ConnectionError:
-            pass  # the next read finds the end of the connection, and possibly the reason
+            self.is_broken = True  # the next read finds the end of the connection, and possibly the reason
         if out:
             self.session.out = Output()
         return True
@@ -188,6 +189,7 @@ class BaseConnection:
                     return False
             self.session.send(call)
             self.flush(descriptor)
+            call.is_written = not self.is_broken
             return True
 
     async def ask(self, call: Call, timeout: Optional[float], descriptor: Optional[int] = None) -> None:

@@ -284,22 +284,28 @@ def _give_up(lock: ClientLock, rest: bool) -> None:
 
 async def _release_one(lock: ClientLock, was_held: bool, rest: bool) -> None:
     session = lock._connection.session
-    n_ended = session.n_ended
     # A stopping daemon keeps others out for one more second, so a block that ends by then was protected.
-    if not was_held and not (lock._reason() == "shutdown" and lock._n_ended == n_ended):
+    if not was_held and not (lock._reason() == "shutdown" and lock._n_ended == session.n_ended):
         lock._raise_if_gone()
     lock._releasing = True
     over = lock._connection if lock._ends_with_socket() else None
     try:
         await _verbs.send_release(lock._client, lock.name, lock.token, rest, over)
-    except UnlockFail as error:
-        # The lock was not lost if its lease ended while the daemon hung, or if the request had to be repeated.
-        if session.n_ended == n_ended and not (was_held and lock._until_ns < now_ns()):
-            lock._gone = LockLost(lock.name, "disconnected" if lock._detached else "expired")
-            raise copy.copy(lock._gone) from error
+    except UnlockFail:
+        # The lock was not lost if its lease ended while the daemon hung, or if an earlier attempt released it.
+        if not lock._release_unanswered and not (was_held and lock._until_ns < now_ns()):
+            raise _lose(lock, "expired" if lock._n_ended == session.n_ended else "disconnected") from None
     except (Closed, ConnectFailed):
         if not lock._bound:  # otherwise the lock ends with the socket and its proof
             raise
+        if over and was_held and not lock._release_unanswered and not over.closed:
+            raise _lose(lock, "disconnected") from None  # a blocked event loop had not noticed that yet
     finally:
         if lock._releasing:  # the daemon has not refused
             _give_up(lock, rest)
+
+
+def _lose(lock: ClientLock, reason: str) -> LockLost:
+    """Record a loss that came to light during the release."""
+    lock._gone = LockLost(lock.name, reason)
+    return copy.copy(lock._gone)

@@ -43,6 +43,7 @@ class Call:
     abandoned = False  #: the caller has stopped waiting
     must_arrive = False  #: repeat it over the next socket, although nobody waits for it
     wants_proof = False  #: an ACQUIRE whose lock should be resumable
+    is_written = False  #: the daemon may have received it
     reply: Reply
     error: Optional[Error] = None
     lock: Optional[BaseLock] = None
@@ -64,6 +65,7 @@ class BaseLock:
 
     _gone: Optional[Error] = None  # why the lock is no longer held
     _releasing = False
+    _release_unanswered = False  # a daemon exited without answering its RELEASE, and may have carried it out
     _resumable = False  # the next daemon keeps the lock as long as we keep the proof, and RESUME gets it back
     _polled = False  # acquired over an earlier socket and not resumed, so the daemon sends no events for it
     _detached = False  # its socket has ended, and no daemon has confirmed the lock since
@@ -422,6 +424,8 @@ class Session:
     def end(self, error: Error) -> None:
         """The socket is gone: fail the open requests with `error`, and lose the locks that end with it."""
         for call in self._calls.values():
+            if call.verb == "RELEASE" and call.is_written and call.words[1] in self.locks:
+                self.locks[call.words[1]]._release_unanswered = True
             if call.must_arrive and not call.done:
                 self.unreleased.append(call)
             elif not call.done:

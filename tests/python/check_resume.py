@@ -1,0 +1,256 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: MIT
+"""Python's locks survive a restart or a crash of the daemon, and its waiters keep their order."""
+
+import asyncio
+import concurrent.futures
+import contextlib
+import os
+import signal
+import subprocess
+import sys
+import threading
+import unittest
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
+import world
+from world import SRCDIR, WAIT_S, until
+
+PACKAGE = os.path.join(SRCDIR, "client", "python")
+sys.path.insert(0, PACKAGE)
+
+import redmutex
+import redmutex.aio
+
+SECTIONS = """
+[defaults]
+url = {url}
+[mutex *]
+key = {{name}}
+[mutex gpu]
+key = gpu
+slots = 2
+"""
+RESTART, CRASH = signal.SIGUSR1, signal.SIGKILL
+
+
+def open_descriptors():
+    return len(os.listdir("/proc/self/fd"))
+
+
+class Base(unittest.TestCase):
+    url = "local:"
+
+    def setUp(self):
+        self.daemon = world.Daemon(SECTIONS.format(url=self.url))
+        self.addCleanup(self.daemon.end)
+        self.client, self.other = self.new_client(), self.new_client()
+
+    def new_client(self, **options):
+        client = redmutex.Client(self.daemon.path, **options)
+        self.addCleanup(client.close)
+        return client
+
+    def restart(self, number=CRASH):
+        self.daemon.signal(number)
+        self.daemon.wait()
+        self.daemon.start()
+
+    def until_resumed(self, lock):
+        until("RESUME", lambda: lock.held and lock._n_ended == lock._connection.session.n_ended > 0)
+
+    def start_holder(self, before_wait=""):
+        """Start a process that holds "a" and makes no calls until it reads a line."""
+        program = f"import os, sys, redmutex\nwith redmutex.lock('a'):\n {before_wait}\n input('in\\n')\nprint('out')"
+        env = dict(os.environ, PYTHONPATH=PACKAGE, REDMUTEX_SOCKET=self.daemon.path)
+        holder = subprocess.Popen([sys.executable, "-c", program], env=env, stdin=subprocess.PIPE,
+                                  stdout=subprocess.PIPE, text=True)  # fmt: skip
+        self.addCleanup(holder.__exit__, None, None, None)
+        self.addCleanup(holder.kill)
+        self.assertEqual(holder.stdout.readline(), "in\n")
+        return holder
+
+
+class InMemory(Base):
+    def test_exclusive_shared_and_slot_locks_survive(self):
+        for number in (RESTART, CRASH):
+            with self.client.lock("a") as a, self.client.lock("b", shared=True) as b, self.client.lock("gpu") as gpu:
+                self.restart(number)
+                for lock in (a, b, gpu):
+                    self.assertGreater(lock.check(), 0)
+                self.assertFalse(self.other.lock("a").acquire(False) or self.other.lock("b").acquire(False))
+                self.assertEqual([(slot.slot, slot.fence) for slot in self.other.info("gpu").places], [(1, gpu.fence)])
+            self.assertFalse(self.other.exists("a") or self.other.exists("b") or self.other.info("gpu").taken)
+
+    def test_async_lock_survives_and_gets_events_again(self):
+        async def main():
+            async with redmutex.aio.Client(self.daemon.path) as client:
+                for number in (RESTART, CRASH):
+                    async with client.lock("a", cancel=True):
+                        self.restart(number)
+                        self.assertTrue(await client.exists("a"))
+                    self.assertFalse(await client.exists("a"))
+                lock = await client.acquire("a")
+                self.restart()
+                await client.break_("a")
+                await lock.lost.wait()
+                self.assertIn(lock.lost.reason, ("broken", "disconnected"))
+
+        asyncio.run(asyncio.wait_for(main(), WAIT_S))
+
+    def test_resumed_lock_gets_events(self):
+        lost = threading.Event()
+        lock = self.client.acquire("a", on_lost=lambda _: lost.set())
+        self.restart()
+        self.until_resumed(lock)
+        self.assertFalse(lost.is_set())
+        self.other.break_("a")
+        self.assertTrue(lost.wait(WAIT_S))
+        self.assertEqual(lock.lost.reason, "broken")
+
+    def test_busy_or_stopped_holder_keeps_its_lock(self):
+        holder = self.start_holder()
+        self.restart(RESTART)
+        holder.send_signal(signal.SIGSTOP)
+        self.restart(CRASH)
+        self.assertFalse(self.other.lock("a").acquire(timeout=1.2))  # the daemon checks once a second
+        holder.send_signal(signal.SIGCONT)
+        self.assertEqual(holder.communicate("\n", WAIT_S)[0], "out\n")
+        self.assertFalse(self.other.exists("a"))
+
+    def test_holder_that_dies_while_no_daemon_runs_loses_its_lock(self):
+        """Its forked child lives on, and must not keep the lock alive."""
+        holder = self.start_holder("os.fork() or (os.close(1), sys.stdin.read(), os._exit(0))")
+        self.daemon.kill()
+        holder.kill()
+        holder.wait()
+        self.daemon.start()
+        self.assertTrue(self.other.wait("a", WAIT_S))
+
+    def test_lock_that_was_broken_while_its_holder_was_away_is_lost(self):
+        with self.assertRaises(redmutex.LockLost):
+            with self.client.lock("a"):
+                self.restart()
+                self.other.break_("a")
+
+    def test_blocked_event_loop_reports_the_loss_at_the_end_of_the_block(self):
+        async def main(**options):
+            async with redmutex.aio.Client(self.daemon.path, **options) as client, client.lock("a"):
+                self.restart()
+                with contextlib.suppress(redmutex.UnlockFail):
+                    self.other.break_("a")
+
+        for options in ({}, {"reconnect": 0}):
+            with self.assertRaisesRegex(redmutex.LockLost, "disconnected"):
+                asyncio.run(main(**options))
+
+    def test_waiters_keep_their_order(self):
+        served, pool = [], concurrent.futures.ThreadPoolExecutor(4)
+        self.addCleanup(pool.shutdown)
+
+        def wait(number, client):
+            with client.lock("a", wait=WAIT_S):
+                served.append(number)
+
+        for number in (RESTART, CRASH):
+            served.clear()
+            clients, waiters = [self.new_client() for _ in range(4)], []
+            with self.client.lock("a"), contextlib.ExitStack() as connecting:
+                for index, client in enumerate(clients):
+                    waiters.append(pool.submit(wait, index, client))
+                    until("the waiter", lambda: self.other.info("a").waiters == len(waiters))
+                connecting.enter_context(clients[0]._connection.connecting)  # the first waiter comes back last
+                self.restart(number)
+                until("the later waiters", lambda: self.other.info("a").waiters == 3)
+                connecting.close()
+                until("the first waiter", lambda: self.other.info("a").waiters == 4)
+            for waiter in waiters:
+                waiter.result(WAIT_S)
+            self.assertEqual(served, [0, 1, 2, 3])
+
+    def test_stop_ends_the_lock(self):
+        lock = self.client.acquire("a")
+        self.restart(signal.SIGTERM)
+        self.assertEqual(lock.lost.reason, "shutdown")
+        self.assertFalse(self.other.exists("a"))
+
+    def test_block_that_ends_while_no_daemon_runs_frees_the_lock(self):
+        client = self.new_client(reconnect=0.01)
+        kept = client.acquire("b")
+        with client.lock("a"):
+            self.daemon.kill()
+        self.daemon.start()
+        self.assertTrue(self.other.wait("a", WAIT_S))
+        self.assertTrue(kept.held and self.other.exists("b"))
+
+    def test_close_after_an_unnoticed_restart_frees_the_lock(self):
+        self.client.acquire("a")
+        self.restart()
+        self.client.close()
+        self.assertTrue(self.other.wait("a", WAIT_S))
+
+    def test_restarts_leak_no_descriptors(self):
+        before = open_descriptors()
+        lock = self.client.acquire("a")
+        for _ in range(3):
+            self.restart()
+            self.until_resumed(lock)
+        until("one socket and one proof", lambda: open_descriptors() == before + 2)
+        self.client.close()
+        until("no descriptors", lambda: open_descriptors() == before)
+
+
+@unittest.skipIf(world.REDIS is None, "redis-server is not installed")
+class InRedis(InMemory):
+    def setUp(self):
+        self.redis = world.Redis()
+        self.addCleanup(self.redis.end)
+        self.url = self.redis.url
+        super().setUp()
+
+    def test_lock_is_renewed_while_its_holder_is_busy(self):
+        with self.client.lock("a", ttl=3, renew=True) as lock:
+            self.restart()
+            self.assertFalse(self.other.lock("a").acquire(timeout=3.2))
+            self.assertGreater(lock.check(), 0)
+
+    def test_lock_is_lost_with_its_lease_if_no_daemon_comes_back(self):
+        lock = self.client.acquire("a", ttl=1, renew=True)
+        self.daemon.kill()
+        self.assertTrue(lock.lost.wait(WAIT_S))
+        self.assertEqual(lock.lost.reason, "expired")
+
+
+class WithoutDaemon(Base):
+    def test_local_lock_stays_held(self):
+        lock = self.client.acquire("a")
+        self.daemon.kill()
+        self.assertFalse(lock.lost.wait(0.3))
+
+
+@unittest.skipUnless(os.environ.get("REDMUTEX_0_4"), "REDMUTEX_0_4 does not name an installed release 0.4.0")
+class OlderDaemon(Base):
+    def start_older(self):
+        self.daemon.kill()
+        older = os.path.join(os.environ["REDMUTEX_0_4"], "sbin", "redmutexd")
+        self.daemon.process = world.spawn([older, "-c", self.daemon.ini], self.daemon.log)
+        self.daemon.until_it_listens()
+
+    def test_restart_ends_the_lock(self):
+        self.start_older()
+        lock = self.client.acquire("a", nested=False)
+        self.start_older()
+        self.assertEqual(lock.lost.reason, "disconnected")
+
+    def test_downgrade_ends_the_lock_and_the_waiter_continues(self):
+        lock = self.client.acquire("a")
+        with concurrent.futures.ThreadPoolExecutor(1) as pool:
+            waiter = pool.submit(self.other.acquire, "a", wait=WAIT_S)
+            until("the waiter", lambda: self.client.info("a").waiters == 1)
+            self.start_older()
+            self.assertTrue(lock.lost.wait(WAIT_S))
+            self.assertTrue(waiter.result(WAIT_S).held)
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
