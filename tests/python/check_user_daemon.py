@@ -96,6 +96,42 @@ os.kill(redmutex._sockets.peer(redmutex.client()._connection.sock)[0], signal.SI
                 self.assertFalse(self.is_held())
                 job.communicate("\n", WAIT_S)
 
+    def test_lock_survives_exec_and_the_new_program_gets_it_back(self):
+        second = """
+import sys, redmutex
+print(redmutex.exists("gpu"))
+with redmutex.lock("gpu", wait=30) as lock:
+    print(lock.token == sys.argv[1], redmutex.lock("gpu").acquire(False))
+print(redmutex.exists("gpu"))
+"""
+        first = f"""
+import os, sys, redmutex
+with redmutex.lock("gpu") as lock:
+    os.execv(sys.executable, [sys.executable, "-c", {second!r}, lock.token])
+"""
+        self.assertEqual(self.run_program(first), "True\nTrue False\nFalse\n")
+
+    def test_second_client_of_a_process_cannot_reclaim_a_lock_after_a_crash(self):
+        program = """
+import os, signal, redmutex, redmutex._sockets
+with redmutex.lock("gpu") as lock, redmutex.Client() as other:
+    for _ in range(2):
+        os.kill(redmutex._sockets.peer(lock._connection.sock)[0], signal.SIGKILL)
+        print(other.lock("gpu").acquire(False), redmutex.lock("gpu").acquire(False), lock.held)
+"""
+        self.assertEqual(self.run_program(program), "False False True\n" * 2)
+
+    def test_second_client_cannot_reclaim_a_lock_whose_connection_broke(self):
+        program = """
+import socket, redmutex
+with redmutex.lock("gpu") as lock, redmutex.Client() as other:
+    lock._connection.sock.shutdown(socket.SHUT_RDWR)
+    other.ping()
+    print(other.lock("gpu").acquire(False))
+print(redmutex.exists("gpu"))
+"""
+        self.assertEqual(self.run_program(program), "False\nFalse\n")
+
     def test_locks_end_with_their_client_and_their_loop(self):
         program = """
 import asyncio, redmutex.aio
