@@ -26,6 +26,7 @@ library_sources = \
 	client/lib/lease.c \
 	client/lib/loop.c \
 	client/lib/request.c \
+	client/lib/resume.c \
 	client/lib/stream.c \
 	client/lib/user.c
 client_libredmutex_la_SOURCES = $(library_sources) $(common_libcommon_a_SOURCES) \

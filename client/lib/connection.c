@@ -60,6 +60,7 @@ static void close_descriptors(struct redmutex *rm)
 	rm_close_fd(&rm->wake_fd);
 	rm_close_fd(&rm->loop_fd);
 	rm_close_fd(&rm->timer_fd);
+	rm_resume_close(rm);
 }
 
 /* Is this a forked child? If so, closes its copies of the descriptors. A child must not lock
@@ -130,6 +131,7 @@ static void destroy(struct redmutex *rm)
 	}
 	rm_drop_output(rm);
 	close_descriptors(rm);
+	free(rm->resume.old_fds);
 	free(rm->out);
 	free(rm->path);
 	/* Best effort against a double close: redmutex_close() returns at once if pid is 0. */
@@ -213,7 +215,7 @@ static int connect_once(struct redmutex *rm, bool block)
 	/* A full queue of new connections has room again soon. */
 	rm->pause_ms = rm->pause_ms == 0 || error == REDMUTEX_ETIMEDOUT
 			       ? RETRY_FIRST_MS
-			       : rm_min(2 * rm->pause_ms, RETRY_MAX_MS);
+			       : rm_resume_pause_ms(rm, rm_min(2 * rm->pause_ms, RETRY_MAX_MS));
 	rm->retry_us = rm_time_after(rm->pause_ms);
 	if (error < 0)
 		return error;
@@ -229,23 +231,30 @@ static int connect_once(struct redmutex *rm, bool block)
 	return error;
 }
 
+static bool needs_connection(const struct redmutex *rm)
+{
+	/* Calls whose `outcome` is set need no connection. They sort first, so test the last. */
+	const struct rm_call *last = TAILQ_LAST(&rm->unsent, rm_call_list);
+
+	return rm->fd < 0 && !rm->closing &&
+	       (rm->resume.n_absent > 0 || (last != NULL && last->outcome == 0));
+}
+
 bool rm_retry(struct redmutex *rm, bool block)
 {
 	char text[RM_TEXT_SIZE] = "";
 	int error = REDMUTEX_ECLOSED;
 	bool ended;
 
-	if (TAILQ_EMPTY(&rm->unsent))
+	if (TAILQ_EMPTY(&rm->unsent) && rm->resume.n_absent == 0)
 		return false;
-	/* Calls whose `outcome` is set need no connection. They sort first, so test the last. */
-	if (rm->fd < 0 && TAILQ_LAST(&rm->unsent, rm_call_list)->outcome == 0 &&
-	    redmutex_now_us() >= rm_unsent_due(rm)) {
+	if (needs_connection(rm) && redmutex_now_us() >= rm_unsent_due(rm)) {
 		error = connect_once(rm, block);
 		if (error < 0)
 			snprintf(text, sizeof(text), "%s", redmutex_error_text(rm));
 	}
 	ended = rm_calls_unsent(rm, error, text);
-	if (TAILQ_EMPTY(&rm->unsent) && rm->fd < 0) {
+	if (TAILQ_EMPTY(&rm->unsent) && rm->fd < 0 && rm->resume.n_absent == 0) {
 		/* No request is left. The next one tries to connect at once. */
 		rm->pause_ms = 0;
 		rm->retry_us = redmutex_now_us();
@@ -281,7 +290,9 @@ static bool options_copy(const struct redmutex_connect_options *given,
 	return rm_struct_in(options, sizeof(*options), given,
 			    rm_size_upto(struct redmutex_connect_options, reconnect_ms)) &&
 	       options->connect_timeout_ms >= REDMUTEX_FOREVER &&
-	       options->timeout_ms >= REDMUTEX_FOREVER && options->reconnect_ms >= REDMUTEX_FOREVER;
+	       options->timeout_ms >= REDMUTEX_FOREVER &&
+	       options->reconnect_ms >= REDMUTEX_FOREVER &&
+	       options->restart_wait_ms >= REDMUTEX_FOREVER;
 }
 
 /* Return: @ms, capped so that calculations don't overflow; @default_ms if @ms is 0. */
@@ -334,6 +345,7 @@ static int open_connection(redmutex_t **rmp, const char *path,
 	rm->connect_timeout_ms = time_or(options.connect_timeout_ms, CONNECT_TIMEOUT_MS);
 	rm->timeout_ms = time_or(options.timeout_ms, ANSWER_TIMEOUT_MS);
 	rm->reconnect_ms = time_or(options.reconnect_ms, wait ? 0 : REDMUTEX_FOREVER);
+	rm_resume_init(rm, time_or(options.restart_wait_ms, 0));
 	pthread_mutex_init(&rm->mutex, NULL);
 
 	pthread_mutex_lock(&rm->mutex);
@@ -432,6 +444,9 @@ void rm_lost(struct redmutex *rm, int error, const char *text)
 	rm_close_fd(&rm->fd);
 	rm->retry_us = rm_time_after(rm->pause_ms);
 	rm_drop_output(rm);
+	rm_resume_disconnected(rm);
+	rm_leases_disconnected(rm, error == REDMUTEX_ECLOSED && !rm->closing);
+	rm_resume_settle(rm);
 	rm_calls_lost(rm, error, text);
 	rm_leases_lost(rm);
 }

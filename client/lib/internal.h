@@ -10,6 +10,7 @@
  *	loop		the descriptor that an event loop waits for
  *	request		writes requests, and hands each reply to the call that waits for it
  *	lease		the locks that the connection acquired, and their leases
+ *	resume		the proof of life, with which locks survive a restart of the daemon
  *	all		redmutex_acquire_all()
  *	calls		the other public calls, asynchronous and blocking
  *	error		names and sentences of errors
@@ -64,10 +65,12 @@ struct rm_lease {
 	int64_t due_us;	  /* when `step` is due; 0: never, the lease is not in rm->held */
 	enum rm_lease_step step;
 	enum rm_warning warning;
-	uint64_t query_id;  /* the call id of the last INFO; 0: it has been answered */
+	uint64_t query_id;  /* the call id of the last INFO or RESUME; 0: it has been answered */
 	int64_t certain_us; /* if `guessed`: the earliest end that is possible */
 	bool guessed;	    /* the lease began while the request waited: until_us may be too late */
 	bool bound;	    /* the lock ends with the connection */
+	bool resumable;	    /* the next daemon keeps the lock while our proof is open */
+	bool absent;	    /* its daemon has gone, and no other has answered RESUME or RELEASE */
 	bool polled;	    /* acquired over an earlier connection: the daemon sends no events */
 	bool releasing;	    /* RELEASE was sent: the holder must not rely on the lock any more */
 	bool checked;	    /* in redmutex_check(), which reports an expiry instead of on_lost */
@@ -90,7 +93,7 @@ struct rm_wait {
 struct rm_ask {
 	enum verb verb;
 	const char *name;
-	const char *lock;			 /* RELEASE, EXTEND, INFO (NULL: whole mutex) */
+	const char *lock;			 /* a token; INFO: NULL for the whole mutex */
 	const char *pattern;			 /* LIST; NULL: all */
 	const char *target;			 /* CANCEL: a tag */
 	int64_t slot;				 /* BREAK; 0: all */
@@ -115,14 +118,18 @@ struct rm_ask {
 struct rm_call {
 	TAILQ_ENTRY(rm_call) entry; /* in rm->sent or rm->unsent */
 	uint64_t id;
-	char tag[24];	    /* the id in decimal */
-	struct rm_ask ask;  /* its strings point to the copies below */
-	bool unsent;	    /* in rm->unsent */
-	bool abandoned;	    /* the caller has given up: a lock that is granted is released */
-	bool has_new_words; /* the request has words that daemon 0.1.0 does not know */
-	unsigned resends;   /* how often the request may be repeated on another connection */
-	int64_t give_up_us; /* unsent: when the request fails */
-	int outcome;	    /* unsent: the error with which the request ends now; 0: it waits */
+	char tag[24];	     /* the id in decimal */
+	struct rm_ask ask;   /* its strings point to the copies below */
+	bool unsent;	     /* in rm->unsent */
+	bool abandoned;	     /* the caller has given up: a lock that is granted is released */
+	bool has_new_words;  /* the request has words that daemon 0.1.0 does not know */
+	bool was_delivered;  /* an earlier daemon may have carried out the request */
+	bool has_since;	     /* the request has since=, which daemons before 0.5.0 refuse */
+	int64_t since_us;    /* when the request was first written; 0: not yet */
+	uint64_t written_at; /* rm->n_sent at which the request begins */
+	unsigned resends;    /* how often the request may be repeated on another connection */
+	int64_t give_up_us;  /* unsent: when the request fails */
+	int outcome;	     /* unsent: the error with which the request ends now; 0: it waits */
 	int64_t sent_us;
 	int64_t due_us;		/* sent: if no reply has come by then, the call times out */
 	struct rm_lease *lease; /* ACQUIRE: allocated for the lock, so that a grant can't fail */
@@ -134,6 +141,20 @@ struct rm_call {
 TAILQ_HEAD(rm_call_list, rm_call);
 LIST_HEAD(rm_lease_list, rm_lease);
 TAILQ_HEAD(rm_lease_queue, rm_lease);
+
+/* See resume.c. */
+struct rm_resume {
+	enum { PROOF_UNASKED, PROOF_ASKED, PROOF_ANSWERED } state; /* on this connection */
+	int proof_fd; /* of this connection; -1: none */
+	int *old_fds; /* owned; the proofs of earlier connections, for the absent leases */
+	unsigned n_old_fds;
+	unsigned n_absent;	/* leases with `absent` set */
+	int64_t n_proofs;	/* received so far */
+	int64_t eager_until_us; /* until then, try to connect more often */
+	/* Not 0: rm->reconnect_ms has this value while a restart is possible, and is 0 otherwise.
+	 */
+	int64_t restart_wait_ms;
+};
 
 struct redmutex {
 	pthread_mutex_t mutex;
@@ -150,6 +171,8 @@ struct redmutex {
 	int64_t retry_us; /* when to try to connect again */
 	int64_t pause_ms; /* between two tries, doubled each time; 0: a daemon has answered */
 	int64_t start_us; /* the earliest time to start the user's own daemon in the background */
+
+	struct rm_resume resume;
 
 	atomic_bool interrupted; /* by redmutex_interrupt() */
 	int wake_fd;		 /* an eventfd that wakes the reading thread */
@@ -168,6 +191,7 @@ struct redmutex {
 
 	char *out;
 	size_t out_len, out_size;
+	uint64_t n_sent;	 /* bytes that the sockets have taken so far */
 	bool out_broken;	 /* sending has failed; replies may still be there to read */
 	int pidfd;		 /* to be sent with the first byte of a line in `out`; -1: none */
 	size_t pidfd_at;	 /* where in `out` the line with pidfd begins */
@@ -200,6 +224,12 @@ static inline int64_t rm_max(int64_t a, int64_t b)
 	return a > b ? a : b;
 }
 
+/* True if the connection is lost until redmutex_reconnect() is called. */
+static inline bool rm_is_closed(const struct redmutex *rm)
+{
+	return rm->fd < 0 && rm->reconnect_ms == 0 && rm->resume.n_absent == 0;
+}
+
 /* ---- connection ---- */
 
 /*
@@ -219,7 +249,8 @@ void rm_reader_enter(struct redmutex *rm);
 bool rm_reader_leave(struct redmutex *rm);
 
 /*
- * rm_retry - connect, if requests wait for a connection and the next try is due. Calls back.
+ * rm_retry - connect, if requests or locks wait for a connection and the next try is due. Calls
+ * back.
  * @block: if the user's own daemon has to be started, wait until it serves
  *
  * Return: have requests ended?
@@ -344,6 +375,8 @@ void rm_call_free(struct rm_call *call);
 
 /* rm_hello - append HELLO to the output, in front of the first request. */
 int rm_hello(struct redmutex *rm);
+/* rm_ask_for_proof - append HELLO resume=yes, if this connection still needs it. */
+int rm_ask_for_proof(struct redmutex *rm);
 
 /* rm_line - handle a line from the daemon. Calls back. Return: 0; -1: the line is malformed. */
 int rm_line(struct redmutex *rm, struct span line);
@@ -361,7 +394,18 @@ void rm_calls_lost(struct redmutex *rm, int error, const char *text);
 /* ---- lease ---- */
 
 /* rm_lease_granted - begin the lease of a lock that a call has acquired. */
-void rm_lease_granted(struct redmutex *rm, struct rm_call *call, const struct redmutex_lock *lock);
+void rm_lease_granted(struct redmutex *rm, struct rm_call *call, const struct redmutex_lock *lock,
+		      bool resumable);
+/* rm_lease_resumed - note that RESUME has succeeded. rm_lease_answered() follows. */
+void rm_lease_resumed(struct redmutex *rm, const char *lock, bool resumable);
+/* rm_lease_is_absent - true if the lock has outlived its daemon, and is not resumed yet. */
+bool rm_lease_is_absent(struct redmutex *rm, const char *lock);
+/*
+ * rm_lease_abandon - give up an absent lock that no daemon could be asked to release
+ *
+ * The next daemon releases it when its proof is closed. Return: true if its lease has lasted.
+ */
+bool rm_lease_abandon(struct redmutex *rm, const char *lock);
 /* rm_lease_extended - note the new lease after an EXTEND. */
 void rm_lease_extended(struct redmutex *rm, const struct rm_call *call, int64_t ttl_ms);
 /* rm_lease_loss - why a lock was lost. Return: NULL: the connection does not know of a loss */
@@ -372,9 +416,9 @@ void rm_lease_releasing(struct redmutex *rm, const char *lock);
 void rm_lease_released(struct redmutex *rm, const char *lock, int error);
 /* rm_lease_is_bound - does this lock end with the connection? */
 bool rm_lease_is_bound(struct redmutex *rm, const char *lock);
-/* rm_lease_answered - note the result of an INFO of one lock. Calls back. */
-void rm_lease_answered(struct redmutex *rm, const char *lock, const struct redmutex_result *result,
-		       int64_t sent_us);
+/* rm_lease_answered - note the result of a RESUME, or of an INFO of one lock. Calls back. */
+void rm_lease_answered(struct redmutex *rm, const struct rm_call *call,
+		       const struct redmutex_result *result);
 /* rm_lease_event - handle an EVENT line. Calls back. Return: 0; -1: the line is malformed. */
 int rm_lease_event(struct redmutex *rm, const struct reply *reply);
 
@@ -384,10 +428,36 @@ void rm_leases_due(struct redmutex *rm);
 int64_t rm_leases_due_us(const struct redmutex *rm);
 /* rm_leases_in_doubt - is a lease over, while the query whether it was renewed is still open? */
 bool rm_leases_in_doubt(const struct redmutex *rm);
+/*
+ * rm_leases_disconnected - mark the locks that wait for the next daemon
+ * @by_daemon: the daemon has closed the connection; otherwise it releases the locks now
+ */
+void rm_leases_disconnected(struct redmutex *rm, bool by_daemon);
 /* rm_leases_lost - report the locks that ended with the connection. Calls back. */
 void rm_leases_lost(struct redmutex *rm);
-/* rm_leases_connected - ask the new daemon about the locks that did not end with the connection. */
+/* rm_leases_connected - resume, or ask about, the locks that outlived the last connection. */
 void rm_leases_connected(struct redmutex *rm);
+
+/* ---- resume ---- */
+
+/* rm_resume_init - call it when rm->reconnect_ms is set. @restart_wait_ms: as in the options */
+void rm_resume_init(struct redmutex *rm, int64_t restart_wait_ms);
+/* rm_resume_close - close all proofs. A forked child may call it without rm->mutex. */
+void rm_resume_close(struct redmutex *rm);
+/* rm_resume_wants_proof - true once a connection, if the caller is to send HELLO resume=yes. */
+bool rm_resume_wants_proof(struct redmutex *rm);
+/* rm_resume_receive - recv(2) from rm->fd without waiting, and keep the proof if it arrives. */
+ssize_t rm_resume_receive(struct redmutex *rm, void *buffer, size_t size);
+/* rm_resume_answered - note the reply to HELLO resume=yes. */
+void rm_resume_answered(struct redmutex *rm);
+/* rm_resume_expect_no_restart - note that the daemon stops for good, or cannot keep locks. */
+void rm_resume_expect_no_restart(struct redmutex *rm);
+/* rm_resume_disconnected - set the connection's proof aside. rm_resume_settle() has to follow. */
+void rm_resume_disconnected(struct redmutex *rm);
+/* rm_resume_settle - close the proofs of earlier connections unless a lock still needs them. */
+void rm_resume_settle(struct redmutex *rm);
+/* rm_resume_pause_ms - shorten the pause between two tries to connect, soon after a restart. */
+int64_t rm_resume_pause_ms(const struct redmutex *rm, int64_t pause_ms);
 
 /* ---- calls ---- */
 

@@ -5,7 +5,8 @@
  * The daemon reports a loss by an event. If it hangs, only this machine's clock tells that a lease
  * is over. So the library asks the daemon for the end of a lease when half of it is left. If the
  * lease ends without an answer, the lock is lost. The library still sends a RELEASE, since the
- * daemon may wake up and renew the lock.
+ * daemon may wake up and renew the lock. The same holds while no daemon runs: a resumable lock
+ * lasts as long as its lease.
  */
 #include "config.h"
 
@@ -91,12 +92,23 @@ static void schedule(struct redmutex *rm, struct rm_lease *lease, enum rm_lease_
 		TAILQ_INSERT_HEAD(&rm->held, lease, turn);
 }
 
+/* The lock no longer waits for a daemon. */
+static void end_absence(struct redmutex *rm, struct rm_lease *lease)
+{
+	if (!lease->absent)
+		return;
+	lease->absent = false;
+	rm->resume.n_absent--;
+	rm_resume_settle(rm);
+}
+
 static void forget(struct redmutex *rm, struct rm_lease *lease)
 {
 	if (is_lost(lease)) {
 		TAILQ_REMOVE(&rm->lost, lease, turn);
 		rm->n_lost--;
 	}
+	end_absence(rm, lease);
 	unschedule(rm, lease);
 	LIST_REMOVE(lease, entry);
 	free(lease);
@@ -118,7 +130,8 @@ static void prolong(struct redmutex *rm, struct rm_lease *lease, int64_t until_u
  * a queue began later, and the reply may have waited to be read. So its end is a guess, and the
  * daemon is asked when half of the lease may be over, or by redmutex_check().
  */
-void rm_lease_granted(struct redmutex *rm, struct rm_call *call, const struct redmutex_lock *lock)
+void rm_lease_granted(struct redmutex *rm, struct rm_call *call, const struct redmutex_lock *lock,
+		      bool resumable)
 {
 	struct rm_lease *lease = call->lease, *old = find(rm, lock->lock);
 	const int64_t now_us = redmutex_now_us();
@@ -130,6 +143,7 @@ void rm_lease_granted(struct redmutex *rm, struct rm_call *call, const struct re
 	strcpy(lease->lock, lock->lock);
 	lease->data = call->ask.options.data;
 	lease->bound = call->ask.options.owner == REDMUTEX_OWNER_CONNECTION;
+	lease->resumable = resumable;
 	lease->fence = lock->fence;
 	lease->ttl_us = lock->ttl_ms * 1000;
 	LIST_INSERT_HEAD(bucket(rm, lease->lock), lease, entry);
@@ -194,7 +208,8 @@ void rm_lease_released(struct redmutex *rm, const char *lock, int error)
 
 	if (lease == NULL)
 		return;
-	if (error == 0 || error == REDMUTEX_EUNLOCK_FAIL || error == REDMUTEX_EUNAVAILABLE) {
+	if (error == 0 || error == REDMUTEX_EUNLOCK_FAIL || error == REDMUTEX_EUNAVAILABLE ||
+	    lease->absent) {
 		forget(rm, lease);
 	} else {
 		lease->releasing = false;
@@ -206,7 +221,36 @@ bool rm_lease_is_bound(struct redmutex *rm, const char *lock)
 {
 	const struct rm_lease *lease = find(rm, lock);
 
-	return lease != NULL && lease->bound;
+	return lease != NULL && lease->bound && !lease->absent;
+}
+
+bool rm_lease_is_absent(struct redmutex *rm, const char *lock)
+{
+	const struct rm_lease *lease = find(rm, lock);
+
+	return lease != NULL && lease->absent;
+}
+
+bool rm_lease_abandon(struct redmutex *rm, const char *lock)
+{
+	struct rm_lease *lease = find(rm, lock);
+	bool has_lasted;
+
+	if (lease == NULL || !lease->absent)
+		return false;
+	has_lasted = redmutex_now_us() < (lease->guessed ? lease->certain_us : lease->until_us);
+	forget(rm, lease);
+	return has_lasted;
+}
+
+void rm_lease_resumed(struct redmutex *rm, const char *lock, bool resumable)
+{
+	struct rm_lease *lease = find_held(rm, lock);
+
+	if (lease == NULL)
+		return;
+	lease->resumable = resumable;
+	end_absence(rm, lease);
 }
 
 /* ---- losses ---- */
@@ -230,6 +274,7 @@ static void tell(struct redmutex *rm, const struct rm_lease *given, int64_t left
 /* Ends the lease of a lost lock, and reports the loss. Calls back, so unlocks rm->mutex. */
 static void lose(struct redmutex *rm, struct rm_lease *lease, const char *reason)
 {
+	end_absence(rm, lease);
 	unschedule(rm, lease);
 	snprintf(lease->reason, sizeof(lease->reason), "%s", reason);
 	/* Keep the struct in rm->lost, so that redmutex_check() can tell the reason. */
@@ -251,6 +296,20 @@ static void expire(struct redmutex *rm, struct rm_lease *lease)
 	lose(rm, lease, "expired");
 }
 
+void rm_leases_disconnected(struct redmutex *rm, bool by_daemon)
+{
+	struct rm_lease *lease;
+
+	for (unsigned i = 0; i < RM_BUCKETS; i++) {
+		LIST_FOREACH (lease, &rm->leases[i], entry) {
+			if (is_lost(lease) || !lease->resumable || lease->absent)
+				continue;
+			lease->resumable = lease->absent = by_daemon;
+			rm->resume.n_absent += by_daemon;
+		}
+	}
+}
+
 /*
  * Moves the lost leases to a local list first: a callback may reconnect and acquire new locks.
  * Locks that do not end with the connection are kept: the next daemon is asked about them.
@@ -263,7 +322,8 @@ void rm_leases_lost(struct redmutex *rm)
 	for (unsigned i = 0; i < RM_BUCKETS; i++) {
 		for (lease = LIST_FIRST(&rm->leases[i]); lease != NULL; lease = next) {
 			next = LIST_NEXT(lease, entry);
-			if (is_lost(lease))
+			/* A callback of an open call may have reconnected, and resumed the lock. */
+			if (is_lost(lease) || lease->absent || (lease->resumable && rm->fd >= 0))
 				continue;
 			if (!lease->bound) {
 				schedule(rm, lease, LEASE_ASK, redmutex_now_us());
@@ -320,10 +380,11 @@ static bool is_about(const struct redmutex *rm, const struct redmutex_info *info
 				: info->fence <= 0 && info->pid == rm->client;
 }
 
-void rm_lease_answered(struct redmutex *rm, const char *lock, const struct redmutex_result *result,
-		       int64_t sent_us)
+void rm_lease_answered(struct redmutex *rm, const struct rm_call *call,
+		       const struct redmutex_result *result)
 {
-	struct rm_lease *lease = find_held(rm, lock);
+	struct rm_lease *lease = find_held(rm, call->lock);
+	const int64_t sent_us = call->sent_us;
 	const struct redmutex_info *info = result->info;
 	const int64_t now_us = redmutex_now_us();
 	int64_t left_us, ttl_ms;
@@ -335,7 +396,9 @@ void rm_lease_answered(struct redmutex *rm, const char *lock, const struct redmu
 	if (ttl_ms < 0 && (result->error == 0 || result->error == REDMUTEX_EUNLOCK_FAIL))
 		lease->certain_us = 0; /* the daemon does not have the lock */
 	left_us = lease->until_us - now_us;
-	if (result->error == REDMUTEX_EUNLOCK_FAIL && !lease->bound) {
+	if (call->ask.verb == VERB_RESUME
+		    ? result->error < 0 && result->error != REDMUTEX_ESHUTTING_DOWN
+		    : result->error == REDMUTEX_EUNLOCK_FAIL && !lease->bound) {
 		lose(rm, lease, "disconnected"); /* the next daemon does not have the lock */
 		return;
 	}
@@ -357,7 +420,7 @@ void rm_lease_answered(struct redmutex *rm, const char *lock, const struct redmu
 		warn_by_clock(rm, lease, now_us);
 }
 
-/* The lease's INFO request; NULL: none is open. */
+/* The lease's INFO or RESUME request; NULL: none is open. */
 static struct rm_call *open_query(struct redmutex *rm, const struct rm_lease *lease)
 {
 	return lease->query_id != 0 ? rm_call_find(rm, lease->query_id) : NULL;
@@ -366,7 +429,9 @@ static struct rm_call *open_query(struct redmutex *rm, const struct rm_lease *le
 /* Asks how long the lease is now; rm_lease_answered() gets the answer. Return: NULL on failure. */
 static struct rm_call *query(struct redmutex *rm, struct rm_lease *lease)
 {
-	const struct rm_ask ask = {.verb = VERB_INFO, .name = lease->name, .lock = lease->lock};
+	const struct rm_ask ask = {.verb = lease->absent && rm->fd >= 0 ? VERB_RESUME : VERB_INFO,
+				   .name = lease->name,
+				   .lock = lease->lock};
 	struct rm_call *call;
 
 	if (rm_start(rm, &ask, &call) < 0)
@@ -440,9 +505,11 @@ void rm_leases_connected(struct redmutex *rm)
 	struct rm_lease *lease;
 
 	TAILQ_FOREACH (lease, &rm->held, turn) {
-		lease->polled = true;
+		lease->polled = !lease->absent;
 		lease->step = LEASE_ASK;
 		lease->due_us = now_us;
+		if (lease->absent)
+			query(rm, lease);
 	}
 }
 
@@ -552,8 +619,10 @@ int rm_lease_event(struct redmutex *rm, const struct reply *reply)
 	snprintf(lock, sizeof(lock), "%.*s", (int)reply->words[2].len, reply->words[2].at);
 	snprintf(reason, sizeof(reason), "%.*s", (int)reply->words[3].len, reply->words[3].at);
 
-	if (is_loss && strcmp(reason, "shutdown") == 0)
+	if (is_loss && strcmp(reason, "shutdown") == 0) {
+		rm_resume_expect_no_restart(rm);
 		rm->ending = rm->reconnect_ms != 0;
+	}
 	if (is_expiring && !number_parse(reply->words[3], 0, INT64_MAX / 1000000, &left_ms))
 		return -1;
 	lease = find_held(rm, lock);

@@ -79,19 +79,13 @@ static int loop_open(struct redmutex *rm)
 	return rm_error_note(rm, REDMUTEX_ELIMIT, "no descriptor for an event loop: %m");
 }
 
-/* Is the connection lost until redmutex_reconnect() is called? */
-static bool is_closed(const struct redmutex *rm)
-{
-	return rm->fd < 0 && rm->reconnect_ms == 0;
-}
-
 int redmutex_fd(redmutex_t *rm)
 {
 	int fd = rm_enter(rm);
 
 	if (fd < 0)
 		return fd;
-	if (is_closed(rm))
+	if (rm_is_closed(rm))
 		fd = rm_error(rm, REDMUTEX_ECLOSED);
 	else if (rm->loop_fd < 0)
 		fd = loop_open(rm);
@@ -107,7 +101,7 @@ int redmutex_events(redmutex_t *rm)
 
 	if (events < 0)
 		return events;
-	if (is_closed(rm))
+	if (rm_is_closed(rm))
 		events = rm_error(rm, REDMUTEX_ECLOSED);
 	else
 		events = has_output(rm) ? POLLIN | POLLOUT : POLLIN;

@@ -49,8 +49,8 @@
  * handler ends them by redmutex_interrupt().
  *
  * When the connection is lost, so are all locks that end with it. Each is reported, with the reason
- * `disconnected`. With redmutex_connect_options.reconnect_ms, the library connects again, and
- * repeats the open requests.
+ * `disconnected`. With redmutex_connect_options.reconnect_ms, these locks survive a restart of the
+ * daemon instead: the library connects again, resumes them, and repeats the open requests.
  *
  * Structs that the caller provides begin with their own size, set by their _INIT macro, so that
  * later versions can add fields behind the last one. Fields are never removed or moved. A struct
@@ -128,17 +128,25 @@ struct redmutex_connect_options {
 	/*
 	 * How long requests wait for a connection while no daemon runs, as during a restart, in ms;
 	 * REDMUTEX_FOREVER; 0: open requests end with REDMUTEX_ESHUTTING_DOWN or REDMUTEX_ECLOSED,
-	 * and later calls return the latter until redmutex_reconnect(). Locks that ended with
-	 * the connection stay lost. Open requests are sent again, an acquisition to the end of the
-	 * queue; requests for lists, and redmutex_break(), end with REDMUTEX_ECLOSED. An
-	 * acquisition waits for a connection only as long as for its lock: with wait_ms = 0 it
-	 * fails if no daemon runs. The option applies to redmutex_connect(), too.
+	 * and later calls return the latter until redmutex_reconnect().
+	 *
+	 * If it is not 0, the connection's locks survive a restart or crash of a daemon of 0.5.0 or
+	 * later, and its waiters keep their order. Open requests are sent again, but requests for
+	 * lists and redmutex_break() end with REDMUTEX_ECLOSED. An acquisition waits for a
+	 * connection only as long as for its lock: with wait_ms = 0 it fails if no daemon runs. The
+	 * option applies to redmutex_connect(), too.
 	 */
 	int64_t reconnect_ms;
+	/*
+	 * Used if reconnect_ms is 0. Works like it, but only when a daemon that keeps locks is
+	 * restarted or crashes after the connection's first acquisition began: not when the daemon
+	 * is stopped, and not in redmutex_connect(). Since: 0.5
+	 */
+	int64_t restart_wait_ms;
 };
 #define REDMUTEX_CONNECT_OPTIONS_INIT                                                              \
 	{                                                                                          \
-		sizeof(struct redmutex_connect_options), 0, 0, 0                                   \
+		sizeof(struct redmutex_connect_options), 0, 0, 0, 0                                \
 	}
 
 /* Whether the daemon keeps a lock beyond its first lease. Since: 0.1 */
@@ -411,7 +419,7 @@ REDMUTEX_EXPORT int64_t redmutex_now_us(void);
  * @rm: out: the connection, for redmutex_close(); NULL on failure
  * @path: its socket; NULL: REDMUTEX_SOCKET of the environment, or REDMUTEX_DEFAULT_SOCKET.
  *	REDMUTEX_SOCKET=user stands for this user's own daemon, which is started if none runs. That
- *	daemon may end at any time: a lock outlives it with REDMUTEX_OWNER_PID and reconnect_ms.
+ *	daemon may end at any time: set reconnect_ms, so that locks outlive it.
  * @options: NULL: the defaults
  *
  * No data is exchanged yet. So if the daemon refuses this client (REDMUTEX_ELIMIT) or speaks
@@ -442,6 +450,29 @@ REDMUTEX_EXPORT int redmutex_connect_nowait(redmutex_t **rm, const char *path,
  * Return: as redmutex_connect(), or REDMUTEX_EFORKED. Since: 0.1
  */
 REDMUTEX_EXPORT int redmutex_reconnect(redmutex_t *rm);
+
+/*
+ * redmutex_can_resume - find out whether the connection's locks will survive a restart
+ *
+ * They don't without reconnect_ms or restart_wait_ms, or if the daemon is older than 0.5.0 or has
+ * no state file. Waits a second at most.
+ *
+ * Return: 1: they will; 0: they won't; or an error. Since: 0.5
+ */
+REDMUTEX_EXPORT int redmutex_can_resume(redmutex_t *rm);
+
+/*
+ * redmutex_lifelines - get the descriptors that keep the connection's resumable locks alive
+ * @fds: out, if the result is above 0: the socket and the proof of life; both remain the library's
+ *
+ * The locks last until every copy of these descriptors is closed. So a supervisor that has copies
+ * can stop the work of a killed process before others get the locks. The descriptors change when
+ * the daemon restarts; ask again after each redmutex_dispatch().
+ *
+ * Return: a number above 0 that changes with the descriptors; 0: there are none at present; or an
+ * error. Since: 0.5
+ */
+REDMUTEX_EXPORT int64_t redmutex_lifelines(redmutex_t *rm, int fds[2]);
 
 /*
  * redmutex_interrupt - end all waits, so that the program can stop

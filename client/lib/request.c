@@ -16,8 +16,11 @@ _Static_assert((int)REDMUTEX_SLOTS_MAX == PROTO_SLOTS_MAX, "redmutex.h and proto
 
 enum { RESENDS = 3 }; /* more than 1: a new connection may reach the same stopping daemon */
 
-/* The tag of HELLO, which has no call. */
-static const struct span hello_tag = {"hello", 5};
+/* How long the RELEASE of a resumable lock waits for the next daemon. A restart takes less. */
+enum { RELEASE_WAIT_MS = 2000 };
+
+/* The tags of the first HELLO and of the one that asks for a proof. Neither has a call. */
+static const struct span hello_tag = {"hello", 5}, proof_tag = {"proof", 5};
 
 /* Copies as many whole characters of UTF-8 as fit, terminated. */
 static void span_copy(struct span span, char *out, size_t size)
@@ -58,6 +61,18 @@ int rm_hello(struct redmutex *rm)
 	};
 
 	return append(rm, &request);
+}
+
+int rm_ask_for_proof(struct redmutex *rm)
+{
+	if (!rm_resume_wants_proof(rm))
+		return 0;
+	return append(rm, &(const struct request){
+				  .verb = VERB_HELLO,
+				  .tag = proof_tag,
+				  .given = OPTION_BIT(OPTION_RESUME),
+				  .resume = true,
+			  });
 }
 
 /* The milliseconds left until the deadline, rounded up. */
@@ -107,9 +122,17 @@ static int call_write(struct redmutex *rm, struct rm_call *call, bool send)
 		.place = ask->place,
 		.n_slots = ask->n_slots,
 	};
+	/* Only connections that take locks ask for a proof, since it costs the daemon a file lock.
+	 */
+	int error = send && (ask->verb == VERB_ACQUIRE || ask->verb == VERB_RESUME)
+			    ? rm_ask_for_proof(rm)
+			    : 0;
 	const size_t begin = rm->out_len;
-	int error;
 
+	if (error < 0)
+		return error;
+	if (ask->verb == VERB_ACQUIRE && request.wait_ms != 0 && rm->resume.n_proofs > 0)
+		request.options.since_us = call->since_us;
 #define GIVEN(option, is_given) ((is_given) ? OPTION_BIT(OPTION_##option) : 0)
 	request.given = GIVEN(WAIT, request.wait_ms != 0 || options->deadline_us != 0) |
 			GIVEN(RENEW, options->renew != 0) | GIVEN(OWNER, options->owner != 0) |
@@ -121,6 +144,10 @@ static int call_write(struct redmutex *rm, struct rm_call *call, bool send)
 	strcpy(request.note, call->note);
 	call->has_new_words = request.no_rest || (ask->verb == VERB_INFO && lock != NULL);
 	call->sent_us = redmutex_now_us();
+	call->has_since = request.options.since_us != 0;
+	if (send && call->since_us == 0)
+		call->since_us = call->sent_us;
+	call->written_at = rm->n_sent + begin;
 	call->due_us = rm->timeout_ms == REDMUTEX_FOREVER || request.wait_ms == PROTO_WAIT_FOREVER
 			       ? INT64_MAX
 			       : call->sent_us + (rm->timeout_ms + request.wait_ms) * 1000;
@@ -174,6 +201,8 @@ static void call_defer(struct redmutex *rm, struct rm_call *call)
 	call->give_up_us = rm->fd >= 0 ? INT64_MAX : rm_time_after(rm->reconnect_ms);
 	if (rm_call_waits(call) && options->wait_ms == 0 && options->deadline_us < call->give_up_us)
 		call->give_up_us = options->deadline_us;
+	if (call->ask.verb == VERB_RELEASE && rm_lease_is_absent(rm, call->lock))
+		call->give_up_us = rm_min(call->give_up_us, rm_time_after(RELEASE_WAIT_MS));
 	TAILQ_FOREACH_REVERSE (before, &rm->unsent, rm_call_list, entry)
 		if (before->outcome != 0 || before->give_up_us <= call->give_up_us)
 			break;
@@ -245,7 +274,7 @@ int rm_start(struct redmutex *rm, const struct rm_ask *ask, struct rm_call **cal
 	struct rm_call *call;
 	int error;
 
-	if (rm->closing || (rm->fd < 0 && rm->reconnect_ms == 0))
+	if (rm->closing || rm_is_closed(rm))
 		return rm_error(rm, REDMUTEX_ECLOSED);
 	call = calloc(1, sizeof(*call));
 	if (call != NULL && ask->verb == VERB_ACQUIRE)
@@ -269,9 +298,9 @@ int rm_start(struct redmutex *rm, const struct rm_ask *ask, struct rm_call **cal
 		return error;
 	}
 	/* Never resend a list request, since callbacks may have got some of its items, or a
-	 * BREAK, which could remove the next holder's lock. */
+	 * BREAK, which could remove the next holder's lock. Each connection gets new RESUMEs. */
 	if (ask->verb != VERB_LIST && ask->verb != VERB_STATS && ask->verb != VERB_BREAK &&
-	    ask->verb != VERB_CANCEL && ask->verb != VERB_QUEUE)
+	    ask->verb != VERB_CANCEL && ask->verb != VERB_RESUME && ask->verb != VERB_QUEUE)
 		call->resends = RESENDS;
 	if (send)
 		TAILQ_INSERT_TAIL(sent_list(rm, call->id), call, entry);
@@ -301,7 +330,7 @@ int64_t rm_unsent_due(const struct redmutex *rm)
 	const struct rm_call *first = TAILQ_FIRST(&rm->unsent);
 
 	if (first == NULL)
-		return INT64_MAX;
+		return rm->fd < 0 && rm->resume.n_absent > 0 ? rm->retry_us : INT64_MAX;
 	if (first->outcome != 0)
 		return 0;
 	return rm->fd < 0 ? rm_min(rm->retry_us, first->give_up_us) : first->give_up_us;
@@ -320,6 +349,8 @@ void rm_call_abandon(struct redmutex *rm, struct rm_call *call)
 	call->ask.stat_item = NULL;
 	call->resends = 0;
 	if (call->unsent) {
+		if (call->ask.verb == VERB_RELEASE)
+			rm_lease_abandon(rm, call->lock);
 		take_unsent(rm, call);
 		rm_call_free(call);
 	} else if (rm_call_waits(call)) {
@@ -393,6 +424,11 @@ static void read_info(const struct reply *reply, const char *name, struct redmut
 	text_of(reply, OPTION_STORE, info->store, sizeof(info->store));
 }
 
+static bool is_resumable(const struct redmutex *rm, const struct reply *reply)
+{
+	return rm->resume.proof_fd >= 0 && span_equals(reply_find(reply, OPTION_RESUME), "yes");
+}
+
 static bool read_grant(struct redmutex *rm, struct rm_call *call, const struct reply *reply,
 		       struct redmutex_lock *lock)
 {
@@ -406,7 +442,7 @@ static bool read_grant(struct redmutex *rm, struct rm_call *call, const struct r
 	lock->ttl_ms = time_or(reply, OPTION_TTL, 0);
 	lock->fence = number_or(reply, OPTION_FENCE, 0);
 	lock->slot = number_or(reply, OPTION_SLOT, 0);
-	rm_lease_granted(rm, call, lock);
+	rm_lease_granted(rm, call, lock, is_resumable(rm, reply));
 	/* The caller has given up, and does not know the lock string: release the lock here. */
 	if (call->abandoned && rm_start(rm, &back, NULL) == 0)
 		rm_flush(rm);
@@ -418,6 +454,10 @@ static bool read_result(struct redmutex *rm, struct rm_call *call, const struct 
 			struct redmutex_result *result, struct redmutex_lock *lock,
 			struct redmutex_info *info)
 {
+	/* The previous daemon has released the lock, but did not live to say so. */
+	if (call->ask.verb == VERB_RELEASE && result->error == REDMUTEX_EUNLOCK_FAIL &&
+	    call->was_delivered && rm_lease_is_absent(rm, call->lock))
+		*result = (struct redmutex_result){.text = ""};
 	if (call->ask.verb == VERB_RELEASE)
 		rm_lease_released(rm, call->lock, result->error);
 	if (result->error < 0)
@@ -433,6 +473,9 @@ static bool read_result(struct redmutex *rm, struct rm_call *call, const struct 
 		result->ttl_ms = time_or(reply, OPTION_TTL, 0);
 		rm_lease_extended(rm, call, result->ttl_ms);
 		return true;
+	case VERB_RESUME:
+		rm_lease_resumed(rm, call->lock, is_resumable(rm, reply));
+		__attribute__((fallthrough));
 	case VERB_INFO:
 		read_info(reply, call->name, info);
 		result->info = info;
@@ -464,8 +507,8 @@ static void finish(struct redmutex *rm, struct rm_call *call, struct redmutex_re
 		result->text = redmutex_strerror(result->error);
 	if (ask->wait != NULL)
 		rm_wake(ask->wait, result);
-	if (ask->verb == VERB_INFO && ask->lock != NULL)
-		rm_lease_answered(rm, ask->lock, result, call->sent_us);
+	if ((ask->verb == VERB_INFO && ask->lock != NULL) || ask->verb == VERB_RESUME)
+		rm_lease_answered(rm, call, result);
 	if (ask->done != NULL || failed != NULL) {
 		pthread_mutex_unlock(&rm->mutex);
 		if (ask->done != NULL)
@@ -483,6 +526,11 @@ static void fail(struct redmutex *rm, struct rm_call *call, int error, const cha
 	struct redmutex_result result = {.error = call->outcome != 0 ? call->outcome : error,
 					 .text = call->outcome != 0 ? "" : text};
 
+	if (call->ask.verb == VERB_RESUME) /* no refusal: the next daemon is asked again */
+		result.error = REDMUTEX_ESHUTTING_DOWN;
+	if (call->ask.verb == VERB_RELEASE && call->outcome == 0 && !rm->closing &&
+	    rm_lease_abandon(rm, call->lock))
+		result = (struct redmutex_result){.text = ""};
 	finish(rm, call, &result);
 }
 
@@ -545,6 +593,10 @@ int rm_line(struct redmutex *rm, struct span line)
 	span_copy(reply.text, text, sizeof(text));
 	result.text = text;
 	result.error = reply.kind == REPLY_ERR ? -(int)reply.error : 0;
+	if (span_equals(reply.tag, proof_tag.at)) {
+		rm_resume_answered(rm);
+		return 0;
+	}
 	if (reply.tag.len == 0 || span_equals(reply.tag, hello_tag.at)) {
 		/* An error that answers no request ends the connection: the daemon has too many
 		 * clients, speaks another protocol, or has read a line that is too long. */
@@ -560,6 +612,12 @@ int rm_line(struct redmutex *rm, struct span line)
 		item(rm, call, &reply);
 		return 0;
 	}
+	/* An older daemon has replaced the one that gave the proof: resend without since=. */
+	if (result.error == REDMUTEX_ESYNTAX && call->has_since) {
+		call->since_us = 0;
+		if (call_write(rm, call, true) == 0)
+			return 0;
+	}
 	/* Daemon 0.1.0 refuses rest= and the lock in INFO, without effect: resend without them. */
 	if (result.error == REDMUTEX_ESYNTAX && call->has_new_words) {
 		rm->old = true;
@@ -570,6 +628,8 @@ int rm_line(struct redmutex *rm, struct span line)
 		result.text = "the daemon is older than 0.4.0, and takes only names of up to 128 "
 			      "characters of A-Z a-z 0-9 . _ - : /; upgrade it";
 	if (result.error == REDMUTEX_ESHUTTING_DOWN) {
+		if (call->ask.verb != VERB_RESUME)
+			rm_resume_expect_no_restart(rm);
 		rm->ending = rm->reconnect_ms != 0;
 		/* Ask the next daemon instead. */
 		if (may_send_again(rm, call)) {
@@ -624,6 +684,7 @@ void rm_calls_lost(struct redmutex *rm, int error, const char *text)
 					   : error == REDMUTEX_ECLOSED && may_send_again(rm, call);
 
 		TAILQ_REMOVE(&open, call, entry);
+		call->was_delivered |= !call->unsent && call->written_at < rm->n_sent;
 		/* The lock has ended with the connection: don't wait for the next daemon. */
 		if (again && call->ask.verb == VERB_RELEASE && rm_lease_is_bound(rm, call->lock))
 			call->outcome = REDMUTEX_EUNLOCK_FAIL;

@@ -138,6 +138,7 @@ void rm_flush(struct redmutex *rm)
 
 		if (n >= 0) {
 			sent += (size_t)n;
+			rm->n_sent += (size_t)n;
 		} else if (errno == EAGAIN || errno == ENOBUFS) {
 			break;
 		} else if (errno != EINTR) {
@@ -207,6 +208,7 @@ static void consume(struct redmutex *rm)
 /* Reads once, and handles each line. Calls back. */
 static void receive(struct redmutex *rm)
 {
+	const bool awaits_proof = rm->resume.state == PROOF_ASKED;
 	ssize_t n;
 
 	rm->in_more = false;
@@ -217,9 +219,13 @@ static void receive(struct redmutex *rm)
 		rm->in_end -= rm->in_start;
 		rm->in_start = 0;
 	}
-	n = recv(rm->fd, rm->in + rm->in_end, sizeof(rm->in) - rm->in_end, MSG_DONTWAIT);
+	if (awaits_proof)
+		n = rm_resume_receive(rm, rm->in + rm->in_end, sizeof(rm->in) - rm->in_end);
+	else
+		n = recv(rm->fd, rm->in + rm->in_end, sizeof(rm->in) - rm->in_end, MSG_DONTWAIT);
 	if (n > 0) {
-		rm->in_more = n == (ssize_t)(sizeof(rm->in) - rm->in_end);
+		/* A read ends at a descriptor, even if more bytes have arrived. */
+		rm->in_more = awaits_proof || n == (ssize_t)(sizeof(rm->in) - rm->in_end);
 		rm->in_end += (size_t)n;
 		rm->pause_ms = 0;
 		rm->silent = false;

@@ -133,7 +133,7 @@ static int loop_create(void)
 	return loop_fd;
 }
 
-START_TEST(a_descriptor_that_is_registered_once_serves_through_restarts)
+START_TEST(a_descriptor_that_is_registered_once_serves_through_stops)
 	{
 		struct redmutex_acquire_options options = REDMUTEX_ACQUIRE_OPTIONS_INIT;
 		struct seen acquired = {.n = 0}, lost = {.n = 0};
@@ -148,7 +148,7 @@ START_TEST(a_descriptor_that_is_registered_once_serves_through_restarts)
 				0);
 			loop_until(loop_fd, &acquired.n, i + 1);
 			ck_assert_int_eq(acquired.error, 0);
-			i % 2 == 0 ? restart() : (daemon_kill(daemon_), daemon_start(daemon_));
+			restart();
 			loop_until(loop_fd, &lost.n, i + 1);
 			ck_assert_ptr_eq(lost.data, &options);
 			ck_assert_int_ne(lost.opened_fd, fd);
@@ -593,7 +593,7 @@ int main(void)
 
 	tcase_add_checked_fixture(loops, setup, teardown);
 	tcase_set_timeout(loops, 60);
-	tcase_add_test(loops, a_descriptor_that_is_registered_once_serves_through_restarts);
+	tcase_add_test(loops, a_descriptor_that_is_registered_once_serves_through_stops);
 	tcase_add_test(loops, requests_wait_for_a_daemon_that_is_away_and_can_be_cancelled);
 	tcase_add_test(loops, they_give_up_when_their_time_is_over);
 	tcase_add_test(loops, a_loop_that_connects_again_by_itself_goes_on_working);

@@ -101,6 +101,12 @@ static void expect(struct state *state, const char *step)
 				return;
 			}
 		}
+		if (strcmp(line, "@proof HELLO resume=yes") == 0) {
+			static const char refusal[] = "@proof ERR unsupported no state file\n";
+
+			send_bytes(state, refusal, sizeof(refusal) - 1);
+			continue;
+		}
 		if (strcmp(line, "@hello HELLO protocol=1") != 0 || strstr(step, "HELLO") != NULL)
 			break;
 		send_bytes(state, "@hello OK redmutexd version=0 protocol=1 pid=1\n", 47);
