@@ -17,6 +17,7 @@
 enum {
 	SILENCE_MS = 1000, /* until the notice that the daemon does not answer */
 	GIVE_UP_MS = 10000,
+	RESTART_WAIT_MS = 15000, /* how long a waiter waits for the service to come back */
 };
 
 /* ---- requests ---- */
@@ -150,6 +151,7 @@ static void connect_or_die(struct connection *conn, int64_t timeout_ms)
 		.timeout_ms = timeout_ms,
 		/* The user's own daemon may exit at any time: the library starts the next one. */
 		.reconnect_ms = conn->user ? REDMUTEX_FOREVER : 0,
+		.restart_wait_ms = RESTART_WAIT_MS,
 	};
 	const int error = redmutex_connect(&conn->rm, conn->socket, &options);
 	const int cause = errno;

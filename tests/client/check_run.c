@@ -29,19 +29,17 @@ START_TEST(run_waits_its_turn)
 	}
 END_TEST
 
-START_TEST(a_daemon_that_stops_or_dies_ends_the_wait)
+START_TEST(a_daemon_that_stops_ends_the_wait)
 	{
 		pid_t holder = start("$R run m sleep 20 2>/dev/null"), waiter;
 
 		await_state("m", "true", 0);
 		waiter = start("$R run m true 2>$D/said");
 		await_state("m", "true", 1);
-		kill(daemon_->pid, _i == 0 ? SIGTERM : SIGKILL);
-		ck_assert_int_eq(status_of(waiter), _i == 0 ? 75 : 69);
+		kill(daemon_->pid, SIGTERM);
+		ck_assert_int_eq(status_of(waiter), 75);
 		ck_assert_int_eq(status_of(holder), 76);
-		ck_assert_int_eq(sh(_i == 0 ? "grep -q 'is stopping' $D/said"
-					    : "grep -q 'systemctl status' $D/said"),
-				 0);
+		ck_assert_int_eq(sh("grep -q 'is stopping' $D/said"), 0);
 		daemon_await(daemon_);
 		shell_setup();
 	}
@@ -195,8 +193,8 @@ START_TEST(a_broken_lock_brings_sigterm_and_after_a_grace_sigkill)
 	}
 END_TEST
 
-/* Return: how long the command of a `run` lives on when the daemon gets the signal, in ms. */
-static long long outlive_daemon(int signo)
+/* Return: how long the command of a `run` lives on when the daemon is stopped, in ms. */
+static long long outlive_daemon(void)
 {
 	long long begin, took_ms;
 	pid_t run, command;
@@ -205,7 +203,7 @@ static long long outlive_daemon(int signo)
 		    "while :; do sleep 0.01; done' 2>/dev/null");
 	command = await_pid("pid");
 	begin = now_ms();
-	kill(daemon_->pid, signo);
+	kill(daemon_->pid, SIGTERM);
 	while (is_alive(command))
 		poll(NULL, 0, 1);
 	took_ms = now_ms() - begin;
@@ -215,10 +213,10 @@ static long long outlive_daemon(int signo)
 	return took_ms;
 }
 
-START_TEST(a_daemon_that_stops_or_dies_has_the_group_dead_in_half_a_second)
+START_TEST(a_daemon_that_stops_has_the_group_dead_in_half_a_second)
 	{
 		/* The best of several tries counts: a busy machine takes longer. */
-		for (int i = 0; outlive_daemon(_i == 0 ? SIGTERM : SIGKILL) >= 500; i++)
+		for (int i = 0; outlive_daemon() >= 500; i++)
 			ck_assert_int_lt(i, 4);
 	}
 END_TEST
@@ -558,7 +556,7 @@ int main(void)
 	tcase_add_checked_fixture(run, shell_setup, shell_teardown);
 	tcase_set_timeout(run, 60);
 	tcase_add_test(run, run_waits_its_turn);
-	tcase_add_loop_test(run, a_daemon_that_stops_or_dies_ends_the_wait, 0, 2);
+	tcase_add_test(run, a_daemon_that_stops_ends_the_wait);
 	tcase_add_test(run, what_the_command_leaves_in_the_background_keeps_the_lock);
 	tcase_add_test(run, a_lease_that_runs_out_ends_the_command_first);
 	tcase_add_test(run, nobody_else_has_the_lock_before_the_command_is_dead);
@@ -566,8 +564,7 @@ int main(void)
 	tcase_add_test(run, renewed_it_goes_on_even_if_run_is_stopped);
 	tcase_add_test(run, a_lock_lasts_as_long_as_the_work);
 	tcase_add_test(run, a_broken_lock_brings_sigterm_and_after_a_grace_sigkill);
-	tcase_add_loop_test(run, a_daemon_that_stops_or_dies_has_the_group_dead_in_half_a_second, 0,
-			    2);
+	tcase_add_test(run, a_daemon_that_stops_has_the_group_dead_in_half_a_second);
 	tcase_add_test(run, a_command_is_never_started_without_its_lock);
 	tcase_add_test(run, killing_by_the_name_of_run_spares_the_guard);
 	tcase_add_test(run, what_has_left_the_session_ends_with_the_lease_but_not_with_the_command);

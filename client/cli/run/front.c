@@ -6,6 +6,7 @@
 
 #include <errno.h>
 #include <poll.h>
+#include <string.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
@@ -19,8 +20,33 @@ struct front {
 	struct run *run;
 	int guard_fd;
 	sigset_t received;	  /* the signals that this process has received */
-	struct guard_report last; /* the last report other than GUARD_MAY_STOP */
+	struct guard_report last; /* the last GUARD_STARTED, GUARD_ENDED or GUARD_DETACHED */
+	int lifelines[GUARD_N_LIFELINES]; /* kept open until the command's work has ended */
+	size_t n_lifelines;
 };
+
+/* Receives a report without waiting, and keeps its descriptors. Return: as recv(2). */
+static ssize_t receive_report(struct front *front, struct guard_report *report)
+{
+	union guard_control control;
+	struct iovec bytes = {report, sizeof(*report)};
+	struct msghdr message = {
+		.msg_iov = &bytes,
+		.msg_iovlen = 1,
+		.msg_control = &control,
+		.msg_controllen = sizeof(control),
+	};
+	const ssize_t n = recvmsg(front->guard_fd, &message, MSG_DONTWAIT | MSG_CMSG_CLOEXEC);
+	const struct cmsghdr *header = n > 0 ? CMSG_FIRSTHDR(&message) : NULL;
+
+	if (header == NULL)
+		return n;
+	while (front->n_lifelines > 0)
+		close(front->lifelines[--front->n_lifelines]);
+	front->n_lifelines = (header->cmsg_len - CMSG_LEN(0)) / sizeof(int);
+	memcpy(front->lifelines, CMSG_DATA(header), front->n_lifelines * sizeof(int));
+	return n;
+}
 
 /* Return: true if the guard has answered a stop signal, or has ended. */
 static bool read_reports(struct front *front)
@@ -29,7 +55,7 @@ static bool read_reports(struct front *front)
 
 	for (;;) {
 		struct guard_report report;
-		const ssize_t n = recv(front->guard_fd, &report, sizeof(report), MSG_DONTWAIT);
+		const ssize_t n = receive_report(front, &report);
 
 		if (n == 0)
 			return true;
@@ -38,7 +64,7 @@ static bool read_reports(struct front *front)
 			return may_stop;
 		if (n < 0 || report.event == GUARD_MAY_STOP)
 			may_stop = true;
-		else
+		else if (report.event != GUARD_LIFELINES)
 			front->last = report;
 	}
 }

@@ -58,6 +58,7 @@ struct guard {
 	int64_t search_us; /* when to search for services or background work */
 	int group_signo;   /* the last signal that was sent to the whole group */
 	int64_t group_us;  /* when group_signo came */
+	int64_t lifelines; /* the version of redmutex_lifelines() that the front has */
 };
 
 /* Return: the status that waitpid(2) reports for a process that has exited with @code. */
@@ -71,6 +72,33 @@ static void report(int front_fd, enum guard_event event, int value)
 	const struct guard_report message = {event, value};
 
 	send(front_fd, &message, sizeof(message), MSG_NOSIGNAL);
+}
+
+/* Gives the front copies of the descriptors that keep the locks, which change at a restart. */
+static void share_lifelines(struct guard *guard)
+{
+	struct guard_report report = {GUARD_LIFELINES, 0};
+	union guard_control control = {.room = {0}};
+	struct iovec bytes = {&report, sizeof(report)};
+	const struct msghdr message = {
+		.msg_iov = &bytes,
+		.msg_iovlen = 1,
+		.msg_control = &control,
+		.msg_controllen = sizeof(control),
+	};
+	int fds[GUARD_N_LIFELINES];
+	const int64_t version = redmutex_lifelines(guard->run->conn->rm, fds);
+
+	if (version <= guard->lifelines || guard->front.fd < 0)
+		return;
+	control.header.cmsg_level = SOL_SOCKET;
+	control.header.cmsg_type = SCM_RIGHTS;
+	control.header.cmsg_len = CMSG_LEN(sizeof(fds));
+	memcpy(CMSG_DATA(&control.header), fds, sizeof(fds));
+	if (sendmsg(guard->front.fd, &message, MSG_NOSIGNAL | MSG_DONTWAIT) < 0)
+		return;
+	guard->lifelines = version;
+	kill(guard->run->front, SIGCHLD);
 }
 
 /* ---- the end of a lock ---- */
@@ -370,6 +398,7 @@ static void supervise(struct guard *guard)
 			redmutex_dispatch(run->conn->rm);
 		if (redmutex_now_us() >= guard->check_us)
 			check_leases(guard);
+		share_lifelines(guard);
 		if (redmutex_now_us() >= guard->kill_us) {
 			tree_signal(SIGKILL);
 			guard->kill_us = after_ms(KILL_AGAIN_MS);
@@ -466,6 +495,7 @@ static bool start(struct guard *guard)
 		print_notice("getting the lock%s took %.6f seconds", run->n_locks > 1 ? "s" : "",
 			     (double)(redmutex_now_us() - run->options.begun_us) / 1e6);
 	check_leases(guard);
+	share_lifelines(guard);
 	environment_set_locks(run);
 	guard->status = exited_with(guard->aborting ? EXIT_LOST : child_start(run));
 	return run->command > 0;
@@ -491,8 +521,8 @@ static void become_guard(struct guard *guard)
 	if (run->group != 0)
 		setpgid(0, 0);
 	redmutex_take_over(run->conn->rm);
-	/* The user's own daemon may end before the command: the next one takes over the lock. */
-	if (run->conn->user) {
+	/* Before 0.5.0, only the lock of a process outlived the user's daemon. */
+	if (run->conn->user && redmutex_can_resume(run->conn->rm) != 1) {
 		run->options.acquire.owner = REDMUTEX_OWNER_PID;
 		run->options.acquire.owner_pid = run->guard;
 	}

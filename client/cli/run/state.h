@@ -13,7 +13,8 @@
  * Why two? Both have the connection open, and both are subreapers. When one of them is killed, all
  * processes of the command are descendants of the other one. That one kills them and only then
  * closes the connection, so that the daemon releases the locks. The guard has a process group of
- * its own, since whole groups are killed, too.
+ * its own, since whole groups are killed, too. When the daemon restarts, the guard resumes the
+ *locks and passes the new connection to the front.
  *
  * Beside the command, in its group, runs the witness. It tells the guard whether a signal went to
  * the whole group. Then the guard doesn't forward it: a program signalled twice may skip cleanup.
