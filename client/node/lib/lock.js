@@ -2,6 +2,7 @@
 // A held lock. The daemon renews its lease; the client only checks that the lease has not run out.
 "use strict";
 
+const { setTimeout: sleep } = require("node:timers/promises");
 const { RedmutexError, formatRequest, hasCode } = require("./protocol.js");
 const { RESOLUTION_MS, TICK_MS, alarm, keepAlive, now } = require("./time.js");
 
@@ -10,6 +11,8 @@ const { RESOLUTION_MS, TICK_MS, alarm, keepAlive, now } = require("./time.js");
 /** @import { Session } from "./session.js" */
 
 const MAX_GRACE_MS = 1000;
+const RETRY_MS = 100;
+const UNANSWERED = Symbol("unanswered");
 const MIN_TTL_MS = 3 * RESOLUTION_MS; // a shorter lease ends before it could be confirmed
 
 // Node.js before 18.18 has no Symbol.asyncDispose. Compilers fall back to this symbol.
@@ -172,8 +175,7 @@ class HeldLock {
                 } else if (hasCode(error, "unlock_fail", "unknown_mutex", "denied")) {
                     this.lose(this.#connection.closed ? "disconnected" : "expired");
                 } else {
-                    // A limit, for example. The lease still holds, so try again.
-                    await new Promise((resolve) => setTimeout(resolve, Math.min(this.#ttl / 10, TICK_MS)).unref());
+                    await sleep(RETRY_MS, undefined, { ref: false }); // a limit, for example; the lease still holds
                 }
             }
         }
@@ -196,26 +198,47 @@ class HeldLock {
     /** @param {{ rest?: "no" }} [options] */
     async #release(options) {
         const withinLease = now() < this.#deadline;
-        let attempts = 0;
         this.#stopWatching();
+        // Even a lock that seems lost may still be held for this process, so RELEASE is always sent.
+        const sent = this.#sendRelease(options);
+        const error = this.#lost.signal.aborted ? undefined : await this.#session.within(sent, UNANSWERED);
 
-        // Even a lock that seems lost may still be held for this process, so this continues until a daemon answers.
-        const format = () => (attempts++, this.#format("RELEASE", options));
-        const outcome = this.#session
-            .request(format, () => "released", { patience: this.#survivesDisconnect ? Infinity : 0 })
-            .catch((/** @type {RedmutexError} */ error) => error.code);
-        const result = this.#lost.signal.aborted ? "lost" : await this.#session.within(outcome);
-
-        // "unavailable" means that the daemon will release the lock later. "unlock_fail" after a repeat usually means
-        // that the first attempt worked. Without an answer, only the lease shows that the lock was held until now.
-        if (result === "unlock_fail" && attempts === 1) {
+        if (hasCode(error, "unlock_fail")) {
             this.lose(withinLease ? "disconnected" : "expired");
-        } else if (result !== "released" && result !== "unavailable" && !withinLease) {
-            this.lose("expired");
+        } else if (error && !withinLease) {
+            this.lose("expired"); // nothing shows that the lock was held until now
         }
         this.#connection.locks.delete(this.#token);
         this.onRelease();
         this.#lost.signal.throwIfAborted();
+        if (error && error !== UNANSWERED) {
+            throw error;
+        }
+    }
+
+    /**
+     * Repeats RELEASE until a daemon has accepted it, also after release() has returned. Resolves to an error, if any.
+     * @param {{ rest?: "no" }} [options]
+     */
+    async #sendRelease(options) {
+        const patience = this.#survivesDisconnect ? Infinity : 0;
+        for (;;) {
+            let attempts = 0;
+            try {
+                await this.#session.request(() => {
+                    attempts++;
+                    return this.#format("RELEASE", options);
+                }, () => undefined, { patience });
+                return undefined;
+            } catch (error) {
+                if (!hasCode(error, "limit")) {
+                    // After "unavailable" the daemon releases the lock later. A repeat fails if the first one worked.
+                    const done = hasCode(error, "unavailable") || (hasCode(error, "unlock_fail") && attempts > 1);
+                    return done ? undefined : error;
+                }
+            }
+            await sleep(RETRY_MS, undefined, { ref: false });
+        }
     }
 
     /**

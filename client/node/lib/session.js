@@ -104,14 +104,15 @@ class Session {
     }
 
     /**
-     * Resolves like the promise, or to undefined if that takes longer than the timeout.
+     * Resolves like the promise, or to the fallback if that takes longer than the timeout.
      * @template T
      * @param {Promise<T>} promise
-     * @returns {Promise<T | undefined>}
+     * @param {T} fallback
+     * @returns {Promise<T>}
      */
-    within(promise) {
+    within(promise, fallback) {
         return new Promise((resolve, reject) => {
-            const cancelAlarm = alarm(now() + this.timeout, () => resolve(undefined), this.timeout);
+            const cancelAlarm = alarm(now() + this.timeout, () => resolve(fallback), this.timeout);
             promise.then(resolve, reject).finally(cancelAlarm);
         });
     }
@@ -123,7 +124,8 @@ class Session {
 
     /** Waits until the daemon has answered everything that it can answer at once. */
     async flush() {
-        await keepAlive(this.within(Promise.allSettled([this.#connection?.request("PING", () => undefined)])));
+        const ping = this.#connection?.request("PING", () => undefined).catch(() => undefined);
+        await keepAlive(ping && this.within(ping, undefined));
     }
 
     async disconnect() {

@@ -248,6 +248,15 @@ test("the tokens of enclosing locks are sent innermost first, but not to an olde
     }
 });
 
+test("a release is repeated after a limit, and other refusals are reported", async () => {
+    const daemon = await scriptedDaemon();
+    const locked = daemon.client.lock("a", () => undefined);
+    (await daemon.expect(/^ACQUIRE/))(`OK ${TOKEN} ttl=600000`);
+    (await daemon.expect(/^RELEASE/))("ERR limit max_pending_per_client: 1024 requests are open");
+    (await daemon.expect(/^RELEASE/))("ERR denied no longer in allow_users");
+    await assert.rejects(locked, { code: "denied" });
+});
+
 test("an endless reply ends the connection", async () => {
     const daemon = await scriptedDaemon();
     const asked = daemon.client.exists("a");
