@@ -66,6 +66,7 @@ EXTRA_DIST += \
 	bench/fleet \
 	bench/hosts \
 	bench/pauses \
+	bench/peers \
 	bench/rows \
 	bench/run \
 	bench/scale \
