@@ -11,6 +11,7 @@
 enum {
 	LOCK_PRIORITY_MAX = 100,
 	LOCK_KEEP_MAX_MS = 86400000, /* a day */
+	LOCK_TAKE_ALL = -1,
 };
 
 struct lock_options {
@@ -23,6 +24,7 @@ struct lock_options {
 	int64_t ticket;	  /* identifies a kept place among those of the same user */
 	/* When the client first asked an earlier daemon, on CLOCK_BOOTTIME; 0: it has not. */
 	int64_t since_us;
+	int64_t take;	/* the number of slots to hold, or LOCK_TAKE_ALL; 0: one */
 	bool shared;	/* mode=shared */
 	bool reclaim;	/* the owner is the client, and gets the lock back after execve(2) */
 	bool renew;	/* the lease is extended while the owner lives */

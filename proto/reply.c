@@ -123,6 +123,20 @@ void reply_option_number(struct reply_writer *w, enum option option, int64_t val
 	put_number(w, value);
 }
 
+void reply_option_slots(struct reply_writer *w, enum option option, uint64_t mask)
+{
+	char list[PROTO_SLOTS_MAX * sizeof("64")];
+	size_t len = 0;
+
+	for (; mask != 0; mask &= mask - 1) {
+		if (len > 0)
+			list[len++] = ',';
+		len += number_print(__builtin_ctzll(mask) + 1, list + len);
+	}
+	list[len] = '\0';
+	reply_option(w, option, list);
+}
+
 void reply_text(struct reply_writer *w, const char *text)
 {
 	if (*text == '\0')
@@ -261,4 +275,24 @@ struct span reply_find(const struct reply *reply, enum option option)
 bool reply_find_number(const struct reply *reply, enum option option, int64_t *out)
 {
 	return number_parse(reply_find(reply, option), 0, INT64_MAX, out);
+}
+
+uint64_t reply_find_slots(const struct reply *reply, enum option option)
+{
+	const struct span list = reply_find(reply, option);
+	uint64_t mask = 0;
+	size_t start = 0;
+
+	for (size_t end = 0; list.len > 0 && end <= list.len; end++) {
+		int64_t slot;
+
+		if (end < list.len && list.at[end] != ',')
+			continue;
+		if (!number_parse((struct span){list.at + start, end - start}, 1, PROTO_SLOTS_MAX,
+				  &slot))
+			return 0;
+		mask |= UINT64_C(1) << (slot - 1);
+		start = end + 1;
+	}
+	return mask;
 }

@@ -28,6 +28,8 @@ void reply_name(struct reply_writer *w, struct span name); /* encodes */
 void reply_number(struct reply_writer *w, int64_t number);
 void reply_option(struct reply_writer *w, enum option option, const char *value); /* encodes */
 void reply_option_number(struct reply_writer *w, enum option option, int64_t value);
+/* Writes a set of slots as "1,3,4". @mask: bit 0 is slot 1 */
+void reply_option_slots(struct reply_writer *w, enum option option, uint64_t mask);
 /* The text behind an error code. Bytes that may not stand in a line become '?'. It may be cut. */
 void reply_text(struct reply_writer *w, const char *text);
 /* Writes the LF. Return: the length of the line; if it was too long, it is cut at a word. */
@@ -68,5 +70,7 @@ bool reply_parse(struct span line, struct reply *reply);
 struct span reply_find(const struct reply *reply, enum option option);
 /* Reads the value as a number. Return: false: the option is absent, or is not all digits. */
 bool reply_find_number(const struct reply *reply, enum option option, int64_t *out);
+/* Reads a set of slots as a mask, in which bit 0 is slot 1. Return: 0: absent or malformed */
+uint64_t reply_find_slots(const struct reply *reply, enum option option);
 
 #endif

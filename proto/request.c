@@ -87,12 +87,19 @@ static bool verb_takes(enum verb verb, unsigned option)
 }
 
 static const struct word_kind *const word_kinds[N_VERBS][WORDS_MAX] = {
-	[VERB_ACQUIRE] = {&a_name},	  [VERB_RELEASE] = {&a_name, &a_lock},
-	[VERB_EXISTS] = {&a_name},	  [VERB_EXTEND] = {&a_name, &a_lock},
-	[VERB_INFO] = {&a_name, &a_lock}, [VERB_LIST] = {&a_pattern},
-	[VERB_CANCEL] = {&a_target},	  [VERB_BREAK] = {&a_name},
-	[VERB_WAIT] = {&a_name},	  [VERB_QUEUE] = {&a_name},
-	[VERB_SLOTS] = {&a_name},	  [VERB_RESUME] = {&a_name, &a_lock},
+	[VERB_ACQUIRE] = {&a_name},
+	[VERB_RELEASE] = {&a_name, &a_lock},
+	[VERB_EXISTS] = {&a_name},
+	[VERB_EXTEND] = {&a_name, &a_lock},
+	[VERB_INFO] = {&a_name, &a_lock},
+	[VERB_LIST] = {&a_pattern},
+	[VERB_CANCEL] = {&a_target},
+	[VERB_BREAK] = {&a_name},
+	[VERB_WAIT] = {&a_name},
+	[VERB_QUEUE] = {&a_name},
+	[VERB_SLOTS] = {&a_name},
+	[VERB_DEQUEUE] = {&a_name},
+	[VERB_RESUME] = {&a_name, &a_lock},
 };
 
 /* ------------------------------------------------------------------ options */
@@ -123,6 +130,22 @@ static void wait_format(const struct request *request, struct reply_writer *w)
 		reply_option(w, OPTION_WAIT, "forever");
 	else
 		reply_option_number(w, OPTION_WAIT, request->wait_ms);
+}
+
+static bool take_parse(struct span value, struct request *request)
+{
+	if (!span_equals(value, "all"))
+		return number_parse(value, 1, PROTO_SLOTS_MAX, &request->options.take);
+	request->options.take = LOCK_TAKE_ALL;
+	return true;
+}
+
+static void take_format(const struct request *request, struct reply_writer *w)
+{
+	if (request->options.take == LOCK_TAKE_ALL)
+		reply_option(w, OPTION_TAKE, "all");
+	else
+		reply_option_number(w, OPTION_TAKE, request->options.take);
 }
 
 /* The owners that are one word. */
@@ -204,6 +227,8 @@ static const struct option_rule {
 	[OPTION_KEEP] = {"milliseconds from 0 to 86400000", FIELD(options.keep_ms),
 			 .max = LOCK_KEEP_MAX_MS},
 	[OPTION_TICKET] = {"a number", FIELD(options.ticket), .max = INT64_MAX},
+	[OPTION_TAKE] = {"a number of slots from 1 to 64, or all", FIELD(options.take),
+			 .parse = take_parse, .format = take_format},
 	[OPTION_PLACE] = {"a number from 1 on", FIELD(place), .min = 1, .max = INT32_MAX},
 	[OPTION_SLOTS] = {"a number from 1 to 64", FIELD(n_slots), .min = 1,
 			  .max = PROTO_SLOTS_MAX},
@@ -363,6 +388,8 @@ static enum proto_error check_printable(struct span line, struct refusal refusal
 /* Refuses two options that contradict each other. */
 static enum proto_error check_agreement(const struct request *request, struct refusal refusal)
 {
+	if (request->verb == VERB_DEQUEUE && !request_has(request, OPTION_PLACE))
+		return refuse(refusal, "DEQUEUE needs place=, the position of the waiter");
 	/* The daemon renews a lock until its owner ends: without an owner, for ever. */
 	if (request_has(request, OPTION_RENEW) && request->options.renew &&
 	    request_has(request, OPTION_OWNER) && request->owner == REQUEST_OWNER_NONE)

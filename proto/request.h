@@ -33,7 +33,7 @@ struct request {
 	bool resume;	   /* HELLO: resume=yes */
 	bool no_rest;	   /* RELEASE: rest=no */
 	int64_t slot;	   /* BREAK: 1 to PROTO_SLOTS_MAX; 0 when not given */
-	int64_t place;	   /* QUEUE: the first place to list; 0 when not given */
+	int64_t place;	   /* QUEUE: the first place to list; DEQUEUE; 0 when not given */
 	int64_t n_slots;   /* SLOTS: 1 to PROTO_SLOTS_MAX; 0 when not given */
 	/* Must be the last members: request_parse() clears only those before them. */
 	char note[PROTO_NOTE_MAX + 1];	  /* decoded, terminated; empty when not given */

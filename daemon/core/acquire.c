@@ -19,6 +19,7 @@
 #include "core/queue.h"
 #include "core/renew.h"
 #include "core/slot.h"
+#include "core/take.h"
 #include "core/view.h"
 #include "util/alloc.h"
 
@@ -195,6 +196,7 @@ static void start_attempt(struct mutex *mutex, bool looked)
 	op = slot->main.op;
 	if (request->options.shared)
 		op->ttl_ms = slot->claim.ttl_ms = SHARED_TTL_MS(op->ttl_ms);
+	op->acquire.n_slots = take_n_to_acquire(request);
 	op->want = !first || settings->linger_ms > 0;
 	op->acquire.plain = (!settings->fence || mutex->fence_origin) && !op->want &&
 			    !slot->announce && !request->options.shared && !mutex_has_slots(mutex);
@@ -270,6 +272,7 @@ static void held_elsewhere(struct mutex *mutex, const struct store_op *op)
 	/* A `contested` mutex may be free: count it as locked only after CONTESTED_TRIES. */
 	if (!op->acquire.contested || wait->n_contested >= CONTESTED_TRIES)
 		note_denied(&mutex_pending(mutex)->queue, op->shared, any_mode);
+	mutex_pending(mutex)->queue.denied_n_slots = op->acquire.n_slots;
 	mutex_pending(mutex)->queue.n_contested += op->acquire.contested;
 	if (mutex->n_used_slots == 0)
 		fairness_note_others(&mutex->fairness);
@@ -333,6 +336,7 @@ static void attempt_granted(struct slot *slot)
 	claim->confirmed_us = from_us;
 	claim->slot_no =
 		op->acquire.slot_no && CORE_MISTAKE(slot_misnamed) ? 1 : op->acquire.slot_no;
+	claim->extra_slots = op->acquire.extra_slots;
 	fairness_note_taken(&mutex->fairness);
 	if (mutex->subscription)
 		mutex->subscription->stagger.n_releases = 0;
@@ -489,7 +493,7 @@ void mutex_acquire_next(struct mutex *mutex)
 	if (mutex->pending->wait.attempt || mutex->pending->wait.state != MUTEX_FREE ||
 	    mutex->n_used_slots >= mutex_slot_limit(mutex))
 		return;
-	if (!mutex_first_waiter(mutex)) {
+	if (!take_first_fits(mutex)) {
 		mutex_reset_wait(mutex);
 		return;
 	}
@@ -638,17 +642,6 @@ void request_init(struct mutex *mutex, struct lock_request *request, enum reques
 		request->acquirer->n_asking++;
 }
 
-/* Number of slots that clients of this daemon hold. */
-static unsigned n_held_slots(const struct mutex *mutex)
-{
-	const struct slot *slot;
-	unsigned n = 0;
-
-	TAILQ_FOREACH (slot, &mutex->slots, entry)
-		n += slot->n_locks > 0;
-	return n;
-}
-
 /* Do clients of this daemon hold the mutex, so that a try fails without a command? */
 static bool is_taken_here(const struct mutex *mutex, const struct lock_request *request)
 {
@@ -657,7 +650,7 @@ static bool is_taken_here(const struct mutex *mutex, const struct lock_request *
 	if (!lock)
 		return false;
 	if (mutex_slot_limit(mutex) > 1)
-		return n_held_slots(mutex) >= mutex_slot_limit(mutex) ||
+		return take_n_held(mutex) + request_n_slots(request) > mutex_slot_limit(mutex) ||
 		       CORE_MISTAKE(slots_one_is_all);
 	if (!lock->shared || !request->options.shared)
 		return !slot_may_be_free(lock->slot);
@@ -673,6 +666,8 @@ void mutex_enqueue(struct mutex *mutex, struct lock_request *request)
 		request_answer(request, OUTCOME_SHUTTING_DOWN);
 	} else if (mutex->leaving) {
 		request_answer(request, OUTCOME_UNKNOWN_MUTEX);
+	} else if (queue_refuse_take(request)) {
+		return;
 	} else if (request_is_try(request) && is_taken_here(mutex, request)) {
 		/* The store may have lost the local client's lock, so check that lock soon. */
 		mutex_check_old(mutex);

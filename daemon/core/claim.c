@@ -11,6 +11,7 @@ void claim_forget(struct claim *claim)
 	claim->value[0] = '\0';
 	claim->journal_cell = 0;
 	claim->slot_no = 0;
+	claim->extra_slots = 0;
 	claim->shared = claim->internal = false;
 	claim->unsettled = claim->prolonged = false;
 	claim->late_ttl_ms = 0;

@@ -30,9 +30,10 @@ struct claim {
 	uint32_t journal_cell; /* journal entry of the value, see env.h; 0: none */
 	/* How often the lock was passed to a local client under this fence, see promise 9. */
 	unsigned passes_in_lease;
-	struct lease lease; /* promised by the store; each lock has a separate lease */
-	int64_t ttl_ms;	    /* ttl that the last command set, or that the next one will set */
-	int64_t fence;	    /* from the store; clients see another number, see FENCE_STEP */
+	uint64_t extra_slots; /* with take=: the slots besides slot_no; bit 0 is slot 1 */
+	struct lease lease;   /* promised by the store; each lock has a separate lease */
+	int64_t ttl_ms;	      /* ttl that the last command set, or that the next one will set */
+	int64_t fence;	      /* from the store; clients see another number, see FENCE_STEP */
 	/* The send time of the last command that confirmed that the store has the value. */
 	int64_t confirmed_us;
 	/* The end of the hold: other clients are kept out until then; 0: no hold. */
@@ -48,6 +49,18 @@ struct claim {
 static inline bool claim_stands(const struct claim *claim)
 {
 	return claim->value[0] != '\0';
+}
+
+/* All slots that the claim takes; bit 0 is slot 1. 0: the mutex has no slots. */
+static inline uint64_t claim_slot_mask(const struct claim *claim)
+{
+	return claim->slot_no ? UINT64_C(1) << (claim->slot_no - 1) | claim->extra_slots : 0;
+}
+
+/* The number of slots that the claim takes. A mutex without slots counts as one slot. */
+static inline unsigned claim_n_slots(const struct claim *claim)
+{
+	return claim->extra_slots ? 1 + (unsigned)__builtin_popcountll(claim->extra_slots) : 1;
 }
 
 /* Clears the claim. ttl_ms and fence stay, for the next claim. */

@@ -300,6 +300,8 @@ static enum next_action next_for_waiter(const struct slot *slot, const struct lo
 
 	if (first->options.shared != claim->shared && !CORE_MISTAKE(mode_ignored))
 		return NEXT_RELEASE;
+	if (request_n_slots(first) != claim_n_slots(claim))
+		return NEXT_RELEASE;
 	if (claim->shared)
 		return is_new(slot) || is_fresh(slot) ? NEXT_GRANT : NEXT_RELEASE;
 	if (slot->state != MUTEX_HELD && is_made_for(slot, first))
@@ -338,6 +340,7 @@ static enum next_action next_without_waiter(const struct slot *slot)
  *	the waiters of the previous daemon are still returning		RELEASE
  *	it is the turn of other hosts, and the claim is not new		RELEASE
  *	a client waits for the other mode (shared or exclusive)		RELEASE
+ *	a client waits for another number of slots			RELEASE
  *	a client waits, and the lease suffices for it			GRANT
  *	a client waits, and the lease does not suffice			REPLACE
  *	no client waits, but keep_reason() expects one			KEEP
@@ -434,6 +437,13 @@ static void proceed(struct slot *slot)
 
 	if (reason == KEEP_LINGER && !slot_charge_lingering(slot))
 		action = NEXT_RELEASE;
+	if (CORE_MISTAKE(take_collects_slots) && action == NEXT_RELEASE &&
+	    queue_first(&slot->mutex->pending->queue) &&
+	    request_n_slots(queue_first(&slot->mutex->pending->queue)) >
+		    claim_n_slots(&slot->claim)) {
+		slot->blocked_us = CLOCK_NEVER;
+		action = NEXT_WAIT;
+	}
 	if (action != NEXT_WAIT)
 		slot->blocked_us = 0;
 	if (slot->state == MUTEX_HELD && !slot->claim.shared &&

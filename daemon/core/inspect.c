@@ -78,14 +78,14 @@ static uint64_t slots_here(const struct task *task, enum mutex_state state)
 	TAILQ_FOREACH (slot, &task->mutex->slots, entry)
 		if (slot->state == state && slot->claim.slot_no && !slot->claim.shared &&
 		    key_set_equal(task->key_set, slot->key_set))
-			slots |= UINT64_C(1) << (slot->claim.slot_no - 1);
+			slots |= claim_slot_mask(&slot->claim);
 	return slots;
 }
 
 static bool is_held_here(const struct mutex *mutex, unsigned slot_no)
 {
 	for (const struct lock *lock = NULL; (lock = mutex_next_lock(mutex, lock));)
-		if (lock->slot_no == slot_no)
+		if (lock_slot_mask(lock) >> (slot_no - 1) & 1)
 			return true;
 	return false;
 }
@@ -255,8 +255,8 @@ static bool is_held_here_alone(const struct mutex *mutex)
 	unsigned n = 0;
 
 	while (n < n_slots && (lock = mutex_next_lock(mutex, lock)))
-		n++;
-	return n == n_slots;
+		n += lock_n_slots(lock);
+	return n >= n_slots;
 }
 
 /* Answers the WAITs that arrived up to arrived_by_us. @only_tries: only those with wait=0 */
@@ -456,7 +456,7 @@ static bool is_about_slot(const struct task *task, const struct slot *slot)
 	return (slot->state == MUTEX_HELD || slot->state == MUTEX_LINGERING) &&
 	       key_set_equal(task->key_set, slot->key_set) &&
 	       !(op->slots.n && slot->claim.slot_no &&
-		 !(op->slots.selected & UINT64_C(1) << (slot->claim.slot_no - 1)));
+		 !(op->slots.selected & claim_slot_mask(&slot->claim)));
 }
 
 /* Did the BREAK remove a lock whose client still waits for the answer to its ACQUIRE? */

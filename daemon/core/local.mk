@@ -73,6 +73,8 @@ core_sources = \
 	daemon/core/upgrade/table_load.c \
 	daemon/core/upgrade/table_save.c \
 	daemon/core/upgrade/table_save.h \
+	daemon/core/take.c \
+	daemon/core/take.h \
 	daemon/core/task.c \
 	daemon/core/task.h \
 	daemon/core/timer.c \

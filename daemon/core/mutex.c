@@ -5,6 +5,7 @@
 #include "core/mutex.h"
 
 #include <assert.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -13,6 +14,7 @@
 #include "core/grant.h"
 #include "core/host_queue.h"
 #include "core/inspect.h"
+#include "core/placeholder.h"
 #include "core/queue.h"
 #include "core/renew.h"
 #include "core/slot.h"
@@ -538,15 +540,17 @@ static int64_t next_due_us(const struct mutex *mutex)
 
 /* ------------------------------------------------------------------ events */
 
-/* Does the first waiter need another attempt, as the last was for the other lock mode? */
+/* Does the first waiter need another attempt, as the last was for another mode or size? */
 static bool is_first_unanswered(const struct mutex *mutex)
 {
 	const struct pending *pending = mutex->pending;
 	const struct lock_request *first = queue_first(&pending->queue);
 
 	return pending->wait.state == MUTEX_ELSEWHERE && first && !pending->failure.any &&
-	       !pending->wait.retry_until_us && !queue_has_denied(&pending->queue, first) &&
-	       queue_denied_round(&pending->queue, first) != pending->queue.answered_round;
+	       !pending->wait.retry_until_us &&
+	       (queue_denied_more(&pending->queue, first) ||
+		(!queue_has_denied(&pending->queue, first) &&
+		 queue_denied_round(&pending->queue, first) != pending->queue.answered_round));
 }
 
 /* Ends each event: grants and releases locks, starts attempts, and sets the timers. */
@@ -692,6 +696,17 @@ bool request_cancel(struct lock_request *request)
 		return false;
 	mutex_step(request->mutex, &(struct mutex_event){EVENT_CANCELLED, .request = request});
 	return true;
+}
+
+void request_dequeue(struct lock_request *request, const char *why)
+{
+	if (request->is_placeholder) {
+		placeholder_cancel(container_of(request, struct placeholder, request));
+		return;
+	}
+	request->options.keep_ms = 0;
+	snprintf(request->text, sizeof(request->text), "%s", why);
+	request_cancel(request);
 }
 
 void request_hang_up(struct lock_request *request)

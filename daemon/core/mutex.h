@@ -25,6 +25,12 @@ void mutex_request(struct mutex *mutex, struct lock_request *request, enum reque
 
 /* Cancels a waiting ACQUIRE or WAIT. Return: false: too late, it is not waiting. */
 bool request_cancel(struct lock_request *request);
+/*
+ * request_dequeue - remove a waiter or a kept place, on behalf of another client
+ * @request: from order_at_number(); a placeholder is freed
+ * @why: the text with which a waiter is answered CANCELLED. Its place is not kept.
+ */
+void request_dequeue(struct lock_request *request, const char *why);
 
 /*
  * request_hang_up - stop waiting, since the client has closed its sending side

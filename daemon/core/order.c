@@ -83,8 +83,9 @@ static unsigned n_slots_of(const struct mutex *mutex, uid_t uid)
 	unsigned n = 0;
 
 	TAILQ_FOREACH (slot, &mutex->slots, entry)
-		n += slot->n_locks > 0 && !slot->claim.shared &&
-		     TAILQ_FIRST(&slot->locks)->credentials.uid == uid;
+		if (slot->n_locks > 0 && !slot->claim.shared &&
+		    TAILQ_FIRST(&slot->locks)->credentials.uid == uid)
+			n += claim_n_slots(&slot->claim);
 	return n;
 }
 
@@ -183,7 +184,9 @@ static void begin_pools(struct queue *queue)
 /* Adds the request to the line, and its place to its user's pool. */
 static void enter_line(struct queue *queue, struct lock_request *request)
 {
-	if (has_turns(request->mutex) || request->options.priority > 0)
+	/* A position other than the seniority stems from a priority, perhaps before an upgrade. */
+	if (has_turns(request->mutex) || request->options.priority > 0 ||
+	    request->position != request->seniority)
 		begin_pools(queue);
 	tree_insert(&queue->line, &request->line_node, line_less);
 	request->user = NULL;
@@ -244,6 +247,10 @@ static struct lock_request *next_turn(const struct mutex *mutex)
 			fewest = n;
 		}
 		if (fewest == 0)
+			break;
+		/* Users who were served since must not take each slot that a large request awaits.
+		 */
+		if (request_n_slots(user_waiter(user, 0)) > 1 && !CORE_MISTAKE(take_loses_turns))
 			break;
 	}
 	assert(best);

@@ -8,7 +8,8 @@
  *			places, so no other user waits longer. With `may_overtake`, it passes all
  *			waiters of a lower rank.
  *	turns		With turns = users, the next user is the one with the fewest slots,
- *			and among equals the one whose last grant is oldest.
+ *			and among equals the one whose last grant is oldest. Each user passes a
+ *			waiter for several slots at most once.
  *	kept places	See placeholder.h.
  *
  * Each request brings one place to queue->line. A user's ordinary waiters pool their places: the

@@ -81,6 +81,7 @@ static struct placeholder *placeholder_new(struct mutex *mutex, const struct loc
 		.options.ttl_ms = LEASE_MS,
 		.options.priority = waiter->options.priority,
 		.options.ticket = waiter->options.ticket,
+		.options.take = waiter->options.take,
 		.options.shared = waiter->options.shared,
 		.may_overtake = waiter->may_overtake,
 		.note = "kept for a waiter that is away",
@@ -125,13 +126,22 @@ static struct lock *withdraw(struct placeholder *placeholder)
 	if (lock) {
 		lock->placeholder = NULL;
 		placeholder->lock = NULL;
-		queue_of(placeholder)->was_reserved = true;
+		queue_of(placeholder)->was_reserved = !CORE_MISTAKE(place_follows_place);
 	} else if (placeholder->request.state == REQUEST_WAITING) {
 		order_remove(&placeholder->request);
 	} else {
 		order_remove_dormant(&placeholder->request);
 	}
 	return lock;
+}
+
+void placeholder_cancel(struct placeholder *placeholder)
+{
+	struct mutex *mutex = placeholder->request.mutex;
+
+	withdraw(placeholder);
+	placeholder_free(placeholder);
+	mutex_report(mutex, (struct mutex_event){.kind = EVENT_CHANGED});
 }
 
 static void placeholder_due(struct timer *timer)
@@ -144,9 +154,7 @@ static void placeholder_due(struct timer *timer)
 			     (struct mutex_event){EVENT_OWNER_GONE, .lock = placeholder->lock});
 		return;
 	}
-	withdraw(placeholder);
-	placeholder_free(placeholder);
-	mutex_report(mutex, (struct mutex_event){.kind = EVENT_CHANGED});
+	placeholder_cancel(placeholder);
 }
 
 void placeholders_free(struct mutex *mutex)
@@ -261,7 +269,10 @@ void placeholder_reservation_ended(struct lock *lock)
 		placeholder_free(placeholder);
 		return;
 	}
-	order_add_dormant(&placeholder->request);
+	if (CORE_MISTAKE(place_reserves_again))
+		order_add(&placeholder->request);
+	else
+		order_add_dormant(&placeholder->request);
 	set_timer(placeholder, CLOCK_NEVER);
 }
 

@@ -53,6 +53,8 @@ void placeholder_broken(struct lock *lock);
 /* The reservation ends, for whatever reason. May free the placeholder. */
 void placeholder_reservation_ended(struct lock *lock);
 
+/* Frees a placeholder that is queued or dormant. Reports an event, so call it outside of one. */
+void placeholder_cancel(struct placeholder *placeholder);
 /* Frees all placeholders. Their reservations end with their leases. */
 void placeholders_free(struct mutex *mutex);
 /* Frees the placeholders of users whom the mutex's section no longer allows. */

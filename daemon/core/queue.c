@@ -20,6 +20,27 @@ static struct placeholder *kept_place_of(const struct lock_request *request)
 	return placeholder_find(request->mutex, request->credentials.uid, request->options.ticket);
 }
 
+bool queue_refuse_take(struct lock_request *request)
+{
+	const struct mutex *mutex = request->mutex;
+	const unsigned n = request_n_slots(request), n_slots = mutex_n_slots(mutex);
+
+	if (request->options.shared && request->options.take != 0 && request->options.take != 1)
+		request_answer_text(request, OUTCOME_UNSUPPORTED,
+				    "a shared lock cannot take several slots");
+	else if (n > n_slots)
+		request_answer_text(request, OUTCOME_UNSUPPORTED,
+				    "cannot take %u slots: the lock has only %u", n, n_slots);
+	else if (n > 1 && !mutex->section->store->in_process)
+		request_answer_text(request, OUTCOME_UNSUPPORTED,
+				    "cannot take %u slots at once: that needs 'url = local:', and "
+				    "this lock is kept in Redis",
+				    n);
+	else
+		return false;
+	return true;
+}
+
 bool queue_refuse_new(struct lock_request *request)
 {
 	const struct mutex *mutex = request->mutex;
@@ -259,6 +280,8 @@ void mutex_refuse_tries_of(struct mutex *mutex, bool shared, bool any_mode)
 		next = TAILQ_NEXT(request, try_entry);
 		if (!is_behind_waiter)
 			front = order_after(request);
+		if (!is_behind_waiter && queue_denied_more(&mutex->pending->queue, request))
+			continue;
 		if (queue_has_answered(&mutex->pending->queue, request) &&
 		    (any_mode || is_behind_waiter || request->options.shared == shared))
 			request_refuse(request, OUTCOME_ALREADY_LOCKED);
@@ -302,6 +325,8 @@ void mutex_refuse_unfit(struct mutex *mutex)
 			      ttl_ms = request_claim_ttl_ms(mutex, request);
 
 		next = TAILQ_NEXT(request, entry);
+		if (!CORE_MISTAKE(take_outgrows_mutex) && queue_refuse_take(request))
+			continue;
 		if (request->options.shared && n_slots > 1)
 			request_answer_text(
 				request, OUTCOME_UNSUPPORTED,

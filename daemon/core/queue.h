@@ -42,6 +42,12 @@ static inline bool queue_has_denied(const struct queue *queue, const struct lock
 	return (int32_t)(queue_denied_round(queue, request) - request->round) >= 0;
 }
 
+/* True if the last attempt that was denied asked for more slots than this request needs. */
+static inline bool queue_denied_more(const struct queue *queue, const struct lock_request *request)
+{
+	return queue->denied_n_slots > request_n_slots(request);
+}
+
 /* Did the store answer `contested` since the request arrived? */
 static inline bool queue_was_contested(const struct queue *queue,
 				       const struct lock_request *request)
@@ -75,6 +81,8 @@ static inline void mutex_note_put_off(struct mutex *mutex)
 #define SHARED_SLACK_MS 500
 #define SHARED_TTL_MS(ttl_ms) min_us((ttl_ms) + min_us((ttl_ms) / 2, SHARED_SLACK_MS), LEASE_MAX_MS)
 
+/* Answers an ACQUIRE whose take= the configuration rules out. Return: was it answered? */
+bool queue_refuse_take(struct lock_request *request);
 /*
  * queue_refuse_new - refuse a new ACQUIRE if a waiter has a higher newest=, or the queue is full
  *

@@ -108,9 +108,10 @@ bool mutex_is_full(const struct mutex *mutex, const struct lock_request *request
 	unsigned n = 0;
 
 	TAILQ_FOREACH (slot, &mutex->slots, entry)
-		n += slot->n_locks > 0 || slot->state == MUTEX_LINGERING ||
-		     (slot->state == MUTEX_HANDING_ON && !slot->main.repeated &&
-		      mutex->pending->queue.first != request);
+		if (slot->n_locks > 0 || slot->state == MUTEX_LINGERING ||
+		    (slot->state == MUTEX_HANDING_ON && !slot->main.repeated &&
+		     mutex->pending->queue.first != request))
+			n += claim_n_slots(&slot->claim);
 	return n >= mutex_slot_limit(mutex);
 }
 

@@ -49,7 +49,8 @@ struct queue {
 	uint32_t answered_round; /* the last attempt that was answered */
 	/* The last attempt that found the mutex locked, for exclusive and for shared requests. */
 	uint32_t denied_round, denied_shared_round;
-	uint32_t n_contested; /* number of `contested` answers, see store.h */
+	unsigned denied_n_slots; /* for how many slots the last of these two attempts asked */
+	uint32_t n_contested;	 /* number of `contested` answers, see store.h */
 };
 
 /*
@@ -299,6 +300,14 @@ static inline bool mutex_has_slots(const struct mutex *mutex)
 static inline unsigned mutex_n_slots(const struct mutex *mutex)
 {
 	return mutex->section->settings.n_slots > 1 ? mutex->section->settings.n_slots : 1;
+}
+
+/* The number of slots that an ACQUIRE asks for. With take=all it follows the configuration. */
+static inline unsigned request_n_slots(const struct lock_request *request)
+{
+	if (request->options.take == LOCK_TAKE_ALL)
+		return mutex_n_slots(request->mutex);
+	return request->options.take > 1 ? (unsigned)request->options.take : 1;
 }
 
 /* Charges a lock to the client that acquires or holds it. */

@@ -159,6 +159,9 @@ struct store_queued {
  *	SERVE	gives turns for the slots that an ACQUIRE could take
  *
  * With HELD, pttl_ms is the shortest of all slots.
+ *
+ * Only an in-process store can give one value several slots: see store_acquire.n_slots. It keeps
+ * the value at the key of the lowest slot. For the commands above, that key also takes the others.
  */
 struct store_slots {
 	unsigned n, limit;
@@ -188,11 +191,13 @@ struct store_fence {
 };
 
 struct store_acquire {
-	bool plain; /* try a bare SET NX PX first */
+	bool plain;	  /* try a bare SET NX PX first */
+	unsigned n_slots; /* take this many slots, or none; 0: one. Only if store->in_process */
 
 	/* The answer. */
 	bool contested;	  /* HELD: daemons may have blocked each other; retry at a random time */
 	unsigned slot_no; /* OK: number of the acquired slot, from 1 on; 0: no slots */
+	uint64_t extra_slots; /* OK: the other slots that were taken; bit 0 is slot 1 */
 	/*
 	 * HELD: store_other() of the value that the key has; 0: not known. With slots, it is set
 	 * only if the value that expires first is a turn.
@@ -486,7 +491,8 @@ static inline void store_op_clear(struct store_op *op)
 	op->contenders = op->receivers = -1;
 	op->fence.is_new = false;
 	op->fence.value = 0;
-	op->acquire = (struct store_acquire){.plain = op->acquire.plain};
+	op->acquire =
+		(struct store_acquire){.plain = op->acquire.plain, .n_slots = op->acquire.n_slots};
 	op->extend = (struct store_extend){0};
 	op->look = (struct store_look){0};
 	op->broken = NULL;

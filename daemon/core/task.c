@@ -216,6 +216,7 @@ void task_restore_claim(struct mutex *mutex, const struct claim *claim, int64_t 
 	task_take_claim(task, claim);
 	op->ttl_ms = ttl_ms;
 	if (op->slots.n && claim->slot_no)
-		op->slots.selected = UINT64_C(1) << (claim->slot_no - 1);
+		op->slots.selected = claim_slot_mask(claim);
+	op->acquire.n_slots = claim_n_slots(claim);
 	task_submit(task);
 }

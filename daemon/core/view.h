@@ -67,6 +67,17 @@ unsigned mutex_n_keys(const struct mutex *mutex);
 /* The claim in the store under which the lock was granted. */
 const struct claim *lock_claim(const struct lock *lock);
 
+/* The slots that the lock holds; bit 0 is slot 1. 0: the mutex has no slots. */
+static inline uint64_t lock_slot_mask(const struct lock *lock)
+{
+	return claim_slot_mask(lock_claim(lock));
+}
+
+static inline unsigned lock_n_slots(const struct lock *lock)
+{
+	return claim_n_slots(lock_claim(lock));
+}
+
 /* ------------------------------------------------------------------ for the core */
 /* How many slots this daemon may use. It is 1 while the mutex moves to another key. */
 unsigned mutex_slot_limit(const struct mutex *mutex);

@@ -169,6 +169,7 @@ void journal_grant_make(struct journal_grant *grant, char *text, const struct jo
 	const struct holder_id id = absent ? absent->id : process_id(lock->owner, now);
 	const enum holder_kind kind = recorded_kind(lock, &id);
 	const struct journal_extra extra = {
+		.extra_slots = lock_claim(lock)->extra_slots,
 		.pid_namespace = id.pid_namespace,
 		.proof = lock->proof,
 		.unseen_us = absent ? absent->unseen_us : 0,
@@ -221,7 +222,7 @@ bool journal_grant_has_lens(const struct journal_grant *grant)
 	return grant->note_len <= JOURNAL_NOTE_MAX && grant->extra_len <= JOURNAL_EXTRA_MAX;
 }
 
-static unsigned claim_n_slots(const struct journal_claim *claim)
+static unsigned mutex_slots_of(const struct journal_claim *claim)
 {
 	return (claim->name_bits & JOURNAL_SLOTS) >> JOURNAL_SLOTS_SHIFT;
 }
@@ -232,7 +233,7 @@ static bool claim_valid(const struct journal_cell *cell, const char *text)
 	const size_t name_len = journal_claim_name_len(claim);
 
 	return cell->claim_commit == journal_claim_sum(claim, text) &&
-	       claim_n_slots(claim) <= STORE_SLOTS_MAX &&
+	       mutex_slots_of(claim) <= STORE_SLOTS_MAX &&
 	       name_valid((struct span){text, name_len}) && lock_chars_valid(claim->value) &&
 	       (claim->key_len == JOURNAL_KEY_HASHED ||
 		!memchr(text + name_len, '\0', claim->key_len));
@@ -245,7 +246,7 @@ static void claim_read(const struct journal_claim *claim, const char *text,
 
 	memcpy(entry->name, text, name_len);
 	entry->shared = (claim->name_bits & JOURNAL_SHARED) != 0;
-	entry->n_slots = claim_n_slots(claim);
+	entry->n_slots = mutex_slots_of(claim);
 	if (claim->key_len == JOURNAL_KEY_HASHED) {
 		memcpy(&entry->key_hash, text + name_len, sizeof(entry->key_hash));
 	} else {
@@ -318,6 +319,7 @@ static void grant_read(const struct journal_now *now, const struct journal_grant
 	entry->kind = (enum holder_kind)grant->kind;
 	entry->pid = grant->pid;
 	entry->born = grant->born;
+	entry->extra_slots = extra.extra_slots;
 	entry->pid_namespace = extra.pid_namespace;
 	entry->unseen_us = time_valid(extra.unseen_us) ? max_us(extra.unseen_us, 0) : 0;
 	entry->unsettled = grant->unsettled != 0;

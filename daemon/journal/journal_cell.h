@@ -76,6 +76,7 @@ struct journal_extra {
 	uint64_t proof;		/* see lock.proof */
 	int64_t unseen_us;	/* see struct absent */
 	uint64_t reclaim;	/* 1: see lock_options.reclaim */
+	uint64_t extra_slots;	/* see claim.extra_slots */
 };
 
 struct journal_cell {
@@ -162,6 +163,7 @@ struct journal_entry {
 	enum holder_kind kind;
 	pid_t pid; /* HOLDER_PID */
 	uint64_t born;
+	uint64_t extra_slots;	/* see claim.extra_slots */
 	uint64_t pid_namespace; /* HOLDER_PID; 0: as in the file's origin */
 	int64_t unseen_us;	/* see struct absent */
 	struct lock lock;	/* for table_adopt(), but without its owner */

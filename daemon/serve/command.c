@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "core/mistake.h"
+#include "core/placeholder.h"
 #include "core/resume.h"
 #include "core/sections.h"
 #include "core/table.h"
@@ -105,6 +106,14 @@ static bool is_refused(struct session *session, const struct request *request,
 	return true;
 }
 
+/* True for an ACQUIRE that takes over a kept place, which is charged to its user already. */
+static bool returns_to_place(const struct session *session, const struct request *request,
+			     const struct mutex *mutex)
+{
+	return request->options.keep_ms &&
+	       placeholder_find(mutex, session->peer.uid, request->options.ticket);
+}
+
 /* Starts a call. @mutex: may be NULL. Return: NULL when the request was refused. */
 static struct call *command_call(struct session *session, const struct request *request,
 				 struct mutex *mutex)
@@ -117,7 +126,8 @@ static struct call *command_call(struct session *session, const struct request *
 		       "max_pending_per_client: %u requests are open", max);
 		return NULL;
 	}
-	if (request_waits(request) && is_refused(session, request, ACCOUNT_WAITERS))
+	if (request_waits(request) && !returns_to_place(session, request, mutex) &&
+	    is_refused(session, request, ACCOUNT_WAITERS))
 		return NULL;
 	call = call_new(session, request);
 	call->mutex = mutex;
@@ -133,7 +143,8 @@ static struct call *command_mutex_call(struct session *session, const struct req
 }
 
 /* Checks the limits of the client and of its user. Return: false when the request was refused. */
-static bool may_have_another_lock(struct session *session, const struct request *request)
+static bool may_have_another_lock(struct session *session, const struct request *request,
+				  const struct mutex *mutex)
 {
 	const unsigned max = session->server->conf->max_locks_per_client;
 	const struct holder *holder = &session->holder;
@@ -141,12 +152,34 @@ static bool may_have_another_lock(struct session *session, const struct request 
 	if (holder->n_acquired + holder->backlog.n + holder->n_asking >= max)
 		return refuse(session, request, PROTO_E_LIMIT,
 			      "max_locks_per_client: no more than %u at a time", max);
+	if (returns_to_place(session, request, mutex))
+		return true;
 	return !is_refused(session, request, ACCOUNT_LOCKS) &&
 	       (request->owner == REQUEST_OWNER_CONNECTION ||
 		!is_refused(session, request, ACCOUNT_LASTING_LOCKS));
 }
 
-static bool may_break(struct session *session)
+/*
+ * Checks the limits for a request with keep=, whose place outlives the connection. A request that
+ * returns to its place needs no new one. Return: false when the request was refused.
+ */
+static bool may_keep_place(struct session *session, const struct request *request,
+			   const struct mutex *mutex)
+{
+	const gid_t *groups;
+	size_t n_groups;
+
+	if (!request->options.keep_ms)
+		return true;
+	if (!returns_to_place(session, request, mutex) &&
+	    is_refused(session, request, ACCOUNT_LASTING_LOCKS))
+		return false;
+	groups = peer_groups(&session->peer, session->fd, &n_groups);
+	account_set_groups(session->account, groups, n_groups);
+	return true;
+}
+
+static bool is_administrator(struct session *session)
 {
 	const struct conf *conf = session->server->conf;
 
@@ -315,7 +348,8 @@ static void command_acquire(struct session *session, const struct request *reque
 	struct owner *owner;
 	struct call *call;
 
-	if (!mutex || !may_have_another_lock(session, request))
+	if (!mutex || !may_have_another_lock(session, request, mutex) ||
+	    !may_keep_place(session, request, mutex))
 		return;
 	settings = &mutex_section(mutex)->settings;
 	if (!check_mode(session, request, settings))
@@ -513,6 +547,38 @@ static void command_queue(struct session *session, const struct request *request
 			       request->place ? (unsigned)request->place : 1);
 }
 
+static void command_dequeue(struct session *session, const struct request *request)
+{
+	const struct mutex *mutex = command_mutex(session, request);
+	char why[REQUEST_TEXT_SIZE], pid[32] = "";
+	struct lock_request *waiter;
+	struct reply_writer w;
+
+	if (!mutex)
+		return;
+	waiter = order_at_number(mutex, (unsigned)request->place);
+	if (!waiter) {
+		refuse(session, request, PROTO_E_UNLOCK_FAIL, "nobody is waiting at position %lld",
+		       (long long)request->place);
+		return;
+	}
+	if (waiter->credentials.uid != session->peer.uid && !is_administrator(session)) {
+		refuse(session, request, PROTO_E_DENIED,
+		       "position %lld belongs to another user; only root, the daemon's own user "
+		       "and admin_group can cancel it",
+		       (long long)request->place);
+		return;
+	}
+	session_line_begin(session, &w, request->tag, "OK");
+	reply_option_number(&w, OPTION_PLACE, request->place);
+	describe_waiter(&w, waiter, server_now_us(session->server));
+	session_line_end(session, &w);
+	if (session->peer.pid > 0)
+		snprintf(pid, sizeof(pid), " (pid %d)", (int)session->peer.pid);
+	snprintf(why, sizeof(why), "cancelled by %.100s%s", account_name(session->account), pid);
+	request_dequeue(waiter, why);
+}
+
 static void command_slots(struct session *session, const struct request *request)
 {
 	const struct server_env *env = &session->server->env;
@@ -590,7 +656,7 @@ static void command_break(struct session *session, const struct request *request
 
 	if (!mutex)
 		return;
-	if (!may_break(session)) {
+	if (!is_administrator(session)) {
 		refuse(session, request, PROTO_E_DENIED,
 		       "BREAK is for root, the daemon's own user and admin_group");
 		return;
@@ -624,7 +690,8 @@ void command_run(struct session *session, const struct request *request)
 		[VERB_STATS] = command_stats,	  [VERB_CANCEL] = command_cancel,
 		[VERB_BREAK] = command_break,	  [VERB_QUIT] = command_quit,
 		[VERB_WAIT] = command_wait,	  [VERB_QUEUE] = command_queue,
-		[VERB_SLOTS] = command_slots,	  [VERB_RESUME] = command_resume,
+		[VERB_SLOTS] = command_slots,	  [VERB_DEQUEUE] = command_dequeue,
+		[VERB_RESUME] = command_resume,
 	};
 	struct clock *clock = session->server->env.clock;
 	const bool stopped = clock_stop(clock);
@@ -650,7 +717,9 @@ void command_check_access(struct session *session)
 		/* table_peek() applies the reload to the mutex, so its section is the new one. */
 		name = mutex_name(call->mutex);
 		mutex = table_peek(session->server->table, name, strlen(name));
-		if (!server_allows(mutex_section(mutex), session))
-			call_refuse(call, PROTO_E_DENIED, not_named);
+		if (server_allows(mutex_section(mutex), session))
+			continue;
+		call->request.options.keep_ms = 0; /* a denied waiter leaves no kept place */
+		call_refuse(call, PROTO_E_DENIED, not_named);
 	}
 }

@@ -97,6 +97,20 @@ static void write_client(struct reply_writer *w, const struct credentials *crede
 		reply_option(w, OPTION_NOTE, note);
 }
 
+void describe_slot_list(struct reply_writer *w, const struct lock *lock)
+{
+	if (lock_n_slots(lock) > 1)
+		reply_option_slots(w, OPTION_SLOT_LIST, lock_slot_mask(lock));
+}
+
+/* Writes take= and slot_list= of a lock that holds several slots. */
+static void write_take(struct reply_writer *w, const struct lock *lock)
+{
+	if (lock_n_slots(lock) > 1)
+		reply_option_number(w, OPTION_TAKE, lock_n_slots(lock));
+	describe_slot_list(w, lock);
+}
+
 /* Writes the client that has acquired a lock, and the lock's age, ttl, fence and owner. */
 static void write_holder(struct server *server, struct reply_writer *w, const struct lock *lock)
 {
@@ -118,14 +132,17 @@ void describe_lock(struct server *server, struct reply_writer *w, const struct l
 	write_owner(w, lock->owner);
 	if (describe_slot_of(lock))
 		reply_option_number(w, OPTION_SLOT, describe_slot_of(lock));
+	write_take(w, lock);
 	if (lock->shared)
 		reply_option(w, OPTION_MODE, "shared");
 }
 
 unsigned describe_slot_of(const struct lock *lock)
 {
-	return lock->slot_no > 1 || mutex_section(lock->mutex)->settings.n_slots > 1 ? lock->slot_no
-										     : 0;
+	const bool has_only_first = lock_slot_mask(lock) == 1;
+
+	return has_only_first && mutex_section(lock->mutex)->settings.n_slots <= 1 ? 0
+										   : lock->slot_no;
 }
 
 /*
@@ -194,7 +211,7 @@ static const struct lock *lock_of_slot(const struct mutex *mutex, unsigned slot)
 {
 	const struct lock *lock = mutex_lock(mutex);
 
-	while (lock && lock->slot_no != slot)
+	while (lock && !(lock_slot_mask(lock) >> (slot - 1) & 1))
 		lock = mutex_next_lock(mutex, lock);
 	return lock;
 }
@@ -263,11 +280,13 @@ static void slot_begin(struct session *session, struct reply_writer *w, struct s
 	reply_option(w, OPTION_HOLDER, holder);
 }
 
-static void write_slot_here(struct session *session, struct span tag, const struct lock *lock)
+static void write_slot_here(struct session *session, struct span tag, const struct lock *lock,
+			    unsigned slot)
 {
 	struct reply_writer w;
 
-	slot_begin(session, &w, tag, lock->mutex, lock->slot_no, "here");
+	slot_begin(session, &w, tag, lock->mutex, slot, "here");
+	write_take(&w, lock);
 	write_holder(session->server, &w, lock);
 	session_line_end(session, &w);
 }
@@ -279,7 +298,7 @@ static void write_slot(struct session *session, struct span tag, const struct mu
 	struct reply_writer w;
 
 	if (lock) {
-		write_slot_here(session, tag, lock);
+		write_slot_here(session, tag, lock, look->slot_no);
 		return;
 	}
 	slot_begin(session, &w, tag, mutex, look->slot_no, look->resting ? "none" : "elsewhere");
@@ -304,12 +323,12 @@ void describe_slots(struct session *session, struct span tag, const struct mutex
 	}
 	/* The store has not answered, so only slots that are held here are known. */
 	for (lock = mutex_lock(mutex); lock; lock = mutex_next_lock(mutex, lock))
-		write_slot_here(session, tag, lock);
+		write_slot_here(session, tag, lock, lock->slot_no);
 }
 
 /* ------------------------------------------------------------------ the queue */
 
-static void write_waiter(struct reply_writer *w, const struct lock_request *request, int64_t now_us)
+void describe_waiter(struct reply_writer *w, const struct lock_request *request, int64_t now_us)
 {
 	const struct placeholder *placeholder =
 		request->is_placeholder ? container_of(request, struct placeholder, request) : NULL;
@@ -320,6 +339,8 @@ static void write_waiter(struct reply_writer *w, const struct lock_request *requ
 	reply_option_number(w, OPTION_PRIORITY, request->options.priority);
 	if (request->options.shared)
 		reply_option(w, OPTION_MODE, "shared");
+	if (request_n_slots(request) > 1)
+		reply_option_number(w, OPTION_TAKE, request_n_slots(request));
 	if (placeholder)
 		reply_option_number(w, OPTION_AWAY,
 				    max_us(placeholder->until_us - now_us, 0) / MS_US);
@@ -336,7 +357,8 @@ void describe_queue(struct session *session, struct span tag, const struct mutex
 		session_line_begin(session, &w, tag, "ITEM");
 		reply_name(&w, span_of(mutex_name(mutex)));
 		reply_option_number(&w, OPTION_PLACE, first + n);
-		write_waiter(&w, order_at_number(mutex, first + n), server_now_us(session->server));
+		describe_waiter(&w, order_at_number(mutex, first + n),
+				server_now_us(session->server));
 		session_line_end(session, &w);
 	}
 	session_line_begin(session, &w, tag, "OK");

@@ -57,7 +57,7 @@ static void count_locks(struct gauges *gauges, struct section_gauges *section,
 	}
 	for (; lock; lock = mutex_next_lock(mutex, lock)) {
 		gauges->held++;
-		gauges->slots_taken += lock->slot_no > 0;
+		gauges->slots_taken += lock->slot_no > 0 ? lock_n_slots(lock) : 0;
 		section->held_since_us = min_us(section->held_since_us, lock->granted_us);
 	}
 }

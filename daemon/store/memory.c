@@ -27,6 +27,7 @@ struct memory_key {
 	char value[TOKEN_SIZE];
 	char *announced; /* the announcement of the holder, or NULL */
 	int64_t expires_us;
+	uint64_t extra_slots; /* the higher slots that the value takes, too; bit 0 is slot 1 */
 	LIST_HEAD(, memory_member) members; /* only if shared: `value` is STORE_MARKER */
 	/*
 	 * For an upgrade: if written_in equals memory->attempt, the key's records were already
@@ -216,11 +217,24 @@ static int memory_find_all(struct memory *memory, struct store_op *op, int64_t n
 	return at;
 }
 
+/* The index of the entry in memory->found that takes this slot; -1: the slot is free. */
+static int memory_taker(const struct memory *memory, int slot)
+{
+	if (memory->found[slot])
+		return slot;
+	for (int i = 0; i < slot; i++) {
+		if (memory->found[i] && memory->found[i]->extra_slots >> slot & 1)
+			return i;
+	}
+	return -1;
+}
+
 /* Fills in the answer from memory->found: GONE if an ACQUIRE could take a slot, else HELD. */
 static void memory_report(struct memory *memory, struct store_op *op, int64_t now_us)
 {
 	for (unsigned i = 0; i < slots_of(op).n; i++) {
-		const struct memory_key *entry = memory->found[i];
+		const int taker = memory_taker(memory, (int)i);
+		const struct memory_key *entry = taker >= 0 ? memory->found[taker] : NULL;
 
 		memory->slots[i].taken = entry != NULL;
 		if (!entry)
@@ -243,7 +257,22 @@ static void memory_put(struct memory_key *entry, struct store_op *op, const char
 	op->status = STORE_OK;
 }
 
-/* Takes a free slot, or answers HELD. @at: the slot that has the op's value already; -1: none */
+/* Adds the key for the lowest free slots, which memory_report() has found. Return: its index */
+static int memory_take_slots(struct memory *memory, const struct store_op *op)
+{
+	uint64_t free_slots = slots_of(op).selected & ~op->look.taken;
+	const int at = __builtin_ctzll(free_slots);
+	struct memory_key *entry = memory_add(memory, op->key[at].key);
+
+	for (unsigned n = 1; n < slots_wanted(op); n++) {
+		free_slots &= free_slots - 1;
+		entry->extra_slots |= UINT64_C(1) << __builtin_ctzll(free_slots);
+	}
+	memory->found[at] = entry;
+	return at;
+}
+
+/* Takes free slots, or answers HELD. @at: the slot that has the op's value already; -1: none */
 static void memory_acquire(struct memory *memory, struct store_op *op, int at, int64_t now_us)
 {
 	const struct store_slots slots = slots_of(op);
@@ -258,11 +287,11 @@ static void memory_acquire(struct memory *memory, struct store_op *op, int at, i
 				memory_note_writer(memory, op, now_us);
 			return;
 		}
-		at = __builtin_ctzll(slots.selected & ~op->look.taken);
+		at = memory_take_slots(memory, op);
 	}
 	op->acquire.slot_no = slots.n > 1 ? (unsigned)at + 1 : 0;
-	memory_put(memory->found[at] ? memory->found[at] : memory_add(memory, op->key[at].key), op,
-		   op->value, now_us);
+	op->acquire.extra_slots = memory->found[at]->extra_slots;
+	memory_put(memory->found[at], op, op->value, now_us);
 	memory_count(memory, op);
 	op->contenders = 0;
 	writer = op->writer_ms > 0 ? memory_find_writer(memory, op, now_us) : NULL;
@@ -277,7 +306,8 @@ static void memory_break(struct memory *memory, struct store_op *op)
 
 	op->status = STORE_GONE;
 	for (int i = (int)slots.n - 1; i >= 0; i--) {
-		if (!(slots.selected >> i & 1) || !memory->found[i])
+		if (!memory->found[i] ||
+		    !(slots.selected & (UINT64_C(1) << i | memory->found[i]->extra_slots)))
 			continue;
 		strcpy(memory->broken, memory->found[i]->value);
 		op->broken = memory->broken;
@@ -528,6 +558,8 @@ static void memory_save_key(const struct memory_key *entry, struct record_writer
 	record_put_text(w, "value", entry->value);
 	record_put_text(w, "announced", entry->announced);
 	record_put_number(w, "expires_us", entry->expires_us);
+	if (entry->extra_slots) /* without the bit of slot 1, which is never set, it fits 63 bits */
+		record_put_number(w, "extra_slots", (int64_t)(entry->extra_slots >> 1));
 	record_end(w);
 	LIST_FOREACH (member, &entry->members, entry) {
 		record_begin(w, "stored");
@@ -594,6 +626,7 @@ static void memory_load(struct store *store, const struct record *record)
 			memcpy(entry->value, value, sizeof(value));
 			entry->announced = record_text(record, "announced");
 			entry->expires_us = expires_us;
+			entry->extra_slots = (uint64_t)record_number(record, "extra_slots") << 1;
 		}
 	}
 	free(name);

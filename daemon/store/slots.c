@@ -7,13 +7,13 @@
 enum store_status slots_sum_up(struct store_op *op, const struct store_slot *found)
 {
 	const struct store_slots slots = slots_of(op);
-	unsigned n_taken = 0;
-	bool has_free = false;
+	const unsigned n_wanted = slots_wanted(op);
+	unsigned n_taken = 0, n_free = 0;
 
 	for (unsigned i = 0; i < slots.n; i++) {
 		const struct store_slot *slot = &found[i];
 
-		has_free |= !slot->taken && slots.selected >> i & 1;
+		n_free += !slot->taken && slots.selected >> i & 1;
 		if (!slot->taken)
 			continue;
 		op->kind = n_taken++ == 0 || slot->kind == op->kind ? slot->kind : STORE_KIND_LOCK;
@@ -22,7 +22,7 @@ enum store_status slots_sum_up(struct store_op *op, const struct store_slot *fou
 		if (op->pttl_ms < 0 || (slot->pttl_ms >= 0 && slot->pttl_ms < op->pttl_ms))
 			op->pttl_ms = slot->pttl_ms;
 	}
-	if (has_free && n_taken < slots.limit) {
+	if (n_free >= n_wanted && n_taken + n_wanted <= slots.limit) {
 		op->kind = STORE_KIND_LOCK;
 		return STORE_GONE;
 	}

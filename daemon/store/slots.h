@@ -14,9 +14,15 @@ static inline struct store_slots slots_of(const struct store_op *op)
 	return (struct store_slots){.n = 1, .limit = 1, .selected = 1};
 }
 
+/* The number of slots that must be free for the op. */
+static inline unsigned slots_wanted(const struct store_op *op)
+{
+	return op->verb == STORE_ACQUIRE && op->acquire.n_slots > 1 ? op->acquire.n_slots : 1;
+}
+
 /*
  * Sets look.taken, look.resting, kind and pttl_ms of a cleared answer from the state of each slot.
- * Return: GONE if an ACQUIRE could take a slot, otherwise HELD
+ * Return: GONE if an ACQUIRE could take its slots, otherwise HELD
  */
 enum store_status slots_sum_up(struct store_op *op, const struct store_slot *found);
 

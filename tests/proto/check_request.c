@@ -130,6 +130,13 @@ static const struct {
 	  .options.ttl_ms = 50,
 	  .options.shared = true,
 	  .options.hold_ms = 50}},
+	{"ACQUIRE a take=64",
+	 NULL,
+	 {.verb = VERB_ACQUIRE, .given = GIVEN(TAKE), .options.take = 64}},
+	{"ACQUIRE a take=all",
+	 NULL,
+	 {.verb = VERB_ACQUIRE, .given = GIVEN(TAKE), .options.take = LOCK_TAKE_ALL}},
+	{"DEQUEUE a place=3", NULL, {.verb = VERB_DEQUEUE, .given = GIVEN(PLACE), .place = 3}},
 	{"ACQUIRE a newest=7",
 	 NULL,
 	 {.verb = VERB_ACQUIRE, .given = GIVEN(NEWEST), .options.newest = 7}},
@@ -191,6 +198,7 @@ static void assert_same(const struct request *got, const struct request *expecte
 	ck_assert_int_eq(got->options.priority, expected->options.priority);
 	ck_assert_int_eq(got->options.keep_ms, expected->options.keep_ms);
 	ck_assert_int_eq(got->options.ticket, expected->options.ticket);
+	ck_assert_int_eq(got->options.take, expected->options.take);
 	ck_assert_int_eq(got->place, expected->place);
 	ck_assert_int_eq(got->n_slots, expected->n_slots);
 	ck_assert_int_eq(got->no_rest, expected->no_rest);
@@ -336,6 +344,9 @@ static const struct {
 	{S("RELEASE a b rest=yes"), PROTO_E_SYNTAX, "", "rest= takes"},
 	{S("RELEASE a b rest=no rest=no"), PROTO_E_SYNTAX, "", "rest= is given twice"},
 	{S("ACQUIRE a priority=101"), PROTO_E_SYNTAX, "", "from 0 to 100"},
+	{S("ACQUIRE a take=0"), PROTO_E_SYNTAX, "", "take= takes"},
+	{S("ACQUIRE a take=65"), PROTO_E_SYNTAX, "", "take= takes"},
+	{S("DEQUEUE a"), PROTO_E_SYNTAX, "", "needs place="},
 	{S("ACQUIRE a keep=86400001"), PROTO_E_SYNTAX, "", "keep= takes"},
 	{S("QUEUE a place=0"), PROTO_E_SYNTAX, "", "place= takes"},
 	{S("SLOTS a slots=65"), PROTO_E_SYNTAX, "", "from 1 to 64"},
@@ -401,11 +412,12 @@ START_TEST(each_verb_takes_its_options_and_no_other)
 		} forms[N_VERBS] = {
 			[VERB_HELLO] = {"", GIVEN(PROTOCOL) | GIVEN(RESUME)},
 			[VERB_PING] = {"", 0},
-			[VERB_ACQUIRE] = {" a",
-					  GIVEN(WAIT) | GIVEN(TTL) | GIVEN(RENEW) | GIVEN(OWNER) |
-						  GIVEN(NOTE) | GIVEN(MODE) | GIVEN(HOLD) |
-						  GIVEN(NEWEST) | GIVEN(PRIORITY) | GIVEN(KEEP) |
-						  GIVEN(TICKET) | GIVEN(SINCE) | GIVEN(RECLAIM)},
+			[VERB_ACQUIRE] = {" a", GIVEN(WAIT) | GIVEN(TTL) | GIVEN(RENEW) |
+							GIVEN(OWNER) | GIVEN(NOTE) | GIVEN(MODE) |
+							GIVEN(HOLD) | GIVEN(NEWEST) |
+							GIVEN(PRIORITY) | GIVEN(KEEP) |
+							GIVEN(TICKET) | GIVEN(TAKE) | GIVEN(SINCE) |
+							GIVEN(RECLAIM)},
 			[VERB_RELEASE] = {" a b", GIVEN(REST)},
 			[VERB_EXISTS] = {" a", 0},
 			[VERB_EXTEND] = {" a b", GIVEN(TTL)},
@@ -419,6 +431,7 @@ START_TEST(each_verb_takes_its_options_and_no_other)
 			[VERB_QUEUE] = {" a", GIVEN(PLACE)},
 			[VERB_SLOTS] = {" a", GIVEN(SLOTS)},
 			[VERB_RESUME] = {" a b", 0},
+			[VERB_DEQUEUE] = {" a", GIVEN(PLACE)},
 		};
 
 		for (int verb = 0; verb < N_VERBS; verb++) {

@@ -39,5 +39,17 @@ tests_sim_sim_SOURCES = \
 	tests/sim/world.h
 tests_sim_sim_CPPFLAGS = $(AM_CPPFLAGS) -DCORE_MISTAKES -I$(srcdir)/tests/sim
 tests_sim_sim_LDADD = tests/sim/libfaultycore.a daemon/util/libutil.a proto/libproto.a $(LIBSYSTEMD_LIBS)
-TESTS += tests/sim/seeds.sh tests/sim/mistakes.sh
+
+# One machine with the store of `url = local:`: several slots at once, and kept places.
+check_PROGRAMS += tests/sim/machine
+tests_sim_machine_SOURCES = \
+	daemon/store/memory.c \
+	daemon/store/slots.c \
+	tests/sim/machine.c \
+	tests/sim/machine.h \
+	tests/sim/machine_checks.c
+tests_sim_machine_CPPFLAGS = $(tests_sim_sim_CPPFLAGS)
+tests_sim_machine_LDADD = $(tests_sim_sim_LDADD)
+
+TESTS += tests/sim/machine tests/sim/seeds.sh tests/sim/mistakes.sh
 EXTRA_DIST += tests/sim/seeds.sh tests/sim/mistakes.sh

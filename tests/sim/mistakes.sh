@@ -5,12 +5,14 @@ sim=${SIM:-tests/sim/sim}
 n=0 missed=0
 for fault in $("$sim" --list-faults | cut -d' ' -f1); do
 	n=$((n + 1))
+	program=$sim
 	case $fault in
+	take_* | place_*) program=${sim%/*}/machine worlds="--seeds 1-1000" ;;
 	quorum_*) worlds="--seeds 1-2000 --nodes 3" ;;
 	*) worlds="--seeds 1-10000" ;; # some show in one world of a thousand
 	esac
 	# shellcheck disable=SC2086
-	if out=$("$sim" $worlds --fault "$fault"); then
+	if out=$("$program" $worlds --fault "$fault"); then
 		echo "not noticed: $fault"
 		missed=$((missed + 1))
 	else

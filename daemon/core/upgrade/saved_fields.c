@@ -29,6 +29,7 @@ const struct record_row claim_rows[] = {
 	COUNT(struct claim, journal_cell, "value_slot"),
 	RECORD_NUMBER(struct claim, slot_no, "slot", 0, STORE_SLOTS_MAX, 0),
 	RECORD_FLAG(struct claim, shared, "shared"),
+	/* No row: extra_slots. save_slot() writes it, shifted to fit 63 bits. */
 	/*
 	 * No row: internal. table_save.c writes this member as "own": 1 is false, 2 is true. A
 	 * record without "own" is from release 0.1.0.
@@ -147,6 +148,7 @@ static const struct record_row options_rows[] = {
 	RECORD_NUMBER(struct lock_options, priority, "priority", 0, LOCK_PRIORITY_MAX, 0),
 	RECORD_NUMBER(struct lock_options, keep_ms, "keep_ms", 0, LOCK_KEEP_MAX_MS, 0),
 	TOTAL(struct lock_options, ticket, "ticket"),
+	RECORD_NUMBER(struct lock_options, take, "take", LOCK_TAKE_ALL, STORE_SLOTS_MAX, 0),
 	RECORD_FLAG(struct lock_options, stoppable, "stoppable"),
 	RECORD_FLAG(struct lock_options, reclaim, "reclaim"),
 	/* No row: since_us. It only matters while the request joins its queue. */
@@ -181,6 +183,7 @@ static const struct record_row queue_rows[] = {
 	COUNT(struct queue, answered_round, "answered_round"),
 	COUNT(struct queue, denied_round, "told_round"),
 	COUNT(struct queue, denied_shared_round, "told_shared_round"),
+	RECORD_NUMBER(struct queue, denied_n_slots, "denied_n_slots", 0, STORE_SLOTS_MAX, 0),
 	TIME(struct queue, served_queued_us, "served_queued_us"),
 	RECORD_FLAG(struct queue, was_reserved, "was_reserved"),
 	/*

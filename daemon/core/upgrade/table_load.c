@@ -213,6 +213,7 @@ static bool load_slot(struct table_loader *load, struct slot *slot, enum mutex_s
 	    record_get_rows(load->record, slot_rows, slot) || !is_token(claim->value) ||
 	    !is_token(slot->next))
 		return refuse(load, "the value of its claim is no lock string");
+	claim->extra_slots = (uint64_t)get(load, "extra_slots", INT64_MAX) << 1;
 	load->slot = slot;
 	complete_lease(&claim->lease);
 	if (!has_cells(load) || !claim_stands(claim))
@@ -303,7 +304,9 @@ static bool load_mutex(struct table_loader *load)
 {
 	struct table *table = load->table;
 	char name[PROTO_NAME_MAX + 1];
-	const char *field = record_has(load->record, "name") ? "name" : "any_name";
+	const char *field = record_has(load->record, "name")	   ? "name"
+			    : record_has(load->record, "any_name") ? "any_name"
+								   : "name_0_5";
 	const size_t len =
 		record_copy_text(load->record, field, name, sizeof(name)) ? strlen(name) : 0;
 	struct section *covers = len ? table_section(table, name, len) : NULL;

@@ -165,6 +165,8 @@ static void save_slot(struct table_saver *save, const struct slot *slot)
 
 	record_put_rows(w, claim_rows, &claim);
 	record_put_number(w, "own", claim.internal ? 2 : 1);
+	if (claim.extra_slots)
+		record_put_number(w, "extra_slots", (int64_t)(claim.extra_slots >> 1));
 	record_put_rows(w, slot_rows, slot);
 	if (state == MUTEX_SETTLING || state == MUTEX_RELEASING)
 		save_main_command(save, slot);
@@ -218,6 +220,33 @@ static const struct holder *sole_holder(const struct mutex *mutex)
 	return mutex_is_quiet(mutex, false) ? lock->owner : NULL;
 }
 
+/* True if a claim or a waiter has several slots. */
+static bool uses_take(const struct mutex *mutex)
+{
+	const struct lock_request *request;
+	const struct slot *slot;
+
+	TAILQ_FOREACH (slot, &mutex->slots, entry)
+		if (claim_n_slots(&slot->claim) > 1)
+			return true;
+	TAILQ_FOREACH (request, &mutex->pending->queue.members, entry)
+		if (request_n_slots(request) > 1)
+			return true;
+	return false;
+}
+
+/*
+ * The field for the mutex's name. An older release that would mishandle the mutex does not know the
+ * field, so the downgrade fails, and this daemon keeps running. Before 0.5.0 a lock had one slot.
+ * Before 0.4.0 no client could release a lock whose name is not simple.
+ */
+static const char *name_field(const struct mutex *mutex)
+{
+	if (uses_take(mutex))
+		return "name_0_5";
+	return name_is_simple(span_of(mutex->name)) ? "name" : "any_name";
+}
+
 static void save_mutex(struct table_saver *save, const struct mutex *mutex)
 {
 	struct record_writer *w = save->w;
@@ -228,12 +257,7 @@ static void save_mutex(struct table_saver *save, const struct mutex *mutex)
 	record_begin(w, "mutex");
 	/* put_off() in table_load.c needs "quiet" and "name" first, and the lock's record next. */
 	put_holder(save, "quiet", sole_holder(mutex));
-	/*
-	 * Versions before 0.4.0 allow simple names only, so after a downgrade no client could
-	 * release a lock with any other name. These versions do not know the field "any_name", so
-	 * the downgrade fails, and this daemon keeps running.
-	 */
-	record_put_text(w, name_is_simple(span_of(mutex->name)) ? "name" : "any_name", mutex->name);
+	record_put_text(w, name_field(mutex), mutex->name);
 	put_section(save, "section", mutex->section);
 	put_key_set(save, mutex->key_set);
 	record_put_text(w, "state", mutex_state_word(state));

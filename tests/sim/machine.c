@@ -1,0 +1,644 @@
+/* SPDX-License-Identifier: MIT */
+/* machine: the simulation of one machine. This file has its daemon, its jobs and its mishaps. */
+#include "config.h"
+
+#include "machine.h"
+
+#include <getopt.h>
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "core/adopt.h"
+#include "core/upgrade/table_save.h"
+#include "store/memory.h"
+#include "util/alloc.h"
+
+enum { N_STEPS = 1500, JOB_MS = 400, HOLD_MS = 200, COOLDOWN_SLACK_MS = 30 };
+/* Numbers in the records of an upgrade. Job i has the number FIRST_JOB_ID + i. */
+enum { NOBODY_ID = 1, FIRST_JOB_ID = 2 };
+
+enum core_mistake core_mistake_on = CORE_MISTAKE_none;
+
+void machine_fail(const struct machine *machine, const char *format, ...)
+{
+	va_list args;
+
+	printf("FAIL: seed %" PRIu64 ": ", machine->seed);
+	va_start(args, format);
+	vprintf(format, args);
+	va_end(args);
+	putchar('\n');
+	exit(1);
+}
+
+__attribute__((format(printf, 2, 3))) static void trace(const struct machine *machine,
+							const char *format, ...)
+{
+	va_list args;
+
+	if (!machine->verbose)
+		return;
+	printf("%12.3f ", (double)machine->now_us / MS_US);
+	va_start(args, format);
+	vprintf(format, args);
+	va_end(args);
+	putchar('\n');
+}
+
+static bool chance(struct machine *machine, unsigned in_10000)
+{
+	return random_chance(&machine->random, in_10000);
+}
+
+static int64_t between(struct machine *machine, int64_t low, int64_t high)
+{
+	return random_range(&machine->random, low, high);
+}
+
+struct mutex *machine_mutex(const struct machine *machine)
+{
+	return table_find(machine->table, "m", 1);
+}
+
+/* ------------------------------------------------------------------ the core's surroundings */
+
+static int64_t read_clock(struct clock *clock)
+{
+	return container_of(clock, struct machine, clock)->now_us;
+}
+
+static void fill(struct entropy *entropy, void *buf, size_t size)
+{
+	struct machine *machine = container_of(entropy, struct machine, entropy);
+
+	for (unsigned char *byte = buf; size > 0; size--)
+		*byte++ = (unsigned char)random_next(&machine->random);
+}
+
+static bool charge(struct ledger *ledger, const struct credentials *credentials, enum charge what,
+		   char *why)
+{
+	(void)credentials, (void)what, (void)why;
+	container_of(ledger, struct machine, ledger)->n_charged++;
+	return true;
+}
+
+static void give_back(struct ledger *ledger, const struct credentials *credentials,
+		      enum charge what, int64_t from_us)
+{
+	(void)credentials, (void)what, (void)from_us;
+	container_of(ledger, struct machine, ledger)->n_charged--;
+}
+
+/* The journal stores nothing. It only shows each grant to the checks, at the moment it happens. */
+static uint32_t journal_claim(struct journal *journal, const struct mutex *mutex, const char *value,
+			      bool shared)
+{
+	(void)journal, (void)mutex, (void)value, (void)shared;
+	return 1;
+}
+
+static bool journal_grant(struct journal *journal, uint32_t cell, const struct lock *lock)
+{
+	struct machine *machine = container_of(journal, struct machine, journal);
+	const struct lock_request *request = lock->unreported;
+
+	(void)cell;
+	if (!request || request->state != REQUEST_WAITING)
+		return true;
+	trace(machine, "slots %#" PRIx64 " go to %s %d", lock_slot_mask(lock),
+	      request->is_placeholder ? "the place of job" : "job", (int)request->options.ticket);
+	check_grant(machine, lock);
+	return true;
+}
+
+static void journal_forget(struct journal *journal, uint32_t cell)
+{
+	(void)journal, (void)cell;
+}
+
+static void section_free(struct section *section)
+{
+	free(section);
+}
+
+static struct section *section_new(const struct machine *machine)
+{
+	static char name[] = "m";
+	struct section *section = xcalloc(1, sizeof(*section));
+
+	section->name = section->key = name;
+	section->settings = machine->settings;
+	section->store = machine->store;
+	section->free = section_free;
+	return section;
+}
+
+static void configure(struct machine *machine)
+{
+	struct section *section = section_new(machine);
+
+	table_configure(machine->table, &section, 1);
+}
+
+/* Runs the daemon until it has nothing left to do at this moment. */
+static void settle(struct machine *machine)
+{
+	for (unsigned n = 0; n < 10000; n++) {
+		bool worked;
+
+		table_tick(machine->table);
+		worked = table_deliver(machine->table);
+		worked |= store_flush(machine->store);
+		worked |= table_continue(machine->table);
+		if (!worked) {
+			check_settled(machine);
+			return;
+		}
+	}
+	machine_fail(machine, "the daemon spins");
+}
+
+/* ------------------------------------------------------------------ jobs */
+
+static int job_no(const struct job *job)
+{
+	return (int)(job - job->machine->jobs);
+}
+
+/* Times are multiples of 10 ms, so that jobs often act in the same tick. */
+static void job_continue(struct job *job, enum job_phase phase, int64_t within_ms)
+{
+	const int64_t grid_us = 10 * MS_US;
+	const int64_t due_us = job->machine->now_us + between(job->machine, 0, within_ms * MS_US);
+
+	job->phase = phase;
+	job->due_us = due_us - due_us % grid_us + grid_us;
+}
+
+static void note_cooldown(struct job *job)
+{
+	struct machine *machine = job->machine;
+
+	if (job->hold_until_us)
+		machine->cooldown_until_us = max_us(machine->cooldown_until_us,
+						    job->hold_until_us + COOLDOWN_SLACK_MS * MS_US);
+}
+
+static void job_lost(struct holder *holder, const struct lock *lock, enum lost_reason reason)
+{
+	struct job *job = container_of(holder, struct job, holder);
+
+	(void)lock;
+	if (reason != LOST_BROKEN)
+		machine_fail(job->machine, "job %d lost its lock, for reason %d", job_no(job),
+			     reason);
+	job_continue(job, JOB_IDLE, JOB_MS);
+}
+
+static void job_expiring(struct holder *holder, const struct lock *lock, int64_t left_ms)
+{
+	(void)lock, (void)left_ms;
+	machine_fail(container_of(holder, struct job, holder)->machine, "a lock was not renewed");
+}
+
+static const struct holder_class job_class = {.lost = job_lost, .expiring = job_expiring};
+
+static void job_answered(struct lock_request *request)
+{
+	struct job *job = container_of(request, struct job, request);
+	struct machine *machine = job->machine;
+
+	if (!machine->table)
+		return;
+	if (request->kind != REQUEST_ACQUIRE) {
+		job_continue(job, JOB_IDLE, JOB_MS / 4);
+		return;
+	}
+	trace(machine, "job %d: answer %d %s", job_no(job), request->outcome, request->text);
+	if (request->outcome == OUTCOME_OK) {
+		strcpy(job->token, request->lock->string);
+		job->slots = request->lock->slot_no ? lock_slot_mask(request->lock) : 1;
+		job->hold_until_us = request->lock->hold_until_us;
+		job_continue(job, JOB_RUNNING, chance(machine, 300) ? 20 * JOB_MS : JOB_MS);
+	} else {
+		/* Some jobs stay away for longer than a reservation. */
+		job_continue(job, JOB_IDLE,
+			     request->options.keep_ms && chance(machine, 3000)
+				     ? 3 * PLACEHOLDER_RESERVE_MS
+				     : JOB_MS);
+	}
+	check_answer(job);
+}
+
+/* Sets the members of the request that survive an upgrade outside the core. */
+static void job_prepare(struct job *job)
+{
+	job->request = (struct lock_request){
+		.done = job_answered,
+		.owner = &job->holder,
+		.acquirer = &job->holder,
+		.credentials.uid = job->uid,
+		.options.renew = true,
+	};
+}
+
+static void job_acquire(struct job *job)
+{
+	struct machine *machine = job->machine;
+	struct lock_request *request = &job->request;
+	struct lock_options *options = &request->options;
+	/* A job keeps its place in all requests or in none. */
+	const bool keeps = (unsigned)job_no(job) * 10000 < machine->keeps * machine->n_jobs;
+
+	job_prepare(job);
+	options->ticket = job_no(job);
+	options->hold_ms = -1;
+	if (chance(machine, machine->takes))
+		options->take = chance(machine, 2000)
+					? LOCK_TAKE_ALL
+					: between(machine, 1, machine->settings.n_slots + 1);
+	if (!chance(machine, 1000))
+		request->wait_us = chance(machine, keeps ? 7000 : 1000)
+					   ? between(machine, 1, 5 * JOB_MS) * MS_US
+					   : CLOCK_NEVER;
+	if (keeps)
+		options->keep_ms = between(machine, 1, 4 * PLACEHOLDER_RESERVE_MS);
+	if (job->uid % 2 == 1 && chance(machine, machine->priorities))
+		options->priority = between(machine, 1, 3);
+	request->may_overtake = job->uid == 3;
+	trace(machine, "job %d of user %d: take %d, priority %d, wait %" PRId64 " us, keep %d ms",
+	      job_no(job), (int)job->uid, (int)options->take, (int)options->priority,
+	      request->wait_us, (int)options->keep_ms);
+	job_continue(job, JOB_WAITING, 50 * JOB_MS);
+	check_request(job);
+	mutex_request(machine_mutex(machine), request, REQUEST_ACQUIRE);
+}
+
+static void job_release(struct job *job)
+{
+	trace(job->machine, "job %d: releases", job_no(job));
+	note_cooldown(job);
+	job_prepare(job);
+	strcpy(job->request.string, job->token);
+	job->request.reacquires = chance(job->machine, 1000);
+	job->phase = JOB_RELEASING;
+	job->due_us = CLOCK_NEVER;
+	mutex_request(machine_mutex(job->machine), &job->request, REQUEST_RELEASE);
+}
+
+/* @is_ending: start nothing new, and wait for as long as it takes */
+static void job_act(struct job *job, bool is_ending)
+{
+	job->due_us = CLOCK_NEVER;
+	if (job->phase == JOB_RUNNING)
+		job_release(job);
+	else if (job->phase == JOB_IDLE && !is_ending)
+		job_acquire(job);
+	else if (job->phase == JOB_WAITING && !is_ending && chance(job->machine, 3000))
+		request_cancel(&job->request);
+}
+
+/* ------------------------------------------------------------------ mishaps */
+
+static void start_daemon(struct machine *machine)
+{
+	const struct table_env env = {
+		.clock = &machine->clock,
+		.entropy = &machine->entropy,
+		.journal = &machine->journal,
+		.ledger = &machine->ledger,
+	};
+
+	machine->table = table_new(&env);
+	configure(machine);
+	for (unsigned i = 0; i < machine->n_jobs; i++)
+		holder_init(&machine->jobs[i].holder, &job_class, HOLDER_CONNECTION);
+}
+
+static void end_daemon(struct machine *machine)
+{
+	struct table *table = machine->table;
+
+	machine->table = NULL;
+	table_abandon(table);
+	while (store_flush(machine->store) || table_deliver(table))
+		;
+	table_free(table);
+	if (machine->n_charged != 0)
+		machine_fail(machine, "%d charges were not ended", machine->n_charged);
+}
+
+/* Gives the records of an upgrade numbers for the simulation's objects, and finds them again. */
+struct handover {
+	struct table_namer namer;
+	struct table_finder finder;
+	struct machine *machine;
+	struct section *section;
+};
+
+static uint64_t name_holder(struct table_namer *namer, const struct holder *holder)
+{
+	(void)namer;
+	if (holder->kind == HOLDER_NOBODY)
+		return NOBODY_ID;
+	return FIRST_JOB_ID + (uint64_t)job_no(container_of(holder, struct job, holder));
+}
+
+static uint64_t name_request(struct table_namer *namer, const struct lock_request *request)
+{
+	return name_holder(namer, request->owner);
+}
+
+static uint64_t name_section(struct table_namer *namer, const struct section *section)
+{
+	(void)namer, (void)section;
+	return 1;
+}
+
+static struct holder *find_holder(struct table_finder *finder, uint64_t id)
+{
+	struct machine *machine = container_of(finder, struct handover, finder)->machine;
+
+	if (id < FIRST_JOB_ID)
+		return id == NOBODY_ID ? table_nobody(machine->table) : NULL;
+	return &machine->jobs[id - FIRST_JOB_ID].holder;
+}
+
+static struct lock_request *find_request(struct table_finder *finder, uint64_t id)
+{
+	struct job *job = container_of(find_holder(finder, id), struct job, holder);
+
+	job_prepare(job);
+	return &job->request;
+}
+
+static struct section *find_section(struct table_finder *finder, uint64_t id)
+{
+	return id ? container_of(finder, struct handover, finder)->section : NULL;
+}
+
+static void upgrade(struct machine *machine)
+{
+	struct handover handover = {
+		.namer = {.holder = name_holder, .request = name_request, .section = name_section},
+		.finder = {.holder = find_holder, .request = find_request, .section = find_section},
+		.machine = machine,
+	};
+	struct record_writer records = {0};
+	struct store *old_store = machine->store;
+	struct record_reader reader;
+	struct record record;
+	char why[200];
+
+	trace(machine, "upgrade");
+	record_open(&records, "local");
+	old_store->class->save(old_store, &records);
+	table_save(machine->table, &records, &handover.namer);
+	record_close(&records);
+	end_daemon(machine);
+	store_free(old_store);
+
+	machine->store = memory_open(&machine->store_env, NULL);
+	record_reader_init(&reader, records.data, records.len);
+	while (record_next(&reader, &record))
+		if (record_is(&record, "stored"))
+			machine->store->class->load(machine->store, &record);
+	start_daemon(machine);
+	handover.section = section_ref(section_new(machine));
+	record_reader_init(&reader, records.data, records.len);
+	if (!table_load(machine->table, reader, &handover.finder, why, sizeof(why)))
+		machine_fail(machine, "the upgrade failed: %s", why);
+	section_unref(handover.section);
+	record_writer_deinit(&records);
+}
+
+/* Running jobs keep their locks. Waiters ask again, and kept places are gone. */
+static void crash(struct machine *machine)
+{
+	const unsigned n_keys = mutex_n_keys(machine_mutex(machine));
+	struct lock locks[MACHINE_JOBS_MAX];
+	struct claim claims[MACHINE_JOBS_MAX];
+	unsigned n = 0;
+
+	trace(machine, "crash");
+	for (unsigned i = 0; i < machine->n_jobs; i++) {
+		struct job *job = &machine->jobs[i];
+
+		job->kept_until_us = 0;
+		if (job->phase != JOB_RUNNING) {
+			job_continue(job, JOB_IDLE, 0);
+			continue;
+		}
+		locks[n] = *TAILQ_FIRST(&job->holder.owned);
+		claims[n] = *lock_claim(&locks[n]);
+		n++;
+	}
+	end_daemon(machine);
+	store_free(machine->store);
+	machine->store = memory_open(&machine->store_env, NULL);
+	machine->n_reserving = 0;
+	machine->was_idled = false;
+	start_daemon(machine);
+	for (unsigned i = 0; i < n; i++) {
+		struct mutex *mutex =
+			table_recall(machine->table, "m", 1, machine->store, "m", n_keys);
+
+		if (!table_adopt(machine->table, mutex, &locks[i], &claims[i]))
+			machine_fail(machine, "a lock was not adopted");
+	}
+}
+
+static void forget_kept_places(struct machine *machine)
+{
+	for (unsigned i = 0; i < machine->n_jobs; i++)
+		machine->jobs[i].kept_until_us = 0;
+}
+
+static void reload(struct machine *machine)
+{
+	machine->settings.n_slots = (unsigned)between(machine, 1, MACHINE_SLOTS_MAX);
+	trace(machine, "reload to %u slots", machine->settings.n_slots);
+	forget_kept_places(machine); /* those that no longer fit end */
+	configure(machine);
+}
+
+static void ignore_answer(struct lock_request *request)
+{
+	(void)request;
+}
+
+static void break_slot(struct machine *machine)
+{
+	struct lock_request request = {
+		.done = ignore_answer,
+		.slot_no = (unsigned)between(machine, 0, machine->settings.n_slots),
+	};
+
+	trace(machine, "break slot %u", request.slot_no);
+	forget_kept_places(machine); /* those that reserve the slot end */
+	mutex_request(machine_mutex(machine), &request, REQUEST_BREAK);
+	settle(machine);
+}
+
+static void dequeue(struct machine *machine)
+{
+	struct lock_request *request =
+		order_at_number(machine_mutex(machine), (unsigned)between(machine, 1, 4));
+
+	if (!request)
+		return;
+	trace(machine, "job %d is dequeued", (int)request->options.ticket);
+	machine->jobs[request->options.ticket].kept_until_us = 0;
+	request_dequeue(request, "dequeued");
+}
+
+/* ------------------------------------------------------------------ a run */
+
+static void machine_init(struct machine *machine)
+{
+	static const struct ledger_class ledger_class = {.charge = charge, .give_back = give_back};
+	static const struct journal_class journal_class = {
+		.claim = journal_claim,
+		.grant = journal_grant,
+		.drop = journal_forget,
+		.revoke = journal_forget,
+	};
+
+	random_seed(&machine->random, machine->seed);
+	machine->now_us = 1000 * SECOND_US;
+	machine->n_jobs = (unsigned)between(machine, 2, MACHINE_JOBS_MAX);
+	machine->n_users = (unsigned)between(machine, 1, MACHINE_USERS);
+	machine->takes = chance(machine, 8000) ? (unsigned)between(machine, 1000, 10000) : 0;
+	machine->priorities = chance(machine, 5000) ? 5000 : 0;
+	machine->keeps = chance(machine, 5000) ? (unsigned)between(machine, 1000, 8000) : 0;
+	machine->mishaps = chance(machine, 6000) ? 300 : 0;
+	machine->settings = (struct mutex_settings){
+		.ttl_ms = 3600000,
+		.fence = true,
+		.handoff = chance(machine, 2000) ? HANDOFF_LOCAL : HANDOFF_STORE,
+		.handoff_limit = 100,
+		.command_timeout_ms = 1000,
+		.max_waiters = 100,
+	};
+	machine->settings.linger_ms = chance(machine, 1000) ? 50 : 0;
+	machine->settings.hold_ms = chance(machine, 1500) ? HOLD_MS : 0;
+	machine->settings.n_slots = (unsigned)between(machine, 1, MACHINE_SLOTS_MAX);
+	machine->settings.turns = chance(machine, 4000) ? TURNS_USERS : TURNS_NONE;
+	machine->clock.now_us = read_clock;
+	machine->entropy.fill = fill;
+	machine->journal.class = &journal_class;
+	machine->ledger.class = &ledger_class;
+	machine->store_env.clock = &machine->clock;
+	machine->store = memory_open(&machine->store_env, NULL);
+	for (unsigned i = 0; i < machine->n_jobs; i++) {
+		machine->jobs[i].machine = machine;
+		machine->jobs[i].uid = i % machine->n_users;
+		job_continue(&machine->jobs[i], JOB_IDLE, JOB_MS);
+	}
+	start_daemon(machine);
+}
+
+/* Advances to the next action or timer. Jobs act before the store answers. */
+static void step(struct machine *machine, bool is_ending)
+{
+	int64_t next_us = table_next_us(machine->table);
+
+	for (unsigned i = 0; i < machine->n_jobs; i++)
+		next_us = min_us(next_us, machine->jobs[i].due_us);
+	if (next_us == CLOCK_NEVER)
+		machine_fail(machine, "deadlock: nothing will ever happen");
+	machine->now_us = max_us(machine->now_us, next_us);
+	table_tick(machine->table);
+	for (unsigned i = 0; i < machine->n_jobs; i++) {
+		while (table_deliver(machine->table))
+			;
+		if (machine->jobs[i].due_us <= machine->now_us)
+			job_act(&machine->jobs[i], is_ending);
+	}
+	settle(machine);
+}
+
+static bool is_busy(const struct machine *machine)
+{
+	for (unsigned i = 0; i < machine->n_jobs; i++)
+		if (machine->jobs[i].phase != JOB_IDLE)
+			return true;
+	return false;
+}
+
+static void run(struct machine *machine)
+{
+	static void (*const mishaps[])(struct machine *) = {upgrade, crash, reload, break_slot,
+							    dequeue};
+
+	machine_init(machine);
+	for (unsigned i = 0; i < N_STEPS; i++) {
+		step(machine, false);
+		if (!chance(machine, machine->mishaps))
+			continue;
+		mishaps[between(machine, 0, sizeof(mishaps) / sizeof(*mishaps) - 1)](machine);
+		settle(machine);
+	}
+	for (unsigned i = 0; is_busy(machine); i++) {
+		if (i == N_STEPS)
+			machine_fail(machine, "deadlock: a job waits although no new ones arrive");
+		step(machine, true);
+	}
+	end_daemon(machine);
+	store_free(machine->store);
+}
+
+static bool set_mistake(const char *name)
+{
+#define MISTAKE(id, text)                                                                          \
+	if (strcmp(name, #id) == 0)                                                                \
+		core_mistake_on = CORE_MISTAKE_##id;
+#include "core/mistakes.def"
+#undef MISTAKE
+	return core_mistake_on != CORE_MISTAKE_none;
+}
+
+int main(int argc, char **argv)
+{
+	static const struct option options[] = {
+		{"seeds", required_argument, NULL, 's'},
+		{"fault", required_argument, NULL, 'f'},
+		{"trace", no_argument, NULL, 't'},
+		{0},
+	};
+	uint64_t from = 1, to = 200, n_grants = 0, n_large_grants = 0, n_reservations = 0;
+	bool verbose = false, is_valid = true;
+	int option;
+
+	while ((option = getopt_long(argc, argv, "", options, NULL)) != -1) {
+		if (option == 's')
+			is_valid &= sscanf(optarg, "%" SCNu64 "-%" SCNu64, &from, &to) == 2;
+		else if (option == 'f')
+			is_valid &= set_mistake(optarg);
+		else if (option == 't')
+			verbose = true;
+		else
+			is_valid = false;
+	}
+	if (!is_valid) {
+		fputs("usage: machine [--seeds A-B] [--fault NAME] [--trace]\n", stderr);
+		return 64;
+	}
+	setvbuf(stdout, NULL, _IOLBF, 0);
+	for (uint64_t seed = from; seed <= to; seed++) {
+		struct machine machine = {.seed = seed, .verbose = verbose};
+
+		run(&machine);
+		n_grants += machine.n_grants;
+		n_large_grants += machine.n_large_grants;
+		n_reservations += machine.n_reservations;
+	}
+	printf("%" PRIu64 " machines: %" PRIu64 " grants, %" PRIu64 " of several slots, %" PRIu64
+	       " reservations\n",
+	       to - from + 1, n_grants, n_large_grants, n_reservations);
+	return 0;
+}

@@ -1,0 +1,222 @@
+/* SPDX-License-Identifier: MIT */
+/* The promises that the simulation of one machine checks. */
+#include "config.h"
+
+#include "machine.h"
+
+#include <string.h>
+
+#include "util/alloc.h"
+
+static unsigned count(uint64_t slots)
+{
+	return (unsigned)__builtin_popcountll(slots);
+}
+
+static unsigned n_wanted(const struct machine *machine, const struct lock_request *request)
+{
+	if (request->options.take == LOCK_TAKE_ALL)
+		return machine->settings.n_slots;
+	return request->options.take ? (unsigned)request->options.take : 1;
+}
+
+static bool is_waiting(const struct job *job)
+{
+	return job->phase == JOB_WAITING && job->request.state == REQUEST_WAITING &&
+	       job->request.wait_us != 0;
+}
+
+/* ------------------------------------------------------------------ kept places */
+
+/* Notes whether a reservation has ended since the last call. */
+static void count_reservations(struct machine *machine)
+{
+	const struct lock *lock = NULL;
+	unsigned n = 0;
+
+	while ((lock = mutex_lock_after(machine_mutex(machine), lock)))
+		n += lock->placeholder != NULL;
+	machine->was_idled |= n < machine->n_reserving;
+	machine->n_reserving = n;
+}
+
+static void check_reservation(struct machine *machine, const struct lock_request *placeholder)
+{
+	struct job *job = &machine->jobs[placeholder->options.ticket];
+
+	if (job->has_reserved)
+		machine_fail(machine, "a kept place reserves the mutex for the second time");
+	if (machine->was_idled)
+		machine_fail(machine, "a reservation follows another one, without a job between");
+	job->has_reserved = true;
+	machine->n_reserving++;
+	machine->n_reservations++;
+}
+
+void check_request(struct job *job)
+{
+	struct machine *machine = job->machine;
+	const bool is_kept = placeholder_find(machine_mutex(machine), job->uid,
+					      job->request.options.ticket) != NULL;
+
+	if (machine->now_us < job->kept_until_us && !is_kept)
+		machine_fail(machine, "a place was not kept");
+	if (!is_kept)
+		job->arrival_no = ++machine->n_arrivals;
+	memset(job->passed_by, 0, sizeof(job->passed_by));
+}
+
+/* ------------------------------------------------------------------ order */
+
+static int64_t rank_of(const struct job *job)
+{
+	return job->request.may_overtake ? job->request.options.priority : 0;
+}
+
+/* Odd users set priorities, so their waiters exchange places. */
+static bool exchanges_places(const struct job *job)
+{
+	return job->machine->priorities && job->uid % 2 == 1;
+}
+
+/* True if `waiter` has to be served before `job`, whatever their sizes are. */
+static bool comes_first(const struct job *waiter, const struct job *job)
+{
+	const int64_t priority = waiter->request.options.priority;
+	const bool is_older = waiter->arrival_no < job->arrival_no;
+
+	if (rank_of(waiter) != rank_of(job))
+		return rank_of(waiter) > rank_of(job);
+	if (job->request.wait_us == 0)
+		return is_older && !exchanges_places(waiter);
+	if (waiter->uid == job->uid && priority != job->request.options.priority)
+		return priority > job->request.options.priority;
+	if (waiter->uid == job->uid || rank_of(job) > 0)
+		return is_older;
+	return is_older && job->machine->settings.turns == TURNS_NONE &&
+	       !exchanges_places(waiter) && !exchanges_places(job);
+}
+
+/* With turns, each user passes a waiter for several slots at most once. */
+static void check_turn(struct job *waiter, const struct lock_request *granted)
+{
+	const struct lock_request *request = &waiter->request;
+	const uid_t uid = granted->credentials.uid;
+
+	if (!request->user || tree_index(&request->waiter_node) > 0 || uid == waiter->uid ||
+	    n_wanted(waiter->machine, request) == 1)
+		memset(waiter->passed_by, 0, sizeof(waiter->passed_by));
+	else if (granted->user && ++waiter->passed_by[uid] > 1)
+		machine_fail(waiter->machine, "starvation: user %d passes a large request again",
+			     (int)uid);
+}
+
+void check_grant(struct machine *machine, const struct lock *lock)
+{
+	const struct lock_request *request = lock->unreported;
+	const struct job *job;
+
+	count_reservations(machine);
+	if (lock_n_slots(lock) != n_wanted(machine, request))
+		machine_fail(machine, "a request for %u slots got %u", n_wanted(machine, request),
+			     lock_n_slots(lock));
+	for (unsigned i = 0; i < machine->n_jobs; i++)
+		if (machine->settings.turns == TURNS_USERS && is_waiting(&machine->jobs[i]))
+			check_turn(&machine->jobs[i], request);
+	if (request->is_placeholder) {
+		check_reservation(machine, request);
+		return;
+	}
+	machine->was_idled = false;
+	job = container_of(request, struct job, request);
+	/* A pinned request has returned to slots that were reserved for it. */
+	for (unsigned i = 0; i < machine->n_jobs && !request->is_pinned; i++) {
+		const struct job *waiter = &machine->jobs[i];
+
+		if (waiter != job && is_waiting(waiter) && !waiter->request.is_pinned &&
+		    comes_first(waiter, job))
+			machine_fail(
+				machine, "starvation: job %d passes job %u, which wants %u slots",
+				(int)(job - machine->jobs), i, n_wanted(machine, &waiter->request));
+	}
+}
+
+/* ------------------------------------------------------------------ exclusion */
+
+static void check_slots(struct job *job)
+{
+	struct machine *machine = job->machine;
+
+	for (unsigned i = 0; i < machine->n_jobs; i++) {
+		const struct job *other = &machine->jobs[i];
+
+		if (other != job && other->phase == JOB_RUNNING && (other->slots & job->slots))
+			machine_fail(machine, "job %d shares a slot with job %u",
+				     (int)(job - machine->jobs), i);
+	}
+	if (job->slots >> machine->settings.n_slots)
+		machine_fail(machine, "a job got a slot that the mutex does not have");
+	machine->n_grants++;
+	machine->n_large_grants += count(job->slots) > 1;
+}
+
+void check_answer(struct job *job)
+{
+	struct machine *machine = job->machine;
+	const struct lock_request *request = &job->request;
+
+	job->kept_until_us = 0;
+	switch (request->outcome) {
+	case OUTCOME_OK:
+		check_slots(job);
+		break;
+	case OUTCOME_UNSUPPORTED:
+		if (n_wanted(machine, request) <= machine->settings.n_slots)
+			machine_fail(machine, "a request that fits was refused: %s", request->text);
+		break;
+	case OUTCOME_CANCELLED:
+	case OUTCOME_ALREADY_LOCKED:
+		job->has_reserved = false;
+		if (request->options.keep_ms)
+			job->kept_until_us = machine->now_us + request->options.keep_ms * MS_US;
+		break;
+	default:
+		machine_fail(machine, "unexpected answer %d: %s", request->outcome, request->text);
+	}
+}
+
+/* ------------------------------------------------------------------ progress */
+
+static void check_numbers(const struct machine *machine, const struct mutex *mutex)
+{
+	for (unsigned number = 1; number <= mutex_n_waiters(mutex); number++)
+		if (order_number(order_at_number(mutex, number)) != number)
+			machine_fail(machine, "the waiter at position %u has another number",
+				     number);
+}
+
+void check_settled(struct machine *machine)
+{
+	const struct mutex *mutex = machine_mutex(machine);
+	const struct lock_request *first = queue_first(&mutex->pending->queue);
+	const unsigned n_slots = machine->settings.n_slots;
+	const struct lock *lock = NULL;
+	unsigned n_held = 0;
+
+	count_reservations(machine);
+	check_numbers(machine, mutex);
+	while ((lock = mutex_lock_after(mutex, lock)))
+		n_held += lock_n_slots(lock);
+	if (!first)
+		return;
+	if (n_wanted(machine, first) > n_slots)
+		machine_fail(machine, "deadlock: the first waiter wants more slots than exist");
+	if (machine->now_us < machine->cooldown_until_us)
+		return;
+	if (n_held + n_wanted(machine, first) <= n_slots)
+		machine_fail(machine,
+			     "deadlock: the first waiter wants %u slots, and %u are unused",
+			     n_wanted(machine, first), n_slots - n_held);
+	if (mutex->pending->queue.n_tries > 0)
+		machine_fail(machine, "a request with wait=0 waits");
+}
