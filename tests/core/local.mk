@@ -51,3 +51,12 @@ tests_core_check_save_LDADD = $(core_world_libs)
 tests_core_check_shared_LDADD = $(core_world_libs)
 tests_core_check_slots_LDADD = $(core_world_libs)
 tests_core_check_view_LDADD = $(core_world_libs)
+
+# The core once more, with a call in each basic block, so that a test can count its steps.
+check_LIBRARIES += tests/core/libcountedcore.a
+tests_core_libcountedcore_a_SOURCES = $(core_sources) daemon/util/tree.c
+tests_core_libcountedcore_a_CFLAGS = $(AM_CFLAGS) -fsanitize-coverage=trace-pc
+
+check_PROGRAMS += tests/core/check_cost
+TESTS += tests/core/check_cost
+tests_core_check_cost_LDADD = tests/core/libcoreworld.a tests/core/libcountedcore.a $(core_libs) $(CHECK_LIBS)
