@@ -14,7 +14,8 @@ lib_LTLIBRARIES += client/libredmutex.la
 # 0.2.0		2:0:2		libredmutex.so.0
 # 0.3.0		3:0:3		libredmutex.so.0
 # 0.4.0		4:0:4		libredmutex.so.0
-REDMUTEX_VERSION_INFO = 4:0:4
+# 0.5.0		5:0:5		libredmutex.so.0
+REDMUTEX_VERSION_INFO = 5:0:5
 
 library_sources = \
 	client/lib/errors.def \
