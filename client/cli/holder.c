@@ -1,28 +1,124 @@
 /* SPDX-License-Identifier: MIT */
-/* The state of a lock and its holder, in words. */
+/* The state of a lock, and its holders and waiters, in words. */
 #include "config.h"
 
 #include "client/cli/holder.h"
 
 #include <pwd.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "client/cli/job.h"
-#include "client/cli/process.h"
-#include "client/cli/terminal.h"
 
-const char *store_trouble(const struct redmutex_info *info)
+/* A renewed lock in the daemon's memory has a nominal lease, of which at least this is left. */
+#define NOMINAL_LEASE_MS (15 * INT64_C(86400000))
+
+/* ---- holders and waiters ---- */
+
+static struct text user_of(const struct redmutex_info *info)
 {
-	static const char *const troubles[][2] = {
-		{"full", "its store is out of memory and grants no locks"},
-		{"cannot_save", "its store can't write to its disk and grants no locks"},
-		{"too_few_replicas", "its store has too few replicas and grants no locks"},
-		{"readonly", "its store is read-only and grants no locks"}};
+	struct text text = text_of("%s", info->user);
 
-	for (size_t i = 0; i < COUNT(troubles); i++)
-		if (strcmp(info->store, troubles[i][0]) == 0)
-			return troubles[i][1];
-	return info->store[0] != '\0' ? "its store grants no locks" : NULL;
+	if (text.s[0] == '\0' && info->uid >= 0) {
+		const struct passwd *entry = getpwuid((uid_t)info->uid);
+
+		text = entry != NULL ? text_of("%s", entry->pw_name)
+				     : text_of("uid %jd", info->uid);
+	}
+	if (info->host[0] != '\0')
+		text_add(&text, "%s%s", text.s[0] != '\0' ? "@" : "", info->host);
+	return text;
+}
+
+/* Return: the pid to show for a job that /proc does not show; 0: none. */
+static int64_t reported_pid(const struct redmutex_info *info)
+{
+	/* `redmutex acquire` has exited by now: the owner counts, if the lock has one. */
+	if (info->comm[0] == '\0' && info->host[0] == '\0' &&
+	    strcmp(info->owner, "connection") != 0)
+		return process_of_owner(info->owner) > 0 ? process_of_owner(info->owner) : 0;
+	return info->pid > 0 && strcmp(info->comm, GUARD_NAME) != 0 ? info->pid : 0;
+}
+
+/* Return: the name of the program. @job: NULL if it was not found */
+static struct text program_of(const struct redmutex_info *info, const struct job *job)
+{
+	const bool is_run =
+		strcmp(info->comm, "redmutex") == 0 || strcmp(info->comm, GUARD_NAME) == 0;
+
+	/* The default note of `run` is the name of its command. */
+	if (is_run && info->note[0] != '\0' && strchr(info->note, ' ') == NULL)
+		return text_of("%s", info->note);
+	if (job != NULL)
+		return job_program(job);
+	return text_of("%s", is_run ? "" : info->comm);
+}
+
+void party_describe(struct party *party, const struct redmutex_info *info, enum detail detail)
+{
+	struct job job;
+	const bool found = !info_is_reserved(info) && job_find(info, &job);
+	const bool in_full = found && detail != DETAIL_PUBLIC && job_is_mine(&job);
+	const struct text command =
+		in_full ? job_command(&job) : program_of(info, found ? &job : NULL);
+	const bool is_default_note =
+		strchr(info->note, ' ') == NULL && strstr(command.s, info->note) != NULL;
+
+	party->user = printable(user_of(info).s);
+	party->pid = found ? job.process.pid : info_is_reserved(info) ? 0 : reported_pid(info);
+	party->command = printable(command.s);
+	party->directory = printable(in_full ? job_directory(&job).s : "");
+	party->note = printable(is_default_note ? "" : info->note);
+	party->is_idle = in_full && detail == DETAIL_ACTIVITY && job_is_idle(&job);
+}
+
+/* Appends @item, unless it is empty, with @separator before it if @list has items. */
+static void add_item(struct text *list, const char *separator, const char *item)
+{
+	if (item[0] != '\0')
+		text_add(list, "%s%s", list->s[0] != '\0' ? separator : "", item);
+}
+
+/* Return: `@head (@first, @second)`, without the parts that are empty. */
+static struct text with_remarks(const char *head, const char *first, const char *second)
+{
+	struct text text = text_of("%s", head), remarks = text_of("%s", first);
+
+	add_item(&remarks, ", ", second);
+	if (remarks.s[0] != '\0')
+		text_add(&text, head[0] != '\0' ? " (%s)" : "%s", remarks.s);
+	return text;
+}
+
+struct text party_command(const struct party *party)
+{
+	return with_remarks(party->command.s, party->directory.s, party->is_idle ? "idle" : "");
+}
+
+struct text party_summary(const struct party *party)
+{
+	struct text text = party_command(party);
+
+	add_item(&text, ": ", party->note.s);
+	return text;
+}
+
+struct text party_name(const struct party *party)
+{
+	return with_remarks(party->user.s, party->command.s,
+			    party->pid > 0 ? text_of("pid %jd", party->pid).s : "");
+}
+
+enum detail detail_for(int fd)
+{
+	return isatty(fd) ? DETAIL_COMMAND : DETAIL_PUBLIC;
+}
+
+/* ---- locks ---- */
+
+bool info_has_slots(const struct redmutex_info *info)
+{
+	return info->slots > 1 && info->slot <= 0;
 }
 
 bool info_rests(const struct redmutex_info *info)
@@ -30,79 +126,78 @@ bool info_rests(const struct redmutex_info *info)
 	return info->resting_ms >= 0 && info->holder == REDMUTEX_HOLDER_NONE;
 }
 
-/* The state: free, held, resting. */
-static struct text state_of(const struct redmutex_info *info)
+bool info_is_held(const struct redmutex_info *info)
+{
+	return !info_rests(info) && !info_has_slots(info) &&
+	       (info->locked == REDMUTEX_LOCKED || info->slot > 0);
+}
+
+bool info_is_reserved(const struct redmutex_info *info)
+{
+	return info->holder == REDMUTEX_HOLDER_HERE && strcmp(info->owner, "none") == 0;
+}
+
+bool info_expires(const struct redmutex_info *info)
+{
+	return info->ttl_ms >= 0 && (info->ttl_ms < NOMINAL_LEASE_MS || info_is_reserved(info));
+}
+
+const char *store_trouble(const struct redmutex_info *info)
+{
+	static const char *const troubles[][2] = {
+		{"full", "store is out of memory"},
+		{"cannot_save", "store cannot write to its disk"},
+		{"too_few_replicas", "store has too few replicas"},
+		{"readonly", "store is read-only"},
+	};
+
+	for (size_t i = 0; i < COUNT(troubles); i++)
+		if (strcmp(info->store, troubles[i][0]) == 0)
+			return troubles[i][1];
+	return info->store[0] != '\0' ? "store refuses new locks" : NULL;
+}
+
+struct text info_state(const struct redmutex_info *info)
 {
 	if (info_rests(info))
-		return text_of("rests for %s yet", time_text(info->resting_ms).s);
+		return text_of("cooldown");
 	if (info->locked == REDMUTEX_LOCKED_UNKNOWN)
-		return text_of("its store does not answer");
-	if (info->slots > 1 && info->slot < 0)
-		return text_of("%jd of %jd slots taken", info->taken > 0 ? info->taken : 0,
-			       info->slots);
-	if (info->locked == REDMUTEX_FREE && info->slot < 0)
+		return text_of("unknown");
+	if (info_has_slots(info))
+		return text_of("%jd/%jd", info->taken > 0 ? info->taken : 0, info->slots);
+	if (!info_is_held(info))
 		return text_of("free");
-	if (info->mode == REDMUTEX_MODE_SHARED && info->holders > 1)
-		return text_of("shared by %jd here, one of them", info->holders);
-	return text_of("%s%s", info->mode == REDMUTEX_MODE_SHARED ? "shared" : "held",
-		       info->holder != REDMUTEX_HOLDER_HERE && !info->host[0] ? " elsewhere" : "");
+	if (info->mode == REDMUTEX_MODE_SHARED)
+		return text_of("shared");
+	return text_of(info_is_reserved(info) ? "reserved" : "held");
 }
 
-/* Adds user and process of the holder: ` by root's pg_dump (pid 4711)`. */
-static void add_holder(struct text *text, const struct redmutex_info *info, bool with_pid)
+struct text info_holder(const struct redmutex_info *info, enum detail detail)
 {
-	const bool has_user = info->user[0] != '\0' || info->uid >= 0;
-	struct text what = text_of("%s", info->comm);
-	const struct passwd *entry;
-	struct process process;
-	int64_t pid = info->pid;
+	struct text text = text_of(info->mode == REDMUTEX_MODE_SHARED ? "shared" : "held"), name;
+	struct party party;
 
-	/* Name the process that the lock is bound to, since `redmutex acquire` has ended by now. */
-	if (!info->comm[0] && !info->host[0] && strcmp(info->owner, "connection") != 0) {
-		pid = process_of_owner(info->owner);
-		/* A different uid means that the pid is from another pid namespace. */
-		if (process_read((pid_t)pid, &process) && process.uid == info->uid)
-			what = text_of("%.15s", process.comm);
-	}
-	/* For a lock of `redmutex run`, the note is the name of the command: show that instead of
-	 * "redmutex". A note with spaces is a text, which describe() writes at the end. */
-	if (info->note[0] != '\0' && strcmp(what.s, "redmutex") == 0)
-		what = strchr(info->note, ' ') ? job_program(info) : text_of("%s", info->note);
-	if (pid < 0 && what.s[0] == '\0' && !has_user)
-		return;
-	entry = info->user[0] == '\0' && info->uid >= 0 ? getpwuid((uid_t)info->uid) : NULL;
-	if (entry == NULL && info->user[0] == '\0' && has_user)
-		text_add(text, " by uid %jd", info->uid);
-	else
-		text_add(text, " by %s", entry != NULL ? entry->pw_name : info->user);
-	text_add(text, "%s%s", has_user && what.s[0] != '\0' ? "'s " : "", what.s);
-	if (pid > 0 && with_pid)
-		text_add(text, " (pid %jd)", pid);
-}
+	if (info_rests(info))
+		return text_of("cooling down for another %s", time_text(info->resting_ms).s);
+	if (info->locked == REDMUTEX_LOCKED_UNKNOWN)
+		return text_of("store not responding");
+	if (info_has_slots(info))
+		return text_of("%s (%jd of %jd slots in use)",
+			       info->locked == REDMUTEX_LOCKED ? "busy" : "available",
+			       info->taken > 0 ? info->taken : 0, info->slots);
+	if (!info_is_held(info))
+		return text_of("free");
 
-static struct text describe(const struct redmutex_info *info, bool with_pid)
-{
-	struct text text = state_of(info);
-
-	if (info->host[0] != '\0')
-		text_add(&text, " on %s", info->host);
-	add_holder(&text, info, with_pid);
+	party_describe(&party, info, detail);
+	name = party_name(&party);
+	if (name.s[0] != '\0')
+		text_add(&text, " by %s", name.s);
+	else if (info->holder != REDMUTEX_HOLDER_HERE)
+		text_add(&text, " elsewhere");
+	if (info->holders > 1)
+		text_add(&text, " and %jd more", info->holders - 1);
 	if (info->held_ms >= 0)
 		text_add(&text, " for %s", time_text(info->held_ms).s);
-	if (info->note[0] != '\0' &&
-	    (strchr(info->note, ' ') != NULL || strcmp(info->comm, "redmutex") != 0))
-		text_add(&text, ": %s", info->note);
-	for (char *at = text.s; *at != '\0'; at++) /* untrusted text: mask control bytes */
-		if ((unsigned char)*at < ' ' || *at == 0x7f)
-			*at = '?';
-	return text;
-}
-
-struct text info_holder(const struct redmutex_info *info, int columns)
-{
-	const struct text text = describe(info, true);
-
-	if (columns > 0 && text.s[columns_cut(text.s, columns, 1)] != '\0')
-		return describe(info, false);
+	add_item(&text, ": ", party.note.s);
 	return text;
 }

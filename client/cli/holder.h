@@ -1,19 +1,61 @@
 /* SPDX-License-Identifier: MIT */
 #ifndef REDMUTEX_CLI_HOLDER_H
 #define REDMUTEX_CLI_HOLDER_H
-/* The state of a lock and its holder, in words. */
+/* The state of a lock, and its holders and waiters, in words. */
 #include <stdbool.h>
 
 #include "client/cli/text.h"
 
-/*
- * info_holder - the state and the holder of a lock
- * @columns: the pid is left out if the text is longer; 0: no limit
- */
-struct text info_holder(const struct redmutex_info *info, int columns);
+/* How much to show of a job on this machine. Other users never see more than DETAIL_PUBLIC. */
+enum detail {
+	DETAIL_PUBLIC,	/* the name of its program: for logs, and pipes that did not ask for more */
+	DETAIL_COMMAND, /* its command line and directory */
+	DETAIL_ACTIVITY, /* also whether it is idle, which takes 200 ms to find out */
+};
+
+/* A holder or a waiter. All texts are safe to print; "": not known. */
+struct party {
+	struct text user; /* with @host if it is on another host */
+	int64_t pid;	  /* of the process that the user has started; 0: none */
+	struct text command, directory;
+	struct text note; /* "" if it only repeats the command */
+	bool is_idle;
+};
+
+void party_describe(struct party *party, const struct redmutex_info *info, enum detail detail);
+
+/* party_command - `make test (~/src/app, idle)` */
+struct text party_command(const struct party *party);
+
+/* party_summary - party_command() and the note, for the last column of a table */
+struct text party_summary(const struct party *party);
+
+/* party_name - `alice (make, pid 21)`; "" if nothing is known */
+struct text party_name(const struct party *party);
+
+/* detail_for - DETAIL_COMMAND if @fd is a terminal, else DETAIL_PUBLIC */
+enum detail detail_for(int fd);
+
+/* info_holder - the state of a lock, to follow "is": `held by alice (make, pid 21) for 5s` */
+struct text info_holder(const struct redmutex_info *info, enum detail detail);
+
+/* info_state - the state of a lock or slot in one word: free, held, shared, 2/4, ... */
+struct text info_state(const struct redmutex_info *info);
+
+/* info_has_slots - true for a lock with slots as a whole; false for one of its slots */
+bool info_has_slots(const struct redmutex_info *info);
+
+/* info_is_held - true if the lock or slot has a holder, here or elsewhere */
+bool info_is_held(const struct redmutex_info *info);
+
+/* info_is_reserved - true for a lock that belongs to no process, as from `acquire --detach` */
+bool info_is_reserved(const struct redmutex_info *info);
 
 /* info_rests - true if the lock or slot is cooling down, without a holder */
 bool info_rests(const struct redmutex_info *info);
+
+/* info_expires - true if the end of the lease is known, and means something to the user */
+bool info_expires(const struct redmutex_info *info);
 
 /* store_trouble - why the store grants no locks; NULL: nothing is known to be wrong */
 const char *store_trouble(const struct redmutex_info *info);

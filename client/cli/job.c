@@ -1,40 +1,72 @@
 /* SPDX-License-Identifier: MIT */
-/*
- * The job of a holder or waiter on this machine: its command line, its directory, and whether it
- * is busy. redmutex(1) reads these from /proc itself, so the daemon needs no rights for that.
- */
+/* The job of a holder or waiter on this machine, from /proc. */
 #include "config.h"
 
 #include "client/cli/job.h"
 
 #include <glob.h>
-#include <limits.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "client/cli/json.h"
 #include "client/cli/message.h"
-#include "client/cli/process.h"
-#include "common/input.h"
 
-enum { COMMAND_SIZE = 8192, WATCH_MS = 200 /* between two samples of the processor time */ };
-
-struct job {
-	struct process process;	      /* the one that the user has started */
-	char arguments[COMMAND_SIZE]; /* the process's argv, each ending in NUL */
-	const char *first, *end;      /* the arguments that belong to the job */
-	char command[COMMAND_SIZE];   /* the job's arguments, quoted for a shell */
-	char directory[PATH_MAX];     /* "": not known */
-};
+enum { WATCH_MS = 200 /* between two samples of the processor time */ };
 
 /* ---- the command line ---- */
 
-/* Finds the process and its arguments. Return: false: it has ended, or is not visible. */
-static bool find_process(const struct redmutex_info *info, struct job *job)
+static const char *next_word(const char *word)
+{
+	return word + strlen(word) + 1;
+}
+
+static const char *base_name(const char *path)
+{
+	const char *slash = strrchr(path, '/');
+
+	return slash != NULL ? slash + 1 : path;
+}
+
+/* Return: the word after the first `--` in the arguments of redmutex(1), or else the first word. */
+static const char *after_dashes(const struct job *job)
+{
+	for (const char *at = job->arguments; job->process.is_redmutex && at < job->end;
+	     at = next_word(at))
+		if (strcmp(at, "--") == 0 && next_word(at) < job->end)
+			return next_word(at);
+	return job->arguments;
+}
+
+/* Finds the command in the arguments of `run`. Without `--`, its name is the default note. */
+static void find_command(struct job *job, const char *note)
+{
+	const char *at = job->arguments, *previous = "";
+
+	job->first = after_dashes(job);
+	job->is_shell_text = false;
+	if (!job->process.is_redmutex)
+		return;
+	while (at < job->end && strcmp(at, "run") != 0)
+		at = next_word(at);
+	for (; at < job->end && strcmp(at, "--") != 0; previous = at, at = next_word(at)) {
+		const char *next = next_word(at);
+		const bool precedes_dashes = next < job->end && strcmp(next, "--") == 0;
+
+		job->is_shell_text =
+			strcmp(previous, "-c") == 0 || strcmp(previous, "--command") == 0;
+		if (job->is_shell_text ||
+		    (strcmp(base_name(at), note) == 0 && !precedes_dashes &&
+		     strcmp(previous, "run") != 0 && strcmp(previous, "--note") != 0)) {
+			job->first = at;
+			return;
+		}
+	}
+}
+
+bool job_find(const struct redmutex_info *info, struct job *job)
 {
 	/* Without `comm`, the client has disconnected, and the owner of the lock is the job. */
 	const bool is_bound = info->comm[0] == '\0';
@@ -50,13 +82,22 @@ static bool find_process(const struct redmutex_info *info, struct job *job)
 		return false;
 	if (process->is_guard && !(process_read(process->parent, process) && process->is_redmutex))
 		return false;
-	job->first = job->arguments;
-	job->end = job->first + process_file(process->pid, "cmdline", job->arguments, COMMAND_SIZE);
-	/* Of `redmutex run NAME -- COMMAND`, the job is COMMAND. */
-	for (const char *at = job->first; at + sizeof("--") < job->end; at += strlen(at) + 1)
-		if (process->is_redmutex && job->first == job->arguments && strcmp(at, "--") == 0)
-			job->first = at + sizeof("--");
+	job->end = job->arguments +
+		   process_file(process->pid, "cmdline", job->arguments, sizeof(job->arguments));
+	find_command(job, info->note);
 	return job->first < job->end;
+}
+
+bool job_is_mine(const struct job *job)
+{
+	return geteuid() == 0 || geteuid() == job->process.uid;
+}
+
+struct text job_program(const struct job *job)
+{
+	if (job->first == job->arguments)
+		return text_of("%s", job->process.is_redmutex ? "" : job->process.comm);
+	return text_of("%.63s", job->is_shell_text ? "sh" : base_name(job->first));
 }
 
 static void put_quoted(FILE *to, const char *word)
@@ -69,35 +110,50 @@ static void put_quoted(FILE *to, const char *word)
 	fputs(quoted ? "'" : "", to);
 }
 
-/* Return: false: /proc does not show the job, or the caller is neither its user nor root. */
-static bool job_find(const struct redmutex_info *info, struct job *job)
+/* Writes the words from @first on into @out, quoted for a shell. */
+static void join_words(const struct job *job, const char *first, char *out, size_t size)
 {
-	ssize_t len;
-	FILE *to;
+	FILE *to = fmemopen(out, size, "w");
 
-	if ((geteuid() != 0 && geteuid() != info->uid) || !find_process(info, job) ||
-	    (to = fmemopen(job->command, COMMAND_SIZE, "w")) == NULL)
-		return false;
-	for (const char *at = job->first; at < job->end; at += strlen(at) + 1) {
-		fputs(at == job->first ? "" : " ", to);
+	out[0] = '\0';
+	if (to == NULL)
+		return;
+	for (const char *at = first; at < job->end; at = next_word(at)) {
+		fputs(at == first ? "" : " ", to);
 		put_quoted(to, at);
 	}
 	fclose(to);
-	job->command[COMMAND_SIZE - 1] = '\0';
-	len = readlink(text_of("/proc/%d/cwd", job->process.pid).s, job->directory, PATH_MAX - 1);
-	job->directory[len > 0 ? len : 0] = '\0';
-	return true;
+	out[size - 1] = '\0';
 }
 
-struct text job_program(const struct redmutex_info *info)
+struct text job_command(const struct job *job)
 {
-	struct job job;
-	const char *slash;
+	struct text text;
 
-	if (!find_process(info, &job) || job.first == job.arguments)
-		return (struct text){""};
-	slash = strrchr(job.first, '/');
-	return text_of("%.63s", slash != NULL ? slash + 1 : job.first);
+	if (job->is_shell_text)
+		return text_of("%s", job->first);
+	join_words(job, job->first, text.s, sizeof(text.s));
+	return text;
+}
+
+static void read_directory(const struct job *job, char out[PATH_MAX])
+{
+	const ssize_t len =
+		readlink(text_of("/proc/%d/cwd", job->process.pid).s, out, PATH_MAX - 1);
+
+	out[len > 0 ? len : 0] = '\0';
+}
+
+struct text job_directory(const struct job *job)
+{
+	const char *home = getenv("HOME");
+	const size_t len = home != NULL ? strlen(home) : 0;
+	char path[PATH_MAX];
+
+	read_directory(job, path);
+	if (len > 1 && strncmp(path, home, len) == 0 && (path[len] == '/' || path[len] == '\0'))
+		return text_of("~%s", path + len);
+	return text_of("%s", path);
 }
 
 /* ---- processor time ---- */
@@ -126,8 +182,7 @@ static struct snapshot snapshot_take(void)
 	glob_t paths = {0};
 
 	glob("/proc/[0-9]*", GLOB_NOSORT, NULL, &paths);
-	if ((all.list = calloc(paths.gl_pathc + 1, sizeof(*all.list))) == NULL)
-		die(EXIT_OS, "calloc: %m");
+	all.list = check_allocation(calloc(paths.gl_pathc + 1, sizeof(*all.list)));
 	for (size_t i = 0; i < paths.gl_pathc; i++) {
 		struct process *process = &all.list[all.n];
 
@@ -165,8 +220,7 @@ static struct snapshot snapshot_watch(void)
 	return now;
 }
 
-/* The first call watches all processes for WATCH_MS; later calls reuse the result. */
-static bool job_is_idle(const struct job *job)
+bool job_is_idle(const struct job *job)
 {
 	static struct snapshot all;
 	const struct process *process;
@@ -177,49 +231,19 @@ static bool job_is_idle(const struct job *job)
 	return process != NULL && !process->busy;
 }
 
-/* ---- output ---- */
-
-/* Return: @before, command and directory, valid until the next call. */
-static const char *describe(const char *before, const struct job *job)
-{
-	static char text[2 * COMMAND_SIZE];
-	char plain[sizeof(text)];
-
-	snprintf(plain, sizeof(plain), job->directory[0] != '\0' ? "%.64s%s (in %s)" : "%.64s%s%s",
-		 before, job->command, job->directory);
-	return text_visible(plain, text, sizeof(text));
-}
-
-const char *job_text(const struct redmutex_info *info)
-{
-	struct job job;
-
-	return job_find(info, &job) ? describe("", &job) : NULL;
-}
-
-const char *job_of_holder(const struct redmutex_info *info)
-{
-	const time_t since = time(NULL) - (time_t)(info->held_ms / 1000);
-	char when[32];
-	struct job job;
-	struct tm tm;
-
-	if (info->held_ms < 0 || !job_find(info, &job))
-		return NULL;
-	strftime(when, sizeof(when), info->held_ms < 12 * 3600000 ? "%H:%M:%S" : "%Y-%m-%d %H:%M",
-		 localtime_r(&since, &tm));
-	return describe(text_of("since %s, %s now: ", when, job_is_idle(&job) ? "idle" : "busy").s,
-			&job);
-}
+/* ---- JSON ---- */
 
 void job_json(const struct redmutex_info *info)
 {
+	char command[JOB_ARGUMENTS_SIZE], directory[PATH_MAX];
 	struct job job;
 
-	if (!job_find(info, &job))
+	if (!job_find(info, &job) || !job_is_mine(&job))
 		return;
-	json_text("command", job.command);
-	json_text("directory", job.directory);
+	join_words(&job, after_dashes(&job), command, sizeof(command));
+	read_directory(&job, directory);
+	json_text("command", command);
+	json_text("directory", directory);
 	if (info->held_ms >= 0)
 		printf(",\"idle\":%s", job_is_idle(&job) ? "true" : "false");
 }

@@ -4,11 +4,14 @@
 command_sources = \
 	client/cli/commands/admin.c \
 	client/cli/commands/commands.h \
+	client/cli/commands/completion.c \
+	client/cli/commands/info.c \
 	client/cli/commands/inspect.c \
 	client/cli/commands/lock.c \
 	client/cli/commands/monitor.c \
 	client/cli/commands/queue.c \
 	client/cli/commands/top.c \
+	client/cli/completion_texts.h \
 	client/cli/connection.c \
 	client/cli/connection.h \
 	client/cli/errors.c \
@@ -21,6 +24,8 @@ command_sources = \
 	client/cli/json.h \
 	client/cli/live_screen.c \
 	client/cli/live_screen.h \
+	client/cli/lock_table.c \
+	client/cli/lock_table.h \
 	client/cli/main.c \
 	client/cli/message.c \
 	client/cli/message.h \
@@ -65,3 +70,18 @@ command_sources = \
 	client/cli/wait_options.h \
 	client/cli/waiting_line.c \
 	client/cli/waiting_line.h
+
+# `redmutex completion` has the scripts inside.
+nodist_client_redmutex_SOURCES = client/cli/completion_texts.c
+nodist_client_libsingle_command_a_SOURCES = client/cli/completion_texts.c
+CLEANFILES += client/cli/completion_texts.c
+client/cli/completion_texts.c: client/completion/redmutex.bash client/completion/_redmutex \
+		client/completion/redmutex.fish
+	$(AM_V_GEN)$(MKDIR_P) client/cli && { \
+		echo '#include "client/cli/completion_texts.h"'; \
+		for pair in bash:redmutex.bash zsh:_redmutex fish:redmutex.fish; do \
+			echo "const char *const completion_$${pair%:*}[] = {"; \
+			$(SED) 's/[\\"?]/\\&/g; s/.*/"&",/' "$(srcdir)/client/completion/$${pair#*:}" || exit; \
+			echo '0};'; \
+		done; \
+	} >$@.tmp && mv $@.tmp $@

@@ -37,6 +37,8 @@ static const struct {
 	{&ping_subcommand, "Check and manage the daemon"},
 	{&check_subcommand, NULL},
 	{&stats_subcommand, NULL},
+
+	{&completion_subcommand, "Set up your shell"},
 	/* clang-format on */
 };
 

@@ -53,6 +53,13 @@ void print_error(const char *format, ...)
 	va_end(args);
 }
 
+void *check_allocation(void *memory)
+{
+	if (memory == NULL)
+		die(EXIT_OS, "out of memory");
+	return memory;
+}
+
 void finish(int status)
 {
 	if (fflush(stdout) != 0 || ferror(stdout)) {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Locks as a table, for `list` and `top`. */
+/* A table with one fact to a column, fitted to the terminal. */
 #include "config.h"
 
 #include "client/cli/table.h"
@@ -9,132 +9,144 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "client/cli/holder.h"
+#include "client/cli/message.h"
 #include "client/cli/terminal.h"
 
 enum {
-	NAME_MIN = 10,	  /* the narrowest column of names */
-	NAME_WIDE = 32,	  /* the column of names when the output is no terminal */
-	NARROW = 60,	  /* terminals below this width get fewer columns */
-	OTHERS_WIDE = 30, /* width of the columns between name and holder */
-	OTHERS_NARROW = 16,
+	GAP = 2,	/* between two columns */
+	NAME_SHARE = 5, /* a name may always take this fraction of the terminal */
+	LAST_WISH = 24, /* names are cut to give the last column this width */
+	LAST_MIN = 12,	/* minor columns are hidden to give the last column this width */
 };
 
-static const char *const holder_words[] = {"none", "here", "elsewhere"};
+#define ROW_BOLD "1"
 
-/* The columns before HOLDER. */
-static struct text lay_out(const struct lock_table *table, const char *name, const char *locked,
-			   const char *waiters, const char *time)
+struct table_row {
+	const char *colour;
+	char *cells[TABLE_COLUMNS_MAX];
+};
+
+void table_append(struct table *table, const char *colour, const char *const *cells)
 {
-	const int bytes = table->name_width + (int)strlen(name) - name_columns(name);
+	struct table_row *row;
 
-	if (table->narrow)
-		return text_of("%-*s %4s %7s  ", bytes, name, waiters, time);
-	return text_of("%-*s %-9s %7s %8s  ", bytes, name, locked, waiters, time);
+	if (table->n_rows == table->rows_size) {
+		table->rows_size = 2 * table->rows_size + 16;
+		table->rows =
+			check_allocation(realloc(table->rows, table->rows_size * sizeof(*row)));
+	}
+	row = &table->rows[table->n_rows++];
+	row->colour = colour;
+	for (size_t i = 0; i < table->n_columns; i++)
+		row->cells[i] = check_allocation(strdup(cells[i]));
 }
 
-/* Prints as much of a line as fits, in a colour if standard output may have colours. */
-static void put_line(const struct lock_table *table, const char *line, const char *colour)
+/* ---- the layout ---- */
+
+/* Return: the width of the widest cell or the heading; 0: the column is hidden. */
+static int natural_width(const struct table *table, size_t column)
 {
-	const int len = (int)(table->width > 0 ? columns_cut(line, table->width, 1) : strlen(line));
+	const int heading = display_width(table->columns[column].heading);
+	int widest = 0;
+
+	for (size_t i = 0; i < table->n_rows; i++) {
+		const int width = display_width(table->rows[i].cells[column]);
+
+		if (width > widest)
+			widest = width;
+	}
+	if (widest == 0 && (table->columns[column].flags & COLUMN_OPTIONAL))
+		return 0;
+	return widest > heading ? widest : heading;
+}
+
+/* Return: how many columns are missing to give the last column up to @wish. */
+static int shortage(const struct table *table, int wish)
+{
+	int used = (int)least(table->widths[table->n_columns - 1], wish);
+
+	for (size_t i = 0; i + 1 < table->n_columns; i++)
+		if (table->widths[i] > 0)
+			used += table->widths[i] + GAP;
+	return used - table->width;
+}
+
+static void lay_out(struct table *table)
+{
+	const int name_min = table->width > NAME_SHARE ? table->width / NAME_SHARE : 1;
+
+	for (size_t i = 0; i < table->n_columns; i++)
+		table->widths[i] = natural_width(table, i);
+	if (table->width == 0)
+		return;
+	for (size_t i = 0; i < table->n_columns; i++) {
+		const int cut = (int)least(shortage(table, LAST_WISH), table->widths[i] - name_min);
+
+		if ((table->columns[i].flags & COLUMN_NAME) && cut > 0)
+			table->widths[i] -= cut;
+	}
+	for (size_t i = table->n_columns; i-- > 0;)
+		if ((table->columns[i].flags & COLUMN_MINOR) && shortage(table, LAST_MIN) > 0)
+			table->widths[i] = 0;
+}
+
+/* ---- printing ---- */
+
+static bool uses_colour(void)
+{
 	const char *no_color = getenv("NO_COLOR");
 
-	if (colour[0] != '\0' && is_screen(STDOUT_FILENO) && (no_color == NULL || !no_color[0]))
-		printf("\033[%sm%.*s\033[m\n", colour, len, line);
-	else
-		printf("%.*s\n", len, line);
+	return is_screen(STDOUT_FILENO) && (no_color == NULL || no_color[0] == '\0');
 }
 
-/* The name of a mutex or slot. */
-static struct text name_of(const struct redmutex_info *info)
+static void print_line(const struct table *table, const char *colour, const char *const *cells)
 {
-	return text_of(info->slot > 0 ? "%.1023s #%jd" : "%.1023s", visible(info->name).s,
-		       info->slot);
-}
+	struct text line = {""};
+	int padding = 0; /* written only if text follows */
 
-void table_head(struct lock_table *table, int width)
-{
-	struct text line;
+	for (size_t i = 0; i < table->n_columns; i++) {
+		const bool is_cut = table->width > 0 && (table->columns[i].flags & COLUMN_NAME);
+		const struct text cell =
+			is_cut ? fit_name(cells[i], table->widths[i]) : text_of("%s", cells[i]);
+		const int spare = table->widths[i] - display_width(cell.s);
 
-	table->width = width;
-	table->narrow = width > 0 && width < NARROW;
-	table->name_width = width > 0 ? NAME_MIN : NAME_WIDE;
-	for (size_t i = 0; i < table->n && width > 0; i++) {
-		const int columns = name_columns(name_of(&table->rows[i]).s);
-
-		if (columns > table->name_width)
-			table->name_width = (int)least(columns, width * 3 / 10);
+		if (table->widths[i] == 0)
+			continue;
+		if (cell.s[0] != '\0') {
+			text_add(&line, "%*s%s", padding, "", cell.s);
+			padding = 0;
+		}
+		padding += (spare > 0 ? spare : 0) + GAP;
 	}
-	line = table->narrow ? lay_out(table, "NAME", "", "WAIT", "HELD")
-			     : lay_out(table, "NAME", "LOCKED", "WAITING", "LEFT");
-	text_add(&line, "HOLDER");
-	put_line(table, line.s, "1");
-}
-
-/* Yellow: somebody waits. Red: the state is not known. Dim: not in use. */
-static const char *row_colour(const struct redmutex_info *info)
-{
-	if (info->members >= 0)
-		return "2";
-	if (info->locked == REDMUTEX_LOCKED_UNKNOWN)
-		return "31";
-	if (info->waiters > 0)
-		return "33";
-	return info->locked == REDMUTEX_FREE && info->slot < 0 ? "2" : "";
-}
-
-/* The text of the column LOCKED. */
-static const char *locked_word(const struct redmutex_info *info)
-{
-	if (info->members >= 0)
-		return "-";
-	if (info_rests(info))
-		return "rests";
-	if (info->locked == REDMUTEX_LOCKED_UNKNOWN)
-		return "unknown";
-	return info->locked == REDMUTEX_LOCKED || info->slot > 0 ? holder_words[info->holder]
-								 : "no";
-}
-
-/* The text of the column HOLDER, without the words that other columns already show. */
-static struct text holder_of(const struct lock_table *table, struct redmutex_info info)
-{
-	const int room =
-		table->width - table->name_width - (table->narrow ? OTHERS_NARROW : OTHERS_WIDE);
-	const char *const known[] = {"held", " elsewhere", " ", table->narrow ? "by " : ""};
-	struct text text;
-	const char *rest = text.s;
-
-	if (info.members >= 0)
-		return text_of("names that match: %jd in use", info.members);
-	if (table->narrow)
-		info.held_ms = -1;
-	text = info_holder(&info, room > 0 ? room + (int)strlen("held ") : 0);
-	for (size_t i = 0; i < COUNT(known); i++)
-		if (strncmp(rest, known[i], strlen(known[i])) == 0)
-			rest += strlen(known[i]);
-	return text_of("%s", strcmp(rest, "free") == 0 ? "-" : rest);
-}
-
-void table_row(const struct lock_table *table, const struct redmutex_info *info, const char *job)
-{
-	const int64_t ms = table->narrow ? info->held_ms : info->ttl_ms;
-	/* A lease of a year or more counts as endless: no time is shown. */
-	const bool has_time = ms >= 0 && (table->narrow || ms < 365 * INT64_C(86400000));
-	struct text name = name_of(info), line;
-
 	if (table->width > 0)
-		name_fit(name.s, table->name_width);
-	line = lay_out(table, name.s, locked_word(info),
-		       text_of("%jd", info->waiters > 0 ? info->waiters : 0).s,
-		       has_time ? time_text(ms).s : "-");
-	text_add(&line, "%s", holder_of(table, *info).s);
-	/* Scripts expect one line for each mutex. */
-	if (job != NULL && !isatty(STDOUT_FILENO)) {
-		printf("%s; %s\n", line.s, job);
-		return;
+		line = fit_text(line.s, table->width);
+	if (table->erase_lines)
+		fputs("\033[K", stdout);
+	if (colour[0] != '\0' && uses_colour())
+		printf("\033[%sm%s\033[m\n", colour, line.s);
+	else
+		puts(line.s);
+}
+
+void table_flush(struct table *table)
+{
+	if (table->n_rows > 0 && !table->has_heading) {
+		const char *headings[TABLE_COLUMNS_MAX] = {NULL};
+
+		lay_out(table);
+		for (size_t i = 0; i < table->n_columns; i++)
+			headings[i] = table->columns[i].heading;
+		print_line(table, ROW_BOLD, headings);
+		table->has_heading = true;
 	}
-	put_line(table, line.s, row_colour(info));
-	if (job != NULL)
-		printf("  %s\n", job);
+	for (size_t i = 0; i < table->n_rows; i++) {
+		struct table_row *row = &table->rows[i];
+
+		print_line(table, row->colour, (const char *const *)row->cells);
+		for (size_t k = 0; k < table->n_columns; k++)
+			free(row->cells[k]);
+	}
+	free(table->rows);
+	table->rows = NULL;
+	table->n_rows = table->rows_size = 0;
 }

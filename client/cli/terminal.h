@@ -3,7 +3,8 @@
 #define REDMUTEX_CLI_TERMINAL_H
 /* The terminal, and text that has to fit into its columns. */
 #include <stdbool.h>
-#include <stddef.h>
+
+#include "client/cli/text.h"
 
 /* is_screen - true for a terminal that understands ECMA-48 */
 bool is_screen(int fd);
@@ -11,16 +12,13 @@ bool is_screen(int fd);
 /* screen_width - the width of a terminal; 0: @fd is not a terminal */
 int screen_width(int fd);
 
-/*
- * columns_cut - how many bytes of UTF-8 text fit into @columns
- * @wide: the columns of a character that is not ASCII; 2 is always enough
- */
-size_t columns_cut(const char *text, int columns, int wide);
+/* display_width - the columns that UTF-8 text without control characters takes on a terminal */
+int display_width(const char *text);
 
-/* name_columns - the width of a name on a terminal */
-int name_columns(const char *name);
+/* fit_text - @text, cut to @columns if it is wider; then it ends in an ellipsis */
+struct text fit_text(const char *text, int columns);
 
-/* name_fit - cut out the middle of a name to fit @columns: long names often differ at the end */
-void name_fit(char *name, int columns);
+/* fit_name - like fit_text(), but cuts out the middle: long names often differ at the end */
+struct text fit_name(const char *name, int columns);
 
 #endif

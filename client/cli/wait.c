@@ -307,7 +307,7 @@ static void report_busy(const struct lock_wait *wait)
 		return;
 	/* The lock may have become free since the refusal. */
 	if (redmutex_info(wait->conn->rm, name, &info) == 0 && info.locked == REDMUTEX_LOCKED)
-		state = info_holder(&info, 0);
+		state = info_holder(&info, detail_for(STDERR_FILENO));
 	if (info_rests(&info))
 		print_error("'%s' is %s" HINT "to end the cooldown: %s break %s%s", name, state.s,
 			    connection_command(wait->conn).s, name[0] == '-' ? "-- " : "",

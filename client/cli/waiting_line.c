@@ -5,7 +5,6 @@
 #include "client/cli/waiting_line.h"
 
 #include <stdio.h>
-#include <string.h>
 #include <unistd.h>
 
 #include "client/cli/holder.h"
@@ -27,26 +26,45 @@ void waiting_line_erase(struct waiting_line *line)
 	line->shown = false;
 }
 
-/* @state: NULL: describe the holder. @columns: 0: no limit */
-static struct text describe(const struct waiting_line *line, const char *state, int columns)
+/* Return: `held for 6s by make test in ~/src/app`, or another state of the lock. */
+static struct text describe_holder(const struct waiting_line *line)
 {
-	struct redmutex_info info = line->oldest;
-	struct text text = text_of("waiting for %s", line->name);
-	int room;
+	const struct redmutex_info *info = &line->oldest;
+	struct text text = {""};
+	struct party party;
 
-	if (columns > 0)
-		name_fit(text.s + strlen("waiting for "), columns / 3);
-	if (line->info.place > 0)
-		text_add(&text, ", place %jd of %jd", line->info.place, line->info.waiters);
-	text_add(&text, ": ");
-	if (state == NULL && info.slot > 0)
+	if (!info_is_held(info))
+		return info_holder(info, DETAIL_PUBLIC);
+	party_describe(&party, info, detail_for(STDERR_FILENO));
+	if (info->slot > 0)
 		text_add(&text, "%jd slots, one ", line->info.slots);
-	if (info.held_ms >= 0)
-		info.held_ms += (redmutex_now_us() - line->seen_us) / 1000;
-	room = columns - (int)strlen(text.s) - 16;
-	text_add(&text, "%s; waiting %s",
-		 state != NULL ? state : info_holder(&info, columns > 0 && room < 1 ? 1 : room).s,
-		 time_text((redmutex_now_us() - line->begun_us) / 1000).s);
+	text_add(&text, info->mode == REDMUTEX_MODE_SHARED ? "shared" : "held");
+	if (info->held_ms >= 0)
+		text_add(&text, " for %s",
+			 time_text(info->held_ms + (redmutex_now_us() - line->seen_us) / 1000).s);
+	if (party.directory.s[0] != '\0')
+		text_add(&text, " by %s in %s", party.command.s, party.directory.s);
+	else if (party_name(&party).s[0] != '\0')
+		text_add(&text, " by %s", party_name(&party).s);
+	else if (info->holder != REDMUTEX_HOLDER_HERE)
+		text_add(&text, " elsewhere");
+	if (info->holders > 1)
+		text_add(&text, " and %jd more", info->holders - 1);
+	if (party.note.s[0] != '\0')
+		text_add(&text, ": %s", party.note.s);
+	return text;
+}
+
+/* @name: the lock's name as it is to be shown. @state: NULL: describe the holder */
+static struct text describe(const struct waiting_line *line, const char *name, const char *state)
+{
+	const int64_t waited_s = (redmutex_now_us() - line->begun_us) / 1000000;
+	struct text text = text_of("waiting for %s (", name);
+
+	if (line->info.place > 0)
+		text_add(&text, "%jd of %jd, ", line->info.place, line->info.waiters);
+	text_add(&text, "%s): %s", time_text(waited_s * 1000).s,
+		 state != NULL ? state : describe_holder(line).s);
 	return text;
 }
 
@@ -56,12 +74,13 @@ void waiting_line_show(struct waiting_line *line, const char *state, bool is_tro
 		const int width = screen_width(STDERR_FILENO);
 		/* Leave the last column empty: some terminals wrap as soon as it is written. */
 		const int columns = (width > 1 ? width : 80) - 1;
-		const struct text text = describe(line, state, columns);
+		const struct text name = fit_name(visible(line->name).s, columns / 3);
 
-		fprintf(stderr, "\r%.*s\033[K", (int)columns_cut(text.s, columns, 2), text.s);
+		fprintf(stderr, "\r%s\033[K", fit_text(describe(line, name.s, state).s, columns).s);
 		line->shown = true;
 	} else if (redmutex_now_us() >= line->log_us || (is_trouble && !line->had_trouble)) {
-		line->logged = !line->quiet && print_notice("%s", describe(line, state, 0).s);
+		line->logged =
+			!line->quiet && print_notice("%s", describe(line, line->name, state).s);
 		line->log_us = after_ms(LOG_INTERVAL_MS);
 	}
 	line->had_trouble = is_trouble;

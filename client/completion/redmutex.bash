@@ -1,13 +1,26 @@
 # SPDX-License-Identifier: MIT
 # Completion of redmutex(1) for bash.
 
-# Other users choose these names, and compgen expands its words: only harmless names are offered.
-_redmutex_mutexes()
+# Offers the lock names that start with cur. The arguments are the program and its global options.
+# Other users choose these names, so they are quoted, and never pass through compgen, which expands words.
+_redmutex_locks()
 {
-	"${1:-redmutex}" "${@:2}" list 2>/dev/null | awk 'NR > 1 && $1 ~ /^[A-Za-z0-9._:\/@+-]+$/ { print $1 }'
+	local name quote= typed=$cur
+
+	if [[ $cur == [\'\"]* ]]; then
+		quote=${cur:0:1} typed=${cur:1}
+	fi
+	while IFS= read -r name; do
+		if [[ -z $quote ]]; then
+			printf -v name %q "$name"
+		elif [[ $name == *[\'\"\$\`\\!]* ]]; then
+			continue # it would need other quotes
+		fi
+		[[ $name == "$typed"* ]] && COMPREPLY+=("$name")
+	done < <("$@" list --all --names 2>/dev/null)
 }
 
-# Readline takes words apart at "=" and ":", and puts in place what is behind the last of them.
+# Readline splits words at "=" and ":", and replaces only the part after the last of them.
 _redmutex()
 {
 	local cur word begun
@@ -26,14 +39,14 @@ _redmutex()
 	COMPREPLY=()
 	_redmutex_words
 	for word in = :; do
-		if [[ $cur == *$word* && $COMP_WORDBREAKS == *$word* ]]; then
+		if [[ $cur != [\'\"]* && $cur == *$word* && $COMP_WORDBREAKS == *$word* ]]; then
 			begun=${cur%"${cur##*"$word"}"}
 			COMPREPLY=("${COMPREPLY[@]#"$begun"}")
 		fi
 	done
 }
 
-# Offers what cur, the last of words, may become; at: where each begins in COMP_WORDS.
+# Completes cur, the last of words. at has the index of each word in COMP_WORDS.
 _redmutex_words()
 {
 	local i command= first=0 socket=() commands help options valued
@@ -66,12 +79,21 @@ _redmutex_words()
 		return
 	fi
 
-	# The help tells all options, and which of them take a value.
+	# Global options may also follow the subcommand, where -s can mean --shared.
+	for ((i = first; i < cword; i++)); do
+		case ${words[i]} in
+		--socket) socket=(-s "${words[i + 1]}") ;;
+		--socket=*) socket=(-s "${words[i]#*=}") ;;
+		--user) socket=(--user) ;;
+		esac
+	done
+
+	# The help lists the options, and shows which of them take a value.
 	help=$("${words[0]}" "$command" --help 2>/dev/null)
 	options=$(sed -nE 's/^  (-.)?,? +(--[a-z-]+).*/\1 \2/p' <<<"$help")
-	valued=" --timeout $(sed -nE 's/^  (-.)?,? +(--[a-z-]+) [A-Z]+ .*/\1 \2/p' <<<"$help" | tr '\n' ' ')"
+	valued=" --timeout --socket $(sed -nE 's/^  (-.)?,? +(--[a-z-]+) [A-Z]+ .*/\1 \2/p' <<<"$help" | tr '\n' ' ')"
 
-	# Behind the name of the mutex comes the command of `run`.
+	# The command of `run` follows the lock's name.
 	if [ "$command" = run ]; then
 		for ((i = first; i < cword; i++)); do
 			case ${words[i]} in
@@ -113,7 +135,7 @@ _redmutex_words()
 		return
 	fi
 	if [[ ${help%%$'\n'*} == *@(NAME|PATTERN)* ]]; then
-		COMPREPLY=($(compgen -W "$(_redmutex_mutexes "${words[0]}" "${socket[@]}")" -- "$cur"))
+		_redmutex_locks "${words[0]}" "${socket[@]}"
 	fi
 }
 

@@ -2,9 +2,12 @@
 # Completion of redmutex(1) for fish. The commands, their options and all descriptions come from --help,
 # which each shell reads once.
 
-function __redmutex_mutexes
-    argparse -s s/socket= user -- (commandline -opc)[2..]
-    redmutex --socket=$_flag_socket $_flag_user list 2>/dev/null | awk 'NR > 1 && $1 ~ /^[A-Za-z0-9._:\/@+-]+$/ { print $1 }'
+function __redmutex_locks
+    argparse -s s/socket= user -- (commandline -opc)[2..] 2>/dev/null
+    set -l daemon --socket=$_flag_socket $_flag_user
+    # Global options may also follow the subcommand, where -s can mean --shared.
+    argparse -i socket= user -- (string match -rv '^-[^-]' -- $argv) 2>/dev/null
+    redmutex $daemon --socket=$_flag_socket $_flag_user list --all --names 2>/dev/null
 end
 
 # Prints the words of COMMAND in `redmutex run NAME -- COMMAND`. Fails while NAME is not complete.
@@ -12,7 +15,7 @@ function __redmutex_inner
     argparse -s s/socket= user -- (commandline -opc)[2..] 2>/dev/null
     and test "$argv[1]" = run
     or return
-    set -l valued --timeout (redmutex run --help |
+    set -l valued --timeout --socket (redmutex run --help |
         string replace -rf '^  (-.)?,? +(--[a-z-]+) [A-Z]+ .*' '$1 $2' | string split -n ' ')
     set -e argv[1] # run
     while string match -q -- '-*' $argv[1]
@@ -22,13 +25,13 @@ function __redmutex_inner
     end
     set -q argv[1]
     or return
-    set -e argv[1] # the mutex
+    set -e argv[1] # the lock's name
     test "$argv[1]" = --
     and set -e argv[1]
     printf '%s ' (string escape -- $argv)
 end
 
-# Does the cursor stand behind this command of redmutex, and not yet in COMMAND?
+# Succeeds if the cursor is after this subcommand, and not yet in COMMAND.
 function __redmutex_is -a command
     argparse -s s/socket= user -- (commandline -opc)[2..] 2>/dev/null
     and test "$argv[1]" = $command
@@ -38,9 +41,9 @@ end
 function __redmutex_add_command -a command
     set -l is "__redmutex_is $command"
     set -l help (redmutex $command --help)
-    complete -c redmutex -n $is -l help -d Help
+    complete -c redmutex -n $is -l help -d 'Show help'
     string match -rq 'NAME|PATTERN' $help[1]
-    and complete -c redmutex -n $is -a '(__redmutex_mutexes)'
+    and complete -c redmutex -n $is -a '(__redmutex_locks)'
     for row in $help
         string match -rq '^  (-(?<letter>.))?,? +--(?<name>[a-z-]+)(?<value> [A-Z]+)?  +(?<text>.*)' -- $row
         or continue
@@ -62,10 +65,10 @@ set -l commands (redmutex --help | string replace -rf '^  ([a-z]+)  .*' '$1')
 set -l none "not __fish_seen_subcommand_from $commands"
 
 complete -c redmutex -f
-complete -c redmutex -n $none -s s -l socket -r -F -d 'Socket of the daemon'
-complete -c redmutex -n $none -l user -d 'Ask a daemon of your own'
-complete -c redmutex -n $none -l version -d Version
-complete -c redmutex -n $none -l help -d Help
+complete -c redmutex -n $none -s s -l socket -r -F -d 'Use the daemon at this path'
+complete -c redmutex -n $none -l user -d 'Use your own daemon'
+complete -c redmutex -n $none -l version -d 'Show the version'
+complete -c redmutex -n $none -l help -d 'Show help'
 complete -c redmutex -n $none -a "(redmutex --help | string replace -rf '^  ([a-z]+)  +' '\$1\t')"
 for command in $commands
     __redmutex_add_command $command

@@ -376,20 +376,25 @@ START_TEST(people_read_who_holds_it_and_for_how_long)
 		const char *text = output_of("$R run m -- sh -c 'sleep 1.1; $X info m'");
 
 		/* The holder is named after the command, not after `redmutex run`. */
-		ck_assert_ptr_nonnull(strstr(text, "'s sh (pid "));
-		ck_assert_int_eq(fnmatch("*) for [1-9]s\n*", text, 0), 0);
-		ck_assert_ptr_nonnull(strstr(text, "left of its lease: 23d"));
+		ck_assert_int_eq(
+			fnmatch("m: held\n*Command: sh -c 'sleep 1.1*Since: *([1-9]s ago)\n*", text,
+				0),
+			0);
+		/* The nominal lease of a renewed lock in memory is not shown. */
+		ck_assert_ptr_null(strstr(text, "Expires"));
 		/* The owner is named, not `redmutex acquire`, which has ended. */
-		ck_assert_int_eq(sh("$X acquire --pid $$ m >/dev/null && $X info m | "
-				    "grep \"^m: held by .*'s sh (pid $$) for \""),
+		ck_assert_int_eq(sh("$X acquire --pid $$ m >/dev/null && $X info m | grep "
+				    "\"Holder: .*, pid $$\\$\""),
 				 0);
 		await_state("m", "false", 0);
-		ck_assert_int_eq(sh("l=$($X acquire --detach m) && $X info m | "
-				    "grep '^m: held by [^ ]* for ' && $X release m $l"),
+		ck_assert_int_eq(sh("l=$($X acquire --detach m) && $X info m | grep '^m: "
+				    "reserved$' && $X release m $l"),
 				 0);
-		ck_assert_ptr_nonnull(
-			strstr(output_of("$R run --note 'two words' m -- $X info m"), "two words"));
-		ck_assert_ptr_nonnull(strstr(output_of("$R run -c '$X info m | cat' m"), "'s "));
+		ck_assert_ptr_nonnull(strstr(output_of("$R run --note 'two words' m -- $X info m"),
+					     "Note: two words"));
+		ck_assert_ptr_nonnull(strstr(output_of("$R run -c '$X info m | cat' m"),
+					     "Command: $X info m | cat ("));
+		ck_assert_ptr_nonnull(strstr(output_of("$R run m env $X info m"), "Command: env "));
 		ck_assert_ptr_nonnull(strstr(
 			output_of("$R run m -- sh -c 'sleep 0.01; exec $X check m --max-held 0'"),
 			"CRITICAL: m: held by "));
@@ -400,8 +405,8 @@ END_TEST
 START_TEST(a_rest_is_visible_and_can_be_ended)
 	{
 		ck_assert_int_eq(sh("$R run --hold 9s job-1 true"), 0);
-		ck_assert_ptr_nonnull(strstr(output_of("$R list 'job-*'"), "rests for "));
-		ck_assert_ptr_nonnull(strstr(output_of("$R top"), "rests for "));
+		ck_assert_ptr_nonnull(strstr(output_of("$R list 'job-*'"), " cooldown "));
+		ck_assert_ptr_nonnull(strstr(output_of("$R top"), " cooldown "));
 		ck_assert_int_eq(sh("$R run -n job-1 true 2>$D/said </dev/null"), 1);
 		ck_assert_int_eq(sh("test ! -s $D/said"), 0);
 		ck_assert_ptr_nonnull(strstr(output_of("$R run -n --verbose job-1 true"),
@@ -475,7 +480,7 @@ START_TEST(a_wait_is_shown_on_a_terminal)
 		pid = forkpty(&fd, NULL, NULL, NULL);
 		if (pid == 0)
 			exec_shell("TERM=xterm $R run m true");
-		await_text(fd, "waiting for m, place 1 of 1: held by ");
+		await_text(fd, "waiting for m (1 of 1, ");
 		kill(pid, SIGTERM);
 		ck_assert_int_eq(status_of(pid), 1000 + SIGTERM);
 		kill(holder, SIGTERM);

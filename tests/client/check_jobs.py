@@ -90,20 +90,26 @@ class Holder(Jobs):
         self.assertEqual(info["command"], "sh -c 'cat; : '\\''it'\\'' \033[2J'")
         self.assertEqual(info["directory"], "/usr/share")
         self.assertEqual(json.loads(self.says("list", "--json"))[0]["command"], info["command"])
-        job = r"since \d\d:\d\d:\d\d, idle now: sh -c 'cat; .*<U\+001B>\[2J' \(in /usr/share\)\n"
-        self.assertRegex(self.says("info", "build"), rf"'s sh \(pid \d+\) for .*: a text\n  {job}")
-        self.assertRegex(self.says("list"), rf"\nbuild .*; {job}")
+        job = r"sh -c 'cat; .*<U\+001B>\[2J' \(/usr/share, idle\)"
+        self.assertRegex(self.says("info", "build"), rf"\n   Command: {job}\n      Note: a text\n")
+        self.assertRegex(self.says("list"), rf"\nbuild .*  {job}: a text\n")
+
+    def test_a_log_gets_no_command_line(self) -> None:
+        self.hold("build", "--", "sh", "-c", "cat # secret")
+        said = self.says("run", "--verbose", "-w", "0.5", "build", "true", status=1)
+        self.assertIn("(sh, pid ", said)
+        self.assertNotIn("secret", said)
 
     def test_a_job_is_busy_while_a_descendant_computes(self) -> None:
         self.hold("build", "--", "sh", "-c", "sh -c 'while :; do :; done'; true")
         self.assertIs(self.info()["idle"], False)
-        self.assertIn(", busy now: ", self.says("info", "build"))
+        self.assertIn("true' (/)\n", self.says("info", "build"))
 
     def test_the_job_of_acquire_is_its_process(self) -> None:
         with subprocess.Popen(["cat", "-u"], stdin=subprocess.PIPE, cwd="/usr") as process:
             self.says("acquire", "--pid", str(process.pid), "build")
             until("the end of the connection", lambda: "comm" not in self.info())
-            self.assertIn(" now: cat -u (in /usr)\n", self.says("info", "build"))
+            self.assertIn("Command: cat -u (/usr", self.says("info", "build"))
 
     @needs_root
     def test_other_users_see_the_program_only(self) -> None:
@@ -113,7 +119,7 @@ class Holder(Jobs):
             self.assertNotIn("secret", self.says(*argv, uid=MALLORY))
             self.assertIn("secret", self.says(*argv, uid=ALICE))
             self.assertIn("secret", self.says(*argv))
-        self.assertIn("alice's sh", self.says("info", "build", uid=MALLORY))
+        self.assertIn("Command: sh\n", self.says("info", "build", uid=MALLORY))
 
 
 class Queue(Jobs):
@@ -122,10 +128,10 @@ class Queue(Jobs):
         for place in range(1, 5):
             jobs.append(self.start("run", "--verbose", "build", "--", "cat"))
             assert jobs[-1].stdout is not None
-            self.assertRegex(jobs[-1].stdout.readline(), rf"build, place {place} of {place}: held by \S+'s cat ")
+            self.assertRegex(jobs[-1].stdout.readline(), rf"build \({place} of {place}, \w+\): held .* \(cat, ")
         self.assertRegex(
             self.says("queue", "build"),
-            r"\APLACE USER +WAITING PRIO +PID  COMMAND\n( +[1-4] \w+ +\w+s +0 +\d+  cat \(in /\)\n){4}\Z",
+            r"\APOS +USER +PID +WAITED +COMMAND\n([1-4] +\w+ +\d+ +\w+ +cat \(/\)\n){4}\Z",
         )
         for job in jobs:
             until("the next holder", lambda job=job: self.info().get("pid") == job.pid)
@@ -154,7 +160,7 @@ class Queue(Jobs):
         holder = self.hold()
         self.assertIn("kept for 10m", self.says("run", "-w", "0.01", *call, status=1))
         self.line_up("build", "--", "echo", "next")
-        self.assertRegex(self.says("queue", "build"), r"\n +1 .* \(away; the place is kept for \w+ more\)\n")
+        self.assertRegex(self.says("queue", "build"), r"KEPT .*\n1 .* \w+ left\b")
         self.line_up(*call, cwd="/usr")
         self.line_up(*call, "too")
         self.line_up(*call).kill()
@@ -223,9 +229,9 @@ class Slots(Jobs):
         end_daemons()
         self.says("run", "-n", "build", "true", status=1)
         self.assertIsNone(second.poll())
-        self.assertRegex(self.says("list"), r"(?s)\nbuild .* 2 of 2 slots taken\n.*\nother .* 0 of 3 slots taken\n")
+        self.assertRegex(self.says("list", "--all"), r"\nbuild +2/2 .*\nother +0/3 ")
         self.says("slots", "other", "1")
-        self.assertNotIn("other", self.says("list"))
+        self.assertNotIn("other", self.says("list", "--all"))
         self.assertEqual(self.says("slots", "build"), "2\n")
 
     def test_the_number_counts_if_its_client_has_gone_before_the_daemon_reads_it(self) -> None:

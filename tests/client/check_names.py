@@ -114,7 +114,7 @@ class Names(unittest.TestCase):
         head, *rows = self.redmutex("list").splitlines()
         for name in ("Büro", "right<U+202E>left"):
             row = next(row for row in rows if row.startswith(name))
-            self.assertEqual(row[head.index("LOCKED") - 1 :][:5], " here")
+            self.assertEqual(row[head.index("STATE") - 1 :][:5], " held")
 
     def test_section_has_any_name(self) -> None:
         for name in ("Karten für *", "Karten für x", "Karten für x"):

@@ -95,7 +95,7 @@ def a_wait_is_shown_and_can_be_interrupted(shell):
     me = pwd.getpwuid(os.getuid()).pw_name
     for command in ("redmutex run m true", "redmutex acquire --pid $$ m"):
         shell.type(command + "\n")
-        shell.see(rf"\rwaiting for m, place 1 of 1: held by {me} for ")
+        shell.see(rf"\rwaiting for m \(1 of 1, \w+\): held for \w+ by {me}")
         shell.type("\x03")
         shell.see(r"\r\033\[K")
         shell.see(PROMPT)
@@ -106,18 +106,18 @@ def a_wait_is_shown_and_can_be_interrupted(shell):
 def the_wait_is_one_line_that_is_kept_up_to_date_and_then_gone(shell):
     lock = redmutex("acquire", "--detach", "m").stdout.strip()
     first = Terminal("client/redmutex", "run", "m", "true")
-    first.see("place 1 of 1: ")
+    first.see("1 of 1, ")
     shell.type("redmutex run m echo d''one\n")
-    shell.see("place 2 of 2: ")
-    held = int(shell.see(r" for (\d+) s").group(1))
-    shell.see(rf" for ({held + 1}|{held + 2}) s")
+    shell.see("2 of 2, ")
+    held = int(shell.see(r" for (\d+)s").group(1))
+    shell.see(rf" for ({held + 1}|{held + 2})s")
     # A waiter that gives up does not delay the others.
     first.end()
-    shell.see("place 1 of 1: ")
+    shell.see("1 of 1, ")
     # The message never needs a second line.
     shell.resize(24, 30)
     shell.seen = ""
-    shell.see(r"\rwaiting for m, place 1 of 1: \033\[K")
+    shell.see(r"\rwaiting for m \(1 of 1, [^\r]{4,5}…\033\[K")
     # In the background, there is no message.
     shell.type("\x1a")
     shell.see(r"\r\033\[K")
@@ -148,11 +148,11 @@ def the_wait_takes_whole_lines_where_others_write_too(shell):
     lock = redmutex("acquire", "--detach", "m").stdout.strip()
     for command in ("TERM=dumb redmutex run m true", "sh -c 'redmutex run m true; exit'"):
         shell.type(command + "\n")
-        shell.see(r"\nredmutex: waiting for m, place 1 of 1: held by [^\r]*\r\n")
+        shell.see(r"\nredmutex: waiting for m \(1 of 1, \w+\): held for [^\r]*\r\n")
         assert ESCAPE not in shell.seen, shell.seen
         shell.type("\x03")
         shell.see(PROMPT)
-        until("the empty queue", lambda: "waiting here: 0" in redmutex("info", "m").stdout)
+        until("the empty queue", lambda: "Waiting" not in redmutex("info", "m").stdout)
     redmutex("release", "m", lock)
 
 
@@ -180,11 +180,11 @@ def a_stopped_process_in_the_first_job_of_a_session_gets_no_sighup(_):
 
 def top_is_live_and_gives_the_terminal_back(shell):
     shell.type("redmutex top -d 0.1\n")
-    shell.see(r"\[\?1049h[^~]*2 mutexes, 0 in use")
+    shell.see(r"\[\?1049h[^~]*Locks: 0 in use")
     lock = redmutex("acquire", "--detach", "m").stdout.strip()
     shell.see(r"1 in use, 0 waiting")
-    shell.see(r"/s granted, .*/s passed on, .*/s released")
-    shell.see(r"m  +here +0 +\d+ min  by ")
+    shell.see(r"/s granted, .*/s handed over, .*/s released")
+    shell.see(r"m  +reserved +0 +\S+ +\w+ left")
     redmutex("release", "m", lock)
     shell.type("\x1a")
     shell.see(r"\[\?1049l")
@@ -228,8 +228,8 @@ def top_goes_on_after_a_restart(shell):
     shell.type("redmutex top -d 0.1\n")
     shell.see("0 in use")
     terminal.restart_daemon()
-    shell.see("redmutexd is away")
-    shell.see(r"away[^~]*2 mutexes, 0 in use")
+    shell.see("reconnecting")
+    shell.see(r"reconnecting[^~]*Locks: 0 in use")
     shell.type("q")
     shell.see(PROMPT)
     see_status(shell, 0)
@@ -237,10 +237,10 @@ def top_goes_on_after_a_restart(shell):
 
 def colours_are_for_terminals(shell):
     shell.see(PROMPT)
-    shell.type("redmutex list\n")
+    shell.type("redmutex list --all\n")
     shell.see(r"\033\[1mNAME")
     shell.see(PROMPT)
-    shell.type("NO_COLOR=1 redmutex list\n")
+    shell.type("NO_COLOR=1 redmutex list --all\n")
     shell.see("other")
     shell.see(PROMPT)
     assert ESCAPE + "[1m" not in shell.seen

@@ -20,7 +20,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 from world import BUILD, WAIT_S, Daemon, until  # noqa: E402
 
 SECTIONS = "[defaults]\nurl = local:\nkey = {name}\n[mutex m]\n[mutex n]\n[mutex two]\nslots = 2\n"
-HOLDER = r"held by \S+'s cat \(pid \d+\) for \w+"
+HOLDER = r"held for \w+ by \S+ \(cat, pid \d+\)"
 NOTHING_RAN = "redmutex: nothing ran\n"
 SILENCE = r"redmutex: no reply from redmutexd or its store; waiting up to 10s\n"
 
@@ -57,7 +57,7 @@ def hold(daemon: Daemon, names: str = "m") -> Job:
 
 
 def await_waiters(daemon: Daemon, number: int) -> None:
-    until("the waiters", lambda: f"waiting here: {number}\n" in Job(daemon, "redmutex info m").end(0, "(?s).*"))
+    until("the waiters", lambda: f'"waiters":{number},' in Job(daemon, "redmutex info --json m").end(0, "(?s).*"))
 
 
 def a_log_is_told_after_ten_seconds_and_every_half_minute(daemon: Daemon) -> None:
@@ -65,8 +65,8 @@ def a_log_is_told_after_ten_seconds_and_every_half_minute(daemon: Daemon) -> Non
     quiet = Job(daemon, "redmutex run --quiet m true")
     await_waiters(daemon, 1)
     waiter = Job(daemon, "redmutex run m echo ran")
-    waiter.says(rf"redmutex: waiting for m, place 2 of 2: {HOLDER}; waiting [12]\ds\n")
-    waiter.says(rf"redmutex: waiting for m, place 2 of 2: {HOLDER}; waiting ([45]\ds|1m\w*)\n")
+    waiter.says(rf"redmutex: waiting for m \(2 of 2, [12]\ds\): {HOLDER}\n")
+    waiter.says(rf"redmutex: waiting for m \(2 of 2, ([45]\ds|1m\w*)\): {HOLDER}\n")
     holder.end()
     waiter.end(0, r"redmutex: waited \w+ for 'm'\nran\n")
     quiet.end()
@@ -79,7 +79,7 @@ def the_place_is_that_of_the_daemon(daemon: Daemon) -> None:
     second = Job(daemon, "redmutex run --quiet m true")
     await_waiters(daemon, 2)
     newest = Job(daemon, "exec redmutex run --newest --verbose m true")
-    newest.says(rf"redmutex: waiting for m, place 1 of 2: {HOLDER}; waiting \w+\n")
+    newest.says(rf"redmutex: waiting for m \(1 of 2, \w+\): {HOLDER}\n")
     replaced.end(1, r"(?s).*superseded by a newer command waiting for 'm'\n")
     newest.process.terminate()
     newest.end(-signal.SIGTERM, "redmutex: stopped waiting for 'm': Terminated\n" + NOTHING_RAN)
@@ -90,7 +90,7 @@ def the_place_is_that_of_the_daemon(daemon: Daemon) -> None:
 def a_holder_of_a_slot_is_named(daemon: Daemon) -> None:
     holders = [hold(daemon, "two"), hold(daemon, "two")]
     waiter = Job(daemon, "redmutex run --verbose two true")
-    waiter.says(rf"redmutex: waiting for two, place 1 of 1: 2 slots, one {HOLDER}; waiting .*\n")
+    waiter.says(rf"redmutex: waiting for two \(1 of 1, \w+\): 2 slots, one {HOLDER}\n")
     for holder in holders:
         holder.end()
     waiter.end(0, "(?s).*executing true\n")
@@ -98,7 +98,7 @@ def a_holder_of_a_slot_is_named(daemon: Daemon) -> None:
 
 def a_refusal_says_that_nothing_ran(daemon: Daemon) -> None:
     holder = hold(daemon)
-    Job(daemon, "redmutex run -w 0.1 m true").end(1, rf"redmutex: 'm' is {HOLDER}\n" + NOTHING_RAN)
+    Job(daemon, "redmutex run -w 0.1 m true").end(1, r"redmutex: 'm' is held by \S+ \(cat, pid \d+\) for \w+\n" + NOTHING_RAN)
     Job(daemon, "redmutex -s none run m true").end(69, r"redmutex: redmutexd is not running .*\nhint: .*\n")
     for options, status in ("-n", 1), ("-w 0.1 -E 0", 0), ("-w 0.1 --quiet", 1):
         Job(daemon, f"redmutex run {options} m true").end(status)
@@ -112,7 +112,7 @@ def nested_calls_exclude_each_other(daemon: Daemon) -> None:
     second = "redmutex run --nested --verbose -w 2 m true; echo status"
     outer = Job(daemon, f"""redmutex run m sh -c 'mkfifo begun
         (read line <begun; {second} $?) & redmutex run --nested m sh -c "echo >begun; exec cat"'""", fed=True)
-    outer.says(r"redmutex: waiting for m: another nested command is running; waiting .*\n")
+    outer.says(r"redmutex: waiting for m \(\w+\): another nested command is running\n")
     outer.says(r"redmutex: 'm' is .*\n")
     outer.says(NOTHING_RAN)
     outer.says("status 1\n")
@@ -129,7 +129,7 @@ def a_program_that_holds_the_lock_may_release_it_for_its_child(daemon: Daemon) -
         holder.sendall(b"ACQUIRE m\n")
         assert holder.recv(1000).startswith(b"OK ")
         child = Job(daemon, "redmutex run --verbose m true")
-        child.says(r"redmutex: waiting for m, place 1 of 1: held by .*\n")
+        child.says(r"redmutex: waiting for m \(1 of 1, \w+\): held .*\n")
     child.end(0, "(?s).*executing true\n")
 
 
@@ -140,10 +140,11 @@ def its_own_new_lock_is_no_outer_one(daemon: Daemon) -> None:
         listener.listen()
         job = Job(daemon, "exec redmutex -s played run --verbose m true")
         with listener.accept()[0] as peer, peer.makefile("r") as requests:
-            hello, acquire, info = (requests.readline().split()[0] for _ in range(3))
+            hello, resume, acquire, info = (requests.readline().split()[0] for _ in range(4))
             holder = f"holder=here pid={job.process.pid} comm=redmutex owner=connection"
-            peer.sendall(f"{hello} OK redmutexd protocol=1\n{info} OK locked=true {holder}\n".encode())
-            job.says("redmutex: waiting for m: .*\n")
+            peer.sendall(f"{hello} OK redmutexd protocol=1\n{resume} ERR unsupported\n".encode())
+            peer.sendall(f"{info} OK locked=true {holder}\n".encode())
+            job.says("redmutex: waiting for m .*\n")
             peer.sendall(f"{acquire} OK {'A' * 43}= ttl=600000\n".encode())
             peer.sendall(f"{requests.readline().split()[0]} OK\n".encode())
             job.end(0, "(?s).*executing true\n")
@@ -219,7 +220,7 @@ def a_daemon_that_hangs_is_given_up_and_releases_later(daemon: Daemon) -> None:
 def a_wait_for_a_daemon_that_hangs_is_told_and_can_be_ended(daemon: Daemon) -> None:
     daemon.signal(signal.SIGSTOP)
     waiter = Job(daemon, "exec redmutex run m true")
-    waiter.says(r"redmutex: waiting for m: no reply from redmutexd or its store; waiting \w+\n")
+    waiter.says(r"redmutex: waiting for m \(\w+\): no reply from redmutexd or its store\n")
     waiter.process.terminate()
     waiter.end(-signal.SIGTERM, "redmutex: stopped waiting .*\n")
 

@@ -117,8 +117,8 @@ static void expect_told(const char *words)
 	char command[300];
 
 	snprintf(command, sizeof(command),
-		 "client/redmutex -s %s %s 2>&1 | grep -q 'grants no locks'", daemon_->socket_path,
-		 words);
+		 "client/redmutex -s %s %s 2>&1 | grep -qE 'store (is|has|cannot) '",
+		 daemon_->socket_path, words);
 	ck_assert_msg(system(command) == 0, "%s", command);
 }
 

@@ -104,7 +104,7 @@ ok "a service that is stopped together with the daemon has the time that it need
 inside systemctl start nightly-a.service || fail_sample "the job of the timer"
 inside systemctl start nightly-b.service || fail_sample "the job that comes second"
 [ "$(inside cat /run/nightly.done)" = x ] || fail_sample "the job was done twice"
-inside "$redmutex" info nightly | grep -F "rests for 22 h" >/dev/null ||
+inside "$redmutex" info nightly | grep -F "cooling down for another 22h" >/dev/null ||
 	fail_sample "a host that was off does it again: $(inside "$redmutex" info nightly)"
 ok "a timer's job: once a night"
 

@@ -4,6 +4,7 @@
 
 import os
 import re
+import shlex
 import shutil
 import subprocess
 import sys
@@ -30,6 +31,7 @@ CASES = (
     ("redmutex run --on-lost i", {"ignore"}),
     ("redmutex --us", {"--user"}),
     ("redmutex --user inf", {"info"}),
+    ("redmutex queue ba", {"backup"}),
     (f"redmutex -s {terminal.folder}/in", {f"{terminal.folder}/ini"}),
     ("redmutex run backup printen", {"printenv"}),
     ("redmutex run -w 5 orders:eu -- printen", {"printenv"}),
@@ -38,10 +40,10 @@ CASES = (
 
 def ask_bash(typed):
     """Like readline, splits words at = and :, and completes the part behind them."""
-    words = " ".join(re.findall(r"[=:]|[^ =:]+", typed)) + (" ''" if typed.endswith(" ") else "")
+    words = shlex.join(re.findall(r"[=:]|(?:\\.|[^ =:])+", typed)) + (" ''" if typed.endswith(" ") else "")
     begun = re.match(r"(.*[=:])?", typed.split(" ")[-1]).group()
     text = f"""
-. {FILES}/redmutex.bash
+source <(redmutex completion bash)
 COMP_WORDS=({words}) COMP_WORDBREAKS='=:'
 COMP_CWORD=$((${{#COMP_WORDS[@]}} - 1))
 _redmutex
@@ -53,17 +55,19 @@ printf '%s\\n' "${{COMPREPLY[@]}}"
 
 def ask_fish(typed):
     """The offered words, each with its description."""
-    text = f"source {FILES}/redmutex.fish; complete -C '{typed}'"
+    text = f"redmutex completion fish | source; complete -C '{typed}'"
     env = dict(os.environ, HOME=terminal.folder)
     done = subprocess.run(["fish", "-N", "-c", text], stdout=subprocess.PIPE, text=True, env=env)
     return dict(line.partition("\t")[::2] for line in done.stdout.splitlines())
 
 
-def start_zsh():
+def start_zsh(sourced=False):
     """zsh completes only at a terminal. This one is wide enough for each description."""
     zsh = Terminal("zsh", "-f", "-i")
     zsh.resize(60, 160)
-    zsh.type(f"fpath=({FILES} $fpath); autoload -Uz compinit; compinit -D -u; echo lo''aded\n")
+    init = "autoload -Uz compinit; compinit -D -u"
+    setup = f"{init}; source <(redmutex completion zsh)" if sourced else f"fpath=({FILES} $fpath); {init}"
+    zsh.type(f"{setup}; echo lo''aded\n")
     zsh.see(r"\nloaded")
     return zsh
 
@@ -160,7 +164,7 @@ def check(zsh, typed, offered):
 
 terminal.start_daemon(
     "[defaults]\nurl = local:\n[mutex backup]\nkey = b\n[mutex orders:eu]\nkey = e\n"
-    "[mutex other]\nkey = o\n[mutex family-*]\nrenew = no\n"
+    "[mutex other]\nkey = o\n[mutex family-*]\nkey = {name}\n"
 )
 zsh = start_zsh() if shutil.which("zsh") else None
 check_help(zsh)
@@ -172,12 +176,24 @@ for typed, offered in CASES:
 
 # Another user has chosen a name that bash would run as a command.
 terminal.redmutex("acquire", "--detach", "family-$(echo${IFS}ran)")
-assert ask_bash("redmutex info fam") == set()
+assert ask_bash("redmutex info fam") == {r"family-\$\(echo\$\{IFS\}ran\)"}
+terminal.redmutex("break", "family-$(echo${IFS}ran)")
+
+# A name with spaces is one word.
+terminal.redmutex("acquire", "--detach", "family-Build and test")
+assert ask_bash(r"redmutex info family-Build\ a") == {r"family-Build\ and\ test"}
+assert ask_bash("redmutex info 'family-B") == {"family-Build and test"}
+if shutil.which("fish"):
+    assert set(ask_fish("redmutex info family-B")) == {"family-Build and test"}
+if zsh:
+    check_zsh(zsh, "redmutex info family-B", {"family-Build and test"})
 
 # Now only -s and --socket lead to the daemon.
 path = os.environ["REDMUTEX_SOCKET"]
 os.environ["REDMUTEX_SOCKET"] = "/nowhere"
-zsh = start_zsh() if shutil.which("zsh") else None
+zsh = start_zsh(sourced=True) if shutil.which("zsh") else None
+check(zsh, f"redmutex info --socket {path} ba", {"backup"})
+check(zsh, f"redmutex run -s --socket={path} ba", {"backup"})
 check(zsh, f"redmutex -s {path} info ba", {"backup"})
 check(zsh, f"redmutex --socket={path} run -n ba", {"backup"})
 print("bash", *(shell for shell in ("fish", "zsh") if shutil.which(shell)))

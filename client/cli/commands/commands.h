@@ -15,11 +15,16 @@ extern const struct subcommand wait_subcommand;
 
 /* inspect.c */
 extern const struct subcommand exists_subcommand;
-extern const struct subcommand info_subcommand;
 extern const struct subcommand list_subcommand;
+
+/* info.c */
+extern const struct subcommand info_subcommand;
 
 /* queue.c */
 extern const struct subcommand queue_subcommand;
+
+/* completion.c */
+extern const struct subcommand completion_subcommand;
 
 /* top.c */
 extern const struct subcommand top_subcommand;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The commands that show the state of locks: exists, info, list */
+/* The commands that find locks in use: exists, list */
 #include "config.h"
 
 #include <stdio.h>
@@ -8,11 +8,11 @@
 #include <unistd.h>
 
 #include "client/cli/commands/commands.h"
-#include "client/cli/holder.h"
 #include "client/cli/job.h"
 #include "client/cli/json.h"
+#include "client/cli/lock_table.h"
 #include "client/cli/message.h"
-#include "client/cli/table.h"
+#include "client/cli/names.h"
 #include "client/cli/terminal.h"
 
 /* ---- exists ---- */
@@ -43,134 +43,72 @@ const struct subcommand exists_subcommand = {
 	.examples = "  redmutex exists backup && echo \"a backup is running\"\n",
 };
 
-/* ---- info ---- */
-
-static void print_holder(const char *title, const struct redmutex_info *info)
-{
-	const char *job = job_of_holder(info);
-
-	printf("%s: %s\n", title, info_holder(info, 0).s);
-	if (job != NULL)
-		printf("  %s\n", job);
-}
-
-static void print_info(const struct redmutex_info *info)
-{
-	print_holder(info->name, info);
-	if (info->waiters >= 0)
-		printf("waiting here: %jd\n", (intmax_t)info->waiters);
-	if (info->ttl_ms >= 0)
-		printf("left of its lease: %s\n", time_text(info->ttl_ms).s);
-	if (info->fence >= 0)
-		printf("fence: %jd\n", (intmax_t)info->fence);
-	if (info->owner[0] != '\0')
-		printf("owner: %s\n", info->owner);
-	if (store_trouble(info))
-		printf("trouble: %s\n", store_trouble(info));
-}
-
-static void json_info_with_slots(const struct redmutex_info *info,
-				 const struct redmutex_info *slots, int n_slots)
-{
-	json_info(info);
-	job_json(info);
-	if (info->slots > 1) {
-		fputs(",\"taken_slots\":[", stdout);
-		for (int i = 0; i < n_slots; i++) {
-			fputs(i > 0 ? "," : "", stdout);
-			json_info(&slots[i]);
-			job_json(&slots[i]);
-			putchar('}');
-		}
-		putchar(']');
-	}
-	puts("}");
-}
-
-static int info_main(struct invocation *inv)
-{
-	bool json = false;
-	const struct option_spec specs[] = {OPT_JSON(&json)};
-	struct redmutex_info info = REDMUTEX_INFO_INIT;
-	const struct redmutex_info *slots;
-	int n_slots, error;
-
-	subcommand_parse(inv, specs, COUNT(specs));
-	connection_open_checked(&inv->conn);
-	error = redmutex_info(inv->conn.rm, inv->name, &info);
-	if (error < 0)
-		return error;
-	n_slots = connection_list_slots(&inv->conn, &info, &slots);
-	if (json) {
-		json_info_with_slots(&info, slots, n_slots);
-	} else {
-		print_info(&info);
-		for (int i = 0; i < n_slots; i++)
-			print_holder(text_of("slot %jd", slots[i].slot).s, &slots[i]);
-	}
-	return n_slots < 0 ? n_slots : EXIT_DONE;
-}
-
-const struct subcommand info_subcommand = {
-	.name = "info",
-	.main = info_main,
-	.min_args = 1,
-	.max_args = 1,
-	.usage = "[--json] NAME",
-	.summary = "Show a lock's holder and waiters",
-	.examples = "  redmutex --user info build\n",
-};
-
 /* ---- list ---- */
 
 struct listing {
-	bool has_heading;
-	struct lock_table table;
+	bool all;	 /* also locks that are free */
+	bool names_only; /* for scripts and completion */
+	struct table table;
+	struct lock_batch batch;
 };
 
-static int compare_rows(const void *a, const void *b)
+static int compare_names(const void *a, const void *b)
 {
-	const struct redmutex_info *x = a, *y = b;
-	const int order = strcmp(x->name, y->name);
+	const struct lock_entry *x = a, *y = b;
 
-	/* Families come last. */
-	if ((x->members >= 0) != (y->members >= 0))
-		return x->members >= 0 ? 1 : -1;
-	return order != 0 ? order : (x->slot > y->slot) - (x->slot < y->slot);
+	return strcmp(x->lock.name, y->lock.name);
 }
 
-/* Sorts, prints and empties the table. A list that exceeds the table is printed in parts. */
-static void print_rows(struct listing *listing)
+/* Prints a name as the other subcommands read it. */
+static void print_name(const char *name)
 {
-	struct lock_table *table = &listing->table;
+	const struct text escaped = names_escape(name);
 
-	qsort(table->rows, table->n, sizeof(*table->rows), compare_rows);
-	if (!listing->has_heading)
-		table_head(table, screen_width(STDOUT_FILENO));
-	for (size_t i = 0; i < table->n; i++)
-		table_row(table, &table->rows[i], job_of_holder(&table->rows[i]));
-	listing->has_heading = true;
-	table->n = 0;
+	puts(isatty(STDOUT_FILENO) ? visible(escaped.s).s : escaped.s);
 }
 
-static void collect_row(redmutex_t *rm, const struct redmutex_info *info, void *arg)
+/* Sorts, prints and empties the batch. */
+static void print_batch(struct listing *listing)
+{
+	struct lock_batch *batch = &listing->batch;
+
+	qsort(batch->entries, batch->n, sizeof(*batch->entries), compare_names);
+	for (size_t i = 0; i < batch->n; i++) {
+		if (listing->names_only)
+			print_name(batch->entries[i].lock.name);
+		else
+			lock_table_add_lock(&listing->table, &batch->entries[i], DETAIL_ACTIVITY);
+	}
+	table_flush(&listing->table);
+	batch->n = 0;
+}
+
+static void collect_item(redmutex_t *rm, const struct redmutex_info *item, void *arg)
 {
 	struct listing *listing = arg;
 
 	(void)rm;
-	if (listing->table.n == COUNT(listing->table.rows))
-		print_rows(listing);
-	listing->table.rows[listing->table.n++] = *info;
+	if (!listing->all && item->slot <= 0 && lock_is_idle(item))
+		return;
+	if (lock_batch_is_full(&listing->batch, item))
+		print_batch(listing);
+	lock_batch_add(&listing->batch, item);
 }
 
-static int list_as_table(redmutex_t *rm, const char *pattern)
+static int list_as_text(redmutex_t *rm, const char *pattern, struct listing *listing)
 {
-	static struct listing listing;
-	const int error = redmutex_list(rm, pattern, collect_row, &listing);
+	int error;
 
-	if (error == 0 && listing.table.n > 0)
-		print_rows(&listing);
-	return error;
+	listing->table = lock_table_init(screen_width(STDOUT_FILENO));
+	error = redmutex_list(rm, pattern, collect_item, listing);
+	if (error < 0)
+		return error;
+	print_batch(listing);
+	if (listing->table.has_heading || listing->names_only)
+		return EXIT_DONE;
+	printf("No %slocks are %s.\n", pattern != NULL ? "matching " : "",
+	       listing->all ? "configured or held" : "held");
+	return EXIT_DONE;
 }
 
 static void json_row(redmutex_t *rm, const struct redmutex_info *info, void *arg)
@@ -194,13 +132,21 @@ static int list_as_json(redmutex_t *rm, const char *pattern)
 
 static int list_main(struct invocation *inv)
 {
+	static struct listing listing;
 	bool json = false;
-	const struct option_spec specs[] = {OPT_JSON(&json)};
+	const struct option_spec specs[] = {
+		OPT_BOOL('a', "all", &listing.all, "Also list configured locks that are free"),
+		OPT_BOOL(0, "names", &listing.names_only, "Print only the names"),
+		OPT_JSON(&json),
+	};
 
 	subcommand_parse(inv, specs, COUNT(specs));
+	if (json && listing.names_only)
+		usage_error(inv, "--names and --json cannot be used together");
 	connection_open_checked(&inv->conn);
-	return json ? list_as_json(inv->conn.rm, inv->name)
-		    : list_as_table(inv->conn.rm, inv->name);
+	if (json)
+		return list_as_json(inv->conn.rm, inv->name);
+	return list_as_text(inv->conn.rm, inv->name, &listing);
 }
 
 const struct subcommand list_subcommand = {

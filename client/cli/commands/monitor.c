@@ -38,7 +38,7 @@ static int judge(const char *name, const struct check_limits *limits,
 {
 	int64_t held_ms = info->held_ms; /* of the slot that has been held longest */
 	bool untimed = info->locked == REDMUTEX_LOCKED && held_ms < 0 && info->slots <= 1;
-	struct text text = info_holder(info, 0);
+	struct text text = info_holder(info, DETAIL_PUBLIC);
 	enum check_status status = CHECK_OK;
 
 	for (int i = 0; i < n_slots; i++) {

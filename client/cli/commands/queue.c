@@ -1,19 +1,46 @@
 /* SPDX-License-Identifier: MIT */
-/* redmutex queue: the waiters for a lock */
+/* redmutex queue: the waiters for one lock, or for all */
 #include "config.h"
 
-#include <pwd.h>
 #include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
 
 #include "client/cli/commands/commands.h"
+#include "client/cli/holder.h"
 #include "client/cli/job.h"
 #include "client/cli/json.h"
+#include "client/cli/message.h"
+#include "client/cli/table.h"
+#include "client/cli/terminal.h"
 
-static void json_waiter(redmutex_t *rm, const struct redmutex_info *waiter, void *arg)
+static const struct table_column columns[] = {
+	{"NAME", COLUMN_NAME | COLUMN_OPTIONAL},
+	{"POS", 0},
+	{"USER", COLUMN_MINOR},
+	{"PID", COLUMN_MINOR},
+	{"WAITED", 0},
+	{"PRIORITY", COLUMN_OPTIONAL},
+	{"MODE", COLUMN_OPTIONAL},
+	{"KEPT", COLUMN_OPTIONAL},
+	{"COMMAND", 0},
+};
+
+struct queue_output {
+	bool json;
+	const char *name; /* shown with each waiter if several queues are listed; else "" */
+	struct json_array array;
+	struct table table;
+};
+
+/* ---- waiters ---- */
+
+static void json_waiter(struct queue_output *output, const struct redmutex_info *waiter)
 {
-	(void)rm;
-	json_array_next(arg);
+	json_array_next(&output->array);
 	printf("{\"place\":%jd", (intmax_t)waiter->place);
+	json_text("name", output->name);
 	json_number("waited_ms", waiter->waited_ms);
 	json_number("away_ms", waiter->away_ms);
 	json_number("priority", waiter->priority);
@@ -26,50 +53,111 @@ static void json_waiter(redmutex_t *rm, const struct redmutex_info *waiter, void
 	putchar('}');
 }
 
-static void print_waiter(redmutex_t *rm, const struct redmutex_info *waiter, void *arg)
+static struct text positive(int64_t number)
 {
-	const struct passwd *user = getpwuid((uid_t)waiter->uid);
-	bool *has_heading = arg;
-	const char *job;
+	return number > 0 ? text_of("%jd", number) : (struct text){""};
+}
+
+static void add_waiter(struct queue_output *output, const struct redmutex_info *waiter)
+{
+	struct text kept = {""};
+	struct party party;
+
+	party_describe(&party, waiter, DETAIL_COMMAND);
+	if (waiter->away_ms >= 0)
+		kept = text_of("%s left", time_text(waiter->away_ms).s);
+	table_append(&output->table, waiter->away_ms >= 0 ? ROW_DIM : ROW_PLAIN,
+		     (const char *[]){visible(output->name).s, positive(waiter->place).s,
+				      party.user.s, positive(party.pid).s,
+				      time_text(waiter->waited_ms).s, positive(waiter->priority).s,
+				      waiter->mode == REDMUTEX_MODE_SHARED ? "shared" : "", kept.s,
+				      party_summary(&party).s});
+}
+
+static void on_waiter(redmutex_t *rm, const struct redmutex_info *waiter, void *arg)
+{
+	struct queue_output *output = arg;
 
 	(void)rm;
-	if (!*has_heading)
-		puts("PLACE USER        WAITING PRIO     PID  COMMAND");
-	*has_heading = true;
-	printf("%5jd %-10s %8s %4jd %7s  %s", (intmax_t)waiter->place,
-	       user != NULL ? user->pw_name : text_of("%jd", waiter->uid).s,
-	       time_text(waiter->waited_ms).s, (intmax_t)waiter->priority,
-	       waiter->pid > 0 ? text_of("%jd", waiter->pid).s : "-",
-	       waiter->mode == REDMUTEX_MODE_SHARED ? "(shared) " : "");
-	if (waiter->away_ms >= 0)
-		printf("(away; the place is kept for %s more)\n", time_text(waiter->away_ms).s);
-	else if ((job = job_text(waiter)) != NULL)
-		puts(job);
-	else /* other users see the program, or the note */
-		puts(visible(waiter->note[0] != '\0' ? waiter->note : waiter->comm).s);
+	if (output->json)
+		json_waiter(output, waiter);
+	else
+		add_waiter(output, waiter);
+}
+
+/* ---- all queues ---- */
+
+struct name_list {
+	char **names;
+	size_t n, size;
+};
+
+static void collect_name(redmutex_t *rm, const struct redmutex_info *item, void *arg)
+{
+	struct name_list *list = arg;
+
+	(void)rm;
+	if (item->members >= 0 || item->slot > 0)
+		return;
+	if (list->n == list->size) {
+		list->size = 2 * list->size + 16;
+		list->names =
+			check_allocation(realloc(list->names, list->size * sizeof(*list->names)));
+	}
+	list->names[list->n++] = check_allocation(strdup(item->name));
+}
+
+static int compare_names(const void *a, const void *b)
+{
+	return strcmp(*(char *const *)a, *(char *const *)b);
+}
+
+/* Asks for the queue of every lock, since one without waiters may still have kept positions. */
+static int read_all_queues(redmutex_t *rm, struct queue_output *output)
+{
+	struct name_list list = {NULL, 0, 0};
+	int error = redmutex_list(rm, NULL, collect_name, &list);
+
+	if (list.n > 0)
+		qsort(list.names, list.n, sizeof(*list.names), compare_names);
+	for (size_t i = 0; i < list.n; i++) {
+		output->name = list.names[i];
+		if (error == 0)
+			error = redmutex_queue(rm, list.names[i], on_waiter, output);
+		if (error == REDMUTEX_EUNKNOWN_MUTEX) /* a reload has removed it */
+			error = 0;
+		free(list.names[i]);
+	}
+	output->name = "";
+	free(list.names);
+	return error;
 }
 
 static int queue_main(struct invocation *inv)
 {
-	bool json = false, has_heading = false;
-	const struct option_spec specs[] = {OPT_JSON(&json)};
-	struct json_array array = {0};
+	struct queue_output output = {.name = "",
+				      .table = {.columns = columns, .n_columns = COUNT(columns)}};
+	const struct option_spec specs[] = {OPT_JSON(&output.json)};
 	int error;
 
 	subcommand_parse(inv, specs, COUNT(specs));
 	connection_open_checked(&inv->conn);
-	if (!json)
-		return redmutex_queue(inv->conn.rm, inv->name, print_waiter, &has_heading);
-	error = redmutex_queue(inv->conn.rm, inv->name, json_waiter, &array);
-	if (error == 0)
-		json_array_end(&array);
+	if (inv->name != NULL)
+		error = redmutex_queue(inv->conn.rm, inv->name, on_waiter, &output);
+	else
+		error = read_all_queues(inv->conn.rm, &output);
+	output.table.width = screen_width(STDOUT_FILENO);
+	table_flush(&output.table);
+	if (error == 0 && output.json)
+		json_array_end(&output.array);
+	else if (error == 0 && !output.table.has_heading && isatty(STDOUT_FILENO))
+		puts("No one is waiting."); /* scripts test for empty output */
 	return error;
 }
 
 const struct subcommand queue_subcommand = {
 	.name = "queue",
 	.main = queue_main,
-	.min_args = 1,
 	.max_args = 1,
 	.usage = "[--json] [NAME]",
 	.summary = "List the waiters for one lock, or for all",

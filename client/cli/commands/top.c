@@ -12,15 +12,18 @@
 #include "client/cli/commands/commands.h"
 #include "client/cli/json.h"
 #include "client/cli/live_screen.h"
+#include "client/cli/lock_table.h"
 #include "client/cli/message.h"
-#include "client/cli/table.h"
+#include "client/cli/terminal.h"
+
+enum { WAITERS_SHOWN = 3 /* below each lock */ };
 
 /* The counters whose rates are shown. */
 static const struct {
 	const char *metric, *word, *key;
 } rates[] = {
 	{"redmutexd_grants_total", "granted", "granted_per_s"},
-	{"redmutexd_passes_total", "passed on", "passed_on_per_s"},
+	{"redmutexd_passes_total", "handed over", "passed_on_per_s"},
 	{"redmutexd_releases_total", "released", "released_per_s"},
 };
 
@@ -32,11 +35,11 @@ struct top {
 	bool is_live; /* `screen` is open */
 	struct live_screen screen;
 
-	/* The totals of the last LIST, including the locks that do not fit into the table. */
+	/* The totals of the last LIST, including the locks that do not fit into the batch. */
 	long n_seen, n_used, n_waiting;
 	double counters[COUNT(rates)], per_second[COUNT(rates)];
 	int64_t counted_us; /* when the counters were last read; 0: not yet */
-	struct lock_table table;
+	struct lock_batch batch;
 };
 
 /* ---- sampling ---- */
@@ -46,33 +49,42 @@ static bool in_use(const struct redmutex_info *info)
 	return info->locked == REDMUTEX_LOCKED || info->waiters > 0 || info->taken > 0;
 }
 
-static void collect_row(redmutex_t *rm, const struct redmutex_info *info, void *arg)
-{
-	struct top *top = arg;
-
-	(void)rm;
-	if (info->slot > 0) /* the row of its lock counts the slot */
-		return;
-	top->n_seen++;
-	top->n_used += in_use(info);
-	top->n_waiting += info->waiters > 0 ? (long)info->waiters : 0;
-	if (top->table.n < COUNT(top->table.rows) && info->members < 0)
-		top->table.rows[top->table.n++] = *info;
-}
-
 /* Sorts by waiters, then by the time for which the lock is held. */
 static int compare(const void *a, const void *b)
 {
-	const struct redmutex_info *x = a, *y = b;
+	const struct redmutex_info *x = &((const struct lock_entry *)a)->lock;
+	const struct redmutex_info *y = &((const struct lock_entry *)b)->lock;
 
 	if (x->waiters != y->waiters)
 		return x->waiters < y->waiters ? 1 : -1;
 	if (in_use(x) != in_use(y))
 		return in_use(x) ? -1 : 1;
-	/* An unknown state may be a fault, so it comes before free mutexes. */
+	/* An unknown state may be a failure, so it comes before free locks. */
 	if ((x->locked == REDMUTEX_LOCKED_UNKNOWN) != (y->locked == REDMUTEX_LOCKED_UNKNOWN))
 		return x->locked == REDMUTEX_LOCKED_UNKNOWN ? -1 : 1;
 	return (x->held_ms < y->held_ms) - (x->held_ms > y->held_ms);
+}
+
+static void sort_locks(struct lock_batch *batch)
+{
+	qsort(batch->entries, batch->n, sizeof(*batch->entries), compare);
+}
+
+static void collect_item(redmutex_t *rm, const struct redmutex_info *item, void *arg)
+{
+	struct top *top = arg;
+
+	(void)rm;
+	if (item->slot <= 0) {
+		top->n_seen++;
+		top->n_used += in_use(item);
+		top->n_waiting += item->waiters > 0 ? (long)item->waiters : 0;
+	}
+	if (lock_batch_is_full(&top->batch, item)) { /* drop the least contended tenth */
+		sort_locks(&top->batch);
+		top->batch.n -= top->batch.n / 10;
+	}
+	lock_batch_add(&top->batch, item);
 }
 
 static void collect_counter(redmutex_t *rm, const char *metric, const char *text, void *arg)
@@ -106,10 +118,10 @@ static int sample_locks(struct top *top)
 {
 	int error;
 
-	top->table.n = 0;
+	top->batch.n = 0;
 	top->n_seen = top->n_used = top->n_waiting = 0;
-	error = redmutex_list(top->rm, NULL, collect_row, top);
-	qsort(top->table.rows, top->table.n, sizeof(*top->table.rows), compare);
+	error = redmutex_list(top->rm, NULL, collect_item, top);
+	sort_locks(&top->batch);
 	return error;
 }
 
@@ -122,42 +134,93 @@ static void show_json(const struct top *top)
 	for (size_t i = 0; i < COUNT(rates); i++)
 		printf(",\"%s\":%.1f", rates[i].key, top->per_second[i]);
 	printf(",\"top\":[");
-	for (size_t i = 0; i < top->table.n; i++) {
+	for (size_t i = 0; i < top->batch.n; i++) {
 		fputs(i > 0 ? "," : "", stdout);
-		json_info(&top->table.rows[i]);
+		json_info(&top->batch.entries[i].lock);
 		putchar('}');
 	}
 	puts("]}");
 }
 
+/* The rows of one update. */
+struct top_rows {
+	struct table table;
+	size_t max; /* that fit on the screen */
+};
+
+static void add_waiter(redmutex_t *rm, const struct redmutex_info *waiter, void *arg)
+{
+	struct top_rows *rows = arg;
+
+	(void)rm;
+	if (waiter->place <= WAITERS_SHOWN && rows->table.n_rows < rows->max)
+		lock_table_add_waiter(&rows->table, waiter);
+}
+
+/* Adds the locks in use, each with its first waiters. Return: how many of them do not fit. */
+static long add_locks(struct top *top, struct top_rows *rows)
+{
+	long n_hidden = top->n_used;
+
+	for (size_t i = 0; i < top->batch.n && rows->table.n_rows < rows->max; i++) {
+		const struct lock_entry *entry = &top->batch.entries[i];
+
+		if (lock_is_idle(&entry->lock))
+			continue;
+		lock_table_add_lock(&rows->table, entry, DETAIL_COMMAND);
+		n_hidden -= in_use(&entry->lock);
+		if (entry->lock.waiters > 0) /* after a failure, the count of waiters has to do */
+			redmutex_queue(top->rm, entry->lock.name, add_waiter, rows);
+	}
+	return n_hidden;
+}
+
+/* On a live screen, each line is cleared as it is written: clearing the screen would flicker. */
+static void print_line(const struct top *top, const char *text, int width)
+{
+	printf("%s%s\n", top->is_live ? "\033[K" : "", width > 0 ? fit_text(text, width).s : text);
+}
+
+static struct text rates_text(const struct top *top)
+{
+	struct text text = text_of("Rates: ");
+
+	for (size_t i = 0; i < COUNT(rates); i++)
+		text_add(&text, "%s%.1f/s %s", i > 0 ? ", " : "", top->per_second[i],
+			 rates[i].word);
+	return text;
+}
+
 /* Prints the table. On a live screen, it replaces the last one. */
 static void show_text(struct top *top, bool first)
 {
-	/* Clear each line as it is written: clearing the screen first would flicker. */
-	const char *clear = top->is_live ? "\033[K" : "";
-	struct lock_table *table = &top->table;
-	const size_t n = table->n;
-	struct winsize window = {.ws_row = 0};
-	struct text line = {""};
+	enum { OTHER_LINES = 5 }; /* three above the table, its heading, and "and N more" */
+	const int width = screen_width(STDOUT_FILENO);
+	struct top_rows rows = {.table = lock_table_init(width), .max = SIZE_MAX};
+	struct winsize window;
+	long n_hidden;
 
-	if (top->is_live && ioctl(STDOUT_FILENO, TIOCGWINSZ, &window) == 0 && window.ws_row > 6 &&
-	    n > window.ws_row - 5U)
-		table->n = window.ws_row - 6U; /* one line says how many are not shown */
-	printf("%s%s%ld mutexes, %ld in use, %ld waiting\n%s", top->is_live ? "\033[H" : "", clear,
-	       top->n_seen, top->n_used, top->n_waiting, clear);
-	for (size_t i = 0; i < COUNT(rates) && !first; i++)
-		text_add(&line, "%s%.1f/s %s", i > 0 ? ", " : "", top->per_second[i],
-			 rates[i].word);
-	printf("%.*s%s%s\n%s", window.ws_col > 0 ? window.ws_col : (int)sizeof(line.s), line.s,
-	       top->is_live || !first ? "\n" : "", clear, clear);
-	table_head(table, window.ws_col);
-	for (size_t i = 0; i < table->n; i++) {
-		fputs(clear, stdout);
-		table_row(table, &table->rows[i], NULL);
-	}
-	if (table->n < n)
-		printf("%sand %zu more", clear, n - table->n);
-	fputs(top->is_live ? "\033[J" : "", stdout);
+	if (top->is_live && ioctl(STDOUT_FILENO, TIOCGWINSZ, &window) == 0 &&
+	    window.ws_row > OTHER_LINES)
+		rows.max = (size_t)window.ws_row - OTHER_LINES;
+	rows.table.erase_lines = top->is_live;
+	n_hidden = add_locks(top, &rows);
+
+	if (top->is_live)
+		fputs("\033[H", stdout);
+	else if (!first)
+		putchar('\n');
+	print_line(top, text_of("Locks: %ld in use, %ld waiting", top->n_used, top->n_waiting).s,
+		   width);
+	if (top->is_live || !first)
+		print_line(top, first ? "" : rates_text(top).s, width);
+	if (rows.table.n_rows > 0)
+		print_line(top, "", width);
+	table_flush(&rows.table);
+	if (top->is_live)
+		fputs("\033[J", stdout);
+	if (n_hidden > 0)
+		printf("and %ld more%s", n_hidden, top->is_live ? "" : "\n");
 }
 
 static bool is_disconnect(int error)
@@ -174,7 +237,7 @@ static int update(struct top *top, bool first)
 	if (error == 0)
 		error = sample_counters(top);
 	if (top->is_live && is_disconnect(error)) {
-		fputs("\033[H\033[Kredmutexd is away; trying again\033[J", stdout);
+		fputs("\033[H\033[KLost the connection to redmutexd; reconnecting\033[J", stdout);
 		fflush(stdout);
 		redmutex_reconnect(top->rm);
 		return 0;

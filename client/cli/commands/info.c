@@ -1,0 +1,165 @@
+/* SPDX-License-Identifier: MIT */
+/* redmutex info: all that is known about one lock */
+#include "config.h"
+
+#include <stdio.h>
+#include <time.h>
+
+#include "client/cli/commands/commands.h"
+#include "client/cli/holder.h"
+#include "client/cli/job.h"
+#include "client/cli/json.h"
+#include "client/cli/message.h"
+
+enum { WAITERS_SHOWN = 10 };
+
+/* Prints a line unless @value is empty. @label: "" continues the previous field */
+static void print_field(const char *label, const char *value)
+{
+	if (value[0] != '\0')
+		printf("%10s%c %s\n", label, label[0] != '\0' ? ':' : ' ', value);
+}
+
+static struct text since_text(int64_t held_ms)
+{
+	const time_t since = time(NULL) - (time_t)(held_ms / 1000);
+	char when[32] = "";
+	struct tm tm;
+
+	if (localtime_r(&since, &tm) != NULL)
+		strftime(when, sizeof(when), held_ms < 12 * 3600000 ? "%H:%M:%S" : "%Y-%m-%d %H:%M",
+			 &tm);
+	return text_of("%s (%s ago)", when, time_text(held_ms).s);
+}
+
+static struct text state_text(const struct redmutex_info *info)
+{
+	if (info_has_slots(info) && !info_rests(info) && info->locked != REDMUTEX_LOCKED_UNKNOWN)
+		return text_of("%jd of %jd slots in use", info->taken > 0 ? info->taken : 0,
+			       info->slots);
+	if (!info_is_held(info))
+		return info_holder(info, DETAIL_PUBLIC);
+	if (info->holders > 1)
+		return text_of("shared by %jd holders", info->holders);
+	return text_of("%s%s", info_state(info).s,
+		       info->holder != REDMUTEX_HOLDER_HERE ? " elsewhere" : "");
+}
+
+static void print_holder(const struct redmutex_info *info)
+{
+	struct party party;
+	struct text who;
+
+	if (!info_is_held(info))
+		return;
+	party_describe(&party, info, DETAIL_ACTIVITY);
+	who = party.user;
+	if (party.pid > 0)
+		text_add(&who, "%spid %jd", who.s[0] != '\0' ? ", " : "", party.pid);
+	print_field("Holder", who.s);
+	print_field("Command", party_command(&party).s);
+	print_field("Note", party.note.s);
+	if (info->held_ms >= 0)
+		print_field("Since", since_text(info->held_ms).s);
+	if (info_expires(info))
+		print_field("Expires", text_of("in %s", time_text(info->ttl_ms).s).s);
+	if (info->fence > 0)
+		print_field("Fence", text_of("%jd", info->fence).s);
+}
+
+static void print_waiter(redmutex_t *rm, const struct redmutex_info *waiter, void *arg)
+{
+	int64_t *n = arg;
+	struct party party;
+	struct text line = text_of("%jd. ", waiter->place);
+
+	(void)rm;
+	if (++*n > WAITERS_SHOWN)
+		return;
+	party_describe(&party, waiter, DETAIL_COMMAND);
+	if (party.directory.s[0] != '\0')
+		text_add(&line, "%s", party_command(&party).s);
+	else
+		text_add(&line, "%s", party_name(&party).s);
+	text_add(&line, ", %s", time_text(waiter->waited_ms).s);
+	if (waiter->away_ms >= 0)
+		text_add(&line, ", position kept for another %s", time_text(waiter->away_ms).s);
+	if (party.note.s[0] != '\0')
+		text_add(&line, ": %s", party.note.s);
+	print_field(*n == 1 ? "Waiting" : "", line.s);
+}
+
+static void print_waiters(redmutex_t *rm, const struct redmutex_info *info)
+{
+	int64_t n = 0;
+
+	/* A daemon before 0.4.0 has no QUEUE, and only counts its waiters. */
+	if (redmutex_queue(rm, info->name, print_waiter, &n) < 0 && n == 0 && info->waiters > 0)
+		print_field("Waiting", text_of("%jd", info->waiters).s);
+	if (n > WAITERS_SHOWN)
+		print_field("", text_of("and %jd more", n - WAITERS_SHOWN).s);
+}
+
+static void print_info(redmutex_t *rm, const struct redmutex_info *info,
+		       const struct redmutex_info *slots, int n_slots)
+{
+	printf("%s: %s\n", visible(info->name).s, state_text(info).s);
+	if (store_trouble(info) != NULL)
+		print_field("Problem", store_trouble(info));
+	print_holder(info);
+	print_waiters(rm, info);
+	for (int i = 0; i < n_slots; i++) {
+		putchar('\n');
+		print_field(text_of("Slot %jd", slots[i].slot).s, state_text(&slots[i]).s);
+		print_holder(&slots[i]);
+	}
+}
+
+static void json_info_with_slots(const struct redmutex_info *info,
+				 const struct redmutex_info *slots, int n_slots)
+{
+	json_info(info);
+	job_json(info);
+	if (info->slots > 1) {
+		fputs(",\"taken_slots\":[", stdout);
+		for (int i = 0; i < n_slots; i++) {
+			fputs(i > 0 ? "," : "", stdout);
+			json_info(&slots[i]);
+			job_json(&slots[i]);
+			putchar('}');
+		}
+		putchar(']');
+	}
+	puts("}");
+}
+
+static int info_main(struct invocation *inv)
+{
+	bool json = false;
+	const struct option_spec specs[] = {OPT_JSON(&json)};
+	struct redmutex_info info = REDMUTEX_INFO_INIT;
+	const struct redmutex_info *slots;
+	int n_slots, error;
+
+	subcommand_parse(inv, specs, COUNT(specs));
+	connection_open_checked(&inv->conn);
+	error = redmutex_info(inv->conn.rm, inv->name, &info);
+	if (error < 0)
+		return error;
+	n_slots = connection_list_slots(&inv->conn, &info, &slots);
+	if (json)
+		json_info_with_slots(&info, slots, n_slots);
+	else
+		print_info(inv->conn.rm, &info, slots, n_slots);
+	return n_slots < 0 ? n_slots : EXIT_DONE;
+}
+
+const struct subcommand info_subcommand = {
+	.name = "info",
+	.main = info_main,
+	.min_args = 1,
+	.max_args = 1,
+	.usage = "[--json] NAME",
+	.summary = "Show a lock's holder and waiters",
+	.examples = "  redmutex --user info build\n",
+};
