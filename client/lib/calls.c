@@ -378,6 +378,19 @@ int redmutex_queue(redmutex_t *rm, const char *name, redmutex_info_fn *fn, void 
 	return 0;
 }
 
+int redmutex_dequeue(redmutex_t *rm, const char *name, int64_t place, struct redmutex_info *removed)
+{
+	struct rm_wait wait = {.done = false};
+	int error;
+
+	if (removed != NULL && removed->size < rm_size_upto(struct redmutex_info, members))
+		return rm_invalid(rm, "the info was not set up with REDMUTEX_INFO_INIT");
+	error = ASK(rm, &wait, .verb = VERB_DEQUEUE, .name = name, .place = place);
+	if (error == 0 && removed != NULL)
+		struct_out(removed, &wait.info, sizeof(wait.info));
+	return error;
+}
+
 int redmutex_set_slots(redmutex_t *rm, const char *name, int64_t slots)
 {
 	return ASK_FOR_ERROR(rm, .verb = VERB_SLOTS, .name = name, .n_slots = slots);

@@ -81,7 +81,7 @@ enum redmutex_error {
 	REDMUTEX_EDENIED = -4,		 /* this user may not do that, or not use the socket */
 	REDMUTEX_EUNAVAILABLE = -5,	 /* the store did not answer in time */
 	REDMUTEX_ELIMIT = -6,		 /* a limit, the daemon's or the library's, is reached */
-	REDMUTEX_ECANCELLED = -7,	 /* redmutex_cancel() or redmutex_interrupt() */
+	REDMUTEX_ECANCELLED = -7,	 /* by redmutex_cancel(), _interrupt() or _dequeue() */
 	REDMUTEX_ESHUTTING_DOWN = -8,	 /* the daemon is stopping */
 	REDMUTEX_ESYNTAX = -9,		 /* the daemon did not understand the request */
 	REDMUTEX_EUNKNOWN_COMMAND = -10, /* the daemon is older than this library */
@@ -172,6 +172,9 @@ enum redmutex_mode {
 /* For redmutex_acquire_options.hold_ms: others can acquire as soon as the lock is released. */
 #define REDMUTEX_NO_HOLD INT64_C(-1)
 
+/* For redmutex_acquire_options.take: all slots that the mutex has. Since: 0.5 */
+#define REDMUTEX_TAKE_ALL INT64_C(-1)
+
 /* How to acquire. Since: 0.1 */
 struct redmutex_acquire_options {
 	size_t size;
@@ -225,11 +228,17 @@ struct redmutex_acquire_options {
 	 */
 	int64_t keep_ms;
 	int64_t ticket;
+	/*
+	 * How many slots the lock holds: 1 to REDMUTEX_SLOTS_MAX, or REDMUTEX_TAKE_ALL; 0: one.
+	 * They are granted, lost and released together. More than one needs url = local:.
+	 * Since: 0.5
+	 */
+	int64_t take;
 };
 #define REDMUTEX_ACQUIRE_OPTIONS_INIT                                                              \
 	{                                                                                          \
 		sizeof(struct redmutex_acquire_options), 0, 0, 0, 0, 0, 0, NULL, 0, 0, NULL, 0,    \
-			NULL, 0, 0, 0                                                              \
+			NULL, 0, 0, 0, 0                                                           \
 	}
 
 /* How to release. Since: 0.2 */
@@ -255,10 +264,12 @@ struct redmutex_lock {
 	int64_t fence;
 	/* The number of the slot, if the mutex has slots; else 0. Since: 0.2 */
 	int64_t slot;
+	/* All its slots, of which `slot` is the lowest; bit 0 is slot 1. 0: no slots. Since: 0.5 */
+	uint64_t slot_mask;
 };
 #define REDMUTEX_LOCK_INIT                                                                         \
 	{                                                                                          \
-		sizeof(struct redmutex_lock), "", 0, 0, 0                                          \
+		sizeof(struct redmutex_lock), "", 0, 0, 0, 0                                       \
 	}
 
 enum redmutex_locked {
@@ -306,11 +317,15 @@ struct redmutex_info {
 	int64_t waited_ms;
 	int64_t away_ms; /* the waiter is away, and its place is kept for this time */
 	int64_t priority;
+	/* Since: 0.5 */
+	int64_t take; /* how many slots the holder has or the waiter wants, if more than one */
+	/* With `slot`: all slots of that holder; bit 0 is slot 1. Otherwise 0. */
+	uint64_t slot_mask;
 };
 #define REDMUTEX_INFO_INIT                                                                         \
 	{                                                                                          \
 		sizeof(struct redmutex_info), "", 0, 0, -1, -1, -1, "", "", -1, -1, -1, "", "",    \
-			"", -1, 0, -1, -1, -1, -1, -1, "", "", -1, -1, -1, -1                      \
+			"", -1, 0, -1, -1, -1, -1, -1, "", "", -1, -1, -1, -1, -1, 0               \
 	}
 
 /* The outcome of a request, for its callback. Since: 0.1 */
@@ -668,6 +683,19 @@ REDMUTEX_EXPORT int redmutex_list(redmutex_t *rm, const char *pattern, redmutex_
  */
 REDMUTEX_EXPORT int redmutex_queue(redmutex_t *rm, const char *name, redmutex_info_fn *fn,
 				   void *arg);
+
+/*
+ * redmutex_dequeue - remove a waiter or a kept place from the queue
+ * @place: its position, as redmutex_queue() reports it; from 1 on
+ * @removed: out: describes what was removed, since the queue may have moved; size must be set, by
+ *	REDMUTEX_INFO_INIT. May be NULL
+ *
+ * The waiter's request ends with REDMUTEX_ECANCELLED, and its place is not kept.
+ * Return: 0; REDMUTEX_EUNLOCK_FAIL: nobody is at that position; REDMUTEX_EDENIED: the waiter is
+ * another user's, and this client may not use redmutex_break(); or another error. Since: 0.5
+ */
+REDMUTEX_EXPORT int redmutex_dequeue(redmutex_t *rm, const char *name, int64_t place,
+				     struct redmutex_info *removed);
 
 /*
  * redmutex_set_slots - let several clients hold a mutex of the user's own daemon at once

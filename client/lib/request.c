@@ -12,7 +12,8 @@
 
 #include "proto/name.h"
 
-_Static_assert((int)REDMUTEX_SLOTS_MAX == PROTO_SLOTS_MAX, "redmutex.h and proto.h disagree");
+_Static_assert((int)REDMUTEX_SLOTS_MAX == PROTO_SLOTS_MAX && REDMUTEX_TAKE_ALL == LOCK_TAKE_ALL,
+	       "redmutex.h and proto.h disagree");
 
 enum { RESENDS = 3 }; /* more than 1: a new connection may reach the same stopping daemon */
 
@@ -117,6 +118,7 @@ static int call_write(struct redmutex *rm, struct rm_call *call, bool send)
 		.options.priority = options->priority,
 		.options.keep_ms = options->keep_ms,
 		.options.ticket = options->ticket,
+		.options.take = options->take == 1 ? 0 : options->take, /* older daemons lack it */
 		.no_rest = ask->no_rest && !rm->old,
 		.slot = ask->slot,
 		.place = ask->place,
@@ -298,9 +300,10 @@ int rm_start(struct redmutex *rm, const struct rm_ask *ask, struct rm_call **cal
 		return error;
 	}
 	/* Never resend a list request, since callbacks may have got some of its items, or a
-	 * BREAK, which could remove the next holder's lock. Each connection gets new RESUMEs. */
+	 * BREAK or DEQUEUE, which could hit the next client. Each connection gets new RESUMEs. */
 	if (ask->verb != VERB_LIST && ask->verb != VERB_STATS && ask->verb != VERB_BREAK &&
-	    ask->verb != VERB_CANCEL && ask->verb != VERB_RESUME && ask->verb != VERB_QUEUE)
+	    ask->verb != VERB_CANCEL && ask->verb != VERB_RESUME && ask->verb != VERB_QUEUE &&
+	    ask->verb != VERB_DEQUEUE)
 		call->resends = RESENDS;
 	if (send)
 		TAILQ_INSERT_TAIL(sent_list(rm, call->id), call, entry);
@@ -383,6 +386,14 @@ static void text_of(const struct reply *reply, enum option option, char *out, si
 		out[0] = '\0';
 }
 
+/* The slots in slot_list=, or else the one in slot=. Bit 0 is slot 1. */
+static uint64_t slot_mask_of(const struct reply *reply)
+{
+	const uint64_t mask = reply_find_slots(reply, OPTION_SLOT_LIST);
+
+	return mask != 0 ? mask : reply_find_slots(reply, OPTION_SLOT);
+}
+
 static void read_info(const struct reply *reply, const char *name, struct redmutex_info *info)
 {
 	struct span locked = reply_find(reply, OPTION_LOCKED);
@@ -412,6 +423,8 @@ static void read_info(const struct reply *reply, const char *name, struct redmut
 	info->taken = number_or(reply, OPTION_TAKEN, -1);
 	info->resting_ms = time_or(reply, OPTION_RESTING, -1);
 	info->slot = number_or(reply, OPTION_SLOT, -1);
+	info->slot_mask = slot_mask_of(reply);
+	info->take = number_or(reply, OPTION_TAKE, -1);
 	info->place = number_or(reply, OPTION_PLACE, -1);
 	info->waited_ms = time_or(reply, OPTION_WAITED, -1);
 	info->away_ms = time_or(reply, OPTION_AWAY, -1);
@@ -442,6 +455,7 @@ static bool read_grant(struct redmutex *rm, struct rm_call *call, const struct r
 	lock->ttl_ms = time_or(reply, OPTION_TTL, 0);
 	lock->fence = number_or(reply, OPTION_FENCE, 0);
 	lock->slot = number_or(reply, OPTION_SLOT, 0);
+	lock->slot_mask = slot_mask_of(reply);
 	rm_lease_granted(rm, call, lock, is_resumable(rm, reply));
 	/* The caller has given up, and does not know the lock string: release the lock here. */
 	if (call->abandoned && rm_start(rm, &back, NULL) == 0)
@@ -477,6 +491,7 @@ static bool read_result(struct redmutex *rm, struct rm_call *call, const struct 
 		rm_lease_resumed(rm, call->lock, is_resumable(rm, reply));
 		__attribute__((fallthrough));
 	case VERB_INFO:
+	case VERB_DEQUEUE:
 		read_info(reply, call->name, info);
 		result->info = info;
 		return true;

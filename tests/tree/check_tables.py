@@ -53,7 +53,8 @@ def rows(path, name):
     return re.findall(rf'^{name}\((\w+), "(\w+)"', read(path), re.MULTILINE)
 
 
-simulated = "".join(read(path) for path in [*glob("tests/core/*.c", root_dir=SRCDIR), "tests/sim/client.c"])
+simulated = "".join(read(path) for path in [*glob("tests/core/*.c", root_dir=SRCDIR), "tests/sim/client.c",
+                                            "tests/sim/machine.c"])
 python = "".join(read(path) for path in glob("client/python/redmutex/*.py", root_dir=SRCDIR))
 typed_sources = "".join(read(path) for path in glob("client/cli/**/*.c", root_dir=SRCDIR, recursive=True))
 words = dict(rows("proto/options.def", "OPTION"))
@@ -87,7 +88,7 @@ for option, verbs in re.findall(r"^OPTION\((\w+),.*?, (.*)\)$", options, re.MULT
     word = words[option]
     for verb in re.findall(r"IN\((\w+)\)", verbs):
         page = part("proto/PROTOCOL.md", f"^### {verb}$", "^##")
-        expect(f"the option {word}= of {verb}", "proto/PROTOCOL.md", rf"^ {{4}}.*\[{word}=", page)
+        expect(f"the option {word}= of {verb}", "proto/PROTOCOL.md", rf"^ {{4}}.*[ \[]{word}=", page)
         expect(f"the option {word}= of {verb}", "tests/conformance/transcripts",
                rf"> (@\S+ )?{verb} .*\b{word}=", transcripts)
 
