@@ -37,6 +37,7 @@ struct absent {
 	struct table *table;
 	int64_t unseen_us; /* every check since then has answered HOLDER_UNSEEN; 0: the last has not
 			    */
+	int64_t pause_us;  /* between the last check and the next */
 	struct timer timer;
 	UT_hash_handle hh; /* in table->absent, by id */
 };

@@ -7,7 +7,12 @@
 
 #include "core/slot.h"
 
-#define CHECK_US SECOND_US
+/*
+ * The pause between two checks doubles from the first value to the second. A client closes its old
+ * proof soon after a restart, and may then wait for a lock whose grant it has missed.
+ */
+#define FIRST_PAUSE_US (125 * MS_US)
+#define PAUSE_MAX_US SECOND_US
 /* Clients retry every 100 ms, so the waiters of the previous daemon are back after this time. */
 #define GATHER_US (250 * MS_US)
 /* A client may not claim an earlier arrival after this time, or it could buy any position. */
@@ -74,7 +79,8 @@ static void check_absent(struct timer *timer)
 		free(absent);
 		return;
 	}
-	timer_set(&table->timers, timer, now_us + CHECK_US);
+	absent->pause_us = min_us(2 * absent->pause_us, PAUSE_MAX_US);
+	timer_set(&table->timers, timer, now_us + absent->pause_us);
 	liveness = check(table, &absent->id);
 	note_liveness(absent, liveness);
 	if (liveness == HOLDER_DEAD ? !CORE_MISTAKE(dead_holder_kept)
@@ -99,7 +105,8 @@ struct holder *table_add_absent(struct table *table, const struct holder_id *id,
 	absent->table = table;
 	absent->unseen_us = unseen_us;
 	timer_init(&absent->timer, check_absent);
-	timer_set(&table->timers, &absent->timer, clock_now_us(table->env.clock) + CHECK_US);
+	absent->pause_us = FIRST_PAUSE_US;
+	timer_set(&table->timers, &absent->timer, clock_now_us(table->env.clock) + FIRST_PAUSE_US);
 	HASH_ADD(hh, table->absent, id, sizeof(*id), absent);
 	return &absent->holder;
 }
