@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "restart.h"
 #include "util/alloc.h"
 
 static void acts(struct world *world, struct event *event);
@@ -97,6 +98,13 @@ static void placeholder_line(struct sim_request *request)
 	struct sim_request *other;
 
 	TAILQ_FOREACH (other, &request->daemon->requests, entry) {
+		if (request->since_us && other->mutex == request->mutex &&
+		    other->request.kind == REQUEST_ACQUIRE &&
+		    other->request.state == REQUEST_WAITING &&
+		    other->request.queued_us > request->since_us) {
+			TAILQ_INSERT_BEFORE(other, request, entry);
+			return;
+		}
 		if (!request->request.options.newest || !request->request.wait_us ||
 		    other->mutex != request->mutex || !other->request.options.newest ||
 		    other->request.state != REQUEST_WAITING || !other->request.wait_us)
@@ -196,6 +204,22 @@ static void choose_order(struct client *client, struct lock_request *request)
 	}
 }
 
+/* Repeats the request with which the client waited at the previous daemon. */
+static void ask_for_old_place(struct client *client, struct sim_request *request)
+{
+	const struct daemon *daemon = client->daemon;
+
+	request->request.options.since_us = client->since_us;
+	request->request.options.newest = 0;
+	request->request.wait_us = CLOCK_NEVER;
+	if (daemon->upgraded_us < daemon->started_us &&
+	    daemon->world->now_us < daemon->started_us + 14 * SECOND_US)
+		request->since_us = client->since_us;
+	else
+		request->request.options.since_us = 0;
+	client->since_us = 0;
+}
+
 static void acquire(struct client *client, int mutex)
 {
 	struct world *world = world_of(client);
@@ -246,6 +270,8 @@ static void acquire(struct client *client, int mutex)
 	if (chance(world, 1000))
 		request->request.note = "a note";
 	choose_order(client, &request->request);
+	if (client->since_us)
+		ask_for_old_place(client, request);
 	if (client->daemon->settings[request->mutex].announce)
 		request->request.announce = "host=here";
 	client->acquire = request;
@@ -511,7 +537,9 @@ static void act_idle(struct client *client)
 	struct sim_lock *held;
 	int64_t lot = random_below(&world->random, 100);
 
-	if (lot < 68)
+	if (client->since_us)
+		acquire(client, client->since_mutex);
+	else if (lot < 68)
 		acquire(client, some_mutex(world));
 	else if (lot < 72)
 		wait_for(client, some_mutex(world));
@@ -645,6 +673,7 @@ void client_start(struct client *client, int64_t at_us)
 	holder_init(&client->session, &session_class, HOLDER_CONNECTION);
 	holder_init(&client->process, &process_class, HOLDER_PID);
 	client->session_open = client->process_alive = true;
+	restart_offer_proof(client);
 	client->process_used = false;
 	client->phase = CLIENT_IDLE;
 	client->event.run = acts;

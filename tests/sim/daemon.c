@@ -10,7 +10,9 @@
 #include <string.h>
 
 #include "core/adopt.h"
+#include "core/resume.h"
 #include "nodes.h"
+#include "restart.h"
 #include "util/alloc.h"
 
 /* ------------------------------------------------------------------ names */
@@ -415,8 +417,10 @@ static struct sim_lock *living_lock(struct daemon *daemon, const struct journal_
 {
 	struct sim_lock *held = cell->granted ? oracle_find(daemon->world, cell->string) : NULL;
 
-	if (cell->kind == HOLDER_CONNECTION || !held || !held->live)
+	if (!held || !held->live)
 		return NULL;
+	if (cell->kind == HOLDER_CONNECTION)
+		return restart_find_holder(daemon, cell) ? held : NULL;
 	if (cell->kind != HOLDER_NOBODY &&
 	    (cell->owner != held->owner || !cell->owner->process_alive))
 		return NULL;
@@ -447,6 +451,8 @@ static void recover_cell(struct daemon *daemon, unsigned i, struct sim_lock *hel
 		return;
 	}
 	lock.owner = cell->kind == HOLDER_PID ? &cell->owner->process : table_nobody(daemon->table);
+	if (cell->kind == HOLDER_CONNECTION)
+		lock.owner = restart_find_holder(daemon, cell);
 	claim.lease = cell->claim.lease;
 	claim.unsettled = cell->claim.unsettled;
 	TRACE(world, "d%d: adopts %t", daemon->index, trace_tag(cell->string));
@@ -527,6 +533,7 @@ void daemon_open(struct daemon *daemon)
 		.entropy = &daemon->entropy,
 		.journal = &daemon->journal,
 		.ledger = &daemon->ledger,
+		.probe = &daemon->probe,
 		.trace = trace_state,
 	};
 
@@ -563,7 +570,7 @@ void daemon_start(struct daemon *daemon)
 	sim_store_drop_orphans(world, daemon, NULL);
 	daemon->stopping = daemon->released = daemon->frozen = false;
 	daemon->busy_until_us = 0;
-	daemon->resumed_us = world->now_us;
+	daemon->resumed_us = daemon->started_us = world->now_us;
 	memset(daemon->fence_seen, 0, sizeof(daemon->fence_seen));
 	strings_deinit(&daemon->dead);
 	for (int i = 0; i < N_KEYS; i++) {
@@ -580,6 +587,7 @@ void daemon_start(struct daemon *daemon)
 			client_start(client, world->now_us + random_below(&world->random, 20000));
 	}
 	recover(daemon);
+	table_expect_waiters(daemon->table);
 	daemon_turn(daemon);
 }
 
@@ -624,6 +632,7 @@ static void vanish(struct daemon *daemon)
 	struct client *client;
 	struct event *event;
 
+	restart_note_exit(daemon);
 	oracle_crashed(daemon);
 	event_cancel(world, &daemon->life);
 	daemon_forget(daemon);
@@ -700,6 +709,7 @@ void daemon_init(struct world *world, int index)
 	daemon->clock.now_us = now_us;
 	daemon->entropy.fill = fill;
 	daemon->journal.class = &journal_class;
+	daemon->probe.check = restart_check_holder;
 	daemon->listener.event = store_event;
 	daemon->base_us = random_below(&world->random, 1000000000);
 	TAILQ_INIT(&daemon->inbox);
@@ -719,6 +729,7 @@ void daemon_deinit(struct daemon *daemon)
 
 	assert(!daemon->up && TAILQ_EMPTY(&daemon->inbox) && TAILQ_EMPTY(&daemon->requests));
 	strings_deinit(&daemon->dead);
+	restart_free_survivors(daemon);
 	while ((client = TAILQ_FIRST(&daemon->clients))) {
 		TAILQ_REMOVE(&daemon->clients, client, entry);
 		event_cancel(daemon->world, &client->event);

@@ -28,6 +28,8 @@ tests_sim_sim_SOURCES = \
 	tests/sim/oracle_notices.c \
 	tests/sim/oracle_waits.c \
 	tests/sim/random.h \
+	tests/sim/restart.c \
+	tests/sim/restart.h \
 	tests/sim/server.c \
 	tests/sim/server.h \
 	tests/sim/server_queue.c \

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "nodes.h"
+#include "restart.h"
 #include "util/alloc.h"
 
 bool sim_lock_is_valid_at(const struct sim_lock *held, int64_t at_us)
@@ -238,6 +239,8 @@ struct sim_lock *oracle_granted(struct sim_request *request)
 	held->vanished = strings_have(&world->vanished, held->value);
 	held->partly_lost = strings_have(&world->lost, held->value);
 	held->renew = lock->renew;
+	held->proof = held->kind == HOLDER_CONNECTION ? request->client->session.proof : 0;
+	held->ttl_us = lock->lease.ttl_us;
 	held->end_us = local_now(daemon) + lock_left_us(lock);
 	held->fence = lock->fence;
 	held->notified_end_us = -1;
@@ -274,6 +277,7 @@ struct sim_lock *oracle_granted(struct sim_request *request)
 	TAILQ_INSERT_TAIL(&world->server.keys[held->at_key].locks, held, key_entry);
 	TAILQ_INSERT_TAIL(&daemon->locks, held, daemon_entry);
 	oracle_check_grant(held, request);
+	restart_check_grant(request);
 	daemon->granted_us[held->key] = world->now_us;
 	return held;
 }
@@ -298,7 +302,8 @@ void oracle_crashed(struct daemon *daemon)
 	struct sim_lock *held, *next;
 
 	for (held = TAILQ_FIRST(&daemon->locks); held; held = next) {
-		const bool stays = held->live && held->kind != HOLDER_CONNECTION;
+		const bool stays =
+			held->live && (held->kind != HOLDER_CONNECTION || held->has_survived);
 
 		next = TAILQ_NEXT(held, daemon_entry);
 		if (held->client)
@@ -349,6 +354,7 @@ void oracle_check(struct world *world)
 		oracle_check_waiters(daemon);
 		oracle_check_comparisons(daemon);
 		oracle_check_budget(daemon);
+		restart_check_dead(daemon);
 	}
 }
 

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "nodes.h"
+#include "restart.h"
 
 /*
  * LOST comes when a lock is over, not before, with the true reason. A lock with `renew` is not lost
@@ -87,6 +88,7 @@ static void note_end(struct sim_lock *held, int64_t end_us)
 {
 	const int64_t notice_us = lease_notice_us(&held->lock->lease);
 
+	held->ttl_us = min_us(held->ttl_us, held->lock->lease.ttl_us);
 	if (held->end_us == end_us && held->notice_us == notice_us)
 		return;
 	held->end_us = end_us;
@@ -158,6 +160,7 @@ void oracle_leases(struct daemon *daemon, bool end_of_turn)
 			continue;
 		if (!held->lock) {
 			if (end_of_turn && is_gone_quietly(held)) {
+				restart_check_dropped(held);
 				world->server.keys[held->at_key].last_lost_us = world->now_us;
 				oracle_end_and_forget(held);
 			}

@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "nodes.h"
+#include "restart.h"
 #include "util/alloc.h"
 
 #define MS INT64_C(1000)
@@ -111,6 +112,8 @@ static void mishap(struct world *world, struct event *event)
 	} else if (lot < 50 && traits->crashes) {
 		daemon_crash(daemon);
 	} else if (lot < 60 && traits->stops) {
+		if (traits->resumes && chance(world, 6000))
+			restart_part(daemon);
 		daemon_stop(daemon);
 	} else if (lot < 75 && traits->reloads) {
 		daemon_reload(daemon);
@@ -257,6 +260,7 @@ static void choose_traits(struct world *world)
 		t->data_loss = t->server_faults && chance(world, 4000);
 		t->crashes = chance(world, 4000);
 		t->stops = chance(world, 3000);
+		t->resumes = (t->crashes || t->stops) && world->seed % 5 < 3;
 		/*
 		 * A start after a crash needs the section of each mutex, so reloads must not remove
 		 * any.

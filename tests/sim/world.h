@@ -21,6 +21,7 @@ struct conn;
 struct daemon;
 struct event;
 struct sim_store;
+struct survivor;
 struct world;
 
 enum {
@@ -120,8 +121,12 @@ struct sim_lock {
 	enum holder_kind kind;
 	const struct lock *lock; /* valid while `known` is true and `client` is not NULL */
 	bool live, known;
-	bool partly_lost; /* a node lost the value */
-	bool vanished;	  /* the store lost the value, through no fault of a daemon */
+	uint64_t proof;	   /* see lock.proof */
+	bool has_survived; /* it has outlived the daemon that granted it: see restart.c */
+	int64_t died_us;   /* when its survivor ended; 0: it has not */
+	int64_t ttl_us;	   /* the shortest lease that it has had */
+	bool partly_lost;  /* a node lost the value */
+	bool vanished;	   /* the store lost the value, through no fault of a daemon */
 	bool renew;
 	int64_t end_us; /* the end of its lease by the daemon's clock, as last seen */
 	int64_t fence;
@@ -262,7 +267,8 @@ struct sim_request {
 	int64_t first_us;   /* since when it is the first waiter of its daemon; 0: it is not */
 	/* When a host with fewer slots may last have headed the queue of hosts. */
 	int64_t behind_fewer_us;
-	int64_t wait_us; /* as requested; the core changes its own copy */
+	int64_t wait_us;  /* as requested; the core changes its own copy */
+	int64_t since_us; /* as requested, if the daemon has to respect it; otherwise 0 */
 	unsigned reloads;
 	bool after_stop;    /* it came in the moment in which its daemon resumed */
 	bool queued_behind; /* other ACQUIREs were open when it came */
@@ -307,6 +313,9 @@ struct client {
 	struct sim_lock *held;
 	char last_string[TOKEN_SIZE];
 	int last_mutex;
+	/* It waited at the previous daemon since then, by that clock, and asks again; 0: no. */
+	int64_t since_us;
+	int since_mutex;
 	struct event event;
 	struct event process_event;
 	TAILQ_ENTRY(client) entry;
@@ -353,6 +362,9 @@ struct daemon {
 	struct entropy entropy;
 	struct journal journal;
 	struct ledger ledger;
+	struct life_probe probe;
+	LIST_HEAD(, survivor) survivors;
+	int64_t started_us; /* when it last started, not counting upgrades */
 	int n_charged;
 	struct store_listener listener;
 	struct table *table;
@@ -415,6 +427,7 @@ struct traits {
 	bool prompt_loss; /* nodes that lost their data come back before all leases are over */
 	bool forgetful;	  /* nodes often lose their data, and clients rarely acquire */
 	bool upgrades;
+	bool resumes;	/* clients have proofs, and stops may be restarts */
 	bool failovers; /* a new master lacks the last second */
 	bool server_faults, data_loss, crashes, stops, reloads, freezes, foreign, rude, breaks;
 	int64_t timeout_ms;
@@ -451,6 +464,7 @@ struct world {
 	/* Values that may stay: their RELEASE by another daemon was answered UNAVAILABLE. */
 	struct strings left;
 	char released[TOKEN_SIZE]; /* a lock whose holder has to be notified now */
+	uint64_t n_proofs;
 	uint64_t n_order_events;
 	uint64_t n_grants, n_refused, n_lost, n_unavailable, n_commands;
 	struct trace_entry trace[TRACE_SIZE];

@@ -1,0 +1,284 @@
+/* SPDX-License-Identifier: MIT */
+#include "config.h"
+
+#include "restart.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "core/resume.h"
+#include "oracle.h"
+#include "util/alloc.h"
+
+/*
+ * A holder whose daemon has ended. It may be busy for long, die, or resume its lock early or late.
+ * Its proof is open for as long as the oracle's lock is live.
+ */
+struct survivor {
+	struct daemon *daemon;
+	char token[TOKEN_SIZE];
+	struct credentials credentials;
+	struct holder session;
+	bool is_connected; /* it has resumed the lock with the present daemon */
+	struct event event;
+	LIST_ENTRY(survivor) entry;
+};
+
+/* ------------------------------------------------------------------ proofs */
+/* The daemon cannot test these proofs, as if their file had been removed. */
+static bool is_unseen(uint64_t proof)
+{
+	return proof % 7 == 0;
+}
+
+enum liveness restart_check_holder(struct life_probe *probe, const struct holder_id *id)
+{
+	const struct daemon *daemon = container_of(probe, struct daemon, probe);
+	const struct sim_lock *held;
+	const struct client *client;
+
+	TAILQ_FOREACH (client, &daemon->clients, entry)
+		if (client->session_open && client->session.proof == id->proof)
+			return HOLDER_ALIVE;
+	TAILQ_FOREACH (held, &daemon->locks, daemon_entry)
+		if (held->live && held->has_survived && held->proof == id->proof)
+			return is_unseen(id->proof) ? HOLDER_UNSEEN : HOLDER_ALIVE;
+	return HOLDER_DEAD;
+}
+
+void restart_offer_proof(struct client *client)
+{
+	struct world *world = client->daemon->world;
+
+	if (world->traits.resumes && chance(world, 8000))
+		client->session.proof = ++world->n_proofs;
+}
+
+/* ------------------------------------------------------------------ survivors */
+static void survivor_free(struct survivor *survivor)
+{
+	event_cancel(survivor->daemon->world, &survivor->event);
+	LIST_REMOVE(survivor, entry);
+	free(survivor);
+}
+
+static void act_later(struct survivor *survivor)
+{
+	struct world *world = survivor->daemon->world;
+	const int64_t most_us = chance(world, 2000) ? 3 * SECOND : 600 * MS;
+
+	event_set(world, &survivor->event,
+		  world->now_us + 1 + (world->calm ? 0 : random_below(&world->random, most_us)));
+}
+
+static void on_lost(struct holder *holder, const struct lock *lock, enum lost_reason reason)
+{
+	struct daemon *daemon = container_of(holder, struct survivor, session)->daemon;
+	struct sim_lock *held = oracle_find(daemon->world, lock->string);
+
+	/* The oracle notices the other losses when the lock is gone. */
+	if (held && reason == LOST_SHUTDOWN)
+		oracle_end_and_forget(held);
+}
+
+static void on_expiring(struct holder *holder, const struct lock *lock, int64_t left_ms)
+{
+	(void)holder, (void)lock, (void)left_ms;
+}
+
+static void resume(struct survivor *survivor, struct sim_lock *held)
+{
+	static const struct holder_class survivor_class = {on_lost, on_expiring, NULL};
+	struct daemon *daemon = survivor->daemon;
+	const struct mutex *mutex = daemon_mutex(daemon, held->mutex);
+	struct lock *lock = (struct lock *)mutex_find_lock(mutex, held->string);
+
+	holder_init(&survivor->session, &survivor_class, HOLDER_CONNECTION);
+	survivor->session.proof = ++daemon->world->n_proofs;
+	TRACE(daemon->world, "d%d: %t is resumed", daemon->index, trace_tag(held->string));
+	if (!lock || !lock_resume(lock, &survivor->session, &survivor->credentials)) {
+		restart_check_dropped(held);
+		return;
+	}
+	survivor->is_connected = true;
+	held->proof = survivor->session.proof; /* the old proof is closed now */
+}
+
+/* @held: NULL if the lock is over. Return: true if the daemon is done with the survivor. */
+static bool die(struct survivor *survivor, struct sim_lock *held)
+{
+	struct daemon *daemon = survivor->daemon;
+
+	if (held) {
+		TRACE(daemon->world, "d%d: the survivor with %t ends", daemon->index,
+		      trace_tag(held->string));
+		held->died_us = daemon->world->now_us;
+		if (survivor->is_connected)
+			oracle_end_and_forget(held);
+		else
+			oracle_end(held);
+	}
+	return !survivor->is_connected || table_drop_holder(daemon->table, &survivor->session);
+}
+
+static void survivor_acts(struct world *world, struct event *event)
+{
+	struct survivor *survivor = container_of(event, struct survivor, event);
+	const struct daemon *daemon = survivor->daemon;
+	struct sim_lock *held = oracle_find(world, survivor->token);
+
+	if (held && !held->live)
+		held = NULL;
+	if (!held || world->calm || chance(world, 3000)) {
+		if (die(survivor, held))
+			survivor_free(survivor);
+		else
+			event_set(world, event, world->now_us + 100);
+		return;
+	}
+	if (daemon->up && !daemon->stopping && !survivor->is_connected && chance(world, 6000))
+		resume(survivor, held);
+	act_later(survivor);
+}
+
+/* Takes a lock from its client, which the simulation then reuses for another connection. */
+static void survive(struct sim_lock *held)
+{
+	struct survivor *survivor = xcalloc(1, sizeof(*survivor));
+
+	survivor->daemon = survivor->event.daemon = held->daemon;
+	survivor->event.run = survivor_acts;
+	survivor->credentials = held->lock->credentials;
+	memcpy(survivor->token, held->string, TOKEN_SIZE);
+	LIST_INSERT_HEAD(&held->daemon->survivors, survivor, entry);
+	held->has_survived = true;
+	held->owner = NULL;
+	act_later(survivor);
+}
+
+static bool can_survive(const struct sim_lock *held)
+{
+	return held->live && held->proof && held->client && held->client->session_open &&
+	       held->kind == HOLDER_CONNECTION;
+}
+
+/* Remembers the client's place in a queue, so that it can ask the next daemon for it. */
+static void note_waiter(struct client *client)
+{
+	const struct sim_request *request = client->acquire;
+
+	if (!request || !client->session_open || !client->session.proof || client->process_used ||
+	    request->request.state != REQUEST_WAITING || !request->request.wait_us ||
+	    client->daemon->world->traits.order != ORDER_PLAIN)
+		return;
+	client->since_us = request->request.queued_us;
+	client->since_mutex = request->mutex;
+}
+
+static void part_client(struct client *client)
+{
+	struct daemon *daemon = client->daemon;
+	struct sim_lock *held;
+
+	if (!client->session_open ||
+	    !table_part(daemon->table, &client->session,
+			client->held ? client->held->lock->credentials.uid : 0))
+		return;
+	TAILQ_FOREACH (held, &daemon->locks, daemon_entry) {
+		if (held->client != client)
+			continue;
+		if (can_survive(held))
+			survive(held);
+		client_forget_lock(client, held);
+		held->client = NULL;
+		held->lock = NULL;
+	}
+	note_waiter(client);
+	client_hang_up(client);
+}
+
+void restart_part(struct daemon *daemon)
+{
+	struct survivor *survivor;
+	struct client *client;
+
+	TRACE(daemon->world, "d%d: restarts", daemon->index);
+	daemon_settle(daemon);
+	TAILQ_FOREACH (client, &daemon->clients, entry)
+		part_client(client);
+	LIST_FOREACH (survivor, &daemon->survivors, entry)
+		if (survivor->is_connected &&
+		    table_part(daemon->table, &survivor->session, survivor->credentials.uid))
+			survivor->is_connected = false;
+}
+
+void restart_note_exit(struct daemon *daemon)
+{
+	struct survivor *survivor;
+	struct sim_lock *held;
+	struct client *client;
+
+	LIST_FOREACH (survivor, &daemon->survivors, entry)
+		survivor->is_connected = false;
+	TAILQ_FOREACH (held, &daemon->locks, daemon_entry)
+		if (can_survive(held))
+			survive(held);
+	TAILQ_FOREACH (client, &daemon->clients, entry)
+		note_waiter(client);
+}
+
+struct holder *restart_find_holder(struct daemon *daemon, const struct journal_cell *cell)
+{
+	const struct holder_id id = {.proof = cell->lock.proof, .uid = cell->lock.credentials.uid};
+
+	return id.proof ? table_find_absent(daemon->table, &id, 0) : NULL;
+}
+
+void restart_free_survivors(struct daemon *daemon)
+{
+	while (!LIST_EMPTY(&daemon->survivors))
+		survivor_free(LIST_FIRST(&daemon->survivors));
+}
+
+/* ------------------------------------------------------------------ checks */
+void restart_check_dropped(const struct sim_lock *held)
+{
+	const struct daemon *daemon = held->daemon;
+	struct world *world = daemon->world;
+	/* A lock is renewed for an unseen holder for one lease, which began after its grant. */
+	const bool is_overdue =
+		is_unseen(held->proof) && world->now_us - held->granted_us > held->ttl_us * 9 / 10;
+
+	if (held->has_survived && oracle_relies_on(held) && !world->traits.breaks && !is_overdue)
+		world_fail(world, "d%d: %.6s was taken from a living holder", daemon->index,
+			   held->string);
+}
+
+void restart_check_dead(const struct daemon *daemon)
+{
+	struct world *world = daemon->world;
+	const int64_t awake_us = max_us(daemon->resumed_us, daemon->upgraded_us);
+	const struct sim_lock *held;
+
+	TAILQ_FOREACH (held, &daemon->locks, daemon_entry)
+		if (held->known && held->died_us && !daemon->frozen &&
+		    world->now_us > max_us(held->died_us, awake_us) + 1020 * MS)
+			world_fail(world, "d%d: %.6s outlives its dead holder", daemon->index,
+				   held->string);
+}
+
+void restart_check_grant(const struct sim_request *request)
+{
+	const struct daemon *daemon = request->daemon;
+	const struct client *other;
+
+	if (!request->since_us || daemon->world->now_us > daemon->started_us + 200 * MS ||
+	    daemon->upgraded_us >= daemon->started_us)
+		return;
+	TAILQ_FOREACH (other, &daemon->clients, entry)
+		if (other->since_us && other->since_us < request->since_us &&
+		    other->since_mutex == request->mutex)
+			world_fail(daemon->world,
+				   "d%d: %s was granted before an older waiter was back",
+				   daemon->index, mutex_word(request->mutex));
+}

@@ -1,0 +1,27 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef REDMUTEXD_TESTS_SIM_RESTART_H
+#define REDMUTEXD_TESTS_SIM_RESTART_H
+/* Holders and waiters that outlive their daemon, and the checks of promises 2 and 8 for them. */
+#include "world.h"
+
+/* The life_probe of a daemon. It answers from what the oracle knows. */
+enum liveness restart_check_holder(struct life_probe *probe, const struct holder_id *id);
+/* Gives most new sessions a proof, in worlds whose clients resume. */
+void restart_offer_proof(struct client *client);
+
+/* Does what the daemon does first at a restart: parts with the sessions that have a proof. */
+void restart_part(struct daemon *daemon);
+/* Call it when the daemon's process ends, before the oracle ends the locks of its connections. */
+void restart_note_exit(struct daemon *daemon);
+/* Return: the absent holder of a journal entry's lock; NULL if the core takes it for dead. */
+struct holder *restart_find_holder(struct daemon *daemon, const struct journal_cell *cell);
+void restart_free_survivors(struct daemon *daemon);
+
+/* The daemon has dropped a lock without a notice. Fails if a survivor still relies on it. */
+void restart_check_dropped(const struct sim_lock *held);
+/* Fails if the daemon keeps the lock of a survivor that has died more than a second ago. */
+void restart_check_dead(const struct daemon *daemon);
+/* Fails if the grant passes an older waiter that is still reconnecting. */
+void restart_check_grant(const struct sim_request *request);
+
+#endif
