@@ -350,9 +350,11 @@ START_TEST(nothing_waits_for_it_longer_than_asked_for)
 	{
 		struct redmutex_acquire_options options = REDMUTEX_ACQUIRE_OPTIONS_INIT;
 		struct redmutex_lock lock = REDMUTEX_LOCK_INIT, other = REDMUTEX_LOCK_INIT;
+		struct redmutex_lock second = REDMUTEX_LOCK_INIT;
 		struct seen released = {.n = 0};
 
 		ck_assert_int_eq(redmutex_acquire(rm, "m", NULL, &lock), 0);
+		ck_assert_int_eq(redmutex_acquire(rm, "order-2", NULL, &second), 0);
 		daemon_kill(daemon_);
 		/* With reconnect_ms = REDMUTEX_FOREVER, these would not return at all. */
 		ck_assert_int_eq(redmutex_acquire(rm, "order-1", NULL, &other), REDMUTEX_ECONNECT);
@@ -361,14 +363,16 @@ START_TEST(nothing_waits_for_it_longer_than_asked_for)
 		ck_assert_int_eq(redmutex_acquire(rm, "order-1", &options, &other),
 				 REDMUTEX_ECONNECT);
 		ck_assert_int_eq(redmutex_wait(rm, "order-1", 0), REDMUTEX_ECONNECT);
-		ck_assert_int_eq(redmutex_release(rm, "m", lock.lock), REDMUTEX_EUNLOCK_FAIL);
-		ck_assert_str_eq(redmutex_error_text(rm), "m: the lock was lost: disconnected");
-		ck_assert_int_eq(
-			redmutex_release_async(rm, "m", lock.lock, on_done, &released, NULL), 0);
-		ck_assert_int_eq(released.n, 0);
+		/* A release does not wait for a daemon either: the next one carries it out. */
+		ck_assert_int_eq(redmutex_release_async(rm, "order-2", second.lock, on_done,
+							&released, NULL),
+				 0);
+		ck_assert_int_eq(redmutex_release(rm, "m", lock.lock), 0);
 		dispatch_until(&released.n, 1);
-		ck_assert_int_eq(released.error, REDMUTEX_EUNLOCK_FAIL);
+		ck_assert_int_eq(released.error, 0);
 		daemon_start(daemon_);
+		ck_assert_int_eq(redmutex_acquire(rm, "m", NULL, &lock), 0);
+		ck_assert_int_eq(redmutex_acquire(rm, "order-2", NULL, &lock), 0);
 	}
 END_TEST
 
@@ -420,6 +424,7 @@ START_TEST(a_single_try_connects_also_behind_the_release_of_a_lost_lock)
 		struct redmutex_lock lock = REDMUTEX_LOCK_INIT;
 
 		ck_assert_int_eq(redmutex_acquire(rm, "m", NULL, &lock), 0);
+		ck_assert_int_eq(redmutex_break(rm, "m"), 0);
 		daemon_kill(daemon_);
 		ck_assert_int_eq(redmutex_check(rm, lock.lock, NULL), REDMUTEX_EUNLOCK_FAIL);
 		daemon_start(daemon_);

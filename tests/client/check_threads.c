@@ -335,8 +335,8 @@ START_TEST(a_wait_goes_on_when_the_daemon_starts_again)
 		daemon_kill(daemon_);
 		daemon_start(daemon_);
 		pthread_join(thread, NULL);
-		ck_assert_str_eq(reason, "order-1 disconnected");
-		ck_assert_int_eq(redmutex_check(rm, lock.lock, NULL), REDMUTEX_EUNLOCK_FAIL);
+		ck_assert_str_eq(reason, "");
+		ck_assert_int_eq(redmutex_release(rm, "order-1", lock.lock), 0);
 		ck_assert_int_eq(redmutex_release(rm, "m", waited_for.lock), 0);
 		client_close(holder);
 		client_close(asker);
