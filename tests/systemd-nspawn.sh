@@ -282,6 +282,8 @@ ok "booted"
 [ -z "${DEBS:-}" ] || . "$tests/systemd/packages.sh"
 # shellcheck source=tests/systemd/service.sh
 . "$tests/systemd/service.sh"
+# shellcheck source=tests/systemd/restart.sh
+. "$tests/systemd/restart.sh"
 # shellcheck source=tests/systemd/user.sh
 . "$tests/systemd/user.sh"
 # shellcheck source=tests/systemd/samples.sh

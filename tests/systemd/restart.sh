@@ -1,0 +1,67 @@
+# SPDX-License-Identifier: MIT
+# shellcheck shell=bash disable=SC2154
+#
+# Jobs under a restart, a crash and a stop of the service. Sourced by tests/systemd-nspawn.sh.
+
+# has_waiters MUTEX N
+has_waiters()
+{
+	inside "$redmutex" info --json "$1" 2>/dev/null | grep -E "\"waiters\": ?$2[,}]" >/dev/null
+}
+
+has_other_pid()
+{
+	[ "$(property MainPID)" != "$1" ] && is_state redmutexd.service active
+}
+
+crash()
+{
+	local pid
+
+	pid=$(property MainPID)
+	inside systemctl kill --kill-whom=main --signal=KILL redmutexd.service
+	await "the restart after a crash" has_other_pid "$pid"
+}
+
+has_order()
+{
+	[ "$(inside cat /run/order 2>/dev/null | paste -sd' ')" = "$1" ]
+}
+
+redis_keys()
+{
+	inside redis-cli keys '*' | grep -cx -- "$1" || true
+}
+
+for mutex in backup redis; do
+	begin_job "$mutex"
+	inside rm -f /run/order
+	for waiter in 1 2 3; do
+		inside systemd-run --quiet "$redmutex" run "$mutex" -- /bin/sh -c "echo $waiter >>/run/order"
+		await "waiter $waiter" has_waiters "$mutex" "$waiter"
+	done
+	for event in "inside systemctl restart redmutexd.service" crash \
+		"inside systemctl restart redmutexd.socket"; do
+		$event || fail "$event"
+		inside "$redmutex" run -n "$mutex" -- /bin/true 2>/dev/null && fail "$event: a second holder of $mutex"
+		await "$event: the waiters return" has_waiters "$mutex" 3
+		[ "$event" = crash ] || [ "$(property Result)" = success ] || fail "$event: $(property Result)"
+	done
+	end_job "restarts"
+	await "the waiters in their order" has_order "1 2 3"
+done
+has_journal "stopping for a restart" || fail "systemd did not send RestartKillSignal="
+ok "restart and crash: jobs continue, and waiters keep their order"
+
+begin_job redis
+[ "$(redis_keys red_mutex_lock)" = 1 ] || fail "the lock is not in Redis"
+inside systemd-run --quiet --unit=waiter "$redmutex" run redis -- /bin/true
+await "the waiter" has_waiters redis 1
+inside systemctl stop redmutexd.service 2>/dev/null
+[ "$(redis_keys red_mutex_lock)" = 0 ] || fail "a stop has left the lock in Redis"
+await "the job is stopped" is_state "$job" failed
+await "the waiter gives up" is_state waiter.service failed
+[ "$(inside systemctl show --value --property=ExecMainStatus "$job")" = 76 ] || fail "the job did not exit 76"
+is_state redmutexd.service inactive || fail "a job has started the daemon again"
+inside systemctl start redmutexd.service || fail "start"
+ok "stop: jobs lose their locks, and other hosts get them at once"
