@@ -8,6 +8,7 @@ EXTRA_DIST += \
 	client/node/index.js \
 	client/node/lib/client.js \
 	client/node/lib/connection.js \
+	client/node/lib/launch.js \
 	client/node/lib/lock.js \
 	client/node/lib/protocol.js \
 	client/node/lib/session.js \

@@ -145,10 +145,11 @@ class Packages(unittest.TestCase):
 
     def test_signals_and_the_exit_status_pass_through_the_npm_command(self):
         script = "trap 'exit 7' TERM; echo ready; while sleep 0.05; do :; done"
-        with start([NPM_COMMAND, "run", "build", "--", "sh", "-c", script]) as job:
-            self.assertEqual(job.stdout.readline(), "ready\n")
-            job.send_signal(signal.SIGTERM)
-            self.assertEqual(job.wait(), 7)
+        for launcher, command in (("npm", [NPM_COMMAND]), ("Yarn", ["node", NPM_COMMAND])):
+            with self.subTest(launcher), start([*command, "run", "build", "--", "sh", "-c", script]) as job:
+                self.assertEqual(job.stdout.readline(), "ready\n")
+                job.send_signal(signal.SIGTERM)
+                self.assertEqual(job.wait(), 7)
 
     def test_the_npm_command_names_an_unsupported_system(self):
         os.mkdir(f"{WORK}/darwin")
