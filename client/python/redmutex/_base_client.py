@@ -157,7 +157,9 @@ class BaseClient(Generic[L, One, All]):
         return locks
 
     async def _acquire_one(self, request: LockOptions, wait: Optional[float], me: Caller, how: How) -> L:
-        own = None if how is How.TIMED or wait == 0 else await self._own_lock(request.name, me, request.take)
+        own = None
+        if how is not How.TIMED and wait != 0 and held_by_process(request.name, self.socket):
+            own = await self._own_lock(request.name, me, request.take)
         options = {**request.encoded, "newest": str(now_ns() // 1000)} if request.newest else request.encoded
         if own and own._is_nested:
             options = {"nest": "yes", **options}  # a single try would not nest by default

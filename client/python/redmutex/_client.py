@@ -47,7 +47,7 @@ class Blocks(_locks.Held):
     release = blocking(_locks.release)
 
     def __enter__(self: H) -> H:
-        _locks.enter_block(self, Caller(), Block(sys._getframe(1)))
+        _locks.enter_block(self, Caller(), Block(sys._getframe().f_back))
         return self
 
     def __exit__(self, kind: Optional[type[BaseException]], error: object, trace: object) -> None:
@@ -117,7 +117,7 @@ class Guard(_guard.BaseGuard[T]):
     def __enter__(self) -> T:
         me = Caller()
         locks = run_blocking(self._acquire(me, self._options.wait, How.BLOCK))
-        _locks.enter_block(locks, me, Block(sys._getframe(1)))
+        _locks.enter_block(locks, me, Block(sys._getframe().f_back))
         return locks
 
     def __exit__(self, kind: Optional[type[BaseException]], error: object, trace: object) -> None:

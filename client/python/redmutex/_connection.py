@@ -125,7 +125,7 @@ class BaseConnection:
                 except BlockingIOError:
                     pass
                 if session.received:
-                    got_proof = self._take_proof()
+                    got_proof = not session.has_proof and self._take_proof()
                     session.feed()
                 if size == 0:
                     self.end(Closed())

@@ -76,6 +76,8 @@ class Connection(BaseConnection):
                     return False
                 with self.mutex:
                     self.leader = self.leader or bell
+                    if self.leader is bell and self.polled is None and self.session.ended is None:
+                        self.polled = self.sock
                 if self.leader is not bell:
                     bell.wait(left)
                 elif not done():  # the previous leader may have read the reply
@@ -89,8 +91,6 @@ class Connection(BaseConnection):
                 raise
 
     def lead(self, bell: Bell, timeout: float) -> None:
-        with self.mutex:
-            self.polled = self.sock if self.session.ended is None else None
         if self.polled is None:
             bell.wait(timeout)
         else:
