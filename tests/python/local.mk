@@ -13,6 +13,7 @@ python_tests = \
 	tests/python/check_python.py \
 	tests/python/check_resume.py \
 	tests/python/check_situations.py \
+	tests/python/check_slots.py \
 	tests/python/check_surroundings.py \
 	tests/python/check_types.sh \
 	tests/python/check_user_daemon.py

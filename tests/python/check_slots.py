@@ -1,0 +1,69 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: MIT
+"""Taking several slots at once, and removing a waiter, from Python."""
+
+import asyncio
+import concurrent.futures
+import os
+import sys
+import unittest
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
+import world
+from world import SRCDIR, WAIT_S, until
+
+sys.path.insert(0, os.path.join(SRCDIR, "client", "python"))
+
+import redmutex
+import redmutex.aio
+
+
+def setUpModule():
+    sections = "[mutex *]\nurl = local:\n[mutex gpu]\nurl = local:\nslots = 4\n"
+    os.environ["REDMUTEX_SOCKET"] = world.Daemon(sections).path
+
+
+class Take(unittest.TestCase):
+    def test_slots_are_granted_and_released_together(self):
+        with redmutex.lock("gpu") as one, redmutex.lock("gpu", take=2) as two:
+            self.assertEqual((one.slots, two.slots, two.slot), ((1,), (2, 3), 2))
+            self.assertEqual([slot.take for slot in redmutex.info("gpu").places], [None, 2, 2])
+            self.assertFalse(redmutex.lock("gpu", take=2).acquire(False))
+        self.assertEqual(redmutex.info("gpu").taken, 0)
+
+    def test_all(self):
+        async def main():
+            async with redmutex.aio.lock("gpu", take="all") as gpu, redmutex.aio.lock("a", take="all") as plain:
+                return gpu.slots, plain.slots, plain.slot
+
+        self.assertEqual(asyncio.run(main()), ((1, 2, 3, 4), (), None))
+
+    def test_waiting_for_own_slots_is_a_deadlock(self):
+        with redmutex.lock("gpu", take=3):
+            for take in (2, "all"):
+                self.assertRaises(redmutex.Deadlock, redmutex.acquire, "gpu", take=take, wait=WAIT_S)
+
+    def test_impossible_requests_are_refused(self):
+        self.assertRaises(redmutex.Unsupported, redmutex.acquire, "gpu", take=5)
+        for options in ({"take": 0}, {"take": 65}, {"take": "2"}, {"take": 2, "shared": True}):
+            self.assertRaises(redmutex.Invalid, redmutex.lock, "gpu", **options)
+
+
+class Dequeue(unittest.TestCase):
+    def test_waiter_is_cancelled(self):
+        with concurrent.futures.ThreadPoolExecutor(1) as pool, redmutex.lock("gpu"):
+            waiter = pool.submit(redmutex.acquire, "gpu", take="all", note="benchmark", wait=WAIT_S)
+            self.assertEqual(until("the waiter", lambda: redmutex.queue("gpu"))[0].take, 4)
+            self.assertEqual(redmutex.dequeue("gpu", 1).note, "benchmark")
+            self.assertRaisesRegex(redmutex.Cancelled, f"pid {os.getpid()}", waiter.result, WAIT_S)
+
+    def test_kept_position_is_removed(self):
+        with redmutex.lock("a"):
+            self.assertFalse(redmutex.lock("a", keep=600).acquire(False))
+            self.assertGreater(asyncio.run(redmutex.aio.dequeue("a", 1)).away, 0)
+            self.assertEqual(redmutex.queue("a"), [])
+            self.assertRaises(redmutex.UnlockFail, redmutex.dequeue, "a", 1)
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
