@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "client/cli/text.h"
 #include "common/input.h"
 
 static void json_escape(long number)
@@ -52,6 +53,13 @@ void json_fence(int64_t fence)
 		printf(",\"fence\":%1$jd,\"fence_text\":\"%1$jd\"", (intmax_t)fence);
 }
 
+void json_slots(uint64_t mask)
+{
+	if (__builtin_popcountll(mask) > 1)
+		printf(",\"take\":%d,\"slot_list\":[%s]", __builtin_popcountll(mask),
+		       slots_text(mask, 1).s);
+}
+
 void json_info(const struct redmutex_info *info)
 {
 	static const char *const holder_words[] = {"none", "here", "elsewhere"};
@@ -79,6 +87,7 @@ void json_info(const struct redmutex_info *info)
 	json_number("slots", info->slots);
 	json_number("taken", info->taken);
 	json_number("slot", info->slot);
+	json_slots(info->slot_mask);
 	json_number("resting_ms", info->resting_ms);
 	json_text("store", info->store);
 }

@@ -16,6 +16,9 @@ void json_number(const char *key, int64_t number);
 /* json_fence - write a fence as number and as string: JavaScript and jq 1.6 keep only 53 bits */
 void json_fence(int64_t fence);
 
+/* json_slots - write "take" and "slot_list" if the mask has several slots */
+void json_slots(uint64_t mask);
+
 /* json_info - write the state of a lock as an object without its closing brace */
 void json_info(const struct redmutex_info *info);
 

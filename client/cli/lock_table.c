@@ -5,8 +5,9 @@
 #include "client/cli/lock_table.h"
 
 static const struct table_column columns[] = {
-	{"NAME", COLUMN_NAME}, {"STATE", 0}, {"WAITING", 0}, {"USER", COLUMN_MINOR},
-	{"PID", COLUMN_MINOR}, {"TIME", 0},  {"COMMAND", 0},
+	{"NAME", COLUMN_NAME},	    {"STATE", 0},	   {"WAITING", 0},
+	{"USER", COLUMN_MINOR},	    {"PID", COLUMN_MINOR}, {"TIME", 0},
+	{"SLOTS", COLUMN_OPTIONAL}, {"COMMAND", 0},
 };
 
 bool lock_batch_is_full(const struct lock_batch *batch, const struct redmutex_info *item)
@@ -68,6 +69,12 @@ static struct text pid_of(const struct party *party)
 	return party->pid > 0 ? text_of("%jd", party->pid) : (struct text){""};
 }
 
+/* How many slots a holder has or a waiter wants, if more than one. */
+static struct text take_of(const struct redmutex_info *info)
+{
+	return info->take > 1 ? text_of("%jd", info->take) : (struct text){""};
+}
+
 void lock_table_add_lock(struct table *table, const struct lock_entry *entry, enum detail detail)
 {
 	const struct redmutex_info *lock = &entry->lock, *holder = &entry->holder;
@@ -82,7 +89,7 @@ void lock_table_add_lock(struct table *table, const struct lock_entry *entry, en
 		     (const char *[]){visible(lock->name).s, info_state(lock).s,
 				      text_of("%jd", lock->waiters > 0 ? lock->waiters : 0).s,
 				      party.user.s, pid_of(&party).s, time_of(holder).s,
-				      party_summary(&party).s});
+				      take_of(holder).s, party_summary(&party).s});
 }
 
 void lock_table_add_waiter(struct table *table, const struct redmutex_info *waiter)
@@ -94,5 +101,5 @@ void lock_table_add_waiter(struct table *table, const struct redmutex_info *wait
 		     (const char *[]){"", waiter->away_ms >= 0 ? "kept" : "waiting",
 				      text_of("#%jd", waiter->place).s, party.user.s,
 				      pid_of(&party).s, time_text(waiter->waited_ms).s,
-				      party_summary(&party).s});
+				      take_of(waiter).s, party_summary(&party).s});
 }

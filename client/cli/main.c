@@ -32,6 +32,7 @@ static const struct {
 	{&exists_subcommand, NULL},
 
 	{&slots_subcommand, "Manage locks"},
+	{&cancel_subcommand, NULL},
 	{&break_subcommand, NULL},
 
 	{&ping_subcommand, "Check and manage the daemon"},

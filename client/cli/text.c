@@ -101,3 +101,13 @@ struct text time_text(int64_t ms)
 		text_add(&text, "%jd%c", ms / units[i + 1].ms, units[i + 1].letter);
 	return text;
 }
+
+struct text slots_text(uint64_t mask, int first)
+{
+	struct text text = {""};
+
+	for (; mask != 0; mask &= mask - 1)
+		text_add(&text, "%s%d", text.s[0] != '\0' ? "," : "",
+			 __builtin_ctzll(mask) + first);
+	return text;
+}

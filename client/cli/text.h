@@ -26,4 +26,7 @@ struct text shell_word(const char *word);
 /* time_text - a duration in at most two units, rounded down: 350ms, 41s, 2m3s, 3h59m, 2d */
 struct text time_text(int64_t ms);
 
+/* slots_text - `1,3` for the mask 0x5. @first: the number that bit 0 stands for */
+struct text slots_text(uint64_t mask, int first);
+
 #endif

@@ -308,6 +308,10 @@ static void report_busy(const struct lock_wait *wait)
 	/* The lock may have become free since the refusal. */
 	if (redmutex_info(wait->conn->rm, name, &info) == 0 && info.locked == REDMUTEX_LOCKED)
 		state = info_holder(&info, detail_for(STDERR_FILENO));
+	else if (info.taken > 0 &&
+		 info_has_slots(&info)) /* too few are free, or a waiter needs them */
+		state = text_of("busy (%jd of %jd slots in use, %jd waiting)", info.taken,
+				info.slots, info.waiters);
 	if (info_rests(&info))
 		print_error("'%s' is %s" HINT "to end the cooldown: %s break %s%s", name, state.s,
 			    connection_command(wait->conn).s, name[0] == '-' ? "-- " : "",

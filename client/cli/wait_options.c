@@ -5,8 +5,11 @@
 #include "client/cli/wait_options.h"
 
 #include <limits.h>
+#include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
+#include "client/cli/message.h"
 #include "common/input.h"
 
 void wait_options_init(struct wait_options *options, struct option_set *set)
@@ -58,6 +61,7 @@ void wait_options_add_lock(struct wait_options *options, struct option_set *set)
 		OPT_CHOICE('x', "exclusive", &acquire->mode, REDMUTEX_MODE_EXCLUSIVE,
 			   "Hold the lock alone (default)"),
 		OPT_CHOICE('e', "exclusive", &acquire->mode, REDMUTEX_MODE_EXCLUSIVE, NULL),
+		OPT_STRING(0, "take", &options->take, "N", "Hold N slots of the lock, or 'all'"),
 		OPT_TIME(0, "hold", &options->hold_ms, 0, TIME_MAX_MS,
 			 "Keep others out for at least TIME, even after release"),
 		OPT_STRING(0, "note", &options->note, "TEXT",
@@ -66,6 +70,20 @@ void wait_options_add_lock(struct wait_options *options, struct option_set *set)
 	};
 
 	options_add(set, specs, COUNT(specs));
+}
+
+static int64_t parse_take(const char *word)
+{
+	char *end;
+	const long n = strtol(word, &end, 10);
+
+	if (strcmp(word, "all") == 0)
+		return REDMUTEX_TAKE_ALL;
+	if (*end != '\0' || n < 1 || n > REDMUTEX_SLOTS_MAX)
+		die(EXIT_USAGE,
+		    "invalid number of slots '%s'" HINT "use a number from 1 to %d, or 'all'", word,
+		    REDMUTEX_SLOTS_MAX);
+	return n;
 }
 
 void wait_options_complete(struct wait_options *options, bool can_renew)
@@ -78,6 +96,8 @@ void wait_options_complete(struct wait_options *options, bool can_renew)
 	options->deadline_us = acquire->wait_ms < 0 ? INT64_MAX : after_ms(acquire->wait_ms);
 	if (options->newest)
 		acquire->newest = options->begun_us;
+	if (options->take != NULL)
+		acquire->take = parse_take(options->take);
 	if (options->hold_ms >= 0)
 		acquire->hold_ms = options->hold_ms > 0 ? options->hold_ms : REDMUTEX_NO_HOLD;
 	if (options->note != NULL) {

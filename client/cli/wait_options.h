@@ -19,7 +19,7 @@ struct wait_options {
 	bool no_wait; /* overrides -w, as in flock(1) */
 	bool newest;
 	int64_t hold_ms; /* -1: not given */
-	char *note;
+	char *note, *take;
 	bool ignored;
 };
 

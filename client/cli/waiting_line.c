@@ -36,7 +36,9 @@ static struct text describe_holder(const struct waiting_line *line)
 	if (!info_is_held(info))
 		return info_holder(info, DETAIL_PUBLIC);
 	party_describe(&party, info, detail_for(STDERR_FILENO));
-	if (info->slot > 0)
+	if (info->take > 1)
+		text_add(&text, "%jd slots, %jd ", line->info.slots, info->take);
+	else if (info->slot > 0)
 		text_add(&text, "%jd slots, one ", line->info.slots);
 	text_add(&text, info->mode == REDMUTEX_MODE_SHARED ? "shared" : "held");
 	if (info->held_ms >= 0)

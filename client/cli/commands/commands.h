@@ -22,6 +22,7 @@ extern const struct subcommand info_subcommand;
 
 /* queue.c */
 extern const struct subcommand queue_subcommand;
+extern const struct subcommand cancel_subcommand;
 
 /* completion.c */
 extern const struct subcommand completion_subcommand;

@@ -82,6 +82,8 @@ static void print_waiter(redmutex_t *rm, const struct redmutex_info *waiter, voi
 	else
 		text_add(&line, "%s", party_name(&party).s);
 	text_add(&line, ", %s", time_text(waiter->waited_ms).s);
+	if (waiter->take > 1)
+		text_add(&line, ", wants %jd slots", waiter->take);
 	if (waiter->away_ms >= 0)
 		text_add(&line, ", position kept for another %s", time_text(waiter->away_ms).s);
 	if (party.note.s[0] != '\0')
@@ -100,6 +102,22 @@ static void print_waiters(redmutex_t *rm, const struct redmutex_info *info)
 		print_field("", text_of("and %jd more", n - WAITERS_SHOWN).s);
 }
 
+/* Prints a holder of several slots only once, at its lowest slot. */
+static void print_slot(const struct redmutex_info *slot)
+{
+	if (slot->take > 1 && slot->slot != __builtin_ffsll((long long)slot->slot_mask))
+		return;
+	putchar('\n');
+	if (slot->take > 1)
+		print_field("Slots",
+			    text_of("%s (%jd %s together)", slots_text(slot->slot_mask, 1).s,
+				    slot->take, info_state(slot).s)
+				    .s);
+	else
+		print_field(text_of("Slot %jd", slot->slot).s, state_text(slot).s);
+	print_holder(slot);
+}
+
 static void print_info(redmutex_t *rm, const struct redmutex_info *info,
 		       const struct redmutex_info *slots, int n_slots)
 {
@@ -108,11 +126,8 @@ static void print_info(redmutex_t *rm, const struct redmutex_info *info,
 		print_field("Problem", store_trouble(info));
 	print_holder(info);
 	print_waiters(rm, info);
-	for (int i = 0; i < n_slots; i++) {
-		putchar('\n');
-		print_field(text_of("Slot %jd", slots[i].slot).s, state_text(&slots[i]).s);
-		print_holder(&slots[i]);
-	}
+	for (int i = 0; i < n_slots; i++)
+		print_slot(&slots[i]);
 }
 
 static void json_info_with_slots(const struct redmutex_info *info,

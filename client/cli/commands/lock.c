@@ -54,6 +54,7 @@ static void json_lock(const char *name, const struct redmutex_lock *lock)
 	printf(",\"lock\":\"%s\",\"ttl_ms\":%jd", lock->lock, (intmax_t)lock->ttl_ms);
 	json_fence(lock->fence);
 	json_number("slot", lock->slot > 0 ? lock->slot : -1);
+	json_slots(lock->slot_mask);
 	puts("}");
 }
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* redmutex queue: the waiters for one lock, or for all */
+/* redmutex queue and cancel: list the waiters for one lock or for all, and remove one */
 #include "config.h"
 
 #include <stdio.h>
@@ -21,6 +21,7 @@ static const struct table_column columns[] = {
 	{"USER", COLUMN_MINOR},
 	{"PID", COLUMN_MINOR},
 	{"WAITED", 0},
+	{"SLOTS", COLUMN_OPTIONAL},
 	{"PRIORITY", COLUMN_OPTIONAL},
 	{"MODE", COLUMN_OPTIONAL},
 	{"KEPT", COLUMN_OPTIONAL},
@@ -36,14 +37,14 @@ struct queue_output {
 
 /* ---- waiters ---- */
 
-static void json_waiter(struct queue_output *output, const struct redmutex_info *waiter)
+static void json_waiter(const char *name, const struct redmutex_info *waiter)
 {
-	json_array_next(&output->array);
 	printf("{\"place\":%jd", (intmax_t)waiter->place);
-	json_text("name", output->name);
+	json_text("name", name);
 	json_number("waited_ms", waiter->waited_ms);
 	json_number("away_ms", waiter->away_ms);
 	json_number("priority", waiter->priority);
+	json_number("take", waiter->take);
 	json_number("pid", waiter->pid);
 	json_number("uid", waiter->uid);
 	json_text("comm", waiter->comm);
@@ -69,7 +70,8 @@ static void add_waiter(struct queue_output *output, const struct redmutex_info *
 	table_append(&output->table, waiter->away_ms >= 0 ? ROW_DIM : ROW_PLAIN,
 		     (const char *[]){visible(output->name).s, positive(waiter->place).s,
 				      party.user.s, positive(party.pid).s,
-				      time_text(waiter->waited_ms).s, positive(waiter->priority).s,
+				      time_text(waiter->waited_ms).s, positive(waiter->take).s,
+				      positive(waiter->priority).s,
 				      waiter->mode == REDMUTEX_MODE_SHARED ? "shared" : "", kept.s,
 				      party_summary(&party).s});
 }
@@ -79,10 +81,12 @@ static void on_waiter(redmutex_t *rm, const struct redmutex_info *waiter, void *
 	struct queue_output *output = arg;
 
 	(void)rm;
-	if (output->json)
-		json_waiter(output, waiter);
-	else
+	if (output->json) {
+		json_array_next(&output->array);
+		json_waiter(output->name, waiter);
+	} else {
 		add_waiter(output, waiter);
+	}
 }
 
 /* ---- all queues ---- */
@@ -162,4 +166,65 @@ const struct subcommand queue_subcommand = {
 	.usage = "[--json] [NAME]",
 	.summary = "List the waiters for one lock, or for all",
 	.examples = "  redmutex --user queue build\n",
+};
+
+/* ---- cancel ---- */
+
+static int64_t parse_position(const struct invocation *inv, const char *word)
+{
+	char *end;
+	const long long position = strtoll(word, &end, 10);
+
+	if (*end != '\0' || position < 1 || position > INT32_MAX)
+		usage_error(inv,
+			    "invalid position '%s'" HINT
+			    "use a number from the column POS of 'redmutex queue'",
+			    word);
+	return position;
+}
+
+/* Names what was removed, since the queue may have moved since the user saw it. */
+static void print_cancelled(const struct redmutex_info *waiter)
+{
+	struct party party;
+
+	party_describe(&party, waiter, detail_for(STDOUT_FILENO));
+	printf("%s: cancelled %s %jd: %s%s%s\n", visible(waiter->name).s,
+	       waiter->away_ms >= 0 ? "kept position" : "waiter", waiter->place,
+	       party_name(&party).s, party.note.s[0] != '\0' ? ": " : "", party.note.s);
+}
+
+static int cancel_main(struct invocation *inv)
+{
+	struct redmutex_info removed = REDMUTEX_INFO_INIT;
+	bool json = false;
+	const struct option_spec specs[] = {OPT_JSON(&json)};
+	int64_t position;
+	int error;
+
+	subcommand_parse(inv, specs, COUNT(specs));
+	position = parse_position(inv, inv->args[1]);
+	connection_open_checked(&inv->conn);
+	error = redmutex_dequeue(inv->conn.rm, inv->name, position, &removed);
+	if (error < 0)
+		return error;
+	if (json) {
+		json_waiter("", &removed);
+		putchar('\n');
+	} else {
+		print_cancelled(&removed);
+	}
+	return EXIT_DONE;
+}
+
+const struct subcommand cancel_subcommand = {
+	.name = "cancel",
+	.main = cancel_main,
+	.min_args = 2,
+	.max_args = 2,
+	.usage = "[--json] NAME POSITION",
+	.summary = "Remove a waiter or a kept position from the queue",
+	.notes = "'redmutex queue NAME' shows the positions. Only root, the daemon's user and\n"
+		 "members of admin_group can cancel the waiters of other users.\n",
+	.examples = "  redmutex --user cancel build 2\n",
 };

@@ -46,6 +46,21 @@ static void set_list(const struct run *run, const char *variable, item_writer *w
 		unsetenv(variable);
 }
 
+/* Sets the variable of --slot-env from the first lock on the command line that has slots. */
+static void set_slot_variable(const struct run *run)
+{
+	const struct lock_wait *first = NULL;
+
+	/* The locks are sorted, but their names still point into the argument. */
+	for (const struct lock_wait *wait = run->locks; wait < run->locks + run->n_locks; wait++)
+		if (wait->exchange.lock.slot_mask != 0 &&
+		    (first == NULL || wait->name < first->name))
+			first = wait;
+	/* A lock without slots counts as one slot. */
+	setenv(run->slot_variable,
+	       first != NULL ? slots_text(first->exchange.lock.slot_mask, 0).s : "0", 1);
+}
+
 void environment_set_names(struct run *run)
 {
 	char names[run->n_locks * 2 * REDMUTEX_NAME_SIZE], *at = names;
@@ -78,4 +93,6 @@ void environment_set_locks(const struct run *run)
 	set_list(run, "REDMUTEX_LOCK", write_token);
 	set_list(run, "REDMUTEX_FENCE", write_fence);
 	set_list(run, "REDMUTEX_SLOT", write_slot);
+	if (run->slot_variable != NULL)
+		set_slot_variable(run);
 }

@@ -207,6 +207,15 @@ static int run_without_guard(struct run *run)
 
 /* ---- the command line ---- */
 
+static bool is_variable_name(const char *word)
+{
+	static const char characters[] =
+		"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz_0123456789";
+
+	return word[0] != '\0' && (word[0] < '0' || word[0] > '9') &&
+	       word[strspn(word, characters)] == '\0';
+}
+
 /* Fills @run. Return: true for -F. */
 static bool parse_arguments(struct invocation *inv, struct run *run)
 {
@@ -224,6 +233,8 @@ static bool parse_arguments(struct invocation *inv, struct run *run)
 			   "If the lock is lost: kill (default) or ignore"),
 		OPT_TIME(0, "grace", &run->grace_ms, 0, TIME_MAX_MS,
 			 "Time between SIGTERM and SIGKILL (default: 1s)"),
+		OPT_STRING(0, "slot-env", &run->slot_variable, "VAR",
+			   "Set VAR to the slots held, counted from 0"),
 		OPT_BOOL(0, "nested", &run->nested,
 			 "Run under the lock of an enclosing 'redmutex run'"),
 		OPT_BOOL('F', "no-fork", &no_fork, NULL),
@@ -244,6 +255,11 @@ static bool parse_arguments(struct invocation *inv, struct run *run)
 	if (!run->ignore_loss && strcmp(on_lost, "kill") != 0)
 		usage_error(inv, "invalid value '%s' for --on-lost" HINT "use 'kill' or 'ignore'",
 			    on_lost);
+	if (run->slot_variable != NULL && !is_variable_name(run->slot_variable))
+		usage_error(inv,
+			    "invalid variable name '%s'" HINT
+			    "for example: --slot-env CUDA_VISIBLE_DEVICES",
+			    run->slot_variable);
 	run->argv = take_command(inv, &shell_text);
 	if (shell_text != NULL && run->argv[0] != NULL)
 		usage_error(inv, "-c cannot be used together with a command");

@@ -46,11 +46,12 @@ struct run {
 
 	/* From the command line. */
 	struct wait_options options;
-	char **argv;	  /* the command */
-	int background;	  /* enum background_policy */
-	bool ignore_loss; /* --on-lost=ignore */
-	int64_t grace_ms; /* between SIGTERM and SIGKILL when a lock is lost */
-	bool nested;	  /* --nested: reuse locks that an outer `run` holds */
+	char **argv;	     /* the command */
+	int background;	     /* enum background_policy */
+	bool ignore_loss;    /* --on-lost=ignore */
+	char *slot_variable; /* --slot-env; NULL: none */
+	int64_t grace_ms;    /* between SIGTERM and SIGKILL when a lock is lost */
+	bool nested;	     /* --nested: reuse locks that an outer `run` holds */
 
 	/* The processes. */
 	bool program_checked; /* argv[0] was searched for, to warn early */
