@@ -37,7 +37,7 @@ static int acquire_sorted(struct redmutex *rm, const struct wanted *wanted, size
 
 	for (size_t i = 1; i < n; i++)
 		if (strcmp(wanted[i - 1].name, wanted[i].name) == 0)
-			return rm_invalid(rm, "%.128s is named twice", wanted[i].name);
+			return rm_invalid(rm, "lock '%.128s' is named twice", wanted[i].name);
 	while (error == 0 && got < n) {
 		error = redmutex_acquire(rm, wanted[got].name, options, wanted[got].lock);
 		got += error == 0;
@@ -45,7 +45,7 @@ static int acquire_sorted(struct redmutex *rm, const struct wanted *wanted, size
 	for (size_t i = 0; error == 0 && i < n; i++) {
 		error = redmutex_check(rm, wanted[i].lock->lock, NULL);
 		if (error < 0)
-			rm_error_note(rm, error, "%.128s was lost while another was waited for",
+			rm_error_note(rm, error, "lock '%.128s' was lost while waiting for another",
 				      wanted[i].name);
 	}
 	if (error == 0)
@@ -63,13 +63,13 @@ int redmutex_acquire_all(redmutex_t *rm, const char *const *names, size_t n,
 	int error;
 
 	if (n > 0 && (names == NULL || locks == NULL))
-		return rm_invalid(rm, "the names, or the locks, are NULL");
+		return rm_invalid(rm, "names and locks must not be NULL");
 	for (size_t i = 0; i < n; i++)
 		if (names[i] == NULL)
-			return rm_invalid(rm, "a name is NULL");
+			return rm_invalid(rm, "names must not contain NULL");
 	if (given != NULL && !rm_acquire_options(given, &options))
 		return rm_invalid(rm,
-				  "the options were not set up with REDMUTEX_ACQUIRE_OPTIONS_INIT");
+				  "options must be initialized with REDMUTEX_ACQUIRE_OPTIONS_INIT");
 	/* All locks have one deadline. Leave an invalid wait to redmutex_acquire(), which fails. */
 	if (options.wait_ms > 0 && options.wait_ms <= PROTO_TTL_MAX_MS &&
 	    options.deadline_us == 0) {

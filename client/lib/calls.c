@@ -125,7 +125,7 @@ int rm_await(struct redmutex *rm, struct rm_call *call, struct rm_wait *wait, in
 			rm->silent = true;
 			rm_call_abandon(rm, call);
 			return rm_error_note(rm, REDMUTEX_ETIMEDOUT,
-					     "the daemon has not answered for %lld ms",
+					     "no reply from the daemon for %lld ms",
 					     (long long)(redmutex_now_us() - began_us) / 1000);
 		}
 		if (rm_may_read(rm)) {
@@ -252,7 +252,7 @@ int redmutex_release_nowait(redmutex_t *rm, const char *name, const char *lock)
 
 int redmutex_interrupt_one(redmutex_t *rm, int *interrupt)
 {
-	int error = interrupt == NULL ? rm_invalid(rm, "the interrupt is NULL") : rm_enter(rm);
+	int error = interrupt == NULL ? rm_invalid(rm, "interrupt must not be NULL") : rm_enter(rm);
 
 	if (error < 0)
 		return error;
@@ -271,7 +271,7 @@ int redmutex_cancel(redmutex_t *rm, uint64_t id)
 		return error;
 	call = rm_call_find(rm, id);
 	error = call != NULL ? rm_call_cancel(rm, call)
-			     : rm_invalid(rm, "that request is not open");
+			     : rm_invalid(rm, "no pending request has this id");
 	rm_leave(rm);
 	return error;
 }
@@ -285,9 +285,9 @@ int redmutex_acquire(redmutex_t *rm, const char *name,
 	int error;
 
 	if (lock == NULL)
-		return rm_invalid(rm, "the place for the lock is NULL");
+		return rm_invalid(rm, "lock must not be NULL");
 	if (lock->size < rm_size_upto(struct redmutex_lock, fence))
-		return rm_invalid(rm, "the lock was not set up with REDMUTEX_LOCK_INIT");
+		return rm_invalid(rm, "lock must be initialized with REDMUTEX_LOCK_INIT");
 	error = ASK(rm, &wait, .verb = VERB_ACQUIRE, .name = name, .acquire = options);
 	if (error == 0)
 		struct_out(lock, &wait.lock, sizeof(wait.lock));
@@ -307,7 +307,7 @@ int redmutex_release_with(redmutex_t *rm, const char *name, const char *lock,
 	if (given != NULL && !rm_struct_in(&options, sizeof(options), given,
 					   rm_size_upto(struct redmutex_release_options, no_rest)))
 		return rm_invalid(rm,
-				  "the options were not set up with REDMUTEX_RELEASE_OPTIONS_INIT");
+				  "options must be initialized with REDMUTEX_RELEASE_OPTIONS_INIT");
 	return ASK_FOR_ERROR(rm, .verb = VERB_RELEASE, .name = name, .lock = lock,
 			     .no_rest = options.no_rest != 0);
 }
@@ -315,7 +315,7 @@ int redmutex_release_with(redmutex_t *rm, const char *name, const char *lock,
 int redmutex_exists(redmutex_t *rm, const char *name, int *exists)
 {
 	struct rm_wait wait = {.done = false};
-	int error = exists == NULL ? rm_invalid(rm, "the place for the answer is NULL")
+	int error = exists == NULL ? rm_invalid(rm, "the result pointer must not be NULL")
 				   : ASK(rm, &wait, .verb = VERB_EXISTS, .name = name);
 
 	if (error == 0)
@@ -346,9 +346,9 @@ int redmutex_info(redmutex_t *rm, const char *name, struct redmutex_info *info)
 	int error;
 
 	if (info == NULL)
-		return rm_invalid(rm, "the place for the info is NULL");
+		return rm_invalid(rm, "info must not be NULL");
 	if (info->size < rm_size_upto(struct redmutex_info, members))
-		return rm_invalid(rm, "the info was not set up with REDMUTEX_INFO_INIT");
+		return rm_invalid(rm, "info must be initialized with REDMUTEX_INFO_INIT");
 	error = ASK(rm, &wait, .verb = VERB_INFO, .name = name);
 	if (error == 0)
 		struct_out(info, &wait.info, sizeof(wait.info));
@@ -384,7 +384,7 @@ int redmutex_dequeue(redmutex_t *rm, const char *name, int64_t place, struct red
 	int error;
 
 	if (removed != NULL && removed->size < rm_size_upto(struct redmutex_info, members))
-		return rm_invalid(rm, "the info was not set up with REDMUTEX_INFO_INIT");
+		return rm_invalid(rm, "info must be initialized with REDMUTEX_INFO_INIT");
 	error = ASK(rm, &wait, .verb = VERB_DEQUEUE, .name = name, .place = place);
 	if (error == 0 && removed != NULL)
 		struct_out(removed, &wait.info, sizeof(wait.info));
@@ -442,7 +442,7 @@ int redmutex_synchronize(redmutex_t *rm, const char *name,
 	int error, outcome;
 
 	if (body == NULL)
-		return rm_invalid(rm, "the function to call is NULL");
+		return rm_invalid(rm, "the callback must not be NULL");
 	error = redmutex_acquire(rm, name, options, &lock);
 	if (error < 0)
 		return error;

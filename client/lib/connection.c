@@ -82,8 +82,7 @@ void redmutex_take_over(redmutex_t *rm)
 int rm_enter(struct redmutex *rm)
 {
 	if (rm == NULL || rm->pid == 0)
-		return rm_invalid(rm, "there is no connection to use: it is %s",
-				  rm == NULL ? "NULL" : "closed");
+		return rm_invalid(rm, "the connection is %s", rm == NULL ? "NULL" : "closed");
 	if (forked(rm))
 		return rm_error(rm, REDMUTEX_EFORKED);
 	pthread_mutex_lock(&rm->mutex);
@@ -157,8 +156,7 @@ int rm_connect_failed(struct redmutex *rm)
 
 	if (errno == EAGAIN)
 		return rm_error_note(rm, REDMUTEX_ETIMEDOUT,
-				     "cannot connect to %s: too many others are connecting",
-				     rm->path);
+				     "cannot connect to %s: its listen backlog is full", rm->path);
 	return rm_error_note(rm, error, "cannot connect to %s: %m", rm->path);
 }
 
@@ -322,12 +320,11 @@ static int open_connection(redmutex_t **rmp, const char *path,
 	int error, saved;
 
 	if (rmp == NULL)
-		return rm_invalid(NULL, "there is no place for the connection");
+		return rm_invalid(NULL, "the connection pointer must not be NULL");
 	*rmp = NULL;
 	if (given != NULL && !options_copy(given, &options))
-		return rm_invalid(NULL,
-				  "the options of the connection are not valid, or not set up "
-				  "with REDMUTEX_CONNECT_OPTIONS_INIT");
+		return rm_invalid(NULL, "invalid connect options; hint: initialize them with "
+					"REDMUTEX_CONNECT_OPTIONS_INIT");
 	rm = malloc(sizeof(*rm));
 	if (rm != NULL)
 		memset(rm, 0, offsetof(struct redmutex, in));

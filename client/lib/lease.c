@@ -568,7 +568,7 @@ int redmutex_check(redmutex_t *rm, const char *lock, int64_t *left_ms)
 		return error;
 	if (lock == NULL) {
 		rm_leave(rm);
-		return rm_invalid(rm, "the lock is NULL");
+		return rm_invalid(rm, "the token must not be NULL");
 	}
 	lease = find_held(rm, lock);
 	if (lease != NULL)
@@ -593,7 +593,7 @@ int redmutex_check(redmutex_t *rm, const char *lock, int64_t *left_ms)
 				      lease->reason);
 	else if (left == 0)
 		error = rm_error_note(rm, REDMUTEX_EUNLOCK_FAIL,
-				      "this connection does not hold that lock any more");
+				      "the lock is not held by this connection");
 	rm_leave(rm);
 	if (left_ms != NULL)
 		*left_ms = left;

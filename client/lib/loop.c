@@ -76,7 +76,8 @@ static int loop_open(struct redmutex *rm)
 		return 0;
 	rm_close_fd(&rm->loop_fd);
 	rm_close_fd(&rm->timer_fd);
-	return rm_error_note(rm, REDMUTEX_ELIMIT, "no descriptor for an event loop: %m");
+	return rm_error_note(rm, REDMUTEX_ELIMIT,
+			     "cannot create a descriptor for the event loop: %m");
 }
 
 int redmutex_fd(redmutex_t *rm)

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/error_texts.h"
 #include "proto/name.h"
 
 _Static_assert((int)REDMUTEX_SLOTS_MAX == PROTO_SLOTS_MAX && REDMUTEX_TAKE_ALL == LOCK_TAKE_ALL,
@@ -251,17 +252,17 @@ static const char *call_fill(struct rm_call *call, const struct rm_ask *given)
 	    options->renew < 0 || options->renew > REDMUTEX_RENEW_NO || options->owner < 0 ||
 	    options->owner > REDMUTEX_OWNER_PID || options->mode < 0 ||
 	    options->mode > REDMUTEX_MODE_SHARED || options->deadline_us < 0)
-		return "the options of the acquisition are not valid, or not set up with "
+		return "invalid acquire options; hint: initialize them with "
 		       "REDMUTEX_ACQUIRE_OPTIONS_INIT";
 	if (!keep(&ask->name, call->name, sizeof(call->name)) ||
 	    !keep(&ask->lock, call->lock, sizeof(call->lock)) ||
 	    !keep(&ask->pattern, call->lock, sizeof(call->lock)) ||
 	    !keep(&options->note, call->note, sizeof(call->note)))
-		return "a name, a lock string, a pattern or a note is too long";
+		return "name, token, pattern or note is too long";
 	if (options->deadline_us != 0 && options->wait_ms != 0)
-		return "wait_ms and deadline_us are both set";
+		return "wait_ms and deadline_us cannot both be set";
 	if (options->wait_ms > PROTO_TTL_MAX_MS)
-		return "a wait takes 10 years at most, or REDMUTEX_FOREVER";
+		return "wait_ms must be at most 10 years, or REDMUTEX_FOREVER";
 	if (options->wait_ms > 0) {
 		options->deadline_us = rm_time_after(options->wait_ms);
 		options->wait_ms = 0;
@@ -639,9 +640,10 @@ int rm_line(struct redmutex *rm, struct span line)
 		if (call_write(rm, call, true) == 0)
 			return 0;
 	}
-	if (result.error == REDMUTEX_ESYNTAX && strstr(text, " is 1 to 128 characters") != NULL)
-		result.text = "the daemon is older than 0.4.0, and takes only names of up to 128 "
-			      "characters of A-Z a-z 0-9 . _ - : /; upgrade it";
+	if (result.error == REDMUTEX_ESYNTAX && strstr(text, PROTO_TEXT_OLD_NAME_RULE) != NULL)
+		result.text =
+			"the daemon is older than 0.4.0 and does not support this name; hint: "
+			"upgrade it, or use up to 128 characters of A-Z a-z 0-9 . _ - : /";
 	if (result.error == REDMUTEX_ESHUTTING_DOWN) {
 		if (call->ask.verb != VERB_RESUME)
 			rm_resume_expect_no_restart(rm);

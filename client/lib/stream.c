@@ -39,7 +39,7 @@ int rm_grow_output(struct redmutex *rm)
 
 	if (size > RM_OUTPUT_MAX)
 		return rm_error_note(rm, REDMUTEX_ELIMIT,
-				     "%zu bytes of requests wait for the daemon to read them",
+				     "the daemon is not reading requests (%zu bytes are unsent)",
 				     rm->out_len);
 	out = realloc(rm->out, size);
 	if (out == NULL)
@@ -87,7 +87,7 @@ int rm_pass_owner(struct redmutex *rm, int64_t pid)
 		rm_flush(rm);
 	if (rm->pidfd >= 0)
 		return rm_error_note(rm, REDMUTEX_ELIMIT,
-				     "another process is still to be named to the daemon");
+				     "an earlier request with owner_pid has not been sent yet");
 	rm->pidfd = (int)syscall(SYS_pidfd_open, (pid_t)pid, 0);
 	if (rm->pidfd < 0)
 		return rm_error_note(rm, REDMUTEX_EDENIED, "process %lld: %m", (long long)pid);
@@ -200,8 +200,7 @@ static void consume(struct redmutex *rm)
 		/* Do this before handling the line: a callback may read the next ones. */
 		rm->in_start = rm->in_end - bytes.len;
 		if (status == LINE_TOO_LONG || rm_line(rm, line) < 0)
-			rm_lost(rm, REDMUTEX_EINTERNAL,
-				"the daemon sent a line that makes no sense");
+			rm_lost(rm, REDMUTEX_EINTERNAL, "unexpected reply from the daemon");
 	}
 }
 

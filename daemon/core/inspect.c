@@ -295,7 +295,8 @@ void onlooker_add(struct mutex *mutex, struct lock_request *request)
 	else if (mutex->leaving)
 		request_answer(request, OUTCOME_UNKNOWN_MUTEX);
 	else if (mutex->pending->n_onlookers >= mutex->section->settings.max_waiters)
-		request_answer_text(request, OUTCOME_LIMIT, "max_waiters: %u already wait for %s",
+		request_answer_text(request, OUTCOME_LIMIT,
+				    "max_waiters: %u clients are already waiting for %s",
 				    mutex->pending->n_onlookers, mutex->name);
 	else if (!request_exceeds_limit(mutex, request))
 		onlooker_restore(mutex, request, request_due_us(request, request->arrived_us));

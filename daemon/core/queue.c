@@ -52,8 +52,9 @@ bool queue_refuse_new(struct lock_request *request)
 	if (rival && rival->options.newest > request->options.newest)
 		request_answer(request, OUTCOME_SUPERSEDED);
 	else if (n >= mutex->section->settings.max_waiters && !rival && !kept_place_of(request))
-		request_answer_text(request, OUTCOME_LIMIT, "max_waiters: %u already wait for %s",
-				    n, mutex->name);
+		request_answer_text(request, OUTCOME_LIMIT,
+				    "max_waiters: %u clients are already waiting for %s", n,
+				    mutex->name);
 	return request->state == REQUEST_ANSWERED;
 }
 
@@ -226,15 +227,12 @@ static void answer_locked(struct lock_request *request)
 	}
 	request->resting_ms = left_us / MS_US;
 	if (wait->cooldown_ended_us)
-		request_answer_text(
-			request, OUTCOME_ALREADY_LOCKED,
-			"nobody holds it: it was released %.1f s ago and rests for %.1f s more",
-			(double)(now_us - wait->cooldown_ended_us) / SECOND_US, left);
+		request_answer_text(request, OUTCOME_ALREADY_LOCKED,
+				    "released %.1f s ago, and cooling down for another %.1f s",
+				    (double)(now_us - wait->cooldown_ended_us) / SECOND_US, left);
 	else
 		request_answer_text(request, OUTCOME_ALREADY_LOCKED,
-				    "nobody holds it: it was released before its hold was over, "
-				    "and rests for %.1f s more",
-				    left);
+				    "released, and cooling down for another %.1f s", left);
 }
 
 void request_refuse(struct lock_request *request, enum outcome outcome)
@@ -244,8 +242,7 @@ void request_refuse(struct lock_request *request, enum outcome outcome)
 	if (outcome == OUTCOME_UNAVAILABLE && mutex->pending->failure.any)
 		request_answer_text(request, outcome, "%s", mutex->pending->failure.text);
 	else if (outcome == OUTCOME_UNAVAILABLE)
-		request_answer_text(request, outcome, "%s: no answer in time",
-				    mutex->key_set->store->name);
+		request_answer_text(request, outcome, "%s: timed out", mutex->key_set->store->name);
 	else if (outcome == OUTCOME_ALREADY_LOCKED)
 		answer_locked(request);
 	else
@@ -330,14 +327,12 @@ void mutex_refuse_unfit(struct mutex *mutex)
 		if (request->options.shared && n_slots > 1)
 			request_answer_text(
 				request, OUTCOME_UNSUPPORTED,
-				"mode=shared: since a reload this mutex has slots, each of "
-				"which one holds alone");
+				"a reload gave this lock slots, so it cannot be shared");
 		else if (hold_ms > ttl_ms)
 			request_answer_text(
 				request, OUTCOME_UNSUPPORTED,
-				"since a reload others are to be kept out for %lld ms, and "
-				"the lock would last %lld ms: ask again with another ttl= "
-				"or hold=",
+				"after a reload, the hold (%lld ms) is longer than the lease (%lld "
+				"ms); hint: retry with a longer ttl or a shorter hold",
 				(long long)hold_ms, (long long)ttl_ms);
 	}
 }

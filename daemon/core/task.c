@@ -191,7 +191,7 @@ bool request_exceeds_limit(struct mutex *mutex, struct lock_request *request)
 
 	if (n_tasks >= MUTEX_TASKS_MAX && n_tasks >= mutex->section->settings.max_waiters) {
 		request_answer_text(request, OUTCOME_LIMIT,
-				    "max_waiters: too many commands are open for %s", mutex->name);
+				    "max_waiters: too many pending commands for %s", mutex->name);
 		return true;
 	}
 	request->is_charged =

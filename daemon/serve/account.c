@@ -26,11 +26,11 @@ static const struct {
 	const char *key, *what;
 } kinds[N_ACCOUNT_KINDS] = {
 	[ACCOUNT_CLIENTS] = {"max_clients_per_user", "connections"},
-	[ACCOUNT_DESCRIPTORS] = {"max_locks_per_client", "descriptors that came with requests"},
+	[ACCOUNT_DESCRIPTORS] = {"max_locks_per_client", "descriptors passed with requests"},
 	[ACCOUNT_LOCKS] = {"max_locks_per_user", "locks"},
-	[ACCOUNT_LASTING_LOCKS] = {"max_locks_per_client", "locks that outlive their connection"},
-	[ACCOUNT_WAITERS] = {"max_waiters_per_user", "requests that wait, or kept places"},
-	[ACCOUNT_COMMANDS] = {"max_waiters_per_user", "requests that wait for stores"},
+	[ACCOUNT_LASTING_LOCKS] = {"max_locks_per_client", "detached locks"},
+	[ACCOUNT_WAITERS] = {"max_waiters_per_user", "waiting requests and kept positions"},
+	[ACCOUNT_COMMANDS] = {"max_waiters_per_user", "requests pending at stores"},
 	/* ACCOUNT_CALLS and ACCOUNT_OUTPUT need no text: at their limits, reading just stops. */
 };
 

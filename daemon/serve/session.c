@@ -47,7 +47,7 @@ static bool session_line(struct session *session, struct span line)
 	server->stats.requests[request.verb]++;
 	if (request.tag.len > 0 && call_find(session, request.tag))
 		session_error(session, request.tag, PROTO_E_SYNTAX,
-			      "a request with this tag is still open; choose another");
+			      "this tag is in use by a pending request");
 	else
 		command_run(session, &request);
 	return true;

@@ -500,7 +500,7 @@ START_TEST(a_rest_that_another_daemon_left_is_not_said_to_be_the_last_one_here)
 		world_reply(STORE_COOLDOWN, STORE_OK);
 		world_acquire(&rb, &b, 0);
 		world_reply_resting(STORE_ACQUIRE, 99);
-		ck_assert_ptr_nonnull(strstr(rb.request.text, "it was released 0.0 s ago"));
+		ck_assert_ptr_nonnull(strstr(rb.request.text, "released 0.0 s ago"));
 		world_pass_ms(150);
 		world_acquire(&rb, &b, 0);
 		world_reply_resting(STORE_ACQUIRE, 90);

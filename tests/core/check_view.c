@@ -136,9 +136,7 @@ START_TEST(who_finds_it_locked_hears_of_a_rest_only_while_it_rests)
 		world_reply_resting(STORE_ACQUIRE, 2000);
 		OUTCOME(ra, OUTCOME_ALREADY_LOCKED);
 		ck_assert_int_eq(ra.request.resting_ms, 2000);
-		ck_assert_str_eq(ra.request.text,
-				 "nobody holds it: it was released before its hold was "
-				 "over, and rests for 2.0 s more");
+		ck_assert_str_eq(ra.request.text, "released, and cooling down for another 2.0 s");
 		world_acquire(&ra, &a, 0);
 		world_reply(STORE_ACQUIRE, STORE_HELD);
 		OUTCOME(ra, OUTCOME_ALREADY_LOCKED);
@@ -187,7 +185,7 @@ START_TEST(what_troubled_the_store_before_is_not_told_of_its_silence_now)
 		world_acquire(&rb, &b, 0);
 		world_pass_ms(world_settings.command_timeout_ms);
 		OUTCOME(rb, OUTCOME_UNAVAILABLE);
-		ck_assert_ptr_nonnull(strstr(rb.request.text, "no answer in time"));
+		ck_assert_ptr_nonnull(strstr(rb.request.text, "timed out"));
 		world_forget();
 		world_end();
 	}

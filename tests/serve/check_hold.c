@@ -124,7 +124,7 @@ static void expect_rest(struct client *client, const char *name, long long at_mo
 	say(client, "EXISTS %s", name);
 	expect(client, "OK true");
 	say(client, "ACQUIRE %s", name);
-	expect(client, "ERR already_locked *rest*");
+	expect(client, "ERR already_locked *cooling down*");
 }
 
 static void expect_free(struct client *client, const char *name)
