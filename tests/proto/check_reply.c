@@ -300,6 +300,40 @@ START_TEST(a_reply_is_split_into_words_and_options)
 	}
 END_TEST
 
+START_TEST(a_set_of_slots_is_written_and_read)
+	{
+		static const uint64_t masks[] = {1, 0xd, UINT64_C(1) << 63, UINT64_MAX};
+		char line[PROTO_REPLY_MAX];
+		struct reply_writer w;
+		struct reply reply;
+
+		for (size_t i = 0; i < sizeof(masks) / sizeof(*masks); i++) {
+			reply_begin(&w, line, sizeof(line), span_of(NULL), "OK");
+			reply_option_slots(&w, OPTION_SLOT_LIST, masks[i]);
+			ck_assert(reply_parse((struct span){line, reply_end(&w) - 1}, &reply));
+			ck_assert_uint_eq(reply_find_slots(&reply, OPTION_SLOT_LIST), masks[i]);
+		}
+	}
+END_TEST
+
+START_TEST(a_malformed_set_of_slots_is_empty)
+	{
+		static const char *const lines[] = {"OK",
+						    "OK slot_list=",
+						    "OK slot_list=1,",
+						    "OK slot_list=,1",
+						    "OK slot_list=0",
+						    "OK slot_list=1,65",
+						    "OK slot_list=1-3"};
+		struct reply reply;
+
+		for (size_t i = 0; i < sizeof(lines) / sizeof(*lines); i++) {
+			ck_assert(reply_parse(span_of(lines[i]), &reply));
+			ck_assert_uint_eq(reply_find_slots(&reply, OPTION_SLOT_LIST), 0);
+		}
+	}
+END_TEST
+
 int main(void)
 {
 	Suite *suite = suite_create("proto/reply");
@@ -317,6 +351,8 @@ int main(void)
 
 	tcase_add_test(reading, what_was_written_is_read);
 	tcase_add_test(reading, an_error_is_read);
+	tcase_add_test(reading, a_set_of_slots_is_written_and_read);
+	tcase_add_test(reading, a_malformed_set_of_slots_is_empty);
 	tcase_add_loop_test(reading, a_reply_is_split_into_words_and_options, 0,
 			    sizeof(readable) / sizeof(*readable));
 	suite_add_tcase(suite, reading);

@@ -127,10 +127,11 @@ static void section_free(struct section *section)
 
 static struct section *section_new(const struct machine *machine)
 {
-	static char name[] = "m";
+	static char name[] = "m", other_key[] = "other";
 	struct section *section = xcalloc(1, sizeof(*section));
 
-	section->name = section->key = name;
+	section->name = name;
+	section->key = machine->has_other_key ? other_key : name;
 	section->settings = machine->settings;
 	section->store = machine->store;
 	section->free = section_free;
@@ -420,6 +421,7 @@ static void upgrade(struct machine *machine)
 static void crash(struct machine *machine)
 {
 	const unsigned n_keys = mutex_n_keys(machine_mutex(machine));
+	char *key = xstrdup(mutex_key(machine_mutex(machine))->key);
 	struct lock locks[MACHINE_JOBS_MAX];
 	struct claim claims[MACHINE_JOBS_MAX];
 	unsigned n = 0;
@@ -445,11 +447,12 @@ static void crash(struct machine *machine)
 	start_daemon(machine);
 	for (unsigned i = 0; i < n; i++) {
 		struct mutex *mutex =
-			table_recall(machine->table, "m", 1, machine->store, "m", n_keys);
+			table_recall(machine->table, "m", 1, machine->store, key, n_keys);
 
 		if (!table_adopt(machine->table, mutex, &locks[i], &claims[i]))
 			machine_fail(machine, "a lock was not adopted");
 	}
+	free(key);
 }
 
 static void forget_kept_places(struct machine *machine)
@@ -461,7 +464,9 @@ static void forget_kept_places(struct machine *machine)
 static void reload(struct machine *machine)
 {
 	machine->settings.n_slots = (unsigned)between(machine, 1, MACHINE_SLOTS_MAX);
-	trace(machine, "reload to %u slots", machine->settings.n_slots);
+	machine->has_other_key ^= chance(machine, 2000);
+	trace(machine, "reload to %u slots, key %d", machine->settings.n_slots,
+	      machine->has_other_key);
 	forget_kept_places(machine); /* those that no longer fit end */
 	configure(machine);
 }

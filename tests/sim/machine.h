@@ -44,6 +44,7 @@ struct machine {
 	unsigned n_jobs, n_users;
 	unsigned takes, priorities, keeps, mishaps;
 	struct mutex_settings settings;
+	bool has_other_key; /* a reload has moved the mutex */
 
 	struct clock clock;
 	struct entropy entropy;

@@ -211,7 +211,8 @@ void check_settled(struct machine *machine)
 		return;
 	if (n_wanted(machine, first) > n_slots)
 		machine_fail(machine, "deadlock: the first waiter wants more slots than exist");
-	if (machine->now_us < machine->cooldown_until_us)
+	/* A mutex that is to move to another key grants nothing until its holders have ended. */
+	if (machine->now_us < machine->cooldown_until_us || (mutex->next_key_set && n_held > 0))
 		return;
 	if (n_held + n_wanted(machine, first) <= n_slots)
 		machine_fail(machine,
