@@ -29,6 +29,7 @@ struct lock_options {
 	bool reclaim;	/* the owner is the client, and gets the lock back after execve(2) */
 	bool renew;	/* the lease is extended while the owner lives */
 	bool stoppable; /* the holder stops its work if the lock is lost */
+	bool job;	/* the lock is held until the processes below its holder have ended */
 };
 
 #endif

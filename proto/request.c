@@ -156,6 +156,13 @@ static const char *const owner_words[] = {
 	[REQUEST_OWNER_PIDFD] = "pidfd",
 };
 
+/* Parses pid:<n>. */
+static bool pid_parse(struct span value, int64_t *pid)
+{
+	return value.len > 4 && memcmp(value.at, "pid:", 4) == 0 &&
+	       number_parse((struct span){value.at + 4, value.len - 4}, 1, PID_MAX, pid);
+}
+
 static bool owner_parse(struct span value, struct request *request)
 {
 	for (unsigned owner = 0; owner <= REQUEST_OWNER_PIDFD; owner++) {
@@ -165,9 +172,7 @@ static bool owner_parse(struct span value, struct request *request)
 		}
 	}
 	request->owner = REQUEST_OWNER_PID;
-	return value.len > 4 && memcmp(value.at, "pid:", 4) == 0 &&
-	       number_parse((struct span){value.at + 4, value.len - 4}, 1, PID_MAX,
-			    &request->owner_pid);
+	return pid_parse(value, &request->owner_pid);
 }
 
 static void owner_format(const struct request *request, struct reply_writer *w)
@@ -188,6 +193,48 @@ static bool note_parse(struct span value, struct request *request)
 static void note_format(const struct request *request, struct reply_writer *w)
 {
 	reply_option(w, OPTION_NOTE, request->note);
+}
+
+static bool job_parse(struct span value, struct request *request)
+{
+	request->options.job = !span_equals(value, "no");
+	if (span_equals(value, "pidfd"))
+		request->job_pid = REQUEST_JOB_PIDFD;
+	return !request->options.job || request->job_pid != 0 || span_equals(value, "yes") ||
+	       pid_parse(value, &request->job_pid);
+}
+
+static void job_format(const struct request *request, struct reply_writer *w)
+{
+	char value[32];
+
+	snprintf(value, sizeof(value), "pid:%lld", (long long)request->job_pid);
+	if (request->job_pid == 0)
+		reply_option(w, OPTION_JOB, request->options.job ? "yes" : "no");
+	else
+		reply_option(w, OPTION_JOB, request->job_pid > 0 ? value : "pidfd");
+}
+
+static bool parents_parse(struct span value, struct request *request)
+{
+	const size_t step = PROTO_LOCK_LEN + 1;
+
+	if ((value.len + 1) % step != 0 || value.len >= PROTO_PARENTS_MAX * step)
+		return false;
+	for (size_t at = 0; at < value.len; at += step)
+		if (!token_valid((struct span){value.at + at, PROTO_LOCK_LEN}) ||
+		    (at > 0 && value.at[at - 1] != ','))
+			return false;
+	request->parents = value;
+	return true;
+}
+
+static void parents_format(const struct request *request, struct reply_writer *w)
+{
+	char value[PROTO_PARENTS_MAX * (PROTO_LOCK_LEN + 1) + 1];
+
+	snprintf(value, sizeof(value), "%.*s", (int)request->parents.len, request->parents.at);
+	reply_option(w, OPTION_PARENT, value);
 }
 
 /* How the value of an option is parsed and written. Options that only replies have are left out. */
@@ -229,6 +276,11 @@ static const struct option_rule {
 	[OPTION_TICKET] = {"a number", FIELD(options.ticket), .max = INT64_MAX},
 	[OPTION_TAKE] = {"a number of slots from 1 to 64, or all", FIELD(options.take),
 			 .parse = take_parse, .format = take_format},
+	[OPTION_PARENT] = {"1 to 8 lock tokens, separated by commas", .parse = parents_parse,
+			   .format = parents_format},
+	[OPTION_NEST] = {"yes or no", FIELD(nest), {"no", "yes"}},
+	[OPTION_JOB] = {"yes, no, pidfd or pid:<n>, where n is a process id", .parse = job_parse,
+			.format = job_format},
 	[OPTION_PLACE] = {"a number from 1 on", FIELD(place), .min = 1, .max = INT32_MAX},
 	[OPTION_SLOTS] = {"a number from 1 to 64", FIELD(n_slots), .min = 1,
 			  .max = PROTO_SLOTS_MAX},

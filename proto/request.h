@@ -12,6 +12,8 @@ enum request_owner {
 	REQUEST_OWNER_PIDFD, /* the process of the descriptor that came along with the line */
 };
 
+enum { REQUEST_JOB_PIDFD = -1 };
+
 /*
  * A request. Its spans point into the parsed line or into `decoded`, or, for request_format(), to
  * the caller's strings.
@@ -31,10 +33,14 @@ struct request {
 	enum request_owner owner;
 	int64_t owner_pid; /* REQUEST_OWNER_PID: at least 1 */
 	bool resume;	   /* HELLO: resume=yes */
-	bool no_rest;	   /* RELEASE: rest=no */
-	int64_t slot;	   /* BREAK: 1 to PROTO_SLOTS_MAX; 0 when not given */
-	int64_t place;	   /* QUEUE: the first place to list; DEQUEUE; 0 when not given */
-	int64_t n_slots;   /* SLOTS: 1 to PROTO_SLOTS_MAX; 0 when not given */
+	/* ACQUIRE, WAIT: the tokens of enclosing locks, innermost first, with commas; or empty */
+	struct span parents;
+	bool nest;	 /* ACQUIRE: meaningful only if it was given */
+	int64_t job_pid; /* ACQUIRE: from job=pid:<n>; REQUEST_JOB_PIDFD; 0: no process is named */
+	bool no_rest;	 /* RELEASE: rest=no */
+	int64_t slot;	 /* BREAK: 1 to PROTO_SLOTS_MAX; 0 when not given */
+	int64_t place;	 /* QUEUE: the first place to list; DEQUEUE; 0 when not given */
+	int64_t n_slots; /* SLOTS: 1 to PROTO_SLOTS_MAX; 0 when not given */
 	/* Must be the last members: request_parse() clears only those before them. */
 	char note[PROTO_NOTE_MAX + 1];	  /* decoded, terminated; empty when not given */
 	char decoded[PROTO_NAME_MAX + 1]; /* room for a name or pattern that had escapes */

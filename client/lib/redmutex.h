@@ -89,6 +89,7 @@ enum redmutex_error {
 	REDMUTEX_EUNSUPPORTED = -12,	 /* the daemon, or that mutex, can't do this */
 	REDMUTEX_EINTERNAL = -13,	 /* the daemon failed, or what it sent makes no sense */
 	REDMUTEX_ESUPERSEDED = -14,	 /* a newer request has taken its place. Since: 0.3 */
+	REDMUTEX_EDEADLOCK = -15,	 /* it would wait for an enclosing lock. Since: 0.5 */
 
 	REDMUTEX_EFORKED = -101,   /* the connection belongs to the parent process */
 	REDMUTEX_ECONNECT = -102,  /* no connection could be made */

@@ -8,9 +8,9 @@
 
 #include "core/cleanup.h"
 #include "core/host_queue.h"
+#include "core/nest.h"
 #include "core/queue.h"
 #include "core/slot.h"
-#include "util/alloc.h"
 #include "util/histogram.h"
 
 /* How long a shared lock stays closed to new clients, so that other hosts can get the mutex. */
@@ -35,7 +35,7 @@ static void grant(struct slot *slot, struct lock_request *request, const struct 
 	struct table *table = mutex->table;
 	const int64_t now_us = mutex_now_us(mutex), waited_us = now_us - request->arrived_us;
 	const int64_t hold_ms = request_hold_ms(mutex, request);
-	struct lock *lock = xcalloc(1, sizeof(*lock));
+	struct lock *lock = lock_new(request);
 
 	if (slot->claim.internal)
 		token_make(table->env.entropy, lock->string);
@@ -43,12 +43,6 @@ static void grant(struct slot *slot, struct lock_request *request, const struct 
 		strcpy(lock->string, slot->claim.value);
 	lock->fence = client_fence(slot);
 	lock->lease = *lease;
-	lock->renew = request->options.renew && request->owner->kind != HOLDER_NOBODY;
-	lock->granted_us = now_us;
-	lock->credentials = request->credentials;
-	lock->note = request->note && *request->note ? xstrdup(request->note) : NULL;
-	lock->unreported = request;
-	lock_take_proof(lock, request);
 	if (hold_ms > 0)
 		lock->hold_until_us = lease->from_us + hold_ms * MS_US;
 	slot->claim.hold_until_us = lock->hold_until_us;
@@ -491,13 +485,18 @@ void slot_release_lock(struct lock *lock, struct lock_request *request)
 	struct slot *slot = lock->slot;
 
 	slot->mutex->table->stats.releases++;
-	if (request && request->no_rest)
+	if (request && request->no_rest && !lock->parent)
 		slot->claim.hold_until_us = 0;
-	slot_end_lock(lock);
+	if (CORE_MISTAKE(nest_children_abandoned))
+		nest_lose_children(lock, LOST_RELEASED);
+	if (lock_has_children(lock))
+		nest_retire(lock, 0);
+	else
+		nest_end_lock(lock);
 	if (slot->n_locks == 0)
 		slot->release_request = request;
 	else if (request)
-		request_answer(request, OUTCOME_OK); /* other clients still share it */
+		request_answer(request, OUTCOME_OK); /* others share it, or are nested in it */
 }
 
 /* Tells the lock's acquirer if another client has released the lock. */
@@ -537,6 +536,12 @@ static void lock_lose(struct lock *lock, enum lost_reason reason)
 	struct claim *claim = &slot->claim;
 	const int64_t free_us = lock->lease.from_us + lock->lease.ttl_us;
 
+	nest_lose_children(lock, reason);
+	if (lock->parent) {
+		lock_notify_lost(lock, reason);
+		nest_end_lock(lock);
+		return;
+	}
 	if (!claim->internal && lease_left_us(&claim->lease, free_us) > 0) {
 		/* The key would outlast this lock: have a cleanup remove it when the lock ends. */
 		claim->lease = lock->lease;
@@ -560,6 +565,7 @@ void slot_lose(struct slot *slot, enum lost_reason reason)
 		if (!told || !CORE_MISTAKE(shared_loss_reported_to_one))
 			lock_notify_lost(lock, reason);
 		told = true;
+		nest_lose_children(lock, reason);
 		slot_end_lock(lock);
 	}
 	/* Start a cleanup if some servers of a quorum may still have the value. */
@@ -577,10 +583,17 @@ void lock_run_due(struct lock *lock)
 {
 	const int64_t now_us = mutex_now_us(lock->mutex);
 
+	/* A child that is over because of its parent is lost with the parent, for that reason. */
+	while (lock->parent && now_us >= lock_end_us(lock->parent))
+		lock = lock->parent;
 	if (now_us >= lock_end_us(lock)) {
 		/* The lease of the lock is over, or the claim could not be extended in time. */
 		lock_lose(lock, !lock->renew && now_us >= lock->lease.end_us ? LOST_EXPIRED
 									     : LOST_UNAVAILABLE);
+		return;
+	}
+	if (now_us >= lock_spent_us(lock)) {
+		nest_end_lock(lock);
 		return;
 	}
 	if (lock_is_to_stop(lock)) {
@@ -605,7 +618,10 @@ void lock_release(struct mutex *mutex, struct lock_request *request)
 {
 	struct lock *lock = mutex_lock_of(mutex, request->string);
 
-	if (lock) {
+	if (lock && lock->ended && !CORE_MISTAKE(nest_ended_parent_answers)) {
+		/* Don't ask the store, where the token may still be the value of the key. */
+		request_answer(request, OUTCOME_UNLOCK_FAIL);
+	} else if (lock) {
 		if (lock_left_us(lock) == 0 && !lock->dead) {
 			lock_run_due(lock);
 			request_answer(request, OUTCOME_UNLOCK_FAIL);

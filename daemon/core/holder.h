@@ -19,6 +19,7 @@ struct lock_request;
 struct holder;
 struct lock;
 struct mutex;
+struct nest;
 struct placeholder;
 struct slot;
 
@@ -95,11 +96,16 @@ struct lock {
 	bool shared; /* held in shared mode */
 	/* The holder was told LOST_SHUTDOWN. The lock is kept a moment longer, then released. */
 	bool dead;
-	bool reclaim;	 /* see lock_options.reclaim */
+	bool reclaim; /* see lock_options.reclaim */
+	/* The holder keeps the lock until the processes below it end, as `redmutex run` does. */
+	bool job;
+	/* The holder is done with the lock, which is only kept for its children: see nest.h. */
+	bool ended;
 	uint8_t slot_no; /* as reported to clients, from 1 on; 0: the mutex has no slots */
 	/* The journal entry of a shared lock that can outlive its connection; 0: none. */
 	uint32_t journal_cell;
 	struct credentials credentials;
+	pid_t job_pid;	    /* the job is below this process; 0: below the owner or the acquirer */
 	int64_t fence;	    /* the number that clients see; 0: the mutex has no fences */
 	struct lease lease; /* of this lock; the claim's lease may be longer */
 	uint64_t proof; /* of the acquirer, recorded in the journal; 0: the lock is not resumable */
@@ -111,10 +117,12 @@ struct lock {
 	/* The ACQUIRE, until its answer is delivered; then NULL. */
 	struct lock_request *unreported;
 	struct timer timer;	   /* for its end, renewal or expiry warning */
-	struct shared_lock *index; /* shared lock: its entry in mutex->shared_locks */
+	struct shared_lock *index; /* shared or child lock: its entry in mutex->shared_locks */
+	struct lock *parent;	   /* NULL: the lock is not nested */
+	struct nest *nest;	   /* owned; NULL: it has no children and has not ended */
 	/* The kept place for which this lock reserves the mutex; NULL: a client holds it. */
 	struct placeholder *placeholder;
-	TAILQ_ENTRY(lock) slot_entry;
+	TAILQ_ENTRY(lock) slot_entry; /* in slot->locks, or in parent->nest->children */
 	TAILQ_ENTRY(lock) owned_entry;
 	TAILQ_ENTRY(lock) acquired_entry;
 };

@@ -42,6 +42,8 @@ core_sources = \
 	daemon/core/token.h \
 	daemon/core/mutex.c \
 	daemon/core/mutex.h \
+	daemon/core/nest.c \
+	daemon/core/nest.h \
 	daemon/core/order.c \
 	daemon/core/order.h \
 	daemon/core/queue.c \

@@ -57,6 +57,25 @@ struct slot_info {
 	char *holder;	     /* what another host announces about its holder; NULL: not known */
 };
 
+/* When a request from inside a lock gets a child of that lock: see nest.h. */
+enum nest_policy {
+	NEST_NEVER,
+	NEST_IN_JOBS, /* if the request may wait, and the lock awaits its client */
+	NEST_ALWAYS,
+};
+
+enum { ENCLOSING_MAX = 128 };
+
+/* The locks of a mutex that a client runs inside of, the innermost first. Duplicates are fine. */
+struct enclosure {
+	enum nest_policy policy;
+	unsigned n;
+	struct enclosing_lock {
+		struct lock *lock;
+		bool awaits_client; /* its holder won't release it before the client has ended */
+	} locks[ENCLOSING_MAX];
+};
+
 /* The caller sets all bytes to 0 first, then the members that the request needs. */
 struct lock_request {
 	/* Set by the caller. The pointers stay valid until done() is called. */
@@ -67,9 +86,12 @@ struct lock_request {
 	int64_t wait_us; /* ACQUIRE, WAIT: 0: answer at once; CLOCK_NEVER: wait for ever */
 	/* ACQUIRE; `renew` is ignored for HOLDER_NOBODY. EXTEND and RELEASE use `ttl_ms`. */
 	struct lock_options options;
-	bool may_overtake;	 /* ACQUIRE: its priority may overtake other users, too */
-	const char *note;	 /* ACQUIRE: text for INFO; NULL: none */
-	const char *announce;	 /* ACQUIRE: tells other hosts who has the lock; NULL: none */
+	bool may_overtake;    /* ACQUIRE: its priority may overtake other users, too */
+	const char *note;     /* ACQUIRE: text for INFO; NULL: none */
+	const char *announce; /* ACQUIRE: tells other hosts who has the lock; NULL: none */
+	/* ACQUIRE, WAIT: only has to be valid during mutex_request(); NULL: no enclosing locks */
+	const struct enclosure *enclosure;
+	pid_t job_pid;		 /* ACQUIRE: see struct lock */
 	char string[TOKEN_SIZE]; /* RELEASE, EXTEND: names the lock */
 	/*
 	 * RELEASE: the client's next ACQUIRE follows at once, so keep the claim for it. `ttl_ms` is
@@ -102,6 +124,7 @@ struct lock_request {
 	enum request_kind kind;
 	enum request_state state;
 	struct mutex *mutex; /* NULL: the core does not have the request */
+	struct lock *parent; /* it waits for a child of this lock, not in the queue; NULL: no */
 	int64_t position;    /* of the place that is stored here: the lowest is served first */
 	int64_t seniority;   /* orders one user's waiters of equal priority: the lowest is first */
 	/*

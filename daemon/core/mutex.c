@@ -14,6 +14,7 @@
 #include "core/grant.h"
 #include "core/host_queue.h"
 #include "core/inspect.h"
+#include "core/nest.h"
 #include "core/placeholder.h"
 #include "core/queue.h"
 #include "core/renew.h"
@@ -615,19 +616,27 @@ static void take_event(struct mutex *mutex, const struct mutex_event *event)
 {
 	switch (event->kind) {
 	case EVENT_REQUEST:
-		request_run[event->request->kind](mutex, event->request);
+		if (!nest_take_request(event->request))
+			request_run[event->request->kind](mutex, event->request);
 		break;
 	case EVENT_CANCELLED:
-		request_answer(event->request, OUTCOME_CANCELLED);
+		if (event->request->parent)
+			nest_refuse_waiter(event->request, OUTCOME_CANCELLED);
+		else
+			request_answer(event->request, OUTCOME_CANCELLED);
 		break;
 	case EVENT_HUNG_UP:
-		if (event->request->kind == REQUEST_WAIT)
+		if (event->request->parent)
+			nest_refuse_waiter(event->request, OUTCOME_CANCELLED);
+		else if (event->request->kind == REQUEST_WAIT)
 			onlooker_hung_up(event->request);
 		else
 			waiter_hung_up(event->request);
 		break;
 	case EVENT_WAIT_OVER:
-		if (event->request->kind == REQUEST_WAIT)
+		if (event->request->parent)
+			nest_refuse_waiter(event->request, OUTCOME_ALREADY_LOCKED);
+		else if (event->request->kind == REQUEST_WAIT)
 			onlooker_timed_out(event->request);
 		else
 			waiter_timed_out(event->request);

@@ -523,7 +523,13 @@ static int64_t requested_ttl_ms(const struct lock *lock, const struct lock_reque
 
 	if (lock->renew && lease_is_lasting(&lock->lease) && lock->slot->key_set->store->in_process)
 		return LEASE_LASTING_MS;
-	return request->options.ttl_ms ? request->options.ttl_ms : ttl_ms;
+	if (!request->options.ttl_ms)
+		return ttl_ms;
+	if (!lock_has_children(lock) || CORE_MISTAKE(nest_parent_shortened))
+		return request->options.ttl_ms;
+	/* Children were promised the present lease, so it can't become shorter. */
+	return max_us(request->options.ttl_ms,
+		      remaining_ttl_ms(&lock->lease, mutex_now_us(lock->mutex)));
 }
 
 /* Shortens the lease at once, since the store may carry out the shorter EXTEND at any moment. */
@@ -563,7 +569,7 @@ static void extend_start(struct lock *lock, struct lock_request *request, int64_
 	const int64_t now_us = mutex_now_us(slot->mutex);
 	const struct lease lease = lease_make(now_us, ttl_ms * MS_US);
 
-	if (is_covered(lock, &lease)) {
+	if (lock->parent || is_covered(lock, &lease)) {
 		lock_set_lease(lock, &lease);
 		lock->expiring_sent = false;
 		lock_rearm_timer(lock);
@@ -588,7 +594,7 @@ void lock_extend(struct mutex *mutex, struct lock_request *request)
 {
 	struct lock *lock = mutex_lock_of(mutex, request->string);
 
-	if (!lock || lock->dead || lock_left_us(lock) == 0)
+	if (!lock || lock->dead || lock->ended || lock_left_us(lock) == 0)
 		request_answer(request, OUTCOME_UNLOCK_FAIL);
 	else
 		extend_start(lock, request, requested_ttl_ms(lock, request));
@@ -599,7 +605,7 @@ static struct lock *lock_in(const struct slot *slot, const struct lock_request *
 {
 	struct lock *lock = mutex_lock_of(slot->mutex, request->string);
 
-	return lock && lock->slot == slot ? lock : NULL;
+	return lock && lock->slot == slot && !lock->ended ? lock : NULL;
 }
 
 /*

@@ -487,25 +487,33 @@ void slot_start_release(struct slot *slot)
 
 /* ------------------------------------------------------------------ locks */
 
-int64_t lock_end_us(const struct lock *lock)
+int64_t lock_spent_us(const struct lock *lock)
 {
-	return min_us(lock->lease.end_us, lock->slot->claim.lease.end_us);
+	if (!lock->ended || !lock->nest || lock_has_children(lock) ||
+	    CORE_MISTAKE(nest_ended_parent_kept))
+		return CLOCK_NEVER;
+	return lock->nest->keep_until_us;
 }
 
 int64_t lock_renewal_due_us(const struct lock *lock)
 {
-	if (!lock->renew || lock->dead || !lock->slot->claim.internal ||
-	    CORE_MISTAKE(renewal_forgotten))
+	const bool has_own_lease = lock->parent ? !lock->ended : lock->slot->claim.internal;
+
+	if (!lock->renew || lock->dead || !has_own_lease || CORE_MISTAKE(renewal_forgotten))
 		return CLOCK_NEVER;
 	return lock->lease.from_us + lock->lease.ttl_us / 3;
 }
 
 int64_t lock_notice_due_us(const struct lock *lock)
 {
-	if (lock->expiring_sent || lock->dead || lock->unreported)
+	int64_t notice_us = lease_notice_us(&lock->lease);
+
+	if (lock->expiring_sent || lock->dead || lock->ended || lock->unreported)
 		return CLOCK_NEVER;
-	return lock_end_us(lock) -
-	       lease_notice_us(&lock->lease) / (CORE_MISTAKE(expiring_sent_late) ? 2 : 1);
+	/* A longer notice than the parent's would come before each of the parent's renewals. */
+	for (const struct lock *parent = lock->parent; parent; parent = parent->parent)
+		notice_us = min_us(notice_us, lease_notice_us(&parent->lease));
+	return lock_end_us(lock) - notice_us / (CORE_MISTAKE(expiring_sent_late) ? 2 : 1);
 }
 
 bool lock_is_to_stop(const struct lock *lock)
@@ -515,10 +523,27 @@ bool lock_is_to_stop(const struct lock *lock)
 	       !lock->unreported;
 }
 
+/* Makes the children follow the end of their parent, which has moved from nest->end_us. */
+static void rearm_children(struct lock *parent)
+{
+	const int64_t old_end_us = parent->nest->end_us;
+	struct lock *child;
+
+	parent->nest->end_us = lock_end_us(parent);
+	TAILQ_FOREACH (child, &parent->nest->children, slot_entry) {
+		if (lock_end_us(child) > min_us(child->lease.end_us, old_end_us))
+			child->expiring_sent = false;
+		lock_rearm_timer(child);
+	}
+}
+
 void lock_rearm_timer(struct lock *lock)
 {
 	int64_t due_us = min_us(lock_notice_due_us(lock), lock_renewal_due_us(lock));
 
+	if (lock->nest && lock->nest->end_us != lock_end_us(lock))
+		rearm_children(lock);
+	due_us = min_us(due_us, lock_spent_us(lock));
 	if (lock_is_to_stop(lock))
 		due_us = 0;
 	timer_set(&lock->mutex->table->timers, &lock->timer, min_us(due_us, lock_end_us(lock)));
@@ -528,7 +553,7 @@ void lock_stop(struct lock *lock)
 {
 	lock_notify_lost(lock, LOST_SHUTDOWN);
 	lock->dead = true;
-	lock->slot->n_dead++;
+	lock->slot->n_dead += !lock->parent;
 	lock_rearm_timer(lock);
 }
 
@@ -549,10 +574,18 @@ void lock_take_proof(struct lock *lock, const struct lock_request *request)
 bool lock_journal(struct lock *lock)
 {
 	struct journal *journal = lock->mutex->table->env.journal;
-	uint32_t *cell = lock->shared ? &lock->journal_cell : &lock->slot->claim.journal_cell;
+	uint32_t *cell = lock->shared || lock->parent ? &lock->journal_cell
+						      : &lock->slot->claim.journal_cell;
 
-	/* A shared lock gets an entry of its own only if it can outlive this daemon. */
-	if (!*cell && lock->shared && lock->owner->kind == HOLDER_CONNECTION && !lock->proof)
+	if (!*cell && lock->parent)
+		*cell = mutex_journal_claim(lock->mutex, lock->string, false);
+	if (!*cell && lock->parent)
+		return false;
+
+	/* A shared lock gets an entry of its own only if it, or a child, can outlive this daemon.
+	 */
+	if (!*cell && lock->shared && lock->owner->kind == HOLDER_CONNECTION && !lock->proof &&
+	    !lock->nest)
 		return false;
 	if (!*cell)
 		*cell = mutex_journal_claim(lock->mutex, lock->slot->claim.value, lock->shared);
@@ -566,14 +599,15 @@ void lock_set_lease(struct lock *lock, const struct lease *lease)
 	lock->lease = *lease;
 	if (lock_end_us(lock) > old_end_us)
 		lock->expiring_sent = false;
-	slot_note_need(lock->slot, lock);
+	if (!lock->parent)
+		slot_note_need(lock->slot, lock);
 	lock_journal(lock);
 	lock_rearm_timer(lock);
 }
 
 void lock_notify_lost(struct lock *lock, enum lost_reason reason)
 {
-	if (lock->dead)
+	if (lock->dead || lock->ended)
 		return;
 	lock->mutex->table->stats.lost[reason]++;
 	if (lock->placeholder && reason == LOST_BROKEN)
@@ -589,6 +623,21 @@ static void lock_due(struct timer *timer)
 	mutex_report(lock->mutex, (struct mutex_event){EVENT_LOCK_DUE, .lock = lock});
 }
 
+struct lock *lock_new(struct lock_request *request)
+{
+	struct lock *lock = xcalloc(1, sizeof(*lock));
+
+	lock->renew = request->options.renew && request->owner->kind != HOLDER_NOBODY;
+	lock->job = request->options.job;
+	lock->job_pid = request->job_pid;
+	lock->granted_us = mutex_now_us(request->mutex);
+	lock->credentials = request->credentials;
+	lock->note = request->note && *request->note ? xstrdup(request->note) : NULL;
+	lock->unreported = request;
+	lock_take_proof(lock, request);
+	return lock;
+}
+
 void slot_add_lock(struct slot *slot, struct lock *lock, struct holder *owner,
 		   struct holder *acquirer)
 {
@@ -600,20 +649,40 @@ void slot_add_lock(struct slot *slot, struct lock *lock, struct holder *owner,
 	lock->mutex = mutex;
 	lock->slot = slot;
 	lock->slot_no = slot->claim.slot_no;
-	lock->shared = slot->claim.shared;
 	timer_init(&lock->timer, lock_due);
-	TAILQ_INSERT_TAIL(&slot->locks, lock, slot_entry);
-	slot->n_locks++;
-	mutex->n_locks++;
-	if (lock->shared) {
+	if (!lock->parent) {
+		lock->shared = slot->claim.shared;
+		TAILQ_INSERT_TAIL(&slot->locks, lock, slot_entry);
+		slot->n_locks++;
+		slot->n_renewed += lock->renew;
+		mutex->n_locks++;
+		slot_note_need(slot, lock);
+	}
+	mutex->n_jobs += lock->job;
+	if (lock->shared || lock->parent) {
 		lock->index = xcalloc(1, sizeof(*lock->index));
 		lock->index->lock = lock;
 		HASH_ADD_KEYPTR(hh, mutex->shared_locks, lock->string, TOKEN_LEN, lock->index);
 	}
 	lock_tie(lock, owner, acquirer);
 	table_charge_lock(mutex->table, &lock->credentials, owner);
-	slot->n_renewed += lock->renew;
-	slot_note_need(slot, lock);
+}
+
+static void remove_from_slot(struct lock *lock)
+{
+	struct slot *slot = lock->slot;
+	struct table *table = slot->mutex->table;
+
+	TAILQ_REMOVE(&slot->locks, lock, slot_entry);
+	slot->n_locks--;
+	slot->n_renewed -= lock->renew;
+	slot->n_dead -= lock->dead;
+	slot->mutex->n_locks--;
+	slot->last_holder = lock->credentials;
+	if (slot->claim.journal_cell && !table->abandoned && !lock->shared)
+		table->env.journal->class->revoke(table->env.journal, slot->claim.journal_cell);
+	if (lock->unreported)
+		slot->claim.hold_until_us = 0; /* no hold: the client never got the lock */
 }
 
 void slot_end_lock(struct lock *lock)
@@ -623,28 +692,23 @@ void slot_end_lock(struct lock *lock)
 	struct table *table = mutex->table;
 	const int64_t held_us = mutex_now_us(mutex) - lock->granted_us;
 
-	TAILQ_REMOVE(&slot->locks, lock, slot_entry);
-	slot->n_locks--;
-	slot->n_renewed -= lock->renew;
-	slot->n_dead -= lock->dead;
-	mutex->n_locks--;
-	if (lock->shared) {
+	assert(!lock->nest);
+	if (!lock->parent)
+		remove_from_slot(lock);
+	mutex->n_jobs -= lock->job;
+	if (lock->shared || lock->parent) {
 		HASH_DELETE(hh, mutex->shared_locks, lock->index);
 		free(lock->index);
 	}
 	timer_stop(&table->timers, &lock->timer);
-	if (slot->claim.journal_cell && !table->abandoned && !lock->shared)
-		table->env.journal->class->revoke(table->env.journal, slot->claim.journal_cell);
 	mutex_journal_drop(mutex, &lock->journal_cell);
-	if (lock->unreported) {
+	if (lock->unreported)
 		lock->unreported->lock = NULL;
-		slot->claim.hold_until_us = 0; /* no hold: the client never got the lock */
-	}
 	HISTOGRAM_COUNT(table->stats.hold_buckets, table->stats.hold_us_sum, held_us);
 	if (lock->placeholder)
 		placeholder_reservation_ended(lock);
-	slot->last_holder = lock->credentials;
-	table_credit_lock(table, &lock->credentials, lock->owner, slot->claim.hold_until_us);
+	table_credit_lock(table, &lock->credentials, lock->owner,
+			  lock->parent ? 0 : slot->claim.hold_until_us);
 	lock_untie(lock);
 	free(lock->note);
 	free(lock);

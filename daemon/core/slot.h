@@ -96,8 +96,8 @@ void slot_charge_release(struct slot *slot);
 void slot_fill_release(struct slot *slot);
 /* Removes a claim without locks from the store, then answers release_request. */
 void slot_start_release(struct slot *slot);
-/* When the lock ends: with its own lease or with the claim's lease, whichever is earlier. */
-int64_t lock_end_us(const struct lock *lock);
+/* When to free a lock that has ended and has no children; CLOCK_NEVER: it is no such lock. */
+int64_t lock_spent_us(const struct lock *lock);
 /* When to renew the lock's own lease under an internal claim; CLOCK_NEVER: not at all. */
 int64_t lock_renewal_due_us(const struct lock *lock);
 /* When to notify the holder that the lock is about to end. */
@@ -107,6 +107,7 @@ int64_t lock_notice_due_us(const struct lock *lock);
  * answered. An absent holder cannot be told, and relies on its lease, so its lock stays.
  */
 bool lock_is_to_stop(const struct lock *lock);
+/* Sets the timer of the lock, and of its children if their end has changed with it. */
 void lock_rearm_timer(struct lock *lock);
 /* Notifies the holder that the daemon stops. The lock stays for a moment: see table_stop(). */
 void lock_stop(struct lock *lock);
@@ -120,10 +121,12 @@ bool lock_journal(struct lock *lock);
 void lock_set_lease(struct lock *lock, const struct lease *lease);
 /* Tells the session that acquired the lock that the lock is lost. */
 void lock_notify_lost(struct lock *lock, enum lost_reason reason);
+/* Allocates the lock for an ACQUIRE. The caller sets token, lease and fence, and adds it. */
+struct lock *lock_new(struct lock_request *request);
 /* Adds a lock that was granted, adopted after a crash, or loaded. */
 void slot_add_lock(struct slot *slot, struct lock *lock, struct holder *owner,
 		   struct holder *acquirer);
-/* Frees the lock. The holder is not notified. */
+/* Frees a lock without notifying its holder. For locks that may be nested: nest_end_lock(). */
 void slot_end_lock(struct lock *lock);
 
 #endif

@@ -133,12 +133,65 @@ const struct claim *lock_claim(const struct lock *lock)
 	return &lock->slot->claim;
 }
 
+int64_t lock_end_us(const struct lock *lock)
+{
+	int64_t end_us = lock->slot->claim.lease.end_us;
+
+	if (lock->parent && !lock->ended && CORE_MISTAKE(nest_child_outlasts_parent))
+		return lock->lease.end_us;
+	/* The lease of a child that has ended no longer limits its own children. */
+	for (; lock; lock = lock->parent)
+		if (!lock->parent || !lock->ended)
+			end_us = min_us(end_us, lock->lease.end_us);
+	return end_us;
+}
+
 int64_t lock_left_us(const struct lock *lock)
 {
-	const int64_t now_us = mutex_now_us(lock->mutex);
+	return max_us(0, lock_end_us(lock) - mutex_now_us(lock->mutex));
+}
 
-	return min_us(lease_left_us(&lock->lease, now_us),
-		      lease_left_us(&lock->slot->claim.lease, now_us));
+unsigned lock_depth(const struct lock *lock)
+{
+	unsigned depth = 0;
+
+	while ((lock = lock->parent))
+		depth++;
+	return depth;
+}
+
+unsigned lock_n_children(const struct lock *lock)
+{
+	const struct lock *child;
+	unsigned n = 0;
+
+	if (lock->nest)
+		TAILQ_FOREACH (child, &lock->nest->children, slot_entry)
+			n += !child->ended + lock_n_children(child);
+	return n;
+}
+
+const struct lock *lock_outermost_holder(const struct lock *lock)
+{
+	while (lock->ended && lock_has_children(lock))
+		lock = TAILQ_FIRST(&lock->nest->children);
+	return lock;
+}
+
+struct lock *mutex_child_after(const struct mutex *mutex, const struct lock *after)
+{
+	const struct shared_lock *index = after ? after->index->hh.next : mutex->shared_locks;
+
+	if (mutex->table->n_nests == 0)
+		return NULL;
+	while (index && !index->lock->parent)
+		index = index->hh.next;
+	return index ? index->lock : NULL;
+}
+
+bool mutex_has_jobs(const struct mutex *mutex)
+{
+	return mutex->n_jobs > 0;
 }
 
 static bool is_valid(const struct lock *lock)
@@ -198,7 +251,7 @@ const struct lock *mutex_find_lock(const struct mutex *mutex, const char *string
 {
 	const struct lock *lock = mutex_lock_of(mutex, string);
 
-	return lock && is_valid(lock) ? lock : NULL;
+	return lock && is_valid(lock) && !lock->ended ? lock : NULL;
 }
 
 int64_t mutex_lock_left_us(const struct mutex *mutex)

@@ -119,7 +119,21 @@ struct slot {
 
 TAILQ_HEAD(slot_list, slot);
 
-/* Finds a shared lock by its string. */
+/* The children of a lock, and the requests that wait to become one: see nest.h. */
+struct nest {
+	struct lock_list children; /* owned; one exclusive lock, or any number of shared ones */
+	struct request_list waiters;
+	unsigned n_waiters;
+	int64_t end_us;	       /* lock_end_us() of the parent when the children's timers were set */
+	int64_t keep_until_us; /* an ended parent stays until then, even without children */
+};
+
+static inline bool lock_has_children(const struct lock *lock)
+{
+	return lock->nest && !TAILQ_EMPTY(&lock->nest->children);
+}
+
+/* Finds a shared or child lock by its token. */
 struct shared_lock {
 	struct lock *lock;
 	UT_hash_handle hh;
@@ -215,7 +229,8 @@ struct mutex {
 	struct slot_list slots;		  /* all slots in use, first_slot included */
 	unsigned n_used_slots;		  /* number of slots that are not MUTEX_FREE */
 	unsigned n_locks;		  /* locks that clients hold, in all slots */
-	struct shared_lock *shared_locks; /* uthash, by lock string */
+	struct shared_lock *shared_locks; /* uthash, by token; parents before children */
+	unsigned n_jobs;		  /* locks with job=yes, children included */
 	int64_t fence_seen;		  /* the highest fence that the store has given */
 	uint32_t fence_origin;		  /* the last store_fence.origin; 0: none */
 	/* The value of table->configured when the mutex last got its settings. */
@@ -252,6 +267,7 @@ struct table {
 	unsigned n_commands; /* store commands that are not answered */
 	unsigned n_checks;   /* how many of these commands are CHECKs */
 	unsigned n_breaks;   /* open BREAKs */
+	unsigned n_nests;    /* locks that have children, or have ended */
 	struct holder nobody;
 	struct absent *absent; /* owned; uthash */
 	/* After a start, waiters may return until rejoin_until_us: see mutex_is_gathering(). */

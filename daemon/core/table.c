@@ -12,6 +12,7 @@
 #include "core/acquire.h"
 #include "core/backlog.h"
 #include "core/cleanup.h"
+#include "core/nest.h"
 #include "core/queue.h"
 #include "core/slot.h"
 #include "util/alloc.h"
@@ -572,6 +573,11 @@ bool table_continue(struct table *table)
 	return walk_on(table);
 }
 
+bool table_has_nested_locks(const struct table *table)
+{
+	return table->n_nests > 0;
+}
+
 struct holder *table_nobody(struct table *table)
 {
 	return &table->nobody;
@@ -590,6 +596,10 @@ void table_stop(struct table *table)
 		for (struct lock *lock = NULL; (lock = mutex_lock_after(mutex, lock));)
 			if (lock_is_to_stop(lock))
 				lock_stop(lock);
+		nest_refuse_waiters(mutex, OUTCOME_SHUTTING_DOWN);
+		for (struct lock *child = NULL; (child = mutex_child_after(mutex, child));)
+			if (lock_is_to_stop(child))
+				lock_stop(child);
 		mutex_step(mutex, &(struct mutex_event){.kind = EVENT_CHANGED});
 	}
 }
@@ -600,6 +610,12 @@ void table_stop_release(struct table *table)
 	struct lock *lock, *next;
 
 	TAILQ_FOREACH (mutex, &table->mutexes, entry) {
+		/* The end of a child may free its parents, but these come before it. */
+		for (lock = mutex_child_after(mutex, NULL); lock; lock = next) {
+			next = mutex_child_after(mutex, lock);
+			if (lock->dead)
+				release_ownerless(lock);
+		}
 		for (lock = mutex_lock_after(mutex, NULL); lock; lock = next) {
 			next = mutex_lock_after(mutex, lock);
 			if (lock->dead)
@@ -620,6 +636,9 @@ bool table_stopped(const struct table *table)
 		TAILQ_FOREACH (slot, &mutex->slots, entry)
 			if (slot->main.busy || slot->n_dead > 0 ||
 			    (slot->state != MUTEX_FREE && slot->state != MUTEX_HELD))
+				return false;
+		for (const struct lock *child = NULL; (child = mutex_child_after(mutex, child));)
+			if (child->dead)
 				return false;
 		TAILQ_FOREACH (task, &mutex->pending->tasks, entry)
 			/*
@@ -648,8 +667,10 @@ static void abandon_slot(struct slot *slot)
 
 	slot_answer_release(slot, OUTCOME_SHUTTING_DOWN);
 	slot_refuse_extensions(slot, OUTCOME_SHUTTING_DOWN);
-	while ((lock = TAILQ_FIRST(&slot->locks)))
+	while ((lock = TAILQ_FIRST(&slot->locks))) {
+		nest_lose_children(lock, LOST_SHUTDOWN);
 		slot_end_lock(lock);
+	}
 	slot_set_state(slot, MUTEX_FREE);
 	slot->main.retry_us = CLOCK_NEVER;
 	timer_stop(&slot->mutex->table->timers, &slot->timer);
@@ -667,6 +688,7 @@ void table_abandon(struct table *table)
 	drop_backlog(&table->removals);
 	TAILQ_FOREACH (mutex, &table->mutexes, entry) {
 		mutex_refuse_waiters(mutex, OUTCOME_SHUTTING_DOWN);
+		nest_refuse_waiters(mutex, OUTCOME_SHUTTING_DOWN);
 		abandon_tasks(table, &mutex->pending->tasks);
 		abandon_tasks(table, &mutex->pending->renewals);
 		TAILQ_FOREACH (slot, &mutex->slots, entry)

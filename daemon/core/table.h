@@ -131,6 +131,8 @@ bool table_drop_holder(struct table *table, struct holder *holder);
 struct lock *table_lock_of(struct table *table, struct holder *holder);
 /* The holder to which locks with owner=none belong. */
 struct holder *table_nobody(struct table *table);
+/* True if any lock has children. Releases before 0.5.0 can't take such a table over. */
+bool table_has_nested_locks(const struct table *table);
 
 /* ------------------------------------------------------------------ the end */
 /*

@@ -49,8 +49,20 @@ const struct lock *mutex_lock(const struct mutex *mutex);
 const struct lock *mutex_next_lock(const struct mutex *mutex, const struct lock *after);
 /* The number of locks of this daemon's clients. */
 unsigned mutex_n_locks(const struct mutex *mutex);
-/* The valid lock with that string; NULL: none. */
+/* The valid lock with that token, unless it has ended for its holder; NULL: none. */
 const struct lock *mutex_find_lock(const struct mutex *mutex, const char *string);
+/* When the lock ends: with its own lease, or earlier with its parent or its claim. */
+int64_t lock_end_us(const struct lock *lock);
+/* How many locks enclose this one; 0: it is not nested. */
+unsigned lock_depth(const struct lock *lock);
+/* The number of locks inside this one, at any depth, that have not ended. */
+unsigned lock_n_children(const struct lock *lock);
+/* The lock itself, or if it has ended, the outermost lock in it that has not. */
+const struct lock *lock_outermost_holder(const struct lock *lock);
+/* The next child lock at any depth, parents first; NULL: none. @after: NULL: the first */
+struct lock *mutex_child_after(const struct mutex *mutex, const struct lock *after);
+/* True if a lock of the mutex was acquired with job=yes. */
+bool mutex_has_jobs(const struct mutex *mutex);
 /* Microseconds for which the holder can still rely on the lock; 0: it is over. */
 int64_t lock_left_us(const struct lock *lock);
 /* Time left of the lock that mutex_lock() returns; 0: none. */

@@ -168,7 +168,10 @@ void journal_grant_make(struct journal_grant *grant, char *text, const struct jo
 	const struct absent *absent = holder_absence(lock->owner);
 	const struct holder_id id = absent ? absent->id : process_id(lock->owner, now);
 	const enum holder_kind kind = recorded_kind(lock, &id);
-	const struct journal_extra extra = {
+	struct journal_extra extra = {
+		.nesting = (lock->job ? JOURNAL_JOB : 0) | (lock->ended ? JOURNAL_ENDED : 0) |
+			   (lock->parent && lock->shared ? JOURNAL_SHARED_CHILD : 0),
+		.job_pid = lock->job_pid,
 		.extra_slots = lock_claim(lock)->extra_slots,
 		.pid_namespace = id.pid_namespace,
 		.proof = lock->proof,
@@ -176,6 +179,8 @@ void journal_grant_make(struct journal_grant *grant, char *text, const struct jo
 		.reclaim = lock->reclaim && kind == HOLDER_PID,
 	};
 
+	if (lock->parent)
+		memcpy(extra.parent, lock->parent->string, TOKEN_LEN);
 	*grant = (struct journal_grant){
 		.written_us = clock_now_us(now->clock),
 		/* Only a lock without a holder can outlive a reboot, and needs the wall clock. */
@@ -330,12 +335,17 @@ static void grant_read(const struct journal_now *now, const struct journal_grant
 		.proof = extra.proof & INT64_MAX,
 		.reclaim = extra.reclaim != 0,
 		.expiring_sent = (grant->told_slot & 1) != 0,
+		.job = (extra.nesting & JOURNAL_JOB) != 0,
+		.job_pid = extra.job_pid,
+		.ended = (extra.nesting & JOURNAL_ENDED) != 0,
+		.shared = (extra.nesting & JOURNAL_SHARED_CHILD) != 0,
 		.slot_no = grant->told_slot / 2,
 		.granted_us = grant->granted_us + shift_us,
 		.hold_until_us = grant->hold_until_us ? grant->hold_until_us + shift_us : 0,
 		.credentials = {.pid = grant->asker_pid, .uid = grant->asker_uid},
 	};
 	memcpy(entry->lock.string, grant->string, TOKEN_LEN);
+	memcpy(entry->parent, extra.parent, TOKEN_LEN);
 	memcpy(entry->note, text + grant->extra_len, grant->note_len);
 }
 

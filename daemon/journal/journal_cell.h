@@ -77,6 +77,16 @@ struct journal_extra {
 	int64_t unseen_us;	/* see struct absent */
 	uint64_t reclaim;	/* 1: see lock_options.reclaim */
 	uint64_t extra_slots;	/* see claim.extra_slots */
+	uint32_t nesting;	/* the bits of enum journal_nesting */
+	int32_t job_pid;
+	char parent[TOKEN_LEN]; /* of a child lock: its parent's token */
+	uint32_t unused;
+};
+
+enum journal_nesting {
+	JOURNAL_JOB = 1 << 0,
+	JOURNAL_ENDED = 1 << 1,
+	JOURNAL_SHARED_CHILD = 1 << 2,
 };
 
 struct journal_cell {
@@ -168,6 +178,9 @@ struct journal_entry {
 	int64_t unseen_us;	/* see struct absent */
 	struct lock lock;	/* for table_adopt(), but without its owner */
 	char note[JOURNAL_NOTE_MAX + 1];
+	/* The token of the lock's parent; empty: none. No store has the value of a child's entry.
+	 */
+	char parent[TOKEN_SIZE];
 	struct lease lease; /* the lease of the value in the store */
 	bool lease_known;   /* false: the times can't be converted to the clock of this boot */
 };

@@ -8,6 +8,7 @@
 #include "core/adopt.h"
 #include "core/backlog.h"
 #include "core/mistake.h"
+#include "core/nest.h"
 #include "journal/journal.h"
 #include "util/alloc.h"
 #include "util/keyed_hash.h"
@@ -34,6 +35,12 @@ struct handled_value {
 	UT_hash_handle hh;
 };
 
+/* The entry of a child lock. */
+struct child_cell {
+	uint32_t cell; /* 0: it was adopted */
+	char parent[TOKEN_SIZE];
+};
+
 /* A recovery in progress. It is freed when the table has processed all entries of `later`. */
 struct recovery {
 	struct backlog later; /* all cells, by the names of their mutexes */
@@ -45,6 +52,8 @@ struct recovery {
 	int64_t grace_end_us;
 	uint32_t *cells; /* owned; the cells of the mutex that is being recovered */
 	uint32_t n_cells;
+	struct child_cell *children; /* owned; the cells of that mutex's child locks */
+	uint32_t n_children;
 	struct holder_backlog urgent; /* links to the unprocessed entries in ROLE_URGENT */
 	uint32_t n_waiting;	      /* the number of unprocessed entries in ROLE_WAITING */
 	uint64_t last_hash;	      /* put_off() caches the last store hash, and that store */
@@ -161,13 +170,80 @@ static bool lease_is_over(const struct recovery *recovery, const struct journal_
 				      lease_left_us(&entry->lease, now_us) == 0);
 }
 
+static bool has_children(const struct recovery *recovery, const struct journal_entry *entry)
+{
+	for (uint32_t i = 0; i < recovery->n_children; i++)
+		if (strcmp(recovery->children[i].parent, entry->lock.string) == 0)
+			return true;
+	return false;
+}
+
+/* The holder of the entry's lock; NULL: it is gone, or was done with the lock. */
+static struct holder *holder_of(const struct recovery *recovery, const struct journal_entry *entry)
+{
+	return entry->lock.ended ? NULL : recovery->find_owner(recovery->arg, entry);
+}
+
+/* Completes entry->lock. A lock without a holder is adopted as one that has ended. */
+static void prepare_lock(struct recovery *recovery, struct journal_entry *entry,
+			 struct holder *owner)
+{
+	entry->lock.owner = owner ? owner : table_nobody(recovery->table);
+	entry->lock.ended = !owner;
+	entry->lock.renew |= !owner;
+	entry->lock.note = *entry->note ? entry->note : NULL;
+}
+
+/* Reads an entry. Return: false if the cell is damaged or free. */
+static bool read_entry(const struct recovery *recovery, uint32_t cell, struct journal_entry *entry)
+{
+	const struct journal_file *file = recovery->file;
+
+	if (!space_read(&file->space, cell, &file->now, entry))
+		return false;
+	if (entry->kind == HOLDER_PID && !entry->pid_namespace) /* written before release 0.5.0 */
+		entry->pid_namespace = file->hides_processes ? file->space.origin->pid_namespace
+							     : file->here.pid_namespace;
+	if (file->hides_processes) /* these pids would name other processes here */
+		entry->lock.credentials.pid = entry->lock.job_pid = 0;
+	return true;
+}
+
+/*
+ * Adopts the descendants of an adopted lock, also those without a holder: the core frees these
+ * when they have no children, but not before a client without a proof has noticed the loss.
+ */
+static void adopt_children(struct recovery *recovery, struct lock *lock,
+			   const struct journal_entry *entry)
+{
+	const bool needs_grace = entry->kind == HOLDER_CONNECTION && !entry->lock.proof;
+	struct journal_entry child;
+
+	if (lock->ended)
+		nest_retire(lock, needs_grace ? recovery->grace_end_us : 0);
+	else
+		recovery->n_adopted++;
+	for (uint32_t i = 0; i < recovery->n_children && lock_depth(lock) < NEST_DEPTH_MAX; i++) {
+		struct child_cell *at = &recovery->children[i];
+
+		if (!at->cell || strcmp(at->parent, lock->string) != 0 ||
+		    !read_entry(recovery, at->cell, &child) || !child.lease_known)
+			continue;
+		prepare_lock(recovery, &child, holder_of(recovery, &child));
+		child.lock.journal_cell = at->cell;
+		at->cell = 0;
+		adopt_children(recovery, nest_adopt_child(lock, &child.lock), &child);
+	}
+}
+
 static void adopt_entry(struct recovery *recovery, uint32_t cell, struct journal_entry *entry)
 {
 	const struct claim claim = claim_of(entry, cell);
-	struct holder *owner = recovery->find_owner(recovery->arg, entry);
+	struct holder *owner = holder_of(recovery, entry);
 	struct mutex *mutex;
+	struct lock *lock;
 
-	if (!owner || lease_is_over(recovery, entry)) {
+	if ((!owner && !has_children(recovery, entry)) || lease_is_over(recovery, entry)) {
 		remove_entry(recovery, cell, entry);
 		return;
 	}
@@ -178,10 +254,10 @@ static void adopt_entry(struct recovery *recovery, uint32_t cell, struct journal
 	mutex = recall(recovery, cell, entry);
 	if (!mutex)
 		return;
-	entry->lock.owner = owner;
-	entry->lock.note = *entry->note ? entry->note : NULL;
-	if (table_adopt(recovery->table, mutex, &entry->lock, &claim))
-		recovery->n_adopted++;
+	prepare_lock(recovery, entry, owner);
+	lock = table_adopt(recovery->table, mutex, &entry->lock, &claim);
+	if (lock)
+		adopt_children(recovery, lock, entry);
 	else
 		remove_entry(recovery, cell, entry);
 }
@@ -207,21 +283,6 @@ static bool note_handled(struct recovery *recovery, const char *value)
 	return true;
 }
 
-/* Reads an entry. Return: false if the cell is damaged or free. */
-static bool read_entry(const struct recovery *recovery, uint32_t cell, struct journal_entry *entry)
-{
-	const struct journal_file *file = recovery->file;
-
-	if (!space_read(&file->space, cell, &file->now, entry))
-		return false;
-	if (entry->kind == HOLDER_PID && !entry->pid_namespace) /* written before release 0.5.0 */
-		entry->pid_namespace = file->hides_processes ? file->space.origin->pid_namespace
-							     : file->here.pid_namespace;
-	if (file->hides_processes)
-		entry->lock.credentials.pid = 0; /* it would name another process here */
-	return true;
-}
-
 /* True if the lock's holder may still exist on this machine, and its lease is not over. */
 static bool is_adoptable(const struct recovery *recovery, const struct journal_entry *entry)
 {
@@ -229,8 +290,10 @@ static bool is_adoptable(const struct recovery *recovery, const struct journal_e
 	const bool is_local_process =
 		entry->kind == HOLDER_PID && entry->pid_namespace == file->here.pid_namespace;
 
-	return entry->state == JOURNAL_GRANTED && (is_local_process || !file->is_copy) &&
-	       recovery->find_owner(recovery->arg, entry) && !lease_is_over(recovery, entry);
+	return entry->state == JOURNAL_GRANTED && !*entry->parent &&
+	       (is_local_process || !file->is_copy) &&
+	       (holder_of(recovery, entry) || has_children(recovery, entry)) &&
+	       !lease_is_over(recovery, entry);
 }
 
 /*
@@ -263,6 +326,42 @@ static void remove_cell(struct recovery *recovery, uint32_t cell)
 	}
 }
 
+/* Moves the cells of child locks from recovery->cells to ->children. Return: how many are left */
+static uint32_t set_children_aside(struct recovery *recovery)
+{
+	struct journal_entry entry;
+	uint32_t n = 0;
+
+	recovery->children = xcalloc(recovery->n_cells, sizeof(*recovery->children));
+	for (uint32_t i = 0; i < recovery->n_cells; i++) {
+		const uint32_t cell = recovery->cells[i];
+		struct child_cell *child = &recovery->children[recovery->n_children];
+
+		/* A mutex with a single entry, as most have, is not worth a second read. */
+		if (recovery->n_cells > 1 && read_entry(recovery, cell, &entry) && *entry.parent) {
+			child->cell = cell;
+			strcpy(child->parent, entry.parent);
+			recovery->n_children++;
+		} else {
+			recovery->cells[n++] = cell;
+		}
+	}
+	return n;
+}
+
+/* Drops the entries of children whose parents were not adopted. */
+static void drop_orphans(struct recovery *recovery)
+{
+	struct journal *journal = &recovery->file->journal;
+
+	for (uint32_t i = 0; i < recovery->n_children; i++)
+		if (recovery->children[i].cell)
+			journal->class->drop(journal, recovery->children[i].cell);
+	free(recovery->children);
+	recovery->children = NULL;
+	recovery->n_children = 0;
+}
+
 /*
  * Recovers the cells of one mutex: removes values first, and then adopts locks. A value may be at
  * an old key of the mutex, from before a change of the configuration. The mutex can switch to an
@@ -270,7 +369,7 @@ static void remove_cell(struct recovery *recovery, uint32_t cell)
  */
 static void recover_cells(struct recovery *recovery)
 {
-	const uint32_t *cells = recovery->cells, n = recovery->n_cells;
+	const uint32_t *cells = recovery->cells, n = set_children_aside(recovery);
 	bool *adopts = xcalloc(n, sizeof(*adopts));
 	struct journal_entry entry;
 
@@ -284,6 +383,7 @@ static void recover_cells(struct recovery *recovery)
 		if (adopts[i] && read_entry(recovery, cells[i], &entry))
 			adopt_entry(recovery, cells[i], &entry);
 	}
+	drop_orphans(recovery);
 	free(adopts);
 	recovery->n_cells = 0;
 }

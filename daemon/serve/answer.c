@@ -23,6 +23,8 @@ void answer_write_terms(struct reply_writer *w, const struct lock *lock)
 	if (describe_slot_of(lock))
 		reply_option_number(w, OPTION_SLOT,
 				    DAEMON_MISTAKE(slot_told_first) ? 1 : describe_slot_of(lock));
+	if (lock->parent)
+		reply_option_number(w, OPTION_DEPTH, lock_depth(lock));
 	describe_slot_list(w, lock);
 	if (lock->proof)
 		reply_option(w, OPTION_RESUME, "yes");

@@ -19,6 +19,7 @@
 #include "serve/answer.h"
 #include "serve/call.h"
 #include "serve/describe.h"
+#include "serve/enclosure.h"
 #include "serve/list.h"
 #include "serve/owner.h"
 #include "serve/resume.h"
@@ -340,6 +341,33 @@ static bool reclaim(struct session *session, const struct request *request,
 	return true;
 }
 
+/* The process that job= names; 0: none, or the daemon can't see it. */
+static pid_t get_job_pid(struct session *session, const struct request *request)
+{
+	int pidfd;
+	pid_t pid;
+
+	if (request->job_pid != REQUEST_JOB_PIDFD)
+		return (pid_t)request->job_pid;
+	pidfd = fd_passing_take(&session->passed, session->line_at);
+	if (pidfd < 0)
+		return 0;
+	pid = pidfd_pid(pidfd);
+	fd_passing_end(pidfd);
+	return pid > 0 ? pid : 0;
+}
+
+/* Hands an ACQUIRE or WAIT to the core, with the locks that its client runs inside of. */
+static void start_waiting(struct call *call, const struct request *request, enum request_kind kind)
+{
+	struct enclosure enclosure;
+
+	call->request.enclosure = enclosure_find(call->session, request, call->mutex, &enclosure);
+	mutex_request(call->mutex, &call->request, kind);
+	if (call->session->hung_up)
+		request_hang_up(&call->request);
+}
+
 static void command_acquire(struct session *session, const struct request *request)
 {
 	struct server *server = session->server;
@@ -385,9 +413,8 @@ static void command_acquire(struct session *session, const struct request *reque
 				     server_allows_priority(mutex_section(mutex), session);
 	call->request.note = call->note;
 	call->request.announce = call->announce;
-	mutex_request(mutex, &call->request, REQUEST_ACQUIRE);
-	if (session->hung_up)
-		request_hang_up(&call->request);
+	call->request.job_pid = get_job_pid(session, request);
+	start_waiting(call, request, REQUEST_ACQUIRE);
 }
 
 /* Copies the lock string to the call. Refuses the request if the string is invalid. */
@@ -441,9 +468,7 @@ static void command_wait(struct session *session, const struct request *request)
 	if (!call)
 		return;
 	call->request.wait_us = wait_us(request);
-	mutex_request(call->mutex, &call->request, REQUEST_WAIT);
-	if (session->hung_up)
-		request_hang_up(&call->request);
+	start_waiting(call, request, REQUEST_WAIT);
 }
 
 static void command_exists(struct session *session, const struct request *request)

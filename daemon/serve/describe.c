@@ -11,6 +11,7 @@
 #include "core/placeholder.h"
 #include "proto/line.h"
 #include "proto/name.h"
+#include "serve/enclosure.h"
 #include "serve/session_output.h"
 #include "util/alloc.h"
 
@@ -34,19 +35,24 @@ static void write_head(struct reply_writer *w, const char *locked, const char *h
 		reply_option(w, OPTION_STORE, refuses);
 }
 
-/* Writes place=: the queue position of the client's oldest ACQUIRE that waits for the mutex. */
+/* Writes place= and blocker= for the client's oldest ACQUIRE that waits for the mutex. */
 static void write_position(struct session *session, struct reply_writer *w,
 			   const struct mutex *mutex)
 {
 	const struct call *call;
 
-	if (session->n_waits == 0 || mutex_n_waiters(mutex) == 0)
+	if (session->n_waits == 0)
 		return;
 	TAILQ_FOREACH (call, &session->calls, entry) {
 		if (call->verb != VERB_ACQUIRE || call->request.mutex != mutex ||
 		    call->request.state != REQUEST_WAITING)
 			continue;
-		reply_option_number(w, OPTION_PLACE, order_number(&call->request));
+		if (!call->request.parent)
+			reply_option_number(w, OPTION_PLACE, order_number(&call->request));
+		if (enclosure_has_holding_ancestor(session, mutex))
+			reply_option(w, OPTION_BLOCKER, "ancestor");
+		else if (call->request.parent)
+			reply_option(w, OPTION_BLOCKER, "sibling");
 		return;
 	}
 }
@@ -114,6 +120,11 @@ static void write_take(struct reply_writer *w, const struct lock *lock)
 /* Writes the client that has acquired a lock, and the lock's age, ttl, fence and owner. */
 static void write_holder(struct server *server, struct reply_writer *w, const struct lock *lock)
 {
+	const unsigned n_children = lock_n_children(lock);
+
+	if (n_children > 0)
+		reply_option_number(w, OPTION_CHILDREN, n_children);
+	lock = lock_outermost_holder(lock);
 	write_client(w, &lock->credentials, lock->acquirer, lock->note);
 	reply_option_number(w, OPTION_HELD, (server_now_us(server) - lock->granted_us) / MS_US);
 	reply_option_number(w, OPTION_TTL, lock_left_us(lock) / MS_US);
@@ -135,6 +146,8 @@ void describe_lock(struct server *server, struct reply_writer *w, const struct l
 	write_take(w, lock);
 	if (lock->shared)
 		reply_option(w, OPTION_MODE, "shared");
+	if (lock->parent)
+		reply_option_number(w, OPTION_DEPTH, lock_depth(lock));
 }
 
 unsigned describe_slot_of(const struct lock *lock)

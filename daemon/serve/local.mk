@@ -11,6 +11,8 @@ daemon_serve_libserve_a_SOURCES = \
 	daemon/serve/call.h \
 	daemon/serve/command.c \
 	daemon/serve/command.h \
+	daemon/serve/enclosure.c \
+	daemon/serve/enclosure.h \
 	daemon/serve/env.h \
 	daemon/serve/gauges.c \
 	daemon/serve/gauges.h \

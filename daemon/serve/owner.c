@@ -182,8 +182,7 @@ struct owner *owner_get(struct session *session, pid_t pid, enum proto_error *er
 	return owner;
 }
 
-/* Return: the pid of the pidfd's process; 0: the daemon can't see it; -1: it is no pidfd. */
-static pid_t pidfd_pid(int pidfd)
+pid_t pidfd_pid(int pidfd)
 {
 	char path[64], line[128] = "";
 	int pid = -1;

@@ -72,4 +72,7 @@ void owner_remove_call(struct owner *owner, struct call *call);
 void owner_reap(struct server *server);
 void owner_free_all(struct server *server);
 
+/* Return: the pid of the pidfd's process; 0: the daemon can't see it; -1: it is no pidfd. */
+pid_t pidfd_pid(int pidfd);
+
 #endif

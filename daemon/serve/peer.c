@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <unistd.h>
 
 #ifndef SO_PEERGROUPS
 #define SO_PEERGROUPS 59
@@ -118,18 +119,39 @@ const char *peer_text(const struct peer *peer, char out[PEER_TEXT_SIZE])
 	return out;
 }
 
-bool process_born(pid_t pid, uint64_t *born)
+/* Reads two fields of /proc/PID/stat. @born: in clock ticks since boot */
+static bool stat_read(pid_t pid, pid_t *parent, uint64_t *born)
 {
 	char *text = proc_read(pid, "stat");
 	/* Field 2, the command name, may contain ' ' and ')'. So count fields from the last ')'. */
 	const char *field = text ? strrchr(text, ')') : NULL;
 
-	for (int i = 2; field && i < 22; i++)
+	for (int i = 3; field && i <= 22; i++) {
 		field = strchr(field + 1, ' ');
+		if (field && i == 4)
+			*parent = (pid_t)strtol(field + 1, NULL, 10);
+	}
 	if (field)
 		*born = strtoull(field + 1, NULL, 10);
 	free(text);
 	return field;
+}
+
+bool process_born(pid_t pid, uint64_t *born)
+{
+	pid_t parent;
+
+	return stat_read(pid, &parent, born);
+}
+
+bool process_parent(pid_t pid, pid_t *parent, int64_t *born_us)
+{
+	uint64_t born;
+
+	if (!stat_read(pid, parent, &born))
+		return false;
+	*born_us = (int64_t)born * (1000000 / sysconf(_SC_CLK_TCK));
+	return true;
 }
 
 bool process_is_zombie(pid_t pid)

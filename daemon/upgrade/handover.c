@@ -50,6 +50,9 @@ static const char ready_words[] = "ready to take over: redmutexd ";
 /* The end of each message about an upgrade that has failed. */
 #define GOING_ON "; continuing with redmutexd " PACKAGE_VERSION
 
+static const char nested_words[] =
+	"upgrade: releases before 0.5.0 can't take over while nested locks are held";
+
 /* A release as one number, without its patch level. */
 #define RELEASE(major, minor) (1000 * (major) + (minor))
 
@@ -228,6 +231,8 @@ static void trial_exit_cb(evutil_socket_t fd, short what, void *arg)
 	else
 		log_error("upgrade: %s cannot take over: the check exited with status %d" GOING_ON,
 			  handover->env.path, WEXITSTATUS(status));
+	if (table_has_nested_locks(handover->server->table))
+		log_info("%s", nested_words);
 	trial_fail(handover);
 }
 
@@ -445,6 +450,11 @@ static void execute(struct handover *handover)
 	int state_fd, error;
 	char text[16];
 
+	/* An older release would grant the mutex to others as soon as a parent has ended. */
+	if (handover->release < RELEASE(0, 5) && table_has_nested_locks(server->table)) {
+		log_error("%s", nested_words);
+		return;
+	}
 	/* A LIST resumes at its position in the table, so rewrite all mutexes in that order. */
 	if (has_list(server))
 		state_begin(handover);

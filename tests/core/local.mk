@@ -18,6 +18,7 @@ core_tests = \
 	tests/core/check_leases \
 	tests/core/check_load \
 	tests/core/check_mutex \
+	tests/core/check_nest \
 	tests/core/check_next_action \
 	tests/core/check_order \
 	tests/core/check_parts \
@@ -41,6 +42,7 @@ tests_core_check_host_queue_LDADD = $(core_world_libs)
 tests_core_check_leases_LDADD = $(core_world_libs)
 tests_core_check_load_LDADD = $(core_world_libs)
 tests_core_check_mutex_LDADD = $(core_world_libs)
+tests_core_check_nest_LDADD = $(core_world_libs)
 tests_core_check_next_action_LDADD = $(core_world_libs)
 tests_core_check_order_LDADD = $(core_world_libs)
 tests_core_check_parts_LDADD = $(core_world_libs)

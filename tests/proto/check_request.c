@@ -147,6 +147,25 @@ static const struct {
 	  .options = {.priority = LOCK_PRIORITY_MAX,
 		      .keep_ms = LOCK_KEEP_MAX_MS,
 		      .ticket = INT64_MAX}}},
+	{"ACQUIRE a parent=" LOCK_LOWER "," LOCK_MIXED " nest=yes job=yes",
+	 NULL,
+	 {.verb = VERB_ACQUIRE,
+	  .given = GIVEN(PARENT) | GIVEN(NEST) | GIVEN(JOB),
+	  .parents.len = 2 * PROTO_LOCK_LEN + 1,
+	  .nest = true,
+	  .options.job = true}},
+	{"ACQUIRE a nest=no job=no",
+	 NULL,
+	 {.verb = VERB_ACQUIRE, .given = GIVEN(NEST) | GIVEN(JOB)}},
+	{"ACQUIRE a job=pid:7",
+	 NULL,
+	 {.verb = VERB_ACQUIRE, .given = GIVEN(JOB), .options.job = true, .job_pid = 7}},
+	{"ACQUIRE a job=pidfd",
+	 NULL,
+	 {.verb = VERB_ACQUIRE,
+	  .given = GIVEN(JOB),
+	  .options.job = true,
+	  .job_pid = REQUEST_JOB_PIDFD}},
 	{"QUEUE a place=201", NULL, {.verb = VERB_QUEUE, .given = GIVEN(PLACE), .place = 201}},
 	{"SLOTS a slots=64", NULL, {.verb = VERB_SLOTS, .given = GIVEN(SLOTS), .n_slots = 64}},
 	{"RELEASE a b rest=no",
@@ -199,6 +218,10 @@ static void assert_same(const struct request *got, const struct request *expecte
 	ck_assert_int_eq(got->options.keep_ms, expected->options.keep_ms);
 	ck_assert_int_eq(got->options.ticket, expected->options.ticket);
 	ck_assert_int_eq(got->options.take, expected->options.take);
+	ck_assert_uint_eq(got->parents.len, expected->parents.len);
+	ck_assert_int_eq(got->nest, expected->nest);
+	ck_assert_int_eq(got->options.job, expected->options.job);
+	ck_assert_int_eq(got->job_pid, expected->job_pid);
 	ck_assert_int_eq(got->place, expected->place);
 	ck_assert_int_eq(got->n_slots, expected->n_slots);
 	ck_assert_int_eq(got->no_rest, expected->no_rest);

@@ -11,6 +11,7 @@
 
 #include "core/adopt.h"
 #include "core/resume.h"
+#include "jobs.h"
 #include "nodes.h"
 #include "restart.h"
 #include "util/alloc.h"
@@ -140,6 +141,8 @@ static bool journal_grant(struct journal *journal, uint32_t cell_number, const s
 	cell->granted = true;
 	cell->claim = *lock_claim(lock);
 	memcpy(cell->string, lock->string, TOKEN_SIZE);
+	if (lock->parent)
+		memcpy(cell->parent, lock->parent->string, TOKEN_SIZE);
 	cell->kind = lock->owner->kind;
 	cell->owner =
 		cell->kind == HOLDER_PID ? container_of(lock->owner, struct client, process) : NULL;
@@ -305,6 +308,7 @@ void daemon_turn(struct daemon *daemon)
 		free(request);
 	}
 	oracle_leases(daemon, true);
+	oracle_check_jobs(daemon);
 	daemon->has_more = table_continue(daemon->table);
 	if (world->traits.upgrades)
 		daemon_write_ahead(daemon);
@@ -586,7 +590,10 @@ void daemon_start(struct daemon *daemon)
 		if (!client->process_alive)
 			client_start(client, world->now_us + random_below(&world->random, 20000));
 	}
-	recover(daemon);
+	if (world->nested)
+		jobs_recover(daemon);
+	else
+		recover(daemon);
 	table_expect_waiters(daemon->table);
 	daemon_turn(daemon);
 }
@@ -638,6 +645,8 @@ static void vanish(struct daemon *daemon)
 	daemon_forget(daemon);
 	TAILQ_FOREACH (client, &daemon->clients, entry)
 		client_crash(client);
+	if (world->nested)
+		jobs_disconnect(daemon);
 	while ((event = TAILQ_FIRST(&daemon->inbox))) {
 		TAILQ_REMOVE(&daemon->inbox, event, entry);
 		event->location = EVENT_NOWHERE;

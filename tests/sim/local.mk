@@ -17,11 +17,14 @@ tests_sim_sim_SOURCES = \
 	tests/sim/client.c \
 	tests/sim/daemon.c \
 	tests/sim/event.c \
+	tests/sim/jobs.c \
+	tests/sim/jobs.h \
 	tests/sim/main.c \
 	tests/sim/nodes.c \
 	tests/sim/nodes.h \
 	tests/sim/oracle.c \
 	tests/sim/oracle.h \
+	tests/sim/oracle_nest.c \
 	tests/sim/oracle_order.c \
 	tests/sim/oracle_requests.c \
 	tests/sim/oracle_grants.c \

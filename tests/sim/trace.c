@@ -83,6 +83,8 @@ void world_fail(struct world *world, const char *format, ...)
 	       world->steps);
 	if (world->traits.n_nodes)
 		printf(" --nodes %d", world->traits.n_nodes);
+	if (world->nested)
+		printf(" --nested");
 	puts(" --trace");
 	fflush(stdout);
 	_Exit(1);

@@ -9,6 +9,7 @@
 
 #include "core/state.h"
 #include "core/upgrade/table_presave.h"
+#include "jobs.h"
 #include "nodes.h"
 #include "util/alloc.h"
 #include "util/record.h"
@@ -69,7 +70,7 @@ static struct lock_request *find_request(struct table_finder *finder, uint64_t n
 		if (request->was == name)
 			return &request->request;
 	}
-	return NULL;
+	return names->daemon->world->nested ? jobs_find_request(names->daemon, name) : NULL;
 }
 
 static void release(struct table_finder *finder)

@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "jobs.h"
 #include "nodes.h"
 #include "restart.h"
 #include "util/alloc.h"
@@ -166,7 +167,8 @@ static void foreigner(struct world *world, struct event *event)
 
 static void check(struct world *world, struct event *event)
 {
-	oracle_check(world);
+	if (!world->nested)
+		oracle_check(world);
 	event_set(world, event, world->now_us + 97 * MS);
 }
 
@@ -284,11 +286,12 @@ static void choose_traits(struct world *world)
 static void world_init(struct world *world, uint64_t seed, uint64_t steps, int nodes)
 {
 	struct event_queue queue = world->queue;
-	bool verbose = world->verbose;
+	const bool verbose = world->verbose, nested = world->nested;
 
 	memset(world, 0, sizeof(*world));
 	world->queue = queue;
 	world->verbose = verbose;
+	world->nested = nested;
 	world->seed = seed;
 	world->steps = steps;
 	random_seed(&world->random, seed);
@@ -301,6 +304,11 @@ static void world_init(struct world *world, uint64_t seed, uint64_t steps, int n
 	choose_settings(world);
 	world->traits.n_nodes = nodes;
 	nodes_init(world);
+	if (nested) {
+		world->traits.n_clients = 0;
+		world->traits.reloads = false;
+		jobs_begin(world);
+	}
 	world->server.event.run = server_mends;
 	for (int i = 0; i < nodes; i++)
 		world->nodes[i].event.run = server_mends;
@@ -371,7 +379,7 @@ static void come_to_rest(struct world *world)
 	/* For a minute, commands of the process before may arrive late. */
 	if (traits->upgrades || traits->crashes || traits->stops || traits->n_nodes)
 		until += 70 * SECOND;
-	while (world->now_us < look || !oracle_at_rest(world, &why)) {
+	while (world->now_us < look || !oracle_at_rest(world, &why) || !jobs_at_rest(world)) {
 		if (world->now_us >= until)
 			world_fail(world, "does not come to rest: %s", why);
 		look = world->now_us + 50 * MS;
@@ -396,6 +404,7 @@ static void world_deinit(struct world *world)
 	event_cancel(world, &world->check);
 	event_cancel(world, &world->mishap);
 	event_cancel(world, &world->foreigner);
+	jobs_end(world);
 	for (int i = 0; i < N_SLOT_KEYS; i++) {
 		struct sim_lock *held;
 

@@ -20,6 +20,7 @@ struct client;
 struct conn;
 struct daemon;
 struct event;
+struct job;
 struct sim_store;
 struct survivor;
 struct world;
@@ -325,6 +326,7 @@ struct journal_cell {
 	bool used, granted, shared;
 	char value[TOKEN_SIZE];
 	char string[TOKEN_SIZE];
+	char parent[TOKEN_SIZE]; /* of a child lock: its parent's token; else empty */
 	int mutex;
 	enum holder_kind kind;
 	struct client *owner;
@@ -470,6 +472,9 @@ struct world {
 	struct trace_entry trace[TRACE_SIZE];
 	uint64_t n_trace;
 	bool verbose;
+	bool nested; /* there are jobs instead of clients: see jobs.h */
+	struct job *jobs;
+	unsigned n_jobs;
 };
 
 /*

@@ -80,7 +80,7 @@ order_of()
 		# a claim of this daemon, and the command that changes it
 		echo slot
 		# its holder, and the next one
-		echo grant
+		echo nest grant
 		# requests of clients
 		echo renew acquire inspect
 		# one mutex
@@ -108,7 +108,7 @@ order_of()
 	serve)
 		echo buffer socket_path peer account fd_passing proof survivors
 		# the state of clients and their requests
-		echo env state server_sections scheduler owner call
+		echo env state server_sections scheduler owner call enclosure
 		# replies
 		echo session_output describe gauges stats metrics list answer
 		# requests and connections

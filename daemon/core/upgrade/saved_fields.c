@@ -68,7 +68,10 @@ const struct record_row lock_rows[] = {
 	RECORD_FLAG(struct lock, reclaim, "reclaim"),
 	COUNT(struct lock, journal_cell, "slot"),
 	/* No row: placeholder. The record of the placeholder names the lock. */
-	/* No row: owner, acquirer. save_locks() writes the numbers of these holders. */
+	RECORD_FLAG(struct lock, job, "job"),
+	RECORD_NUMBER(struct lock, job_pid, "job_pid", 0, INT32_MAX, 0),
+	/* No row: parent, ended, nest. save_lock() writes what the tree is rebuilt from. */
+	/* No row: owner, acquirer. save_lock() writes the numbers of these holders. */
 	/*
 	 * No row: mutex, slot, slot_no, shared, unreported, dead, timer, index, slot_entry,
 	 * owned_entry, acquired_entry. slot_add_lock() sets these members. When a table is saved,
@@ -148,6 +151,7 @@ static const struct record_row options_rows[] = {
 	RECORD_NUMBER(struct lock_options, priority, "priority", 0, LOCK_PRIORITY_MAX, 0),
 	RECORD_NUMBER(struct lock_options, keep_ms, "keep_ms", 0, LOCK_KEEP_MAX_MS, 0),
 	TOTAL(struct lock_options, ticket, "ticket"),
+	RECORD_FLAG(struct lock_options, job, "job"),
 	RECORD_NUMBER(struct lock_options, take, "take", LOCK_TAKE_ALL, STORE_SLOTS_MAX, 0),
 	RECORD_FLAG(struct lock_options, stoppable, "stoppable"),
 	RECORD_FLAG(struct lock_options, reclaim, "reclaim"),
@@ -162,7 +166,9 @@ const struct record_row waiter_rows[] = {
 	MOMENT(struct lock_request, wait_us, "wait_us"),
 	RECORD_PART(struct lock_request, options, options_rows),
 	RECORD_FLAG(struct lock_request, may_overtake, "may_overtake"),
+	RECORD_NUMBER(struct lock_request, job_pid, "job_pid", 0, INT32_MAX, 0),
 	RECORD_FLAG(struct lock_request, is_pinned, "pinned"),
+	/* No row: enclosure, parent. The first is used on arrival; save_waiter() has the other. */
 	TIME(struct lock_request, queued_us, "queued_us"),
 	TIME(struct lock_request, position, "position"),
 	TIME(struct lock_request, seniority, "seniority"),
@@ -250,7 +256,7 @@ const struct record_row mutex_rows[] = {
 	 */
 	/* No row: first_slot, slots, pending. These structs have rows of their own. */
 	/* No row: presave_list, presave_no, presave_entry. They are only used to write records. */
-	/* No row: n_used_slots, n_locks, shared_locks. Loading the slots sets them. */
+	/* No row: n_used_slots, n_locks, n_jobs, shared_locks. Loading the slots sets them. */
 	/*
 	 * No row: table, is_idle, hh, entry, idle_entry, cursors, subscription, fence_origin,
 	 * configured, timer. The new process sets these members anew.

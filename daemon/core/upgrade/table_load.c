@@ -11,6 +11,7 @@
 #include "core/backlog.h"
 #include "core/cleanup.h"
 #include "core/inspect.h"
+#include "core/nest.h"
 #include "core/placeholder.h"
 #include "core/queue.h"
 #include "core/resume.h"
@@ -375,15 +376,28 @@ static struct holder *get_owner(const struct table_loader *load)
 	return table_add_absent(load->table, &saved.id, saved.unseen_us);
 }
 
+/* The lock in the field "parent"; NULL: there is none, or it can't have children. */
+static struct lock *get_parent(const struct table_loader *load)
+{
+	char token[TOKEN_SIZE];
+	struct lock *parent =
+		get_string(load, "parent", token) ? mutex_lock_of(load->mutex, token) : NULL;
+
+	return parent && lock_depth(parent) < NEST_DEPTH_MAX ? parent : NULL;
+}
+
 static bool load_lock(struct table_loader *load)
 {
 	struct slot *slot = load->slot;
+	struct lock *parent = get_parent(load);
 	struct holder *owner = get_owner(load);
 	struct holder *acquirer =
 		record_has(load->record, "acquirer") ? get_holder(load, "acquirer") : NULL;
 	struct lock *lock;
 
-	if (slot->state != MUTEX_HELD || (slot->n_locks > 0 && !slot->claim.shared))
+	if (record_has(load->record, "parent") && !parent)
+		return refuse(load, "the parent of a lock is not known");
+	if (!parent && (slot->state != MUTEX_HELD || (slot->n_locks > 0 && !slot->claim.shared)))
 		return refuse(load, "a lock does not fit its state");
 	if (!owner || (record_has(load->record, "acquirer") && !acquirer))
 		return refuse(load, "the holder of a lock is not known");
@@ -397,9 +411,15 @@ static bool load_lock(struct table_loader *load)
 	if (!has_cells(load))
 		lock->journal_cell = 0;
 	lock->renew &= owner->kind != HOLDER_NOBODY;
-	slot_add_lock(slot, lock, owner, acquirer);
+	lock->shared = flag(load, "shared");
+	if (parent)
+		nest_add_child(parent, lock, owner, acquirer);
+	else
+		slot_add_lock(slot, lock, owner, acquirer);
 	if (lock->lease.ttl_us == 0)
 		return refuse(load, "its lock has no lease");
+	if (flag(load, "ended"))
+		nest_restore_ended(lock, get(load, "keep_until_us", TIME_MAX));
 	if (!has_cells(load))
 		lock_journal(lock);
 	lock_rearm_timer(lock);
@@ -421,9 +441,12 @@ static bool load_waiter(struct table_loader *load)
 {
 	struct mutex *mutex = load->mutex;
 	struct lock_request *request = get_request(load, "ask");
+	struct lock *parent = get_parent(load);
 
 	if (!request || !request->owner)
 		return refuse(load, "the client of a waiter is not known");
+	if (record_has(load->record, "parent") && !(parent && lock_has_children(parent)))
+		return refuse(load, "the parent of a waiter is not known");
 	open_request(load, request, REQUEST_ACQUIRE, get(load, "asked_us", TIME_MAX));
 	record_get_rows(load->record, waiter_rows, request);
 	request->options.shared = flag(load, "shared");
@@ -431,6 +454,10 @@ static bool load_waiter(struct table_loader *load)
 		record_has(load->record, "hold_ms") || record_has(load->record, "shared")
 			? record_number(load->record, "hold_ms")
 			: -1;
+	if (parent) {
+		nest_restore_waiter(parent, request, get_due_us(load, request));
+		return true;
+	}
 	mutex_restore_waiter(mutex, request, (uint32_t)get(load, "round", UINT32_MAX),
 			     get_due_us(load, request));
 	request->n_contested -= flag(load, "contested");

@@ -185,7 +185,7 @@ static bool slot_is_quiet(const struct slot *slot, int64_t until_us)
 	    (slot->state != MUTEX_HELD && slot->state != MUTEX_FREE))
 		return false;
 	TAILQ_FOREACH (lock, &slot->locks, slot_entry) {
-		if (lock->owner->gone || lock->owner->is_absent || lock->unreported ||
+		if (lock->owner->gone || lock->owner->is_absent || lock->unreported || lock->nest ||
 		    lock_end_us(lock) <= until_us)
 			return false;
 	}
@@ -270,18 +270,32 @@ static void save_mutex(struct table_saver *save, const struct mutex *mutex)
 	record_end(w);
 }
 
+static void save_lock(struct table_saver *save, const struct lock *lock)
+{
+	struct record_writer *w = save->w;
+
+	assert(!lock->unreported);
+	record_begin(w, "lock");
+	record_put_rows(w, lock_rows, lock);
+	put_holder(save, "owner", lock->owner);
+	put_holder(save, "acquirer", lock->acquirer);
+	if (lock->parent) {
+		record_put_text(w, "parent", lock->parent->string);
+		record_put_number(w, "shared", lock->shared);
+	}
+	if (lock->ended) {
+		record_put_number(w, "ended", true);
+		record_put_number(w, "keep_until_us", lock->nest->keep_until_us);
+	}
+	record_end(w);
+}
+
 static void save_locks(struct table_saver *save, const struct slot *slot)
 {
 	const struct lock *lock;
 
-	TAILQ_FOREACH (lock, &slot->locks, slot_entry) {
-		assert(!lock->unreported);
-		record_begin(save->w, "lock");
-		record_put_rows(save->w, lock_rows, lock);
-		put_holder(save, "owner", lock->owner);
-		put_holder(save, "acquirer", lock->acquirer);
-		record_end(save->w);
-	}
+	TAILQ_FOREACH (lock, &slot->locks, slot_entry)
+		save_lock(save, lock);
 }
 
 static void save_waiter(struct table_saver *save, const struct lock_request *request)
@@ -290,6 +304,8 @@ static void save_waiter(struct table_saver *save, const struct lock_request *req
 
 	if (!begin_request(save, "waiter", request))
 		return;
+	if (request->parent)
+		record_put_text(w, "parent", request->parent->string);
 	record_put_number(w, "round", request->round);
 	record_put_number(w, "contested",
 			  queue_was_contested(&request->mutex->pending->queue, request));
@@ -300,6 +316,21 @@ static void save_waiter(struct table_saver *save, const struct lock_request *req
 	record_put_number(w, "shared", request->options.shared);
 	record_put_number(w, "hold_ms", request->options.hold_ms);
 	record_end(w);
+}
+
+/* Writes the child locks, parents first, and the requests that wait for one. */
+static void save_children(struct table_saver *save, const struct mutex *mutex)
+{
+	const struct lock_request *request;
+
+	for (const struct lock *child = NULL; (child = mutex_child_after(mutex, child));) {
+		const struct nest *nest = child->parent->nest;
+
+		save_lock(save, child);
+		if (child == TAILQ_FIRST(&nest->children))
+			TAILQ_FOREACH (request, &nest->waiters, entry)
+				save_waiter(save, request);
+	}
 }
 
 static void save_placeholder(struct record_writer *w, const struct lock_request *request)
@@ -468,6 +499,7 @@ void table_save_mutex(struct table_saver *save, const struct mutex *mutex)
 	save_mutex(save, mutex);
 	save_locks(save, &mutex->first_slot);
 	save_other_slots(save, mutex);
+	save_children(save, mutex);
 	save_order(save->w, mutex);
 	for (unsigned i = 0; (request = order_in_line(&mutex->pending->queue, i)); i++) {
 		if (request->is_placeholder)

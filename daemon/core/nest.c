@@ -1,0 +1,446 @@
+/* SPDX-License-Identifier: MIT */
+/* Child locks: which requests nest, the order of siblings, and the end of a tree of locks. */
+#include "config.h"
+
+#include "core/nest.h"
+
+#include <stdlib.h>
+
+#include "core/queue.h"
+#include "core/slot.h"
+#include "util/alloc.h"
+#include "util/histogram.h"
+
+/* ------------------------------------------------------------------ the tree */
+
+static struct nest *nest_of(struct lock *lock)
+{
+	if (!lock->nest) {
+		lock->nest = xcalloc(1, sizeof(*lock->nest));
+		TAILQ_INIT(&lock->nest->children);
+		TAILQ_INIT(&lock->nest->waiters);
+		lock->nest->end_us = lock_end_us(lock);
+		lock->mutex->table->n_nests++;
+	}
+	return lock->nest;
+}
+
+static void nest_free(struct lock *lock)
+{
+	if (!lock->nest)
+		return;
+	free(lock->nest);
+	lock->nest = NULL;
+	lock->mutex->table->n_nests--;
+}
+
+static struct lock *root_of(struct lock *lock)
+{
+	while (lock->parent)
+		lock = lock->parent;
+	return lock;
+}
+
+static bool is_below(const struct lock *lock, const struct lock *ancestor)
+{
+	while (lock && lock->parent != ancestor)
+		lock = lock->parent;
+	return lock != NULL;
+}
+
+void nest_add_child(struct lock *parent, struct lock *child, struct holder *owner,
+		    struct holder *acquirer)
+{
+	TAILQ_INSERT_TAIL(&nest_of(parent)->children, child, slot_entry);
+	child->parent = parent;
+	child->fence = CORE_MISTAKE(nest_child_fence_differs) ? parent->fence + 1 : parent->fence;
+	slot_add_lock(parent->slot, child, owner, acquirer);
+}
+
+void nest_restore_ended(struct lock *lock, int64_t until_us)
+{
+	nest_of(lock)->keep_until_us = until_us;
+	if (!lock->parent) {
+		/* The children have leases of their own, so the claim must last as they need it. */
+		lock->slot->n_renewed -= lock->renew;
+		lock->renew |= !CORE_MISTAKE(nest_ended_parent_not_renewed);
+		lock->slot->n_renewed += lock->renew;
+		lock->slot->n_dead -= lock->dead;
+	}
+	lock->dead = lock->reclaim = false;
+	lock->proof = 0;
+	lock->ended = true;
+}
+
+void nest_retire(struct lock *lock, int64_t until_us)
+{
+	struct table *table = lock->mutex->table;
+
+	nest_restore_ended(lock, until_us);
+	table_credit_lock(table, &lock->credentials, lock->owner, 0);
+	lock_untie(lock);
+	lock_tie(lock, &table->nobody, NULL);
+	table_charge_lock(table, &lock->credentials, lock->owner);
+	lock_journal(lock);
+	lock_rearm_timer(lock);
+}
+
+struct lock *nest_adopt_child(struct lock *parent, const struct lock *lock)
+{
+	struct lock *copy = xcalloc(1, sizeof(*copy));
+
+	*copy = *lock;
+	copy->unreported = NULL; /* its ACQUIRE ended with the previous process */
+	copy->note = lock->note ? xstrdup(lock->note) : NULL;
+	nest_add_child(parent, copy, lock->owner, NULL);
+	lock_journal(copy);
+	lock_rearm_timer(copy);
+	return copy;
+}
+
+/* ------------------------------------------------------------------ siblings */
+
+static void unqueue(struct lock_request *request)
+{
+	struct nest *nest = request->parent->nest;
+
+	TAILQ_REMOVE(&nest->waiters, request, entry);
+	nest->n_waiters--;
+	request->parent = NULL;
+	request->state = REQUEST_WORKING;
+}
+
+/* Makes the mutex cool down for the hold that a child asks for. */
+static void add_hold(struct lock *root, int64_t hold_ms)
+{
+	const int64_t until_us = mutex_now_us(root->mutex) + hold_ms * MS_US;
+
+	root->hold_until_us = max_us(root->hold_until_us, until_us);
+	root->slot->claim.hold_until_us = max_us(root->slot->claim.hold_until_us, until_us);
+	lock_journal(root);
+}
+
+static void grant_child(struct lock *parent, struct lock_request *request)
+{
+	struct mutex *mutex = parent->mutex;
+	struct table *table = mutex->table;
+	const int64_t now_us = mutex_now_us(mutex), waited_us = now_us - request->arrived_us;
+	const bool is_first = !parent->nest;
+	struct lock *lock = lock_new(request);
+
+	token_make(table->env.entropy, lock->string);
+	lock->lease = lease_make(now_us, request_ttl_ms(mutex, request) * MS_US);
+	lock->shared = request->options.shared;
+	nest_add_child(parent, lock, request->owner, request->acquirer);
+	if (is_first)
+		lock_journal(parent); /* a shared lock may have had no entry so far */
+	if (!lock_journal(lock))
+		lock->proof = 0;
+	if (request->options.hold_ms > 0 && !lock->shared)
+		add_hold(root_of(parent), request->options.hold_ms);
+	table->stats.grants++;
+	HISTOGRAM_COUNT(table->stats.wait_buckets, table->stats.wait_us_sum, waited_us);
+	request->lock = lock;
+	request_answer(request, OUTCOME_OK);
+	lock_rearm_timer(lock);
+}
+
+/* True if the request can run beside the present children. These all have the same mode. */
+static bool fits_in(const struct lock *parent, const struct lock_request *request)
+{
+	const struct lock *child = parent->nest ? TAILQ_FIRST(&parent->nest->children) : NULL;
+
+	return !child || (child->shared && request->options.shared) ||
+	       CORE_MISTAKE(nest_siblings_overlap);
+}
+
+static void serve_waiters(struct lock *parent)
+{
+	struct lock_request *request;
+
+	while ((request = TAILQ_FIRST(&parent->nest->waiters)) && fits_in(parent, request)) {
+		unqueue(request);
+		if (request->owner->gone)
+			request_answer(request, OUTCOME_CANCELLED);
+		else
+			grant_child(parent, request);
+	}
+}
+
+/* Queues the request before `next`, or at the end if that is NULL. */
+static void enqueue(struct lock *parent, struct lock_request *request, struct lock_request *next,
+		    int64_t due_us)
+{
+	struct nest *nest = nest_of(parent);
+
+	if (next)
+		TAILQ_INSERT_BEFORE(next, request, entry);
+	else
+		TAILQ_INSERT_TAIL(&nest->waiters, request, entry);
+	nest->n_waiters++;
+	request->parent = parent;
+	request->state = REQUEST_WAITING;
+	timer_set(&parent->mutex->table->timers, &request->timer, due_us);
+}
+
+void nest_restore_waiter(struct lock *parent, struct lock_request *request, int64_t due_us)
+{
+	enqueue(parent, request, NULL, due_us);
+}
+
+/* The first waiter with a lower priority than the request; NULL: none. */
+static struct lock_request *first_outranked(const struct nest *nest,
+					    const struct lock_request *request)
+{
+	struct lock_request *other;
+
+	if (request->options.priority == 0)
+		return CORE_MISTAKE(nest_siblings_out_of_order) ? TAILQ_FIRST(&nest->waiters)
+								: NULL;
+	TAILQ_FOREACH (other, &nest->waiters, entry)
+		if (other->options.priority < request->options.priority)
+			break;
+	return other;
+}
+
+/* The waiter with newest= that competes with the request; NULL: none. */
+static struct lock_request *newest_rival(const struct nest *nest,
+					 const struct lock_request *request)
+{
+	struct lock_request *other;
+
+	if (!request->options.newest)
+		return NULL;
+	TAILQ_FOREACH (other, &nest->waiters, entry)
+		if (other->options.newest)
+			break;
+	return other;
+}
+
+static void wait_for_siblings(struct lock *parent, struct lock_request *request)
+{
+	const struct mutex *mutex = parent->mutex;
+	const struct nest *nest = parent->nest;
+	struct lock_request *rival = newest_rival(nest, request);
+
+	if (rival && rival->options.newest > request->options.newest) {
+		request_answer(request, OUTCOME_SUPERSEDED);
+	} else if (!rival && nest->n_waiters >= mutex->section->settings.max_waiters) {
+		request_answer_text(request, OUTCOME_LIMIT, "max_waiters: %u already wait for %s",
+				    nest->n_waiters, mutex->name);
+	} else {
+		enqueue(parent, request, rival ? rival : first_outranked(nest, request),
+			request_due_us(request, request->arrived_us));
+		if (rival) {
+			unqueue(rival);
+			request_answer(rival, OUTCOME_SUPERSEDED);
+		}
+		serve_waiters(parent);
+	}
+}
+
+static void acquire_child(struct lock *parent, struct lock_request *request)
+{
+	if (lock_depth(parent) >= NEST_DEPTH_MAX)
+		request_answer_text(request, OUTCOME_LIMIT, "locks nest at most %d levels deep",
+				    NEST_DEPTH_MAX);
+	else if (fits_in(parent, request) && (!parent->nest || parent->nest->n_waiters == 0))
+		grant_child(parent, request);
+	else if (request_is_try(request))
+		request_answer(request, OUTCOME_ALREADY_LOCKED);
+	else
+		wait_for_siblings(parent, request);
+}
+
+void nest_refuse_waiter(struct lock_request *request, enum outcome outcome)
+{
+	struct lock *parent = request->parent;
+
+	unqueue(request);
+	request_answer(request, outcome);
+	serve_waiters(parent);
+}
+
+static void refuse_all(struct lock *parent, enum outcome outcome, const char *text)
+{
+	struct lock_request *request;
+
+	while ((request = TAILQ_FIRST(&parent->nest->waiters))) {
+		unqueue(request);
+		request_answer_text(request, outcome, "%s", text);
+	}
+}
+
+void nest_refuse_waiters(struct mutex *mutex, enum outcome outcome)
+{
+	/* A request only waits while its parent has a child, so this walk finds all of them. */
+	for (struct lock *child = NULL; (child = mutex_child_after(mutex, child));)
+		refuse_all(child->parent, outcome, "");
+}
+
+/* ------------------------------------------------------------------ the end of locks */
+
+static void free_lock(struct lock *lock)
+{
+	if (lock->parent)
+		TAILQ_REMOVE(&lock->parent->nest->children, lock, slot_entry);
+	nest_free(lock);
+	slot_end_lock(lock);
+}
+
+void nest_end_lock(struct lock *lock)
+{
+	struct lock *parent;
+
+	for (;; lock = parent) {
+		parent = lock->parent;
+		free_lock(lock);
+		if (!parent)
+			return;
+		if (!CORE_MISTAKE(nest_sibling_not_woken))
+			serve_waiters(parent);
+		if (mutex_now_us(parent->mutex) < lock_spent_us(parent))
+			break;
+	}
+	if (parent->ended)
+		lock_rearm_timer(parent);
+	else if (!lock_has_children(parent) && parent->nest->n_waiters == 0)
+		nest_free(parent);
+}
+
+void nest_lose_children(struct lock *lock, enum lost_reason reason)
+{
+	struct lock *at = lock;
+
+	/* Depth first, so that each lock is freed after its children. */
+	while (lock->nest) {
+		if (at->nest)
+			refuse_all(at, OUTCOME_UNAVAILABLE, "the enclosing lock was lost");
+		if (lock_has_children(at)) {
+			at = TAILQ_FIRST(&at->nest->children);
+		} else if (at == lock) {
+			nest_free(lock);
+		} else {
+			struct lock *parent = at->parent;
+
+			if (!lock->mutex->table->abandoned &&
+			    !CORE_MISTAKE(nest_child_loss_not_reported))
+				lock_notify_lost(at, reason);
+			free_lock(at);
+			at = parent;
+		}
+	}
+}
+
+/* ------------------------------------------------------------------ which requests nest */
+
+static bool is_alive(const struct lock *lock)
+{
+	return !lock->ended && !lock->unreported && !lock->owner->gone && lock_left_us(lock) > 0;
+}
+
+/* The innermost enclosing lock that can be the request's parent; NULL: none. */
+static const struct enclosing_lock *choose_parent(const struct enclosure *enclosure)
+{
+	const struct enclosing_lock *chosen = NULL;
+
+	for (unsigned i = 0; i < enclosure->n; i++) {
+		const struct enclosing_lock *candidate = &enclosure->locks[i];
+
+		if (!is_alive(candidate->lock) ||
+		    (!candidate->awaits_client && enclosure->policy != NEST_ALWAYS))
+			continue;
+		if (!chosen || is_below(candidate->lock, chosen->lock))
+			chosen = candidate;
+	}
+	return chosen;
+}
+
+/* Why the parent can't cover the request; "": it can. */
+static const char *why_unfit(const struct lock *parent, const struct lock_request *request)
+{
+	if (parent->shared && !request->options.shared &&
+	    !CORE_MISTAKE(nest_exclusive_inside_shared))
+		return "an exclusive lock can't be taken inside a shared one";
+	if (request_n_slots(request) > lock_n_slots(parent))
+		return "a nested lock can't take more slots than the enclosing lock has";
+	return "";
+}
+
+/* True if an enclosing lock before number i has the same root, and awaits the client. */
+static bool is_root_counted(const struct enclosure *enclosure, unsigned i)
+{
+	const struct lock *root = root_of(enclosure->locks[i].lock);
+
+	while (i-- > 0) {
+		const struct enclosing_lock *other = &enclosure->locks[i];
+
+		if (other->awaits_client && is_alive(other->lock) && root_of(other->lock) == root)
+			return true;
+	}
+	return false;
+}
+
+/* True if an ordinary request would wait for locks that in turn wait for its client. */
+static bool waits_for_itself(const struct lock_request *request, const struct enclosure *enclosure)
+{
+	const struct mutex *mutex = request->mutex;
+	const unsigned n_wanted = request->kind == REQUEST_ACQUIRE ? request_n_slots(request) : 1;
+	unsigned n_taken = 0;
+
+	for (unsigned i = 0; i < enclosure->n; i++) {
+		struct lock *lock = enclosure->locks[i].lock;
+
+		if (!enclosure->locks[i].awaits_client || !is_alive(lock) ||
+		    is_root_counted(enclosure, i))
+			continue;
+		/* A shared request joins a shared lock, unless a writer is ahead of it. */
+		if (root_of(lock)->shared && request->options.shared)
+			return lock->slot->writer_elsewhere ||
+			       !TAILQ_EMPTY(&mutex->pending->queue.alone);
+		n_taken += lock_n_slots(lock);
+	}
+	return n_taken > 0 && n_taken + n_wanted > mutex_slot_limit(mutex);
+}
+
+static bool may_nest(const struct lock_request *request, enum nest_policy policy)
+{
+	return policy == NEST_ALWAYS || (policy == NEST_IN_JOBS && !request_is_try(request));
+}
+
+static bool is_stranger(const struct lock *parent, const struct lock_request *request)
+{
+	const uid_t uid = request->credentials.uid;
+
+	return uid != 0 && uid != parent->credentials.uid && !CORE_MISTAKE(nest_for_strangers);
+}
+
+bool nest_take_request(struct lock_request *request)
+{
+	const struct enclosure *enclosure = request->enclosure;
+	const struct enclosing_lock *parent;
+	const char *why = "";
+
+	request->enclosure = NULL;
+	if (!enclosure || request->mutex->table->stopping)
+		return false;
+	parent = request->kind == REQUEST_ACQUIRE ? choose_parent(enclosure) : NULL;
+	if (parent && is_stranger(parent->lock, request)) {
+		why = "this process runs inside another user's lock and would wait for itself";
+	} else if (parent) {
+		why = why_unfit(parent->lock, request);
+		if (may_nest(request, enclosure->policy) && !*why) {
+			acquire_child(parent->lock, request);
+			return true;
+		}
+		if (may_nest(request, enclosure->policy) && parent->awaits_client) {
+			request_answer_text(request, OUTCOME_DEADLOCK, "%s", why);
+			return true;
+		}
+	}
+	if (request_is_try(request) || !waits_for_itself(request, enclosure) ||
+	    CORE_MISTAKE(nest_deadlock_unnoticed))
+		return false;
+	request_answer_text(request, OUTCOME_DEADLOCK, "%s", why);
+	return true;
+}

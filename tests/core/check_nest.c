@@ -1,0 +1,171 @@
+/* SPDX-License-Identifier: MIT */
+/* Nested locks (promise 11). The simulation covers their interleavings: sim --nested. */
+#include "config.h"
+
+#include <string.h>
+
+#include "core/nest.h"
+#include "core_upgrade.h"
+#include "tests/suite.h"
+
+/* Request i of client i, from inside the lock of request `outer`. */
+static void ask_inside(int i, int outer, enum nest_policy policy, struct lock_request request)
+{
+	const struct enclosure enclosure = {
+		.policy = policy,
+		.n = 1,
+		.locks = {{mutex_lock_of(world_mutex(), call_of(outer)->string), true}},
+	};
+
+	request.enclosure = &enclosure;
+	world_acquire_as(call_of(i), client_of(i), request);
+}
+
+#define NEST(i, outer, ...)                                                                        \
+	ask_inside(i, outer, NEST_ALWAYS,                                                          \
+		   (struct lock_request){.wait_us = CLOCK_NEVER, __VA_ARGS__})
+
+static void release(int i)
+{
+	world_release(&released, call_of(i)->string);
+}
+
+START_TEST(the_claim_stays_until_the_last_child_has_ended)
+	{
+		upgrade_hold(0);
+		NEST(1, 0);
+		expect_done(1, OUTCOME_OK);
+		ck_assert_int_eq(call_of(1)->fence, call_of(0)->fence);
+		release(0);
+		OUTCOME(released, OUTCOME_OK);
+		if (_i)
+			upgrade();
+		release(0);
+		OUTCOME(released, OUTCOME_UNLOCK_FAIL);
+		ck_assert_uint_eq(world_n_open(), 0);
+		ck_assert(table_has_nested_locks(table));
+		release(1);
+		ck_assert(!released.done);
+		world_reply(STORE_RELEASE, STORE_OK);
+		OUTCOME(released, OUTCOME_OK);
+		ck_assert(!table_has_nested_locks(table));
+	}
+END_TEST
+
+START_TEST(a_child_expires_alone_but_a_parent_takes_its_children_along)
+	{
+		upgrade_hold(0);
+		NEST(1, 0, .options.ttl_ms = 100);
+		NEST(2, 1, .options.renew = true);
+		NEST(3, 1);
+		NEST(4, 0);
+		world_pass_ms(100);
+		for (int i = 1; i <= 2; i++) {
+			ck_assert_uint_eq(client_of(i)->n_expiring, 1);
+			ck_assert_uint_eq(client_of(i)->n_lost, 1);
+			ck_assert_int_eq(client_of(i)->reason, LOST_EXPIRED);
+		}
+		expect_done(3, OUTCOME_UNAVAILABLE);
+		expect_done(4, OUTCOME_OK);
+		ck_assert_uint_eq(client_of(0)->n_lost, 0);
+	}
+END_TEST
+
+START_TEST(the_newest_sibling_replaces_an_older_one)
+	{
+		upgrade_hold(0);
+		NEST(1, 0);
+		NEST(2, 0, .options.newest = 5);
+		NEST(3, 0);
+		NEST(4, 0, .options.newest = 4);
+		expect_done(4, OUTCOME_SUPERSEDED);
+		NEST(5, 0, .options.newest = 6);
+		expect_done(2, OUTCOME_SUPERSEDED);
+		release(1);
+		expect_done(5, OUTCOME_OK);
+		ck_assert(!call_of(3)->done);
+	}
+END_TEST
+
+START_TEST(a_sibling_whose_owner_has_ended_is_skipped)
+	{
+		upgrade_hold(0);
+		NEST(1, 0);
+		NEST(2, 0);
+		NEST(3, 0);
+		client_of(2)->holder.gone = true;
+		release(1);
+		expect_done(2, OUTCOME_CANCELLED);
+		expect_done(3, OUTCOME_OK);
+	}
+END_TEST
+
+START_TEST(the_hold_of_a_child_makes_the_mutex_cool_down)
+	{
+		upgrade_hold(0);
+		NEST(1, 0, .options.hold_ms = 5000);
+		release(1);
+		release(0);
+		world_reply(STORE_COOLDOWN, STORE_OK);
+		ck_assert(mutex_is_cooling_down(world_mutex()));
+	}
+END_TEST
+
+START_TEST(waiting_siblings_are_limited)
+	{
+		world_settings.max_waiters = 1;
+		world_reload("key");
+		upgrade_hold(0);
+		NEST(1, 0);
+		NEST(2, 0);
+		NEST(3, 0);
+		ck_assert(!call_of(2)->done);
+		expect_done(3, OUTCOME_LIMIT);
+	}
+END_TEST
+
+START_TEST(the_depth_is_limited)
+	{
+		upgrade_hold(0);
+		for (int depth = 1; depth <= NEST_DEPTH_MAX; depth++) {
+			NEST(depth % 2, !(depth % 2));
+			expect_done(depth % 2, OUTCOME_OK);
+		}
+		NEST(2, NEST_DEPTH_MAX % 2);
+		expect_done(2, OUTCOME_LIMIT);
+	}
+END_TEST
+
+START_TEST(a_shared_request_that_may_not_nest_deadlocks_only_behind_a_writer)
+	{
+		const struct lock_request shared = {.wait_us = CLOCK_NEVER, .options.shared = true};
+
+		world_share(call_of(0), client_of(0), 0, 0);
+		world_answer_ok(STORE_ACQUIRE, 7);
+		ask_inside(1, 0, NEST_NEVER, shared);
+		expect_done(1, OUTCOME_OK);
+		world_acquire(call_of(2), client_of(2), 60000);
+		ask_inside(3, 0, NEST_NEVER, shared);
+		expect_done(3, OUTCOME_DEADLOCK);
+		ask_inside(4, 0, NEST_IN_JOBS, shared);
+		expect_done(4, OUTCOME_OK);
+	}
+END_TEST
+
+int main(void)
+{
+	Suite *suite = suite_create("core/nest");
+	TCase *tc = tcase_create("nest");
+
+	tcase_add_checked_fixture(tc, upgrade_begin, upgrade_end);
+	tcase_add_loop_test(tc, the_claim_stays_until_the_last_child_has_ended, 0, 2);
+	tcase_add_test(tc, a_child_expires_alone_but_a_parent_takes_its_children_along);
+	tcase_add_test(tc, the_newest_sibling_replaces_an_older_one);
+	tcase_add_test(tc, a_sibling_whose_owner_has_ended_is_skipped);
+	tcase_add_test(tc, the_hold_of_a_child_makes_the_mutex_cool_down);
+	tcase_add_test(tc, waiting_siblings_are_limited);
+	tcase_add_test(tc, the_depth_is_limited);
+	tcase_add_test(tc, a_shared_request_that_may_not_nest_deadlocks_only_behind_a_writer);
+	suite_add_tcase(suite, tc);
+	return suite_run(suite);
+}

@@ -1,0 +1,235 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: MIT
+"""Child locks over the protocol, with real stores, and across upgrades, stops and crashes (promise 11)."""
+
+import os
+import shutil
+import signal
+import socket
+import subprocess
+import sys
+import unittest
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
+import world
+
+KINDS = {"exclusive": ("m", ""), "shared": ("m", " mode=shared"), "slots": ("pool", "")}
+
+
+class Client:
+    def __init__(self, daemon: world.Daemon) -> None:
+        self.socket = socket.socket(socket.AF_UNIX)
+        self.socket.settimeout(world.WAIT_S)
+        self.socket.connect(daemon.path)
+        self.file = self.socket.makefile("r", encoding="ascii")
+
+    def send(self, line: str) -> None:
+        self.socket.sendall(line.encode() + b"\n")
+
+    def read(self) -> str:
+        return self.file.readline().rstrip("\n")
+
+    def ask(self, line: str) -> str:
+        self.send(line)
+        while (reply := self.read()).startswith("ITEM"):
+            pass
+        return reply
+
+    def acquire(self, request: str) -> tuple[str, dict[str, str]]:
+        """Return the token and the options of the reply."""
+        words = self.ask(f"ACQUIRE {request}").split()
+        assert words[0] == "OK", words
+        return words[1], dict(word.split("=", 1) for word in words[2:])
+
+    def close(self) -> None:
+        self.file.close()
+        self.socket.close()
+
+
+class Base(unittest.TestCase):
+    def start(self, url: str = "local:", program: str = "") -> world.Daemon:
+        sections = f"[mutex m]\nurl = {url}\n[mutex pool]\nurl = {url}\nkey = pool\nslots = 2\n"
+        daemon = world.Daemon(sections, start=False)
+        self.addCleanup(daemon.end)
+        daemon.configure(sections, f"state_file = {daemon.folder}/state")
+        if program:
+            daemon.process = world.spawn([program, "-c", daemon.ini], daemon.log)
+            daemon.until_it_listens()
+        else:
+            daemon.start()
+        return daemon
+
+    def connect(self, daemon: world.Daemon) -> Client:
+        client = Client(daemon)
+        self.addCleanup(client.close)
+        return client
+
+    def sleeper(self) -> "subprocess.Popen[bytes]":
+        process = subprocess.Popen(["sleep", "600"])
+        self.addCleanup(process.wait)
+        self.addCleanup(process.kill)
+        return process
+
+
+class Protocol(Base):
+    def test_a_waiting_child_is_told_what_blocks_it(self) -> None:
+        daemon = self.start()
+        outer, first, second = (self.connect(daemon) for _ in range(3))
+        parent, _ = outer.acquire("m note=outer")
+        child, _ = first.acquire(f"m nest=yes parent={parent} note=inner")
+        second.send(f"@w ACQUIRE m wait=forever nest=yes parent={parent}")
+        self.assertRegex(second.ask("@i INFO m"), r"waiters=0 children=1 .* note=outer .* blocker=sibling$")
+        self.assertRegex(first.ask(f"INFO m {child}"), r" depth=1\b")
+        self.assertEqual(outer.ask(f"RELEASE m {parent}"), "OK")
+        self.assertRegex(outer.ask("INFO m"), r"locked=true holder=here .* note=inner ")
+        self.assertEqual(first.ask(f"RELEASE m {child}"), "OK")
+        self.assertRegex(second.read(), r"^@w OK .* depth=1\b")
+
+    def test_the_threads_of_a_process_do_not_nest_in_each_other(self) -> None:
+        daemon = self.start()
+        self.connect(daemon).acquire("m")
+        self.assertRegex(self.connect(daemon).ask("ACQUIRE m nest=yes"), "^ERR already_locked")
+
+    def test_a_lock_of_an_ancestor_is_a_parent_only_on_request(self) -> None:
+        daemon = self.start()
+        self.connect(daemon).acquire(f"m owner=pid:{os.getppid() or os.getpid()}")
+        client = self.connect(daemon)
+        client.send("@w ACQUIRE m wait=forever")
+        if os.getppid():
+            self.assertRegex(client.ask("@i INFO m"), " place=1 blocker=ancestor$")
+            self.assertEqual(self.connect(daemon).acquire("m nest=yes")[1]["depth"], "1")
+
+    def test_the_service_refuses_a_wait_inside_a_job(self) -> None:
+        daemon = self.start()
+        self.connect(daemon).acquire("m job=yes")
+        client = self.connect(daemon)
+        self.assertRegex(client.ask("ACQUIRE m wait=forever"), "^ERR deadlock")
+        self.assertRegex(client.ask("WAIT m wait=forever"), "^ERR deadlock")
+        self.assertRegex(client.ask("ACQUIRE m"), "^ERR already_locked")
+
+    def test_a_break_reaches_every_child(self) -> None:
+        daemon = self.start()
+        clients = [self.connect(daemon) for _ in range(3)]
+        tokens = [clients[0].acquire("m")[0]]
+        for client in clients[1:]:
+            tokens.append(client.acquire(f"m nest=yes parent={tokens[-1]}")[0])
+        self.assertEqual(self.connect(daemon).ask("BREAK m"), "OK")
+        for client, token in zip(clients, tokens):
+            self.assertEqual(client.read(), f"EVENT LOST m {token} broken")
+
+
+class Survival(Base):
+    def interrupt(self, daemon: world.Daemon, how: str) -> None:
+        if how == "upgrade":
+            daemon.signal(signal.SIGUSR2)
+            world.until("the upgrade", lambda: self.upgrades(daemon) == 1)
+            return
+        daemon.signal({"stop": signal.SIGTERM, "restart": signal.SIGUSR1, "crash": signal.SIGKILL}[how])
+        daemon.wait()
+        daemon.start()
+
+    def upgrades(self, daemon: world.Daemon) -> int:
+        client = self.connect(daemon)
+        client.send("STATS")
+        while "upgrades_total" not in (line := client.read()):
+            pass
+        return int(line.split()[2])
+
+    def survives(self, url: str, kind: str, how: str) -> None:
+        """The outermost lock has ended, and so has the one between two living ones."""
+        daemon = self.start(url)
+        name, mode = KINDS[kind]
+        client, upper, lower = self.connect(daemon), self.sleeper(), self.sleeper()
+        if kind == "slots":
+            client.acquire(f"{name} owner=none")
+        root, granted = client.acquire(f"{name}{mode}")
+        tokens = [root]
+        for owner in (f"pid:{upper.pid}", "connection", f"pid:{lower.pid}"):
+            tokens.append(client.acquire(f"{name}{mode} nest=yes parent={tokens[-1]} owner={owner}")[0])
+        for ended in tokens[0], tokens[2]:
+            self.assertEqual(client.ask(f"RELEASE {name} {ended}"), "OK")
+
+        self.interrupt(daemon, how)
+
+        client = self.connect(daemon)
+        for ended in tokens[0], tokens[2]:
+            self.assertRegex(client.ask(f"RELEASE {name} {ended}"), "^ERR unlock_fail")
+        info = client.ask(f"INFO {name} {tokens[3]}")
+        self.assertRegex(info, rf"fence={granted['fence']} .* depth=3\b")
+        self.assertEqual(f" slot={granted.get('slot')}" in info, kind == "slots")
+        self.assertEqual(" mode=shared" in info, kind == "shared")
+        sibling = client.ask(f"ACQUIRE {name} nest=yes parent={tokens[1]}")
+        self.assertRegex(sibling, "^ERR deadlock" if kind == "shared" else "^ERR already_locked")
+        self.assertEqual(client.ask(f"RELEASE {name} {tokens[1]}"), "OK")
+        self.assertRegex(client.ask(f"ACQUIRE {name}"), "^ERR already_locked")
+        lower.kill()
+        self.assertNotIn("depth", client.acquire(f"{name} wait=20000")[1])
+        daemon.end()
+
+    def check_store(self, url: str, flush: "list[world.Redis]") -> None:
+        for kind in KINDS:
+            for how in ("upgrade", "stop", "restart", "crash"):
+                with self.subTest(kind=kind, how=how):
+                    for redis in flush:
+                        redis.ask("FLUSHALL")
+                    self.survives(url, kind, how)
+
+    def redis(self) -> world.Redis:
+        if not world.REDIS:
+            self.skipTest("redis-server is not installed")
+        redis = world.Redis()
+        self.addCleanup(redis.end)
+        return redis
+
+    def test_in_memory(self) -> None:
+        self.check_store("local:", [])
+
+    def test_in_redis(self) -> None:
+        redis = self.redis()
+        self.check_store(redis.url, [redis])
+
+    def test_in_a_quorum(self) -> None:
+        servers = [self.redis() for _ in range(3)]
+        self.check_store(" ".join(redis.url for redis in servers), servers)
+
+    def test_a_waiting_child_survives_an_upgrade(self) -> None:
+        daemon = self.start()
+        first, second = self.connect(daemon), self.connect(daemon)
+        parent, _ = first.acquire("m")
+        child, _ = first.acquire(f"m nest=yes parent={parent}")
+        second.send(f"@w ACQUIRE m wait=forever nest=yes parent={parent}")
+        self.assertEqual(second.ask("@p PING"), "@p OK")
+        self.interrupt(daemon, "upgrade")
+        self.assertEqual(first.ask(f"RELEASE m {child}"), "OK")
+        self.assertRegex(second.read(), r"^@w OK .* depth=1\b")
+
+    def test_a_tree_without_holders_is_released_after_a_crash(self) -> None:
+        daemon = self.start()
+        client = self.connect(daemon)
+        parent, _ = client.acquire("m")
+        client.acquire(f"m nest=yes parent={parent}")
+        self.interrupt(daemon, "crash")
+        self.connect(daemon).acquire("m wait=20000")
+
+    def test_a_downgrade_is_refused_while_children_exist(self) -> None:
+        release = os.environ.get("REDMUTEX_0_3")
+        if not release:
+            self.skipTest("REDMUTEX_0_3 is not set")
+        with world.Process() as directory:
+            program = shutil.copy(world.DAEMON, directory.folder)
+            daemon = self.start(program=program)
+            client = self.connect(daemon)
+            parent, _ = client.acquire("m")
+            child, _ = client.acquire(f"m nest=yes parent={parent}")
+            os.unlink(program)
+            shutil.copy(shutil.which("redmutexd", path=f"{release}/sbin:{release}/bin") or "", program)
+            daemon.signal(signal.SIGUSR2)
+            daemon.until_it_logs("nested locks")
+            self.assertEqual(client.ask(f"RELEASE m {child}"), "OK")
+            daemon.signal(signal.SIGUSR2)
+            world.until("the downgrade", lambda: "version=0.3" in client.ask("HELLO"))
+            self.assertEqual(client.ask(f"RELEASE m {parent}"), "OK")
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,416 @@
+/* SPDX-License-Identifier: MIT */
+/* Simulated jobs that start inside each other, and end in any order. */
+#include "config.h"
+
+#include "jobs.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "core/adopt.h"
+#include "core/nest.h"
+#include "util/alloc.h"
+
+static struct job *jobs_of(const struct daemon *daemon)
+{
+	return &daemon->world->jobs[daemon->index * JOBS_PER_DAEMON];
+}
+
+struct job *job_find(const struct world *world, const char *token)
+{
+	for (struct job *job = world->jobs; job < world->jobs + world->n_jobs; job++)
+		if (job->phase == JOB_HOLDING && strcmp(job_token(job), token) == 0)
+			return job;
+	return NULL;
+}
+
+struct lock *job_lock(const struct job *job)
+{
+	return (struct lock *)mutex_find_lock(daemon_mutex(job->daemon, job->mutex),
+					      job_token(job));
+}
+
+/* ------------------------------------------------------------------ notices and answers */
+static void lost(struct holder *holder, const struct lock *lock, enum lost_reason reason)
+{
+	struct job *job = container_of(holder, struct job, session);
+
+	TRACE(job->daemon->world, "d%d: LOST %t, reason %d", job->daemon->index,
+	      trace_tag(lock->string), reason);
+	if (job->phase != JOB_HOLDING)
+		return;
+	oracle_job_lost(job, reason);
+	job->phase = JOB_DONE;
+}
+
+static void expiring(struct holder *holder, const struct lock *lock, int64_t left_ms)
+{
+	(void)holder, (void)lock, (void)left_ms;
+}
+
+static const struct holder_class job_class = {lost, expiring, NULL};
+
+static void acquired(struct lock_request *request)
+{
+	struct job *job = container_of(request, struct job, acquire);
+
+	/* The answers of a daemon that ends reach nobody. An upgrade takes the request over. */
+	if (!job->daemon->up)
+		return;
+	oracle_job_answered(job);
+	job->phase = request->outcome == OUTCOME_OK ? JOB_HOLDING : JOB_DONE;
+}
+
+static void other_answered(struct lock_request *request)
+{
+	struct job *job = container_of(request, struct job, other);
+
+	if (job->daemon->up)
+		job->other_is_open = false;
+}
+
+/* ------------------------------------------------------------------ requests */
+/* A job to start inside of; NULL: start outside of all. */
+static const struct job *some_outer_job(const struct job *job)
+{
+	struct world *world = job->daemon->world;
+
+	for (int i = 0; i < 3; i++) {
+		const struct job *outer =
+			&jobs_of(job->daemon)[random_below(&world->random, JOBS_PER_DAEMON)];
+
+		/* A job that is done has left its tokens in the environment of its processes. */
+		if (outer->phase >= JOB_HOLDING && outer->path.n > 0 &&
+		    outer->path.n < JOB_PATH_MAX)
+			return outer;
+	}
+	return NULL;
+}
+
+static void choose_options(struct job *job)
+{
+	struct world *world = job->daemon->world;
+	const struct traits *traits = &world->traits;
+	const struct mutex_settings *settings = &job->daemon->settings[job->mutex];
+	struct lock_request *request = &job->acquire;
+
+	job->owned_by_process = chance(world, 5000);
+	job->uid = chance(world, 9000) ? 1 : (uid_t)random_of(world, 0, 2);
+	*request = (struct lock_request){
+		.done = acquired,
+		.owner = job->owned_by_process ? &job->process : &job->session,
+		.acquirer = &job->session,
+		.credentials.uid = job->uid,
+		.options = {.job = true, .hold_ms = -1},
+	};
+	if (chance(world, 8000))
+		request->wait_us = chance(world, 5000) ? CLOCK_NEVER
+						       : random_of(world, 1, 20 * traits->hold_us);
+	if (chance(world, 3000) && settings->hold_ms == 0)
+		request->options.ttl_ms = random_of(world, 50, 50 + traits->hold_us / 100);
+	request->options.renew = chance(world, 6000);
+	request->options.shared = settings->n_slots == 1 && chance(world, traits->shares);
+	request->options.priority = chance(world, 1000) ? random_of(world, 1, 2) : 0;
+}
+
+static void acquire(struct job *job)
+{
+	struct world *world = job->daemon->world;
+	const struct job *outer = some_outer_job(job);
+	const struct job_path path = outer ? outer->path : (struct job_path){0};
+	struct enclosure enclosure = {
+		.policy = chance(world, 1500)	? NEST_NEVER
+			  : chance(world, 5000) ? NEST_IN_JOBS
+						: NEST_ALWAYS,
+	};
+	struct mutex *mutex;
+
+	job->mutex =
+		outer ? outer->mutex : (int)random_below(&world->random, world->traits.n_exact);
+	mutex = daemon_mutex(job->daemon, job->mutex);
+	choose_options(job);
+	for (unsigned i = path.n; i-- > 0;) {
+		struct lock *lock = mutex_lock_of(mutex, path.steps[i].token);
+
+		if (lock)
+			enclosure.locks[enclosure.n++] = (struct enclosing_lock){lock, true};
+	}
+	job->acquire.enclosure = &enclosure;
+	job->phase = JOB_WAITING;
+	job->is_connected = true;
+	oracle_job_asks(job, &path, enclosure.policy);
+	mutex_request(mutex, &job->acquire, REQUEST_ACQUIRE);
+	oracle_job_asked(job, &path);
+}
+
+static void send_other(struct job *job, enum request_kind kind, int64_t ttl_ms)
+{
+	job->other = (struct lock_request){
+		.done = other_answered, .from = &job->session, .options.ttl_ms = ttl_ms};
+	strcpy(job->other.string, job_token(job));
+	job->other_is_open = true;
+	job->is_extending |= kind == REQUEST_EXTEND;
+	TRACE(job->daemon->world, "d%d: request %d for %t, ttl %d", job->daemon->index, kind,
+	      trace_tag(job_token(job)), ttl_ms);
+	mutex_request(daemon_mutex(job->daemon, job->mutex), &job->other, kind);
+}
+
+static void finish(struct job *job)
+{
+	TRACE(job->daemon->world, "d%d: the job of %t ends", job->daemon->index,
+	      trace_tag(job_token(job)));
+	oracle_job_ended(job);
+	job->phase = JOB_DONE;
+}
+
+static void drop_holder(struct job *job, struct holder *holder)
+{
+	const enum holder_kind kind = holder->kind;
+
+	while (job->daemon->up && !table_drop_holder(job->daemon->table, holder))
+		table_continue(job->daemon->table);
+	holder_init(holder, &job_class, kind);
+}
+
+/* Tells the daemon that the job's connection and process have ended. */
+static void vanish(struct job *job)
+{
+	drop_holder(job, &job->session);
+	drop_holder(job, &job->process);
+	job->phase = JOB_IDLE;
+	job->path.n = 0;
+}
+
+/* ------------------------------------------------------------------ acting */
+static void act_holding(struct job *job)
+{
+	struct world *world = job->daemon->world;
+	const struct mutex_settings *settings = &job->daemon->settings[job->mutex];
+	const int64_t lot = random_below(&world->random, 100);
+	const bool can_ask = job->daemon->up && job->is_connected;
+
+	if (lot < 15 || world->calm) {
+		finish(job);
+		vanish(job);
+	} else if (lot < 40 && can_ask) {
+		finish(job);
+		send_other(job, REQUEST_RELEASE, 0);
+	} else if (lot < 50 && can_ask && settings->hold_ms == 0) {
+		send_other(job, REQUEST_EXTEND, random_of(world, 50, 2 * settings->ttl_ms));
+	}
+}
+
+/* Uses the token of a lock that has ended, but is kept for its children. */
+static void act_done(struct job *job)
+{
+	struct world *world = job->daemon->world;
+
+	if (!job->daemon->up || job->daemon->stopping || job->other.kind != REQUEST_RELEASE ||
+	    job->path.n == 0 || strcmp(job->other.string, job_token(job)) != 0 ||
+	    !oracle_job_has_children(job) || chance(world, 5000)) {
+		vanish(job);
+		return;
+	}
+	send_other(job, chance(world, 5000) ? REQUEST_RELEASE : REQUEST_EXTEND, 0);
+	if (job->other.state != REQUEST_ANSWERED || job->other.outcome != OUTCOME_UNLOCK_FAIL)
+		world_fail(world, "d%d: %.6s has ended, but is not refused", job->daemon->index,
+			   job_token(job));
+}
+
+static void act(struct world *world, struct event *event)
+{
+	struct job *job = container_of(event, struct job, event);
+
+	if (job->phase == JOB_IDLE && world->calm)
+		return;
+	event_set(world, event, world->now_us + random_of(world, 1, 2 * world->traits.hold_us));
+	if (job->other_is_open)
+		return;
+	switch (job->phase) {
+	case JOB_IDLE:
+		if (job->daemon->up && !job->daemon->stopping)
+			acquire(job);
+		break;
+	case JOB_WAITING:
+		if (world->calm || chance(world, 300))
+			request_cancel(&job->acquire);
+		else if (chance(world, 300))
+			request_hang_up(&job->acquire);
+		break;
+	case JOB_HOLDING:
+		act_holding(job);
+		break;
+	case JOB_DONE:
+		act_done(job);
+		break;
+	}
+}
+
+/* ------------------------------------------------------------------ crashes and upgrades */
+void jobs_disconnect(struct daemon *daemon)
+{
+	for (struct job *job = jobs_of(daemon); job < jobs_of(daemon) + JOBS_PER_DAEMON; job++) {
+		job->is_connected = job->other_is_open = false;
+		job->other.string[0] = '\0';
+		if (job->phase == JOB_WAITING)
+			job->phase = JOB_IDLE;
+		else if (job->phase == JOB_HOLDING && !job->owned_by_process)
+			finish(job);
+	}
+}
+
+/* The process that still holds the lock of a journal entry; NULL: none. */
+static struct holder *living_owner(struct daemon *daemon, const struct journal_cell *cell)
+{
+	struct job *job = cell->granted ? job_find(daemon->world, cell->string) : NULL;
+
+	return job ? &job->process : NULL;
+}
+
+static bool is_parent(const struct daemon *daemon, const struct journal_cell *cell)
+{
+	for (unsigned i = 0; cell->granted && i < daemon->n_cells; i++)
+		if (daemon->cells[i].used && strcmp(daemon->cells[i].parent, cell->string) == 0)
+			return true;
+	return false;
+}
+
+static bool is_adoptable(struct daemon *daemon, const struct journal_cell *cell)
+{
+	return cell->used && !*cell->parent &&
+	       (living_owner(daemon, cell) || is_parent(daemon, cell));
+}
+
+static struct mutex *recall(struct daemon *daemon, const struct journal_cell *cell)
+{
+	const char *name = mutex_word(cell->mutex);
+
+	return table_recall(daemon->table, name, strlen(name), daemon->base, cell->key,
+			    cell->n_slots);
+}
+
+static struct claim claim_of(const struct daemon *daemon, unsigned i)
+{
+	const struct journal_cell *cell = &daemon->cells[i];
+	struct claim claim = {
+		.journal_cell = i + 1,
+		.shared = cell->shared,
+		.slot_no = cell->claim.slot_no,
+		.hold_until_us = cell->claim.hold_until_us,
+	};
+
+	strcpy(claim.value, cell->value);
+	return claim;
+}
+
+/* Adopts the lock of an entry and its descendants. @parent: NULL: the entry is a root's */
+static void adopt(struct daemon *daemon, unsigned i, struct lock *parent)
+{
+	const struct journal_cell *cell = &daemon->cells[i];
+	struct holder *owner = living_owner(daemon, cell);
+	struct lock lock = cell->lock, *adopted;
+	struct claim claim = claim_of(daemon, i);
+
+	TRACE(daemon->world, "d%d: adopts %t", daemon->index, trace_tag(cell->string));
+	lock.owner = owner ? owner : table_nobody(daemon->table);
+	lock.parent = NULL;
+	lock.nest = NULL;
+	lock.ended = !owner;
+	claim.lease = cell->claim.lease;
+	claim.unsettled = cell->claim.unsettled;
+	adopted = parent ? nest_adopt_child(parent, &lock)
+			 : table_adopt(daemon->table, recall(daemon, cell), &lock, &claim);
+	if (!owner)
+		nest_retire(adopted, chance(daemon->world, 5000)
+					     ? clock_now_us(&daemon->clock) + 20 * MS_US
+					     : 0);
+	for (unsigned j = 0; j < daemon->n_cells; j++)
+		if (daemon->cells[j].used && strcmp(daemon->cells[j].parent, adopted->string) == 0)
+			adopt(daemon, j, adopted);
+	mutex_report(adopted->mutex, (struct mutex_event){.kind = EVENT_CHANGED});
+}
+
+/* Does an entry before number i, or one that is adopted, have the same value? */
+static bool is_duplicate(const struct daemon *daemon, const bool *adopts, unsigned i)
+{
+	for (unsigned j = 0; j < daemon->n_cells; j++)
+		if ((j < i || adopts[j]) && daemon->cells[j].used &&
+		    strcmp(daemon->cells[j].value, daemon->cells[i].value) == 0)
+			return true;
+	return false;
+}
+
+void jobs_recover(struct daemon *daemon)
+{
+	const unsigned n = daemon->n_cells;
+	bool adopts[MAX_JOURNAL] = {false};
+
+	for (unsigned i = 0; i < n; i++)
+		adopts[i] = is_adoptable(daemon, &daemon->cells[i]);
+	for (unsigned i = 0; i < n; i++) {
+		struct journal_cell *cell = &daemon->cells[i];
+		const struct claim claim = claim_of(daemon, i);
+
+		if (!cell->used || adopts[i] || *cell->parent)
+			continue;
+		if (is_duplicate(daemon, adopts, i))
+			cell->used = false;
+		else
+			table_remove_claim(daemon->table, recall(daemon, cell), &claim, 0);
+	}
+	for (unsigned i = 0; i < n; i++)
+		if (adopts[i])
+			adopt(daemon, i, NULL);
+	/* The journal may lack the last renewal, so the new daemon may promise less. */
+	for (struct job *job = jobs_of(daemon); job < jobs_of(daemon) + JOBS_PER_DAEMON; job++) {
+		const struct lock *lock;
+
+		if (job->phase != JOB_HOLDING)
+			continue;
+		lock = mutex_lock_of(daemon_mutex(daemon, job->mutex), job_token(job));
+		if (lock)
+			job->end_us = lock_end_us(lock);
+	}
+}
+
+struct lock_request *jobs_find_request(struct daemon *daemon, uint64_t address)
+{
+	for (struct job *job = jobs_of(daemon); job < jobs_of(daemon) + JOBS_PER_DAEMON; job++) {
+		if (address == (uintptr_t)&job->acquire)
+			return &job->acquire;
+		if (address == (uintptr_t)&job->other)
+			return &job->other;
+	}
+	return NULL;
+}
+
+/* ------------------------------------------------------------------ beginning and end */
+void jobs_begin(struct world *world)
+{
+	world->n_jobs = (unsigned)world->traits.n_daemons * JOBS_PER_DAEMON;
+	world->jobs = xcalloc(world->n_jobs, sizeof(*world->jobs));
+	for (unsigned i = 0; i < world->n_jobs; i++) {
+		struct job *job = &world->jobs[i];
+
+		job->daemon = job->event.daemon = &world->daemons[i / JOBS_PER_DAEMON];
+		job->event.run = act;
+		holder_init(&job->session, &job_class, HOLDER_CONNECTION);
+		holder_init(&job->process, &job_class, HOLDER_PID);
+		event_set(world, &job->event, world->now_us + random_of(world, 1, 20000));
+	}
+}
+
+bool jobs_at_rest(const struct world *world)
+{
+	for (unsigned i = 0; i < world->n_jobs; i++)
+		if (world->jobs[i].phase != JOB_IDLE)
+			return false;
+	return true;
+}
+
+void jobs_end(struct world *world)
+{
+	for (unsigned i = 0; i < world->n_jobs; i++)
+		event_cancel(world, &world->jobs[i].event);
+	free(world->jobs);
+}
