@@ -89,7 +89,7 @@ struct lock_request {
 	bool may_overtake;    /* ACQUIRE: its priority may overtake other users, too */
 	const char *note;     /* ACQUIRE: text for INFO; NULL: none */
 	const char *announce; /* ACQUIRE: tells other hosts who has the lock; NULL: none */
-	/* ACQUIRE, WAIT: only has to be valid during mutex_request(); NULL: no enclosing locks */
+	/* Only used during mutex_request() of an ACQUIRE or WAIT; NULL: no enclosing locks. */
 	const struct enclosure *enclosure;
 	pid_t job_pid;		 /* ACQUIRE: see struct lock */
 	char string[TOKEN_SIZE]; /* RELEASE, EXTEND: names the lock */
