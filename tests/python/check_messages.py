@@ -72,8 +72,8 @@ class Mistakes(unittest.TestCase):
         for function in (redmutex.lock, redmutex.acquire, redmutex.lock_all, redmutex.aio.lock):
             with self.assertRaisesRegex(TypeError, "unexpected keyword argument 'timeout'; use wait="):
                 function("a", timeout=5)
-        with self.assertRaisesRegex(TypeError, "'priorty'; did you mean 'priority'"):
-            redmutex.lock("a", priorty=5)
+        with self.assertRaisesRegex(TypeError, "'priority_level'; did you mean 'priority'"):
+            redmutex.lock("a", priority_level=5)
         with self.assertRaisesRegex(TypeError, "argument 'xyz'$"):
             redmutex.lock("a", xyz=5)
 

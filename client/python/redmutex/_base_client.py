@@ -238,7 +238,7 @@ class BaseClient(Generic[L, One, All]):
             since_ns = since_ns or call.sent_ns
             try:
                 if request is not None:
-                    call.wants_proof = request.ends_with_client and self.reconnect != 0
+                    call.wants_proof = self.reconnect != 0
                     if repeated and wait != 0 and session.had_proof:
                         call.options = {**options, "since": str(since_ns // 1000)}
                     call.new_lock = functools.partial(self._classes.lock, self, connection, me, request)
@@ -332,7 +332,9 @@ class BaseClient(Generic[L, One, All]):
                 await self._connect(connection)
                 await connection.wait(lambda: not session.resuming, self.timeout)
             except Error:
-                await self._pause(RETRY_MAX if time.monotonic() < outage else OUTAGE_RETRY)
+                # With the user's daemon, each attempt has run a program that could not start it.
+                is_outage = connection.address == "user" or time.monotonic() > outage
+                await self._pause(OUTAGE_RETRY if is_outage else RETRY_MAX)
 
     async def _open(self, connection: BaseConnection) -> None:
         """Try once to connect, unless another thread or task already has. Called with `connection.connecting`."""

@@ -42,7 +42,7 @@ class Call:
     done = False
     abandoned = False  #: the caller has stopped waiting
     must_arrive = False  #: repeat it over the next socket, although nobody waits for it
-    wants_proof = False  #: an ACQUIRE whose lock should be resumable
+    wants_proof = False  #: an ACQUIRE whose lock or position should survive a restart
     is_written = False  #: the daemon may have received it
     reply: Reply
     error: Optional[Error] = None
