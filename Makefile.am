@@ -86,6 +86,7 @@ include daemon/core/local.mk
 include daemon/store/local.mk
 include daemon/conf/local.mk
 include daemon/journal/local.mk
+include daemon/history/local.mk
 include daemon/serve/local.mk
 include daemon/upgrade/local.mk
 include daemon/local.mk

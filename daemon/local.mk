@@ -9,6 +9,7 @@ core_libs = \
 daemon_libs = \
 	daemon/libserver.a \
 	daemon/serve/libserve.a \
+	daemon/history/libhistory.a \
 	daemon/journal/libjournal.a \
 	daemon/conf/libconf.a \
 	daemon/store/libstore.a \

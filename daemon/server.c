@@ -14,11 +14,13 @@
 
 #include "common/user_socket.h"
 #include "core/resume.h"
+#include "history/history.h"
 #include "journal/journal.h"
 #include "serve/answer.h"
 #include "serve/command.h"
 #include "serve/gauges.h"
 #include "serve/listener.h"
+#include "serve/lock_log.h"
 #include "serve/metrics.h"
 #include "serve/owner.h"
 #include "serve/resume.h"
@@ -379,6 +381,7 @@ void server_reload(struct server *server, struct conf *conf)
 	log_set_level(conf->log_level);
 	gauges_stop(server);
 	server_configure(server, old);
+	lock_log_configure(server);
 	TAILQ_FOREACH (session, &server->sessions, entry)
 		command_check_access(session);
 	metrics_reload(server->metrics);
@@ -440,6 +443,8 @@ struct server *server_new(const struct server_env *env, struct event_base *base,
 		.ledger = &server->accounts.ledger,
 		.probe = &server->survivors.probe,
 		.trace = trace,
+		.lock_ended = lock_log_ended,
+		.arg = server,
 	};
 
 	server->env = *env;
@@ -467,6 +472,7 @@ struct server *server_new(const struct server_env *env, struct event_base *base,
 	timer_open(server);
 	server->table = table_new(&table_env);
 	server_configure(server, NULL);
+	lock_log_configure(server);
 	return server;
 }
 
@@ -543,6 +549,8 @@ void server_free(struct server *server)
 	server->metrics = NULL;
 	listener_close(server->listener);
 	server->listener = NULL;
+	history_close(server->history);
+	server->history = NULL;
 	table_abandon(server->table);
 	while ((session = TAILQ_FIRST(&server->sessions)))
 		session_kill(session);

@@ -87,19 +87,13 @@ static bool verb_takes(enum verb verb, unsigned option)
 }
 
 static const struct word_kind *const word_kinds[N_VERBS][WORDS_MAX] = {
-	[VERB_ACQUIRE] = {&a_name},
-	[VERB_RELEASE] = {&a_name, &a_lock},
-	[VERB_EXISTS] = {&a_name},
-	[VERB_EXTEND] = {&a_name, &a_lock},
-	[VERB_INFO] = {&a_name, &a_lock},
-	[VERB_LIST] = {&a_pattern},
-	[VERB_CANCEL] = {&a_target},
-	[VERB_BREAK] = {&a_name},
-	[VERB_WAIT] = {&a_name},
-	[VERB_QUEUE] = {&a_name},
-	[VERB_SLOTS] = {&a_name},
-	[VERB_DEQUEUE] = {&a_name},
-	[VERB_RESUME] = {&a_name, &a_lock},
+	[VERB_ACQUIRE] = {&a_name},	  [VERB_RELEASE] = {&a_name, &a_lock},
+	[VERB_EXISTS] = {&a_name},	  [VERB_EXTEND] = {&a_name, &a_lock},
+	[VERB_INFO] = {&a_name, &a_lock}, [VERB_LIST] = {&a_pattern},
+	[VERB_CANCEL] = {&a_target},	  [VERB_BREAK] = {&a_name},
+	[VERB_WAIT] = {&a_name},	  [VERB_QUEUE] = {&a_name},
+	[VERB_SLOTS] = {&a_name},	  [VERB_LOG] = {&a_name},
+	[VERB_DEQUEUE] = {&a_name},	  [VERB_RESUME] = {&a_name, &a_lock},
 };
 
 /* ------------------------------------------------------------------ options */
@@ -237,6 +231,44 @@ static void parents_format(const struct request *request, struct reply_writer *w
 	reply_option(w, OPTION_PARENT, value);
 }
 
+/* Keeps a text in its encoded form, since few requests have one. */
+static bool encoded_parse(struct span value, struct span *field)
+{
+	char decoded[PROTO_JOB_TEXT_MAX + 1];
+
+	*field = value;
+	return value.len <= PROTO_JOB_TEXT_MAX &&
+	       percent_decode(value, decoded, sizeof(decoded)) > 0;
+}
+
+static void encoded_format(struct reply_writer *w, enum option option, struct span encoded)
+{
+	char decoded[PROTO_LINE_MAX];
+
+	reply_option(w, option,
+		     percent_decode(encoded, decoded, sizeof(decoded)) > 0 ? decoded : "");
+}
+
+static bool command_parse(struct span value, struct request *request)
+{
+	return encoded_parse(value, &request->command);
+}
+
+static void command_format(const struct request *request, struct reply_writer *w)
+{
+	encoded_format(w, OPTION_COMMAND, request->command);
+}
+
+static bool dir_parse(struct span value, struct request *request)
+{
+	return encoded_parse(value, &request->dir);
+}
+
+static void dir_format(const struct request *request, struct reply_writer *w)
+{
+	encoded_format(w, OPTION_DIR, request->dir);
+}
+
 /* How the value of an option is parsed and written. Options that only replies have are left out. */
 static const struct option_rule {
 	const char *expected;
@@ -288,6 +320,12 @@ static const struct option_rule {
 	[OPTION_SINCE] = {"microseconds on CLOCK_BOOTTIME", FIELD(options.since_us),
 			  .max = INT64_MAX},
 	[OPTION_RECLAIM] = {"yes or no", FIELD(options.reclaim), {"no", "yes"}},
+	[OPTION_COMMAND] = {"a percent-encoded text of 1 to 400 bytes", .parse = command_parse,
+			    .format = command_format},
+	[OPTION_DIR] = {"a percent-encoded text of 1 to 400 bytes", .parse = dir_parse,
+			.format = dir_format},
+	[OPTION_STATUS] = {"a number from 0 to 255", FIELD(status), .max = 255},
+	[OPTION_BEFORE] = {"a positive number", FIELD(before), .min = 1, .max = INT64_MAX},
 #undef FIELD
 };
 

@@ -41,6 +41,9 @@ struct request {
 	int64_t slot;	 /* BREAK: 1 to PROTO_SLOTS_MAX; 0 when not given */
 	int64_t place;	 /* QUEUE: the first place to list; DEQUEUE; 0 when not given */
 	int64_t n_slots; /* SLOTS: 1 to PROTO_SLOTS_MAX; 0 when not given */
+	int64_t before;	 /* LOG: only entries before this one; 0 when not given */
+	int64_t status;	 /* JOB: 0 to 255 */
+	struct span command, dir; /* JOB: percent-encoded; empty when not given */
 	/* Must be the last members: request_parse() clears only those before them. */
 	char note[PROTO_NOTE_MAX + 1];	  /* decoded, terminated; empty when not given */
 	char decoded[PROTO_NAME_MAX + 1]; /* room for a name or pattern that had escapes */

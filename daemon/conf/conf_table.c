@@ -61,6 +61,7 @@ const struct conf_row conf_rows[] = {
 	 .min = PROTO_REPLY_MAX, .max = INT64_C(1) << 40},
 	{TOP(busy_poll_us), "busy_poll_us", &conf_type_number, "0", .max = 1000000},
 	{TOP(state_file), "state_file", &conf_type_path, .max = 4096, .frozen = true},
+	{TOP(history), "history", &conf_type_enum, "yes", .words = bool_words},
 	{TOP(metrics_listen), "metrics_listen", &conf_type_listen, .max = SOCKET_PATH_MAX},
 	{TOP(include), "include", &conf_type_include, .max = 65536},
 

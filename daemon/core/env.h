@@ -48,6 +48,12 @@ struct table_env {
 	struct life_probe *probe; /* NULL: no absent holder can be seen */
 	/* Called when the state of a mutex has changed, for the debug log. May be NULL. */
 	void (*trace)(const struct mutex *mutex, enum mutex_state from, enum mutex_state to);
+	/*
+	 * Called once when a lock ends that its client has heard of. It must not call the core. May
+	 * be NULL. @lost: NULL if the lock was released, or its owner has ended
+	 */
+	void (*lock_ended)(void *arg, const struct lock *lock, const enum lost_reason *lost);
+	void *arg;
 };
 
 #endif

@@ -485,6 +485,7 @@ void slot_release_lock(struct lock *lock, struct lock_request *request)
 	struct slot *slot = lock->slot;
 
 	slot->mutex->table->stats.releases++;
+	lock_report_end(lock, NULL);
 	if (request && request->no_rest && !lock->parent)
 		slot->claim.hold_until_us = 0;
 	if (CORE_MISTAKE(nest_children_abandoned))

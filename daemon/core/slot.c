@@ -605,11 +605,22 @@ void lock_set_lease(struct lock *lock, const struct lease *lease)
 	lock_rearm_timer(lock);
 }
 
+void lock_report_end(const struct lock *lock, const enum lost_reason *lost)
+{
+	const struct table_env *env = &lock->mutex->table->env;
+
+	if (env->lock_ended && !lock->dead && !lock->ended && !lock->unreported &&
+	    !lock->placeholder)
+		env->lock_ended(env->arg, lock, lost);
+}
+
 void lock_notify_lost(struct lock *lock, enum lost_reason reason)
 {
 	if (lock->dead || lock->ended)
 		return;
 	lock->mutex->table->stats.lost[reason]++;
+	if (reason != LOST_RELEASED) /* slot_release_lock() follows */
+		lock_report_end(lock, &reason);
 	if (lock->placeholder && reason == LOST_BROKEN)
 		placeholder_broken(lock);
 	if (lock->acquirer && !lock->unreported && !CORE_MISTAKE(loss_not_reported))
@@ -625,12 +636,15 @@ static void lock_due(struct timer *timer)
 
 struct lock *lock_new(struct lock_request *request)
 {
+	/* A kept position, or a wait before a restart, is older than the request. */
+	const int64_t asked_us = request->queued_us ? request->queued_us : request->arrived_us;
 	struct lock *lock = xcalloc(1, sizeof(*lock));
 
 	lock->renew = request->options.renew && request->owner->kind != HOLDER_NOBODY;
 	lock->job = request->options.job;
 	lock->job_pid = request->job_pid;
 	lock->granted_us = mutex_now_us(request->mutex);
+	lock->waited_ms = max_us(lock->granted_us - asked_us, 0) / MS_US;
 	lock->credentials = request->credentials;
 	lock->note = request->note && *request->note ? xstrdup(request->note) : NULL;
 	lock->unreported = request;

@@ -80,7 +80,7 @@ struct journal_extra {
 	uint32_t nesting;	/* the bits of enum journal_nesting */
 	int32_t job_pid;
 	char parent[TOKEN_LEN]; /* of a child lock: its parent's token */
-	uint32_t unused;
+	uint32_t waited_s;	/* whole seconds, so that a short wait needs no extra */
 };
 
 enum journal_nesting {

@@ -21,6 +21,7 @@
 #include "serve/describe.h"
 #include "serve/enclosure.h"
 #include "serve/list.h"
+#include "serve/lock_log.h"
 #include "serve/owner.h"
 #include "serve/resume.h"
 #include "serve/server_sections.h"
@@ -715,7 +716,8 @@ void command_run(struct session *session, const struct request *request)
 		[VERB_STATS] = command_stats,	  [VERB_CANCEL] = command_cancel,
 		[VERB_BREAK] = command_break,	  [VERB_QUIT] = command_quit,
 		[VERB_WAIT] = command_wait,	  [VERB_QUEUE] = command_queue,
-		[VERB_SLOTS] = command_slots,	  [VERB_DEQUEUE] = command_dequeue,
+		[VERB_SLOTS] = command_slots,	  [VERB_JOB] = command_job,
+		[VERB_LOG] = command_log,	  [VERB_DEQUEUE] = command_dequeue,
 		[VERB_RESUME] = command_resume,
 	};
 	struct clock *clock = session->server->env.clock;

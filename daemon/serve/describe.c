@@ -12,6 +12,7 @@
 #include "proto/line.h"
 #include "proto/name.h"
 #include "serve/enclosure.h"
+#include "serve/lock_log.h"
 #include "serve/session_output.h"
 #include "util/alloc.h"
 
@@ -120,6 +121,8 @@ static void write_take(struct reply_writer *w, const struct lock *lock)
 /* Writes the client that has acquired a lock, and the lock's age, ttl, fence and owner. */
 static void write_holder(struct server *server, struct reply_writer *w, const struct lock *lock)
 {
+	const int64_t usual_ms = lock_log_usual_ms(server, lock);
+
 	const unsigned n_children = lock_n_children(lock);
 
 	if (n_children > 0)
@@ -127,6 +130,8 @@ static void write_holder(struct server *server, struct reply_writer *w, const st
 	lock = lock_outermost_holder(lock);
 	write_client(w, &lock->credentials, lock->acquirer, lock->note);
 	reply_option_number(w, OPTION_HELD, (server_now_us(server) - lock->granted_us) / MS_US);
+	if (usual_ms >= 0)
+		reply_option_number(w, OPTION_USUAL, usual_ms);
 	reply_option_number(w, OPTION_TTL, lock_left_us(lock) / MS_US);
 	if (lock->fence)
 		reply_option_number(w, OPTION_FENCE, lock->fence);

@@ -22,6 +22,8 @@ daemon_serve_libserve_a_SOURCES = \
 	daemon/serve/listener.h \
 	daemon/serve/describe.c \
 	daemon/serve/describe.h \
+	daemon/serve/lock_log.c \
+	daemon/serve/lock_log.h \
 	daemon/serve/metrics.c \
 	daemon/serve/metrics.h \
 	daemon/serve/owner.c \

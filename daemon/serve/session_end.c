@@ -97,6 +97,8 @@ bool session_reap(struct session *session)
 	TAILQ_REMOVE(&server->dead, session, entry);
 	account_credit(session->account, ACCOUNT_CLIENTS, 1);
 	peer_deinit(&session->peer);
+	free(session->job.command);
+	free(session->job.dir);
 	free(session);
 	return true;
 }

@@ -21,6 +21,7 @@
 #include "serve/survivors.h"
 
 struct handover;
+struct history;
 struct list;
 struct listener;
 struct metrics;
@@ -49,12 +50,20 @@ enum session_state {
 	SESSION_DEAD,	 /* closed, but the core may still work on its calls */
 };
 
+/* The command that a client runs under its locks, from JOB. */
+struct session_job {
+	char *command, *dir; /* owned; NULL: not sent */
+	bool has_status;
+	uint32_t status;
+};
+
 struct session {
 	struct server *server;
 	TAILQ_ENTRY(session) entry; /* server->sessions, or server->dead */
 	TAILQ_ENTRY(session) ready_entry, dirty_entry;
 	struct holder holder; /* HOLDER_CONNECTION */
 	struct peer peer;
+	struct session_job job;
 	struct account *account;
 	struct buffer in, out;
 	TAILQ_HEAD(, call) calls;    /* all calls that are not freed yet, answered or not */
@@ -257,7 +266,8 @@ struct server {
 	int64_t losses_from_us; /* the start of the second in which n_losses locks were lost */
 	unsigned n_losses;
 	struct metrics *metrics;
-	char host[65]; /* the host name */
+	struct history *history; /* NULL: it is turned off */
+	char host[65];		 /* the host name */
 };
 
 static inline int64_t server_now_us(const struct server *server)

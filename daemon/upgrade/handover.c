@@ -20,6 +20,7 @@
 #include <unistd.h>
 
 #include "core/upgrade/table_presave.h"
+#include "history/history.h"
 #include "serve/fd_passing.h"
 #include "serve/session_end.h"
 #include "serve/state.h"
@@ -461,6 +462,7 @@ static void execute(struct handover *handover)
 	state_fd = state_finish(handover, handover->since_us);
 	if (state_fd < 0)
 		return;
+	history_flush(server->history);
 	if (handover->env.leaving)
 		handover->env.leaving(handover->env.arg, true);
 	/* Releases before 0.4 do not reap the sweeper, and would leave it as a zombie. */

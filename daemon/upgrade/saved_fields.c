@@ -85,7 +85,16 @@ const struct record_row peer_rows[] = {
 	RECORD_ROWS_END,
 };
 
+static const struct record_row job_rows[] = {
+	RECORD_STRING(struct session_job, command, "command"),
+	RECORD_STRING(struct session_job, dir, "dir"),
+	RECORD_FLAG(struct session_job, has_status, "has_status"),
+	RECORD_NUMBER(struct session_job, status, "status", 0, 255, 0),
+	RECORD_ROWS_END,
+};
+
 const struct record_row session_rows[] = {
+	RECORD_PART(struct session, job, job_rows),
 	RECORD_PART(struct session, peer, peer_rows),
 	RECORD_PART(struct session, holder, holder_rows),
 	/* SESSION_LIVE or SESSION_CLOSING: dead sessions are not saved. */

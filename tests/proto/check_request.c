@@ -454,6 +454,8 @@ START_TEST(each_verb_takes_its_options_and_no_other)
 			[VERB_QUEUE] = {" a", GIVEN(PLACE)},
 			[VERB_SLOTS] = {" a", GIVEN(SLOTS)},
 			[VERB_RESUME] = {" a b", 0},
+			[VERB_JOB] = {"", GIVEN(COMMAND) | GIVEN(DIR) | GIVEN(STATUS)},
+			[VERB_LOG] = {" a", GIVEN(BEFORE)},
 			[VERB_DEQUEUE] = {" a", GIVEN(PLACE)},
 		};
 

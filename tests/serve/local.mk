@@ -41,8 +41,8 @@ serve_tests = \
 	tests/serve/check_store \
 	tests/serve/check_systemd
 check_PROGRAMS += $(serve_tests)
-TESTS += $(serve_tests) tests/serve/check_nested.py tests/serve/check_churn.py
-EXTRA_DIST += tests/serve/check_nested.py tests/serve/check_churn.py
+TESTS += $(serve_tests) tests/serve/check_nested.py tests/serve/check_churn.py tests/serve/check_history.py
+EXTRA_DIST += tests/serve/check_nested.py tests/serve/check_churn.py tests/serve/check_history.py
 
 fleet_tests = tests/serve/check_fleet.py
 TESTS += $(fleet_tests)

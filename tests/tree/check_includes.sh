@@ -42,7 +42,7 @@ find_layer()
 own_allowed()
 {
 	local stores='store/open.h|store/settings.h|store/env.h'
-	local serve="serve/*|conf/*|core/*|$stores|util/*|common/*|proto/*"
+	local serve="serve/*|history/history.h|conf/*|core/*|$stores|util/*|common/*|proto/*"
 
 	case $1 in
 	proto) echo 'proto/*|*.def' ;;
@@ -52,6 +52,7 @@ own_allowed()
 	store) echo 'store/*|core/*|util/*|proto/name.h' ;;
 	conf) echo "conf/*|core/*|$stores|store/url.h|store/redis/login.h|util/*|common/*|proto/*" ;;
 	journal) echo "journal/*|core/*|util/*|proto/*" ;;
+	history) echo 'history/*|util/*|proto/*' ;;
 	serve) echo "$serve" ;;
 	server) echo "server.h|upgrade/handover.h|journal/*|$serve" ;;
 	upgrade) echo "upgrade/*|server.h|journal/*|$serve" ;;
@@ -110,7 +111,7 @@ order_of()
 		# the state of clients and their requests
 		echo env state server_sections scheduler owner call enclosure
 		# replies
-		echo session_output describe gauges stats metrics list answer
+		echo session_output lock_log describe gauges stats metrics list answer
 		# requests and connections
 		echo session_end resume command session listener
 		;;
@@ -167,7 +168,7 @@ system_forbidden()
 	util) echo "event.h|event2/*|hiredis/*|ini.h" ;;
 	store) echo "ini.h|systemd/*" ;;
 	conf) echo "event.h|event2/*|hiredis/*|systemd/*|$sockets" ;;
-	journal) echo "$world|$sockets" ;;
+	journal | history) echo "$world|$sockets" ;;
 	serve | server | upgrade) echo "hiredis/*|ini.h" ;;
 	user | process | main) echo "hiredis/*|ini.h" ;;
 	public) echo "$world|$sockets" ;;
@@ -202,7 +203,7 @@ sources()
 }
 
 declare -A own system
-for layer in proto common util core store conf journal serve server upgrade user process main public cli lib single; do
+for layer in proto common util core store conf journal history serve server upgrade user process main public cli lib single; do
 	own[$layer]=$(own_allowed "$layer")
 	system[$layer]=$(system_forbidden "$layer")
 done

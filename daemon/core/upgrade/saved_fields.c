@@ -61,6 +61,7 @@ const struct record_row lock_rows[] = {
 	RECORD_FLAG(struct lock, renew, "renew"),
 	RECORD_FLAG(struct lock, expiring_sent, "expiring_told"),
 	TIME(struct lock, granted_us, "granted_us"),
+	RECORD_NUMBER(struct lock, waited_ms, "waited_ms", 0, INT64_MAX, 0),
 	RECORD_PART(struct lock, credentials, credentials_rows),
 	RECORD_STRING(struct lock, note, "note"),
 	TIME(struct lock, hold_until_us, "hold_until_us"),

@@ -1,0 +1,7 @@
+# SPDX-License-Identifier: MIT
+noinst_LIBRARIES += daemon/history/libhistory.a
+daemon_history_libhistory_a_SOURCES = \
+	daemon/history/history.c \
+	daemon/history/history.h \
+	daemon/history/history_file.c \
+	daemon/history/history_file.h

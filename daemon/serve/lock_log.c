@@ -1,0 +1,177 @@
+/* SPDX-License-Identifier: MIT */
+/* Records finished locks, and answers JOB and LOG. */
+#include "config.h"
+
+#include "serve/lock_log.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include "proto/name.h"
+
+#include "history/history.h"
+#include "serve/server_sections.h"
+#include "serve/session_output.h"
+#include "serve/state.h"
+#include "util/alloc.h"
+
+enum {
+	/* A lock that is no job's, and is not lost, needs this long a wait or hold for an entry. */
+	NOTABLE_MS = 1000,
+	LOG_ITEMS_MAX = 100,
+};
+
+void lock_log_configure(struct server *server)
+{
+	char *path;
+
+	if (!server->conf->history) {
+		history_close(server->history);
+		server->history = NULL;
+	} else if (!server->history) {
+		/* The lock on the state file keeps other daemons away from this file, too. */
+		path = server->env.journal ? xasprintf("%s.history", server->conf->state_file)
+					   : NULL;
+		server->history = history_open(path);
+		free(path);
+	}
+}
+
+/* ------------------------------------------------------------------ recording */
+
+/* The session that acquired or owns the lock, if it has sent JOB; otherwise NULL. */
+static const struct session *job_session(const struct lock *lock)
+{
+	struct holder *holder = lock->acquirer ? lock->acquirer : lock->owner;
+	const struct session *session;
+
+	if (holder->class != &session_holder_class)
+		return NULL;
+	session = container_of(holder, struct session, holder);
+	return session->job.command && session->peer.uid == lock->credentials.uid ? session : NULL;
+}
+
+static int64_t wall_clock_ms(void)
+{
+	struct timespec now;
+
+	clock_gettime(CLOCK_REALTIME, &now);
+	return now.tv_sec * INT64_C(1000) + now.tv_nsec / 1000000;
+}
+
+void lock_log_ended(void *arg, const struct lock *lock, const enum lost_reason *lost)
+{
+	struct server *server = arg;
+	const struct session *session = job_session(lock);
+	const int64_t held_us = server_now_us(server) - lock->granted_us;
+	struct history_record record;
+
+	if (!server->history ||
+	    (!session && !lost && held_us < NOTABLE_MS * MS_US && lock->waited_ms < NOTABLE_MS))
+		return;
+	record = (struct history_record){
+		.name = mutex_name(lock->mutex),
+		.uid = lock->credentials.uid,
+		.pid = lock->credentials.pid,
+		.start_ms = wall_clock_ms() - held_us / MS_US,
+		.waited_ms = lock->waited_ms,
+		.held_ms = held_us / MS_US,
+		.result = lock->owner->gone ? "owner_ended" : "released",
+		.status = HISTORY_NO_STATUS,
+		.note = lock->note,
+	};
+	if (lost)
+		record.result = lost_word(*lost);
+	if (session) {
+		record.command = session->job.command;
+		record.dir = session->job.dir;
+		if (session->job.has_status)
+			record.status = (int)session->job.status;
+	}
+	history_add(server->history, &record);
+}
+
+int64_t lock_log_usual_ms(const struct server *server, const struct lock *lock)
+{
+	const struct session *session = job_session(lock);
+
+	if (!session || !server->history)
+		return -1;
+	return history_usual_ms(server->history, lock->credentials.uid, mutex_name(lock->mutex),
+				session->job.command);
+}
+
+/* ------------------------------------------------------------------ verbs */
+
+/* Replaces a text if the request has it. @encoded: checked by the parser; empty: not given */
+static void set_text(char **text, struct span encoded)
+{
+	char decoded[PROTO_LINE_MAX];
+
+	if (encoded.len == 0 || percent_decode(encoded, decoded, sizeof(decoded)) < 0)
+		return;
+	free(*text);
+	*text = xstrdup(decoded);
+}
+
+void command_job(struct session *session, const struct request *request)
+{
+	struct session_job *job = &session->job;
+
+	set_text(&job->command, request->command);
+	set_text(&job->dir, request->dir);
+	job->has_status = request_has(request, OPTION_STATUS);
+	job->status = (uint32_t)request->status;
+	session_ok(session, request->tag);
+}
+
+/* Other users' entries are visible to those who may use the mutex now. */
+static bool is_visible(struct session *session, const struct history_entry *entry)
+{
+	const struct section *section =
+		table_covers(session->server->table, entry->name.at, entry->name.len);
+
+	return section && server_allows(section, session);
+}
+
+/* Return: false if the client may not see the entry */
+static bool write_entry(struct session *session, struct span tag, const struct history_entry *entry)
+{
+	const bool is_own = session->peer.uid == entry->uid || session->peer.uid == 0;
+	struct reply_writer w;
+
+	if (!is_own && !is_visible(session, entry))
+		return false;
+	session_line_begin(session, &w, tag, "ITEM");
+	reply_span(&w, is_own ? entry->text : entry->public_text);
+	session_line_end(session, &w);
+	return true;
+}
+
+void command_log(struct session *session, const struct request *request)
+{
+	const struct history *history = session->server->history;
+	const struct history_entry *entry = NULL;
+	const struct span name = request->name;
+	struct reply_writer w;
+	unsigned n = 0;
+
+	if (!history) {
+		session_error(session, request->tag, PROTO_E_UNSUPPORTED,
+			      "the history is turned off (history = no in redmutexd.ini)");
+		return;
+	}
+	while (n < LOG_ITEMS_MAX && (entry = history_next(history, entry))) {
+		if (request->before > 0 && entry->id >= (uint64_t)request->before)
+			continue;
+		if (name.len == 0 || span_equals(name, "*") ||
+		    (name.len == entry->name.len && memcmp(name.at, entry->name.at, name.len) == 0))
+			n += write_entry(session, request->tag, entry);
+	}
+	session_line_begin(session, &w, request->tag, "OK");
+	reply_number(&w, n);
+	if (entry)
+		reply_option_number(&w, OPTION_BEFORE, (int64_t)entry->id);
+	session_line_end(session, &w);
+}

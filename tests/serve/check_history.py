@@ -1,0 +1,248 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: MIT
+"""The history of finished locks: what is recorded, who sees it, and what it survives."""
+
+import os
+import random
+import signal
+import socket
+import sys
+import unittest
+from pathlib import Path
+from typing import Dict, List, Optional
+from urllib.parse import unquote
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
+import world
+
+SECTIONS = "[defaults]\nurl = local:\n[mutex *]\n[mutex private]\nallow_users = 4001\n"
+ALICE, BOB = 4001, 4002
+MIB = 1 << 20
+needs_root = unittest.skipUnless(os.geteuid() == 0, "needs root")
+
+
+class Client:
+    def __init__(self, daemon: world.Daemon, uid: Optional[int]) -> None:
+        self.socket = socket.socket(socket.AF_UNIX)
+        self.socket.settimeout(world.WAIT_S)
+        own_uid = os.geteuid()
+        os.seteuid(own_uid if uid is None else uid)
+        try:
+            self.socket.connect(daemon.path)
+        finally:
+            os.seteuid(own_uid)
+        self.replies = self.socket.makefile()
+        self.items: List[str] = []
+
+    def close(self) -> None:
+        self.replies.close()
+        self.socket.close()
+
+    def read(self) -> str:
+        """Return: the next final reply. Its ITEM lines are in self.items."""
+        self.items = []
+        for line in self.replies:
+            if line.startswith("ITEM "):
+                self.items.append(line[5:-1])
+            elif not line.startswith("EVENT "):
+                return line[:-1]
+        raise AssertionError("the daemon closed the connection")
+
+    def ask(self, request: str) -> str:
+        self.socket.sendall(f"{request}\n".encode())
+        return self.read()
+
+    def ok(self, request: str) -> str:
+        reply = self.ask(request)
+        assert reply.startswith("OK"), reply
+        return reply
+
+    def acquire(self, words: str) -> str:
+        return self.ok(f"ACQUIRE {words}").split()[1]
+
+    def run(self, name: str, command: str, status: int = 0) -> None:
+        """Sends what `redmutex run` does."""
+        self.ok(f"JOB command={command} dir=/src")
+        token = self.acquire(f"{name} note=make")
+        self.ok(f"JOB status={status}")
+        self.ok(f"RELEASE {name} {token}")
+
+    def log(self, name: str = "") -> List[Dict[str, str]]:
+        """All entries, oldest first."""
+        items: List[str] = []
+        before = ""
+        while True:
+            before = "".join(self.ok(f"LOG {name or '*'} {before}").split()[2:])
+            items += self.items
+            if not before:
+                break
+        pairs = [[word.split("=", 1) for word in f"name={item}".split()] for item in reversed(items)]
+        return [{key: unquote(value) for key, value in entry} for entry in pairs]
+
+
+class History(unittest.TestCase):
+    def setUp(self) -> None:
+        self.daemon = world.Daemon(SECTIONS, start=False)
+        self.addCleanup(self.daemon.end)
+        os.chmod(self.daemon.folder, 0o755)
+        self.file = Path(self.daemon.folder, "state.history")
+        self.configure()
+        self.daemon.start()
+        self.client = self.connect()
+
+    def configure(self, more: str = "") -> None:
+        self.daemon.configure(SECTIONS, f"socket_mode = 0666\nstate_file = {self.file.with_suffix('')}\n{more}")
+
+    def connect(self, uid: Optional[int] = None) -> Client:
+        client = Client(self.daemon, uid)
+        self.addCleanup(client.close)
+        return client
+
+    def restart(self) -> None:
+        self.assertEqual(self.daemon.stop(), 0)
+        self.daemon.start()
+        self.client = self.connect()
+
+    def commands(self) -> List[str]:
+        return [entry["command"] for entry in self.client.log()]
+
+    def test_a_job_is_recorded_with_command_directory_and_status(self) -> None:
+        self.client.run("Build%20%231", "make%20test", 2)
+        [entry] = self.client.log()
+        self.assertLess(abs(int(entry.pop("start")) / 1000 - os.stat(self.daemon.ini).st_mtime), world.WAIT_S)
+        self.assertTrue(entry.pop("waited").isdigit() and entry.pop("held").isdigit())
+        self.assertEqual(entry, {
+            "name": "Build #1", "uid": str(os.geteuid()), "pid": str(os.getpid()), "result": "released",
+            "status": "2", "note": "make", "command": "make test", "dir": "/src",
+        })
+
+    def test_other_locks_are_recorded_if_they_were_lost_or_took_a_second(self) -> None:
+        waiter = self.connect()
+        token = self.client.acquire("short")
+        self.client.socket.sendall(f"RELEASE short {token}\n".encode())
+        self.client.read()
+        self.client.acquire("broken")
+        self.client.ok("BREAK broken")
+        self.client.acquire("expired ttl=10")
+        token = self.client.acquire("long")
+        waiter.socket.sendall(b"ACQUIRE long wait=forever\n")
+        world.until("a wait of a second", lambda: self.client.ok("QUEUE long") and any(
+            int(item.partition("waited=")[2].split()[0]) > 1000 for item in self.client.items))
+        self.client.ok(f"RELEASE long {token}")
+        waiter.read()
+        waiter.close()
+        world.until("the waiter's entry", lambda: len(self.client.log("long")) == 2)
+        entries = [entry for entry in self.client.log() if entry["name"] != "short" or int(entry["held"]) < 1000]
+        self.assertEqual([(entry["name"], entry["result"]) for entry in entries], [
+            ("broken", "broken"), ("expired", "expired"), ("long", "released"), ("long", "owner_ended"),
+        ])
+        self.assertGreater(int(entries[2]["held"]), 1000)
+        self.assertGreater(int(entries[3]["waited"]), 1000)
+
+    def test_a_job_that_dies_has_no_status(self) -> None:
+        job = self.connect()
+        job.ok("JOB command=make")
+        job.acquire("a")
+        job.close()
+        [entry] = world.until("the entry", self.client.log)
+        self.assertEqual((entry["result"], entry["command"], entry.get("status")), ("owner_ended", "make", None))
+
+    def test_no_token_is_recorded(self) -> None:
+        token = self.client.acquire("outer")
+        self.client.ok(f"JOB command=redmutex%20release%20outer%20{token}%20x={token}")
+        inner = self.client.acquire(f"a note={token}")
+        self.client.ok(f"RELEASE a {inner}")
+        self.restart()
+        self.assertEqual(self.client.log("a")[0]["command"], "redmutex release outer *** x=***")
+        self.assertNotIn(token, self.file.read_text())
+        self.assertNotIn(inner, self.file.read_text())
+        self.assertEqual(self.file.stat().st_mode & 0o777, 0o600)
+
+    def test_entries_survive_a_stop_a_crash_and_an_upgrade(self) -> None:
+        self.client.run("a", "stop")
+        self.restart()
+        self.client.run("a", "crash")
+        world.until("the file", lambda: "crash" in self.file.read_text())
+        self.daemon.kill()
+        self.daemon.start()
+        self.client = self.connect()
+        self.client.run("a", "upgrade")
+        self.client.ok("JOB command=across")
+        token = self.client.acquire("a")
+        self.daemon.signal(signal.SIGUSR2)
+        self.daemon.until_it_logs("took over from")
+        self.client.ok(f"RELEASE a {token}")
+        self.assertEqual(self.commands(), ["stop", "crash", "upgrade", "across"])
+
+    def test_the_usual_time_needs_three_runs_of_the_same_command(self) -> None:
+        for n in range(4):
+            self.client.run("a", "other")
+            self.client.ok("JOB command=make")
+            token = self.client.acquire("a")
+            self.assertEqual(" usual=" in self.client.ok("INFO a"), n == 3)
+            self.client.ok("JOB status=0")
+            self.client.ok(f"RELEASE a {token}")
+
+    @needs_root
+    def test_others_see_no_command_and_no_lock_that_they_may_not_use(self) -> None:
+        alice = self.connect(ALICE)
+        alice.run("a", "secret")
+        alice.run("private", "secret")
+        for client in alice, self.client:
+            self.assertEqual([entry["command"] for entry in client.log()], ["secret", "secret"])
+        [entry] = self.connect(BOB).log()
+        self.assertEqual((entry["name"], entry["uid"], entry["note"]), ("a", str(ALICE), "make"))
+        self.assertFalse({"command", "dir"} & set(entry))
+
+    @needs_root
+    def test_a_flood_displaces_only_entries_of_its_user(self) -> None:
+        self.connect(ALICE).run("a", "precious")
+        bob = self.connect(BOB)
+        bob.ok(f"JOB command={'c' * 400} dir={'d' * 400}")
+        for _ in range(3 * MIB // 1000):
+            bob.ok(f"RELEASE b {bob.acquire('b note=' + 'n' * 200)}")
+        for _ in range(2):
+            commands = self.commands()
+            self.assertEqual(commands[0], "precious")
+            self.assertTrue(MIB // 1200 < len(commands) < MIB // 1000, len(commands))
+            self.restart()
+            self.assertLessEqual(self.file.stat().st_size, 2 * MIB)
+
+    def test_a_damaged_file_costs_only_the_damaged_entries(self) -> None:
+        for n in range(20):
+            self.client.run("a", f"job{n}")
+        self.restart()
+        good = self.file.read_bytes()
+        for seed in range(8):
+            chance = random.Random(seed)
+            damaged = bytearray(good[:-3])  # a crash has cut the last line off
+            for _ in range(3):
+                damaged[chance.randrange(len(damaged))] = chance.choice(b"\0\n\xff")
+            self.file.write_bytes(damaged)
+            self.restart()
+            self.client.run("a", "after")
+            self.restart()
+            self.client.ok("LOG")
+            self.assertIn("command=after", self.client.items[0])
+            self.assertGreaterEqual(len(self.client.items), 14)
+
+    def test_a_file_that_cannot_be_written_costs_no_lock(self) -> None:
+        os.mkfifo(self.file)  # opening it would block a careless writer
+        self.restart()
+        world.until("the warning", lambda: self.client.run("a", "make") or "cannot write" in self.daemon.log_text())
+        self.client.run("a", "last")
+        self.assertEqual(self.commands()[-1], "last")
+        self.assertEqual(self.daemon.log_text().count("cannot write the history"), 1)
+
+    def test_one_key_turns_it_off(self) -> None:
+        self.configure("history = no")
+        self.daemon.signal(signal.SIGHUP)
+        self.daemon.until_it_logs("reloaded")
+        self.client.run("a", "make")
+        self.assertRegex(self.client.ask("LOG"), "^ERR unsupported .*history = no")
+        self.restart()
+        self.assertFalse(self.file.exists())
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
