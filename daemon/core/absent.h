@@ -28,6 +28,8 @@ enum liveness {
 /* Finds out whether a holder lives. The first member of an implementation's struct. */
 struct life_probe {
 	enum liveness (*check)(struct life_probe *probe, const struct holder_id *id);
+	/* True if a process is exiting. It closes its descriptors before its end is reported. */
+	bool (*is_exiting)(pid_t pid);
 };
 
 /* The table owns it, and frees it at the first check after its last lock has gone. */

@@ -508,6 +508,21 @@ struct lock *table_lock_of(struct table *table, struct holder *holder)
 	return TAILQ_FIRST(&holder->owned);
 }
 
+/*
+ * A process that has closed its proof by execve(2) still lives, so its lock must no longer depend
+ * on the proof. An exiting process keeps it, since this daemon may die along with its sandbox.
+ */
+static void drop_stale_proof(struct table *table, struct lock *lock)
+{
+	const struct life_probe *probe = table->env.probe;
+
+	if (!lock->reclaim || !lock->proof || table->abandoned ||
+	    (probe && probe->is_exiting(lock->owner->pid)))
+		return;
+	lock->proof = 0;
+	lock_journal(lock);
+}
+
 /* Releases or unlinks one lock of a holder that has ended. Return: false: it has none */
 static bool release_one(struct table *table, struct holder *holder)
 {
@@ -515,11 +530,7 @@ static bool release_one(struct table *table, struct holder *holder)
 
 	if (lock) {
 		lock_forget_acquirer(lock);
-		/* The owner may have closed its proof by execve(2), and still live. */
-		if (lock->reclaim && lock->proof && !table->abandoned) {
-			lock->proof = 0;
-			lock_journal(lock);
-		}
+		drop_stale_proof(table, lock);
 		if (table->presave)
 			table->presave->changed(lock->mutex);
 		return true;

@@ -165,6 +165,20 @@ bool process_is_zombie(pid_t pid)
 	return is_zombie;
 }
 
+bool process_is_exiting(pid_t pid)
+{
+	const unsigned long exiting = 0x4; /* PF_EXITING in field 9, see proc_pid_stat(5) */
+	char *text = pid > 0 ? proc_read(pid, "stat") : NULL;
+	const char *field = text ? strrchr(text, ')') : NULL;
+	bool is_exiting;
+
+	for (int i = 3; field && i <= 9; i++)
+		field = strchr(field + 1, ' ');
+	is_exiting = field && (strtoul(field + 1, NULL, 10) & exiting);
+	free(text);
+	return is_exiting;
+}
+
 bool process_has_inner_pid(pid_t pid, pid_t inner_pid)
 {
 	char *text = proc_read(pid, "status");

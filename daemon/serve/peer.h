@@ -48,6 +48,9 @@ bool process_born(pid_t pid, uint64_t *born);
 /* True if the process has exited, and its parent has not reaped it yet. */
 bool process_is_zombie(pid_t pid);
 
+/* True if the process has begun to exit. False if /proc does not show it. */
+bool process_is_exiting(pid_t pid);
+
 /* True if the process has the number @inner_pid in a pid namespace below the daemon's. */
 bool process_has_inner_pid(pid_t pid, pid_t inner_pid);
 

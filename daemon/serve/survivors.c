@@ -97,7 +97,7 @@ static enum liveness check_holder(struct life_probe *probe, const struct holder_
 void survivors_init(struct survivors *survivors, const char *state_file, uint64_t pid_namespace)
 {
 	*survivors = (struct survivors){
-		.probe.check = check_holder,
+		.probe = {.check = check_holder, .is_exiting = process_is_exiting},
 		.proof_directory = state_file ? proof_directory(state_file) : NULL,
 		.pid_namespace = pid_namespace,
 	};

@@ -25,6 +25,7 @@ core_tests = \
 	tests/core/check_portions \
 	tests/core/check_queue \
 	tests/core/check_reload \
+	tests/core/check_resume \
 	tests/core/check_save \
 	tests/core/check_shared \
 	tests/core/check_slots \
@@ -49,6 +50,7 @@ tests_core_check_parts_LDADD = $(core_world_libs)
 tests_core_check_portions_LDADD = $(core_world_libs)
 tests_core_check_queue_LDADD = $(core_world_libs)
 tests_core_check_reload_LDADD = $(core_world_libs)
+tests_core_check_resume_LDADD = $(core_world_libs)
 tests_core_check_save_LDADD = $(core_world_libs)
 tests_core_check_shared_LDADD = $(core_world_libs)
 tests_core_check_slots_LDADD = $(core_world_libs)

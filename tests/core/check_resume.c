@@ -1,0 +1,325 @@
+/* SPDX-License-Identifier: MIT */
+/* Absent holders, RESUME, and waiters that return from the previous daemon. */
+#include "config.h"
+
+#include <check.h>
+#include <string.h>
+
+#include "core/order.h"
+#include "core/resume.h"
+#include "core/state.h"
+#include "core_world.h"
+#include "tests/suite.h"
+
+enum { PROOF = 11, NEW_PROOF = 12, PID = 4711 };
+
+static const struct credentials nobody;
+
+/* ------------------------------------------------------------------ a journal and a probe */
+static bool can_record, is_exiting;
+static uint64_t recorded_proof;
+static enum liveness liveness;
+
+static uint32_t record_claim(struct journal *journal, const struct mutex *mutex, const char *value,
+			     bool shared)
+{
+	(void)journal, (void)mutex, (void)value, (void)shared;
+	return 1;
+}
+
+static bool record_grant(struct journal *journal, uint32_t cell, const struct lock *lock)
+{
+	(void)journal, (void)cell;
+	recorded_proof = lock->proof;
+	return can_record;
+}
+
+static void record_end(struct journal *journal, uint32_t cell)
+{
+	(void)journal, (void)cell;
+}
+
+static enum liveness check_holder(struct life_probe *probe, const struct holder_id *id)
+{
+	(void)probe, (void)id;
+	return liveness;
+}
+
+static bool check_exiting(pid_t pid)
+{
+	ck_assert_int_eq(pid, PID);
+	return is_exiting;
+}
+
+static void setup(void)
+{
+	static const struct journal_class class = {record_claim, record_grant, record_end,
+						   record_end};
+	static struct journal journal = {.class = &class};
+	static struct life_probe probe = {check_holder, check_exiting};
+
+	can_record = true;
+	is_exiting = false;
+	liveness = HOLDER_ALIVE;
+	world_journal = &journal;
+	world_begin();
+	table->env.probe = &probe;
+	a.holder.proof = PROOF;
+	b.holder.proof = NEW_PROOF;
+}
+
+static void teardown(void)
+{
+	world_end();
+	world_journal = NULL;
+}
+
+static struct lock *held(void)
+{
+	return (struct lock *)mutex_lock(world_mutex());
+}
+
+/* Lets time pass, while the store confirms each renewal and comparison. */
+static void pass_ms(int64_t ms)
+{
+	for (; ms > 0; ms -= 25) {
+		world_pass_ms(25);
+		while (world_first() && world_first()->verb != STORE_RELEASE)
+			world_answer(world_expect(world_first()->verb), STORE_OK);
+	}
+}
+
+static void hold_and_part(int64_t ttl_ms)
+{
+	world_hold_ttl(&ra, &a, ttl_ms, true);
+	ck_assert(table_part(table, &a.holder, 0));
+	ck_assert(table_drop_holder(table, &a.holder));
+}
+
+static void expect_release(void)
+{
+	ck_assert_ptr_null(held());
+	world_reply(STORE_RELEASE, STORE_OK);
+}
+
+/* ------------------------------------------------------------------ absent holders */
+START_TEST(lock_is_renewed_until_its_absent_holder_dies)
+	{
+		hold_and_part(3000);
+		pass_ms(10000);
+		ck_assert_ptr_nonnull(held());
+		liveness = HOLDER_DEAD;
+		pass_ms(1000);
+		expect_release();
+		pass_ms(1000);
+		ck_assert_ptr_null(table->absent);
+	}
+END_TEST
+
+START_TEST(unseen_holder_gets_one_more_lease_from_when_it_was_last_seen)
+	{
+		hold_and_part(5000);
+		liveness = HOLDER_UNSEEN;
+		pass_ms(4000);
+		liveness = HOLDER_ALIVE;
+		pass_ms(1000);
+		liveness = HOLDER_UNSEEN;
+		pass_ms(5000);
+		ck_assert_ptr_nonnull(held());
+		pass_ms(2000);
+		expect_release();
+	}
+END_TEST
+
+START_TEST(only_a_dead_holder_is_not_found)
+	{
+		const struct holder_id id = {.pid = PID, .born = 1, .pid_namespace = 2};
+		struct holder *holder;
+
+		liveness = HOLDER_DEAD;
+		ck_assert_ptr_null(table_find_absent(table, &id, 0));
+		table->env.probe = NULL;
+		holder = table_find_absent(table, &id, 77);
+		ck_assert_int_eq(holder->kind, HOLDER_PID);
+		ck_assert_int_eq(holder_absence(holder)->unseen_us, 77);
+		ck_assert_ptr_eq(table_find_absent(table, &id, 0), holder);
+	}
+END_TEST
+
+START_TEST(lock_that_was_not_recorded_is_not_resumable)
+	{
+		can_record = false;
+		world_hold(&ra, &a);
+		ck_assert_uint_eq(held()->proof, 0);
+		ck_assert(!table_part(table, &a.holder, 0));
+		world_release_ok(ra.string);
+	}
+END_TEST
+
+START_TEST(session_without_a_living_proof_is_not_parted)
+	{
+		ck_assert(!table_part(table, &c.holder, 0));
+		liveness = HOLDER_DEAD;
+		ck_assert(!table_part(table, &a.holder, 0));
+	}
+END_TEST
+
+/* ------------------------------------------------------------------ RESUME */
+START_TEST(resumed_lock_belongs_to_one_new_session)
+	{
+		hold_and_part(3000);
+		ck_assert(lock_resume(held(), &b.holder, &nobody));
+		ck_assert_uint_eq(recorded_proof, NEW_PROOF);
+		ck_assert(lock_resume(held(), &b.holder, &nobody));
+		ck_assert(!lock_resume(held(), &c.holder, &nobody));
+		liveness = HOLDER_DEAD; /* the old proof */
+		pass_ms(2000);
+		ck_assert_ptr_eq(held()->owner, &b.holder);
+		ck_assert(table_drop_holder(table, &b.holder));
+		expect_release();
+	}
+END_TEST
+
+START_TEST(resumed_lock_that_cannot_be_recorded_loses_its_proof)
+	{
+		hold_and_part(3000);
+		can_record = false;
+		ck_assert(lock_resume(held(), &b.holder, &nobody));
+		ck_assert_uint_eq(held()->proof, 0);
+		world_release_ok(ra.string);
+	}
+END_TEST
+
+static void ignore_answer(struct lock_request *request)
+{
+	(void)request;
+}
+
+/* Client a acquires the lock for its process, which client e stands for. */
+static void hold_for_process(bool reclaim)
+{
+	e.holder.kind = HOLDER_PID;
+	e.holder.pid = PID;
+	ra.request = (struct lock_request){
+		.done = ignore_answer,
+		.owner = &e.holder,
+		.acquirer = &a.holder,
+		.options.reclaim = reclaim,
+	};
+	mutex_request(world_mutex(), &ra.request, REQUEST_ACQUIRE);
+	world_answer_ok(STORE_ACQUIRE, 7);
+	strcpy(ra.string, held()->string);
+}
+
+START_TEST(process_reclaims_its_lock_after_exec)
+	{
+		const struct mutex *mutex = world_mutex();
+
+		hold_for_process(true);
+		ck_assert_ptr_null(mutex_find_reclaimable(mutex, &e.holder, false));
+		ck_assert(table_drop_holder(table, &a.holder));
+		ck_assert_uint_eq(recorded_proof, 0);
+		ck_assert_ptr_null(mutex_find_reclaimable(mutex, &e.holder, true));
+		ck_assert_ptr_null(mutex_find_reclaimable(mutex, &d.holder, false));
+		ck_assert_ptr_eq(mutex_find_reclaimable(mutex, &e.holder, false), held());
+		ck_assert(lock_resume(held(), &b.holder, &nobody));
+		ck_assert_ptr_eq(held()->owner, &e.holder);
+		ck_assert_uint_eq(recorded_proof, NEW_PROOF);
+		world_release_ok(ra.string);
+	}
+END_TEST
+
+START_TEST(lock_is_not_reclaimed_while_its_proof_is_open)
+	{
+		hold_for_process(true);
+		ck_assert(table_part(table, &a.holder, 0));
+		ck_assert_ptr_null(mutex_find_reclaimable(world_mutex(), &e.holder, false));
+		liveness = HOLDER_DEAD;
+		ck_assert_ptr_eq(mutex_find_reclaimable(world_mutex(), &e.holder, false), held());
+		world_release_ok(ra.string);
+	}
+END_TEST
+
+START_TEST(lock_of_an_exiting_process_keeps_its_proof)
+	{
+		hold_for_process(true);
+		is_exiting = true;
+		ck_assert(table_drop_holder(table, &a.holder));
+		ck_assert_uint_eq(recorded_proof, PROOF);
+		world_release_ok(ra.string);
+	}
+END_TEST
+
+START_TEST(lock_of_another_process_is_neither_resumable_nor_reclaimed)
+	{
+		hold_for_process(false);
+		ck_assert_uint_eq(held()->proof, 0);
+		ck_assert(table_drop_holder(table, &a.holder));
+		ck_assert_ptr_null(mutex_find_reclaimable(world_mutex(), &e.holder, false));
+		world_release_ok(ra.string);
+	}
+END_TEST
+
+/* ------------------------------------------------------------------ waiters */
+static void wait_since(struct call *call, struct client *client, int64_t since_us)
+{
+	world_acquire_as(
+		call, client,
+		(struct lock_request){.wait_us = CLOCK_NEVER, .options.since_us = since_us});
+}
+
+START_TEST(free_lock_waits_250_ms_for_the_oldest_waiter)
+	{
+		table_expect_waiters(table);
+		wait_since(&rb, &b, 2);
+		world_pass_ms(249);
+		wait_since(&ra, &a, 1);
+		ck_assert_uint_eq(world_n_open(), 0);
+		world_pass_ms(1);
+		world_answer_ok(STORE_ACQUIRE, 7);
+		OUTCOME(ra, OUTCOME_OK);
+		ck_assert(request_cancel(&rb.request));
+		world_release_ok(ra.string);
+	}
+END_TEST
+
+START_TEST(since_counts_for_15_s)
+	{
+		table_expect_waiters(table);
+		world_hold_ttl(&ra, &a, 60000, false);
+		wait_since(&rb, &b, 0);
+		pass_ms(14975);
+		wait_since(&rc, &c, 2);
+		pass_ms(25);
+		wait_since(&rd, &d, 1);
+		ck_assert_uint_eq(order_number(&rc.request), 1);
+		ck_assert_uint_eq(order_number(&rb.request), 2);
+		ck_assert_uint_eq(order_number(&rd.request), 3);
+		ck_assert(request_cancel(&rb.request) && request_cancel(&rc.request) &&
+			  request_cancel(&rd.request));
+		world_release_ok(ra.string);
+	}
+END_TEST
+
+int main(void)
+{
+	Suite *suite = suite_create("resume");
+	TCase *cases = tcase_create("resume");
+
+	tcase_add_checked_fixture(cases, setup, teardown);
+	tcase_add_test(cases, lock_is_renewed_until_its_absent_holder_dies);
+	tcase_add_test(cases, unseen_holder_gets_one_more_lease_from_when_it_was_last_seen);
+	tcase_add_test(cases, only_a_dead_holder_is_not_found);
+	tcase_add_test(cases, lock_that_was_not_recorded_is_not_resumable);
+	tcase_add_test(cases, session_without_a_living_proof_is_not_parted);
+	tcase_add_test(cases, resumed_lock_belongs_to_one_new_session);
+	tcase_add_test(cases, resumed_lock_that_cannot_be_recorded_loses_its_proof);
+	tcase_add_test(cases, process_reclaims_its_lock_after_exec);
+	tcase_add_test(cases, lock_is_not_reclaimed_while_its_proof_is_open);
+	tcase_add_test(cases, lock_of_an_exiting_process_keeps_its_proof);
+	tcase_add_test(cases, lock_of_another_process_is_neither_resumable_nor_reclaimed);
+	tcase_add_test(cases, free_lock_waits_250_ms_for_the_oldest_waiter);
+	tcase_add_test(cases, since_counts_for_15_s);
+	suite_add_tcase(suite, cases);
+	return suite_run(suite);
+}
