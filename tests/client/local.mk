@@ -64,6 +64,10 @@ tests_client_check_service_LINK = $(libtool_link)
 tests_client_check_threads_LDADD = client/libredmutex.la $(client_world_libs)
 tests_client_check_threads_LINK = $(libtool_link)
 
+check_PROGRAMS += tests/client/resuming_holder
+tests_client_resuming_holder_LDADD = $(client_libs)
+EXTRA_DIST += tests/holders.py
+
 # The examples are programs that these tests run.
 client_examples = \
 	examples/event_service \
@@ -91,6 +95,7 @@ client_scripts = \
 	tests/client/check_situations.py \
 	tests/client/check_golden.py \
 	tests/client/check_jobs.py \
+	tests/client/check_restart.py \
 	tests/client/check_symbols.sh \
 	tests/client/check_user.py \
 	tests/client/check_waiting.py

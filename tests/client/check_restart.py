@@ -1,0 +1,413 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: MIT
+"""Locks and waiters when their daemon restarts, crashes or stops, also in sandboxes (promise 8).
+
+tests/systemd/restart.sh has the same under systemd, and tests/python/check_resume.py has os.execv().
+"""
+
+import glob
+import json
+import os
+import shutil
+import signal
+import socket
+import subprocess
+import sys
+import unittest
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
+import own_machine
+import world
+from holders import KINDS, REDMUTEX, Holder
+from own_machine import daemons, end_all, end_daemons
+from world import WAIT_S, until
+
+RESTART, CRASH = signal.SIGUSR1, signal.SIGKILL
+STORES = ("local", "redis")
+SECTIONS = """
+[mutex local-slots]
+url = local:
+key = slots
+slots = 3
+[mutex redis-slots]
+url = {url}
+key = slots
+slots = 3
+[mutex brief-*]
+url = {url}
+key = other:{{name}}
+expiration_in_seconds = 4
+[mutex local-*]
+url = local:
+key = other:{{name}}
+expiration_in_seconds = 2
+[mutex redis-*]
+url = {url}
+key = other:{{name}}
+"""
+OLD_RELEASES = list(filter(os.path.isdir, (os.environ.get(f"REDMUTEX_0_{n}", "") for n in (3, 4))))
+SANDBOX = ["unshare", "--pid", "--fork", "--kill-child", "--mount-proc"]
+
+
+class Peer:
+    """A client that speaks the protocol itself."""
+
+    def __init__(self, path):
+        self.socket = socket.socket(socket.AF_UNIX)
+        self.socket.settimeout(WAIT_S)
+        self.socket.connect(path)
+        self.proofs = []
+
+    def ask(self, line):
+        self.socket.sendall(line.encode() + b"\n")
+        reply, fds, _, _ = socket.recv_fds(self.socket, 4096, 1)
+        self.proofs += fds
+        return reply.decode().rstrip("\n")
+
+    def acquire(self, name):
+        self.ask("HELLO resume=yes")
+        reply = self.ask(f"ACQUIRE {name} renew=yes")
+        assert "resume=yes" in reply, reply
+        return reply.split()[1]
+
+    def close(self):
+        self.socket.close()
+        while self.proofs:
+            os.close(self.proofs.pop())
+
+
+class Case(unittest.TestCase):
+    socket = "user"
+
+    def holder(self, kind, name, **how):
+        holder = Holder(kind, self.socket, name, **how)
+        self.addCleanup(holder.end)
+        return holder
+
+    def command(self, *argv, before=()):
+        return subprocess.run(
+            [*before, REDMUTEX, *argv], env=Holder("run", self.socket, "").env, stdin=subprocess.DEVNULL,
+            capture_output=True, text=True, timeout=WAIT_S,
+        )  # fmt: skip
+
+    def is_free(self, name, before=()):
+        done = self.command("run", "-n", name, "--", "true", before=before)
+        self.assertIn(done.returncode, (0, 1), done.stderr)
+        return done.returncode == 0
+
+    def info(self, name):
+        return json.loads(self.command("info", "--json", name).stdout)
+
+    def await_waiters(self, name, n):
+        until(f"{n} waiters", lambda: self.info(name)["waiters"] == n)
+
+
+class ServiceCase(Case):
+    def setUp(self):
+        if not world.REDIS:
+            self.skipTest("redis-server is not installed")
+        self.redis = world.Redis()
+        self.addCleanup(self.redis.end)
+        self.daemon = world.Daemon(SECTIONS.format(url=self.redis.url))
+        self.addCleanup(self.daemon.end)
+        self.socket = self.daemon.path
+
+    def end_daemon(self, how):
+        self.daemon.signal(how)
+        self.assertEqual(self.daemon.wait(), -how if how == CRASH else 0)
+
+    def restart(self, how):
+        self.end_daemon(how)
+        self.daemon.start()
+
+    def peer(self):
+        peer = Peer(self.socket)
+        self.addCleanup(peer.close)
+        return peer
+
+
+class Service(ServiceCase):
+    def test_every_holder_keeps_its_lock(self):
+        holders = []
+        for store in STORES:
+            for kind in KINDS:
+                holders.append(self.holder(kind, f"{store}-{kind}").ask())
+                holders.append(self.holder(kind, f"{store}-shared", shared=True).ask())
+                holders.append(self.holder(kind, f"{store}-slots").ask())
+        for holder in holders:
+            holder.await_grant()
+        names = {holder.name for holder in holders}
+        for how in (RESTART, CRASH, RESTART):
+            self.restart(how)
+            self.assertEqual([name for name in names if self.is_free(name)], [])
+        for holder in holders:
+            holder.release()
+        self.assertEqual([name for name in names if not self.is_free(name)], [])
+
+    def line_up(self, name):
+        waiters = []
+        for kind in KINDS * 2:
+            waiters.append(self.holder(kind, name).ask())
+            self.await_waiters(name, len(waiters))
+        return waiters
+
+    def assert_served_in_order(self, waiters):
+        while waiters:
+            until("a grant", lambda: any(waiter.has_output() for waiter in waiters))
+            waiter = waiters.pop(0)
+            self.assertTrue(waiter.has_output(), f"{waiter} was passed")
+            waiter.await_grant()
+            waiter.release()
+
+    def test_waiters_keep_their_order(self):
+        for name, how in (("local-a", RESTART), ("redis-a", CRASH)):
+            holder = self.holder("run", name).hold()
+            waiters = self.line_up(name)
+            waiters[1].process.send_signal(signal.SIGSTOP)  # so that it returns last
+            self.restart(how)
+            self.await_waiters(name, len(waiters) - 1)
+            waiters[1].process.send_signal(signal.SIGCONT)
+            self.await_waiters(name, len(waiters))
+            holder.release()
+            self.assert_served_in_order(waiters)
+
+    def test_busy_and_stopped_holders_have_their_locks_renewed(self):
+        holders = [self.holder(kind, f"brief-{n}").hold() for n, kind in enumerate(("c", "c", "python"))]
+        for holder in holders[1:]:
+            holder.process.send_signal(signal.SIGSTOP)
+        self.restart(CRASH)
+        self.redis.ask("SET", "one-lease", "", "PX", 4100)
+        until("the end of a whole lease", lambda: not self.redis.ask("EXISTS", "one-lease"))
+        for holder in holders:
+            self.assertFalse(self.is_free(holder.name))
+            holder.process.send_signal(signal.SIGCONT)
+            holder.release()
+
+    def test_lock_of_a_holder_that_died_meanwhile_is_free_at_once(self):
+        for how in (RESTART, CRASH):
+            holders = [self.holder(kind, f"{store}-{kind}").hold() for kind in KINDS for store in STORES]
+            self.end_daemon(how)
+            for holder in holders:
+                holder.end()
+            self.daemon.start()
+            self.assertEqual([holder for holder in holders if not self.is_free(holder.name)], [])
+
+    def test_lock_of_a_holder_that_dies_without_resuming_is_released(self):
+        holder = self.holder("c", "redis-a").hold()
+        self.restart(CRASH)
+        self.assertFalse(self.is_free("redis-a"))
+        holder.end()
+        until("the release", lambda: not self.redis.ask("EXISTS", "other:redis-a"))
+
+    def test_without_a_daemon_only_a_lease_in_redis_stops_a_job(self):
+        local, brief = self.holder("run", "local-a").hold(), self.holder("run", "brief-a")
+        brief.argv[-1] = 'echo "held $$"; read -r line'
+        job = brief.ask().await_grant()
+        self.end_daemon(CRASH)
+        until("the end of the job", lambda: not os.path.exists(f"/proc/{job}/exe"))
+        self.assertTrue(self.redis.ask("EXISTS", "other:brief-a"), "the job has outlived its lease")
+        self.assertEqual(brief.process.wait(WAIT_S), 76)
+        local.release()
+        self.daemon.start()
+        self.assertTrue(self.is_free("local-a"))
+
+    def test_stop_ends_jobs_and_frees_their_locks(self):
+        holder = self.holder("run", "redis-a").hold()
+        waiter = self.holder("run", "redis-a").ask()
+        self.await_waiters("redis-a", 1)
+        self.end_daemon(signal.SIGTERM)
+        self.assertFalse(self.redis.ask("EXISTS", "other:redis-a"))
+        self.assertEqual((holder.process.wait(WAIT_S), waiter.process.wait(WAIT_S)), (76, 75))
+
+    def test_stop_and_upgrade_keep_the_lock_of_a_holder_that_has_not_returned(self):
+        holder = self.holder("c", "redis-a").hold()
+        self.restart(CRASH)
+        self.daemon.signal(signal.SIGUSR2)
+        self.daemon.until_it_logs("after a pause of")
+        self.assertFalse(self.is_free("redis-a"))
+        self.end_daemon(signal.SIGTERM)
+        self.assertTrue(self.redis.ask("EXISTS", "other:redis-a"))
+        self.daemon.start()
+        holder.release()
+
+    def test_lock_survives_a_restart_after_an_upgrade(self):
+        holder = self.holder("run", "local-a").hold()
+        self.daemon.signal(signal.SIGUSR2)
+        self.daemon.until_it_logs("after a pause of")
+        self.restart(RESTART)
+        self.assertFalse(self.is_free("local-a"))
+        holder.release()
+
+    def test_lock_that_was_broken_meanwhile_is_reported_as_lost(self):
+        holder = self.holder("c", "local-a").hold()
+        self.restart(RESTART)
+        self.assertEqual(self.command("break", "local-a").returncode, 0)
+        with self.assertRaisesRegex(AssertionError, "error local-a"):
+            holder.release()
+
+    def test_front_keeps_the_lock_of_a_killed_guard_after_a_restart(self):
+        holder = self.holder("run", "local-a").hold()
+        front = holder.process.pid
+
+        def proofs():
+            fds = glob.glob(f"/proc/{front}/fdinfo/*")
+            return subprocess.run(["grep", "-hs", "OFDLCK", *fds], capture_output=True).stdout
+
+        first = until("the first proof", proofs)
+        self.restart(CRASH)
+        until("the next proof", lambda: proofs() not in (b"", first))
+        holder.process.send_signal(signal.SIGSTOP)
+        guard = int(subprocess.check_output(["pgrep", "-P", str(front)]))
+        os.kill(guard, signal.SIGKILL)
+        until("the end of the guard", lambda: not os.path.exists(f"/proc/{guard}/exe"))
+        self.assertFalse(self.is_free("local-a"))
+        holder.process.send_signal(signal.SIGCONT)
+        until("the release", lambda: self.is_free("local-a"))
+
+
+class Protocol(ServiceCase):
+    def test_closing_the_old_proof_frees_the_locks_that_were_not_resumed(self):
+        old = self.peer()
+        token = old.acquire("redis-a")
+        old.acquire("redis-b")
+        self.restart(RESTART)
+        self.assertEqual(old.socket.recv(100), b"")
+        new = self.peer()
+        new.ask("HELLO resume=yes")
+        self.assertRegex(new.ask(f"RESUME redis-a {token}"), r"^OK ttl=\d+ fence=\d+ resume=yes$")
+        self.assertRegex(self.peer().ask(f"RESUME redis-a {token}"), "^ERR unlock_fail")
+        old.close()
+        until("the release", lambda: self.is_free("redis-b"))
+        self.restart(CRASH)
+        self.assertFalse(self.is_free("redis-a"))
+
+    def test_another_user_cannot_resume(self):
+        if os.environ["OWN_MACHINE_UID"] != "0":
+            self.skipTest("needs root")
+        token = self.peer().acquire("local-a")
+        self.restart(CRASH)
+        os.chmod(self.daemon.folder, 0o755)
+        os.chmod(self.socket, 0o666)
+        os.seteuid(own_machine.ALICE)
+        try:
+            other = self.peer()
+        finally:
+            os.seteuid(0)
+        self.assertRegex(other.ask(f"RESUME local-a {token}"), "^ERR unlock_fail")
+
+    def test_client_that_drops_its_proof_is_told_of_a_restart(self):
+        peer = self.peer()
+        peer.acquire("local-a")
+        os.close(peer.proofs.pop())
+        self.daemon.signal(RESTART)
+        self.assertRegex(peer.socket.recv(4096).decode(), "^EVENT LOST local-a .* shutdown")
+
+    def test_removed_proofs_do_not_count_as_dead_holders(self):
+        holder = self.holder("c", "redis-a").hold()
+        self.end_daemon(CRASH)
+        shutil.rmtree(f"{self.socket}.held.alive")
+        self.daemon.start()
+        self.assertFalse(self.is_free("redis-a"))
+        holder.release()
+
+    def test_without_a_state_file_a_crash_stops_jobs_as_before(self):
+        self.end_daemon(CRASH)
+        self.daemon.configure(SECTIONS.format(url=self.redis.url), "state_file = /nonexistent/state")
+        self.daemon.start()
+        self.assertRegex(self.peer().ask("HELLO resume=yes"), "^ERR unsupported")
+        holder = self.holder("run", "local-a").hold()
+        waiter = self.holder("run", "local-a").ask()
+        self.await_waiters("local-a", 1)
+        self.end_daemon(CRASH)
+        self.assertEqual((holder.process.wait(WAIT_S), waiter.process.wait(WAIT_S)), (76, 69))
+
+
+@unittest.skipUnless(OLD_RELEASES, "needs REDMUTEX_0_3 or REDMUTEX_0_4")
+class OlderReleases(ServiceCase):
+    def test_old_job_is_stopped_by_a_restart_as_before(self):
+        for release in OLD_RELEASES:
+            holder = self.holder("run", "redis-a", redmutex=f"{release}/bin/redmutex").hold()
+            self.restart(RESTART)
+            self.assertEqual(holder.process.wait(WAIT_S), 76)
+            self.assertTrue(self.is_free("redis-a"))
+
+    def test_new_job_is_stopped_by_the_crash_of_an_old_daemon_as_before(self):
+        self.end_daemon(CRASH)
+        for release in OLD_RELEASES:
+            self.daemon.process = world.spawn([f"{release}/sbin/redmutexd", "-c", self.daemon.ini], self.daemon.log)
+            self.daemon.until_it_listens()
+            self.holder("c", "local-b").hold().release()
+            holder = self.holder("run", "local-a").hold()
+            self.end_daemon(CRASH)
+            self.assertEqual(holder.process.wait(WAIT_S), 76)
+
+
+class Sandboxes(Case):
+    """The user's daemon, which dies with the sandbox that has started it."""
+
+    def setUp(self):
+        self.addCleanup(self.clean_up)
+
+    def clean_up(self):
+        end_all()
+        for path in glob.glob("/tmp/redmutexd-*") + glob.glob(f"{own_machine.HOMES}/*/.*"):
+            shutil.rmtree(path)
+
+    def end_sandbox(self, holder):
+        inside = set(daemons())
+        holder.end()
+        until("the end of the daemon", lambda: not inside & set(daemons()))
+
+    def script(self, name, before=()):
+        """Return: a shell that holds the lock by its pid."""
+        text = f'{REDMUTEX} acquire --renew --pid $$ {name} >/dev/null && echo "held 0" && read -r line'
+        holder = self.holder("run", name)
+        holder.argv = [*before, "sh", "-c", text]
+        return holder.hold()
+
+    def test_job_outside_continues_and_its_lock_ends_with_it(self):
+        agent = self.holder("run", "lint", before=SANDBOX).hold()
+        jobs = [self.holder(kind, kind).hold() for kind in KINDS]
+        self.end_sandbox(agent)
+        for job in jobs:
+            self.assertFalse(self.is_free(job.name))
+            self.assertIsNone(job.process.poll())
+            job.end()
+            until("the release", lambda name=job.name: self.is_free(name))
+
+    def test_holder_that_died_with_the_daemon_frees_its_lock_at_once(self):
+        for kind in KINDS:
+            for before in ((), SANDBOX):
+                self.end_sandbox(self.holder(kind, "build", before=SANDBOX).hold())
+                self.assertTrue(self.is_free("build", before), kind)
+                end_daemons()
+
+    def test_sandbox_does_not_take_unseen_holders_for_dead(self):
+        holders = [self.script("script"), self.holder("c", "library").hold()]
+        end_daemons()
+        for before in (SANDBOX, [*SANDBOX, "--net"], ()):
+            for holder in holders:
+                self.assertFalse(self.is_free(holder.name, before), (holder, before))
+        self.assertEqual(self.info("script")["owner"], f"pid:{holders[0].process.pid}")
+        holders[0].end()
+        until("the release", lambda: self.is_free("script"))
+
+    def test_daemon_outside_finds_a_process_inside(self):
+        script = self.script("script", SANDBOX)
+        end_daemons()
+        self.assertFalse(self.is_free("script"))
+        script.end()
+        until("the release", lambda: self.is_free("script"))
+
+    def test_every_exit_of_the_daemon_is_a_restart(self):
+        job = self.holder("run", "build").hold()
+        self.assertEqual(self.info("build")["owner"], "connection")
+        for how in (signal.SIGTERM, signal.SIGINT, CRASH):
+            end_daemons(how)
+            self.assertFalse(self.is_free("build"))
+        job.release()
+
+
+if __name__ == "__main__":
+    own_machine.enter()
+    unittest.main()
