@@ -1,0 +1,308 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: MIT
+"""Jobs that take several slots, the limits of kept places, and cancelling."""
+
+import json
+import os
+import signal
+import socket
+import subprocess
+import sys
+import tempfile
+import unittest
+from typing import Any
+
+sys.dont_write_bytecode = True
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
+import own_machine
+from check_jobs import Jobs, needs_root
+from own_machine import ALICE, MALLORY
+from world import WAIT_S, Daemon, until
+
+PRINT_SLOTS = ("--slot-env", "GPUS", "build", "--", "printenv", "GPUS")
+# Uses each of its devices exclusively, from before the file `go` exists until a moment after.
+TRAIN = """
+devices=$(echo "$CUDA_VISIBLE_DEVICES" | tr , ' ')
+mkdir $devices || exit 9
+until [ -e go ]; do sleep 0.05; done
+sleep 0.05
+rmdir $devices && echo "$devices"
+"""
+
+
+class Queue(Jobs):
+    def service(self, keys: str = "", settings: str = "") -> Daemon:
+        """Like system_daemon(), with a state file and further settings."""
+        daemon = Daemon("", start=False)
+        self.addCleanup(daemon.end)
+        os.chmod(daemon.folder, 0o755)
+        self.socket = daemon.path
+        self.configure(daemon, keys, settings)
+        daemon.start()
+        return daemon
+
+    def configure(self, daemon: Daemon, keys: str, settings: str = "") -> None:
+        daemon.configure(
+            f"[mutex build]\nurl = local:\n{keys}\n",
+            f"socket_mode = 0666\nstate_file = {daemon.folder}/state\n{settings}",
+        )
+
+    def signal_and_wait(self, daemon: Daemon, number: int, metric: str) -> None:
+        def count() -> str:
+            words = self.says("stats").split()
+            return words[words.index(metric) + 1]
+
+        before = count()
+        daemon.signal(number)
+        until(metric, lambda: count() != before)
+
+    def reload(self, daemon: Daemon, keys: str) -> None:
+        self.configure(daemon, keys)
+        self.signal_and_wait(daemon, signal.SIGHUP, "redmutexd_reloads_total")
+
+    def upgrade(self, daemon: Daemon) -> None:
+        self.signal_and_wait(daemon, signal.SIGUSR2, "redmutexd_upgrades_total")
+
+    def ends(self, job: "subprocess.Popen[str]", status: int = 0) -> str:
+        out = job.communicate(timeout=WAIT_S)[0]
+        self.assertEqual(job.returncode, status, out)
+        return out
+
+
+class Take(Queue):
+    def test_slot_env_counts_from_0(self) -> None:
+        self.assertEqual(self.says("run", *PRINT_SLOTS), "0\n")
+        self.assertEqual(self.says("run", "--take", "all", *PRINT_SLOTS), "0\n")
+        self.says("slots", "build", "4")
+        self.assertEqual(self.says("run", "--take", "all", *PRINT_SLOTS), "0,1,2,3\n")
+        self.hold()
+        self.assertEqual(self.says("run", *PRINT_SLOTS), "1\n")
+        self.assertEqual(self.says("run", "-F", "--take", "2", *PRINT_SLOTS), "1,2\n")
+
+    def test_slot_env_uses_the_first_lock_that_has_slots(self) -> None:
+        self.says("slots", "build", "2")
+        self.says("slots", "another", "2")
+        self.hold()
+        for names, expected in (("plain,build,another", "1\n"), ("another,build", "0\n")):
+            self.assertEqual(self.says("run", "--slot-env", "GPUS", names, "printenv", "GPUS"), expected)
+
+    def test_invalid_values_are_usage_errors(self) -> None:
+        for take in ("0", "65", "two", "", "-1"):
+            self.assertIn("1 to 64, or 'all'", self.says("run", "--take", take, "build", "true", status=64))
+        for name in ("", "1A", "A=B"):
+            self.assertIn("invalid variable name", self.says("run", "--slot-env", name, "build", "true", status=64))
+
+    def test_impossible_requests_are_refused_at_once(self) -> None:
+        others = "[mutex far]\nurl = unix:///nonexistent\nslots = 4\n[mutex one]\nurl = local:\nkey = one"
+        daemon = self.service(f"slots = 4\n{others}")
+        self.assertIn("has only 4", self.says("run", "--take", "5", "build", "true", status=70))
+        self.assertIn("url = local:", self.says("run", "--take", "all", "far", "true", status=70))
+        self.assertIn("shared", self.says("run", "--take", "all", "-s", "one", "true", status=70))
+        holder = self.hold()
+        too_large = self.line_up("--take", "4", *PRINT_SLOTS)
+        everything = self.line_up("--take", "all", *PRINT_SLOTS)
+        self.reload(daemon, "slots = 3")
+        self.assertIn("has only 3", self.ends(too_large, 70))
+        self.ends(holder)
+        self.assertEqual(self.ends(everything), "0,1,2\n")
+
+    def test_nobody_passes_a_large_job_without_a_priority(self) -> None:
+        self.says("slots", "build", "4")
+        holder = self.hold()
+        large = self.line_up("--take", "all", *PRINT_SLOTS)
+        self.assertIn("1 of 4 slots in use, 1 waiting", self.says("run", "-n", "--verbose", "build", "true", status=1))
+        small = self.line_up(*PRINT_SLOTS)
+        self.assertEqual(self.says("run", "--priority", "1", *PRINT_SLOTS), "1\n")
+        self.assertEqual(len(self.queue()), 2)
+        self.says("cancel", "build", "1")
+        self.ends(large, 75)
+        self.assertEqual(self.ends(small), "1\n")
+        self.ends(holder)
+
+    def test_screens_show_how_many_slots_a_job_holds_or_wants(self) -> None:
+        self.says("slots", "build", "4")
+        self.hold("--take", "3", "build", "--", "cat")
+        self.line_up("--take", "2", "build", "--", "true")
+        self.assertRegex(self.says("list"), r"SLOTS +COMMAND\nbuild +3/4 .* 3 +cat")
+        self.assertRegex(self.says("queue", "build"), r"SLOTS +COMMAND\n.* 2 +true")
+        info = self.says("info", "build")
+        self.assertIn(", wants 2 slots\n", info)
+        self.assertIn("Slots: 1,2,3 (3 held together)\n", info)
+        self.assertEqual(info.count("Holder:"), 1)
+        taken = [(slot["take"], slot["slot_list"]) for slot in self.info()["taken_slots"]]
+        self.assertEqual(taken, [(3, [1, 2, 3])] * 3)
+        self.assertEqual(self.queue()[0]["take"], 2)
+
+    def test_a_reservation_keeps_all_jobs_out(self) -> None:
+        self.says("slots", "build", "64")
+        lock = json.loads(self.says("acquire", "--json", "--detach", "--take", "all", "-t", "4h", "build"))
+        self.assertEqual(lock["slot_list"], list(range(1, 65)))
+        own_machine.end_daemons()
+        self.says("run", "-n", "build", "true", status=1)
+        self.says("release", "build", lock["lock"])
+        self.assertEqual(self.info()["taken"], 0)
+
+    def test_breaking_one_slot_ends_the_whole_lock(self) -> None:
+        self.says("slots", "build", "4")
+        job = self.hold("--take", "3", "build", "--", "sleep", "1000")
+        self.says("break", "--slot", "2", "build")
+        self.ends(job, 76)
+        self.assertEqual(self.info()["taken"], 0)
+
+    def test_holders_and_waiters_survive_an_upgrade(self) -> None:
+        daemon = self.service("slots = 64")
+        holder = self.hold("--take", "all", "build", "--", "cat")
+        waiter = self.line_up("--take", "2", *PRINT_SLOTS)
+        self.upgrade(daemon)
+        self.assertEqual(self.info()["taken"], 64)
+        self.ends(holder)
+        self.assertEqual(self.ends(waiter), "0,1\n")
+
+
+class TwentyFourJobs(Queue):
+    def train(self, restart: Any) -> None:
+        """Restarts the daemon while two jobs hold two GPUs each, and again while the others run."""
+        directory = tempfile.TemporaryDirectory()
+        self.addCleanup(directory.cleanup)
+        sizes = [2, 2] + [1 + i * 7 % 4 for i in range(22)]
+        jobs = []
+        for i, size in enumerate(sizes):
+            options = ("--take", str(size), "--priority", str(i % 3), "--slot-env", "CUDA_VISIBLE_DEVICES")
+            jobs.append(self.start("run", *options, "build", "--", "sh", "-c", TRAIN, cwd=directory.name))
+            if i == 1:
+                until("the first two jobs", lambda: len(os.listdir(directory.name)) == 4)
+        until("all waiters", lambda: self.info()["waiters"] == 22)
+        restart()
+        until("the return of all waiters", lambda: self.info()["waiters"] == 22)
+        self.assertEqual(self.info()["taken"], 4)
+        os.mkdir(f"{directory.name}/go")
+        until("half of the jobs", lambda: sum(job.poll() is not None for job in jobs) >= 12)
+        restart()
+        for job, size in zip(jobs, sizes):
+            devices = [line for line in self.ends(job).splitlines() if not line.startswith("redmutex:")]
+            self.assertEqual(len(set(devices[0].split())), size)
+
+    def test_across_crashes_of_the_service(self) -> None:
+        daemon = self.service("slots = 4")
+
+        def restart() -> None:
+            daemon.signal(signal.SIGKILL)
+            daemon.wait()
+            daemon.start()
+
+        self.train(restart)
+
+    def test_across_restarts_of_the_users_daemon(self) -> None:
+        def restart() -> None:
+            for pid in own_machine.daemons():
+                os.kill(pid, signal.SIGTERM)
+                until("the end of the daemon", lambda pid=pid: pid not in own_machine.daemons())
+
+        self.says("slots", "build", "4")
+        self.train(restart)
+
+
+class KeptPlaces(Queue):
+    def keep(self, word: str, status: int = 1, **how: Any) -> str:
+        return self.says("run", "-n", "--keep", "10m", "build", "--", "echo", word, status=status, **how)
+
+    def ask_with_group(self, uid: int, group: int, line: bytes) -> bytes:
+        groups = os.getgroups()
+        os.setgroups([group])
+        os.seteuid(uid)
+        try:
+            peer = socket.socket(socket.AF_UNIX)
+            peer.connect(self.socket)
+        finally:
+            os.seteuid(0)
+            os.setgroups(groups)
+        with peer, peer.makefile("rb") as replies:
+            peer.sendall(line)
+            return replies.readline()
+
+    @needs_root
+    def test_places_count_towards_their_users_limits(self) -> None:
+        for key in ("max_waiters_per_user", "max_locks_per_client", "max_locks_per_user"):
+            with self.subTest(key):
+                self.service(settings=f"{key} = 2")
+                self.hold()
+                self.keep("a", uid=MALLORY)
+                self.keep("b", uid=MALLORY)
+                self.assertIn(key, self.keep("c", status=75, uid=MALLORY))
+                self.keep("a", uid=MALLORY)  # returning needs no new place
+                self.keep("a", uid=ALICE)
+                self.assertEqual([place["uid"] for place in self.queue()], [MALLORY, MALLORY, ALICE])
+
+    @needs_root
+    def test_places_end_with_their_users_permission(self) -> None:
+        daemon = self.service()
+        self.hold()
+        self.keep("a", uid=MALLORY)
+        self.keep("a", uid=ALICE)
+        waiter = self.line_up("--keep", "10m", "build", "true", uid=MALLORY)
+        self.reload(daemon, f"allow_users = {ALICE}")
+        self.ends(waiter, 77)
+        self.assertEqual([place["uid"] for place in self.queue()], [ALICE])
+
+    @needs_root
+    def test_a_group_keeps_its_places_across_an_upgrade(self) -> None:
+        daemon = self.service()
+        self.hold()
+        for uid, group in ((MALLORY, 4001), (ALICE, 4002)):
+            self.assertIn(b"already_locked", self.ask_with_group(uid, group, b"ACQUIRE build keep=600000\n"))
+        self.upgrade(daemon)
+        self.reload(daemon, "allow_groups = 4002")
+        self.assertEqual([place["uid"] for place in self.queue()], [ALICE])
+
+    def test_break_ends_a_reservation_and_its_place(self) -> None:
+        holder = self.hold()
+        self.keep("a")
+        self.keep("b")
+        waiter = self.line_up("build", "--", "echo", "next")
+        self.ends(holder)
+        until("the reservation", lambda: self.info().get("owner") == "none")
+        self.says("break", "build")
+        self.assertIn("next\n", self.ends(waiter))
+        self.assertEqual([place["note"] for place in self.queue()], ["echo"])
+        self.says("run", "-n", "build", "true")
+
+
+class Cancel(Queue):
+    def test_the_waiter_says_who_cancelled_it_and_keeps_no_place(self) -> None:
+        self.hold()
+        self.line_up("build", "--", "true")
+        waiter = self.line_up("--keep", "10m", "build", "--", "echo", "ran")
+        self.assertRegex(self.says("cancel", "build", "2"), r"^build: cancelled waiter 2: .*echo")
+        self.assertRegex(self.ends(waiter, 75), r"^redmutex: 'build': cancelled by \S+ \(pid \d+\)\n$")
+        self.assertEqual(self.commands(), ["true"])
+
+    def test_a_kept_place_can_be_cancelled(self) -> None:
+        self.hold()
+        self.says("run", "-n", "--keep", "10m", "build", "true", status=1)
+        self.assertIn("away_ms", json.loads(self.says("cancel", "--json", "build", "1")))
+        self.assertEqual(self.queue(), [])
+
+    def test_a_wrong_position_removes_nothing(self) -> None:
+        self.hold()
+        self.line_up("build", "--", "true")
+        self.assertIn("nobody is waiting at position 2", self.says("cancel", "build", "2", status=1))
+        for position in ("0", "first", "", "99999999999"):
+            self.assertIn("invalid position", self.says("cancel", "build", position, status=64))
+        self.assertEqual(len(self.queue()), 1)
+
+    @needs_root
+    def test_only_an_administrator_cancels_other_users(self) -> None:
+        self.service(settings=f"admin_group = {ALICE}")
+        self.hold()
+        self.line_up("build", "--", "true", uid=ALICE)
+        for _ in range(3):
+            self.line_up("build", "--", "true", uid=MALLORY)
+        self.assertIn("another user", self.says("cancel", "build", "1", status=77, uid=MALLORY))
+        for uid in (MALLORY, ALICE, 0):
+            self.says("cancel", "build", "2", uid=uid)
+        self.assertEqual([waiter["uid"] for waiter in self.queue()], [ALICE])
+
+
+if __name__ == "__main__":
+    own_machine.enter()
+    unittest.main()
