@@ -64,7 +64,7 @@ static void answer_error(struct call *call)
 	const char *text = request->text[0] ? request->text : NULL;
 
 	if (request->outcome == OUTCOME_CANCELLED && call->owner && call->owner->pidfd < 0)
-		text = "the process that the lock was to be bound to has ended";
+		text = "the owner process has exited";
 	session_error(call->session, call_tag(call), outcome_error(request->outcome), text);
 }
 

@@ -126,28 +126,28 @@ static struct owner *owner_open(struct server *server, pid_t pid, uid_t asker_ui
 	uid_t uid;
 
 	if (pidfd < 0 && (errno == ENOSYS || errno == EPERM)) {
-		*why = "owner=pid needs pidfd_open(2): this kernel is older than Linux 5.3, or a "
-		       "seccomp filter forbids the call";
+		*why = "cannot watch the owner process: pidfd_open(2) is unavailable; hint: it "
+		       "needs Linux 5.3 or later, and must not be blocked by seccomp";
 		return NULL;
 	}
 	/* Any other error means that there is no such process: kernels differ in the errno. */
 	if (pidfd < 0 && errno != EMFILE && errno != ENFILE) {
-		*why = "owner=pid: there is no such process";
+		*why = "invalid owner: no such process";
 		return NULL;
 	}
 	if (pidfd < 0 || descriptors_scarce(pidfd, asker_uid)) {
 		*error = PROTO_E_LIMIT;
-		*why = "RLIMIT_NOFILE: the daemon has no file descriptor left for that process";
+		*why = "RLIMIT_NOFILE: the daemon has no file descriptor left to watch the owner "
+		       "process";
 		if (pidfd >= 0)
 			close(pidfd);
 		return NULL;
 	}
 	if (!process_status(pid, &uid, &same_namespace) || !process_born(pid, &born) ||
 	    pidfd_ended(pidfd)) {
-		*why = pidfd_ended(pidfd)
-			       ? "owner=pid: there is no such process"
-			       : "owner=pid: the daemon's /proc does not show that process "
-				 "(hidepid=?)";
+		*why = pidfd_ended(pidfd) ? "invalid owner: no such process"
+					  : "the daemon cannot see the owner process; hint: check "
+					    "the hidepid= option of /proc";
 		close(pidfd);
 		return NULL;
 	}
@@ -165,18 +165,19 @@ struct owner *owner_get(struct session *session, pid_t pid, enum proto_error *er
 	*error = PROTO_E_DENIED;
 	/* The pid means another process if the client is in another pid namespace. */
 	if (session->peer.pid > 0 && !process_status(session->peer.pid, &uid, &same_namespace)) {
-		*why = "owner=pid: the daemon's /proc does not show your process (hidepid=?)";
+		*why = "the daemon cannot see your process; hint: check the hidepid= option of "
+		       "/proc";
 		return NULL;
 	}
 	if (session->peer.pid == 0 || !same_namespace) {
-		*why = "owner=pid: you do not live in the daemon's pid namespace";
+		*why = "cannot name an owner by pid from outside the daemon's pid namespace";
 		return NULL;
 	}
 	owner = find_running(server, pid);
 	if (!owner)
 		owner = owner_open(server, pid, session->peer.uid, error, why);
 	if (owner && owner->uid != session->peer.uid && session->peer.uid != 0) {
-		*why = "owner=pid: that process is not yours";
+		*why = "the owner process belongs to another user";
 		return NULL;
 	}
 	return owner;
@@ -219,8 +220,8 @@ struct owner *owner_get_pidfd(struct session *session, int pidfd, enum proto_err
 	bool same_namespace;
 
 	*error = PROTO_E_DENIED;
-	*why = pid < 0 ? "owner=pidfd: the descriptor that came along is no pidfd"
-		       : "owner=pidfd: that process has ended";
+	*why = pid < 0 ? "the descriptor passed with this request is not a pidfd"
+		       : "the owner process has exited";
 	if (pid < 0 || pidfd_ended(pidfd)) {
 		fd_passing_end(pidfd);
 		return NULL;

@@ -568,7 +568,7 @@ START_TEST(each_error_has_a_text_that_names_the_mutex)
 		free(acquire(holder, "order-7"));
 		ck_assert_int_eq(redmutex_acquire(rm, "order-7", NULL, &lock),
 				 REDMUTEX_EALREADY_LOCKED);
-		ck_assert_str_eq(redmutex_error_text(rm), "order-7: somebody else holds the lock");
+		ck_assert_str_eq(redmutex_error_text(rm), "order-7: the lock is already held");
 		ck_assert_int_eq(redmutex_release(rm, "order-7", "x"), REDMUTEX_EUNLOCK_FAIL);
 		ck_assert_ptr_eq(strstr(redmutex_error_text(rm), "order-7: "),
 				 redmutex_error_text(rm));

@@ -46,7 +46,7 @@ class OldKernel(unittest.TestCase):
     def test_lock_of_a_process_is_refused_with_the_cause(self) -> None:
         status, said = run(*self.redmutex, "acquire", "--pid", str(os.getpid()), "a")
         self.assertNotEqual(status, 0)
-        self.assertIn("older than Linux 5.3", said)
+        self.assertIn("needs Linux 5.3", said)
 
 
 @unittest.skipUnless(world.REDIS, "redis-server is not installed")

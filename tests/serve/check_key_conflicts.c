@@ -57,7 +57,7 @@ START_TEST(a_name_whose_lock_would_be_the_announcement_of_another_is_unknown)
 		say(d, "ACQUIRE shop:a:holder");
 		expect(d, "ERR unknown_mutex *auxiliary key*");
 		say(d, "ACQUIRE shopping");
-		expect(d, "ERR unknown_mutex no section *");
+		expect(d, "ERR unknown_mutex no such lock *");
 		free(lock);
 	}
 END_TEST

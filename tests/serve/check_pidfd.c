@@ -112,10 +112,10 @@ START_TEST(what_is_no_pidfd_of_a_living_process_is_denied)
 		say(c, "ACQUIRE a owner=pidfd");
 		expect(c, "ERR denied owner=pidfd: no pidfd came *");
 		say_with(c, "ACQUIRE a owner=pidfd\n", &null, 1);
-		expect(c, "ERR denied owner=pidfd: * is no pidfd");
+		expect(c, "ERR denied * is not a pidfd");
 		end_process();
 		say_with(c, "ACQUIRE a owner=pidfd\n", &pidfd, 1);
-		expect(c, "ERR denied owner=pidfd: that process has ended");
+		expect(c, "ERR denied the owner process has exited");
 		close(null);
 	}
 END_TEST
@@ -150,7 +150,7 @@ START_TEST(the_description_of_another_descriptor_is_not_read)
 		expect(c, "OK");
 		before = n_bytes_read();
 		say_with(c, "ACQUIRE a owner=pidfd\n", &set, 1);
-		expect(c, "ERR denied owner=pidfd: * is no pidfd");
+		expect(c, "ERR denied * is not a pidfd");
 		ck_assert_int_lt(n_bytes_read() - before, 10000);
 	}
 END_TEST

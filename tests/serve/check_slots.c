@@ -622,7 +622,7 @@ START_TEST(other_hosts_are_told_who_holds_what_had_slots_before)
 		say(y, "INFO told");
 		expect(y, "OK locked=true holder=elsewhere waiters=0 ttl=*");
 		say(y, "ACQUIRE told");
-		expect(y, "ERR already_locked somebody else holds the lock");
+		expect(y, "ERR already_locked the lock is already held");
 		client_close(c);
 		c = client_connect(daemons[0]);
 		say(c, "ACQUIRE told wait=forever note=mine");
