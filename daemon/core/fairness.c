@@ -60,7 +60,7 @@ bool fairness_is_slice_over(const struct fairness *fairness, int64_t next_queued
 
 	/* A daemon outside the queue uses all of its handoff_limit, so this one does, too. */
 	if (!fairness->queued_us || !fairness->passes_in_row ||
-	    fairness_has_outsider(fairness, now_us))
+	    fairness_has_outsider(fairness, now_us) || CORE_MISTAKE(fleet_passes_unlimited))
 		return false;
 	if (next_queued_us > fairness->slice_us)
 		return used_us >= SLICE_US;

@@ -11,6 +11,13 @@
 #define TURN_OVER_US ((STORE_TURN_MS + 10) * MS_US)
 /* After a daemon outside the queue has asked for the mutex, assume for this time that it waits. */
 #define OUTSIDER_US (2 * SECOND_US)
+/* How long a daemon outside the queue gets to take the mutex after this daemon's cooldown. */
+#define COOLDOWN_YIELD_US (20 * MS_US)
+/* From this round trip on, a host is distant: it needs a longer turn, and enters the queue early.
+ */
+#define DISTANT_US (4 * MS_US)
+/* The longest time that a distant host stays in the queue for a client that has not returned. */
+#define RETURN_MAX_US (50 * MS_US)
 
 /*
  * The most turns that a guard gives in a row. Hosts that cannot use their turns (for example, after
@@ -40,6 +47,66 @@ bool host_queue_may_enter(const struct mutex *mutex)
 int64_t host_queue_patience_us(unsigned n_before)
 {
 	return n_before * TURN_OVER_US;
+}
+
+/* ------------------------------------------------------------------ distant hosts */
+
+/* Follows shorter round trips at once and longer ones slowly, since a stall is not distance. */
+static void note_round_trip(struct store *store, int64_t us)
+{
+	if (!store->round_trip_us || us < store->round_trip_us)
+		store->round_trip_us = us;
+	else
+		store->round_trip_us +=
+			(min_us(us, 2 * store->round_trip_us + MS_US) - store->round_trip_us) / 8;
+}
+
+/* The round trip to the store; 0: it is too short to matter. */
+static int64_t distance_us(const struct mutex *mutex)
+{
+	const int64_t us = mutex->key_set->store->round_trip_us;
+
+	return us >= DISTANT_US ? us : 0;
+}
+
+/* A turn has to last until its message has arrived, and the attempt has reached the store. */
+static int64_t turn_ms(const struct mutex *mutex)
+{
+	if (!distance_us(mutex) || CORE_MISTAKE(fleet_turn_too_short))
+		return 0;
+	return min_us(STORE_TURN_MS + 2 * distance_us(mutex) / MS_US, STORE_TURN_MAX_MS);
+}
+
+/* The deadline for a client that acquires the mutex again after its release; 0: none is expected.
+ */
+static int64_t return_due_us(const struct mutex *mutex)
+{
+	const int64_t released_us = mutex->subscription->entry.released_us;
+
+	return released_us ? released_us + min_us(distance_us(mutex), RETURN_MAX_US) : 0;
+}
+
+/*
+ * A client in a loop asks again only after its release is answered. Nearby hosts would have many
+ * turns until that request reaches the store. So a distant host enters the queue with the release,
+ * if its client came back at once the last time.
+ */
+static bool expects_return(const struct mutex *mutex)
+{
+	return hears_turns(mutex) && mutex->subscription->entry.client_returns &&
+	       distance_us(mutex) && !mutex->pending->queue.n && !mutex->table->stopping &&
+	       !CORE_MISTAKE(fleet_return_unexpected);
+}
+
+/* Notes whether the first waiter came right after the last release. */
+static void note_return(struct mutex *mutex)
+{
+	struct host_entry *entry = &mutex->subscription->entry;
+
+	if (entry->released_us)
+		entry->client_returns =
+			queue_first(&mutex->pending->queue)->arrived_us <= return_due_us(mutex);
+	entry->released_us = 0;
 }
 
 /* ------------------------------------------------------------------ commands of slots */
@@ -78,15 +145,18 @@ void host_queue_prepare(struct slot *slot, struct store_op *op)
 		if (op->acquire.plain || (!op->shared && !op->writer_ms) ||
 		    !host_queue_may_enter(mutex))
 			return;
+		note_return(mutex);
 		queuing->enter = true;
 		queuing->called = mutex->subscription->entry.called;
-		mutex->subscription->entry.called = false;
+		queuing->freed = mutex->subscription->entry.freed;
+		mutex->subscription->entry.called = mutex->subscription->entry.freed = false;
 		break;
 	case STORE_RELEASE:
 		if (!can_pass_on(slot, op))
 			return;
 		/* Enter the queue now: the next local waiter may be older than other hosts'. */
-		queuing->enter = host_queue_may_enter(mutex) && !mutex->next_key_set;
+		queuing->enter = (host_queue_may_enter(mutex) || expects_return(mutex)) &&
+				 !mutex->next_key_set;
 		queuing->expected = mutex->fairness.queued_us != 0;
 		break;
 	case STORE_COOLDOWN:
@@ -95,9 +165,16 @@ void host_queue_prepare(struct slot *slot, struct store_op *op)
 		return;
 	}
 	queuing->on = true;
-	queuing->gap = is_gap_wanted(mutex);
-	if (queuing->enter && !CORE_MISTAKE(waited_time_forgotten))
-		queuing->waited_us = mutex_now_us(mutex) - entry_time_us(&mutex->pending->queue);
+	/* One gap for each release. With each attempt, a gap would always precede this host's turn.
+	 */
+	queuing->gap = is_gap_wanted(mutex) && op->verb != STORE_ACQUIRE;
+	if (!queuing->enter)
+		return;
+	queuing->turn_ms = turn_ms(mutex);
+	/* The client also waits while the command is on its way. */
+	if (mutex->pending->queue.n > 0 && !CORE_MISTAKE(waited_time_forgotten))
+		queuing->waited_us = mutex_now_us(mutex) - entry_time_us(&mutex->pending->queue) +
+				     distance_us(mutex) / 2;
 }
 
 /* ------------------------------------------------------------------ SERVE */
@@ -170,15 +247,23 @@ static bool will_attempt(const struct mutex *mutex)
 		return true;
 	TAILQ_FOREACH (slot, &mutex->slots, entry)
 		if (slot->state == MUTEX_RELEASING)
-			return mutex->pending->queue.n > 0;
+			return mutex->pending->queue.n > 0 || expects_return(mutex);
 	return false;
+}
+
+int64_t host_queue_due_us(const struct mutex *mutex)
+{
+	return host_queue_position(mutex) && return_due_us(mutex) > mutex_now_us(mutex)
+		       ? return_due_us(mutex)
+		       : CLOCK_NEVER;
 }
 
 void host_queue_update(struct mutex *mutex)
 {
 	struct task *task;
 
-	if (!host_queue_position(mutex) || will_attempt(mutex))
+	if (!host_queue_position(mutex) || will_attempt(mutex) ||
+	    host_queue_due_us(mutex) != CLOCK_NEVER)
 		return;
 	mutex->subscription->entry.position = 0;
 	mutex->subscription->entry.called = false;
@@ -195,8 +280,13 @@ void host_queue_note_answer(struct slot *slot)
 	const struct store_op *op = slot->main.op;
 	struct host_entry *entry;
 
-	if (!op->queuing.on || !op_is_answered(op))
+	if (!op_is_answered(op) || !slot->key_set->store->has_queue)
 		return;
+	note_round_trip(slot->key_set->store, mutex_now_us(mutex) - slot->main.sent_us);
+	if (!op->queuing.on)
+		return;
+	if (op->verb == STORE_RELEASE && mutex->subscription && !mutex->pending->queue.n)
+		mutex->subscription->entry.released_us = mutex_now_us(mutex);
 	if (op->queued.served)
 		guard(mutex, 0);
 	if (op->verb != STORE_ACQUIRE && op->status != STORE_OK)
@@ -235,6 +325,10 @@ void host_queue_note_message(struct mutex *mutex, enum store_message message)
 
 	switch (message) {
 	case STORE_MESSAGE_FREE:
+	case STORE_MESSAGE_GAP:
+		/* If the lock came from a daemon outside the queue, that daemon has had its gap. */
+		entry->freed = message == STORE_MESSAGE_FREE && entry->position == 1 &&
+			       now_us < entry->outsider_us;
 		break;
 	case STORE_MESSAGE_WANT:
 		entry->outsider_us = now_us + OUTSIDER_US;
@@ -253,10 +347,25 @@ void host_queue_note_message(struct mutex *mutex, enum store_message message)
 	}
 }
 
+/*
+ * The delay of the attempt for the end of a cooldown, while a daemon outside the queue waits. That
+ * daemon tries just after the key has expired. So that the two alternate, this daemon is late
+ * after its own lock, and on time after the other's.
+ */
+static int64_t cooldown_race_us(const struct mutex *mutex, int64_t left_us)
+{
+	if (mutex->pending->wait.cooldown_ended_us)
+		return left_us + COOLDOWN_YIELD_US;
+	return max_us(left_us - mutex->key_set->store->round_trip_us, MS_US / 4);
+}
+
 int64_t host_queue_look_us(const struct mutex *mutex, const struct store_op *op, int64_t usual_us)
 {
 	const unsigned position = op->queuing.on ? host_queue_position(mutex) : 0;
 
+	if (position == 1 && op->kind == STORE_KIND_COOLDOWN && is_gap_wanted(mutex) &&
+	    op->pttl_ms >= 0 && op->pttl_ms * MS_US < usual_us)
+		return cooldown_race_us(mutex, op->pttl_ms * MS_US);
 	if (position == 1 && mutex->subscription->entry.is_overtaken)
 		return min_us(usual_us, TURN_OVER_US);
 	/* A writer keeps new readers out only as long as it repeats its attempt. */

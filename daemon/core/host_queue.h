@@ -10,6 +10,8 @@
  * - A lock is released: the store removes the first host from the queue, keeps the key for that
  *   host (a turn), and notifies it. The store also tells the next host that it is first now.
  * - The turn comes: an attempt replaces the turn by a lock.
+ * - A host is distant: its entry asks for a longer turn. If its client works in a loop, the daemon
+ *   enters the queue with the release, before the client has asked again.
  * - The waiters give up: the daemon leaves the queue, and passes its turn on.
  * - A host has ended: nobody listens to its channel, so the store drops its entry, at its turn or
  *   when another host finds it at the head.
@@ -49,6 +51,8 @@ int64_t host_queue_look_us(const struct mutex *mutex, const struct store_op *op,
 int64_t host_queue_patience_us(unsigned n_before);
 /* Asks the store whether hosts wait, since their messages may have been missed. */
 void host_queue_probe(struct mutex *mutex);
+/* When to call host_queue_update(), since an expected client has not come; or CLOCK_NEVER. */
+int64_t host_queue_due_us(const struct mutex *mutex);
 /* Leaves the queue if no client waits for other hosts any more. */
 void host_queue_update(struct mutex *mutex);
 /* Handles the answer to a task of the kind TASK_SERVE. */

@@ -446,12 +446,17 @@ static void take_message(struct mutex *mutex, enum store_message message)
 		host_queue_note_message(mutex, message);
 	switch (message) {
 	case STORE_MESSAGE_FREE:
+	case STORE_MESSAGE_GAP:
 		freed(mutex);
 		break;
 	case STORE_MESSAGE_WANT:
 		if (!CORE_MISTAKE(contender_ignored))
 			fairness_note_contender(&mutex->fairness, mutex_now_us(mutex));
 		mutex_stop_keeping(mutex, false);
+		/* The other daemon may wait for its own cooldown, whose start it does not publish.
+		 */
+		if (host_queue_position(mutex) == 1)
+			mutex_look_within(mutex, 0);
 		break;
 	case STORE_MESSAGE_ENTER:
 		mutex_stop_keeping(mutex, false);
@@ -522,6 +527,7 @@ static int64_t next_due_us(const struct mutex *mutex)
 {
 	int64_t due_us = min_us(watch_due_us(mutex), mutex_onlook_due_us(mutex));
 
+	due_us = min_us(due_us, host_queue_due_us(mutex));
 	/* A resting mutex of a family can be freed when its rest ends. */
 	if (mutex->section->family && mutex_is_cooling_down(mutex))
 		due_us = min_us(due_us, mutex->pending->wait.cooldown_until_us);

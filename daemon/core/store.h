@@ -116,6 +116,8 @@ enum store_status {
 
 /* How long a free key is kept for the host whose turn it is, and how long a gap lasts, in ms. */
 #define STORE_TURN_MS 100
+/* The longest turn, for a distant host. */
+#define STORE_TURN_MAX_MS 1000
 /* The highest position that a store reports: hosts further back in the queue get it, too. */
 #define STORE_POSITION_FAR 10
 
@@ -132,11 +134,13 @@ struct store_queuing {
 	bool on;
 	/* ACQUIRE: enter the queue if HELD. RELEASE: enter it if hosts wait, then give the turn. */
 	bool enter;
-	bool leave;    /* SERVE: leave the queue first, and give up a turn */
-	bool called;   /* ACQUIRE: after STORE_MESSAGE_TURN; takes a free key or any host's turn */
+	bool leave;  /* SERVE: leave the queue first, and give up a turn */
+	bool called; /* ACQUIRE: after STORE_MESSAGE_TURN; takes a free key or any host's turn */
+	bool freed;  /* ACQUIRE: after STORE_MESSAGE_FREE; the first host need not wait for a gap */
 	bool expected; /* RELEASE: hosts are known to wait; false: publish first, to save time */
-	bool gap;      /* a daemon outside the queue waits: the next gap enters the queue now */
+	bool gap;      /* a daemon outside the queue waits: if hosts wait too, a gap joins them */
 	int64_t waited_us; /* with `enter`: how long the client has waited already */
+	int64_t turn_ms;   /* with `enter`: the length of this daemon's turn; 0: STORE_TURN_MS */
 };
 
 /* The queue of hosts after a command. All members are 0 if the store did not read it. */
@@ -373,6 +377,7 @@ enum store_message {
 	STORE_MESSAGE_ENTER, /* another daemon has entered the queue, which was empty */
 	STORE_MESSAGE_TURN,  /* it is this daemon's turn */
 	STORE_MESSAGE_FIRST, /* this daemon has become the first in the queue */
+	STORE_MESSAGE_GAP,   /* the mutex was released, and is left to programs outside the queue */
 };
 
 /*

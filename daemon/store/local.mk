@@ -85,6 +85,7 @@ lua_blocks = \
 	daemon/store/redis/lua/blocks/read_clock.lua \
 	daemon/store/redis/lua/blocks/read_lock.lua \
 	daemon/store/redis/lua/blocks/read_slots.lua \
+	daemon/store/redis/lua/blocks/set_turn.lua \
 	daemon/store/redis/lua/blocks/shared_expiry.lua \
 	daemon/store/redis/lua/blocks/take_alone.lua \
 	daemon/store/redis/lua/blocks/tell.lua \

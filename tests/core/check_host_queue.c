@@ -209,13 +209,18 @@ START_TEST(a_daemon_outside_the_queue_gets_the_next_gap)
 	{
 		wait_at(1);
 		world_message(STORE_MESSAGE_WANT);
-		ms_until_command();
-		ck_assert(world_first()->queuing.gap);
-		refuse_at(1);
+		/* An attempt asks for no gap, or this host would never get its turn. */
 		ms_until_command();
 		ck_assert(!world_first()->queuing.gap);
 		refuse_at(1);
-		end();
+		/* The other daemon has had the lock, so this one need not wait for a gap. */
+		world_message(STORE_MESSAGE_FREE);
+		ck_assert(world_first()->queuing.freed);
+		world_answer_ok(STORE_ACQUIRE, 7);
+		world_release(&released, ra.string);
+		ck_assert(world_expect(STORE_RELEASE)->queuing.gap);
+		world_reply(STORE_RELEASE, STORE_OK);
+		world_end();
 	}
 END_TEST
 

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "fleet.h"
 #include "restart.h"
 #include "util/alloc.h"
 
@@ -282,6 +283,26 @@ static void acquire(struct client *client, int mutex)
 		client->phase = CLIENT_IDLE;
 }
 
+/* The next step of a client that acquires the first mutex in a loop, see fleet.h. */
+static void act_in_fleet(struct client *client)
+{
+	struct sim_request *request = make_request(client, 0);
+
+	if (client->phase == CLIENT_HOLDING) {
+		memcpy(request->request.string, client->held->string, TOKEN_SIZE);
+		request->comes_back = true;
+		hand_over(request, REQUEST_RELEASE);
+		return;
+	}
+	request->main = true;
+	request->owner = client;
+	request->request.acquirer = request->request.owner = &client->session;
+	request->request.wait_us = CLOCK_NEVER;
+	client->acquire = request;
+	client->phase = CLIENT_REQUESTING;
+	hand_over(request, REQUEST_ACQUIRE);
+}
+
 static void simple(struct client *client, enum request_kind kind, int mutex)
 {
 	hand_over(make_request(client, mutex), kind);
@@ -514,13 +535,19 @@ static void answered(struct lock_request *base)
 		if (client->session_open) {
 			client->phase = CLIENT_HOLDING;
 			client->held = held;
-			if (chance(world, 500))
+			if (world->traits.fleet) {
+				fleet_granted(request);
+				act_in(client, world->traits.hold_us);
+			} else if (chance(world, 500)) {
 				with_string(client, REQUEST_RELEASE, held->mutex, held->string);
-			else
+			} else {
 				act_in(client, some(world, world->traits.hold_us));
+			}
 		} else if (held->kind == HOLDER_CONNECTION) {
 			oracle_end(held);
 		}
+	} else if (world->traits.fleet && client->session_open) {
+		act_in(client, world->traits.latency_us);
 	} else if (request->comes_back && client->session_open && client->phase == CLIENT_IDLE) {
 		acquire(client, request->mutex);
 	} else if (request->main && client->session_open) {
@@ -645,6 +672,10 @@ static void acts(struct world *world, struct event *event)
 
 	if (world->calm || client->daemon->stopping) {
 		client_hang_up(client);
+		return;
+	}
+	if (traits->fleet) {
+		act_in_fleet(client);
 		return;
 	}
 	switch (client->phase) {

@@ -17,6 +17,8 @@ tests_sim_sim_SOURCES = \
 	tests/sim/client.c \
 	tests/sim/daemon.c \
 	tests/sim/event.c \
+	tests/sim/fleet.c \
+	tests/sim/fleet.h \
 	tests/sim/jobs.c \
 	tests/sim/jobs.h \
 	tests/sim/main.c \

@@ -353,6 +353,7 @@ static void acquire(struct sim_server *server, struct server_call *call, struct 
 	if (key->stands && (same ? call->plain : !hosts_may_take(server, call, key))) {
 		if (store_kind(key->value) == STORE_KIND_SHARED && !call->plain)
 			writer(server, call);
+		hosts_end_gap(server, call);
 		answer_held(server, call, key);
 		return;
 	}
@@ -393,6 +394,9 @@ static void rest(struct sim_server *server, struct server_call *call, struct sim
 		server_remove(server, call->key, REMOVED_REPLACED, server->world->now_us);
 		server_set(server, call->key, call->next, call->ttl_ms, false);
 		hosts_tell_first(server, call, STORE_MESSAGE_TURN);
+		if (call->queuing.gap)
+			server_publish(server, key_base(call->key), STORE_MESSAGE_GAP,
+				       call->daemon);
 	} else if (!key_is(key, call->next)) {
 		return;
 	}

@@ -67,7 +67,7 @@ void hosts_open(struct sim_server *server, const struct server_call *call)
 		*queue = (struct sim_queue){0};
 	if (queue->gap_us < 0 && (-queue->gap_us <= now || -queue->gap_us > now + GAP_US))
 		queue->gap_us = now + GAP_EVERY_US;
-	else if (call->queuing.gap && queue->gap_us > now)
+	else if (call->queuing.gap && queue->n && queue->gap_us > now)
 		queue->gap_us = now;
 }
 
@@ -106,7 +106,16 @@ bool hosts_may_take(struct sim_server *server, const struct server_call *call,
 	if (key->stands)
 		return hosts_is_own_turn(call, key) || (call->queuing.called && key_is_turn(key));
 	return !hosts_any(server, call) || call->queuing.called ||
-	       (hosts_is_first(server, call) && !is_gap_first(queue_of(server, call)));
+	       (hosts_is_first(server, call) &&
+		(call->queuing.freed || !is_gap_first(queue_of(server, call))));
+}
+
+void hosts_end_gap(struct sim_server *server, const struct server_call *call)
+{
+	struct sim_queue *queue = queue_of(server, call);
+
+	if (call->queuing.on && queue->gap_us < 0)
+		queue->gap_us = now_us(server) + GAP_EVERY_US;
 }
 
 void hosts_enter(struct sim_server *server, const struct server_call *call)
@@ -123,8 +132,11 @@ void hosts_enter(struct sim_server *server, const struct server_call *call)
 	queue->expire_us = now_us(server) + 60000000;
 	if (!queue->gap_us)
 		queue->gap_us = now_us(server) + GAP_EVERY_US;
-	if (find(queue, call) < queue->n)
+	if (find(queue, call) < queue->n) {
+		if (call->queuing.turn_ms)
+			queue->hosts[find(queue, call)].turn_ms = call->queuing.turn_ms;
 		return;
+	}
 	assert(queue->n < MAX_QUEUED);
 	server->keys[key_base(call->key)].entered_us[call->daemon] =
 		server->world->now_us - call->queuing.waited_us;
@@ -132,7 +144,8 @@ void hosts_enter(struct sim_server *server, const struct server_call *call)
 		server->world->now_us - call->submitted_us;
 	for (; i > 0 && queue->hosts[i - 1].since_us > since_us; i--)
 		queue->hosts[i] = queue->hosts[i - 1];
-	queue->hosts[i] = (struct sim_host){call->daemon, call->born, since_us};
+	queue->hosts[i] =
+		(struct sim_host){call->daemon, call->born, since_us, call->queuing.turn_ms};
 	if (queue->n++ == 0)
 		server_publish(server, key_base(call->key), STORE_MESSAGE_ENTER, call->daemon);
 }
@@ -170,7 +183,7 @@ static void open_gap(struct sim_server *server, const struct server_call *call)
 	TRACE(server->world, "server%d: a gap for k%d", server->node, call->key);
 	queue->gap_us = -(now_us(server) + GAP_US);
 	server->keys[key_base(call->key)].last_gap_us = server->world->now_us;
-	server_publish(server, key_base(call->key), STORE_MESSAGE_FREE, call->daemon);
+	server_publish(server, key_base(call->key), STORE_MESSAGE_GAP, call->daemon);
 }
 
 static unsigned n_taken(struct sim_server *server, const struct server_call *call)
@@ -212,9 +225,10 @@ void hosts_serve(struct sim_server *server, struct server_call *call)
 		if (!hosts_tell_first(server, call, STORE_MESSAGE_TURN))
 			break;
 		turn_value(value, queue->hosts[0].daemon, queue->hosts[0].born);
-		server_set(server, key, value, STORE_TURN_MS, false);
+		server_set(server, key, value, max_us(queue->hosts[0].turn_ms, STORE_TURN_MS),
+			   false);
 		server->keys[key].guard =
-			(struct sim_host){call->daemon, call->born, server->world->now_us};
+			(struct sim_host){call->daemon, call->born, server->world->now_us, 0};
 		server->keys[key_base(key)].passes = 0;
 		drop(server, queue, 0);
 		gave = call->queued.served = true;

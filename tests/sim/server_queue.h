@@ -17,6 +17,8 @@ bool hosts_is_own_turn(const struct server_call *call, const struct sim_key *key
 /* May the sender take this key: a free one, or one with a turn? */
 bool hosts_may_take(struct sim_server *server, const struct server_call *call,
 		    const struct sim_key *key);
+/* Ends a gap that has begun, since somebody has taken the key. */
+void hosts_end_gap(struct sim_server *server, const struct server_call *call);
 void hosts_enter(struct sim_server *server, const struct server_call *call);
 /* Takes the sender out. If it was the first or @had_turn, the next host gets the message. */
 void hosts_leave(struct sim_server *server, const struct server_call *call,

@@ -123,8 +123,11 @@ static int64_t delay(struct world *world)
 static int64_t way(struct sim_server *server, int daemon)
 {
 	struct world *world = server->world;
-	int64_t us = delay(world);
+	int64_t us = delay(world) + world->traits.distance_us[daemon];
 
+	/* The oracle's time limits are meant for nearby hosts. */
+	if (world->traits.distance_us[daemon] >= 10000)
+		way_trouble(server, &world->daemons[daemon]);
 	if (!world->calm && chance(world, world->traits.slow)) {
 		us += random_below(&world->random, world->traits.slow_us);
 		way_trouble(server, &world->daemons[daemon]);
@@ -135,7 +138,7 @@ static int64_t way(struct sim_server *server, int daemon)
 static void message_arrives(struct world *world, struct event *event)
 {
 	struct message *message = container_of(event, struct message, event);
-	static const char *const words[] = {"free", "want", "enter", "turn", "first"};
+	static const char *const words[] = {"free", "want", "enter", "turn", "first", "gap"};
 	struct daemon *daemon = event->daemon;
 
 	if (daemon->up && daemon->n_born == message->born) {

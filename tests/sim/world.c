@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "fleet.h"
 #include "jobs.h"
 #include "nodes.h"
 #include "restart.h"
@@ -240,6 +241,8 @@ static void choose_traits(struct world *world)
 	t->ttl_ms = PICK(world, 3600000, 3600000, 60000, 5000, 1000, 300, 50);
 	t->hold_us = PICK(world, 100, 1000, 10000, 100000);
 	t->think_us = PICK(world, 10, 1000, 20000);
+	if (t->timeout_ms >= 200 && t->ttl_ms >= 1000 && world->seed % 5 == 0)
+		t->distance_us[0] = 3 * MS;
 	t->busy = (unsigned)PICK(world, 0, 500, 3000);
 	t->short_ttls = chance(world, 3000);
 	if (t->short_ttls && t->ttl_ms >= 5000 && world->seed % 3 > 0)
@@ -287,11 +290,13 @@ static void world_init(struct world *world, uint64_t seed, uint64_t steps, int n
 {
 	struct event_queue queue = world->queue;
 	const bool verbose = world->verbose, nested = world->nested;
+	const bool only_fleets = world->only_fleets;
 
 	memset(world, 0, sizeof(*world));
 	world->queue = queue;
 	world->verbose = verbose;
 	world->nested = nested;
+	world->only_fleets = only_fleets;
 	world->seed = seed;
 	world->steps = steps;
 	random_seed(&world->random, seed);
@@ -302,6 +307,8 @@ static void world_init(struct world *world, uint64_t seed, uint64_t steps, int n
 		daemon_init(world, i);
 	choose_traits(world);
 	choose_settings(world);
+	if (only_fleets)
+		fleet_init(world);
 	world->traits.n_nodes = nodes;
 	nodes_init(world);
 	if (nested) {
@@ -428,8 +435,10 @@ static void world_deinit(struct world *world)
 uint64_t world_run(struct world *world, uint64_t seed, uint64_t steps, int nodes)
 {
 	world_init(world, seed, steps, nodes);
-	while (world->step < steps)
+	while (world->traits.fleet ? fleet_is_running(world) : world->step < steps)
 		step(world);
+	if (world->traits.fleet)
+		fleet_check(world);
 	come_to_rest(world);
 	world_deinit(world);
 	return world->step;

@@ -155,6 +155,7 @@ struct sim_host {
 	int daemon;
 	unsigned born;
 	int64_t since_us;
+	int64_t turn_ms; /* in the queue; 0: STORE_TURN_MS */
 };
 
 /* The queue of hosts. Its times are those of the server's clock. */
@@ -317,6 +318,9 @@ struct client {
 	/* It waited at the previous daemon since then, by that clock, and asks again; 0: no. */
 	int64_t since_us;
 	int since_mutex;
+	/* For fleet.c. */
+	unsigned n_grants;
+	int64_t longest_wait_us;
 	struct event event;
 	struct event process_event;
 	TAILQ_ENTRY(client) entry;
@@ -420,6 +424,8 @@ struct traits {
 	int n_nodes; /* 0: there is one server and no quorum */
 	int n_daemons, n_clients, n_exact, n_members;
 	int64_t latency_us;
+	int64_t distance_us[MAX_DAEMONS]; /* a daemon's further delay in each direction */
+	bool fleet;			  /* see fleet.h */
 	/* Probabilities in 1/10 000: of slow messages, broken connections and long turns. */
 	unsigned slow, cut, busy;
 	bool sub_cut; /* subscriptions break */
@@ -475,6 +481,7 @@ struct world {
 	bool nested; /* there are jobs instead of clients: see jobs.h */
 	struct job *jobs;
 	unsigned n_jobs;
+	bool only_fleets; /* all runs are those of fleet.h */
 };
 
 /*

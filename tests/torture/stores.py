@@ -34,6 +34,11 @@ def free_port(host):
                 continue
 
 
+def is_lock(key):
+    """Fence counters and the queue of hosts may outlive all locks."""
+    return not key.endswith(b":fence") and b":host-queue" not in key
+
+
 class Server(world.Redis):
     """A redis-server with an address of its own, which keeps its data after a kill."""
 
@@ -153,7 +158,7 @@ class Store:
             names = server.ask("KEYS", "*")
             for key in names if isinstance(names, list) else ():
                 ttl_ms = server.ask("PTTL", key.decode())
-                if not key.endswith((b":fence", b":host-queue")) and isinstance(ttl_ms, int) and ttl_ms != -2:
+                if is_lock(key) and isinstance(ttl_ms, int) and ttl_ms != -2:
                     found[key.decode()] = ttl_ms
         return sorted(found.items())
 

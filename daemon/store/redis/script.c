@@ -11,6 +11,7 @@
  *	{K}:shared	the members of a shared lock, sorted by their expiry
  *	{K}:wish	exists while a client waits for exclusive mode: nobody can join the lock
  *	{K}:host-queue	the daemons that wait, sorted by their arrival
+ *	{K}:host-queue:<id>	the length of a distant daemon's turn
  *
  * Its channel is {K}:free, or {K}:free:<db> in another database than 0. A daemon in the queue also
  * has a channel of its own, with :<id> after that name. The commands are:
@@ -39,7 +40,8 @@
  *			{K}:wish; SET and DEL of {K}:wish for a client that waits for exclusive
  *			mode; and as above
  *	queue of hosts	TIME; ZADD, ZREM, ZREVRANGE, ZSCORE and PEXPIRE of {K}:host-queue; SET of K;
- *			PUBLISH to the channels
+ *			GET, SET and DEL of {K}:host-queue:<id>; PUBLISH to the channels, and their
+ *			PUBSUB NUMSUB
  *	no string at K	TYPE of K, for the error message
  *	raise		GET and SET of {K}:fence (for majorities of servers only)
  *	in a cluster	CLUSTER SLOTS, ASKING; PTTL of all of these keys
@@ -75,9 +77,10 @@ struct words {
 	size_t n, n_keys, n_numbers;
 	struct {
 		const char *text, *rest; /* the two parts of the word */
-	} at[2 * STORE_SLOTS_MAX + 16];
+	} at[2 * STORE_SLOTS_MAX + 20];
 	char numbers[10][NUMBER_LEN_MAX + 1];
-	char channel[32], mask[STORE_SLOTS_MAX + 1], mode[sizeof("expected,gap,called,leave,")];
+	char channel[32], mask[STORE_SLOTS_MAX + 1],
+		mode[sizeof("expected,gap,called,freed,leave,")];
 	bool queues; /* the script uses the queue of hosts */
 };
 
@@ -142,13 +145,18 @@ static void add_queuing(struct words *words, const struct store_op *op,
 		mode = stpcpy(mode, "gap,");
 	if (queuing->called)
 		mode = stpcpy(mode, "called,");
+	if (queuing->freed)
+		mode = stpcpy(mode, "freed,");
 	if (queuing->leave)
 		strcpy(mode, "leave,");
 	add(words, words->mode, "");
 	add_auxiliary(words, op->key, STORE_HOST_QUEUE);
 	add(words, caller->daemon_id, "");
-	if (queuing->enter)
-		add_number(words, queuing->waited_us);
+	if (!queuing->enter)
+		return;
+	add_number(words, queuing->waited_us);
+	if (queuing->turn_ms)
+		add_number(words, queuing->turn_ms);
 }
 
 /* Adds the name of the channel, and the message that the mutex is free. */

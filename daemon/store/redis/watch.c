@@ -416,7 +416,9 @@ static void watcher_message(struct watcher *watcher, const redisReply *reply)
 			     message_says(text, id, "enter") ? STORE_MESSAGE_ENTER
 							     : STORE_MESSAGE_WANT);
 	if (message_says(text, id, "free"))
-		watcher_call(channel, false, STORE_MESSAGE_FREE);
+		watcher_call(channel, false,
+			     message_says(text, id, "gap") ? STORE_MESSAGE_GAP
+							   : STORE_MESSAGE_FREE);
 }
 
 /* Logs that the server has refused a subscription, with the permission that is missing. */

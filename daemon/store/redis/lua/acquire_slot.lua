@@ -1,7 +1,7 @@
 -- Acquires the lowest free slot of the mask, unless `limit` slots are taken. KEYS: n slots, the
 -- counter, and with an announcement n holders.
 local n, mask, limit, value, ttl, floor, counter_ttl, announcement, channel, message, mode,
-  queue, me, waited = unpack(ARGV)
+  queue, me, waited, details = unpack(ARGV)
 n, limit = tonumber(n), tonumber(limit)
 local counter = KEYS[n + 1]
 

@@ -3,7 +3,7 @@
 -- exclusive mode.
 local lock, members, writer, counter, holder = unpack(KEYS)
 local value, ttl, marker, writer_ttl, floor, counter_ttl, announcement, channel,
-  message, mode, queue, me, waited = unpack(ARGV)
+  message, mode, queue, me, waited, details = unpack(ARGV)
 
 --include next_fence
 --include read_lock
@@ -21,6 +21,8 @@ end
 if over then there = false end
 --include queue
 if there ~= value and not may_take(there) then
+  -- The gap is over if somebody has used it.
+  if there and gap and gap < 0 then move_gap(now_us() + GAP_EVERY_US) end
   --include wait
   if there == marker then
     redis.pcall('SET', writer, entered and '~wish.queued' or '~wish', 'PX', writer_ttl)

@@ -1,6 +1,6 @@
 -- Replaces the lock by a resting string: nobody holds the lock, and nobody can acquire it.
 local lock, holder = unpack(KEYS)
-local value, new_value, ttl, channel, message, mode, queue, me, waited = unpack(ARGV)
+local value, new_value, ttl, channel, message, mode, queue, me, waited, details = unpack(ARGV)
 
 --include read_lock
 if not there then return {2} end
@@ -11,4 +11,6 @@ if holder then redis.pcall('DEL', holder) end
 -- The first host looks, and so learns when the rest ends.
 --include queue
 tell_first('turn')
+-- So do the daemons outside the queue.
+if says('gap') then redis.pcall('PUBLISH', channel, 'free,gap ' .. me) end
 return with_queue({0})

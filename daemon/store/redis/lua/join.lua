@@ -5,7 +5,7 @@
 -- old node takes a missing key for one that has moved, and ends the script.
 local lock, members, writer, counter = unpack(KEYS)
 local value, ttl, marker, floor, counter_ttl, channel, message, mode, queue, me,
-  waited = unpack(ARGV)
+  waited, details = unpack(ARGV)
 
 --include next_fence
 --include read_lock

@@ -4,7 +4,7 @@
 -- The script uses no key that it may have removed before. While a hash slot of a cluster moves, the
 -- old node takes a missing key for one that has moved, and ends the script.
 local lock, members, writer = unpack(KEYS)
-local value, marker, channel, message, mode, queue, me, waited = unpack(ARGV)
+local value, marker, channel, message, mode, queue, me, waited, details = unpack(ARGV)
 
 --include read_lock
 if there ~= marker then return {there and 1 or 2} end

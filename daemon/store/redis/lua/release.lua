@@ -1,6 +1,6 @@
 -- Removes the lock if it has this value, and passes it on.
 local lock, holder = unpack(KEYS)
-local value, channel, message, mode, queue, me, waited = unpack(ARGV)
+local value, channel, message, mode, queue, me, waited, details = unpack(ARGV)
 
 --include read_lock
 if there ~= value then return {there and 1 or 2} end

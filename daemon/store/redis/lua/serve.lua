@@ -1,6 +1,6 @@
 -- Gives each free slot to the next host. With `leave`, this daemon first gives up its position in
 -- the queue and its turn. KEYS: n slots.
-local n, mask, limit, channel, message, mode, queue, me, waited = unpack(ARGV)
+local n, mask, limit, channel, message, mode, queue, me, waited, details = unpack(ARGV)
 n, limit = tonumber(n), tonumber(limit)
 
 --include read_slots

@@ -6,10 +6,10 @@ if mode == 'expected,' and not waited then
   local first, second = entries[#entries], entries[#entries - 1]
   if second == '*' then second = entries[#entries - 2] end
   --include notify
+  --include set_turn
   -- Redis writes to the last receiver first.
   if first and first ~= '*' and (not second or notify(second, 'first')) and
-    notify(first, 'turn') and
-    redis.pcall('SET', lock, '~turn.' .. first, 'PX', '100').ok then
+    notify(first, 'turn') and set_turn(lock, first) then
     redis.pcall('ZREM', queue, first)
     return -2
   end

@@ -1,13 +1,14 @@
--- The queue of hosts, see core/host_queue.h. Needs `channel`, `mode`, `queue`, `me` and `waited`.
--- Without a mode, the script works as if there were no queue.
+-- The queue of hosts, see core/host_queue.h. Needs `channel`, `mode`, `queue`, `me`, `waited` and
+-- `details`. Without a mode, the script works as if there were no queue.
 --
 -- The queue is a sorted set of the ids of daemons, by the time in us since which each one waits.
--- The entry '*' is the next gap; a negative score is the end of a gap that has begun.
+-- The entry '*' is the next gap; a negative score is the end of a gap that has begun. The details of
+-- an entry are a string at the queue's key with the daemon's id appended.
 --
 -- No lock depends on the queue, so all of its commands may fail. For the same reason its key is not
 -- declared: a server would refuse the whole script if an ACL rule left that key out, or if the key
 -- were missing while its hash slot moves. The key is in the hash slot of the lock.
-local TURN_MS, GAP_US, GAP_EVERY_US, FAR = 100, 100000, 5000000, 10
+local GAP_US, GAP_EVERY_US, FAR = 100000, 5000000, 10
 local time, entries, entered, served, first_since_us
 local hosts, gap = {}, nil -- the first hosts; the score of a gap that comes before them
 
@@ -59,6 +60,7 @@ local function drop(host)
 end
 
 --include notify
+--include set_turn
 
 -- Sends a message to the first host that still listens, and returns its id.
 local function tell_first(word)
@@ -85,6 +87,7 @@ end
 local function enter()
   drop_ended()
   local was_empty = not hosts[1]
+  if details then redis.pcall('SET', queue .. ':' .. me, details, 'PX', 60000) end
   entered = position() > 0
   if entered then return redis.pcall('PEXPIRE', queue, 60000) end
   -- An entry that the daemon may not remove would stop the queue.
@@ -101,6 +104,7 @@ end
 local function leave(word, had_turn)
   if not mode then return end
   local was_first = hosts[1] == me
+  if details or says('leave') then redis.pcall('DEL', queue .. ':' .. me) end
   drop(me)
   if was_first or had_turn then tell_first(word) end
 end
@@ -112,14 +116,14 @@ local function serve(keys)
     if gap and hosts[1] then
       if gap > 0 then
         move_gap(-(now_us() + GAP_US))
-        redis.pcall('PUBLISH', channel, 'free ' .. me)
+        redis.pcall('PUBLISH', channel, 'free,gap ' .. me)
       end
       served = true
       break
     end
     if not tell_first('turn') then break end
     host, served = hosts[1], true
-    redis.pcall('SET', key, '~turn.' .. host, 'PX', TURN_MS)
+    set_turn(key, host)
     drop(host)
   end
   if host then tell_first('first') end
@@ -128,7 +132,9 @@ end
 -- May this daemon overwrite the value, or take a free key (false)? A daemon that was called is
 -- older than all others, also if it comes after the end of its turn.
 local function may_take(there)
-  if not there then return not hosts[1] or hosts[1] == me and not gap or says('called') end
+  if not there then
+    return not hosts[1] or hosts[1] == me and (not gap or says('freed')) or says('called')
+  end
   if not mode or there == true then return false end
   return there == '~turn.' .. me or says('called') and string.sub(there, 1, 6) == '~turn.'
 end
@@ -144,6 +150,7 @@ if mode then read_queue() end
 -- A gap is over after its time, and if the server's clock was set back.
 if gap and gap < 0 and (-gap <= now_us() or -gap > now_us() + GAP_US) then
   move_gap(now_us() + GAP_EVERY_US)
-elseif says('gap') and (tonumber(redis.pcall('ZSCORE', queue, '*')) or 0) > now_us() then
+elseif says('gap') and hosts[1] and
+  (tonumber(redis.pcall('ZSCORE', queue, '*')) or 0) > now_us() then
   move_gap(now_us())
 end
