@@ -145,6 +145,9 @@ void host_queue_prepare(struct slot *slot, struct store_op *op)
 		if (op->acquire.plain || (!op->shared && !op->writer_ms) ||
 		    !host_queue_may_enter(mutex))
 			return;
+		/* Members of a quorum may have this value already, so all of them must answer. */
+		if (slot->main.repeated && store_is_quorum(slot->key_set->store))
+			return;
 		note_return(mutex);
 		queuing->enter = true;
 		queuing->called = mutex->subscription->entry.called;
@@ -311,6 +314,10 @@ void host_queue_note_contenders(struct mutex *mutex, const struct store_op *op)
 {
 	if (op->contenders <= 0 || mutex->section->settings.linger_ms > 0)
 		return;
+	/* A turn at a quorum does not keep this daemon out, so it has to ask the queue by itself.
+	 */
+	if (mutex->key_set->store->has_queue && store_is_quorum(mutex->key_set->store))
+		mutex->fairness.queued_us = mutex_now_us(mutex);
 	/* With a subscription, WANT messages already reveal the daemons outside the queue. */
 	if (!hears_turns(mutex))
 		fairness_note_contender(&mutex->fairness, mutex_now_us(mutex));

@@ -124,7 +124,7 @@ enum store_status {
 /* How a command uses the queue of hosts, which host_queue.h explains. */
 struct store_queuing {
 	/*
-	 * Use the queue of hosts:
+	 * Use the queue of hosts. A quorum clears this if a refused ACQUIRE has not entered it.
 	 * - ACQUIRE takes the key only if it has this daemon's turn, or if it is free and this
 	 *   daemon is the first host. Then it leaves the queue. The caller must also set `enter`,
 	 *   and either `shared` or writer_ms.
@@ -139,6 +139,13 @@ struct store_queuing {
 	bool freed;  /* ACQUIRE: after STORE_MESSAGE_FREE; the first host need not wait for a gap */
 	bool expected; /* RELEASE: hosts are known to wait; false: publish first, to save time */
 	bool gap;      /* a daemon outside the queue waits: if hosts wait too, a gap joins them */
+	/*
+	 * For quorums: a SERVE that keeps the turn in a key of its own, and changes no lock. With
+	 * `ask`, it enters the queue and answers OK if this daemon may try to acquire the lock,
+	 * otherwise HELD. With `vacated`, the lock counts as free; if no host gets a turn, that is
+	 * published, and the answer is GONE. With `call`, the first host gets STORE_MESSAGE_TURN.
+	 */
+	bool advice, ask, vacated, call;
 	int64_t waited_us; /* with `enter`: how long the client has waited already */
 	int64_t turn_ms;   /* with `enter`: the length of this daemon's turn; 0: STORE_TURN_MS */
 };

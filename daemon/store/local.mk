@@ -27,6 +27,7 @@ daemon_store_libstore_a_SOURCES = \
 	daemon/store/open.h \
 	daemon/store/quorum/quorum.c \
 	daemon/store/quorum/quorum.h \
+	daemon/store/quorum/advice.c \
 	daemon/store/quorum/decide.c \
 	daemon/store/quorum/footprint.c \
 	daemon/store/quorum/internal.h \
@@ -60,6 +61,7 @@ lua_scripts = \
 	daemon/store/redis/lua/acquire.lua \
 	daemon/store/redis/lua/acquire_slot.lua \
 	daemon/store/redis/lua/acquire_writer.lua \
+	daemon/store/redis/lua/advise.lua \
 	daemon/store/redis/lua/break.lua \
 	daemon/store/redis/lua/cooldown.lua \
 	daemon/store/redis/lua/extend.lua \

@@ -3,6 +3,9 @@
 """Hosts in network namespaces that are far from their store, or die."""
 
 import os
+import re
+import select
+import signal
 import sys
 import unittest
 
@@ -19,7 +22,7 @@ class Fleet(unittest.TestCase):
     def host(self, link: network.Link, url: str, settings: str = "") -> world.Daemon:
         return world.Daemon(f"[mutex job]\nurl = {url}\nkey = job\n{settings}\n", before=link.before)
 
-    def client(self, host: world.Daemon) -> Client:
+    def client(self, host: world.Process) -> Client:
         client = Client(host.path)
         self.addCleanup(client.close)
         return client
@@ -34,6 +37,75 @@ class Distance(Fleet):
             client.say("ACQUIRE job wait=30000")
         for client in clients:
             client.granted()
+
+    def test_the_turn_of_a_distant_host_is_longer(self) -> None:
+        store = network.start_store("one")
+        near, far = (self.host(link, store.url) for link in network.Network([0, 200]).links)
+        holder, monitor = self.client(near), self.client(store.servers[0])
+        holder.acquire()
+        self.client(far).say("ACQUIRE job wait=30000")
+        world.until("the host in the queue", lambda: store.servers[0].ask("EXISTS", "{job}:host-queue"))
+        monitor.ask("MONITOR")
+        holder.release()
+        while not (turn := re.search(r'"SET" "job" "~turn\.\w+" "PX" "(\d+)"', monitor.hear())):
+            pass
+        self.assertIn(int(turn[1]), range(500, 1001))
+
+
+class Quorum(Fleet):
+    def setUp(self) -> None:
+        super().setUp()
+        self.store = network.start_store("quorum")
+        self.section = f"[mutex job]\nurl = {self.store.url}\nkey = job\n"
+        self.clients = [self.client(world.Daemon(self.section)) for _ in range(4)]
+
+    def queued(self, server: network.Server) -> list[bytes]:
+        return [host for host in server.ask("ZRANGE", "{job}:host-queue", 0, -1) or [] if host != b"*"]
+
+    def line_up(self) -> network.Server:
+        """The first client gets the lock, and the others wait. Return: the server with their queue"""
+        self.clients[0].acquire()
+        for n, client in enumerate(self.clients[1:], 1):
+            client.say("ACQUIRE job wait=600000")
+            found = world.until("the queue", lambda: [s for s in self.store.servers if len(self.queued(s)) == n])
+        return found[0]
+
+    def serve_all(self) -> None:
+        holder, *waiters = self.clients
+        while waiters:
+            holder.release()
+            holder = select.select(waiters, [], [], world.WAIT_S)[0][0]
+            holder.granted()
+            waiters.remove(holder)
+        holder.release()
+
+    def test_one_server_gives_turns_in_a_key_of_its_own(self) -> None:
+        advisor = self.line_up()
+        monitor = self.client(advisor)
+        monitor.ask("MONITOR")
+        self.serve_all()
+        while '"~turn.' not in (line := monitor.hear()):
+            pass
+        self.assertIn('"SET" "{job}:host-queue:turn" "~turn.', line)
+
+    def test_another_server_takes_over_the_queue(self) -> None:
+        advisor = self.line_up()
+        advisor.kill()
+        self.serve_all()
+        self.assertIsNot(self.line_up(), advisor)
+
+    def test_locking_continues_while_the_server_with_the_queue_hangs(self) -> None:
+        self.line_up().signal(signal.SIGSTOP)
+        self.serve_all()
+
+    def test_locking_continues_without_permission_for_the_queue(self) -> None:
+        for server in self.store.servers:
+            server.ask("ACL", "SETUSER", "default", "-zadd", "-zrevrange")
+        self.clients[0].acquire()
+        for client in self.clients[1:]:
+            client.say("ACQUIRE job wait=600000")
+        world.until("the waiters", lambda: self.store.servers[0].ask("PUBSUB", "NUMSUB", "{job}:free")[1] == 3)
+        self.serve_all()
 
 
 class HostTimeout(Fleet):

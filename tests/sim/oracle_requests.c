@@ -340,6 +340,7 @@ static bool is_short_of_time(const struct sim_request *request)
 	const struct traits *traits = &request->daemon->world->traits;
 
 	return traits->n_nodes && (traits->short_ttls || traits->ttl_ms < 100 ||
+				   traits->distance_us[request->daemon->index] > 100 * MS ||
 				   (traits->timeout_ms < 100 && request->queued_behind));
 }
 

@@ -38,7 +38,8 @@ void oracle_submitted(struct daemon *daemon, const struct store_op *op, int key)
 {
 	struct sim_lock *held;
 
-	if (op->queuing.enter)
+	/* A quorum may repeat the question later, to its next advisor. */
+	if (op->queuing.enter && !op->queuing.advice)
 		check_entry(daemon, op, key);
 	if (op->verb == STORE_ACQUIRE || op->verb == STORE_LOOK)
 		daemon->counts[key].lookups++;

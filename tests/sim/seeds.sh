@@ -4,6 +4,7 @@
 sim=${SIM:-tests/sim/sim}
 "$sim" --seeds "${SIM_SEEDS:-1-2000}" || exit
 "$sim" --seeds 0-31 --fleet || exit
+"$sim" --seeds 0-31 --fleet --nodes 3 || exit
 "$sim" --seeds "${SIM_NODES_SEEDS:-1-300}" --nodes 3 || exit
 "$sim" --seeds "${SIM_NESTED_SEEDS:-1-400}" --nested || exit
 "$sim" --seeds "${SIM_NODES_SEEDS:-1-50}" --nested --nodes 3 || exit

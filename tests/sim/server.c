@@ -265,6 +265,8 @@ static void pass_on(struct sim_server *server, struct server_call *call)
 {
 	const bool in_gap = hosts_is_gap_open(server, key_base(call->key));
 
+	if (!call->queuing.expected && server->node >= 0 && !call->quiet)
+		call->contenders = contenders(server, call);
 	if (!call->queuing.expected && publish_free(server, call) == 0 &&
 	    !(server->keys[key_base(call->key)].subscribers & 1u << call->daemon)) {
 		call->queuing.on = false;
@@ -741,7 +743,9 @@ void server_execute(struct sim_server *server, struct server_call *call)
 	}
 	count(server, call);
 	hosts_open(server, call);
-	if (call->shared)
+	if (call->queuing.advice)
+		hosts_advise(server, call);
+	else if (call->shared)
 		execute_shared(server, call);
 	else if (is_of_slots(call))
 		execute_slots(server, call);

@@ -64,7 +64,7 @@ void hosts_open(struct sim_server *server, const struct server_call *call)
 	if (!call->queuing.on)
 		return;
 	if (now >= queue->expire_us)
-		*queue = (struct sim_queue){0};
+		*queue = (struct sim_queue){.turn = queue->turn};
 	if (queue->gap_us < 0 && (-queue->gap_us <= now || -queue->gap_us > now + GAP_US))
 		queue->gap_us = now + GAP_EVERY_US;
 	else if (call->queuing.gap && queue->n && queue->gap_us > now)
@@ -235,6 +235,84 @@ void hosts_serve(struct sim_server *server, struct server_call *call)
 	}
 	if (gave)
 		hosts_tell_first(server, call, STORE_MESSAGE_FIRST);
+}
+
+/* ------------------------------------------------------------------ advice for a quorum */
+static bool has_turn(struct sim_server *server, const struct server_call *call)
+{
+	return now_us(server) < queue_of(server, call)->turn.since_us;
+}
+
+static void give_advised_turn(struct sim_server *server, struct server_call *call)
+{
+	struct sim_queue *queue = queue_of(server, call);
+
+	if (hosts_any(server, call) && is_gap_first(queue)) {
+		open_gap(server, call);
+		call->queued.served = true;
+	} else if (hosts_tell_first(server, call, STORE_MESSAGE_TURN)) {
+		queue->turn = queue->hosts[0];
+		queue->turn.since_us =
+			now_us(server) + max_us(queue->turn.turn_ms, STORE_TURN_MS) * 1000;
+		drop(server, queue, 0);
+		hosts_tell_first(server, call, STORE_MESSAGE_FIRST);
+		call->queued.served = true;
+	}
+}
+
+/* Enters the queue. Return: whether the sender may try to acquire the lock */
+static bool ask(struct sim_server *server, struct server_call *call, bool is_free)
+{
+	const struct sim_queue *queue = queue_of(server, call);
+	const bool was_alone = hosts_is_first(server, call) && queue->n == 1;
+
+	hosts_enter(server, call);
+	if (has_turn(server, call))
+		return is_sender(&queue->turn, call);
+	if (was_alone)
+		server_publish(server, key_base(call->key), STORE_MESSAGE_ENTER, call->daemon);
+	return hosts_is_first(server, call) &&
+	       (!is_free || !is_gap_first(queue) || call->queuing.freed);
+}
+
+void hosts_advise(struct sim_server *server, struct server_call *call)
+{
+	const struct store_queuing *queuing = &call->queuing;
+	struct sim_queue *queue = queue_of(server, call);
+	const struct sim_key *key = server_key(server, call->key);
+	const bool is_free = queuing->vacated || free_key(server, call) >= 0;
+	bool had_turn;
+
+	call->status = STORE_OK;
+	if ((queuing->vacated || queuing->leave) && is_sender(&queue->turn, call))
+		queue->turn.since_us = 0;
+	if (queuing->leave)
+		hosts_leave(server, call, STORE_MESSAGE_FIRST, false);
+	if (queuing->call)
+		hosts_tell_first(server, call, STORE_MESSAGE_TURN);
+	if (queuing->ask && ask(server, call, is_free))
+		return;
+	if (!queuing->ask && queuing->enter && hosts_any(server, call))
+		hosts_enter(server, call);
+	had_turn = has_turn(server, call);
+	if (is_free && !had_turn)
+		give_advised_turn(server, call);
+	if (queuing->ask) {
+		call->status = STORE_HELD;
+		call->other = store_other(is_free || had_turn ? "~turn." : key->value);
+		if (has_turn(server, call)) {
+			call->pttl_ms = (queue->turn.since_us - now_us(server)) / 1000;
+		} else if (!is_free && key->stands) {
+			call->kind = store_kind(key->value);
+			call->pttl_ms = key->expire_ms - now_us(server) / 1000;
+		}
+	} else if (queuing->vacated && !has_turn(server, call)) {
+		call->status = STORE_GONE;
+		server_publish(server, key_base(call->key),
+			       call->queued.served || queuing->gap ? STORE_MESSAGE_GAP
+								   : STORE_MESSAGE_FREE,
+			       call->daemon);
+	}
 }
 
 bool hosts_is_gap_open(const struct sim_server *server, int key)

@@ -28,6 +28,8 @@ bool hosts_tell_first(struct sim_server *server, const struct server_call *call,
 		      enum store_message message);
 /* Gives the free key of the command, or each of its free slots, to the first host. */
 void hosts_serve(struct sim_server *server, struct server_call *call);
+/* Carries out a SERVE with queuing.advice, as advise.lua does. */
+void hosts_advise(struct sim_server *server, struct server_call *call);
 /* Is the mutex left free for programs outside the queue? */
 bool hosts_is_gap_open(const struct sim_server *server, int key);
 

@@ -126,8 +126,10 @@ static int64_t way(struct sim_server *server, int daemon)
 	int64_t us = delay(world) + world->traits.distance_us[daemon];
 
 	/* The oracle's time limits are meant for nearby hosts. */
-	if (world->traits.distance_us[daemon] >= 10000)
+	if (world->traits.distance_us[daemon] >= 10000) {
 		way_trouble(server, &world->daemons[daemon]);
+		daemon_trouble(&world->daemons[daemon]);
+	}
 	if (!world->calm && chance(world, world->traits.slow)) {
 		us += random_below(&world->random, world->traits.slow_us);
 		way_trouble(server, &world->daemons[daemon]);
@@ -247,6 +249,9 @@ static void answer(struct cmd *cmd, enum store_status status)
 		op->look.found = found;
 	}
 	op->broken = cmd->call.broken[0] ? cmd->call.broken : NULL;
+	if (op->queuing.ask && status == STORE_HELD)
+		cmd->world->server.keys[key_base(cmd->call.key)].last_deferred_us =
+			cmd->world->now_us;
 	oracle_note_writer(daemon, op, key_base(cmd->call.key));
 	op->done(op);
 }

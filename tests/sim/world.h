@@ -164,6 +164,7 @@ struct sim_queue {
 	unsigned n;
 	int64_t gap_us; /* when the next gap is due; negative: when the open one ends; 0: none */
 	int64_t expire_us;
+	struct sim_host turn; /* at a quorum: whose turn it is, until since_us */
 };
 
 /*

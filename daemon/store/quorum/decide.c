@@ -230,6 +230,7 @@ static void round_answer(struct round *round, enum store_status status)
 	assert(op);
 	round->granted = status == STORE_OK;
 	timer_stop(&quorum->timers, &round->timer);
+	advice_detach(round);
 	footprints_end(round);
 	if (round->value_footprint && round->value_footprint->cleanup == round)
 		round->value_footprint->cleanup = NULL;
@@ -254,6 +255,7 @@ static void round_answer(struct round *round, enum store_status status)
 	op->leftover = is_left(round) && !CORE_MISTAKE(quorum_leftover_unnoted);
 	quorum->store.refuses = refusal(quorum);
 	count_answer(round, status);
+	advice_note_acquire(quorum, op);
 	op->done(op);
 }
 
@@ -561,6 +563,6 @@ void round_decide(struct round *round)
 		decide_raise(round);
 		break;
 	case STORE_SERVE:
-		assert(!"a quorum has no queue of hosts");
+		assert(!"advice.c answers a SERVE");
 	}
 }

@@ -6,6 +6,7 @@
  *
  *	quorum.c	members, and the rounds in which they are asked
  *	decide.c	decides how the quorum answers, and which commands follow
+ *	advice.c	the queue of hosts
  *	footprint.c	keeps track of the values that members have, or may get
  *	slots.c	acquires one of several slots
  *	watch.c	messages on a channel
@@ -18,6 +19,7 @@
 #include "util/alloc.h"
 #include "util/keyed_hash.h"
 
+struct advice;
 struct quorum;
 struct round;
 
@@ -57,6 +59,7 @@ struct round {
 	/* No client has a lock with the op's `value` any more, or with its `next`. */
 	bool value_is_dead, next_is_dead;
 	struct footprint *value_footprint, *next_footprint; /* or NULL */
+	struct advice *advice; /* a RELEASE is not decided before this is answered; or NULL */
 	int64_t contenders, receivers;
 	int64_t fence;
 	char text[200];
@@ -106,6 +109,7 @@ struct quorum {
 	struct round_list submitted, rounds;
 	struct footprint *footprints; /* a hash by value */
 	struct footprint *swept; /* where footprint_sweep() continues; NULL: at the beginning */
+	uint16_t passed_over;	 /* a bit for each member that can't be the advisor at present */
 	bool ending;
 };
 
@@ -150,8 +154,29 @@ static inline uint16_t bit_of(const struct part *part)
 /* ------------------------------------------------------------------ quorum.c */
 /* Submits part->next: a RAISE, or an ACQUIRE that sets the value of the round again. */
 void quorum_submit_next(struct part *part, enum store_verb verb, int64_t ttl_ms);
-/* Submits a command to all members. */
-void quorum_submit_round(struct quorum *quorum, struct store_op *op);
+/* Submits a command to all members. Return: its round, which is freed after the answers */
+struct round *quorum_submit_round(struct quorum *quorum, struct store_op *op);
+/* Submits an ACQUIRE of one key or of a slot, without asking the queue of hosts. */
+void quorum_acquire(struct quorum *quorum, struct store_op *op);
+/* Decides the round if it is not answered yet. The round may be freed on return. */
+void round_continue(struct round *round);
+/* To be called after setting a timer: plans an earlier call of quorum_run() if it is due sooner. */
+void quorum_rearm(struct quorum *quorum);
+/* Copies n keys, for a command that may outlive its op. Return: for quorum_free_keys() */
+struct store_key *quorum_copy_keys(const struct store_key *from, unsigned n);
+void quorum_free_keys(const struct store_key *keys, unsigned n);
+
+/* ------------------------------------------------------------------ advice.c */
+/* Return: the member that keeps the queue of hosts for this key; -1: all are passed over. */
+int quorum_advisor(const struct quorum *quorum, const struct store_key *key);
+/* Submits a command with queuing.on. */
+void advice_submit(struct quorum *quorum, struct store_op *op);
+/* Lets a member be the advisor again if its answer came in time. */
+void advice_note_member(const struct part *part);
+/* To be called before done() of each op: after an ACQUIRE, updates the queue of hosts. */
+void advice_note_acquire(struct quorum *quorum, struct store_op *op);
+/* Stops a round from waiting for the advisor. */
+void advice_detach(struct round *round);
 
 /* ------------------------------------------------------------------ decide.c */
 /* Answers the op if enough members have answered. round->op must not be NULL. */

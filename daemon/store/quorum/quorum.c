@@ -87,7 +87,7 @@
 
 static void cleanup_part(struct part *part);
 
-static struct store_key *copy_keys(const struct store_key *from, unsigned n)
+struct store_key *quorum_copy_keys(const struct store_key *from, unsigned n)
 {
 	struct store_key *keys = xcalloc(n, sizeof(*keys));
 
@@ -107,11 +107,15 @@ static struct store_key *copy_keys(const struct store_key *from, unsigned n)
 	return keys;
 }
 
-/*
- * Plans an earlier call of quorum_run(), if a timer is due before the planned one. A planned call
- * is not cancelled here: if no timer is due then, quorum_run() does nothing.
- */
-static void rearm(struct quorum *quorum)
+void quorum_free_keys(const struct store_key *keys, unsigned n)
+{
+	for (unsigned i = 0; i < n; i++)
+		store_key_deinit((struct store_key *)&keys[i]);
+	free((struct store_key *)keys);
+}
+
+/* A planned call is not cancelled here: if no timer is due then, quorum_run() does nothing. */
+void quorum_rearm(struct quorum *quorum)
 {
 	const int64_t next_us = timers_next_us(&quorum->timers);
 
@@ -154,7 +158,6 @@ static void free_answer(struct store_op *op)
 static void round_free(struct round *round)
 {
 	struct quorum *quorum = round->quorum;
-	struct store_key *keys = (struct store_key *)round->ask.key;
 
 	assert(!round->n_busy && !round->op);
 	footprint_drop(quorum, round->value_footprint);
@@ -162,17 +165,14 @@ static void round_free(struct round *round)
 	for (unsigned i = 0; i < quorum->n; i++)
 		free_answer(&round->parts[i].op);
 	TAILQ_REMOVE(round->flushed ? &quorum->rounds : &quorum->submitted, round, entry);
-	for (unsigned i = 0; i < slots_of(&round->ask).n; i++)
-		store_key_deinit(&keys[i]);
-	free(keys);
+	quorum_free_keys(round->ask.key, slots_of(&round->ask).n);
 	free((char *)round->ask.announce);
 	free(round);
 }
 
-/* Decides the round if it is not answered yet. The round may be freed on return. */
-static void round_continue(struct round *round)
+void round_continue(struct round *round)
 {
-	if (round->op)
+	if (round->op && !round->advice)
 		round_decide(round);
 	if (!round->op && !round->n_busy)
 		round_free(round);
@@ -242,6 +242,7 @@ static void part_done(struct store_op *op)
 
 	part->busy = false;
 	round->n_busy--;
+	advice_note_member(part);
 	note_answer(part);
 	if (round->op && round->raising)
 		quorum_raise_part(part);
@@ -369,7 +370,7 @@ static void cleanup_part(struct part *part)
 	count_part(part);
 }
 
-void quorum_submit_round(struct quorum *quorum, struct store_op *op)
+struct round *quorum_submit_round(struct quorum *quorum, struct store_op *op)
 {
 	struct round *round = xcalloc(1, sizeof(*round) + quorum->n * sizeof(*round->parts));
 	struct footprint *footprint;
@@ -379,13 +380,14 @@ void quorum_submit_round(struct quorum *quorum, struct store_op *op)
 	round->op = op;
 	/* Copy the op, since done() may free it before the last member has answered. */
 	round->ask = *op;
-	round->ask.key = copy_keys(op->key, slots_of(op).n);
+	round->ask.key = quorum_copy_keys(op->key, slots_of(op).n);
 	round->ask.announce = op->announce ? xstrdup(op->announce) : NULL;
 	round->ask.acquire.plain = false; /* a plain ACQUIRE doesn't report who has the key */
 	round->ask.fence.wanted =
 		op->fence.wanted && (op->verb == STORE_ACQUIRE || op->verb == STORE_REPLACE);
 	round->ask.fence.proposed = round->ask.fence.wanted;
 	round->ask.fence.origin = 0; /* no bare INCR: a member may have missed grants */
+	round->ask.queuing = (struct store_queuing){0};
 	round->ask.settled = false;
 	round->ask.done = part_done;
 	round->contenders = round->receivers = -1;
@@ -394,10 +396,10 @@ void quorum_submit_round(struct quorum *quorum, struct store_op *op)
 	timer_init(&round->timer, round_timer_fired);
 	TAILQ_INSERT_TAIL(&quorum->submitted, round, entry);
 	if (quorum->ending)
-		return;
+		return round;
 	quorum->store.stats.commands++;
 	timer_set(&quorum->timers, &round->timer, round->submitted_us + round->timeout_us / 2);
-	rearm(quorum);
+	quorum_rearm(quorum);
 	footprints_begin(round);
 	footprint = round->value_footprint;
 	round->cleanup = op->verb == STORE_RELEASE && op->release.thorough;
@@ -415,14 +417,25 @@ void quorum_submit_round(struct quorum *quorum, struct store_op *op)
 		else
 			part_submit(part, &part->op);
 	}
+	return round;
+}
+
+void quorum_acquire(struct quorum *quorum, struct store_op *op)
+{
+	if (op->slots.n > 1)
+		quorum_acquire_slot(quorum, op);
+	else
+		quorum_submit_round(quorum, op);
 }
 
 static void quorum_submit(struct store *store, struct store_op *op)
 {
 	struct quorum *quorum = quorum_of(store);
 
-	if (op->verb == STORE_ACQUIRE && op->slots.n > 1)
-		quorum_acquire_slot(quorum, op);
+	if (op->queuing.on)
+		advice_submit(quorum, op);
+	else if (op->verb == STORE_ACQUIRE)
+		quorum_acquire(quorum, op);
 	else
 		quorum_submit_round(quorum, op);
 }
@@ -462,7 +475,7 @@ void quorum_run(struct store *store)
 
 	quorum->armed_us = CLOCK_NEVER;
 	timers_run(&quorum->timers, now_us(quorum), SIZE_MAX);
-	rearm(quorum);
+	quorum_rearm(quorum);
 }
 
 static void member_event(struct store_listener *listener, struct store *member,
@@ -575,5 +588,6 @@ void quorum_add(struct store *store, struct store *member)
 	struct quorum *quorum = quorum_of(store);
 
 	assert(quorum->n < QUORUM_MEMBERS_MAX);
+	store->has_queue = member->has_queue && (quorum->n == 0 || store->has_queue);
 	quorum->members[quorum->n++] = member;
 }

@@ -11,6 +11,7 @@
  *	ACQUIRE		If too few members answer, the lock is not acquired. So the answer is
  *			REFUSED; it is UNKNOWN only if the quorum is freed meanwhile.
  *	EXTEND, REPLACE	Once a majority has the value, members that have lost it get it again.
+ *	queuing		One member keeps the queue of hosts, as advice: see advice.c.
  *	leftover	Members may still have a value that is no lock. The caller removes it.
  *	settled		An answer is settled if a majority of the members gave settled answers.
  */

@@ -36,6 +36,7 @@ static void slots_finish(struct slots *slots, enum store_status status)
 	op->contenders = sub->contenders;
 	op->receivers = sub->receivers;
 	op->text = sub->text;
+	advice_note_acquire(slots->quorum, op);
 	op->done(op);
 	free(slots);
 }
@@ -51,6 +52,7 @@ static void slots_ask(struct slots *slots, enum store_verb verb)
 	store_op_clear(sub);
 	sub->verb = verb;
 	sub->done = slots_done;
+	sub->queuing = (struct store_queuing){0};
 	sub->release.thorough = verb == STORE_RELEASE;
 	sub->unannounced = !sub->announce;
 	sub->want = sub->want && verb == STORE_ACQUIRE;

@@ -25,10 +25,18 @@ struct channel {
 	struct ear ears[];
 };
 
+static bool is_advisor(const struct ear *ear)
+{
+	const struct channel *channel = ear->channel;
+
+	return quorum_advisor(channel->quorum, ear->watch.key) == ear - channel->ears;
+}
+
 /*
  * The channel is ready when a majority of the members is ready: at least one of these members
  * publishes each release that frees the mutex. If the connection to one member is interrupted, the
- * others still deliver the messages, so the channel stays ready.
+ * others still deliver the messages, so the channel stays ready. If the advisor is ready later,
+ * the core is told again, since it may have missed its turn.
  */
 static void ear_ready(struct store_watch *watch)
 {
@@ -38,7 +46,9 @@ static void ear_ready(struct store_watch *watch)
 
 	ear->ready = true;
 	channel->n_ready += !again;
-	if (channel->n_ready < majority(channel->quorum) || (channel->watch->is_ready && !again))
+	channel->watch->hears_turns |= watch->hears_turns;
+	if (channel->n_ready < majority(channel->quorum) ||
+	    (channel->watch->is_ready && !again && !(watch->queues && is_advisor(ear))))
 		return;
 	channel->watch->is_ready = true;
 	channel->watch->ready(channel->watch);
@@ -55,7 +65,10 @@ static void ear_message(struct store_watch *watch, enum store_message message)
 	struct channel *channel = ear->channel;
 	const struct quorum *quorum = channel->quorum;
 
-	if (message == STORE_MESSAGE_FREE) {
+	/* A host that uses another member's queue waits outside the queue of this host. */
+	if (message == STORE_MESSAGE_ENTER && !is_advisor(ear))
+		message = STORE_MESSAGE_WANT;
+	if (message == STORE_MESSAGE_FREE || message == STORE_MESSAGE_GAP) {
 		const int64_t at_us = now_us(quorum);
 		unsigned n_heard = 0;
 
@@ -79,13 +92,14 @@ void quorum_watch(struct store *store, struct store_watch *watch)
 	channel->quorum = quorum;
 	channel->watch = watch;
 	watch->private = channel;
-	watch->is_ready = false;
+	watch->is_ready = watch->hears_turns = false;
 	for (unsigned i = 0; i < quorum->n; i++) {
 		struct ear *ear = &channel->ears[i];
 
 		ear->channel = channel;
 		ear->heard_us = CLOCK_NEVER;
 		ear->watch.key = watch->key;
+		ear->watch.queues = watch->queues;
 		ear->watch.ready = ear_ready;
 		ear->watch.message = ear_message;
 		store_watch(quorum->members[i], &ear->watch);

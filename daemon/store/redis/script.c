@@ -12,6 +12,7 @@
  *	{K}:wish	exists while a client waits for exclusive mode: nobody can join the lock
  *	{K}:host-queue	the daemons that wait, sorted by their arrival
  *	{K}:host-queue:<id>	the length of a distant daemon's turn
+ *	{K}:host-queue:turn	at a quorum, the daemon whose turn it is
  *
  * Its channel is {K}:free, or {K}:free:<db> in another database than 0. A daemon in the queue also
  * has a channel of its own, with :<id> after that name. The commands are:
@@ -80,7 +81,7 @@ struct words {
 	} at[2 * STORE_SLOTS_MAX + 20];
 	char numbers[10][NUMBER_LEN_MAX + 1];
 	char channel[32], mask[STORE_SLOTS_MAX + 1],
-		mode[sizeof("expected,gap,called,freed,leave,")];
+		mode[sizeof("expected,gap,called,freed,leave,ask,vacated,call,")];
 	bool queues; /* the script uses the queue of hosts */
 };
 
@@ -134,21 +135,23 @@ static void add_queuing(struct words *words, const struct store_op *op,
 			const struct script_caller *caller)
 {
 	const struct store_queuing *queuing = &op->queuing;
+	const struct {
+		bool is_set;
+		const char *word;
+	} flags[] = {
+		{queuing->expected, "expected,"}, {queuing->gap, "gap,"},
+		{queuing->called, "called,"},	  {queuing->freed, "freed,"},
+		{queuing->leave, "leave,"},	  {queuing->ask, "ask,"},
+		{queuing->vacated, "vacated,"},	  {queuing->call, "call,"},
+	};
 	char *mode = words->mode;
 
 	if (!words->queues)
 		return;
 	*mode = '\0';
-	if (queuing->expected)
-		mode = stpcpy(mode, "expected,");
-	if (queuing->gap)
-		mode = stpcpy(mode, "gap,");
-	if (queuing->called)
-		mode = stpcpy(mode, "called,");
-	if (queuing->freed)
-		mode = stpcpy(mode, "freed,");
-	if (queuing->leave)
-		strcpy(mode, "leave,");
+	for (size_t i = 0; i < sizeof(flags) / sizeof(*flags); i++)
+		if (flags[i].is_set)
+			mode = stpcpy(mode, flags[i].word);
 	add(words, words->mode, "");
 	add_auxiliary(words, op->key, STORE_HOST_QUEUE);
 	add(words, caller->daemon_id, "");
@@ -354,7 +357,7 @@ static enum script_id add_exclusive(struct words *words, const struct store_op *
 		add_mask(words, slots);
 		add_number(words, slots.limit);
 		add_free(words, op, caller);
-		return SCRIPT_SERVE;
+		return op->queuing.advice ? SCRIPT_ADVISE : SCRIPT_SERVE;
 	default: /* LOOK */
 		add_number(words, slots.n);
 		add_want(words, op, caller);

@@ -48,6 +48,7 @@ enum script_id {
 	SCRIPT_LEAVE,
 	SCRIPT_STAY,
 	SCRIPT_SERVE,
+	SCRIPT_ADVISE,
 	N_SCRIPTS
 };
 

@@ -315,7 +315,8 @@ bool script_read(struct store_op *op, const redisReply *reply, struct script_roo
 	case SCRIPT_HELD:
 		op->status = STORE_HELD;
 		return script_read_fence(op, reply) &&
-		       (op->verb != STORE_ACQUIRE || script_read_held(op, reply));
+		       ((op->verb != STORE_ACQUIRE && !op->queuing.ask) ||
+			script_read_held(op, reply));
 	case SCRIPT_GONE:
 		op->status = STORE_GONE;
 		return op->verb != STORE_ACQUIRE && script_read_fence(op, reply);
