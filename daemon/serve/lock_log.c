@@ -67,8 +67,8 @@ void lock_log_ended(void *arg, const struct lock *lock, const enum lost_reason *
 	const int64_t held_us = server_now_us(server) - lock->granted_us;
 	struct history_record record;
 
-	if (!server->history ||
-	    (!session && !lost && held_us < NOTABLE_MS * MS_US && lock->waited_ms < NOTABLE_MS))
+	if (!server->history || (!session && !lock->job && !lost && held_us < NOTABLE_MS * MS_US &&
+				 lock->waited_ms < NOTABLE_MS))
 		return;
 	record = (struct history_record){
 		.name = mutex_name(lock->mutex),
