@@ -67,6 +67,7 @@ struct account *account_find(struct accounts *accounts, uid_t uid)
 		account->uid = uid;
 		TAILQ_INIT(&account->fresh);
 		TAILQ_INIT(&account->behind);
+		TAILQ_INIT(&account->closing);
 		TAILQ_INIT(&account->held);
 		HASH_ADD(hh, accounts->by_uid, uid, sizeof(uid), account);
 	}

@@ -38,9 +38,10 @@ struct account {
 	struct accounts *accounts;
 	uid_t uid;
 	size_t charged[N_ACCOUNT_KINDS], n_charged; /* per kind, and in total */
-	/* Sessions that wait to run. `behind` has the busy ones, `fresh` the rest: see scheduler.h.
+	/* Sessions that wait to run: idle ones, busy ones, and disconnected ones. See scheduler.h.
 	 */
-	struct session_list fresh, behind;
+	struct session_list fresh, behind, closing;
+	bool closed_last;	  /* the session that ran last was from `closing` */
 	struct session_list held; /* sessions suspended until the user is below its limits */
 	TAILQ_ENTRY(account) scheduler_entry; /* in server->turns, while is_scheduled is set */
 	bool is_scheduled;

@@ -20,56 +20,48 @@ static bool is_fresh(struct session *session, int64_t now_us)
 	return session->used_us < SCHEDULER_FRESH_US;
 }
 
-static void line_up(struct server *server, struct account *account)
+static void enqueue(struct server *server, struct session *session, struct session_list *queue)
 {
-	if (account->is_scheduled)
-		return;
+	struct account *account = session->account;
+
+	scheduler_remove(server, session);
+	session->run_queue = queue;
+	TAILQ_INSERT_TAIL(queue, session, ready_entry);
+	server->n_closing += queue == &account->closing;
+	if (!account->is_scheduled)
+		TAILQ_INSERT_TAIL(&server->turns, account, scheduler_entry);
 	account->is_scheduled = true;
-	TAILQ_INSERT_TAIL(&server->turns, account, scheduler_entry);
 }
 
 void scheduler_add(struct server *server, struct session *session)
 {
 	struct account *account = session->account;
 
-	if (session->ready || session->state == SESSION_DEAD)
-		return;
-	if (session->held)
-		TAILQ_REMOVE(&account->held, session, ready_entry);
-	session->held = false;
-	session->ready = true;
-	session->behind = !is_fresh(session, server->tick_from_us);
-	if (session->behind)
-		TAILQ_INSERT_TAIL(&account->behind, session, ready_entry);
-	else
-		TAILQ_INSERT_TAIL(&account->fresh, session, ready_entry);
-	line_up(server, account);
+	if (!session->run_queue && session->state != SESSION_DEAD)
+		enqueue(server, session,
+			is_fresh(session, server->tick_from_us) ? &account->fresh
+								: &account->behind);
 }
 
-void scheduler_add_first(struct server *server, struct session *session)
+void scheduler_add_closing(struct server *server, struct session *session)
 {
-	if (session->state == SESSION_DEAD)
-		return;
-	scheduler_remove(server, session);
-	session->ready = true;
-	session->behind = false;
-	TAILQ_INSERT_HEAD(&session->account->fresh, session, ready_entry);
-	line_up(server, session->account);
+	if (session->state != SESSION_DEAD)
+		enqueue(server, session, &session->account->closing);
 }
 
 void scheduler_remove(struct server *server, struct session *session)
 {
 	struct account *account = session->account;
 
-	if (session->ready && session->behind)
-		TAILQ_REMOVE(&account->behind, session, ready_entry);
-	else if (session->ready)
-		TAILQ_REMOVE(&account->fresh, session, ready_entry);
+	if (session->run_queue)
+		TAILQ_REMOVE(session->run_queue, session, ready_entry);
 	else if (session->held)
 		TAILQ_REMOVE(&account->held, session, ready_entry);
-	session->ready = session->held = false;
+	server->n_closing -= session->run_queue == &account->closing;
+	session->run_queue = NULL;
+	session->held = false;
 	if (account->is_scheduled && TAILQ_EMPTY(&account->fresh) &&
-	    TAILQ_EMPTY(&account->behind)) {
+	    TAILQ_EMPTY(&account->behind) && TAILQ_EMPTY(&account->closing)) {
 		account->is_scheduled = false;
 		TAILQ_REMOVE(&server->turns, account, scheduler_entry);
 	}
@@ -82,13 +74,28 @@ bool scheduler_have_time(const struct server *server)
 
 bool scheduler_must_wait(struct server *server, const struct session *session)
 {
-	return session->ready || !scheduler_have_time(server) ||
+	return session->run_queue || !scheduler_have_time(server) ||
 	       session->used_us >= SCHEDULER_FRESH_US;
 }
 
 bool scheduler_continue(const struct server *server)
 {
 	return !TAILQ_EMPTY(&server->turns) && server->worked_us < SCHEDULER_WORK_US;
+}
+
+/* @account: has a queued session */
+static struct session *next_of(struct account *account)
+{
+	struct session *fresh = TAILQ_FIRST(&account->fresh), *busy = TAILQ_FIRST(&account->behind);
+
+	account->closed_last =
+		!TAILQ_EMPTY(&account->closing) && (!account->closed_last || (!fresh && !busy));
+	if (account->closed_last)
+		return TAILQ_FIRST(&account->closing);
+	if (fresh && (!busy || ++account->n_fresh_in_row < SCHEDULER_FRESH_IN_ROW))
+		return fresh;
+	account->n_fresh_in_row = 0;
+	return busy;
 }
 
 struct session *scheduler_next(struct server *server)
@@ -98,12 +105,7 @@ struct session *scheduler_next(struct server *server)
 
 	if (!scheduler_continue(server))
 		return NULL;
-	session = TAILQ_FIRST(&account->fresh);
-	if (!session || (!TAILQ_EMPTY(&account->behind) &&
-			 ++account->n_fresh_in_row >= SCHEDULER_FRESH_IN_ROW)) {
-		session = TAILQ_FIRST(&account->behind);
-		account->n_fresh_in_row = 0;
-	}
+	session = next_of(account);
 	scheduler_remove(server, session);
 	if (account->is_scheduled) {
 		TAILQ_REMOVE(&server->turns, account, scheduler_entry);

@@ -7,7 +7,7 @@
  * All sessions together run for SCHEDULER_WORK_US in a turn of the event loop; the rest of their
  * requests waits for the next turn. Users are served round-robin, and so are the sessions of a
  * user, for SCHEDULER_SLICE_US at a time. Sessions that have used little time lately run before
- * busy ones of the same user.
+ * busy ones of the same user. Disconnected sessions alternate with all others of their user.
  *
  * Work that requests cause, such as the answers to thousands of waiters, is spread over several
  * loop turns as well.
@@ -38,8 +38,8 @@ enum {
 
 /* Puts a session that has work into the run queue. Does nothing if it is queued already. */
 void scheduler_add(struct server *server, struct session *session);
-/* Queues a session ahead of its user's other sessions, to free the locks of a closed connection. */
-void scheduler_add_first(struct server *server, struct session *session);
+/* Queues a session whose client has disconnected, so that its locks are freed soon. */
+void scheduler_add_closing(struct server *server, struct session *session);
 /* Removes the session from the run queue, or from its user's list of suspended sessions. */
 void scheduler_remove(struct server *server, struct session *session);
 /* Is there time left in this loop turn to run a session with new input at once? */

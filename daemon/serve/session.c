@@ -27,6 +27,37 @@ static bool only_asks(enum verb verb)
 	       verb != VERB_BREAK && verb != VERB_SLOTS && verb != VERB_CANCEL && verb != VERB_QUIT;
 }
 
+/* The session that owns the lock, if its disconnect still waits in the run queue; or NULL. */
+static struct session *closing_owner(const struct lock *lock)
+{
+	struct session *owner;
+
+	if (lock->owner->class != &session_holder_class)
+		return NULL;
+	owner = container_of(lock->owner, struct session, holder);
+	return owner->closed && owner->state == SESSION_LIVE ? owner : NULL;
+}
+
+/* Releases the locks of a mutex whose owners have disconnected, ahead of their turn (promise 4). */
+static void release_closing_owners(struct server *server, struct span name)
+{
+	const struct mutex *mutex = table_peek(server->table, name.at, name.len);
+	const struct lock *lock = mutex ? mutex_lock(mutex) : NULL;
+
+	while (lock) {
+		struct session *owner = closing_owner(lock);
+
+		if (owner) {
+			owner->closed = false;
+			session_look_for_hang_up(owner);
+			lock = mutex_lock(mutex);
+		} else {
+			/* One living holder keeps a shared lock, so the others can wait. */
+			lock = lock->shared ? NULL : mutex_next_lock(mutex, lock);
+		}
+	}
+}
+
 /* Carries out one line. Return: false when the line has to wait for earlier requests. */
 static bool session_line(struct session *session, struct span line)
 {
@@ -45,6 +76,8 @@ static bool session_line(struct session *session, struct span line)
 	if (session->gone && only_asks(request.verb))
 		return true; /* nobody reads the reply */
 	server->stats.requests[request.verb]++;
+	if (server->n_closing > 0 && request.name.len > 0)
+		release_closing_owners(server, request.name);
 	if (request.tag.len > 0 && call_find(session, request.tag))
 		session_error(session, request.tag, PROTO_E_SYNTAX,
 			      "this tag is in use by a pending request");
@@ -321,7 +354,7 @@ static void session_read_cb(evutil_socket_t fd, short what, void *arg)
 	if (session->closed && scheduler_have_time(server))
 		session_serve(session);
 	else if (session->closed)
-		scheduler_add_first(server, session);
+		scheduler_add_closing(server, session);
 	else if (scheduler_must_wait(server, session))
 		scheduler_add(server, session);
 	else

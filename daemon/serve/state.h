@@ -84,21 +84,19 @@ struct session {
 	char comm[64]; /* the command name of the client's process, as of comm_us */
 	int64_t comm_us;
 	enum session_state state;
-	/*
-	 * Each flag says that the session is on a list. ready: account->fresh, or account->behind
-	 * if `behind` is set too. held: account->held. dirty: server->dirty.
-	 */
-	bool ready, behind, held, dirty;
-	bool came;     /* the loop has reported an event that is not handled yet */
-	bool closed;   /* the loop has reported a disconnect that is not handled yet */
-	bool readable; /* there may be something to read */
-	bool writable; /* the socket took all of the last write */
-	bool paused;   /* no more output is made until the client has read some */
-	bool hung_up;  /* the client sends no more, so none of its requests may wait */
-	bool eof;      /* the input was read to its end */
-	bool gone;     /* the client can't read replies any more */
-	bool broken;   /* writing failed, which is handled at the end of the loop turn */
-	bool doomed;   /* to be closed at the end of the loop turn */
+	struct session_list
+		*run_queue; /* the list of its account in which it waits to run; or NULL */
+	bool held, dirty;   /* it is in account->held; in server->dirty */
+	bool came;	    /* the loop has reported an event that is not handled yet */
+	bool closed;	    /* the loop has reported a disconnect that is not handled yet */
+	bool readable;	    /* there may be something to read */
+	bool writable;	    /* the socket took all of the last write */
+	bool paused;	    /* no more output is made until the client has read some */
+	bool hung_up;	    /* the client sends no more, so none of its requests may wait */
+	bool eof;	    /* the input was read to its end */
+	bool gone;	    /* the client can't read replies any more */
+	bool broken;	    /* writing failed, which is handled at the end of the loop turn */
+	bool doomed;	    /* to be closed at the end of the loop turn */
 };
 
 /* The client's pid and uid. Its requests are charged to that uid, and INFO shows both. */
@@ -238,6 +236,7 @@ struct server {
 
 	struct accounts accounts;
 	TAILQ_HEAD(, account) turns; /* the accounts with queued sessions, the next one first */
+	unsigned n_closing;	     /* sessions in the `closing` lists of all accounts */
 	int64_t worked_us;	     /* run time of sessions in this loop turn, see scheduler.h */
 	struct survivors survivors;
 	struct owner *owners;			/* by pid */

@@ -114,7 +114,7 @@ const struct record_row session_rows[] = {
 	 * checks the socket again.
 	 */
 	/*
-	 * No row: server, entry, ready_entry, dirty_entry, ready, behind, held, dirty,
+	 * No row: server, entry, ready_entry, dirty_entry, run_queue, held, dirty,
 	 * account, read_event, write_event, used_us, used_from_us, slice_end_us, comm, comm_us.
 	 * They are made anew.
 	 */

@@ -7,6 +7,7 @@ The daemon must survive, and a bystander must keep its lock. CHURN_SEEDS=1-100 r
 
 import os
 import random
+import resource
 import signal
 import socket
 import sys
@@ -33,7 +34,7 @@ class Churn(unittest.TestCase):
         self.redis.ask("SET", "elsewhere", "another host")
         self.daemon = world.Daemon(
             f"[defaults]\nurl = {self.redis.url}\nkey = {{name}}\ncommand_timeout_ms = 30000\n"
-            "[mutex *]\n[mutex slots]\nslots = 2\n",
+            "[mutex *]\n[mutex slots]\nslots = 2\n[mutex local-*]\nurl = local:\n",
             "log_level = debug",
         )
         self.addCleanup(self.daemon.end)
@@ -79,6 +80,27 @@ class Churn(unittest.TestCase):
             self.daemon.until_it_logs("upgrade: from ", n + 1)
             waiter.close()
             self.finish_upgrade(n)
+
+    def test_thousands_of_disconnects_delay_no_request_and_keep_no_lock(self) -> None:
+        n_clients, limit = 4000, resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+        if limit < n_clients + 100:
+            self.skipTest(f"needs {n_clients} file descriptors")
+        resource.setrlimit(resource.RLIMIT_NOFILE, (limit, limit))
+        clients = []
+        for n in range(n_clients):
+            clients.append(self.connect())
+            clients[-1].sendall(b"ACQUIRE local-%d\n" % n)
+            self.assertRegex(clients[-1].recv(200), b"^OK ")
+        self.daemon.signal(signal.SIGSTOP)
+        for client in clients:
+            client.close()
+        requests = [f"@{n} ACQUIRE local-{n}\n" for n in (0, n_clients // 2, n_clients - 1)]
+        self.bystander.sendall("".join(["@s STATS\n", *requests, "PING\n"]).encode())
+        self.daemon.signal(signal.SIGCONT)
+        with self.bystander.makefile() as file:
+            replies = "".join(iter(file.readline, "OK\n"))
+        self.assertNotIn(" ERR ", replies)
+        self.assertGreater(int(replies.partition("redmutexd_clients ")[2].split()[0]), 10)
 
     def act(self, chance: random.Random, clients: List[socket.socket]) -> None:
         """One random action of a client, of the store or of the administrator."""
