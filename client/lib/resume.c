@@ -114,11 +114,11 @@ void rm_resume_disconnected(struct redmutex *rm)
 {
 	struct rm_resume *resume = &rm->resume;
 
-	if (resume->proof_fd >= 0) {
-		resume->old_fds[resume->n_old_fds++] = resume->proof_fd;
-		resume->proof_fd = -1;
+	if (resume->proof_fd >= 0 || resume->state == PROOF_ASKED)
 		resume->eager_until_us = rm_time_after(EAGER_MS);
-	}
+	if (resume->proof_fd >= 0)
+		resume->old_fds[resume->n_old_fds++] = resume->proof_fd;
+	resume->proof_fd = -1;
 	resume->state = PROOF_UNASKED;
 }
 
