@@ -63,7 +63,7 @@ static void call_done(struct lock_request *request)
 		} else {
 			request->outcome = OUTCOME_UNAVAILABLE;
 			snprintf(request->text, sizeof(request->text),
-				 "the lock was over before it could be reported");
+				 "the lock expired before it could be granted");
 		}
 	}
 	request->state = REQUEST_IDLE;

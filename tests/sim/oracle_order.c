@@ -81,7 +81,7 @@ void oracle_order_answered(const struct sim_request *request)
 	}
 	/* This user has had its turn, too. */
 	if (base->outcome == OUTCOME_UNAVAILABLE &&
-	    strstr(base->text, "before it could be reported"))
+	    strstr(base->text, "before it could be granted"))
 		user->served_no = ++world->n_order_events;
 	if (!base->options.keep_ms ||
 	    (base->outcome != OUTCOME_CANCELLED && base->outcome != OUTCOME_ALREADY_LOCKED))

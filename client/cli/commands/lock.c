@@ -210,7 +210,7 @@ static int extend_main(struct invocation *inv)
 				      &exchange, NULL);
 	status = await_change(inv, token, &exchange, error);
 	if (exchange.error == 0 && json)
-		printf("{\"ttl_ms\":%jd}\n", exchange.lock.ttl_ms);
+		printf("{\"ttl_ms\":%jd}\n", (intmax_t)exchange.lock.ttl_ms);
 	return status;
 }
 

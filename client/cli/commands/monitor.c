@@ -119,7 +119,7 @@ const struct subcommand check_subcommand = {
 
 /* ---- stats ---- */
 
-/* Is the text a valid number in JSON? A version such as 0.4.0 is not. */
+/* True if the text is a valid number in JSON. A version such as 0.4.0 is not. */
 static bool is_number(const char *value)
 {
 	const char *rest = value + (value[0] == '0' ? 1 : strspn(value, "0123456789"));
@@ -189,7 +189,7 @@ static int ping_main(struct invocation *inv)
 	if (error < 0)
 		return error;
 	if (json)
-		printf("{\"ok\":true,\"us\":%jd}\n", took_us);
+		printf("{\"ok\":true,\"us\":%jd}\n", (intmax_t)took_us);
 	else
 		printf("redmutexd replied in %.2f ms\n", (double)took_us / 1000);
 	return EXIT_DONE;

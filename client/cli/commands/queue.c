@@ -190,7 +190,7 @@ static void print_cancelled(const struct redmutex_info *waiter)
 
 	party_describe(&party, waiter, detail_for(STDOUT_FILENO));
 	printf("%s: cancelled %s %jd: %s%s%s\n", visible(waiter->name).s,
-	       waiter->away_ms >= 0 ? "kept position" : "waiter", waiter->place,
+	       waiter->away_ms >= 0 ? "kept position" : "waiter", (intmax_t)waiter->place,
 	       party_name(&party).s, party.note.s[0] != '\0' ? ": " : "", party.note.s);
 }
 

@@ -22,7 +22,7 @@ enum {
 
 /* ---- the witness ---- */
 
-/* Has this process got the signal, too? SIGCONT and the signals that stop a process delete each
+/* True if this process got the signal, too. SIGCONT and the stop signals cancel each
  * other while they are pending, so any of these counts as that signal. */
 static bool has_got(int signo)
 {

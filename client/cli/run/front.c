@@ -54,7 +54,7 @@ static bool read_reports(struct front *front)
 	bool may_stop = false;
 
 	for (;;) {
-		struct guard_report report;
+		struct guard_report report = {GUARD_MAY_STOP, 0};
 		const ssize_t n = receive_report(front, &report);
 
 		if (n == 0)

@@ -299,7 +299,7 @@ static void reap(struct guard *guard)
 	guard->alone = pid < 0 && errno == ECHILD;
 }
 
-/* Has all work ended that the locks cover? */
+/* True once all processes that the locks cover have exited. */
 static bool is_over(struct guard *guard)
 {
 	const int policy = guard->aborting ? BACKGROUND_AWAIT : guard->run->background;

@@ -27,7 +27,7 @@ static char **shell_command(char *text)
 	char *shell = getenv("SHELL");
 	const char *name = shell != NULL ? strrchr(shell, '/') : NULL;
 
-	/* nologin and false exit with 1 at once, which would look like a mutex that is locked. */
+	/* nologin and false exit with 1 at once, which would look like a busy lock. */
 	if (name != NULL && (strcmp(name, "/nologin") == 0 || strcmp(name, "/false") == 0))
 		die(EXIT_CANNOT_EXECUTE,
 		    "cannot use -c: SHELL is '%s', which runs no commands" HINT "set SHELL=/bin/sh",
