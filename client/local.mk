@@ -29,6 +29,8 @@ library_sources = \
 	client/lib/request.c \
 	client/lib/resume.c \
 	client/lib/stream.c \
+	client/lib/user_start.c \
+	client/lib/user_start.h \
 	client/lib/user.c
 client_libredmutex_la_SOURCES = $(library_sources) $(common_libcommon_a_SOURCES) \
 	$(proto_libproto_a_SOURCES)

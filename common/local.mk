@@ -3,5 +3,11 @@ noinst_LIBRARIES += common/libcommon.a
 common_libcommon_a_SOURCES = \
 	common/input.c \
 	common/input.h \
+	common/user_alias.c \
+	common/user_alias.h \
+	common/user_client.c \
+	common/user_client.h \
+	common/user_files.c \
+	common/user_files.h \
 	common/user_socket.c \
 	common/user_socket.h

@@ -3,6 +3,7 @@
 
 #include "common/user_socket.h"
 
+#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -13,7 +14,7 @@
 #define SYS_geteuid32 SYS_geteuid
 #endif
 
-/* The effective user id, which fakeroot(1) can't change. */
+/* The effective user id, which fakeroot(1) cannot change. */
 static uid_t kernel_uid(void)
 {
 	return (uid_t)syscall(SYS_geteuid32);
@@ -44,8 +45,26 @@ unsigned long user_socket_uid(void)
 	return found;
 }
 
-/* Is it a folder that only this user can use? */
-static bool is_own_directory(const char *directory)
+bool user_uid_is_ambiguous(uid_t uid)
+{
+	unsigned long overflow = 65534, inside, outside, n = UINT32_MAX;
+	FILE *in = fopen("/proc/sys/kernel/overflowuid", "re");
+
+	if (in != NULL) {
+		if (fscanf(in, "%lu", &overflow) != 1)
+			overflow = 65534;
+		fclose(in);
+	}
+	in = uid == overflow ? fopen("/proc/self/uid_map", "re") : NULL;
+	if (in != NULL) {
+		if (fscanf(in, "%lu %lu %lu", &inside, &outside, &n) != 3)
+			n = 0;
+		fclose(in);
+	}
+	return n != UINT32_MAX;
+}
+
+bool user_directory_is_private(const char *directory)
 {
 	struct stat st;
 
@@ -66,7 +85,7 @@ size_t user_socket_name(enum user_socket which, char name[USER_SOCKET_SIZE])
 		break;
 	case USER_SOCKET_TMP:
 		snprintf(directory, sizeof(directory), "/tmp/redmutexd-%lu", uid);
-		if (is_own_directory(directory))
+		if (user_directory_is_private(directory))
 			len = snprintf(name, USER_SOCKET_SIZE, "%s/redmutexd.sock", directory);
 		break;
 	case USER_SOCKET_RUNTIME_DIR:

@@ -15,14 +15,20 @@
 #include <stddef.h>
 #include <sys/types.h>
 
+#include "proto/error_texts.h"
+
+/* The remedy for a sandbox that can use a daemon, but cannot start one. */
+#define USER_START_HINT                                                                            \
+	PROTO_TEXT_HINT "run 'redmutex --user start' outside the sandbox, then try again"
+
 enum user_socket {
 	USER_SOCKET_ABSTRACT, /* @redmutexd-UID */
 	/*
-	 * /tmp/redmutexd-UID/redmutexd.sock: the same daemon, for clients up to release 0.3.0, and
-	 * for processes in another network namespace
+	 * /tmp/redmutexd-UID/redmutexd.sock: the same daemon, for clients that cannot use the
+	 * abstract socket, as in another network namespace or under Landlock
 	 */
 	USER_SOCKET_TMP,
-	/* Other places of daemons up to release 0.3.0. No daemon is started there any more. */
+	/* Other addresses of daemons up to release 0.3.0. No daemon is started there any more. */
 	USER_SOCKET_RUNTIME_DIR, /* $XDG_RUNTIME_DIR/redmutexd/redmutexd.sock */
 	USER_SOCKET_LOGIN,	 /* /run/user/UID/redmutexd/redmutexd.sock */
 	N_USER_SOCKETS,
@@ -55,5 +61,14 @@ unsigned long user_socket_uid(void);
  * @uid: from SO_PEERCRED. Under fakeroot(1), it differs from geteuid(2).
  */
 bool user_socket_is_own(uid_t uid);
+
+/*
+ * True if @uid may stand for several users. In a user namespace, every user without a mapping
+ * appears as the overflow uid, 65534.
+ */
+bool user_uid_is_ambiguous(uid_t uid);
+
+/* True for a directory, not a link, that belongs to this user and has mode 0700. */
+bool user_directory_is_private(const char *directory);
 
 #endif

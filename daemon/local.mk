@@ -45,6 +45,10 @@ daemon_redmutexd_SOURCES = \
 	daemon/process/unknown_users.h \
 	daemon/user/user_config.c \
 	daemon/user/user_config.h \
+	daemon/user/old_clients.c \
+	daemon/user/old_clients.h \
+	daemon/user/outdated.c \
+	daemon/user/outdated.h \
 	daemon/user/singleton.c \
 	daemon/user/singleton.h \
 	daemon/user/slots.c \

@@ -20,6 +20,7 @@
 #include "process/self_path.h"
 #include "process/service_manager.h"
 #include "user/singleton.h"
+#include "user/user_config.h"
 #include "util/alloc.h"
 #include "util/log.h"
 
@@ -27,25 +28,31 @@
 
 enum { USER_EXIT_IDLE_S = 300 }; /* the default of --exit-idle-time with --user */
 
-static void print_usage(FILE *out)
+static void print_help(void)
 {
-	fprintf(out,
-		"usage: redmutexd [-t [--strict]] [--user] [-c FILE]\n"
-		"       redmutexd --dump-config [-c FILE]\n"
-		"\n"
-		"  -c, --config=FILE   the configuration (%s)\n"
-		"  -t, --test          only check it: exit 0, or 78 and name every fault\n"
-		"      --strict        with -t: 78 for warnings, too\n"
-		"      --user          serve this user alone, without root: each name is a lock "
-		"in\n"
-		"                      memory, unless there is a ~/.config/redmutexd.ini\n"
-		"      --background    return when the daemon serves, and leave it running\n"
-		"      --exit-idle-time=TIME  end after so long without clients and locks;\n"
-		"                      default: 300 with --user, else never\n"
-		"      --dump-config   print what it comes out at, defaults filled in\n"
-		"  -h, --help          print this\n"
-		"  -V, --version       print the version\n",
-		DEFAULT_CONF);
+	printf("Serve named locks to the programs of this host.\n"
+	       "\n"
+	       "Usage: redmutexd [OPTIONS]\n"
+	       "\n"
+	       "Run the daemon:\n"
+	       "  -c, --config=FILE          Read FILE instead of %s\n"
+	       "      --user                 Serve only this user, as 'redmutex --user' does\n"
+	       "      --background           Detach once the daemon accepts clients\n"
+	       "      --exit-idle-time=TIME  Exit after TIME without clients or locks\n"
+	       "                             (default: 5m with --user, otherwise never)\n"
+	       "\n"
+	       "Check the configuration:\n"
+	       "  -t, --test                 Report all errors, and exit with 78 if there are any\n"
+	       "      --strict               With -t, treat warnings as errors\n"
+	       "      --dump-config          Print the effective configuration\n"
+	       "\n"
+	       "  -h, --help                 Show this help\n"
+	       "  -V, --version              Show the version\n"
+	       "\n"
+	       "Examples:\n"
+	       "  redmutexd -t && systemctl reload redmutexd    Check, then reload\n"
+	       "  redmutexd --user -t                           Check ~/.config/redmutexd.ini\n",
+	       DEFAULT_CONF);
 }
 
 /*
@@ -81,127 +88,170 @@ static int seconds(const char *text)
 	return (int)((us + 999999) / 1000000);
 }
 
-int main(int argc, char **argv)
+struct options {
+	int test, strict, dump, user, background, handover_check;
+	const char *conf_path;
+	int exit_idle_s; /* -1: not given */
+};
+
+static _Noreturn void exit_with_hint(void)
+{
+	fputs("hint: see 'redmutexd --help'\n", stderr);
+	exit(EX_USAGE);
+}
+
+/* Exits after --help, --version or an error. */
+static void parse_options(int argc, char **argv, struct options *options)
 {
 	enum { OPTION_EXIT_IDLE = 256 };
-	static int strict, dump, user, background, handover;
-	static const struct option options[] = {
+	const struct option table[] = {
 		{"config", required_argument, NULL, 'c'},
 		{"test", no_argument, NULL, 't'},
-		{"strict", no_argument, &strict, true},
-		{"dump-config", no_argument, &dump, true},
-		{"user", no_argument, &user, true},
-		{"background", no_argument, &background, true},
+		{"strict", no_argument, &options->strict, true},
+		{"dump-config", no_argument, &options->dump, true},
+		{"user", no_argument, &options->user, true},
+		{"background", no_argument, &options->background, true},
 		{"exit-idle-time", required_argument, NULL, OPTION_EXIT_IDLE},
-		{HANDOVER_OPTION, no_argument, &handover, true},
+		{HANDOVER_OPTION, no_argument, &options->handover_check, true},
 		{"help", no_argument, NULL, 'h'},
 		{"version", no_argument, NULL, 'V'},
 		{0},
 	};
-	struct program program = {.exit_idle_s = -1,
-				  .listen_fd = -1,
-				  .user_fd = -1,
-				  .handover_fd = inherited_state()};
-	bool test = false;
-	struct conf *conf;
-	const char *service_user = NULL;
-	static char *path; /* of this program; needed until its end */
-	char *text;
-	int c, status;
+	char shown[256];
+	int c;
 
-	if (!occupy_streams())
-		return EX_OSERR;
-	while ((c = getopt_long(argc, argv, "c:thV", options, NULL)) != -1) {
+	*options = (struct options){.exit_idle_s = -1};
+	while ((c = getopt_long(argc, argv, "c:thV", table, NULL)) != -1) {
 		switch (c) {
 		case 0: /* getopt_long() has set the flag */
 			break;
 		case 'c':
-			program.conf_path = optarg;
+			options->conf_path = optarg;
 			break;
 		case 't':
-			test = true;
+			options->test = true;
 			break;
 		case OPTION_EXIT_IDLE:
-			program.exit_idle_s = seconds(optarg);
-			if (program.exit_idle_s >= 0)
+			options->exit_idle_s = seconds(optarg);
+			if (options->exit_idle_s >= 0)
 				break;
 			fprintf(stderr,
-				"redmutexd: --exit-idle-time: expected " DURATION_FORMS
-				", got \"%s\"\n",
-				optarg);
-			return EX_USAGE;
+				"redmutexd: invalid time '%s' for --exit-idle-time\n"
+				"hint: use seconds, or a unit: 30s, 5m, 1h30m\n",
+				text_visible(optarg, shown, sizeof(shown)));
+			exit(EX_USAGE);
 		case 'h':
-			print_usage(stdout);
-			return EXIT_SUCCESS;
+			print_help();
+			exit(EXIT_SUCCESS);
 		case 'V':
 			printf("redmutexd %s\n", PACKAGE_VERSION);
-			return EXIT_SUCCESS;
+			exit(EXIT_SUCCESS);
 		default:
-			print_usage(stderr);
-			return EX_USAGE;
+			exit_with_hint();
 		}
 	}
-	if (strict && !test) {
-		fprintf(stderr, "redmutexd: --strict belongs to -t\n");
-		print_usage(stderr);
-		return EX_USAGE;
+	if (options->strict && !options->test) {
+		fputs("redmutexd: --strict needs -t\n", stderr);
+		exit_with_hint();
 	}
 	if (optind < argc) {
-		fprintf(stderr, "redmutexd: %s: no such argument is expected\n", argv[optind]);
-		print_usage(stderr);
-		return EX_USAGE;
+		fprintf(stderr, "redmutexd: unexpected argument '%s'\n",
+			text_visible(argv[optind], shown, sizeof(shown)));
+		exit_with_hint();
 	}
+}
 
-	program.is_user_daemon = user;
-	if (test && !user)
-		service_user = impersonate_service(&program.conf_path);
-	if (!program.conf_path && !user)
-		program.conf_path = DEFAULT_CONF;
-	if (program.exit_idle_s < 0)
-		program.exit_idle_s = user ? USER_EXIT_IDLE_S : 0;
+/* -t and --dump-config. Return: the exit status */
+static int check_config(struct program *program, const struct options *options)
+{
+	const char *service_user = NULL;
+	char *preview = NULL;
+	struct conf *conf;
+	int status = EX_CONFIG;
 
-	seed_hashes();
-	log_open();
-	path = self_path(argv[0]);
-	if (program.handover_fd < 0 && !test && !dump) {
-		if (background)
-			background_start(path, argv);
-		program.listen_fd = service_socket_take();
-		if (program.listen_fd < -1)
-			return EX_CONFIG;
-		if (user)
-			program.user_fd = singleton_take(background, &program.listen_fd);
+	if (options->user && !options->conf_path)
+		program->conf_path = preview = user_config_preview();
+	if (!options->user && options->test) {
+		const char *path = options->conf_path;
+
+		service_user = impersonate_service(&path);
+		program->conf_path = path ? path : DEFAULT_CONF;
 	}
-	program.is_starting = !test && !dump;
-	text = program.handover_fd >= 0 ? handover_conf(program.handover_fd) : NULL;
-	conf = load_initial_config(&program, text,
-				   test || dump || handover ? print_conf_error : log_conf_error);
-	secret_free(text);
-	program.is_starting = false;
-	if (!conf && service_user)
+	conf = load_initial_config(program, NULL, print_conf_error);
+	if (conf) {
+		if (options->dump)
+			conf_dump(conf, stdout);
+		report_conf_warnings(conf, print_conf_error);
+		status = options->strict && conf->n_warnings > 0 ? EX_CONFIG : EXIT_SUCCESS;
+	} else if (service_user) {
 		fprintf(stderr,
-			"read like redmutexd.service: as the user %s, and without the directories "
-			"that ProtectHome= and PrivateTmp= hide\n",
+			"note: files were read as redmutexd.service reads them: as the user %s, "
+			"and "
+			"without the directories that ProtectHome= and PrivateTmp= hide\n",
 			service_user);
+	}
+	conf_free(conf);
+	free(preview);
+	return status;
+}
+
+/* Starts the daemon, or continues after an upgrade. Return: the exit status */
+static int start(struct program *program, const struct options *options)
+{
+	struct conf *conf;
+	char *before = NULL;
+
+	if (program->handover_fd >= 0) {
+		before = handover_conf(program->handover_fd);
+	} else {
+		if (options->background)
+			background_start(program->handover.path, program->handover.argv);
+		program->listen_fd = service_socket_take();
+		if (program->listen_fd < -1)
+			return EX_CONFIG;
+		if (options->user)
+			program->user_fd = singleton_take(options->background, &program->listen_fd);
+	}
+	if (options->user && !options->conf_path)
+		user_config_adopt();
+	program->is_starting = true;
+	conf = load_initial_config(program, before,
+				   options->handover_check ? print_conf_error : log_conf_error);
+	program->is_starting = false;
+	secret_free(before);
 	if (!conf)
 		return EX_CONFIG;
-	if (handover)
-		_exit(lifecycle_check_handover(&program, conf));
-	if (dump)
-		conf_dump(conf, stdout);
-	if (test || dump) {
-		status = strict && conf->n_warnings > 0 ? EX_CONFIG : EXIT_SUCCESS;
-		report_conf_warnings(conf, print_conf_error);
-		conf_free(conf);
-		return status;
-	}
+	if (options->handover_check)
+		_exit(lifecycle_check_handover(program, conf));
 	log_set_level(conf->log_level);
 	report_conf_warnings(conf, log_conf_error);
-	if (program.listen_fd >= 0 && !user)
-		service_socket_check(program.listen_fd, conf);
+	if (program->listen_fd >= 0 && !options->user)
+		service_socket_check(program->listen_fd, conf);
 	/* Leave the working directory, unless a reload needs it for a relative path of -c. */
-	if (background && (!program.conf_path || program.conf_path[0] == '/') && chdir("/") < 0)
-		log_warning("/: %s", strerror(errno));
-	program.handover = (struct handover_env){.path = path, .argv = argv};
-	return lifecycle_run(&program, conf);
+	if (options->background && (!program->conf_path || program->conf_path[0] == '/') &&
+	    chdir("/") < 0)
+		log_warning("cannot change to /: %s", strerror(errno));
+	return lifecycle_run(program, conf);
+}
+
+int main(int argc, char **argv)
+{
+	static struct program program = {.listen_fd = -1, .user_fd = -1};
+	struct options options;
+
+	program.handover_fd = inherited_state();
+	if (!occupy_streams())
+		return EX_OSERR;
+	parse_options(argc, argv, &options);
+	program.is_user_daemon = options.user;
+	program.conf_path = options.conf_path || options.user ? options.conf_path : DEFAULT_CONF;
+	program.exit_idle_s = options.exit_idle_s;
+	if (program.exit_idle_s < 0)
+		program.exit_idle_s = options.user ? USER_EXIT_IDLE_S : 0;
+	seed_hashes();
+	log_open();
+	if (options.test || options.dump)
+		return check_config(&program, &options);
+	program.handover = (struct handover_env){.path = self_path(argv[0]), .argv = argv};
+	return start(&program, &options);
 }

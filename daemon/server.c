@@ -531,6 +531,21 @@ int server_listen(struct server *server)
 	return 0;
 }
 
+const char *server_lost_socket_file(const struct server *server)
+{
+	return listener_lacks_file(server->listener, server->conf) ? server->conf->socket_path
+								   : NULL;
+}
+
+bool server_restore_socket_file(struct server *server)
+{
+	char path[USER_SOCKET_SIZE];
+
+	/* An upgrade has saved the listener's descriptors, or is about to. */
+	return !server->handover && user_socket_name(USER_SOCKET_TMP, path) > 0 &&
+	       listener_rebind(server->listener, server->conf) == 0;
+}
+
 int server_add_socket(struct server *server, int fd)
 {
 	return listener_adopt(server->listener, fd);

@@ -51,6 +51,19 @@ static const struct word_kind a_target = {
 	"a tag is 1 to 32 characters of A-Z a-z 0-9 . _ -, here without its @",
 };
 
+static bool action_valid(struct span word)
+{
+	return span_equals(word, "status") || span_equals(word, "warnings") ||
+	       span_equals(word, "stay") || span_equals(word, "stop");
+}
+
+static const struct word_kind an_action = {
+	action_valid,
+	offsetof(struct request, action),
+	"<action>",
+	"the action must be status, warnings, stay or stop",
+};
+
 static const struct word_kind a_pattern = {
 	name_valid,
 	offsetof(struct request, pattern),
@@ -87,13 +100,21 @@ static bool verb_takes(enum verb verb, unsigned option)
 }
 
 static const struct word_kind *const word_kinds[N_VERBS][WORDS_MAX] = {
-	[VERB_ACQUIRE] = {&a_name},	  [VERB_RELEASE] = {&a_name, &a_lock},
-	[VERB_EXISTS] = {&a_name},	  [VERB_EXTEND] = {&a_name, &a_lock},
-	[VERB_INFO] = {&a_name, &a_lock}, [VERB_LIST] = {&a_pattern},
-	[VERB_CANCEL] = {&a_target},	  [VERB_BREAK] = {&a_name},
-	[VERB_WAIT] = {&a_name},	  [VERB_QUEUE] = {&a_name},
-	[VERB_SLOTS] = {&a_name},	  [VERB_LOG] = {&a_name},
-	[VERB_DEQUEUE] = {&a_name},	  [VERB_RESUME] = {&a_name, &a_lock},
+	[VERB_ACQUIRE] = {&a_name},
+	[VERB_RELEASE] = {&a_name, &a_lock},
+	[VERB_EXISTS] = {&a_name},
+	[VERB_EXTEND] = {&a_name, &a_lock},
+	[VERB_INFO] = {&a_name, &a_lock},
+	[VERB_LIST] = {&a_pattern},
+	[VERB_CANCEL] = {&a_target},
+	[VERB_BREAK] = {&a_name},
+	[VERB_WAIT] = {&a_name},
+	[VERB_QUEUE] = {&a_name},
+	[VERB_SLOTS] = {&a_name},
+	[VERB_DAEMON] = {&an_action},
+	[VERB_LOG] = {&a_name},
+	[VERB_DEQUEUE] = {&a_name},
+	[VERB_RESUME] = {&a_name, &a_lock},
 };
 
 /* ------------------------------------------------------------------ options */

@@ -24,6 +24,7 @@ struct request {
 	struct span name;    /* of a mutex: all verbs that have one */
 	struct span lock;    /* RELEASE, EXTEND, RESUME, INFO (empty: about the whole mutex) */
 	struct span target;  /* CANCEL: the tag to cancel */
+	struct span action;  /* DAEMON */
 	struct span pattern; /* LIST; empty: all */
 	uint64_t given;	     /* OPTION_BIT() of each option that stood in the line */
 	int64_t protocol;    /* HELLO */

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""A test that has a machine of its own, as far as `redmutex --user` can see: an empty /tmp and /run/user,
-homes, network and processes.
+"""A test that has a machine of its own, as far as `redmutex --user` can see: an empty /tmp, /dev/shm and
+/run/user, homes, network and processes.
 
 Without that, it would meet the daemon of whoever runs the test. All processes end with the test.
 """
@@ -32,6 +32,7 @@ while shift && [ "$1" != -- ]; do
     esac
 done
 umount -l /mnt/tmp
+[ ! -d /dev/shm ] || mount -t tmpfs -o mode=1777 none /dev/shm
 mkdir -p /run/user
 mount -t tmpfs -o mode=755 none /run/user
 cd "$PWD"
@@ -52,7 +53,8 @@ def enter():
         print("SKIP: namespaces are not allowed here")
         sys.exit(world.SKIPPED)
     os.environ["OWN_MACHINE_UID"] = str(os.getuid())
-    places = [world.BUILD, world.SRCDIR, world.BUILD, os.environ.get("REDMUTEX_0_3", ""), "--"]
+    releases = [os.environ.get(name, "") for name in ("REDMUTEX_0_2", "REDMUTEX_0_3", "REDMUTEX_0_4")]
+    places = [world.BUILD, world.SRCDIR, world.BUILD, *releases, "--"]
     again = [sys.executable, os.path.abspath(sys.argv[0]), *sys.argv[1:]]
     os.execvp("unshare", [*unshare, "sh", "-c", ENTER, "-", *places, *again])
 

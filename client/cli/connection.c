@@ -143,6 +143,12 @@ struct text connection_command(const struct connection *conn)
 	return text_of("redmutex%s", conn->user ? " --user" : "");
 }
 
+static void print_warning(const char *text, void *arg)
+{
+	(void)arg;
+	print_notice("warning: %s", text);
+}
+
 /* @timeout_ms: for the library's blocking calls; 0: its default */
 static void connect_or_die(struct connection *conn, int64_t timeout_ms)
 {
@@ -158,6 +164,8 @@ static void connect_or_die(struct connection *conn, int64_t timeout_ms)
 
 	if (error < 0)
 		finish(report_connect_error(conn->user, connection_path(conn), error, cause));
+	if (!conn->quiet)
+		redmutex_warnings(conn->rm, print_warning, NULL);
 }
 
 void connection_open(struct connection *conn)

@@ -6,6 +6,7 @@ command_sources = \
 	client/cli/commands/commands.h \
 	client/cli/commands/completion.c \
 	client/cli/commands/info.c \
+	client/cli/commands/daemon.c \
 	client/cli/commands/inspect.c \
 	client/cli/commands/lock.c \
 	client/cli/commands/monitor.c \

@@ -38,6 +38,9 @@ static const struct {
 	{&ping_subcommand, "Check and manage the daemon"},
 	{&check_subcommand, NULL},
 	{&stats_subcommand, NULL},
+	{&start_subcommand, NULL},
+	{&status_subcommand, NULL},
+	{&stop_subcommand, NULL},
 
 	{&completion_subcommand, "Set up your shell"},
 	/* clang-format on */

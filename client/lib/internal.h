@@ -166,7 +166,8 @@ struct redmutex {
 	int fd;		 /* the socket; -1: lost. Only the reading thread closes it */
 	char *path;	 /* of the socket, or `user` */
 	bool own_daemon; /* REDMUTEX_SOCKET=user: the daemon that this user runs */
-	pid_t starter;	 /* the child that starts that daemon, to be reaped; 0: none */
+	bool has_warnings; /* that daemon has warnings for redmutex_warnings() */
+	pid_t starter;	   /* the child that starts that daemon, to be reaped; 0: none */
 	int64_t connect_timeout_ms, timeout_ms, reconnect_ms;
 	int64_t retry_us; /* when to try to connect again */
 	int64_t pause_ms; /* between two tries, doubled each time; 0: a daemon has answered */

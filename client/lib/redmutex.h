@@ -565,6 +565,18 @@ REDMUTEX_EXPORT void redmutex_on_release_failed(redmutex_t *rm, redmutex_release
 
 /* ---- blocking calls ---- */
 
+/* Receives one line of text, which is valid during the call. Since: 0.5 */
+typedef void redmutex_warning_fn(const char *text, void *arg);
+
+/*
+ * redmutex_warnings - fetch the warnings of the user's daemon that no client has fetched yet
+ * @fn: called for each warning, such as one about the configuration
+ *
+ * Nobody reads that daemon's log, so a program with a user can show them after redmutex_connect().
+ * Does nothing if the daemon had no new warnings at that time, or is the service. Since: 0.5
+ */
+REDMUTEX_EXPORT void redmutex_warnings(redmutex_t *rm, redmutex_warning_fn *fn, void *arg);
+
 /*
  * redmutex_acquire - acquire a lock of a mutex
  * @name: the mutex: 1 to 255 bytes of UTF-8 without control characters

@@ -85,6 +85,9 @@ struct conf {
 	size_t n_warnings;
 };
 
+/* --background saves a variable that a path may refer to under its name with this prefix. */
+#define CONF_SAVED_VARIABLE "REDMUTEXD_SAVED_"
+
 #define CONF_WARNING "warning: "
 
 /*

@@ -207,9 +207,11 @@ static void check_literal(const struct value *v, char *text)
 /* Return: the absolute path in an environment variable, or NULL. HOME defaults to passwd(5). */
 static const char *directory_of(const char *variable)
 {
-	const char *path = getenv(variable);
+	char *saved = xasprintf(CONF_SAVED_VARIABLE "%s", variable);
+	const char *path = getenv(getenv(variable) ? variable : saved);
 	const struct passwd *user;
 
+	free(saved);
 	if (path && *path == '/')
 		return path;
 	user = strcmp(variable, "HOME") == 0 ? getpwuid(geteuid()) : NULL;

@@ -73,6 +73,12 @@ int journal_inherit(const struct journal_env *env, int fd, struct journal_file *
 void journal_clear(struct journal_file *file);
 /* Retries writes that have failed, as on a full disk. Return: true if the file is up to date. */
 bool journal_flush(struct journal_file *file);
+bool journal_is_empty(const struct journal_file *file);
+/*
+ * Copies the entries of @from into @to, before journal_recover(). The caller then removes @from.
+ * Entries of another machine are left out. Return: false if @to has no room for them.
+ */
+bool journal_merge(struct journal_file *to, const struct journal_file *from);
 /* Closes the file. Its entries stay for the next start. Accepts NULL. */
 void journal_close(struct journal_file *file);
 

@@ -357,6 +357,37 @@ static bool grant_is_whole(const struct journal_space *space, uint32_t number)
 		       journal_grant_sum(&cell->grant, cell->claim_commit, text + claim_len);
 }
 
+bool space_copy_entry(struct journal_space *to, const struct journal_space *from, uint32_t number)
+{
+	const struct journal_cell *cell = cell_at(from, number);
+	struct journal_grant grant = cell->grant;
+	char text[JOURNAL_TEXT_MAX];
+	size_t claim_len;
+	bool has_grant;
+	uint32_t copy;
+
+	if (!space_has_entry(from, number) || !journal_claim_has_lens(&cell->claim))
+		return true;
+	claim_len = journal_claim_text_len(&cell->claim);
+	has_grant = grant_is_whole(from, number);
+	if (!read_text(from, number, text,
+		       claim_len + (has_grant ? journal_grant_text_len(&grant) : 0)) ||
+	    cell->claim_commit != journal_claim_sum(&cell->claim, text) ||
+	    (cell->grant_commit != 0 && !has_grant))
+		return true;
+	copy = space_take(to);
+	if (!copy)
+		return false;
+	if (!space_put_claim(to, copy, &cell->claim, text) ||
+	    (has_grant && !space_put_grant(to, copy, &grant, text + claim_len))) {
+		space_drop(to, copy);
+		return false;
+	}
+	if (has_grant && cell->revoked == cell->grant_commit)
+		space_revoke(to, copy);
+	return true;
+}
+
 void space_complete(struct journal_space *space)
 {
 	const struct journal_last *last = space->last;

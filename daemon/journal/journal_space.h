@@ -94,6 +94,9 @@ void space_revoke(struct journal_space *space, uint32_t number);
 /* Frees the cell, even if it has no entry yet. */
 void space_drop(struct journal_space *space, uint32_t number);
 
+/* Copies the entry in a cell of @from, unless it is empty or damaged. Return: false: no room. */
+bool space_copy_entry(struct journal_space *to, const struct journal_space *from, uint32_t number);
+
 /* Return: false when the cell is empty, or its entry damaged. */
 bool space_read(const struct journal_space *space, uint32_t number, const struct journal_now *now,
 		struct journal_entry *entry);

@@ -15,37 +15,57 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "conf/conf.h"
 #include "upgrade/handover_state.h"
 #include "util/alloc.h"
 #include "util/log.h"
 
 static int ready_fd = -1; /* the pipe on which the parent waits for background_ready() */
 
+static bool is_kept(const char *variable)
+{
+	static const char *const kept[] = {"HOME=", "XDG_CONFIG_HOME=", "XDG_RUNTIME_DIR=",
+					   "PATH=", "LD_LIBRARY_PATH=", CONF_SAVED_VARIABLE};
+
+	for (size_t i = 0; i < sizeof(kept) / sizeof(*kept); i++)
+		if (strncmp(variable, kept[i], strlen(kept[i])) == 0)
+			return true;
+	return false;
+}
+
 /*
  * Executes the program again, with only a few environment variables and without the caller's
  * descriptors; in that second run, it just returns. Some CI servers kill each process that has the
- * variables of a finished job. And LD_PRELOAD would keep fakeroot(1) in the daemon.
+ * variables of a finished job. And LD_PRELOAD would keep fakeroot(1) in the daemon. Variables with
+ * absolute paths are saved under another name, since the configuration may refer to them.
  */
-static void run_clean(const char *path, char **argv)
+static void run_clean(const char *path, char *const *argv)
 {
 	static const char mark[] = "REDMUTEXD_CLEAN";
-	static const char *const kept[] = {
-		mark, "HOME", "XDG_CONFIG_HOME", "XDG_RUNTIME_DIR", "PATH", "LD_LIBRARY_PATH"};
-	char *variables[sizeof(kept) / sizeof(*kept) + 1] = {NULL};
+	char **variables;
 	size_t n = 0;
 
 	if (getenv(mark)) {
 		unsetenv(mark);
 		return;
 	}
-	setenv(mark, "1", 1);
-	for (size_t i = 0; i < sizeof(kept) / sizeof(*kept); i++)
-		if (getenv(kept[i]))
-			variables[n++] = xasprintf("%s=%s", kept[i], getenv(kept[i]));
+	while (environ[n])
+		n++;
+	variables = xcalloc(n + 2, sizeof(*variables));
+	n = 0;
+	variables[n++] = xasprintf("%s=1", mark);
+	for (char **variable = environ; *variable; variable++) {
+		const char *equals = strchr(*variable, '=');
+
+		if (is_kept(*variable))
+			variables[n++] = *variable;
+		else if (equals && equals[1] == '/')
+			variables[n++] = xasprintf(CONF_SAVED_VARIABLE "%s", *variable);
+	}
 	handover_close_on_exec();
 	execve(path, argv, variables);
-	log_error("%s: %s", path, strerror(errno));
-	exit(EX_OSERR);
+	log_error("cannot execute %s: %s", path, strerror(errno));
+	_exit(EX_OSERR);
 }
 
 /* Lifts the limits of the caller's shell or service, as far as this user may. */
@@ -64,7 +84,7 @@ static void reset_limits(void)
 	umask(077);
 }
 
-void background_start(const char *path, char **argv)
+void background_start(const char *path, char *const *argv)
 {
 	int fds[2], status;
 	sigset_t none;
@@ -73,7 +93,7 @@ void background_start(const char *path, char **argv)
 
 	run_clean(path, argv);
 	if (pipe2(fds, O_CLOEXEC) < 0 || (pid = fork()) < 0) {
-		log_error("can't go to the background: %s", strerror(errno));
+		log_error("cannot fork: %s", strerror(errno));
 		exit(EX_OSERR);
 	}
 	if (pid > 0) {
@@ -105,7 +125,7 @@ void background_ready(void)
 		dup2(null, fd);
 	close(null);
 	if (write(ready_fd, "", 1) < 0)
-		log_warning("the command that started this daemon is gone");
+		log_warning("the command that started the daemon has exited");
 	close(ready_fd);
 	ready_fd = -1;
 }

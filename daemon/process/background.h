@@ -11,7 +11,7 @@
  * does not return: it exits with 0 when the child calls background_ready(), or with the child's
  * status if the child ends first.
  */
-void background_start(const char *path, char **argv);
+void background_start(const char *path, char *const *argv);
 /* After background_start(): redirects the standard streams to /dev/null; the parent then exits. */
 void background_ready(void);
 

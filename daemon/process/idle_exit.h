@@ -6,5 +6,7 @@
 
 /* Starts the timer, program->idle, unless program->exit_idle_s is 0. */
 void idle_exit_start(struct program *program);
+/* To be called before an upgrade executes the new program. */
+void idle_exit_save(const struct program *program);
 
 #endif

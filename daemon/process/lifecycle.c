@@ -20,7 +20,9 @@
 #include "process/reload.h"
 #include "process/service_manager.h"
 #include "process/signals.h"
+#include "proto/error_texts.h"
 #include "store/open.h"
+#include "user/old_clients.h"
 #include "user/singleton.h"
 #include "user/state.h"
 #include "util/alloc.h"
@@ -28,16 +30,19 @@
 
 /*
  * Opens the journal. Return: false: the daemon must not run, since another daemon has the file, or
- * since --user needs the file and can't open it. Otherwise a daemon runs without a journal.
+ * since --user needs the file and cannot open it. Otherwise a daemon runs without a journal.
  */
-static bool open_journal(const struct program *program, const struct conf *conf,
-			 struct journal_file **journal)
+static bool open_journal(struct program *program, struct conf *conf, struct journal_file **journal)
 {
 	struct journal_env env = {.path = conf->state_file, .now.clock = boot_clock()};
 	char *path = NULL;
 	int fd = -1, error;
 
 	journal_boot_id(kernel_entropy(), env.now.boot);
+	if (program->is_user_daemon && program->handover_fd < 0) {
+		*journal = user_state_open(conf, &env.now, &program->user.state_warning);
+		return *journal != NULL;
+	}
 	if (program->handover_fd >= 0)
 		fd = handover_journal(program->handover_fd, &path);
 	if (fd >= 0) {
@@ -49,28 +54,19 @@ static bool open_journal(const struct program *program, const struct conf *conf,
 			journal_clear(*journal);
 	}
 	free(path);
-	if (error == JOURNAL_E_BUSY && program->is_user_daemon)
-		log_error(
-			"your own redmutexd runs where this process can't reach it: in a container "
-			"or another network namespace");
-	else if (error == JOURNAL_E_BUSY)
-		log_error("%s is in use by another daemon; give this one another state_file, or "
-			  "another socket",
+	if (!error && program->is_user_daemon)
+		user_state_inherit(conf, *journal);
+	if (error == JOURNAL_E_BUSY)
+		log_error("%s is in use by another daemon" PROTO_TEXT_HINT
+			  "give this one another state_file or socket",
 			  conf->state_file);
-	if (error >= 0)
-		return error == 0;
-	/* The last daemon may have left locks in a file that this one can't see. */
-	if (program->is_user_daemon && program->handover_fd < 0) {
-		log_error("your own redmutexd needs this file: start it where the file can be "
-			  "written, by: redmutex --user ping");
-		return false;
-	}
-	log_error("without a state file: what is locked when this process crashes stays locked "
-		  "until it expires");
-	return true;
+	else if (error)
+		log_error("running without a state file: after a crash, locks stay held until they "
+			  "expire");
+	return error != JOURNAL_E_BUSY;
 }
 
-/* Begins to serve, or takes over from the previous program. Return: false if it can't. */
+/* Begins to serve, or takes over from the previous program. Return: false if it cannot. */
 static bool serve(struct program *program)
 {
 	int fd;
@@ -85,24 +81,66 @@ static bool serve(struct program *program)
 }
 
 /* Creates the directory of the socket and the state file, if no service manager has done that. */
-static bool make_socket_directory(const char *socket_path, mode_t mode)
+static bool make_socket_directory(const char *socket_path)
 {
 	char *path = xstrdup(socket_path);
 	const char *directory = dirname(path);
-	bool is_there = mkdir(directory, mode) == 0 || errno == EEXIST;
+	const mode_t mask = umask(022); /* the socket's own mode decides who may connect */
+	bool exists = false;
 
-	if (!is_there)
-		log_error("the socket's folder %s can't be made: %s; make it, or write another "
-			  "\"socket = \" in [redmutexd]",
+	if (socket_path[0] == '$' && access(directory, F_OK) < 0)
+		log_error("socket: the variable in '%s' is not set to an absolute path",
+			  socket_path);
+	else if (mkdir(directory, 0755) < 0 && errno != EEXIST)
+		log_error("cannot create the socket's directory %s: %s" PROTO_TEXT_HINT
+			  "create it, or change 'socket' in [redmutexd]",
 			  directory, strerror(errno));
+	else
+		exists = true;
+	umask(mask);
 	free(path);
-	return is_there;
+	return exists;
+}
+
+/* Creates /tmp/redmutexd-UID. Without it, the user's daemon only has its abstract socket. */
+static void make_user_directory(const char *socket_path)
+{
+	char *path = xstrdup(socket_path);
+
+	mkdir(dirname(path), 0700);
+	free(path);
+}
+
+/* server_env.before_accept for --user. Also undoes a cleanup of /tmp. */
+static const char *before_user_accept(void *arg)
+{
+	struct program *program = arg;
+	const char *socket_path = server_lost_socket_file(program->server);
+
+	if (socket_path && program->listen_fd < 0) {
+		make_user_directory(socket_path);
+		if (server_restore_socket_file(program->server))
+			old_clients_block();
+	}
+	return reload_if_changed(program);
+}
+
+/* Creates the directories and opens the state file. Return: false if the daemon must not run. */
+static bool prepare_files(struct program *program, struct conf *conf, struct journal_file **journal)
+{
+	if (program->is_user_daemon)
+		make_user_directory(conf->socket_path);
+	else if (program->handover_fd < 0 && program->listen_fd < 0 &&
+		 !make_socket_directory(conf->socket_path))
+		return false;
+	return open_journal(program, conf, journal);
 }
 
 /* handover_env.leaving */
 static void report_leaving(void *arg, bool leaves)
 {
 	if (leaves) {
+		idle_exit_save(arg);
 		service_watchdog_feed(arg);
 		service_notify_reloading();
 	} else {
@@ -119,7 +157,8 @@ int lifecycle_run(struct program *program, struct conf *conf)
 		.listen_fd = program->listen_fd,
 		.is_private = program->is_user_daemon,
 		.user_fd = program->user_fd,
-		.before_accept = program->is_user_daemon ? reload_if_changed : NULL,
+		.before_accept = program->is_user_daemon ? before_user_accept : NULL,
+		.user = program->is_user_daemon ? &program->user : NULL,
 		.set_slots = program->is_user_daemon ? reload_with_slots : NULL,
 		.arg = program,
 	};
@@ -128,14 +167,12 @@ int lifecycle_run(struct program *program, struct conf *conf)
 	signals_block();
 	program->handover.leaving = report_leaving;
 	program->handover.arg = program;
-	if (program->is_user_daemon && program->handover_fd < 0)
-		user_state_prepare(conf->state_file);
-	if ((program->handover_fd < 0 && env.listen_fd < 0 &&
-	     !make_socket_directory(conf->socket_path, program->is_user_daemon ? 0700 : 0755)) ||
-	    !open_journal(program, conf, &env.journal)) {
+	if (!prepare_files(program, conf, &env.journal)) {
 		conf_free(conf);
 		return EXIT_FAILURE;
 	}
+	program->user.state_file = env.journal ? env.journal->path : NULL;
+	note_user_config(program, conf);
 	raise_descriptor_limit(conf);
 	log_serve();
 	program->base = server_base_new();
@@ -145,10 +182,12 @@ int lifecycle_run(struct program *program, struct conf *conf)
 		.base = program->base, .known = reload_with_known_users, .arg = program};
 	unknown_users_watch(&program->unknown_users, conf);
 	if (serve(program)) {
+		if (program->is_user_daemon)
+			old_clients_block();
 		background_ready();
 		if (program->handover_fd < 0)
-			log_info("redmutexd %s serves %s", PACKAGE_VERSION,
-				 env.listen_fd >= 0 ? "the socket that was handed over"
+			log_info("redmutexd %s is listening on %s", PACKAGE_VERSION,
+				 env.listen_fd >= 0 ? "the socket from systemd"
 						    : conf->socket_path);
 		service_notify_ready();
 		service_watchdog_start(program);
@@ -159,6 +198,10 @@ int lifecycle_run(struct program *program, struct conf *conf)
 		_exit(EXIT_FAILURE); /* the next start treats this like a crash */
 	}
 	server_free(program->server);
+	if (program->is_user_daemon && status == EXIT_SUCCESS && env.journal &&
+	    journal_is_empty(env.journal))
+		old_clients_unblock();
+	free(program->user.state_warning);
 	journal_close(env.journal);
 	if (program->watchdog)
 		event_free(program->watchdog);
@@ -177,8 +220,7 @@ int lifecycle_check_handover(const struct program *program, struct conf *conf)
 		.clock = boot_clock(), .entropy = kernel_entropy(), .listen_fd = -1, .user_fd = -1};
 
 	if (program->handover_fd < 0) {
-		fprintf(stderr,
-			"--" HANDOVER_OPTION ": there is no state in $" HANDOVER_VARIABLE "\n");
+		fprintf(stderr, "--" HANDOVER_OPTION ": $" HANDOVER_VARIABLE " is not set\n");
 		return EX_USAGE;
 	}
 	raise_descriptor_limit(conf);

@@ -19,6 +19,7 @@ struct program {
 	int handover_fd;       /* the previous program's state; -1: not an upgrade */
 	int exit_idle_s;       /* 0: never */
 	struct handover_env handover;
+	struct server_user user; /* with --user: shared with the server */
 
 	/* Owned by lifecycle_run() */
 	struct event_base *base;
@@ -31,8 +32,8 @@ struct program {
 
 	/* Maintained by reload.c */
 	struct unknown_users unknown_users;
-	bool has_mutexes;     /* the configuration in use has a [mutex] section */
-	char conf_error[512]; /* with --user: the first error of the last reload; "": none */
+	bool has_mutexes;      /* the configuration in use has a [mutex] section */
+	char conf_error[1024]; /* with --user: the first error of the last reload; "": none */
 };
 
 /* Return: a timer that calls @function with @program every @period_us; the caller frees it. */

@@ -9,6 +9,7 @@
 
 #include "common/input.h"
 #include "process/service_manager.h"
+#include "proto/error_texts.h"
 #include "user/slots.h"
 #include "user/user_config.h"
 #include "util/log.h"
@@ -46,7 +47,10 @@ void report_conf_warnings(const struct conf *conf, conf_error_fn *report)
 
 static const char *conf_name(const struct program *program)
 {
-	return program->conf_path ? program->conf_path : "~/.config/redmutexd.ini";
+	char id[USER_FILE_ID_SIZE];
+	const char *path = program->conf_path ? program->conf_path : user_config_file(id);
+
+	return path ? path : "~/.config/redmutexd.ini";
 }
 
 /*
@@ -67,7 +71,8 @@ static struct conf *load_config(struct program *program, conf_error_fn *report, 
 		return NULL;
 	if (conf->n_mutexes == 0 && program->has_mutexes) {
 		report(arg, conf_name(program), 0,
-		       "there is no [mutex] section any more: restart the daemon if that is meant");
+		       "all [mutex] sections are gone" PROTO_TEXT_HINT
+		       "if that is intended, restart the daemon");
 		conf_free(conf);
 		return NULL;
 	}
@@ -86,15 +91,25 @@ void raise_descriptor_limit(const struct conf *conf)
 		return;
 	limit.rlim_cur = limit.rlim_max < want ? limit.rlim_max : want;
 	if (setrlimit(RLIMIT_NOFILE, &limit) < 0 || limit.rlim_cur < want)
-		log_warning("%llu file descriptors are allowed, and max_clients = %u may need %llu",
+		log_warning("the limit of open files is %llu, but max_clients = %u may need %llu",
 			    (unsigned long long)limit.rlim_cur, conf->max_clients,
 			    (unsigned long long)want);
+}
+
+void note_user_config(struct program *program, const struct conf *conf)
+{
+	if (!program->is_user_daemon)
+		return;
+	if (!program->conf_path)
+		user_config_remember(conf);
+	program->user.config_path = user_config_file(program->user.config_id);
 }
 
 /* @conf: taken over */
 static void apply_config(struct program *program, struct conf *conf)
 {
 	program->conf_error[0] = '\0';
+	note_user_config(program, conf);
 	report_conf_warnings(conf, log_conf_error);
 	raise_descriptor_limit(conf);
 	unknown_users_watch(&program->unknown_users, conf);
@@ -111,7 +126,7 @@ void reload_config(struct program *program)
 		apply_config(program, conf);
 	} else {
 		server_reload_failed(program->server);
-		log_error("%s is not taken over; the daemon goes on with what it had",
+		log_error("reload failed, keeping the previous configuration; fix %s",
 			  conf_name(program));
 	}
 	service_notify_ready();
@@ -123,7 +138,8 @@ static void save_first_error(void *arg, const char *file, int line, const char *
 	struct program *program = arg;
 
 	log_conf_error(NULL, file, line, text);
-	if (!program->conf_error[0] && strncmp(text, CONF_WARNING, strlen(CONF_WARNING)) != 0)
+	if (program && !program->conf_error[0] &&
+	    strncmp(text, CONF_WARNING, strlen(CONF_WARNING)) != 0)
 		snprintf(program->conf_error, sizeof(program->conf_error),
 			 line > 0 ? "%s:%d: %s" : "%s%.0d: %s", file, line, text);
 }
@@ -135,6 +151,7 @@ const char *reload_if_changed(void *arg)
 
 	if (user_config_has_changed(program->conf_path)) {
 		program->conf_error[0] = '\0';
+		program->user.are_conf_warnings_shown = false;
 		conf = load_config(program, save_first_error, program);
 		if (conf)
 			apply_config(program, conf);
@@ -176,8 +193,7 @@ struct conf *load_initial_config(struct program *program, char *before, conf_err
 		return conf;
 	conf = conf_load_text(before, log_conf_error);
 	if (conf)
-		log_error("upgrade: going on with the configuration of before; mend %s and reload "
-			  "it",
+		log_error("upgrade: keeping the previous configuration; fix %s and reload it",
 			  conf_name(program));
 	return conf;
 }

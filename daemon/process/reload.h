@@ -21,6 +21,9 @@ void report_conf_warnings(const struct conf *conf, conf_error_fn *report);
  */
 struct conf *load_initial_config(struct program *program, char *before, conf_error_fn *report);
 
+/* With --user: records that @conf, the result of the last load, is now in use. */
+void note_user_config(struct program *program, const struct conf *conf);
+
 /* Raises RLIMIT_NOFILE to the number of descriptors that max_clients may need. */
 void raise_descriptor_limit(const struct conf *conf);
 

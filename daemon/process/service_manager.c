@@ -9,6 +9,7 @@
 #include <sys/un.h>
 
 #include "process/clock.h"
+#include "proto/error_texts.h"
 #include "util/log.h"
 
 #ifdef HAVE_LIBSYSTEMD
@@ -75,7 +76,8 @@ int service_socket_take(void)
 		return -1;
 	if (n == 1 && sd_is_socket(SD_LISTEN_FDS_START, AF_UNIX, SOCK_STREAM, 1) > 0)
 		return SD_LISTEN_FDS_START;
-	log_error("%d sockets were handed over; one listening Unix stream socket is expected", n);
+	log_error("expected one listening Unix stream socket from systemd, but got %d descriptors",
+		  n);
 	return -2;
 }
 
@@ -90,10 +92,12 @@ void service_socket_check(int fd, const struct conf *conf)
 		return;
 	if ((file.st_mode & 0777) != conf->socket_mode &&
 	    conf->socket_mode != 0660) /* the default */
-		log_warning("socket_mode has no effect on the socket of systemd, which has mode "
-			    "%04o: set SocketMode= with: systemctl edit redmutexd.socket",
+		log_warning("socket_mode has no effect, since systemd has created the socket with "
+			    "mode %04o" PROTO_TEXT_HINT
+			    "set SocketMode= with 'systemctl edit redmutexd.socket'",
 			    (unsigned)(file.st_mode & 0777));
 	if (conf->socket_group.is_known && file.st_gid != conf->socket_group.id)
-		log_warning("socket_group has no effect on the socket of systemd: set SocketGroup= "
-			    "with: systemctl edit redmutexd.socket");
+		log_warning("socket_group has no effect, since systemd has created the "
+			    "socket" PROTO_TEXT_HINT
+			    "set SocketGroup= with 'systemctl edit redmutexd.socket'");
 }

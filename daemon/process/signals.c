@@ -62,7 +62,7 @@ void signals_start(struct program *program)
 	const int fd = signalfd(-1, &set, SFD_NONBLOCK | SFD_CLOEXEC);
 
 	if (fd < 0) {
-		log_error("can't read signals: %s", strerror(errno));
+		log_error("cannot read signals: %s", strerror(errno));
 		abort();
 	}
 	program->signals = event_new(program->base, fd, EV_READ | EV_PERSIST, signal_cb, program);

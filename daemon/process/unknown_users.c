@@ -114,7 +114,8 @@ void unknown_users_watch(struct unknown_users *users, const struct conf *conf)
 	if (!error)
 		error = thread_start(search_run, search);
 	if (error) {
-		log_error("names that are not known yet are looked up at the next reload only: %s",
+		log_error("cannot watch for unknown users and groups: %s; retrying at the next "
+			  "reload",
 			  strerror(error));
 		search_free(search);
 		close(ends[0]);

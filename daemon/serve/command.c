@@ -28,6 +28,7 @@
 #include "serve/session_end.h"
 #include "serve/session_output.h"
 #include "serve/stats.h"
+#include "serve/user_daemon.h"
 #include "util/alloc.h"
 #include "util/log.h"
 
@@ -156,8 +157,11 @@ static bool may_have_another_lock(struct session *session, const struct request 
 			      "max_locks_per_client: no more than %u at a time", max);
 	if (returns_to_place(session, request, mutex))
 		return true;
+	/* Clients of a user's daemon bind all their locks to processes, so that these are limited
+	 * like the locks of connections: by client, and by max_locks_per_user in total. */
 	return !is_refused(session, request, ACCOUNT_LOCKS) &&
 	       (request->owner == REQUEST_OWNER_CONNECTION ||
+		(session->server->env.is_private && request->owner != REQUEST_OWNER_NONE) ||
 		!is_refused(session, request, ACCOUNT_LASTING_LOCKS));
 }
 
@@ -211,6 +215,7 @@ static void command_hello(struct session *session, const struct request *request
 	reply_option_number(&w, OPTION_PID, getpid());
 	if (proof_fd >= 0)
 		reply_option(&w, OPTION_RESUME, "yes");
+	user_daemon_greet(session->server, &w);
 	session_line_end(session, &w);
 	if (proof_fd >= 0)
 		session_send_proof(session, proof_fd, proof);
@@ -716,9 +721,9 @@ void command_run(struct session *session, const struct request *request)
 		[VERB_STATS] = command_stats,	  [VERB_CANCEL] = command_cancel,
 		[VERB_BREAK] = command_break,	  [VERB_QUIT] = command_quit,
 		[VERB_WAIT] = command_wait,	  [VERB_QUEUE] = command_queue,
-		[VERB_SLOTS] = command_slots,	  [VERB_JOB] = command_job,
-		[VERB_LOG] = command_log,	  [VERB_DEQUEUE] = command_dequeue,
-		[VERB_RESUME] = command_resume,
+		[VERB_SLOTS] = command_slots,	  [VERB_DAEMON] = command_daemon,
+		[VERB_JOB] = command_job,	  [VERB_LOG] = command_log,
+		[VERB_DEQUEUE] = command_dequeue, [VERB_RESUME] = command_resume,
 	};
 	struct clock *clock = session->server->env.clock;
 	const bool stopped = clock_stop(clock);

@@ -2,6 +2,7 @@
 #ifndef REDMUTEXD_SERVE_ENV_H
 #define REDMUTEXD_SERVE_ENV_H
 /* The clock, stores, sockets and hooks that the main program gives to the server. */
+#include "common/user_files.h"
 #include "core/clock.h"
 #include "core/store.h"
 #include "store/env.h"
@@ -13,6 +14,17 @@ typedef struct store *server_open_store_fn(const struct store_env *env,
 					   const struct store_settings *settings,
 					   struct store_listener *listener);
 
+/* What the user's daemon reports in HELLO and DAEMON. The main program fills it in. */
+struct server_user {
+	const char *config_path; /* NULL: none */
+	char config_id[USER_FILE_ID_SIZE];
+	const char *state_file; /* NULL: none */
+	char *state_warning;	/* NULL: none */
+	/* The server sets these two when a client has fetched the warnings. */
+	bool is_state_warning_shown, are_conf_warnings_shown;
+	int exit_idle_s; /* 0: never; the server sets that for `DAEMON stay` */
+};
+
 /* The server only borrows these objects from its caller, so they must outlive the server. */
 struct server_env {
 	struct clock *clock; /* has to run like CLOCK_BOOTTIME, which the event loop uses */
@@ -21,6 +33,7 @@ struct server_env {
 	int listen_fd;	 /* the service manager's listening socket; -1: bind the configured path */
 	bool is_private; /* serve only root and this process's user */
 	int user_fd;	 /* if is_private: a listening socket in the abstract namespace; -1: none */
+	struct server_user *user; /* NULL: this is not a user's daemon */
 	/*
 	 * Called before clients are accepted; may reload the configuration. NULL: not needed.
 	 * Return: NULL: serve the clients; otherwise the error text with which they are refused.

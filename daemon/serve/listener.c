@@ -16,13 +16,13 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "common/user_socket.h"
 #include "proto/reply.h"
 #include "serve/fd_passing.h"
 #include "serve/peer.h"
 #include "serve/scheduler.h"
 #include "serve/session.h"
 #include "serve/socket_path.h"
+#include "serve/user_daemon.h"
 #include "util/alloc.h"
 #include "util/log.h"
 #include "util/path_error.h"
@@ -144,9 +144,8 @@ static void serve_client(struct listener *listener, int fd)
 		fd_passing_close(fd);
 		return;
 	}
-	if (server->env.is_private && peer.uid != 0 && !user_socket_is_own(peer.uid)) {
-		refuse_client(listener, fd, PROTO_E_DENIED,
-			      "this daemon serves another user alone");
+	if (server->env.is_private && !user_daemon_admits(&peer, fd)) {
+		refuse_client(listener, fd, PROTO_E_DENIED, "this daemon serves only its own user");
 		return;
 	}
 	if (listener->closed) {
@@ -200,7 +199,9 @@ static void listener_cb(evutil_socket_t fd, short what, void *arg)
 	server_tick(listener->server);
 	if (env->before_accept)
 		listener->closed = env->before_accept(env->arg);
-	accept_some(listener, fd);
+	for (int i = 0; i < listener->n_sockets; i++)
+		if (listener->sockets[i].fd == fd) /* before_accept() may have closed it */
+			accept_some(listener, fd);
 }
 
 static void listener_pause_cb(evutil_socket_t fd, short what, void *arg)
@@ -328,6 +329,43 @@ int listener_bind(struct listener *listener, const struct conf *conf)
 	add_socket(listener, fd);
 	listener_inherit(listener, xstrdup(path), lock_fd);
 	return 0;
+}
+
+/* Stops listening on the socket file, whose name is gone. */
+static void forget_file(struct listener *listener)
+{
+	int fds[SOCKETS_MAX];
+	const int n = listener->n_sockets;
+
+	for (int i = 0; i < n; i++) {
+		event_del(&listener->sockets[i].event);
+		fds[i] = listener->sockets[i].fd;
+	}
+	listener->n_sockets = 0;
+	for (int i = 0; i < n; i++) {
+		if (socket_has_path(fds[i]))
+			close(fds[i]);
+		else
+			add_socket(listener, fds[i]);
+	}
+	if (listener->lock_fd >= 0)
+		close(listener->lock_fd);
+	free(listener->path);
+	listener_inherit(listener, NULL, -1);
+}
+
+bool listener_lacks_file(const struct listener *listener, const struct conf *conf)
+{
+	/* After an upgrade from release 0.3.0, the file may be in a runtime directory. */
+	if (listener->path && strcmp(listener->path, conf->socket_path) != 0)
+		return false;
+	return access(conf->socket_path, F_OK) < 0 && errno == ENOENT;
+}
+
+int listener_rebind(struct listener *listener, const struct conf *conf)
+{
+	forget_file(listener);
+	return listener_bind(listener, conf);
 }
 
 void listener_close(struct listener *listener)

@@ -20,6 +20,10 @@ struct listener *listener_new(struct server *server);
  * Return: 0; or a negative errno, and the reason was logged. -EADDRINUSE: another daemon runs there
  */
 int listener_bind(struct listener *listener, const struct conf *conf);
+/* True if the socket file at the configured path has been removed, as by a cleanup of /tmp. */
+bool listener_lacks_file(const struct listener *listener, const struct conf *conf);
+/* Creates that file again. Return: as listener_bind() */
+int listener_rebind(struct listener *listener, const struct conf *conf);
 /* Takes over a socket that listens already. Return: 0; or a negative errno, which was logged. */
 int listener_adopt(struct listener *listener, int fd);
 

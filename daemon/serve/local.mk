@@ -49,6 +49,8 @@ daemon_serve_libserve_a_SOURCES = \
 	daemon/serve/socket_path.c \
 	daemon/serve/socket_path.h \
 	daemon/serve/state.h \
+	daemon/serve/user_daemon.c \
+	daemon/serve/user_daemon.h \
 	daemon/serve/stats.c \
 	daemon/serve/stats.h \
 	daemon/serve/scheduler.c \

@@ -30,10 +30,13 @@ char *proof_directory(const char *state_file)
 	return xasprintf("%s.alive", state_file);
 }
 
-/* Opens the directory unless others could change it. Return: a descriptor, or a negative errno. */
+/*
+ * Opens the directory unless others could change it. The path is a link after the user's daemon has
+ * moved its state file. Return: a descriptor, or a negative errno.
+ */
 static int open_directory(const char *path)
 {
-	const int fd = open(path, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+	const int fd = open(path, O_PATH | O_DIRECTORY | O_CLOEXEC);
 	struct stat status;
 
 	if (fd < 0)

@@ -5,7 +5,6 @@
 #include "serve/socket_path.h"
 
 #include <errno.h>
-#include <stdbool.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -51,4 +50,12 @@ int socket_path_bind(const char *path)
 		return fd;
 	close(fd);
 	return -error;
+}
+
+bool socket_has_path(int fd)
+{
+	struct sockaddr_un address = {0};
+	socklen_t size = sizeof(address);
+
+	return getsockname(fd, (struct sockaddr *)&address, &size) == 0 && address.sun_path[0];
 }

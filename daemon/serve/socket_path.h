@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #ifndef REDMUTEXD_SERVE_SOCKET_PATH_H
 #define REDMUTEXD_SERVE_SOCKET_PATH_H
+#include <stdbool.h>
 
 /*
  * socket_path_bind - bind a socket to a path
@@ -10,5 +11,8 @@
  * EADDRINUSE: somebody listens there. EEXIST: there is a file that is no socket.
  */
 int socket_path_bind(const char *path);
+
+/* True if the socket is bound to a file, or was accepted on such a socket. */
+bool socket_has_path(int fd);
 
 #endif

@@ -218,6 +218,13 @@ static void trial_exit_cb(evutil_socket_t fd, short what, void *arg)
 	words = strstr(handover->output, ready_words);
 	if (WIFEXITED(status) && WEXITSTATUS(status) == 0 && words) {
 		words += strlen(ready_words);
+		if (handover->server->env.is_private && release_of(words) < RELEASE(0, 4)) {
+			log_error("upgrade: a user's daemon cannot go back to a release before "
+				  "0.4.0, "
+				  "which has other sockets and another state file" GOING_ON);
+			handover_cancel(handover->server);
+			return;
+		}
 		log_info("upgrade: from redmutexd " PACKAGE_VERSION " to %.*s",
 			 (int)strcspn(words, "\n"), words);
 		handover->release = release_of(words);

@@ -15,8 +15,7 @@ int singleton_bind(void);
  * @in_background: the caller accepts any daemon, so exit with 0 if another one serves
  * @handed_fd: the service manager's socket, or -1; set to -1 if it is the abstract socket
  *
- * A daemon of release 0.3.0 did not bind that socket. If one still runs, it is upgraded to the
- * installed program, which binds the socket and keeps all locks.
+ * A running daemon of an earlier release is upgraded or replaced, if it can be; see outdated.h.
  *
  * Exits if there is another daemon. Return: the abstract socket, which listens.
  */

@@ -11,17 +11,14 @@
 
 #include "core/keys.h"
 #include "core/sections.h"
+#include "proto/error_texts.h"
 #include "proto/name.h"
 #include "proto/proto.h"
+#include "user/state.h"
 #include "util/alloc.h"
 #include "util/text.h"
 
 enum { NUMBERS_MAX = 1000 };
-
-static char *file_path(const struct conf *conf)
-{
-	return xasprintf("%s.slots", conf->state_file);
-}
 
 /* Reads the next valid line. @in: may be NULL. Return: false: there is none. */
 static bool read_line(FILE *in, unsigned *n_slots, char name[PROTO_LINE_MAX])
@@ -64,18 +61,19 @@ static const struct conf_mutex *covering(const struct conf *conf, const char *na
 	return at;
 }
 
-/* May `redmutex slots` change a mutex of this section? If not, `why` says what to do instead. */
+/* True if `redmutex slots` may change a mutex of this section. If not, @why has the remedy. */
 static bool is_open(const struct conf_mutex *section, char *why, size_t size)
 {
 	if (!section)
 		snprintf(why, size, "no section of the configuration covers this name");
 	else if (!section->family || section->settings.n_slots > 1)
-		snprintf(why, size, "[mutex %s] in %s:%d wins, with slots = %u: change it there",
-			 section->name, section->file, section->line, section->settings.n_slots);
+		snprintf(why, size,
+			 "[mutex %s] sets slots = %u" PROTO_TEXT_HINT "change it in %s:%d",
+			 section->name, section->settings.n_slots, section->file, section->line);
 	else if (strncmp(section->store.url, "local:", strlen("local:")) != 0)
 		snprintf(why, size,
-			 "other hosts may use this mutex: give it a section with slots in %s, and "
-			 "the same on each host",
+			 "other hosts may use this lock" PROTO_TEXT_HINT
+			 "add a section with slots to %s, and the same on each host",
 			 section->file);
 	else
 		return true;
@@ -103,7 +101,7 @@ static void add_section(struct conf *conf, const struct conf_mutex *family, cons
 	conf->mutexes[conf->n_mutexes++] = section;
 }
 
-/* Has add_section() added this name? */
+/* True if add_section() has added this name. */
 static bool is_added(const struct conf *conf, const char *name)
 {
 	for (size_t i = conf->n_mutexes; i > 0 && !conf->mutexes[i - 1].file; i--)
@@ -114,7 +112,7 @@ static bool is_added(const struct conf *conf, const char *name)
 
 void user_slots_apply(struct conf *conf)
 {
-	char *path = file_path(conf), name[PROTO_LINE_MAX], why[PROTO_LINE_MAX];
+	char *path = user_state_slots_file(conf), name[PROTO_LINE_MAX], why[PROTO_LINE_MAX];
 	FILE *in = fopen(path, "re");
 	unsigned n_slots;
 
@@ -158,12 +156,13 @@ bool user_slots_set(const struct conf *conf, const char *name, unsigned n_slots,
 	int error;
 
 	if (strchr(name, '*') || strstr(name, "{name}"))
-		return refuse(why, size,
-			      "a name with * or {name} gets its slots from a section of the "
-			      "configuration only");
+		return refuse(
+			why, size,
+			"cannot set slots for a name that contains * or {name}" PROTO_TEXT_HINT
+			"add a section for it to the configuration");
 	if (!is_open(covering(conf, name), why, size))
 		return false;
-	path = file_path(conf);
+	path = user_state_slots_file(conf);
 	next = xasprintf("%s.new", path);
 	out = fopen(next, "we");
 	error = out ? copy_changed(path, out, name, n_slots) : errno;
@@ -172,7 +171,8 @@ bool user_slots_set(const struct conf *conf, const char *name, unsigned n_slots,
 	if (error == 0 && rename(next, path) < 0)
 		error = errno;
 	if (error == E2BIG)
-		snprintf(why, size, "%d mutexes have slots already: set some of them back to 1",
+		snprintf(why, size,
+			 "%d locks already have slots" PROTO_TEXT_HINT "set some back to 1",
 			 NUMBERS_MAX);
 	else if (error != 0)
 		snprintf(why, size, "%s: %s", path, strerror(error));

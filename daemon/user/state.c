@@ -6,10 +6,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <glob.h>
-#include <libgen.h>
-#include <limits.h>
 #include <pwd.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -18,170 +15,398 @@
 #include <unistd.h>
 
 #include "common/user_socket.h"
+#include "serve/proof.h"
 #include "util/alloc.h"
 #include "util/log.h"
 
-/* Removes the links of earlier boots (see boot_link()) that point to the state file @file. */
-static void unlink_old(const char *directory, const char *file)
+/* The locations, which never change during the life of the process. */
+static struct {
+	bool is_known;
+	struct user_files files;
+	char paths[N_USER_DIRECTORIES][PATH_MAX]; /* of the state files; "": no such directory */
+	enum user_directory usual, chosen;
+} state;
+
+/* ------------------------------------------------------------------ paths */
+
+/*
+ * Several machines can share a home, so the state file is named after the host. The host name can
+ * change while the machine runs, so a symbolic link, named after the boot id, leads to the file.
+ */
+static void find_boot_id(char boot[37])
 {
-	char *pattern = xasprintf("%s/*", directory), target[PATH_MAX];
+	FILE *in = fopen("/proc/sys/kernel/random/boot_id", "re");
+
+	if (!in || !fgets(boot, 37, in))
+		strcpy(boot, "boot");
+	if (in)
+		fclose(in);
+}
+
+static void find_home_file(const char *directory, char path[PATH_MAX])
+{
+	char boot[37], host[HOST_NAME_MAX + 1] = "", name[HOST_NAME_MAX + 8];
+	ssize_t len;
+
+	find_boot_id(boot);
+	snprintf(path, PATH_MAX, "%s/%s", directory, boot);
+	len = readlink(path, name, sizeof(name) - 1);
+	name[len > 0 ? len : 0] = '\0';
+	if (len <= 0) {
+		gethostname(host, sizeof(host) - 1);
+		snprintf(name, sizeof(name), "%s.held", host);
+	}
+	snprintf(path, PATH_MAX, "%s/%s", directory, name);
+}
+
+/* Creates the link of this boot, and removes those of earlier boots to the same file. */
+static void link_home_file(const char *directory, const char *path)
+{
+	const char *name = strrchr(path, '/') + 1;
+	char boot[37], target[PATH_MAX], *link, *pattern;
 	glob_t links;
 
+	find_boot_id(boot);
+	link = xasprintf("%s/%s", directory, boot);
+	pattern = xasprintf("%s/*", directory);
 	if (glob(pattern, GLOB_NOSORT, NULL, &links) == 0) {
 		for (size_t i = 0; i < links.gl_pathc; i++) {
 			const ssize_t len = readlink(links.gl_pathv[i], target, sizeof(target) - 1);
 
 			target[len > 0 ? len : 0] = '\0';
-			if (strcmp(target, file) == 0)
+			if (strcmp(target, name) == 0 && strcmp(links.gl_pathv[i], link) != 0)
 				unlink(links.gl_pathv[i]);
 		}
 		globfree(&links);
 	}
+	if (symlink(name, link) < 0 && errno != EEXIST)
+		log_warning("%s: %s", link, strerror(errno));
+	free(pattern);
+	free(link);
+}
+
+const struct user_files *user_state_files(void)
+{
+	const char *home = state.files.directories[USER_DIRECTORY_HOME];
+
+	if (state.is_known)
+		return &state.files;
+	user_files_init(&state.files);
+	if (home[0])
+		find_home_file(home, state.paths[USER_DIRECTORY_HOME]);
+	snprintf(state.paths[USER_DIRECTORY_FALLBACK], PATH_MAX, "%s/redmutexd.held",
+		 state.files.directories[USER_DIRECTORY_FALLBACK]);
+	state.usual = state.chosen = home[0] ? USER_DIRECTORY_HOME : USER_DIRECTORY_FALLBACK;
+	state.is_known = true;
+	return &state.files;
+}
+
+const char *user_state_file(void)
+{
+	user_state_files();
+	return state.paths[state.chosen];
+}
+
+static bool has_default_file(const struct conf *conf)
+{
+	return strcmp(conf->state_file, user_state_file()) == 0;
+}
+
+char *user_state_slots_file(const struct conf *conf)
+{
+	char socket_path[USER_SOCKET_SIZE], *path;
+
+	if (!has_default_file(conf))
+		return xasprintf("%s.slots", conf->state_file);
+	/* Release 0.4.0 kept the file beside the socket if the user had no home. */
+	if (state.usual == USER_DIRECTORY_FALLBACK &&
+	    user_socket_name(USER_SOCKET_TMP, socket_path) > 0) {
+		path = xasprintf("%s.held.slots", socket_path);
+		if (access(path, F_OK) == 0)
+			return path;
+		free(path);
+	}
+	return xasprintf("%s.slots", state.paths[state.usual]);
+}
+
+static void choose(struct conf *conf, enum user_directory which)
+{
+	state.chosen = which;
+	free(conf->state_file);
+	conf->state_file = xstrdup(state.paths[which]);
+}
+
+void user_state_inherit(struct conf *conf, const struct journal_file *journal)
+{
+	if (has_default_file(conf) &&
+	    strcmp(journal->path, state.paths[USER_DIRECTORY_FALLBACK]) == 0)
+		choose(conf, USER_DIRECTORY_FALLBACK);
+}
+
+/* ------------------------------------------------------------------ is the home usable? */
+
+/* Does to a scratch file what the daemon does to its state file. Return: 0, or an errno. */
+static int probe_home(void)
+{
+	static const char block[4096];
+	int fd, error = user_directory_make(&state.files, USER_DIRECTORY_HOME);
+	char *path;
+
+	if (error)
+		return error;
+	path = xasprintf("%s.XXXXXX", state.paths[USER_DIRECTORY_HOME]);
+	fd = mkostemp(path, O_CLOEXEC);
+	if (fd < 0) {
+		error = errno;
+		free(path);
+		return error;
+	}
+	errno = ENOSPC; /* for a short write */
+	if (write(fd, block, sizeof(block)) != sizeof(block) || flock(fd, LOCK_EX | LOCK_NB) < 0)
+		error = errno;
+	else
+		error = posix_fallocate(fd, 0, STATE_FILE_HEADER_SIZE + STATE_FILE_CHUNK_SIZE);
+	if (close(fd) < 0 && !error) /* NFS reports a full quota this late */
+		error = errno;
+	unlink(path);
+	free(path);
+	return error;
+}
+
+static bool means_full(int error)
+{
+	return error == ENOSPC || error == EDQUOT;
+}
+
+static bool means_no_flock(int error)
+{
+	return error == ENOLCK || error == ENOSYS || error == EOPNOTSUPP;
+}
+
+/* True if the error is a property of the home, which every daemon would meet. */
+static bool allows_fallback(int error)
+{
+	return means_full(error) || means_no_flock(error);
+}
+
+bool user_state_is_writable(void)
+{
+	int error;
+
+	user_state_files();
+	if (state.usual == USER_DIRECTORY_HOME && !allows_fallback(error = probe_home()))
+		return error == 0;
+	return user_directory_make(&state.files, USER_DIRECTORY_FALLBACK) == 0;
+}
+
+static void report_directory(enum user_directory which, int error)
+{
+	const char *directory = state.files.directories[which];
+	const struct passwd *owner;
+	struct stat st;
+
+	if (error == EEXIST && lstat(directory, &st) == 0) {
+		owner = getpwuid(st.st_uid);
+		log_error("%s must be your own directory with mode 700, but belongs to %s (uid %u) "
+			  "with mode %03o" PROTO_TEXT_HINT "remove it, as that user or as root",
+			  directory, owner ? owner->pw_name : "an unknown user",
+			  (unsigned)st.st_uid, (unsigned)(st.st_mode & 07777));
+	} else {
+		log_error("cannot write to %s: %s%s", directory, strerror(error),
+			  means_full(error) ? "" : USER_START_HINT);
+	}
+}
+
+/* ------------------------------------------------------------------ opening and merging */
+
+/* Return: NULL after an error, which was logged. */
+static struct journal_file *open_file(const char *path, const struct journal_now *now)
+{
+	const struct journal_env env = {.path = path, .now = *now};
+	struct journal_file *journal = NULL;
+	const int error = journal_open(&env, &journal);
+
+	if (error == JOURNAL_E_BUSY)
+		log_error("it is already running, but out of reach: in a container, or in another "
+			  "network namespace with its own /tmp" PROTO_TEXT_HINT
+			  "share /tmp/redmutexd-%lu with the container",
+			  user_socket_uid());
+	else if (error)
+		log_error("cannot use the state file %s%s", path,
+			  error == -EROFS || error == -EACCES ? USER_START_HINT : "");
+	return error ? NULL : journal;
+}
+
+/* True if there is a state file of this user at the path. Others could plant one in /tmp. */
+static bool has_own_file(const char *path)
+{
+	struct stat st;
+
+	return lstat(path, &st) == 0 && S_ISREG(st.st_mode) && st.st_uid == geteuid() &&
+	       st.st_size > 0;
+}
+
+/* Removes a directory of proofs, or the link to one. */
+static void remove_proofs(const char *directory)
+{
+	char *pattern = xasprintf("%s/*", directory);
+	glob_t files;
+
+	if (unlink(directory) < 0 && glob(pattern, GLOB_NOSORT, NULL, &files) == 0) {
+		for (size_t i = 0; i < files.gl_pathc; i++)
+			unlink(files.gl_pathv[i]);
+		globfree(&files);
+	}
+	rmdir(directory);
 	free(pattern);
 }
 
 /*
- * Does the user have a home directory, even one that this process can't use? A service with
- * ProtectHome= sees an empty file system where the homes are; its user has a home. So does root,
- * for a process that is root only in nested user namespaces: that process does not own root's home,
- * and must not start a daemon in root's name.
+ * The holders in @from have locked files in its directory of proofs, which cannot move to another
+ * file system. So @to, which has no holders of its own, gets a link to that directory.
  */
-static bool has_home(const struct passwd *user)
+static void link_proofs(const struct journal_file *to, const struct journal_file *from)
 {
-	const char *home = user->pw_dir;
-	char copy[PATH_MAX];
-	struct stat st, root;
+	char *link = proof_directory(to->path), *old = proof_directory(from->path);
+	char *target = realpath(old, NULL);
 
-	if (stat(home, &st) == 0)
-		return st.st_uid == geteuid() || user->pw_uid == 0;
-	if (errno != ENOENT)
-		return true;
-	snprintf(copy, sizeof(copy), "%s", home);
-	return stat(dirname(copy), &st) == 0 && stat("/", &root) == 0 && st.st_dev != root.st_dev;
+	if (target && !conf_same_file(link, target)) {
+		remove_proofs(link);
+		if (symlink(target, link) < 0)
+			log_warning("%s: %s", link, strerror(errno));
+	}
+	free(target);
+	free(old);
+	free(link);
 }
 
-/*
- * Moves the state file of release 0.3.0, which was beside the socket, to @path. journal_open()
- * checks its content.
- */
-static void take_over_old(const char *path)
+/* Removes the link that link_proofs() has made, once no holder needs it. */
+static void unlink_proofs(const struct journal_file *journal)
 {
-	char socket_path[USER_SOCKET_SIZE], *old, block[65536];
-	ssize_t n = 0;
-	int in, out;
+	char *link = proof_directory(journal->path);
 
-	for (int which = USER_SOCKET_TMP; which < N_USER_SOCKETS && access(path, F_OK) < 0;
-	     which++) {
+	if (journal_is_empty(journal))
+		unlink(link); /* fails for a directory */
+	free(link);
+}
+
+/* Moves the entries of the file at @path, if there is one, to @journal. */
+static bool absorb(struct journal_file *journal, const char *path)
+{
+	struct journal_file *other;
+	bool is_merged;
+
+	if (!has_own_file(path) || conf_same_file(path, journal->path))
+		return true;
+	other = open_file(path, &journal->now);
+	if (!other)
+		return false;
+	if (journal_is_empty(journal) && !journal_is_empty(other))
+		link_proofs(journal, other);
+	is_merged = journal_merge(journal, other);
+	if (is_merged)
+		unlink(path);
+	else
+		log_error("cannot move the locks in %s to %s", path, journal->path);
+	journal_close(other);
+	return is_merged;
+}
+
+/* Release 0.3.0 kept the state file beside the socket, and so did 0.4.0 without a home. */
+static bool absorb_old_files(struct journal_file *journal)
+{
+	char socket_path[USER_SOCKET_SIZE];
+	bool is_merged = true;
+
+	for (int which = USER_SOCKET_TMP; is_merged && which < N_USER_SOCKETS; which++) {
+		char *path;
+
 		if (user_socket_name(which, socket_path) == 0)
 			continue;
-		old = xasprintf("%s.held", socket_path);
-		in = open(old, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
-		/* A file that is locked is still in use by a daemon. */
-		out = in < 0 || flock(in, LOCK_EX | LOCK_NB) < 0
-			      ? -1
-			      : open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-		while (out >= 0 && (n = read(in, block, sizeof(block))) > 0)
-			n = write(out, block, (size_t)n);
-		if (out >= 0) {
-			unlink(n == 0 ? old : path);
-			close(out);
-		}
-		if (in >= 0)
-			close(in);
-		free(old);
+		path = xasprintf("%s.held", socket_path);
+		is_merged = absorb(journal, path);
+		free(path);
 	}
-}
-
-/* Return: the folder of state files, to be freed; NULL: the user has no home. */
-static char *find_directory(void)
-{
-	const struct passwd *user = getpwuid((uid_t)user_socket_uid());
-
-	return user && user->pw_dir[0] == '/' && has_home(user)
-		       ? xasprintf("%s/.local/state/redmutexd", user->pw_dir)
-		       : NULL;
+	return is_merged;
 }
 
 /*
- * Several machines can share a home, so the state file is named after the host. The host name can
- * change while the machine runs, so a symbolic link, named after the boot id, leads to the file.
- * Return: the path of that link, to be freed
+ * Opens the file in the fallback directory if the home has to be avoided, or if that file still has
+ * locks: their holders' proofs are beside it. @journal: out; NULL: use the home
  */
-static char *boot_link(const char *directory)
+static bool open_fallback(bool is_needed, const struct journal_now *now,
+			  struct journal_file **journal)
 {
-	char boot[37] = "boot";
-	FILE *in = fopen("/proc/sys/kernel/random/boot_id", "re");
+	const char *path = state.paths[USER_DIRECTORY_FALLBACK];
+	const int error =
+		is_needed ? user_directory_make(&state.files, USER_DIRECTORY_FALLBACK) : 0;
 
-	if (in && !fgets(boot, sizeof(boot), in))
-		strcpy(boot, "boot");
-	if (in)
-		fclose(in);
-	return xasprintf("%s/%s", directory, boot);
+	*journal = NULL;
+	if (error) {
+		report_directory(USER_DIRECTORY_FALLBACK, error);
+		return false;
+	}
+	if (!user_directory_is_private(state.files.directories[USER_DIRECTORY_FALLBACK]) ||
+	    (!is_needed && !has_own_file(path)))
+		return true;
+	*journal = open_file(path, now);
+	if (!*journal)
+		return false;
+	if (!is_needed && journal_is_empty(*journal)) {
+		unlink(path);
+		journal_close(*journal);
+		*journal = NULL;
+	}
+	return true;
 }
 
-char *user_state_file(const char *socket_path)
+/* @home_error: out: why the home is avoided; 0: it is usable, or there is none */
+static struct journal_file *open_default(struct conf *conf, const struct journal_now *now,
+					 int *home_error)
 {
-	char *directory = find_directory(), *link, *path;
-	char host[HOST_NAME_MAX + 1] = "", file[HOST_NAME_MAX + 8];
-	ssize_t len;
+	const bool has_home = state.usual == USER_DIRECTORY_HOME;
+	const char *home_file = state.paths[USER_DIRECTORY_HOME];
+	struct journal_file *journal;
 
-	if (!directory)
-		return xasprintf("%s.held", socket_path);
-	link = boot_link(directory);
-	len = readlink(link, file, sizeof(file) - 1);
-	file[len > 0 ? len : 0] = '\0';
-	if (len <= 0) {
-		gethostname(host, sizeof(host) - 1);
-		snprintf(file, sizeof(file), "%s.held", host);
+	*home_error = has_home ? probe_home() : 0;
+	if (*home_error && !allows_fallback(*home_error)) {
+		report_directory(USER_DIRECTORY_HOME, *home_error);
+		return NULL;
 	}
-	path = xasprintf("%s/%s", directory, file);
-	free(link);
-	free(directory);
-	return path;
+	if (!open_fallback(!has_home || *home_error, now, &journal))
+		return NULL;
+	if (journal) {
+		choose(conf, USER_DIRECTORY_FALLBACK);
+		return journal;
+	}
+	link_home_file(state.files.directories[USER_DIRECTORY_HOME], home_file);
+	return open_file(home_file, now);
 }
 
-/* Exits if the state file @path is in /tmp/redmutexd-UID, and another user can write there. */
-static void check_tmp_directory(const char *path)
+struct journal_file *user_state_open(struct conf *conf, const struct journal_now *now,
+				     char **warning)
 {
-	char *directory = xasprintf("/tmp/redmutexd-%lu", user_socket_uid()),
-	     name[USER_SOCKET_SIZE];
-	const size_t len = strlen(directory);
-	const struct passwd *owner;
-	struct stat st;
+	const bool is_default = has_default_file(conf);
+	int home_error = 0;
+	struct journal_file *journal = is_default ? open_default(conf, now, &home_error)
+						  : open_file(conf->state_file, now);
 
-	mkdir(directory, 0700);
-	if (strncmp(path, directory, len) == 0 && path[len] == '/' && lstat(directory, &st) == 0 &&
-	    user_socket_name(USER_SOCKET_TMP, name) == 0) {
-		owner = getpwuid(st.st_uid);
-		log_error("%s has to be a directory of yours with the mode 700; it belongs to %s "
-			  "(uid %u): remove it, as that user or as root",
-			  directory, owner ? owner->pw_name : "a user", (unsigned)st.st_uid);
-		exit(EXIT_FAILURE);
+	*warning = NULL;
+	if (!journal)
+		return NULL;
+	unlink_proofs(journal);
+	if ((is_default && !means_no_flock(home_error) &&
+	     !absorb(journal, state.paths[USER_DIRECTORY_HOME])) ||
+	    !absorb_old_files(journal)) {
+		journal_close(journal);
+		return NULL;
 	}
-	free(directory);
-}
-
-void user_state_prepare(const char *path)
-{
-	char *directory = find_directory(), *link;
-	const size_t len = directory ? strlen(directory) : 0;
-
-	if (directory && strncmp(path, directory, len) == 0 && path[len] == '/') {
-		for (char *end = strstr(directory, "/.local/"); end; end = strchr(end + 1, '/')) {
-			*end = '\0';
-			mkdir(directory, 0700); /* the first one is the home, which exists */
-			*end = '/';
-		}
-		mkdir(directory, 0700);
-		link = boot_link(directory);
-		if (access(link, F_OK) < 0) {
-			unlink_old(directory, path + len + 1);
-			if (symlink(path + len + 1, link) < 0 && errno != EEXIST)
-				log_warning("%s: %s", link, strerror(errno));
-		}
-		free(link);
+	if (home_error) {
+		*warning = xasprintf(
+			"%s %s; recording locks in %s, which a logout may empty", state.files.home,
+			means_full(home_error) ? "is full" : "does not support flock(2)",
+			state.files.directories[USER_DIRECTORY_FALLBACK]);
+		log_warning("%s", *warning);
 	}
-	free(directory);
-	check_tmp_directory(path);
-	take_over_old(path);
+	return journal;
 }

@@ -2,24 +2,42 @@
 #ifndef REDMUTEXD_USER_STATE_H
 #define REDMUTEXD_USER_STATE_H
 /*
- * Where a user's own daemon keeps its state file.
+ * The state file of the user's daemon.
  *
  * The next daemon has to find the locks that are still held, even if it starts from another login,
- * or in a service with its own /tmp. So the file is in the home directory that passwd(5) names, and
- * depends neither on /tmp nor on $HOME.
- */
-/*
- * user_state_file - the path of the state file
- * @socket_path: a user without a home, such as www-data, has the file beside this socket
+ * or in a service with its own /tmp. So the file is in the home directory that passwd(5) names. If
+ * there is none, or it is full or lacks flock(2), the file is in /dev/shm. A home that is merely
+ * read-only or hidden belongs to a sandbox, in which no daemon starts.
  *
- * Return: to be freed. journal_open() tells if the file can't be used.
+ * Every start reads all of these locations, and those of earlier releases.
  */
-char *user_state_file(const char *socket_path);
+#include <stdbool.h>
+
+#include "common/user_files.h"
+#include "conf/conf.h"
+#include "journal/journal.h"
+
+/* The user's directories, as they were at the first call. */
+const struct user_files *user_state_files(void);
+
+/* The state file, unless the configuration names another one. */
+const char *user_state_file(void);
+/* The file of `redmutex slots`, which stays in the home even if that is full. To be freed. */
+char *user_state_slots_file(const struct conf *conf);
+
+/* False if a sandbox keeps this process from writing the state file. */
+bool user_state_is_writable(void);
 
 /*
- * Creates the directory of the state file, and moves a state file of release 0.3.0 there. Logs an
- * error and exits if that directory is in /tmp and not private to this user.
+ * user_state_open - open the state file, and merge the files of all other locations into it
+ * @conf: its state_file is updated
+ * @warning: out: to be freed and shown to the user; NULL: none
+ *
+ * Return: NULL: the daemon must not start; the reason was logged.
  */
-void user_state_prepare(const char *path);
+struct journal_file *user_state_open(struct conf *conf, const struct journal_now *now,
+				     char **warning);
+/* After an upgrade: continues in the location of @journal. @conf: as above */
+void user_state_inherit(struct conf *conf, const struct journal_file *journal);
 
 #endif

@@ -3,82 +3,144 @@
 
 #include "user/user_config.h"
 
-#include <errno.h>
-#include <pwd.h>
+#include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/stat.h>
-#include <unistd.h>
 
 #include "common/user_socket.h"
 #include "user/state.h"
 #include "util/alloc.h"
 
-/* Return: the folder that a variable names; NULL if it is not this user's. After su(1) or sudo(8),
- * variables may still name the folders of another user. */
-static const char *own_directory(const char *variable)
+#define BELOW_HOME "/.config/" USER_CONFIG_NAME
+
+/* What a load would find. */
+struct source {
+	char path[PATH_MAX]; /* "": no file */
+	struct stat st;	     /* zero if the file cannot be inspected */
+	bool is_missing;     /* there is no file, but the last one named a Redis server */
+};
+
+static struct source loaded;
+
+static void find_source(const char *path, struct source *source)
 {
-	const char *directory = getenv(variable);
-	struct stat st;
-
-	return directory && directory[0] == '/' && stat(directory, &st) == 0 &&
-			       st.st_uid == geteuid()
-		       ? directory
-		       : NULL;
-}
-
-/* Return: the path of the user's configuration file, to be freed; NULL: there is none. */
-static char *find_file(void)
-{
-	const char *directory = own_directory("XDG_CONFIG_HOME"), *home = own_directory("HOME");
-	const struct passwd *user = home ? NULL : getpwuid((uid_t)user_socket_uid());
-	char *path;
-
-	if (directory)
-		path = xasprintf("%s/redmutexd.ini", directory);
-	else
-		path = xasprintf("%s/.config/redmutexd.ini", home   ? home
-							     : user ? user->pw_dir
-								    : "");
-	if (access(path, F_OK) == 0 || errno != ENOENT)
-		return path;
-	free(path);
-	return NULL;
-}
-
-struct conf *user_config_load(const char *path, conf_error_fn *report, void *arg)
-{
-	char *found = path ? NULL : find_file(), *socket_path, *state_file;
-	struct conf *conf;
-
-	user_config_has_changed(path);
-	if (path || found)
-		conf = conf_load(path ? path : found, report, arg);
-	else
-		conf = conf_load_text("[mutex *]\nurl = local:\n", report);
-	free(found);
-	if (conf) {
-		socket_path = xasprintf("/tmp/redmutexd-%lu/redmutexd.sock", user_socket_uid());
-		state_file = user_state_file(socket_path);
-		conf_set_socket(conf, socket_path, state_file);
-		free(state_file);
-		free(socket_path);
+	memset(&source->st, 0, sizeof(source->st));
+	source->is_missing = false;
+	if (path) {
+		snprintf(source->path, sizeof(source->path), "%s", path);
+	} else if (!user_config_find(user_state_files(), source->path)) {
+		source->is_missing =
+			user_link_read(user_state_files(), USER_LINK_REDIS, source->path);
+		return;
 	}
-	return conf;
+	stat(source->path, &source->st);
 }
 
 bool user_config_has_changed(const char *path)
 {
-	static struct stat last;
-	char *found = path ? NULL : find_file();
-	struct stat now = {0};
-	bool is_outdated;
+	struct source now;
 
-	if (path || found)
-		stat(path ? path : found, &now);
-	free(found);
-	is_outdated = now.st_ino != last.st_ino || now.st_size != last.st_size ||
-		      now.st_mtim.tv_sec != last.st_mtim.tv_sec ||
-		      now.st_mtim.tv_nsec != last.st_mtim.tv_nsec;
-	last = now;
-	return is_outdated;
+	find_source(path, &now);
+	return strcmp(now.path, loaded.path) != 0 || now.is_missing != loaded.is_missing ||
+	       now.st.st_dev != loaded.st.st_dev || now.st.st_ino != loaded.st.st_ino ||
+	       now.st.st_size != loaded.st.st_size ||
+	       now.st.st_mtim.tv_sec != loaded.st.st_mtim.tv_sec ||
+	       now.st.st_mtim.tv_nsec != loaded.st.st_mtim.tv_nsec;
+}
+
+const char *user_config_file(char id[USER_FILE_ID_SIZE])
+{
+	const char *path = loaded.path[0] ? loaded.path : NULL;
+
+	user_file_id(path, id);
+	return path;
+}
+
+void user_config_adopt(void)
+{
+	char path[PATH_MAX];
+
+	if (user_config_in_environment(path))
+		user_config_offer(user_state_files(), path);
+}
+
+char *user_config_preview(void)
+{
+	struct source source;
+
+	find_source(NULL, &source);
+	if (source.path[0] || !user_config_in_environment(source.path))
+		return NULL; /* user_config_load() finds the same */
+	return xstrdup(source.path);
+}
+
+/* Makes `~` in the file mean the same, whichever HOME the daemon was started with. */
+static void set_home(const char *path)
+{
+	const char *end = strstr(path, BELOW_HOME), *now = getenv("HOME");
+	char *home = end && strcmp(end, BELOW_HOME) == 0 ? xstrndup(path, (size_t)(end - path))
+							 : xstrdup(user_state_files()->home);
+
+	if (home[0] && (!now || strcmp(now, home) != 0))
+		setenv("HOME", home, 1);
+	free(home);
+}
+
+static void report_missing(conf_error_fn *report, void *arg)
+{
+	char link[PATH_MAX], *text;
+
+	user_link_find(user_state_files(), USER_LINK_REDIS, link);
+	text = xasprintf("the file is missing, but it named a Redis server" PROTO_TEXT_HINT
+			 "restore it, or switch to local locks: rm '%s'",
+			 link);
+	report(arg, loaded.path, 0, text);
+	free(text);
+}
+
+struct conf *user_config_load(const char *path, conf_error_fn *report, void *arg)
+{
+	char *socket_path;
+	struct conf *conf;
+
+	find_source(path, &loaded);
+	if (loaded.is_missing) {
+		report_missing(report, arg);
+		return NULL;
+	}
+	if (!path)
+		set_home(loaded.path);
+	if (loaded.path[0])
+		conf = conf_load(loaded.path, report, arg);
+	else
+		conf = conf_load_text("[mutex *]\nurl = local:\n", report);
+	if (!conf)
+		return NULL;
+	socket_path = xasprintf("/tmp/redmutexd-%lu/redmutexd.sock", user_socket_uid());
+	conf_set_socket(conf, socket_path, user_state_file());
+	free(socket_path);
+	return conf;
+}
+
+static bool names_redis(const struct conf *conf)
+{
+	for (size_t i = 0; i < conf->n_mutexes; i++)
+		if (strncmp(conf->mutexes[i].store.url, "local:", strlen("local:")) != 0)
+			return true;
+	return false;
+}
+
+void user_config_remember(const struct conf *conf)
+{
+	const struct user_files *files = user_state_files();
+	char linked[PATH_MAX];
+
+	/* Neither the built-in configuration nor a truncated file proves anything. */
+	if (!loaded.path[0] || strcmp(conf->path, loaded.path) != 0 || conf->n_mutexes == 0)
+		return;
+	user_link_set(files, USER_LINK_REDIS, names_redis(conf) ? loaded.path : NULL);
+	/* A superseded link must not take over while ~/.config/redmutexd.ini is moved away. */
+	if (user_link_read(files, USER_LINK_CONFIG, linked) && strcmp(linked, loaded.path) != 0)
+		user_link_set(files, USER_LINK_CONFIG, NULL);
 }

@@ -1,18 +1,37 @@
 /* SPDX-License-Identifier: MIT */
 #ifndef REDMUTEXD_USER_USER_CONFIG_H
 #define REDMUTEXD_USER_USER_CONFIG_H
-/* The configuration of the user's daemon. */
+/* The configuration of the user's daemon. common/user_files.h explains which file that is. */
+#include <stdbool.h>
+
+#include "common/user_files.h"
 #include "conf/conf.h"
 
+/* Makes the file that the environment names the user's configuration, if there is none yet. */
+void user_config_adopt(void);
+
 /*
- * user_config_load - load the configuration of this user's own daemon, and set its paths
- * @path: the file; NULL: ~/.config/redmutexd.ini. If that does not exist, each name is a lock in
- *	memory.
+ * For -t and --dump-config, which change nothing. Return: the file that the daemon would read if
+ * this process started it, to be freed; NULL: none
+ */
+char *user_config_preview(void);
+
+/*
+ * user_config_load - load the configuration, and set the paths of the socket and the state file
+ * @path: from -c; NULL: the user's file. Without one, every name is a local lock, unless the file
+ *	has named a Redis server.
  *
- * Return: to be freed; NULL after an error, which was reported.
+ * Return: to be freed; NULL after an error, which was passed to @report.
  */
 struct conf *user_config_load(const char *path, conf_error_fn *report, void *arg);
-/* Has the file changed since it was loaded, or since the last call? @path: as above */
+
+/* To be called when the daemon uses the user's file: records whether that names a Redis server. */
+void user_config_remember(const struct conf *conf);
+
+/* The file of the last load. Return: NULL if there was none. @id: out, as from user_file_id() */
+const char *user_config_file(char id[USER_FILE_ID_SIZE]);
+
+/* True if a load would find something else than the last one did. @path: as above */
 bool user_config_has_changed(const char *path);
 
 #endif

@@ -16,74 +16,9 @@ from pathlib import Path
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 import own_machine
-from own_machine import ALICE, HOMES, MALLORY, PROGRAMS, daemons, end_all, end_daemons
+from own_machine import ALICE, HOMES, MALLORY, PROGRAMS, daemons, end_daemons
+from user_case import CONTAINER, CRON, HOME, LOGIN, PRIVATE_NETWORK, PRIVATE_TMP, PYTHON, REDMUTEX, REDMUTEXD, UID, User
 from world import WAIT_S, until
-
-REDMUTEX = f"{PROGRAMS}/client/redmutex"
-REDMUTEXD = f"{PROGRAMS}/daemon/redmutexd"
-OLD = os.environ.get("REDMUTEX_0_3")
-UID = int(os.environ.get("OWN_MACHINE_UID", "0"))  # as the kernel knows it
-HOME = f"{HOMES}/me"
-PYTHON = "/usr/bin/python3"  # that of the test may be in a home that others can't enter
-LOGIN = {"PATH": "/usr/bin:/bin", "HOME": HOME, "XDG_RUNTIME_DIR": f"/run/user/{UID}"}
-CRON = {"PATH": "/usr/bin:/bin", "HOME": HOME}
-PRIVATE_TMP = ["unshare", "--mount", "sh", "-c", 'mount -t tmpfs -o mode=1777 none /tmp && exec "$@"', "-"]
-PRIVATE_NETWORK = ["unshare", "--net"]
-CONTAINER = ["unshare", "--net", *PRIVATE_TMP]
-
-
-class User(unittest.TestCase):
-    def setUp(self):
-        self.addCleanup(self.clean_up)
-        os.makedirs(LOGIN["XDG_RUNTIME_DIR"], mode=0o700, exist_ok=True)
-
-    def clean_up(self):
-        end_all()
-        for path in glob.glob("/tmp/r*") + glob.glob(f"{HOMES}/*/.*") + glob.glob("/run/user/*"):
-            shutil.rmtree(path)
-
-    def popen(self, *argv, env=None, uid=None):
-        user = {} if uid is None else {"user": uid, "group": uid, "extra_groups": []}
-        process = subprocess.Popen(
-            argv, env=env or LOGIN, cwd="/", stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-            stderr=subprocess.PIPE, text=True, **user,
-        )  # fmt: skip
-        self.addCleanup(process.communicate)
-        self.addCleanup(process.kill)
-        return process
-
-    def run_command(self, *argv, status=0, **how):
-        """Return: standard output and standard error. The new daemon must not keep them open."""
-        process = self.popen(*argv, **how)
-        out, complaint = process.communicate(timeout=WAIT_S)
-        self.assertEqual(process.returncode, status, (argv, out, complaint))
-        return out, complaint
-
-    def user(self, *argv, before=(), **how):
-        return self.run_command(*before, REDMUTEX, "--user", *argv, **how)
-
-    def hold(self, name, before=(), **how):
-        """Starts a job, and returns when it holds the lock."""
-        job = self.popen(*before, REDMUTEX, "--user", "run", name, "--", "sleep", "600", **how)
-        until("the lock of a job", lambda: job.poll() is not None or self.is_held(name, before, how))
-        self.assertIsNone(job.poll())
-        return job
-
-    def is_held(self, name, before, how):
-        command = self.popen(*before, REDMUTEX, "--user", "exists", name, **how)
-        command.communicate(timeout=WAIT_S)
-        return command.returncode == 0
-
-    def end_job(self, job):
-        """Ends the command of the job: fakeroot(1) passes no signal on."""
-        until("the command", lambda: subprocess.call(["/usr/bin/pkill", "-x", "sleep"]) == 0)
-        job.communicate(timeout=WAIT_S)
-
-    def write_conf(self, text):
-        os.makedirs(f"{HOME}/.config", exist_ok=True)
-        with open(f"{HOME}/.config/new", "w", encoding="utf-8") as file:
-            file.write(text)
-        os.rename(f"{HOME}/.config/new", f"{HOME}/.config/redmutexd.ini")
 
 
 class Builds(User):
@@ -129,8 +64,7 @@ class Situations(User):
         self.check(env={**LOGIN, "HOME": f"{HOMES}/alice"})
 
     def test_su_leaves_the_environment_of_root(self):
-        if UID != 0:
-            self.skipTest("only root can play another user")
+        self.need_root()
         os.chmod(HOME, 0o700)
         self.write_conf("[mutex root]\nurl = local:\n")
         self.hold("gpu", uid=ALICE)
@@ -140,8 +74,7 @@ class Situations(User):
         self.user("run", "-n", "gpu", "--", "true")
 
     def test_root_by_su_and_root_by_cron(self):
-        if UID != 0:
-            self.skipTest("only root can play another user")
+        self.need_root()
         hers = f"/run/user/{ALICE}"
         os.mkdir(hers, mode=0o700)
         os.chown(hers, ALICE, ALICE)
@@ -153,16 +86,14 @@ class Situations(User):
         self.user("run", "-n", "gpu", "--", "true", env=by_su, uid=ALICE)
 
     def test_user_namespace_of_another_user_leaves_root_alone(self):
-        if UID != 0:
-            self.skipTest("only root can play another user")
+        self.need_root()
         self.hold("gpu", ["unshare", "--map-root-user"], uid=ALICE)
         self.user("run", "-n", "gpu", "--", "true")
         self.user("run", "-n", "gpu", "--", "true", uid=ALICE, status=1)
 
     def test_nested_user_namespaces(self):
         """bwrap(1) maps the user to root, and that root to the user's number again."""
-        if UID != 0:
-            self.skipTest("only root can play another user")
+        self.need_root()
         sandbox = ["unshare", "--map-root-user", "unshare", f"--map-user={ALICE}"]
         self.hold("gpu", sandbox, uid=ALICE)
         self.user("run", "-n", "gpu", "--", "true", uid=ALICE, status=1)
@@ -208,7 +139,7 @@ class Daemon(User):
         with open(f"/proc/{pid}/environ", "rb") as environ:
             self.assertEqual(
                 environ.read().decode(),
-                f"REDMUTEXD_CLEAN=1\0HOME={HOME}\0XDG_RUNTIME_DIR=/run/user/{UID}\0PATH=/usr/bin:/bin\0",
+                f"REDMUTEXD_CLEAN=1\0PATH=/usr/bin:/bin\0HOME={HOME}\0XDG_RUNTIME_DIR=/run/user/{UID}\0",
             )
         soft, hard = resource.prlimit(pid, resource.RLIMIT_CPU)
         self.assertEqual(soft, hard)
@@ -235,10 +166,45 @@ class Daemon(User):
         self.run_command(f"{PROGRAMS}/examples/synchronize", "gpu", env=env)
         self.assertEqual(len(daemons()), 1)
 
+    def test_program_beside_the_caller_is_never_started(self):
+        for planted in ("daemon", "sbin", "work"):
+            os.makedirs(f"/tmp/rmx/{planted}")
+            Path(f"/tmp/rmx/{planted}/redmutexd").write_text("#!/bin/sh\nmkdir /tmp/rmx/ran\n", "utf-8")
+            os.chmod(f"/tmp/rmx/{planted}/redmutexd", 0o755)
+        example = f"{PROGRAMS}/examples/.libs/synchronize"
+        self.install(REDMUTEX, example if os.path.exists(example) else example.replace(".libs/", ""),
+                     directory="/tmp/rmx/work")  # fmt: skip
+        env = {**LOGIN, "PATH": f"{PROGRAMS}/daemon:/usr/bin:/bin", "REDMUTEX_SOCKET": "user"}
+        env["LD_LIBRARY_PATH"] = f"{PROGRAMS}/client/.libs"
+        for command in (("/tmp/rmx/work/redmutex", "ping"), ("/tmp/rmx/work/synchronize", "gpu")):
+            self.run_command(*command, env=env)
+            self.assertFalse(os.path.exists("/tmp/rmx/ran"))
+            end_daemons()
+
+    def test_command_ignores_a_daemon_that_another_user_has_put_beside_it(self):
+        self.need_root()
+        self.install(REDMUTEX)
+        self.install("/bin/false", directory="/tmp/rmx/sbin")
+        os.rename("/tmp/rmx/sbin/false", "/tmp/rmx/sbin/redmutexd")
+        env = {**LOGIN, "PATH": f"{PROGRAMS}/daemon:/usr/bin:/bin"}
+        self.run_command("/tmp/rmx/bin/redmutex", "--user", "ping", env=env, status=69)
+        os.chown("/tmp/rmx/sbin", MALLORY, MALLORY)
+        self.run_command("/tmp/rmx/bin/redmutex", "--user", "ping", env=env)
+
+    def test_lock_limit_applies_to_each_process(self):
+        self.write_conf("[redmutexd]\nmax_locks_per_client = 2\n[mutex *]\nurl = local:\n")
+        self.user("ping")
+        for prefix in "ab":
+            with socket.socket(socket.AF_UNIX) as peer, peer.makefile() as replies:
+                peer.connect(f"\0redmutexd-{UID}")
+                owner = self.popen("/bin/sleep", "600").pid
+                peer.sendall("".join(f"ACQUIRE {prefix}{i} owner=pid:{owner}\n" for i in range(3)).encode())
+                self.assertEqual([replies.readline().split()[0] for _ in range(3)], ["OK", "OK", "ERR"])
+
     def test_nothing_is_started_without_it(self):
         env = {**LOGIN, "REDMUTEX_SOCKET": "/tmp/none"}
         _, complaint = self.run_command(REDMUTEX, "run", "gpu", "--", "true", status=69, env=env)
-        self.assertIn("redmutex --user", complaint)
+        self.assertIn("use --user", complaint)
         self.assertEqual(daemons(), [])
         self.user("-s", "/nowhere", "ping", status=64)
 
@@ -307,6 +273,55 @@ class Daemon(User):
         self.assertEqual(daemons(), [pid])
 
 
+class Commands(User):
+    """start, status and stop"""
+
+    def test_status_and_stop_start_nothing(self):
+        self.assertEqual(self.user("status", status=3), ("redmutexd: not running\n", ""))
+        self.assertEqual(self.user("stop"), ("redmutexd is not running.\n", ""))
+        self.assertEqual(daemons(), [])
+
+    def test_status_names_the_process_and_its_files(self):
+        path = self.write_conf("[mutex *]\nurl = local:\n")
+        self.hold("gpu")
+        out, _ = self.user("status")
+        version = self.run_command(REDMUTEXD, "--version")[0].split()[1]
+        self.assertEqual(
+            [line.strip() for line in out.splitlines()],
+            ["redmutexd: running", f"PID: {daemons()[0]}", f"Version: {version}", f"Socket: @redmutexd-{UID}",
+             f"Socket: /tmp/redmutexd-{UID}/redmutexd.sock", f"Configuration: {path}",
+             f"State file: {HOME}/.local/state/redmutexd/{socket.gethostname()}.held", "Idle timeout: 5m",
+             "Locks in use: 1"],
+        )  # fmt: skip
+
+    def test_stop_is_refused_while_a_lock_is_held(self):
+        token = self.user("acquire", "--detach", "gpu")[0].strip()
+        self.assertIn("1 lock is in use", self.user("stop", status=1)[1])
+        self.user("release", "gpu", token)
+        self.assertEqual(self.user("stop"), ("redmutexd has stopped.\n", ""))
+        self.user("status", status=3)
+        until("the exit", lambda: not daemons())
+
+    def test_start_turns_off_the_idle_timeout_also_across_an_upgrade(self):
+        while True:  # on a busy machine the daemon may time out before `start` connects
+            self.run_command(REDMUTEXD, "--user", "--background", "--exit-idle-time=1")
+            before = daemons()
+            self.user("start")
+            if daemons() == before:
+                break
+            end_daemons()
+        os.kill(before[0], signal.SIGUSR2)
+        until("the upgrade", lambda: "redmutexd_upgrades_total 1" in self.user("stats")[0].replace("  ", ""))
+        end = os.pidfd_open(before[0])
+        self.addCleanup(os.close, end)
+        self.assertEqual(select.select([end], [], [], 2)[0], [])
+        self.assertIn("Idle timeout: none", self.user("status")[0])
+
+    def test_they_point_to_systemctl_without_user(self):
+        for command in ("start", "status", "stop"):
+            self.assertIn(f"systemctl {command} redmutexd", self.run_command(REDMUTEX, command, status=64)[1])
+
+
 class Jobs(User):
     """The daemon ends, as with the service, login or CI job that has started it. The jobs of others go on."""
 
@@ -331,6 +346,28 @@ class Jobs(User):
         self.user("run", "-n", "gpu", "--", "true", before=PRIVATE_TMP, status=1)
         self.assertIsNone(job.poll())
 
+    def test_daemon_is_not_a_child_that_the_job_waits_for(self):
+        os.makedirs("/tmp/rmx")
+        os.mkfifo("/tmp/rmx/go")
+        job = self.popen(REDMUTEX, "--user", "run", "--children", "gpu", "--", "cat", "/tmp/rmx/go")
+        with open("/tmp/rmx/go", "w", encoding="utf-8"):
+            (before,) = daemons()
+            os.kill(before, signal.SIGKILL)
+            until("the next daemon", lambda: self.popen(REDMUTEX, "--user", "status").wait() == 0)
+        self.assertEqual(job.wait(WAIT_S), 0)
+        self.user("status")
+
+    def test_waiter_starts_the_next_daemon_after_its_program_was_replaced(self):
+        self.install(REDMUTEX, REDMUTEXD)
+        token = self.user("acquire", "--detach", "gpu")[0].strip()
+        waiter = self.popen("/tmp/rmx/bin/redmutex", "--user", "run", "gpu", "--", "echo", "ran")
+        until("the waiter", lambda: '"waiters":1' in self.user("info", "gpu", "--json")[0].replace(" ", ""))
+        self.install(REDMUTEX, REDMUTEXD)
+        end_daemons()
+        until("the next daemon", lambda: self.popen(REDMUTEX, "--user", "status").wait() == 0)
+        self.user("release", "gpu", token)
+        self.assertEqual(waiter.communicate(timeout=WAIT_S)[0], "ran\n")
+
     def test_lock_ends_with_the_job_after_all(self):
         job = self.hold("gpu")
         end_daemons()
@@ -349,7 +386,7 @@ class Jobs(User):
         outer = self.popen(REDMUTEX, "-s", "/tmp/rmx/sock", "run", "build", "--", "sh", "-c", inner)
         until("the daemon", lambda: len(daemons()) == 2)
         job = self.hold("gpu")
-        other.kill()
+        other.terminate()
         outer.communicate(timeout=WAIT_S)
         self.user("run", "-n", "gpu", "--", "true", status=1)
         self.assertIsNone(job.poll())
@@ -393,6 +430,7 @@ class Places(User):
         job = self.hold("gpu")
         shutil.rmtree(f"/tmp/redmutexd-{UID}")
         self.user("run", "-n", "gpu", "--", "true", status=1)
+        self.assert_busy("gpu", before=PRIVATE_NETWORK)  # the daemon has made its socket file again
         self.assertIsNone(job.poll())
 
     def test_machine_gets_another_name(self):
@@ -411,7 +449,7 @@ class Places(User):
     def test_hidden_home(self):
         hidden = ["unshare", "--mount", "sh", "-c", f'mount -t tmpfs -o ro none {HOMES} && exec "$@"', "-"]
         _, complaint = self.user("run", "gpu", "--", "true", before=hidden, status=69)
-        self.assertIn("redmutex --user ping", complaint)
+        self.assertIn("redmutex --user start", complaint)
         self.assertEqual(daemons(), [])
         self.user("ping")
         self.user("run", "gpu", "--", "true", before=hidden)
@@ -424,12 +462,25 @@ class Places(User):
         self.user("run", "-n", "gpu", "--", "true", before=sandbox, status=1)
 
     def test_user_without_home(self):
-        if UID != 0:
-            self.skipTest("only root can play another user")
+        self.need_root()
         env = {"PATH": "/usr/bin:/bin"}
         self.user("acquire", "--detach", "gpu", uid=4000, env=env)
         end_daemons()
-        self.user("run", "-n", "gpu", "--", "true", uid=4000, env=env, status=1)
+        self.assert_busy("gpu", uid=4000, env=env)
+
+    def test_user_without_home_keeps_locks_beyond_a_private_tmp(self):
+        self.need_root()
+        service = [*PRIVATE_TMP, "setpriv", "--reuid=4000", "--regid=4000", "--clear-groups"]
+        self.user("acquire", "--detach", "gpu", before=service, env={"PATH": "/usr/bin:/bin"})
+        end_daemons()
+        self.assert_busy("gpu", before=service, env={"PATH": "/usr/bin:/bin"})
+
+    def test_state_directory_that_belongs_to_root(self):
+        self.need_root()
+        os.mkdir(f"{HOMES}/alice/.local")
+        self.user("acquire", "--detach", "gpu", uid=ALICE)
+        end_daemons()
+        self.assert_busy("gpu", uid=ALICE)
 
     def test_the_static_command_asks_getent_once_for_a_user_of_ldap(self):
         if UID != 0 or b"/usr/bin/getent" not in Path(REDMUTEX).read_bytes():
@@ -447,87 +498,36 @@ class Places(User):
         self.assertEqual(self.user("queue", "gpu", **dora)[1], "passwd 4000\n")
 
     def test_somebody_else_has_the_place(self):
-        if UID != 0:
-            self.skipTest("only root can play another user")
+        self.need_root()
         squatter = f"import socket, time; s = socket.socket(socket.AF_UNIX); s.bind('\\0redmutexd-{ALICE}'); "
         squatter += "s.listen(); print(flush=True); time.sleep(600)"
         process = self.popen(PYTHON, "-c", squatter, uid=MALLORY)
         process.stdout.readline()
         _, complaint = self.user("run", "gpu", "--", "true", uid=ALICE, status=77)
-        self.assertIn("mallory has taken the place of your own redmutexd", complaint)
+        self.assertIn("the socket of your redmutexd is taken by mallory", complaint)
         self.assertIn(f"kill {process.pid}\n", complaint)
         self.assertEqual(daemons(), [])
 
-    def test_folder_of_somebody_else_is_not_used(self):
-        if UID != 0:
-            self.skipTest("only root can play another user")
+    def test_directory_of_somebody_else_is_not_used(self):
+        self.need_root()
         for uid in (ALICE, 4000):
-            os.mkdir(f"/tmp/redmutexd-{uid}")
-            os.chmod(f"/tmp/redmutexd-{uid}", 0o777)
+            for parent in ("/tmp", "/dev/shm"):
+                os.mkdir(f"{parent}/redmutexd-{uid}")
+                os.chmod(f"{parent}/redmutexd-{uid}", 0o777)
         self.assertEqual(self.user("run", "gpu", "--", "echo", "1", uid=ALICE), ("1\n", ""))
         # A user without a home would have the state file there.
         _, complaint = self.user("run", "gpu", "--", "true", uid=4000, status=69)
-        self.assertRegex(complaint, r"/tmp/redmutexd-4000 has to be .* belongs to me \(uid 0\): remove it")
-        self.assertEqual(glob.glob("/tmp/redmutexd-*/*"), [])
+        self.assertRegex(complaint, r"/dev/shm/redmutexd-4000 must be .* belongs to me \(uid 0\).*\nhint: remove it")
+        self.assertEqual(glob.glob("/tmp/redmutexd-*/*") + glob.glob("/dev/shm/*/*"), [])
 
     def test_others_are_refused(self):
-        if UID != 0:
-            self.skipTest("only root can play another user")
+        self.need_root()
         self.user("ping", uid=ALICE)
         env = {**LOGIN, "REDMUTEX_SOCKET": f"/tmp/redmutexd-{ALICE}/redmutexd.sock"}
         self.run_command(REDMUTEX, "ping", env=env)
         ask = f"import socket; s = socket.socket(socket.AF_UNIX); s.connect('\\0redmutexd-{ALICE}'); print(s.recv(99))"
         out, _ = self.run_command(PYTHON, "-c", ask, uid=MALLORY)
-        self.assertIn("ERR denied this daemon serves another user alone", out)
-
-
-@unittest.skipUnless(OLD, "REDMUTEX_0_3 names no installation of release 0.3.0")
-class Release030(User):
-    """A user has locks in a daemon of release 0.3.0 when the new one is installed over it."""
-
-    def setUp(self):
-        super().setUp()
-        self.install(f"{OLD}/bin/redmutex", f"{OLD}/sbin/redmutexd")
-
-    def install(self, *programs):
-        os.makedirs("/tmp/rmx", exist_ok=True)
-        for program in programs:
-            shutil.copy(program, "/tmp/rmx/new")
-            os.rename("/tmp/rmx/new", f"/tmp/rmx/{os.path.basename(program)}")
-
-    def hold_with_old(self, env):
-        holder = self.popen("/bin/sleep", "600")
-        self.run_command("/tmp/rmx/redmutex", "--user", "acquire", "--pid", str(holder.pid), "gpu", env=env)
-        self.install(REDMUTEX, REDMUTEXD)
-        return holder
-
-    def test_its_daemon_is_used(self):
-        self.hold_with_old(CRON)
-        self.user("run", "-n", "gpu", "--", "true", status=1)
-        self.assertEqual(len(daemons()), 1)
-
-    def test_its_daemon_continues_as_the_new_one_where_it_can_not_be_reached(self):
-        own = {**LOGIN, "XDG_RUNTIME_DIR": "/tmp/runtime-me"}
-        os.mkdir("/tmp/runtime-me", mode=0o700)
-        self.hold_with_old(own)
-        self.user("run", "-n", "gpu", "--", "true", status=1)
-        self.user("run", "-n", "gpu", "--", "true", before=PRIVATE_TMP, status=1)
-        self.assertEqual(len(daemons()), 1)
-
-    def test_its_state_is_taken_over(self):
-        holder = self.hold_with_old(CRON)
-        end_daemons()
-        self.user("run", "-n", "gpu", "--", "true", status=1)
-        end_daemons()
-        self.user("run", "-n", "gpu", "--", "true", before=PRIVATE_TMP, status=1)
-        holder.kill()
-        self.user("run", "gpu", "--", "true")
-
-    def test_its_command_uses_the_new_daemon(self):
-        self.install(f"{OLD}/bin/redmutex")
-        self.hold("gpu")
-        self.run_command("/tmp/rmx/redmutex", "--user", "run", "-n", "gpu", "--", "true", status=1)
-        self.assertEqual(len(daemons()), 1)
+        self.assertIn("ERR denied this daemon serves only its own user", out)
 
 
 if __name__ == "__main__":

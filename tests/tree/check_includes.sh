@@ -104,7 +104,7 @@ order_of()
 		echo memory open
 		;;
 	journal)
-		echo journal_cell journal_origin state_file mapping journal_space journal_v1 journal journal_recover
+		echo journal_cell journal_origin state_file mapping journal_space journal_v1 journal journal_merge journal_recover
 		;;
 	serve)
 		echo buffer socket_path peer account fd_passing proof survivors
@@ -113,7 +113,7 @@ order_of()
 		# replies
 		echo session_output lock_log describe gauges stats metrics list answer
 		# requests and connections
-		echo session_end resume command session listener
+		echo session_end resume user_daemon command session listener
 		;;
 	upgrade)
 		echo greeter sweeper saved_fields handover_state handover_save handover_load handover
@@ -123,7 +123,7 @@ order_of()
 		echo program service_manager reload idle_exit signals lifecycle
 		;;
 	lib)
-		echo internal error
+		echo internal error user_start
 		# one connection, whose replies and timers call back into its requests and leases
 		echo connection+user+stream+loop+request+lease+calls
 		echo all
@@ -138,7 +138,7 @@ order_of()
 		echo wait_options nested waiting_line wait
 		echo commands/commands
 		echo run/{state,process_tree,environment,child,guard,front,run}
-		echo commands/{lock,inspect,queue,top,monitor,admin}
+		echo commands/{lock,inspect,queue,top,monitor,admin,daemon}
 		echo main static_nss
 		;;
 	esac
@@ -164,7 +164,8 @@ system_forbidden()
 	local sockets='sys/socket.h|sys/un.h|sys/epoll.h|poll.h|netinet/*|arpa/*|netdb.h'
 
 	case $1 in
-	proto | common | core) echo "$world|$sockets|time.h|sys/time.h" ;;
+	proto | core) echo "$world|$sockets|time.h|sys/time.h" ;;
+	common) echo "$world|time.h|sys/time.h" ;;
 	util) echo "event.h|event2/*|hiredis/*|ini.h" ;;
 	store) echo "ini.h|systemd/*" ;;
 	conf) echo "event.h|event2/*|hiredis/*|systemd/*|$sockets" ;;

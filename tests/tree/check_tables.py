@@ -27,7 +27,7 @@ OTHER_NAMES = {
 # Options of ACQUIRE that clients set by themselves.
 AUTOMATIC = {"since", "reclaim", "stoppable", "parent", "job", "nest"}
 # Verbs that a client needs no function for.
-SILENT = {"JOB", "LOG", "HELLO", "CANCEL", "QUIT", "RESUME"}
+SILENT = {"DAEMON", "JOB", "LOG", "HELLO", "CANCEL", "QUIT", "RESUME"}
 faults = []
 
 

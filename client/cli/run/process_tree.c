@@ -18,6 +18,7 @@
 
 #include "client/cli/message.h"
 #include "client/cli/text.h"
+#include "common/user_client.h"
 
 enum {
 	LEFT_MAX = 1024, /* the most processes that tree_leave() can exempt */
@@ -61,6 +62,19 @@ static bool grow_members(void)
 	return true;
 }
 
+/* True for the user's daemon. It serves other jobs too, even if this one has started it. */
+static bool is_user_daemon(const struct process *process)
+{
+	struct user_client client;
+	bool is_serving;
+
+	if (strcmp(process->comm, "redmutexd") != 0)
+		return false;
+	is_serving = user_client_open(&client, 0) == USER_FOUND && client.peer_pid == process->pid;
+	user_client_close(&client);
+	return is_serving;
+}
+
 static void add_member(pid_t pid, pid_t parent)
 {
 	struct process *process;
@@ -77,10 +91,10 @@ static void add_member(pid_t pid, pid_t parent)
 	if (!process_read(pid, process))
 		*process = (struct process){pid, parent, .session = getsid(pid), .uid = (uid_t)-1,
 					    .comm = "a process"};
-	if (process->session >= 0)
+	if (process->session >= 0 && !is_user_daemon(process))
 		n_members++;
 	else
-		mark_seen(pid, false); /* it has ended */
+		mark_seen(pid, false); /* it has ended, or is not part of the job */
 }
 
 /* Adds the children of a process, which are listed for each of its threads. A kernel without

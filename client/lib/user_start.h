@@ -1,0 +1,17 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef REDMUTEX_LIB_USER_START_H
+#define REDMUTEX_LIB_USER_START_H
+/*
+ * Runs `redmutexd --user --background`. That program starts the user's daemon, or upgrades an
+ * outdated one, and exits with 0 once any daemon of this user serves.
+ */
+#include <stdbool.h>
+#include <stddef.h>
+#include <sys/types.h>
+
+/* Waits for the program. Return: 0, or an errno, and the reason is in @why. */
+int rm_user_start(char *why, size_t size);
+/* Does not wait. @pid: out: the child, which the caller reaps. Return: as rm_user_start(). */
+int rm_user_start_nowait(pid_t *pid, char *why, size_t size);
+
+#endif

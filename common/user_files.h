@@ -1,0 +1,58 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef REDMUTEX_COMMON_USER_FILES_H
+#define REDMUTEX_COMMON_USER_FILES_H
+/*
+ * The directories and the configuration file of the user's daemon.
+ *
+ * They depend on the user id alone, never on the environment of the command that happens to start
+ * the daemon. A configuration that only the environment names, through XDG_CONFIG_HOME or HOME, is
+ * recorded as a symbolic link in the state directory, where every later daemon finds it.
+ */
+#include <limits.h>
+#include <stdbool.h>
+
+#define USER_CONFIG_NAME "redmutexd.ini"
+
+/* Links in the state directory. */
+#define USER_LINK_CONFIG "config"    /* to the configuration, unless it is in ~/.config */
+#define USER_LINK_REDIS "uses-redis" /* to the configuration, while it names a Redis server */
+
+enum user_directory {
+	USER_DIRECTORY_HOME,	 /* ~/.local/state/redmutexd */
+	USER_DIRECTORY_FALLBACK, /* /dev/shm/redmutexd-UID; in /tmp if there is no /dev/shm */
+	N_USER_DIRECTORIES,
+};
+
+enum { USER_HOME_SIZE = 1024, USER_FILE_ID_SIZE = 48 };
+
+struct user_files {
+	char home[USER_HOME_SIZE]; /* from passwd(5); "": the user has no entry */
+	/* The state directories, which need not exist. "": the user has no home of their own. */
+	char directories[N_USER_DIRECTORIES][USER_HOME_SIZE + 32];
+};
+
+void user_files_init(struct user_files *files);
+
+/* Creates a state directory. Return: 0, or an errno; EEXIST: the fallback is not private. */
+int user_directory_make(const struct user_files *files, enum user_directory which);
+
+/* Reads the link @name from either state directory. Return: false if there is none. */
+bool user_link_read(const struct user_files *files, const char *name, char target[PATH_MAX]);
+/* As user_link_read(), but yields the path of the link itself. */
+bool user_link_find(const struct user_files *files, const char *name, char path[PATH_MAX]);
+/* Sets the link, in the first state directory that can be written. @target: NULL removes it */
+void user_link_set(const struct user_files *files, const char *name, const char *target);
+
+/* Finds the file that the daemon reads. Return: false if there is none. */
+bool user_config_find(const struct user_files *files, char path[PATH_MAX]);
+/*
+ * Finds the file that this process's environment names. After su(1) or sudo(8) the variables may
+ * still name another user's directories, which do not count. Return: false if there is none.
+ */
+bool user_config_in_environment(char path[PATH_MAX]);
+/* Makes @path the daemon's configuration, unless the daemon has one or is missing one. */
+void user_config_offer(const struct user_files *files, const char *path);
+/* Identifies a file as "DEVICE:INODE". @path: NULL, or a missing file, gives "none" */
+void user_file_id(const char *path, char id[USER_FILE_ID_SIZE]);
+
+#endif

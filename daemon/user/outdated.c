@@ -1,0 +1,216 @@
+/* SPDX-License-Identifier: MIT */
+#include "config.h"
+
+#include "user/outdated.h"
+
+#include <glob.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "conf/conf.h"
+#include "user/state.h"
+
+enum {
+	PAUSE_US = 10000,
+	UPGRADE_TRIES = 700, /* the old daemon gives the new program five seconds for its check */
+	PROC_PATH_SIZE = 64,
+};
+
+/* ------------------------------------------------------------------ the old process */
+
+static const char *proc_path(pid_t pid, const char *name, char path[PROC_PATH_SIZE])
+{
+	snprintf(path, PROC_PATH_SIZE, "/proc/%d/%s", (int)pid, name);
+	return path;
+}
+
+/* Reads a list of strings from /proc, each ending in a NUL. Return: the length */
+static size_t read_strings(pid_t pid, const char *name, char *text, size_t size)
+{
+	char path[PROC_PATH_SIZE];
+	FILE *in = fopen(proc_path(pid, name, path), "re");
+	const size_t len = in ? fread(text, 1, size - 1, in) : 0;
+
+	if (in)
+		fclose(in);
+	text[len] = '\0';
+	return len;
+}
+
+static bool is_user_daemon(pid_t pid)
+{
+	char path[PROC_PATH_SIZE], text[4096];
+	const size_t len = read_strings(pid, "cmdline", text, sizeof(text));
+	struct stat st;
+
+	return memmem(text, len, "\0--user", sizeof("\0--user")) &&
+	       stat(proc_path(pid, "", path), &st) == 0 && st.st_uid == geteuid();
+}
+
+/* True if the process's program file was replaced by one that this user or root has installed. */
+static bool has_new_program(pid_t pid)
+{
+	static const char mark[] = " (deleted)";
+	char path[PROC_PATH_SIZE], program[PATH_MAX];
+	const ssize_t len = readlink(proc_path(pid, "exe", path), program, sizeof(program));
+	const ssize_t kept = len - (ssize_t)strlen(mark);
+	struct stat st;
+
+	if (kept <= 0 || memcmp(program + kept, mark, strlen(mark)) != 0)
+		return false;
+	program[kept] = '\0';
+	return conf_same_file(program, "/proc/self/exe") ||
+	       (lstat(program, &st) == 0 && (st.st_uid == 0 || st.st_uid == geteuid()));
+}
+
+static bool has_same_variable(const char *environment, size_t len, const char *name)
+{
+	const char *own = getenv(name);
+
+	for (const char *at = environment; at < environment + len; at += strlen(at) + 1)
+		if (strncmp(at, name, strlen(name)) == 0 && at[strlen(name)] == '=')
+			return own && strcmp(at + strlen(name) + 1, own) == 0;
+	return !own;
+}
+
+static bool has_same_namespace(pid_t pid, const char *name)
+{
+	char other[PROC_PATH_SIZE], own[PROC_PATH_SIZE];
+
+	return conf_same_file(proc_path(pid, name, other), proc_path(getpid(), name, own));
+}
+
+/* True if a client started the process, and this one would find the same files and sockets. */
+static bool is_interchangeable(pid_t pid)
+{
+	static const char arguments[] = "redmutexd\0--user\0--background";
+	char text[65536];
+	size_t len = read_strings(pid, "cmdline", text, sizeof(text));
+
+	if (len != sizeof(arguments) || memcmp(text, arguments, len) != 0)
+		return false;
+	len = read_strings(pid, "environ", text, sizeof(text));
+	return has_same_variable(text, len, "HOME") &&
+	       has_same_variable(text, len, "XDG_CONFIG_HOME") &&
+	       has_same_namespace(pid, "ns/mnt") && has_same_namespace(pid, "ns/net") &&
+	       has_same_namespace(pid, "ns/pid") && user_state_is_writable();
+}
+
+/* ------------------------------------------------------------------ replacing it */
+
+/* Return: true once a daemon serves that is not older than this program. */
+static bool upgrade_in_place(pid_t pid)
+{
+	struct user_client client;
+
+	kill(pid, SIGUSR2);
+	for (int i = 0; i < UPGRADE_TRIES; i++) {
+		/* Checked first, since the program may be replaced during the search. */
+		const bool is_pending = has_new_program(pid);
+		const bool is_found = user_client_open(&client, USER_HELLO_MS) == USER_FOUND;
+
+		user_client_close(&client);
+		if (is_found && client.version[0] &&
+		    (!user_client_is_newer(&client) || !is_pending))
+			return !user_client_is_newer(&client);
+		if (kill(pid, 0) < 0)
+			return false;
+		usleep(PAUSE_US);
+	}
+	return false;
+}
+
+static void note_clients(void *arg, const char *key, const char *value)
+{
+	if (strcmp(key, "redmutexd_clients") == 0)
+		*(long *)arg = strtol(value, NULL, 10);
+}
+
+/* Without other clients, every lock belongs to a process or to nobody, and survives a restart. */
+static bool is_only_client(struct user_client *client)
+{
+	long n_clients = 0;
+	char why[256];
+
+	return user_client_ask(client, "STATS", note_clients, &n_clients, why, sizeof(why)) ==
+		       PROTO_OK &&
+	       n_clients == 1;
+}
+
+bool outdated_replace(struct user_client *client)
+{
+	/* With socket activation, the peer is systemd. Without a peer, the pid means nothing here.
+	 */
+	const pid_t pid = client->pid;
+	bool has_exited = false;
+
+	if (client->peer_pid > 0 && pid > 0 && is_user_daemon(pid)) {
+		if (has_new_program(pid)) {
+			user_client_close(client);
+			upgrade_in_place(pid);
+		} else if (client->peer_pid == pid && is_interchangeable(pid) &&
+			   is_only_client(client)) {
+			has_exited = kill(pid, SIGTERM) == 0 && user_client_await_close(client);
+		}
+	}
+	user_client_close(client);
+	return has_exited;
+}
+
+/* ------------------------------------------------------------------ release 0.3.0 */
+
+/* True if the process keeps its state file beside a socket in a runtime directory or in /tmp. */
+static bool has_old_state(pid_t pid)
+{
+	static const char file[] = "/redmutexd.sock.held";
+	char path[PROC_PATH_SIZE], target[PATH_MAX];
+	bool found = false;
+	glob_t links;
+
+	if (glob(proc_path(pid, "fd/*", path), GLOB_NOSORT, NULL, &links) != 0)
+		return false;
+	for (size_t i = 0; !found && i < links.gl_pathc; i++) {
+		const ssize_t len = readlink(links.gl_pathv[i], target, sizeof(target) - 1);
+
+		target[len > 0 ? len : 0] = '\0';
+		found = len > (ssize_t)strlen(file) &&
+			strcmp(target + len - strlen(file), file) == 0;
+	}
+	globfree(&links);
+	return found;
+}
+
+pid_t outdated_find_hidden(void)
+{
+	glob_t processes;
+	pid_t found = 0;
+
+	if (glob("/proc/[1-9]*", GLOB_NOSORT, NULL, &processes) != 0)
+		return 0;
+	for (size_t i = 0; !found && i < processes.gl_pathc; i++) {
+		const pid_t pid = (pid_t)atoi(processes.gl_pathv[i] + strlen("/proc/"));
+
+		if (is_user_daemon(pid) && has_old_state(pid))
+			found = pid;
+	}
+	globfree(&processes);
+	return found;
+}
+
+bool outdated_upgrade_hidden(pid_t pid)
+{
+	struct user_client client;
+	bool is_found;
+
+	if (has_new_program(pid))
+		return upgrade_in_place(pid);
+	/* Another command may have started the upgrade a moment ago. */
+	usleep(10 * PAUSE_US);
+	is_found = user_client_open(&client, USER_HELLO_MS) == USER_FOUND;
+	user_client_close(&client);
+	return is_found;
+}

@@ -1,0 +1,30 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef REDMUTEXD_USER_OUTDATED_H
+#define REDMUTEXD_USER_OUTDATED_H
+/* Replaces a running daemon of an earlier release, without losing a lock. */
+#include <stdbool.h>
+#include <sys/types.h>
+
+#include "common/user_client.h"
+
+/*
+ * outdated_replace - upgrade the daemon to which @client is connected; closes @client
+ *
+ * If a new program was installed over the daemon's, the daemon executes it. A daemon of another
+ * installation can only be stopped, which is done when no other client would notice.
+ *
+ * Return: true: it has exited, and the caller takes over; false: it still serves, upgraded or not.
+ */
+bool outdated_replace(struct user_client *client);
+
+/*
+ * Finds a daemon of release 0.3.0 by its process, since its socket may be in any runtime directory.
+ * Return: its pid; 0: there is none.
+ */
+pid_t outdated_find_hidden(void);
+
+/* Upgrades that daemon in place. Return: false if it does not serve the usual sockets afterwards.
+ */
+bool outdated_upgrade_hidden(pid_t pid);
+
+#endif

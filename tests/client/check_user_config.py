@@ -1,0 +1,167 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: MIT
+"""redmutex --user: one configuration, whichever environment starts the daemon."""
+
+import os
+import shlex
+import socket
+import stat
+import subprocess
+import sys
+import unittest
+from pathlib import Path
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
+import own_machine
+import world
+from own_machine import ALICE, HOMES, PROGRAMS, daemons, end_daemons
+from user_case import CRON, HOME, LOGIN, REDMUTEX, REDMUTEXD, User
+
+LOCAL = "[mutex *]\nurl = local:\n"
+XDG = {**LOGIN, "XDG_CONFIG_HOME": "/tmp/rmx/xdg"}
+THROWAWAY = {**LOGIN, "HOME": "/tmp/rmx/throwaway"}
+
+
+class Redis(User):
+    """Another host holds `deploy`, so a daemon that grants it has not read the configuration."""
+
+    def setUp(self):
+        super().setUp()
+        os.makedirs(THROWAWAY["HOME"])
+        self.popen(world.REDIS, "--port", "0", "--unixsocket", "/tmp/rmx/redis", "--unixsocketperm", "777",
+                   "--save", "", "--requirepass", "word")  # fmt: skip
+        world.until("redis-server", lambda: world.accepts("/tmp/rmx/redis"))
+        Path("/tmp/rmx/password").write_text("word\n", "utf-8")
+        with socket.socket(socket.AF_UNIX) as peer, peer.makefile() as replies:
+            peer.connect("/tmp/rmx/redis")
+            peer.sendall(b"AUTH word\r\nSET lock:deploy another-host PX 600000\r\n")
+            self.assertEqual([replies.readline(), replies.readline()], ["+OK\n"] * 2)
+
+    def write_redis(self, directory=f"{HOME}/.config", password="/tmp/rmx/password"):
+        text = f"[mutex *]\nurl = unix:///tmp/rmx/redis\nkey = lock:{{name}}\npassword_file = {password}\n"
+        return self.write_conf(text, directory)
+
+    def test_throwaway_home_starts_the_daemon(self):
+        os.makedirs(f"{HOME}/.config")
+        Path(f"{HOME}/.config/password").write_text("word\n", "utf-8")
+        self.write_redis(password="~/.config/password")
+        self.assert_busy("deploy", env=THROWAWAY)
+        self.assert_busy("deploy")
+
+    def test_cron_without_xdg_config_home_starts_the_daemon(self):
+        self.write_redis(XDG["XDG_CONFIG_HOME"])
+        self.assert_busy("deploy", env=XDG)
+        end_daemons()
+        self.assert_busy("deploy", env=CRON)
+
+    def test_running_daemon_learns_of_the_file_in_xdg_config_home(self):
+        self.user("ping", env=CRON)
+        self.write_redis(XDG["XDG_CONFIG_HOME"])
+        self.assert_busy("deploy", env=XDG)
+        self.assert_busy("deploy", env=CRON)
+
+    def test_library_and_python_announce_the_file_too(self):
+        self.write_redis(XDG["XDG_CONFIG_HOME"])
+        env = {**XDG, "REDMUTEX_SOCKET": "user", "PATH": f"{PROGRAMS}/client:{PROGRAMS}/daemon:/usr/bin:/bin"}
+        env.update(PYTHONPATH=f"{world.SRCDIR}/client/python", PYTHONDONTWRITEBYTECODE="1")
+        python = (sys.executable, "-c", "import redmutex\nwith redmutex.Client().lock('gpu'): pass")
+        for client in ((f"{PROGRAMS}/examples/synchronize", "gpu"), python):
+            self.user("ping", env=CRON)
+            self.run_command(*client, env=env)
+            self.assert_busy("deploy", env=CRON)
+            end_daemons()
+            subprocess.run(["rm", "-r", f"{HOME}/.local"], check=True)
+
+    def test_directory_that_belongs_to_root(self):
+        self.need_root()
+        for directory, variables in ((f"{HOMES}/alice/.config", {}), (XDG["XDG_CONFIG_HOME"], XDG)):
+            path = self.write_redis(directory)
+            self.assert_busy("deploy", uid=ALICE, env={**variables, "HOME": f"{HOMES}/alice"})
+            end_daemons()
+            self.assert_busy("deploy", uid=ALICE, env={"PATH": "/usr/bin:/bin"})
+            end_daemons()
+            os.unlink(path)
+            os.unlink(f"{HOMES}/alice/.local/state/redmutexd/uses-redis")
+
+    def test_missing_file_is_an_error_until_the_user_chooses_local_locks(self):
+        path = self.write_redis()
+        for is_running in (True, False):
+            with self.subTest(is_running=is_running):
+                self.assert_busy("deploy")
+                if not is_running:
+                    end_daemons()
+                os.rename(path, f"{path}.away")
+                self.write_conf(LOCAL, f"{THROWAWAY['HOME']}/.config")
+                for env in (THROWAWAY, LOGIN):
+                    message = self.user("run", "-n", "deploy", "--", "true", env=env, status=69)[1]
+                    self.assertIn(f"{path}: the file is missing, but it named a Redis server\nhint: ", message)
+                os.rename(f"{path}.away", path)
+        self.assert_busy("deploy")
+        os.unlink(path)
+        self.user("ping", status=69)
+        self.run_command(*shlex.split(message.rpartition("local locks: ")[2]))
+        self.user("run", "-n", "deploy", "--", "true")
+
+    def test_variable_in_a_path(self):
+        self.write_redis(password="${SECRETS}/password")
+        self.assert_busy("deploy", env={**LOGIN, "SECRETS": "/tmp/rmx"})
+        self.write_redis(password="$SECRETS/password")
+        self.assert_busy("deploy")
+
+
+class Files(User):
+    def test_command_that_sees_another_file_names_both(self):
+        used, seen = self.write_conf(LOCAL), self.write_conf(LOCAL, XDG["XDG_CONFIG_HOME"])
+        for _ in ("starts the daemon", "finds it running"):
+            message = self.user("run", "gpu", "--", "true", env=XDG, status=69)[1]
+            self.assertIn(f"your redmutexd uses {used}, but this environment has {seen}\nhint: ", message)
+        os.unlink(seen)
+        os.symlink(used, seen)
+        self.user("run", "gpu", "--", "true", env=XDG)
+
+    def test_file_without_redis_may_be_removed(self):
+        path = self.write_conf("[mutex gpu]\nurl = local:\n", XDG["XDG_CONFIG_HOME"])
+        self.user("run", "other", "--", "true", env=XDG, status=64)
+        os.unlink(path)
+        self.user("run", "other", "--", "true")
+
+    def test_check_reads_the_file_of_the_environment_and_records_nothing(self):
+        path = self.write_conf("[mutex gpu]\nurl = nonsense\n", XDG["XDG_CONFIG_HOME"])
+        self.assertIn(f"{path}:2: ", self.run_command(REDMUTEXD, "--user", "-t", env=XDG, status=78)[1])
+        self.user("run", "gpu", "--", "true")
+
+    def test_warning_is_shown_once_after_each_change_and_in_the_status(self):
+        for user in ("nosuchuser", "nosuchuser2"):
+            path = self.write_conf(f"{LOCAL}allow_users = me, {user}\n")
+            self.assertRegex(self.user("run", "gpu", "--", "true")[1], rf"\Aredmutex: warning: {path}:3: .*{user}")
+            self.assertEqual(self.user("run", "gpu", "--", "true"), ("", ""))
+            self.assertRegex(self.user("status")[0], rf"Warning: {path}:3: .*{user}")
+
+    def test_status_reports_an_error(self):
+        self.user("ping")
+        path = self.write_conf("[mutex gpu]\nurl = nonsense\n")
+        out, message = self.user("status", status=69)
+        self.assertIn(f"PID: {daemons()[0]}\n", out)
+        self.assertIn(f"{path}:2: ", message)
+
+
+class Background(User):
+    """redmutexd --background, without --user"""
+
+    def setUp(self):
+        super().setUp()
+        self.path = self.write_conf(f"[redmutexd]\nsocket = ${{DIR}}/run/sock\n{LOCAL}", "/tmp/rmx")
+
+    def test_socket_is_where_the_variable_says_and_others_can_reach_it(self):
+        self.run_command(REDMUTEXD, "-c", self.path, "--background", env={**LOGIN, "DIR": "/tmp/rmx"})
+        self.run_command(REDMUTEX, "-s", "/tmp/rmx/run/sock", "ping")
+        self.assertEqual(stat.S_IMODE(os.stat("/tmp/rmx/run").st_mode), 0o755)
+
+    def test_unset_variable_is_an_error(self):
+        message = self.run_command(REDMUTEXD, "-c", self.path, "--background", status=1)[1]
+        self.assertIn("the variable in '${DIR}/run/sock' is not set", message)
+
+
+if __name__ == "__main__":
+    own_machine.enter()
+    unittest.main()

@@ -1,0 +1,158 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: MIT
+"""redmutex --user while an earlier release is running, has run, or comes back."""
+
+import os
+import signal
+import socket
+import sys
+import unittest
+from pathlib import Path
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
+import own_machine
+from own_machine import daemons, end_daemons
+from user_case import CRON, LOGIN, PRIVATE_TMP, REDMUTEX, REDMUTEXD, UID, User
+from world import until
+
+INSTALLED = "/tmp/rmx/bin/redmutex"
+UNUSUAL = {**LOGIN, "XDG_RUNTIME_DIR": "/tmp/runtime-me"}
+SOCKET = f"/tmp/redmutexd-{UID}/redmutexd.sock"
+
+
+class Release:
+    """The cases that apply to every earlier release with --user. That release is installed first."""
+
+    def setUp(self):
+        super().setUp()
+        self.prefix = os.environ.get(self.VARIABLE) or self.skipTest(f"{self.VARIABLE} is not set")
+        self.version = self.run_command(REDMUTEXD, "--version")[0].split()[1]
+        os.mkdir(UNUSUAL["XDG_RUNTIME_DIR"], mode=0o700)
+        self.install_old()
+
+    def install_old(self):
+        self.install(f"{self.prefix}/bin/redmutex", f"{self.prefix}/sbin/redmutexd")
+
+    def installed(self, *argv, **how):
+        return self.run_command(INSTALLED, "--user", *argv, **how)
+
+    def hold_with_old(self, name="gpu", env=CRON):
+        holder = self.popen("/bin/sleep", "600")
+        self.installed("acquire", "--pid", str(holder.pid), name, env=env)
+        return holder
+
+    def assert_current(self):
+        self.assertIn(f"Version: {self.version}\n", self.user("status")[0])
+        self.assertEqual(len(daemons()), 1)
+
+    def test_its_daemon_is_upgraded_in_place(self):
+        job = self.popen(INSTALLED, "--user", "run", "gpu", "--", "sleep", "600")
+        until("the job", lambda: self.popen(INSTALLED, "--user", "exists", "gpu").wait() == 0)
+        before = daemons()
+        self.install(REDMUTEX, REDMUTEXD)
+        self.installed("run", "-n", "gpu", "--", "true", status=1)
+        self.assert_current()
+        self.assertEqual(daemons(), before)
+        self.assertIsNone(job.poll())
+
+    def test_upgraded_daemon_leaves_its_locks_to_the_next_one(self):
+        self.user("acquire", "--detach", "earlier")
+        end_daemons(signal.SIGTERM)
+        self.run_command("/tmp/rmx/bin/redmutexd", "--user", "--background")
+        self.installed("acquire", "--detach", "gpu")
+        self.install(REDMUTEX, REDMUTEXD)
+        self.installed("ping")
+        self.assert_current()
+        end_daemons(signal.SIGTERM)
+        self.assert_busy("gpu")
+        self.assert_busy("earlier")
+
+    def test_daemon_of_another_installation_is_replaced_when_it_has_no_clients(self):
+        self.hold_with_old()
+        before = daemons()
+        with socket.socket(socket.AF_UNIX) as other:
+            other.connect(SOCKET)
+            self.assert_busy("gpu")
+            self.assertEqual(daemons(), before)
+            self.assertIn("too old", self.user("stop", status=70)[1])
+        self.assert_busy("gpu")
+        self.assert_current()
+
+    def test_its_state_is_taken_over(self):
+        holder = self.hold_with_old()
+        end_daemons()
+        self.assert_busy("gpu")
+        end_daemons()
+        self.assert_busy("gpu", before=PRIVATE_TMP)
+        holder.kill()
+        self.user("run", "gpu", "--", "true")
+
+    def test_its_command_uses_the_new_daemon(self):
+        for env in (LOGIN, UNUSUAL):
+            job = self.hold("gpu", env=env)
+            self.installed("run", "-n", "gpu", "--", "true", env=env, status=1)
+            self.assert_current()
+            self.end_job(job)
+
+    def test_it_works_again_after_stop(self):
+        self.user("ping", env=UNUSUAL)
+        self.user("stop")
+        for env in (LOGIN, UNUSUAL):
+            self.installed("run", "gpu", "--", "true", env=env)
+            end_daemons()
+
+
+class Release030(Release, User):
+    VARIABLE = "REDMUTEX_0_3"
+
+    def test_its_daemon_is_upgraded_where_no_socket_leads_to_it(self):
+        self.hold_with_old(env=UNUSUAL)
+        self.install(REDMUTEX, REDMUTEXD)
+        self.assert_busy("gpu")
+        self.assert_busy("gpu", before=PRIVATE_TMP)
+        self.assert_current()
+
+    def test_its_command_finds_the_daemon_that_it_starts_from_the_new_program(self):
+        self.hold("gpu")
+        self.install(REDMUTEXD)
+        self.installed("run", "-n", "gpu", "--", "true", env=UNUSUAL, status=1)
+
+    def test_going_back_in_place_is_refused(self):
+        self.install(REDMUTEXD)
+        daemon = self.popen("/tmp/rmx/bin/redmutexd", "--user")
+        self.assertIn("is listening", daemon.stderr.readline())
+        self.user("acquire", "--detach", "gpu")
+        self.install_old()
+        daemon.send_signal(signal.SIGUSR2)
+        self.assertIn("cannot go back to a release before 0.4.0", daemon.stderr.readline())
+        self.installed("run", "-n", "gpu", "--", "true", status=1)
+
+    def test_going_back_after_a_crash_is_refused(self):
+        self.user("acquire", "--detach", "gpu", env=UNUSUAL)
+        end_daemons()
+        self.assertIn(f"{SOCKET}.start", self.installed("run", "-n", "gpu", "--", "true", status=69)[1])
+        self.assertIn("0.3.0 cannot see", Path(f"{SOCKET}.start/README").read_text("utf-8"))
+        self.installed("run", "-n", "gpu", "--", "true", env=UNUSUAL, status=69)
+        self.assertEqual(daemons(), [])
+
+
+class Release040(Release, User):
+    VARIABLE = "REDMUTEX_0_4"
+
+    def test_going_back_in_place(self):
+        self.install(REDMUTEX, REDMUTEXD)
+        self.installed("acquire", "--detach", "gpu")
+        self.install_old()
+        os.kill(daemons()[0], signal.SIGUSR2)
+        until("the downgrade", lambda: "Version: 0.4.0" in self.user("status")[0])
+        self.installed("run", "-n", "gpu", "--", "true", status=1)
+
+    def test_going_back_after_a_crash(self):
+        self.user("acquire", "--detach", "gpu")
+        end_daemons()
+        self.installed("run", "-n", "gpu", "--", "true", status=1)
+
+
+if __name__ == "__main__":
+    own_machine.enter()
+    unittest.main()
