@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "proto/chars.h"
+#include "proto/error_texts.h"
 #include "proto/line.h"
 #include "proto/name.h"
 #include "proto/reply.h"
@@ -34,21 +35,21 @@ static const struct word_kind a_name = {
 	name_valid,
 	offsetof(struct request, name),
 	"<name>",
-	"a name is 1 to 255 bytes of UTF-8 without control characters",
+	"a name must be 1 to 255 bytes of UTF-8 without control characters",
 };
 
 static const struct word_kind a_lock = {
 	lock_word_valid,
 	offsetof(struct request, lock),
 	"<lock>",
-	"a lock string is the word that ACQUIRE answered",
+	"invalid lock token",
 };
 
 static const struct word_kind a_target = {
 	tag_valid,
 	offsetof(struct request, target),
 	"<tag>",
-	"a tag is 1 to 32 characters of A-Z a-z 0-9 . _ -, here without its @",
+	"a tag must be 1 to 32 characters of A-Z a-z 0-9 . _ -, given here without the @",
 };
 
 static bool action_valid(struct span word)
@@ -68,7 +69,7 @@ static const struct word_kind a_pattern = {
 	name_valid,
 	offsetof(struct request, pattern),
 	"<pattern>",
-	"a pattern is 1 to 255 bytes of UTF-8 without control characters",
+	"a pattern must be 1 to 255 bytes of UTF-8 without control characters",
 };
 
 /* Names and patterns are percent-encoded in a line. */
@@ -311,18 +312,17 @@ static const struct option_rule {
 	[OPTION_STOPPABLE] = {"yes or no", FIELD(options.stoppable), {"no", "yes"}},
 	[OPTION_OWNER] = {"connection, none, pidfd or pid:<n>, where n is a process id",
 			  .parse = owner_parse, .format = owner_format},
-	[OPTION_NOTE] = {"at most 256 bytes, in which what is not printable ASCII, the space and "
-			 "% are written as %XX, and no %00",
-			 .parse = note_parse, .format = note_format},
+	[OPTION_NOTE] = {"up to 256 bytes of percent-encoded text without %00", .parse = note_parse,
+			 .format = note_format},
 	[OPTION_MODE] = {"exclusive or shared", FIELD(options.shared), {"exclusive", "shared"}},
-	[OPTION_HOLD] = {"milliseconds from 0 to 315360000000, and no more than the ttl",
+	[OPTION_HOLD] = {"milliseconds from 0 to 315360000000, at most the ttl",
 			 FIELD(options.hold_ms), .max = PROTO_TTL_MAX_MS},
-	[OPTION_REST] = {"no, and nothing else", FIELD(no_rest), {NULL, "no"}},
-	[OPTION_SLOT] = {"the number of a slot, from 1 to 64", FIELD(slot), .min = 1,
+	[OPTION_REST] = {"only the value no", FIELD(no_rest), {NULL, "no"}},
+	[OPTION_SLOT] = {"a slot number from 1 to 64", FIELD(slot), .min = 1,
 			 .max = PROTO_SLOTS_MAX},
-	[OPTION_NEWEST] = {"a number from 1 on, larger for what is newer", FIELD(options.newest),
-			   .min = 1, .max = INT64_MAX},
-	[OPTION_PRIORITY] = {"a number from 0 to 100, higher for what is more urgent",
+	[OPTION_NEWEST] = {"a positive number (higher is newer)", FIELD(options.newest), .min = 1,
+			   .max = INT64_MAX},
+	[OPTION_PRIORITY] = {"a number from 0 to 100 (higher is more urgent)",
 			     FIELD(options.priority), .max = LOCK_PRIORITY_MAX},
 	[OPTION_KEEP] = {"milliseconds from 0 to 86400000", FIELD(options.keep_ms),
 			 .max = LOCK_KEEP_MAX_MS},
@@ -334,7 +334,7 @@ static const struct option_rule {
 	[OPTION_NEST] = {"yes or no", FIELD(nest), {"no", "yes"}},
 	[OPTION_JOB] = {"yes, no, pidfd or pid:<n>, where n is a process id", .parse = job_parse,
 			.format = job_format},
-	[OPTION_PLACE] = {"a number from 1 on", FIELD(place), .min = 1, .max = INT32_MAX},
+	[OPTION_PLACE] = {"a positive number", FIELD(place), .min = 1, .max = INT32_MAX},
 	[OPTION_SLOTS] = {"a number from 1 to 64", FIELD(n_slots), .min = 1,
 			  .max = PROTO_SLOTS_MAX},
 	[OPTION_RESUME] = {"yes or no", FIELD(resume), {"no", "yes"}},
@@ -442,10 +442,10 @@ static enum proto_error parse_words(struct span *line, struct request *request,
 		if (word.len == 0 && i >= forms[request->verb].min)
 			break;
 		if (word.len == 0)
-			return refuse_form(refusal, request->verb, "too few words", word);
+			return refuse_form(refusal, request->verb, "missing argument", word);
 		if (is_name(kind) && !name_decode(&word, request->decoded))
 			return refuse(refusal,
-				      "%s; write the space, %%, = and bytes above 0x7e as %%XX",
+				      "%s; hint: encode spaces, %%, = and bytes above 0x7e as %%XX",
 				      kind->expected);
 		if (!is_name(kind) && !kind->valid(word))
 			return refuse(refusal, "%s", kind->expected);
@@ -465,13 +465,13 @@ static enum proto_error parse_options(struct span *line, struct request *request
 		int option;
 
 		if (equals == NULL)
-			return refuse_form(refusal, request->verb, "too many words, from", word);
+			return refuse_form(refusal, request->verb, "unexpected argument", word);
 		key = (struct span){word.at, (size_t)(equals - word.at)};
 		value = (struct span){equals + 1, word.len - key.len - 1};
 		option = option_find(key);
 		if (option < 0 || !verb_takes(request->verb, (unsigned)option))
-			return refuse_form(refusal, request->verb,
-					   "option not taken here:", key.len > 0 ? key : word);
+			return refuse_form(refusal, request->verb, PROTO_TEXT_UNKNOWN_OPTION ":",
+					   key.len > 0 ? key : word);
 		if (request_has(request, (enum option)option))
 			return refuse(refusal, "%s= is given twice", option_word(option));
 		if (!option_parse(&option_rules[option], value, request))
@@ -491,8 +491,8 @@ static enum proto_error check_printable(struct span line, struct refusal refusal
 	while (char_is(line.at[i], CHAR_PRINTABLE))
 		i++;
 	return refuse(refusal,
-		      "byte %zu of the line is 0x%02x: a line is printable ASCII, and other bytes "
-		      "of a name or a note are written as %%XX",
+		      "byte %zu of the line is 0x%02x, which is not printable ASCII; hint: encode "
+		      "it as %%XX in a name or note",
 		      i + 1, (unsigned char)line.at[i]);
 }
 
@@ -504,15 +504,14 @@ static enum proto_error check_agreement(const struct request *request, struct re
 	/* The daemon renews a lock until its owner ends: without an owner, for ever. */
 	if (request_has(request, OPTION_RENEW) && request->options.renew &&
 	    request_has(request, OPTION_OWNER) && request->owner == REQUEST_OWNER_NONE)
-		return refuse(refusal, "renew=yes needs an owner whose end ends the renewals: it "
-				       "can't stand with owner=none");
+		return refuse(refusal, "renew=yes cannot be used with owner=none");
 	if (request->options.reclaim && request->owner != REQUEST_OWNER_PID &&
 	    request->owner != REQUEST_OWNER_PIDFD)
 		return refuse(refusal, "reclaim=yes requires owner=pid:<n> or owner=pidfd");
 	if (request_has(request, OPTION_HOLD) && request_has(request, OPTION_TTL) &&
 	    request->options.hold_ms > request->options.ttl_ms)
-		return refuse(refusal, "hold= is longer than ttl=: others can't be kept out for "
-				       "longer than the lock lasts");
+		return refuse(refusal, "the hold is longer than the ttl; hint: use a longer ttl or "
+				       "a shorter hold");
 	return PROTO_OK;
 }
 
@@ -544,13 +543,14 @@ enum proto_error request_parse(struct span line, struct request *request, char *
 	if (error != PROTO_OK)
 		return error;
 	if (tagged && request->tag.len == 0)
-		return refuse(refusal, "a tag is @ and 1 to 32 characters of A-Z a-z 0-9 . _ -");
+		return refuse(
+			refusal,
+			"a tag must be @ followed by 1 to 32 characters of A-Z a-z 0-9 . _ -");
 	if (word.len == 0)
-		return refuse(refusal, "a command is missing: after its tag, a line goes on with a "
-				       "verb such as PING");
+		return refuse(refusal, "missing command");
 	verb = verb_find(word);
 	if (verb < 0) {
-		refuse(refusal, "there is no command \"%.*s\"", word.len < 32 ? (int)word.len : 32,
+		refuse(refusal, "unknown command \"%.*s\"", word.len < 32 ? (int)word.len : 32,
 		       word.at);
 		return PROTO_E_UNKNOWN_COMMAND;
 	}
@@ -598,8 +598,7 @@ int request_format(const struct request *request, char *out, size_t size, char *
 			option_format((enum option)option, request, &w);
 	if (w.overflow || size == 0) {
 		refuse(refusal,
-		       "the request does not fit into a line of %d bytes: take a shorter name or "
-		       "note",
+		       "the request is longer than %d bytes; hint: use a shorter name or note",
 		       PROTO_LINE_MAX);
 		return -1;
 	}

@@ -140,7 +140,7 @@ START_TEST(malformed_arguments_are_refused_before_they_are_sent)
 		redmutex_t *rm = start(STEPS("< PING", "> $1 OK"));
 
 		ck_assert_int_eq(redmutex_acquire(rm, "a\033[2J", NULL, &lock), REDMUTEX_EINVAL);
-		ck_assert_ptr_eq(strstr(redmutex_error_text(rm), "a name is"),
+		ck_assert_ptr_eq(strstr(redmutex_error_text(rm), "a name must be"),
 				 redmutex_error_text(rm));
 		ck_assert_int_eq(redmutex_acquire(rm, "", NULL, &lock), REDMUTEX_EINVAL);
 		ck_assert_int_eq(redmutex_acquire(rm, "a", NULL, &unset), REDMUTEX_EINVAL);

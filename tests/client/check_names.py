@@ -106,7 +106,7 @@ class Names(unittest.TestCase):
 
     def test_line_that_would_be_too_long_is_not_sent(self) -> None:
         text = self.redmutex("run", "--note", "n" * 250, "日" * 85, "true", status=64)
-        self.assertIn("take a shorter name or note", text)
+        self.assertIn("use a shorter name or note", text)
 
     def test_table_keeps_its_columns_and_shows_invisible_characters(self) -> None:
         for name in ("Büro", "right\u202eleft"):

@@ -574,7 +574,7 @@ START_TEST(each_error_has_a_text_that_names_the_mutex)
 				 redmutex_error_text(rm));
 		ck_assert_int_eq(redmutex_acquire_async(rm, "order\n7", NULL, NULL, NULL, NULL),
 				 REDMUTEX_EINVAL);
-		ck_assert_ptr_eq(strstr(redmutex_error_text(rm), "a name is "),
+		ck_assert_ptr_eq(strstr(redmutex_error_text(rm), "a name must be "),
 				 redmutex_error_text(rm));
 		daemon_kill(daemon_);
 		ck_assert_int_eq(redmutex_acquire(rm, "order-7", NULL, &lock), REDMUTEX_ECLOSED);

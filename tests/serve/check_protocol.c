@@ -444,7 +444,7 @@ START_TEST(a_cancel_that_is_refused_waits_for_nobody_either)
 		free(acquire(c, "a"));
 		say(d, "@w ACQUIRE a wait=forever");
 		say(d, "CANCEL @w");
-		expect(d, "ERR syntax a tag is * without its @");
+		expect(d, "ERR syntax a tag must be * without the @");
 		say(d, "CANCEL w now");
 		expect(d, "ERR syntax *");
 		say(d, "QUIT now");
