@@ -16,7 +16,8 @@ python_tests = \
 	tests/python/check_slots.py \
 	tests/python/check_surroundings.py \
 	tests/python/check_types.sh \
-	tests/python/check_user_daemon.py
+	tests/python/check_user_daemon.py \
+	tests/python/check_user_setups.py
 TESTS += $(python_tests)
 EXTRA_DIST += $(python_tests) tests/world.py
 EXTRA_DIST += \

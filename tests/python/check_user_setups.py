@@ -1,0 +1,136 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: MIT
+"""Python finds the same user daemon as the command, and gives the same advice when it cannot."""
+
+import ctypes
+import errno
+import os
+import platform
+import shutil
+import struct
+import subprocess
+import sys
+import unittest
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
+import own_machine
+import world
+from own_machine import HOMES, PROGRAMS, daemons, end_daemons
+from world import SRCDIR, WAIT_S
+
+HOME = f"{HOMES}/me"
+PING = [f"{PROGRAMS}/client/redmutex", "--user", "ping"]
+ENV = {
+    "PATH": f"{PROGRAMS}/client:/usr/bin:/bin",
+    "HOME": HOME,
+    "PYTHONPATH": os.path.join(SRCDIR, "client", "python"),
+    "PYTHONDONTWRITEBYTECODE": "1",
+    "REDMUTEX_SOCKET": "user",
+}
+READ_ONLY = ["bwrap", "--ro-bind", "/", "/", "--dev", "/dev", "--remount-ro", "/dev", "--unshare-net"]
+SYS_SOCKET = {"x86_64": 41, "aarch64": 198}.get(platform.machine())
+
+
+def python(program):
+    return [sys.executable, "-W", "error", "-c", f"import redmutex\n{program}"]
+
+
+def run(command, preexec_fn=None, **env):
+    return subprocess.run(
+        command, env={**ENV, **env}, preexec_fn=preexec_fn, capture_output=True, text=True, timeout=WAIT_S
+    )
+
+
+def write_configuration(directory, text):
+    os.makedirs(directory, exist_ok=True)
+    with open(f"{directory}/redmutexd.ini", "w", encoding="utf-8") as file:
+        file.write(text)
+
+
+def forbid_sockets():
+    """Install a seccomp filter that fails socket(2) with EPERM."""
+    load_number, jump_if_equal, result, allow, fail = 0x20, 0x15, 0x06, 0x7FFF0000, 0x00050000
+    rows = [(load_number, 0, 0, 0), (jump_if_equal, 0, 1, SYS_SOCKET), (result, 0, 0, fail | errno.EPERM),
+            (result, 0, 0, allow)]  # fmt: skip
+    code = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *row) for row in rows))
+    no_new_privileges, set_seccomp, filter_mode, zero = 38, 22, 2, ctypes.c_ulong(0)
+    assert world.libc.prctl(no_new_privileges, 1, zero, zero, zero) == 0
+    assert world.libc.prctl(set_seccomp, filter_mode, struct.pack("HP", len(rows), ctypes.addressof(code))) == 0
+
+
+class Setups(unittest.TestCase):
+    maxDiff = None
+
+    def tearDown(self):
+        end_daemons()
+        for directory in (".config", ".local"):
+            shutil.rmtree(f"{HOME}/{directory}", ignore_errors=True)
+
+    def output(self, command, **options):
+        done = run(command, **options)
+        return done.stdout + done.stderr
+
+    def assert_same_advice(self, pattern, before=(), **options):
+        command = run([*before, *PING], **options)
+        program = run([*before, *python("with redmutex.lock('a'): pass")], **options)
+        self.assertRegex(command.stderr, pattern)
+        self.assertTrue(program.stderr.endswith(command.stderr.removeprefix("redmutex: ")), program.stderr)
+        self.assertEqual(program.stderr.count('  File "'), 3, program.stderr)
+
+    def test_throwaway_home_gets_the_same_configuration(self):
+        write_configuration(f"{HOME}/.config", "[mutex gpu]\nurl = local:\nslots = 3\n")
+        self.assertEqual(self.output(python("print(redmutex.info('gpu').slots)"), HOME="/tmp"), "3\n")
+
+    def test_other_configuration_is_refused_and_both_are_named(self):
+        write_configuration(f"{HOME}/.config", "[mutex *]\nurl = local:\n")
+        write_configuration("/tmp/other", "[mutex *]\nurl = local:\n")
+        self.assertEqual(self.output(python("redmutex.ping()")), "")
+        self.assert_same_advice(r"(?s)(?=.*/tmp/other/redmutexd.ini)(?=.*\.config/redmutexd.ini)",
+                                XDG_CONFIG_HOME="/tmp/other")  # fmt: skip
+
+    def test_error_in_the_configuration_is_shown(self):
+        write_configuration(f"{HOME}/.config", "[mutex *]\nurl = nonsense\n")
+        self.assert_same_advice("redmutexd.ini:2")
+
+    def test_read_only_sandbox_uses_the_daemon_or_says_how_to_start_it(self):
+        if not shutil.which("bwrap") or subprocess.call([*READ_ONLY, "true"]) != 0:
+            self.skipTest("bubblewrap does not work here")
+        self.assert_same_advice("redmutex --user start", before=READ_ONLY)
+        self.assertEqual(run(PING).returncode, 0)
+        self.assertEqual(self.output([*READ_ONLY, "--unshare-pid", *python("print(redmutex.acquire('a').held)")]),
+                         "True\n")  # fmt: skip
+
+    @unittest.skipUnless(SYS_SOCKET, "the number of socket(2) is not known for this machine")
+    def test_seccomp_is_named(self):
+        self.assert_same_advice("sandbox", preexec_fn=forbid_sockets)
+
+    def test_daemon_of_an_older_release_is_upgraded(self):
+        if "REDMUTEX_0_3" not in os.environ:
+            self.skipTest("REDMUTEX_0_3 does not name an installed release 0.3.0")
+        self.assertEqual(run([f"{os.environ['REDMUTEX_0_3']}/bin/redmutex", "--user", "ping"]).returncode, 0)
+        self.assertEqual(run(python("print(redmutex.queue('a'))")).stdout, "[]\n")  # 0.3.0 has no QUEUE
+        self.assertEqual(len(daemons()), 1)
+
+    def test_each_process_can_hold_1024_locks(self):
+        program = """
+import os
+locks = [redmutex.acquire(f"parent-{number}") for number in range(1000)]
+if os.fork() == 0:
+    print(len([redmutex.acquire(f"child-{number}") for number in range(1000)]))
+else:
+    os.wait()
+"""
+        self.assertEqual(run(python(program)).stdout, "1000\n")
+
+    @unittest.skipIf(world.REDIS is None, "redis-server is not installed")
+    def test_host_timeout_applies_unless_another_process_owns_the_lock(self):
+        with world.Redis() as redis:
+            section = f"[mutex *]\nurl = {redis.url}\nkey = {{name}}\nhost_timeout_seconds = 60\n"
+            write_configuration(f"{HOME}/.config", section)
+            program = "print(redmutex.acquire('a').left <= 60, redmutex.acquire('b', owner=1).left > 3000)"
+            self.assertEqual(self.output(python(program)), "True True\n")
+
+
+if __name__ == "__main__":
+    own_machine.enter()
+    unittest.main(verbosity=2)
