@@ -65,9 +65,14 @@ struct placeholder *placeholder_find(const struct mutex *mutex, uid_t uid, int64
 
 /* ------------------------------------------------------------------ beginning and end */
 
+static char *copy_text(const char *text)
+{
+	return text ? xstrdup(text) : NULL;
+}
+
 /* Makes a placeholder for this waiter. The caller makes it queued, reserving or dormant. */
 static struct placeholder *placeholder_new(struct mutex *mutex, const struct lock_request *waiter,
-					   const char *note, int64_t until_us)
+					   int64_t until_us)
 {
 	struct table *table = mutex->table;
 	struct ledger *ledger = table->env.ledger;
@@ -94,7 +99,6 @@ static struct placeholder *placeholder_new(struct mutex *mutex, const struct loc
 		.queued_us = waiter->queued_us,
 		.is_placeholder = true,
 	};
-	placeholder->note = note ? xstrdup(note) : NULL;
 	placeholder->until_us = until_us;
 	timer_init(&placeholder->timer, placeholder_due);
 	set_timer(placeholder, CLOCK_NEVER);
@@ -115,6 +119,8 @@ static void placeholder_free(struct placeholder *placeholder)
 	ledger->class->give_back(ledger, &placeholder->request.credentials, CHARGE_PLACE, 0);
 	table_credit_lock(table, &placeholder->request.credentials, &table->nobody, 0);
 	free(placeholder->note);
+	free(placeholder->command);
+	free(placeholder->dir);
 	free(placeholder);
 }
 
@@ -197,8 +203,11 @@ void placeholder_leave(struct lock_request *waiter)
 
 	if (CORE_MISTAKE(keep_ignored))
 		return;
-	placeholder = placeholder_new(mutex, waiter, waiter->note,
+	placeholder = placeholder_new(mutex, waiter,
 				      mutex_now_us(mutex) + waiter->options.keep_ms * MS_US);
+	placeholder->note = copy_text(waiter->note);
+	placeholder->command = copy_text(waiter->command);
+	placeholder->dir = copy_text(waiter->dir);
 	placeholder->request.round = waiter->round;
 	order_add_at(&placeholder->request, waiter);
 }
@@ -278,9 +287,11 @@ void placeholder_reservation_ended(struct lock *lock)
 
 void placeholder_restore(struct mutex *mutex, const struct placeholder *saved, int64_t due_us)
 {
-	struct placeholder *placeholder =
-		placeholder_new(mutex, &saved->request, saved->note, saved->until_us);
+	struct placeholder *placeholder = placeholder_new(mutex, &saved->request, saved->until_us);
 
+	placeholder->note = copy_text(saved->note);
+	placeholder->command = copy_text(saved->command);
+	placeholder->dir = copy_text(saved->dir);
 	if (saved->request.state == REQUEST_WAITING) {
 		placeholder->request.is_pinned = saved->request.is_pinned;
 		order_restore(&placeholder->request);

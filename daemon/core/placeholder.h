@@ -23,7 +23,7 @@ enum { PLACEHOLDER_RESERVE_MS = 30000 };
 struct placeholder {
 	struct lock_request request; /* REQUEST_WAITING while the placeholder is queued */
 	struct lock *lock;	     /* the reservation; NULL: queued or dormant */
-	char *note;		     /* owned; of the waiter that left; NULL: none */
+	char *note, *command, *dir;  /* owned; of the waiter that left; NULL: none */
 	int64_t until_us;	     /* the end of keep= */
 	struct timer timer;	     /* due at the end of the reservation, or at until_us */
 	struct tree_node node;	     /* in queue->placeholders */

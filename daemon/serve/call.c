@@ -112,6 +112,8 @@ void call_free(struct call *call)
 		owner_remove_call(call->owner, call);
 	free(call->note);
 	free(call->announce);
+	free(call->command);
+	free(call->dir);
 	TAILQ_REMOVE(&session->calls, call, entry);
 	session->n_calls--;
 	session->n_waits -= call->waits;

@@ -374,6 +374,15 @@ static void start_waiting(struct call *call, const struct request *request, enum
 		request_hang_up(&call->request);
 }
 
+/* Lets a kept place show the client's job after the client has gone. */
+static void copy_job(struct call *call)
+{
+	const struct session_job *job = &call->session->job;
+
+	call->request.command = call->command = job->command ? xstrdup(job->command) : NULL;
+	call->request.dir = call->dir = job->dir ? xstrdup(job->dir) : NULL;
+}
+
 static void command_acquire(struct session *session, const struct request *request)
 {
 	struct server *server = session->server;
@@ -419,6 +428,8 @@ static void command_acquire(struct session *session, const struct request *reque
 				     server_allows_priority(mutex_section(mutex), session);
 	call->request.note = call->note;
 	call->request.announce = call->announce;
+	if (request->options.keep_ms)
+		copy_job(call);
 	call->request.job_pid = get_job_pid(session, request);
 	start_waiting(call, request, REQUEST_ACQUIRE);
 }
@@ -602,7 +613,7 @@ static void command_dequeue(struct session *session, const struct request *reque
 	}
 	session_line_begin(session, &w, request->tag, "OK");
 	reply_option_number(&w, OPTION_PLACE, request->place);
-	describe_waiter(&w, waiter, server_now_us(session->server));
+	describe_waiter(session, &w, waiter);
 	session_line_end(session, &w);
 	if (session->peer.pid > 0)
 		snprintf(pid, sizeof(pid), " (pid %d)", (int)session->peer.pid);

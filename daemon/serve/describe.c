@@ -346,8 +346,22 @@ void describe_slots(struct session *session, struct span tag, const struct mutex
 
 /* ------------------------------------------------------------------ the queue */
 
-void describe_waiter(struct reply_writer *w, const struct lock_request *request, int64_t now_us)
+/* Command lines and directories are only for their own user, and for root. */
+static void write_kept_job(struct session *session, struct reply_writer *w,
+			   const struct placeholder *placeholder)
 {
+	if (session->peer.uid != 0 && session->peer.uid != placeholder->request.credentials.uid)
+		return;
+	if (placeholder->command)
+		reply_option(w, OPTION_COMMAND, placeholder->command);
+	if (placeholder->dir)
+		reply_option(w, OPTION_DIR, placeholder->dir);
+}
+
+void describe_waiter(struct session *session, struct reply_writer *w,
+		     const struct lock_request *request)
+{
+	const int64_t now_us = server_now_us(session->server);
 	const struct placeholder *placeholder =
 		request->is_placeholder ? container_of(request, struct placeholder, request) : NULL;
 
@@ -359,9 +373,10 @@ void describe_waiter(struct reply_writer *w, const struct lock_request *request,
 		reply_option(w, OPTION_MODE, "shared");
 	if (request_n_slots(request) > 1)
 		reply_option_number(w, OPTION_TAKE, request_n_slots(request));
-	if (placeholder)
-		reply_option_number(w, OPTION_AWAY,
-				    max_us(placeholder->until_us - now_us, 0) / MS_US);
+	if (!placeholder)
+		return;
+	reply_option_number(w, OPTION_AWAY, max_us(placeholder->until_us - now_us, 0) / MS_US);
+	write_kept_job(session, w, placeholder);
 }
 
 void describe_queue(struct session *session, struct span tag, const struct mutex *mutex,
@@ -375,8 +390,7 @@ void describe_queue(struct session *session, struct span tag, const struct mutex
 		session_line_begin(session, &w, tag, "ITEM");
 		reply_name(&w, span_of(mutex_name(mutex)));
 		reply_option_number(&w, OPTION_PLACE, first + n);
-		describe_waiter(&w, order_at_number(mutex, first + n),
-				server_now_us(session->server));
+		describe_waiter(session, &w, order_at_number(mutex, first + n));
 		session_line_end(session, &w);
 	}
 	session_line_begin(session, &w, tag, "OK");

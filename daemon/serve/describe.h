@@ -13,7 +13,8 @@ unsigned describe_slot_of(const struct lock *lock);
 /* Writes slot_list= if the lock holds several slots. */
 void describe_slot_list(struct reply_writer *w, const struct lock *lock);
 /* Writes the options of a waiter or a kept place, as in an item of QUEUE. */
-void describe_waiter(struct reply_writer *w, const struct lock_request *request, int64_t now_us);
+void describe_waiter(struct session *session, struct reply_writer *w,
+		     const struct lock_request *request);
 
 /* Writes the answer to an INFO that names a lock by its string. */
 void describe_lock(struct server *server, struct reply_writer *w, const struct lock *lock);

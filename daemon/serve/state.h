@@ -117,6 +117,7 @@ struct call {
 	struct mutex *mutex;   /* borrowed; valid while the core has the request */
 	struct list *list;     /* the progress of a LIST; NULL for other verbs */
 	char *note, *announce; /* owned; only an ACQUIRE has them */
+	char *command, *dir;   /* owned; the session's job when an ACQUIRE with keep= arrived */
 	enum verb verb;
 	bool open;	  /* not answered yet */
 	bool waits;	  /* it may wait for a mutex */

@@ -412,6 +412,8 @@ static bool load_acquire(struct load *load, struct call *call)
 	call->request.owner = owner;
 	call->request.acquirer = &session->holder;
 	call->request.note = call->note;
+	call->request.command = call->command;
+	call->request.dir = call->dir;
 	call->request.announce = call->announce;
 	if (owner->kind == HOLDER_PID)
 		owner_add_call(container_of(owner, struct owner, holder), call);

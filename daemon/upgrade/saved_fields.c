@@ -134,6 +134,7 @@ static const struct record_row request_rows[] = {
 	RECORD_PART(struct lock_request, options, options_rows),
 	RECORD_TEXT(struct lock_request, string, "string"),
 	/* No row: done, owner, acquirer, credentials, note, announce. The call sets them. */
+	/* No row: command, dir. The call sets them, too. */
 	/*
 	 * No row: kind, state, mutex, round, n_contested, arrived_us, timer, is_charged, entry,
 	 * try_entry, mode_entry, newest_entry, line_node, place_node, waiter_node, user,
@@ -151,6 +152,8 @@ const struct record_row call_rows[] = {
 	RECORD_NUMBER(struct call, save_id, "id", 0, INT64_MAX, 0),
 	RECORD_FLAG(struct call, waits, "waits"),
 	RECORD_STRING(struct call, note, "note"),
+	RECORD_STRING(struct call, command, "command"),
+	RECORD_STRING(struct call, dir, "dir"),
 	RECORD_STRING(struct call, announce, "announce"),
 	RECORD_PART(struct call, request, request_rows),
 	/* No row: verb, open, tag, tag_len. save_call() writes them without rows. */

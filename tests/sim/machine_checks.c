@@ -204,6 +204,9 @@ void check_settled(struct machine *machine)
 	unsigned n_held = 0;
 
 	count_reservations(machine);
+	/* A place that is left after the queue was empty has delayed nobody yet. */
+	if (mutex_n_waiters(mutex) == 0)
+		machine->was_idled = false;
 	check_numbers(machine, mutex);
 	while ((lock = mutex_lock_after(mutex, lock)))
 		n_held += lock_n_slots(lock);

@@ -179,6 +179,8 @@ const struct record_row waiter_rows[] = {
 const struct record_row placeholder_rows[] = {
 	RECORD_PART(struct placeholder, request, waiter_rows),
 	RECORD_STRING(struct placeholder, note, "note"),
+	RECORD_STRING(struct placeholder, command, "command"),
+	RECORD_STRING(struct placeholder, dir, "dir"),
 	TIME(struct placeholder, until_us, "until_us"),
 	/* No row: lock. save_placeholder() writes its token. */
 	/* No row: timer, node. placeholder_restore() sets these members. */

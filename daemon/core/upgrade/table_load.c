@@ -485,6 +485,8 @@ static bool load_placeholder(struct table_loader *load)
 	if (is_valid)
 		placeholder_restore(load->mutex, &saved, get(load, "due_us", INT64_MAX));
 	free(saved.note);
+	free(saved.command);
+	free(saved.dir);
 	return is_valid || refuse(load, "a kept place is malformed");
 }
 
