@@ -26,6 +26,7 @@ library_sources = \
 	client/lib/error.c \
 	client/lib/lease.c \
 	client/lib/loop.c \
+	client/lib/nesting.c \
 	client/lib/request.c \
 	client/lib/resume.c \
 	client/lib/stream.c \

@@ -32,8 +32,6 @@ command_sources = \
 	client/cli/message.h \
 	client/cli/names.c \
 	client/cli/names.h \
-	client/cli/nested.c \
-	client/cli/nested.h \
 	client/cli/options.c \
 	client/cli/options.h \
 	client/cli/process.c \

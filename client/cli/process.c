@@ -65,13 +65,3 @@ bool process_read(pid_t pid, struct process *process)
 	process->is_guard = strcmp(process->comm, GUARD_NAME) == 0;
 	return true;
 }
-
-bool process_is_ancestor(pid_t pid)
-{
-	struct process process = {.parent = getpid()};
-
-	while (process.parent > 0 && process.parent != pid)
-		if (!process_read(process.parent, &process))
-			return false;
-	return pid > 0 && process.parent == pid;
-}

@@ -31,7 +31,4 @@ pid_t process_of_owner(const char *owner);
 /* process_read - read /proc/PID/stat. Return: false if it can't be read. */
 bool process_read(pid_t pid, struct process *process);
 
-/* process_is_ancestor - true for this process, its parent, and so on */
-bool process_is_ancestor(pid_t pid);
-
 #endif

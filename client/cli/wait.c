@@ -13,20 +13,13 @@
 #include "client/cli/holder.h"
 #include "client/cli/message.h"
 #include "client/cli/names.h"
-#include "client/cli/nested.h"
 
 enum {
 	FIRST_INFO_MS = 50,   /* until the first INFO */
-	TURN_MS = 50,	      /* between two calls of nested_take_turn() */
 	REFRESH_MS = 1000,    /* between two updates of the waiting line on a terminal */
 	ELSEWHERE_MS = 5000,  /* between two INFOs for that line, unless the holder is local */
 	FIRST_LOG_MS = 10000, /* until the first line for a log */
 };
-
-static bool is_shared(const struct lock_wait *wait)
-{
-	return wait->options->acquire.mode == REDMUTEX_MODE_SHARED;
-}
 
 /* ---- the state of the lock ---- */
 
@@ -37,24 +30,21 @@ static const char *trouble_of(const struct redmutex_info *info)
 	return store_trouble(info);
 }
 
+/* Return: what the line says instead of describing the holder; NULL: nothing. */
+static const char *blocker_of(const struct redmutex_info *info)
+{
+	if (info->blocker == REDMUTEX_BLOCKER_ANCESTOR)
+		return "held by a parent process of this command";
+	if (info->blocker == REDMUTEX_BLOCKER_SIBLING)
+		return "another nested command is running";
+	return NULL;
+}
+
 /* @trouble: a failure of the daemon or its store, or NULL */
 static void show_line(struct lock_wait *wait, const char *trouble)
 {
-	const char *state = wait->nested ? "another nested command is running" : trouble;
-
-	waiting_line_show(&wait->line, state, trouble != NULL);
-}
-
-/* Checks whether this process waits for an outer lock. A shared request under a shared outer lock
- * is soon granted unless a writer waits, so that case may have to wait for a later INFO. */
-static void check_deadlock(struct lock_wait *wait, const struct redmutex_info *info, bool is_first)
-{
-	const bool may_join =
-		is_shared(wait) && info->mode == REDMUTEX_MODE_SHARED && info->waiters <= 1;
-	const int64_t slots = info->slots > 1 ? info->slots : 1;
-
-	if (is_first ? !may_join : is_shared(wait))
-		wait->deadlocked = nested_count_outer(wait->conn, info, true) >= slots;
+	waiting_line_show(&wait->line, trouble != NULL ? trouble : blocker_of(&wait->line.info),
+			  trouble != NULL);
 }
 
 static void on_info(redmutex_t *rm, const struct redmutex_result *result, void *arg)
@@ -62,7 +52,6 @@ static void on_info(redmutex_t *rm, const struct redmutex_result *result, void *
 	struct lock_wait *wait = arg;
 	struct waiting_line *line = &wait->line;
 	const struct redmutex_info *info = result->info, *slots;
-	const bool is_first = line->seen_us == 0;
 	int n_slots;
 
 	(void)rm;
@@ -72,14 +61,11 @@ static void on_info(redmutex_t *rm, const struct redmutex_result *result, void *
 	line->info = *info;
 	line->oldest = *info;
 	line->seen_us = redmutex_now_us();
-	check_deadlock(wait, info, is_first);
 	n_slots = connection_list_slots(wait->conn, info, &slots);
 	for (int i = 0; i < n_slots; i++)
 		if (slots[i].held_ms > line->oldest.held_ms)
 			line->oldest = slots[i];
-	if (wait->exchange.done) /* granted meanwhile: one of the slots is this process's own */
-		wait->deadlocked = false;
-	else if (!wait->deadlocked)
+	if (!wait->exchange.done) /* else granted meanwhile: one of the slots is its own */
 		show_line(wait, trouble_of(info));
 }
 
@@ -88,8 +74,6 @@ static bool needs_info(const struct lock_wait *wait)
 	const struct waiting_line *line = &wait->line;
 	const int64_t now_us = redmutex_now_us();
 
-	if (wait->nested)
-		return false;
 	if (line->seen_us == 0)
 		return true;
 	if (!waiting_line_is_live(line))
@@ -109,7 +93,7 @@ static void refresh_line(struct lock_wait *wait)
 	else if (needs_info(wait))
 		wait->info_pending =
 			redmutex_info_async(wait->conn->rm, wait->name, on_info, wait, NULL) == 0;
-	else if (wait->nested || isatty(STDERR_FILENO))
+	else if (isatty(STDERR_FILENO))
 		show_line(wait, trouble_of(&wait->line.info));
 	else
 		wait->refresh_us = wait->line.log_us;
@@ -133,21 +117,20 @@ static void send_request(struct lock_wait *wait)
 	const int64_t left_us = wait->options->deadline_us - redmutex_now_us();
 	int error = 0;
 
+	/* A wait that is used up must not become one of 0, since that would never nest. */
 	if (request.wait_ms > 0)
-		request.wait_ms = left_us > 0 ? (left_us + 999) / 1000 : 0;
+		request.wait_ms = left_us > 0 ? (left_us + 999) / 1000 : 1;
 	wait->line.seen_us = 0;
 	wait->line.log_us = after_ms(first_log_ms(wait));
 	wait->refresh_us = request.wait_ms != 0 ? after_ms(FIRST_INFO_MS) : INT64_MAX;
 	if (wait->purpose == WAIT_UNTIL_FREE)
 		error = redmutex_wait_async(rm, wait->name, request.wait_ms, exchange_on_answer,
 					    exchange, &exchange->id);
-	else if (!wait->nested)
+	else
 		error = redmutex_acquire_async(rm, wait->name, &request, exchange_on_answer,
 					       exchange, &exchange->id);
 	exchange_begin(wait->conn, exchange, error);
 	redmutex_flush(rm);
-	if (wait->on_sent != NULL)
-		wait->on_sent(wait->arg);
 }
 
 void lock_wait_undo(struct lock_wait *wait)
@@ -164,7 +147,7 @@ static void cancel_request(struct lock_wait *wait)
 	struct exchange *exchange = &wait->exchange;
 
 	waiting_line_erase(&wait->line);
-	if (!wait->nested && !exchange->done && redmutex_cancel(wait->conn->rm, exchange->id) == 0)
+	if (!exchange->done && redmutex_cancel(wait->conn->rm, exchange->id) == 0)
 		exchange_await(wait->conn, exchange);
 	if (exchange->held)
 		lock_wait_undo(wait);
@@ -181,28 +164,22 @@ static bool await_outcome(struct lock_wait *wait)
 				{.fd = exchange->signals->fd, .events = POLLIN}};
 
 	while (!exchange->done) {
-		if (wait->nested && nested_take_turn(wait->conn, wait->name, is_shared(wait)))
-			break;
 		if (redmutex_now_us() >= deadline_us) {
 			waiting_line_erase(&wait->line);
-			if (wait->nested)
-				exchange->error = REDMUTEX_EALREADY_LOCKED;
-			else
-				exchange_await(wait->conn, exchange);
+			exchange_await(wait->conn, exchange);
 			return exchange->signo != 0;
 		}
 		if (redmutex_now_us() >= wait->refresh_us)
 			refresh_line(wait);
 		redmutex_flush(rm);
-		poll(fds, 2,
-		     wait->nested ? TURN_MS : poll_timeout(least(wait->refresh_us, deadline_us)));
+		poll(fds, 2, poll_timeout(least(wait->refresh_us, deadline_us)));
 		if (fds[1].revents != 0) {
 			exchange->signo = signals_take(exchange->signals);
 			if (exchange->signo != 0)
 				return true;
 		}
 		redmutex_dispatch(rm);
-		if (wait->deadlocked || (wait->aborted != NULL && *wait->aborted))
+		if (wait->aborted != NULL && *wait->aborted)
 			return true;
 	}
 	return false;
@@ -235,7 +212,7 @@ bool lock_wait_run(struct lock_wait *wait, const struct signal_source *signals, 
 	}
 	if (exchange->signo < 0)
 		exchange->signo = 0;
-	if (exchange->error < 0 || exchange->signo != 0 || wait->deadlocked)
+	if (exchange->error < 0 || exchange->signo != 0)
 		return false;
 	/* `run --verbose` reports the time for all its locks together, as flock(1) does. */
 	if (line->logged && !(wait->options->verbose && wait->purpose == WAIT_TO_RUN))
@@ -336,6 +313,21 @@ static void report_interrupt(const struct lock_wait *wait)
 		report_nothing_ran(wait);
 }
 
+static void report_deadlock(const struct lock_wait *wait)
+{
+	const char *why = wait->exchange.text;
+	/* The daemon has words of its own if nesting would not help. */
+	const bool is_plain = strcmp(why, redmutex_strerror(REDMUTEX_EDEADLOCK)) == 0;
+	const bool may_nest = wait->purpose != WAIT_UNTIL_FREE &&
+			      wait->options->acquire.nest == REDMUTEX_NEST_DEFAULT;
+
+	if (is_plain)
+		print_error("deadlock: '%s' is held by an enclosing 'redmutex run'%s", wait->name,
+			    may_nest ? HINT "use --nested to run under that lock" : "");
+	else
+		print_error("deadlock on '%s': %s", wait->name, why);
+}
+
 int lock_wait_report(const struct lock_wait *wait)
 {
 	const struct exchange *exchange = &wait->exchange;
@@ -344,12 +336,8 @@ int lock_wait_report(const struct lock_wait *wait)
 		report_interrupt(wait);
 		return EXIT_SIGNAL + exchange->signo;
 	}
-	if (wait->deadlocked) {
-		const bool may_nest = wait->purpose == WAIT_TO_RUN &&
-				      wait->line.info.mode == wait->options->acquire.mode;
-
-		print_error("deadlock: '%s' is held by an enclosing 'redmutex run'%s", wait->name,
-			    may_nest ? HINT "use --nested to run under that lock" : "");
+	if (exchange->error == REDMUTEX_EDEADLOCK) {
+		report_deadlock(wait);
 		return EXIT_USAGE;
 	}
 	if (exchange->error == REDMUTEX_ESUPERSEDED)

@@ -21,14 +21,11 @@ struct lock_wait {
 	const struct wait_options *options;
 	const char *name;
 	enum wait_purpose purpose;
-	bool nested;		     /* send no ACQUIRE: wait until nested_take_turn() succeeds */
 	const bool *aborted;	     /* the wait ends when this becomes true; may be NULL */
-	void (*on_sent)(void *arg);  /* called right after the request is sent; may be NULL */
 	void (*on_delay)(void *arg); /* called whenever the line is refreshed; may be NULL */
 	void *arg;
 
 	struct exchange exchange; /* has the lock, or the error or signal that ended the wait */
-	bool deadlocked;	  /* an outer `run` holds the lock: the wait would never end */
 
 	struct waiting_line line;
 	int64_t refresh_us; /* when to update the line */

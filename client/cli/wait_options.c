@@ -62,6 +62,8 @@ void wait_options_add_lock(struct wait_options *options, struct option_set *set)
 			   "Hold the lock alone (default)"),
 		OPT_CHOICE('e', "exclusive", &acquire->mode, REDMUTEX_MODE_EXCLUSIVE, NULL),
 		OPT_STRING(0, "take", &options->take, "N", "Hold N slots of the lock, or 'all'"),
+		OPT_CHOICE(0, "nested", &acquire->nest, REDMUTEX_NEST_YES,
+			   "Use an enclosing lock of the same name"),
 		OPT_TIME(0, "hold", &options->hold_ms, 0, TIME_MAX_MS,
 			 "Keep others out for at least TIME, even after release"),
 		OPT_STRING(0, "note", &options->note, "TEXT",

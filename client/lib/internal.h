@@ -11,6 +11,7 @@
  *	request		writes requests, and hands each reply to the call that waits for it
  *	lease		the locks that the connection acquired, and their leases
  *	resume		the proof of life, with which locks survive a restart of the daemon
+ *	nesting		the locks that a request comes from inside of
  *	all		redmutex_acquire_all()
  *	calls		the other public calls, asynchronous and blocking
  *	error		names and sentences of errors
@@ -118,13 +119,15 @@ struct rm_ask {
 struct rm_call {
 	TAILQ_ENTRY(rm_call) entry; /* in rm->sent or rm->unsent */
 	uint64_t id;
-	char tag[24];	     /* the id in decimal */
-	struct rm_ask ask;   /* its strings point to the copies below */
-	bool unsent;	     /* in rm->unsent */
-	bool abandoned;	     /* the caller has given up: a lock that is granted is released */
-	bool has_new_words;  /* the request has words that daemon 0.1.0 does not know */
-	bool was_delivered;  /* an earlier daemon may have carried out the request */
-	bool has_since;	     /* the request has since=, which daemons before 0.5.0 refuse */
+	char tag[24];	    /* the id in decimal */
+	struct rm_ask ask;  /* its strings point to the copies below */
+	bool unsent;	    /* in rm->unsent */
+	bool abandoned;	    /* the caller has given up: a lock that is granted is released */
+	bool has_new_words; /* the request has words that daemon 0.1.0 does not know */
+	bool was_delivered; /* an earlier daemon may have carried out the request */
+	bool has_since;	    /* the request has since=, which daemons before 0.5.0 refuse */
+	/* The request's options about nesting, which daemons before 0.5.0 refuse. */
+	enum { NESTING_NONE, NESTING_SENT, NESTING_NEEDED, NESTING_REFUSED } nesting;
 	int64_t since_us;    /* when the request was first written; 0: not yet */
 	uint64_t written_at; /* rm->n_sent at which the request begins */
 	unsigned resends;    /* how often the request may be repeated on another connection */
@@ -438,6 +441,22 @@ void rm_leases_disconnected(struct redmutex *rm, bool by_daemon);
 void rm_leases_lost(struct redmutex *rm);
 /* rm_leases_connected - resume, or ask about, the locks that outlived the last connection. */
 void rm_leases_connected(struct redmutex *rm);
+
+/* ---- nesting ---- */
+
+enum { RM_PARENTS_SIZE = PROTO_PARENTS_MAX * (PROTO_LOCK_LEN + 1) };
+
+/* rm_nesting_add - add parent=, nest= and job= to a complete request. @parents: room for it */
+void rm_nesting_add(struct rm_call *call, struct request *request, char parents[RM_PARENTS_SIZE]);
+/* rm_nesting_name_job - name this process in job= if necessary. The request is appended next. */
+void rm_nesting_name_job(struct redmutex *rm, struct request *request);
+/*
+ * rm_nesting_refused - handle a daemon that does not know these options
+ * @result: of the call; becomes REDMUTEX_EUNSUPPORTED if the call can't do without them
+ *
+ * Return: true if the call is to be sent again, now without them.
+ */
+bool rm_nesting_refused(struct rm_call *call, struct redmutex_result *result);
 
 /* ---- resume ---- */
 

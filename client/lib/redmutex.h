@@ -150,6 +150,24 @@ struct redmutex_connect_options {
 		sizeof(struct redmutex_connect_options), 0, 0, 0, 0                                \
 	}
 
+/*
+ * What happens if the process runs inside a lock of the same name, as below `redmutex run`. A
+ * nested lock is held together with the enclosing one. A wait that does not nest, and could never
+ * end, fails with REDMUTEX_EDEADLOCK. Since: 0.5
+ */
+enum redmutex_nest {
+	REDMUTEX_NEST_DEFAULT = 0, /* nest if the request waits, and the daemon is the user's own */
+	REDMUTEX_NEST_YES,	   /* nest, also in a lock that any ancestor process holds */
+	REDMUTEX_NEST_NO,
+};
+
+/* Why a request waits, if that is related to nesting. Since: 0.5 */
+enum redmutex_blocker {
+	REDMUTEX_BLOCKER_OTHER = 0,
+	REDMUTEX_BLOCKER_ANCESTOR, /* an ancestor process holds the lock, and may release it */
+	REDMUTEX_BLOCKER_SIBLING,  /* another lock is nested in the same enclosing lock */
+};
+
 /* Whether the daemon keeps a lock beyond its first lease. Since: 0.1 */
 enum redmutex_renew {
 	REDMUTEX_RENEW_CONFIGURED = 0, /* as the configuration of the mutex says */
@@ -235,11 +253,18 @@ struct redmutex_acquire_options {
 	 * Since: 0.5
 	 */
 	int64_t take;
+	/* enum redmutex_nest. Since: 0.5 */
+	int nest;
+	/*
+	 * Not 0: this process keeps the lock until the processes that it starts have ended, as
+	 * `redmutex run` does. Their requests for the same name then count as nested. Since: 0.5
+	 */
+	int job;
 };
 #define REDMUTEX_ACQUIRE_OPTIONS_INIT                                                              \
 	{                                                                                          \
 		sizeof(struct redmutex_acquire_options), 0, 0, 0, 0, 0, 0, NULL, 0, 0, NULL, 0,    \
-			NULL, 0, 0, 0, 0                                                           \
+			NULL, 0, 0, 0, 0, 0, 0                                                     \
 	}
 
 /* How to release. Since: 0.2 */
@@ -267,10 +292,12 @@ struct redmutex_lock {
 	int64_t slot;
 	/* All its slots, of which `slot` is the lowest; bit 0 is slot 1. 0: no slots. Since: 0.5 */
 	uint64_t slot_mask;
+	/* The number of locks that this one is nested in; 0: none. Since: 0.5 */
+	int64_t depth;
 };
 #define REDMUTEX_LOCK_INIT                                                                         \
 	{                                                                                          \
-		sizeof(struct redmutex_lock), "", 0, 0, 0, 0                                       \
+		sizeof(struct redmutex_lock), "", 0, 0, 0, 0, 0                                    \
 	}
 
 enum redmutex_locked {
@@ -322,11 +349,13 @@ struct redmutex_info {
 	int64_t take; /* how many slots the holder has or the waiter wants, if more than one */
 	/* With `slot`: all slots of that holder; bit 0 is slot 1. Otherwise 0. */
 	uint64_t slot_mask;
+	int64_t children; /* how many locks are nested in the holder's */
+	int64_t blocker;  /* enum redmutex_blocker, if this connection waits for the lock */
 };
 #define REDMUTEX_INFO_INIT                                                                         \
 	{                                                                                          \
 		sizeof(struct redmutex_info), "", 0, 0, -1, -1, -1, "", "", -1, -1, -1, "", "",    \
-			"", -1, 0, -1, -1, -1, -1, -1, "", "", -1, -1, -1, -1, -1, 0               \
+			"", -1, 0, -1, -1, -1, -1, -1, "", "", -1, -1, -1, -1, -1, 0, -1, 0        \
 	}
 
 /* The outcome of a request, for its callback. Since: 0.1 */

@@ -131,6 +131,7 @@ static int call_write(struct redmutex *rm, struct rm_call *call, bool send)
 			    ? rm_ask_for_proof(rm)
 			    : 0;
 	const size_t begin = rm->out_len;
+	char parents[RM_PARENTS_SIZE];
 
 	if (error < 0)
 		return error;
@@ -154,7 +155,12 @@ static int call_write(struct redmutex *rm, struct rm_call *call, bool send)
 	call->due_us = rm->timeout_ms == REDMUTEX_FOREVER || request.wait_ms == PROTO_WAIT_FOREVER
 			       ? INT64_MAX
 			       : call->sent_us + (rm->timeout_ms + request.wait_ms) * 1000;
+	rm_nesting_add(call, &request, parents);
+	if (send)
+		rm_nesting_name_job(rm, &request);
 	error = append(rm, &request);
+	if (error < 0 && request.job_pid == REQUEST_JOB_PIDFD)
+		rm_close_fd(&rm->pidfd);
 	if (!send)
 		rm->out_len = begin;
 	if (!send || error < 0 || request.owner != REQUEST_OWNER_PID)
@@ -251,7 +257,8 @@ static const char *call_fill(struct rm_call *call, const struct rm_ask *given)
 	if ((given->acquire != NULL && !rm_acquire_options(given->acquire, options)) ||
 	    options->renew < 0 || options->renew > REDMUTEX_RENEW_NO || options->owner < 0 ||
 	    options->owner > REDMUTEX_OWNER_PID || options->mode < 0 ||
-	    options->mode > REDMUTEX_MODE_SHARED || options->deadline_us < 0)
+	    options->mode > REDMUTEX_MODE_SHARED || options->nest < 0 ||
+	    options->nest > REDMUTEX_NEST_NO || options->deadline_us < 0)
 		return "invalid acquire options; hint: initialize them with "
 		       "REDMUTEX_ACQUIRE_OPTIONS_INIT";
 	if (!keep(&ask->name, call->name, sizeof(call->name)) ||
@@ -399,6 +406,7 @@ static void read_info(const struct reply *reply, const char *name, struct redmut
 {
 	struct span locked = reply_find(reply, OPTION_LOCKED);
 	struct span holder = reply_find(reply, OPTION_HOLDER);
+	struct span blocker = reply_find(reply, OPTION_BLOCKER);
 
 	*info = (struct redmutex_info)REDMUTEX_INFO_INIT;
 	span_copy(span_of(name), info->name, sizeof(info->name));
@@ -430,6 +438,10 @@ static void read_info(const struct reply *reply, const char *name, struct redmut
 	info->waited_ms = time_or(reply, OPTION_WAITED, -1);
 	info->away_ms = time_or(reply, OPTION_AWAY, -1);
 	info->priority = number_or(reply, OPTION_PRIORITY, -1);
+	info->children = number_or(reply, OPTION_CHILDREN, -1);
+	info->blocker = span_equals(blocker, "ancestor")  ? REDMUTEX_BLOCKER_ANCESTOR
+			: span_equals(blocker, "sibling") ? REDMUTEX_BLOCKER_SIBLING
+							  : REDMUTEX_BLOCKER_OTHER;
 	text_of(reply, OPTION_COMM, info->comm, sizeof(info->comm));
 	text_of(reply, OPTION_NOTE, info->note, sizeof(info->note));
 	text_of(reply, OPTION_OWNER, info->owner, sizeof(info->owner));
@@ -456,6 +468,7 @@ static bool read_grant(struct redmutex *rm, struct rm_call *call, const struct r
 	lock->ttl_ms = time_or(reply, OPTION_TTL, 0);
 	lock->fence = number_or(reply, OPTION_FENCE, 0);
 	lock->slot = number_or(reply, OPTION_SLOT, 0);
+	lock->depth = number_or(reply, OPTION_DEPTH, 0);
 	lock->slot_mask = slot_mask_of(reply);
 	rm_lease_granted(rm, call, lock, is_resumable(rm, reply));
 	/* The caller has given up, and does not know the lock string: release the lock here. */
@@ -628,6 +641,8 @@ int rm_line(struct redmutex *rm, struct span line)
 		item(rm, call, &reply);
 		return 0;
 	}
+	if (rm_nesting_refused(call, &result) && call_write(rm, call, true) == 0)
+		return 0;
 	/* An older daemon has replaced the one that gave the proof: resend without since=. */
 	if (result.error == REDMUTEX_ESYNTAX && call->has_since) {
 		call->since_us = 0;

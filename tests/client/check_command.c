@@ -107,7 +107,7 @@ static const struct {
 	{"$R run m -- $X run -n -E 33 m true", 33},
 	{"$R run m -- $X run -n -E 0 m false", 0},
 	{"$R run m -- $X acquire -n --detach m", 1},
-	{"$R run m -- $X acquire -w 0.02 -E 34 --detach m", 34},
+	{"$R run m -- $X acquire -w 0 -E 34 --detach m", 34},
 	{"$R release m AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA= 2>/dev/null", 1},
 	{"$R release m nonsense 2>/dev/null", 1},
 	{"$R extend m AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA= 2>/dev/null", 1},
@@ -347,13 +347,14 @@ START_TEST(the_command_knows_its_lock)
 				  "$REDMUTEX_LOCK $REDMUTEX_FENCE ${REDMUTEX_SLOT-none}' | "
 				  "sed 's/[^ ,]\\{44\\}/LOCK/g; s/[0-9]\\{9,\\}/FENCE/g'"),
 			"m,renewed LOCK,LOCK FENCE,FENCE none");
-		/* A nested command sees name, mode and holder of the outer lock, and no more. */
+		/* A nested command has a token of its own, and the fence of the outer lock. */
 		ck_assert_str_eq(
 			output_of(
-				"$R run m -- $X run --nested m -- sh -c 'echo $REDMUTEX_NAME "
-				"${REDMUTEX_LOCK-none} ${REDMUTEX_FENCE-none}; "
-				"echo $REDMUTEX_HELD | sed \"s/^[0-9]*[.][0-9]*:x:.*:m$/held/\"'"),
-			"m none none\nheld");
+				"$R run m -- sh -c 'L=$REDMUTEX_LOCK F=$REDMUTEX_FENCE "
+				"$X run --nested m -- sh -c \"$0\"' "
+				"'test $F = $REDMUTEX_FENCE && test $L != $REDMUTEX_LOCK && "
+				"test \"$REDMUTEX_HELD\" = \"$L:m $REDMUTEX_LOCK:m\" && echo own'"),
+			"own");
 		/* No descriptor leads to the daemon. */
 		ck_assert_str_eq(output_of("$R run m -- ls -l /proc/self/fd | grep -c socket: "
 					   "|| true"),

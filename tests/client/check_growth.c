@@ -4,6 +4,7 @@
 
 #include <check.h>
 #include <poll.h>
+#include <stdlib.h>
 
 #include "client/lib/redmutex.h"
 #include "client_script.h"
@@ -100,6 +101,41 @@ START_TEST(waits_for_a_free_mutex_and_newer_requests_go_over_the_wire)
 	}
 END_TEST
 
+START_TEST(the_tokens_of_enclosing_locks_go_over_the_wire)
+	{
+		struct redmutex_acquire_options options = REDMUTEX_ACQUIRE_OPTIONS_INIT;
+		struct redmutex_lock lock = REDMUTEX_LOCK_INIT;
+		redmutex_t *rm = start(STEPS(
+			"< ACQUIRE a%20b", "> $1 ERR already_locked",
+			"< WAIT a%20b wait=forever parent=" LOCK_C "," LOCK_A, "> $1 ERR deadlock",
+			"< ACQUIRE a%20b wait=forever parent=" LOCK_C "," LOCK_A,
+			"> $1 ERR syntax option not taken here: \"parent\"",
+			"< ACQUIRE a%20b wait=forever", "> $1 ERR cancelled",
+			"< ACQUIRE a%20b * nest=yes",
+			"> $1 ERR syntax option not taken here: \"parent\"",
+			"< ACQUIRE other * nest=yes job=yes",
+			"> $1 OK " LOCK_B " ttl=60000 depth=2"));
+
+		setenv("REDMUTEX_HELD",
+		       LOCK_A ":a%20b 12.34:x:user:a%20b " LOCK_B ":a  " LOCK_C ":a%20b x", 1);
+		ck_assert_int_eq(redmutex_acquire(rm, "a b", &options, &lock),
+				 REDMUTEX_EALREADY_LOCKED);
+		ck_assert_int_eq(redmutex_wait(rm, "a b", REDMUTEX_FOREVER), REDMUTEX_EDEADLOCK);
+		options.wait_ms = REDMUTEX_FOREVER;
+		ck_assert_int_eq(redmutex_acquire(rm, "a b", &options, &lock), REDMUTEX_ECANCELLED);
+		options.nest = REDMUTEX_NEST_YES;
+		ck_assert_int_eq(redmutex_acquire(rm, "a b", &options, &lock),
+				 REDMUTEX_EUNSUPPORTED);
+		options.job = 1;
+		ck_assert_int_eq(redmutex_acquire(rm, "other", &options, &lock), 0);
+		ck_assert_int_eq(lock.depth, 2);
+		options.nest = 3;
+		ck_assert_int_eq(redmutex_acquire(rm, "a", &options, &lock), REDMUTEX_EINVAL);
+		unsetenv("REDMUTEX_HELD");
+		finish(rm);
+	}
+END_TEST
+
 START_TEST(several_are_acquired_in_the_order_of_their_names_or_not_at_all)
 	{
 		static const char *const names[] = {"b", "a", "c"}, *const twice[] = {"a", "a"};
@@ -188,6 +224,7 @@ int main(void)
 
 	tcase_add_test(growth, modes_holds_and_slots_go_over_the_wire);
 	tcase_add_test(growth, waits_for_a_free_mutex_and_newer_requests_go_over_the_wire);
+	tcase_add_test(growth, the_tokens_of_enclosing_locks_go_over_the_wire);
 	tcase_add_test(growth, several_are_acquired_in_the_order_of_their_names_or_not_at_all);
 	tcase_add_test(growth, a_lease_that_an_old_daemon_renews_is_seen_to_go_on);
 	tcase_add_test(growth, an_old_daemon_is_not_told_of_rests_that_it_does_not_have);

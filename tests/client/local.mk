@@ -97,6 +97,7 @@ client_scripts = \
 	tests/client/check_jobs.py \
 	tests/client/check_queue.py \
 	tests/client/check_restart.py \
+	tests/client/check_nested.py \
 	tests/client/check_symbols.sh \
 	tests/client/check_user.py \
 	tests/client/check_user_config.py \

@@ -135,7 +135,7 @@ order_of()
 		# describing locks
 		echo job holder table
 		# waiting for a lock
-		echo wait_options nested waiting_line wait
+		echo wait_options waiting_line wait
 		echo commands/commands
 		echo run/{state,process_tree,environment,child,guard,front,run}
 		echo commands/{lock,inspect,queue,top,monitor,admin,daemon}

@@ -4,12 +4,12 @@
 
 #include "client/cli/run/environment.h"
 
+#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "client/cli/names.h"
-#include "client/cli/nested.h"
 
 /* Writes the item of one lock, which may be empty. Return: its length. */
 typedef int item_writer(char *out, const struct redmutex_lock *lock);
@@ -29,8 +29,8 @@ static int write_slot(char *out, const struct redmutex_lock *lock)
 	return lock->slot > 0 ? sprintf(out, "%jd", (intmax_t)lock->slot) : 0;
 }
 
-/* Sets the variable to a list with an item for each lock, or unsets it if all items are empty. */
-static void set_list(const struct run *run, const char *variable, item_writer *write_item)
+/* Sets the variable to a list with an item for each lock. Return: false: all items are empty. */
+static bool set_list(const struct run *run, const char *variable, item_writer *write_item)
 {
 	char list[RUN_NAMES_MAX * REDMUTEX_LOCK_SIZE + 1], *at = list;
 
@@ -40,10 +40,61 @@ static void set_list(const struct run *run, const char *variable, item_writer *w
 		at += write_item(at, &run->locks[i].exchange.lock);
 	}
 	*at = '\0';
-	if (list[strspn(list, ",")] != '\0')
-		setenv(variable, list, 1);
+	if (list[strspn(list, ",")] == '\0')
+		return false;
+	setenv(variable, list, 1);
+	return true;
+}
+
+/* Sets PREFIX_NAME to the item of one lock, or unsets it. Inner commands leave it alone. */
+static void set_named(const char *prefix, const struct lock_wait *wait, item_writer *write_item)
+{
+	struct text variable = text_of("%s_%s", prefix, wait->name);
+	char item[REDMUTEX_LOCK_SIZE];
+
+	for (char *at = variable.s; *at != '\0'; at++)
+		if (!isascii(*at) || !isalnum(*at))
+			*at = '_';
+	if (write_item(item, &wait->exchange.lock) > 0)
+		setenv(variable.s, item, 1);
 	else
-		unsetenv(variable);
+		unsetenv(variable.s);
+}
+
+/* Appends TOKEN:NAME to REDMUTEX_HELD, with the name encoded as in the protocol. */
+static void add_held(const char *token, const char *name)
+{
+	const char *before = getenv("REDMUTEX_HELD");
+	char encoded[3 * REDMUTEX_NAME_SIZE], *at = encoded, *words;
+
+	for (size_t i = 0; i < REDMUTEX_NAME_SIZE - 1 && name[i] != '\0'; i++) {
+		const unsigned char byte = (unsigned char)name[i];
+
+		if (byte <= ' ' || byte > '~' || byte == '%' || byte == '=')
+			at += sprintf(at, "%%%02X", byte);
+		else
+			*at++ = name[i];
+	}
+	*at = '\0';
+	if (asprintf(&words, "%s%s%s:%s", before != NULL ? before : "", before != NULL ? " " : "",
+		     token, encoded) < 0)
+		return;
+	setenv("REDMUTEX_HELD", words, 1);
+	free(words);
+}
+
+/* An enclosing `run` of release 0.4.0 has its token only in REDMUTEX_LOCK. */
+static void add_held_by_old_release(const char *name)
+{
+	const char *held = getenv("REDMUTEX_HELD");
+	const char *item = held != NULL ? names_outer_item("REDMUTEX_LOCK", name) : NULL;
+	char token[REDMUTEX_LOCK_SIZE];
+
+	if (item == NULL)
+		return;
+	snprintf(token, sizeof(token), "%.*s", (int)strcspn(item, ","), item);
+	if (strstr(held, token) == NULL)
+		add_held(token, name);
 }
 
 /* Sets the variable of --slot-env from the first lock on the command line that has slots. */
@@ -61,16 +112,14 @@ static void set_slot_variable(const struct run *run)
 	       first != NULL ? slots_text(first->exchange.lock.slot_mask, 0).s : "0", 1);
 }
 
-void environment_set_names(struct run *run)
+void environment_set_names(const struct run *run)
 {
 	char names[run->n_locks * 2 * REDMUTEX_NAME_SIZE], *at = names;
 
 	for (unsigned i = 0; i < run->n_locks; i++) {
-		struct lock_wait *wait = &run->locks[i];
-		const char *slot = names_outer_item("REDMUTEX_SLOT", wait->name);
+		const struct lock_wait *wait = &run->locks[i];
 
-		/* A nested run inherits the slot. */
-		wait->exchange.lock.slot = slot != NULL ? atoi(slot) : 0;
+		add_held_by_old_release(wait->name);
 		if (i > 0)
 			*at++ = ',';
 		/* Escape commas for names_take(). A name that is cut here gets no lock anyway. */
@@ -86,12 +135,15 @@ void environment_set_names(struct run *run)
 
 void environment_set_locks(const struct run *run)
 {
-	const bool shared = run->options.acquire.mode == REDMUTEX_MODE_SHARED;
-
-	for (unsigned i = 0; i < run->n_locks; i++)
-		nested_export(run->conn, &run->holder, run->locks[i].name, shared);
+	for (const struct lock_wait *wait = run->locks; wait < run->locks + run->n_locks; wait++) {
+		add_held(wait->exchange.lock.lock, wait->name);
+		set_named("REDMUTEX_FENCE", wait, write_fence);
+		set_named("REDMUTEX_SLOT", wait, write_slot);
+	}
 	set_list(run, "REDMUTEX_LOCK", write_token);
-	set_list(run, "REDMUTEX_FENCE", write_fence);
+	/* The fence of another lock would be wrong, but a job still has to use an outer slot. */
+	if (!set_list(run, "REDMUTEX_FENCE", write_fence))
+		unsetenv("REDMUTEX_FENCE");
 	set_list(run, "REDMUTEX_SLOT", write_slot);
 	if (run->slot_variable != NULL)
 		set_slot_variable(run);

@@ -5,9 +5,9 @@
 #include "client/cli/run/state.h"
 
 /* environment_set_names - set REDMUTEX_NAME. The first setenv(3) is cheaper before fork(2). */
-void environment_set_names(struct run *run);
+void environment_set_names(const struct run *run);
 
-/* environment_set_locks - set REDMUTEX_LOCK, REDMUTEX_FENCE, REDMUTEX_SLOT and REDMUTEX_HELD */
+/* environment_set_locks - set the variables with tokens, fences and slots, and REDMUTEX_HELD */
 void environment_set_locks(const struct run *run);
 
 #endif

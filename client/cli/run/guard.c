@@ -22,7 +22,6 @@
 #include <unistd.h>
 
 #include "client/cli/message.h"
-#include "client/cli/nested.h"
 #include "client/cli/run/child.h"
 #include "client/cli/run/environment.h"
 #include "client/cli/run/process_tree.h"
@@ -459,7 +458,7 @@ static bool is_front_stopped(const struct run *run, const struct lock_wait *wait
 {
 	struct process front;
 
-	return !wait->nested && redmutex_now_us() - wait->line.begun_us >= WAITED_MS * 1000 &&
+	return redmutex_now_us() - wait->line.begun_us >= WAITED_MS * 1000 &&
 	       process_read(run->front, &front) && front.stopped;
 }
 
@@ -470,7 +469,6 @@ static bool acquire(struct guard *guard, struct lock_wait *wait)
 	int status;
 
 	wait->aborted = &guard->aborting;
-	wait->nested = nested_applies(run->conn, &run->options, wait->name, run->nested);
 	while (lock_wait_run(wait, &guard->front, run->front) && !guard->aborting) {
 		if (!is_front_stopped(run, wait))
 			return true;

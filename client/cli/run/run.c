@@ -135,15 +135,6 @@ static char **take_command(const struct invocation *inv, char **shell_text)
 
 /* ---- the locks ---- */
 
-/* Fills run->holder. Reading /proc is slow, so it is done while ACQUIRE is unanswered. */
-static void read_holder(void *arg)
-{
-	struct run *run = arg;
-
-	if (run->holder.pid == 0)
-		process_read(getpid(), &run->holder);
-}
-
 /* Warns once, when a wait begins. It is no error, since the holder may be about to build it. */
 static void warn_if_missing(void *arg)
 {
@@ -185,7 +176,6 @@ static void take_names(const struct invocation *inv, struct run *run, char *list
 		wait->options = &run->options;
 		wait->name = names[i];
 		wait->purpose = WAIT_TO_RUN;
-		wait->on_sent = read_holder;
 		wait->on_delay = warn_if_missing;
 		wait->arg = run;
 	}
@@ -199,6 +189,7 @@ static int run_without_guard(struct run *run)
 	sigprocmask(SIG_SETMASK, NULL, &run->signals);
 	run->options.acquire.owner = REDMUTEX_OWNER_PID;
 	run->options.acquire.owner_pid = getpid();
+	run->options.acquire.nest = REDMUTEX_NEST_NO;
 	for (unsigned i = 0; i < run->n_locks; i++)
 		lock_wait_or_exit(&run->locks[i]);
 	environment_set_locks(run);
@@ -235,8 +226,6 @@ static bool parse_arguments(struct invocation *inv, struct run *run)
 			 "Time between SIGTERM and SIGKILL (default: 1s)"),
 		OPT_STRING(0, "slot-env", &run->slot_variable, "VAR",
 			   "Set VAR to the slots held, counted from 0"),
-		OPT_BOOL(0, "nested", &run->nested,
-			 "Run under the lock of an enclosing 'redmutex run'"),
 		OPT_BOOL('F', "no-fork", &no_fork, NULL),
 		OPT_BOOL('u', "unlock", &unlock, NULL),
 	};
@@ -265,7 +254,8 @@ static bool parse_arguments(struct invocation *inv, struct run *run)
 		usage_error(inv, "-c cannot be used together with a command");
 	if (shell_text == NULL && run->argv[0] == NULL)
 		usage_error(inv, "missing command");
-	if (no_fork && (run->background != BACKGROUND_HOLD || run->nested))
+	if (no_fork &&
+	    (run->background != BACKGROUND_HOLD || run->options.acquire.nest == REDMUTEX_NEST_YES))
 		usage_error(inv, "-F cannot be used with -o, --children or --nested");
 	if (run->argv[0] != NULL && run->argv[0][0] == '\0')
 		die(EXIT_NOT_FOUND, "the command is empty" HINT "is a variable unset?");
@@ -274,6 +264,7 @@ static bool parse_arguments(struct invocation *inv, struct run *run)
 		run->argv = shell_command(shell_text);
 	if (run->options.acquire.note == NULL)
 		run->options.acquire.note = default_note(run->argv[0], shell_text);
+	run->options.acquire.job = true;
 	take_names(inv, run, inv->args[0]);
 	return no_fork;
 }

@@ -51,7 +51,6 @@ struct run {
 	bool ignore_loss;    /* --on-lost=ignore */
 	char *slot_variable; /* --slot-env; NULL: none */
 	int64_t grace_ms;    /* between SIGTERM and SIGKILL when a lock is lost */
-	bool nested;	     /* --nested: reuse locks that an outer `run` holds */
 
 	/* The processes. */
 	bool program_checked; /* argv[0] was searched for, to warn early */
@@ -60,7 +59,6 @@ struct run {
 	pid_t command, witness; /* 0: not started; the witness may also have ended, or be -1 */
 	int witness_fds[2];	/* a socket pair: [0] is the guard's, [1] the witness's */
 	pid_t group; /* the front's process group; 0: outside the pid namespace, can't be joined */
-	struct process holder; /* holds the locks: the guard, or with -F the only process */
 
 	unsigned n_locks;
 	struct lock_wait locks[RUN_NAMES_MAX]; /* sorted by the bytes of their names */
