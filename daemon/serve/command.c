@@ -9,11 +9,13 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/input.h"
 #include "core/mistake.h"
 #include "core/placeholder.h"
 #include "core/resume.h"
 #include "core/sections.h"
 #include "core/table.h"
+#include "proto/error_texts.h"
 #include "proto/line.h"
 #include "proto/name.h"
 #include "serve/answer.h"
@@ -34,8 +36,9 @@
 
 /* ------------------------------------------------------------------ permission and limits */
 
-static const char not_named[] = "allow_users and allow_groups of this mutex do not name you; a "
-				"process that began before you joined a group is not in it";
+static const char not_named[] =
+	"permission denied: you are not in this lock's allow_users or allow_groups; hint: if this "
+	"session started before you joined the group, log in again";
 
 /* Answers the request with an error. Return: false, for the caller to return. */
 __attribute__((format(printf, 4, 5))) static bool refuse(struct session *session,
@@ -63,11 +66,10 @@ static const char *why_excluded(const struct table *table, struct span name)
 		return NULL;
 	snprintf(text, sizeof(text), "%.*s", (int)name.len, name.at);
 	if (section_splits_keys(family, text))
-		return "in a Redis Cluster, a name may contain '}' only at the end of a hash tag, "
-		       "as "
-		       "in 'job{42}'; use another name";
-	return "the key of this name is another mutex's, or an auxiliary key of it (fence, holder, "
-	       "slot, ...): take another name";
+		return "in a Redis Cluster, '}' may only end a hash tag, as in "
+		       "'job{42}'" PROTO_TEXT_HINT PROTO_TEXT_OTHER_NAME;
+	return "this name collides with the key or an auxiliary key of another lock" PROTO_TEXT_HINT
+		PROTO_TEXT_OTHER_NAME;
 }
 
 /*
@@ -126,7 +128,7 @@ static struct call *command_call(struct session *session, const struct request *
 
 	if (session->n_calls >= max) {
 		refuse(session, request, PROTO_E_LIMIT,
-		       "max_pending_per_client: %u requests are open", max);
+		       "max_pending_per_client: this connection has %u pending requests", max);
 		return NULL;
 	}
 	if (request_waits(request) && !returns_to_place(session, request, mutex) &&
@@ -154,7 +156,7 @@ static bool may_have_another_lock(struct session *session, const struct request 
 
 	if (holder->n_acquired + holder->backlog.n + holder->n_asking >= max)
 		return refuse(session, request, PROTO_E_LIMIT,
-			      "max_locks_per_client: no more than %u at a time", max);
+			      "max_locks_per_client: the limit of %u locks is reached", max);
 	if (returns_to_place(session, request, mutex))
 		return true;
 	/* Clients of a user's daemon bind all their locks to processes, so that these are limited
@@ -203,7 +205,7 @@ static void command_hello(struct session *session, const struct request *request
 	int proof_fd = -1;
 
 	if (request->protocol != PROTO_VERSION) {
-		refuse(session, request, PROTO_E_UNSUPPORTED, "protocol 1 is spoken here");
+		refuse(session, request, PROTO_E_UNSUPPORTED, "only protocol 1 is supported");
 		return;
 	}
 	if (request->resume && (proof_fd = session_open_proof(session, request->tag, &proof)) < 0)
@@ -234,10 +236,10 @@ static bool check_mode(struct session *session, const struct request *request,
 		return true;
 	if (settings->n_slots > 1)
 		return refuse(session, request, PROTO_E_UNSUPPORTED,
-			      "mode=shared: this mutex has slots, each of which one holds alone");
+			      "a lock with slots cannot be shared");
 	if (request->options.hold_ms > 0)
 		return refuse(session, request, PROTO_E_UNSUPPORTED,
-			      "hold= with mode=shared: a shared lock leaves no rest");
+			      "a shared lock cannot have a hold");
 	return true;
 }
 
@@ -283,14 +285,14 @@ static bool check_hold(struct session *session, const struct request *request,
 	if (request_has(request, OPTION_HOLD))
 		return request->options.hold_ms <= ttl_ms ||
 		       refuse(session, request, PROTO_E_SYNTAX,
-			      "hold=%lld is longer than the lock lasts, which is %lld ms: give "
-			      "ttl= too",
-			      (long long)request->options.hold_ms, ttl_ms);
+			      "the hold (%s) is longer than the lease (%s); hint: set a longer ttl",
+			      duration_format(request->options.hold_ms).s,
+			      duration_format(ttl_ms).s);
 	return request->options.shared || ttl_ms >= settings->hold_ms ||
 	       refuse(session, request, PROTO_E_SYNTAX,
-		      "ttl=%lld is less than hold_seconds of this mutex, which is %lld ms: "
-		      "give hold= too",
-		      ttl_ms, (long long)settings->hold_ms);
+		      "the ttl (%s) is shorter than this lock's hold_seconds (%s); hint: set a "
+		      "shorter hold",
+		      duration_format(ttl_ms).s, duration_format(settings->hold_ms).s);
 }
 
 /*
@@ -310,8 +312,8 @@ static bool get_owner(struct session *session, const struct request *request, st
 	} else if (request->owner == REQUEST_OWNER_PIDFD) {
 		pidfd = fd_passing_take(&session->passed, session->line_at);
 		error = PROTO_E_DENIED;
-		why = "owner=pidfd: no pidfd came along with this line, or the daemon has too many "
-		      "open files";
+		why = "no pidfd was received with this request, or the daemon has too many open "
+		      "files";
 		/*
 		 * If the user is at its limit for descriptors, the daemon has closed the pidfd on
 		 * arrival. Then the limit is the reason for the refusal.
@@ -526,10 +528,8 @@ static bool extends_hold(struct session *session, const struct request *request,
 
 	return !request_has(request, OPTION_TTL) || request->options.ttl_ms >= hold_ms ||
 	       refuse(session, request, PROTO_E_SYNTAX,
-		      "ttl=%lld is less than what is left of the time for which others are kept "
-		      "out, "
-		      "which is %lld ms",
-		      (long long)request->options.ttl_ms, (long long)hold_ms);
+		      "the ttl (%s) is shorter than the remaining hold (%s)",
+		      duration_format(request->options.ttl_ms).s, duration_format(hold_ms).s);
 }
 
 static void command_extend(struct session *session, const struct request *request)
@@ -625,8 +625,8 @@ static void command_slots(struct session *session, const struct request *request
 {
 	const struct server_env *env = &session->server->env;
 	const struct mutex *mutex = command_mutex(session, request);
-	char why[1024] = "the configuration of this daemon sets slots: write slots = N into the "
-			 "section of the mutex, and reload it";
+	char why[1024] = "this daemon takes slots from its configuration; hint: set 'slots = N' in "
+			 "the lock's section of redmutexd.ini, then reload";
 	unsigned n_slots = (unsigned)request->n_slots;
 	struct reply_writer w;
 
@@ -682,7 +682,7 @@ static void command_cancel(struct session *session, const struct request *reques
 	call = call_find(session, request->target);
 	/* A request whose result is ready can't be cancelled any more. */
 	if (!call || table_deliver_request(table, &call->request)) {
-		refuse(session, request, PROTO_E_SYNTAX, "no request with that tag is open");
+		refuse(session, request, PROTO_E_SYNTAX, "no pending request has this tag");
 		return;
 	}
 	call_cancel(call);
@@ -700,7 +700,7 @@ static void command_break(struct session *session, const struct request *request
 		return;
 	if (!is_administrator(session)) {
 		refuse(session, request, PROTO_E_DENIED,
-		       "BREAK is for root, the daemon's own user and admin_group");
+		       "only root, the daemon's user and members of admin_group can break a lock");
 		return;
 	}
 	call = command_call(session, request, mutex);

@@ -259,7 +259,7 @@ class Slots(Jobs):
         for number in ("0", "65", "two", ""):
             self.assertIn("1 to 64", self.says("slots", "other", number, status=64))
         self.system_daemon()
-        self.assertIn("write slots = N", self.says("slots", "build", "2", status=70))
+        self.assertIn("set 'slots = N'", self.says("slots", "build", "2", status=70))
 
 
 class Python(Jobs):

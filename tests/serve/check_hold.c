@@ -311,7 +311,7 @@ START_TEST(an_extension_does_not_change_when_it_is_over)
 
 		/* To less than what is left of it is no extension. */
 		say(c, "EXTEND a %s ttl=%d", lock, LONG_MS / 2);
-		expect(c, "ERR syntax ttl=* is less than what is left *");
+		expect(c, "ERR syntax the ttl (*) is shorter than the remaining hold *");
 		say(c, "EXTEND a %s ttl=200000", lock);
 		expect(c, "OK ttl=19*");
 		release(c, "a", lock, "");

@@ -110,7 +110,7 @@ START_TEST(what_is_no_pidfd_of_a_living_process_is_denied)
 		int null = open("/dev/null", O_RDONLY | O_CLOEXEC);
 
 		say(c, "ACQUIRE a owner=pidfd");
-		expect(c, "ERR denied owner=pidfd: no pidfd came *");
+		expect(c, "ERR denied no pidfd was received *");
 		say_with(c, "ACQUIRE a owner=pidfd\n", &null, 1);
 		expect(c, "ERR denied * is not a pidfd");
 		end_process();

@@ -209,20 +209,20 @@ END_TEST
 START_TEST(options_that_a_mutex_cannot_carry_out_are_refused)
 	{
 		say(c, "ACQUIRE slotted mode=shared");
-		expect(c, "ERR unsupported mode=shared: *slots*");
+		expect(c, "ERR unsupported *slots cannot be shared");
 		say(c, "ACQUIRE a mode=shared hold=1");
-		expect(c, "ERR unsupported hold= with mode=shared: *");
+		expect(c, "ERR unsupported a shared lock cannot have a hold");
 		/* Against the ttl of the request, and that of the mutex. */
 		say(c, "ACQUIRE a ttl=1000 hold=1001");
 		expect(c, "ERR syntax *");
 		say(c, "ACQUIRE fam-1 hold=60001");
-		expect(c, "ERR syntax hold=60001 * 60000 ms*");
+		expect(c, "ERR syntax the hold (60001ms) * lease (1m)*");
 		say(c, "ACQUIRE held ttl=29999");
-		expect(c, "ERR syntax ttl=29999 *hold_seconds* 30000 ms*");
+		expect(c, "ERR syntax the ttl (29999ms) *hold_seconds (30s)*");
 		say(c, "ACQUIRE held ttl=29999 hold=0");
 		expect(c, "OK * ttl=2*");
 		say(c, "ACQUIRE b owner=pidfd");
-		expect(c, "ERR denied *no pidfd came*");
+		expect(c, "ERR denied *no pidfd was received*");
 	}
 END_TEST
 
