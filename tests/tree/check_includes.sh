@@ -59,7 +59,7 @@ own_allowed()
 	user) echo "user/*|journal/*|$serve" ;;
 	process | main) echo "process/*|user/*|upgrade/*|server.h|journal/*|$serve" ;;
 	public) echo '' ;;
-	cli) echo 'client/lib/redmutex.h|client/cli/*|common/*' ;;
+	cli) echo 'client/lib/redmutex.h|client/cli/*|common/*|proto/error_texts.h' ;;
 	lib) echo 'client/lib/*|common/*|proto/*' ;;
 	single) echo 'client/single.h' ;;
 	esac
@@ -99,7 +99,7 @@ order_of()
 		echo redis/{watch,sentinel,redis}
 		# stores made of other stores
 		echo cluster/cluster+cluster/internal+cluster/redirect+cluster/map
-		echo quorum/quorum+quorum/internal+quorum/footprint+quorum/slots+quorum/decide+quorum/watch
+		echo quorum/quorum+quorum/internal+quorum/advice+quorum/footprint+quorum/slots+quorum/decide+quorum/watch
 		# from a url to a store
 		echo memory open
 		;;
@@ -125,20 +125,21 @@ order_of()
 	lib)
 		echo internal error user_start
 		# one connection, whose replies and timers call back into its requests and leases
-		echo connection+user+stream+loop+request+lease+calls
+		echo connection+user+stream+loop+request+lease+resume+calls
 		echo all
 		;;
 	cli)
-		echo util text message signals process names terminal live_screen json options
+		echo util text message signals process names terminal live_screen json
+		echo suggest options completion_texts
 		# the daemon, and the arguments that select it
 		echo errors connection subcommand
 		# describing locks
-		echo job holder table
+		echo job holder table lock_table
 		# waiting for a lock
 		echo wait_options waiting_line wait
 		echo commands/commands
-		echo run/{state,process_tree,environment,child,guard,front,run}
-		echo commands/{lock,inspect,queue,top,monitor,admin,daemon}
+		echo run/{state,program,process_tree,environment,child,guard,front,run}
+		echo commands/{completion,info,lock,inspect,queue,top,monitor,admin,daemon}
 		echo main static_nss
 		;;
 	esac
@@ -197,10 +198,10 @@ matches()
 	return 1
 }
 
-# A build in the source tree leaves lua_texts.c there, which is generated.
+# A build in the source tree leaves the generated *_texts.c there.
 sources()
 {
-	(cd "$srcdir" && find proto common daemon client -name '*.[ch]' ! -name lua_texts.c | sort)
+	(cd "$srcdir" && find proto common daemon client -name '*.[ch]' ! -name '*_texts.c' | sort)
 }
 
 declare -A own system
