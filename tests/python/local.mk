@@ -10,6 +10,7 @@ python_tests = \
 	tests/python/check_install.sh \
 	tests/python/check_lint.sh \
 	tests/python/check_messages.py \
+	tests/python/check_nested.py \
 	tests/python/check_python.py \
 	tests/python/check_resume.py \
 	tests/python/check_situations.py \

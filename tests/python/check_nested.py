@@ -1,0 +1,136 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: MIT
+"""A Python program takes a lock that an enclosing `redmutex run` holds."""
+
+import os
+import shutil
+import subprocess
+import sys
+import unittest
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
+import own_machine
+import world
+from own_machine import HOMES, PROGRAMS, end_daemons
+from world import SRCDIR, WAIT_S
+
+REDMUTEX = f"{PROGRAMS}/client/redmutex"
+PYTHON = [sys.executable, "-W", "error", "-c"]
+NESTS = """
+import os, redmutex
+with redmutex.lock({name!r}{options}) as lock:
+    print(lock.fence == redmutex.info({name!r}).fence)
+print(redmutex.exists({name!r}))
+"""
+
+
+def nests(name="a", options=""):
+    return [*PYTHON, NESTS.format(name=name, options=options)]
+
+
+class Base(unittest.TestCase):
+    socket = "user"
+
+    def environment(self):
+        return {
+            "PATH": f"{PROGRAMS}/client:/usr/bin:/bin",
+            "HOME": f"{HOMES}/me",
+            "PYTHONPATH": os.path.join(SRCDIR, "client", "python"),
+            "PYTHONDONTWRITEBYTECODE": "1",
+            "REDMUTEX_SOCKET": self.socket,
+        }
+
+    def output(self, *command):
+        done = subprocess.run(command, env=self.environment(), capture_output=True, text=True, timeout=WAIT_S)
+        return done.stdout + done.stderr
+
+    def under_run(self, *command, options=()):
+        return self.output(REDMUTEX, "run", *options, "a", "--", *command)
+
+
+class UserDaemon(Base):
+    @classmethod
+    def tearDownClass(cls):
+        end_daemons()
+
+    def test_lock_nests(self):
+        self.assertEqual(self.under_run(*nests()), "True\nTrue\n")
+
+    def test_lock_nests_behind_env_i(self):
+        variables = [f"{key}={value}" for key, value in self.environment().items()]
+        self.assertEqual(self.under_run("env", "-i", *variables, *nests()), "True\nTrue\n")
+
+    def test_lock_nests_inside_bubblewrap(self):
+        sandbox = ["bwrap", "--dev-bind", "/", "/", "--unshare-pid", "--proc", "/proc"]
+        if not shutil.which("bwrap") or subprocess.call([*sandbox, "true"]) != 0:
+            self.skipTest("bubblewrap does not work here")
+        self.assertEqual(self.under_run(*sandbox, *nests()), "True\nTrue\n")
+        self.assertEqual(self.output(*sandbox, REDMUTEX, "run", "a", "--", *nests()), "True\nTrue\n")
+
+    def test_environment_names_the_parent_of_a_process_that_is_not_a_descendant(self):
+        """A tmux server starts its commands in this way."""
+        name = "Build = 100 % ü"
+        command = [REDMUTEX, "run", name, "--", "sh", "-c", 'echo "$REDMUTEX_HELD"; cat']
+        with subprocess.Popen(command, env=self.environment(), stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                              text=True) as job:  # fmt: skip
+            held = job.stdout.readline().strip()
+            self.assertEqual(self.output("env", f"REDMUTEX_HELD=junk {held}", *nests(name)), "True\nTrue\n")
+            self.assertIn("AlreadyLocked", self.output(*nests(name, ", wait=0.1")))
+
+    def test_task_nests(self):
+        program = "import asyncio, redmutex.aio\nprint(asyncio.run(redmutex.aio.acquire('a')).name)"
+        self.assertEqual(self.under_run(*PYTHON, program), "a\n")
+
+    def test_threads_take_turns_and_shared_blocks_nest(self):
+        program = """
+import concurrent.futures, redmutex
+with redmutex.lock("a"), concurrent.futures.ThreadPoolExecutor() as pool:
+    print(pool.submit(redmutex.lock("a").acquire, timeout=0.1).result())
+with redmutex.lock("a", shared=True), redmutex.lock("a", shared=True):
+    print("shared")
+with redmutex.lock("a"), redmutex.lock("a"):
+    pass
+"""
+        self.assertRegex(self.under_run(*PYTHON, program), "(?s)^False\nshared\n.*Deadlock: .* this process")
+
+    def test_exclusive_inside_shared_is_a_deadlock(self):
+        self.assertIn("redmutex.Deadlock: a: ", self.under_run(*nests(), options=["-s"]))
+
+    def test_nested_false_is_a_deadlock(self):
+        self.assertIn("redmutex.Deadlock: a: ", self.under_run(*nests(options=", nested=False")))
+
+    def test_single_try_does_not_nest(self):
+        self.assertIn("redmutex.AlreadyLocked: ", self.under_run(*nests(options=", wait=0")))
+
+    def test_nested_lock_survives_a_crash_of_the_daemon(self):
+        program = """
+import os, signal, redmutex, redmutex._sockets
+with redmutex.lock("a") as lock:
+    os.kill(redmutex._sockets.peer(lock._connection.sock)[0], signal.SIGKILL)
+    print(redmutex.exists("a"), lock.extend() > 0)
+"""
+        self.assertIn("True True\n", self.under_run(*PYTHON, program))
+
+
+class Service(Base):
+    @classmethod
+    def setUpClass(cls):
+        daemon = world.Daemon("[mutex *]\nurl = local:\n")
+        cls.addClassCleanup(daemon.end)
+        cls.socket = daemon.path
+
+    def test_lock_is_a_deadlock_unless_nesting_is_requested(self):
+        self.assertIn("redmutex.Deadlock: a: ", self.under_run(*nests()))
+        self.assertEqual(self.under_run(*nests(options=", nested=True")), "True\nTrue\n")
+
+    def test_calls_with_a_timeout_return_false(self):
+        program = "import redmutex; print(redmutex.lock('a').acquire(timeout=600), redmutex.wait('a', 600))"
+        self.assertEqual(self.under_run(*PYTHON, program), "False False\n")
+
+    def test_wait_without_a_timeout_is_a_deadlock(self):
+        self.assertIn("redmutex.Deadlock: a: ", self.under_run(*PYTHON, "import redmutex; redmutex.wait('a')"))
+
+
+if __name__ == "__main__":
+    own_machine.enter()
+    unittest.main(verbosity=2)
