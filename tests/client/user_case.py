@@ -47,7 +47,7 @@ class User(unittest.TestCase):
             stderr=subprocess.PIPE, text=True, **user,
         )  # fmt: skip
         self.addCleanup(process.communicate)
-        self.addCleanup(process.kill)
+        self.addCleanup(end_all)  # its descendants may have the pipes, too
         return process
 
     def run_command(self, *argv, status=0, **how):

@@ -1,0 +1,66 @@
+# SPDX-License-Identifier: MIT
+"""Runs a command under Landlock or seccomp: confine.py KIND COMMAND...
+
+Exits with 125 if the kernel does not support that kind of sandbox.
+"""
+
+import ctypes
+import errno
+import os
+import platform
+import socket
+import struct
+import sys
+
+UNSUPPORTED = 125
+libc = ctypes.CDLL(None, use_errno=True)
+
+
+def call(number: int, *arguments: object) -> int:
+    result = libc.syscall(number, *(ctypes.c_long(a) if isinstance(a, int) else a for a in arguments))
+    if result < 0:
+        sys.exit(UNSUPPORTED)
+    return int(result)
+
+
+def landlock(handled: int, scoped: int, allowed: tuple[str, ...] = ()) -> None:
+    create_ruleset, add_rule, restrict_self, path_beneath = 444, 445, 446, 1
+    attributes = struct.pack("QQQ", handled, 0, scoped)
+    ruleset = call(create_ruleset, attributes, len(attributes), 0)
+    for path in allowed:
+        call(add_rule, ruleset, path_beneath, struct.pack("=Qi", handled, os.open(path, os.O_PATH)), 0)
+    call(restrict_self, ruleset, 0)
+
+
+def forbid_writes_outside_tmp() -> None:
+    write_file, remove_and_make = 1 << 1, 0x1FF0
+    landlock(write_file | remove_and_make, 0, ("/tmp", "/dev"))
+
+
+def forbid_abstract_sockets() -> None:
+    landlock(0, 1)
+
+
+def forbid_unix_sockets() -> None:
+    number = {"x86_64": 41, "aarch64": 198}.get(platform.machine()) or sys.exit(UNSUPPORTED)
+    load, jump_if_equal, finish, fail, allow = 0x20, 0x15, 0x06, 0x50000, 0x7FFF0000
+    program = [
+        (load, 0, 0, 0),  # the system call
+        (jump_if_equal, 0, 3, number),
+        (load, 0, 0, 16),  # its first argument
+        (jump_if_equal, 0, 1, socket.AF_UNIX),
+        (finish, 0, 0, fail | errno.EPERM),
+        (finish, 0, 0, allow),
+    ]
+    code = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *step) for step in program))
+    set_seccomp, mode_filter = 22, 2
+    if libc.prctl(set_seccomp, mode_filter, struct.pack("HP", len(program), ctypes.addressof(code)), 0, 0) != 0:
+        sys.exit(UNSUPPORTED)
+
+
+if __name__ == "__main__":
+    NO_NEW_PRIVS = 38
+    libc.prctl(NO_NEW_PRIVS, 1, 0, 0, 0)
+    KINDS = {"writes": forbid_writes_outside_tmp, "abstract": forbid_abstract_sockets, "unix": forbid_unix_sockets}
+    KINDS[sys.argv[1]]()
+    os.execvp(sys.argv[2], sys.argv[2:])
