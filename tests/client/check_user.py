@@ -317,6 +317,15 @@ class Commands(User):
         self.assertEqual(select.select([end], [], [], 2)[0], [])
         self.assertIn("Idle timeout: none", self.user("status")[0])
 
+    def test_the_service_cannot_be_stopped_by_a_client(self):
+        path = self.write_conf("[redmutexd]\nsocket = /tmp/rmx/sock\n[mutex *]\nurl = local:\n", "/tmp/rmx")
+        self.run_command(REDMUTEXD, "-c", path, "--background")
+        with socket.socket(socket.AF_UNIX) as peer, peer.makefile() as replies:
+            peer.connect("/tmp/rmx/sock")
+            peer.sendall(b"DAEMON stop\nHELLO\n")
+            self.assertRegex(replies.readline(), "^ERR unsupported ")
+            self.assertNotIn("config", replies.readline())
+
     def test_they_point_to_systemctl_without_user(self):
         for command in ("start", "status", "stop"):
             self.assertIn(f"systemctl {command} redmutexd", self.run_command(REDMUTEX, command, status=64)[1])

@@ -159,7 +159,7 @@ START_TEST(without_a_configuration_it_says_what_to_write_and_where_a_sample_is)
 	}
 END_TEST
 
-START_TEST(the_folder_of_the_socket_is_made_or_said_to_be_missing)
+START_TEST(the_socket_directory_is_created_or_reported)
 	{
 		struct daemon *daemon = daemon_spawn("", sections);
 		char out[4096], command[300];
@@ -170,7 +170,8 @@ START_TEST(the_folder_of_the_socket_is_made_or_said_to_be_missing)
 		strcpy(daemon->socket_path, "/dev/null/new/sock");
 		daemon_write_conf(daemon, "", sections);
 		run_program("", daemon->conf_path, 1, out, sizeof(out));
-		ck_assert_ptr_nonnull(strstr(out, "/dev/null/new can't be made"));
+		ck_assert_ptr_nonnull(
+			strstr(out, "cannot create the socket's directory /dev/null/new"));
 
 		free(daemon->socket_path);
 		ck_assert_int_gt(asprintf(&daemon->socket_path, "%s/new/sock", daemon->dir), 0);
@@ -275,10 +276,10 @@ START_TEST(a_faulty_reload_changes_nothing)
 		struct daemon *daemon = daemon_spawn("", sections);
 		struct client *c = client_connect(daemon);
 
-		daemon_reload(daemon, "", "", "there is no [mutex] section any more");
-		daemon_expect_log(daemon, "goes on with what it had");
+		daemon_reload(daemon, "", "", "all [mutex] sections are gone");
+		daemon_expect_log(daemon, "keeping the previous configuration");
 		daemon_reload(daemon, "", "[mutex c]\nkey = c\ncolour = red\n",
-			      "goes on with what it had");
+			      "keeping the previous configuration");
 		say(c, "ACQUIRE a");
 		expect(c, "OK *");
 		say(c, "ACQUIRE c");
@@ -372,7 +373,7 @@ int main(void)
 
 	tcase_add_test(tcase, the_socket_has_the_configured_mode);
 	tcase_add_test(tcase, a_stale_socket_is_replaced_and_another_file_is_not);
-	tcase_add_test(tcase, the_folder_of_the_socket_is_made_or_said_to_be_missing);
+	tcase_add_test(tcase, the_socket_directory_is_created_or_reported);
 #ifdef HAVE_LIBSYSTEMD
 	tcase_add_test(tcase, a_socket_that_was_handed_over_is_used_and_left);
 #endif

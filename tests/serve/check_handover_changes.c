@@ -116,7 +116,7 @@ START_TEST(a_faulty_configuration_stops_it)
 		upgrade_fails("conf.ini:3:");
 		/* A full disk leaves an empty file. */
 		ck_assert_int_eq(truncate(daemon_->conf_path, 0), 0);
-		upgrade_fails("there is no [mutex] section any more");
+		upgrade_fails("all [mutex] sections are gone");
 		daemon_write_conf(daemon_, settings, sections);
 		upgrade();
 		say(c, "RELEASE a %s", lock);
@@ -206,7 +206,7 @@ START_TEST(a_configuration_that_is_spoilt_in_the_last_moment_costs_nothing)
 		put_script(script);
 		upgrade();
 		daemon_expect_log(daemon_, "colour: unknown key");
-		daemon_expect_log(daemon_, "going on with the configuration of before");
+		daemon_expect_log(daemon_, "keeping the previous configuration");
 		say(c, "RELEASE a %s", lock);
 		expect(c, "OK");
 		free(acquire(d, "fam-1"));

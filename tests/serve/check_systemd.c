@@ -130,7 +130,7 @@ START_TEST(a_reload_begins_and_ends)
 		ck_assert_int_le(usec / 1000, now_ms());
 		expect_told("READY=1");
 		/* One that is refused is over as well. */
-		daemon_reload(d, "nonsense = 1", sections, "is not taken over");
+		daemon_reload(d, "nonsense = 1", sections, "reload failed");
 		expect_told("RELOADING=1\n");
 		expect_told("READY=1");
 		expect_untold(0);
