@@ -19,7 +19,7 @@ _Static_assert(sizeof(((struct journal_cell *)0)->text) +
 			       JOURNAL_MORE_MAX * sizeof(((struct journal_more *)0)->text) >=
 		       JOURNAL_CLAIM_TEXT_MAX + JOURNAL_NOTE_MAX,
 	       "the longest texts fit");
-_Static_assert(sizeof(struct journal_extra) <= JOURNAL_EXTRA_MAX, "older releases can read it");
+_Static_assert(sizeof(struct journal_extra) + sizeof(uint64_t) <= JOURNAL_EXTRA_MAX, "it fits");
 _Static_assert((int)PROTO_NAME_MAX <= JOURNAL_NAME_MAX, "each name fits");
 /* Padding has undefined values, so data under a checksum must have none. */
 _Static_assert(sizeof(struct journal_claim) == 8 + TOKEN_LEN + 4, "no padding");
@@ -85,16 +85,26 @@ uint64_t journal_claim_sum(const struct journal_claim *claim, const char *text)
 	return finish(add(add(SEED, claim, sizeof(*claim)), text, journal_claim_text_len(claim)));
 }
 
+size_t journal_grant_extra_len(const struct journal_grant *grant)
+{
+	return (size_t)(grant->unsettled >> JOURNAL_EXTRA_SHIFT) * sizeof(uint64_t);
+}
+
+void journal_grant_omit_extra(struct journal_grant *grant)
+{
+	grant->unsettled &= 1;
+}
+
 size_t journal_grant_text_len(const struct journal_grant *grant)
 {
-	return (size_t)grant->extra_len + grant->note_len;
+	return grant->note_len + journal_grant_extra_len(grant);
 }
 
 uint64_t journal_grant_sum(const struct journal_grant *grant, uint64_t claim_commit,
 			   const char *text)
 {
-	return finish(add(add(mix(SEED, claim_commit), grant, sizeof(*grant)), text,
-			  journal_grant_text_len(grant)));
+	return finish(
+		add(add(mix(SEED, claim_commit), grant, sizeof(*grant)), text, grant->note_len));
 }
 
 /* ------------------------------------------------------------------ writing */
@@ -130,18 +140,21 @@ static int64_t wall_now_us(void)
 	return now.tv_sec * SECOND_US + now.tv_nsec / 1000;
 }
 
-/* Writes @extra to @text. Return: its length without trailing zero bytes. */
-static uint16_t extra_write(const struct journal_extra *extra, char *text)
+/* Appends @extra to the grant's note, without trailing words of zeros. */
+static void extra_write(struct journal_grant *grant, char *text, const struct journal_extra *extra)
 {
-	static const struct journal_extra none;
-	uint16_t len = sizeof(*extra);
+	uint64_t words[sizeof(*extra) / sizeof(uint64_t) + 1];
+	size_t n = sizeof(*extra) / sizeof(uint64_t);
 
-	if (memcmp(extra, &none, sizeof(none)) == 0)
-		return 0;
-	memcpy(text, extra, len);
-	while (text[len - 1] == 0)
-		len--;
-	return len;
+	memcpy(words, extra, sizeof(*extra));
+	while (n > 0 && words[n - 1] == 0)
+		n--;
+	if (n == 0)
+		return;
+	words[n] = journal_checksum(words, n * sizeof(*words));
+	n++;
+	memcpy(text + grant->note_len, words, n * sizeof(*words));
+	grant->unsettled |= (uint8_t)(n << JOURNAL_EXTRA_SHIFT);
 }
 
 /* Return: all zeros unless the owner is a process whose pid the daemon can see. */
@@ -197,17 +210,17 @@ void journal_grant_make(struct journal_grant *grant, char *text, const struct jo
 		.pid = id.pid,
 		.asker_pid = lock->credentials.pid,
 		.asker_uid = lock->credentials.uid,
-		.kind = (uint8_t)kind,
+		.kind = (uint8_t)(kind | (lock->parent ? JOURNAL_KIND_CHILD : 0)),
 		.renew = lock->renew && kind != HOLDER_NOBODY,
 		.unsettled = stands->unsettled,
 		.told_slot = (uint8_t)(2 * lock->slot_no + lock->expiring_sent),
-		.note_len = lock->note ? (uint16_t)strnlen(lock->note, JOURNAL_NOTE_MAX) : 0,
-		.extra_len = extra_write(&extra, text),
+		.note_len = lock->note ? (uint32_t)strnlen(lock->note, JOURNAL_NOTE_MAX) : 0,
 	};
 	memcpy(grant->boot, now->boot, sizeof(grant->boot));
 	memcpy(grant->string, lock->string, sizeof(grant->string));
 	if (lock->note)
-		memcpy(text + grant->extra_len, lock->note, grant->note_len);
+		memcpy(text, lock->note, grant->note_len);
+	extra_write(grant, text, &extra);
 }
 
 /* ------------------------------------------------------------------ reading */
@@ -225,7 +238,8 @@ bool journal_claim_has_lens(const struct journal_claim *claim)
 
 bool journal_grant_has_lens(const struct journal_grant *grant)
 {
-	return grant->note_len <= JOURNAL_NOTE_MAX && grant->extra_len <= JOURNAL_EXTRA_MAX;
+	return grant->note_len <= JOURNAL_NOTE_MAX &&
+	       journal_grant_extra_len(grant) <= JOURNAL_EXTRA_MAX;
 }
 
 static unsigned mutex_slots_of(const struct journal_claim *claim)
@@ -276,6 +290,27 @@ static bool lease_valid(int64_t from_us, int64_t ttl_us)
 	return time_valid(from_us) && ttl_us > 0 && ttl_us <= PROTO_TTL_MAX_MS * MS_US;
 }
 
+static enum holder_kind grant_kind(const struct journal_grant *grant)
+{
+	return (enum holder_kind)(grant->kind & ~JOURNAL_KIND_CHILD);
+}
+
+/* @extra: out; zeroed by the caller. Return: false if it is damaged. */
+static bool extra_read(const struct journal_grant *grant, const char *text,
+		       struct journal_extra *extra)
+{
+	const char *stored = text + grant->note_len;
+	size_t len = journal_grant_extra_len(grant);
+	uint64_t checksum;
+
+	if (len == 0)
+		return !(grant->kind & JOURNAL_KIND_CHILD);
+	len -= sizeof(checksum);
+	memcpy(&checksum, stored + len, sizeof(checksum));
+	memcpy(extra, stored, len < sizeof(*extra) ? len : sizeof(*extra));
+	return checksum == journal_checksum(stored, len);
+}
+
 static bool grant_valid(const struct journal_cell *cell, const char *text)
 {
 	const struct journal_grant *grant = &cell->grant;
@@ -288,9 +323,10 @@ static bool grant_valid(const struct journal_cell *cell, const char *text)
 	       time_valid(grant->written_us) && grant->wall_us >= 0 && time_valid(grant->wall_us) &&
 	       grant->granted_us <= grant->written_us && time_valid(grant->granted_us) &&
 	       time_valid(grant->hold_until_us) && grant->fence >= 0 &&
-	       grant->kind <= HOLDER_NOBODY && (grant->kind != HOLDER_PID || grant->pid > 0) &&
-	       lock_chars_valid(grant->string) &&
-	       !memchr(text + grant->extra_len, '\0', grant->note_len);
+	       grant_kind(grant) <= HOLDER_NOBODY &&
+	       (grant_kind(grant) != HOLDER_PID || grant->pid > 0) &&
+	       lock_chars_valid(grant->string) && !memchr(text, '\0', grant->note_len) &&
+	       extra_read(grant, text, &(struct journal_extra){0});
 }
 
 /*
@@ -318,17 +354,17 @@ static void grant_read(const struct journal_now *now, const struct journal_grant
 	struct journal_extra extra = {0};
 	int64_t shift_us;
 
-	memcpy(&extra, text, grant->extra_len < sizeof(extra) ? grant->extra_len : sizeof(extra));
+	extra_read(grant, text, &extra);
 	entry->same_boot = memcmp(grant->boot, now->boot, sizeof(grant->boot)) == 0;
 	entry->lease_known = time_shift(now, grant, entry->same_boot, &shift_us);
 	entry->lease = lease_make(grant->claim_from_us + shift_us, grant->claim_ttl_us);
-	entry->kind = (enum holder_kind)grant->kind;
+	entry->kind = grant_kind(grant);
 	entry->pid = grant->pid;
 	entry->born = grant->born;
 	entry->extra_slots = extra.extra_slots;
 	entry->pid_namespace = extra.pid_namespace;
 	entry->unseen_us = time_valid(extra.unseen_us) ? max_us(extra.unseen_us, 0) : 0;
-	entry->unsettled = grant->unsettled != 0;
+	entry->unsettled = (grant->unsettled & 1) != 0;
 	entry->lock = (struct lock){
 		.fence = grant->fence,
 		.lease = lease_make(grant->from_us + shift_us, grant->ttl_us),
@@ -348,7 +384,7 @@ static void grant_read(const struct journal_now *now, const struct journal_grant
 	};
 	memcpy(entry->lock.string, grant->string, TOKEN_LEN);
 	memcpy(entry->parent, extra.parent, TOKEN_LEN);
-	memcpy(entry->note, text + grant->extra_len, grant->note_len);
+	memcpy(entry->note, text, grant->note_len);
 }
 
 bool journal_cell_read(const struct journal_cell *cell, const char *text,

@@ -23,7 +23,7 @@ enum {
 	JOURNAL_KEY_MAX = 255,	      /* a longer key is replaced by its hash */
 	JOURNAL_CLAIM_TEXT_MAX = 383, /* name plus key; if they are longer, the key is hashed */
 	JOURNAL_NOTE_MAX = 256,
-	JOURNAL_EXTRA_MAX = 160, /* the most that struct journal_extra may grow to */
+	JOURNAL_EXTRA_MAX = 160, /* for struct journal_extra and its checksum, in all releases */
 	JOURNAL_GRANT_TEXT_MAX = JOURNAL_EXTRA_MAX + JOURNAL_NOTE_MAX,
 	JOURNAL_TEXT_MAX = JOURNAL_CLAIM_TEXT_MAX + JOURNAL_GRANT_TEXT_MAX,
 	JOURNAL_MORE_MAX = 2, /* the most cells that continue the text of an entry */
@@ -55,21 +55,24 @@ struct journal_grant {
 	uint64_t born;
 	int32_t pid, asker_pid;
 	uint32_t asker_uid;
-	uint8_t kind, renew, unsettled;
+	uint8_t kind, renew;
+	uint8_t unsettled; /* bit 0; from JOURNAL_EXTRA_SHIFT on: see journal_grant_extra_len() */
 	uint8_t told_slot; /* the number of the slot times 2, plus 1 if EXPIRING was sent */
 	char string[TOKEN_LEN];
-	/* Before release 0.5.0, these two were one note_len of 32 bits. */
-#if __BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__
-	uint16_t note_len, extra_len;
-#else
-	uint16_t extra_len, note_len;
-#endif
+	uint32_t note_len;
 };
 
 /*
- * The members of a grant that most locks do not need. They begin the grant's text, before the note.
- * Trailing zero bytes are not stored, and missing bytes read as 0. So a new member goes at the end,
- * leaves no padding, and is 0 where it does not apply.
+ * Releases before 0.5.0 have to read the entries, too. They take all of journal_grant.unsettled as
+ * one flag that makes them more careful, so its high bits can hold the size of the extra members.
+ * They reject a kind that they do not know, and that hides child locks from them.
+ */
+enum { JOURNAL_EXTRA_SHIFT = 3, JOURNAL_KIND_CHILD = 0x80 };
+
+/*
+ * The members of a grant that most locks do not need. They follow the note, with a checksum of
+ * their own. Trailing words of zeros are not stored, and missing words read as 0. So a new member
+ * goes at the end, leaves no padding, and is 0 where it does not apply.
  */
 struct journal_extra {
 	uint64_t pid_namespace; /* HOLDER_PID: the inode of the namespace in which `pid` is valid */
@@ -96,7 +99,7 @@ struct journal_cell {
 	uint32_t more[JOURNAL_MORE_MAX]; /* cells that continue the text; 0: none */
 	struct journal_claim claim;
 	struct journal_grant grant;
-	char text[80]; /* the name, the key, the struct journal_extra, the note */
+	char text[80]; /* the name, the key, the note, the struct journal_extra */
 };
 
 /* A cell that continues the text of another one. */
@@ -141,6 +144,11 @@ void journal_grant_make(struct journal_grant *grant, char *text, const struct jo
 size_t journal_claim_name_len(const struct journal_claim *claim);
 /* The length of the claim's text, after which the grant's text follows. */
 size_t journal_claim_text_len(const struct journal_claim *claim);
+/* The bytes after the note: the stored part of the struct journal_extra, and its checksum. */
+size_t journal_grant_extra_len(const struct journal_grant *grant);
+/* Marks the grant as having no struct journal_extra. */
+void journal_grant_omit_extra(struct journal_grant *grant);
+/* The length of the note and the bytes after it. */
 size_t journal_grant_text_len(const struct journal_grant *grant);
 /* The commit word of a valid claim. Its lengths must be valid: see journal_claim_has_lens(). */
 uint64_t journal_claim_sum(const struct journal_claim *claim, const char *text);

@@ -331,11 +331,12 @@ bool space_put_grant(struct journal_space *space, uint32_t number, struct journa
 	bool is_whole = true;
 
 	if (!make_room(space, number, claim_len + journal_grant_text_len(grant))) {
+		text += grant->note_len;
 		grant->note_len = 0;
-		is_whole = make_room(space, number, claim_len + grant->extra_len);
+		is_whole = make_room(space, number, claim_len + journal_grant_extra_len(grant));
 	}
 	if (!is_whole)
-		grant->extra_len = 0;
+		journal_grant_omit_extra(grant);
 	commit(&last->commit, 0);
 	last->number = number;
 	last->grant = *grant;
@@ -460,7 +461,7 @@ bool space_glance(const struct journal_space *space, uint32_t number, struct jou
 	glance->shared = claim->name_bits & JOURNAL_SHARED;
 	glance->is_granted = cell->grant_commit != 0 && cell->revoked != cell->grant_commit;
 	glance->is_of_connection =
-		cell->grant.kind == HOLDER_CONNECTION && cell->grant.extra_len == 0;
+		cell->grant.kind == HOLDER_CONNECTION && journal_grant_extra_len(&cell->grant) == 0;
 	return read_text(space, number, glance->text, glance->name.len + glance->key.len);
 }
 

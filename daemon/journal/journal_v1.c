@@ -120,7 +120,7 @@ static bool put_claim(struct journal_space *space, uint32_t number, const struct
 
 static void put_grant(struct journal_space *space, uint32_t number, const struct v1_grant *old)
 {
-	struct journal_grant grant = {.note_len = (uint16_t)note_len(old)};
+	struct journal_grant grant = {.note_len = (uint32_t)note_len(old)};
 
 	/* Version 2 has a new member in front of `fence`, so two blocks are copied. */
 	_Static_assert(offsetof(struct v1_grant, fence) - offsetof(struct v1_grant, written_us) ==

@@ -144,6 +144,19 @@ class Service(ServiceCase):
             holder.release()
         self.assertEqual([name for name in names if not self.is_free(name)], [])
 
+    def test_nested_job_and_job_with_several_slots_keep_their_locks(self):
+        nested, wide = self.holder("run", "redis-a"), self.holder("run", "local-slots")
+        nested.argv[:1] = [REDMUTEX, "run", "redis-a", "--", REDMUTEX]
+        nested.argv.insert(6, "--nested")
+        wide.argv[2:2] = ["--take", "all"]
+        holders = [nested.hold(), wide.hold()]
+        for how in (CRASH, RESTART):
+            self.restart(how)
+            self.assertEqual([holder for holder in holders if self.is_free(holder.name)], [])
+        for holder in holders:
+            holder.release()
+            self.assertTrue(self.is_free(holder.name))
+
     def line_up(self, name):
         waiters = []
         for kind in KINDS * 2:
@@ -331,15 +344,33 @@ class OlderReleases(ServiceCase):
             self.assertEqual(holder.process.wait(WAIT_S), 76)
             self.assertTrue(self.is_free("redis-a"))
 
+    def start_old_daemon(self, release):
+        self.daemon.process = world.spawn([f"{release}/sbin/redmutexd", "-c", self.daemon.ini], self.daemon.log)
+        self.daemon.until_it_listens()
+
     def test_new_job_is_stopped_by_the_crash_of_an_old_daemon_as_before(self):
         self.end_daemon(CRASH)
         for release in OLD_RELEASES:
-            self.daemon.process = world.spawn([f"{release}/sbin/redmutexd", "-c", self.daemon.ini], self.daemon.log)
-            self.daemon.until_it_listens()
+            self.start_old_daemon(release)
             self.holder("c", "local-b").hold().release()
             holder = self.holder("run", "local-a").hold()
             self.end_daemon(CRASH)
             self.assertEqual(holder.process.wait(WAIT_S), 76)
+
+    def test_rollback_stops_jobs_but_keeps_waiters_and_the_locks_of_processes(self):
+        for release in OLD_RELEASES:
+            token = self.command("acquire", "--renew", "--pid", str(os.getpid()), "local-a").stdout.strip()
+            holder = self.holder("run", "redis-a").hold()
+            waiter = self.holder("c", "redis-a").ask()
+            self.await_waiters("redis-a", 1)
+            self.end_daemon(RESTART)
+            self.start_old_daemon(release)
+            self.assertEqual(holder.process.wait(WAIT_S), 76)
+            waiter.await_grant()
+            waiter.release()
+            self.assertEqual(self.command("release", "local-a", token).returncode, 0)
+            self.assertNotIn("damaged", self.daemon.log_text())
+            self.restart(CRASH)
 
 
 class Sandboxes(Case):
@@ -398,6 +429,15 @@ class Sandboxes(Case):
         self.assertFalse(self.is_free("script"))
         script.end()
         until("the release", lambda: self.is_free("script"))
+
+    @unittest.skipUnless(os.path.isdir(os.environ.get("REDMUTEX_0_4", "")), "needs REDMUTEX_0_4")
+    def test_job_outlives_a_daemon_that_is_too_old_to_resume_it(self):
+        old_job = self.holder("run", "old", redmutex=os.environ["REDMUTEX_0_4"] + "/bin/redmutex").hold()
+        job = self.holder("run", "build").hold()
+        end_daemons()
+        for holder in (old_job, job):
+            self.assertFalse(self.is_free(holder.name))
+            holder.release()
 
     def test_every_exit_of_the_daemon_is_a_restart(self):
         job = self.holder("run", "build").hold()
