@@ -1,0 +1,53 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: MIT
+"""A command with thousands of processes is killed before its lease ends."""
+
+import os
+import resource
+import subprocess
+import sys
+import unittest
+from pathlib import Path
+
+sys.dont_write_bytecode = True
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
+from world import BUILD, SKIPPED, WAIT_S, Daemon  # noqa: E402
+
+PROCESSES = 4000
+REDMUTEX = f"{BUILD}/client/redmutex"
+# All processes ignore SIGTERM. The youngest, which a search finds last, fails if it sees the next holder's file.
+JOB = f"""
+trap '' TERM
+exec 9<&0
+i=0
+while [ $((i += 1)) -le {PROCESSES} ]; do read -r line <&9 & done
+(while [ ! -e next ]; do sleep 0.01; done; : >overlap) &
+: >complete
+wait
+"""
+
+
+class LargeTree(unittest.TestCase):
+    def test_no_process_runs_beside_the_next_holder(self) -> None:
+        daemon = Daemon("[mutex m]\nurl = local:\n")
+        self.addCleanup(daemon.end)
+        directory = Path(daemon.path).parent
+        run = [REDMUTEX, "-s", daemon.path, "run", "--quiet"]
+        with subprocess.Popen(
+            [*run, "-t", "6", "m", "sh", "-c", f"echo; {JOB}"], cwd=directory, stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE, stderr=subprocess.DEVNULL,
+        ) as job:  # fmt: skip
+            assert job.stdout is not None
+            job.stdout.readline()
+            subprocess.run([*run, "m", "touch", "next"], cwd=directory, check=True, timeout=WAIT_S)
+            self.assertEqual(job.wait(WAIT_S), 76)
+        if not (directory / "complete").exists():
+            self.skipTest(f"this machine did not start {PROCESSES} processes within the lease")
+        self.assertFalse((directory / "overlap").exists())
+
+
+if __name__ == "__main__":
+    if 0 <= resource.getrlimit(resource.RLIMIT_NPROC)[0] < 2 * PROCESSES:
+        print(f"RLIMIT_NPROC is below {2 * PROCESSES}")
+        sys.exit(SKIPPED)
+    unittest.main()
