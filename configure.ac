@@ -65,6 +65,10 @@ AC_ARG_VAR([PYTHON], [the Python that gets the module redmutex (default: python3
 : ${PYTHON:=python3}
 AC_SUBST([pythondir], ['$(shell $(top_srcdir)/client/python/pythondir.sh "$(prefix)" $(PYTHON))'])
 
+# Where zsh and fish look for completions depends on the prefix and the distribution.
+AC_SUBST([zshcompletiondir], ['$(shell $(top_srcdir)/client/completion/install_dir.sh zsh "$(datadir)")'])
+AC_SUBST([fishcompletiondir], ['$(shell $(top_srcdir)/client/completion/install_dir.sh fish "$(datadir)")'])
+
 # Only `make check` needs Check.
 PKG_CHECK_MODULES([CHECK], [check >= 0.15], [have_check=yes], [have_check=no])
 AM_CONDITIONAL([HAVE_CHECK], [test "$have_check" = yes])

@@ -152,6 +152,18 @@ def check_inner(zsh):
         check_zsh(zsh, typed, {"info"})
 
 
+def check_install_dirs():
+    """The installed shells search the directories that `make install` chooses for the two usual prefixes."""
+    for shell, ask in (("zsh", "print -l $fpath"), ("fish", "string join \\n $fish_complete_path")):
+        if not shutil.which(shell) or not os.path.exists("/etc/debian_version"):
+            continue
+        env = {"PATH": os.environ["PATH"], "HOME": os.path.dirname(os.environ["REDMUTEX_SOCKET"])}
+        searched = subprocess.check_output([shell, "-c", ask], text=True, env=env).splitlines()
+        for datadir in ("/usr/share", "/usr/local/share"):
+            chosen = subprocess.check_output([f"{FILES}/install_dir.sh", shell, datadir], text=True).strip()
+            assert chosen in searched, f"{shell} does not search {chosen}"
+
+
 def check(zsh, typed, offered):
     got = ask_bash(typed)
     assert got == offered, f"bash: {typed}: {got}"
@@ -167,6 +179,7 @@ terminal.start_daemon(
     "[mutex other]\nkey = o\n[mutex family-*]\nkey = {name}\n"
 )
 zsh = start_zsh() if shutil.which("zsh") else None
+check_install_dirs()
 check_help(zsh)
 check_values(zsh)
 check_processes(zsh)
