@@ -165,7 +165,7 @@ int redmutex_can_resume(redmutex_t *rm)
 
 int64_t redmutex_lifelines(redmutex_t *rm, int fds[2])
 {
-	int64_t version = fds == NULL ? rm_invalid(rm, "the array is NULL") : rm_enter(rm);
+	int64_t version = fds == NULL ? rm_invalid(rm, "fds must not be NULL") : rm_enter(rm);
 
 	if (version < 0 || fds == NULL)
 		return version;

@@ -226,7 +226,8 @@ static void wait_for_siblings(struct lock *parent, struct lock_request *request)
 	if (rival && rival->options.newest > request->options.newest) {
 		request_answer(request, OUTCOME_SUPERSEDED);
 	} else if (!rival && nest->n_waiters >= mutex->section->settings.max_waiters) {
-		request_answer_text(request, OUTCOME_LIMIT, "max_waiters: %u already wait for %s",
+		request_answer_text(request, OUTCOME_LIMIT,
+				    "max_waiters: %u clients are already waiting for %s",
 				    nest->n_waiters, mutex->name);
 	} else {
 		enqueue(parent, request, rival ? rival : first_outranked(nest, request),

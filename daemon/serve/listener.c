@@ -121,12 +121,13 @@ static bool is_refused(const struct server *server, const struct account *accoun
 {
 	if (descriptors_scarce(fd, account->uid)) {
 		snprintf(why, size,
-			 "RLIMIT_NOFILE: the daemon has few file descriptors left; raise "
-			 "LimitNOFILE= or lower max_clients");
+			 "RLIMIT_NOFILE: the daemon is running out of file descriptors; hint: "
+			 "raise LimitNOFILE= or lower max_clients");
 		return true;
 	}
 	if (is_full(server, account)) {
-		snprintf(why, size, "max_clients: %u are connected", server->n_sessions);
+		snprintf(why, size, "max_clients: %u clients are already connected",
+			 server->n_sessions);
 		return true;
 	}
 	return account_refuses(account, ACCOUNT_CLIENTS, why, size);

@@ -65,7 +65,7 @@ static const struct conf_mutex *covering(const struct conf *conf, const char *na
 static bool is_open(const struct conf_mutex *section, char *why, size_t size)
 {
 	if (!section)
-		snprintf(why, size, "no section of the configuration covers this name");
+		snprintf(why, size, "no such lock is configured");
 	else if (!section->family || section->settings.n_slots > 1)
 		snprintf(why, size,
 			 "[mutex %s] sets slots = %u" PROTO_TEXT_HINT "change it in %s:%d",

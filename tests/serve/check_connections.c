@@ -92,7 +92,7 @@ START_TEST(users_with_few_connections_can_connect_when_others_have_taken_all)
 			expect(all[i], "OK");
 		}
 		c = client_connect_as(daemon, A_USER, A_USER, A_GROUP);
-		expect(c, "ERR limit max_clients: 16 are connected");
+		expect(c, "ERR limit max_clients: 16 clients are already connected");
 		client_close(c);
 		c = client_connect_as(daemon, ANOTHER_USER, A_USER, A_GROUP);
 		say(c, "PING");
