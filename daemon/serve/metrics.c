@@ -425,7 +425,7 @@ void metrics_save(struct metrics *metrics, struct record_writer *w,
 {
 	if (!metrics->address)
 		return;
-	record_put_text(w, "address", metrics->address);
+	record_put_text(w, "place", metrics->address);
 	put_fd(arg, "fd", metrics->fd);
 }
 
