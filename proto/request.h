@@ -41,6 +41,7 @@ struct request {
 	bool no_rest;	 /* RELEASE: rest=no */
 	int64_t slot;	 /* BREAK: 1 to PROTO_SLOTS_MAX; 0 when not given */
 	int64_t place;	 /* QUEUE: the first place to list; DEQUEUE; 0 when not given */
+	bool all_hosts;	 /* LIST, QUEUE: hosts=all */
 	int64_t n_slots; /* SLOTS: 1 to PROTO_SLOTS_MAX; 0 when not given */
 	int64_t before;	 /* LOG: only entries before this one; 0 when not given */
 	int64_t status;	 /* JOB: 0 to 255 */

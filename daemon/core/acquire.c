@@ -628,7 +628,7 @@ void request_init(struct mutex *mutex, struct lock_request *request, enum reques
 	request->arrived_us = mutex_now_us(mutex);
 	request->lock = NULL;
 	request->is_charged = request->is_pinned = false;
-	request->holder = NULL;
+	request->holder = request->found = NULL;
 	request->text[0] = '\0';
 	request->ttl_left_ms = request->resting_ms = -1;
 	request->is_shared = false;

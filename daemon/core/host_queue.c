@@ -13,6 +13,8 @@
 #define OUTSIDER_US (2 * SECOND_US)
 /* How long a daemon outside the queue gets to take the mutex after this daemon's cooldown. */
 #define COOLDOWN_YIELD_US (20 * MS_US)
+/* Other hosts learn after this time that the number of waiters here has changed. */
+#define ANNOUNCE_US (250 * MS_US)
 /* From this round trip on, a host is distant: it needs a longer turn, and enters the queue early.
  */
 #define DISTANT_US (4 * MS_US)
@@ -132,6 +134,17 @@ static int64_t entry_time_us(const struct queue *queue)
 	return max_us(queue_first(queue)->queued_us, queue->served_queued_us);
 }
 
+/* Tells other hosts how many clients wait here, and since when. */
+static void announce_waiters(struct mutex *mutex, struct store_queuing *queuing)
+{
+	queuing->n_waiters = mutex->subscription->entry.n_announced = mutex->pending->queue.n;
+	for (unsigned i = 0; i < queuing->n_waiters && i < STORE_WAITERS_TIMED; i++) {
+		const int64_t us = mutex_now_us(mutex) - order_at_number(mutex, i + 1)->queued_us;
+
+		queuing->waited_ms[i] = (uint32_t)min_us(max_us(us / MS_US, 0), UINT32_MAX);
+	}
+}
+
 void host_queue_prepare(struct slot *slot, struct store_op *op)
 {
 	struct mutex *mutex = slot->mutex;
@@ -149,6 +162,8 @@ void host_queue_prepare(struct slot *slot, struct store_op *op)
 		if (slot->main.repeated && store_is_quorum(slot->key_set->store))
 			return;
 		note_return(mutex);
+		if (op->announce)
+			announce_waiters(mutex, queuing);
 		queuing->enter = true;
 		queuing->called = mutex->subscription->entry.called;
 		queuing->freed = mutex->subscription->entry.freed;
@@ -261,10 +276,24 @@ int64_t host_queue_due_us(const struct mutex *mutex)
 		       : CLOCK_NEVER;
 }
 
+/* Brings the next attempt forward if the announced number of waiters is out of date. */
+static void announce_soon(struct mutex *mutex)
+{
+	const unsigned n_announced = mutex->subscription->entry.n_announced;
+	const int64_t due_us = mutex_now_us(mutex) + ANNOUNCE_US;
+
+	if (n_announced && n_announced != mutex->pending->queue.n &&
+	    mutex->section->settings.announce && mutex->pending->wait.state == MUTEX_ELSEWHERE &&
+	    !mutex->pending->failure.any && due_us < mutex->pending->wait.look_us)
+		mutex_pending(mutex)->wait.look_us = due_us;
+}
+
 void host_queue_update(struct mutex *mutex)
 {
 	struct task *task;
 
+	if (host_queue_position(mutex))
+		announce_soon(mutex);
 	if (!host_queue_position(mutex) || will_attempt(mutex) ||
 	    host_queue_due_us(mutex) != CLOCK_NEVER)
 		return;

@@ -29,7 +29,7 @@ static bool answer_from_here(struct mutex *mutex, struct lock_request *request)
 	const struct lock *lock = mutex_lock(mutex);
 	const struct slot *slot = &mutex->first_slot;
 
-	if (mutex_has_slots(mutex) ||
+	if (mutex_has_slots(mutex) || (lock && request->lists_hosts) ||
 	    (!lock && (slot->state != MUTEX_LINGERING || slot->claim.shared)))
 		return false;
 	request->locked = lock != NULL;
@@ -40,10 +40,11 @@ static bool answer_from_here(struct mutex *mutex, struct lock_request *request)
 }
 
 /* Sends a LOOK at all slots. With linger_ms, it asks other daemons to release lingering claims. */
-static struct task *look_start(struct mutex *mutex, enum task_kind kind)
+static struct task *look_start(struct mutex *mutex, enum task_kind kind, bool lists_hosts)
 {
 	struct task *task = task_new(mutex, kind, STORE_LOOK);
 
+	task->op.lists_hosts = lists_hosts;
 	task->op.want = mutex->section->settings.linger_ms > 0;
 	if (task->op.slots.n)
 		task->op.slots.limit = mutex_n_slots(mutex);
@@ -51,10 +52,39 @@ static struct task *look_start(struct mutex *mutex, enum task_kind kind)
 	return task;
 }
 
+static void scan_start(struct mutex *mutex, struct lock_request *request)
+{
+	struct task *task;
+
+	if (request_exceeds_limit(mutex, request))
+		return;
+	task = task_new(mutex, TASK_INSPECT, STORE_SCAN);
+	task->op.scan.position = request->scan;
+	TAILQ_INSERT_TAIL(&task->requests, request, entry);
+	task_submit(task);
+}
+
+static void scan_done(struct task *task)
+{
+	const struct store_op *op = &task->op;
+	struct lock_request *request = TAILQ_FIRST(&task->requests);
+
+	if (op_is_answered(op)) {
+		request->scan = op->scan.position;
+		request->found = op->scan.keys ? xstrdup(op->scan.keys) : NULL;
+	}
+	task_answer(task, op_is_answered(op) ? OUTCOME_OK : OUTCOME_UNAVAILABLE);
+	task_free(task);
+}
+
 void inspect_start(struct mutex *mutex, struct lock_request *request)
 {
 	struct task *task = mutex->pending->inspection;
 
+	if (request->scans) {
+		scan_start(mutex, request);
+		return;
+	}
 	/* Another daemon may have released or broken the lock, so compare it with the store. */
 	if (request->kind == REQUEST_EXISTS)
 		mutex_check_old(mutex);
@@ -64,8 +94,10 @@ void inspect_start(struct mutex *mutex, struct lock_request *request)
 	if (answer_from_here(mutex, request) || request_exceeds_limit(mutex, request))
 		return;
 	/* Requests share a LOOK as long as it has not been written to the store. */
-	if (!task || task->op.written || !task->command.busy || task->retry_until_us)
-		task = mutex_pending(mutex)->inspection = look_start(mutex, TASK_INSPECT);
+	if (!task || task->op.written || !task->command.busy || task->retry_until_us ||
+	    (request->lists_hosts && !task->op.lists_hosts))
+		task = mutex_pending(mutex)->inspection =
+			look_start(mutex, TASK_INSPECT, request->lists_hosts);
 	TAILQ_INSERT_TAIL(&task->requests, request, entry);
 }
 
@@ -116,7 +148,8 @@ static void report_slots(struct mutex *mutex, const struct store_op *op, uint64_
 static void forget_found(struct lock_request *request)
 {
 	free(request->holder);
-	request->holder = NULL;
+	free(request->found);
+	request->holder = request->found = NULL;
 	for (unsigned i = 0; i < request->n_slot_infos; i++)
 		free(request->slots[i].holder);
 	free(request->slots);
@@ -157,6 +190,9 @@ static void report_found(struct task *task)
 
 	TAILQ_FOREACH (request, &task->requests, entry) {
 		forget_found(request);
+		/* If memory is out, no other host seems to wait. */
+		if (request->lists_hosts && op->look.hosts)
+			request->found = strdup(op->look.hosts);
 		request->locked = locked;
 		request->ttl_left_ms = locked ? op->pttl_ms : -1;
 		if (op->slots.n)
@@ -229,6 +265,10 @@ void inspect_done(struct task *task)
 	if (TAILQ_EMPTY(&task->requests)) {
 		/* The answer came too late: task_run_due() has answered all requests. */
 		task_free(task);
+		return;
+	}
+	if (op->verb == STORE_SCAN) {
+		scan_done(task);
 		return;
 	}
 	if (op_is_answered(op)) {
@@ -345,7 +385,7 @@ void mutex_onlook(struct mutex *mutex)
 		return;
 	}
 	if (mutex_now_us(mutex) >= pending->onlook_us)
-		pending->onlooking = look_start(mutex, TASK_ONLOOK);
+		pending->onlooking = look_start(mutex, TASK_ONLOOK, false);
 }
 
 int64_t mutex_onlook_due_us(const struct mutex *mutex)

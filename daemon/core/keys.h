@@ -3,6 +3,7 @@
 #define REDMUTEXD_CORE_KEYS_H
 /* The names of a mutex's keys in a store. */
 #include <stdbool.h>
+#include <stdint.h>
 
 /*
  * The key K of a lock. Its auxiliary keys are {K}:fence and so on, or K:fence if K has a hash tag.
@@ -26,6 +27,14 @@ enum store_auxiliary {
 	/* Exists while a client waits for exclusive mode. Nobody can join a shared lock then. */
 	STORE_WRITER,
 	STORE_HOST_QUEUE, /* the daemons that wait for the mutex */
+};
+
+/* How far a walk over the keys of a store has come. All members are 0 at its start. */
+struct scan_position {
+	uint64_t cursor;   /* of SCAN */
+	unsigned part;	   /* the server: a member of a quorum, or a hash slot of a cluster */
+	unsigned n_failed; /* members of a quorum that have not answered */
+	bool is_at_end;
 };
 
 enum { STORE_SLOTS_MAX = 64 };

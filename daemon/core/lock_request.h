@@ -11,6 +11,7 @@
 #include <sys/queue.h>
 
 #include "core/holder.h"
+#include "core/keys.h"
 #include "proto/lock_options.h"
 #include "util/tree.h"
 
@@ -103,6 +104,10 @@ struct lock_request {
 	bool no_rest;		   /* RELEASE: also end the hold, so the mutex does not rest */
 	unsigned slot_no;	   /* BREAK: only this slot; 0: all slots */
 	const struct holder *from; /* RELEASE: the session that sends it; NULL: none */
+	bool lists_hosts;	   /* INFO: ask the store for the other hosts that wait */
+	/* INFO: instead, read the batch of the store's keys at `scan`, which is then advanced. */
+	bool scans;
+	struct scan_position scan;
 
 	/* Set by the core, valid in done(). */
 	enum outcome outcome;
@@ -114,6 +119,8 @@ struct lock_request {
 	int64_t ttl_left_ms;
 	/* INFO: what another host says about its holder, freed after done(); NULL: not known. */
 	char *holder;
+	/* INFO: store_look.hosts or store_scan.keys, freed after done(); NULL: none. */
+	char *found;
 	/* EXISTS, INFO, ALREADY_LOCKED: how long the mutex still rests; -1: it does not rest. */
 	int64_t resting_ms;
 	bool is_shared;	  /* INFO: held in shared mode */

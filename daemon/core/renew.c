@@ -89,9 +89,15 @@ static int64_t renewal_due_us(const struct lease *lease)
 	return align_us(lease->from_us + lease->ttl_us / 3, lease->ttl_us / 3);
 }
 
+/* True if other hosts take missing renewals of this claim as a sign that this host has died. */
+static bool is_announced(const struct slot *slot)
+{
+	return slot->mutex->section->settings.announce && !slot->key_set->store->in_process;
+}
+
 /*
- * True if a renewed lock is limited by the host timeout. Renewals then replace the comparisons, so
- * that most of the lease is left when an outage begins.
+ * True if a renewed lock is limited by the host timeout, or announced. Renewals then replace the
+ * comparisons, so that most of the lease is left when an outage begins.
  */
 static bool is_renewed_often(const struct slot *slot)
 {
@@ -99,7 +105,7 @@ static bool is_renewed_often(const struct slot *slot)
 	const int64_t ttl_us =
 		slot->claim.shared ? slot->min_ttl_us : TAILQ_FIRST(&slot->locks)->lease.ttl_us;
 
-	return slot->n_renewed > 0 && ttl_us <= timeout_us;
+	return slot->n_renewed > 0 && (ttl_us <= timeout_us || is_announced(slot));
 }
 
 /* The ttl that would make a value expire with this lease. */
@@ -279,7 +285,7 @@ static void renewal_start(struct slot *slot, bool extend)
 
 	if (slot->claim.shared) {
 		recount_needs(slot);
-		extend |= is_too_long(slot, ttl_ms);
+		extend |= is_too_long(slot, ttl_ms) || is_announced(slot);
 	}
 	/* Comparisons come a little early, see spread_us(). A renewal replaces them. */
 	extend |= is_renewed_often(slot) &&

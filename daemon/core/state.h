@@ -165,6 +165,7 @@ struct wait_state {
 /* The local state of this daemon's entry in the queue of hosts, see host_queue.h. */
 struct host_entry {
 	unsigned position;     /* last reported by the store; 0: not in the queue */
+	unsigned n_announced;  /* the number of waiters that the last attempt has announced */
 	bool called;	       /* its turn has come, and no attempt was sent since */
 	bool freed;	       /* a release gave no turn, and no attempt was sent since */
 	bool is_overtaken;     /* a FIRST or TURN message may be newer than the answer */

@@ -89,6 +89,13 @@ enum store_verb {
 	 * Answer: OK (queued)
 	 */
 	STORE_SERVE,
+	/*
+	 * Not for stores in this process: reads one batch of the keys that contain the key up to
+	 * its first `*`, and advances scan.position. A key may come more than once.
+	 *
+	 * Answer: OK (scan)
+	 */
+	STORE_SCAN,
 };
 
 /* The kind of value that a key has, if the answer is HELD. */
@@ -121,6 +128,9 @@ enum store_status {
 /* The highest position that a store reports: hosts further back in the queue get it, too. */
 #define STORE_POSITION_FAR 10
 
+/* A host announces the waiting times of this many of its waiters. */
+enum { STORE_WAITERS_TIMED = 8 };
+
 /* How a command uses the queue of hosts, which host_queue.h explains. */
 struct store_queuing {
 	/*
@@ -148,6 +158,9 @@ struct store_queuing {
 	bool advice, ask, vacated, call;
 	int64_t waited_us; /* with `enter`: how long the client has waited already */
 	int64_t turn_ms;   /* with `enter`: the length of this daemon's turn; 0: STORE_TURN_MS */
+	/* ACQUIRE with `enter` and store_op.announce: the waiters, for other hosts; 0: not told */
+	uint32_t n_waiters;
+	uint32_t waited_ms[STORE_WAITERS_TIMED]; /* of the first ones */
 };
 
 /* The queue of hosts after a command. All members are 0 if the store did not read it. */
@@ -242,6 +255,16 @@ struct store_slot {
 struct store_look {
 	uint64_t taken, resting;	/* bit i - 1: slot i is taken, or rests */
 	const struct store_slot *found; /* one for each slot; may be NULL if none is taken */
+	/*
+	 * With store_op.lists_hosts, the other hosts in the queue; NULL: none. Each has a line
+	 * "<age> <n_waiters> <waited_ms>,... <announcement>", where age is that of the line in ms.
+	 */
+	const char *hosts;
+};
+
+struct store_scan {
+	struct scan_position position;
+	const char *keys; /* the answer: one key on each line; NULL: none */
 };
 
 struct presave;
@@ -276,6 +299,7 @@ struct store_op {
 	 * taken. A plain ACQUIRE cannot publish it.
 	 */
 	bool want;
+	bool lists_hosts;     /* LOOK: also report the queue of hosts */
 	bool unannounced;     /* RELEASE, EXTEND: the lock has no key STORE_HOLDER */
 	const char *announce; /* ACQUIRE, REPLACE: new value of the key STORE_HOLDER; NULL: none */
 	/* The new ttl of the value. RELEASE: its last ttl, after which it expires anyway. */
@@ -325,6 +349,7 @@ struct store_op {
 	struct store_release release;
 	struct store_extend extend;
 	struct store_look look;
+	struct store_scan scan;
 	/* BREAK with OK: the deleted value (with slots: of the lowest one). May be NULL. */
 	const char *broken;
 

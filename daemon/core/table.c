@@ -49,7 +49,7 @@ static void end_too_late(struct lock *lock)
 
 static void call_done(struct lock_request *request)
 {
-	char *holder = request->holder;
+	char *holder = request->holder, *found = request->found;
 	struct slot_info *slots = request->slots;
 	const unsigned n_slot_infos = request->n_slot_infos;
 
@@ -71,6 +71,7 @@ static void call_done(struct lock_request *request)
 	request->done(request);
 	/* done() may have freed the request. */
 	free(holder);
+	free(found);
 	for (unsigned i = 0; i < n_slot_infos; i++)
 		free(slots[i].holder);
 	free(slots);

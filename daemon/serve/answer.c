@@ -35,6 +35,10 @@ static void answer_ok(struct call *call)
 	struct session *session = call->session;
 	struct reply_writer w;
 
+	if (call->verb == VERB_QUEUE) {
+		describe_queue(session, call_tag(call), call->mutex, 1, call->request.found);
+		return;
+	}
 	if (call->verb == VERB_INFO)
 		describe_slots(session, call_tag(call), call->mutex, &call->request);
 	session_line_begin(session, &w, call_tag(call), "OK");
@@ -97,9 +101,10 @@ void answer_request(struct lock_request *request)
 	if (call->verb == VERB_ACQUIRE && request->outcome == OUTCOME_OK && request->lock->dead)
 		request->outcome = OUTCOME_SHUTTING_DOWN;
 	if (call->open) {
-		/* If the store is unavailable, INFO is no error: its answer is `locked=unknown`. */
+		/* Without the store, INFO answers `locked=unknown`, and QUEUE lists this host. */
 		if (request->outcome == OUTCOME_OK ||
-		    (call->verb == VERB_INFO && request->outcome == OUTCOME_UNAVAILABLE))
+		    ((call->verb == VERB_INFO || call->verb == VERB_QUEUE) &&
+		     request->outcome == OUTCOME_UNAVAILABLE))
 			answer_ok(call);
 		else
 			answer_error(call);

@@ -414,8 +414,6 @@ static void command_acquire(struct session *session, const struct request *reque
 		return;
 	if (request->note[0])
 		call->note = xstrdup(request->note);
-	if (settings->announce)
-		call->announce = describe_announce(session, call->note);
 	call->request.acquirer = &session->holder;
 	call->request.owner = &session->holder;
 	if (owner) {
@@ -429,6 +427,10 @@ static void command_acquire(struct session *session, const struct request *reque
 	call->request.may_overtake = request->options.priority > 0 &&
 				     server_allows_priority(mutex_section(mutex), session);
 	call->request.note = call->note;
+	if (settings->announce)
+		call->announce = describe_announce(session, call->note,
+						   call->request.options.renew &&
+							   request->owner != REQUEST_OWNER_NONE);
 	call->request.announce = call->announce;
 	if (request->options.keep_ms)
 		copy_job(call);
@@ -557,7 +559,10 @@ static void command_info(struct session *session, const struct request *request)
 
 	if (!mutex)
 		return;
-	lock = names_lock ? named_lock(mutex, request) : describe_local(mutex);
+	if (names_lock)
+		lock = named_lock(mutex, request);
+	else
+		lock = describe_has_hosts(mutex) ? NULL : describe_local(mutex);
 	if (lock) {
 		session_line_begin(session, &w, request->tag, "OK");
 		if (names_lock)
@@ -568,25 +573,40 @@ static void command_info(struct session *session, const struct request *request)
 	} else if (names_lock) {
 		session_error(session, request->tag, PROTO_E_UNLOCK_FAIL, NULL);
 	} else if ((call = command_call(session, request, mutex))) {
+		call->request.lists_hosts = describe_has_hosts(mutex);
 		mutex_request(mutex, &call->request, REQUEST_INFO);
 	}
 }
 
 static void command_list(struct session *session, const struct request *request)
 {
-	struct call *call = command_call(session, request, NULL);
+	struct call *call;
 
+	if (request->all_hosts && list_count_scans(session) >= LIST_SCANS_MAX) {
+		refuse(session, request, PROTO_E_LIMIT,
+		       "a user can have at most %d open requests with LIST hosts=all",
+		       LIST_SCANS_MAX);
+		return;
+	}
+	call = command_call(session, request, NULL);
 	if (call)
-		list_open(call, request->pattern);
+		list_open(call, request->pattern, request->all_hosts);
 }
 
 static void command_queue(struct session *session, const struct request *request)
 {
-	const struct mutex *mutex = command_mutex(session, request);
+	struct mutex *mutex = command_mutex(session, request);
+	const unsigned first = request->place ? (unsigned)request->place : 1;
+	struct call *call;
 
-	if (mutex)
-		describe_queue(session, request->tag, mutex,
-			       request->place ? (unsigned)request->place : 1);
+	if (!mutex)
+		return;
+	if (!request->all_hosts || first > 1 || !describe_has_hosts(mutex)) {
+		describe_queue(session, request->tag, mutex, first, NULL);
+	} else if ((call = command_call(session, request, mutex))) {
+		call->request.lists_hosts = true;
+		mutex_request(mutex, &call->request, REQUEST_INFO);
+	}
 }
 
 static void command_dequeue(struct session *session, const struct request *request)

@@ -11,6 +11,7 @@
 #include "core/placeholder.h"
 #include "proto/line.h"
 #include "proto/name.h"
+#include "serve/elsewhere.h"
 #include "serve/enclosure.h"
 #include "serve/lock_log.h"
 #include "serve/session_output.h"
@@ -36,12 +37,19 @@ static void write_head(struct reply_writer *w, const char *locked, const char *h
 		reply_option(w, OPTION_STORE, refuses);
 }
 
-/* Writes place= and blocker= for the client's oldest ACQUIRE that waits for the mutex. */
+/*
+ * Writes place= and blocker= for the client's oldest ACQUIRE that waits for the mutex. With the
+ * other hosts that wait (see store_look.hosts), also counts their waiters.
+ */
 static void write_position(struct session *session, struct reply_writer *w,
-			   const struct mutex *mutex)
+			   const struct mutex *mutex, const char *hosts)
 {
+	const int64_t now_us = server_now_us(session->server);
 	const struct call *call;
 
+	if (hosts)
+		reply_option_number(w, OPTION_WAITERS_ELSEWHERE,
+				    elsewhere_count(span_of(hosts), 0));
 	if (session->n_waits == 0)
 		return;
 	TAILQ_FOREACH (call, &session->calls, entry) {
@@ -50,6 +58,11 @@ static void write_position(struct session *session, struct reply_writer *w,
 			continue;
 		if (!call->request.parent)
 			reply_option_number(w, OPTION_PLACE, order_number(&call->request));
+		if (hosts && !call->request.parent)
+			reply_option_number(
+				w, OPTION_AHEAD_ELSEWHERE,
+				elsewhere_count(span_of(hosts),
+						(now_us - call->request.queued_us) / MS_US));
 		if (enclosure_has_holding_ancestor(session, mutex))
 			reply_option(w, OPTION_BLOCKER, "ancestor");
 		else if (call->request.parent)
@@ -183,7 +196,7 @@ const struct lock *describe_local(const struct mutex *mutex)
 	return has_slots(mutex) ? NULL : mutex_lock(mutex);
 }
 
-void describe_here(struct session *session, struct reply_writer *w, const struct lock *lock)
+static void write_here(struct session *session, struct reply_writer *w, const struct lock *lock)
 {
 	write_head(w, "true", "here", lock->mutex);
 	write_holder(session->server, w, lock);
@@ -191,20 +204,31 @@ void describe_here(struct session *session, struct reply_writer *w, const struct
 		reply_option(w, OPTION_MODE, "shared");
 		reply_option_number(w, OPTION_HOLDERS, mutex_n_locks(lock->mutex));
 	}
-	write_position(session, w, lock->mutex);
+}
+
+void describe_here(struct session *session, struct reply_writer *w, const struct lock *lock)
+{
+	write_here(session, w, lock);
+	write_position(session, w, lock->mutex, NULL);
+}
+
+bool describe_has_hosts(const struct mutex *mutex)
+{
+	return mutex_section(mutex)->settings.announce && mutex_store(mutex)->has_queue;
 }
 
 /*
- * Copies host=, pid=, user= and note= from the text in which another daemon describes its holder.
- * Other options are dropped, since that text is not trusted. Accepts NULL.
+ * Copies host=, pid=, user=, note=, held= and silent= from the text in which another daemon
+ * describes a client. Other options are dropped, since that text is not trusted.
  */
-static void write_announced(struct reply_writer *w, const char *text)
+static void write_announced(struct reply_writer *w, struct span line)
 {
-	struct span line = span_of(text ? text : ""), word;
 	uint64_t wanted = OPTION_BIT(OPTION_HOST) | OPTION_BIT(OPTION_PID) |
-			  OPTION_BIT(OPTION_USER) | OPTION_BIT(OPTION_NOTE);
+			  OPTION_BIT(OPTION_USER) | OPTION_BIT(OPTION_NOTE) |
+			  OPTION_BIT(OPTION_HELD) | OPTION_BIT(OPTION_SILENT);
+	struct span word;
 	char value[PROTO_NOTE_MAX + 1];
-	int64_t pid;
+	int64_t number;
 
 	while ((word = word_next(&line)).len > 0) {
 		const char *equals = memchr(word.at, '=', word.len);
@@ -218,7 +242,9 @@ static void write_announced(struct reply_writer *w, const char *text)
 		option = option_find(key);
 		if (option < 0 || !(wanted & OPTION_BIT(option)) ||
 		    percent_decode(encoded, value, sizeof(value)) <= 0 ||
-		    (option == OPTION_PID && !number_parse(encoded, 1, INT32_MAX, &pid)))
+		    (option == OPTION_PID && !number_parse(encoded, 1, INT32_MAX, &number)) ||
+		    ((option == OPTION_HELD || option == OPTION_SILENT) &&
+		     !number_parse(encoded, 0, PROTO_TTL_MAX_MS, &number)))
 			continue;
 		reply_option(w, (enum option)option, value);
 		wanted &= ~OPTION_BIT(option);
@@ -262,10 +288,8 @@ void describe_answer(struct session *session, struct reply_writer *w, const stru
 	const char *locked = !is_known ? "unknown" : request->locked ? "true" : "false";
 
 	if (lock) {
-		describe_here(session, w, lock);
-		return;
-	}
-	if (has_slots(mutex)) { /* each slot has its own line: see describe_slots() */
+		write_here(session, w, lock);
+	} else if (has_slots(mutex)) { /* each slot has its own line: see describe_slots() */
 		write_head(w, locked, slots_holder(mutex, request), mutex);
 		reply_option_number(w, OPTION_SLOTS, n_slots > 1 ? n_slots : 1);
 		if (is_known)
@@ -277,13 +301,13 @@ void describe_answer(struct session *session, struct reply_writer *w, const stru
 		reply_option_number(w, OPTION_RESTING, request->resting_ms);
 	} else {
 		write_head(w, locked, "elsewhere", mutex);
-		write_announced(w, request->holder);
+		write_announced(w, span_of(request->holder));
 		if (request->ttl_left_ms >= 0)
 			reply_option_number(w, OPTION_TTL, request->ttl_left_ms);
 		if (request->is_shared)
 			reply_option(w, OPTION_MODE, "shared");
 	}
-	write_position(session, w, mutex);
+	write_position(session, w, mutex, request->found);
 }
 
 /* ------------------------------------------------------------------ slots */
@@ -320,7 +344,7 @@ static void write_slot(struct session *session, struct span tag, const struct mu
 		return;
 	}
 	slot_begin(session, &w, tag, mutex, look->slot_no, look->resting ? "none" : "elsewhere");
-	write_announced(&w, look->holder);
+	write_announced(&w, span_of(look->holder));
 	if (look->ttl_left_ms >= 0)
 		reply_option_number(&w, look->resting ? OPTION_RESTING : OPTION_TTL,
 				    look->ttl_left_ms);
@@ -379,8 +403,30 @@ void describe_waiter(struct session *session, struct reply_writer *w,
 	write_kept_job(session, w, placeholder);
 }
 
+/* Lists the waiters of other hosts. Only the first of each host is described. */
+static void write_waiters_elsewhere(struct session *session, struct span tag,
+				    const struct mutex *mutex, struct span hosts)
+{
+	struct remote_host host;
+	struct reply_writer w;
+	unsigned n = 0;
+
+	while (remote_host_next(&hosts, &host)) {
+		struct span rest = host.announced;
+		const struct span host_only = word_next(&rest);
+
+		for (int64_t i = 0; i < host.n_waiters && n < QUEUE_ITEMS_MAX; i++, n++) {
+			session_line_begin(session, &w, tag, "ITEM");
+			reply_name(&w, span_of(mutex_name(mutex)));
+			write_announced(&w, i == 0 ? host.announced : host_only);
+			reply_option_number(&w, OPTION_WAITED, remote_host_waited_ms(&host, i));
+			session_line_end(session, &w);
+		}
+	}
+}
+
 void describe_queue(struct session *session, struct span tag, const struct mutex *mutex,
-		    unsigned first)
+		    unsigned first, const char *hosts)
 {
 	const unsigned n_waiters = mutex_n_waiters(mutex);
 	struct reply_writer w;
@@ -393,15 +439,20 @@ void describe_queue(struct session *session, struct span tag, const struct mutex
 		describe_waiter(session, &w, order_at_number(mutex, first + n));
 		session_line_end(session, &w);
 	}
+	if (hosts)
+		write_waiters_elsewhere(session, tag, mutex, span_of(hosts));
 	session_line_begin(session, &w, tag, "OK");
 	reply_number(&w, n);
 	reply_option_number(&w, OPTION_WAITERS, n_waiters);
+	if (hosts)
+		reply_option_number(&w, OPTION_WAITERS_ELSEWHERE,
+				    elsewhere_count(span_of(hosts), 0));
 	session_line_end(session, &w);
 }
 
 /* ------------------------------------------------------------------ for other hosts */
 
-char *describe_announce(struct session *session, const char *note)
+char *describe_announce(struct session *session, const char *note, bool is_renewed)
 {
 	struct reply_writer w;
 	char line[PROTO_REPLY_MAX];
@@ -413,5 +464,7 @@ char *describe_announce(struct session *session, const char *note)
 	reply_option(&w, OPTION_USER, account_name(session->account));
 	if (note)
 		reply_option(&w, OPTION_NOTE, note);
+	/* The store's scripts expect this option at the end. */
+	reply_option(&w, OPTION_RENEW, is_renewed ? "yes" : "no");
 	return xstrndup(line + 1, w.len - 1); /* without the space in front */
 }

@@ -37,7 +37,9 @@ void describe_slots(struct session *session, struct span tag, const struct mutex
 
 /* Answers QUEUE. @first: the place of the first waiter to list, from 1 on */
 void describe_queue(struct session *session, struct span tag, const struct mutex *mutex,
-		    unsigned first);
+		    unsigned first, const char *hosts);
+/* True if INFO and QUEUE can show the waiters of other hosts: see lock_request.lists_hosts. */
+bool describe_has_hosts(const struct mutex *mutex);
 
 /*
  * describe_announce - describe the client, for INFO on other hosts
@@ -45,7 +47,7 @@ void describe_queue(struct session *session, struct span tag, const struct mutex
  *
  * Return: percent-encoded options as in a reply, to be freed.
  */
-char *describe_announce(struct session *session, const char *note);
+char *describe_announce(struct session *session, const char *note, bool is_renewed);
 
 /*
  * Does LIST show the mutex? A mutex that is configured by name is always shown. A mutex of a family

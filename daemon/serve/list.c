@@ -12,9 +12,11 @@
 #include "serve/call.h"
 #include "serve/describe.h"
 #include "serve/gauges.h"
+#include "serve/key_walk.h"
 #include "serve/scheduler.h"
 #include "serve/server_sections.h"
 #include "serve/session_output.h"
+#include "serve/stats.h"
 #include "util/alloc.h"
 #include "util/record.h"
 
@@ -28,6 +30,7 @@ struct look {
 	struct lock_request request;
 	struct list *list;
 	struct mutex *mutex; /* borrowed; valid while the request is open */
+	bool only_if_taken;  /* a key has suggested the mutex, but the lock may be gone */
 	LIST_ENTRY(look) entry;
 };
 
@@ -43,21 +46,39 @@ struct list {
 	size_t next_section; /* the next section to visit; families are listed after all mutexes */
 	int64_t n_items;
 	char pattern[PROTO_NAME_MAX + 1];
+	struct key_walk *walk; /* owned; NULL without hosts=all */
+	bool is_scanning;      /* one of the looks asks for the next batch of keys */
+	bool has_scanned_all;
 	unsigned n_looks;
 	LIST_HEAD(, look) looks;
 };
 
 static void look_done(struct lock_request *request);
 
-void list_open(struct call *call, struct span pattern)
+void list_open(struct call *call, struct span pattern, bool all_hosts)
 {
 	struct list *list = xcalloc(1, sizeof(*list));
 
 	list->call = call;
 	memcpy(list->pattern, pattern.at, pattern.len);
+	list->walk = all_hosts ? key_walk_new() : NULL;
+	list->has_scanned_all = !all_hosts;
 	call->list = list;
 	TAILQ_INSERT_TAIL(&call->session->listings, call, listing_entry);
 	scheduler_add(call->session->server, call->session);
+}
+
+unsigned list_count_scans(const struct session *session)
+{
+	const struct session *other;
+	const struct call *call;
+	unsigned n = 0;
+
+	TAILQ_FOREACH (other, &session->server->sessions, entry)
+		if (other->account == session->account)
+			TAILQ_FOREACH (call, &other->listings, listing_entry)
+				n += call->list->walk != NULL;
+	return n;
 }
 
 static void list_begin(struct list *list)
@@ -87,6 +108,8 @@ static void list_free(struct list *list)
 static void list_end(struct list *list)
 {
 	table_cursor_close(&list->cursor);
+	key_walk_free(list->walk);
+	list->walk = NULL;
 	TAILQ_REMOVE(&list->call->session->listings, list->call, listing_entry);
 }
 
@@ -112,18 +135,74 @@ static void item_begin(struct list *list, struct reply_writer *w, const char *na
 	list->n_items++;
 }
 
-/* Asks the store who holds the mutex. */
-static void list_look(struct list *list, struct mutex *mutex)
+static struct look *look_new(struct list *list)
 {
 	struct look *look = xcalloc(1, sizeof(*look));
 
 	look->request.done = look_done;
 	look->request.credentials = session_credentials(list->call->session);
 	look->list = list;
+	return look;
+}
+
+static void look_send(struct look *look, struct mutex *mutex)
+{
 	look->mutex = mutex;
-	LIST_INSERT_HEAD(&list->looks, look, entry);
-	list->n_looks++;
+	LIST_INSERT_HEAD(&look->list->looks, look, entry);
+	look->list->n_looks++;
 	mutex_request(mutex, &look->request, REQUEST_INFO);
+}
+
+/* Asks the store who holds the mutex. */
+static void list_look(struct list *list, struct mutex *mutex, bool only_if_taken)
+{
+	struct look *look = look_new(list);
+
+	look->only_if_taken = only_if_taken;
+	look->request.lists_hosts = describe_has_hosts(mutex);
+	look_send(look, mutex);
+}
+
+/* Looks at the mutex of the next key, or asks for the next batch of keys. */
+static void list_scan(struct list *list)
+{
+	struct session *session = list->call->session;
+	char *name = key_walk_next(list->walk);
+	struct mutex *mutex = NULL;
+	struct look *look;
+
+	if (name) {
+		if (list_wants(list, name) && key_walk_note(list->walk, name))
+			mutex = table_find(session->server->table, name, strlen(name));
+		if (mutex && server_allows(mutex_section(mutex), session))
+			list_look(list, mutex, true);
+		free(name);
+		return;
+	}
+	look = look_new(list);
+	mutex = key_walk_prepare(list->walk, session->server->table, &look->request);
+	list->is_scanning = mutex != NULL;
+	list->has_scanned_all = mutex == NULL;
+	if (mutex)
+		look_send(look, mutex);
+	else
+		free(look);
+}
+
+/* Takes a batch of keys, or ends the LIST with an error. May free the struct list. */
+static void list_scanned(struct list *list, const struct lock_request *request)
+{
+	struct call *call = list->call;
+
+	list->is_scanning = false;
+	if (request->outcome == OUTCOME_OK) {
+		key_walk_take(list->walk, request);
+		return;
+	}
+	session_error(call->session, call_tag(call), outcome_error(request->outcome),
+		      request->text);
+	call_answered(call);
+	list_cancel(call);
 }
 
 static void list_mutex(struct list *list, struct mutex *mutex)
@@ -132,12 +211,21 @@ static void list_mutex(struct list *list, struct mutex *mutex)
 	const struct lock *lock;
 	struct reply_writer w;
 
-	if (!list_wants(list, mutex_name(mutex)) || !describe_in_use(mutex) ||
-	    !server_allows(mutex_section(mutex), session))
+	if (!list_wants(list, mutex_name(mutex)) || !server_allows(mutex_section(mutex), session))
 		return;
+	if (!describe_in_use(mutex)) {
+		/* After INFO, clients ask for the slots by the name, even if only others hold them.
+		 */
+		if (!list->walk && mutex_n_keys(mutex) > 1 &&
+		    strcmp(list->pattern, mutex_name(mutex)) == 0)
+			list_look(list, mutex, true);
+		return;
+	}
+	if (list->walk)
+		key_walk_note(list->walk, mutex_name(mutex));
 	lock = describe_local(mutex);
-	if (!lock) {
-		list_look(list, mutex);
+	if (!lock || (list->walk && describe_has_hosts(mutex))) {
+		list_look(list, mutex, false);
 		return;
 	}
 	item_begin(list, &w, mutex_name(mutex));
@@ -161,10 +249,15 @@ static void look_done(struct lock_request *request)
 			list_free(list);
 		return;
 	}
-	item_begin(list, &w, mutex_name(mutex));
-	describe_answer(session, &w, mutex, request);
-	session_line_end(session, &w);
-	describe_slots(session, call_tag(list->call), mutex, request);
+	if (request->scans) {
+		list_scanned(list, request);
+	} else if (!look->only_if_taken || request->outcome != OUTCOME_OK || request->locked ||
+		   request->n_taken > 0 || request->found) {
+		item_begin(list, &w, mutex_name(mutex));
+		describe_answer(session, &w, mutex, request);
+		session_line_end(session, &w);
+		describe_slots(session, call_tag(list->call), mutex, request);
+	}
 	free(look);
 	scheduler_add(session->server, session);
 }
@@ -202,7 +295,8 @@ bool list_waits(const struct call *call)
 	const struct list *list = call->list;
 
 	/* Families are listed last, after the stores have answered all INFO requests. */
-	return list->n_looks == LIST_LOOKS || (list->n_looks > 0 && list_visited_all(list));
+	return list->n_looks == LIST_LOOKS || list->is_scanning ||
+	       (list->n_looks > 0 && list_visited_all(list) && list->has_scanned_all);
 }
 
 bool list_step(struct call *call)
@@ -223,6 +317,8 @@ bool list_step(struct call *call)
 
 			if (mutex)
 				list_mutex(list, mutex);
+		} else if (!list->has_scanned_all) {
+			list_scan(list);
 		} else if (list->next_section >= table_n_sections(table)) {
 			list_finish(list);
 			return true;
@@ -248,11 +344,14 @@ void list_save(struct call *call, struct record_writer *w)
 	record_begin(w, "list");
 	record_put_number(w, "call", (int64_t)call->save_id);
 	record_put_text(w, "pattern", list->pattern);
+	record_put_number(w, "scans", !list->has_scanned_all);
 	record_put_number(w, "items", list->n_items);
 	record_put_number(w, "section", (int64_t)list->next_section);
 	record_put_text(w, "next", next ? mutex_name(next) : NULL);
 	record_end(w);
 	LIST_FOREACH (look, &list->looks, entry) {
+		if (look->request.scans)
+			continue; /* the next program scans from the start */
 		record_begin(w, "look");
 		record_put_number(w, "call", (int64_t)call->save_id);
 		record_put_text(w, "mutex", mutex_name(look->mutex));
@@ -270,7 +369,7 @@ bool list_load(struct call *call, const struct record *record)
 	if (!record_copy_text(record, "pattern", pattern, sizeof(pattern)))
 		return false;
 	next = record_text(record, "next");
-	list_open(call, span_of(pattern));
+	list_open(call, span_of(pattern), record_number(record, "scans") != 0);
 	list = call->list;
 	list_begin(list);
 	list->n_items = record_number(record, "items");
@@ -284,5 +383,5 @@ bool list_load(struct call *call, const struct record *record)
 void list_load_look(struct call *call, struct mutex *mutex)
 {
 	if (call->list->n_looks < LIST_LOOKS)
-		list_look(call->list, mutex);
+		list_look(call->list, mutex, false);
 }

@@ -11,9 +11,15 @@ struct call;
 struct mutex;
 struct record;
 struct record_writer;
+struct session;
 
-/* Starts the walk for a LIST call. */
-void list_open(struct call *call, struct span pattern);
+/* The most LISTs with hosts=all that a user can have open, since each remembers its names. */
+enum { LIST_SCANS_MAX = 4 };
+
+/* Starts the walk for a LIST call. @all_hosts: also find the locks that only other hosts use */
+void list_open(struct call *call, struct span pattern, bool all_hosts);
+/* The number of open LISTs with hosts=all of the session's user. */
+unsigned list_count_scans(const struct session *session);
 /*
  * list_step - continue the walk for a few mutexes
  *

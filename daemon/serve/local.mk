@@ -13,9 +13,13 @@ daemon_serve_libserve_a_SOURCES = \
 	daemon/serve/command.h \
 	daemon/serve/enclosure.c \
 	daemon/serve/enclosure.h \
+	daemon/serve/elsewhere.c \
+	daemon/serve/elsewhere.h \
 	daemon/serve/env.h \
 	daemon/serve/gauges.c \
 	daemon/serve/gauges.h \
+	daemon/serve/key_walk.c \
+	daemon/serve/key_walk.h \
 	daemon/serve/list.c \
 	daemon/serve/list.h \
 	daemon/serve/listener.c \

@@ -31,6 +31,7 @@ daemon_store_libstore_a_SOURCES = \
 	daemon/store/quorum/decide.c \
 	daemon/store/quorum/footprint.c \
 	daemon/store/quorum/internal.h \
+	daemon/store/quorum/scan.c \
 	daemon/store/quorum/slots.c \
 	daemon/store/quorum/watch.c \
 	daemon/store/redis/redis.c \
@@ -72,10 +73,12 @@ lua_scripts = \
 	daemon/store/redis/lua/release.lua \
 	daemon/store/redis/lua/release_slot.lua \
 	daemon/store/redis/lua/replace.lua \
+	daemon/store/redis/lua/scan.lua \
 	daemon/store/redis/lua/serve.lua \
 	daemon/store/redis/lua/stay.lua
 lua_blocks = \
 	daemon/store/redis/lua/blocks/announce.lua \
+	daemon/store/redis/lua/blocks/describe.lua \
 	daemon/store/redis/lua/blocks/free_slots.lua \
 	daemon/store/redis/lua/blocks/give_turn.lua \
 	daemon/store/redis/lua/blocks/keep_fence.lua \
@@ -87,8 +90,10 @@ lua_blocks = \
 	daemon/store/redis/lua/blocks/read_clock.lua \
 	daemon/store/redis/lua/blocks/read_lock.lua \
 	daemon/store/redis/lua/blocks/read_slots.lua \
+	daemon/store/redis/lua/blocks/renew_holder.lua \
 	daemon/store/redis/lua/blocks/set_turn.lua \
 	daemon/store/redis/lua/blocks/shared_expiry.lua \
+	daemon/store/redis/lua/blocks/stamp.lua \
 	daemon/store/redis/lua/blocks/take_alone.lua \
 	daemon/store/redis/lua/blocks/tell.lua \
 	daemon/store/redis/lua/blocks/wait.lua

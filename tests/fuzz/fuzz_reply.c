@@ -29,7 +29,7 @@ static void try_reply(uint8_t asked, unsigned how, const redisReply *reply)
 	static struct store_key keys[3];
 	static struct script_room room;
 	struct store_op op = {
-		.verb = (enum store_verb)(asked % (STORE_SERVE + 1)),
+		.verb = (enum store_verb)(asked % (STORE_SCAN + 1)),
 		.key = keys,
 		.fence.wanted = asked & 0x10,
 		.acquire.plain = (asked & 0x30) == 0x20 && how == 0,

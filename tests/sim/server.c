@@ -500,6 +500,9 @@ static void execute_one(struct sim_server *server, struct server_call *call)
 	case STORE_COOLDOWN:
 		rest(server, call, key, same);
 		break;
+	case STORE_SCAN:
+		assert(!"only LIST scans, which is not part of the core");
+		break;
 	case STORE_SERVE:
 		serve(server, call);
 		break;

@@ -43,11 +43,29 @@ static void node_down(void *arg)
 		cluster_refresh(node->cluster);
 }
 
+/* After the last keys of a node, moves a SCAN to the lowest hash slot of the next node, if any. */
+static void scan_next_node(struct cluster *cluster, struct scan_position *position)
+{
+	struct node *node;
+
+	LIST_FOREACH (node, &cluster->nodes, entry)
+		node->is_scanned = false;
+	for (unsigned i = 0; i < N_HASH_SLOTS; i++) {
+		node = cluster->hash_slots[i].node;
+		if (node && !node->is_scanned && i > position->part) {
+			*position = (struct scan_position){.part = i};
+			return;
+		}
+		if (node)
+			node->is_scanned = true;
+	}
+}
+
 static void node_done(void *arg, struct store_op *op)
 {
 	struct node *node = arg;
 	struct cluster *cluster = node->cluster;
-	struct hash_slot *hash_slot = cluster_hash_slot(cluster, op->key);
+	struct hash_slot *hash_slot = cluster_hash_slot_of_op(cluster, op);
 
 	assert(hash_slot->n_ops > 0 && node->n_ops > 0);
 	hash_slot->n_ops--;
@@ -62,6 +80,8 @@ static void node_done(void *arg, struct store_op *op)
 		cluster_refresh(cluster);
 	if (!hash_slot_is_settled(cluster, hash_slot, node))
 		op->settled = false;
+	if (op->verb == STORE_SCAN && op->status == STORE_OK && op->scan.position.is_at_end)
+		scan_next_node(cluster, &op->scan.position);
 	op->done(op);
 }
 
@@ -230,7 +250,7 @@ static void node_redirected(void *arg, struct store_op *op, bool knows_all, cons
 {
 	struct node *node = arg, *target = NULL;
 	struct cluster *cluster = node->cluster;
-	struct hash_slot *hash_slot = cluster_hash_slot(cluster, op->key);
+	struct hash_slot *hash_slot = cluster_hash_slot_of_op(cluster, op);
 	struct redirect *redirect = hash_slot_close(cluster, hash_slot);
 	bool moved = strncmp(error, "MOVED ", 6) == 0, asked = strncmp(error, "ASK ", 4) == 0;
 	enum link_how how = LINK_PLAINLY;
@@ -281,7 +301,7 @@ static void node_redirected(void *arg, struct store_op *op, bool knows_all, cons
 static void cluster_submit(struct store *store, struct store_op *op)
 {
 	struct cluster *cluster = cluster_of(store);
-	struct hash_slot *hash_slot = cluster_hash_slot(cluster, op->key);
+	struct hash_slot *hash_slot = cluster_hash_slot_of_op(cluster, op);
 
 	if (hash_slot->node && !(hash_slot->redirect && hash_slot->redirect->closed)) {
 		hash_slot->n_ops++;

@@ -40,6 +40,7 @@ struct node {
 	int port;
 	unsigned n_hash_slots; /* number of hash slots that the node serves */
 	unsigned n_ops;	       /* number of ops that the node has not answered yet */
+	bool is_scanned;       /* used inside scan_next_node() only */
 	int64_t idle_since_us;
 };
 
@@ -110,6 +111,15 @@ static inline struct hash_slot *cluster_hash_slot(struct cluster *cluster,
 						  const struct store_key *key)
 {
 	return &cluster->hash_slots[hash_slot_of_key(key->key)];
+}
+
+/* The hash slot whose node gets the op. A SCAN has no key: it names a slot of each node in turn. */
+static inline struct hash_slot *cluster_hash_slot_of_op(struct cluster *cluster,
+							const struct store_op *op)
+{
+	if (op->verb == STORE_SCAN)
+		return &cluster->hash_slots[op->scan.position.part % N_HASH_SLOTS];
+	return cluster_hash_slot(cluster, op->key);
 }
 
 /* ------------------------------------------------------------------ cluster.c */

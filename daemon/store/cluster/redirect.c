@@ -126,7 +126,7 @@ static void cluster_refuse(struct cluster *cluster, struct store_op *op, const c
 			   bool lasting)
 {
 	char text[LINK_TEXT_SIZE];
-	struct hash_slot *hash_slot = cluster_hash_slot(cluster, op->key);
+	struct hash_slot *hash_slot = cluster_hash_slot_of_op(cluster, op);
 
 	snprintf(text, sizeof(text), "%.*s: %s", NAME_SHOWN, cluster->store.name, why);
 	link_fail_op(op, STORE_REFUSED, lasting, text);

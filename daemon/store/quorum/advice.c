@@ -26,7 +26,7 @@
 struct advice {
 	struct quorum *quorum;
 	unsigned member;
-	struct store_op op;	  /* owns its keys */
+	struct store_op op;	  /* owns its keys and its announcement */
 	struct store_op *waiting; /* the ACQUIRE or SERVE that waits for the answer; or NULL */
 	struct round *round;	  /* the RELEASE that waits for the answer; or NULL */
 	bool publishes;		  /* if no host gets a turn, the other members have to publish */
@@ -91,6 +91,7 @@ static struct advice *advice_send(struct quorum *quorum, unsigned member,
 		.verb = STORE_SERVE,
 		.key = quorum_copy_keys(about->key, slots_of(about).n),
 		.slots = about->slots,
+		.announce = queuing.n_waiters && about->announce ? xstrdup(about->announce) : NULL,
 		.queuing = queuing,
 		.done = advice_done,
 	};
@@ -238,6 +239,7 @@ static void advice_done(struct store_op *op)
 		advice->quorum->passed_over |= (uint16_t)(1u << advice->member);
 	advice_end(advice, op_is_answered(op) ? op : NULL, false);
 	quorum_free_keys(op->key, slots_of(op).n);
+	free((char *)op->announce);
 	free(advice);
 }
 

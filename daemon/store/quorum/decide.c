@@ -110,6 +110,15 @@ static unsigned n_free(const struct round *round, unsigned slot)
 	return n_definite(round) - n_taken(round, slot);
 }
 
+/* True if two members describe the same holder. The times from held= on differ among them. */
+static bool is_same_holder(const char *a, const char *b)
+{
+	const char *times = strstr(a, " held=");
+
+	return times ? strncmp(a, b, (size_t)(times - a) + strlen(" held=")) == 0
+		     : strcmp(a, b) == 0;
+}
+
 /* Return: the holder that most members report; borrowed; NULL: none. */
 static const char *most_frequent_holder(const struct round *round, unsigned slot)
 {
@@ -123,7 +132,7 @@ static const char *most_frequent_holder(const struct round *round, unsigned slot
 		for (unsigned j = i; text && j < round->quorum->n; j++) {
 			const char *other = reported(round, j, slot).holder;
 
-			votes += other && strcmp(text, other) == 0;
+			votes += other && is_same_holder(text, other);
 		}
 		if (votes > best_votes) {
 			best = text;
@@ -478,6 +487,7 @@ static void decide_extend(struct round *round)
 /* Answers a LOOK. Combines the members' answers into one state for each slot. */
 static void answer_look(struct round *round)
 {
+	const int advisor = quorum_advisor(round->quorum, round->ask.key);
 	struct store_slot found[STORE_SLOTS_MAX];
 
 	for (unsigned i = 0; i < slots_of(&round->ask).n; i++) {
@@ -490,6 +500,8 @@ static void answer_look(struct round *round)
 		};
 	}
 	round->op->look.found = found;
+	if (advisor >= 0 && round->parts[advisor].answered)
+		round->op->look.hosts = round->parts[advisor].op.look.hosts;
 	round_answer(round, slots_sum_up(round->op, found));
 }
 
@@ -501,8 +513,12 @@ static void decide_look(struct round *round)
 	/* An ACQUIRE of a slot begins with a LOOK, which may use only half of the timeout. */
 	const bool must_end =
 		n_slots > 1 && round->hurried && n_definite(round) >= majority(quorum);
+	const int advisor = round->ask.lists_hosts ? quorum_advisor(quorum, round->ask.key) : -1;
 	bool is_certain = true;
 
+	/* Only the advisor knows the queue of hosts. */
+	if (advisor >= 0 && !round->parts[advisor].answered && !round->hurried)
+		return;
 	for (unsigned i = 0; i < n_slots; i++)
 		is_certain &=
 			n_free(round, i) > spare(quorum) || n_taken(round, i) >= majority(quorum);
@@ -563,6 +579,7 @@ void round_decide(struct round *round)
 		decide_raise(round);
 		break;
 	case STORE_SERVE:
-		assert(!"advice.c answers a SERVE");
+	case STORE_SCAN:
+		assert(!"these verbs go to one member");
 	}
 }

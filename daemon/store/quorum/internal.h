@@ -8,6 +8,7 @@
  *	decide.c	decides how the quorum answers, and which commands follow
  *	advice.c	the queue of hosts
  *	footprint.c	keeps track of the values that members have, or may get
+ *	scan.c	walks over the keys of all members
  *	slots.c	acquires one of several slots
  *	watch.c	messages on a channel
  */
@@ -213,6 +214,9 @@ void footprints_note(const struct part *part, const struct store_op *op);
  * does not make them look like locks again.
  */
 void footprints_end(const struct round *round);
+
+/* ------------------------------------------------------------------ scan.c */
+void quorum_scan(struct quorum *quorum, struct store_op *op);
 
 /* ------------------------------------------------------------------ slots.c */
 void quorum_acquire_slot(struct quorum *quorum, struct store_op *op);

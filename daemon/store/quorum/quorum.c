@@ -134,6 +134,7 @@ static void keep_answer(struct store_op *op)
 	struct store_slot *found;
 
 	op->broken = op->broken ? xstrdup(op->broken) : NULL;
+	op->look.hosts = op->look.hosts ? xstrdup(op->look.hosts) : NULL;
 	if (!op->look.found)
 		return;
 	found = xcalloc(n_slots, sizeof(*found));
@@ -152,6 +153,7 @@ static void free_answer(struct store_op *op)
 	for (unsigned i = 0; op->look.found && i < slots_of(op).n; i++)
 		free((char *)op->look.found[i].holder);
 	free((void *)op->look.found);
+	free((char *)op->look.hosts);
 	free((char *)op->broken);
 }
 
@@ -434,6 +436,8 @@ static void quorum_submit(struct store *store, struct store_op *op)
 
 	if (op->queuing.on)
 		advice_submit(quorum, op);
+	else if (op->verb == STORE_SCAN && !quorum->ending)
+		quorum_scan(quorum, op);
 	else if (op->verb == STORE_ACQUIRE)
 		quorum_acquire(quorum, op);
 	else

@@ -471,7 +471,7 @@ static void link_no_script(struct link *link, struct store_op *op)
 
 static bool op_only_reads(const struct store_op *op)
 {
-	return op->verb == STORE_CHECK || op->verb == STORE_LOOK;
+	return op->verb == STORE_CHECK || op->verb == STORE_LOOK || op->verb == STORE_SCAN;
 }
 
 /*

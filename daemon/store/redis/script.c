@@ -9,9 +9,10 @@
  *	{K}:fence	the fence counter, with `fence = yes`
  *	{K}:slot:<i>	the locks of further slots, from 2 on; announced in {K}:holder:<i>
  *	{K}:shared	the members of a shared lock, sorted by their expiry
+ *	{K}:shared:<digest>	the host of a member, if that is announced
  *	{K}:wish	exists while a client waits for exclusive mode: nobody can join the lock
  *	{K}:host-queue	the daemons that wait, sorted by their arrival
- *	{K}:host-queue:<id>	the length of a distant daemon's turn
+ *	{K}:host-queue:<id>	the length of a distant daemon's turn; if announced, its waiters
  *	{K}:host-queue:turn	at a quorum, the daemon whose turn it is
  *
  * Its channel is {K}:free, or {K}:free:<db> in another database than 0. A daemon in the queue also
@@ -43,6 +44,8 @@
  *	queue of hosts	TIME; ZADD, ZREM, ZREVRANGE, ZSCORE and PEXPIRE of {K}:host-queue; SET of K;
  *			GET, SET and DEL of {K}:host-queue:<id>; PUBLISH to the channels, and their
  *			PUBSUB NUMSUB
+ *	announcements	TIME; GET, SET, DEL and PTTL of their keys
+ *	scan		SCAN
  *	no string at K	TYPE of K, for the error message
  *	raise		GET and SET of {K}:fence (for majorities of servers only)
  *	in a cluster	CLUSTER SLOTS, ASKING; PTTL of all of these keys
@@ -61,6 +64,7 @@
 
 #include "store/redis/script.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -82,6 +86,7 @@ struct words {
 	char numbers[10][NUMBER_LEN_MAX + 1];
 	char channel[32], mask[STORE_SLOTS_MAX + 1],
 		mode[sizeof("expected,gap,called,freed,leave,ask,vacated,call,")];
+	char details[(STORE_WAITERS_TIMED + 2) * (NUMBER_LEN_MAX + 1) + 1];
 	bool queues; /* the script uses the queue of hosts */
 };
 
@@ -130,6 +135,26 @@ static void add_channel(struct words *words, const struct store_op *op,
 	    channel_suffix(op->key, caller->db, words->channel, sizeof(words->channel)));
 }
 
+/* Adds the details of this daemon's entry: the length of its turn, and who waits. */
+static void add_details(struct words *words, const struct store_op *op)
+{
+	const struct store_queuing *queuing = &op->queuing;
+	char *at = words->details;
+
+	at += number_print(queuing->turn_ms ? queuing->turn_ms : STORE_TURN_MS, at);
+	if (queuing->n_waiters) {
+		*at++ = ' ';
+		at += number_print(queuing->n_waiters, at);
+		for (unsigned i = 0; i < queuing->n_waiters && i < STORE_WAITERS_TIMED; i++) {
+			*at++ = i == 0 ? ' ' : ',';
+			at += number_print(queuing->waited_ms[i], at);
+		}
+		*at++ = ' ';
+	}
+	*at = '\0';
+	add(words, words->details, queuing->n_waiters && op->announce ? op->announce : "");
+}
+
 /* Adds the arguments of lua/blocks/queue.lua from `mode` on, if the queue is used. */
 static void add_queuing(struct words *words, const struct store_op *op,
 			const struct script_caller *caller)
@@ -158,8 +183,8 @@ static void add_queuing(struct words *words, const struct store_op *op,
 	if (!queuing->enter)
 		return;
 	add_number(words, queuing->waited_us);
-	if (queuing->turn_ms)
-		add_number(words, queuing->turn_ms);
+	if (queuing->turn_ms || queuing->n_waiters)
+		add_details(words, op);
 }
 
 /* Adds the name of the channel, and the message that the mutex is free. */
@@ -218,6 +243,7 @@ static enum script_id add_shared(struct words *words, const struct store_op *op,
 		add_number(words, op->ttl_ms);
 		add(words, STORE_MARKER, "");
 		add_fence(words, op, caller->counter_ttl_ms);
+		add(words, op->announce ? op->announce : "", "");
 		add_want(words, op, caller);
 		return SCRIPT_JOIN;
 	case STORE_RELEASE:
@@ -309,6 +335,31 @@ static enum script_id add_acquire(struct words *words, const struct store_op *op
 	return id;
 }
 
+static enum script_id add_look(struct words *words, const struct store_op *op,
+			       const struct script_caller *caller)
+{
+	add_number(words, slots_of(op).n);
+	add_auxiliary(words, op->key, STORE_SHARED);
+	if (op->lists_hosts)
+		add_auxiliary(words, op->key, STORE_HOST_QUEUE);
+	else
+		add(words, "", "");
+	add(words, caller->daemon_id, "");
+	add_channel(words, op, caller);
+	if (op->want)
+		add(words, "want ", caller->daemon_id);
+	return SCRIPT_LOOK;
+}
+
+static enum script_id add_scan(struct words *words, const struct store_op *op)
+{
+	snprintf(words->details, sizeof(words->details), "%" PRIu64, op->scan.position.cursor);
+	words->n_keys = 0;
+	add(words, op->key->key, "");
+	add(words, words->details, "");
+	return SCRIPT_SCAN;
+}
+
 /* Adds the keys and arguments of the script for an op on an exclusive lock. Return: the script */
 static enum script_id add_exclusive(struct words *words, const struct store_op *op,
 				    const struct script_caller *caller)
@@ -358,10 +409,8 @@ static enum script_id add_exclusive(struct words *words, const struct store_op *
 		add_number(words, slots.limit);
 		add_free(words, op, caller);
 		return op->queuing.advice ? SCRIPT_ADVISE : SCRIPT_SERVE;
-	default: /* LOOK */
-		add_number(words, slots.n);
-		add_want(words, op, caller);
-		return SCRIPT_LOOK;
+	default:
+		return add_look(words, op, caller);
 	}
 }
 
@@ -400,7 +449,11 @@ static void write_script(struct resp *out, const struct store_op *op,
 	words.n = words.n_numbers = 0;
 	/* While a hash slot moves, the script could create a second queue on the other node. */
 	words.queues = op->queuing.on && form != SCRIPT_ALONE;
-	id = op->shared ? add_shared(&words, op, caller) : add_exclusive(&words, op, caller);
+	if (op->verb == STORE_SCAN)
+		id = add_scan(&words, op);
+	else
+		id = op->shared ? add_shared(&words, op, caller)
+				: add_exclusive(&words, op, caller);
 	n_declared = words.n_keys;
 	if (form == SCRIPT_ALONE) {
 		text = xasprintf(take_keys, words.n_keys, script_texts[id]);

@@ -49,6 +49,7 @@ enum script_id {
 	SCRIPT_STAY,
 	SCRIPT_SERVE,
 	SCRIPT_ADVISE,
+	SCRIPT_SCAN,
 	N_SCRIPTS
 };
 

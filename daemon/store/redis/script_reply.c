@@ -14,7 +14,7 @@
 /* Ten years. A longer time is cut to this. */
 static const int64_t PTTL_MAX_MS = INT64_C(315360000000);
 
-enum { HOLDER_MAX = 1024, BROKEN_MAX = 512 };
+enum { HOLDER_MAX = 1024, BROKEN_MAX = 512, HOSTS_MAX = 1 << 18, KEYS_MAX = 1 << 22 };
 
 /* Reads member i of an array. Return: false unless it is an integer or a string of digits. */
 static bool reply_integer(const redisReply *reply, size_t i, int64_t *integer)
@@ -54,6 +54,14 @@ static const char *reply_words(const redisReply *reply, size_t i, size_t max)
 			return NULL;
 	}
 	return text;
+}
+
+/* Return: member i if it is a string of up to @max bytes; else NULL. Its lines are not checked. */
+static const char *reply_lines(const redisReply *reply, size_t i, size_t max)
+{
+	const char *text = reply_text(reply, i);
+
+	return text && (size_t)reply->element[i]->len <= max ? text : NULL;
 }
 
 static bool reply_pttl(const redisReply *reply, size_t i, int64_t *pttl_ms)
@@ -157,7 +165,8 @@ static bool script_read_look(struct store_op *op, const redisReply *reply, struc
 {
 	const unsigned n_slots = slots_of(op).n;
 
-	if (reply->elements != 2 + 3 * (size_t)n_slots || !reply_count(reply, 1, &op->receivers))
+	if (reply->elements != 2 + 3 * (size_t)n_slots + op->lists_hosts ||
+	    !reply_count(reply, 1, &op->receivers))
 		return false;
 	for (unsigned i = 0; i < n_slots; i++) {
 		const size_t at = 2 + 3 * (size_t)i;
@@ -175,6 +184,8 @@ static bool script_read_look(struct store_op *op, const redisReply *reply, struc
 		slot->taken = slot->pttl_ms != -2;
 	}
 	op->look.found = room->found;
+	if (op->lists_hosts)
+		op->look.hosts = reply_lines(reply, reply->elements - 1, HOSTS_MAX);
 	op->status = slots_sum_up(op, room->found);
 	return true;
 }
@@ -231,6 +242,19 @@ static bool script_read_number(struct store_op *op, int64_t number)
 	}
 }
 
+static bool script_read_scan(struct store_op *op, const redisReply *reply)
+{
+	const char *cursor = reply_text(reply, 1);
+	char *end;
+
+	if (!cursor)
+		return false;
+	op->scan.position.cursor = strtoull(cursor, &end, 10);
+	op->scan.position.is_at_end = op->scan.position.cursor == 0;
+	op->scan.keys = reply_lines(reply, 2, KEYS_MAX);
+	return *end == '\0';
+}
+
 static bool script_read_done(struct store_op *op, const redisReply *reply, struct script_room *room)
 {
 	int64_t slot_no;
@@ -244,6 +268,8 @@ static bool script_read_done(struct store_op *op, const redisReply *reply, struc
 		return true;
 	case STORE_LOOK:
 		return script_read_look(op, reply, room);
+	case STORE_SCAN:
+		return script_read_scan(op, reply);
 	case STORE_REPLACE:
 		return reply_count(reply, 2, &op->contenders);
 	case STORE_BREAK:
@@ -306,7 +332,7 @@ bool script_read(struct store_op *op, const redisReply *reply, struct script_roo
 		return script_read_number(op, reply->integer);
 	if (reply->type != REDIS_REPLY_ARRAY || !reply_integer(reply, 0, &outcome))
 		return false;
-	if (op->verb == STORE_LOOK && outcome != SCRIPT_DONE)
+	if ((op->verb == STORE_LOOK || op->verb == STORE_SCAN) && outcome != SCRIPT_DONE)
 		return false;
 	switch (outcome) {
 	case SCRIPT_DONE:

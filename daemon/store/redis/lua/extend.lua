@@ -5,6 +5,8 @@ local value, ttl, channel = unpack(ARGV)
 --include read_lock
 if there ~= value then return {there and 1 or 2} end
 redis.call('PEXPIRE', lock, ttl)
-if holder then redis.pcall('PEXPIRE', holder, ttl) end
+if holder then
+  --include renew_holder
+end
 local others = redis.pcall('PUBSUB', 'NUMSUB', channel)[2] or -1
 return others

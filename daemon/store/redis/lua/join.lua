@@ -4,7 +4,7 @@
 -- The script uses no key that it may have removed before. While a hash slot of a cluster moves, the
 -- old node takes a missing key for one that has moved, and ends the script.
 local lock, members, writer, counter = unpack(KEYS)
-local value, ttl, marker, floor, counter_ttl, channel, message, mode, queue, me,
+local value, ttl, marker, floor, counter_ttl, announcement, channel, message, mode, queue, me,
   waited, details = unpack(ARGV)
 
 --include next_fence
@@ -33,6 +33,12 @@ if there then redis.call('ZREMRANGEBYSCORE', members, '-inf', now_text) end
 local latest = tonumber(redis.call('ZREVRANGE', members, 0, 0, 'WITHSCORES')[2])
 --include shared_expiry
 --include keep_fence
+-- The clients of the host come and go, so only the host is announced.
+local host = string.match(announcement, '^host=%S+')
+if host then
+  --include stamp
+  redis.pcall('SET', members .. ':' .. redis.sha1hex(value), stamp(host .. ' renew=yes'), 'PX', ttl)
+end
 -- The next host may be a reader, too, or a writer that has to close the lock.
 leave('turn', had_turn)
 return with_queue(last and fence or -fence)

@@ -11,6 +11,7 @@ if there ~= marker then return {there and 1 or 2} end
 --include read_clock
 local mine = tonumber(redis.call('ZSCORE', members, value) or 0)
 if mine <= now then return {1} end
+redis.pcall('DEL', members .. ':' .. redis.sha1hex(value))
 local last = redis.call('ZREVRANGE', members, 0, 1, 'WITHSCORES')
 local latest = tonumber(last[last[1] == value and 4 or 2])
 if latest and latest > now then

@@ -1,28 +1,34 @@
 -- Reports each slot by three members: the remaining time (-2: the slot is free), the beginning of
 -- the value, and the holder. A key of another type has the number 1 and its type instead of the
 -- last two. If a slot is taken, the message tells other daemons that a client waits.
+-- With the key of the queue, a last member describes the hosts that wait.
 -- KEYS: n slots, n holders.
-local n, channel, message = unpack(ARGV)
+local n, members, queue, me, channel, message = unpack(ARGV)
 n = tonumber(n)
 
 --include read_slots
-if taken == 0 then channel = nil end
+--include describe
+local hosts = queue ~= '' and describe_queue(queue, channel, me)
+if taken == 0 or not message then channel = nil end
 --include tell
 local answer = {0, got}
 for i = 1, n do
   local there, text = values[i], ''
   if there == true then
     text = redis.pcall('TYPE', KEYS[i]).ok or ''
+  elseif there and string.sub(there, 1, 8) == '~shared.' then
+    there, text = '~shared.', describe_sharer(members)
   elseif there then
     -- An announcement begins with the digest of its lock. That of an earlier lock is ignored.
     local mark = redis.sha1hex(string.sub(there, 1, 64)) .. ' '
     local announced = redis.pcall('GET', KEYS[n + i])
     if type(announced) == 'string' and string.sub(announced, 1, #mark) == mark then
-      text = string.sub(announced, #mark + 1)
+      text = describe_holder(KEYS[n + i], string.sub(announced, #mark + 1))
     end
     there = string.sub(there, 1, 8)
   end
   answer[3 * i] = there and redis.call('PTTL', KEYS[i]) or -2
   answer[3 * i + 1], answer[3 * i + 2] = there or '', text
 end
+if hosts then answer[#answer + 1] = hosts end
 return answer

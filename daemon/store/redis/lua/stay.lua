@@ -20,5 +20,7 @@ redis.call('ZADD', members, string.format('%.0f', now + ttl), value)
 redis.call('ZREMRANGEBYSCORE', members, '-inf', now_text)
 local latest = tonumber(redis.call('ZREVRANGE', members, 0, 0, 'WITHSCORES')[2])
 --include shared_expiry
+local holder = members .. ':' .. redis.sha1hex(value)
+--include renew_holder
 local others = redis.pcall('PUBSUB', 'NUMSUB', channel)[2] or -1
 return {0, others, writer_waits}

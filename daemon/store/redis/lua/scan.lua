@@ -1,0 +1,13 @@
+-- Reports one batch of the keys that contain the pattern up to its first '*', one on each line.
+-- Fence counters are left out, since they outlive their locks.
+local pattern, cursor = unpack(ARGV)
+
+local literal = string.gsub(string.match(pattern, '^[^*]*'), '[?%[%]\\]', '\\%0')
+local batch = redis.call('SCAN', cursor, 'MATCH', '*' .. literal .. '*', 'COUNT', 1000)
+local keys = {}
+for _, key in ipairs(batch[2]) do
+  if #key <= 1024 and not string.find(key, '%c') and not string.find(key, '}.*:fence$') then
+    keys[#keys + 1] = key
+  end
+end
+return {0, batch[1], table.concat(keys, '\n')}
