@@ -157,6 +157,15 @@ const char *store_trouble(const struct redmutex_info *info)
 	return info->store[0] != '\0' ? "store refuses new locks" : NULL;
 }
 
+struct text silent_trouble(const struct redmutex_info *info)
+{
+	if (info->silent_ms < 0)
+		return (struct text){""};
+	return text_of("%s has not renewed the lock for %s",
+		       info->host[0] != '\0' ? printable(info->host).s : "the holder's host",
+		       time_text(info->silent_ms).s);
+}
+
 struct text info_state(const struct redmutex_info *info)
 {
 	if (info_rests(info))

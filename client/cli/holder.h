@@ -42,6 +42,21 @@ struct text info_holder(const struct redmutex_info *info, enum detail detail);
 /* info_state - the state of a lock or slot in one word: free, held, shared, 2/4, ... */
 struct text info_state(const struct redmutex_info *info);
 
+/* count_or_zero - a number of struct redmutex_info, with 0 for "not known" */
+static inline int64_t count_or_zero(int64_t number)
+{
+	return number > 0 ? number : 0;
+}
+
+/* info_n_waiters - the number of waiters on all hosts, as far as they are known */
+static inline int64_t info_n_waiters(const struct redmutex_info *info)
+{
+	return count_or_zero(info->waiters) + count_or_zero(info->waiters_elsewhere);
+}
+
+/* silent_trouble - reports that the holder's host has stopped renewing; "" if it has not */
+struct text silent_trouble(const struct redmutex_info *info);
+
 /* info_has_slots - true for a lock with slots as a whole; false for one of its slots */
 bool info_has_slots(const struct redmutex_info *info);
 

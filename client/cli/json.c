@@ -71,6 +71,8 @@ void json_info(const struct redmutex_info *info)
 									   : "false");
 	json_text("holder", holder_words[info->holder]);
 	json_number("waiters", info->waiters);
+	json_number("waiters_elsewhere", info->waiters_elsewhere);
+	json_number("silent_ms", info->silent_ms);
 	json_number("pid", info->pid);
 	json_number("uid", info->uid);
 	json_text("comm", info->comm);

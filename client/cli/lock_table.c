@@ -35,7 +35,7 @@ void lock_batch_add(struct lock_batch *batch, const struct redmutex_info *item)
 
 bool lock_is_idle(const struct redmutex_info *lock)
 {
-	return lock->locked == REDMUTEX_FREE && lock->waiters <= 0 && lock->taken <= 0;
+	return lock->locked == REDMUTEX_FREE && info_n_waiters(lock) == 0 && lock->taken <= 0;
 }
 
 struct table lock_table_init(int width)
@@ -45,9 +45,9 @@ struct table lock_table_init(int width)
 
 static const char *colour_of(const struct redmutex_info *lock)
 {
-	if (lock->locked == REDMUTEX_LOCKED_UNKNOWN)
+	if (lock->locked == REDMUTEX_LOCKED_UNKNOWN || lock->silent_ms >= 0)
 		return ROW_RED;
-	if (lock->waiters > 0)
+	if (info_n_waiters(lock) > 0)
 		return ROW_YELLOW;
 	return lock_is_idle(lock) ? ROW_DIM : ROW_PLAIN;
 }
@@ -87,9 +87,9 @@ void lock_table_add_lock(struct table *table, const struct lock_entry *entry, en
 	}
 	table_append(table, colour_of(lock),
 		     (const char *[]){visible(lock->name).s, info_state(lock).s,
-				      text_of("%jd", lock->waiters > 0 ? lock->waiters : 0).s,
-				      party.user.s, pid_of(&party).s, time_of(holder).s,
-				      take_of(holder).s, party_summary(&party).s});
+				      text_of("%jd", info_n_waiters(lock)).s, party.user.s,
+				      pid_of(&party).s, time_of(holder).s, take_of(holder).s,
+				      party_summary(&party).s});
 }
 
 void lock_table_add_waiter(struct table *table, const struct redmutex_info *waiter)

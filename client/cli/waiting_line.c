@@ -64,7 +64,9 @@ static struct text describe(const struct waiting_line *line, const char *name, c
 	struct text text = text_of("waiting for %s (", name);
 
 	if (line->info.place > 0)
-		text_add(&text, "%jd of %jd, ", line->info.place, line->info.waiters);
+		text_add(&text, "%jd of %jd, ",
+			 line->info.place + count_or_zero(line->info.ahead_elsewhere),
+			 info_n_waiters(&line->info));
 	text_add(&text, "%s): %s", time_text(waited_s * 1000).s,
 		 state != NULL ? state : describe_holder(line).s);
 	return text;

@@ -6,6 +6,7 @@
 
 #include <poll.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <time.h>
 
@@ -361,6 +362,12 @@ int redmutex_list(redmutex_t *rm, const char *pattern, redmutex_info_fn *fn, voi
 			     .arg = arg);
 }
 
+int redmutex_list_all_hosts(redmutex_t *rm, const char *pattern, redmutex_info_fn *fn, void *arg)
+{
+	return ASK_FOR_ERROR(rm, .verb = VERB_LIST, .pattern = pattern != NULL ? pattern : "*",
+			     .all_hosts = true, .info_item = fn, .arg = arg);
+}
+
 int redmutex_queue(redmutex_t *rm, const char *name, redmutex_info_fn *fn, void *arg)
 {
 	struct rm_wait wait;
@@ -376,6 +383,78 @@ int redmutex_queue(redmutex_t *rm, const char *name, redmutex_info_fn *fn, void 
 		place += wait.result.count;
 	} while (place <= wait.info.waiters);
 	return 0;
+}
+
+/* The waiters of other hosts, which are reported between those of this host. */
+struct queue_merge {
+	struct redmutex_info *remote; /* owned */
+	size_t n, n_reported;
+	bool is_out_of_memory;
+	redmutex_info_fn *fn;
+	void *arg;
+};
+
+/* A daemon lists at most this many waiters of other hosts. */
+enum { REMOTE_WAITERS_MAX = 200 };
+
+static void collect_remote(redmutex_t *rm, const struct redmutex_info *waiter, void *arg)
+{
+	struct queue_merge *merge = arg;
+
+	(void)rm;
+	if (waiter->place > 0 || merge->n == REMOTE_WAITERS_MAX)
+		return;
+	if (merge->remote == NULL)
+		merge->remote = calloc(REMOTE_WAITERS_MAX, sizeof(*merge->remote));
+	if (merge->remote != NULL)
+		merge->remote[merge->n++] = *waiter;
+	else
+		merge->is_out_of_memory = true;
+}
+
+static int compare_waited(const void *a, const void *b)
+{
+	const struct redmutex_info *x = a, *y = b;
+
+	return (x->waited_ms < y->waited_ms) - (x->waited_ms > y->waited_ms);
+}
+
+/* Reports the waiters of other hosts that have waited for at least @waited_ms. */
+static void report_remote(redmutex_t *rm, struct queue_merge *merge, int64_t waited_ms)
+{
+	while (merge->n_reported < merge->n &&
+	       merge->remote[merge->n_reported].waited_ms >= waited_ms)
+		merge->fn(rm, &merge->remote[merge->n_reported++], merge->arg);
+}
+
+static void report_local(redmutex_t *rm, const struct redmutex_info *waiter, void *arg)
+{
+	struct queue_merge *merge = arg;
+
+	report_remote(rm, merge, waiter->waited_ms);
+	merge->fn(rm, waiter, merge->arg);
+}
+
+int redmutex_queue_all_hosts(redmutex_t *rm, const char *name, redmutex_info_fn *fn, void *arg)
+{
+	struct queue_merge merge = {.fn = fn, .arg = arg};
+	int error;
+
+	if (fn == NULL)
+		return redmutex_queue(rm, name, fn, arg);
+	error = ASK_FOR_ERROR(rm, .verb = VERB_QUEUE, .name = name, .all_hosts = true,
+			      .info_item = collect_remote, .arg = &merge);
+	if (merge.is_out_of_memory)
+		error = rm_error(rm, REDMUTEX_ENOMEM);
+	if (merge.n > 1)
+		qsort(merge.remote, merge.n, sizeof(*merge.remote), compare_waited);
+	/* A daemon before 0.5.0 knows only its own waiters. */
+	if (error == 0 || error == REDMUTEX_ESYNTAX)
+		error = redmutex_queue(rm, name, report_local, &merge);
+	if (error == 0)
+		report_remote(rm, &merge, -1);
+	free(merge.remote);
+	return error;
 }
 
 int redmutex_dequeue(redmutex_t *rm, const char *name, int64_t place, struct redmutex_info *removed)

@@ -100,6 +100,7 @@ struct rm_ask {
 	int64_t slot;				 /* BREAK; 0: all */
 	bool no_rest;				 /* RELEASE */
 	int64_t place;				 /* QUEUE: the first place to list */
+	bool all_hosts;				 /* LIST, QUEUE */
 	int64_t n_slots;			 /* SLOTS */
 	struct redmutex_acquire_options options; /* EXTEND: ttl_ms; WAIT: wait_ms */
 	const struct redmutex_acquire_options *acquire; /* ACQUIRE; NULL: defaults */

@@ -175,6 +175,16 @@ enum redmutex_renew {
 	REDMUTEX_RENEW_NO = 2,	       /* the expiry is final */
 };
 
+/*
+ * Whether the holder stops its work if the lock is lost. If so, a renewed lock without ttl_ms has
+ * the short lease host_timeout_seconds. Since: 0.5
+ */
+enum redmutex_stoppable {
+	REDMUTEX_STOPPABLE_DEFAULT = 0, /* yes if the owner is the connection */
+	REDMUTEX_STOPPABLE_YES = 1,
+	REDMUTEX_STOPPABLE_NO = 2,
+};
+
 /* The connection or process with which a lock ends. Since: 0.1 */
 enum redmutex_owner {
 	REDMUTEX_OWNER_CONNECTION = 0, /* released when this connection ends */
@@ -260,11 +270,13 @@ struct redmutex_acquire_options {
 	 * `redmutex run` does. Their requests for the same name then count as nested. Since: 0.5
 	 */
 	int job;
+	/* enum redmutex_stoppable. Since: 0.5 */
+	int64_t stoppable;
 };
 #define REDMUTEX_ACQUIRE_OPTIONS_INIT                                                              \
 	{                                                                                          \
 		sizeof(struct redmutex_acquire_options), 0, 0, 0, 0, 0, 0, NULL, 0, 0, NULL, 0,    \
-			NULL, 0, 0, 0, 0, 0, 0                                                     \
+			NULL, 0, 0, 0, 0, 0, 0, 0                                                  \
 	}
 
 /* How to release. Since: 0.2 */
@@ -351,11 +363,16 @@ struct redmutex_info {
 	uint64_t slot_mask;
 	int64_t children; /* how many locks are nested in the holder's */
 	int64_t blocker;  /* enum redmutex_blocker, if this connection waits for the lock */
+	/* These need announce = yes. */
+	int64_t waiters_elsewhere; /* the number of waiters on other hosts */
+	int64_t ahead_elsewhere;   /* with `place`: how many of them came before this connection */
+	int64_t silent_ms; /* the holder's host has stopped renewing the lock, this long ago */
 };
 #define REDMUTEX_INFO_INIT                                                                         \
 	{                                                                                          \
 		sizeof(struct redmutex_info), "", 0, 0, -1, -1, -1, "", "", -1, -1, -1, "", "",    \
-			"", -1, 0, -1, -1, -1, -1, -1, "", "", -1, -1, -1, -1, -1, 0, -1, 0        \
+			"", -1, 0, -1, -1, -1, -1, -1, "", "", -1, -1, -1, -1, -1, 0, -1, 0, -1,   \
+			-1, -1                                                                     \
 	}
 
 /* The outcome of a request, for its callback. Since: 0.1 */
@@ -725,6 +742,23 @@ REDMUTEX_EXPORT int redmutex_list(redmutex_t *rm, const char *pattern, redmutex_
  */
 REDMUTEX_EXPORT int redmutex_queue(redmutex_t *rm, const char *name, redmutex_info_fn *fn,
 				   void *arg);
+
+/*
+ * redmutex_list_all_hosts - like redmutex_list(), and also for each lock that other hosts hold
+ *
+ * The daemon scans all keys of its stores. Return: 0 or an error. Since: 0.5
+ */
+REDMUTEX_EXPORT int redmutex_list_all_hosts(redmutex_t *rm, const char *pattern,
+					    redmutex_info_fn *fn, void *arg);
+
+/*
+ * redmutex_queue_all_hosts - like redmutex_queue(), with the waiters of other hosts in between
+ *
+ * These need announce = yes, and are ordered by waited_ms. They have no `place`; host, user, pid
+ * and note are set as far as they are known. Return: 0 or an error. Since: 0.5
+ */
+REDMUTEX_EXPORT int redmutex_queue_all_hosts(redmutex_t *rm, const char *name, redmutex_info_fn *fn,
+					     void *arg);
 
 /*
  * redmutex_dequeue - remove a waiter or a kept place from the queue

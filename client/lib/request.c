@@ -111,6 +111,8 @@ static int call_write(struct redmutex *rm, struct rm_call *call, bool send)
 								: options->wait_ms,
 		.options.ttl_ms = options->ttl_ms,
 		.options.renew = options->renew == REDMUTEX_RENEW_YES,
+		.options.stoppable = options->stoppable == REDMUTEX_STOPPABLE_YES,
+		.all_hosts = ask->all_hosts,
 		.owner = owners[options->owner],
 		.owner_pid = options->owner_pid,
 		.options.shared = options->mode == REDMUTEX_MODE_SHARED,
@@ -143,6 +145,7 @@ static int call_write(struct redmutex *rm, struct rm_call *call, bool send)
 			GIVEN(MODE, request.options.shared) | GIVEN(HOLD, options->hold_ms != 0) |
 			GIVEN(NOTE, call->note[0] != '\0') | GIVEN(REST, request.no_rest) |
 			GIVEN(SLOT, request.slot != 0) | GIVEN(PLACE, request.place != 0) |
+			GIVEN(STOPPABLE, options->stoppable != 0) | GIVEN(HOSTS, ask->all_hosts) |
 			GIVEN(SLOTS, ask->verb == VERB_SLOTS);
 #undef GIVEN
 	strcpy(request.note, call->note);
@@ -258,7 +261,8 @@ static const char *call_fill(struct rm_call *call, const struct rm_ask *given)
 	    options->renew < 0 || options->renew > REDMUTEX_RENEW_NO || options->owner < 0 ||
 	    options->owner > REDMUTEX_OWNER_PID || options->mode < 0 ||
 	    options->mode > REDMUTEX_MODE_SHARED || options->nest < 0 ||
-	    options->nest > REDMUTEX_NEST_NO || options->deadline_us < 0)
+	    options->nest > REDMUTEX_NEST_NO || options->deadline_us < 0 ||
+	    options->stoppable < 0 || options->stoppable > REDMUTEX_STOPPABLE_NO)
 		return "invalid acquire options; hint: initialize them with "
 		       "REDMUTEX_ACQUIRE_OPTIONS_INIT";
 	if (!keep(&ask->name, call->name, sizeof(call->name)) ||
@@ -437,6 +441,9 @@ static void read_info(const struct reply *reply, const char *name, struct redmut
 	info->place = number_or(reply, OPTION_PLACE, -1);
 	info->waited_ms = time_or(reply, OPTION_WAITED, -1);
 	info->away_ms = time_or(reply, OPTION_AWAY, -1);
+	info->waiters_elsewhere = number_or(reply, OPTION_WAITERS_ELSEWHERE, -1);
+	info->ahead_elsewhere = number_or(reply, OPTION_AHEAD_ELSEWHERE, -1);
+	info->silent_ms = time_or(reply, OPTION_SILENT, -1);
 	info->priority = number_or(reply, OPTION_PRIORITY, -1);
 	info->children = number_or(reply, OPTION_CHILDREN, -1);
 	info->blocker = span_equals(blocker, "ancestor")  ? REDMUTEX_BLOCKER_ANCESTOR
@@ -649,6 +656,16 @@ int rm_line(struct redmutex *rm, struct span line)
 		if (call_write(rm, call, true) == 0)
 			return 0;
 	}
+	/* A daemon before 0.5.0 has no host timeout, and so needs no stoppable=. */
+	if (result.error == REDMUTEX_ESYNTAX && call->ask.options.stoppable != 0) {
+		call->ask.options.stoppable = 0;
+		if (call_write(rm, call, true) == 0)
+			return 0;
+	}
+	if (result.error == REDMUTEX_ESYNTAX && call->ask.all_hosts &&
+	    strstr(text, "hosts") != NULL)
+		result.text = "the daemon is older than 0.5.0 and cannot list other hosts; hint: "
+			      "upgrade it";
 	/* Daemon 0.1.0 refuses rest= and the lock in INFO, without effect: resend without them. */
 	if (result.error == REDMUTEX_ESYNTAX && call->has_new_words) {
 		rm->old = true;

@@ -61,6 +61,7 @@ static void print_holder(const struct redmutex_info *info)
 	print_field("Note", party.note.s);
 	if (info->held_ms >= 0)
 		print_field("Since", since_text(info->held_ms).s);
+	print_field("Problem", silent_trouble(info).s);
 	if (info_expires(info))
 		print_field("Expires", text_of("in %s", time_text(info->ttl_ms).s).s);
 	if (info->fence > 0)
@@ -71,7 +72,7 @@ static void print_waiter(redmutex_t *rm, const struct redmutex_info *waiter, voi
 {
 	int64_t *n = arg;
 	struct party party;
-	struct text line = text_of("%jd. ", waiter->place);
+	struct text line = text_of("%jd. ", *n + 1);
 
 	(void)rm;
 	if (++*n > WAITERS_SHOWN)
@@ -79,8 +80,10 @@ static void print_waiter(redmutex_t *rm, const struct redmutex_info *waiter, voi
 	party_describe(&party, waiter, DETAIL_COMMAND);
 	if (party.directory.s[0] != '\0')
 		text_add(&line, "%s", party_command(&party).s);
-	else
+	else if (party_name(&party).s[0] != '\0')
 		text_add(&line, "%s", party_name(&party).s);
+	else
+		text_add(&line, "on another host");
 	text_add(&line, ", %s", time_text(waiter->waited_ms).s);
 	if (waiter->take > 1)
 		text_add(&line, ", wants %jd slots", waiter->take);
@@ -96,7 +99,8 @@ static void print_waiters(redmutex_t *rm, const struct redmutex_info *info)
 	int64_t n = 0;
 
 	/* A daemon before 0.4.0 has no QUEUE, and only counts its waiters. */
-	if (redmutex_queue(rm, info->name, print_waiter, &n) < 0 && n == 0 && info->waiters > 0)
+	if (redmutex_queue_all_hosts(rm, info->name, print_waiter, &n) < 0 && n == 0 &&
+	    info->waiters > 0)
 		print_field("Waiting", text_of("%jd", info->waiters).s);
 	if (n > WAITERS_SHOWN)
 		print_field("", text_of("and %jd more", n - WAITERS_SHOWN).s);

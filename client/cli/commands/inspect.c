@@ -47,6 +47,7 @@ const struct subcommand exists_subcommand = {
 
 struct listing {
 	bool all;	 /* also locks that are free */
+	bool all_hosts;	 /* also locks that only other hosts use */
 	bool names_only; /* for scripts and completion */
 	struct table table;
 	struct lock_batch batch;
@@ -95,12 +96,19 @@ static void collect_item(redmutex_t *rm, const struct redmutex_info *item, void 
 	lock_batch_add(&listing->batch, item);
 }
 
+static int read_list(redmutex_t *rm, const char *pattern, bool all_hosts, redmutex_info_fn *fn,
+		     void *arg)
+{
+	return all_hosts ? redmutex_list_all_hosts(rm, pattern, fn, arg)
+			 : redmutex_list(rm, pattern, fn, arg);
+}
+
 static int list_as_text(redmutex_t *rm, const char *pattern, struct listing *listing)
 {
 	int error;
 
 	listing->table = lock_table_init(screen_width(STDOUT_FILENO));
-	error = redmutex_list(rm, pattern, collect_item, listing);
+	error = read_list(rm, pattern, listing->all_hosts, collect_item, listing);
 	if (error < 0)
 		return error;
 	print_batch(listing);
@@ -120,10 +128,10 @@ static void json_row(redmutex_t *rm, const struct redmutex_info *info, void *arg
 	putchar('}');
 }
 
-static int list_as_json(redmutex_t *rm, const char *pattern)
+static int list_as_json(redmutex_t *rm, const char *pattern, bool all_hosts)
 {
 	struct json_array array = {0};
-	const int error = redmutex_list(rm, pattern, json_row, &array);
+	const int error = read_list(rm, pattern, all_hosts, json_row, &array);
 
 	if (error == 0)
 		json_array_end(&array);
@@ -136,6 +144,8 @@ static int list_main(struct invocation *inv)
 	bool json = false;
 	const struct option_spec specs[] = {
 		OPT_BOOL('a', "all", &listing.all, "Also list configured locks that are free"),
+		OPT_BOOL(0, "all-hosts", &listing.all_hosts,
+			 "Also list locks that only other hosts use"),
 		OPT_BOOL(0, "names", &listing.names_only, "Print only the names"),
 		OPT_JSON(&json),
 	};
@@ -145,7 +155,7 @@ static int list_main(struct invocation *inv)
 		usage_error(inv, "--names and --json cannot be used together");
 	connection_open_checked(&inv->conn);
 	if (json)
-		return list_as_json(inv->conn.rm, inv->name);
+		return list_as_json(inv->conn.rm, inv->name, listing.all_hosts);
 	return list_as_text(inv->conn.rm, inv->name, &listing);
 }
 

@@ -39,11 +39,14 @@ static int judge(const char *name, const struct check_limits *limits,
 	int64_t held_ms = info->held_ms; /* of the slot that has been held longest */
 	bool untimed = info->locked == REDMUTEX_LOCKED && held_ms < 0 && info->slots <= 1;
 	struct text text = info_holder(info, DETAIL_PUBLIC);
+	struct text silent = silent_trouble(info);
 	enum check_status status = CHECK_OK;
 
 	for (int i = 0; i < n_slots; i++) {
 		if (slots[i].resting_ms >= 0)
 			continue;
+		if (slots[i].silent_ms >= 0)
+			silent = silent_trouble(&slots[i]);
 		if (slots[i].held_ms > held_ms)
 			held_ms = slots[i].held_ms;
 		if (slots[i].held_ms < 0)
@@ -51,14 +54,19 @@ static int judge(const char *name, const struct check_limits *limits,
 	}
 	if (info->locked == REDMUTEX_LOCKED_UNKNOWN)
 		status = CHECK_UNKNOWN;
-	else if (store_trouble(info) || (held_ms > limits->held_ms && !info_rests(info)))
+	else if (store_trouble(info) || silent.s[0] != '\0' ||
+		 (held_ms > limits->held_ms && !info_rests(info)))
 		status = CHECK_CRITICAL;
 	else if (info->waiters > limits->waiters)
 		status = CHECK_WARNING;
 
-	text_add(&text, ", %jd waiting", info->waiters > 0 ? info->waiters : 0);
+	text_add(&text, ", %jd waiting", count_or_zero(info->waiters));
+	if (info->waiters_elsewhere > 0)
+		text_add(&text, " here and %jd elsewhere", info->waiters_elsewhere);
 	if (store_trouble(info))
 		text_add(&text, "; %s", store_trouble(info));
+	else if (silent.s[0] != '\0')
+		text_add(&text, "; %s", silent.s);
 	else if (status == CHECK_CRITICAL)
 		text_add(&text, "; held longer than %s", time_text(limits->held_ms).s);
 	else if (status == CHECK_WARNING)

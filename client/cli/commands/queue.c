@@ -39,7 +39,8 @@ struct queue_output {
 
 static void json_waiter(const char *name, const struct redmutex_info *waiter)
 {
-	printf("{\"place\":%jd", (intmax_t)waiter->place);
+	/* A waiter on another host has no position here. */
+	printf("{\"place\":%s", waiter->place > 0 ? text_of("%jd", waiter->place).s : "null");
 	json_text("name", name);
 	json_number("waited_ms", waiter->waited_ms);
 	json_number("away_ms", waiter->away_ms);
@@ -47,6 +48,8 @@ static void json_waiter(const char *name, const struct redmutex_info *waiter)
 	json_number("take", waiter->take);
 	json_number("pid", waiter->pid);
 	json_number("uid", waiter->uid);
+	json_text("host", waiter->host);
+	json_text("user", waiter->user);
 	json_text("comm", waiter->comm);
 	json_text("note", waiter->note);
 	json_text("mode", waiter->mode == REDMUTEX_MODE_SHARED ? "shared" : "");
@@ -65,6 +68,8 @@ static void add_waiter(struct queue_output *output, const struct redmutex_info *
 	struct party party;
 
 	party_describe(&party, waiter, DETAIL_COMMAND);
+	if (waiter->place <= 0 && party.user.s[0] == '\0')
+		party.user = text_of("(remote)");
 	if (waiter->away_ms >= 0)
 		kept = text_of("%s left", time_text(waiter->away_ms).s);
 	table_append(&output->table, waiter->away_ms >= 0 ? ROW_DIM : ROW_PLAIN,
@@ -127,7 +132,7 @@ static int read_all_queues(redmutex_t *rm, struct queue_output *output)
 	for (size_t i = 0; i < list.n; i++) {
 		output->name = list.names[i];
 		if (error == 0)
-			error = redmutex_queue(rm, list.names[i], on_waiter, output);
+			error = redmutex_queue_all_hosts(rm, list.names[i], on_waiter, output);
 		if (error == REDMUTEX_EUNKNOWN_MUTEX) /* a reload has removed it */
 			error = 0;
 		free(list.names[i]);
@@ -147,7 +152,7 @@ static int queue_main(struct invocation *inv)
 	subcommand_parse(inv, specs, COUNT(specs));
 	connection_open_checked(&inv->conn);
 	if (inv->name != NULL)
-		error = redmutex_queue(inv->conn.rm, inv->name, on_waiter, &output);
+		error = redmutex_queue_all_hosts(inv->conn.rm, inv->name, on_waiter, &output);
 	else
 		error = read_all_queues(inv->conn.rm, &output);
 	output.table.width = screen_width(STDOUT_FILENO);

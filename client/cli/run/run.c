@@ -241,6 +241,8 @@ static bool parse_arguments(struct invocation *inv, struct run *run)
 		usage_error(inv, "option '-u' is not supported" HINT
 				 "use 'redmutex release NAME TOKEN'");
 	run->ignore_loss = strcmp(on_lost, "ignore") == 0;
+	if (run->ignore_loss)
+		run->options.acquire.stoppable = REDMUTEX_STOPPABLE_NO;
 	if (!run->ignore_loss && strcmp(on_lost, "kill") != 0)
 		usage_error(inv, "invalid value '%s' for --on-lost" HINT "use 'kill' or 'ignore'",
 			    on_lost);

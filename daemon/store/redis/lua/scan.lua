@@ -3,7 +3,10 @@
 local pattern, cursor = unpack(ARGV)
 
 local literal = string.gsub(string.match(pattern, '^[^*]*'), '[?%[%]\\]', '\\%0')
-local batch = redis.call('SCAN', cursor, 'MATCH', '*' .. literal .. '*', 'COUNT', 1000)
+local batch = redis.pcall('SCAN', cursor, 'MATCH', '*' .. literal .. '*', 'COUNT', 1000)
+if batch.err then
+  return redis.error_reply('NOPERM listing all hosts needs +scan in the ACL rule: ' .. batch.err)
+end
 local keys = {}
 for _, key in ipairs(batch[2]) do
   if #key <= 1024 and not string.find(key, '%c') and not string.find(key, '}.*:fence$') then
