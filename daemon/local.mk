@@ -41,6 +41,8 @@ daemon_redmutexd_SOURCES = \
 	daemon/process/service_manager.h \
 	daemon/process/signals.c \
 	daemon/process/signals.h \
+	daemon/process/state_path.c \
+	daemon/process/state_path.h \
 	daemon/process/unknown_users.c \
 	daemon/process/unknown_users.h \
 	daemon/user/user_config.c \

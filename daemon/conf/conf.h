@@ -74,6 +74,7 @@ struct conf {
 	size_t max_output_bytes_per_user;
 	int64_t busy_poll_us;
 	char *state_file;
+	bool has_state_file; /* the file sets state_file; false: that is the default */
 	bool history;
 	char *metrics_listen;	    /* NULL: off */
 	char *include;		    /* the patterns as written; NULL: none */

@@ -437,6 +437,7 @@ void conf_check(struct conf_load *load)
 
 	inherit(load, CONF_REDMUTEXD, load->top, NULL);
 	check_output(load);
+	load->conf->has_state_file = load->conf->state_file != NULL;
 	if (!load->conf->state_file && load->conf->socket_path)
 		load->conf->state_file = xasprintf("%s.held", load->conf->socket_path);
 	if (defaults)

@@ -20,6 +20,7 @@
 #include "process/reload.h"
 #include "process/service_manager.h"
 #include "process/signals.h"
+#include "process/state_path.h"
 #include "proto/error_texts.h"
 #include "store/open.h"
 #include "user/old_clients.h"
@@ -49,6 +50,8 @@ static bool open_journal(struct program *program, struct conf *conf, struct jour
 		env.path = path;
 		error = journal_inherit(&env, fd, journal);
 	} else {
+		if (!program->is_user_daemon)
+			env.path = state_path_choose(conf, &env.now);
 		error = journal_open(&env, journal);
 		if (!error && program->handover_fd >= 0)
 			journal_clear(*journal);
@@ -59,7 +62,7 @@ static bool open_journal(struct program *program, struct conf *conf, struct jour
 	if (error == JOURNAL_E_BUSY)
 		log_error("%s is in use by another daemon" PROTO_TEXT_HINT
 			  "give this one another state_file or socket",
-			  conf->state_file);
+			  env.path);
 	else if (error)
 		log_error("running without a state file: after a crash, locks stay held until they "
 			  "expire");

@@ -1,0 +1,82 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: MIT
+"""The default state file of the service, on a machine with its own /run and /var/lib."""
+
+import os
+import shutil
+import socket
+import subprocess
+import sys
+import unittest
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
+import own_machine
+import world
+
+SOCKET = "/run/redmutexd/redmutexd.sock"
+BESIDE_SOCKET = f"{SOCKET}.held"
+DISK = "/var/lib/redmutexd"
+
+
+class Reboot(unittest.TestCase):
+    def setUp(self) -> None:
+        self.addCleanup(world.clean_up)
+        for directory in (os.path.dirname(SOCKET), DISK):
+            shutil.rmtree(directory, ignore_errors=True)
+        self.redis = world.Redis()
+        self.daemon = world.Daemon("", start=False)
+        self.daemon.path = SOCKET
+        self.configure()
+
+    def configure(self, settings: str = "") -> None:
+        self.daemon.configure(f"[mutex job]\nurl = {self.redis.url}\nkey = job\n", settings)
+
+    def crash_with_a_lock(self) -> None:
+        self.daemon.start()
+        with socket.socket(socket.AF_UNIX) as client:
+            client.connect(SOCKET)
+            client.sendall(b"ACQUIRE job wait=60000\n")
+            self.assertRegex(client.recv(4096), b"^OK")
+            self.daemon.kill()
+        self.assertEqual(self.redis.ask("EXISTS", "job"), 1)
+
+    def assert_next_start_frees_the_lock(self) -> None:
+        self.daemon.start()
+        world.until("the release", lambda: self.redis.ask("EXISTS", "job") == 0)
+
+    def test_locks_are_released_although_run_was_emptied(self) -> None:
+        os.mkdir(DISK)
+        self.crash_with_a_lock()
+        shutil.rmtree(os.path.dirname(SOCKET))
+        self.assert_next_start_frees_the_lock()
+
+    def test_a_file_beside_the_socket_is_used_until_it_is_empty(self) -> None:
+        self.crash_with_a_lock()
+        os.mkdir(DISK)
+        self.assert_next_start_frees_the_lock()
+        self.assertEqual(os.listdir(DISK), [])
+        self.daemon.stop()
+        self.daemon.start()
+        self.assertIn("state", os.listdir(DISK))
+        self.assertFalse(os.path.exists(BESIDE_SOCKET))
+
+    def test_a_configured_state_file_is_used(self) -> None:
+        os.mkdir(DISK)
+        self.configure(f"state_file = {BESIDE_SOCKET}")
+        self.daemon.start()
+        self.assertEqual(os.listdir(DISK), [])
+
+    def test_a_daemon_with_another_socket_leaves_the_directory_alone(self) -> None:
+        os.mkdir(DISK)
+        world.Daemon("[mutex job]\nurl = local:\n")
+        self.assertEqual(os.listdir(DISK), [])
+
+
+if __name__ == "__main__":
+    if not world.REDIS:
+        print("SKIP: no redis-server")
+        sys.exit(world.SKIPPED)
+    own_machine.enter()
+    for path in ("/run", "/var/lib"):
+        subprocess.run(["mount", "-t", "tmpfs", "-o", "mode=755", "none", path], check=True)
+    unittest.main()
