@@ -142,6 +142,10 @@ static const struct record_row request_rows[] = {
 	 */
 	/* No row: reacquires, no_rest, slot_no, from. The core does not need them any more. */
 	/*
+	 * No row: lists_hosts, scans, scan, found. An open INFO or QUEUE is answered without the
+	 * waiters of other hosts, and a LIST scans again.
+	 */
+	/*
 	 * No row: outcome, text, lock, locked, ttl_left_ms, holder, resting_ms, is_shared,
 	 * n_taken, slots, n_slot_infos. They are the answer, which does not exist yet.
 	 */

@@ -44,7 +44,7 @@ check_PROGRAMS += $(serve_tests)
 TESTS += $(serve_tests) tests/serve/check_nested.py tests/serve/check_churn.py tests/serve/check_history.py
 EXTRA_DIST += tests/serve/check_nested.py tests/serve/check_churn.py tests/serve/check_history.py
 
-fleet_tests = tests/serve/check_fleet.py
+fleet_tests = tests/client/check_all_hosts.py tests/serve/check_fleet.py tests/serve/check_reboot.py
 TESTS += $(fleet_tests)
 EXTRA_DIST += $(fleet_tests) tests/network.py
 

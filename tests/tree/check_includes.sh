@@ -99,7 +99,7 @@ order_of()
 		echo redis/{watch,sentinel,redis}
 		# stores made of other stores
 		echo cluster/cluster+cluster/internal+cluster/redirect+cluster/map
-		echo quorum/quorum+quorum/internal+quorum/advice+quorum/footprint+quorum/slots+quorum/decide+quorum/watch
+		echo quorum/quorum+quorum/internal+quorum/advice+quorum/scan+quorum/footprint+quorum/slots+quorum/decide+quorum/watch
 		# from a url to a store
 		echo memory open
 		;;
@@ -111,7 +111,7 @@ order_of()
 		# the state of clients and their requests
 		echo env state server_sections scheduler owner call enclosure
 		# replies
-		echo session_output lock_log describe gauges stats metrics list answer
+		echo session_output lock_log elsewhere key_walk describe gauges stats metrics list answer
 		# requests and connections
 		echo session_end resume user_daemon command session listener
 		;;
@@ -119,7 +119,7 @@ order_of()
 		echo greeter sweeper saved_fields handover_state handover_save handover_load handover
 		;;
 	process)
-		echo clock random self_path impersonate background unknown_users
+		echo clock random self_path impersonate background unknown_users state_path
 		echo program service_manager reload idle_exit signals lifecycle
 		;;
 	lib)
