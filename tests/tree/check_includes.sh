@@ -125,7 +125,7 @@ order_of()
 	lib)
 		echo internal error user_start
 		# one connection, whose replies and timers call back into its requests and leases
-		echo connection+user+stream+loop+request+lease+resume+calls
+		echo connection+user+stream+loop+request+lease+resume+nesting+calls
 		echo all
 		;;
 	cli)
