@@ -409,7 +409,7 @@ refuse(struct refusal refusal, const char *format, ...)
 static enum proto_error refuse_form(struct refusal refusal, enum verb verb, const char *fault,
 				    struct span culprit)
 {
-	char form[160], word[32];
+	char form[REQUEST_WHY_SIZE - 96], word[32];
 	struct reply_writer w;
 
 	reply_begin(&w, form, sizeof(form), span_of(NULL), verb_word(verb));

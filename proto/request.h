@@ -56,6 +56,8 @@ static inline bool request_has(const struct request *request, enum option option
 	return request->given & OPTION_BIT(option);
 }
 
+enum { REQUEST_WHY_SIZE = 384 }; /* holds the text of any refusal */
+
 /*
  * request_parse - parse a request line
  * @line: from line_next(), not empty

@@ -63,7 +63,7 @@ static bool session_line(struct session *session, struct span line)
 {
 	struct server *server = session->server;
 	struct request request;
-	char why[256];
+	char why[REQUEST_WHY_SIZE];
 	enum proto_error error = request_parse(line, &request, why, sizeof(why));
 	bool passes = request.verb == VERB_CANCEL || request.verb == VERB_QUIT;
 

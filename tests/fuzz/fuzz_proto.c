@@ -44,7 +44,7 @@ static void check_same_request(const struct request *a, const struct request *b)
 static void try_request(struct span line)
 {
 	struct request request, again;
-	char why[200] = "", out[PROTO_LINE_MAX], twice[PROTO_LINE_MAX];
+	char why[REQUEST_WHY_SIZE] = "", out[PROTO_LINE_MAX], twice[PROTO_LINE_MAX];
 	enum proto_error error = request_parse(line, &request, why, sizeof(why));
 	struct span bytes, written;
 	int len;
