@@ -63,6 +63,14 @@ static bool has_own_home(const char *home)
 	return st.st_uid == geteuid();
 }
 
+/* A chroot or a minimal container may lack /dev/shm, or have only its mount point. */
+static bool has_shm(void)
+{
+	struct stat st;
+
+	return stat("/dev/shm", &st) == 0 && (st.st_mode & S_IWOTH);
+}
+
 void user_files_init(struct user_files *files)
 {
 	const unsigned long uid = user_socket_uid();
@@ -73,7 +81,7 @@ void user_files_init(struct user_files *files)
 		strcat(strcpy(files->directories[USER_DIRECTORY_HOME], files->home),
 		       state_steps[N_STATE_STEPS - 1]);
 	snprintf(files->directories[USER_DIRECTORY_FALLBACK], sizeof(files->directories[0]),
-		 "%s/redmutexd-%lu", access("/dev/shm", F_OK) == 0 ? "/dev/shm" : "/tmp", uid);
+		 "%s/redmutexd-%lu", has_shm() ? "/dev/shm" : "/tmp", uid);
 }
 
 int user_directory_make(const struct user_files *files, enum user_directory which)

@@ -484,6 +484,14 @@ class Places(User):
         end_daemons()
         self.assert_busy("gpu", before=service, env={"PATH": "/usr/bin:/bin"})
 
+    def test_user_without_home_where_dev_shm_is_not_mounted(self):
+        self.need_root()
+        chroot = ["unshare", "--mount", "sh", "-c", 'mount -t tmpfs -o mode=755 none /dev/shm && exec "$@"', "-"]
+        chroot += ["setpriv", "--reuid=4000", "--regid=4000", "--clear-groups"]
+        self.user("acquire", "--detach", "gpu", before=chroot, env={"PATH": "/usr/bin:/bin"})
+        end_daemons()
+        self.assert_busy("gpu", before=chroot, env={"PATH": "/usr/bin:/bin"})
+
     def test_state_directory_that_belongs_to_root(self):
         self.need_root()
         os.mkdir(f"{HOMES}/alice/.local")
