@@ -101,7 +101,7 @@ void journal_boot_id(struct entropy *entropy, unsigned char boot[JOURNAL_BOOT_SI
 		fclose(in);
 	if (n == JOURNAL_BOOT_SIZE)
 		return;
-	log_warning("%s can't be read: locks are not taken over after a crash", path);
+	log_warning("%s cannot be read, so locks will not survive a crash", path);
 	entropy->fill(entropy, boot, JOURNAL_BOOT_SIZE);
 }
 

@@ -204,7 +204,7 @@ void space_shrink(struct journal_space *space)
 	space->n_unsearched = n_chunks(space);
 	if (n_chunks(space) < before &&
 	    ftruncate(space->mapping.fd, mapping_end(&space->mapping)) < 0)
-		log_warning("%s can't be made smaller: %s", space->path, strerror(errno));
+		log_warning("cannot shrink %s: %s", space->path, strerror(errno));
 }
 
 /* ------------------------------------------------------------------ texts */

@@ -216,7 +216,7 @@ class Slots(Jobs):
     def test_any_name_but_a_pattern_gets_slots(self) -> None:
         self.says("slots", "Build and test@2", "3")
         self.assertEqual(self.says("slots", "Build and test@2"), "3\n")
-        self.assertIn("a name with *", self.says("slots", "*", "2", status=70))
+        self.assertIn("a name that contains *", self.says("slots", "*", "2", status=70))
 
     def test_the_daemon_keeps_the_number(self) -> None:
         self.assertEqual(self.says("slots", "build"), "1\n")
@@ -252,7 +252,7 @@ class Slots(Jobs):
             file.write("[defaults]\nurl = local:\n[mutex build]\nslots = 3\n[mutex gpu-*]\nslots = 4\n[mutex *]\n")
             file.write(f"[mutex far-*]\nurl = unix://{HOME}/none\n")
         self.assertEqual(self.says("slots", "build"), "3\n")
-        self.assertRegex(self.says("slots", "build", "5", status=70), r"\[mutex build\] in \S+\.ini:3 wins")
+        self.assertRegex(self.says("slots", "build", "5", status=70), r"slots = 3\nhint: change it in \S+\.ini:3")
         self.assertIn("[mutex gpu-*]", self.says("slots", "gpu-1", "5", status=70))
         self.assertIn("other hosts", self.says("slots", "far-1", "5", status=70))
         self.says("slots", "other", "5")

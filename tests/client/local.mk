@@ -103,6 +103,8 @@ client_scripts = \
 	tests/client/check_user.py \
 	tests/client/check_user_config.py \
 	tests/client/check_user_releases.py \
+	tests/client/check_user_sandboxes.py \
 	tests/client/check_waiting.py
 TESTS += $(client_scripts)
-EXTRA_DIST += $(client_scripts) tests/client/situations.py tests/client/user_case.py tests/client/golden
+EXTRA_DIST += $(client_scripts) tests/client/situations.py tests/client/golden \
+	tests/client/confine.py tests/client/user_case.py
