@@ -662,6 +662,7 @@ static void take_event(struct mutex *mutex, const struct mutex_event *event)
 		break;
 	case EVENT_TASK_REPLIED:
 		task_replied(event->task);
+		nest_refuse_stuck(mutex);
 		break;
 	case EVENT_TASK_DUE:
 		task_run_due(event->task);

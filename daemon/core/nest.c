@@ -5,6 +5,7 @@
 #include "core/nest.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "core/queue.h"
 #include "core/slot.h"
@@ -383,7 +384,7 @@ static bool is_root_counted(const struct enclosure *enclosure, unsigned i)
 }
 
 /* True if an ordinary request would wait for locks that in turn wait for its client. */
-static bool waits_for_itself(const struct lock_request *request, const struct enclosure *enclosure)
+static bool waits_for_itself(struct lock_request *request, const struct enclosure *enclosure)
 {
 	const struct mutex *mutex = request->mutex;
 	const unsigned n_wanted = request->kind == REQUEST_ACQUIRE ? request_n_slots(request) : 1;
@@ -396,12 +397,29 @@ static bool waits_for_itself(const struct lock_request *request, const struct en
 		    is_root_counted(enclosure, i))
 			continue;
 		/* A shared request joins a shared lock, unless a writer is ahead of it. */
-		if (root_of(lock)->shared && request->options.shared)
+		if (root_of(lock)->shared && request->options.shared) {
+			strcpy(request->string, lock->string); /* for nest_refuse_stuck() */
 			return lock->slot->writer_elsewhere ||
 			       !TAILQ_EMPTY(&mutex->pending->queue.alone);
+		}
 		n_taken += lock_n_slots(lock);
 	}
 	return n_taken > 0 && n_taken + n_wanted > mutex_slot_limit(mutex);
+}
+
+void nest_refuse_stuck(struct mutex *mutex)
+{
+	const struct queue *queue = &mutex->pending->queue;
+	struct lock_request *request, *next;
+
+	for (request = TAILQ_FIRST(&queue->sharers); request; request = next) {
+		const struct lock *lock =
+			*request->string ? mutex_find_lock(mutex, request->string) : NULL;
+
+		next = TAILQ_NEXT(request, mode_entry);
+		if (lock && (lock->slot->writer_elsewhere || queue_is_behind_alone(queue, request)))
+			request_answer(request, OUTCOME_DEADLOCK);
+	}
 }
 
 static bool may_nest(const struct lock_request *request, enum nest_policy policy)

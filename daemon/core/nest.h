@@ -24,6 +24,11 @@ enum { NEST_DEPTH_MAX = 32 };
  * Return: false: it is an ordinary request, which the caller handles
  */
 bool nest_take_request(struct lock_request *request);
+/*
+ * Refuses the shared requests that were about to join the lock around them without nesting, if a
+ * writer has come between since. Called after answers of the store, which report writers.
+ */
+void nest_refuse_stuck(struct mutex *mutex);
 /* Appends a waiter of the previous process. @due_us: the end of its wait */
 void nest_restore_waiter(struct lock *parent, struct lock_request *request, int64_t due_us);
 /* Answers a request that waits for a child lock, and serves the waiters after it. */

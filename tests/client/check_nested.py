@@ -152,7 +152,8 @@ class Situations(Base):
 
     def test_the_targets_of_a_parallel_make_take_turns(self) -> None:
         self.need("make")
-        self.write("Makefile", "all: 1 2 3 4\n1 2 3 4:\n\t@$(R) run a -c 'mkdir busy; sleep 0.05; rmdir busy && echo ok'\n")
+        self.write("step", "mkdir busy; sleep 0.05; rmdir busy && echo ok\n")
+        self.write("Makefile", "all: 1 2 3 4\n1 2 3 4:\n\t@$(R) run a sh step\n")
         self.check("$R run a -- make -j4 2>&1", "(ok\n){4}")
 
     def test_a_shared_pipeline_runs_inside_an_exclusive_lock(self) -> None:
@@ -227,8 +228,8 @@ class Restarts(Base):
 class Service(Base):
     starts_daemon = False
 
-    def serve(self, program: str = world.DAEMON) -> None:
-        daemon = world.Daemon("[mutex a]\nurl = local:\n", start=False)
+    def serve(self, program: str = world.DAEMON, url: str = "local:") -> None:
+        daemon = world.Daemon(f"[mutex *]\nurl = {url}\n", start=False)
         daemon.process = world.spawn([program, "-c", daemon.ini], daemon.log)
         self.addCleanup(daemon.end)
         daemon.until_it_listens()
@@ -245,6 +246,19 @@ class Service(Base):
             $R run a -- env -i $R run a true 2>/dev/null; echo $?
             $R run a -- $R run --nested a echo nested
             """, ".*deadlock.*\nhint: use --nested.*\n64\n64\nnested\n")
+
+    def test_a_nested_command_follows_the_renewals_of_a_short_lease(self) -> None:
+        """The second outer lock is not renewed for its own holder, but has to be for the job."""
+        if not world.REDIS:
+            self.skipTest("redis-server is not installed")
+        with world.Redis() as redis:
+            self.serve(url=redis.url)
+            self.write("slow", "touch started; sleep 2.5; echo late\n")
+            self.check("""
+                $R run -t 2s --renew a -- $R run --nested a sleep 2.5 && echo renewed &
+                $R run -o -t 2s b -c '$R run --nested b sh slow & await started' | cat >second
+                wait; cat second
+                """, "renewed\nlate\n")
 
     def test_an_old_daemon_runs_plain_commands_and_says_how_to_upgrade(self) -> None:
         self.serve(self.release("0_4", "redmutexd"))

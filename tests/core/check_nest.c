@@ -152,6 +152,24 @@ START_TEST(a_shared_request_that_may_not_nest_deadlocks_only_behind_a_writer)
 	}
 END_TEST
 
+START_TEST(a_writer_that_turns_up_on_another_host_ends_the_wait_of_an_enclosed_sharer)
+	{
+		const struct lock_request longer = {.wait_us = CLOCK_NEVER,
+						    .options = {.shared = true, .ttl_ms = 60000}};
+		struct store_op *op;
+
+		world_share(call_of(0), client_of(0), 0, 10000);
+		world_answer_ok(STORE_ACQUIRE, 7);
+		ask_inside(1, 0, NEST_NEVER, longer);
+		world_share(call_of(2), client_of(2), 60000, 60000);
+		op = world_expect(STORE_EXTEND);
+		op->writer_waits = true;
+		world_answer(op, STORE_OK);
+		expect_done(1, OUTCOME_DEADLOCK);
+		ck_assert(!call_of(2)->done);
+	}
+END_TEST
+
 int main(void)
 {
 	Suite *suite = suite_create("core/nest");
@@ -166,6 +184,8 @@ int main(void)
 	tcase_add_test(tc, waiting_siblings_are_limited);
 	tcase_add_test(tc, the_depth_is_limited);
 	tcase_add_test(tc, a_shared_request_that_may_not_nest_deadlocks_only_behind_a_writer);
+	tcase_add_test(tc,
+		       a_writer_that_turns_up_on_another_host_ends_the_wait_of_an_enclosed_sharer);
 	suite_add_tcase(suite, tc);
 	return suite_run(suite);
 }

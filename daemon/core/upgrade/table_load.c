@@ -401,6 +401,8 @@ static bool load_lock(struct table_loader *load)
 		return refuse(load, "a lock does not fit its state");
 	if (!owner || (record_has(load->record, "acquirer") && !acquirer))
 		return refuse(load, "the holder of a lock is not known");
+	if (flag(load, "ended") && (owner->kind != HOLDER_NOBODY || acquirer))
+		return refuse(load, "a lock that has ended still has a holder");
 	lock = xcalloc(1, sizeof(*lock));
 	if (record_get_rows(load->record, lock_rows, lock) || strlen(lock->string) != TOKEN_LEN) {
 		free(lock->note);
