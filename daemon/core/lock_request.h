@@ -94,8 +94,9 @@ struct lock_request {
 	const char *announce; /* ACQUIRE: tells other hosts who has the lock; NULL: none */
 	/* Only used during mutex_request() of an ACQUIRE or WAIT; NULL: no enclosing locks. */
 	const struct enclosure *enclosure;
-	pid_t job_pid;		 /* ACQUIRE: see struct lock */
-	char string[TOKEN_SIZE]; /* RELEASE, EXTEND: names the lock */
+	pid_t job_pid; /* ACQUIRE: see struct lock */
+	/* RELEASE, EXTEND: names the lock. The core uses it for ACQUIRE: nest_refuse_stuck(). */
+	char string[TOKEN_SIZE];
 	/*
 	 * RELEASE: the client's next ACQUIRE follows at once, so keep the claim for it. `ttl_ms` is
 	 * the lease that this ACQUIRE will ask for.
