@@ -7,6 +7,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <fnmatch.h>
+#include <glob.h>
 #include <grp.h>
 #include <limits.h>
 #include <poll.h>
@@ -244,6 +245,21 @@ void daemon_reload(struct daemon *daemon, const char *settings, const char *sect
 	daemon_expect_log(daemon, log_text);
 }
 
+static void remove_proofs(const char *state_file)
+{
+	char path[PATH_MAX];
+	glob_t files;
+
+	snprintf(path, sizeof(path), "%s.alive/*", state_file);
+	if (glob(path, GLOB_NOSORT, NULL, &files) != 0)
+		return;
+	for (size_t i = 0; i < files.gl_pathc; i++)
+		unlink(files.gl_pathv[i]);
+	globfree(&files);
+	*strrchr(path, '/') = '\0';
+	rmdir(path);
+}
+
 int daemon_await(struct daemon *daemon)
 {
 	long long until_ms = now_ms() + HARNESS_WAIT_MS;
@@ -268,6 +284,7 @@ int daemon_await(struct daemon *daemon)
 	ck_assert_msg(access(daemon->socket_path, F_OK) < 0 || !WIFEXITED(status),
 		      "the socket file is left behind");
 	unlink(daemon->socket_path);
+	remove_proofs(held_path);
 	rmdir(daemon->dir);
 	free(lock_path);
 	free(held_path);
