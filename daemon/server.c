@@ -488,13 +488,14 @@ static struct holder *find_owner(void *arg, const struct journal_entry *entry)
 		return NULL;
 	if (entry->kind == HOLDER_PID) {
 		struct owner *owner;
+		uint64_t born;
 		pid_t pid;
 
 		id.pid_namespace = entry->pid_namespace;
 		id.born = entry->born;
 		id.pid = entry->pid;
-		pid = survivors_locate(&server->survivors, &id);
-		owner = pid > 0 ? owner_find(server, pid, id.born, id.uid) : NULL;
+		pid = survivors_locate(&server->survivors, &id, &born);
+		owner = pid > 0 ? owner_find(server, pid, born, id.uid) : NULL;
 		if (owner)
 			return &owner->holder;
 	}

@@ -15,8 +15,8 @@ struct holder_id {
 	/* The next three members are 0 unless the holder is a process. */
 	uint64_t pid_namespace; /* the inode of the namespace in which `pid` is valid */
 	uint64_t born;		/* see holder.born */
-	pid_t pid;
-	uid_t uid; /* of the client that acquired the locks */
+	pid_t pid;		/* -1: not known, so `born` alone identifies the process */
+	uid_t uid;		/* of the client that acquired the locks */
 };
 
 enum liveness {

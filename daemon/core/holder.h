@@ -59,7 +59,10 @@ struct holder {
 	const struct holder_class *class;
 	enum holder_kind kind;
 	pid_t pid; /* HOLDER_PID */
-	/* HOLDER_PID: the start time of the process (proc(5)), to detect a reused pid */
+	/*
+	 * HOLDER_PID: the start time of the process (proc(5)), to detect a reused pid. If the pid
+	 * is not visible: the inode number of its pidfd, or 0.
+	 */
 	uint64_t born;
 	/*
 	 * A session's proof of life: the number of a file lock that its client keeps, and that the

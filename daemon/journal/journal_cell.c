@@ -157,16 +157,21 @@ static void extra_write(struct journal_grant *grant, char *text, const struct jo
 	grant->unsettled |= (uint8_t)(n << JOURNAL_EXTRA_SHIFT);
 }
 
-/* Return: all zeros unless the owner is a process whose pid the daemon can see. */
+/* Return: all zeros unless the owner is a process that a later daemon can recognize. */
 static struct holder_id process_id(const struct holder *owner, const struct journal_now *now)
 {
-	if (owner->kind != HOLDER_PID || owner->pid <= 0)
+	if (owner->kind != HOLDER_PID || (owner->pid <= 0 && !owner->born))
 		return (struct holder_id){0};
+	if (owner->pid <= 0)
+		return (struct holder_id){.born = owner->born, .pid = -1};
 	return (struct holder_id){
 		.pid_namespace = now->pid_namespace, .born = owner->born, .pid = owner->pid};
 }
 
-/* A process without a known pid can only be found by its proof. Else the lease ends its lock. */
+/*
+ * A process without a known pid is found by its proof. Failing that, it is recorded as nobody, so
+ * that the lease ends its lock unless the reader can find the process by `born`.
+ */
 static enum holder_kind recorded_kind(const struct lock *lock, const struct holder_id *id)
 {
 	if (lock->owner->kind != HOLDER_PID || id->pid > 0)
@@ -191,6 +196,7 @@ void journal_grant_make(struct journal_grant *grant, char *text, const struct jo
 		.proof = lock->proof,
 		.unseen_us = absent ? absent->unseen_us : 0,
 		.reclaim = lock->reclaim && kind == HOLDER_PID,
+		.renew = lock->renew && kind == HOLDER_NOBODY && id.born,
 	};
 
 	if (lock->parent)
@@ -206,8 +212,8 @@ void journal_grant_make(struct journal_grant *grant, char *text, const struct jo
 		.granted_us = lock->granted_us,
 		.hold_until_us = lock->hold_until_us,
 		.fence = lock->fence,
-		.born = id.born,
-		.pid = id.pid,
+		.born = kind == HOLDER_CONNECTION ? 0 : id.born,
+		.pid = kind == HOLDER_PID ? id.pid : 0,
 		.asker_pid = lock->credentials.pid,
 		.asker_uid = lock->credentials.uid,
 		.kind = (uint8_t)(kind | (lock->parent ? JOURNAL_KIND_CHILD : 0)),
@@ -382,6 +388,11 @@ static void grant_read(const struct journal_now *now, const struct journal_grant
 		.hold_until_us = grant->hold_until_us ? grant->hold_until_us + shift_us : 0,
 		.credentials = {.pid = grant->asker_pid, .uid = grant->asker_uid},
 	};
+	if (entry->kind == HOLDER_NOBODY && grant->born) { /* see recorded_kind() */
+		entry->kind = HOLDER_PID;
+		entry->pid = -1;
+		entry->lock.renew = extra.renew != 0;
+	}
 	memcpy(entry->lock.string, grant->string, TOKEN_LEN);
 	memcpy(entry->parent, extra.parent, TOKEN_LEN);
 	memcpy(entry->note, text, grant->note_len);

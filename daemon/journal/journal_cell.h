@@ -84,6 +84,7 @@ struct journal_extra {
 	int32_t job_pid;
 	char parent[TOKEN_LEN]; /* of a child lock: its parent's token */
 	uint32_t waited_s;	/* whole seconds, so that a short wait needs no extra */
+	uint64_t renew;		/* replaces journal_grant.renew for a process without a known pid */
 };
 
 enum journal_nesting {
@@ -179,7 +180,7 @@ struct journal_entry {
 	/* The members below are valid if the lock was ever granted. Times use this boot's clock. */
 	bool same_boot;
 	enum holder_kind kind;
-	pid_t pid; /* HOLDER_PID */
+	pid_t pid; /* HOLDER_PID; see struct holder_id */
 	uint64_t born;
 	uint64_t extra_slots;	/* see claim.extra_slots */
 	uint64_t pid_namespace; /* HOLDER_PID; 0: as in the file's origin */

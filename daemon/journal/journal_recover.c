@@ -201,7 +201,8 @@ static bool read_entry(const struct recovery *recovery, uint32_t cell, struct jo
 
 	if (!space_read(&file->space, cell, &file->now, entry))
 		return false;
-	if (entry->kind == HOLDER_PID && !entry->pid_namespace) /* written before release 0.5.0 */
+	/* Releases before 0.5.0 did not record the namespace. */
+	if (entry->kind == HOLDER_PID && entry->pid > 0 && !entry->pid_namespace)
 		entry->pid_namespace = file->hides_processes ? file->space.origin->pid_namespace
 							     : file->here.pid_namespace;
 	if (file->hides_processes) /* these pids would name other processes here */

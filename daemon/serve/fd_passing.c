@@ -8,6 +8,8 @@
 #include <string.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/statfs.h>
 #include <unistd.h>
 
 #include "serve/account.h"
@@ -165,6 +167,18 @@ bool descriptors_scarce(int fd, uid_t uid)
 		reserve /= 2;
 	/* The kernel assigns the lowest free number, so at least `fd` descriptors are in use. */
 	return (rlim_t)fd >= limit.rlim_cur - reserve;
+}
+
+uint64_t pidfd_inode(int pidfd)
+{
+	const unsigned long pid_fs_magic = 0x50494446;
+	struct statfs file_system;
+	struct stat status;
+
+	if (fstatfs(pidfd, &file_system) < 0 || (unsigned long)file_system.f_type != pid_fs_magic ||
+	    fstat(pidfd, &status) < 0)
+		return 0;
+	return status.st_ino;
 }
 
 bool pidfd_ended(int pidfd)

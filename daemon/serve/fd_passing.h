@@ -62,6 +62,12 @@ void fd_passing_close(int fd);
  */
 bool descriptors_scarce(int fd, uid_t uid);
 
+/*
+ * Return: a number that identifies the pidfd's process in all namespaces until the next boot; 0
+ * before Linux 6.9, where all pidfds share one inode.
+ */
+uint64_t pidfd_inode(int pidfd);
+
 /* Has the process of that pidfd ended? */
 bool pidfd_ended(int pidfd);
 

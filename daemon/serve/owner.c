@@ -239,7 +239,7 @@ struct owner *owner_get_pidfd(struct session *session, int pidfd, enum proto_err
 		close(pidfd);
 		return NULL;
 	}
-	return owner_new(server, pid, pidfd, uid, born);
+	return owner_new(server, pid, pidfd, uid, pid > 0 ? born : pidfd_inode(pidfd));
 }
 
 /*

@@ -48,7 +48,8 @@ struct owner *owner_get(struct session *session, pid_t pid, enum proto_error *er
  * @pidfd: taken over; other kinds of descriptors are refused
  *
  * A client that has the pidfd may bind locks to its process. If the daemon can't see the process's
- * pid namespace, the owner gets a made-up pid below 0, and can't be found again after a crash.
+ * pid namespace, the owner gets a made-up pid below 0, and a later daemon finds it by its
+ * pidfd_inode().
  */
 struct owner *owner_get_pidfd(struct session *session, int pidfd, enum proto_error *error,
 			      const char **why);

@@ -7,8 +7,10 @@
 #include <errno.h>
 #include <signal.h>
 #include <stdlib.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
+#include "serve/fd_passing.h"
 #include "serve/peer.h"
 #include "serve/proof.h"
 
@@ -18,7 +20,20 @@
 struct listed_process {
 	pid_t pid;
 	uint64_t born;
+	uint64_t inode; /* see pidfd_inode(); 0: not known */
 };
+
+static uint64_t process_inode(pid_t pid)
+{
+	const int pidfd = (int)syscall(SYS_pidfd_open, pid, 0);
+	uint64_t inode;
+
+	if (pidfd < 0)
+		return 0;
+	inode = pidfd_inode(pidfd);
+	close(pidfd);
+	return inode;
+}
 
 /* One list is enough: a process that started after the daemon holds no lock of its predecessor. */
 static void list_processes(struct survivors *survivors)
@@ -34,6 +49,7 @@ static void list_processes(struct survivors *survivors)
 
 		if (process.pid <= 0 || !process_born(process.pid, &process.born))
 			continue;
+		process.inode = process_inode(process.pid);
 		if (survivors->n_processes == capacity) {
 			capacity = 2 * capacity + 64;
 			survivors->processes =
@@ -44,41 +60,55 @@ static void list_processes(struct survivors *survivors)
 	closedir(proc);
 }
 
-pid_t survivors_locate(struct survivors *survivors, const struct holder_id *id)
+static bool is_same_process(const struct listed_process *process, const struct holder_id *id)
 {
-	if (id->pid_namespace == survivors->pid_namespace)
+	if (id->pid < 0)
+		return process->inode == id->born;
+	return process->born == id->born && process_has_inner_pid(process->pid, id->pid);
+}
+
+pid_t survivors_locate(struct survivors *survivors, const struct holder_id *id, uint64_t *born)
+{
+	*born = id->born;
+	if (id->pid > 0 && id->pid_namespace == survivors->pid_namespace)
 		return id->pid;
 	if (!survivors->processes)
 		list_processes(survivors);
 	for (size_t i = 0; i < survivors->n_processes; i++) {
 		const struct listed_process *process = &survivors->processes[i];
 
-		if (process->born == id->born && process_has_inner_pid(process->pid, id->pid))
+		if (is_same_process(process, id)) {
+			*born = process->born;
 			return process->pid;
+		}
 	}
 	return 0;
 }
 
 /* True if the list has every process of the machine. With hidepid=, it lacks process 1. */
-static bool sees_all(const struct survivors *survivors)
+static bool sees_all(const struct survivors *survivors, const struct holder_id *id)
 {
+	/* pidfd_open(2) can fail, as under a seccomp filter. */
+	for (size_t i = 0; id->pid < 0 && i < survivors->n_processes; i++)
+		if (!survivors->processes[i].inode)
+			return false;
 	return survivors->pid_namespace == INITIAL_PID_NAMESPACE && survivors->n_processes > 0 &&
 	       survivors->processes[0].pid == 1;
 }
 
 static enum liveness check_process(struct survivors *survivors, const struct holder_id *id)
 {
-	const pid_t pid = survivors_locate(survivors, id);
-	uint64_t born;
+	uint64_t expected, born;
+	const pid_t pid = survivors_locate(survivors, id, &expected);
 
 	if (pid > 0) {
 		const bool has_ended = (kill(pid, 0) < 0 && errno == ESRCH) ||
-				       (process_born(pid, &born) && born != id->born) ||
+				       (process_born(pid, &born) && born != expected) ||
 				       process_is_zombie(pid);
 
 		return has_ended ? HOLDER_DEAD : HOLDER_ALIVE;
 	}
-	if (sees_all(survivors))
+	if (sees_all(survivors, id))
 		return HOLDER_DEAD;
 	/* That namespace never ends, so leave the decision to a daemon that runs there. */
 	return id->pid_namespace == INITIAL_PID_NAMESPACE ? HOLDER_ALIVE : HOLDER_UNSEEN;

@@ -20,7 +20,12 @@ struct survivors {
 void survivors_init(struct survivors *survivors, const char *state_file, uint64_t pid_namespace);
 void survivors_deinit(struct survivors *survivors);
 
-/* Return: the pid that the process would have in this daemon's namespace; 0 if it is not known. */
-pid_t survivors_locate(struct survivors *survivors, const struct holder_id *id);
+/*
+ * survivors_locate - find out what this daemon would call the process of @id
+ * @born: out: its start time, for the caller to verify
+ *
+ * Return: its pid in this daemon's namespace; 0 if that is not known.
+ */
+pid_t survivors_locate(struct survivors *survivors, const struct holder_id *id, uint64_t *born);
 
 #endif

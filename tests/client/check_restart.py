@@ -8,6 +8,7 @@ tests/systemd/restart.sh has the same under systemd, and tests/python/check_resu
 import glob
 import json
 import os
+import re
 import shutil
 import signal
 import socket
@@ -46,6 +47,7 @@ url = {url}
 key = other:{{name}}
 """
 OLD_RELEASES = list(filter(os.path.isdir, (os.environ.get(f"REDMUTEX_0_{n}", "") for n in (3, 4))))
+KERNEL = tuple(map(int, re.findall(r"\d+", os.uname().release)[:2]))
 SANDBOX = ["unshare", "--pid", "--fork", "--kill-child", "--mount-proc"]
 
 
@@ -421,6 +423,17 @@ class Sandboxes(Case):
                 self.assertFalse(self.is_free(holder.name, before), (holder, before))
         self.assertEqual(self.info("script")["owner"], f"pid:{holders[0].process.pid}")
         holders[0].end()
+        until("the release", lambda: self.is_free("script"))
+
+    @unittest.skipIf(KERNEL < (6, 9), "needs Linux 6.9")
+    def test_script_outside_keeps_a_lock_from_a_daemon_inside_until_it_ends(self):
+        agent = self.holder("run", "lint", before=SANDBOX).hold()
+        script = self.script("script")
+        self.end_sandbox(agent)
+        for before in (SANDBOX, ()):
+            self.assertFalse(self.is_free("script", before))
+        self.assertEqual(self.info("script")["owner"], f"pid:{script.process.pid}")
+        script.end()
         until("the release", lambda: self.is_free("script"))
 
     def test_daemon_outside_finds_a_process_inside(self):

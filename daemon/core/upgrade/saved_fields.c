@@ -85,7 +85,7 @@ static const struct record_row holder_id_rows[] = {
 	TOTAL(struct holder_id, proof, "absent_proof"),
 	TOTAL(struct holder_id, pid_namespace, "absent_pid_namespace"),
 	TOTAL(struct holder_id, born, "absent_born"),
-	RECORD_NUMBER(struct holder_id, pid, "absent_pid", 0, INT32_MAX, 0),
+	RECORD_NUMBER(struct holder_id, pid, "absent_pid", -1, INT32_MAX, 0),
 	COUNT(struct holder_id, uid, "absent_uid"),
 	RECORD_ROWS_END,
 };
