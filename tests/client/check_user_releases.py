@@ -105,6 +105,11 @@ class Release:
 class Release030(Release, User):
     VARIABLE = "REDMUTEX_0_3"
 
+    def setUp(self):
+        if UID != 0:
+            self.skipTest("needs root: release 0.3.0 takes the uid in the test's user namespace for the real one")
+        super().setUp()
+
     def test_its_daemon_is_upgraded_where_no_socket_leads_to_it(self):
         self.hold_with_old(env=UNUSUAL)
         self.install(REDMUTEX, REDMUTEXD)

@@ -84,6 +84,8 @@ class Sandboxes(User):
         self.assertTrue(self.python_error(READ_ONLY).endswith(message.removeprefix("redmutex: ")))
 
     def test_container_is_another_machine(self):
+        if UID != 0:
+            self.skipTest("needs root: nested user namespaces hide the user")
         self.need(ISOLATED)
         self.hold("gpu")
         self.user("run", "-n", "gpu", "--", "true", before=[*ISOLATED, "--tmpfs", HOME, "--die-with-parent"])
