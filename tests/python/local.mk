@@ -12,9 +12,9 @@ python_tests = \
 	tests/python/check_messages.py \
 	tests/python/check_nested.py \
 	tests/python/check_python.py \
+	tests/python/check_queues.py \
 	tests/python/check_resume.py \
 	tests/python/check_situations.py \
-	tests/python/check_slots.py \
 	tests/python/check_surroundings.py \
 	tests/python/check_types.sh \
 	tests/python/check_user_daemon.py \

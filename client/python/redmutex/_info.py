@@ -43,6 +43,9 @@ class Info:
     away: Optional[float] = None  #: time until an absent waiter's kept position expires
     places: tuple["Info", ...] = ()  #: the slots that are held or cooling down
     take: Optional[int] = None  #: how many slots the holder has or the waiter wants, if more than one
+    children: Optional[int] = None  #: the number of locks nested under this one
+    waiters_elsewhere: Optional[int] = None  #: the number of waiters on other hosts, with `announce = yes`
+    silent: Optional[float] = None  #: time since the holder's host last renewed the lock, if it has stopped doing so
 
 
 READERS: dict[Any, Callable[[Reply, str], Any]] = {
@@ -82,6 +85,8 @@ def describe_busy(info: Info) -> Optional[str]:
         text += f" ({details})"
     if info.held is not None:
         text += f" for {duration(info.held)}"
+    if info.silent is not None:
+        text += f", but its host has been silent for {duration(info.silent)}"
     if info.holders is not None and info.holders > 1:
         text += f", shared by {info.holders} holders"
     # Another user chose the note, and the message may end up in a terminal.

@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import heapq
 from typing import TYPE_CHECKING, Optional
 
 from ._callers import Caller
@@ -65,20 +66,37 @@ async def info(client: AnyClient, name: str) -> Info:
     return info_of(name, call.reply, [info_of(name, slot) for slot in call.items])
 
 
-async def list_locks(client: AnyClient, pattern: Optional[str] = None) -> list[Info]:
-    """List the locks that are configured or in use, and that this user may use. In `pattern`, * matches any text."""
-    words = [] if pattern is None else [checked_name(pattern, "pattern")]
-    return infos_of_list((await client._call("LIST", words)).items)
+async def list_locks(client: AnyClient, pattern: Optional[str] = None, *, all_hosts: bool = False) -> list[Info]:
+    """List the locks that are configured or in use, and that this user may use. In `pattern`, * matches any text.
+
+    all_hosts: Include the locks that only other hosts use. The daemon scans all keys of its stores for them.
+    """
+    words = ["*"] if all_hosts else []
+    if pattern is not None:
+        words = [checked_name(pattern, "pattern")]
+    return infos_of_list((await client._call("LIST", words, {"hosts": "all"} if all_hosts else {})).items)
 
 
-async def queue(client: AnyClient, name: str) -> list[Info]:
-    """List a lock's waiters on this host, in the order in which they will be served."""
-    waiters: list[Info] = []
+async def queue(client: AnyClient, name: str, *, all_hosts: bool = False) -> list[Info]:
+    """List a lock's waiters on this host, in the order in which they will be served.
+
+    all_hosts: Merge in the waiters of other hosts, by the time they have waited. They have no `place`. This requires
+        `announce = yes`.
+    """
+    here: list[Info] = []
+    elsewhere: list[Info] = []
     while True:
-        call = await client._call("QUEUE", [checked_name(name)], {"place": str(len(waiters) + 1)})
-        waiters += [info_of(name, item) for item in call.items]
-        if not call.items or len(waiters) >= (call.reply.number("waiters") or 0):
-            return waiters
+        options = {"place": str(len(here) + 1), **({"hosts": "all"} if all_hosts and not here else {})}
+        call = await client._call("QUEUE", [checked_name(name)], options)
+        batch = [info_of(name, item) for item in call.items if "place" in item.options]
+        here += batch
+        elsewhere += [info_of(name, item) for item in call.items if "place" not in item.options]
+        if not batch or len(here) >= (call.reply.number("waiters") or 0):
+            return list(heapq.merge(here, sorted(elsewhere, key=seniority), key=seniority))
+
+
+def seniority(waiter: Info) -> float:
+    return -(waiter.waited or 0)
 
 
 async def dequeue(client: AnyClient, name: str, place: int) -> Info:

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
-"""Taking several slots at once, and removing a waiter, from Python."""
+"""Taking several slots at once, and inspecting and changing queues, from Python."""
 
 import asyncio
 import concurrent.futures
@@ -63,6 +63,35 @@ class Dequeue(unittest.TestCase):
             self.assertGreater(asyncio.run(redmutex.aio.dequeue("a", 1)).away, 0)
             self.assertEqual(redmutex.queue("a"), [])
             self.assertRaises(redmutex.UnlockFail, redmutex.dequeue, "a", 1)
+
+
+@unittest.skipIf(world.REDIS is None, "redis-server is not installed")
+class AllHosts(unittest.TestCase):
+    def new_host(self, redis):
+        daemon = world.Daemon(f"[mutex *]\nurl = {redis.url}\nkey = lock:{{name}}\nannounce = yes\n")
+        self.addCleanup(daemon.end)
+        client = redmutex.Client(daemon.path)
+        self.addCleanup(client.close)
+        return client
+
+    def test_holders_and_waiters_of_other_hosts_are_shown(self):
+        redis = world.Redis()
+        self.addCleanup(redis.end)
+        holder, first, second = (self.new_host(redis) for _ in range(3))
+
+        def notes():
+            return [(waiter.note, waiter.place) for waiter in second.queue("a", all_hosts=True)]
+
+        with concurrent.futures.ThreadPoolExecutor(2) as pool, holder.lock("a"):
+            self.assertEqual([info.name for info in second.list() if info.locked], [])
+            self.assertEqual([info.name for info in second.list(all_hosts=True) if info.locked], ["a"])
+            pool.submit(lambda: first.acquire("a", note="first", wait=WAIT_S).release())
+            until("the other host's waiter", lambda: notes() == [("first", None)])
+            until("a clear lead", lambda: first.queue("a")[0].waited > 0.5)
+            pool.submit(lambda: second.acquire("a", note="second", wait=WAIT_S).release())
+            until("both waiters", lambda: notes() == [("first", None), ("second", 1)])
+            self.assertEqual(len(second.queue("a")), 1)
+            self.assertEqual(second.info("a").waiters_elsewhere, 1)
 
 
 if __name__ == "__main__":
