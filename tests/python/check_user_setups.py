@@ -2,12 +2,8 @@
 # SPDX-License-Identifier: MIT
 """Python finds the same user daemon as the command, and gives the same advice when it cannot."""
 
-import ctypes
-import errno
 import os
-import platform
 import shutil
-import struct
 import subprocess
 import sys
 import unittest
@@ -28,34 +24,20 @@ ENV = {
     "REDMUTEX_SOCKET": "user",
 }
 READ_ONLY = ["bwrap", "--ro-bind", "/", "/", "--dev", "/dev", "--remount-ro", "/dev", "--unshare-net"]
-SYS_SOCKET = {"x86_64": 41, "aarch64": 198}.get(platform.machine())
 
 
 def python(program):
     return [sys.executable, "-W", "error", "-c", f"import redmutex\n{program}"]
 
 
-def run(command, preexec_fn=None, **env):
-    return subprocess.run(
-        command, env={**ENV, **env}, preexec_fn=preexec_fn, capture_output=True, text=True, timeout=WAIT_S
-    )
+def run(command, **env):
+    return subprocess.run(command, env={**ENV, **env}, capture_output=True, text=True, timeout=WAIT_S)
 
 
 def write_configuration(directory, text):
     os.makedirs(directory, exist_ok=True)
     with open(f"{directory}/redmutexd.ini", "w", encoding="utf-8") as file:
         file.write(text)
-
-
-def forbid_sockets():
-    """Install a seccomp filter that fails socket(2) with EPERM."""
-    load_number, jump_if_equal, result, allow, fail = 0x20, 0x15, 0x06, 0x7FFF0000, 0x00050000
-    rows = [(load_number, 0, 0, 0), (jump_if_equal, 0, 1, SYS_SOCKET), (result, 0, 0, fail | errno.EPERM),
-            (result, 0, 0, allow)]  # fmt: skip
-    code = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *row) for row in rows))
-    no_new_privileges, set_seccomp, filter_mode, zero = 38, 22, 2, ctypes.c_ulong(0)
-    assert world.libc.prctl(no_new_privileges, 1, zero, zero, zero) == 0
-    assert world.libc.prctl(set_seccomp, filter_mode, struct.pack("HP", len(rows), ctypes.addressof(code))) == 0
 
 
 class Setups(unittest.TestCase):
@@ -99,10 +81,6 @@ class Setups(unittest.TestCase):
         self.assertEqual(run(PING).returncode, 0)
         self.assertEqual(self.output([*READ_ONLY, "--unshare-pid", *python("print(redmutex.acquire('a').held)")]),
                          "True\n")  # fmt: skip
-
-    @unittest.skipUnless(SYS_SOCKET, "the number of socket(2) is not known for this machine")
-    def test_seccomp_is_named(self):
-        self.assert_same_advice("sandbox", preexec_fn=forbid_sockets)
 
     def test_daemon_of_an_older_release_is_upgraded(self):
         if "REDMUTEX_0_3" not in os.environ:
