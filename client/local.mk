@@ -24,6 +24,7 @@ library_sources = \
 	client/lib/calls.c \
 	client/lib/connection.c \
 	client/lib/error.c \
+	client/lib/history.c \
 	client/lib/lease.c \
 	client/lib/loop.c \
 	client/lib/nesting.c \

@@ -150,11 +150,7 @@ int rm_await(struct redmutex *rm, struct rm_call *call, struct rm_wait *wait, in
 
 /* ---- requests ---- */
 
-/*
- * Starts a request. If it has a `wait`, also waits for the outcome.
- * @id: out: the number of the call; may be NULL
- */
-static int submit(struct redmutex *rm, const struct rm_ask *ask, uint64_t *id)
+int rm_submit(struct redmutex *rm, const struct rm_ask *ask, uint64_t *id)
 {
 	struct rm_call *call;
 	int error = rm_enter(rm);
@@ -177,14 +173,14 @@ static int ask_for_error(struct redmutex *rm, struct rm_ask ask)
 	struct rm_wait wait = {.done = false};
 
 	ask.wait = &wait;
-	return submit(rm, &ask, NULL);
+	return rm_submit(rm, &ask, NULL);
 }
 
 /* These macros take members of struct rm_ask. @outcome: a zeroed rm_wait; NULL: don't wait */
-#define ASK(rm, outcome, ...) submit(rm, &(struct rm_ask){__VA_ARGS__, .wait = outcome}, NULL)
+#define ASK(rm, outcome, ...) rm_submit(rm, &(struct rm_ask){__VA_ARGS__, .wait = outcome}, NULL)
 #define ASK_FOR_ERROR(rm, ...) ask_for_error(rm, (struct rm_ask){__VA_ARGS__})
 /* For the asynchronous calls, which all have the parameters rm, fn, arg and id. */
-#define START(...) submit(rm, &(struct rm_ask){__VA_ARGS__, .done = fn, .arg = arg}, id)
+#define START(...) rm_submit(rm, &(struct rm_ask){__VA_ARGS__, .done = fn, .arg = arg}, id)
 
 int redmutex_acquire_async(redmutex_t *rm, const char *name,
 			   const struct redmutex_acquire_options *options, redmutex_done_fn *fn,

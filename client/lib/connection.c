@@ -132,6 +132,7 @@ static void destroy(struct redmutex *rm)
 	close_descriptors(rm);
 	free(rm->resume.old_fds);
 	free(rm->out);
+	free(rm->job_line);
 	free(rm->path);
 	/* Best effort against a double close: redmutex_close() returns at once if pid is 0. */
 	*(volatile pid_t *)&rm->pid = 0;

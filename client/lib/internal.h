@@ -101,6 +101,7 @@ struct rm_ask {
 	bool no_rest;				 /* RELEASE */
 	int64_t place;				 /* QUEUE: the first place to list */
 	bool all_hosts;				 /* LIST, QUEUE */
+	int64_t before;				 /* LOG */
 	int64_t n_slots;			 /* SLOTS */
 	struct redmutex_acquire_options options; /* EXTEND: ttl_ms; WAIT: wait_ms */
 	const struct redmutex_acquire_options *acquire; /* ACQUIRE; NULL: defaults */
@@ -113,7 +114,9 @@ struct rm_ask {
 	/* The callbacks for the items of LIST and QUEUE, and of STATS. */
 	redmutex_info_fn *info_item;
 	redmutex_stat_fn *stat_item;
-	void *arg; /* for `done`, `info_item` and `stat_item` */
+	/* The handler for the items of other verbs. Calls back. */
+	void (*reply_item)(struct redmutex *rm, const struct reply *reply, void *arg);
+	void *arg; /* for `done`, and the items */
 };
 
 /* A request without a final reply. While there is no connection, it waits for the next one. */
@@ -169,6 +172,7 @@ struct redmutex {
 	bool ending;	 /* the daemon is stopping: ACQUIREs wait for the next daemon */
 	int fd;		 /* the socket; -1: lost. Only the reading thread closes it */
 	char *path;	 /* of the socket, or `user` */
+	char *job_line;	 /* from redmutex_set_job(); each new connection gets it; or NULL */
 	bool own_daemon; /* REDMUTEX_SOCKET=user: the daemon that this user runs */
 	bool has_warnings; /* that daemon has warnings for redmutex_warnings() */
 	pid_t starter;	   /* the child that starts that daemon, to be reaped; 0: none */
@@ -380,6 +384,16 @@ void rm_call_free(struct rm_call *call);
 
 /* rm_hello - append HELLO to the output, in front of the first request. */
 int rm_hello(struct redmutex *rm);
+
+#define RM_JOB_TAG "job" /* its replies are ignored: older daemons refuse JOB */
+/* rm_send_job - append rm->job_line to the output, if there is one and a connection. */
+int rm_send_job(struct redmutex *rm);
+
+/* The value of an option in a reply. rm_reply_ms() caps a time, so that sums don't overflow. */
+int64_t rm_reply_number(const struct reply *reply, enum option option, int64_t otherwise);
+int64_t rm_reply_ms(const struct reply *reply, enum option option, int64_t otherwise);
+/* rm_reply_text - decode an option. @out is "" if the value is absent, malformed or too long. */
+void rm_reply_text(const struct reply *reply, enum option option, char *out, size_t size);
 /* rm_ask_for_proof - append HELLO resume=yes, if this connection still needs it. */
 int rm_ask_for_proof(struct redmutex *rm);
 
@@ -504,6 +518,11 @@ bool rm_acquire_options(const struct redmutex_acquire_options *given,
  * Return: 0 or an error.
  */
 int rm_await(struct redmutex *rm, struct rm_call *call, struct rm_wait *wait, int64_t until_us);
+/*
+ * rm_submit - start a request, and wait for its outcome if it has a `wait`. Locks rm->mutex itself.
+ * @id: out: the number of the call; may be NULL
+ */
+int rm_submit(struct redmutex *rm, const struct rm_ask *ask, uint64_t *id);
 /* rm_wake - hand an outcome to a blocking call. */
 void rm_wake(struct rm_wait *wait, const struct redmutex_result *result);
 

@@ -367,12 +367,13 @@ struct redmutex_info {
 	int64_t waiters_elsewhere; /* the number of waiters on other hosts */
 	int64_t ahead_elsewhere;   /* with `place`: how many of them came before this connection */
 	int64_t silent_ms; /* the holder's host has stopped renewing the lock, this long ago */
+	int64_t usual_ms;  /* how long the holder's command usually holds the lock */
 };
 #define REDMUTEX_INFO_INIT                                                                         \
 	{                                                                                          \
 		sizeof(struct redmutex_info), "", 0, 0, -1, -1, -1, "", "", -1, -1, -1, "", "",    \
 			"", -1, 0, -1, -1, -1, -1, -1, "", "", -1, -1, -1, -1, -1, 0, -1, 0, -1,   \
-			-1, -1                                                                     \
+			-1, -1, -1                                                                 \
 	}
 
 /* The outcome of a request, for its callback. Since: 0.1 */
@@ -772,6 +773,44 @@ REDMUTEX_EXPORT int redmutex_queue_all_hosts(redmutex_t *rm, const char *name, r
  */
 REDMUTEX_EXPORT int redmutex_dequeue(redmutex_t *rm, const char *name, int64_t place,
 				     struct redmutex_info *removed);
+
+/*
+ * redmutex_set_job - describe the command that runs under this connection's locks
+ * @command: its command line; long texts are truncated
+ * @directory: its working directory; may be NULL
+ * @status: its exit status, or -1 while it has not exited
+ *
+ * The daemon then records every lock of this connection in its history. Call this before acquiring,
+ * and again with the status before releasing. It does not block: the description is sent with the
+ * next request. Daemons before 0.5.0 ignore it.
+ *
+ * Return: 0 or an error. Since: 0.5
+ */
+REDMUTEX_EXPORT int redmutex_set_job(redmutex_t *rm, const char *command, const char *directory,
+				     int status);
+
+/* A finished lock. Its strings are valid during the callback, and "" if unknown. Since: 0.5 */
+struct redmutex_log_entry {
+	size_t size;
+	const char *name;
+	const char *result; /* "released", "owner_ended", or why the lock was lost */
+	const char *note;
+	const char *command, *directory; /* only for the lock's own user, and root */
+	int64_t start_ms;		 /* when it was granted, since the Unix epoch */
+	int64_t waited_ms, held_ms;
+	int64_t uid, pid, status; /* -1: unknown */
+};
+
+/* Return: 0 for the next entry, anything else to stop. */
+typedef int redmutex_log_fn(redmutex_t *rm, const struct redmutex_log_entry *entry, void *arg);
+
+/*
+ * redmutex_log - call fn for the finished locks in the daemon's history, newest first
+ * @name: NULL: all names
+ *
+ * Return: 0 or an error; fn may have been called before an error. Since: 0.5
+ */
+REDMUTEX_EXPORT int redmutex_log(redmutex_t *rm, const char *name, redmutex_log_fn *fn, void *arg);
 
 /*
  * redmutex_set_slots - let several clients hold a mutex of the user's own daemon at once

@@ -53,6 +53,18 @@ static int append(struct redmutex *rm, const struct request *request)
 	return 0;
 }
 
+int rm_send_job(struct redmutex *rm)
+{
+	const size_t len = rm->job_line != NULL && rm->fd >= 0 ? strlen(rm->job_line) : 0;
+	const int error = rm->out_size - rm->out_len < len ? rm_grow_output(rm) : 0;
+
+	if (len == 0 || error < 0)
+		return error;
+	memcpy(rm->out + rm->out_len, rm->job_line, len);
+	rm->out_len += len;
+	return 0;
+}
+
 int rm_hello(struct redmutex *rm)
 {
 	const struct request request = {
@@ -61,8 +73,9 @@ int rm_hello(struct redmutex *rm)
 		.given = OPTION_BIT(OPTION_PROTOCOL),
 		.protocol = PROTO_VERSION,
 	};
+	const int error = append(rm, &request);
 
-	return append(rm, &request);
+	return error < 0 ? error : rm_send_job(rm);
 }
 
 int rm_ask_for_proof(struct redmutex *rm)
@@ -126,6 +139,7 @@ static int call_write(struct redmutex *rm, struct rm_call *call, bool send)
 		.slot = ask->slot,
 		.place = ask->place,
 		.n_slots = ask->n_slots,
+		.before = ask->before,
 	};
 	/* Only connections that take locks ask for a proof, since it costs the daemon a file lock.
 	 */
@@ -146,7 +160,7 @@ static int call_write(struct redmutex *rm, struct rm_call *call, bool send)
 			GIVEN(NOTE, call->note[0] != '\0') | GIVEN(REST, request.no_rest) |
 			GIVEN(SLOT, request.slot != 0) | GIVEN(PLACE, request.place != 0) |
 			GIVEN(STOPPABLE, options->stoppable != 0) | GIVEN(HOSTS, ask->all_hosts) |
-			GIVEN(SLOTS, ask->verb == VERB_SLOTS);
+			GIVEN(BEFORE, ask->before != 0) | GIVEN(SLOTS, ask->verb == VERB_SLOTS);
 #undef GIVEN
 	strcpy(request.note, call->note);
 	call->has_new_words = request.no_rest || (ask->verb == VERB_INFO && lock != NULL);
@@ -315,7 +329,7 @@ int rm_start(struct redmutex *rm, const struct rm_ask *ask, struct rm_call **cal
 	 * BREAK or DEQUEUE, which could hit the next client. Each connection gets new RESUMEs. */
 	if (ask->verb != VERB_LIST && ask->verb != VERB_STATS && ask->verb != VERB_BREAK &&
 	    ask->verb != VERB_CANCEL && ask->verb != VERB_RESUME && ask->verb != VERB_QUEUE &&
-	    ask->verb != VERB_DEQUEUE)
+	    ask->verb != VERB_LOG && ask->verb != VERB_DEQUEUE)
 		call->resends = RESENDS;
 	if (send)
 		TAILQ_INSERT_TAIL(sent_list(rm, call->id), call, entry);
@@ -362,6 +376,7 @@ void rm_call_abandon(struct redmutex *rm, struct rm_call *call)
 	call->ask.wait = NULL;
 	call->ask.info_item = NULL;
 	call->ask.stat_item = NULL;
+	call->ask.reply_item = NULL;
 	call->resends = 0;
 	if (call->unsent) {
 		if (call->ask.verb == VERB_RELEASE)
@@ -376,21 +391,19 @@ void rm_call_abandon(struct redmutex *rm, struct rm_call *call)
 
 /* ---- replies ---- */
 
-static int64_t number_or(const struct reply *reply, enum option option, int64_t otherwise)
+int64_t rm_reply_number(const struct reply *reply, enum option option, int64_t otherwise)
 {
 	int64_t number;
 
 	return reply_find_number(reply, option, &number) ? number : otherwise;
 }
 
-/* Like number_or(), for a time, which is capped so that calculations with it don't overflow. */
-static int64_t time_or(const struct reply *reply, enum option option, int64_t otherwise)
+int64_t rm_reply_ms(const struct reply *reply, enum option option, int64_t otherwise)
 {
-	return rm_min(number_or(reply, option, otherwise), PROTO_TTL_MAX_MS);
+	return rm_min(rm_reply_number(reply, option, otherwise), PROTO_TTL_MAX_MS);
 }
 
-/* Decodes the value of an option. @out is "" if the value is absent, malformed or too long. */
-static void text_of(const struct reply *reply, enum option option, char *out, size_t size)
+void rm_reply_text(const struct reply *reply, enum option option, char *out, size_t size)
 {
 	struct span value = reply_find(reply, option);
 
@@ -421,40 +434,41 @@ static void read_info(const struct reply *reply, const char *name, struct redmut
 	info->holder = span_equals(holder, "here")	  ? REDMUTEX_HOLDER_HERE
 		       : span_equals(holder, "elsewhere") ? REDMUTEX_HOLDER_ELSEWHERE
 							  : REDMUTEX_HOLDER_NONE;
-	info->waiters = number_or(reply, OPTION_WAITERS, -1);
-	info->pid = number_or(reply, OPTION_PID, -1);
-	info->uid = number_or(reply, OPTION_UID, -1);
-	info->held_ms = time_or(reply, OPTION_HELD, -1);
-	info->ttl_ms = time_or(reply, OPTION_TTL, -1);
-	info->fence = number_or(reply, OPTION_FENCE, -1);
-	info->members = number_or(reply, OPTION_MEMBERS, -1);
+	info->waiters = rm_reply_number(reply, OPTION_WAITERS, -1);
+	info->pid = rm_reply_number(reply, OPTION_PID, -1);
+	info->uid = rm_reply_number(reply, OPTION_UID, -1);
+	info->held_ms = rm_reply_ms(reply, OPTION_HELD, -1);
+	info->ttl_ms = rm_reply_ms(reply, OPTION_TTL, -1);
+	info->fence = rm_reply_number(reply, OPTION_FENCE, -1);
+	info->members = rm_reply_number(reply, OPTION_MEMBERS, -1);
 	info->mode = span_equals(reply_find(reply, OPTION_MODE), "shared")
 			     ? REDMUTEX_MODE_SHARED
 			     : REDMUTEX_MODE_EXCLUSIVE;
-	info->holders = number_or(reply, OPTION_HOLDERS, -1);
-	info->slots = number_or(reply, OPTION_SLOTS, -1);
-	info->taken = number_or(reply, OPTION_TAKEN, -1);
-	info->resting_ms = time_or(reply, OPTION_RESTING, -1);
-	info->slot = number_or(reply, OPTION_SLOT, -1);
+	info->holders = rm_reply_number(reply, OPTION_HOLDERS, -1);
+	info->slots = rm_reply_number(reply, OPTION_SLOTS, -1);
+	info->taken = rm_reply_number(reply, OPTION_TAKEN, -1);
+	info->resting_ms = rm_reply_ms(reply, OPTION_RESTING, -1);
+	info->slot = rm_reply_number(reply, OPTION_SLOT, -1);
 	info->slot_mask = slot_mask_of(reply);
-	info->take = number_or(reply, OPTION_TAKE, -1);
-	info->place = number_or(reply, OPTION_PLACE, -1);
-	info->waited_ms = time_or(reply, OPTION_WAITED, -1);
-	info->away_ms = time_or(reply, OPTION_AWAY, -1);
-	info->waiters_elsewhere = number_or(reply, OPTION_WAITERS_ELSEWHERE, -1);
-	info->ahead_elsewhere = number_or(reply, OPTION_AHEAD_ELSEWHERE, -1);
-	info->silent_ms = time_or(reply, OPTION_SILENT, -1);
-	info->priority = number_or(reply, OPTION_PRIORITY, -1);
-	info->children = number_or(reply, OPTION_CHILDREN, -1);
+	info->take = rm_reply_number(reply, OPTION_TAKE, -1);
+	info->place = rm_reply_number(reply, OPTION_PLACE, -1);
+	info->waited_ms = rm_reply_ms(reply, OPTION_WAITED, -1);
+	info->away_ms = rm_reply_ms(reply, OPTION_AWAY, -1);
+	info->waiters_elsewhere = rm_reply_number(reply, OPTION_WAITERS_ELSEWHERE, -1);
+	info->ahead_elsewhere = rm_reply_number(reply, OPTION_AHEAD_ELSEWHERE, -1);
+	info->silent_ms = rm_reply_ms(reply, OPTION_SILENT, -1);
+	info->priority = rm_reply_number(reply, OPTION_PRIORITY, -1);
+	info->usual_ms = rm_reply_ms(reply, OPTION_USUAL, -1);
+	info->children = rm_reply_number(reply, OPTION_CHILDREN, -1);
 	info->blocker = span_equals(blocker, "ancestor")  ? REDMUTEX_BLOCKER_ANCESTOR
 			: span_equals(blocker, "sibling") ? REDMUTEX_BLOCKER_SIBLING
 							  : REDMUTEX_BLOCKER_OTHER;
-	text_of(reply, OPTION_COMM, info->comm, sizeof(info->comm));
-	text_of(reply, OPTION_NOTE, info->note, sizeof(info->note));
-	text_of(reply, OPTION_OWNER, info->owner, sizeof(info->owner));
-	text_of(reply, OPTION_HOST, info->host, sizeof(info->host));
-	text_of(reply, OPTION_USER, info->user, sizeof(info->user));
-	text_of(reply, OPTION_STORE, info->store, sizeof(info->store));
+	rm_reply_text(reply, OPTION_COMM, info->comm, sizeof(info->comm));
+	rm_reply_text(reply, OPTION_NOTE, info->note, sizeof(info->note));
+	rm_reply_text(reply, OPTION_OWNER, info->owner, sizeof(info->owner));
+	rm_reply_text(reply, OPTION_HOST, info->host, sizeof(info->host));
+	rm_reply_text(reply, OPTION_USER, info->user, sizeof(info->user));
+	rm_reply_text(reply, OPTION_STORE, info->store, sizeof(info->store));
 }
 
 static bool is_resumable(const struct redmutex *rm, const struct reply *reply)
@@ -472,10 +486,10 @@ static bool read_grant(struct redmutex *rm, struct rm_call *call, const struct r
 		return false;
 	*lock = (struct redmutex_lock)REDMUTEX_LOCK_INIT;
 	span_copy(reply->words[0], lock->lock, sizeof(lock->lock));
-	lock->ttl_ms = time_or(reply, OPTION_TTL, 0);
-	lock->fence = number_or(reply, OPTION_FENCE, 0);
-	lock->slot = number_or(reply, OPTION_SLOT, 0);
-	lock->depth = number_or(reply, OPTION_DEPTH, 0);
+	lock->ttl_ms = rm_reply_ms(reply, OPTION_TTL, 0);
+	lock->fence = rm_reply_number(reply, OPTION_FENCE, 0);
+	lock->slot = rm_reply_number(reply, OPTION_SLOT, 0);
+	lock->depth = rm_reply_number(reply, OPTION_DEPTH, 0);
 	lock->slot_mask = slot_mask_of(reply);
 	rm_lease_granted(rm, call, lock, is_resumable(rm, reply));
 	/* The caller has given up, and does not know the lock string: release the lock here. */
@@ -501,11 +515,14 @@ static bool read_result(struct redmutex *rm, struct rm_call *call, const struct 
 	case VERB_ACQUIRE:
 		result->lock = lock;
 		return read_grant(rm, call, reply, lock);
+	case VERB_LOG: /* where the next page begins; 0: this was the last one */
+		result->count = rm_reply_number(reply, OPTION_BEFORE, 0);
+		return true;
 	case VERB_EXISTS:
 		result->exists = reply->n_words > 0 && span_equals(reply->words[0], "true");
 		return reply->n_words > 0;
 	case VERB_EXTEND:
-		result->ttl_ms = time_or(reply, OPTION_TTL, 0);
+		result->ttl_ms = rm_reply_ms(reply, OPTION_TTL, 0);
 		rm_lease_extended(rm, call, result->ttl_ms);
 		return true;
 	case VERB_RESUME:
@@ -629,6 +646,8 @@ int rm_line(struct redmutex *rm, struct span line)
 	span_copy(reply.text, text, sizeof(text));
 	result.text = text;
 	result.error = reply.kind == REPLY_ERR ? -(int)reply.error : 0;
+	if (span_equals(reply.tag, RM_JOB_TAG))
+		return 0;
 	if (span_equals(reply.tag, proof_tag.at)) {
 		rm_resume_answered(rm);
 		return 0;
@@ -645,7 +664,10 @@ int rm_line(struct redmutex *rm, struct span line)
 	if (call == NULL || call->unsent)
 		return -1;
 	if (reply.kind == REPLY_ITEM) {
-		item(rm, call, &reply);
+		if (call->ask.reply_item != NULL)
+			call->ask.reply_item(rm, &reply, call->ask.arg);
+		else
+			item(rm, call, &reply);
 		return 0;
 	}
 	if (rm_nesting_refused(call, &result) && call_write(rm, call, true) == 0)

@@ -1,0 +1,130 @@
+/* SPDX-License-Identifier: MIT */
+/* The daemon's history: describing a job for it, and reading it. */
+#include "config.h"
+
+#include "client/lib/internal.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "proto/name.h"
+
+/* ---- jobs ---- */
+
+/* Encodes a text for JOB. One that is too long is cut after a whole character, and ends in "...".
+ */
+static struct span encode_text(const char *text, char out[PROTO_JOB_TEXT_MAX + 1])
+{
+	static const char dots[] = "...";
+	size_t len = 0;
+
+	for (size_t n; text != NULL && *text != '\0'; text += n) {
+		char encoded[16];
+		size_t encoded_len;
+		long character;
+
+		n = utf8_read(text, &character);
+		n = n > 0 ? n : 1;
+		encoded_len = percent_encode(text, n, encoded, sizeof(encoded));
+		if (len + encoded_len > PROTO_JOB_TEXT_MAX - strlen(dots)) {
+			memcpy(out + len, dots, sizeof(dots));
+			return (struct span){out, len + strlen(dots)};
+		}
+		memcpy(out + len, encoded, encoded_len);
+		len += encoded_len;
+	}
+	return (struct span){out, len};
+}
+
+int redmutex_set_job(redmutex_t *rm, const char *command, const char *directory, int status)
+{
+	char command_text[PROTO_JOB_TEXT_MAX + 1], directory_text[PROTO_JOB_TEXT_MAX + 1];
+	struct request request = {
+		.verb = VERB_JOB,
+		.tag = span_of(RM_JOB_TAG),
+		.command = encode_text(command, command_text),
+		.dir = encode_text(directory, directory_text),
+		.status = status,
+	};
+	char line[PROTO_LINE_MAX], why[256];
+	int len, error = rm_enter(rm);
+
+	if (error < 0)
+		return error;
+	request.given = OPTION_BIT(OPTION_COMMAND) |
+			(request.dir.len > 0 ? OPTION_BIT(OPTION_DIR) : 0) |
+			(status >= 0 ? OPTION_BIT(OPTION_STATUS) : 0);
+	len = request_format(&request, line, sizeof(line), why, sizeof(why));
+	if (len < 0) {
+		error = rm_invalid(rm, "%s", why);
+	} else {
+		free(rm->job_line);
+		rm->job_line = strndup(line, (size_t)len);
+		error = rm->job_line == NULL ? rm_error(rm, REDMUTEX_ENOMEM) : rm_send_job(rm);
+	}
+	rm_leave(rm);
+	return error;
+}
+
+/* ---- the log ---- */
+
+struct log_reader {
+	redmutex_log_fn *fn;
+	void *arg;
+	bool stopped; /* `fn` wants no more entries */
+};
+
+/* Calls back. */
+static void read_entry(struct redmutex *rm, const struct reply *reply, void *arg)
+{
+	char name[REDMUTEX_NAME_SIZE] = "", result[32], note[PROTO_NOTE_MAX + 1];
+	char command[PROTO_JOB_TEXT_MAX + 1], directory[PROTO_JOB_TEXT_MAX + 1];
+	struct log_reader *reader = arg;
+	const struct redmutex_log_entry entry = {
+		.size = sizeof(entry),
+		.name = name,
+		.result = result,
+		.note = note,
+		.command = command,
+		.directory = directory,
+		.start_ms = rm_reply_number(reply, OPTION_START, 0),
+		.waited_ms = rm_reply_ms(reply, OPTION_WAITED, 0),
+		.held_ms = rm_reply_ms(reply, OPTION_HELD, 0),
+		.uid = rm_reply_number(reply, OPTION_UID, -1),
+		.pid = rm_reply_number(reply, OPTION_PID, -1),
+		.status = rm_reply_number(reply, OPTION_STATUS, -1),
+	};
+
+	if (reader->stopped || percent_decode(reply->words[0], name, sizeof(name)) < 0)
+		return;
+	rm_reply_text(reply, OPTION_RESULT, result, sizeof(result));
+	rm_reply_text(reply, OPTION_NOTE, note, sizeof(note));
+	rm_reply_text(reply, OPTION_COMMAND, command, sizeof(command));
+	rm_reply_text(reply, OPTION_DIR, directory, sizeof(directory));
+	pthread_mutex_unlock(&rm->mutex);
+	reader->stopped = reader->fn(rm, &entry, reader->arg) != 0;
+	pthread_mutex_lock(&rm->mutex);
+}
+
+int redmutex_log(redmutex_t *rm, const char *name, redmutex_log_fn *fn, void *arg)
+{
+	struct log_reader reader = {.fn = fn, .arg = arg};
+	struct rm_ask ask = {
+		.verb = VERB_LOG,
+		.name = name != NULL ? name : "*",
+		.reply_item = read_entry,
+		.arg = &reader,
+	};
+	int error;
+
+	if (fn == NULL)
+		return rm_invalid(rm, "the callback is NULL");
+	do {
+		struct rm_wait wait = {.done = false};
+
+		ask.wait = &wait;
+		error = rm_submit(rm, &ask, NULL);
+		ask.before = wait.result.count;
+	} while (error == 0 && ask.before > 0 && !reader.stopped);
+	return error;
+}
