@@ -15,16 +15,19 @@
 
 /* ---- holders and waiters ---- */
 
+struct text user_name(int64_t uid)
+{
+	const struct passwd *entry = getpwuid((uid_t)uid);
+
+	return entry != NULL ? text_of("%s", entry->pw_name) : text_of("uid %jd", uid);
+}
+
 static struct text user_of(const struct redmutex_info *info)
 {
 	struct text text = text_of("%s", info->user);
 
-	if (text.s[0] == '\0' && info->uid >= 0) {
-		const struct passwd *entry = getpwuid((uid_t)info->uid);
-
-		text = entry != NULL ? text_of("%s", entry->pw_name)
-				     : text_of("uid %jd", info->uid);
-	}
+	if (text.s[0] == '\0' && info->uid >= 0)
+		text = user_name(info->uid);
 	if (info->host[0] != '\0')
 		text_add(&text, "%s%s", text.s[0] != '\0' ? "@" : "", info->host);
 	return text;

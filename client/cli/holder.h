@@ -33,6 +33,9 @@ struct text party_summary(const struct party *party);
 /* party_name - `alice (make, pid 21)`; "" if nothing is known */
 struct text party_name(const struct party *party);
 
+/* user_name - the name of a user, or `uid N` */
+struct text user_name(int64_t uid);
+
 /* detail_for - DETAIL_COMMAND if @fd is a terminal, else DETAIL_PUBLIC */
 enum detail detail_for(int fd);
 

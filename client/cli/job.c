@@ -144,16 +144,22 @@ static void read_directory(const struct job *job, char out[PATH_MAX])
 	out[len > 0 ? len : 0] = '\0';
 }
 
-struct text job_directory(const struct job *job)
+struct text directory_text(const char *path)
 {
 	const char *home = getenv("HOME");
 	const size_t len = home != NULL ? strlen(home) : 0;
-	char path[PATH_MAX];
 
-	read_directory(job, path);
 	if (len > 1 && strncmp(path, home, len) == 0 && (path[len] == '/' || path[len] == '\0'))
 		return text_of("~%s", path + len);
 	return text_of("%s", path);
+}
+
+struct text job_directory(const struct job *job)
+{
+	char path[PATH_MAX];
+
+	read_directory(job, path);
+	return directory_text(path);
 }
 
 /* ---- processor time ---- */

@@ -33,6 +33,8 @@ struct text job_program(const struct job *job);
 /* job_command - the command line, quoted for a shell */
 struct text job_command(const struct job *job);
 
+/* directory_text - @path, with ~ for the home directory */
+struct text directory_text(const char *path);
 /* job_directory - the working directory, with ~ for the home directory; "": not known */
 struct text job_directory(const struct job *job);
 

@@ -9,6 +9,7 @@ command_sources = \
 	client/cli/commands/daemon.c \
 	client/cli/commands/inspect.c \
 	client/cli/commands/lock.c \
+	client/cli/commands/log.c \
 	client/cli/commands/monitor.c \
 	client/cli/commands/queue.c \
 	client/cli/commands/top.c \

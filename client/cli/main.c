@@ -29,6 +29,7 @@ static const struct {
 	{&info_subcommand, NULL},
 	{&queue_subcommand, NULL},
 	{&top_subcommand, NULL},
+	{&log_subcommand, NULL},
 	{&exists_subcommand, NULL},
 
 	{&slots_subcommand, "Manage locks"},

@@ -52,6 +52,8 @@ static struct text describe_holder(const struct waiting_line *line)
 		text_add(&text, " elsewhere");
 	if (info->holders > 1)
 		text_add(&text, " and %jd more", info->holders - 1);
+	if (info->usual_ms >= 1000)
+		text_add(&text, ", usually %s", time_text(info->usual_ms).s);
 	if (party.note.s[0] != '\0')
 		text_add(&text, ": %s", party.note.s);
 	return text;

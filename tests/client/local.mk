@@ -95,6 +95,7 @@ client_scripts = \
 	tests/client/check_situations.py \
 	tests/client/check_golden.py \
 	tests/client/check_jobs.py \
+	tests/client/check_log.py \
 	tests/client/check_large_tree.py \
 	tests/client/check_queue.py \
 	tests/client/check_restart.py \

@@ -126,7 +126,7 @@ order_of()
 		echo internal error user_start
 		# one connection, whose replies and timers call back into its requests and leases
 		echo connection+user+stream+loop+request+lease+resume+nesting+calls
-		echo all
+		echo history all
 		;;
 	cli)
 		echo util text message signals process names terminal live_screen json
@@ -139,7 +139,7 @@ order_of()
 		echo wait_options waiting_line wait
 		echo commands/commands
 		echo run/{state,program,process_tree,environment,child,guard,front,run}
-		echo commands/{completion,info,lock,inspect,queue,top,monitor,admin,daemon}
+		echo commands/{completion,info,lock,inspect,queue,top,monitor,admin,daemon,log}
 		echo main static_nss
 		;;
 	esac

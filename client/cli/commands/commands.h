@@ -27,6 +27,9 @@ extern const struct subcommand cancel_subcommand;
 /* completion.c */
 extern const struct subcommand completion_subcommand;
 
+/* log.c */
+extern const struct subcommand log_subcommand;
+
 /* top.c */
 extern const struct subcommand top_subcommand;
 

@@ -10,6 +10,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <glob.h>
+#include <limits.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -419,6 +420,19 @@ static void supervise(struct guard *guard)
 
 /* ---- the locks ---- */
 
+/* Describes the command for the daemon's history. @status: its exit status; -1: not yet known */
+static void describe_job(const struct run *run, int status)
+{
+	struct text command = {""};
+	char directory[PATH_MAX];
+
+	for (char **word = run->argv; *word != NULL; word++)
+		text_add(&command, "%s%s", word > run->argv ? " " : "", shell_word(*word).s);
+	/* The daemon keeps the first directory: the guard may have left it since. */
+	redmutex_set_job(run->conn->rm, command.s,
+			 status < 0 ? getcwd(directory, sizeof(directory)) : NULL, status);
+}
+
 static bool is_still_held(const struct run *run, const struct lock_wait *wait)
 {
 	return wait->exchange.held &&
@@ -538,6 +552,7 @@ void guard_main(struct run *run, int front_fd, int signal_fd)
 	};
 
 	become_guard(&guard);
+	describe_job(run, -1);
 	if (!start(&guard)) { /* don't test the status: with -E 0 it is 0 without a lock */
 		undo_start(run);
 		report(guard.front.fd, GUARD_ENDED, guard.status);
@@ -552,6 +567,8 @@ void guard_main(struct run *run, int front_fd, int signal_fd)
 		tree_kill();
 		return;
 	}
+	describe_job(run, WIFSIGNALED(guard.status) ? EXIT_SIGNAL + WTERMSIG(guard.status)
+						    : WEXITSTATUS(guard.status));
 	if ((!release_all(run) && !run->ignore_loss) || guard.aborting)
 		guard.status = exited_with(EXIT_LOST);
 	if (guard.reason[0] != '\0')

@@ -1,0 +1,243 @@
+/* SPDX-License-Identifier: MIT */
+/* redmutex log: finished locks */
+#include "config.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "client/cli/commands/commands.h"
+#include "client/cli/holder.h"
+#include "client/cli/job.h"
+#include "client/cli/json.h"
+#include "client/cli/message.h"
+#include "client/cli/table.h"
+#include "client/cli/terminal.h"
+#include "common/input.h"
+
+static const struct table_column columns[] = {
+	{"START", 0}, {"NAME", COLUMN_NAME}, {"USER", COLUMN_MINOR},	   {"WAITED", 0},
+	{"HELD", 0},  {"RESULT", 0},	     {"COMMAND", COLUMN_OPTIONAL},
+};
+
+/* The selected entries, newest first. Their strings are copies. */
+struct log_selection {
+	int64_t since_ms, max_entries;
+	struct redmutex_log_entry *entries;
+	size_t n, size;
+};
+
+/* ---- selecting ---- */
+
+static struct tm midnight(time_t now)
+{
+	struct tm tm;
+
+	localtime_r(&now, &tm);
+	tm.tm_hour = tm.tm_min = tm.tm_sec = 0;
+	tm.tm_isdst = -1;
+	return tm;
+}
+
+/* Parses the value of --since. Return: ms since the Unix epoch; -1: invalid */
+static int64_t parse_since(const char *text, time_t now)
+{
+	static const char *const formats[] = {
+		"%Y-%m-%d %H:%M:%S", "%Y-%m-%d %H:%M", "%Y-%m-%d", "%H:%M:%S", "%H:%M", "today",
+		"yesterday",
+	};
+	int64_t ago_us;
+
+	for (size_t i = 0; i < COUNT(formats); i++) {
+		struct tm tm = midnight(now), copy;
+		const char *end = strptime(text, formats[i], &tm);
+
+		if (end == NULL || *end != '\0')
+			continue;
+		/* A time of day that is still to come means yesterday's. */
+		copy = tm;
+		if (strcmp(formats[i], "yesterday") == 0 ||
+		    (formats[i][1] == 'H' && mktime(&copy) > now))
+			tm.tm_mday--;
+		now = mktime(&tm);
+		return now > 0 ? now * INT64_C(1000) : 0;
+	}
+	if (!duration_parse(text, &ago_us))
+		return -1;
+	return ago_us / 1000000 < now ? now * INT64_C(1000) - ago_us / 1000 : 0;
+}
+
+static const char *copy_text(const char *text)
+{
+	return check_allocation(strdup(text));
+}
+
+static int select_entry(redmutex_t *rm, const struct redmutex_log_entry *entry, void *arg)
+{
+	struct log_selection *selection = arg;
+	struct redmutex_log_entry *copy;
+
+	(void)rm;
+	/* Entries are ordered by their end, so all further ones are older, too. */
+	if (entry->start_ms < selection->since_ms - entry->held_ms)
+		return 1;
+	if (selection->n == selection->size) {
+		selection->size = 2 * selection->size + 64;
+		selection->entries = check_allocation(
+			realloc(selection->entries, selection->size * sizeof(*entry)));
+	}
+	copy = &selection->entries[selection->n++];
+	*copy = *entry;
+	copy->name = copy_text(entry->name);
+	copy->result = copy_text(entry->result);
+	copy->note = copy_text(entry->note);
+	copy->command = copy_text(entry->command);
+	copy->directory = copy_text(entry->directory);
+	return (int64_t)selection->n == selection->max_entries;
+}
+
+static void selection_deinit(struct log_selection *selection)
+{
+	for (size_t i = 0; i < selection->n; i++) {
+		const struct redmutex_log_entry *entry = &selection->entries[i];
+
+		free((char *)entry->name);
+		free((char *)entry->result);
+		free((char *)entry->note);
+		free((char *)entry->command);
+		free((char *)entry->directory);
+	}
+	free(selection->entries);
+}
+
+/* ---- printing ---- */
+
+static void print_json(const struct log_selection *selection)
+{
+	struct json_array array = {false};
+
+	for (size_t i = selection->n; i-- > 0;) {
+		const struct redmutex_log_entry *entry = &selection->entries[i];
+
+		json_array_next(&array);
+		fputs("{\"name\":", stdout);
+		json_string(entry->name);
+		json_number("start_ms", entry->start_ms);
+		json_number("waited_ms", entry->waited_ms);
+		json_number("held_ms", entry->held_ms);
+		json_text("result", entry->result);
+		json_number("status", entry->status);
+		json_number("uid", entry->uid);
+		json_number("pid", entry->pid);
+		json_text("note", entry->note);
+		json_text("command", entry->command);
+		json_text("directory", entry->directory);
+		putchar('}');
+	}
+	json_array_end(&array);
+}
+
+static struct text start_text(int64_t start_ms, bool with_date)
+{
+	const time_t start = (time_t)(start_ms / 1000);
+	struct text text = {""};
+	struct tm tm;
+
+	if (localtime_r(&start, &tm) != NULL)
+		strftime(text.s, sizeof(text.s), with_date ? "%b %d %H:%M:%S" : "%H:%M:%S", &tm);
+	return text;
+}
+
+static struct text result_text(const struct redmutex_log_entry *entry)
+{
+	const char *result = entry->result;
+
+	if (strcmp(result, "replaced") == 0 || strcmp(result, "unavailable") == 0 ||
+	    strcmp(result, "shutdown") == 0)
+		return text_of("lost");
+	if (entry->status >= 0 &&
+	    (strcmp(result, "released") == 0 || strcmp(result, "owner_ended") == 0))
+		return text_of("exit %jd", (intmax_t)entry->status);
+	return strcmp(result, "owner_ended") == 0 ? text_of("ended") : printable(result);
+}
+
+static struct text command_text(const struct redmutex_log_entry *entry)
+{
+	struct text text = printable(entry->command[0] != '\0' ? entry->command : entry->note);
+
+	if (entry->directory[0] != '\0')
+		text_add(&text, " (%s)", printable(directory_text(entry->directory).s).s);
+	return text;
+}
+
+static void print_table(const struct log_selection *selection)
+{
+	struct table table = {
+		.columns = columns,
+		.n_columns = COUNT(columns),
+		.width = screen_width(STDOUT_FILENO),
+	};
+	struct tm today = midnight(time(NULL));
+	const int64_t today_ms = mktime(&today) * INT64_C(1000);
+	bool with_date = false;
+
+	for (size_t i = 0; i < selection->n; i++)
+		with_date |= selection->entries[i].start_ms < today_ms;
+	for (size_t i = selection->n; i-- > 0;) {
+		const struct redmutex_log_entry *entry = &selection->entries[i];
+
+		table_append(&table, ROW_PLAIN,
+			     (const char *[]){start_text(entry->start_ms, with_date).s,
+					      visible(entry->name).s, user_name(entry->uid).s,
+					      time_text(entry->waited_ms).s,
+					      time_text(entry->held_ms).s, result_text(entry).s,
+					      command_text(entry).s});
+	}
+	table_flush(&table);
+	if (selection->n == 0 && isatty(STDOUT_FILENO))
+		puts("No entries.");
+}
+
+static int log_main(struct invocation *inv)
+{
+	struct log_selection selection = {0};
+	char *since = NULL;
+	bool json = false;
+	const struct option_spec specs[] = {
+		OPT_STRING(0, "since", &since, "WHEN", "Show only locks that ended after WHEN"),
+		OPT_NUMBER('n', "lines", &selection.max_entries, "N", 1, INT32_MAX,
+			   "Show only the last N locks"),
+		OPT_JSON(&json),
+	};
+	int error;
+
+	subcommand_parse(inv, specs, COUNT(specs));
+	selection.since_ms = since != NULL ? parse_since(since, time(NULL)) : 0;
+	if (selection.since_ms < 0)
+		usage_error(inv,
+			    "invalid time '%s'" HINT
+			    "use a duration such as 12h, a time such as 03:00, a date such as "
+			    "2026-12-24, or 'yesterday'",
+			    visible(since).s);
+	connection_open_checked(&inv->conn);
+	error = redmutex_log(inv->conn.rm, inv->name, select_entry, &selection);
+	if (error == 0 && json)
+		print_json(&selection);
+	else if (error == 0)
+		print_table(&selection);
+	selection_deinit(&selection);
+	return error;
+}
+
+const struct subcommand log_subcommand = {
+	.name = "log",
+	.main = log_main,
+	.max_args = 1,
+	.usage = "[OPTIONS] [NAME]",
+	.summary = "Show the history of finished locks",
+	.notes = "WHEN is a duration (12h), a time (03:00), a date (2026-12-24), 'today' "
+		 "or\n'yesterday'.\n",
+	.examples = "  redmutex --user log build --since yesterday\n",
+};

@@ -1,0 +1,126 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: MIT
+"""redmutex log, and what `run` contributes to the history."""
+
+import json
+import os
+import signal
+import subprocess
+import sys
+import time
+import unittest
+from pathlib import Path
+from typing import Any, Dict, List
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
+import terminal
+import world
+
+REDMUTEX = os.path.join(world.BUILD, "client", "redmutex")
+DAY_MS = 86400000
+
+
+class Log(unittest.TestCase):
+    def setUp(self) -> None:
+        self.daemon = world.Daemon("", start=False)
+        self.addCleanup(self.daemon.end)
+        self.home = Path(self.daemon.folder)
+        self.daemon.configure("[mutex *]\nurl = local:\n", f"state_file = {self.home}/state")
+        self.env = {"PATH": os.environ["PATH"], "REDMUTEX_SOCKET": self.daemon.path, "HOME": str(self.home),
+                    "TZ": "UTC", "LC_ALL": "C.UTF-8"}
+
+    def start(self, *old_entries: str) -> None:
+        history = self.home / "state.history"
+        history.write_text("".join(f"ITEM {entry}\n" for entry in old_entries))
+        history.chmod(0o600)
+        self.daemon.start()
+
+    def redmutex(self, *words: str, status: int = 0) -> str:
+        done = subprocess.run([REDMUTEX, *words], env=self.env, cwd=self.home, text=True, capture_output=True,
+                              timeout=world.WAIT_S)
+        self.assertEqual(done.returncode, status, done.stderr)
+        return done.stdout + done.stderr
+
+    def entries(self, *words: str) -> List[Dict[str, Any]]:
+        return list(json.loads(self.redmutex("log", "--json", *words)))
+
+    def hold(self, name: str) -> "subprocess.Popen[bytes]":
+        job = subprocess.Popen([REDMUTEX, "run", name, "--", "cat"], env=self.env, cwd=self.home,
+                               stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, bufsize=0)
+        self.addCleanup(job.communicate)
+        self.addCleanup(job.kill)
+        assert job.stdin and job.stdout
+        job.stdin.write(b"x")
+        job.stdout.read(1)
+        return job
+
+    def test_the_table_has_one_row_for_each_lock_newest_last(self) -> None:
+        self.start(
+            "build start=1700017201000 uid=0 waited=0 held=41000 result=released status=0"
+            f" command=make%20test dir={self.home}/src/app",
+            "build start=1700017242000 uid=0 waited=38000 held=123000 result=replaced command=make%1b[2J dir=/src",
+            "db start=1700017400000 uid=0 waited=1500 held=2000 result=owner_ended note=migration",
+        )
+        self.assertEqual(self.redmutex("log").splitlines(), [
+            "START            NAME   USER  WAITED  HELD  RESULT  COMMAND",
+            "Nov 15 03:00:01  build  root  0s      41s   exit 0  make test (~/src/app)",
+            "Nov 15 03:00:42  build  root  38s     2m3s  lost    make<U+001B>[2J (/src)",
+            "Nov 15 03:03:20  db     root  1s      2s    ended   migration",
+        ])
+
+    def test_run_records_command_directory_and_how_it_ended(self) -> None:
+        self.start()
+        self.redmutex("run", "a,b", "--", "sh", "-c", "exit 3", status=3)
+        self.redmutex("run", "c", "--", "sh", "-c", "kill $$", status=128 + signal.SIGTERM)
+        job = self.hold("d")
+        self.redmutex("break", "d")
+        job.wait(world.WAIT_S)
+        self.redmutex("run", "e", "--", "true", "ä" * 1000)
+        entries = self.entries()
+        self.assertEqual([(entry["name"], entry["result"], entry.get("status")) for entry in entries], [
+            ("a", "released", 3), ("b", "released", 3), ("c", "released", 143), ("d", "broken", None),
+            ("e", "released", 0),
+        ])
+        self.assertEqual((entries[0]["command"], entries[0]["directory"]), ("sh -c 'exit 3'", str(self.home)))
+        self.assertRegex(entries[-1]["command"], r"^true '?ä{50,}\.\.\.$")
+
+    def test_a_job_is_recorded_once_if_the_daemon_crashes_under_it(self) -> None:
+        self.start()
+        job = self.hold("a")
+        self.daemon.kill()
+        self.daemon.start()
+        world.until("the resumed lock", lambda: "comm" in json.loads(self.redmutex("info", "--json", "a")))
+        assert job.stdin
+        job.stdin.close()
+        job.stdin = None
+        self.assertEqual(job.wait(world.WAIT_S), 0)
+        [entry] = self.entries()
+        self.assertEqual((entry["command"], entry["directory"], entry["status"]), ("cat", str(self.home), 0))
+
+    def test_name_count_and_time_select_entries(self) -> None:
+        now_ms = int(time.time()) * 1000
+        starts_ms = [now_ms - days * DAY_MS for days in range(250, 0, -1)]
+        self.start(*(f"{'ab'[n % 2]} start={start_ms} uid=0 held=1000 result=released"
+                     for n, start_ms in enumerate(starts_ms)))
+        date = time.strftime("%F", time.gmtime(starts_ms[-5] / 1000))
+        for words, expected in (
+            ([], starts_ms), (["b"], starts_ms[1::2]), (["a", "-n", "2"], starts_ms[-4::2]), (["other"], []),
+            (["--since", "60h"], starts_ms[-2:]), (["--since", date], starts_ms[-5:]),
+            (["--since", f"{date} 00:00"], starts_ms[-5:]), (["--since", "5s"], []),
+        ):
+            self.assertEqual([entry["start_ms"] for entry in self.entries(*words)], expected, words)
+        self.assertLessEqual(len(self.entries("--since", "yesterday")), 2)
+        self.assertIn("invalid time 'soon'\nhint: ", self.redmutex("log", "--since", "soon", status=64))
+
+    def test_the_waiting_line_has_the_usual_time(self) -> None:
+        self.start(*(f"a start=1 uid={os.getuid()} held={held_ms} result=released status=0 command=cat"
+                     for held_ms in (900000, 40000, 30000)))
+        self.hold("a")
+        waiter = terminal.Terminal(REDMUTEX, "-s", self.daemon.path, "run", "a", "--", "true")
+        self.addCleanup(waiter.end)
+        waiter.resize(24, 200)
+        waiter.see(r"waiting for a .* by cat in .*, usually 40s")
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
