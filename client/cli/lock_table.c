@@ -38,9 +38,9 @@ bool lock_is_idle(const struct redmutex_info *lock)
 	return lock->locked == REDMUTEX_FREE && info_n_waiters(lock) == 0 && lock->taken <= 0;
 }
 
-struct table lock_table_init(int width)
+struct text_table lock_table_init(int width)
 {
-	return (struct table){.columns = columns, .n_columns = COUNT(columns), .width = width};
+	return (struct text_table){.columns = columns, .n_columns = COUNT(columns), .width = width};
 }
 
 static const char *colour_of(const struct redmutex_info *lock)
@@ -75,7 +75,8 @@ static struct text take_of(const struct redmutex_info *info)
 	return info->take > 1 ? text_of("%jd", info->take) : (struct text){""};
 }
 
-void lock_table_add_lock(struct table *table, const struct lock_entry *entry, enum detail detail)
+void lock_table_add_lock(struct text_table *table, const struct lock_entry *entry,
+			 enum detail detail)
 {
 	const struct redmutex_info *lock = &entry->lock, *holder = &entry->holder;
 	struct party party = {.pid = 0};
@@ -92,7 +93,7 @@ void lock_table_add_lock(struct table *table, const struct lock_entry *entry, en
 				      party_summary(&party).s});
 }
 
-void lock_table_add_waiter(struct table *table, const struct redmutex_info *waiter)
+void lock_table_add_waiter(struct text_table *table, const struct redmutex_info *waiter)
 {
 	struct party party;
 

@@ -29,9 +29,10 @@ void lock_batch_add(struct lock_batch *batch, const struct redmutex_info *item);
 bool lock_is_idle(const struct redmutex_info *lock);
 
 /* lock_table_init - an empty table. @width: of the terminal, or 0 */
-struct table lock_table_init(int width);
+struct text_table lock_table_init(int width);
 
-void lock_table_add_lock(struct table *table, const struct lock_entry *entry, enum detail detail);
-void lock_table_add_waiter(struct table *table, const struct redmutex_info *waiter);
+void lock_table_add_lock(struct text_table *table, const struct lock_entry *entry,
+			 enum detail detail);
+void lock_table_add_waiter(struct text_table *table, const struct redmutex_info *waiter);
 
 #endif

@@ -26,7 +26,7 @@ struct table_row {
 	char *cells[TABLE_COLUMNS_MAX];
 };
 
-void table_append(struct table *table, const char *colour, const char *const *cells)
+void table_append(struct text_table *table, const char *colour, const char *const *cells)
 {
 	struct table_row *row;
 
@@ -44,7 +44,7 @@ void table_append(struct table *table, const char *colour, const char *const *ce
 /* ---- the layout ---- */
 
 /* Return: the width of the widest cell or the heading; 0: the column is hidden. */
-static int natural_width(const struct table *table, size_t column)
+static int natural_width(const struct text_table *table, size_t column)
 {
 	const int heading = display_width(table->columns[column].heading);
 	int widest = 0;
@@ -61,7 +61,7 @@ static int natural_width(const struct table *table, size_t column)
 }
 
 /* Return: how many columns are missing to give the last column up to @wish. */
-static int shortage(const struct table *table, int wish)
+static int shortage(const struct text_table *table, int wish)
 {
 	int used = (int)least(table->widths[table->n_columns - 1], wish);
 
@@ -71,7 +71,7 @@ static int shortage(const struct table *table, int wish)
 	return used - table->width;
 }
 
-static void lay_out(struct table *table)
+static void lay_out(struct text_table *table)
 {
 	const int name_min = table->width > NAME_SHARE ? table->width / NAME_SHARE : 1;
 
@@ -99,7 +99,7 @@ static bool uses_colour(void)
 	return is_screen(STDOUT_FILENO) && (no_color == NULL || no_color[0] == '\0');
 }
 
-static void print_line(const struct table *table, const char *colour, const char *const *cells)
+static void print_line(const struct text_table *table, const char *colour, const char *const *cells)
 {
 	struct text line = {""};
 	int padding = 0; /* written only if text follows */
@@ -128,7 +128,7 @@ static void print_line(const struct table *table, const char *colour, const char
 		puts(line.s);
 }
 
-void table_flush(struct table *table)
+void table_flush(struct text_table *table)
 {
 	if (table->n_rows > 0 && !table->has_heading) {
 		const char *headings[TABLE_COLUMNS_MAX] = {NULL};

@@ -25,7 +25,7 @@ struct table_column {
 #define ROW_YELLOW "33"
 
 /* The last column gets the space that is left; longer cells are cut. */
-struct table {
+struct text_table {
 	/* Set by the caller. */
 	const struct table_column *columns;
 	size_t n_columns;
@@ -39,7 +39,7 @@ struct table {
 };
 
 /* table_append - add a row. @cells: one for each column, without control characters; copied */
-void table_append(struct table *table, const char *colour, const char *const *cells);
+void table_append(struct text_table *table, const char *colour, const char *const *cells);
 
 /*
  * table_flush - print and remove the rows
@@ -47,6 +47,6 @@ void table_append(struct table *table, const char *colour, const char *const *ce
  * The first call with rows chooses the layout and prints the heading. So a long table can be
  * printed in batches.
  */
-void table_flush(struct table *table);
+void table_flush(struct text_table *table);
 
 #endif

@@ -49,7 +49,7 @@ struct listing {
 	bool all;	 /* also locks that are free */
 	bool all_hosts;	 /* also locks that only other hosts use */
 	bool names_only; /* for scripts and completion */
-	struct table table;
+	struct text_table table;
 	struct lock_batch batch;
 };
 

@@ -174,7 +174,7 @@ static struct text command_text(const struct redmutex_log_entry *entry)
 
 static void print_table(const struct log_selection *selection)
 {
-	struct table table = {
+	struct text_table table = {
 		.columns = columns,
 		.n_columns = COUNT(columns),
 		.width = screen_width(STDOUT_FILENO),

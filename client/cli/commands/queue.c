@@ -32,7 +32,7 @@ struct queue_output {
 	bool json;
 	const char *name; /* shown with each waiter if several queues are listed; else "" */
 	struct json_array array;
-	struct table table;
+	struct text_table table;
 };
 
 /* ---- waiters ---- */

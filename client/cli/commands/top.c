@@ -144,7 +144,7 @@ static void show_json(const struct top *top)
 
 /* The rows of one update. */
 struct top_rows {
-	struct table table;
+	struct text_table table;
 	size_t max; /* that fit on the screen */
 };
 
