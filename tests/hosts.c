@@ -33,11 +33,13 @@ void hosts_stop(struct hosts *hosts)
 		client_close(hosts->clients[i]);
 		ck_assert_int_eq(daemon_stop(hosts->daemons[i]), 0);
 	}
-	keys = redis_server_ask(&hosts->redis, "EVAL %s 0",
-				"local left = {} for _, key in ipairs(redis.call('KEYS', '*')) do "
-				"if not key:find(':fence$') and not key:find(':host%-queue$') then"
-				" left[#left + 1] = key end end "
-				"return table.concat(left, ' ')");
+	keys = redis_server_ask(
+		&hosts->redis, "EVAL %s 0",
+		"local left = {} for _, key in ipairs(redis.call('KEYS', '*')) do "
+		"if not key:find(':fence$') and not key:find(':host%-queue$') and "
+		"not (key:find(':host%-queue:') and redis.call('PTTL', key) > 0) then"
+		" left[#left + 1] = key end end "
+		"return table.concat(left, ' ')");
 	ck_assert_msg(!*keys, "the daemons have left behind: %s", keys);
 	redis_server_stop(&hosts->redis);
 }

@@ -480,12 +480,12 @@ START_TEST(info_tells_of_a_lock_that_may_linger_too)
 		char *lock = acquire(x, "told-linger note=one");
 
 		say(y, "INFO told-linger");
-		expect(y, "OK locked=true holder=elsewhere waiters=0 host=* note=one ttl=*");
+		expect(y, "OK locked=true holder=elsewhere waiters=0 host=* note=one held=* ttl=*");
 		/* The next holder of a lingering lock has a note of its own. */
 		release(x, "told-linger", lock);
 		lock = acquire(x, "told-linger note=two");
 		say(y, "INFO told-linger");
-		expect(y, "OK locked=true holder=elsewhere waiters=0 host=* note=two ttl=*");
+		expect(y, "OK locked=true holder=elsewhere waiters=0 host=* note=two held=* ttl=*");
 		release(x, "told-linger", lock);
 	}
 END_TEST

@@ -497,8 +497,10 @@ START_TEST(each_slot_is_announced)
 		ck_assert_ptr_nonnull(
 			strstr(redis_server_ask(&servers[0], "GET {told}:holder:2"), "note=two"));
 		say(y, "INFO told");
-		expect(y, "ITEM told slot=1 locked=true holder=elsewhere host=* note=one ttl=*");
-		expect(y, "ITEM told slot=2 locked=true holder=elsewhere host=* note=two ttl=*");
+		expect(y, "ITEM told slot=1 locked=true holder=elsewhere host=* note=one held=* "
+			  "ttl=*");
+		expect(y, "ITEM told slot=2 locked=true holder=elsewhere host=* note=two held=* "
+			  "ttl=*");
 		expect(y, "OK locked=false holder=elsewhere waiters=0 slots=3 taken=2");
 		release(c, "told", second);
 		ck_assert_str_eq(redis_server_ask(&servers[0], "EXISTS {told}:holder:2"), "0");
@@ -620,7 +622,7 @@ START_TEST(other_hosts_are_told_who_holds_what_had_slots_before)
 		say(c, "ACQUIRE told mode=shared");
 		expect(c, "OK *");
 		say(y, "INFO told");
-		expect(y, "OK locked=true holder=elsewhere waiters=0 ttl=*");
+		expect(y, "OK locked=true holder=elsewhere waiters=0 host=* held=* ttl=*");
 		say(y, "ACQUIRE told");
 		expect(y, "ERR already_locked the lock is already held");
 		client_close(c);
@@ -628,7 +630,8 @@ START_TEST(other_hosts_are_told_who_holds_what_had_slots_before)
 		say(c, "ACQUIRE told wait=forever note=mine");
 		expect(c, "OK *");
 		say(y, "INFO told");
-		expect(y, "OK locked=true holder=elsewhere waiters=0 host=* note=mine ttl=*");
+		expect(y,
+		       "OK locked=true holder=elsewhere waiters=0 host=* note=mine held=* ttl=*");
 	}
 END_TEST
 
