@@ -192,14 +192,21 @@ class Daemon(User):
         self.run_command("/tmp/rmx/bin/redmutex", "--user", "ping", env=env)
 
     def test_lock_limit_applies_to_each_process(self):
-        self.write_conf("[redmutexd]\nmax_locks_per_client = 2\n[mutex *]\nurl = local:\n")
-        self.user("ping")
-        for prefix in "ab":
-            with socket.socket(socket.AF_UNIX) as peer, peer.makefile() as replies:
-                peer.connect(f"\0redmutexd-{UID}")
-                owner = self.popen("/bin/sleep", "600").pid
-                peer.sendall("".join(f"ACQUIRE {prefix}{i} owner=pid:{owner}\n" for i in range(3)).encode())
-                self.assertEqual([replies.readline().split()[0] for _ in range(3)], ["OK", "OK", "ERR"])
+        self.need_root()  # root itself has no limits per user
+        alice = {"uid": ALICE, "env": {**CRON, "HOME": f"{HOMES}/alice"}}
+        self.write_conf("[redmutexd]\nmax_locks_per_client = 2\n[mutex *]\nurl = local:\n", f"{HOMES}/alice/.config")
+        self.user("ping", **alice)
+        client = f"""if True:
+            import socket, sys
+            peer = socket.socket(socket.AF_UNIX)
+            peer.connect("\\0redmutexd-{ALICE}")
+            replies = peer.makefile()
+            for i in range(3):
+                peer.sendall(f"ACQUIRE {{sys.argv[1]}}-{{i}} owner=pid:{{sys.argv[1]}}\\n".encode())
+                print(replies.readline().split()[0])"""
+        for _ in range(2):
+            owner = self.popen("/bin/sleep", "600", **alice)
+            self.assertEqual(self.run_command(PYTHON, "-c", client, str(owner.pid), **alice)[0], "OK\nOK\nERR\n")
 
     def test_nothing_is_started_without_it(self):
         env = {**LOGIN, "REDMUTEX_SOCKET": "/tmp/none"}
