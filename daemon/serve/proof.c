@@ -77,7 +77,7 @@ static struct flock byte_of(uint64_t proof, short type)
 
 int proof_open(const char *directory, uid_t uid, struct entropy *entropy, uint64_t *proof)
 {
-	uint64_t number, inode_bits;
+	uint64_t number, inode_bits = 0;
 	struct flock byte;
 	int fd, error;
 
@@ -107,7 +107,7 @@ enum liveness proof_check(const char *directory, uid_t uid, uint64_t proof)
 {
 	struct flock byte = byte_of(proof, F_WRLCK);
 	enum liveness liveness = HOLDER_UNSEEN;
-	uint64_t inode_bits;
+	uint64_t inode_bits = 0;
 	const int fd = open_file(directory, uid, proof, 0, &inode_bits);
 
 	if (fd < 0)
