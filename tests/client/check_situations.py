@@ -206,7 +206,7 @@ class Cell:
             until("the end of the lease", lambda: self.redis.ask("EXISTS", "m") == 0)
             self.await_ends()
             self.daemon.signal(signal.SIGCONT)
-        elif self.event_name == "the daemon restarts":
+        elif self.event_name == "the daemon stops":
             assert self.daemon.stop() == 0
             self.daemon.start()
         elif self.event_name == "the daemon is upgraded":

@@ -114,7 +114,7 @@ EVENTS = {
     "the lease ends": Event("loss", message=RUNS_OUT, needs_daemon=True),
     "the store dies": Event("loss", message=RUNS_OUT, needs_daemon=True),
     "the daemon hangs": Event("loss", message=RUNS_OUT, needs_daemon=True),
-    "the daemon restarts": Event("loss", message=r"lock 'm' was lost \(shutdown\); .*", needs_daemon=True),
+    "the daemon stops": Event("loss", message=r"lock 'm' was lost \(shutdown\); .*", needs_daemon=True),
     "the daemon is upgraded": Event("finish", needs_daemon=True),
 }
 STATUSES = {"finish": 0, "loss": 76, "INT": 130, "TERM": 143, "KILL": 137}
@@ -173,7 +173,7 @@ def outcome(event_name: str, work: Work, holder: Holder) -> Outcome:
     event, guarded = EVENTS[event_name], holder.kind == "guarded"
     living = tuple(step for step in work.steps if not is_ended(step, event, work, holder))
     if event.kind == "loss" and not guarded:
-        return Outcome(living, event_name == "the daemon restarts", 0, True, True)
+        return Outcome(living, event_name == "the daemon stops", 0, True, True)
 
     command_lives = event.kind != "finish" and (
         not signal_reaches_command(event, work, holder) or any(step.catches for step in living)
