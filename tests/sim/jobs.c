@@ -109,6 +109,7 @@ static void choose_options(struct job *job)
 	if (chance(world, 3000) && settings->hold_ms == 0)
 		request->options.ttl_ms = random_of(world, 50, 50 + traits->hold_us / 100);
 	request->options.renew = chance(world, 6000);
+	request->options.stoppable = chance(world, 5000);
 	request->options.shared = settings->n_slots == 1 && chance(world, traits->shares);
 	request->options.priority = chance(world, 1000) ? random_of(world, 1, 2) : 0;
 }
