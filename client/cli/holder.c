@@ -62,15 +62,22 @@ void party_describe(struct party *party, const struct redmutex_info *info, enum 
 	struct job job;
 	const bool found = !info_is_reserved(info) && job_find(info, &job);
 	const bool in_full = found && detail != DETAIL_PUBLIC && job_is_mine(&job);
-	const struct text command =
-		in_full ? job_command(&job) : program_of(info, found ? &job : NULL);
-	const bool is_default_note =
-		strchr(info->note, ' ') == NULL && strstr(command.s, info->note) != NULL;
+	struct text command = program_of(info, found ? &job : NULL), directory = {""};
+	bool is_default_note;
 
+	if (in_full) {
+		command = job_command(&job);
+		directory = job_directory(&job);
+	} else if (info->command[0] != '\0' && detail != DETAIL_PUBLIC) {
+		/* A kept place has no process, so the daemon remembers its job. */
+		command = text_of("%s", info->command);
+		directory = directory_text(info->directory);
+	}
+	is_default_note = strchr(info->note, ' ') == NULL && strstr(command.s, info->note) != NULL;
 	party->user = printable(user_of(info).s);
 	party->pid = found ? job.process.pid : info_is_reserved(info) ? 0 : reported_pid(info);
 	party->command = printable(command.s);
-	party->directory = printable(in_full ? job_directory(&job).s : "");
+	party->directory = printable(directory.s);
 	party->note = printable(is_default_note ? "" : info->note);
 	party->is_idle = in_full && detail == DETAIL_ACTIVITY && job_is_idle(&job);
 }

@@ -244,8 +244,11 @@ void job_json(const struct redmutex_info *info)
 	char command[JOB_ARGUMENTS_SIZE], directory[PATH_MAX];
 	struct job job;
 
-	if (!job_find(info, &job) || !job_is_mine(&job))
+	if (!job_find(info, &job) || !job_is_mine(&job)) {
+		json_text("command", info->command); /* only a kept place has these two */
+		json_text("directory", info->directory);
 		return;
+	}
 	join_words(&job, after_dashes(&job), command, sizeof(command));
 	read_directory(&job, directory);
 	json_text("command", command);

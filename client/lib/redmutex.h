@@ -103,6 +103,7 @@ enum {
 	REDMUTEX_LOCK_SIZE = 45,  /* a lock string and its terminator */
 	REDMUTEX_NAME_SIZE = 256, /* the longest name and its terminator; before 0.4: 129 */
 	REDMUTEX_NOTE_SIZE = 257, /* the longest note and its terminator */
+	REDMUTEX_JOB_SIZE = 401,  /* the same for a job's command or directory. Since: 0.5 */
 	REDMUTEX_SLOTS_MAX = 64,  /* the most slots that a mutex can have. Since: 0.4 */
 };
 
@@ -368,12 +369,15 @@ struct redmutex_info {
 	int64_t ahead_elsewhere;   /* with `place`: how many of them came before this connection */
 	int64_t silent_ms; /* the holder's host has stopped renewing the lock, this long ago */
 	int64_t usual_ms;  /* how long the holder's command usually holds the lock */
+	/* A kept place of this user, or any for root: what its waiter gave redmutex_set_job(). */
+	char command[REDMUTEX_JOB_SIZE];
+	char directory[REDMUTEX_JOB_SIZE];
 };
 #define REDMUTEX_INFO_INIT                                                                         \
 	{                                                                                          \
 		sizeof(struct redmutex_info), "", 0, 0, -1, -1, -1, "", "", -1, -1, -1, "", "",    \
 			"", -1, 0, -1, -1, -1, -1, -1, "", "", -1, -1, -1, -1, -1, 0, -1, 0, -1,   \
-			-1, -1, -1                                                                 \
+			-1, -1, -1, "", ""                                                         \
 	}
 
 /* The outcome of a request, for its callback. Since: 0.1 */

@@ -465,6 +465,8 @@ static void read_info(const struct reply *reply, const char *name, struct redmut
 							  : REDMUTEX_BLOCKER_OTHER;
 	rm_reply_text(reply, OPTION_COMM, info->comm, sizeof(info->comm));
 	rm_reply_text(reply, OPTION_NOTE, info->note, sizeof(info->note));
+	rm_reply_text(reply, OPTION_COMMAND, info->command, sizeof(info->command));
+	rm_reply_text(reply, OPTION_DIR, info->directory, sizeof(info->directory));
 	rm_reply_text(reply, OPTION_OWNER, info->owner, sizeof(info->owner));
 	rm_reply_text(reply, OPTION_HOST, info->host, sizeof(info->host));
 	rm_reply_text(reply, OPTION_USER, info->user, sizeof(info->user));

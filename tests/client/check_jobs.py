@@ -165,7 +165,7 @@ class Queue(Jobs):
         self.line_up(*call, "too")
         self.line_up(*call).kill()
         until("the kept place", lambda: self.queue()[0].get("away_ms"))
-        self.assertEqual(self.commands(), [None, "echo next", "echo agent", "echo agent too"])
+        self.assertEqual(self.commands(), ["echo agent", "echo next", "echo agent", "echo agent too"])
         holder.communicate(timeout=WAIT_S)
         until("its turn", lambda: self.info().get("note") == "kept for a waiter that is away")
         self.assertEqual(self.says("run", "-n", *call), "agent\n")

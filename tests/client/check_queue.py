@@ -15,7 +15,7 @@ from typing import Any
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 import own_machine
-from check_jobs import Jobs, needs_root
+from check_jobs import REDMUTEX, Jobs, needs_root
 from own_machine import ALICE, MALLORY
 from world import WAIT_S, Daemon, until
 
@@ -85,6 +85,13 @@ class Take(Queue):
         self.hold()
         for names, expected in (("plain,build,another", "1\n"), ("another,build", "0\n")):
             self.assertEqual(self.says("run", "--slot-env", "GPUS", names, "printenv", "GPUS"), expected)
+
+    def test_a_nested_job_sees_the_slots_of_its_parent(self) -> None:
+        self.says("slots", "build", "4")
+        self.hold()
+        outer = ("run", "--take", "2", "build", "--", REDMUTEX, "run")
+        self.assertEqual(self.says(*outer, *PRINT_SLOTS), "1,2\n")
+        self.assertIn("more slots", self.says(*outer, "--take", "3", *PRINT_SLOTS, status=64))
 
     def test_invalid_values_are_usage_errors(self) -> None:
         for take in ("0", "65", "two", "", "-1"):
@@ -253,6 +260,22 @@ class KeptPlaces(Queue):
         self.upgrade(daemon)
         self.reload(daemon, "allow_groups = 4002")
         self.assertEqual([place["uid"] for place in self.queue()], [ALICE])
+
+    @needs_root
+    def test_only_its_user_and_root_see_the_command_of_a_place(self) -> None:
+        daemon = self.service()
+        self.hold()
+        self.keep("secret", uid=ALICE, cwd="/usr")
+        waiter = self.line_up("--keep", "10m", "build", "--", "echo", "later", uid=ALICE)
+        self.upgrade(daemon)
+        waiter.terminate()
+        until("the second place", lambda: "away_ms" in self.queue()[1])
+        self.assertEqual(self.commands(), ["echo secret", "echo later"])
+        self.assertIn("echo secret (/usr)\n", self.says("queue", "build", uid=ALICE))
+        for output in ((), ("--json",)):
+            seen = self.says("queue", *output, "build", uid=MALLORY)
+            self.assertIn("echo", seen)
+            self.assertNotIn("secret", seen)
 
     def test_break_ends_a_reservation_and_its_place(self) -> None:
         holder = self.hold()
