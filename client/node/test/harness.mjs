@@ -96,12 +96,12 @@ export async function startRedis() {
 }
 
 /** Starts a daemon with a state file, in which "gpu" has three slots. */
-export async function startDaemon({ url = "local:", program = DAEMON } = {}) {
+export async function startDaemon({ url = "local:", defaults = "", program = DAEMON } = {}) {
     const directory = temporaryDirectory();
     const socket = `${directory}/sock`;
     fs.writeFileSync(`${directory}/ini`, [
         "[redmutexd]", `socket = ${socket}`, `state_file = ${directory}/state`,
-        "[defaults]", `url = ${url}`, "[mutex *]", "[mutex gpu]", "slots = 3", "",
+        "[defaults]", `url = ${url}`, defaults, "[mutex *]", "[mutex gpu]", "slots = 3", "",
     ].join("\n"));
     const daemon = {
         socket,

@@ -6,8 +6,9 @@ import { createRequire } from "node:module";
 import { inspect } from "node:util";
 import { Worker } from "node:worker_threads";
 import * as redmutex from "../index.js";
-import { PACKAGE, TOKEN, aborted, connect, node, scriptedDaemon, start, startDaemon, test, until, waiters }
-    from "./harness.mjs";
+import {
+    COMMAND, PACKAGE, TOKEN, aborted, connect, node, scriptedDaemon, start, startDaemon, test, until, waiters,
+} from "./harness.mjs";
 
 async function setUp() {
     const daemon = await startDaemon();
@@ -82,6 +83,25 @@ test("each holder of a lock with slots gets its own", async () => {
     }
     assert.equal(await client.exists("gpu"), true);
     assert.deepEqual((await client.acquire("a")).slots, []);
+});
+
+test("take gets several slots at once", async () => {
+    const { client } = await setUp();
+    const two = await client.acquire("gpu", { take: 2 });
+    assert.deepEqual([two.slot, two.slots], [1, [1, 2]]);
+    await assert.rejects(client.acquire("gpu", { take: 2, wait: 0 }), { code: "already_locked" });
+    await assert.rejects(client.acquire("gpu", { take: 4 }), { code: "unsupported" });
+    await two.release();
+    assert.deepEqual(await client.lock("gpu", { take: "all" }, ({ slots }) => slots), [1, 2, 3]);
+});
+
+test("under `redmutex run`, the system service nests only on request", async () => {
+    const daemon = await startDaemon();
+    const script = `
+        console.log(await redmutex.acquire("a").catch((error) => error.code));
+        console.log(await redmutex.lock("a", { nested: true }, () => "nested"));`;
+    const job = start([COMMAND, "run", "a", "--", ...node(script)], daemon.env);
+    assert.deepEqual([await job.readLine(), await job.readLine(), await job.exited], ["deadlock", "nested", 0]);
 });
 
 test("a higher priority is served first, and a newest waiter replaces the one before", async () => {

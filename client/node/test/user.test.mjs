@@ -102,3 +102,26 @@ test("the examples in the documentation run", async () => {
         assert.equal(await start([process.execPath, "--input-type=module", "-e", script], USER).exited, 0, code);
     }
 });
+
+test("under `redmutex run`, locks of the same name nest and take turns", async () => {
+    const script = `
+        const events = [];
+        await Promise.all([1, 2].map((id) => redmutex.lock("a b", async ({ fence }) => {
+            events.push(id);
+            await redmutex.exists("other");
+            events.push(String(fence) === process.env.REDMUTEX_FENCE);
+        })));
+        const refusal = await redmutex.acquire("a b", { nested: false }).catch((error) => error.code);
+        console.log(events.join(), refusal);`;
+    const job = start([COMMAND, "--user", "run", "a b", "--", ...node(script)], USER);
+    assert.equal(await job.readLine(), "1,true,2,true deadlock");
+    assert.equal(await job.exited, 0);
+});
+
+test("a program that is not a descendant of `redmutex run` nests through its environment", async () => {
+    const job = start([COMMAND, "--user", "run", "a", "--", "sh", "-c", 'echo "$REDMUTEX_HELD"; cat']);
+    const child = start(node(TRY_LOCK), { ...USER, REDMUTEX_HELD: await job.readLine() });
+    assert.equal(await child.readLine(), "held");
+    job.stdin.end();
+    assert.equal(await job.exited, 0);
+});
