@@ -23,10 +23,14 @@ const TIMEOUT_MS = 60_000;
 let cleanups = [];
 
 export function test(name, body) {
-    nodeTest(name, { timeout: TIMEOUT_MS }, async (context) => {
+    nodeTest(name, async (context) => {
+        // The timeout option of node:test would start the next test without these cleanups.
+        let timer;
+        const timeout = new Promise((_, reject) => (timer = setTimeout(reject, TIMEOUT_MS, new Error("timed out"))));
         try {
-            await body(context);
+            await Promise.race([body(context), timeout]);
         } finally {
+            clearTimeout(timer);
             for (const cleanup of cleanups.reverse()) {
                 await cleanup();
             }
