@@ -2,6 +2,7 @@
 // The interface, with a healthy daemon.
 import assert from "node:assert/strict";
 import { once } from "node:events";
+import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { inspect } from "node:util";
 import { Worker } from "node:worker_threads";
@@ -275,6 +276,17 @@ test("a release is repeated after a limit, and other refusals are reported", asy
     (await daemon.expect(/^RELEASE/))("ERR limit max_pending_per_client: 1024 requests are open");
     (await daemon.expect(/^RELEASE/))("ERR denied no longer in allow_users");
     await assert.rejects(locked, { code: "denied" });
+});
+
+test("the client knows every error code of the protocol", async () => {
+    const daemon = await scriptedDaemon();
+    const rows = [...readFileSync(`${PACKAGE}/../../proto/errors.def`, "utf8").matchAll(/^ERROR\(\w+, "(\w+)"/gm)];
+    assert.ok(rows.length > 10);
+    for (const [, code] of rows) {
+        const asked = daemon.client.request("PING");
+        (await daemon.expect(/^PING$/))(`ERR ${code} text`);
+        await assert.rejects(asked, { code });
+    }
 });
 
 test("an endless reply ends the connection", async () => {
