@@ -67,8 +67,10 @@ class Link:
         world.until("a namespace", lambda: os.readlink(namespace) != os.readlink("/proc/self/ns/net"))
         self.before = ["nsenter", f"--net={namespace}"]
         self.ends = open_tun(self.name), open_tun("cable")
-        ip(f"link set cable netns {self.keeper.pid}", f"link set {self.name} up", f"route add {address} dev {self.name}")
-        ip(f"address add {address}/32 dev cable", "link set cable up", "route add default dev cable", before=self.before)
+        ip(f"link set cable netns {self.keeper.pid}", f"link set {self.name} up")
+        ip(f"route add {address} dev {self.name}")
+        ip(f"address add {address}/32 dev cable", "link set cable up", before=self.before)
+        ip("route add default dev cable", before=self.before)
 
     def cut(self) -> None:
         """From now on, all packets of the host are lost in silence."""
@@ -142,10 +144,12 @@ class Store(NamedTuple):
 def start_store(kind: str) -> Store:
     """kind: one of STORES"""
     if kind == "cluster":
-        node = Server("--cluster-enabled", "yes", "--cluster-announce-ip", SERVERS)
-        node.ask("CLUSTER", "ADDSLOTS", *range(16384))
-        world.until("the cluster", lambda: b"cluster_state:ok" in node.ask("CLUSTER", "INFO"))
-        return Store(f"redis-cluster://{node.address}", [node])
+        nodes = [Server("--cluster-enabled", "yes", "--cluster-announce-ip", SERVERS) for _ in range(2)]
+        for i, node in enumerate(nodes):
+            node.ask("CLUSTER", "ADDSLOTS", *range(8192 * i, 8192 * (i + 1)))
+        nodes[0].ask("CLUSTER", "MEET", SERVERS, nodes[1].port)
+        world.until("the cluster", lambda: all(b"cluster_state:ok" in node.ask("CLUSTER", "INFO") for node in nodes))
+        return Store(f"redis-cluster://{nodes[0].address}", nodes)
     servers = [Server() for _ in range(3 if kind == "quorum" else 1)]
     if kind == "sentinel":
         return Store(f"redis-sentinel://{Sentinel(servers[0]).address}/locks", servers)

@@ -213,14 +213,8 @@ static void list_mutex(struct list *list, struct mutex *mutex)
 
 	if (!list_wants(list, mutex_name(mutex)) || !server_allows(mutex_section(mutex), session))
 		return;
-	if (!describe_in_use(mutex)) {
-		/* After INFO, clients ask for the slots by the name, even if only others hold them.
-		 */
-		if (!list->walk && mutex_n_keys(mutex) > 1 &&
-		    strcmp(list->pattern, mutex_name(mutex)) == 0)
-			list_look(list, mutex, true);
+	if (!describe_in_use(mutex))
 		return;
-	}
 	if (list->walk)
 		key_walk_note(list->walk, mutex_name(mutex));
 	lock = describe_local(mutex);
@@ -231,6 +225,25 @@ static void list_mutex(struct list *list, struct mutex *mutex)
 	item_begin(list, &w, mutex_name(mutex));
 	describe_here(session, &w, lock);
 	session_line_end(session, &w);
+}
+
+/*
+ * After INFO, clients ask for the slots of a mutex by its name. They get them even if only other
+ * hosts hold them, in which case a member of a family is not in the table.
+ */
+static void list_slots_elsewhere(struct list *list)
+{
+	struct session *session = list->call->session;
+	struct mutex *mutex;
+
+	if (list->walk || !*list->pattern || strchr(list->pattern, '*'))
+		return;
+	mutex = table_find(session->server->table, list->pattern, strlen(list->pattern));
+	if (!mutex || describe_in_use(mutex) || mutex_n_keys(mutex) <= 1 ||
+	    !server_allows(mutex_section(mutex), session))
+		return;
+	table_cursor_move(&list->cursor, NULL); /* no other mutex has this name */
+	list_look(list, mutex, true);
 }
 
 static void look_done(struct lock_request *request)
@@ -308,7 +321,10 @@ bool list_step(struct call *call)
 		scheduler_add(call->session->server, call->session);
 		return true;
 	}
-	list_begin(list);
+	if (!list->begun) {
+		list_begin(list);
+		list_slots_elsewhere(list);
+	}
 	for (int i = 0; i < LIST_STEP_MUTEXES; i++) {
 		if (list_waits(call) || session_has_enough(call->session))
 			return true;

@@ -57,8 +57,8 @@ class View(Hosts):
         self.hold(2, "mine")
         released = self.hold(0, "released")
         released.ask(f"RELEASE released {released.lock}")
-        for server in self.store.servers:  # several batches of SCAN
-            server.ask("MSET", *(f"{{other}}:{i}" for i in range(6000)))
+        # Several batches of SCAN. In a cluster, the last server has this hash tag.
+        self.store.servers[-1].ask("MSET", *(f"{{a}}:{i}" for i in range(6000)))
         self.assertEqual(self.command(2, "list", "--names").stdout.split(), ["mine"])
         names = self.command(2, "list", "--all-hosts", "--names").stdout.split()
         self.assertEqual(names, ["a", "b", "café", "gpu-x", "job{42}", "mine"])
@@ -96,6 +96,20 @@ class ViewAtAQuorum(View):
 
 
 class OneServer(Hosts):
+    def test_a_list_survives_an_upgrade_and_its_client(self) -> None:
+        self.hold(0, "a")
+        self.hold(2, "connected")
+        self.store.servers[0].signal(signal.SIGSTOP)
+        stays, goes = (self.send(2, "@l LIST a hosts=all\n@q QUEUE a hosts=all\n@p PING") for _ in range(2))
+        for client in (stays, goes):
+            self.assertEqual(client.hear(), "@p OK")
+        goes.close()
+        self.hosts[2].signal(signal.SIGUSR2)
+        self.hosts[2].until_it_logs("took over from")
+        self.store.servers[0].signal(signal.SIGCONT)
+        lines = sorted(" ".join(stays.hear().split()[:3]) for _ in range(3))
+        self.assertEqual(lines, ["@l ITEM a", "@l OK 1", "@q OK 0"])
+
     def test_the_waiting_line_counts_other_hosts(self) -> None:
         self.hold(0, "job")
         self.send(1, "ACQUIRE job wait=600000")
@@ -108,12 +122,12 @@ class OneServer(Hosts):
 
     def test_info_and_check_report_a_host_that_has_stopped_renewing(self) -> None:
         for words in ("alone", "together mode=shared", "gpu-x"):
-            self.hold(0, f"{words} renew=yes ttl=6000")
-        self.hold(0, "unrenewed ttl=6000")
+            self.hold(0, f"{words} renew=yes ttl=12000")
+        self.hold(0, "unrenewed ttl=20000")
         self.assertEqual(self.command(1, "check", "alone").returncode, 0)
         self.hosts[0].signal(signal.SIGSTOP)
         for name in ("alone", "together", "gpu-x"):
-            world.until("the report", lambda: "has not renewed the lock" in self.command(1, "info", name).stdout, 10)
+            world.until(name, lambda: "has not renewed the lock" in self.command(1, "info", name).stdout, 15)
             self.assertEqual(self.command(1, "check", name).returncode, 2)
         self.assertEqual(self.command(1, "check", "unrenewed").returncode, 0)
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The order of hosts (promise 7): in the store's queue, and at a quorum, which has none. */
+/* The order of hosts (promise 7): in the store's queue, and at a quorum without one. */
 #include "config.h"
 
 #include <check.h>
@@ -224,6 +224,88 @@ START_TEST(a_daemon_outside_the_queue_gets_the_next_gap)
 	}
 END_TEST
 
+START_TEST(a_host_announces_its_waiters_again_when_their_number_changes)
+	{
+		const struct lock_request waiter = {.wait_us = CLOCK_NEVER,
+						    .announce = "host=here"};
+
+		world_settings.announce = world_store.has_queue = true;
+		world_begin();
+		world_acquire_as(&ra, &a, waiter);
+		subscribe();
+		ck_assert_uint_eq(world_first()->queuing.n_waiters, 1);
+		refuse_at(5);
+		world_pass_ms(100);
+		world_acquire_as(&rb, &b, waiter);
+		ck_assert_int_eq(ms_until_command(), 250);
+		ck_assert_uint_eq(world_first()->queuing.n_waiters, 2);
+		ck_assert_uint_eq(world_first()->queuing.waited_ms[0], 350);
+		ck_assert_uint_eq(world_first()->queuing.waited_ms[1], 250);
+		refuse_at(5);
+		ck_assert_int_ge(ms_until_command(), 1000);
+		refuse_at(5);
+		end();
+	}
+END_TEST
+
+START_TEST(info_asks_for_other_hosts_although_the_lock_is_held_here)
+	{
+		world_begin();
+		world_hold(&ra, &a);
+		rb.request.lists_hosts = true;
+		world_request(&rb, REQUEST_INFO);
+		ck_assert(world_expect(STORE_LOOK)->lists_hosts);
+		world_first()->look.hosts = "0 1 0";
+		world_reply(STORE_LOOK, STORE_HELD);
+		OUTCOME(rb, OUTCOME_OK);
+		world_release_ok(ra.string);
+		world_end();
+	}
+END_TEST
+
+START_TEST(a_scan_advances_only_if_the_store_answers)
+	{
+		world_begin();
+		ra.request.scans = true;
+		ra.request.scan.cursor = 7;
+		world_request(&ra, REQUEST_INFO);
+		ck_assert_uint_eq(world_expect(STORE_SCAN)->scan.position.cursor, 7);
+		world_first()->scan = (struct store_scan){.position.cursor = 9, .keys = "k"};
+		world_reply(STORE_SCAN, _i ? STORE_OK : STORE_REFUSED);
+		OUTCOME(ra, _i ? OUTCOME_OK : OUTCOME_UNAVAILABLE);
+		ck_assert_uint_eq(ra.request.scan.cursor, _i ? 9 : 7);
+		world_end();
+	}
+END_TEST
+
+START_TEST(a_distant_host_leaves_the_queue_if_its_client_does_not_return)
+	{
+		wait_at(1);
+		world_store.round_trip_us = 150 * MS_US;
+		for (int returns = 1; returns >= 0; returns--) {
+			struct store_op *op;
+
+			if (returns)
+				world_message(STORE_MESSAGE_TURN);
+			ck_assert_int_eq(world_first()->queuing.turn_ms, 400);
+			world_pass_ms(150);
+			world_answer_ok(STORE_ACQUIRE, 7);
+			world_release(&released, ra.string);
+			op = world_expect(STORE_RELEASE);
+			ck_assert_int_eq(op->queuing.enter, !returns);
+			op->queued = (struct store_queued){.position = !returns, .others = true};
+			world_pass_ms(150);
+			world_answer(op, STORE_OK);
+			if (returns)
+				world_acquire(&ra, &a, LONG_MS);
+		}
+		ck_assert_int_eq(ms_until_command(), 50);
+		ck_assert(world_expect(STORE_SERVE)->queuing.leave);
+		world_reply(STORE_SERVE, STORE_OK);
+		end();
+	}
+END_TEST
+
 START_TEST(the_daemon_that_gives_a_turn_serves_until_no_host_is_silent)
 	{
 		wait_at(1);
@@ -331,6 +413,10 @@ static Suite *suite(void)
 	tcase_add_test(tc, a_host_enters_again_when_another_finds_the_queue_empty);
 	tcase_add_test(tc, a_host_whose_waiter_has_gone_leaves_and_passes_a_late_turn_on);
 	tcase_add_test(tc, a_daemon_outside_the_queue_gets_the_next_gap);
+	tcase_add_test(tc, a_host_announces_its_waiters_again_when_their_number_changes);
+	tcase_add_test(tc, info_asks_for_other_hosts_although_the_lock_is_held_here);
+	tcase_add_loop_test(tc, a_scan_advances_only_if_the_store_answers, 0, 2);
+	tcase_add_test(tc, a_distant_host_leaves_the_queue_if_its_client_does_not_return);
 	tcase_add_test(tc, the_daemon_that_gives_a_turn_serves_until_no_host_is_silent);
 
 	tc = tcase_create("quorum");

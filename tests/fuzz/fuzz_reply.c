@@ -7,6 +7,7 @@
 #include <hiredis/hiredis.h>
 #include <string.h>
 
+#include "serve/elsewhere.h"
 #include "store/redis/script.h"
 #include "store/redis/server_error.h"
 
@@ -35,6 +36,8 @@ static void try_reply(uint8_t asked, unsigned how, const redisReply *reply)
 		.acquire.plain = (asked & 0x30) == 0x20 && how == 0,
 		.want = asked & 0x40,
 		.queuing.on = asked & 0x80,
+		.queuing.ask = (asked & 0xc0) == 0xc0,
+		.lists_hosts = asked & 0x20,
 		.ttl_ms = 1000,
 		.shared = how == 1,
 		.slots.n = how == 2 ? 3 : 0,
@@ -90,6 +93,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
 	if (size == 0 || announces_too_much(data, size))
 		return 0;
+	/* The same bytes as the list of hosts in the answer to a LOOK. */
+	CHECK(elsewhere_count((struct span){(const char *)data, size}, 1000) >= 0);
 	reader = redisReaderCreate();
 	CHECK(reader != NULL);
 	/* In two pieces, as they may arrive. */
