@@ -87,7 +87,9 @@ static bool comes_first(const struct job *waiter, const struct job *job)
 
 	if (rank_of(waiter) != rank_of(job))
 		return rank_of(waiter) > rank_of(job);
-	if (job->request.wait_us == 0)
+	/* A waiter whose time ends during an attempt becomes a try, but stays in its user's pool.
+	 */
+	if (job->request.wait_us == 0 && !job->request.user)
 		return is_older && !exchanges_places(waiter);
 	if (waiter->uid == job->uid && priority != job->request.options.priority)
 		return priority > job->request.options.priority;
