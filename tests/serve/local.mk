@@ -47,6 +47,8 @@ EXTRA_DIST += tests/serve/check_nested.py tests/serve/check_churn.py tests/serve
 fleet_tests = tests/client/check_all_hosts.py tests/serve/check_fleet.py tests/serve/check_reboot.py
 TESTS += $(fleet_tests)
 EXTRA_DIST += $(fleet_tests) tests/network.py
+TESTS += tests/serve/check_full_disk.py
+EXTRA_DIST += tests/serve/check_full_disk.py
 
 tests_serve_check_journal_LDADD = daemon/journal/libjournal.a $(core_world_libs)
 tests_serve_check_kept_LDADD = $(daemon_libs) $(CHECK_LIBS)
