@@ -363,9 +363,9 @@ static const char *why_unfit(const struct lock *parent, const struct lock_reques
 {
 	if (parent->shared && !request->options.shared &&
 	    !CORE_MISTAKE(nest_exclusive_inside_shared))
-		return "an exclusive lock can't be taken inside a shared one";
+		return "cannot take an exclusive lock inside a shared one";
 	if (request_n_slots(request) > lock_n_slots(parent))
-		return "a nested lock can't take more slots than the enclosing lock has";
+		return "a nested lock cannot take more slots than the enclosing lock has";
 	return "";
 }
 

@@ -84,7 +84,8 @@ static void leave(struct recovery *recovery, uint32_t cell, const struct journal
 	struct journal *journal = &recovery->file->journal;
 
 	if (why)
-		log_warning("%s: a lock of the last run is left to expire: %s", entry->name, why);
+		log_warning("%s: a lock from the previous run is left to expire: %s", entry->name,
+			    why);
 	journal->class->drop(journal, cell);
 	recovery->n_left++;
 }
@@ -109,7 +110,7 @@ static struct mutex *recall(struct recovery *recovery, uint32_t cell,
 	mutex = store && *key ? table_recall(recovery->table, entry->name, len, store, key, n_slots)
 			      : NULL;
 	if (!mutex)
-		leave(recovery, cell, entry, "its store or key is not configured any more");
+		leave(recovery, cell, entry, "its store or key is no longer configured");
 	return mutex;
 }
 
@@ -249,7 +250,7 @@ static void adopt_entry(struct recovery *recovery, uint32_t cell, struct journal
 		return;
 	}
 	if (!entry->lease_known) {
-		leave(recovery, cell, entry, "the clock was set back since");
+		leave(recovery, cell, entry, "the clock was set back");
 		return;
 	}
 	mutex = recall(recovery, cell, entry);
@@ -394,7 +395,7 @@ static void recover_cells(struct recovery *recovery)
 static void report_damage(struct recovery *recovery)
 {
 	if (recovery->n_damaged > 0)
-		log_error("%s: %u entries are damaged; what they stood for is left to expire",
+		log_error("%s: %u entries are damaged; their locks are left to expire",
 			  recovery->file->path, recovery->n_damaged);
 	recovery->n_damaged = 0;
 }
@@ -406,8 +407,8 @@ static void report_result(struct recovery *recovery)
 
 	report_damage(recovery);
 	if (recovery->n_adopted + n_removed + recovery->n_left > 0)
-		log_info("of the last run: %u locks are still held, %u are being removed, %u are "
-			 "left to expire",
+		log_info("locks from the previous run: %u still held, %u being removed, %u left to "
+			 "expire",
 			 recovery->n_adopted, n_removed, recovery->n_left);
 }
 
@@ -532,9 +533,8 @@ void journal_recover(struct journal_file *file, struct table *table, journal_own
 	};
 	put_off_all(recovery);
 	if (file->is_copy && recovery->urgent.n > 0)
-		log_warning("%s was written on another machine, or in another place, and copied: "
-			    "its %u locks may still be held there, and are left alone until "
-			    "their leases end",
+		log_warning("%s was copied from another machine or path; its %u locks may still be "
+			    "held there, and are left to expire",
 			    file->path, recovery->urgent.n);
 	if (recovery->urgent.n == 0)
 		report_result(recovery);

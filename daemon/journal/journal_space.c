@@ -147,8 +147,8 @@ static bool grow(struct journal_space *space)
 	error = add_chunk(space);
 	if (!error)
 		return true;
-	log_error("%s can't grow: %s; what is locked beyond it is not removed after a crash, but "
-		  "expires",
+	log_error("cannot grow %s: %s; further locks are not recovered after a crash, and expire "
+		  "instead",
 		  space->path, strerror(-error));
 	space->retry_us = now_us + RETRY_US;
 	return false;

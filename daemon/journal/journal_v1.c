@@ -182,8 +182,8 @@ static int put_cells(struct journal_space *space, const char *file, uint32_t n)
 	for (uint32_t cell = 0; cell < n && !error; cell++)
 		n_damaged += !is_free(file, cell) && !put_cell(space, file, cell);
 	if (n_damaged > 0)
-		log_error("%s: %u entries are damaged; what they stood for is left to expire",
-			  space->path, n_damaged);
+		log_error("%s: %u entries are damaged; their locks are left to expire", space->path,
+			  n_damaged);
 	return error;
 }
 

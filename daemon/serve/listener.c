@@ -300,7 +300,7 @@ static int socket_listen(int fd, const char *path, const struct conf *conf)
 		return -errno;
 	}
 	if (listen(fd, SOMAXCONN) < 0) {
-		log_error("%s: can't listen: %s", path, strerror(errno));
+		log_error("%s: cannot listen: %s", path, strerror(errno));
 		return -errno;
 	}
 	return 0;

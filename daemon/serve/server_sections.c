@@ -87,7 +87,8 @@ static bool store_log_in(struct server_store *store, const struct store_settings
 	store_free(store->next);
 	store->next = next;
 	store_settings_take_login(&store->settings, settings);
-	log_info("%s: its new login is tried; until that works, the old one is used", next->name);
+	log_info("%s: trying the new credentials; the old ones are used until they work",
+		 next->name);
 	return true;
 }
 
@@ -95,7 +96,7 @@ void server_try_login(struct server_store *store)
 {
 	if (!store->store->class->take_login(store->store, store->next))
 		return;
-	log_info("%s: its new login is in use", store->store->name);
+	log_info("%s: switched to the new credentials", store->store->name);
 	store_free(store->next);
 	store->next = NULL;
 	store_settings_deinit(&store->before);

@@ -52,7 +52,7 @@ static const char ready_words[] = "ready to take over: redmutexd ";
 #define GOING_ON "; continuing with redmutexd " PACKAGE_VERSION
 
 static const char nested_words[] =
-	"upgrade: releases before 0.5.0 can't take over while nested locks are held";
+	"upgrade: releases before 0.5.0 cannot take over while nested locks are held";
 
 /* A release as one number, without its patch level. */
 #define RELEASE(major, minor) (1000 * (major) + (minor))
@@ -656,7 +656,7 @@ bool handover_finish(struct server *server, int fd)
 	char why[256] = "";
 
 	if (!server_load(server, fd, false, why, sizeof(why))) {
-		log_error("upgrade: can't go on with the state of the previous program: %s", why);
+		log_error("upgrade: cannot load the state of the previous program: %s", why);
 		return false;
 	}
 	sweeper_collect(server->base);

@@ -182,10 +182,9 @@ static bool load_listener(struct load *load)
 	listener_inherit(server->listener, path, load_fd(load, "lock_fd"));
 	if (listener_adopt(server->listener, fd) < 0 ||
 	    (fd2 >= 0 && listener_adopt(server->listener, fd2) < 0))
-		return refuse(load, "the listening socket can't be used");
+		return refuse(load, "cannot use the listening socket");
 	if (path && strcmp(path, server->conf->socket_path) != 0)
-		log_warning("socket has changed, which takes effect when the daemon is started "
-			    "again");
+		log_warning("socket has changed; restart the daemon to apply it");
 	return true;
 }
 
@@ -224,7 +223,7 @@ static bool load_store(struct load *load)
 	load->store = good ? server_use_store(load->server, &settings) : NULL;
 	store_settings_deinit(&settings);
 	if (!good)
-		return refuse(load, "a store of the old process can't be opened: %s", text);
+		return refuse(load, "cannot open a store of the previous program: %s", text);
 	if (load->store->store->class->load && !load->local) {
 		load->local = load->store;
 		load->local->n_sections++;
@@ -310,7 +309,7 @@ static bool load_section(struct load *load)
 	free(conf.name);
 	free(conf.key);
 	return good ? names_add(load, &load->sections, section)
-		    : refuse(load, "a section of the old process is incomplete");
+		    : refuse(load, "incomplete section record");
 }
 
 static bool load_cooldown(struct load *load)
@@ -333,7 +332,7 @@ static bool load_owner(struct load *load)
 	record_get_rows(&load->record, owner_rows, &before);
 	HASH_FIND(hh, load->server->owners, &before.pid, sizeof(before.pid), owner);
 	if (fd < 0 || owner)
-		return refuse(load, "a process that owns locks is not known");
+		return refuse(load, "unknown process in an owner record");
 	owner = owner_new(load->server, before.pid, fd, before.uid, before.holder.born);
 	return names_add(load, &load->owners, owner);
 }
@@ -389,7 +388,7 @@ static bool load_session(struct load *load)
 	record_get_rows(&load->record, peer_rows, &peer);
 	session = fd < 0 ? NULL : session_open(load->server, fd, &peer, true);
 	if (!session)
-		return refuse(load, "the connection of process %d can't be taken over: %s",
+		return refuse(load, "cannot take over the connection of process %d: %s",
 			      (int)peer.pid, fd < 0 ? "it is closed" : strerror(errno));
 	record_get_rows(&load->record, session_rows, session);
 	load->session = session;
@@ -408,7 +407,7 @@ static bool load_acquire(struct load *load, struct call *call)
 	struct holder *owner = find_holder(&load->finder, (uint64_t)get(load, "owner", INT64_MAX));
 
 	if (!owner || (owner->kind == HOLDER_CONNECTION && owner != &session->holder))
-		return refuse(load, "the owner in a request is not known");
+		return refuse(load, "unknown owner in a request");
 	call->request.owner = owner;
 	call->request.acquirer = &session->holder;
 	call->request.note = call->note;
@@ -432,23 +431,23 @@ static bool load_call(struct load *load)
 	if (record_copy_text(&load->record, "verb", verb, sizeof(verb)))
 		found = verb_find(span_of(verb));
 	if (found < 0 || !session || !record_copy_text(&load->record, "tag", tag, sizeof(tag)))
-		return refuse(load, "the verb of a request is not known: %s", verb);
+		return refuse(load, "unknown verb in a request: %s", verb);
 	request.verb = (enum verb)found;
 	request.tag = span_of(tag);
 	request.wait_ms = flag(load, "waits");
 	if (request.tag.len > 0 && call_find(session, request.tag))
-		return refuse(load, "two requests have one tag");
+		return refuse(load, "duplicate tag in two requests");
 	if (flag(load, "open"))
 		call = call_new(session, &request);
 	else
 		call = request.verb == VERB_RELEASE ? call_new_silent(session) : NULL;
 	if (!call)
-		return refuse(load, "a request of the old process can't be taken over");
+		return refuse(load, "cannot take over a request of the previous program");
 	if (request.verb == VERB_QUIT)
 		session->quit = call;
 	bad = record_get_rows(&load->record, call_rows, call);
 	if (bad)
-		return refuse(load, "the %s of a request makes no sense", bad);
+		return refuse(load, "invalid %s in a request", bad);
 	return names_add(load, &load->calls, call) &&
 	       (request.verb != VERB_ACQUIRE || load_acquire(load, call));
 }
@@ -488,7 +487,7 @@ static bool load_list(struct load *load)
 	struct call *call = names_find(&load->calls, (uint64_t)get(load, "call", INT64_MAX));
 
 	if (!call || call->verb != VERB_LIST || call->list || !list_load(call, &load->record))
-		return refuse(load, "a LIST can't be taken over");
+		return refuse(load, "cannot take over a LIST");
 	return true;
 }
 
@@ -500,7 +499,7 @@ static bool load_look(struct load *load)
 
 	free(name);
 	if (!call || !call->list)
-		return refuse(load, "a LIST can't be taken over");
+		return refuse(load, "cannot take over a LIST");
 	if (mutex) /* NULL: the mutex is not configured any more */
 		list_load_look(call, mutex);
 	return true;
@@ -570,7 +569,8 @@ static bool check_calls(struct load *load)
 		if (call->verb == VERB_QUIT)
 			continue;
 		if (call->verb == VERB_LIST ? !call->list : call->request.state == REQUEST_IDLE)
-			return refuse(load, "nobody answers a request: %s", verb_word(call->verb));
+			return refuse(load, "a request belongs to no mutex: %s",
+				      verb_word(call->verb));
 		call->mutex = call->request.mutex;
 	}
 	return true;
@@ -623,7 +623,7 @@ static void release(struct table_finder *finder)
 static void fail(struct table_finder *finder, const char *why)
 {
 	(void)finder;
-	log_error("upgrade: can't go on with the state of the previous program: %s", why);
+	log_error("upgrade: cannot load the state of the previous program: %s", why);
 	_exit(EXIT_FAILURE);
 }
 
@@ -825,7 +825,7 @@ bool server_load(struct server *server, int fd, bool rehearse, char *why, size_t
 	};
 	load->data = records_map(fd, &load->len);
 	if (!load->data) {
-		refuse(load, "the state can't be read: %s", strerror(errno));
+		refuse(load, "cannot read the state: %s", strerror(errno));
 		free(load);
 		return false;
 	}

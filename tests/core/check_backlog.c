@@ -268,7 +268,7 @@ START_TEST(what_makes_no_sense_is_told)
 		upgrade_load_later(w.data, w.len);
 		ck_assert_str_eq(upgrade_fault, "");
 		table_take_over(table, SIZE_MAX);
-		ck_assert_str_eq(upgrade_fault, "m: its state is not known");
+		ck_assert_str_eq(upgrade_fault, "m: unknown state");
 		ck_assert_uint_eq(upgrade_n_released, 1);
 		world_charged[CHARGE_LOCK] = 0; /* the daemon ends here */
 		record_writer_deinit(&w);
@@ -467,12 +467,12 @@ START_TEST(an_index_that_does_not_fit_the_records_is_told)
 		if (_i) {
 			memcpy(upgrade_find(&w, "holder=100"), "holder=999", strlen("holder=999"));
 			ck_assert(!load_indexed());
-			ck_assert_str_eq(upgrade_fault, "the holder of indexed locks is not known");
+			ck_assert_str_eq(upgrade_fault, "unknown holder of indexed locks");
 		} else {
 			upgrade_find(&w, "\nmutex ")[1] = '_';
 			ck_assert(load_indexed());
 			table_take_over(table, 1);
-			ck_assert_str_eq(upgrade_fault, "the index does not fit the records");
+			ck_assert_str_eq(upgrade_fault, "the index does not match the records");
 			world_charged[CHARGE_LOCK] = 0; /* the daemon ends here */
 		}
 		upgrade_end();

@@ -253,7 +253,7 @@ START_TEST(many_locks_of_connections_are_removed_and_others_stay)
 			free(acquire(c, "fam-%d", i));
 		killed = now_ms();
 		crash(daemon);
-		daemon_expect_log(daemon, "1 locks are still held, 1000 are being removed");
+		daemon_expect_log(daemon, "1 still held, 1000 being removed");
 		if (_i == 1)
 			crash(daemon);
 		if (_i == 2)
@@ -458,7 +458,7 @@ START_TEST(a_lock_that_a_damaged_file_has_twice_is_still_held)
 		daemon_kill(daemon);
 		repeat_cell(daemon);
 		daemon_start(daemon);
-		daemon_expect_log(daemon, "1 locks are still held");
+		daemon_expect_log(daemon, "1 still held");
 		c = client_connect(daemon);
 		/* If the daemon removes the key by mistake, it has done so by then. */
 		say(c, "ACQUIRE b");

@@ -13,7 +13,7 @@
 #include "tests/redis_server.h"
 #include "tests/suite.h"
 
-#define IN_USE "its new login is in use"
+#define IN_USE "switched to the new credentials"
 
 enum { N_SERVERS = 3 };
 

@@ -168,10 +168,10 @@ static bool load_main_command(struct table_loader *load, struct slot *slot)
 	struct store_op *op;
 
 	if (verb < 0)
-		return refuse(load, "its command is not known");
+		return refuse(load, "unknown command");
 	if ((verb == STORE_RELEASE) != (slot->state == MUTEX_RELEASING) ||
 	    (verb != STORE_RELEASE && (verb == STORE_REPLACE) != (*slot->next != '\0')))
-		return refuse(load, "its command does not fit its state");
+		return refuse(load, "the command does not match the state");
 	slot->announce = record_text(load->record, "announce");
 	op = slot_new_op(slot, (enum store_verb)verb);
 	op->ttl_ms = get(load, "op_ttl_ms", TTL_MAX_MS);
@@ -197,7 +197,7 @@ static bool load_main_command(struct table_loader *load, struct slot *slot)
 	if (record_has(load->record, "release_ask")) {
 		request = get_request(load, "release_ask");
 		if (!request || verb == STORE_ACQUIRE)
-			return refuse(load, "the client of a RELEASE is not known");
+			return refuse(load, "unknown client of a RELEASE");
 		open_request(load, request, REQUEST_RELEASE, 0);
 		slot->release_request = request;
 	}
@@ -213,7 +213,7 @@ static bool load_slot(struct table_loader *load, struct slot *slot, enum mutex_s
 	if (record_get_rows(load->record, claim_rows, claim) ||
 	    record_get_rows(load->record, slot_rows, slot) || !is_token(claim->value) ||
 	    !is_token(slot->next))
-		return refuse(load, "the value of its claim is no lock string");
+		return refuse(load, "the value of the claim is not a token");
 	claim->extra_slots = (uint64_t)get(load, "extra_slots", INT64_MAX) << 1;
 	load->slot = slot;
 	complete_lease(&claim->lease);
@@ -228,11 +228,11 @@ static bool load_slot(struct table_loader *load, struct slot *slot, enum mutex_s
 	slot->choice =
 		flag(load, "stay_out") ? flag(load, "turn") ? FAIR_PAUSE : FAIR_REMOTE : FAIR_LOCAL;
 	if (*slot->next && state != MUTEX_SETTLING && state != MUTEX_RELEASING)
-		return refuse(load, "it has a next value, but no command to store it");
+		return refuse(load, "next value without a command");
 	if (state == MUTEX_FREE)
-		return !claim_stands(claim) || refuse(load, "it is free, but has a claim");
+		return !claim_stands(claim) || refuse(load, "free, but has a claim");
 	if (!claim_stands(claim) || claim->lease.ttl_us == 0)
-		return refuse(load, "the state %s does not fit its other fields",
+		return refuse(load, "the state %s does not match the other fields",
 			      mutex_state_word(state));
 	if (state == MUTEX_SETTLING)
 		state = *slot->next ? MUTEX_HANDING_ON : MUTEX_ACQUIRING;
@@ -322,9 +322,9 @@ static bool load_mutex(struct table_loader *load)
 	if (!load->mutex)
 		load->mutex = table_add_mutex(table, section, name, len);
 	if (state < 0 || (waiting != MUTEX_FREE && !is_waiting(waiting)))
-		return refuse(load, "its state is not known");
+		return refuse(load, "unknown state");
 	if (!is_untouched(load->mutex))
-		return refuse(load, "it is there twice");
+		return refuse(load, "duplicate record");
 	load->mutex->leaving = !covers;
 	/* A LIST that is under way needs all mutexes at once, in the order of their records. */
 	if (!load->finder->release) {
@@ -344,7 +344,7 @@ static bool load_other_slot(struct table_loader *load)
 	const int state = get_state(load, "state");
 
 	if (state <= MUTEX_FREE || is_waiting(state))
-		return refuse(load, "the state of one of its slots is not known");
+		return refuse(load, "unknown state of a slot");
 	return load_slot(load, mutex_add_slot(load->mutex), (enum mutex_state)state);
 }
 
@@ -356,7 +356,7 @@ static bool end_putting_off(struct table_loader *load)
 	const struct credentials credentials = {.uid = (uid_t)get(load, "uid", UINT32_MAX)};
 
 	if (!owner || owner->backlog.n == 0 || (acquirer && acquirer->backlog.n == 0))
-		return refuse(load, "the index does not fit the records");
+		return refuse(load, "the index does not match the records");
 	owner->backlog.n--;
 	if (acquirer && acquirer != owner)
 		acquirer->backlog.n--;
@@ -398,16 +398,16 @@ static bool load_lock(struct table_loader *load)
 	if (record_has(load->record, "parent") && !parent)
 		return refuse(load, "the parent of a lock is not known");
 	if (!parent && (slot->state != MUTEX_HELD || (slot->n_locks > 0 && !slot->claim.shared)))
-		return refuse(load, "a lock does not fit its state");
+		return refuse(load, "a lock does not match the state");
 	if (!owner || (record_has(load->record, "acquirer") && !acquirer))
-		return refuse(load, "the holder of a lock is not known");
+		return refuse(load, "unknown holder of a lock");
 	if (flag(load, "ended") && (owner->kind != HOLDER_NOBODY || acquirer))
 		return refuse(load, "a lock that has ended still has a holder");
 	lock = xcalloc(1, sizeof(*lock));
 	if (record_get_rows(load->record, lock_rows, lock) || strlen(lock->string) != TOKEN_LEN) {
 		free(lock->note);
 		free(lock);
-		return refuse(load, "the string or the note of a lock is malformed");
+		return refuse(load, "malformed token or note in a lock");
 	}
 	complete_lease(&lock->lease);
 	if (!has_cells(load))
@@ -446,7 +446,7 @@ static bool load_waiter(struct table_loader *load)
 	struct lock *parent = get_parent(load);
 
 	if (!request || !request->owner)
-		return refuse(load, "the client of a waiter is not known");
+		return refuse(load, "unknown client of a waiter");
 	if (record_has(load->record, "parent") && !(parent && lock_has_children(parent)))
 		return refuse(load, "the parent of a waiter is not known");
 	open_request(load, request, REQUEST_ACQUIRE, get(load, "asked_us", TIME_MAX));
@@ -497,7 +497,7 @@ static bool load_onlooker(struct table_loader *load)
 	struct lock_request *request = get_request(load, "ask");
 
 	if (!request)
-		return refuse(load, "the client of a waiter is not known");
+		return refuse(load, "unknown client of a waiter");
 	open_request(load, request, REQUEST_WAIT, get(load, "asked_us", TIME_MAX));
 	request->wait_us = get_moment(load, "wait_us");
 	onlooker_restore(load->mutex, request, get_due_us(load, request));
@@ -517,7 +517,7 @@ static bool load_cleanup(struct table_loader *load)
 	if (record_has(load->record, "ask")) {
 		request = get_request(load, "ask");
 		if (!request)
-			return refuse(load, "the client of a RELEASE is not known");
+			return refuse(load, "unknown client of a RELEASE");
 	}
 	task = cleanup_start(load->mutex, &claim, CLOCK_NEVER, CLOCK_NEVER);
 	/* Cannot fail: only text can be malformed, and these rows are numbers. */
@@ -531,7 +531,7 @@ static bool load_cleanup(struct table_loader *load)
 	op->ttl_ms = get(load, "op_ttl_ms", TTL_MAX_MS);
 	if (task->hold_until_us) {
 		if (!get_string(load, "next", op->next) || *op->next != '~')
-			return refuse(load, "a cleanup with a hold has no resting string");
+			return refuse(load, "a cleanup with a hold has no cooldown value");
 		op->verb = STORE_COOLDOWN;
 		key_set_address(task->key_set, op, (unsigned)get(load, "at_slot", STORE_SLOTS_MAX));
 	}
@@ -554,7 +554,7 @@ static bool load_dead(struct table_loader *load)
 	char string[TOKEN_SIZE];
 
 	if (!get_string(load, "value", string))
-		return refuse(load, "a revoked value is no lock string");
+		return refuse(load, "a revoked value is not a token");
 	cleanup_note_revoked(load->mutex, string, get(load, "until_us", TIME_MAX));
 	return true;
 }
@@ -568,7 +568,7 @@ static bool meet_configuration(struct table_loader *load)
 	struct mutex *mutex = load->mutex;
 
 	if (!mutex_makes_sense(mutex))
-		return refuse(load, "the state %s does not fit its other fields",
+		return refuse(load, "the state %s does not match the other fields",
 			      mutex_state_word(mutex_state(mutex)));
 	if (load->next_key_set)
 		mutex->next_key_set = load->next_key_set;
@@ -587,7 +587,7 @@ static bool load_request(struct table_loader *load)
 	struct lock_request *request = get_request(load, "ask");
 
 	if (!request)
-		return refuse(load, "the client of a request is not known");
+		return refuse(load, "unknown client of a request");
 	if (!meet_configuration(load))
 		return false;
 	switch (kind) {
@@ -600,11 +600,11 @@ static bool load_request(struct table_loader *load)
 		/* Do not repeat the BREAK, since it could remove a newer lock. */
 		request_init(mutex, request, REQUEST_BREAK);
 		request_answer_text(request, OUTCOME_UNAVAILABLE,
-				    "%s: the daemon was replaced before this was answered",
+				    "%s: no reply before the daemon was upgraded",
 				    mutex->key_set->store->name);
 		return true;
 	default:
-		return refuse(load, "the kind of a request is not known");
+		return refuse(load, "unknown kind of request");
 	}
 }
 
@@ -654,7 +654,7 @@ static bool load_indexed(struct table_loader *load)
 	const uint32_t n = (uint32_t)get(load, "n", load->n_indexed);
 
 	if (!holder || n == 0 || holder->backlog.n > 0)
-		return refuse(load, "the holder of indexed locks is not known");
+		return refuse(load, "unknown holder of indexed locks");
 	holder->backlog = (struct holder_backlog){(uint32_t)get(load, "first", UINT32_MAX), n};
 	return true;
 }
@@ -808,7 +808,7 @@ static void take_over(struct backlog *backlog, struct backlog_range range)
 {
 	struct put_off *later = container_of(backlog, struct put_off, backlog);
 	struct record_reader reader = {0};
-	char why[160] = "the index does not fit the records";
+	char why[160] = "the index does not match the records";
 	struct table_loader load = {
 		.table = later->table,
 		.finder = later->finder,
