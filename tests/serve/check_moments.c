@@ -189,7 +189,8 @@ START_TEST(a_line_in_single_bytes_is_read_in_several_turns)
 			session_serve(session);
 			session_settle(session);
 			n_turns++;
-		} while (session->ready && recv(ends[1], bytes, sizeof(bytes), MSG_DONTWAIT) < 0);
+		} while (session->run_queue &&
+			 recv(ends[1], bytes, sizeof(bytes), MSG_DONTWAIT) < 0);
 		ck_assert_uint_gt(n_turns, strlen(line) / 4);
 		server_free(server);
 		event_base_free(base);
