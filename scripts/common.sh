@@ -1,11 +1,11 @@
 # SPDX-License-Identifier: MIT
 # shellcheck shell=bash disable=SC2034
 #
-# What the scripts share: to be sourced by bash, from anywhere, with the tree's top as $top after.
+# Helpers for the scripts. Source this file from bash, in any directory; it sets $top to the top of the tree.
 
 top=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 
-# Nothing of the caller's surroundings may change what is built and tested.
+# The caller's environment must not affect builds and tests.
 export LC_ALL=C.UTF-8
 unset LANGUAGE CDPATH GREP_OPTIONS PYTHONPATH PYTHONUNBUFFERED
 unset REDMUTEX_SOCKET NOTIFY_SOCKET WATCHDOG_USEC WATCHDOG_PID
@@ -18,15 +18,29 @@ die()
 	exit 1
 }
 
-# Ends the script at Ctrl-C. apt and autoreconf exit with a status then, which would be reported as a failure.
+# Prints the comment at the top of the calling script.
+print_help()
+{
+	sed -n '4,/^set/{/^set/d;s/^# \{0,1\}//;p}' "$0"
+}
+
+# usage_error MESSAGE
+usage_error()
+{
+	echo "${0##*/}: $*" >&2
+	echo "hint: see '$0 --help'" >&2
+	exit 1
+}
+
+# Exits on Ctrl-C. Otherwise the exit status of apt or autoreconf would be reported as a failure.
 exit_on_interrupt()
 {
-	trap 'printf "\n%s: interrupted; run it again to go on\n" "${0##*/}" >&2; exit 130' INT
+	trap 'printf "\n%s: interrupted; run it again to continue\n" "${0##*/}" >&2; exit 130' INT
 }
 
 # ---------------------------------------------------------------------- packages
-# A row a package of Debian 12 and 13: its name, and how to see that what it brings is there, from
-# whatever source: cmd COMMAND, pc PKG-CONFIG-MODULE, hdr HEADER, py MODULE, clang SANITIZERS.
+# One row per package of Debian 12 and 13: its name, and a test that also finds an installation from
+# another source: cmd COMMAND, pc PKG-CONFIG-MODULE, hdr HEADER, py MODULE, clang SANITIZERS.
 packages_tools='
 gcc                cmd gcc
 libc6-dev          hdr stdlib.h
@@ -43,7 +57,7 @@ libhiredis-dev     pc  hiredis
 libinih-dev        pc  inih
 libsystemd-dev     pc  libsystemd
 '
-# TLS needs a hiredis that has it, which Debian 12 has not.
+# Debian 12's hiredis has no TLS support.
 case $(. /etc/os-release 2>/dev/null && echo "${VERSION_ID:-}") in
 12) ;;
 *) packages_build+='libssl-dev         pc  openssl
@@ -66,7 +80,7 @@ mandoc             cmd mandoc
 python3            cmd python3
 nodejs             cmd node
 "
-# The version of clang is in the name of what its sanitizers and its fuzzer need.
+# The package with clang's sanitizers and fuzzer is named after clang's version.
 case $(. /etc/os-release 2>/dev/null && echo "${VERSION_ID:-}") in
 13) clang_rt=libclang-rt-19-dev ;;
 *) clang_rt=libclang-rt-14-dev ;;
@@ -114,7 +128,7 @@ debian_codename()
 	(. /etc/os-release && echo "${VERSION_CODENAME:-}")
 }
 
-# The address from which apt gets this machine's release; nothing if there is none.
+# Prints the mirror that apt uses for this release, if any.
 debian_mirror()
 {
 	# shellcheck disable=SC2016 # they are apt's
@@ -137,7 +151,7 @@ is_there()
 	esac
 }
 
-# missing_packages ROWS: the names of what is not there
+# missing_packages ROWS: prints the names of the missing packages
 missing_packages()
 {
 	local name kind thing
@@ -149,7 +163,7 @@ missing_packages()
 	done <<<"$1"
 }
 
-# Runs a command as root: as we are, or with sudo.
+# Runs a command as root, with sudo if necessary.
 as_root()
 {
 	if [ "$(id -u)" = 0 ]; then
@@ -179,7 +193,7 @@ clean_up()
 trap "exit 129" HUP
 trap "exit 130" INT
 trap "exit 143" TERM
-# An interrupted run leaves packages half installed, and apt refuses to go on from there.
+# An interrupted run leaves packages half installed, and apt refuses to continue.
 unfinished=$(dpkg --audit | sed -nE "s/^ ([a-z0-9][^ ]*) .*/\1/p" | tr "\n" " ")
 trap "clean_up $* $unfinished" EXIT
 if [ ! -e "$policy" ]; then
@@ -209,15 +223,15 @@ remove_old_policy()
 	local policy=/usr/sbin/policy-rc.d
 
 	if grep -qs '^# For redmutexd/scripts' "$policy"; then
-		echo "removing $policy, which an interrupted run has left"
+		echo "Removing $policy, left behind by an interrupted run"
 		as_root rm -f "$policy"
 	elif [ -d /run/systemd/system ] && [ "$(cat "$policy" 2>/dev/null)" = $'#!/bin/sh\nexit 101' ]; then
-		echo "$policy lets Debian start no service that it installs. If the file is not yours, an"
-		echo "interrupted run of release 0.3.0 or older has left it: sudo rm $policy"
+		echo "warning: $policy prevents newly installed services from starting"
+		echo "hint: release 0.3.0 and earlier could leave it behind; if it is not yours: sudo rm $policy"
 	fi
 }
 
-# deps_install ROWS: installs what is missing; needs neither network nor root when nothing is
+# deps_install ROWS: installs missing packages; needs neither network nor root if there are none
 deps_install()
 {
 	local missing
@@ -225,23 +239,23 @@ deps_install()
 	remove_old_policy
 	mapfile -t missing < <(missing_packages "$1")
 	[ ${#missing[@]} -gt 0 ] || return 0
-	echo "missing here: ${missing[*]}"
+	echo "Missing packages: ${missing[*]}"
 	command -v apt-get >/dev/null ||
-		die "there is no apt-get here: install what these Debian packages bring, then try again"
+		die "apt-get not found"$'\n'"hint: install your system's equivalents of these Debian packages"
 	[ "$(id -u)" = 0 ] || command -v sudo >/dev/null ||
-		die "run this as root, or as root: apt-get install ${missing[*]}"
+		die "cannot install packages without sudo"$'\n'"hint: run as root: apt-get install ${missing[*]}"
 	as_root env DEBIAN_FRONTEND=noninteractive sh -e -c "$install_script" sh "${missing[@]}" || {
 		# sudo gives its command a terminal of its own, so Ctrl-C reaches only the command.
 		[ $? != 130 ] || kill -INT $$
-		die "the packages could not be installed"
+		die "failed to install the packages"
 	}
 	mapfile -t missing < <(missing_packages "$1")
 	[ ${#missing[@]} = 0 ] ||
-		die "installed, but not found: what these packages bring: ${missing[*]}"
+		die "still missing after installation: ${missing[*]}"
 }
 
-# After a build under sudo, the files of the tree belong to root. Gives them to the user who called sudo, if
-# the tree is his, so that he can go on building there.
+# After a build under sudo, the files of the tree belong to root. Returns them to the user who called sudo,
+# if that user owns the tree, so that they can keep building there.
 give_back_tree()
 {
 	if [ "$(id -u)" = 0 ] && [ "${SUDO_UID:-0}" != 0 ] && [ "$(stat -c %u "$top")" = "$SUDO_UID" ]; then
@@ -250,7 +264,7 @@ give_back_tree()
 }
 
 # ---------------------------------------------------------------------- pages
-# fill_page PAGE WHO: puts what is on standard input between <!-- by WHO --> and the next <!-- end -->
+# fill_page PAGE WHO: inserts standard input between <!-- by WHO --> and the next <!-- end -->
 fill_page()
 {
 	local text=''
@@ -283,23 +297,23 @@ choose_build()
 	build=$(cd "$build" && pwd)
 }
 
-# Is $build configured as is asked for now? What is asked for is kept beside it.
+# Checks whether $build was configured with the current CC, CFLAGS and CONFIGURE_ARGS.
 configured()
 {
 	[ -e "$build/config.status" ] && [ -e "$build/Makefile" ] || return 1
-	# Without instructions any configuration is a good one.
+	# If none of them is set, any configuration will do.
 	[ -n "${CC:-}${CFLAGS:-}${CONFIGURE_ARGS:-}" ] || return 0
 	[ "$(cat "$build/.configured-for" 2>/dev/null)" = \
 		"${CC:-}|${CFLAGS:-}|${CONFIGURE_ARGS:-}" ]
 }
 
-# Configures in $build, if that was not done yet, from CC, CFLAGS and CONFIGURE_ARGS.
+# Configures $build with CC, CFLAGS and CONFIGURE_ARGS, unless that is already done.
 configure_build()
 {
 	local args=()
 
 	if [ ! -e "$top/configure" ] || [ ! -e "$top/Makefile.in" ]; then
-		echo "autoreconf"
+		echo "Running autoreconf"
 		(cd "$top" && autoreconf -fi >"$build/autoreconf.log" 2>&1) || {
 			cat "$build/autoreconf.log"
 			die "autoreconf failed"
@@ -308,14 +322,14 @@ configure_build()
 	configured && return 0
 	[ -z "${CC:-}" ] || args+=("CC=$CC")
 	[ -z "${CFLAGS:-}" ] || args+=("CFLAGS=$CFLAGS")
-	echo "configure${args:+ ${args[*]}}${CONFIGURE_ARGS:+ $CONFIGURE_ARGS}, in $build"
+	echo "Running configure${args:+ ${args[*]}}${CONFIGURE_ARGS:+ $CONFIGURE_ARGS} in $build"
 	# shellcheck disable=SC2086 # they are several words
 	(cd "$build" && "$top/configure" -q "${args[@]}" ${CONFIGURE_ARGS:-}) ||
 		die "configure failed; see $build/config.log"
 	echo "${CC:-}|${CFLAGS:-}|${CONFIGURE_ARGS:-}" >"$build/.configured-for"
 }
 
-# not_in_tarball TAR: what git knows and the tarball lacks, but for what only a checkout needs
+# not_in_tarball TAR: prints tracked files that the tarball lacks, except those that only a checkout needs
 not_in_tarball()
 {
 	git -C "$top" -c safe.directory="$top" ls-files |

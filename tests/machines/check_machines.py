@@ -109,7 +109,7 @@ class Interrupted(unittest.TestCase):
                     setsid --wait env --default-signal "${{0%/*}}/{name}" 2>&1
                     echo $?
                 """)
-                self.assertEqual(said.splitlines()[-2:], [f"{name}: interrupted; run it again to go on", "130"])
+                self.assertEqual(said.splitlines()[-2:], [f"{name}: interrupted; run it again to continue", "130"])
 
     def test_next_run_reinstalls_a_half_unpacked_package(self) -> None:
         said = self.play("INT", r"""

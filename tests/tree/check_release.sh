@@ -48,33 +48,33 @@ echo said >.git/info/exclude
 scripts/release check >said || { cat said; echo "what may be released is refused"; failed=1; }
 
 sed -i "s/^## $version (2026-12-01)/## $version (not released yet)/" NEWS.md
-refuses "news without a date" "NEWS.md: give"
+refuses "news without a date" "NEWS.md: the release has no date"
 sed -i "s/^## $version .*/## 9.9.9 (2026-12-01)/" NEWS.md
-refuses "news of something else" "NEWS.md: begins with"
+refuses "news of something else" "NEWS.md: the first entry is"
 sed -i '1s/(.*)/(9.9.9)/' debian/changelog
-refuses "a changelog of something else" "debian/changelog: begins with"
+refuses "a changelog of something else" "debian/changelog: the first entry is"
 sed -i 's/^REDMUTEX_VERSION_INFO = .*/REDMUTEX_VERSION_INFO = 9:9:9/' client/local.mk
-refuses "a library's version that is in no table" "client/local.mk: the table ends with"
+refuses "a library's version that is in no table" "client/local.mk: the version table ends with"
 sed -i "s/version=$version /version=9.9.9 /" proto/PROTOCOL.md
 refuses "an example of another version" "proto/PROTOCOL.md"
 echo >>NEWS.md
 cp NEWS.md kept
 scripts/release check >said 2>&1 && { echo "what is not committed is released"; failed=1; }
-grep -q "not committed" said || { echo "not committed: $(cat said)"; failed=1; }
+grep -q "uncommitted changes" said || { echo "not committed: $(cat said)"; failed=1; }
 rm -f kept said
 git reset -q --hard "$good"
 git tag "v$version"
-refuses "a release that is there already" "there is a release $version already"
+refuses "a release that is there already" "tag v$version already exists"
 
 # After a release of another number.
 git tag -d "v$version" >/dev/null
 git tag v0.0.1
 scripts/release check >said || { cat said; echo "what has not changed is refused"; failed=1; }
 echo "/* more */" >>client/lib/calls.c
-refuses "a library that changed under the same version" "its version-info did not"
+refuses "a library that changed under the same version" "its version-info has not"
 sed -i '/redmutex_break;/d' client/lib/libredmutex.sym
-refuses "a function that is gone" "client/lib/libredmutex.sym: what stands above is gone"
+refuses "a function that is gone" "client/lib/libredmutex.sym: the symbols above were removed"
 sed -i '/^VERB(BREAK/d' proto/verbs.def
-refuses "a verb that is gone" "which needs another protocol number"
+refuses "a verb that is gone" "requires a new protocol version"
 
 exit "$failed"
