@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: MIT
 AC_PREREQ([2.69])
-# The version stands in the Python package, which pip builds alone. Included, and not read by sed(1),
-# the file counts among those of which a change makes configure anew.
+# The version is defined in the Python package, which pip builds on its own. With m4_include, a change
+# to that file regenerates configure.
 AC_INIT([redmutexd],
 	m4_bregexp(m4_quote(m4_include([client/python/redmutex/_version.py])),
 		[__version__ = "\([^"]*\)"], [\1]),
@@ -23,7 +23,7 @@ PKG_INSTALLDIR
 PKG_CHECK_MODULES([LIBEVENT], [libevent_core >= 2.1])
 PKG_CHECK_MODULES([HIREDIS], [hiredis >= 0.14])
 PKG_CHECK_MODULES([INIH], [inih])
-AC_CHECK_HEADERS([uthash.h], [], [AC_MSG_ERROR([uthash.h is missing (Debian: uthash-dev)])])
+AC_CHECK_HEADERS([uthash.h], [], [AC_MSG_ERROR([uthash.h not found (Debian: uthash-dev)])])
 AC_CHECK_FUNCS([getrandom])
 # musl has no sys/queue.h, and headers before Linux 5.3 have no number for pidfd_open(2).
 AC_CHECK_HEADER([sys/queue.h], [], [COMPAT_CPPFLAGS='-I$(top_srcdir)/compat'])
@@ -31,37 +31,37 @@ AC_CHECK_DECL([SYS_pidfd_open], [], [COMPAT_CPPFLAGS="$COMPAT_CPPFLAGS -DSYS_pid
 	[#include <sys/syscall.h>])
 AC_SUBST([COMPAT_CPPFLAGS])
 
-# TLS: hiredis_ssl came with hiredis 1.0; what it checks of certificates is not enough, so OpenSSL
-# is used directly, too.
+# TLS needs hiredis_ssl, from hiredis 1.0. Its certificate checks are not sufficient, so the daemon also
+# uses OpenSSL directly.
 AC_ARG_WITH([tls],
-	[AS_HELP_STRING([--without-tls], [build without hiredis_ssl: no rediss:// urls])],
+	[AS_HELP_STRING([--without-tls], [build without TLS support (rediss:// URLs)])],
 	[], [with_tls=check])
 have_tls=no
 AS_IF([test "x$with_tls" != xno],
 	[PKG_CHECK_MODULES([TLS], [hiredis_ssl >= 1.0 openssl >= 1.1.1], [have_tls=yes],
-		[AS_IF([test "x$with_tls" = xyes], [AC_MSG_ERROR([--with-tls was given, but hiredis_ssl and OpenSSL are not there])])])])
+		[AS_IF([test "x$with_tls" = xyes], [AC_MSG_ERROR([--with-tls requires hiredis_ssl >= 1.0 and OpenSSL >= 1.1.1])])])])
 AM_CONDITIONAL([HAVE_TLS], [test "$have_tls" = yes])
 AS_IF([test "$have_tls" = yes], [AC_DEFINE([HAVE_TLS], [1], [Define if hiredis_ssl is used.])])
 
 AC_ARG_WITH([systemd],
-	[AS_HELP_STRING([--without-systemd], [build without libsystemd: no readiness, no socket activation, no journal])],
+	[AS_HELP_STRING([--without-systemd], [build without readiness notification, socket activation and journal logging])],
 	[], [with_systemd=check])
 have_systemd=no
 AS_IF([test "x$with_systemd" != xno],
 	[PKG_CHECK_MODULES([LIBSYSTEMD], [libsystemd], [have_systemd=yes],
-		[AS_IF([test "x$with_systemd" = xyes], [AC_MSG_ERROR([--with-systemd was given, but libsystemd is not there])])])])
+		[AS_IF([test "x$with_systemd" = xyes], [AC_MSG_ERROR([--with-systemd requires libsystemd (Debian: libsystemd-dev)])])])])
 AS_IF([test "$have_systemd" = yes],
 	[AC_DEFINE([HAVE_LIBSYSTEMD], [1], [Define if libsystemd is used.])])
 
 AC_ARG_WITH([systemdsystemunitdir],
-	[AS_HELP_STRING([--with-systemdsystemunitdir=DIR], [where the units go, or no])],
+	[AS_HELP_STRING([--with-systemdsystemunitdir=DIR], [install systemd units in DIR, or 'no' to skip them])],
 	[], [with_systemdsystemunitdir='${prefix}/lib/systemd/system'])
 AS_IF([test "x$with_systemdsystemunitdir" = xno], [with_systemdsystemunitdir=])
 AC_SUBST([systemdsystemunitdir], [$with_systemdsystemunitdir])
 AM_CONDITIONAL([INSTALL_UNITS], [test -n "$with_systemdsystemunitdir"])
 
-# The package for Python needs nothing else. make finds its place when it installs it.
-AC_ARG_VAR([PYTHON], [the Python that gets the module redmutex (default: python3)])
+# The Python module has no dependencies. make determines its directory at installation.
+AC_ARG_VAR([PYTHON], [Python interpreter to install the redmutex module for (default: python3)])
 : ${PYTHON:=python3}
 AC_SUBST([pythondir], ['$(shell $(top_srcdir)/client/python/pythondir.sh "$(prefix)" $(PYTHON))'])
 
@@ -73,8 +73,8 @@ AC_SUBST([fishcompletiondir], ['$(shell $(top_srcdir)/client/completion/install_
 PKG_CHECK_MODULES([CHECK], [check >= 0.15], [have_check=yes], [have_check=no])
 AM_CONDITIONAL([HAVE_CHECK], [test "$have_check" = yes])
 
-# What is too long for a message is cut, on purpose and everywhere, but only gcc warns of it.
-AC_MSG_CHECKING([whether the compiler warns of truncated formats])
+# Long messages are truncated on purpose. Only gcc warns about that.
+AC_MSG_CHECKING([whether the compiler supports -Wformat-truncation])
 user_CFLAGS=$CFLAGS
 CFLAGS="$CFLAGS -Werror -Wformat-truncation"
 AC_COMPILE_IFELSE([AC_LANG_PROGRAM],
@@ -84,7 +84,7 @@ AC_COMPILE_IFELSE([AC_LANG_PROGRAM],
 CFLAGS=$user_CFLAGS
 AC_SUBST([WARNING_CFLAGS])
 
-# Both go to the end of what the user gave, and after all checks, which they would disturb.
+# These two options append to the user's flags, after the checks that they would disturb.
 AC_ARG_ENABLE([werror],
 	[AS_HELP_STRING([--enable-werror], [treat compiler warnings as errors])],
 	[], [enable_werror=no])
@@ -94,7 +94,7 @@ AS_IF([test "x$enable_werror" != xno],
 
 AC_ARG_ENABLE([sanitizers],
 	[AS_HELP_STRING([--enable-sanitizers],
-		[build with the address and the undefined behaviour sanitizer])],
+		[build with AddressSanitizer and UndefinedBehaviorSanitizer])],
 	[], [enable_sanitizers=no])
 AS_IF([test "x$enable_sanitizers" != xno],
 	[sanitizers="-fsanitize=address,undefined -fno-sanitize-recover=undefined"
@@ -104,7 +104,7 @@ AS_IF([test "x$enable_sanitizers" != xno],
 	AC_LINK_IFELSE([AC_LANG_PROGRAM],
 		[AC_MSG_RESULT([yes])],
 		[AC_MSG_RESULT([no])
-		AC_MSG_ERROR([the compiler lacks the sanitizers' libraries (Debian: libclang-rt-14-dev for clang 14)])])])
+		AC_MSG_ERROR([sanitizer runtime libraries not found (Debian: libclang-rt-14-dev for clang 14)])])])
 
 # A static command starts 0.7 ms sooner, but misses the security updates of the C library. This
 # check comes after the sanitizers, which rule out static linking.
@@ -121,10 +121,10 @@ AS_IF([test "x$enable_static_command" != xno],
 	LDFLAGS=$user_LDFLAGS
 	AC_MSG_RESULT([$static_command])])
 AS_IF([test "$enable_static_command,$static_command" = yes,no],
-	[AC_MSG_ERROR([--enable-static-command was given, but a program linked with -static-pie does not run])])
+	[AC_MSG_ERROR([--enable-static-command requires a toolchain with working -static-pie])])
 AM_CONDITIONAL([STATIC_COMMAND], [test "$static_command" = yes])
 
-AC_ARG_VAR([VALGRIND], [valgrind, for make check-valgrind])
+AC_ARG_VAR([VALGRIND], [path to valgrind, for make check-valgrind])
 AC_CHECK_PROGS([VALGRIND], [valgrind])
 
 AC_CONFIG_FILES([Makefile])

@@ -1,5 +1,5 @@
-# Alerts about redmutexd, to be adapted: rule_files in prometheus.yml. The job's name is expected to
-# be redmutexd. Check with `promtool check rules`.
+# Example Prometheus alerts for a scrape job named redmutexd. Adjust the thresholds, add this file to
+# rule_files in prometheus.yml, and check it with `promtool check rules`.
 groups:
   - name: redmutexd
     rules:
@@ -9,8 +9,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "redmutexd on {{ $labels.instance }} is not there"
-          description: "Its metrics can't be read. Programs that need a lock on this host can't get one."
+          summary: "redmutexd on {{ $labels.instance }} is down"
+          description: "Its metrics cannot be scraped. Programs on this host may be unable to take locks."
 
       - alert: RedmutexdStoreUnavailable
         expr: increase(redmutexd_refused_total{reason="unavailable"}[5m]) > 0
@@ -18,8 +18,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "Locks are refused on {{ $labels.instance }}, because a store does not answer"
-          description: "Which one: redmutexd_store_timeouts_total and redmutexd_store_connections, or the journal of redmutexd."
+          summary: "Locks are being refused on {{ $labels.instance }} because a store is unavailable"
+          description: "To find the store, check redmutexd_store_timeouts_total, redmutexd_store_connections or the daemon's log."
 
       - alert: RedmutexdLocksLost
         expr: increase(redmutexd_lost_total{reason=~"replaced|unavailable"}[10m]) > 0
@@ -27,15 +27,15 @@ groups:
           severity: critical
         annotations:
           summary: "Locks were lost on {{ $labels.instance }} ({{ $labels.reason }})"
-          description: "replaced: somebody else removed or overwrote the key. unavailable: the store could not be reached before the lease ran out."
+          description: "replaced: the key was deleted or overwritten. unavailable: the store was unreachable until the lease expired."
 
       - alert: RedmutexdLocksExpired
         expr: increase(redmutexd_lost_total{reason="expired"}[1h]) > 0
         labels:
           severity: warning
         annotations:
-          summary: "Holders on {{ $labels.instance }} needed longer than their locks lasted"
-          description: "Raise expiration_in_seconds, or set renew = yes for these mutexes."
+          summary: "Locks on {{ $labels.instance }} expired before they were released"
+          description: "Raise expiration_in_seconds, or set renew = yes for these locks."
 
       - alert: RedmutexdStoreTimeouts
         expr: rate(redmutexd_store_timeouts_total[5m]) > 0.05
@@ -43,16 +43,16 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.store }} does not answer {{ $labels.instance }} in time"
-          description: "{{ $value | humanize }} commands a second get no answer within command_timeout_ms."
+          summary: "Commands from {{ $labels.instance }} to {{ $labels.store }} are timing out"
+          description: "{{ $value | humanize }} commands per second exceed command_timeout_ms."
 
       - alert: RedmutexdStoreReconnects
         expr: increase(redmutexd_store_disconnects_total[15m]) > 10
         labels:
           severity: warning
         annotations:
-          summary: "Connections from {{ $labels.instance }} to {{ $labels.store }} break again and again"
-          description: "{{ $value | humanize }} in a quarter of an hour."
+          summary: "Connections from {{ $labels.instance }} to {{ $labels.store }} keep dropping"
+          description: "{{ $value | humanize }} disconnects in the last 15 minutes."
 
       - alert: RedmutexdStoreSlow
         expr: histogram_quantile(0.99, sum by (instance, store, le) (rate(redmutexd_store_latency_seconds_bucket[5m]))) > 0.1
@@ -60,8 +60,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.store }} answers {{ $labels.instance }} slowly"
-          description: "1 % of its answers take more than {{ $value | humanizeDuration }}."
+          summary: "{{ $labels.store }} is responding slowly to {{ $labels.instance }}"
+          description: "The 99th percentile of its latency is {{ $value | humanizeDuration }}."
 
       - alert: RedmutexdLongQueue
         expr: redmutexd_longest_queue > 100
@@ -69,10 +69,10 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $value }} programs on {{ $labels.instance }} wait for one lock"
-          description: "`redmutex top` says for which, and who holds it."
+          summary: "{{ $value }} clients on {{ $labels.instance }} are waiting for one lock"
+          description: "Run `redmutex top` to see the lock and its holder."
 
-      # How long is too long is another question for each mutex: give those that last their own rule.
+      # The right threshold depends on the lock. Give long-running ones a rule of their own.
       - alert: RedmutexdHeldTooLong
         expr: redmutexd_longest_held_seconds > 4 * 3600
         for: 5m
@@ -80,7 +80,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.mutex }} has been held on {{ $labels.instance }} for {{ $value | humanizeDuration }}"
-          description: "`redmutex list '{{ $labels.mutex }}'` says by whom. Does that program still work on what it locked?"
+          description: "Run `redmutex list '{{ $labels.mutex }}'` to see the holder, and check whether it is stuck."
 
       - alert: RedmutexdWaitsTooLong
         expr: redmutexd_longest_wait_seconds > 3600
@@ -88,8 +88,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "A program on {{ $labels.instance }} has waited for {{ $labels.mutex }} for {{ $value | humanizeDuration }}"
-          description: "`redmutex list '{{ $labels.mutex }}'` says who holds it and how many wait."
+          summary: "A client on {{ $labels.instance }} has been waiting for {{ $labels.mutex }} for {{ $value | humanizeDuration }}"
+          description: "Run `redmutex list '{{ $labels.mutex }}'` to see the holder and the number of waiters."
 
       - alert: RedmutexdLoopLag
         expr: histogram_quantile(0.99, sum by (instance, le) (rate(redmutexd_loop_lag_seconds_bucket[5m]))) > 0.02
@@ -97,13 +97,13 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "redmutexd on {{ $labels.instance }} is busy"
-          description: "1 % of its turns keep everybody waiting for more than {{ $value | humanizeDuration }}."
+          summary: "redmutexd on {{ $labels.instance }} is overloaded"
+          description: "The 99th percentile of its event loop lag is {{ $value | humanizeDuration }}."
 
       - alert: RedmutexdClientsRefused
         expr: increase(redmutexd_clients_refused_total[10m]) + increase(redmutexd_clients_dropped_total[10m]) > 0
         labels:
           severity: warning
         annotations:
-          summary: "redmutexd on {{ $labels.instance }} turns clients away"
-          description: "A limit is reached, such as max_clients or max_output_bytes; the journal of redmutexd names it."
+          summary: "redmutexd on {{ $labels.instance }} is refusing or dropping clients"
+          description: "A limit such as max_clients or max_output_bytes was reached. The daemon's log names it."

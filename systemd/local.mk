@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-# The units name the daemon where it will be installed, so they are made here and not by configure.
+# The units need fully expanded installation paths, which configure does not provide.
 systemd_units = \
 	systemd/redmutexd.service \
 	systemd/redmutexd.socket
@@ -24,7 +24,7 @@ systemd/redmutexd.socket: $(srcdir)/systemd/redmutexd.socket.in
 if INSTALL_UNITS
 systemdsystemunit_DATA = $(systemd_units)
 
-# Renamed on the way: each goes to a folder in which others have theirs.
+# Both are installed as redmutexd.conf.
 install-data-local:
 	$(MKDIR_P) $(DESTDIR)$(prefix)/lib/sysusers.d $(DESTDIR)$(prefix)/lib/tmpfiles.d
 	$(INSTALL_DATA) $(srcdir)/systemd/redmutexd.sysusers \
@@ -32,7 +32,7 @@ install-data-local:
 	$(INSTALL_DATA) $(srcdir)/systemd/redmutexd.tmpfiles \
 		$(DESTDIR)$(prefix)/lib/tmpfiles.d/redmutexd.conf
 
-# The service runs the program that is about to be removed. A service of a Debian package stays.
+# Stop the service before its program is removed, unless it belongs to a Debian package.
 uninstall-local:
 	@test -n "$(DESTDIR)" || test "$(systemdsystemunitdir)/redmutexd.service" != \
 		"`systemctl show --property=FragmentPath --value redmutexd.service 2>/dev/null`" || \

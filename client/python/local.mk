@@ -33,7 +33,7 @@ EXTRA_DIST += client/python/README.md client/python/pythondir.sh
 tell-pythonpath:
 	@test -z "$(pythondir)" || test -n "$(DESTDIR)" || \
 		$(PYTHON) -c 'import sys; sys.exit("$(pythondir)" not in sys.path)' || \
-		echo "$(PYTHON) finds the module redmutex with: export PYTHONPATH=$(pythondir)"
+		echo "To import redmutex in $(PYTHON), run: export PYTHONPATH=$(pythondir)"
 
 # An empty directory could still be imported.
 remove-pythonpackagedir:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-# The same for `systemctl --user`: one daemon for each user who asks for locks of his own.
+# Units for `systemctl --user`, which start the user's daemon on demand.
 user_units = \
 	systemd/user/redmutexd.service \
 	systemd/user/redmutexd.socket
