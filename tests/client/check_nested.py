@@ -286,7 +286,7 @@ class Recipes(Base):
         # Each level is a script that ends by running the next one, as `make test` or `./train`.
         agent = recipe(r"^ +(redmutex .*--keep.*) make test$")
         hook = recipe(r"^(#!/bin/sh\nexec redmutex .*) make test$")
-        makefile = recipe(r"^(test:\n\tredmutex .*)$")
+        makefile = recipe(r"^(LOCK := .*\n\ntest:\n\t.*)$")
         gpu = recipe(r"^(redmutex .*CUDA_VISIBLE_DEVICES.*) \./train")
         self.write("Makefile", f"{makefile}\nrun-tests:\n\t$$AFTER_make\n")
         self.write("hook", f"{hook} $AFTER_hook\n")

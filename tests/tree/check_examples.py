@@ -270,7 +270,7 @@ def furnish():
         executable(os.path.join(tmp, "bin", name), "exit 0\n")
     executable(os.path.join(tmp, "work", "deploy.sh"), 'test -n "$REDMUTEX_FENCE"\n')
     executable(os.path.join(tmp, "work", "import.sh"), 'test -n "$REDMUTEX_SLOT"\n')
-    for name in ("backup.sh", "deploy", "train"):
+    for name in ("backup.sh", "deploy", "dump", "load", "train"):
         executable(os.path.join(tmp, "work", name), "exit 0\n")
     with open(os.path.join(tmp, "work", "Makefile"), "w", encoding="utf-8") as file:
         file.write("test:\n")
@@ -316,6 +316,11 @@ def run_make(example, _machine):
     with open(os.path.join(tmp, "Makefile"), "w", encoding="utf-8") as file:
         file.write(example.text + 'run-tests:\n\ttest -n "$$REDMUTEX_NAME"\n')
     run_text(["make", "-C", tmp], "")
+    if "command -v redmutex" in example.text:
+        with open(os.path.join(tmp, "Makefile"), "w", encoding="utf-8") as file:
+            file.write(example.text + 'run-tests:\n\techo "ran under [$$REDMUTEX_NAME]"\n')
+        printed = run_text(["env", "PATH=/nonexistent", shutil.which("make"), "-s", "-C", tmp], "")
+        assert "ran under []" in printed, f"without redmutex: {printed}"
 
 
 def run_py(example, _machine):
