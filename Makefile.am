@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-# One Makefile for the whole tree. Each folder has a fragment that adds to the lists below.
+# One Makefile for the whole tree. Each directory has a fragment that adds to the lists below.
 
 ACLOCAL_AMFLAGS = -I m4
 AM_CPPFLAGS = -I$(top_srcdir) -I$(top_srcdir)/daemon $(COMPAT_CPPFLAGS)
@@ -38,30 +38,61 @@ AM_TESTS_ENVIRONMENT = \
 	CC='$(CC)'; export CC; \
 	CPPFLAGS='$(LIBEVENT_CFLAGS) $(HIREDIS_CFLAGS) $(INIH_CFLAGS) $(CPPFLAGS)'; export CPPFLAGS;
 
-dist_doc_DATA = \
+# The pages and everything they link to, installed in the tree's layout so that the links work.
+nobase_dist_doc_DATA = \
+	CONTRIBUTING.md \
+	LICENSE \
 	NEWS.md \
 	README.md \
 	SECURITY.md \
+	bench/RESULTS.md \
+	bench/chart/contended.svg \
+	bench/chart/pairs.svg \
+	bench/counts.txt \
+	doc/architecture.md \
 	doc/coming-from.md \
 	doc/compatibility.md \
 	doc/containers.md \
 	doc/jobs.md \
+	doc/limits.md \
 	doc/monitoring.md \
 	doc/node.md \
 	doc/performance.md \
 	doc/python.md \
-	doc/troubleshooting.md
+	doc/testing.md \
+	doc/troubleshooting.md \
+	etc/redmutexd-alerts.yml \
+	etc/redmutexd-dashboard.json \
+	etc/redmutexd.ini \
+	examples/containers/Containerfile \
+	examples/containers/Containerfile.debian \
+	examples/containers/redmutexd.ini \
+	examples/event_service.c \
+	examples/fenced_worker.c \
+	examples/guard.cc \
+	examples/order.c \
+	examples/order_pool.c \
+	examples/poll_loop.c \
+	examples/python/asyncio_worker.py \
+	examples/python/prefork_worker.py \
+	examples/python/wsgi_worker.py \
+	examples/synchronize.c \
+	examples/systemd/README.md \
+	examples/systemd/cleanup.service \
+	examples/systemd/leader.service \
+	examples/systemd/nightly.service \
+	examples/systemd/nightly.timer \
+	proto/PROTOCOL.md \
+	tests/README.md \
+	tests/conformance/README.md \
+	tests/conformance/adapter.c \
+	tests/conformance/adapter.py
 EXTRA_DIST += \
 	.ci/run \
 	.clang-format \
 	.clang-tidy \
 	.codespellrc \
 	.flake8 \
-	CONTRIBUTING.md \
-	LICENSE \
-	doc/architecture.md \
-	doc/limits.md \
-	doc/testing.md \
 	mypy.ini \
 	scripts/common.sh \
 	scripts/compile-commands \
@@ -99,7 +130,14 @@ include systemd/user/local.mk
 include bench/local.mk
 include tests/local.mk
 
-# The tests of what works on bytes from outside and on pointers, once more under valgrind.
+# automake does not remove the directories that it creates. Subdirectories sort after their parents.
+remove-docdirs:
+	for dir in `dirname $(nobase_dist_doc_DATA) | grep -vxF . | LC_ALL=C sort -ru` ''; do \
+		rmdir "$(DESTDIR)$(docdir)/$$dir" 2>/dev/null || true; \
+	done
+.PHONY: remove-docdirs
+
+# Runs the tests of parsers and of pointer-heavy code under valgrind.
 VALGRIND_TESTS = \
 	$(proto_tests) \
 	$(util_tests) \
@@ -113,11 +151,10 @@ check-valgrind: all-am
 		LOG_COMPILER="$(SHELL) ./libtool --mode=execute $(VALGRIND) $(VALGRIND_FLAGS)"
 .PHONY: check-valgrind
 
-# All tests of a build with --enable-sanitizers, which makes them several times slower: the random
-# ones do a tenth, and those go that look at pages, for mistakes that are no fault of memory, or at
-# nothing of this build but what other tests do too. Less of what was freed is kept in memory than by
-# default, since at each end leaks are looked for in it.
-# Where nothing is started, all tests of a program share a process: each new one costs 0.1 s.
+# For a build with --enable-sanitizers, which is several times slower. Random tests do a tenth of their
+# runs, and tests that cannot find further memory errors are left out. The quarantine is smaller than
+# the default, because every exit scans it for leaks. Tests that start no process run unforked, which
+# saves 0.1 s each.
 SANITIZED_NOT = -e tests/tree/ -e tests/sim/mistakes -e tests/client/check_flock \
 	-e 'tests/python/check_(install|lint|types)' -e tests/conformance/check_python -e tests/node/
 UNFORKED_TESTS = \
@@ -137,7 +174,7 @@ check-sanitized: all-am
 	exit $$status
 .PHONY: check-sanitized
 
-# Under a real systemd; where that can't be it says why, which is no failure.
+# Tests the units under a real systemd. If this machine cannot, it prints the reason and succeeds.
 check-systemd: all-am
 	@status=0; $(srcdir)/tests/systemd-nspawn.sh || status=$$?; \
 	test $$status = 0 || test $$status = 77 || exit $$status

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
-# The sample goes to the examples always, and into place only where there is no configuration yet:
-# that one belongs to who runs the host. The same reason keeps `make uninstall` off it once changed.
+# `make install` never overwrites a configuration, and `make uninstall` keeps one that was edited.
+# The samples are also installed in examples/, where administrators expect them.
 examplesdir = $(docdir)/examples
 dist_examples_DATA = \
 	etc/redmutexd-alerts.yml \
@@ -14,7 +14,6 @@ install-data-hook: tell-pythonpath
 	@test -n "$(DESTDIR)" || test ! -e /etc/redmutexd.ini || test "$(sysconfdir)" = /etc || \
 		echo "warning: this redmutexd reads $(sysconfdir)/redmutexd.ini, not /etc/redmutexd.ini" >&2
 
-uninstall-hook: remove-pythonpackagedir
+uninstall-hook: remove-pythonpackagedir remove-docdirs
 	! cmp -s $(srcdir)/etc/redmutexd.ini $(DESTDIR)$(sysconfdir)/redmutexd.ini || \
 		rm -f $(DESTDIR)$(sysconfdir)/redmutexd.ini
-	rmdir $(DESTDIR)$(examplesdir) $(DESTDIR)$(docdir) 2>/dev/null || true

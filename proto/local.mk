@@ -20,5 +20,4 @@ proto_libproto_a_SOURCES = \
 	proto/verbs.def
 
 man_MANS += proto/redmutex-protocol.7
-dist_doc_DATA += proto/PROTOCOL.md
 EXTRA_DIST += proto/redmutex-protocol.7

@@ -6,6 +6,7 @@ tree_tests = \
 	tests/tree/check_entries.sh \
 	tests/tree/check_examples.py \
 	tests/tree/check_includes.sh \
+	tests/tree/check_install.sh \
 	tests/tree/check_limits.sh \
 	tests/tree/check_manuals.sh \
 	tests/tree/check_model.sh \

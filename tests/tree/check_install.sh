@@ -1,0 +1,44 @@
+#!/bin/bash
+# SPDX-License-Identifier: MIT
+#
+# In a staged installation, every link of the pages leads to an installed file, and so does every path
+# into the documentation that a manual gives. `make uninstall` then leaves nothing behind.
+set -euo pipefail
+export LC_ALL=C
+unset MAKEFLAGS MFLAGS MAKELEVEL
+
+stage=$(mktemp -d)
+trap 'rm -rf "$stage"' EXIT
+failed=0
+count=0
+
+# expect FILE LINK TARGET
+expect()
+{
+	count=$((count + 1))
+	[ -e "$3" ] && return
+	echo "${1#"$stage"}: $2 is not installed; see nobase_dist_doc_DATA in Makefile.am"
+	failed=1
+}
+
+make -s install DESTDIR="$stage" >/dev/null
+docdir=$(dirname "$(find "$stage" -name NEWS.md)")
+
+while read -r page; do
+	while read -r link; do
+		expect "$page" "$link" "${page%/*}/${link%%#*}"
+	done < <(grep -oE '\]\([^) ]+\)' "$page" | sed -E 's/^\]\(//; s/\)$//' | grep -vE '^(#|[a-z]+:)')
+done < <(find "$docdir" -name '*.md')
+while IFS=: read -r manual path; do
+	expect "$manual" "$path" "$docdir/${path#share/doc/redmutexd/}"
+done < <(grep -roE --include='*.[1-8]' --include='*.md' 'share/doc/redmutexd/[A-Za-z0-9_./-]*[A-Za-z/]' "$stage")
+[ "$count" -gt 30 ] || { echo "found only $count links"; failed=1; }
+
+make -s uninstall DESTDIR="$stage" >/dev/null
+if find "$stage" -mindepth 1 \( ! -type d -o -name '*redmutex*' \) | grep .; then
+	echo "make uninstall left these behind"
+	failed=1
+fi
+
+echo "$count links"
+exit "$failed"
