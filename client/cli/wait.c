@@ -19,6 +19,7 @@ enum {
 	REFRESH_MS = 1000,    /* between two updates of the waiting line on a terminal */
 	ELSEWHERE_MS = 5000,  /* between two INFOs for that line, unless the holder is local */
 	FIRST_LOG_MS = 10000, /* until the first line for a log */
+	BRIEF_WAIT_MS = 50,   /* a wait up to this long only tests whether the lock is free */
 };
 
 /* ---- the state of the lock ---- */
@@ -328,6 +329,14 @@ static void report_deadlock(const struct lock_wait *wait)
 		print_error("deadlock on '%s': %s", wait->name, why);
 }
 
+/* Scripts use `-w 0.01` like `-n`, so a brief wait finds the lock busy, whoever holds it. */
+static bool is_brief(const struct lock_wait *wait)
+{
+	const int64_t wait_ms = wait->options->acquire.wait_ms;
+
+	return wait_ms >= 0 && wait_ms <= BRIEF_WAIT_MS;
+}
+
 int lock_wait_report(const struct lock_wait *wait)
 {
 	const struct exchange *exchange = &wait->exchange;
@@ -335,6 +344,11 @@ int lock_wait_report(const struct lock_wait *wait)
 	if (exchange->signo != 0) {
 		report_interrupt(wait);
 		return EXIT_SIGNAL + exchange->signo;
+	}
+	if (exchange->error == REDMUTEX_EDEADLOCK && is_brief(wait)) {
+		if (reports_busy(wait))
+			report_deadlock(wait);
+		return (int)wait->options->busy_status;
 	}
 	if (exchange->error == REDMUTEX_EDEADLOCK) {
 		report_deadlock(wait);
