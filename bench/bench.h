@@ -22,6 +22,8 @@ struct bench_options {
 	unsigned locks;
 	bool ahead; /* send RELEASE and the next ACQUIRE in one write */
 	bool names; /* bench_daemon: a new name for each pair, PREFIX-i-n */
+	/* With names: each client starts over after this many; 0: never. */
+	unsigned reuse_after;
 };
 
 enum {

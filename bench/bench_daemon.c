@@ -59,8 +59,10 @@ static void client_open(struct client *client, const struct bench_options *optio
 static void name_format(const struct client *client, const struct bench_options *options,
 			char name[NAME_SIZE])
 {
+	unsigned long n = options->reuse_after ? client->n % options->reuse_after : client->n;
+
 	if (options->names)
-		snprintf(name, NAME_SIZE, "%s-%u-%lu", options->prefix, client->id, client->n);
+		snprintf(name, NAME_SIZE, "%s-%u-%lu", options->prefix, client->id, n);
 	else
 		snprintf(name, NAME_SIZE, "%s-%u", options->prefix, client->id);
 }
