@@ -35,7 +35,7 @@ struct client {
 	const struct bench_options *options;
 	char key[160], fence_key[176];
 	char lock[45];
-	uint64_t seed, n; /* for lock strings */
+	uint64_t seed, n; /* for tokens */
 	char acquire_sha[41], release_sha[41];
 };
 

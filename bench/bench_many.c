@@ -15,7 +15,8 @@
  *		SIGTERM. Prints the time of day and the daemon's CPU time (ms) after the first
  *		pair, the time of the slowest pair, and the daemon's most CPU time in a pair (ms)
  *
- * Prints "ready" when that is done. idle, hold and wait then go on until the end of standard input.
+ * Prints "ready" when that is done. idle, hold and wait then continue until the end of standard
+ *input.
  */
 #include "config.h"
 

@@ -5,7 +5,7 @@
  * The server owns the configuration, the stores, the table of mutexes, the listener and the
  * sessions, and runs the event loop.
  *
- * Each turn of the loop reads what clients have sent, lets the core and the stores work until
+ * Each tick reads what clients have sent, lets the core and the stores work until
  * nothing is left to do or SCHEDULER_ROUNDS_US is over, and then writes to each client once.
  * Sessions that end are freed at the end of the turn.
  */

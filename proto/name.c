@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Validates names, tags, lock strings and numbers; percent-encoding; patterns. */
+/* Validates names, tags, tokens and numbers; percent-encoding; patterns. */
 #include "config.h"
 
 #include "proto/name.h"

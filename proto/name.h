@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #ifndef REDMUTEX_PROTO_NAME_H
 #define REDMUTEX_PROTO_NAME_H
-/* Validates names, tags, lock strings and numbers; percent-encoding. Pure functions. */
+/* Validates names, tags, tokens and numbers; percent-encoding. Pure functions. */
 #include "proto/proto.h"
 
 /* 1 to PROTO_NAME_MAX bytes of UTF-8 without control characters. Also for patterns. */

@@ -182,7 +182,7 @@ static size_t option_key_len(struct span word)
 
 	while (len < word.len && char_is(word.at[len], CHAR_KEY))
 		len++;
-	/* A lock string of 43 lower-case letters and a `=` looks like an option, but is none. */
+	/* A token of 43 lower-case letters and a `=` looks like an option, but is none. */
 	return len < word.len && word.at[len] == '=' && !token_valid(word) ? len : 0;
 }
 

@@ -45,7 +45,7 @@ enum { REPLY_WORDS_MAX = 8, REPLY_OPTIONS_MAX = 32 };
 
 /*
  * A line that was read. Spans are borrowed from it. A word is an option if it begins with a key of
- * lower-case letters and underscores, and a `=`. A lock string is never an option. Unknown options
+ * lower-case letters and underscores, and a `=`. A token is never an option. Unknown options
  * are skipped. In an ERR line, everything after the code is `text`.
  */
 struct reply {

@@ -25,7 +25,7 @@ struct word_kind {
 	const char *expected;
 };
 
-/* Accepts malformed lock strings, too. The daemon answers that there is no such lock. */
+/* Accepts malformed tokens, too. The daemon answers that there is no such lock. */
 static bool lock_word_valid(struct span word)
 {
 	return word.len >= 1 && span_is(word, CHAR_WORD);
@@ -406,7 +406,7 @@ refuse(struct refusal refusal, const char *format, ...)
 }
 
 /* Refuses a request, and shows the form of requests with this verb. */
-static enum proto_error refuse_form(struct refusal refusal, enum verb verb, const char *fault,
+static enum proto_error refuse_form(struct refusal refusal, enum verb verb, const char *problem,
 				    struct span culprit)
 {
 	char form[REQUEST_WHY_SIZE - 96], word[32];
@@ -427,12 +427,12 @@ static enum proto_error refuse_form(struct refusal refusal, enum verb verb, cons
 	form[reply_end(&w) - 1] = '\0';
 
 	if (culprit.len == 0)
-		return refuse(refusal, "%s; expected: %s", fault, form);
-	return refuse(refusal, "%s \"%.*s\"; expected: %s", fault,
+		return refuse(refusal, "%s; expected: %s", problem, form);
+	return refuse(refusal, "%s \"%.*s\"; expected: %s", problem,
 		      culprit.len < 32 ? (int)culprit.len : 32, culprit.at, form);
 }
 
-/* Takes words by their position: a lock string ends in `=`, and looks like an option. */
+/* Takes words by their position: a token ends in `=`, and looks like an option. */
 static enum proto_error parse_words(struct span *line, struct request *request,
 				    struct refusal refusal)
 {
@@ -564,7 +564,7 @@ enum proto_error request_parse(struct span line, struct request *request, char *
 }
 
 /* Checks words before they are written, since a space in a word would split it in two. All other
- * faults are found by request_parse() in the finished line. */
+ * problems are found by request_parse() in the finished line. */
 int request_format(const struct request *request, char *out, size_t size, char *why,
 		   size_t why_size)
 {

@@ -76,7 +76,7 @@ void expect_silence(struct client *client, int ms);
 void expect_renewal(struct client *client, const char *name, const char *lock);
 void expect_eof(struct client *client);
 
-/* Sends an ACQUIRE, which has to succeed. Return: the lock string; the caller frees it */
+/* Sends an ACQUIRE, which has to succeed. Return: the token; the caller frees it */
 char *acquire(struct client *client, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
 /* Makes a named pipe that is full, as if its reader had stopped. Return: a descriptor to read it */

@@ -116,7 +116,7 @@ int rm_await(struct redmutex *rm, struct rm_call *call, struct rm_wait *wait, in
 			return rm_error_note(rm, REDMUTEX_ECANCELLED, "the wait was interrupted");
 		}
 		/* The program is about to end: shorten the wait. If the daemon hangs, it carries
-		 * out the request when it goes on. */
+		 * out the request when it continues. */
 		if (rm->interrupted && !hurried) {
 			until_us = rm_min(until_us, rm_time_after(rm->silent ? 0 : LAST_ANSWER_MS));
 			hurried = true;

@@ -31,7 +31,7 @@ enum {
 
 /* ---- the leases of a connection ---- */
 
-/* Lock strings are random: a few of their characters are a good hash. */
+/* Tokens are random: a few of their characters are a good hash. */
 static struct rm_lease_list *bucket(struct redmutex *rm, const char *lock)
 {
 	unsigned hash = (unsigned char)lock[0];

@@ -298,7 +298,7 @@ static const char *call_fill(struct rm_call *call, const struct rm_ask *given)
 int rm_start(struct redmutex *rm, const struct rm_ask *ask, struct rm_call **callp)
 {
 	bool send = rm->fd >= 0 && !(rm->ending && ask->verb == VERB_ACQUIRE);
-	const char *fault, *loss = NULL;
+	const char *problem, *loss = NULL;
 	struct rm_call *call;
 	int error;
 
@@ -313,12 +313,12 @@ int rm_start(struct redmutex *rm, const struct rm_ask *ask, struct rm_call **cal
 	}
 	call->id = ++rm->last_id;
 	call->tag[number_print((int64_t)call->id, call->tag)] = '\0';
-	fault = call_fill(call, ask);
-	if (fault == NULL && ask->verb == VERB_RELEASE)
+	problem = call_fill(call, ask);
+	if (problem == NULL && ask->verb == VERB_RELEASE)
 		loss = rm_lease_loss(rm, call->lock);
 	if (loss != NULL)
 		send = false;
-	error = fault != NULL ? rm_invalid(rm, "%s", fault) : call_write(rm, call, send);
+	error = problem != NULL ? rm_invalid(rm, "%s", problem) : call_write(rm, call, send);
 	if (error == 0 && loss != NULL && ask->done == NULL && !ask->is_nowait)
 		error = rm_error_note(rm, REDMUTEX_EUNLOCK_FAIL, "the lock was lost: %s", loss);
 	if (error < 0) {
@@ -494,7 +494,7 @@ static bool read_grant(struct redmutex *rm, struct rm_call *call, const struct r
 	lock->depth = rm_reply_number(reply, OPTION_DEPTH, 0);
 	lock->slot_mask = slot_mask_of(reply);
 	rm_lease_granted(rm, call, lock, is_resumable(rm, reply));
-	/* The caller has given up, and does not know the lock string: release the lock here. */
+	/* The caller has given up, and does not know the token: release the lock here. */
 	if (call->abandoned && rm_start(rm, &back, NULL) == 0)
 		rm_flush(rm);
 	return true;

@@ -12,7 +12,7 @@
 #include "store/settings.h"
 #include "util/log.h"
 
-/* Users or groups. A name that the system does not know matches nobody. That is no fault: a
+/* Users or groups. A name that the system does not know matches nobody. That is not an error: a
  * directory service, such as LDAP, may not be reachable yet. */
 struct conf_ids {
 	uint32_t *list; /* uid_t or gid_t */
@@ -42,7 +42,7 @@ struct conf_mutex {
 	char *key;	/* with {name} replaced, except in a family */
 	struct mutex_settings settings;
 	struct store_settings store;
-	char *keyspace; /* urls_keyspace(); NULL: the url has a fault */
+	char *keyspace; /* urls_keyspace(); NULL: the url has an error */
 	struct conf_access access;
 	struct conf_group priority_group; /* the group of the key allow_priority */
 	int line;			  /* of the section header */
@@ -92,7 +92,7 @@ struct conf {
 #define CONF_WARNING "warning: "
 
 /*
- * Called for each fault (error) in a configuration. If there are faults, it is also called for each
+ * Called for each error in a configuration. If there are errors, it is also called for each
  * warning, with a text that begins with CONF_WARNING.
  * @line: 0: the file as a whole
  * @text: what is wrong, and what is expected
@@ -100,9 +100,9 @@ struct conf {
 typedef void conf_error_fn(void *arg, const char *file, int line, const char *text);
 
 /*
- * conf_load - read a whole file, and report every fault in it
+ * conf_load - read a whole file, and report every error in it
  *
- * Return: the configuration, to be freed; NULL when there was any fault.
+ * Return: the configuration, to be freed; NULL when there was any error.
  */
 struct conf *conf_load(const char *path, conf_error_fn *on_error, void *arg);
 /*

@@ -35,7 +35,7 @@ static char *conf_full_key(const char *keyspace, const char *key)
 /* ------------------------------------------------------------------ inheritance */
 /*
  * Fills in the keys that a section does not give: from the section @from if that gives them,
- * otherwise with the defaults of conf_rows. A key with a fault is filled in, too, so that later
+ * otherwise with the defaults of conf_rows. A key with an error is filled in, too, so that later
  * checks don't report it again.
  */
 static void inherit(struct conf_load *load, enum conf_kind kind, struct conf_section *section,
@@ -111,7 +111,7 @@ static void check_key(struct conf_load *load, struct conf_section *section)
 	free(key);
 }
 
-/* Has a fault been reported for the key's value, in this section or in [defaults]? */
+/* Has an error been reported for the key's value, in this section or in [defaults]? */
 static bool is_bad(const struct conf_load *load, const struct conf_section *section,
 		   const char *key)
 {
@@ -128,7 +128,7 @@ static const char *const aspect_keys[N_ASPECTS][5] = {
 	[ASPECT_TLS] = {"tls_cert", "tls_key", "tls_ca", "tls_server_name"},
 };
 
-/* Has a fault been reported for a key of this aspect, in this section or in [defaults]? */
+/* Has an error been reported for a key of this aspect, in this section or in [defaults]? */
 static bool aspect_is_bad(const struct conf_load *load, const struct conf_section *section,
 			  enum aspect aspect)
 {
@@ -140,7 +140,7 @@ static bool aspect_is_bad(const struct conf_load *load, const struct conf_sectio
 
 /*
  * Does store_settings_check() accept the section's url, its login, and the keys of one aspect? An
- * aspect with an invalid value is left out, since that fault is reported already.
+ * aspect with an invalid value is left out, since that error is reported already.
  * @aspect: a group of keys, see conf_load.h; N_ASPECTS: check the url alone
  */
 static bool aspect_check(const struct conf_load *load, const struct conf_section *section,
@@ -157,7 +157,7 @@ static bool aspect_check(const struct conf_load *load, const struct conf_section
 	return store_settings_check(&store, why, size);
 }
 
-/* Return: the key of this section that has the fault; NULL: the fault is in an inherited key. */
+/* Return: the key of this section that has the error; NULL: the error is in an inherited key. */
 static const char *key_to_blame(const struct conf_load *load, const struct conf_section *section,
 				enum aspect aspect)
 {
@@ -172,9 +172,9 @@ static const char *key_to_blame(const struct conf_load *load, const struct conf_
 }
 
 /*
- * Reports a fault if the section's keys don't describe a valid store. A fault in inherited keys is
- * reported only once: for [defaults], which is checked last. [defaults] may lack a required key if
- * each mutex adds it.
+ * Reports an error if the section's keys don't describe a valid store. An error in inherited keys
+ * is reported only once: for [defaults], which is checked last. [defaults] may lack a required key
+ * if each mutex adds it.
  */
 static void check_store(struct conf_load *load, const struct conf_section *section)
 {

@@ -2,7 +2,7 @@
 /*
  * Reads the lines of an INI file with the library inih, and makes up for its gaps. inih silently
  * cuts long lines and names, ignores text after the ] of a section, reports no line numbers and one
- * fault at most, and treats indented lines differently in each release.
+ * error at most, and treats indented lines differently in each release.
  */
 #include "config.h"
 

@@ -73,7 +73,7 @@ bool conf_same_file(const char *a, const char *b)
 	return stat(a, &x) == 0 && stat(b, &y) == 0 && x.st_dev == y.st_dev && x.st_ino == y.st_ino;
 }
 
-/* Makes glob(3) fail at a folder that exists and can't be read. */
+/* Makes glob(3) fail at a directory that exists and can't be read. */
 static int glob_refuse(const char *path, int error)
 {
 	(void)path;
@@ -88,7 +88,7 @@ static char *include_path(const struct conf *conf, const char *pattern)
 
 	if (*pattern == '/' || !slash)
 		return xstrdup(pattern);
-	/* Escape wildcards in the name of the folder. */
+	/* Escape wildcards in the name of the directory. */
 	path = out = xcalloc(2 * (size_t)(slash + 1 - conf->path) + strlen(pattern) + 1, 1);
 	for (const char *at = conf->path; at <= slash; at++) {
 		if (strchr("*?[{\\", *at))

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Loads a configuration, and collects its faults and warnings. */
+/* Loads a configuration, and collects its errors and warnings. */
 #include "config.h"
 
 #include "conf/conf_load.h"
@@ -13,7 +13,7 @@
 #include "common/input.h"
 #include "util/alloc.h"
 
-/* ------------------------------------------------------------------ faults */
+/* ------------------------------------------------------------------ errors */
 void conf_note_add(struct conf_load *load, bool is_warning, struct conf_location at,
 		   const char *format, ...)
 {
@@ -66,7 +66,7 @@ static void conf_section_free(struct conf_section *section)
 }
 
 /* ------------------------------------------------------------------ a whole load */
-/* Reports all faults and warnings. If there is no fault, saves the warnings in the conf instead. */
+/* Reports all errors and warnings. Without errors, saves the warnings in the conf instead. */
 static void end_notes(struct conf_load *load, conf_error_fn *on_error, void *arg)
 {
 	struct conf *conf = load->conf;

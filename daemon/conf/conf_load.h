@@ -23,7 +23,7 @@ struct conf_location {
 struct conf_given {
 	char *text; /* NULL: not given */
 	struct conf_location at;
-	bool bad; /* the value was refused, and its fault is reported */
+	bool bad; /* the value was refused, and its error is reported */
 };
 
 /* A section while it is read. */
@@ -31,7 +31,7 @@ struct conf_section {
 	enum conf_kind kind;
 	char *title; /* "[mutex backup]" */
 	struct conf_location at;
-	char *full_key;		  /* from conf_full_key(); NULL: a family, or it has a fault */
+	char *full_key;		  /* from conf_full_key(); NULL: a family, or it has an error */
 	bool broken;		  /* it has a faulty line: don't report missing keys */
 	struct conf_given *given; /* an array, indexed like conf_rows */
 	struct conf_mutex mutex;
@@ -40,11 +40,11 @@ struct conf_section {
 
 /*
  * An aspect is a group of keys for the connection to a store. conf_check.c checks one aspect after
- * the other, so that each fault is reported with its own line.
+ * the other, so that each error is reported with its own line.
  */
 enum aspect { ASPECT_LOGIN, ASPECT_SENTINEL, ASPECT_TLS, N_ASPECTS };
 
-/* A fault, or a warning. */
+/* An error, or a warning. */
 struct conf_note {
 	bool is_warning;
 	struct conf_location at;
@@ -62,7 +62,7 @@ struct conf_load {
 	size_t n_mutexes;
 	/* Hash tables of check_collisions(): the first section with each name and each full_key. */
 	struct conf_section *by_name, *by_full_key;
-	/* The section being read. NULL, with `skip` set: its header has a fault. */
+	/* The section being read. NULL, with `skip` set: its header has an error. */
 	struct conf_section *current;
 	bool skip;
 	bool exposed; /* every user may read the file, and no warning has said so yet */
@@ -71,18 +71,18 @@ struct conf_load {
 	bool refused;			   /* a continuation of `row` was refused: report no more */
 	bool key_left_out;		   /* a commented-out key has followed the line of `row` */
 	bool url_inherited;		   /* a mutex has its url from [defaults] */
-	bool defaults_to_blame[N_ASPECTS]; /* for each aspect: keys of [defaults] have a fault */
+	bool defaults_to_blame[N_ASPECTS]; /* for each aspect: keys of [defaults] have an error */
 	struct conf_note *notes;
 	size_t n_notes, n_errors;
 };
 
 /*
- * Adds a fault or a warning, with invisible characters made visible. The notes are reported at the
+ * Adds an error or a warning, with invisible characters made visible. The notes are reported at the
  * end of the load, in the order of their lines.
  */
 void conf_note_add(struct conf_load *load, bool is_warning, struct conf_location at,
 		   const char *format, ...) __attribute__((format(printf, 4, 5)));
-/* A fault makes the configuration unusable. After a warning, the value is used nevertheless. */
+/* An error makes the configuration unusable. After a warning, the value is used nevertheless. */
 #define conf_error(load, at, ...) conf_note_add(load, false, at, __VA_ARGS__)
 #define conf_warn(load, at, ...) conf_note_add(load, true, at, __VA_ARGS__)
 

@@ -25,14 +25,14 @@ enum conf_writing {
 	CONF_PLAIN,   /* quotes around it and a comment that begins with # are removed */
 	CONF_LIST,    /* without comments; each word may have quotes; indented lines continue it */
 	CONF_PATH,    /* as CONF_PLAIN, with ~ and variables filled in */
-	CONF_FILE,    /* as CONF_PATH, relative to the folder of the configuration file */
+	CONF_FILE,    /* as CONF_PATH, relative to the directory of the configuration file */
 };
 
 /* The kind of value that a key has. */
 struct conf_type {
 	enum conf_writing writing;
 	/*
-	 * Parses a text into a field. A load without faults sets each field only once. `why` has
+	 * Parses a text into a field. A load without errors sets each field only once. `why` has
 	 * room for CONF_ERROR_MAX bytes. On failure, `why` says what was expected and what was
 	 * found. On success it is unchanged, or has a warning about a doubtful text.
 	 */

@@ -12,7 +12,7 @@
 #define LEFTOVER_MIN_US (50 * MS_US)
 #define LEFTOVER_MAX_US (8 * SECOND_US)
 
-/* Adds the task to pending->strings, so that find_task() finds it by its lock string. */
+/* Adds the task to pending->strings, so that find_task() finds it by its token. */
 static void hash(struct task *task)
 {
 	HASH_ADD_KEYPTR(hh, mutex_pending(task->mutex)->strings, task->op.value,
@@ -20,7 +20,7 @@ static void hash(struct task *task)
 	task->is_hashed = true;
 }
 
-/* Return: the task in pending->strings with this lock string; NULL: there is none. */
+/* Return: the task in pending->strings with this token; NULL: there is none. */
 static struct task *find_task(const struct mutex *mutex, const char *string)
 {
 	struct task *task;

@@ -19,7 +19,7 @@ void cleanup_start_inherited(struct mutex *mutex, const struct claim *claim, int
  */
 void cleanup_leftovers(struct mutex *mutex, const struct claim *claim, int64_t until_us,
 		       bool quiet);
-/* Releases a lock string that another daemon granted. A failure is not retried. */
+/* Releases a token that another daemon granted. A failure is not retried. */
 void cleanup_release_foreign(struct mutex *mutex, struct lock_request *request);
 /* Handles the answer to a cleanup. May free the task. Return: whether a value was removed. */
 bool cleanup_replied(struct task *task);

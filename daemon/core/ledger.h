@@ -35,8 +35,8 @@ struct ledger_class {
 	/*
 	 * Ends a charge. Called exactly once for each charge.
 	 *
-	 * @from_us: when the charge ends; 0: now. If the hold of a lock goes on after its release,
-	 * the lock counts until the hold is over.
+	 * @from_us: when the charge ends; 0: now. If the hold of a lock continues after its
+	 * release, the lock counts until the hold is over.
 	 */
 	void (*give_back)(struct ledger *ledger, const struct credentials *credentials,
 			  enum charge what, int64_t from_us);

@@ -2,7 +2,7 @@
 #ifndef REDMUTEXD_CORE_MISTAKE_H
 #define REDMUTEXD_CORE_MISTAKE_H
 /*
- * Deliberate mistakes, which prove that the simulation would notice such faults. They exist only in
+ * Deliberate mistakes, which prove that the simulation would notice such bugs. They exist only in
  * the copy of the core that is compiled with CORE_MISTAKES. Elsewhere CORE_MISTAKE(name) is false.
  */
 #include <stdbool.h>

@@ -17,7 +17,7 @@ struct table;
  * mutex_request - hand a request over to the core, until it calls request->done
  * @mutex: from table_find()
  *
- * RELEASE takes any lock string. With handoff = store it also releases locks that other daemons
+ * RELEASE takes any token. With handoff = store it also releases locks that other daemons
  * granted. Whatever the answer is, the string is of no use to its holder after this call. WAIT is
  * answered as soon as the mutex is free; the next client may hold it by then.
  */

@@ -24,7 +24,7 @@ static inline bool slot_is_unheld(const struct slot *slot)
 
 /*
  * Has the owner of the slot's oldest lock ended? The table releases the locks of ended owners in
- * portions, so the slot may turn out to have no live holder at all.
+ * batches, so the slot may turn out to have no live holder at all.
  */
 static inline bool slot_may_be_free(const struct slot *slot)
 {

@@ -65,7 +65,7 @@ struct slot {
 	struct claim claim;
 	/*
 	 * The new value that the open REPLACE or REST writes to the key. While a RELEASE is open:
-	 * the lock string that the client has released, so that a second RELEASE of this string
+	 * the token that the client has released, so that a second RELEASE of this string
 	 * fails.
 	 */
 	char next[TOKEN_SIZE];
@@ -197,7 +197,7 @@ struct pending {
 	struct failure failure;
 	struct task_list tasks;
 	struct task_list renewals; /* tasks of the kinds TASK_RENEW and TASK_EXTEND */
-	/* uthash: the cleanups and the tasks of the kind TASK_REVOKED, by their lock string. */
+	/* uthash: the cleanups and the tasks of the kind TASK_REVOKED, by their token. */
 	struct task *strings;
 	unsigned n_tasks;	       /* length of `tasks`, see request_exceeds_limit() */
 	struct request_list onlookers; /* requests of WAIT, in the order of their arrival */
@@ -281,7 +281,7 @@ struct table {
 	struct holder_backlog *urgent;
 	int64_t grace_end_us;
 	struct timer removal_timer;
-	int64_t removed_us;	       /* when the last portion of removals began */
+	int64_t removed_us;	       /* when the last batch of removals began */
 	struct presave_watch *presave; /* NULL: no upgrade writes ahead */
 	struct holder_list ending;     /* holders that have ended, and still have locks */
 	struct walk_list walks;	       /* events that are reported to many mutexes */

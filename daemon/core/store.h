@@ -100,7 +100,7 @@ enum store_verb {
 
 /* The kind of value that a key has, if the answer is HELD. */
 enum store_kind {
-	STORE_KIND_LOCK, /* a lock string, a turn, or the value of another program */
+	STORE_KIND_LOCK, /* a token, a turn, or the value of another program */
 	/* A resting string: nobody holds the mutex, or can lock it before this value expires. */
 	STORE_KIND_COOLDOWN,
 	STORE_KIND_SHARED, /* a shared lock */
@@ -376,7 +376,7 @@ struct store_op {
  */
 #define STORE_WRITER_LEFT_MS 300
 
-/* The kind of a value. A resting string is `~` and 43 characters of a lock string. */
+/* The kind of a value. A resting string is `~` and 43 characters of a token. */
 static inline enum store_kind store_kind(const char *value)
 {
 	if (*value != '~' || strncmp(value, "~turn.", 6) == 0)
@@ -470,7 +470,7 @@ struct store_class {
 	void (*free)(struct store *store);
 	/*
 	 * Takes over the user and password of `other`, a store with the same servers, as soon as
-	 * `other` has logged in with them. Open commands go on. Return: false: not yet, so call
+	 * `other` has logged in with them. Open commands continue. Return: false: not yet, so call
 	 * again. The function is NULL if the store has no login.
 	 */
 	bool (*take_login)(struct store *store, const struct store *other);

@@ -127,7 +127,7 @@ bool table_deliver(struct table *table)
 	/*
 	 * A very short lease may be over directly after the answer, so run the timers again. But if
 	 * due timers have piled up, leave them to table_tick(), so that sockets are read between
-	 * the portions.
+	 * the batches.
 	 */
 	if ((any || !table->has_late_timers) &&
 	    timers_next_us(&table->timers) <= table->turned_us) {
@@ -347,7 +347,7 @@ static struct mutex_list *all_mutexes(struct table *table)
 
 /* ------------------------------------------------------------------ events for all mutexes */
 
-/* An event that is reported to many mutexes, a portion in each iteration of the event loop. */
+/* An event that is reported to many mutexes, a batch in each iteration of the event loop. */
 struct table_walk {
 	TAILQ_ENTRY(table_walk) entry;
 	enum event_kind kind;	    /* the event; EVENT_CHANGED also applies a new configuration */
@@ -356,7 +356,7 @@ struct table_walk {
 	bool has_begun;
 };
 
-/* Reports the first waiting event to a portion of the mutexes. Return: was there an event? */
+/* Reports the first waiting event to a batch of the mutexes. Return: was there an event? */
 static bool walk_on(struct table *table)
 {
 	struct table_walk *walk = TAILQ_FIRST(&table->walks);
@@ -399,7 +399,7 @@ static void notify_all(struct table *table, enum event_kind kind, const struct s
 /* release_again() pauses at this many tasks of a mutex, or clients would hit the task limit. */
 enum { AGAIN_OPEN_MAX = 100 };
 
-/* Removes a portion of the released values once more, the newest first. */
+/* Removes a batch of the released values once more, the newest first. */
 static void release_again(struct timer *timer)
 {
 	struct table *table = container_of(timer, struct table, again_timer);
@@ -542,7 +542,7 @@ static bool release_one(struct table *table, struct holder *holder)
 	return lock || take_linked(table, holder);
 }
 
-/* Releases a portion of the locks of a holder that has ended. */
+/* Releases a batch of the locks of a holder that has ended. */
 static void release_some(struct table *table, struct holder *holder)
 {
 	bool has_more = true;

@@ -14,8 +14,8 @@
 #include "core/stats.h"
 
 /*
- * Work on thousands of mutexes or requests is done in portions of this size, about 2 ms each.
- * Clients are answered between the portions.
+ * Work on thousands of mutexes or requests is done in batches of this size, about 2 ms each.
+ * Clients are answered between the batches.
  */
 #ifdef CORE_MISTAKES
 enum { TABLE_BATCH = 1 }; /* so that the simulation also postpones work */
@@ -68,14 +68,14 @@ struct section *table_section(struct table *table, const char *name, size_t len)
 struct section *table_covers(const struct table *table, const char *name, size_t len);
 
 /*
- * table_tick - run a portion of the timers that are due
+ * table_tick - run a batch of the timers that are due
  *
  * Call it first in each iteration of the event loop. The remaining due timers can safely wait,
  * since no function relies on a timer to know that a lease is over. Return: the present time
  */
 int64_t table_tick(struct table *table);
 /*
- * table_deliver - call done() of a portion of the answered requests, in order, and run due timers
+ * table_deliver - call done() of a batch of the answered requests, in order, and run due timers
  *
  * Return: false: nothing was left to do
  */
@@ -88,7 +88,7 @@ bool table_deliver_request(struct table *table, struct lock_request *request);
 int64_t table_next_us(struct table *table);
 
 /*
- * table_continue - do a portion of the work that can wait
+ * table_continue - do a batch of the work that can wait
  *
  * Releases the locks of holders that have ended, loads the backlog, and applies a reload or an
  * event of a store to each mutex. When a client names a mutex, the lookup brings that mutex up to

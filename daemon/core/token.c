@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Lock strings: 32 random bytes in base64 (RFC 4648 section 4). */
+/* Tokens: 32 random bytes in base64 (RFC 4648 section 4). */
 #include "config.h"
 
 #include "core/token.h"

@@ -1,17 +1,17 @@
 /* SPDX-License-Identifier: MIT */
 #ifndef REDMUTEXD_CORE_TOKEN_H
 #define REDMUTEXD_CORE_TOKEN_H
-/* A lock string names a lock and proves that a client holds it: 32 random bytes in base64. */
+/* A token names a lock and proves that a client holds it: 32 random bytes in base64. */
 #include <stdbool.h>
 
 #include "core/clock.h"
 
 enum { TOKEN_LEN = 44, TOKEN_SIZE = TOKEN_LEN + 1 };
 
-/* Writes a new random lock string. */
+/* Writes a new random token. */
 void token_make(struct entropy *entropy, char out[TOKEN_SIZE]);
 
-/* Writes the value for the key of a resting mutex: `~` and 43 characters of a new lock string. */
+/* Writes the value for the key of a resting mutex: `~` and 43 characters of a new token. */
 void token_make_cooldown(struct entropy *entropy, char out[TOKEN_SIZE]);
 
 /* Compares in constant time, so that a client cannot guess a string piece by piece. */

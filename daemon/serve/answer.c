@@ -73,7 +73,7 @@ static void answer_error(struct call *call)
 }
 
 /*
- * Releases a lock whose grant has not reached its client, since nobody knows the lock string. The
+ * Releases a lock whose grant has not reached its client, since nobody knows the token. The
  * struct call is reused for the RELEASE. Return: false: the call got no lock.
  */
 static bool give_back(struct call *call)

@@ -403,7 +403,7 @@ static void command_acquire(struct session *session, const struct request *reque
 	    !check_hold(session, request, settings))
 		return;
 	if (session->gone) {
-		/* The client is gone. Without the lock string nobody could release the lock. */
+		/* The client is gone. Without the token nobody could release the lock. */
 		session_error(session, request->tag, PROTO_E_CANCELLED, NULL);
 		return;
 	}
@@ -438,7 +438,7 @@ static void command_acquire(struct session *session, const struct request *reque
 	start_waiting(call, request, REQUEST_ACQUIRE);
 }
 
-/* Copies the lock string to the call. Refuses the request if the string is invalid. */
+/* Copies the token to the call. Refuses the request if the string is invalid. */
 static bool take_token(struct call *call, const struct request *request)
 {
 	if (!token_valid(request->lock)) {

@@ -19,7 +19,7 @@
 #include "util/alloc.h"
 #include "util/log.h"
 
-/* Makes owner_reap() check at the end of this loop turn whether the owner is still needed. */
+/* Makes owner_reap() check at the end of this tick whether the owner is still needed. */
 static void owner_mark(struct owner *owner)
 {
 	if (owner->marked)

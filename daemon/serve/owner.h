@@ -37,7 +37,7 @@ struct owner {
  * owner_get - find or make the owner for a process, on behalf of a session
  * @error, @why: out, on failure: the reason
  *
- * Return: borrowed; freed at the end of this loop turn unless a call or lock is added. NULL: the
+ * Return: borrowed; freed at the end of this tick unless a call or lock is added. NULL: the
  * session may not bind a lock to that process.
  */
 struct owner *owner_get(struct session *session, pid_t pid, enum proto_error *error,

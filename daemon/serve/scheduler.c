@@ -147,7 +147,7 @@ void scheduler_relieve(struct server *server, const struct account *account)
 void server_tick(struct server *server)
 {
 	server->n_entries++;
-	/* If many timers are due, each turn of the loop runs a portion of them. */
+	/* If many timers are due, each tick runs a batch of them. */
 	if (server->timed_us == 0 || table_next_us(server->table) > server->timed_us)
 		server->timed_us = table_tick(server->table);
 	if (server->tick_from_us == 0)

@@ -10,7 +10,7 @@
  * busy ones of the same user. Disconnected sessions alternate with all others of their user.
  *
  * Work that requests cause, such as the answers to thousands of waiters, is spread over several
- * loop turns as well.
+ * ticks as well.
  */
 #include <stdbool.h>
 
@@ -21,9 +21,9 @@ struct session;
 /* Constants that end in _US are microseconds of processing time. */
 enum {
 	SCHEDULER_WORK_US = 4000,
-	/* Time limit for answers and timers at the end of a loop turn; the rest has to wait. */
+	/* Time limit for answers and timers at the end of a tick; the rest has to wait. */
 	SCHEDULER_ROUNDS_US = 10000,
-	/* Sessions with input run at once, unqueued, until they have used this in a loop turn. */
+	/* Sessions with input run at once, unqueued, until they have used this in a tick. */
 	SCHEDULER_AT_ONCE_US = 2000,
 	SCHEDULER_SLICE_US = 200,
 	/*
@@ -42,13 +42,13 @@ void scheduler_add(struct server *server, struct session *session);
 void scheduler_add_closing(struct server *server, struct session *session);
 /* Removes the session from the run queue, or from its user's list of suspended sessions. */
 void scheduler_remove(struct server *server, struct session *session);
-/* Is there time left in this loop turn to run a session with new input at once? */
+/* Is there time left in this tick to run a session with new input at once? */
 bool scheduler_have_time(const struct server *server);
 /* Must a session with new input wait in the run queue, instead of running at once? */
 bool scheduler_must_wait(struct server *server, const struct session *session);
-/* Dequeues the next session to run. Return: NULL: none, or this loop turn has no time left. */
+/* Dequeues the next session to run. Return: NULL: none, or this tick has no time left. */
 struct session *scheduler_next(struct server *server);
-/* Is a session queued, and time left in this loop turn? */
+/* Is a session queued, and time left in this tick? */
 bool scheduler_continue(const struct server *server);
 /* Is the running session's time slice over? If so, also queues the session again. */
 bool scheduler_slice_is_over(struct server *server, struct session *session);
@@ -68,12 +68,12 @@ void scheduler_relieve(struct server *server, const struct account *account);
 void server_tick(struct server *server);
 /*
  * To be called after a session has read and carried out requests. After every SERVER_HEARD_AHEAD
- * sessions in a loop turn, sends the buffered store commands. So Redis works while the daemon reads
+ * sessions in a tick, sends the buffered store commands. So Redis works while the daemon reads
  * more requests.
  */
 void server_heard(struct server *server);
 /*
- * Schedules session_settle() for the end of this loop turn: it sends the session's output, or
+ * Schedules session_settle() for the end of this tick: it sends the session's output, or
  * closes the session. Does nothing if that is scheduled already.
  */
 void server_mark_dirty(struct server *server, struct session *session);

@@ -22,7 +22,7 @@ void server_configure(struct server *server, const struct conf *old);
 void server_keep_login(struct server_store *store, const struct store_settings *before);
 /* Switches the store to the new login that store->next tries, if the server has accepted it. */
 void server_try_login(struct server_store *store);
-/* Closes the stores that no section uses any more. To be called at the end of a loop turn. */
+/* Closes the stores that no section uses any more. To be called at the end of a tick. */
 void server_reap_stores(struct server *server);
 
 /* May the session's client use the mutexes of that section? */

@@ -21,12 +21,12 @@ struct session *session_open(struct server *server, int fd, const struct peer *p
 			     bool is_inherited);
 /* Adds an inherited session to the event loop, which also reports earlier input. Idempotent. */
 void session_watch(struct session *session);
-/* Calls session_watch() for a portion of the unwatched sessions. Return: false: none was left */
+/* Calls session_watch() for a batch of the unwatched sessions. Return: false: none was left */
 bool sessions_watch_some(struct server *server);
 
 /* Carries out requests that were read, and reads more, for one time slice. */
 void session_serve(struct session *session);
-/* At the end of a loop turn: writes the output, and closes the session if it has ended. */
+/* At the end of a tick: writes the output, and closes the session if it has ended. */
 void session_settle(struct session *session);
 /* Is there nothing to do for the session until its client sends something? */
 bool session_is_idle(const struct session *session);

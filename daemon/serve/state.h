@@ -95,8 +95,8 @@ struct session {
 	bool hung_up;	    /* the client sends no more, so none of its requests may wait */
 	bool eof;	    /* the input was read to its end */
 	bool gone;	    /* the client can't read replies any more */
-	bool broken;	    /* writing failed, which is handled at the end of the loop turn */
-	bool doomed;	    /* to be closed at the end of the loop turn */
+	bool broken;	    /* writing failed, which is handled at the end of the tick */
+	bool doomed;	    /* to be closed at the end of the tick */
 };
 
 /* The client's pid and uid. Its requests are charged to that uid, and INFO shows both. */
@@ -140,11 +140,11 @@ enum {
 	/* Bytes per read. They fit into one block, even behind an incomplete line. */
 	SERVER_INPUT_SIZE = BUFFER_BLOCK - PROTO_LINE_MAX,
 	SERVER_TAG_BUCKETS = 4096,
-	/* `crowded` is set if this many sessions have input in a loop turn: see session_peek(). */
+	/* `crowded` is set if this many sessions have input in a tick: see session_peek(). */
 	SERVER_CROWD = 3,
-	/* After this many loop turns without a store command, expect requests to need none. */
+	/* After this many ticks without a store command, expect requests to need none. */
 	SERVER_ASKING_TICKS = 8,
-	/* Within a loop turn, buffered store commands are sent after every this many sessions. */
+	/* Within a tick, buffered store commands are sent after every this many sessions. */
 	SERVER_HEARD_AHEAD = 32,
 	/* The most free calls that are kept for the next requests. */
 	SERVER_SPARE_CALLS = 4096,
@@ -232,13 +232,13 @@ struct server {
 	unsigned n_sessions;	      /* not closed */
 	unsigned n_unwatched; /* after an upgrade: the first n sessions may not be watched yet */
 	bool has_room;	      /* a client has left, so the listener may accept again */
-	struct session_list dirty; /* sessions to write to or close at the end of the loop turn */
+	struct session_list dirty; /* sessions to write to or close at the end of the tick */
 	struct session_list dead;  /* closed sessions whose calls are still in the core */
 
 	struct accounts accounts;
 	TAILQ_HEAD(, account) turns; /* the accounts with queued sessions, the next one first */
 	unsigned n_closing;	     /* sessions in the `closing` lists of all accounts */
-	int64_t worked_us;	     /* run time of sessions in this loop turn, see scheduler.h */
+	int64_t worked_us;	     /* run time of sessions in this tick, see scheduler.h */
 	struct survivors survivors;
 	struct owner *owners;			/* by pid */
 	pid_t hidden_pid;			/* the last pid that owner_get_pidfd() made up */
@@ -257,12 +257,12 @@ struct server {
 	int timer_fd;
 	int64_t timer_due_us;	/* when the timer fires; CLOCK_NEVER: it is not set */
 	uint64_t n_entries;	/* the number of callbacks that the loop has called */
-	unsigned n_heard;	/* the number of sessions that had input in this loop turn */
-	bool crowded;		/* n_heard reached SERVER_CROWD in the last loop turn with input */
-	unsigned n_asking;	/* loop turns left in which requests are expected to need a store */
+	unsigned n_heard;	/* the number of sessions that had input in this tick */
+	bool crowded;		/* n_heard reached SERVER_CROWD in the last tick with input */
+	unsigned n_asking;	/* ticks left in which requests are expected to need a store */
 	uint64_t n_written;	/* the number of commands to all stores, as of the last turn */
-	int64_t timed_us;	/* when the table ran timers in this loop turn; 0: not yet */
-	int64_t tick_from_us;	/* when the first callback of this loop turn ran; 0: none has */
+	int64_t timed_us;	/* when the table ran timers in this tick; 0: not yet */
+	int64_t tick_from_us;	/* when the first callback of this tick ran; 0: none has */
 	int64_t losses_from_us; /* the start of the second in which n_losses locks were lost */
 	unsigned n_losses;
 	struct metrics *metrics;

@@ -36,7 +36,7 @@ struct url_list {
 static const char *find_clash(const struct store_settings *settings, const struct url *url)
 {
 	if (url->scheme == URL_LOCAL)
-		return NULL; /* an unused login is no fault: it may come from [defaults] */
+		return NULL; /* an unused login is not an error: it may come from [defaults] */
 	if (url->scheme == URL_SENTINEL && settings->sentinel_username &&
 	    !settings->sentinel_password_file)
 		return "sentinel_username requires sentinel_password_file";

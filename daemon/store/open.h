@@ -11,7 +11,7 @@
 
 /*
  * store_settings_check - can a store be made of these settings?
- * @why: on failure, the fault and what is expected, without any password
+ * @why: on failure, the error and what is expected, without any password
  *
  * Opens no file and no connection. Return: whether store_open() accepts the settings.
  */
@@ -23,7 +23,7 @@ bool store_settings_check(const struct store_settings *settings, char *why, size
  * @settings: have passed store_settings_check()
  * @listener: borrowed; may be NULL
  *
- * Never fails: a store that can't be reached answers REFUSED and goes on trying.
+ * Never fails: a store that can't be reached answers REFUSED and keeps trying.
  */
 struct store *store_open(const struct store_env *env, const struct store_settings *settings,
 			 struct store_listener *listener);

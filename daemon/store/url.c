@@ -64,7 +64,7 @@ struct parser {
 };
 
 /* Writes the error message to p->why. Return: false */
-#define fault(p, ...) refuse((p)->why, (p)->size, __VA_ARGS__)
+#define invalid(p, ...) refuse((p)->why, (p)->size, __VA_ARGS__)
 
 void url_take_login(struct url *to, const struct url *from)
 {
@@ -109,7 +109,7 @@ static char *url_decode(struct parser *p, const char *text, const char *end, con
 	if (percent_decode(part, copy, part.len + 1) >= 0)
 		return copy;
 	free(copy);
-	fault(p, "invalid percent-encoding in the url's %s; write %%25 for a percent sign", what);
+	invalid(p, "invalid percent-encoding in the url's %s; write %%25 for a percent sign", what);
 	return NULL;
 }
 
@@ -216,7 +216,7 @@ static bool set_text(struct parser *p, char **to, char *value, const char *what)
 		return true;
 	}
 	secret_free(value);
-	return fault(p, *to ? "the url sets the %s twice" : "the url's %s is empty", what);
+	return invalid(p, *to ? "the url sets the %s twice" : "the url's %s is empty", what);
 }
 
 /* Reads the user or the password of the login. Both may be empty. */
@@ -238,10 +238,10 @@ static bool parse_login(struct parser *p)
 static bool parse_db(struct parser *p, const char *text, const char *end)
 {
 	if (p->url->db >= 0)
-		return fault(p, "the url sets the database twice");
+		return invalid(p, "the url sets the database twice");
 	p->url->db = url_number(text, end, URL_DB_MAX);
 	return p->url->db >= 0 ||
-	       fault(p, "the url's database must be a number of at most %d", URL_DB_MAX);
+	       invalid(p, "the url's database must be a number of at most %d", URL_DB_MAX);
 }
 
 static bool is_one_of(const char *name, const char *a, const char *b)
@@ -261,8 +261,9 @@ static bool parse_parameter(struct parser *p, const char *name, char *value)
 	if (is_one_of(name, "db", "virtual_host"))
 		good = parse_db(p, value, value + strlen(value));
 	else
-		good = fault(p, "unknown parameter in the url; only db, username and password are "
-				"supported");
+		good = invalid(p,
+			       "unknown parameter in the url; only db, username and password are "
+			       "supported");
 	secret_free(value);
 	return good;
 }
@@ -276,7 +277,8 @@ static bool parse_query(struct parser *p)
 		bool good;
 
 		if (equals == end)
-			return fault(p, "invalid query in the url; expected name=value after '?'");
+			return invalid(p,
+				       "invalid query in the url; expected name=value after '?'");
 		name = url_decode(p, query, equals, "parameters");
 		value = name ? url_decode(p, equals + 1, end, "parameters") : NULL;
 		good = value && parse_parameter(p, name, value);
@@ -299,26 +301,26 @@ static bool parse_host(struct parser *p, const char *text, const char *end, char
 	const char *host_end = find_any(text, end, *text == '[' ? "]" : ":"), *tail = host_end;
 
 	if (find_any(text, end, ",") < end)
-		return fault(
+		return invalid(
 			p,
 			"this kind of url takes one host; separate urls with spaces, not commas");
 	if (*text == '[') {
 		if (host_end == end)
-			return fault(p, "missing ']' after the IPv6 address in the url");
+			return invalid(p, "missing ']' after the IPv6 address in the url");
 		text++;
 		tail++;
 	}
 	if (text == host_end)
-		return fault(p, "the url's host is missing; expected host[:port]");
+		return invalid(p, "the url's host is missing; expected host[:port]");
 	if (tail < end)
 		*port = *tail == ':' ? url_number(tail + 1, end, 65535) : -1;
 	if (*port < 1)
-		return fault(p, "the url's port must be a number from 1 to 65535 (put an IPv6 "
-				"address in [ ], and a password before '@')");
+		return invalid(p, "the url's port must be a number from 1 to 65535 (put an IPv6 "
+				  "address in [ ], and a password before '@')");
 	for (const char *at = text; at < host_end; at++)
 		if (!isalnum((unsigned char)*at) && !strchr("._-:%", *at))
-			return fault(p, "invalid character in the url's host; separate urls with "
-					"spaces, and note that variables are not expanded");
+			return invalid(p, "invalid character in the url's host; separate urls with "
+					  "spaces, and note that variables are not expanded");
 	*host = url_decode(p, text, host_end, "host");
 	return *host != NULL;
 }
@@ -333,7 +335,7 @@ static bool parse_hosts(struct parser *p, int default_port)
 		struct url_host *host = &url->hosts[url->n_hosts];
 
 		if (url->n_hosts == URL_HOSTS_MAX)
-			return fault(p, "the url names more than %d servers", URL_HOSTS_MAX);
+			return invalid(p, "the url names more than %d servers", URL_HOSTS_MAX);
 		end = find_any(text, p->parts.hosts_end, ",");
 		host->port = default_port;
 		if (!parse_host(p, text, end, &host->host, &host->port))
@@ -360,8 +362,8 @@ static bool parse_master(struct parser *p)
 	const char *end = find_any(name, p->parts.path_end, "/");
 
 	if (name == end || url_number(name, end, URL_DB_MAX) >= 0)
-		return fault(p, "the master's name is missing; expected "
-				"redis-sentinel://host:port,host:port/master-name[/db]");
+		return invalid(p, "the master's name is missing; expected "
+				  "redis-sentinel://host:port,host:port/master-name[/db]");
 	p->url->master = url_decode(p, name, end, "master's name");
 	return p->url->master && parse_path_db(p, end);
 }
@@ -369,10 +371,10 @@ static bool parse_master(struct parser *p)
 static bool parse_socket_path(struct parser *p)
 {
 	if (p->parts.hosts < p->parts.hosts_end || p->parts.path == p->parts.path_end)
-		return fault(p, "a unix:// url needs an absolute path: unix:///path[?db=n]");
+		return invalid(p, "a unix:// url needs an absolute path: unix:///path[?db=n]");
 	p->url->path = url_decode(p, p->parts.path, p->parts.path_end, "path");
 	if (p->url->path && strlen(p->url->path) > URL_PATH_MAX)
-		return fault(p, "the socket path is longer than %d bytes", URL_PATH_MAX);
+		return invalid(p, "the socket path is longer than %d bytes", URL_PATH_MAX);
 	return p->url->path != NULL;
 }
 
@@ -406,12 +408,12 @@ static bool parse_url(struct parser *p)
 
 	for (const char *c = parts->start; *c; c++) {
 		if (*c <= ' ' || *c > '~')
-			return fault(
+			return invalid(
 				p,
 				"spaces and non-ASCII characters in a url must be percent-encoded");
 	}
 	if (!parts->kind)
-		return fault(p, "unknown url scheme; expected %s", url_forms);
+		return invalid(p, "unknown url scheme; expected %s", url_forms);
 	url->scheme = parts->kind->scheme;
 	url->tls = parts->kind->tls;
 	url->sentinel_tls = url->tls && url->scheme == URL_SENTINEL;
@@ -420,10 +422,11 @@ static bool parse_url(struct parser *p)
 		return true;
 	}
 	if (parts->is_ambiguous)
-		return fault(p, "ambiguous url: '@' follows the first '/'; in a user or password, "
-				"write %%2F for '/', %%23 for '#' and %%40 for '@'");
+		return invalid(p,
+			       "ambiguous url: '@' follows the first '/'; in a user or password, "
+			       "write %%2F for '/', %%23 for '#' and %%40 for '@'");
 	if (strchr(parts->hosts, '#'))
-		return fault(p, "the url must not have a fragment; write %%23 for '#'");
+		return invalid(p, "the url must not have a fragment; write %%23 for '#'");
 	if ((parts->login && !parse_login(p)) || !parse_address(p))
 		return false;
 	db_is_in_path = url->db >= 0;

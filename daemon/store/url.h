@@ -50,11 +50,11 @@ struct url {
  *
  * The forms of other programs are accepted: redis+socket://, redis+unix://, redis+sentinel://, and
  * the parameters db or virtual_host, username or user, password or pass of any url. `%XX` is
- * decoded everywhere, and another percent sign is a fault. A plus sign stays as it is. A part that
- * is given twice is a fault. A host ends at the first `/`, `?` or `#`, as RFC 3986 says. A password
- * may contain these bytes if there is only one way to read the url.
+ * decoded everywhere, and another percent sign is an error. A plus sign stays as it is. A part that
+ * is given twice is an error. A host ends at the first `/`, `?` or `#`, as RFC 3986 says. A
+ * password may contain these bytes if there is only one way to read the url.
  *
- * Return: false on a fault. @url is empty then, and needs no url_deinit().
+ * Return: false on an error. @url is empty then, and needs no url_deinit().
  */
 bool url_parse(struct url *url, const char *text, char *why, size_t size);
 void url_deinit(struct url *url);

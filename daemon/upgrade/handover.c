@@ -71,7 +71,7 @@ struct handover {
 	enum handover_state state;
 	struct record_writer w;
 	struct saver *saver; /* writes to `w`; NULL: the state is not begun */
-	size_t n_batches;    /* how many more portions state_continue() may write in this `state` */
+	size_t n_batches;    /* how many more batches state_continue() may write in this `state` */
 	/* When the wait ends: for is_calm() in AGREED, for open commands in DRAINING. */
 	int64_t until_us;
 	int64_t since_us;
@@ -104,7 +104,7 @@ static void state_begin(struct handover *handover)
 }
 
 /*
- * Begins a phase of writing ahead. The number of portions is limited, since clients may change
+ * Begins a phase of writing ahead. The number of batches is limited, since clients may change
  * mutexes as fast as the daemon writes them.
  */
 static void enter_writing(struct handover *handover, enum handover_state state)
@@ -114,7 +114,7 @@ static void enter_writing(struct handover *handover, enum handover_state state)
 	handover->until_us = CLOCK_NEVER;
 }
 
-/* Writes a portion of the mutexes ahead. Return: true: call this again in the loop's next turn */
+/* Writes a batch of the mutexes ahead. Return: true: call this again in the next tick */
 static bool state_continue(struct handover *handover)
 {
 	if (!saver_presave(handover->saver))

@@ -4,7 +4,7 @@
 /*
  * Replaces the running program by a new one. No lock, waiter or connection is lost (promise 8).
  *
- * 1. While it serves clients, the daemon writes its state to a memfd, in portions: it "writes
+ * 1. While it serves clients, the daemon writes its state to a memfd, in batches: it "writes
  *    ahead". It begins with the quiet mutexes: those without an open request or command.
  * 2. A child runs the new program with --handover-check, and reports whether it can read the state.
  * 3. The daemon rewrites the mutexes that have changed meanwhile.
@@ -48,7 +48,7 @@ int64_t handover_due_us(const struct server *server);
 /* ------------------------------------------------------------------ in the new program */
 
 /*
- * handover_check - could this program go on with the state in fd?
+ * handover_check - could this program continue with the state in fd?
  * @env: for a temporary server, which opens neither the stores nor the socket
  * @conf: taken over
  *
@@ -68,7 +68,7 @@ int handover_journal(int fd, char **path);
 char *handover_conf(int fd);
 
 /*
- * handover_finish - go on where the previous program stopped
+ * handover_finish - continue where the previous program stopped
  * @server: new; do not call server_listen() for it
  * @fd: the state; closed on success
  *

@@ -624,7 +624,7 @@ bool saver_reopen(struct saver *save, bool knows_index)
 }
 
 /*
- * Clears FD_CLOEXEC on the sockets of the next portion of sessions, before the pause. Within the
+ * Clears FD_CLOEXEC on the sockets of the next batch of sessions, before the pause. Within the
  * pause, 10,000 such system calls would take a fifth of its time. Return: whether sessions are left
  */
 static bool make_ready(struct saver *save)
@@ -663,7 +663,7 @@ static bool begin_presave(struct saver *save)
 }
 
 /*
- * Writes ahead a portion of the keys of in-process stores. @ahead: NULL ends the writing.
+ * Writes ahead a batch of the keys of in-process stores. @ahead: NULL ends the writing.
  * Return: whether keys are left
  */
 static bool presave_keys(const struct server *server, struct presave *presave)

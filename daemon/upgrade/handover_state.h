@@ -30,7 +30,7 @@ void records_unmap(char *data, size_t len); /* accepts NULL */
 /* Begins to save a server. @w: has written only the header; borrowed until saver_free() */
 struct saver *saver_new(struct server *server, struct record_writer *w);
 void saver_free(struct saver *saver); /* accepts NULL */
-/* Writes a portion of the quiet mutexes that have no up-to-date record. Return: more are left */
+/* Writes a batch of the quiet mutexes that have no up-to-date record. Return: more are left */
 bool saver_presave(struct saver *saver);
 /* The most calls of saver_presave() that are needed to write everything once. */
 size_t saver_n_batches(const struct saver *saver);
@@ -40,7 +40,7 @@ size_t saver_n_batches(const struct saver *saver);
  * @since_us: when the daemon stopped reading requests. 0: the state is only for --handover-check;
  * then it lacks unread output and the content of stores, and no socket is touched
  *
- * Call it at the end of a turn of the loop, when all answers of the core are delivered. If
+ * Call it at the end of a tick, when all answers of the core are delivered. If
  * saver_presave() was called, table_presave_has_all() has to be true.
  */
 void saver_finish(struct saver *saver, int64_t since_us);

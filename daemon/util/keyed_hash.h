@@ -3,7 +3,7 @@
 #define REDMUTEXD_UTIL_KEYED_HASH_H
 /*
  * Hashes that clients can't predict: SipHash-1-3 with a random key. Otherwise clients could choose
- * names, tags and lock strings that all fall into one bucket of a table. Each file that changes a
+ * names, tags and tokens that all fall into one bucket of a table. Each file that changes a
  * table includes this header in place of uthash.h.
  */
 #include <stddef.h>

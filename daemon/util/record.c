@@ -178,7 +178,7 @@ void record_close(struct record_writer *w)
 
 void record_writer_deinit(struct record_writer *w)
 {
-	if (w->data) /* it may hold passwords and lock strings */
+	if (w->data) /* it may hold passwords and tokens */
 		explicit_bzero(w->data, w->n_filed > 0 ? w->size : w->len);
 	free(w->data);
 	if (w->has_file)

@@ -74,7 +74,7 @@ static void work(void)
 	}
 }
 
-/* @brief: the command ends at once, but a child goes on */
+/* @brief: the command ends at once, but a child continues */
 static int command(bool brief)
 {
 	board = open_board();
@@ -192,7 +192,7 @@ START_TEST(the_command_itself_goes_with_both)
 		await_members(TREE);
 		kill_some(run, FRONT | GUARD);
 		waitpid(run, NULL, 0);
-		/* Only the command has to end. Its children go on as orphans. */
+		/* Only the command has to end. Its children continue as orphans. */
 		for (int alive = TREE; alive == TREE; poll(NULL, 0, 1)) {
 			alive = 0;
 			for (int i = 0; i < TREE; i++)

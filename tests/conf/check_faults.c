@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The configuration file: faults, and their messages. */
+/* The configuration file: errors, and their messages. */
 #include "config.h"
 
 #include <check.h>
@@ -104,7 +104,7 @@ static const struct {
 	 "r.ini:7: [defaults]: duplicate section; move its keys to the one at line 3\n"},
 	{"[mutex a]\nurl = local:\n[mutex b]\nurl = local:b\n[mutex a]\nurl = local:\n",
 	 "r.ini:5: [mutex a]: duplicate section; move its keys to the one at {}/r.ini:1\n"},
-	/* an empty section makes no call of inih's handler, and is no fault by itself */
+	/* an empty section makes no call of inih's handler, and is not an error by itself */
 	{"[redmutexd]\n[defaults]\n; nothing\n[mutex a]\n\n[mutex b]\nurl = local:\n[mutex c]",
 	 "r.ini:4: [mutex a]: missing url; set it here or in [defaults]\n"
 	 "r.ini:8: [mutex c]: missing url; set it here or in [defaults]\n"},
@@ -121,7 +121,7 @@ static const struct {
 	 "r.ini:3: username: a user needs a password\n"},
 	{"[defaults]\nusername = u\n[mutex a]\nurl = x:\n",
 	 "r.ini:4: url: a user needs a password\n"},
-	/* one section, several faults */
+	/* one section, several errors */
 	{"[mutex a]\nurl = x:\nsentinel_username = s\ntls_key = /dev/null\n",
 	 "r.ini:3: sentinel_username: so does a sentinel's\n"
 	 "r.ini:4: tls_key: a key needs a certificate\n"},
@@ -206,7 +206,7 @@ static const struct {
 	 "that key, which takes a single line\n"},
 	{"[mutex a]\nurl = local:\nkey = a\rfence = no\n",
 	 "r.ini:3: carriage return inside a line; save the file with Unix line endings\n"},
-	/* warnings are told beside faults */
+	/* warnings are told beside errors */
 	{"[mutex a]\nurl = x:\nkey = 'a'\nfence = si\n",
 	 "r.ini:3: warning: key: 'a' is used literally: the final ' is part of the value\n"
 	 "r.ini:4: fence: expected no or yes, got \"si\"\n"},

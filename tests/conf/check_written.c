@@ -104,7 +104,7 @@ END_TEST
 	", so both hosts can hold the lock; add this to the section on all hosts at the same "     \
 	"time: key = "
 
-/* What releases have accepted goes on, read as they did. */
+/* What releases have accepted continues, read as they did. */
 static const struct {
 	const char *text, *dumped, *warnings;
 } doubtful[] = {

@@ -3,7 +3,7 @@
 #define TESTS_CONF_CONF_BENCH_H
 /*
  * Fixtures for tests of the configuration: a temporary directory with files, and the reported
- * faults. The check of urls is replaced: any text with a colon is valid. So these tests do not
+ * errors. The check of urls is replaced: any text with a colon is valid. So these tests do not
  * depend on the kinds of stores.
  */
 #include <stddef.h>
@@ -21,14 +21,14 @@ void setup(void);
 void teardown(void);
 void write_bytes(const char *name, const void *bytes, size_t len);
 void write_text(const char *name, const char *text);
-/* Return: NULL if there was a fault */
+/* Return: NULL if there was an error */
 struct conf *load_path(const char *path);
 struct conf *load_main(void);
 struct conf *load_text(const char *text);
-/* Asserts that there was no fault. */
+/* Asserts that there was no error. */
 struct conf *load_good(const char *text);
 void expect_faults(const char *text, const char *expected);
-/* The warnings in the format of `faults`, valid until the next call. */
+/* The warnings in the format of `errors`, valid until the next call. */
 char *warnings_of(const struct conf *conf);
 /* Copies the text, and replaces `{}/` by the temporary directory and a slash. */
 void with_folder(const char *text, char *out);

@@ -97,7 +97,7 @@ START_TEST(a_lock_granted_near_its_end_is_announced_right_behind_its_answer)
 		world_jump_ms(96);
 		world_answer_ok(STORE_ACQUIRE, 1);
 		OUTCOME(ra, OUTCOME_OK);
-		/* The next turn of the loop may come too late for it. */
+		/* The next tick may come too late for it. */
 		ck_assert_uint_eq(a.n_expiring, 1);
 		ck_assert_int_eq(a.left_ms, 1);
 		world_jump_ms(1);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The small parts of the core: leases, lock strings, timers, keys, patterns. */
+/* The small parts of the core: leases, tokens, timers, keys, patterns. */
 #include "config.h"
 
 #include <check.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Work on many mutexes is done in portions, so that other clients get answers between them. */
+/* Work on many mutexes is done in batches, so that other clients get answers between them. */
 #include "config.h"
 
 #include <check.h>

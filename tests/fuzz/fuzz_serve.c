@@ -11,7 +11,7 @@
  *	< and >		the store begins to delay its answers, and stops that
  *	=		the configuration is reloaded
  *
- * The event loop turns after each line, unless the line begins with +.
+ * The event ticks after each line, unless the line begins with +.
  */
 #include "config.h"
 
@@ -391,7 +391,7 @@ static void act(char what, const char *text, size_t len)
 	}
 }
 
-/* Handles the next line. Return: whether the loop turns before the one after it */
+/* Handles the next line. Return: whether the ticks before the one after it */
 static bool next_line(void)
 {
 	const char *end = memchr(input.at, '\n', input.len);
@@ -453,7 +453,7 @@ static void settle(void)
 	}
 }
 
-/* Called in each turn of the loop, which never sleeps. */
+/* Called in each tick, which never sleeps. */
 static void happen_cb(evutil_socket_t fd, short what, void *arg)
 {
 	(void)fd;

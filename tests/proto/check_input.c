@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Values that people type: times, notes and lock strings. */
+/* Values that people type: times, notes and tokens. */
 #include "config.h"
 
 #include <check.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Names, tags, lock strings, numbers, percent-encoding, patterns; the tables of words. */
+/* Names, tags, tokens, numbers, percent-encoding, patterns; the tables of words. */
 #include "config.h"
 
 #include "check_proto.h"

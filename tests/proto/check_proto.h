@@ -21,7 +21,7 @@ static inline void assert_span(struct span got, const char *expected, const char
 		      expected);
 }
 
-/* Lock strings: 32 bytes in base64, one with letters only, one with all kinds of characters. */
+/* Tokens: 32 bytes in base64, one with letters only, one with all kinds of characters. */
 #define LOCK_LOWER "abcdefghijklmnopqrstuvwxyzabcdefghijklmnopk="
 #define LOCK_MIXED "q9+/q9+/q9+/q9+/q9+/q9+/q9+/q9+/q9+/q9+/q98="
 

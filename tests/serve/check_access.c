@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Access to mutexes: for users, groups, administrators, and holders of the lock string. */
+/* Access to mutexes: for users, groups, administrators, and holders of the token. */
 #include "config.h"
 
 #include <stdio.h>
@@ -108,7 +108,7 @@ START_TEST(the_admin_group_may_break)
 	}
 END_TEST
 
-/* 44 characters that are not 32 bytes in base64 are no lock string. */
+/* 44 characters that are not 32 bytes in base64 are no token. */
 START_TEST(what_can_be_no_token_is_not_asked_of_the_store)
 	{
 		static const char *const strings[] = {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * Upgrades to another program, or with another configuration. If one of them is no good, the old
- * program or the old configuration goes on (promise 8).
+ * program or the old configuration continues (promise 8).
  */
 #include "config.h"
 
@@ -43,7 +43,7 @@ static char *tested_program(void)
 	return path;
 }
 
-/* The upgrade fails with this message in the log, and the old program goes on. */
+/* The upgrade fails with this message in the log, and the old program continues. */
 static void upgrade_fails(const char *text)
 {
 	kill(daemon_->pid, SIGUSR2);
@@ -94,7 +94,7 @@ START_TEST(a_program_that_says_nothing_for_five_seconds_is_killed)
 		put_script("#!/bin/sh\nsleep 1000\n");
 		kill(daemon_->pid, SIGUSR2);
 		poll(NULL, 0, 1000);
-		/* It goes on serving meanwhile. */
+		/* It continues serving meanwhile. */
 		say(c, "RELEASE a %s", lock);
 		expect(c, "OK");
 		kill(daemon_->pid, SIGUSR2);
@@ -189,7 +189,7 @@ START_TEST(the_option_of_the_trial_alone_does_nothing)
 	}
 END_TEST
 
-/* Between its trial and its execution: it is too late to go on with the old program. */
+/* Between its trial and its execution: it is too late to continue with the old program. */
 START_TEST(a_configuration_that_is_spoilt_in_the_last_moment_costs_nothing)
 	{
 		char *lock = acquire(c, "a"), *real = tested_program(), *script;

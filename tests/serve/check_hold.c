@@ -133,7 +133,7 @@ static void expect_free(struct client *client, const char *name)
 	expect(client, "OK false");
 }
 
-/* Waits until INFO reports a rest. A closed connection is noticed in a later turn of the loop. */
+/* Waits until INFO reports a rest. A closed connection is noticed in a later tick. */
 static void await_rest(struct client *client, const char *name)
 {
 	const long long until_ms = now_ms() + HARNESS_WAIT_MS;

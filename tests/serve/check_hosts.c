@@ -87,7 +87,7 @@ static void release(struct client *client, const char *name, char *lock)
 	free(lock);
 }
 
-/* Reads the reply to an ACQUIRE with the tag @w. Return: the lock string */
+/* Reads the reply to an ACQUIRE with the tag @w. Return: the token */
 static char *granted(struct client *client)
 {
 	const char *line = expect(client, "@w OK *") + strlen("@w OK ");

@@ -351,7 +351,7 @@ START_TEST(a_queue_is_told)
 	}
 END_TEST
 
-/* Does it go on by itself, or by being asked? */
+/* Does it continue by itself, or by being asked? */
 static bool moves(const char *sample)
 {
 	static const char *const moving[] = {
@@ -810,7 +810,7 @@ START_TEST(what_can_not_be_had_leaves_the_rest_alone)
 	}
 END_TEST
 
-/* A port that somebody has, and a folder that is not there. */
+/* A port that somebody has, and a directory that is not there. */
 START_TEST(what_can_be_had_later_is_served_then)
 	{
 		const struct sockaddr_in any = {.sin_family = AF_INET,

@@ -84,7 +84,7 @@ static void note_reply(struct asker *asker, const char *line)
 		ck_assert_msg(strstr(line, " ttl=") && strstr(line, " uid="), "%s", line);
 }
 
-/* Called in each turn of the loop. */
+/* Called in each tick. */
 static void ask_cb(evutil_socket_t fd, short what, void *arg)
 {
 	struct asker *asker = arg;

@@ -118,7 +118,7 @@ static long long fence_of(const char *line)
 	return fence;
 }
 
-/* The lock string of the last line that was read. The caller frees it. */
+/* The token of the last line that was read. The caller frees it. */
 static char *granted(const struct client *client)
 {
 	return strndup(strstr(client->line, "OK ") + 3, 44);
@@ -479,7 +479,7 @@ START_TEST(hosts_share_and_exclude_each_other)
 		say(z, "ACQUIRE a");
 		expect(z, "ERR already_locked *");
 		say(z, "@x ACQUIRE a wait=forever");
-		/* A shared lock string is proof to its own daemon only. */
+		/* A shared token is proof to its own daemon only. */
 		say(y, "RELEASE a %s", here);
 		expect(y, "ERR unlock_fail *");
 		release(y, "a", there);

@@ -104,7 +104,7 @@ static long long option_of(const char *line, const char *option)
 	return value;
 }
 
-/* Acquires a slot. Return: the lock string; the caller frees it. @slot: out, its number */
+/* Acquires a slot. Return: the token; the caller frees it. @slot: out, its number */
 static char *take(struct client *client, const char *what, int *slot)
 {
 	char *lock = acquire(client, "%s", what);
@@ -527,7 +527,7 @@ START_TEST(all_hosts_together_have_as_many)
 		expect(y, "@2 OK locked=true holder=here waiters=1 slots=3 taken=3 place=1");
 		release(c, "s", here);
 		expect(y, "@1 OK *");
-		/* The lock string is the proof, on any daemon. */
+		/* The token is the proof, on any daemon. */
 		release(c, "s", there);
 		free(here);
 		free(there);

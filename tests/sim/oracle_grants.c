@@ -101,7 +101,7 @@ static void check_alone(const struct sim_lock *held, const struct sim_request *r
 	const struct sim_lock *other;
 	char *joined;
 
-	/* A reload reaches the mutexes in portions, so ask this one for its settings. */
+	/* A reload reaches the mutexes in batches, so ask this one for its settings. */
 	if (held->shared && mutex_section(held->lock->mutex)->settings.n_slots > 1)
 		world_fail(world, "d%d: k%d is shared, and has slots", daemon->index, held->key);
 	if (!held->shared || held->mutex >= N_EXACT || held->vanished ||

@@ -218,7 +218,7 @@ static void take_over(struct daemon *daemon, struct upgrade *upgrade)
 	}
 }
 
-/* Loads the mutexes that were put off: in a portion, by a reload, and by their names. */
+/* Loads the mutexes that were put off: in a batch, by a reload, and by their names. */
 static void take_over_rest(struct daemon *daemon, struct names *names)
 {
 	struct world *world = daemon->world;
@@ -334,7 +334,7 @@ void daemon_write_ahead(struct daemon *daemon)
 		;
 	if (daemon->table->stopping || !chance(world, 500))
 		return;
-	/* Completes the records as for a trial, and goes on. */
+	/* Completes the records as for a trial, and continues. */
 	n_records = daemon->upgrade->w.n_records;
 	save_table(daemon, daemon->upgrade);
 	record_rewind(&daemon->upgrade->w, daemon->upgrade->rest_at, n_records);

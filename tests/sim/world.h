@@ -80,7 +80,7 @@ struct trace_entry {
 
 /*
  * Records what happens, to be printed after a failure, or at once with --trace. In `format`, %d is
- * an integer, %s a string constant, and %t the beginning of a lock string, made by trace_tag().
+ * an integer, %s a string constant, and %t the beginning of a token, made by trace_tag().
  */
 void trace_note(struct world *world, const char *format, int64_t a, int64_t b, int64_t c, int64_t d,
 		int64_t e);
@@ -588,7 +588,7 @@ void daemon_configure(struct daemon *daemon);
 void daemon_reload(struct daemon *daemon);
 /* Puts an event into the inbox, and runs a turn if the daemon is not busy. */
 void daemon_receive(struct daemon *daemon, struct event *event);
-/* Runs a turn of the loop, with all events in the inbox. */
+/* Runs a tick, with all events in the inbox. */
 void daemon_turn(struct daemon *daemon);
 /*
  * Runs turns until no work is put off and all answers have been delivered. The daemon waits for
@@ -610,7 +610,7 @@ bool daemon_idle(struct daemon *daemon);
 /* ------------------------------------------------------------------ upgrade.c */
 /* Upgrades the daemon, unless a BREAK is open. */
 void daemon_upgrade(struct daemon *daemon);
-/* Writes a portion of the records for the next upgrade, and checks those that are written. */
+/* Writes a batch of the records for the next upgrade, and checks those that are written. */
 void daemon_write_ahead(struct daemon *daemon);
 /* Drops the upgrade that writes ahead, if there is one. */
 void daemon_give_up_upgrade(struct daemon *daemon);

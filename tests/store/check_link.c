@@ -136,7 +136,7 @@ START_TEST(each_error_has_its_meaning)
 		if (*says == '-')
 			ck_assert_mem_eq(strrchr(answer->text, ' '), strrchr(says, ' '),
 					 strlen(strrchr(answer->text, ' ')));
-		/* It goes on. */
+		/* It continues. */
 		says = fake_usual;
 		ck_assert_int_eq(bench_do(&bench, STORE_RELEASE, &key, 'a')->op.status, STORE_OK);
 	}

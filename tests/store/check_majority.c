@@ -193,7 +193,7 @@ START_TEST(without_a_majority_it_is_unavailable_and_nothing_stays)
 		/* Those that run need not wait for the others. */
 		remove_once('a');
 		ck_assert_uint_eq(n_standing(), 0);
-		/* They are back: it goes on. */
+		/* They are back: it continues. */
 		for (int i = 0; i < 3; i++)
 			redis_server_restart(&servers[i]);
 		bench_await_count(&bench, &bench.n_up, 3);

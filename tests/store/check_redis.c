@@ -634,7 +634,7 @@ static void start_with_secret(void)
 {
 	char conf[96];
 
-	/* Where it is before it is started its folder is not yet. */
+	/* Where it is before it is started its directory is not yet. */
 	redis_server_start(&server, false, NULL);
 	snprintf(password_path, sizeof(password_path), "%s/password", server.dir);
 	snprintf(conf, sizeof(conf), "%s/secret.conf", server.dir);
@@ -793,7 +793,7 @@ START_TEST(a_user_of_few_rights_has_what_the_manual_lists)
 				 "a list is stored at the key k, instead of a lock");
 		ck_assert_int_eq(ask(STORE_BREAK, 'b'), STORE_OK);
 		ck_assert_uint_eq(bench.store->stats.errors, 0);
-		/* Without messages it goes on, and says what it does not know. */
+		/* Without messages it continues, and says what it does not know. */
 		redis_server_ask(&server, "ACL SETUSER locker -publish -pubsub");
 		redis_server_ask(&server, "ACL SETUSER locker resetchannels");
 		bench_await_count(&bench, &bench.n_up, 0);

@@ -208,7 +208,7 @@ static void order_failover(void)
 
 /*
  * How long until an acquire works there, from the moment at which most sentinels say so: on a busy
- * machine they take seconds for it, in which the old master may go on serving.
+ * machine they take seconds for it, in which the old master may continue serving.
  */
 static int64_t service_resumes_in_ms(void)
 {
@@ -594,7 +594,7 @@ START_TEST(a_failover_of_which_no_message_comes_is_followed_within_3_s)
 			fake_says(i, AT_A, 1);
 		open_fakes(3, NULL);
 		await_service_at(AT_A, 'a');
-		/* The old master lives, and would go on. */
+		/* The old master lives, and would continue. */
 		fake_says(1, AT_B, 2);
 		there_ms = await_service_at(AT_B, 'b');
 		fake_says(1, AT_A, 3);

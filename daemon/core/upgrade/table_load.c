@@ -76,13 +76,13 @@ static int64_t get_moment(const struct table_loader *load, const char *key)
 	return get(load, key, TIME_MAX);
 }
 
-/* Is the text a lock string, or empty? */
+/* Is the text a token, or empty? */
 static bool is_token(const char *string)
 {
 	return !*string || strlen(string) == TOKEN_LEN;
 }
 
-/* Reads a lock string. Return: false: it is missing or malformed */
+/* Reads a token. Return: false: it is missing or malformed */
 static bool get_string(const struct table_loader *load, const char *key, char out[TOKEN_SIZE])
 {
 	return record_copy_text(load->record, key, out, TOKEN_SIZE) && strlen(out) == TOKEN_LEN;
@@ -536,7 +536,7 @@ static bool load_cleanup(struct table_loader *load)
 		key_set_address(task->key_set, op, (unsigned)get(load, "at_slot", STORE_SLOTS_MAX));
 	}
 	task->command.repeated = flag(load, "repeated");
-	/* Go on with the cleanup while servers of a quorum may still store the value. */
+	/* Continue with the cleanup while servers of a quorum may still store the value. */
 	if (!task->foreign && store_is_quorum(task->key_set->store))
 		task->unsettled_until_us =
 			max_us(task->unsettled_until_us, load->table->unsettled_until_us);

@@ -15,7 +15,7 @@
  * Otherwise one shared lock that changes all the time would fill the index.
  */
 enum { CROWD = 64 };
-/* A portion grows by the number of mutexes that have changed, up to this limit. */
+/* A batch grows by the number of mutexes that have changed, up to this limit. */
 enum { FRESH_MAX = 2 * TABLE_BATCH };
 
 /* The lists of mutexes that have no up-to-date record, see mutex->presave_list. */
@@ -50,7 +50,7 @@ struct tracker {
 	struct table_cursor cursor; /* of the first walk over all mutexes */
 	struct mutex_list lists[N_PRESAVE_LISTS];
 	size_t n_listed;
-	unsigned n_fresh;		 /* mutexes that have changed since the last portion */
+	unsigned n_fresh;		 /* mutexes that have changed since the last batch */
 	struct note *notes;		 /* by the numbers of the entries */
 	struct tally *holders, *charges; /* uthash */
 };
@@ -206,14 +206,14 @@ bool table_presave(struct table *table)
 {
 	struct tracker *tracker = tracker_of(table);
 	struct mutex_list *changed = &tracker->lists[PRESAVE_CHANGED];
-	/* Under load, many mutexes change between two calls. The portion grows to catch up. */
+	/* Under load, many mutexes change between two calls. The batch grows to catch up. */
 	const size_t batch =
 		TABLE_BATCH + (tracker->n_fresh < FRESH_MAX ? tracker->n_fresh : FRESH_MAX);
 	const bool has_outdated = presave_void(tracker->presave, 2 * batch);
 	struct mutex *mutex;
 
 	tracker->n_fresh = 0;
-	/* Half a portion: this walk reads memory that has been unused for long, which is slow. */
+	/* Half a batch: this walk reads memory that has been unused for long, which is slow. */
 	for (unsigned n = 0; n <= TABLE_BATCH / 2 && (mutex = tracker->cursor.next);) {
 		table_cursor_move(&tracker->cursor, TAILQ_NEXT(mutex, entry));
 		n += note_of(tracker, mutex) ? 1 : write_mutex(tracker, mutex);

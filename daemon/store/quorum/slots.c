@@ -122,7 +122,7 @@ static void slots_looked(struct slots *slots)
 	slots_finish(slots, slots->untried ? STORE_REFUSED : STORE_HELD);
 }
 
-/* Goes on after a slot could not be acquired: it was taken, or too few members answered. */
+/* Continues after a slot could not be acquired: it was taken, or too few members answered. */
 static void slots_failed(struct slots *slots, enum store_status status)
 {
 	if (status == STORE_HELD && !slots->sub.leftover && slots_try_next(slots))

@@ -272,9 +272,10 @@ static void link_reply(struct conn *conn, const redisReply *reply)
 }
 
 /*
- * Servers and proxies close connections that have been idle for a while. That is no fault: the link
- * reconnects at once, and counts as connected meanwhile. A connection that is closed within its
- * first second counts as a failure, so that the link backs off instead of reconnecting in a loop.
+ * Servers and proxies close connections that have been idle for a while. That is not an error: the
+ * link reconnects at once, and counts as connected meanwhile. A connection that is closed within
+ * its first second counts as a failure, so that the link backs off instead of reconnecting in a
+ * loop.
  */
 static bool link_was_idle(const struct link *link)
 {

@@ -31,7 +31,7 @@ void sentinel_free(struct sentinel *sentinel);
 /*
  * sentinel_where - the address of the master
  *
- * Return: borrowed until the next turn of the loop; NULL: not known. Then *why is set to the
+ * Return: borrowed until the next tick; NULL: not known. Then *why is set to the
  * reason, or to NULL if the address will be known in a moment.
  */
 const struct conn_address *sentinel_where(const struct sentinel *sentinel, const char **why);

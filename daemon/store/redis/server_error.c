@@ -59,8 +59,8 @@ static const struct {
 };
 
 /*
- * Replaces words in base64 by asterisks. They may be lock strings, and anybody who knows a lock
- * string can release the lock. Hexadecimal digests stay, since servers name scripts by them.
+ * Replaces words in base64 by asterisks. They may be tokens, and anybody who knows a
+ * token can release the lock. Hexadecimal digests stay, since servers name scripts by them.
  */
 static void hide_tokens(char *text)
 {

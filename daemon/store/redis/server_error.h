@@ -46,8 +46,8 @@ const char *server_error_refusal(const char *text);
 /*
  * server_error_trim - remove secrets from an error, before it is logged or passed on
  *
- * Removes the arguments that the server echoes after "unknown command", replaces possible lock
- * strings with asterisks, and unprintable characters with question marks.
+ * Removes the arguments that the server echoes after "unknown command", replaces possible
+ * tokens with asterisks, and unprintable characters with question marks.
  */
 void server_error_trim(char *text);
 

@@ -99,7 +99,7 @@ static int no_passphrase(char *buf, int size, int rwflag, void *arg)
 	return -1;
 }
 
-/* Return: the context; NULL on failure, with the name of the file and its fault in @why. */
+/* Return: the context; NULL on failure, with the name of the file and its error in @why. */
 static SSL_CTX *tls_make_context(const struct tls *tls, char *why, size_t size)
 {
 	const char *ca = tls->settings->tls_ca, *cert = tls->settings->tls_cert;
