@@ -28,7 +28,7 @@ static void add_to_help(void)
 
 static void add_to_version(void)
 {
-	puts("one file with command and daemon, without TLS and without libsystemd");
+	puts("single binary (command and daemon), built without TLS or libsystemd");
 }
 
 static int run_command(int argc, char **argv)

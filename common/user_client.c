@@ -183,8 +183,7 @@ static void explain_impostor(const struct user_client *client, char *text, size_
 	else
 		snprintf(remedy, sizeof(remedy), "find that process: ss -xlp src @redmutexd-%lu",
 			 user_socket_uid());
-	snprintf(text, size,
-		 "the socket of your redmutexd is taken by %s" PROTO_TEXT_HINT "as root, %s",
+	snprintf(text, size, "your redmutexd socket is in use by %s" PROTO_TEXT_HINT "as root, %s",
 		 found != NULL ? found->pw_name : number, remedy);
 }
 
@@ -200,7 +199,8 @@ void user_client_explain(const struct user_client *client, enum user_search resu
 		break;
 	case USER_FORBIDDEN:
 		snprintf(text, size,
-			 "a sandbox forbids the connection to your redmutexd (%s)" PROTO_TEXT_HINT
+			 "the connection to your redmutexd was blocked by a sandbox "
+			 "(%s)" PROTO_TEXT_HINT
 			 "allow Unix sockets and /tmp/redmutexd-%lu, or take the lock outside the "
 			 "sandbox",
 			 strerror(client->error), user_socket_uid());

@@ -164,7 +164,7 @@ const char *store_trouble(const struct redmutex_info *info)
 	for (size_t i = 0; i < COUNT(troubles); i++)
 		if (strcmp(info->store, troubles[i][0]) == 0)
 			return troubles[i][1];
-	return info->store[0] != '\0' ? "store refuses new locks" : NULL;
+	return info->store[0] != '\0' ? "store is not accepting new locks" : NULL;
 }
 
 struct text silent_trouble(const struct redmutex_info *info)

@@ -27,7 +27,7 @@ void wait_options_init(struct wait_options *options, struct option_set *set)
 		OPT_NUMBER('E', "conflict-exit-code", &options->busy_status, "CODE", 0, 255,
 			   "Exit with CODE instead of 1 if busy"),
 		OPT_BOOL(0, "verbose", &options->verbose,
-			 "Report the holder at once, and the time waited"),
+			 "Show the current holder and the wait time"),
 		OPT_BOOL(0, "quiet", &options->quiet, "Print only errors"),
 	};
 
@@ -45,7 +45,7 @@ void wait_options_add_lock(struct wait_options *options, struct option_set *set)
 	const struct option_spec specs[] = {
 		OPT_BOOL(0, "newest", &options->newest, "Replace an earlier --newest waiter"),
 		OPT_NUMBER(0, "priority", &acquire->priority, "N", 0, 100,
-			   "Go ahead of your waiters with a lower N (0 to 100)"),
+			   "Priority among your own waiters (0 to 100, highest first)"),
 		OPT_TIME(0, "keep", &acquire->keep_ms, 0, DAY_MS,
 			 "After giving up, keep the queue position for TIME"),
 
@@ -65,7 +65,7 @@ void wait_options_add_lock(struct wait_options *options, struct option_set *set)
 		OPT_CHOICE(0, "nested", &acquire->nest, REDMUTEX_NEST_YES,
 			   "Use an enclosing lock of the same name"),
 		OPT_TIME(0, "hold", &options->hold_ms, 0, TIME_MAX_MS,
-			 "Keep others out for at least TIME, even after release"),
+			 "Block others for at least TIME, even after release"),
 		OPT_STRING(0, "note", &options->note, "TEXT",
 			   "Show TEXT to others in 'list' and 'info'"),
 		OPT_BOOL(0, "fcntl", &options->ignored, NULL), /* selects a lock type in flock(1) */

@@ -51,15 +51,15 @@ static int config_differs(const struct redmutex *rm, const char *used, const cha
 	if (used[0] == '\0' || strcmp(used, seen) == 0)
 		return rm_error_note(
 			rm, REDMUTEX_ECONNECT,
-			"your redmutexd does not see the same %s as this command" PROTO_TEXT_HINT
+			"your redmutexd and this command use a different %s" PROTO_TEXT_HINT
 			"outside any sandbox, run: redmutex --user stop && redmutex "
 			"--user start",
 			seen);
-	return rm_error_note(
-		rm, REDMUTEX_ECONNECT,
-		"your redmutexd uses %s, but this environment has %s" PROTO_TEXT_HINT
-		"a user has one configuration; remove one file, or link it to the other",
-		used, seen);
+	return rm_error_note(rm, REDMUTEX_ECONNECT,
+			     "your redmutexd uses %s, but this environment has %s" PROTO_TEXT_HINT
+			     "only one configuration file per user is supported; remove one, or "
+			     "symlink it to the other",
+			     used, seen);
 }
 
 /* ---- the configuration ---- */
@@ -173,9 +173,9 @@ static int connect_wait(struct redmutex *rm, bool is_first)
 			return use_daemon(rm, &client);
 		}
 	}
-	return start_failed(rm,
-			    "it exits before it replies" PROTO_TEXT_HINT "try 'redmutexd --user'",
-			    ECONNREFUSED);
+	return start_failed(
+		rm, "the daemon exited before replying" PROTO_TEXT_HINT "try 'redmutexd --user'",
+		ECONNREFUSED);
 }
 
 int rm_user_connect(struct redmutex *rm, bool block)

@@ -112,9 +112,8 @@ static void read_line(struct reader *r, char *text)
 	} else if (r->indent >= 0 && indent > r->indent) {
 		conf_on_more(r->load, text);
 	} else if (r->indent >= 0 && r->has_tab && !has_tab && indent > 0 && !conf_is_entry(text)) {
-		conf_on_error(r->load,
-			      "this line is not indented further than the key above, whose tab "
-			      "counts as 8 spaces; to continue that value, indent with two tabs");
+		conf_on_error(r->load, "a continuation line must be indented more than its key (a "
+				       "tab counts as 8 spaces); indent it with two tabs");
 	} else {
 		r->indent = indent;
 		r->has_tab = has_tab;

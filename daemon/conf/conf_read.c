@@ -45,7 +45,7 @@ static void check_exposed(struct conf_load *load, const struct conf_given *given
 	load->exposed = false;
 	conf_warn(load, given->at,
 		  "url: contains a password, and the file is world-readable; use password_file, or "
-		  "give the file to the daemon's user with mode 0600");
+		  "chown the file to the daemon's user and set mode 0600");
 }
 
 static bool parse_value(struct conf_load *load, const struct conf_row *row, const char *text,

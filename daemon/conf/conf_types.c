@@ -416,8 +416,8 @@ static bool may_be_known_later(const char *text)
 
 static void warn_unknown(const char *what, const char *name, char *why)
 {
-	snprintf(why, CONF_ERROR_MAX,
-		 "unknown %s \"%s\"; it matches nobody until it exists" NAMES_NOTE, what, name);
+	snprintf(why, CONF_ERROR_MAX, "unknown %s \"%s\"; ignored until it is created" NAMES_NOTE,
+		 what, name);
 }
 
 static bool group_parse(const struct conf_row *row, const char *text, void *field, char *why)

@@ -445,7 +445,7 @@ bool nest_take_request(struct lock_request *request)
 		return false;
 	parent = request->kind == REQUEST_ACQUIRE ? choose_parent(enclosure) : NULL;
 	if (parent && is_stranger(parent->lock, request)) {
-		why = "this process runs inside another user's lock and would wait for itself";
+		why = "an enclosing command run by another user holds this lock";
 	} else if (parent) {
 		why = why_unfit(parent->lock, request);
 		if (may_nest(request, enclosure->policy) && !*why) {

@@ -325,9 +325,9 @@ void mutex_refuse_unfit(struct mutex *mutex)
 		if (!CORE_MISTAKE(take_outgrows_mutex) && queue_refuse_take(request))
 			continue;
 		if (request->options.shared && n_slots > 1)
-			request_answer_text(
-				request, OUTCOME_UNSUPPORTED,
-				"a reload gave this lock slots, so it cannot be shared");
+			request_answer_text(request, OUTCOME_UNSUPPORTED,
+					    "the lock has slots after a configuration reload and "
+					    "cannot be shared");
 		else if (hold_ms > ttl_ms)
 			request_answer_text(
 				request, OUTCOME_UNSUPPORTED,

@@ -84,8 +84,8 @@ static void leave(struct recovery *recovery, uint32_t cell, const struct journal
 	struct journal *journal = &recovery->file->journal;
 
 	if (why)
-		log_warning("%s: a lock from the previous run is left to expire: %s", entry->name,
-			    why);
+		log_warning("%s: cannot recover a lock from the previous run; it will expire: %s",
+			    entry->name, why);
 	journal->class->drop(journal, cell);
 	recovery->n_left++;
 }

@@ -63,7 +63,7 @@ static bool status_trusted(const struct stat *status, const char **why)
 /* Opens and locks the file, or creates it. Return: as state_file_open(). */
 static int open_locked(const char *path, bool *busy)
 {
-	const char *why = "cannot get its status";
+	const char *why = "cannot stat file";
 	struct stat status, named;
 	char text[256];
 	int fd, error;
@@ -83,7 +83,7 @@ static int open_locked(const char *path, bool *busy)
 			return -error;
 		}
 		if (fstat(fd, &status) < 0 || !status_trusted(&status, &why)) {
-			log_error("%s is not used: %s", path, why);
+			log_error("ignoring %s: %s", path, why);
 			close(fd);
 			return -EPERM;
 		}
@@ -155,7 +155,7 @@ static int set_aside(const char *path, const struct stat *status)
 
 	/* State files have mode 0600. Leave any other file alone: the path may be mistyped. */
 	if ((status->st_mode & 07777) != 0600)
-		log_error("%s is not used: unknown format", path);
+		log_error("ignoring %s: unknown format", path);
 	else if (rename(path, aside) < 0)
 		log_error("%s has an unknown format, and cannot be renamed to %s: %s", path, aside,
 			  strerror(errno));

@@ -61,7 +61,7 @@ static bool open_journal(struct program *program, struct conf *conf, struct jour
 		user_state_inherit(conf, *journal);
 	if (error == JOURNAL_E_BUSY)
 		log_error("%s is in use by another daemon" PROTO_TEXT_HINT
-			  "give this one another state_file or socket",
+			  "use a different state_file or socket for this daemon",
 			  env.path);
 	else if (error)
 		log_error("running without a state file: after a crash, locks stay held until they "

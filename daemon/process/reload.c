@@ -71,7 +71,7 @@ static struct conf *load_config(struct program *program, conf_error_fn *report, 
 		return NULL;
 	if (conf->n_mutexes == 0 && program->has_mutexes) {
 		report(arg, conf_name(program), 0,
-		       "all [mutex] sections are gone" PROTO_TEXT_HINT
+		       "the new configuration has no [mutex] sections" PROTO_TEXT_HINT
 		       "if that is intended, restart the daemon");
 		conf_free(conf);
 		return NULL;
@@ -91,7 +91,7 @@ void raise_descriptor_limit(const struct conf *conf)
 		return;
 	limit.rlim_cur = limit.rlim_max < want ? limit.rlim_max : want;
 	if (setrlimit(RLIMIT_NOFILE, &limit) < 0 || limit.rlim_cur < want)
-		log_warning("the limit of open files is %llu, but max_clients = %u may need %llu",
+		log_warning("the open file limit is %llu, but max_clients = %u may need %llu",
 			    (unsigned long long)limit.rlim_cur, conf->max_clients,
 			    (unsigned long long)want);
 }

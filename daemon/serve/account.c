@@ -30,7 +30,7 @@ static const struct {
 	[ACCOUNT_LOCKS] = {"max_locks_per_user", "locks"},
 	[ACCOUNT_LASTING_LOCKS] = {"max_locks_per_client", "detached locks"},
 	[ACCOUNT_WAITERS] = {"max_waiters_per_user", "waiting requests and kept positions"},
-	[ACCOUNT_COMMANDS] = {"max_waiters_per_user", "requests pending at stores"},
+	[ACCOUNT_COMMANDS] = {"max_waiters_per_user", "pending store requests"},
 	/* ACCOUNT_CALLS and ACCOUNT_OUTPUT need no text: at their limits, reading just stops. */
 };
 

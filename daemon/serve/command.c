@@ -584,7 +584,7 @@ static void command_list(struct session *session, const struct request *request)
 
 	if (request->all_hosts && list_count_scans(session) >= LIST_SCANS_MAX) {
 		refuse(session, request, PROTO_E_LIMIT,
-		       "a user can have at most %d open requests with LIST hosts=all",
+		       "too many pending LIST hosts=all requests (limit %d per user)",
 		       LIST_SCANS_MAX);
 		return;
 	}
@@ -620,7 +620,7 @@ static void command_dequeue(struct session *session, const struct request *reque
 		return;
 	waiter = order_at_number(mutex, (unsigned)request->place);
 	if (!waiter) {
-		refuse(session, request, PROTO_E_UNLOCK_FAIL, "nobody is waiting at position %lld",
+		refuse(session, request, PROTO_E_UNLOCK_FAIL, "no waiter at position %lld",
 		       (long long)request->place);
 		return;
 	}

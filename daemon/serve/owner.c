@@ -49,7 +49,7 @@ static void owner_end(struct owner *owner)
 {
 	struct call *call;
 
-	log_debug("process %d ended, releasing its locks", (int)owner->pid);
+	log_debug("process %d exited, releasing its locks", (int)owner->pid);
 	owner_unwatch(owner);
 	LIST_FOREACH (call, &owner->calls, owner_entry)
 		request_cancel(&call->request);
@@ -146,8 +146,8 @@ static struct owner *owner_open(struct server *server, pid_t pid, uid_t asker_ui
 	if (!process_status(pid, &uid, &same_namespace) || !process_born(pid, &born) ||
 	    pidfd_ended(pidfd)) {
 		*why = pidfd_ended(pidfd) ? "invalid owner: no such process"
-					  : "the daemon cannot see the owner process; hint: check "
-					    "the hidepid= option of /proc";
+					  : "the owner process is not visible to the daemon; hint: "
+					    "check the hidepid= mount option of /proc";
 		close(pidfd);
 		return NULL;
 	}
@@ -165,12 +165,12 @@ struct owner *owner_get(struct session *session, pid_t pid, enum proto_error *er
 	*error = PROTO_E_DENIED;
 	/* The pid means another process if the client is in another pid namespace. */
 	if (session->peer.pid > 0 && !process_status(session->peer.pid, &uid, &same_namespace)) {
-		*why = "the daemon cannot see your process; hint: check the hidepid= option of "
-		       "/proc";
+		*why = "your process is not visible to the daemon; hint: check the hidepid= mount "
+		       "option of /proc";
 		return NULL;
 	}
 	if (session->peer.pid == 0 || !same_namespace) {
-		*why = "cannot name an owner by pid from outside the daemon's pid namespace";
+		*why = "cannot specify an owner pid from outside the daemon's pid namespace";
 		return NULL;
 	}
 	owner = find_running(server, pid);

@@ -217,9 +217,9 @@ static void walk_locks(struct walk *walk)
 	const struct table_stats *stats = table_stats(walk->server->table);
 
 	section_ages(walk, "redmutexd_longest_held_seconds", false,
-		     "Age of the oldest held lock of this section, or 0.");
+		     "Age of the oldest held lock in this section, or 0 if none.");
 	section_ages(walk, "redmutexd_longest_wait_seconds", true,
-		     "Age of the oldest waiting request of this section, or 0.");
+		     "Age of the oldest waiting request in this section, or 0 if none.");
 	counter(walk, "redmutexd_grants_total", stats->grants, "Total locks granted.");
 	counter(walk, "redmutexd_passes_total", stats->passes,
 		"Total locks handed directly from one client of this daemon to the next.");
@@ -262,7 +262,7 @@ static void walk_loop(struct walk *walk)
 	counter(walk, "redmutexd_reloads_total", stats->reloads, "Total configuration reloads.");
 	gauge(walk, "redmutexd_reload_failed", stats->reload_failed,
 	      "1 if the last reload failed and the previous configuration is still in use.");
-	counter(walk, "redmutexd_upgrades_total", stats->upgrades, "Total upgrades in place.");
+	counter(walk, "redmutexd_upgrades_total", stats->upgrades, "Total in-place upgrades.");
 }
 
 /*
@@ -314,9 +314,9 @@ static void walk_stores(struct walk *walk)
 		 "Total error replies from the store."},
 		{"redmutexd_store_timeouts_total", &sum.timeouts, "Total commands that timed out."},
 		{"redmutexd_store_connects_total", &sum.connects,
-		 "Total connections to the store established."},
+		 "Total store connections established."},
 		{"redmutexd_store_disconnects_total", &sum.disconnects,
-		 "Total established connections to the store that ended."},
+		 "Total store connections closed or lost."},
 	};
 
 	for (size_t i = 0; i < sizeof(counters) / sizeof(*counters); i++) {

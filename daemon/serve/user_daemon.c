@@ -161,7 +161,7 @@ void command_daemon(struct session *session, const struct request *request)
 
 	if (!user) {
 		session_error(session, request->tag, PROTO_E_UNSUPPORTED,
-			      "only a user's daemon supports this");
+			      "only supported by a per-user daemon (--user)");
 		return;
 	}
 	if (span_equals(request->action, "stop")) {

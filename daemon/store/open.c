@@ -76,8 +76,8 @@ static bool check_next(const struct url_list *list, unsigned i, char *why, size_
 	if (strstr(word, "://") || strcmp(word, "local:") == 0)
 		return true;
 	return refuse(why, size,
-		      "word %u is not a url; spaces separate urls, so write %%20 for a space in a "
-		      "password",
+		      "item %u is not a url; urls are space-separated, so encode a space in a "
+		      "password as %%20",
 		      i + 2);
 }
 

@@ -301,9 +301,8 @@ static bool parse_host(struct parser *p, const char *text, const char *end, char
 	const char *host_end = find_any(text, end, *text == '[' ? "]" : ":"), *tail = host_end;
 
 	if (find_any(text, end, ",") < end)
-		return invalid(
-			p,
-			"this kind of url takes one host; separate urls with spaces, not commas");
+		return invalid(p, "this url scheme accepts only one host; separate urls with "
+				  "spaces, not commas");
 	if (*text == '[') {
 		if (host_end == end)
 			return invalid(p, "missing ']' after the IPv6 address in the url");

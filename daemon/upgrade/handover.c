@@ -191,7 +191,7 @@ static void trial_fail(struct handover *handover)
 
 	while ((line = strsep(&rest, "\n"))) {
 		if (*line)
-			log_warning("upgrade: output of the new program: %s", line);
+			log_warning("upgrade: output from the new binary: %s", line);
 	}
 	handover_cancel(handover->server);
 }
@@ -219,9 +219,8 @@ static void trial_exit_cb(evutil_socket_t fd, short what, void *arg)
 	if (WIFEXITED(status) && WEXITSTATUS(status) == 0 && words) {
 		words += strlen(ready_words);
 		if (handover->server->env.is_private && release_of(words) < RELEASE(0, 4)) {
-			log_error("upgrade: a user's daemon cannot go back to a release before "
-				  "0.4.0, "
-				  "which has other sockets and another state file" GOING_ON);
+			log_error("upgrade: cannot downgrade a per-user daemon below 0.4.0: "
+				  "incompatible sockets and state file" GOING_ON);
 			handover_cancel(handover->server);
 			return;
 		}
@@ -656,7 +655,7 @@ bool handover_finish(struct server *server, int fd)
 	char why[256] = "";
 
 	if (!server_load(server, fd, false, why, sizeof(why))) {
-		log_error("upgrade: cannot load the state of the previous program: %s", why);
+		log_error("upgrade: cannot load the previous daemon's state: %s", why);
 		return false;
 	}
 	sweeper_collect(server->base);

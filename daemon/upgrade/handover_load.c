@@ -223,7 +223,7 @@ static bool load_store(struct load *load)
 	load->store = good ? server_use_store(load->server, &settings) : NULL;
 	store_settings_deinit(&settings);
 	if (!good)
-		return refuse(load, "cannot open a store of the previous program: %s", text);
+		return refuse(load, "cannot reopen a store used by the previous daemon: %s", text);
 	if (load->store->store->class->load && !load->local) {
 		load->local = load->store;
 		load->local->n_sections++;
@@ -242,7 +242,7 @@ static bool load_login(struct load *load)
 	char text[256];
 
 	if (!load->store || load->sections.n > 0)
-		return refuse(load, "the record of a login is out of order");
+		return refuse(load, "login record is out of order");
 	record_get_rows(&load->record, store_settings_rows, &settings);
 	if (store_settings_check(&settings, text, sizeof(text)))
 		server_keep_login(load->store, &settings);
@@ -345,7 +345,7 @@ static bool load_buffer(struct load *load, const char *key, struct buffer *buffe
 			  : !record_has(&load->record, key);
 
 	free(bytes);
-	return good || refuse(load, "the input or output of a client is incomplete");
+	return good || refuse(load, "truncated client input or output buffer");
 }
 
 /* Loads the descriptors that the client has sent with requests that are still to be carried out. */
@@ -374,7 +374,7 @@ static bool load_output(struct load *load, struct buffer *out)
 		load->bytes_fd = load_fd(load, "out_fd");
 	load->n_steps += (unsigned)(len / BUFFER_BLOCK); /* a block counts as one record */
 	return buffer_append_file(&load->server->buffers, out, load->bytes_fd, at, (size_t)len) ||
-	       refuse(load, "the output of a client is incomplete");
+	       refuse(load, "truncated client output buffer");
 }
 
 static bool load_session(struct load *load)
@@ -442,7 +442,7 @@ static bool load_call(struct load *load)
 	else
 		call = request.verb == VERB_RELEASE ? call_new_silent(session) : NULL;
 	if (!call)
-		return refuse(load, "cannot take over a request of the previous program");
+		return refuse(load, "cannot restore a request from the previous daemon");
 	if (request.verb == VERB_QUIT)
 		session->quit = call;
 	bad = record_get_rows(&load->record, call_rows, call);
@@ -487,7 +487,7 @@ static bool load_list(struct load *load)
 	struct call *call = names_find(&load->calls, (uint64_t)get(load, "call", INT64_MAX));
 
 	if (!call || call->verb != VERB_LIST || call->list || !list_load(call, &load->record))
-		return refuse(load, "cannot take over a LIST");
+		return refuse(load, "cannot restore a LIST request");
 	return true;
 }
 
@@ -499,7 +499,7 @@ static bool load_look(struct load *load)
 
 	free(name);
 	if (!call || !call->list)
-		return refuse(load, "cannot take over a LIST");
+		return refuse(load, "cannot restore a LIST request");
 	if (mutex) /* NULL: the mutex is not configured any more */
 		list_load_look(call, mutex);
 	return true;
@@ -569,7 +569,7 @@ static bool check_calls(struct load *load)
 		if (call->verb == VERB_QUIT)
 			continue;
 		if (call->verb == VERB_LIST ? !call->list : call->request.state == REQUEST_IDLE)
-			return refuse(load, "a request belongs to no mutex: %s",
+			return refuse(load, "request is not associated with a mutex: %s",
 				      verb_word(call->verb));
 		call->mutex = call->request.mutex;
 	}
@@ -623,7 +623,7 @@ static void release(struct table_finder *finder)
 static void fail(struct table_finder *finder, const char *why)
 {
 	(void)finder;
-	log_error("upgrade: cannot load the state of the previous program: %s", why);
+	log_error("upgrade: cannot load the previous daemon's state: %s", why);
 	_exit(EXIT_FAILURE);
 }
 

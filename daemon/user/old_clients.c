@@ -17,9 +17,9 @@
  * fails and prints the path, where the user finds this text.
  */
 static const char reason[] =
-	"This directory keeps redmutex 0.3.0 from starting a daemon, because a later release may\n"
-	"hold locks that 0.3.0 cannot see. To go back, release all locks and run\n"
-	"'redmutex --user stop' with the later release, or remove this directory.\n";
+	"This directory prevents redmutex 0.3.0 from starting a daemon, because a newer version "
+	"may\nhold locks that 0.3.0 cannot see. To downgrade, release all locks and run\n'redmutex "
+	"--user stop' with the newer version, or remove this directory.\n";
 
 /* Return: the path of the barrier with @suffix, to be freed; NULL: there is no socket file. */
 static char *barrier_path(const char *suffix)

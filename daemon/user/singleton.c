@@ -93,11 +93,10 @@ static void upgrade_hidden(pid_t pid)
 {
 	if (outdated_upgrade_hidden(pid) || outdated_find_hidden() != pid)
 		return;
-	log_error(
-		"a redmutexd of release 0.3.0 (pid %d) is running where this command cannot reach "
-		"it, and cannot be upgraded" PROTO_TEXT_HINT
-		"it exits five minutes after its last lock",
-		(int)pid);
+	log_error("redmutexd 0.3.0 (pid %d) is running, but is unreachable and cannot be "
+		  "upgraded" PROTO_TEXT_HINT
+		  "the daemon exits five minutes after its last lock is released",
+		  (int)pid);
 	exit(EXIT_FAILURE);
 }
 
@@ -133,8 +132,8 @@ int singleton_take(bool in_background, int *handed_fd)
 		close(fd);
 		upgrade_hidden(hidden);
 	}
-	log_error("a process has bound the socket of your redmutexd, but does not "
-		  "serve" PROTO_TEXT_HINT "as root, find it: ss -xlp src @redmutexd-%lu",
+	log_error("another process has bound your redmutexd socket, but is not accepting "
+		  "connections" PROTO_TEXT_HINT "as root, find it: ss -xlp src @redmutexd-%lu",
 		  user_socket_uid());
 	exit(EXIT_FAILURE);
 }

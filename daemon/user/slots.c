@@ -73,7 +73,7 @@ static bool is_open(const struct conf_mutex *section, char *why, size_t size)
 	else if (strncmp(section->store.url, "local:", strlen("local:")) != 0)
 		snprintf(why, size,
 			 "other hosts may use this lock" PROTO_TEXT_HINT
-			 "add a section with slots to %s, and the same on each host",
+			 "add a section with 'slots = N' to %s on every host",
 			 section->file);
 	else
 		return true;
@@ -172,7 +172,8 @@ bool user_slots_set(const struct conf *conf, const char *name, unsigned n_slots,
 		error = errno;
 	if (error == E2BIG)
 		snprintf(why, size,
-			 "%d locks already have slots" PROTO_TEXT_HINT "set some back to 1",
+			 "%d locks already have slots" PROTO_TEXT_HINT
+			 "reset unused locks to 1 slot",
 			 NUMBERS_MAX);
 	else if (error != 0)
 		snprintf(why, size, "%s: %s", path, strerror(error));

@@ -207,8 +207,9 @@ static void report_directory(enum user_directory which, int error)
 
 	if (error == EEXIST && lstat(directory, &st) == 0) {
 		owner = getpwuid(st.st_uid);
-		log_error("%s must be your own directory with mode 700, but belongs to %s (uid %u) "
-			  "with mode %03o" PROTO_TEXT_HINT "remove it, as that user or as root",
+		log_error("%s must be a directory owned by you with mode 700, but is owned by %s "
+			  "(uid %u) and has mode %03o" PROTO_TEXT_HINT
+			  "remove it, as that user or as root",
 			  directory, owner ? owner->pw_name : "an unknown user",
 			  (unsigned)st.st_uid, (unsigned)(st.st_mode & 07777));
 	} else {
@@ -227,8 +228,8 @@ static struct journal_file *open_file(const char *path, const struct journal_now
 	const int error = journal_open(&env, &journal);
 
 	if (error == JOURNAL_E_BUSY)
-		log_error("it is already running, but out of reach: in a container, or in another "
-			  "network namespace with its own /tmp" PROTO_TEXT_HINT
+		log_error("the daemon is already running, but is unreachable (in a container, or "
+			  "in another network namespace with its own /tmp)" PROTO_TEXT_HINT
 			  "share /tmp/redmutexd-%lu with the container",
 			  user_socket_uid());
 	else if (error)
@@ -402,10 +403,11 @@ struct journal_file *user_state_open(struct conf *conf, const struct journal_now
 		return NULL;
 	}
 	if (home_error) {
-		*warning = xasprintf(
-			"%s %s; recording locks in %s, which a logout may empty", state.files.home,
-			means_full(home_error) ? "is full" : "does not support flock(2)",
-			state.files.directories[USER_DIRECTORY_FALLBACK]);
+		*warning =
+			xasprintf("%s %s; recording locks in %s, which may be cleared on logout",
+				  state.files.home,
+				  means_full(home_error) ? "is full" : "does not support flock(2)",
+				  state.files.directories[USER_DIRECTORY_FALLBACK]);
 		log_warning("%s", *warning);
 	}
 	return journal;

@@ -92,9 +92,10 @@ static void report_missing(conf_error_fn *report, void *arg)
 	char link[PATH_MAX], *text;
 
 	user_link_find(user_state_files(), USER_LINK_REDIS, link);
-	text = xasprintf("the file is missing, but it named a Redis server" PROTO_TEXT_HINT
-			 "restore it, or switch to local locks: rm '%s'",
-			 link);
+	text = xasprintf(
+		"the file is missing; it previously specified a Redis server" PROTO_TEXT_HINT
+		"restore it, or switch to local locks: rm '%s'",
+		link);
 	report(arg, loaded.path, 0, text);
 	free(text);
 }

@@ -308,7 +308,7 @@ class Cancel(Queue):
     def test_a_wrong_position_removes_nothing(self) -> None:
         self.hold()
         self.line_up("build", "--", "true")
-        self.assertIn("nobody is waiting at position 2", self.says("cancel", "build", "2", status=1))
+        self.assertIn("no waiter at position 2", self.says("cancel", "build", "2", status=1))
         for position in ("0", "first", "", "99999999999"):
             self.assertIn("invalid position", self.says("cancel", "build", position, status=64))
         self.assertEqual(len(self.queue()), 1)

@@ -528,7 +528,7 @@ class Places(User):
         process = self.popen(PYTHON, "-c", squatter, uid=MALLORY)
         process.stdout.readline()
         _, complaint = self.user("run", "gpu", "--", "true", uid=ALICE, status=77)
-        self.assertIn("the socket of your redmutexd is taken by mallory", complaint)
+        self.assertIn("your redmutexd socket is in use by mallory", complaint)
         self.assertIn(f"kill {process.pid}\n", complaint)
         self.assertEqual(daemons(), [])
 

@@ -94,7 +94,8 @@ class Redis(User):
                 self.write_conf(LOCAL, f"{THROWAWAY['HOME']}/.config")
                 for env in (THROWAWAY, LOGIN):
                     message = self.user("run", "-n", "deploy", "--", "true", env=env, status=69)[1]
-                    self.assertIn(f"{path}: the file is missing, but it named a Redis server\nhint: ", message)
+                    self.assertIn(f"{path}: the file is missing; it previously specified a Redis server\nhint: ",
+                                  message)
                 os.rename(f"{path}.away", path)
         self.assert_busy("deploy")
         os.unlink(path)

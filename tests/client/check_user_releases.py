@@ -129,7 +129,7 @@ class Release030(Release, User):
         self.user("acquire", "--detach", "gpu")
         self.install_old()
         daemon.send_signal(signal.SIGUSR2)
-        self.assertIn("cannot go back to a release before 0.4.0", daemon.stderr.readline())
+        self.assertIn("cannot downgrade a per-user daemon below 0.4.0", daemon.stderr.readline())
         self.installed("run", "-n", "gpu", "--", "true", status=1)
 
     def test_going_back_after_a_crash_is_refused(self):

@@ -75,7 +75,7 @@ class Sandboxes(User):
         self.need(sandbox)
         self.user("start")
         message = self.user("run", "gpu", "--", "true", before=sandbox, status=77)[1]
-        self.assertRegex(message, r"\Aredmutex: a sandbox forbids the connection .*\nhint: allow Unix sockets.*\n\Z")
+        self.assertRegex(message, r"\Aredmutex: the connection .* blocked by a sandbox .*\nhint: allow Unix sockets.*\n\Z")
         self.assertTrue(self.python_error(sandbox).endswith(message.removeprefix("redmutex: ")))
 
     def test_python_gives_the_advice_of_the_command(self):
@@ -107,7 +107,7 @@ class Sandboxes(User):
         self.need(blind)
         self.popen(*blind, REDMUTEXD, "--user")
         until("the daemon", lambda: self.popen(REDMUTEX, "--user", "status").wait() == 0)
-        self.assertIn(f"does not see the same {path}", self.user("run", "gpu", "--", "true", status=69)[1])
+        self.assertIn(f"use a different {path}", self.user("run", "gpu", "--", "true", status=69)[1])
 
     def test_daemon_as_the_overflow_uid_serves_nobody_else(self):
         self.need_root()

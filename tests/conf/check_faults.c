@@ -192,8 +192,8 @@ static const struct {
 	 "r.ini:1: unexpected text after the section header\n"},
 	/* indented lines */
 	{"[mutex a]\n\turl = redis://a\n    redis://b\n",
-	 "r.ini:3: this line is not indented further than the key above, whose tab counts as 8 "
-	 "spaces; to continue that value, indent with two tabs\n"},
+	 "r.ini:3: a continuation line must be indented more than its key (a tab counts as 8 "
+	 "spaces); indent it with two tabs\n"},
 	{"[mutex a]\nurl = x:\n  renew = yes\n",
 	 "r.ini:3: \"renew = yes\" is indented, so it continues the value of url (line 2); align "
 	 "it with that key\n"},

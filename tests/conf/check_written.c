@@ -99,7 +99,7 @@ END_TEST
 	"variables are not expanded here; for a password, use password_file = "                    \
 	"${CREDENTIALS_DIRECTORY}/NAME\n"
 #define IGNORED "the url after ';' or '#' is a comment and is ignored; separate urls with spaces\n"
-#define NOBODY "; it matches nobody until it exists\n"
+#define NOBODY "; ignored until it is created\n"
 #define BOTH                                                                                       \
 	", so both hosts can hold the lock; add this to the section on all hosts at the same "     \
 	"time: key = "

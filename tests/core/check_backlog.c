@@ -467,7 +467,7 @@ START_TEST(an_index_that_does_not_fit_the_records_is_told)
 		if (_i) {
 			memcpy(upgrade_find(&w, "holder=100"), "holder=999", strlen("holder=999"));
 			ck_assert(!load_indexed());
-			ck_assert_str_eq(upgrade_fault, "unknown holder of indexed locks");
+			ck_assert_str_eq(upgrade_fault, "lock index refers to an unknown holder");
 		} else {
 			upgrade_find(&w, "\nmutex ")[1] = '_';
 			ck_assert(load_indexed());

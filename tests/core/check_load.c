@@ -53,7 +53,7 @@ START_TEST(what_makes_no_sense_is_refused)
 		static const struct {
 			const char *text, *why;
 		} cases[] = {
-			{"lock string=x\n", "a lock belongs to no mutex"},
+			{"lock string=x\n", "lock is not associated with a mutex"},
 			{"mutex name=m section=1 place=1 state=dancing\n", "m: unknown state"},
 			{"mutex name=m section=1 place=1 state=acquiring\n", "m: unknown state"},
 			{"mutex name=m section=1 place=7 state=free\n",
@@ -63,15 +63,15 @@ START_TEST(what_makes_no_sense_is_refused)
 			{"mutex name=m section=1 place=1 state=held\n",
 			 "m: the state held does not match the other fields"},
 			{"mutex name=m section=1 place=1 state=free value=short\n",
-			 "m: the value of the claim is not a token"},
+			 "m: invalid token in claim"},
 			{"mutex name=m section=1 place=1 state=settling\n",
 			 "m: the state settling does not match the other fields"},
 			{"mutex name=m section=1 place=1 state=elsewhere\nwaiter ask=77\n",
-			 "m: unknown client of a waiter"},
+			 "m: waiter refers to an unknown client"},
 			{"mutex name=m section=1 place=1 state=free\nlock string=short\n",
 			 "m: a lock does not match the state"},
 			{"mutex name=m section=1 place=1 state=free\nremoval place=1\n",
-			 "m: a cleanup has no section, or no value"},
+			 "m: missing section or value in cleanup record"},
 			{"mutex name=m section=1 place=1 state=free\ndead value=short\n",
 			 "m: a revoked value is not a token"},
 		};

@@ -108,7 +108,7 @@ class Single(unittest.TestCase):
 
     def test_help_and_version_tell_of_the_file(self) -> None:
         self.assertIn("redmutex daemon", self.ask("--help")[1])
-        self.assertIn("without TLS and without libsystemd", self.ask("--version")[1])
+        self.assertIn("without TLS or libsystemd", self.ask("--version")[1])
 
 
 FILE = sys.argv[1]

@@ -276,7 +276,7 @@ START_TEST(a_faulty_reload_changes_nothing)
 		struct daemon *daemon = daemon_spawn("", sections);
 		struct client *c = client_connect(daemon);
 
-		daemon_reload(daemon, "", "", "all [mutex] sections are gone");
+		daemon_reload(daemon, "", "", "the new configuration has no [mutex] sections");
 		daemon_expect_log(daemon, "keeping the previous configuration");
 		daemon_reload(daemon, "", "[mutex c]\nkey = c\ncolour = red\n",
 			      "keeping the previous configuration");

@@ -58,14 +58,14 @@ START_TEST(a_program_that_fails_its_trial_is_not_executed)
 			const char *script, *log;
 		} cases[] = {
 			{"#!/bin/sh\necho it will not do >&2\nexit 1\n",
-			 "output of the new program: it will not do"},
+			 "output from the new binary: it will not do"},
 			{"#!/bin/sh\nexit 0\n", "cannot take over: the check exited with status 0"},
 			{"#!/bin/sh\nkill -SEGV $$\n", "was killed by signal 11"},
-			{"#!/nowhere/to/be/found\n", "output of the new program: "},
+			{"#!/nowhere/to/be/found\n", "output from the new binary: "},
 			/* The daemon's own are blocked: it reads them. A program that is tried can
 			   be ended. */
 			{"#!/bin/sh\ngrep SigBlk /proc/self/status | tr '\\t' ' ' >&2\nexit 1\n",
-			 "output of the new program: SigBlk: 0000000000000000"},
+			 "output from the new binary: SigBlk: 0000000000000000"},
 		};
 		char *lock = acquire(c, "a");
 
@@ -116,7 +116,7 @@ START_TEST(a_faulty_configuration_stops_it)
 		upgrade_fails("conf.ini:3:");
 		/* A full disk leaves an empty file. */
 		ck_assert_int_eq(truncate(daemon_->conf_path, 0), 0);
-		upgrade_fails("all [mutex] sections are gone");
+		upgrade_fails("the new configuration has no [mutex] sections");
 		daemon_write_conf(daemon_, settings, sections);
 		upgrade();
 		say(c, "RELEASE a %s", lock);
@@ -294,7 +294,7 @@ START_TEST(no_record_hides_mutexes_from_release_0_3_0)
 		put_script("#!/bin/sh\n"
 			   "cut -d ' ' -f 1 /proc/self/fd/$REDMUTEXD_HANDOVER_FD |\n"
 			   "grep -x -e mutex -e store -e layout | uniq | xargs echo types:\n");
-		upgrade_fails("output of the new program: types: mutex store\n");
+		upgrade_fails("output from the new binary: types: mutex store\n");
 	}
 END_TEST
 

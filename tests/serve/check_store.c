@@ -142,7 +142,7 @@ START_TEST(a_store_that_grants_no_locks_is_told_though_nobody_wants_one)
 		redis_server_ask(&redis, refusals[_i].end);
 		say(c, "INFO a");
 		expect(c, "OK locked=false holder=none waiters=0");
-		daemon_expect_log(daemon_, "the server accepts locks again");
+		daemon_expect_log(daemon_, "the server is accepting locks again");
 		ck_assert_int_eq(check_status(), 0);
 	}
 END_TEST

@@ -348,7 +348,7 @@ START_TEST(what_a_later_command_has_overtaken_is_not_carried_out)
 		bench_await(&bench, &second);
 		ck_assert_int_eq(first.op.status, STORE_REFUSED);
 		ck_assert(!first.op.lasting);
-		ck_assert_ptr_nonnull(strstr(first.text, "overtook"));
+		ck_assert_ptr_nonnull(strstr(first.text, "out of order"));
 		ck_assert_int_eq(second.op.status, STORE_OK);
 		ck_assert_uint_lt(first.order, second.order);
 		slot_move_keys(slot, from, to);

@@ -173,7 +173,7 @@ static const struct {
 	{"redis://:my secret@h:1", "%20"},
 	{"redis://:my secret", "%20"},
 	{"redis://h?password=my secret", "%20"},
-	{"redis://a password=secret", "word 2 is not a url"},
+	{"redis://a password=secret", "item 2 is not a url"},
 	{"redis://u:secret@a redis://b redis://u:secret@A:6379/1", "same server"},
 	{"unix:///p unix:///q unix:///p?db=1", "same server"},
 	{"redis://u:secret@a redis://b local:", "cannot be combined with other urls"},

@@ -155,7 +155,8 @@ static int status_main(struct invocation *inv)
 			    text_of("%d", (int)(client.pid ? client.pid : client.peer_pid)).s);
 	if (error != PROTO_E_UNKNOWN_COMMAND)
 		return request_failed(&client, error, why);
-	print_field("Version", text_of("%s (too old to report more)", client.version).s);
+	print_field("Version",
+		    text_of("%s (details not available in this version)", client.version).s);
 	return EXIT_DONE;
 }
 

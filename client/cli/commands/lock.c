@@ -32,8 +32,8 @@ static void choose_owner(const struct invocation *inv, struct redmutex_acquire_o
 		usage_error(inv, "--pid and --detach cannot be used together");
 	if (!has_pid && !detach)
 		usage_error(inv, "'acquire' needs an owner for the lock" HINT
-				 "use '--pid $$' to hold it until your script exits, or --detach "
-				 "until it expires");
+				 "use '--pid $$' to hold the lock until your script exits, or "
+				 "--detach until it expires");
 	/* Bash replaces the subshell of `$( )` by its last command. */
 	if (acquire->owner_pid == getpid())
 		usage_error(inv,

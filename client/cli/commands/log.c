@@ -206,7 +206,7 @@ static int log_main(struct invocation *inv)
 	char *since = NULL;
 	bool json = false;
 	const struct option_spec specs[] = {
-		OPT_STRING(0, "since", &since, "WHEN", "Show only locks that ended after WHEN"),
+		OPT_STRING(0, "since", &since, "WHEN", "Show only entries more recent than WHEN"),
 		OPT_NUMBER('n', "lines", &selection.max_entries, "N", 1, INT32_MAX,
 			   "Show only the last N locks"),
 		OPT_JSON(&json),
@@ -236,7 +236,7 @@ const struct subcommand log_subcommand = {
 	.main = log_main,
 	.max_args = 1,
 	.usage = "[OPTIONS] [NAME]",
-	.summary = "Show the history of finished locks",
+	.summary = "Show the lock history",
 	.notes = "WHEN is a duration (12h), a time (03:00), a date (2026-12-24), 'today' "
 		 "or\n'yesterday'.\n",
 	.examples = "  redmutex --user log build --since yesterday\n",

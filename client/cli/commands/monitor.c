@@ -86,7 +86,7 @@ static int check_main(struct invocation *inv)
 	struct check_limits limits = {INT64_MAX, INT64_MAX};
 	const struct option_spec specs[] = {
 		OPT_TIME(0, "max-held", &limits.held_ms, 0, TIME_MAX_MS,
-			 "Report CRITICAL if it is held for longer than TIME"),
+			 "Report CRITICAL if the lock is held for longer than TIME"),
 		OPT_NUMBER(0, "max-waiters", &limits.waiters, "N", 0, INT32_MAX,
 			   "Report WARNING if this host has more than N waiters"),
 	};

@@ -183,7 +183,7 @@ static int64_t parse_position(const struct invocation *inv, const char *word)
 	if (*end != '\0' || position < 1 || position > INT32_MAX)
 		usage_error(inv,
 			    "invalid position '%s'" HINT
-			    "use a number from the column POS of 'redmutex queue'",
+			    "use a number from the POS column of 'redmutex queue'",
 			    word);
 	return position;
 }

@@ -30,7 +30,8 @@ static char **shell_command(char *text)
 	/* nologin and false exit with 1 at once, which would look like a busy lock. */
 	if (name != NULL && (strcmp(name, "/nologin") == 0 || strcmp(name, "/false") == 0))
 		die(EXIT_CANNOT_EXECUTE,
-		    "cannot use -c: SHELL is '%s', which runs no commands" HINT "set SHELL=/bin/sh",
+		    "cannot use -c: SHELL is '%s', which cannot run commands" HINT
+		    "set SHELL=/bin/sh",
 		    shell);
 	argv[0] = shell != NULL && shell[0] != '\0' ? shell : "/bin/sh";
 	argv[2] = text;
@@ -225,7 +226,7 @@ static bool parse_arguments(struct invocation *inv, struct run *run)
 		OPT_TIME(0, "grace", &run->grace_ms, 0, TIME_MAX_MS,
 			 "Time between SIGTERM and SIGKILL (default: 1s)"),
 		OPT_STRING(0, "slot-env", &run->slot_variable, "VAR",
-			   "Set VAR to the slots held, counted from 0"),
+			   "Set VAR to the slots held (zero-based)"),
 		OPT_BOOL('F', "no-fork", &no_fork, NULL),
 		OPT_BOOL('u', "unlock", &unlock, NULL),
 	};

@@ -30,7 +30,7 @@ def run_blocking(coroutine: Coroutine[Any, Any, R]) -> R:
         return result
     except Error as error:
         raise error.with_traceback(None)  # the package's own frames would only bury the message
-    raise RuntimeError("a coroutine of the blocking client was suspended")
+    raise RuntimeError("internal error: coroutine suspended in the blocking client")
 
 
 def blocking(function: Callable[Concatenate[S, P], Coroutine[Any, Any, R]]) -> Callable[Concatenate[S, P], R]:

@@ -36,7 +36,7 @@ class Info:
     slot: Optional[int] = None  #: the slot's number, for an entry of `places`
     family: bool = False  #: whether `name` is a pattern from the configuration
     members: Optional[int] = None  #: the number of names in use that match the pattern
-    store: Optional[str] = None  #: why the store refuses new locks, such as "full"
+    store: Optional[str] = None  #: why the store is not accepting new locks, such as "full"
     place: Optional[int] = None  #: a waiter's position in the queue, from 1
     priority: Optional[int] = None  #: a waiter's priority
     waited: Optional[float] = None  #: time since a waiter joined the queue

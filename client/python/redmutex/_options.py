@@ -146,7 +146,7 @@ class LockOptions:
             return "pidfd"
         if self.owner == "none":
             if self.renew:
-                raise Invalid("renew=True cannot be used with owner='none', because the lock would never end")
+                raise Invalid("renew=True cannot be used with owner='none', because the lock would never expire")
             return "none"
         if not isinstance(self.owner, int) or self.owner < 1:
             raise Invalid(f"owner must be 'connection', 'none' or a process ID, not {self.owner!r}")

@@ -75,7 +75,7 @@ class BaseLock:
     def __init__(self, options: LockOptions, call: Call) -> None:
         reply, ttl_ms = call.reply, call.reply.number("ttl")
         if not reply.words or ttl_ms is None:
-            raise ValueError("grant without a token or a ttl")
+            raise ValueError("missing token or ttl in the reply")
         #: The lock's name.
         self.name = options.name
         #: The lock's token. Anyone who knows it can release the lock, so don't log it.

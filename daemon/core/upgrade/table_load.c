@@ -182,7 +182,7 @@ static bool load_main_command(struct table_loader *load, struct slot *slot)
 	op->announce = verb == STORE_RELEASE ? NULL : slot->announce;
 	op->unannounced = !mutex->section->settings.announce;
 	if (op->ttl_ms == 0)
-		return refuse(load, "its command has no ttl");
+		return refuse(load, "pending command has no ttl");
 	strcpy(op->value, slot->claim.value);
 	strcpy(op->next, slot->next);
 	slot->main.repeated = flag(load, "settling") || flag(load, "release_repeated");
@@ -191,13 +191,13 @@ static bool load_main_command(struct table_loader *load, struct slot *slot)
 		release_instead(slot);
 	} else if (verb == STORE_ACQUIRE) {
 		if (mutex->pending->wait.attempt)
-			return refuse(load, "two slots have an open ACQUIRE");
+			return refuse(load, "two slots have a pending ACQUIRE");
 		mutex_pending(mutex)->wait.attempt = slot;
 	}
 	if (record_has(load->record, "release_ask")) {
 		request = get_request(load, "release_ask");
 		if (!request || verb == STORE_ACQUIRE)
-			return refuse(load, "unknown client of a RELEASE");
+			return refuse(load, "RELEASE refers to an unknown client");
 		open_request(load, request, REQUEST_RELEASE, 0);
 		slot->release_request = request;
 	}
@@ -213,7 +213,7 @@ static bool load_slot(struct table_loader *load, struct slot *slot, enum mutex_s
 	if (record_get_rows(load->record, claim_rows, claim) ||
 	    record_get_rows(load->record, slot_rows, slot) || !is_token(claim->value) ||
 	    !is_token(slot->next))
-		return refuse(load, "the value of the claim is not a token");
+		return refuse(load, "invalid token in claim");
 	claim->extra_slots = (uint64_t)get(load, "extra_slots", INT64_MAX) << 1;
 	load->slot = slot;
 	complete_lease(&claim->lease);
@@ -228,9 +228,9 @@ static bool load_slot(struct table_loader *load, struct slot *slot, enum mutex_s
 	slot->choice =
 		flag(load, "stay_out") ? flag(load, "turn") ? FAIR_PAUSE : FAIR_REMOTE : FAIR_LOCAL;
 	if (*slot->next && state != MUTEX_SETTLING && state != MUTEX_RELEASING)
-		return refuse(load, "next value without a command");
+		return refuse(load, "next value is set, but no command is pending");
 	if (state == MUTEX_FREE)
-		return !claim_stands(claim) || refuse(load, "free, but has a claim");
+		return !claim_stands(claim) || refuse(load, "unexpected claim on a free slot");
 	if (!claim_stands(claim) || claim->lease.ttl_us == 0)
 		return refuse(load, "the state %s does not match the other fields",
 			      mutex_state_word(state));
@@ -250,7 +250,7 @@ static bool load_fields(struct table_loader *load)
 	/* Cannot fail: only text can be malformed, and these rows are numbers. */
 	record_get_rows(load->record, mutex_rows, mutex);
 	if (record_get_rows(load->record, pending_rows, pending))
-		return refuse(load, "the error text of its store is malformed");
+		return refuse(load, "malformed store error message");
 	pending->failure.any &= pending->failure.text != NULL;
 	mutex->fence_seen = max_us(mutex->fence_seen, mutex->section->fence_seen);
 	return true;
@@ -344,7 +344,7 @@ static bool load_other_slot(struct table_loader *load)
 	const int state = get_state(load, "state");
 
 	if (state <= MUTEX_FREE || is_waiting(state))
-		return refuse(load, "unknown state of a slot");
+		return refuse(load, "unknown slot state");
 	return load_slot(load, mutex_add_slot(load->mutex), (enum mutex_state)state);
 }
 
@@ -396,13 +396,13 @@ static bool load_lock(struct table_loader *load)
 	struct lock *lock;
 
 	if (record_has(load->record, "parent") && !parent)
-		return refuse(load, "the parent of a lock is not known");
+		return refuse(load, "lock refers to an unknown parent");
 	if (!parent && (slot->state != MUTEX_HELD || (slot->n_locks > 0 && !slot->claim.shared)))
 		return refuse(load, "a lock does not match the state");
 	if (!owner || (record_has(load->record, "acquirer") && !acquirer))
-		return refuse(load, "unknown holder of a lock");
+		return refuse(load, "unknown lock holder");
 	if (flag(load, "ended") && (owner->kind != HOLDER_NOBODY || acquirer))
-		return refuse(load, "a lock that has ended still has a holder");
+		return refuse(load, "released or lost lock still has a holder");
 	lock = xcalloc(1, sizeof(*lock));
 	if (record_get_rows(load->record, lock_rows, lock) || strlen(lock->string) != TOKEN_LEN) {
 		free(lock->note);
@@ -419,7 +419,7 @@ static bool load_lock(struct table_loader *load)
 	else
 		slot_add_lock(slot, lock, owner, acquirer);
 	if (lock->lease.ttl_us == 0)
-		return refuse(load, "its lock has no lease");
+		return refuse(load, "lock record has no lease");
 	if (flag(load, "ended"))
 		nest_restore_ended(lock, get(load, "keep_until_us", TIME_MAX));
 	if (!has_cells(load))
@@ -446,9 +446,9 @@ static bool load_waiter(struct table_loader *load)
 	struct lock *parent = get_parent(load);
 
 	if (!request || !request->owner)
-		return refuse(load, "unknown client of a waiter");
+		return refuse(load, "waiter refers to an unknown client");
 	if (record_has(load->record, "parent") && !(parent && lock_has_children(parent)))
-		return refuse(load, "the parent of a waiter is not known");
+		return refuse(load, "waiter refers to an unknown parent");
 	open_request(load, request, REQUEST_ACQUIRE, get(load, "asked_us", TIME_MAX));
 	record_get_rows(load->record, waiter_rows, request);
 	request->options.shared = flag(load, "shared");
@@ -497,7 +497,7 @@ static bool load_onlooker(struct table_loader *load)
 	struct lock_request *request = get_request(load, "ask");
 
 	if (!request)
-		return refuse(load, "unknown client of a waiter");
+		return refuse(load, "waiter refers to an unknown client");
 	open_request(load, request, REQUEST_WAIT, get(load, "asked_us", TIME_MAX));
 	request->wait_us = get_moment(load, "wait_us");
 	onlooker_restore(load->mutex, request, get_due_us(load, request));
@@ -513,11 +513,11 @@ static bool load_cleanup(struct table_loader *load)
 	struct lock_request *request = NULL;
 
 	if (!get_section(load, "place") || !get_string(load, "value", claim.value))
-		return refuse(load, "a cleanup has no section, or no value");
+		return refuse(load, "missing section or value in cleanup record");
 	if (record_has(load->record, "ask")) {
 		request = get_request(load, "ask");
 		if (!request)
-			return refuse(load, "unknown client of a RELEASE");
+			return refuse(load, "RELEASE refers to an unknown client");
 	}
 	task = cleanup_start(load->mutex, &claim, CLOCK_NEVER, CLOCK_NEVER);
 	/* Cannot fail: only text can be malformed, and these rows are numbers. */
@@ -531,7 +531,7 @@ static bool load_cleanup(struct table_loader *load)
 	op->ttl_ms = get(load, "op_ttl_ms", TTL_MAX_MS);
 	if (task->hold_until_us) {
 		if (!get_string(load, "next", op->next) || *op->next != '~')
-			return refuse(load, "a cleanup with a hold has no cooldown value");
+			return refuse(load, "missing cooldown value in cleanup record with a hold");
 		op->verb = STORE_COOLDOWN;
 		key_set_address(task->key_set, op, (unsigned)get(load, "at_slot", STORE_SLOTS_MAX));
 	}
@@ -587,7 +587,7 @@ static bool load_request(struct table_loader *load)
 	struct lock_request *request = get_request(load, "ask");
 
 	if (!request)
-		return refuse(load, "unknown client of a request");
+		return refuse(load, "request refers to an unknown client");
 	if (!meet_configuration(load))
 		return false;
 	switch (kind) {
@@ -604,7 +604,7 @@ static bool load_request(struct table_loader *load)
 				    mutex->key_set->store->name);
 		return true;
 	default:
-		return refuse(load, "unknown kind of request");
+		return refuse(load, "unknown request type");
 	}
 }
 
@@ -654,7 +654,7 @@ static bool load_indexed(struct table_loader *load)
 	const uint32_t n = (uint32_t)get(load, "n", load->n_indexed);
 
 	if (!holder || n == 0 || holder->backlog.n > 0)
-		return refuse(load, "unknown holder of indexed locks");
+		return refuse(load, "lock index refers to an unknown holder");
 	holder->backlog = (struct holder_backlog){(uint32_t)get(load, "first", UINT32_MAX), n};
 	return true;
 }
@@ -696,8 +696,9 @@ static bool load_record(struct table_loader *load)
 	for (size_t i = 0; i < sizeof(parts) / sizeof(*parts); i++) {
 		if (!record_is(load->record, parts[i].type))
 			continue;
-		return load->mutex ? parts[i].load(load)
-				   : refuse(load, "a %s belongs to no mutex", parts[i].type);
+		return load->mutex
+			       ? parts[i].load(load)
+			       : refuse(load, "%s is not associated with a mutex", parts[i].type);
 	}
 	return true;
 }

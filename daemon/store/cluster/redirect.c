@@ -260,8 +260,8 @@ void redirect_refuse_overtaken(struct cluster *cluster, struct redirect *redirec
 		if (strcmp(op->key->stem, key->stem) != 0) /* all keys of a mutex have one stem */
 			continue;
 		TAILQ_REMOVE(&redirect->parked, op, entry);
-		cluster_refuse(cluster, op,
-			       "the hash slot moved, and a later command overtook this one", false);
+		cluster_refuse(cluster, op, "command out of order after a hash slot migration",
+			       false);
 		next = TAILQ_FIRST(&redirect->parked);
 	}
 }

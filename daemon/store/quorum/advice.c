@@ -212,7 +212,7 @@ static void advice_end(struct advice *advice, const struct store_op *answer, boo
 		op->queued = answer->queued;
 		op->done(op);
 	} else if (op && op->verb == STORE_SERVE) {
-		refuse(op, "the server with the queue of hosts did not answer");
+		refuse(op, "no reply from the server that stores the host queue");
 	} else if (op && answer) {
 		acquire_advised(quorum, op, answer);
 	} else if (op && (is_slow || !ask(quorum, op))) {

@@ -118,7 +118,7 @@ static void slots_looked(struct slots *slots)
 	if (slots_try_next(slots))
 		return;
 	if (slots->untried)
-		slots->sub.text = "the servers answered too late";
+		slots->sub.text = "the servers did not respond in time";
 	slots_finish(slots, slots->untried ? STORE_REFUSED : STORE_HELD);
 }
 

@@ -153,8 +153,8 @@ static bool link_refuse_late(struct link *link, int64_t until_us)
 			snprintf(text, sizeof(text), "%s", link->last_failure);
 		else if (link->state == LINK_UP && setup->wait_replicas > 0)
 			snprintf(text, sizeof(text),
-				 "all connections wait for replicas (pool_size = %u) for longer "
-				 "than %lld ms",
+				 "all connections (pool_size = %u) have been waiting for replicas "
+				 "for more than %lld ms",
 				 setup->n_links, ms);
 		else
 			snprintf(text, sizeof(text), "%s within %lld ms",
@@ -490,9 +490,8 @@ static void link_overtaken(struct link *link, struct store_op *op, bool was_free
 		link_fail_op(op, STORE_GONE, false, NULL);
 		link_answer(link, op);
 	} else {
-		link_answer_failure(
-			link, op, STORE_REFUSED, false,
-			"the scripts were flushed, and a later command overtook this one");
+		link_answer_failure(link, op, STORE_REFUSED, false,
+				    "command out of order after a script cache flush");
 	}
 }
 
@@ -682,7 +681,7 @@ static void link_op_reply(struct link *link, const redisReply *reply)
 		link_answer(link, op);
 	} else {
 		/* Later replies may be assigned to wrong commands, too. So close the connection. */
-		log_warning("%s: invalid reply to a command of kind %d", link->setup->name,
+		log_warning("%s: invalid reply to a command of type %d", link->setup->name,
 			    op->verb);
 		TAILQ_INSERT_HEAD(&link->sent, op, entry);
 		link_fail(link, "invalid reply from the server", false);
@@ -711,7 +710,7 @@ static void link_wait_reply(struct link *link, const redisReply *reply)
 			 link->setup->wait_replicas);
 	else
 		snprintf(link->too_few, sizeof(link->too_few), "cannot wait for replicas: %s",
-			 reply->type == REDIS_REPLY_ERROR ? reply->str : "no number");
+			 reply->type == REDIS_REPLY_ERROR ? reply->str : "expected an integer");
 	link->setup->stats->errors++;
 	if (op->verb == STORE_EXTEND) {
 		/* The longer expiry does no harm, so keep it. The core repeats the EXTEND. */

@@ -231,7 +231,7 @@ static void redis_wrote(const struct link_setup *setup, const char *error)
 	if (word) {
 		redis_log_failure(redis, LOG_LEVEL_ERROR, error);
 	} else {
-		log_info("%s: the server accepts locks again", redis->store.name);
+		log_info("%s: the server is accepting locks again", redis->store.name);
 		log_throttle_end(&redis->log_throttle);
 	}
 }

@@ -156,7 +156,7 @@ static void script_set_text(struct store_op *op, struct script_room *room, unsig
 {
 	snprintf(room->text, sizeof(room->text),
 		 "%s%.32s is stored at the key %.160s, instead of a lock",
-		 type ? "a " : "a value of another type", type ? type : "", op->key[slot].key);
+		 type ? "a " : "a value of the wrong type", type ? type : "", op->key[slot].key);
 	op->text = room->text;
 }
 

@@ -303,8 +303,8 @@ static void ear_reply(struct conn *conn, const redisReply *reply)
 	if (reply->type == REDIS_REPLY_ERROR && !peer->deaf_told) {
 		/* The connection stays open. A new one would only repeat the refused SUBSCRIBE. */
 		peer->deaf_told = true;
-		log_warning("sentinel %s:%d refuses SUBSCRIBE, so failovers are detected up to %d "
-			    "s late: %s",
+		log_warning("sentinel %s:%d rejected SUBSCRIBE; failover detection may be delayed "
+			    "by up to %d s: %s",
 			    peer->address.host, peer->address.port, ASK_INTERVAL_MS / 1000,
 			    reply->str);
 	} else if (reply->type == REDIS_REPLY_ARRAY && reply->elements == 3 &&

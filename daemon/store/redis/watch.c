@@ -427,8 +427,8 @@ static void watcher_log_refusal(const struct watcher *watcher, const char *error
 	char text[LINK_TEXT_SIZE];
 
 	snprintf(text, sizeof(text),
-		 "cannot subscribe, so waiters poll; allow +subscribe and the channels in the ACL "
-		 "rule of redmutexd(8): %.120s",
+		 "cannot subscribe, falling back to polling; allow +subscribe and the channels "
+		 "listed in redmutexd(8): %.120s",
 		 error);
 	watcher->setup->class->denied(watcher->setup, text, false);
 }
