@@ -541,7 +541,7 @@ class Places(User):
         self.assertEqual(self.user("run", "gpu", "--", "echo", "1", uid=ALICE), ("1\n", ""))
         # A user without a home would have the state file there.
         _, complaint = self.user("run", "gpu", "--", "true", uid=4000, status=69)
-        self.assertRegex(complaint, r"/dev/shm/redmutexd-4000 must be .* belongs to me \(uid 0\).*\nhint: remove it")
+        self.assertRegex(complaint, r"/dev/shm/redmutexd-4000 must be .* owned by me \(uid 0\).*\nhint: remove it")
         self.assertEqual(glob.glob("/tmp/redmutexd-*/*") + glob.glob("/dev/shm/*/*"), [])
 
     def test_others_are_refused(self):

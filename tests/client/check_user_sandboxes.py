@@ -75,7 +75,7 @@ class Sandboxes(User):
         self.need(sandbox)
         self.user("start")
         message = self.user("run", "gpu", "--", "true", before=sandbox, status=77)[1]
-        self.assertRegex(message, r"\Aredmutex: the connection .* blocked by a sandbox .*\nhint: allow Unix sockets.*\n\Z")
+        self.assertRegex(message, r"\Aredmutex: .* blocked by a sandbox .*\nhint: allow Unix sockets.*\n\Z")
         self.assertTrue(self.python_error(sandbox).endswith(message.removeprefix("redmutex: ")))
 
     def test_python_gives_the_advice_of_the_command(self):
