@@ -171,9 +171,9 @@ static void expire(struct guard *guard, const struct lock_wait *wait, int64_t le
 		     HINT "use --renew to hold the lock until the command exits",
 		     left_ms - spare_ms);
 	/* SIGKILL has to reach the last process in time, and thousands take a while to find. The
-	 * searches for SIGTERM have just shown how long. */
+	 * searches for SIGTERM have just shown how long; dying processes slow the guard further. */
 	if (guard->aborting)
-		guard->kill_us -= 2 * (redmutex_now_us() - begun_us);
+		guard->kill_us -= 4 * (redmutex_now_us() - begun_us);
 }
 
 /*
