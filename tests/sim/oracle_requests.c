@@ -56,6 +56,7 @@ void oracle_requested(struct sim_request *request)
 		request->astray = request->stood && held && held->key == request->key &&
 				  request->at_key != held->at_key;
 		request->was_live = held && sim_lock_is_valid_at(held, world->now_us);
+		request->was_orphaned = held && held->known && held->died_us;
 		request->of_other = !held || held->daemon != daemon;
 		/* Another daemon does not know the hold of the lock. */
 		if (request->of_other && request->request.kind == REQUEST_RELEASE)
@@ -286,8 +287,8 @@ static void check_release(struct sim_request *request)
 		     nodes_are_clear(daemon, world->now_us - request->arrived_us)))
 			world_fail(world, "d%d: RELEASE %.6s was answered OK after its loss",
 				   daemon->index, request->request.string);
-		if (request->wrong ||
-		    (!request->was_live && !request->stood && !request->found && !request->others))
+		if (request->wrong || (!request->was_live && !request->was_orphaned &&
+				       !request->stood && !request->found && !request->others))
 			world_fail(world, "d%d: RELEASE %.6s was answered OK and was not held",
 				   daemon->index, request->request.string);
 	} else if (request->request.outcome == OUTCOME_UNLOCK_FAIL) {
@@ -320,7 +321,8 @@ static void check_extend(struct sim_request *request)
 
 	if (request->request.outcome == OUTCOME_OK) {
 		/* The lock may have been released since, before the answer was delivered. */
-		if (!request->was_live || request->request.ttl_left_ms < 0)
+		if ((!request->was_live && !request->was_orphaned) ||
+		    request->request.ttl_left_ms < 0)
 			world_fail(world, "d%d: EXTEND %.6s was answered OK and was not held",
 				   daemon->index, request->request.string);
 	} else if (request->request.outcome == OUTCOME_UNLOCK_FAIL) {

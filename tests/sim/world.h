@@ -283,6 +283,7 @@ struct sim_request {
 	bool found;	    /* RELEASE: a server had the string after it came, and removed it */
 	bool found_here;    /* ... for a command of this daemon */
 	bool was_live;	    /* RELEASE, EXTEND: the lock was held when it came */
+	bool was_orphaned;  /* its holder had died, which the daemon had not noticed yet */
 	bool wrong;	    /* RELEASE, EXTEND: the string was made up */
 	bool moved;	    /* the mutex is not yet where the last reload wants it */
 	bool outdated;	    /* when it came, its daemon believed in a lock that was over */
