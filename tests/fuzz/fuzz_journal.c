@@ -95,8 +95,10 @@ static struct holder *find_owner(void *arg, const struct journal_entry *entry)
 	CHECK(strlen(entry->name) <= JOURNAL_NAME_MAX && strlen(entry->note) <= JOURNAL_NOTE_MAX);
 	if (entry->kind == HOLDER_NOBODY)
 		return table_nobody(table);
-	return entry->kind == HOLDER_PID && entry->pid <= N_HOLDERS ? &holders[entry->pid - 1]
-								    : NULL;
+	if (entry->kind != HOLDER_PID || entry->pid > N_HOLDERS)
+		return NULL;
+	CHECK(entry->pid > 0 || entry->pid == -1); /* -1: the daemon could not see the process */
+	return entry->pid > 0 ? &holders[entry->pid - 1] : NULL;
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
