@@ -220,6 +220,7 @@ class Modes(Hosts):
                 client.say("ACQUIRE job wait=600000")
                 until("the waiter", lambda: f"waiters={n}" in holder.ask("INFO job"))
             until("the subscription", lambda: self.redis.ask("PUBSUB", "NUMSUB", "{job}:free")[1])
+            time.sleep(TURN_S)  # across hosts, arrivals are ordered only to within the delay of a command
             return holder, [*older, self.waiter(there)]
 
         self.assert_order(line_up)
