@@ -141,13 +141,20 @@ def its_own_new_lock_is_no_outer_one(daemon: Daemon) -> None:
         listener.listen()
         job = Job(daemon, "exec redmutex -s played run --verbose m true")
         with listener.accept()[0] as peer, peer.makefile("r") as requests:
-            hello, resume, acquire, info = (requests.readline().split()[0] for _ in range(4))
+
+            def refuse_until(verb: str) -> str:
+                """Refuses the requests that an old daemon does not know, and returns the tag of the next `verb`."""
+                while (words := requests.readline().split())[1] != verb:
+                    peer.sendall(f"{words[0]} ERR syntax unknown verb\n".encode())
+                return words[0]
+
+            peer.sendall(f"{refuse_until('HELLO')} OK redmutexd protocol=1\n".encode())
+            acquire, info = refuse_until("ACQUIRE"), refuse_until("INFO")
             holder = f"holder=here pid={job.process.pid} comm=redmutex owner=connection"
-            peer.sendall(f"{hello} OK redmutexd protocol=1\n{resume} ERR unsupported\n".encode())
             peer.sendall(f"{info} OK locked=true {holder}\n".encode())
             job.says("redmutex: waiting for m .*\n")
             peer.sendall(f"{acquire} OK {'A' * 43}= ttl=600000\n".encode())
-            peer.sendall(f"{requests.readline().split()[0]} OK\n".encode())
+            peer.sendall(f"{refuse_until('RELEASE')} OK\n".encode())
             job.end(0, "(?s).*executing true\n")
 
 
