@@ -45,7 +45,7 @@ void wait_options_add_lock(struct wait_options *options, struct option_set *set)
 	const struct option_spec specs[] = {
 		OPT_BOOL(0, "newest", &options->newest, "Replace an earlier --newest waiter"),
 		OPT_NUMBER(0, "priority", &acquire->priority, "N", 0, 100,
-			   "Priority among your own waiters (0 to 100, highest first)"),
+			   "Priority among your waiters (0 to 100, highest first)"),
 		OPT_TIME(0, "keep", &acquire->keep_ms, 0, DAY_MS,
 			 "After giving up, keep the queue position for TIME"),
 

@@ -91,7 +91,7 @@ with redmutex.lock("a", shared=True), redmutex.lock("a", shared=True):
 with redmutex.lock("a"), redmutex.lock("a"):
     pass
 """
-        self.assertRegex(self.under_run(*PYTHON, program), "(?s)^False\nshared\n.*Deadlock: .* an enclosing command")
+        self.assertRegex(self.under_run(*PYTHON, program), "(?s)^False\nshared\n.*Deadlock: .* this process")
 
     def test_exclusive_inside_shared_is_a_deadlock(self):
         self.assertIn("redmutex.Deadlock: a: ", self.under_run(*nests(), options=["-s"]))
