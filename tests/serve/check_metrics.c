@@ -38,7 +38,7 @@ static void setup(void)
 	snprintf(settings, sizeof(settings), "metrics_listen = %s", place);
 	unlink(place);
 	d = daemon_spawn(settings, sections);
-	daemon_expect_log(d, "metrics are served");
+	daemon_expect_log(d, "serving metrics at");
 	c = client_connect(d);
 }
 

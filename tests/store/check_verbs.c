@@ -587,7 +587,8 @@ CLAIM(a_slot_of_another_type_is_taken)
 	ck_assert_int_eq(ask_slots(STORE_RELEASE, 'a', 3, 7, NULL)->op.status, STORE_OK);
 	ck_assert_int_eq(ask_slots(STORE_ACQUIRE, 'a', 3, 1, NULL)->op.status, STORE_HELD);
 	ck_assert_int_eq(slotted.op.kind, STORE_KIND_OTHER);
-	ck_assert_ptr_nonnull(strstr(slotted.text, "of the wrong type is stored at the key places"));
+	ck_assert_ptr_nonnull(
+		strstr(slotted.text, "of the wrong type is stored at the key places"));
 	redis_server_ask(server, "RENAME places {places}:slot:2");
 	ck_assert_int_eq(ask_slots(STORE_LOOK, 'z', 1, 7, NULL)->op.kind, STORE_KIND_OTHER);
 	ck_assert_ptr_nonnull(strstr(slotted.text, "a list is stored at the key {places}:slot:2"));
