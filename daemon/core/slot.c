@@ -272,9 +272,12 @@ struct main_op {
 
 struct store_op *slot_new_op(struct slot *slot, enum store_verb verb)
 {
+	struct table *table = slot->mutex->table;
 	struct main_op *mine = (struct main_op *)slot->main.op;
 
 	assert(!slot->main.busy);
+	if (!mine && table->n_spare_ops > 0)
+		mine = (struct main_op *)table->spare_ops[--table->n_spare_ops];
 	if (mine)
 		memset(mine, 0, sizeof(*mine));
 	else
@@ -287,9 +290,15 @@ struct store_op *slot_new_op(struct slot *slot, enum store_verb verb)
 
 void slot_drop_op(struct slot *slot)
 {
-	if (slot->main.busy || slot->main.retry_us != CLOCK_NEVER || slot_has_command(slot->state))
+	struct table *table = slot->mutex->table;
+
+	if (!slot->main.op || slot->main.busy || slot->main.retry_us != CLOCK_NEVER ||
+	    slot_has_command(slot->state))
 		return;
-	free(slot->main.op);
+	if (table->n_spare_ops < TABLE_SPARE_OPS)
+		table->spare_ops[table->n_spare_ops++] = slot->main.op;
+	else
+		free(slot->main.op);
 	slot->main.op = NULL;
 }
 

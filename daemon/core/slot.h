@@ -69,7 +69,7 @@ void slot_note_settled(struct slot *slot, const struct store_op *op, int64_t sen
 void slot_note_fence(struct slot *slot, int64_t fence);
 /* Allocates or clears the slot's command, and sets its verb. Return: the command, to fill in */
 struct store_op *slot_new_op(struct slot *slot, enum store_verb verb);
-/* Frees the command if it is not needed any more. */
+/* Frees the command, or keeps it for reuse, if it is not needed any more. */
 void slot_drop_op(struct slot *slot);
 /* Sends the slot's command. Its verb decides whether it goes to one slot's key or to all. */
 void slot_submit(struct slot *slot);

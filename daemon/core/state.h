@@ -252,6 +252,8 @@ struct presave_watch {
 	void (*freed)(struct mutex *mutex);
 };
 
+enum { TABLE_SPARE_OPS = 64 };
+
 struct table {
 	struct table_env env;
 	/* Points to mutex_step(), so that the files which mutex.c uses can report events. */
@@ -300,6 +302,10 @@ struct table {
 	/* The entries of `released` below this number are still to be removed once more. */
 	uint64_t release_again;
 	struct timer again_timer;
+	/* Main commands for slot_new_op() to reuse. Each lock needs two; malloc(3) caches too few.
+	 */
+	struct store_op *spare_ops[TABLE_SPARE_OPS];
+	unsigned n_spare_ops;
 };
 
 static inline int64_t mutex_now_us(const struct mutex *mutex)
