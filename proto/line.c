@@ -32,9 +32,11 @@ enum line_status line_next(struct span *bytes, size_t limit, struct span *line)
 struct span word_next(struct span *line)
 {
 	const char *start = line->at;
-	const char *end = start + line->len;
-	const char *stop;
+	const char *end, *stop;
 
+	if (line->len == 0) /* `at` may be NULL */
+		return *line;
+	end = start + line->len;
 	while (start < end && *start == ' ')
 		start++;
 	stop = start < end ? memchr(start, ' ', (size_t)(end - start)) : NULL;
