@@ -81,12 +81,21 @@ def daemons():
     return found
 
 
+def has_exited(pid):
+    """A dying process loses /proc/PID/exe before it closes its sockets, and becomes a zombie after that."""
+    try:
+        with open(f"/proc/{pid}/stat", encoding="utf-8") as stat:
+            return stat.read().rpartition(") ")[2].startswith(("Z", "X"))
+    except OSError:
+        return True
+
+
 def end_daemons(number=signal.SIGKILL):
     """Waits for those that ran: a job starts the next one at once."""
     ended = daemons()
     for pid in ended:
         os.kill(pid, number)
-    world.until("the end of the daemons", lambda: not set(ended) & set(daemons()))
+    world.until("the end of the daemons", lambda: all(map(has_exited, ended)))
 
 
 def end_all():
