@@ -83,7 +83,7 @@ wait
 status=0
 for test; do
 	if [ -e "$logs/${test##*/}.passed" ]; then
-		echo "$test: $(grep '^tests: ' "$logs/${test##*/}")"
+		echo "$test: $(grep "^tests: " "$logs/${test##*/}")"
 	else
 		cat "$logs/${test##*/}"
 		status=1
