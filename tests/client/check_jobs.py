@@ -283,4 +283,4 @@ print([(one.place, one.priority, round(one.away, -3)) for one in redmutex.queue(
 
 if __name__ == "__main__":
     own_machine.enter()
-    unittest.main()
+    unittest.main(verbosity=2)

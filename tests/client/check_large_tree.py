@@ -50,4 +50,4 @@ if __name__ == "__main__":
     if 0 <= resource.getrlimit(resource.RLIMIT_NPROC)[0] < 2 * PROCESSES:
         print(f"RLIMIT_NPROC is below {2 * PROCESSES}")
         sys.exit(SKIPPED)
-    unittest.main()
+    unittest.main(verbosity=2)

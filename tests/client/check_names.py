@@ -152,4 +152,4 @@ if __name__ == "__main__":
     if world.REDIS is None:
         print("redis-server is not installed")
         sys.exit(world.SKIPPED)
-    unittest.main()
+    unittest.main(verbosity=2)

@@ -316,4 +316,4 @@ class Recipes(Base):
 
 if __name__ == "__main__":
     own_machine.enter()
-    unittest.main()
+    unittest.main(verbosity=2)

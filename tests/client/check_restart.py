@@ -463,4 +463,4 @@ class Sandboxes(Case):
 
 if __name__ == "__main__":
     own_machine.enter()
-    unittest.main()
+    unittest.main(verbosity=2)

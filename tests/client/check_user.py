@@ -556,4 +556,4 @@ class Places(User):
 
 if __name__ == "__main__":
     own_machine.enter()
-    unittest.main()
+    unittest.main(verbosity=2)

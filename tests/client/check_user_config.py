@@ -165,4 +165,4 @@ class Background(User):
 
 if __name__ == "__main__":
     own_machine.enter()
-    unittest.main()
+    unittest.main(verbosity=2)

@@ -160,4 +160,4 @@ class Release040(Release, User):
 
 if __name__ == "__main__":
     own_machine.enter()
-    unittest.main()
+    unittest.main(verbosity=2)

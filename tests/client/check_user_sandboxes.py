@@ -231,4 +231,4 @@ int flock(int fd, int operation)
 
 if __name__ == "__main__":
     own_machine.enter()
-    unittest.main()
+    unittest.main(verbosity=2)

@@ -131,4 +131,4 @@ class Interrupted(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    unittest.main()
+    unittest.main(verbosity=2)

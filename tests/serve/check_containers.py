@@ -182,4 +182,4 @@ if __name__ == "__main__":
     if not possible():
         print("no namespaces can be made here")
         sys.exit(world.SKIPPED)
-    unittest.main()
+    unittest.main(verbosity=2)

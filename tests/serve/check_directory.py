@@ -45,4 +45,4 @@ if __name__ == "__main__":
     if os.getuid() != 0 or subprocess.run(["unshare", "--mount", "true"]).returncode != 0:
         print("only root can give the daemon other groups")
         sys.exit(world.SKIPPED)
-    unittest.main()
+    unittest.main(verbosity=2)

@@ -392,4 +392,4 @@ class Mishaps(Hosts):
 if __name__ == "__main__":
     if not world.REDIS:
         sys.exit(world.SKIPPED)
-    unittest.main()
+    unittest.main(verbosity=2)

@@ -232,4 +232,4 @@ class Survival(Base):
 
 
 if __name__ == "__main__":
-    unittest.main()
+    unittest.main(verbosity=2)
