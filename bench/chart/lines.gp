@@ -37,7 +37,7 @@ do for [i = 1:n] {
 
 set lmargin at screen 0.075
 set rmargin at screen 0.475
-set title 'locks a second, more is better' textcolor rgb grey offset 0,-0.3
+set title 'locks per second (more is better)' textcolor rgb grey offset 0,-0.3
 set format y '%.0s%c'
 plot for [i = 1:n] kind.'-'.word_of(i, 1) using 1:2 with linespoints pointtype 7 pointsize 0.35 \
 	linecolor rgb word_of(i, 3) dashtype int(word_of(i, 4)) linewidth word_of(i, 5) + 0
@@ -46,7 +46,7 @@ unset label
 unset arrow
 set lmargin at screen 0.575
 set rmargin at screen 0.975
-set title 'ms until 99 of 100 are done, less is better' textcolor rgb grey offset 0,-0.3
+set title '99th percentile, ms (less is better)' textcolor rgb grey offset 0,-0.3
 set format y '%g'
 plot for [i = 1:n] kind.'-'.word_of(i, 1) using 1:3 with linespoints pointtype 7 pointsize 0.35 \
 	linecolor rgb word_of(i, 3) dashtype int(word_of(i, 4)) linewidth word_of(i, 5) + 0
