@@ -35,7 +35,9 @@ done < <(grep -roE --include='*.[1-8]' --include='*.md' 'share/doc/redmutexd/[A-
 [ "$count" -gt 30 ] || { echo "found only $count links"; failed=1; }
 
 make -s uninstall DESTDIR="$stage" >/dev/null
-if find "$stage" -mindepth 1 \( ! -type d -o -name '*redmutex*' \) | grep .; then
+prefix=$stage$(sed -n 's/^prefix = //p' Makefile) # its own path may contain the project's name
+if find "$stage" -mindepth 1 \( ! -type d -o -name '*redmutex*' \) | awk -v prefix="$prefix/" \
+	'index(prefix, $0 "/") != 1' | grep .; then
 	echo "make uninstall left these behind"
 	failed=1
 fi
