@@ -173,10 +173,10 @@ class Daemon(User):
             os.chmod(f"/tmp/rmx/{planted}/redmutexd", 0o755)
         example = f"{PROGRAMS}/examples/.libs/synchronize"
         self.install(REDMUTEX, example if os.path.exists(example) else example.replace(".libs/", ""),
-                     directory="/tmp/rmx/work")  # fmt: skip
+                     directory="/tmp/rmx/here")  # fmt: skip
         env = {**LOGIN, "PATH": f"{PROGRAMS}/daemon:/usr/bin:/bin", "REDMUTEX_SOCKET": "user"}
         env["LD_LIBRARY_PATH"] = f"{PROGRAMS}/client/.libs"
-        for command in (("/tmp/rmx/work/redmutex", "ping"), ("/tmp/rmx/work/synchronize", "gpu")):
+        for command in (("/tmp/rmx/here/redmutex", "ping"), ("/tmp/rmx/here/synchronize", "gpu")):
             self.run_command(*command, env=env)
             self.assertFalse(os.path.exists("/tmp/rmx/ran"))
             end_daemons()
