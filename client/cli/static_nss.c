@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * Users and groups for the command, if it is linked statically. That spares `redmutex run` the
- * dynamic linker, and with it a sixth of its time: see bench/RESULTS.md.
+ * dynamic linker, and with it a sixth of its time.
  *
  * A static glibc would load the plugins of nsswitch.conf(5), which crash if the system's glibc has
  * been upgraded since. So these functions replace those of the C library. They read the files in
