@@ -66,6 +66,13 @@ static void find_command(struct job *job, const char *note)
 	}
 }
 
+/* After a restart of the daemon, the guard of `run` resumes the lock, which keeps its first pid. */
+static bool has_reported_name(const struct process *process, const struct redmutex_info *info)
+{
+	return strcmp(process->comm, info->comm) == 0 ||
+	       (process->is_redmutex && strcmp(info->comm, GUARD_NAME) == 0);
+}
+
 bool job_find(const struct redmutex_info *info, struct job *job)
 {
 	/* Without `comm`, the client has disconnected, and the owner of the lock is the job. */
@@ -77,7 +84,7 @@ bool job_find(const struct redmutex_info *info, struct job *job)
 	    !process_read(is_bound ? process_of_owner(info->owner) : (pid_t)info->pid, process))
 		return false;
 	/* The pid may belong to another pid namespace, or be in use again. */
-	if (process->uid != info->uid || (!is_bound && strcmp(process->comm, info->comm) != 0) ||
+	if (process->uid != info->uid || (!is_bound && !has_reported_name(process, info)) ||
 	    (int64_t)process->start * 1000 / sysconf(_SC_CLK_TCK) > granted_ms)
 		return false;
 	if (process->is_guard && !(process_read(process->parent, process) && process->is_redmutex))

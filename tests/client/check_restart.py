@@ -146,6 +146,17 @@ class Service(ServiceCase):
             holder.release()
         self.assertEqual([name for name in names if not self.is_free(name)], [])
 
+    def test_job_is_described_as_before(self):
+        job = self.holder("run", "local-a").ask()
+        job.await_grant()
+        before = self.info("local-a")
+        self.restart(RESTART)
+        until("the job has resumed", lambda: "comm" in self.info("local-a"))
+        after = self.info("local-a")
+        for member in ("pid", "command", "directory"):
+            self.assertEqual(after.get(member), before[member])
+        self.assertIn(f", pid {before['pid']}\n", self.command("info", "local-a").stdout)
+
     def test_nested_job_and_job_with_several_slots_keep_their_locks(self):
         nested, wide = self.holder("run", "redis-a"), self.holder("run", "local-slots")
         nested.argv[:1] = [REDMUTEX, "run", "redis-a", "--", REDMUTEX]
