@@ -813,6 +813,24 @@ static const char *drop_all(struct fake_redis *server, const redisReply *command
 	return fake_drop;
 }
 
+/* As twemproxy does at the first command that it does not know. */
+START_TEST(a_server_that_closes_new_connections_gets_a_hint)
+	{
+		const bool by_tcp = _i;
+		const struct answer *answer;
+
+		teardown();
+		bench_init(&bench);
+		(by_tcp ? fake_redis_start_tcp : fake_redis_start)(&fake, bench.base);
+		fake.answer = drop_all;
+		bench_open(&bench, fake.url, long_timeouts);
+		answer = bench_do(&bench, STORE_ACQUIRE, &key, 'a');
+		ck_assert_int_eq(answer->op.status, STORE_REFUSED);
+		ck_assert_msg(strstr(answer->text, "; hint: bypass any proxy"), "%s", answer->text);
+		ck_assert_int_eq(strstr(answer->text, "rediss://") != NULL, by_tcp);
+	}
+END_TEST
+
 START_TEST(an_idle_connection_that_is_closed_is_no_fault)
 	{
 		const struct store_stats *stats = &bench.store->stats;
@@ -1180,6 +1198,7 @@ int main(void)
 	tcase_add_test(fates, a_dropped_command_is_unknown_and_its_connection_is_made_sure_of);
 	tcase_add_test(fates, another_process_has_nothing_of_the_old_one);
 	tcase_add_test(fates, another_connection_takes_over_from_one_that_is_lost);
+	tcase_add_loop_test(fates, a_server_that_closes_new_connections_gets_a_hint, 0, 2);
 	tcase_add_test(fates, an_idle_connection_that_is_closed_is_no_fault);
 	tcase_add_test(fates, a_lost_connection_that_nobody_can_make_sure_of_is_over_in_a_minute);
 	tcase_add_test(fates, nothing_is_settled_while_a_lost_connection_may_live);

@@ -143,18 +143,38 @@ void conn_fail(struct conn *conn, const char *format, ...)
 	conn->class->closed(conn, why);
 }
 
+/*
+ * Return: the message for a connection that the server has closed. A new one is closed without a
+ * reason by a proxy that does not know a command, as twemproxy does, and by a port that needs TLS.
+ */
+static const char *conn_closed_text(const struct conn *conn)
+{
+	if (conn->established)
+		return "the server closed the connection";
+	if (conn->session || conn->context->connection_type != REDIS_CONN_TCP)
+		return "connection closed at once; hint: bypass any proxy";
+	return "connection closed at once; hint: bypass any proxy, or use rediss:// for TLS";
+}
+
+/* Return: whether this errno means that the server closed the connection with input unread. */
+static bool is_reset(int error)
+{
+	return error == ECONNRESET || error == EPIPE;
+}
+
 /* Closes the connection, with the reason that hiredis or OpenSSL gives. */
 static void conn_fail_by_context(struct conn *conn)
 {
 	const redisContext *context = conn->context;
+	const bool reset = context->err == REDIS_ERR_IO && is_reset(errno);
 	char why[WHY_SIZE];
 
 	if (conn->session && tls_failure(conn->session, why, sizeof(why), &conn->lasting))
 		conn_fail(conn, "%s", why);
 	else if (conn->n_elements > REPLY_ELEMENTS_MAX)
 		conn_fail(conn, "reply too large (over %d elements)", REPLY_ELEMENTS_MAX);
-	else if (context->err == REDIS_ERR_EOF)
-		conn_fail(conn, "the server closed the connection");
+	else if (context->err == REDIS_ERR_EOF || reset)
+		conn_fail(conn, "%s", conn_closed_text(conn));
 	else if (context->err == REDIS_ERR_PROTOCOL)
 		conn_fail(conn, "not a Redis server: %s", context->errstr);
 	else
@@ -410,7 +430,8 @@ static ssize_t conn_write(struct conn *conn, char *why, size_t size)
 		return n;
 	if (!conn->session && (errno == EAGAIN || errno == EINTR))
 		return 0;
-	snprintf(why, size, "%s", errno ? strerror(errno) : "the server closed the connection");
+	snprintf(why, size, "%s",
+		 !errno || is_reset(errno) ? conn_closed_text(conn) : strerror(errno));
 	if (conn->session)
 		tls_failure(conn->session, why, size, &lasting);
 	return -1;
