@@ -788,7 +788,7 @@ static void released(struct slot *slot)
 	slot->next[0] = '\0';
 	mutex_note_removed(mutex, &slot->claim);
 	slot_claim_is_gone(slot, op);
-	if (op->queued.served)
+	if (op->queued.served_ms)
 		fairness_note_others(&mutex->fairness);
 	else
 		fairness_note_freed(&mutex->fairness, choice, now_us);
@@ -808,7 +808,7 @@ void slot_release_done(struct slot *slot)
 	case STORE_HELD:
 	case STORE_GONE:
 		slot_note_answer(slot);
-		if (op->verb == STORE_RELEASE && op->status == STORE_OK && !op->queued.served)
+		if (op->verb == STORE_RELEASE && op->status == STORE_OK && !op->queued.served_ms)
 			host_queue_note_contenders(mutex, op);
 		/* An earlier RELEASE without an answer may have removed the value: answer OK. */
 		slot_answer_release(slot, op->status == STORE_OK || slot->main.repeated

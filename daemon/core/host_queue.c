@@ -7,8 +7,10 @@
 #include "core/queue.h"
 #include "core/task.h"
 
-/* After this time, a turn or a gap is certainly over. */
-#define TURN_OVER_US ((STORE_TURN_MS + 10) * MS_US)
+/* A turn is certainly over this long after its end. */
+#define TURN_SLACK_US (10 * MS_US)
+/* After this time, a gap or the turn of a nearby host is over. */
+#define TURN_OVER_US (STORE_TURN_MS * MS_US + TURN_SLACK_US)
 /* After a daemon outside the queue has asked for the mutex, assume for this time that it waits. */
 #define OUTSIDER_US (2 * SECOND_US)
 /* How long a daemon outside the queue gets to take the mutex after this daemon's cooldown. */
@@ -211,8 +213,9 @@ static struct task *serve_new(struct mutex *mutex)
 }
 
 /* Schedules a SERVE for the end of the turn just given, in case its host does not use the turn. */
-static void guard(struct mutex *mutex, unsigned n_turns)
+static void guard(struct mutex *mutex, int64_t served_ms, unsigned n_turns)
 {
+	const int64_t over_us = mutex_now_us(mutex) + served_ms * MS_US + TURN_SLACK_US;
 	struct task *task = mutex->pending->guard;
 
 	if (n_turns >= GUARD_TURNS_MAX || CORE_MISTAKE(silent_host_unguarded))
@@ -220,7 +223,9 @@ static void guard(struct mutex *mutex, unsigned n_turns)
 	if (!task || task->command.busy || !task_is_at_current_keys(task))
 		task = mutex_pending(mutex)->guard = serve_new(mutex);
 	task->n_turns = n_turns + 1;
-	task_submit_at(task, mutex_now_us(mutex) + TURN_OVER_US);
+	/* With slots, a longer turn that this daemon gave earlier may still be running. */
+	task->turns_over_us = max_us(task->turns_over_us, over_us);
+	task_submit_at(task, task->turns_over_us);
 }
 
 /* Notes from an answer whether other hosts wait. A message newer than the command overrides it. */
@@ -230,7 +235,7 @@ static void note_others(struct mutex *mutex, const struct command *command)
 
 	if (!mutex->subscription)
 		return;
-	if (queued->others || queued->served)
+	if (queued->others || queued->served_ms)
 		mutex->fairness.queued_us = mutex_now_us(mutex);
 	else if (mutex->fairness.queued_us < command->sent_us)
 		mutex->fairness.queued_us = 0;
@@ -241,13 +246,13 @@ void host_queue_served(struct task *task)
 	struct mutex *mutex = task->mutex;
 	const unsigned n_turns = task->n_turns;
 	const bool counts = op_is_answered(&task->op) && task_is_at_current_keys(task);
-	const bool served = counts && task->op.queued.served;
+	const int64_t served_ms = counts ? task->op.queued.served_ms : 0;
 
 	if (counts)
 		note_others(mutex, &task->command);
 	task_free(task);
-	if (served)
-		guard(mutex, n_turns);
+	if (served_ms)
+		guard(mutex, served_ms, n_turns);
 }
 
 void host_queue_probe(struct mutex *mutex)
@@ -319,8 +324,8 @@ void host_queue_note_answer(struct slot *slot)
 		return;
 	if (op->verb == STORE_RELEASE && mutex->subscription && !mutex->pending->queue.n)
 		mutex->subscription->entry.released_us = mutex_now_us(mutex);
-	if (op->queued.served)
-		guard(mutex, 0);
+	if (op->queued.served_ms)
+		guard(mutex, op->queued.served_ms, 0);
 	if (op->verb != STORE_ACQUIRE && op->status != STORE_OK)
 		return;
 	note_others(mutex, &slot->main);

@@ -167,7 +167,7 @@ struct store_queuing {
 struct store_queued {
 	unsigned char position; /* this daemon's, 1 to STORE_POSITION_FAR; 0: not queued */
 	bool others;		/* other hosts are in the queue, or may be */
-	bool served;		/* the command has given a turn, or has left a key free for a gap */
+	uint16_t served_ms;	/* the longest turn or gap that the command has given; 0: none */
 };
 
 /*

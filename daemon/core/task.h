@@ -44,6 +44,7 @@ struct task {
 	int64_t retry_until_us;
 	uint32_t journal_cell; /* CLEANUP: journal entry of the value, see env.h; 0: none */
 	unsigned n_turns;      /* SERVE: number of turns that the guard has given in a row */
+	int64_t turns_over_us; /* SERVE: when all turns that it guards are over */
 	bool is_hashed;	       /* it is in pending->strings */
 	UT_hash_handle hh;
 	TAILQ_ENTRY(task) entry;

@@ -316,9 +316,11 @@ START_TEST(the_daemon_that_gives_a_turn_serves_until_no_host_is_silent)
 		world_release(&released, ra.string);
 		ck_assert(world_first()->queuing.expected);
 		for (int n_silent = 0; n_silent < 3; n_silent++) {
-			world_first()->queued.served = true;
+			const uint16_t turn_ms = n_silent == _i ? 400 : STORE_TURN_MS;
+
+			world_first()->queued.served_ms = turn_ms;
 			world_reply(n_silent ? STORE_SERVE : STORE_RELEASE, STORE_OK);
-			ck_assert_int_eq(ms_until_command(), 110);
+			ck_assert_int_eq(ms_until_command(), turn_ms + 10);
 		}
 		world_reply(STORE_SERVE, STORE_OK);
 		world_pass_ms(20000);
@@ -417,7 +419,7 @@ static Suite *suite(void)
 	tcase_add_test(tc, info_asks_for_other_hosts_although_the_lock_is_held_here);
 	tcase_add_loop_test(tc, a_scan_advances_only_if_the_store_answers, 0, 2);
 	tcase_add_test(tc, a_distant_host_leaves_the_queue_if_its_client_does_not_return);
-	tcase_add_test(tc, the_daemon_that_gives_a_turn_serves_until_no_host_is_silent);
+	tcase_add_loop_test(tc, the_daemon_that_gives_a_turn_serves_until_no_host_is_silent, 0, 3);
 
 	tc = tcase_create("quorum");
 	suite_add_tcase(suite, tc);

@@ -1042,7 +1042,7 @@ START_TEST(a_try_that_was_kept_out_until_its_last_moment_finds_it_locked)
 		ck_assert(!rc.done);
 		world_release(&rd, rb.string);
 		op = world_expect(STORE_RELEASE);
-		op->queued.served = true;
+		op->queued.served_ms = STORE_TURN_MS;
 		world_answer(op, STORE_OK);
 		world_expect(STORE_ACQUIRE);
 		world_pass_ms(1);

@@ -292,8 +292,8 @@ class Mishaps(Hosts):
         for host in silent:
             host.signal(signal.SIGSTOP)
         queued, monitor, turns = self.queued(), self.client(self.redis), []
-        # A host that has measured a slow round trip asks for a longer turn, which the guard does not wait out.
-        self.redis.ask("DEL", *(f"{QUEUE}:{host.decode()}" for host in queued))
+        for distant in queued[::2]:
+            self.redis.ask("SET", f"{QUEUE}:{distant.decode()}", 300)  # the length of its turn in ms
         monitor.ask("MONITOR")
         holder.release()
         while len(turns) < len(queued):

@@ -275,7 +275,7 @@ static void pass_on(struct sim_server *server, struct server_call *call)
 	if (hosts_any(server, call) && call->queuing.enter)
 		hosts_enter(server, call);
 	hosts_serve(server, call);
-	if (call->queuing.expected && (in_gap || !call->queued.served))
+	if (call->queuing.expected && (in_gap || !call->queued.served_ms))
 		publish_free(server, call);
 }
 
@@ -434,7 +434,7 @@ static void serve(struct sim_server *server, struct server_call *call)
 	if (call->queuing.leave)
 		hosts_leave(server, call, STORE_MESSAGE_FIRST, false);
 	hosts_serve(server, call);
-	if (had_turn && !call->queued.served)
+	if (had_turn && !call->queued.served_ms)
 		publish_free(server, call);
 	call->status = STORE_OK;
 }

@@ -174,10 +174,25 @@ void hosts_leave(struct sim_server *server, const struct server_call *call,
 		hosts_tell_first(server, call, message);
 }
 
-static void open_gap(struct sim_server *server, const struct server_call *call)
+static void note_served(struct server_call *call, int64_t ms)
+{
+	call->queued.served_ms = (uint16_t)max_us(call->queued.served_ms, ms);
+}
+
+/* Notes a turn of the first host in the answer. Return: its length in ms */
+static int64_t begin_turn(struct server_call *call, const struct sim_queue *queue)
+{
+	const int64_t ms = max_us(queue->hosts[0].turn_ms, STORE_TURN_MS);
+
+	note_served(call, ms);
+	return ms;
+}
+
+static void open_gap(struct sim_server *server, struct server_call *call)
 {
 	struct sim_queue *queue = queue_of(server, call);
 
+	note_served(call, STORE_TURN_MS);
 	if (queue->gap_us < 0)
 		return;
 	TRACE(server->world, "server%d: a gap for k%d", server->node, call->key);
@@ -219,19 +234,17 @@ void hosts_serve(struct sim_server *server, struct server_call *call)
 			server->keys[key_base(key)].last_deferred_us = server->world->now_us;
 		if (hosts_any(server, call) && is_gap_first(queue)) {
 			open_gap(server, call);
-			call->queued.served = true;
 			break;
 		}
 		if (!hosts_tell_first(server, call, STORE_MESSAGE_TURN))
 			break;
 		turn_value(value, queue->hosts[0].daemon, queue->hosts[0].born);
-		server_set(server, key, value, max_us(queue->hosts[0].turn_ms, STORE_TURN_MS),
-			   false);
+		server_set(server, key, value, begin_turn(call, queue), false);
 		server->keys[key].guard =
 			(struct sim_host){call->daemon, call->born, server->world->now_us, 0};
 		server->keys[key_base(key)].passes = 0;
 		drop(server, queue, 0);
-		gave = call->queued.served = true;
+		gave = true;
 	}
 	if (gave)
 		hosts_tell_first(server, call, STORE_MESSAGE_FIRST);
@@ -249,14 +262,11 @@ static void give_advised_turn(struct sim_server *server, struct server_call *cal
 
 	if (hosts_any(server, call) && is_gap_first(queue)) {
 		open_gap(server, call);
-		call->queued.served = true;
 	} else if (hosts_tell_first(server, call, STORE_MESSAGE_TURN)) {
 		queue->turn = queue->hosts[0];
-		queue->turn.since_us =
-			now_us(server) + max_us(queue->turn.turn_ms, STORE_TURN_MS) * 1000;
+		queue->turn.since_us = now_us(server) + begin_turn(call, queue) * 1000;
 		drop(server, queue, 0);
 		hosts_tell_first(server, call, STORE_MESSAGE_FIRST);
-		call->queued.served = true;
 	}
 }
 
@@ -309,8 +319,8 @@ void hosts_advise(struct sim_server *server, struct server_call *call)
 	} else if (queuing->vacated && !has_turn(server, call)) {
 		call->status = STORE_GONE;
 		server_publish(server, key_base(call->key),
-			       call->queued.served || queuing->gap ? STORE_MESSAGE_GAP
-								   : STORE_MESSAGE_FREE,
+			       call->queued.served_ms || queuing->gap ? STORE_MESSAGE_GAP
+								      : STORE_MESSAGE_FREE,
 			       call->daemon);
 	}
 }

@@ -198,7 +198,7 @@ static void advice_end(struct advice *advice, const struct store_op *answer, boo
 	struct round *round = advice->round;
 
 	if (advice->publishes && (!answer || answer->status == STORE_GONE))
-		publish_release(advice, answer && answer->queued.served);
+		publish_release(advice, answer && answer->queued.served_ms);
 	advice->publishes = false;
 	advice->waiting = NULL;
 	if (round) {

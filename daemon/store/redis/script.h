@@ -18,7 +18,8 @@
  * A script answers an array that begins with a script_outcome. Frequent scripts report success by a
  * bare number instead, which costs less. ACQUIRE answers the fence (0: none is wanted; negative:
  * there was no counter before). RELEASE, EXTEND and a REPLACE without a fence answer the number of
- * subscribers of the channel. A RELEASE may answer SCRIPT_GAVE_TURN instead.
+ * subscribers of the channel. A RELEASE that gives a turn may answer its length in ms instead,
+ * as a negative number.
  *
  * Only ACQUIRE and RELEASE have separate scripts for one key and for several slots, since they run
  * for every lock and must be fast. For a single key, the server would need twice as long with the
@@ -60,8 +61,6 @@ enum script_id {
  * members of store_op.queued.
  */
 enum script_outcome { SCRIPT_DONE, SCRIPT_HELD, SCRIPT_GONE, SCRIPT_OTHER, SCRIPT_QUEUED };
-
-enum { SCRIPT_GAVE_TURN = -2 };
 
 extern const char *const script_texts[N_SCRIPTS];
 

@@ -295,23 +295,32 @@ void script_read_other_type(struct store_op *op, struct script_room *room, const
 	script_set_text(op, room, 0, type);
 }
 
+/* Converts a script's number to store_queued.served_ms. */
+static uint16_t served_ms_of(int64_t number)
+{
+	return (uint16_t)max_us(min_us(number, STORE_TURN_MAX_MS), 0);
+}
+
 /* Sets op->queued from the reply. Return: the script's usual answer in it; NULL: malformed */
 static const redisReply *script_read_queued(struct store_op *op, const redisReply *reply)
 {
-	int64_t outcome, position;
+	int64_t outcome, position, served_ms;
 
 	/* A bare number: the script has only given or taken a turn, or has not used the queue. */
 	if (reply->type == REDIS_REPLY_INTEGER) {
-		op->queued.served = op->verb == STORE_RELEASE && reply->integer == SCRIPT_GAVE_TURN;
+		if (op->verb == STORE_RELEASE && reply->integer < -1)
+			op->queued.served_ms =
+				served_ms_of(-max_us(reply->integer, -STORE_TURN_MAX_MS));
 		op->queued.others = op->verb == STORE_ACQUIRE;
 	}
 	if (reply->type != REDIS_REPLY_ARRAY || !reply_integer(reply, 0, &outcome) ||
 	    outcome != SCRIPT_QUEUED)
 		return reply;
 	if (!reply_integer(reply, 2, &position) || position < 0 || position > STORE_POSITION_FAR ||
-	    !reply_flag(reply, 3, &op->queued.others) || !reply_flag(reply, 4, &op->queued.served))
+	    !reply_flag(reply, 3, &op->queued.others) || !reply_integer(reply, 4, &served_ms))
 		return NULL;
 	op->queued.position = (unsigned char)position;
+	op->queued.served_ms = served_ms_of(served_ms);
 	return reply->element[1];
 }
 

@@ -8,9 +8,10 @@ if mode == 'expected,' and not waited then
   --include notify
   --include set_turn
   -- Redis writes to the last receiver first.
-  if first and first ~= '*' and (not second or notify(second, 'first')) and
-    notify(first, 'turn') and set_turn(lock, first) then
+  local ms = first and first ~= '*' and (not second or notify(second, 'first')) and
+    notify(first, 'turn') and set_turn(lock, first)
+  if ms then
     redis.pcall('ZREM', queue, first)
-    return -2
+    return -ms
   end
 end

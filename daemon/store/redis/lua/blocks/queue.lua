@@ -9,7 +9,8 @@
 -- declared: a server would refuse the whole script if an ACL rule left that key out, or if the key
 -- were missing while its hash slot moves. The key is in the hash slot of the lock.
 local GAP_US, GAP_EVERY_US, FAR = 100000, 5000000, 10
-local time, entries, entered, served, first_since_us
+local time, entries, entered, first_since_us
+local served -- the longest turn or gap that the script has given, in ms
 local hosts, gap = {}, nil -- the first hosts; the score of a gap that comes before them
 
 local function says(word) return mode and string.find(mode, word, 1, true) end
@@ -118,12 +119,12 @@ local function serve(keys)
         move_gap(-(now_us() + GAP_US))
         redis.pcall('PUBLISH', channel, 'free,gap ' .. me)
       end
-      served = true
+      served = served or GAP_US / 1000
       break
     end
     if not tell_first('turn') then break end
-    host, served = hosts[1], true
-    set_turn(key, host)
+    host = hosts[1]
+    served = math.max(served or 0, set_turn(key, host) or 1)
     drop(host)
   end
   if host then tell_first('first') end
@@ -139,11 +140,11 @@ local function may_take(there)
   return there == '~turn.' .. me or says('called') and string.sub(there, 1, 6) == '~turn.'
 end
 
--- Extends the answer by this daemon's position, and by whether other hosts wait and were served.
+-- Extends the answer by this daemon's position, by whether other hosts wait, and by `served`.
 local function with_queue(answer)
   if not queue then return answer end
   return {4, answer, position(), (#hosts > 1 or hosts[1] and hosts[1] ~= me) and 1 or 0,
-    served and 1 or 0}
+    served or 0}
 end
 
 if mode then read_queue() end
