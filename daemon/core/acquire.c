@@ -462,7 +462,7 @@ static int64_t stagger_after_release(struct mutex *mutex)
 	int64_t delay_us;
 
 	if (!mutex->subscription || !store_is_quorum(mutex->key_set->store) ||
-	    mutex->pending->queue.n == 0)
+	    mutex->pending->queue.n == 0 || host_queue_position(mutex))
 		return 0;
 	mutex->subscription->stagger.n_releases++;
 	delay_us = stagger_delay_us(&mutex->subscription->stagger);

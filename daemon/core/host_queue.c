@@ -367,9 +367,13 @@ void host_queue_note_message(struct mutex *mutex, enum store_message message)
 	switch (message) {
 	case STORE_MESSAGE_FREE:
 	case STORE_MESSAGE_GAP:
-		/* If the lock came from a daemon outside the queue, that daemon has had its gap. */
-		entry->freed = message == STORE_MESSAGE_FREE && entry->position == 1 &&
-			       now_us < entry->outsider_us;
+		/*
+		 * If the lock came from a daemon outside the queue, that daemon has had its gap. At
+		 * a quorum, it would win every race against a host that asks the queue first.
+		 */
+		entry->freed =
+			message == STORE_MESSAGE_FREE && entry->position == 1 &&
+			(now_us < entry->outsider_us || store_is_quorum(mutex->key_set->store));
 		break;
 	case STORE_MESSAGE_WANT:
 		entry->outsider_us = now_us + OUTSIDER_US;

@@ -146,7 +146,8 @@ struct store_queuing {
 	bool enter;
 	bool leave;  /* SERVE: leave the queue first, and give up a turn */
 	bool called; /* ACQUIRE: after STORE_MESSAGE_TURN; takes a free key or any host's turn */
-	bool freed;  /* ACQUIRE: after STORE_MESSAGE_FREE; the first host need not wait for a gap */
+	bool freed;  /* ACQUIRE: after STORE_MESSAGE_FREE; the first host tries at once, gap or not
+		      */
 	bool expected; /* RELEASE: hosts are known to wait; false: publish first, to save time */
 	bool gap;      /* a daemon outside the queue waits: if hosts wait too, a gap joins them */
 	/*

@@ -368,6 +368,22 @@ START_TEST(at_a_quorum_a_host_lets_those_go_first_that_may_be_older)
 	}
 END_TEST
 
+START_TEST(at_a_quorum_the_first_host_of_the_queue_tries_as_soon_as_the_mutex_is_free)
+	{
+		const unsigned position = _i ? 3 : 1;
+
+		wait_at_quorum(4);
+		world_store.has_queue = world_watch()->hears_turns = true;
+		ms_until_command();
+		refuse_at(position);
+		world_message(STORE_MESSAGE_FREE);
+		ck_assert_int_eq(ms_until_command(), 110 * (position - 1));
+		ck_assert_int_eq(world_first()->queuing.freed, position == 1);
+		refuse_at(1);
+		end();
+	}
+END_TEST
+
 START_TEST(at_a_quorum_the_host_that_releases_tries_last)
 	{
 		world_begin();
@@ -424,6 +440,9 @@ static Suite *suite(void)
 	tc = tcase_create("quorum");
 	suite_add_tcase(suite, tc);
 	tcase_add_test(tc, at_a_quorum_a_host_lets_those_go_first_that_may_be_older);
+	tcase_add_loop_test(
+		tc, at_a_quorum_the_first_host_of_the_queue_tries_as_soon_as_the_mutex_is_free, 0,
+		2);
 	tcase_add_test(tc, at_a_quorum_the_host_that_releases_tries_last);
 	tcase_add_test(tc, the_removal_of_a_failed_attempt_wakes_nobody);
 	return suite;

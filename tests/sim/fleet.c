@@ -32,6 +32,13 @@ void fleet_init(struct world *world)
 		.ttl_ms = 3600000,
 		.distance_us = {round_trips_us[seed % 4] / 2},
 	};
+	/* One host in the queue, and one of an earlier release outside it. */
+	if (seed / 32 % 2) {
+		world->traits.n_daemons = 2;
+		world->traits.n_clients = 1;
+		world->traits.outsiders = 1u << seed % 2;
+		world->traits.distance_us[0] = 0;
+	}
 	world->server.ppm = 0;
 	for (int i = 0; i < MAX_DAEMONS; i++) {
 		world->daemons[i].ppm = 0;

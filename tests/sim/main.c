@@ -46,7 +46,7 @@ static void usage(FILE *to)
 	      "  --fault NAME   with this deliberate mistake in the core, which has to be noticed\n"
 	      "  --nodes N      with a quorum of 3 or 5 servers instead of a single one\n"
 	      "  --nested       with jobs that take locks inside each other, instead of clients\n"
-	      "  --fleet        check each client's share, with hosts at different distances\n"
+	      "  --fleet        check each client's share, with distant hosts and older ones\n"
 	      "  --trace        print everything that happens\n"
 	      "  --list-faults  print the names for --fault\n",
 	      to);

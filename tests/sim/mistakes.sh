@@ -8,8 +8,8 @@ for fault in $("$sim" --list-faults | cut -d' ' -f1); do
 	program=$sim
 	case $fault in
 	take_* | place_*) program=${sim%/*}/machine worlds="--seeds 1-1000" ;;
-	fleet_quorum_*) worlds="--seeds 0-31 --fleet --nodes 3" ;;
-	fleet_*) worlds="--seeds 0-31 --fleet" ;;
+	fleet_quorum_*) worlds="--seeds 0-63 --fleet --nodes 3" ;;
+	fleet_*) worlds="--seeds 0-63 --fleet" ;;
 	quorum_*) worlds="--seeds 1-2000 --nodes 3" ;;
 	nest_*) worlds="--seeds 1-2000 --nested" ;;
 	*) worlds="--seeds 1-10000" ;; # some show in one world of a thousand

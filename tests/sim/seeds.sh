@@ -3,8 +3,8 @@
 # Runs the simulation for some million steps, without a broken promise. For more: SIM_SEEDS=1-100000.
 sim=${SIM:-tests/sim/sim}
 "$sim" --seeds "${SIM_SEEDS:-1-2000}" || exit
-"$sim" --seeds 0-31 --fleet || exit
-"$sim" --seeds 0-31 --fleet --nodes 3 || exit
+"$sim" --seeds 0-63 --fleet || exit
+"$sim" --seeds 0-63 --fleet --nodes 3 || exit
 "$sim" --seeds "${SIM_NODES_SEEDS:-1-300}" --nodes 3 || exit
 "$sim" --seeds "${SIM_NESTED_SEEDS:-1-400}" --nested || exit
 "$sim" --seeds "${SIM_NODES_SEEDS:-1-50}" --nested --nodes 3 || exit

@@ -5,8 +5,9 @@
  * for the lock itself go to all members as they would without a queue.
  *
  *	ACQUIRE	The advisor is asked first. If other hosts are ahead, the answer is HELD, and no
- *		other member gets a command. A host whose turn was announced does not ask. After
- *		a grant, the host leaves the queue. The value must be new: no member has it.
+ *		other member gets a command. A host whose turn was announced does not ask, nor does
+ *		the first host after a release outside the queue. After a grant, the host leaves
+ *		the queue. The value must be new: no member has it.
  *	RELEASE	If hosts wait, the members publish nothing, and the advisor gives the next host
  *		its turn. If it gives none, all members publish that the mutex is free.
  *
@@ -144,6 +145,12 @@ static void acquire_at_members(struct quorum *quorum, struct store_op *op)
 	quorum_acquire(quorum, op);
 }
 
+/* Has a message told this host that it is next? Then it does not ask the advisor. */
+static bool is_next(const struct store_op *op)
+{
+	return op->queuing.called || (op->queuing.freed && !CORE_MISTAKE(fleet_quorum_first_asks));
+}
+
 /* Asks the advisor whether the ACQUIRE may go ahead. Return: false if there is no advisor */
 static bool ask(struct quorum *quorum, struct store_op *op)
 {
@@ -180,10 +187,10 @@ void advice_note_acquire(struct quorum *quorum, struct store_op *op)
 		return;
 	if (op->status == STORE_OK) {
 		op->queued.position = 0;
-		op->queued.others |= op->queuing.called;
+		op->queued.others |= is_next(op);
 		/* After a reader, the next host may be able to join, or has to close the lock. */
 		advisor_send(quorum, op, (struct store_queuing){.leave = true, .call = op->shared});
-	} else if (op->queuing.called) {
+	} else if (is_next(op)) {
 		op->queuing.on = false; /* the host has not asked, so it may not be in the queue */
 	}
 }
@@ -277,8 +284,8 @@ void advice_submit(struct quorum *quorum, struct store_op *op)
 	case STORE_ACQUIRE:
 		/* The advisor may answer from now on, so the core must not add requests. */
 		op->written = true;
-		if (op->queuing.called || !ask(quorum, op)) {
-			op->want &= !op->queuing.called;
+		if (is_next(op) || !ask(quorum, op)) {
+			op->want &= !is_next(op);
 			quorum_acquire(quorum, op);
 		}
 		break;
