@@ -648,8 +648,9 @@ static void act_holding(struct client *client)
 
 		memcpy(request->request.string, held->string, TOKEN_SIZE);
 		if (chance(world, 5000))
-			request->request.options.ttl_ms = random_of(
-				world, 10 + left_of_hold_ms(held), 2 * world->traits.ttl_ms);
+			request->request.options.ttl_ms =
+				left_of_hold_ms(held) +
+				random_of(world, 10, 2 * world->traits.ttl_ms);
 		else if (extends && !world->traits.n_nodes)
 			/* Short enough for the drift of all clocks. */
 			request->request.options.ttl_ms = 100000;

@@ -5,6 +5,7 @@
  * Random numbers that a seed repeats: xoshiro256** 1.0, seeded by splitmix64. Both are by David
  * Blackman and Sebastiano Vigna, in the public domain (https://prng.di.unimi.it/).
  */
+#include <assert.h>
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -43,6 +44,7 @@ static inline uint64_t random_next(struct random *random)
 /* A number from 0 to n - 1. */
 static inline int64_t random_below(struct random *random, int64_t n)
 {
+	assert(n >= 0);
 	return (int64_t)(((unsigned __int128)random_next(random) * (uint64_t)n) >> 64);
 }
 
