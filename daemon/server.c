@@ -467,7 +467,6 @@ struct server *server_new(const struct server_env *env, struct event_base *base,
 	TAILQ_INIT(&server->turns);
 	TAILQ_INIT(&server->dirty);
 	TAILQ_INIT(&server->dead);
-	TAILQ_INIT(&server->free_calls);
 	server->stats.started_us = server_now_us(server);
 	timer_open(server);
 	server->table = table_new(&table_env);
@@ -556,7 +555,6 @@ void server_free(struct server *server)
 {
 	struct server_store *store;
 	struct session *session;
-	struct call *call;
 
 	if (!server)
 		return;
@@ -589,10 +587,7 @@ void server_free(struct server *server)
 	accounts_deinit(&server->accounts);
 	survivors_deinit(&server->survivors);
 	server_reap_stores(server);
-	while ((call = TAILQ_FIRST(&server->free_calls))) {
-		TAILQ_REMOVE(&server->free_calls, call, entry);
-		free(call);
-	}
+	spares_deinit(&server->spare_calls);
 	buffer_pool_deinit(&server->buffers);
 	event_del(&server->timer_event);
 	close(server->timer_fd);

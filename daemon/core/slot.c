@@ -276,12 +276,10 @@ struct store_op *slot_new_op(struct slot *slot, enum store_verb verb)
 	struct main_op *mine = (struct main_op *)slot->main.op;
 
 	assert(!slot->main.busy);
-	if (!mine && table->n_spare_ops > 0)
-		mine = (struct main_op *)table->spare_ops[--table->n_spare_ops];
 	if (mine)
 		memset(mine, 0, sizeof(*mine));
 	else
-		mine = xcalloc(1, sizeof(*mine));
+		mine = spares_get(&table->spare_ops, sizeof(*mine));
 	mine->op.verb = verb;
 	mine->slot = slot;
 	slot->main.op = &mine->op;
@@ -295,10 +293,7 @@ void slot_drop_op(struct slot *slot)
 	if (!slot->main.op || slot->main.busy || slot->main.retry_us != CLOCK_NEVER ||
 	    slot_has_command(slot->state))
 		return;
-	if (table->n_spare_ops < TABLE_SPARE_OPS)
-		table->spare_ops[table->n_spare_ops++] = slot->main.op;
-	else
-		free(slot->main.op);
+	spares_put(&table->spare_ops, slot->main.op, TABLE_SPARE_OPS);
 	slot->main.op = NULL;
 }
 

@@ -12,6 +12,7 @@
 #include "core/sections.h"
 #include "core/stagger.h"
 #include "core/stats.h"
+#include "util/spares.h"
 
 TAILQ_HEAD(task_list, task);
 TAILQ_HEAD(lock_list, lock);
@@ -302,10 +303,7 @@ struct table {
 	/* The entries of `released` below this number are still to be removed once more. */
 	uint64_t release_again;
 	struct timer again_timer;
-	/* Main commands for slot_new_op() to reuse. Each lock needs two; malloc(3) caches too few.
-	 */
-	struct store_op *spare_ops[TABLE_SPARE_OPS];
-	unsigned n_spare_ops;
+	struct spares spare_ops; /* for slot_new_op() */
 };
 
 static inline int64_t mutex_now_us(const struct mutex *mutex)

@@ -759,8 +759,7 @@ void table_free(struct table *table)
 		timer_stop(&table->timers, &absent->timer);
 		free(absent);
 	}
-	while (table->n_spare_ops > 0)
-		free(table->spare_ops[--table->n_spare_ops]);
+	spares_deinit(&table->spare_ops);
 	sections_free(table->sections);
 	released_deinit(&table->released);
 	timer_stop(&table->timers, &table->again_timer);

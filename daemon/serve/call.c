@@ -33,16 +33,9 @@ struct call *call_find(struct session *session, struct span tag)
 struct call *call_new(struct session *session, const struct request *request)
 {
 	struct server *server = session->server;
-	struct call *call = TAILQ_FIRST(&server->free_calls);
+	struct call *call = spares_get(&server->spare_calls, sizeof(*call));
 	struct tag_list *bucket;
 
-	if (call) {
-		TAILQ_REMOVE(&server->free_calls, call, entry);
-		server->n_free_calls--;
-		memset(call, 0, sizeof(*call));
-	} else {
-		call = xcalloc(1, sizeof(*call));
-	}
 	call->session = session;
 	call->verb = request->verb;
 	call->waits = request_waits(request);
@@ -121,10 +114,5 @@ void call_free(struct call *call)
 	scheduler_relieve(server, session->account);
 	if (session->quit)
 		scheduler_add(server, session);
-	if (server->n_free_calls >= SERVER_SPARE_CALLS) {
-		free(call);
-		return;
-	}
-	TAILQ_INSERT_HEAD(&server->free_calls, call, entry);
-	server->n_free_calls++;
+	spares_put(&server->spare_calls, call, SERVER_SPARE_CALLS);
 }

@@ -19,6 +19,7 @@
 #include "serve/fd_passing.h"
 #include "serve/peer.h"
 #include "serve/survivors.h"
+#include "util/spares.h"
 
 struct handover;
 struct history;
@@ -109,7 +110,7 @@ static inline struct credentials session_credentials(const struct session *sessi
 
 struct call {
 	struct session *session;
-	TAILQ_ENTRY(call) entry;      /* session->calls, or server->free_calls */
+	TAILQ_ENTRY(call) entry;      /* session->calls */
 	LIST_ENTRY(call) tag_entry;   /* in server->tags, while it is unanswered and has a tag */
 	LIST_ENTRY(call) owner_entry; /* in owner->calls: an ACQUIRE with owner=pid or pidfd */
 	TAILQ_ENTRY(call) listing_entry;
@@ -240,11 +241,10 @@ struct server {
 	unsigned n_closing;	     /* sessions in the `closing` lists of all accounts */
 	int64_t worked_us;	     /* run time of sessions in this tick, see scheduler.h */
 	struct survivors survivors;
-	struct owner *owners;			/* by pid */
-	pid_t hidden_pid;			/* the last pid that owner_get_pidfd() made up */
-	LIST_HEAD(, owner) idle_owners;		/* owners that may be unused: see owner_reap() */
-	TAILQ_HEAD(call_list, call) free_calls; /* for the next requests; call_new() clears them */
-	unsigned n_free_calls;
+	struct owner *owners;		/* by pid */
+	pid_t hidden_pid;		/* the last pid that owner_get_pidfd() made up */
+	LIST_HEAD(, owner) idle_owners; /* owners that may be unused: see owner_reap() */
+	struct spares spare_calls;	/* for call_new() */
 	LIST_HEAD(tag_list, call)
 	tags[SERVER_TAG_BUCKETS]; /* the unanswered calls with a tag, by its hash */
 

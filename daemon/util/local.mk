@@ -14,6 +14,7 @@ daemon_util_libutil_a_SOURCES = \
 	daemon/util/record.h \
 	daemon/util/record_row.c \
 	daemon/util/record_row.h \
+	daemon/util/spares.h \
 	daemon/util/text.c \
 	daemon/util/text.h \
 	daemon/util/thread.h \
