@@ -37,4 +37,7 @@ check-fast: $(BUILT_SOURCES)
 .PHONY: check-fast require-check
 
 LOG_DRIVER = $(top_srcdir)/tests/driver
+# The tests that need the whole machine, and run alone.
+exclusive_tests = tests/client/check_large_tree.py
+AM_LOG_DRIVER_FLAGS = --exclusive '$(exclusive_tests)'
 EXTRA_DIST += tests/README.md tests/driver tests/own_machine.py tests/splitmix.h tests/suite.h
