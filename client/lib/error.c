@@ -13,8 +13,8 @@
 
 /* A new code goes to the end of proto/errors.def and gets the next number: numbers are the ABI. */
 #define ERROR(id, word, text, status)                                                              \
-	_Static_assert(REDMUTEX_E##id == -(int)PROTO_E_##id, "redmutex.h and errors.def "          \
-							     "disagree");
+	_Static_assert(REDMUTEX_E##id == -(int)PROTO_E_##id,                                       \
+		       "error codes in redmutex.h must match errors.def");
 #include "proto/errors.def"
 #undef ERROR
 

@@ -14,7 +14,7 @@
 #include "proto/name.h"
 
 _Static_assert((int)REDMUTEX_SLOTS_MAX == PROTO_SLOTS_MAX && REDMUTEX_TAKE_ALL == LOCK_TAKE_ALL,
-	       "redmutex.h and proto.h disagree");
+	       "slot constants in redmutex.h must match proto.h");
 
 enum { RESENDS = 3 }; /* more than 1: a new connection may reach the same stopping daemon */
 

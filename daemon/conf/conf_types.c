@@ -46,7 +46,7 @@ static int64_t integer_get(const struct conf_row *row, const void *field)
 
 _Static_assert(sizeof(enum handoff) == sizeof(uint32_t) &&
 		       sizeof(enum log_level) == sizeof(uint32_t),
-	       "enumerations are read and written as uint32_t");
+	       "configuration enums must be 32 bits wide");
 
 static bool integer_parse(const struct conf_row *row, const char *text, void *field, char *why)
 {
@@ -450,7 +450,7 @@ static char *group_format(const struct conf_row *row, const void *field)
 const struct conf_type conf_type_group = {CONF_PLAIN, group_parse, group_format};
 
 _Static_assert(sizeof(uid_t) == sizeof(uint32_t) && sizeof(gid_t) == sizeof(uint32_t),
-	       "struct conf_ids has users or groups");
+	       "uid_t and gid_t must be 32 bits wide");
 
 /* Return: the next name of a list, without spaces and quotes; NULL: there are no more. */
 static char *name_next(char **rest, const char *separators)

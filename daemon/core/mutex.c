@@ -295,7 +295,7 @@ static void slot_take_reply(struct slot *slot)
 		slot_release_done(slot);
 		break;
 	default:
-		assert(!"a verb that the main command never has");
+		assert(!"unexpected verb for the main command");
 	}
 }
 

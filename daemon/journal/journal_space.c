@@ -31,7 +31,7 @@ struct journal_last {
 };
 
 _Static_assert(STATE_FILE_LAST_AT + sizeof(struct journal_last) <= STATE_FILE_ORIGIN_AT,
-	       "both have room in the header");
+	       "struct journal_last overlaps the origin in the header");
 
 /*
  * Writes a commit word after the data that it covers. A mapped file keeps the order of writes, even

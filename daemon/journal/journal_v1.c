@@ -53,7 +53,7 @@ struct v1_grant {
 
 #define V1_HOLD UINT32_C(0x80000000)
 
-_Static_assert(3 * V1_PART_SIZE == STATE_FILE_V1_CELL_SIZE, "a cell is three parts");
+_Static_assert(3 * V1_PART_SIZE == STATE_FILE_V1_CELL_SIZE, "unexpected version 1 cell size");
 
 /* Finds a part of a cell. @cell: counted from 0. @part: 0: the claim; 1, 2: the grants */
 static const void *part_at(const char *file, size_t cell, size_t part)
@@ -126,11 +126,11 @@ static void put_grant(struct journal_space *space, uint32_t number, const struct
 	_Static_assert(offsetof(struct v1_grant, fence) - offsetof(struct v1_grant, written_us) ==
 			       offsetof(struct journal_grant, hold_until_us) -
 				       offsetof(struct journal_grant, written_us),
-		       "both versions have the same first block");
+		       "v1_grant and journal_grant must match before fence");
 	_Static_assert(offsetof(struct v1_grant, note_len) - offsetof(struct v1_grant, fence) ==
 			       offsetof(struct journal_grant, string) + TOKEN_LEN -
 				       offsetof(struct journal_grant, fence),
-		       "both versions have the same second block");
+		       "v1_grant and journal_grant must match from fence onward");
 	memcpy(grant.boot, old->boot, sizeof(grant.boot));
 	memcpy(&grant.written_us, &old->written_us,
 	       offsetof(struct v1_grant, fence) - offsetof(struct v1_grant, written_us));

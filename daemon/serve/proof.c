@@ -18,7 +18,7 @@
  */
 enum { FILES_PER_USER = 16, RANDOM_BITS = 44, INODE_BITS = 16 };
 
-_Static_assert(sizeof(off_t) == sizeof(uint64_t), "an offset has room for a proof's number");
+_Static_assert(sizeof(off_t) == sizeof(uint64_t), "off_t must be 64 bits wide");
 
 static uint64_t low_bits(uint64_t number, unsigned n)
 {

@@ -294,7 +294,7 @@ static char **trial_environment(void)
 	size_t n = 0;
 	char **out;
 
-	_Static_assert(TRIAL_FD == 3, "the variable names the descriptor");
+	_Static_assert(TRIAL_FD == 3, "TRIAL_FD must match REDMUTEXD_HANDOVER_FD");
 	while (environ[n])
 		n++;
 	out = xcalloc(n + 2, sizeof(*out));

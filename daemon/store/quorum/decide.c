@@ -580,6 +580,6 @@ void round_decide(struct round *round)
 		break;
 	case STORE_SERVE:
 	case STORE_SCAN:
-		assert(!"these verbs go to one member");
+		assert(!"unexpected single-server verb in a quorum round");
 	}
 }
