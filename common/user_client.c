@@ -195,7 +195,8 @@ void user_client_explain(const struct user_client *client, enum user_search resu
 		snprintf(text, size, "your redmutexd is not running");
 		break;
 	case USER_BACKLOG_FULL:
-		snprintf(text, size, "cannot connect to your redmutexd: too many new connections");
+		snprintf(text, size,
+			 "cannot connect to your redmutexd: too many pending connections");
 		break;
 	case USER_FORBIDDEN:
 		snprintf(text, size,

@@ -30,19 +30,19 @@ enum { USER_EXIT_IDLE_S = 300 }; /* the default of --exit-idle-time with --user 
 
 static void print_help(void)
 {
-	printf("Serve named locks to the programs of this host.\n"
+	printf("Provide named locks to programs on this host.\n"
 	       "\n"
 	       "Usage: redmutexd [OPTIONS]\n"
 	       "\n"
 	       "Run the daemon:\n"
 	       "  -c, --config=FILE          Read FILE instead of %s\n"
-	       "      --user                 Serve only this user, as 'redmutex --user' does\n"
-	       "      --background           Detach once the daemon accepts clients\n"
-	       "      --exit-idle-time=TIME  Exit after TIME without clients or locks\n"
+	       "      --user                 Run as a per-user daemon, for 'redmutex --user'\n"
+	       "      --background           Detach once ready to accept clients\n"
+	       "      --exit-idle-time=TIME  Exit when idle (no clients or locks) for TIME\n"
 	       "                             (default: 5m with --user, otherwise never)\n"
 	       "\n"
 	       "Check the configuration:\n"
-	       "  -t, --test                 Report all errors, and exit with 78 if there are any\n"
+	       "  -t, --test                 Report all errors (exit status 78 if any)\n"
 	       "      --strict               With -t, treat warnings as errors\n"
 	       "      --dump-config          Print the effective configuration\n"
 	       "\n"
@@ -151,7 +151,7 @@ static void parse_options(int argc, char **argv, struct options *options)
 		}
 	}
 	if (options->strict && !options->test) {
-		fputs("redmutexd: --strict needs -t\n", stderr);
+		fputs("redmutexd: --strict requires -t\n", stderr);
 		exit_with_hint();
 	}
 	if (optind < argc) {
@@ -185,9 +185,8 @@ static int check_config(struct program *program, const struct options *options)
 		status = options->strict && conf->n_warnings > 0 ? EX_CONFIG : EXIT_SUCCESS;
 	} else if (service_user) {
 		fprintf(stderr,
-			"note: files were read as redmutexd.service reads them: as the user %s, "
-			"and "
-			"without the directories that ProtectHome= and PrivateTmp= hide\n",
+			"note: checked with the permissions of redmutexd.service (user %s, with "
+			"ProtectHome= and PrivateTmp= applied)\n",
 			service_user);
 	}
 	conf_free(conf);
@@ -230,7 +229,7 @@ static int start(struct program *program, const struct options *options)
 	/* Leave the working directory, unless a reload needs it for a relative path of -c. */
 	if (options->background && (!program->conf_path || program->conf_path[0] == '/') &&
 	    chdir("/") < 0)
-		log_warning("cannot change to /: %s", strerror(errno));
+		log_warning("cannot change directory to /: %s", strerror(errno));
 	return lifecycle_run(program, conf);
 }
 

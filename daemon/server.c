@@ -137,8 +137,8 @@ static bool stop_step(struct server *server)
 	if (server->phase == SERVER_RELEASING &&
 	    (over || (table_stopped(server->table) && !any_session(server, false)))) {
 		if (!table_stopped(server->table))
-			log_warning("stopping before all releases were confirmed; the remaining "
-				    "locks are removed at the next start, or expire");
+			log_warning("stopping with unconfirmed releases; the remaining locks will "
+				    "expire or be removed at the next start");
 		table_abandon(server->table);
 		server->phase = SERVER_STOPPED;
 		return true;

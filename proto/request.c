@@ -49,7 +49,7 @@ static const struct word_kind a_target = {
 	tag_valid,
 	offsetof(struct request, target),
 	"<tag>",
-	"a tag must be 1 to 32 characters of A-Z a-z 0-9 . _ -, given here without the @",
+	"a tag must be 1 to 32 characters of A-Z a-z 0-9 . _ -, without the leading @",
 };
 
 static bool action_valid(struct span word)
@@ -474,7 +474,7 @@ static enum proto_error parse_options(struct span *line, struct request *request
 			return refuse_form(refusal, request->verb, PROTO_TEXT_UNKNOWN_OPTION ":",
 					   key.len > 0 ? key : word);
 		if (request_has(request, (enum option)option))
-			return refuse(refusal, "%s= is given twice", option_word(option));
+			return refuse(refusal, "duplicate option %s=", option_word(option));
 		if (!option_parse(&option_rules[option], value, request))
 			return refuse(refusal, "%s= takes %s", option_word(option),
 				      option_rules[option].expected);
@@ -492,8 +492,8 @@ static enum proto_error check_printable(struct span line, struct refusal refusal
 	while (char_is(line.at[i], CHAR_PRINTABLE))
 		i++;
 	return refuse(refusal,
-		      "byte %zu of the line is 0x%02x, which is not printable ASCII; hint: encode "
-		      "it as %%XX in a name or note",
+		      "invalid character at byte %zu (0x%02x); hint: in a name or note, encode "
+		      "anything but printable ASCII as %%XX",
 		      i + 1, (unsigned char)line.at[i]);
 }
 
@@ -501,7 +501,7 @@ static enum proto_error check_printable(struct span line, struct refusal refusal
 static enum proto_error check_agreement(const struct request *request, struct refusal refusal)
 {
 	if (request->verb == VERB_DEQUEUE && !request_has(request, OPTION_PLACE))
-		return refuse(refusal, "DEQUEUE needs place=, the position of the waiter");
+		return refuse(refusal, "DEQUEUE requires place=POSITION");
 	/* The daemon renews a lock until its owner ends: without an owner, for ever. */
 	if (request_has(request, OPTION_RENEW) && request->options.renew &&
 	    request_has(request, OPTION_OWNER) && request->owner == REQUEST_OWNER_NONE)
@@ -511,8 +511,8 @@ static enum proto_error check_agreement(const struct request *request, struct re
 		return refuse(refusal, "reclaim=yes requires owner=pid:<n> or owner=pidfd");
 	if (request_has(request, OPTION_HOLD) && request_has(request, OPTION_TTL) &&
 	    request->options.hold_ms > request->options.ttl_ms)
-		return refuse(refusal, "the hold is longer than the ttl; hint: use a longer ttl or "
-				       "a shorter hold");
+		return refuse(refusal, "the hold time exceeds the ttl; hint: increase the ttl or "
+				       "reduce the hold time");
 	return PROTO_OK;
 }
 

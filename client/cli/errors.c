@@ -64,7 +64,7 @@ static struct text access_hint(const char *path)
 		return text_of("your service manager started before you joined group %s; run 'sudo "
 			       "systemctl restart user@%u'",
 			       group.s, (unsigned)getuid());
-	return text_of("log in again to apply your membership in group %s", group.s);
+	return text_of("log in again for your membership in group %s to take effect", group.s);
 }
 
 int report_connect_error(bool user, const char *path, int error, int cause)
@@ -93,8 +93,8 @@ static const char *default_hint(bool user, int error, const char *text)
 		return "add a section for it to redmutexd.ini, or see 'redmutex list --all'";
 	if (error != REDMUTEX_ECLOSED && error != REDMUTEX_ETIMEDOUT)
 		return NULL;
-	return user ? "if your daemon hangs, kill it; jobs keep their locks: pkill -KILL -xu "
-		      "\"$USER\" redmutexd"
+	return user ? "to kill a hung daemon without losing locks, run: pkill -KILL -xu \"$USER\" "
+		      "redmutexd"
 		    : "see 'systemctl status redmutexd'";
 }
 

@@ -25,7 +25,7 @@ static const struct {
 	{&extend_subcommand, NULL},
 	{&wait_subcommand, NULL},
 
-	{&list_subcommand, "See what is going on"},
+	{&list_subcommand, "Inspect locks"},
 	{&info_subcommand, NULL},
 	{&queue_subcommand, NULL},
 	{&top_subcommand, NULL},
@@ -70,7 +70,7 @@ static void print_overview(FILE *to)
 		fprintf(to, "  %-10s  %s\n", rows[i].subcommand->name, rows[i].subcommand->summary);
 	}
 	fputs("\nOptions:\n"
-	      "      --user         Use your own daemon, which starts and stops by itself\n"
+	      "      --user         Use your own daemon (started on demand)\n"
 	      "  -s, --socket PATH  Use the daemon at PATH (default: $REDMUTEX_SOCKET, or\n"
 	      "                     " REDMUTEX_DEFAULT_SOCKET ")\n"
 	      "  -h, --help         Show this help\n"

@@ -42,8 +42,8 @@ NORETURN static void exit_with_help(const struct invocation *inv)
 {
 	const struct subcommand *subcommand = inv->subcommand;
 
-	printf("Usage: redmutex %s %s\n\n%s.\n", subcommand->name, subcommand->usage,
-	       subcommand->summary);
+	printf("Usage: redmutex %s%s%s\n\n%s.\n", subcommand->name,
+	       subcommand->usage[0] != '\0' ? " " : "", subcommand->usage, subcommand->summary);
 	options_print(&inv->options);
 	if (subcommand->notes != NULL)
 		printf("\n%s", subcommand->notes);
@@ -59,7 +59,7 @@ static void choose_daemon(struct invocation *inv)
 	const char *variable = getenv("REDMUTEX_SOCKET");
 
 	if (conn->socket != NULL && conn->socket[0] == '\0')
-		usage_error(inv, "the socket path is empty" HINT "is a variable unset?");
+		usage_error(inv, "the socket path is empty" HINT "check for an unset variable");
 	if (conn->user && conn->socket != NULL)
 		usage_error(inv, "--user and --socket cannot be used together");
 	if (conn->user)
@@ -78,7 +78,7 @@ static const char *take_single_name(const struct invocation *inv, char *word)
 	if (rest != NULL)
 		usage_error(inv,
 			    "'%s' is a list of locks, but '%s' takes only one" HINT
-			    "name one lock at a time, or write a comma in a name as '\\,'",
+			    "specify a single lock, or escape a literal comma as '\\,'",
 			    typed.s, inv->subcommand->name);
 	names_warn_if_misleading(name);
 	return name;

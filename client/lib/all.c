@@ -37,7 +37,8 @@ static int acquire_sorted(struct redmutex *rm, const struct wanted *wanted, size
 
 	for (size_t i = 1; i < n; i++)
 		if (strcmp(wanted[i - 1].name, wanted[i].name) == 0)
-			return rm_invalid(rm, "lock '%.128s' is named twice", wanted[i].name);
+			return rm_invalid(rm, "lock '%.128s' is specified more than once",
+					  wanted[i].name);
 	while (error == 0 && got < n) {
 		error = redmutex_acquire(rm, wanted[got].name, options, wanted[got].lock);
 		got += error == 0;

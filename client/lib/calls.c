@@ -268,7 +268,7 @@ int redmutex_cancel(redmutex_t *rm, uint64_t id)
 		return error;
 	call = rm_call_find(rm, id);
 	error = call != NULL ? rm_call_cancel(rm, call)
-			     : rm_invalid(rm, "no pending request has this id");
+			     : rm_invalid(rm, "no pending request with this id");
 	rm_leave(rm);
 	return error;
 }

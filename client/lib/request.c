@@ -688,8 +688,8 @@ int rm_line(struct redmutex *rm, struct span line)
 	}
 	if (result.error == REDMUTEX_ESYNTAX && call->ask.all_hosts &&
 	    strstr(text, "hosts") != NULL)
-		result.text = "the daemon is older than 0.5.0 and cannot list other hosts; hint: "
-			      "upgrade it";
+		result.text = "the daemon is older than 0.5.0 and cannot list locks on other "
+			      "hosts; hint: upgrade it";
 	/* Daemon 0.1.0 refuses rest= and the lock in INFO, without effect: resend without them. */
 	if (result.error == REDMUTEX_ESYNTAX && call->has_new_words) {
 		rm->old = true;

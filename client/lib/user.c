@@ -49,14 +49,14 @@ static int config_differs(const struct redmutex *rm, const char *used, const cha
 {
 	errno = EINVAL;
 	if (used[0] == '\0' || strcmp(used, seen) == 0)
-		return rm_error_note(
-			rm, REDMUTEX_ECONNECT,
-			"your redmutexd and this command use a different %s" PROTO_TEXT_HINT
-			"outside any sandbox, run: redmutex --user stop && redmutex "
-			"--user start",
-			seen);
+		return rm_error_note(rm, REDMUTEX_ECONNECT,
+				     "your redmutexd and this command see different versions of "
+				     "%s" PROTO_TEXT_HINT
+				     "outside any sandbox, run: redmutex --user stop && redmutex "
+				     "--user start",
+				     seen);
 	return rm_error_note(rm, REDMUTEX_ECONNECT,
-			     "your redmutexd uses %s, but this environment has %s" PROTO_TEXT_HINT
+			     "your redmutexd uses %s, but this command would use %s" PROTO_TEXT_HINT
 			     "only one configuration file per user is supported; remove one, or "
 			     "symlink it to the other",
 			     used, seen);

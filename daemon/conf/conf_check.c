@@ -314,8 +314,8 @@ static void check_key_conflicts(struct conf_load *load, const struct conf_sectio
 
 		if (host)
 			conf_error(load, location_of(section, "key"),
-				   "%s: the key \"%s\" is an auxiliary key of \"%s\", used by %s "
-				   "at %s:%d; change one of the two keys",
+				   "%s: the key \"%s\" conflicts with an auxiliary key of \"%s\", "
+				   "used by %s at %s:%d; change one of the two keys",
 				   section->title, section->mutex.key, hosts[i], host->title,
 				   host->mutex.file, host->mutex.line);
 		free(full_key);
@@ -365,9 +365,9 @@ static void check_split(struct conf_load *load, const struct conf_section *secti
 		if (!moves_key(load, section, patterns[i]))
 			continue;
 		conf_warn(load, section->at,
-			  "%s: uses the key \"%s\" here, but \"%s\" on a host that has only %s, so "
-			  "both hosts can hold the lock; add this to the section on all hosts at "
-			  "the same time: key = %s",
+			  "%s: key \"%s\" differs from \"%s\", used by hosts that define only %s, "
+			  "so two hosts could hold the lock at once; set \"key = %s\" in this "
+			  "section on all hosts at the same time",
 			  section->title, mutex->key, patterns[i]->mutex.key, patterns[i]->title,
 			  patterns[i]->mutex.key);
 		return;

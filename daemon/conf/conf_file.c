@@ -100,8 +100,8 @@ static void read_line(struct reader *r, char *text)
 	}
 	if (comment_has_url(text))
 		conf_warn(r->load, r->load->now,
-			  "the url after ';' or '#' is a comment and is ignored; separate urls "
-			  "with spaces");
+			  "ignoring the url after ';' or '#', which starts a comment; separate "
+			  "urls with spaces");
 	text_trim(text);
 	if (strlen(text) > ENTRY_MAX) {
 		char why[128];

@@ -14,7 +14,7 @@
 
 #define HOW_TO_WRITE_ONE                                                                           \
 	"; create it with the lines \"[mutex *]\" and \"url = redis://localhost:6379\", or use "   \
-	"-c FILE; there is a sample in " SAMPLE_CONF "; see also redmutexd.ini(5)"
+	"-c FILE (see the sample in " SAMPLE_CONF " and redmutexd.ini(5))"
 
 static struct conf_location include_location(const struct conf_load *load)
 {
@@ -156,7 +156,8 @@ static void include_patterns(struct conf_load *load, char *pattern)
 	if (result == 0) {
 		read_found(load, &found);
 	} else if (result == GLOB_ABORTED) {
-		conf_error(load, at, "include: cannot read a directory of %s", pattern);
+		conf_error(load, at, "include: cannot read a directory while expanding %s",
+			   pattern);
 	} else if (comma) {
 		*comma = '\0';
 		include_patterns(load, pattern);

@@ -58,8 +58,8 @@ static bool parse_value(struct conf_load *load, const struct conf_row *row, cons
 	    access(text, R_OK) == 0)
 		return row->type->parse(row, text, field, why);
 	snprintf(why, CONF_ERROR_MAX,
-		 "%s: %s; locks that need this file are unavailable until it is readable", text,
-		 strerror(errno));
+		 "%s: %s; locks that depend on this file are unavailable until it can be read",
+		 text, strerror(errno));
 	return conf_type_text.parse(row, text, field, why);
 }
 
@@ -175,7 +175,7 @@ void conf_on_section(struct conf_load *load, const char *header)
 	else
 		conf_error(
 			load, load->now,
-			"[%s]: unknown section: expected [redmutexd], [defaults] or [mutex NAME]",
+			"[%s]: unknown section; expected [redmutexd], [defaults] or [mutex NAME]",
 			title);
 }
 
@@ -253,18 +253,19 @@ void conf_on_more(struct conf_load *load, const char *text)
 
 		if (!load->refused)
 			conf_error(load, load->now,
-				   "\"%s\" is indented, so it continues the value of %s (line %d); "
-				   "align it with that key%s",
+				   "indented line \"%s\" is treated as a continuation of %s (line "
+				   "%d); remove the extra indentation%s",
 				   shown, load->row->key, given->at.line,
-				   is_list ? "" : ", which takes a single line");
+				   is_list ? ""
+					   : " (multi-line values are not allowed for this key)");
 		load->refused = true;
 		free(shown);
 		return;
 	}
 	if (load->key_left_out)
 		conf_warn(load, load->now,
-			  "this line continues %s (line %d), because the key in between is "
-			  "commented out; comment it out too if it belongs to that key",
+			  "continuation line follows a commented-out key and is appended to %s "
+			  "(line %d); comment it out if this is unintended",
 			  load->row->key, given->at.line);
 	load->key_left_out = false;
 	joined = xasprintf("%s\n%s", given->text, text);

@@ -264,8 +264,8 @@ static bool file_check(const char *text, char *why)
 	if (!is_ok)
 		snprintf(why, CONF_ERROR_MAX, "cannot read %s: %s%s", text, strerror(errno),
 			 strncmp(text, "${CREDENTIALS_DIRECTORY}", 24) == 0
-				 ? "; systemd passed no credentials, so check LoadCredential= in "
-				   "the unit"
+				 ? "; no credentials were passed by systemd (check LoadCredential= "
+				   "in the unit)"
 				 : "");
 	if (fd >= 0)
 		close(fd);
@@ -526,7 +526,7 @@ static bool ids_parse(const struct conf_row *row, const char *text, void *field,
 		} else if (ids_add_words(ids, what, name)) {
 			if (is_ok)
 				snprintf(why, CONF_ERROR_MAX,
-					 "\"%s\" is read as several names; separate them with "
+					 "treating \"%s\" as multiple names; separate them with "
 					 "commas",
 					 name);
 		} else if (may_be_known_later(name)) {

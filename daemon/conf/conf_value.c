@@ -124,15 +124,15 @@ static void check_characters(const struct value *v, const char *text)
 							  (int)c.len, at)
 					       : snprintf(found + n, sizeof(found) - n, "<U+%04lX>",
 							  (unsigned long)c.number));
-			n += (size_t)snprintf(found + n, sizeof(found) - n, " as character %d",
+			n += (size_t)snprintf(found + n, sizeof(found) - n, " at position %d",
 					      location);
 		}
 		at += c.len;
 	}
 	if (n > 0)
 		warn(v,
-		     "\"%s\" contains %s, which is used literally; if that is a paste error, "
-		     "retype the value on all hosts at the same time",
+		     "\"%s\" contains %s, possibly from copy and paste; if this is unintended, "
+		     "correct the value on all hosts at the same time",
 		     text, found);
 }
 
@@ -174,14 +174,14 @@ static void check_placeholders(const struct value *v, const char *text)
 		if (len == 0)
 			continue;
 		warn(v,
-		     "%.*s is used literally: variables are not expanded here; for a password, use "
+		     "variable %.*s is not expanded in this value; for a password, use "
 		     "password_file = ${CREDENTIALS_DIRECTORY}/NAME",
 		     (int)len, at);
 		return;
 	}
 	if (strcmp(v->key, "url") == 0 && (strstr(text, ":***@") || strstr(text, "=***")))
-		warn(v, "the password is \"***\", which is how --dump-config masks passwords; set "
-			"the real password, or use password_file");
+		warn(v, "the password is the \"***\" placeholder from --dump-config; set the real "
+			"password, or use password_file");
 }
 
 static void check_literal(const struct value *v, char *text)
@@ -190,15 +190,14 @@ static void check_literal(const struct value *v, char *text)
 
 	if (*text && strchr("\"'", *text) && !strchr(text + 1, *text))
 		warn(v,
-		     "the value is read as %s, with no closing quote; ' ;' begins a comment even "
-		     "inside quotes",
+		     "missing closing quote in %s; note that ' ;' starts a comment even inside "
+		     "quotes",
 		     text);
 	else if (strchr(";\"'", last))
-		warn(v, "%s is used literally: the final %c is part of the value", text, last);
+		warn(v, "%s has a trailing %c, which is treated as part of the value", text, last);
 	else if (find_comment(text))
 		warn(v,
-		     "\"%s\" is used literally: '#' is part of the value; use ';' for a comment "
-		     "here",
+		     "'#' in \"%s\" is treated as part of the value; use ';' for inline comments",
 		     text);
 }
 
@@ -259,8 +258,8 @@ static char *path_value(const struct value *v, enum conf_writing writing, const 
 		return path;
 	other = beside(v->load->conf->files[v->at.file], path);
 	if (access(other, F_OK) < 0 && access(path, F_OK) == 0) {
-		warn(v, "%s is read relative to the working directory, because %s does not exist",
-		     path, other);
+		warn(v, "using %s from the working directory, because %s does not exist", path,
+		     other);
 		free(other);
 		other = beside("", path);
 	}

@@ -604,7 +604,7 @@ static void acquire_run(struct mutex *mutex, struct lock_request *request)
 
 	if (store->n_unreleased >= UNRELEASED_MAX && mutex->n_used_slots == 0)
 		request_answer_text(request, OUTCOME_UNAVAILABLE,
-				    "%s: the release of %u locks is still unconfirmed", store->name,
+				    "%s: too many unconfirmed releases (%u)", store->name,
 				    store->n_unreleased);
 	else
 		mutex_enqueue(mutex, request);

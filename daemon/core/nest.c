@@ -244,8 +244,8 @@ static void wait_for_siblings(struct lock *parent, struct lock_request *request)
 static void acquire_child(struct lock *parent, struct lock_request *request)
 {
 	if (lock_depth(parent) >= NEST_DEPTH_MAX)
-		request_answer_text(request, OUTCOME_LIMIT, "locks nest at most %d levels deep",
-				    NEST_DEPTH_MAX);
+		request_answer_text(request, OUTCOME_LIMIT,
+				    "maximum lock nesting depth (%d) exceeded", NEST_DEPTH_MAX);
 	else if (fits_in(parent, request) && (!parent->nest || parent->nest->n_waiters == 0))
 		grant_child(parent, request);
 	else if (request_is_try(request))
@@ -445,7 +445,7 @@ bool nest_take_request(struct lock_request *request)
 		return false;
 	parent = request->kind == REQUEST_ACQUIRE ? choose_parent(enclosure) : NULL;
 	if (parent && is_stranger(parent->lock, request)) {
-		why = "an enclosing command run by another user holds this lock";
+		why = "the lock is held by a parent command running as another user";
 	} else if (parent) {
 		why = why_unfit(parent->lock, request);
 		if (may_nest(request, enclosure->policy) && !*why) {

@@ -27,14 +27,14 @@ bool queue_refuse_take(struct lock_request *request)
 
 	if (request->options.shared && request->options.take != 0 && request->options.take != 1)
 		request_answer_text(request, OUTCOME_UNSUPPORTED,
-				    "a shared lock cannot take several slots");
+				    "a shared lock cannot take multiple slots");
 	else if (n > n_slots)
 		request_answer_text(request, OUTCOME_UNSUPPORTED,
 				    "cannot take %u slots: the lock has only %u", n, n_slots);
 	else if (n > 1 && !mutex->section->store->in_process)
 		request_answer_text(request, OUTCOME_UNSUPPORTED,
-				    "cannot take %u slots at once: that needs 'url = local:', and "
-				    "this lock is kept in Redis",
+				    "cannot take %u slots at once on a lock stored in Redis; this "
+				    "requires 'url = local:'",
 				    n);
 	else
 		return false;
@@ -228,11 +228,11 @@ static void answer_locked(struct lock_request *request)
 	request->resting_ms = left_us / MS_US;
 	if (wait->cooldown_ended_us)
 		request_answer_text(request, OUTCOME_ALREADY_LOCKED,
-				    "released %.1f s ago, and cooling down for another %.1f s",
+				    "released %.1f s ago; cooling down for another %.1f s",
 				    (double)(now_us - wait->cooldown_ended_us) / SECOND_US, left);
 	else
 		request_answer_text(request, OUTCOME_ALREADY_LOCKED,
-				    "released, and cooling down for another %.1f s", left);
+				    "released; cooling down for another %.1f s", left);
 }
 
 void request_refuse(struct lock_request *request, enum outcome outcome)
@@ -326,14 +326,14 @@ void mutex_refuse_unfit(struct mutex *mutex)
 			continue;
 		if (request->options.shared && n_slots > 1)
 			request_answer_text(request, OUTCOME_UNSUPPORTED,
-					    "the lock has slots after a configuration reload and "
-					    "cannot be shared");
+					    "shared mode is no longer available; the lock was "
+					    "reconfigured with multiple slots");
 		else if (hold_ms > ttl_ms)
-			request_answer_text(
-				request, OUTCOME_UNSUPPORTED,
-				"after a reload, the hold (%lld ms) is longer than the lease (%lld "
-				"ms); hint: retry with a longer ttl or a shorter hold",
-				(long long)hold_ms, (long long)ttl_ms);
+			request_answer_text(request, OUTCOME_UNSUPPORTED,
+					    "the configuration changed, and the hold time (%lld "
+					    "ms) now exceeds the lease (%lld ms); hint: increase "
+					    "the ttl or reduce the hold time",
+					    (long long)hold_ms, (long long)ttl_ms);
 	}
 }
 

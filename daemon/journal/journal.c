@@ -159,7 +159,8 @@ int journal_inherit(const struct journal_env *env, int fd, struct journal_file *
 	int error;
 
 	if (fcntl(fd, F_SETFD, FD_CLOEXEC) < 0 || state_file_version(fd) == 0) {
-		log_error("%s: written in a different format by the previous daemon", env->path);
+		log_error("%s: state file from the previous daemon has an unsupported format",
+			  env->path);
 		close(fd);
 		return -EINVAL;
 	}

@@ -84,7 +84,8 @@ static void leave(struct recovery *recovery, uint32_t cell, const struct journal
 	struct journal *journal = &recovery->file->journal;
 
 	if (why)
-		log_warning("%s: cannot recover a lock from the previous run; it will expire: %s",
+		log_warning("%s: cannot recover a lock from the previous run (%s); leaving it to "
+			    "expire",
 			    entry->name, why);
 	journal->class->drop(journal, cell);
 	recovery->n_left++;
@@ -395,7 +396,7 @@ static void recover_cells(struct recovery *recovery)
 static void report_damage(struct recovery *recovery)
 {
 	if (recovery->n_damaged > 0)
-		log_error("%s: %u entries are damaged; their locks are left to expire",
+		log_error("%s: skipped %u corrupt entries; their locks will expire",
 			  recovery->file->path, recovery->n_damaged);
 	recovery->n_damaged = 0;
 }
@@ -533,8 +534,8 @@ void journal_recover(struct journal_file *file, struct table *table, journal_own
 	};
 	put_off_all(recovery);
 	if (file->is_copy && recovery->urgent.n > 0)
-		log_warning("%s was copied from another machine or path; its %u locks may still be "
-			    "held there, and are left to expire",
+		log_warning("%s was copied from another machine or path; not recovering its %u "
+			    "locks, which may still be held there",
 			    file->path, recovery->urgent.n);
 	if (recovery->urgent.n == 0)
 		report_result(recovery);

@@ -147,9 +147,8 @@ static bool grow(struct journal_space *space)
 	error = add_chunk(space);
 	if (!error)
 		return true;
-	log_error("cannot grow %s: %s; further locks are not recovered after a crash, and expire "
-		  "instead",
-		  space->path, strerror(-error));
+	log_error("cannot grow %s: %s; new locks will not survive a crash", space->path,
+		  strerror(-error));
 	space->retry_us = now_us + RETRY_US;
 	return false;
 }
@@ -470,8 +469,9 @@ bool space_glance(const struct journal_space *space, uint32_t number, struct jou
 static void note_damage(struct journal_space *space)
 {
 	if (!space->is_damaged)
-		log_error("cannot record locks: %s was truncated or is unreadable; no lock will "
-			  "survive a crash until the daemon is upgraded or restarted",
+		log_error("cannot record locks: %s was truncated or is unreadable; crash recovery "
+			  "is disabled until the "
+			  "daemon is upgraded or restarted",
 			  space->path);
 	space->is_damaged = true;
 }
@@ -496,11 +496,11 @@ bool space_flush(struct journal_space *space)
 		return false;
 	error = mapping_reattach(&space->mapping);
 	if (error && !space->reattach_us)
-		log_error("cannot record locks in %s: %s; no lock will survive a crash until the "
-			  "file can be written again",
+		log_error("cannot record locks in %s: %s; crash recovery is disabled until the "
+			  "file is writable again",
 			  space->path, strerror(-error));
 	if (!error && space->reattach_us)
-		log_info("recording locks in %s again", space->path);
+		log_info("resumed recording locks in %s", space->path);
 	space->reattach_us = error ? clock_now_us(space->clock) + RETRY_US : 0;
 	return !error;
 }

@@ -182,7 +182,7 @@ static int put_cells(struct journal_space *space, const char *file, uint32_t n)
 	for (uint32_t cell = 0; cell < n && !error; cell++)
 		n_damaged += !is_free(file, cell) && !put_cell(space, file, cell);
 	if (n_damaged > 0)
-		log_error("%s: %u entries are damaged; their locks are left to expire", space->path,
+		log_error("%s: skipped %u corrupt entries; their locks will expire", space->path,
 			  n_damaged);
 	return error;
 }
@@ -226,7 +226,7 @@ int journal_v1_replace(const char *path, int fd, struct clock *clock)
 	if (!error && rename(new_path, path) < 0)
 		error = -errno;
 	if (error) {
-		log_error("%s: cannot convert the entries of an older release: %s", path,
+		log_error("%s: cannot convert entries written by an older release: %s", path,
 			  strerror(-error));
 		if (new_fd >= 0)
 			close(new_fd);

@@ -52,7 +52,7 @@ static bool status_trusted(const struct stat *status, const char **why)
 	else if (status->st_uid != geteuid())
 		*why = "owned by another user";
 	else if (status->st_nlink > 1)
-		*why = "it has hard links";
+		*why = "has multiple hard links";
 	else if (status->st_mode & (S_IWGRP | S_IWOTH))
 		*why = "writable by other users";
 	else
@@ -162,8 +162,8 @@ static int set_aside(const char *path, const struct stat *status)
 	else
 		error = 0;
 	if (!error)
-		log_error("%s is damaged or has an unknown format; renamed it to %s, and its locks "
-			  "are left to expire",
+		log_error("%s is corrupt or has an unknown format; renamed to %s (its locks will "
+			  "expire)",
 			  path, aside);
 	free(aside);
 	return error;

@@ -39,7 +39,7 @@ static void idle_cb(evutil_socket_t fd, short what, void *arg)
 		program->n_idle_checks++;
 	program->n_accepted = n_accepted;
 	if (program->n_idle_checks >= IDLE_CHECKS) {
-		log_info("idle for %d s", program->exit_idle_s);
+		log_info("exiting after %d s of inactivity", program->exit_idle_s);
 		service_notify_stopping();
 		server_stop(program->server);
 	}

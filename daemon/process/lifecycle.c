@@ -64,8 +64,8 @@ static bool open_journal(struct program *program, struct conf *conf, struct jour
 			  "use a different state_file or socket for this daemon",
 			  env.path);
 	else if (error)
-		log_error("running without a state file: after a crash, locks stay held until they "
-			  "expire");
+		log_error("running without a state file; after a crash, locks will stay held until "
+			  "they expire");
 	return error != JOURNAL_E_BUSY;
 }
 

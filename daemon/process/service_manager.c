@@ -92,12 +92,12 @@ void service_socket_check(int fd, const struct conf *conf)
 		return;
 	if ((file.st_mode & 0777) != conf->socket_mode &&
 	    conf->socket_mode != 0660) /* the default */
-		log_warning("socket_mode has no effect, since systemd has created the socket with "
-			    "mode %04o" PROTO_TEXT_HINT
+		log_warning("ignoring socket_mode because systemd created the socket (mode "
+			    "%04o)" PROTO_TEXT_HINT
 			    "set SocketMode= with 'systemctl edit redmutexd.socket'",
 			    (unsigned)(file.st_mode & 0777));
 	if (conf->socket_group.is_known && file.st_gid != conf->socket_group.id)
-		log_warning("socket_group has no effect, since systemd has created the "
-			    "socket" PROTO_TEXT_HINT
-			    "set SocketGroup= with 'systemctl edit redmutexd.socket'");
+		log_warning(
+			"ignoring socket_group because systemd created the socket" PROTO_TEXT_HINT
+			"set SocketGroup= with 'systemctl edit redmutexd.socket'");
 }

@@ -48,7 +48,7 @@ const char *state_path_choose(const struct conf *conf, const struct journal_now 
 		return conf->state_file;
 	if (remove_if_unused(&beside_socket))
 		return DISK_FILE;
-	log_info("using %s because it is not empty; a later start will use %s", conf->state_file,
+	log_info("state file %s still contains locks; postponing migration to %s", conf->state_file,
 		 DISK_FILE);
 	return conf->state_file;
 }

@@ -114,8 +114,7 @@ void unknown_users_watch(struct unknown_users *users, const struct conf *conf)
 	if (!error)
 		error = thread_start(search_run, search);
 	if (error) {
-		log_error("cannot watch for unknown users and groups: %s; retrying at the next "
-			  "reload",
+		log_error("cannot watch for new users and groups: %s; retrying at the next reload",
 			  strerror(error));
 		search_free(search);
 		close(ends[0]);

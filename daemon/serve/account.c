@@ -26,7 +26,7 @@ static const struct {
 	const char *key, *what;
 } kinds[N_ACCOUNT_KINDS] = {
 	[ACCOUNT_CLIENTS] = {"max_clients_per_user", "connections"},
-	[ACCOUNT_DESCRIPTORS] = {"max_locks_per_client", "descriptors passed with requests"},
+	[ACCOUNT_DESCRIPTORS] = {"max_locks_per_client", "passed file descriptors"},
 	[ACCOUNT_LOCKS] = {"max_locks_per_user", "locks"},
 	[ACCOUNT_LASTING_LOCKS] = {"max_locks_per_client", "detached locks"},
 	[ACCOUNT_WAITERS] = {"max_waiters_per_user", "waiting requests and kept positions"},
@@ -208,8 +208,8 @@ bool account_refuses(const struct account *account, enum account_kind kind, char
 {
 	if (!account_is_full(account, kind))
 		return false;
-	snprintf(why, size, "%s: uid %u has %zu %s", kinds[kind].key, (unsigned)account->uid,
-		 account->charged[kind], kinds[kind].what);
+	snprintf(why, size, "%s: limit reached for uid %u (%zu %s)", kinds[kind].key,
+		 (unsigned)account->uid, account->charged[kind], kinds[kind].what);
 	return true;
 }
 

@@ -128,7 +128,8 @@ static struct call *command_call(struct session *session, const struct request *
 
 	if (session->n_calls >= max) {
 		refuse(session, request, PROTO_E_LIMIT,
-		       "max_pending_per_client: this connection has %u pending requests", max);
+		       "max_pending_per_client: too many pending requests on this connection (%u)",
+		       max);
 		return NULL;
 	}
 	if (request_waits(request) && !returns_to_place(session, request, mutex) &&
@@ -156,7 +157,8 @@ static bool may_have_another_lock(struct session *session, const struct request 
 
 	if (holder->n_acquired + holder->backlog.n + holder->n_asking >= max)
 		return refuse(session, request, PROTO_E_LIMIT,
-			      "max_locks_per_client: the limit of %u locks is reached", max);
+			      "max_locks_per_client: too many locks on this connection (limit %u)",
+			      max);
 	if (returns_to_place(session, request, mutex))
 		return true;
 	/* Clients of a user's daemon bind all their locks to processes, so that these are limited
@@ -236,10 +238,10 @@ static bool check_mode(struct session *session, const struct request *request,
 		return true;
 	if (settings->n_slots > 1)
 		return refuse(session, request, PROTO_E_UNSUPPORTED,
-			      "a lock with slots cannot be shared");
+			      "shared mode is not supported for locks with multiple slots");
 	if (request->options.hold_ms > 0)
 		return refuse(session, request, PROTO_E_UNSUPPORTED,
-			      "a shared lock cannot have a hold");
+			      "a hold time cannot be used with a shared lock");
 	return true;
 }
 
@@ -285,13 +287,13 @@ static bool check_hold(struct session *session, const struct request *request,
 	if (request_has(request, OPTION_HOLD))
 		return request->options.hold_ms <= ttl_ms ||
 		       refuse(session, request, PROTO_E_SYNTAX,
-			      "the hold (%s) is longer than the lease (%s); hint: set a longer ttl",
+			      "the hold time (%s) exceeds the lease (%s); hint: increase the ttl",
 			      duration_format(request->options.hold_ms).s,
 			      duration_format(ttl_ms).s);
 	return request->options.shared || ttl_ms >= settings->hold_ms ||
 	       refuse(session, request, PROTO_E_SYNTAX,
-		      "the ttl (%s) is shorter than this lock's hold_seconds (%s); hint: set a "
-		      "shorter hold",
+		      "the ttl (%s) is shorter than this lock's hold_seconds (%s); hint: reduce "
+		      "the hold time",
 		      duration_format(ttl_ms).s, duration_format(settings->hold_ms).s);
 }
 
@@ -530,7 +532,7 @@ static bool extends_hold(struct session *session, const struct request *request,
 
 	return !request_has(request, OPTION_TTL) || request->options.ttl_ms >= hold_ms ||
 	       refuse(session, request, PROTO_E_SYNTAX,
-		      "the ttl (%s) is shorter than the remaining hold (%s)",
+		      "the ttl (%s) is shorter than the remaining hold time (%s)",
 		      duration_format(request->options.ttl_ms).s, duration_format(hold_ms).s);
 }
 
@@ -626,8 +628,8 @@ static void command_dequeue(struct session *session, const struct request *reque
 	}
 	if (waiter->credentials.uid != session->peer.uid && !is_administrator(session)) {
 		refuse(session, request, PROTO_E_DENIED,
-		       "position %lld belongs to another user; only root, the daemon's own user "
-		       "and admin_group can cancel it",
+		       "position %lld belongs to another user; only root, the daemon's user and "
+		       "members of admin_group can cancel it",
 		       (long long)request->place);
 		return;
 	}
@@ -645,7 +647,7 @@ static void command_slots(struct session *session, const struct request *request
 {
 	const struct server_env *env = &session->server->env;
 	const struct mutex *mutex = command_mutex(session, request);
-	char why[1024] = "this daemon takes slots from its configuration; hint: set 'slots = N' in "
+	char why[1024] = "cannot change slots at runtime without --user; hint: set 'slots = N' in "
 			 "the lock's section of redmutexd.ini, then reload";
 	unsigned n_slots = (unsigned)request->n_slots;
 	struct reply_writer w;
@@ -702,7 +704,7 @@ static void command_cancel(struct session *session, const struct request *reques
 	call = call_find(session, request->target);
 	/* A request whose result is ready can't be cancelled any more. */
 	if (!call || table_deliver_request(table, &call->request)) {
-		refuse(session, request, PROTO_E_SYNTAX, "no pending request has this tag");
+		refuse(session, request, PROTO_E_SYNTAX, "no pending request with this tag");
 		return;
 	}
 	call_cancel(call);
@@ -731,7 +733,7 @@ static void command_break(struct session *session, const struct request *request
 		.store = mutex_store(mutex)->name,
 		.pid = (int)session->peer.pid,
 	};
-	log_write(LOG_LEVEL_INFO, &about, "%s: broken by %s", about.mutex,
+	log_write(LOG_LEVEL_INFO, &about, "%s: lock forcibly released by %s", about.mutex,
 		  peer_text(&session->peer, who));
 	call->request.slot_no = (unsigned)request->slot;
 	mutex_request(mutex, &call->request, REQUEST_BREAK);

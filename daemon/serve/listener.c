@@ -100,7 +100,7 @@ static void refuse_client(struct listener *listener, int fd, enum proto_error er
 	listener->server->stats.clients_refused++;
 	warn_throttled(listener, "refusing new clients", text);
 	if (send(fd, line, len, MSG_NOSIGNAL | MSG_DONTWAIT) < 0)
-		log_debug("cannot send the reason to a refused client: %s", strerror(errno));
+		log_debug("cannot send an error to a rejected client: %s", strerror(errno));
 	fd_passing_close(fd);
 }
 
@@ -146,7 +146,7 @@ static void serve_client(struct listener *listener, int fd)
 		return;
 	}
 	if (server->env.is_private && !user_daemon_admits(&peer, fd)) {
-		refuse_client(listener, fd, PROTO_E_DENIED, "this daemon serves only its own user");
+		refuse_client(listener, fd, PROTO_E_DENIED, "this daemon belongs to another user");
 		return;
 	}
 	if (listener->closed) {
@@ -173,7 +173,8 @@ static void accept_some(struct listener *listener, int listen_fd)
 			continue;
 		}
 		if (errno == EMFILE || errno == ENFILE || errno == ENOBUFS || errno == ENOMEM) {
-			warn_throttled(listener, "delaying new clients", strerror(errno));
+			warn_throttled(listener, "temporarily not accepting clients",
+				       strerror(errno));
 			listener_pause(listener);
 			return;
 		}
@@ -280,7 +281,8 @@ static int take_lock_file(const char *socket_path)
 	if (fd >= 0)
 		close(fd);
 	if (error == EWOULDBLOCK)
-		log_error("another daemon is serving %s (it has locked %s)", socket_path, path);
+		log_error("another daemon is already listening on %s (lock file %s)", socket_path,
+			  path);
 	else
 		log_error("%s: %s", path, path_error(path, error, text, sizeof(text)));
 	free(path);

@@ -159,7 +159,7 @@ void command_log(struct session *session, const struct request *request)
 
 	if (!history) {
 		session_error(session, request->tag, PROTO_E_UNSUPPORTED,
-			      "the history is turned off (history = no in redmutexd.ini)");
+			      "history is disabled (history = no in redmutexd.ini)");
 		return;
 	}
 	while (n < LOG_ITEMS_MAX && (entry = history_next(history, entry))) {

@@ -28,11 +28,12 @@ int session_open_proof(struct session *session, struct span tag, uint64_t *proof
 	int fd;
 
 	if (!server->survivors.proof_directory)
-		return refuse_proof(session, tag, PROTO_E_UNSUPPORTED,
-				    "resume=yes: the daemon has no state file");
+		return refuse_proof(
+			session, tag, PROTO_E_UNSUPPORTED,
+			"cannot enable resume=yes: the daemon is running without a state file");
 	if (session->holder.proof)
 		return refuse_proof(session, tag, PROTO_E_UNSUPPORTED,
-				    "resume=yes: this connection already has its proof");
+				    "resume=yes is already enabled for this connection");
 	if (server->is_restarting && session->holder.n_owned == 0) {
 		/* The client came too late for sessions_part(). Send it on to the next daemon. */
 		session->doomed = true;
@@ -43,7 +44,7 @@ int session_open_proof(struct session *session, struct span tag, uint64_t *proof
 			proof);
 	if (fd >= 0)
 		return fd;
-	snprintf(text, sizeof(text), "resume=yes: cannot create a proof: %s", strerror(-fd));
+	snprintf(text, sizeof(text), "cannot create a lock file for resume=yes: %s", strerror(-fd));
 	return refuse_proof(session, tag, PROTO_E_UNSUPPORTED, text);
 }
 

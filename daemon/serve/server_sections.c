@@ -87,8 +87,7 @@ static bool store_log_in(struct server_store *store, const struct store_settings
 	store_free(store->next);
 	store->next = next;
 	store_settings_take_login(&store->settings, settings);
-	log_info("%s: trying the new credentials; the old ones are used until they work",
-		 next->name);
+	log_info("%s: testing the new credentials; using the old ones in the meantime", next->name);
 	return true;
 }
 

@@ -207,7 +207,7 @@ static bool session_read(struct session *session)
 		fd_passing_drop(&session->passed, session->passed.n_received - bytes.len);
 	}
 	if (!buffer_append(&server->buffers, &session->in, bytes.at, bytes.len)) {
-		log_warning("out of memory for the requests of %s; closing the connection",
+		log_warning("out of memory while reading from %s; closing the connection",
 			    peer_text(&session->peer, who));
 		session->doomed = true;
 		server_mark_dirty(server, session);

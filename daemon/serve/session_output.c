@@ -95,7 +95,7 @@ static void session_output(struct session *session, const char *bytes, size_t le
 	server_mark_dirty(server, session);
 	if (!buffer_append(&server->buffers, &session->out, bytes, len)) {
 		log_write(LOG_LEVEL_WARNING, &about,
-			  "out of memory for the replies to %s; closing the connection",
+			  "out of memory while replying to %s; closing the connection",
 			  peer_text(&session->peer, who));
 		session->doomed = true;
 		return;

@@ -185,7 +185,7 @@ static void walk_gauges(struct walk *walk)
 	gauge(walk, "redmutexd_longest_queue", gauges->longest_queue,
 	      "Length of the longest queue of waiters.");
 	gauge(walk, "redmutexd_slots", gauges->slots,
-	      "Number of slots of all mutexes configured or in use.");
+	      "Number of slots across all mutexes configured or in use.");
 	gauge(walk, "redmutexd_slots_taken", gauges->slots_taken,
 	      "Number of slots held through this daemon.");
 	gauge(walk, "redmutexd_shared_holders", gauges->shared_holders,
@@ -236,16 +236,16 @@ static void walk_locks(struct walk *walk)
 	for (enum lost_reason reason = 0; reason < N_LOST_REASONS; reason++)
 		emit_labelled(walk, "reason", lost_word(reason), stats->lost[reason]);
 	counter(walk, "redmutexd_renewals_total", stats->renewals,
-		"Total commands that extended a lease.");
+		"Total store commands sent to extend a lease.");
 	counter(walk, "redmutexd_checks_total", stats->checks,
-		"Total commands that checked a held lock against its store.");
+		"Total store commands sent to verify a held lock.");
 	counter(walk, "redmutexd_settled_total", stats->settled,
-		"Total commands whose reply was lost and whose result was determined later.");
+		"Total store commands reconciled after a lost reply.");
 	begin(walk, "histogram", "redmutexd_wait_seconds",
-	      "Time spent waiting for locks that were granted.");
+	      "Time spent waiting before a lock was granted.");
 	emit_histogram(walk, stats->wait_buckets, N_BUCKETS(stats->wait_buckets),
 		       stats->wait_us_sum);
-	begin(walk, "histogram", "redmutexd_hold_seconds", "Time for which locks were held.");
+	begin(walk, "histogram", "redmutexd_hold_seconds", "Lock hold duration.");
 	emit_histogram(walk, stats->hold_buckets, N_BUCKETS(stats->hold_buckets),
 		       stats->hold_us_sum);
 }
@@ -255,7 +255,7 @@ static void walk_loop(struct walk *walk)
 	const struct server_stats *stats = &walk->server->stats;
 
 	begin(walk, "histogram", "redmutexd_loop_lag_seconds",
-	      "Duration of event loop iterations, during which other clients wait.");
+	      "Duration of event loop iterations.");
 	emit_histogram(walk, stats->tick_buckets, N_BUCKETS(stats->tick_buckets),
 		       stats->tick_us_sum);
 	counter(walk, "redmutexd_turns_total", stats->turns, "Total event loop iterations.");

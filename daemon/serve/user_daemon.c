@@ -106,7 +106,8 @@ static void put_warnings(struct session *session, struct span tag, bool all)
 	}
 	if (n > WARNINGS_MAX)
 		put_item(session, tag, "warning",
-			 "%zu more" PROTO_TEXT_HINT "see 'redmutexd --user -t'", n - WARNINGS_MAX);
+			 "%zu more not shown" PROTO_TEXT_HINT "see 'redmutexd --user -t'",
+			 n - WARNINGS_MAX);
 	user->is_state_warning_shown = user->are_conf_warnings_shown = true;
 }
 

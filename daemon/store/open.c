@@ -41,12 +41,12 @@ static const char *find_clash(const struct store_settings *settings, const struc
 	    !settings->sentinel_password_file)
 		return "sentinel_username requires sentinel_password_file";
 	if (url->user && settings->username)
-		return "the user is set both in the url and in username; remove one";
+		return "username is set, but the url already contains a username; remove one";
 	if (url->password && settings->password_file)
-		return "the password is set both in the url and in password_file; remove one";
+		return "password_file is set, but the url already contains a password; remove one";
 	if ((url->user || settings->username) && !url->password && !settings->password_file)
-		return "a user needs a password; set password_file, or put user:password in the "
-		       "url";
+		return "a username requires a password; set password_file, or put user:password in "
+		       "the url";
 	if (url->tls && !tls_supported())
 		return "this redmutexd was built without TLS; rebuild it with hiredis 1.0 or later "
 		       "and hiredis_ssl (Debian 13: libhiredis-dev and libssl-dev)";
@@ -102,8 +102,8 @@ static bool parse_url(struct url_list *list, const struct store_settings *settin
 		return refuse(why, size, "%s", clash);
 	if (list->n > 1 && url->scheme != URL_REDIS && url->scheme != URL_UNIX)
 		return refuse(why, size,
-			      "'%s' cannot be combined with other urls; only redis://, rediss:// "
-			      "and unix:// urls can",
+			      "'%s' cannot be combined with other urls; a list may contain only "
+			      "redis://, rediss:// and unix:// urls",
 			      url->name);
 	for (unsigned i = 0; i < n; i++) {
 		if (same_server(&list->urls[i], url))

@@ -109,7 +109,8 @@ static char *url_decode(struct parser *p, const char *text, const char *end, con
 	if (percent_decode(part, copy, part.len + 1) >= 0)
 		return copy;
 	free(copy);
-	invalid(p, "invalid percent-encoding in the url's %s; write %%25 for a percent sign", what);
+	invalid(p, "invalid percent-encoding in the url's %s; use %%25 for a literal percent sign",
+		what);
 	return NULL;
 }
 
@@ -216,7 +217,8 @@ static bool set_text(struct parser *p, char **to, char *value, const char *what)
 		return true;
 	}
 	secret_free(value);
-	return invalid(p, *to ? "the url sets the %s twice" : "the url's %s is empty", what);
+	return invalid(p, *to ? "the %s is specified twice in the url" : "empty %s in the url",
+		       what);
 }
 
 /* Reads the user or the password of the login. Both may be empty. */
@@ -238,10 +240,11 @@ static bool parse_login(struct parser *p)
 static bool parse_db(struct parser *p, const char *text, const char *end)
 {
 	if (p->url->db >= 0)
-		return invalid(p, "the url sets the database twice");
+		return invalid(p, "the database is specified twice in the url");
 	p->url->db = url_number(text, end, URL_DB_MAX);
 	return p->url->db >= 0 ||
-	       invalid(p, "the url's database must be a number of at most %d", URL_DB_MAX);
+	       invalid(p, "invalid database in the url; expected a number from 0 to %d",
+		       URL_DB_MAX);
 }
 
 static bool is_one_of(const char *name, const char *a, const char *b)
@@ -310,7 +313,7 @@ static bool parse_host(struct parser *p, const char *text, const char *end, char
 		tail++;
 	}
 	if (text == host_end)
-		return invalid(p, "the url's host is missing; expected host[:port]");
+		return invalid(p, "missing host in the url; expected host[:port]");
 	if (tail < end)
 		*port = *tail == ':' ? url_number(tail + 1, end, 65535) : -1;
 	if (*port < 1)
@@ -334,7 +337,7 @@ static bool parse_hosts(struct parser *p, int default_port)
 		struct url_host *host = &url->hosts[url->n_hosts];
 
 		if (url->n_hosts == URL_HOSTS_MAX)
-			return invalid(p, "the url names more than %d servers", URL_HOSTS_MAX);
+			return invalid(p, "too many servers in the url (limit %d)", URL_HOSTS_MAX);
 		end = find_any(text, p->parts.hosts_end, ",");
 		host->port = default_port;
 		if (!parse_host(p, text, end, &host->host, &host->port))
@@ -361,9 +364,9 @@ static bool parse_master(struct parser *p)
 	const char *end = find_any(name, p->parts.path_end, "/");
 
 	if (name == end || url_number(name, end, URL_DB_MAX) >= 0)
-		return invalid(p, "the master's name is missing; expected "
+		return invalid(p, "missing master name; expected "
 				  "redis-sentinel://host:port,host:port/master-name[/db]");
-	p->url->master = url_decode(p, name, end, "master's name");
+	p->url->master = url_decode(p, name, end, "master name");
 	return p->url->master && parse_path_db(p, end);
 }
 
@@ -421,11 +424,10 @@ static bool parse_url(struct parser *p)
 		return true;
 	}
 	if (parts->is_ambiguous)
-		return invalid(p,
-			       "ambiguous url: '@' follows the first '/'; in a user or password, "
-			       "write %%2F for '/', %%23 for '#' and %%40 for '@'");
+		return invalid(p, "ambiguous url with '@' after the first '/'; in a username or "
+				  "password, encode '/' as %%2F, '#' as %%23 and '@' as %%40");
 	if (strchr(parts->hosts, '#'))
-		return invalid(p, "the url must not have a fragment; write %%23 for '#'");
+		return invalid(p, "the url must not have a fragment; encode '#' as %%23");
 	if ((parts->login && !parse_login(p)) || !parse_address(p))
 		return false;
 	db_is_in_path = url->db >= 0;

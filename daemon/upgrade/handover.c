@@ -233,10 +233,12 @@ static void trial_exit_cb(evutil_socket_t fd, short what, void *arg)
 		return;
 	}
 	if (WIFSIGNALED(status))
-		log_error("upgrade: %s was killed by signal %d during the check" GOING_ON,
+		log_error("upgrade: %s was killed by signal %d during the compatibility "
+			  "check" GOING_ON,
 			  handover->env.path, WTERMSIG(status));
 	else
-		log_error("upgrade: %s cannot take over: the check exited with status %d" GOING_ON,
+		log_error("upgrade: %s cannot take over: the compatibility check exited with "
+			  "status %d" GOING_ON,
 			  handover->env.path, WEXITSTATUS(status));
 	if (table_has_nested_locks(handover->server->table))
 		log_info("%s", nested_words);
@@ -261,8 +263,8 @@ static void trial_limit_cb(evutil_socket_t fd, short what, void *arg)
 		return;
 	}
 	trial_read(handover);
-	log_error("upgrade: the check of %s timed out after %d s" GOING_ON, handover->env.path,
-		  trial_limit_s(handover->server));
+	log_error("upgrade: the compatibility check of %s timed out after %d s" GOING_ON,
+		  handover->env.path, trial_limit_s(handover->server));
 	trial_fail(handover);
 }
 
@@ -396,8 +398,8 @@ static bool trial_start(struct handover *handover)
 	pid = output_fd < 0 ? -1 : trial_spawn(handover, state_fd, output_fd);
 	pidfd = pid > 0 ? (int)syscall(SYS_pidfd_open, pid, 0) : -1;
 	if (pidfd < 0) {
-		log_error("upgrade: cannot start %s for the check: %s" GOING_ON, handover->env.path,
-			  strerror(errno));
+		log_error("upgrade: cannot start %s for the compatibility check: %s" GOING_ON,
+			  handover->env.path, strerror(errno));
 		if (pid > 0) {
 			kill(pid, SIGKILL);
 			waitpid(pid, NULL, 0);
@@ -428,9 +430,9 @@ static void end_waits(struct server *server)
 	TAILQ_FOREACH (session, &server->sessions, entry) {
 		TAILQ_FOREACH (call, &session->calls, entry) {
 			if (call->verb == VERB_WAIT && call->open)
-				call_refuse(
-					call, PROTO_E_UNKNOWN_COMMAND,
-					"the daemon is being downgraded to a release without WAIT");
+				call_refuse(call, PROTO_E_UNKNOWN_COMMAND,
+					    "the daemon is being downgraded to a release that does "
+					    "not support WAIT");
 		}
 	}
 }
@@ -494,7 +496,7 @@ void handover_start(struct server *server, const struct handover_env *env)
 	struct handover *handover;
 
 	if (server->phase != SERVER_RUNNING) {
-		log_warning("upgrade: ignored, the daemon is stopping");
+		log_warning("upgrade: request ignored because the daemon is stopping");
 		return;
 	}
 	if (server->handover) {

@@ -114,7 +114,7 @@ static bool flag(const struct load *load, const char *key)
 static bool names_add(struct load *load, struct names *names, void *thing)
 {
 	if ((uint64_t)record_number(&load->record, "id") != names->n + 1)
-		return refuse(load, "a %.*s is out of order", (int)load->record.type.len,
+		return refuse(load, "%.*s record is out of order", (int)load->record.type.len,
 			      load->record.type.at);
 	if ((names->n & (names->n + 1)) == 0) /* doubles the array when n is 0, 1, 3, 7, ... */
 		names->things = xrealloc(names->things, 2 * names->n + 2, sizeof(*names->things));

@@ -67,12 +67,15 @@ static bool is_open(const struct conf_mutex *section, char *why, size_t size)
 	if (!section)
 		snprintf(why, size, "no such lock is configured");
 	else if (!section->family || section->settings.n_slots > 1)
-		snprintf(why, size,
-			 "[mutex %s] sets slots = %u" PROTO_TEXT_HINT "change it in %s:%d",
-			 section->name, section->settings.n_slots, section->file, section->line);
+		snprintf(
+			why, size,
+			"the slot count is fixed because [mutex %s] sets slots = %u" PROTO_TEXT_HINT
+			"change it in %s:%d",
+			section->name, section->settings.n_slots, section->file, section->line);
 	else if (strncmp(section->store.url, "local:", strlen("local:")) != 0)
 		snprintf(why, size,
-			 "other hosts may use this lock" PROTO_TEXT_HINT
+			 "cannot change the slots of a lock that is shared with other "
+			 "hosts" PROTO_TEXT_HINT
 			 "add a section with 'slots = N' to %s on every host",
 			 section->file);
 	else
@@ -172,7 +175,7 @@ bool user_slots_set(const struct conf *conf, const char *name, unsigned n_slots,
 		error = errno;
 	if (error == E2BIG)
 		snprintf(why, size,
-			 "%d locks already have slots" PROTO_TEXT_HINT
+			 "too many locks with a custom slot count (limit %d)" PROTO_TEXT_HINT
 			 "reset unused locks to 1 slot",
 			 NUMBERS_MAX);
 	else if (error != 0)

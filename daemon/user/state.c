@@ -308,7 +308,7 @@ static bool absorb(struct journal_file *journal, const char *path)
 	if (is_merged)
 		unlink(path);
 	else
-		log_error("cannot move the locks in %s to %s", path, journal->path);
+		log_error("cannot migrate locks from %s to %s", path, journal->path);
 	journal_close(other);
 	return is_merged;
 }

@@ -93,7 +93,7 @@ static void report_missing(conf_error_fn *report, void *arg)
 
 	user_link_find(user_state_files(), USER_LINK_REDIS, link);
 	text = xasprintf(
-		"the file is missing; it previously specified a Redis server" PROTO_TEXT_HINT
+		"the file no longer exists, but was last configured to use Redis" PROTO_TEXT_HINT
 		"restore it, or switch to local locks: rm '%s'",
 		link);
 	report(arg, loaded.path, 0, text);

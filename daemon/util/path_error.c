@@ -71,8 +71,7 @@ const char *path_error(const char *path, int error, char *text, size_t size)
 	if (!is_service())
 		return text;
 	if (i >= 0 && (error == ENOENT || error == EACCES)) {
-		snprintf(text, size,
-			 "%s; the service does not see your %s, because of %s in its unit",
+		snprintf(text, size, "%s; %s is hidden from the service by %s in its unit",
 			 strerror(error), hidden[i].directory, hidden[i].setting);
 	} else if (error == EROFS) {
 		snprintf(text, size, "%s; add the directory to ReadWritePaths= in the unit",

@@ -318,7 +318,7 @@ static bool next_line(struct record_reader *reader, struct record *record)
 	end = parse_line(reader->at, record);
 	if (!end) {
 		len = (size_t)(line_end(reader) - reader->at);
-		fail(reader, "a line is malformed: %.*s", (int)(len < 40 ? len : 40), reader->at);
+		fail(reader, "malformed line: %.*s", (int)(len < 40 ? len : 40), reader->at);
 		return false;
 	}
 	reader->at = end + 1;

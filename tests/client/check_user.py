@@ -551,7 +551,7 @@ class Places(User):
         self.run_command(REDMUTEX, "ping", env=env)
         ask = f"import socket; s = socket.socket(socket.AF_UNIX); s.connect('\\0redmutexd-{ALICE}'); print(s.recv(99))"
         out, _ = self.run_command(PYTHON, "-c", ask, uid=MALLORY)
-        self.assertIn("ERR denied this daemon serves only its own user", out)
+        self.assertIn("ERR denied this daemon belongs to another user", out)
 
 
 if __name__ == "__main__":

@@ -94,7 +94,7 @@ class Redis(User):
                 self.write_conf(LOCAL, f"{THROWAWAY['HOME']}/.config")
                 for env in (THROWAWAY, LOGIN):
                     message = self.user("run", "-n", "deploy", "--", "true", env=env, status=69)[1]
-                    self.assertIn(f"{path}: the file is missing; it previously specified a Redis server\nhint: ",
+                    self.assertIn(f"{path}: the file no longer exists, but was last configured to use Redis\nhint: ",
                                   message)
                 os.rename(f"{path}.away", path)
         self.assert_busy("deploy")
@@ -115,7 +115,7 @@ class Files(User):
         used, seen = self.write_conf(LOCAL), self.write_conf(LOCAL, XDG["XDG_CONFIG_HOME"])
         for _ in ("starts the daemon", "finds it running"):
             message = self.user("run", "gpu", "--", "true", env=XDG, status=69)[1]
-            self.assertIn(f"your redmutexd uses {used}, but this environment has {seen}\nhint: ", message)
+            self.assertIn(f"your redmutexd uses {used}, but this command would use {seen}\nhint: ", message)
         os.unlink(seen)
         os.symlink(used, seen)
         self.user("run", "gpu", "--", "true", env=XDG)

@@ -194,7 +194,7 @@ def outcome(event_name: str, work: Work, holder: Holder) -> Outcome:
     elif guarded and kept and keeps == "work" and not command_lives:
         says.append(STAYS_LOCKED)
     if event.target == "guard":
-        says.append("the helper process rmx-guard was killed; killed the command")
+        says.append("the helper process rmx-guard was killed, so the command was killed too")
     return Outcome(
         living, locked=event.kind != "loss" and (kept or waits),
         status=event.status or (0 if waits and command_lives else status), waits=waits,

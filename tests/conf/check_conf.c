@@ -164,7 +164,7 @@ START_TEST(a_path_may_begin_with_the_credentials_of_systemd)
 		write_text("pass", "secret\n");
 		unsetenv("CREDENTIALS_DIRECTORY");
 		ck_assert_ptr_null(load_text(text));
-		ck_assert_ptr_nonnull(strstr(faults, "systemd passed no credentials"));
+		ck_assert_ptr_nonnull(strstr(faults, "no credentials were passed by systemd"));
 		setenv("CREDENTIALS_DIRECTORY", dir, 1);
 		conf = load_good(text);
 		snprintf(path, sizeof(path), "%s/pass", dir);

@@ -78,10 +78,10 @@ static const struct {
 	{"[mutex a]\nurl =\n", "r.ini:2: url: the value is empty\n"},
 	/* sections and keys */
 	{"socket = /x\n", "r.ini:1: socket: expected a [section] before the first key\n"},
-	{"[rdmutexd]\nsocket = /x\n", "r.ini:1: [rdmutexd]: unknown section: expected [redmutexd], "
+	{"[rdmutexd]\nsocket = /x\n", "r.ini:1: [rdmutexd]: unknown section; expected [redmutexd], "
 				      "[defaults] or [mutex NAME]\n"},
 	{"[mutex]\nurl = local:\n",
-	 "r.ini:1: [mutex]: unknown section: expected [redmutexd], [defaults] or [mutex NAME]\n"},
+	 "r.ini:1: [mutex]: unknown section; expected [redmutexd], [defaults] or [mutex NAME]\n"},
 	{"[mutex a b]\nurl = local:\n",
 	 "r.ini:1: [mutex]: invalid name \"a b\" (allowed: A-Z a-z 0-9 . _ - : / and * for a "
 	 "pattern); for other names, set 'name =' in the section\n"},
@@ -116,11 +116,11 @@ static const struct {
 	{"[defaults]\nurl =\n[mutex a]\nkey = a\n", "r.ini:2: url: the value is empty\n"},
 	{"[defaults]\nurl = nothing\n", "r.ini:2: url: no kind of url\n"},
 	{"[defaults]\nurl = x:\n[mutex a]\nkey = a\nusername = u\n",
-	 "r.ini:5: username: a user needs a password\n"},
+	 "r.ini:5: username: a username requires a password\n"},
 	{"[defaults]\nurl = x:\nusername = u\n[mutex a]\nkey = a\n[mutex b]\nkey = b\n",
-	 "r.ini:3: username: a user needs a password\n"},
+	 "r.ini:3: username: a username requires a password\n"},
 	{"[defaults]\nusername = u\n[mutex a]\nurl = x:\n",
-	 "r.ini:4: url: a user needs a password\n"},
+	 "r.ini:4: url: a username requires a password\n"},
 	/* one section, several errors */
 	{"[mutex a]\nurl = x:\nsentinel_username = s\ntls_key = /dev/null\n",
 	 "r.ini:3: sentinel_username: so does a sentinel's\n"
@@ -172,15 +172,15 @@ static const struct {
 	/* where another has an auxiliary key */
 	{"[mutex a]\nurl = redis://h\nkey = a\n[mutex b]\nurl = redis://h:6379/0\n"
 	 "key = {a}:fence\n",
-	 "r.ini:6: [mutex b]: the key \"{a}:fence\" is an auxiliary key of \"a\", used by [mutex "
-	 "a] at {}/r.ini:1; change one of the two keys\n"},
+	 "r.ini:6: [mutex b]: the key \"{a}:fence\" conflicts with an auxiliary key of \"a\", used "
+	 "by [mutex a] at {}/r.ini:1; change one of the two keys\n"},
 	{"[defaults]\nurl = x:\nkey = {t}:{name}\n[mutex a:slot:2]\nfence = no\n[mutex a]\n"
 	 "fence = no\n",
-	 "r.ini:4: [mutex a:slot:2]: the key \"{t}:a:slot:2\" is an auxiliary key of \"{t}:a\", "
-	 "used by [mutex a] at {}/r.ini:6; change one of the two keys\n"},
+	 "r.ini:4: [mutex a:slot:2]: the key \"{t}:a:slot:2\" conflicts with an auxiliary key of "
+	 "\"{t}:a\", used by [mutex a] at {}/r.ini:6; change one of the two keys\n"},
 	{"[defaults]\nurl = x:\n[mutex a]\nkey = k\n[mutex b]\nkey = {k}\n",
-	 "r.ini:6: [mutex b]: the key \"{k}\" is an auxiliary key of \"k\", used by [mutex a] at "
-	 "{}/r.ini:3; change one of the two keys\n"},
+	 "r.ini:6: [mutex b]: the key \"{k}\" conflicts with an auxiliary key of \"k\", used by "
+	 "[mutex a] at {}/r.ini:3; change one of the two keys\n"},
 	/* lines */
 	{"[mutex a]\nurl local\nurl = local:\n   \nhm\n",
 	 "r.ini:2: expected key = value, a [section] or a comment\n"
@@ -195,20 +195,20 @@ static const struct {
 	 "r.ini:3: a continuation line must be indented more than its key (a tab counts as 8 "
 	 "spaces); indent it with two tabs\n"},
 	{"[mutex a]\nurl = x:\n  renew = yes\n",
-	 "r.ini:3: \"renew = yes\" is indented, so it continues the value of url (line 2); align "
-	 "it with that key\n"},
+	 "r.ini:3: indented line \"renew = yes\" is treated as a continuation of url (line 2); "
+	 "remove the extra indentation\n"},
 	{"[mutex a]\nallow_users = root\n  url = redis://u:secret@h\n  fence = no\n",
 	 "r.ini:1: [mutex a]: missing url; set it here or in [defaults]\n"
-	 "r.ini:3: \"url = redis://u:***@h\" is indented, so it continues the value of allow_users "
-	 "(line 2); align it with that key\n"},
+	 "r.ini:3: indented line \"url = redis://u:***@h\" is treated as a continuation of "
+	 "allow_users (line 2); remove the extra indentation\n"},
 	{"[mutex a]\nurl = x:\nkey = a\n  b\n  c\n",
-	 "r.ini:4: \"b\" is indented, so it continues the value of key (line 3); align it with "
-	 "that key, which takes a single line\n"},
+	 "r.ini:4: indented line \"b\" is treated as a continuation of key (line 3); remove the "
+	 "extra indentation (multi-line values are not allowed for this key)\n"},
 	{"[mutex a]\nurl = local:\nkey = a\rfence = no\n",
 	 "r.ini:3: carriage return inside a line; save the file with Unix line endings\n"},
 	/* warnings are told beside errors */
 	{"[mutex a]\nurl = x:\nkey = 'a'\nfence = si\n",
-	 "r.ini:3: warning: key: 'a' is used literally: the final ' is part of the value\n"
+	 "r.ini:3: warning: key: 'a' has a trailing ', which is treated as part of the value\n"
 	 "r.ini:4: fence: expected no or yes, got \"si\"\n"},
 	{"[mutex a]\nurl = local:\nkey = a\nfence = \x1b[2J\n",
 	 "r.ini:4: fence: expected no or yes, got \"<U+001B>[2J\"\n"},
@@ -321,9 +321,9 @@ START_TEST(what_is_no_file_is_refused)
 			strstr(faults,
 			       "r.ini:0: cannot open: No such file or directory; create it with "
 			       "the lines \"[mutex *]\" and \"url = redis://localhost:6379\", or "
-			       "use -c FILE; there is a sample in /"),
+			       "use -c FILE (see the sample in /"),
 			faults);
-		ck_assert_ptr_nonnull(strstr(faults, "/redmutexd.ini; see also redmutexd.ini(5)"));
+		ck_assert_ptr_nonnull(strstr(faults, "/redmutexd.ini and redmutexd.ini(5))"));
 		ck_assert_int_eq(mkdir(main_path, 0700), 0);
 		ck_assert_ptr_null(load_main());
 		ck_assert_str_eq(faults, "r.ini:0: expected a file, found a directory\n");

@@ -90,19 +90,20 @@ START_TEST(a_plain_meaning_is_taken_without_a_word)
 	}
 END_TEST
 
-#define LITERAL " is used literally: "
+#define TRAILING(c) " has a trailing " c ", which is treated as part of the value\n"
 #define RETYPE                                                                                     \
-	", which is used literally; if that is a paste error, retype the value on all hosts at "   \
-	"the same time\n"
-#define COMMENT "'#' is part of the value; use ';' for a comment here\n"
+	", possibly from copy and paste; if this is unintended, correct the value on all hosts "   \
+	"at the same time\n"
+#define COMMENT " is treated as part of the value; use ';' for inline comments\n"
 #define VARIABLE                                                                                   \
-	"variables are not expanded here; for a password, use password_file = "                    \
+	" is not expanded in this value; for a password, use password_file = "                     \
 	"${CREDENTIALS_DIRECTORY}/NAME\n"
-#define IGNORED "the url after ';' or '#' is a comment and is ignored; separate urls with spaces\n"
+#define IGNORED                                                                                    \
+	"ignoring the url after ';' or '#', which starts a comment; separate urls with spaces\n"
 #define NOBODY "; ignored until it is created\n"
-#define BOTH                                                                                       \
-	", so both hosts can hold the lock; add this to the section on all hosts at the same "     \
-	"time: key = "
+#define BOTH(key)                                                                                  \
+	", so two hosts could hold the lock at once; set \"key = " key                             \
+	"\" in this section on all hosts at the same time\n"
 
 /* What releases have accepted continues, read as they did. */
 static const struct {
@@ -111,53 +112,51 @@ static const struct {
 	{"[redmutexd]\nmax_output_bytes = 4096\n[mutex a]\nurl = x:\n", "max_output_bytes = 16384",
 	 "r.ini:2: max_output_bytes: 4096 is too small; using the minimum, 16384\n"},
 	{"[mutex a]\nurl = x:\nallow_users = root, daemon bin\n", "allow_users = 0, 1, 2",
-	 "r.ini:3: allow_users: \"daemon bin\" is read as several names; separate them with "
+	 "r.ini:3: allow_users: treating \"daemon bin\" as multiple names; separate them with "
 	 "commas\n"},
-	{"[mutex a]\nurl = x:\nkey = \"a\"\n", "key = \"a\"",
-	 "r.ini:3: key: \"a\"" LITERAL "the final \" is part of the value\n"},
+	{"[mutex a]\nurl = x:\nkey = \"a\"\n", "key = \"a\"", "r.ini:3: key: \"a\"" TRAILING("\"")},
 	{"[mutex a]\nurl = x:\nkey = \"a ; b\"\n", "key = \"a",
-	 "r.ini:3: key: the value is read as \"a, with no closing quote; ' ;' begins a comment "
-	 "even inside quotes\n"},
+	 "r.ini:3: key: missing closing quote in \"a; note that ' ;' starts a comment even inside "
+	 "quotes\n"},
 	{"[mutex a]\nurl = x:\nkey = locks:a;\n", "key = locks:a;",
-	 "r.ini:3: key: locks:a;" LITERAL "the final ; is part of the value\n"},
+	 "r.ini:3: key: locks:a;" TRAILING(";")},
 	{"[mutex a]\nurl = x:\nkey = locks:a'\n", "key = locks:a'",
-	 "r.ini:3: key: locks:a'" LITERAL "the final ' is part of the value\n"},
+	 "r.ini:3: key: locks:a'" TRAILING("'")},
 	{"[mutex a]\nurl = x:\nkey = "
 	 "\xd0\xbe\xd1\x87\xd0\xb5\xd1\x80\xd0\xb5\xd0\xb4\xd1\x8c:b\xd0\xb0"
 	 "ckup\n",
 	 "key = \xd0\xbe\xd1\x87\xd0\xb5\xd1\x80\xd0\xb5\xd0\xb4\xd1\x8c:b\xd0\xb0"
 	 "ckup",
 	 "r.ini:3: key: \"\xd0\xbe\xd1\x87\xd0\xb5\xd1\x80\xd0\xb5\xd0\xb4\xd1\x8c:b\xd0\xb0"
-	 "ckup\" contains <U+0430> as character 10" RETYPE},
+	 "ckup\" contains <U+0430> at position 10" RETYPE},
 	{"[mutex a]\nurl = redis://a ; redis://b ; redis://c\n", "url = redis://a",
 	 "r.ini:2: " IGNORED},
 	{"[mutex a]\nurl = redis://a\n  redis://b # redis://:secret@c\n",
 	 "url = redis://a redis://b", "r.ini:3: " IGNORED},
 	{"[mutex a]\nurl = x:\nallow_users = root,\n# allow_groups = 7,\n  1\n",
 	 "allow_users = 0, 1",
-	 "r.ini:5: this line continues allow_users (line 3), because the key in between is "
-	 "commented out; comment it out too if it belongs to that key\n"},
+	 "r.ini:5: continuation line follows a commented-out key and is appended to allow_users "
+	 "(line 3); comment it out if this is unintended\n"},
 	{"[mutex a]\nurl = x:\nkey = a # b\n", "key = a # b",
-	 "r.ini:3: key: \"a # b\"" LITERAL COMMENT},
+	 "r.ini:3: key: '#' in \"a # b\"" COMMENT},
 	{"[mutex a]\nurl = x:\nkey = a\xc2\xa0\n", "key = a\xc2\xa0",
-	 "r.ini:3: key: \"a<U+00A0>\" contains <U+00A0> as character 2" RETYPE},
+	 "r.ini:3: key: \"a<U+00A0>\" contains <U+00A0> at position 2" RETYPE},
 	{"[mutex a]\nurl = x:\nkey = \xe2\x80\x9cm\xc3\xa4\xe2\x80\x9d\n",
 	 "key = \xe2\x80\x9cm\xc3\xa4\xe2\x80\x9d",
-	 "r.ini:3: key: \"<U+201C>m\xc3\xa4<U+201D>\" contains <U+201C> as character 1, <U+201D> "
-	 "as "
-	 "character 4" RETYPE},
+	 "r.ini:3: key: \"<U+201C>m\xc3\xa4<U+201D>\" contains <U+201C> at position 1, <U+201D> "
+	 "at position 4" RETYPE},
 	{"[mutex a]\nkey = /m\xfcller\nurl = x:\n", "key = /m\xfcller",
-	 "r.ini:2: key: \"/m<0xFC>ller\" contains <0xFC> as character 3" RETYPE},
+	 "r.ini:2: key: \"/m<0xFC>ller\" contains <0xFC> at position 3" RETYPE},
 	{"[mutex a]\nurl = x:\nkey = ${ENV}:backup\n", "key = ${ENV}:backup",
-	 "r.ini:3: key: ${ENV}" LITERAL VARIABLE},
+	 "r.ini:3: key: variable ${ENV}" VARIABLE},
 	{"[mutex a]\nurl = redis://:${REDIS_PASSWORD}@h\n", "url = redis://:***@h",
-	 "r.ini:2: url: ${REDIS_PASSWORD}" LITERAL VARIABLE},
+	 "r.ini:2: url: variable ${REDIS_PASSWORD}" VARIABLE},
 	{"[mutex a]\nurl = redis://:{{ redis_password }}@h x:\n",
 	 "url = redis://:{{ redis_password }}@h x:",
-	 "r.ini:2: url: {{ redis_password }}" LITERAL VARIABLE},
+	 "r.ini:2: url: variable {{ redis_password }}" VARIABLE},
 	{"[mutex a]\nurl = redis://:***@h\n", "url = redis://:***@h",
-	 "r.ini:2: url: the password is \"***\", which is how --dump-config masks passwords; set "
-	 "the real password, or use password_file\n"},
+	 "r.ini:2: url: the password is the \"***\" placeholder from --dump-config; set the real "
+	 "password, or use password_file\n"},
 	{"[redmutexd]\ninclude = none.d/*.ini\n[mutex a]\nurl = x:\n",
 	 "url = x:", "r.ini:2: include: no file matches none.d/*.ini\n"},
 	{"[mutex a]\nurl = x:\nallow_users = root, no such user\nallow_groups = no such\n",
@@ -167,19 +166,17 @@ static const struct {
 	{"[redmutexd]\nadmin_group = nosuch\n[mutex a]\nurl = x:\n", "admin_group = nosuch",
 	 "r.ini:2: admin_group: unknown group \"nosuch\"" NOBODY},
 	{"[mutex *]\nurl = x:\n[mutex a]\nurl = x:\n", "key = red_mutex_lock",
-	 "r.ini:3: [mutex a]: uses the key \"red_mutex_lock\" here, but \"red_mutex_lock:{name}\" "
-	 "on a "
-	 "host that has only [mutex *]" BOTH "red_mutex_lock:{name}\n"},
+	 "r.ini:3: [mutex a]: key \"red_mutex_lock\" differs from \"red_mutex_lock:{name}\", used "
+	 "by hosts that define only [mutex *]" BOTH("red_mutex_lock:{name}")},
 	{"[defaults]\nurl = x:\nkey = {name}\n[mutex a]\n[mutex *]\nkey = k:{name}\n",
 	 "key = {name}",
-	 "r.ini:4: [mutex a]: uses the key \"a\" here, but \"k:{name}\" on a host that has only "
+	 "r.ini:4: [mutex a]: key \"a\" differs from \"k:{name}\", used by hosts that define only "
 	 "[mutex "
-	 "*]" BOTH "k:{name}\n"},
+	 "*]" BOTH("k:{name}")},
 	{"[mutex a-*]\nurl = x:\n[mutex a*]\nkey = k:{name}\nurl = x:\n",
 	 "key = red_mutex_lock:{name}",
-	 "r.ini:1: [mutex a-*]: uses the key \"red_mutex_lock:{name}\" here, but \"k:{name}\" on a "
-	 "host "
-	 "that has only [mutex a*]" BOTH "k:{name}\n"},
+	 "r.ini:1: [mutex a-*]: key \"red_mutex_lock:{name}\" differs from \"k:{name}\", used by "
+	 "hosts that define only [mutex a*]" BOTH("k:{name}")},
 	{"", "socket = /run/redmutexd/redmutexd.sock",
 	 "r.ini:0: no [mutex] section; no locks can be acquired\n"},
 };
@@ -340,8 +337,8 @@ START_TEST(a_password_file_stands_beside_the_file_that_names_it)
 		snprintf(path, sizeof(path), "%s/p", dir);
 		ck_assert_str_eq(conf->mutexes[0].store.password_file, path);
 		snprintf(expected, sizeof(expected),
-			 "d/r.ini:3: password_file: p is read relative to the working directory, "
-			 "because %s/d/p does not exist\n",
+			 "d/r.ini:3: password_file: using p from the working directory, because "
+			 "%s/d/p does not exist\n",
 			 dir);
 		ck_assert_str_eq(warnings_of(conf), expected);
 		conf_free(conf);
@@ -357,8 +354,10 @@ static const struct {
 	{"\xef\xbb\xbfsecret\n", NULL, NULL},
 	{"", "the password file {}/p is empty", NULL},
 	{"\n", "the password file {}/p is empty", NULL},
-	{"secret \n", NULL, "{}/p begins or ends with a space, which is part of the password"},
-	{"secret\nold\n", NULL, "{}/p has several lines, which are all part of the password"},
+	{"secret \n", NULL,
+	 "{}/p has leading or trailing whitespace, which is used as part of the password"},
+	{"secret\nold\n", NULL,
+	 "{}/p contains multiple lines; all of them are used as the password"},
 	{"\xff\xfes", NULL, "{}/p is in UTF-16; save it as UTF-8"},
 };
 

@@ -23,7 +23,7 @@ bool store_settings_check(const struct store_settings *settings, char *why, size
 		snprintf(why, size, "no kind of url");
 	else if ((settings->username || strstr(settings->url, ":user@")) &&
 		 !settings->password_file)
-		snprintf(why, size, "a user needs a password");
+		snprintf(why, size, "a username requires a password");
 	else if (settings->sentinel_username && !settings->sentinel_password_file)
 		snprintf(why, size, "so does a sentinel's");
 	else if (settings->tls_key && !settings->tls_cert)

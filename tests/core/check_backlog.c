@@ -472,7 +472,7 @@ START_TEST(an_index_that_does_not_fit_the_records_is_told)
 			upgrade_find(&w, "\nmutex ")[1] = '_';
 			ck_assert(load_indexed());
 			table_take_over(table, 1);
-			ck_assert_str_eq(upgrade_fault, "the index does not match the records");
+			ck_assert_str_eq(upgrade_fault, "index is inconsistent with the records");
 			world_charged[CHARGE_LOCK] = 0; /* the daemon ends here */
 		}
 		upgrade_end();

@@ -136,7 +136,7 @@ START_TEST(who_finds_it_locked_hears_of_a_rest_only_while_it_rests)
 		world_reply_resting(STORE_ACQUIRE, 2000);
 		OUTCOME(ra, OUTCOME_ALREADY_LOCKED);
 		ck_assert_int_eq(ra.request.resting_ms, 2000);
-		ck_assert_str_eq(ra.request.text, "released, and cooling down for another 2.0 s");
+		ck_assert_str_eq(ra.request.text, "released; cooling down for another 2.0 s");
 		world_acquire(&ra, &a, 0);
 		world_reply(STORE_ACQUIRE, STORE_HELD);
 		OUTCOME(ra, OUTCOME_ALREADY_LOCKED);

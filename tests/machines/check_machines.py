@@ -61,7 +61,7 @@ class LateDisk(unittest.TestCase):
             )
             self.assertEqual(run(world.DAEMON, "-t", "-c", daemon.ini)[0], os.EX_CONFIG)
             daemon.start()
-            daemon.until_it_logs("locks that need this file are unavailable")
+            daemon.until_it_logs("locks that depend on this file are unavailable")
             self.assertEqual(run(*redmutex, "here", "true"), (0, ""))
             status, said = run(*redmutex, "there", "true")
             self.assertEqual(status, os.EX_UNAVAILABLE)

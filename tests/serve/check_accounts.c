@@ -52,7 +52,7 @@ START_TEST(a_lock_that_keeps_others_out_counts_until_that_is_over)
 		free(acquire(c, "fam-5"));
 		upgrade(daemon);
 		say(c, "ACQUIRE fam-6");
-		expect(c, "ERR limit max_locks_per_user: uid * has 3 locks");
+		expect(c, "ERR limit max_locks_per_user: limit reached for uid * (3 locks)");
 		client_close(c);
 		ck_assert_int_eq(daemon_stop(daemon), 0);
 	}

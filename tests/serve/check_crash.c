@@ -493,7 +493,7 @@ START_TEST(a_lock_whose_holder_can_not_be_read_is_left_alone)
 		ck_assert_int_eq(pwrite(fd, &byte, 1, at), 1);
 		close(fd);
 		daemon_start(daemon);
-		daemon_expect_log(daemon, "1 entries are damaged");
+		daemon_expect_log(daemon, "skipped 1 corrupt entries");
 		c = client_connect(daemon);
 		/* If the daemon removes the key by mistake, it has done so by then. */
 		say(c, "ACQUIRE b wait=5000");
@@ -521,7 +521,8 @@ START_TEST(a_copied_file_takes_no_lock_from_the_host_that_holds_it)
 		for (int i = 0; i < 2; i++) {
 			daemon_start(other);
 			if (i == 0)
-				daemon_expect_log(other, "its 2 locks may still be held there");
+				daemon_expect_log(other, "not recovering its 2 locks, which may "
+							 "still be held there");
 			d = client_connect(other);
 			say(d, "ACQUIRE a wait=1500");
 			expect(d, "ERR already_locked*");

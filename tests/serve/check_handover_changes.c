@@ -59,7 +59,8 @@ START_TEST(a_program_that_fails_its_trial_is_not_executed)
 		} cases[] = {
 			{"#!/bin/sh\necho it will not do >&2\nexit 1\n",
 			 "output from the new binary: it will not do"},
-			{"#!/bin/sh\nexit 0\n", "cannot take over: the check exited with status 0"},
+			{"#!/bin/sh\nexit 0\n",
+			 "cannot take over: the compatibility check exited with status 0"},
 			{"#!/bin/sh\nkill -SEGV $$\n", "was killed by signal 11"},
 			{"#!/nowhere/to/be/found\n", "output from the new binary: "},
 			/* The daemon's own are blocked: it reads them. A program that is tried can
@@ -275,7 +276,7 @@ START_TEST(a_release_without_wait_takes_over_all_but_the_waits)
 		say(d, "@2 ACQUIRE a wait=forever");
 		await_waiters(c, "a", 1);
 		upgrade();
-		expect(d, "@1 ERR unknown_command *without WAIT*");
+		expect(d, "@1 ERR unknown_command *does not support WAIT*");
 		say(c, "RELEASE a %s", lock);
 		expect(c, "OK");
 		expect(d, "@2 OK * ttl=*");

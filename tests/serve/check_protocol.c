@@ -209,14 +209,15 @@ END_TEST
 START_TEST(options_that_a_mutex_cannot_carry_out_are_refused)
 	{
 		say(c, "ACQUIRE slotted mode=shared");
-		expect(c, "ERR unsupported *slots cannot be shared");
+		expect(c, "ERR unsupported shared mode is not supported for locks with multiple "
+			  "slots");
 		say(c, "ACQUIRE a mode=shared hold=1");
-		expect(c, "ERR unsupported a shared lock cannot have a hold");
+		expect(c, "ERR unsupported a hold time cannot be used with a shared lock");
 		/* Against the ttl of the request, and that of the mutex. */
 		say(c, "ACQUIRE a ttl=1000 hold=1001");
 		expect(c, "ERR syntax *");
 		say(c, "ACQUIRE fam-1 hold=60001");
-		expect(c, "ERR syntax the hold (60001ms) * lease (1m)*");
+		expect(c, "ERR syntax the hold time (60001ms) * lease (1m)*");
 		say(c, "ACQUIRE held ttl=29999");
 		expect(c, "ERR syntax the ttl (29999ms) *hold_seconds (30s)*");
 		say(c, "ACQUIRE held ttl=29999 hold=0");
@@ -444,7 +445,7 @@ START_TEST(a_cancel_that_is_refused_waits_for_nobody_either)
 		free(acquire(c, "a"));
 		say(d, "@w ACQUIRE a wait=forever");
 		say(d, "CANCEL @w");
-		expect(d, "ERR syntax a tag must be * without the @");
+		expect(d, "ERR syntax a tag must be * without the leading @");
 		say(d, "CANCEL w now");
 		expect(d, "ERR syntax *");
 		say(d, "QUIT now");

@@ -256,7 +256,7 @@ START_TEST(a_sentinel_that_is_not_there_is_told_once)
 
 		for (int i = 0; i < 3; i++) {
 			say(client, "ACQUIRE a wait=300");
-			expect(client, "ERR unavailable *no sentinel reports the master m*");
+			expect(client, "ERR unavailable *cannot get the address of master m*");
 		}
 		daemon_expect_log(daemon, "sentinel 127.0.0.1:1: Connection refused");
 		file = fopen(daemon->log_path, "r");

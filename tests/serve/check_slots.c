@@ -606,7 +606,7 @@ START_TEST(who_watches_over_slots_hears_when_one_was_taken_at_a_time_not_known)
 		ck_assert_ptr_nonnull(fgets(line, sizeof(line), said));
 		ck_assert_int_eq(pclose(said), 0);
 		ck_assert_msg(strncmp(line, "OK: s: ", 7) == 0 &&
-				      strstr(line, "; time held is unknown"),
+				      strstr(line, "; hold time unknown"),
 			      "%s", line);
 	}
 END_TEST

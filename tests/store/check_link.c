@@ -619,7 +619,7 @@ START_TEST(what_could_not_be_given_back_is_not_granted)
 		answer = acquire_plainly();
 		ck_assert_int_eq(answer->op.status, STORE_REFUSED);
 		ck_assert(answer->op.lasting);
-		ck_assert_ptr_nonnull(strstr(answer->text, "does not allow scripts (EVAL)"));
+		ck_assert_ptr_nonnull(strstr(answer->text, "rejected EVAL"));
 		denies_scripts = false;
 		bench_await_count(&bench, &bench.n_up, 1);
 		ck_assert_int_eq(acquire_plainly()->op.status, STORE_OK);
@@ -826,7 +826,8 @@ START_TEST(a_server_that_closes_new_connections_gets_a_hint)
 		bench_open(&bench, fake.url, long_timeouts);
 		answer = bench_do(&bench, STORE_ACQUIRE, &key, 'a');
 		ck_assert_int_eq(answer->op.status, STORE_REFUSED);
-		ck_assert_msg(strstr(answer->text, "; hint: bypass any proxy"), "%s", answer->text);
+		ck_assert_msg(strstr(answer->text, "; hint: connect without a proxy"), "%s",
+			      answer->text);
 		ck_assert_int_eq(strstr(answer->text, "rediss://") != NULL, by_tcp);
 	}
 END_TEST
@@ -927,7 +928,7 @@ START_TEST(silence_is_unknown_when_the_timeout_is_over)
 		bench_await(&bench, &second);
 		ck_assert_int_eq(first.op.status, STORE_UNKNOWN);
 		ck_assert_int_eq(second.op.status, STORE_UNKNOWN);
-		ck_assert_ptr_nonnull(strstr(first.text, "no answer within 200 ms"));
+		ck_assert_ptr_nonnull(strstr(first.text, "no reply within 200 ms"));
 		ck_assert_uint_eq(bench.store->stats.timeouts, 1);
 	}
 END_TEST

@@ -187,7 +187,7 @@ START_TEST(without_a_majority_it_is_unavailable_and_nothing_stays)
 		answer = acquire('a', &took_ms);
 		ck_assert_int_eq(answer->op.status, STORE_REFUSED);
 		ck_assert_int_le(took_ms, TIMEOUT_MS);
-		ck_assert_msg(strstr(answer->text, "of 5 servers answered, 3 are needed; unix://"),
+		ck_assert_msg(strstr(answer->text, "of 5 servers replied (quorum is 3); unix://"),
 			      "%s", answer->text);
 		ck_assert(answer->op.leftover);
 		/* Those that run need not wait for the others. */

@@ -275,8 +275,9 @@ START_TEST(members_are_given_up_after_a_fifth_of_the_lease)
 		ck_assert_uint_eq(asker.n_answers, 0);
 		pass_ms(1);
 		expect_answer(&asker, STORE_REFUSED);
-		ck_assert_ptr_nonnull(strstr(asker.text, "1 of 3 servers answered, 2 are needed"));
-		ck_assert_ptr_nonnull(strstr(asker.text, "one of them: no answer within 100 ms"));
+		ck_assert_ptr_nonnull(
+			strstr(asker.text, "only 1 of 3 servers replied (quorum is 2)"));
+		ck_assert_ptr_nonnull(strstr(asker.text, "one of them: no reply within 100 ms"));
 		end_quorum();
 	}
 END_TEST

@@ -790,7 +790,7 @@ START_TEST(a_user_of_few_rights_has_what_the_manual_lists)
 		share_and_leave();
 		redis_server_ask(&server, "RPUSH k x");
 		ck_assert_str_eq(bench_do(&bench, STORE_LOOK, &key, 'a')->text,
-				 "a list is stored at the key k, instead of a lock");
+				 "the key k holds a list instead of a lock");
 		ck_assert_int_eq(ask(STORE_BREAK, 'b'), STORE_OK);
 		ck_assert_uint_eq(bench.store->stats.errors, 0);
 		/* Without messages it continues, and says what it does not know. */

@@ -131,7 +131,7 @@ START_TEST(a_name_that_no_sentinel_knows_is_told)
 		bench_open(&bench, url, NULL);
 		answer = bench_acquire(&bench, &key, 'a', 60000);
 		ck_assert_int_eq(answer->op.status, STORE_REFUSED);
-		ck_assert_msg(strstr(answer->text, "no sentinel reports the master other") &&
+		ck_assert_msg(strstr(answer->text, "cannot get the address of master other") &&
 				      strstr(answer->text, "No such master"),
 			      "%s", answer->text);
 	}

@@ -422,8 +422,7 @@ CLAIM(what_is_no_lock_is_told_by_its_type)
 		ck_assert_msg(acquire.op.status == STORE_HELD, "%d: %s", acquire.op.status,
 			      acquire.text);
 		ck_assert_int_eq(acquire.op.kind, STORE_KIND_OTHER);
-		ck_assert_str_eq(acquire.text,
-				 "a list is stored at the key verbs, instead of a lock");
+		ck_assert_str_eq(acquire.text, "the key verbs holds a list instead of a lock");
 		/* As long as anything can be. */
 		ck_assert_int_eq(acquire.op.pttl_ms, INT64_C(315360000000));
 	}
@@ -588,10 +587,10 @@ CLAIM(a_slot_of_another_type_is_taken)
 	ck_assert_int_eq(ask_slots(STORE_ACQUIRE, 'a', 3, 1, NULL)->op.status, STORE_HELD);
 	ck_assert_int_eq(slotted.op.kind, STORE_KIND_OTHER);
 	ck_assert_ptr_nonnull(
-		strstr(slotted.text, "of the wrong type is stored at the key places"));
+		strstr(slotted.text, "the key places holds a value of the wrong type"));
 	redis_server_ask(server, "RENAME places {places}:slot:2");
 	ck_assert_int_eq(ask_slots(STORE_LOOK, 'z', 1, 7, NULL)->op.kind, STORE_KIND_OTHER);
-	ck_assert_ptr_nonnull(strstr(slotted.text, "a list is stored at the key {places}:slot:2"));
+	ck_assert_ptr_nonnull(strstr(slotted.text, "the key {places}:slot:2 holds a list"));
 }
 
 static void rest_slot(unsigned slot_no, char value, int64_t ttl_ms)

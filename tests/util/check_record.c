@@ -184,13 +184,11 @@ static const struct {
 	{"redmutexd_state version=1\nthing\nend records=1\n", "records are missing"},
 	{"redmutexd_state version=1\nend records=1\nthing\n", "unexpected data after the end"},
 	{"redmutexd_state version=1\nend records=1", "the last line is truncated"},
-	{"redmutexd_state version=1\nthing  a=b\nend records=2\n",
-	 "a line is malformed: thing  a=b"},
-	{"redmutexd_state version=1\nthing a\nend records=2\n", "a line is malformed: thing a"},
-	{"redmutexd_state version=1\nthing =b\nend records=2\n", "a line is malformed: thing =b"},
-	{"redmutexd_state version=1\nthing a=\tb\nend records=2\n",
-	 "a line is malformed: thing a=\tb"},
-	{"redmutexd_state version=1\n\nend records=2\n", "a line is malformed: "},
+	{"redmutexd_state version=1\nthing  a=b\nend records=2\n", "malformed line: thing  a=b"},
+	{"redmutexd_state version=1\nthing a\nend records=2\n", "malformed line: thing a"},
+	{"redmutexd_state version=1\nthing =b\nend records=2\n", "malformed line: thing =b"},
+	{"redmutexd_state version=1\nthing a=\tb\nend records=2\n", "malformed line: thing a=\tb"},
+	{"redmutexd_state version=1\n\nend records=2\n", "malformed line: "},
 };
 
 START_TEST(what_is_malformed_is_refused)

@@ -35,7 +35,7 @@ const struct subcommand break_subcommand = {
 	.min_args = 1,
 	.max_args = 1,
 	.usage = "[OPTIONS] NAME",
-	.summary = "Force a lock to be released, or end its cooldown",
+	.summary = "Forcibly release a lock, or end its cooldown",
 	.notes = "The holder is notified, but may still be running when the next one starts.\n"
 		 "Only root, the daemon's user and members of admin_group can do this.\n",
 	.examples = "  redmutex break backup\n",
@@ -100,6 +100,6 @@ const struct subcommand slots_subcommand = {
 	.max_args = 2,
 	.usage = "NAME [N]",
 	.summary = "Show or set how many commands can hold a lock at once",
-	.notes = "Setting N (1 to 64) needs --user. For the service, edit redmutexd.ini.\n",
+	.notes = "Setting N (1 to 64) requires --user. For the service, edit redmutexd.ini.\n",
 	.examples = "  redmutex --user slots tests 2     Allow two test runs at once\n",
 };

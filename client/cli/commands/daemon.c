@@ -27,7 +27,7 @@ struct status {
 static void require_user(const struct invocation *inv, const char *for_service)
 {
 	if (!inv->conn.user)
-		usage_error(inv, "'%s' needs --user" HINT "for the service, use: %s",
+		usage_error(inv, "'%s' requires --user" HINT "for the service, use: %s",
 			    inv->subcommand->name, for_service);
 }
 
@@ -77,7 +77,7 @@ static int start_main(struct invocation *inv)
 		error = user_client_ask(&client, "DAEMON stay", NULL, NULL, why, sizeof(why));
 	if (error != PROTO_OK)
 		return request_failed(&client, error, why);
-	printf("redmutexd is running (pid %d), without an idle timeout.\n", (int)client.pid);
+	printf("redmutexd is running (pid %d) with no idle timeout.\n", (int)client.pid);
 	return EXIT_DONE;
 }
 
@@ -85,8 +85,8 @@ const struct subcommand start_subcommand = {
 	.name = "start",
 	.main = start_main,
 	.usage = "",
-	.summary = "Start your own daemon, and keep it running",
-	.notes = "Other commands start the daemon too, but it then exits after five idle minutes.\n"
+	.summary = "Start your own daemon and keep it running",
+	.notes = "A daemon started on demand by another command exits after five idle minutes.\n"
 		 "Use this for sandboxes that can connect to the daemon but cannot start it.\n",
 	.examples = "  redmutex --user start\n",
 };
@@ -165,7 +165,7 @@ const struct subcommand status_subcommand = {
 	.main = status_main,
 	.usage = "",
 	.summary = "Show your own daemon's pid, files and warnings",
-	.notes = "Never starts the daemon. Exits with 3 if it is not running.\n",
+	.notes = "Never starts the daemon. Exits with status 3 if it is not running.\n",
 	.examples = "  redmutex --user status\n",
 };
 
@@ -212,6 +212,6 @@ const struct subcommand stop_subcommand = {
 	.main = stop_main,
 	.usage = "",
 	.summary = "Stop your own daemon, unless locks are in use",
-	.notes = "Exits with 1 while any lock is held or waited for.\n",
+	.notes = "Exits with status 1 if any lock is held or has waiters.\n",
 	.examples = "  redmutex --user stop\n",
 };

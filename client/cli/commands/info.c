@@ -114,7 +114,7 @@ static void print_slot(const struct redmutex_info *slot)
 	putchar('\n');
 	if (slot->take > 1)
 		print_field("Slots",
-			    text_of("%s (%jd %s together)", slots_text(slot->slot_mask, 1).s,
+			    text_of("%s (%jd %s by one job)", slots_text(slot->slot_mask, 1).s,
 				    slot->take, info_state(slot).s)
 				    .s);
 	else

@@ -39,7 +39,8 @@ const struct subcommand exists_subcommand = {
 	.min_args = 1,
 	.max_args = 1,
 	.usage = "[--json] NAME",
-	.summary = "Exit with 0 if a lock is held on any host, or with 1 if not",
+	.summary = "Check whether a lock is held on any host",
+	.notes = "Exits with status 0 if the lock is held, or 1 if it is not.\n",
 	.examples = "  redmutex exists backup && echo \"a backup is running\"\n",
 };
 
@@ -143,9 +144,9 @@ static int list_main(struct invocation *inv)
 	static struct listing listing;
 	bool json = false;
 	const struct option_spec specs[] = {
-		OPT_BOOL('a', "all", &listing.all, "Also list configured locks that are free"),
+		OPT_BOOL('a', "all", &listing.all, "Include configured locks that are free"),
 		OPT_BOOL(0, "all-hosts", &listing.all_hosts,
-			 "Also list locks that only other hosts use"),
+			 "Include locks used only on other hosts"),
 		OPT_BOOL(0, "names", &listing.names_only, "Print only the names"),
 		OPT_JSON(&json),
 	};

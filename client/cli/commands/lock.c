@@ -31,16 +31,17 @@ static void choose_owner(const struct invocation *inv, struct redmutex_acquire_o
 	if (has_pid && detach)
 		usage_error(inv, "--pid and --detach cannot be used together");
 	if (!has_pid && !detach)
-		usage_error(inv, "'acquire' needs an owner for the lock" HINT
+		usage_error(inv, "'acquire' requires --pid or --detach" HINT
 				 "use '--pid $$' to hold the lock until your script exits, or "
-				 "--detach until it expires");
+				 "--detach to hold it until it expires");
 	/* Bash replaces the subshell of `$( )` by its last command. */
 	if (acquire->owner_pid == getpid())
-		usage_error(inv,
-			    "pid %d is redmutex itself, so the lock would be released at once" HINT
-			    "me=$BASHPID; token=$(%s acquire --pid $me %s)",
-			    (int)getpid(), connection_command(&inv->conn).s,
-			    shell_word(names_escape(inv->name).s).s);
+		usage_error(
+			inv,
+			"pid %d is redmutex itself, so the lock would be released immediately" HINT
+			"me=$BASHPID; token=$(%s acquire --pid $me %s)",
+			(int)getpid(), connection_command(&inv->conn).s,
+			shell_word(names_escape(inv->name).s).s);
 	if (detach && acquire->renew == REDMUTEX_RENEW_YES)
 		usage_error(inv, "--renew cannot be used with --detach" HINT
 				 "use --pid to renew the lock while a process runs");
@@ -131,7 +132,7 @@ static const char *read_token(const struct invocation *inv, char buffer[TOKEN_IN
 	while (len > 0 && strchr(padding, buffer[len - 1]) != NULL)
 		buffer[--len] = '\0';
 	if (len == 0)
-		usage_error(inv, "lock token is empty" HINT "is a variable unset?");
+		usage_error(inv, "lock token is empty" HINT "check for an unset variable");
 	return buffer + strspn(buffer, padding);
 }
 
@@ -150,11 +151,12 @@ static int await_change(struct invocation *inv, const char *token, struct exchan
 	if (error == 0)
 		return EXIT_DONE;
 	if (error == REDMUTEX_ETIMEDOUT)
-		text = "no reply from redmutexd; it will apply the request when it resumes";
+		text = "no reply from redmutexd; the request will take effect once it responds "
+		       "again";
 	else if (error == REDMUTEX_EUNLOCK_FAIL && is_token(token))
 		text = "this token has expired, was released, or belongs to another lock";
 	else if (error == REDMUTEX_EUNLOCK_FAIL)
-		text = "invalid lock token; hint: use the token that 'redmutex acquire' printed";
+		text = "invalid lock token; hint: use the token printed by 'redmutex acquire'";
 	return report_error(inv->conn.user, inv->name, error, text);
 }
 
@@ -185,7 +187,7 @@ const struct subcommand release_subcommand = {
 	.max_args = 2,
 	.usage = "[--json] NAME [TOKEN | -]",
 	.summary = "Release a lock by its token",
-	.notes = TOKEN_NOTES "Exits with status 1 if the token no longer holds the lock.\n",
+	.notes = TOKEN_NOTES "Exits with status 1 if the token is no longer valid.\n",
 	.examples = "  redmutex release deploy \"$token\"\n",
 };
 
@@ -195,7 +197,7 @@ static int extend_main(struct invocation *inv)
 	bool json = false;
 	const struct option_spec specs[] = {
 		OPT_TIME('t', "ttl", &ttl_ms, 10, TIME_MAX_MS,
-			 "Expire TIME from now (default: the previous lease)"),
+			 "New lease duration, from now (default: same as before)"),
 		OPT_JSON(&json),
 	};
 	struct exchange exchange = {0};

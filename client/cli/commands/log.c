@@ -206,9 +206,9 @@ static int log_main(struct invocation *inv)
 	char *since = NULL;
 	bool json = false;
 	const struct option_spec specs[] = {
-		OPT_STRING(0, "since", &since, "WHEN", "Show only entries more recent than WHEN"),
+		OPT_STRING(0, "since", &since, "WHEN", "Show only entries newer than WHEN"),
 		OPT_NUMBER('n', "lines", &selection.max_entries, "N", 1, INT32_MAX,
-			   "Show only the last N locks"),
+			   "Show only the last N entries"),
 		OPT_JSON(&json),
 	};
 	int error;

@@ -62,7 +62,7 @@ static int judge(const char *name, const struct check_limits *limits,
 
 	text_add(&text, ", %jd waiting", count_or_zero(info->waiters));
 	if (info->waiters_elsewhere > 0)
-		text_add(&text, " here and %jd elsewhere", info->waiters_elsewhere);
+		text_add(&text, " on this host and %jd on other hosts", info->waiters_elsewhere);
 	if (store_trouble(info))
 		text_add(&text, "; %s", store_trouble(info));
 	else if (silent.s[0] != '\0')
@@ -72,7 +72,7 @@ static int judge(const char *name, const struct check_limits *limits,
 	else if (status == CHECK_WARNING)
 		text_add(&text, "; more than %jd waiting", limits->waiters);
 	else if (untimed && !info_rests(info) && limits->held_ms != INT64_MAX)
-		text_add(&text, "; time held is unknown");
+		text_add(&text, "; hold time unknown");
 	return print_verdict(status, name, text.s);
 }
 

@@ -169,7 +169,7 @@ const struct subcommand queue_subcommand = {
 	.main = queue_main,
 	.max_args = 1,
 	.usage = "[--json] [NAME]",
-	.summary = "List the waiters for one lock, or for all",
+	.summary = "List the waiters for one lock or all locks",
 	.examples = "  redmutex --user queue build\n",
 };
 

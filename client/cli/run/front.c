@@ -117,7 +117,8 @@ static int replace_guard(const struct front *front, int guard_status)
 	if (front->run->background != BACKGROUND_AWAIT)
 		tree_leave_services(front->last.value, TREE_ALL);
 	if (tree_kill())
-		print_notice("the helper process %s was killed; killed the command", GUARD_NAME);
+		print_notice("the helper process %s was killed, so the command was killed too",
+			     GUARD_NAME);
 	return WIFSIGNALED(guard_status) ? EXIT_SIGNAL + WTERMSIG(guard_status) : EXIT_OS;
 }
 

@@ -349,8 +349,8 @@ static void detach(struct guard *guard)
 	if (guard->front.fd < 0 || guard->aborting || run->background != BACKGROUND_HOLD || n == 0)
 		return;
 	if (!run->options.quiet)
-		print_notice("'%s' stays locked until %s exit%s; use -o to release it at once, or "
-			     "--children to wait",
+		print_notice("'%s' stays locked until %s exit%s; use -o to release it immediately, "
+			     "or --children to wait",
 			     run->locks[0].name, name_processes(work, n).s, n > 1 ? "" : "s");
 	report(guard->front.fd, GUARD_DETACHED, guard->status);
 	kill(run->front, SIGCHLD);

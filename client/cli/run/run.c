@@ -172,7 +172,7 @@ static void take_names(const struct invocation *inv, struct run *run, char *list
 		struct lock_wait *wait = &run->locks[i];
 
 		if (i > 0 && strcmp(names[i - 1], names[i]) == 0)
-			usage_error(inv, "lock '%s' is named twice", names[i]);
+			usage_error(inv, "lock '%s' is specified more than once", names[i]);
 		wait->conn = run->conn;
 		wait->options = &run->options;
 		wait->name = names[i];
@@ -226,7 +226,7 @@ static bool parse_arguments(struct invocation *inv, struct run *run)
 		OPT_TIME(0, "grace", &run->grace_ms, 0, TIME_MAX_MS,
 			 "Time between SIGTERM and SIGKILL (default: 1s)"),
 		OPT_STRING(0, "slot-env", &run->slot_variable, "VAR",
-			   "Set VAR to the slots held (zero-based)"),
+			   "Set VAR to the assigned slot numbers (zero-based)"),
 		OPT_BOOL('F', "no-fork", &no_fork, NULL),
 		OPT_BOOL('u', "unlock", &unlock, NULL),
 	};
@@ -254,14 +254,14 @@ static bool parse_arguments(struct invocation *inv, struct run *run)
 			    run->slot_variable);
 	run->argv = take_command(inv, &shell_text);
 	if (shell_text != NULL && run->argv[0] != NULL)
-		usage_error(inv, "-c cannot be used together with a command");
+		usage_error(inv, "cannot specify both -c and a command");
 	if (shell_text == NULL && run->argv[0] == NULL)
 		usage_error(inv, "missing command");
 	if (no_fork &&
 	    (run->background != BACKGROUND_HOLD || run->options.acquire.nest == REDMUTEX_NEST_YES))
 		usage_error(inv, "-F cannot be used with -o, --children or --nested");
 	if (run->argv[0] != NULL && run->argv[0][0] == '\0')
-		die(EXIT_NOT_FOUND, "the command is empty" HINT "is a variable unset?");
+		die(EXIT_NOT_FOUND, "the command is empty" HINT "check for an unset variable");
 
 	if (shell_text != NULL)
 		run->argv = shell_command(shell_text);

@@ -171,7 +171,7 @@ static bool load_main_command(struct table_loader *load, struct slot *slot)
 		return refuse(load, "unknown command");
 	if ((verb == STORE_RELEASE) != (slot->state == MUTEX_RELEASING) ||
 	    (verb != STORE_RELEASE && (verb == STORE_REPLACE) != (*slot->next != '\0')))
-		return refuse(load, "the command does not match the state");
+		return refuse(load, "pending command is inconsistent with the slot state");
 	slot->announce = record_text(load->record, "announce");
 	op = slot_new_op(slot, (enum store_verb)verb);
 	op->ttl_ms = get(load, "op_ttl_ms", TTL_MAX_MS);
@@ -228,11 +228,11 @@ static bool load_slot(struct table_loader *load, struct slot *slot, enum mutex_s
 	slot->choice =
 		flag(load, "stay_out") ? flag(load, "turn") ? FAIR_PAUSE : FAIR_REMOTE : FAIR_LOCAL;
 	if (*slot->next && state != MUTEX_SETTLING && state != MUTEX_RELEASING)
-		return refuse(load, "next value is set, but no command is pending");
+		return refuse(load, "slot has a replacement token but no pending command");
 	if (state == MUTEX_FREE)
 		return !claim_stands(claim) || refuse(load, "unexpected claim on a free slot");
 	if (!claim_stands(claim) || claim->lease.ttl_us == 0)
-		return refuse(load, "the state %s does not match the other fields",
+		return refuse(load, "state %s is inconsistent with the other fields",
 			      mutex_state_word(state));
 	if (state == MUTEX_SETTLING)
 		state = *slot->next ? MUTEX_HANDING_ON : MUTEX_ACQUIRING;
@@ -317,7 +317,7 @@ static bool load_mutex(struct table_loader *load)
 
 	load->mutex = NULL;
 	if (!section || !get_section(load, "place") || !len)
-		return refuse(load, "a mutex has no name, or no section");
+		return refuse(load, "missing name or section in mutex record");
 	load->mutex = table_peek(table, name, len);
 	if (!load->mutex)
 		load->mutex = table_add_mutex(table, section, name, len);
@@ -356,7 +356,7 @@ static bool end_putting_off(struct table_loader *load)
 	const struct credentials credentials = {.uid = (uid_t)get(load, "uid", UINT32_MAX)};
 
 	if (!owner || owner->backlog.n == 0 || (acquirer && acquirer->backlog.n == 0))
-		return refuse(load, "the index does not match the records");
+		return refuse(load, "index is inconsistent with the records");
 	owner->backlog.n--;
 	if (acquirer && acquirer != owner)
 		acquirer->backlog.n--;
@@ -398,7 +398,7 @@ static bool load_lock(struct table_loader *load)
 	if (record_has(load->record, "parent") && !parent)
 		return refuse(load, "lock refers to an unknown parent");
 	if (!parent && (slot->state != MUTEX_HELD || (slot->n_locks > 0 && !slot->claim.shared)))
-		return refuse(load, "a lock does not match the state");
+		return refuse(load, "lock record is inconsistent with the slot state");
 	if (!owner || (record_has(load->record, "acquirer") && !acquirer))
 		return refuse(load, "unknown lock holder");
 	if (flag(load, "ended") && (owner->kind != HOLDER_NOBODY || acquirer))
@@ -489,7 +489,7 @@ static bool load_placeholder(struct table_loader *load)
 	free(saved.note);
 	free(saved.command);
 	free(saved.dir);
-	return is_valid || refuse(load, "a kept place is malformed");
+	return is_valid || refuse(load, "malformed queue position record");
 }
 
 static bool load_onlooker(struct table_loader *load)
@@ -531,7 +531,7 @@ static bool load_cleanup(struct table_loader *load)
 	op->ttl_ms = get(load, "op_ttl_ms", TTL_MAX_MS);
 	if (task->hold_until_us) {
 		if (!get_string(load, "next", op->next) || *op->next != '~')
-			return refuse(load, "missing cooldown value in cleanup record with a hold");
+			return refuse(load, "missing cooldown value in cleanup record");
 		op->verb = STORE_COOLDOWN;
 		key_set_address(task->key_set, op, (unsigned)get(load, "at_slot", STORE_SLOTS_MAX));
 	}
@@ -554,7 +554,7 @@ static bool load_dead(struct table_loader *load)
 	char string[TOKEN_SIZE];
 
 	if (!get_string(load, "value", string))
-		return refuse(load, "a revoked value is not a token");
+		return refuse(load, "invalid token in revocation record");
 	cleanup_note_revoked(load->mutex, string, get(load, "until_us", TIME_MAX));
 	return true;
 }
@@ -568,7 +568,7 @@ static bool meet_configuration(struct table_loader *load)
 	struct mutex *mutex = load->mutex;
 
 	if (!mutex_makes_sense(mutex))
-		return refuse(load, "the state %s does not match the other fields",
+		return refuse(load, "state %s is inconsistent with the other fields",
 			      mutex_state_word(mutex_state(mutex)));
 	if (load->next_key_set)
 		mutex->next_key_set = load->next_key_set;
@@ -809,7 +809,7 @@ static void take_over(struct backlog *backlog, struct backlog_range range)
 {
 	struct put_off *later = container_of(backlog, struct put_off, backlog);
 	struct record_reader reader = {0};
-	char why[160] = "the index does not match the records";
+	char why[160] = "index is inconsistent with the records";
 	struct table_loader load = {
 		.table = later->table,
 		.finder = later->finder,

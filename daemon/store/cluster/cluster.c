@@ -381,7 +381,7 @@ static void cluster_free(struct store *store)
 	while (!LIST_EMPTY(&cluster->nodes))
 		node_close(LIST_FIRST(&cluster->nodes));
 	while ((redirect = TAILQ_FIRST(&cluster->closed))) {
-		redirect_refuse_all(cluster, redirect, "no longer used", false);
+		redirect_refuse_all(cluster, redirect, "connection no longer in use", false);
 		if (!TAILQ_EMPTY(&redirect->parked))
 			continue;
 		TAILQ_REMOVE(&cluster->closed, redirect, entry);

@@ -156,8 +156,8 @@ static void cluster_map(struct cluster *cluster, const redisReply *hash_slots)
 		hash_slot_assign(cluster, &cluster->hash_slots[i], map[i]);
 	free(map);
 	if (!cluster->known)
-		log_info("%s: a cluster of %u master%s", cluster->store.name, cluster->n_nodes,
-			 cluster->n_nodes == 1 ? "" : "s");
+		log_info("%s: discovered a cluster with %u master%s", cluster->store.name,
+			 cluster->n_nodes, cluster->n_nodes == 1 ? "" : "s");
 	cluster->known = true;
 }
 
@@ -165,7 +165,7 @@ static void cluster_map(struct cluster *cluster, const redisReply *hash_slots)
 static void cluster_not_told(struct cluster *cluster, const char *error, bool lasting)
 {
 	snprintf(cluster->failure, sizeof(cluster->failure),
-		 "cannot get the map of hash slots: node %.100s:%d: %.120s", cluster->asked.host,
+		 "cannot get the hash slot map from node %.100s:%d: %.120s", cluster->asked.host,
 		 cluster->asked.port, error);
 	cluster->lasting = lasting;
 	if (cluster_choose(cluster))

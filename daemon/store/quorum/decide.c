@@ -274,7 +274,7 @@ void round_fail(struct round *round, enum store_status status)
 
 	strcpy(why, round->text);
 	snprintf(round->text, sizeof(round->text),
-		 "%u of %u servers answered, %u are needed%s%.120s", n_definite(round),
+		 "only %u of %u servers replied (quorum is %u)%s%.120s", n_definite(round),
 		 round->quorum->n, majority(round->quorum), *why ? "; " : "", why);
 	round_answer(round, status);
 }

@@ -282,7 +282,7 @@ static void round_expire(struct round *round)
 
 		if (part->answered)
 			continue;
-		snprintf(text, sizeof(text), "%.100s: no answer within %lld ms",
+		snprintf(text, sizeof(text), "%.100s: no reply within %lld ms",
 			 quorum->members[i]->name, (long long)(round->timeout_us / MS_US));
 		round_note_text(round, text);
 		part->op.status = STORE_UNKNOWN;

@@ -152,8 +152,9 @@ static const char *conn_closed_text(const struct conn *conn)
 	if (conn->established)
 		return "the server closed the connection";
 	if (conn->session || conn->context->connection_type != REDIS_CONN_TCP)
-		return "connection closed at once; hint: bypass any proxy";
-	return "connection closed at once; hint: bypass any proxy, or use rediss:// for TLS";
+		return "connection closed immediately; hint: connect without a proxy";
+	return "connection closed immediately; hint: connect without a proxy, or use rediss:// for "
+	       "TLS";
 }
 
 /* Return: whether this errno means that the server closed the connection with input unread. */

@@ -233,8 +233,7 @@ enum handshake_result handshake_take(struct handshake *shake, const redisReply *
 	memcpy(refusal, shake->why, sizeof(refusal));
 	return handshake_fail(
 		shake, true,
-		"the server does not allow scripts (EVAL), which are needed to release locks: ",
-		refusal);
+		"the server rejected EVAL, which is required to release locks: ", refusal);
 }
 
 bool handshake_allows_transactions(const struct handshake *shake)

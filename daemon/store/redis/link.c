@@ -327,7 +327,7 @@ void link_init(struct link *link, const struct link_setup *setup, int64_t delay_
 
 void link_deinit(struct link *link)
 {
-	static const char why[] = "no longer used";
+	static const char why[] = "connection no longer in use";
 
 	conn_deinit(&link->conn);
 	if (!TAILQ_EMPTY(&link->sent))

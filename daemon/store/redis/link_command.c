@@ -158,7 +158,7 @@ static bool link_refuse_late(struct link *link, int64_t until_us)
 				 setup->n_links, ms);
 		else
 			snprintf(text, sizeof(text), "%s within %lld ms",
-				 link->hung ? "no answer" : "not connected", ms);
+				 link->hung ? "no reply" : "not connected", ms);
 		TAILQ_REMOVE(&link->waiting, op, entry);
 		setup->stats->timeouts++;
 		link_answer_failure(link, op, STORE_REFUSED, link->lasting, text);
@@ -181,7 +181,7 @@ void link_deadline_cb(evutil_socket_t fd, short what, void *arg)
 	now_us = link_now_us(link);
 	if (link_first_deadline_us(&link->sent) <= now_us) {
 		link->setup->stats->timeouts++;
-		snprintf(text, sizeof(text), "no answer within %lld ms",
+		snprintf(text, sizeof(text), "no reply within %lld ms",
 			 (long long)link->setup->command_timeout_ms);
 		link->hung = true;
 		link_fail(link, text, false);
@@ -530,7 +530,10 @@ static void link_redirected(struct link *link, struct store_op *op, const char *
 	if (link->setup->class->redirected(link, op, error))
 		return;
 	snprintf(text, sizeof(text), "%s%s",
-		 names_node ? "the server is a cluster node; use redis-cluster://: " : "", error);
+		 names_node
+			 ? "the server is a cluster node, which requires a redis-cluster:// url: "
+			 : "",
+		 error);
 	if (names_node)
 		link->setup->class->denied(link->setup, text, true);
 	link_answer_failure(link, op, STORE_REFUSED, names_node, text);

@@ -67,10 +67,10 @@ bool password_file_check(const char *path, char *why, size_t size)
 	else if (len > 0 && text_is_utf16(password, (size_t)len))
 		what = "is in UTF-16; save it as UTF-8";
 	else if (len > 0 && memchr(password, '\n', (size_t)len))
-		what = "has several lines, which are all part of the password";
+		what = "contains multiple lines; all of them are used as the password";
 	else if (len > 0 &&
 		 (isspace((unsigned char)password[0]) || isspace((unsigned char)password[len - 1])))
-		what = "begins or ends with a space, which is part of the password";
+		what = "has leading or trailing whitespace, which is used as part of the password";
 	if (what)
 		snprintf(why, size, "%s %s", path, what);
 	explicit_bzero(password, sizeof(password));

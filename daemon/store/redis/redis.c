@@ -207,10 +207,12 @@ static void redis_note_endless(struct redis *redis, const char *key)
 		return;
 	redis->endless[redis->n_endless++] = hash;
 	store_log(&redis->store, LOG_LEVEL_WARNING,
-		  "the key %s was set by another program and has no expiry; the lock is blocked "
-		  "until it is deleted%s",
+		  "the key %s was set by another program and has no expiry; the lock is "
+		  "unavailable until the key is deleted%s",
 		  key,
-		  redis->n_endless == ENDLESS_TOLD_MAX ? "; further such keys are not logged" : "");
+		  redis->n_endless == ENDLESS_TOLD_MAX
+			  ? "; suppressing further warnings of this kind"
+			  : "");
 }
 
 static void redis_log_failure(struct redis *redis, enum log_level level, const char *text)
@@ -283,12 +285,12 @@ static void redis_warn(const struct store *store, const struct handshake *shake)
 			  shake->maxmemory_policy);
 	if (!shake->has_log && !shake->has_snapshots)
 		store_log(store, LOG_LEVEL_WARNING,
-			  "persistence is off, so a restart of the server loses held locks; set "
-			  "appendonly to yes");
+			  "persistence is off, so held locks will be lost if the server restarts; "
+			  "set appendonly to yes");
 	else if (!shake->has_log)
 		store_log(store, LOG_LEVEL_INFO,
-			  "the server saves only snapshots, so a crash loses the latest locks; set "
-			  "appendonly to yes");
+			  "the server saves only snapshots, so recent locks may be lost in a "
+			  "crash; set appendonly to yes");
 	if (shake->version > 0 && shake->version < SERVER_VERSION(6, 0, 0))
 		store_log(store, LOG_LEVEL_WARNING,
 			  "the server is older than Redis 6.0, which is not supported");

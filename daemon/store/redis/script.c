@@ -433,10 +433,10 @@ static const char locate_keys[] =
 	"  local left = redis.pcall('PTTL', ARGV[i])\n"
 	"  local gone = type(left) == 'table' and string.find(left.err, 'non local key')\n"
 	"  if not gone then\n"
-	"    return redis.error_reply('TRYAGAIN some of its keys have not moved yet')\n"
+	"    return redis.error_reply('TRYAGAIN the lock is being migrated to another node')\n"
 	"  end\n"
 	"end\n"
-	"return redis.error_reply('ASK none of its keys is here')\n";
+	"return redis.error_reply('ASK the lock has moved to another node')\n";
 
 static void write_script(struct resp *out, const struct store_op *op,
 			 const struct script_caller *caller, enum script_form form)

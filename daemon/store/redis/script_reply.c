@@ -154,9 +154,8 @@ static bool script_read_check(struct store_op *op, const redisReply *reply)
 static void script_set_text(struct store_op *op, struct script_room *room, unsigned slot,
 			    const char *type)
 {
-	snprintf(room->text, sizeof(room->text),
-		 "%s%.32s is stored at the key %.160s, instead of a lock",
-		 type ? "a " : "a value of the wrong type", type ? type : "", op->key[slot].key);
+	snprintf(room->text, sizeof(room->text), "the key %.160s holds %s%.32s instead of a lock",
+		 op->key[slot].key, type ? "a " : "a value of the wrong type", type ? type : "");
 	op->text = room->text;
 }
 

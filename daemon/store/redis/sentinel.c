@@ -143,8 +143,8 @@ static void peer_log_failure(struct sentinel_peer *peer, const char *text)
 
 	peer->tried = true;
 	snprintf(sentinel->why, sizeof(sentinel->why),
-		 "no sentinel reports the master %.64s; %.64s:%d: %.100s", sentinel->name,
-		 peer->address.host, peer->address.port, text);
+		 "cannot get the address of master %.64s from any sentinel (%.64s:%d: %.100s)",
+		 sentinel->name, peer->address.host, peer->address.port, text);
 	if (log_throttle_note(&peer->log_throttle, text, sentinel_now_us(sentinel)))
 		log_warning("sentinel %s:%d: %s", peer->address.host, peer->address.port, text);
 }

@@ -86,7 +86,7 @@ static const char *last_reason(void)
 		return strerror(ERR_GET_REASON(error));
 	if (error)
 		reason = ERR_reason_error_string(error);
-	return reason ? reason : "no reason given";
+	return reason ? reason : "unknown error";
 }
 
 /* A key with a passphrase is an error, since a daemon can't ask for one. */
@@ -226,7 +226,8 @@ struct tls_session *tls_begin(struct tls *tls, redisContext *context, const char
 	 */
 	if (redisInitiateSSL(context, ssl) != REDIS_OK) {
 		if (!tls_failure(session, why, size, lasting))
-			snprintf(why, size, "TLS with '%s': %s", name, context->errstr);
+			snprintf(why, size, "TLS connection to '%s' failed: %s", name,
+				 context->errstr);
 		tls_end(session);
 		SSL_free(ssl);
 		return NULL;
@@ -307,12 +308,13 @@ bool tls_failure(const struct tls_session *session, char *why, size_t size, bool
 
 		/* Numbers above SSL_AD_REASON_OFFSET are alerts: a refusal by the server. */
 		*lasting = reason > SSL_AD_REASON_OFFSET;
-		snprintf(why, size, "TLS with '%s': %s", session->name, last_reason());
+		snprintf(why, size, "TLS connection to '%s' failed: %s", session->name,
+			 last_reason());
 		return true;
 	}
 	if (SSL_is_init_finished(session->ssl))
 		return false;
-	snprintf(why, size, "TLS with '%s': %s", session->name,
+	snprintf(why, size, "TLS connection to '%s' failed: %s", session->name,
 		 system_error ? strerror(system_error) : "the server closed the connection");
 	return true;
 }
