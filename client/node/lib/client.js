@@ -115,7 +115,10 @@ class Client {
             return this.lock(name, undefined, options);
         }
         if (typeof callback !== "function") {
-            throw new RedmutexError("invalid", "lock() needs a callback\nhint: without one, use acquire()");
+            throw new RedmutexError(
+                "invalid",
+                "lock() requires a callback\nhint: use acquire() to take a lock without one",
+            );
         }
         const lock = await this.acquire(name, options);
         let result;

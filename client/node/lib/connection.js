@@ -78,7 +78,7 @@ class Connection {
             throw this.#error;
         }
         if (line.length > MAX_REQUEST_BYTES) {
-            throw new RedmutexError("invalid", "the lock name and the options are too long for one request");
+            throw new RedmutexError("invalid", "request too long; use a shorter name or note");
         }
         const tag = String(this.#nextTag++);
         const sentAt = now();

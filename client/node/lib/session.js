@@ -82,7 +82,7 @@ class Session {
         signal?.throwIfAborted();
         const call = new AbortController();
         const abort = () => call.abort(signal?.reason);
-        const timeOut = () => call.abort(new RedmutexError("timed_out", "redmutexd did not answer in time"));
+        const timeOut = () => call.abort(new RedmutexError("timed_out", "timed out waiting for redmutexd"));
         const cancelAlarm = alarm(now() + wait + this.timeout, timeOut, this.timeout);
         signal?.addEventListener("abort", abort);
         this.#calls.add(call);

@@ -77,7 +77,10 @@ async function tryConnect(directory, uid) {
         return undefined;
     }
     if (!stat.isDirectory() || stat.uid !== uid || (stat.mode & 0o7777) !== 0o700) {
-        throw new RedmutexError("denied", `refusing to use ${directory}: it must be your directory, with mode 0700`);
+        throw new RedmutexError(
+            "denied",
+            `refusing to use ${directory}: it must be a directory owned by you with mode 0700`,
+        );
     }
     try {
         return await Connection.open(`${directory}/redmutexd.sock`);

@@ -145,7 +145,7 @@ test("invalid arguments are rejected before anything is sent", async () => {
         { take: 1.5 }, { toString: 1 }, 5, null]) {
         await assert.rejects(client.acquire("a", options), { code: "invalid" });
     }
-    await assert.rejects(client.lock("a", { wait: 0 }), { code: "invalid", message: /needs a callback/ });
+    await assert.rejects(client.lock("a", { wait: 0 }), { code: "invalid", message: /requires a callback/ });
     await assert.rejects(client.lock("a", () => 0, { wait: 0 }), { code: "invalid", message: /before the callback/ });
     assert.throws(() => new redmutex.Client({ socket: "user" }), { code: "invalid" });
 });

@@ -6,7 +6,7 @@
     with redmutex.lock("nightly", wait=60) as lock:
         store(report, fence=lock.fence)
 
-The module's functions use one client that the whole process shares. Create a `Client` to use another socket or other
+The module-level functions share one client per process. Create a `Client` to use a different socket or different
 timeouts. Times are in seconds. All exceptions derive from `Error`. For asyncio, use `redmutex.aio`.
 """
 
@@ -33,7 +33,7 @@ __all__ = [
 
 
 def client() -> Client:
-    """Return the shared client that the module's functions use."""
+    """Return the shared client used by the module-level functions."""
     return _shared
 
 

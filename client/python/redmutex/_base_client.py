@@ -107,25 +107,25 @@ class BaseClient(Generic[L, One, All]):
         All times are in seconds.
 
         wait: Raise `AlreadyLocked` after waiting this long. 0 tries once. The default is no limit.
-        ttl: The lease. The lock ends after this time unless it is extended or renewed.
-        renew: Whether the daemon renews the lease while the owner lives. The default is True without `ttl`,
-            and the configured value with it.
-        shared: Hold the lock together with other callers that pass `shared=True`.
+        ttl: The lease duration. The lock expires after this time unless it is extended or renewed.
+        renew: Whether the daemon renews the lease while the owner is alive. Defaults to True if `ttl` is not set,
+            and to the configured value otherwise.
+        shared: Take a shared lock instead of an exclusive one.
         take: How many slots to hold, or "all". They are granted together, and listed in the lock's `slots`.
-        hold: Keep others out for at least this long after the grant, even if the lock is released earlier.
+        hold: Block others for at least this long after acquiring the lock, even if it is released earlier.
         newest: Replace an earlier waiter on this host that passed `newest=True`. That waiter gets `Superseded`.
         priority: 0 to 100. Among this user's waiters, the highest priority is served first.
-        keep: If the wait ends without the lock, keep the position in the queue for this long.
-        ticket: Identifies a kept position. This user's next request with `keep` and the same ticket gets it back.
-        nested: Whether to run under a lock of the same name that an enclosing `redmutex run` holds. By default this
-            happens only with the user's daemon, and not with `wait=0`. True also nests under a parent process's lock.
-        owner: What the lock ends with: "connection", a process ID, or "none" (only a release or the end of the
-            lease). The default is this client.
+        keep: If the lock is not acquired, keep the queue position for this long.
+        ticket: Identifies a kept position, so that a later request with `keep` and the same ticket can reclaim it.
+        nested: Reuse the lock if a parent `redmutex run` holds it. This is the default with a per-user daemon, unless
+            `wait=0`. If True, a lock held by any parent process is reused as well.
+        owner: What the lock's lifetime is tied to: "connection", a process ID, or "none" (held until it is released or
+            expires). The default is this client.
         owner_pidfd: The owner as a pidfd, for a process in any pid namespace.
         note: A description of the holder, shown by `info()`.
         on_lost: Called with the lock when it is lost.
-        on_expiring: Called with the lock and the seconds left when the lease is about to expire, which is 5 seconds
-            or a third of the lease before its end, whichever is less. `extend()` may still succeed then.
+        on_expiring: Called with the lock and the remaining seconds shortly before the lease expires (5 seconds or a
+            third of the lease, whichever is less), in time to call `extend()`.
         cancel: In `redmutex.aio`, cancel the `async with` block when the lock is lost.
 
         If the lock is lost, leaving the block raises `LockLost`, unless the block raised an exception of its own.
@@ -365,13 +365,13 @@ AnyClient = BaseClient[Any, Any, Any]
 
 
 async def connect(client: AnyClient) -> None:
-    """Connect now, with a single attempt. Without this, the first call connects."""
+    """Connect now, without retrying. Optional: the client otherwise connects on first use."""
     client._connection.closed = False
     await client._connect(client._connection)
 
 
 async def close(client: AnyClient) -> None:
-    """Close the connection of this process or event loop, and release its locks, except those with another `owner`."""
+    """Close the connection and release its locks, except those acquired with a different `owner`."""
     connection = client._connection
     if connection.session.locks:
         connection.tick()

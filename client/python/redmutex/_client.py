@@ -77,7 +77,7 @@ class Lock(Blocks, _locks.ClientLock):
 
 
 class Locks(Blocks, _locks.ClientLocks[Lock]):
-    """Several acquired locks, sorted by name. Index it by position or by name."""
+    """A group of acquired locks, sorted by name. Supports indexing by position or by name."""
 
 
 class Guard(_guard.BaseGuard[T]):
@@ -103,11 +103,11 @@ class Guard(_guard.BaseGuard[T]):
     def acquire(self, blocking: Optional[bool] = None, timeout: Optional[float] = None) -> Any:
         """Acquire the lock and return it. Call `release()` on this object or on the result.
 
-        blocking: False tries once.
+        blocking: If False, do not wait.
         timeout: How many seconds to wait. -1 means no limit.
 
         With either argument, this returns False if the lock is busy, like `threading.Lock.acquire()`. With neither, it
-        waits for the `wait` that was passed to `lock()`, and then raises `AlreadyLocked`.
+        uses the `wait` passed to `lock()`, and raises `AlreadyLocked` on timeout.
         """
         return run_blocking(_guard.acquire(self, blocking, timeout)) or False
 
@@ -145,17 +145,17 @@ class Guard(_guard.BaseGuard[T]):
 class Client(_base_client.BaseClient[Lock, Guard[Lock], Guard[Locks]]):
     """A client of redmutexd. It connects on first use, and reconnects when the connection is lost.
 
-    socket: The daemon's socket, or "user" for the user's own daemon. The default is $REDMUTEX_SOCKET, or else
+    socket: The daemon's socket, or "user" for the per-user daemon. Defaults to $REDMUTEX_SOCKET if set, or
         /run/redmutexd/redmutexd.sock.
     timeout: Seconds to wait for a reply, in addition to any `wait`. An unreachable store raises `Unavailable` sooner.
     connect_timeout: Seconds to wait while the daemon has too many pending connections.
-    reconnect: Seconds for which a call keeps trying to connect. With 0, a lost connection stays closed until
-        `connect()`. By default the first connection is tried once; after that, a call tries for as long as it would
-        wait for its lock, but for 1 to 5 seconds. Unanswered requests are repeated, except `break_()` and
+    reconnect: Seconds to keep retrying a connection. With 0, a lost connection stays closed until
+        `connect()`. By default, the initial connection is not retried, and later ones are retried for the call's
+        `wait`, clamped to between 1 and 5 seconds. Unanswered requests are resent, except `break_()` and
         `dequeue()`.
 
-    Locks survive a restart or crash of a daemon that has a state file. Otherwise, and with `reconnect=0`, losing the
-    connection ends the locks (`disconnected`), unless they have another `owner`.
+    Locks survive a restart or crash of a daemon that has a state file. Otherwise, or with `reconnect=0`, a dropped
+    connection loses its locks (reason `disconnected`), unless they have a different `owner`.
 
     Any number of threads can share a client. A forked child gets its own connection, and holds none of the parent's
     locks. Do not use a client in a signal handler.

@@ -37,11 +37,11 @@ class ProtocolError(Error):
 
 
 class AlreadyLocked(ProtocolError, code="already_locked", exit_status=1):
-    """The lock is held, and did not become free in time."""
+    """The lock is held and did not become free in time."""
 
 
 class Deadlock(AlreadyLocked, exit_status=64):
-    """The caller, or a command that it runs under, already holds the lock, so it would wait forever."""
+    """The lock is already held by the caller or a parent command, so waiting would deadlock."""
 
 
 class UnlockFail(ProtocolError, RuntimeError, code="unlock_fail", exit_status=1):
@@ -49,7 +49,7 @@ class UnlockFail(ProtocolError, RuntimeError, code="unlock_fail", exit_status=1)
 
 
 class UnknownMutex(ProtocolError, code="unknown_mutex", exit_status=64):
-    """The name matches no section of the daemon's configuration."""
+    """The name does not match any section of the daemon's configuration."""
 
 
 class Denied(ProtocolError, code="denied", exit_status=77):
@@ -134,10 +134,10 @@ class LockLost(UnlockFail, exit_status=76):
 
 
 LOSS_CAUSES = {
-    "expired": "its lease ran out",
+    "expired": "its lease expired",
     "replaced": "its key in the store was deleted or overwritten",
     "released": "another client released it",
-    "unavailable": "the store was unreachable until the lease ran out",
+    "unavailable": "the store was unreachable until the lease expired",
     "broken": "an administrator removed it",
     "shutdown": "the daemon was stopped",
     "disconnected": "the connection to the daemon closed",

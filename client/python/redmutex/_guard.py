@@ -138,13 +138,13 @@ async def acquire(guard: BaseGuard[T], blocking: Optional[bool], timeout: Option
 
 
 async def release(guard: BaseGuard[T], rest: bool = True) -> None:
-    """Release the lock that this thread or task acquired last, or else one that another acquired.
+    """Release the lock most recently acquired by this thread or task or, failing that, by any other.
 
-    Raises `UnlockFail` if there is none, or if the caller holds none and its last attempt to acquire failed.
+    Raises `UnlockFail` if no lock is held, or if the caller holds no lock and its last `acquire()` failed.
     With `rest=False`, a lock with `hold=` skips its cooldown.
     """
     if guard._is_cleaning_up_failure():
-        raise UnlockFail(f"cannot release {guard._names()!r}: the caller's attempt to acquire it failed")
+        raise UnlockFail(f"cannot release {guard._names()!r}: the preceding acquire() failed")
     locks = guard._pop(in_block=False)
     if locks is None:
         raise UnlockFail(f"cannot release {guard._names()!r}: not acquired through this object, or already released")
@@ -152,7 +152,7 @@ async def release(guard: BaseGuard[T], rest: bool = True) -> None:
 
 
 async def locked(guard: BaseGuard[T]) -> bool:
-    """Return whether anyone, on any host, holds the lock (or any of the locks)."""
+    """Return whether the lock (or any lock in the group) is held on any host."""
     for request in guard._requests:
         if await _verbs.exists(guard._client, request.name):
             return True

@@ -86,7 +86,7 @@ def describe_busy(info: Info) -> Optional[str]:
     if info.held is not None:
         text += f" for {duration(info.held)}"
     if info.silent is not None:
-        text += f", but its host has been silent for {duration(info.silent)}"
+        text += f", but its host has not renewed it for {duration(info.silent)}"
     if info.holders is not None and info.holders > 1:
         text += f", shared by {info.holders} holders"
     # Another user chose the note, and the message may end up in a terminal.

@@ -40,9 +40,9 @@ class Held:
 
     @property
     def left(self) -> float:
-        """Seconds for which the lease is known to last, or 0 if the lock is not held.
+        """Remaining lease time in seconds, or 0 if the lock is not held.
 
-        The time is counted from before the request was sent, and includes any time that the machine was suspended.
+        This is a lower bound. It is measured from before the request was sent, and accounts for system suspend.
         """
         return min(lock._left() for lock in self._all())
 
@@ -203,9 +203,9 @@ class ClientLocks(Held, Sequence[L]):
 
 
 async def check(locks: Held) -> float:
-    """Return the seconds left of the lease, or raise `LockLost` if the lock was lost.
+    """Return the remaining lease time in seconds, or raise `LockLost` if the lock was lost.
 
-    This is cheap enough to call between the steps of a job. It waits for the daemon only if the known lease has ended.
+    This is cheap enough to call between the steps of a job. It blocks only if the lease appears to have expired.
     """
     for lock in locks._all():
         if lock._left() <= 0:
@@ -215,7 +215,7 @@ async def check(locks: Held) -> float:
 
 
 async def extend(locks: Held, ttl: Optional[float] = None) -> float:
-    """Make the lease last `ttl` seconds from now, and return the seconds left. The default is the previous ttl."""
+    """Extend the lease to `ttl` seconds from now (default: the previous ttl), and return the remaining time."""
     left = []
     for lock in locks._all():
         lock._left()

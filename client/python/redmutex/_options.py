@@ -21,8 +21,8 @@ SLOTS_MAX = 64
 
 # What the arguments of other lock libraries are called here.
 FOREIGN_ARGUMENTS = {
-    "timeout": "use wait= to limit the wait, or ttl= to limit how long the lock is held",
-    "blocking_timeout": "use wait= to limit the wait",
+    "timeout": "use wait= to set a timeout, or ttl= to limit how long the lock is held",
+    "blocking_timeout": "use wait= to set a timeout",
     "blocking": "use wait=0 to try once",
     "expire": "use ttl= to limit how long the lock is held",
 }

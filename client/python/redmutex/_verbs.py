@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 
 async def release(client: AnyClient, name: str, string: str, *, rest: bool = True) -> None:
-    """Release the lock whose token is `string`, whichever client of the daemon acquired it."""
+    """Release a lock by its token (`string`), even if another client acquired it."""
     await send_release(client, checked_name(name), checked_token(string), rest, None)
 
 
@@ -31,14 +31,14 @@ async def send_release(client: AnyClient, name: str, token: str, rest: bool, ove
 
 
 async def extend(client: AnyClient, name: str, string: str, ttl: Optional[float] = None) -> float:
-    """Make the lock whose token is `string` last `ttl` seconds from now, and return the seconds left."""
+    """Extend a lock, given its token (`string`), to `ttl` seconds from now. Return the remaining time."""
     options = {} if ttl is None else {"ttl": milliseconds("ttl", ttl, TTL_MIN_MS)}
     call = await client._call("EXTEND", [checked_name(name), checked_token(string)], options)
     return call.reply.seconds("ttl") or 0.0
 
 
 async def exists(client: AnyClient, name: str) -> bool:
-    """Return whether anyone, on any host, holds the lock."""
+    """Return whether the lock is held on any host."""
     return (await client._call("EXISTS", [checked_name(name)])).reply.words[:1] == ["true"]
 
 
@@ -67,9 +67,9 @@ async def info(client: AnyClient, name: str) -> Info:
 
 
 async def list_locks(client: AnyClient, pattern: Optional[str] = None, *, all_hosts: bool = False) -> list[Info]:
-    """List the locks that are configured or in use, and that this user may use. In `pattern`, * matches any text.
+    """List the configured and active locks that this user can access. In `pattern`, * matches any text.
 
-    all_hosts: Include the locks that only other hosts use. The daemon scans all keys of its stores for them.
+    all_hosts: Include locks used only on other hosts. This scans all keys in each store.
     """
     words = ["*"] if all_hosts else []
     if pattern is not None:
@@ -80,7 +80,7 @@ async def list_locks(client: AnyClient, pattern: Optional[str] = None, *, all_ho
 async def queue(client: AnyClient, name: str, *, all_hosts: bool = False) -> list[Info]:
     """List a lock's waiters on this host, in the order in which they will be served.
 
-    all_hosts: Merge in the waiters of other hosts, by the time they have waited. They have no `place`. This requires
+    all_hosts: Include waiters on other hosts, ordered by wait time. Their `place` is None. This requires
         `announce = yes`.
     """
     here: list[Info] = []
@@ -100,7 +100,7 @@ def seniority(waiter: Info) -> float:
 
 
 async def dequeue(client: AnyClient, name: str, place: int) -> Info:
-    """Remove the waiter at this position of `queue()`, counted from 1, and return it. The waiter gets `Cancelled`.
+    """Remove and return the waiter at the given position in `queue()` (1-based). The waiter gets `Cancelled`.
 
     Only an administrator can remove another user's waiter.
     """
@@ -109,7 +109,7 @@ async def dequeue(client: AnyClient, name: str, place: int) -> Info:
 
 
 async def set_slots(client: AnyClient, name: str, slots: int) -> None:
-    """Set how many callers can hold a lock at once. This needs the user's daemon, which remembers the number."""
+    """Set how many callers can hold a lock at once. This requires a per-user daemon, which saves the setting."""
     await client._call("SLOTS", [checked_name(name)], {"slots": str(int(slots))})
 
 
@@ -120,7 +120,7 @@ async def stats(client: AnyClient) -> dict[str, float]:
 
 
 async def break_(client: AnyClient, name: str, slot: Optional[int] = None) -> None:
-    """Take a lock away from its holder. Only root, the daemon's user and members of `admin_group` may do this."""
+    """Forcibly release a lock. Only root, the daemon's user and members of `admin_group` may do this."""
     options = {} if slot is None else {"slot": str(slot)}
     await client._call("BREAK", [checked_name(name)], options, repeat=False)
 

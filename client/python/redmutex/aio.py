@@ -6,8 +6,8 @@
     async with redmutex.aio.lock("nightly", wait=60) as lock:
         await store(report, fence=lock.fence)
 
-This module has the same names as `redmutex`, and the functions that wait are coroutines. They use one client that the
-whole process shares. Create a `Client` to use another socket or other timeouts.
+This module has the same names as `redmutex`, but its blocking functions are coroutines. They share one client per
+process. Create a `Client` to use a different socket or different timeouts.
 """
 
 from __future__ import annotations
@@ -211,7 +211,7 @@ class Lock(Blocks, _locks.ClientLock):
 
 
 class Locks(Blocks, _locks.ClientLocks[Lock]):
-    """Several acquired locks, sorted by name. Index it by position or by name."""
+    """A group of acquired locks, sorted by name. Supports indexing by position or by name."""
 
 
 class Guard(_guard.BaseGuard[T], AsyncContextManager[T]):
@@ -344,7 +344,7 @@ _shared = Client()
 
 
 def client() -> Client:
-    """Return the shared client that the module's functions use."""
+    """Return the shared client used by the module-level functions."""
     return _shared
 
 
