@@ -57,7 +57,7 @@ static void on_step(evutil_socket_t fd, short events, void *arg)
 
 	(void)fd;
 	(void)events;
-	printf("%s: %d steps to go\n", session->name, --session->steps_left);
+	printf("%s: %d steps remaining\n", session->name, --session->steps_left);
 	if (session->steps_left > 0) {
 		event_active(session->step, EV_TIMEOUT, 0);
 		return;
@@ -73,7 +73,7 @@ static void on_lost(redmutex_t *connection, const struct redmutex_event *event, 
 
 	(void)connection;
 	(void)arg;
-	fprintf(stderr, "%s: the lock was lost with %d steps to go: %s\n", session->name,
+	fprintf(stderr, "%s: lock lost with %d steps remaining: %s\n", session->name,
 		session->steps_left, event->reason);
 	event_del(session->step); /* another client may have the lock: no further step */
 	begin(session);

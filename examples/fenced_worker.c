@@ -48,7 +48,7 @@ int main(int argc, char **argv)
 
 	if (argc != 3 || redmutex_connect(&rm, NULL, NULL) < 0) {
 		fprintf(stderr, "%s\n",
-			argc != 3 ? "which mutex, and file?" : redmutex_error_text(NULL));
+			argc != 3 ? "usage: fenced_worker NAME FILE" : redmutex_error_text(NULL));
 		return EXIT_FAILURE;
 	}
 	options.wait_ms = 5000;
@@ -62,15 +62,15 @@ int main(int argc, char **argv)
 		return EXIT_FAILURE;
 	}
 	if (store_write(argv[2], second.fence, 2) != 0) {
-		fprintf(stderr, "%s: cannot be written\n", argv[2]);
+		fprintf(stderr, "cannot write to %s\n", argv[2]);
 		return EXIT_FAILURE;
 	}
 	/* The first holder wakes up late, and does not know that it has lost its lock. */
 	if (store_write(argv[2], first.fence, 1) != -1) {
-		fprintf(stderr, "%s: a late write got through\n", argv[2]);
+		fprintf(stderr, "%s: stale write was not rejected\n", argv[2]);
 		return EXIT_FAILURE;
 	}
-	printf("the late write was refused\n");
+	printf("stale write rejected\n");
 	redmutex_close(rm);
 	return EXIT_SUCCESS;
 }

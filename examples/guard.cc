@@ -44,13 +44,13 @@ int main(int argc, char **argv)
 
 	if (argc != 2 || redmutex_connect(&rm, nullptr, nullptr) < 0) {
 		std::fprintf(stderr, "%s\n",
-			     argc != 2 ? "which mutex?" : redmutex_error_text(nullptr));
+			     argc != 2 ? "usage: guard NAME" : redmutex_error_text(nullptr));
 		return EXIT_FAILURE;
 	}
 	try {
 		Guard guard(rm, argv[1]);
 		std::printf("fence %lld\n", guard.fence());
-		throw std::runtime_error("work has failed");
+		throw std::runtime_error("job failed");
 	} catch (const std::exception &failure) {
 		std::printf("%s\n", failure.what());
 	}

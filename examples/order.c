@@ -13,8 +13,8 @@
 /* One step. What it writes should carry the fence, and its target refuse smaller ones. */
 static void work(const char *step, const struct redmutex_lock *lock, int64_t left_ms)
 {
-	printf("%s under fence %lld, %s\n", step, (long long)lock->fence,
-	       left_ms > 1000 ? "with time left" : "in a hurry");
+	printf("%s (fence %lld)%s\n", step, (long long)lock->fence,
+	       left_ms > 1000 ? "" : ", lease about to expire");
 }
 
 int main(int argc, char **argv)
@@ -36,7 +36,7 @@ int main(int argc, char **argv)
 	options.wait_ms = 5000; /* in the queue, first come, first served */
 	options.ttl_ms = 30000; /* the lease */
 	options.renew = REDMUTEX_RENEW_YES;
-	options.note = "works on an order";
+	options.note = "processing an order";
 	error = redmutex_acquire(rm, name, &options, &lock);
 
 	for (size_t i = 0; error == 0 && i < sizeof(steps) / sizeof(*steps); i++) {

@@ -50,7 +50,7 @@ static int work_on(struct worker *worker, const char *order)
 	if (error < 0)
 		return error;
 	for (int step = 1; step <= 3 && !worker->lost; step++)
-		printf("%s: step %d under fence %lld\n", order, step, (long long)lock.fence);
+		printf("%s: step %d (fence %lld)\n", order, step, (long long)lock.fence);
 	return redmutex_release(rm, order, lock.lock);
 }
 
@@ -65,7 +65,7 @@ static void *work(void *arg)
 		snprintf(order, sizeof(order), "order-%d", rand_r(&seed) % (int)orders);
 		error = work_on(worker, order);
 		if (error < 0 && error != REDMUTEX_ECANCELLED)
-			fprintf(stderr, "%s is not done: %s\n", order, redmutex_error_text(rm));
+			fprintf(stderr, "%s failed: %s\n", order, redmutex_error_text(rm));
 	} while (error == 0 || error == REDMUTEX_EUNLOCK_FAIL);
 	return NULL;
 }

@@ -42,7 +42,8 @@ int main(int argc, char **argv)
 	redmutex_t *rm;
 
 	if (argc != 2 || redmutex_connect(&rm, NULL, NULL) < 0) {
-		fprintf(stderr, "%s\n", argc != 2 ? "which mutex?" : redmutex_error_text(NULL));
+		fprintf(stderr, "%s\n",
+			argc != 2 ? "usage: poll_loop NAME" : redmutex_error_text(NULL));
 		return EXIT_FAILURE;
 	}
 	options.wait_ms = REDMUTEX_FOREVER;

@@ -26,7 +26,8 @@ int main(int argc, char **argv)
 	redmutex_t *rm;
 
 	if (argc != 2 || redmutex_connect(&rm, NULL, NULL) < 0) {
-		fprintf(stderr, "%s\n", argc != 2 ? "which mutex?" : redmutex_error_text(NULL));
+		fprintf(stderr, "%s\n",
+			argc != 2 ? "usage: synchronize NAME" : redmutex_error_text(NULL));
 		return EXIT_FAILURE;
 	}
 	options.wait_ms = 5000;

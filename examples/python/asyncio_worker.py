@@ -11,7 +11,7 @@ import redmutex.aio
 async def steps(order, fence):
     for step in ("pack", "charge", "ship"):
         await asyncio.sleep(0.01)
-        print(f"{step} {order} under fence {fence}")
+        print(f"{step} {order} (fence {fence})")
 
 
 async def work_on(order):
@@ -20,7 +20,7 @@ async def work_on(order):
         async with redmutex.aio.lock(f"order-{order}", wait=10, cancel=True) as lock:
             await steps(order, lock.fence)
     except redmutex.LockLost as error:
-        print(f"{error}; the next holder has to finish the order", file=sys.stderr)
+        print(f"{error}; leaving the order to the next holder", file=sys.stderr)
 
 
 async def main(orders):

@@ -12,17 +12,17 @@ import sys
 import redmutex
 
 
-@redmutex.lock("report", wait=60, note="writes the report")
+@redmutex.lock("report", wait=60, note="writing the report")
 def write_report(number):
     """Only one worker at a time runs this function, across all hosts."""
-    return f"report {number} by one worker at a time"
+    return f"report {number} written"
 
 
 def skip_if_running(name):
     """A task that is skipped while another worker runs it."""
     try:
         with redmutex.lock(f"order-{name}", wait=0) as lock:
-            return f"{name} under fence {lock.fence}"
+            return f"{name} done (fence {lock.fence})"
     except redmutex.AlreadyLocked:
         return f"{name} is already running"
 

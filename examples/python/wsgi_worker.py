@@ -17,7 +17,7 @@ import redmutex
 
 def work_on(order, fence):
     """Pass the fence with each write, so that the database can reject a stale holder."""
-    return f"order {order} processed under fence {fence}\n"
+    return f"order {order} processed (fence {fence})\n"
 
 
 def application(environ, start_response):

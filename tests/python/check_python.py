@@ -1057,7 +1057,7 @@ class Examples(Base):
 
     def test_prefork_worker(self):
         printed = self.run_program(self.example("prefork_worker.py"))
-        self.assertEqual(printed.count("by one worker at a time"), 6)
+        self.assertEqual(printed.count(" written\n"), 6)
         self.assertIn("still the leader", printed)
 
     def test_asyncio_worker(self):
