@@ -110,7 +110,7 @@ AS_IF([test "x$enable_sanitizers" != xno],
 # check comes after the sanitizers, which rule out static linking.
 AC_ARG_ENABLE([static-command],
 	[AS_HELP_STRING([--enable-static-command],
-		[link redmutex(1) statically; it then needs a rebuild for each update of the C library])],
+		[link redmutex(1) statically; requires a rebuild to pick up C library updates])],
 	[], [enable_static_command=no])
 static_command=no
 AS_IF([test "x$enable_static_command" != xno],

@@ -227,7 +227,7 @@ remove_old_policy()
 		as_root rm -f "$policy"
 	elif [ -d /run/systemd/system ] && [ "$(cat "$policy" 2>/dev/null)" = $'#!/bin/sh\nexit 101' ]; then
 		echo "warning: $policy prevents newly installed services from starting"
-		echo "hint: release 0.3.0 and earlier could leave it behind; if it is not yours: sudo rm $policy"
+		echo "hint: it may be left over from redmutexd 0.3.0 or earlier; if you did not create it, run: sudo rm $policy"
 	fi
 }
 

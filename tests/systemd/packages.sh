@@ -116,11 +116,11 @@ ok "package: a fault in the configuration is named, and the version before goes 
 
 inside install -D /lib/systemd/system/redmutexd.service /usr/local/lib/systemd/system/redmutexd.service
 install_package this
-grep -F 'hides this package' "$cache/install.log" >/dev/null || fail "the unit of make install is not named"
+grep -F 'overrides this package' "$cache/install.log" >/dev/null || fail "the unit of make install is not named"
 inside rm -r /usr/local/lib/systemd
 inside systemctl daemon-reload
 install_package this
-grep -F 'hides this package' "$cache/install.log" && fail "a unit that is gone is named"
+grep -F 'overrides this package' "$cache/install.log" && fail "a unit that is gone is named"
 ok "package: it warns if make install hides it"
 
 remove_packages()
