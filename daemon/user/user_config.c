@@ -92,10 +92,10 @@ static void report_missing(conf_error_fn *report, void *arg)
 	char link[PATH_MAX], *text;
 
 	user_link_find(user_state_files(), USER_LINK_REDIS, link);
-	text = xasprintf(
-		"the file no longer exists, but was last configured to use Redis" PROTO_TEXT_HINT
-		"restore it, or switch to local locks: rm '%s'",
-		link);
+	text = xasprintf("configuration file not found, but the previous configuration used "
+			 "Redis" PROTO_TEXT_HINT
+			 "restore the file, or switch to local locks with: rm '%s'",
+			 link);
 	report(arg, loaded.path, 0, text);
 	free(text);
 }

@@ -94,8 +94,8 @@ class Redis(User):
                 self.write_conf(LOCAL, f"{THROWAWAY['HOME']}/.config")
                 for env in (THROWAWAY, LOGIN):
                     message = self.user("run", "-n", "deploy", "--", "true", env=env, status=69)[1]
-                    self.assertIn(f"{path}: the file no longer exists, but was last configured to use Redis\nhint: ",
-                                  message)
+                    self.assertIn(f"{path}: configuration file not found, but the previous configuration used Redis\n"
+                                  "hint: ", message)
                 os.rename(f"{path}.away", path)
         self.assert_busy("deploy")
         os.unlink(path)

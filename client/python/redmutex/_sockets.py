@@ -65,7 +65,8 @@ def connect_error(address: str, error: OSError) -> Error:
         )
     problem = f"cannot connect to {address}: {error.strerror or error}"
     if error.errno == errno.EACCES:
-        return Denied(f"{problem}\nhint: ask to join the socket's group, or set REDMUTEX_SOCKET=user")
+        hint = "ask an administrator to add you to the socket's group, or set REDMUTEX_SOCKET=user"
+        return Denied(f"{problem}\nhint: {hint}")
     if error.errno in (errno.EPERM, errno.EAFNOSUPPORT):
         kind = Denied if error.errno == errno.EPERM else ConnectFailed
         return kind(f"{problem}\nhint: a sandbox blocked the connection; allow Unix sockets in it")

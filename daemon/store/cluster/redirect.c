@@ -167,7 +167,8 @@ static bool redirect_refuse_late(struct cluster *cluster, struct redirect *redir
 		else if (*cluster->failure)
 			snprintf(why, sizeof(why), "%s", cluster->failure);
 		else
-			snprintf(why, sizeof(why), "timed out waiting for the node of hash slot %u",
+			snprintf(why, sizeof(why),
+				 "timed out waiting for the node that serves hash slot %u",
 				 (unsigned)(redirect->hash_slot - cluster->hash_slots));
 		cluster_refuse(cluster, op, why, false);
 		any = true;

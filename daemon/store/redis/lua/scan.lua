@@ -5,7 +5,7 @@ local pattern, cursor = unpack(ARGV)
 local literal = string.gsub(string.match(pattern, '^[^*]*'), '[?%[%]\\]', '\\%0')
 local batch = redis.pcall('SCAN', cursor, 'MATCH', '*' .. literal .. '*', 'COUNT', 1000)
 if batch.err then
-  return redis.error_reply('NOPERM listing all hosts needs +scan in the ACL rule: ' .. batch.err)
+  return redis.error_reply('NOPERM listing all hosts requires +scan in the ACL rule: ' .. batch.err)
 end
 local keys = {}
 for _, key in ipairs(batch[2]) do
