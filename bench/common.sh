@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # SPDX-License-Identifier: MIT
 #
-# For the scripts of this folder, which source it when they are about to begin: a folder, $work, and
+# For the scripts of this directory, which source it when they are about to begin: a directory, $work, and
 # processes, $pids, that end with the script.
 
 work=$(mktemp -d /tmp/redmutex-bench.XXXXXX)

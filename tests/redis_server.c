@@ -223,7 +223,7 @@ static bool server_run(struct redis_server *server)
 	return server_await(server);
 }
 
-static void server_make_folder(struct redis_server *server)
+static void server_make_directory(struct redis_server *server)
 {
 	ck_assert_msg(redis_server_installed(), "there is no redis-server");
 	*server = (struct redis_server){.dir = "/tmp/redmutexd-redis-XXXXXX"};
@@ -258,13 +258,13 @@ static void server_start_with(struct redis_server *server, bool tcp, const char 
 
 void redis_server_start(struct redis_server *server, bool tcp, const char *const *args)
 {
-	server_make_folder(server);
+	server_make_directory(server);
 	server_start_with(server, tcp, args);
 }
 
 void redis_server_start_tls(struct redis_server *server, const char *const *args)
 {
-	server_make_folder(server);
+	server_make_directory(server);
 	server->tls = true;
 	server_start_with(server, true, args);
 }
@@ -273,7 +273,7 @@ void redis_server_start_sentinel(struct redis_server *server, bool tls, const ch
 {
 	int fd;
 
-	server_make_folder(server);
+	server_make_directory(server);
 	server->tls = tls;
 	/* A sentinel needs a file for its state. */
 	snprintf(server->config, sizeof(server->config), "%s/sentinel.conf", server->dir);
@@ -299,7 +299,7 @@ void redis_server_kill(struct redis_server *server)
 	}
 }
 
-static void remove_folder(const char *path)
+static void remove_directory(const char *path)
 {
 	DIR *dir = opendir(path);
 	struct dirent *file;
@@ -316,7 +316,7 @@ static void remove_folder(const char *path)
 void redis_server_stop(struct redis_server *server)
 {
 	redis_server_kill(server);
-	remove_folder(server->dir);
+	remove_directory(server->dir);
 	for (size_t i = 0; i < REDIS_SERVER_ARGS; i++)
 		free(server->args[i]);
 	*server = (struct redis_server){0};

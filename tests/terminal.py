@@ -22,7 +22,7 @@ import time
 
 WAIT_S = 60
 SRCDIR = os.path.abspath(os.environ.get("srcdir", "."))
-folder = tempfile.mkdtemp(prefix="rmx")
+directory = tempfile.mkdtemp(prefix="rmx")
 children = []
 
 
@@ -33,7 +33,7 @@ def clean_up():
             os.waitpid(pid, 0)
         except (ProcessLookupError, ChildProcessError):
             pass
-    shutil.rmtree(folder, ignore_errors=True)
+    shutil.rmtree(directory, ignore_errors=True)
 
 
 atexit.register(clean_up)
@@ -51,8 +51,8 @@ def until(what, true):
 
 
 def spawn_daemon():
-    with open(os.path.join(folder, "log"), "a", encoding="utf-8") as log:
-        return subprocess.Popen(["daemon/redmutexd", "-c", os.path.join(folder, "ini")], stderr=log).pid
+    with open(os.path.join(directory, "log"), "a", encoding="utf-8") as log:
+        return subprocess.Popen(["daemon/redmutexd", "-c", os.path.join(directory, "ini")], stderr=log).pid
 
 
 def restart_daemon():
@@ -65,7 +65,7 @@ def restart_daemon():
 
 def start_daemon(sections):
     """Starts a daemon with these mutexes. Child processes find it, and `redmutex`, in their environment."""
-    ini, path = os.path.join(folder, "ini"), os.path.join(folder, "sock")
+    ini, path = os.path.join(directory, "ini"), os.path.join(directory, "sock")
     with open(ini, "w", encoding="utf-8") as file:
         file.write(f"[redmutexd]\nsocket = {path}\n{sections}")
     children.append(spawn_daemon())

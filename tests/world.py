@@ -93,9 +93,9 @@ class Process:
     """A server process with a temporary directory. It ends with the thread that started it."""
 
     def __init__(self):
-        self.folder = tempfile.mkdtemp(prefix="rmx")
-        self.path = os.path.join(self.folder, "sock")
-        self.log = os.path.join(self.folder, "log")
+        self.directory = tempfile.mkdtemp(prefix="rmx")
+        self.path = os.path.join(self.directory, "sock")
+        self.log = os.path.join(self.directory, "log")
         self.process = None
         living.append(self)
 
@@ -121,7 +121,7 @@ class Process:
             self.process.kill()
             self.process.wait()
             self.process = None
-        shutil.rmtree(self.folder, ignore_errors=True)
+        shutil.rmtree(self.directory, ignore_errors=True)
         if self in living:
             living.remove(self)
 
@@ -137,7 +137,7 @@ class Daemon(Process):
         """before: a command with arguments that starts the daemon, such as unshare(1)."""
         super().__init__()
         self.before = before
-        self.ini = os.path.join(self.folder, "ini")
+        self.ini = os.path.join(self.directory, "ini")
         self.configure(sections, settings)
         if start:
             self.start()
@@ -175,7 +175,7 @@ class Redis(Process):
         self.start()
 
     def start(self):
-        argv = [REDIS, "--port", "0", "--unixsocket", self.path, "--save", "", "--dir", self.folder]
+        argv = [REDIS, "--port", "0", "--unixsocket", self.path, "--save", "", "--dir", self.directory]
         self.process = spawn([*argv, *self.arguments], self.log)
         until("redis-server", lambda: self.ask("PING") == b"PONG")
 

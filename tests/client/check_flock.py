@@ -24,7 +24,7 @@ if shutil.which("flock") is None:
     sys.exit(77)
 
 PROMPT = "READY> "
-LOCKS = (f"flock {terminal.folder}/file", "redmutex run m --")
+LOCKS = (f"flock {terminal.directory}/file", "redmutex run m --")
 C, Z = "\x03", "\x1a"
 ATTEMPTS = 5
 
@@ -210,7 +210,7 @@ def run(lock, text):
 
 
 terminal.start_daemon("[defaults]\nurl = local:\n[mutex m]\nkey = m\n")
-os.environ["D"] = terminal.folder
+os.environ["D"] = terminal.directory
 os.environ["PS1"] = PROMPT
 os.environ["SERVICE"] = "echo $$ >$D/service; exec sleep 9"
 for number in (signal.SIGINT, signal.SIGQUIT, signal.SIGHUP):

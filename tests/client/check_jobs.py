@@ -40,7 +40,7 @@ class Jobs(unittest.TestCase):
     def system_daemon(self, keys: str = "") -> Daemon:
         daemon = Daemon(f"[mutex build]\nurl = local:\n{keys}\n", "socket_mode = 0666")
         self.addCleanup(daemon.end)
-        os.chmod(daemon.folder, 0o755)
+        os.chmod(daemon.directory, 0o755)
         self.socket = daemon.path
         return daemon
 

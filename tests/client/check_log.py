@@ -24,7 +24,7 @@ class Log(unittest.TestCase):
     def setUp(self) -> None:
         self.daemon = world.Daemon("", start=False)
         self.addCleanup(self.daemon.end)
-        self.home = Path(self.daemon.folder)
+        self.home = Path(self.daemon.directory)
         self.daemon.configure("[mutex *]\nurl = local:\n", f"state_file = {self.home}/state")
         self.env = {"PATH": os.environ["PATH"], "REDMUTEX_SOCKET": self.daemon.path, "HOME": str(self.home),
                     "TZ": "UTC", "LC_ALL": "C.UTF-8"}

@@ -42,7 +42,7 @@ class Names(unittest.TestCase):
         self.addCleanup(self.redis.end)
         self.daemon = world.Daemon("", start=False)
         self.addCleanup(self.daemon.end)
-        self.metrics = os.path.join(self.daemon.folder, "metrics")
+        self.metrics = os.path.join(self.daemon.directory, "metrics")
         self.daemon.configure(SECTIONS.format(url=self.redis.url), f"metrics_listen = {self.metrics}")
         self.daemon.start()
 
@@ -127,7 +127,7 @@ class Names(unittest.TestCase):
 
     @unittest.skipUnless(OLD, "REDMUTEX_0_3 names no installation of release 0.3.0")
     def test_way_back_to_an_older_release_loses_no_lock(self) -> None:
-        program = os.path.join(self.daemon.folder, "redmutexd")
+        program = os.path.join(self.daemon.directory, "redmutexd")
         self.daemon.stop()
         self.daemon.configure(f"[mutex *]\nurl = {self.redis.url}\n")
         self.daemon.before = ["sh", "-c", 'shift; exec "$0" "$@"', shutil.copy(world.DAEMON, program)]

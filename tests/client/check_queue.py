@@ -35,7 +35,7 @@ class Queue(Jobs):
         """Like system_daemon(), with a state file and further settings."""
         daemon = Daemon("", start=False)
         self.addCleanup(daemon.end)
-        os.chmod(daemon.folder, 0o755)
+        os.chmod(daemon.directory, 0o755)
         self.socket = daemon.path
         self.configure(daemon, keys, settings)
         daemon.start()
@@ -44,7 +44,7 @@ class Queue(Jobs):
     def configure(self, daemon: Daemon, keys: str, settings: str = "") -> None:
         daemon.configure(
             f"[mutex build]\nurl = local:\n{keys}\n",
-            f"socket_mode = 0666\nstate_file = {daemon.folder}/state\n{settings}",
+            f"socket_mode = 0666\nstate_file = {daemon.directory}/state\n{settings}",
         )
 
     def signal_and_wait(self, daemon: Daemon, number: int, metric: str) -> None:

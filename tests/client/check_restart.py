@@ -312,7 +312,7 @@ class Protocol(ServiceCase):
             self.skipTest("needs root")
         token = self.peer().acquire("local-a")
         self.restart(CRASH)
-        os.chmod(self.daemon.folder, 0o755)
+        os.chmod(self.daemon.directory, 0o755)
         os.chmod(self.socket, 0o666)
         os.seteuid(own_machine.ALICE)
         try:

@@ -104,7 +104,7 @@ class Cell:
             url = self.redis.url
         state = os.path.join(tempfile.mkdtemp(), "state")
         self.daemon = world.Daemon(f"[mutex m]\nurl = {url}\nkey = m\n", f"socket_mode = 0666\nstate_file = {state}")
-        os.chmod(self.daemon.folder, 0o755)
+        os.chmod(self.daemon.directory, 0o755)
         os.environ["REDMUTEX_SOCKET"] = self.daemon.path
 
     def ask(self, request: str) -> str:

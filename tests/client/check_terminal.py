@@ -136,7 +136,7 @@ def the_wait_is_one_line_that_is_kept_up_to_date_and_then_gone(shell):
 
 def a_wait_is_shown_to_a_person_only(shell):
     lock = redmutex("acquire", "--detach", "m").stdout.strip()
-    log = f"{terminal.folder}/wait"
+    log = f"{terminal.directory}/wait"
     shell.type(f"redmutex run -w 1.5 m true 2>{log}; redmutex run --quiet -w 1.5 m true\n")
     shell.see("true\r\n" + PROMPT)
     with open(log, encoding="utf-8") as file:

@@ -48,9 +48,9 @@ class Situations(User):
     def test_runtime_directories(self):
         own = "/tmp/runtime-me"
         os.mkdir(own, mode=0o700)
-        for folder in (f"/run/user/{UID}/", f"/var/run/user/{UID}", own, "/nowhere", "relative"):
-            with self.subTest(folder):
-                self.check(env={**LOGIN, "XDG_RUNTIME_DIR": folder})
+        for directory in (f"/run/user/{UID}/", f"/var/run/user/{UID}", own, "/nowhere", "relative"):
+            with self.subTest(directory):
+                self.check(env={**LOGIN, "XDG_RUNTIME_DIR": directory})
 
     def test_private_tmp(self):
         self.check(PRIVATE_TMP)

@@ -31,7 +31,7 @@ class Job:
     def __init__(self, daemon: Daemon, text: str, fed: bool = False) -> None:
         self.process = subprocess.Popen(
             ["sh", "-c", text], stdin=subprocess.PIPE if fed else subprocess.DEVNULL,
-            stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, cwd=daemon.folder,
+            stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, cwd=daemon.directory,
             env={**os.environ, "REDMUTEX_SOCKET": daemon.path, "PATH": f"{BUILD}/client:{os.environ['PATH']}"},
         )
 
@@ -137,7 +137,7 @@ def a_program_that_holds_the_lock_may_release_it_for_its_child(daemon: Daemon) -
 def its_own_new_lock_is_no_outer_one(daemon: Daemon) -> None:
     """The test plays a daemon that answers INFO with the grant before it answers ACQUIRE."""
     with socket.socket(socket.AF_UNIX) as listener:
-        listener.bind(f"{daemon.folder}/played")
+        listener.bind(f"{daemon.directory}/played")
         listener.listen()
         job = Job(daemon, "exec redmutex -s played run --verbose m true")
         with listener.accept()[0] as peer, peer.makefile("r") as requests:
@@ -168,7 +168,7 @@ def work_in_the_background_outlives_a_loss(daemon: Daemon) -> None:
     job = Job(daemon, "redmutex run m sh -c 'exec 9<&0; echo $PPID >guard; cat <&9 &' && echo ended", fed=True)
     job.says("redmutex: 'm' stays locked until .*\n")
     job.says("ended\n")
-    guard = Path("/proc", Path(daemon.folder, "guard").read_text().strip(), "exe")
+    guard = Path("/proc", Path(daemon.directory, "guard").read_text().strip(), "exe")
     Job(daemon, "redmutex break m").end()
     until("the end of the guard", lambda: not guard.exists())
     assert job.process.stdin is not None

@@ -206,9 +206,9 @@ void script_start(struct script *script, const char *const *steps)
 	struct sockaddr_un address = {.sun_family = AF_UNIX};
 
 	*script = (struct script){.steps = steps};
-	strcpy(script->folder, "/tmp/redmutex-script-XXXXXX");
-	ck_assert_ptr_nonnull(mkdtemp(script->folder));
-	snprintf(script->path, sizeof(script->path), "%s/sock", script->folder);
+	strcpy(script->directory, "/tmp/redmutex-script-XXXXXX");
+	ck_assert_ptr_nonnull(mkdtemp(script->directory));
+	snprintf(script->path, sizeof(script->path), "%s/sock", script->directory);
 	strcpy(address.sun_path, script->path);
 	script->listen_fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
 	ck_assert_int_ge(script->listen_fd, 0);
@@ -230,6 +230,6 @@ void script_end(struct script *script)
 	close(script->go[0]);
 	close(script->go[1]);
 	unlink(script->path);
-	rmdir(script->folder);
+	rmdir(script->directory);
 	ck_assert_msg(script->failure[0] == '\0', "%s", script->failure);
 }

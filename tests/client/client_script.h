@@ -23,7 +23,7 @@ struct script {
 	const char *const *steps;
 	int listen_fd;
 	int go[2]; /* the pipe of script_go() */
-	char folder[64];
+	char directory[64];
 	char path[96];
 	char failure[512]; /* the first failure; "": none */
 	unsigned reads;	   /* number of reads, which shows in how many batches the client sent */

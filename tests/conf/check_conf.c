@@ -367,22 +367,23 @@ START_TEST(faults_of_included_files_are_told_with_their_name)
 			   "fence = 2\n");
 		write_text("2.inc", "key = 1\n[mutex a]\nurl = z:\n[mutex b]\nurl = z:\n");
 		ck_assert_int_eq(mkdir(strcat(strcpy(expected, dir), "/3.inc"), 0700), 0);
-		with_folder("r.ini:2: include: {}/3.inc: expected a file, found a directory\n"
-			    "r.ini:2: include: no such file: none.inc\n"
-			    "1.inc:1: [redmutexd]: an included file may contain only [mutex NAME] "
-			    "sections\n"
-			    "1.inc:3: [defaults]: an included file may contain only [mutex NAME] "
-			    "sections\n"
-			    "1.inc:7: fence: expected no or yes, got \"2\"\n"
-			    "2.inc:1: key: expected a [section] before the first key\n"
-			    "2.inc:2: [mutex a]: duplicate section; move its keys to the one at "
-			    "{}/1.inc:5\n",
-			    expected);
+		with_directory(
+			"r.ini:2: include: {}/3.inc: expected a file, found a directory\n"
+			"r.ini:2: include: no such file: none.inc\n"
+			"1.inc:1: [redmutexd]: an included file may contain only [mutex NAME] "
+			"sections\n"
+			"1.inc:3: [defaults]: an included file may contain only [mutex NAME] "
+			"sections\n"
+			"1.inc:7: fence: expected no or yes, got \"2\"\n"
+			"2.inc:1: key: expected a [section] before the first key\n"
+			"2.inc:2: [mutex a]: duplicate section; move its keys to the one at "
+			"{}/1.inc:5\n",
+			expected);
 		expect_faults("[redmutexd]\ninclude = *.inc none.inc\n", expected);
 	}
 END_TEST
 
-START_TEST(wild_characters_in_the_folder_are_no_pattern)
+START_TEST(wild_characters_in_the_directory_are_no_pattern)
 	{
 		char path[128];
 		struct conf *conf;
@@ -727,7 +728,7 @@ static Suite *conf_suite(void)
 	tcase_add_test(tcase, included_files_add_mutexes_in_order);
 	tcase_add_loop_test(tcase, quotes_keep_a_pattern_with_spaces_together, 0, 3);
 	tcase_add_test(tcase, faults_of_included_files_are_told_with_their_name);
-	tcase_add_test(tcase, wild_characters_in_the_folder_are_no_pattern);
+	tcase_add_test(tcase, wild_characters_in_the_directory_are_no_pattern);
 	suite_add_tcase(suite, tcase);
 
 	tcase = tcase_create("dump");

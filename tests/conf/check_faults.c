@@ -218,7 +218,7 @@ START_TEST(faulty_files_are_refused_with_line_and_expectation)
 	{
 		char expected[4096];
 
-		with_folder(faulty[_i].expected, expected);
+		with_directory(faulty[_i].expected, expected);
 		expect_faults(faulty[_i].text, expected);
 	}
 END_TEST

@@ -369,9 +369,9 @@ START_TEST(a_password_file_is_looked_into)
 		write_text("p", passwords[_i].bytes);
 		conf = load_text("[mutex a]\nurl = x:\npassword_file = p\n");
 		if (passwords[_i].fault || passwords[_i].warning) {
-			with_folder(passwords[_i].fault ? passwords[_i].fault
-							: passwords[_i].warning,
-				    expected);
+			with_directory(passwords[_i].fault ? passwords[_i].fault
+							   : passwords[_i].warning,
+				       expected);
 			snprintf(text, sizeof(text), "r.ini:3: password_file: %s\n", expected);
 		}
 		ck_assert_str_eq(passwords[_i].fault ? faults : warnings_of(conf), text);

@@ -123,7 +123,7 @@ void teardown(void)
 	ck_assert_int_eq(system(command), 0);
 }
 
-void with_folder(const char *text, char *out)
+void with_directory(const char *text, char *out)
 {
 	for (; *text; text++) {
 		/* `{}` without a slash is part of a key. */

@@ -31,7 +31,7 @@ void expect_faults(const char *text, const char *expected);
 /* The warnings in the format of `errors`, valid until the next call. */
 char *warnings_of(const struct conf *conf);
 /* Copies the text, and replaces `{}/` by the temporary directory and a slash. */
-void with_folder(const char *text, char *out);
+void with_directory(const char *text, char *out);
 /* Return: the output of --dump-config; the caller frees it */
 char *dump(const struct conf *conf);
 

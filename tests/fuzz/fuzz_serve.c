@@ -216,7 +216,7 @@ struct visitor {
 };
 
 static struct visitor visitors[N_VISITORS];
-static char folder[] = "/tmp/redmutexd-fuzz-XXXXXX";
+static char directory[] = "/tmp/redmutexd-fuzz-XXXXXX";
 static struct sockaddr_un socket_address = {.sun_family = AF_UNIX};
 static struct sockaddr_un metrics_address = {.sun_family = AF_UNIX};
 static char last_lock[PROTO_LOCK_LEN + 1];
@@ -359,7 +359,7 @@ static struct conf *load_conf(void)
 	struct conf *conf;
 	int fd = memfd_create("fuzz.ini", MFD_CLOEXEC);
 
-	CHECK(fd >= 0 && dprintf(fd, sections, folder) > 0);
+	CHECK(fd >= 0 && dprintf(fd, sections, directory) > 0);
 	snprintf(path, sizeof(path), "/proc/self/fd/%d", fd);
 	conf = conf_load(path, conf_is_bad, NULL);
 	CHECK(conf != NULL);
@@ -472,16 +472,17 @@ static void remove_directory(void)
 {
 	unlink(socket_address.sun_path);
 	unlink(metrics_address.sun_path);
-	rmdir(folder);
+	rmdir(directory);
 }
 
 static void begin(void)
 {
-	CHECK(mkdtemp(folder) != NULL);
+	CHECK(mkdtemp(directory) != NULL);
 	atexit(remove_directory);
 	signal(SIGPIPE, SIG_IGN); /* as in the daemon */
-	snprintf(socket_address.sun_path, sizeof(socket_address.sun_path), "%s/socket", folder);
-	snprintf(metrics_address.sun_path, sizeof(metrics_address.sun_path), "%s/metrics", folder);
+	snprintf(socket_address.sun_path, sizeof(socket_address.sun_path), "%s/socket", directory);
+	snprintf(metrics_address.sun_path, sizeof(metrics_address.sun_path), "%s/metrics",
+		 directory);
 }
 
 static int listen_for_clients(void)

@@ -45,19 +45,19 @@ static void run(const uint8_t *bytes, size_t len)
 	free(exact);
 }
 
-static void read_inputs(const char *folder)
+static void read_inputs(const char *directory)
 {
 	struct dirent **entries;
-	int n = scandir(folder, &entries, NULL, alphasort); /* sorted, so that a seed repeats */
+	int n = scandir(directory, &entries, NULL, alphasort); /* sorted, so that a seed repeats */
 
 	if (n < 0)
-		err(EXIT_FAILURE, "%s", folder);
+		err(EXIT_FAILURE, "%s", directory);
 	for (int i = 0; i < n; i++) {
 		struct input *input = &inputs[n_inputs];
 		char path[PATH_MAX];
 		FILE *file;
 
-		snprintf(path, sizeof(path), "%s/%s", folder, entries[i]->d_name);
+		snprintf(path, sizeof(path), "%s/%s", directory, entries[i]->d_name);
 		if (entries[i]->d_name[0] != '.' && n_inputs < INPUTS_MAX) {
 			file = fopen(path, "rb");
 			input->bytes = malloc(INPUT_MAX);
@@ -128,7 +128,7 @@ int main(int argc, char **argv)
 	unsigned long runs;
 
 	if (argc != 4)
-		errx(EXIT_FAILURE, "usage: %s SEED RUNS FOLDER", argv[0]);
+		errx(EXIT_FAILURE, "usage: %s SEED RUNS DIRECTORY", argv[0]);
 	state = strtoull(argv[1], NULL, 10);
 	runs = strtoul(argv[2], NULL, 10);
 	read_inputs(argv[3]);

@@ -53,7 +53,7 @@ class OldKernel(unittest.TestCase):
 class LateDisk(unittest.TestCase):
     def test_missing_password_file_costs_its_own_mutexes_until_it_is_there(self) -> None:
         with world.Redis() as redis, world.Daemon("", start=False) as daemon:
-            password = Path(daemon.folder, "disk", "password")
+            password = Path(daemon.directory, "disk", "password")
             redmutex = (REDMUTEX, "-s", daemon.path, "run", "-n")
             redis.ask("CONFIG", "SET", "requirepass", "secret")
             daemon.configure(

@@ -13,7 +13,7 @@
 #include "common/user_socket.h"
 #include "tests/suite.h"
 
-static char name[USER_SOCKET_SIZE], expected[USER_SOCKET_SIZE], folder[64];
+static char name[USER_SOCKET_SIZE], expected[USER_SOCKET_SIZE], directory[64];
 
 START_TEST(the_abstract_name_has_the_user_and_nothing_of_the_environment)
 	{
@@ -56,7 +56,7 @@ static void become_nobody_else(void)
 
 	if (geteuid() == 0)
 		ck_assert_int_eq(seteuid(uid), 0);
-	snprintf(folder, sizeof(folder), "/tmp/redmutexd-%lu", user_socket_uid());
+	snprintf(directory, sizeof(directory), "/tmp/redmutexd-%lu", user_socket_uid());
 }
 
 START_TEST(the_directory_in_tmp_has_to_be_the_users_alone)
@@ -64,27 +64,27 @@ START_TEST(the_directory_in_tmp_has_to_be_the_users_alone)
 		const bool is_root = geteuid() == 0;
 
 		become_nobody_else();
-		if (!is_root && access(folder, F_OK) == 0)
+		if (!is_root && access(directory, F_OK) == 0)
 			test_skip("a daemon of this user has the directory");
 		ck_assert_uint_eq(user_socket_name(USER_SOCKET_TMP, name), 0);
-		ck_assert_int_eq(mkdir(folder, 0700), 0);
+		ck_assert_int_eq(mkdir(directory, 0700), 0);
 		ck_assert_uint_ne(user_socket_name(USER_SOCKET_TMP, name), 0);
-		snprintf(expected, sizeof(expected), "%s/redmutexd.sock", folder);
+		snprintf(expected, sizeof(expected), "%s/redmutexd.sock", directory);
 		ck_assert_str_eq(name, expected);
-		ck_assert_int_eq(chmod(folder, 0750), 0);
+		ck_assert_int_eq(chmod(directory, 0750), 0);
 		ck_assert_uint_eq(user_socket_name(USER_SOCKET_TMP, name), 0);
-		ck_assert_int_eq(rmdir(folder), 0);
-		ck_assert_int_eq(symlink("/", folder), 0);
+		ck_assert_int_eq(rmdir(directory), 0);
+		ck_assert_int_eq(symlink("/", directory), 0);
 		ck_assert_uint_eq(user_socket_name(USER_SOCKET_TMP, name), 0);
-		ck_assert_int_eq(unlink(folder), 0);
+		ck_assert_int_eq(unlink(directory), 0);
 		if (!is_root)
 			return;
 		ck_assert_int_eq(seteuid(0), 0);
-		ck_assert_int_eq(mkdir(folder, 0700), 0);
+		ck_assert_int_eq(mkdir(directory, 0700), 0);
 		become_nobody_else();
 		ck_assert_uint_eq(user_socket_name(USER_SOCKET_TMP, name), 0);
 		ck_assert_int_eq(seteuid(0), 0);
-		ck_assert_int_eq(rmdir(folder), 0);
+		ck_assert_int_eq(rmdir(directory), 0);
 	}
 END_TEST
 

@@ -121,7 +121,7 @@ class Certain(unittest.TestCase):
     def test_pytest_fixture(self):
         python = world.python_with("pytest")
         with world.Process() as scratch:
-            with open(f"{scratch.folder}/test_it.py", "w", encoding="utf-8") as file:
+            with open(f"{scratch.directory}/test_it.py", "w", encoding="utf-8") as file:
                 file.write(f"""
 import pytest, redmutex
 
@@ -135,7 +135,7 @@ def test_it(database, number):
     with pytest.raises(redmutex.Deadlock, match="test_it.py:6"):
         redmutex.acquire("a", wait={WAIT_S})
 """)
-            done = subprocess.run([python, "-m", "pytest", "-q"], cwd=scratch.folder, capture_output=True, text=True,
+            done = subprocess.run([python, "-m", "pytest", "-q"], cwd=scratch.directory, capture_output=True, text=True,
                                   env=dict(os.environ, PYTHONPATH=PACKAGE))  # fmt: skip
         self.assertIn("2 passed", done.stdout)
 

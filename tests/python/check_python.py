@@ -1037,7 +1037,7 @@ class Alone(unittest.TestCase):
     def directory(self):
         process = world.Process()
         self.addCleanup(process.end)
-        return process.folder
+        return process.directory
 
 
 class Examples(Base):

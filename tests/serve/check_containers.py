@@ -125,16 +125,16 @@ class Containers(unittest.TestCase):
 
     def restarted_below(self, mounted):
         """Mounts the socket or its directory, restarts the daemon, and connects."""
-        place = os.path.join(self.daemon.folder, "place")
-        what = self.daemon.folder if mounted == "folder" else self.daemon.path
-        if mounted == "folder":
+        place = os.path.join(self.daemon.directory, "place")
+        what = self.daemon.directory if mounted == "directory" else self.daemon.path
+        if mounted == "directory":
             os.makedirs(place, exist_ok=True)
             seen = os.path.join(place, os.path.basename(self.daemon.path))
         else:
             seen = place + ".sock"
             with open(seen, "w", encoding="utf-8"):
                 pass
-        target = place if mounted == "folder" else seen
+        target = place if mounted == "directory" else seen
         script = (
             f"mount --bind {what} {target} && echo mounted && read line && "
             f"REDMUTEX_SOCKET={seen} exec {sys.executable} -c "
@@ -155,8 +155,8 @@ class Containers(unittest.TestCase):
             process.kill()
             process.wait()
 
-    def test_folder_that_is_mounted_has_the_socket_of_a_daemon_that_started_again(self):
-        self.assertEqual(self.restarted_below("folder"), "0\n")
+    def test_directory_that_is_mounted_has_the_socket_of_a_daemon_that_started_again(self):
+        self.assertEqual(self.restarted_below("directory"), "0\n")
 
     def test_file_that_is_mounted_has_not(self):
         self.assertEqual(self.restarted_below("file"), "1\n")
@@ -168,8 +168,8 @@ class Containers(unittest.TestCase):
 
     @unittest.skipUnless(os.path.exists(os.path.join(SRCDIR, "debian")), "a tarball has no debian/")
     def test_image_has_the_paths_of_the_packages(self):
-        folder = os.path.join(SRCDIR, "examples", "containers")
-        with open(os.path.join(folder, "Containerfile.debian"), encoding="utf-8") as file:
+        directory = os.path.join(SRCDIR, "examples", "containers")
+        with open(os.path.join(directory, "Containerfile.debian"), encoding="utf-8") as file:
             text = file.read()
         copied = re.findall(r"^COPY (redmutexd\.ini) (\S+)$", text, re.MULTILINE)
         self.assertEqual(copied, [("redmutexd.ini", "/etc/redmutexd.ini")])

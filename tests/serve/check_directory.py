@@ -30,8 +30,8 @@ class Directory(unittest.TestCase):
     def test_large_group_becomes_known_without_a_reload(self) -> None:
         sections = "[mutex staff]\nurl = local:\nallow_groups = late\n"
         with world.Daemon(sections, "socket_mode = 0666", start=False) as daemon:
-            os.chmod(daemon.folder, 0o755)
-            groups = os.path.join(daemon.folder, "group")
+            os.chmod(daemon.directory, 0o755)
+            groups = os.path.join(daemon.directory, "group")
             with open(groups, "w", encoding="ascii") as file:
                 daemon.before = ["unshare", "--mount", "sh", "-c",
                                  'mount --bind "$0" /etc/group && exec "$@"', groups]  # fmt: skip

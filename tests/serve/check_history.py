@@ -84,8 +84,8 @@ class History(unittest.TestCase):
     def setUp(self) -> None:
         self.daemon = world.Daemon(SECTIONS, start=False)
         self.addCleanup(self.daemon.end)
-        os.chmod(self.daemon.folder, 0o755)
-        self.file = Path(self.daemon.folder, "state.history")
+        os.chmod(self.daemon.directory, 0o755)
+        self.file = Path(self.daemon.directory, "state.history")
         self.configure()
         self.daemon.start()
         self.client = self.connect()

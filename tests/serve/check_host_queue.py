@@ -165,7 +165,7 @@ class Permissions(Hosts):
         with open(f"{world.SRCDIR}/daemon/redmutexd.8", encoding="utf-8") as manual:
             rule = re.search(r"^ACL SETUSER locker .*?(?=^\.Ed)", manual.read(), re.M | re.S)[0]
         self.redis.ask(*(word for word in rule.split() if word != without))
-        password = os.path.join(self.redis.folder, "password")
+        password = os.path.join(self.redis.directory, "password")
         with open(password, "w", encoding="utf-8") as file:
             file.write("secret")
         login = f"username = locker\npassword_file = {password}\n"

@@ -198,14 +198,14 @@ static unsigned n_descriptors(const struct daemon *daemon)
 {
 	char path[64];
 	unsigned n = 0;
-	DIR *folder;
+	DIR *directory;
 
 	snprintf(path, sizeof(path), "/proc/%d/fd", (int)daemon->pid);
-	folder = opendir(path);
-	ck_assert_ptr_nonnull(folder);
-	while (readdir(folder))
+	directory = opendir(path);
+	ck_assert_ptr_nonnull(directory);
+	while (readdir(directory))
 		n++;
-	closedir(folder);
+	closedir(directory);
 	return n;
 }
 

@@ -818,7 +818,7 @@ START_TEST(what_can_be_had_later_is_served_then)
 		struct sockaddr_in address = any;
 		socklen_t len = sizeof(address);
 		int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-		char folder[80], file[96], line[128];
+		char directory[80], file[96], line[128];
 
 		ck_assert_int_eq(bind(fd, (const struct sockaddr *)&any, sizeof(any)), 0);
 		ck_assert_int_eq(listen(fd, 1), 0);
@@ -833,17 +833,17 @@ START_TEST(what_can_be_had_later_is_served_then)
 				     "GET /metrics HTTP/1.1\r\nHost: x\r\n\r\n"),
 				 200);
 
-		snprintf(folder, sizeof(folder), "%s.folder", place);
-		snprintf(file, sizeof(file), "%s/socket", folder);
+		snprintf(directory, sizeof(directory), "%s.directory", place);
+		snprintf(file, sizeof(file), "%s/socket", directory);
 		snprintf(line, sizeof(line), "metrics_listen = %s", file);
 		daemon_reload(d, line, sections, "No such file or directory");
-		ck_assert_int_eq(mkdir(folder, 0755), 0);
+		ck_assert_int_eq(mkdir(directory, 0755), 0);
 		snprintf(line, sizeof(line), "serving metrics at %s", file);
 		daemon_expect_log(d, line);
 		ck_assert_int_eq(ask(visit_path(file), "GET /metrics HTTP/1.1\r\nHost: x\r\n\r\n"),
 				 200);
 		daemon_reload(d, settings, sections, "reloaded");
-		ck_assert_int_eq(rmdir(folder), 0);
+		ck_assert_int_eq(rmdir(directory), 0);
 	}
 END_TEST
 

@@ -51,7 +51,7 @@ class Base(unittest.TestCase):
         sections = f"[mutex m]\nurl = {url}\n[mutex pool]\nurl = {url}\nkey = pool\nslots = 2\n"
         daemon = world.Daemon(sections, start=False)
         self.addCleanup(daemon.end)
-        daemon.configure(sections, f"state_file = {daemon.folder}/state")
+        daemon.configure(sections, f"state_file = {daemon.directory}/state")
         if program:
             daemon.process = world.spawn([program, "-c", daemon.ini], daemon.log)
             daemon.until_it_listens()
@@ -215,8 +215,8 @@ class Survival(Base):
         release = os.environ.get("REDMUTEX_0_3")
         if not release:
             self.skipTest("REDMUTEX_0_3 is not set")
-        with world.Process() as directory:
-            program = shutil.copy(world.DAEMON, directory.folder)
+        with world.Process() as scratch:
+            program = shutil.copy(world.DAEMON, scratch.directory)
             daemon = self.start(program=program)
             client = self.connect(daemon)
             parent, _ = client.acquire("m")

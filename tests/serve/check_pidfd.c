@@ -72,14 +72,14 @@ static unsigned n_descriptors(void)
 	struct dirent *entry;
 	unsigned n = 0;
 	char path[64];
-	DIR *folder;
+	DIR *directory;
 
 	snprintf(path, sizeof(path), "/proc/%d/fd", (int)daemon_->pid);
-	folder = opendir(path);
-	ck_assert_ptr_nonnull(folder);
-	while ((entry = readdir(folder)))
+	directory = opendir(path);
+	ck_assert_ptr_nonnull(directory);
+	while ((entry = readdir(directory)))
 		n += *entry->d_name != '.';
-	closedir(folder);
+	closedir(directory);
 	return n;
 }
 

@@ -19,7 +19,7 @@ for tool in node npm redis-server redis-cli; do
 	command -v "$tool" >/dev/null || skip "$tool is not installed"
 done
 
-# The packages, of these very versions, stay in the build folder.
+# The packages, of these very versions, stay in the build directory.
 peers=$PWD/tests/redlock_peer
 mkdir -p "$peers"
 cat >"$peers/package.json" <<-END

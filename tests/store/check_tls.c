@@ -55,7 +55,7 @@ static void tune(struct store_settings *settings)
 	settings->tls_server_name = server_name ? xstrdup(server_name) : NULL;
 }
 
-static void make_folder(void)
+static void make_directory(void)
 {
 	char *command;
 
@@ -66,7 +66,7 @@ static void make_folder(void)
 	free(command);
 }
 
-static void remove_folder(void)
+static void remove_directory(void)
 {
 	char *command = xasprintf("rm -rf %s", dir);
 
@@ -645,7 +645,7 @@ int main(void)
 		tcase_add_test(settings, certificate_and_key_need_each_other);
 	if (tls_supported() && redis_server_installed()) {
 		tcase_set_timeout(tls, 60);
-		tcase_add_unchecked_fixture(tls, make_folder, remove_folder);
+		tcase_add_unchecked_fixture(tls, make_directory, remove_directory);
 		tcase_add_checked_fixture(tls, setup, teardown);
 		tcase_add_test(tls, locks_are_kept_over_tls);
 		tcase_add_test(tls, a_name_is_looked_up_and_expected_in_the_certificate);
@@ -665,18 +665,18 @@ int main(void)
 		tcase_add_test(tls, messages_come_over_tls);
 		tcase_add_test(tls, a_server_that_restarts_is_used_again);
 		tcase_set_timeout(clients, 60);
-		tcase_add_unchecked_fixture(clients, make_folder, remove_folder);
+		tcase_add_unchecked_fixture(clients, make_directory, remove_directory);
 		tcase_add_checked_fixture(clients, setup_clients, teardown);
 		tcase_add_test(clients, a_server_that_wants_a_certificate_gets_it);
 		tcase_add_test(clients, a_server_that_wants_a_certificate_refuses_who_has_none);
 		tcase_set_timeout(sentinels, 60);
-		tcase_add_unchecked_fixture(sentinels, make_folder, remove_folder);
+		tcase_add_unchecked_fixture(sentinels, make_directory, remove_directory);
 		tcase_add_checked_fixture(sentinels, setup, teardown_sentinel);
 		tcase_add_test(sentinels, sentinels_and_their_master_speak_tls);
 		tcase_add_test(sentinels, a_master_speaks_tls_though_its_sentinels_do_not);
 		tcase_add_test(sentinels, a_sentinel_of_another_authority_is_not_believed);
 		tcase_set_timeout(clusters, 60);
-		tcase_add_unchecked_fixture(clusters, make_folder, remove_folder);
+		tcase_add_unchecked_fixture(clusters, make_directory, remove_directory);
 		tcase_add_checked_fixture(clusters, setup_cluster, teardown_cluster);
 		tcase_add_loop_test(clusters, all_nodes_of_a_cluster_speak_tls, 0, 2);
 		tcase_add_test(clusters, a_redirection_in_a_cluster_leads_to_tls);

@@ -79,11 +79,11 @@ chmod 644 "$root$conf"
 # drop_in UNIT LINE...: in the place of the last one; without lines, there is none
 drop_in()
 {
-	local folder=$root/etc/systemd/system/$1.d
+	local directory=$root/etc/systemd/system/$1.d
 	shift
 
-	mkdir -p "$folder"
-	printf '%s\n' "$@" >"$folder/test.conf"
+	mkdir -p "$directory"
+	printf '%s\n' "$@" >"$directory/test.conf"
 	inside systemctl daemon-reload
 }
 # with_password FILE: the configuration gets a mutex that needs the file
@@ -259,14 +259,14 @@ inside systemd-analyze security --threshold=18 --no-pager redmutexd.service >"$c
 }
 ok "sandbox: $(tail -n 1 "$cache/security.log" | grep -oE '[0-9]\.[0-9] [A-Z]+')"
 
-# ---------------------------------------------------------------------- the socket's folder
+# ---------------------------------------------------------------------- the socket's directory
 inside systemctl stop redmutexd.socket redmutexd.service
 [ "$(property Result)" = success ] || fail "it ended with $(property Result)"
 inside rm -rf /run/redmutexd
 drop_in redmutexd.socket '[Socket]' SocketGroup=adm
 cp "$root$conf" "$root$conf.good"
 printf '[redmutexd]\nsocket_mode = 0666\nsocket_group = redis\n' >>"$root$conf"
-inside systemctl start redmutexd.service || fail "start without a folder"
+inside systemctl start redmutexd.service || fail "start without a directory"
 [ "$(owner_of_socket)" = "root adm 660" ] || fail "the group of the socket was changed: $(owner_of_socket)"
 await "a word about socket_mode" has_journal "set SocketMode= with"
 await "a word about socket_group" has_journal "SocketGroup="

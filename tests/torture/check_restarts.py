@@ -52,7 +52,7 @@ class Worker(threading.Thread):
         self.chance = random.Random(seed + number)
         kind = holders.KINDS[number % len(holders.KINDS)]
         self.holder = holders.Holder(kind, daemon.path, name, shared="shared" in name and number >= len(NAMES))
-        self.directory, self.done = daemon.folder, done
+        self.directory, self.done = daemon.directory, done
         self.n_locks, self.error = 0, None
 
     def acquire(self):

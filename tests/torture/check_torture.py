@@ -246,7 +246,7 @@ class AtRest(unittest.TestCase):
         sections = f"[defaults]\nurl = {url}\ncommand_timeout_ms = 10000\n{at_rest.SECTIONS}"
         daemon = world.Daemon(sections, start=False)
         self.addCleanup(daemon.end)
-        self.program = os.path.join(daemon.folder, "redmutexd")
+        self.program = os.path.join(daemon.directory, "redmutexd")
         os.symlink(os.path.abspath(world.DAEMON), self.program)
         daemon.process = world.spawn([self.program, "-c", daemon.ini], daemon.log)
         daemon.until_it_listens()
@@ -259,11 +259,11 @@ class AtRest(unittest.TestCase):
         self.stock.check()
 
     def test_locks_of_all_kinds_go_to_earlier_releases_and_come_back(self) -> None:
-        folders = [os.environ[name] for name in ("REDMUTEX_0_2", "REDMUTEX_0_3") if name in os.environ]
-        if not folders:
+        directories = [os.environ[name] for name in ("REDMUTEX_0_2", "REDMUTEX_0_3") if name in os.environ]
+        if not directories:
             self.skipTest("REDMUTEX_0_2 and REDMUTEX_0_3 name no installations")
-        for folder in folders:
-            for program in (f"{folder}/sbin/redmutexd", world.DAEMON):
+        for directory in directories:
+            for program in (f"{directory}/sbin/redmutexd", world.DAEMON):
                 os.unlink(self.program)
                 os.symlink(os.path.abspath(program), self.program)
                 self.stock.upgrade()

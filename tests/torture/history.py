@@ -25,7 +25,7 @@ class Grant:
     daemon: Optional[int] = None  # None: the client used Redis without a daemon
     mode: str = "exclusive"
     slot: Optional[int] = None
-    lock: str = ""  # the lock string
+    lock: str = ""  # the token
     fence: Optional[int] = None
     ttl: int = 0  # rest of the lease at the answer
     hold: int = 0  # minimum time for which others are kept out, counted from the daemon's ACQUIRE

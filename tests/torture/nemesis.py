@@ -74,7 +74,7 @@ class Nemesis:
 
     def new_daemon(self):
         daemon = world.Daemon("", start=False)
-        daemon.disk = os.path.join(daemon.folder, "disk")
+        daemon.disk = os.path.join(daemon.directory, "disk")
         os.mkdir(daemon.disk)
         if self.can_mount:
             # At a quorum, the entries of each crash with locks at rest stay for a minute: they fill 2 MB soon.

@@ -84,7 +84,7 @@ def vanished(history):
 
 
 def doubled(history):
-    """1: a lock string is granted once."""
+    """1: a token is granted once."""
     found, seen = [], {}
     for grant in history.grants:
         other = seen.setdefault(grant.lock, grant)

@@ -78,10 +78,10 @@ class Sentinel(world.Redis):
         super().__init__()
 
     def start(self):
-        conf = os.path.join(self.folder, "conf")
+        conf = os.path.join(self.directory, "conf")
         if not os.path.exists(conf):  # the sentinel stores its state there
             with open(conf, "w", encoding="utf-8") as file:
-                file.write(f"port {self.port}\nbind {self.host}\nunixsocket {self.path}\ndir {self.folder}\n"
+                file.write(f"port {self.port}\nbind {self.host}\nunixsocket {self.path}\ndir {self.directory}\n"
                            f"sentinel monitor mymaster {self.master.host} {self.master.port} 2\n"
                            f"sentinel down-after-milliseconds mymaster {NEVER_MS}\n"
                            "sentinel failover-timeout mymaster 4000\n")  # fmt: skip

@@ -32,7 +32,7 @@ CASES = (
     ("redmutex --us", {"--user"}),
     ("redmutex --user inf", {"info"}),
     ("redmutex queue ba", {"backup"}),
-    (f"redmutex -s {terminal.folder}/in", {f"{terminal.folder}/ini"}),
+    (f"redmutex -s {terminal.directory}/in", {f"{terminal.directory}/ini"}),
     ("redmutex run backup printen", {"printenv"}),
     ("redmutex run -w 5 orders:eu -- printen", {"printenv"}),
 )
@@ -56,7 +56,7 @@ printf '%s\\n' "${{COMPREPLY[@]}}"
 def ask_fish(typed):
     """The offered words, each with its description."""
     text = f"redmutex completion fish | source; complete -C '{typed}'"
-    env = dict(os.environ, HOME=terminal.folder)
+    env = dict(os.environ, HOME=terminal.directory)
     done = subprocess.run(["fish", "-N", "-c", text], stdout=subprocess.PIPE, text=True, env=env)
     return dict(line.partition("\t")[::2] for line in done.stdout.splitlines())
 

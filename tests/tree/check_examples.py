@@ -260,8 +260,8 @@ def executable(path, text):
 
 
 def furnish():
-    for folder in ("bin", "etc", "run/user/1000", "tmp", "work"):
-        os.makedirs(os.path.join(tmp, folder), mode=0o700)
+    for directory in ("bin", "etc", "run/user/1000", "tmp", "work"):
+        os.makedirs(os.path.join(tmp, directory), mode=0o700)
     os.environ["XDG_RUNTIME_DIR"] = os.environ["HOME"] = os.path.join(tmp, "run/user/1000")
     os.symlink(os.path.join(BUILD, "client", "redmutex"), os.path.join(tmp, "bin", "redmutex"))
     os.symlink(DAEMON, os.path.join(tmp, "bin", "redmutexd"))
@@ -366,7 +366,7 @@ def run_console(example, machine):
 
 
 def run_session(example, _machine):
-    """Sends lines to the daemon and compares its replies. Lock strings stand for the real ones."""
+    """Sends lines to the daemon and compares its replies. Tokens stand for the real ones."""
     locks, begun = {}, time.monotonic()
     with socket.socket(socket.AF_UNIX) as peer:
         peer.settimeout(WAIT_S)
@@ -443,11 +443,11 @@ def install():
         stdout=subprocess.PIPE, text=True,
     )
     flags["pkg-config"] = said.stdout.split()
-    folders = [word[2:] for word in flags["pkg-config"] if word.startswith("-L")]
-    os.environ["LD_LIBRARY_PATH"] = ":".join(folders)
+    directories = [word[2:] for word in flags["pkg-config"] if word.startswith("-L")]
+    os.environ["LD_LIBRARY_PATH"] = ":".join(directories)
     # A library that was built with sanitizers wants programs that are, too.
     names = subprocess.run(
-        f"nm -D {folders[0]}/libredmutex.so", shell=True, stdout=subprocess.PIPE, text=True
+        f"nm -D {directories[0]}/libredmutex.so", shell=True, stdout=subprocess.PIPE, text=True
     )
     if "__asan_init" in names.stdout:
         flags["pkg-config"].append("-fsanitize=address,undefined")

@@ -56,14 +56,14 @@ class Prometheus(Process):
     def __init__(self, target):
         super().__init__()
         self.address = None
-        config = os.path.join(self.folder, "prometheus.yml")
+        config = os.path.join(self.directory, "prometheus.yml")
         with open(PAGE, encoding="utf-8") as file:
             shown = re.search(r"^```yaml\n(.*?)^```$", file.read(), re.MULTILINE | re.DOTALL).group(1)
         shown = shown.replace("/etc/prometheus/redmutexd-alerts.yml", os.path.abspath(ALERTS))
         with open(config, "w", encoding="utf-8") as file:
             file.write("global: {scrape_interval: 200ms, evaluation_interval: 200ms}\n")
             file.write(shown.replace("127.0.0.1:9121", target))
-        argv = [PROMETHEUS, f"--config.file={config}", f"--storage.tsdb.path={self.folder}/data",
+        argv = [PROMETHEUS, f"--config.file={config}", f"--storage.tsdb.path={self.directory}/data",
                 "--web.listen-address=127.0.0.1:0"]  # fmt: skip
         self.process = spawn(argv, self.log)
         until("Prometheus", self.is_ready)

@@ -53,7 +53,7 @@ for page in CONTRIBUTING.md doc/testing.md; do
 	done
 done
 
-# Files and folders of the tree, as `scripts/test` or tests/sim/.
+# Files and directories of the tree, as `scripts/test` or tests/sim/.
 for page in SECURITY.md NEWS.md CONTRIBUTING.md README.md doc/*.md; do
 	for file in $(grep -oE '`(scripts|tests|proto|common|daemon|client|bench|doc|examples|etc|systemd|\.ci)/[A-Za-z0-9_./-]+`' "$page" |
 		tr -d '`' | sed 's/\.$//' | sort -u); do

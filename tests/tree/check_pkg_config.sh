@@ -11,25 +11,25 @@ export LC_ALL=C
 unset MAKEFLAGS MFLAGS MAKELEVEL CFLAGS CPPFLAGS LDFLAGS
 
 srcdir=$(cd "${srcdir:-$(dirname "$0")/../..}" && pwd)
-folder=$(mktemp -d)
-trap 'rm -rf "$folder"' EXIT
+directory=$(mktemp -d)
+trap 'rm -rf "$directory"' EXIT
 
 fail()
 {
-	cat "$folder/log"
+	cat "$directory/log"
 	echo "FAILED: $*"
 	exit 1
 }
 
-# What redmutex.pc says with --prefix=$folder/prefix, without another run of configure.
+# What redmutex.pc says with --prefix=$directory/prefix, without another run of configure.
 install_aside()
 {
 	local pc
 
 	make -s install-libLTLIBRARIES install-includeHEADERS install-pkgconfigDATA \
-		DESTDIR="$folder/prefix" >"$folder/log" 2>&1 || fail "make install"
-	pc=$(find "$folder/prefix" -name redmutex.pc)
-	sed -i "s|^prefix=|&$folder/prefix|" "$pc"
+		DESTDIR="$directory/prefix" >"$directory/log" 2>&1 || fail "make install"
+	pc=$(find "$directory/prefix" -name redmutex.pc)
+	sed -i "s|^prefix=|&$directory/prefix|" "$pc"
 	export PKG_CONFIG_PATH=${pc%/*}
 	LD_LIBRARY_PATH=$(pkg-config --variable=libdir redmutex)
 	export LD_LIBRARY_PATH
@@ -93,13 +93,13 @@ n_built=0
 for kind in make:make autotools:autoreconf cmake:cmake meson:meson; do
 	command -v "${kind#*:}" >/dev/null || { echo "SKIP: ${kind#*:} is not installed"; continue; }
 	kind=${kind%:*}
-	mkdir "$folder/$kind"
-	cp "$srcdir/examples/order.c" "$folder/$kind"
-	(cd "$folder/$kind" && "build_$kind") >"$folder/log" 2>&1 || fail "a project with $kind"
+	mkdir "$directory/$kind"
+	cp "$srcdir/examples/order.c" "$directory/$kind"
+	(cd "$directory/$kind" && "build_$kind") >"$directory/log" 2>&1 || fail "a project with $kind"
 	# No daemon listens there: that the library says so shows that it was found.
 	status=0
-	REDMUTEX_SOCKET=$folder/none "$folder/$kind/order" >"$folder/log" 2>&1 || status=$?
-	if [ "$status" != 69 ] || ! grep -qF "$folder/none" "$folder/log"; then
+	REDMUTEX_SOCKET=$directory/none "$directory/$kind/order" >"$directory/log" 2>&1 || status=$?
+	if [ "$status" != 69 ] || ! grep -qF "$directory/none" "$directory/log"; then
 		fail "a program built with $kind ended with $status"
 	fi
 	n_built=$((n_built + 1))

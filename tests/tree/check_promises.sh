@@ -15,7 +15,7 @@ promises=$(sed -n '/^## .*Promises$/,/^## .*Versions$/s/^\([0-9]*\)\. \*\*.*/\1/
 	exit 1
 }
 
-# cited FOLDER...: a line for each number that is cited there: the number, the file
+# cited DIRECTORY...: a line for each number that is cited there: the number, the file
 cited()
 {
 	find "$@" -type f \( -name '*.[ch]' -o -name '*.sh' -o -name '*.py' -o -name '*.md' \) \

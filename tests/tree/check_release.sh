@@ -11,9 +11,9 @@ srcdir=$(cd "${srcdir:-.}" && pwd)
 command -v git >/dev/null || { echo "git is not installed"; exit 77; }
 [ -e "$srcdir/debian/changelog" ] || { echo "a tarball has no debian/"; exit 77; }
 
-folder=$(mktemp -d)
-trap 'rm -rf "$folder"' EXIT
-cd "$folder"
+directory=$(mktemp -d)
+trap 'rm -rf "$directory"' EXIT
+cd "$directory"
 for file in client/python/redmutex/_version.py NEWS.md debian/changelog \
 	proto/PROTOCOL.md proto/verbs.def proto/options.def proto/errors.def client/local.mk client/lib/libredmutex.sym client/lib/redmutex.h client/lib/calls.c \
 	scripts/release scripts/common.sh; do
