@@ -106,4 +106,4 @@ groups:
           severity: warning
         annotations:
           summary: "redmutexd on {{ $labels.instance }} is refusing or dropping clients"
-          description: "A limit such as max_clients or max_output_bytes was reached. The daemon's log names it."
+          description: "A limit such as max_clients or max_output_bytes was reached. See the daemon's log for details."

@@ -46,7 +46,8 @@ static int acquire_sorted(struct redmutex *rm, const struct wanted *wanted, size
 	for (size_t i = 0; error == 0 && i < n; i++) {
 		error = redmutex_check(rm, wanted[i].lock->lock, NULL);
 		if (error < 0)
-			rm_error_note(rm, error, "lock '%.128s' was lost while waiting for another",
+			rm_error_note(rm, error,
+				      "lock '%.128s' was lost while acquiring the remaining locks",
 				      wanted[i].name);
 	}
 	if (error == 0)

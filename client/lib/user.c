@@ -49,12 +49,12 @@ static int config_differs(const struct redmutex *rm, const char *used, const cha
 {
 	errno = EINVAL;
 	if (used[0] == '\0' || strcmp(used, seen) == 0)
-		return rm_error_note(rm, REDMUTEX_ECONNECT,
-				     "your redmutexd and this command see different versions of "
-				     "%s" PROTO_TEXT_HINT
-				     "outside any sandbox, run: redmutex --user stop && redmutex "
-				     "--user start",
-				     seen);
+		return rm_error_note(
+			rm, REDMUTEX_ECONNECT,
+			"%s differs between this process and your redmutexd" PROTO_TEXT_HINT
+			"outside any sandbox, run: redmutex --user stop && redmutex "
+			"--user start",
+			seen);
 	return rm_error_note(rm, REDMUTEX_ECONNECT,
 			     "your redmutexd uses %s, but this command would use %s" PROTO_TEXT_HINT
 			     "only one configuration file per user is supported; remove one, or "

@@ -575,7 +575,7 @@ void saver_finish(struct saver *save, int64_t since_us)
 	w->arg = greeter;
 
 	if (!save->rehearse)
-		log_info("upgrade: %zu of %zu mutexes were saved in advance",
+		log_info("upgrade: %zu of %zu mutexes were serialized before the pause",
 			 table_n_mutexes(server->table) - table_n_unsaved(server->table),
 			 table_n_mutexes(server->table));
 

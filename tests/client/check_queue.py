@@ -133,7 +133,7 @@ class Take(Queue):
         self.assertRegex(self.says("list"), r"SLOTS +COMMAND\nbuild +3/4 .* 3 +cat")
         self.assertRegex(self.says("queue", "build"), r"SLOTS +COMMAND\n.* 2 +true")
         info = self.says("info", "build")
-        self.assertIn(", wants 2 slots\n", info)
+        self.assertIn(", 2 slots requested\n", info)
         self.assertIn("Slots: 1,2,3 (3 held by one job)\n", info)
         self.assertEqual(info.count("Holder:"), 1)
         taken = [(slot["take"], slot["slot_list"]) for slot in self.info()["taken_slots"]]

@@ -107,7 +107,7 @@ class Sandboxes(User):
         self.need(blind)
         self.popen(*blind, REDMUTEXD, "--user")
         until("the daemon", lambda: self.popen(REDMUTEX, "--user", "status").wait() == 0)
-        self.assertIn(f"see different versions of {path}", self.user("run", "gpu", "--", "true", status=69)[1])
+        self.assertIn(f"{path} differs between this process", self.user("run", "gpu", "--", "true", status=69)[1])
 
     def test_daemon_as_the_overflow_uid_serves_nobody_else(self):
         self.need_root()

@@ -128,7 +128,7 @@ class Stock:
             self.add(1)
         self.daemon.until_it_logs(PAUSE, before + 1)
         self.hang_up(self.chance.choice(self.connections))
-        counts = re.findall(r"(\d+) of \d+ mutexes were (?:saved in advance|written ahead)", self.daemon.log_text())
+        counts = re.findall(r"upgrade: (\d+) of \d+ mutexes were ", self.daemon.log_text())
         return int(counts[-1]) if counts else 0
 
     def crash(self) -> None:

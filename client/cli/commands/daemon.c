@@ -86,7 +86,7 @@ const struct subcommand start_subcommand = {
 	.main = start_main,
 	.usage = "",
 	.summary = "Start your own daemon and keep it running",
-	.notes = "A daemon started on demand by another command exits after five idle minutes.\n"
+	.notes = "A daemon started on demand exits after five minutes of inactivity.\n"
 		 "Use this for sandboxes that can connect to the daemon but cannot start it.\n",
 	.examples = "  redmutex --user start\n",
 };

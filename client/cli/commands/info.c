@@ -86,7 +86,7 @@ static void print_waiter(redmutex_t *rm, const struct redmutex_info *waiter, voi
 		text_add(&line, "on another host");
 	text_add(&line, ", %s", time_text(waiter->waited_ms).s);
 	if (waiter->take > 1)
-		text_add(&line, ", wants %jd slots", waiter->take);
+		text_add(&line, ", %jd slots requested", waiter->take);
 	if (waiter->away_ms >= 0)
 		text_add(&line, ", position kept for another %s", time_text(waiter->away_ms).s);
 	if (party.note.s[0] != '\0')

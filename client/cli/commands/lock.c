@@ -100,9 +100,8 @@ const struct subcommand acquire_subcommand = {
 	.max_args = 1,
 	.usage = "[OPTIONS] (--pid PID | --detach) NAME",
 	.summary = "Take a lock and print its token",
-	.examples =
-		"  token=$(redmutex acquire --pid $$ deploy)     Hold it until this script exits\n"
-		"  redmutex acquire --detach -t 4h rig           Reserve it for four hours\n",
+	.examples = "  token=$(redmutex acquire --pid $$ deploy)     Hold until this script exits\n"
+		    "  redmutex acquire --detach -t 4h rig           Reserve for four hours\n",
 };
 
 /* ---- release and extend ---- */

@@ -160,7 +160,7 @@ static int queue_main(struct invocation *inv)
 	if (error == 0 && output.json)
 		json_array_end(&output.array);
 	else if (error == 0 && !output.table.has_heading && isatty(STDOUT_FILENO))
-		puts("No one is waiting."); /* scripts test for empty output */
+		puts("No waiters."); /* scripts test for empty output */
 	return error;
 }
 

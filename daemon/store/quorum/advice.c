@@ -137,7 +137,7 @@ static void refuse(struct store_op *op, const char *text)
 static void acquire_at_members(struct quorum *quorum, struct store_op *op)
 {
 	if (quorum->ending) {
-		refuse(op, "the store is closing");
+		refuse(op, "the connection to the store is being closed");
 		return;
 	}
 	/* A host in the queue does not tell all others that it waits. */

@@ -501,7 +501,7 @@ static void answer_all(struct round_list *rounds)
 
 	for (round = TAILQ_FIRST(rounds); round; round = next) {
 		if (round->op) {
-			round_note_text(round, "the store is closing");
+			round_note_text(round, "the connection to the store is being closed");
 			round_fail(round, round->op->written ? STORE_UNKNOWN : STORE_REFUSED);
 		}
 		next = TAILQ_NEXT(round, entry);
