@@ -78,7 +78,7 @@ int report_connect_error(bool user, const char *path, int error, int cause)
 	else if (!user && is_absent)
 		print_error("redmutexd is not running (%s %s)" HINT
 			    "start the service, or use --user for locks of your own",
-			    cause == ENOENT ? "no" : "nothing is listening on", path);
+			    cause == ENOENT ? "no socket at" : "nothing is listening on", path);
 	else
 		print_with_hint("", redmutex_error_text(NULL), NULL);
 	return redmutex_exit_status(error);

@@ -279,29 +279,31 @@ static void report_busy(const struct lock_wait *wait)
 	const char *name = wait->name;
 	const int64_t keep_ms = wait->options->acquire.keep_ms;
 	const bool reports = reports_busy(wait);
-	struct text state = text_of("busy");
+	struct text state = text_of("is busy");
 
 	if (!reports && !isatty(STDERR_FILENO))
 		return;
 	/* The lock may have become free since the refusal. */
 	if (redmutex_info(wait->conn->rm, name, &info) == 0 && info.locked == REDMUTEX_LOCKED)
-		state = info_holder(&info, detail_for(STDERR_FILENO));
+		state = text_of("%s %s",
+				info_is_held(&info) && info.held_ms >= 0 ? "has been" : "is",
+				info_holder(&info, detail_for(STDERR_FILENO)).s);
 	else if (info.taken > 0 &&
 		 info_has_slots(&info)) /* too few are free, or a waiter needs them */
-		state = text_of("busy (%jd of %jd slots in use, %jd waiting)", info.taken,
+		state = text_of("is busy (%jd of %jd slots in use, %jd waiting)", info.taken,
 				info.slots, info.waiters);
 	if (info_rests(&info))
-		print_error("'%s' is %s" HINT "to end the cooldown: %s break %s%s", name, state.s,
+		print_error("'%s' %s" HINT "to end the cooldown: %s break %s%s", name, state.s,
 			    connection_command(wait->conn).s, name[0] == '-' ? "-- " : "",
 			    shell_word(names_escape(name).s).s);
 	else if (!reports)
 		return;
 	else if (keep_ms > 0)
-		print_error("'%s' is %s" HINT
+		print_error("'%s' %s" HINT
 			    "your position is kept for %s; run the same command again",
 			    name, state.s, time_text(keep_ms).s);
 	else
-		print_error("'%s' is %s", name, state.s);
+		print_error("'%s' %s", name, state.s);
 	report_nothing_ran(wait);
 }
 

@@ -365,10 +365,10 @@ static void check_split(struct conf_load *load, const struct conf_section *secti
 		if (!moves_key(load, section, patterns[i]))
 			continue;
 		conf_warn(load, section->at,
-			  "%s: key \"%s\" differs from \"%s\", used by hosts that define only %s, "
-			  "so two hosts could hold the lock at once; set \"key = %s\" in this "
-			  "section on all hosts at the same time",
-			  section->title, mutex->key, patterns[i]->mutex.key, patterns[i]->title,
+			  "%s: key mismatch with %s (\"%s\" instead of \"%s\"); a host that lacks "
+			  "this section could hold the lock at the same time; set \"key = %s\" "
+			  "in this section on all hosts at once",
+			  section->title, patterns[i]->title, mutex->key, patterns[i]->mutex.key,
 			  patterns[i]->mutex.key);
 		return;
 	}

@@ -99,7 +99,7 @@ def a_holder_of_a_slot_is_named(daemon: Daemon) -> None:
 def a_refusal_says_that_nothing_ran(daemon: Daemon) -> None:
     holder = hold(daemon)
     Job(daemon, "redmutex run -w 0.1 m true").end(
-        1, r"redmutex: 'm' is held by \S+ \(cat, pid \d+\) for \w+\n" + NOTHING_RAN)
+        1, r"redmutex: 'm' has been held by \S+ \(cat, pid \d+\) for \w+\n" + NOTHING_RAN)
     Job(daemon, "redmutex -s none run m true").end(69, r"redmutex: redmutexd is not running .*\nhint: .*\n")
     for options, status in ("-n", 1), ("-w 0.1 -E 0", 0), ("-w 0.1 --quiet", 1):
         Job(daemon, f"redmutex run {options} m true").end(status)

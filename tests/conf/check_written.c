@@ -102,8 +102,8 @@ END_TEST
 	"ignoring the url after ';' or '#', which starts a comment; separate urls with spaces\n"
 #define NOBODY "; ignored until it is created\n"
 #define BOTH(key)                                                                                  \
-	", so two hosts could hold the lock at once; set \"key = " key                             \
-	"\" in this section on all hosts at the same time\n"
+	"; a host that lacks this section could hold the lock at the same time; set \"key = " key  \
+	"\" in this section on all hosts at once\n"
 
 /* What releases have accepted continues, read as they did. */
 static const struct {
@@ -166,17 +166,16 @@ static const struct {
 	{"[redmutexd]\nadmin_group = nosuch\n[mutex a]\nurl = x:\n", "admin_group = nosuch",
 	 "r.ini:2: admin_group: unknown group \"nosuch\"" NOBODY},
 	{"[mutex *]\nurl = x:\n[mutex a]\nurl = x:\n", "key = red_mutex_lock",
-	 "r.ini:3: [mutex a]: key \"red_mutex_lock\" differs from \"red_mutex_lock:{name}\", used "
-	 "by hosts that define only [mutex *]" BOTH("red_mutex_lock:{name}")},
+	 "r.ini:3: [mutex a]: key mismatch with [mutex *] (\"red_mutex_lock\" instead of "
+	 "\"red_mutex_lock:{name}\")" BOTH("red_mutex_lock:{name}")},
 	{"[defaults]\nurl = x:\nkey = {name}\n[mutex a]\n[mutex *]\nkey = k:{name}\n",
 	 "key = {name}",
-	 "r.ini:4: [mutex a]: key \"a\" differs from \"k:{name}\", used by hosts that define only "
-	 "[mutex "
-	 "*]" BOTH("k:{name}")},
+	 "r.ini:4: [mutex a]: key mismatch with [mutex *] (\"a\" instead of \"k:{name}\")" BOTH(
+		 "k:{name}")},
 	{"[mutex a-*]\nurl = x:\n[mutex a*]\nkey = k:{name}\nurl = x:\n",
 	 "key = red_mutex_lock:{name}",
-	 "r.ini:1: [mutex a-*]: key \"red_mutex_lock:{name}\" differs from \"k:{name}\", used by "
-	 "hosts that define only [mutex a*]" BOTH("k:{name}")},
+	 "r.ini:1: [mutex a-*]: key mismatch with [mutex a*] (\"red_mutex_lock:{name}\" instead of "
+	 "\"k:{name}\")" BOTH("k:{name}")},
 	{"", "socket = /run/redmutexd/redmutexd.sock",
 	 "r.ini:0: no [mutex] section; no locks can be acquired\n"},
 };

@@ -41,7 +41,7 @@ class BusyLock(unittest.TestCase):
     def test_holder_is_named(self):
         self.hold("a", note="make test")
         user = pwd.getpwuid(os.getuid()).pw_name
-        expected = rf"^lock 'a' is held by {user} \(make test, pid {os.getpid()}\) for \d+s$"
+        expected = rf"^lock 'a' has been held by {user} \(make test, pid {os.getpid()}\) for \d+s$"
         self.assertRegex(self.message("a"), expected)
         with self.assertRaisesRegex(redmutex.AlreadyLocked, expected):
             asyncio.run(redmutex.aio.acquire("a", wait=0.01))
@@ -62,7 +62,7 @@ class BusyLock(unittest.TestCase):
     def test_holder_on_another_host(self):
         for details, expected in (
             ({}, "lock 'a' is held on another host"),
-            ({"host": "web1", "user": "bob", "held": 90000}, "lock 'a' is held by bob on web1 for 1d1h"),
+            ({"host": "web1", "user": "bob", "held": 90000}, "lock 'a' has been held by bob on web1 for 1d1h"),
         ):
             self.assertEqual(_info.describe_busy(redmutex.Info("a", True, "elsewhere", 0, **details)), expected)
 
@@ -83,7 +83,8 @@ class Mistakes(unittest.TestCase):
             done = subprocess.run([sys.executable, "-c", program], env=env, capture_output=True, text=True,
                                   timeout=WAIT_S)  # fmt: skip
             self.assertEqual(done.stderr.count('  File "'), 3, done.stderr)
-            self.assertRegex(done.stderr, r"\nredmutex.ConnectFailed: redmutexd is not running \(no .*-missing\)\n"
+            self.assertRegex(done.stderr, r"\nredmutex.ConnectFailed: redmutexd is not running "
+                                          r"\(no socket at .*-missing\)\n"
                                           r"hint: start the service, or set REDMUTEX_SOCKET=user")  # fmt: skip
 
 

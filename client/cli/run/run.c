@@ -93,7 +93,7 @@ NORETURN static void refuse_late_options(const struct invocation *inv)
 	if (*command != NULL)
 		text_add(&line, " --");
 	add_words(&line, command, NULL);
-	usage_error(inv, "'%s' comes after the lock name" HINT "%s", *late, line.s);
+	usage_error(inv, "option '%s' must come before the lock name" HINT "%s", *late, line.s);
 }
 
 /* True for `run make test` and `run -- pip install x`, which would run test(1) or install(1) under

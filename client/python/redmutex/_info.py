@@ -76,7 +76,7 @@ def describe_busy(info: Info) -> Optional[str]:
         return f"lock {info.name!r} is cooling down for another {duration(info.resting)}"
     if info.holder not in ("here", "elsewhere"):
         return None
-    text = f"lock {info.name!r} is held"
+    text = f"lock {info.name!r} {'is' if info.held is None else 'has been'} held"
     if user := info.user or (None if info.uid is None else user_name(info.uid)):
         text += f" by {user}"
     if info.holder == "elsewhere":

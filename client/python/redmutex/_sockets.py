@@ -58,7 +58,7 @@ async def connected_socket(client: AnyClient, address: str) -> socket.socket:
 
 def connect_error(address: str, error: OSError) -> Error:
     if error.errno in (errno.ENOENT, errno.ECONNREFUSED):
-        state = f"no {address}" if error.errno == errno.ENOENT else f"nothing is listening on {address}"
+        state = f"no socket at {address}" if error.errno == errno.ENOENT else f"nothing is listening on {address}"
         return ConnectFailed(
             f"redmutexd is not running ({state})\nhint: start the service, or set REDMUTEX_SOCKET=user for locks of "
             "your own"
@@ -69,7 +69,7 @@ def connect_error(address: str, error: OSError) -> Error:
         return Denied(f"{problem}\nhint: {hint}")
     if error.errno in (errno.EPERM, errno.EAFNOSUPPORT):
         kind = Denied if error.errno == errno.EPERM else ConnectFailed
-        return kind(f"{problem}\nhint: a sandbox blocked the connection; allow Unix sockets in it")
+        return kind(f"{problem}\nhint: a sandbox blocked the connection; configure it to allow Unix sockets")
     return ConnectFailed(problem)
 
 
