@@ -77,7 +77,7 @@ int report_connect_error(bool user, const char *path, int error, int cause)
 			    access_hint(path).s);
 	else if (!user && is_absent)
 		print_error("redmutexd is not running (%s %s)" HINT
-			    "start the service, or use --user for locks of your own",
+			    "start the service, or use --user for per-user locks",
 			    cause == ENOENT ? "no socket at" : "nothing is listening on", path);
 	else
 		print_with_hint("", redmutex_error_text(NULL), NULL);

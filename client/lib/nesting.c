@@ -112,9 +112,10 @@ bool rm_nesting_refused(struct rm_call *call, struct redmutex_result *result)
 		return false;
 	if (call->nesting == NESTING_NEEDED) {
 		result->error = REDMUTEX_EUNSUPPORTED;
-		result->text = "the running daemon is too old for nested locks" PROTO_TEXT_HINT
-			       "upgrade the service with 'systemctl kill --kill-whom=main "
-			       "--signal=SIGUSR2 redmutexd'; with --user, retry when it is idle";
+		result->text =
+			"the running daemon is too old for nested locks" PROTO_TEXT_HINT
+			"upgrade the service with 'systemctl kill --kill-whom=main "
+			"--signal=SIGUSR2 redmutexd'; with --user, retry when the daemon is idle";
 	}
 	if (call->nesting != NESTING_SENT)
 		return false;

@@ -436,7 +436,7 @@ static bool load_call(struct load *load)
 	request.tag = span_of(tag);
 	request.wait_ms = flag(load, "waits");
 	if (request.tag.len > 0 && call_find(session, request.tag))
-		return refuse(load, "duplicate tag in two requests");
+		return refuse(load, "duplicate request tag");
 	if (flag(load, "open"))
 		call = call_new(session, &request);
 	else

@@ -355,7 +355,7 @@ bool record_reader_init(struct record_reader *reader, const char *data, size_t l
 	walk = *reader;
 	while (next_line(&walk, &record)) {
 		if (end)
-			return fail(reader, "unexpected data after the end");
+			return fail(reader, "unexpected data after the end record");
 		if (record_is(&record, end_type)) {
 			end = walk.at;
 			if (record_number(&record, "records") != n)

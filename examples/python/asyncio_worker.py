@@ -20,7 +20,7 @@ async def work_on(order):
         async with redmutex.aio.lock(f"order-{order}", wait=10, cancel=True) as lock:
             await steps(order, lock.fence)
     except redmutex.LockLost as error:
-        print(f"{error}; leaving the order to the next holder", file=sys.stderr)
+        print(f"{error}; order not processed", file=sys.stderr)
 
 
 async def main(orders):

@@ -211,7 +211,7 @@ def a_daemon_that_hangs_is_given_up_and_releases_later(daemon: Daemon) -> None:
     daemon.signal(signal.SIGSTOP)
     begin = time.monotonic()
     jobs = [
-        (Job(daemon, "redmutex release m - <lock"), 69, ".*will take effect once it responds again\nhint: .*\n"),
+        (Job(daemon, "redmutex release m - <lock"), 69, ".*will take effect once the daemon responds\nhint: .*\n"),
         (Job(daemon, "redmutex run -n m true"), 69, ".*\nhint: .*\n"),
         (Job(daemon, "redmutex acquire -w 0.1 --detach m"), 69, ".*\nhint: see 'systemctl status redmutexd'\n"),
         (Job(daemon, "redmutex check m"), 3, "UNKNOWN: m: .*\n"),

@@ -150,8 +150,8 @@ static int await_change(struct invocation *inv, const char *token, struct exchan
 	if (error == 0)
 		return EXIT_DONE;
 	if (error == REDMUTEX_ETIMEDOUT)
-		text = "no reply from redmutexd; the request will take effect once it responds "
-		       "again";
+		text = "no reply from redmutexd; the request will take effect once the daemon "
+		       "responds";
 	else if (error == REDMUTEX_EUNLOCK_FAIL && is_token(token))
 		text = "this token has expired, was released, or belongs to another lock";
 	else if (error == REDMUTEX_EUNLOCK_FAIL)

@@ -42,7 +42,7 @@ class Connection {
                 return Connection.open(path, attemptsLeft - 1);
             }
             if (code === "ENOENT" || code === "ECONNREFUSED") {
-                const hint = "start the service, or set REDMUTEX_SOCKET=user for locks of your own";
+                const hint = "start the service, or set REDMUTEX_SOCKET=user for per-user locks";
                 throw new RedmutexError("connect", `redmutexd is not running at ${path}\nhint: ${hint}`, { cause });
             }
             const denied = code === "EACCES" || code === "EPERM";

@@ -60,8 +60,8 @@ def connect_error(address: str, error: OSError) -> Error:
     if error.errno in (errno.ENOENT, errno.ECONNREFUSED):
         state = f"no socket at {address}" if error.errno == errno.ENOENT else f"nothing is listening on {address}"
         return ConnectFailed(
-            f"redmutexd is not running ({state})\nhint: start the service, or set REDMUTEX_SOCKET=user for locks of "
-            "your own"
+            f"redmutexd is not running ({state})\n"
+            "hint: start the service, or set REDMUTEX_SOCKET=user for per-user locks"
         )
     problem = f"cannot connect to {address}: {error.strerror or error}"
     if error.errno == errno.EACCES:
