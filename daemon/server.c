@@ -364,7 +364,7 @@ uint64_t server_n_accepted(const struct server *server)
 static void log_frozen(void *arg, const char *key)
 {
 	(void)arg;
-	log_warning("%s has changed; restart the daemon to apply it", key);
+	log_warning("%s has changed; restart the daemon to apply the change", key);
 }
 
 void server_reload(struct server *server, struct conf *conf)

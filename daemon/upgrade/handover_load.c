@@ -184,7 +184,7 @@ static bool load_listener(struct load *load)
 	    (fd2 >= 0 && listener_adopt(server->listener, fd2) < 0))
 		return refuse(load, "cannot use the listening socket");
 	if (path && strcmp(path, server->conf->socket_path) != 0)
-		log_warning("socket has changed; restart the daemon to apply it");
+		log_warning("socket has changed; restart the daemon to apply the change");
 	return true;
 }
 

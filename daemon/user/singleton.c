@@ -133,7 +133,8 @@ int singleton_take(bool in_background, int *handed_fd)
 		upgrade_hidden(hidden);
 	}
 	log_error("another process has bound your redmutexd socket, but is not accepting "
-		  "connections" PROTO_TEXT_HINT "as root, find it: ss -xlp src @redmutexd-%lu",
+		  "connections" PROTO_TEXT_HINT
+		  "to find the process, run as root: ss -xlp src @redmutexd-%lu",
 		  user_socket_uid());
 	exit(EXIT_FAILURE);
 }

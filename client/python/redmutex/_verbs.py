@@ -45,7 +45,7 @@ async def exists(client: AnyClient, name: str) -> bool:
 async def wait(client: AnyClient, name: str, timeout: Optional[float] = None) -> bool:
     """Wait until the lock is free, without acquiring it. Return False if `timeout` seconds pass first.
 
-    Someone else may already hold the lock again when this returns.
+    Another client may have acquired the lock by the time this returns.
     """
     timeout = checked_wait("timeout", timeout)
     own = None if timeout == 0 else await client._own_lock(checked_name(name), Caller())
