@@ -110,10 +110,15 @@ class Hosts(unittest.TestCase):
         return sum('"PUBLISH" "{job}:free" ' in line for line in seen)
 
     def assert_order(self, line_up: Callable[[], tuple[Client, list[Client]]]) -> None:
-        """The waiters get the lock in their order. A busy machine may cost a daemon its turn: then again."""
+        """The waiters get the lock in their order.
+
+        The round is repeated if a busy machine has cost a daemon its turn, or has made it look distant. A distant
+        daemon dates its entry back by the time that its command needs, and asks for a longer turn.
+        """
         for _ in range(20):
             holder, waiters = line_up()
             order, slowest_s = [], 0.0
+            any_distant = self.redis.ask("EXISTS", *(f"{QUEUE}:{host.decode()}" for host in self.queued()))
             while len(order) < len(waiters):
                 begin_s = time.monotonic()
                 holder.release()
@@ -123,7 +128,7 @@ class Hosts(unittest.TestCase):
             holder.release()
             if order == waiters:
                 return
-            self.assertGreater(slowest_s, TURN_S, [waiters.index(client) for client in order])
+            self.assertTrue(any_distant or slowest_s > TURN_S, [waiters.index(client) for client in order])
         self.fail("no round was in the order of arrival")
 
 
