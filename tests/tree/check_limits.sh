@@ -15,7 +15,7 @@ fault()
 	failed=1
 }
 
-calls='x?[cm]alloc|x?realloc|x?strn?dup|x?asprintf|large_alloc|open_memstream|getdelim|getline|mmap|memfd_create'
+calls='x?[cm]alloc|x?realloc|x?strn?dup|x?asprintf|large_alloc|spares_get|open_memstream|getdelim|getline|mmap|memfd_create'
 mapfile -t files < <(grep -rlE "\b($calls)\(" daemon --include='*.c' | grep -v '^daemon/util/alloc\.c$' | sort)
 # shellcheck disable=SC2016 # the backticks are those of the page
 mapfile -t words < <(grep '^|' $page | grep -oE '`[^`]+`' | tr -d '`' | sort -u)
