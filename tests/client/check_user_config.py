@@ -100,7 +100,7 @@ class Redis(User):
         self.assert_busy("deploy")
         os.unlink(path)
         self.user("ping", status=69)
-        self.run_command(*shlex.split(message.rpartition("local locks: ")[2]))
+        self.run_command(*shlex.split(message.rpartition("local locks with: ")[2]))
         self.user("run", "-n", "deploy", "--", "true")
 
     def test_variable_in_a_path(self):

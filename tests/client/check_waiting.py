@@ -114,7 +114,7 @@ def nested_calls_exclude_each_other(daemon: Daemon) -> None:
     outer = Job(daemon, f"""redmutex run m sh -c 'mkfifo begun
         (read line <begun; {second} $?) & redmutex run --nested m sh -c "echo >begun; exec cat"'""", fed=True)
     outer.says(r"redmutex: waiting for m \(\w+\): another nested command is running\n")
-    outer.says(r"redmutex: 'm' is .*\n")
+    outer.says(r"redmutex: 'm' has been held .*\n")
     outer.says(NOTHING_RAN)
     outer.says("status 1\n")
     outer.end()
