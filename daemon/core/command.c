@@ -15,6 +15,7 @@ void command_submit(struct command *command, struct store *store, int64_t now_us
 	command->busy = true;
 	command->retry_us = CLOCK_NEVER;
 	command->sent_us = now_us;
+	command->op->repeated = command->repeated;
 	store_submit(store, command->op);
 }
 

@@ -300,6 +300,7 @@ struct store_op {
 	 * taken. A plain ACQUIRE cannot publish it.
 	 */
 	bool want;
+	bool repeated;	      /* an earlier send of this command got no answer */
 	bool lists_hosts;     /* LOOK: also report the queue of hosts */
 	bool unannounced;     /* RELEASE, EXTEND: the lock has no key STORE_HOLDER */
 	const char *announce; /* ACQUIRE, REPLACE: new value of the key STORE_HOLDER; NULL: none */

@@ -38,6 +38,21 @@ class Distance(Fleet):
         for client in clients:
             client.granted()
 
+    def test_a_lease_shorter_than_the_way_to_a_quorum_blocks_nobody_else(self) -> None:
+        url = network.start_store("quorum").url
+        host = self.host(network.Network([60]).links[0], url)
+        hasty, patient = self.client(host), self.client(host)
+        patient.acquire()
+        hasty.say("@short ACQUIRE job wait=500 ttl=30")
+        hasty.ask("@queued PING")
+        patient.ask(f"RELEASE job {patient.lock}")  # may fail together with the handoff
+        patient.acquire()
+        patient.release()
+        hasty.hear()
+        hasty.say("@short ACQUIRE job wait=500 ttl=30")  # now without a handoff
+        hasty.ask("@queued PING")
+        patient.acquire()
+
     def test_the_turn_of_a_distant_host_is_longer(self) -> None:
         store = network.start_store("one")
         near, far = (self.host(link, store.url) for link in network.Network([0, 200]).links)

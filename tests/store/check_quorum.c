@@ -282,6 +282,26 @@ START_TEST(members_are_given_up_after_a_fifth_of_the_lease)
 	}
 END_TEST
 
+START_TEST(a_repeated_command_gets_the_whole_timeout)
+	{
+		struct asker asker = {.op = {.verb = STORE_ACQUIRE,
+					     .ttl_ms = 10,
+					     .repeated = true,
+					     .done = asker_done}};
+
+		begin_quorum(3);
+		store_key_init(&asker.key, "k");
+		asker.op.key = &asker.key;
+		set_value(asker.op.value, 'a');
+		store_submit(quorum, &asker.op);
+		pass_ms(TIMEOUT_MS - 1);
+		ck_assert_uint_eq(asker.n_answers, 0);
+		pass_ms(1);
+		expect_answer(&asker, STORE_REFUSED);
+		end_quorum();
+	}
+END_TEST
+
 START_TEST(a_command_takes_no_longer_than_its_timeout)
 	{
 		struct asker asker;
@@ -570,6 +590,7 @@ int main(void)
 	tcase_add_test(tcase, a_refusal_is_certain_as_soon_as_no_majority_is_left);
 	tcase_add_test(tcase, a_command_is_written_when_it_is_flushed);
 	tcase_add_test(tcase, members_are_given_up_after_a_fifth_of_the_lease);
+	tcase_add_test(tcase, a_repeated_command_gets_the_whole_timeout);
 	tcase_add_test(tcase, a_command_takes_no_longer_than_its_timeout);
 	tcase_add_test(tcase, a_watch_is_ready_when_a_majority_is);
 	tcase_add_test(tcase, a_release_is_heard_when_a_majority_let_go);

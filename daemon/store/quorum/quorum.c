@@ -80,7 +80,8 @@
 
 /*
  * A command times out after 1/LEASE_SHARE of its lease. With a short lease it still gets SHORT_US,
- * but at most half of the lease.
+ * but at most half of the lease. A repeated command gets the whole timeout: its lease may be
+ * shorter than the way to the members, and all waiters of the mutex depend on its answer.
  */
 #define LEASE_SHARE 5
 #define SHORT_US (20 * MS_US)
@@ -343,7 +344,8 @@ static int64_t timeout_us(const struct quorum *quorum, const struct store_op *op
 {
 	const int64_t all_us = quorum->env.timeout_ms * MS_US, ttl_us = op->ttl_ms * MS_US;
 
-	if (op->verb != STORE_ACQUIRE && op->verb != STORE_REPLACE && op->verb != STORE_EXTEND)
+	if (op->repeated ||
+	    (op->verb != STORE_ACQUIRE && op->verb != STORE_REPLACE && op->verb != STORE_EXTEND))
 		return all_us;
 	return min_us(all_us, max_us(ttl_us / LEASE_SHARE, min_us(ttl_us / 2, SHORT_US)));
 }
