@@ -15,7 +15,7 @@ void claim_forget(struct claim *claim)
 	claim->shared = claim->internal = false;
 	claim->unsettled = claim->prolonged = false;
 	claim->late_ttl_ms = 0;
-	claim->hold_until_us = 0;
+	claim->hold_until_us = claim->longer_gone_us = 0;
 }
 
 void claim_note_late_command(struct claim *claim, int64_t ttl_ms, int64_t now_us)
@@ -40,19 +40,27 @@ void claim_note_settled(struct claim *claim, int64_t sent_us)
 		claim->unsettled = false;
 }
 
+void claim_shorten(struct claim *claim, const struct lease *lease)
+{
+	claim->longer_gone_us = max_us(claim->longer_gone_us, lease_gone_us(&claim->lease));
+	claim->lease = *lease;
+	claim->prolonged = true;
+}
+
 void claim_cap(struct claim *claim, int64_t sent_us, int64_t ttl_ms)
 {
 	const struct lease lease = lease_make(sent_us, ttl_ms * MS_US);
 
 	if (lease.end_us >= claim->lease.end_us || CORE_MISTAKE(shorter_extension_forgotten))
 		return;
-	claim->lease = lease;
-	claim->prolonged = true;
+	claim_shorten(claim, &lease);
 }
 
 int64_t claim_gone_us(const struct claim *claim)
 {
-	return claim->prolonged ? CLOCK_NEVER : lease_gone_us(&claim->lease) + SECOND_US;
+	if (claim->prolonged)
+		return CLOCK_NEVER;
+	return max_us(lease_gone_us(&claim->lease), claim->longer_gone_us) + SECOND_US;
 }
 
 int64_t claim_hold_left_us(const struct claim *claim, int64_t now_us)

@@ -36,6 +36,9 @@ struct claim {
 	int64_t fence;	      /* from the store; clients see another number, see FENCE_STEP */
 	/* The send time of the last command that confirmed that the store has the value. */
 	int64_t confirmed_us;
+	/* When an earlier, longer lease expires. A member of a quorum may have missed the change.
+	 */
+	int64_t longer_gone_us;
 	/* The end of the hold: other clients are kept out until then; 0: no hold. */
 	int64_t hold_until_us;
 	/* Only the answer to a command that was sent after this time can clear `unsettled`. */
@@ -71,6 +74,8 @@ void claim_note_late_command(struct claim *claim, int64_t ttl_ms, int64_t now_us
 void claim_note_unsettled(struct claim *claim, int64_t ttl_ms, int64_t now_us);
 /* Notes that no command from before sent_us can be carried out any more. */
 void claim_note_settled(struct claim *claim, int64_t sent_us);
+/* Replaces the lease by one that ends earlier. */
+void claim_shorten(struct claim *claim, const struct lease *lease);
 /* Shortens the lease: a command that was sent at sent_us may have set the expiry to ttl_ms. */
 void claim_cap(struct claim *claim, int64_t sent_us, int64_t ttl_ms);
 /* The time by which the key has expired, if no EXTEND is open; CLOCK_NEVER: not known. */

@@ -676,6 +676,7 @@ static void take_next_value(struct slot *slot, bool may_follow)
 	claim->journal_cell = slot->next_journal_cell;
 	claim->internal = slot->next_internal;
 	claim->prolonged = false;
+	claim->longer_gone_us = 0;
 	claim->unsettled = may_follow;
 	slot->next_journal_cell = 0;
 	slot->next[0] = '\0';

@@ -546,10 +546,9 @@ static void shorten(struct lock *lock, int64_t ttl_ms)
 
 	if (claim->internal || lease.end_us >= claim->lease.end_us)
 		return;
-	claim->lease = lease;
+	claim_shorten(claim, &lease);
 	lock->lease = lease;
 	lock->expiring_sent = false;
-	claim->prolonged = true;
 	lock_journal(lock);
 	lock_rearm_timer(lock);
 }

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/claim.h"
 #include "core/lease.h"
 #include "core/store.h"
 #include "core/timer.h"
@@ -52,6 +53,21 @@ static void fill_with(struct entropy *entropy, void *buf, size_t size)
 	for (size_t i = 0; i < size; i++)
 		((unsigned char *)buf)[i] = (unsigned char)(i * 8);
 }
+
+/* A member of a quorum may have missed the shorter EXTEND, although a later one is confirmed. */
+START_TEST(a_shortened_claim_may_stay_in_the_store_for_its_earlier_lease)
+	{
+		const struct lease hour = lease_make(0, 3600 * SECOND_US);
+		struct claim claim = {.lease = hour};
+
+		claim_cap(&claim, SECOND_US, 1000);
+		ck_assert_int_lt(claim.lease.end_us, 2 * SECOND_US);
+		claim.prolonged = false;
+		ck_assert_int_eq(claim_gone_us(&claim), lease_gone_us(&hour) + SECOND_US);
+		claim_forget(&claim);
+		ck_assert_int_lt(claim_gone_us(&claim), 4 * SECOND_US);
+	}
+END_TEST
 
 START_TEST(a_token_is_base64_of_32_bytes)
 	{
@@ -170,6 +186,7 @@ static Suite *parts_suite(void)
 		tc, drift_is_a_hundredth_capped_at_two_seconds_but_half_a_thousandth_at_least, 0,
 		LENGTH(drifts));
 	tcase_add_test(tc, a_lease_ends_before_the_store_forgets_it);
+	tcase_add_test(tc, a_shortened_claim_may_stay_in_the_store_for_its_earlier_lease);
 	tcase_add_test(tc, a_token_is_base64_of_32_bytes);
 	tcase_add_test(tc, timers_fire_in_order_however_they_were_set);
 	tcase_add_test(tc, a_timer_may_set_itself_again);

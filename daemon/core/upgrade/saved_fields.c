@@ -39,6 +39,7 @@ const struct record_row claim_rows[] = {
 	RECORD_NUMBER(struct claim, fence, "fence", 0, STORE_FENCE_LIMIT, 0),
 	RECORD_NUMBER(struct claim, passes_in_lease, "passes_in_lease", 0, FENCE_STEP - 1, 0),
 	TIME(struct claim, confirmed_us, "confirmed_us"),
+	TIME(struct claim, longer_gone_us, "longer_gone_us"),
 	TIME(struct claim, hold_until_us, "hold_until_us"),
 	RECORD_FLAG(struct claim, unsettled, "doubtful"),
 	TIME(struct claim, unsettled_since_us, "doubtful_us"),
