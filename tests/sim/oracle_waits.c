@@ -174,13 +174,14 @@ static bool writer_is_waiting(const struct world *world, const struct sim_key *k
 /* Is the request shared, or behind a shared one? A writer keeps the first of them out. */
 static bool is_behind_sharer(const struct sim_request *request)
 {
+	const bool may_be_overtaken = request->daemon->world->traits.order != ORDER_PLAIN;
 	const struct sim_request *other;
 
 	TAILQ_FOREACH (other, &request->daemon->requests, entry) {
 		if (other->mutex == request->mutex && other->request.kind == REQUEST_ACQUIRE &&
 		    !other->answered && other->request.options.shared)
 			return true;
-		if (other == request)
+		if (other == request && !may_be_overtaken)
 			return false;
 	}
 	return false;
