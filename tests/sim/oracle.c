@@ -223,6 +223,7 @@ struct sim_lock *oracle_granted(struct sim_request *request)
 
 	if (!cell)
 		world_fail(world, "d%d: granted without a word to the journal", daemon->index);
+	oracle_forget_overdue(daemon);
 	world->n_grants++;
 	held->daemon = daemon;
 	held->mutex = request->mutex;

@@ -147,6 +147,24 @@ static bool is_gone_quietly(struct sim_lock *held)
 	return false;
 }
 
+static void forget_dropped(struct sim_lock *held)
+{
+	struct world *world = held->daemon->world;
+
+	restart_check_dropped(held);
+	world->server.keys[held->at_key].last_lost_us = world->now_us;
+	oracle_end_and_forget(held);
+}
+
+void oracle_forget_overdue(struct daemon *daemon)
+{
+	for (struct sim_lock *held = TAILQ_FIRST(&daemon->locks), *next; held; held = next) {
+		next = TAILQ_NEXT(held, daemon_entry);
+		if (held->known && !held->lock && restart_is_overdue(held) && is_gone_quietly(held))
+			forget_dropped(held);
+	}
+}
+
 /* Promise 1: when a lease is over, the holder is notified by the end of that turn. */
 void oracle_leases(struct daemon *daemon, bool end_of_turn)
 {
@@ -159,11 +177,8 @@ void oracle_leases(struct daemon *daemon, bool end_of_turn)
 		if (!held->known)
 			continue;
 		if (!held->lock) {
-			if (end_of_turn && is_gone_quietly(held)) {
-				restart_check_dropped(held);
-				world->server.keys[held->at_key].last_lost_us = world->now_us;
-				oracle_end_and_forget(held);
-			}
+			if (end_of_turn && is_gone_quietly(held))
+				forget_dropped(held);
 			continue;
 		}
 		if (end_of_turn && held->lock->lease.end_us >= 0) {

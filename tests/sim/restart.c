@@ -241,15 +241,20 @@ void restart_free_survivors(struct daemon *daemon)
 }
 
 /* ------------------------------------------------------------------ checks */
+bool restart_is_overdue(const struct sim_lock *held)
+{
+	/* A lock is renewed for an unseen holder for one lease, which began after its grant. */
+	return held->has_survived && is_unseen(held->proof) &&
+	       held->daemon->world->now_us - held->granted_us > held->ttl_us * 9 / 10;
+}
+
 void restart_check_dropped(const struct sim_lock *held)
 {
 	const struct daemon *daemon = held->daemon;
 	struct world *world = daemon->world;
-	/* A lock is renewed for an unseen holder for one lease, which began after its grant. */
-	const bool is_overdue =
-		is_unseen(held->proof) && world->now_us - held->granted_us > held->ttl_us * 9 / 10;
 
-	if (held->has_survived && oracle_relies_on(held) && !world->traits.breaks && !is_overdue)
+	if (held->has_survived && oracle_relies_on(held) && !world->traits.breaks &&
+	    !restart_is_overdue(held))
 		world_fail(world, "d%d: %.6s was taken from a living holder", daemon->index,
 			   held->string);
 }

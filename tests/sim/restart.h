@@ -17,6 +17,8 @@ void restart_note_exit(struct daemon *daemon);
 struct holder *restart_find_holder(struct daemon *daemon, const struct journal_cell *cell);
 void restart_free_survivors(struct daemon *daemon);
 
+/* May the daemon drop this lock, since it has not seen the holder for a whole lease? */
+bool restart_is_overdue(const struct sim_lock *held);
 /* The daemon has dropped a lock without a notice. Fails if a survivor still relies on it. */
 void restart_check_dropped(const struct sim_lock *held);
 /* Fails if the daemon keeps the lock of a survivor that has died more than a second ago. */

@@ -652,6 +652,8 @@ void oracle_lost(struct daemon *daemon, const struct lock *lock, enum lost_reaso
 void oracle_expiring(struct daemon *daemon, const struct lock *lock, int64_t left_ms);
 /* Called after table_tick(), and at the end of a turn. */
 void oracle_leases(struct daemon *daemon, bool end_of_turn);
+/* Notes locks of unseen holders that were dropped in this turn, before the next local grant. */
+void oracle_forget_overdue(struct daemon *daemon);
 void oracle_crashed(struct daemon *daemon);
 /* The highest number of slots that any daemon has configured. */
 unsigned oracle_n_slots(struct world *world, int mutex);
