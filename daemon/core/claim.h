@@ -36,8 +36,7 @@ struct claim {
 	int64_t fence;	      /* from the store; clients see another number, see FENCE_STEP */
 	/* The send time of the last command that confirmed that the store has the value. */
 	int64_t confirmed_us;
-	/* When an earlier, longer lease expires. A member of a quorum may have missed the change.
-	 */
+	/* When an earlier, longer lease expires, on a member of a quorum that still has it. */
 	int64_t longer_gone_us;
 	/* The end of the hold: other clients are kept out until then; 0: no hold. */
 	int64_t hold_until_us;

@@ -144,10 +144,9 @@ struct store_queuing {
 	bool on;
 	/* ACQUIRE: enter the queue if HELD. RELEASE: enter it if hosts wait, then give the turn. */
 	bool enter;
-	bool leave;  /* SERVE: leave the queue first, and give up a turn */
-	bool called; /* ACQUIRE: after STORE_MESSAGE_TURN; takes a free key or any host's turn */
-	bool freed;  /* ACQUIRE: after STORE_MESSAGE_FREE; the first host tries at once, gap or not
-		      */
+	bool leave;    /* SERVE: leave the queue first, and give up a turn */
+	bool called;   /* ACQUIRE: after STORE_MESSAGE_TURN; takes a free key or any host's turn */
+	bool freed;    /* ACQUIRE: after STORE_MESSAGE_FREE; the first host tries at once */
 	bool expected; /* RELEASE: hosts are known to wait; false: publish first, to save time */
 	bool gap;      /* a daemon outside the queue waits: if hosts wait too, a gap joins them */
 	/*
