@@ -15,7 +15,8 @@ lib_LTLIBRARIES += client/libredmutex.la
 # 0.3.0		3:0:3		libredmutex.so.0
 # 0.4.0		4:0:4		libredmutex.so.0
 # 0.5.0		5:0:5		libredmutex.so.0
-REDMUTEX_VERSION_INFO = 5:0:5
+# 0.6.0		6:0:6		libredmutex.so.0
+REDMUTEX_VERSION_INFO = 6:0:6
 
 library_sources = \
 	client/lib/errors.def \
