@@ -29,7 +29,7 @@ struct client {
 	bool held;	   /* an ACQUIRE was answered, and the lock has to be released */
 	unsigned long n;   /* number of pairs so far, for names */
 	uint64_t begin_ns; /* start of the present pair */
-	char lock[PROTO_LOCK_LEN];
+	char lock[PROTO_TOKEN_LEN];
 	size_t n_in;
 	char in[1024];
 };
@@ -99,7 +99,7 @@ static void client_release(struct client *client, const struct bench_options *op
 
 	name_format(client, options, name);
 	n = snprintf(out, sizeof(out), "%sRELEASE %s %.*s\n", options->ahead ? "@r " : "", name,
-		     PROTO_LOCK_LEN, client->lock);
+		     PROTO_TOKEN_LEN, client->lock);
 	client->n++;
 	client->expected = 1;
 	if (options->ahead && bench_goes_on()) {
@@ -121,8 +121,8 @@ static void client_answered(struct client *client, struct bench_thread *thread, 
 	if (reply.n_words == 0) {
 		bench_count(thread, client->begin_ns);
 		client->begin_ns = bench_now_ns();
-	} else if (reply.words[0].len == PROTO_LOCK_LEN) {
-		memcpy(client->lock, reply.words[0].at, PROTO_LOCK_LEN);
+	} else if (reply.words[0].len == PROTO_TOKEN_LEN) {
+		memcpy(client->lock, reply.words[0].at, PROTO_TOKEN_LEN);
 		client->held = true;
 	} else {
 		bench_die("that is no lock: %.*s", (int)line.len, line.at);

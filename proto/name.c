@@ -93,14 +93,14 @@ bool tag_valid(struct span tag)
 	return tag.len >= 1 && tag.len <= PROTO_TAG_MAX && span_is(tag, CHAR_TAG);
 }
 
-bool token_valid(struct span lock)
+bool token_valid(struct span token)
 {
-	if (lock.len != PROTO_LOCK_LEN || lock.at[PROTO_LOCK_LEN - 1] != '=')
+	if (token.len != PROTO_TOKEN_LEN || token.at[PROTO_TOKEN_LEN - 1] != '=')
 		return false;
-	if (!span_is((struct span){lock.at, PROTO_LOCK_LEN - 1}, CHAR_BASE64))
+	if (!span_is((struct span){token.at, PROTO_TOKEN_LEN - 1}, CHAR_BASE64))
 		return false;
 	/* 43 characters hold 258 bits, 32 bytes only 256: the last two bits must be zero. */
-	return memchr("AEIMQUYcgkosw048", lock.at[PROTO_LOCK_LEN - 2], 16) != NULL;
+	return memchr("AEIMQUYcgkosw048", token.at[PROTO_TOKEN_LEN - 2], 16) != NULL;
 }
 
 bool number_parse(struct span word, int64_t min, int64_t max, int64_t *out)

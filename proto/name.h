@@ -23,8 +23,8 @@ bool name_decode(struct span *word, char room[PROTO_NAME_MAX + 1]);
 /* 1 to PROTO_TAG_MAX of A-Z a-z 0-9 . _ - */
 bool tag_valid(struct span tag);
 
-/* PROTO_LOCK_LEN characters of standard base64 that decode to 32 bytes. */
-bool token_valid(struct span lock);
+/* PROTO_TOKEN_LEN characters of standard base64 that decode to 32 bytes. */
+bool token_valid(struct span token);
 
 /*
  * number_parse - an unsigned decimal number, digits only, no sign, no space

@@ -18,7 +18,7 @@ enum {
 	PROTO_REPLY_MAX = 4096, /* bytes of a reply line, its LF counted */
 	PROTO_TAG_MAX = 32,
 	PROTO_NAME_MAX = 255,	  /* bytes of a name or a pattern, decoded */
-	PROTO_LOCK_LEN = 44,	  /* a token: 32 bytes in base64 */
+	PROTO_TOKEN_LEN = 44,	  /* a token: 32 bytes in base64 */
 	PROTO_NOTE_MAX = 256,	  /* bytes of a note as sent, percent-encoded */
 	PROTO_JOB_TEXT_MAX = 400, /* command= and dir=, in their encoded form */
 	PROTO_SLOTS_MAX = 64,	  /* slots of a mutex */

@@ -40,7 +40,7 @@ static const struct word_kind a_name = {
 
 static const struct word_kind a_lock = {
 	lock_word_valid,
-	offsetof(struct request, lock),
+	offsetof(struct request, token),
 	"<lock>",
 	"invalid lock token",
 };
@@ -233,12 +233,12 @@ static void job_format(const struct request *request, struct reply_writer *w)
 
 static bool parents_parse(struct span value, struct request *request)
 {
-	const size_t step = PROTO_LOCK_LEN + 1;
+	const size_t step = PROTO_TOKEN_LEN + 1;
 
 	if ((value.len + 1) % step != 0 || value.len >= PROTO_PARENTS_MAX * step)
 		return false;
 	for (size_t at = 0; at < value.len; at += step)
-		if (!token_valid((struct span){value.at + at, PROTO_LOCK_LEN}) ||
+		if (!token_valid((struct span){value.at + at, PROTO_TOKEN_LEN}) ||
 		    (at > 0 && value.at[at - 1] != ','))
 			return false;
 	request->parents = value;
@@ -247,7 +247,7 @@ static bool parents_parse(struct span value, struct request *request)
 
 static void parents_format(const struct request *request, struct reply_writer *w)
 {
-	char value[PROTO_PARENTS_MAX * (PROTO_LOCK_LEN + 1) + 1];
+	char value[PROTO_PARENTS_MAX * (PROTO_TOKEN_LEN + 1) + 1];
 
 	snprintf(value, sizeof(value), "%.*s", (int)request->parents.len, request->parents.at);
 	reply_option(w, OPTION_PARENT, value);
@@ -529,7 +529,7 @@ enum proto_error request_parse(struct span line, struct request *request, char *
 
 	memset(request, 0, offsetof(struct request, note));
 	request->verb = N_VERBS;
-	request->tag = request->name = request->lock = request->target = request->pattern = none;
+	request->tag = request->name = request->token = request->target = request->pattern = none;
 	request->protocol = PROTO_VERSION;
 	request->note[0] = '\0';
 	if (tagged) {

@@ -22,7 +22,7 @@ struct request {
 	enum verb verb;
 	struct span tag;     /* empty: an untagged request, which runs alone */
 	struct span name;    /* of a mutex: all verbs that have one */
-	struct span lock;    /* RELEASE, EXTEND, RESUME, INFO (empty: about the whole mutex) */
+	struct span token;   /* RELEASE, EXTEND, RESUME, INFO (empty: about the whole mutex) */
 	struct span target;  /* CANCEL: the tag to cancel */
 	struct span action;  /* DAEMON */
 	struct span pattern; /* LIST; empty: all */

@@ -459,7 +459,7 @@ void rm_leases_connected(struct redmutex *rm);
 
 /* ---- nesting ---- */
 
-enum { RM_PARENTS_SIZE = PROTO_PARENTS_MAX * (PROTO_LOCK_LEN + 1) };
+enum { RM_PARENTS_SIZE = PROTO_PARENTS_MAX * (PROTO_TOKEN_LEN + 1) };
 
 /* rm_nesting_add - add parent=, nest= and job= to a complete request. @parents: room for it */
 void rm_nesting_add(struct rm_call *call, struct request *request, char parents[RM_PARENTS_SIZE]);

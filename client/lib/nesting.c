@@ -11,7 +11,7 @@
 #include "proto/error_texts.h"
 #include "proto/name.h"
 
-enum { TOKEN_STEP = PROTO_LOCK_LEN + 1 };
+enum { TOKEN_STEP = PROTO_TOKEN_LEN + 1 };
 
 /* True if a word of REDMUTEX_HELD, TOKEN:NAME, is about this name. */
 static bool is_about(struct span word, struct span name)
@@ -19,8 +19,8 @@ static bool is_about(struct span word, struct span name)
 	char decoded[PROTO_NAME_MAX + 1];
 	struct span encoded;
 
-	if (word.len <= TOKEN_STEP || word.at[PROTO_LOCK_LEN] != ':' ||
-	    !token_valid((struct span){word.at, PROTO_LOCK_LEN}))
+	if (word.len <= TOKEN_STEP || word.at[PROTO_TOKEN_LEN] != ':' ||
+	    !token_valid((struct span){word.at, PROTO_TOKEN_LEN}))
 		return false;
 	encoded = (struct span){word.at + TOKEN_STEP, word.len - TOKEN_STEP};
 	return name_decode(&encoded, decoded) && encoded.len == name.len &&
@@ -39,8 +39,8 @@ static size_t list_parents(struct span name, char out[RM_PARENTS_SIZE])
 		const char *word = space != NULL ? space + 1 : held;
 
 		if (is_about((struct span){word, (size_t)(end - word)}, name)) {
-			memcpy(out + len, word, PROTO_LOCK_LEN);
-			out[len + PROTO_LOCK_LEN] = ',';
+			memcpy(out + len, word, PROTO_TOKEN_LEN);
+			out[len + PROTO_TOKEN_LEN] = ',';
 			len += TOKEN_STEP;
 		}
 		end = space != NULL ? space : held;

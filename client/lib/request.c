@@ -117,7 +117,7 @@ static int call_write(struct redmutex *rm, struct rm_call *call, bool send)
 		.tag = span_of(call->tag),
 		.target = span_of(ask->target),
 		.name = span_of(ask->name),
-		.lock = span_of(lock),
+		.token = span_of(lock),
 		.pattern = span_of(ask->pattern),
 		.wait_ms = options->wait_ms == REDMUTEX_FOREVER ? PROTO_WAIT_FOREVER
 			   : options->deadline_us != 0		? wait_until(options->deadline_us)

@@ -128,7 +128,7 @@ static void take_claim(struct slot *slot, const struct claim *claim, const struc
 	if (claim->shared)
 		slot->claim.journal_cell = 0;
 	slot->claim.journal_cell = journal_cell(mutex, &slot->claim);
-	slot->claim.internal = claim->shared || strcmp(claim->value, lock->string) != 0;
+	slot->claim.internal = claim->shared || strcmp(claim->value, lock->token) != 0;
 	if (CORE_MISTAKE(adopted_counted_anew))
 		slot->claim.lease = lease_make(now_us, lock->lease.ttl_us);
 	slot->claim.unsettled |= store_is_quorum(mutex->key_set->store);

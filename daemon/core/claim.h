@@ -17,7 +17,7 @@
 struct claim {
 	char value[TOKEN_SIZE]; /* empty: there is no claim */
 	bool shared;		/* value is a member of a shared lock */
-	/* No client knows the value: locks under the claim have strings of their own. */
+	/* No client knows the value: locks under the claim have tokens of their own. */
 	bool internal;
 	bool unsettled; /* a late command may store the value again after it was removed */
 	/*

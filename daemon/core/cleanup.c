@@ -12,20 +12,20 @@
 #define LEFTOVER_MIN_US (50 * MS_US)
 #define LEFTOVER_MAX_US (8 * SECOND_US)
 
-/* Adds the task to pending->strings, so that find_task() finds it by its token. */
+/* Adds the task to pending->tokens, so that find_task() finds it by its token. */
 static void hash(struct task *task)
 {
-	HASH_ADD_KEYPTR(hh, mutex_pending(task->mutex)->strings, task->op.value,
+	HASH_ADD_KEYPTR(hh, mutex_pending(task->mutex)->tokens, task->op.value,
 			strlen(task->op.value), task);
 	task->is_hashed = true;
 }
 
-/* Return: the task in pending->strings with this token; NULL: there is none. */
-static struct task *find_task(const struct mutex *mutex, const char *string)
+/* Return: the task in pending->tokens with this token; NULL: there is none. */
+static struct task *find_task(const struct mutex *mutex, const char *token)
 {
 	struct task *task;
 
-	HASH_FIND(hh, mutex->pending->strings, string, strlen(string), task);
+	HASH_FIND(hh, mutex->pending->tokens, token, strlen(token), task);
 	return task;
 }
 
@@ -82,7 +82,7 @@ void cleanup_release_foreign(struct mutex *mutex, struct lock_request *request)
 {
 	struct task *task = task_new(mutex, TASK_CLEANUP, STORE_RELEASE);
 
-	strcpy(task->op.value, request->string);
+	strcpy(task->op.value, request->token);
 	task->op.ttl_ms = mutex->section->settings.ttl_ms;
 	task->foreign = true;
 	task->until_us = CLOCK_NEVER;
@@ -114,7 +114,7 @@ static bool cleanup_is_over(const struct task *task)
 	const struct store_op *op = &task->op;
 	const int64_t now_us = mutex_now_us(task->mutex);
 
-	/* This daemon never stored the string, so none of its late commands can store it again. */
+	/* This daemon never stored the token, so none of its late commands can store it again. */
 	if (task->foreign)
 		return true;
 	/*
@@ -218,21 +218,21 @@ bool cleanup_repeat(struct mutex *mutex, const char *value, int64_t since_us)
 	return true;
 }
 
-/* ------------------------------------------------------------------ revoked strings */
+/* ------------------------------------------------------------------ revoked tokens */
 
-void cleanup_note_revoked(struct mutex *mutex, const char *string, int64_t until_us)
+void cleanup_note_revoked(struct mutex *mutex, const char *token, int64_t until_us)
 {
 	struct task *task = task_new(mutex, TASK_REVOKED, STORE_RELEASE);
 
-	strcpy(task->op.value, string);
+	strcpy(task->op.value, token);
 	task->until_us = until_us;
 	hash(task);
 	task_set_timer(task, until_us);
 }
 
-bool cleanup_knows_revoked(const struct mutex *mutex, const char *string)
+bool cleanup_knows_revoked(const struct mutex *mutex, const char *token)
 {
-	const struct task *task = find_task(mutex, string);
+	const struct task *task = find_task(mutex, token);
 
 	return task && TAILQ_EMPTY(&task->requests);
 }

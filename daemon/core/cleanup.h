@@ -28,9 +28,9 @@ bool cleanup_replied(struct task *task);
  * Return: false: the value has no cleanup
  */
 bool cleanup_repeat(struct mutex *mutex, const char *value, int64_t since_us);
-/* Remembers the string of a lost lock until until_us, so its RELEASE fails without a command. */
-void cleanup_note_revoked(struct mutex *mutex, const char *string, int64_t until_us);
-/* Is this the string of a lost lock, or of a claim that is being removed? */
-bool cleanup_knows_revoked(const struct mutex *mutex, const char *string);
+/* Remembers the token of a lost lock until until_us, so its RELEASE fails without a command. */
+void cleanup_note_revoked(struct mutex *mutex, const char *token, int64_t until_us);
+/* Is this the token of a lost lock, or of a claim that is being removed? */
+bool cleanup_knows_revoked(const struct mutex *mutex, const char *token);
 
 #endif

@@ -38,9 +38,9 @@ static void grant(struct slot *slot, struct lock_request *request, const struct 
 	struct lock *lock = lock_new(request);
 
 	if (slot->claim.internal)
-		token_make(table->env.entropy, lock->string);
+		token_make(table->env.entropy, lock->token);
 	else
-		strcpy(lock->string, slot->claim.value);
+		strcpy(lock->token, slot->claim.value);
 	lock->fence = client_fence(slot);
 	lock->lease = *lease;
 	if (hold_ms > 0)
@@ -617,7 +617,7 @@ void lock_run_due(struct lock *lock)
 
 void lock_release(struct mutex *mutex, struct lock_request *request)
 {
-	struct lock *lock = mutex_lock_of(mutex, request->string);
+	struct lock *lock = mutex_lock_of(mutex, request->token);
 
 	if (lock && lock->ended && !CORE_MISTAKE(nest_ended_parent_answers)) {
 		/* Don't ask the store, where the token may still be the value of the key. */
@@ -630,12 +630,12 @@ void lock_release(struct mutex *mutex, struct lock_request *request)
 			notify_released(lock, request);
 			slot_release_lock(lock, request);
 		}
-	} else if (strlen(request->string) != TOKEN_LEN ||
+	} else if (strlen(request->token) != TOKEN_LEN ||
 		   settings_want_internal(&mutex->section->settings) ||
-		   mutex_find_slot(mutex, request->string) ||
-		   cleanup_knows_revoked(mutex, request->string)) {
+		   mutex_find_slot(mutex, request->token) ||
+		   cleanup_knows_revoked(mutex, request->token)) {
 		/*
-		 * No command can release this lock. Its string is malformed, it is lost or being
+		 * No command can release this lock. Its token is malformed, it is lost or being
 		 * released, or only the daemon that granted it can release it (internal claim).
 		 */
 		request_answer(request, OUTCOME_UNLOCK_FAIL);

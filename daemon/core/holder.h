@@ -30,7 +30,7 @@ enum lost_reason {
 	LOST_UNAVAILABLE, /* the store did not answer before the end of the lease */
 	LOST_BROKEN,	  /* by BREAK */
 	LOST_SHUTDOWN,	  /* the daemon stops */
-	LOST_RELEASED,	  /* another client released it, by its string */
+	LOST_RELEASED,	  /* another client released it, by its token */
 	N_LOST_REASONS
 };
 
@@ -92,7 +92,7 @@ struct credentials {
 struct lock {
 	struct mutex *mutex;
 	struct slot *slot; /* the slot under whose claim it was granted */
-	char string[TOKEN_SIZE];
+	char token[TOKEN_SIZE];
 	bool renew;
 	/* The holder was told that the lock is about to end, and no renewal has succeeded since. */
 	bool expiring_sent;

@@ -96,7 +96,7 @@ struct lock_request {
 	const struct enclosure *enclosure;
 	pid_t job_pid; /* ACQUIRE: see struct lock */
 	/* RELEASE, EXTEND: names the lock. The core uses it for ACQUIRE: nest_refuse_stuck(). */
-	char string[TOKEN_SIZE];
+	char token[TOKEN_SIZE];
 	/*
 	 * RELEASE: the client's next ACQUIRE follows at once, so keep the claim for it. `ttl_ms` is
 	 * the lease that this ACQUIRE will ask for.

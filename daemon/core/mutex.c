@@ -247,7 +247,7 @@ static void retry(struct slot *slot)
 			slot->unwanted = true;
 			return;
 		}
-		if (CORE_MISTAKE(acquire_string_renewed)) {
+		if (CORE_MISTAKE(acquire_value_renewed)) {
 			token_make(mutex->table->env.entropy, slot->claim.value);
 			strcpy(slot->main.op->value, slot->claim.value);
 		}

@@ -18,7 +18,7 @@ struct table;
  * @mutex: from table_find()
  *
  * RELEASE takes any token. With handoff = store it also releases locks that other daemons
- * granted. Whatever the answer is, the string is of no use to its holder after this call. WAIT is
+ * granted. Whatever the answer is, the token is of no use to its holder after this call. WAIT is
  * answered as soon as the mutex is free; the next client may hold it by then.
  */
 void mutex_request(struct mutex *mutex, struct lock_request *request, enum request_kind kind);

@@ -129,7 +129,7 @@ static void grant_child(struct lock *parent, struct lock_request *request)
 	const bool is_first = !parent->nest;
 	struct lock *lock = lock_new(request);
 
-	token_make(table->env.entropy, lock->string);
+	token_make(table->env.entropy, lock->token);
 	lock->lease = lease_make(now_us, request_ttl_ms(mutex, request) * MS_US);
 	lock->shared = request->options.shared;
 	nest_add_child(parent, lock, request->owner, request->acquirer);
@@ -398,7 +398,7 @@ static bool waits_for_itself(struct lock_request *request, const struct enclosur
 			continue;
 		/* A shared request joins a shared lock, unless a writer is ahead of it. */
 		if (root_of(lock)->shared && request->options.shared) {
-			strcpy(request->string, lock->string); /* for nest_refuse_stuck() */
+			strcpy(request->token, lock->token); /* for nest_refuse_stuck() */
 			return lock->slot->writer_elsewhere ||
 			       !TAILQ_EMPTY(&mutex->pending->queue.alone);
 		}
@@ -414,7 +414,7 @@ void nest_refuse_stuck(struct mutex *mutex)
 
 	for (request = TAILQ_FIRST(&queue->sharers); request; request = next) {
 		const struct lock *lock =
-			*request->string ? mutex_find_lock(mutex, request->string) : NULL;
+			*request->token ? mutex_find_lock(mutex, request->token) : NULL;
 
 		next = TAILQ_NEXT(request, mode_entry);
 		if (lock && (lock->slot->writer_elsewhere || queue_is_behind_alone(queue, request)))

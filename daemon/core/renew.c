@@ -597,7 +597,7 @@ static void extend_start(struct lock *lock, struct lock_request *request, int64_
 
 void lock_extend(struct mutex *mutex, struct lock_request *request)
 {
-	struct lock *lock = mutex_lock_of(mutex, request->string);
+	struct lock *lock = mutex_lock_of(mutex, request->token);
 
 	if (!lock || lock->dead || lock->ended || lock_left_us(lock) == 0)
 		request_answer(request, OUTCOME_UNLOCK_FAIL);
@@ -608,7 +608,7 @@ void lock_extend(struct mutex *mutex, struct lock_request *request)
 /* The lock that an EXTEND names; NULL: it has ended, even if the slot has a new lock by now. */
 static struct lock *lock_in(const struct slot *slot, const struct lock_request *request)
 {
-	struct lock *lock = mutex_lock_of(slot->mutex, request->string);
+	struct lock *lock = mutex_lock_of(slot->mutex, request->token);
 
 	return lock && lock->slot == slot && !lock->ended ? lock : NULL;
 }

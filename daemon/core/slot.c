@@ -478,9 +478,9 @@ void slot_start_release(struct slot *slot)
 		mutex_pending(mutex)->wait.attempt = NULL;
 	slot->main.repeated = false;
 	slot_fill_release(slot);
-	/* Keep the string, so that a second RELEASE of it fails while the first one is open. */
+	/* Keep the token, so that a second RELEASE of it fails while the first one is open. */
 	if (slot->release_request && slot->claim.internal && slot->main.op->verb == STORE_RELEASE)
-		strcpy(slot->next, slot->release_request->string);
+		strcpy(slot->next, slot->release_request->token);
 	slot_set_state(slot, MUTEX_RELEASING);
 	if (CORE_MISTAKE(release_answered_early))
 		slot_answer_release(slot, OUTCOME_OK);
@@ -582,7 +582,7 @@ bool lock_journal(struct lock *lock)
 						      : &lock->slot->claim.journal_cell;
 
 	if (!*cell && lock->parent)
-		*cell = mutex_journal_claim(lock->mutex, lock->string, false);
+		*cell = mutex_journal_claim(lock->mutex, lock->token, false);
 	if (!*cell && lock->parent)
 		return false;
 
@@ -680,7 +680,7 @@ void slot_add_lock(struct slot *slot, struct lock *lock, struct holder *owner,
 	if (lock->shared || lock->parent) {
 		lock->index = xcalloc(1, sizeof(*lock->index));
 		lock->index->lock = lock;
-		HASH_ADD_KEYPTR(hh, mutex->shared_locks, lock->string, TOKEN_LEN, lock->index);
+		HASH_ADD_KEYPTR(hh, mutex->shared_locks, lock->token, TOKEN_LEN, lock->index);
 	}
 	lock_tie(lock, owner, acquirer);
 	table_charge_lock(mutex->table, &lock->credentials, owner);

@@ -228,28 +228,28 @@ unsigned mutex_n_locks(const struct mutex *mutex)
 	return mutex->n_locks;
 }
 
-struct lock *mutex_lock_of(const struct mutex *mutex, const char *string)
+struct lock *mutex_lock_of(const struct mutex *mutex, const char *token)
 {
 	struct shared_lock *shared;
 	struct slot *slot;
 	struct lock *lock;
 
-	if (mutex->shared_locks && strlen(string) == TOKEN_LEN) {
-		HASH_FIND(hh, mutex->shared_locks, string, TOKEN_LEN, shared);
+	if (mutex->shared_locks && strlen(token) == TOKEN_LEN) {
+		HASH_FIND(hh, mutex->shared_locks, token, TOKEN_LEN, shared);
 		if (shared)
 			return shared->lock;
 	}
 	TAILQ_FOREACH (slot, &mutex->slots, entry) {
 		lock = TAILQ_FIRST(&slot->locks);
-		if (lock && !lock->shared && token_equal(lock->string, string))
+		if (lock && !lock->shared && token_equal(lock->token, token))
 			return lock;
 	}
 	return NULL;
 }
 
-const struct lock *mutex_find_lock(const struct mutex *mutex, const char *string)
+const struct lock *mutex_find_lock(const struct mutex *mutex, const char *token)
 {
-	const struct lock *lock = mutex_lock_of(mutex, string);
+	const struct lock *lock = mutex_lock_of(mutex, token);
 
 	return lock && is_valid(lock) && !lock->ended ? lock : NULL;
 }

@@ -66,7 +66,7 @@ struct slot {
 	struct claim claim;
 	/*
 	 * The new value that the open REPLACE or REST writes to the key. While a RELEASE is open:
-	 * the token that the client has released, so that a second RELEASE of this string
+	 * the token that the client has released, so that a second RELEASE of this token
 	 * fails.
 	 */
 	char next[TOKEN_SIZE];
@@ -199,7 +199,7 @@ struct pending {
 	struct task_list tasks;
 	struct task_list renewals; /* tasks of the kinds TASK_RENEW and TASK_EXTEND */
 	/* uthash: the cleanups and the tasks of the kind TASK_REVOKED, by their token. */
-	struct task *strings;
+	struct task *tokens;
 	unsigned n_tasks;	       /* length of `tasks`, see request_exceeds_limit() */
 	struct request_list onlookers; /* requests of WAIT, in the order of their arrival */
 	unsigned n_onlookers;

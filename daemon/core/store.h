@@ -75,7 +75,7 @@ enum store_verb {
 	/* For quorums: raises the fence counter to fence.floor if it is lower. Answer: OK */
 	STORE_RAISE,
 	/*
-	 * Lets the mutex rest: replaces `value` for ttl_ms by `next`, a resting string, and deletes
+	 * Lets the mutex rest: replaces `value` for ttl_ms by `next`, a cooldown value, and deletes
 	 * the key STORE_HOLDER. Publishes nothing. If the key already has `next`, the answer is OK
 	 * and the expiry does not change.
 	 *
@@ -101,7 +101,7 @@ enum store_verb {
 /* The kind of value that a key has, if the answer is HELD. */
 enum store_kind {
 	STORE_KIND_LOCK, /* a token, a turn, or the value of another program */
-	/* A resting string: nobody holds the mutex, or can lock it before this value expires. */
+	/* A cooldown value: nobody holds the mutex, or can lock it before this value expires. */
 	STORE_KIND_COOLDOWN,
 	STORE_KIND_SHARED, /* a shared lock */
 	STORE_KIND_OTHER,  /* the key has another type and is not a lock */
@@ -377,7 +377,7 @@ struct store_op {
  */
 #define STORE_WRITER_LEFT_MS 300
 
-/* The kind of a value. A resting string is `~` and 43 characters of a token. */
+/* The kind of a value. A cooldown value is `~` and 43 characters of a token. */
 static inline enum store_kind store_kind(const char *value)
 {
 	if (*value != '~' || strncmp(value, "~turn.", 6) == 0)

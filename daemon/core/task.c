@@ -97,7 +97,7 @@ void task_free(struct task *task)
 		}
 	}
 	if (task->is_hashed)
-		HASH_DELETE(hh, mutex_pending(mutex)->strings, task);
+		HASH_DELETE(hh, mutex_pending(mutex)->tokens, task);
 	timer_stop(&mutex->table->timers, &task->timer);
 	TAILQ_REMOVE(list_of(mutex, task->kind), task, entry);
 	mutex_pending(mutex)->n_tasks -= !is_renewal(task->kind);

@@ -10,7 +10,7 @@
 enum task_kind {
 	/* Removes a value from the store, and repeats that until the store has confirmed it. */
 	TASK_CLEANUP,
-	/* Sends nothing: remembers the string of a lost lock while the store may still have it. */
+	/* Sends nothing: remembers the token of a lost lock while the store may still have it. */
 	TASK_REVOKED,
 	TASK_RESTORE, /* puts a claim back into an in-process store after a crash */
 	TASK_RENEW,   /* extends a held claim, or compares it with the store */
@@ -32,7 +32,7 @@ struct task {
 	int64_t until_us; /* CLEANUP: when the value has expired in any case */
 	/* CLEANUP: until then a late command may store the value again; 0: none can. */
 	int64_t unsettled_until_us;
-	/* CLEANUP: a client's RELEASE of a string that this daemon does not know. Not retried. */
+	/* CLEANUP: a client's RELEASE of a token that this daemon does not know. Not retried. */
 	bool foreign;
 	/* CLEANUP: the previous process sent the commands, so `settled` does not cover them. */
 	bool inherited;
@@ -45,7 +45,7 @@ struct task {
 	uint32_t journal_cell; /* CLEANUP: journal entry of the value, see env.h; 0: none */
 	unsigned n_turns;      /* SERVE: number of turns that the guard has given in a row */
 	int64_t turns_over_us; /* SERVE: when all turns that it guards are over */
-	bool is_hashed;	       /* it is in pending->strings */
+	bool is_hashed;	       /* it is in pending->tokens */
 	UT_hash_handle hh;
 	TAILQ_ENTRY(task) entry;
 };

@@ -14,7 +14,7 @@ void token_make(struct entropy *entropy, char out[TOKEN_SIZE]);
 /* Writes the value for the key of a resting mutex: `~` and 43 characters of a new token. */
 void token_make_cooldown(struct entropy *entropy, char out[TOKEN_SIZE]);
 
-/* Compares in constant time, so that a client cannot guess a string piece by piece. */
+/* Compares in constant time, so that a client cannot guess a token piece by piece. */
 bool token_equal(const char *a, const char *b);
 
 #endif

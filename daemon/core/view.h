@@ -50,7 +50,7 @@ const struct lock *mutex_next_lock(const struct mutex *mutex, const struct lock 
 /* The number of locks of this daemon's clients. */
 unsigned mutex_n_locks(const struct mutex *mutex);
 /* The valid lock with that token, unless it has ended for its holder; NULL: none. */
-const struct lock *mutex_find_lock(const struct mutex *mutex, const char *string);
+const struct lock *mutex_find_lock(const struct mutex *mutex, const char *token);
 /* When the lock ends: with its own lease, or earlier with its parent or its claim. */
 int64_t lock_end_us(const struct lock *lock);
 /* How many locks enclose this one; 0: it is not nested. */
@@ -99,7 +99,7 @@ bool mutex_is_full(const struct mutex *mutex, const struct lock_request *request
 struct slot *mutex_find_slot(const struct mutex *mutex, const char *value);
 /* The next lock in any slot, valid or not; NULL: none. @after: NULL: the first */
 struct lock *mutex_lock_after(const struct mutex *mutex, const struct lock *after);
-/* The lock with that string, valid or not; NULL: none. */
-struct lock *mutex_lock_of(const struct mutex *mutex, const char *string);
+/* The lock with that token, valid or not; NULL: none. */
+struct lock *mutex_lock_of(const struct mutex *mutex, const char *token);
 
 #endif

@@ -221,10 +221,10 @@ static const char *mask_tokens(const char *text, char out[PROTO_LINE_MAX])
 	for (char *end = out; (end = strchr(end, '='));) {
 		char *token;
 
-		if (++end - out < PROTO_LOCK_LEN)
+		if (++end - out < PROTO_TOKEN_LEN)
 			continue;
-		token = end - PROTO_LOCK_LEN;
-		if (!token_valid((struct span){token, PROTO_LOCK_LEN}))
+		token = end - PROTO_TOKEN_LEN;
+		if (!token_valid((struct span){token, PROTO_TOKEN_LEN}))
 			continue;
 		memset(token, '*', 3);
 		end = memmove(token + 3, end, strlen(end) + 1);

@@ -205,7 +205,7 @@ void journal_grant_make(struct journal_grant *grant, char *text, const struct jo
 	};
 
 	if (lock->parent)
-		memcpy(extra.parent, lock->parent->string, TOKEN_LEN);
+		memcpy(extra.parent, lock->parent->token, TOKEN_LEN);
 	*grant = (struct journal_grant){
 		.written_us = clock_now_us(now->clock),
 		/* Only a lock without a holder can outlive a reboot, and needs the wall clock. */
@@ -228,7 +228,7 @@ void journal_grant_make(struct journal_grant *grant, char *text, const struct jo
 		.note_len = lock->note ? (uint32_t)strnlen(lock->note, JOURNAL_NOTE_MAX) : 0,
 	};
 	memcpy(grant->boot, now->boot, sizeof(grant->boot));
-	memcpy(grant->string, lock->string, sizeof(grant->string));
+	memcpy(grant->token, lock->token, sizeof(grant->token));
 	if (lock->note)
 		memcpy(text, lock->note, grant->note_len);
 	extra_write(grant, text, &extra);
@@ -236,9 +236,9 @@ void journal_grant_make(struct journal_grant *grant, char *text, const struct jo
 
 /* ------------------------------------------------------------------ reading */
 
-static bool lock_chars_valid(const char *string)
+static bool lock_chars_valid(const char *token)
 {
-	return token_valid((struct span){string, TOKEN_LEN});
+	return token_valid((struct span){token, TOKEN_LEN});
 }
 
 bool journal_claim_has_lens(const struct journal_claim *claim)
@@ -336,7 +336,7 @@ static bool grant_valid(const struct journal_cell *cell, const char *text)
 	       time_valid(grant->hold_until_us) && grant->fence >= 0 &&
 	       grant_kind(grant) <= HOLDER_NOBODY &&
 	       (grant_kind(grant) != HOLDER_PID || grant->pid > 0) &&
-	       lock_chars_valid(grant->string) && !memchr(text, '\0', grant->note_len) &&
+	       lock_chars_valid(grant->token) && !memchr(text, '\0', grant->note_len) &&
 	       extra_read(grant, text, &(struct journal_extra){0});
 }
 
@@ -398,7 +398,7 @@ static void grant_read(const struct journal_now *now, const struct journal_grant
 		entry->pid = -1;
 		entry->lock.renew = extra.renew != 0;
 	}
-	memcpy(entry->lock.string, grant->string, TOKEN_LEN);
+	memcpy(entry->lock.token, grant->token, TOKEN_LEN);
 	memcpy(entry->parent, extra.parent, TOKEN_LEN);
 	memcpy(entry->note, text, grant->note_len);
 }

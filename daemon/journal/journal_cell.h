@@ -58,7 +58,7 @@ struct journal_grant {
 	uint8_t kind, renew;
 	uint8_t unsettled; /* bit 0; from JOURNAL_EXTRA_SHIFT on: see journal_grant_extra_len() */
 	uint8_t told_slot; /* the number of the slot times 2, plus 1 if EXPIRING was sent */
-	char string[TOKEN_LEN];
+	char token[TOKEN_LEN];
 	uint32_t note_len;
 };
 

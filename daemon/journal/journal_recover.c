@@ -175,7 +175,7 @@ static bool lease_is_over(const struct recovery *recovery, const struct journal_
 static bool has_children(const struct recovery *recovery, const struct journal_entry *entry)
 {
 	for (uint32_t i = 0; i < recovery->n_children; i++)
-		if (strcmp(recovery->children[i].parent, entry->lock.string) == 0)
+		if (strcmp(recovery->children[i].parent, entry->lock.token) == 0)
 			return true;
 	return false;
 }
@@ -229,7 +229,7 @@ static void adopt_children(struct recovery *recovery, struct lock *lock,
 	for (uint32_t i = 0; i < recovery->n_children && lock_depth(lock) < NEST_DEPTH_MAX; i++) {
 		struct child_cell *at = &recovery->children[i];
 
-		if (!at->cell || strcmp(at->parent, lock->string) != 0 ||
+		if (!at->cell || strcmp(at->parent, lock->token) != 0 ||
 		    !read_entry(recovery, at->cell, &child) || !child.lease_known)
 			continue;
 		prepare_lock(recovery, &child, holder_of(recovery, &child));

@@ -46,7 +46,7 @@ struct v1_grant {
 	uint32_t asker_uid;
 	uint8_t kind, renew, unsettled;
 	uint8_t told_slot;
-	char string[TOKEN_LEN];
+	char token[TOKEN_LEN];
 	uint32_t note_len; /* the top bit is the flag V1_HOLD */
 	char note[];	   /* if V1_HOLD is set, an int64_t hold_until_us follows */
 };
@@ -128,7 +128,7 @@ static void put_grant(struct journal_space *space, uint32_t number, const struct
 				       offsetof(struct journal_grant, written_us),
 		       "v1_grant and journal_grant must match before fence");
 	_Static_assert(offsetof(struct v1_grant, note_len) - offsetof(struct v1_grant, fence) ==
-			       offsetof(struct journal_grant, string) + TOKEN_LEN -
+			       offsetof(struct journal_grant, token) + TOKEN_LEN -
 				       offsetof(struct journal_grant, fence),
 		       "v1_grant and journal_grant must match from fence onward");
 	memcpy(grant.boot, old->boot, sizeof(grant.boot));

@@ -44,7 +44,7 @@ static void answer_ok(struct call *call)
 	session_line_begin(session, &w, call_tag(call), "OK");
 	switch (call->verb) {
 	case VERB_ACQUIRE:
-		reply_word(&w, call->request.lock->string);
+		reply_word(&w, call->request.lock->token);
 		answer_write_terms(&w, call->request.lock);
 		break;
 	case VERB_EXISTS:
@@ -83,7 +83,7 @@ static bool give_back(struct call *call)
 	if (call->verb != VERB_ACQUIRE || call->request.outcome != OUTCOME_OK)
 		return false;
 	memset(&call->request, 0, sizeof(call->request));
-	memcpy(call->request.string, lock->string, sizeof(call->request.string));
+	memcpy(call->request.token, lock->token, sizeof(call->request.token));
 	call->request.done = answer_request;
 	call->request.no_rest = true;
 	call->verb = VERB_RELEASE;

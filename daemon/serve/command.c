@@ -345,7 +345,7 @@ static bool reclaim(struct session *session, const struct request *request,
 	    !lock_resume(lock, &session->holder, &credentials))
 		return false;
 	session_line_begin(session, &w, request->tag, "OK");
-	reply_word(&w, lock->string);
+	reply_word(&w, lock->token);
 	answer_write_terms(&w, lock);
 	session_line_end(session, &w);
 	return true;
@@ -440,16 +440,16 @@ static void command_acquire(struct session *session, const struct request *reque
 	start_waiting(call, request, REQUEST_ACQUIRE);
 }
 
-/* Copies the token to the call. Refuses the request if the string is invalid. */
+/* Copies the token to the call. Refuses the request if it is invalid. */
 static bool take_token(struct call *call, const struct request *request)
 {
-	if (!token_valid(request->lock)) {
+	if (!token_valid(request->token)) {
 		session_error(call->session, request->tag, PROTO_E_UNLOCK_FAIL, NULL);
 		call_answered(call);
 		call_free(call);
 		return false;
 	}
-	memcpy(call->request.string, request->lock.at, TOKEN_LEN);
+	memcpy(call->request.token, request->token.at, TOKEN_LEN);
 	return true;
 }
 
@@ -502,15 +502,15 @@ static void command_exists(struct session *session, const struct request *reques
 		mutex_request(call->mutex, &call->request, REQUEST_EXISTS);
 }
 
-/* Finds the lock that the request names by its string. Return: NULL when it is not held here. */
+/* Finds the lock that the request names by its token. Return: NULL when it is not held here. */
 static const struct lock *named_lock(const struct mutex *mutex, const struct request *request)
 {
-	char string[TOKEN_SIZE] = "";
+	char token[TOKEN_SIZE] = "";
 
-	if (request->lock.len != TOKEN_LEN)
+	if (request->token.len != TOKEN_LEN)
 		return NULL;
-	memcpy(string, request->lock.at, TOKEN_LEN);
-	return mutex_find_lock(mutex, string);
+	memcpy(token, request->token.at, TOKEN_LEN);
+	return mutex_find_lock(mutex, token);
 }
 
 static void command_resume(struct session *session, const struct request *request)
@@ -554,7 +554,7 @@ static void command_extend(struct session *session, const struct request *reques
 static void command_info(struct session *session, const struct request *request)
 {
 	struct mutex *mutex = command_mutex(session, request);
-	const bool names_lock = request->lock.len > 0;
+	const bool names_lock = request->token.len > 0;
 	const struct lock *lock;
 	struct reply_writer w;
 	struct call *call;

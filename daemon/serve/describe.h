@@ -16,7 +16,7 @@ void describe_slot_list(struct reply_writer *w, const struct lock *lock);
 void describe_waiter(struct session *session, struct reply_writer *w,
 		     const struct lock_request *request);
 
-/* Writes the answer to an INFO that names a lock by its string. */
+/* Writes the answer to an INFO that names a lock by its token. */
 void describe_lock(struct server *server, struct reply_writer *w, const struct lock *lock);
 
 /*

@@ -179,7 +179,7 @@ bool session_release(struct session *session)
 	while ((lock = table_lock_of(session->server->table, &session->holder))) {
 		struct call *call = call_new_silent(session);
 
-		memcpy(call->request.string, lock->string, sizeof(call->request.string));
+		memcpy(call->request.token, lock->token, sizeof(call->request.token));
 		call->request.from = &session->holder;
 		mutex_request(lock->mutex, &call->request, REQUEST_RELEASE);
 		if (scheduler_slice_is_over(session->server, session))

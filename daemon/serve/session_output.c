@@ -250,7 +250,7 @@ static void write_event(struct session *session, const char *event, const struct
 	session_line_begin(session, &w, NO_TAG, "EVENT");
 	reply_word(&w, event);
 	reply_name(&w, span_of(mutex_name(lock->mutex)));
-	reply_word(&w, lock->string);
+	reply_word(&w, lock->token);
 	reply_word(&w, detail);
 	session_line_end(session, &w);
 	limit_events(session);

@@ -132,7 +132,7 @@ static const struct record_row options_rows[] = {
 /* The request as the client sent it. table_save() writes the core's progress with it. */
 static const struct record_row request_rows[] = {
 	RECORD_PART(struct lock_request, options, options_rows),
-	RECORD_TEXT(struct lock_request, string, "string"),
+	RECORD_TEXT(struct lock_request, token, "string"),
 	/* No row: done, owner, acquirer, credentials, note, announce. The call sets them. */
 	/* No row: command, dir. The call sets them, too. */
 	/*

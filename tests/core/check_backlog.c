@@ -118,7 +118,7 @@ static bool is_held(void)
 	const struct lock *lock = mutex_lock(world_mutex());
 
 	return lock && lock->owner == &client_of(0)->holder &&
-	       strcmp(lock->string, call_of(0)->string) == 0;
+	       strcmp(lock->token, call_of(0)->token) == 0;
 }
 
 START_TEST(a_quiet_lock_is_there_as_soon_as_its_mutex_is_asked_for)
@@ -181,7 +181,7 @@ START_TEST(a_reload_finds_it)
 		world_reload("other");
 		ck_assert(is_held());
 		world_reply(STORE_CHECK, STORE_OK);
-		world_release(call_of(1), call_of(0)->string);
+		world_release(call_of(1), call_of(0)->token);
 		ck_assert_str_eq(world_expect(STORE_RELEASE)->key->key, "key");
 		world_reply(STORE_RELEASE, STORE_OK);
 		end();
@@ -245,10 +245,10 @@ START_TEST(what_is_waited_for_does_not_wait)
 		upgrade_save(&w);
 		ck_assert_ptr_null(upgrade_find(&w, " quiet="));
 		record_writer_deinit(&w);
-		world_release(call_of(2), call_of(0)->string);
+		world_release(call_of(2), call_of(0)->token);
 		world_reply(STORE_REPLACE, STORE_OK);
 		expect_done(1, OUTCOME_OK);
-		world_release_ok(call_of(1)->string);
+		world_release_ok(call_of(1)->token);
 		upgrade_end();
 	}
 END_TEST
@@ -378,7 +378,7 @@ END_TEST
 START_TEST(a_lock_that_was_released_since_is_gone_with_or_without_the_index)
 	{
 		write_ahead_holding(60000);
-		world_release_ok(call_of(0)->string);
+		world_release_ok(call_of(0)->token);
 		ck_assert_ptr_nonnull(upgrade_find(&w, "\nlock ")); /* the trial may be reading */
 		end_process();
 		if (_i)

@@ -66,7 +66,7 @@ static void leave(struct lock_request *request)
 /* Releases the holder's lock. */
 static void finish_job(void)
 {
-	world_release(&released, mutex_lock(world_mutex())->string);
+	world_release(&released, mutex_lock(world_mutex())->token);
 	serve();
 }
 

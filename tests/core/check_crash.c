@@ -106,7 +106,7 @@ static struct lock *adopt_as(struct mutex *mutex, struct client *client, int64_t
 	struct lock lock = {.fence = fence, .lease = lease, .owner = &client->holder};
 
 	strcpy(claim.value, value);
-	strcpy(lock.string, left);
+	strcpy(lock.token, left);
 	return table_adopt(table, mutex, &lock, &claim);
 }
 
@@ -122,7 +122,7 @@ START_TEST(a_claim_is_noted_before_its_command_and_dropped_after_it)
 		NOTED("claim1 ");
 		world_answer_ok(STORE_ACQUIRE, 7);
 		NOTED("grant1 ");
-		world_release(&rb, ra.string);
+		world_release(&rb, ra.token);
 		NOTED("revoke1 ");
 		world_reply(STORE_RELEASE, STORE_OK);
 		NOTED("drop1 ");
@@ -138,7 +138,7 @@ START_TEST(a_hand_over_has_both_strings_noted_until_it_is_settled)
 		world_answer_ok(STORE_ACQUIRE, 7);
 		world_acquire(&rb, &b, CLOCK_NEVER);
 		NOTED("claim1 grant1 ");
-		world_release(&rc, ra.string);
+		world_release(&rc, ra.token);
 		NOTED("revoke1 claim2 ");
 		world_answer_ok(STORE_REPLACE, 8);
 		NOTED("drop1 grant2 ");
@@ -184,7 +184,7 @@ START_TEST(a_released_string_that_a_lost_command_may_bring_back_stays_noted)
 		world_begin();
 		world_acquire(&ra, &a, 0);
 		world_answer_ok(STORE_ACQUIRE, 7);
-		world_release(&rb, ra.string);
+		world_release(&rb, ra.token);
 		NOTED("claim1 grant1 revoke1 ");
 		op = world_expect(STORE_RELEASE);
 		op->leftover = true;
@@ -231,7 +231,7 @@ START_TEST(a_local_pass_notes_the_next_holder_in_the_same_cell)
 		world_acquire(&ra, &a, 0);
 		world_answer_ok(STORE_ACQUIRE, 7);
 		world_acquire(&rb, &b, CLOCK_NEVER);
-		world_release(&rc, ra.string);
+		world_release(&rc, ra.token);
 		NOTED("claim1 grant1 revoke1 grant1 ");
 		table_drop_holder(table, &b.holder);
 		world_reply(STORE_RELEASE, STORE_OK);
@@ -253,7 +253,7 @@ START_TEST(a_lease_that_changes_is_noted)
 		world_answer(op, STORE_OK);
 		NOTED("grant1 ");
 		rb = (struct call){.request.options.ttl_ms = 5000};
-		strcpy(rb.request.string, ra.string);
+		strcpy(rb.request.token, ra.token);
 		world_request(&rb, REQUEST_EXTEND);
 		NOTED("grant1 "); /* shorter: at once */
 		world_reply(STORE_EXTEND, STORE_OK);
@@ -439,7 +439,7 @@ START_TEST(what_is_held_is_not_put_back_to_a_former_key)
 		world_hold(&ra, &a);
 		ck_assert_ptr_null(table_recall(table, "m", 1, &world_store, "former", 1));
 		ck_assert_str_eq(mutex_key(world_mutex())->key, "key");
-		world_release_ok(ra.string);
+		world_release_ok(ra.token);
 		world_end();
 	}
 END_TEST
@@ -477,7 +477,7 @@ static void adopt_slot(struct client *client, const char *value, unsigned slot)
 	const struct lock *adopted;
 
 	strcpy(claim.value, value);
-	strcpy(lock.string, value);
+	strcpy(lock.token, value);
 	adopted = table_adopt(table, mutex, &lock, &claim);
 	ck_assert_ptr_nonnull(adopted);
 	ck_assert_uint_eq(adopted->slot_no, slot ? slot : 1);
@@ -507,7 +507,7 @@ START_TEST(slots_that_are_held_still_are_adopted_each_at_its_key)
 		ck_assert_str_eq(world_expect(STORE_RELEASE)->key->key, "{key}:slot:3");
 		world_reply(STORE_RELEASE, STORE_OK);
 		world_release_ok(left_too);
-		world_release_ok(ra.string);
+		world_release_ok(ra.token);
 		world_end();
 	}
 END_TEST
@@ -583,7 +583,7 @@ START_TEST(what_was_held_in_a_slot_that_is_not_configured_any_more_is_found_ther
 		op->acquire.slot_no = 1;
 		world_answer_ok(STORE_ACQUIRE, 7);
 		OUTCOME(ra, OUTCOME_OK);
-		world_release_ok(ra.string);
+		world_release_ok(ra.token);
 		world_end();
 	}
 END_TEST
@@ -626,7 +626,7 @@ END_TEST
 
 START_TEST(those_who_shared_it_before_there_were_slots_are_adopted_together)
 	{
-		static const char *const strings[] = {
+		static const char *const tokens[] = {
 			"CAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=",
 			"DAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=",
 		};
@@ -641,16 +641,16 @@ START_TEST(those_who_shared_it_before_there_were_slots_are_adopted_together)
 		for (unsigned i = 0; i < 2; i++) {
 			struct lock lock = {.lease = claim.lease, .owner = &a.holder};
 
-			strcpy(lock.string, strings[i]);
+			strcpy(lock.token, tokens[i]);
 			ck_assert_ptr_nonnull(table_adopt(table, world_mutex(), &lock, &claim));
 		}
 		ck_assert_uint_eq(world_mutex()->n_used_slots, 2);
 		world_pass_ms(0);
 		while (world_n_open())
 			world_reply(STORE_CHECK, STORE_OK);
-		world_release(&ra, strings[0]);
+		world_release(&ra, tokens[0]);
 		OUTCOME(ra, OUTCOME_OK);
-		world_release_ok(strings[1]);
+		world_release_ok(tokens[1]);
 		world_release_ok(left_too);
 		world_end();
 	}
@@ -666,7 +666,7 @@ START_TEST(nobody_is_adopted_beside_one_who_holds_by_the_same_string)
 		ck_assert_ptr_nonnull(adopt(world_mutex(), &a, 7));
 		claim.lease = lock.lease = lease_make(world_now_us, 10000000);
 		strcpy(claim.value, left);
-		strcpy(lock.string, left_too);
+		strcpy(lock.token, left_too);
 		for (int i = 0; i < 2; i++) {
 			claim.shared = i == 1;
 			ck_assert_ptr_null(table_adopt(table, world_mutex(), &lock, &claim));
@@ -747,7 +747,7 @@ START_TEST(a_lasting_lease_is_not_adopted_without_its_owner)
 		world_begin();
 		lock.owner = table_nobody(table);
 		strcpy(claim.value, left);
-		strcpy(lock.string, left);
+		strcpy(lock.token, left);
 		table_adopt(table, world_mutex(), &lock, &claim);
 		world_answer_ok(STORE_ACQUIRE, 0);
 		world_pass_ms(0);

@@ -14,7 +14,7 @@
 static void release_and_ask_again(void)
 {
 	rd = (struct call){.request = {.reacquires = true}};
-	strcpy(rd.request.string, ra.string);
+	strcpy(rd.request.token, ra.token);
 	world_request(&rd, REQUEST_RELEASE);
 }
 
@@ -27,12 +27,12 @@ START_TEST(who_asks_again_behind_its_release_has_it_passed_on)
 		n = world_n_commands;
 		release_and_ask_again();
 		world_acquire(&rb, &b, 0);
-		ck_assert_str_eq(world_expect(STORE_REPLACE)->value, ra.string);
+		ck_assert_str_eq(world_expect(STORE_REPLACE)->value, ra.token);
 		ck_assert(!rd.done && !rb.done);
 		world_answer_ok(STORE_REPLACE, 2);
 		OUTCOME(rd, OUTCOME_OK);
 		OUTCOME(rb, OUTCOME_OK);
-		ck_assert_str_ne(rb.string, ra.string);
+		ck_assert_str_ne(rb.token, ra.token);
 		ck_assert_uint_eq(world_n_commands - n, 1);
 		world_end();
 	}
@@ -52,7 +52,7 @@ START_TEST(who_asks_again_when_its_release_is_answered_finds_it_there)
 		OUTCOME(rb, OUTCOME_OK);
 		ck_assert_int_eq(rb.fence, 7 * 1024);
 		ck_assert_uint_eq(world_n_commands - n, 1);
-		world_release(&rd, rb.string);
+		world_release(&rd, rb.token);
 		world_reply(STORE_RELEASE, STORE_OK);
 		OUTCOME(rd, OUTCOME_OK);
 		world_end();
@@ -64,7 +64,7 @@ START_TEST(the_lease_that_is_asked_for_again_is_that_of_the_pass)
 		world_begin();
 		world_hold(&ra, &a);
 		rd = (struct call){.request = {.reacquires = true, .options.ttl_ms = 777}};
-		strcpy(rd.request.string, ra.string);
+		strcpy(rd.request.token, ra.token);
 		world_request(&rd, REQUEST_RELEASE);
 		ck_assert_int_eq(world_expect(STORE_REPLACE)->ttl_ms, 777);
 		world_acquire_ttl(&rb, &b, 0, 777, false);
@@ -166,7 +166,7 @@ START_TEST(what_is_in_use_all_the_time_is_left_free_for_a_moment_now_and_then)
 			OUTCOME(rb, OUTCOME_OK);
 			ra = rb;
 		}
-		world_release_ok(ra.string);
+		world_release_ok(ra.token);
 		world_end();
 	}
 END_TEST
@@ -178,10 +178,10 @@ START_TEST(what_nobody_else_can_poll_is_never_left_free_for_them)
 		world_hold(&ra, &a);
 		world_acquire(&rb, &b, CLOCK_NEVER);
 		world_pass_ms(3000);
-		world_release(&rd, ra.string);
+		world_release(&rd, ra.token);
 		world_answer_ok(STORE_REPLACE, world_now_us / 1000);
 		OUTCOME(rb, OUTCOME_OK);
-		world_release_ok(rb.string);
+		world_release_ok(rb.token);
 		world_end();
 		world_store.in_process = false;
 	}
@@ -210,11 +210,11 @@ START_TEST(who_lets_go_with_nobody_to_follow_is_not_kept_out)
 		world_hold(&ra, &a);
 		world_pass_ms(5000);
 		world_reply(STORE_CHECK, STORE_OK);
-		world_release_ok(ra.string);
+		world_release_ok(ra.token);
 		world_acquire(&rb, &b, 0);
 		world_answer_ok(STORE_ACQUIRE, 99);
 		OUTCOME(rb, OUTCOME_OK);
-		world_release_ok(rb.string);
+		world_release_ok(rb.token);
 		world_end();
 	}
 END_TEST
@@ -314,7 +314,7 @@ START_TEST(who_waits_for_the_end_of_a_rest_looks_at_that_very_moment)
 		world_pass_ms(1);
 		world_answer_ok(STORE_ACQUIRE, 7);
 		OUTCOME(ra, OUTCOME_OK);
-		world_release_ok(ra.string);
+		world_release_ok(ra.token);
 		world_end();
 	}
 END_TEST
@@ -344,7 +344,7 @@ START_TEST(others_get_their_turn_after_the_limit)
 		world_hold(&ra, &a);
 		world_acquire(&rb, &b, CLOCK_NEVER);
 		for (;;) {
-			world_release(&rd, ra.string);
+			world_release(&rd, ra.token);
 			if (world_first()->verb == STORE_RELEASE)
 				break;
 			world_expect(STORE_REPLACE)->contenders = 1;

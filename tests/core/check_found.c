@@ -32,7 +32,7 @@ START_TEST(a_claim_is_not_cut_down_to_the_time_of_one_of_its_holders)
 		world_begin();
 		world_hold_ttl(&ra, &a, 10000, true);
 		world_acquire_ttl(&rb, &b, CLOCK_NEVER, 100, true);
-		world_release(&rd, ra.string);
+		world_release(&rd, ra.token);
 		OUTCOME(rb, OUTCOME_OK);
 		/* The next may come before this is answered, and counts on the whole claim. */
 		while (!world_first())
@@ -46,7 +46,7 @@ START_TEST(a_claim_is_not_cut_down_to_the_time_of_one_of_its_holders)
 		}
 		ck_assert_int_eq(world_expect(STORE_EXTEND)->ttl_ms, 10000);
 		world_reply(STORE_EXTEND, STORE_OK);
-		world_release_ok(rb.string);
+		world_release_ok(rb.token);
 		world_end();
 	}
 END_TEST
@@ -57,7 +57,7 @@ START_TEST(a_short_lock_inside_a_long_claim_is_renewed_without_a_command)
 		world_begin();
 		world_hold_ttl(&ra, &a, 10000, false);
 		world_acquire_ttl(&rb, &b, CLOCK_NEVER, 300, true);
-		world_release(&rd, ra.string);
+		world_release(&rd, ra.token);
 		OUTCOME(rb, OUTCOME_OK);
 		for (int i = 0; i < 200; i++) {
 			world_pass_ms(10);
@@ -66,7 +66,7 @@ START_TEST(a_short_lock_inside_a_long_claim_is_renewed_without_a_command)
 			ck_assert_int_gt(mutex_lock_left_us(world_mutex()), 100 * MS_US);
 		}
 		ck_assert_uint_eq(b.n_lost + b.n_expiring, 0);
-		world_release_ok(rb.string);
+		world_release_ok(rb.token);
 		world_end();
 	}
 END_TEST
@@ -75,8 +75,8 @@ START_TEST(of_two_open_extensions_the_later_one_counts_when_it_is_shorter)
 	{
 		world_begin();
 		world_hold_ttl(&ra, &a, 10000, false);
-		world_extend(&rb, ra.string, 60000);
-		world_extend(&rc, ra.string, 500);
+		world_extend(&rb, ra.token, 60000);
+		world_extend(&rc, ra.token, 500);
 		world_reply(STORE_EXTEND, STORE_OK);
 		OUTCOME(rb, OUTCOME_OK);
 		ck_assert_int_le(rb.request.ttl_left_ms, 500);
@@ -84,7 +84,7 @@ START_TEST(of_two_open_extensions_the_later_one_counts_when_it_is_shorter)
 		world_reply(STORE_EXTEND, STORE_OK);
 		OUTCOME(rc, OUTCOME_OK);
 		ck_assert_int_le(mutex_lock_left_us(world_mutex()), 500 * MS_US);
-		world_release_ok(ra.string);
+		world_release_ok(ra.token);
 		world_end();
 	}
 END_TEST
@@ -96,19 +96,19 @@ START_TEST(an_extension_does_not_wait_for_that_of_the_holder_before)
 		world_begin();
 		world_hold(&ra, &a);
 		world_acquire(&rb, &b, CLOCK_NEVER);
-		world_extend(&rc, ra.string, 60000);
+		world_extend(&rc, ra.token, 60000);
 		late = world_expect(STORE_EXTEND);
-		world_release(&rd, ra.string);
+		world_release(&rd, ra.token);
 		replace = TAILQ_NEXT(late, entry);
 		ck_assert_int_eq(replace->verb, STORE_REPLACE);
 		replace->fence.value = 8;
 		world_answer(replace, STORE_OK);
 		OUTCOME(rb, OUTCOME_OK);
-		world_extend(&re, rb.string, 60000);
+		world_extend(&re, rb.token, 60000);
 		world_answer(late, STORE_HELD);
 		world_reply(STORE_EXTEND, STORE_OK);
 		OUTCOME(re, OUTCOME_OK);
-		world_release_ok(rb.string);
+		world_release_ok(rb.token);
 		world_end();
 	}
 END_TEST
@@ -118,12 +118,12 @@ START_TEST(a_lock_that_was_shortened_is_compared_in_a_third_of_that)
 		world_settings.ttl_ms = 3600000;
 		world_begin();
 		world_hold(&ra, &a);
-		world_extend(&rb, ra.string, 3000);
+		world_extend(&rb, ra.token, 3000);
 		world_reply(STORE_EXTEND, STORE_OK);
 		OUTCOME(rb, OUTCOME_OK);
 		world_pass_ms(1000);
 		world_reply(STORE_CHECK, STORE_OK);
-		world_release_ok(ra.string);
+		world_release_ok(ra.token);
 		world_end();
 	}
 END_TEST
@@ -146,7 +146,7 @@ START_TEST(what_was_saved_at_the_last_moment_is_announced_again)
 			world_pass_ms(3000);
 			ck_assert_uint_eq(a.n_expiring, i);
 		}
-		world_release_ok(ra.string);
+		world_release_ok(ra.token);
 		world_end();
 	}
 END_TEST
@@ -160,7 +160,7 @@ START_TEST(a_late_extension_is_removed_however_long_that_takes)
 			if (world_first())
 				world_reply(STORE_CHECK, STORE_OK);
 		}
-		world_extend(&rb, ra.string, 100000);
+		world_extend(&rb, ra.token, 100000);
 		world_pass_ms(6);
 		ck_assert_int_eq(a.reason, LOST_EXPIRED);
 		world_reply(STORE_EXTEND, STORE_OK);
@@ -177,16 +177,16 @@ END_TEST
 
 START_TEST(a_release_of_what_was_never_ours_is_said_once)
 	{
-		char string[TOKEN_SIZE];
+		char token[TOKEN_SIZE];
 
 		world_settings.ttl_ms = 100;
 		world_begin();
 		world_hold(&ra, &a);
-		strcpy(string, ra.string);
-		world_release_ok(ra.string);
+		strcpy(token, ra.token);
+		world_release_ok(ra.token);
 		/* Nobody remembers it: there is no end of what clients can make up. */
-		string[0] = string[0] == 'x' ? 'y' : 'x';
-		world_release(&rb, string);
+		token[0] = token[0] == 'x' ? 'y' : 'x';
+		world_release(&rb, token);
 		world_reply(STORE_RELEASE, STORE_UNKNOWN);
 		OUTCOME(rb, OUTCOME_UNAVAILABLE);
 		world_pass_ms(10000);
@@ -202,9 +202,9 @@ static void cross_extensions(void)
 	world_pass_ms(340);
 	world_reply(STORE_EXTEND, STORE_OK);
 	world_pass_ms(260);
-	world_extend(&rb, ra.string, 100000);
+	world_extend(&rb, ra.token, 100000);
 	world_pass_ms(600);
-	world_extend(&rc, ra.string, 2000);
+	world_extend(&rc, ra.token, 2000);
 	world_reply(STORE_EXTEND, STORE_OK);
 	OUTCOME(rb, OUTCOME_OK);
 	/* One renewal was asked for before that answer, the other behind it. */
@@ -227,7 +227,7 @@ START_TEST(a_holder_of_less_time_than_its_key_is_renewed_in_his)
 		world_pass_ms(700);
 		world_reply(STORE_EXTEND, STORE_OK);
 		ck_assert_int_gt(mutex_lock_left_us(world_mutex()), 1500 * MS_US);
-		world_release_ok(ra.string);
+		world_release_ok(ra.token);
 		world_end();
 	}
 END_TEST
@@ -241,7 +241,7 @@ START_TEST(a_key_that_outlasts_its_holder_is_removed)
 		ck_assert_int_eq(a.reason, LOST_UNAVAILABLE);
 		world_reply(STORE_EXTEND, STORE_UNKNOWN);
 		world_pass_ms(200);
-		ck_assert_str_eq(world_expect(STORE_RELEASE)->value, ra.string);
+		ck_assert_str_eq(world_expect(STORE_RELEASE)->value, ra.token);
 		world_reply(STORE_RELEASE, STORE_OK);
 		world_end();
 	}
@@ -259,14 +259,14 @@ START_TEST(a_claim_that_ends_before_the_hold_of_the_next_is_not_passed_on_here)
 		world_pass_ms(280);
 		world_acquire(&rb, &b, CLOCK_NEVER);
 		rb.request.options.hold_ms = -1;
-		world_release(&rd, ra.string);
+		world_release(&rd, ra.token);
 		OUTCOME(rd, OUTCOME_OK);
 		ck_assert(!rb.done);
 		world_reply(STORE_EXTEND, STORE_REFUSED);
 		ck_assert_int_eq(world_expect(STORE_REPLACE)->ttl_ms, 1000);
 		world_answer_ok(STORE_REPLACE, 8);
 		OUTCOME(rb, OUTCOME_OK);
-		world_release(&rd, rb.string);
+		world_release(&rd, rb.token);
 		world_reply(STORE_COOLDOWN, STORE_OK);
 		OUTCOME(rd, OUTCOME_OK);
 		world_end();
@@ -283,13 +283,13 @@ START_TEST(a_lock_that_was_shortened_is_renewed_in_time_although_the_last_renewa
 				world_pass_ms(1);
 			world_reply(world_first()->verb, STORE_REFUSED);
 		}
-		world_extend(&rb, ra.string, 60);
+		world_extend(&rb, ra.token, 60);
 		world_reply(STORE_EXTEND, STORE_OK);
 		OUTCOME(rb, OUTCOME_OK);
 		world_pass_ms(20);
 		world_reply(STORE_EXTEND, STORE_OK);
 		ck_assert_uint_eq(a.n_lost, 0);
-		world_release_ok(ra.string);
+		world_release_ok(ra.token);
 		world_end();
 	}
 END_TEST
@@ -332,7 +332,7 @@ START_TEST(an_extension_does_not_wait_for_a_comparison)
 		world_reply(STORE_CHECK, STORE_OK);
 		world_reply(STORE_EXTEND, STORE_OK);
 		request_cancel(&rb.request);
-		world_release_ok(ra.string);
+		world_release_ok(ra.token);
 		world_end();
 	}
 END_TEST
@@ -354,7 +354,7 @@ START_TEST(a_lock_is_not_granted_on_the_terms_of_an_ask_that_had_the_same_addres
 		world_answer_ok(STORE_REPLACE, 2);
 		OUTCOME(ra, OUTCOME_OK);
 		ck_assert_int_gt(mutex_lock_left_us(world_mutex()), 50 * SECOND_US);
-		world_release_ok(ra.string);
+		world_release_ok(ra.token);
 		world_end();
 	}
 END_TEST
@@ -382,7 +382,7 @@ START_TEST(a_try_that_comes_in_the_turn_of_others_is_refused_as_locked)
 		for (unsigned i = 0;; i++) {
 			ck_assert_uint_lt(i, 5);
 			world_acquire(&rb, &b, CLOCK_NEVER);
-			world_release(&rd, ra.string);
+			world_release(&rd, ra.token);
 			if (world_first()->verb == STORE_RELEASE)
 				break;
 			world_first()->contenders = 1;
@@ -414,7 +414,7 @@ START_TEST(a_try_whose_time_contenders_took_is_refused_as_locked)
 		world_pass_ms(1);
 		OUTCOME(rb, OUTCOME_ALREADY_LOCKED);
 		world_answer_ok(STORE_ACQUIRE, 7);
-		world_release_ok(ra.string);
+		world_release_ok(ra.token);
 		world_end();
 	}
 END_TEST
@@ -431,7 +431,7 @@ START_TEST(a_try_is_not_refused_for_contenders_of_before)
 		world_pass_ms(50);
 		OUTCOME(rb, OUTCOME_UNAVAILABLE);
 		world_answer_ok(STORE_ACQUIRE, 7);
-		world_release_ok(ra.string);
+		world_release_ok(ra.token);
 		world_end();
 	}
 END_TEST
@@ -466,7 +466,7 @@ START_TEST(a_waiter_that_met_contenders_only_gets_another_look_when_its_wait_end
 		world_pass_ms(40);
 		world_answer_ok(STORE_ACQUIRE, 7);
 		OUTCOME(ra, OUTCOME_OK);
-		world_release_ok(ra.string);
+		world_release_ok(ra.token);
 		world_end();
 	}
 END_TEST
@@ -484,7 +484,7 @@ START_TEST(what_was_got_for_one_who_left_is_not_locked_for_the_next)
 		ck_assert(!rb.done);
 		world_answer_ok(STORE_REPLACE, 8);
 		OUTCOME(rb, OUTCOME_OK);
-		world_release_ok(rb.string);
+		world_release_ok(rb.token);
 		world_end();
 	}
 END_TEST
@@ -496,7 +496,7 @@ START_TEST(a_rest_that_another_daemon_left_is_not_said_to_be_the_last_one_here)
 		world_acquire(&ra, &a, 0);
 		ra.request.options.hold_ms = -1;
 		world_answer_ok(STORE_ACQUIRE, 7);
-		world_release(&rd, ra.string);
+		world_release(&rd, ra.token);
 		world_reply(STORE_COOLDOWN, STORE_OK);
 		world_acquire(&rb, &b, 0);
 		world_reply_resting(STORE_ACQUIRE, 99);
@@ -530,7 +530,7 @@ START_TEST(waiters_do_not_look_for_a_lingering_lock_but_hear_of_it)
 		world_message(STORE_MESSAGE_FREE);
 		world_answer_ok(STORE_ACQUIRE, 1);
 		OUTCOME(ra, OUTCOME_OK);
-		world_release(&rd, ra.string);
+		world_release(&rd, ra.token);
 		OUTCOME(rd, OUTCOME_OK); /* it lingers here now */
 		world_pass_ms(50);
 		world_reply(STORE_RELEASE, STORE_OK);
@@ -574,7 +574,7 @@ START_TEST(who_breaks_a_lock_need_not_wait_for_a_message_about_it)
 		OUTCOME(rb, OUTCOME_OK);
 		world_answer_ok(STORE_ACQUIRE, 1);
 		OUTCOME(ra, OUTCOME_OK);
-		world_release_ok(ra.string);
+		world_release_ok(ra.token);
 		world_end();
 	}
 END_TEST
@@ -647,7 +647,7 @@ START_TEST(what_a_member_saw_of_fences_outlives_it_and_a_reload)
 	}
 END_TEST
 
-/* ------------------------------------------------------------------ strings that come back */
+/* ------------------------------------------------------------------ tokens that come back */
 
 /*
  * `old` is held, and an ACQUIRE of it may run yet; as may a REPLACE by `next`, which was lost on
@@ -663,7 +663,7 @@ static void lose_acquire_and_replace(char *old, char *next)
 	world_answer_ok(STORE_ACQUIRE, 7);
 	OUTCOME(ra, OUTCOME_OK);
 	world_acquire(&rb, &b, CLOCK_NEVER);
-	world_release(&rd, ra.string);
+	world_release(&rd, ra.token);
 	strcpy(next, world_expect(STORE_REPLACE)->next);
 	world_first()->settled = false;
 	world_reply(STORE_REPLACE, STORE_UNKNOWN);
@@ -671,7 +671,7 @@ static void lose_acquire_and_replace(char *old, char *next)
 	world_expect(STORE_REPLACE)->settled = false;
 }
 
-/* Within the next two seconds both strings are removed, for the last time. */
+/* Within the next two seconds both tokens are removed, for the last time. */
 static void expect_removals(const char *old, const char *next)
 {
 	unsigned n_old = 0, n_next = 0;
@@ -696,7 +696,7 @@ START_TEST(a_lost_replace_may_follow_the_string_that_comes_back)
 		lose_acquire_and_replace(old, next);
 		world_answer_ok(STORE_REPLACE, 8);
 		OUTCOME(rb, OUTCOME_OK);
-		world_release(&rd, rb.string);
+		world_release(&rd, rb.token);
 		world_expect(STORE_RELEASE)->settled = false;
 		world_reply(STORE_RELEASE, STORE_OK);
 		OUTCOME(rd, OUTCOME_OK);
@@ -723,15 +723,15 @@ END_TEST
 
 START_TEST(what_an_acquire_may_have_left_on_some_servers_is_asked_for_again)
 	{
-		char string[TOKEN_SIZE];
+		char token[TOKEN_SIZE];
 		struct store_op *op;
 
 		world_begin();
 		world_acquire(&ra, &a, CLOCK_NEVER);
-		strcpy(string, world_expect(STORE_ACQUIRE)->value);
+		strcpy(token, world_expect(STORE_ACQUIRE)->value);
 		for (int i = 0; i < 3; i++) {
 			op = world_expect(STORE_ACQUIRE);
-			ck_assert_str_eq(op->value, string);
+			ck_assert_str_eq(op->value, token);
 			op->leftover = true;
 			world_answer(op, STORE_REFUSED);
 			ck_assert_uint_eq(world_n_open(), 0);
@@ -739,17 +739,17 @@ START_TEST(what_an_acquire_may_have_left_on_some_servers_is_asked_for_again)
 		}
 		world_answer_ok(STORE_ACQUIRE, 5);
 		OUTCOME(ra, OUTCOME_OK);
-		ck_assert_str_eq(ra.string, string);
+		ck_assert_str_eq(ra.token, token);
 		world_end();
 	}
 END_TEST
 
 /* Answers the removal that is open: some servers may have it still, or none has. */
-static void answer_removal(const char *string, enum store_status status, bool left)
+static void answer_removal(const char *token, enum store_status status, bool left)
 {
 	struct store_op *op = world_expect(STORE_RELEASE);
 
-	ck_assert_str_eq(op->value, string);
+	ck_assert_str_eq(op->value, token);
 	ck_assert(op->release.thorough);
 	op->leftover = left;
 	world_answer(op, status);
@@ -761,22 +761,22 @@ START_TEST(a_string_is_removed_until_no_server_may_have_it)
 
 		world_begin();
 		world_hold(&ra, &a);
-		world_release(&rb, ra.string);
+		world_release(&rb, ra.token);
 		op = world_expect(STORE_RELEASE);
 		ck_assert(!op->release.thorough);
 		op->leftover = true;
 		world_answer(op, STORE_OK);
 		OUTCOME(rb, OUTCOME_OK);
-		answer_removal(ra.string, STORE_GONE, true);
+		answer_removal(ra.token, STORE_GONE, true);
 		for (int i = 0; i < 4; i++) {
 			world_pass_ms((50 << i) - 1);
 			ck_assert_uint_eq(world_n_open(), 0);
 			world_pass_ms(1);
-			answer_removal(ra.string, STORE_GONE, true);
+			answer_removal(ra.token, STORE_GONE, true);
 		}
 		table_store_event(table, &world_store, STORE_EVENT_UP);
 		world_pass_ms(0);
-		answer_removal(ra.string, STORE_GONE, false);
+		answer_removal(ra.token, STORE_GONE, false);
 		world_pass_ms(60000);
 		ck_assert_uint_eq(world_n_open(), 0);
 		world_end();
@@ -790,12 +790,12 @@ START_TEST(a_string_that_some_servers_may_have_is_removed_until_it_has_expired)
 
 		world_begin();
 		world_hold(&ra, &a);
-		world_release(&rb, ra.string);
+		world_release(&rb, ra.token);
 		op = world_expect(STORE_RELEASE);
 		op->leftover = true;
 		world_answer(op, STORE_OK);
 		while (world_n_open() > 0) {
-			answer_removal(ra.string, STORE_GONE, true);
+			answer_removal(ra.token, STORE_GONE, true);
 			world_pass_ms(8000);
 			n++;
 		}
@@ -851,7 +851,7 @@ START_TEST(a_string_that_no_server_knew_is_not_remembered)
 		world_answer(op, STORE_OK);
 		OUTCOME(rb, OUTCOME_OK);
 		world_pass_ms(50);
-		answer_removal(rb.request.string, STORE_GONE, false);
+		answer_removal(rb.request.token, STORE_GONE, false);
 		world_end();
 	}
 END_TEST
@@ -863,13 +863,13 @@ START_TEST(a_hand_over_removes_what_it_replaced_from_servers_that_may_have_it)
 		world_begin();
 		world_hold(&ra, &a);
 		world_acquire(&rb, &b, CLOCK_NEVER);
-		world_release(&rc, ra.string);
+		world_release(&rc, ra.token);
 		op = world_expect(STORE_REPLACE);
 		op->leftover = true;
 		world_answer(op, STORE_OK);
 		OUTCOME(rb, OUTCOME_OK);
-		answer_removal(ra.string, STORE_GONE, false);
-		world_release_ok(rb.string);
+		answer_removal(ra.token, STORE_GONE, false);
+		world_release_ok(rb.token);
 		world_end();
 	}
 END_TEST
@@ -883,16 +883,16 @@ START_TEST(a_lock_that_is_lost_on_most_servers_is_removed_from_the_others)
 		world_pass_ms(0);
 		world_reply(STORE_CHECK, STORE_GONE);
 		ck_assert_uint_eq(a.n_lost, 1);
-		answer_removal(ra.string, STORE_OK, false);
+		answer_removal(ra.token, STORE_OK, false);
 		world_end();
 	}
 END_TEST
 
-static void expect_removal(const char *string, enum store_status status)
+static void expect_removal(const char *token, enum store_status status)
 {
 	struct store_op *op = world_expect(STORE_RELEASE);
 
-	ck_assert_str_eq(op->value, string);
+	ck_assert_str_eq(op->value, token);
 	world_answer(op, status);
 }
 
@@ -925,7 +925,7 @@ START_TEST(a_store_that_releases_nothing_gets_no_new_claims)
 		ck_assert_uint_eq(world_n_open(), 0);
 		world_store.n_unreleased--;
 		world_hold(&ra, &a);
-		world_release_ok(ra.string);
+		world_release_ok(ra.token);
 		world_store.n_unreleased = 0;
 		world_end();
 	}
@@ -936,17 +936,17 @@ START_TEST(after_a_failover_released_and_replaced_strings_are_released_again)
 		world_begin();
 		world_hold(&ra, &a);
 		world_acquire(&rb, &b, 1000);
-		world_release(&released, ra.string);
+		world_release(&released, ra.token);
 		world_answer_ok(STORE_REPLACE, 8);
 		OUTCOME(rb, OUTCOME_OK);
-		world_release_ok(rb.string);
+		world_release_ok(rb.token);
 		table_store_event(table, &world_store, STORE_EVENT_CHANGED);
 		world_pass_ms(99);
 		ck_assert_uint_eq(world_n_open(), 0);
 		world_pass_ms(1);
 		ck_assert_uint_eq(world_n_open(), 2);
-		expect_removal(rb.string, STORE_GONE);
-		expect_removal(ra.string, STORE_OK);
+		expect_removal(rb.token, STORE_GONE);
+		expect_removal(ra.token, STORE_OK);
 		world_pass_ms(1000);
 		ck_assert_uint_eq(world_n_open(), 0);
 		world_end();
@@ -963,7 +963,7 @@ START_TEST(after_a_failover_a_slot_is_put_to_rest_again_at_its_own_key)
 		world_acquire(&ra, &a, 0);
 		ra.request.options.hold_ms = -1;
 		world_give_slot(2, 7);
-		world_release(&released, ra.string);
+		world_release(&released, ra.token);
 		snprintf(key, sizeof(key), "%s", world_expect(STORE_COOLDOWN)->key->key);
 		world_reply(STORE_COOLDOWN, STORE_OK);
 		table_store_event(table, &world_store, STORE_EVENT_CHANGED);
@@ -979,12 +979,12 @@ START_TEST(after_a_failover_the_string_of_a_failed_replace_is_released_again)
 		world_begin();
 		world_hold(&ra, &a);
 		world_acquire(&rb, &b, 1000);
-		world_release(&released, ra.string);
+		world_release(&released, ra.token);
 		request_cancel(&rb.request);
 		world_reply(STORE_REPLACE, STORE_HELD);
 		table_store_event(table, &world_store, STORE_EVENT_CHANGED);
 		world_pass_ms(100);
-		expect_removal(ra.string, STORE_OK);
+		expect_removal(ra.token, STORE_OK);
 		world_end();
 	}
 END_TEST
@@ -993,17 +993,17 @@ START_TEST(several_failovers_share_the_cleanup_of_a_string)
 	{
 		world_begin();
 		world_hold(&ra, &a);
-		world_release_ok(ra.string);
+		world_release_ok(ra.token);
 		for (int i = 0; i < 5; i++) {
 			table_store_event(table, &world_store, STORE_EVENT_CHANGED);
 			world_pass_ms(100);
 			ck_assert_uint_le(world_n_open(), 1);
 			if (world_first())
-				expect_removal(ra.string, STORE_REFUSED);
+				expect_removal(ra.token, STORE_REFUSED);
 		}
 		while (!world_first())
 			world_pass_ms(1);
-		expect_removal(ra.string, STORE_OK);
+		expect_removal(ra.token, STORE_OK);
 		world_pass_ms(10000);
 		ck_assert_uint_eq(world_n_open(), 0);
 		world_end();
@@ -1014,15 +1014,15 @@ START_TEST(a_cleanup_whose_command_is_older_than_a_failover_sends_one_more)
 	{
 		world_begin();
 		world_hold(&ra, &a);
-		world_release_ok(ra.string);
+		world_release_ok(ra.token);
 		for (int i = 0; i < 3; i++) {
 			table_store_event(table, &world_store, STORE_EVENT_CHANGED);
 			world_pass_ms(150);
 			ck_assert_uint_eq(world_n_open(), 1);
 		}
-		expect_removal(ra.string, STORE_GONE);
+		expect_removal(ra.token, STORE_GONE);
 		world_pass_ms(1);
-		expect_removal(ra.string, STORE_OK);
+		expect_removal(ra.token, STORE_OK);
 		world_pass_ms(10000);
 		ck_assert_uint_eq(world_n_open(), 0);
 		world_end();
@@ -1033,36 +1033,36 @@ START_TEST(a_waiter_gets_what_a_failover_had_locked_again)
 	{
 		world_begin();
 		world_hold(&ra, &a);
-		world_release_ok(ra.string);
+		world_release_ok(ra.token);
 		table_store_event(table, &world_store, STORE_EVENT_CHANGED);
 		world_acquire(&rb, &b, 60000);
 		world_reply(STORE_ACQUIRE, STORE_HELD);
 		world_watch_ready();
 		world_reply(STORE_ACQUIRE, STORE_HELD);
 		world_pass_ms(100);
-		expect_removal(ra.string, STORE_OK);
+		expect_removal(ra.token, STORE_OK);
 		world_answer_ok(STORE_ACQUIRE, 9);
 		OUTCOME(rb, OUTCOME_OK);
-		world_release_ok(rb.string);
+		world_release_ok(rb.token);
 		world_end();
 	}
 END_TEST
 
 START_TEST(what_was_broken_is_removed_from_servers_that_did_not_say_so)
 	{
-		static const char string[] = "CAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=";
+		static const char token[] = "CAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=";
 		struct store_op *op;
 
 		world_begin();
 		world_request(&ra, REQUEST_BREAK);
 		op = world_expect(STORE_BREAK);
 		op->leftover = true;
-		op->broken = string;
+		op->broken = token;
 		world_answer(op, STORE_OK);
 		OUTCOME(ra, OUTCOME_OK);
-		answer_removal(string, STORE_GONE, true);
+		answer_removal(token, STORE_GONE, true);
 		world_pass_ms(50);
-		answer_removal(string, STORE_OK, false);
+		answer_removal(token, STORE_OK, false);
 		world_end();
 	}
 END_TEST

@@ -149,7 +149,7 @@ START_TEST(a_waiter_that_is_passed_by_priority_gets_its_host_one_turn_only)
 		world_answer_ok(STORE_ACQUIRE, 1);
 		OUTCOME(rb, OUTCOME_OK);
 		world_pass_ms(20);
-		world_release(&released, rb.string);
+		world_release(&released, rb.token);
 		ck_assert_int_eq(world_expect(STORE_RELEASE)->queuing.waited_us, 20 * MS_US);
 		world_reply(STORE_RELEASE, STORE_OK);
 		refuse_at(1);
@@ -217,7 +217,7 @@ START_TEST(a_daemon_outside_the_queue_gets_the_next_gap)
 		world_message(STORE_MESSAGE_FREE);
 		ck_assert(world_first()->queuing.freed);
 		world_answer_ok(STORE_ACQUIRE, 7);
-		world_release(&released, ra.string);
+		world_release(&released, ra.token);
 		ck_assert(world_expect(STORE_RELEASE)->queuing.gap);
 		world_reply(STORE_RELEASE, STORE_OK);
 		world_end();
@@ -258,7 +258,7 @@ START_TEST(info_asks_for_other_hosts_although_the_lock_is_held_here)
 		world_first()->look.hosts = "0 1 0";
 		world_reply(STORE_LOOK, STORE_HELD);
 		OUTCOME(rb, OUTCOME_OK);
-		world_release_ok(ra.string);
+		world_release_ok(ra.token);
 		world_end();
 	}
 END_TEST
@@ -290,7 +290,7 @@ START_TEST(a_distant_host_leaves_the_queue_if_its_client_does_not_return)
 			ck_assert_int_eq(world_first()->queuing.turn_ms, 400);
 			world_pass_ms(150);
 			world_answer_ok(STORE_ACQUIRE, 7);
-			world_release(&released, ra.string);
+			world_release(&released, ra.token);
 			op = world_expect(STORE_RELEASE);
 			ck_assert_int_eq(op->queuing.enter, !returns);
 			op->queued = (struct store_queued){.position = !returns, .others = true};
@@ -313,7 +313,7 @@ START_TEST(the_daemon_that_gives_a_turn_serves_until_no_host_is_silent)
 		ck_assert(world_first()->queuing.called);
 		world_first()->queued.others = true;
 		world_answer_ok(STORE_ACQUIRE, 1);
-		world_release(&released, ra.string);
+		world_release(&released, ra.token);
 		ck_assert(world_first()->queuing.expected);
 		for (int n_silent = 0; n_silent < 3; n_silent++) {
 			const uint16_t turn_ms = n_silent == _i ? 400 : STORE_TURN_MS;
@@ -389,7 +389,7 @@ START_TEST(at_a_quorum_the_host_that_releases_tries_last)
 		world_begin();
 		world_be_several(false);
 		world_hold(&ra, &a);
-		world_release(&released, ra.string);
+		world_release(&released, ra.token);
 		world_first()->contenders = 4;
 		world_reply(STORE_RELEASE, STORE_OK);
 		world_acquire(&rb, &b, LONG_MS);

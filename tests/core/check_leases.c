@@ -56,7 +56,7 @@ START_TEST(a_comparison_may_come_later_but_a_renewal_does_not_wait_for_it)
 		mutex_step(world_mutex(), &event);
 		world_pass_ms(3400);
 		world_reply(STORE_EXTEND, STORE_OK);
-		world_release_ok(ra.string);
+		world_release_ok(ra.token);
 		world_end();
 	}
 END_TEST
@@ -81,7 +81,7 @@ START_TEST(an_unrenewed_lock_is_announced_and_lost)
 			world_pass_ms(10);
 		}
 		ck_assert_int_eq(a.reason, LOST_EXPIRED);
-		ck_assert_str_eq(a.lost, ra.string);
+		ck_assert_str_eq(a.lost, ra.token);
 		ck_assert_uint_eq(a.n_expiring, 1);
 		ck_assert_int_le(world_now_us - INT64_C(1000000000), 9908000);
 		if (world_first())
@@ -119,7 +119,7 @@ START_TEST(a_lost_lock_is_dead_while_its_key_stands_for_a_little_longer)
 				world_reply(STORE_CHECK, STORE_OK);
 			world_pass_ms(10);
 		}
-		strcpy(lost, ra.string);
+		strcpy(lost, ra.token);
 		world_release(&rb, lost);
 		ck_assert_uint_eq(world_n_open(),
 				  0); /* its holder is told, and the store not asked */
@@ -134,7 +134,7 @@ START_TEST(a_lost_lock_is_dead_while_its_key_stands_for_a_little_longer)
 		world_release(&rb, lost);
 		world_reply(STORE_RELEASE, STORE_GONE);
 		OUTCOME(rb, OUTCOME_UNLOCK_FAIL);
-		world_release_ok(ra.string);
+		world_release_ok(ra.token);
 		world_end();
 	}
 END_TEST
@@ -152,7 +152,7 @@ START_TEST(a_renewed_lock_lives_as_long_as_the_store_says_so)
 		ck_assert_uint_eq(a.n_lost + a.n_expiring, 0);
 		ck_assert_uint_ge(table_stats(table)->renewals, 14);
 		ck_assert_uint_le(table_stats(table)->renewals, 16);
-		world_release_ok(ra.string);
+		world_release_ok(ra.token);
 		world_end();
 	}
 END_TEST
@@ -189,7 +189,7 @@ START_TEST(a_lock_that_the_store_has_lost_is_lost_at_the_next_check)
 		world_reply(STORE_CHECK, STORE_GONE);
 		ck_assert_uint_eq(a.n_lost, 1);
 		ck_assert_int_eq(a.reason, LOST_REPLACED);
-		world_release(&rb, ra.string);
+		world_release(&rb, ra.token);
 		world_reply(STORE_RELEASE, STORE_GONE);
 		OUTCOME(rb, OUTCOME_UNLOCK_FAIL);
 		world_end();
@@ -225,7 +225,7 @@ START_TEST(locks_that_were_compared_together_are_compared_apart_from_then_on)
 			for (; !world_first(); ms += 100)
 				world_pass_ms(100);
 			world_reply(STORE_CHECK, STORE_OK);
-			world_release_ok(ra.string);
+			world_release_ok(ra.token);
 			least_ms = ms < least_ms ? ms : least_ms;
 			most_ms = ms > most_ms ? ms : most_ms;
 		}
@@ -270,7 +270,7 @@ START_TEST(after_a_stop_leases_are_looked_at_first)
 		world_hold(&ra, &a);
 		world_jump_ms(20000);
 		ck_assert_uint_eq(a.n_lost, 1);
-		world_release(&rb, ra.string);
+		world_release(&rb, ra.token);
 		world_reply(STORE_RELEASE, STORE_GONE);
 		OUTCOME(rb, OUTCOME_UNLOCK_FAIL);
 		world_end();
@@ -282,12 +282,12 @@ START_TEST(extend_gives_a_fresh_lease)
 		world_begin();
 		world_hold(&ra, &a);
 		world_pass_ms(1000);
-		world_extend(&rb, ra.string, 30000);
+		world_extend(&rb, ra.token, 30000);
 		world_jump_ms(100);
 		world_reply(STORE_EXTEND, STORE_OK);
 		OUTCOME(rb, OUTCOME_OK);
 		ck_assert_int_eq(rb.request.ttl_left_ms, 30000 - 302 - 100);
-		world_release_ok(ra.string);
+		world_release_ok(ra.token);
 		world_end();
 	}
 END_TEST
@@ -296,11 +296,11 @@ START_TEST(a_shorter_lease_counts_from_when_it_was_asked_for)
 	{
 		world_begin();
 		world_hold(&ra, &a);
-		world_extend(&rb, ra.string, 1000);
+		world_extend(&rb, ra.token, 1000);
 		ck_assert_int_eq(mutex_lock_left_us(world_mutex()), 988000);
 		world_reply(STORE_EXTEND, STORE_OK);
 		OUTCOME(rb, OUTCOME_OK);
-		world_release_ok(ra.string);
+		world_release_ok(ra.token);
 		world_end();
 	}
 END_TEST
@@ -314,7 +314,7 @@ START_TEST(an_extension_that_comes_after_the_end_of_its_lock_is_removed)
 			world_reply(STORE_CHECK, STORE_OK);
 		}
 		world_pass_ms(3000);
-		world_extend(&rb, ra.string, 3600000);
+		world_extend(&rb, ra.token, 3600000);
 		world_pass_ms(200);
 		ck_assert_int_eq(a.reason, LOST_EXPIRED);
 		ck_assert_uint_eq(a.n_lost, 1);
@@ -322,7 +322,7 @@ START_TEST(an_extension_that_comes_after_the_end_of_its_lock_is_removed)
 		world_reply(STORE_EXTEND, STORE_OK);
 		OUTCOME(rb, OUTCOME_UNLOCK_FAIL);
 		world_pass_ms(300);
-		ck_assert_str_eq(world_expect(STORE_RELEASE)->value, ra.string);
+		ck_assert_str_eq(world_expect(STORE_RELEASE)->value, ra.token);
 		/* However long nobody knows whether it was removed. */
 		for (int i = 0; i < 10; i++) {
 			world_reply(STORE_RELEASE, STORE_UNKNOWN);
@@ -343,7 +343,7 @@ START_TEST(a_new_lock_is_renewed_while_the_comparison_of_the_last_one_hangs)
 		table_store_event(table, &world_store, STORE_EVENT_CHANGED);
 		world_pass_ms(0);
 		old = world_expect(STORE_CHECK);
-		world_release(&rd, ra.string);
+		world_release(&rd, ra.token);
 		/* A store made of stores may be certain of the one and not yet of the other. */
 		world_answer(TAILQ_NEXT(old, entry), STORE_OK);
 		world_acquire(&rb, &b, 0);
@@ -352,12 +352,12 @@ START_TEST(a_new_lock_is_renewed_while_the_comparison_of_the_last_one_hangs)
 		world_pass_ms(3400);
 		ck_assert_ptr_nonnull(TAILQ_NEXT(old, entry));
 		ck_assert_int_eq(TAILQ_NEXT(old, entry)->verb, STORE_EXTEND);
-		ck_assert_str_eq(TAILQ_NEXT(old, entry)->value, rb.string);
+		ck_assert_str_eq(TAILQ_NEXT(old, entry)->value, rb.token);
 		/* The late answer is about the former lock. */
 		world_answer(old, STORE_GONE);
 		world_reply(STORE_EXTEND, STORE_OK);
 		ck_assert_uint_eq(b.n_lost, 0);
-		world_release_ok(rb.string);
+		world_release_ok(rb.token);
 		world_end();
 	}
 END_TEST
@@ -367,19 +367,19 @@ START_TEST(a_lost_extension_of_the_last_lock_does_not_cut_the_next_one_short)
 		world_begin();
 		world_acquire_ttl(&ra, &a, 0, 1000, false);
 		world_answer_ok(STORE_ACQUIRE, 1);
-		world_extend(&rc, ra.string, 1500);
+		world_extend(&rc, ra.token, 1500);
 		world_first()->settled = false;
 		world_reply(STORE_EXTEND, STORE_UNKNOWN);
 		world_acquire(&rb, &b, CLOCK_NEVER);
-		world_release(&rd, ra.string);
+		world_release(&rd, ra.token);
 		world_first()->settled = false;
 		world_answer_ok(STORE_REPLACE, 2);
 		OUTCOME(rb, OUTCOME_OK);
-		world_extend(&rc, rb.string, 20000);
+		world_extend(&rc, rb.token, 20000);
 		world_first()->settled = false;
 		world_reply(STORE_EXTEND, STORE_OK);
 		ck_assert_int_gt(rc.request.ttl_left_ms, 19000);
-		world_release_ok(rb.string);
+		world_release_ok(rb.token);
 		world_end();
 	}
 END_TEST
@@ -407,37 +407,37 @@ END_TEST
 
 START_TEST(an_acquire_without_an_answer_is_asked_again_by_its_own_string)
 	{
-		char string[TOKEN_SIZE];
+		char token[TOKEN_SIZE];
 
 		world_begin();
 		world_acquire(&ra, &a, CLOCK_NEVER);
-		strcpy(string, world_expect(STORE_ACQUIRE)->value);
+		strcpy(token, world_expect(STORE_ACQUIRE)->value);
 		world_reply(STORE_ACQUIRE, STORE_UNKNOWN);
 		ck_assert_int_eq(mutex_state(world_mutex()), MUTEX_SETTLING);
 		world_pass_ms(30);
-		ck_assert_str_eq(world_expect(STORE_ACQUIRE)->value, string);
+		ck_assert_str_eq(world_expect(STORE_ACQUIRE)->value, token);
 		world_answer_ok(STORE_ACQUIRE, 5);
 		OUTCOME(ra, OUTCOME_OK);
-		ck_assert_str_eq(ra.string, string);
+		ck_assert_str_eq(ra.token, token);
 		world_end();
 	}
 END_TEST
 
 START_TEST(an_acquire_without_an_answer_is_removed_when_nobody_wants_it)
 	{
-		char string[TOKEN_SIZE];
+		char token[TOKEN_SIZE];
 
 		world_begin();
 		world_acquire(&ra, &a, 0);
-		strcpy(string, world_expect(STORE_ACQUIRE)->value);
+		strcpy(token, world_expect(STORE_ACQUIRE)->value);
 		world_pass_ms(1000);
 		OUTCOME(ra, OUTCOME_UNAVAILABLE);
 		world_reply(STORE_ACQUIRE, STORE_UNKNOWN);
 		world_pass_ms(30);
-		ck_assert_str_eq(world_expect(STORE_RELEASE)->value, string);
+		ck_assert_str_eq(world_expect(STORE_RELEASE)->value, token);
 		world_reply(STORE_RELEASE, STORE_UNKNOWN);
 		world_pass_ms(100);
-		ck_assert_str_eq(world_expect(STORE_RELEASE)->value, string);
+		ck_assert_str_eq(world_expect(STORE_RELEASE)->value, token);
 		world_reply(STORE_RELEASE, STORE_OK);
 		ck_assert_int_eq(mutex_state(world_mutex()), MUTEX_FREE);
 		world_end();
@@ -469,7 +469,7 @@ START_TEST(a_hand_over_without_an_answer_is_asked_again)
 		world_begin();
 		world_hold(&ra, &a);
 		world_acquire(&rb, &b, CLOCK_NEVER);
-		world_release(&rd, ra.string);
+		world_release(&rd, ra.token);
 		world_reply(STORE_REPLACE, STORE_UNKNOWN);
 		OUTCOME(rd, OUTCOME_UNAVAILABLE);
 		world_pass_ms(30);
@@ -493,7 +493,7 @@ START_TEST(a_comparison_that_failed_is_made_again_when_the_store_is_back)
 		table_store_event(table, &world_store, STORE_EVENT_UP);
 		world_pass_ms(0);
 		world_reply(STORE_CHECK, STORE_OK);
-		world_release_ok(ra.string);
+		world_release_ok(ra.token);
 		world_end();
 	}
 END_TEST
@@ -561,19 +561,19 @@ START_TEST(local_passes_need_no_command_and_fences_grow)
 		world_settings.handoff = HANDOFF_LOCAL;
 		world_begin();
 		world_hold(&ra, &a);
-		ck_assert_str_ne(ra.string, lock_claim(mutex_lock(world_mutex()))->value);
+		ck_assert_str_ne(ra.token, lock_claim(mutex_lock(world_mutex()))->value);
 		for (int i = 0; i < 50; i++) {
 			fence = ra.fence;
 			world_acquire(&rb, &b, CLOCK_NEVER);
-			world_release(&rd, ra.string);
+			world_release(&rd, ra.token);
 			OUTCOME(rd, OUTCOME_OK);
 			OUTCOME(rb, OUTCOME_OK);
 			ck_assert_int_gt(rb.fence, fence);
-			ck_assert_str_ne(ra.string, rb.string);
+			ck_assert_str_ne(ra.token, rb.token);
 			ra = rb;
 		}
 		ck_assert_uint_eq(world_n_commands, 1);
-		world_release_ok(ra.string);
+		world_release_ok(ra.token);
 		world_end();
 	}
 END_TEST
@@ -595,7 +595,7 @@ START_TEST(local_passes_count_against_whoever_released_it_last)
 		OUTCOME(ra, OUTCOME_OK);
 		for (;;) {
 			world_acquire(&rb, &b, CLOCK_NEVER);
-			world_release(&rd, ra.string);
+			world_release(&rd, ra.token);
 			if (world_first())
 				break;
 			OUTCOME(rb, OUTCOME_OK);
@@ -620,7 +620,7 @@ START_TEST(a_local_queue_is_reason_enough_to_listen_for_others)
 		ck_assert_ptr_null(world_watch());
 		world_acquire(&rb, &b, CLOCK_NEVER);
 		ck_assert_ptr_nonnull(world_watch());
-		world_release(&rd, ra.string);
+		world_release(&rd, ra.token);
 		OUTCOME(rb, OUTCOME_OK);
 		world_end();
 	}
@@ -654,14 +654,14 @@ START_TEST(a_short_claim_is_extended_in_the_background)
 		world_hold(&ra, &a);
 		world_pass_ms(900);
 		world_acquire(&rb, &b, CLOCK_NEVER);
-		world_release(&rd, ra.string);
+		world_release(&rd, ra.token);
 		OUTCOME(rb, OUTCOME_OK);
 		world_pass_ms(2450);
 		world_reply(STORE_EXTEND, STORE_OK);
 		/* The second holder has its own ten seconds. */
 		world_pass_ms(1);
 		ck_assert_int_gt(mutex_lock_left_us(world_mutex()), 7 * SECOND_US);
-		world_release_ok(rb.string);
+		world_release_ok(rb.token);
 		world_end();
 	}
 END_TEST
@@ -672,7 +672,7 @@ START_TEST(who_wants_a_longer_claim_gets_one_and_is_not_told_of_its_end)
 		world_begin();
 		world_hold_ttl(&ra, &a, 3000, false);
 		world_acquire(&rb, &b, CLOCK_NEVER);
-		world_release(&rd, ra.string);
+		world_release(&rd, ra.token);
 		OUTCOME(rd, OUTCOME_OK);
 		ck_assert_int_eq(world_expect(STORE_REPLACE)->ttl_ms, 10000);
 		world_answer_ok(STORE_REPLACE, 8);
@@ -681,7 +681,7 @@ START_TEST(who_wants_a_longer_claim_gets_one_and_is_not_told_of_its_end)
 		ck_assert_uint_eq(b.n_expiring, 0);
 		/* A request for a shorter lease fits into this one. */
 		world_acquire_ttl(&rc, &c, CLOCK_NEVER, 3000, false);
-		world_release(&rd, rb.string);
+		world_release(&rd, rb.token);
 		OUTCOME(rc, OUTCOME_OK);
 		ck_assert_int_gt(rc.fence, rb.fence);
 		world_end();
@@ -699,7 +699,7 @@ START_TEST(fences_begin_with_the_next_lock_after_a_reload)
 		world_acquire(&rb, &b, CLOCK_NEVER);
 		world_settings.fence = true;
 		world_reload("key");
-		world_release(&rd, ra.string);
+		world_release(&rd, ra.token);
 		ck_assert(world_expect(STORE_REPLACE)->fence.wanted);
 		world_answer_ok(STORE_REPLACE, 8);
 		OUTCOME(rb, OUTCOME_OK);
@@ -716,14 +716,14 @@ START_TEST(a_local_pass_tells_other_hosts_of_another_holder)
 		world_hold(&ra, &a);
 		world_acquire(&rb, &b, CLOCK_NEVER);
 		rb.request.announce = "pid=2";
-		world_release(&rd, ra.string);
+		world_release(&rd, ra.token);
 		ck_assert_str_eq(world_expect(STORE_REPLACE)->announce, "pid=2");
 		world_answer_ok(STORE_REPLACE, 8);
 		OUTCOME(rb, OUTCOME_OK);
 		/* The announcement in the store is right for this holder too. */
 		world_acquire(&rc, &c, CLOCK_NEVER);
 		rc.request.announce = "pid=2";
-		world_release(&rd, rb.string);
+		world_release(&rd, rb.token);
 		OUTCOME(rc, OUTCOME_OK);
 		world_end();
 	}
@@ -739,7 +739,7 @@ START_TEST(an_extension_counts_for_whoever_holds_the_claim_by_then)
 		world_acquire(&rb, &b, CLOCK_NEVER);
 		world_pass_ms(670);
 		world_expect(STORE_EXTEND);
-		world_release(&rd, ra.string);
+		world_release(&rd, ra.token);
 		OUTCOME(rb, OUTCOME_OK);
 		world_reply(STORE_EXTEND, STORE_OK);
 		ck_assert_int_gt(mutex_lock_left_us(world_mutex()), 1800000);
@@ -750,7 +750,7 @@ START_TEST(an_extension_counts_for_whoever_holds_the_claim_by_then)
 		world_message(STORE_MESSAGE_FREE);
 		world_pass_ms(0);
 		world_expect(STORE_CHECK);
-		world_release(&rd, rb.string);
+		world_release(&rd, rb.token);
 		OUTCOME(rc, OUTCOME_OK);
 		world_reply(STORE_CHECK, STORE_GONE);
 		ck_assert_int_eq(c.reason, LOST_REPLACED);
@@ -769,16 +769,16 @@ START_TEST(an_extension_that_is_lost_over_a_pass_may_cut_the_claim_short)
 		world_acquire(&rb, &b, CLOCK_NEVER);
 		world_pass_ms(400);
 		world_expect(STORE_EXTEND);
-		world_release(&rd, ra.string);
+		world_release(&rd, ra.token);
 		OUTCOME(rb, OUTCOME_OK);
 		world_reply(STORE_EXTEND, STORE_UNKNOWN);
-		world_extend(&rc, rb.string, 100000);
+		world_extend(&rc, rb.token, 100000);
 		ck_assert_int_eq(world_expect(STORE_EXTEND)->ttl_ms, 100000);
 		world_first()->settled = false;
 		world_reply(STORE_EXTEND, STORE_OK);
 		/* It may still be carried out, and then the key stands for a second. */
 		ck_assert_int_lt(mutex_lock_left_us(world_mutex()), SECOND_US);
-		world_release_ok(rb.string);
+		world_release_ok(rb.token);
 		world_end();
 	}
 END_TEST
@@ -793,7 +793,7 @@ START_TEST(at_the_end_of_the_counter_the_store_is_asked_again)
 		world_hold(&ra, &a);
 		while (world_n_commands == 1) {
 			world_acquire(&rb, &b, CLOCK_NEVER);
-			world_release(&rd, ra.string);
+			world_release(&rd, ra.token);
 			if (rb.done)
 				ra = rb;
 			ck_assert_uint_le(++n, 1024);
@@ -812,7 +812,7 @@ START_TEST(a_lingering_lease_serves_the_next_local_client)
 		world_begin();
 		world_hold(&ra, &a);
 		world_watch_ready();
-		world_release(&rd, ra.string);
+		world_release(&rd, ra.token);
 		OUTCOME(rd, OUTCOME_OK);
 		rc = (struct call){0};
 		world_request(&rc, REQUEST_EXISTS);
@@ -821,7 +821,7 @@ START_TEST(a_lingering_lease_serves_the_next_local_client)
 		world_acquire(&rb, &b, 0);
 		OUTCOME(rb, OUTCOME_OK);
 		ck_assert_int_gt(rb.fence, ra.fence);
-		world_release(&rd, rb.string);
+		world_release(&rd, rb.token);
 		OUTCOME(rd, OUTCOME_OK);
 		ck_assert_uint_eq(world_n_commands, 1);
 		world_message(STORE_MESSAGE_WANT);
@@ -930,7 +930,7 @@ START_TEST(a_renewed_lock_in_memory_outlasts_a_sleep_of_the_machine)
 				 (struct lock_request){.options = {.ttl_ms = 1000, .renew = true},
 						       .options.shared = _i});
 		world_answer_ok(STORE_ACQUIRE, 7);
-		world_extend(&rb, ra.string, 1000);
+		world_extend(&rb, ra.token, 1000);
 		if (!_i)
 			world_answer_ok(STORE_EXTEND, 0);
 		OUTCOME(rb, OUTCOME_OK);
@@ -938,7 +938,7 @@ START_TEST(a_renewed_lock_in_memory_outlasts_a_sleep_of_the_machine)
 		world_jump_ms(night_ms);
 		world_reply(STORE_CHECK, STORE_OK);
 		ck_assert_uint_eq(a.n_lost + a.n_expiring, 0);
-		world_release_ok(ra.string);
+		world_release_ok(ra.token);
 
 		world_hold_ttl(&ra, &a, 1000, false);
 		world_jump_ms(night_ms);

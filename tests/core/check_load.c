@@ -27,7 +27,7 @@ static void begin_with_much(struct record_writer *w)
 	world_acquire(call_of(1), client_of(1), 5000);
 	world_acquire(call_of(2), client_of(2), 60000);
 	call_of(2)->request.announce = "host=here";
-	world_release(call_of(3), call_of(0)->string);
+	world_release(call_of(3), call_of(0)->token);
 	world_request(call_of(4), REQUEST_EXISTS);
 	world_release(call_of(5), "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=");
 	upgrade_save(w);
@@ -295,7 +295,7 @@ static void check_saved(const char *path)
 	lock = mutex_lock(world_mutex());
 	ck_assert_msg((lock != NULL) == (count(data, "\nlock ") > 0), "%s", path);
 	if (lock)
-		ck_assert_msg(strstr(data, lock->string), "%s", path);
+		ck_assert_msg(strstr(data, lock->token), "%s", path);
 	table_deliver(table);
 	upgrade_end();
 	free(data);

@@ -16,11 +16,11 @@ START_TEST(a_free_mutex_is_granted_with_a_string_a_lease_and_a_fence)
 	{
 		world_begin();
 		world_hold(&ra, &a);
-		ck_assert_uint_eq(strlen(ra.string), TOKEN_LEN);
+		ck_assert_uint_eq(strlen(ra.token), TOKEN_LEN);
 		ck_assert_int_eq(ra.fence, 7 * 1024);
 		/* 10 s less 2 ms and 1 %. */
 		ck_assert_int_eq(mutex_lock_left_us(world_mutex()), 9898000);
-		world_release_ok(ra.string);
+		world_release_ok(ra.token);
 		ck_assert_int_eq(mutex_state(world_mutex()), MUTEX_FREE);
 		world_end();
 	}
@@ -91,13 +91,13 @@ START_TEST(release_is_answered_only_when_the_store_has_said_so)
 	{
 		world_begin();
 		world_hold(&ra, &a);
-		world_release(&rb, ra.string);
+		world_release(&rb, ra.token);
 		ck_assert(!rb.done);
 		world_reply(STORE_RELEASE, STORE_OK);
 		OUTCOME(rb, OUTCOME_OK);
 		world_release(
 			&rb,
-			ra.string); /* twice: the store is asked, since other daemons may hold it */
+			ra.token); /* twice: the store is asked, since other daemons may hold it */
 		world_reply(STORE_RELEASE, STORE_GONE);
 		OUTCOME(rb, OUTCOME_UNLOCK_FAIL);
 		world_end();
@@ -108,7 +108,7 @@ START_TEST(release_of_a_lock_that_the_store_lost_is_unlock_fail)
 	{
 		world_begin();
 		world_hold(&ra, &a);
-		world_release(&rb, ra.string);
+		world_release(&rb, ra.token);
 		world_reply(STORE_RELEASE, STORE_GONE);
 		OUTCOME(rb, OUTCOME_UNLOCK_FAIL);
 		world_end();
@@ -119,10 +119,10 @@ START_TEST(release_that_gets_no_answer_is_unavailable_and_goes_on)
 	{
 		world_begin();
 		world_hold(&ra, &a);
-		world_release(&rb, ra.string);
+		world_release(&rb, ra.token);
 		world_reply(STORE_RELEASE, STORE_UNKNOWN);
 		OUTCOME(rb, OUTCOME_UNAVAILABLE);
-		world_release(&rc, ra.string); /* dead for its holder from its arrival on */
+		world_release(&rc, ra.token); /* dead for its holder from its arrival on */
 		OUTCOME(rc, OUTCOME_UNLOCK_FAIL);
 		world_pass_ms(50);
 		world_reply(STORE_RELEASE, STORE_REFUSED);
@@ -137,7 +137,7 @@ START_TEST(release_is_given_up_when_the_lease_has_surely_passed)
 	{
 		world_begin();
 		world_hold(&ra, &a);
-		world_release(&rb, ra.string);
+		world_release(&rb, ra.token);
 		world_reply(STORE_RELEASE, STORE_REFUSED);
 		OUTCOME(rb, OUTCOME_UNAVAILABLE);
 		while (mutex_state(world_mutex()) == MUTEX_RELEASING) {
@@ -210,7 +210,7 @@ START_TEST(a_plain_answer_that_tells_too_little_is_asked_for_in_full)
 		world_acquire(&ra, &a, 0);
 		ck_assert(!world_expect(STORE_ACQUIRE)->acquire.plain);
 		answer_counted(STORE_OK, 7, 1);
-		world_release_ok(ra.string);
+		world_release_ok(ra.token);
 		/* The counter has gone back: it is ours, and no fence can be given yet. */
 		world_acquire(&ra, &a, 0);
 		ck_assert(world_expect(STORE_ACQUIRE)->acquire.plain);
@@ -221,7 +221,7 @@ START_TEST(a_plain_answer_that_tells_too_little_is_asked_for_in_full)
 		ck_assert_str_eq(world_expect(STORE_ACQUIRE)->value, value);
 		answer_counted(STORE_OK, 9, 1);
 		OUTCOME(ra, OUTCOME_OK);
-		world_release_ok(ra.string);
+		world_release_ok(ra.token);
 		/* Somebody has it: who, and for how long? */
 		world_acquire(&ra, &a, 0);
 		ck_assert(world_expect(STORE_ACQUIRE)->acquire.plain);
@@ -241,7 +241,7 @@ START_TEST(what_is_ours_without_a_fence_is_settled)
 		world_begin();
 		world_acquire(&ra, &a, 0);
 		answer_counted(STORE_OK, 7, 1);
-		world_release_ok(ra.string);
+		world_release_ok(ra.token);
 		world_acquire(&ra, &a, 0);
 		strcpy(value, world_expect(STORE_ACQUIRE)->value);
 		answer_counted(STORE_OK, 0, 0);
@@ -262,7 +262,7 @@ START_TEST(after_a_loss_the_counter_is_not_trusted)
 		world_begin();
 		world_acquire(&ra, &a, 0);
 		answer_counted(STORE_OK, 7, 1);
-		world_release(&rb, ra.string);
+		world_release(&rb, ra.token);
 		world_reply(STORE_RELEASE, STORE_GONE);
 		OUTCOME(rb, OUTCOME_UNLOCK_FAIL);
 		world_acquire(&ra, &a, 0);
@@ -276,7 +276,7 @@ START_TEST(after_a_loss_the_counter_is_not_trusted)
 		world_acquire(&ra, &a, 0);
 		ck_assert(!world_expect(STORE_ACQUIRE)->acquire.plain);
 		answer_counted(STORE_OK, 9, 1);
-		world_release_ok(ra.string);
+		world_release_ok(ra.token);
 		world_end();
 	}
 END_TEST
@@ -319,7 +319,7 @@ START_TEST(a_broken_lock_is_lost)
 		ck_assert_uint_eq(a.n_lost, 1);
 		ck_assert_int_eq(a.reason, LOST_BROKEN);
 		/* Of several servers some may still have it. */
-		ck_assert_str_eq(world_expect(STORE_RELEASE)->value, ra.string);
+		ck_assert_str_eq(world_expect(STORE_RELEASE)->value, ra.token);
 		world_reply(STORE_RELEASE, STORE_GONE);
 		rb = (struct call){0};
 		world_request(&rb, REQUEST_BREAK);
@@ -350,7 +350,7 @@ START_TEST(a_lock_that_is_broken_before_its_holder_has_heard_of_it_is_granted_an
 		OUTCOME(rb, OUTCOME_OK);
 		ck_assert_uint_eq(a.n_lost, 1);
 		ck_assert_int_eq(a.reason, LOST_BROKEN);
-		ck_assert_str_eq(a.lost, ra.string);
+		ck_assert_str_eq(a.lost, ra.token);
 		world_reply(STORE_RELEASE, STORE_GONE);
 		world_end();
 	}
@@ -363,7 +363,7 @@ START_TEST(what_was_left_free_for_others_is_not_locked_although_the_store_is_sil
 		world_hold(&ra, &a);
 		world_pass_ms(1500);
 		released = (struct call){.request = {.reacquires = true}};
-		strcpy(released.request.string, ra.string);
+		strcpy(released.request.token, ra.token);
 		world_request(&released, REQUEST_RELEASE);
 		world_reply(STORE_RELEASE, STORE_OK);
 		world_acquire(&rb, &b, 0);
@@ -406,7 +406,7 @@ START_TEST(a_break_that_found_nothing_ends_no_lock_without_a_look)
 		world_pass_ms(0);
 		world_reply(STORE_CHECK, STORE_OK);
 		ck_assert_uint_eq(a.n_lost, 0);
-		world_release_ok(ra.string);
+		world_release_ok(ra.token);
 		world_end();
 	}
 END_TEST
@@ -456,7 +456,7 @@ START_TEST(a_lock_that_is_granted_as_the_stop_begins_is_told_and_then_lost)
 		world_watch_ready();
 		world_answer_ok(STORE_ACQUIRE, 7);
 		OUTCOME(ra, OUTCOME_OK);
-		world_release(&released, ra.string);
+		world_release(&released, ra.token);
 		OUTCOME(released, OUTCOME_OK); /* it lingers */
 		ra.done = false;
 		mutex_request(world_mutex(), &ra.request, REQUEST_ACQUIRE);

@@ -14,7 +14,7 @@ static void ask_inside(int i, int outer, enum nest_policy policy, struct lock_re
 	const struct enclosure enclosure = {
 		.policy = policy,
 		.n = 1,
-		.locks = {{mutex_lock_of(world_mutex(), call_of(outer)->string), true}},
+		.locks = {{mutex_lock_of(world_mutex(), call_of(outer)->token), true}},
 	};
 
 	request.enclosure = &enclosure;
@@ -27,7 +27,7 @@ static void ask_inside(int i, int outer, enum nest_policy policy, struct lock_re
 
 static void release(int i)
 {
-	world_release(&released, call_of(i)->string);
+	world_release(&released, call_of(i)->token);
 }
 
 START_TEST(the_claim_stays_until_the_last_child_has_ended)

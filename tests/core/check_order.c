@@ -66,7 +66,7 @@ static void ask_as(struct call *call, struct client *client, uid_t uid, struct l
 
 static void release(const struct call *call)
 {
-	world_release(&released, call->string);
+	world_release(&released, call->token);
 	serve();
 }
 
@@ -79,7 +79,7 @@ static void leave(int i)
 
 static bool holds(int i)
 {
-	return call_of(i)->done && mutex_find_lock(world_mutex(), call_of(i)->string);
+	return call_of(i)->done && mutex_find_lock(world_mutex(), call_of(i)->token);
 }
 
 /* Asserts the line of waiters, in which - is a placeholder. */

@@ -72,14 +72,14 @@ END_TEST
 START_TEST(a_token_is_base64_of_32_bytes)
 	{
 		struct entropy entropy = {fill_with};
-		char string[TOKEN_SIZE];
+		char token[TOKEN_SIZE];
 
-		token_make(&entropy, string);
+		token_make(&entropy, token);
 		/* printf of the bytes 0, 8, ..., 248 | base64 */
-		ck_assert_str_eq(string, "AAgQGCAoMDhASFBYYGhweICIkJigqLC4wMjQ2ODo8Pg=");
-		ck_assert(token_equal(string, "AAgQGCAoMDhASFBYYGhweICIkJigqLC4wMjQ2ODo8Pg="));
-		ck_assert(!token_equal(string, "AAgQGCAoMDhASFBYYGhweICIkJigqLC4wMjQ2ODo8Ph="));
-		ck_assert(!token_equal(string, ""));
+		ck_assert_str_eq(token, "AAgQGCAoMDhASFBYYGhweICIkJigqLC4wMjQ2ODo8Pg=");
+		ck_assert(token_equal(token, "AAgQGCAoMDhASFBYYGhweICIkJigqLC4wMjQ2ODo8Pg="));
+		ck_assert(!token_equal(token, "AAgQGCAoMDhASFBYYGhweICIkJigqLC4wMjQ2ODo8Ph="));
+		ck_assert(!token_equal(token, ""));
 		ck_assert(!token_equal("", ""));
 	}
 END_TEST

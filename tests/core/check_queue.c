@@ -18,18 +18,18 @@ START_TEST(waiters_are_served_in_order_by_one_command_each)
 		world_hold(&ra, &a);
 		world_acquire(&rb, &b, CLOCK_NEVER);
 		world_acquire(&rc, &c, CLOCK_NEVER);
-		world_release(&rd, ra.string);
-		ck_assert_str_eq(world_expect(STORE_REPLACE)->value, ra.string);
+		world_release(&rd, ra.token);
+		ck_assert_str_eq(world_expect(STORE_REPLACE)->value, ra.token);
 		world_answer_ok(STORE_REPLACE, 8);
 		OUTCOME(rd, OUTCOME_OK);
 		OUTCOME(rb, OUTCOME_OK);
 		ck_assert(!rc.done);
 		ck_assert_int_eq(rb.fence, 8 * 1024);
-		world_release(&rd, rb.string);
+		world_release(&rd, rb.token);
 		world_answer_ok(STORE_REPLACE, 9);
 		OUTCOME(rc, OUTCOME_OK);
 		ck_assert_uint_eq(world_n_commands, 3);
-		world_release_ok(rc.string);
+		world_release_ok(rc.token);
 		world_end();
 	}
 END_TEST
@@ -40,7 +40,7 @@ START_TEST(a_waiter_that_leaves_during_the_hand_over_costs_the_next_nothing)
 		world_hold(&ra, &a);
 		world_acquire(&rb, &b, CLOCK_NEVER);
 		world_acquire(&rc, &c, CLOCK_NEVER);
-		world_release(&rd, ra.string);
+		world_release(&rd, ra.token);
 		request_hang_up(&rb.request);
 		request_cancel(&rb.request);
 		table_deliver(table);
@@ -182,7 +182,7 @@ START_TEST(a_lock_is_charged_from_its_request_to_its_end)
 		OUTCOME(ra, OUTCOME_OK);
 		ck_assert_int_eq(world_charged[CHARGE_LOCK], 1);
 		ck_assert_uint_eq(a.holder.n_asking, 0);
-		world_release(&rb, ra.string);
+		world_release(&rb, ra.token);
 		ck_assert_int_eq(world_charged[CHARGE_LOCK], 0);
 		world_reply(STORE_RELEASE, STORE_OK);
 		world_end();
@@ -197,7 +197,7 @@ START_TEST(a_claim_lingers_as_a_lock_of_its_last_holder)
 		world_reply(STORE_ACQUIRE, STORE_HELD);
 		world_watch_ready();
 		world_answer_ok(STORE_ACQUIRE, 7);
-		world_release(&released, ra.string);
+		world_release(&released, ra.token);
 		OUTCOME(released, OUTCOME_OK);
 		ck_assert_uint_eq(world_n_open(), 0);
 		ck_assert_int_eq(world_charged[CHARGE_LOCK], 1);
@@ -206,7 +206,7 @@ START_TEST(a_claim_lingers_as_a_lock_of_its_last_holder)
 		ck_assert_int_eq(world_charged[CHARGE_LOCK], 1);
 		/* A user at the limit leaves no lingering lock. */
 		world_refuses = true;
-		world_release(&released, ra.string);
+		world_release(&released, ra.token);
 		world_reply(STORE_RELEASE, STORE_OK);
 		OUTCOME(released, OUTCOME_OK);
 		ck_assert_int_eq(world_charged[CHARGE_LOCK], 0);
@@ -242,7 +242,7 @@ START_TEST(one_command_ends_all_waits_when_the_holder_releases)
 		for (int i = 0; i < N; i++)
 			wait_for(&waits[i], CLOCK_NEVER);
 		ck_assert_uint_eq(world_n_open(), 0);
-		world_release(&rb, ra.string);
+		world_release(&rb, ra.token);
 		world_reply(STORE_RELEASE, STORE_OK);
 		world_reply(STORE_LOOK, STORE_GONE);
 		ck_assert_uint_eq(world_n_open(), 0);
@@ -276,7 +276,7 @@ START_TEST(a_wait_that_is_over_finds_it_locked)
 		OUTCOME(rc, OUTCOME_ALREADY_LOCKED);
 		world_pass_ms(100);
 		OUTCOME(rb, OUTCOME_ALREADY_LOCKED);
-		world_release_ok(ra.string);
+		world_release_ok(ra.token);
 		world_end();
 	}
 END_TEST
@@ -300,7 +300,7 @@ START_TEST(a_wait_asks_the_store_about_a_lock_that_is_handed_on)
 		world_begin();
 		world_hold(&ra, &a);
 		world_acquire(&rb, &b, CLOCK_NEVER);
-		world_release(&released, ra.string);
+		world_release(&released, ra.token);
 		wait_for(&rc, CLOCK_NEVER);
 		ck_assert_uint_eq(world_n_open(), 2);
 		world_reply(STORE_REPLACE, STORE_GONE);
@@ -308,7 +308,7 @@ START_TEST(a_wait_asks_the_store_about_a_lock_that_is_handed_on)
 		OUTCOME(rc, OUTCOME_OK);
 		world_answer_ok(STORE_ACQUIRE, 8);
 		OUTCOME(rb, OUTCOME_OK);
-		world_release_ok(rb.string);
+		world_release_ok(rb.token);
 		world_end();
 	}
 END_TEST
@@ -329,14 +329,14 @@ START_TEST(the_newest_waiter_takes_the_position_of_the_one_before)
 		world_acquire(&rc, &c, CLOCK_NEVER);
 		acquire_newest(&rd, &d, 2);
 		OUTCOME(rb, OUTCOME_SUPERSEDED);
-		world_release(&released, ra.string);
+		world_release(&released, ra.token);
 		world_answer_ok(STORE_REPLACE, 8);
 		OUTCOME(rd, OUTCOME_OK);
 		ck_assert(!rc.done);
-		world_release(&rb, rd.string);
+		world_release(&rb, rd.token);
 		world_answer_ok(STORE_REPLACE, 9);
 		OUTCOME(rc, OUTCOME_OK);
-		world_release_ok(rc.string);
+		world_release_ok(rc.token);
 		world_end();
 	}
 END_TEST
@@ -349,10 +349,10 @@ START_TEST(an_older_one_that_comes_late_supersedes_nobody)
 		acquire_newest(&rc, &c, 1);
 		OUTCOME(rc, OUTCOME_SUPERSEDED);
 		ck_assert(!rb.done);
-		world_release(&released, ra.string);
+		world_release(&released, ra.token);
 		world_answer_ok(STORE_REPLACE, 8);
 		OUTCOME(rb, OUTCOME_OK);
-		world_release_ok(rb.string);
+		world_release_ok(rb.token);
 		world_end();
 	}
 END_TEST
@@ -376,7 +376,7 @@ START_TEST(the_queue_is_in_the_order_of_positions_not_of_arrival)
 		request_cancel(&rc.request);
 		request_cancel(&rd.request);
 		table_deliver(table);
-		world_release_ok(ra.string);
+		world_release_ok(ra.token);
 		world_end();
 	}
 END_TEST

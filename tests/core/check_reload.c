@@ -33,10 +33,10 @@ START_TEST(a_changed_key_takes_effect_at_the_next_release)
 		world_acquire(&rb, &b, CLOCK_NEVER);
 		world_reload("other");
 		ck_assert_str_eq(mutex_key(world_mutex())->key, "key");
-		world_release(&rd, ra.string);
+		world_release(&rd, ra.token);
 		world_reply(STORE_RELEASE, STORE_OK); /* no local pass */
 		grant_at_other(&rb, 8);
-		world_release_ok(rb.string);
+		world_release_ok(rb.token);
 		world_end();
 	}
 END_TEST
@@ -50,11 +50,11 @@ START_TEST(a_reload_to_linger_leaves_nobody_the_string_of_the_holder_before)
 		world_watch_ready();
 		if (world_n_open())
 			world_reply(STORE_CHECK, STORE_OK);
-		world_release(&rd, ra.string);
+		world_release(&rd, ra.token);
 		world_reply(STORE_RELEASE, STORE_OK);
 		world_hold(&rb, &b);
-		ck_assert_str_ne(rb.string, ra.string);
-		world_release(&rc, rb.string); /* this one lingers */
+		ck_assert_str_ne(rb.token, ra.token);
+		world_release(&rc, rb.token); /* this one lingers */
 		world_pass_ms(1000);
 		world_reply(STORE_RELEASE, STORE_OK);
 		world_end();
@@ -68,7 +68,7 @@ START_TEST(who_waits_while_the_store_is_away_moves_to_the_new_one)
 		world_reply(STORE_ACQUIRE, STORE_REFUSED);
 		world_reload("other");
 		grant_at_other(&ra, 7);
-		world_release_ok(ra.string);
+		world_release_ok(ra.token);
 		world_end();
 	}
 END_TEST
@@ -90,7 +90,7 @@ START_TEST(a_command_whose_fate_is_unknown_keeps_nobody_from_moving)
 		removal = world_expect(STORE_RELEASE);
 		ck_assert_str_eq(removal->key->key, "key");
 		world_answer(removal, STORE_OK);
-		world_release_ok(ra.string);
+		world_release_ok(ra.token);
 		world_end();
 	}
 END_TEST
@@ -103,15 +103,15 @@ START_TEST(a_release_that_the_store_does_not_answer_keeps_nobody_from_moving)
 		world_hold(&ra, &a);
 		world_acquire(&rb, &b, CLOCK_NEVER);
 		world_reload("other");
-		world_release(&released, ra.string);
+		world_release(&released, ra.token);
 		world_reply(STORE_RELEASE, STORE_REFUSED);
 		OUTCOME(released, OUTCOME_UNAVAILABLE);
 		removal = world_expect(STORE_RELEASE);
 		ck_assert_str_eq(removal->key->key, "key");
-		ck_assert_str_eq(removal->value, ra.string);
+		ck_assert_str_eq(removal->value, ra.token);
 		world_answer(removal, STORE_OK);
 		grant_at_other(&rb, 8);
-		world_release_ok(rb.string);
+		world_release_ok(rb.token);
 		world_end();
 	}
 END_TEST
@@ -129,7 +129,7 @@ START_TEST(who_waits_for_others_moves_when_they_have_released_it)
 		ck_assert(!ra.done);
 		world_reply(STORE_RELEASE, STORE_OK);
 		grant_at_other(&ra, 8);
-		world_release_ok(ra.string);
+		world_release_ok(ra.token);
 		world_end();
 	}
 END_TEST
@@ -147,11 +147,11 @@ static void configure_two(const char *m, const char *n)
 }
 
 /* Its lock is given back there, and who waits there hears of it. */
-static void release_at(const char *key, struct call *call, const char *string)
+static void release_at(const char *key, struct call *call, const char *token)
 {
 	struct store_op *op;
 
-	world_release(call, string);
+	world_release(call, token);
 	op = world_expect(STORE_RELEASE);
 	ck_assert_str_eq(op->key->key, key);
 	world_answer(op, STORE_OK);
@@ -171,7 +171,7 @@ START_TEST(who_waits_where_another_mutex_was_gets_it_as_soon_as_that_leaves)
 		table_deliver(table);
 		ck_assert_str_eq(world_expect(STORE_ACQUIRE)->key->key, "key");
 		world_reply(STORE_ACQUIRE, STORE_HELD);
-		release_at("key", &released, ra.string);
+		release_at("key", &released, ra.token);
 		ck_assert_str_eq(world_expect(STORE_ACQUIRE)->key->key, "key");
 		world_answer_ok(STORE_ACQUIRE, 8);
 		OUTCOME(rb, OUTCOME_OK);
@@ -189,7 +189,7 @@ START_TEST(a_removed_mutex_ends_at_its_release)
 		table_configure(table, NULL, 0);
 		table_deliver(table);
 		OUTCOME(rb, OUTCOME_UNKNOWN_MUTEX);
-		world_release(&rd, ra.string);
+		world_release(&rd, ra.token);
 		world_reply(STORE_RELEASE, STORE_OK);
 		OUTCOME(rd, OUTCOME_OK);
 		ck_assert_ptr_null(table_peek(table, "m", 1));
@@ -287,10 +287,10 @@ START_TEST(who_waits_for_less_than_others_are_kept_out_now_is_told_so)
 		ck_assert_ptr_nonnull(strstr(rb.request.text, "5000 ms"));
 		ck_assert_ptr_nonnull(strstr(rb.request.text, "1000 ms"));
 		ck_assert(!rc.done);
-		world_release(&released, ra.string);
+		world_release(&released, ra.token);
 		world_answer_ok(STORE_REPLACE, 8);
 		OUTCOME(rc, OUTCOME_OK);
-		world_release(&released, rc.string);
+		world_release(&released, rc.token);
 		ck_assert_int_ge(world_expect(STORE_COOLDOWN)->ttl_ms, 5000);
 		world_reply(STORE_COOLDOWN, STORE_OK);
 		world_end();
@@ -306,7 +306,7 @@ START_TEST(who_would_keep_others_out_for_longer_than_locks_last_now_is_told_so)
 		world_settings.ttl_ms = 5000;
 		world_reload("key");
 		OUTCOME(rb, OUTCOME_UNSUPPORTED);
-		world_release_ok(ra.string);
+		world_release_ok(ra.token);
 		world_end();
 	}
 END_TEST
@@ -325,7 +325,7 @@ START_TEST(a_lock_asked_for_on_the_terms_of_before_is_made_to_last_for_its_hold)
 		world_answer_ok(STORE_REPLACE, 8);
 		OUTCOME(ra, OUTCOME_OK);
 		ck_assert_int_gt(mutex_lock_left_us(world_mutex()), 30000000);
-		world_release(&released, ra.string);
+		world_release(&released, ra.token);
 		world_reply(STORE_COOLDOWN, STORE_OK);
 		world_end();
 	}
@@ -344,8 +344,8 @@ START_TEST(who_waits_to_share_what_has_slots_now_is_told_so)
 		world_expect(STORE_ACQUIRE)->acquire.slot_no = 2;
 		world_answer_ok(STORE_ACQUIRE, 8);
 		OUTCOME(rc, OUTCOME_OK);
-		world_release_ok(ra.string);
-		world_release_ok(rc.string);
+		world_release_ok(ra.token);
+		world_release_ok(rc.token);
 		world_end();
 	}
 END_TEST
@@ -363,10 +363,10 @@ START_TEST(those_who_share_it_have_one_slot_together)
 		world_expect(STORE_ACQUIRE)->acquire.slot_no = 2;
 		world_answer_ok(STORE_ACQUIRE, 8);
 		OUTCOME(rc, OUTCOME_OK);
-		world_release(&released, ra.string);
+		world_release(&released, ra.token);
 		OUTCOME(released, OUTCOME_OK);
-		world_release_ok(rb.string);
-		world_release_ok(rc.string);
+		world_release_ok(rb.token);
+		world_release_ok(rc.token);
 		world_end();
 	}
 END_TEST
@@ -421,7 +421,7 @@ START_TEST(what_was_asked_about_fewer_slots_is_no_answer_about_more)
 		world_expect(STORE_ACQUIRE)->acquire.slot_no = 2;
 		world_answer_ok(STORE_ACQUIRE, 7);
 		OUTCOME(rc, OUTCOME_OK);
-		world_release_ok(rc.string);
+		world_release_ok(rc.token);
 		world_end();
 	}
 END_TEST

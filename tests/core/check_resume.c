@@ -152,7 +152,7 @@ START_TEST(lock_that_was_not_recorded_is_not_resumable)
 		world_hold(&ra, &a);
 		ck_assert_uint_eq(held()->proof, 0);
 		ck_assert(!table_part(table, &a.holder, 0));
-		world_release_ok(ra.string);
+		world_release_ok(ra.token);
 	}
 END_TEST
 
@@ -186,7 +186,7 @@ START_TEST(resumed_lock_that_cannot_be_recorded_loses_its_proof)
 		can_record = false;
 		ck_assert(lock_resume(held(), &b.holder, &nobody));
 		ck_assert_uint_eq(held()->proof, 0);
-		world_release_ok(ra.string);
+		world_release_ok(ra.token);
 	}
 END_TEST
 
@@ -208,7 +208,7 @@ static void hold_for_process(bool reclaim)
 	};
 	mutex_request(world_mutex(), &ra.request, REQUEST_ACQUIRE);
 	world_answer_ok(STORE_ACQUIRE, 7);
-	strcpy(ra.string, held()->string);
+	strcpy(ra.token, held()->token);
 }
 
 START_TEST(process_reclaims_its_lock_after_exec)
@@ -225,7 +225,7 @@ START_TEST(process_reclaims_its_lock_after_exec)
 		ck_assert(lock_resume(held(), &b.holder, &nobody));
 		ck_assert_ptr_eq(held()->owner, &e.holder);
 		ck_assert_uint_eq(recorded_proof, NEW_PROOF);
-		world_release_ok(ra.string);
+		world_release_ok(ra.token);
 	}
 END_TEST
 
@@ -236,7 +236,7 @@ START_TEST(lock_is_not_reclaimed_while_its_proof_is_open)
 		ck_assert_ptr_null(mutex_find_reclaimable(world_mutex(), &e.holder, false));
 		liveness = HOLDER_DEAD;
 		ck_assert_ptr_eq(mutex_find_reclaimable(world_mutex(), &e.holder, false), held());
-		world_release_ok(ra.string);
+		world_release_ok(ra.token);
 	}
 END_TEST
 
@@ -246,7 +246,7 @@ START_TEST(lock_of_an_exiting_process_keeps_its_proof)
 		is_exiting = true;
 		ck_assert(table_drop_holder(table, &a.holder));
 		ck_assert_uint_eq(recorded_proof, PROOF);
-		world_release_ok(ra.string);
+		world_release_ok(ra.token);
 	}
 END_TEST
 
@@ -256,7 +256,7 @@ START_TEST(lock_of_another_process_is_neither_resumable_nor_reclaimed)
 		ck_assert_uint_eq(held()->proof, 0);
 		ck_assert(table_drop_holder(table, &a.holder));
 		ck_assert_ptr_null(mutex_find_reclaimable(world_mutex(), &e.holder, false));
-		world_release_ok(ra.string);
+		world_release_ok(ra.token);
 	}
 END_TEST
 
@@ -279,7 +279,7 @@ START_TEST(free_lock_waits_250_ms_for_the_oldest_waiter)
 		world_answer_ok(STORE_ACQUIRE, 7);
 		OUTCOME(ra, OUTCOME_OK);
 		ck_assert(request_cancel(&rb.request));
-		world_release_ok(ra.string);
+		world_release_ok(ra.token);
 	}
 END_TEST
 
@@ -297,7 +297,7 @@ START_TEST(since_counts_for_15_s)
 		ck_assert_uint_eq(order_number(&rd.request), 3);
 		ck_assert(request_cancel(&rb.request) && request_cancel(&rc.request) &&
 			  request_cancel(&rd.request));
-		world_release_ok(ra.string);
+		world_release_ok(ra.token);
 	}
 END_TEST
 

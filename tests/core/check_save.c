@@ -14,22 +14,22 @@
 
 START_TEST(a_held_lock_stays_held_with_its_lease_and_fence)
 	{
-		char string[TOKEN_SIZE];
+		char token[TOKEN_SIZE];
 		int64_t left_us;
 
 		upgrade_begin();
 		upgrade_hold(0);
-		strcpy(string, call_of(0)->string);
+		strcpy(token, call_of(0)->token);
 		world_pass_ms(1000);
 		left_us = mutex_lock_left_us(world_mutex());
 		upgrade();
 		ck_assert_ptr_nonnull(mutex_lock(world_mutex()));
-		ck_assert_str_eq(mutex_lock(world_mutex())->string, string);
+		ck_assert_str_eq(mutex_lock(world_mutex())->token, token);
 		ck_assert_int_eq(mutex_lock(world_mutex())->fence, 7 * 1024);
 		ck_assert_int_eq(mutex_lock_left_us(world_mutex()), left_us);
 		ck_assert_ptr_eq(mutex_lock(world_mutex())->owner, &client_of(0)->holder);
 		ck_assert_ptr_eq(mutex_lock(world_mutex())->acquirer, &client_of(0)->holder);
-		world_release(call_of(1), string);
+		world_release(call_of(1), token);
 		world_reply(STORE_RELEASE, STORE_OK);
 		expect_done(1, OUTCOME_OK);
 		upgrade_end();
@@ -170,7 +170,7 @@ START_TEST(a_lost_lock_stays_dead_as_long_as_its_key_may_stand)
 				world_reply(STORE_CHECK, STORE_OK);
 		}
 		upgrade();
-		world_release(call_of(1), call_of(0)->string);
+		world_release(call_of(1), call_of(0)->token);
 		expect_done(1, OUTCOME_UNLOCK_FAIL);
 		ck_assert_uint_eq(world_n_open(), 0);
 		upgrade_end();
@@ -187,7 +187,7 @@ START_TEST(a_claim_of_the_daemons_own_goes_on_being_passed_inside_its_lease)
 		world_acquire(call_of(1), client_of(1), 5000);
 		fence = call_of(0)->fence;
 		upgrade();
-		world_release(call_of(2), call_of(0)->string);
+		world_release(call_of(2), call_of(0)->token);
 		expect_done(2, OUTCOME_OK);
 		expect_done(1, OUTCOME_OK);
 		ck_assert_int_eq(call_of(1)->fence, fence + 1);
@@ -201,7 +201,7 @@ START_TEST(a_lock_of_nobody_stays)
 		world_acquire(call_of(0), client_of(0), 0);
 		world_answer_ok(STORE_ACQUIRE, 7);
 		/* As if it had been asked for so. */
-		world_release(call_of(1), call_of(0)->string);
+		world_release(call_of(1), call_of(0)->token);
 		world_reply(STORE_RELEASE, STORE_OK);
 		*call_of(0) = (struct call){.request = {.owner = table_nobody(table),
 							.acquirer = &client_of(0)->holder}};
@@ -228,7 +228,7 @@ START_TEST(waiters_keep_their_order)
 		upgrade();
 		ck_assert_uint_eq(mutex_n_waiters(world_mutex()), 4);
 		for (int i = 1; i < 5; i++) {
-			world_release(call_of(7), call_of(i - 1)->string);
+			world_release(call_of(7), call_of(i - 1)->token);
 			world_answer_ok(STORE_REPLACE, 10 + i);
 			expect_done(7, OUTCOME_OK);
 			expect_done(i, OUTCOME_OK);
@@ -358,11 +358,11 @@ START_TEST(a_daemon_that_stays_out_goes_on_staying_out)
 		upgrade_begin();
 		upgrade_hold(0);
 		world_acquire(call_of(1), client_of(1), 60000);
-		world_release(call_of(2), call_of(0)->string);
+		world_release(call_of(2), call_of(0)->token);
 		world_expect(STORE_REPLACE)->contenders = 1;
 		world_answer_ok(STORE_REPLACE, 8);
 		world_acquire(call_of(3), client_of(3), 60000);
-		world_release(call_of(2), call_of(1)->string);
+		world_release(call_of(2), call_of(1)->token);
 		world_reply(STORE_RELEASE, STORE_OK);
 		ck_assert_int_eq(mutex_state(world_mutex()), MUTEX_YIELDING);
 		upgrade();
@@ -379,17 +379,17 @@ END_TEST
 
 START_TEST(an_acquire_under_way_is_settled_with_its_own_string)
 	{
-		char string[TOKEN_SIZE];
+		char token[TOKEN_SIZE];
 
 		upgrade_begin();
 		world_acquire(call_of(0), client_of(0), 5000);
-		strcpy(string, world_expect(STORE_ACQUIRE)->value);
+		strcpy(token, world_expect(STORE_ACQUIRE)->value);
 		upgrade();
-		ck_assert_str_eq(world_expect(STORE_ACQUIRE)->value, string);
+		ck_assert_str_eq(world_expect(STORE_ACQUIRE)->value, token);
 		ck_assert(!world_first()->acquire.plain);
 		world_answer_ok(STORE_ACQUIRE, 7);
 		expect_done(0, OUTCOME_OK);
-		ck_assert_str_eq(call_of(0)->string, string);
+		ck_assert_str_eq(call_of(0)->token, token);
 		upgrade_end();
 	}
 END_TEST
@@ -414,11 +414,11 @@ END_TEST
 
 START_TEST(a_string_that_may_come_late_is_removed_again_and_again)
 	{
-		char string[TOKEN_SIZE];
+		char token[TOKEN_SIZE];
 
 		upgrade_begin();
 		world_acquire(call_of(0), client_of(0), 0);
-		strcpy(string, world_expect(STORE_ACQUIRE)->value);
+		strcpy(token, world_expect(STORE_ACQUIRE)->value);
 		upgrade();
 		world_reply(STORE_ACQUIRE, STORE_HELD);
 		expect_done(0, OUTCOME_ALREADY_LOCKED);
@@ -426,7 +426,7 @@ START_TEST(a_string_that_may_come_late_is_removed_again_and_again)
 		 * own. */
 		for (int i = 0; i < 3; i++) {
 			world_pass_ms(1000);
-			ck_assert_str_eq(world_expect(STORE_RELEASE)->value, string);
+			ck_assert_str_eq(world_expect(STORE_RELEASE)->value, token);
 			world_reply(STORE_RELEASE, STORE_HELD);
 			if (i == 1)
 				upgrade();
@@ -437,13 +437,13 @@ END_TEST
 
 START_TEST(what_was_lost_before_may_come_late_although_nothing_is_open)
 	{
-		char string[TOKEN_SIZE];
+		char token[TOKEN_SIZE];
 		struct store_op *op;
 
 		upgrade_begin();
 		world_acquire(call_of(0), client_of(0), 0);
 		op = world_expect(STORE_ACQUIRE);
-		strcpy(string, op->value);
+		strcpy(token, op->value);
 		op->settled = false;
 		world_answer(op, STORE_UNKNOWN);
 		expect_done(0, OUTCOME_UNAVAILABLE);
@@ -452,7 +452,7 @@ START_TEST(what_was_lost_before_may_come_late_although_nothing_is_open)
 		/* The stores of this process know of no lost connection. */
 		for (int i = 0; i < 3; i++) {
 			world_pass_ms(1100);
-			ck_assert_str_eq(world_expect(STORE_RELEASE)->value, string);
+			ck_assert_str_eq(world_expect(STORE_RELEASE)->value, token);
 			world_reply(STORE_RELEASE, STORE_GONE);
 		}
 		upgrade_end();
@@ -504,7 +504,7 @@ START_TEST(a_hand_over_under_way_is_settled_with_the_same_strings)
 		upgrade_begin();
 		upgrade_hold(0);
 		world_acquire(call_of(1), client_of(1), 5000);
-		world_release(call_of(2), call_of(0)->string);
+		world_release(call_of(2), call_of(0)->token);
 		strcpy(value, world_expect(STORE_REPLACE)->value);
 		strcpy(next, world_first()->next);
 		upgrade();
@@ -514,28 +514,28 @@ START_TEST(a_hand_over_under_way_is_settled_with_the_same_strings)
 		world_answer_ok(STORE_REPLACE, 8);
 		expect_done(2, OUTCOME_OK);
 		expect_done(1, OUTCOME_OK);
-		ck_assert_str_eq(call_of(1)->string, next);
+		ck_assert_str_eq(call_of(1)->token, next);
 		upgrade_end();
 	}
 END_TEST
 
 START_TEST(what_some_of_several_servers_may_have_got_is_given_back_from_all)
 	{
-		char string[TOKEN_SIZE];
+		char token[TOKEN_SIZE];
 
 		upgrade_begin();
 		world_be_several(false);
 		world_acquire(call_of(0), client_of(0), 5000);
-		strcpy(string, world_expect(STORE_ACQUIRE)->value);
+		strcpy(token, world_expect(STORE_ACQUIRE)->value);
 		/* Some have got it, of which this process knows, and the next one does not. */
 		world_first()->leftover = true;
 		world_reply(STORE_ACQUIRE, STORE_REFUSED);
 		ck_assert_uint_eq(world_n_open(), 0);
 		upgrade();
 		world_pass_ms(20);
-		ck_assert_str_eq(world_expect(STORE_RELEASE)->value, string);
+		ck_assert_str_eq(world_expect(STORE_RELEASE)->value, token);
 		world_reply(STORE_RELEASE, STORE_GONE);
-		ck_assert_str_ne(world_expect(STORE_ACQUIRE)->value, string);
+		ck_assert_str_ne(world_expect(STORE_ACQUIRE)->value, token);
 		world_answer_ok(STORE_ACQUIRE, 7);
 		expect_done(0, OUTCOME_OK);
 		upgrade_end();
@@ -550,7 +550,7 @@ START_TEST(a_hand_over_over_several_servers_is_given_up_for_both_strings)
 		world_be_several(false);
 		upgrade_hold(0);
 		world_acquire(call_of(1), client_of(1), 5000);
-		world_release(call_of(2), call_of(0)->string);
+		world_release(call_of(2), call_of(0)->token);
 		strcpy(value, world_expect(STORE_REPLACE)->value);
 		strcpy(next, world_first()->next);
 		upgrade();
@@ -574,7 +574,7 @@ START_TEST(a_hand_over_that_is_long_over_is_given_up_and_its_release_answered)
 		upgrade_begin();
 		upgrade_hold(0);
 		world_acquire(call_of(1), client_of(1), 500000);
-		world_release(call_of(2), call_of(0)->string);
+		world_release(call_of(2), call_of(0)->token);
 		world_expect(STORE_REPLACE);
 		upgrade_save(&w);
 		upgrade_end_process();
@@ -600,11 +600,11 @@ START_TEST(a_release_under_way_is_sent_again_and_may_have_happened)
 	{
 		upgrade_begin();
 		upgrade_hold(0);
-		world_release(call_of(1), call_of(0)->string);
+		world_release(call_of(1), call_of(0)->token);
 		world_expect(STORE_RELEASE);
 		upgrade();
 		ck_assert(!call_of(1)->done);
-		ck_assert_str_eq(world_expect(STORE_RELEASE)->value, call_of(0)->string);
+		ck_assert_str_eq(world_expect(STORE_RELEASE)->value, call_of(0)->token);
 		world_reply(STORE_RELEASE, STORE_GONE);
 		expect_done(1, OUTCOME_OK);
 		ck_assert_int_eq(mutex_state(world_mutex()), MUTEX_FREE);
@@ -630,7 +630,7 @@ START_TEST(release_0_1_0_can_read_what_is_under_way)
 
 		upgrade_begin();
 		upgrade_hold(0);
-		world_release(call_of(1), call_of(0)->string);
+		world_release(call_of(1), call_of(0)->token);
 		world_expect(STORE_RELEASE);
 		upgrade_save(&w);
 		ck_assert_ptr_nonnull(upgrade_find(&w, " release_repeated=1"));
@@ -650,11 +650,11 @@ START_TEST(a_release_behind_an_extension_is_sent_until_it_is_answered)
 	{
 		upgrade_begin();
 		upgrade_hold(0);
-		strcpy(call_of(1)->request.string, call_of(0)->string);
+		strcpy(call_of(1)->request.token, call_of(0)->token);
 		call_of(1)->request.options.ttl_ms = 100000;
 		world_request(call_of(1), REQUEST_EXTEND);
 		world_expect(STORE_EXTEND);
-		world_release(call_of(2), call_of(0)->string);
+		world_release(call_of(2), call_of(0)->token);
 		upgrade();
 		/* The extension may have been carried out: 10 s were the lock's own time. */
 		for (int i = 0; i < 20; i++) {
@@ -722,7 +722,7 @@ START_TEST(looks_and_extensions_are_asked_anew)
 		expect_done(0, OUTCOME_OK);
 		ck_assert(call_of(0)->request.locked);
 		upgrade_hold(1);
-		strcpy(call_of(2)->request.string, call_of(1)->string);
+		strcpy(call_of(2)->request.token, call_of(1)->token);
 		call_of(2)->request.options.ttl_ms = 30000;
 		world_request(call_of(2), REQUEST_EXTEND);
 		world_expect(STORE_EXTEND);
@@ -758,7 +758,7 @@ START_TEST(a_lingering_claim_is_given_back)
 		world_acquire(call_of(0), client_of(0), 0);
 		world_answer_ok(STORE_ACQUIRE, 7);
 		world_watch_ready();
-		world_release(call_of(1), call_of(0)->string);
+		world_release(call_of(1), call_of(0)->token);
 		ck_assert_int_eq(mutex_state(world_mutex()), MUTEX_LINGERING);
 		upgrade();
 		world_reply(STORE_RELEASE, STORE_OK);
@@ -771,7 +771,7 @@ START_TEST(fences_grow_over_it)
 	{
 		upgrade_begin();
 		upgrade_hold(0);
-		world_release(call_of(1), call_of(0)->string);
+		world_release(call_of(1), call_of(0)->token);
 		world_reply(STORE_RELEASE, STORE_OK);
 		upgrade();
 		world_acquire(call_of(2), client_of(2), 0);
@@ -786,7 +786,7 @@ START_TEST(counters_continue)
 		upgrade_hold(0);
 		upgrade();
 		ck_assert_uint_eq(table_stats(table)->grants, 1);
-		world_release(call_of(1), call_of(0)->string);
+		world_release(call_of(1), call_of(0)->token);
 		world_reply(STORE_RELEASE, STORE_OK);
 		ck_assert_uint_eq(table_stats(table)->releases, 1);
 		upgrade_end();
@@ -802,7 +802,7 @@ START_TEST(a_changed_key_takes_effect_at_the_release)
 		world_acquire(call_of(1), client_of(1), 60000);
 		upgrade_to("other");
 		ck_assert_str_eq(mutex_key(world_mutex())->key, "key");
-		world_release(call_of(2), call_of(0)->string);
+		world_release(call_of(2), call_of(0)->token);
 		ck_assert_str_eq(world_expect(STORE_RELEASE)->key->key, "key");
 		world_reply(STORE_RELEASE, STORE_OK);
 		ck_assert_str_eq(world_expect(STORE_ACQUIRE)->key->key, "other");
@@ -817,7 +817,7 @@ START_TEST(nothing_is_asked_for_at_a_key_that_is_left_although_slots_are_to_come
 		upgrade_begin();
 		upgrade_hold(0);
 		world_acquire(call_of(1), client_of(1), CLOCK_NEVER);
-		world_release(call_of(2), call_of(0)->string);
+		world_release(call_of(2), call_of(0)->token);
 		world_expect(STORE_REPLACE);
 		world_request(call_of(3), REQUEST_EXISTS);
 		ck_assert_uint_eq(world_n_open(), 2);
@@ -840,10 +840,10 @@ START_TEST(a_changed_key_waits_for_whatever_slot_is_held)
 			world_expect(STORE_ACQUIRE)->acquire.slot_no = slot;
 			world_answer_ok(STORE_ACQUIRE, 7);
 		}
-		world_release_ok(call_of(1)->string);
+		world_release_ok(call_of(1)->token);
 		upgrade_to("other");
 		ck_assert_str_eq(mutex_key(world_mutex())->key, "key");
-		world_release_ok(call_of(2)->string);
+		world_release_ok(call_of(2)->token);
 		ck_assert_str_eq(mutex_key(world_mutex())->key, "other");
 		upgrade_end();
 	}
@@ -860,7 +860,7 @@ START_TEST(what_was_adopted_elsewhere_after_a_crash_stays_there)
 		upgrade_begin();
 		mutex = table_recall(table, "m", 1, &world_store, "former", 3);
 		strcpy(claim.value, left);
-		strcpy(lock.string, left);
+		strcpy(lock.token, left);
 		lock.owner = &client_of(0)->holder;
 		ck_assert_ptr_nonnull(table_adopt(table, mutex, &lock, &claim));
 		world_pass_ms(0);
@@ -934,7 +934,7 @@ START_TEST(a_mutex_that_is_configured_no_more_ends_with_its_lock)
 		expect_done(1, OUTCOME_UNKNOWN_MUTEX);
 		ck_assert_ptr_nonnull(mutex_lock(world_mutex()));
 		world_reply(STORE_CHECK, STORE_OK);
-		world_release(call_of(2), call_of(0)->string);
+		world_release(call_of(2), call_of(0)->token);
 		world_reply(STORE_RELEASE, STORE_OK);
 		ck_assert_ptr_null(table_peek(table, "m", 1));
 		upgrade_end();

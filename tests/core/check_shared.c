@@ -19,17 +19,17 @@ static void join(struct call *call, struct client *client, int64_t ttl_ms)
 }
 
 /* Releases the last shared lock of the daemon, which leaves the lock in the store. */
-static void leave(const char *string)
+static void leave(const char *token)
 {
-	world_release(&released, string);
+	world_release(&released, token);
 	ck_assert(world_expect(STORE_RELEASE)->shared);
 	world_reply(STORE_RELEASE, STORE_OK);
 	OUTCOME(released, OUTCOME_OK);
 }
 
-static void let_go_beside_others(const char *string)
+static void let_go_beside_others(const char *token)
 {
-	world_release(&released, string);
+	world_release(&released, token);
 	OUTCOME(released, OUTCOME_OK);
 	ck_assert_uint_eq(world_n_open(), 0);
 }
@@ -61,13 +61,13 @@ START_TEST(who_follows_shared_ones_alone_deletes_the_wish)
 		world_share(&ra, &a, 0, 0);
 		world_expect(STORE_ACQUIRE)->fence.origin = 1;
 		world_answer_ok(STORE_ACQUIRE, 7);
-		leave(ra.string);
+		leave(ra.token);
 		/* The bare SET would leave it. */
 		world_acquire(&rb, &b, 1000);
 		ck_assert(!world_expect(STORE_ACQUIRE)->acquire.plain);
 		ck_assert_int_gt(world_expect(STORE_ACQUIRE)->writer_ms, 0);
 		world_answer_ok(STORE_ACQUIRE, 8);
-		world_release_ok(rb.string);
+		world_release_ok(rb.token);
 		world_end();
 	}
 END_TEST
@@ -83,15 +83,15 @@ START_TEST(who_shares_what_is_shared_here_costs_no_command)
 		world_share(&rb, &b, 0, 0);
 		OUTCOME(rb, OUTCOME_OK);
 		ck_assert_uint_eq(world_n_commands, 1);
-		/* The member's string is nobody's lock. */
-		ck_assert_str_ne(ra.string, rb.string);
-		ck_assert_str_ne(ra.string, member);
-		ck_assert_str_ne(rb.string, member);
+		/* The member's token is nobody's lock. */
+		ck_assert_str_ne(ra.token, rb.token);
+		ck_assert_str_ne(ra.token, member);
+		ck_assert_str_ne(rb.token, member);
 		ck_assert_int_eq(ra.fence, 7 * 1024);
 		ck_assert_int_eq(rb.fence, 7 * 1024);
-		let_go_beside_others(ra.string);
-		ck_assert_ptr_nonnull(mutex_find_lock(world_mutex(), rb.string));
-		leave(rb.string);
+		let_go_beside_others(ra.token);
+		ck_assert_ptr_nonnull(mutex_find_lock(world_mutex(), rb.token));
+		leave(rb.token);
 		world_end();
 	}
 END_TEST
@@ -105,8 +105,8 @@ START_TEST(who_needs_it_for_longer_than_it_stands_has_it_prolonged_first)
 		ck_assert_int_ge(world_expect(STORE_EXTEND)->ttl_ms, 60000);
 		world_reply(STORE_EXTEND, STORE_OK);
 		OUTCOME(rb, OUTCOME_OK);
-		let_go_beside_others(ra.string);
-		leave(rb.string);
+		let_go_beside_others(ra.token);
+		leave(rb.token);
 		world_end();
 	}
 END_TEST
@@ -132,9 +132,9 @@ START_TEST(a_lease_that_ends_while_the_last_holder_may_still_work_is_waited_out)
 			world_share(&rb, &b, 0, 50);
 			pass_answered_ms(1);
 			world_share(&rc, &c, 0, 50);
-			world_release(&released, ra.string);
+			world_release(&released, ra.token);
 			pass_answered_ms(47);
-			world_release(&released, rc.string);
+			world_release(&released, rc.token);
 			pass_answered_ms(10);
 			ck_assert_int_eq(mutex_state(world_mutex()), MUTEX_FREE);
 			world_end();
@@ -153,7 +153,7 @@ START_TEST(who_tries_for_longer_than_it_can_be_prolonged_hears_that_the_store_is
 		OUTCOME(rb, OUTCOME_UNAVAILABLE);
 		ck_assert_uint_eq(a.n_lost, 0);
 		world_forget();
-		leave(ra.string);
+		leave(ra.token);
 		world_end();
 	}
 END_TEST
@@ -167,7 +167,7 @@ START_TEST(what_could_be_shared_is_not_locked_although_the_store_is_silent)
 		world_pass_ms(world_settings.command_timeout_ms);
 		OUTCOME(rb, OUTCOME_UNAVAILABLE);
 		world_reply(STORE_EXTEND, STORE_OK);
-		leave(ra.string);
+		leave(ra.token);
 		world_end();
 	}
 END_TEST
@@ -190,7 +190,7 @@ START_TEST(each_holder_is_told_of_his_own_end_and_the_membership_lasts_for_the_l
 		world_pass_ms(100);
 		while (world_n_open())
 			world_reply(STORE_CHECK, STORE_OK);
-		leave(ra.string);
+		leave(ra.token);
 		world_end();
 	}
 END_TEST
@@ -230,7 +230,7 @@ START_TEST(who_waits_shortly_while_the_last_sharer_must_still_let_go_gets_a_try)
 		world_reply(STORE_RELEASE, STORE_OK);
 		world_answer_ok(STORE_ACQUIRE, 8);
 		OUTCOME(rb, OUTCOME_OK);
-		leave(rb.string);
+		leave(rb.token);
 		world_end();
 	}
 END_TEST
@@ -246,14 +246,14 @@ START_TEST(nobody_else_gets_in_before_one_whose_time_is_over_must_have_let_go)
 		ck_assert_uint_eq(b.n_lost, 1);
 		while (world_n_open())
 			world_reply(STORE_CHECK, STORE_OK);
-		world_release(&released, ra.string);
+		world_release(&released, ra.token);
 		OUTCOME(released, OUTCOME_OK);
 		ck_assert_uint_eq(world_n_open(), 0);
 		world_pass_ms(5);
 		world_reply(STORE_RELEASE, STORE_OK);
 		world_answer_ok(STORE_ACQUIRE, 8);
 		OUTCOME(rc, OUTCOME_OK);
-		world_release_ok(rc.string);
+		world_release_ok(rc.token);
 		world_end();
 	}
 END_TEST
@@ -265,7 +265,7 @@ START_TEST(more_time_within_the_membership_costs_no_command_and_beyond_it_one)
 		world_begin();
 		join(&ra, &a, 10000);
 		world_share(&rb, &b, 0, 0);
-		strcpy(extension.request.string, rb.string);
+		strcpy(extension.request.token, rb.token);
 		extension.request.options.ttl_ms = 10400;
 		world_request(&extension, REQUEST_EXTEND);
 		OUTCOME(extension, OUTCOME_OK);
@@ -277,9 +277,9 @@ START_TEST(more_time_within_the_membership_costs_no_command_and_beyond_it_one)
 		OUTCOME(extension, OUTCOME_OK);
 		ck_assert_int_gt(extension.request.ttl_left_ms, 90000);
 		/* The other one has the time that he had. */
-		ck_assert_int_le(lock_left_us(mutex_find_lock(world_mutex(), ra.string)), 10000000);
-		let_go_beside_others(ra.string);
-		leave(rb.string);
+		ck_assert_int_le(lock_left_us(mutex_find_lock(world_mutex(), ra.token)), 10000000);
+		let_go_beside_others(ra.token);
+		leave(rb.token);
 		world_end();
 	}
 END_TEST
@@ -291,7 +291,7 @@ START_TEST(a_holder_that_goes_leaves_the_others_theirs)
 		world_share(&rb, &b, 0, 0);
 		table_drop_holder(table, &a.holder);
 		ck_assert_uint_eq(world_n_open(), 0);
-		ck_assert_ptr_nonnull(mutex_find_lock(world_mutex(), rb.string));
+		ck_assert_ptr_nonnull(mutex_find_lock(world_mutex(), rb.token));
 		table_drop_holder(table, &b.holder);
 		world_reply(STORE_RELEASE, STORE_OK);
 		world_end();
@@ -305,14 +305,14 @@ START_TEST(who_lets_go_twice_hears_that_it_is_not_held_whatever_the_store_says)
 		world_begin();
 		world_share(&ra, &a, 0, 0);
 		world_answer_ok(STORE_ACQUIRE, 7);
-		world_release(&released, ra.string);
-		world_release(&twice, ra.string);
+		world_release(&released, ra.token);
+		world_release(&twice, ra.token);
 		OUTCOME(twice, OUTCOME_UNLOCK_FAIL);
 		ck_assert_uint_eq(world_n_open(), 1);
 		world_reply(STORE_RELEASE, STORE_UNKNOWN);
 		OUTCOME(released, OUTCOME_UNAVAILABLE);
 		/* It will be carried out as soon as it can be. */
-		world_release(&twice, ra.string);
+		world_release(&twice, ra.token);
 		OUTCOME(twice, OUTCOME_UNLOCK_FAIL);
 		world_pass_ms(100);
 		world_reply(STORE_RELEASE, STORE_OK);
@@ -332,8 +332,8 @@ START_TEST(the_membership_is_renewed_for_as_long_as_one_holder_wants_that)
 				world_answer(world_first(), STORE_OK);
 		}
 		ck_assert_uint_eq(a.n_lost + b.n_lost, 0);
-		let_go_beside_others(ra.string);
-		leave(rb.string);
+		let_go_beside_others(ra.token);
+		leave(rb.token);
 		world_end();
 	}
 END_TEST
@@ -360,12 +360,12 @@ START_TEST(a_shared_one_behind_an_exclusive_one_waits_and_then_all_up_to_the_nex
 		world_share(&rd, &d, CLOCK_NEVER, 0);
 		world_acquire(&re, &e, CLOCK_NEVER);
 		ck_assert(!rb.done && !rc.done && !rd.done);
-		leave(ra.string);
+		leave(ra.token);
 		ck_assert(!world_expect(STORE_ACQUIRE)->shared);
 		world_answer_ok(STORE_ACQUIRE, 8);
 		OUTCOME(rb, OUTCOME_OK);
 		ck_assert(!rc.done && !rd.done && !re.done);
-		world_release_ok(rb.string);
+		world_release_ok(rb.token);
 		ck_assert(world_expect(STORE_ACQUIRE)->shared);
 		world_answer_ok(STORE_ACQUIRE, 9);
 		OUTCOME(rc, OUTCOME_OK);
@@ -374,15 +374,15 @@ START_TEST(a_shared_one_behind_an_exclusive_one_waits_and_then_all_up_to_the_nex
 		answer_writer();
 		world_share(&ra, &a, CLOCK_NEVER, 0);
 		ck_assert(!ra.done);
-		let_go_beside_others(rc.string);
-		leave(rd.string);
+		let_go_beside_others(rc.token);
+		leave(rd.token);
 		world_answer_ok(STORE_ACQUIRE, 10);
 		OUTCOME(re, OUTCOME_OK);
 		ck_assert(!ra.done);
-		world_release_ok(re.string);
+		world_release_ok(re.token);
 		world_answer_ok(STORE_ACQUIRE, 11);
 		OUTCOME(ra, OUTCOME_OK);
-		leave(ra.string);
+		leave(ra.token);
 		world_end();
 	}
 END_TEST
@@ -400,8 +400,8 @@ START_TEST(when_an_exclusive_waiter_gives_up_those_behind_him_share_at_once)
 		OUTCOME(rb, OUTCOME_CANCELLED);
 		OUTCOME(rc, OUTCOME_OK);
 		ck_assert_uint_eq(world_n_open(), 0);
-		let_go_beside_others(ra.string);
-		leave(rc.string);
+		let_go_beside_others(ra.token);
+		leave(rc.token);
 		world_end();
 	}
 END_TEST
@@ -417,12 +417,12 @@ START_TEST(a_try_is_refused_when_the_other_mode_holds_it_or_waits)
 		world_share(&rc, &c, 0, 0);
 		OUTCOME(rc, OUTCOME_ALREADY_LOCKED);
 		ck_assert_uint_eq(world_n_open(), 0);
-		leave(ra.string);
+		leave(ra.token);
 		world_answer_ok(STORE_ACQUIRE, 8);
 		OUTCOME(rb, OUTCOME_OK);
 		world_share(&rc, &c, 0, 0);
 		OUTCOME(rc, OUTCOME_ALREADY_LOCKED);
-		world_release_ok(rb.string);
+		world_release_ok(rb.token);
 		world_end();
 	}
 END_TEST
@@ -450,8 +450,8 @@ START_TEST(who_tries_alone_is_refused_while_what_is_shared_is_prolonged_for_othe
 		ck_assert(!rb.done);
 		world_reply(STORE_EXTEND, STORE_OK);
 		OUTCOME(rb, OUTCOME_OK);
-		let_go_beside_others(ra.string);
-		leave(rb.string);
+		let_go_beside_others(ra.token);
+		leave(rb.token);
 		world_end();
 	}
 END_TEST
@@ -469,7 +469,7 @@ START_TEST(what_keeps_one_mode_out_is_no_answer_to_the_other)
 		ck_assert(world_expect(STORE_ACQUIRE)->shared);
 		world_answer_ok(STORE_ACQUIRE, 7);
 		OUTCOME(rb, OUTCOME_OK);
-		leave(rb.string);
+		leave(rb.token);
 		/* A foreign exclusive lock is one to both. */
 		world_share(&ra, &a, 0, 0);
 		world_acquire(&rb, &b, 0);
@@ -492,7 +492,7 @@ START_TEST(what_keeps_one_mode_out_is_no_answer_to_a_short_wait_for_the_other)
 		ck_assert(!rb.done && !world_expect(STORE_ACQUIRE)->shared);
 		world_answer_ok(STORE_ACQUIRE, 7);
 		OUTCOME(rb, OUTCOME_OK);
-		world_release_ok(rb.string);
+		world_release_ok(rb.token);
 		world_end();
 	}
 END_TEST
@@ -512,7 +512,7 @@ START_TEST(a_waiter_that_came_later_does_not_change_what_a_try_is_told)
 		OUTCOME(rb, OUTCOME_OK);
 		ck_assert(request_cancel(&rc.request));
 		table_deliver(table);
-		world_release_ok(rb.string);
+		world_release_ok(rb.token);
 		world_end();
 	}
 END_TEST
@@ -532,12 +532,12 @@ START_TEST(who_waits_for_it_alone_wishes_and_who_tries_does_not)
 		answer_writer();
 		world_pass_ms(1000);
 		answer_writer();
-		leave(rb.string);
+		leave(rb.token);
 		/* By now those who poll for it get their chance first. */
 		world_pass_ms(120);
 		ck_assert_int_ge(world_expect(STORE_ACQUIRE)->writer_ms, 1000);
 		world_answer_ok(STORE_ACQUIRE, 8);
-		world_release_ok(rc.string);
+		world_release_ok(rc.token);
 		world_end();
 	}
 END_TEST
@@ -565,8 +565,8 @@ START_TEST(a_wish_from_another_host_keeps_new_ones_out_until_it_is_over)
 		world_pass_ms(1000);
 		world_reply(STORE_CHECK, STORE_OK);
 		OUTCOME(rb, OUTCOME_OK);
-		let_go_beside_others(ra.string);
-		leave(rb.string);
+		let_go_beside_others(ra.token);
+		leave(rb.token);
 		world_end();
 	}
 END_TEST
@@ -600,8 +600,8 @@ START_TEST(a_request_that_passes_a_local_writer_joins_only_if_no_other_host_has_
 		world_reply(STORE_CHECK, STORE_OK); /* announces the writer again */
 		request_cancel(&rc.request);
 		table_deliver(table);
-		let_go_beside_others(ra.string);
-		leave(rb.string);
+		let_go_beside_others(ra.token);
+		leave(rb.token);
 		world_end();
 	}
 END_TEST
@@ -622,7 +622,7 @@ START_TEST(who_wants_it_alone_tries_when_one_that_was_kept_out_by_a_wish_has_lef
 		ck_assert(!world_expect(STORE_ACQUIRE)->shared);
 		world_answer_ok(STORE_ACQUIRE, 7);
 		OUTCOME(rb, OUTCOME_OK);
-		world_release_ok(rb.string);
+		world_release_ok(rb.token);
 		world_end();
 	}
 END_TEST
@@ -639,7 +639,7 @@ START_TEST(who_came_to_share_it_behind_one_that_gave_up_tries_at_once)
 		ck_assert(world_expect(STORE_ACQUIRE)->shared);
 		world_answer_ok(STORE_ACQUIRE, 7);
 		OUTCOME(rb, OUTCOME_OK);
-		leave(rb.string);
+		leave(rb.token);
 		world_end();
 	}
 END_TEST
@@ -656,7 +656,7 @@ START_TEST(who_came_to_share_it_while_one_that_gave_up_had_asked_tries_at_once)
 		ck_assert(world_expect(STORE_ACQUIRE)->shared);
 		world_answer_ok(STORE_ACQUIRE, 7);
 		OUTCOME(rb, OUTCOME_OK);
-		leave(rb.string);
+		leave(rb.token);
 		world_end();
 	}
 END_TEST
@@ -675,8 +675,8 @@ START_TEST(one_who_holds_on_to_it_keeps_nobody_from_sharing_it)
 		/* After a grant to a reader, the table checks for waiting writers. */
 		world_pass_ms(1000);
 		world_reply(STORE_CHECK, STORE_OK);
-		let_go_beside_others(rb.string);
-		leave(ra.string);
+		let_go_beside_others(rb.token);
+		leave(ra.token);
 		world_end();
 	}
 END_TEST
@@ -686,12 +686,12 @@ START_TEST(a_shared_claim_is_shortened_after_its_longest_lock)
 		world_begin();
 		join(&ra, &a, 3600000);
 		world_share(&rb, &b, 0, 60000);
-		let_go_beside_others(ra.string);
+		let_go_beside_others(ra.token);
 		world_pass_ms(1000);
 		ck_assert_int_le(world_expect(STORE_EXTEND)->ttl_ms, 59100);
 		world_reply(STORE_EXTEND, STORE_OK);
-		ck_assert_int_gt(lock_left_us(mutex_find_lock(world_mutex(), rb.string)), 58000000);
-		leave(rb.string);
+		ck_assert_int_gt(lock_left_us(mutex_find_lock(world_mutex(), rb.token)), 58000000);
+		leave(rb.token);
 		world_end();
 	}
 END_TEST
@@ -712,7 +712,7 @@ START_TEST(those_who_share_it_in_turns_leave_it_free_now_and_then)
 			world_pass_ms(20);
 			while (world_n_open())
 				world_answer(world_first(), STORE_OK);
-			world_release(&released, old->string);
+			world_release(&released, old->token);
 			now = next;
 			next = old;
 		}
@@ -726,7 +726,7 @@ START_TEST(those_who_share_it_in_turns_leave_it_free_now_and_then)
 		world_pass_ms(20);
 		world_answer_ok(STORE_ACQUIRE, 8);
 		OUTCOME(*now, OUTCOME_OK);
-		leave(now->string);
+		leave(now->token);
 		world_end();
 	}
 END_TEST
@@ -745,9 +745,9 @@ START_TEST(the_loss_of_the_membership_is_told_to_all_who_share_it)
 		ck_assert_uint_eq(b.n_lost, 1);
 		ck_assert_int_eq(a.reason, LOST_REPLACED);
 		ck_assert_int_eq(b.reason, LOST_REPLACED);
-		ck_assert_str_eq(a.lost, ra.string);
-		ck_assert_str_eq(b.lost, rb.string);
-		world_release(&released, ra.string);
+		ck_assert_str_eq(a.lost, ra.token);
+		ck_assert_str_eq(b.lost, rb.token);
+		world_release(&released, ra.token);
 		world_reply(STORE_RELEASE, STORE_GONE);
 		OUTCOME(released, OUTCOME_UNLOCK_FAIL);
 		world_end();
@@ -767,7 +767,7 @@ START_TEST(a_break_is_told_to_all_who_share_it)
 		ck_assert_uint_eq(a.n_lost, 1);
 		ck_assert_uint_eq(b.n_lost, 1);
 		ck_assert_int_eq(a.reason, LOST_BROKEN);
-		/* Its string is removed, wherever it may still be a member. */
+		/* Its token is removed, wherever it may still be a member. */
 		while (world_n_open())
 			world_reply(STORE_RELEASE, STORE_GONE);
 		world_end();
@@ -780,7 +780,7 @@ START_TEST(who_comes_while_the_membership_is_given_back_joins_anew)
 
 		world_begin();
 		join(&ra, &a, 0);
-		world_release(&released, ra.string);
+		world_release(&released, ra.token);
 		strcpy(member, world_expect(STORE_RELEASE)->value);
 		world_share(&rb, &b, CLOCK_NEVER, 0);
 		ck_assert(!rb.done);
@@ -789,7 +789,7 @@ START_TEST(who_comes_while_the_membership_is_given_back_joins_anew)
 		world_answer_ok(STORE_ACQUIRE, 8);
 		OUTCOME(rb, OUTCOME_OK);
 		ck_assert_int_eq(rb.fence, 8 * 1024);
-		leave(rb.string);
+		leave(rb.token);
 		world_end();
 	}
 END_TEST
@@ -808,8 +808,8 @@ START_TEST(a_join_without_an_answer_is_asked_again_by_its_own_string)
 		world_answer_ok(STORE_ACQUIRE, 7);
 		OUTCOME(ra, OUTCOME_OK);
 		OUTCOME(rb, OUTCOME_OK);
-		let_go_beside_others(ra.string);
-		leave(rb.string);
+		let_go_beside_others(ra.token);
+		leave(rb.token);
 		world_end();
 	}
 END_TEST
@@ -828,7 +828,7 @@ START_TEST(a_join_that_is_open_when_the_last_sharer_gives_up_is_left)
 		ck_assert(!world_expect(STORE_ACQUIRE)->shared);
 		world_answer_ok(STORE_ACQUIRE, 8);
 		OUTCOME(rb, OUTCOME_OK);
-		world_release_ok(rb.string);
+		world_release_ok(rb.token);
 		world_end();
 	}
 END_TEST
@@ -840,7 +840,7 @@ START_TEST(what_lingers_in_one_mode_is_given_up_for_the_other)
 		world_acquire(&ra, &a, 0);
 		world_answer_ok(STORE_ACQUIRE, 7);
 		world_watch_ready();
-		world_release(&released, ra.string);
+		world_release(&released, ra.token);
 		OUTCOME(released, OUTCOME_OK);
 		ck_assert_uint_eq(world_n_open(), 0);
 		world_share(&rb, &b, 0, 0);
@@ -849,11 +849,11 @@ START_TEST(what_lingers_in_one_mode_is_given_up_for_the_other)
 		ck_assert(world_expect(STORE_ACQUIRE)->shared);
 		world_answer_ok(STORE_ACQUIRE, 8);
 		OUTCOME(rb, OUTCOME_OK);
-		let_go_beside_others(rb.string);
+		let_go_beside_others(rb.token);
 		/* Shared again: without a command. */
 		world_share(&rb, &b, 0, 0);
 		OUTCOME(rb, OUTCOME_OK);
-		let_go_beside_others(rb.string);
+		let_go_beside_others(rb.token);
 		world_acquire(&ra, &a, 0);
 		ck_assert(world_expect(STORE_RELEASE)->shared);
 		world_reply(STORE_RELEASE, STORE_OK);
@@ -894,7 +894,7 @@ START_TEST(a_short_holder_that_has_left_is_no_reason_to_compare_it_often)
 		join(&ra, &a, 600000);
 		world_share(&rb, &b, 0, 300);
 		OUTCOME(rb, OUTCOME_OK);
-		let_go_beside_others(rb.string);
+		let_go_beside_others(rb.token);
 		for (int i = 0; i < 1000; i++) {
 			world_pass_ms(10);
 			while (world_n_open()) {
@@ -903,7 +903,7 @@ START_TEST(a_short_holder_that_has_left_is_no_reason_to_compare_it_often)
 			}
 		}
 		ck_assert_uint_le(n, 4);
-		leave(ra.string);
+		leave(ra.token);
 		world_end();
 	}
 END_TEST
@@ -919,7 +919,7 @@ START_TEST(whether_others_share_what_lingers_here_shows_when_this_host_has_left)
 		world_share(&ra, &a, 0, 0);
 		world_answer_ok(STORE_ACQUIRE, 7);
 		world_watch_ready();
-		world_release(&rb, ra.string);
+		world_release(&rb, ra.token);
 		OUTCOME(rb, OUTCOME_OK);
 		world_request(&exists, REQUEST_EXISTS);
 		world_reply(STORE_RELEASE, STORE_OK);
@@ -996,7 +996,7 @@ START_TEST(who_came_later_and_wants_it_alone_does_not_change_what_a_short_wait_g
 		world_reply(STORE_RELEASE, STORE_OK);
 		world_answer_ok(STORE_ACQUIRE, 8);
 		OUTCOME(rc, OUTCOME_OK);
-		world_release_ok(rc.string);
+		world_release_ok(rc.token);
 		world_end();
 	}
 END_TEST
@@ -1009,13 +1009,13 @@ START_TEST(who_may_not_share_it_since_it_is_the_turn_of_others_finds_it_locked)
 		world_pass_ms(900);
 		world_share(&rb, &b, 0, 4000);
 		OUTCOME(rb, OUTCOME_OK);
-		world_release(&rd, ra.string);
+		world_release(&rd, ra.token);
 		world_pass_ms(100);
 		world_reply(STORE_CHECK, STORE_OK);
 		world_share(&rc, &c, 0, 4000);
 		ck_assert(!rc.done);
 		world_pass_ms(1);
-		world_release(&rd, rb.string);
+		world_release(&rd, rb.token);
 		world_expect(STORE_RELEASE);
 		world_pass_ms(world_settings.command_timeout_ms);
 		OUTCOME(rc, OUTCOME_ALREADY_LOCKED);
@@ -1034,13 +1034,13 @@ START_TEST(a_try_that_was_kept_out_until_its_last_moment_finds_it_locked)
 		world_answer_ok(STORE_ACQUIRE, 7);
 		world_pass_ms(900);
 		world_share(&rb, &b, 0, 4000);
-		world_release(&rd, ra.string);
+		world_release(&rd, ra.token);
 		world_pass_ms(100);
 		world_reply(STORE_CHECK, STORE_OK);
 		world_share(&rc, &c, 0, 4000);
 		world_pass_ms(199);
 		ck_assert(!rc.done);
-		world_release(&rd, rb.string);
+		world_release(&rd, rb.token);
 		op = world_expect(STORE_RELEASE);
 		op->queued.served_ms = STORE_TURN_MS;
 		world_answer(op, STORE_OK);
@@ -1060,7 +1060,7 @@ START_TEST(a_try_that_comes_just_behind_the_last_release_finds_a_hung_store_unav
 		world_answer_ok(STORE_ACQUIRE, 7);
 		world_pass_ms(1000);
 		world_reply(STORE_CHECK, STORE_OK);
-		world_release(&rd, ra.string);
+		world_release(&rd, ra.token);
 		world_expect(STORE_RELEASE);
 		world_share(&rc, &c, 0, 5000);
 		world_pass_ms(world_settings.command_timeout_ms);
@@ -1083,7 +1083,7 @@ START_TEST(a_late_extension_takes_nothing_of_what_a_shared_lock_was_given_since)
 				world_reply(STORE_CHECK, STORE_OK);
 			world_pass_ms(100);
 		}
-		world_extend(&rb, ra.string, 3000);
+		world_extend(&rb, ra.token, 3000);
 		world_reply(STORE_EXTEND, STORE_OK);
 		late = world_expect(STORE_EXTEND);
 		world_pass_ms(2900);

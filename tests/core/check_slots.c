@@ -22,7 +22,7 @@ static void reload_with(unsigned n_slots)
 
 static unsigned slot_of(const struct call *call)
 {
-	return mutex_find_lock(world_mutex(), call->string)->slot_no;
+	return mutex_find_lock(world_mutex(), call->token)->slot_no;
 }
 
 START_TEST(each_slot_is_a_lock_of_its_own)
@@ -45,13 +45,13 @@ START_TEST(each_slot_is_a_lock_of_its_own)
 		OUTCOME(rc, OUTCOME_ALREADY_LOCKED);
 		world_acquire(&rc, &c, CLOCK_NEVER);
 		ck_assert_uint_eq(world_n_open(), 0);
-		world_release(&rd, ra.string);
+		world_release(&rd, ra.token);
 		ck_assert_str_eq(world_expect(STORE_REPLACE)->key->key, "{key}:slot:2");
 		world_answer_ok(STORE_REPLACE, 9);
 		OUTCOME(rc, OUTCOME_OK);
 		ck_assert_uint_eq(slot_of(&rc), 2);
-		world_release_ok(rb.string);
-		world_release_ok(rc.string);
+		world_release_ok(rb.token);
+		world_release_ok(rc.token);
 		world_end();
 	}
 END_TEST
@@ -69,11 +69,11 @@ START_TEST(waiters_get_slots_in_the_order_in_which_they_came)
 		OUTCOME(rb, OUTCOME_OK);
 		ck_assert(!rc.done);
 		ck_assert_uint_eq(world_n_open(), 0);
-		world_release(&released, rb.string);
+		world_release(&released, rb.token);
 		world_answer_ok(STORE_REPLACE, 9);
 		OUTCOME(rc, OUTCOME_OK);
-		world_release_ok(ra.string);
-		world_release_ok(rc.string);
+		world_release_ok(ra.token);
+		world_release_ok(rc.token);
 		world_end();
 	}
 END_TEST
@@ -102,7 +102,7 @@ START_TEST(a_release_elsewhere_wakes_one_waiter_a_slot)
 		ck_assert(!rb.done && !rc.done);
 		ck_assert(request_cancel(&rb.request) && request_cancel(&rc.request));
 		table_deliver(table);
-		world_release_ok(ra.string);
+		world_release_ok(ra.token);
 		world_pass_ms(2000);
 		world_end();
 	}
@@ -116,7 +116,7 @@ START_TEST(a_try_is_asked_for_when_one_slot_is_held_here_and_the_other_is_not)
 		ck_assert(!rb.done);
 		world_reply(STORE_ACQUIRE, STORE_HELD);
 		OUTCOME(rb, OUTCOME_ALREADY_LOCKED);
-		world_release_ok(ra.string);
+		world_release_ok(ra.token);
 		world_end();
 	}
 END_TEST
@@ -154,7 +154,7 @@ START_TEST(a_slot_that_was_asked_for_twice_is_released_in_all)
 		world_give_slot(2, 7);
 		OUTCOME(ra, OUTCOME_OK);
 		/* The end of the dead connection is certain by now, but only one slot was looked at
-		 * for that string, and all for who holds them. */
+		 * for that token, and all for who holds them. */
 		while (!world_n_open())
 			world_pass_ms(1000);
 		world_reply(STORE_CHECK, STORE_OK);
@@ -163,7 +163,7 @@ START_TEST(a_slot_that_was_asked_for_twice_is_released_in_all)
 		ck_assert_uint_eq(op->slots.n, 2);
 		op->look.taken = 2;
 		world_answer(op, STORE_HELD);
-		world_release(&rc, ra.string);
+		world_release(&rc, ra.token);
 		op = world_expect(STORE_RELEASE);
 		ck_assert_uint_eq(op->slots.n, 2);
 		world_answer(op, STORE_OK);
@@ -187,7 +187,7 @@ START_TEST(each_slot_is_lost_and_renewed_by_itself)
 		}
 		ck_assert_uint_eq(a.n_lost, 1);
 		ck_assert_uint_eq(b.n_lost, 0);
-		world_release_ok(rb.string);
+		world_release_ok(rb.token);
 		world_end();
 	}
 END_TEST
@@ -242,9 +242,9 @@ START_TEST(slots_that_linger_here_are_free)
 		world_hold_slot(&ra, &a, 1, 7);
 		world_hold_slot(&rb, &b, 2, 8);
 		world_watch_ready();
-		world_release(&rd, ra.string);
+		world_release(&rd, ra.token);
 		OUTCOME(rd, OUTCOME_OK);
-		world_release(&rd, rb.string);
+		world_release(&rd, rb.token);
 		OUTCOME(rd, OUTCOME_OK);
 		rc = (struct call){0};
 		world_request(&rc, REQUEST_INFO);
@@ -276,12 +276,12 @@ START_TEST(a_slot_that_a_look_does_not_find_is_compared)
 		OUTCOME(rc, OUTCOME_OK);
 		ck_assert_uint_eq(rc.request.n_taken, 1);
 		op = world_expect(STORE_CHECK);
-		ck_assert_str_eq(op->value, ra.string);
+		ck_assert_str_eq(op->value, ra.token);
 		world_answer(op, STORE_GONE);
 		ck_assert_uint_eq(a.n_lost, 1);
 		ck_assert_uint_eq(b.n_lost, 0);
 		ck_assert_uint_eq(world_n_open(), 0);
-		world_release_ok(rb.string);
+		world_release_ok(rb.token);
 		world_end();
 	}
 END_TEST
@@ -296,7 +296,7 @@ START_TEST(a_slot_rests_by_itself)
 		ra.request.options.hold_ms = -1;
 		world_give_slot(2, 7);
 		OUTCOME(ra, OUTCOME_OK);
-		world_release(&released, ra.string);
+		world_release(&released, ra.token);
 		op = world_expect(STORE_COOLDOWN);
 		ck_assert_str_eq(op->key->key, "{key}:slot:2");
 		ck_assert_int_ge(op->ttl_ms, 500);
@@ -319,9 +319,9 @@ START_TEST(more_slots_are_used_at_once)
 		ck_assert_uint_eq(world_expect(STORE_ACQUIRE)->slots.n, 3);
 		world_give_slot(3, 9);
 		OUTCOME(rc, OUTCOME_OK);
-		world_release_ok(ra.string);
-		world_release_ok(rb.string);
-		world_release_ok(rc.string);
+		world_release_ok(ra.token);
+		world_release_ok(rb.token);
+		world_release_ok(rc.token);
 		world_end();
 	}
 END_TEST
@@ -337,7 +337,7 @@ START_TEST(slots_that_a_reload_brings_meanwhile_are_asked_for_at_once)
 		ck_assert_uint_eq(world_expect(STORE_ACQUIRE)->slots.n, 3);
 		world_give_slot(3, 7);
 		OUTCOME(ra, OUTCOME_OK);
-		world_release_ok(ra.string);
+		world_release_ok(ra.token);
 		world_end();
 	}
 END_TEST
@@ -354,10 +354,10 @@ START_TEST(with_fewer_slots_nobody_gets_one_until_fewer_are_taken)
 		world_acquire(&rd, &d, CLOCK_NEVER);
 		reload_with(2);
 		/* It is not passed on: two are taken still. */
-		world_release_ok(ra.string);
+		world_release_ok(ra.token);
 		ck_assert_uint_eq(world_n_open(), 0);
 		ck_assert(!rd.done);
-		world_release_ok(rb.string);
+		world_release_ok(rb.token);
 		op = world_expect(STORE_ACQUIRE);
 		/* All that may be taken are counted, and the third is not given out. */
 		ck_assert_uint_eq(op->slots.n, 3);
@@ -365,8 +365,8 @@ START_TEST(with_fewer_slots_nobody_gets_one_until_fewer_are_taken)
 		ck_assert_uint_eq(op->slots.selected, 3);
 		world_give_slot(1, 10);
 		OUTCOME(rd, OUTCOME_OK);
-		world_release_ok(rc.string);
-		world_release_ok(rd.string);
+		world_release_ok(rc.token);
+		world_release_ok(rd.token);
 		world_end();
 	}
 END_TEST
@@ -383,12 +383,12 @@ START_TEST(what_was_on_its_way_when_there_were_more_slots_is_given_back)
 		world_give_slot(3, 9);
 		world_reply(STORE_RELEASE, STORE_OK);
 		ck_assert(!rc.done);
-		world_release(&released, rb.string);
+		world_release(&released, rb.token);
 		world_reply(STORE_RELEASE, STORE_OK);
 		world_give_slot(2, 10);
 		OUTCOME(rc, OUTCOME_OK);
-		world_release_ok(ra.string);
-		world_release_ok(rc.string);
+		world_release_ok(ra.token);
+		world_release_ok(rc.token);
 		world_end();
 	}
 END_TEST
@@ -399,18 +399,18 @@ START_TEST(a_pass_on_its_way_when_there_were_more_slots_is_given_back)
 		world_hold_slot(&ra, &a, 1, 7);
 		world_hold_slot(&rb, &b, 2, 8);
 		world_acquire(&rc, &c, CLOCK_NEVER);
-		world_release(&released, rb.string);
+		world_release(&released, rb.token);
 		world_expect(STORE_REPLACE);
 		reload_with(1);
 		world_answer_ok(STORE_REPLACE, 9);
 		OUTCOME(released, OUTCOME_OK);
 		world_reply(STORE_RELEASE, STORE_OK);
 		ck_assert(!rc.done);
-		world_release_ok(ra.string);
+		world_release_ok(ra.token);
 		ck_assert_uint_eq(world_expect(STORE_ACQUIRE)->slots.limit, 1);
 		world_give_slot(1, 10);
 		OUTCOME(rc, OUTCOME_OK);
-		world_release_ok(rc.string);
+		world_release_ok(rc.token);
 		world_end();
 	}
 END_TEST
@@ -453,7 +453,7 @@ START_TEST(nobody_shares_what_is_held_at_a_slot_of_before)
 		ck_assert_uint_eq(op->slots.n, 0);
 		world_answer_ok(STORE_ACQUIRE, 7);
 		OUTCOME(ra, OUTCOME_OK);
-		world_release_ok(ra.string);
+		world_release_ok(ra.token);
 		world_end();
 	}
 END_TEST
@@ -476,7 +476,7 @@ START_TEST(a_look_at_slots_of_before_that_fails_leaves_nothing)
 		ck_assert(!world_expect(STORE_ACQUIRE)->shared);
 		world_give_slot(1, 7);
 		OUTCOME(rb, OUTCOME_OK);
-		world_release_ok(rb.string);
+		world_release_ok(rb.token);
 		world_end();
 	}
 END_TEST
@@ -491,14 +491,14 @@ START_TEST(two_hand_overs_for_one_waiter_do_not_chase_each_other)
 		world_hold_slot(&ra, &a, 1, 7);
 		world_hold_slot(&rb, &b, 2, 7);
 		world_acquire(&rc, &c, CLOCK_NEVER);
-		world_release(&rd, ra.string);
-		world_release(&re, rb.string);
+		world_release(&rd, ra.token);
+		world_release(&re, rb.token);
 		world_answer_ok(STORE_REPLACE, 8);
 		OUTCOME(rc, OUTCOME_OK);
 		world_answer_ok(STORE_REPLACE, 9);
 		world_reply(STORE_RELEASE, STORE_OK);
 		ck_assert_uint_eq(world_n_open(), 0);
-		world_release_ok(rc.string);
+		world_release_ok(rc.token);
 		world_end();
 	}
 END_TEST
@@ -513,15 +513,15 @@ START_TEST(a_try_is_refused_while_each_slot_goes_from_one_to_the_next)
 		world_hold_slot(&rb, &b, 2, 7);
 		world_acquire(&rc, &c, CLOCK_NEVER);
 		world_acquire(&rd, &d, CLOCK_NEVER);
-		world_release(&re, ra.string);
-		world_release(&ra, rb.string);
+		world_release(&re, ra.token);
+		world_release(&ra, rb.token);
 		world_acquire(try, &a, 0);
 		world_answer_ok(STORE_REPLACE, 8);
 		OUTCOME(rc, OUTCOME_OK);
 		OUTCOME(*try, OUTCOME_ALREADY_LOCKED);
 		world_answer_ok(STORE_REPLACE, 9);
-		world_release_ok(rc.string);
-		world_release_ok(rd.string);
+		world_release_ok(rc.token);
+		world_release_ok(rd.token);
 		world_end();
 	}
 END_TEST
@@ -535,12 +535,12 @@ START_TEST(a_lock_that_was_the_only_one_has_the_first_slot_when_there_are_more)
 		world_reload("key");
 		world_hold_slot(&rb, &b, 2, 7);
 		world_acquire(&rc, &c, CLOCK_NEVER);
-		world_release(&rd, ra.string);
+		world_release(&rd, ra.token);
 		world_answer_ok(STORE_REPLACE, 8);
 		OUTCOME(rc, OUTCOME_OK);
-		ck_assert_uint_eq(mutex_find_lock(world_mutex(), rc.string)->slot_no, 1);
-		world_release_ok(rb.string);
-		world_release_ok(rc.string);
+		ck_assert_uint_eq(mutex_find_lock(world_mutex(), rc.token)->slot_no, 1);
+		world_release_ok(rb.token);
+		world_release_ok(rc.token);
 		world_end();
 	}
 END_TEST
@@ -561,7 +561,7 @@ START_TEST(a_lock_that_was_the_only_one_is_not_broken_with_another_slot)
 		ck_assert_uint_eq(b.n_lost, 1);
 		ck_assert_uint_eq(a.n_lost, 0);
 		world_reply(STORE_RELEASE, STORE_GONE);
-		world_release_ok(ra.string);
+		world_release_ok(ra.token);
 		world_end();
 	}
 END_TEST
@@ -574,11 +574,11 @@ START_TEST(slots_at_another_key_are_used_when_the_old_one_is_free)
 		world_reload("another");
 		world_acquire(&rb, &b, CLOCK_NEVER);
 		ck_assert_uint_eq(world_n_open(), 0);
-		world_release_ok(ra.string);
+		world_release_ok(ra.token);
 		ck_assert_str_eq(world_expect(STORE_ACQUIRE)->key->key, "another");
 		world_answer_ok(STORE_ACQUIRE, 8);
 		OUTCOME(rb, OUTCOME_OK);
-		world_release_ok(rb.string);
+		world_release_ok(rb.token);
 		world_end();
 	}
 END_TEST
@@ -595,12 +595,12 @@ START_TEST(a_slot_in_use_is_left_free_now_and_then_although_another_is_held_else
 		world_pass_ms(200);
 		world_acquire(&rb, &b, CLOCK_NEVER);
 		world_reply(STORE_ACQUIRE, STORE_HELD);
-		world_release(&rc, ra.string);
+		world_release(&rc, ra.token);
 		world_reply(STORE_RELEASE, STORE_OK);
 		ck_assert_uint_eq(world_n_open(), 0);
 		world_pass_ms(120);
 		world_answer_ok(STORE_ACQUIRE, 8);
-		world_release_ok(rb.string);
+		world_release_ok(rb.token);
 		world_pass_ms(2000);
 		world_end();
 	}
@@ -612,16 +612,16 @@ START_TEST(a_slot_in_use_is_left_free_now_and_then_although_another_was_released
 		world_begin();
 		world_hold_slot(&ra, &a, 1, 7);
 		world_hold_slot(&rb, &b, 2, 7);
-		world_release_ok(rb.string);
+		world_release_ok(rb.token);
 		world_pass_ms(1000);
 		world_acquire(&rc, &c, CLOCK_NEVER);
 		world_reply(STORE_ACQUIRE, STORE_HELD);
-		world_release(&rd, ra.string);
+		world_release(&rd, ra.token);
 		world_reply(STORE_RELEASE, STORE_OK);
 		ck_assert_uint_eq(world_n_open(), 0);
 		world_pass_ms(120);
 		world_answer_ok(STORE_ACQUIRE, 9);
-		world_release_ok(rc.string);
+		world_release_ok(rc.token);
 		world_pass_ms(2000);
 		world_end();
 	}
@@ -644,7 +644,7 @@ START_TEST(a_slot_that_was_taken_before_there_were_fewer_is_given_back)
 		world_expect(STORE_ACQUIRE)->acquire.slot_no = 1;
 		world_answer_ok(STORE_ACQUIRE, 8);
 		OUTCOME(ra, OUTCOME_OK);
-		world_release_ok(ra.string);
+		world_release_ok(ra.token);
 		world_pass_ms(2000);
 		world_end();
 	}
@@ -677,7 +677,7 @@ START_TEST(a_slot_that_is_to_be_compared_soon_may_have_to_be_sooner)
 		world_hold_slot(&ra, &a, 1, 7);
 		world_watch_ready();
 		world_message(STORE_MESSAGE_FREE);
-		world_extend(&rb, ra.string, 150);
+		world_extend(&rb, ra.token, 150);
 		OUTCOME(rb, OUTCOME_OK);
 		world_pass_ms(50);
 		world_reply(STORE_CHECK, STORE_OK);
@@ -695,7 +695,7 @@ START_TEST(a_slot_that_is_being_released_is_not_locked)
 		world_begin();
 		world_hold_slot(&ra, &a, 1, 7);
 		world_hold_slot(&rb, &b, 2, 7);
-		world_release(&rc, ra.string);
+		world_release(&rc, ra.token);
 		world_acquire(&rd, &d, 1);
 		world_pass_ms(1);
 		ck_assert(!rd.done);
@@ -703,8 +703,8 @@ START_TEST(a_slot_that_is_being_released_is_not_locked)
 		world_expect(STORE_ACQUIRE)->acquire.slot_no = 1;
 		world_answer_ok(STORE_ACQUIRE, 8);
 		OUTCOME(rd, OUTCOME_OK);
-		world_release_ok(rb.string);
-		world_release_ok(rd.string);
+		world_release_ok(rb.token);
+		world_release_ok(rd.token);
 		world_end();
 	}
 END_TEST
@@ -720,7 +720,7 @@ START_TEST(what_is_shared_is_not_one_of_the_slots_that_there_were_before)
 		ck_assert_uint_eq(world_expect(STORE_ACQUIRE)->slots.n, 0);
 		world_answer_ok(STORE_ACQUIRE, 7);
 		OUTCOME(ra, OUTCOME_OK);
-		world_release(&rb, ra.string);
+		world_release(&rb, ra.token);
 		ck_assert_uint_eq(world_expect(STORE_RELEASE)->slots.n, 0);
 		world_expect(STORE_RELEASE)->leftover = true;
 		world_reply(STORE_RELEASE, STORE_OK);
@@ -738,7 +738,7 @@ START_TEST(what_another_slot_got_of_fences_counts_when_a_lost_command_is_sent_ag
 		world_acquire(&rb, &b, CLOCK_NEVER);
 		world_acquire(&rc, &c, CLOCK_NEVER);
 		world_reply(STORE_ACQUIRE, STORE_UNKNOWN);
-		world_release(&rd, ra.string);
+		world_release(&rd, ra.token);
 		world_answer_ok(STORE_REPLACE, 9);
 		OUTCOME(rb, OUTCOME_OK);
 		while (!world_first())
@@ -747,8 +747,8 @@ START_TEST(what_another_slot_got_of_fences_counts_when_a_lost_command_is_sent_ag
 		world_first()->acquire.slot_no = 2;
 		world_answer_ok(STORE_ACQUIRE, 10);
 		OUTCOME(rc, OUTCOME_OK);
-		world_release_ok(rb.string);
-		world_release_ok(rc.string);
+		world_release_ok(rb.token);
+		world_release_ok(rc.token);
 		world_end();
 	}
 END_TEST

@@ -109,7 +109,7 @@ START_TEST(who_looks_hears_of_each_slot_that_is_taken)
 		look(REQUEST_EXISTS);
 		answer_slots(host);
 		ck_assert_uint_eq(told.n_slot_infos, 0);
-		world_release_ok(rb.string);
+		world_release_ok(rb.token);
 		world_end();
 	}
 END_TEST
@@ -118,11 +118,11 @@ START_TEST(a_lock_whose_time_is_over_is_seen_no_more)
 	{
 		world_begin();
 		world_hold_ttl(&ra, &a, 1000, false);
-		ck_assert_str_eq(mutex_lock(world_mutex())->string, ra.string);
+		ck_assert_str_eq(mutex_lock(world_mutex())->token, ra.token);
 		/* Before a timer has run. */
 		world_now_us += SECOND_US;
 		ck_assert_ptr_null(mutex_lock(world_mutex()));
-		ck_assert_ptr_null(mutex_find_lock(world_mutex(), ra.string));
+		ck_assert_ptr_null(mutex_find_lock(world_mutex(), ra.token));
 		ck_assert_int_eq(mutex_lock_left_us(world_mutex()), 0);
 		world_forget();
 		world_end();
@@ -226,7 +226,7 @@ START_TEST(a_quiet_lock_keeps_no_command_in_memory)
 		world_begin();
 		world_hold(&ra, &a);
 		ck_assert_ptr_null(world_mutex()->first_slot.main.op);
-		world_release_ok(ra.string);
+		world_release_ok(ra.token);
 		ck_assert_ptr_null(world_mutex()->first_slot.main.op);
 		world_end();
 	}

@@ -141,11 +141,11 @@ void upgrade_end_process(void)
 			container_of(from->request.owner, struct client, holder) - old->clients;
 
 		*to = (struct call){.done = from->done && !from->request.mutex};
-		strcpy(to->string, from->string);
+		strcpy(to->token, from->token);
 		to->request.done = from->request.done;
 		to->request.credentials = from->request.credentials;
 		to->request.options.ttl_ms = from->request.options.ttl_ms;
-		strcpy(to->request.string, from->request.string);
+		strcpy(to->request.token, from->request.token);
 		if (!from->request.owner)
 			continue;
 		to->request.owner = &now->clients[owner].holder;

@@ -289,7 +289,7 @@ static void lost(struct holder *holder, const struct lock *lock, enum lost_reaso
 
 	client->n_lost++;
 	client->reason = reason;
-	strcpy(client->lost, lock->string);
+	strcpy(client->lost, lock->token);
 }
 
 static void expiring(struct holder *holder, const struct lock *lock, int64_t left_ms)
@@ -316,7 +316,7 @@ static void request_done(struct lock_request *request)
 	ck_assert(!call->done);
 	call->done = true;
 	if (request->outcome == OUTCOME_OK && request->lock) {
-		strcpy(call->string, request->lock->string);
+		strcpy(call->token, request->lock->token);
 		call->fence = request->lock->fence;
 	}
 }
@@ -358,10 +358,10 @@ void world_acquire(struct call *call, struct client *client, int64_t wait_ms)
 	world_acquire_ttl(call, client, wait_ms, 0, world_settings.renew);
 }
 
-void world_release(struct call *call, const char *string)
+void world_release(struct call *call, const char *token)
 {
 	*call = (struct call){.request = {.done = request_done}};
-	strcpy(call->request.string, string);
+	strcpy(call->request.token, token);
 	mutex_request(world_mutex(), &call->request, REQUEST_RELEASE);
 	table_deliver(table);
 }
@@ -374,10 +374,10 @@ void world_request(struct call *call, enum request_kind kind)
 	table_deliver(table);
 }
 
-void world_extend(struct call *call, const char *string, int64_t ttl_ms)
+void world_extend(struct call *call, const char *token, int64_t ttl_ms)
 {
 	*call = (struct call){.request = {.options.ttl_ms = ttl_ms}};
-	strcpy(call->request.string, string);
+	strcpy(call->request.token, token);
 	world_request(call, REQUEST_EXTEND);
 }
 
@@ -453,11 +453,11 @@ void world_hold(struct call *call, struct client *client)
 	world_hold_ttl(call, client, 0, world_settings.renew);
 }
 
-void world_release_ok(const char *string)
+void world_release_ok(const char *token)
 {
 	struct call call;
 
-	world_release(&call, string);
+	world_release(&call, token);
 	world_reply(STORE_RELEASE, STORE_OK);
 	OUTCOME(call, OUTCOME_OK);
 }

@@ -22,7 +22,7 @@ struct call {
 	struct lock_request request;
 	bool done;
 	/* Of the granted lock. */
-	char string[TOKEN_SIZE];
+	char token[TOKEN_SIZE];
 	int64_t fence;
 };
 
@@ -79,9 +79,9 @@ void world_acquire_ttl(struct call *call, struct client *client, int64_t wait_ms
 		       bool renew);
 /* Acquires in shared mode. @ttl_ms: 0: the ttl of the mutex */
 void world_share(struct call *call, struct client *client, int64_t wait_ms, int64_t ttl_ms);
-void world_release(struct call *call, const char *string);
+void world_release(struct call *call, const char *token);
 void world_request(struct call *call, enum request_kind kind);
-void world_extend(struct call *call, const char *string, int64_t ttl_ms);
+void world_extend(struct call *call, const char *token, int64_t ttl_ms);
 
 /* Asserts that the request was answered with this outcome. */
 #define OUTCOME(call, expected)                                                                    \
@@ -92,7 +92,7 @@ void world_extend(struct call *call, const char *string, int64_t ttl_ms);
 /* These functions assert that the request succeeds. The store answers OK at once, with fence 7. */
 void world_hold(struct call *call, struct client *client);
 void world_hold_ttl(struct call *call, struct client *client, int64_t ttl_ms, bool renew);
-void world_release_ok(const char *string);
+void world_release_ok(const char *token);
 /* The store grants the open ACQUIRE in this slot. */
 void world_give_slot(unsigned slot, int64_t fence);
 void world_hold_slot(struct call *call, struct client *client, unsigned slot, int64_t fence);

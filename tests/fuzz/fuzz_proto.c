@@ -33,7 +33,7 @@ static bool is_name(struct span name, const struct request *request, struct span
 static void check_same_request(const struct request *a, const struct request *b)
 {
 	CHECK(a->verb == b->verb);
-	CHECK(same(a->tag, b->tag) && same(a->name, b->name) && same(a->lock, b->lock));
+	CHECK(same(a->tag, b->tag) && same(a->name, b->name) && same(a->token, b->token));
 	CHECK(same(a->target, b->target) && same(a->pattern, b->pattern));
 	/* All options but the note. request_parse() has cleared the padding between them. */
 	CHECK(memcmp(&a->given, &b->given,
@@ -57,7 +57,7 @@ static void try_request(struct span line)
 			CHECK(*c >= ' ' && *c < 0x7f);
 		return;
 	}
-	CHECK(is_name(request.name, &request, line) && inside(request.lock, line));
+	CHECK(is_name(request.name, &request, line) && inside(request.token, line));
 	CHECK(inside(request.target, line) && is_name(request.pattern, &request, line));
 
 	len = request_format(&request, out, sizeof(out), NULL, 0);

@@ -219,7 +219,7 @@ static struct visitor visitors[N_VISITORS];
 static char directory[] = "/tmp/redmutexd-fuzz-XXXXXX";
 static struct sockaddr_un socket_address = {.sun_family = AF_UNIX};
 static struct sockaddr_un metrics_address = {.sun_family = AF_UNIX};
-static char last_lock[PROTO_LOCK_LEN + 1];
+static char last_lock[PROTO_TOKEN_LEN + 1];
 static unsigned n_settled; /* turns of the loop after the end of the input */
 
 static void visitor_close(struct visitor *visitor)
@@ -279,8 +279,8 @@ static void note_answer(struct visitor *visitor, struct span line)
 	CHECK(reply_parse(line, &reply));
 	if (reply.kind == REPLY_OK || reply.kind == REPLY_ERR)
 		visitor->n_answered++;
-	if (reply.kind == REPLY_OK && reply.n_words == 1 && reply.words[0].len == PROTO_LOCK_LEN)
-		memcpy(last_lock, reply.words[0].at, PROTO_LOCK_LEN);
+	if (reply.kind == REPLY_OK && reply.n_words == 1 && reply.words[0].len == PROTO_TOKEN_LEN)
+		memcpy(last_lock, reply.words[0].at, PROTO_TOKEN_LEN);
 	/* The connection was one too many. Closed ones count until their requests are done. */
 	visitor->is_over |= memmem(line.at, line.len, "ERR limit max_clients", 21) != NULL;
 	visitor->has_locked |= reply.n_words == 1 && reply.words[0].len == 4 &&
@@ -321,7 +321,7 @@ static void visitor_say(struct visitor *visitor, const char *text, size_t len)
 	char out[4096];
 	size_t n = 0;
 
-	for (size_t i = 0; i < len && n + PROTO_LOCK_LEN + 1 < sizeof(out); i++) {
+	for (size_t i = 0; i < len && n + PROTO_TOKEN_LEN + 1 < sizeof(out); i++) {
 		if (text[i] == '$' && visitor != &visitors[HTTP]) {
 			memcpy(out + n, last_lock, strlen(last_lock));
 			n += strlen(last_lock);

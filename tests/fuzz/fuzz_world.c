@@ -191,7 +191,7 @@ void world_begin(uint64_t seed, struct journal *journal)
 			.acquirer = &holders[i % N_HOLDERS],
 			.options.renew = i % 2,
 		};
-		memset(requests[i].string, 'a' + i, TOKEN_LEN);
+		memset(requests[i].token, 'a' + i, TOKEN_LEN);
 	}
 }
 

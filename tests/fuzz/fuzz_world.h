@@ -16,7 +16,7 @@ extern struct clock world_clock;
 extern struct table *table;
 extern struct holder holders[N_HOLDERS];
 extern struct lock_request
-	requests[N_REQUESTS]; /* each has its own string, of one repeated letter */
+	requests[N_REQUESTS]; /* each has its own token, of one repeated letter */
 
 /* @seed: for all random numbers. @journal: may be NULL; the caller frees it */
 void world_begin(uint64_t seed, struct journal *journal);

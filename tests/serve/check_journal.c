@@ -206,8 +206,8 @@ START_TEST(a_lock_is_read_as_it_was_granted)
 		entry = only_entry();
 		ck_assert_int_eq(entry.state, JOURNAL_GRANTED);
 		ck_assert(entry.same_boot && entry.lease_known && !entry.unsettled);
-		ck_assert_str_eq(entry.value, ra.string);
-		ck_assert_str_eq(entry.lock.string, ra.string);
+		ck_assert_str_eq(entry.value, ra.token);
+		ck_assert_str_eq(entry.lock.token, ra.token);
 		ck_assert_int_eq(entry.kind, HOLDER_PID);
 		ck_assert_int_eq(entry.pid, 4711);
 		ck_assert_uint_eq(entry.born, 12);
@@ -226,7 +226,7 @@ START_TEST(what_its_holder_has_let_go_of_is_nobodys)
 		world_begin();
 		hold(&ra, &a);
 		ck_assert_int_eq(only_entry().state, JOURNAL_GRANTED);
-		world_release(&rb, ra.string);
+		world_release(&rb, ra.token);
 		ck_assert_int_eq(only_entry().state, JOURNAL_REVOKED);
 		world_reply(STORE_RELEASE, STORE_OK);
 		ck_assert_uint_eq(n_entries(), 0);
@@ -244,12 +244,12 @@ START_TEST(a_local_pass_leaves_the_string_and_changes_the_holder)
 		hold(&ra, &a);
 		before = only_entry();
 		world_acquire(&rb, &b, CLOCK_NEVER);
-		world_release(&rc, ra.string);
+		world_release(&rc, ra.token);
 		after = only_entry();
 		ck_assert_int_eq(after.state, JOURNAL_GRANTED);
 		ck_assert_str_eq(after.value, before.value);
-		ck_assert_str_eq(after.lock.string, rb.string);
-		ck_assert_str_ne(rb.string, ra.string);
+		ck_assert_str_eq(after.lock.token, rb.token);
+		ck_assert_str_ne(rb.token, ra.token);
 		world_end();
 	}
 END_TEST
@@ -584,7 +584,7 @@ static bool read_torn(struct journal_space *space, const unsigned char *bytes,
 static bool entries_equal(const struct journal_entry *x, const struct journal_entry *y)
 {
 	return x->state == y->state && strcmp(x->name, y->name) == 0 &&
-	       strcmp(x->value, y->value) == 0 && strcmp(x->lock.string, y->lock.string) == 0 &&
+	       strcmp(x->value, y->value) == 0 && strcmp(x->lock.token, y->lock.token) == 0 &&
 	       x->lock.fence == y->lock.fence && x->lock.lease.from_us == y->lock.lease.from_us &&
 	       x->lock.lease.ttl_us == y->lock.lease.ttl_us && x->kind == y->kind;
 }
@@ -597,7 +597,7 @@ static bool comes_from(const struct journal_entry *torn, const struct journal_en
 
 /*
  * Half of one state and half of the next, cut at each word, since a word is written at once: it is
- * the one or the other, or held by nobody as one of them might be. @stands: the string must be
+ * the one or the other, or held by nobody as one of them might be. @stands: the token must be
  * known in any case.
  */
 static void tear(const struct snapshot *before, const struct snapshot *after, bool stands)
@@ -649,7 +649,7 @@ START_TEST(a_write_that_was_cut_off_at_any_word_leaves_the_old_or_the_new)
 		world_reply(STORE_EXTEND, STORE_OK);
 		snap(&shots[n++]); /* renewed */
 		world_acquire(&rb, &b, CLOCK_NEVER);
-		world_release(&rc, ra.string);
+		world_release(&rc, ra.token);
 		snap(&shots[n++]); /* granted to the next */
 		table_drop_holder(table, &b.holder);
 		snap(&shots[n++]); /* let go of */
@@ -659,7 +659,7 @@ START_TEST(a_write_that_was_cut_off_at_any_word_leaves_the_old_or_the_new)
 		world_end();
 		ck_assert_int_eq(shots[1].entry.state, JOURNAL_CLAIMED);
 		ck_assert_int_eq(shots[2].entry.state, JOURNAL_GRANTED);
-		ck_assert_str_eq(shots[5].entry.lock.string, rb.string);
+		ck_assert_str_eq(shots[5].entry.lock.token, rb.token);
 		ck_assert_int_eq(shots[6].entry.state, JOURNAL_REVOKED);
 		ck_assert(!shots[7].valid);
 		for (size_t i = 0; i + 1 < n; i++)
@@ -715,12 +715,12 @@ START_TEST(pages_of_two_ages_do_not_make_a_lock_one_that_nobody_got)
 			for (uint32_t i = 2; i <= N; i++) {
 				if (age == 0)
 					world_journal->class->claim(world_journal, world_mutex(),
-								    ra.string, false);
-				world_journal->class->grant(
-					world_journal, i, mutex_lock_of(world_mutex(), ra.string));
+								    ra.token, false);
+				world_journal->class->grant(world_journal, i,
+							    mutex_lock_of(world_mutex(), ra.token));
 			}
 			memcpy(ages[age], bytes, SIZE);
-			world_extend(&rb, ra.string, 20000);
+			world_extend(&rb, ra.token, 20000);
 			world_reply(STORE_EXTEND, STORE_OK);
 		}
 		for (size_t page = 0; page < SIZE; page += PAGE)
@@ -748,7 +748,7 @@ START_TEST(a_cell_that_is_used_again_never_shows_its_former_holder)
 		world_begin();
 		hold(&ra, &a);
 		snap(&before);
-		world_release(&rc, ra.string);
+		world_release(&rc, ra.token);
 		world_reply(STORE_RELEASE, STORE_OK);
 		world_acquire(&rb, &b, 0);
 		snap(&after);
@@ -770,7 +770,7 @@ static uint32_t random_below(uint32_t limit)
 static struct holder *owner_at_random(void *arg, const struct journal_entry *entry)
 {
 	(void)arg;
-	ck_assert_uint_eq(strlen(entry->lock.string), TOKEN_LEN);
+	ck_assert_uint_eq(strlen(entry->lock.token), TOKEN_LEN);
 	return entry->kind == HOLDER_NOBODY ? table_nobody(table) : NULL;
 }
 
@@ -951,7 +951,7 @@ START_TEST(a_file_of_the_version_before_is_taken_over)
 		ck_assert_str_eq(entry.name, "m");
 		ck_assert_str_eq(entry.key, "key");
 		ck_assert_str_eq(entry.value, "20DeILD82hy9H++YFa9dL0+3Lm3QeBzGivtN3IrTFM0=");
-		ck_assert_str_eq(entry.lock.string, entry.value);
+		ck_assert_str_eq(entry.lock.token, entry.value);
 		ck_assert_uint_eq(entry.store_hash, journal_hash("scripted:"));
 		ck_assert_int_eq(entry.kind, HOLDER_PID);
 		ck_assert_int_eq(entry.pid, 4711);
@@ -1106,7 +1106,7 @@ static void commit_text(char *to, const char *from)
 static void work_done(struct lock_request *request)
 {
 	if (request->kind == REQUEST_ACQUIRE)
-		strcpy(ra.string, request->lock->string);
+		strcpy(ra.token, request->lock->token);
 }
 
 static struct lock_request work_ask(void)
@@ -1114,7 +1114,7 @@ static struct lock_request work_ask(void)
 	struct lock_request request = {
 		.done = work_done, .owner = &a.holder, .acquirer = &a.holder};
 
-	strcpy(request.string, ra.string);
+	strcpy(request.token, ra.token);
 	return request;
 }
 
@@ -1143,7 +1143,7 @@ static void work(struct witness *witness)
 
 		mutex_request(world_mutex(), &request, REQUEST_ACQUIRE);
 		world_answer(world_first(), STORE_OK);
-		commit_text(witness->held, ra.string);
+		commit_text(witness->held, ra.token);
 		request = work_ask();
 		request.options.ttl_ms = 5000;
 		mutex_request(world_mutex(), &request, REQUEST_EXTEND);
@@ -1183,7 +1183,7 @@ START_TEST(sigkill_at_any_instant_leaves_what_is_held)
 				entry = only_entry();
 				ck_assert_int_eq(entry.state, JOURNAL_GRANTED);
 				ck_assert_str_eq(entry.value, witness->held);
-				ck_assert_str_eq(entry.lock.string, witness->held);
+				ck_assert_str_eq(entry.lock.token, witness->held);
 				n_held++;
 			} else {
 				ck_assert_uint_le(n_entries(), 1);

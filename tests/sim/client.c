@@ -50,7 +50,7 @@ static void session_expiring(struct holder *holder, const struct lock *lock, int
 
 	oracle_expiring(client->daemon, lock, left_ms);
 	/* After EXPIRING, clients may extend the lock, sometimes at the last moment. */
-	if (client->phase == CLIENT_HOLDING && !strcmp(client->held->string, lock->string) &&
+	if (client->phase == CLIENT_HOLDING && !strcmp(client->held->token, lock->token) &&
 	    !world->calm && chance(world, 3000)) {
 		const int64_t left_us = left_ms * 1000, way_us = 3 * world->traits.latency_us;
 
@@ -136,11 +136,11 @@ static void hand_over(struct sim_request *request, enum request_kind kind)
 	request->request.kind = kind;
 	oracle_requested(request);
 	if (kind == REQUEST_RELEASE &&
-	    (held = oracle_find(request->daemon->world, request->request.string))) {
+	    (held = oracle_find(request->daemon->world, request->request.token))) {
 		/* If another client has acquired the lock, that client gets LOST at once. */
 		if (held->daemon == request->daemon && held->live && held->lock && held->client &&
 		    held->client != request->client && held->lock->acquirer && !held->lock->dead)
-			memcpy(released, held->string, TOKEN_SIZE);
+			memcpy(released, held->token, TOKEN_SIZE);
 		if (held->daemon == request->daemon)
 			oracle_end_and_forget(held);
 		else
@@ -289,7 +289,7 @@ static void act_in_fleet(struct client *client)
 	struct sim_request *request = make_request(client, 0);
 
 	if (client->phase == CLIENT_HOLDING) {
-		memcpy(request->request.string, client->held->string, TOKEN_SIZE);
+		memcpy(request->request.token, client->held->token, TOKEN_SIZE);
 		request->comes_back = true;
 		hand_over(request, REQUEST_RELEASE);
 		return;
@@ -320,16 +320,15 @@ static void wait_for(struct client *client, int mutex)
 	hand_over(request, REQUEST_WAIT);
 }
 
-static void with_string(struct client *client, enum request_kind kind, int mutex,
-			const char *string)
+static void with_string(struct client *client, enum request_kind kind, int mutex, const char *token)
 {
 	struct sim_request *request = make_request(client, mutex);
 
-	if (string) {
-		memcpy(request->request.string, string, TOKEN_SIZE);
+	if (token) {
+		memcpy(request->request.token, token, TOKEN_SIZE);
 	} else {
 		request->wrong = true;
-		token_make(&client->daemon->entropy, request->request.string);
+		token_make(&client->daemon->entropy, request->request.token);
 	}
 	hand_over(request, kind);
 }
@@ -339,13 +338,13 @@ void client_forget_lock(struct client *client, struct sim_lock *held)
 	if (client->held != held)
 		return;
 	client->held = NULL;
-	memcpy(client->last_string, held->string, TOKEN_SIZE);
+	memcpy(client->last_string, held->token, TOKEN_SIZE);
 	client->last_mutex = held->mutex;
 	if (client->phase == CLIENT_HOLDING)
 		client->phase = CLIENT_IDLE;
 }
 
-/* A lock that this client may release by its string; NULL: none. */
+/* A lock that this client may release by its token; NULL: none. */
 static struct sim_lock *some_lock(struct client *client)
 {
 	struct world *world = world_of(client);
@@ -539,7 +538,7 @@ static void answered(struct lock_request *base)
 				fleet_granted(request);
 				act_in(client, world->traits.hold_us);
 			} else if (chance(world, 500)) {
-				with_string(client, REQUEST_RELEASE, held->mutex, held->string);
+				with_string(client, REQUEST_RELEASE, held->mutex, held->token);
 			} else {
 				act_in(client, some(world, world->traits.hold_us));
 			}
@@ -583,7 +582,7 @@ static void act_idle(struct client *client)
 	else if (lot < 88 && world->traits.breaks)
 		simple(client, REQUEST_BREAK, some_mutex(world));
 	else if (lot < 97 && (held = some_lock(client)))
-		with_string(client, REQUEST_RELEASE, held->mutex, held->string);
+		with_string(client, REQUEST_RELEASE, held->mutex, held->token);
 	else if (lot >= 97)
 		client_hang_up(client);
 }
@@ -608,11 +607,11 @@ static void act_requesting(struct client *client)
 }
 
 /* @when: the client acquires again, 0: at once, 1: after the answer, 2: never */
-static void release_and_come_back(struct client *client, int mutex, const char *string, int when)
+static void release_and_come_back(struct client *client, int mutex, const char *token, int when)
 {
 	struct sim_request *request = make_request(client, mutex);
 
-	memcpy(request->request.string, string, TOKEN_SIZE);
+	memcpy(request->request.token, token, TOKEN_SIZE);
 	request->request.reacquires = true;
 	request->comes_back = when == 1;
 	hand_over(request, REQUEST_RELEASE);
@@ -629,24 +628,24 @@ static void act_holding(struct client *client)
 
 	client->extends = false;
 	if (lot < 65) {
-		char string[TOKEN_SIZE];
+		char token[TOKEN_SIZE];
 		int mutex = held->mutex;
 
-		memcpy(string, held->string, sizeof(string));
+		memcpy(token, held->token, sizeof(token));
 		if (lot >= 4 && lot < 20) {
-			release_and_come_back(client, mutex, string,
+			release_and_come_back(client, mutex, token,
 					      lot < 12	 ? 0
 					      : lot < 18 ? 1
 							 : 2);
 			return;
 		}
-		with_string(client, REQUEST_RELEASE, mutex, string);
+		with_string(client, REQUEST_RELEASE, mutex, token);
 		if (lot < 4)
-			with_string(client, REQUEST_RELEASE, mutex, string);
+			with_string(client, REQUEST_RELEASE, mutex, token);
 	} else if (lot < 75) {
 		struct sim_request *request = make_request(client, held->mutex);
 
-		memcpy(request->request.string, held->string, TOKEN_SIZE);
+		memcpy(request->request.token, held->token, TOKEN_SIZE);
 		if (chance(world, 5000))
 			request->request.options.ttl_ms =
 				left_of_hold_ms(held) +

@@ -137,12 +137,12 @@ static bool journal_grant(struct journal *journal, uint32_t cell_number, const s
 	struct journal_cell *cell = cell_of(journal, cell_number);
 
 	TRACE(daemon->world, "d%d: journal %d: %t granted as %t", daemon->index, cell_number,
-	      trace_tag(cell->value), trace_tag(lock->string));
+	      trace_tag(cell->value), trace_tag(lock->token));
 	cell->granted = true;
 	cell->claim = *lock_claim(lock);
-	memcpy(cell->string, lock->string, TOKEN_SIZE);
+	memcpy(cell->token, lock->token, TOKEN_SIZE);
 	if (lock->parent)
-		memcpy(cell->parent, lock->parent->string, TOKEN_SIZE);
+		memcpy(cell->parent, lock->parent->token, TOKEN_SIZE);
 	cell->kind = lock->owner->kind;
 	cell->owner =
 		cell->kind == HOLDER_PID ? container_of(lock->owner, struct client, process) : NULL;
@@ -419,7 +419,7 @@ static void note_known_slots(struct daemon *daemon, const struct journal_cell *c
 /* The lock of a journal entry, if its owner is still there; NULL: it ended. */
 static struct sim_lock *living_lock(struct daemon *daemon, const struct journal_cell *cell)
 {
-	struct sim_lock *held = cell->granted ? oracle_find(daemon->world, cell->string) : NULL;
+	struct sim_lock *held = cell->granted ? oracle_find(daemon->world, cell->token) : NULL;
 
 	if (!held || !held->live)
 		return NULL;
@@ -459,11 +459,11 @@ static void recover_cell(struct daemon *daemon, unsigned i, struct sim_lock *hel
 		lock.owner = restart_find_holder(daemon, cell);
 	claim.lease = cell->claim.lease;
 	claim.unsettled = cell->claim.unsettled;
-	TRACE(world, "d%d: adopts %t", daemon->index, trace_tag(cell->string));
+	TRACE(world, "d%d: adopts %t", daemon->index, trace_tag(cell->token));
 	held->known = true;
 	held->compared_us = world->now_us;
 	if (!table_adopt(daemon->table, mutex, &lock, &claim))
-		world_fail(world, "d%d: could not adopt %.6s", daemon->index, cell->string);
+		world_fail(world, "d%d: could not adopt %.6s", daemon->index, cell->token);
 }
 
 /* Does another entry that needs recovery, or had it, have the same value? */

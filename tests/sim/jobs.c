@@ -36,7 +36,7 @@ static void lost(struct holder *holder, const struct lock *lock, enum lost_reaso
 	struct job *job = container_of(holder, struct job, session);
 
 	TRACE(job->daemon->world, "d%d: LOST %t, reason %d", job->daemon->index,
-	      trace_tag(lock->string), reason);
+	      trace_tag(lock->token), reason);
 	if (job->phase != JOB_HOLDING)
 		return;
 	oracle_job_lost(job, reason);
@@ -148,7 +148,7 @@ static void send_other(struct job *job, enum request_kind kind, int64_t ttl_ms)
 {
 	job->other = (struct lock_request){
 		.done = other_answered, .from = &job->session, .options.ttl_ms = ttl_ms};
-	strcpy(job->other.string, job_token(job));
+	strcpy(job->other.token, job_token(job));
 	job->other_is_open = true;
 	job->is_extending |= kind == REQUEST_EXTEND;
 	TRACE(job->daemon->world, "d%d: request %d for %t, ttl %d", job->daemon->index, kind,
@@ -207,7 +207,7 @@ static void act_done(struct job *job)
 	struct world *world = job->daemon->world;
 
 	if (!job->daemon->up || job->daemon->stopping || job->other.kind != REQUEST_RELEASE ||
-	    job->path.n == 0 || strcmp(job->other.string, job_token(job)) != 0 ||
+	    job->path.n == 0 || strcmp(job->other.token, job_token(job)) != 0 ||
 	    !oracle_job_has_children(job) || chance(world, 5000)) {
 		vanish(job);
 		return;
@@ -252,7 +252,7 @@ void jobs_disconnect(struct daemon *daemon)
 {
 	for (struct job *job = jobs_of(daemon); job < jobs_of(daemon) + JOBS_PER_DAEMON; job++) {
 		job->is_connected = job->other_is_open = false;
-		job->other.string[0] = '\0';
+		job->other.token[0] = '\0';
 		if (job->phase == JOB_WAITING)
 			job->phase = JOB_IDLE;
 		else if (job->phase == JOB_HOLDING && !job->owned_by_process)
@@ -263,7 +263,7 @@ void jobs_disconnect(struct daemon *daemon)
 /* The process that still holds the lock of a journal entry; NULL: none. */
 static struct holder *living_owner(struct daemon *daemon, const struct journal_cell *cell)
 {
-	struct job *job = cell->granted ? job_find(daemon->world, cell->string) : NULL;
+	struct job *job = cell->granted ? job_find(daemon->world, cell->token) : NULL;
 
 	return job ? &job->process : NULL;
 }
@@ -271,7 +271,7 @@ static struct holder *living_owner(struct daemon *daemon, const struct journal_c
 static bool is_parent(const struct daemon *daemon, const struct journal_cell *cell)
 {
 	for (unsigned i = 0; cell->granted && i < daemon->n_cells; i++)
-		if (daemon->cells[i].used && strcmp(daemon->cells[i].parent, cell->string) == 0)
+		if (daemon->cells[i].used && strcmp(daemon->cells[i].parent, cell->token) == 0)
 			return true;
 	return false;
 }
@@ -312,7 +312,7 @@ static void adopt(struct daemon *daemon, unsigned i, struct lock *parent)
 	struct lock lock = cell->lock, *adopted;
 	struct claim claim = claim_of(daemon, i);
 
-	TRACE(daemon->world, "d%d: adopts %t", daemon->index, trace_tag(cell->string));
+	TRACE(daemon->world, "d%d: adopts %t", daemon->index, trace_tag(cell->token));
 	lock.owner = owner ? owner : table_nobody(daemon->table);
 	lock.parent = NULL;
 	lock.nest = NULL;
@@ -326,7 +326,7 @@ static void adopt(struct daemon *daemon, unsigned i, struct lock *parent)
 					     ? clock_now_us(&daemon->clock) + 20 * MS_US
 					     : 0);
 	for (unsigned j = 0; j < daemon->n_cells; j++)
-		if (daemon->cells[j].used && strcmp(daemon->cells[j].parent, adopted->string) == 0)
+		if (daemon->cells[j].used && strcmp(daemon->cells[j].parent, adopted->token) == 0)
 			adopt(daemon, j, adopted);
 	mutex_report(adopted->mutex, (struct mutex_event){.kind = EVENT_CHANGED});
 }

@@ -221,7 +221,7 @@ static void job_answered(struct lock_request *request)
 	}
 	trace(machine, "job %d: answer %d %s", job_no(job), request->outcome, request->text);
 	if (request->outcome == OUTCOME_OK) {
-		strcpy(job->token, request->lock->string);
+		strcpy(job->token, request->lock->token);
 		job->slots = request->lock->slot_no ? lock_slot_mask(request->lock) : 1;
 		job->hold_until_us = request->lock->hold_until_us;
 		job_continue(job, JOB_RUNNING, chance(machine, 300) ? 20 * JOB_MS : JOB_MS);
@@ -284,7 +284,7 @@ static void job_release(struct job *job)
 	trace(job->machine, "job %d: releases", job_no(job));
 	note_cooldown(job);
 	job_prepare(job);
-	strcpy(job->request.string, job->token);
+	strcpy(job->request.token, job->token);
 	job->request.reacquires = chance(job->machine, 1000);
 	job->phase = JOB_RELEASING;
 	job->due_us = CLOCK_NEVER;

@@ -254,7 +254,7 @@ void nodes_check_locks(struct world *world)
 			if (oracle_relies_on(held) &&
 			    count(world, i, held->value) < majority(world))
 				world_fail(world, "%.6s of d%d is held, but k%d is that on %d only",
-					   held->string, held->daemon->index, i,
+					   held->token, held->daemon->index, i,
 					   count(world, i, held->value));
 		}
 	}

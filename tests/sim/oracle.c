@@ -18,25 +18,25 @@ bool sim_lock_is_valid_at(const struct sim_lock *held, int64_t at_us)
 }
 
 /* ------------------------------------------------------------------ lost values */
-void strings_add(struct strings *strings, const char *string)
+void strings_add(struct tokens *tokens, const char *token)
 {
-	strings->list = xrealloc(strings->list, strings->n + 1, TOKEN_SIZE);
-	memcpy(strings->list[strings->n++], string, TOKEN_SIZE);
+	tokens->list = xrealloc(tokens->list, tokens->n + 1, TOKEN_SIZE);
+	memcpy(tokens->list[tokens->n++], token, TOKEN_SIZE);
 }
 
-bool strings_have(const struct strings *strings, const char *string)
+bool strings_have(const struct tokens *tokens, const char *token)
 {
-	for (size_t i = 0; i < strings->n; i++) {
-		if (!strcmp(strings->list[i], string))
+	for (size_t i = 0; i < tokens->n; i++) {
+		if (!strcmp(tokens->list[i], token))
 			return true;
 	}
 	return false;
 }
 
-void strings_deinit(struct strings *strings)
+void strings_deinit(struct tokens *tokens)
 {
-	free(strings->list);
-	*strings = (struct strings){0};
+	free(tokens->list);
+	*tokens = (struct tokens){0};
 }
 
 void oracle_vanished(struct world *world, int index, const char *value)
@@ -79,7 +79,7 @@ void oracle_removed(struct world *world, int index, const char *value, enum remo
 
 	/*
 	 * A hold that is as long as the lease ends with it, perhaps a little early by the server's
-	 * clock. For a resting string the daemon allows for that.
+	 * clock. For a resting token the daemon allows for that.
 	 */
 	if (cause == REMOVED_EXPIRED && *value != '~' &&
 	    key->kept_until_us - at_us <= lease_drift_us(at_us - key->since_us))
@@ -90,19 +90,19 @@ void oracle_removed(struct world *world, int index, const char *value, enum remo
 			world_fail(
 				world,
 				"k%d %s under its holder: %.6s of d%d, held for %lld us more",
-				index, words[cause], held->string, held->daemon->index,
+				index, words[cause], held->token, held->daemon->index,
 				(long long)(held->end_us - daemon_local_us(held->daemon, at_us)));
 	}
 }
 
 /* ------------------------------------------------------------------ holds */
-struct sim_lock *oracle_find(struct world *world, const char *string)
+struct sim_lock *oracle_find(struct world *world, const char *token)
 {
 	for (int i = 0; i < world->traits.n_daemons; i++) {
 		struct sim_lock *held;
 
 		TAILQ_FOREACH (held, &world->daemons[i].locks, daemon_entry) {
-			if (!strcmp(held->string, string))
+			if (!strcmp(held->token, token))
 				return held;
 		}
 	}
@@ -126,7 +126,7 @@ void oracle_end(struct sim_lock *held)
 
 	if (!held->live)
 		return;
-	TRACE(world, "%t of d%d is over for its holder", trace_tag(held->string),
+	TRACE(world, "%t of d%d is over for its holder", trace_tag(held->token),
 	      held->daemon->index);
 	held->live = false;
 	world->server.keys[held->at_key].last_held_us = world->now_us;
@@ -198,7 +198,7 @@ static const struct journal_cell *cell_of(struct daemon *daemon, const struct lo
 
 		if (cell->used && cell->shared == lock->shared &&
 		    !strcmp(cell->value, lock_claim(lock)->value) &&
-		    (lock->shared || (cell->granted && !strcmp(cell->string, lock->string))))
+		    (lock->shared || (cell->granted && !strcmp(cell->token, lock->token))))
 			return cell;
 	}
 	return NULL;
@@ -230,7 +230,7 @@ struct sim_lock *oracle_granted(struct sim_request *request)
 	held->key = key_index(mutex_key(lock->mutex)->key);
 	held->at_key = slot_key(held->key, lock->slot_no ? lock->slot_no : 1);
 	held->shared = lock->shared;
-	memcpy(held->string, lock->string, TOKEN_SIZE);
+	memcpy(held->token, lock->token, TOKEN_SIZE);
 	memcpy(held->value, cell->value, TOKEN_SIZE);
 	held->client = request->client;
 	held->kind = lock->owner->kind;
@@ -249,7 +249,7 @@ struct sim_lock *oracle_granted(struct sim_request *request)
 	/* The command that acquired the lock was a comparison, too. */
 	held->compared_us = world->now_us;
 	TRACE(world, "d%d: %t granted, it stands as %t, fence %d, %d us left", daemon->index,
-	      trace_tag(held->string), trace_tag(held->value), held->fence,
+	      trace_tag(held->token), trace_tag(held->value), held->fence,
 	      held->end_us - local_now(daemon));
 	ttl_ms = request->request.options.ttl_ms ? request->request.options.ttl_ms
 						 : section->settings.ttl_ms;
@@ -260,20 +260,20 @@ struct sim_lock *oracle_granted(struct sim_request *request)
 	    lock->shared != request->request.options.shared ||
 	    lock->renew != (request->request.options.renew && held->kind != HOLDER_NOBODY))
 		world_fail(world, "d%d: %.6s is not what was asked for", daemon->index,
-			   held->string);
+			   held->token);
 	hold_ms = request->request.options.shared	  ? 0
 		  : request->request.options.hold_ms >= 0 ? request->request.options.hold_ms
 							  : section->settings.hold_ms;
 	if ((hold_ms > ttl_ms && !oracle_has_host_timeout(&request->request, &section->settings)) ||
 	    lock->hold_until_us != (hold_ms ? lock->lease.from_us + hold_ms * MS : 0))
 		world_fail(world, "d%d: %.6s keeps others out for another time than it should",
-			   daemon->index, held->string);
+			   daemon->index, held->token);
 	if (held->end_us <= local_now(daemon))
 		world_fail(world, "d%d: a lock was granted whose lease is over", daemon->index);
 	/* If locks can be passed on without the store, no client knows the value in the store. */
-	if (!strcmp(held->string, held->value) == (section->settings.handoff == HANDOFF_LOCAL ||
-						   section->settings.linger_ms > 0 || lock->shared))
-		world_fail(world, "d%d: %.6s stands as %.6s", daemon->index, held->string,
+	if (!strcmp(held->token, held->value) == (section->settings.handoff == HANDOFF_LOCAL ||
+						  section->settings.linger_ms > 0 || lock->shared))
+		world_fail(world, "d%d: %.6s stands as %.6s", daemon->index, held->token,
 			   held->value);
 	TAILQ_INSERT_TAIL(&world->server.keys[held->at_key].locks, held, key_entry);
 	TAILQ_INSERT_TAIL(&daemon->locks, held, daemon_entry);

@@ -26,7 +26,7 @@ static void check_exclusion(const struct sim_lock *held)
 		if (other != held && !other->vanished && !(other->shared && held->shared) &&
 		    sim_lock_is_valid_at(other, world->now_us))
 			world_fail(world, "two hold k%d: %.6s of d%d and %.6s of d%d", held->at_key,
-				   other->string, other->daemon->index, held->string,
+				   other->token, other->daemon->index, held->token,
 				   held->daemon->index);
 	}
 }
@@ -39,7 +39,7 @@ static void check_stands(const struct sim_lock *held)
 
 	if (oracle_relies_on(held) && !world_stands_as(world, held->at_key, held->value))
 		world_fail(world, "%.6s of d%d was granted, but k%d is %.6s and not %.6s",
-			   held->string, held->daemon->index, held->at_key,
+			   held->token, held->daemon->index, held->at_key,
 			   key->stands ? key->value : "free", held->value);
 }
 
@@ -118,7 +118,7 @@ static void check_alone(const struct sim_lock *held, const struct sim_request *r
 			if (oracle_relies_on(other) && other->granted_us < request->arrived_us &&
 			    other->granted_us < sent_us)
 				world_fail(world, "d%d: k%d is shared, and %.6s of d%d has slot %u",
-					   daemon->index, held->key, other->string,
+					   daemon->index, held->key, other->token,
 					   other->daemon->index, slot);
 		}
 	}
@@ -139,13 +139,13 @@ void oracle_check_promised(struct sim_lock *held)
 		  key_expire_ms(key, held->value) * MS;
 	if (over_us > 0)
 		world_fail(world, "d%d: the lease of %.6s ends %lld us after its key",
-			   daemon->index, held->string, (long long)over_us);
+			   daemon->index, held->token, (long long)over_us);
 	/* If the host dies, only the key keeps others out until a long hold is over. */
 	if (held->lock->hold_until_us > held->lock->lease.from_us + held->lock->lease.ttl_us + MS &&
 	    server_us(&world->server, daemon_true_us(daemon, held->lock->hold_until_us)) >
 		    key_expire_ms(key, held->value) * MS)
 		world_fail(world, "d%d: the key of %.6s expires before its hold is over",
-			   daemon->index, held->string);
+			   daemon->index, held->token);
 }
 
 /* Nobody acquires the mutex before the hold of the last lock is over. */

@@ -145,20 +145,20 @@ void oracle_job_answered(struct job *job)
 		return;
 	}
 	TRACE(world, "d%d: %t granted inside %t, %d us left", job->daemon->index,
-	      trace_tag(lock->string), trace_tag(lock->parent ? lock->parent->string : "-"),
+	      trace_tag(lock->token), trace_tag(lock->parent ? lock->parent->token : "-"),
 	      lock_left_us(lock));
 	at_key =
 		slot_key(key_index(mutex_key(lock->mutex)->key), lock->slot_no ? lock->slot_no : 1);
 	if (lock_depth(lock) != job->path.n ||
-	    (lock->parent && strcmp(lock->parent->string, job_token(job)) != 0))
+	    (lock->parent && strcmp(lock->parent->token, job_token(job)) != 0))
 		world_fail(world, "d%d: %.6s has the wrong parent", job->daemon->index,
-			   lock->string);
+			   lock->token);
 	if (lock->parent && (lock->fence != job->fence || at_key != job->at_key))
 		world_fail(world, "d%d: %.6s lacks the fence or slot of its parent",
-			   job->daemon->index, lock->string);
+			   job->daemon->index, lock->token);
 	if (lock->parent)
 		check_order(job);
-	strcpy(step->token, lock->string);
+	strcpy(step->token, lock->token);
 	step->shared = job->acquire.options.shared;
 	job->path.n++;
 	job->at_key = at_key;

@@ -18,12 +18,12 @@ void oracle_lost(struct daemon *daemon, const struct lock *lock, enum lost_reaso
 	static const char *const words[] = {"expired", "replaced", "unavailable",
 					    "broken",  "shutdown", "released"};
 	struct world *world = daemon->world;
-	struct sim_lock *held = oracle_find(world, lock->string);
+	struct sim_lock *held = oracle_find(world, lock->token);
 	int64_t now = local_now(daemon);
 
-	TRACE(world, "d%d: LOST %t %s", daemon->index, trace_tag(lock->string),
+	TRACE(world, "d%d: LOST %t %s", daemon->index, trace_tag(lock->token),
 	      (intptr_t)words[reason]);
-	if (reason == LOST_RELEASED && !strcmp(world->released, lock->string)) {
+	if (reason == LOST_RELEASED && !strcmp(world->released, lock->token)) {
 		world->released[0] = '\0';
 		return;
 	}
@@ -32,18 +32,18 @@ void oracle_lost(struct daemon *daemon, const struct lock *lock, enum lost_reaso
 	world->n_lost++;
 	world->server.keys[held->at_key].last_lost_us = world->now_us;
 	if (reason == LOST_EXPIRED || reason == LOST_UNAVAILABLE)
-		strings_add(&daemon->dead, held->string);
+		strings_add(&daemon->dead, held->token);
 	switch (reason) {
 	case LOST_EXPIRED:
 	case LOST_UNAVAILABLE:
 		if (now < held->end_us)
 			world_fail(world, "d%d: %.6s was lost %lld us before its end",
-				   daemon->index, lock->string, (long long)(held->end_us - now));
+				   daemon->index, lock->token, (long long)(held->end_us - now));
 		/* After EXPIRING, the holder may have shortened the lease. */
 		if (held->live && held->notified_end_us < held->end_us &&
 		    world->now_us - daemon->resumed_us > 0)
 			world_fail(world, "d%d: %.6s was lost without EXPIRING", daemon->index,
-				   lock->string);
+				   lock->token);
 		/*
 		 * A lock with `renew` must not end if the store answers, and if there was time:
 		 * finding a slot may have taken most of the lease.
@@ -53,17 +53,17 @@ void oracle_lost(struct daemon *daemon, const struct lock *lock, enum lost_reaso
 		    world->now_us - held->granted_us >= lock->lease.ttl_us / 3 &&
 		    oracle_is_clear(daemon, 2 * lock->lease.ttl_us) &&
 		    nodes_of_lock_are_clear(held, 2 * lock->lease.ttl_us, CLOCK_NEVER))
-			world_fail(world, "d%d: %.6s was not renewed", daemon->index, lock->string);
+			world_fail(world, "d%d: %.6s was not renewed", daemon->index, lock->token);
 		break;
 	case LOST_REPLACED:
 		/* If the store lost the value, a late ACQUIRE may have stored it again. */
 		if (!held->vanished && !held->partly_lost &&
 		    world_stands_as(world, held->at_key, held->value))
-			world_fail(world, "d%d: %.6s is not replaced", daemon->index, lock->string);
+			world_fail(world, "d%d: %.6s is not replaced", daemon->index, lock->token);
 		break;
 	case LOST_BROKEN:
 		if (!world->traits.breaks)
-			world_fail(world, "d%d: nobody broke %.6s", daemon->index, lock->string);
+			world_fail(world, "d%d: nobody broke %.6s", daemon->index, lock->token);
 		/*
 		 * A BREAK also ends the hold, even of a lock that was acquired while the BREAK was
 		 * open.
@@ -79,7 +79,7 @@ void oracle_lost(struct daemon *daemon, const struct lock *lock, enum lost_reaso
 	case LOST_RELEASED:
 	case N_LOST_REASONS:
 		world_fail(world, "d%d: nobody released %.6s elsewhere", daemon->index,
-			   lock->string);
+			   lock->token);
 	}
 	oracle_end_and_forget(held);
 }
@@ -105,7 +105,7 @@ static void check_notice(struct sim_lock *held, int64_t left_us)
 
 	if (late_us > slack_us && world->now_us - held->changed_us > slack_us &&
 	    world->now_us - daemon->resumed_us > slack_us && !daemon->frozen)
-		world_fail(world, "d%d: EXPIRING %.6s is %lld us late", daemon->index, held->string,
+		world_fail(world, "d%d: EXPIRING %.6s is %lld us late", daemon->index, held->token,
 			   (long long)late_us);
 }
 
@@ -113,20 +113,20 @@ static void check_notice(struct sim_lock *held, int64_t left_us)
 void oracle_expiring(struct daemon *daemon, const struct lock *lock, int64_t left_ms)
 {
 	struct world *world = daemon->world;
-	struct sim_lock *held = oracle_find(world, lock->string);
+	struct sim_lock *held = oracle_find(world, lock->token);
 	int64_t left;
 
-	TRACE(world, "d%d: EXPIRING %t in %d ms", daemon->index, trace_tag(lock->string), left_ms);
+	TRACE(world, "d%d: EXPIRING %t in %d ms", daemon->index, trace_tag(lock->token), left_ms);
 	if (!held || held->daemon != daemon || !held->known)
 		world_fail(world, "d%d: EXPIRING of a lock that nobody has", daemon->index);
 	note_end(held, local_now(daemon) + lock_left_us(lock));
 	left = held->end_us - local_now(daemon);
 	if (left > lease_notice_us(&lock->lease) + MS)
 		world_fail(world, "d%d: EXPIRING %.6s, and %lld us are left", daemon->index,
-			   lock->string, (long long)left);
+			   lock->token, (long long)left);
 	check_notice(held, left);
 	if (held->notified_end_us == held->end_us && !held->may_be_notified_again)
-		world_fail(world, "d%d: EXPIRING %.6s twice", daemon->index, lock->string);
+		world_fail(world, "d%d: EXPIRING %.6s twice", daemon->index, lock->token);
 	held->notified_end_us = held->end_us;
 	held->may_be_notified_again = false;
 	if (left_ms > left / MS || left_ms < left / MS - 1 || left_ms < 0)
@@ -139,7 +139,7 @@ static bool is_gone_quietly(struct sim_lock *held)
 {
 	struct mutex *mutex = table_peek(held->daemon->table, mutex_word(held->mutex),
 					 strlen(mutex_word(held->mutex)));
-	const struct lock *lock = mutex ? mutex_find_lock(mutex, held->string) : NULL;
+	const struct lock *lock = mutex ? mutex_find_lock(mutex, held->token) : NULL;
 
 	if (!lock)
 		return true;
@@ -191,7 +191,7 @@ void oracle_leases(struct daemon *daemon, bool end_of_turn)
 		}
 		if (now >= held->end_us && (held->live || held->client))
 			world_fail(world, "d%d: %.6s ended %lld us ago and nobody was told",
-				   daemon->index, held->string, (long long)(now - held->end_us));
+				   daemon->index, held->token, (long long)(now - held->end_us));
 	}
 }
 
@@ -216,7 +216,7 @@ void oracle_check_comparisons(struct daemon *daemon)
 		    nodes_of_lock_are_clear(held, 2 * SECOND, held->compared_us) &&
 		    world->now_us - held->compared_us > by)
 			world_fail(world, "d%d: %.6s was last compared %lld ms ago", daemon->index,
-				   held->string,
+				   held->token,
 				   (long long)((world->now_us - held->compared_us) / MS));
 	}
 }

@@ -38,18 +38,18 @@ void oracle_requested(struct sim_request *request)
 		request->queued_behind |= other->request.kind == REQUEST_ACQUIRE;
 		request->n_extends += other->request.kind == REQUEST_EXTEND;
 		request->others += other->request.kind == REQUEST_RELEASE &&
-				   !strcmp(other->request.string, request->request.string);
+				   !strcmp(other->request.token, request->request.token);
 	}
-	if (request->request.string[0]) {
-		request->dead = strings_have(&daemon->dead, request->request.string);
-		held = oracle_find(world, request->request.string);
+	if (request->request.token[0]) {
+		request->dead = strings_have(&daemon->dead, request->request.token);
+		held = oracle_find(world, request->request.token);
 		if (held && held->key == request->key)
 			request->at_key = held->at_key;
 		for (unsigned slot = 1; slot <= MAX_SLOTS && !request->stood; slot++) {
 			const int at_key = slot_key(request->key, slot);
 
 			request->stood =
-				world_stands_anywhere(world, at_key, request->request.string);
+				world_stands_anywhere(world, at_key, request->request.token);
 			request->at_key = request->stood ? at_key : request->at_key;
 		}
 		/* A late command may store a removed value in another slot. */
@@ -64,7 +64,7 @@ void oracle_requested(struct sim_request *request)
 	}
 	TRACE(world, "d%d: asked to %s %s %t, wait %d", daemon->index,
 	      (intptr_t)words[request->request.kind], (intptr_t)mutex_word(request->mutex),
-	      trace_tag(request->request.string), request->request.wait_us);
+	      trace_tag(request->request.token), request->request.wait_us);
 }
 
 void oracle_found(struct world *world, int daemon, const char *value)
@@ -73,7 +73,7 @@ void oracle_found(struct world *world, int daemon, const char *value)
 
 	for (int i = 0; i < world->traits.n_daemons; i++) {
 		TAILQ_FOREACH (request, &world->daemons[i].requests, entry) {
-			if (strcmp(request->request.string, value) != 0)
+			if (strcmp(request->request.token, value) != 0)
 				continue;
 			request->found = true;
 			request->found_here |= i == daemon;
@@ -271,13 +271,13 @@ static void check_release(struct sim_request *request)
 	struct daemon *daemon = request->daemon;
 	struct world *world = daemon->world;
 	/* Not since later: a late command may store the value again, and the daemon removes it. */
-	const bool stands = world_stood_as(world, request->at_key, request->request.string,
-					   request->arrived_us);
+	const bool stands =
+		world_stood_as(world, request->at_key, request->request.token, request->arrived_us);
 
 	if (request->request.outcome == OUTCOME_OK) {
 		if (stands)
 			world_fail(world, "d%d: RELEASE %.6s was answered OK and it stands",
-				   daemon->index, request->request.string);
+				   daemon->index, request->request.token);
 		/* A RELEASE that was sent before an upgrade may have removed the value. */
 		if (request->was)
 			return;
@@ -286,27 +286,27 @@ static void check_release(struct sim_request *request)
 		    (!world->traits.n_nodes ||
 		     nodes_are_clear(daemon, world->now_us - request->arrived_us)))
 			world_fail(world, "d%d: RELEASE %.6s was answered OK after its loss",
-				   daemon->index, request->request.string);
+				   daemon->index, request->request.token);
 		if (request->wrong || (!request->was_live && !request->was_orphaned &&
 				       !request->stood && !request->found && !request->others))
 			world_fail(world, "d%d: RELEASE %.6s was answered OK and was not held",
-				   daemon->index, request->request.string);
+				   daemon->index, request->request.token);
 	} else if (request->request.outcome == OUTCOME_UNLOCK_FAIL) {
 		/* With nodes, one may have lost the value, and another may get it late. */
 		if (stands && request->was_live && !request->astray &&
 		    !(world->traits.n_nodes && (world->traits.data_loss || world->traits.breaks)))
 			world_fail(world, "d%d: RELEASE %.6s failed and it stands", daemon->index,
-				   request->request.string);
+				   request->request.token);
 		if (request->found_here && request->was_live && !request->others &&
 		    !world->traits.n_nodes)
 			world_fail(world, "d%d: RELEASE %.6s failed, but has removed it",
-				   daemon->index, request->request.string);
+				   daemon->index, request->request.token);
 	}
 }
 
-static void note_extended(struct world *world, const char *string)
+static void note_extended(struct world *world, const char *token)
 {
-	struct sim_lock *held = oracle_find(world, string);
+	struct sim_lock *held = oracle_find(world, token);
 
 	if (held)
 		held->may_be_notified_again = true;
@@ -317,19 +317,19 @@ static void check_extend(struct sim_request *request)
 {
 	struct daemon *daemon = request->daemon;
 	struct world *world = daemon->world;
-	struct sim_lock *held = oracle_find(world, request->request.string);
+	struct sim_lock *held = oracle_find(world, request->request.token);
 
 	if (request->request.outcome == OUTCOME_OK) {
 		/* The lock may have been released since, before the answer was delivered. */
 		if ((!request->was_live && !request->was_orphaned) ||
 		    request->request.ttl_left_ms < 0)
 			world_fail(world, "d%d: EXTEND %.6s was answered OK and was not held",
-				   daemon->index, request->request.string);
+				   daemon->index, request->request.token);
 	} else if (request->request.outcome == OUTCOME_UNLOCK_FAIL) {
 		if (held && held->live && held->known && request->was_live &&
 		    held->daemon == daemon)
 			world_fail(world, "d%d: EXTEND %.6s failed and it is held", daemon->index,
-				   request->request.string);
+				   request->request.token);
 	}
 }
 
@@ -438,7 +438,7 @@ static void check_broken(const struct sim_request *request)
 		if (held->key == request->key && held->live && held->known && held->lock &&
 		    held->vanished)
 			world_fail(daemon->world, "d%d: %.6s was broken, and is held on",
-				   daemon->index, held->string);
+				   daemon->index, held->token);
 	}
 }
 
@@ -456,7 +456,7 @@ static void check_reason(const struct sim_request *request)
 			world_fail(world, "d%d: unavailable, and does not say why", daemon->index);
 		/* A daemon does not remember the strings of others, so it does not try again. */
 		if (request->request.kind == REQUEST_RELEASE && request->of_other)
-			strings_add(&world->left, request->request.string);
+			strings_add(&world->left, request->request.token);
 		if (world->traits.faultless && !request->moved &&
 		    request->reloads == daemon->reloads && !is_short_of_time(request) && !died)
 			world_fail(world, "d%d: says unavailable, but nothing is wrong: %s",
@@ -515,8 +515,8 @@ void oracle_answered(struct sim_request *request)
 
 	TRACE(daemon->world, "d%d: answers kind %d for %s: %s %t", daemon->index, base->kind,
 	      (intptr_t)mutex_word(request->mutex), (intptr_t)words[base->outcome],
-	      trace_tag(base->kind == REQUEST_ACQUIRE && base->lock && ok ? base->lock->string
-									  : base->string));
+	      trace_tag(base->kind == REQUEST_ACQUIRE && base->lock && ok ? base->lock->token
+									  : base->token));
 	if (base->kind == REQUEST_ACQUIRE && !base->options.shared && request->wait_us)
 		daemon->writer_left_us[request->key] = daemon->world->now_us;
 	oracle_check_latency(request, true);
@@ -526,7 +526,7 @@ void oracle_answered(struct sim_request *request)
 	if (base->kind == REQUEST_ACQUIRE)
 		oracle_order_answered(request);
 	if (base->kind == REQUEST_EXTEND && ok)
-		note_extended(daemon->world, base->string);
+		note_extended(daemon->world, base->token);
 	/* A mutex that was moved by a reload has used two keys. */
 	if (request->moved || request->reloads != daemon->reloads)
 		return;

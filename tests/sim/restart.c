@@ -74,7 +74,7 @@ static void act_later(struct survivor *survivor)
 static void on_lost(struct holder *holder, const struct lock *lock, enum lost_reason reason)
 {
 	struct daemon *daemon = container_of(holder, struct survivor, session)->daemon;
-	struct sim_lock *held = oracle_find(daemon->world, lock->string);
+	struct sim_lock *held = oracle_find(daemon->world, lock->token);
 
 	/* The oracle notices the other losses when the lock is gone. */
 	if (held && reason == LOST_SHUTDOWN)
@@ -91,11 +91,11 @@ static void resume(struct survivor *survivor, struct sim_lock *held)
 	static const struct holder_class survivor_class = {on_lost, on_expiring, NULL};
 	struct daemon *daemon = survivor->daemon;
 	const struct mutex *mutex = daemon_mutex(daemon, held->mutex);
-	struct lock *lock = (struct lock *)mutex_find_lock(mutex, held->string);
+	struct lock *lock = (struct lock *)mutex_find_lock(mutex, held->token);
 
 	holder_init(&survivor->session, &survivor_class, HOLDER_CONNECTION);
 	survivor->session.proof = ++daemon->world->n_proofs;
-	TRACE(daemon->world, "d%d: %t is resumed", daemon->index, trace_tag(held->string));
+	TRACE(daemon->world, "d%d: %t is resumed", daemon->index, trace_tag(held->token));
 	if (!lock || !lock_resume(lock, &survivor->session, &survivor->credentials)) {
 		restart_check_dropped(held);
 		return;
@@ -111,7 +111,7 @@ static bool die(struct survivor *survivor, struct sim_lock *held)
 
 	if (held) {
 		TRACE(daemon->world, "d%d: the survivor with %t ends", daemon->index,
-		      trace_tag(held->string));
+		      trace_tag(held->token));
 		held->died_us = daemon->world->now_us;
 		if (survivor->is_connected)
 			oracle_end_and_forget(held);
@@ -149,7 +149,7 @@ static void survive(struct sim_lock *held)
 	survivor->daemon = survivor->event.daemon = held->daemon;
 	survivor->event.run = survivor_acts;
 	survivor->credentials = held->lock->credentials;
-	memcpy(survivor->token, held->string, TOKEN_SIZE);
+	memcpy(survivor->token, held->token, TOKEN_SIZE);
 	LIST_INSERT_HEAD(&held->daemon->survivors, survivor, entry);
 	held->has_survived = true;
 	held->owner = NULL;
@@ -256,7 +256,7 @@ void restart_check_dropped(const struct sim_lock *held)
 	if (held->has_survived && oracle_relies_on(held) && !world->traits.breaks &&
 	    !restart_is_overdue(held))
 		world_fail(world, "d%d: %.6s was taken from a living holder", daemon->index,
-			   held->string);
+			   held->token);
 }
 
 void restart_check_dead(const struct daemon *daemon)
@@ -269,7 +269,7 @@ void restart_check_dead(const struct daemon *daemon)
 		if (held->known && held->died_us && !daemon->frozen &&
 		    world->now_us > max_us(held->died_us, awake_us) + 1020 * MS)
 			world_fail(world, "d%d: %.6s outlives its dead holder", daemon->index,
-				   held->string);
+				   held->token);
 }
 
 void restart_check_grant(const struct sim_request *request)

@@ -80,7 +80,7 @@ const char *key_left(struct world *world, const struct sim_key *key, int at_key)
 		if (!oracle_nobody_holds(world, at_key, member->value))
 			return member->value;
 	}
-	/* A resting string, `~...`, expires by itself. */
+	/* A resting token, `~...`, expires by itself. */
 	return key->stands && !key->foreign && *key->value != '~' &&
 			       !oracle_nobody_holds(world, at_key, key->value)
 		       ? key->value

@@ -10,11 +10,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-int64_t trace_tag(const char *string)
+int64_t trace_tag(const char *token)
 {
 	int64_t tag = 0;
 
-	memcpy(&tag, string, strnlen(string, 6));
+	memcpy(&tag, token, strnlen(token, 6));
 	return tag;
 }
 

@@ -149,7 +149,7 @@ static void request_again(struct names *names, struct sim_request *old)
 		.no_rest = base->no_rest,
 		.slot_no = base->slot_no,
 	};
-	memcpy(request->request.string, base->string, TOKEN_SIZE);
+	memcpy(request->request.token, base->token, TOKEN_SIZE);
 	if (base->owner && base->owner->kind == HOLDER_NOBODY)
 		request->of_nobody = true;
 	if (old->client && old->client->acquire == old)
@@ -165,13 +165,13 @@ static void find_locks(struct daemon *daemon)
 	TAILQ_FOREACH (held, &daemon->locks, daemon_entry) {
 		const char *word = mutex_word(held->mutex);
 		struct mutex *mutex = table_peek(daemon->table, word, strlen(word));
-		const struct lock *lock = mutex ? mutex_find_lock(mutex, held->string) : NULL;
+		const struct lock *lock = mutex ? mutex_find_lock(mutex, held->token) : NULL;
 
 		if (!held->known)
 			continue;
 		if (!lock)
 			world_fail(daemon->world, "d%d: %.6s was lost over an upgrade",
-				   daemon->index, held->string);
+				   daemon->index, held->token);
 		if (held->lock)
 			held->lock = lock;
 	}

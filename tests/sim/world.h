@@ -80,11 +80,11 @@ struct trace_entry {
 
 /*
  * Records what happens, to be printed after a failure, or at once with --trace. In `format`, %d is
- * an integer, %s a string constant, and %t the beginning of a token, made by trace_tag().
+ * an integer, %s a token constant, and %t the beginning of a token, made by trace_tag().
  */
 void trace_note(struct world *world, const char *format, int64_t a, int64_t b, int64_t c, int64_t d,
 		int64_t e);
-int64_t trace_tag(const char *string);
+int64_t trace_tag(const char *token);
 void trace_dump(struct world *world);
 
 #define TRACE_PICK(_1, _2, _3, _4, _5, _6, name, ...) name
@@ -114,7 +114,7 @@ struct sim_lock {
 	int mutex, key;
 	int at_key; /* the key of its slot */
 	bool shared;
-	char string[TOKEN_SIZE];
+	char token[TOKEN_SIZE];
 	char value[TOKEN_SIZE]; /* the value of its slot in the store */
 	struct client *client;	/* its session is notified; NULL: it has ended */
 	/* The lock ends with this client's connection or process; NULL: with neither. */
@@ -244,15 +244,15 @@ struct sim_server {
 	struct event event;	 /* the end of the present fault */
 };
 
-/* ------------------------------------------------------------------ strings */
-struct strings {
+/* ------------------------------------------------------------------ tokens */
+struct tokens {
 	char (*list)[TOKEN_SIZE];
 	size_t n;
 };
 
-void strings_add(struct strings *strings, const char *string);
-bool strings_have(const struct strings *strings, const char *string);
-void strings_deinit(struct strings *strings);
+void strings_add(struct tokens *tokens, const char *token);
+bool strings_have(const struct tokens *tokens, const char *token);
+void strings_deinit(struct tokens *tokens);
 
 /* ------------------------------------------------------------------ daemons and clients */
 struct sim_request {
@@ -264,7 +264,7 @@ struct sim_request {
 	struct client *client;
 	struct client *owner;
 	int mutex, key;
-	/* RELEASE, EXTEND: the key of the slot that has the string, as far as known. */
+	/* RELEASE, EXTEND: the key of the slot that has the token, as far as known. */
 	int at_key;
 	int64_t arrived_us; /* true time */
 	int64_t first_us;   /* since when it is the first waiter of its daemon; 0: it is not */
@@ -277,14 +277,14 @@ struct sim_request {
 	bool queued_behind; /* other ACQUIREs were open when it came */
 	int n_extends;	    /* EXTEND: number of others for the mutex that were open when it came */
 	bool of_other;	    /* RELEASE: this daemon did not grant the lock */
-	bool stood;	    /* RELEASE: the store had the string when it came */
+	bool stood;	    /* RELEASE: the store had the token when it came */
 	bool astray;	    /* ... but in another slot than the lock was granted for */
 	bool dead;	    /* RELEASE: the daemon had already reported the loss of the lock */
-	bool found;	    /* RELEASE: a server had the string after it came, and removed it */
+	bool found;	    /* RELEASE: a server had the token after it came, and removed it */
 	bool found_here;    /* ... for a command of this daemon */
 	bool was_live;	    /* RELEASE, EXTEND: the lock was held when it came */
 	bool was_orphaned;  /* its holder had died, which the daemon had not noticed yet */
-	bool wrong;	    /* RELEASE, EXTEND: the string was made up */
+	bool wrong;	    /* RELEASE, EXTEND: the token was made up */
 	bool moved;	    /* the mutex is not yet where the last reload wants it */
 	bool outdated;	    /* when it came, its daemon believed in a lock that was over */
 	bool owned_by_process;
@@ -297,7 +297,7 @@ struct sim_request {
 	/* How often each daemon has acquired the mutex for a request that came after this one. */
 	unsigned n_overtaken[MAX_DAEMONS];
 	int64_t hung_up_us, cancelled_us; /* -1: it did not */
-	unsigned others;		  /* RELEASE: number of other open RELEASEs of the string */
+	unsigned others;		  /* RELEASE: number of other open RELEASEs of the token */
 	TAILQ_ENTRY(sim_request) entry;
 };
 
@@ -331,7 +331,7 @@ struct client {
 struct journal_cell {
 	bool used, granted, shared;
 	char value[TOKEN_SIZE];
-	char string[TOKEN_SIZE];
+	char token[TOKEN_SIZE];
 	char parent[TOKEN_SIZE]; /* of a child lock: its parent's token; else empty */
 	int mutex;
 	enum holder_kind kind;
@@ -386,7 +386,7 @@ struct daemon {
 	struct upgrade *upgrade; /* the next upgrade, which writes ahead; NULL: none is begun */
 	int64_t trouble_us;	 /* when its way to the store was last disturbed */
 	unsigned n_born;	 /* number of processes so far */
-	struct strings dead;	 /* locks whose loss this process has reported */
+	struct tokens dead;	 /* locks whose loss this process has reported */
 	TAILQ_HEAD(, event) inbox;
 	struct event turn, wake, life;
 	int64_t wake_local_us; /* the time for which `wake` is set */
@@ -468,11 +468,11 @@ struct world {
 	bool calm;   /* there are no more faults: everything has to come to rest */
 	bool ending; /* daemons that stop do not start again */
 	/* Values that others than their daemon deleted, on any server. */
-	struct strings vanished;
-	struct strings lost;	/* values that a node lost */
-	struct strings expired; /* values that expired on a node */
+	struct tokens vanished;
+	struct tokens lost;    /* values that a node lost */
+	struct tokens expired; /* values that expired on a node */
 	/* Values that may stay: their RELEASE by another daemon was answered UNAVAILABLE. */
-	struct strings left;
+	struct tokens left;
 	char released[TOKEN_SIZE]; /* a lock whose holder has to be notified now */
 	uint64_t n_proofs;
 	uint64_t n_order_events;
@@ -647,7 +647,7 @@ void oracle_end(struct sim_lock *held);
 void oracle_forget(struct sim_lock *held);
 /* Calls oracle_end(), and oracle_forget() if the daemon knows the lock. */
 void oracle_end_and_forget(struct sim_lock *held);
-struct sim_lock *oracle_find(struct world *world, const char *string);
+struct sim_lock *oracle_find(struct world *world, const char *token);
 void oracle_lost(struct daemon *daemon, const struct lock *lock, enum lost_reason reason);
 void oracle_expiring(struct daemon *daemon, const struct lock *lock, int64_t left_ms);
 /* Called after table_tick(), and at the end of a turn. */

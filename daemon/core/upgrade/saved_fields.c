@@ -56,7 +56,7 @@ static const struct record_row credentials_rows[] = {
 };
 
 const struct record_row lock_rows[] = {
-	RECORD_TEXT(struct lock, string, "string"),
+	RECORD_TEXT(struct lock, token, "string"),
 	TOTAL(struct lock, fence, "fence"),
 	RECORD_PART(struct lock, lease, lease_rows),
 	RECORD_FLAG(struct lock, renew, "renew"),
@@ -246,7 +246,7 @@ const struct record_row pending_rows[] = {
 	RECORD_PART(struct pending, failure, failure_rows),
 	/* No row: tasks, renewals, onlookers. Cleanups and requests have their own records. */
 	/* No row: guard. The first host of the queue also checks the key when a turn ends. */
-	/* No row: strings, n_tasks. They are set while the tasks are loaded. */
+	/* No row: tokens, n_tasks. They are set while the tasks are loaded. */
 	/* No row: inspection, onlooking, onlook_us, n_onlookers. Set when requests start. */
 	RECORD_ROWS_END,
 };

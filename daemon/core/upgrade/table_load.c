@@ -77,13 +77,13 @@ static int64_t get_moment(const struct table_loader *load, const char *key)
 }
 
 /* Is the text a token, or empty? */
-static bool is_token(const char *string)
+static bool is_token(const char *token)
 {
-	return !*string || strlen(string) == TOKEN_LEN;
+	return !*token || strlen(token) == TOKEN_LEN;
 }
 
 /* Reads a token. Return: false: it is missing or malformed */
-static bool get_string(const struct table_loader *load, const char *key, char out[TOKEN_SIZE])
+static bool get_token(const struct table_loader *load, const char *key, char out[TOKEN_SIZE])
 {
 	return record_copy_text(load->record, key, out, TOKEN_SIZE) && strlen(out) == TOKEN_LEN;
 }
@@ -381,7 +381,7 @@ static struct lock *get_parent(const struct table_loader *load)
 {
 	char token[TOKEN_SIZE];
 	struct lock *parent =
-		get_string(load, "parent", token) ? mutex_lock_of(load->mutex, token) : NULL;
+		get_token(load, "parent", token) ? mutex_lock_of(load->mutex, token) : NULL;
 
 	return parent && lock_depth(parent) < NEST_DEPTH_MAX ? parent : NULL;
 }
@@ -404,7 +404,7 @@ static bool load_lock(struct table_loader *load)
 	if (flag(load, "ended") && (owner->kind != HOLDER_NOBODY || acquirer))
 		return refuse(load, "released or lost lock still has a holder");
 	lock = xcalloc(1, sizeof(*lock));
-	if (record_get_rows(load->record, lock_rows, lock) || strlen(lock->string) != TOKEN_LEN) {
+	if (record_get_rows(load->record, lock_rows, lock) || strlen(lock->token) != TOKEN_LEN) {
 		free(lock->note);
 		free(lock);
 		return refuse(load, "malformed token or note in a lock");
@@ -477,13 +477,13 @@ static bool load_turn(struct table_loader *load)
 static bool load_placeholder(struct table_loader *load)
 {
 	struct placeholder saved = {.request.credentials.uid = (uid_t)get(load, "uid", UINT32_MAX)};
-	char string[TOKEN_SIZE];
+	char token[TOKEN_SIZE];
 	const bool is_valid = !record_get_rows(load->record, placeholder_rows, &saved);
 
 	saved.request.options.shared = flag(load, "shared");
 	saved.request.state = flag(load, "queued") ? REQUEST_WAITING : REQUEST_IDLE;
-	if (get_string(load, "string", string))
-		saved.lock = mutex_lock_of(load->mutex, string);
+	if (get_token(load, "string", token))
+		saved.lock = mutex_lock_of(load->mutex, token);
 	if (is_valid)
 		placeholder_restore(load->mutex, &saved, get(load, "due_us", INT64_MAX));
 	free(saved.note);
@@ -512,7 +512,7 @@ static bool load_cleanup(struct table_loader *load)
 	struct store_op *op;
 	struct lock_request *request = NULL;
 
-	if (!get_section(load, "place") || !get_string(load, "value", claim.value))
+	if (!get_section(load, "place") || !get_token(load, "value", claim.value))
 		return refuse(load, "missing section or value in cleanup record");
 	if (record_has(load->record, "ask")) {
 		request = get_request(load, "ask");
@@ -530,7 +530,7 @@ static bool load_cleanup(struct table_loader *load)
 	key_set_address(task->key_set, op, 0);
 	op->ttl_ms = get(load, "op_ttl_ms", TTL_MAX_MS);
 	if (task->hold_until_us) {
-		if (!get_string(load, "next", op->next) || *op->next != '~')
+		if (!get_token(load, "next", op->next) || *op->next != '~')
 			return refuse(load, "missing cooldown value in cleanup record");
 		op->verb = STORE_COOLDOWN;
 		key_set_address(task->key_set, op, (unsigned)get(load, "at_slot", STORE_SLOTS_MAX));
@@ -551,11 +551,11 @@ static bool load_cleanup(struct table_loader *load)
 
 static bool load_dead(struct table_loader *load)
 {
-	char string[TOKEN_SIZE];
+	char token[TOKEN_SIZE];
 
-	if (!get_string(load, "value", string))
+	if (!get_token(load, "value", token))
 		return refuse(load, "invalid token in revocation record");
-	cleanup_note_revoked(load->mutex, string, get(load, "until_us", TIME_MAX));
+	cleanup_note_revoked(load->mutex, token, get(load, "until_us", TIME_MAX));
 	return true;
 }
 

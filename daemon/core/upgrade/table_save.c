@@ -280,7 +280,7 @@ static void save_lock(struct table_saver *save, const struct lock *lock)
 	put_holder(save, "owner", lock->owner);
 	put_holder(save, "acquirer", lock->acquirer);
 	if (lock->parent) {
-		record_put_text(w, "parent", lock->parent->string);
+		record_put_text(w, "parent", lock->parent->token);
 		record_put_number(w, "shared", lock->shared);
 	}
 	if (lock->ended) {
@@ -305,7 +305,7 @@ static void save_waiter(struct table_saver *save, const struct lock_request *req
 	if (!begin_request(save, "waiter", request))
 		return;
 	if (request->parent)
-		record_put_text(w, "parent", request->parent->string);
+		record_put_text(w, "parent", request->parent->token);
 	record_put_number(w, "round", request->round);
 	record_put_number(w, "contested",
 			  queue_was_contested(&request->mutex->pending->queue, request));
@@ -340,7 +340,7 @@ static void save_placeholder(struct record_writer *w, const struct lock_request 
 	record_begin(w, "stand_in");
 	record_put_rows(w, placeholder_rows, placeholder);
 	if (placeholder->lock)
-		record_put_text(w, "string", placeholder->lock->string);
+		record_put_text(w, "string", placeholder->lock->token);
 	record_put_number(w, "uid", request->credentials.uid);
 	record_put_number(w, "shared", request->options.shared);
 	record_put_number(w, "queued", request->state == REQUEST_WAITING);
