@@ -52,7 +52,7 @@ void server_drain(struct server *server, bool drain);
 /* Runs the event loop until the daemon has stopped. */
 void server_run(struct server *server);
 
-/* Does the server have a client, a lock, a waiter, or a mutex that rests? */
+/* Does the server have a client, a lock, a waiter, or a mutex in cooldown? */
 bool server_is_used(struct server *server);
 /* How many clients were accepted so far. */
 uint64_t server_n_accepted(const struct server *server);

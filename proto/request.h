@@ -36,15 +36,15 @@ struct request {
 	bool resume;	   /* HELLO: resume=yes */
 	/* ACQUIRE, WAIT: the tokens of enclosing locks, innermost first, with commas; or empty */
 	struct span parents;
-	bool nest;	 /* ACQUIRE: meaningful only if it was given */
-	int64_t job_pid; /* ACQUIRE: from job=pid:<n>; REQUEST_JOB_PIDFD; 0: no process is named */
-	bool no_rest;	 /* RELEASE: rest=no */
-	int64_t slot;	 /* BREAK: 1 to PROTO_SLOTS_MAX; 0 when not given */
-	int64_t place;	 /* QUEUE: the first place to list; DEQUEUE; 0 when not given */
-	bool all_hosts;	 /* LIST, QUEUE: hosts=all */
-	int64_t n_slots; /* SLOTS: 1 to PROTO_SLOTS_MAX; 0 when not given */
-	int64_t before;	 /* LOG: only entries before this one; 0 when not given */
-	int64_t status;	 /* JOB: 0 to 255 */
+	bool nest;	  /* ACQUIRE: meaningful only if it was given */
+	int64_t job_pid;  /* ACQUIRE: from job=pid:<n>; REQUEST_JOB_PIDFD; 0: no process is named */
+	bool no_cooldown; /* RELEASE: rest=no */
+	int64_t slot;	  /* BREAK: 1 to PROTO_SLOTS_MAX; 0 when not given */
+	int64_t place;	  /* QUEUE: the first place to list; DEQUEUE; 0 when not given */
+	bool all_hosts;	  /* LIST, QUEUE: hosts=all */
+	int64_t n_slots;  /* SLOTS: 1 to PROTO_SLOTS_MAX; 0 when not given */
+	int64_t before;	  /* LOG: only entries before this one; 0 when not given */
+	int64_t status;	  /* JOB: 0 to 255 */
 	struct span command, dir; /* JOB: percent-encoded; empty when not given */
 	/* Must be the last members: request_parse() clears only those before them. */
 	char note[PROTO_NOTE_MAX + 1];	  /* decoded, terminated; empty when not given */

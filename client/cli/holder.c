@@ -131,14 +131,14 @@ bool info_has_slots(const struct redmutex_info *info)
 	return info->slots > 1 && info->slot <= 0;
 }
 
-bool info_rests(const struct redmutex_info *info)
+bool info_in_cooldown(const struct redmutex_info *info)
 {
 	return info->resting_ms >= 0 && info->holder == REDMUTEX_HOLDER_NONE;
 }
 
 bool info_is_held(const struct redmutex_info *info)
 {
-	return !info_rests(info) && !info_has_slots(info) &&
+	return !info_in_cooldown(info) && !info_has_slots(info) &&
 	       (info->locked == REDMUTEX_LOCKED || info->slot > 0);
 }
 
@@ -178,7 +178,7 @@ struct text silent_trouble(const struct redmutex_info *info)
 
 struct text info_state(const struct redmutex_info *info)
 {
-	if (info_rests(info))
+	if (info_in_cooldown(info))
 		return text_of("cooldown");
 	if (info->locked == REDMUTEX_LOCKED_UNKNOWN)
 		return text_of("unknown");
@@ -196,7 +196,7 @@ struct text info_holder(const struct redmutex_info *info, enum detail detail)
 	struct text text = text_of(info->mode == REDMUTEX_MODE_SHARED ? "shared" : "held"), name;
 	struct party party;
 
-	if (info_rests(info))
+	if (info_in_cooldown(info))
 		return text_of("cooling down for another %s", time_text(info->resting_ms).s);
 	if (info->locked == REDMUTEX_LOCKED_UNKNOWN)
 		return text_of("store not responding");

@@ -69,8 +69,8 @@ bool info_is_held(const struct redmutex_info *info);
 /* info_is_reserved - true for a lock that belongs to no process, as from `acquire --detach` */
 bool info_is_reserved(const struct redmutex_info *info);
 
-/* info_rests - true if the lock or slot is cooling down, without a holder */
-bool info_rests(const struct redmutex_info *info);
+/* info_in_cooldown - true if the lock or slot is cooling down, without a holder */
+bool info_in_cooldown(const struct redmutex_info *info);
 
 /* info_expires - true if the end of the lease is known, and means something to the user */
 bool info_expires(const struct redmutex_info *info);

@@ -29,7 +29,7 @@ void lock_batch_add(struct lock_batch *batch, const struct redmutex_info *item)
 		return;
 	/* The items of slots follow the item of their lock. */
 	holder = &batch->entries[batch->n - 1].holder;
-	if (holder->slot <= 0 || info_rests(holder) || item->held_ms > holder->held_ms)
+	if (holder->slot <= 0 || info_in_cooldown(holder) || item->held_ms > holder->held_ms)
 		*holder = *item;
 }
 
@@ -55,7 +55,7 @@ static const char *colour_of(const struct redmutex_info *lock)
 /* How long a job has held the lock; for anything else, how much longer it lasts. */
 static struct text time_of(const struct redmutex_info *holder)
 {
-	if (info_rests(holder))
+	if (info_in_cooldown(holder))
 		return text_of("%s left", time_text(holder->resting_ms).s);
 	if (holder->held_ms >= 0 && !info_is_reserved(holder))
 		return time_text(holder->held_ms);

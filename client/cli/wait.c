@@ -292,7 +292,7 @@ static void report_busy(const struct lock_wait *wait)
 		 info_has_slots(&info)) /* too few are free, or a waiter needs them */
 		state = text_of("is busy (%jd of %jd slots in use, %jd waiting)", info.taken,
 				info.slots, info.waiters);
-	if (info_rests(&info))
+	if (info_in_cooldown(&info))
 		print_error("'%s' %s" HINT "to end the cooldown: %s break %s%s", name, state.s,
 			    connection_command(wait->conn).s, name[0] == '-' ? "-- " : "",
 			    shell_word(names_escape(name).s).s);

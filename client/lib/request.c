@@ -135,7 +135,7 @@ static int call_write(struct redmutex *rm, struct rm_call *call, bool send)
 		.options.keep_ms = options->keep_ms,
 		.options.ticket = options->ticket,
 		.options.take = options->take == 1 ? 0 : options->take, /* older daemons lack it */
-		.no_rest = ask->no_rest && !rm->old,
+		.no_cooldown = ask->no_rest && !rm->old,
 		.slot = ask->slot,
 		.place = ask->place,
 		.n_slots = ask->n_slots,
@@ -157,13 +157,13 @@ static int call_write(struct redmutex *rm, struct rm_call *call, bool send)
 	request.given = GIVEN(WAIT, request.wait_ms != 0 || options->deadline_us != 0) |
 			GIVEN(RENEW, options->renew != 0) | GIVEN(OWNER, options->owner != 0) |
 			GIVEN(MODE, request.options.shared) | GIVEN(HOLD, options->hold_ms != 0) |
-			GIVEN(NOTE, call->note[0] != '\0') | GIVEN(REST, request.no_rest) |
+			GIVEN(NOTE, call->note[0] != '\0') | GIVEN(REST, request.no_cooldown) |
 			GIVEN(SLOT, request.slot != 0) | GIVEN(PLACE, request.place != 0) |
 			GIVEN(STOPPABLE, options->stoppable != 0) | GIVEN(HOSTS, ask->all_hosts) |
 			GIVEN(BEFORE, ask->before != 0) | GIVEN(SLOTS, ask->verb == VERB_SLOTS);
 #undef GIVEN
 	strcpy(request.note, call->note);
-	call->has_new_words = request.no_rest || (ask->verb == VERB_INFO && lock != NULL);
+	call->has_new_words = request.no_cooldown || (ask->verb == VERB_INFO && lock != NULL);
 	call->sent_us = redmutex_now_us();
 	call->has_since = request.options.since_us != 0;
 	if (send && call->since_us == 0)

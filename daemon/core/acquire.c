@@ -260,7 +260,7 @@ static void held_elsewhere(struct mutex *mutex, const struct store_op *op)
 {
 	struct wait_state *wait = &mutex_pending(mutex)->wait;
 	const int64_t now_us = mutex_now_us(mutex);
-	const bool rests = op->kind == STORE_KIND_COOLDOWN;
+	const bool cooling = op->kind == STORE_KIND_COOLDOWN;
 	/* A waiting writer blocks only shared requests, and a shared lock only exclusive ones. */
 	const bool any_mode = !op->writer_waits && op->kind != STORE_KIND_SHARED;
 	int64_t look_us;
@@ -276,9 +276,9 @@ static void held_elsewhere(struct mutex *mutex, const struct store_op *op)
 	mutex_pending(mutex)->queue.n_contested += op->acquire.contested;
 	if (mutex->n_used_slots == 0)
 		fairness_note_others(&mutex->fairness);
-	if (!rests || now_us >= wait->cooldown_until_us)
-		wait->cooldown_ended_us = 0; /* the mutex does not rest any more */
-	wait->cooldown_until_us = rests && op->pttl_ms >= 0 ? now_us + op->pttl_ms * MS_US : 0;
+	if (!cooling || now_us >= wait->cooldown_until_us)
+		wait->cooldown_ended_us = 0; /* the mutex is no longer in cooldown */
+	wait->cooldown_until_us = cooling && op->pttl_ms >= 0 ? now_us + op->pttl_ms * MS_US : 0;
 	if (mutex->section->settings.linger_ms > 0 && op->receivers != 0 &&
 	    (op->kind == STORE_KIND_LOCK || (op->kind == STORE_KIND_SHARED && !op->shared)) &&
 	    mutex->pending->queue.n_tries > 0 &&
@@ -630,7 +630,7 @@ void request_init(struct mutex *mutex, struct lock_request *request, enum reques
 	request->is_charged = request->is_pinned = false;
 	request->holder = request->found = NULL;
 	request->text[0] = '\0';
-	request->ttl_left_ms = request->resting_ms = -1;
+	request->ttl_left_ms = request->cooldown_ms = -1;
 	request->is_shared = false;
 	request->n_taken = request->n_slot_infos = 0;
 	request->slots = NULL;

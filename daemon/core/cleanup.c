@@ -118,8 +118,8 @@ static bool cleanup_is_over(const struct task *task)
 	if (task->foreign)
 		return true;
 	/*
-	 * A REST looks for the value at one slot only. A lost ACQUIRE may have stored it at another
-	 * slot, so a RELEASE has to follow, which searches all slots.
+	 * A COOLDOWN looks for the value at one slot only. A lost ACQUIRE may have stored it at
+	 * another slot, so a RELEASE has to follow, which searches all slots.
 	 */
 	if (op->verb == STORE_COOLDOWN && task->key_set->n_keys > 1 &&
 	    (task->inherited || task->unsettled_until_us))
@@ -160,7 +160,8 @@ static void cleanup_answered(struct task *task)
 		return;
 	}
 	is_over = cleanup_is_over(task);
-	/* Send REST only once. Later commands are RELEASEs, in case the value is stored again. */
+	/* Send COOLDOWN only once. Later commands are RELEASEs, in case the value is stored again.
+	 */
 	if (op->verb == STORE_COOLDOWN)
 		task_release_at_once(task);
 	if (is_over) {

@@ -328,7 +328,7 @@ static enum next_action next_without_waiter(const struct slot *slot)
  *	the claim is unwanted (see struct slot)				RELEASE
  *	the last holder may still use the lock				WAIT
  *	the lease of the claim is over					RELEASE
- *	the hold is not over, so the mutex has to rest			RELEASE
+ *	the hold is not over, so the mutex has to cool down			RELEASE
  *	a writer waits on another host					RELEASE
  *	a reload has changed the key or the slots, or the daemon stops	RELEASE
  *	the waiters of the previous daemon are still returning		RELEASE
@@ -486,7 +486,7 @@ void slot_release_lock(struct lock *lock, struct lock_request *request)
 
 	slot->mutex->table->stats.releases++;
 	lock_report_end(lock, NULL);
-	if (request && request->no_rest && !lock->parent)
+	if (request && request->no_cooldown && !lock->parent)
 		slot->claim.hold_until_us = 0;
 	if (CORE_MISTAKE(nest_children_abandoned))
 		nest_lose_children(lock, LOST_RELEASED);

@@ -46,7 +46,7 @@ void lock_run_due(struct lock *lock);
 void lock_release(struct mutex *mutex, struct lock_request *request);
 /* Handles the answer to a REPLACE. */
 void slot_replace_done(struct slot *slot);
-/* Handles the answer to a RELEASE or REST. */
+/* Handles the answer to a RELEASE or COOLDOWN. */
 void slot_release_done(struct slot *slot);
 
 #endif

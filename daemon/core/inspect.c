@@ -137,7 +137,7 @@ static void report_slots(struct mutex *mutex, const struct store_op *op, uint64_
 		request->slots[request->n_slot_infos++] = (struct slot_info){
 			.slot_no = i + 1,
 			.here = is_held_here(mutex, i + 1),
-			.resting = slot->kind == STORE_KIND_COOLDOWN,
+			.cooling = slot->kind == STORE_KIND_COOLDOWN,
 			.ttl_left_ms = slot->pttl_ms,
 			/* If memory is out, the holder is not known. */
 			.holder = slot->holder ? strdup(slot->holder) : NULL,
@@ -155,7 +155,7 @@ static void forget_found(struct lock_request *request)
 	free(request->slots);
 	request->slots = NULL;
 	request->n_slot_infos = request->n_taken = 0;
-	request->resting_ms = -1;
+	request->cooldown_ms = -1;
 	request->is_shared = false;
 }
 
@@ -200,7 +200,7 @@ static void report_found(struct task *task)
 		if (!locked)
 			continue;
 		if (op->kind == STORE_KIND_COOLDOWN)
-			request->resting_ms = op->pttl_ms >= 0 ? op->pttl_ms : 0;
+			request->cooldown_ms = op->pttl_ms >= 0 ? op->pttl_ms : 0;
 		request->is_shared = op->kind == STORE_KIND_SHARED;
 		if (request->kind == REQUEST_INFO && announced(op, taken))
 			/* If memory is out, the holder is not known. */
@@ -250,7 +250,7 @@ static bool may_linger(const struct task *task)
 	if (!op_is_answered(op) || !op->want || op->receivers == 0)
 		return false;
 	if (op->slots.n)
-		return (op->look.taken & ~op->look.resting & ~ours) &&
+		return (op->look.taken & ~op->look.cooling & ~ours) &&
 		       (op->status == STORE_HELD || wants_all_slots(task));
 	return op->status == STORE_HELD &&
 	       (op->kind == STORE_KIND_LOCK || op->kind == STORE_KIND_SHARED);

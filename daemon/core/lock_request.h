@@ -49,11 +49,11 @@ enum request_state {
 
 typedef void request_done_fn(struct lock_request *request);
 
-/* A slot that is held or resting, in the answer to INFO. */
+/* A slot that is held or cooling down, in the answer to INFO. */
 struct slot_info {
 	unsigned slot_no;
 	bool here;	     /* a client of this daemon holds it */
-	bool resting;	     /* released, but closed to others until its hold is over */
+	bool cooling;	     /* released, but closed to others until its hold is over */
 	int64_t ttl_left_ms; /* -1: the key has no expiry, or it is not known */
 	char *holder;	     /* what another host announces about its holder; NULL: not known */
 };
@@ -102,7 +102,7 @@ struct lock_request {
 	 * the lease that this ACQUIRE will ask for.
 	 */
 	bool reacquires;
-	bool no_rest;		   /* RELEASE: also end the hold, so the mutex does not rest */
+	bool no_cooldown;	   /* RELEASE: also end the hold, so there is no cooldown */
 	unsigned slot_no;	   /* BREAK: only this slot; 0: all slots */
 	const struct holder *from; /* RELEASE: the session that sends it; NULL: none */
 	bool lists_hosts;	   /* INFO: ask the store for the other hosts that wait */
@@ -122,11 +122,11 @@ struct lock_request {
 	char *holder;
 	/* INFO: store_look.hosts or store_scan.keys, freed after done(); NULL: none. */
 	char *found;
-	/* EXISTS, INFO, ALREADY_LOCKED: how long the mutex still rests; -1: it does not rest. */
-	int64_t resting_ms;
+	/* EXISTS, INFO, ALREADY_LOCKED: the time left in the cooldown; -1: there is none. */
+	int64_t cooldown_ms;
 	bool is_shared;	  /* INFO: held in shared mode */
-	unsigned n_taken; /* INFO: number of slots that are held or resting */
-	/* INFO: the slots that are held or resting, ordered by number; freed after done() */
+	unsigned n_taken; /* INFO: number of slots that are held or cooling down */
+	/* INFO: the slots that are held or cooling down, ordered by number; freed after done() */
 	struct slot_info *slots;
 	unsigned n_slot_infos;
 

@@ -528,7 +528,7 @@ static int64_t next_due_us(const struct mutex *mutex)
 	int64_t due_us = min_us(watch_due_us(mutex), mutex_onlook_due_us(mutex));
 
 	due_us = min_us(due_us, host_queue_due_us(mutex));
-	/* A resting mutex of a family can be freed when its rest ends. */
+	/* A mutex of a family can be freed when its cooldown ends. */
 	if (mutex->section->family && mutex_is_cooling_down(mutex))
 		due_us = min_us(due_us, mutex->pending->wait.cooldown_until_us);
 	switch (mutex->pending->wait.state) {

@@ -225,7 +225,7 @@ static void answer_locked(struct lock_request *request)
 		request_answer(request, OUTCOME_ALREADY_LOCKED);
 		return;
 	}
-	request->resting_ms = left_us / MS_US;
+	request->cooldown_ms = left_us / MS_US;
 	if (wait->cooldown_ended_us)
 		request_answer_text(request, OUTCOME_ALREADY_LOCKED,
 				    "released %.1f s ago; cooling down for another %.1f s",

@@ -108,7 +108,7 @@ int64_t request_claim_ttl_ms(const struct mutex *mutex, const struct lock_reques
 int64_t request_hold_ms(const struct mutex *mutex, const struct lock_request *request);
 /* The deadline of a wait that begins at from_us. A try gets command_timeout_ms for the store. */
 int64_t request_due_us(const struct lock_request *request, int64_t from_us);
-/* Like request_answer(), but also says why the store failed, or how long the mutex rests. */
+/* Like request_answer(), but also says why the store failed, or how long the cooldown lasts. */
 void request_refuse(struct lock_request *request, enum outcome outcome);
 /* Refuses the tries that arrived before the last answered attempt was sent. */
 void mutex_refuse_tries(struct mutex *mutex, enum outcome outcome);

@@ -195,7 +195,7 @@ void slot_leave_behind(struct slot *slot)
 	if (slot->main.busy || slot->main.retry_us == CLOCK_NEVER || slot->release_request)
 		return;
 	slot->main.retry_us = CLOCK_NEVER;
-	/* In the state RELEASING, `next` needs no cleanup: a rest expires by itself. */
+	/* In the state RELEASING, `next` needs no cleanup: a cooldown expires by itself. */
 	if (*slot->next && slot->state != MUTEX_RELEASING)
 		slot_remove_next(slot);
 	slot->next[0] = '\0';
@@ -464,7 +464,7 @@ void slot_fill_release(struct slot *slot)
 	strcpy(op->next, slot->next);
 	/* The rest must not end early if the store's clock is fast, so add the drift. */
 	op->ttl_ms = (left_us +
-		      (CORE_MISTAKE(rest_cut_short) ? -left_us / 4 : lease_drift_us(left_us))) /
+		      (CORE_MISTAKE(cooldown_cut_short) ? -left_us / 4 : lease_drift_us(left_us))) /
 			     MS_US +
 		     1;
 }

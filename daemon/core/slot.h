@@ -92,7 +92,7 @@ bool slot_charge_lingering(struct slot *slot);
  * could make the daemon keep any number of claims while a store hangs.
  */
 void slot_charge_release(struct slot *slot);
-/* Fills in a RELEASE, or a REST if the hold is not over yet. */
+/* Fills in a RELEASE, or a COOLDOWN if the hold is not over yet. */
 void slot_fill_release(struct slot *slot);
 /* Removes a claim without locks from the store, then answers release_request. */
 void slot_start_release(struct slot *slot);

@@ -65,8 +65,8 @@ struct slot {
 	struct key_set *key_set; /* reference-counted keys of the claim; NULL: the slot is free */
 	struct claim claim;
 	/*
-	 * The new value that the open REPLACE or REST writes to the key. While a RELEASE is open:
-	 * the token that the client has released, so that a second RELEASE of this token
+	 * The new value that the open REPLACE or COOLDOWN writes to the key. While a RELEASE is
+	 * open: the token that the client has released, so that a second RELEASE of this token
 	 * fails.
 	 */
 	char next[TOKEN_SIZE];
@@ -87,7 +87,7 @@ struct slot {
 	enum mutex_state state;
 	enum fair_choice choice; /* whether a local client or another host is next */
 
-	/* The command that changes the claim: ACQUIRE, REPLACE, RELEASE or REST. */
+	/* The command that changes the claim: ACQUIRE, REPLACE, RELEASE or COOLDOWN. */
 	struct command main;
 	/* The request for which `main` was sent; NULL: that request has left the queue. */
 	struct lock_request *requester;
@@ -157,8 +157,9 @@ struct wait_state {
 	int64_t look_us;      /* ELSEWHERE: start an attempt at this moment */
 	/* Until then, tries are retried instead of being answered "locked"; 0: no such time. */
 	int64_t retry_until_us;
-	int64_t cooldown_until_us; /* the mutex rests until then; 0: it does not rest */
-	/* When this daemon released the mutex that rests now; 0: another daemon released it. */
+	int64_t cooldown_until_us; /* end of the cooldown; 0: there is none */
+	/* When this daemon released the mutex that is cooling down; 0: another daemon released it.
+	 */
 	int64_t cooldown_ended_us;
 	int64_t backoff_us; /* the pause after the next refusal by the store */
 };

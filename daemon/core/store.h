@@ -75,7 +75,7 @@ enum store_verb {
 	/* For quorums: raises the fence counter to fence.floor if it is lower. Answer: OK */
 	STORE_RAISE,
 	/*
-	 * Lets the mutex rest: replaces `value` for ttl_ms by `next`, a cooldown value, and deletes
+	 * Starts a cooldown: replaces `value` for ttl_ms by `next`, a cooldown value, and deletes
 	 * the key STORE_HOLDER. Publishes nothing. If the key already has `next`, the answer is OK
 	 * and the expiry does not change.
 	 *
@@ -139,7 +139,7 @@ struct store_queuing {
 	 *   daemon is the first host. Then it leaves the queue. The caller must also set `enter`,
 	 *   and either `shared` or writer_ms.
 	 * - RELEASE of one key gives the first host a turn, instead of publishing that it is free.
-	 * - REST tells the first host to look at the key.
+	 * - COOLDOWN tells the first host to look at the key.
 	 */
 	bool on;
 	/* ACQUIRE: enter the queue if HELD. RELEASE: enter it if hosts wait, then give the turn. */
@@ -253,7 +253,7 @@ struct store_slot {
 
 /* The answer to a LOOK. A single key counts as one slot. */
 struct store_look {
-	uint64_t taken, resting;	/* bit i - 1: slot i is taken, or rests */
+	uint64_t taken, cooling;	/* bit i - 1: slot i is taken, or cools down */
 	const struct store_slot *found; /* one for each slot; may be NULL if none is taken */
 	/*
 	 * With store_op.lists_hosts, the other hosts in the queue; NULL: none. Each has a line
@@ -285,7 +285,7 @@ struct store_op {
 	const struct store_key *key;
 	struct store_slots slots;
 	char value[TOKEN_SIZE];
-	char next[TOKEN_SIZE]; /* REPLACE, REST: the new value */
+	char next[TOKEN_SIZE]; /* REPLACE, COOLDOWN: the new value */
 	/*
 	 * `value` is a member of a shared lock. ACQUIRE adds the member: HELD if the key has an
 	 * exclusive lock, or if a writer waits and `value` is no member yet. EXTEND and CHECK are

@@ -38,7 +38,8 @@ struct task {
 	bool inherited;
 	bool answered;	  /* CLEANUP: the store has answered that the value is gone */
 	bool is_outdated; /* CLEANUP: the open command is older than a failover: repeat it */
-	/* CLEANUP: end of the hold. Until then the command is REST, and not RELEASE; 0: no hold. */
+	/* CLEANUP: end of the hold. Until then the command is COOLDOWN, and not RELEASE; 0: no
+	 * hold. */
 	int64_t hold_until_us;
 	/* INSPECT: look again until then, since a claim may be released soon; 0: look once. */
 	int64_t retry_until_us;
@@ -55,7 +56,7 @@ struct task *task_new(struct mutex *mutex, enum task_kind kind, enum store_verb 
 struct task *task_new_for_slot(struct slot *slot, enum task_kind kind, enum store_verb verb,
 			       int64_t ttl_ms);
 void task_free(struct task *task);
-/* Replaces a REST command by a RELEASE, which searches all slots for the value. */
+/* Replaces a COOLDOWN command by a RELEASE, which searches all slots for the value. */
 void task_release_at_once(struct task *task);
 void task_submit(struct task *task);
 /* Sends the command at when_us, or now if that time has passed. */

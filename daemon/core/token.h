@@ -11,7 +11,7 @@ enum { TOKEN_LEN = 44, TOKEN_SIZE = TOKEN_LEN + 1 };
 /* Writes a new random token. */
 void token_make(struct entropy *entropy, char out[TOKEN_SIZE]);
 
-/* Writes the value for the key of a resting mutex: `~` and 43 characters of a new token. */
+/* Writes the value for the key of a mutex in cooldown: `~` and 43 characters of a new token. */
 void token_make_cooldown(struct entropy *entropy, char out[TOKEN_SIZE]);
 
 /* Compares in constant time, so that a client cannot guess a token piece by piece. */

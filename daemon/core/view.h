@@ -68,7 +68,7 @@ int64_t lock_left_us(const struct lock *lock);
 /* Time left of the lock that mutex_lock() returns; 0: none. */
 int64_t mutex_lock_left_us(const struct mutex *mutex);
 unsigned mutex_n_waiters(const struct mutex *mutex);
-/* Does the mutex rest, after a client of this daemon released it? */
+/* Is the mutex cooling down, after a client of this daemon released it? */
 bool mutex_is_cooling_down(const struct mutex *mutex);
 /* When the oldest waiter arrived; CLOCK_NEVER: there is none. */
 int64_t mutex_waiting_since_us(const struct mutex *mutex);

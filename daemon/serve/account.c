@@ -131,41 +131,41 @@ void accounts_load_group(struct accounts *accounts, const struct record *record)
 		(gid_t)record_number_within(record, "gid", 0, UINT32_MAX, 0);
 }
 
-/* ------------------------------------------------------------------ rests */
+/* ------------------------------------------------------------------ cooldowns */
 
-/* A released lock still counts towards its user's limit while its mutex rests (hold=). */
-struct rest {
+/* A released lock still counts towards its user's limit while its mutex cools down (hold=). */
+struct cooldown {
 	struct account *account;
 	struct timer timer;
 };
 
-static void rest_end(struct timer *timer)
+static void cooldown_end(struct timer *timer)
 {
-	struct rest *rest = container_of(timer, struct rest, timer);
+	struct cooldown *cooldown = container_of(timer, struct cooldown, timer);
 
-	account_credit(rest->account, ACCOUNT_LOCKS, 1);
-	free(rest);
+	account_credit(cooldown->account, ACCOUNT_LOCKS, 1);
+	free(cooldown);
 }
 
 /*
- * Stops counting the locks whose rest is over. Called when a user is at its limit, and for each new
- * rest. That is often enough, so the event loop need not wake up when a rest ends.
+ * Stops counting the locks whose cooldown is over. Called when a user is at its limit, and for each
+ * new cooldown. That is often enough, so the event loop need not wake up when a cooldown ends.
  */
 static void end_cooldowns(struct accounts *accounts)
 {
-	timers_run(&accounts->rests, clock_now_us(accounts->clock), SIZE_MAX);
+	timers_run(&accounts->cooldowns, clock_now_us(accounts->clock), SIZE_MAX);
 }
 
 /* Counts one more lock towards the user's limit, until the rest ends at until_us. */
 static void account_cooldown(struct account *account, int64_t until_us)
 {
 	struct accounts *accounts = account->accounts;
-	struct rest *rest = xcalloc(1, sizeof(*rest));
+	struct cooldown *cooldown = xcalloc(1, sizeof(*cooldown));
 
 	account_charge(account, ACCOUNT_LOCKS, 1);
-	rest->account = account;
-	timer_init(&rest->timer, rest_end);
-	timer_set(&accounts->rests, &rest->timer, until_us);
+	cooldown->account = account;
+	timer_init(&cooldown->timer, cooldown_end);
+	timer_set(&accounts->cooldowns, &cooldown->timer, until_us);
 	end_cooldowns(accounts);
 }
 
@@ -173,12 +173,12 @@ void accounts_save(const struct accounts *accounts, struct record_writer *w)
 {
 	for (const struct account *account = accounts->by_uid; account; account = account->hh.next)
 		save_groups(account, w);
-	for (size_t i = 1; i <= accounts->rests.n; i++) {
-		const struct timer *timer = accounts->rests.heap[i];
+	for (size_t i = 1; i <= accounts->cooldowns.n; i++) {
+		const struct timer *timer = accounts->cooldowns.heap[i];
 
 		record_begin(w, "rest");
 		record_put_number(w, "uid",
-				  container_of(timer, const struct rest, timer)->account->uid);
+				  container_of(timer, const struct cooldown, timer)->account->uid);
 		record_put_number(w, "until_us", timer->due_us);
 		record_end(w);
 	}
@@ -268,15 +268,15 @@ static const struct ledger_class ledger_class = {
 void accounts_init(struct accounts *accounts, struct conf *const *conf, struct clock *clock)
 {
 	*accounts = (struct accounts){.ledger = {&ledger_class}, .conf = conf, .clock = clock};
-	timers_init(&accounts->rests);
+	timers_init(&accounts->cooldowns);
 }
 
 void accounts_deinit(struct accounts *accounts)
 {
 	struct account *account, *next;
 
-	timers_run(&accounts->rests, CLOCK_NEVER, SIZE_MAX);
-	timers_deinit(&accounts->rests);
+	timers_run(&accounts->cooldowns, CLOCK_NEVER, SIZE_MAX);
+	timers_deinit(&accounts->cooldowns);
 	HASH_ITER (hh, accounts->by_uid, account, next)
 		account_free(account);
 }

@@ -85,7 +85,7 @@ static bool give_back(struct call *call)
 	memset(&call->request, 0, sizeof(call->request));
 	memcpy(call->request.token, lock->token, sizeof(call->request.token));
 	call->request.done = answer_request;
-	call->request.no_rest = true;
+	call->request.no_cooldown = true;
 	call->verb = VERB_RELEASE;
 	mutex_request(lock->mutex, &call->request, REQUEST_RELEASE);
 	return true;

@@ -480,7 +480,7 @@ static void command_release(struct session *session, const struct request *reque
 		return;
 	call->request.reacquires = is_acquired_again(session, request, call);
 	call->request.from = &session->holder;
-	call->request.no_rest = request->no_rest;
+	call->request.no_cooldown = request->no_cooldown;
 	mutex_request(call->mutex, &call->request, REQUEST_RELEASE);
 }
 

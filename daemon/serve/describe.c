@@ -273,7 +273,7 @@ static const char *slots_holder(const struct mutex *mutex, const struct lock_req
 	for (unsigned i = 0; i < request->n_slot_infos; i++) {
 		if (lock_of_slot(mutex, request->slots[i].slot_no))
 			return "here";
-		if (!request->slots[i].resting)
+		if (!request->slots[i].cooling)
 			holder = "elsewhere";
 	}
 	return holder;
@@ -296,9 +296,9 @@ void describe_answer(struct session *session, struct reply_writer *w, const stru
 			reply_option_number(w, OPTION_TAKEN, request->n_taken);
 	} else if (!is_known || !request->locked) {
 		write_head(w, locked, "none", mutex);
-	} else if (request->resting_ms >= 0) {
+	} else if (request->cooldown_ms >= 0) {
 		write_head(w, locked, "none", mutex);
-		reply_option_number(w, OPTION_RESTING, request->resting_ms);
+		reply_option_number(w, OPTION_RESTING, request->cooldown_ms);
 	} else {
 		write_head(w, locked, "elsewhere", mutex);
 		write_announced(w, span_of(request->holder));
@@ -343,10 +343,10 @@ static void write_slot(struct session *session, struct span tag, const struct mu
 		write_slot_here(session, tag, lock, look->slot_no);
 		return;
 	}
-	slot_begin(session, &w, tag, mutex, look->slot_no, look->resting ? "none" : "elsewhere");
+	slot_begin(session, &w, tag, mutex, look->slot_no, look->cooling ? "none" : "elsewhere");
 	write_announced(&w, span_of(look->holder));
 	if (look->ttl_left_ms >= 0)
-		reply_option_number(&w, look->resting ? OPTION_RESTING : OPTION_TTL,
+		reply_option_number(&w, look->cooling ? OPTION_RESTING : OPTION_TTL,
 				    look->ttl_left_ms);
 	session_line_end(session, &w);
 }

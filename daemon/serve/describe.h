@@ -31,7 +31,8 @@ void describe_here(struct session *session, struct reply_writer *w, const struct
 void describe_answer(struct session *session, struct reply_writer *w, const struct mutex *mutex,
 		     const struct lock_request *request);
 
-/* Writes an ITEM line for each slot that is taken or rests. A mutex without slots has none. */
+/* Writes an ITEM line for each slot that is taken or cooling down. A mutex without slots has none.
+ */
 void describe_slots(struct session *session, struct span tag, const struct mutex *mutex,
 		    const struct lock_request *request);
 
@@ -51,7 +52,7 @@ char *describe_announce(struct session *session, const char *note, bool is_renew
 
 /*
  * Does LIST show the mutex? A mutex that is configured by name is always shown. A mutex of a family
- * is shown only while it is held, waited for or resting.
+ * is shown only while it is held, waited for or cooling down.
  */
 bool describe_in_use(const struct mutex *mutex);
 

@@ -140,13 +140,13 @@ static const struct record_row request_rows[] = {
 	 * try_entry, mode_entry, newest_entry, line_node, place_node, waiter_node, user,
 	 * is_placeholder. table_save() writes what the new program needs of them.
 	 */
-	/* No row: reacquires, no_rest, slot_no, from. The core does not need them any more. */
+	/* No row: reacquires, no_cooldown, slot_no, from. The core does not need them any more. */
 	/*
 	 * No row: lists_hosts, scans, scan, found. An open INFO or QUEUE is answered without the
 	 * waiters of other hosts, and a LIST scans again.
 	 */
 	/*
-	 * No row: outcome, text, lock, locked, ttl_left_ms, holder, resting_ms, is_shared,
+	 * No row: outcome, text, lock, locked, ttl_left_ms, holder, cooldown_ms, is_shared,
 	 * n_taken, slots, n_slot_infos. They are the answer, which does not exist yet.
 	 */
 	RECORD_ROWS_END,

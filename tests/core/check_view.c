@@ -79,7 +79,7 @@ static void answer_slots(const char *host)
 	};
 
 	op->look.taken = 5;
-	op->look.resting = 4;
+	op->look.cooling = 4;
 	op->look.found = found;
 	world_answer(op, STORE_HELD);
 	OUTCOME(ra, OUTCOME_OK);
@@ -99,11 +99,11 @@ START_TEST(who_looks_hears_of_each_slot_that_is_taken)
 		ck_assert_str_eq(told.holder, "nobody");
 		ck_assert_uint_eq(told.n_slot_infos, 2);
 		ck_assert_uint_eq(told.slots[0].slot_no, 1);
-		ck_assert(told.slots[0].here && !told.slots[0].resting);
+		ck_assert(told.slots[0].here && !told.slots[0].cooling);
 		ck_assert_int_eq(told.slots[0].ttl_left_ms, 900);
 		ck_assert_str_eq(told.holders[0], "host=here");
 		ck_assert_uint_eq(told.slots[1].slot_no, 3);
-		ck_assert(!told.slots[1].here && told.slots[1].resting);
+		ck_assert(!told.slots[1].here && told.slots[1].cooling);
 		ck_assert_int_eq(told.slots[1].ttl_left_ms, 300);
 		ck_assert_str_eq(told.holders[1], host);
 		look(REQUEST_EXISTS);
@@ -135,12 +135,12 @@ START_TEST(who_finds_it_locked_hears_of_a_rest_only_while_it_rests)
 		world_acquire(&ra, &a, 0);
 		world_reply_resting(STORE_ACQUIRE, 2000);
 		OUTCOME(ra, OUTCOME_ALREADY_LOCKED);
-		ck_assert_int_eq(ra.request.resting_ms, 2000);
+		ck_assert_int_eq(ra.request.cooldown_ms, 2000);
 		ck_assert_str_eq(ra.request.text, "released; cooling down for another 2.0 s");
 		world_acquire(&ra, &a, 0);
 		world_reply(STORE_ACQUIRE, STORE_HELD);
 		OUTCOME(ra, OUTCOME_ALREADY_LOCKED);
-		ck_assert_int_eq(ra.request.resting_ms, -1);
+		ck_assert_int_eq(ra.request.cooldown_ms, -1);
 		ck_assert_str_eq(ra.request.text, "");
 		world_end();
 	}
@@ -163,11 +163,11 @@ START_TEST(who_looks_hears_of_a_rest_only_while_it_rests)
 		world_begin();
 		look(REQUEST_EXISTS);
 		world_reply_resting(STORE_LOOK, 2000);
-		ck_assert_int_eq(ra.request.resting_ms, 2000);
+		ck_assert_int_eq(ra.request.cooldown_ms, 2000);
 		look(REQUEST_EXISTS);
 		world_expect(STORE_LOOK)->pttl_ms = 2000;
 		world_reply(STORE_LOOK, STORE_HELD);
-		ck_assert_int_eq(ra.request.resting_ms, -1);
+		ck_assert_int_eq(ra.request.cooldown_ms, -1);
 		world_end();
 	}
 END_TEST

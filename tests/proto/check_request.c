@@ -174,7 +174,7 @@ static const struct {
 	{"DAEMON stop", NULL, {.verb = VERB_DAEMON}},
 	{"RELEASE a b rest=no",
 	 NULL,
-	 {.verb = VERB_RELEASE, .given = GIVEN(REST), .no_rest = true}},
+	 {.verb = VERB_RELEASE, .given = GIVEN(REST), .no_cooldown = true}},
 	{"RELEASE a " LOCK_LOWER, NULL, {.verb = VERB_RELEASE}},
 	{"RELEASE a " LOCK_MIXED, NULL, {.verb = VERB_RELEASE}},
 	{"RELEASE a x", NULL, {.verb = VERB_RELEASE}},
@@ -228,7 +228,7 @@ static void assert_same(const struct request *got, const struct request *expecte
 	ck_assert_int_eq(got->job_pid, expected->job_pid);
 	ck_assert_int_eq(got->place, expected->place);
 	ck_assert_int_eq(got->n_slots, expected->n_slots);
-	ck_assert_int_eq(got->no_rest, expected->no_rest);
+	ck_assert_int_eq(got->no_cooldown, expected->no_cooldown);
 	ck_assert_uint_eq(got->slot, expected->slot);
 }
 

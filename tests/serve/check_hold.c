@@ -104,7 +104,7 @@ static void release(struct client *client, const char *name, const char *lock, c
 }
 
 /* Asserts that INFO reports a rest. Return: how long it still takes */
-static long long resting_ms(struct client *client, const char *name)
+static long long cooldown_ms(struct client *client, const char *name)
 {
 	const char *reply;
 	long long ms = -1;
@@ -117,7 +117,7 @@ static long long resting_ms(struct client *client, const char *name)
 
 static void expect_rest(struct client *client, const char *name, long long at_most_ms)
 {
-	long long ms = resting_ms(client, name);
+	long long ms = cooldown_ms(client, name);
 
 	ck_assert_int_gt(ms, 0);
 	ck_assert_int_le(ms, at_most_ms);
@@ -256,7 +256,7 @@ START_TEST(hold_seconds_holds_for_who_says_nothing_and_hold_overrides_it)
 		lock = acquire(c, "hourly hold=100000");
 		release(c, "hourly", lock, "");
 		free(lock);
-		ck_assert_int_gt(resting_ms(d, "hourly"), LONG_MS);
+		ck_assert_int_gt(cooldown_ms(d, "hourly"), LONG_MS);
 	}
 END_TEST
 
@@ -315,7 +315,7 @@ START_TEST(an_extension_does_not_change_when_it_is_over)
 		say(c, "EXTEND a %s ttl=200000", lock);
 		expect(c, "OK ttl=19*");
 		release(c, "a", lock, "");
-		ms = resting_ms(d, "a");
+		ms = cooldown_ms(d, "a");
 		ck_assert_int_gt(ms, LONG_MS / 2);
 		ck_assert_int_le(ms, LONGEST_MS);
 		free(lock);

@@ -452,7 +452,7 @@ static void see_slot(struct sim_server *server, struct server_call *call, unsign
 	call->found[i].kind = store_kind(key->value);
 	memcpy(call->holders[i], key->announce, sizeof(key->announce));
 	call->taken |= bit;
-	call->resting |= call->found[i].kind == STORE_KIND_COOLDOWN ? bit : 0;
+	call->cooling |= call->found[i].kind == STORE_KIND_COOLDOWN ? bit : 0;
 }
 
 static void execute_one(struct sim_server *server, struct server_call *call)
@@ -519,7 +519,7 @@ static void answer_slots_held(struct sim_server *server, struct server_call *cal
 {
 	call->status = STORE_HELD;
 	call->kind =
-		call->taken && call->taken == call->resting ? STORE_KIND_COOLDOWN : STORE_KIND_LOCK;
+		call->taken && call->taken == call->cooling ? STORE_KIND_COOLDOWN : STORE_KIND_LOCK;
 	for (unsigned i = 0; i < call->n_slots; i++) {
 		const struct sim_key *key = &server->keys[slot_key(call->key, i + 1)];
 		const int64_t ms = call->found[i].pttl_ms;

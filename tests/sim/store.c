@@ -245,7 +245,7 @@ static void answer(struct cmd *cmd, enum store_status status)
 			found[i].holder = *cmd->call.holders[i] ? cmd->call.holders[i] : NULL;
 		}
 		op->look.taken = cmd->call.taken;
-		op->look.resting = cmd->call.resting;
+		op->look.cooling = cmd->call.cooling;
 		op->look.found = found;
 	}
 	op->broken = cmd->call.broken[0] ? cmd->call.broken : NULL;

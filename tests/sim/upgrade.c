@@ -146,7 +146,7 @@ static void request_again(struct names *names, struct sim_request *old)
 		.reacquires = base->reacquires,
 		.options.shared = base->options.shared,
 		.options.hold_ms = base->options.hold_ms,
-		.no_rest = base->no_rest,
+		.no_cooldown = base->no_cooldown,
 		.slot_no = base->slot_no,
 	};
 	memcpy(request->request.token, base->token, TOKEN_SIZE);

@@ -326,7 +326,7 @@ static void check_answer(const struct answer *answer)
 	ck_assert_int_ge(op->contenders, -1);
 	ck_assert_int_ge(op->receivers, -1);
 	ck_assert_uint_le(op->acquire.slot_no, N_SLOT_KEYS);
-	ck_assert_uint_eq(op->look.resting & ~op->look.taken, 0);
+	ck_assert_uint_eq(op->look.cooling & ~op->look.taken, 0);
 	if (op->status >= STORE_REFUSED)
 		ck_assert_uint_gt(strlen(answer->text), 0);
 	for (const char *c = answer->text; *c; c++)

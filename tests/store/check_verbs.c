@@ -546,7 +546,7 @@ CLAIM(a_look_at_slots_tells_who_holds_each_for_how_long_and_which_rest)
 	bench_await(&bench, &answer);
 	ck_assert_int_eq(answer.op.status, STORE_GONE);
 	ck_assert_uint_eq(answer.op.look.taken, 3);
-	ck_assert_uint_eq(answer.op.look.resting, 2);
+	ck_assert_uint_eq(answer.op.look.cooling, 2);
 	ck_assert_int_gt(seen_pttl_ms[0], 50000);
 	ck_assert_int_le(seen_pttl_ms[1], 5000);
 	ck_assert_int_eq(seen_pttl_ms[2], -2);

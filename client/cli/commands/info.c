@@ -34,7 +34,8 @@ static struct text since_text(int64_t held_ms)
 
 static struct text state_text(const struct redmutex_info *info)
 {
-	if (info_has_slots(info) && !info_rests(info) && info->locked != REDMUTEX_LOCKED_UNKNOWN)
+	if (info_has_slots(info) && !info_in_cooldown(info) &&
+	    info->locked != REDMUTEX_LOCKED_UNKNOWN)
 		return text_of("%jd of %jd slots in use", info->taken > 0 ? info->taken : 0,
 			       info->slots);
 	if (!info_is_held(info))

@@ -55,7 +55,7 @@ static int judge(const char *name, const struct check_limits *limits,
 	if (info->locked == REDMUTEX_LOCKED_UNKNOWN)
 		status = CHECK_UNKNOWN;
 	else if (store_trouble(info) || silent.s[0] != '\0' ||
-		 (held_ms > limits->held_ms && !info_rests(info)))
+		 (held_ms > limits->held_ms && !info_in_cooldown(info)))
 		status = CHECK_CRITICAL;
 	else if (info->waiters > limits->waiters)
 		status = CHECK_WARNING;
@@ -71,7 +71,7 @@ static int judge(const char *name, const struct check_limits *limits,
 		text_add(&text, "; held longer than %s", time_text(limits->held_ms).s);
 	else if (status == CHECK_WARNING)
 		text_add(&text, "; more than %jd waiting", limits->waiters);
-	else if (untimed && !info_rests(info) && limits->held_ms != INT64_MAX)
+	else if (untimed && !info_in_cooldown(info) && limits->held_ms != INT64_MAX)
 		text_add(&text, "; hold time unknown");
 	return print_verdict(status, name, text.s);
 }

@@ -21,7 +21,7 @@ const char *const save_verb_words[STORE_COOLDOWN + 1] = {
 	[STORE_ACQUIRE] = "acquire",
 	[STORE_REPLACE] = "replace",
 	[STORE_RELEASE] = "release",
-	[STORE_COOLDOWN] = "release", /* sent as a REST again if the saved hold is not over */
+	[STORE_COOLDOWN] = "release", /* sent as a COOLDOWN again if the saved hold is not over */
 };
 
 const char *const save_kind_words[N_REQUEST_KINDS] = {

@@ -147,7 +147,7 @@ static struct footprint *footprint_set_by(const struct round *round, enum store_
 {
 	if (verb != STORE_ACQUIRE && !replaces(verb))
 		return NULL;
-	/* After a REPLACE or REST, an ACQUIRE gives `next` to a member that has lost it. */
+	/* After a REPLACE or COOLDOWN, an ACQUIRE gives `next` to a member that has lost it. */
 	return replaces(round->ask.verb) ? round->next_footprint : round->value_footprint;
 }
 

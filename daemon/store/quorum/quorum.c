@@ -62,10 +62,10 @@
  * lock, a daemon needs a majority of servers without such a note. So notes on a majority keep new
  * daemons out, and at least one server tells them that a client waits.
  *
- * Rests. The value of a rest replaces the value of the lock on a majority of the servers, as the
- * value of a next lock would. The core removes the old value from the other servers. A repeated
- * command does not prolong the rest: servers that lack its value get it for the remaining time
- * only. While a majority has this value, nobody can acquire the lock.
+ * Cooldowns. The value of a cooldown replaces the value of the lock on a majority of the servers,
+ * as the value of a next lock would. The core removes the old value from the other servers. A
+ * repeated command does not prolong the rest: servers that lack its value get it for the remaining
+ * time only. While a majority has this value, nobody can acquire the lock.
  */
 #include "config.h"
 

@@ -35,7 +35,7 @@
  *	look		SET of {K}:free, which never exists, to see whether the server takes writes;
  *			GET and PTTL of K, GET of {K}:holder, PUBLISH to {K}:free
  *	break		GET of K, DEL of K and {K}:holder, PUBLISH to {K}:free
- *	rest		GET and SET of K, when announced DEL of {K}:holder
+ *	cooldown	GET and SET of K, when announced DEL of {K}:holder
  *	with slots	the same commands for the keys of all slots
  *	shared locks	GET, SET, PEXPIRE and DEL of K; TIME, ZSCORE, ZADD, ZREM, ZREVRANGE,
  *			ZREMRANGEBYSCORE, PEXPIRE and DEL of {K}:shared; GET and PEXPIRE of
@@ -392,7 +392,8 @@ static enum script_id add_exclusive(struct words *words, const struct store_op *
 	case STORE_COOLDOWN:
 		add(words, op->value, "");
 		add(words, op->next, "");
-		add_number(words, DAEMON_MISTAKE(store_rest_cut) ? op->ttl_ms / 10 : op->ttl_ms);
+		add_number(words,
+			   DAEMON_MISTAKE(store_cooldown_cut) ? op->ttl_ms / 10 : op->ttl_ms);
 		add_want(words, op, caller);
 		return SCRIPT_COOLDOWN;
 	case STORE_RAISE:
