@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The event loop, and what the server does in each turn (iteration) of it. */
+/* The event loop, and what the server does in each tick (iteration) of it. */
 #include "config.h"
 
 #include "server.h"
@@ -188,7 +188,7 @@ void server_drain(struct server *server, bool drain)
 		session_resume(session);
 }
 
-/* ------------------------------------------------------------------ the turn */
+/* ------------------------------------------------------------------ the tick */
 
 static void tick_cb(void *arg)
 {
@@ -242,7 +242,7 @@ static void reap(struct server *server)
 }
 
 /*
- * Notes whether many clients have sent requests in this turn, and whether a store got commands.
+ * Notes whether many clients have sent requests in this tick, and whether a store got commands.
  * session_peek() chooses by that how it reads requests.
  */
 static void note_tick(struct server *server)
@@ -264,7 +264,7 @@ static void note_tick(struct server *server)
 }
 
 /*
- * Does the work that this turn's events have caused, for about SCHEDULER_ROUNDS_US at most.
+ * Does the work that this tick's events have caused, for about SCHEDULER_ROUNDS_US at most.
  * Return: true: work is left, so the loop must not sleep
  */
 static bool end_tick(struct server *server)
@@ -284,7 +284,7 @@ static bool end_tick(struct server *server)
 	} while (!has_more && !server->draining && scheduler_continue(server));
 	reap(server);
 
-	server->stats.turns++;
+	server->stats.ticks++;
 	server->worked_us = server->timed_us = 0;
 	has_more |= sessions_watch_some(server) || table_continue(server->table);
 	/* A session that ended after the last round has cancelled its requests. */
@@ -310,7 +310,7 @@ static bool poll_busily(struct server *server)
 	return false;
 }
 
-/* Records how long the turn took. @busy: the next turn begins at once, without an event */
+/* Records how long the tick took. @busy: the next tick begins at once, without an event */
 static void measure_tick(struct server *server, bool busy)
 {
 	int64_t now_us;

@@ -7,7 +7,7 @@
  *
  * Each tick reads what clients have sent, lets the core and the stores work until
  * nothing is left to do or SCHEDULER_ROUNDS_US is over, and then writes to each client once.
- * Sessions that end are freed at the end of the turn.
+ * Sessions that end are freed at the end of the tick.
  */
 #include "conf/conf.h"
 #include "serve/env.h"

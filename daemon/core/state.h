@@ -291,7 +291,7 @@ struct table {
 	struct walk_list walks;	       /* events that are reported to many mutexes */
 	bool stopping;
 	bool abandoned;
-	int64_t turned_us;    /* time of the last table_tick() */
+	int64_t tick_us;      /* time of the last table_tick() */
 	bool has_late_timers; /* timers were still due after the last run_timers() */
 	int64_t compared_us;  /* when the last comparison after an upgrade is due; 0: none */
 	/*

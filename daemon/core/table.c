@@ -110,8 +110,8 @@ static void forget(struct table *table, struct mutex *mutex)
 
 static void run_timers(struct table *table)
 {
-	timers_run(&table->timers, table->turned_us, TIMERS_MAX);
-	table->has_late_timers = timers_next_us(&table->timers) <= table->turned_us;
+	timers_run(&table->timers, table->tick_us, TIMERS_MAX);
+	table->has_late_timers = timers_next_us(&table->timers) <= table->tick_us;
 }
 
 bool table_deliver(struct table *table)
@@ -129,8 +129,7 @@ bool table_deliver(struct table *table)
 	 * due timers have piled up, leave them to table_tick(), so that sockets are read between
 	 * the batches.
 	 */
-	if ((any || !table->has_late_timers) &&
-	    timers_next_us(&table->timers) <= table->turned_us) {
+	if ((any || !table->has_late_timers) && timers_next_us(&table->timers) <= table->tick_us) {
 		run_timers(table);
 		any = true;
 	}
@@ -481,9 +480,9 @@ void table_configure(struct table *table, struct section **sections, size_t n_se
 int64_t table_tick(struct table *table)
 {
 	const int64_t now_us = clock_now_us(table->env.clock);
-	const int64_t last_us = table->turned_us;
+	const int64_t last_us = table->tick_us;
 
-	table->turned_us = now_us;
+	table->tick_us = now_us;
 	if (!CORE_MISTAKE(stopped_clock_trusted) || now_us <= last_us + SECOND_US)
 		run_timers(table);
 	return now_us;
@@ -730,7 +729,7 @@ struct table *table_new(const struct table_env *env)
 	TAILQ_INIT(&table->ending);
 	TAILQ_INIT(&table->walks);
 	holder_init(&table->nobody, NULL, HOLDER_NOBODY);
-	table->turned_us = clock_now_us(env->clock);
+	table->tick_us = clock_now_us(env->clock);
 	return table;
 }
 

@@ -6,7 +6,7 @@
  *
  * Up to GAUGES_AT_ONCE mutexes are counted when a client asks for the numbers. Counting more would
  * keep other clients waiting. So a larger table is counted in the background, a batch in each
- * turn of the event loop, and the numbers are up to a second old. Counting takes 0.25 us per mutex,
+ * tick of the event loop, and the numbers are up to a second old. Counting takes 0.25 us per mutex,
  * and may use 1 % of the time. So above 40,000 mutexes, counts are over a second apart.
  */
 #include "serve/state.h"

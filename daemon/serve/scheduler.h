@@ -4,8 +4,8 @@
 /*
  * Scheduling of sessions, so that no client or user delays others (promise 10).
  *
- * All sessions together run for SCHEDULER_WORK_US in a turn of the event loop; the rest of their
- * requests waits for the next turn. Users are served round-robin, and so are the sessions of a
+ * All sessions together run for SCHEDULER_WORK_US in a tick of the event loop; the rest of their
+ * requests waits for the next tick. Users are served round-robin, and so are the sessions of a
  * user, for SCHEDULER_SLICE_US at a time. Sessions that have used little time lately run before
  * busy ones of the same user. Disconnected sessions alternate with all others of their user.
  *

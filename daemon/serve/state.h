@@ -157,7 +157,7 @@ struct server_stats {
 	uint64_t errors[N_PROTO_ERRORS]; /* replies ERR, by code */
 	uint64_t clients_accepted, clients_refused;
 	uint64_t clients_dropped; /* because they did not read their EVENT lines */
-	uint64_t turns;
+	uint64_t ticks;
 	uint64_t reloads;
 	uint64_t reload_failed; /* 1: the last reload was refused */
 	uint64_t upgrades;
@@ -260,7 +260,7 @@ struct server {
 	unsigned n_heard;	/* the number of sessions that had input in this tick */
 	bool crowded;		/* n_heard reached SERVER_CROWD in the last tick with input */
 	unsigned n_asking;	/* ticks left in which requests are expected to need a store */
-	uint64_t n_written;	/* the number of commands to all stores, as of the last turn */
+	uint64_t n_written;	/* the number of commands to all stores, as of the last tick */
 	int64_t timed_us;	/* when the table ran timers in this tick; 0: not yet */
 	int64_t tick_from_us;	/* when the first callback of this tick ran; 0: none has */
 	int64_t losses_from_us; /* the start of the second in which n_losses locks were lost */

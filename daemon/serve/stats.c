@@ -258,7 +258,7 @@ static void walk_loop(struct walk *walk)
 	      "Duration of event loop iterations.");
 	emit_histogram(walk, stats->tick_buckets, N_BUCKETS(stats->tick_buckets),
 		       stats->tick_us_sum);
-	counter(walk, "redmutexd_turns_total", stats->turns, "Total event loop iterations.");
+	counter(walk, "redmutexd_turns_total", stats->ticks, "Total event loop iterations.");
 	counter(walk, "redmutexd_reloads_total", stats->reloads, "Total configuration reloads.");
 	gauge(walk, "redmutexd_reload_failed", stats->reload_failed,
 	      "1 if the last reload failed and the previous configuration is still in use.");

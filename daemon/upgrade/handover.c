@@ -570,7 +570,7 @@ bool handover_step(struct server *server, bool has_more)
 		server_drain(server, true);
 		if (handover->release < RELEASE(0, 3)) {
 			end_waits(server);
-			return true; /* the next turn delivers the answers of the core */
+			return true; /* the next tick delivers the answers of the core */
 		}
 	}
 	if (n_commands > table_n_checks(server->table) &&

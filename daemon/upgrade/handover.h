@@ -38,7 +38,7 @@ void handover_start(struct server *server, const struct handover_env *env);
 void handover_cancel(struct server *server);
 
 /*
- * Continues an upgrade. To be called at the end of each turn of the event loop.
+ * Continues an upgrade. To be called at the end of each tick of the event loop.
  * @has_more: table_continue() has work left, which must be done before the table is saved
  * Return: true: work is left, so the event loop must not sleep
  */

@@ -752,7 +752,7 @@ static bool load_mutexes(struct load *load, const struct layout *layout)
 /*
  * Lets the event loop serve the loaded sessions. Adding 10,000 sockets to the loop at once would
  * double the upgrade's pause. So one poll(2) finds the idle sessions that have input, and the other
- * idle sessions are added in the next turns of the loop.
+ * idle sessions are added in the next ticks of the loop.
  */
 static void resume_sessions(struct server *server)
 {

@@ -46,7 +46,7 @@ const struct record_row server_stats_rows[] = {
 	RECORD_NUMBER(struct server_stats, clients_accepted, "clients_accepted", 0, INT64_MAX, 0),
 	RECORD_NUMBER(struct server_stats, clients_refused, "clients_refused", 0, INT64_MAX, 0),
 	RECORD_NUMBER(struct server_stats, clients_dropped, "clients_dropped", 0, INT64_MAX, 0),
-	RECORD_NUMBER(struct server_stats, turns, "turns", 0, INT64_MAX, 0),
+	RECORD_NUMBER(struct server_stats, ticks, "turns", 0, INT64_MAX, 0),
 	RECORD_NUMBER(struct server_stats, reloads, "reloads", 0, INT64_MAX, 0),
 	RECORD_NUMBER(struct server_stats, reload_failed, "reload_failed", 0, 1, 0),
 	RECORD_NUMBER(struct server_stats, upgrades, "upgrades", 0, INT64_MAX, 0),

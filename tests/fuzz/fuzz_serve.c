@@ -220,7 +220,7 @@ static char directory[] = "/tmp/redmutexd-fuzz-XXXXXX";
 static struct sockaddr_un socket_address = {.sun_family = AF_UNIX};
 static struct sockaddr_un metrics_address = {.sun_family = AF_UNIX};
 static char last_lock[PROTO_TOKEN_LEN + 1];
-static unsigned n_settled; /* turns of the loop after the end of the input */
+static unsigned n_settled; /* ticks of the loop after the end of the input */
 
 static void visitor_close(struct visitor *visitor)
 {

@@ -25,7 +25,7 @@ enum {
 	N_OPEN = 24, /* open ops at a time */
 	N_SLOT_KEYS = 3,
 	N_KEYS = 4,
-	STEPS = 120, /* turns of the loop for each seed */
+	STEPS = 120, /* ticks of the loop for each seed */
 	ORDINARY_SEEDS = 6,
 	SAID_MAX = 1 << 16,
 	GROWTH_MAX = 64 << 20,
