@@ -71,10 +71,10 @@ static bool occupy_streams(void)
 /* Return: the descriptor of the previous program's state; -1: not started by an upgrade. */
 static int inherited_state(void)
 {
-	const char *text = getenv(HANDOVER_VARIABLE);
+	const char *text = getenv(UPGRADE_VARIABLE);
 	int fd = text && *text ? atoi(text) : -1;
 
-	unsetenv(HANDOVER_VARIABLE);
+	unsetenv(UPGRADE_VARIABLE);
 	return fd > STDERR_FILENO ? fd : -1;
 }
 
@@ -89,7 +89,7 @@ static int seconds(const char *text)
 }
 
 struct options {
-	int test, strict, dump, user, background, handover_check;
+	int test, strict, dump, user, background, upgrade_check;
 	const char *conf_path;
 	int exit_idle_s; /* -1: not given */
 };
@@ -112,7 +112,7 @@ static void parse_options(int argc, char **argv, struct options *options)
 		{"user", no_argument, &options->user, true},
 		{"background", no_argument, &options->background, true},
 		{"exit-idle-time", required_argument, NULL, OPTION_EXIT_IDLE},
-		{HANDOVER_OPTION, no_argument, &options->handover_check, true},
+		{UPGRADE_OPTION, no_argument, &options->upgrade_check, true},
 		{"help", no_argument, NULL, 'h'},
 		{"version", no_argument, NULL, 'V'},
 		{0},
@@ -200,11 +200,11 @@ static int start(struct program *program, const struct options *options)
 	struct conf *conf;
 	char *before = NULL;
 
-	if (program->handover_fd >= 0) {
-		before = handover_conf(program->handover_fd);
+	if (program->upgrade_fd >= 0) {
+		before = upgrade_conf(program->upgrade_fd);
 	} else {
 		if (options->background)
-			background_start(program->handover.path, program->handover.argv);
+			background_start(program->upgrade.path, program->upgrade.argv);
 		program->listen_fd = service_socket_take();
 		if (program->listen_fd < -1)
 			return EX_CONFIG;
@@ -215,13 +215,13 @@ static int start(struct program *program, const struct options *options)
 		user_config_adopt();
 	program->is_starting = true;
 	conf = load_initial_config(program, before,
-				   options->handover_check ? print_conf_error : log_conf_error);
+				   options->upgrade_check ? print_conf_error : log_conf_error);
 	program->is_starting = false;
 	secret_free(before);
 	if (!conf)
 		return EX_CONFIG;
-	if (options->handover_check)
-		_exit(lifecycle_check_handover(program, conf));
+	if (options->upgrade_check)
+		_exit(lifecycle_check_upgrade(program, conf));
 	log_set_level(conf->log_level);
 	report_conf_warnings(conf, log_conf_error);
 	if (program->listen_fd >= 0 && !options->user)
@@ -238,7 +238,7 @@ int main(int argc, char **argv)
 	static struct program program = {.listen_fd = -1, .user_fd = -1};
 	struct options options;
 
-	program.handover_fd = inherited_state();
+	program.upgrade_fd = inherited_state();
 	if (!occupy_streams())
 		return EX_OSERR;
 	parse_options(argc, argv, &options);
@@ -251,6 +251,6 @@ int main(int argc, char **argv)
 	log_open();
 	if (options.test || options.dump)
 		return check_config(&program, &options);
-	program.handover = (struct handover_env){.path = self_path(argv[0]), .argv = argv};
+	program.upgrade = (struct upgrade_env){.path = self_path(argv[0]), .argv = argv};
 	return start(&program, &options);
 }

@@ -29,7 +29,7 @@
 #include "serve/session.h"
 #include "serve/session_end.h"
 #include "serve/state.h"
-#include "upgrade/handover.h"
+#include "upgrade/upgrade.h"
 #include "util/alloc.h"
 #include "util/histogram.h"
 #include "util/log.h"
@@ -51,8 +51,8 @@ static int64_t next_due_us(struct server *server)
 
 	if (server->phase != SERVER_RUNNING)
 		due_us = min_us(due_us, server->phase_end_us);
-	if (server->handover)
-		due_us = min_us(due_us, handover_due_us(server));
+	if (server->upgrade)
+		due_us = min_us(due_us, upgrade_due_us(server));
 	if (!server->draining)
 		due_us = min_us(due_us, gauges_due_us(server));
 	return due_us;
@@ -150,7 +150,7 @@ static void begin_stop(struct server *server, bool is_restart)
 {
 	if (server->phase != SERVER_RUNNING)
 		return;
-	handover_cancel(server);
+	upgrade_cancel(server);
 	/* A lock can only stay if the next daemon finds it in the state file. */
 	server->is_restarting =
 		is_restart && server->env.journal && journal_flush(server->env.journal);
@@ -289,7 +289,7 @@ static bool end_tick(struct server *server)
 	has_more |= sessions_watch_some(server) || table_continue(server->table);
 	/* A session that ended after the last round has cancelled its requests. */
 	has_more |= table_has_answers(server->table);
-	if (server->handover && handover_step(server, has_more))
+	if (server->upgrade && upgrade_step(server, has_more))
 		return true;
 	if (!server->draining)
 		has_more |= gauges_continue(server);
@@ -542,7 +542,7 @@ bool server_restore_socket_file(struct server *server)
 	char path[USER_SOCKET_SIZE];
 
 	/* An upgrade has saved the listener's descriptors, or is about to. */
-	return !server->handover && user_socket_name(USER_SOCKET_TMP, path) > 0 &&
+	return !server->upgrade && user_socket_name(USER_SOCKET_TMP, path) > 0 &&
 	       listener_rebind(server->listener, server->conf) == 0;
 }
 
@@ -558,7 +558,7 @@ void server_free(struct server *server)
 
 	if (!server)
 		return;
-	handover_cancel(server);
+	upgrade_cancel(server);
 	metrics_close(server->metrics);
 	server->metrics = NULL;
 	listener_close(server->listener);

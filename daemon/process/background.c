@@ -16,7 +16,7 @@
 #include <unistd.h>
 
 #include "conf/conf.h"
-#include "upgrade/handover_state.h"
+#include "upgrade/upgrade_state.h"
 #include "util/alloc.h"
 #include "util/log.h"
 
@@ -62,7 +62,7 @@ static void run_clean(const char *path, char *const *argv)
 		else if (equals && equals[1] == '/')
 			variables[n++] = xasprintf(CONF_SAVED_VARIABLE "%s", *variable);
 	}
-	handover_close_on_exec();
+	upgrade_close_on_exec();
 	execve(path, argv, variables);
 	log_error("cannot execute %s: %s", path, strerror(errno));
 	_exit(EX_OSERR);

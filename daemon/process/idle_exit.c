@@ -50,7 +50,7 @@ void idle_exit_start(struct program *program)
 	const uint64_t period_us = (uint64_t)program->exit_idle_s * 1000000 / IDLE_CHECKS;
 
 	program->user.exit_idle_s =
-		program->handover_fd >= 0 && getenv(STAY_VARIABLE) ? 0 : program->exit_idle_s;
+		program->upgrade_fd >= 0 && getenv(STAY_VARIABLE) ? 0 : program->exit_idle_s;
 	if (program->exit_idle_s > 0)
 		program->idle = program_repeat(program, idle_cb, period_us);
 }

@@ -40,12 +40,12 @@ static bool open_journal(struct program *program, struct conf *conf, struct jour
 	int fd = -1, error;
 
 	journal_boot_id(kernel_entropy(), env.now.boot);
-	if (program->is_user_daemon && program->handover_fd < 0) {
+	if (program->is_user_daemon && program->upgrade_fd < 0) {
 		*journal = user_state_open(conf, &env.now, &program->user.state_warning);
 		return *journal != NULL;
 	}
-	if (program->handover_fd >= 0)
-		fd = handover_journal(program->handover_fd, &path);
+	if (program->upgrade_fd >= 0)
+		fd = upgrade_journal(program->upgrade_fd, &path);
 	if (fd >= 0) {
 		env.path = path;
 		error = journal_inherit(&env, fd, journal);
@@ -53,7 +53,7 @@ static bool open_journal(struct program *program, struct conf *conf, struct jour
 		if (!program->is_user_daemon)
 			env.path = state_path_choose(conf, &env.now);
 		error = journal_open(&env, journal);
-		if (!error && program->handover_fd >= 0)
+		if (!error && program->upgrade_fd >= 0)
 			journal_clear(*journal);
 	}
 	free(path);
@@ -74,9 +74,9 @@ static bool serve(struct program *program)
 {
 	int fd;
 
-	if (program->handover_fd < 0)
+	if (program->upgrade_fd < 0)
 		return server_listen(program->server) == 0;
-	if (!handover_finish(program->server, program->handover_fd))
+	if (!upgrade_finish(program->server, program->upgrade_fd))
 		return false;
 	/* Release 0.3.0 had no abstract socket to hand over. */
 	fd = program->is_user_daemon ? singleton_bind() : -1;
@@ -133,13 +133,13 @@ static bool prepare_files(struct program *program, struct conf *conf, struct jou
 {
 	if (program->is_user_daemon)
 		make_user_directory(conf->socket_path);
-	else if (program->handover_fd < 0 && program->listen_fd < 0 &&
+	else if (program->upgrade_fd < 0 && program->listen_fd < 0 &&
 		 !make_socket_directory(conf->socket_path))
 		return false;
 	return open_journal(program, conf, journal);
 }
 
-/* handover_env.leaving */
+/* upgrade_env.leaving */
 static void report_leaving(void *arg, bool leaves)
 {
 	if (leaves) {
@@ -168,8 +168,8 @@ int lifecycle_run(struct program *program, struct conf *conf)
 	int status = EXIT_FAILURE;
 
 	signals_block();
-	program->handover.leaving = report_leaving;
-	program->handover.arg = program;
+	program->upgrade.leaving = report_leaving;
+	program->upgrade.arg = program;
 	if (!prepare_files(program, conf, &env.journal)) {
 		conf_free(conf);
 		return EXIT_FAILURE;
@@ -188,7 +188,7 @@ int lifecycle_run(struct program *program, struct conf *conf)
 		if (program->is_user_daemon)
 			old_clients_block();
 		background_ready();
-		if (program->handover_fd < 0)
+		if (program->upgrade_fd < 0)
 			log_info("redmutexd %s is listening on %s", PACKAGE_VERSION,
 				 env.listen_fd >= 0 ? "the socket from systemd"
 						    : conf->socket_path);
@@ -197,7 +197,7 @@ int lifecycle_run(struct program *program, struct conf *conf)
 		idle_exit_start(program);
 		server_run(program->server);
 		status = EXIT_SUCCESS;
-	} else if (program->handover_fd >= 0) {
+	} else if (program->upgrade_fd >= 0) {
 		_exit(EXIT_FAILURE); /* the next start treats this like a crash */
 	}
 	server_free(program->server);
@@ -217,15 +217,15 @@ int lifecycle_run(struct program *program, struct conf *conf)
 	return status;
 }
 
-int lifecycle_check_handover(const struct program *program, struct conf *conf)
+int lifecycle_check_upgrade(const struct program *program, struct conf *conf)
 {
 	struct server_env env = {
 		.clock = boot_clock(), .entropy = kernel_entropy(), .listen_fd = -1, .user_fd = -1};
 
-	if (program->handover_fd < 0) {
-		fprintf(stderr, "--" HANDOVER_OPTION ": $" HANDOVER_VARIABLE " is not set\n");
+	if (program->upgrade_fd < 0) {
+		fprintf(stderr, "--" UPGRADE_OPTION ": $" UPGRADE_VARIABLE " is not set\n");
 		return EX_USAGE;
 	}
 	raise_descriptor_limit(conf);
-	return handover_check(&env, conf, program->handover_fd);
+	return upgrade_check(&env, conf, program->upgrade_fd);
 }

@@ -7,7 +7,7 @@
 #include <stdint.h>
 
 #include "process/unknown_users.h"
-#include "upgrade/handover.h"
+#include "upgrade/upgrade.h"
 
 struct program {
 	/* Set by main() */
@@ -16,9 +16,9 @@ struct program {
 	bool is_starting;      /* the configuration is being read for a start or an upgrade */
 	int listen_fd;	       /* from the service manager; -1: none */
 	int user_fd;	       /* the abstract socket of --user; -1: none, or inherited */
-	int handover_fd;       /* the previous program's state; -1: not an upgrade */
+	int upgrade_fd;	       /* the previous program's state; -1: not an upgrade */
 	int exit_idle_s;       /* 0: never */
-	struct handover_env handover;
+	struct upgrade_env upgrade;
 	struct server_user user; /* with --user: shared with the server */
 
 	/* Owned by lifecycle_run() */

@@ -16,7 +16,7 @@ void report_conf_warnings(const struct conf *conf, conf_error_fn *report);
  * load_initial_config - load the configuration for a start, an upgrade or a check
  * @before: in an upgrade, the previous program's configuration; else NULL
  *
- * The file may have become invalid since --handover-check. Exiting would lose the locks, so the
+ * The file may have become invalid since --upgrade-check. Exiting would lose the locks, so the
  * daemon then uses @before. Return: NULL after an error, which was passed to @report.
  */
 struct conf *load_initial_config(struct program *program, char *before, conf_error_fn *report);

@@ -21,7 +21,7 @@ static void handle_signal(struct program *program, int signal_number)
 	if (signal_number == SIGHUP) {
 		reload_config(program);
 	} else if (signal_number == SIGUSR2) {
-		handover_start(program->server, &program->handover);
+		upgrade_start(program->server, &program->upgrade);
 	} else if (signal_number == SIGUSR1) {
 		service_notify_stopping();
 		server_restart(program->server);

@@ -21,7 +21,7 @@
 #include "serve/survivors.h"
 #include "util/spares.h"
 
-struct handover;
+struct upgrade;
 struct history;
 struct list;
 struct listener;
@@ -225,7 +225,7 @@ struct server {
 	bool is_restarting;   /* it stops, but leaves resumable locks to the next daemon */
 	int64_t phase_end_us; /* when the next phase begins at the latest */
 
-	struct handover *handover; /* an upgrade; or NULL */
+	struct upgrade *upgrade; /* an upgrade; or NULL */
 	/* During an upgrade: only PING and HELLO are answered, so that open requests end. */
 	bool draining;
 

@@ -3,7 +3,7 @@
 #define REDMUTEXD_UPGRADE_GREETER_H
 /*
  * An upgrade pauses the daemon to save and load the mutexes that were not written ahead (see
- * handover.h). With many mutexes, this can take a second. Meanwhile the greeter accepts clients,
+ * upgrade.h). With many mutexes, this can take a second. Meanwhile the greeter accepts clients,
  * and answers PING and HELLO. Other requests stay in their sockets, and the event loop does not
  * run, since the mutexes must not change.
  */

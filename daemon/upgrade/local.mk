@@ -6,11 +6,11 @@ daemon_libserver_a_SOURCES = \
 	daemon/server.h \
 	daemon/upgrade/greeter.c \
 	daemon/upgrade/greeter.h \
-	daemon/upgrade/handover.c \
-	daemon/upgrade/handover.h \
-	daemon/upgrade/handover_load.c \
-	daemon/upgrade/handover_save.c \
-	daemon/upgrade/handover_state.h \
+	daemon/upgrade/upgrade.c \
+	daemon/upgrade/upgrade.h \
+	daemon/upgrade/upgrade_load.c \
+	daemon/upgrade/upgrade_save.c \
+	daemon/upgrade/upgrade_state.h \
 	daemon/upgrade/saved_fields.c \
 	daemon/upgrade/saved_fields.h \
 	daemon/upgrade/sweeper.c \

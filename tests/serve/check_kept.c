@@ -22,8 +22,8 @@
 #include "tests/suite.h"
 #include "tests/util/rows.h"
 #include "upgrade/greeter.h"
-#include "upgrade/handover_state.h"
 #include "upgrade/saved_fields.h"
+#include "upgrade/upgrade_state.h"
 
 START_TEST(settings_and_statistics_come_back)
 	{

@@ -14,9 +14,9 @@ serve_tests = \
 	tests/serve/check_crash \
 	tests/serve/check_daemon \
 	tests/serve/check_faults \
-	tests/serve/check_handover \
-	tests/serve/check_handover_changes \
-	tests/serve/check_handover_load \
+	tests/serve/check_upgrade \
+	tests/serve/check_upgrade_changes \
+	tests/serve/check_upgrade_load \
 	tests/serve/check_hold \
 	tests/serve/check_hosts \
 	tests/serve/check_journal \
@@ -62,9 +62,9 @@ tests_serve_check_faults_SOURCES = \
 	tests/serve/proxy.h
 tests_serve_check_faults_LDADD = $(LDADD) $(daemon_libs)
 upgrades = tests/serve/upgrades.c tests/serve/upgrades.h
-tests_serve_check_handover_SOURCES = tests/serve/check_handover.c $(upgrades)
-tests_serve_check_handover_changes_SOURCES = tests/serve/check_handover_changes.c $(upgrades)
-tests_serve_check_handover_load_SOURCES = tests/serve/check_handover_load.c $(upgrades)
+tests_serve_check_upgrade_SOURCES = tests/serve/check_upgrade.c $(upgrades)
+tests_serve_check_upgrade_changes_SOURCES = tests/serve/check_upgrade_changes.c $(upgrades)
+tests_serve_check_upgrade_load_SOURCES = tests/serve/check_upgrade_load.c $(upgrades)
 tests_serve_check_limits_SOURCES = \
 	tests/serve/check_limits.c \
 	tests/serve/bystander.c \

@@ -334,7 +334,7 @@ static void end_daemon(struct machine *machine)
 }
 
 /* Gives the records of an upgrade numbers for the simulation's objects, and finds them again. */
-struct handover {
+struct upgrade {
 	struct table_namer namer;
 	struct table_finder finder;
 	struct machine *machine;
@@ -362,7 +362,7 @@ static uint64_t name_section(struct table_namer *namer, const struct section *se
 
 static struct holder *find_holder(struct table_finder *finder, uint64_t id)
 {
-	struct machine *machine = container_of(finder, struct handover, finder)->machine;
+	struct machine *machine = container_of(finder, struct upgrade, finder)->machine;
 
 	if (id < FIRST_JOB_ID)
 		return id == NOBODY_ID ? table_nobody(machine->table) : NULL;
@@ -379,12 +379,12 @@ static struct lock_request *find_request(struct table_finder *finder, uint64_t i
 
 static struct section *find_section(struct table_finder *finder, uint64_t id)
 {
-	return id ? container_of(finder, struct handover, finder)->section : NULL;
+	return id ? container_of(finder, struct upgrade, finder)->section : NULL;
 }
 
 static void upgrade(struct machine *machine)
 {
-	struct handover handover = {
+	struct upgrade upgrade = {
 		.namer = {.holder = name_holder, .request = name_request, .section = name_section},
 		.finder = {.holder = find_holder, .request = find_request, .section = find_section},
 		.machine = machine,
@@ -398,7 +398,7 @@ static void upgrade(struct machine *machine)
 	trace(machine, "upgrade");
 	record_open(&records, "local");
 	old_store->class->save(old_store, &records);
-	table_save(machine->table, &records, &handover.namer);
+	table_save(machine->table, &records, &upgrade.namer);
 	record_close(&records);
 	end_daemon(machine);
 	store_free(old_store);
@@ -409,11 +409,11 @@ static void upgrade(struct machine *machine)
 		if (record_is(&record, "stored"))
 			machine->store->class->load(machine->store, &record);
 	start_daemon(machine);
-	handover.section = section_ref(section_new(machine));
+	upgrade.section = section_ref(section_new(machine));
 	record_reader_init(&reader, records.data, records.len);
-	if (!table_load(machine->table, reader, &handover.finder, why, sizeof(why)))
+	if (!table_load(machine->table, reader, &upgrade.finder, why, sizeof(why)))
 		machine_fail(machine, "the upgrade failed: %s", why);
-	section_unref(handover.section);
+	section_unref(upgrade.section);
 	record_writer_deinit(&records);
 }
 

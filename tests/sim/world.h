@@ -593,7 +593,7 @@ void daemon_receive(struct daemon *daemon, struct event *event);
 void daemon_turn(struct daemon *daemon);
 /*
  * Runs turns until no work is put off and all answers have been delivered. The daemon waits for
- * that before an upgrade, too: see handover_step().
+ * that before an upgrade, too: see upgrade_step().
  */
 void daemon_settle(struct daemon *daemon);
 void daemon_freeze(struct daemon *daemon, int64_t for_us);

@@ -54,7 +54,7 @@ own_allowed()
 	journal) echo "journal/*|core/*|util/*|proto/*" ;;
 	history) echo 'history/*|util/*|proto/*' ;;
 	serve) echo "$serve" ;;
-	server) echo "server.h|upgrade/handover.h|journal/*|$serve" ;;
+	server) echo "server.h|upgrade/upgrade.h|journal/*|$serve" ;;
 	upgrade) echo "upgrade/*|server.h|journal/*|$serve" ;;
 	user) echo "user/*|journal/*|$serve" ;;
 	process | main) echo "process/*|user/*|upgrade/*|server.h|journal/*|$serve" ;;
@@ -116,7 +116,7 @@ order_of()
 		echo session_end resume user_daemon command session listener
 		;;
 	upgrade)
-		echo greeter sweeper saved_fields handover_state handover_save handover_load handover
+		echo greeter sweeper saved_fields upgrade_state upgrade_save upgrade_load upgrade
 		;;
 	process)
 		echo clock random self_path impersonate background unknown_users state_path

@@ -8,7 +8,7 @@
  */
 #include "config.h"
 
-#include "upgrade/handover_state.h"
+#include "upgrade/upgrade_state.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -88,7 +88,7 @@ static bool close_range_on_exec(unsigned first, unsigned last)
 #endif
 }
 
-void handover_close_on_exec(void)
+void upgrade_close_on_exec(void)
 {
 	const struct dirent *entry;
 	DIR *dir;
@@ -152,7 +152,7 @@ void saver_pass_fds(const struct saver *save)
 		close_others_on_exec(save); /* also descriptors that libraries have opened */
 
 	if (!keeps_ready)
-		handover_close_on_exec();
+		upgrade_close_on_exec();
 	for (size_t fd = 0; fd < save->n_fates; fd++) {
 		if (save->fates[fd] == FD_PASSED || (save->fates[fd] == FD_READY && !keeps_ready))
 			fcntl((int)fd, F_SETFD, 0);
@@ -324,8 +324,8 @@ static void save_owners(struct saver *save)
 
 /*
  * Is the call saved? Only open calls are, and RELEASEs that a QUIT waits for. The state for
- * --handover-check omits WAITs, since release 0.2.0 would refuse a state that has one: see
- * end_waits() in handover.c.
+ * --upgrade-check omits WAITs, since release 0.2.0 would refuse a state that has one: see
+ * end_waits() in upgrade.c.
  */
 static bool call_travels(const struct call *call, bool rehearse)
 {
@@ -728,7 +728,7 @@ void saver_free(struct saver *save)
 		return;
 	table_presave_end(save->server->table);
 	if (save->last_ready > 0)
-		handover_close_on_exec();
+		upgrade_close_on_exec();
 	if (save->index) {
 		presave_keys(save->server, NULL);
 		presave_deinit(&save->presave);

@@ -2,7 +2,7 @@
 /* Loads the state that the previous program has saved. */
 #include "config.h"
 
-#include "upgrade/handover_state.h"
+#include "upgrade/upgrade_state.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -161,7 +161,7 @@ int record_fd(const struct record *record, const char *key)
 	return (int)record_number_within(record, key, STDERR_FILENO + 1, INT32_MAX, -1);
 }
 
-/* Return: the descriptor in a field of the record, or a dummy with --handover-check; -1: none. */
+/* Return: the descriptor in a field of the record, or a dummy with --upgrade-check; -1: none. */
 static int load_fd(struct load *load, const char *key)
 {
 	if (load->rehearse && record_has(&load->record, key))
@@ -272,7 +272,7 @@ static bool load_stored(struct load *load)
 	return true;
 }
 
-/* Reads ids as put_ids() in handover_save.c writes them. Return: owned. */
+/* Reads ids as put_ids() in upgrade_save.c writes them. Return: owned. */
 static struct conf_ids load_ids(const struct load *load, const char *key)
 {
 	uint64_t *numbers = xcalloc(ACCESS_MAX, sizeof(*numbers));
@@ -638,7 +638,7 @@ static bool has_list(const struct load *load)
 }
 
 /*
- * A reader for each part of the saved state; handover_state.h lists the parts. The record `parts`
+ * A reader for each part of the saved state; upgrade_state.h lists the parts. The record `parts`
  * has their offsets. A state from an older release differs:
  * - 0.3.0 calls that record `layout`, and has no part "ahead".
  * - Before 0.3.0 there are no offsets. Each reader then covers the whole state, and skips the
@@ -829,10 +829,10 @@ bool server_load(struct server *server, int fd, bool rehearse, char *why, size_t
 		free(load);
 		return false;
 	}
-	handover_close_on_exec();
+	upgrade_close_on_exec();
 	heap_expect(HEAP_A_BYTE * load->len);
 	/*
-	 * With --handover-check, verify the syntax of all records first. The real load skips this
+	 * With --upgrade-check, verify the syntax of all records first. The real load skips this
 	 * pass, to shorten the pause, and notices an invalid record only when it loads it.
 	 */
 	good = rehearse ? record_reader_init(&reader, load->data, load->len)

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef REDMUTEXD_UPGRADE_HANDOVER_H
-#define REDMUTEXD_UPGRADE_HANDOVER_H
+#ifndef REDMUTEXD_UPGRADE_UPGRADE_H
+#define REDMUTEXD_UPGRADE_UPGRADE_H
 /*
  * Replaces the running program by a new one. No lock, waiter or connection is lost (promise 8).
  *
  * 1. While it serves clients, the daemon writes its state to a memfd, in batches: it "writes
  *    ahead". It begins with the quiet mutexes: those without an open request or command.
- * 2. A child runs the new program with --handover-check, and reports whether it can read the state.
+ * 2. A child runs the new program with --upgrade-check, and reports whether it can read the state.
  * 3. The daemon rewrites the mutexes that have changed meanwhile.
  * 4. It stops reading requests, waits a moment for open store commands, and completes the state.
  * 5. It executes the new program in the same process, with the same descriptors.
@@ -19,12 +19,12 @@
 #include "server.h"
 
 /* The environment variable that tells the new program the descriptor of the state. */
-#define HANDOVER_VARIABLE "REDMUTEXD_HANDOVER_FD"
+#define UPGRADE_VARIABLE "REDMUTEXD_HANDOVER_FD"
 /* The option that makes the new program only check the state. */
-#define HANDOVER_OPTION "handover-check"
+#define UPGRADE_OPTION "handover-check"
 
 /* How to start the new program. The strings and the array must outlive the server. */
-struct handover_env {
+struct upgrade_env {
 	const char *path; /* absolute path of the program */
 	char *const *argv;
 	/* Called with true right before execve(2), and with false if that fails. May be NULL. */
@@ -33,47 +33,47 @@ struct handover_env {
 };
 
 /* Starts an upgrade. Its outcome is logged. */
-void handover_start(struct server *server, const struct handover_env *env);
+void upgrade_start(struct server *server, const struct upgrade_env *env);
 /* Gives up an upgrade, and serves clients again. */
-void handover_cancel(struct server *server);
+void upgrade_cancel(struct server *server);
 
 /*
  * Continues an upgrade. To be called at the end of each tick of the event loop.
  * @has_more: table_continue() has work left, which must be done before the table is saved
  * Return: true: work is left, so the event loop must not sleep
  */
-bool handover_step(struct server *server, bool has_more);
-int64_t handover_due_us(const struct server *server);
+bool upgrade_step(struct server *server, bool has_more);
+int64_t upgrade_due_us(const struct server *server);
 
 /* ------------------------------------------------------------------ in the new program */
 
 /*
- * handover_check - could this program continue with the state in fd?
+ * upgrade_check - could this program continue with the state in fd?
  * @env: for a temporary server, which opens neither the stores nor the socket
  * @conf: taken over
  *
  * Writes "ready to take over" to standard output, or the reason for a failure to standard error.
  * Return: the exit status. The caller has to pass it to _exit(2), since nothing is freed.
  */
-int handover_check(const struct server_env *env, struct conf *conf, int fd);
+int upgrade_check(const struct server_env *env, struct conf *conf, int fd);
 
 /*
- * handover_journal - find the state file that the previous program had open
+ * upgrade_journal - find the state file that the previous program had open
  * @path: out: its path, to be freed
  *
  * Return: its descriptor, or -1.
  */
-int handover_journal(int fd, char **path);
+int upgrade_journal(int fd, char **path);
 /* Return: the previous program's configuration as INI text, passwords included; to be freed. */
-char *handover_conf(int fd);
+char *upgrade_conf(int fd);
 
 /*
- * handover_finish - continue where the previous program stopped
+ * upgrade_finish - continue where the previous program stopped
  * @server: new; do not call server_listen() for it
  * @fd: the state; closed on success
  *
  * Return: false when that is not possible; the reason was logged.
  */
-bool handover_finish(struct server *server, int fd);
+bool upgrade_finish(struct server *server, int fd);
 
 #endif

@@ -2,7 +2,7 @@
 /* An upgrade: checks the new program in a child, waits for open commands, and executes it. */
 #include "config.h"
 
-#include "upgrade/handover.h"
+#include "upgrade/upgrade.h"
 
 #include <errno.h>
 #include <event2/event.h>
@@ -25,8 +25,8 @@
 #include "serve/session_end.h"
 #include "serve/state.h"
 #include "store/open.h"
-#include "upgrade/handover_state.h"
 #include "upgrade/sweeper.h"
+#include "upgrade/upgrade_state.h"
 #include "util/alloc.h"
 #include "util/log.h"
 #include "util/record.h"
@@ -57,18 +57,18 @@ static const char nested_words[] =
 /* A release as one number, without its patch level. */
 #define RELEASE(major, minor) (1000 * (major) + (minor))
 
-enum handover_state {
-	HANDOVER_ASKED,	   /* waits for the end of the recovery after a crash or an upgrade */
-	HANDOVER_WRITING,  /* quiet mutexes are saved while clients are still served */
-	HANDOVER_TRIAL,	   /* a child runs the new program, which checks the state */
-	HANDOVER_AGREED,   /* the check succeeded; mutexes that have changed are written again */
-	HANDOVER_DRAINING, /* waits for open commands; answers only PING and HELLO */
+enum upgrade_state {
+	UPGRADE_ASKED,	  /* waits for the end of the recovery after a crash or an upgrade */
+	UPGRADE_WRITING,  /* quiet mutexes are saved while clients are still served */
+	UPGRADE_TRIAL,	  /* a child runs the new program, which checks the state */
+	UPGRADE_AGREED,	  /* the check succeeded; mutexes that have changed are written again */
+	UPGRADE_DRAINING, /* waits for open commands; answers only PING and HELLO */
 };
 
-struct handover {
+struct upgrade {
 	struct server *server;
-	struct handover_env env;
-	enum handover_state state;
+	struct upgrade_env env;
+	enum upgrade_state state;
 	struct record_writer w;
 	struct saver *saver; /* writes to `w`; NULL: the state is not begun */
 	size_t n_batches;    /* how many more batches state_continue() may write in this `state` */
@@ -87,53 +87,53 @@ struct handover {
 
 /* ------------------------------------------------------------------ the state */
 
-static void state_end(struct handover *handover)
+static void state_end(struct upgrade *upgrade)
 {
-	saver_free(handover->saver);
-	handover->saver = NULL;
-	record_writer_deinit(&handover->w);
+	saver_free(upgrade->saver);
+	upgrade->saver = NULL;
+	record_writer_deinit(&upgrade->w);
 }
 
 /* Discards the saved state, if any, and begins a new one in a memfd. */
-static void state_begin(struct handover *handover)
+static void state_begin(struct upgrade *upgrade)
 {
-	state_end(handover);
-	record_use_file(&handover->w);
-	record_open(&handover->w, PACKAGE_VERSION);
-	handover->saver = saver_new(handover->server, &handover->w);
+	state_end(upgrade);
+	record_use_file(&upgrade->w);
+	record_open(&upgrade->w, PACKAGE_VERSION);
+	upgrade->saver = saver_new(upgrade->server, &upgrade->w);
 }
 
 /*
  * Begins a phase of writing ahead. The number of batches is limited, since clients may change
  * mutexes as fast as the daemon writes them.
  */
-static void enter_writing(struct handover *handover, enum handover_state state)
+static void enter_writing(struct upgrade *upgrade, enum upgrade_state state)
 {
-	handover->state = state;
-	handover->n_batches = saver_n_batches(handover->saver);
-	handover->until_us = CLOCK_NEVER;
+	upgrade->state = state;
+	upgrade->n_batches = saver_n_batches(upgrade->saver);
+	upgrade->until_us = CLOCK_NEVER;
 }
 
 /* Writes a batch of the mutexes ahead. Return: true: call this again in the next tick */
-static bool state_continue(struct handover *handover)
+static bool state_continue(struct upgrade *upgrade)
 {
-	if (!saver_presave(handover->saver))
+	if (!saver_presave(upgrade->saver))
 		return false;
-	if (!table_presave_has_all(handover->server->table))
+	if (!table_presave_has_all(upgrade->server->table))
 		return true;
-	if (handover->n_batches == 0)
+	if (upgrade->n_batches == 0)
 		return false;
-	handover->n_batches--;
+	upgrade->n_batches--;
 	return true;
 }
 
 /* Completes the state with saver_finish(). Return: its descriptor, borrowed; -1: error, logged */
-static int state_finish(struct handover *handover, int64_t since_us)
+static int state_finish(struct upgrade *upgrade, int64_t since_us)
 {
 	int fd;
 
-	saver_finish(handover->saver, since_us);
-	fd = record_flush(&handover->w);
+	saver_finish(upgrade->saver, since_us);
+	fd = record_flush(&upgrade->w);
 	if (fd >= 0)
 		return fd;
 	log_error("upgrade: cannot save the state: %s" GOING_ON, strerror(-fd));
@@ -143,57 +143,57 @@ static int state_finish(struct handover *handover, int64_t since_us)
 /* ------------------------------------------------------------------ giving up an upgrade */
 
 /* Waits for the end of the child. Return: its status, as from waitpid(2). */
-static int trial_end(struct handover *handover)
+static int trial_end(struct upgrade *upgrade)
 {
 	int status = 0;
 
-	event_del(&handover->exit_event);
-	event_del(&handover->limit_event);
-	close(handover->pidfd);
-	close(handover->output_fd);
-	while (waitpid(handover->pid, &status, 0) < 0 && errno == EINTR)
+	event_del(&upgrade->exit_event);
+	event_del(&upgrade->limit_event);
+	close(upgrade->pidfd);
+	close(upgrade->output_fd);
+	while (waitpid(upgrade->pid, &status, 0) < 0 && errno == EINTR)
 		;
-	handover->pid = 0;
+	upgrade->pid = 0;
 	return status;
 }
 
-void handover_cancel(struct server *server)
+void upgrade_cancel(struct server *server)
 {
-	struct handover *handover = server->handover;
+	struct upgrade *upgrade = server->upgrade;
 
-	if (!handover)
+	if (!upgrade)
 		return;
-	if (handover->pid) { /* kills the child and its children */
-		kill(-handover->pid, SIGKILL);
-		kill(handover->pid, SIGKILL);
-		trial_end(handover);
+	if (upgrade->pid) { /* kills the child and its children */
+		kill(-upgrade->pid, SIGKILL);
+		kill(upgrade->pid, SIGKILL);
+		trial_end(upgrade);
 	}
-	state_end(handover);
-	server->handover = NULL;
-	if (handover->state == HANDOVER_DRAINING)
+	state_end(upgrade);
+	server->upgrade = NULL;
+	if (upgrade->state == UPGRADE_DRAINING)
 		server_drain(server, false);
-	free(handover);
+	free(upgrade);
 }
 
 /* ------------------------------------------------------------------ the trial */
 
-static void trial_read(struct handover *handover)
+static void trial_read(struct upgrade *upgrade)
 {
-	const ssize_t n = pread(handover->output_fd, handover->output, OUTPUT_SIZE - 1, 0);
+	const ssize_t n = pread(upgrade->output_fd, upgrade->output, OUTPUT_SIZE - 1, 0);
 
-	handover->output[n > 0 ? n : 0] = '\0';
+	upgrade->output[n > 0 ? n : 0] = '\0';
 }
 
 /* Logs the child's output, and gives up the upgrade. */
-static void trial_fail(struct handover *handover)
+static void trial_fail(struct upgrade *upgrade)
 {
-	char *rest = handover->output, *line;
+	char *rest = upgrade->output, *line;
 
 	while ((line = strsep(&rest, "\n"))) {
 		if (*line)
 			log_warning("upgrade: output from the new binary: %s", line);
 	}
-	handover_cancel(handover->server);
+	upgrade_cancel(upgrade->server);
 }
 
 static unsigned long release_of(const char *version)
@@ -206,43 +206,43 @@ static unsigned long release_of(const char *version)
 
 static void trial_exit_cb(evutil_socket_t fd, short what, void *arg)
 {
-	struct handover *handover = arg;
+	struct upgrade *upgrade = arg;
 	const char *words;
 	int status;
 
 	(void)fd;
 	(void)what;
-	server_tick(handover->server);
-	trial_read(handover);
-	status = trial_end(handover);
-	words = strstr(handover->output, ready_words);
+	server_tick(upgrade->server);
+	trial_read(upgrade);
+	status = trial_end(upgrade);
+	words = strstr(upgrade->output, ready_words);
 	if (WIFEXITED(status) && WEXITSTATUS(status) == 0 && words) {
 		words += strlen(ready_words);
-		if (handover->server->env.is_private && release_of(words) < RELEASE(0, 4)) {
+		if (upgrade->server->env.is_private && release_of(words) < RELEASE(0, 4)) {
 			log_error("upgrade: cannot downgrade a per-user daemon below 0.4.0: "
 				  "incompatible sockets and state file" GOING_ON);
-			handover_cancel(handover->server);
+			upgrade_cancel(upgrade->server);
 			return;
 		}
 		log_info("upgrade: from redmutexd " PACKAGE_VERSION " to %.*s",
 			 (int)strcspn(words, "\n"), words);
-		handover->release = release_of(words);
-		if (!saver_reopen(handover->saver, handover->release >= RELEASE(0, 4)))
-			state_begin(handover);
-		enter_writing(handover, HANDOVER_AGREED);
+		upgrade->release = release_of(words);
+		if (!saver_reopen(upgrade->saver, upgrade->release >= RELEASE(0, 4)))
+			state_begin(upgrade);
+		enter_writing(upgrade, UPGRADE_AGREED);
 		return;
 	}
 	if (WIFSIGNALED(status))
 		log_error("upgrade: %s was killed by signal %d during the compatibility "
 			  "check" GOING_ON,
-			  handover->env.path, WTERMSIG(status));
+			  upgrade->env.path, WTERMSIG(status));
 	else
 		log_error("upgrade: %s cannot take over: the compatibility check exited with "
 			  "status %d" GOING_ON,
-			  handover->env.path, WEXITSTATUS(status));
-	if (table_has_nested_locks(handover->server->table))
+			  upgrade->env.path, WEXITSTATUS(status));
+	if (table_has_nested_locks(upgrade->server->table))
 		log_info("%s", nested_words);
-	trial_fail(handover);
+	trial_fail(upgrade);
 }
 
 /* The longest time for the check. A state with more mutexes takes longer to read. */
@@ -253,25 +253,25 @@ static int trial_limit_s(const struct server *server)
 
 static void trial_limit_cb(evutil_socket_t fd, short what, void *arg)
 {
-	struct handover *handover = arg;
+	struct upgrade *upgrade = arg;
 
 	(void)fd;
 	(void)what;
-	server_tick(handover->server);
-	if (pidfd_ended(handover->pidfd)) { /* the child has just ended, so use its result */
-		trial_exit_cb(fd, what, handover);
+	server_tick(upgrade->server);
+	if (pidfd_ended(upgrade->pidfd)) { /* the child has just ended, so use its result */
+		trial_exit_cb(fd, what, upgrade);
 		return;
 	}
-	trial_read(handover);
+	trial_read(upgrade);
 	log_error("upgrade: the compatibility check of %s timed out after %d s" GOING_ON,
-		  handover->env.path, trial_limit_s(handover->server));
-	trial_fail(handover);
+		  upgrade->env.path, trial_limit_s(upgrade->server));
+	trial_fail(upgrade);
 }
 
-/* Inserts --handover-check into argv. Return: to be freed. */
+/* Inserts --upgrade-check into argv. Return: to be freed. */
 static char **trial_argv(char *const *argv)
 {
-	static char option[] = "--" HANDOVER_OPTION;
+	static char option[] = "--" UPGRADE_OPTION;
 	size_t n = 0;
 	char **out;
 
@@ -292,7 +292,7 @@ static char **trial_argv(char *const *argv)
 static char **trial_environment(void)
 {
 	static const char *const withheld[] = {"JOURNAL_STREAM=", "NOTIFY_SOCKET="};
-	static char state[] = HANDOVER_VARIABLE "=3";
+	static char state[] = UPGRADE_VARIABLE "=3";
 	size_t n = 0;
 	char **out;
 
@@ -359,11 +359,11 @@ static pid_t trial_vfork(const struct trial_setup *start)
 }
 
 /* Starts the child, with signals blocked until it resets the handlers. Return: its pid, or -1. */
-static pid_t trial_spawn(const struct handover *handover, int state_fd, int output_fd)
+static pid_t trial_spawn(const struct upgrade *upgrade, int state_fd, int output_fd)
 {
 	const struct trial_setup start = {
-		.path = handover->env.path,
-		.argv = trial_argv(handover->env.argv),
+		.path = upgrade->env.path,
+		.argv = trial_argv(upgrade->env.argv),
 		.envp = trial_environment(),
 		.state_fd = state_fd,
 		.output_fd = output_fd,
@@ -372,7 +372,7 @@ static pid_t trial_spawn(const struct handover *handover, int state_fd, int outp
 	pid_t pid;
 	int error;
 
-	handover_close_on_exec();
+	upgrade_close_on_exec();
 	sigfillset(&all);
 	sigprocmask(SIG_SETMASK, &all, &before);
 	pid = trial_vfork(&start);
@@ -384,22 +384,22 @@ static pid_t trial_spawn(const struct handover *handover, int state_fd, int outp
 	return pid;
 }
 
-static bool trial_start(struct handover *handover)
+static bool trial_start(struct upgrade *upgrade)
 {
-	const struct timeval limit = {trial_limit_s(handover->server), 0};
-	struct event_base *base = handover->server->base;
-	const int state_fd = state_finish(handover, 0);
+	const struct timeval limit = {trial_limit_s(upgrade->server), 0};
+	struct event_base *base = upgrade->server->base;
+	const int state_fd = state_finish(upgrade, 0);
 	int output_fd, pidfd;
 	pid_t pid;
 
 	if (state_fd < 0)
 		return false;
 	output_fd = memfd_create("redmutexd_trial", MFD_CLOEXEC);
-	pid = output_fd < 0 ? -1 : trial_spawn(handover, state_fd, output_fd);
+	pid = output_fd < 0 ? -1 : trial_spawn(upgrade, state_fd, output_fd);
 	pidfd = pid > 0 ? (int)syscall(SYS_pidfd_open, pid, 0) : -1;
 	if (pidfd < 0) {
 		log_error("upgrade: cannot start %s for the compatibility check: %s" GOING_ON,
-			  handover->env.path, strerror(errno));
+			  upgrade->env.path, strerror(errno));
 		if (pid > 0) {
 			kill(pid, SIGKILL);
 			waitpid(pid, NULL, 0);
@@ -408,14 +408,14 @@ static bool trial_start(struct handover *handover)
 			close(output_fd);
 		return false;
 	}
-	handover->state = HANDOVER_TRIAL;
-	handover->pid = pid;
-	handover->pidfd = pidfd;
-	handover->output_fd = output_fd;
-	event_assign(&handover->exit_event, base, pidfd, EV_READ, trial_exit_cb, handover);
-	event_assign(&handover->limit_event, base, -1, 0, trial_limit_cb, handover);
-	event_add(&handover->exit_event, NULL);
-	event_add(&handover->limit_event, &limit);
+	upgrade->state = UPGRADE_TRIAL;
+	upgrade->pid = pid;
+	upgrade->pidfd = pidfd;
+	upgrade->output_fd = output_fd;
+	event_assign(&upgrade->exit_event, base, pidfd, EV_READ, trial_exit_cb, upgrade);
+	event_assign(&upgrade->limit_event, base, -1, 0, trial_limit_cb, upgrade);
+	event_add(&upgrade->exit_event, NULL);
+	event_add(&upgrade->limit_event, &limit);
 	return true;
 }
 
@@ -452,62 +452,62 @@ static bool has_list(const struct server *server)
  * Executes the new program. Returns only on failure, and then the old program can continue. Signals
  * stay blocked meanwhile, so none is lost: whichever program continues reads them.
  */
-static void execute(struct handover *handover)
+static void execute(struct upgrade *upgrade)
 {
-	struct server *server = handover->server;
+	struct server *server = upgrade->server;
 	struct sweeper sweeper = {0};
 	int state_fd, error;
 	char text[16];
 
 	/* An older release would grant the mutex to others as soon as a parent has ended. */
-	if (handover->release < RELEASE(0, 5) && table_has_nested_locks(server->table)) {
+	if (upgrade->release < RELEASE(0, 5) && table_has_nested_locks(server->table)) {
 		log_error("%s", nested_words);
 		return;
 	}
 	/* A LIST resumes at its position in the table, so rewrite all mutexes in that order. */
 	if (has_list(server))
-		state_begin(handover);
-	state_fd = state_finish(handover, handover->since_us);
+		state_begin(upgrade);
+	state_fd = state_finish(upgrade, upgrade->since_us);
 	if (state_fd < 0)
 		return;
 	history_flush(server->history);
-	if (handover->env.leaving)
-		handover->env.leaving(handover->env.arg, true);
+	if (upgrade->env.leaving)
+		upgrade->env.leaving(upgrade->env.arg, true);
 	/* Releases before 0.4 do not reap the sweeper, and would leave it as a zombie. */
-	if (handover->release >= RELEASE(0, 4) &&
+	if (upgrade->release >= RELEASE(0, 4) &&
 	    table_n_mutexes(server->table) + server->n_sessions >= SWEEPER_OBJECTS_MIN)
 		sweeper_start(&sweeper);
-	saver_pass_fds(handover->saver);
+	saver_pass_fds(upgrade->saver);
 	fcntl(state_fd, F_SETFD, 0);
 	snprintf(text, sizeof(text), "%d", state_fd);
-	setenv(HANDOVER_VARIABLE, text, 1);
-	execv(handover->env.path, handover->env.argv);
+	setenv(UPGRADE_VARIABLE, text, 1);
+	execv(upgrade->env.path, upgrade->env.argv);
 	error = errno;
 	sweeper_stop(&sweeper);
-	unsetenv(HANDOVER_VARIABLE);
-	handover_close_on_exec();
-	if (handover->env.leaving)
-		handover->env.leaving(handover->env.arg, false);
-	log_error("upgrade: cannot execute %s: %s" GOING_ON, handover->env.path, strerror(error));
+	unsetenv(UPGRADE_VARIABLE);
+	upgrade_close_on_exec();
+	if (upgrade->env.leaving)
+		upgrade->env.leaving(upgrade->env.arg, false);
+	log_error("upgrade: cannot execute %s: %s" GOING_ON, upgrade->env.path, strerror(error));
 }
 
-void handover_start(struct server *server, const struct handover_env *env)
+void upgrade_start(struct server *server, const struct upgrade_env *env)
 {
-	struct handover *handover;
+	struct upgrade *upgrade;
 
 	if (server->phase != SERVER_RUNNING) {
 		log_warning("upgrade: request ignored because the daemon is stopping");
 		return;
 	}
-	if (server->handover) {
+	if (server->upgrade) {
 		log_warning("upgrade: already in progress");
 		return;
 	}
-	handover = xcalloc(1, sizeof(*handover));
-	handover->server = server;
-	handover->env = *env;
-	handover->state = HANDOVER_ASKED;
-	server->handover = handover;
+	upgrade = xcalloc(1, sizeof(*upgrade));
+	upgrade->server = server;
+	upgrade->env = *env;
+	upgrade->state = UPGRADE_ASKED;
+	server->upgrade = upgrade;
 	log_debug("upgrade: checking %s", env->path);
 }
 
@@ -516,77 +516,76 @@ void handover_start(struct server *server, const struct handover_env *env)
  * open command during the pause, and all mutexes if a LIST is in progress. After waiting for
  * CALM_US, plus LIST_US for each mutex, this returns true anyway.
  */
-static bool is_calm(struct handover *handover, unsigned n_commands)
+static bool is_calm(struct upgrade *upgrade, unsigned n_commands)
 {
-	struct server *server = handover->server;
+	struct server *server = upgrade->server;
 	const int64_t now_us = server_now_us(server);
 	const int64_t n_mutexes = (int64_t)table_n_mutexes(server->table);
 
-	handover->until_us = min_us(handover->until_us, now_us + CALM_US + n_mutexes * LIST_US);
-	return now_us >= handover->until_us ||
+	upgrade->until_us = min_us(upgrade->until_us, now_us + CALM_US + n_mutexes * LIST_US);
+	return now_us >= upgrade->until_us ||
 	       (n_commands <= TABLE_BATCH && table_next_us(server->table) > now_us &&
 		!has_list(server));
 }
 
-bool handover_step(struct server *server, bool has_more)
+bool upgrade_step(struct server *server, bool has_more)
 {
-	struct handover *handover = server->handover;
+	struct upgrade *upgrade = server->upgrade;
 	unsigned n_breaks;
 	const unsigned n_commands = table_n_commands(server->table, &n_breaks);
 
-	if (handover->state == HANDOVER_TRIAL)
+	if (upgrade->state == UPGRADE_TRIAL)
 		return false;
-	if (handover->state == HANDOVER_ASKED) {
+	if (upgrade->state == UPGRADE_ASKED) {
 		/*
 		 * Wait for the end of recovery: it compares each lock with its store, which would
 		 * outdate the records that were written ahead.
 		 */
 		if (has_more || server_now_us(server) < table_recovered_us(server->table))
 			return has_more;
-		state_begin(handover);
-		enter_writing(handover, HANDOVER_WRITING);
+		state_begin(upgrade);
+		enter_writing(upgrade, UPGRADE_WRITING);
 	}
-	if ((handover->state != HANDOVER_DRAINING && state_continue(handover)) || has_more)
+	if ((upgrade->state != UPGRADE_DRAINING && state_continue(upgrade)) || has_more)
 		return true;
-	if (handover->state == HANDOVER_WRITING) {
-		if (!trial_start(handover))
-			handover_cancel(server);
+	if (upgrade->state == UPGRADE_WRITING) {
+		if (!trial_start(upgrade))
+			upgrade_cancel(server);
 		return false;
 	}
-	if (handover->state == HANDOVER_AGREED) {
+	if (upgrade->state == UPGRADE_AGREED) {
 		/*
 		 * Wait for open BREAKs: if the new program repeated one, it could break a newer
 		 * lock.
 		 */
 		if (n_breaks > 0) {
-			handover->until_us = CLOCK_NEVER;
+			upgrade->until_us = CLOCK_NEVER;
 			return false;
 		}
-		if (!is_calm(handover, n_commands))
+		if (!is_calm(upgrade, n_commands))
 			return false;
-		handover->state = HANDOVER_DRAINING;
-		handover->since_us = server_now_us(server);
-		handover->until_us = handover->since_us + DRAIN_US;
+		upgrade->state = UPGRADE_DRAINING;
+		upgrade->since_us = server_now_us(server);
+		upgrade->until_us = upgrade->since_us + DRAIN_US;
 		server_drain(server, true);
-		if (handover->release < RELEASE(0, 3)) {
+		if (upgrade->release < RELEASE(0, 3)) {
 			end_waits(server);
 			return true; /* the next tick delivers the answers of the core */
 		}
 	}
-	if (n_commands > table_n_checks(server->table) &&
-	    server_now_us(server) < handover->until_us)
+	if (n_commands > table_n_checks(server->table) && server_now_us(server) < upgrade->until_us)
 		return false;
-	execute(handover);
-	handover_cancel(server);
+	execute(upgrade);
+	upgrade_cancel(server);
 	return true;
 }
 
-int64_t handover_due_us(const struct server *server)
+int64_t upgrade_due_us(const struct server *server)
 {
-	const struct handover *handover = server->handover;
+	const struct upgrade *upgrade = server->upgrade;
 
-	return handover->state == HANDOVER_ASKED ? table_recovered_us(server->table)
-						 : handover->until_us;
+	return upgrade->state == UPGRADE_ASKED ? table_recovered_us(server->table)
+					       : upgrade->until_us;
 }
 
 /* ------------------------------------------------------------------ in the new program */
@@ -602,7 +601,7 @@ static struct store *idle_store(const struct store_env *env, const struct store_
 	return store_open(env, &local, listener);
 }
 
-int handover_check(const struct server_env *env, struct conf *conf, int fd)
+int upgrade_check(const struct server_env *env, struct conf *conf, int fd)
 {
 	struct server_env alone = *env;
 	char why[256] = "";
@@ -632,7 +631,7 @@ static void log_pause(struct server *server, int fd)
 	records_unmap(head.data, head.len);
 }
 
-int handover_journal(int fd, char **path)
+int upgrade_journal(int fd, char **path)
 {
 	struct head_record head;
 	int journal_fd;
@@ -643,7 +642,7 @@ int handover_journal(int fd, char **path)
 	return journal_fd;
 }
 
-char *handover_conf(int fd)
+char *upgrade_conf(int fd)
 {
 	struct head_record head;
 	char *text = head_record_find(&head, fd, "conf") ? record_text(&head.record, "text") : NULL;
@@ -652,7 +651,7 @@ char *handover_conf(int fd)
 	return text;
 }
 
-bool handover_finish(struct server *server, int fd)
+bool upgrade_finish(struct server *server, int fd)
 {
 	char why[256] = "";
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef REDMUTEXD_UPGRADE_HANDOVER_STATE_H
-#define REDMUTEXD_UPGRADE_HANDOVER_STATE_H
+#ifndef REDMUTEXD_UPGRADE_UPGRADE_STATE_H
+#define REDMUTEXD_UPGRADE_UPGRADE_STATE_H
 /* Saves the state of a server as records for the next program, and loads it there. */
 #include <stdbool.h>
 #include <stddef.h>
@@ -12,7 +12,7 @@ struct saver;
 struct server;
 
 /* Makes execve(2) close all descriptors but the standard ones. */
-void handover_close_on_exec(void);
+void upgrade_close_on_exec(void);
 
 /* Maps a file with records. Return: its text, for records_unmap(); NULL: errno says why */
 char *records_map(int fd, size_t *len);
@@ -22,7 +22,7 @@ void records_unmap(char *data, size_t len); /* accepts NULL */
  * The state has these parts. Its last record but one, `parts`, has their offsets.
  *
  *	ahead	quiet mutexes and in-process keys, written before the pause; with an index
- *	head	the records `handover`, `conf` and `journal`; then the stores
+ *	head	the records `upgrade`, `conf` and `journal`; then the stores
  *	table	the other mutexes
  *	rest	sections, counters, sockets and clients
  */
@@ -37,7 +37,7 @@ size_t saver_n_batches(const struct saver *saver);
 
 /*
  * saver_finish - write the rest of the state, and its end
- * @since_us: when the daemon stopped reading requests. 0: the state is only for --handover-check;
+ * @since_us: when the daemon stopped reading requests. 0: the state is only for --upgrade-check;
  * then it lacks unread output and the content of stores, and no socket is touched
  *
  * Call it at the end of a tick, when all answers of the core are delivered. If
@@ -47,7 +47,7 @@ void saver_finish(struct saver *saver, int64_t since_us);
 /* Keeps the descriptors that the finished state names open over execve(2), and no others. */
 void saver_pass_fds(const struct saver *saver);
 /*
- * Undoes saver_finish() after --handover-check, so that more can be written ahead. From then until
+ * Undoes saver_finish() after --upgrade-check, so that more can be written ahead. From then until
  * saver_free(), the sockets of clients may lack FD_CLOEXEC.
  * @knows_index: the new program can load keys of an in-process store that are written ahead
  * Return: false: the state can't be continued, and has to be begun anew
