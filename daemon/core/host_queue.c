@@ -24,10 +24,10 @@
 #define RETURN_MAX_US (50 * MS_US)
 
 /*
- * The most turns that a guard gives in a row. Hosts that cannot use their turns (for example, after
- * a reload to fewer slots) must not keep the guard busy for ever.
+ * The most turns that a turn watch gives in a row. Hosts that cannot use their turns (for example,
+ * after a reload to fewer slots) must not keep the turn watch busy for ever.
  */
-enum { GUARD_TURNS_MAX = 100 };
+enum { WATCHED_TURNS_MAX = 100 };
 
 static bool hears_turns(const struct mutex *mutex)
 {
@@ -213,15 +213,15 @@ static struct task *serve_new(struct mutex *mutex)
 }
 
 /* Schedules a SERVE for the end of the turn just given, in case its host does not use the turn. */
-static void guard(struct mutex *mutex, int64_t served_ms, unsigned n_turns)
+static void watch_turn(struct mutex *mutex, int64_t served_ms, unsigned n_turns)
 {
 	const int64_t over_us = mutex_now_us(mutex) + served_ms * MS_US + TURN_SLACK_US;
-	struct task *task = mutex->pending->guard;
+	struct task *task = mutex->pending->turn_watch;
 
-	if (n_turns >= GUARD_TURNS_MAX || CORE_MISTAKE(silent_host_unguarded))
+	if (n_turns >= WATCHED_TURNS_MAX || CORE_MISTAKE(silent_host_unwatched))
 		return;
 	if (!task || task->command.busy || !task_is_at_current_keys(task))
-		task = mutex_pending(mutex)->guard = serve_new(mutex);
+		task = mutex_pending(mutex)->turn_watch = serve_new(mutex);
 	task->n_turns = n_turns + 1;
 	/* With slots, a longer turn that this daemon gave earlier may still be running. */
 	task->turns_over_us = max_us(task->turns_over_us, over_us);
@@ -252,7 +252,7 @@ void host_queue_served(struct task *task)
 		note_others(mutex, &task->command);
 	task_free(task);
 	if (served_ms)
-		guard(mutex, served_ms, n_turns);
+		watch_turn(mutex, served_ms, n_turns);
 }
 
 void host_queue_probe(struct mutex *mutex)
@@ -325,7 +325,7 @@ void host_queue_note_answer(struct slot *slot)
 	if (op->verb == STORE_RELEASE && mutex->subscription && !mutex->pending->queue.n)
 		mutex->subscription->entry.released_us = mutex_now_us(mutex);
 	if (op->queued.served_ms)
-		guard(mutex, op->queued.served_ms, 0);
+		watch_turn(mutex, op->queued.served_ms, 0);
 	if (op->verb != STORE_ACQUIRE && op->status != STORE_OK)
 		return;
 	note_others(mutex, &slot->main);
@@ -418,7 +418,7 @@ int64_t host_queue_look_us(const struct mutex *mutex, const struct store_op *op,
 		return usual_us;
 	/*
 	 * Check soon after the key expires: no message announces that, and the hosts ahead may have
-	 * ended. An expired turn needs no such check: its guard serves the next host.
+	 * ended. An expired turn needs no such check: its turn watch serves the next host.
 	 */
 	if (position < STORE_POSITION_FAR && op->pttl_ms >= 0 &&
 	    !store_other_is_turn(op->acquire.other))

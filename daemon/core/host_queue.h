@@ -16,7 +16,7 @@
  * - A host has ended: nobody listens to its channel, so the store drops its entry, at its turn or
  *   when another host finds it at the head.
  * - A host is silent: its turn expires, and the host that is first now checks the key. So does the
- *   daemon that gave the turn (the guard), since that host may be silent, too.
+ *   daemon that gave the turn (the turn watch), since that host may be silent, too.
  * - The holder has died: the first host checks the key when the lease ends, the others less often.
  * - The queue is lost: a daemon that enters an empty queue publishes that, and the other waiting
  *   daemons enter again.

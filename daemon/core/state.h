@@ -208,7 +208,7 @@ struct pending {
 	struct task *onlooking; /* the LOOK that is open for all requests of WAIT; NULL: none */
 	/* A LOOK that is not sent yet, so more requests can share its answer; NULL: none. */
 	struct task *inspection;
-	struct task *guard; /* gives the next host a turn if one expires; NULL: none */
+	struct task *turn_watch; /* gives the next host a turn if one expires; NULL: none */
 };
 
 struct mutex {

@@ -86,8 +86,8 @@ void task_free(struct task *task)
 		mutex_pending(mutex)->onlooking = NULL;
 	if (mutex->pending->inspection == task)
 		mutex_pending(mutex)->inspection = NULL;
-	if (mutex->pending->guard == task)
-		mutex_pending(mutex)->guard = NULL;
+	if (mutex->pending->turn_watch == task)
+		mutex_pending(mutex)->turn_watch = NULL;
 	if (is_renewal(task->kind)) {
 		struct slot *slot;
 

@@ -44,8 +44,8 @@ struct task {
 	/* INSPECT: look again until then, since a claim may be released soon; 0: look once. */
 	int64_t retry_until_us;
 	uint32_t journal_cell; /* CLEANUP: journal entry of the value, see env.h; 0: none */
-	unsigned n_turns;      /* SERVE: number of turns that the guard has given in a row */
-	int64_t turns_over_us; /* SERVE: when all turns that it guards are over */
+	unsigned n_turns;      /* SERVE: number of turns that the turn watch has given in a row */
+	int64_t turns_over_us; /* SERVE: when all turns that it watches are over */
 	bool is_hashed;	       /* it is in pending->tokens */
 	UT_hash_handle hh;
 	TAILQ_ENTRY(task) entry;

@@ -88,7 +88,7 @@ START_TEST(the_second_host_looks_after_the_last_moments_of_all_but_a_turn)
 			{STORE_KIND_COOLDOWN, -1, 2000, 2250, "~AAAAAAA"},
 			{STORE_KIND_LOCK, 46, 156, 156, "AAAAAAAA"},
 			{STORE_KIND_LOCK, 46, 156, 156, ""}, /* one of several slots */
-			/* A guard sees to what follows a turn. */
+			/* A turn watch sees to what follows a turn. */
 			{STORE_KIND_LOCK, 46, 2000, 2000, "~turn.AA"},
 			{STORE_KIND_LOCK, -2, 2000, 2250, "~turn."},
 		};

@@ -231,13 +231,14 @@ static int64_t available_since_us(const struct sim_request *request, const struc
 static bool was_to_be_served(const struct sim_request *request, const struct sim_key *key)
 {
 	struct world *world = request->daemon->world;
-	struct daemon *guard = &world->daemons[key->guard.daemon];
-	const int64_t since_us = key->guard.since_us;
+	struct daemon *turn_watch = &world->daemons[key->turn_watch.daemon];
+	const int64_t since_us = key->turn_watch.since_us;
 
 	return key->freed_quietly && strncmp(key->value, "~turn.", 6) == 0 &&
-	       world->now_us - key->since_us > 400 * MS && guard->n_born == key->guard.born &&
-	       !guard->reloads && !request->daemon->reloads && request->arrived_us < since_us &&
-	       oracle_is_clear(guard, world->now_us - since_us) &&
+	       world->now_us - key->since_us > 400 * MS &&
+	       turn_watch->n_born == key->turn_watch.born && !turn_watch->reloads &&
+	       !request->daemon->reloads && request->arrived_us < since_us &&
+	       oracle_is_clear(turn_watch, world->now_us - since_us) &&
 	       !(world->traits.outsiders & 1u << request->daemon->index) &&
 	       sim_store_watching_since_us(request->daemon->stores[0], request->key) < since_us;
 }

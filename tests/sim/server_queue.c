@@ -240,7 +240,7 @@ void hosts_serve(struct sim_server *server, struct server_call *call)
 			break;
 		turn_value(value, queue->hosts[0].daemon, queue->hosts[0].born);
 		server_set(server, key, value, begin_turn(call, queue), false);
-		server->keys[key].guard =
+		server->keys[key].turn_watch =
 			(struct sim_host){call->daemon, call->born, server->world->now_us, 0};
 		server->keys[key_base(key)].passes = 0;
 		drop(server, queue, 0);

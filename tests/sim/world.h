@@ -218,7 +218,7 @@ struct sim_key {
 	/* How long the command of that entry took to reach the server. The entry is later by that.
 	 */
 	int64_t entry_delay_us[MAX_DAEMONS];
-	struct sim_host guard; /* the process that gave the last turn, and when */
+	struct sim_host turn_watch; /* the process that gave the last turn, and when */
 	TAILQ_HEAD(, sim_lock) locks;
 };
 

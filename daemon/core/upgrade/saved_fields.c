@@ -245,7 +245,7 @@ const struct record_row pending_rows[] = {
 	RECORD_PART(struct pending, wait, wait_rows),
 	RECORD_PART(struct pending, failure, failure_rows),
 	/* No row: tasks, renewals, onlookers. Cleanups and requests have their own records. */
-	/* No row: guard. The first host of the queue also checks the key when a turn ends. */
+	/* No row: turn_watch. The first host of the queue also checks the key when a turn ends. */
 	/* No row: tokens, n_tasks. They are set while the tasks are loaded. */
 	/* No row: inspection, onlooking, onlook_us, n_onlookers. Set when requests start. */
 	RECORD_ROWS_END,

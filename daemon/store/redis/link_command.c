@@ -253,11 +253,11 @@ static bool link_takes_reply_ahead(struct link *link, struct store_op *op, const
 }
 
 /*
- * Must the op's script be sent in a transaction with a dummy write (script_caller.guards)? Old
- * servers ignore min-replicas-to-write for scripts, so a master that has lost its replicas would
- * grant locks.
+ * Must the op's script be sent in a transaction with a dummy write (script_caller.probes_write)?
+ * Old servers ignore min-replicas-to-write for scripts, so a master that has lost its replicas
+ * would grant locks.
  */
-static bool link_guards(const struct link *link, const struct store_op *op)
+static bool link_probes_write(const struct link *link, const struct store_op *op)
 {
 	return handshake_scripts_evade_replicas(&link->shake) && script_needs_replicas(op) &&
 	       !op->acquire.plain && op->link.how != LINK_LOCATING &&
@@ -358,8 +358,8 @@ static void link_write_first(struct link *link)
 		op->link.counter_ttl = counters_choose(link->setup->counters, link_now_us(link));
 		caller.counter_ttl_ms = counter_ttls_ms[op->link.counter_ttl];
 	}
-	caller.guards = link_guards(link, op);
-	if (caller.guards)
+	caller.probes_write = link_probes_write(link, op);
+	if (caller.probes_write)
 		op->link.n_ahead += SCRIPT_N_QUEUED;
 	script_write(&link->conn.out, op, &caller, form);
 	op->written = true;
@@ -652,9 +652,9 @@ static void link_op_reply(struct link *link, const redisReply *reply)
 
 	if (link_takes_reply_ahead(link, op, reply))
 		return;
-	if (link_guards(link, op)) {
+	if (link_probes_write(link, op)) {
 		in_transaction = reply->type == REDIS_REPLY_ERROR;
-		reply = script_guarded_reply(reply);
+		reply = script_probed_reply(reply);
 	}
 	is_error = reply->type == REDIS_REPLY_ERROR;
 	op->lasting = false;

@@ -511,7 +511,7 @@ void script_write(struct resp *out, const struct store_op *op, const struct scri
 		write_transaction(out, op);
 	} else if (op->acquire.plain && !op->fence.wanted) {
 		write_plain(out, op);
-	} else if (caller->guards) {
+	} else if (caller->probes_write) {
 		/*
 		 * The ZREM changes nothing, but as a write it makes the server check
 		 * min-replicas-to-write. If the key has a lock, only the ZREM fails, and the other
@@ -529,7 +529,7 @@ void script_write(struct resp *out, const struct store_op *op, const struct scri
 	}
 }
 
-const redisReply *script_guarded_reply(const redisReply *reply)
+const redisReply *script_probed_reply(const redisReply *reply)
 {
 	return reply->type == REDIS_REPLY_ARRAY && reply->elements == 2 ? reply->element[1] : reply;
 }

@@ -81,7 +81,7 @@ struct script_caller {
 	 * Send the script in a transaction, after a write that changes nothing. This makes the
 	 * server check min-replicas-to-write. SCRIPT_N_QUEUED replies come before the script's own.
 	 */
-	bool guards;
+	bool probes_write;
 };
 
 /*
@@ -110,8 +110,9 @@ enum script_form {
 void script_write(struct resp *out, const struct store_op *op, const struct script_caller *caller,
 		  enum script_form form);
 
-/* Return: the script's own reply. @reply: the reply to EXEC of a script with caller->guards */
-const redisReply *script_guarded_reply(const redisReply *reply);
+/* Return: the script's own reply. @reply: the reply to EXEC of a script with caller->probes_write
+ */
+const redisReply *script_probed_reply(const redisReply *reply);
 
 /* Do wait_replicas and min-replicas-to-write apply to the op? */
 bool script_needs_replicas(const struct store_op *op);
