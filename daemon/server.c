@@ -17,7 +17,6 @@
 #include "history/history.h"
 #include "journal/journal.h"
 #include "serve/answer.h"
-#include "serve/command.h"
 #include "serve/gauges.h"
 #include "serve/listener.h"
 #include "serve/lock_log.h"
@@ -29,6 +28,7 @@
 #include "serve/session.h"
 #include "serve/session_end.h"
 #include "serve/state.h"
+#include "serve/verbs.h"
 #include "upgrade/upgrade.h"
 #include "util/alloc.h"
 #include "util/histogram.h"
@@ -383,7 +383,7 @@ void server_reload(struct server *server, struct conf *conf)
 	server_configure(server, old);
 	lock_log_configure(server);
 	TAILQ_FOREACH (session, &server->sessions, entry)
-		command_check_access(session);
+		verb_check_access(session);
 	metrics_reload(server->metrics);
 	server->stats.reloads++;
 	server->stats.reload_failed = 0;

@@ -234,11 +234,11 @@ int64_t next_look_us(struct mutex *mutex, const struct store_op *op)
 	if (CORE_MISTAKE(lookup_too_often))
 		return LOOK_MIN_US;
 	if (left_us >= LOOK_US)
-		return LOOK_US + command_jitter_us(entropy, LOOK_US / 4);
+		return LOOK_US + store_command_jitter_us(entropy, LOOK_US / 4);
 	/* A resting mutex has no holder who could release it: look again when the rest ends. */
 	if (op->kind == STORE_KIND_COOLDOWN)
 		return left_us + MS_US;
-	return max_us(left_us + MS_US + command_jitter_us(entropy, LOOK_MIN_US), LOOK_MIN_US);
+	return max_us(left_us + MS_US + store_command_jitter_us(entropy, LOOK_MIN_US), LOOK_MIN_US);
 }
 
 /* Makes the waiters wait for another daemon's message. Without one, tries again at look_us. */
@@ -293,8 +293,8 @@ static void held_elsewhere(struct mutex *mutex, const struct store_op *op)
 	if (op->acquire.contested && wait->n_contested++ < CONTESTED_TRIES) {
 		/* Retry at a random time, so that the daemons do not block each other again. */
 		wait->retry_until_us = now_us + CONTESTED_US;
-		wait_elsewhere(mutex,
-			       now_us + command_jitter_us(mutex->table->env.entropy, CONTESTED_US));
+		wait_elsewhere(mutex, now_us + store_command_jitter_us(mutex->table->env.entropy,
+								       CONTESTED_US));
 		return;
 	}
 	wait->n_contested = 0;
@@ -382,7 +382,7 @@ void mutex_attempt_done(struct slot *slot)
 		}
 		slot_drop_claim(slot, true);
 		slot_vacate(slot);
-		wait_elsewhere(mutex, now_us + command_back_off_us(
+		wait_elsewhere(mutex, now_us + store_command_back_off_us(
 						       mutex->table->env.entropy,
 						       &mutex_pending(mutex)->wait.backoff_us));
 		return;
@@ -467,7 +467,7 @@ static int64_t stagger_after_release(struct mutex *mutex)
 	mutex->subscription->stagger.n_releases++;
 	delay_us = stagger_delay_us(&mutex->subscription->stagger);
 	/* Add jitter: hosts that began to wait at the same time compute the same delay. */
-	return delay_us + command_jitter_us(mutex->table->env.entropy, delay_us);
+	return delay_us + store_command_jitter_us(mutex->table->env.entropy, delay_us);
 }
 
 void mutex_hear_free(struct mutex *mutex)

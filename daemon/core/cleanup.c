@@ -191,8 +191,8 @@ static void cleanup_failed(struct task *task)
 		task_free(task);
 		return;
 	}
-	task_set_timer(task, now_us + command_back_off_us(mutex->table->env.entropy,
-							  &task->command.backoff_us));
+	task_set_timer(task, now_us + store_command_back_off_us(mutex->table->env.entropy,
+								&task->command.backoff_us));
 }
 
 bool cleanup_replied(struct task *task)

@@ -229,7 +229,7 @@ static void watch_turn(struct mutex *mutex, int64_t served_ms, unsigned n_turns)
 }
 
 /* Notes from an answer whether other hosts wait. A message newer than the command overrides it. */
-static void note_others(struct mutex *mutex, const struct command *command)
+static void note_others(struct mutex *mutex, const struct store_command *command)
 {
 	const struct store_queued *queued = &command->op->queued;
 

@@ -413,7 +413,7 @@ void onlook_done(struct task *task)
 		mutex_note_failure(mutex, op);
 		answer_onlookers(mutex, OUTCOME_UNAVAILABLE, sent_us, !op->lasting);
 		pending->onlook_us =
-			now_us + command_back_off_us(entropy, &pending->wait.backoff_us);
+			now_us + store_command_back_off_us(entropy, &pending->wait.backoff_us);
 	} else if (!is_locked(task, &taken)) {
 		answer_onlookers(mutex, OUTCOME_OK, sent_us, false);
 		pending->onlook_us = 0;

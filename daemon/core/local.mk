@@ -15,8 +15,8 @@ core_sources = \
 	daemon/core/cleanup.c \
 	daemon/core/cleanup.h \
 	daemon/core/clock.h \
-	daemon/core/command.c \
-	daemon/core/command.h \
+	daemon/core/store_command.c \
+	daemon/core/store_command.h \
 	daemon/core/env.h \
 	daemon/core/fairness.c \
 	daemon/core/fairness.h \

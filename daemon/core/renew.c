@@ -445,8 +445,8 @@ static void slot_note_extension(struct slot *slot, const struct task *task, stru
 static int64_t renewal_pause_us(struct slot *slot)
 {
 	const int64_t left_us = renewal_end_us(slot) - mutex_now_us(slot->mutex);
-	const int64_t pause_us =
-		command_back_off_us(slot->mutex->table->env.entropy, &slot->renewal_backoff_us);
+	const int64_t pause_us = store_command_back_off_us(slot->mutex->table->env.entropy,
+							   &slot->renewal_backoff_us);
 
 	return min_us(pause_us, max_us(left_us / 4, RETRY_MIN_US));
 }

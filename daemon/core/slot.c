@@ -345,7 +345,7 @@ void slot_submit(struct slot *slot)
 	}
 	host_queue_prepare(slot, op);
 	slot->mutex->table->n_commands++;
-	command_submit(&slot->main, slot->key_set->store, mutex_now_us(slot->mutex));
+	store_command_submit(&slot->main, slot->key_set->store, mutex_now_us(slot->mutex));
 }
 
 void slot_prepare_command(struct slot *slot, enum store_verb verb)
@@ -377,7 +377,7 @@ void slot_retry_later(struct slot *slot)
 {
 	slot->main.retry_us =
 		mutex_now_us(slot->mutex) +
-		command_back_off_us(slot->mutex->table->env.entropy, &slot->main.backoff_us);
+		store_command_back_off_us(slot->mutex->table->env.entropy, &slot->main.backoff_us);
 }
 
 void slot_note_answer(struct slot *slot)

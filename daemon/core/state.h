@@ -3,7 +3,6 @@
 #define REDMUTEXD_CORE_STATE_H
 /* The structs that the files of the core share. mutex_check() asserts which states are legal. */
 #include "core/claim.h"
-#include "core/command.h"
 #include "core/env.h"
 #include "core/fairness.h"
 #include "core/lock_request.h"
@@ -12,6 +11,7 @@
 #include "core/sections.h"
 #include "core/stagger.h"
 #include "core/stats.h"
+#include "core/store_command.h"
 #include "util/spares.h"
 
 TAILQ_HEAD(task_list, task);
@@ -88,7 +88,7 @@ struct slot {
 	enum fair_choice choice; /* whether a local client or another host is next */
 
 	/* The command that changes the claim: ACQUIRE, REPLACE, RELEASE or COOLDOWN. */
-	struct command main;
+	struct store_command main;
 	/* The request for which `main` was sent; NULL: that request has left the queue. */
 	struct lock_request *requester;
 	char *announce; /* owned; tells other hosts who has the lock */

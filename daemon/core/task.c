@@ -131,7 +131,7 @@ void task_submit(struct task *task)
 	task->mutex->table->n_commands++;
 	task->mutex->table->n_checks += op->verb == STORE_CHECK;
 	task->is_outdated = false;
-	command_submit(&task->command, task->key_set->store, now_us);
+	store_command_submit(&task->command, task->key_set->store, now_us);
 }
 
 void task_set_timer(struct task *task, int64_t due_us)

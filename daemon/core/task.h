@@ -25,7 +25,7 @@ struct task {
 	enum task_kind kind;
 	struct mutex *mutex;
 	struct key_set *key_set; /* reference-counted */
-	struct command command;
+	struct store_command command;
 	struct store_op op; /* command.op points to it */
 	struct request_list requests;
 	struct timer timer;

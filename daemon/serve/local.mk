@@ -9,8 +9,8 @@ daemon_serve_libserve_a_SOURCES = \
 	daemon/serve/buffer.h \
 	daemon/serve/call.c \
 	daemon/serve/call.h \
-	daemon/serve/command.c \
-	daemon/serve/command.h \
+	daemon/serve/verbs.c \
+	daemon/serve/verbs.h \
 	daemon/serve/enclosure.c \
 	daemon/serve/enclosure.h \
 	daemon/serve/elsewhere.c \

@@ -11,11 +11,11 @@
 #include "core/table.h"
 #include "proto/line.h"
 #include "serve/call.h"
-#include "serve/command.h"
 #include "serve/list.h"
 #include "serve/scheduler.h"
 #include "serve/session_end.h"
 #include "serve/session_output.h"
+#include "serve/verbs.h"
 #include "util/log.h"
 
 /* ------------------------------------------------------------------ reading */
@@ -82,7 +82,7 @@ static bool session_line(struct session *session, struct span line)
 		session_error(session, request.tag, PROTO_E_SYNTAX,
 			      "this tag is in use by a pending request");
 	else
-		command_run(session, &request);
+		verb_run(session, &request);
 	return true;
 }
 
@@ -380,7 +380,7 @@ static bool greet_once(struct session *session)
 	    request_parse(line, &request, why, sizeof(why)) != PROTO_OK ||
 	    (request.verb != VERB_PING && request.verb != VERB_HELLO) || request.resume)
 		return false;
-	command_run(session, &request);
+	verb_run(session, &request);
 	session_write(session);
 	if (session->out.len > 0) { /* the socket is full: answer the request later */
 		session_drop_output(session);

@@ -18,13 +18,13 @@
 
 #include "core/upgrade/table_save.h"
 #include "serve/call.h"
-#include "serve/command.h"
 #include "serve/list.h"
 #include "serve/listener.h"
 #include "serve/metrics.h"
 #include "serve/owner.h"
 #include "serve/server_sections.h"
 #include "serve/session.h"
+#include "serve/verbs.h"
 #include "store/open.h"
 #include "upgrade/greeter.h"
 #include "upgrade/saved_fields.h"
@@ -400,7 +400,7 @@ static bool load_session(struct load *load)
 	return true;
 }
 
-/* Sets the owner of the lock that the call waits for, as command_acquire() does. */
+/* Sets the owner of the lock that the call waits for, as verb_acquire() does. */
 static bool load_acquire(struct load *load, struct call *call)
 {
 	struct session *session = call->session;
@@ -767,7 +767,7 @@ static void resume_sessions(struct server *server)
 			idle[n++] = session;
 			continue;
 		}
-		command_check_access(session); /* the new configuration may deny a mutex */
+		verb_check_access(session); /* the new configuration may deny a mutex */
 		session_watch(session);
 		session_resume(session);
 	}

@@ -72,7 +72,7 @@ order_of()
 	case $1 in
 	core)
 		# plain data with its functions, and the contract with stores
-		echo clock mistake token timer lease claim fairness stagger keys store command holder
+		echo clock mistake token timer lease claim fairness stagger keys store store_command holder
 		echo absent ledger backlog upgrade/presave section sections lock_request view stats env released
 		# the state of mutexes
 		echo state
@@ -113,7 +113,7 @@ order_of()
 		# replies
 		echo session_output lock_log elsewhere key_walk describe gauges stats metrics list answer
 		# requests and connections
-		echo session_end resume user_daemon command session listener
+		echo session_end resume user_daemon verbs session listener
 		;;
 	upgrade)
 		echo greeter sweeper saved_fields upgrade_state upgrade_save upgrade_load upgrade

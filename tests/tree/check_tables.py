@@ -69,7 +69,7 @@ for option in taken:
     if word in AUTOMATIC:
         continue
     if not re.search(rf"\b{request};", read("proto/lock_options.h")):
-        expect(what, "daemon/serve/command.c", rf"request->{request}\b")
+        expect(what, "daemon/serve/verbs.c", rf"request->{request}\b")
         expect(what, "client/lib/request.c", rf"GIVEN\({option},")
     expect(what, "client/lib/redmutex.h", rf"\b{field};",
            part("client/lib/redmutex.h", r"^struct redmutex_acquire_options \{", r"^\}"))

@@ -138,7 +138,7 @@ static struct claim unsettled_claim(const struct slot *slot)
 static void save_main_command(struct table_saver *save, const struct slot *slot)
 {
 	struct record_writer *w = save->w;
-	const struct command *command = &slot->main;
+	const struct store_command *command = &slot->main;
 	const struct store_op *op = command->op;
 
 	record_put_text(w, "verb", save_verb_words[op->verb]);
@@ -387,7 +387,7 @@ static void save_onlooker(struct table_saver *save, const struct lock_request *r
 static void save_cleanup(struct table_saver *save, const struct task *task)
 {
 	struct record_writer *w = save->w;
-	const struct command *command = &task->command;
+	const struct store_command *command = &task->command;
 
 	record_begin(w, "removal");
 	put_key_set(save, task->key_set);

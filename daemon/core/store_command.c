@@ -2,14 +2,14 @@
 /* Store commands that are repeated until they are answered. */
 #include "config.h"
 
-#include "core/command.h"
+#include "core/store_command.h"
 
 #include <assert.h>
 
 #define BACK_OFF_MIN_US INT64_C(20000)
 #define BACK_OFF_MAX_US INT64_C(1000000)
 
-void command_submit(struct command *command, struct store *store, int64_t now_us)
+void store_command_submit(struct store_command *command, struct store *store, int64_t now_us)
 {
 	assert(!command->busy);
 	command->busy = true;
@@ -19,7 +19,7 @@ void command_submit(struct command *command, struct store *store, int64_t now_us
 	store_submit(store, command->op);
 }
 
-int64_t command_jitter_us(struct entropy *entropy, int64_t range_us)
+int64_t store_command_jitter_us(struct entropy *entropy, int64_t range_us)
 {
 	uint32_t random;
 
@@ -27,10 +27,10 @@ int64_t command_jitter_us(struct entropy *entropy, int64_t range_us)
 	return (int64_t)((uint64_t)range_us * random >> 32);
 }
 
-int64_t command_back_off_us(struct entropy *entropy, int64_t *backoff_us)
+int64_t store_command_back_off_us(struct entropy *entropy, int64_t *backoff_us)
 {
 	int64_t wait_us = *backoff_us ? *backoff_us : BACK_OFF_MIN_US;
 
 	*backoff_us = min_us(2 * wait_us, BACK_OFF_MAX_US);
-	return wait_us / 2 + command_jitter_us(entropy, wait_us / 2 + 1);
+	return wait_us / 2 + store_command_jitter_us(entropy, wait_us / 2 + 1);
 }

@@ -2,7 +2,7 @@
 /* The commands of the protocol (ACQUIRE, RELEASE, ...), with one function for each verb. */
 #include "config.h"
 
-#include "serve/command.h"
+#include "serve/verbs.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -76,7 +76,7 @@ static const char *why_excluded(const struct table *table, struct span name)
  * Finds the mutex that a request names, and checks whether the client may use it. A mutex that a
  * reload removed is found for as long as it is held. Return: NULL when the request was refused.
  */
-static struct mutex *command_mutex(struct session *session, const struct request *request)
+static struct mutex *verb_mutex(struct session *session, const struct request *request)
 {
 	struct table *table = session->server->table;
 	struct section *family = NULL;
@@ -120,8 +120,8 @@ static bool returns_to_place(const struct session *session, const struct request
 }
 
 /* Starts a call. @mutex: may be NULL. Return: NULL when the request was refused. */
-static struct call *command_call(struct session *session, const struct request *request,
-				 struct mutex *mutex)
+static struct call *verb_call(struct session *session, const struct request *request,
+			      struct mutex *mutex)
 {
 	const unsigned max = session->server->conf->max_pending_per_client;
 	struct call *call;
@@ -141,11 +141,11 @@ static struct call *command_call(struct session *session, const struct request *
 }
 
 /* Starts a call on the mutex that the request names. Return: NULL when the request was refused. */
-static struct call *command_mutex_call(struct session *session, const struct request *request)
+static struct call *verb_mutex_call(struct session *session, const struct request *request)
 {
-	struct mutex *mutex = command_mutex(session, request);
+	struct mutex *mutex = verb_mutex(session, request);
 
-	return mutex ? command_call(session, request, mutex) : NULL;
+	return mutex ? verb_call(session, request, mutex) : NULL;
 }
 
 /* Checks the limits of the client and of its user. Return: false when the request was refused. */
@@ -200,7 +200,7 @@ static bool is_administrator(struct session *session)
 
 /* ------------------------------------------------------------------ the verbs */
 
-static void command_hello(struct session *session, const struct request *request)
+static void verb_hello(struct session *session, const struct request *request)
 {
 	struct reply_writer w;
 	uint64_t proof = 0;
@@ -225,7 +225,7 @@ static void command_hello(struct session *session, const struct request *request
 		session_send_proof(session, proof_fd, proof);
 }
 
-static void command_ping(struct session *session, const struct request *request)
+static void verb_ping(struct session *session, const struct request *request)
 {
 	session_ok(session, request->tag);
 }
@@ -387,10 +387,10 @@ static void copy_job(struct call *call)
 	call->request.dir = call->dir = job->dir ? xstrdup(job->dir) : NULL;
 }
 
-static void command_acquire(struct session *session, const struct request *request)
+static void verb_acquire(struct session *session, const struct request *request)
 {
 	struct server *server = session->server;
-	struct mutex *mutex = command_mutex(session, request);
+	struct mutex *mutex = verb_mutex(session, request);
 	const struct mutex_settings *settings;
 	struct owner *owner;
 	struct call *call;
@@ -411,7 +411,7 @@ static void command_acquire(struct session *session, const struct request *reque
 	}
 	if (!get_owner(session, request, &owner) || reclaim(session, request, mutex, owner))
 		return;
-	call = command_call(session, request, mutex);
+	call = verb_call(session, request, mutex);
 	if (!call)
 		return;
 	if (request->note[0])
@@ -472,9 +472,9 @@ static bool is_acquired_again(const struct session *session, const struct reques
 	return true;
 }
 
-static void command_release(struct session *session, const struct request *request)
+static void verb_release(struct session *session, const struct request *request)
 {
-	struct call *call = command_mutex_call(session, request);
+	struct call *call = verb_mutex_call(session, request);
 
 	if (!call || !take_token(call, request))
 		return;
@@ -484,9 +484,9 @@ static void command_release(struct session *session, const struct request *reque
 	mutex_request(call->mutex, &call->request, REQUEST_RELEASE);
 }
 
-static void command_wait(struct session *session, const struct request *request)
+static void verb_wait(struct session *session, const struct request *request)
 {
-	struct call *call = command_mutex_call(session, request);
+	struct call *call = verb_mutex_call(session, request);
 
 	if (!call)
 		return;
@@ -494,9 +494,9 @@ static void command_wait(struct session *session, const struct request *request)
 	start_waiting(call, request, REQUEST_WAIT);
 }
 
-static void command_exists(struct session *session, const struct request *request)
+static void verb_exists(struct session *session, const struct request *request)
 {
-	struct call *call = command_mutex_call(session, request);
+	struct call *call = verb_mutex_call(session, request);
 
 	if (call)
 		mutex_request(call->mutex, &call->request, REQUEST_EXISTS);
@@ -513,9 +513,9 @@ static const struct lock *named_lock(const struct mutex *mutex, const struct req
 	return mutex_find_lock(mutex, token);
 }
 
-static void command_resume(struct session *session, const struct request *request)
+static void verb_resume(struct session *session, const struct request *request)
 {
-	const struct mutex *mutex = command_mutex(session, request);
+	const struct mutex *mutex = verb_mutex(session, request);
 
 	if (mutex)
 		session_resume_lock(session, request->tag,
@@ -536,14 +536,14 @@ static bool extends_hold(struct session *session, const struct request *request,
 		      duration_format(request->options.ttl_ms).s, duration_format(hold_ms).s);
 }
 
-static void command_extend(struct session *session, const struct request *request)
+static void verb_extend(struct session *session, const struct request *request)
 {
-	struct mutex *mutex = command_mutex(session, request);
+	struct mutex *mutex = verb_mutex(session, request);
 	struct call *call;
 
 	if (!mutex || !extends_hold(session, request, mutex))
 		return;
-	call = command_call(session, request, mutex);
+	call = verb_call(session, request, mutex);
 	if (!call || !take_token(call, request))
 		return;
 	call->request.options.ttl_ms = request->options.ttl_ms;
@@ -551,9 +551,9 @@ static void command_extend(struct session *session, const struct request *reques
 }
 
 /* Answers at once if a local client holds the mutex. Otherwise, or with slots, asks the store. */
-static void command_info(struct session *session, const struct request *request)
+static void verb_info(struct session *session, const struct request *request)
 {
-	struct mutex *mutex = command_mutex(session, request);
+	struct mutex *mutex = verb_mutex(session, request);
 	const bool names_lock = request->token.len > 0;
 	const struct lock *lock;
 	struct reply_writer w;
@@ -574,13 +574,13 @@ static void command_info(struct session *session, const struct request *request)
 		session_line_end(session, &w);
 	} else if (names_lock) {
 		session_error(session, request->tag, PROTO_E_UNLOCK_FAIL, NULL);
-	} else if ((call = command_call(session, request, mutex))) {
+	} else if ((call = verb_call(session, request, mutex))) {
 		call->request.lists_hosts = describe_has_hosts(mutex);
 		mutex_request(mutex, &call->request, REQUEST_INFO);
 	}
 }
 
-static void command_list(struct session *session, const struct request *request)
+static void verb_list(struct session *session, const struct request *request)
 {
 	struct call *call;
 
@@ -590,14 +590,14 @@ static void command_list(struct session *session, const struct request *request)
 		       LIST_SCANS_MAX);
 		return;
 	}
-	call = command_call(session, request, NULL);
+	call = verb_call(session, request, NULL);
 	if (call)
 		list_open(call, request->pattern, request->all_hosts);
 }
 
-static void command_queue(struct session *session, const struct request *request)
+static void verb_queue(struct session *session, const struct request *request)
 {
-	struct mutex *mutex = command_mutex(session, request);
+	struct mutex *mutex = verb_mutex(session, request);
 	const unsigned first = request->place ? (unsigned)request->place : 1;
 	struct call *call;
 
@@ -605,15 +605,15 @@ static void command_queue(struct session *session, const struct request *request
 		return;
 	if (!request->all_hosts || first > 1 || !describe_has_hosts(mutex)) {
 		describe_queue(session, request->tag, mutex, first, NULL);
-	} else if ((call = command_call(session, request, mutex))) {
+	} else if ((call = verb_call(session, request, mutex))) {
 		call->request.lists_hosts = true;
 		mutex_request(mutex, &call->request, REQUEST_INFO);
 	}
 }
 
-static void command_dequeue(struct session *session, const struct request *request)
+static void verb_dequeue(struct session *session, const struct request *request)
 {
-	const struct mutex *mutex = command_mutex(session, request);
+	const struct mutex *mutex = verb_mutex(session, request);
 	char why[REQUEST_TEXT_SIZE], pid[32] = "";
 	struct lock_request *waiter;
 	struct reply_writer w;
@@ -643,10 +643,10 @@ static void command_dequeue(struct session *session, const struct request *reque
 	request_dequeue(waiter, why);
 }
 
-static void command_slots(struct session *session, const struct request *request)
+static void verb_slots(struct session *session, const struct request *request)
 {
 	const struct server_env *env = &session->server->env;
-	const struct mutex *mutex = command_mutex(session, request);
+	const struct mutex *mutex = verb_mutex(session, request);
 	char why[1024] = "cannot change slots at runtime without --user; hint: set 'slots = N' in "
 			 "the lock's section of redmutexd.ini, then reload";
 	unsigned n_slots = (unsigned)request->n_slots;
@@ -684,7 +684,7 @@ static void write_metric(void *arg, const char *name, const char *value)
 }
 
 /* STATS omits the per-section metrics: they could name mutexes that the client may not use. */
-static void command_stats(struct session *session, const struct request *request)
+static void verb_stats(struct session *session, const struct request *request)
 {
 	struct stats_reply reply = {session, request->tag};
 	const struct stats_reader reader = {.number = write_metric, .arg = &reply};
@@ -696,7 +696,7 @@ static void command_stats(struct session *session, const struct request *request
 	session_line_end(session, &w);
 }
 
-static void command_cancel(struct session *session, const struct request *request)
+static void verb_cancel(struct session *session, const struct request *request)
 {
 	struct table *table = session->server->table;
 	struct call *call;
@@ -711,10 +711,10 @@ static void command_cancel(struct session *session, const struct request *reques
 	session_ok(session, request->tag);
 }
 
-static void command_break(struct session *session, const struct request *request)
+static void verb_break(struct session *session, const struct request *request)
 {
 	char who[PEER_TEXT_SIZE];
-	struct mutex *mutex = command_mutex(session, request);
+	struct mutex *mutex = verb_mutex(session, request);
 	struct log_about about;
 	struct call *call;
 
@@ -725,7 +725,7 @@ static void command_break(struct session *session, const struct request *request
 		       "only root, the daemon's user and members of admin_group can break a lock");
 		return;
 	}
-	call = command_call(session, request, mutex);
+	call = verb_call(session, request, mutex);
 	if (!call)
 		return;
 	about = (struct log_about){
@@ -739,24 +739,24 @@ static void command_break(struct session *session, const struct request *request
 	mutex_request(mutex, &call->request, REQUEST_BREAK);
 }
 
-static void command_quit(struct session *session, const struct request *request)
+static void verb_quit(struct session *session, const struct request *request)
 {
 	session_quit(session, call_new(session, request));
 }
 
-void command_run(struct session *session, const struct request *request)
+void verb_run(struct session *session, const struct request *request)
 {
 	static void (*const handlers[N_VERBS])(struct session *, const struct request *) = {
-		[VERB_HELLO] = command_hello,	  [VERB_PING] = command_ping,
-		[VERB_ACQUIRE] = command_acquire, [VERB_RELEASE] = command_release,
-		[VERB_EXISTS] = command_exists,	  [VERB_EXTEND] = command_extend,
-		[VERB_INFO] = command_info,	  [VERB_LIST] = command_list,
-		[VERB_STATS] = command_stats,	  [VERB_CANCEL] = command_cancel,
-		[VERB_BREAK] = command_break,	  [VERB_QUIT] = command_quit,
-		[VERB_WAIT] = command_wait,	  [VERB_QUEUE] = command_queue,
-		[VERB_SLOTS] = command_slots,	  [VERB_DAEMON] = command_daemon,
-		[VERB_JOB] = command_job,	  [VERB_LOG] = command_log,
-		[VERB_DEQUEUE] = command_dequeue, [VERB_RESUME] = command_resume,
+		[VERB_HELLO] = verb_hello,     [VERB_PING] = verb_ping,
+		[VERB_ACQUIRE] = verb_acquire, [VERB_RELEASE] = verb_release,
+		[VERB_EXISTS] = verb_exists,   [VERB_EXTEND] = verb_extend,
+		[VERB_INFO] = verb_info,       [VERB_LIST] = verb_list,
+		[VERB_STATS] = verb_stats,     [VERB_CANCEL] = verb_cancel,
+		[VERB_BREAK] = verb_break,     [VERB_QUIT] = verb_quit,
+		[VERB_WAIT] = verb_wait,       [VERB_QUEUE] = verb_queue,
+		[VERB_SLOTS] = verb_slots,     [VERB_DAEMON] = command_daemon,
+		[VERB_JOB] = command_job,      [VERB_LOG] = command_log,
+		[VERB_DEQUEUE] = verb_dequeue, [VERB_RESUME] = verb_resume,
 	};
 	struct clock *clock = session->server->env.clock;
 	const bool stopped = clock_stop(clock);
@@ -768,7 +768,7 @@ void command_run(struct session *session, const struct request *request)
 
 /* ------------------------------------------------------------------ a new configuration */
 
-void command_check_access(struct session *session)
+void verb_check_access(struct session *session)
 {
 	struct call *call, *next;
 
