@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: MIT
 client_tests = \
 	tests/client/check_command \
-	tests/client/check_growth \
+	tests/client/check_newer_calls \
 	tests/client/check_hang \
 	tests/client/check_kill \
 	tests/client/check_lease \
@@ -34,8 +34,8 @@ tests_client_check_lease_LDADD = client/libredmutex.la $(client_world_libs)
 tests_client_check_lease_LINK = $(libtool_link)
 tests_client_check_library_LDADD = client/libredmutex.la $(client_world_libs)
 tests_client_check_library_LINK = $(libtool_link)
-tests_client_check_growth_LDADD = client/libredmutex.la $(client_world_libs)
-tests_client_check_growth_LINK = $(libtool_link)
+tests_client_check_newer_calls_LDADD = client/libredmutex.la $(client_world_libs)
+tests_client_check_newer_calls_LINK = $(libtool_link)
 tests_client_check_hang_LDADD = client/libredmutex.la $(client_world_libs)
 tests_client_check_hang_LINK = $(libtool_link)
 # The same program, as it was built against each release.

@@ -2,7 +2,7 @@
 conf_tests = \
 	tests/conf/check_conf \
 	tests/conf/check_faults \
-	tests/conf/check_written
+	tests/conf/check_values
 check_PROGRAMS += $(conf_tests)
 TESTS += $(conf_tests) tests/conf/check_releases.sh
 EXTRA_DIST += tests/conf/check_releases.sh
@@ -12,5 +12,5 @@ tests_conf_check_conf_SOURCES = tests/conf/check_conf.c $(conf_bench)
 tests_conf_check_conf_LDADD = $(daemon_libs) $(CHECK_LIBS)
 tests_conf_check_faults_SOURCES = tests/conf/check_faults.c $(conf_bench)
 tests_conf_check_faults_LDADD = $(daemon_libs) $(CHECK_LIBS)
-tests_conf_check_written_SOURCES = tests/conf/check_written.c $(conf_bench)
-tests_conf_check_written_LDADD = $(daemon_libs) $(CHECK_LIBS)
+tests_conf_check_values_SOURCES = tests/conf/check_values.c $(conf_bench)
+tests_conf_check_values_LDADD = $(daemon_libs) $(CHECK_LIBS)

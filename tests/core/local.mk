@@ -13,7 +13,7 @@ core_tests = \
 	tests/core/check_key_conflicts \
 	tests/core/check_crash \
 	tests/core/check_fairness \
-	tests/core/check_found \
+	tests/core/check_regressions \
 	tests/core/check_host_queue \
 	tests/core/check_leases \
 	tests/core/check_load \
@@ -21,8 +21,8 @@ core_tests = \
 	tests/core/check_nest \
 	tests/core/check_next_action \
 	tests/core/check_order \
-	tests/core/check_parts \
-	tests/core/check_portions \
+	tests/core/check_primitives \
+	tests/core/check_batches \
 	tests/core/check_queue \
 	tests/core/check_reload \
 	tests/core/check_resume \
@@ -38,7 +38,7 @@ tests_core_check_backlog_LDADD = $(core_world_libs)
 tests_core_check_key_conflicts_LDADD = $(core_world_libs)
 tests_core_check_crash_LDADD = $(core_world_libs)
 tests_core_check_fairness_LDADD = $(core_world_libs)
-tests_core_check_found_LDADD = $(core_world_libs)
+tests_core_check_regressions_LDADD = $(core_world_libs)
 tests_core_check_host_queue_LDADD = $(core_world_libs)
 tests_core_check_leases_LDADD = $(core_world_libs)
 tests_core_check_load_LDADD = $(core_world_libs)
@@ -46,8 +46,8 @@ tests_core_check_mutex_LDADD = $(core_world_libs)
 tests_core_check_nest_LDADD = $(core_world_libs)
 tests_core_check_next_action_LDADD = $(core_world_libs)
 tests_core_check_order_LDADD = $(core_world_libs)
-tests_core_check_parts_LDADD = $(core_world_libs)
-tests_core_check_portions_LDADD = $(core_world_libs)
+tests_core_check_primitives_LDADD = $(core_world_libs)
+tests_core_check_batches_LDADD = $(core_world_libs)
 tests_core_check_queue_LDADD = $(core_world_libs)
 tests_core_check_reload_LDADD = $(core_world_libs)
 tests_core_check_resume_LDADD = $(core_world_libs)

@@ -623,7 +623,7 @@ END_TEST
 
 int main(void)
 {
-	Suite *suite = suite_create("serve handover");
+	Suite *suite = suite_create("serve upgrade");
 	TCase *tcase;
 
 	suite_become_root();

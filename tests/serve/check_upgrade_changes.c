@@ -494,7 +494,7 @@ END_TEST
 
 int main(void)
 {
-	Suite *suite = suite_create("serve handover changes");
+	Suite *suite = suite_create("serve upgrade changes");
 	TCase *tcase;
 
 	if (!redis_server_installed())

@@ -404,7 +404,7 @@ END_TEST
 
 int main(void)
 {
-	Suite *suite = suite_create("serve handover load");
+	Suite *suite = suite_create("serve upgrade load");
 	TCase *tcase;
 
 	tcase = tcase_create("memory");

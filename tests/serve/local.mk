@@ -20,21 +20,21 @@ serve_tests = \
 	tests/serve/check_hold \
 	tests/serve/check_hosts \
 	tests/serve/check_journal \
-	tests/serve/check_kept \
+	tests/serve/check_saved_fields \
 	tests/serve/check_key_conflicts \
 	tests/serve/check_limits \
 	tests/serve/check_login \
-	tests/serve/check_many \
+	tests/serve/check_greedy_user \
 	tests/serve/check_metrics \
 	tests/serve/check_modes \
-	tests/serve/check_moments \
+	tests/serve/check_clock \
 	tests/serve/check_origin \
-	tests/serve/check_others \
+	tests/serve/check_foreign_locks \
 	tests/serve/check_owners \
 	tests/serve/check_pidfd \
 	tests/serve/check_protocol \
 	tests/serve/check_secrets \
-	tests/serve/check_several \
+	tests/serve/check_separate_stores \
 	tests/serve/check_shared \
 	tests/serve/check_slots \
 	tests/serve/check_signals \
@@ -51,8 +51,8 @@ TESTS += tests/serve/check_full_disk.py
 EXTRA_DIST += tests/serve/check_full_disk.py
 
 tests_serve_check_journal_LDADD = daemon/journal/libjournal.a $(core_world_libs)
-tests_serve_check_kept_LDADD = $(daemon_libs) $(CHECK_LIBS)
-tests_serve_check_moments_LDADD = $(LDADD) $(daemon_libs)
+tests_serve_check_saved_fields_LDADD = $(daemon_libs) $(CHECK_LIBS)
+tests_serve_check_clock_LDADD = $(LDADD) $(daemon_libs)
 tests_serve_check_origin_LDADD = $(daemon_libs) $(CHECK_LIBS)
 tests_serve_check_faults_SOURCES = \
 	tests/serve/check_faults.c \
@@ -69,7 +69,7 @@ tests_serve_check_limits_SOURCES = \
 	tests/serve/check_limits.c \
 	tests/serve/bystander.c \
 	tests/serve/bystander.h
-tests_serve_check_many_SOURCES = \
-	tests/serve/check_many.c \
+tests_serve_check_greedy_user_SOURCES = \
+	tests/serve/check_greedy_user.c \
 	tests/serve/bystander.c \
 	tests/serve/bystander.h

@@ -200,7 +200,7 @@ END_TEST
 
 int main(void)
 {
-	Suite *suite = suite_create("serve/moments");
+	Suite *suite = suite_create("serve/clock");
 	TCase *tcase = tcase_create("moments");
 
 	tcase_add_test(tcase, info_describes_the_lock_that_it_has_found);

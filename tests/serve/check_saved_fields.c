@@ -186,7 +186,7 @@ END_TEST
 
 int main(void)
 {
-	Suite *suite = suite_create("serve/kept");
+	Suite *suite = suite_create("serve/saved_fields");
 	TCase *tcase = tcase_create("rows");
 
 	tcase_add_test(tcase, settings_and_statistics_come_back);

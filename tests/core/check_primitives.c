@@ -176,9 +176,9 @@ START_TEST(auxiliary_keys_lie_in_the_slot_of_their_key)
 	}
 END_TEST
 
-static Suite *parts_suite(void)
+static Suite *primitives_suite(void)
 {
-	Suite *suite = suite_create("core/parts");
+	Suite *suite = suite_create("core/primitives");
 	TCase *tc = tcase_create("parts");
 
 #define LENGTH(a) ((int)(sizeof(a) / sizeof(*(a))))
@@ -197,5 +197,5 @@ static Suite *parts_suite(void)
 
 int main(void)
 {
-	return suite_run(parts_suite());
+	return suite_run(primitives_suite());
 }

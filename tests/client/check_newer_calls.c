@@ -219,7 +219,7 @@ END_TEST
 
 int main(void)
 {
-	Suite *suite = suite_create("client/growth");
+	Suite *suite = suite_create("client/newer_calls");
 	TCase *growth = tcase_create("growth");
 
 	tcase_add_test(growth, modes_holds_and_slots_go_over_the_wire);

@@ -341,7 +341,7 @@ END_TEST
 
 static Suite *suite(void)
 {
-	Suite *suite = suite_create("core/portions");
+	Suite *suite = suite_create("core/batches");
 	TCase *tc = tcase_create("many");
 
 	suite_add_tcase(suite, tc);

@@ -284,7 +284,7 @@ END_TEST
 
 int main(void)
 {
-	Suite *suite = suite_create("serve_many");
+	Suite *suite = suite_create("serve_greedy_user");
 	TCase *tc = tcase_create("many");
 
 	suite_become_root();

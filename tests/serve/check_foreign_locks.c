@@ -220,9 +220,9 @@ START_TEST(the_lock_of_python_notices_that_it_was_broken)
 	}
 END_TEST
 
-static Suite *others_suite(void)
+static Suite *foreign_locks_suite(void)
 {
-	Suite *suite = suite_create("serve_others");
+	Suite *suite = suite_create("serve_foreign_locks");
 	TCase *cli = tcase_create("redis-cli"), *snake;
 
 	tcase_add_checked_fixture(cli, setup, teardown);
@@ -248,5 +248,5 @@ int main(void)
 {
 	if (!redis_server_installed() || system("redis-cli --version >/dev/null 2>&1") != 0)
 		return suite_skip_all("redis-server or redis-cli is not installed");
-	return suite_run(others_suite());
+	return suite_run(foreign_locks_suite());
 }

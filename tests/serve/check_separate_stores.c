@@ -279,7 +279,7 @@ END_TEST
 
 int main(void)
 {
-	Suite *suite = suite_create("serve_several");
+	Suite *suite = suite_create("serve_separate_stores");
 	TCase *two = tcase_create("two"), *five = tcase_create("five");
 
 	if (!redis_server_installed())

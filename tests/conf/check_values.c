@@ -414,7 +414,7 @@ END_TEST
 
 int main(void)
 {
-	Suite *suite = suite_create("conf_written");
+	Suite *suite = suite_create("conf_values");
 	TCase *tcase = tcase_create("values");
 
 	tcase_add_checked_fixture(tcase, setup, teardown);

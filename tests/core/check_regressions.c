@@ -1069,7 +1069,7 @@ END_TEST
 
 static Suite *suite(void)
 {
-	Suite *suite = suite_create("core/found");
+	Suite *suite = suite_create("core/regressions");
 	TCase *tc;
 
 	tc = tcase_create("leases");
