@@ -173,7 +173,7 @@ static int64_t watch_to_the_end(redmutex_t *rm)
 	return longest_us;
 }
 
-START_TEST(who_asks_in_time_never_waits_for_a_silent_daemon)
+START_TEST(a_check_within_the_lease_does_not_wait_for_a_silent_daemon)
 	{
 		struct redmutex_lock lock = REDMUTEX_LOCK_INIT;
 		int64_t longest_us;
@@ -442,7 +442,7 @@ int main(void)
 	tcase_add_test(leases, a_lost_lock_is_reported_once_and_dead);
 	tcase_add_test(leases, check_reads_what_has_come_without_blocking);
 	tcase_add_test(leases, a_lease_whose_daemon_is_silent_ends_by_its_own_clock);
-	tcase_add_test(leases, who_asks_in_time_never_waits_for_a_silent_daemon);
+	tcase_add_test(leases, a_check_within_the_lease_does_not_wait_for_a_silent_daemon);
 	tcase_add_test(leases, a_silent_daemon_is_waited_for_once_and_not_for_each_lock);
 	tcase_add_test(leases, a_lock_that_was_waited_for_is_asked_about_at_once);
 	tcase_add_test(leases, a_lease_that_the_daemon_renews_is_seen_to_go_on);

@@ -178,7 +178,7 @@ class Situations(Base):
             $R release gpu-a - <token
             """, r"2 2 (\d+) \1\n2 2 \1 (?!\1)\d+\n2 2 \1 \1\n,2 2 \1 \d+,\1\n")
 
-    def test_what_a_parent_cannot_cover_is_a_deadlock(self) -> None:
+    def test_a_request_that_the_parent_cannot_cover_is_a_deadlock(self) -> None:
         self.check("""
             $R run -s a -- $R run a true 2>&1; echo $?
             $R slots gpu 3 >/dev/null

@@ -45,7 +45,7 @@ START_TEST(a_daemon_that_stops_ends_the_wait)
 	}
 END_TEST
 
-START_TEST(what_the_command_leaves_in_the_background_keeps_the_lock)
+START_TEST(background_processes_keep_the_lock)
 	{
 		pid_t left;
 
@@ -263,7 +263,7 @@ START_TEST(killing_by_the_name_of_run_spares_the_guard)
 	}
 END_TEST
 
-START_TEST(what_has_left_the_session_ends_with_the_lease_but_not_with_the_command)
+START_TEST(a_service_outlives_the_command_but_not_a_lost_lease)
 	{
 		int status = -1;
 		pid_t left;
@@ -335,7 +335,7 @@ START_TEST(nothing_is_left_to_reap)
 	}
 END_TEST
 
-START_TEST(what_is_left_lives_on_if_that_is_asked_for)
+START_TEST(background_processes_live_on_if_asked_to)
 	{
 		pid_t left;
 
@@ -424,7 +424,7 @@ START_TEST(wait_waits_until_it_is_free_and_takes_nothing)
 	}
 END_TEST
 
-START_TEST(what_keeps_the_lock_is_named)
+START_TEST(processes_that_keep_the_lock_are_named)
 	{
 		ck_assert_ptr_nonnull(strstr(
 			output_of("$R run other -- sh -c 'sleep 1 >/dev/null 2>&1 & exit 0'"),
@@ -436,7 +436,7 @@ START_TEST(what_keeps_the_lock_is_named)
 	}
 END_TEST
 
-START_TEST(what_may_not_be_killed_is_named_and_waited_for)
+START_TEST(unkillable_processes_are_named_and_waited_for)
 	{
 		char programs[] = "/var/tmp/redmutex-XXXXXX";
 		struct rusage before, after;
@@ -557,7 +557,7 @@ int main(void)
 	tcase_set_timeout(run, 60);
 	tcase_add_test(run, run_waits_its_turn);
 	tcase_add_test(run, a_daemon_that_stops_ends_the_wait);
-	tcase_add_test(run, what_the_command_leaves_in_the_background_keeps_the_lock);
+	tcase_add_test(run, background_processes_keep_the_lock);
 	tcase_add_test(run, a_lease_that_runs_out_ends_the_command_first);
 	tcase_add_test(run, nobody_else_has_the_lock_before_the_command_is_dead);
 	tcase_add_test(run, a_daemon_that_hangs_does_not_keep_the_command_alive);
@@ -567,15 +567,15 @@ int main(void)
 	tcase_add_test(run, a_daemon_that_stops_has_the_group_dead_in_half_a_second);
 	tcase_add_test(run, a_command_is_never_started_without_its_lock);
 	tcase_add_test(run, killing_by_the_name_of_run_spares_the_guard);
-	tcase_add_test(run, what_has_left_the_session_ends_with_the_lease_but_not_with_the_command);
+	tcase_add_test(run, a_service_outlives_the_command_but_not_a_lost_lease);
 	tcase_add_test(run, a_reader_that_has_stopped_keeps_no_command_alive);
 	tcase_add_test(run, nothing_is_left_to_reap);
-	tcase_add_test(run, what_is_left_lives_on_if_that_is_asked_for);
+	tcase_add_test(run, background_processes_live_on_if_asked_to);
 	tcase_add_test(run, work_in_the_background_is_waited_for_if_that_is_asked_for);
 	tcase_add_test(run, of_those_that_wait_with_newest_the_last_one_stays);
 	tcase_add_test(run, wait_waits_until_it_is_free_and_takes_nothing);
-	tcase_add_test(run, what_keeps_the_lock_is_named);
-	tcase_add_test(run, what_may_not_be_killed_is_named_and_waited_for);
+	tcase_add_test(run, processes_that_keep_the_lock_are_named);
+	tcase_add_test(run, unkillable_processes_are_named_and_waited_for);
 	tcase_add_test(run, a_shared_lock_in_a_shared_one_does_not_wait_behind_who_waits_for_both);
 	tcase_add_test(run, a_slot_that_others_hold_is_waited_for_inside_of_another);
 	tcase_add_test(run, several_locks_are_had_together_or_not_at_all);

@@ -59,7 +59,7 @@ START_TEST(a_signal_to_run_reaches_the_command)
 	}
 END_TEST
 
-START_TEST(who_starts_it_may_ignore_its_children)
+START_TEST(run_works_if_its_parent_ignores_sigchld)
 	{
 		pid_t pid = fork();
 
@@ -163,7 +163,7 @@ START_TEST(a_signal_to_the_whole_group_is_not_passed_on_a_second_time)
 	}
 END_TEST
 
-START_TEST(what_is_to_stop_run_alone_stops_its_command_too)
+START_TEST(a_signal_that_stops_run_stops_its_command_too)
 	{
 		pid_t run, command;
 
@@ -213,7 +213,7 @@ START_TEST(run_dies_of_what_ended_its_command_and_of_nothing_else)
 	}
 END_TEST
 
-START_TEST(what_is_ignored_at_the_start_is_passed_on_to_nobody)
+START_TEST(signals_ignored_at_the_start_are_not_forwarded)
 	{
 		pid_t run;
 
@@ -260,13 +260,13 @@ int main(void)
 	tcase_add_test(run, a_signal_ends_the_wait_and_leaves_the_queue);
 	tcase_add_loop_test(run, a_signal_to_run_reaches_the_command, 0,
 			    sizeof(passed_on) / sizeof(*passed_on));
-	tcase_add_test(run, who_starts_it_may_ignore_its_children);
+	tcase_add_test(run, run_works_if_its_parent_ignores_sigchld);
 	tcase_add_test(run, a_run_that_is_stopped_does_not_outlast_its_lease);
 	tcase_add_test(run, a_stopped_guard_goes_on_at_once);
 	tcase_add_test(run, a_signal_to_the_whole_group_is_not_passed_on_a_second_time);
-	tcase_add_test(run, what_is_to_stop_run_alone_stops_its_command_too);
+	tcase_add_test(run, a_signal_that_stops_run_stops_its_command_too);
 	tcase_add_test(run, run_dies_of_what_ended_its_command_and_of_nothing_else);
-	tcase_add_test(run, what_is_ignored_at_the_start_is_passed_on_to_nobody);
+	tcase_add_test(run, signals_ignored_at_the_start_are_not_forwarded);
 	tcase_add_loop_test(run, a_run_that_is_stopped_while_it_waits_does_not_hold_others_up, 0,
 			    2);
 	suite_add_tcase(suite, run);

@@ -385,7 +385,7 @@ static void *ping(void *arg)
 	return NULL;
 }
 
-START_TEST(what_does_not_fit_at_once_is_sent_though_another_reads)
+START_TEST(a_partial_write_is_completed_while_another_thread_reads)
 	{
 		enum { REQUESTS = 6000 };
 		struct sockaddr_un address = {.sun_family = AF_UNIX};
@@ -434,7 +434,7 @@ int main(void)
 	tcase_add_test(threads, each_thread_may_have_a_connection_of_its_own);
 	tcase_add_test(threads, each_waits_until_a_deadline_of_its_own);
 	tcase_add_test(threads, a_wait_goes_on_when_the_daemon_starts_again);
-	tcase_add_test(threads, what_does_not_fit_at_once_is_sent_though_another_reads);
+	tcase_add_test(threads, a_partial_write_is_completed_while_another_thread_reads);
 	suite_add_tcase(suite, threads);
 
 	return suite_run(suite);

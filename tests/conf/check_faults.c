@@ -313,7 +313,7 @@ START_TEST(bytes_that_are_no_text_are_refused)
 	}
 END_TEST
 
-START_TEST(what_is_no_file_is_refused)
+START_TEST(a_path_that_is_not_a_file_is_refused)
 	{
 		ck_assert_ptr_null(load_main());
 		/* Nobody has written one yet: what to write, and where more can be seen. */
@@ -354,7 +354,7 @@ int main(void)
 	tcase_add_test(tcase, a_line_has_up_to_4096_bytes);
 	tcase_add_test(tcase, a_file_in_utf16_is_refused_once);
 	tcase_add_test(tcase, bytes_that_are_no_text_are_refused);
-	tcase_add_test(tcase, what_is_no_file_is_refused);
+	tcase_add_test(tcase, a_path_that_is_not_a_file_is_refused);
 	suite_add_tcase(suite, tcase);
 	return suite_run(suite);
 }

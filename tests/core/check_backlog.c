@@ -160,7 +160,7 @@ START_TEST(it_is_released_when_its_holder_goes)
 	}
 END_TEST
 
-START_TEST(who_walks_sees_it)
+START_TEST(a_walk_sees_mutexes_that_are_not_loaded_yet)
 	{
 		struct table_cursor cursor;
 		struct mutex *mutex;
@@ -227,7 +227,7 @@ START_TEST(an_abandoned_table_keeps_no_charge_for_it)
 	}
 END_TEST
 
-START_TEST(what_ends_soon_does_not_wait)
+START_TEST(a_lock_that_expires_soon_is_loaded_at_once)
 	{
 		replace_holding(9000);
 		ck_assert_uint_eq(client_of(0)->holder.n_owned, 1);
@@ -235,7 +235,7 @@ START_TEST(what_ends_soon_does_not_wait)
 	}
 END_TEST
 
-START_TEST(what_is_waited_for_does_not_wait)
+START_TEST(a_mutex_with_waiters_is_loaded_at_once)
 	{
 		upgrade_begin();
 		world_hold_ttl(call_of(0), client_of(0), 60000, true);
@@ -253,7 +253,7 @@ START_TEST(what_is_waited_for_does_not_wait)
 	}
 END_TEST
 
-START_TEST(what_makes_no_sense_is_told)
+START_TEST(invalid_records_are_reported)
 	{
 		char *state;
 
@@ -494,14 +494,14 @@ static Suite *suite(void)
 	tcase_add_test(tcase, a_quiet_lock_is_there_as_soon_as_its_mutex_is_asked_for);
 	tcase_add_test(tcase, it_is_there_after_some_turns);
 	tcase_add_test(tcase, it_is_released_when_its_holder_goes);
-	tcase_add_test(tcase, who_walks_sees_it);
+	tcase_add_test(tcase, a_walk_sees_mutexes_that_are_not_loaded_yet);
 	tcase_add_test(tcase, a_reload_finds_it);
 	tcase_add_test(tcase, its_holder_hears_of_the_end);
 	tcase_add_test(tcase, it_outlives_the_next_upgrade);
 	tcase_add_test(tcase, an_abandoned_table_keeps_no_charge_for_it);
-	tcase_add_test(tcase, what_ends_soon_does_not_wait);
-	tcase_add_test(tcase, what_is_waited_for_does_not_wait);
-	tcase_add_test(tcase, what_makes_no_sense_is_told);
+	tcase_add_test(tcase, a_lock_that_expires_soon_is_loaded_at_once);
+	tcase_add_test(tcase, a_mutex_with_waiters_is_loaded_at_once);
+	tcase_add_test(tcase, invalid_records_are_reported);
 	suite_add_tcase(suite, tcase);
 
 	tcase = tcase_create("ahead");

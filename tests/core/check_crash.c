@@ -148,7 +148,7 @@ START_TEST(a_hand_over_has_both_strings_noted_until_it_is_settled)
 	}
 END_TEST
 
-START_TEST(what_a_failed_acquire_may_have_left_stays_noted_until_it_is_gone)
+START_TEST(a_failed_acquire_stays_in_the_journal_until_its_value_is_gone)
 	{
 		struct store_op *op;
 
@@ -338,7 +338,7 @@ START_TEST(fences_go_on_where_an_adopted_lock_was)
 	}
 END_TEST
 
-START_TEST(what_was_left_is_removed_after_its_grace_and_whoever_waits_gets_it)
+START_TEST(a_leftover_is_removed_after_its_grace_and_the_waiter_gets_the_lock)
 	{
 		world_begin();
 		remove_left(world_mutex(), left, false, world_now_us + 1000000);
@@ -397,7 +397,7 @@ START_TEST(a_command_of_the_last_process_may_come_late_whatever_a_connection_say
 	}
 END_TEST
 
-START_TEST(what_others_have_left_on_some_servers_is_noted_and_stops_nobody)
+START_TEST(foreign_leftovers_on_some_servers_are_noted_and_block_nobody)
 	{
 		world_begin();
 		world_release(&ra, left);
@@ -413,7 +413,7 @@ START_TEST(what_others_have_left_on_some_servers_is_noted_and_stops_nobody)
 	}
 END_TEST
 
-START_TEST(what_stands_under_a_former_key_is_removed_there)
+START_TEST(a_value_under_a_former_key_is_removed_there)
 	{
 		struct mutex *mutex;
 
@@ -433,7 +433,7 @@ START_TEST(what_stands_under_a_former_key_is_removed_there)
 	}
 END_TEST
 
-START_TEST(what_is_held_is_not_put_back_to_a_former_key)
+START_TEST(a_held_lock_is_not_restored_to_a_former_key)
 	{
 		world_begin();
 		world_hold(&ra, &a);
@@ -512,7 +512,7 @@ START_TEST(slots_that_are_held_still_are_adopted_each_at_its_key)
 	}
 END_TEST
 
-START_TEST(what_a_dead_connection_had_of_slots_is_removed_or_rests_at_its_key)
+START_TEST(slots_of_a_dead_connection_are_removed_or_cool_down_at_their_keys)
 	{
 		struct claim claim = {.journal_cell = 9, .slot_no = 2};
 		struct store_op *op;
@@ -538,7 +538,7 @@ START_TEST(what_a_dead_connection_had_of_slots_is_removed_or_rests_at_its_key)
 	}
 END_TEST
 
-START_TEST(what_is_asked_again_when_its_hold_is_over_is_looked_for_at_all_slots)
+START_TEST(a_removal_repeated_after_the_hold_searches_all_slots)
 	{
 		struct claim claim = {.journal_cell = 9, .slot_no = 2};
 
@@ -556,7 +556,7 @@ START_TEST(what_is_asked_again_when_its_hold_is_over_is_looked_for_at_all_slots)
 	}
 END_TEST
 
-START_TEST(what_was_held_in_a_slot_that_is_not_configured_any_more_is_found_there)
+START_TEST(a_lock_in_a_slot_that_was_removed_is_found_there)
 	{
 		struct claim claim = {.journal_cell = 9, .slot_no = 2};
 		struct store_op *op;
@@ -589,7 +589,7 @@ START_TEST(what_was_held_in_a_slot_that_is_not_configured_any_more_is_found_ther
 END_TEST
 
 /* @_i: at the mutex's key, or at a former one */
-START_TEST(what_was_on_its_way_to_slots_is_removed_from_each_that_there_was)
+START_TEST(a_pending_acquire_is_removed_from_every_former_slot)
 	{
 		const char *key = _i ? "former" : "key";
 		struct store_op *op;
@@ -608,7 +608,7 @@ START_TEST(what_was_on_its_way_to_slots_is_removed_from_each_that_there_was)
 	}
 END_TEST
 
-START_TEST(what_was_held_before_there_were_slots_is_adopted_beside_them)
+START_TEST(a_lock_from_before_there_were_slots_is_adopted_beside_them)
 	{
 		world_settings.n_slots = 2;
 		world_begin();
@@ -773,7 +773,7 @@ static Suite *crash_suite(void)
 	CASE("journal");
 	tcase_add_test(tc, a_claim_is_noted_before_its_command_and_dropped_after_it);
 	tcase_add_test(tc, a_hand_over_has_both_strings_noted_until_it_is_settled);
-	tcase_add_test(tc, what_a_failed_acquire_may_have_left_stays_noted_until_it_is_gone);
+	tcase_add_test(tc, a_failed_acquire_stays_in_the_journal_until_its_value_is_gone);
 	tcase_add_test(tc, a_released_string_that_a_lost_command_may_bring_back_stays_noted);
 	tcase_add_test(tc, a_release_of_what_was_never_ours_is_not_noted);
 	tcase_add_test(tc, a_broken_lock_stays_noted_until_it_is_gone);
@@ -786,21 +786,20 @@ static Suite *crash_suite(void)
 	tcase_add_test(tc, of_two_that_exclude_each_other_one_is_adopted);
 	tcase_add_test(tc, fences_go_on_where_an_adopted_lock_was);
 	CASE("removal");
-	tcase_add_test(tc, what_was_left_is_removed_after_its_grace_and_whoever_waits_gets_it);
+	tcase_add_test(tc, a_leftover_is_removed_after_its_grace_and_the_waiter_gets_the_lock);
 	tcase_add_test(tc, a_removal_is_tried_until_the_store_answers);
 	tcase_add_test(tc, a_command_of_the_last_process_may_come_late_whatever_a_connection_says);
 	CASE("another configuration");
-	tcase_add_test(tc, what_others_have_left_on_some_servers_is_noted_and_stops_nobody);
-	tcase_add_test(tc, what_stands_under_a_former_key_is_removed_there);
-	tcase_add_test(tc, what_is_held_is_not_put_back_to_a_former_key);
+	tcase_add_test(tc, foreign_leftovers_on_some_servers_are_noted_and_block_nobody);
+	tcase_add_test(tc, a_value_under_a_former_key_is_removed_there);
+	tcase_add_test(tc, a_held_lock_is_not_restored_to_a_former_key);
 	tcase_add_test(tc, a_lock_under_a_former_key_is_adopted_there_until_its_release);
 	tcase_add_test(tc, slots_that_are_held_still_are_adopted_each_at_its_key);
-	tcase_add_test(tc, what_a_dead_connection_had_of_slots_is_removed_or_rests_at_its_key);
-	tcase_add_test(tc, what_is_asked_again_when_its_hold_is_over_is_looked_for_at_all_slots);
-	tcase_add_test(tc, what_was_held_in_a_slot_that_is_not_configured_any_more_is_found_there);
-	tcase_add_loop_test(tc, what_was_on_its_way_to_slots_is_removed_from_each_that_there_was, 0,
-			    2);
-	tcase_add_test(tc, what_was_held_before_there_were_slots_is_adopted_beside_them);
+	tcase_add_test(tc, slots_of_a_dead_connection_are_removed_or_cool_down_at_their_keys);
+	tcase_add_test(tc, a_removal_repeated_after_the_hold_searches_all_slots);
+	tcase_add_test(tc, a_lock_in_a_slot_that_was_removed_is_found_there);
+	tcase_add_loop_test(tc, a_pending_acquire_is_removed_from_every_former_slot, 0, 2);
+	tcase_add_test(tc, a_lock_from_before_there_were_slots_is_adopted_beside_them);
 	tcase_add_test(tc, those_who_shared_it_before_there_were_slots_are_adopted_together);
 	tcase_add_test(tc, nobody_is_adopted_beside_one_who_holds_by_the_same_string);
 	tcase_add_test(tc, a_mutex_that_is_not_configured_any_more_ends_with_what_was_left);

@@ -18,7 +18,7 @@ static void release_and_ask_again(void)
 	world_request(&rd, REQUEST_RELEASE);
 }
 
-START_TEST(who_asks_again_behind_its_release_has_it_passed_on)
+START_TEST(a_request_pipelined_after_its_release_gets_the_lock_passed_on)
 	{
 		unsigned n;
 
@@ -38,7 +38,7 @@ START_TEST(who_asks_again_behind_its_release_has_it_passed_on)
 	}
 END_TEST
 
-START_TEST(who_asks_again_when_its_release_is_answered_finds_it_there)
+START_TEST(a_request_after_an_answered_release_finds_the_claim_kept)
 	{
 		unsigned n;
 
@@ -102,7 +102,7 @@ START_TEST(a_pass_to_who_asks_again_that_fails_is_answered_as_a_release)
 	}
 END_TEST
 
-START_TEST(who_asks_again_at_once_leaves_others_their_turn)
+START_TEST(immediate_reacquire_leaves_other_hosts_their_turn)
 	{
 		unsigned passes = 0;
 
@@ -149,7 +149,7 @@ static int64_t pass_on_until_paused(void)
 	return (world_now_us - from_us) / MS_US;
 }
 
-START_TEST(what_is_in_use_all_the_time_is_left_free_for_a_moment_now_and_then)
+START_TEST(a_busy_lock_is_left_free_now_and_then)
 	{
 		static const int64_t after_ms[] = {1000, 2000, 4000, 4800, 4800};
 
@@ -171,7 +171,7 @@ START_TEST(what_is_in_use_all_the_time_is_left_free_for_a_moment_now_and_then)
 	}
 END_TEST
 
-START_TEST(what_nobody_else_can_poll_is_never_left_free_for_them)
+START_TEST(a_lock_that_no_other_host_can_poll_is_never_left_free)
 	{
 		world_store.in_process = true;
 		world_begin();
@@ -204,7 +204,7 @@ START_TEST(when_a_pause_was_made_use_of_the_next_comes_as_soon_as_the_first)
 	}
 END_TEST
 
-START_TEST(who_lets_go_with_nobody_to_follow_is_not_kept_out)
+START_TEST(reacquire_without_waiters_is_not_delayed)
 	{
 		world_begin();
 		world_hold(&ra, &a);
@@ -300,7 +300,7 @@ START_TEST(a_waiter_looks_when_the_foreign_lock_is_due_to_expire)
 	}
 END_TEST
 
-START_TEST(who_waits_for_the_end_of_a_rest_looks_at_that_very_moment)
+START_TEST(a_waiter_tries_exactly_when_the_cooldown_ends)
 	{
 		world_begin();
 		world_acquire(&ra, &a, CLOCK_NEVER);
@@ -374,16 +374,16 @@ static Suite *suite(void)
 
 	tc = tcase_create("asking again");
 	suite_add_tcase(suite, tc);
-	tcase_add_test(tc, who_asks_again_behind_its_release_has_it_passed_on);
-	tcase_add_test(tc, who_asks_again_when_its_release_is_answered_finds_it_there);
+	tcase_add_test(tc, a_request_pipelined_after_its_release_gets_the_lock_passed_on);
+	tcase_add_test(tc, a_request_after_an_answered_release_finds_the_claim_kept);
 	tcase_add_test(tc, the_lease_that_is_asked_for_again_is_that_of_the_pass);
 	tcase_add_test(tc, a_pass_to_who_does_not_come_is_a_release);
 	tcase_add_test(tc, a_pass_to_who_asks_again_that_fails_is_answered_as_a_release);
-	tcase_add_test(tc, who_asks_again_at_once_leaves_others_their_turn);
-	tcase_add_test(tc, what_is_in_use_all_the_time_is_left_free_for_a_moment_now_and_then);
-	tcase_add_test(tc, what_nobody_else_can_poll_is_never_left_free_for_them);
+	tcase_add_test(tc, immediate_reacquire_leaves_other_hosts_their_turn);
+	tcase_add_test(tc, a_busy_lock_is_left_free_now_and_then);
+	tcase_add_test(tc, a_lock_that_no_other_host_can_poll_is_never_left_free);
 	tcase_add_test(tc, when_a_pause_was_made_use_of_the_next_comes_as_soon_as_the_first);
-	tcase_add_test(tc, who_lets_go_with_nobody_to_follow_is_not_kept_out);
+	tcase_add_test(tc, reacquire_without_waiters_is_not_delayed);
 	tcase_add_test(tc, a_local_pass_to_who_asks_again_costs_no_command);
 
 	tc = tcase_create("other hosts");
@@ -391,7 +391,7 @@ static Suite *suite(void)
 	tcase_add_test(tc, a_waiter_subscribes_looks_again_and_then_once_a_second);
 	tcase_add_test(tc, the_next_waiter_within_a_second_finds_the_subscription_there);
 	tcase_add_test(tc, a_waiter_looks_when_the_foreign_lock_is_due_to_expire);
-	tcase_add_test(tc, who_waits_for_the_end_of_a_rest_looks_at_that_very_moment);
+	tcase_add_test(tc, a_waiter_tries_exactly_when_the_cooldown_ends);
 	tcase_add_test(tc, many_waiters_cost_what_one_costs);
 	tcase_add_test(tc, others_get_their_turn_after_the_limit);
 	return suite;

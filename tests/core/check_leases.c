@@ -236,7 +236,7 @@ START_TEST(locks_that_were_compared_together_are_compared_apart_from_then_on)
 	}
 END_TEST
 
-START_TEST(who_is_refused_has_the_holder_compared_once_a_second)
+START_TEST(refusals_verify_the_holder_once_a_second)
 	{
 		world_settings.ttl_ms = 3600000;
 		world_begin();
@@ -666,7 +666,7 @@ START_TEST(a_short_claim_is_extended_in_the_background)
 	}
 END_TEST
 
-START_TEST(who_wants_a_longer_claim_gets_one_and_is_not_told_of_its_end)
+START_TEST(a_longer_request_extends_the_claim_and_gets_no_expiry_notice)
 	{
 		world_settings.handoff = HANDOFF_LOCAL;
 		world_begin();
@@ -966,7 +966,7 @@ static Suite *suite(void)
 	tcase_add_test(tc, a_lock_that_the_store_has_lost_is_lost_at_the_next_check);
 	tcase_add_test(tc, a_long_lease_is_compared_every_ten_seconds_at_least);
 	tcase_add_test(tc, locks_that_were_compared_together_are_compared_apart_from_then_on);
-	tcase_add_test(tc, who_is_refused_has_the_holder_compared_once_a_second);
+	tcase_add_test(tc, refusals_verify_the_holder_once_a_second);
 	tcase_add_test(tc, after_a_stop_leases_are_looked_at_first);
 	tcase_add_test(tc, extend_gives_a_fresh_lease);
 	tcase_add_loop_test(tc, a_renewed_lock_in_memory_outlasts_a_sleep_of_the_machine, 0, 2);
@@ -994,7 +994,7 @@ static Suite *suite(void)
 	tcase_add_test(tc, a_local_queue_is_reason_enough_to_listen_for_others);
 	tcase_add_test(tc, a_lock_that_another_daemon_releases_is_missed_at_once_if_somebody_waits);
 	tcase_add_test(tc, a_short_claim_is_extended_in_the_background);
-	tcase_add_test(tc, who_wants_a_longer_claim_gets_one_and_is_not_told_of_its_end);
+	tcase_add_test(tc, a_longer_request_extends_the_claim_and_gets_no_expiry_notice);
 	tcase_add_test(tc, fences_begin_with_the_next_lock_after_a_reload);
 	tcase_add_test(tc, a_local_pass_tells_other_hosts_of_another_holder);
 	tcase_add_test(tc, an_extension_counts_for_whoever_holds_the_claim_by_then);

@@ -48,7 +48,7 @@ static bool load_records(const char *records, char *why, size_t size)
 	return loaded;
 }
 
-START_TEST(what_makes_no_sense_is_refused)
+START_TEST(invalid_records_are_refused)
 	{
 		static const struct {
 			const char *text, *why;
@@ -144,7 +144,7 @@ START_TEST(many_that_are_held_are_compared_one_after_the_other)
 	}
 END_TEST
 
-START_TEST(what_is_unknown_is_ignored)
+START_TEST(unknown_records_and_fields_are_ignored)
 	{
 		static const char text[] = "redmutexd_state version=1 colour=blue\n"
 					   "weather rain=yes\n"
@@ -353,8 +353,8 @@ static Suite *suite(void)
 
 	tcase = tcase_create("trust");
 	tcase_set_timeout(tcase, 60);
-	tcase_add_test(tcase, what_makes_no_sense_is_refused);
-	tcase_add_test(tcase, what_is_unknown_is_ignored);
+	tcase_add_test(tcase, invalid_records_are_refused);
+	tcase_add_test(tcase, unknown_records_and_fields_are_ignored);
 	tcase_add_test(tcase, the_highest_fence_of_its_section_holds_for_a_mutex);
 	tcase_add_test(tcase, many_that_are_held_are_compared_one_after_the_other);
 	tcase_add_test(tcase, no_mutation_of_it_harms);

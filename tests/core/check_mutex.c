@@ -234,7 +234,7 @@ START_TEST(a_plain_answer_that_tells_too_little_is_asked_for_in_full)
 	}
 END_TEST
 
-START_TEST(what_is_ours_without_a_fence_is_settled)
+START_TEST(our_value_without_a_fence_is_settled)
 	{
 		char value[TOKEN_SIZE];
 
@@ -357,7 +357,7 @@ START_TEST(a_lock_that_is_broken_before_its_holder_has_heard_of_it_is_granted_an
 END_TEST
 
 /* It was left free for those who poll, and is asked for now. */
-START_TEST(what_was_left_free_for_others_is_not_locked_although_the_store_is_silent)
+START_TEST(a_lock_left_free_for_others_is_not_locked_while_the_store_is_silent)
 	{
 		world_begin();
 		world_hold(&ra, &a);
@@ -492,7 +492,7 @@ static Suite *suite(void)
 	tcase_add_test(tc, with_local_handoff_a_foreign_string_proves_nothing);
 	tcase_add_test(tc, without_a_fence_the_first_try_is_the_plain_set);
 	tcase_add_test(tc, a_plain_answer_that_tells_too_little_is_asked_for_in_full);
-	tcase_add_test(tc, what_is_ours_without_a_fence_is_settled);
+	tcase_add_test(tc, our_value_without_a_fence_is_settled);
 	tcase_add_test(tc, after_a_loss_the_counter_is_not_trusted);
 
 	tc = tcase_create("the rest");
@@ -501,8 +501,7 @@ static Suite *suite(void)
 	tcase_add_test(tc, a_broken_lock_is_lost);
 	tcase_add_test(tc,
 		       a_lock_that_is_broken_before_its_holder_has_heard_of_it_is_granted_and_lost);
-	tcase_add_test(tc,
-		       what_was_left_free_for_others_is_not_locked_although_the_store_is_silent);
+	tcase_add_test(tc, a_lock_left_free_for_others_is_not_locked_while_the_store_is_silent);
 	tcase_add_test(tc, a_lock_without_slots_is_not_broken_as_the_second);
 	tcase_add_test(tc, a_break_that_found_nothing_ends_no_lock_without_a_look);
 	tcase_add_test(tc, a_client_that_half_closes_at_once_is_served_if_it_is_free);

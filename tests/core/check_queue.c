@@ -157,7 +157,7 @@ START_TEST(a_small_max_waiters_limits_only_those_that_wait_for_the_lock)
 	}
 END_TEST
 
-START_TEST(who_has_too_many_commands_open_is_refused_the_next)
+START_TEST(too_many_open_commands_refuse_the_next)
 	{
 		world_begin();
 		world_request(&ra, REQUEST_EXISTS);
@@ -397,7 +397,7 @@ static Suite *suite(void)
 	tcase_add_test(tc, waiters_beyond_the_limit_are_refused);
 	tcase_add_test(tc, a_full_queue_refuses_nobody_who_only_tries);
 	tcase_add_test(tc, a_small_max_waiters_limits_only_those_that_wait_for_the_lock);
-	tcase_add_test(tc, who_has_too_many_commands_open_is_refused_the_next);
+	tcase_add_test(tc, too_many_open_commands_refuse_the_next);
 	tcase_add_test(tc, a_lock_is_charged_from_its_request_to_its_end);
 	tcase_add_test(tc, a_claim_lingers_as_a_lock_of_its_last_holder);
 

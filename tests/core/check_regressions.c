@@ -128,7 +128,7 @@ START_TEST(a_lock_that_was_shortened_is_compared_in_a_third_of_that)
 	}
 END_TEST
 
-START_TEST(what_was_saved_at_the_last_moment_is_announced_again)
+START_TEST(a_lease_renewed_at_the_last_moment_is_announced_again)
 	{
 		world_settings.renew = true;
 		world_begin();
@@ -471,7 +471,7 @@ START_TEST(a_waiter_that_met_contenders_only_gets_another_look_when_its_wait_end
 	}
 END_TEST
 
-START_TEST(what_was_got_for_one_who_left_is_not_locked_for_the_next)
+START_TEST(a_claim_for_a_departed_client_does_not_refuse_the_next)
 	{
 		world_settings.announce = true;
 		world_begin();
@@ -564,7 +564,7 @@ START_TEST(a_look_for_a_lingering_lock_ends_in_20_ms_whatever_the_store_does)
 	}
 END_TEST
 
-START_TEST(who_breaks_a_lock_need_not_wait_for_a_message_about_it)
+START_TEST(a_break_does_not_wait_for_its_own_message)
 	{
 		world_begin();
 		wait_elsewhere(&ra, &a);
@@ -579,7 +579,7 @@ START_TEST(who_breaks_a_lock_need_not_wait_for_a_message_about_it)
 	}
 END_TEST
 
-START_TEST(who_waits_already_when_another_daemon_is_quicker_tells_it_at_once)
+START_TEST(a_waiter_tells_a_quicker_daemon_at_once)
 	{
 		world_settings.fence = false;
 		world_begin();
@@ -620,7 +620,7 @@ static void acquire_member(struct call *call, struct client *client)
 	table_deliver(table);
 }
 
-START_TEST(what_a_member_saw_of_fences_outlives_it_and_a_reload)
+START_TEST(a_fence_seen_by_a_member_outlives_it_and_a_reload)
 	{
 		world_begin();
 		world_acquire(&ra, &a, 0); /* for its done() */
@@ -721,7 +721,7 @@ END_TEST
 
 /* ------------------------------------------------------------------ fates left open */
 
-START_TEST(what_an_acquire_may_have_left_on_some_servers_is_asked_for_again)
+START_TEST(a_partial_acquire_is_removed_again)
 	{
 		char token[TOKEN_SIZE];
 		struct store_op *op;
@@ -1048,7 +1048,7 @@ START_TEST(a_waiter_gets_what_a_failover_had_locked_again)
 	}
 END_TEST
 
-START_TEST(what_was_broken_is_removed_from_servers_that_did_not_say_so)
+START_TEST(a_broken_lock_is_removed_from_servers_that_did_not_confirm)
 	{
 		static const char token[] = "CAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=";
 		struct store_op *op;
@@ -1079,7 +1079,7 @@ static Suite *suite(void)
 	tcase_add_test(tc, of_two_open_extensions_the_later_one_counts_when_it_is_shorter);
 	tcase_add_test(tc, an_extension_does_not_wait_for_that_of_the_holder_before);
 	tcase_add_test(tc, a_lock_that_was_shortened_is_compared_in_a_third_of_that);
-	tcase_add_test(tc, what_was_saved_at_the_last_moment_is_announced_again);
+	tcase_add_test(tc, a_lease_renewed_at_the_last_moment_is_announced_again);
 	tcase_add_test(tc, a_late_extension_is_removed_however_long_that_takes);
 	tcase_add_test(tc, a_release_of_what_was_never_ours_is_said_once);
 	tcase_add_test(tc, a_holder_of_less_time_than_its_key_is_renewed_in_his);
@@ -1099,16 +1099,16 @@ static Suite *suite(void)
 	tcase_add_test(tc, a_try_is_not_refused_for_contenders_of_before);
 	tcase_add_test(tc, a_try_whose_time_one_who_may_linger_took_is_refused_as_locked);
 	tcase_add_test(tc, a_waiter_that_met_contenders_only_gets_another_look_when_its_wait_ends);
-	tcase_add_test(tc, what_was_got_for_one_who_left_is_not_locked_for_the_next);
+	tcase_add_test(tc, a_claim_for_a_departed_client_does_not_refuse_the_next);
 	tcase_add_test(tc, a_rest_that_another_daemon_left_is_not_said_to_be_the_last_one_here);
 	tcase_add_test(tc, waiters_do_not_look_for_a_lingering_lock_but_hear_of_it);
 	tcase_add_test(tc, a_look_for_a_lingering_lock_ends_in_20_ms_whatever_the_store_does);
-	tcase_add_test(tc, who_breaks_a_lock_need_not_wait_for_a_message_about_it);
-	tcase_add_test(tc, who_waits_already_when_another_daemon_is_quicker_tells_it_at_once);
+	tcase_add_test(tc, a_break_does_not_wait_for_its_own_message);
+	tcase_add_test(tc, a_waiter_tells_a_quicker_daemon_at_once);
 
 	tc = tcase_create("fences");
 	suite_add_tcase(suite, tc);
-	tcase_add_test(tc, what_a_member_saw_of_fences_outlives_it_and_a_reload);
+	tcase_add_test(tc, a_fence_seen_by_a_member_outlives_it_and_a_reload);
 
 	tc = tcase_create("strings that come back");
 	suite_add_tcase(suite, tc);
@@ -1117,7 +1117,7 @@ static Suite *suite(void)
 
 	tc = tcase_create("fates left open");
 	suite_add_tcase(suite, tc);
-	tcase_add_test(tc, what_an_acquire_may_have_left_on_some_servers_is_asked_for_again);
+	tcase_add_test(tc, a_partial_acquire_is_removed_again);
 	tcase_add_test(tc, a_string_is_removed_until_no_server_may_have_it);
 	tcase_add_test(tc, a_string_that_some_servers_may_have_is_removed_until_it_has_expired);
 	tcase_add_test(tc,
@@ -1125,7 +1125,7 @@ static Suite *suite(void)
 	tcase_add_test(tc, a_string_that_no_server_knew_is_not_remembered);
 	tcase_add_test(tc, a_hand_over_removes_what_it_replaced_from_servers_that_may_have_it);
 	tcase_add_test(tc, a_lock_that_is_lost_on_most_servers_is_removed_from_the_others);
-	tcase_add_test(tc, what_was_broken_is_removed_from_servers_that_did_not_say_so);
+	tcase_add_test(tc, a_broken_lock_is_removed_from_servers_that_did_not_confirm);
 	tcase_add_test(tc, a_claim_whose_release_is_not_answered_counts_as_a_lock);
 	tcase_add_test(tc, a_store_that_releases_nothing_gets_no_new_claims);
 	tcase_add_test(tc, after_a_failover_released_and_replaced_strings_are_released_again);

@@ -61,7 +61,7 @@ START_TEST(a_reload_to_linger_leaves_nobody_the_string_of_the_holder_before)
 	}
 END_TEST
 
-START_TEST(who_waits_while_the_store_is_away_moves_to_the_new_one)
+START_TEST(a_waiter_moves_from_an_unreachable_store_to_the_new_one)
 	{
 		world_begin();
 		world_acquire(&ra, &a, CLOCK_NEVER);
@@ -116,7 +116,7 @@ START_TEST(a_release_that_the_store_does_not_answer_keeps_nobody_from_moving)
 	}
 END_TEST
 
-START_TEST(who_waits_for_others_moves_when_they_have_released_it)
+START_TEST(a_waiter_moves_once_the_holders_have_released)
 	{
 		world_begin();
 		world_acquire(&ra, &a, CLOCK_NEVER);
@@ -157,7 +157,7 @@ static void release_at(const char *key, struct call *call, const char *token)
 	world_answer(op, STORE_OK);
 }
 
-START_TEST(who_waits_where_another_mutex_was_gets_it_as_soon_as_that_leaves)
+START_TEST(a_waiter_gets_a_key_once_its_former_mutex_has_left)
 	{
 		world_begin();
 		configure_two("key", "other");
@@ -275,7 +275,7 @@ END_TEST
 
 /* ------------------------------------------------------------------ terms */
 
-START_TEST(who_waits_for_less_than_others_are_kept_out_now_is_told_so)
+START_TEST(a_waiter_whose_ttl_is_below_the_new_hold_is_refused)
 	{
 		world_begin();
 		world_hold(&ra, &a);
@@ -297,7 +297,7 @@ START_TEST(who_waits_for_less_than_others_are_kept_out_now_is_told_so)
 	}
 END_TEST
 
-START_TEST(who_would_keep_others_out_for_longer_than_locks_last_now_is_told_so)
+START_TEST(a_waiter_whose_hold_exceeds_the_new_expiration_is_refused)
 	{
 		world_begin();
 		world_hold(&ra, &a);
@@ -331,7 +331,7 @@ START_TEST(a_lock_asked_for_on_the_terms_of_before_is_made_to_last_for_its_hold)
 	}
 END_TEST
 
-START_TEST(who_waits_to_share_what_has_slots_now_is_told_so)
+START_TEST(a_shared_waiter_is_refused_when_the_mutex_gets_slots)
 	{
 		world_begin();
 		world_hold(&ra, &a);
@@ -371,7 +371,7 @@ START_TEST(those_who_share_it_have_one_slot_together)
 	}
 END_TEST
 
-START_TEST(who_tries_for_another_slot_hears_when_a_reload_leaves_none)
+START_TEST(a_try_for_another_slot_is_answered_when_a_reload_leaves_none)
 	{
 		struct store_op *op;
 
@@ -396,7 +396,7 @@ START_TEST(who_tries_for_another_slot_hears_when_a_reload_leaves_none)
 	}
 END_TEST
 
-START_TEST(what_was_asked_about_fewer_slots_is_no_answer_about_more)
+START_TEST(an_answer_about_fewer_slots_does_not_count_for_more)
 	{
 		world_settings.n_slots = 2;
 		world_begin();
@@ -435,11 +435,11 @@ static Suite *suite(void)
 	suite_add_tcase(suite, tc);
 	tcase_add_test(tc, a_changed_key_takes_effect_at_the_next_release);
 	tcase_add_test(tc, a_reload_to_linger_leaves_nobody_the_string_of_the_holder_before);
-	tcase_add_test(tc, who_waits_while_the_store_is_away_moves_to_the_new_one);
+	tcase_add_test(tc, a_waiter_moves_from_an_unreachable_store_to_the_new_one);
 	tcase_add_test(tc, a_command_whose_fate_is_unknown_keeps_nobody_from_moving);
 	tcase_add_test(tc, a_release_that_the_store_does_not_answer_keeps_nobody_from_moving);
-	tcase_add_test(tc, who_waits_for_others_moves_when_they_have_released_it);
-	tcase_add_test(tc, who_waits_where_another_mutex_was_gets_it_as_soon_as_that_leaves);
+	tcase_add_test(tc, a_waiter_moves_once_the_holders_have_released);
+	tcase_add_test(tc, a_waiter_gets_a_key_once_its_former_mutex_has_left);
 	tcase_add_test(tc, a_removed_mutex_ends_at_its_release);
 	tcase_add_test(tc, a_removed_mutex_that_is_held_elsewhere_listens_no_more);
 	tcase_add_test(tc, members_of_a_family_end_when_nobody_needs_them);
@@ -447,13 +447,13 @@ static Suite *suite(void)
 
 	tc = tcase_create("terms");
 	suite_add_tcase(suite, tc);
-	tcase_add_test(tc, who_waits_for_less_than_others_are_kept_out_now_is_told_so);
-	tcase_add_test(tc, who_would_keep_others_out_for_longer_than_locks_last_now_is_told_so);
+	tcase_add_test(tc, a_waiter_whose_ttl_is_below_the_new_hold_is_refused);
+	tcase_add_test(tc, a_waiter_whose_hold_exceeds_the_new_expiration_is_refused);
 	tcase_add_test(tc, a_lock_asked_for_on_the_terms_of_before_is_made_to_last_for_its_hold);
-	tcase_add_test(tc, who_waits_to_share_what_has_slots_now_is_told_so);
+	tcase_add_test(tc, a_shared_waiter_is_refused_when_the_mutex_gets_slots);
 	tcase_add_test(tc, those_who_share_it_have_one_slot_together);
-	tcase_add_test(tc, who_tries_for_another_slot_hears_when_a_reload_leaves_none);
-	tcase_add_test(tc, what_was_asked_about_fewer_slots_is_no_answer_about_more);
+	tcase_add_test(tc, a_try_for_another_slot_is_answered_when_a_reload_leaves_none);
+	tcase_add_test(tc, an_answer_about_fewer_slots_does_not_count_for_more);
 	return suite;
 }
 

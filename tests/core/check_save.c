@@ -36,7 +36,7 @@ START_TEST(a_held_lock_stays_held_with_its_lease_and_fence)
 	}
 END_TEST
 
-START_TEST(what_was_answered_late_may_stand_for_longer_after_it_too)
+START_TEST(a_late_answer_still_lengthens_the_cleanup_after_an_upgrade)
 	{
 		int64_t answered_us;
 
@@ -85,7 +85,7 @@ START_TEST(a_renewal_under_way_is_sent_again)
 	}
 END_TEST
 
-START_TEST(what_is_held_is_compared_at_once)
+START_TEST(held_locks_are_verified_at_once)
 	{
 		struct record_writer w;
 		char why[160];
@@ -287,7 +287,7 @@ START_TEST(a_wait_ends_when_it_would_have_ended)
 	}
 END_TEST
 
-START_TEST(who_only_tries_is_not_told_of_a_silent_store_because_the_pause_was_long)
+START_TEST(a_long_pause_does_not_make_a_try_report_a_silent_store)
 	{
 		struct record_writer w;
 		char why[160];
@@ -310,7 +310,7 @@ START_TEST(who_only_tries_is_not_told_of_a_silent_store_because_the_pause_was_lo
 	}
 END_TEST
 
-START_TEST(who_waits_for_a_slot_beside_those_who_share_one_goes_on)
+START_TEST(a_waiter_for_a_slot_beside_shared_holders_continues)
 	{
 		upgrade_begin();
 		world_share(call_of(0), client_of(0), 0, 0);
@@ -394,7 +394,7 @@ START_TEST(an_acquire_under_way_is_settled_with_its_own_string)
 	}
 END_TEST
 
-START_TEST(who_an_acquire_was_for_gets_it_on_its_terms_after_the_upgrade)
+START_TEST(an_open_acquire_is_granted_on_its_terms_after_the_upgrade)
 	{
 		world_settings.handoff = HANDOFF_LOCAL;
 		upgrade_begin();
@@ -435,7 +435,7 @@ START_TEST(a_string_that_may_come_late_is_removed_again_and_again)
 	}
 END_TEST
 
-START_TEST(what_was_lost_before_may_come_late_although_nothing_is_open)
+START_TEST(a_lost_command_may_arrive_late_although_none_is_open)
 	{
 		char token[TOKEN_SIZE];
 		struct store_op *op;
@@ -459,7 +459,7 @@ START_TEST(what_was_lost_before_may_come_late_although_nothing_is_open)
 	}
 END_TEST
 
-START_TEST(who_waits_for_a_string_that_came_late_gets_it_when_it_is_removed)
+START_TEST(a_waiter_gets_the_lock_when_a_late_value_is_removed)
 	{
 		upgrade_begin();
 		world_acquire(call_of(0), client_of(0), 0);
@@ -519,7 +519,7 @@ START_TEST(a_hand_over_under_way_is_settled_with_the_same_strings)
 	}
 END_TEST
 
-START_TEST(what_some_of_several_servers_may_have_got_is_given_back_from_all)
+START_TEST(a_partial_acquire_is_released_on_all_servers)
 	{
 		char token[TOKEN_SIZE];
 
@@ -849,7 +849,7 @@ START_TEST(a_changed_key_waits_for_whatever_slot_is_held)
 	}
 END_TEST
 
-START_TEST(what_was_adopted_elsewhere_after_a_crash_stays_there)
+START_TEST(a_lock_adopted_at_a_former_key_stays_there)
 	{
 		static const char left[] = "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=";
 		const struct lease lease = lease_make(1000000000, 10000000);
@@ -948,10 +948,10 @@ static Suite *suite(void)
 
 	tcase = tcase_create("held");
 	tcase_add_test(tcase, a_held_lock_stays_held_with_its_lease_and_fence);
-	tcase_add_test(tcase, what_was_answered_late_may_stand_for_longer_after_it_too);
+	tcase_add_test(tcase, a_late_answer_still_lengthens_the_cleanup_after_an_upgrade);
 	tcase_add_test(tcase, renewal_goes_on);
 	tcase_add_test(tcase, a_renewal_under_way_is_sent_again);
-	tcase_add_test(tcase, what_is_held_is_compared_at_once);
+	tcase_add_test(tcase, held_locks_are_verified_at_once);
 	tcase_add_test(tcase, expiring_is_told_once);
 	tcase_add_test(tcase, expiring_that_was_not_told_is_told_after);
 	tcase_add_test(tcase, a_lease_that_ends_meanwhile_is_lost);
@@ -965,9 +965,8 @@ static Suite *suite(void)
 	tcase_add_test(tcase, a_waiter_keeps_others_out_for_as_long_as_it_has_said);
 	tcase_add_test(tcase, a_waiter_has_waited_since_it_asked);
 	tcase_add_test(tcase, a_wait_ends_when_it_would_have_ended);
-	tcase_add_test(tcase,
-		       who_only_tries_is_not_told_of_a_silent_store_because_the_pause_was_long);
-	tcase_add_test(tcase, who_waits_for_a_slot_beside_those_who_share_one_goes_on);
+	tcase_add_test(tcase, a_long_pause_does_not_make_a_try_report_a_silent_store);
+	tcase_add_test(tcase, a_waiter_for_a_slot_beside_shared_holders_continues);
 	tcase_add_test(tcase, waiters_for_a_foreign_lock_look_when_they_can_hear);
 	tcase_add_test(tcase, waiters_for_a_foreign_lock_look_at_its_time_anyway);
 	tcase_add_test(tcase, a_daemon_that_stays_out_goes_on_staying_out);
@@ -975,13 +974,13 @@ static Suite *suite(void)
 
 	tcase = tcase_create("under way");
 	tcase_add_test(tcase, an_acquire_under_way_is_settled_with_its_own_string);
-	tcase_add_test(tcase, who_an_acquire_was_for_gets_it_on_its_terms_after_the_upgrade);
+	tcase_add_test(tcase, an_open_acquire_is_granted_on_its_terms_after_the_upgrade);
 	tcase_add_test(tcase, a_string_that_may_come_late_is_removed_again_and_again);
-	tcase_add_test(tcase, what_was_lost_before_may_come_late_although_nothing_is_open);
-	tcase_add_test(tcase, who_waits_for_a_string_that_came_late_gets_it_when_it_is_removed);
+	tcase_add_test(tcase, a_lost_command_may_arrive_late_although_none_is_open);
+	tcase_add_test(tcase, a_waiter_gets_the_lock_when_a_late_value_is_removed);
 	tcase_add_test(tcase, an_acquire_that_never_left_is_not_in_doubt);
 	tcase_add_test(tcase, a_hand_over_under_way_is_settled_with_the_same_strings);
-	tcase_add_test(tcase, what_some_of_several_servers_may_have_got_is_given_back_from_all);
+	tcase_add_test(tcase, a_partial_acquire_is_released_on_all_servers);
 	tcase_add_test(tcase, a_hand_over_over_several_servers_is_given_up_for_both_strings);
 	tcase_add_test(tcase, a_hand_over_that_is_long_over_is_given_up_and_its_release_answered);
 	tcase_add_test(tcase, a_release_under_way_is_sent_again_and_may_have_happened);
@@ -1003,7 +1002,7 @@ static Suite *suite(void)
 	tcase_add_test(tcase,
 		       nothing_is_asked_for_at_a_key_that_is_left_although_slots_are_to_come);
 	tcase_add_test(tcase, a_changed_key_waits_for_whatever_slot_is_held);
-	tcase_add_test(tcase, what_was_adopted_elsewhere_after_a_crash_stays_there);
+	tcase_add_test(tcase, a_lock_adopted_at_a_former_key_stays_there);
 	tcase_add_test(tcase, slots_that_came_while_it_was_held_stay);
 	tcase_add_test(tcase, slots_of_before_are_looked_at_anew);
 	tcase_add_test(tcase, a_mutex_that_is_configured_no_more_ends_with_its_lock);

@@ -55,7 +55,7 @@ static void share_after_loss(int64_t wait_ms)
 
 /* ------------------------------------------------------------------ on this host */
 
-START_TEST(who_follows_shared_ones_alone_deletes_the_wish)
+START_TEST(an_exclusive_grant_after_shared_ones_deletes_the_wish)
 	{
 		world_begin();
 		world_share(&ra, &a, 0, 0);
@@ -72,7 +72,7 @@ START_TEST(who_follows_shared_ones_alone_deletes_the_wish)
 	}
 END_TEST
 
-START_TEST(who_shares_what_is_shared_here_costs_no_command)
+START_TEST(joining_a_local_shared_claim_costs_no_command)
 	{
 		char member[TOKEN_SIZE];
 
@@ -96,7 +96,7 @@ START_TEST(who_shares_what_is_shared_here_costs_no_command)
 	}
 END_TEST
 
-START_TEST(who_needs_it_for_longer_than_it_stands_has_it_prolonged_first)
+START_TEST(a_longer_shared_request_extends_the_claim_first)
 	{
 		world_begin();
 		join(&ra, &a, 10000);
@@ -142,7 +142,7 @@ START_TEST(a_lease_that_ends_while_the_last_holder_may_still_work_is_waited_out)
 	}
 END_TEST
 
-START_TEST(who_tries_for_longer_than_it_can_be_prolonged_hears_that_the_store_is_away)
+START_TEST(a_try_that_cannot_extend_the_claim_is_unavailable)
 	{
 		world_begin();
 		join(&ra, &a, 10000);
@@ -158,7 +158,7 @@ START_TEST(who_tries_for_longer_than_it_can_be_prolonged_hears_that_the_store_is
 	}
 END_TEST
 
-START_TEST(what_could_be_shared_is_not_locked_although_the_store_is_silent)
+START_TEST(a_shareable_lock_is_not_locked_while_the_store_is_silent)
 	{
 		world_begin();
 		join(&ra, &a, 10000);
@@ -195,7 +195,7 @@ START_TEST(each_holder_is_told_of_his_own_end_and_the_membership_lasts_for_the_l
 	}
 END_TEST
 
-START_TEST(who_tries_while_the_last_sharer_must_still_let_go_finds_it_locked)
+START_TEST(a_try_before_the_last_shared_release_finds_it_locked)
 	{
 		world_settings.command_timeout_ms = 1;
 		share_after_loss(0);
@@ -207,7 +207,7 @@ START_TEST(who_tries_while_the_last_sharer_must_still_let_go_finds_it_locked)
 	}
 END_TEST
 
-START_TEST(who_tries_until_the_last_sharer_has_let_go_is_not_told_of_the_store)
+START_TEST(a_try_until_the_last_shared_release_does_not_blame_the_store)
 	{
 		world_settings.command_timeout_ms = 8;
 		share_after_loss(0);
@@ -221,7 +221,7 @@ START_TEST(who_tries_until_the_last_sharer_has_let_go_is_not_told_of_the_store)
 	}
 END_TEST
 
-START_TEST(who_waits_shortly_while_the_last_sharer_must_still_let_go_gets_a_try)
+START_TEST(a_short_wait_during_the_last_shared_release_gets_a_try)
 	{
 		share_after_loss(1);
 		world_pass_ms(1);
@@ -298,7 +298,7 @@ START_TEST(a_holder_that_goes_leaves_the_others_theirs)
 	}
 END_TEST
 
-START_TEST(who_lets_go_twice_hears_that_it_is_not_held_whatever_the_store_says)
+START_TEST(a_second_release_fails_whatever_the_store_says)
 	{
 		struct call twice;
 
@@ -438,7 +438,7 @@ static void refuse(enum store_kind kind, bool writer_waits)
 	world_answer(op, STORE_HELD);
 }
 
-START_TEST(who_tries_alone_is_refused_while_what_is_shared_is_prolonged_for_others)
+START_TEST(an_exclusive_try_is_refused_while_a_shared_claim_is_extended)
 	{
 		world_begin();
 		world_share(&ra, &a, 0, 10000);
@@ -456,7 +456,7 @@ START_TEST(who_tries_alone_is_refused_while_what_is_shared_is_prolonged_for_othe
 	}
 END_TEST
 
-START_TEST(what_keeps_one_mode_out_is_no_answer_to_the_other)
+START_TEST(a_refusal_of_one_mode_does_not_answer_the_other)
 	{
 		world_begin();
 		/* All of them come before the first command is written. */
@@ -480,7 +480,7 @@ START_TEST(what_keeps_one_mode_out_is_no_answer_to_the_other)
 	}
 END_TEST
 
-START_TEST(what_keeps_one_mode_out_is_no_answer_to_a_short_wait_for_the_other)
+START_TEST(a_refusal_of_one_mode_does_not_answer_a_short_wait_for_the_other)
 	{
 		world_begin();
 		world_share(&ra, &a, 0, 0);
@@ -517,7 +517,7 @@ START_TEST(a_waiter_that_came_later_does_not_change_what_a_try_is_told)
 	}
 END_TEST
 
-START_TEST(who_waits_for_it_alone_wishes_and_who_tries_does_not)
+START_TEST(an_exclusive_waiter_leaves_a_wish_and_a_try_does_not)
 	{
 		world_begin();
 		world_acquire(&ra, &a, 0);
@@ -606,7 +606,7 @@ START_TEST(a_request_that_passes_a_local_writer_joins_only_if_no_other_host_has_
 	}
 END_TEST
 
-START_TEST(who_wants_it_alone_tries_when_one_that_was_kept_out_by_a_wish_has_left)
+START_TEST(an_exclusive_waiter_tries_when_a_blocked_shared_one_leaves)
 	{
 		struct store_op *op;
 
@@ -627,7 +627,7 @@ START_TEST(who_wants_it_alone_tries_when_one_that_was_kept_out_by_a_wish_has_lef
 	}
 END_TEST
 
-START_TEST(who_came_to_share_it_behind_one_that_gave_up_tries_at_once)
+START_TEST(a_shared_waiter_behind_one_that_gave_up_tries_at_once)
 	{
 		world_begin();
 		world_acquire(&ra, &a, CLOCK_NEVER);
@@ -644,7 +644,7 @@ START_TEST(who_came_to_share_it_behind_one_that_gave_up_tries_at_once)
 	}
 END_TEST
 
-START_TEST(who_came_to_share_it_while_one_that_gave_up_had_asked_tries_at_once)
+START_TEST(a_shared_waiter_that_came_during_an_abandoned_try_tries_at_once)
 	{
 		world_begin();
 		world_acquire(&ra, &a, CLOCK_NEVER);
@@ -774,7 +774,7 @@ START_TEST(a_break_is_told_to_all_who_share_it)
 	}
 END_TEST
 
-START_TEST(who_comes_while_the_membership_is_given_back_joins_anew)
+START_TEST(a_request_during_the_release_of_the_membership_joins_anew)
 	{
 		char member[TOKEN_SIZE];
 
@@ -833,7 +833,7 @@ START_TEST(a_join_that_is_open_when_the_last_sharer_gives_up_is_left)
 	}
 END_TEST
 
-START_TEST(what_lingers_in_one_mode_is_given_up_for_the_other)
+START_TEST(a_claim_lingering_in_one_mode_is_released_for_the_other)
 	{
 		world_settings.linger_ms = 500;
 		world_begin();
@@ -867,7 +867,7 @@ START_TEST(what_lingers_in_one_mode_is_given_up_for_the_other)
 	}
 END_TEST
 
-START_TEST(what_a_dead_process_shared_is_left_at_the_next_start)
+START_TEST(shared_locks_of_a_dead_process_are_removed_at_the_next_start)
 	{
 		struct claim claim = {.shared = true,
 				      .value = "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA="};
@@ -961,7 +961,7 @@ START_TEST(others_may_share_what_lingers_here_where_slots_have_been)
 	}
 END_TEST
 
-START_TEST(who_waits_for_less_than_it_takes_to_prolong_what_is_shared_gets_a_try)
+START_TEST(a_wait_shorter_than_the_extension_gets_a_try)
 	{
 		world_begin();
 		world_share(&ra, &a, 0, 0);
@@ -978,7 +978,7 @@ START_TEST(who_waits_for_less_than_it_takes_to_prolong_what_is_shared_gets_a_try
 	}
 END_TEST
 
-START_TEST(who_came_later_and_wants_it_alone_does_not_change_what_a_short_wait_gets)
+START_TEST(a_later_exclusive_waiter_does_not_change_a_short_wait)
 	{
 		world_begin();
 		world_share(&ra, &a, 0, 0);
@@ -1001,7 +1001,7 @@ START_TEST(who_came_later_and_wants_it_alone_does_not_change_what_a_short_wait_g
 	}
 END_TEST
 
-START_TEST(who_may_not_share_it_since_it_is_the_turn_of_others_finds_it_locked)
+START_TEST(a_shared_try_in_the_turn_of_other_hosts_finds_it_locked)
 	{
 		world_begin();
 		world_share(&ra, &a, 0, 5000);
@@ -1123,22 +1123,21 @@ static Suite *suite(void)
 	TCase *tc = tcase_create("here");
 
 	suite_add_tcase(suite, tc);
-	tcase_add_test(tc, who_shares_what_is_shared_here_costs_no_command);
-	tcase_add_test(tc, who_follows_shared_ones_alone_deletes_the_wish);
-	tcase_add_test(tc, who_needs_it_for_longer_than_it_stands_has_it_prolonged_first);
+	tcase_add_test(tc, joining_a_local_shared_claim_costs_no_command);
+	tcase_add_test(tc, an_exclusive_grant_after_shared_ones_deletes_the_wish);
+	tcase_add_test(tc, a_longer_shared_request_extends_the_claim_first);
 	tcase_add_test(tc, a_lease_that_ends_while_the_last_holder_may_still_work_is_waited_out);
-	tcase_add_test(tc,
-		       who_tries_for_longer_than_it_can_be_prolonged_hears_that_the_store_is_away);
-	tcase_add_test(tc, what_could_be_shared_is_not_locked_although_the_store_is_silent);
+	tcase_add_test(tc, a_try_that_cannot_extend_the_claim_is_unavailable);
+	tcase_add_test(tc, a_shareable_lock_is_not_locked_while_the_store_is_silent);
 	tcase_add_test(tc,
 		       each_holder_is_told_of_his_own_end_and_the_membership_lasts_for_the_longest);
-	tcase_add_test(tc, who_tries_while_the_last_sharer_must_still_let_go_finds_it_locked);
-	tcase_add_test(tc, who_tries_until_the_last_sharer_has_let_go_is_not_told_of_the_store);
-	tcase_add_test(tc, who_waits_shortly_while_the_last_sharer_must_still_let_go_gets_a_try);
+	tcase_add_test(tc, a_try_before_the_last_shared_release_finds_it_locked);
+	tcase_add_test(tc, a_try_until_the_last_shared_release_does_not_blame_the_store);
+	tcase_add_test(tc, a_short_wait_during_the_last_shared_release_gets_a_try);
 	tcase_add_test(tc, nobody_else_gets_in_before_one_whose_time_is_over_must_have_let_go);
 	tcase_add_test(tc, more_time_within_the_membership_costs_no_command_and_beyond_it_one);
 	tcase_add_test(tc, a_holder_that_goes_leaves_the_others_theirs);
-	tcase_add_test(tc, who_lets_go_twice_hears_that_it_is_not_held_whatever_the_store_says);
+	tcase_add_test(tc, a_second_release_fails_whatever_the_store_says);
 	tcase_add_test(tc, the_membership_is_renewed_for_as_long_as_one_holder_wants_that);
 
 	tc = tcase_create("modes");
@@ -1147,17 +1146,17 @@ static Suite *suite(void)
 		tc, a_shared_one_behind_an_exclusive_one_waits_and_then_all_up_to_the_next_get_it);
 	tcase_add_test(tc, when_an_exclusive_waiter_gives_up_those_behind_him_share_at_once);
 	tcase_add_test(tc, a_try_is_refused_when_the_other_mode_holds_it_or_waits);
-	tcase_add_test(tc, who_tries_alone_is_refused_while_what_is_shared_is_prolonged_for_others);
-	tcase_add_test(tc, what_keeps_one_mode_out_is_no_answer_to_the_other);
-	tcase_add_test(tc, what_keeps_one_mode_out_is_no_answer_to_a_short_wait_for_the_other);
+	tcase_add_test(tc, an_exclusive_try_is_refused_while_a_shared_claim_is_extended);
+	tcase_add_test(tc, a_refusal_of_one_mode_does_not_answer_the_other);
+	tcase_add_test(tc, a_refusal_of_one_mode_does_not_answer_a_short_wait_for_the_other);
 	tcase_add_test(tc, a_waiter_that_came_later_does_not_change_what_a_try_is_told);
-	tcase_add_test(tc, who_waits_for_it_alone_wishes_and_who_tries_does_not);
+	tcase_add_test(tc, an_exclusive_waiter_leaves_a_wish_and_a_try_does_not);
 	tcase_add_test(tc, a_wish_from_another_host_keeps_new_ones_out_until_it_is_over);
 	tcase_add_test(tc,
 		       a_request_that_passes_a_local_writer_joins_only_if_no_other_host_has_one);
-	tcase_add_test(tc, who_wants_it_alone_tries_when_one_that_was_kept_out_by_a_wish_has_left);
-	tcase_add_test(tc, who_came_to_share_it_behind_one_that_gave_up_tries_at_once);
-	tcase_add_test(tc, who_came_to_share_it_while_one_that_gave_up_had_asked_tries_at_once);
+	tcase_add_test(tc, an_exclusive_waiter_tries_when_a_blocked_shared_one_leaves);
+	tcase_add_test(tc, a_shared_waiter_behind_one_that_gave_up_tries_at_once);
+	tcase_add_test(tc, a_shared_waiter_that_came_during_an_abandoned_try_tries_at_once);
 	tcase_add_test(tc, one_who_holds_on_to_it_keeps_nobody_from_sharing_it);
 	tcase_add_test(tc, a_shared_claim_is_shortened_after_its_longest_lock);
 	tcase_add_test(tc, those_who_share_it_in_turns_leave_it_free_now_and_then);
@@ -1166,21 +1165,20 @@ static Suite *suite(void)
 	suite_add_tcase(suite, tc);
 	tcase_add_test(tc, the_loss_of_the_membership_is_told_to_all_who_share_it);
 	tcase_add_test(tc, a_break_is_told_to_all_who_share_it);
-	tcase_add_test(tc, who_comes_while_the_membership_is_given_back_joins_anew);
+	tcase_add_test(tc, a_request_during_the_release_of_the_membership_joins_anew);
 	tcase_add_test(tc, a_join_without_an_answer_is_asked_again_by_its_own_string);
 	tcase_add_test(tc, a_join_that_is_open_when_the_last_sharer_gives_up_is_left);
-	tcase_add_test(tc, what_lingers_in_one_mode_is_given_up_for_the_other);
-	tcase_add_test(tc, what_a_dead_process_shared_is_left_at_the_next_start);
+	tcase_add_test(tc, a_claim_lingering_in_one_mode_is_released_for_the_other);
+	tcase_add_test(tc, shared_locks_of_a_dead_process_are_removed_at_the_next_start);
 	tcase_add_test(tc, a_short_holder_that_has_left_is_no_reason_to_compare_it_often);
 
 	tc = tcase_create("found");
 	suite_add_tcase(suite, tc);
 	tcase_add_test(tc, whether_others_share_what_lingers_here_shows_when_this_host_has_left);
 	tcase_add_test(tc, others_may_share_what_lingers_here_where_slots_have_been);
-	tcase_add_test(tc, who_waits_for_less_than_it_takes_to_prolong_what_is_shared_gets_a_try);
-	tcase_add_test(tc,
-		       who_came_later_and_wants_it_alone_does_not_change_what_a_short_wait_gets);
-	tcase_add_test(tc, who_may_not_share_it_since_it_is_the_turn_of_others_finds_it_locked);
+	tcase_add_test(tc, a_wait_shorter_than_the_extension_gets_a_try);
+	tcase_add_test(tc, a_later_exclusive_waiter_does_not_change_a_short_wait);
+	tcase_add_test(tc, a_shared_try_in_the_turn_of_other_hosts_finds_it_locked);
 	tcase_add_test(tc, a_try_that_was_kept_out_until_its_last_moment_finds_it_locked);
 	tcase_add_test(
 		tc, a_try_that_comes_just_behind_the_last_release_finds_a_hung_store_unavailable);

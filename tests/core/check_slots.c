@@ -216,7 +216,7 @@ START_TEST(one_slot_or_all_are_broken)
 	}
 END_TEST
 
-START_TEST(who_asks_whether_one_is_free_has_those_held_here_compared)
+START_TEST(exists_verifies_the_slots_held_here)
 	{
 		world_begin();
 		world_hold_slot(&ra, &a, 1, 7);
@@ -371,7 +371,7 @@ START_TEST(with_fewer_slots_nobody_gets_one_until_fewer_are_taken)
 	}
 END_TEST
 
-START_TEST(what_was_on_its_way_when_there_were_more_slots_is_given_back)
+START_TEST(a_pending_acquire_of_a_removed_slot_is_released)
 	{
 		world_settings.n_slots = 3;
 		world_begin();
@@ -709,7 +709,7 @@ START_TEST(a_slot_that_is_being_released_is_not_locked)
 	}
 END_TEST
 
-START_TEST(what_is_shared_is_not_one_of_the_slots_that_there_were_before)
+START_TEST(a_shared_claim_is_not_one_of_the_former_slots)
 	{
 		world_settings.n_slots = 2;
 		world_begin();
@@ -730,7 +730,7 @@ START_TEST(what_is_shared_is_not_one_of_the_slots_that_there_were_before)
 	}
 END_TEST
 
-START_TEST(what_another_slot_got_of_fences_counts_when_a_lost_command_is_sent_again)
+START_TEST(the_fence_of_another_slot_counts_when_a_lost_command_is_repeated)
 	{
 		world_settings.n_slots = 2;
 		world_begin();
@@ -768,7 +768,7 @@ static Suite *suite(void)
 	tcase_add_test(tc, a_slot_that_was_asked_for_twice_is_released_in_all);
 	tcase_add_test(tc, each_slot_is_lost_and_renewed_by_itself);
 	tcase_add_test(tc, one_slot_or_all_are_broken);
-	tcase_add_test(tc, who_asks_whether_one_is_free_has_those_held_here_compared);
+	tcase_add_test(tc, exists_verifies_the_slots_held_here);
 	tcase_add_test(tc, slots_that_linger_here_are_free);
 	tcase_add_test(tc, a_slot_that_a_look_does_not_find_is_compared);
 	tcase_add_test(tc, a_slot_rests_by_itself);
@@ -779,7 +779,7 @@ static Suite *suite(void)
 	tcase_add_test(tc, more_slots_are_used_at_once);
 	tcase_add_test(tc, slots_that_a_reload_brings_meanwhile_are_asked_for_at_once);
 	tcase_add_test(tc, with_fewer_slots_nobody_gets_one_until_fewer_are_taken);
-	tcase_add_test(tc, what_was_on_its_way_when_there_were_more_slots_is_given_back);
+	tcase_add_test(tc, a_pending_acquire_of_a_removed_slot_is_released);
 	tcase_add_test(tc, a_pass_on_its_way_when_there_were_more_slots_is_given_back);
 	tcase_add_test(tc, nobody_shares_what_is_held_at_a_slot_of_before);
 	tcase_add_test(tc, a_look_at_slots_of_before_that_fails_leaves_nothing);
@@ -798,9 +798,8 @@ static Suite *suite(void)
 	tcase_add_test(tc, slots_held_here_are_compared_soon_when_one_is_released_elsewhere);
 	tcase_add_test(tc, a_slot_that_is_to_be_compared_soon_may_have_to_be_sooner);
 	tcase_add_test(tc, a_slot_that_is_being_released_is_not_locked);
-	tcase_add_test(tc, what_is_shared_is_not_one_of_the_slots_that_there_were_before);
-	tcase_add_test(tc,
-		       what_another_slot_got_of_fences_counts_when_a_lost_command_is_sent_again);
+	tcase_add_test(tc, a_shared_claim_is_not_one_of_the_former_slots);
+	tcase_add_test(tc, the_fence_of_another_slot_counts_when_a_lost_command_is_repeated);
 	return suite;
 }
 

@@ -42,7 +42,7 @@ static void look(enum request_kind kind)
 	table_deliver(table);
 }
 
-START_TEST(who_looks_hears_who_holds_it_and_who_asks_whether_it_is_free_does_not)
+START_TEST(info_names_the_holder_and_exists_does_not)
 	{
 		static char host[] = "host=there";
 		const struct store_slot found = {.taken = true, .pttl_ms = 500, .holder = host};
@@ -86,7 +86,7 @@ static void answer_slots(const char *host)
 	ck_assert_uint_eq(ra.request.n_taken, 2);
 }
 
-START_TEST(who_looks_hears_of_each_slot_that_is_taken)
+START_TEST(info_lists_each_slot_that_is_taken)
 	{
 		static char host[] = "host=there";
 
@@ -129,7 +129,7 @@ START_TEST(a_lock_whose_time_is_over_is_seen_no_more)
 	}
 END_TEST
 
-START_TEST(who_finds_it_locked_hears_of_a_rest_only_while_it_rests)
+START_TEST(a_refusal_reports_a_cooldown_only_while_it_lasts)
 	{
 		world_begin();
 		world_acquire(&ra, &a, 0);
@@ -158,7 +158,7 @@ START_TEST(a_rest_is_not_taken_for_one_who_may_linger)
 	}
 END_TEST
 
-START_TEST(who_looks_hears_of_a_rest_only_while_it_rests)
+START_TEST(info_reports_a_cooldown_only_while_it_lasts)
 	{
 		world_begin();
 		look(REQUEST_EXISTS);
@@ -172,7 +172,7 @@ START_TEST(who_looks_hears_of_a_rest_only_while_it_rests)
 	}
 END_TEST
 
-START_TEST(what_troubled_the_store_before_is_not_told_of_its_silence_now)
+START_TEST(an_earlier_store_error_is_not_the_reason_for_a_later_silence)
 	{
 		static char why[] = "NOAUTH";
 
@@ -237,13 +237,13 @@ static Suite *suite(void)
 	Suite *suite = suite_create("core/view");
 	TCase *tc = tcase_create("told");
 
-	tcase_add_test(tc, who_looks_hears_who_holds_it_and_who_asks_whether_it_is_free_does_not);
-	tcase_add_test(tc, who_looks_hears_of_each_slot_that_is_taken);
+	tcase_add_test(tc, info_names_the_holder_and_exists_does_not);
+	tcase_add_test(tc, info_lists_each_slot_that_is_taken);
 	tcase_add_test(tc, a_lock_whose_time_is_over_is_seen_no_more);
-	tcase_add_test(tc, who_finds_it_locked_hears_of_a_rest_only_while_it_rests);
+	tcase_add_test(tc, a_refusal_reports_a_cooldown_only_while_it_lasts);
 	tcase_add_test(tc, a_rest_is_not_taken_for_one_who_may_linger);
-	tcase_add_test(tc, who_looks_hears_of_a_rest_only_while_it_rests);
-	tcase_add_test(tc, what_troubled_the_store_before_is_not_told_of_its_silence_now);
+	tcase_add_test(tc, info_reports_a_cooldown_only_while_it_lasts);
+	tcase_add_test(tc, an_earlier_store_error_is_not_the_reason_for_a_later_silence);
 	tcase_add_test(tc, each_loss_is_counted_once);
 	tcase_add_test(tc, each_refusal_of_a_lock_is_counted);
 	tcase_add_test(tc, a_quiet_lock_keeps_no_command_in_memory);

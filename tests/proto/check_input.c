@@ -93,7 +93,7 @@ static const struct {
 	{"\xc0\x80 \xed\xa0\x80 \xe2\x80", "<0xC0><0x80> <0xED><0xA0><0x80> <0xE2><0x80>"},
 };
 
-START_TEST(what_people_do_not_see_is_made_visible)
+START_TEST(invisible_characters_are_escaped)
 	{
 		char out[128];
 
@@ -111,7 +111,7 @@ int main(void)
 
 	tcase_add_loop_test(tcase, a_time_is_read_as_it_is_meant, 0,
 			    sizeof(times) / sizeof(times[0]));
-	tcase_add_loop_test(tcase, what_people_do_not_see_is_made_visible, 0,
+	tcase_add_loop_test(tcase, invisible_characters_are_escaped, 0,
 			    sizeof(seen) / sizeof(seen[0]));
 	tcase_add_test(tcase, a_note_is_cut_at_the_end_of_a_character);
 	suite_add_tcase(suite, tcase);

@@ -163,7 +163,7 @@ START_TEST(decoding_refuses_what_is_malformed)
 	}
 END_TEST
 
-START_TEST(what_is_encoded_decodes_to_itself)
+START_TEST(an_encoded_name_decodes_to_itself)
 	{
 		char text[256], encoded[3 * sizeof(text)], decoded[sizeof(text)];
 		size_t len;
@@ -331,7 +331,7 @@ int main(void)
 	tcase_add_test(encoding, encoding_keeps_escapes_whole);
 	tcase_add_loop_test(encoding, decoding_refuses_what_is_malformed, 0,
 			    sizeof(values) / sizeof(*values));
-	tcase_add_test(encoding, what_is_encoded_decodes_to_itself);
+	tcase_add_test(encoding, an_encoded_name_decodes_to_itself);
 	suite_add_tcase(suite, encoding);
 
 	tcase_add_loop_test(matching, a_star_stands_for_any_run, 0,

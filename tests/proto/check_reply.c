@@ -124,7 +124,7 @@ START_TEST(a_line_too_long_is_cut_at_a_word)
 	}
 END_TEST
 
-START_TEST(what_follows_a_word_left_out_is_left_out_too)
+START_TEST(words_after_an_omitted_word_are_omitted_too)
 	{
 		char out[16];
 		struct reply_writer w;
@@ -182,7 +182,7 @@ START_TEST(the_longest_answer_fits_into_a_line)
 	}
 END_TEST
 
-START_TEST(what_was_written_is_read)
+START_TEST(a_written_reply_parses_back)
 	{
 		char out[PROTO_REPLY_MAX], note[64];
 		struct reply_writer w;
@@ -344,12 +344,12 @@ int main(void)
 	tcase_add_test(writing, text_holds_no_control_bytes);
 	tcase_add_test(writing, an_error_has_a_text_of_its_own);
 	tcase_add_test(writing, a_line_too_long_is_cut_at_a_word);
-	tcase_add_test(writing, what_follows_a_word_left_out_is_left_out_too);
+	tcase_add_test(writing, words_after_an_omitted_word_are_omitted_too);
 	tcase_add_test(writing, long_text_is_cut_to_the_line);
 	tcase_add_test(writing, the_longest_answer_fits_into_a_line);
 	suite_add_tcase(suite, writing);
 
-	tcase_add_test(reading, what_was_written_is_read);
+	tcase_add_test(reading, a_written_reply_parses_back);
 	tcase_add_test(reading, an_error_is_read);
 	tcase_add_test(reading, a_set_of_slots_is_written_and_read);
 	tcase_add_test(reading, a_malformed_set_of_slots_is_empty);

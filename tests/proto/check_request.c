@@ -534,7 +534,7 @@ static const struct request unwritable[] = {
 	{.verb = VERB_LIST, .pattern = S("a\tb")},
 };
 
-START_TEST(what_is_not_valid_is_not_written)
+START_TEST(an_invalid_request_is_not_written)
 	{
 		char out[PROTO_LINE_MAX];
 
@@ -602,7 +602,7 @@ int main(void)
 	tcase_add_test(reading, the_longest_line_is_accepted_and_one_byte_more_is_not);
 	suite_add_tcase(suite, reading);
 
-	tcase_add_loop_test(writing, what_is_not_valid_is_not_written, 0,
+	tcase_add_loop_test(writing, an_invalid_request_is_not_written, 0,
 			    sizeof(unwritable) / sizeof(*unwritable));
 	tcase_add_test(writing, the_largest_request_fits_into_a_line);
 	suite_add_tcase(suite, writing);

@@ -104,7 +104,7 @@ class Forms(Base):
         self.assertTrue(lock.acquire(timeout=-1))
         lock.release()
 
-    def test_what_acquire_returns_can_be_released_instead(self):
+    def test_the_result_of_acquire_can_be_released_instead(self):
         lock = redmutex.lock("a")
         for _ in range(3):
             lock.acquire().release()

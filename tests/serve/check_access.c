@@ -109,7 +109,7 @@ START_TEST(the_admin_group_may_break)
 END_TEST
 
 /* 44 characters that are not 32 bytes in base64 are no token. */
-START_TEST(what_can_be_no_token_is_not_asked_of_the_store)
+START_TEST(a_malformed_token_never_reaches_the_store)
 	{
 		static const char *const strings[] = {
 			"AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAB=",
@@ -142,7 +142,7 @@ int main(void)
 	tcase_add_test(tcase, only_allowed_users_and_groups_may_use_a_mutex);
 	tcase_add_test(tcase, a_reload_refuses_waiters_who_may_not_any_more);
 	tcase_add_test(tcase, the_admin_group_may_break);
-	tcase_add_test(tcase, what_can_be_no_token_is_not_asked_of_the_store);
+	tcase_add_test(tcase, a_malformed_token_never_reaches_the_store);
 	suite_add_tcase(suite, tcase);
 	return suite_run(suite);
 }

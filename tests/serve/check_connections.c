@@ -231,7 +231,7 @@ START_TEST(a_user_that_does_not_read_is_read_from_no_more_and_others_are)
 	}
 END_TEST
 
-START_TEST(who_does_not_read_events_is_dropped)
+START_TEST(a_client_that_does_not_read_events_is_dropped)
 	{
 		enum { N = 1000 }; /* events of 90 bytes, more than fit into socket and limit */
 		struct daemon *daemon = daemon_spawn(
@@ -429,7 +429,7 @@ int main(void)
 	tcase_add_test(tcase, max_waiters_limits_a_queue);
 	tcase_add_test(tcase, max_waiters_per_user_counts_all_mutexes_of_a_user);
 	tcase_add_test(tcase, a_user_that_does_not_read_is_read_from_no_more_and_others_are);
-	tcase_add_test(tcase, who_does_not_read_events_is_dropped);
+	tcase_add_test(tcase, a_client_that_does_not_read_events_is_dropped);
 	tcase_add_test(tcase, from_who_does_not_read_nothing_is_read_and_nothing_is_lost);
 	tcase_add_test(tcase, a_long_list_is_produced_as_it_is_read);
 	tcase_add_test(tcase, idle_connections_cost_little_memory_and_no_time);

@@ -318,7 +318,7 @@ START_TEST(a_key_that_is_configured_otherwise_by_now_is_removed)
 	}
 END_TEST
 
-START_TEST(what_was_on_its_way_while_the_store_was_silent_is_removed)
+START_TEST(an_acquire_pending_at_a_silent_store_is_removed)
 	{
 		struct daemon *daemon = daemon_spawn("", sections);
 		struct client *c = client_connect(daemon);
@@ -362,7 +362,7 @@ static void write_slots(struct daemon *daemon, const char *section)
 	daemon_write_conf(daemon, "", text);
 }
 
-START_TEST(what_was_on_its_way_to_a_slot_that_is_not_configured_any_more_is_removed)
+START_TEST(an_acquire_pending_at_a_removed_slot_is_removed)
 	{
 		struct daemon *daemon = daemon_spawn("", sections);
 		struct client *c;
@@ -671,10 +671,9 @@ static Suite *crash_suite(void)
 	tcase_add_loop_test(tc, a_lock_of_a_connection_stands_for_a_second, 0, N_MUTEXES);
 	tcase_add_loop_test(tc, a_stop_leaves_what_outlives_it_to_the_next_start, 0, N_MUTEXES);
 	tcase_add_test(tc, a_key_that_is_configured_otherwise_by_now_is_removed);
-	tcase_add_test(tc, what_was_on_its_way_while_the_store_was_silent_is_removed);
-	tcase_add_loop_test(
-		tc, what_was_on_its_way_to_a_slot_that_is_not_configured_any_more_is_removed, 0,
-		N_WITHOUT_SLOTS);
+	tcase_add_test(tc, an_acquire_pending_at_a_silent_store_is_removed);
+	tcase_add_loop_test(tc, an_acquire_pending_at_a_removed_slot_is_removed, 0,
+			    N_WITHOUT_SLOTS);
 	CASE("file");
 	tcase_add_test(tc, a_second_daemon_with_the_same_file_does_not_start);
 	tcase_add_test(tc, a_damaged_file_does_not_keep_the_daemon_from_starting);

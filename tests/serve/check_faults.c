@@ -205,7 +205,7 @@ START_TEST(a_renewal_that_is_cut_off_is_repeated)
 	}
 END_TEST
 
-START_TEST(what_is_delayed_is_unavailable_in_time_and_leaves_no_key)
+START_TEST(a_delayed_acquire_is_unavailable_in_time_and_leaves_no_key)
 	{
 		long long began;
 
@@ -260,7 +260,7 @@ START_TEST(holders_are_told_before_and_when_a_dead_store_costs_them_the_lock)
 	}
 END_TEST
 
-START_TEST(what_a_server_forgot_is_told_as_replaced_when_it_is_back)
+START_TEST(a_lock_that_a_server_forgot_is_reported_as_replaced)
 	{
 		char *lock = acquire(c, "a");
 		long long began, fence = fence_of(c->line);
@@ -278,7 +278,7 @@ START_TEST(what_a_server_forgot_is_told_as_replaced_when_it_is_back)
 	}
 END_TEST
 
-START_TEST(what_a_server_kept_is_held_on)
+START_TEST(a_lock_that_a_server_kept_stays_held)
 	{
 		char *lock = acquire(c, "a"), *kept = acquire(d, "kept ttl=7500");
 
@@ -604,18 +604,18 @@ static Suite *faults_suite(void)
 	suite_add_tcase(suite, cuts_case);
 
 	tcase_add_checked_fixture(delays, setup, teardown);
-	tcase_add_test(delays, what_is_delayed_is_unavailable_in_time_and_leaves_no_key);
+	tcase_add_test(delays, a_delayed_acquire_is_unavailable_in_time_and_leaves_no_key);
 	suite_add_tcase(suite, delays);
 
 	tcase_add_checked_fixture(late, setup_without_kill, teardown);
-	tcase_add_test(late, what_is_delayed_is_unavailable_in_time_and_leaves_no_key);
+	tcase_add_test(late, a_delayed_acquire_is_unavailable_in_time_and_leaves_no_key);
 	suite_add_tcase(suite, late);
 
 	tcase_add_checked_fixture(life, setup, teardown);
 	tcase_add_test(life, a_waiter_keeps_its_place_until_its_wait_is_over);
 	tcase_add_test(life, holders_are_told_before_and_when_a_dead_store_costs_them_the_lock);
-	tcase_add_test(life, what_a_server_forgot_is_told_as_replaced_when_it_is_back);
-	tcase_add_test(life, what_a_server_kept_is_held_on);
+	tcase_add_test(life, a_lock_that_a_server_forgot_is_reported_as_replaced);
+	tcase_add_test(life, a_lock_that_a_server_kept_stays_held);
 	tcase_add_test(life, scripts_may_be_flushed_between_any_two_commands);
 	tcase_add_test(life, a_daemon_that_slept_touches_nothing_of_who_holds_it_now);
 	suite_add_tcase(suite, life);

@@ -71,7 +71,7 @@ static const char *output_of(const char *format, ...)
 
 #define CLI "redis-cli -s \"$S\" "
 
-START_TEST(what_stands_in_redis_is_what_redmutex_puts_there)
+START_TEST(keys_have_the_format_of_redmutex)
 	{
 		static const char *const names[] = {"shop", "plain"};
 		const char *name = names[_i];
@@ -113,7 +113,7 @@ START_TEST(redis_cli_is_excluded_and_excludes)
 	}
 END_TEST
 
-START_TEST(who_knows_the_string_may_release_it_from_outside)
+START_TEST(the_token_releases_the_lock_from_outside)
 	{
 		char *lock = acquire(c, "shop ttl=4500");
 
@@ -226,9 +226,9 @@ static Suite *foreign_locks_suite(void)
 	TCase *cli = tcase_create("redis-cli"), *snake;
 
 	tcase_add_checked_fixture(cli, setup, teardown);
-	tcase_add_loop_test(cli, what_stands_in_redis_is_what_redmutex_puts_there, 0, 2);
+	tcase_add_loop_test(cli, keys_have_the_format_of_redmutex, 0, 2);
 	tcase_add_test(cli, redis_cli_is_excluded_and_excludes);
-	tcase_add_test(cli, who_knows_the_string_may_release_it_from_outside);
+	tcase_add_test(cli, the_token_releases_the_lock_from_outside);
 	suite_add_tcase(suite, cli);
 
 	if (!python()) {

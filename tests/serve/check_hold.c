@@ -182,7 +182,7 @@ START_TEST(the_hold_is_counted_from_when_the_store_was_asked)
 	}
 END_TEST
 
-START_TEST(who_waits_gets_it_when_the_hold_is_over_in_their_order)
+START_TEST(waiters_get_the_lock_in_order_after_the_hold)
 	{
 		const long long from_ms = now_ms();
 		char *lock = acquire(c, "a hold=%d", SHORT_MS);
@@ -395,7 +395,7 @@ START_TEST(a_resting_string_takes_the_place_of_the_lock)
 	}
 END_TEST
 
-START_TEST(what_was_announced_does_not_stand_beside_a_rest)
+START_TEST(a_cooldown_removes_the_announcement)
 	{
 		char *lock = acquire(c, "told hold=%d", LONG_MS);
 
@@ -616,7 +616,7 @@ static void add_tests_of_all_stores(TCase *tcase)
 {
 	tcase_add_test(tcase, a_lock_that_is_given_back_early_rests_until_its_hold_is_over);
 	tcase_add_test(tcase, the_hold_is_counted_from_when_the_store_was_asked);
-	tcase_add_test(tcase, who_waits_gets_it_when_the_hold_is_over_in_their_order);
+	tcase_add_test(tcase, waiters_get_the_lock_in_order_after_the_hold);
 	tcase_add_test(tcase, no_local_pass_happens_before);
 	tcase_add_test(tcase, a_lock_that_outlasts_its_hold_leaves_no_rest);
 	tcase_add_test(tcase, rest_no_leaves_none);
@@ -644,7 +644,7 @@ static Suite *hold_suite(void)
 	tcase_add_checked_fixture(redis, setup_redis, teardown);
 	add_tests_of_all_stores(redis);
 	tcase_add_test(redis, a_resting_string_takes_the_place_of_the_lock);
-	tcase_add_test(redis, what_was_announced_does_not_stand_beside_a_rest);
+	tcase_add_test(redis, a_cooldown_removes_the_announcement);
 	tcase_add_test(redis, other_hosts_are_kept_out_and_get_it_then);
 	tcase_add_test(redis, a_rest_is_one_on_every_host);
 	tcase_add_test(redis, a_release_through_another_daemon_leaves_no_rest);

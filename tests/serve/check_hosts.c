@@ -156,7 +156,7 @@ START_TEST(a_release_wakes_a_waiter_of_another_daemon_by_message)
 	}
 END_TEST
 
-START_TEST(who_dies_with_a_lock_wakes_other_daemons_too)
+START_TEST(a_dying_holder_wakes_other_daemons_too)
 	{
 		long long took_ms = LLONG_MAX;
 
@@ -190,7 +190,7 @@ START_TEST(a_key_that_another_program_deletes_is_found_by_polling)
 	}
 END_TEST
 
-START_TEST(what_expires_is_noticed_when_its_time_is_up)
+START_TEST(an_expiry_is_noticed_on_time)
 	{
 		long long took_ms = LLONG_MAX;
 
@@ -502,7 +502,7 @@ START_TEST(any_daemon_releases_a_lock_whose_string_it_is_told)
 	}
 END_TEST
 
-START_TEST(what_another_daemon_releases_or_breaks_goes_to_the_local_waiters_at_once)
+START_TEST(a_lock_released_or_broken_elsewhere_goes_to_local_waiters_at_once)
 	{
 		struct client *w = client_connect(hosts.daemons[0]);
 		char *lock = acquire(x, "a");
@@ -577,9 +577,9 @@ static Suite *hosts_suite(void)
 
 	tcase_add_checked_fixture(tcase, setup, teardown);
 	tcase_add_test(tcase, a_release_wakes_a_waiter_of_another_daemon_by_message);
-	tcase_add_test(tcase, who_dies_with_a_lock_wakes_other_daemons_too);
+	tcase_add_test(tcase, a_dying_holder_wakes_other_daemons_too);
 	tcase_add_test(tcase, a_key_that_another_program_deletes_is_found_by_polling);
-	tcase_add_test(tcase, what_expires_is_noticed_when_its_time_is_up);
+	tcase_add_test(tcase, an_expiry_is_noticed_on_time);
 	tcase_add_test(tcase, two_hundred_waiters_cost_the_store_next_to_nothing);
 	tcase_add_test(tcase, each_daemon_has_its_turn_after_handoff_limit_passes);
 	tcase_add_test(tcase, passes_without_a_command_are_limited_too);
@@ -591,8 +591,7 @@ static Suite *hosts_suite(void)
 	tcase_add_test(tcase, info_tells_who_holds_it_on_another_host);
 	tcase_add_test(tcase, info_tells_of_a_lock_that_may_linger_too);
 	tcase_add_test(tcase, any_daemon_releases_a_lock_whose_string_it_is_told);
-	tcase_add_test(tcase,
-		       what_another_daemon_releases_or_breaks_goes_to_the_local_waiters_at_once);
+	tcase_add_test(tcase, a_lock_released_or_broken_elsewhere_goes_to_local_waiters_at_once);
 	tcase_add_test(tcase, a_break_is_told_at_once_here_and_at_the_next_comparison_elsewhere);
 	suite_add_tcase(suite, tcase);
 	tcase = tcase_create("many");

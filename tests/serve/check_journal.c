@@ -220,7 +220,7 @@ START_TEST(a_lock_is_read_as_it_was_granted)
 	}
 END_TEST
 
-START_TEST(what_its_holder_has_let_go_of_is_nobodys)
+START_TEST(a_released_lock_has_no_holder)
 	{
 		open_file();
 		world_begin();
@@ -350,7 +350,7 @@ START_TEST(after_an_upgrade_each_free_cell_is_found_once)
 	}
 END_TEST
 
-START_TEST(what_is_older_than_an_upgrade_can_be_forgotten)
+START_TEST(entries_older_than_an_upgrade_can_be_forgotten)
 	{
 		open_file();
 		world_begin();
@@ -363,7 +363,7 @@ START_TEST(what_is_older_than_an_upgrade_can_be_forgotten)
 END_TEST
 
 /* It often lies in memory: what was needed once is given back by the next start. */
-START_TEST(what_is_empty_at_its_end_is_cut_off_at_the_next_start)
+START_TEST(an_empty_tail_is_truncated_at_the_next_start)
 	{
 		enum { N = 3 * STATE_FILE_CHUNK_CELLS };
 		static uint32_t cells[N];
@@ -781,7 +781,7 @@ static struct holder *no_owner(void *arg, const struct journal_entry *entry)
 	return NULL;
 }
 
-START_TEST(who_shared_it_with_a_dead_process_has_his_time_for_letting_go)
+START_TEST(a_holder_that_shared_with_a_dead_process_gets_time_to_release)
 	{
 
 		open_file();
@@ -835,7 +835,7 @@ static void mutate(int fd)
 		ck_assert_int_eq(ftruncate(fd, random_below((uint32_t)status.st_size)), 0);
 }
 
-START_TEST(whatever_stands_in_the_file_the_daemon_starts)
+START_TEST(the_daemon_starts_with_any_content_in_the_file)
 	{
 		const char *seed = getenv("JOURNAL_SEED");
 		struct store_op *op;
@@ -1212,14 +1212,14 @@ static Suite *journal_suite(void)
 	tcase_add_test(tc, a_claim_that_was_never_granted_is_read_as_such);
 	tcase_add_test(tc, it_is_noted_to_how_many_slots_a_string_may_have_got);
 	tcase_add_test(tc, a_lock_is_read_as_it_was_granted);
-	tcase_add_test(tc, what_its_holder_has_let_go_of_is_nobodys);
+	tcase_add_test(tc, a_released_lock_has_no_holder);
 	tcase_add_test(tc, a_local_pass_leaves_the_string_and_changes_the_holder);
 	tcase_add_test(tc, locks_that_nobody_owns_are_known_after_the_machine_was_started_again);
 	tcase_add_test(tc, it_grows_and_gives_cells_back);
 	tcase_add_test(tc, after_an_upgrade_each_free_cell_is_found_once);
-	tcase_add_test(tc, what_is_older_than_an_upgrade_can_be_forgotten);
+	tcase_add_test(tc, entries_older_than_an_upgrade_can_be_forgotten);
 	tcase_add_test(tc, without_room_to_grow_it_keeps_what_it_has);
-	tcase_add_test(tc, what_is_empty_at_its_end_is_cut_off_at_the_next_start);
+	tcase_add_test(tc, an_empty_tail_is_truncated_at_the_next_start);
 	tcase_add_test(tc, of_a_key_that_is_too_long_the_hash_is_kept);
 	tcase_add_test(tc, the_longest_texts_go_on_in_other_cells_which_get_free_with_them);
 	tcase_add_test(tc, a_text_without_an_entry_is_free_at_the_next_start);
@@ -1228,8 +1228,8 @@ static Suite *journal_suite(void)
 	tcase_add_test(tc, a_wrong_bit_in_a_grant_does_not_make_it_a_lock_that_nobody_got);
 	tcase_add_test(tc, pages_of_two_ages_do_not_make_a_lock_one_that_nobody_got);
 	tcase_add_test(tc, a_cell_that_is_used_again_never_shows_its_former_holder);
-	tcase_add_test(tc, who_shared_it_with_a_dead_process_has_his_time_for_letting_go);
-	tcase_add_test(tc, whatever_stands_in_the_file_the_daemon_starts);
+	tcase_add_test(tc, a_holder_that_shared_with_a_dead_process_gets_time_to_release);
+	tcase_add_test(tc, the_daemon_starts_with_any_content_in_the_file);
 	CASE("foreign files");
 	tcase_add_test(tc, a_damaged_file_is_set_aside);
 	tcase_add_test(tc, a_file_of_another_version_is_set_aside);

@@ -576,7 +576,7 @@ START_TEST(an_earlier_head_request_does_not_cut_off_a_refusal)
 END_TEST
 
 /* As `nc -N` does. */
-START_TEST(who_has_no_more_to_ask_is_answered)
+START_TEST(a_half_closed_request_is_answered)
 	{
 		int fd = visit_path(place);
 
@@ -651,7 +651,7 @@ START_TEST(those_who_say_nothing_hold_up_nobody)
 END_TEST
 
 /* Whether they say nothing, half of it, or a byte a while. */
-START_TEST(who_does_not_ask_soon_is_shown_out)
+START_TEST(a_silent_connection_is_closed)
 	{
 		const long long began = now_ms();
 		struct pollfd fds[] = {
@@ -782,7 +782,7 @@ START_TEST(a_reload_turns_it_off_and_on)
 	}
 END_TEST
 
-START_TEST(what_can_not_be_had_leaves_the_rest_alone)
+START_TEST(a_failed_listener_leaves_the_rest_working)
 	{
 		char file[80], line[128];
 		int fd;
@@ -811,7 +811,7 @@ START_TEST(what_can_not_be_had_leaves_the_rest_alone)
 END_TEST
 
 /* A port that somebody has, and a directory that is not there. */
-START_TEST(what_can_be_had_later_is_served_then)
+START_TEST(a_listener_that_becomes_available_is_served)
 	{
 		const struct sockaddr_in any = {.sin_family = AF_INET,
 						.sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
@@ -976,21 +976,21 @@ static Suite *metrics_suite(void)
 	tcase_add_checked_fixture(visitors, setup, teardown);
 	tcase_add_loop_test(visitors, only_get_of_metrics_is_answered, 0,
 			    sizeof(requests) / sizeof(*requests));
-	tcase_add_test(visitors, who_has_no_more_to_ask_is_answered);
+	tcase_add_test(visitors, a_half_closed_request_is_answered);
 	tcase_add_test(visitors, a_client_whose_socket_has_a_long_name_is_answered);
 	tcase_add_test(visitors, head_is_answered_without_the_page);
 	tcase_add_test(visitors, an_earlier_head_request_does_not_cut_off_a_refusal);
 	tcase_add_test(visitors, a_head_without_end_is_refused);
 	tcase_add_test(visitors, those_who_say_nothing_hold_up_nobody);
-	tcase_add_test(visitors, who_does_not_ask_soon_is_shown_out);
+	tcase_add_test(visitors, a_silent_connection_is_closed);
 	tcase_add_test(visitors, idle_visitors_who_come_back_delay_a_scrape_by_seconds_at_most);
 	suite_add_tcase(suite, visitors);
 
 	tcase_add_checked_fixture(places, setup, teardown);
 	tcase_add_loop_test(places, it_listens_at_an_address, 0, 2);
 	tcase_add_test(places, a_reload_turns_it_off_and_on);
-	tcase_add_test(places, what_can_not_be_had_leaves_the_rest_alone);
-	tcase_add_test(places, what_can_be_had_later_is_served_then);
+	tcase_add_test(places, a_failed_listener_leaves_the_rest_working);
+	tcase_add_test(places, a_listener_that_becomes_available_is_served);
 	tcase_add_test(places, an_upgrade_serves_them_on);
 	tcase_add_test(places, a_place_that_is_in_use_is_left_alone);
 	suite_add_tcase(suite, places);

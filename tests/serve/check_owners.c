@@ -166,7 +166,7 @@ static void *thread_idle(void *arg)
 	return NULL;
 }
 
-START_TEST(what_is_no_process_is_denied)
+START_TEST(an_owner_that_is_not_a_process_is_denied)
 	{
 		struct daemon *daemon = daemon_spawn("", sections);
 		struct client *c = client_connect(daemon);
@@ -301,7 +301,7 @@ int main(void)
 	tcase_add_test(tcase, a_lock_of_a_process_ends_with_that_process);
 	tcase_add_test(tcase, a_process_that_ends_waits_no_longer);
 	tcase_add_test(tcase, a_process_of_somebody_else_is_denied);
-	tcase_add_test(tcase, what_is_no_process_is_denied);
+	tcase_add_test(tcase, an_owner_that_is_not_a_process_is_denied);
 	tcase_add_test(tcase, a_peer_in_another_pid_namespace_is_denied);
 	tcase_add_test(tcase, a_lock_of_nobody_outlives_its_connection);
 	tcase_add_test(tcase, a_lock_of_nobody_ends_in_time_though_the_section_renews);

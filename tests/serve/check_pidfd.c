@@ -105,7 +105,7 @@ START_TEST(the_lock_ends_with_the_process_of_the_pidfd)
 	}
 END_TEST
 
-START_TEST(what_is_no_pidfd_of_a_living_process_is_denied)
+START_TEST(a_descriptor_that_is_not_a_live_pidfd_is_denied)
 	{
 		int null = open("/dev/null", O_RDONLY | O_CLOEXEC);
 
@@ -334,7 +334,7 @@ static Suite *pidfd_suite(void)
 
 	tcase_add_checked_fixture(tcase, setup, teardown);
 	tcase_add_test(tcase, the_lock_ends_with_the_process_of_the_pidfd);
-	tcase_add_test(tcase, what_is_no_pidfd_of_a_living_process_is_denied);
+	tcase_add_test(tcase, a_descriptor_that_is_not_a_live_pidfd_is_denied);
 	tcase_add_test(tcase, the_description_of_another_descriptor_is_not_read);
 	tcase_add_test(tcase, a_pidfd_belongs_to_the_line_that_it_came_with);
 	tcase_add_test(tcase, it_waits_behind_a_barrier_with_its_line);

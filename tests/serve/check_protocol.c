@@ -396,7 +396,7 @@ START_TEST(a_request_without_a_tag_is_a_barrier)
 	}
 END_TEST
 
-START_TEST(what_follows_an_open_barrier_waits_cancel_too)
+START_TEST(requests_after_an_open_barrier_wait_even_cancel)
 	{
 		free(acquire(c, "a"));
 		say(d, "ACQUIRE a wait=1000");
@@ -424,7 +424,7 @@ START_TEST(cancel_and_quit_wait_for_no_tagged_request)
 	}
 END_TEST
 
-START_TEST(what_is_refused_is_answered_in_its_turn)
+START_TEST(a_refusal_is_answered_in_order)
 	{
 		free(acquire(c, "a"));
 		say(d, "@w ACQUIRE a wait=200");
@@ -470,7 +470,7 @@ START_TEST(a_wait_begins_when_its_request_does)
 	}
 END_TEST
 
-START_TEST(what_follows_quit_is_not_read)
+START_TEST(input_after_quit_is_not_read)
 	{
 		say(c, "QUIT\nQUIT\nACQUIRE b owner=none");
 		expect(c, "OK");
@@ -705,7 +705,7 @@ END_TEST
 
 /* ------------------------------------------------------------------ hanging up */
 
-START_TEST(what_arrived_whole_is_carried_out_after_half_a_close)
+START_TEST(complete_lines_are_carried_out_after_a_half_close)
 	{
 		say_bytes(c, "ACQUIRE a wait=5000\nEXISTS a\nPING\nPI", 36);
 		shutdown(c->fd, SHUT_WR);
@@ -768,7 +768,7 @@ START_TEST(a_close_after_half_a_close_is_noticed_behind_a_barrier)
 	}
 END_TEST
 
-START_TEST(who_leaves_with_replies_unread_is_noticed_too)
+START_TEST(a_client_that_leaves_with_unread_replies_is_noticed)
 	{
 		struct client *e = client_connect(daemon_);
 		struct pollfd poll_fd = {.fd = e->fd, .events = POLLIN};
@@ -877,12 +877,12 @@ static Suite *protocol_suite(void)
 
 	tcase_add_checked_fixture(order, setup, teardown);
 	tcase_add_test(order, a_request_without_a_tag_is_a_barrier);
-	tcase_add_test(order, what_follows_an_open_barrier_waits_cancel_too);
+	tcase_add_test(order, requests_after_an_open_barrier_wait_even_cancel);
 	tcase_add_test(order, cancel_and_quit_wait_for_no_tagged_request);
-	tcase_add_test(order, what_is_refused_is_answered_in_its_turn);
+	tcase_add_test(order, a_refusal_is_answered_in_order);
 	tcase_add_test(order, a_cancel_that_is_refused_waits_for_nobody_either);
 	tcase_add_test(order, a_wait_begins_when_its_request_does);
-	tcase_add_test(order, what_follows_quit_is_not_read);
+	tcase_add_test(order, input_after_quit_is_not_read);
 	tcase_add_test(order, many_lines_at_once_are_answered_in_order);
 	tcase_add_test(order, one_that_sends_without_end_starves_nobody);
 	tcase_add_test(order, requests_of_a_crowd_stay_in_their_sockets_until_they_are_answered);
@@ -898,11 +898,11 @@ static Suite *protocol_suite(void)
 	suite_add_tcase(suite, lines);
 
 	tcase_add_checked_fixture(hang_up, setup, teardown);
-	tcase_add_test(hang_up, what_arrived_whole_is_carried_out_after_half_a_close);
+	tcase_add_test(hang_up, complete_lines_are_carried_out_after_a_half_close);
 	tcase_add_test(hang_up, a_waiter_that_half_closes_leaves_the_queue_at_once);
 	tcase_add_test(hang_up, locks_are_released_when_the_connection_closes);
 	tcase_add_test(hang_up, a_close_after_half_a_close_is_noticed_behind_a_barrier);
-	tcase_add_loop_test(hang_up, who_leaves_with_replies_unread_is_noticed_too, 0, 2);
+	tcase_add_loop_test(hang_up, a_client_that_leaves_with_unread_replies_is_noticed, 0, 2);
 	suite_add_tcase(suite, hang_up);
 
 	tcase_add_checked_fixture(limits, setup, teardown);

@@ -100,7 +100,7 @@ static void compare(const struct record *before, const struct record *after)
 	}
 }
 
-START_TEST(what_release_0_1_0_saved_of_clients_comes_back)
+START_TEST(clients_saved_by_0_1_0_are_restored)
 	{
 		static const char *const types[] = {"store", "owner", "session", "call", NULL};
 		const char *srcdir = getenv("srcdir");
@@ -191,7 +191,7 @@ int main(void)
 
 	tcase_add_test(tcase, settings_and_statistics_come_back);
 	tcase_add_test(tcase, clients_and_their_requests_come_back);
-	tcase_add_test(tcase, what_release_0_1_0_saved_of_clients_comes_back);
+	tcase_add_test(tcase, clients_saved_by_0_1_0_are_restored);
 	tcase_add_test(tcase, a_ping_is_answered_while_other_requests_wait);
 	suite_add_tcase(suite, tcase);
 	return suite_run(suite);

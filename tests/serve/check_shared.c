@@ -370,7 +370,7 @@ START_TEST(one_released_over_another_connection_is_told_to_its_holder)
 	}
 END_TEST
 
-START_TEST(what_is_shared_leaves_no_rest)
+START_TEST(a_shared_lock_leaves_no_cooldown)
 	{
 		char *lock = share(c, "hourly");
 
@@ -631,7 +631,7 @@ START_TEST(the_start_after_a_crash_leaves_what_the_dead_process_shared)
 	}
 END_TEST
 
-START_TEST(what_processes_share_outlives_a_crash)
+START_TEST(shared_locks_of_processes_outlive_a_crash)
 	{
 		pid_t pids[] = {fork(), 0};
 
@@ -699,7 +699,7 @@ static void add_tests_of_all_stores(TCase *tcase)
 	tcase_add_test(tcase, break_ends_them_all);
 	tcase_add_test(tcase, the_end_of_an_owner_ends_its_share_alone);
 	tcase_add_test(tcase, one_released_over_another_connection_is_told_to_its_holder);
-	tcase_add_test(tcase, what_is_shared_leaves_no_rest);
+	tcase_add_test(tcase, a_shared_lock_leaves_no_cooldown);
 	tcase_add_test(tcase, a_lease_that_lingers_is_given_up_for_the_other_mode);
 	tcase_add_test(tcase, local_passes_and_shares_follow_one_another);
 	tcase_add_test(tcase, an_upgrade_keeps_what_is_shared);
@@ -729,7 +729,7 @@ static Suite *shared_suite(void)
 	tcase_add_test(redis, a_join_that_finds_no_key_begins_anew);
 	tcase_add_test(redis, a_member_that_dies_is_gone_when_its_own_time_is_over);
 	tcase_add_test(redis, the_start_after_a_crash_leaves_what_the_dead_process_shared);
-	tcase_add_test(redis, what_processes_share_outlives_a_crash);
+	tcase_add_test(redis, shared_locks_of_processes_outlive_a_crash);
 	suite_add_tcase(suite, redis);
 	quorum = tcase_create("quorum");
 	tcase_add_checked_fixture(quorum, setup_quorum, teardown);

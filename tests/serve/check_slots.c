@@ -592,7 +592,7 @@ START_TEST(slots_that_linger_are_free_on_every_host)
 	}
 END_TEST
 
-START_TEST(who_watches_over_slots_hears_when_one_was_taken_at_a_time_not_known)
+START_TEST(a_monitor_learns_when_a_slot_has_no_known_start)
 	{
 		char command[256], line[256] = "";
 		FILE *said;
@@ -777,7 +777,7 @@ static Suite *slots_suite(void)
 	tcase_add_test(redis, each_slot_is_announced);
 	tcase_add_test(redis, all_hosts_together_have_as_many);
 	tcase_add_test(redis, slots_that_linger_are_free_on_every_host);
-	tcase_add_test(redis, who_watches_over_slots_hears_when_one_was_taken_at_a_time_not_known);
+	tcase_add_test(redis, a_monitor_learns_when_a_slot_has_no_known_start);
 	tcase_add_test(redis, other_hosts_are_told_who_holds_what_had_slots_before);
 	tcase_add_test(redis, info_does_not_name_a_holder_whose_slot_was_released_elsewhere);
 	tcase_add_test(redis, a_slot_released_through_another_daemon_is_noticed_at_once);

@@ -291,7 +291,7 @@ START_TEST(renewal_goes_on)
 	}
 END_TEST
 
-START_TEST(what_expires_is_announced_and_lost_at_its_time)
+START_TEST(an_expiry_is_announced_and_happens_on_time)
 	{
 		const long long start_ms = now_ms();
 
@@ -653,7 +653,7 @@ int main(void)
 	tcase_add_test(tcase, locks_of_processes_end_with_them_and_locks_of_nobody_do_not);
 	tcase_add_test(tcase, a_process_that_ends_during_it_is_noticed);
 	tcase_add_test(tcase, renewal_goes_on);
-	tcase_add_test(tcase, what_expires_is_announced_and_lost_at_its_time);
+	tcase_add_test(tcase, an_expiry_is_announced_and_happens_on_time);
 	tcase_add_test(tcase, a_claim_inside_the_daemon_goes_on);
 	tcase_add_test(tcase, credentials_come_along);
 	tcase_add_test(tcase, a_client_that_half_closed_gets_its_answers);

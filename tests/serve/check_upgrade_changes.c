@@ -221,7 +221,7 @@ START_TEST(a_configuration_that_is_spoilt_in_the_last_moment_costs_nothing)
 END_TEST
 
 /* A downgrade succeeds although the later release has added fields to the state. */
-START_TEST(what_another_release_has_added_is_ignored)
+START_TEST(additions_of_another_release_are_ignored)
 	{
 		char *lock = acquire(c, "a note=mine"), *real = tested_program(), *script;
 
@@ -393,7 +393,7 @@ static void expect_locks_end_with(struct client **holders, char **locks, int hol
 }
 
 /* The next program is one of `releases`, or this one; or this one after a failed attempt. */
-START_TEST(what_changes_during_the_trial_is_not_lost)
+START_TEST(changes_during_the_trial_are_not_lost)
 	{
 		struct client *holders[HOLDERS];
 		char *locks[ALL], *next, *taken;
@@ -511,11 +511,11 @@ int main(void)
 	tcase_add_test(tcase, a_stop_during_the_trial_is_a_stop);
 	tcase_add_test(tcase, the_option_of_the_trial_alone_does_nothing);
 	tcase_add_test(tcase, a_configuration_that_is_spoilt_in_the_last_moment_costs_nothing);
-	tcase_add_test(tcase, what_another_release_has_added_is_ignored);
+	tcase_add_test(tcase, additions_of_another_release_are_ignored);
 	tcase_add_test(tcase, a_release_without_wait_takes_over_all_but_the_waits);
 	tcase_add_test(tcase, no_record_hides_mutexes_from_release_0_3_0);
 	tcase_add_test(tcase, an_upgrade_of_a_large_daemon_leaves_no_process_behind);
-	tcase_add_loop_test(tcase, what_changes_during_the_trial_is_not_lost, N_RELEASES,
+	tcase_add_loop_test(tcase, changes_during_the_trial_are_not_lost, N_RELEASES,
 			    N_RELEASES + 2);
 	for (int i = 0; i < N_RELEASES; i++) {
 		if (!getenv(releases[i])) {
@@ -524,7 +524,7 @@ int main(void)
 		}
 		tcase_add_loop_test(tcase, locks_and_waiters_go_to_an_earlier_release_and_come_back,
 				    i, i + 1);
-		tcase_add_loop_test(tcase, what_changes_during_the_trial_is_not_lost, i, i + 1);
+		tcase_add_loop_test(tcase, changes_during_the_trial_are_not_lost, i, i + 1);
 	}
 	suite_add_tcase(suite, tcase);
 	return suite_run(suite);

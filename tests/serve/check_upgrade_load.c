@@ -309,7 +309,7 @@ START_TEST(many_clients_keep_what_they_have)
 END_TEST
 
 /* Locks to which nothing happens are taken over after the others: see core/backlog.h. */
-START_TEST(what_many_hold_is_theirs_until_they_let_go_or_go)
+START_TEST(many_holders_keep_their_locks_until_they_release_or_exit)
 	{
 		const int n = many_clients() / 3 * 3;
 		char **locks = calloc((size_t)n, sizeof(*locks));
@@ -412,7 +412,7 @@ int main(void)
 	tcase_add_test(tcase, upgrades_under_load_lose_nothing_in_memory);
 	tcase_add_test(tcase, clients_that_read_nothing_keep_no_upgrade_from_happening);
 	tcase_add_test(tcase, many_clients_keep_what_they_have);
-	tcase_add_test(tcase, what_many_hold_is_theirs_until_they_let_go_or_go);
+	tcase_add_test(tcase, many_holders_keep_their_locks_until_they_release_or_exit);
 	suite_add_tcase(suite, tcase);
 	if (!redis_server_installed()) {
 		suite_skip("with Redis", "redis-server is not installed");

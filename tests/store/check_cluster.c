@@ -152,7 +152,7 @@ START_TEST(all_nodes_and_the_map_are_asked_with_a_new_password)
 	}
 END_TEST
 
-START_TEST(what_redmutex_sets_excludes_us)
+START_TEST(a_key_set_by_redmutex_excludes_us)
 	{
 		struct redis_server *node = &nodes[master_of(key.key)];
 
@@ -419,7 +419,7 @@ int main(void)
 	tcase_add_test(verbs, slots_are_those_of_the_server);
 	tcase_add_test(verbs, each_verb_works_on_each_master_and_the_key_is_the_configured_one);
 	tcase_add_test(verbs, all_nodes_and_the_map_are_asked_with_a_new_password);
-	tcase_add_test(verbs, what_redmutex_sets_excludes_us);
+	tcase_add_test(verbs, a_key_set_by_redmutex_excludes_us);
 	tcase_add_test(verbs, many_at_once_are_answered_in_order);
 	tcase_add_test(verbs, a_cluster_without_databases_says_so);
 	tcase_add_test(verbs, a_slot_that_nobody_serves_costs_its_own_locks_alone);

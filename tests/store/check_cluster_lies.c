@@ -225,7 +225,7 @@ static void with_short_timeouts(struct store_settings *settings)
 /* Sent from one to the other and back: where to, and by which word. */
 static const char *const circles[] = {"MOVED 7629 127.0.0.1", "ASK 7629 127.0.0.1", "MOVED 7629 "};
 
-START_TEST(who_is_sent_round_in_circles_is_refused_in_time)
+START_TEST(a_redirect_loop_is_refused_in_time)
 	{
 		const struct answer *answer;
 		int64_t began_ms;
@@ -245,7 +245,7 @@ START_TEST(who_is_sent_round_in_circles_is_refused_in_time)
 	}
 END_TEST
 
-START_TEST(who_is_sent_to_nowhere_is_refused_and_served_after_the_next_map)
+START_TEST(a_redirect_to_nowhere_is_refused_until_the_next_map)
 	{
 		const struct answer *answer;
 
@@ -342,9 +342,9 @@ int main(void)
 			    sizeof(versions_that_ask_early) / sizeof(versions_that_ask_early[0]));
 	tcase_add_test(lies, a_slot_that_a_node_does_not_know_for_a_moment_is_asked_for_again);
 	tcase_add_test(lies, a_database_of_a_cluster_is_used_at_its_nodes);
-	tcase_add_loop_test(lies, who_is_sent_round_in_circles_is_refused_in_time, 0,
+	tcase_add_loop_test(lies, a_redirect_loop_is_refused_in_time, 0,
 			    sizeof(circles) / sizeof(circles[0]));
-	tcase_add_test(lies, who_is_sent_to_nowhere_is_refused_and_served_after_the_next_map);
+	tcase_add_test(lies, a_redirect_to_nowhere_is_refused_until_the_next_map);
 	tcase_add_test(lies, a_first_node_that_hangs_costs_one_connect_timeout);
 	tcase_add_test(lies, a_node_that_is_no_master_any_more_does_not_keep_a_new_password_out);
 	tcase_add_test(lies, one_that_is_not_there_is_told_and_found_later);

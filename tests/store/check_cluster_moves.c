@@ -146,7 +146,7 @@ START_TEST(asked_to_ask_elsewhere_it_asks_there)
 	}
 END_TEST
 
-START_TEST(what_has_not_moved_yet_is_served_where_it_is)
+START_TEST(a_key_that_has_not_moved_yet_is_served_in_place)
 	{
 		unsigned slot = hash_slot_of_key(key.key);
 		int from = master_of(key.key), to = (from + 1) % N_MASTERS;
@@ -185,7 +185,7 @@ static enum store_status ask_shared(enum store_verb verb, char value)
 	return auxiliaries.op.status;
 }
 
-START_TEST(who_shares_a_lock_goes_on_when_its_slot_moves)
+START_TEST(a_shared_lock_survives_the_move_of_its_slot)
 	{
 		unsigned slot = hash_slot_of_key(key.key);
 		int from = master_of(key.key), to = (from + 1) % N_MASTERS;
@@ -329,7 +329,7 @@ START_TEST(no_counter_is_made_twice_while_the_slot_is_on_its_way)
 	}
 END_TEST
 
-START_TEST(what_a_later_command_has_overtaken_is_not_carried_out)
+START_TEST(an_overtaken_command_is_not_carried_out)
 	{
 		unsigned slot = hash_slot_of_key(key.key);
 		int from = master_of(key.key), to = (from + 1) % N_MASTERS;
@@ -465,7 +465,7 @@ START_TEST(slots_move_under_load_and_no_request_is_lost)
 	}
 END_TEST
 
-START_TEST(what_waits_in_a_closed_slot_is_answered_in_order)
+START_TEST(commands_for_a_closed_slot_are_answered_in_order)
 	{
 		struct answer answers[6];
 		unsigned slot = hash_slot_of_key(key.key);
@@ -590,7 +590,7 @@ START_TEST(a_first_command_that_is_sent_elsewhere_waits_there)
 	}
 END_TEST
 
-START_TEST(who_is_asked_to_ask_elsewhere_waits_for_the_replicas_there)
+START_TEST(an_ask_redirect_waits_for_the_replicas_of_its_target)
 	{
 		slot_begin_to_move(moving_slot, 0, 1);
 		ck_assert_int_eq(acquire_fenced(&key, 'a')->op.status, STORE_OK);
@@ -603,7 +603,7 @@ START_TEST(who_is_asked_to_ask_elsewhere_waits_for_the_replicas_there)
 	}
 END_TEST
 
-START_TEST(what_too_few_have_where_it_was_asked_for_is_taken_back_there)
+START_TEST(an_unreplicated_lock_is_taken_back_at_the_redirect_target)
 	{
 		slot_begin_to_move(moving_slot, 0, 1);
 		redis_server_pause(&nodes[ON_1]);
@@ -618,7 +618,7 @@ START_TEST(what_too_few_have_where_it_was_asked_for_is_taken_back_there)
 	}
 END_TEST
 
-START_TEST(what_is_sent_on_does_not_wait_behind_another_that_waits)
+START_TEST(a_redirected_command_does_not_wait_behind_another)
 	{
 		struct store_key other;
 		struct answer waits, looks;
@@ -674,24 +674,23 @@ int main(void)
 	tcase_set_timeout(moves, 120);
 	tcase_add_test(moves, releases_are_heard_before_and_after_the_slot_moves);
 	tcase_add_test(moves, asked_to_ask_elsewhere_it_asks_there);
-	tcase_add_test(moves, what_has_not_moved_yet_is_served_where_it_is);
+	tcase_add_test(moves, a_key_that_has_not_moved_yet_is_served_in_place);
 	tcase_add_test(moves, nothing_is_taken_for_gone_that_has_not_moved_yet);
 	tcase_add_test(moves, no_counter_is_made_twice_while_the_slot_is_on_its_way);
-	tcase_add_test(moves, who_shares_a_lock_goes_on_when_its_slot_moves);
+	tcase_add_test(moves, a_shared_lock_survives_the_move_of_its_slot);
 	tcase_add_test(moves, places_of_a_mutex_stay_what_they_are_when_its_slot_moves);
-	tcase_add_test(moves, what_a_later_command_has_overtaken_is_not_carried_out);
+	tcase_add_test(moves, an_overtaken_command_is_not_carried_out);
 	tcase_add_test(moves, slots_move_under_load_and_no_request_is_lost);
-	tcase_add_test(moves, what_waits_in_a_closed_slot_is_answered_in_order);
+	tcase_add_test(moves, commands_for_a_closed_slot_are_answered_in_order);
 	suite_add_tcase(suite, moves);
 	tcase_add_unchecked_fixture(replicas, start_cluster, NULL);
 	tcase_add_checked_fixture(replicas, setup_with_replicas, close_cluster);
 	tcase_set_timeout(replicas, 120);
 	tcase_add_test(replicas, a_slot_that_has_moved_waits_for_the_replicas_of_its_new_master);
 	tcase_add_test(replicas, a_first_command_that_is_sent_elsewhere_waits_there);
-	tcase_add_test(replicas, who_is_asked_to_ask_elsewhere_waits_for_the_replicas_there);
-	tcase_add_test(replicas, what_too_few_have_where_it_was_asked_for_is_taken_back_there);
-	tcase_add_loop_test(replicas, what_is_sent_on_does_not_wait_behind_another_that_waits, 0,
-			    4);
+	tcase_add_test(replicas, an_ask_redirect_waits_for_the_replicas_of_its_target);
+	tcase_add_test(replicas, an_unreplicated_lock_is_taken_back_at_the_redirect_target);
+	tcase_add_loop_test(replicas, a_redirected_command_does_not_wait_behind_another, 0, 4);
 	tcase_add_test(replicas, slots_move_under_load_and_no_replicated_request_is_lost);
 	suite_add_tcase(suite, replicas);
 	status = suite_run(suite);

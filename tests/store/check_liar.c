@@ -474,7 +474,7 @@ static int n_parts(void)
 	return 1 + (int)(number_of("LIAR_SECONDS", 0) / PART_SECONDS_MAX);
 }
 
-START_TEST(whatever_a_server_says_each_op_is_answered_once_and_nothing_grows)
+START_TEST(each_op_is_answered_once_and_nothing_grows_with_random_replies)
 	{
 		const int64_t seconds = number_of("LIAR_SECONDS", 0);
 		const int64_t end_ms = bench_now_ms() + seconds * 1000 / n_parts();
@@ -499,9 +499,8 @@ int main(void)
 
 	tcase_set_timeout(tcase, (double)number_of("LIAR_SECONDS", 0) / n_parts() + 120);
 	tcase_add_checked_fixture(tcase, setup, teardown);
-	tcase_add_loop_test(tcase,
-			    whatever_a_server_says_each_op_is_answered_once_and_nothing_grows, 0,
-			    n_parts());
+	tcase_add_loop_test(tcase, each_op_is_answered_once_and_nothing_grows_with_random_replies,
+			    0, n_parts());
 	suite_add_tcase(suite, tcase);
 	return suite_run(suite);
 }

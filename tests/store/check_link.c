@@ -142,7 +142,7 @@ START_TEST(each_error_has_its_meaning)
 	}
 END_TEST
 
-START_TEST(what_a_server_repeats_of_a_command_is_not_shown)
+START_TEST(a_command_echoed_by_the_server_is_not_shown)
 	{
 		const struct answer *answer;
 
@@ -162,7 +162,7 @@ static const char *repeat_password(struct fake_redis *server, const redisReply *
 	return fake_is(command, "AUTH") ? "-ERR who says hunter2? hunter2!\r\n" : fake_usual;
 }
 
-START_TEST(what_a_hostile_server_repeats_is_not_shown)
+START_TEST(secrets_echoed_by_a_hostile_server_are_not_shown)
 	{
 		const struct answer *answer;
 		char value[TOKEN_SIZE], url[128], said[128];
@@ -458,7 +458,7 @@ START_TEST(a_server_that_loads_is_refused_until_it_has)
 END_TEST
 
 /* Without that, the last ones would each wait for a pause of half a second to a second. */
-START_TEST(who_asks_brings_the_next_attempt_forward)
+START_TEST(a_request_brings_the_next_attempt_forward)
 	{
 		int64_t shortest_ms = INT64_MAX;
 
@@ -531,7 +531,7 @@ static const char *wants_password(struct fake_redis *server, const redisReply *c
 	return "-NOAUTH Authentication required.\r\n";
 }
 
-START_TEST(who_is_not_let_in_hears_it_at_once_and_for_good)
+START_TEST(a_refused_login_fails_requests_at_once)
 	{
 		const struct answer *answer;
 
@@ -608,7 +608,7 @@ static const struct answer *acquire_plainly(void)
 	return &answer;
 }
 
-START_TEST(what_could_not_be_given_back_is_not_granted)
+START_TEST(a_lock_that_could_not_be_released_is_not_granted)
 	{
 		const struct answer *answer;
 
@@ -972,7 +972,7 @@ START_TEST(a_server_that_hangs_leaves_no_more_and_more_to_be_undone)
 	}
 END_TEST
 
-START_TEST(who_waits_for_a_connection_is_refused_in_time)
+START_TEST(a_request_waiting_for_a_connection_is_refused_in_time)
 	{
 		const struct answer *answer;
 		int64_t start_ms = bench_now_ms();
@@ -988,7 +988,7 @@ START_TEST(who_waits_for_a_connection_is_refused_in_time)
 	}
 END_TEST
 
-START_TEST(what_waits_keeps_its_order_over_a_reconnection)
+START_TEST(waiting_commands_keep_their_order_over_a_reconnection)
 	{
 		struct answer answers[20];
 
@@ -1101,7 +1101,7 @@ START_TEST(a_forgotten_script_never_comes_after_what_was_changed_later)
 	}
 END_TEST
 
-START_TEST(who_looks_before_scripts_are_back_hears_what_was_there)
+START_TEST(a_look_before_the_scripts_are_reloaded_sees_the_earlier_state)
 	{
 		struct answer look, acquire;
 
@@ -1168,8 +1168,8 @@ int main(void)
 	tcase_add_checked_fixture(timeouts, setup_impatient, teardown);
 	tcase_add_loop_test(answers, each_error_has_its_meaning, 0,
 			    sizeof(errors) / sizeof(errors[0]));
-	tcase_add_test(answers, what_a_server_repeats_of_a_command_is_not_shown);
-	tcase_add_test(answers, what_a_hostile_server_repeats_is_not_shown);
+	tcase_add_test(answers, a_command_echoed_by_the_server_is_not_shown);
+	tcase_add_test(answers, secrets_echoed_by_a_hostile_server_are_not_shown);
 	tcase_add_test(answers, an_answer_that_is_no_redis_ends_the_connection);
 	tcase_add_loop_test(answers, a_master_that_is_cut_off_from_its_replicas_grants_nothing, 0,
 			    sizeof(lax_versions) / sizeof(lax_versions[0]));
@@ -1184,13 +1184,13 @@ int main(void)
 	tcase_add_test(answers, a_replica_is_left_for_another_look);
 	tcase_add_test(answers, a_replica_is_not_used);
 	tcase_add_test(answers, a_server_that_loads_is_refused_until_it_has);
-	tcase_add_test(answers, who_asks_brings_the_next_attempt_forward);
+	tcase_add_test(answers, a_request_brings_the_next_attempt_forward);
 	tcase_add_test(answers, nobody_brings_it_forward_when_a_server_is_away_for_long);
 	tcase_add_test(answers, a_command_in_the_turn_of_an_early_retry_causes_no_second_attempt);
-	tcase_add_test(answers, who_is_not_let_in_hears_it_at_once_and_for_good);
+	tcase_add_test(answers, a_refused_login_fails_requests_at_once);
 	tcase_add_loop_test(answers, a_server_that_tells_nothing_of_itself_is_used_all_the_same, 0,
 			    sizeof(refusals) / sizeof(*refusals));
-	tcase_add_loop_test(answers, what_could_not_be_given_back_is_not_granted, 0,
+	tcase_add_loop_test(answers, a_lock_that_could_not_be_released_is_not_granted, 0,
 			    sizeof(script_refusals) / sizeof(*script_refusals));
 	tcase_add_test(answers, scripts_may_be_run_by_their_digest_alone);
 	tcase_add_loop_test(answers, an_answer_without_end_ends_the_connection, 0,
@@ -1205,13 +1205,13 @@ int main(void)
 	tcase_add_test(fates, nothing_is_settled_while_a_lost_connection_may_live);
 	tcase_add_test(timeouts, silence_is_unknown_when_the_timeout_is_over);
 	tcase_add_test(timeouts, a_server_that_hangs_leaves_no_more_and_more_to_be_undone);
-	tcase_add_test(timeouts, who_waits_for_a_connection_is_refused_in_time);
-	tcase_add_test(fates, what_waits_keeps_its_order_over_a_reconnection);
+	tcase_add_test(timeouts, a_request_waiting_for_a_connection_is_refused_in_time);
+	tcase_add_test(fates, waiting_commands_keep_their_order_over_a_reconnection);
 	tcase_add_test(fates, a_store_that_is_closed_answers_what_is_open);
 	tcase_add_test(writes, a_forgotten_script_is_sent_whole);
 	tcase_add_test(writes, forgotten_scripts_of_one_key_are_sent_whole_in_their_order);
 	tcase_add_test(writes, a_forgotten_script_never_comes_after_what_was_changed_later);
-	tcase_add_test(writes, who_looks_before_scripts_are_back_hears_what_was_there);
+	tcase_add_test(writes, a_look_before_the_scripts_are_reloaded_sees_the_earlier_state);
 	tcase_add_test(writes, all_that_is_submitted_in_a_turn_leaves_in_one_write);
 	tcase_add_test(log, reasons_that_take_turns_are_told_a_few_times_and_then_once_a_minute);
 	suite_add_tcase(suite, answers);

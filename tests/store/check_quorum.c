@@ -430,7 +430,7 @@ START_TEST(closing_answers_all_that_is_open)
 	}
 END_TEST
 
-START_TEST(what_is_asked_at_the_end_is_refused)
+START_TEST(a_request_during_the_close_is_refused)
 	{
 		struct asker asker;
 
@@ -595,7 +595,7 @@ int main(void)
 	tcase_add_test(tcase, a_watch_is_ready_when_a_majority_is);
 	tcase_add_test(tcase, a_release_is_heard_when_a_majority_let_go);
 	tcase_add_test(tcase, closing_answers_all_that_is_open);
-	tcase_add_test(tcase, what_is_asked_at_the_end_is_refused);
+	tcase_add_test(tcase, a_request_during_the_close_is_refused);
 	tcase_add_test(tcase, answers_are_counted);
 	tcase_add_test(tcase, every_verb_works_over_members_in_memory);
 	tcase_add_test(tcase, rests_and_shared_locks_exclude_over_members_in_memory);

@@ -104,7 +104,7 @@ START_TEST(a_late_extension_does_not_fill_what_a_check_found_lost)
 	}
 END_TEST
 
-START_TEST(what_a_check_finds_lost_is_removed_behind_a_fill_that_is_under_way)
+START_TEST(a_lost_lock_is_removed_after_a_fill_in_progress)
 	{
 		struct asker extend, check, cleaner;
 
@@ -162,7 +162,7 @@ START_TEST(a_member_that_was_filled_meanwhile_does_not_count_as_without)
 	}
 END_TEST
 
-START_TEST(what_was_lost_after_filling_is_removed)
+START_TEST(a_lock_lost_after_filling_is_removed)
 	{
 		struct asker asker, cleaner;
 
@@ -451,9 +451,9 @@ int main(void)
 	tcase_add_test(tcase, a_slow_member_is_filled_unless_the_lock_ends);
 	tcase_add_test(tcase, a_late_answer_does_not_undo_a_later_extension);
 	tcase_add_test(tcase, a_late_extension_does_not_fill_what_a_check_found_lost);
-	tcase_add_test(tcase, what_a_check_finds_lost_is_removed_behind_a_fill_that_is_under_way);
+	tcase_add_test(tcase, a_lost_lock_is_removed_after_a_fill_in_progress);
 	tcase_add_test(tcase, a_member_that_was_filled_meanwhile_does_not_count_as_without);
-	tcase_add_test(tcase, what_was_lost_after_filling_is_removed);
+	tcase_add_test(tcase, a_lock_lost_after_filling_is_removed);
 	tcase_add_test(tcase, a_replacement_fills_gaps_and_removes_what_it_replaced);
 	tcase_add_test(tcase, a_replacement_that_failed_is_asked_again_undisturbed);
 	tcase_add_test(tcase, a_replacement_of_a_lost_lock_leaves_nothing);

@@ -166,7 +166,7 @@ START_TEST(something_is_left_until_the_member_says_so)
 	}
 END_TEST
 
-START_TEST(what_may_still_come_is_left_until_it_cannot)
+START_TEST(a_value_that_may_still_arrive_is_remembered)
 	{
 		struct asker asker, cleaner;
 		unsigned n = 0;
@@ -359,7 +359,7 @@ START_TEST(an_acquire_says_if_its_string_may_stand_somewhere)
 	}
 END_TEST
 
-START_TEST(what_may_come_after_an_answer_is_known_until_it_cannot)
+START_TEST(a_value_that_may_arrive_after_an_answer_is_remembered)
 	{
 		struct asker asker;
 		char value[TOKEN_SIZE];
@@ -539,7 +539,7 @@ int main(void)
 	tcase_add_test(tcase, a_removal_is_answered_when_all_are_and_no_later_than_its_deadline);
 	tcase_add_test(tcase, nothing_is_left_where_nothing_was_set);
 	tcase_add_test(tcase, something_is_left_until_the_member_says_so);
-	tcase_add_test(tcase, what_may_still_come_is_left_until_it_cannot);
+	tcase_add_test(tcase, a_value_that_may_still_arrive_is_remembered);
 	tcase_add_test(tcase, a_repeated_command_may_come_though_the_first_was_never_sent);
 	tcase_add_test(tcase, a_settled_answer_ends_the_doubt);
 	tcase_add_test(tcase, a_release_is_repeated_only_where_the_lock_may_stand);
@@ -547,7 +547,7 @@ int main(void)
 	tcase_add_test(tcase, a_release_of_an_unknown_string_is_repeated_where_it_may_stand);
 	tcase_add_test(tcase, a_string_that_no_member_knew_is_forgotten);
 	tcase_add_test(tcase, an_acquire_says_if_its_string_may_stand_somewhere);
-	tcase_add_test(tcase, what_may_come_after_an_answer_is_known_until_it_cannot);
+	tcase_add_test(tcase, a_value_that_may_arrive_after_an_answer_is_remembered);
 	tcase_add_test(tcase, a_release_says_if_its_string_may_come_back);
 	tcase_add_test(tcase, a_break_tells_what_most_members_had_and_whether_it_may_be_left);
 	tcase_add_test(tcase, an_answer_that_no_member_can_give_decides_nothing);

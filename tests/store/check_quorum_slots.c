@@ -76,7 +76,7 @@ START_TEST(a_look_at_slots_counts_what_a_majority_has)
 	}
 END_TEST
 
-START_TEST(who_fails_at_a_slot_leaves_nothing_there_and_goes_on_to_the_next)
+START_TEST(a_failed_slot_is_cleaned_before_the_next_is_tried)
 	{
 		struct asker asker;
 		const char *first;
@@ -165,7 +165,7 @@ START_TEST(a_look_at_slots_waits_for_a_silent_member_for_half_of_its_time)
 	}
 END_TEST
 
-START_TEST(what_can_not_be_removed_from_a_slot_ends_the_try)
+START_TEST(a_slot_that_cannot_be_cleaned_ends_the_try)
 	{
 		struct asker asker;
 
@@ -225,7 +225,7 @@ START_TEST(a_string_is_asked_for_at_its_slot_though_that_is_given_out_no_more)
 	}
 END_TEST
 
-START_TEST(what_is_left_at_the_second_slot_is_removed_as_well)
+START_TEST(a_leftover_at_the_second_slot_is_removed_as_well)
 	{
 		struct asker asker;
 
@@ -354,12 +354,12 @@ int main(void)
 	TCase *tcase = tcase_create("all");
 
 	tcase_add_test(tcase, a_look_at_slots_counts_what_a_majority_has);
-	tcase_add_test(tcase, who_fails_at_a_slot_leaves_nothing_there_and_goes_on_to_the_next);
+	tcase_add_test(tcase, a_failed_slot_is_cleaned_before_the_next_is_tried);
 	tcase_add_test(tcase, slots_rest_only_if_none_is_free);
 	tcase_add_test(tcase, a_look_at_slots_waits_for_a_silent_member_for_half_of_its_time);
-	tcase_add_test(tcase, what_can_not_be_removed_from_a_slot_ends_the_try);
+	tcase_add_test(tcase, a_slot_that_cannot_be_cleaned_ends_the_try);
 	tcase_add_test(tcase, a_string_is_asked_for_at_its_slot_though_that_is_given_out_no_more);
-	tcase_add_test(tcase, what_is_left_at_the_second_slot_is_removed_as_well);
+	tcase_add_test(tcase, a_leftover_at_the_second_slot_is_removed_as_well);
 	tcase_add_test(tcase, a_release_says_if_its_string_may_come_to_a_slot);
 	tcase_add_test(tcase, slots_that_there_is_no_time_to_try_are_not_said_to_be_taken);
 	tcase_add_test(tcase, slots_are_given_to_so_many_over_members_in_memory);

@@ -241,7 +241,7 @@ static void assert_refused(const char *url, void (*tune)(struct store_settings *
 	bench_close(&bench);
 }
 
-START_TEST(what_is_not_there_is_refused_with_the_reason)
+START_TEST(an_absent_server_is_refused_with_the_reason)
 	{
 		char url[64];
 
@@ -331,7 +331,7 @@ END_TEST
  * The acquire lies in the stopped server's buffer when its connection is given up. Once a later
  * release was answered as settled, it can't come to life again.
  */
-START_TEST(what_lay_in_a_stopped_server_does_not_come_after_what_was_settled)
+START_TEST(commands_in_a_stopped_server_do_not_arrive_after_settling)
 	{
 		const char *url = _i == 0 ? server.unix_url : server.tcp_url;
 		const struct answer *answer;
@@ -846,7 +846,7 @@ int main(void)
 		return suite_skip_all("redis-server is not installed");
 	tcase_set_timeout(absent, 60);
 	tcase_add_checked_fixture(absent, setup, teardown);
-	tcase_add_test(absent, what_is_not_there_is_refused_with_the_reason);
+	tcase_add_test(absent, an_absent_server_is_refused_with_the_reason);
 	tcase_set_timeout(faults, 60);
 	tcase_add_checked_fixture(faults, setup_server, teardown);
 	tcase_add_test(faults, a_host_is_found_by_its_name);
@@ -854,8 +854,8 @@ int main(void)
 	tcase_add_test(faults, a_killed_server_comes_back_as_another);
 	tcase_add_test(faults,
 		       a_command_in_flight_when_the_server_dies_is_unknown_and_settled_by_the_next);
-	tcase_add_loop_test(
-		faults, what_lay_in_a_stopped_server_does_not_come_after_what_was_settled, 0, 2);
+	tcase_add_loop_test(faults, commands_in_a_stopped_server_do_not_arrive_after_settling, 0,
+			    2);
 	tcase_add_test(faults, connections_that_an_administrator_ends_are_made_anew);
 	tcase_add_test(faults, scripts_may_be_flushed_at_any_time);
 	tcase_add_test(faults, a_full_server_refuses_grants_and_takes_releases);

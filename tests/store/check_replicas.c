@@ -78,7 +78,7 @@ static void expect_ok(enum store_verb verb, char value)
 		      answer->op.status, (long long)(bench_now_ms() - began_ms), answer->text);
 }
 
-START_TEST(what_is_granted_passed_on_and_renewed_is_on_the_replicas)
+START_TEST(grants_hand_overs_and_renewals_reach_the_replicas)
 	{
 		open_store(2, 2);
 		expect_ok(STORE_ACQUIRE, 'a');
@@ -158,7 +158,7 @@ START_TEST(a_renewal_that_replicas_lack_is_not_known_and_may_be_tried_again)
 	}
 END_TEST
 
-START_TEST(who_waits_for_replicas_holds_up_nobody_else)
+START_TEST(waiting_for_replicas_delays_no_other_command)
 	{
 		struct answer waits, looks, held;
 		int64_t began_ms;
@@ -212,7 +212,7 @@ START_TEST(the_commands_for_one_key_stay_in_order)
 	}
 END_TEST
 
-START_TEST(who_gets_no_connection_in_time_is_refused)
+START_TEST(a_request_without_a_connection_is_refused_in_time)
 	{
 		enum { N = 100 };
 		static struct answer answers[N];
@@ -337,14 +337,14 @@ int main(void)
 		return suite_skip_all("redis-server is not installed");
 	tcase_set_timeout(tcase, 60);
 	tcase_add_checked_fixture(tcase, setup, teardown);
-	tcase_add_test(tcase, what_is_granted_passed_on_and_renewed_is_on_the_replicas);
+	tcase_add_test(tcase, grants_hand_overs_and_renewals_reach_the_replicas);
 	tcase_add_test(tcase, a_lock_that_one_replica_lacks_is_taken_back);
 	tcase_add_test(tcase, a_lock_that_no_replica_has_is_taken_back);
 	tcase_add_test(tcase, one_of_two_is_enough_when_one_is_asked_for);
 	tcase_add_test(tcase, a_renewal_that_replicas_lack_is_not_known_and_may_be_tried_again);
-	tcase_add_test(tcase, who_waits_for_replicas_holds_up_nobody_else);
+	tcase_add_test(tcase, waiting_for_replicas_delays_no_other_command);
 	tcase_add_test(tcase, the_commands_for_one_key_stay_in_order);
-	tcase_add_test(tcase, who_gets_no_connection_in_time_is_refused);
+	tcase_add_test(tcase, a_request_without_a_connection_is_refused_in_time);
 	tcase_add_test(tcase,
 		       a_connection_that_ends_while_waiting_leaves_it_open_and_it_is_settled);
 	tcase_add_test(tcase, a_command_that_waits_behind_a_lost_one_is_sent_by_another_connection);

@@ -604,7 +604,7 @@ START_TEST(a_failover_of_which_no_message_comes_is_followed_within_3_s)
 	}
 END_TEST
 
-START_TEST(who_leads_a_failover_is_followed_before_it_is_over)
+START_TEST(the_leader_of_a_failover_is_followed_before_it_ends)
 	{
 		fake_says(0, AT_A, 1);
 		open_fakes(1, NULL);
@@ -615,7 +615,7 @@ START_TEST(who_leads_a_failover_is_followed_before_it_is_over)
 	}
 END_TEST
 
-START_TEST(who_denies_to_be_listened_to_is_not_pestered)
+START_TEST(a_sentinel_that_denies_subscriptions_is_not_retried_at_once)
 	{
 		fake_says(0, AT_A, 1);
 		says[0].denies = true;
@@ -635,7 +635,7 @@ static const char *drop_all(struct fake_redis *fake, const redisReply *command)
 	return fake_drop;
 }
 
-START_TEST(who_hangs_up_is_not_pestered)
+START_TEST(a_sentinel_that_hangs_up_is_not_retried_at_once)
 	{
 		fake_says(0, AT_A, 1);
 		open_fakes(1, NULL);
@@ -740,9 +740,9 @@ static Suite *sentinel_suite(void)
 	tcase_add_test(fake, sentinels_that_were_set_up_anew_are_believed_if_they_are_most);
 	tcase_add_test(fake, a_message_is_asked_about_and_not_believed);
 	tcase_add_test(fake, a_failover_of_which_no_message_comes_is_followed_within_3_s);
-	tcase_add_test(fake, who_leads_a_failover_is_followed_before_it_is_over);
-	tcase_add_test(fake, who_denies_to_be_listened_to_is_not_pestered);
-	tcase_add_test(fake, who_hangs_up_is_not_pestered);
+	tcase_add_test(fake, the_leader_of_a_failover_is_followed_before_it_ends);
+	tcase_add_test(fake, a_sentinel_that_denies_subscriptions_is_not_retried_at_once);
+	tcase_add_test(fake, a_sentinel_that_hangs_up_is_not_retried_at_once);
 	tcase_add_test(fake, a_sentinel_far_away_is_waited_for);
 	tcase_add_test(fake, many_connections_that_fail_do_not_put_the_question_off);
 	tcase_add_test(fake, a_sentinel_that_hangs_costs_nothing);

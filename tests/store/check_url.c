@@ -289,7 +289,7 @@ static bool check(const char *url, const char *username, const char *password_fi
 	return is_good;
 }
 
-START_TEST(who_we_are_is_said_in_one_place)
+START_TEST(the_login_is_given_in_one_place)
 	{
 		ck_assert(check("redis://h", NULL, NULL));
 		ck_assert(check("redis://h", NULL, "/f"));
@@ -354,7 +354,7 @@ int main(void)
 	tcase_add_loop_test(tcase, a_bad_url_is_refused_with_a_reason_and_no_password, 0,
 			    sizeof(bad) / sizeof(bad[0]));
 	tcase_add_test(tcase, a_path_that_no_socket_can_have_is_refused);
-	tcase_add_test(tcase, who_we_are_is_said_in_one_place);
+	tcase_add_test(tcase, the_login_is_given_in_one_place);
 	tcase_add_test(tcase, a_user_to_the_sentinels_needs_a_password);
 	tcase_add_test(tcase, settings_are_the_same_only_if_all_of_them_are);
 	suite_add_tcase(suite, tcase);

@@ -258,7 +258,7 @@ START_TEST(a_message_may_end_all_watches_of_its_channel)
 	}
 END_TEST
 
-START_TEST(what_is_no_message_of_ours_is_let_pass)
+START_TEST(foreign_messages_are_ignored)
 	{
 		listen_and_await();
 		redis_server_ask(&server, "PUBLISH {k}:free %s", "");
@@ -394,7 +394,7 @@ int main(void)
 	tcase_add_test(tcase, while_it_is_not_sure_whether_we_listen_nobody_counts_wrongly);
 	tcase_add_test(tcase, two_watches_share_a_channel);
 	tcase_add_test(tcase, a_message_may_end_all_watches_of_its_channel);
-	tcase_add_test(tcase, what_is_no_message_of_ours_is_let_pass);
+	tcase_add_test(tcase, foreign_messages_are_ignored);
 	tcase_add_test(tcase, a_watch_that_comes_and_goes_is_told_once_more);
 	tcase_add_test(tcase, a_lost_connection_is_told_by_being_ready_again);
 	tcase_add_test(tcase, a_server_that_hangs_is_noticed_though_nothing_is_asked);

@@ -29,7 +29,7 @@ static void read_first(const struct record_writer *w, struct record *record)
 	ck_assert(record_next(&reader, record));
 }
 
-START_TEST(what_is_written_is_what_is_read)
+START_TEST(a_written_record_reads_back)
 	{
 		static const char bytes[] = {0, 1, ' ', '%', '=', '\n', (char)0xff, 'a'};
 		const uint64_t numbers[4] = {1, 0, INT64_MAX, 0};
@@ -192,7 +192,7 @@ static const struct {
 	{"redmutexd_state version=1\n\nend records=2\n", "malformed line: "},
 };
 
-START_TEST(what_is_malformed_is_refused)
+START_TEST(malformed_records_are_refused)
 	{
 		struct record_reader reader;
 		const char *text = malformed[_i].text;
@@ -361,11 +361,11 @@ static Suite *suite(void)
 	TCase *tcase = tcase_create("record");
 
 	tcase_set_timeout(tcase, 60);
-	tcase_add_test(tcase, what_is_written_is_what_is_read);
+	tcase_add_test(tcase, a_written_record_reads_back);
 	tcase_add_test(tcase, numbers_keep_within_their_limits);
 	tcase_add_test(tcase, a_file_without_a_name_has_it_all);
 	tcase_add_loop_test(tcase, a_record_can_be_made_void_and_the_end_be_written_anew, 0, 2);
-	tcase_add_loop_test(tcase, what_is_malformed_is_refused, 0,
+	tcase_add_loop_test(tcase, malformed_records_are_refused, 0,
 			    sizeof(malformed) / sizeof(*malformed));
 	tcase_add_test(tcase, a_record_has_so_many_fields_and_no_more);
 	tcase_add_test(tcase, malformed_escapes_are_no_text);
