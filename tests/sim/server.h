@@ -30,7 +30,7 @@ struct server_call {
 	int64_t fence, pttl_ms, contenders, receivers;
 	char broken[TOKEN_SIZE];
 	unsigned slot;
-	uint64_t taken, resting;
+	uint64_t taken, cooling;
 	struct store_slot found[MAX_SLOTS]; /* without `holder`, which is in `holders` */
 	char holders[MAX_SLOTS][16];
 };
