@@ -114,12 +114,12 @@ static enum user_search read_hello(struct user_client *client, int wait_ms)
 		client->error = EACCES;
 		return USER_FORBIDDEN;
 	}
-	decode(reply_find(&reply, OPTION_VERSION), client->version, sizeof(client->version));
-	decode(reply_find(&reply, OPTION_CONFIG_ID), client->config_id, sizeof(client->config_id));
-	decode(reply_find(&reply, OPTION_CONFIG), client->config_path, sizeof(client->config_path));
-	reply_find_number(&reply, OPTION_PID, &pid);
+	decode(reply_find(&reply, MEMBER_VERSION), client->version, sizeof(client->version));
+	decode(reply_find(&reply, MEMBER_CONFIG_ID), client->config_id, sizeof(client->config_id));
+	decode(reply_find(&reply, MEMBER_CONFIG), client->config_path, sizeof(client->config_path));
+	reply_find_number(&reply, MEMBER_PID, &pid);
 	client->pid = (pid_t)pid;
-	client->has_warnings = reply_find(&reply, OPTION_WARNINGS).len > 0;
+	client->has_warnings = reply_find(&reply, MEMBER_WARNINGS).len > 0;
 	return USER_FOUND;
 }
 

@@ -7,6 +7,7 @@ proto_libproto_a_SOURCES = \
 	proto/line.c \
 	proto/line.h \
 	proto/lock_options.h \
+	proto/members.def \
 	proto/name.c \
 	proto/name.h \
 	proto/options.def \

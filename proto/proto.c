@@ -23,6 +23,12 @@ static const struct span option_words[N_OPTIONS] = {
 #undef OPTION
 };
 
+static const struct span member_words[N_MEMBERS] = {
+#define MEMBER(id, word, verbs) [MEMBER_##id] = WORD(word),
+#include "proto/members.def"
+#undef MEMBER
+};
+
 static const struct {
 	struct span word;
 	const char *text;
@@ -41,6 +47,11 @@ const char *verb_word(enum verb verb)
 const char *option_word(enum option option)
 {
 	return option_words[option].at;
+}
+
+const char *member_word(enum member member)
+{
+	return member_words[member].at;
 }
 
 const char *proto_error_word(enum proto_error error)
@@ -73,6 +84,14 @@ int option_find(struct span word)
 	for (int option = 0; option < N_OPTIONS; option++)
 		if (same(word, option_words[option]))
 			return option;
+	return -1;
+}
+
+int member_find(struct span word)
+{
+	for (int member = 0; member < N_MEMBERS; member++)
+		if (same(word, member_words[member]))
+			return member;
 	return -1;
 }
 

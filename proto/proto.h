@@ -2,9 +2,9 @@
 #ifndef REDMUTEX_PROTO_H
 #define REDMUTEX_PROTO_H
 /*
- * The protocol's sizes, verbs, options and error codes, for clients and the daemon. The tables are
- * in verbs.def, options.def and errors.def; PROTOCOL.md is the same in prose. Nothing in proto/
- * opens a socket or allocates memory.
+ * The protocol's sizes, verbs, options of requests, members of replies and error codes, for clients
+ * and the daemon. The tables are in the *.def files; PROTOCOL.md is the same in prose. Nothing in
+ * proto/ opens a socket or allocates memory.
  */
 #include <stdbool.h>
 #include <stddef.h>
@@ -46,6 +46,13 @@ enum option {
 /* The bit of an option in a set of options. */
 #define OPTION_BIT(option) (UINT64_C(1) << (option))
 
+enum member {
+#define MEMBER(id, word, verbs) MEMBER_##id,
+#include "members.def"
+#undef MEMBER
+	N_MEMBERS
+};
+
 /* Codes of `ERR` replies. PROTO_OK stands for the reply `OK`. */
 enum proto_error {
 	PROTO_OK = 0,
@@ -55,9 +62,10 @@ enum proto_error {
 	N_PROTO_ERRORS
 };
 
-/* The word of a verb ("ACQUIRE"), an option ("wait") or an error ("already_locked"). */
+/* The word of a verb ("ACQUIRE"), an option ("wait"), a member ("fence") or an error ("denied"). */
 const char *verb_word(enum verb verb);
 const char *option_word(enum option option);
+const char *member_word(enum member member);
 const char *proto_error_word(enum proto_error error);
 
 /* A sentence for people, used where the daemon has no text of its own. */
@@ -66,6 +74,7 @@ const char *proto_error_text(enum proto_error error);
 /* Find the enumerator of a word. Return: -1: there is none. Verbs may be in lower case. */
 int verb_find(struct span word);
 int option_find(struct span word);
+int member_find(struct span word);
 int proto_error_find(struct span word);
 
 #endif

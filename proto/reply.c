@@ -58,10 +58,10 @@ static void put_encoded(struct reply_writer *w, const char *text)
 	}
 }
 
-static void put_key(struct reply_writer *w, enum option option)
+static void put_key(struct reply_writer *w, const char *key)
 {
 	begin_word(w);
-	put_string(w, option_word(option));
+	put_string(w, key);
 	put(w, "=", 1);
 }
 
@@ -87,7 +87,7 @@ void reply_span(struct reply_writer *w, struct span word)
 	put(w, word.at, word.len);
 }
 
-/* Encodes `=`, too: a bare one would make the name look like an option. */
+/* Encodes `=`, too: a bare one would make the name look like a member. */
 void reply_name(struct reply_writer *w, struct span name)
 {
 	char escape[4];
@@ -111,19 +111,29 @@ void reply_number(struct reply_writer *w, int64_t number)
 	put_number(w, number);
 }
 
-void reply_option(struct reply_writer *w, enum option option, const char *value)
+void reply_pair(struct reply_writer *w, const char *key, const char *value)
 {
-	put_key(w, option);
+	put_key(w, key);
 	put_encoded(w, value);
 }
 
-void reply_option_number(struct reply_writer *w, enum option option, int64_t value)
+void reply_pair_number(struct reply_writer *w, const char *key, int64_t value)
 {
-	put_key(w, option);
+	put_key(w, key);
 	put_number(w, value);
 }
 
-void reply_option_slots(struct reply_writer *w, enum option option, uint64_t mask)
+void reply_member(struct reply_writer *w, enum member member, const char *value)
+{
+	reply_pair(w, member_word(member), value);
+}
+
+void reply_member_number(struct reply_writer *w, enum member member, int64_t value)
+{
+	reply_pair_number(w, member_word(member), value);
+}
+
+void reply_member_slots(struct reply_writer *w, enum member member, uint64_t mask)
 {
 	char list[PROTO_SLOTS_MAX * sizeof("64")];
 	size_t len = 0;
@@ -134,7 +144,7 @@ void reply_option_slots(struct reply_writer *w, enum option option, uint64_t mas
 		len += number_print(__builtin_ctzll(mask) + 1, list + len);
 	}
 	list[len] = '\0';
-	reply_option(w, option, list);
+	reply_member(w, member, list);
 }
 
 void reply_text(struct reply_writer *w, const char *text)
@@ -175,14 +185,14 @@ static int kind_find(struct span word)
 	return -1;
 }
 
-/* Return: the length of the key, if the word looks like an option; else 0. */
-static size_t option_key_len(struct span word)
+/* Return: the length of the key, if the word looks like a member; else 0. */
+static size_t member_key_len(struct span word)
 {
 	size_t len = 0;
 
 	while (len < word.len && char_is(word.at[len], CHAR_KEY))
 		len++;
-	/* A token of 43 lower-case letters and a `=` looks like an option, but is none. */
+	/* A token of 43 lower-case letters and a `=` looks like a member, but is none. */
 	return len < word.len && word.at[len] == '=' && !token_valid(word) ? len : 0;
 }
 
@@ -191,8 +201,8 @@ static bool parse_words(struct span rest, struct reply *reply)
 	struct span word;
 
 	while ((word = word_next(&rest)).len > 0) {
-		size_t key_len = option_key_len(word);
-		int option;
+		size_t key_len = member_key_len(word);
+		int member;
 
 		if (key_len == 0) {
 			if (reply->n_words == REPLY_WORDS_MAX)
@@ -200,14 +210,14 @@ static bool parse_words(struct span rest, struct reply *reply)
 			reply->words[reply->n_words++] = word;
 			continue;
 		}
-		option = option_find((struct span){word.at, key_len});
-		if (option < 0)
+		member = member_find((struct span){word.at, key_len});
+		if (member < 0)
 			continue;
-		if (reply->n_options == REPLY_OPTIONS_MAX)
+		if (reply->n_members == REPLY_MEMBERS_MAX)
 			return false;
-		reply->options[reply->n_options].option = (enum option)option;
-		reply->options[reply->n_options].value.at = word.at + key_len + 1;
-		reply->options[reply->n_options++].value.len = word.len - key_len - 1;
+		reply->members[reply->n_members].member = (enum member)member;
+		reply->members[reply->n_members].value.at = word.at + key_len + 1;
+		reply->members[reply->n_members++].value.len = word.len - key_len - 1;
 	}
 	return true;
 }
@@ -236,7 +246,7 @@ bool reply_parse(struct span line, struct reply *reply)
 
 	reply->tag = reply->code = reply->text = (struct span){line.at, 0};
 	reply->error = PROTO_OK;
-	reply->n_words = reply->n_options = 0;
+	reply->n_words = reply->n_members = 0;
 
 	if (!span_is(line, CHAR_PRINTABLE))
 		return false;
@@ -264,22 +274,22 @@ bool reply_parse(struct span line, struct reply *reply)
 	return true;
 }
 
-struct span reply_find(const struct reply *reply, enum option option)
+struct span reply_find(const struct reply *reply, enum member member)
 {
-	for (unsigned i = 0; i < reply->n_options; i++)
-		if (reply->options[i].option == option)
-			return reply->options[i].value;
+	for (unsigned i = 0; i < reply->n_members; i++)
+		if (reply->members[i].member == member)
+			return reply->members[i].value;
 	return (struct span){NULL, 0};
 }
 
-bool reply_find_number(const struct reply *reply, enum option option, int64_t *out)
+bool reply_find_number(const struct reply *reply, enum member member, int64_t *out)
 {
-	return number_parse(reply_find(reply, option), 0, INT64_MAX, out);
+	return number_parse(reply_find(reply, member), 0, INT64_MAX, out);
 }
 
-uint64_t reply_find_slots(const struct reply *reply, enum option option)
+uint64_t reply_find_slots(const struct reply *reply, enum member member)
 {
-	const struct span list = reply_find(reply, option);
+	const struct span list = reply_find(reply, member);
 	uint64_t mask = 0;
 	size_t start = 0;
 

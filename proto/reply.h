@@ -2,8 +2,8 @@
 #ifndef REDMUTEX_PROTO_REPLY_H
 #define REDMUTEX_PROTO_REPLY_H
 /*
- * Reply lines. Writing: start a line, add words and options, end it. Reading: the line is split
- * into its kind, its tag, its words and options.
+ * Reply lines. Writing: start a line, add words and members, end it. Reading: the line is split
+ * into its kind, its tag, its words and members.
  *
  *	[@tag] OK word... key=value...
  *	[@tag] ERR code text...
@@ -26,10 +26,13 @@ void reply_word(struct reply_writer *w, const char *word);
 void reply_span(struct reply_writer *w, struct span word);
 void reply_name(struct reply_writer *w, struct span name); /* encodes */
 void reply_number(struct reply_writer *w, int64_t number);
-void reply_option(struct reply_writer *w, enum option option, const char *value); /* encodes */
-void reply_option_number(struct reply_writer *w, enum option option, int64_t value);
+void reply_member(struct reply_writer *w, enum member member, const char *value); /* encodes */
+void reply_member_number(struct reply_writer *w, enum member member, int64_t value);
 /* Writes a set of slots as "1,3,4". @mask: bit 0 is slot 1 */
-void reply_option_slots(struct reply_writer *w, enum option option, uint64_t mask);
+void reply_member_slots(struct reply_writer *w, enum member member, uint64_t mask);
+/* Writes any key=value, such as an option of a request. */
+void reply_pair(struct reply_writer *w, const char *key, const char *value); /* encodes */
+void reply_pair_number(struct reply_writer *w, const char *key, int64_t value);
 /* The text behind an error code. Bytes that may not stand in a line become '?'. It may be cut. */
 void reply_text(struct reply_writer *w, const char *text);
 /* Writes the LF. Return: the length of the line; if it was too long, it is cut at a word. */
@@ -41,11 +44,11 @@ size_t reply_error(char *out, size_t size, struct span tag, enum proto_error err
 
 enum reply_kind { REPLY_OK, REPLY_ERR, REPLY_ITEM, REPLY_EVENT };
 
-enum { REPLY_WORDS_MAX = 8, REPLY_OPTIONS_MAX = 32 };
+enum { REPLY_WORDS_MAX = 8, REPLY_MEMBERS_MAX = 32 };
 
 /*
- * A line that was read. Spans are borrowed from it. A word is an option if it begins with a key of
- * lower-case letters and underscores, and a `=`. A token is never an option. Unknown options
+ * A line that was read. Spans are borrowed from it. A word is a member if it begins with a key of
+ * lower-case letters and underscores, and a `=`. A token is never a member. Unknown members
  * are skipped. In an ERR line, everything after the code is `text`.
  */
 struct reply {
@@ -57,20 +60,20 @@ struct reply {
 	struct span words[REPLY_WORDS_MAX];
 	unsigned n_words;
 	struct {
-		enum option option;
+		enum member member;
 		struct span value; /* still percent-encoded */
-	} options[REPLY_OPTIONS_MAX];
-	unsigned n_options;
+	} members[REPLY_MEMBERS_MAX];
+	unsigned n_members;
 };
 
 /* Return: false when the line is malformed. */
 bool reply_parse(struct span line, struct reply *reply);
 
-/* The raw value of an option; len 0 when it is absent. */
-struct span reply_find(const struct reply *reply, enum option option);
-/* Reads the value as a number. Return: false: the option is absent, or is not all digits. */
-bool reply_find_number(const struct reply *reply, enum option option, int64_t *out);
+/* The raw value of a member; len 0 when it is absent. */
+struct span reply_find(const struct reply *reply, enum member member);
+/* Reads the value as a number. Return: false: the member is absent, or is not all digits. */
+bool reply_find_number(const struct reply *reply, enum member member, int64_t *out);
 /* Reads a set of slots as a mask, in which bit 0 is slot 1. Return: 0: absent or malformed */
-uint64_t reply_find_slots(const struct reply *reply, enum option option);
+uint64_t reply_find_slots(const struct reply *reply, enum member member);
 
 #endif

@@ -120,6 +120,16 @@ static const struct word_kind *const word_kinds[N_VERBS][WORDS_MAX] = {
 
 /* ------------------------------------------------------------------ options */
 
+static void put_option(struct reply_writer *w, enum option option, const char *value)
+{
+	reply_pair(w, option_word(option), value);
+}
+
+static void put_option_number(struct reply_writer *w, enum option option, int64_t value)
+{
+	reply_pair_number(w, option_word(option), value);
+}
+
 static bool protocol_parse(struct span value, struct request *request)
 {
 	if (number_parse(value, 0, INT64_MAX, &request->protocol))
@@ -143,9 +153,9 @@ static bool wait_parse(struct span value, struct request *request)
 static void wait_format(const struct request *request, struct reply_writer *w)
 {
 	if (request->wait_ms == PROTO_WAIT_FOREVER)
-		reply_option(w, OPTION_WAIT, "forever");
+		put_option(w, OPTION_WAIT, "forever");
 	else
-		reply_option_number(w, OPTION_WAIT, request->wait_ms);
+		put_option_number(w, OPTION_WAIT, request->wait_ms);
 }
 
 static bool take_parse(struct span value, struct request *request)
@@ -159,9 +169,9 @@ static bool take_parse(struct span value, struct request *request)
 static void take_format(const struct request *request, struct reply_writer *w)
 {
 	if (request->options.take == LOCK_TAKE_ALL)
-		reply_option(w, OPTION_TAKE, "all");
+		put_option(w, OPTION_TAKE, "all");
 	else
-		reply_option_number(w, OPTION_TAKE, request->options.take);
+		put_option_number(w, OPTION_TAKE, request->options.take);
 }
 
 /* The owners that are one word. */
@@ -196,8 +206,8 @@ static void owner_format(const struct request *request, struct reply_writer *w)
 	char value[32];
 
 	snprintf(value, sizeof(value), "pid:%lld", (long long)request->owner_pid);
-	reply_option(w, OPTION_OWNER,
-		     request->owner == REQUEST_OWNER_PID ? value : owner_words[request->owner]);
+	put_option(w, OPTION_OWNER,
+		   request->owner == REQUEST_OWNER_PID ? value : owner_words[request->owner]);
 }
 
 static bool note_parse(struct span value, struct request *request)
@@ -208,7 +218,7 @@ static bool note_parse(struct span value, struct request *request)
 
 static void note_format(const struct request *request, struct reply_writer *w)
 {
-	reply_option(w, OPTION_NOTE, request->note);
+	put_option(w, OPTION_NOTE, request->note);
 }
 
 static bool job_parse(struct span value, struct request *request)
@@ -226,9 +236,9 @@ static void job_format(const struct request *request, struct reply_writer *w)
 
 	snprintf(value, sizeof(value), "pid:%lld", (long long)request->job_pid);
 	if (request->job_pid == 0)
-		reply_option(w, OPTION_JOB, request->options.job ? "yes" : "no");
+		put_option(w, OPTION_JOB, request->options.job ? "yes" : "no");
 	else
-		reply_option(w, OPTION_JOB, request->job_pid > 0 ? value : "pidfd");
+		put_option(w, OPTION_JOB, request->job_pid > 0 ? value : "pidfd");
 }
 
 static bool parents_parse(struct span value, struct request *request)
@@ -250,7 +260,7 @@ static void parents_format(const struct request *request, struct reply_writer *w
 	char value[PROTO_PARENTS_MAX * (PROTO_TOKEN_LEN + 1) + 1];
 
 	snprintf(value, sizeof(value), "%.*s", (int)request->parents.len, request->parents.at);
-	reply_option(w, OPTION_PARENT, value);
+	put_option(w, OPTION_PARENT, value);
 }
 
 /* Keeps a text in its encoded form, since few requests have one. */
@@ -267,8 +277,7 @@ static void encoded_format(struct reply_writer *w, enum option option, struct sp
 {
 	char decoded[PROTO_LINE_MAX];
 
-	reply_option(w, option,
-		     percent_decode(encoded, decoded, sizeof(decoded)) > 0 ? decoded : "");
+	put_option(w, option, percent_decode(encoded, decoded, sizeof(decoded)) > 0 ? decoded : "");
 }
 
 static bool command_parse(struct span value, struct request *request)
@@ -291,7 +300,7 @@ static void dir_format(const struct request *request, struct reply_writer *w)
 	encoded_format(w, OPTION_DIR, request->dir);
 }
 
-/* How the value of an option is parsed and written. Options that only replies have are left out. */
+/* How the value of an option is parsed and written. */
 static const struct option_rule {
 	const char *expected;
 	size_t offset;	      /* of its field in struct request */
@@ -371,10 +380,10 @@ static void option_format(enum option option, const struct request *request, str
 	if (rule->format) {
 		rule->format(request, w);
 	} else if (!rule->words[true]) {
-		reply_option_number(w, option, *(const int64_t *)field);
+		put_option_number(w, option, *(const int64_t *)field);
 	} else {
 		word = rule->words[*(const bool *)field];
-		reply_option(w, option, word ? word : "");
+		put_option(w, option, word ? word : "");
 	}
 }
 

@@ -87,20 +87,20 @@ static void read_entry(struct redmutex *rm, const struct reply *reply, void *arg
 		.note = note,
 		.command = command,
 		.directory = directory,
-		.start_ms = rm_reply_number(reply, OPTION_START, 0),
-		.waited_ms = rm_reply_ms(reply, OPTION_WAITED, 0),
-		.held_ms = rm_reply_ms(reply, OPTION_HELD, 0),
-		.uid = rm_reply_number(reply, OPTION_UID, -1),
-		.pid = rm_reply_number(reply, OPTION_PID, -1),
-		.status = rm_reply_number(reply, OPTION_STATUS, -1),
+		.start_ms = rm_reply_number(reply, MEMBER_START, 0),
+		.waited_ms = rm_reply_ms(reply, MEMBER_WAITED, 0),
+		.held_ms = rm_reply_ms(reply, MEMBER_HELD, 0),
+		.uid = rm_reply_number(reply, MEMBER_UID, -1),
+		.pid = rm_reply_number(reply, MEMBER_PID, -1),
+		.status = rm_reply_number(reply, MEMBER_STATUS, -1),
 	};
 
 	if (reader->stopped || percent_decode(reply->words[0], name, sizeof(name)) < 0)
 		return;
-	rm_reply_text(reply, OPTION_RESULT, result, sizeof(result));
-	rm_reply_text(reply, OPTION_NOTE, note, sizeof(note));
-	rm_reply_text(reply, OPTION_COMMAND, command, sizeof(command));
-	rm_reply_text(reply, OPTION_DIR, directory, sizeof(directory));
+	rm_reply_text(reply, MEMBER_RESULT, result, sizeof(result));
+	rm_reply_text(reply, MEMBER_NOTE, note, sizeof(note));
+	rm_reply_text(reply, MEMBER_COMMAND, command, sizeof(command));
+	rm_reply_text(reply, MEMBER_DIR, directory, sizeof(directory));
 	pthread_mutex_unlock(&rm->mutex);
 	reader->stopped = reader->fn(rm, &entry, reader->arg) != 0;
 	pthread_mutex_lock(&rm->mutex);

@@ -389,11 +389,11 @@ int rm_hello(struct redmutex *rm);
 /* rm_send_job - append rm->job_line to the output, if there is one and a connection. */
 int rm_send_job(struct redmutex *rm);
 
-/* The value of an option in a reply. rm_reply_ms() caps a time, so that sums don't overflow. */
-int64_t rm_reply_number(const struct reply *reply, enum option option, int64_t otherwise);
-int64_t rm_reply_ms(const struct reply *reply, enum option option, int64_t otherwise);
-/* rm_reply_text - decode an option. @out is "" if the value is absent, malformed or too long. */
-void rm_reply_text(const struct reply *reply, enum option option, char *out, size_t size);
+/* The value of a member of a reply. rm_reply_ms() caps a time, so that sums don't overflow. */
+int64_t rm_reply_number(const struct reply *reply, enum member member, int64_t otherwise);
+int64_t rm_reply_ms(const struct reply *reply, enum member member, int64_t otherwise);
+/* rm_reply_text - decode a member. @out is "" if the value is absent, malformed or too long. */
+void rm_reply_text(const struct reply *reply, enum member member, char *out, size_t size);
 /* rm_ask_for_proof - append HELLO resume=yes, if this connection still needs it. */
 int rm_ask_for_proof(struct redmutex *rm);
 

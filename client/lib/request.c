@@ -391,21 +391,21 @@ void rm_call_abandon(struct redmutex *rm, struct rm_call *call)
 
 /* ---- replies ---- */
 
-int64_t rm_reply_number(const struct reply *reply, enum option option, int64_t otherwise)
+int64_t rm_reply_number(const struct reply *reply, enum member member, int64_t otherwise)
 {
 	int64_t number;
 
-	return reply_find_number(reply, option, &number) ? number : otherwise;
+	return reply_find_number(reply, member, &number) ? number : otherwise;
 }
 
-int64_t rm_reply_ms(const struct reply *reply, enum option option, int64_t otherwise)
+int64_t rm_reply_ms(const struct reply *reply, enum member member, int64_t otherwise)
 {
-	return rm_min(rm_reply_number(reply, option, otherwise), PROTO_TTL_MAX_MS);
+	return rm_min(rm_reply_number(reply, member, otherwise), PROTO_TTL_MAX_MS);
 }
 
-void rm_reply_text(const struct reply *reply, enum option option, char *out, size_t size)
+void rm_reply_text(const struct reply *reply, enum member member, char *out, size_t size)
 {
-	struct span value = reply_find(reply, option);
+	struct span value = reply_find(reply, member);
 
 	if (value.len == 0 || percent_decode(value, out, size) < 0)
 		out[0] = '\0';
@@ -414,16 +414,16 @@ void rm_reply_text(const struct reply *reply, enum option option, char *out, siz
 /* The slots in slot_list=, or else the one in slot=. Bit 0 is slot 1. */
 static uint64_t slot_mask_of(const struct reply *reply)
 {
-	const uint64_t mask = reply_find_slots(reply, OPTION_SLOT_LIST);
+	const uint64_t mask = reply_find_slots(reply, MEMBER_SLOT_LIST);
 
-	return mask != 0 ? mask : reply_find_slots(reply, OPTION_SLOT);
+	return mask != 0 ? mask : reply_find_slots(reply, MEMBER_SLOT);
 }
 
 static void read_info(const struct reply *reply, const char *name, struct redmutex_info *info)
 {
-	struct span locked = reply_find(reply, OPTION_LOCKED);
-	struct span holder = reply_find(reply, OPTION_HOLDER);
-	struct span blocker = reply_find(reply, OPTION_BLOCKER);
+	struct span locked = reply_find(reply, MEMBER_LOCKED);
+	struct span holder = reply_find(reply, MEMBER_HOLDER);
+	struct span blocker = reply_find(reply, MEMBER_BLOCKER);
 
 	*info = (struct redmutex_info)REDMUTEX_INFO_INIT;
 	span_copy(span_of(name), info->name, sizeof(info->name));
@@ -434,48 +434,48 @@ static void read_info(const struct reply *reply, const char *name, struct redmut
 	info->holder = span_equals(holder, "here")	  ? REDMUTEX_HOLDER_HERE
 		       : span_equals(holder, "elsewhere") ? REDMUTEX_HOLDER_ELSEWHERE
 							  : REDMUTEX_HOLDER_NONE;
-	info->waiters = rm_reply_number(reply, OPTION_WAITERS, -1);
-	info->pid = rm_reply_number(reply, OPTION_PID, -1);
-	info->uid = rm_reply_number(reply, OPTION_UID, -1);
-	info->held_ms = rm_reply_ms(reply, OPTION_HELD, -1);
-	info->ttl_ms = rm_reply_ms(reply, OPTION_TTL, -1);
-	info->fence = rm_reply_number(reply, OPTION_FENCE, -1);
-	info->members = rm_reply_number(reply, OPTION_MEMBERS, -1);
-	info->mode = span_equals(reply_find(reply, OPTION_MODE), "shared")
+	info->waiters = rm_reply_number(reply, MEMBER_WAITERS, -1);
+	info->pid = rm_reply_number(reply, MEMBER_PID, -1);
+	info->uid = rm_reply_number(reply, MEMBER_UID, -1);
+	info->held_ms = rm_reply_ms(reply, MEMBER_HELD, -1);
+	info->ttl_ms = rm_reply_ms(reply, MEMBER_TTL, -1);
+	info->fence = rm_reply_number(reply, MEMBER_FENCE, -1);
+	info->members = rm_reply_number(reply, MEMBER_MEMBERS, -1);
+	info->mode = span_equals(reply_find(reply, MEMBER_MODE), "shared")
 			     ? REDMUTEX_MODE_SHARED
 			     : REDMUTEX_MODE_EXCLUSIVE;
-	info->holders = rm_reply_number(reply, OPTION_HOLDERS, -1);
-	info->slots = rm_reply_number(reply, OPTION_SLOTS, -1);
-	info->taken = rm_reply_number(reply, OPTION_TAKEN, -1);
-	info->resting_ms = rm_reply_ms(reply, OPTION_RESTING, -1);
-	info->slot = rm_reply_number(reply, OPTION_SLOT, -1);
+	info->holders = rm_reply_number(reply, MEMBER_HOLDERS, -1);
+	info->slots = rm_reply_number(reply, MEMBER_SLOTS, -1);
+	info->taken = rm_reply_number(reply, MEMBER_TAKEN, -1);
+	info->resting_ms = rm_reply_ms(reply, MEMBER_RESTING, -1);
+	info->slot = rm_reply_number(reply, MEMBER_SLOT, -1);
 	info->slot_mask = slot_mask_of(reply);
-	info->take = rm_reply_number(reply, OPTION_TAKE, -1);
-	info->place = rm_reply_number(reply, OPTION_PLACE, -1);
-	info->waited_ms = rm_reply_ms(reply, OPTION_WAITED, -1);
-	info->away_ms = rm_reply_ms(reply, OPTION_AWAY, -1);
-	info->waiters_elsewhere = rm_reply_number(reply, OPTION_WAITERS_ELSEWHERE, -1);
-	info->ahead_elsewhere = rm_reply_number(reply, OPTION_AHEAD_ELSEWHERE, -1);
-	info->silent_ms = rm_reply_ms(reply, OPTION_SILENT, -1);
-	info->priority = rm_reply_number(reply, OPTION_PRIORITY, -1);
-	info->usual_ms = rm_reply_ms(reply, OPTION_USUAL, -1);
-	info->children = rm_reply_number(reply, OPTION_CHILDREN, -1);
+	info->take = rm_reply_number(reply, MEMBER_TAKE, -1);
+	info->place = rm_reply_number(reply, MEMBER_PLACE, -1);
+	info->waited_ms = rm_reply_ms(reply, MEMBER_WAITED, -1);
+	info->away_ms = rm_reply_ms(reply, MEMBER_AWAY, -1);
+	info->waiters_elsewhere = rm_reply_number(reply, MEMBER_WAITERS_ELSEWHERE, -1);
+	info->ahead_elsewhere = rm_reply_number(reply, MEMBER_AHEAD_ELSEWHERE, -1);
+	info->silent_ms = rm_reply_ms(reply, MEMBER_SILENT, -1);
+	info->priority = rm_reply_number(reply, MEMBER_PRIORITY, -1);
+	info->usual_ms = rm_reply_ms(reply, MEMBER_USUAL, -1);
+	info->children = rm_reply_number(reply, MEMBER_CHILDREN, -1);
 	info->blocker = span_equals(blocker, "ancestor")  ? REDMUTEX_BLOCKER_ANCESTOR
 			: span_equals(blocker, "sibling") ? REDMUTEX_BLOCKER_SIBLING
 							  : REDMUTEX_BLOCKER_OTHER;
-	rm_reply_text(reply, OPTION_COMM, info->comm, sizeof(info->comm));
-	rm_reply_text(reply, OPTION_NOTE, info->note, sizeof(info->note));
-	rm_reply_text(reply, OPTION_COMMAND, info->command, sizeof(info->command));
-	rm_reply_text(reply, OPTION_DIR, info->directory, sizeof(info->directory));
-	rm_reply_text(reply, OPTION_OWNER, info->owner, sizeof(info->owner));
-	rm_reply_text(reply, OPTION_HOST, info->host, sizeof(info->host));
-	rm_reply_text(reply, OPTION_USER, info->user, sizeof(info->user));
-	rm_reply_text(reply, OPTION_STORE, info->store, sizeof(info->store));
+	rm_reply_text(reply, MEMBER_COMM, info->comm, sizeof(info->comm));
+	rm_reply_text(reply, MEMBER_NOTE, info->note, sizeof(info->note));
+	rm_reply_text(reply, MEMBER_COMMAND, info->command, sizeof(info->command));
+	rm_reply_text(reply, MEMBER_DIR, info->directory, sizeof(info->directory));
+	rm_reply_text(reply, MEMBER_OWNER, info->owner, sizeof(info->owner));
+	rm_reply_text(reply, MEMBER_HOST, info->host, sizeof(info->host));
+	rm_reply_text(reply, MEMBER_USER, info->user, sizeof(info->user));
+	rm_reply_text(reply, MEMBER_STORE, info->store, sizeof(info->store));
 }
 
 static bool is_resumable(const struct redmutex *rm, const struct reply *reply)
 {
-	return rm->resume.proof_fd >= 0 && span_equals(reply_find(reply, OPTION_RESUME), "yes");
+	return rm->resume.proof_fd >= 0 && span_equals(reply_find(reply, MEMBER_RESUME), "yes");
 }
 
 static bool read_grant(struct redmutex *rm, struct rm_call *call, const struct reply *reply,
@@ -488,10 +488,10 @@ static bool read_grant(struct redmutex *rm, struct rm_call *call, const struct r
 		return false;
 	*lock = (struct redmutex_lock)REDMUTEX_LOCK_INIT;
 	span_copy(reply->words[0], lock->lock, sizeof(lock->lock));
-	lock->ttl_ms = rm_reply_ms(reply, OPTION_TTL, 0);
-	lock->fence = rm_reply_number(reply, OPTION_FENCE, 0);
-	lock->slot = rm_reply_number(reply, OPTION_SLOT, 0);
-	lock->depth = rm_reply_number(reply, OPTION_DEPTH, 0);
+	lock->ttl_ms = rm_reply_ms(reply, MEMBER_TTL, 0);
+	lock->fence = rm_reply_number(reply, MEMBER_FENCE, 0);
+	lock->slot = rm_reply_number(reply, MEMBER_SLOT, 0);
+	lock->depth = rm_reply_number(reply, MEMBER_DEPTH, 0);
 	lock->slot_mask = slot_mask_of(reply);
 	rm_lease_granted(rm, call, lock, is_resumable(rm, reply));
 	/* The caller has given up, and does not know the token: release the lock here. */
@@ -518,13 +518,13 @@ static bool read_result(struct redmutex *rm, struct rm_call *call, const struct 
 		result->lock = lock;
 		return read_grant(rm, call, reply, lock);
 	case VERB_LOG: /* where the next page begins; 0: this was the last one */
-		result->count = rm_reply_number(reply, OPTION_BEFORE, 0);
+		result->count = rm_reply_number(reply, MEMBER_BEFORE, 0);
 		return true;
 	case VERB_EXISTS:
 		result->exists = reply->n_words > 0 && span_equals(reply->words[0], "true");
 		return reply->n_words > 0;
 	case VERB_EXTEND:
-		result->ttl_ms = rm_reply_ms(reply, OPTION_TTL, 0);
+		result->ttl_ms = rm_reply_ms(reply, MEMBER_TTL, 0);
 		rm_lease_extended(rm, call, result->ttl_ms);
 		return true;
 	case VERB_RESUME:

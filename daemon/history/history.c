@@ -64,8 +64,8 @@ static struct history_entry *entry_parse(struct span line)
 
 	if (line.len >= LINE_MAX_BYTES || line.len < strlen(prefix) ||
 	    memcmp(line.at, prefix, strlen(prefix)) != 0 || !reply_parse(line, &reply) ||
-	    reply.n_words != 1 || !reply_find_number(&reply, OPTION_UID, &uid) ||
-	    uid > UINT32_MAX || !reply_find_number(&reply, OPTION_HELD, &held_ms))
+	    reply.n_words != 1 || !reply_find_number(&reply, MEMBER_UID, &uid) ||
+	    uid > UINT32_MAX || !reply_find_number(&reply, MEMBER_HELD, &held_ms))
 		return NULL;
 	name = reply.words[0];
 	if (!name_decode(&name, decoded))
@@ -84,8 +84,8 @@ static struct history_entry *entry_parse(struct span line)
 		entry->public_text.len = (size_t)(private_part - entry->text.at);
 	entry->uid = (uid_t)uid;
 	entry->held_ms = held_ms;
-	command = reply_find(&reply, OPTION_COMMAND);
-	if (command.len > 0 && reply_find(&reply, OPTION_STATUS).len > 0)
+	command = reply_find(&reply, MEMBER_COMMAND);
+	if (command.len > 0 && reply_find(&reply, MEMBER_STATUS).len > 0)
 		entry->job_hash = job_hash(name, command);
 	return entry;
 }
@@ -232,12 +232,12 @@ static const char *mask_tokens(const char *text, char out[PROTO_LINE_MAX])
 	return out;
 }
 
-static void write_text(struct reply_writer *w, enum option option, const char *text)
+static void write_text(struct reply_writer *w, enum member member, const char *text)
 {
 	char masked[PROTO_LINE_MAX];
 
 	if (text && *text)
-		reply_option(w, option, mask_tokens(text, masked));
+		reply_member(w, member, mask_tokens(text, masked));
 }
 
 void history_add(struct history *history, const struct history_record *record)
@@ -248,20 +248,20 @@ void history_add(struct history *history, const struct history_record *record)
 
 	reply_begin(&w, line, sizeof(line), span_of(NULL), "ITEM");
 	reply_name(&w, span_of(record->name));
-	reply_option_number(&w, OPTION_START, record->start_ms);
-	reply_option_number(&w, OPTION_UID, record->uid);
+	reply_member_number(&w, MEMBER_START, record->start_ms);
+	reply_member_number(&w, MEMBER_UID, record->uid);
 	if (record->pid > 0)
-		reply_option_number(&w, OPTION_PID, record->pid);
-	reply_option_number(&w, OPTION_WAITED, record->waited_ms);
-	reply_option_number(&w, OPTION_HELD, record->held_ms);
-	reply_option(&w, OPTION_RESULT, record->result);
+		reply_member_number(&w, MEMBER_PID, record->pid);
+	reply_member_number(&w, MEMBER_WAITED, record->waited_ms);
+	reply_member_number(&w, MEMBER_HELD, record->held_ms);
+	reply_member(&w, MEMBER_RESULT, record->result);
 	if (record->status != HISTORY_NO_STATUS)
-		reply_option_number(&w, OPTION_STATUS, record->status);
-	write_text(&w, OPTION_NOTE, record->note);
+		reply_member_number(&w, MEMBER_STATUS, record->status);
+	write_text(&w, MEMBER_NOTE, record->note);
 	/* The private part begins with command=, and is the last one. */
 	if (record->command && *record->command) {
-		write_text(&w, OPTION_COMMAND, record->command);
-		write_text(&w, OPTION_DIR, record->dir);
+		write_text(&w, MEMBER_COMMAND, record->command);
+		write_text(&w, MEMBER_DIR, record->dir);
 	}
 	entry = entry_parse((struct span){line, reply_end(&w) - 1});
 	if (!entry)

@@ -16,18 +16,18 @@
 
 void answer_write_terms(struct reply_writer *w, const struct lock *lock)
 {
-	reply_option_number(w, OPTION_TTL,
+	reply_member_number(w, MEMBER_TTL,
 			    lock_left_us(lock) / MS_US * (DAEMON_MISTAKE(lease_told_long) ? 2 : 1));
 	if (lock->fence)
-		reply_option_number(w, OPTION_FENCE, lock->fence);
+		reply_member_number(w, MEMBER_FENCE, lock->fence);
 	if (describe_slot_of(lock))
-		reply_option_number(w, OPTION_SLOT,
+		reply_member_number(w, MEMBER_SLOT,
 				    DAEMON_MISTAKE(slot_told_first) ? 1 : describe_slot_of(lock));
 	if (lock->parent)
-		reply_option_number(w, OPTION_DEPTH, lock_depth(lock));
+		reply_member_number(w, MEMBER_DEPTH, lock_depth(lock));
 	describe_slot_list(w, lock);
 	if (lock->proof)
-		reply_option(w, OPTION_RESUME, "yes");
+		reply_member(w, MEMBER_RESUME, "yes");
 }
 
 static void answer_ok(struct call *call)
@@ -51,7 +51,7 @@ static void answer_ok(struct call *call)
 		reply_word(&w, call->request.locked ? "true" : "false");
 		break;
 	case VERB_EXTEND:
-		reply_option_number(&w, OPTION_TTL, call->request.ttl_left_ms);
+		reply_member_number(&w, MEMBER_TTL, call->request.ttl_left_ms);
 		break;
 	case VERB_INFO:
 		describe_answer(session, &w, call->mutex, &call->request);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Writes the key=value options in the replies to INFO, LIST and QUEUE. */
+/* Writes the members of the replies to INFO, LIST and QUEUE. */
 #include "config.h"
 
 #include "serve/describe.h"
@@ -30,11 +30,11 @@ static void write_head(struct reply_writer *w, const char *locked, const char *h
 {
 	const char *refuses = mutex_section(mutex)->store->refuses;
 
-	reply_option(w, OPTION_LOCKED, locked);
-	reply_option(w, OPTION_HOLDER, holder);
-	reply_option_number(w, OPTION_WAITERS, mutex_n_waiters(mutex));
+	reply_member(w, MEMBER_LOCKED, locked);
+	reply_member(w, MEMBER_HOLDER, holder);
+	reply_member_number(w, MEMBER_WAITERS, mutex_n_waiters(mutex));
 	if (refuses)
-		reply_option(w, OPTION_STORE, refuses);
+		reply_member(w, MEMBER_STORE, refuses);
 }
 
 /*
@@ -48,7 +48,7 @@ static void write_position(struct session *session, struct reply_writer *w,
 	const struct call *call;
 
 	if (hosts)
-		reply_option_number(w, OPTION_WAITERS_ELSEWHERE,
+		reply_member_number(w, MEMBER_WAITERS_ELSEWHERE,
 				    elsewhere_count(span_of(hosts), 0));
 	if (session->n_waits == 0)
 		return;
@@ -57,16 +57,16 @@ static void write_position(struct session *session, struct reply_writer *w,
 		    call->request.state != REQUEST_WAITING)
 			continue;
 		if (!call->request.parent)
-			reply_option_number(w, OPTION_PLACE, order_number(&call->request));
+			reply_member_number(w, MEMBER_PLACE, order_number(&call->request));
 		if (hosts && !call->request.parent)
-			reply_option_number(
-				w, OPTION_AHEAD_ELSEWHERE,
+			reply_member_number(
+				w, MEMBER_AHEAD_ELSEWHERE,
 				elsewhere_count(span_of(hosts),
 						(now_us - call->request.queued_us) / MS_US));
 		if (enclosure_has_holding_ancestor(session, mutex))
-			reply_option(w, OPTION_BLOCKER, "ancestor");
+			reply_member(w, MEMBER_BLOCKER, "ancestor");
 		else if (call->request.parent)
-			reply_option(w, OPTION_BLOCKER, "sibling");
+			reply_member(w, MEMBER_BLOCKER, "sibling");
 		return;
 	}
 }
@@ -79,7 +79,7 @@ static void write_owner(struct reply_writer *w, const struct holder *owner)
 	char pid[32];
 
 	snprintf(pid, sizeof(pid), "pid:%d", (int)owner->pid);
-	reply_option(w, OPTION_OWNER,
+	reply_member(w, MEMBER_OWNER,
 		     owner->kind == HOLDER_PID && owner->pid > 0 ? pid : words[owner->kind]);
 }
 
@@ -106,28 +106,28 @@ static void write_client(struct reply_writer *w, const struct credentials *crede
 	const char *comm = NULL;
 
 	if (credentials->pid > 0) /* 0: the daemon can't see the client's pid namespace */
-		reply_option_number(w, OPTION_PID, credentials->pid);
-	reply_option_number(w, OPTION_UID, credentials->uid);
+		reply_member_number(w, MEMBER_PID, credentials->pid);
+	reply_member_number(w, MEMBER_UID, credentials->uid);
 	/* After the connection has ended, the pid may belong to another process. */
 	if (acquirer)
 		comm = comm_of(container_of(acquirer, struct session, holder));
 	if (comm)
-		reply_option(w, OPTION_COMM, comm);
+		reply_member(w, MEMBER_COMM, comm);
 	if (note)
-		reply_option(w, OPTION_NOTE, note);
+		reply_member(w, MEMBER_NOTE, note);
 }
 
 void describe_slot_list(struct reply_writer *w, const struct lock *lock)
 {
 	if (lock_n_slots(lock) > 1)
-		reply_option_slots(w, OPTION_SLOT_LIST, lock_slot_mask(lock));
+		reply_member_slots(w, MEMBER_SLOT_LIST, lock_slot_mask(lock));
 }
 
 /* Writes take= and slot_list= of a lock that holds several slots. */
 static void write_take(struct reply_writer *w, const struct lock *lock)
 {
 	if (lock_n_slots(lock) > 1)
-		reply_option_number(w, OPTION_TAKE, lock_n_slots(lock));
+		reply_member_number(w, MEMBER_TAKE, lock_n_slots(lock));
 	describe_slot_list(w, lock);
 }
 
@@ -139,33 +139,33 @@ static void write_holder(struct server *server, struct reply_writer *w, const st
 	const unsigned n_children = lock_n_children(lock);
 
 	if (n_children > 0)
-		reply_option_number(w, OPTION_CHILDREN, n_children);
+		reply_member_number(w, MEMBER_CHILDREN, n_children);
 	lock = lock_outermost_holder(lock);
 	write_client(w, &lock->credentials, lock->acquirer, lock->note);
-	reply_option_number(w, OPTION_HELD, (server_now_us(server) - lock->granted_us) / MS_US);
+	reply_member_number(w, MEMBER_HELD, (server_now_us(server) - lock->granted_us) / MS_US);
 	if (usual_ms >= 0)
-		reply_option_number(w, OPTION_USUAL, usual_ms);
-	reply_option_number(w, OPTION_TTL, lock_left_us(lock) / MS_US);
+		reply_member_number(w, MEMBER_USUAL, usual_ms);
+	reply_member_number(w, MEMBER_TTL, lock_left_us(lock) / MS_US);
 	if (lock->fence)
-		reply_option_number(w, OPTION_FENCE, lock->fence);
+		reply_member_number(w, MEMBER_FENCE, lock->fence);
 	write_owner(w, lock->owner);
 }
 
 void describe_lock(struct server *server, struct reply_writer *w, const struct lock *lock)
 {
-	reply_option_number(w, OPTION_TTL, lock_left_us(lock) / MS_US);
+	reply_member_number(w, MEMBER_TTL, lock_left_us(lock) / MS_US);
 	if (lock->fence)
-		reply_option_number(w, OPTION_FENCE, lock->fence);
+		reply_member_number(w, MEMBER_FENCE, lock->fence);
 	write_client(w, &lock->credentials, lock->acquirer, lock->note);
-	reply_option_number(w, OPTION_HELD, (server_now_us(server) - lock->granted_us) / MS_US);
+	reply_member_number(w, MEMBER_HELD, (server_now_us(server) - lock->granted_us) / MS_US);
 	write_owner(w, lock->owner);
 	if (describe_slot_of(lock))
-		reply_option_number(w, OPTION_SLOT, describe_slot_of(lock));
+		reply_member_number(w, MEMBER_SLOT, describe_slot_of(lock));
 	write_take(w, lock);
 	if (lock->shared)
-		reply_option(w, OPTION_MODE, "shared");
+		reply_member(w, MEMBER_MODE, "shared");
 	if (lock->parent)
-		reply_option_number(w, OPTION_DEPTH, lock_depth(lock));
+		reply_member_number(w, MEMBER_DEPTH, lock_depth(lock));
 }
 
 unsigned describe_slot_of(const struct lock *lock)
@@ -201,8 +201,8 @@ static void write_here(struct session *session, struct reply_writer *w, const st
 	write_head(w, "true", "here", lock->mutex);
 	write_holder(session->server, w, lock);
 	if (lock->shared) {
-		reply_option(w, OPTION_MODE, "shared");
-		reply_option_number(w, OPTION_HOLDERS, mutex_n_locks(lock->mutex));
+		reply_member(w, MEMBER_MODE, "shared");
+		reply_member_number(w, MEMBER_HOLDERS, mutex_n_locks(lock->mutex));
 	}
 }
 
@@ -217,37 +217,47 @@ bool describe_has_hosts(const struct mutex *mutex)
 	return mutex_section(mutex)->settings.announce && mutex_store(mutex)->has_queue;
 }
 
+/* False if an announced member should be a number in a certain range, and is not. */
+static bool is_in_range(enum member member, struct span value)
+{
+	int64_t number;
+
+	if (member == MEMBER_PID)
+		return number_parse(value, 1, INT32_MAX, &number);
+	if (member == MEMBER_HELD || member == MEMBER_SILENT)
+		return number_parse(value, 0, PROTO_TTL_MAX_MS, &number);
+	return true;
+}
+
 /*
  * Copies host=, pid=, user=, note=, held= and silent= from the text in which another daemon
- * describes a client. Other options are dropped, since that text is not trusted.
+ * describes a client. Other members are dropped, since that text is not trusted.
  */
 static void write_announced(struct reply_writer *w, struct span line)
 {
-	uint64_t wanted = OPTION_BIT(OPTION_HOST) | OPTION_BIT(OPTION_PID) |
-			  OPTION_BIT(OPTION_USER) | OPTION_BIT(OPTION_NOTE) |
-			  OPTION_BIT(OPTION_HELD) | OPTION_BIT(OPTION_SILENT);
+	bool is_wanted[N_MEMBERS] = {
+		[MEMBER_HOST] = true, [MEMBER_PID] = true,  [MEMBER_USER] = true,
+		[MEMBER_NOTE] = true, [MEMBER_HELD] = true, [MEMBER_SILENT] = true,
+	};
 	struct span word;
 	char value[PROTO_NOTE_MAX + 1];
-	int64_t number;
 
 	while ((word = word_next(&line)).len > 0) {
 		const char *equals = memchr(word.at, '=', word.len);
 		struct span key, encoded;
-		int option;
+		int member;
 
 		if (!equals)
 			continue;
 		key = (struct span){word.at, (size_t)(equals - word.at)};
 		encoded = (struct span){equals + 1, word.len - key.len - 1};
-		option = option_find(key);
-		if (option < 0 || !(wanted & OPTION_BIT(option)) ||
-		    percent_decode(encoded, value, sizeof(value)) <= 0 ||
-		    (option == OPTION_PID && !number_parse(encoded, 1, INT32_MAX, &number)) ||
-		    ((option == OPTION_HELD || option == OPTION_SILENT) &&
-		     !number_parse(encoded, 0, PROTO_TTL_MAX_MS, &number)))
+		member = member_find(key);
+		if (member < 0 || !is_wanted[member] ||
+		    !is_in_range((enum member)member, encoded) ||
+		    percent_decode(encoded, value, sizeof(value)) <= 0)
 			continue;
-		reply_option(w, (enum option)option, value);
-		wanted &= ~OPTION_BIT(option);
+		reply_member(w, (enum member)member, value);
+		is_wanted[member] = false;
 	}
 }
 
@@ -291,21 +301,21 @@ void describe_answer(struct session *session, struct reply_writer *w, const stru
 		write_here(session, w, lock);
 	} else if (has_slots(mutex)) { /* each slot has its own line: see describe_slots() */
 		write_head(w, locked, slots_holder(mutex, request), mutex);
-		reply_option_number(w, OPTION_SLOTS, n_slots > 1 ? n_slots : 1);
+		reply_member_number(w, MEMBER_SLOTS, n_slots > 1 ? n_slots : 1);
 		if (is_known)
-			reply_option_number(w, OPTION_TAKEN, request->n_taken);
+			reply_member_number(w, MEMBER_TAKEN, request->n_taken);
 	} else if (!is_known || !request->locked) {
 		write_head(w, locked, "none", mutex);
 	} else if (request->cooldown_ms >= 0) {
 		write_head(w, locked, "none", mutex);
-		reply_option_number(w, OPTION_RESTING, request->cooldown_ms);
+		reply_member_number(w, MEMBER_RESTING, request->cooldown_ms);
 	} else {
 		write_head(w, locked, "elsewhere", mutex);
 		write_announced(w, span_of(request->holder));
 		if (request->ttl_left_ms >= 0)
-			reply_option_number(w, OPTION_TTL, request->ttl_left_ms);
+			reply_member_number(w, MEMBER_TTL, request->ttl_left_ms);
 		if (request->is_shared)
-			reply_option(w, OPTION_MODE, "shared");
+			reply_member(w, MEMBER_MODE, "shared");
 	}
 	write_position(session, w, mutex, request->found);
 }
@@ -317,9 +327,9 @@ static void slot_begin(struct session *session, struct reply_writer *w, struct s
 {
 	session_line_begin(session, w, tag, "ITEM");
 	reply_name(w, span_of(mutex_name(mutex)));
-	reply_option_number(w, OPTION_SLOT, slot);
-	reply_option(w, OPTION_LOCKED, "true");
-	reply_option(w, OPTION_HOLDER, holder);
+	reply_member_number(w, MEMBER_SLOT, slot);
+	reply_member(w, MEMBER_LOCKED, "true");
+	reply_member(w, MEMBER_HOLDER, holder);
 }
 
 static void write_slot_here(struct session *session, struct span tag, const struct lock *lock,
@@ -346,7 +356,7 @@ static void write_slot(struct session *session, struct span tag, const struct mu
 	slot_begin(session, &w, tag, mutex, look->slot_no, look->cooling ? "none" : "elsewhere");
 	write_announced(&w, span_of(look->holder));
 	if (look->ttl_left_ms >= 0)
-		reply_option_number(&w, look->cooling ? OPTION_RESTING : OPTION_TTL,
+		reply_member_number(&w, look->cooling ? MEMBER_RESTING : MEMBER_TTL,
 				    look->ttl_left_ms);
 	session_line_end(session, &w);
 }
@@ -377,9 +387,9 @@ static void write_kept_job(struct session *session, struct reply_writer *w,
 	if (session->peer.uid != 0 && session->peer.uid != placeholder->request.credentials.uid)
 		return;
 	if (placeholder->command)
-		reply_option(w, OPTION_COMMAND, placeholder->command);
+		reply_member(w, MEMBER_COMMAND, placeholder->command);
 	if (placeholder->dir)
-		reply_option(w, OPTION_DIR, placeholder->dir);
+		reply_member(w, MEMBER_DIR, placeholder->dir);
 }
 
 void describe_waiter(struct session *session, struct reply_writer *w,
@@ -391,15 +401,15 @@ void describe_waiter(struct session *session, struct reply_writer *w,
 
 	write_client(w, &request->credentials, request->acquirer,
 		     placeholder ? placeholder->note : request->note);
-	reply_option_number(w, OPTION_WAITED, (now_us - request->queued_us) / MS_US);
-	reply_option_number(w, OPTION_PRIORITY, request->options.priority);
+	reply_member_number(w, MEMBER_WAITED, (now_us - request->queued_us) / MS_US);
+	reply_member_number(w, MEMBER_PRIORITY, request->options.priority);
 	if (request->options.shared)
-		reply_option(w, OPTION_MODE, "shared");
+		reply_member(w, MEMBER_MODE, "shared");
 	if (request_n_slots(request) > 1)
-		reply_option_number(w, OPTION_TAKE, request_n_slots(request));
+		reply_member_number(w, MEMBER_TAKE, request_n_slots(request));
 	if (!placeholder)
 		return;
-	reply_option_number(w, OPTION_AWAY, max_us(placeholder->until_us - now_us, 0) / MS_US);
+	reply_member_number(w, MEMBER_AWAY, max_us(placeholder->until_us - now_us, 0) / MS_US);
 	write_kept_job(session, w, placeholder);
 }
 
@@ -419,7 +429,7 @@ static void write_waiters_elsewhere(struct session *session, struct span tag,
 			session_line_begin(session, &w, tag, "ITEM");
 			reply_name(&w, span_of(mutex_name(mutex)));
 			write_announced(&w, i == 0 ? host.announced : host_only);
-			reply_option_number(&w, OPTION_WAITED, remote_host_waited_ms(&host, i));
+			reply_member_number(&w, MEMBER_WAITED, remote_host_waited_ms(&host, i));
 			session_line_end(session, &w);
 		}
 	}
@@ -435,7 +445,7 @@ void describe_queue(struct session *session, struct span tag, const struct mutex
 	for (; first + n <= n_waiters && n < QUEUE_ITEMS_MAX; n++) {
 		session_line_begin(session, &w, tag, "ITEM");
 		reply_name(&w, span_of(mutex_name(mutex)));
-		reply_option_number(&w, OPTION_PLACE, first + n);
+		reply_member_number(&w, MEMBER_PLACE, first + n);
 		describe_waiter(session, &w, order_at_number(mutex, first + n));
 		session_line_end(session, &w);
 	}
@@ -443,9 +453,9 @@ void describe_queue(struct session *session, struct span tag, const struct mutex
 		write_waiters_elsewhere(session, tag, mutex, span_of(hosts));
 	session_line_begin(session, &w, tag, "OK");
 	reply_number(&w, n);
-	reply_option_number(&w, OPTION_WAITERS, n_waiters);
+	reply_member_number(&w, MEMBER_WAITERS, n_waiters);
 	if (hosts)
-		reply_option_number(&w, OPTION_WAITERS_ELSEWHERE,
+		reply_member_number(&w, MEMBER_WAITERS_ELSEWHERE,
 				    elsewhere_count(span_of(hosts), 0));
 	session_line_end(session, &w);
 }
@@ -458,13 +468,13 @@ char *describe_announce(struct session *session, const char *note, bool is_renew
 	char line[PROTO_REPLY_MAX];
 
 	reply_begin(&w, line, sizeof(line), NO_TAG, "");
-	reply_option(&w, OPTION_HOST, session->server->host);
+	reply_member(&w, MEMBER_HOST, session->server->host);
 	if (session->peer.pid > 0)
-		reply_option_number(&w, OPTION_PID, session->peer.pid);
-	reply_option(&w, OPTION_USER, account_name(session->account));
+		reply_member_number(&w, MEMBER_PID, session->peer.pid);
+	reply_member(&w, MEMBER_USER, account_name(session->account));
 	if (note)
-		reply_option(&w, OPTION_NOTE, note);
-	/* The store's scripts expect this option at the end. */
-	reply_option(&w, OPTION_RENEW, is_renewed ? "yes" : "no");
+		reply_member(&w, MEMBER_NOTE, note);
+	/* The store's scripts expect this member at the end. */
+	reply_member(&w, MEMBER_RENEW, is_renewed ? "yes" : "no");
 	return xstrndup(line + 1, w.len - 1); /* without the space in front */
 }

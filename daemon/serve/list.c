@@ -284,8 +284,8 @@ static void list_family(struct list *list, const struct section *section)
 	    !server_allows(section, session))
 		return;
 	item_begin(list, &w, section->name);
-	reply_option(&w, OPTION_FAMILY, "yes");
-	reply_option_number(&w, OPTION_MEMBERS,
+	reply_member(&w, MEMBER_FAMILY, "yes");
+	reply_member_number(&w, MEMBER_MEMBERS,
 			    ((const struct section_access *)section->access)->gauges.n_members);
 	session_line_end(session, &w);
 }

@@ -172,6 +172,6 @@ void command_log(struct session *session, const struct request *request)
 	session_line_begin(session, &w, request->tag, "OK");
 	reply_number(&w, n);
 	if (entry)
-		reply_option_number(&w, OPTION_BEFORE, (int64_t)entry->id);
+		reply_member_number(&w, MEMBER_BEFORE, (int64_t)entry->id);
 	session_line_end(session, &w);
 }

@@ -64,11 +64,11 @@ void user_daemon_greet(const struct server *server, struct reply_writer *w)
 		n_new++;
 	if (!user->are_conf_warnings_shown)
 		n_new += server->conf->n_warnings;
-	reply_option(w, OPTION_CONFIG_ID, user->config_id);
+	reply_member(w, MEMBER_CONFIG_ID, user->config_id);
 	if (n_new > 0)
-		reply_option_number(w, OPTION_WARNINGS, (int64_t)n_new);
+		reply_member_number(w, MEMBER_WARNINGS, (int64_t)n_new);
 	if (user->config_path)
-		reply_option(w, OPTION_CONFIG, user->config_path);
+		reply_member(w, MEMBER_CONFIG, user->config_path);
 }
 
 /* ------------------------------------------------------------------ DAEMON */

@@ -214,11 +214,11 @@ static void verb_hello(struct session *session, const struct request *request)
 		return;
 	session_line_begin(session, &w, request->tag, "OK");
 	reply_word(&w, "redmutexd");
-	reply_option(&w, OPTION_VERSION, PACKAGE_VERSION);
-	reply_option_number(&w, OPTION_PROTOCOL, PROTO_VERSION);
-	reply_option_number(&w, OPTION_PID, getpid());
+	reply_member(&w, MEMBER_VERSION, PACKAGE_VERSION);
+	reply_member_number(&w, MEMBER_PROTOCOL, PROTO_VERSION);
+	reply_member_number(&w, MEMBER_PID, getpid());
 	if (proof_fd >= 0)
-		reply_option(&w, OPTION_RESUME, "yes");
+		reply_member(&w, MEMBER_RESUME, "yes");
 	user_daemon_greet(session->server, &w);
 	session_line_end(session, &w);
 	if (proof_fd >= 0)
@@ -634,7 +634,7 @@ static void verb_dequeue(struct session *session, const struct request *request)
 		return;
 	}
 	session_line_begin(session, &w, request->tag, "OK");
-	reply_option_number(&w, OPTION_PLACE, request->place);
+	reply_member_number(&w, MEMBER_PLACE, request->place);
 	describe_waiter(session, &w, waiter);
 	session_line_end(session, &w);
 	if (session->peer.pid > 0)
@@ -662,7 +662,7 @@ static void verb_slots(struct session *session, const struct request *request)
 		return;
 	}
 	session_line_begin(session, &w, request->tag, "OK");
-	reply_option_number(&w, OPTION_SLOTS, n_slots);
+	reply_member_number(&w, MEMBER_SLOTS, n_slots);
 	session_line_end(session, &w);
 }
 

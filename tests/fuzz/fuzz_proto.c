@@ -80,10 +80,10 @@ static bool write_again(const struct reply *reply, struct reply_writer *w, char 
 	reply_begin(w, out, size, reply->tag, kinds[reply->kind]);
 	for (unsigned i = 0; i < reply->n_words; i++)
 		reply_span(w, reply->words[i]);
-	for (unsigned i = 0; i < reply->n_options; i++) {
-		if (percent_decode(reply->options[i].value, value, sizeof(value)) < 0)
+	for (unsigned i = 0; i < reply->n_members; i++) {
+		if (percent_decode(reply->members[i].value, value, sizeof(value)) < 0)
 			return false;
-		reply_option(w, reply->options[i].option, value);
+		reply_member(w, reply->members[i].member, value);
 	}
 	return true;
 }
@@ -98,7 +98,7 @@ static void try_reply(struct span line)
 	if (!reply_parse(line, &reply))
 		return;
 	CHECK(inside(reply.tag, line));
-	CHECK(reply.n_words <= REPLY_WORDS_MAX && reply.n_options <= REPLY_OPTIONS_MAX);
+	CHECK(reply.n_words <= REPLY_WORDS_MAX && reply.n_members <= REPLY_MEMBERS_MAX);
 	if (reply.kind == REPLY_ERR) {
 		CHECK(reply.code.len > 0 && inside(reply.code, line) && inside(reply.text, line));
 		CHECK(reply.error > PROTO_OK && reply.error < N_PROTO_ERRORS);
@@ -115,11 +115,11 @@ static void try_reply(struct span line)
 	CHECK(reply_parse(written, &again));
 	CHECK(again.kind == reply.kind && again.error == reply.error);
 	CHECK(same(again.tag, reply.tag));
-	CHECK(again.n_words == reply.n_words && again.n_options == reply.n_options);
+	CHECK(again.n_words == reply.n_words && again.n_members == reply.n_members);
 	for (unsigned i = 0; i < reply.n_words; i++)
 		CHECK(same(again.words[i], reply.words[i]));
-	for (unsigned i = 0; i < reply.n_options; i++)
-		CHECK(again.options[i].option == reply.options[i].option);
+	for (unsigned i = 0; i < reply.n_members; i++)
+		CHECK(again.members[i].member == reply.members[i].member);
 }
 
 /* Reads all lines, as daemons and clients do. */

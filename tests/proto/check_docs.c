@@ -66,6 +66,14 @@ START_TEST(every_option_is_named)
 	}
 END_TEST
 
+START_TEST(every_member_is_named)
+	{
+		for (int member = 0; member < N_MEMBERS; member++)
+			ck_assert_msg(names(protocol_md, "`%s=", member_word(member)),
+				      "PROTOCOL.md: %s", member_word(member));
+	}
+END_TEST
+
 START_TEST(every_error_code_is_named)
 	{
 		for (int error = PROTO_OK + 1; error < N_PROTO_ERRORS; error++)
@@ -156,6 +164,7 @@ int main(void)
 	tcase_add_checked_fixture(words, read_documents, NULL);
 	tcase_add_test(words, every_verb_is_named);
 	tcase_add_test(words, every_option_is_named);
+	tcase_add_test(words, every_member_is_named);
 	tcase_add_test(words, every_error_code_is_named);
 	tcase_add_test(words, no_verb_is_named_that_is_none);
 	suite_add_tcase(suite, words);

@@ -300,6 +300,15 @@ START_TEST(options_are_found_to_the_letter)
 	}
 END_TEST
 
+START_TEST(members_are_found_and_are_not_options)
+	{
+		for (int member = 0; member < N_MEMBERS; member++)
+			ck_assert_int_eq(member_find(span_of(member_word(member))), member);
+		ck_assert_int_eq(member_find(S("wait")), -1);
+		ck_assert_int_eq(option_find(S("fence")), -1);
+	}
+END_TEST
+
 START_TEST(error_codes_are_found_and_say_something)
 	{
 		for (int error = PROTO_OK + 1; error < N_PROTO_ERRORS; error++) {
@@ -342,6 +351,7 @@ int main(void)
 
 	tcase_add_test(tables, verbs_are_found_in_any_case);
 	tcase_add_test(tables, options_are_found_to_the_letter);
+	tcase_add_test(tables, members_are_found_and_are_not_options);
 	tcase_add_test(tables, error_codes_are_found_and_say_something);
 	suite_add_tcase(suite, tables);
 	return suite_run(suite);

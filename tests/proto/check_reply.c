@@ -32,8 +32,8 @@ START_TEST(a_line_is_written_word_by_word)
 
 		reply_begin(&w, out, sizeof(out), S("t-1"), "OK");
 		reply_word(&w, LOCK_MIXED);
-		reply_option_number(&w, OPTION_TTL, 29698);
-		reply_option_number(&w, OPTION_FENCE, INT64_MAX);
+		reply_member_number(&w, MEMBER_TTL, 29698);
+		reply_member_number(&w, MEMBER_FENCE, INT64_MAX);
 		assert_line(&w, "@t-1 OK " LOCK_MIXED " ttl=29698 fence=9223372036854775807");
 
 		reply_begin(&w, out, sizeof(out), NO_TAG, "EVENT");
@@ -49,8 +49,8 @@ START_TEST(a_line_is_written_word_by_word)
 		assert_line(&w, "ITEM drift -9223372036854775808");
 
 		reply_begin(&w, out, sizeof(out), NO_TAG, "OK");
-		reply_option(&w, OPTION_NOTE, "a b%\n\xc3\xa9=");
-		reply_option(&w, OPTION_COMM, "");
+		reply_member(&w, MEMBER_NOTE, "a b%\n\xc3\xa9=");
+		reply_member(&w, MEMBER_COMM, "");
 		assert_line(&w, "OK note=a%20b%25%0A%C3%A9= comm=");
 	}
 END_TEST
@@ -107,8 +107,8 @@ START_TEST(a_line_too_long_is_cut_at_a_word)
 			reply_begin(&w, out, size, S("t"), "OK");
 			reply_word(&w, "one");
 			reply_number(&w, 22);
-			reply_option(&w, OPTION_NOTE, "x y");
-			reply_option_number(&w, OPTION_TTL, 10);
+			reply_member(&w, MEMBER_NOTE, "x y");
+			reply_member_number(&w, MEMBER_TTL, 10);
 			len = reply_end(&w);
 
 			for (size_t i = 0; i < sizeof(prefixes) / sizeof(*prefixes); i++)
@@ -166,19 +166,19 @@ START_TEST(the_longest_answer_fits_into_a_line)
 		for (int i = 0; i < PROTO_NAME_MAX; i++)
 			strcpy(name + 3 * i, "%20");
 		reply_word(&w, name);
-		for (int option = N_OPTIONS - REPLY_OPTIONS_MAX; option < N_OPTIONS; option++) {
-			if (option == OPTION_NOTE || option == OPTION_HOST || option == OPTION_USER)
-				reply_option(&w, option, text);
-			else if (option == OPTION_COMM) /* the kernel keeps 15 bytes of it */
-				reply_option(&w, option, text + PROTO_NOTE_MAX - 15);
+		for (int member = N_MEMBERS - REPLY_MEMBERS_MAX; member < N_MEMBERS; member++) {
+			if (member == MEMBER_NOTE || member == MEMBER_HOST || member == MEMBER_USER)
+				reply_member(&w, member, text);
+			else if (member == MEMBER_COMM) /* the kernel keeps 15 bytes of it */
+				reply_member(&w, member, text + PROTO_NOTE_MAX - 15);
 			else
-				reply_option_number(&w, option, INT64_MAX);
+				reply_member_number(&w, member, INT64_MAX);
 		}
 		ck_assert(!w.overflow);
 		bytes = (struct span){out, reply_end(&w)};
 		ck_assert_int_eq(line_next(&bytes, PROTO_REPLY_MAX, &line), LINE_READY);
 		ck_assert(reply_parse(line, &reply));
-		ck_assert_uint_eq(reply.n_options, REPLY_OPTIONS_MAX);
+		ck_assert_uint_eq(reply.n_members, REPLY_MEMBERS_MAX);
 	}
 END_TEST
 
@@ -192,9 +192,9 @@ START_TEST(a_written_reply_parses_back)
 
 		reply_begin(&w, out, sizeof(out), S("t"), "OK");
 		reply_word(&w, LOCK_LOWER);
-		reply_option_number(&w, OPTION_TTL, 29698);
-		reply_option(&w, OPTION_NOTE, "a=b c%");
-		reply_option(&w, OPTION_HOLDER, "here");
+		reply_member_number(&w, MEMBER_TTL, 29698);
+		reply_member(&w, MEMBER_NOTE, "a=b c%");
+		reply_member(&w, MEMBER_HOLDER, "here");
 		bytes = (struct span){out, reply_end(&w)};
 		ck_assert_int_eq(line_next(&bytes, PROTO_REPLY_MAX, &line), LINE_READY);
 
@@ -205,17 +205,17 @@ START_TEST(a_written_reply_parses_back)
 		ck_assert_span(reply.tag, "t");
 		ck_assert_uint_eq(reply.n_words, 1);
 		ck_assert_span(reply.words[0], LOCK_LOWER);
-		ck_assert_uint_eq(reply.n_options, 3);
-		ck_assert_span(reply_find(&reply, OPTION_HOLDER), "here");
-		value = reply_find(&reply, OPTION_NOTE);
+		ck_assert_uint_eq(reply.n_members, 3);
+		ck_assert_span(reply_find(&reply, MEMBER_HOLDER), "here");
+		value = reply_find(&reply, MEMBER_NOTE);
 		ck_assert_int_ge(percent_decode(value, note, sizeof(note)), 0);
 		ck_assert_str_eq(note, "a=b c%");
-		ck_assert(reply_find_number(&reply, OPTION_TTL, &number));
+		ck_assert(reply_find_number(&reply, MEMBER_TTL, &number));
 		ck_assert_int_eq(number, 29698);
-		ck_assert(!reply_find_number(&reply, OPTION_FENCE, &number));
-		ck_assert(!reply_find_number(&reply, OPTION_HOLDER, &number));
+		ck_assert(!reply_find_number(&reply, MEMBER_FENCE, &number));
+		ck_assert(!reply_find_number(&reply, MEMBER_HOLDER, &number));
 		ck_assert_int_eq(number, 29698);
-		ck_assert_uint_eq(reply_find(&reply, OPTION_FENCE).len, 0);
+		ck_assert_uint_eq(reply_find(&reply, MEMBER_FENCE).len, 0);
 	}
 END_TEST
 
@@ -230,7 +230,7 @@ START_TEST(an_error_is_read)
 		ck_assert_span(reply.code, "unavailable");
 		ck_assert_span(reply.text, "backup: a=b, no route");
 		ck_assert_uint_eq(reply.n_words, 0);
-		ck_assert_uint_eq(reply.n_options, 0);
+		ck_assert_uint_eq(reply.n_members, 0);
 
 		ck_assert(reply_parse(S("ERR on_fire the house burns"), &reply));
 		ck_assert_int_eq(reply.error, PROTO_E_INTERNAL);
@@ -248,7 +248,7 @@ END_TEST
 static const struct {
 	struct span line;
 	int kind; /* -1: none of ours */
-	unsigned n_words, n_options;
+	unsigned n_words, n_members;
 } readable[] = {
 	{S("OK"), REPLY_OK, 0, 0},
 	{S("@a OK"), REPLY_OK, 0, 0},
@@ -257,10 +257,10 @@ static const struct {
 	{S("OK ttl=1 colour=red ttl_in_years=1"), REPLY_OK, 0, 1}, /* unknown: kept out */
 	{S("OK " LOCK_LOWER " ttl=1"), REPLY_OK, 1, 1},
 	{S("OK " LOCK_MIXED), REPLY_OK, 1, 0},
-	{S("OK TTL=1 =x a-b=c"), REPLY_OK, 3, 0}, /* these don't look like options */
+	{S("OK TTL=1 =x a-b=c"), REPLY_OK, 3, 0}, /* these don't look like members */
 	{S("OK 1 2 3 4 5 6 7 8"), REPLY_OK, 8, 0},
 	{S("OK 1 2 3 4 5 6 7 8 9"), -1, 0, 0},
-	{S("OK" TTL_8 TTL_8 TTL_8 TTL_8), REPLY_OK, 0, REPLY_OPTIONS_MAX},
+	{S("OK" TTL_8 TTL_8 TTL_8 TTL_8), REPLY_OK, 0, REPLY_MEMBERS_MAX},
 	{S("OK ttl=1" TTL_8 TTL_8 TTL_8 TTL_8), -1, 0, 0},
 	{S("@1 ITEM order-* family=yes members=3"), REPLY_ITEM, 1, 2},
 	{S("ITEM grants 17"), REPLY_ITEM, 2, 0},
@@ -283,7 +283,7 @@ static const struct {
 	{S("OK a\0b"), -1, 0, 0},
 };
 
-START_TEST(a_reply_is_split_into_words_and_options)
+START_TEST(a_reply_is_split_into_words_and_members)
 	{
 		struct reply reply;
 
@@ -296,7 +296,7 @@ START_TEST(a_reply_is_split_into_words_and_options)
 		ck_assert_msg(reply_parse(readable[_i].line, &reply), "%s", readable[_i].line.at);
 		ck_assert_int_eq((int)reply.kind, readable[_i].kind);
 		ck_assert_uint_eq(reply.n_words, readable[_i].n_words);
-		ck_assert_uint_eq(reply.n_options, readable[_i].n_options);
+		ck_assert_uint_eq(reply.n_members, readable[_i].n_members);
 	}
 END_TEST
 
@@ -309,9 +309,9 @@ START_TEST(a_set_of_slots_is_written_and_read)
 
 		for (size_t i = 0; i < sizeof(masks) / sizeof(*masks); i++) {
 			reply_begin(&w, line, sizeof(line), span_of(NULL), "OK");
-			reply_option_slots(&w, OPTION_SLOT_LIST, masks[i]);
+			reply_member_slots(&w, MEMBER_SLOT_LIST, masks[i]);
 			ck_assert(reply_parse((struct span){line, reply_end(&w) - 1}, &reply));
-			ck_assert_uint_eq(reply_find_slots(&reply, OPTION_SLOT_LIST), masks[i]);
+			ck_assert_uint_eq(reply_find_slots(&reply, MEMBER_SLOT_LIST), masks[i]);
 		}
 	}
 END_TEST
@@ -329,7 +329,7 @@ START_TEST(a_malformed_set_of_slots_is_empty)
 
 		for (size_t i = 0; i < sizeof(lines) / sizeof(*lines); i++) {
 			ck_assert(reply_parse(span_of(lines[i]), &reply));
-			ck_assert_uint_eq(reply_find_slots(&reply, OPTION_SLOT_LIST), 0);
+			ck_assert_uint_eq(reply_find_slots(&reply, MEMBER_SLOT_LIST), 0);
 		}
 	}
 END_TEST
@@ -353,7 +353,7 @@ int main(void)
 	tcase_add_test(reading, an_error_is_read);
 	tcase_add_test(reading, a_set_of_slots_is_written_and_read);
 	tcase_add_test(reading, a_malformed_set_of_slots_is_empty);
-	tcase_add_loop_test(reading, a_reply_is_split_into_words_and_options, 0,
+	tcase_add_loop_test(reading, a_reply_is_split_into_words_and_members, 0,
 			    sizeof(readable) / sizeof(*readable));
 	suite_add_tcase(suite, reading);
 	return suite_run(suite);

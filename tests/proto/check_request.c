@@ -490,7 +490,7 @@ static const struct request unwritable[] = {
 	{.verb = VERB_PING, .tag = S(THIRTY_TWO "m")},
 	{.verb = VERB_PING, .given = GIVEN(TTL), .options.ttl_ms = 10},
 	{.verb = VERB_HELLO, .given = GIVEN(PROTOCOL), .protocol = -1},
-	{.verb = VERB_HELLO, .given = GIVEN(PID)},
+	{.verb = VERB_HELLO, .given = GIVEN(WAIT)},
 	{.verb = VERB_ACQUIRE},
 	{.verb = VERB_ACQUIRE, .name = S("a\xff")},
 	{.verb = VERB_ACQUIRE, .name = S("a\nQUIT")},

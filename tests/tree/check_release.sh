@@ -15,7 +15,7 @@ directory=$(mktemp -d)
 trap 'rm -rf "$directory"' EXIT
 cd "$directory"
 for file in client/python/redmutex/_version.py NEWS.md debian/changelog \
-	proto/PROTOCOL.md proto/verbs.def proto/options.def proto/errors.def client/local.mk client/lib/libredmutex.sym client/lib/redmutex.h client/lib/calls.c \
+	proto/PROTOCOL.md proto/verbs.def proto/options.def proto/members.def proto/errors.def client/local.mk client/lib/libredmutex.sym client/lib/redmutex.h client/lib/calls.c \
 	scripts/release scripts/common.sh; do
 	mkdir -p "$(dirname "$file")"
 	cp "$srcdir/$file" "$file"
