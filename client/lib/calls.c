@@ -189,10 +189,10 @@ int redmutex_acquire_async(redmutex_t *rm, const char *name,
 	return START(.verb = VERB_ACQUIRE, .name = name, .acquire = options);
 }
 
-int redmutex_release_async(redmutex_t *rm, const char *name, const char *lock, redmutex_done_fn *fn,
-			   void *arg, uint64_t *id)
+int redmutex_release_async(redmutex_t *rm, const char *name, const char *token,
+			   redmutex_done_fn *fn, void *arg, uint64_t *id)
 {
-	return START(.verb = VERB_RELEASE, .name = name, .lock = lock);
+	return START(.verb = VERB_RELEASE, .name = name, .token = token);
 }
 
 int redmutex_exists_async(redmutex_t *rm, const char *name, redmutex_done_fn *fn, void *arg,
@@ -207,10 +207,10 @@ int redmutex_wait_async(redmutex_t *rm, const char *name, int64_t wait_ms, redmu
 	return START(.verb = VERB_WAIT, .name = name, .options.wait_ms = wait_ms);
 }
 
-int redmutex_extend_async(redmutex_t *rm, const char *name, const char *lock, int64_t ttl_ms,
+int redmutex_extend_async(redmutex_t *rm, const char *name, const char *token, int64_t ttl_ms,
 			  redmutex_done_fn *fn, void *arg, uint64_t *id)
 {
-	return START(.verb = VERB_EXTEND, .name = name, .lock = lock, .options.ttl_ms = ttl_ms);
+	return START(.verb = VERB_EXTEND, .name = name, .token = token, .options.ttl_ms = ttl_ms);
 }
 
 int redmutex_info_async(redmutex_t *rm, const char *name, redmutex_done_fn *fn, void *arg,
@@ -242,9 +242,9 @@ int redmutex_stats_async(redmutex_t *rm, redmutex_stat_fn *item, redmutex_done_f
 	return START(.verb = VERB_STATS, .stat_item = item);
 }
 
-int redmutex_release_nowait(redmutex_t *rm, const char *name, const char *lock)
+int redmutex_release_nowait(redmutex_t *rm, const char *name, const char *token)
 {
-	return ASK(rm, NULL, .verb = VERB_RELEASE, .name = name, .lock = lock, .is_nowait = true);
+	return ASK(rm, NULL, .verb = VERB_RELEASE, .name = name, .token = token, .is_nowait = true);
 }
 
 int redmutex_interrupt_one(redmutex_t *rm, int *interrupt)
@@ -291,12 +291,12 @@ int redmutex_acquire(redmutex_t *rm, const char *name,
 	return error;
 }
 
-int redmutex_release(redmutex_t *rm, const char *name, const char *lock)
+int redmutex_release(redmutex_t *rm, const char *name, const char *token)
 {
-	return redmutex_release_with(rm, name, lock, NULL);
+	return redmutex_release_with(rm, name, token, NULL);
 }
 
-int redmutex_release_with(redmutex_t *rm, const char *name, const char *lock,
+int redmutex_release_with(redmutex_t *rm, const char *name, const char *token,
 			  const struct redmutex_release_options *given)
 {
 	struct redmutex_release_options options = REDMUTEX_RELEASE_OPTIONS_INIT;
@@ -305,7 +305,7 @@ int redmutex_release_with(redmutex_t *rm, const char *name, const char *lock,
 					   rm_size_upto(struct redmutex_release_options, no_rest)))
 		return rm_invalid(rm,
 				  "options must be initialized with REDMUTEX_RELEASE_OPTIONS_INIT");
-	return ASK_FOR_ERROR(rm, .verb = VERB_RELEASE, .name = name, .lock = lock,
+	return ASK_FOR_ERROR(rm, .verb = VERB_RELEASE, .name = name, .token = token,
 			     .no_rest = options.no_rest != 0);
 }
 
@@ -325,11 +325,11 @@ int redmutex_wait(redmutex_t *rm, const char *name, int64_t wait_ms)
 	return ASK_FOR_ERROR(rm, .verb = VERB_WAIT, .name = name, .options.wait_ms = wait_ms);
 }
 
-int redmutex_extend(redmutex_t *rm, const char *name, const char *lock, int64_t ttl_ms,
+int redmutex_extend(redmutex_t *rm, const char *name, const char *token, int64_t ttl_ms,
 		    int64_t *left_ms)
 {
 	struct rm_wait wait = {.done = false};
-	int error = ASK(rm, &wait, .verb = VERB_EXTEND, .name = name, .lock = lock,
+	int error = ASK(rm, &wait, .verb = VERB_EXTEND, .name = name, .token = token,
 			.options.ttl_ms = ttl_ms);
 
 	if (error == 0 && left_ms != NULL)
@@ -497,7 +497,7 @@ int redmutex_ping(redmutex_t *rm)
 struct held {
 	struct redmutex *rm;
 	const char *name;
-	const char *lock;
+	const char *token;
 	int error; /* set by its release */
 };
 
@@ -505,7 +505,7 @@ static void give_back(void *arg)
 {
 	struct held *held = arg;
 
-	held->error = redmutex_release(held->rm, held->name, held->lock);
+	held->error = redmutex_release(held->rm, held->name, held->token);
 }
 
 int redmutex_synchronize(redmutex_t *rm, const char *name,

@@ -57,7 +57,7 @@ struct rm_lease {
 	LIST_ENTRY(rm_lease) entry; /* in its bucket of rm->leases */
 	TAILQ_ENTRY(rm_lease) turn; /* held: in rm->held, by due_us; lost: in rm->lost, by age */
 	char name[REDMUTEX_NAME_SIZE];
-	char lock[REDMUTEX_LOCK_SIZE];
+	char token[REDMUTEX_LOCK_SIZE];
 	char reason[16]; /* why the lock was lost; "": it is held */
 	void *data;	 /* redmutex_acquire_options.data */
 	int64_t fence;
@@ -94,16 +94,16 @@ struct rm_wait {
 struct rm_ask {
 	enum verb verb;
 	const char *name;
-	const char *lock;			 /* a token; INFO: NULL for the whole mutex */
-	const char *pattern;			 /* LIST; NULL: all */
-	const char *target;			 /* CANCEL: a tag */
-	int64_t slot;				 /* BREAK; 0: all */
-	bool no_rest;				 /* RELEASE */
-	int64_t place;				 /* QUEUE: the first place to list */
-	bool all_hosts;				 /* LIST, QUEUE */
-	int64_t before;				 /* LOG */
-	int64_t n_slots;			 /* SLOTS */
-	struct redmutex_acquire_options options; /* EXTEND: ttl_ms; WAIT: wait_ms */
+	const char *token;				/* INFO: NULL for the whole mutex */
+	const char *pattern;				/* LIST; NULL: all */
+	const char *target;				/* CANCEL: a tag */
+	int64_t slot;					/* BREAK; 0: all */
+	bool no_rest;					/* RELEASE */
+	int64_t place;					/* QUEUE: the first place to list */
+	bool all_hosts;					/* LIST, QUEUE */
+	int64_t before;					/* LOG */
+	int64_t n_slots;				/* SLOTS */
+	struct redmutex_acquire_options options;	/* EXTEND: ttl_ms; WAIT: wait_ms */
 	const struct redmutex_acquire_options *acquire; /* ACQUIRE; NULL: defaults */
 
 	/* At most one of these gets the outcome. */
@@ -141,7 +141,7 @@ struct rm_call {
 	int64_t due_us;		/* sent: if no reply has come by then, the call times out */
 	struct rm_lease *lease; /* ACQUIRE: allocated for the lock, so that a grant can't fail */
 	char name[REDMUTEX_NAME_SIZE + 1];
-	char lock[REDMUTEX_NAME_SIZE + 1]; /* may be malformed; LIST: the pattern */
+	char token[REDMUTEX_NAME_SIZE + 1]; /* may be malformed; LIST: the pattern */
 	char note[PROTO_NOTE_MAX + 1];
 };
 
@@ -416,25 +416,25 @@ void rm_calls_lost(struct redmutex *rm, int error, const char *text);
 void rm_lease_granted(struct redmutex *rm, struct rm_call *call, const struct redmutex_lock *lock,
 		      bool resumable);
 /* rm_lease_resumed - note that RESUME has succeeded. rm_lease_answered() follows. */
-void rm_lease_resumed(struct redmutex *rm, const char *lock, bool resumable);
+void rm_lease_resumed(struct redmutex *rm, const char *token, bool resumable);
 /* rm_lease_is_absent - true if the lock has outlived its daemon, and is not resumed yet. */
-bool rm_lease_is_absent(struct redmutex *rm, const char *lock);
+bool rm_lease_is_absent(struct redmutex *rm, const char *token);
 /*
  * rm_lease_abandon - give up an absent lock that no daemon could be asked to release
  *
  * The next daemon releases it when its proof is closed. Return: true if its lease has lasted.
  */
-bool rm_lease_abandon(struct redmutex *rm, const char *lock);
+bool rm_lease_abandon(struct redmutex *rm, const char *token);
 /* rm_lease_extended - note the new lease after an EXTEND. */
 void rm_lease_extended(struct redmutex *rm, const struct rm_call *call, int64_t ttl_ms);
 /* rm_lease_loss - why a lock was lost. Return: NULL: the connection does not know of a loss */
-const char *rm_lease_loss(struct redmutex *rm, const char *lock);
+const char *rm_lease_loss(struct redmutex *rm, const char *token);
 /* rm_lease_releasing - note that a RELEASE was started. */
-void rm_lease_releasing(struct redmutex *rm, const char *lock);
+void rm_lease_releasing(struct redmutex *rm, const char *token);
 /* rm_lease_released - note the outcome of a RELEASE. */
-void rm_lease_released(struct redmutex *rm, const char *lock, int error);
+void rm_lease_released(struct redmutex *rm, const char *token, int error);
 /* rm_lease_is_bound - does this lock end with the connection? */
-bool rm_lease_is_bound(struct redmutex *rm, const char *lock);
+bool rm_lease_is_bound(struct redmutex *rm, const char *token);
 /* rm_lease_answered - note the result of a RESUME, or of an INFO of one lock. Calls back. */
 void rm_lease_answered(struct redmutex *rm, const struct rm_call *call,
 		       const struct redmutex_result *result);

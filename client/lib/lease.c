@@ -32,22 +32,22 @@ enum {
 /* ---- the leases of a connection ---- */
 
 /* Tokens are random: a few of their characters are a good hash. */
-static struct rm_lease_list *bucket(struct redmutex *rm, const char *lock)
+static struct rm_lease_list *bucket(struct redmutex *rm, const char *token)
 {
-	unsigned hash = (unsigned char)lock[0];
+	unsigned hash = (unsigned char)token[0];
 
 	if (hash != '\0')
-		hash = hash * 31 + (unsigned char)lock[1];
+		hash = hash * 31 + (unsigned char)token[1];
 	return &rm->leases[hash % RM_BUCKETS];
 }
 
 /* Finds a lock that is held or lost. */
-static struct rm_lease *find(struct redmutex *rm, const char *lock)
+static struct rm_lease *find(struct redmutex *rm, const char *token)
 {
 	struct rm_lease *lease;
 
-	LIST_FOREACH (lease, bucket(rm, lock), entry)
-		if (strcmp(lease->lock, lock) == 0)
+	LIST_FOREACH (lease, bucket(rm, token), entry)
+		if (strcmp(lease->token, token) == 0)
 			return lease;
 	return NULL;
 }
@@ -57,9 +57,9 @@ static bool is_lost(const struct rm_lease *lease)
 	return lease->reason[0] != '\0';
 }
 
-static struct rm_lease *find_held(struct redmutex *rm, const char *lock)
+static struct rm_lease *find_held(struct redmutex *rm, const char *token)
 {
-	struct rm_lease *lease = find(rm, lock);
+	struct rm_lease *lease = find(rm, token);
 
 	return lease != NULL && is_lost(lease) ? NULL : lease;
 }
@@ -140,13 +140,13 @@ void rm_lease_granted(struct redmutex *rm, struct rm_call *call, const struct re
 		forget(rm, old);
 	call->lease = NULL;
 	strcpy(lease->name, call->name);
-	strcpy(lease->lock, lock->lock);
+	strcpy(lease->token, lock->lock);
 	lease->data = call->ask.options.data;
 	lease->bound = call->ask.options.owner == REDMUTEX_OWNER_CONNECTION;
 	lease->resumable = resumable;
 	lease->fence = lock->fence;
 	lease->ttl_us = lock->ttl_ms * 1000;
-	LIST_INSERT_HEAD(bucket(rm, lease->lock), lease, entry);
+	LIST_INSERT_HEAD(bucket(rm, lease->token), lease, entry);
 	if (now_us - call->sent_us <= lease->ttl_us / 16) {
 		prolong(rm, lease, call->sent_us + lease->ttl_us);
 	} else {
@@ -172,7 +172,7 @@ static int64_t earliest_end_us(const struct rm_lease *lease, int64_t sent_us, in
 
 void rm_lease_extended(struct redmutex *rm, const struct rm_call *call, int64_t ttl_ms)
 {
-	struct rm_lease *lease = find_held(rm, call->lock);
+	struct rm_lease *lease = find_held(rm, call->token);
 	const bool may_shorten = call->ask.options.ttl_ms != 0;
 
 	if (lease == NULL || lease->releasing)
@@ -184,16 +184,16 @@ void rm_lease_extended(struct redmutex *rm, const struct rm_call *call, int64_t 
 			    : earliest_end_us(lease, call->sent_us, ttl_ms));
 }
 
-const char *rm_lease_loss(struct redmutex *rm, const char *lock)
+const char *rm_lease_loss(struct redmutex *rm, const char *token)
 {
-	const struct rm_lease *lease = find(rm, lock);
+	const struct rm_lease *lease = find(rm, token);
 
 	return lease != NULL && is_lost(lease) ? lease->reason : NULL;
 }
 
-void rm_lease_releasing(struct redmutex *rm, const char *lock)
+void rm_lease_releasing(struct redmutex *rm, const char *token)
 {
-	struct rm_lease *lease = find_held(rm, lock);
+	struct rm_lease *lease = find_held(rm, token);
 
 	if (lease == NULL)
 		return;
@@ -202,9 +202,9 @@ void rm_lease_releasing(struct redmutex *rm, const char *lock)
 }
 
 /* Forgets the lock, unless the daemon has refused the RELEASE: then the lock is still held. */
-void rm_lease_released(struct redmutex *rm, const char *lock, int error)
+void rm_lease_released(struct redmutex *rm, const char *token, int error)
 {
-	struct rm_lease *lease = find_held(rm, lock);
+	struct rm_lease *lease = find_held(rm, token);
 
 	if (lease == NULL)
 		return;
@@ -217,23 +217,23 @@ void rm_lease_released(struct redmutex *rm, const char *lock, int error)
 	}
 }
 
-bool rm_lease_is_bound(struct redmutex *rm, const char *lock)
+bool rm_lease_is_bound(struct redmutex *rm, const char *token)
 {
-	const struct rm_lease *lease = find(rm, lock);
+	const struct rm_lease *lease = find(rm, token);
 
 	return lease != NULL && lease->bound && !lease->absent;
 }
 
-bool rm_lease_is_absent(struct redmutex *rm, const char *lock)
+bool rm_lease_is_absent(struct redmutex *rm, const char *token)
 {
-	const struct rm_lease *lease = find(rm, lock);
+	const struct rm_lease *lease = find(rm, token);
 
 	return lease != NULL && lease->absent;
 }
 
-bool rm_lease_abandon(struct redmutex *rm, const char *lock)
+bool rm_lease_abandon(struct redmutex *rm, const char *token)
 {
-	struct rm_lease *lease = find(rm, lock);
+	struct rm_lease *lease = find(rm, token);
 	bool has_lasted;
 
 	if (lease == NULL || !lease->absent)
@@ -243,9 +243,9 @@ bool rm_lease_abandon(struct redmutex *rm, const char *lock)
 	return has_lasted;
 }
 
-void rm_lease_resumed(struct redmutex *rm, const char *lock, bool resumable)
+void rm_lease_resumed(struct redmutex *rm, const char *token, bool resumable)
 {
-	struct rm_lease *lease = find_held(rm, lock);
+	struct rm_lease *lease = find_held(rm, token);
 
 	if (lease == NULL)
 		return;
@@ -259,7 +259,7 @@ void rm_lease_resumed(struct redmutex *rm, const char *lock, bool resumable)
 static void tell(struct redmutex *rm, const struct rm_lease *given, int64_t left_ms)
 {
 	const struct rm_lease lease = *given;
-	struct redmutex_event event = {sizeof(event), lease.name, lease.lock,
+	struct redmutex_event event = {sizeof(event), lease.name, lease.token,
 				       lease.reason,  left_ms,	  lease.data};
 	redmutex_event_fn *fn = is_lost(&lease) ? rm->on_lost : rm->on_expiring;
 	void *arg = is_lost(&lease) ? rm->on_lost_arg : rm->on_expiring_arg;
@@ -287,7 +287,8 @@ static void lose(struct redmutex *rm, struct rm_lease *lease, const char *reason
 /* Treats a lock as lost. The daemon may still renew it, so it is released. Calls back. */
 static void expire(struct redmutex *rm, struct rm_lease *lease)
 {
-	const struct rm_ask ask = {.verb = VERB_RELEASE, .name = lease->name, .lock = lease->lock};
+	const struct rm_ask ask = {
+		.verb = VERB_RELEASE, .name = lease->name, .token = lease->token};
 
 	if (rm_start(rm, &ask, NULL) == 0)
 		rm_flush(rm);
@@ -336,7 +337,7 @@ void rm_leases_lost(struct redmutex *rm)
 	}
 	while ((lease = LIST_FIRST(&gone)) != NULL) {
 		LIST_REMOVE(lease, entry);
-		LIST_INSERT_HEAD(bucket(rm, lease->lock), lease, entry);
+		LIST_INSERT_HEAD(bucket(rm, lease->token), lease, entry);
 		lose(rm, lease, "disconnected");
 	}
 }
@@ -383,7 +384,7 @@ static bool is_about(const struct redmutex *rm, const struct redmutex_info *info
 void rm_lease_answered(struct redmutex *rm, const struct rm_call *call,
 		       const struct redmutex_result *result)
 {
-	struct rm_lease *lease = find_held(rm, call->lock);
+	struct rm_lease *lease = find_held(rm, call->token);
 	const int64_t sent_us = call->sent_us;
 	const struct redmutex_info *info = result->info;
 	const int64_t now_us = redmutex_now_us();
@@ -431,7 +432,7 @@ static struct rm_call *query(struct redmutex *rm, struct rm_lease *lease)
 {
 	const struct rm_ask ask = {.verb = lease->absent && rm->fd >= 0 ? VERB_RESUME : VERB_INFO,
 				   .name = lease->name,
-				   .lock = lease->lock};
+				   .token = lease->token};
 	struct rm_call *call;
 
 	if (rm_start(rm, &ask, &call) < 0)
@@ -532,12 +533,12 @@ static int64_t left_of(const struct rm_lease *lease)
  * If the daemon hangs, this wait happens only once, and not for each lock. Return: false when a
  * callback closed the connection.
  */
-static bool ask_at_last(struct redmutex *rm, const char *lock)
+static bool ask_at_last(struct redmutex *rm, const char *token)
 {
 	int64_t until_us = INT64_MAX;
 	struct rm_lease *lease;
 
-	while ((lease = find_held(rm, lock)) != NULL && !lease->releasing && left_of(lease) == 0 &&
+	while ((lease = find_held(rm, token)) != NULL && !lease->releasing && left_of(lease) == 0 &&
 	       !rm->silent) {
 		struct rm_wait wait = {.done = false};
 		struct rm_call *call = open_query(rm, lease);
@@ -555,7 +556,7 @@ static bool ask_at_last(struct redmutex *rm, const char *lock)
 	return true;
 }
 
-int redmutex_check(redmutex_t *rm, const char *lock, int64_t *left_ms)
+int redmutex_check(redmutex_t *rm, const char *token, int64_t *left_ms)
 {
 	char name[REDMUTEX_NAME_SIZE] = "";
 	struct rm_lease *lease;
@@ -566,24 +567,24 @@ int redmutex_check(redmutex_t *rm, const char *lock, int64_t *left_ms)
 		*left_ms = 0;
 	if (error < 0)
 		return error;
-	if (lock == NULL) {
+	if (token == NULL) {
 		rm_leave(rm);
 		return rm_invalid(rm, "the token must not be NULL");
 	}
-	lease = find_held(rm, lock);
+	lease = find_held(rm, token);
 	if (lease != NULL)
 		lease->checked = true;
-	if (!rm_read(rm) || !ask_at_last(rm, lock))
+	if (!rm_read(rm) || !ask_at_last(rm, token))
 		return REDMUTEX_ECLOSED;
 
-	lease = find_held(rm, lock);
+	lease = find_held(rm, token);
 	left = left_of(lease);
 	/* The daemon did not say when the lease began, but it was not before the request. */
 	if (lease != NULL && lease->guessed && !lease->releasing)
 		left = ms_until(lease->certain_us);
 	if (left == 0 && lease != NULL && !lease->releasing)
 		expire(rm, lease);
-	lease = find(rm, lock);
+	lease = find(rm, token);
 	if (lease != NULL) {
 		lease->checked = false;
 		strcpy(name, lease->name);
@@ -605,7 +606,7 @@ int redmutex_check(redmutex_t *rm, const char *lock, int64_t *left_ms)
 int rm_lease_event(struct redmutex *rm, const struct reply *reply)
 {
 	struct rm_lease *lease;
-	char lock[sizeof(lease->lock)], reason[sizeof(lease->reason)];
+	char token[sizeof(lease->token)], reason[sizeof(lease->reason)];
 	const bool is_loss = span_equals(reply->words[0], "LOST");
 	const bool is_expiring = span_equals(reply->words[0], "EXPIRING");
 	int64_t left_ms;
@@ -613,10 +614,10 @@ int rm_lease_event(struct redmutex *rm, const struct reply *reply)
 
 	if (!is_loss && !is_expiring)
 		return 0; /* an event that only later versions know */
-	if (reply->n_words < 4 || reply->words[2].len >= sizeof(lock) ||
+	if (reply->n_words < 4 || reply->words[2].len >= sizeof(token) ||
 	    reply->words[3].len >= sizeof(reason) || reply->words[3].len == 0)
 		return -1;
-	snprintf(lock, sizeof(lock), "%.*s", (int)reply->words[2].len, reply->words[2].at);
+	snprintf(token, sizeof(token), "%.*s", (int)reply->words[2].len, reply->words[2].at);
 	snprintf(reason, sizeof(reason), "%.*s", (int)reply->words[3].len, reply->words[3].at);
 
 	if (is_loss && strcmp(reason, "shutdown") == 0) {
@@ -625,7 +626,7 @@ int rm_lease_event(struct redmutex *rm, const struct reply *reply)
 	}
 	if (is_expiring && !number_parse(reply->words[3], 0, INT64_MAX / 1000000, &left_ms))
 		return -1;
-	lease = find_held(rm, lock);
+	lease = find_held(rm, token);
 	if (lease == NULL)
 		return 0; /* the lock was released before the event arrived */
 	if (is_loss) {

@@ -13,8 +13,8 @@
  *		redmutex_release(rm, "backup", lock.lock);
  *	}
  *
- * Arguments. Throughout, `rm` is the connection, `name` is the lock's name, `lock` is a lock or its
- * token, and `arg` is passed to the callback unchanged.
+ * Arguments. Throughout, `rm` is the connection, `name` is the lock's name, `token` is the `lock`
+ * field of its struct redmutex_lock, and `arg` is passed to the callback unchanged.
  *
  * Errors. Functions that can fail return a negative enum redmutex_error. redmutex_error_text()
  * gives the details.
@@ -424,7 +424,7 @@ typedef void redmutex_stat_fn(redmutex_t *rm, const char *metric, const char *va
 typedef void redmutex_event_fn(redmutex_t *rm, const struct redmutex_event *event, void *arg);
 
 /* redmutex_release_failed_fn - handle a failed redmutex_release_nowait(). Since: 0.1 */
-typedef void redmutex_release_failed_fn(redmutex_t *rm, const char *name, const char *lock,
+typedef void redmutex_release_failed_fn(redmutex_t *rm, const char *name, const char *token,
 					int error, const char *text, void *arg);
 
 /*
@@ -653,7 +653,7 @@ REDMUTEX_EXPORT int redmutex_acquire(redmutex_t *rm, const char *name,
  * which case the daemon releases it once the store is reachable. In all three cases, the token is
  * now invalid. Since: 0.1
  */
-REDMUTEX_EXPORT int redmutex_release(redmutex_t *rm, const char *name, const char *lock);
+REDMUTEX_EXPORT int redmutex_release(redmutex_t *rm, const char *name, const char *token);
 
 /*
  * redmutex_release_with - release a lock, with options
@@ -662,7 +662,7 @@ REDMUTEX_EXPORT int redmutex_release(redmutex_t *rm, const char *name, const cha
  *
  * Return: the same as redmutex_release(), or REDMUTEX_EINVAL. Since: 0.2
  */
-REDMUTEX_EXPORT int redmutex_release_with(redmutex_t *rm, const char *name, const char *lock,
+REDMUTEX_EXPORT int redmutex_release_with(redmutex_t *rm, const char *name, const char *token,
 					  const struct redmutex_release_options *options);
 
 /*
@@ -692,7 +692,7 @@ REDMUTEX_EXPORT int redmutex_acquire_all(redmutex_t *rm, const char *const *name
  *
  * Return: 0 if the release was buffered, or an error. Since: 0.1
  */
-REDMUTEX_EXPORT int redmutex_release_nowait(redmutex_t *rm, const char *name, const char *lock);
+REDMUTEX_EXPORT int redmutex_release_nowait(redmutex_t *rm, const char *name, const char *token);
 
 /*
  * redmutex_exists - check whether a lock is held by any client on any host
@@ -721,7 +721,7 @@ REDMUTEX_EXPORT int redmutex_wait(redmutex_t *rm, const char *name, int64_t wait
  *
  * Return: 0, REDMUTEX_EUNLOCK_FAIL or another error. Since: 0.1
  */
-REDMUTEX_EXPORT int redmutex_extend(redmutex_t *rm, const char *name, const char *lock,
+REDMUTEX_EXPORT int redmutex_extend(redmutex_t *rm, const char *name, const char *token,
 				    int64_t ttl_ms, int64_t *left_ms);
 
 /*
@@ -896,7 +896,7 @@ REDMUTEX_EXPORT int redmutex_synchronize(redmutex_t *rm, const char *name,
  * releases the lock if the daemon still has it. Other errors are REDMUTEX_EINVAL, REDMUTEX_ECLOSED
  * and REDMUTEX_EFORKED. Stop working after any error. Since: 0.1
  */
-REDMUTEX_EXPORT int redmutex_check(redmutex_t *rm, const char *lock, int64_t *left_ms);
+REDMUTEX_EXPORT int redmutex_check(redmutex_t *rm, const char *token, int64_t *left_ms);
 
 /* ---- event loops ---- */
 
@@ -957,13 +957,13 @@ REDMUTEX_EXPORT int redmutex_flush(redmutex_t *rm);
 REDMUTEX_EXPORT int redmutex_acquire_async(redmutex_t *rm, const char *name,
 					   const struct redmutex_acquire_options *options,
 					   redmutex_done_fn *fn, void *arg, uint64_t *id);
-REDMUTEX_EXPORT int redmutex_release_async(redmutex_t *rm, const char *name, const char *lock,
+REDMUTEX_EXPORT int redmutex_release_async(redmutex_t *rm, const char *name, const char *token,
 					   redmutex_done_fn *fn, void *arg, uint64_t *id);
 REDMUTEX_EXPORT int redmutex_exists_async(redmutex_t *rm, const char *name, redmutex_done_fn *fn,
 					  void *arg, uint64_t *id);
 REDMUTEX_EXPORT int redmutex_wait_async(redmutex_t *rm, const char *name, int64_t wait_ms,
 					redmutex_done_fn *fn, void *arg, uint64_t *id);
-REDMUTEX_EXPORT int redmutex_extend_async(redmutex_t *rm, const char *name, const char *lock,
+REDMUTEX_EXPORT int redmutex_extend_async(redmutex_t *rm, const char *name, const char *token,
 					  int64_t ttl_ms, redmutex_done_fn *fn, void *arg,
 					  uint64_t *id);
 REDMUTEX_EXPORT int redmutex_info_async(redmutex_t *rm, const char *name, redmutex_done_fn *fn,

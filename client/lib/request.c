@@ -111,13 +111,13 @@ static int call_write(struct redmutex *rm, struct rm_call *call, bool send)
 	};
 	const struct rm_ask *ask = &call->ask;
 	const struct redmutex_acquire_options *options = &ask->options;
-	const char *lock = ask->verb == VERB_INFO && rm->old ? NULL : ask->lock;
+	const char *token = ask->verb == VERB_INFO && rm->old ? NULL : ask->token;
 	struct request request = {
 		.verb = ask->verb,
 		.tag = span_of(call->tag),
 		.target = span_of(ask->target),
 		.name = span_of(ask->name),
-		.token = span_of(lock),
+		.token = span_of(token),
 		.pattern = span_of(ask->pattern),
 		.wait_ms = options->wait_ms == REDMUTEX_FOREVER ? PROTO_WAIT_FOREVER
 			   : options->deadline_us != 0		? wait_until(options->deadline_us)
@@ -163,7 +163,7 @@ static int call_write(struct redmutex *rm, struct rm_call *call, bool send)
 			GIVEN(BEFORE, ask->before != 0) | GIVEN(SLOTS, ask->verb == VERB_SLOTS);
 #undef GIVEN
 	strcpy(request.note, call->note);
-	call->has_new_words = request.no_cooldown || (ask->verb == VERB_INFO && lock != NULL);
+	call->has_new_words = request.no_cooldown || (ask->verb == VERB_INFO && token != NULL);
 	call->sent_us = redmutex_now_us();
 	call->has_since = request.options.since_us != 0;
 	if (send && call->since_us == 0)
@@ -227,7 +227,7 @@ static void call_defer(struct redmutex *rm, struct rm_call *call)
 	call->give_up_us = rm->fd >= 0 ? INT64_MAX : rm_time_after(rm->reconnect_ms);
 	if (rm_call_waits(call) && options->wait_ms == 0 && options->deadline_us < call->give_up_us)
 		call->give_up_us = options->deadline_us;
-	if (call->ask.verb == VERB_RELEASE && rm_lease_is_absent(rm, call->lock))
+	if (call->ask.verb == VERB_RELEASE && rm_lease_is_absent(rm, call->token))
 		call->give_up_us = rm_min(call->give_up_us, rm_time_after(RELEASE_WAIT_MS));
 	TAILQ_FOREACH_REVERSE (before, &rm->unsent, rm_call_list, entry)
 		if (before->outcome != 0 || before->give_up_us <= call->give_up_us)
@@ -280,8 +280,8 @@ static const char *call_fill(struct rm_call *call, const struct rm_ask *given)
 		return "invalid acquire options; hint: initialize them with "
 		       "REDMUTEX_ACQUIRE_OPTIONS_INIT";
 	if (!keep(&ask->name, call->name, sizeof(call->name)) ||
-	    !keep(&ask->lock, call->lock, sizeof(call->lock)) ||
-	    !keep(&ask->pattern, call->lock, sizeof(call->lock)) ||
+	    !keep(&ask->token, call->token, sizeof(call->token)) ||
+	    !keep(&ask->pattern, call->token, sizeof(call->token)) ||
 	    !keep(&options->note, call->note, sizeof(call->note)))
 		return "name, token, pattern or note is too long";
 	if (options->deadline_us != 0 && options->wait_ms != 0)
@@ -315,7 +315,7 @@ int rm_start(struct redmutex *rm, const struct rm_ask *ask, struct rm_call **cal
 	call->tag[number_print((int64_t)call->id, call->tag)] = '\0';
 	problem = call_fill(call, ask);
 	if (problem == NULL && ask->verb == VERB_RELEASE)
-		loss = rm_lease_loss(rm, call->lock);
+		loss = rm_lease_loss(rm, call->token);
 	if (loss != NULL)
 		send = false;
 	error = problem != NULL ? rm_invalid(rm, "%s", problem) : call_write(rm, call, send);
@@ -338,7 +338,7 @@ int rm_start(struct redmutex *rm, const struct rm_ask *ask, struct rm_call **cal
 	if (loss != NULL)
 		end_soon(rm, call, REDMUTEX_EUNLOCK_FAIL);
 	else if (ask->verb == VERB_RELEASE)
-		rm_lease_releasing(rm, call->lock);
+		rm_lease_releasing(rm, call->token);
 	if (callp != NULL)
 		*callp = call;
 	return 0;
@@ -380,7 +380,7 @@ void rm_call_abandon(struct redmutex *rm, struct rm_call *call)
 	call->resends = 0;
 	if (call->unsent) {
 		if (call->ask.verb == VERB_RELEASE)
-			rm_lease_abandon(rm, call->lock);
+			rm_lease_abandon(rm, call->token);
 		take_unsent(rm, call);
 		rm_call_free(call);
 	} else if (rm_call_waits(call)) {
@@ -482,7 +482,7 @@ static bool read_grant(struct redmutex *rm, struct rm_call *call, const struct r
 		       struct redmutex_lock *lock)
 {
 	const struct rm_ask back = {
-		.verb = VERB_RELEASE, .name = call->name, .lock = lock->lock, .no_rest = true};
+		.verb = VERB_RELEASE, .name = call->name, .token = lock->lock, .no_rest = true};
 
 	if (reply->n_words < 1 || reply->words[0].len >= sizeof(lock->lock))
 		return false;
@@ -507,10 +507,10 @@ static bool read_result(struct redmutex *rm, struct rm_call *call, const struct 
 {
 	/* The previous daemon has released the lock, but did not live to say so. */
 	if (call->ask.verb == VERB_RELEASE && result->error == REDMUTEX_EUNLOCK_FAIL &&
-	    call->was_delivered && rm_lease_is_absent(rm, call->lock))
+	    call->was_delivered && rm_lease_is_absent(rm, call->token))
 		*result = (struct redmutex_result){.text = ""};
 	if (call->ask.verb == VERB_RELEASE)
-		rm_lease_released(rm, call->lock, result->error);
+		rm_lease_released(rm, call->token, result->error);
 	if (result->error < 0)
 		return true;
 	switch (call->ask.verb) {
@@ -528,7 +528,7 @@ static bool read_result(struct redmutex *rm, struct rm_call *call, const struct 
 		rm_lease_extended(rm, call, result->ttl_ms);
 		return true;
 	case VERB_RESUME:
-		rm_lease_resumed(rm, call->lock, is_resumable(rm, reply));
+		rm_lease_resumed(rm, call->token, is_resumable(rm, reply));
 		__attribute__((fallthrough));
 	case VERB_INFO:
 	case VERB_DEQUEUE:
@@ -562,14 +562,15 @@ static void finish(struct redmutex *rm, struct rm_call *call, struct redmutex_re
 		result->text = redmutex_strerror(result->error);
 	if (ask->wait != NULL)
 		rm_wake(ask->wait, result);
-	if ((ask->verb == VERB_INFO && ask->lock != NULL) || ask->verb == VERB_RESUME)
+	if ((ask->verb == VERB_INFO && ask->token != NULL) || ask->verb == VERB_RESUME)
 		rm_lease_answered(rm, call, result);
 	if (ask->done != NULL || failed != NULL) {
 		pthread_mutex_unlock(&rm->mutex);
 		if (ask->done != NULL)
 			ask->done(rm, result, ask->arg);
 		else
-			failed(rm, call->name, call->lock, result->error, result->text, failed_arg);
+			failed(rm, call->name, call->token, result->error, result->text,
+			       failed_arg);
 		pthread_mutex_lock(&rm->mutex);
 	}
 	rm_call_free(call);
@@ -584,7 +585,7 @@ static void fail(struct redmutex *rm, struct rm_call *call, int error, const cha
 	if (call->ask.verb == VERB_RESUME) /* no refusal: the next daemon is asked again */
 		result.error = REDMUTEX_ESHUTTING_DOWN;
 	if (call->ask.verb == VERB_RELEASE && call->outcome == 0 && !rm->closing &&
-	    rm_lease_abandon(rm, call->lock))
+	    rm_lease_abandon(rm, call->token))
 		result = (struct redmutex_result){.text = ""};
 	finish(rm, call, &result);
 }
@@ -759,7 +760,7 @@ void rm_calls_lost(struct redmutex *rm, int error, const char *text)
 		TAILQ_REMOVE(&open, call, entry);
 		call->was_delivered |= !call->unsent && call->written_at < rm->n_sent;
 		/* The lock has ended with the connection: don't wait for the next daemon. */
-		if (again && call->ask.verb == VERB_RELEASE && rm_lease_is_bound(rm, call->lock))
+		if (again && call->ask.verb == VERB_RELEASE && rm_lease_is_bound(rm, call->token))
 			call->outcome = REDMUTEX_EUNLOCK_FAIL;
 		if (again && call->outcome == 0)
 			call_defer(rm, call);
