@@ -20,21 +20,53 @@ REDMUTEX_VERSION_INFO = 6:0:6
 
 library_sources = \
 	client/lib/errors.def \
-	client/lib/internal.h \
 	client/lib/all.c \
+	client/lib/await.c \
+	client/lib/await.h \
 	client/lib/calls.c \
+	client/lib/check.c \
 	client/lib/connection.c \
+	client/lib/connection.h \
+	client/lib/decode.c \
+	client/lib/decode.h \
+	client/lib/dispatch.c \
+	client/lib/encode.c \
+	client/lib/encode.h \
+	client/lib/entry.c \
+	client/lib/entry.h \
 	client/lib/error.c \
+	client/lib/error.h \
 	client/lib/history.c \
+	client/lib/input.c \
+	client/lib/input.h \
+	client/lib/internal.h \
 	client/lib/lease.c \
+	client/lib/lease.h \
+	client/lib/lifelines.c \
 	client/lib/loop.c \
+	client/lib/loop.h \
 	client/lib/nesting.c \
+	client/lib/nesting.h \
+	client/lib/output.c \
+	client/lib/output.h \
+	client/lib/reply.c \
+	client/lib/reply.h \
 	client/lib/request.c \
+	client/lib/request.h \
 	client/lib/resume.c \
-	client/lib/stream.c \
+	client/lib/resume.h \
+	client/lib/structs.c \
+	client/lib/structs.h \
+	client/lib/system.c \
+	client/lib/system.h \
+	client/lib/threads.c \
+	client/lib/threads.h \
+	client/lib/user.c \
+	client/lib/user.h \
 	client/lib/user_start.c \
 	client/lib/user_start.h \
-	client/lib/user.c
+	client/lib/watch.c \
+	client/lib/watch.h
 client_libredmutex_la_SOURCES = $(library_sources) $(common_libcommon_a_SOURCES) \
 	$(proto_libproto_a_SOURCES)
 # Flags of its own keep its objects apart from those of the programs.

@@ -2,11 +2,13 @@
 /* Several mutexes at once. */
 #include "config.h"
 
-#include "client/lib/internal.h"
-
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+
+#include "client/lib/error.h"
+#include "client/lib/structs.h"
+#include "client/lib/system.h"
 
 /* The name of a mutex, and the caller's struct that receives its lock. */
 struct wanted {

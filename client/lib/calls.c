@@ -2,170 +2,14 @@
 /* The public calls. A blocking call starts a request as an asynchronous one, and waits for it. */
 #include "config.h"
 
-#include "client/lib/internal.h"
-
-#include <poll.h>
-#include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
-#include <time.h>
 
-enum {
-	ROOM_MS = 10,	       /* between two tries to send while another thread reads */
-	LAST_ANSWER_MS = 1000, /* how long to wait for an answer after redmutex_interrupt() */
-};
-
-/* ---- structs of the caller's ---- */
-
-bool rm_struct_in(void *ours, size_t known, const void *given, size_t least)
-{
-	size_t size;
-
-	memcpy(&size, given, sizeof(size));
-	if (size < least)
-		return false;
-	for (size_t i = known; i < size; i++)
-		if (((const char *)given)[i] != 0)
-			return false;
-	memcpy(ours, given, size < known ? size : known);
-	memcpy(ours, &known, sizeof(known));
-	return true;
-}
-
-bool rm_acquire_options(const struct redmutex_acquire_options *given,
-			struct redmutex_acquire_options *options)
-{
-	return rm_struct_in(options, sizeof(*options), given,
-			    rm_size_upto(struct redmutex_acquire_options, note));
-}
-
-/* Copies a struct to the caller, whose version of it may be shorter. */
-static void struct_out(void *given, const void *ours, size_t known)
-{
-	size_t size;
-
-	memcpy(&size, given, sizeof(size));
-	memcpy(given, ours, size < known ? size : known);
-	memcpy(given, &size, sizeof(size));
-}
-
-/* ---- waiting for an outcome ---- */
-
-void rm_wake(struct rm_wait *wait, const struct redmutex_result *result)
-{
-	wait->done = true;
-	wait->result = *result;
-	snprintf(wait->text, sizeof(wait->text), "%s", result->text);
-	if (result->lock != NULL)
-		wait->lock = *result->lock;
-	if (result->info != NULL)
-		wait->info = *result->info;
-	if (wait->linked)
-		pthread_cond_signal(&wait->cond);
-}
-
-/* Sleeps until the outcome has come, this thread has to read, or the deadline has passed. */
-static void sleep_wait(struct redmutex *rm, struct rm_wait *wait, int64_t deadline_us)
-{
-	const int64_t left_us = deadline_us - redmutex_now_us();
-	pthread_condattr_t attributes;
-	struct timespec until;
-
-	pthread_condattr_init(&attributes);
-	pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC);
-	pthread_cond_init(&wait->cond, &attributes);
-	pthread_condattr_destroy(&attributes);
-	LIST_INSERT_HEAD(&rm->waiting, wait, entry);
-	wait->linked = true;
-	if (deadline_us == INT64_MAX) {
-		pthread_cond_wait(&wait->cond, &rm->mutex);
-	} else if (left_us > 0) {
-		clock_gettime(CLOCK_MONOTONIC, &until);
-		until.tv_nsec += left_us % 1000000 * 1000;
-		until.tv_sec += left_us / 1000000 + until.tv_nsec / 1000000000;
-		until.tv_nsec %= 1000000000;
-		pthread_cond_timedwait(&wait->cond, &rm->mutex, &until);
-	}
-	LIST_REMOVE(wait, entry);
-	wait->linked = false;
-	pthread_cond_destroy(&wait->cond);
-}
-
-/* Has redmutex_interrupt() or redmutex_interrupt_one() ended the wait of this blocking call? */
-static bool is_interrupted(const struct redmutex *rm, const struct rm_call *call)
-{
-	const int *interrupt = call->ask.options.interrupt;
-
-	return (interrupt != NULL && *interrupt != 0) ||
-	       (rm->interrupted && (call->unsent || rm_call_waits(call)));
-}
-
-int rm_await(struct redmutex *rm, struct rm_call *call, struct rm_wait *wait, int64_t until_us)
-{
-	const int64_t began_us = redmutex_now_us();
-	bool hurried = false;
-
-	call->ask.wait = wait;
-	if (!rm_may_read(rm))
-		rm_flush(rm);
-	while (!wait->done) {
-		int64_t due_us;
-
-		if (is_interrupted(rm, call)) {
-			rm_call_abandon(rm, call);
-			return rm_error_note(rm, REDMUTEX_ECANCELLED, "the wait was interrupted");
-		}
-		/* The program is about to end: shorten the wait. If the daemon hangs, it carries
-		 * out the request when it continues. */
-		if (rm->interrupted && !hurried) {
-			until_us = rm_min(until_us, rm_time_after(rm->silent ? 0 : LAST_ANSWER_MS));
-			hurried = true;
-		}
-		due_us = call->unsent ? until_us : rm_min(call->due_us, until_us);
-		if (redmutex_now_us() >= due_us) {
-			rm->silent = true;
-			rm_call_abandon(rm, call);
-			return rm_error_note(rm, REDMUTEX_ETIMEDOUT,
-					     "no reply from the daemon for %lld ms",
-					     (long long)(redmutex_now_us() - began_us) / 1000);
-		}
-		if (rm_may_read(rm)) {
-			rm_reader_enter(rm);
-			rm_loop_update(rm);
-			rm_receive(rm, true, due_us);
-			wait->gone = !rm_reader_leave(rm);
-			if (wait->gone)
-				return REDMUTEX_ECLOSED;
-		} else if (rm->out_len > 0) {
-			/* The reading thread may have gone to sleep before there was output, so it
-			 * does not notice when the socket has room. */
-			rm_sleep(rm, POLLOUT, rm_time_after(ROOM_MS));
-			rm_flush(rm);
-		} else {
-			sleep_wait(rm, wait, due_us);
-		}
-	}
-	return wait->result.error < 0 ? rm_error_note(rm, wait->result.error, "%s", wait->text) : 0;
-}
-
-/* ---- requests ---- */
-
-int rm_submit(struct redmutex *rm, const struct rm_ask *ask, uint64_t *id)
-{
-	struct rm_call *call;
-	int error = rm_enter(rm);
-
-	if (error < 0)
-		return error;
-	error = rm_start(rm, ask, &call);
-	if (error == 0 && id != NULL)
-		*id = call->id;
-	if (error == 0 && ask->wait != NULL)
-		error = rm_await(rm, call, ask->wait, INT64_MAX);
-	if (ask->wait == NULL || !ask->wait->gone)
-		rm_leave(rm);
-	return error < 0 ? rm_error_about(ask->name, error) : 0;
-}
+#include "client/lib/await.h"
+#include "client/lib/entry.h"
+#include "client/lib/error.h"
+#include "client/lib/request.h"
+#include "client/lib/structs.h"
+#include "client/lib/threads.h"
 
 /* Starts a request and waits for it, if the error is all that the caller needs of the outcome. */
 static int ask_for_error(struct redmutex *rm, struct rm_ask ask)
@@ -181,6 +25,8 @@ static int ask_for_error(struct redmutex *rm, struct rm_ask ask)
 #define ASK_FOR_ERROR(rm, ...) ask_for_error(rm, (struct rm_ask){__VA_ARGS__})
 /* For the asynchronous calls, which all have the parameters rm, fn, arg and id. */
 #define START(...) rm_submit(rm, &(struct rm_ask){__VA_ARGS__, .done = fn, .arg = arg}, id)
+
+/* ---- asynchronous calls ---- */
 
 int redmutex_acquire_async(redmutex_t *rm, const char *name,
 			   const struct redmutex_acquire_options *options, redmutex_done_fn *fn,
@@ -287,7 +133,7 @@ int redmutex_acquire(redmutex_t *rm, const char *name,
 		return rm_invalid(rm, "lock must be initialized with REDMUTEX_LOCK_INIT");
 	error = ASK(rm, &wait, .verb = VERB_ACQUIRE, .name = name, .acquire = options);
 	if (error == 0)
-		struct_out(lock, &wait.lock, sizeof(wait.lock));
+		rm_struct_out(lock, &wait.lock, sizeof(wait.lock));
 	return error;
 }
 
@@ -348,7 +194,7 @@ int redmutex_info(redmutex_t *rm, const char *name, struct redmutex_info *info)
 		return rm_invalid(rm, "info must be initialized with REDMUTEX_INFO_INIT");
 	error = ASK(rm, &wait, .verb = VERB_INFO, .name = name);
 	if (error == 0)
-		struct_out(info, &wait.info, sizeof(wait.info));
+		rm_struct_out(info, &wait.info, sizeof(wait.info));
 	return error;
 }
 
@@ -462,7 +308,7 @@ int redmutex_dequeue(redmutex_t *rm, const char *name, int64_t place, struct red
 		return rm_invalid(rm, "info must be initialized with REDMUTEX_INFO_INIT");
 	error = ASK(rm, &wait, .verb = VERB_DEQUEUE, .name = name, .place = place);
 	if (error == 0 && removed != NULL)
-		struct_out(removed, &wait.info, sizeof(wait.info));
+		rm_struct_out(removed, &wait.info, sizeof(wait.info));
 	return error;
 }
 

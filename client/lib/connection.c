@@ -1,20 +1,30 @@
 /* SPDX-License-Identifier: MIT */
-/* The life of a connection: which threads may enter it, connecting, reconnecting, closing. */
+/* The life of a connection: connecting, reconnecting, closing. */
 #include "config.h"
 
-#include "client/lib/internal.h"
+#include "client/lib/connection.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/eventfd.h>
-#include <sys/socket.h>
-#include <sys/un.h>
-#include <time.h>
 #include <unistd.h>
+
+#include "client/lib/encode.h"
+#include "client/lib/entry.h"
+#include "client/lib/error.h"
+#include "client/lib/lease.h"
+#include "client/lib/loop.h"
+#include "client/lib/output.h"
+#include "client/lib/request.h"
+#include "client/lib/resume.h"
+#include "client/lib/structs.h"
+#include "client/lib/system.h"
+#include "client/lib/threads.h"
+#include "client/lib/user.h"
+#include "client/lib/watch.h"
 
 enum {
 	CONNECT_TIMEOUT_MS = 10000,
@@ -24,176 +34,12 @@ enum {
 	LAST_SEND_MS = 1000, /* how long redmutex_close() tries to send the rest of the output */
 };
 
-int64_t redmutex_now_us(void)
-{
-	struct timespec now;
-
-	clock_gettime(CLOCK_BOOTTIME, &now);
-	return now.tv_sec * INT64_C(1000000) + now.tv_nsec / 1000;
-}
-
-int64_t rm_time_after(int64_t ms)
-{
-	return ms == REDMUTEX_FOREVER ? INT64_MAX : redmutex_now_us() + ms * 1000;
-}
-
 const char *redmutex_version(void)
 {
 	return PACKAGE_VERSION;
 }
 
-void rm_close_fd(int *fd)
-{
-	const int saved = errno;
-
-	if (*fd >= 0)
-		close(*fd);
-	*fd = -1;
-	errno = saved;
-}
-
-/* ---- threads and processes ---- */
-
-static void close_descriptors(struct redmutex *rm)
-{
-	rm_close_fd(&rm->fd);
-	rm_close_fd(&rm->wake_fd);
-	rm_close_fd(&rm->loop_fd);
-	rm_close_fd(&rm->timer_fd);
-	rm_resume_close(rm);
-}
-
-/* Is this a forked child? If so, closes its copies of the descriptors. A child must not lock
- * rm->mutex: a thread of its parent may have held it during the fork. */
-static bool forked(struct redmutex *rm)
-{
-	if (rm->pid == getpid())
-		return false;
-	close_descriptors(rm);
-	return true;
-}
-
-void redmutex_take_over(redmutex_t *rm)
-{
-	if (rm != NULL)
-		rm->pid = getpid();
-}
-
-int rm_enter(struct redmutex *rm)
-{
-	if (rm == NULL || rm->pid == 0)
-		return rm_invalid(rm, "the connection is %s", rm == NULL ? "NULL" : "closed");
-	if (forked(rm))
-		return rm_error(rm, REDMUTEX_EFORKED);
-	pthread_mutex_lock(&rm->mutex);
-	return 0;
-}
-
-void rm_leave(struct redmutex *rm)
-{
-	/* Inside a callback, skip rm_loop_update(): it runs after this thread stops reading. */
-	if (rm->reading == 0 || !rm_may_read(rm))
-		rm_loop_update(rm);
-	if (rm->reading == 0 && !LIST_EMPTY(&rm->waiting))
-		pthread_cond_signal(&LIST_FIRST(&rm->waiting)->cond);
-	pthread_mutex_unlock(&rm->mutex);
-}
-
-bool rm_may_read(const struct redmutex *rm)
-{
-	return rm->reading == 0 || pthread_equal(rm->reader, pthread_self());
-}
-
-void rm_reader_enter(struct redmutex *rm)
-{
-	rm->reader = pthread_self();
-	rm->reading++;
-}
-
-/* Frees a connection that no thread uses any more. */
-static void destroy(struct redmutex *rm)
-{
-	struct rm_lease *lease;
-	struct rm_call *call;
-
-	for (unsigned i = 0; i < RM_BUCKETS; i++) {
-		/* Calls are still open only if a forked child closes its parent's connection. */
-		TAILQ_CONCAT(&rm->unsent, &rm->sent[i], entry);
-		while ((lease = LIST_FIRST(&rm->leases[i])) != NULL) {
-			LIST_REMOVE(lease, entry);
-			free(lease);
-		}
-	}
-	while ((call = TAILQ_FIRST(&rm->unsent)) != NULL) {
-		TAILQ_REMOVE(&rm->unsent, call, entry);
-		rm_call_free(call);
-	}
-	rm_drop_output(rm);
-	close_descriptors(rm);
-	free(rm->resume.old_fds);
-	free(rm->out);
-	free(rm->job_line);
-	free(rm->path);
-	/* Best effort against a double close: redmutex_close() returns at once if pid is 0. */
-	*(volatile pid_t *)&rm->pid = 0;
-	free(rm);
-}
-
-bool rm_reader_leave(struct redmutex *rm)
-{
-	if (--rm->reading > 0 || !rm->closing)
-		return true;
-	pthread_mutex_unlock(&rm->mutex);
-	pthread_mutex_destroy(&rm->mutex);
-	destroy(rm);
-	return false;
-}
-
 /* ---- connecting ---- */
-
-int rm_connect_failed(struct redmutex *rm)
-{
-	const int error = errno == EACCES || errno == EPERM ? REDMUTEX_EDENIED : REDMUTEX_ECONNECT;
-
-	if (errno == EAGAIN)
-		return rm_error_note(rm, REDMUTEX_ETIMEDOUT,
-				     "cannot connect to %s: its listen backlog is full", rm->path);
-	return rm_error_note(rm, error, "cannot connect to %s: %m", rm->path);
-}
-
-int rm_above_streams(int fd)
-{
-	int above;
-
-	if (fd < 0 || fd > STDERR_FILENO)
-		return fd;
-	above = fcntl(fd, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);
-	rm_close_fd(&fd);
-	return above;
-}
-
-/* Fails with EAGAIN if the daemon's queue of new connections is full. */
-int rm_open_socket(const char *name, size_t len)
-{
-	struct sockaddr_un address = {.sun_family = AF_UNIX};
-	const socklen_t size = (socklen_t)(offsetof(struct sockaddr_un, sun_path) + len);
-	int fd, rc;
-
-	if (len >= sizeof(address.sun_path)) {
-		errno = ENAMETOOLONG;
-		return -1;
-	}
-	memcpy(address.sun_path, name, len);
-	fd = rm_above_streams(socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
-	if (fd < 0)
-		return -1;
-	do
-		rc = connect(fd, (struct sockaddr *)&address, size);
-	while (rc < 0 && errno == EINTR);
-	if (rc < 0)
-		rm_close_fd(&fd);
-	return fd;
-}
 
 /*
  * Tries to connect once.
@@ -354,7 +200,7 @@ static int open_connection(redmutex_t **rmp, const char *path,
 	saved = errno;
 	pthread_mutex_unlock(&rm->mutex);
 	if (error < 0) {
-		destroy(rm);
+		rm_destroy(rm);
 		errno = saved;
 		return error;
 	}
@@ -408,8 +254,8 @@ void redmutex_close(redmutex_t *rm)
 
 	if (rm == NULL || rm->pid == 0)
 		return;
-	if (forked(rm)) {
-		destroy(rm);
+	if (rm_is_forked(rm)) {
+		rm_destroy(rm);
 		return;
 	}
 	pthread_mutex_lock(&rm->mutex);

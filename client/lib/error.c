@@ -2,7 +2,7 @@
 /* Errors: their names, sentences and exit statuses, and the last error text of each thread. */
 #include "config.h"
 
-#include "client/lib/internal.h"
+#include "client/lib/error.h"
 
 #include <errno.h>
 #include <stdarg.h>

@@ -2,11 +2,14 @@
 /* The daemon's history: describing a job for it, and reading it. */
 #include "config.h"
 
-#include "client/lib/internal.h"
-
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/lib/await.h"
+#include "client/lib/decode.h"
+#include "client/lib/encode.h"
+#include "client/lib/entry.h"
+#include "client/lib/error.h"
 #include "proto/name.h"
 
 /* ---- jobs ---- */

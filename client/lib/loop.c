@@ -6,11 +6,16 @@
  */
 #include "config.h"
 
-#include "client/lib/internal.h"
+#include "client/lib/loop.h"
 
 #include <poll.h>
 #include <sys/epoll.h>
 #include <sys/timerfd.h>
+
+#include "client/lib/error.h"
+#include "client/lib/lease.h"
+#include "client/lib/request.h"
+#include "client/lib/system.h"
 
 static int watch(struct redmutex *rm, int operation, int fd, uint32_t events)
 {
@@ -47,7 +52,7 @@ static void set_timer(struct redmutex *rm, int64_t due_us)
 		rm->timer_us = due_us;
 }
 
-static bool has_output(const struct redmutex *rm)
+bool rm_loop_has_output(const struct redmutex *rm)
 {
 	return rm->out_len > 0 && !rm->out_broken;
 }
@@ -55,7 +60,7 @@ static bool has_output(const struct redmutex *rm)
 void rm_loop_update(struct redmutex *rm)
 {
 	const bool busy = rm->reading > 0 || !LIST_EMPTY(&rm->waiting);
-	const uint32_t events = busy ? 0 : has_output(rm) ? EPOLLIN | EPOLLOUT : EPOLLIN;
+	const uint32_t events = busy ? 0 : rm_loop_has_output(rm) ? EPOLLIN | EPOLLOUT : EPOLLIN;
 
 	if (rm->loop_fd < 0)
 		return;
@@ -65,7 +70,7 @@ void rm_loop_update(struct redmutex *rm)
 	set_timer(rm, busy ? INT64_MAX : rm_min(rm_unsent_due(rm), rm_leases_due_us(rm)));
 }
 
-static int loop_open(struct redmutex *rm)
+int rm_loop_open(struct redmutex *rm)
 {
 	rm->timer_us = INT64_MAX;
 	rm->loop_fd = epoll_create1(EPOLL_CLOEXEC);
@@ -78,69 +83,4 @@ static int loop_open(struct redmutex *rm)
 	rm_close_fd(&rm->timer_fd);
 	return rm_error_note(rm, REDMUTEX_ELIMIT,
 			     "cannot create a descriptor for the event loop: %m");
-}
-
-int redmutex_fd(redmutex_t *rm)
-{
-	int fd = rm_enter(rm);
-
-	if (fd < 0)
-		return fd;
-	if (rm_is_closed(rm))
-		fd = rm_error(rm, REDMUTEX_ECLOSED);
-	else if (rm->loop_fd < 0)
-		fd = loop_open(rm);
-	if (fd == 0)
-		fd = rm->loop_fd;
-	rm_leave(rm);
-	return fd;
-}
-
-int redmutex_events(redmutex_t *rm)
-{
-	int events = rm_enter(rm);
-
-	if (events < 0)
-		return events;
-	if (rm_is_closed(rm))
-		events = rm_error(rm, REDMUTEX_ECLOSED);
-	else
-		events = has_output(rm) ? POLLIN | POLLOUT : POLLIN;
-	rm_leave(rm);
-	return events;
-}
-
-int redmutex_flush(redmutex_t *rm)
-{
-	int error = rm_enter(rm);
-
-	if (error < 0)
-		return error;
-	rm_flush(rm);
-	if (rm->fd < 0)
-		error = rm_error(rm, REDMUTEX_ECLOSED);
-	rm_leave(rm);
-	return error;
-}
-
-int redmutex_dispatch(redmutex_t *rm)
-{
-	int error = rm_enter(rm);
-
-	if (error < 0)
-		return error;
-	if (!rm_read(rm))
-		return REDMUTEX_ECLOSED;
-	/* A lease may seem to be over after a long time without a call. The program must not go
-	 * on working before the daemon has confirmed the renewal. */
-	while (rm_may_read(rm) && rm_leases_in_doubt(rm)) {
-		rm_reader_enter(rm);
-		rm_receive(rm, true, INT64_MAX);
-		if (!rm_reader_leave(rm))
-			return REDMUTEX_ECLOSED;
-	}
-	if (rm->fd < 0)
-		error = rm_error(rm, REDMUTEX_ECLOSED);
-	rm_leave(rm);
-	return error;
 }

@@ -2,12 +2,13 @@
 /* Tells the daemon which locks a request comes from inside of. The daemon decides the rest. */
 #include "config.h"
 
-#include "client/lib/internal.h"
+#include "client/lib/nesting.h"
 
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "client/lib/output.h"
 #include "proto/error_texts.h"
 #include "proto/name.h"
 

@@ -8,19 +8,19 @@
  */
 #include "config.h"
 
-#include "client/lib/internal.h"
+#include "client/lib/resume.h"
 
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
-#include <unistd.h>
+
+#include "client/lib/system.h"
 
 enum {
 	/* A new daemon waits 250 ms for the waiters of the previous one, so retry often at first.
 	 */
 	EAGER_RETRY_MS = 100,
 	EAGER_MS = 15000,
-	PROOF_WAIT_MS = 1000, /* in redmutex_can_resume() */
 };
 
 void rm_resume_init(struct redmutex *rm, int64_t restart_wait_ms)
@@ -45,7 +45,7 @@ void rm_resume_close(struct redmutex *rm)
 
 /* ---- getting a proof ---- */
 
-static bool is_enabled(const struct redmutex *rm)
+bool rm_resume_is_enabled(const struct redmutex *rm)
 {
 	return rm->reconnect_ms != 0 || rm->resume.restart_wait_ms != 0;
 }
@@ -55,7 +55,7 @@ bool rm_resume_wants_proof(struct redmutex *rm)
 	struct rm_resume *resume = &rm->resume;
 	int *old_fds;
 
-	if (resume->state != PROOF_UNASKED || !is_enabled(rm))
+	if (resume->state != PROOF_UNASKED || !rm_resume_is_enabled(rm))
 		return false;
 	/* Make room now, so that rm_resume_disconnected() cannot fail. */
 	old_fds = realloc(resume->old_fds, (resume->n_old_fds + 1) * sizeof(*old_fds));
@@ -132,48 +132,4 @@ int64_t rm_resume_pause_ms(const struct redmutex *rm, int64_t pause_ms)
 {
 	return redmutex_now_us() < rm->resume.eager_until_us ? rm_min(pause_ms, EAGER_RETRY_MS)
 							     : pause_ms;
-}
-
-/* ---- public calls ---- */
-
-int redmutex_can_resume(redmutex_t *rm)
-{
-	const int64_t until_us = rm_time_after(PROOF_WAIT_MS);
-	int error = rm_enter(rm);
-
-	if (error < 0)
-		return error;
-	/* PING is answered after HELLO. If another daemon answers it, that one is asked, too. */
-	while (error == 0 && rm->resume.state != PROOF_ANSWERED && is_enabled(rm)) {
-		struct rm_wait wait = {.done = false};
-		struct rm_call *call;
-
-		if (rm->fd >= 0)
-			error = rm_ask_for_proof(rm);
-		if (error == 0)
-			error = rm_start(rm, &(struct rm_ask){.verb = VERB_PING}, &call);
-		if (error == 0)
-			error = rm_await(rm, call, &wait, until_us);
-		if (wait.gone)
-			return error;
-	}
-	if (error == 0)
-		error = rm->resume.proof_fd >= 0;
-	rm_leave(rm);
-	return error;
-}
-
-int64_t redmutex_lifelines(redmutex_t *rm, int fds[2])
-{
-	int64_t version = fds == NULL ? rm_invalid(rm, "fds must not be NULL") : rm_enter(rm);
-
-	if (version < 0 || fds == NULL)
-		return version;
-	if (rm->resume.proof_fd >= 0 && rm->resume.n_absent == 0) {
-		fds[0] = rm->fd;
-		fds[1] = rm->resume.proof_fd;
-		version = rm->resume.n_proofs;
-	}
-	rm_leave(rm);
-	return version;
 }

@@ -2,12 +2,15 @@
 /* REDMUTEX_SOCKET=user: connects to the user's daemon, and starts or upgrades it if necessary. */
 #include "config.h"
 
-#include "client/lib/internal.h"
+#include "client/lib/user.h"
 
 #include <errno.h>
 #include <string.h>
 #include <sys/wait.h>
 
+#include "client/lib/entry.h"
+#include "client/lib/error.h"
+#include "client/lib/system.h"
 #include "client/lib/user_start.h"
 #include "common/user_alias.h"
 #include "common/user_client.h"

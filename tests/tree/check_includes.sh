@@ -123,10 +123,17 @@ order_of()
 		echo program service_manager reload idle_exit signals lifecycle
 		;;
 	lib)
-		echo internal error user_start
-		# one connection, whose replies and timers call back into its requests and leases
-		echo connection+user+stream+loop+request+lease+resume+nesting+calls
-		echo history all
+		echo internal error system structs threads output resume
+		# from calls to lines, and from lines to structs
+		echo nesting encode decode
+		# held locks and open requests
+		echo lease request watch
+		# the connection
+		echo loop entry user_start user connection
+		# reading, and waiting for an outcome
+		echo reply input await
+		# the other public calls
+		echo dispatch check lifelines calls history all
 		;;
 	cli)
 		echo util text message signals process names terminal live_screen json

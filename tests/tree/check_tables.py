@@ -70,11 +70,11 @@ for option in taken:
         continue
     if not re.search(rf"\b{request};", read("proto/lock_options.h")):
         expect(what, "daemon/serve/verbs.c", rf"request->{request}\b")
-        expect(what, "client/lib/request.c", rf"GIVEN\({option},")
+        expect(what, "client/lib/encode.c", rf"GIVEN\({option},")
     expect(what, "client/lib/redmutex.h", rf"\b{field};",
            part("client/lib/redmutex.h", r"^struct redmutex_acquire_options \{", r"^\}"))
     expect(what, "client/lib/libredmutex.3", rf"^\.It .*\b{field}\b")
-    expect(what, "client/lib/request.c", rf"options->{field}\b")
+    expect(what, "client/lib/encode.c", rf"options->{field}\b")
     expect(what, "client/cli/wait_options.c", rf'OPT_\w+\([^,]+, "{typed}"', typed_sources)
     expect(what, "client/python/redmutex", rf"^class LockOptions:(\n(    .*)?)*?\n    {argument}: ", python)
     expect(what, "client/python/redmutex", f'"{word}"', python)

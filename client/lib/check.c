@@ -1,0 +1,97 @@
+/* SPDX-License-Identifier: MIT */
+/* redmutex_check(): how long a lock is still certain to be held. */
+#include "config.h"
+
+#include <string.h>
+
+#include "client/lib/await.h"
+#include "client/lib/entry.h"
+#include "client/lib/error.h"
+#include "client/lib/input.h"
+#include "client/lib/lease.h"
+#include "client/lib/watch.h"
+
+static int64_t ms_until(int64_t end_us)
+{
+	return rm_max(end_us - redmutex_now_us(), 0) / 1000;
+}
+
+/* Return: the rest of a lease in ms; 0: the lock is not held any more, or this is not known. */
+static int64_t left_of(const struct rm_lease *lease)
+{
+	return lease == NULL || lease->releasing || lease->guessed ? 0 : ms_until(lease->until_us);
+}
+
+/*
+ * Asks the daemon how much time is left of a lease that seems to be over, and waits for the answer.
+ * If the answer comes so late that the time it reports has passed too, asks again.
+ * If the daemon hangs, this wait happens only once, and not for each lock. Return: false when a
+ * callback closed the connection.
+ */
+static bool ask_at_last(struct redmutex *rm, const char *token)
+{
+	int64_t until_us = INT64_MAX;
+	struct rm_lease *lease;
+
+	while ((lease = rm_lease_find_held(rm, token)) != NULL && !lease->releasing &&
+	       left_of(lease) == 0 && !rm->silent) {
+		struct rm_wait wait = {.done = false};
+		struct rm_call *call = rm_lease_open_query(rm, lease);
+
+		/* Another thread may wait for the answer to the open query. */
+		if (call == NULL || call->ask.wait != NULL)
+			call = rm_lease_query(rm, lease);
+		if (call == NULL)
+			break;
+		until_us = rm_min(until_us, call->sent_us + RM_CHECK_WAIT_MS * 1000);
+		/* The answer of daemon 0.1.0 may be about another lock: don't ask it again. */
+		if (rm_await(rm, call, &wait, until_us) < 0 || wait.info.ttl_ms <= 0 || rm->old)
+			return !wait.gone;
+	}
+	return true;
+}
+
+int redmutex_check(redmutex_t *rm, const char *token, int64_t *left_ms)
+{
+	char name[REDMUTEX_NAME_SIZE] = "";
+	struct rm_lease *lease;
+	int64_t left;
+	int error = rm_enter(rm);
+
+	if (left_ms != NULL)
+		*left_ms = 0;
+	if (error < 0)
+		return error;
+	if (token == NULL) {
+		rm_leave(rm);
+		return rm_invalid(rm, "the token must not be NULL");
+	}
+	lease = rm_lease_find_held(rm, token);
+	if (lease != NULL)
+		lease->checked = true;
+	if (!rm_read(rm) || !ask_at_last(rm, token))
+		return REDMUTEX_ECLOSED;
+
+	lease = rm_lease_find_held(rm, token);
+	left = left_of(lease);
+	/* The daemon did not say when the lease began, but it was not before the request. */
+	if (lease != NULL && lease->guessed && !lease->releasing)
+		left = ms_until(lease->certain_us);
+	if (left == 0 && lease != NULL && !lease->releasing)
+		rm_lease_expire(rm, lease);
+	lease = rm_lease_find(rm, token);
+	if (lease != NULL) {
+		lease->checked = false;
+		strcpy(name, lease->name);
+	}
+	if (left == 0 && lease != NULL && rm_lease_is_lost(lease))
+		error = rm_error_note(rm, REDMUTEX_EUNLOCK_FAIL, "the lock was lost: %s",
+				      lease->reason);
+	else if (left == 0)
+		error = rm_error_note(rm, REDMUTEX_EUNLOCK_FAIL,
+				      "the lock is not held by this connection");
+	rm_leave(rm);
+	if (left_ms != NULL)
+		*left_ms = left;
+	return error < 0 ? rm_error_about(name, error) : 0;
+}

@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef REDMUTEX_LIB_ENTRY_H
+#define REDMUTEX_LIB_ENTRY_H
+/* Entering and leaving a connection: its mutex, forked children, and freeing it. */
+#include "client/lib/internal.h"
+
+/* Is this a forked child? If so, closes its copies of the descriptors. A child must not lock
+ * rm->mutex: a thread of its parent may have held it during the fork. */
+bool rm_is_forked(struct redmutex *rm);
+
+/*
+ * Locks rm->mutex, at the beginning of a public call.
+ *
+ * Return: 0; REDMUTEX_EINVAL: rm is NULL or closed; REDMUTEX_EFORKED: this is a child of the
+ * process that connected, and its copies of the descriptors were closed.
+ */
+int rm_enter(struct redmutex *rm);
+
+/* Unlocks rm->mutex. If threads sleep and none reads, one of them is woken to read. */
+void rm_leave(struct redmutex *rm);
+
+/* Frees a connection that no thread uses any more. */
+void rm_destroy(struct redmutex *rm);
+
+/* Return: false: a callback had closed the connection, which is freed now. */
+bool rm_reader_leave(struct redmutex *rm);
+
+#endif

@@ -1,0 +1,84 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef REDMUTEX_LIB_LEASE_H
+#define REDMUTEX_LIB_LEASE_H
+/* The locks that a connection acquired, and their leases. */
+#include "client/lib/internal.h"
+
+/*
+ * If the end of a lease is handled more than this late, the program was paused or made no call.
+ * The daemon may have renewed the lease meanwhile.
+ */
+enum { RM_LATE_US = 100000 };
+
+/* Finds a lock that is held or lost. */
+struct rm_lease *rm_lease_find(struct redmutex *rm, const char *token);
+bool rm_lease_is_lost(const struct rm_lease *lease);
+
+/* Finds a lock that is not lost. */
+struct rm_lease *rm_lease_find_held(struct redmutex *rm, const char *token);
+
+/* Sets the next step of a lease, and sorts the lease into rm->held by due_us. */
+void rm_lease_schedule(struct redmutex *rm, struct rm_lease *lease, enum rm_lease_step step,
+		       int64_t due_us);
+
+/* When rm_leases_due() has something to do; INT64_MAX: never. */
+int64_t rm_leases_due_us(const struct redmutex *rm);
+
+/* Begins the lease of a lock that a call has acquired. */
+void rm_lease_granted(struct redmutex *rm, struct rm_call *call, const struct redmutex_lock *lock,
+		      bool resumable);
+
+/* Notes the new lease after an EXTEND. */
+void rm_lease_extended(struct redmutex *rm, const struct rm_call *call, int64_t ttl_ms);
+
+/* Why a lock was lost. Return: NULL: the connection does not know of a loss */
+const char *rm_lease_loss(struct redmutex *rm, const char *token);
+
+/* Notes that a RELEASE was started. */
+void rm_lease_releasing(struct redmutex *rm, const char *token);
+
+/* Notes the outcome of a RELEASE. */
+void rm_lease_released(struct redmutex *rm, const char *token, int error);
+
+/* Does this lock end with the connection? */
+bool rm_lease_is_bound(struct redmutex *rm, const char *token);
+
+/* True if the lock has outlived its daemon, and is not resumed yet. */
+bool rm_lease_is_absent(struct redmutex *rm, const char *token);
+
+/*
+ * Gives up an absent lock that no daemon could be asked to release.
+ *
+ * The next daemon releases it when its proof is closed. Return: true if its lease has lasted.
+ */
+bool rm_lease_abandon(struct redmutex *rm, const char *token);
+
+/* Notes that RESUME has succeeded. rm_lease_answered() follows. */
+void rm_lease_resumed(struct redmutex *rm, const char *token, bool resumable);
+
+/* Ends the lease of a lost lock, and reports the loss. Calls back, so unlocks rm->mutex. */
+void rm_lease_lose(struct redmutex *rm, struct rm_lease *lease, const char *reason);
+
+/*
+ * Marks the locks that wait for the next daemon.
+ * @by_daemon: the daemon has closed the connection; otherwise it releases the locks now
+ */
+void rm_leases_disconnected(struct redmutex *rm, bool by_daemon);
+
+/* Reports the locks that ended with the connection. Calls back. */
+void rm_leases_lost(struct redmutex *rm);
+
+/* When to warn the user of the end of the lease; INT64_MAX: the user has been warned. */
+int64_t rm_lease_warning_due_us(const struct rm_lease *lease);
+
+/* Calls on_expiring without an event from the daemon, if the warning is due. Calls back. */
+void rm_lease_warn_by_clock(struct redmutex *rm, struct rm_lease *lease, int64_t now_us);
+
+/* Notes the result of a RESUME, or of an INFO of one lock. Calls back. */
+void rm_lease_answered(struct redmutex *rm, const struct rm_call *call,
+		       const struct redmutex_result *result);
+
+/* Handles an EVENT line. Calls back. Return: 0; -1: the line is malformed. */
+int rm_lease_event(struct redmutex *rm, const struct reply *reply);
+
+#endif

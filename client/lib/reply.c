@@ -1,0 +1,205 @@
+/* SPDX-License-Identifier: MIT */
+/* Handles the lines from the daemon, and hands each reply to the call that waits for it. */
+#include "config.h"
+
+#include "client/lib/reply.h"
+
+#include <string.h>
+
+#include "client/lib/connection.h"
+#include "client/lib/decode.h"
+#include "client/lib/encode.h"
+#include "client/lib/lease.h"
+#include "client/lib/nesting.h"
+#include "client/lib/output.h"
+#include "client/lib/request.h"
+#include "client/lib/resume.h"
+#include "proto/error_texts.h"
+#include "proto/name.h"
+
+static bool is_resumable(const struct redmutex *rm, const struct reply *reply)
+{
+	return rm->resume.proof_fd >= 0 && span_equals(reply_find(reply, MEMBER_RESUME), "yes");
+}
+
+static bool read_grant(struct redmutex *rm, struct rm_call *call, const struct reply *reply,
+		       struct redmutex_lock *lock)
+{
+	const struct rm_ask back = {
+		.verb = VERB_RELEASE, .name = call->name, .token = lock->lock, .no_rest = true};
+
+	if (reply->n_words < 1 || reply->words[0].len >= sizeof(lock->lock))
+		return false;
+	*lock = (struct redmutex_lock)REDMUTEX_LOCK_INIT;
+	rm_span_copy(reply->words[0], lock->lock, sizeof(lock->lock));
+	lock->ttl_ms = rm_reply_ms(reply, MEMBER_TTL, 0);
+	lock->fence = rm_reply_number(reply, MEMBER_FENCE, 0);
+	lock->slot = rm_reply_number(reply, MEMBER_SLOT, 0);
+	lock->depth = rm_reply_number(reply, MEMBER_DEPTH, 0);
+	lock->slot_mask = rm_reply_slot_mask(reply);
+	rm_lease_granted(rm, call, lock, is_resumable(rm, reply));
+	/* The caller has given up, and does not know the token: release the lock here. */
+	if (call->abandoned && rm_start(rm, &back, NULL) == 0)
+		rm_flush(rm);
+	return true;
+}
+
+/* Fills in the result from a final reply. Return: false: the reply is malformed. */
+static bool read_result(struct redmutex *rm, struct rm_call *call, const struct reply *reply,
+			struct redmutex_result *result, struct redmutex_lock *lock,
+			struct redmutex_info *info)
+{
+	/* The previous daemon has released the lock, but did not live to say so. */
+	if (call->ask.verb == VERB_RELEASE && result->error == REDMUTEX_EUNLOCK_FAIL &&
+	    call->was_delivered && rm_lease_is_absent(rm, call->token))
+		*result = (struct redmutex_result){.text = ""};
+	if (call->ask.verb == VERB_RELEASE)
+		rm_lease_released(rm, call->token, result->error);
+	if (result->error < 0)
+		return true;
+	switch (call->ask.verb) {
+	case VERB_ACQUIRE:
+		result->lock = lock;
+		return read_grant(rm, call, reply, lock);
+	case VERB_LOG: /* where the next page begins; 0: this was the last one */
+		result->count = rm_reply_number(reply, MEMBER_BEFORE, 0);
+		return true;
+	case VERB_EXISTS:
+		result->exists = reply->n_words > 0 && span_equals(reply->words[0], "true");
+		return reply->n_words > 0;
+	case VERB_EXTEND:
+		result->ttl_ms = rm_reply_ms(reply, MEMBER_TTL, 0);
+		rm_lease_extended(rm, call, result->ttl_ms);
+		return true;
+	case VERB_RESUME:
+		rm_lease_resumed(rm, call->token, is_resumable(rm, reply));
+		__attribute__((fallthrough));
+	case VERB_INFO:
+	case VERB_DEQUEUE:
+		rm_reply_info(reply, call->name, info);
+		result->info = info;
+		return true;
+	case VERB_QUEUE:
+		rm_reply_info(reply, call->name, info);
+		result->info = info;
+		__attribute__((fallthrough));
+	case VERB_LIST:
+	case VERB_STATS:
+		return reply->n_words > 0 &&
+		       number_parse(reply->words[0], 0, INT64_MAX, &result->count);
+	default:
+		return true;
+	}
+}
+
+/* Handles an ITEM line of LIST, QUEUE or STATS. Calls back. */
+static void item(struct redmutex *rm, const struct rm_call *call, const struct reply *reply)
+{
+	const struct rm_ask ask = call->ask; /* a callback may close the connection */
+	char name[REDMUTEX_NAME_SIZE], decoded[REDMUTEX_NAME_SIZE], value[256] = "";
+	struct span word = reply->words[0];
+	struct redmutex_info info;
+
+	if (ask.verb == VERB_STATS || !name_decode(&word, decoded))
+		word = reply->words[0];
+	rm_span_copy(word, name, sizeof(name));
+	if (reply->n_words > 1)
+		rm_span_copy(reply->words[1], value, sizeof(value));
+	rm_reply_info(reply, name, &info);
+	pthread_mutex_unlock(&rm->mutex);
+	if (ask.info_item != NULL)
+		ask.info_item(rm, &info, ask.arg);
+	if (ask.stat_item != NULL)
+		ask.stat_item(rm, name, value, ask.arg);
+	pthread_mutex_lock(&rm->mutex);
+}
+
+int rm_line(struct redmutex *rm, struct span line)
+{
+	struct redmutex_result result = {0};
+	struct redmutex_lock lock;
+	struct redmutex_info info;
+	struct reply reply;
+	struct rm_call *call;
+	char text[RM_TEXT_SIZE];
+	int64_t id;
+
+	if (line.len == 0)
+		return 0;
+	if (!reply_parse(line, &reply))
+		return -1;
+	if (reply.kind == REPLY_EVENT)
+		return rm_lease_event(rm, &reply);
+
+	rm_span_copy(reply.text, text, sizeof(text));
+	result.text = text;
+	result.error = reply.kind == REPLY_ERR ? -(int)reply.error : 0;
+	if (span_equals(reply.tag, RM_JOB_TAG))
+		return 0;
+	if (span_equals(reply.tag, RM_PROOF_TAG)) {
+		rm_resume_answered(rm);
+		return 0;
+	}
+	if (reply.tag.len == 0 || span_equals(reply.tag, RM_HELLO_TAG)) {
+		/* An error that answers no request ends the connection: the daemon has too many
+		 * clients, speaks another protocol, or has read a line that is too long. */
+		if (reply.kind == REPLY_ERR)
+			rm_lost(rm, result.error, text);
+		return 0;
+	}
+
+	call = number_parse(reply.tag, 1, INT64_MAX, &id) ? rm_call_find(rm, (uint64_t)id) : NULL;
+	if (call == NULL || call->unsent)
+		return -1;
+	if (reply.kind == REPLY_ITEM) {
+		if (call->ask.reply_item != NULL)
+			call->ask.reply_item(rm, &reply, call->ask.arg);
+		else
+			item(rm, call, &reply);
+		return 0;
+	}
+	if (rm_nesting_refused(call, &result) && rm_call_write(rm, call, true) == 0)
+		return 0;
+	/* An older daemon has replaced the one that gave the proof: resend without since=. */
+	if (result.error == REDMUTEX_ESYNTAX && call->has_since) {
+		call->since_us = 0;
+		if (rm_call_write(rm, call, true) == 0)
+			return 0;
+	}
+	/* A daemon before 0.5.0 has no host timeout, and so needs no stoppable=. */
+	if (result.error == REDMUTEX_ESYNTAX && call->ask.options.stoppable != 0) {
+		call->ask.options.stoppable = 0;
+		if (rm_call_write(rm, call, true) == 0)
+			return 0;
+	}
+	if (result.error == REDMUTEX_ESYNTAX && call->ask.all_hosts &&
+	    strstr(text, "hosts") != NULL)
+		result.text = "the daemon is older than 0.5.0 and cannot list locks on other "
+			      "hosts; hint: upgrade it";
+	/* Daemon 0.1.0 refuses rest= and the lock in INFO, without effect: resend without them. */
+	if (result.error == REDMUTEX_ESYNTAX && call->has_new_words) {
+		rm->old = true;
+		if (rm_call_write(rm, call, true) == 0)
+			return 0;
+	}
+	if (result.error == REDMUTEX_ESYNTAX && strstr(text, PROTO_TEXT_OLD_NAME_RULE) != NULL)
+		result.text =
+			"the daemon is older than 0.4.0 and does not support this name; hint: "
+			"upgrade it, or use up to 128 characters of A-Z a-z 0-9 . _ - : /";
+	if (result.error == REDMUTEX_ESHUTTING_DOWN) {
+		if (call->ask.verb != VERB_RESUME)
+			rm_resume_expect_no_restart(rm);
+		rm->ending = rm->reconnect_ms != 0;
+		/* Ask the next daemon instead. */
+		if (rm_call_may_send_again(rm, call)) {
+			TAILQ_REMOVE(rm_sent_list(rm, call->id), call, entry);
+			rm_call_defer(rm, call);
+			return 0;
+		}
+	}
+	if (!read_result(rm, call, &reply, &result, &lock, &info))
+		return -1;
+	TAILQ_REMOVE(rm_sent_list(rm, call->id), call, entry);
+	rm_call_finish(rm, call, &result);
+	return 0;
+}
