@@ -3,6 +3,8 @@ noinst_LIBRARIES += common/libcommon.a
 common_libcommon_a_SOURCES = \
 	common/input.c \
 	common/input.h \
+	common/process.c \
+	common/process.h \
 	common/user_alias.c \
 	common/user_alias.h \
 	common/user_client.c \

@@ -66,6 +66,11 @@ static void find_command(struct job *job, const char *note)
 	}
 }
 
+pid_t process_of_owner(const char *owner)
+{
+	return strncmp(owner, "pid:", 4) == 0 ? atoi(owner + 4) : -1;
+}
+
 /* After a restart of the daemon, the guard of `run` resumes the lock, which keeps its first pid. */
 static bool has_reported_name(const struct process *process, const struct redmutex_info *info)
 {

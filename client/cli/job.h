@@ -8,8 +8,8 @@
 #include <limits.h>
 #include <stdbool.h>
 
-#include "client/cli/process.h"
 #include "client/cli/text.h"
+#include "common/process.h"
 
 enum { JOB_ARGUMENTS_SIZE = 8192 };
 
@@ -26,6 +26,9 @@ bool job_find(const struct redmutex_info *info, struct job *job);
 
 /* job_is_mine - true if the caller may see command and directory: it is the job's user, or root */
 bool job_is_mine(const struct job *job);
+
+/* process_of_owner - the process in the `owner` of a struct redmutex_info; -1: it names none */
+pid_t process_of_owner(const char *owner);
 
 /* job_program - the name of the job's program, which every user may see */
 struct text job_program(const struct job *job);

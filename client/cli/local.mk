@@ -35,8 +35,6 @@ command_sources = \
 	client/cli/names.h \
 	client/cli/options.c \
 	client/cli/options.h \
-	client/cli/process.c \
-	client/cli/process.h \
 	client/cli/run/child.c \
 	client/cli/run/child.h \
 	client/cli/run/environment.c \

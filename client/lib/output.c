@@ -10,11 +10,11 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
-#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "client/lib/error.h"
 #include "client/lib/system.h"
+#include "common/process.h"
 
 void rm_drop_output(struct redmutex *rm)
 {
@@ -78,7 +78,7 @@ int rm_pass_owner(struct redmutex *rm, int64_t pid)
 	if (rm->pidfd >= 0)
 		return rm_error_note(rm, REDMUTEX_ELIMIT,
 				     "an earlier request with owner_pid has not been sent yet");
-	rm->pidfd = (int)syscall(SYS_pidfd_open, (pid_t)pid, 0);
+	rm->pidfd = process_open_pidfd((pid_t)pid);
 	if (rm->pidfd < 0)
 		return rm_error_note(rm, REDMUTEX_EDENIED, "process %lld: %m", (long long)pid);
 	rm->pidfd_at = rm->out_len;

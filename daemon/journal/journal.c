@@ -11,6 +11,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/process.h"
 #include "core/mistake.h"
 #include "journal/journal_v1.h"
 #include "journal/state_file.h"
@@ -89,19 +90,14 @@ static const struct journal_class journal_class = {
 
 void journal_boot_id(struct entropy *entropy, unsigned char boot[JOURNAL_BOOT_SIZE])
 {
-	static const char path[] = "/proc/sys/kernel/random/boot_id";
-	FILE *in = fopen(path, "re");
-	/* The file has a UUID, of which the first 8 bytes are used: see random(4). */
-	const int n =
-		in ? fscanf(in, "%2hhx%2hhx%2hhx%2hhx-%2hhx%2hhx-%2hhx%2hhx", &boot[0], &boot[1],
-			    &boot[2], &boot[3], &boot[4], &boot[5], &boot[6], &boot[7])
-		   : 0;
+	char id[BOOT_ID_SIZE];
 
-	if (in)
-		fclose(in);
-	if (n == JOURNAL_BOOT_SIZE)
+	/* The first 8 bytes of the UUID are used: see random(4). */
+	if (boot_id_read(id) &&
+	    sscanf(id, "%2hhx%2hhx%2hhx%2hhx-%2hhx%2hhx-%2hhx%2hhx", &boot[0], &boot[1], &boot[2],
+		   &boot[3], &boot[4], &boot[5], &boot[6], &boot[7]) == JOURNAL_BOOT_SIZE)
 		return;
-	log_warning("%s cannot be read, so locks will not survive a crash", path);
+	log_warning("%s cannot be read, so locks will not survive a crash", BOOT_ID_PATH);
 	entropy->fill(entropy, boot, JOURNAL_BOOT_SIZE);
 }
 

@@ -5,8 +5,9 @@
 #include "serve/enclosure.h"
 
 #include <string.h>
+#include <unistd.h>
 
-#include "serve/peer.h"
+#include "common/process.h"
 
 enum { ANCESTORS_MAX = 64 };
 
@@ -21,16 +22,17 @@ struct lineage {
 
 static void lineage_read(struct lineage *lineage, pid_t pid)
 {
-	pid_t parent;
-	int64_t born_us;
+	struct process process;
 
 	lineage->n = 0;
-	while (pid > 0 && lineage->n < ANCESTORS_MAX && process_parent(pid, &parent, &born_us)) {
+	while (pid > 0 && lineage->n < ANCESTORS_MAX && process_read(pid, &process)) {
+		const int64_t born_us = (int64_t)process.start * (SECOND_US / sysconf(_SC_CLK_TCK));
+
 		/* A parent that is younger than its child has ended, and its pid was reused. */
 		if (lineage->n > 0 && born_us > lineage->processes[lineage->n - 1].born_us)
 			break;
 		lineage->processes[lineage->n++] = (struct ancestor){pid, born_us};
-		pid = parent;
+		pid = process.parent;
 	}
 }
 

@@ -8,9 +8,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/syscall.h>
 #include <unistd.h>
 
+#include "common/process.h"
 #include "core/mistake.h"
 #include "core/table.h"
 #include "serve/fd_passing.h"
@@ -120,7 +120,7 @@ struct owner *owner_new(struct server *server, pid_t pid, int pidfd, uid_t uid, 
 static struct owner *owner_open(struct server *server, pid_t pid, uid_t asker_uid,
 				enum proto_error *error, const char **why)
 {
-	int pidfd = (int)syscall(SYS_pidfd_open, pid, 0);
+	int pidfd = process_open_pidfd(pid);
 	bool same_namespace;
 	uint64_t born;
 	uid_t uid;
@@ -249,7 +249,7 @@ struct owner *owner_get_pidfd(struct session *session, int pidfd, enum proto_err
  */
 static struct owner *owner_trust(struct server *server, pid_t pid, uint64_t born, uid_t uid)
 {
-	int pidfd = (int)syscall(SYS_pidfd_open, pid, 0);
+	int pidfd = process_open_pidfd(pid);
 
 	if (pidfd < 0)
 		return NULL;

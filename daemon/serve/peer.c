@@ -12,6 +12,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "common/process.h"
+
 #ifndef SO_PEERGROUPS
 #define SO_PEERGROUPS 59
 #endif
@@ -119,64 +121,28 @@ const char *peer_text(const struct peer *peer, char out[PEER_TEXT_SIZE])
 	return out;
 }
 
-/* Reads two fields of /proc/PID/stat. @born: in clock ticks since boot */
-static bool stat_read(pid_t pid, pid_t *parent, uint64_t *born)
-{
-	char *text = proc_read(pid, "stat");
-	/* Field 2, the command name, may contain ' ' and ')'. So count fields from the last ')'. */
-	const char *field = text ? strrchr(text, ')') : NULL;
-
-	for (int i = 3; field && i <= 22; i++) {
-		field = strchr(field + 1, ' ');
-		if (field && i == 4)
-			*parent = (pid_t)strtol(field + 1, NULL, 10);
-	}
-	if (field)
-		*born = strtoull(field + 1, NULL, 10);
-	free(text);
-	return field;
-}
-
 bool process_born(pid_t pid, uint64_t *born)
 {
-	pid_t parent;
+	struct process process;
 
-	return stat_read(pid, &parent, born);
-}
-
-bool process_parent(pid_t pid, pid_t *parent, int64_t *born_us)
-{
-	uint64_t born;
-
-	if (!stat_read(pid, parent, &born))
+	if (!process_read(pid, &process))
 		return false;
-	*born_us = (int64_t)born * (1000000 / sysconf(_SC_CLK_TCK));
+	*born = process.start;
 	return true;
 }
 
 bool process_is_zombie(pid_t pid)
 {
-	char *text = proc_read(pid, "status");
-	/* The first thread of a living process is a zombie if it has called pthread_exit(3). */
-	const bool is_zombie =
-		text && strstr(text, "\nState:\tZ") && strstr(text, "\nThreads:\t1\n");
+	struct process process;
 
-	free(text);
-	return is_zombie;
+	return process_read(pid, &process) && process.ended;
 }
 
 bool process_is_exiting(pid_t pid)
 {
-	const unsigned long exiting = 0x4; /* PF_EXITING in field 9, see proc_pid_stat(5) */
-	char *text = pid > 0 ? proc_read(pid, "stat") : NULL;
-	const char *field = text ? strrchr(text, ')') : NULL;
-	bool is_exiting;
+	struct process process;
 
-	for (int i = 3; field && i <= 9; i++)
-		field = strchr(field + 1, ' ');
-	is_exiting = field && (strtoul(field + 1, NULL, 10) & exiting);
-	free(text);
-	return is_exiting;
+	return pid > 0 && process_read(pid, &process) && process.exiting;
 }
 
 bool process_has_inner_pid(pid_t pid, pid_t inner_pid)

@@ -54,9 +54,6 @@ bool process_is_exiting(pid_t pid);
 /* True if the process has the number @inner_pid in a pid namespace below the daemon's. */
 bool process_has_inner_pid(pid_t pid, pid_t inner_pid);
 
-/* Reads a process's parent, and its start on CLOCK_BOOTTIME. Return: as process_born(). */
-bool process_parent(pid_t pid, pid_t *parent, int64_t *born_us);
-
 /* The process's command name. Return: false when it is not known. */
 bool process_comm(pid_t pid, char *out, size_t size);
 

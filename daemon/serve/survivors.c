@@ -7,9 +7,9 @@
 #include <errno.h>
 #include <signal.h>
 #include <stdlib.h>
-#include <sys/syscall.h>
 #include <unistd.h>
 
+#include "common/process.h"
 #include "serve/fd_passing.h"
 #include "serve/peer.h"
 #include "serve/proof.h"
@@ -25,7 +25,7 @@ struct listed_process {
 
 static uint64_t process_inode(pid_t pid)
 {
-	const int pidfd = (int)syscall(SYS_pidfd_open, pid, 0);
+	const int pidfd = process_open_pidfd(pid);
 	uint64_t inode;
 
 	if (pidfd < 0)

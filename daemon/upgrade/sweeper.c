@@ -11,9 +11,10 @@
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
+
+#include "common/process.h"
 
 /* The environment variable that tells the new program the pid of the sweeper. */
 #define SWEEPER_VARIABLE "REDMUTEXD_HANDOVER_SWEEPER"
@@ -67,7 +68,7 @@ void sweeper_collect(struct event_base *base)
 {
 	const char *text = getenv(SWEEPER_VARIABLE);
 	const pid_t pid = text ? atoi(text) : 0;
-	const int pidfd = pid > 0 ? (int)syscall(SYS_pidfd_open, pid, 0) : -1;
+	const int pidfd = pid > 0 ? process_open_pidfd(pid) : -1;
 
 	unsetenv(SWEEPER_VARIABLE);
 	if (pidfd >= 0)

@@ -15,10 +15,10 @@
 #include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
-#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "common/process.h"
 #include "core/upgrade/table_presave.h"
 #include "history/history.h"
 #include "serve/fd_passing.h"
@@ -396,7 +396,7 @@ static bool trial_start(struct upgrade *upgrade)
 		return false;
 	output_fd = memfd_create("redmutexd_trial", MFD_CLOEXEC);
 	pid = output_fd < 0 ? -1 : trial_spawn(upgrade, state_fd, output_fd);
-	pidfd = pid > 0 ? (int)syscall(SYS_pidfd_open, pid, 0) : -1;
+	pidfd = pid > 0 ? process_open_pidfd(pid) : -1;
 	if (pidfd < 0) {
 		log_error("upgrade: cannot start %s for the compatibility check: %s" GOING_ON,
 			  upgrade->env.path, strerror(errno));

@@ -14,6 +14,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/process.h"
 #include "common/user_socket.h"
 #include "serve/proof.h"
 #include "util/alloc.h"
@@ -33,19 +34,15 @@ static struct {
  * Several machines can share a home, so the state file is named after the host. The host name can
  * change while the machine runs, so a symbolic link, named after the boot id, leads to the file.
  */
-static void find_boot_id(char boot[37])
+static void find_boot_id(char boot[BOOT_ID_SIZE])
 {
-	FILE *in = fopen("/proc/sys/kernel/random/boot_id", "re");
-
-	if (!in || !fgets(boot, 37, in))
+	if (!boot_id_read(boot))
 		strcpy(boot, "boot");
-	if (in)
-		fclose(in);
 }
 
 static void find_home_file(const char *directory, char path[PATH_MAX])
 {
-	char boot[37], host[HOST_NAME_MAX + 1] = "", name[HOST_NAME_MAX + 8];
+	char boot[BOOT_ID_SIZE], host[HOST_NAME_MAX + 1] = "", name[HOST_NAME_MAX + 8];
 	ssize_t len;
 
 	find_boot_id(boot);
@@ -63,7 +60,7 @@ static void find_home_file(const char *directory, char path[PATH_MAX])
 static void link_home_file(const char *directory, const char *path)
 {
 	const char *name = strrchr(path, '/') + 1;
-	char boot[37], target[PATH_MAX], *link, *pattern;
+	char boot[BOOT_ID_SIZE], target[PATH_MAX], *link, *pattern;
 	glob_t links;
 
 	find_boot_id(boot);

@@ -51,7 +51,7 @@ own_allowed()
 	core) echo 'core/*|util/*|proto/name.h|proto/lock_options.h' ;;
 	store) echo 'store/*|core/*|util/*|proto/name.h' ;;
 	conf) echo "conf/*|core/*|$stores|store/url.h|store/redis/login.h|util/*|common/*|proto/*" ;;
-	journal) echo "journal/*|core/*|util/*|proto/*" ;;
+	journal) echo "journal/*|core/*|util/*|common/process.h|proto/*" ;;
 	history) echo 'history/*|util/*|proto/*' ;;
 	serve) echo "$serve" ;;
 	server) echo "server.h|upgrade/upgrade.h|journal/*|$serve" ;;
@@ -136,7 +136,7 @@ order_of()
 		echo dispatch check lifelines calls history all
 		;;
 	cli)
-		echo util text message signals process names terminal live_screen json
+		echo util text message signals names terminal live_screen json
 		echo suggest options completion_texts
 		# the daemon, and the arguments that select it
 		echo errors connection subcommand

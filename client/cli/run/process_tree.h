@@ -15,7 +15,7 @@
 #include <stdbool.h>
 #include <sys/types.h>
 
-#include "client/cli/process.h"
+#include "common/process.h"
 
 enum tree_look {
 	TREE_ALL,      /* all descendants */

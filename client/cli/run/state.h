@@ -22,9 +22,9 @@
 #include <signal.h>
 #include <stdbool.h>
 
-#include "client/cli/process.h"
 #include "client/cli/subcommand.h"
 #include "client/cli/wait.h"
+#include "common/process.h"
 
 enum {
 	RUN_NAMES_MAX = 64,

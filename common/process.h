@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef REDMUTEX_CLI_PROCESS_H
-#define REDMUTEX_CLI_PROCESS_H
-/* Facts about a process, from /proc. */
+#ifndef REDMUTEX_COMMON_PROCESS_H
+#define REDMUTEX_COMMON_PROCESS_H
+/* Facts about processes, and about the boot within which their pids are valid, from /proc. */
 #include <stdbool.h>
 #include <sys/types.h>
 
@@ -14,8 +14,9 @@ struct process {
 	unsigned long long start; /* in clock ticks since boot */
 	/* Processor time in clock ticks: its own, and that of the children that it has reaped. */
 	unsigned long long own_ticks, reaped_ticks;
-	bool ended; /* a zombie: ended, but not reaped yet */
-	bool busy;  /* it runs, or waits for a processor or a disk */
+	bool exiting; /* it has begun to exit */
+	bool ended;   /* a zombie: ended, but not reaped yet */
+	bool busy;    /* it runs, or waits for a processor or a disk */
 	bool stopped;
 	bool ignores_hangup;
 	bool is_redmutex, is_guard; /* `comm` is "redmutex"; `comm` is GUARD_NAME */
@@ -25,10 +26,16 @@ struct process {
 /* process_file - read /proc/PID/@name, and add a NUL. Return: the length; 0: it is unreadable. */
 size_t process_file(pid_t pid, const char *name, char *out, size_t size);
 
-/* process_of_owner - the process in the `owner` of a struct redmutex_info; -1: it names none */
-pid_t process_of_owner(const char *owner);
-
 /* process_read - read /proc/PID/stat. Return: false if it can't be read. */
 bool process_read(pid_t pid, struct process *process);
+
+/* process_open_pidfd - pidfd_open(2), which older C libraries lack. Return: -1 with errno set. */
+int process_open_pidfd(pid_t pid);
+
+#define BOOT_ID_PATH "/proc/sys/kernel/random/boot_id"
+enum { BOOT_ID_SIZE = 37 };
+
+/* boot_id_read - read the UUID of this boot, as text. Return: false if it can't be read. */
+bool boot_id_read(char id[BOOT_ID_SIZE]);
 
 #endif

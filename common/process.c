@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* Facts about a process, from /proc. */
 #include "config.h"
 
-#include "client/cli/process.h"
+#include "common/process.h"
 
 #include <fcntl.h>
 #include <signal.h>
@@ -10,14 +9,17 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
-#include "client/cli/text.h"
+enum { FLAG_EXITING = 0x4 }; /* PF_EXITING, see proc_pid_stat(5) */
 
-size_t process_file(pid_t pid, const char *name, char *out, size_t size)
+/* @status: out, if not NULL: the status of the file. Return: as process_file() */
+static size_t read_text(const char *path, char *out, size_t size, struct stat *status)
 {
-	const int fd = open(text_of("/proc/%d/%s", (int)pid, name).s, O_RDONLY | O_CLOEXEC);
-	const ssize_t len = fd >= 0 ? read(fd, out, size - 1) : 0;
+	const int fd = open(path, O_RDONLY | O_CLOEXEC);
+	const bool is_open = fd >= 0 && (status == NULL || fstat(fd, status) == 0);
+	const ssize_t len = is_open ? read(fd, out, size - 1) : 0;
 
 	if (fd >= 0)
 		close(fd);
@@ -25,23 +27,26 @@ size_t process_file(pid_t pid, const char *name, char *out, size_t size)
 	return len > 0 ? (size_t)len : 0;
 }
 
-pid_t process_of_owner(const char *owner)
+size_t process_file(pid_t pid, const char *name, char *out, size_t size)
 {
-	return strncmp(owner, "pid:", 4) == 0 ? atoi(owner + 4) : -1;
+	char path[128];
+
+	snprintf(path, sizeof(path), "/proc/%d/%s", (int)pid, name);
+	return read_text(path, out, size, NULL);
 }
 
 bool process_read(pid_t pid, struct process *process)
 {
 	/* The numbers of the fields in proc(5). NAME is in parentheses, and may hold any byte. */
-	enum { STATE = 3, PARENT = 4, SESSION = 6, THREADS = 20, START = 22, IGNORED = 33 };
-	enum { UTIME = 14, STIME, CUTIME, CSTIME };
+	enum { STATE = 3, PARENT = 4, SESSION = 6, FLAGS = 9 };
+	enum { UTIME = 14, STIME, CUTIME, CSTIME, THREADS = 20, START = 22, IGNORED = 33 };
 	unsigned long long fields[IGNORED + 1];
-	char line[1024], *name, *rest, *at;
-	struct stat st;
+	char path[32], line[1024], *name, *rest, *at;
+	struct stat status = {0};
 
-	process_file(pid, "stat", line, sizeof(line));
-	if ((name = strchr(line, '(')) == NULL || (rest = strrchr(name, ')')) == NULL ||
-	    stat(text_of("/proc/%d/stat", (int)pid).s, &st) < 0)
+	snprintf(path, sizeof(path), "/proc/%d/stat", (int)pid);
+	read_text(path, line, sizeof(line), &status);
+	if ((name = strchr(line, '(')) == NULL || (rest = strrchr(name, ')')) == NULL)
 		return false;
 	at = rest + strlen(") R");
 	for (int i = STATE + 1; i <= IGNORED; i++)
@@ -50,10 +55,11 @@ bool process_read(pid_t pid, struct process *process)
 		.pid = pid,
 		.parent = (pid_t)fields[PARENT],
 		.session = (pid_t)fields[SESSION],
-		.uid = st.st_uid,
+		.uid = status.st_uid,
 		.start = fields[START],
 		.own_ticks = fields[UTIME] + fields[STIME],
 		.reaped_ticks = fields[CUTIME] + fields[CSTIME],
+		.exiting = (fields[FLAGS] & FLAG_EXITING) != 0,
 		/* A process whose first thread has ended is a zombie while other threads run. */
 		.ended = (rest[2] == 'Z' || rest[2] == 'X') && fields[THREADS] <= 1,
 		.busy = rest[2] == 'R' || rest[2] == 'D',
@@ -64,4 +70,14 @@ bool process_read(pid_t pid, struct process *process)
 	process->is_redmutex = strcmp(process->comm, "redmutex") == 0;
 	process->is_guard = strcmp(process->comm, GUARD_NAME) == 0;
 	return true;
+}
+
+int process_open_pidfd(pid_t pid)
+{
+	return (int)syscall(SYS_pidfd_open, pid, 0);
+}
+
+bool boot_id_read(char id[BOOT_ID_SIZE])
+{
+	return read_text(BOOT_ID_PATH, id, BOOT_ID_SIZE, NULL) > 0;
 }
