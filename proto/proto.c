@@ -12,7 +12,7 @@
 	}
 
 static const struct span verb_words[N_VERBS] = {
-#define VERB(id, word, min, max) [VERB_##id] = WORD(word),
+#define VERB(id, word, min, max, traits) [VERB_##id] = WORD(word),
 #include "proto/verbs.def"
 #undef VERB
 };

@@ -30,11 +30,37 @@ enum {
 #define PROTO_WAIT_FOREVER INT64_MAX
 
 enum verb {
-#define VERB(id, word, min, max) VERB_##id,
+#define VERB(id, word, min, max, traits) VERB_##id,
 #include "verbs.def"
 #undef VERB
 	N_VERBS
 };
+
+enum verb_trait {
+	VERB_WAITS = 1, /* it takes wait=, and waits until a mutex is free */
+	/*
+	 * A client may send it again if the connection is lost before the reply. That is not so for
+	 * lists, whose first items may have been used, and not for BREAK and DEQUEUE, which could
+	 * hit the next client. CANCEL and RESUME make sense only on their own connection.
+	 */
+	VERB_REPEATABLE = 2,
+};
+
+static inline bool verb_has_trait(enum verb verb, enum verb_trait trait)
+{
+	static const unsigned char table[N_VERBS + 1] = {
+#define VERB(id, word, min, max, traits) [VERB_##id] = (traits),
+#include "verbs.def"
+#undef VERB
+	};
+
+	return table[verb] & trait;
+}
+
+static inline bool verb_may_wait(enum verb verb)
+{
+	return verb_has_trait(verb, VERB_WAITS);
+}
 
 enum option {
 #define OPTION(id, word, verbs) OPTION_##id,

@@ -82,7 +82,7 @@ static bool is_name(const struct word_kind *kind)
 static const struct {
 	unsigned min, max;
 } forms[N_VERBS] = {
-#define VERB(id, word, min, max) [VERB_##id] = {min, max},
+#define VERB(id, word, min, max, traits) [VERB_##id] = {min, max},
 #include "proto/verbs.def"
 #undef VERB
 };

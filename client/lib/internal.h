@@ -233,7 +233,7 @@ static inline int64_t rm_max(int64_t a, int64_t b)
 
 static inline bool rm_call_waits(const struct rm_call *call)
 {
-	return call->ask.verb == VERB_ACQUIRE || call->ask.verb == VERB_WAIT;
+	return verb_may_wait(call->ask.verb);
 }
 
 /* True if the connection is lost until redmutex_reconnect() is called. */

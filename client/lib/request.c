@@ -157,11 +157,7 @@ int rm_start(struct redmutex *rm, const struct rm_ask *ask, struct rm_call **cal
 		rm_call_free(call);
 		return error;
 	}
-	/* Never resend a list request, since callbacks may have got some of its items, or a
-	 * BREAK or DEQUEUE, which could hit the next client. Each connection gets new RESUMEs. */
-	if (ask->verb != VERB_LIST && ask->verb != VERB_STATS && ask->verb != VERB_BREAK &&
-	    ask->verb != VERB_CANCEL && ask->verb != VERB_RESUME && ask->verb != VERB_QUEUE &&
-	    ask->verb != VERB_LOG && ask->verb != VERB_DEQUEUE)
+	if (verb_has_trait(ask->verb, VERB_REPEATABLE))
 		call->resends = RESENDS;
 	if (send)
 		TAILQ_INSERT_TAIL(rm_sent_list(rm, call->id), call, entry);

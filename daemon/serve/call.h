@@ -4,12 +4,6 @@
 /* A call is a request that could not be answered at once. It is answered exactly once. */
 #include "serve/state.h"
 
-/* Does the verb take wait=, and wait until a mutex is free? */
-static inline bool verb_may_wait(enum verb verb)
-{
-	return verb == VERB_ACQUIRE || verb == VERB_WAIT;
-}
-
 static inline bool request_waits(const struct request *request)
 {
 	/* With keep=, even wait=0 takes a place in the queue. */
