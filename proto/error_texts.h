@@ -9,7 +9,10 @@
 /* Separates the problem from its remedy, which redmutex(1) prints on a line of its own. */
 #define PROTO_TEXT_HINT "; hint: "
 
-/* ERR syntax: the daemon does not know an option of this verb; it may be older than the client. */
+/*
+ * ERR syntax: the daemon does not know an option of this verb; it may be older than the client.
+ * The text begins with this phrase, a colon, a space, and the option's key in double quotes.
+ */
 #define PROTO_TEXT_UNKNOWN_OPTION "option not taken here"
 
 /* ERR unknown_mutex: the name is unusable, and adding a section for it would not help. */

@@ -76,7 +76,17 @@ static int64_t wait_until(int64_t deadline_us)
 	return left_us > 0 ? (left_us + 999) / 1000 : 0;
 }
 
-int rm_call_write(struct redmutex *rm, struct rm_call *call, bool send)
+/* The value of wait= for a request that is sent now. */
+static int64_t wait_of(const struct redmutex_acquire_options *options)
+{
+	if (options->wait_ms == REDMUTEX_FOREVER)
+		return PROTO_WAIT_FOREVER;
+	return options->deadline_us != 0 ? wait_until(options->deadline_us) : options->wait_ms;
+}
+
+/* Fills in a request from the arguments of its call. */
+static void request_fill(const struct redmutex *rm, const struct rm_call *call,
+			 struct request *request)
 {
 	static const enum request_owner owners[] = {
 		[REDMUTEX_OWNER_CONNECTION] = REQUEST_OWNER_CONNECTION,
@@ -85,17 +95,16 @@ int rm_call_write(struct redmutex *rm, struct rm_call *call, bool send)
 	};
 	const struct rm_ask *ask = &call->ask;
 	const struct redmutex_acquire_options *options = &ask->options;
-	const char *token = ask->verb == VERB_INFO && rm->old ? NULL : ask->token;
-	struct request request = {
+
+	*request = (struct request){
 		.verb = ask->verb,
 		.tag = span_of(call->tag),
 		.target = span_of(ask->target),
 		.name = span_of(ask->name),
-		.token = span_of(token),
+		.token = span_of(ask->verb == VERB_INFO && rm->old ? NULL : ask->token),
 		.pattern = span_of(ask->pattern),
-		.wait_ms = options->wait_ms == REDMUTEX_FOREVER ? PROTO_WAIT_FOREVER
-			   : options->deadline_us != 0		? wait_until(options->deadline_us)
-								: options->wait_ms,
+		.omitted = call->refused,
+		.wait_ms = wait_of(options),
 		.options.ttl_ms = options->ttl_ms,
 		.options.renew = options->renew == REDMUTEX_RENEW_YES,
 		.options.stoppable = options->stoppable == REDMUTEX_STOPPABLE_YES,
@@ -109,57 +118,90 @@ int rm_call_write(struct redmutex *rm, struct rm_call *call, bool send)
 		.options.keep_ms = options->keep_ms,
 		.options.ticket = options->ticket,
 		.options.take = options->take == 1 ? 0 : options->take, /* older daemons lack it */
-		.no_cooldown = ask->no_rest && !rm->old,
+		.no_cooldown = ask->no_rest,
 		.slot = ask->slot,
 		.place = ask->place,
 		.n_slots = ask->n_slots,
 		.before = ask->before,
 	};
-	/* Only connections that take locks ask for a proof, since it costs the daemon a file lock.
-	 */
-	int error = send && (ask->verb == VERB_ACQUIRE || ask->verb == VERB_RESUME)
-			    ? rm_ask_for_proof(rm)
-			    : 0;
+	if (ask->verb == VERB_ACQUIRE && request->wait_ms != 0 && rm->resume.n_proofs > 0)
+		request->options.since_us = call->since_us;
+	strcpy(request->note, call->note);
+#define GIVEN(option, is_given) ((is_given) ? OPTION_BIT(OPTION_##option) : 0)
+	request->given = GIVEN(WAIT, request->wait_ms != 0 || options->deadline_us != 0) |
+			 GIVEN(RENEW, options->renew != 0) | GIVEN(OWNER, options->owner != 0) |
+			 GIVEN(MODE, request->options.shared) | GIVEN(HOLD, options->hold_ms != 0) |
+			 GIVEN(NOTE, call->note[0] != '\0') | GIVEN(REST, ask->no_rest) |
+			 GIVEN(SLOT, ask->slot != 0) | GIVEN(PLACE, ask->place != 0) |
+			 GIVEN(STOPPABLE, options->stoppable != 0) | GIVEN(HOSTS, ask->all_hosts) |
+			 GIVEN(BEFORE, ask->before != 0) | GIVEN(SLOTS, ask->verb == VERB_SLOTS);
+#undef GIVEN
+}
+
+/*
+ * The options that a request can do without: a daemon that does not know one has no use for it.
+ * Without stoppable=, for example, it has no host timeout either.
+ */
+static uint64_t optional_options(const struct request *request)
+{
+	const uint64_t always =
+		OPTION_BIT(OPTION_STOPPABLE) | OPTION_BIT(OPTION_SINCE) | OPTION_BIT(OPTION_REST);
+
+	return rm_nesting_is_needed(request) ? always : always | RM_NESTING_OPTIONS;
+}
+
+/* Appends a request, and passes a descriptor for a process that the daemon cannot see by its id. */
+static int append_with_process(struct redmutex *rm, struct request *request)
+{
+	const size_t begin = rm->out_len;
+	int error;
+
+	rm_nesting_name_job(rm, request);
+	error = append(rm, request);
+	if (error < 0 && request->job_pid == REQUEST_JOB_PIDFD)
+		rm_close_fd(&rm->pidfd);
+	if (error < 0 || request->owner != REQUEST_OWNER_PID)
+		return error;
+	/* The request is valid. In another pid namespace, write it again with a pidfd. */
+	rm->out_len = begin;
+	error = rm_pass_owner(rm, request->owner_pid);
+	if (error > 0)
+		request->owner = REQUEST_OWNER_PIDFD;
+	return error < 0 ? error : append(rm, request);
+}
+
+/* Notes when a request was written, and when its reply is overdue. */
+static void note_times(const struct redmutex *rm, struct rm_call *call, int64_t wait_ms)
+{
+	const bool is_unlimited =
+		rm->timeout_ms == REDMUTEX_FOREVER || wait_ms == PROTO_WAIT_FOREVER;
+
+	call->sent_us = redmutex_now_us();
+	call->due_us = is_unlimited ? INT64_MAX : call->sent_us + (rm->timeout_ms + wait_ms) * 1000;
+	call->written_at = rm->n_sent + rm->out_len;
+}
+
+int rm_call_write(struct redmutex *rm, struct rm_call *call, bool send)
+{
+	/* Only connections that take locks ask for a proof: it costs the daemon a file lock. */
+	const bool takes_lock = call->ask.verb == VERB_ACQUIRE || call->ask.verb == VERB_RESUME;
+	int error = send && takes_lock ? rm_ask_for_proof(rm) : 0;
 	const size_t begin = rm->out_len;
 	char parents[RM_PARENTS_SIZE];
+	struct request request;
 
 	if (error < 0)
 		return error;
-	if (ask->verb == VERB_ACQUIRE && request.wait_ms != 0 && rm->resume.n_proofs > 0)
-		request.options.since_us = call->since_us;
-#define GIVEN(option, is_given) ((is_given) ? OPTION_BIT(OPTION_##option) : 0)
-	request.given = GIVEN(WAIT, request.wait_ms != 0 || options->deadline_us != 0) |
-			GIVEN(RENEW, options->renew != 0) | GIVEN(OWNER, options->owner != 0) |
-			GIVEN(MODE, request.options.shared) | GIVEN(HOLD, options->hold_ms != 0) |
-			GIVEN(NOTE, call->note[0] != '\0') | GIVEN(REST, request.no_cooldown) |
-			GIVEN(SLOT, request.slot != 0) | GIVEN(PLACE, request.place != 0) |
-			GIVEN(STOPPABLE, options->stoppable != 0) | GIVEN(HOSTS, ask->all_hosts) |
-			GIVEN(BEFORE, ask->before != 0) | GIVEN(SLOTS, ask->verb == VERB_SLOTS);
-#undef GIVEN
-	strcpy(request.note, call->note);
-	call->has_new_words = request.no_cooldown || (ask->verb == VERB_INFO && token != NULL);
-	call->sent_us = redmutex_now_us();
-	call->has_since = request.options.since_us != 0;
-	if (send && call->since_us == 0)
-		call->since_us = call->sent_us;
-	call->written_at = rm->n_sent + begin;
-	call->due_us = rm->timeout_ms == REDMUTEX_FOREVER || request.wait_ms == PROTO_WAIT_FOREVER
-			       ? INT64_MAX
-			       : call->sent_us + (rm->timeout_ms + request.wait_ms) * 1000;
+	request_fill(rm, call, &request);
 	rm_nesting_add(call, &request, parents);
-	if (send)
-		rm_nesting_name_job(rm, &request);
-	error = append(rm, &request);
-	if (error < 0 && request.job_pid == REQUEST_JOB_PIDFD)
-		rm_close_fd(&rm->pidfd);
-	if (!send)
+	call->optional = optional_options(&request);
+	note_times(rm, call, request.wait_ms);
+	if (!send) {
+		error = append(rm, &request);
 		rm->out_len = begin;
-	if (!send || error < 0 || request.owner != REQUEST_OWNER_PID)
 		return error;
-	/* In another pid namespace the pid means another process: send a pidfd instead. */
-	rm->out_len = begin;
-	error = rm_pass_owner(rm, request.owner_pid);
-	if (error > 0)
-		request.owner = REQUEST_OWNER_PIDFD;
-	return error < 0 ? error : append(rm, &request);
+	}
+	if (call->since_us == 0)
+		call->since_us = call->sent_us;
+	return append_with_process(rm, &request);
 }

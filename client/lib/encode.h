@@ -19,7 +19,7 @@ int rm_hello(struct redmutex *rm);
 int rm_ask_for_proof(struct redmutex *rm);
 
 /*
- * Writes the request of a call to the output, without the words that an old daemon rejects.
+ * Writes the request of a call to the output, without the options in call->refused.
  * @send: false: only validate the request, and leave the output unchanged
  */
 int rm_call_write(struct redmutex *rm, struct rm_call *call, bool send);

@@ -121,15 +121,15 @@ struct rm_ask {
 struct rm_call {
 	TAILQ_ENTRY(rm_call) entry; /* in rm->sent or rm->unsent */
 	uint64_t id;
-	char tag[24];	    /* the id in decimal */
-	struct rm_ask ask;  /* its strings point to the copies below */
-	bool unsent;	    /* in rm->unsent */
-	bool abandoned;	    /* the caller has given up: a lock that is granted is released */
-	bool has_new_words; /* the request has words that daemon 0.1.0 does not know */
-	bool was_delivered; /* an earlier daemon may have carried out the request */
-	bool has_since;	    /* the request has since=, which daemons before 0.5.0 refuse */
-	/* The request's options about nesting, which daemons before 0.5.0 refuse. */
-	enum { NESTING_NONE, NESTING_SENT, NESTING_NEEDED, NESTING_REFUSED } nesting;
+	char tag[24];	     /* the id in decimal */
+	struct rm_ask ask;   /* its strings point to the copies below */
+	bool unsent;	     /* in rm->unsent */
+	bool abandoned;	     /* the caller has given up: a lock that is granted is released */
+	bool cancelled;	     /* CANCEL was sent for it */
+	bool omits_token;    /* INFO: it was sent again, in the form that daemon 0.1.0 knows */
+	bool was_delivered;  /* an earlier daemon may have carried out the request */
+	uint64_t optional;   /* OPTION_BIT() of the options that the request can do without */
+	uint64_t refused;    /* those of them that the present daemon does not know */
 	int64_t since_us;    /* when the request was first written; 0: not yet */
 	uint64_t written_at; /* rm->n_sent at which the request begins */
 	unsigned resends;    /* how often the request may be repeated on another connection */
@@ -165,7 +165,7 @@ struct redmutex {
 	pthread_mutex_t mutex;
 	pid_t pid;	 /* the process that may use the connection; 0: it was closed */
 	pid_t client;	 /* the process that connected: the daemon sees this pid as its client */
-	bool old;	 /* the daemon is 0.1.0: no INFO of a single lock, no rest= */
+	bool old;	 /* the daemon is 0.1.0: it has no INFO of a single lock */
 	bool silent;	 /* the daemon did not answer a call in time, and has sent nothing since */
 	bool ending;	 /* the daemon is stopping: ACQUIREs wait for the next daemon */
 	int fd;		 /* the socket; -1: lost. Only the reading thread closes it */

@@ -9,7 +9,6 @@
 #include <unistd.h>
 
 #include "client/lib/output.h"
-#include "proto/error_texts.h"
 #include "proto/name.h"
 
 enum { TOKEN_STEP = PROTO_TOKEN_LEN + 1 };
@@ -62,11 +61,12 @@ static void fit_parents(struct request *request)
 	}
 }
 
-void rm_nesting_add(struct rm_call *call, struct request *request, char parents[RM_PARENTS_SIZE])
+void rm_nesting_add(const struct rm_call *call, struct request *request,
+		    char parents[RM_PARENTS_SIZE])
 {
 	const struct redmutex_acquire_options *options = &call->ask.options;
 
-	if (!rm_call_waits(call) || call->nesting == NESTING_REFUSED)
+	if (!rm_call_waits(call))
 		return;
 	request->nest = options->nest == REDMUTEX_NEST_YES;
 	request->options.job = options->job != 0;
@@ -80,46 +80,22 @@ void rm_nesting_add(struct rm_call *call, struct request *request, char parents[
 	if (request->parents.len > 0)
 		request->given |= OPTION_BIT(OPTION_PARENT);
 	fit_parents(request);
-	if (request->parents.len > 0 && (request->nest || request->options.job))
-		call->nesting = NESTING_NEEDED;
-	else if (request->parents.len > 0 || request->options.job ||
-		 request_has(request, OPTION_NEST))
-		call->nesting = NESTING_SENT;
+}
+
+bool rm_nesting_is_needed(const struct request *request)
+{
+	return request->parents.len > 0 && (request->nest || request->options.job);
 }
 
 void rm_nesting_name_job(struct redmutex *rm, struct request *request)
 {
+	const bool has_job = request->options.job && !(request->omitted & OPTION_BIT(OPTION_JOB));
 	int passed;
 
 	/* Otherwise the daemon knows the process already: as the owner, or as its client. */
-	if (!request->options.job || request->owner != REQUEST_OWNER_CONNECTION ||
-	    rm->pid == rm->client)
+	if (!has_job || request->owner != REQUEST_OWNER_CONNECTION || rm->pid == rm->client)
 		return;
 	passed = rm_pass_owner(rm, rm->pid);
 	if (passed >= 0)
 		request->job_pid = passed ? REQUEST_JOB_PIDFD : rm->pid;
-}
-
-static bool names_nesting_option(const char *text)
-{
-	return strstr(text, PROTO_TEXT_UNKNOWN_OPTION ": \"parent\"") != NULL ||
-	       strstr(text, PROTO_TEXT_UNKNOWN_OPTION ": \"nest\"") != NULL ||
-	       strstr(text, PROTO_TEXT_UNKNOWN_OPTION ": \"job\"") != NULL;
-}
-
-bool rm_nesting_refused(struct rm_call *call, struct redmutex_result *result)
-{
-	if (result->error != REDMUTEX_ESYNTAX || !names_nesting_option(result->text))
-		return false;
-	if (call->nesting == NESTING_NEEDED) {
-		result->error = REDMUTEX_EUNSUPPORTED;
-		result->text =
-			"the running daemon is too old for nested locks" PROTO_TEXT_HINT
-			"upgrade the service with 'systemctl kill --kill-whom=main "
-			"--signal=SIGUSR2 redmutexd'; with --user, retry when the daemon is idle";
-	}
-	if (call->nesting != NESTING_SENT)
-		return false;
-	call->nesting = NESTING_REFUSED;
-	return true;
 }

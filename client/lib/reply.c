@@ -114,14 +114,132 @@ static void item(struct redmutex *rm, const struct rm_call *call, const struct r
 	pthread_mutex_lock(&rm->mutex);
 }
 
-int rm_line(struct redmutex *rm, struct span line)
+/* ---- older daemons ---- */
+
+static bool is_unknown_option(const struct redmutex_result *result)
 {
-	struct redmutex_result result = {0};
+	return result->error == REDMUTEX_ESYNTAX &&
+	       strstr(result->text, PROTO_TEXT_UNKNOWN_OPTION) == result->text;
+}
+
+/* The OPTION_BIT() of the option that the daemon says it does not know; 0: it says nothing such. */
+static uint64_t unknown_option(const struct redmutex_result *result)
+{
+	const char *quote = is_unknown_option(result) ? strchr(result->text, '"') : NULL;
+	const int option = quote != NULL
+				   ? option_find((struct span){quote + 1, strcspn(quote + 1, "\"")})
+				   : -1;
+
+	return option >= 0 ? OPTION_BIT(option) : 0;
+}
+
+/*
+ * If the daemon does not know an option that the request can do without, notes that the option is
+ * to be left out. A refused request has had no effect. Return: true if it is to be sent again.
+ */
+static bool omit_unknown_option(struct redmutex *rm, struct rm_call *call,
+				const struct redmutex_result *result)
+{
+	const uint64_t option = unknown_option(result) & call->optional & ~call->refused;
+	const bool has_token = call->ask.verb == VERB_INFO && call->ask.token != NULL;
+
+	/* Daemon 0.1.0 takes the token in INFO for an option, since it ends in `=`. */
+	if (has_token && is_unknown_option(result) && !call->omits_token) {
+		rm->old = call->omits_token = true;
+		return true;
+	}
+	call->refused |= option;
+	return option != 0;
+}
+
+/* Replaces the text of a refusal that is due to the daemon's age. */
+static void explain_age(struct redmutex_result *result)
+{
+	const uint64_t option = unknown_option(result);
+
+	if (option & RM_NESTING_OPTIONS) {
+		result->error = REDMUTEX_EUNSUPPORTED;
+		result->text =
+			"the running daemon is too old for nested locks" PROTO_TEXT_HINT
+			"upgrade the service with 'systemctl kill --kill-whom=main "
+			"--signal=SIGUSR2 redmutexd'; with --user, retry when the daemon is idle";
+	} else if (option == OPTION_BIT(OPTION_HOSTS)) {
+		result->text = "the daemon is older than 0.5.0 and cannot list locks on other "
+			       "hosts; hint: upgrade it";
+	} else if (strstr(result->text, PROTO_TEXT_OLD_NAME_RULE) != NULL) {
+		result->text =
+			"the daemon is older than 0.4.0 and does not support this name; hint: "
+			"upgrade it, or use up to 128 characters of A-Z a-z 0-9 . _ - : /";
+	}
+}
+
+/* ---- lines ---- */
+
+/* Handles ERR syntax. Return: true if the request was sent again; otherwise @result is final. */
+static bool resend_to_older_daemon(struct redmutex *rm, struct rm_call *call,
+				   struct redmutex_result *result)
+{
+	if (!omit_unknown_option(rm, call, result)) {
+		explain_age(result);
+		return false;
+	}
+	/* The CANCEL has found no open request, and would not end the next one. */
+	if (call->cancelled) {
+		*result = (struct redmutex_result){.error = REDMUTEX_ECANCELLED, .text = ""};
+		return false;
+	}
+	return rm_call_write(rm, call, true) == 0;
+}
+
+/* Handles ERR shutting_down. Return: true if the call now waits for the next daemon. */
+static bool defer_to_next_daemon(struct redmutex *rm, struct rm_call *call)
+{
+	if (call->ask.verb != VERB_RESUME)
+		rm_resume_expect_no_restart(rm);
+	rm->ending = rm->reconnect_ms != 0;
+	if (!rm_call_may_send_again(rm, call))
+		return false;
+	TAILQ_REMOVE(rm_sent_list(rm, call->id), call, entry);
+	rm_call_defer(rm, call);
+	return true;
+}
+
+/* Handles the OK or ERR that answers a call. Calls back. Return: as rm_line(). */
+static int final_reply(struct redmutex *rm, struct rm_call *call, const struct reply *reply)
+{
+	char text[RM_TEXT_SIZE];
+	struct redmutex_result result = {.error = -(int)reply->error, .text = text};
 	struct redmutex_lock lock;
 	struct redmutex_info info;
+
+	rm_span_copy(reply->text, text, sizeof(text));
+	if (result.error == REDMUTEX_ESYNTAX && resend_to_older_daemon(rm, call, &result))
+		return 0;
+	if (result.error == REDMUTEX_ESHUTTING_DOWN && defer_to_next_daemon(rm, call))
+		return 0;
+	if (!read_result(rm, call, reply, &result, &lock, &info))
+		return -1;
+	TAILQ_REMOVE(rm_sent_list(rm, call->id), call, entry);
+	rm_call_finish(rm, call, &result);
+	return 0;
+}
+
+/*
+ * An error that answers no request ends the connection: the daemon has too many clients, speaks
+ * another protocol, or has read a line that is too long. Calls back.
+ */
+static void connection_refused(struct redmutex *rm, const struct reply *reply)
+{
+	char text[RM_TEXT_SIZE];
+
+	rm_span_copy(reply->text, text, sizeof(text));
+	rm_lost(rm, -(int)reply->error, text);
+}
+
+int rm_line(struct redmutex *rm, struct span line)
+{
 	struct reply reply;
 	struct rm_call *call;
-	char text[RM_TEXT_SIZE];
 	int64_t id;
 
 	if (line.len == 0)
@@ -130,10 +248,6 @@ int rm_line(struct redmutex *rm, struct span line)
 		return -1;
 	if (reply.kind == REPLY_EVENT)
 		return rm_lease_event(rm, &reply);
-
-	rm_span_copy(reply.text, text, sizeof(text));
-	result.text = text;
-	result.error = reply.kind == REPLY_ERR ? -(int)reply.error : 0;
 	if (span_equals(reply.tag, RM_JOB_TAG))
 		return 0;
 	if (span_equals(reply.tag, RM_PROOF_TAG)) {
@@ -141,65 +255,19 @@ int rm_line(struct redmutex *rm, struct span line)
 		return 0;
 	}
 	if (reply.tag.len == 0 || span_equals(reply.tag, RM_HELLO_TAG)) {
-		/* An error that answers no request ends the connection: the daemon has too many
-		 * clients, speaks another protocol, or has read a line that is too long. */
 		if (reply.kind == REPLY_ERR)
-			rm_lost(rm, result.error, text);
+			connection_refused(rm, &reply);
 		return 0;
 	}
 
 	call = number_parse(reply.tag, 1, INT64_MAX, &id) ? rm_call_find(rm, (uint64_t)id) : NULL;
 	if (call == NULL || call->unsent)
 		return -1;
-	if (reply.kind == REPLY_ITEM) {
-		if (call->ask.reply_item != NULL)
-			call->ask.reply_item(rm, &reply, call->ask.arg);
-		else
-			item(rm, call, &reply);
-		return 0;
-	}
-	if (rm_nesting_refused(call, &result) && rm_call_write(rm, call, true) == 0)
-		return 0;
-	/* An older daemon has replaced the one that gave the proof: resend without since=. */
-	if (result.error == REDMUTEX_ESYNTAX && call->has_since) {
-		call->since_us = 0;
-		if (rm_call_write(rm, call, true) == 0)
-			return 0;
-	}
-	/* A daemon before 0.5.0 has no host timeout, and so needs no stoppable=. */
-	if (result.error == REDMUTEX_ESYNTAX && call->ask.options.stoppable != 0) {
-		call->ask.options.stoppable = 0;
-		if (rm_call_write(rm, call, true) == 0)
-			return 0;
-	}
-	if (result.error == REDMUTEX_ESYNTAX && call->ask.all_hosts &&
-	    strstr(text, "hosts") != NULL)
-		result.text = "the daemon is older than 0.5.0 and cannot list locks on other "
-			      "hosts; hint: upgrade it";
-	/* Daemon 0.1.0 refuses rest= and the lock in INFO, without effect: resend without them. */
-	if (result.error == REDMUTEX_ESYNTAX && call->has_new_words) {
-		rm->old = true;
-		if (rm_call_write(rm, call, true) == 0)
-			return 0;
-	}
-	if (result.error == REDMUTEX_ESYNTAX && strstr(text, PROTO_TEXT_OLD_NAME_RULE) != NULL)
-		result.text =
-			"the daemon is older than 0.4.0 and does not support this name; hint: "
-			"upgrade it, or use up to 128 characters of A-Z a-z 0-9 . _ - : /";
-	if (result.error == REDMUTEX_ESHUTTING_DOWN) {
-		if (call->ask.verb != VERB_RESUME)
-			rm_resume_expect_no_restart(rm);
-		rm->ending = rm->reconnect_ms != 0;
-		/* Ask the next daemon instead. */
-		if (rm_call_may_send_again(rm, call)) {
-			TAILQ_REMOVE(rm_sent_list(rm, call->id), call, entry);
-			rm_call_defer(rm, call);
-			return 0;
-		}
-	}
-	if (!read_result(rm, call, &reply, &result, &lock, &info))
-		return -1;
-	TAILQ_REMOVE(rm_sent_list(rm, call->id), call, entry);
-	rm_call_finish(rm, call, &result);
+	if (reply.kind != REPLY_ITEM)
+		return final_reply(rm, call, &reply);
+	if (call->ask.reply_item != NULL)
+		call->ask.reply_item(rm, &reply, call->ask.arg);
+	else
+		item(rm, call, &reply);
 	return 0;
 }

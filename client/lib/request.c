@@ -54,6 +54,7 @@ void rm_call_defer(struct redmutex *rm, struct rm_call *call)
 	struct rm_call *before;
 
 	call->unsent = true;
+	call->refused = 0; /* the next daemon may be newer */
 	/* Still connected to a stopping daemon: reconnect_ms counts only once it has closed. */
 	call->give_up_us = rm->fd >= 0 ? INT64_MAX : rm_time_after(rm->reconnect_ms);
 	if (rm_call_waits(call) && options->wait_ms == 0 && options->deadline_us < call->give_up_us)
@@ -176,6 +177,7 @@ int rm_call_cancel(struct redmutex *rm, struct rm_call *call)
 {
 	const struct rm_ask ask = {.verb = VERB_CANCEL, .target = call->tag};
 
+	call->cancelled = true;
 	if (!call->unsent)
 		return rm_start(rm, &ask, NULL);
 	end_soon(rm, call, REDMUTEX_ECANCELLED);

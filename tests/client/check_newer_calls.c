@@ -14,6 +14,8 @@
 #define LOCK_B "BBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBA="
 #define LOCK_C "CCCCCCCCCCCCCCCCCCCCCCCCCCCCCCCCCCCCCCCCCCA="
 #define STEPS(...) ((const char *const[]){__VA_ARGS__, NULL})
+/* The refusal of an option, as all releases word it. */
+#define UNKNOWN(key) "> $1 ERR syntax option not taken here: \"" key "\"; expected: ..."
 
 static struct script script;
 
@@ -108,11 +110,9 @@ START_TEST(the_tokens_of_enclosing_locks_go_over_the_wire)
 		redmutex_t *rm = start(STEPS(
 			"< ACQUIRE a%20b", "> $1 ERR already_locked",
 			"< WAIT a%20b wait=forever parent=" LOCK_C "," LOCK_A, "> $1 ERR deadlock",
-			"< ACQUIRE a%20b wait=forever parent=" LOCK_C "," LOCK_A,
-			"> $1 ERR syntax option not taken here: \"parent\"",
+			"< ACQUIRE a%20b wait=forever parent=" LOCK_C "," LOCK_A, UNKNOWN("parent"),
 			"< ACQUIRE a%20b wait=forever", "> $1 ERR cancelled",
-			"< ACQUIRE a%20b * nest=yes",
-			"> $1 ERR syntax option not taken here: \"parent\"",
+			"< ACQUIRE a%20b * nest=yes", UNKNOWN("parent"),
 			"< ACQUIRE other * nest=yes job=yes",
 			"> $1 OK " LOCK_B " ttl=60000 depth=2"));
 
@@ -172,10 +172,10 @@ END_TEST
 START_TEST(a_lease_that_an_old_daemon_renews_is_seen_to_go_on)
 	{
 		struct redmutex_lock lock = REDMUTEX_LOCK_INIT;
-		redmutex_t *rm = start(
-			STEPS("< ACQUIRE a*", "> $1 OK " LOCK_A " ttl=1500 fence=7",
-			      "< INFO a " LOCK_A, "> $1 ERR syntax INFO takes a name", "< INFO a",
-			      "> $1 OK locked=true holder=here waiters=0 ttl=40000 fence=7", "|"));
+		redmutex_t *rm = start(STEPS(
+			"< ACQUIRE a*", "> $1 OK " LOCK_A " ttl=1500 fence=7", "< INFO a " LOCK_A,
+			UNKNOWN("AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA"), "< INFO a",
+			"> $1 OK locked=true holder=here waiters=0 ttl=40000 fence=7", "|"));
 		int64_t left_ms;
 
 		ck_assert_int_eq(redmutex_acquire(rm, "a", NULL, &lock), 0);
@@ -193,8 +193,7 @@ START_TEST(an_old_daemon_is_not_told_of_rests_that_it_does_not_have)
 		struct redmutex_release_options unused = REDMUTEX_RELEASE_OPTIONS_INIT;
 		struct redmutex_lock lock = REDMUTEX_LOCK_INIT;
 		struct pollfd poll_fd = {.events = POLLIN};
-		redmutex_t *rm = start(STEPS("< RELEASE a " LOCK_A " rest=no",
-					     "> $1 ERR syntax there is no option rest",
+		redmutex_t *rm = start(STEPS("< RELEASE a " LOCK_A " rest=no", UNKNOWN("rest"),
 					     "< RELEASE a " LOCK_A, "> $1 OK"));
 
 		unused.no_rest = 1;
@@ -205,14 +204,62 @@ START_TEST(an_old_daemon_is_not_told_of_rests_that_it_does_not_have)
 		script_start(&script,
 			     STEPS("< ACQUIRE a", "< CANCEL *", "> $2 OK " LOCK_A " ttl=900",
 				   "> $1 ERR syntax none is open", "< RELEASE a " LOCK_A " rest=no",
-				   "> $1 ERR syntax there is no option rest", "< RELEASE a " LOCK_A,
-				   "> $1 OK"));
+				   UNKNOWN("rest"), "< RELEASE a " LOCK_A, "> $1 OK"));
 		options.timeout_ms = 50;
 		ck_assert_int_eq(redmutex_connect(&rm, script.path, &options), 0);
 		ck_assert_int_eq(redmutex_acquire(rm, "a", NULL, &lock), REDMUTEX_ETIMEDOUT);
 		poll_fd.fd = redmutex_fd(rm);
 		while (redmutex_dispatch(rm) == 0)
 			ck_assert_int_eq(poll(&poll_fd, 1, 5000), 1);
+		finish(rm);
+	}
+END_TEST
+
+START_TEST(only_an_option_that_the_daemon_does_not_know_is_left_out)
+	{
+		struct redmutex_acquire_options options = REDMUTEX_ACQUIRE_OPTIONS_INIT;
+		struct redmutex_lock lock = REDMUTEX_LOCK_INIT;
+		redmutex_t *rm =
+			start(STEPS("< ACQUIRE a stoppable=no job=yes",
+				    "> $1 ERR syntax the hold time exceeds the ttl",
+				    "< ACQUIRE b stoppable=no job=yes", UNKNOWN("stoppable"),
+				    "< ACQUIRE b job=yes", UNKNOWN("job"), "< ACQUIRE b",
+				    UNKNOWN("job"), "< ACQUIRE c stoppable=no mode=shared job=yes",
+				    UNKNOWN("mode"), "< PING", "> $1 OK"));
+
+		options.stoppable = REDMUTEX_STOPPABLE_NO;
+		options.job = 1;
+		ck_assert_int_eq(redmutex_acquire(rm, "a", &options, &lock), REDMUTEX_ESYNTAX);
+		ck_assert_int_lt(redmutex_acquire(rm, "b", &options, &lock), 0);
+		options.mode = REDMUTEX_MODE_SHARED;
+		ck_assert_int_eq(redmutex_acquire(rm, "c", &options, &lock), REDMUTEX_ESYNTAX);
+		ck_assert_int_eq(redmutex_ping(rm), 0);
+		finish(rm);
+	}
+END_TEST
+
+static void note_error(redmutex_t *rm, const struct redmutex_result *result, void *arg)
+{
+	(void)rm;
+	*(int *)arg = result->error;
+}
+
+START_TEST(a_cancelled_request_is_not_sent_again_without_an_option)
+	{
+		struct redmutex_acquire_options options = REDMUTEX_ACQUIRE_OPTIONS_INIT;
+		redmutex_t *rm = start(STEPS("< ACQUIRE a wait=forever stoppable=no",
+					     UNKNOWN("stoppable"), "< CANCEL *",
+					     "> $1 ERR syntax none is open", "< PING", "> $1 OK"));
+		uint64_t id;
+		int error = 0;
+
+		options.wait_ms = REDMUTEX_FOREVER;
+		options.stoppable = REDMUTEX_STOPPABLE_NO;
+		ck_assert_int_eq(redmutex_acquire_async(rm, "a", &options, note_error, &error, &id),
+				 0);
+		ck_assert_int_eq(redmutex_cancel(rm, id), 0);
+		ck_assert_int_eq(redmutex_ping(rm), 0);
+		ck_assert_int_eq(error, REDMUTEX_ECANCELLED);
 		finish(rm);
 	}
 END_TEST
@@ -228,6 +275,8 @@ int main(void)
 	tcase_add_test(growth, several_are_acquired_in_the_order_of_their_names_or_not_at_all);
 	tcase_add_test(growth, a_lease_that_an_old_daemon_renews_is_seen_to_go_on);
 	tcase_add_test(growth, an_old_daemon_is_not_told_of_rests_that_it_does_not_have);
+	tcase_add_test(growth, only_an_option_that_the_daemon_does_not_know_is_left_out);
+	tcase_add_test(growth, a_cancelled_request_is_not_sent_again_without_an_option);
 	suite_add_tcase(suite, growth);
 
 	return suite_run(suite);
