@@ -6,7 +6,10 @@ EXTRA_DIST += \
 	client/node/eslint.config.mjs \
 	client/node/index.d.ts \
 	client/node/index.js \
+	client/node/lib/builtins.js \
+	client/node/lib/call.js \
 	client/node/lib/client.js \
+	client/node/lib/clock.js \
 	client/node/lib/connection.js \
 	client/node/lib/launch.js \
 	client/node/lib/lock.js \
@@ -20,6 +23,7 @@ EXTRA_DIST += \
 	client/node/test/harness.mjs \
 	client/node/test/leases.test.mjs \
 	client/node/test/locks.test.mjs \
+	client/node/test/runtimes.test.mjs \
 	client/node/test/types.mts \
 	client/node/test/user.test.mjs \
 	client/node/tsconfig.json

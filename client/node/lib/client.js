@@ -2,11 +2,12 @@
 // The public calls. index.d.ts documents them.
 "use strict";
 
-const { isMainThread } = require("node:worker_threads");
+const { isMainThread } = require("./builtins.js").workerThreads;
+const { now } = require("./clock.js");
 const { HeldLock } = require("./lock.js");
 const { RedmutexError, addParents, formatOptions, formatRequest, hasCode } = require("./protocol.js");
 const { Session } = require("./session.js");
-const { keepAlive, now } = require("./time.js");
+const { keepAlive } = require("./time.js");
 
 /** @import { Client as PublicClient, ClientOptions, LockCallback, LockOptions } from "../index.js" */
 /** @import { Options } from "./protocol.js" */
@@ -120,11 +121,11 @@ class Client {
                 "lock() requires a callback\nhint: use acquire() to take a lock without one",
             );
         }
-        const lock = await this.acquire(name, options);
+        const lock = await this.#acquire(name, options);
         let result;
         try {
-            lock.signal.throwIfAborted();
-            result = await keepAlive(callback(lock));
+            lock.throwIfLost();
+            result = await keepAlive(callback(lock.handle));
         } catch (error) {
             await lock.release().catch(() => undefined);
             throw error;
@@ -137,11 +138,8 @@ class Client {
      * @param {string} name
      * @param {LockOptions} [options]
      */
-    async acquire(name, options = {}) {
-        checkOptions(options, LOCK_RULES);
-        const lock = await this.#acquire(name, options);
-        await keepAlive(lock.confirmGrant());
-        return lock.handle;
+    async acquire(name, options) {
+        return (await this.#acquire(name, options)).handle;
     }
 
     /** @param {string} name */
@@ -177,11 +175,19 @@ class Client {
     }
 
     /** @type {Session["call"]} */
-    async #call(format, accept, options) {
-        if (this.#closed) {
-            throw this.#closed;
-        }
-        return this.#session.call(format, accept, options);
+    #call(format, accept, options) {
+        return this.#closed ? Promise.reject(this.#closed) : this.#session.call(format, accept, options);
+    }
+
+    /**
+     * @param {string} name
+     * @param {LockOptions} [options]
+     */
+    async #acquire(name, options = {}) {
+        checkOptions(options, LOCK_RULES);
+        const lock = await this.#requestLock(name, options);
+        await lock.confirmGrant();
+        return lock;
     }
 
     /**
@@ -189,7 +195,7 @@ class Client {
      * @param {LockOptions} options
      * @returns {Promise<HeldLock>}
      */
-    async #acquire(name, options) {
+    async #requestLock(name, options) {
         const { wait = Infinity, nested, signal } = options;
         const fixed = formatRequest("ACQUIRE", [name], wireOptions(options));
         let ownedByProcess = this.#ownedByProcess;
@@ -210,7 +216,7 @@ class Client {
             const extended = oldDaemon ? line : addParents(name, line + formatOptions({
                 stoppable: ownedByProcess ? "yes" : undefined,
                 nest: nested === undefined ? undefined : yesOrNo(nested),
-                since: connection === first.connection ? undefined : first.time * 1000,
+                since: connection === first.connection ? undefined : Math.round(first.time * 1000),
             }));
             usedNewOptions = extended !== line;
             return extended;

@@ -2,15 +2,22 @@
 // One connection to the daemon. Requests carry tags, so any number of them can be open at once.
 "use strict";
 
-const { once } = require("node:events");
-const net = require("node:net");
-const { setTimeout: sleep } = require("node:timers/promises");
+const { events, net } = require("./builtins.js");
+const { now } = require("./clock.js");
 const { MAX_REQUEST_BYTES, RedmutexError, parseError, parseLine } = require("./protocol.js");
-const { now } = require("./time.js");
+const { afterInput, sleep } = require("./time.js");
 
 /** @import { Line, Reply } from "../index.js" */
+/** @import { Call } from "./call.js" */
 /** @typedef {Reply & { connection: Connection, sentAt: number }} Answer */
-/** @typedef {{ items: Line[], resolve: (reply: Reply) => void, reject: (error: unknown) => void }} Request */
+/**
+ * @typedef {object} Request
+ * @property {number} tag
+ * @property {Call | undefined} call
+ * @property {Line[]} items
+ * @property {(reply: Line) => void} resolve
+ * @property {(error: unknown) => void} reject
+ */
 
 const MAX_REPLY_BYTES = 4096;
 const BACKLOG_RETRY_MS = 50;
@@ -19,7 +26,9 @@ class Connection {
     #socket;
     #input = "";
     #output = "";
-    #nextTag = 1;
+    #lastTag = 0;
+    /** The requests up to this tag have reached the daemon's socket. */
+    #lastWritten = 0;
     /** @type {Map<string, Request>} */
     #requests = new Map();
     /** @type {RedmutexError | undefined} Why the connection has ended. */
@@ -34,7 +43,7 @@ class Connection {
     static async open(path, attemptsLeft = 200) {
         const socket = net.connect({ path });
         try {
-            await once(socket, "connect");
+            await events.once(socket, "connect");
         } catch (cause) {
             const { code } = /** @type {NodeJS.ErrnoException} */ (cause);
             if (code === "EAGAIN" && attemptsLeft > 0) {
@@ -52,7 +61,7 @@ class Connection {
         return new Connection(socket);
     }
 
-    /** @param {net.Socket} socket */
+    /** @param {import("node:net").Socket} socket */
     constructor(socket) {
         this.#socket = socket.setEncoding("latin1").unref();
         socket.on("data", (/** @type {string} */ text) => this.#read(text));
@@ -66,36 +75,37 @@ class Connection {
 
     /**
      * Sends a request, and resolves to accept(answer). accept() runs before the next line is read, so that a new lock
-     * is known before any event about it. The signal sends CANCEL; a request that has succeeded still resolves.
+     * is known before any event about it. Cancelling sends CANCEL; a request that has succeeded still resolves.
      * @template T
      * @param {string} line
      * @param {(answer: Answer) => T} accept
-     * @param {AbortSignal} [signal]
+     * @param {Call} [call]
      * @returns {Promise<T>}
      */
-    async request(line, accept, signal) {
-        if (this.#error) {
-            throw this.#error;
-        }
-        if (line.length > MAX_REQUEST_BYTES) {
-            throw new RedmutexError("invalid", "request too long; use a shorter name or note");
-        }
-        const tag = String(this.#nextTag++);
-        const sentAt = now();
-        const cancel = () => this.#write(`@c${tag} CANCEL ${tag}\n`);
-        signal?.addEventListener("abort", cancel);
-        try {
+    request(line, accept, call) {
+        return new Promise((resolve, reject) => {
+            if (this.#error) {
+                throw this.#error;
+            }
+            if (line.length > MAX_REQUEST_BYTES) {
+                throw new RedmutexError("invalid", "request too long; use a shorter name or note");
+            }
+            const tag = ++this.#lastTag;
+            const sentAt = now();
+            /** @type {Line[]} */
+            const items = [];
             this.#write(`@${tag} ${line}\n`);
-            return await new Promise((resolve, reject) => {
-                this.#requests.set(`@${tag}`, {
-                    items: [],
-                    resolve: (reply) => resolve(accept({ ...reply, connection: this, sentAt })),
-                    reject,
-                });
+            this.#requests.set(`@${tag}`, {
+                tag,
+                call,
+                items,
+                resolve: ({ words, options }) => resolve(accept({ words, options, items, connection: this, sentAt })),
+                reject,
             });
-        } finally {
-            signal?.removeEventListener("abort", cancel);
-        }
+            if (call) {
+                call.onCancel = () => this.#requests.has(`@${tag}`) && this.#write(`@c${tag} CANCEL ${tag}\n`);
+            }
+        });
     }
 
     /** Disconnects, fails the open requests and notifies the locks. */
@@ -106,7 +116,12 @@ class Connection {
         this.#error = error;
         this.#socket.destroy();
         this.locks.forEach((lock) => lock.onClose());
-        this.#requests.forEach((request) => request.reject(error));
+        for (const { tag, call, reject } of this.#requests.values()) {
+            if (call) {
+                call.mayHaveArrived ||= tag <= this.#lastWritten;
+            }
+            reject(error);
+        }
         this.#requests.clear();
     }
 
@@ -115,16 +130,25 @@ class Connection {
         if (this.#output !== "") {
             this.#output += text;
         } else if (this.#requests.size === 0) {
-            this.#socket.write(text);
+            this.#send(text);
         } else {
             // If the daemon has exited, a write makes Node.js discard unread replies, and one of them may be a grant.
-            // So read first: the event loop polls between two immediates.
             this.#output = text;
-            setImmediate(setImmediate, () => {
-                this.#socket.write(this.#output);
+            afterInput(() => {
+                this.#send(this.#output);
                 this.#output = "";
             });
         }
+    }
+
+    /** @param {string} text */
+    #send(text) {
+        const tag = this.#lastTag;
+        this.#socket.write(text, "latin1", (error) => {
+            if (!error) {
+                this.#lastWritten = tag;
+            }
+        });
     }
 
     /** @param {string} text */
@@ -152,7 +176,7 @@ class Connection {
         } else if (request) {
             this.#requests.delete(first);
             if (kind === "OK") {
-                request.resolve({ ...parseLine(rest), items: request.items });
+                request.resolve(parseLine(rest));
             } else {
                 request.reject(parseError(rest));
             }

@@ -2,9 +2,10 @@
 // A held lock. The daemon renews its lease; the client only checks that the lease has not run out.
 "use strict";
 
-const { setTimeout: sleep } = require("node:timers/promises");
+const { Call } = require("./call.js");
+const { RESOLUTION_MS, now } = require("./clock.js");
 const { RedmutexError, formatRequest, hasCode } = require("./protocol.js");
-const { RESOLUTION_MS, TICK_MS, alarm, keepAlive, now } = require("./time.js");
+const { TICK_MS, alarm, keepAlive, sleep } = require("./time.js");
 
 /** @import { Lock as PublicLock } from "../index.js" */
 /** @import { Answer, Connection } from "./connection.js" */
@@ -24,14 +25,18 @@ class HeldLock {
     #session;
     #token;
     #survivesDisconnect;
-    #lost = new AbortController();
-    /** Aborts when the lock is lost or released. */
-    #ended = new AbortController();
+    /** @type {RedmutexError | undefined} */
+    #loss;
+    /** @type {AbortController | undefined} Created when the program first reads `signal`. */
+    #controller;
+    /** True once the lock is lost or released. */
+    #ended = false;
     /** The connection that receives the lock's events. */
     #connection;
     /** True if the daemon is too old for RESUME: there are no events then, so the client polls. */
     #polling = false;
-    #confirming = false;
+    /** @type {{ call: Call, done: () => void } | undefined} The open question about the lease. */
+    #confirming;
     #ttl = 0;
     #deadline = 0;
     #cancelAlarm = () => {};
@@ -49,10 +54,13 @@ class HeldLock {
         const { fence, slot, slot_list: slotList = slot } = grant.options;
         const token = grant.words[0] ?? "";
         const slots = slotList?.split(",").map(Number) ?? [];
+        const getSignal = () => this.#signal();
         /** @type {PublicLock} */
         this.handle = {
             name,
-            signal: this.#lost.signal,
+            get signal() {
+                return getSignal();
+            },
             fence: fence !== undefined && /^\d+$/.test(fence) ? BigInt(fence) : undefined,
             slot: slots[0],
             slots,
@@ -74,15 +82,21 @@ class HeldLock {
     /** After a long wait, the age of the grant is unknown. Confirms it before the program relies on it. */
     async confirmGrant() {
         if (now() >= this.#deadline) {
-            await this.#confirm();
+            await keepAlive(this.#confirm());
+        }
+    }
+
+    throwIfLost() {
+        if (this.#loss) {
+            throw this.#loss;
         }
     }
 
     /** @param {string} reason */
     lose(reason) {
-        const error = new RedmutexError("lost", `lock '${this.handle.name}' was lost (${reason})`, { reason });
+        this.#loss ??= new RedmutexError("lost", `lock '${this.handle.name}' was lost (${reason})`, { reason });
         this.#stopWatching();
-        this.#lost.abort(error);
+        this.#controller?.abort(this.#loss);
     }
 
     /** Releases the lock for Client.close(), and aborts its signal. */
@@ -100,6 +114,14 @@ class HeldLock {
         return (this.#released ??= keepAlive(this.#release(options)));
     }
 
+    #signal() {
+        this.#controller ??= new AbortController();
+        if (this.#loss) {
+            this.#controller.abort(this.#loss);
+        }
+        return this.#controller.signal;
+    }
+
     /** @param {Connection} connection */
     #listen(connection) {
         this.#connection = connection;
@@ -111,7 +133,9 @@ class HeldLock {
 
     #stopWatching() {
         this.#cancelAlarm();
-        this.#ended.abort();
+        this.#ended = true;
+        this.#confirming?.call.cancel();
+        this.#confirming?.done();
     }
 
     /**
@@ -128,7 +152,7 @@ class HeldLock {
 
     #scheduleConfirm() {
         this.#cancelAlarm();
-        if (this.#ended.signal.aborted) {
+        if (this.#ended) {
             return;
         }
         const halfway = this.#deadline - this.#ttl / 2;
@@ -139,43 +163,41 @@ class HeldLock {
 
     /** Asks the daemon how much of the lease is left. The lock is lost if the lease ends before the answer. */
     async #confirm() {
-        const { signal } = this.#ended;
-        if (this.#confirming || signal.aborted) {
+        if (this.#confirming || this.#ended) {
             return;
         }
-        this.#confirming = true;
         this.#cancelAlarm();
         // While the event loop was blocked, the daemon has probably renewed the lease. Give it time to report that.
         const grace = Math.min(this.#ttl / 3, MAX_GRACE_MS);
         this.#cancelAlarm = alarm(Math.max(this.#deadline, now() + grace), () => this.lose("expired"), grace);
         await new Promise((resolve) => {
-            signal.addEventListener("abort", resolve);
-            void this.#askForLease().then(resolve).then(() => signal.removeEventListener("abort", resolve));
+            this.#confirming = { call: new Call(), done: () => resolve(undefined) };
+            void this.#askForLease(this.#confirming.call).then(resolve);
         });
-        this.#confirming = false;
+        this.#confirming = undefined;
         this.#scheduleConfirm();
     }
 
-    async #askForLease() {
-        const { signal } = this.#ended;
+    /** @param {Call} call */
+    async #askForLease(call) {
         /** @param {Connection} connection */
         const format = (connection) =>
             this.#format(connection === this.#connection || this.#polling ? "INFO" : "RESUME");
-        while (!signal.aborted) {
+        while (!call.cancelled) {
             try {
                 return await this.#session.request(format, (answer) => {
                     this.#listen(answer.connection);
                     this.#setLease(answer);
-                }, { signal, patience: Infinity });
+                }, { call, patience: Infinity });
             } catch (error) {
-                if (signal.aborted) {
+                if (call.cancelled) {
                     return;
                 } else if (hasCode(error, "unknown_command") && !this.#polling) {
                     this.#polling = true;
                 } else if (hasCode(error, "unlock_fail", "unknown_mutex", "denied")) {
                     this.lose(this.#connection.closed ? "disconnected" : "expired");
                 } else {
-                    await sleep(RETRY_MS, undefined, { ref: false }); // a limit, for example; the lease still holds
+                    await sleep(RETRY_MS); // a limit, for example; the lease still holds
                 }
             }
         }
@@ -183,7 +205,7 @@ class HeldLock {
 
     /** @param {number} [ttl] */
     async #extend(ttl) {
-        this.#lost.signal.throwIfAborted();
+        this.throwIfLost();
         const line = this.#format("EXTEND", { ttl: ttl && Math.ceil(ttl) });
         if (ttl !== undefined && now() + ttl < this.#deadline) {
             // The daemon may shorten the lease and then fail to answer.
@@ -201,7 +223,7 @@ class HeldLock {
         this.#stopWatching();
         // Even a lock that seems lost may still be held for this process, so RELEASE is always sent.
         const sent = this.#sendRelease(options);
-        const error = this.#lost.signal.aborted ? undefined : await this.#session.within(sent, UNANSWERED);
+        const error = this.#loss ? undefined : await this.#session.within(sent, UNANSWERED);
 
         if (hasCode(error, "unlock_fail")) {
             this.lose(withinLease ? "disconnected" : "expired");
@@ -210,7 +232,7 @@ class HeldLock {
         }
         this.#connection.locks.delete(this.#token);
         this.onRelease();
-        this.#lost.signal.throwIfAborted();
+        this.throwIfLost();
         if (error && error !== UNANSWERED) {
             throw error;
         }
@@ -237,7 +259,7 @@ class HeldLock {
                     return done ? undefined : error;
                 }
             }
-            await sleep(RETRY_MS, undefined, { ref: false });
+            await sleep(RETRY_MS);
         }
     }
 

@@ -2,7 +2,7 @@
 // The text of requests and replies, as proto/PROTOCOL.md defines it.
 "use strict";
 
-const { inspect } = require("node:util");
+const { inspect } = require("./builtins.js").util;
 
 /** @import { ErrorCode, Line } from "../index.js" */
 /** @typedef {Record<string, string | number | undefined>} Options */
@@ -73,8 +73,14 @@ function encodeName(name) {
  * @param {Options} options
  */
 function formatOptions(options) {
-    const defined = Object.entries(options).filter(([, value]) => value !== undefined);
-    return defined.map(([key, value]) => ` ${encode(`${key}=${value}`)}`).join("");
+    let text = "";
+    for (const key of Object.keys(options)) {
+        const value = options[key];
+        if (value !== undefined) {
+            text += ` ${encode(`${key}=${value}`)}`;
+        }
+    }
+    return text;
 }
 
 /**
@@ -113,7 +119,11 @@ function parseLine(parts) {
  * @param {string} line
  */
 function addParents(name, line) {
-    const tokens = (process.env.REDMUTEX_HELD ?? "")
+    const held = process.env.REDMUTEX_HELD;
+    if (!held) {
+        return line;
+    }
+    const tokens = held
         .split(" ")
         .filter((word) => TOKEN.test(word.slice(0, TOKEN_LENGTH)) && decode(word.slice(TOKEN_LENGTH)) === `:${name}`)
         .map((word) => word.slice(0, TOKEN_LENGTH))

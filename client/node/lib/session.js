@@ -2,10 +2,11 @@
 // A client's link to its daemon: connects on demand, and repeats requests across restarts.
 "use strict";
 
-const { setTimeout: sleep } = require("node:timers/promises");
+const { Call, onAbort } = require("./call.js");
+const { now } = require("./clock.js");
 const { Connection } = require("./connection.js");
 const { RedmutexError, hasCode } = require("./protocol.js");
-const { alarm, keepAlive, now } = require("./time.js");
+const { alarm, keepAlive, sleep } = require("./time.js");
 const { connectToUserDaemon } = require("./user.js");
 
 /** @import { Answer } from "./connection.js" */
@@ -21,7 +22,7 @@ class Session {
     #connection;
     /** @type {Promise<Connection> | undefined} */
     #connecting;
-    /** @type {Set<AbortController>} */
+    /** @type {Set<(reason: unknown) => void>} The functions that abort the open calls. */
     #calls = new Set();
 
     /**
@@ -40,17 +41,19 @@ class Session {
      * @template T
      * @param {(connection: Connection) => string} format Returns the line for each attempt.
      * @param {(answer: Answer) => T} accept
-     * @param {{ signal?: AbortSignal, patience?: number }} [options] patience: how long to wait for the next daemon.
+     * @param {{ call?: Call, patience?: number }} [options] patience: how long to wait for the next daemon.
      * @returns {Promise<T>}
      */
-    async request(format, accept, { signal, patience = this.reconnect } = {}) {
+    async request(format, accept, { call, patience = this.reconnect } = {}) {
         let downSince;
-        for (;;) {
+        while (!call?.cancelled) {
             const start = now();
             try {
                 const connection = await this.#connect();
-                signal?.throwIfAborted();
-                return await connection.request(format(connection), accept, signal);
+                if (call?.cancelled) {
+                    break;
+                }
+                return await connection.request(format(connection), accept, call);
             } catch (error) {
                 // An attempt that lasted has reached a working daemon, so this is a new outage.
                 if (downSince === undefined || (now() - start > SLOW_RETRY_MS && !hasCode(error, "connect"))) {
@@ -61,9 +64,9 @@ class Session {
                     throw error;
                 }
             }
-            const pause = now() - downSince < QUICK_RETRIES_MS ? QUICK_RETRY_MS : SLOW_RETRY_MS;
-            await sleep(pause, undefined, { ref: false, signal });
+            await sleep(now() - downSince < QUICK_RETRIES_MS ? QUICK_RETRY_MS : SLOW_RETRY_MS);
         }
+        throw new RedmutexError("cancelled", "the request was cancelled");
     }
 
     /**
@@ -78,29 +81,31 @@ class Session {
      * @param {(result: T) => unknown} [options.undo] Called if the request succeeds after the call has rejected.
      * @returns {Promise<T>}
      */
-    async call(format, accept, { signal, patience, wait = 0, undo } = {}) {
-        signal?.throwIfAborted();
-        const call = new AbortController();
-        const abort = () => call.abort(signal?.reason);
-        const timeOut = () => call.abort(new RedmutexError("timed_out", "timed out waiting for redmutexd"));
-        const cancelAlarm = alarm(now() + wait + this.timeout, timeOut, this.timeout);
-        signal?.addEventListener("abort", abort);
-        this.#calls.add(call);
+    call(format, accept, { signal, patience, wait = 0, undo } = {}) {
+        return keepAlive(new Promise((resolve, reject) => {
+            signal?.throwIfAborted();
+            const call = new Call();
+            const end = () => {
+                this.#calls.delete(abort);
+                stopListening?.();
+                cancelAlarm();
+            };
+            /** @param {unknown} reason */
+            const abort = (reason) => {
+                end();
+                call.cancel();
+                reject(reason);
+            };
+            const timeOut = () => abort(new RedmutexError("timed_out", "timed out waiting for redmutexd"));
+            const cancelAlarm = alarm(now() + wait + this.timeout, timeOut, this.timeout);
+            const stopListening = signal && onAbort(signal, abort);
+            this.#calls.add(abort);
 
-        const request = this.request(format, accept, { signal: call.signal, patience });
-        try {
-            return await keepAlive(new Promise((resolve, reject) => {
-                call.signal.addEventListener("abort", () => reject(call.signal.reason));
-                request.then(resolve, reject);
-            }));
-        } catch (error) {
-            request.then(undo).catch(() => undefined);
-            throw error;
-        } finally {
-            this.#calls.delete(call);
-            signal?.removeEventListener("abort", abort);
-            cancelAlarm();
-        }
+            this.request(format, accept, { call, patience }).then((result) => {
+                end();
+                return call.cancelled ? undo?.(result) : resolve(result);
+            }).catch(abort);
+        }));
     }
 
     /**
@@ -119,7 +124,7 @@ class Session {
 
     /** @param {unknown} reason */
     abortCalls(reason) {
-        this.#calls.forEach((call) => call.abort(reason));
+        this.#calls.forEach((abort) => abort(reason));
     }
 
     /** Waits until the daemon has answered everything that it can answer at once. */

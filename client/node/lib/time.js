@@ -1,47 +1,80 @@
 // SPDX-License-Identifier: MIT
-// Clocks and timers. Only keepAlive() keeps the process running.
+// Alarms on the clock of leases. They share one timer, which keeps the process running only for keepAlive().
 "use strict";
 
-const os = require("node:os");
+const { now } = require("./clock.js");
+// Not the globals: test runners replace those with fake timers, and jsdom with a browser's.
+const { clearTimeout, setImmediate, setTimeout } = require("./builtins.js").timers;
 
-const RESOLUTION_MS = 10; // of now()
 const TICK_MS = 1000; // timers stop while the machine sleeps, so alarms check the clock this often
 const LATE_MS = 100; // a timer that is this late was held up by a blocked event loop, or by sleep
 
-/** Milliseconds on CLOCK_BOOTTIME, the clock of leases. Unlike performance.now(), it includes sleep. */
-const now = () => Math.round(os.uptime() * 1000);
+/** @type {Set<{ time: number, callback: () => void, grace: number }>} */
+const alarms = new Set();
+/** @type {NodeJS.Timeout | undefined} It is left running when an alarm is cancelled, so the next alarm can use it. */
+let timer;
+let timerDue = Infinity;
+let nKeepingAlive = 0;
+
+/** @param {number} time When ring() must run at the latest. */
+function startTimer(time) {
+    if (timer && timerDue <= time) {
+        return;
+    }
+    const start = now();
+    clearTimeout(timer);
+    timerDue = Math.min(time, start + TICK_MS);
+    timer = setTimeout(ring, Math.max(1, timerDue - start));
+    if (nKeepingAlive === 0) {
+        timer.unref();
+    }
+}
+
+function ring() {
+    const time = now();
+    let next = Infinity;
+    for (const entry of alarms) {
+        if (entry.grace > 0 && time > entry.time + LATE_MS) {
+            entry.time = time + entry.grace;
+            entry.grace = 0;
+        }
+        if (time < entry.time) {
+            next = Math.min(next, entry.time);
+        } else {
+            setImmediate(() => alarms.delete(entry) && entry.callback());
+        }
+    }
+    timer = undefined;
+    if (alarms.size > 0 || nKeepingAlive > 0) {
+        startTimer(next);
+    }
+}
 
 /**
- * Calls back at a time on that clock, after pending input has been read. Returns a function that cancels the alarm.
+ * Calls back at a time of now(), after pending input has been read. Returns a function that cancels the alarm.
  * @param {number} time
  * @param {() => void} callback
  * @param {number} grace If the alarm is late, postpone it once by this much: the daemon had no chance to answer.
  */
 function alarm(time, callback, grace = 0) {
-    /** @type {NodeJS.Timeout | undefined} */
-    let timer;
-    /** @type {NodeJS.Immediate | undefined} */
-    let immediate;
-    const arm = () => {
-        timer = setTimeout(ring, Math.max(1, Math.min(time - now(), TICK_MS))).unref();
-    };
-    const ring = () => {
-        if (grace > 0 && now() > time + LATE_MS) {
-            time = now() + grace;
-            grace = 0;
-        }
-        if (now() < time) {
-            arm();
-        } else {
-            immediate = setImmediate(callback);
-        }
-    };
-    arm();
-    return () => {
-        clearTimeout(timer);
-        clearImmediate(immediate);
-    };
+    const entry = { time, callback, grace };
+    alarms.add(entry);
+    startTimer(time);
+    return () => void alarms.delete(entry);
 }
+
+/**
+ * Does not keep the process running.
+ * @param {number} ms
+ * @returns {Promise<void>}
+ */
+const sleep = (ms) => new Promise((resolve) => setTimeout(resolve, ms).unref());
+
+/**
+ * Calls back once pending input has been read: the event loop polls between two immediates.
+ * @param {() => void} callback
+ */
+const afterInput = (callback) => void setImmediate(() => setImmediate(callback));
 
 /**
  * Keeps the process running until a promise settles.
@@ -50,12 +83,17 @@ function alarm(time, callback, grace = 0) {
  * @returns {Promise<T>}
  */
 async function keepAlive(promise) {
-    const timer = setInterval(() => undefined, 2 ** 30);
+    if (nKeepingAlive++ === 0) {
+        startTimer(Infinity);
+        timer?.ref();
+    }
     try {
         return await promise;
     } finally {
-        clearInterval(timer);
+        if (--nKeepingAlive === 0) {
+            timer?.unref();
+        }
     }
 }
 
-module.exports = { RESOLUTION_MS, TICK_MS, alarm, keepAlive, now };
+module.exports = { TICK_MS, afterInput, alarm, keepAlive, sleep };

@@ -2,10 +2,7 @@
 // Finds the user's daemon, and starts it if necessary. Node.js can't reach its abstract socket, so this uses the file.
 "use strict";
 
-const { execFile } = require("node:child_process");
-const fs = require("node:fs");
-const path = require("node:path");
-const { promisify } = require("node:util");
+const { childProcess, fs, path, util } = require("./builtins.js");
 const { Connection } = require("./connection.js");
 const { RedmutexError, hasCode } = require("./protocol.js");
 
@@ -16,8 +13,9 @@ const START_ATTEMPTS = 3; // an idle daemon may exit just after it was found
 function findProgram() {
     const machine = { x64: "x86_64", arm64: "aarch64" }[String(process.arch)];
     const directories = [...(process.env.PATH ?? "").split(":").filter(path.isAbsolute), "/usr/local/bin", "/usr/bin"];
-    const bundled = path.join(__dirname, "..", "bin", `redmutex-linux-${machine}`);
-    return [bundled, ...directories.map((directory) => `${directory}/redmutex`)].find(fs.existsSync);
+    // An ES module bundle has no __dirname.
+    const bundled = typeof __dirname === "string" ? [`${__dirname}/../bin/redmutex-linux-${machine}`] : [];
+    return [...bundled, ...directories.map((directory) => `${directory}/redmutex`)].find(fs.existsSync);
 }
 
 /**
@@ -32,7 +30,7 @@ async function ensureDaemon() {
     /** @param {string} stderr */
     const text = (stderr) => stderr.trim().replace(/^redmutex: /, "");
     try {
-        const { stderr } = await promisify(execFile)(program, ["--user", "ping"]);
+        const { stderr } = await util.promisify(childProcess.execFile)(program, ["--user", "ping"]);
         if (stderr) {
             process.emitWarning(text(stderr), "RedmutexWarning");
         }

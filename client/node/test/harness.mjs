@@ -41,7 +41,7 @@ export function test(name, body) {
 
 /** Polls until the condition returns a true value, and returns it. */
 export async function until(condition) {
-    for (const end = Date.now() + TIMEOUT_MS; Date.now() < end; await sleep(5)) {
+    for (const end = performance.now() + TIMEOUT_MS; performance.now() < end; await sleep(5)) {
         const value = await condition();
         if (value) {
             return value;
@@ -54,6 +54,19 @@ export const aborted = (signal) => until(() => signal.reason);
 
 export function blockEventLoop(ms) {
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
+}
+
+/** Runs a function that can move the clock of leases forward, as a sleep of the machine does. */
+export async function withClock(body) {
+    const [uptime, wallClock] = [os.uptime, Date.now];
+    let slept = 0;
+    os.uptime = () => uptime() + slept / 1000;
+    Date.now = () => wallClock() + slept;
+    try {
+        await body((ms) => (slept += ms));
+    } finally {
+        [os.uptime, Date.now] = [uptime, wallClock];
+    }
 }
 
 export function connect(socket, options) {

@@ -2,25 +2,12 @@
 // Leases and losses: a blocked event loop, a sleeping machine, and daemons that hang or restart.
 import assert from "node:assert/strict";
 import { execFileSync, spawnSync } from "node:child_process";
-import os from "node:os";
 import {
     COMMAND, TOKEN, aborted, blockEventLoop, connect, node, scriptedDaemon, start, startDaemon, startRedis, test, until,
-    waiters,
+    waiters, withClock,
 } from "./harness.mjs";
 
 const hasRedis = !spawnSync("redis-server", ["--version"]).error;
-
-/** Runs a function that can move the clock of leases forward, as a sleep of the machine does. */
-async function withClock(body) {
-    const uptime = os.uptime;
-    let slept = 0;
-    os.uptime = () => uptime() + slept / 1000;
-    try {
-        await body((ms) => (slept += ms));
-    } finally {
-        os.uptime = uptime;
-    }
-}
 
 async function scriptedLock(ttl) {
     const daemon = await scriptedDaemon();

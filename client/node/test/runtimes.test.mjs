@@ -1,0 +1,105 @@
+// SPDX-License-Identifier: MIT
+// What test runners, bundlers and other runtimes change: timers, clocks and the module system.
+import assert from "node:assert/strict";
+import { getEventListeners } from "node:events";
+import fs from "node:fs";
+import os from "node:os";
+import { now } from "../lib/clock.js";
+import { PACKAGE, blockEventLoop, connect, node, start, startDaemon, test, waiters } from "./harness.mjs";
+
+const CONTEND = `
+    const take = (id) => redmutex.lock("a", () => id);
+    console.log(...await Promise.all([take(1), take(2)]));
+    await redmutex.lock("b", { ttl: 200 }, ({ signal }) => require("node:events").once(signal, "abort"))
+        .catch((error) => console.log(error.reason));`;
+
+/** Runs CONTEND. `before` runs before the package is loaded. */
+async function assertLocksWork(before, after = "") {
+    const command = node(after + CONTEND);
+    const child = start([...command.slice(0, -1), before + command.at(-1)], (await startDaemon()).env);
+    assert.deepEqual([await child.readLine(), await child.readLine(), await child.exited], ["1 2", "expired", 0]);
+}
+
+/** Replaces os.uptime() and Date.now() while a function runs. */
+function withClocks(uptime, wallClock, body) {
+    const real = [os.uptime, Date.now];
+    [os.uptime, Date.now] = [() => uptime(real[0]()), () => wallClock(real[1]())];
+    try {
+        return body();
+    } finally {
+        [os.uptime, Date.now] = real;
+    }
+}
+
+test("fake timers and clocks, which never advance, don't affect locks", async () => {
+    const fake = `
+        for (const name of ["setTimeout", "setInterval", "setImmediate", "clearTimeout", "queueMicrotask"]) {
+            globalThis[name] = () => ({ ref() { return this; }, unref() { return this; } });
+        }
+        Date.now = () => 0;
+        Object.defineProperty(globalThis, "performance", { value: { now: () => 0 } });
+        process.hrtime.bigint = () => 0n;`;
+    await assertLocksWork(fake);
+    await assertLocksWork("", fake);
+});
+
+test("a browser's timers, as in jsdom, don't affect locks", () => assertLocksWork(`
+    globalThis.setTimeout = globalThis.setInterval = () => 1;
+    delete globalThis.setImmediate;
+    delete globalThis.clearImmediate;`));
+
+test("the package needs no __dirname, and no require() of built-in modules, as in a bundle", async (context) => {
+    if (!process.getBuiltinModule) {
+        return context.skip("this needs Node.js 20.16");
+    }
+    const modules = new Map();
+    function load(name) {
+        const file = name.replace(/^\.\/(lib\/)?/, `${PACKAGE}/lib/`);
+        if (!modules.has(file)) {
+            modules.set(file, {});
+            // Nothing may start the real user's daemon from here, so no program is found.
+            const source = fs.readFileSync(file, "utf8").replaceAll("fs.existsSync", "() => false")
+                .replaceAll("/tmp/redmutexd-", "/nonexistent/");
+            new Function("require", "module", source)(load, modules.get(file));
+        }
+        return modules.get(file).exports;
+    }
+    const { Client } = load(`${PACKAGE}/index.js`);
+    await assert.rejects(new Client("user").exists("a"), { code: "connect", message: /not in PATH/ });
+});
+
+test("the clock keeps its precision where os.uptime() has whole seconds", () => {
+    for (const round of [Math.floor, Math.ceil]) {
+        const [earliest, start, latest] = [performance.now(), now(), performance.now()];
+        // The wall clock is set back meanwhile, so that os.uptime() is consulted.
+        const [before, time, after] = withClocks(round, (wall) => wall - 3_600_000, () => {
+            blockEventLoop(50);
+            return [performance.now(), now(), performance.now()];
+        });
+        assert.ok(time - start >= before - latest - 1 && time - start <= after - earliest + 1);
+    }
+});
+
+test("the clock counts a sleep at once, but not a step of the wall clock", () => {
+    const HOUR = 3_600_000;
+    const hoursAhead = (uptime, wallClock) => Math.round((withClocks(uptime, wallClock, now) - now()) / HOUR + 0.1);
+    assert.equal(hoursAhead((seconds) => seconds + 3600, (wall) => wall + HOUR), 1);
+    assert.equal(hoursAhead((seconds) => Math.floor(seconds + 3600), (wall) => wall + HOUR), 1);
+    assert.equal(hoursAhead((seconds) => seconds, (wall) => wall + HOUR), 0);
+});
+
+test("many waits can share a signal", async () => {
+    const client = connect((await startDaemon()).socket);
+    const controller = new AbortController();
+    const { signal } = controller;
+    await client.lock("a", { signal }, () => undefined);
+    assert.equal(getEventListeners(signal, "abort").length, 0);
+
+    await client.acquire("a");
+    const waits = Array.from({ length: 20 }, () => assert.rejects(client.acquire("a", { signal }), RangeError));
+    await waiters(client, "a", 20);
+    assert.equal(getEventListeners(signal, "abort").length, 1);
+    controller.abort(new RangeError());
+    await Promise.all(waits);
+    await waiters(client, "a", 0);
+});
