@@ -10,6 +10,7 @@ import signal
 import subprocess
 import sys
 import threading
+import time
 import unittest
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
@@ -143,6 +144,31 @@ class InMemory(Base):
         for options in ({}, {"reconnect": 0}):
             with self.assertRaisesRegex(redmutex.LockLost, "disconnected"):
                 asyncio.run(main(**options))
+
+    def test_block_that_outlasts_its_lease_is_lost_unless_a_daemon_confirms_the_release(self):
+        def crash_after_the_release(_client):
+            self.daemon.signal(signal.SIGSTOP)
+            asyncio.get_running_loop().call_later(0.05, self.restart)
+
+        def exit_for_good(client):
+            self.daemon.kill()
+            client.reconnect = 0.01
+
+        def hang(client):
+            self.daemon.signal(signal.SIGSTOP)
+            client.timeout = 0.01
+
+        async def main(fault):
+            async with redmutex.aio.Client(self.daemon.path) as client:
+                async with client.lock(fault.__name__, ttl=1, renew=False) as lock:
+                    fault(client)
+                    time.sleep(lock.left + 0.1)
+
+        for fault in (crash_after_the_release, exit_for_good, hang):
+            if self.daemon.process is None:
+                self.daemon.start()
+            with self.subTest(fault.__name__), self.assertRaises(redmutex.LockLost):
+                asyncio.run(main(fault))
 
     def test_waiters_keep_their_order(self):
         served, pool = [], concurrent.futures.ThreadPoolExecutor(4)

@@ -222,7 +222,7 @@ class HeldLock {
         const withinLease = now() < this.#deadline;
         this.#stopWatching();
         // Even a lock that seems lost may still be held for this process, so RELEASE is always sent.
-        const sent = this.#sendRelease(options);
+        const sent = this.#sendRelease(options, withinLease);
         const error = this.#loss ? undefined : await this.#session.within(sent, UNANSWERED);
 
         if (hasCode(error, "unlock_fail")) {
@@ -240,23 +240,23 @@ class HeldLock {
 
     /**
      * Repeats RELEASE until a daemon has accepted it, also after release() has returned. Resolves to an error, if any.
-     * @param {{ rest?: "no" }} [options]
+     * @param {{ rest?: "no" } | undefined} options
+     * @param {boolean} withinLease
      */
-    async #sendRelease(options) {
+    async #sendRelease(options, withinLease) {
         const patience = this.#survivesDisconnect ? Infinity : 0;
+        const line = this.#format("RELEASE", options);
+        const call = new Call();
         for (;;) {
-            let attempts = 0;
             try {
-                await this.#session.request(() => {
-                    attempts++;
-                    return this.#format("RELEASE", options);
-                }, () => undefined, { patience });
+                await this.#session.request(() => line, () => undefined, { call, patience });
                 return undefined;
             } catch (error) {
                 if (!hasCode(error, "limit")) {
-                    // After "unavailable" the daemon releases the lock later. A repeat fails if the first one worked.
-                    const done = hasCode(error, "unavailable") || (hasCode(error, "unlock_fail") && attempts > 1);
-                    return done ? undefined : error;
+                    // A repeat fails if an earlier attempt has worked. After the lease, a loss is just as likely.
+                    const releasedEarlier = hasCode(error, "unlock_fail") && call.mayHaveArrived && withinLease;
+                    const releasedLater = hasCode(error, "unavailable");
+                    return releasedEarlier || releasedLater ? undefined : error;
                 }
             }
             await sleep(RETRY_MS);

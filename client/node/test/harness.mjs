@@ -122,9 +122,11 @@ export async function startDaemon({ url = "local:", defaults = "", program = DAE
     ].join("\n"));
     const daemon = {
         socket,
+        config: `${directory}/ini`,
         env: { REDMUTEX_SOCKET: socket },
+        forgetLocks: () => fs.rmSync(`${directory}/state`),
         async start() {
-            this.process = start([program, "-c", `${directory}/ini`], {}, "ignore");
+            this.process = start([program, "-c", this.config], {}, "ignore");
             await until(() => accepts(socket));
             // Close the clients while their daemon still runs.
             cleanups.splice(position, 0, cleanups.pop());

@@ -2,9 +2,10 @@
 // Leases and losses: a blocked event loop, a sleeping machine, and daemons that hang or restart.
 import assert from "node:assert/strict";
 import { execFileSync, spawnSync } from "node:child_process";
+import { setImmediate } from "node:timers/promises";
 import {
-    COMMAND, TOKEN, aborted, blockEventLoop, connect, node, scriptedDaemon, start, startDaemon, startRedis, test, until,
-    waiters, withClock,
+    COMMAND, DAEMON, TOKEN, aborted, blockEventLoop, connect, node, scriptedDaemon, start, startDaemon, startRedis,
+    test, until, waiters, withClock,
 } from "./harness.mjs";
 
 const hasRedis = !spawnSync("redis-server", ["--version"]).error;
@@ -183,6 +184,42 @@ test("a grant is not missed if the daemon crashes while the event loop is blocke
     assert.equal(await asked, true);
     await (await waiting).release();
 });
+
+test("a lock that was lost during a restart is reported, though RELEASE first went to the old socket", async () => {
+    const daemon = await startDaemon();
+    const client = connect(daemon.socket);
+    const work = () => execFileSync("sh", ["-ec", `
+        kill -KILL $2
+        until grep -q '^State:.Z' /proc/$2/status; do sleep 0.01; done
+        "$1" -c "$3" >/dev/null 2>&1 &
+        until "$0" ping 2>/dev/null; do sleep 0.01; done
+        "$0" break a
+        kill $!
+        wait`, COMMAND, DAEMON, daemon.process.pid, daemon.config,
+    ], { env: { ...process.env, ...daemon.env }, stdio: "ignore" });
+    const lock = await client.acquire("a");
+    work();
+    const released = assert.rejects(lock.release(), { code: "lost", reason: "disconnected" });
+    await daemon.start();
+    await released;
+});
+
+for (const [blockedFor, outcome] of [[0, undefined], [60_000, "expired"]]) {
+    const result = outcome ? "is a loss after the lease" : "is no loss within the lease";
+    test(`unlock_fail for a repeated RELEASE ${result}`, () => withClock(async (sleepFor) => {
+        const daemon = await startDaemon();
+        const client = connect(daemon.socket, { timeout: 600_000, reconnect: 600_000 });
+        const lock = await client.acquire("a", { ttl: 50_000 });
+        daemon.process.kill("SIGSTOP");
+        sleepFor(blockedFor);
+        const released = lock.release().catch((error) => error.reason);
+        await setImmediate(); // RELEASE is written
+        daemon.forgetLocks();
+        await daemon.stop("SIGKILL");
+        await daemon.start();
+        assert.equal(await released, outcome);
+    }));
+}
 
 test("a lock that is released while no daemon runs is released in the next one", async () => {
     const daemon = await startDaemon();

@@ -287,16 +287,21 @@ async def _release_one(lock: ClientLock, was_held: bool, rest: bool) -> None:
     # A stopping daemon keeps others out for one more second, so a block that ends by then was protected.
     if not was_held and not (lock._reason() == "shutdown" and lock._n_ended == session.n_ended):
         lock._raise_if_gone()
+    # A blocked event loop has not kept up with the renewals. Then only the daemon's reply shows that the lock was held.
+    is_overdue = not was_held and lock._gone is None
     lock._releasing = True
     over = lock._connection if lock._ends_with_socket() else None
     try:
         await _verbs.send_release(lock._client, lock.name, lock.token, rest, over)
     except UnlockFail:
         # The lock was not lost if its lease ended while the daemon hung, or if an earlier attempt released it.
-        if not lock._release_unanswered and not (was_held and lock._until_ns < now_ns()):
+        if is_overdue or not (lock._release_unanswered or (was_held and lock._until_ns < now_ns())):
             raise _lose(lock, "expired" if lock._n_ended == session.n_ended else "disconnected") from None
-    except (Closed, ConnectFailed):
-        if not lock._bound:  # otherwise the lock ends with the socket and its proof
+    except (Closed, ConnectFailed, TimedOut) as error:
+        if is_overdue:
+            _give_up(lock, rest)
+            raise _lose(lock, "expired") from error
+        if isinstance(error, TimedOut) or not lock._bound:  # a bound lock ends with the socket and its proof
             raise
         if over and was_held and not lock._release_unanswered and not over.closed:
             raise _lose(lock, "disconnected") from None  # a blocked event loop had not noticed that yet
