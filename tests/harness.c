@@ -428,9 +428,16 @@ const char *hear(struct client *client)
 
 const char *expect(struct client *client, const char *pattern)
 {
-	const char *line = hear(client);
+	const char *line = hear(client), *store = strstr(line, " url=");
+	char *compared = strdup(line);
+	bool matches;
 
-	if (fnmatch(pattern, line, 0) != 0)
+	/* INFO ends in url= and key=, which vary with the store: compare them only on request. */
+	if (store && !strstr(pattern, " url="))
+		compared[store - line] = '\0';
+	matches = fnmatch(pattern, compared, 0) == 0;
+	free(compared);
+	if (!matches)
 		ck_abort_msg("heard \"%s\", expected \"%s\"", line, pattern);
 	return line;
 }

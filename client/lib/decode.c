@@ -88,6 +88,7 @@ void rm_reply_info(const struct reply *reply, const char *name, struct redmutex_
 	info->children = rm_reply_number(reply, MEMBER_CHILDREN, -1);
 	info->blocker = span_equals(blocker, "ancestor")  ? REDMUTEX_BLOCKER_ANCESTOR
 			: span_equals(blocker, "sibling") ? REDMUTEX_BLOCKER_SIBLING
+			: span_equals(blocker, "larger")  ? REDMUTEX_BLOCKER_LARGER
 							  : REDMUTEX_BLOCKER_OTHER;
 	rm_reply_text(reply, MEMBER_COMM, info->comm, sizeof(info->comm));
 	rm_reply_text(reply, MEMBER_NOTE, info->note, sizeof(info->note));
@@ -97,4 +98,7 @@ void rm_reply_info(const struct reply *reply, const char *name, struct redmutex_
 	rm_reply_text(reply, MEMBER_HOST, info->host, sizeof(info->host));
 	rm_reply_text(reply, MEMBER_USER, info->user, sizeof(info->user));
 	rm_reply_text(reply, MEMBER_STORE, info->store, sizeof(info->store));
+	rm_reply_text(reply, MEMBER_URL, info->url, sizeof(info->url));
+	rm_reply_text(reply, MEMBER_KEY, info->key, sizeof(info->key));
+	rm_reply_text(reply, MEMBER_FAILURE, info->failure, sizeof(info->failure));
 }

@@ -161,11 +161,12 @@ enum redmutex_nest {
 	REDMUTEX_NEST_NO,
 };
 
-/* What a request is waiting for, with respect to nesting. Since: 0.5 */
+/* What a request is waiting for, if not simply for the holder. Since: 0.5 */
 enum redmutex_blocker {
 	REDMUTEX_BLOCKER_OTHER = 0,
 	REDMUTEX_BLOCKER_ANCESTOR, /* an ancestor process, which may still release the lock */
 	REDMUTEX_BLOCKER_SIBLING,  /* another lock nested in the same enclosing lock */
+	REDMUTEX_BLOCKER_LARGER,   /* an earlier request for more slots than are free. Since: 0.6 */
 };
 
 /* Whether the daemon renews the lease. Since: 0.1 */
@@ -367,12 +368,16 @@ struct redmutex_info {
 	/* For a kept place, the values from redmutex_set_job(). Shown only to its user and root. */
 	char command[REDMUTEX_JOB_SIZE];
 	char directory[REDMUTEX_JOB_SIZE];
+	/* Since: 0.6 */
+	char url[512];	   /* redmutex_info(): the store's URL without its password, or local: */
+	char key[768];	   /* redmutex_info(): the lock's key in Redis */
+	char failure[256]; /* while the store fails for this lock, its URL and the reason */
 };
 #define REDMUTEX_INFO_INIT                                                                         \
 	{                                                                                          \
 		sizeof(struct redmutex_info), "", 0, 0, -1, -1, -1, "", "", -1, -1, -1, "", "",    \
 			"", -1, 0, -1, -1, -1, -1, -1, "", "", -1, -1, -1, -1, -1, 0, -1, 0, -1,   \
-			-1, -1, -1, "", ""                                                         \
+			-1, -1, -1, "", "", "", "", ""                                             \
 	}
 
 /* The result of an asynchronous request. Since: 0.1 */
@@ -806,12 +811,13 @@ REDMUTEX_EXPORT int redmutex_set_job(redmutex_t *rm, const char *command, const 
 struct redmutex_log_entry {
 	size_t size;
 	const char *name;
-	const char *result; /* "released", "owner_ended", or why the lock was lost */
+	const char *result; /* "released", "owner_ended", "unknown", or why the lock was lost */
 	const char *note;
 	const char *command, *directory; /* shown only to the lock's user and root */
 	int64_t start_ms;		 /* the time of the grant, since the Unix epoch */
 	int64_t waited_ms, held_ms;
 	int64_t uid, pid, status; /* -1 if unknown */
+	uint64_t slot_mask;	  /* the slots held, with bit 0 for slot 1; 0: none. Since: 0.6 */
 };
 
 /* Receives one history entry. Return 0 to continue, or nonzero to stop. Since: 0.5 */

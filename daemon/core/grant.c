@@ -46,8 +46,10 @@ static void grant(struct slot *slot, struct lock_request *request, const struct 
 	if (hold_ms > 0)
 		lock->hold_until_us = lease->from_us + hold_ms * MS_US;
 	slot->claim.hold_until_us = lock->hold_until_us;
-	if (!slot->n_locks)
+	if (!slot->n_locks) {
 		slot->renewal_retry_us = CLOCK_NEVER;
+		slot->renewal_backoff_us = 0;
+	}
 	slot->admitted = true;
 	slot_add_lock(slot, lock, request->owner, request->acquirer);
 	fairness_note_grant(&mutex->fairness, now_us);

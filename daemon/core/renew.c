@@ -4,6 +4,8 @@
 
 #include "core/renew.h"
 
+#include <stdio.h>
+
 #include "core/grant.h"
 #include "core/host_queue.h"
 #include "core/queue.h"
@@ -454,8 +456,11 @@ static int64_t renewal_pause_us(struct slot *slot)
 static void renewal_failed(struct slot *slot, const struct store_op *op)
 {
 	struct mutex *mutex = slot->mutex;
+	struct section *section = slot->key_set->section;
 	const int64_t pause_us = renewal_pause_us(slot);
 
+	snprintf(section->renewal_failure, sizeof(section->renewal_failure), "%s",
+		 op->text ? op->text : section->store->name);
 	slot->renewal_retry_us = mutex_now_us(mutex) + pause_us;
 	/* In an outage all renewals are retried: align them, so that they share few writes. */
 	if (pause_us >= 4 * GRID_US)

@@ -68,6 +68,8 @@ struct section {
 	size_t rank;
 	int64_t fence_seen; /* highest fence of all its mutexes that were freed */
 	UT_hash_handle hh;  /* in sections->by_name */
+	/* Why the store last failed to renew or check one of its locks; "": it never has. */
+	char renewal_failure[256];
 };
 
 /* Add or drop a reference. Dropping the last reference frees the section. */

@@ -59,6 +59,21 @@ unsigned mutex_n_waiters(const struct mutex *mutex)
 	return mutex->pending->queue.n + tree_size(&mutex->pending->queue.dormant);
 }
 
+const char *mutex_failure(const struct mutex *mutex)
+{
+	const struct slot *slot;
+
+	TAILQ_FOREACH (slot, &mutex->slots, entry) {
+		const bool retries_renewal = slot->n_locks > 0 && slot->renewal_backoff_us > 0;
+
+		if (retries_renewal && slot->key_set->section->renewal_failure[0])
+			return slot->key_set->section->renewal_failure;
+	}
+	if (mutex->pending->queue.n > 0 && mutex->pending->failure.any)
+		return mutex->pending->failure.text;
+	return NULL;
+}
+
 bool mutex_is_cooling_down(const struct mutex *mutex)
 {
 	const struct wait_state *wait = &mutex->pending->wait;

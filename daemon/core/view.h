@@ -72,6 +72,8 @@ unsigned mutex_n_waiters(const struct mutex *mutex);
 bool mutex_is_cooling_down(const struct mutex *mutex);
 /* When the oldest waiter arrived; CLOCK_NEVER: there is none. */
 int64_t mutex_waiting_since_us(const struct mutex *mutex);
+/* Why the store fails to renew the mutex's locks or to serve its waiters; NULL: it does not. */
+const char *mutex_failure(const struct mutex *mutex);
 struct store *mutex_store(const struct mutex *mutex);
 const struct store_key *mutex_key(const struct mutex *mutex);
 /* Number of keys at which a lock may be stored; after a reload to fewer slots, the old number. */

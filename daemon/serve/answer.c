@@ -55,6 +55,7 @@ static void answer_ok(struct call *call)
 		break;
 	case VERB_INFO:
 		describe_answer(session, &w, call->mutex, &call->request);
+		describe_store(&w, call->mutex);
 		break;
 	default:
 		break;

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "core/placeholder.h"
+#include "core/take.h"
 #include "proto/line.h"
 #include "proto/name.h"
 #include "serve/elsewhere.h"
@@ -35,6 +36,32 @@ static void write_head(struct reply_writer *w, const char *locked, const char *h
 	reply_member_number(w, MEMBER_WAITERS, mutex_n_waiters(mutex));
 	if (refuses)
 		reply_member(w, MEMBER_STORE, refuses);
+}
+
+/* @reason: NULL or empty if the store works */
+static void write_failure(struct reply_writer *w, const char *reason)
+{
+	if (reason && *reason)
+		reply_member(w, MEMBER_FAILURE, reason);
+}
+
+void describe_store(struct reply_writer *w, const struct mutex *mutex)
+{
+	const struct store *store = mutex_store(mutex);
+
+	reply_member(w, MEMBER_URL, store->name);
+	if (!store->in_process)
+		reply_member(w, MEMBER_KEY, mutex_key(mutex)->key);
+}
+
+/* True if enough slots are free for the waiter, but not for the first one in its queue. */
+static bool is_behind_larger(const struct lock_request *waiter)
+{
+	const struct mutex *mutex = waiter->mutex;
+	const unsigned n_held = take_n_held(mutex), n_slots = mutex_n_slots(mutex);
+
+	return n_held + request_n_slots(waiter) <= n_slots &&
+	       n_held + request_n_slots(queue_first(&mutex->pending->queue)) > n_slots;
 }
 
 /*
@@ -67,6 +94,8 @@ static void write_position(struct session *session, struct reply_writer *w,
 			reply_member(w, MEMBER_BLOCKER, "ancestor");
 		else if (call->request.parent)
 			reply_member(w, MEMBER_BLOCKER, "sibling");
+		else if (is_behind_larger(&call->request))
+			reply_member(w, MEMBER_BLOCKER, "larger");
 		return;
 	}
 }
@@ -131,11 +160,26 @@ static void write_take(struct reply_writer *w, const struct lock *lock)
 	describe_slot_list(w, lock);
 }
 
-/* Writes the client that has acquired a lock, and the lock's age, ttl, fence and owner. */
-static void write_holder(struct server *server, struct reply_writer *w, const struct lock *lock)
+/* Writes away= for a kept position. Its command and directory are only for its user and root. */
+static void write_kept(struct session *session, struct reply_writer *w,
+		       const struct placeholder *placeholder, int64_t until_us)
 {
-	const int64_t usual_ms = lock_log_usual_ms(server, lock);
+	const int64_t left_us = until_us - server_now_us(session->server);
 
+	reply_member_number(w, MEMBER_AWAY, max_us(left_us, 0) / MS_US);
+	if (session->peer.uid != 0 && session->peer.uid != placeholder->request.credentials.uid)
+		return;
+	if (placeholder->command)
+		reply_member(w, MEMBER_COMMAND, placeholder->command);
+	if (placeholder->dir)
+		reply_member(w, MEMBER_DIR, placeholder->dir);
+}
+
+/* Writes the client that has acquired a lock, and the lock's age, ttl, fence and owner. */
+static void write_holder(struct session *session, struct reply_writer *w, const struct lock *lock)
+{
+	const struct server *server = session->server;
+	const int64_t usual_ms = lock_log_usual_ms(server, lock);
 	const unsigned n_children = lock_n_children(lock);
 
 	if (n_children > 0)
@@ -149,6 +193,8 @@ static void write_holder(struct server *server, struct reply_writer *w, const st
 	if (lock->fence)
 		reply_member_number(w, MEMBER_FENCE, lock->fence);
 	write_owner(w, lock->owner);
+	if (lock->placeholder)
+		write_kept(session, w, lock->placeholder, lock->placeholder->timer.due_us);
 }
 
 void describe_lock(struct server *server, struct reply_writer *w, const struct lock *lock)
@@ -166,6 +212,11 @@ void describe_lock(struct server *server, struct reply_writer *w, const struct l
 		reply_member(w, MEMBER_MODE, "shared");
 	if (lock->parent)
 		reply_member_number(w, MEMBER_DEPTH, lock_depth(lock));
+	/* Clients ask this often, so the store is named only when it matters. */
+	if (mutex_failure(lock->mutex)) {
+		write_failure(w, mutex_failure(lock->mutex));
+		describe_store(w, lock->mutex);
+	}
 }
 
 unsigned describe_slot_of(const struct lock *lock)
@@ -199,7 +250,7 @@ const struct lock *describe_local(const struct mutex *mutex)
 static void write_here(struct session *session, struct reply_writer *w, const struct lock *lock)
 {
 	write_head(w, "true", "here", lock->mutex);
-	write_holder(session->server, w, lock);
+	write_holder(session, w, lock);
 	if (lock->shared) {
 		reply_member(w, MEMBER_MODE, "shared");
 		reply_member_number(w, MEMBER_HOLDERS, mutex_n_locks(lock->mutex));
@@ -210,6 +261,7 @@ void describe_here(struct session *session, struct reply_writer *w, const struct
 {
 	write_here(session, w, lock);
 	write_position(session, w, lock->mutex, NULL);
+	write_failure(w, mutex_failure(lock->mutex));
 }
 
 bool describe_has_hosts(const struct mutex *mutex)
@@ -318,6 +370,7 @@ void describe_answer(struct session *session, struct reply_writer *w, const stru
 			reply_member(w, MEMBER_MODE, "shared");
 	}
 	write_position(session, w, mutex, request->found);
+	write_failure(w, !is_known && request->text[0] ? request->text : mutex_failure(mutex));
 }
 
 /* ------------------------------------------------------------------ slots */
@@ -339,7 +392,7 @@ static void write_slot_here(struct session *session, struct span tag, const stru
 
 	slot_begin(session, &w, tag, lock->mutex, slot, "here");
 	write_take(&w, lock);
-	write_holder(session->server, &w, lock);
+	write_holder(session, &w, lock);
 	session_line_end(session, &w);
 }
 
@@ -380,18 +433,6 @@ void describe_slots(struct session *session, struct span tag, const struct mutex
 
 /* ------------------------------------------------------------------ the queue */
 
-/* Command lines and directories are only for their own user, and for root. */
-static void write_kept_job(struct session *session, struct reply_writer *w,
-			   const struct placeholder *placeholder)
-{
-	if (session->peer.uid != 0 && session->peer.uid != placeholder->request.credentials.uid)
-		return;
-	if (placeholder->command)
-		reply_member(w, MEMBER_COMMAND, placeholder->command);
-	if (placeholder->dir)
-		reply_member(w, MEMBER_DIR, placeholder->dir);
-}
-
 void describe_waiter(struct session *session, struct reply_writer *w,
 		     const struct lock_request *request)
 {
@@ -407,10 +448,8 @@ void describe_waiter(struct session *session, struct reply_writer *w,
 		reply_member(w, MEMBER_MODE, "shared");
 	if (request_n_slots(request) > 1)
 		reply_member_number(w, MEMBER_TAKE, request_n_slots(request));
-	if (!placeholder)
-		return;
-	reply_member_number(w, MEMBER_AWAY, max_us(placeholder->until_us - now_us, 0) / MS_US);
-	write_kept_job(session, w, placeholder);
+	if (placeholder)
+		write_kept(session, w, placeholder, placeholder->until_us);
 }
 
 /* Lists the waiters of other hosts. Only the first of each host is described. */

@@ -16,6 +16,9 @@ void describe_slot_list(struct reply_writer *w, const struct lock *lock);
 void describe_waiter(struct session *session, struct reply_writer *w,
 		     const struct lock_request *request);
 
+/* Writes url= and key=. They go at the end of a line, which may have no room for a long key. */
+void describe_store(struct reply_writer *w, const struct mutex *mutex);
+
 /* Writes the answer to an INFO that names a lock by its token. */
 void describe_lock(struct server *server, struct reply_writer *w, const struct lock *lock);
 

@@ -567,10 +567,12 @@ static void verb_info(struct session *session, const struct request *request)
 		lock = describe_has_hosts(mutex) ? NULL : describe_local(mutex);
 	if (lock) {
 		session_line_begin(session, &w, request->tag, "OK");
-		if (names_lock)
+		if (names_lock) {
 			describe_lock(session->server, &w, lock);
-		else
+		} else {
 			describe_here(session, &w, lock);
+			describe_store(&w, mutex);
+		}
 		session_line_end(session, &w);
 	} else if (names_lock) {
 		session_error(session, request->tag, PROTO_E_UNLOCK_FAIL, NULL);

@@ -261,8 +261,9 @@ START_TEST(a_store_that_does_not_answer_is_unavailable_in_time)
 			const char *line = expect(c, "@*");
 
 			if (line[1] == '3')
-				ck_assert_str_eq(line,
-						 "@3 OK locked=unknown holder=none waiters=0");
+				ck_assert_ptr_nonnull(strstr(
+					line,
+					"@3 OK locked=unknown holder=none waiters=0 failure="));
 			else
 				ck_assert_ptr_nonnull(strstr(line, "ERR unavailable "));
 		}
