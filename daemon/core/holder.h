@@ -108,7 +108,10 @@ struct lock {
 	/* The journal entry of a shared lock that can outlive its connection; 0: none. */
 	uint32_t journal_cell;
 	struct credentials credentials;
-	pid_t job_pid;	    /* the job is below this process; 0: below the owner or the acquirer */
+	pid_t job_pid; /* the job is below this process; 0: below the owner or the acquirer */
+	/* The job's first process, in the job's pid namespace; 0: not known. See serve/lineage.h.
+	 */
+	pid_t command_pid;
 	int64_t fence;	    /* the number that clients see; 0: the mutex has no fences */
 	struct lease lease; /* of this lock; the claim's lease may be longer */
 	uint64_t proof; /* of the acquirer, recorded in the journal; 0: the lock is not resumable */

@@ -195,6 +195,7 @@ void journal_grant_make(struct journal_grant *grant, char *text, const struct jo
 		.nesting = (lock->job ? JOURNAL_JOB : 0) | (lock->ended ? JOURNAL_ENDED : 0) |
 			   (lock->parent && lock->shared ? JOURNAL_SHARED_CHILD : 0),
 		.job_pid = lock->job_pid,
+		.command_pid = lock->command_pid,
 		.extra_slots = lock_claim(lock)->extra_slots,
 		.waited_s = (uint32_t)(lock->waited_ms / 1000),
 		.pid_namespace = id.pid_namespace,
@@ -385,6 +386,7 @@ static void grant_read(const struct journal_now *now, const struct journal_grant
 		.expiring_sent = (grant->told_slot & 1) != 0,
 		.job = (extra.nesting & JOURNAL_JOB) != 0,
 		.job_pid = extra.job_pid,
+		.command_pid = (pid_t)(extra.command_pid & INT32_MAX),
 		.waited_ms = extra.waited_s * INT64_C(1000),
 		.ended = (extra.nesting & JOURNAL_ENDED) != 0,
 		.shared = (extra.nesting & JOURNAL_SHARED_CHILD) != 0,

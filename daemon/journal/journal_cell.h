@@ -85,6 +85,7 @@ struct journal_extra {
 	char parent[TOKEN_LEN]; /* of a child lock: its parent's token */
 	uint32_t waited_s;	/* whole seconds, so that a short wait needs no extra */
 	uint64_t renew;		/* replaces journal_grant.renew for a process without a known pid */
+	int64_t command_pid;
 };
 
 enum journal_nesting {
