@@ -94,8 +94,11 @@ struct lock_request {
 	const char *announce; /* ACQUIRE: tells other hosts who has the lock; NULL: none */
 	/* Only used during mutex_request() of an ACQUIRE or WAIT; NULL: no enclosing locks. */
 	const struct enclosure *enclosure;
-	pid_t job_pid; /* ACQUIRE: see struct lock */
-	/* RELEASE, EXTEND: names the lock. The core uses it for ACQUIRE: nest_refuse_stuck(). */
+	/* A deadlock is reported only when the time is up, if the wait has a limit. */
+	bool defers_deadlock;
+	bool lacks_deadlock; /* the client knows no such error, so it gets an ordinary timeout */
+	pid_t job_pid;	     /* ACQUIRE: see struct lock */
+	/* RELEASE, EXTEND: names the lock. ACQUIRE, WAIT: the core notes an enclosing lock here. */
 	char token[TOKEN_SIZE];
 	/*
 	 * RELEASE: the client's next ACQUIRE follows at once, so keep the claim for it. `ttl_ms` is

@@ -642,6 +642,8 @@ static void take_event(struct mutex *mutex, const struct mutex_event *event)
 	case EVENT_WAIT_OVER:
 		if (event->request->parent)
 			nest_refuse_waiter(event->request, OUTCOME_ALREADY_LOCKED);
+		else if (nest_time_out(event->request))
+			break;
 		else if (event->request->kind == REQUEST_WAIT)
 			onlooker_timed_out(event->request);
 		else

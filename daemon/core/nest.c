@@ -407,6 +407,13 @@ static bool waits_for_itself(struct lock_request *request, const struct enclosur
 	return n_taken > 0 && n_taken + n_wanted > mutex_slot_limit(mutex);
 }
 
+/* True if the request learns of a deadlock only when its time is up. */
+static bool waits_out_deadlock(const struct lock_request *request)
+{
+	return request->defers_deadlock && request->wait_us != CLOCK_NEVER &&
+	       !CORE_MISTAKE(nest_deadlock_premature);
+}
+
 void nest_refuse_stuck(struct mutex *mutex)
 {
 	const struct queue *queue = &mutex->pending->queue;
@@ -417,7 +424,9 @@ void nest_refuse_stuck(struct mutex *mutex)
 			*request->token ? mutex_find_lock(mutex, request->token) : NULL;
 
 		next = TAILQ_NEXT(request, mode_entry);
-		if (lock && (lock->slot->writer_elsewhere || queue_is_behind_alone(queue, request)))
+		if (!lock || waits_out_deadlock(request))
+			continue;
+		if (lock->slot->writer_elsewhere || queue_is_behind_alone(queue, request))
 			request_answer(request, OUTCOME_DEADLOCK);
 	}
 }
@@ -434,32 +443,72 @@ static bool is_stranger(const struct lock *parent, const struct lock_request *re
 	return uid != 0 && uid != parent->credentials.uid && !CORE_MISTAKE(nest_for_strangers);
 }
 
+/* Why the request can never be a child of the lock; "": it can. */
+static const char *why_refused(const struct lock *parent, const struct lock_request *request)
+{
+	if (request->kind != REQUEST_ACQUIRE)
+		return "";
+	if (is_stranger(parent, request))
+		return "the lock is held by a parent command running as another user";
+	return why_unfit(parent, request);
+}
+
+/* The first enclosing lock that is held until the client has ended. There has to be one. */
+static const struct lock *awaiting_lock(const struct enclosure *enclosure)
+{
+	const struct enclosing_lock *enclosing = enclosure->locks;
+
+	while (!enclosing->awaits_client || !is_alive(enclosing->lock))
+		enclosing++;
+	return enclosing->lock;
+}
+
+/* Handles a request that would wait for @lock, which waits for it. Return: it is answered. */
+static bool take_deadlocked(struct lock_request *request, const struct lock *lock, const char *why)
+{
+	if (waits_out_deadlock(request)) {
+		strcpy(request->token, lock->token); /* for nest_time_out() */
+		return false;
+	}
+	request_answer_text(request, OUTCOME_DEADLOCK, "%s", why);
+	return true;
+}
+
+bool nest_time_out(struct lock_request *request)
+{
+	const struct lock *lock =
+		*request->token ? mutex_find_lock(request->mutex, request->token) : NULL;
+
+	if (!lock || !is_alive(lock) || !request->defers_deadlock || request->lacks_deadlock)
+		return false;
+	/* A request that could join the lock may only be waiting for the store. */
+	if (request->options.shared && request->mutex->pending->failure.any)
+		return false;
+	request_answer_text(request, OUTCOME_DEADLOCK, "%s", why_refused(lock, request));
+	return true;
+}
+
 bool nest_take_request(struct lock_request *request)
 {
 	const struct enclosure *enclosure = request->enclosure;
 	const struct enclosing_lock *parent;
-	const char *why = "";
+	const char *why;
 
 	request->enclosure = NULL;
 	if (!enclosure || request->mutex->table->stopping)
 		return false;
 	parent = request->kind == REQUEST_ACQUIRE ? choose_parent(enclosure) : NULL;
-	if (parent && is_stranger(parent->lock, request)) {
-		why = "the lock is held by a parent command running as another user";
-	} else if (parent) {
-		why = why_unfit(parent->lock, request);
-		if (may_nest(request, enclosure->policy) && !*why) {
+	why = parent ? why_refused(parent->lock, request) : "";
+	if (parent && may_nest(request, enclosure->policy) && !is_stranger(parent->lock, request)) {
+		if (!*why) {
 			acquire_child(parent->lock, request);
 			return true;
 		}
-		if (may_nest(request, enclosure->policy) && parent->awaits_client) {
-			request_answer_text(request, OUTCOME_DEADLOCK, "%s", why);
-			return true;
-		}
+		if (parent->awaits_client)
+			return take_deadlocked(request, parent->lock, why);
 	}
 	if (request_is_try(request) || !waits_for_itself(request, enclosure) ||
 	    CORE_MISTAKE(nest_deadlock_unnoticed))
 		return false;
-	request_answer_text(request, OUTCOME_DEADLOCK, "%s", why);
-	return true;
+	return take_deadlocked(request, awaiting_lock(enclosure), why);
 }

@@ -25,6 +25,12 @@ enum { NEST_DEPTH_MAX = 32 };
  */
 bool nest_take_request(struct lock_request *request);
 /*
+ * nest_time_out - answer a request whose time is up, if it has waited for its own enclosing lock
+ *
+ * Return: false: it is an ordinary timeout, which the caller handles
+ */
+bool nest_time_out(struct lock_request *request);
+/*
  * Refuses the shared requests that were about to join the lock around them without nesting, if a
  * writer has come between since. Called after answers of the store, which report writers.
  */

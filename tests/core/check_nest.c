@@ -170,6 +170,71 @@ START_TEST(a_writer_that_turns_up_on_another_host_ends_the_wait_of_an_enclosed_s
 	}
 END_TEST
 
+/* Asks with a time limit of a second, and lets all but its last moment pass. */
+static void wait_inside(int i, int outer, enum nest_policy policy, struct lock_request request)
+{
+	request.wait_us = SECOND_US;
+	request.defers_deadlock = true;
+	ask_inside(i, outer, policy, request);
+	world_pass_ms(999);
+	ck_assert(!call_of(i)->done);
+}
+
+START_TEST(a_deferred_deadlock_is_reported_when_the_time_is_up)
+	{
+		const bool lacks_deadlock = _i & 1;
+
+		upgrade_hold(0);
+		wait_inside(1, 0, NEST_NEVER,
+			    (struct lock_request){.lacks_deadlock = lacks_deadlock});
+		if (_i & 2)
+			upgrade();
+		world_pass_ms(1);
+		expect_done(1, lacks_deadlock ? OUTCOME_ALREADY_LOCKED : OUTCOME_DEADLOCK);
+	}
+END_TEST
+
+START_TEST(a_deferred_deadlock_ends_with_the_enclosing_lock)
+	{
+		upgrade_hold(0);
+		world_acquire(call_of(2), client_of(2), 60000);
+		wait_inside(1, 0, NEST_NEVER, (struct lock_request){0});
+		release(0);
+		world_answer_ok(STORE_REPLACE, 8);
+		expect_done(2, OUTCOME_OK);
+		world_pass_ms(1);
+		expect_done(1, OUTCOME_ALREADY_LOCKED);
+	}
+END_TEST
+
+START_TEST(a_deadlock_without_a_time_limit_is_never_deferred)
+	{
+		upgrade_hold(0);
+		ask_inside(1, 0, NEST_NEVER,
+			   (struct lock_request){.wait_us = CLOCK_NEVER, .defers_deadlock = true});
+		expect_done(1, OUTCOME_DEADLOCK);
+	}
+END_TEST
+
+START_TEST(a_writer_inside_a_shared_lock_and_the_sharer_behind_it_defer_their_deadlocks)
+	{
+		const struct lock_request sharer = {
+			.wait_us = SECOND_US / 2, .options.shared = true, .defers_deadlock = true};
+
+		world_share(call_of(0), client_of(0), 0, 0);
+		world_answer_ok(STORE_ACQUIRE, 7);
+		ask_inside(1, 0, NEST_IN_JOBS,
+			   (struct lock_request){.wait_us = SECOND_US, .defers_deadlock = true});
+		ask_inside(2, 0, NEST_NEVER, sharer);
+		world_reply(STORE_CHECK, STORE_OK);
+		ck_assert(!call_of(1)->done && !call_of(2)->done);
+		world_pass_ms(500);
+		expect_done(2, OUTCOME_DEADLOCK);
+		world_pass_ms(500);
+		expect_done(1, OUTCOME_DEADLOCK);
+	}
+END_TEST
+
 int main(void)
 {
 	Suite *suite = suite_create("core/nest");
@@ -186,6 +251,11 @@ int main(void)
 	tcase_add_test(tc, a_shared_request_that_may_not_nest_deadlocks_only_behind_a_writer);
 	tcase_add_test(tc,
 		       a_writer_that_turns_up_on_another_host_ends_the_wait_of_an_enclosed_sharer);
+	tcase_add_loop_test(tc, a_deferred_deadlock_is_reported_when_the_time_is_up, 0, 4);
+	tcase_add_test(tc, a_deferred_deadlock_ends_with_the_enclosing_lock);
+	tcase_add_test(tc, a_deadlock_without_a_time_limit_is_never_deferred);
+	tcase_add_test(
+		tc, a_writer_inside_a_shared_lock_and_the_sharer_behind_it_defer_their_deadlocks);
 	suite_add_tcase(suite, tc);
 	return suite_run(suite);
 }

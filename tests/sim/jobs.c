@@ -137,6 +137,7 @@ static void acquire(struct job *job)
 			enclosure.locks[enclosure.n++] = (struct enclosing_lock){lock, true};
 	}
 	job->acquire.enclosure = &enclosure;
+	job->acquire.defers_deadlock = enclosure.policy != NEST_ALWAYS && chance(world, 3000);
 	job->phase = JOB_WAITING;
 	job->is_connected = true;
 	oracle_job_asks(job, &path, enclosure.policy);

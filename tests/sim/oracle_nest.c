@@ -60,12 +60,20 @@ static const struct job *innermost(const struct world *world, const struct job_p
 	return NULL;
 }
 
+static bool waits_out_deadlock(const struct lock_request *request)
+{
+	return request->defers_deadlock && request->wait_us != CLOCK_NEVER;
+}
+
 void oracle_job_asks(struct job *job, const struct job_path *outer, enum nest_policy policy)
 {
 	struct world *world = job->daemon->world;
 	const struct job *parent = innermost(world, outer);
+	const bool is_unfit =
+		parent && parent->acquire.options.shared && !job->acquire.options.shared;
+	const bool queues = is_unfit && waits_out_deadlock(&job->acquire);
 	const bool nests =
-		parent && (job->uid == 0 || job->uid == parent->uid) &&
+		parent && !queues && (job->uid == 0 || job->uid == parent->uid) &&
 		(policy == NEST_ALWAYS || (policy == NEST_IN_JOBS && job->acquire.wait_us));
 
 	job->arrival_no = ++world->n_order_events;
@@ -76,21 +84,29 @@ void oracle_job_asks(struct job *job, const struct job_path *outer, enum nest_po
 	job->orphaned_us = 0;
 }
 
-/* A request that can never be granted is refused at once. */
+/* A request that can never be granted is refused at once, unless it waits that out. */
 void oracle_job_asked(const struct job *job, const struct job_path *outer)
 {
 	const struct lock_request *request = &job->acquire;
 	const struct job_path *path = &job->path;
+	const bool is_refused =
+		request->state == REQUEST_ANSWERED && request->outcome == OUTCOME_DEADLOCK;
 	bool is_hopeless;
 
+	if (waits_out_deadlock(request)) {
+		if (is_refused)
+			world_fail(job->daemon->world,
+				   "d%d: a deadlock is reported before the time is up",
+				   job->daemon->index);
+		return;
+	}
 	if (path->n > 0)
 		is_hopeless = path->steps[path->n - 1].shared && !request->options.shared;
 	else
 		is_hopeless = job->may_deadlock && request->wait_us &&
 			      job->daemon->settings[job->mutex].n_slots == 1 &&
 			      !(outer->steps[0].shared && request->options.shared);
-	if (is_hopeless &&
-	    (request->state != REQUEST_ANSWERED || request->outcome != OUTCOME_DEADLOCK))
+	if (is_hopeless && !is_refused)
 		world_fail(job->daemon->world, "d%d: a job inside %.6s is not told of its deadlock",
 			   job->daemon->index, outer->steps[outer->n - 1].token);
 }

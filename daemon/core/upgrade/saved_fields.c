@@ -72,6 +72,7 @@ const struct record_row lock_rows[] = {
 	/* No row: placeholder. The record of the placeholder names the lock. */
 	RECORD_FLAG(struct lock, job, "job"),
 	RECORD_NUMBER(struct lock, job_pid, "job_pid", 0, INT32_MAX, 0),
+	RECORD_NUMBER(struct lock, command_pid, "command_pid", 0, INT32_MAX, 0),
 	/* No row: parent, ended, nest. save_lock() writes what the tree is rebuilt from. */
 	/* No row: owner, acquirer. save_lock() writes the numbers of these holders. */
 	/*
@@ -169,6 +170,9 @@ const struct record_row waiter_rows[] = {
 	RECORD_PART(struct lock_request, options, options_rows),
 	RECORD_FLAG(struct lock_request, may_overtake, "may_overtake"),
 	RECORD_NUMBER(struct lock_request, job_pid, "job_pid", 0, INT32_MAX, 0),
+	RECORD_FLAG(struct lock_request, defers_deadlock, "defers_deadlock"),
+	RECORD_FLAG(struct lock_request, lacks_deadlock, "lacks_deadlock"),
+	RECORD_TEXT(struct lock_request, token, "enclosing"),
 	RECORD_FLAG(struct lock_request, is_pinned, "pinned"),
 	/* No row: enclosure, parent. The first is used on arrival; save_waiter() has the other. */
 	TIME(struct lock_request, queued_us, "queued_us"),
