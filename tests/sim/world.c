@@ -235,7 +235,7 @@ static void choose_traits(struct world *world)
 	t->n_daemons = (int)PICK(world, 1, 2, 2, 3, 4);
 	t->n_clients = (int)random_of(world, 1, MAX_CLIENTS);
 	t->n_exact = (int)random_of(world, 1, N_EXACT);
-	t->n_members = chance(world, 4000) ? (int)random_of(world, 1, N_MEMBERS) : 0;
+	t->n_members = chance(world, 4000) ? (int)random_of(world, 1, N_IN_FAMILY) : 0;
 	t->latency_us = PICK(world, 50, 200, 1000);
 	t->timeout_ms = PICK(world, 50, 200, 1000);
 	t->ttl_ms = PICK(world, 3600000, 3600000, 60000, 5000, 1000, 300, 50);

@@ -29,10 +29,10 @@ enum {
 	MAX_DAEMONS = 4,
 	MAX_CLIENTS = 12, /* for each daemon */
 	N_EXACT = 3,
-	N_MEMBERS = 3, /* members of the family that clients use */
-	N_MUTEXES = N_EXACT + N_MEMBERS,
+	N_IN_FAMILY = 3, /* members of the family that clients use */
+	N_MUTEXES = N_EXACT + N_IN_FAMILY,
 	/* The keys of mutexes. Those outside the family have a second key, for reloads. */
-	N_KEYS = 2 * N_EXACT + N_MEMBERS,
+	N_KEYS = 2 * N_EXACT + N_IN_FAMILY,
 	MAX_SLOTS = 3,
 	/* The keys of all slots; those of the first slots come first. */
 	N_SLOT_KEYS = N_KEYS * MAX_SLOTS,
