@@ -69,12 +69,15 @@ static void end_entry(struct conf_load *load)
 	const struct conf_row *row = load->row;
 	char why[CONF_ERROR_MAX] = "", *text;
 	struct conf_given *given;
+	bool is_variable;
 
 	load->row = NULL;
 	load->refused = load->key_left_out = false;
 	if (!row)
 		return;
 	given = &load->current->given[row - conf_rows];
+	is_variable =
+		!strchr(given->text, ':'); /* every url has a colon, and no variable has one */
 	text = conf_value(load, row, given);
 	free(given->text);
 	given->text = text;
@@ -85,7 +88,7 @@ static void end_entry(struct conf_load *load)
 	}
 	if (*why)
 		conf_warn(load, given->at, "%s: %s", row->key, why);
-	if (row->type == &conf_type_url)
+	if (row->type == &conf_type_url && !is_variable)
 		check_exposed(load, given);
 }
 

@@ -217,22 +217,23 @@ static const char *directory_of(const char *variable)
 	return user ? user->pw_dir : NULL;
 }
 
+/* Return: NAME if the @len bytes at @text are `$NAME` or `${NAME}`, to be freed; or else NULL. */
+static char *variable_name(const char *text, size_t len)
+{
+	if (len == 0 || *text != '$')
+		return NULL;
+	if (text[1] == '{' && text[len - 1] == '}')
+		return xstrndup(text + 2, len - 3);
+	return xstrndup(text + 1, len - 1);
+}
+
 /* Replaces `~/`, `$NAME/` or `${NAME}/` at the beginning of a path. Return: to be freed. */
 static char *fill_in(const char *path)
 {
 	const size_t len = strcspn(path, "/");
-	const char *directory;
-	char *name;
+	char *name = len == 1 && *path == '~' ? xstrdup("HOME") : variable_name(path, len);
+	const char *directory = name ? directory_of(name) : NULL;
 
-	if (len == 1 && *path == '~')
-		name = xstrdup("HOME");
-	else if (*path == '$' && path[1] == '{' && path[len - 1] == '}')
-		name = xstrndup(path + 2, len - 3);
-	else if (*path == '$')
-		name = xstrndup(path + 1, len - 1);
-	else
-		return xstrdup(path);
-	directory = directory_of(name);
 	free(name);
 	return directory ? xasprintf("%s%s", directory, path + len) : xstrdup(path);
 }
@@ -269,11 +270,29 @@ static char *path_value(const struct value *v, enum conf_writing writing, const 
 
 /* ------------------------------------------------------------------ a value */
 
+/* Is the text only a variable? Its name must be plain, so that a warning shows no password. */
+static bool is_variable(const char *text)
+{
+	return *text == '$' &&
+	       text[strspn(text, "${}_0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ")] == '\0';
+}
+
+/* Return: the value of the variable that all of @text names; NULL: it names none, or is unset. */
+static const char *url_from_environment(const char *text)
+{
+	char *name = variable_name(text, strlen(text));
+	const char *url = name ? getenv(name) : NULL;
+
+	free(name);
+	return url;
+}
+
 char *conf_value(struct conf_load *load, const struct conf_row *row, const struct conf_given *given)
 {
 	const struct value v = {load, given->at, row->key};
 	const enum conf_writing writing = row->type->writing;
 	char *value = xstrdup(given->text), *path;
+	const char *url;
 
 	if (writing <= CONF_NAME) {
 		if (writing == CONF_NAME && conf_is_quoted(value))
@@ -287,7 +306,14 @@ char *conf_value(struct conf_load *load, const struct conf_row *row, const struc
 		if (row->type != &conf_type_include)
 			cut_quotes(value);
 	}
-	if (writing <= CONF_NAME || row->type == &conf_type_url)
+	url = row->type == &conf_type_url ? url_from_environment(value) : NULL;
+	if (url) {
+		free(value);
+		return xstrdup(url);
+	}
+	if (row->type == &conf_type_url && is_variable(value))
+		warn(&v, "variable %s is not set in the daemon's environment", value);
+	else if (writing <= CONF_NAME || row->type == &conf_type_url)
 		check_placeholders(&v, value);
 	if (writing < CONF_PATH)
 		return value;

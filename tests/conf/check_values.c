@@ -254,6 +254,23 @@ START_TEST(a_tag_around_the_name_is_no_placeholder)
 	}
 END_TEST
 
+START_TEST(a_url_can_come_from_the_environment)
+	{
+		struct conf *conf;
+
+		setenv("TEST_URL", "x://:$pass#;@host", 1);
+		conf = load_good(
+			"[mutex a]\nurl = ${TEST_URL}\n[mutex b]\nurl = $TEST_URL\nkey = b\n");
+		ck_assert_str_eq(warnings_of(conf), "");
+		ck_assert_str_eq(conf->mutexes[0].store.url, "x://:$pass#;@host");
+		ck_assert_str_eq(conf->mutexes[1].store.url, "x://:$pass#;@host");
+		conf_free(conf);
+
+		unsetenv("TEST_URL");
+		ck_assert_ptr_null(load_text("[mutex a]\nurl = ${TEST_URL}\n"));
+	}
+END_TEST
+
 START_TEST(files_that_are_not_there_at_the_start_are_inherited)
 	{
 		struct conf *conf;
@@ -425,6 +442,7 @@ int main(void)
 	tcase_add_test(tcase, names_that_are_not_known_yet_are_listed);
 	tcase_add_test(tcase, unknown_groups_stay_when_the_socket_is_changed);
 	tcase_add_test(tcase, a_tag_around_the_name_is_no_placeholder);
+	tcase_add_test(tcase, a_url_can_come_from_the_environment);
 	tcase_add_test(tcase, any_name_stands_in_a_key_and_comes_back_from_a_dump);
 	tcase_add_test(tcase, files_that_are_not_there_at_the_start_are_inherited);
 	tcase_add_test(tcase, a_section_from_no_file_is_dumped_without_a_place);
