@@ -17,6 +17,7 @@
 enum {
 	SILENCE_MS = 1000, /* until the notice that the daemon does not answer */
 	GIVE_UP_MS = 10000,
+	START_POLL_MS = 200,	 /* between attempts to reach a daemon that has not started yet */
 	RESTART_WAIT_MS = 15000, /* how long a waiter waits for the service to come back */
 };
 
@@ -159,9 +160,16 @@ static void connect_or_die(struct connection *conn, int64_t timeout_ms)
 		.reconnect_ms = conn->user ? REDMUTEX_FOREVER : 0,
 		.restart_wait_ms = RESTART_WAIT_MS,
 	};
-	const int error = redmutex_connect(&conn->rm, conn->socket, &options);
-	const int cause = errno;
+	const int64_t give_up_us = after_ms(conn->start_wait_ms);
+	int error, cause;
 
+	for (;;) {
+		error = redmutex_connect(&conn->rm, conn->socket, &options);
+		cause = errno;
+		if (error != REDMUTEX_ECONNECT || redmutex_now_us() >= give_up_us)
+			break;
+		poll(NULL, 0, poll_timeout(least(give_up_us, after_ms(START_POLL_MS))));
+	}
 	if (error < 0)
 		finish(report_connect_error(conn->user, connection_path(conn), error, cause));
 	if (!conn->quiet)

@@ -10,10 +10,11 @@
 #include "client/lib/redmutex.h"
 
 struct connection {
-	char *socket;	/* the path from -s; NULL: not given */
-	bool user;	/* the user's own daemon: --user or REDMUTEX_SOCKET=user */
-	bool quiet;	/* don't report that the daemon is slow to answer */
-	redmutex_t *rm; /* stays open until the process exits */
+	char *socket;	       /* the path from -s; NULL: not given */
+	bool user;	       /* the user's own daemon: --user or REDMUTEX_SOCKET=user */
+	bool quiet;	       /* don't report that the daemon is slow to answer */
+	int64_t start_wait_ms; /* how long to wait for a daemon that is not running yet */
+	redmutex_t *rm;	       /* stays open until the process exits */
 };
 
 /* A request and its answer. It must outlive the use of the connection: an answer may come late. */

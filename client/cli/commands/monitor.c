@@ -185,7 +185,11 @@ const struct subcommand stats_subcommand = {
 static int ping_main(struct invocation *inv)
 {
 	bool json = false;
-	const struct option_spec specs[] = {OPT_JSON(&json)};
+	const struct option_spec specs[] = {
+		OPT_TIME('w', "wait", &inv->conn.start_wait_ms, 0, TIME_MAX_MS,
+			 "Wait up to TIME for the daemon to start"),
+		OPT_JSON(&json),
+	};
 	int64_t begun_us, took_us;
 	int error;
 
@@ -206,7 +210,8 @@ static int ping_main(struct invocation *inv)
 const struct subcommand ping_subcommand = {
 	.name = "ping",
 	.main = ping_main,
-	.usage = "[--json]",
+	.usage = "[-w TIME] [--json]",
 	.summary = "Check that the daemon responds",
-	.examples = "  redmutex --user ping\n",
+	.examples = "  redmutex --user ping\n"
+		    "  redmutex ping -w 60 && exec ./worker\n",
 };
