@@ -96,9 +96,12 @@ jobs:
       - name: Compute the checksums
         working-directory: dist
         run: sha256sum -- * >../SHA256SUMS
+      # A published release may be immutable, so it stays a draft until it has all its files.
       - name: Create the release, with its section of NEWS.md
         run: |
           awk '/^## / { sections++; next } sections == 1' NEWS.md >notes.md
           gh release view "$GITHUB_REF_NAME" >/dev/null ||
-            gh release create "$GITHUB_REF_NAME" --verify-tag --title "redmutexd ${GITHUB_REF_NAME#v}" --notes-file notes.md
+            gh release create "$GITHUB_REF_NAME" --draft --verify-tag --title "redmutexd ${GITHUB_REF_NAME#v}" \
+              --notes-file notes.md
           gh release upload --clobber "$GITHUB_REF_NAME" dist/* SHA256SUMS
+          gh release edit "$GITHUB_REF_NAME" --draft=false
