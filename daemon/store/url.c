@@ -32,6 +32,8 @@ static const struct kind kinds[] = {
 	{"local:", "local:", URL_LOCAL, false},
 	{"redis://", "redis://", URL_REDIS, false},
 	{"rediss://", "rediss://", URL_REDIS, true},
+	{"valkey://", "redis://", URL_REDIS, false},
+	{"valkeys://", "rediss://", URL_REDIS, true},
 	{"unix://", "unix://", URL_UNIX, false},
 	{"redis+socket://", "unix://", URL_UNIX, false},
 	{"redis+unix://", "unix://", URL_UNIX, false},
@@ -41,6 +43,43 @@ static const struct kind kinds[] = {
 	{"rediss+sentinel://", "rediss-sentinel://", URL_SENTINEL, true},
 	{"redis-cluster://", "redis-cluster://", URL_CLUSTER, false},
 	{"rediss-cluster://", "rediss-cluster://", URL_CLUSTER, true},
+};
+
+enum parameter {
+	PARAMETER_UNKNOWN,
+	PARAMETER_USER,
+	PARAMETER_PASSWORD,
+	PARAMETER_DB,
+	PARAMETER_TLS,
+	PARAMETER_CA,
+	PARAMETER_CERT,
+	PARAMETER_KEY,
+	PARAMETER_SERVER_NAME,
+	PARAMETER_VERIFY,
+	PARAMETER_CHECK_NAME,
+	PARAMETER_IGNORED,
+	N_PARAMETERS
+};
+
+/* The spellings of each parameter, with a space after each. Those with ssl_ are redis-py's. */
+static const char *const parameter_names[N_PARAMETERS] = {
+	[PARAMETER_UNKNOWN] = "",
+	[PARAMETER_USER] = "username user ",
+	[PARAMETER_PASSWORD] = "password pass ",
+	[PARAMETER_DB] = "db virtual_host ",
+	[PARAMETER_TLS] = "ssl tls ",
+	[PARAMETER_CA] = "tls_ca ssl_ca_certs ",
+	[PARAMETER_CERT] = "tls_cert ssl_certfile ",
+	[PARAMETER_KEY] = "tls_key ssl_keyfile ",
+	[PARAMETER_SERVER_NAME] = "tls_server_name ",
+	[PARAMETER_VERIFY] = "tls_verify ssl_cert_reqs ",
+	[PARAMETER_CHECK_NAME] = "ssl_check_hostname ",
+	/* These tune the connections of redis-py, ioredis or go-redis, and don't affect locks. */
+	[PARAMETER_IGNORED] =
+		"family protocol client_name connectionName decode_responses encoding "
+		"health_check_interval socket_keepalive keepAlive max_connections socket_timeout "
+		"socket_connect_timeout connectTimeout dial_timeout read_timeout write_timeout "
+		"retry_on_timeout max_retries maxRetriesPerRequest ",
 };
 
 /* The parts of one url: scheme login@ hosts path ?query. The pointers point into the url. */
@@ -59,6 +98,8 @@ struct url_parts {
 struct parser {
 	struct url *url; /* the result so far */
 	struct url_parts parts;
+	enum url_choice tls; /* the parameter ssl */
+	bool may_be_secret;  /* the next parameter may be the rest of a password */
 	char *why;
 	size_t size; /* of `why` */
 };
@@ -74,8 +115,26 @@ void url_take_login(struct url *to, const struct url *from)
 	to->password = from->password ? xstrdup(from->password) : NULL;
 }
 
+static bool same_text(const char *a, const char *b)
+{
+	return a && b ? strcmp(a, b) == 0 : a == b;
+}
+
+bool url_same_tls_parameters(const struct url *a, const struct url *b)
+{
+	const struct url_tls *x = &a->tls_parameters, *y = &b->tls_parameters;
+
+	return same_text(x->ca, y->ca) && same_text(x->cert, y->cert) &&
+	       same_text(x->key, y->key) && same_text(x->server_name, y->server_name) &&
+	       x->verify == y->verify && x->check_name == y->check_name;
+}
+
 void url_deinit(struct url *url)
 {
+	free(url->tls_parameters.ca);
+	free(url->tls_parameters.cert);
+	free(url->tls_parameters.key);
+	free(url->tls_parameters.server_name);
 	free(url->name);
 	free(url->host);
 	free(url->path);
@@ -205,9 +264,9 @@ static struct url_parts url_split(const char *text, const char *end)
 	return p;
 }
 
-/* ------------------------------------------------------------------ login, database */
+/* ------------------------------------------------------------------ login, parameters */
 
-/* Sets the user or password, and takes over @value. Setting either twice is an error. */
+/* Sets a part such as the password, and takes over @value. Setting it twice is an error. */
 static bool set_text(struct parser *p, char **to, char *value, const char *what)
 {
 	if (!value)
@@ -247,33 +306,93 @@ static bool parse_db(struct parser *p, const char *text, const char *end)
 		       URL_DB_MAX);
 }
 
-static bool is_one_of(const char *name, const char *a, const char *b)
+/* Is the word among these, each of which is followed by a space? */
+static bool is_one_of(struct span word, const char *words)
 {
-	return strcmp(name, a) == 0 || strcmp(name, b) == 0;
+	for (const char *end; (end = strchr(words, ' ')); words = end + 1) {
+		if (word.len == (size_t)(end - words) && strncasecmp(word.at, words, word.len) == 0)
+			return true;
+	}
+	return false;
 }
 
-/* Reads one parameter of a url, which is decoded already. Takes over @value. */
-static bool parse_parameter(struct parser *p, const char *name, char *value)
+static enum parameter parameter_find(struct span name)
 {
-	bool good;
+	for (enum parameter parameter = 0; parameter < N_PARAMETERS; parameter++) {
+		if (is_one_of(name, parameter_names[parameter]))
+			return parameter;
+	}
+	return PARAMETER_UNKNOWN;
+}
 
-	if (is_one_of(name, "username", "user"))
-		return set_text(p, &p->url->user, value, "user");
-	if (is_one_of(name, "password", "pass"))
-		return set_text(p, &p->url->password, value, "password");
-	if (is_one_of(name, "db", "virtual_host"))
-		good = parse_db(p, value, value + strlen(value));
-	else
-		good = invalid(p,
-			       "unknown parameter in the url; only db, username and password are "
-			       "supported");
-	secret_free(value);
-	return good;
+/* Also reads the values of ssl_cert_reqs. For a client, `optional` is the same as `required`. */
+static bool parse_choice(struct parser *p, enum url_choice *to, const char *name, const char *value)
+{
+	const struct span word = {value, strlen(value)};
+
+	if (*to != URL_UNSET)
+		return invalid(p, "%s is specified twice in the url", name);
+	if (is_one_of(word, "yes true on 1 required optional CERT_REQUIRED CERT_OPTIONAL "))
+		*to = URL_YES;
+	else if (is_one_of(word, "no false off 0 none CERT_NONE "))
+		*to = URL_NO;
+	return *to != URL_UNSET ||
+	       invalid(p, "invalid %s in the url; expected %s", name,
+		       strcasecmp(name, "ssl_cert_reqs") == 0 ? "required or none" : "yes or no");
+}
+
+static bool refuse_parameter(struct parser *p, const char *name)
+{
+	static const char hint[] = "remove it, or see URLS in redmutexd.ini(5)";
+	const char *end = name;
+
+	while (isalnum((unsigned char)*end) || (*end && strchr("_-.", *end)))
+		end++;
+	if (p->may_be_secret || *end)
+		return invalid(p, "unknown parameter in the url; %s", hint);
+	return invalid(p, "unknown parameter '%.40s' in the url; %s", name, hint);
+}
+
+/* Reads one parameter of a url, which is decoded already. */
+static bool parse_parameter(struct parser *p, const char *name, const char *value)
+{
+	struct url_tls *tls = &p->url->tls_parameters;
+
+	switch (parameter_find((struct span){name, strlen(name)})) {
+	case PARAMETER_USER:
+		return set_text(p, &p->url->user, xstrdup(value), "user");
+	case PARAMETER_PASSWORD:
+		p->may_be_secret = true;
+		return set_text(p, &p->url->password, xstrdup(value), "password");
+	case PARAMETER_DB:
+		return parse_db(p, value, value + strlen(value));
+	case PARAMETER_TLS:
+		return parse_choice(p, &p->tls, name, value);
+	case PARAMETER_CA:
+		return set_text(p, &tls->ca, xstrdup(value), "CA file");
+	case PARAMETER_CERT:
+		return set_text(p, &tls->cert, xstrdup(value), "certificate file");
+	case PARAMETER_KEY:
+		return set_text(p, &tls->key, xstrdup(value), "key file");
+	case PARAMETER_SERVER_NAME:
+		return set_text(p, &tls->server_name, xstrdup(value), "server name");
+	case PARAMETER_VERIFY:
+		return parse_choice(p, &tls->verify, name, value);
+	case PARAMETER_CHECK_NAME:
+		return parse_choice(p, &tls->check_name, name, value);
+	case PARAMETER_IGNORED:
+		return true;
+	default:
+		return refuse_parameter(p, name);
+	}
 }
 
 /* Parses name=value&name=value. */
 static bool parse_query(struct parser *p)
 {
+	if (!p->parts.query || !*p->parts.query)
+		return true;
+	p->may_be_secret = strchr(p->parts.query, '@');
 	for (const char *query = p->parts.query; query;) {
 		const char *end = strchrnul(query, '&'), *equals = find_any(query, end, "=");
 		char *name, *value;
@@ -286,6 +405,7 @@ static bool parse_query(struct parser *p)
 		value = name ? url_decode(p, equals + 1, end, "parameters") : NULL;
 		good = value && parse_parameter(p, name, value);
 		free(name);
+		secret_free(value);
 		if (!good)
 			return false;
 		query = *end ? end + 1 : NULL;
@@ -401,6 +521,81 @@ static bool parse_address(struct parser *p)
 
 /* ------------------------------------------------------------------ a whole url */
 
+/* Return: ",password=" in a connection string such as Azure's, host:6380,password=...,ssl=True */
+static const char *find_connection_password(const char *text, const char *end)
+{
+	static const char mark[] = ",password=";
+
+	if (memmem(text, (size_t)(find_any(text, end, ",") - text), "://", 3))
+		return NULL;
+	for (; (size_t)(end - text) >= strlen(mark); text++) {
+		if (strncasecmp(text, mark, strlen(mark)) == 0)
+			return text;
+	}
+	return NULL;
+}
+
+/* Is [text, end) a host and a port, and so safe to show? */
+static bool is_host_and_port(const char *text, const char *end)
+{
+	for (const char *at = text; at < end; at++) {
+		if (!isalnum((unsigned char)*at) && !strchr("._-:[]", *at))
+			return false;
+	}
+	return find_any(text, end, ":") < end && end[-1] != ']' && looks_like_host(text, end);
+}
+
+/* Refuses a text without a known scheme. If it begins with host:port, shows the url to write. */
+static bool refuse_scheme(struct parser *p)
+{
+	const struct url_parts *parts = &p->parts;
+	const char *text = parts->start;
+	const bool has_password = find_connection_password(text, parts->end);
+	const char *host = has_password ? text : parts->hosts;
+	const char *end = find_any(host, parts->end, ",/?");
+	const char *login = has_password || parts->login ? ":PASSWORD@" : "";
+	const int len = (int)(end - host);
+
+	if (strstr(text, "://") || !is_host_and_port(host, end))
+		return invalid(p, "unknown url scheme; expected %s", url_forms);
+	if (strcasestr(end, ",ssl=true"))
+		return invalid(p, "expected a url, not a connection string; write rediss://%s%.*s",
+			       login, len, host);
+	return invalid(p, "the url has no scheme; write redis://%s%.*s, or rediss:// for TLS",
+		       login, len, host);
+}
+
+/* Return: the kind of url that is the same as @kind, but with TLS; NULL: there is none. */
+static const struct kind *kind_with_tls(const struct kind *kind)
+{
+	for (size_t i = 0; i < sizeof(kinds) / sizeof(*kinds); i++) {
+		if (kinds[i].scheme == kind->scheme && kinds[i].tls)
+			return &kinds[i];
+	}
+	return NULL;
+}
+
+/* Decides about TLS. A url that looks encrypted, but would not be, is an error. */
+static bool settle_tls(struct parser *p)
+{
+	struct url *url = p->url;
+
+	if (p->tls == URL_NO && p->parts.kind->tls)
+		return invalid(p, "the url's scheme turns TLS on, but a parameter turns it off");
+	if (p->tls == URL_YES)
+		p->parts.kind = kind_with_tls(p->parts.kind);
+	if (!p->parts.kind)
+		return invalid(p, "a unix:// url cannot use TLS");
+	url->tls = p->parts.kind->tls;
+	url->sentinel_tls = url->tls && url->scheme == URL_SENTINEL;
+	if (!url->tls && !url_same_tls_parameters(url, &(struct url){0}))
+		return invalid(p, "the url has TLS parameters, but does not use TLS; write rediss "
+				  "instead of redis");
+	if (url->tls_parameters.key && !url->tls_parameters.cert)
+		return invalid(p, "the url has a key file, but no certificate file");
+	return true;
+}
+
 static bool parse_url(struct parser *p)
 {
 	const struct url_parts *parts = &p->parts;
@@ -415,10 +610,8 @@ static bool parse_url(struct parser *p)
 				"spaces and non-ASCII characters in a url must be percent-encoded");
 	}
 	if (!parts->kind)
-		return invalid(p, "unknown url scheme; expected %s", url_forms);
+		return refuse_scheme(p);
 	url->scheme = parts->kind->scheme;
-	url->tls = parts->kind->tls;
-	url->sentinel_tls = url->tls && url->scheme == URL_SENTINEL;
 	if (url->scheme == URL_LOCAL) {
 		url->name = xstrdup(parts->kind->name);
 		return true;
@@ -431,7 +624,7 @@ static bool parse_url(struct parser *p)
 	if ((parts->login && !parse_login(p)) || !parse_address(p))
 		return false;
 	db_is_in_path = url->db >= 0;
-	if (!parse_query(p))
+	if (!parse_query(p) || !settle_tls(p))
 		return false;
 	/* The name for people has no login, and no parameter but the database. */
 	if (!db_is_in_path && url->db > 0)
@@ -443,7 +636,12 @@ static bool parse_url(struct parser *p)
 
 bool url_parse(struct url *url, const char *text, char *why, size_t size)
 {
-	struct parser p = {url, url_split(text, text + strlen(text)), why, size};
+	struct parser p = {
+		.url = url,
+		.parts = url_split(text, text + strlen(text)),
+		.why = why,
+		.size = size,
+	};
 
 	*url = (struct url){.db = -1}; /* -1: no database was given so far */
 	if (!parse_url(&p)) {
@@ -453,6 +651,11 @@ bool url_parse(struct url *url, const char *text, char *why, size_t size)
 	if (url->db < 0)
 		url->db = 0;
 	return true;
+}
+
+size_t url_query_offset(const char *url)
+{
+	return (size_t)(url_split(url, url + strlen(url)).path_end - url);
 }
 
 bool url_is_cluster(const char *url)
@@ -472,12 +675,11 @@ static char *put(char *out, const char *from, const char *to)
 /* Is this parameter known to be no secret? Unknown ones may be. */
 static bool parameter_is_harmless(const char *name, const char *name_end, const char *end)
 {
-	static const char *const harmless[] = {"db", "virtual_host", "user", "username"};
+	const enum parameter parameter =
+		parameter_find((struct span){name, (size_t)(name_end - name)});
 
-	for (size_t i = 0; name_end < end && i < sizeof(harmless) / sizeof(*harmless); i++)
-		if (span_equals((struct span){name, (size_t)(name_end - name)}, harmless[i]))
-			return !memchr(name, '#', (size_t)(end - name));
-	return false;
+	return name_end < end && parameter != PARAMETER_UNKNOWN &&
+	       parameter != PARAMETER_PASSWORD && !memchr(name, '#', (size_t)(end - name));
 }
 
 /* Appends a url with `***` in place of secrets, and of parts that can't be understood. */
@@ -518,8 +720,11 @@ char *url_mask(const char *urls)
 
 	for (const char *at = urls; *at;) {
 		const char *end = at + strcspn(at, " ");
+		const char *password = find_connection_password(at, end);
 
-		out = url_put_masked(out, at, end);
+		out = url_put_masked(out, at, password ? password : end);
+		if (password)
+			out = stpcpy(out, ",password=***");
 		if (*end == ' ')
 			*out++ = *end++;
 		at = end;

@@ -27,6 +27,15 @@ struct url_host {
 	int port;
 };
 
+enum url_choice { URL_UNSET, URL_YES, URL_NO };
+
+/* The TLS parameters of a url. Each overrides the store's setting with that name. */
+struct url_tls {
+	char *ca, *cert, *key, *server_name;
+	enum url_choice verify;
+	enum url_choice check_name; /* URL_NO: a trusted certificate for any host is accepted */
+};
+
 /* Strings are owned, and NULL if the url does not have that part. */
 struct url {
 	enum url_scheme scheme;
@@ -42,14 +51,14 @@ struct url {
 	int db;
 	char *user;
 	char *password;
+	struct url_tls tls_parameters;
 };
 
 /*
  * url_parse - parse one url
  * @why: on failure, what is wrong and what is expected; never shows a password
  *
- * The forms of other programs are accepted: redis+socket://, redis+unix://, redis+sentinel://, and
- * the parameters db or virtual_host, username or user, password or pass of any url. `%XX` is
+ * The schemes and parameters of other programs are accepted; url.c has their tables. `%XX` is
  * decoded everywhere, and another percent sign is an error. A plus sign stays as it is. A part that
  * is given twice is an error. A host ends at the first `/`, `?` or `#`, as RFC 3986 says. A
  * password may contain these bytes if there is only one way to read the url.
@@ -59,6 +68,16 @@ struct url {
 bool url_parse(struct url *url, const char *text, char *why, size_t size);
 void url_deinit(struct url *url);
 void url_take_login(struct url *to, const struct url *from);
+/* Return: the position of the `?` before the parameters, or the length of a url without any. */
+size_t url_query_offset(const char *url);
+bool url_same_tls_parameters(const struct url *a, const struct url *b);
+
+/* Are certificates verified? @setting_skips: the store's setting, which the url may override */
+static inline bool url_verifies(const struct url *url, bool setting_skips)
+{
+	return url->tls_parameters.verify == URL_UNSET ? !setting_skips
+						       : url->tls_parameters.verify == URL_YES;
+}
 
 /*
  * The following functions take the value of the setting `url`: one url or several, separated by

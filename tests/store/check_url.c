@@ -57,6 +57,10 @@ static const struct {
 	{"redis://h:1/2/", "redis://h:1/2/", "h", 1, NULL, 2, NULL, NULL},
 	{"REDIS://H", "redis://H", "H", 6379, NULL, 0, NULL, NULL},
 	{"LOCAL:", "local:", NULL, 0, NULL, 0, NULL, NULL},
+	{"valkey://h", "redis://h", "h", 6379, NULL, 0, NULL, NULL},
+	{"redis://h?", "redis://h", "h", 6379, NULL, 0, NULL, NULL},
+	{"redis://default:p@h:1?family=0", "redis://h:1", "h", 1, NULL, 0, "default", "p"},
+	{"redis://h/2?protocol=3&socket_timeout=5", "redis://h/2", "h", 6379, NULL, 2, NULL, NULL},
 	/* The host ends at the first / ? or #. */
 	{"redis://h/0?password=p@ss", "redis://h/0", "h", 6379, NULL, 0, NULL, "p@ss"},
 	{"redis://h:1?password=p@s/s", "redis://h:1", "h", 1, NULL, 0, NULL, "p@s/s"},
@@ -137,7 +141,25 @@ static const struct {
 	{"redis://u:secret@h?user=u", "the user is specified twice"},
 	{"redis://h?password=", "empty password"},
 	{"redis://h?secret", "name=value"},
-	{"redis://h?timeout=secret", "parameter"},
+	{"redis://h?timeout=secret", "unknown parameter 'timeout'"},
+	{"redis://h?password=a&secret=b", "unknown parameter in"},
+	{"redis://h?secret%0A=b", "unknown parameter in"},
+	{"rediss://h?ssl_password=secret", "'ssl_password'"},
+	{"rediss://h?ssl=false", "turns it off"},
+	{"redis://h?ssl=secret", "expected yes or no"},
+	{"rediss://h?ssl_cert_reqs=", "expected required or none"},
+	{"rediss://h?ssl_cert_reqs=required&tls_verify=no", "twice"},
+	{"rediss://h?ssl_keyfile=/k", "no certificate"},
+	{"redis://h?ssl_cert_reqs=required", "does not use TLS"},
+	{"redis://h?ssl_ca_certs=/ca", "does not use TLS"},
+	{"unix:///p?ssl=true", "cannot use TLS"},
+	{"h:6379", "write redis://h:6379,"},
+	{"[::1]:6379/2", "write redis://[::1]:6379,"},
+	{":secret@h:6379", "write redis://:PASSWORD@h:6379,"},
+	{"u:secret", "expected local:"},
+	{"h:6380,password=secret/secret@secret=,ssl=True,abortConnect=False",
+	 "write rediss://:PASSWORD@h:6380"},
+	{"h:6379,abortConnect=False,password=secret", "write redis://:PASSWORD@h:6379,"},
 	{"redis://h?password=secret%", "percent"},
 	{"redis://h?password=secret&", "name=value"},
 	{"redis://[fe80::1%eth0]", "percent"},
@@ -222,10 +244,14 @@ static const struct {
 	{"redis-cluster://h", "redis-cluster://h", URL_CLUSTER, false, false},
 	{"redis-cluster://h/0", "redis-cluster://h/0", URL_CLUSTER, false, false},
 	{"rediss-cluster://h,[::1]:1", "rediss-cluster://h,[::1]:1", URL_CLUSTER, true, false},
+	{"valkeys://u:p@h", "rediss://h", URL_REDIS, true, false},
+	{"redis://h?ssl=True", "rediss://h", URL_REDIS, true, false},
+	{"redis://h?ssl=false", "redis://h", URL_REDIS, false, false},
+	{"redis-cluster://h?tls=1", "rediss-cluster://h", URL_CLUSTER, true, false},
 	{"unix:///rediss", "unix:///rediss", URL_UNIX, false, false},
 };
 
-START_TEST(a_scheme_that_begins_with_rediss_means_tls)
+START_TEST(the_scheme_or_a_parameter_turns_tls_on)
 	{
 		struct url url;
 		char why[256] = "";
@@ -236,6 +262,43 @@ START_TEST(a_scheme_that_begins_with_rediss_means_tls)
 		ck_assert_int_eq(url.tls, ways[_i].tls);
 		ck_assert_int_eq(url.sentinel_tls, ways[_i].sentinel_tls);
 		url_deinit(&url);
+	}
+END_TEST
+
+START_TEST(the_tls_parameters_of_redis_py_mean_the_same_as_the_keys)
+	{
+		struct url a, b;
+		char why[256];
+
+		ck_assert(url_parse(&a,
+				    "rediss://h?ssl_ca_certs=%2Fca&ssl_certfile=/c&ssl_keyfile=/k&"
+				    "ssl_cert_reqs=CERT_NONE",
+				    why, sizeof(why)));
+		ck_assert_str_eq(a.tls_parameters.ca, "/ca");
+		ck_assert_str_eq(a.tls_parameters.cert, "/c");
+		ck_assert_str_eq(a.tls_parameters.key, "/k");
+		ck_assert(!url_verifies(&a, false));
+		ck_assert(url_parse(&b,
+				    "rediss://h?tls_ca=/ca&tls_cert=/c&tls_key=/k&tls_verify=no",
+				    why, sizeof(why)));
+		ck_assert(url_same_tls_parameters(&a, &b));
+		url_deinit(&b);
+		ck_assert(url_parse(&b, "rediss://h?ssl_cert_reqs=optional", why, sizeof(why)));
+		ck_assert(!url_same_tls_parameters(&a, &b));
+		ck_assert(url_verifies(&b, true));
+		url_deinit(&a);
+		url_deinit(&b);
+	}
+END_TEST
+
+START_TEST(a_mask_hides_passwords_but_no_known_parameter)
+	{
+		char *masked = url_mask("h:6380,password=a/b@c=,ssl=True");
+
+		ck_assert_str_eq(masked, "h:6380,password=***");
+		free(masked);
+		ck_assert(!url_has_password("rediss://h?ssl_cert_reqs=none&tls_ca=/ca&family=0"));
+		ck_assert(url_has_password("rediss://h?ssl_password=a"));
 	}
 END_TEST
 
@@ -348,8 +411,10 @@ int main(void)
 
 	tcase_add_loop_test(tcase, a_good_url_is_taken_apart, 0, sizeof(good) / sizeof(good[0]));
 	tcase_add_test(tcase, sentinels_are_taken_apart);
-	tcase_add_loop_test(tcase, a_scheme_that_begins_with_rediss_means_tls, 0,
+	tcase_add_loop_test(tcase, the_scheme_or_a_parameter_turns_tls_on, 0,
 			    sizeof(ways) / sizeof(ways[0]));
+	tcase_add_test(tcase, the_tls_parameters_of_redis_py_mean_the_same_as_the_keys);
+	tcase_add_test(tcase, a_mask_hides_passwords_but_no_known_parameter);
 	tcase_add_test(tcase, several_servers_are_taken);
 	tcase_add_loop_test(tcase, a_bad_url_is_refused_with_a_reason_and_no_password, 0,
 			    sizeof(bad) / sizeof(bad[0]));
