@@ -31,17 +31,15 @@ AC_CHECK_DECL([SYS_pidfd_open], [], [COMPAT_CPPFLAGS="$COMPAT_CPPFLAGS -DSYS_pid
 	[#include <sys/syscall.h>])
 AC_SUBST([COMPAT_CPPFLAGS])
 
-# TLS needs hiredis_ssl, from hiredis 1.0. Its certificate checks are not sufficient, so the daemon also
-# uses OpenSSL directly.
 AC_ARG_WITH([tls],
 	[AS_HELP_STRING([--without-tls], [build without TLS support (rediss:// URLs)])],
 	[], [with_tls=check])
 have_tls=no
 AS_IF([test "x$with_tls" != xno],
-	[PKG_CHECK_MODULES([TLS], [hiredis_ssl >= 1.0 openssl >= 1.1.1], [have_tls=yes],
-		[AS_IF([test "x$with_tls" = xyes], [AC_MSG_ERROR([--with-tls requires hiredis_ssl >= 1.0 and OpenSSL >= 1.1.1])])])])
+	[PKG_CHECK_MODULES([TLS], [openssl >= 1.1.1], [have_tls=yes],
+		[AS_IF([test "x$with_tls" = xyes], [AC_MSG_ERROR([--with-tls requires OpenSSL >= 1.1.1 (Debian: libssl-dev)])])])])
 AM_CONDITIONAL([HAVE_TLS], [test "$have_tls" = yes])
-AS_IF([test "$have_tls" = yes], [AC_DEFINE([HAVE_TLS], [1], [Define if hiredis_ssl is used.])])
+AS_IF([test "$have_tls" = yes], [AC_DEFINE([HAVE_TLS], [1], [Define if OpenSSL is used.])])
 
 AC_ARG_WITH([systemd],
 	[AS_HELP_STRING([--without-systemd], [build without readiness notification, socket activation and journal logging])],

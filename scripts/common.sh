@@ -56,13 +56,8 @@ libevent-dev       pc  libevent_core
 libhiredis-dev     pc  hiredis
 libinih-dev        pc  inih
 libsystemd-dev     pc  libsystemd
+libssl-dev         pc  openssl
 '
-# Debian 12's hiredis has no TLS support.
-case $(. /etc/os-release 2>/dev/null && echo "${VERSION_ID:-}") in
-12) ;;
-*) packages_build+='libssl-dev         pc  openssl
-' ;;
-esac
 packages_static="$packages_tools
 dpkg-dev           cmd dpkg-source
 "

@@ -122,10 +122,10 @@ static bool is_bad(const struct conf_load *load, const struct conf_section *sect
 	return given->bad;
 }
 
-static const char *const aspect_keys[N_ASPECTS][5] = {
+static const char *const aspect_keys[N_ASPECTS][6] = {
 	[ASPECT_LOGIN] = {"username", "password_file"},
 	[ASPECT_SENTINEL] = {"sentinel_username", "sentinel_password_file"},
-	[ASPECT_TLS] = {"tls_cert", "tls_key", "tls_ca", "tls_server_name"},
+	[ASPECT_TLS] = {"tls_cert", "tls_key", "tls_ca", "tls_server_name", "tls_verify"},
 };
 
 /* Has an error been reported for a key of this aspect, in this section or in [defaults]? */
@@ -152,8 +152,10 @@ static bool aspect_check(const struct conf_load *load, const struct conf_section
 		store.username = store.password_file = NULL;
 	if (aspect != ASPECT_SENTINEL || aspect_is_bad(load, section, aspect))
 		store.sentinel_username = store.sentinel_password_file = NULL;
-	if (aspect != ASPECT_TLS || aspect_is_bad(load, section, aspect))
+	if (aspect != ASPECT_TLS || aspect_is_bad(load, section, aspect)) {
 		store.tls_ca = store.tls_cert = store.tls_key = store.tls_server_name = NULL;
+		store.tls_skip_verify = false;
+	}
 	return store_settings_check(&store, why, size);
 }
 

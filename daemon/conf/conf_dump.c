@@ -44,7 +44,7 @@ static void dump_rows(enum conf_kind kind, const void *base, bool secrets, FILE 
 			text = url_mask(((const struct conf_mutex *)base)->store.url);
 		else
 			text = conf_row_format(row, base);
-		if (text)
+		if (text && !(row->dumps_no_default && strcmp(text, row->default_text) == 0))
 			dump_value(row, text, out);
 		free(text);
 	}

@@ -15,6 +15,7 @@ enum { SOCKET_PATH_MAX = 107 };
 
 /* The values of enums. Each string lists the spellings of one value, the usual one first. */
 static const char *const bool_words[] = {"no|off|false|n|0", "yes|on|true|y|1", NULL};
+static const char *const negated_bool_words[] = {"yes|on|true|y|1", "no|off|false|n|0", NULL};
 static const char *const handoff_words[] = {
 	[HANDOFF_STORE] = "store",
 	[HANDOFF_LOCAL] = "local",
@@ -101,6 +102,8 @@ const struct conf_row conf_rows[] = {
 	{MUTEX(store.tls_cert), "tls_cert", &conf_type_file, .max = 4096},
 	{MUTEX(store.tls_key), "tls_key", &conf_type_file, .max = 4096},
 	{MUTEX(store.tls_server_name), "tls_server_name", &conf_type_text, .max = 253},
+	{MUTEX(store.tls_skip_verify), "tls_verify", &conf_type_enum, "yes",
+	 .words = negated_bool_words, .dumps_no_default = true},
 };
 const size_t conf_n_rows = sizeof(conf_rows) / sizeof(conf_rows[0]);
 

@@ -24,8 +24,9 @@ static int ready_fd = -1; /* the pipe on which the parent waits for background_r
 
 static bool is_kept(const char *variable)
 {
-	static const char *const kept[] = {"HOME=", "XDG_CONFIG_HOME=", "XDG_RUNTIME_DIR=",
-					   "PATH=", "LD_LIBRARY_PATH=", CONF_SAVED_VARIABLE};
+	static const char *const kept[] = {"HOME=",	    "XDG_CONFIG_HOME=", "XDG_RUNTIME_DIR=",
+					   "PATH=",	    "LD_LIBRARY_PATH=", "SSL_CERT_FILE=",
+					   "SSL_CERT_DIR=", CONF_SAVED_VARIABLE};
 
 	for (size_t i = 0; i < sizeof(kept) / sizeof(*kept); i++)
 		if (strncmp(variable, kept[i], strlen(kept[i])) == 0)

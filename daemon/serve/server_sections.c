@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "store/open.h"
 #include "util/alloc.h"
 #include "util/log.h"
 
@@ -167,7 +168,9 @@ static void keep_store(struct server_store *store, const struct conf *old)
 
 		if (store_settings_same_login(&was->store, &store->settings) &&
 		    (now = find_conf(conf, was->name, i)) &&
-		    strcmp(now->keyspace, was->keyspace) == 0 && store_log_in(store, &now->store))
+		    strcmp(now->keyspace, was->keyspace) == 0 &&
+		    store_settings_same_tls_parameters(&now->store, &was->store) &&
+		    store_log_in(store, &now->store))
 			return;
 	}
 }

@@ -32,9 +32,16 @@ struct url_list {
 
 /* ------------------------------------------------------------------ checking */
 
+static bool is_relative(const char *path)
+{
+	return path && *path != '/';
+}
+
 /* Return: a message about contradictory or incomplete settings; NULL: they are consistent. */
 static const char *find_clash(const struct store_settings *settings, const struct url *url)
 {
+	const struct url_tls *given = &url->tls_parameters;
+
 	if (url->scheme == URL_LOCAL)
 		return NULL; /* an unused login is not an error: it may come from [defaults] */
 	if (url->scheme == URL_SENTINEL && settings->sentinel_username &&
@@ -48,8 +55,10 @@ static const char *find_clash(const struct store_settings *settings, const struc
 		return "a username requires a password; set password_file, or put user:password in "
 		       "the url";
 	if (url->tls && !tls_supported())
-		return "this redmutexd was built without TLS; rebuild it with hiredis 1.0 or later "
-		       "and hiredis_ssl (Debian 13: libhiredis-dev and libssl-dev)";
+		return "this redmutexd was built without TLS; rebuild it with OpenSSL (Debian: "
+		       "libssl-dev)";
+	if (is_relative(given->ca) || is_relative(given->cert) || is_relative(given->key))
+		return "the TLS files in a url must have absolute paths";
 	if (url->tls && !settings->tls_cert != !settings->tls_key)
 		return "tls_cert and tls_key must be set together";
 	return NULL;
@@ -96,7 +105,8 @@ static bool parse_url(struct url_list *list, const struct store_settings *settin
 	 */
 	if (url->scheme == URL_SENTINEL || url->scheme == URL_CLUSTER)
 		url->tls = url->tls || settings->tls_ca || settings->tls_cert ||
-			   settings->tls_key || settings->tls_server_name;
+			   settings->tls_key || settings->tls_server_name ||
+			   settings->tls_skip_verify;
 	clash = find_clash(settings, url);
 	if (clash)
 		return refuse(why, size, "%s", clash);
@@ -153,6 +163,21 @@ bool store_settings_check(const struct store_settings *settings, char *why, size
 
 	url_list_deinit(&list);
 	return good;
+}
+
+bool store_settings_same_tls_parameters(const struct store_settings *a,
+					const struct store_settings *b)
+{
+	struct url_list lists[2];
+	char why[256];
+	bool same = url_list_init(&lists[0], a, why, sizeof(why));
+
+	same &= url_list_init(&lists[1], b, why, sizeof(why));
+	for (unsigned i = 0; i < QUORUM_MEMBERS_MAX; i++)
+		same &= url_same_tls_parameters(&lists[0].urls[i], &lists[1].urls[i]);
+	url_list_deinit(&lists[0]);
+	url_list_deinit(&lists[1]);
+	return same;
 }
 
 /* ------------------------------------------------------------------ opening */

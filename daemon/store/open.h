@@ -17,6 +17,10 @@
  */
 bool store_settings_check(const struct store_settings *settings, char *why, size_t size);
 
+/* Do the urls of both settings, which have passed that check, have the same TLS parameters? */
+bool store_settings_same_tls_parameters(const struct store_settings *a,
+					const struct store_settings *b);
+
 /*
  * store_open - a store for these settings, which it copies
  * @env: borrowed

@@ -27,6 +27,7 @@ const struct record_row store_settings_rows[] = {
 	RECORD_STRING(struct store_settings, tls_cert, "tls_cert"),
 	RECORD_STRING(struct store_settings, tls_key, "tls_key"),
 	RECORD_STRING(struct store_settings, tls_server_name, "tls_server_name"),
+	RECORD_FLAG(struct store_settings, tls_skip_verify, "tls_skip_verify"),
 	RECORD_ROWS_END,
 };
 

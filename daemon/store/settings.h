@@ -26,6 +26,7 @@ struct store_settings {
 	char *tls_ca;		  /* trusted authorities; default: those of the system */
 	char *tls_cert, *tls_key; /* certificate and key of this client; both or none */
 	char *tls_server_name;	  /* name in the server's certificate; default: the url's host */
+	bool tls_skip_verify;	  /* accept any certificate */
 };
 
 /* The members as fields of a record. The value of `url` may contain a password. */

@@ -32,13 +32,21 @@ static const char make_certificates[] =
 	"  echo subjectAltName=DNS:redis.test,DNS:localhost,IP:127.0.0.1 >$who.ext\n"
 	"  openssl x509 -req -in $who.csr -CA ca.pem -CAkey ca.key -CAcreateserial -days 2 \\\n"
 	"    -extfile $who.ext -out $who.pem\n"
-	"done\n";
+	"done\n"
+	/* As at hosted services: a certificate without addresses, and a self-signed one. */
+	"echo subjectAltName=DNS:localhost >named.ext\n"
+	"openssl x509 -req -in server.csr -CA ca.pem -CAkey ca.key -days 2 -extfile named.ext \\\n"
+	"  -out named.pem\n"
+	"openssl req -x509 -key server.key -days 2 -subj /CN=elsewhere.test -out self.pem\n"
+	"mkdir hashed && cp ca.pem hashed && openssl rehash hashed\n";
 
 static char dir[32];
 static struct redis_server server;
 static struct bench bench;
 static struct store_key key;
 static const char *ca, *cert, *server_name; /* settings of the next store; NULL: not set */
+static bool skip_verify;
+static const char *server_cert = "server.pem";
 
 static char *file_path(const char *name)
 {
@@ -53,6 +61,7 @@ static void tune(struct store_settings *settings)
 		settings->tls_key = xasprintf("%s/%s.key", dir, cert);
 	}
 	settings->tls_server_name = server_name ? xstrdup(server_name) : NULL;
+	settings->tls_skip_verify = skip_verify;
 }
 
 static void make_directory(void)
@@ -84,7 +93,7 @@ static const char *const *tls_args(const char *const *more)
 		"--tls-cert-file", pem, "--tls-key-file", its_key, "--tls-ca-cert-file", its_ca};
 	size_t n = 6;
 
-	snprintf(pem, sizeof(pem), "%s/server.pem", dir);
+	snprintf(pem, sizeof(pem), "%s/%s", dir, server_cert);
 	snprintf(its_key, sizeof(its_key), "%s/server.key", dir);
 	snprintf(its_ca, sizeof(its_ca), "%s/ca.pem", dir);
 	while (*more) {
@@ -109,6 +118,14 @@ static void open_at(const char *host, int port)
 	bench_open(&bench, url, tune);
 }
 
+static void open_with(const char *query)
+{
+	char *url = xasprintf("redis://127.0.0.1:%d?ssl=true&%s", server.port, query);
+
+	bench_open(&bench, url, tune);
+	free(url);
+}
+
 static void setup(void)
 {
 	ca = "ca.pem";
@@ -123,6 +140,13 @@ static void setup_clients(void)
 	setup();
 	redis_server_stop(&server);
 	start_server("yes");
+}
+
+static void setup_self_signed(void)
+{
+	server_cert = "self.pem";
+	setup();
+	ca = NULL;
 }
 
 static void teardown(void)
@@ -200,7 +224,7 @@ START_TEST(a_certificate_of_another_authority_is_not_accepted)
 	{
 		ca = "other.pem";
 		open_at("127.0.0.1", server.port);
-		expect_refused(true, "cannot verify the certificate of '127.0.0.1': ");
+		expect_refused(true, "hint: set tls_ca");
 	}
 END_TEST
 
@@ -208,7 +232,7 @@ START_TEST(whom_the_system_does_not_trust_is_not_accepted)
 	{
 		ca = NULL;
 		open_at("127.0.0.1", server.port);
-		expect_refused(true, "cannot verify the certificate of '127.0.0.1': ");
+		expect_refused(true, "hint: set tls_ca");
 	}
 END_TEST
 
@@ -222,6 +246,83 @@ START_TEST(whom_the_system_trusts_is_accepted)
 		ca = NULL;
 		open_at("127.0.0.1", server.port);
 		ck_assert_int_eq(ASK(STORE_ACQUIRE, 'a'), STORE_OK);
+	}
+END_TEST
+
+START_TEST(a_directory_of_certificates_is_trusted)
+	{
+		char *path = file_path("hashed");
+
+		setenv("SSL_CERT_DIR", path, 1);
+		free(path);
+		ca = NULL;
+		open_at("127.0.0.1", server.port);
+		ck_assert_int_eq(ASK(STORE_ACQUIRE, 'a'), STORE_OK);
+	}
+END_TEST
+
+START_TEST(a_missing_ssl_cert_file_is_named)
+	{
+		setenv("SSL_CERT_FILE", "/nonexistent", 1);
+		ca = NULL;
+		open_at("127.0.0.1", server.port);
+		expect_refused(true, "cannot load SSL_CERT_FILE");
+	}
+END_TEST
+
+START_TEST(files_in_the_url_override_the_settings)
+	{
+		char *query = xasprintf("ssl_ca_certs=%s/ca.pem&ssl_certfile=%s/"
+					"client.pem&ssl_keyfile=%s/client.key",
+					dir, dir, dir);
+
+		ca = "other.pem";
+		open_with(query);
+		free(query);
+		ck_assert_int_eq(ASK(STORE_ACQUIRE, 'a'), STORE_OK);
+	}
+END_TEST
+
+/* The server has a self-signed certificate for another name. */
+static const struct {
+	const char *query, *ca;
+	bool skip_verify;
+	const char *refusal; /* NULL: the lock is granted */
+} self_signed[] = {
+	{"family=0", "ca.pem", false, "self-signed; hint: set tls_ca"},
+	{"family=0", "self.pem", false, "IP address mismatch"},
+	{"family=0", NULL, true, NULL},
+	{"tls_verify=no", NULL, false, NULL},
+	{"ssl_cert_reqs=none", "ca.pem", false, NULL},
+	{"ssl_cert_reqs=required", "ca.pem", true, "self-signed"},
+	{"tls_server_name=elsewhere.test", "self.pem", false, NULL},
+	{"ssl_check_hostname=false", "self.pem", false, NULL},
+	{"ssl_check_hostname=false", "ca.pem", false, "self-signed"},
+};
+
+START_TEST(a_self_signed_certificate_is_accepted_only_on_request)
+	{
+		ca = self_signed[_i].ca;
+		skip_verify = self_signed[_i].skip_verify;
+		open_with(self_signed[_i].query);
+		if (self_signed[_i].refusal)
+			expect_refused(true, self_signed[_i].refusal);
+		else
+			ck_assert_int_eq(ASK(STORE_ACQUIRE, 'a'), STORE_OK);
+	}
+END_TEST
+
+START_TEST(a_lost_connection_is_not_blamed_on_an_unverified_certificate)
+	{
+		const struct answer *answer;
+
+		open_with("tls_verify=no");
+		ck_assert_int_eq(ASK(STORE_ACQUIRE, 'a'), STORE_OK);
+		redis_server_kill(&server);
+		answer = bench_do(&bench, STORE_CHECK, &key, 'a');
+		ck_assert(!op_is_answered(&answer->op));
+		ck_assert_msg(!answer->op.lasting && !strstr(answer->text, "certificate"), "%s",
+			      answer->text);
 	}
 END_TEST
 
@@ -491,6 +592,13 @@ static void setup_cluster(void)
 	}
 }
 
+/* The nodes name each other by address, but their certificate has only a host name. */
+static void setup_hosted_cluster(void)
+{
+	server_cert = "named.pem";
+	setup_cluster();
+}
+
 static void teardown_cluster(void)
 {
 	bench_deinit(&bench);
@@ -524,6 +632,29 @@ START_TEST(all_nodes_of_a_cluster_speak_tls)
 		}
 		ck_assert_int_ge(redis_server_ask_integer(&nodes[0], "DBSIZE"), 1);
 		ck_assert_int_ge(redis_server_ask_integer(&nodes[1], "DBSIZE"), 1);
+	}
+END_TEST
+
+START_TEST(nodes_are_verified_against_the_host_of_the_url)
+	{
+		char url[64];
+
+		snprintf(url, sizeof(url), "rediss-cluster://localhost:%d", nodes[0].port);
+		bench_open(&bench, url, tune);
+		store_key_deinit(&key);
+		store_key_init(&key, "foo"); /* at the second node */
+		ck_assert_int_eq(ASK(STORE_ACQUIRE, 'a'), STORE_OK);
+	}
+END_TEST
+
+START_TEST(a_certificate_for_neither_node_nor_url_is_not_accepted)
+	{
+		const struct answer *answer;
+
+		open_cluster("rediss-cluster");
+		answer = bench_do(&bench, STORE_ACQUIRE, &key, 'a');
+		ck_assert_int_eq(answer->op.status, STORE_REFUSED);
+		ck_assert_msg(strstr(answer->text, "IP address mismatch"), "%s", answer->text);
 	}
 END_TEST
 
@@ -593,10 +724,8 @@ START_TEST(a_build_says_whether_it_has_tls)
 
 		ck_assert_int_eq(check("rediss://h", NULL, NULL, why, sizeof(why)),
 				 tls_supported());
-		if (!tls_supported()) {
-			ck_assert_ptr_nonnull(strstr(why, "hiredis 1.0 or later"));
-			ck_assert_ptr_nonnull(strstr(why, "libhiredis-dev"));
-		}
+		if (!tls_supported())
+			ck_assert_ptr_nonnull(strstr(why, "libssl-dev"));
 		/* It may come from what is common to all mutexes. */
 		ck_assert(check("redis://h", "cert", NULL, why, sizeof(why)));
 	}
@@ -631,18 +760,43 @@ START_TEST(certificate_and_key_need_each_other)
 	}
 END_TEST
 
+START_TEST(files_in_a_url_need_absolute_paths)
+	{
+		char why[256];
+
+		ck_assert(!check("rediss://h?tls_ca=ca.pem", NULL, NULL, why, sizeof(why)));
+		ck_assert(check("rediss://h?tls_ca=/ca.pem", NULL, NULL, why, sizeof(why)));
+	}
+END_TEST
+
+/* Otherwise a reload would keep the old store, with its old parameters. */
+START_TEST(other_tls_parameters_are_more_than_another_login)
+	{
+		const struct store_settings old = {.url = (char *)"rediss://:a@h?tls_verify=no"},
+					    login = {.url = (char *)"rediss://:b@h?tls_verify=no"},
+					    verified = {.url = (char *)"rediss://:a@h"};
+
+		ck_assert(store_settings_same_tls_parameters(&old, &login));
+		ck_assert(!store_settings_same_tls_parameters(&old, &verified));
+	}
+END_TEST
+
 int main(void)
 {
 	Suite *suite = suite_create("store_tls");
 	TCase *settings = tcase_create("settings"), *tls = tcase_create("tls"),
 	      *clients = tcase_create("clients"), *sentinels = tcase_create("sentinels"),
-	      *clusters = tcase_create("clusters");
+	      *clusters = tcase_create("clusters"), *untrusted = tcase_create("self-signed"),
+	      *hosted = tcase_create("hosted");
 
 	tcase_add_test(settings, a_build_says_whether_it_has_tls);
 	tcase_add_test(settings, keys_for_tls_mean_it_with_sentinels_and_clusters);
 	suite_add_tcase(suite, settings);
-	if (tls_supported())
+	if (tls_supported()) {
 		tcase_add_test(settings, certificate_and_key_need_each_other);
+		tcase_add_test(settings, files_in_a_url_need_absolute_paths);
+		tcase_add_test(settings, other_tls_parameters_are_more_than_another_login);
+	}
 	if (tls_supported() && redis_server_installed()) {
 		tcase_set_timeout(tls, 60);
 		tcase_add_unchecked_fixture(tls, make_directory, remove_directory);
@@ -664,11 +818,27 @@ int main(void)
 		tcase_add_test(tls, much_at_once_is_answered_in_order);
 		tcase_add_test(tls, messages_come_over_tls);
 		tcase_add_test(tls, a_server_that_restarts_is_used_again);
+		tcase_add_test(tls, a_directory_of_certificates_is_trusted);
+		tcase_add_test(tls, a_missing_ssl_cert_file_is_named);
+		tcase_set_timeout(untrusted, 60);
+		tcase_add_unchecked_fixture(untrusted, make_directory, remove_directory);
+		tcase_add_checked_fixture(untrusted, setup_self_signed, teardown);
+		tcase_add_loop_test(untrusted,
+				    a_self_signed_certificate_is_accepted_only_on_request, 0,
+				    sizeof(self_signed) / sizeof(*self_signed));
+		tcase_add_test(untrusted,
+			       a_lost_connection_is_not_blamed_on_an_unverified_certificate);
+		tcase_set_timeout(hosted, 60);
+		tcase_add_unchecked_fixture(hosted, make_directory, remove_directory);
+		tcase_add_checked_fixture(hosted, setup_hosted_cluster, teardown_cluster);
+		tcase_add_test(hosted, nodes_are_verified_against_the_host_of_the_url);
+		tcase_add_test(hosted, a_certificate_for_neither_node_nor_url_is_not_accepted);
 		tcase_set_timeout(clients, 60);
 		tcase_add_unchecked_fixture(clients, make_directory, remove_directory);
 		tcase_add_checked_fixture(clients, setup_clients, teardown);
 		tcase_add_test(clients, a_server_that_wants_a_certificate_gets_it);
 		tcase_add_test(clients, a_server_that_wants_a_certificate_refuses_who_has_none);
+		tcase_add_test(clients, files_in_the_url_override_the_settings);
 		tcase_set_timeout(sentinels, 60);
 		tcase_add_unchecked_fixture(sentinels, make_directory, remove_directory);
 		tcase_add_checked_fixture(sentinels, setup, teardown_sentinel);
@@ -689,5 +859,7 @@ int main(void)
 	suite_add_tcase(suite, clients);
 	suite_add_tcase(suite, sentinels);
 	suite_add_tcase(suite, clusters);
+	suite_add_tcase(suite, untrusted);
+	suite_add_tcase(suite, hosted);
 	return suite_run(suite);
 }

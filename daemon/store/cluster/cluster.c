@@ -449,7 +449,7 @@ struct store *cluster_open(const struct store_env *env, const struct store_setti
 	cluster->url = *url;
 	*url = (struct url){0};
 	if (cluster->url.tls)
-		cluster->tls = tls_new(&cluster->settings);
+		cluster->tls = tls_new(&cluster->url, &cluster->settings);
 	cluster->store = (struct store){
 		.class = &cluster_class,
 		.listener = listener,

@@ -163,16 +163,13 @@ static bool is_reset(int error)
 	return error == ECONNRESET || error == EPIPE;
 }
 
-/* Closes the connection, with the reason that hiredis or OpenSSL gives. */
+/* Closes the connection, with the reason that hiredis gives. */
 static void conn_fail_by_context(struct conn *conn)
 {
 	const redisContext *context = conn->context;
 	const bool reset = context->err == REDIS_ERR_IO && is_reset(errno);
-	char why[WHY_SIZE];
 
-	if (conn->session && tls_failure(conn->session, why, sizeof(why), &conn->lasting))
-		conn_fail(conn, "%s", why);
-	else if (conn->n_elements > REPLY_ELEMENTS_MAX)
+	if (conn->n_elements > REPLY_ELEMENTS_MAX)
 		conn_fail(conn, "reply too large (over %d elements)", REPLY_ELEMENTS_MAX);
 	else if (context->err == REDIS_ERR_EOF || reset)
 		conn_fail(conn, "%s", conn_closed_text(conn));
@@ -180,6 +177,25 @@ static void conn_fail_by_context(struct conn *conn)
 		conn_fail(conn, "not a Redis server: %s", context->errstr);
 	else
 		conn_fail(conn, "%s", context->errstr);
+}
+
+/* Return: the message for the errno of a failed read or write; 0 means the end of the connection.
+ */
+static const char *conn_error_text(const struct conn *conn, int error)
+{
+	return !error || is_reset(error) ? conn_closed_text(conn) : strerror(error);
+}
+
+/* Closes the connection after a failed TLS handshake or read. */
+static void conn_fail_by_tls(struct conn *conn)
+{
+	const int error = errno;
+	char why[WHY_SIZE];
+
+	if (tls_failure(conn->session, why, sizeof(why), &conn->lasting))
+		conn_fail(conn, "%s", why);
+	else
+		conn_fail(conn, "%s", conn_error_text(conn, error));
 }
 
 /* ------------------------------------------------------------------ connecting */
@@ -227,7 +243,7 @@ static void conn_secure(struct conn *conn)
 		event_add(&conn->write_event, NULL);
 		break;
 	case TLS_FAILED:
-		conn_fail_by_context(conn);
+		conn_fail_by_tls(conn);
 		break;
 	}
 }
@@ -243,12 +259,13 @@ static void conn_connected(struct conn *conn)
 		return;
 	}
 	conn->state = CONN_SECURING;
-	conn->session =
-		tls_begin(conn->tls, conn->context, conn->host, why, sizeof(why), &conn->lasting);
-	if (conn->session)
+	conn->session = tls_begin(conn->tls, conn->context->fd, conn->host, why, sizeof(why));
+	if (conn->session) {
 		conn_secure(conn);
-	else
+	} else {
+		conn->lasting = true;
 		conn_fail(conn, "%s", why);
+	}
 }
 
 /* Keeps the hiredis context of a new socket, and sets up its events. Return: 0, or an errno. */
@@ -421,18 +438,15 @@ static ssize_t conn_write(struct conn *conn, char *why, size_t size)
 	bool lasting;
 	ssize_t n;
 
-	if (conn->session) {
-		tls_prepare();
+	if (conn->session)
 		n = tls_write(conn->session, bytes, len);
-	} else {
+	else
 		n = send(conn->context->fd, bytes, len, MSG_NOSIGNAL);
-	}
 	if (n >= 0)
 		return n;
 	if (!conn->session && (errno == EAGAIN || errno == EINTR))
 		return 0;
-	snprintf(why, size, "%s",
-		 !errno || is_reset(errno) ? conn_closed_text(conn) : strerror(errno));
+	snprintf(why, size, "%s", conn_error_text(conn, errno));
 	if (conn->session)
 		tls_failure(conn->session, why, size, &lasting);
 	return -1;
@@ -508,6 +522,23 @@ static void conn_logged_in(struct conn *conn, const redisReply *reply)
 	conn_fail(conn, "%s", reply->str);
 }
 
+/* Passes one TLS record to the parser. Return: false if the connection was closed. */
+static bool conn_receive_tls(struct conn *conn)
+{
+	char bytes[TLS_RECORD_MAX];
+	const ssize_t n = tls_read(conn->session, bytes);
+
+	if (n < 0) {
+		conn_fail_by_tls(conn);
+		return false;
+	}
+	if (redisReaderFeed(conn->context->reader, bytes, (size_t)n) != REDIS_OK) {
+		conn_fail(conn, "%s", conn->context->reader->errstr);
+		return false;
+	}
+	return true;
+}
+
 /* Reads once. Return: whether the connection is still open, and there may be more to read. */
 static bool conn_read(struct conn *conn)
 {
@@ -517,9 +548,10 @@ static bool conn_read(struct conn *conn)
 	bool any;
 	redisReply *reply;
 
-	if (conn->session)
-		tls_prepare();
-	if (redisBufferRead(context) != REDIS_OK) {
+	if (conn->session) {
+		if (!conn_receive_tls(conn))
+			return false;
+	} else if (redisBufferRead(context) != REDIS_OK) {
 		conn_fail_by_context(conn);
 		return false;
 	}
@@ -570,14 +602,9 @@ static void conn_read_cb(evutil_socket_t fd, short what, void *arg)
 	(void)fd;
 	(void)what;
 	store_env_tick(conn->env);
-	if (conn->state == CONN_SECURING) {
+	/* Read only once, so that other connections don't starve. The loop calls again for more. */
+	if (conn->state == CONN_SECURING)
 		conn_secure(conn);
-		return;
-	}
-	/*
-	 * Read only once, so that other connections don't starve: the loop calls again if the
-	 * socket has more data. But read all that OpenSSL has decrypted, which the loop can't see.
-	 */
-	while (conn_read(conn) && conn->session && tls_pending(conn->session))
-		continue;
+	else
+		conn_read(conn);
 }

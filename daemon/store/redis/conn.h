@@ -5,8 +5,8 @@
  * One connection to one Redis server: connects, logs in, writes commands and reads replies. link.h
  * and watch.h decide which commands are sent.
  *
- * The connection is a non-blocking redisContext of hiredis, which owns the socket, the TLS session
- * and the parser. libevent tells when the socket can be read or written. hiredis gets numeric
+ * The connection is a non-blocking redisContext of hiredis, which owns the socket and the
+ * parser. libevent tells when the socket can be read or written. hiredis gets numeric
  * addresses only: it would resolve a name at once, and block the loop.
  *
  * The asynchronous API of hiredis is not used, because it keeps the queue of open commands itself.
@@ -71,7 +71,7 @@ struct conn {
 	enum conn_state state;
 	redisContext *context; /* NULL while there is no socket */
 	struct tls *tls;
-	struct tls_session *session; /* owned by the context; NULL: no TLS, or no handshake yet */
+	struct tls_session *session; /* owned; NULL: no TLS, or no handshake yet */
 	char *host;	     /* host name for checking the certificate; owned; NULL: no TLS */
 	unsigned generation; /* changed by conn_close(), so that callers can detect a close */
 	bool established;    /* conn_established() was called, and the connection is still open */

@@ -501,7 +501,7 @@ struct store *redis_open(const struct store_env *env, const struct store_setting
 	redis->url = *url;
 	*url = (struct url){0};
 	if (redis->url.tls && !redis->owner.tls)
-		redis->own_tls = tls_new(&redis->settings);
+		redis->own_tls = tls_new(&redis->url, &redis->settings);
 	redis->address = (struct conn_address){
 		.path = redis->url.path,
 		.host = redis->url.host,

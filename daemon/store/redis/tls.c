@@ -1,13 +1,11 @@
 /* SPDX-License-Identifier: MIT */
-/* TLS for connections, through hiredis_ssl. */
+/* TLS for connections, through OpenSSL. */
 #include "config.h"
 
 #include "store/redis/tls.h"
 
 #include <arpa/inet.h>
-#include <assert.h>
 #include <errno.h>
-#include <hiredis/hiredis_ssl.h>
 #include <limits.h>
 #include <openssl/err.h>
 #include <openssl/ssl.h>
@@ -18,6 +16,7 @@
 #include <sys/stat.h>
 
 #include "store/settings.h"
+#include "store/url.h"
 #include "util/alloc.h"
 #include "util/log.h"
 
@@ -32,21 +31,40 @@ struct stamp {
 };
 
 struct tls {
-	const struct store_settings *settings;
+	/* Borrowed from the url or the settings; NULL: not given. */
+	const char *ca, *cert, *key, *server_name;
+	bool verifies, checks_name;
+	/* The hosts in the url of a cluster, for which any node may have its certificate. */
+	const struct url_host *seeds;
+	unsigned n_seeds;
+
 	SSL_CTX *ctx; /* NULL: not made yet */
 	struct stamp stamps[N_FILES];
+	bool lacks_bundle; /* there is no `ca`, and no file with the system's certificates */
 };
 
 struct tls_session {
-	SSL *ssl; /* owned by the redisContext */
-	char *name;
+	const struct tls *tls;
+	SSL *ssl;
+	char *name; /* to expect in the certificate */
 };
 
-struct tls *tls_new(const struct store_settings *settings)
+struct tls *tls_new(const struct url *url, const struct store_settings *settings)
 {
+	const struct url_tls *given = &url->tls_parameters;
 	struct tls *tls = xcalloc(1, sizeof(*tls));
 
-	tls->settings = settings;
+	tls->ca = given->ca ? given->ca : settings->tls_ca;
+	tls->cert = given->cert ? given->cert : settings->tls_cert;
+	/* As in redis-py, the certificate's file may contain the key, too. */
+	tls->key = given->key ? given->key : given->cert ? given->cert : settings->tls_key;
+	tls->server_name = given->server_name ? given->server_name : settings->tls_server_name;
+	tls->verifies = url_verifies(url, settings->tls_skip_verify);
+	tls->checks_name = given->check_name != URL_NO;
+	if (url->scheme == URL_CLUSTER && !tls->server_name) {
+		tls->seeds = url->hosts;
+		tls->n_seeds = url->n_hosts;
+	}
 	return tls;
 }
 
@@ -60,8 +78,7 @@ void tls_free(struct tls *tls)
 
 static void tls_look_at_files(const struct tls *tls, struct stamp stamps[N_FILES])
 {
-	const char *const paths[N_FILES] = {tls->settings->tls_ca, tls->settings->tls_cert,
-					    tls->settings->tls_key};
+	const char *const paths[N_FILES] = {tls->ca, tls->cert, tls->key};
 
 	memset(stamps, 0, N_FILES * sizeof(*stamps));
 	for (unsigned i = 0; i < N_FILES; i++) {
@@ -99,11 +116,44 @@ static int no_passphrase(char *buf, int size, int rwflag, void *arg)
 	return -1;
 }
 
-/* Return: the context; NULL on failure, with the name of the file and its error in @why. */
-static SSL_CTX *tls_make_context(const struct tls *tls, char *why, size_t size)
+/* Return: SSL_CERT_FILE; NULL: it is not set. */
+static const char *bundle_of_environment(void)
 {
-	const char *ca = tls->settings->tls_ca, *cert = tls->settings->tls_cert;
-	const char *key = tls->settings->tls_key;
+	const char *path = getenv(X509_get_default_cert_file_env());
+
+	return path && *path ? path : NULL;
+}
+
+/*
+ * Trusts the system's certificates: a directory with hashed names, and a bundle. OpenSSL knows only
+ * the places of the distribution that it was built for, but a static binary runs on all of them.
+ * Return: whether a bundle was loaded.
+ */
+static bool trust_system(SSL_CTX *ctx)
+{
+	const char *const bundles[] = {
+		X509_get_default_cert_file(),
+		"/etc/ssl/certs/ca-certificates.crt", /* Debian, Ubuntu, Arch, distroless images */
+		"/etc/pki/tls/certs/ca-bundle.crt",   /* RHEL, Amazon Linux */
+		"/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem", /* Fedora */
+		"/etc/ssl/ca-bundle.pem",			     /* SUSE */
+		"/etc/ssl/cert.pem",				     /* Alpine */
+	};
+
+	SSL_CTX_set_default_verify_dir(ctx); /* SSL_CERT_DIR, if that is set */
+	if (bundle_of_environment())
+		return SSL_CTX_load_verify_locations(ctx, bundle_of_environment(), NULL);
+	for (size_t i = 0; i < sizeof(bundles) / sizeof(*bundles); i++) {
+		if (SSL_CTX_load_verify_locations(ctx, bundles[i], NULL))
+			return true;
+	}
+	return false;
+}
+
+/* Return: the context; NULL on failure, with the name of the file and its error in @why. */
+static SSL_CTX *tls_make_context(struct tls *tls, char *why, size_t size)
+{
+	const char *ca = tls->ca, *cert = tls->cert, *key = tls->key;
 	SSL_CTX *ctx;
 	const char *what = NULL, *path = NULL;
 
@@ -121,13 +171,12 @@ static SSL_CTX *tls_make_context(const struct tls *tls, char *why, size_t size)
 	/* Many servers send no close_notify: accept that. The parser notices a cut-off reply. */
 	SSL_CTX_set_options(ctx, SSL_OP_IGNORE_UNEXPECTED_EOF);
 #endif
-	SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER, NULL);
 	SSL_CTX_set_default_passwd_cb(ctx, no_passphrase);
-	if (ca) {
-		if (!SSL_CTX_load_verify_locations(ctx, ca, NULL))
-			what = "tls_ca", path = ca;
-	} else if (!SSL_CTX_set_default_verify_paths(ctx)) {
-		what = "the system's certificates", path = "";
+	if (tls->verifies && !ca) {
+		tls->lacks_bundle = !trust_system(ctx);
+		ERR_clear_error();
+	} else if (tls->verifies && !SSL_CTX_load_verify_locations(ctx, ca, NULL)) {
+		what = "tls_ca", path = ca;
 	}
 	if (!what && cert && SSL_CTX_use_certificate_chain_file(ctx, cert) != 1)
 		what = "tls_cert", path = cert;
@@ -144,9 +193,9 @@ static SSL_CTX *tls_make_context(const struct tls *tls, char *why, size_t size)
 }
 
 /*
- * Makes the context, and makes it again after a file has changed. If the new files can't be used,
- * for example while they are being written, the last good context stays. Return: whether there is a
- * usable context.
+ * Makes the context, and makes it again after a file has changed or while the system has no bundle.
+ * If the new files can't be used, for example while they are being written, the last good context
+ * stays. Return: whether there is a usable context.
  */
 static bool tls_refresh(struct tls *tls, char *why, size_t size)
 {
@@ -154,7 +203,7 @@ static bool tls_refresh(struct tls *tls, char *why, size_t size)
 	SSL_CTX *ctx;
 
 	tls_look_at_files(tls, stamps);
-	if (tls->ctx && memcmp(stamps, tls->stamps, sizeof(stamps)) == 0)
+	if (tls->ctx && !tls->lacks_bundle && memcmp(stamps, tls->stamps, sizeof(stamps)) == 0)
 		return true;
 	memcpy(tls->stamps, stamps, sizeof(stamps));
 	ctx = tls_make_context(tls, why, size);
@@ -184,75 +233,117 @@ static char *tls_name(const char *host)
 	return name;
 }
 
-/* Sets the name or address that the certificate must have. A name is also sent as SNI. */
-static bool tls_expect(SSL *ssl, const char *name)
+static bool is_address(const char *host)
 {
 	unsigned char address[sizeof(struct in6_addr)];
 
-	if (inet_pton(AF_INET, name, address) == 1 || inet_pton(AF_INET6, name, address) == 1)
-		return X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl), name) == 1;
-	SSL_set_hostflags(ssl, X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS);
-	return SSL_set1_host(ssl, name) == 1 && SSL_set_tlsext_host_name(ssl, name) == 1;
+	return inet_pton(AF_INET, host, address) == 1 || inet_pton(AF_INET6, host, address) == 1;
 }
 
-struct tls_session *tls_begin(struct tls *tls, redisContext *context, const char *host, char *why,
-			      size_t size, bool *lasting)
+static bool certificate_is_for(X509 *certificate, const char *host)
 {
-	const char *server_name = tls->settings->tls_server_name;
-	struct tls_session *session;
-	char *name;
-	SSL *ssl;
+	char *name = tls_name(host);
+	const int result = is_address(name)
+				   ? X509_check_ip_asc(certificate, name, 0)
+				   : X509_check_host(certificate, name, 0,
+						     X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS, NULL);
 
-	*lasting = true;
+	free(name);
+	return result == 1;
+}
+
+/*
+ * OpenSSL calls this with the result of each check. Hosted clusters name their nodes by addresses
+ * that their certificates lack. So a certificate for one of the url's hosts is accepted, too.
+ */
+static int verify_cb(int passed, X509_STORE_CTX *check)
+{
+	const SSL *ssl = X509_STORE_CTX_get_ex_data(check, SSL_get_ex_data_X509_STORE_CTX_idx());
+	const struct tls *tls = SSL_get_app_data(ssl);
+
+	if (passed || X509_STORE_CTX_get_error(check) != X509_V_ERR_IP_ADDRESS_MISMATCH)
+		return passed;
+	for (unsigned i = 0; i < tls->n_seeds; i++) {
+		if (certificate_is_for(X509_STORE_CTX_get0_cert(check), tls->seeds[i].host)) {
+			X509_STORE_CTX_set_error(check, X509_V_OK);
+			return 1;
+		}
+	}
+	return 0;
+}
+
+/* Sets the name or address that the certificate must have. */
+static bool tls_expect(SSL *ssl, const char *name)
+{
+	if (is_address(name))
+		return X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl), name) == 1;
+	SSL_set_hostflags(ssl, X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS);
+	return SSL_set1_host(ssl, name) == 1;
+}
+
+/* Sets the server's name for SNI, which allows no address. A cluster's node gets the url's host. */
+static bool tls_indicate(const struct tls_session *session)
+{
+	const struct tls *tls = session->tls;
+	const bool is_node = is_address(session->name) && tls->n_seeds > 0;
+	char *name = tls_name(is_node ? tls->seeds[0].host : session->name);
+	const bool done = is_address(name) || SSL_set_tlsext_host_name(session->ssl, name) == 1;
+
+	free(name);
+	return done;
+}
+
+struct tls_session *tls_begin(struct tls *tls, int fd, const char *host, char *why, size_t size)
+{
+	struct tls_session *session;
+
 	if (!tls_refresh(tls, why, size))
 		return NULL;
 	ERR_clear_error();
-	ssl = SSL_new(tls->ctx);
-	name = tls_name(server_name ? server_name : host);
-	if (!ssl || !tls_expect(ssl, name)) {
-		snprintf(why, size, "cannot set up TLS with '%s': %s", name, last_reason());
-		SSL_free(ssl);
-		free(name);
-		return NULL;
-	}
 	session = xcalloc(1, sizeof(*session));
-	session->ssl = ssl;
-	session->name = name;
-	errno = 0;
-	*lasting = false;
-	/*
-	 * This call sends the first message of the handshake. If the server answers quickly, the
-	 * handshake may even be complete, or have failed, when the call returns.
-	 */
-	if (redisInitiateSSL(context, ssl) != REDIS_OK) {
-		if (!tls_failure(session, why, size, lasting))
-			snprintf(why, size, "TLS connection to '%s' failed: %s", name,
-				 context->errstr);
+	session->tls = tls;
+	session->name = tls_name(tls->server_name ? tls->server_name : host);
+	session->ssl = SSL_new(tls->ctx);
+	if (!session->ssl || !SSL_set_fd(session->ssl, fd) ||
+	    !SSL_set_app_data(session->ssl, tls) || !tls_indicate(session) ||
+	    (tls->checks_name && !tls_expect(session->ssl, session->name))) {
+		snprintf(why, size, "cannot set up TLS with '%s': %s", session->name,
+			 last_reason());
 		tls_end(session);
-		SSL_free(ssl);
 		return NULL;
 	}
+	SSL_set_verify(session->ssl, tls->verifies ? SSL_VERIFY_PEER : SSL_VERIFY_NONE, verify_cb);
+	SSL_set_connect_state(session->ssl);
 	return session;
 }
 
 void tls_end(struct tls_session *session)
 {
+	SSL_free(session->ssl);
 	free(session->name);
 	free(session);
 }
 
-void tls_prepare(void)
+/* Without this, SSL_get_error() and tls_failure() would report the error of an earlier call. */
+static void clear_errors(void)
 {
-	/* Otherwise SSL_get_error() in hiredis would report the error of an earlier call. */
 	ERR_clear_error();
 	errno = 0;
+}
+
+/* Did a read or write with this result only have to wait for the socket? */
+static bool would_block(const struct tls_session *session, int result)
+{
+	const int error = SSL_get_error(session->ssl, result);
+
+	return error == SSL_ERROR_WANT_READ || error == SSL_ERROR_WANT_WRITE;
 }
 
 enum tls_progress tls_handshake(struct tls_session *session)
 {
 	int result;
 
-	tls_prepare();
+	clear_errors();
 	result = SSL_do_handshake(session->ssl);
 	if (result == 1)
 		return TLS_DONE;
@@ -266,41 +357,76 @@ enum tls_progress tls_handshake(struct tls_session *session)
 	}
 }
 
+ssize_t tls_read(struct tls_session *session, char bytes[TLS_RECORD_MAX])
+{
+	int n;
+
+	clear_errors();
+	n = SSL_read(session->ssl, bytes, TLS_RECORD_MAX);
+	if (n > 0)
+		return n;
+	return would_block(session, n) ? 0 : -1;
+}
+
 ssize_t tls_write(struct tls_session *session, const char *bytes, size_t len)
 {
 	size_t done = 0;
 
+	clear_errors();
 	/* SSL_write() writes one record at a time. */
 	while (done < len) {
 		size_t left = len - done;
 		int n = SSL_write(session->ssl, bytes + done, left < INT_MAX ? (int)left : INT_MAX);
 
-		if (n <= 0) {
-			int error = SSL_get_error(session->ssl, n);
-
-			if (error != SSL_ERROR_WANT_WRITE && error != SSL_ERROR_WANT_READ)
-				return -1;
-			break;
-		}
+		if (n <= 0)
+			return would_block(session, n) ? (ssize_t)done : -1;
 		done += (size_t)n;
 	}
 	return (ssize_t)done;
 }
 
-bool tls_pending(const struct tls_session *session)
+/* ------------------------------------------------------------------ failures */
+
+/* Does this result of a verification mean that no trusted authority has signed the certificate? */
+static bool is_unknown_issuer(long result)
 {
-	return SSL_pending(session->ssl) > 0;
+	return result == X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT ||
+	       result == X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY ||
+	       result == X509_V_ERR_UNABLE_TO_VERIFY_LEAF_SIGNATURE ||
+	       result == X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN ||
+	       result == X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT;
+}
+
+static void explain_rejection(const struct tls_session *session, long result, char *why,
+			      size_t size)
+{
+	const bool is_self_signed = result == X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT;
+	const char *reason = is_self_signed ? "self-signed" : "unknown issuer";
+	const char *hint = "set tls_ca, or as a last resort tls_verify=no";
+
+	if (!is_unknown_issuer(result)) {
+		snprintf(why, size, "cannot verify the certificate of '%s': %s", session->name,
+			 X509_verify_cert_error_string(result));
+		return;
+	}
+	if (session->tls->lacks_bundle && bundle_of_environment()) {
+		reason = "cannot load SSL_CERT_FILE";
+		hint = "set tls_ca, or fix the variable";
+	} else if (session->tls->lacks_bundle && !is_self_signed) {
+		reason = "no CA bundle found";
+		hint = "set tls_ca, or install ca-certificates";
+	}
+	snprintf(why, size, "cannot verify the certificate: %s; hint: %s", reason, hint);
 }
 
 bool tls_failure(const struct tls_session *session, char *why, size_t size, bool *lasting)
 {
-	long verified = SSL_get_verify_result(session->ssl);
-	int system_error = errno;
+	const int system_error = errno;
+	const long verified = SSL_get_verify_result(session->ssl);
 
-	if (verified != X509_V_OK) {
+	if (session->tls->verifies && verified != X509_V_OK) {
 		*lasting = true;
-		snprintf(why, size, "cannot verify the certificate of '%s': %s", session->name,
-			 X509_verify_cert_error_string(verified));
+		explain_rejection(session, verified, why, size);
 		return true;
 	}
 	if (ERR_peek_last_error()) {
