@@ -12,6 +12,13 @@
 #include <string.h>
 #include <sys/prctl.h>
 
+#ifdef HAVE_TLS
+#include <openssl/opensslv.h>
+#define TLS_LIBRARY OPENSSL_VERSION_TEXT
+#else
+#define TLS_LIBRARY "none"
+#endif
+
 static char daemon_name[] = "redmutexd";
 
 static int run_daemon(int argc, char **argv)
@@ -28,7 +35,8 @@ static void add_to_help(void)
 
 static void add_to_version(void)
 {
-	puts("single binary (command and daemon), built without TLS or libsystemd");
+	puts("single binary (command and daemon), built without libsystemd");
+	puts("TLS: " TLS_LIBRARY);
 }
 
 static int run_command(int argc, char **argv)

@@ -96,7 +96,6 @@ class Single(unittest.TestCase):
 
     def test_configuration_is_told_what_the_file_lacks(self) -> None:
         for text, status, cause in (
-            ("[mutex a]\nurl = rediss://host\n", os.EX_CONFIG, "was built without TLS"),
             ("[mutex a]\nurl = local:\nallow_users = alice\n", 0, "no NSS plugins such as LDAP"),
             ("[redmutexd]\ninclude = {a,b}.ini\n", os.EX_CONFIG, "does not support {a,b}"),
         ):
@@ -108,7 +107,7 @@ class Single(unittest.TestCase):
 
     def test_help_and_version_tell_of_the_file(self) -> None:
         self.assertIn("redmutex daemon", self.ask("--help")[1])
-        self.assertIn("without TLS or libsystemd", self.ask("--version")[1])
+        self.assertRegex(self.ask("--version")[1], "without libsystemd\nTLS: OpenSSL 3")
 
 
 FILE = sys.argv[1]
