@@ -26,10 +26,12 @@ export interface LockOptions {
     hold?: number | undefined;
     /** Replace an earlier waiter that also set `newest`. That waiter fails with the code "superseded". */
     newest?: boolean | undefined;
-    /** Reuse the lock if a parent `redmutex run` holds it. Default: true with a per-user daemon. */
+    /** Reuse the lock of a parent `redmutex run`. Default: true with a per-user daemon, unless `wait` is 0. */
     nested?: boolean | undefined;
     /** A description of the holder, which `redmutex info` shows. */
     note?: string | undefined;
+    /** Called shortly before the lease ends (5 seconds or a third of it, whichever is less), in time to extend it. */
+    onExpiring?: ((lock: Lock, left: number) => unknown) | undefined;
 }
 
 export interface Lock {
@@ -70,6 +72,108 @@ export function exists(name: string): Promise<boolean>;
 /** Sets how many callers can hold a lock at once (1 to 64). Requires a per-user daemon. */
 export function setSlots(name: string, slots: number): Promise<void>;
 
+/** The state of a lock, of one of its slots, or of a waiter. Members that are unknown or don't apply are missing. */
+export interface Info {
+    name: string;
+    /** Undefined if the store is unreachable. With slots, true means that none is free. */
+    locked?: boolean | undefined;
+    /** "here" for a client of this daemon, "elsewhere" for anybody else. */
+    holder?: "here" | "elsewhere" | "none";
+    /** The number of waiters on this host. */
+    waiters?: number;
+    /** The number of waiters on other hosts, with `announce = yes`. */
+    waitersElsewhere?: number;
+    /** The time until the cooldown ends. */
+    resting?: number;
+    /** Whether `name` is a pattern from the configuration. */
+    family: boolean;
+    /** The number of names in use that match the pattern. */
+    members?: number;
+
+    /** The store's URL without its password, or "local:". */
+    url?: string;
+    /** The lock's key in Redis. */
+    key?: string;
+    /** Why the store is not accepting new locks, such as "full". */
+    store?: string;
+    /** The store's error, while it is failing. */
+    failure?: string;
+
+    /** The process of the holder or waiter. */
+    pid?: number;
+    uid?: number;
+    /** That process's name. */
+    comm?: string;
+    note?: string;
+    /** The host and the user name of a holder or waiter on another host. */
+    host?: string;
+    user?: string;
+    /** The command line and its directory. Only their own user and root see them. */
+    command?: string;
+    dir?: string;
+    shared: boolean;
+    /** The number of shared holders on this host. */
+    holders?: number;
+    /** "connection", "none", "pid:N" or "pidfd". */
+    owner?: string;
+    fence?: bigint;
+    /** The time since the lock was granted. */
+    held?: number;
+    /** The time for which the holder's command usually holds this lock. */
+    usual?: number;
+    /** The time until the lease ends. */
+    ttl?: number;
+    /** The time since the holder's host last renewed the lock, if it has stopped doing so. */
+    silent?: number;
+    /** The number of locks that enclose this one, and that are nested in it. */
+    depth?: number;
+    children?: number;
+
+    /** The number of slots, and how many are in use. */
+    slots?: number;
+    taken?: number;
+    /** The slots that are held or cooling down. */
+    places: Info[];
+    /** The slot's number, for an entry of `places`. */
+    slot?: number;
+    /** How many slots the holder has or the waiter wants, if more than one. */
+    take?: number;
+    /** All slots of a holder that has several. */
+    slotList?: number[];
+
+    /** A waiter's position in the queue, from 1. For info(), that of this client's own waiting call. */
+    place?: number;
+    /** How many waiters on other hosts arrived before that call. */
+    aheadElsewhere?: number;
+    /** What that call is waiting for, if not simply the holder: see INFO in the protocol. */
+    blocker?: string;
+    priority?: number;
+    /** The time since a waiter joined the queue. */
+    waited?: number;
+    /** The time until an absent waiter's kept position expires. */
+    away?: number;
+}
+
+export interface HostOptions {
+    /** Include other hosts. */
+    allHosts?: boolean | undefined;
+}
+
+/** Resolves to the state of a lock and its holder. */
+export function info(name: string): Promise<Info>;
+
+/**
+ * Lists the configured and active locks that this user can access. In the pattern, * matches any text.
+ * `allHosts` scans all keys in each store.
+ */
+export function list(pattern?: string, options?: HostOptions): Promise<Info[]>;
+
+/**
+ * Lists a lock's waiters in the order in which they will be served.
+ * `allHosts` requires `announce = yes`. The waiters of other hosts have no `place`, and are ordered by `waited`.
+ */
+export function queue(name: string, options?: HostOptions): Promise<Info[]>;
+
 export interface ClientOptions {
     /** How long to wait for a reply, on top of a request's own `wait`. Default: 10000. */
     timeout?: number | undefined;
@@ -96,6 +200,9 @@ export class Client {
     acquire(name: string, options?: LockOptions): Promise<Lock>;
     exists(name: string): Promise<boolean>;
     setSlots(name: string, slots: number): Promise<void>;
+    info(name: string): Promise<Info>;
+    list(pattern?: string, options?: HostOptions): Promise<Info[]>;
+    queue(name: string, options?: HostOptions): Promise<Info[]>;
     /** Sends a raw protocol request, such as `request("INFO", ["build"])`. The first argument is the lock name. */
     request(verb: string, words?: readonly string[], options?: Record<string, string | number>): Promise<Reply>;
     /** Cancels pending waits, releases all locks (aborting their signals), and disconnects. */
@@ -112,6 +219,6 @@ export type ErrorCode =
 export class RedmutexError extends Error {
     constructor(code: ErrorCode, message: string, details?: { reason?: string; cause?: unknown });
     readonly code: ErrorCode;
-    /** Why a lock was lost, such as "expired", "broken" or "disconnected". */
+    /** Why a lock was lost, such as "expired", "unavailable", "broken" or "disconnected". */
     readonly reason?: string;
 }

@@ -28,4 +28,13 @@ const exists = (name) => client().exists(name);
 /** @type {typeof import("./index.js").setSlots} */
 const setSlots = (name, slots) => client().setSlots(name, slots);
 
-module.exports = { lock, acquire, exists, setSlots, Client, RedmutexError };
+/** @type {typeof import("./index.js").info} */
+const info = (name) => client().info(name);
+
+/** @type {typeof import("./index.js").list} */
+const list = (pattern, options) => client().list(pattern, options);
+
+/** @type {typeof import("./index.js").queue} */
+const queue = (name, options) => client().queue(name, options);
+
+module.exports = { lock, acquire, exists, setSlots, info, list, queue, Client, RedmutexError };

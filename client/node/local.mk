@@ -6,11 +6,14 @@ EXTRA_DIST += \
 	client/node/eslint.config.mjs \
 	client/node/index.d.ts \
 	client/node/index.js \
+	client/node/lib/backlog.js \
 	client/node/lib/builtins.js \
 	client/node/lib/call.js \
 	client/node/lib/client.js \
 	client/node/lib/clock.js \
 	client/node/lib/connection.js \
+	client/node/lib/deadlock.js \
+	client/node/lib/info.js \
 	client/node/lib/launch.js \
 	client/node/lib/lock.js \
 	client/node/lib/protocol.js \

@@ -2,14 +2,17 @@
 // The public calls. index.d.ts documents them.
 "use strict";
 
+const { Backlog } = require("./backlog.js");
 const { isMainThread } = require("./builtins.js").workerThreads;
 const { now } = require("./clock.js");
+const { addHeldLock, watchForDeadlock } = require("./deadlock.js");
+const { describeBusy, mergeWaiters, toInfo, toInfos } = require("./info.js");
 const { HeldLock } = require("./lock.js");
 const { RedmutexError, addParents, formatOptions, formatRequest, hasCode } = require("./protocol.js");
 const { Session } = require("./session.js");
 const { keepAlive } = require("./time.js");
 
-/** @import { Client as PublicClient, ClientOptions, LockCallback, LockOptions } from "../index.js" */
+/** @import { Client as PublicClient, ClientOptions, Info, LockCallback, LockOptions } from "../index.js" */
 /** @import { Options } from "./protocol.js" */
 
 const SERVICE_SOCKET = "/run/redmutexd/redmutexd.sock";
@@ -33,6 +36,7 @@ const LOCK_RULES = {
     newest: FLAG,
     nested: FLAG,
     note: ["a string", (value) => typeof value === "string"],
+    onExpiring: ["a function", (value) => typeof value === "function"],
 };
 
 /**
@@ -79,6 +83,7 @@ function wireOptions({ shared, take, priority, ttl, renew = ttl === undefined, h
 /** @implements {PublicClient} */
 class Client {
     #session;
+    #backlog = new Backlog();
     /** @type {Set<HeldLock>} */
     #locks = new Set();
     /** True if the process owns the locks, so that they survive a restart; false if the connection does. */
@@ -157,6 +162,39 @@ class Client {
         await this.#call(() => line, () => undefined);
     }
 
+    /** @param {string} name */
+    async info(name) {
+        const line = formatRequest("INFO", [name]);
+        const reply = await this.#call(() => line, (answer) => answer);
+        return toInfo(name, reply, reply.items.map((slot) => toInfo(name, slot)));
+    }
+
+    /** @type {PublicClient["list"]} */
+    async list(pattern = "*", options = {}) {
+        checkOptions(options, { allHosts: FLAG });
+        const line = formatRequest("LIST", [pattern], { hosts: options.allHosts ? "all" : undefined });
+        return toInfos(await this.#call(() => line, ({ items }) => items));
+    }
+
+    /** @type {PublicClient["queue"]} */
+    async queue(name, options = {}) {
+        checkOptions(options, { allHosts: FLAG });
+        /** @type {Info[]} */
+        const here = [];
+        /** @type {Info[]} */
+        const elsewhere = [];
+        for (;;) {
+            const place = here.length + 1;
+            const hosts = options.allHosts && place === 1 ? "all" : undefined;
+            const line = formatRequest("QUEUE", [name], { place, hosts });
+            const page = await this.#call(() => line, (answer) => answer);
+            page.items.forEach((item) => ("place" in item.options ? here : elsewhere).push(toInfo(name, item)));
+            if (here.length < place || here.length >= Number(page.options.waiters)) {
+                return mergeWaiters(here, elsewhere);
+            }
+        }
+    }
+
     /** @type {PublicClient["request"]} */
     async request(verb, words = [], options = {}) {
         const line = formatRequest(verb, words, options);
@@ -185,29 +223,54 @@ class Client {
      */
     async #acquire(name, options = {}) {
         checkOptions(options, LOCK_RULES);
-        const lock = await this.#requestLock(name, options);
-        await lock.confirmGrant();
-        return lock;
+        const { wait = Infinity, signal, priority, newest } = options;
+        const start = now();
+        const stopWatching = wait > 0 ? watchForDeadlock(this.#session.socket, name) : undefined;
+        try {
+            const turn = this.#backlog.enter(name, start + wait, signal, wait > 0 && !priority && !newest);
+            if (turn) {
+                await turn;
+            }
+            const lock = await this.#requestLock(name, options, start).finally(() => this.#backlog.leave(name));
+            await lock.confirmGrant();
+            return lock;
+        } finally {
+            stopWatching?.();
+        }
+    }
+
+    /**
+     * The error for a lock that stayed busy. It names the holder, if the daemon still knows one.
+     * @param {string} name
+     * @param {Error} refusal
+     * @param {AbortSignal | undefined} signal
+     */
+    async #busyError(name, refusal, signal) {
+        const line = formatRequest("INFO", [name]);
+        const reply = await this.#call(() => line, (answer) => answer, { signal, patience: 0 }).catch(() => undefined);
+        const description = reply && describeBusy(toInfo(name, reply));
+        return new RedmutexError("already_locked", description ?? `cannot lock '${name}': ${refusal.message}`);
     }
 
     /**
      * @param {string} name
      * @param {LockOptions} options
+     * @param {number} start When the program asked for the lock.
      * @returns {Promise<HeldLock>}
      */
-    async #requestLock(name, options) {
+    async #requestLock(name, options, start) {
         const { wait = Infinity, nested, signal } = options;
         const fixed = formatRequest("ACQUIRE", [name], wireOptions(options));
         let ownedByProcess = this.#ownedByProcess;
         let oldDaemon = false;
         let usedNewOptions = false;
-        /** @type {{ connection: unknown, time: number } | undefined} */
-        let first;
+        /** @type {unknown} */
+        let firstConnection;
 
         /** @param {unknown} connection */
         const format = (connection) => {
-            const left = first && wait > 0 ? Math.max(1, first.time + wait - now()) : wait;
-            first ??= { connection, time: now() };
+            const left = wait > 0 ? Math.max(1, start + wait - now()) : 0;
+            firstConnection ??= connection;
             const line = fixed + formatOptions({
                 wait: left === Infinity ? "forever" : Math.ceil(left),
                 owner: ownedByProcess ? `pid:${process.pid}` : undefined,
@@ -216,16 +279,17 @@ class Client {
             const extended = oldDaemon ? line : addParents(name, line + formatOptions({
                 stoppable: ownedByProcess ? "yes" : undefined,
                 nest: nested === undefined ? undefined : yesOrNo(nested),
-                since: connection === first.connection ? undefined : Math.round(first.time * 1000),
+                since: connection === firstConnection ? undefined : Math.round(start * 1000),
             }));
             usedNewOptions = extended !== line;
             return extended;
         };
         /** @param {import("./connection.js").Answer} grant */
         const accept = (grant) => {
-            const lock = new HeldLock(this.#session, name, grant, ownedByProcess);
+            const lock = new HeldLock(this.#session, name, grant, ownedByProcess, options);
             this.#ownedByProcess &&= ownedByProcess;
             this.#locks.add(lock);
+            lock.onEnd = addHeldLock(this.#session.socket, name);
             lock.onRelease = () => this.#locks.delete(lock);
             return lock;
         };
@@ -234,13 +298,12 @@ class Client {
             try {
                 return await this.#call(format, accept, { signal, wait, undo: (lock) => lock.release({ rest: "no" }) });
             } catch (error) {
-                if (hasCode(error, "denied") && ownedByProcess && first) {
+                if (hasCode(error, "denied") && ownedByProcess && firstConnection) {
                     ownedByProcess = false; // the daemon refuses pids from another pid namespace
                 } else if (hasCode(error, "syntax") && usedNewOptions) {
                     oldDaemon = true;
                 } else if (hasCode(error, "already_locked")) {
-                    const { message } = /** @type {Error} */ (error);
-                    throw new RedmutexError("already_locked", `cannot lock '${name}': ${message}`);
+                    throw await this.#busyError(name, /** @type {Error} */ (error), signal);
                 } else {
                     throw error;
                 }

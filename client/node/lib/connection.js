@@ -10,6 +10,7 @@ const { afterInput, sleep } = require("./time.js");
 /** @import { Line, Reply } from "../index.js" */
 /** @import { Call } from "./call.js" */
 /** @typedef {Reply & { connection: Connection, sentAt: number }} Answer */
+/** @typedef {{ onLost(reason: string): void, onExpiring(left: number): void, onClose(): void }} Listener */
 /**
  * @typedef {object} Request
  * @property {number} tag
@@ -33,7 +34,7 @@ class Connection {
     #requests = new Map();
     /** @type {RedmutexError | undefined} Why the connection has ended. */
     #error;
-    /** @type {Map<string, { onLost: (reason: string) => void, onClose: () => void }>} Listeners, by token. */
+    /** @type {Map<string, Listener>} By token. */
     locks = new Map();
 
     /**
@@ -169,6 +170,9 @@ class Connection {
         if (first === "EVENT" && kind === "LOST") {
             const [, token = "", reason = "unknown"] = rest;
             this.locks.get(token)?.onLost(reason);
+        } else if (first === "EVENT" && kind === "EXPIRING") {
+            const [, token = "", left] = rest;
+            this.locks.get(token)?.onExpiring(Number(left));
         } else if (first === "ERR") {
             this.close(parseError([kind, ...rest])); // the daemon has refused the connection
         } else if (request && kind === "ITEM") {

@@ -7,12 +7,14 @@ const { RESOLUTION_MS, now } = require("./clock.js");
 const { RedmutexError, formatRequest, hasCode } = require("./protocol.js");
 const { TICK_MS, alarm, keepAlive, sleep } = require("./time.js");
 
-/** @import { Lock as PublicLock } from "../index.js" */
+/** @import { Lock as PublicLock, LockOptions } from "../index.js" */
 /** @import { Answer, Connection } from "./connection.js" */
 /** @import { Session } from "./session.js" */
 
 const MAX_GRACE_MS = 1000;
 const RETRY_MS = 100;
+const MAX_NOTICE_MS = 5000; // EVENT EXPIRING comes this long before a lease ends, or a third of the lease if less
+const SILENCE_MS = 100; // how long the daemon has to report a renewal before the client warns by its own clock
 const UNANSWERED = Symbol("unanswered");
 const MIN_TTL_MS = 3 * RESOLUTION_MS; // a shorter lease ends before it could be confirmed
 
@@ -37,11 +39,21 @@ class HeldLock {
     #polling = false;
     /** @type {{ call: Call, done: () => void } | undefined} The open question about the lease. */
     #confirming;
+    #onExpiring;
+    /** True if the daemon renews the lease, so that only a failing store lets it run out. */
+    #renewed;
+    /** @type {"clock" | "daemon" | undefined} Which has reported that the current lease is about to end. */
+    #expiring;
+    /** The length of a whole lease. */
+    #lease;
+    /** What was left of the lease at the last answer. */
     #ttl = 0;
     #deadline = 0;
     #cancelAlarm = () => {};
     /** @type {Promise<void> | undefined} */
     #released;
+    /** Called when the lock is lost, or when its release begins. */
+    onEnd = () => {};
     onRelease = () => {};
 
     /**
@@ -49,8 +61,9 @@ class HeldLock {
      * @param {string} name
      * @param {Answer} grant
      * @param {boolean} survivesDisconnect True if the process owns the lock, false if the connection does.
+     * @param {LockOptions} options
      */
-    constructor(session, name, grant, survivesDisconnect) {
+    constructor(session, name, grant, survivesDisconnect, { ttl, renew = ttl === undefined, onExpiring }) {
         const { fence, slot, slot_list: slotList = slot } = grant.options;
         const token = grant.words[0] ?? "";
         const slots = slotList?.split(",").map(Number) ?? [];
@@ -74,6 +87,9 @@ class HeldLock {
         this.#session = session;
         this.#token = token;
         this.#survivesDisconnect = survivesDisconnect;
+        this.#onExpiring = onExpiring;
+        this.#renewed = renew && !("depth" in grant.options); // a nested lock also expires with its parent
+        this.#lease = Number(grant.options.ttl) || 0;
         this.#connection = grant.connection;
         this.#listen(grant.connection);
         this.#setLease(grant);
@@ -127,6 +143,7 @@ class HeldLock {
         this.#connection = connection;
         connection.locks.set(this.#token, {
             onLost: (reason) => this.lose(reason),
+            onExpiring: (left) => this.#warn("daemon", left),
             onClose: () => (this.#survivesDisconnect ? void this.#confirm() : this.lose("disconnected")),
         });
     }
@@ -134,8 +151,33 @@ class HeldLock {
     #stopWatching() {
         this.#cancelAlarm();
         this.#ended = true;
+        this.onEnd();
         this.#confirming?.call.cancel();
         this.#confirming?.done();
+    }
+
+    /** The lease has ended by the client's clock, which is a little ahead of the daemon's EVENT LOST. */
+    #expire() {
+        this.lose(this.#renewed && this.#expiring === "daemon" ? "unavailable" : "expired");
+    }
+
+    /**
+     * Calls onExpiring, once for each lease.
+     * @param {"clock" | "daemon"} source
+     * @param {number} left
+     */
+    #warn(source, left) {
+        // The daemon repeats its warning only after a renewal.
+        const isNew = this.#expiring === undefined || (source === "daemon" && this.#expiring === "daemon");
+        this.#expiring = source === "daemon" ? source : this.#expiring ?? source;
+        if (isNew && left > 0 && this.#onExpiring) {
+            void Promise.resolve().then(() => this.#ended || this.#onExpiring?.(this.handle, Math.floor(left)));
+        }
+    }
+
+    /** When the holder must be warned, unless the lease has been renewed. */
+    #noticeTime() {
+        return this.#deadline - Math.min(this.#lease / 3, MAX_NOTICE_MS);
     }
 
     /**
@@ -144,7 +186,14 @@ class HeldLock {
      */
     #setLease({ options, sentAt }) {
         this.#ttl = Number(options.ttl) || 0;
-        this.#deadline = sentAt + this.#ttl - RESOLUTION_MS;
+        const deadline = sentAt + this.#ttl - RESOLUTION_MS;
+        if (deadline > this.#deadline + this.#lease / 8) { // two answers about the same lease differ slightly
+            this.#expiring = undefined;
+        }
+        this.#deadline = deadline;
+        if (this.#polling && this.#ttl < Math.min(this.#lease / 3, MAX_NOTICE_MS)) {
+            this.#warn("clock", deadline - now());
+        }
         if (!this.#confirming) {
             this.#scheduleConfirm();
         }
@@ -156,9 +205,12 @@ class HeldLock {
             return;
         }
         const halfway = this.#deadline - this.#ttl / 2;
+        const nextPoll = this.#polling ? now() + TICK_MS : Infinity;
+        // The daemon may hang before it warns.
+        const notice = this.#onExpiring && now() < this.#noticeTime() ? this.#noticeTime() : Infinity;
         this.#cancelAlarm = this.#ttl < MIN_TTL_MS
-            ? alarm(this.#deadline, () => this.lose("expired"))
-            : alarm(Math.min(halfway, this.#polling ? now() + TICK_MS : Infinity), () => void this.#confirm());
+            ? alarm(this.#deadline, () => this.#expire())
+            : alarm(Math.min(halfway, nextPoll, notice), () => void this.#confirm());
     }
 
     /** Asks the daemon how much of the lease is left. The lock is lost if the lease ends before the answer. */
@@ -169,12 +221,15 @@ class HeldLock {
         this.#cancelAlarm();
         // While the event loop was blocked, the daemon has probably renewed the lease. Give it time to report that.
         const grace = Math.min(this.#ttl / 3, MAX_GRACE_MS);
-        this.#cancelAlarm = alarm(Math.max(this.#deadline, now() + grace), () => this.lose("expired"), grace);
+        this.#cancelAlarm = alarm(Math.max(this.#deadline, now() + grace), () => this.#expire(), grace);
+        const warn = () => this.#warn("clock", this.#deadline - now());
+        const cancelWarning = alarm(Math.max(this.#noticeTime(), now() + SILENCE_MS), warn, SILENCE_MS);
         await new Promise((resolve) => {
             this.#confirming = { call: new Call(), done: () => resolve(undefined) };
             void this.#askForLease(this.#confirming.call).then(resolve);
         });
         this.#confirming = undefined;
+        cancelWarning();
         this.#scheduleConfirm();
     }
 
@@ -212,6 +267,8 @@ class HeldLock {
             this.#setLease({ options: { ttl: Math.max(ttl, MIN_TTL_MS) }, sentAt: now() });
         }
         return this.#session.call(() => line, (answer) => {
+            this.#lease = Number(answer.options.ttl) || 0;
+            this.#expiring = undefined;
             this.#setLease(answer);
             return this.#ttl;
         });
@@ -228,7 +285,7 @@ class HeldLock {
         if (hasCode(error, "unlock_fail")) {
             this.lose(withinLease ? "disconnected" : "expired");
         } else if (error && !withinLease) {
-            this.lose("expired"); // nothing shows that the lock was held until now
+            this.#expire(); // nothing shows that the lock was held until now
         }
         this.#connection.locks.delete(this.#token);
         this.onRelease();

@@ -17,7 +17,6 @@ const QUICK_RETRY_MS = 50;
 const SLOW_RETRY_MS = 1000;
 
 class Session {
-    #socket;
     /** @type {Connection | undefined} The latest connection, which may have ended. */
     #connection;
     /** @type {Promise<Connection> | undefined} */
@@ -31,7 +30,7 @@ class Session {
      * @param {number} reconnect
      */
     constructor(socket, timeout, reconnect) {
-        this.#socket = socket;
+        this.socket = socket;
         this.timeout = timeout;
         this.reconnect = reconnect;
     }
@@ -146,7 +145,7 @@ class Session {
             return this.#connection;
         }
         const open = () =>
-            this.#socket === "user" ? connectToUserDaemon(!!this.#connection) : Connection.open(this.#socket);
+            this.socket === "user" ? connectToUserDaemon(!!this.#connection) : Connection.open(this.socket);
         this.#connecting ??= open()
             .then((connection) => (this.#connection = connection))
             .finally(() => (this.#connecting = undefined));

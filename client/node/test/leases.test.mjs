@@ -10,11 +10,16 @@ import {
 
 const hasRedis = !spawnSync("redis-server", ["--version"]).error;
 
-async function scriptedLock(ttl) {
+async function scriptedLock(ttl, options) {
     const daemon = await scriptedDaemon();
-    const acquired = daemon.client.acquire("a");
+    const acquired = daemon.client.acquire("a", options);
     (await daemon.expect(/^ACQUIRE/))(`OK ${TOKEN} ttl=${ttl}`);
     return { daemon, lock: await acquired };
+}
+
+async function lockWithWarnings(ttl) {
+    const warnings = [];
+    return { warnings, ...await scriptedLock(ttl, { onExpiring: (...warning) => warnings.push(warning) }) };
 }
 
 test("a broken lock aborts its signal, and lock() rejects unless the callback did", async () => {
@@ -48,6 +53,48 @@ test("a lock with a ttl expires, and extend() moves its end", async () => {
     assert.equal((await aborted(lock.signal)).reason, "expired");
     await assert.rejects(lock.extend(), { code: "lost" });
     await assert.rejects(lock.release(), { code: "lost" });
+});
+
+test("onExpiring is called in time to extend the lease, and again for the next one", async () => {
+    const { daemon, lock, warnings } = await lockWithWarnings(600_000);
+    await daemon.send(`EVENT EXPIRING a ${TOKEN} 5000\n`);
+    await until(() => warnings.length);
+    const extended = lock.extend();
+    (await daemon.expect(/^EXTEND/))(`OK ttl=600000\nEVENT EXPIRING a ${TOKEN} 4000`);
+    await extended;
+    await until(() => warnings.length > 1);
+    assert.deepEqual(warnings, [[lock, 5000], [lock, 4000]]);
+});
+
+test("onExpiring is called once by the client's own clock if the daemon hangs", () => withClock(async (sleepFor) => {
+    const { daemon, lock, warnings } = await lockWithWarnings(600_000);
+    sleepFor(300_000);
+    (await daemon.expect(/^INFO/))("OK ttl=600000");
+    await assertRoundTrip(daemon);
+    sleepFor(300_000);
+    await daemon.expect(/^INFO/);
+    assert.deepEqual(warnings, []);
+    sleepFor(295_000);
+    await until(() => warnings.length);
+    await daemon.send(`EVENT EXPIRING a ${TOKEN} 4000\n`);
+    sleepFor(10_000);
+    await aborted(lock.signal);
+    assert.equal(warnings.length, 1);
+}));
+
+test("a lease that ends during an outage of the store is lost as unavailable, after a warning", async (context) => {
+    if (!hasRedis) {
+        return context.skip("redis-server is not installed");
+    }
+    const redis = await startRedis();
+    const client = connect((await startDaemon(redis)).socket);
+    let warned = false;
+    const lock = await client.acquire("a", { ttl: 2000, renew: true, onExpiring: () => (warned = true) });
+    redis.process.kill("SIGKILL");
+    assert.equal((await aborted(lock.signal)).reason, "unavailable");
+    assert.ok(warned);
+    await assert.rejects(client.acquire("b", { wait: 0 }), { code: "unavailable" });
+    assert.equal((await client.info("b")).locked, undefined);
 });
 
 test("a lock outlasts an event loop that is blocked for longer than its lease", async (context) => {

@@ -4,11 +4,13 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
+import os from "node:os";
 import { inspect } from "node:util";
 import { Worker } from "node:worker_threads";
 import * as redmutex from "../index.js";
 import {
     COMMAND, PACKAGE, TOKEN, aborted, connect, node, scriptedDaemon, start, startDaemon, test, until, waiters,
+    withClock,
 } from "./harness.mjs";
 
 async function setUp() {
@@ -18,7 +20,10 @@ async function setUp() {
 
 test("import and require give the same functions", () => {
     const required = createRequire(import.meta.url)(PACKAGE);
-    assert.deepEqual(Object.keys(required), ["lock", "acquire", "exists", "setSlots", "Client", "RedmutexError"]);
+    assert.deepEqual(
+        Object.keys(required),
+        ["lock", "acquire", "exists", "setSlots", "info", "list", "queue", "Client", "RedmutexError"],
+    );
     for (const [name, value] of Object.entries(required)) {
         assert.equal(redmutex[name], value);
     }
@@ -54,6 +59,110 @@ test("callbacks of one process take turns in the order of their calls", async ()
         events.push(id);
     })));
     assert.deepEqual(events, ids.flatMap((id) => [id, id]));
+});
+
+test("more callers than the daemon admits wait in the client, in order, and other names still work", async () => {
+    const { client, other } = await setUp();
+    const holder = await other.acquire("a");
+    const [ids, served] = [[...Array(2000).keys()], []];
+    const done = Promise.all(ids.map((id) => client.lock("a", () => served.push(id))));
+    const controller = new AbortController();
+    const cancelled = assert.rejects(client.acquire("a", { signal: controller.signal }), RangeError);
+    await assert.rejects(client.acquire("a", { wait: 20 }), { code: "already_locked" });
+    controller.abort(new RangeError());
+    await cancelled;
+    await client.lock("b", () => undefined);
+    await holder.release();
+    await done;
+    assert.deepEqual(served, ids);
+});
+
+test("close() also cancels the callers that wait in the client", async () => {
+    const { client, other } = await setUp();
+    await other.acquire("a");
+    const waits = Array.from({ length: 1100 }, () => assert.rejects(client.acquire("a"), { code: "closed" }));
+    await client.close();
+    await Promise.all(waits);
+});
+
+test("the error for a busy lock names its holder, and escapes the note", async () => {
+    const { client, other } = await setUp();
+    const refusal = (name) => other.acquire(name, { wait: 0 }).catch((error) => error.message);
+    await client.acquire("a", { note: "make\x1b[2J" });
+    assert.equal(
+        (await refusal("a")).replace(/\d+s$/, "0s"),
+        `lock 'a' has been held by ${os.userInfo().username} (make\\u{1b}[2J, pid ${process.pid}) for 0s`,
+    );
+    await client.acquire("gpu", { take: "all" });
+    assert.equal(await refusal("gpu"), "lock 'gpu' has 3 of 3 slots in use");
+    await client.lock("b", { hold: 3_000_000 }, () => undefined);
+    assert.match(await refusal("b"), /^lock 'b' is cooling down for another (49|50)m\d+s$/);
+});
+
+test("a callback that waits for its own lock gets one warning", () => withClock(async (sleepFor) => {
+    const { client, other } = await setUp();
+    const warnings = [];
+    const record = (warning) => warnings.push(warning);
+    process.on("warning", record);
+    const controller = new AbortController();
+    const waitFor = (caller, name) => caller.acquire(name, { signal: controller.signal }).catch(() => undefined);
+
+    const first = await client.acquire("passed on");
+    const second = waitFor(client, "passed on");
+    const third = waitFor(client, "passed on"); // its queue moves, so this is no deadlock
+    await first.release();
+    await second;
+    await client.lock("a", async () => {
+        const inner = [waitFor(client, "a"), waitFor(other, "a"), third];
+        await waiters(client, "a", 2);
+        sleepFor(10_000);
+        await until(() => warnings.length);
+        controller.abort();
+        await Promise.all(inner);
+    });
+    process.off("warning", record);
+    assert.deepEqual(warnings.map(({ name }) => name), ["RedmutexWarning"]);
+    assert.match(warnings[0].message, /^possible deadlock: waited 10s for lock 'a'/);
+    assert.match(warnings[0].stack, /locks\.test\.mjs/);
+}));
+
+test("info() and list() describe locks and their slots", async () => {
+    const { client } = await setUp();
+    const lock = await client.acquire("a b", { note: "x=1", shared: true });
+    await client.acquire("gpu", { take: 2 });
+    const { locked, holder, waiters, pid, note, fence, shared, ttl } = await client.info("a b");
+    assert.deepEqual(
+        [locked, holder, waiters, pid, note, fence, shared, typeof ttl],
+        [true, "here", 0, process.pid, "x=1", lock.fence, true, "number"],
+    );
+    for (const gpu of [await client.info("gpu"), ...await client.list("gp*")].filter(({ family }) => !family)) {
+        assert.deepEqual([gpu.name, gpu.locked, gpu.slots, gpu.taken], ["gpu", false, 3, 2]);
+        assert.deepEqual(gpu.places.map(({ slot, slotList }) => [slot, slotList]), [[1, [1, 2]], [2, [1, 2]]]);
+    }
+    const names = (await client.list()).map(({ name, family }) => [name, family]);
+    assert.deepEqual(names.sort(), [["*", true], ["a b", false], ["gpu", false]]);
+    await assert.rejects(client.list("*", { hosts: "all" }), { code: "invalid" });
+});
+
+test("queue() lists all waiters, beyond the daemon's first page", async () => {
+    const { client, other } = await setUp();
+    await other.acquire("a");
+    assert.deepEqual(await client.queue("a"), []);
+    const ids = [...Array(250).keys()];
+    ids.forEach((id) => client.acquire("a", { note: `job ${id}` }).catch(() => undefined));
+    await waiters(other, "a", ids.length);
+    const queue = await other.queue("a");
+    assert.deepEqual(queue.map(({ place, note }) => [place, note]), ids.map((id) => [id + 1, `job ${id}`]));
+});
+
+test("queue() merges the waiters of other hosts by how long they have waited", async () => {
+    const daemon = await scriptedDaemon();
+    const queue = daemon.client.queue("a", { allHosts: true });
+    const answer = await daemon.expect(/^QUEUE a place=1 hosts=all$/);
+    ["place=1 waited=50", "place=2 waited=10", "waited=20 host=b", "waited=90 host=c", "waited=1 host=b later=1"]
+        .forEach((item) => answer(`ITEM a ${item}`));
+    answer("OK 2 waiters=2");
+    assert.deepEqual((await queue).map(({ waited }) => waited), [90, 50, 20, 10, 1]);
 });
 
 test("release() and asyncDispose release once, and the token is not printed", async () => {

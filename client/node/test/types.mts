@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT
 // Never run: tsc checks that the declarations accept correct programs and reject wrong ones.
-import { Client, RedmutexError, acquire, exists, lock, type Lock } from "redmutex";
+import { Client, RedmutexError, acquire, exists, info, list, lock, queue, type Info, type Lock } from "redmutex";
 
 export const result: number = await lock("a", () => 1);
 export const fence: bigint | undefined = await lock("a", { wait: 60_000, shared: true }, async ({ fence }) => fence);
@@ -11,6 +11,11 @@ export async function dispose(): Promise<number | undefined> {
     await using held = await acquire("a", { signal: AbortSignal.timeout(1000), priority: 5 });
     return held.slot;
 }
+
+export const state: Info = await info("a");
+export const fences: (bigint | undefined)[] = (await list("a*", { allHosts: true })).map(({ fence }) => fence);
+export const waited: number | undefined = (await queue("a"))[0]?.waited;
+await acquire("a", { ttl: 30_000, onExpiring: (held, left) => held.extend(left + 30_000) });
 
 export const isBusy = (error: unknown) => error instanceof RedmutexError && error.code === "already_locked";
 
