@@ -5,6 +5,7 @@
 #include "client/cli/holder.h"
 
 #include <pwd.h>
+#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -13,13 +14,32 @@
 /* A renewed lock in the daemon's memory has a nominal lease, of which at least this is left. */
 #define NOMINAL_LEASE_MS (15 * INT64_C(86400000))
 
+enum { KNOWN_USERS = 256 };
+
 /* ---- holders and waiters ---- */
 
+/* Remembers recent names: a table may have thousands of rows, and each lookup may ask LDAP. */
 struct text user_name(int64_t uid)
 {
-	const struct passwd *entry = getpwuid((uid_t)uid);
+	static struct {
+		int64_t uid;
+		char name[256];
+	} known[KNOWN_USERS];
+	static size_t n_lookups;
+	const struct passwd *entry;
+	size_t i;
 
-	return entry != NULL ? text_of("%s", entry->pw_name) : text_of("uid %jd", uid);
+	for (i = 0; i < n_lookups && i < KNOWN_USERS; i++)
+		if (known[i].uid == uid)
+			return text_of("%s", known[i].name);
+	i = n_lookups++ % KNOWN_USERS;
+	entry = getpwuid((uid_t)uid);
+	known[i].uid = uid;
+	if (entry != NULL)
+		snprintf(known[i].name, sizeof(known[i].name), "%s", entry->pw_name);
+	else
+		snprintf(known[i].name, sizeof(known[i].name), "uid %jd", (intmax_t)uid);
+	return text_of("%s", known[i].name);
 }
 
 static struct text user_of(const struct redmutex_info *info)
