@@ -35,6 +35,17 @@ size_t process_file(pid_t pid, const char *name, char *out, size_t size)
 	return read_text(path, out, size, NULL);
 }
 
+bool comm_is_redmutex(const char *comm)
+{
+	static const char prefix[] = "redmutex-";
+	const char *rest;
+
+	if (strncmp(comm, prefix, strlen(prefix)) != 0)
+		return strcmp(comm, "redmutex") == 0;
+	rest = comm + strlen(prefix);
+	return strcmp(rest, "linux-") == 0 || (rest[0] >= '0' && rest[0] <= '9');
+}
+
 bool process_read(pid_t pid, struct process *process)
 {
 	/* The numbers of the fields in proc(5). NAME is in parentheses, and may hold any byte. */
@@ -67,7 +78,7 @@ bool process_read(pid_t pid, struct process *process)
 		.ignores_hangup = (fields[IGNORED] & 1ULL << (SIGHUP - 1)) != 0,
 	};
 	snprintf(process->comm, sizeof(process->comm), "%.*s", (int)(rest - name - 1), name + 1);
-	process->is_redmutex = strcmp(process->comm, "redmutex") == 0;
+	process->is_redmutex = comm_is_redmutex(process->comm);
 	process->is_guard = strcmp(process->comm, GUARD_NAME) == 0;
 	return true;
 }

@@ -19,9 +19,15 @@ struct process {
 	bool busy;    /* it runs, or waits for a processor or a disk */
 	bool stopped;
 	bool ignores_hangup;
-	bool is_redmutex, is_guard; /* `comm` is "redmutex"; `comm` is GUARD_NAME */
+	bool is_redmutex, is_guard; /* see comm_is_redmutex(); `comm` is GUARD_NAME */
 	char comm[64];
 };
+
+/*
+ * True for the process names of redmutex(1). The static program is called redmutex-linux-ARCH in
+ * the npm package, and redmutex-VERSION-linux-ARCH as a download. The kernel keeps 15 bytes.
+ */
+bool comm_is_redmutex(const char *comm);
 
 /* process_file - read /proc/PID/@name, and add a NUL. Return: the length; 0: it is unreadable. */
 size_t process_file(pid_t pid, const char *name, char *out, size_t size);

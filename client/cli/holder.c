@@ -66,8 +66,7 @@ static int64_t reported_pid(const struct redmutex_info *info)
 /* Return: the name of the program. @job: NULL if it was not found */
 static struct text program_of(const struct redmutex_info *info, const struct job *job)
 {
-	const bool is_run =
-		strcmp(info->comm, "redmutex") == 0 || strcmp(info->comm, GUARD_NAME) == 0;
+	const bool is_run = comm_is_redmutex(info->comm) || strcmp(info->comm, GUARD_NAME) == 0;
 
 	/* The default note of `run` is the name of its command. */
 	if (is_run && info->note[0] != '\0' && strchr(info->note, ' ') == NULL)

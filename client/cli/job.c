@@ -71,6 +71,20 @@ pid_t process_of_owner(const char *owner)
 	return strncmp(owner, "pid:", 4) == 0 ? atoi(owner + 4) : -1;
 }
 
+/* A program that sets its title overwrites its arguments with one text, and pads it with NULs. */
+static void drop_title_padding(struct job *job)
+{
+	const char *padding = next_word(job->arguments), *at = padding;
+
+	while (at < job->end && *at == '\0')
+		at++;
+	/* A single empty word is more likely an argument. */
+	if (at == job->end && at - padding > 1 && !job->process.is_redmutex) {
+		job->end = padding;
+		job->is_shell_text = true;
+	}
+}
+
 /* After a restart of the daemon, the guard of `run` resumes the lock, which keeps its first pid. */
 static bool has_reported_name(const struct process *process, const struct redmutex_info *info)
 {
@@ -97,6 +111,7 @@ bool job_find(const struct redmutex_info *info, struct job *job)
 	job->end = job->arguments +
 		   process_file(process->pid, "cmdline", job->arguments, sizeof(job->arguments));
 	find_command(job, info->note);
+	drop_title_padding(job);
 	return job->first < job->end;
 }
 

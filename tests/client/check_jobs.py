@@ -111,6 +111,25 @@ class Holder(Jobs):
             until("the end of the connection", lambda: "comm" not in self.info())
             self.assertIn("Command: cat -u (/usr", self.says("info", "build"))
 
+    def test_the_program_of_the_npm_package_is_recognised_also_after_a_restart(self) -> None:
+        daemon = self.system_daemon()
+        program = f"{daemon.directory}/redmutex-linux-x86_64"
+        os.symlink(REDMUTEX, program)
+        with subprocess.Popen([program, "-s", self.socket, "run", "build", "--", "cat"], stdin=subprocess.PIPE,
+                              cwd="/usr") as job:
+            for _ in range(2):
+                until("the lock", lambda: "comm" in self.info())
+                self.assertRegex(self.says("list"), rf" {job.pid} .*  cat \(/usr")
+                daemon.kill()
+                daemon.start()
+
+    def test_a_process_title_is_shown_without_its_padding(self) -> None:
+        with subprocess.Popen(["worker: idle", "", "", ""], executable="/usr/bin/yes", stdout=subprocess.PIPE,
+                              cwd="/usr") as process:
+            self.says("acquire", "--pid", str(process.pid), "build")
+            until("the end of the connection", lambda: "comm" not in self.info())
+            self.assertIn("Command: worker: idle (/usr", self.says("info", "build"))
+
     @needs_root
     def test_other_users_see_the_program_only(self) -> None:
         self.system_daemon("slots = 2")
