@@ -14,27 +14,50 @@
 
 /* ---- jobs ---- */
 
-/* Encodes a text for JOB. One that is too long is cut after a whole character, and ends in "...".
+/* The length of the character at @text. A byte that is no UTF-8 counts as one. */
+static size_t character_len(const char *text)
+{
+	long character;
+	const size_t len = utf8_read(text, &character);
+
+	return len > 0 ? len : 1;
+}
+
+static size_t encoded_len(const char *text, size_t len)
+{
+	size_t sum = 0;
+
+	for (size_t i = 0; i < len; i++) {
+		char encoded[4];
+
+		sum += percent_encode(text + i, 1, encoded, sizeof(encoded));
+	}
+	return sum;
+}
+
+/*
+ * Encodes a text for JOB. If it is too long, "..." replaces whole characters in its middle: the
+ * beginning names the program, and the runs of a parameter sweep differ at the end.
  */
 static struct span encode_text(const char *text, char out[PROTO_JOB_TEXT_MAX + 1])
 {
 	static const char dots[] = "...";
-	size_t len = 0;
+	size_t len = 0, left = text != NULL ? encoded_len(text, strlen(text)) : 0;
+	bool is_cut = false;
 
-	for (size_t n; text != NULL && *text != '\0'; text += n) {
-		char encoded[16];
-		size_t encoded_len;
-		long character;
+	while (left > 0) {
+		const size_t n = character_len(text), n_encoded = encoded_len(text, n);
+		const bool rest_fits = len + left <= PROTO_JOB_TEXT_MAX;
 
-		n = utf8_read(text, &character);
-		n = n > 0 ? n : 1;
-		encoded_len = percent_encode(text, n, encoded, sizeof(encoded));
-		if (len + encoded_len > PROTO_JOB_TEXT_MAX - strlen(dots)) {
+		if (rest_fits || (!is_cut && len + n_encoded <= PROTO_JOB_TEXT_MAX / 2)) {
+			len += percent_encode(text, n, out + len, PROTO_JOB_TEXT_MAX + 1 - len);
+		} else if (!is_cut) {
 			memcpy(out + len, dots, sizeof(dots));
-			return (struct span){out, len + strlen(dots)};
+			len += strlen(dots);
+			is_cut = true;
 		}
-		memcpy(out + len, encoded, encoded_len);
-		len += encoded_len;
+		text += n;
+		left -= n_encoded;
 	}
 	return (struct span){out, len};
 }
@@ -96,6 +119,7 @@ static void read_entry(struct redmutex *rm, const struct reply *reply, void *arg
 		.uid = rm_reply_number(reply, MEMBER_UID, -1),
 		.pid = rm_reply_number(reply, MEMBER_PID, -1),
 		.status = rm_reply_number(reply, MEMBER_STATUS, -1),
+		.slot_mask = rm_reply_slot_mask(reply),
 	};
 
 	if (reader->stopped || percent_decode(reply->words[0], name, sizeof(name)) < 0)

@@ -75,14 +75,14 @@ class Log(unittest.TestCase):
         job = self.hold("d")
         self.redmutex("break", "d")
         job.wait(world.WAIT_S)
-        self.redmutex("run", "e", "--", "true", "ä" * 1000)
+        self.redmutex("run", "e", "--", "true", "ä" * 500, "--seed=7")
         entries = self.entries()
         self.assertEqual([(entry["name"], entry["result"], entry.get("status")) for entry in entries], [
             ("a", "released", 3), ("b", "released", 3), ("c", "released", 143), ("d", "broken", None),
             ("e", "released", 0),
         ])
         self.assertEqual((entries[0]["command"], entries[0]["directory"]), ("sh -c 'exit 3'", str(self.home)))
-        self.assertRegex(entries[-1]["command"], r"^true '?ä{50,}\.\.\.$")
+        self.assertRegex(entries[-1]["command"], r"^true '?ä{25,}\.\.\.ä{25,}'? '?--seed=7'?$")
 
     def test_a_job_is_recorded_once_if_the_daemon_crashes_under_it(self) -> None:
         self.start()
@@ -107,6 +107,7 @@ class Log(unittest.TestCase):
             ([], starts_ms), (["b"], starts_ms[1::2]), (["a", "-n", "2"], starts_ms[-4::2]), (["other"], []),
             (["--since", "60h"], starts_ms[-2:]), (["--since", date], starts_ms[-5:]),
             (["--since", f"{date} 00:00"], starts_ms[-5:]), (["--since", "5s"], []),
+            (["--since", f"{date}T00:00"], starts_ms[-5:]), (["--since", "60 hours ago"], starts_ms[-2:]),
         ):
             self.assertEqual([entry["start_ms"] for entry in self.entries(*words)], expected, words)
         self.assertLessEqual(len(self.entries("--since", "yesterday")), 2)

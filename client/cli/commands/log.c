@@ -18,8 +18,14 @@
 #include "common/input.h"
 
 static const struct table_column columns[] = {
-	{"START", 0}, {"NAME", COLUMN_NAME}, {"USER", COLUMN_MINOR},	   {"WAITED", 0},
-	{"HELD", 0},  {"RESULT", 0},	     {"COMMAND", COLUMN_OPTIONAL},
+	{"START", 0},
+	{"NAME", COLUMN_NAME},
+	{"USER", COLUMN_MINOR},
+	{"WAITED", 0},
+	{"HELD", 0},
+	{"SLOTS", COLUMN_OPTIONAL},
+	{"RESULT", 0},
+	{"COMMAND", COLUMN_OPTIONAL},
 };
 
 /* The selected entries, newest first. Their strings are copies. */
@@ -45,9 +51,18 @@ static struct tm midnight(time_t now)
 static int64_t parse_since(const char *text, time_t now)
 {
 	static const char *const formats[] = {
-		"%Y-%m-%d %H:%M:%S", "%Y-%m-%d %H:%M", "%Y-%m-%d", "%H:%M:%S", "%H:%M", "today",
+		"%Y-%m-%d %H:%M:%S",
+		"%Y-%m-%d %H:%M",
+		"%Y-%m-%dT%H:%M:%S",
+		"%Y-%m-%dT%H:%M",
+		"%Y-%m-%d",
+		"%H:%M:%S",
+		"%H:%M",
+		"today",
 		"yesterday",
 	};
+	struct text duration = text_of("%s", text);
+	char *last_word = strrchr(duration.s, ' ');
 	int64_t ago_us;
 
 	for (size_t i = 0; i < COUNT(formats); i++) {
@@ -64,7 +79,9 @@ static int64_t parse_since(const char *text, time_t now)
 		now = mktime(&tm);
 		return now > 0 ? now * INT64_C(1000) : 0;
 	}
-	if (!duration_parse(text, &ago_us))
+	if (last_word != NULL && strcmp(last_word, " ago") == 0)
+		*last_word = '\0';
+	if (!duration_parse(duration.s, &ago_us))
 		return -1;
 	return ago_us / 1000000 < now ? now * INT64_C(1000) - ago_us / 1000 : 0;
 }
@@ -114,6 +131,12 @@ static void selection_deinit(struct log_selection *selection)
 
 /* ---- printing ---- */
 
+/* True if the daemon has not seen the lock end, and so does not know how long it was held. */
+static bool has_unknown_end(const struct redmutex_log_entry *entry)
+{
+	return strcmp(entry->result, "unknown") == 0;
+}
+
 static void print_json(const struct log_selection *selection)
 {
 	struct json_array array = {false};
@@ -126,7 +149,10 @@ static void print_json(const struct log_selection *selection)
 		json_string(entry->name);
 		json_number("start_ms", entry->start_ms);
 		json_number("waited_ms", entry->waited_ms);
-		json_number("held_ms", entry->held_ms);
+		json_number("held_ms", has_unknown_end(entry) ? -1 : entry->held_ms);
+		if (entry->slot_mask != 0)
+			json_number("slot", __builtin_ffsll((long long)entry->slot_mask));
+		json_slots(entry->slot_mask);
 		json_text("result", entry->result);
 		json_number("status", entry->status);
 		json_number("uid", entry->uid);
@@ -188,12 +214,14 @@ static void print_table(const struct log_selection *selection)
 	for (size_t i = selection->n; i-- > 0;) {
 		const struct redmutex_log_entry *entry = &selection->entries[i];
 
-		table_append(&table, ROW_PLAIN,
-			     (const char *[]){start_text(entry->start_ms, with_date).s,
-					      visible(entry->name).s, user_name(entry->uid).s,
-					      time_text(entry->waited_ms).s,
-					      time_text(entry->held_ms).s, result_text(entry).s,
-					      command_text(entry).s});
+		table_append(
+			&table, ROW_PLAIN,
+			(const char *[]){start_text(entry->start_ms, with_date).s,
+					 visible(entry->name).s, user_name(entry->uid).s,
+					 time_text(entry->waited_ms).s,
+					 has_unknown_end(entry) ? "" : time_text(entry->held_ms).s,
+					 slots_text(entry->slot_mask, 1).s, result_text(entry).s,
+					 command_text(entry).s});
 	}
 	table_flush(&table);
 	if (selection->n == 0 && isatty(STDOUT_FILENO))
@@ -237,7 +265,7 @@ const struct subcommand log_subcommand = {
 	.max_args = 1,
 	.usage = "[OPTIONS] [NAME]",
 	.summary = "Show the lock history",
-	.notes = "WHEN is a duration (12h), a time (03:00), a date (2026-12-24), 'today' "
-		 "or\n'yesterday'.\n",
+	.notes = "WHEN is a duration (12h, '1 hour ago'), a time (03:00), a date (2026-12-24),\n"
+		 "both (2026-12-24T03:00), 'today' or 'yesterday'.\n",
 	.examples = "  redmutex --user log build --since yesterday\n",
 };
