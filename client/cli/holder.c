@@ -166,24 +166,37 @@ bool info_is_reserved(const struct redmutex_info *info)
 	return info->holder == REDMUTEX_HOLDER_HERE && strcmp(info->owner, "none") == 0;
 }
 
+bool info_is_kept(const struct redmutex_info *info)
+{
+	return info_is_reserved(info) && info->away_ms >= 0;
+}
+
 bool info_expires(const struct redmutex_info *info)
 {
 	return info->ttl_ms >= 0 && (info->ttl_ms < NOMINAL_LEASE_MS || info_is_reserved(info));
 }
 
-const char *store_trouble(const struct redmutex_info *info)
+struct text store_trouble(const struct redmutex_info *info)
 {
-	static const char *const troubles[][2] = {
-		{"full", "store is out of memory"},
-		{"cannot_save", "store cannot write to its disk"},
-		{"too_few_replicas", "store has too few replicas"},
-		{"readonly", "store is read-only"},
+	static const char *const refusals[][2] = {
+		{"full", "is out of memory"},
+		{"cannot_save", "cannot write to its disk"},
+		{"too_few_replicas", "has too few replicas"},
+		{"readonly", "is read-only"},
 	};
+	/* Daemons before 0.6.0 send neither the store's URL nor the reason of a failure. */
+	const struct text store = printable(info->url[0] != '\0' ? info->url : "store");
 
-	for (size_t i = 0; i < COUNT(troubles); i++)
-		if (strcmp(info->store, troubles[i][0]) == 0)
-			return troubles[i][1];
-	return info->store[0] != '\0' ? "store is not accepting new locks" : NULL;
+	for (size_t i = 0; i < COUNT(refusals) && info->locked != REDMUTEX_LOCKED_UNKNOWN; i++)
+		if (strcmp(info->store, refusals[i][0]) == 0)
+			return text_of("%s %s", store.s, refusals[i][1]);
+	if (info->failure[0] != '\0')
+		return text_of("cannot use %s", printable(without_hint(info->failure).s).s);
+	if (info->locked == REDMUTEX_LOCKED_UNKNOWN)
+		return text_of("%s not responding", store.s);
+	if (info->store[0] != '\0')
+		return text_of("%s is not accepting new locks", store.s);
+	return (struct text){""};
 }
 
 struct text silent_trouble(const struct redmutex_info *info)
@@ -210,6 +223,17 @@ struct text info_state(const struct redmutex_info *info)
 	return text_of(info_is_reserved(info) ? "reserved" : "held");
 }
 
+/* Return: `reserved for another 28s for carol's 'make test'` */
+static struct text reservation_text(const struct redmutex_info *info, enum detail detail)
+{
+	struct text text = text_of("reserved for another %s for %s", time_text(info->away_ms).s,
+				   printable(user_of(info).s).s);
+
+	if (info->command[0] != '\0' && detail != DETAIL_PUBLIC)
+		text_add(&text, "'s '%s'", printable(info->command).s);
+	return text;
+}
+
 struct text info_holder(const struct redmutex_info *info, enum detail detail)
 {
 	struct text text = text_of(info->mode == REDMUTEX_MODE_SHARED ? "shared" : "held"), name;
@@ -218,7 +242,9 @@ struct text info_holder(const struct redmutex_info *info, enum detail detail)
 	if (info_in_cooldown(info))
 		return text_of("cooling down for another %s", time_text(info->resting_ms).s);
 	if (info->locked == REDMUTEX_LOCKED_UNKNOWN)
-		return text_of("store not responding");
+		return text_of("unknown");
+	if (info_is_kept(info))
+		return reservation_text(info, detail);
 	if (info_has_slots(info))
 		return text_of("%s (%jd of %jd slots in use)",
 			       info->locked == REDMUTEX_LOCKED ? "busy" : "available",

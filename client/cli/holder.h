@@ -69,13 +69,16 @@ bool info_is_held(const struct redmutex_info *info);
 /* info_is_reserved - true for a lock that belongs to no process, as from `acquire --detach` */
 bool info_is_reserved(const struct redmutex_info *info);
 
+/* info_is_kept - true if the lock is reserved for a kept position, whose waiter is away */
+bool info_is_kept(const struct redmutex_info *info);
+
 /* info_in_cooldown - true if the lock or slot is cooling down, without a holder */
 bool info_in_cooldown(const struct redmutex_info *info);
 
 /* info_expires - true if the end of the lease is known, and means something to the user */
 bool info_expires(const struct redmutex_info *info);
 
-/* store_trouble - why the store grants no locks; NULL: nothing is known to be wrong */
-const char *store_trouble(const struct redmutex_info *info);
+/* store_trouble - which store fails for the lock, and why; "": nothing is known to be wrong */
+struct text store_trouble(const struct redmutex_info *info);
 
 #endif

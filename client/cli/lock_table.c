@@ -57,6 +57,8 @@ static struct text time_of(const struct redmutex_info *holder)
 {
 	if (info_in_cooldown(holder))
 		return text_of("%s left", time_text(holder->resting_ms).s);
+	if (info_is_kept(holder))
+		return text_of("%s left", time_text(holder->away_ms).s);
 	if (holder->held_ms >= 0 && !info_is_reserved(holder))
 		return time_text(holder->held_ms);
 	if (info_expires(holder))

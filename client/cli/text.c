@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "common/input.h"
+#include "proto/error_texts.h"
 
 struct text text_of(const char *format, ...)
 {
@@ -58,6 +59,21 @@ struct text printable(const char *text)
 	}
 	out.s[n] = '\0';
 	return out;
+}
+
+struct text without_hint(const char *message)
+{
+	const char *hint = strstr(message, PROTO_TEXT_HINT);
+
+	return text_of("%.*s", (int)(hint != NULL ? (size_t)(hint - message) : strlen(message)),
+		       message);
+}
+
+const char *hint_of(const char *message)
+{
+	const char *hint = strstr(message, PROTO_TEXT_HINT);
+
+	return hint != NULL ? hint + strlen(PROTO_TEXT_HINT) : NULL;
 }
 
 struct text shell_word(const char *word)

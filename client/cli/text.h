@@ -20,6 +20,12 @@ struct text visible(const char *text);
 /* printable - a copy of untrusted prose; like visible(), but keeps typographic quotes and dashes */
 struct text printable(const char *text);
 
+/* without_hint - a message of the daemon or the library, up to its hint */
+struct text without_hint(const char *message);
+
+/* hint_of - the hint at the end of such a message; NULL: it has none */
+const char *hint_of(const char *message);
+
 /* shell_word - @word, quoted if a shell would otherwise split or expand it */
 struct text shell_word(const char *word);
 

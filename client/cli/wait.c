@@ -13,6 +13,7 @@
 #include "client/cli/holder.h"
 #include "client/cli/message.h"
 #include "client/cli/names.h"
+#include "proto/error_texts.h"
 
 enum {
 	FIRST_INFO_MS = 50,   /* until the first INFO */
@@ -24,13 +25,6 @@ enum {
 
 /* ---- the state of the lock ---- */
 
-static const char *trouble_of(const struct redmutex_info *info)
-{
-	if (info->locked == REDMUTEX_LOCKED_UNKNOWN)
-		return "store not responding";
-	return store_trouble(info);
-}
-
 /* Return: what the line says instead of describing the holder; NULL: nothing. */
 static const char *blocker_of(const struct redmutex_info *info)
 {
@@ -38,14 +32,18 @@ static const char *blocker_of(const struct redmutex_info *info)
 		return "held by a parent process of this command";
 	if (info->blocker == REDMUTEX_BLOCKER_SIBLING)
 		return "another nested command is running";
+	if (info->blocker == REDMUTEX_BLOCKER_LARGER)
+		return "a request for more slots than are free is ahead";
 	return NULL;
 }
 
-/* @trouble: a failure of the daemon or its store, or NULL */
+/* @trouble: a failure of the daemon or its store, or "" */
 static void show_line(struct lock_wait *wait, const char *trouble)
 {
-	waiting_line_show(&wait->line, trouble != NULL ? trouble : blocker_of(&wait->line.info),
-			  trouble != NULL);
+	const bool is_trouble = trouble[0] != '\0';
+
+	waiting_line_show(&wait->line, is_trouble ? trouble : blocker_of(&wait->line.info),
+			  is_trouble);
 }
 
 static void on_info(redmutex_t *rm, const struct redmutex_result *result, void *arg)
@@ -67,7 +65,7 @@ static void on_info(redmutex_t *rm, const struct redmutex_result *result, void *
 		if (slots[i].held_ms > line->oldest.held_ms)
 			line->oldest = slots[i];
 	if (!wait->exchange.done) /* else granted meanwhile: one of the slots is its own */
-		show_line(wait, trouble_of(info));
+		show_line(wait, store_trouble(info).s);
 }
 
 static bool needs_info(const struct lock_wait *wait)
@@ -95,7 +93,7 @@ static void refresh_line(struct lock_wait *wait)
 		wait->info_pending =
 			redmutex_info_async(wait->conn->rm, wait->name, on_info, wait, NULL) == 0;
 	else if (isatty(STDERR_FILENO))
-		show_line(wait, trouble_of(&wait->line.info));
+		show_line(wait, store_trouble(&wait->line.info).s);
 	else
 		wait->refresh_us = wait->line.log_us;
 }
@@ -272,6 +270,12 @@ static void report_nothing_ran(const struct lock_wait *wait)
 		print_error("nothing ran");
 }
 
+/* True if info_holder() says for how long the lock has been held. */
+static bool has_duration(const struct redmutex_info *info)
+{
+	return info_is_held(info) && !info_is_kept(info) && info->held_ms >= 0;
+}
+
 /* Prints who holds the lock, or how to end its cooldown. */
 static void report_busy(const struct lock_wait *wait)
 {
@@ -285,8 +289,7 @@ static void report_busy(const struct lock_wait *wait)
 		return;
 	/* The lock may have become free since the refusal. */
 	if (redmutex_info(wait->conn->rm, name, &info) == 0 && info.locked == REDMUTEX_LOCKED)
-		state = text_of("%s %s",
-				info_is_held(&info) && info.held_ms >= 0 ? "has been" : "is",
+		state = text_of("%s %s", has_duration(&info) ? "has been" : "is",
 				info_holder(&info, detail_for(STDERR_FILENO)).s);
 	else if (info.taken > 0 &&
 		 info_has_slots(&info)) /* too few are free, or a waiter needs them */
@@ -331,6 +334,30 @@ static void report_deadlock(const struct lock_wait *wait)
 		print_error("deadlock on '%s': %s", wait->name, why);
 }
 
+/* Return: the daemon's refusal, with a hint if --take asks for more slots than the lock has. */
+static struct text explain_refusal(const struct lock_wait *wait)
+{
+	const struct exchange *exchange = &wait->exchange;
+	const int64_t take = wait->options->acquire.take;
+	struct text text = text_of("%s", exchange->text);
+	struct redmutex_info info = REDMUTEX_INFO_INIT;
+
+	if (exchange->error != REDMUTEX_EUNSUPPORTED || take < 2 || hint_of(text.s) != NULL ||
+	    redmutex_info(wait->conn->rm, wait->name, &info) < 0 || info.slots >= take)
+		return text;
+	text_add(&text, PROTO_TEXT_HINT);
+	if (info.key[0] != '\0')
+		text_add(&text,
+			 "only a lock with 'url = local:' can give several slots to one job");
+	else if (wait->conn->user)
+		text_add(&text, "to add slots: %s slots %s%s %jd", connection_command(wait->conn).s,
+			 wait->name[0] == '-' ? "-- " : "",
+			 shell_word(names_escape(wait->name).s).s, take);
+	else
+		text_add(&text, "set 'slots = %jd' in the lock's section of redmutexd.ini", take);
+	return text;
+}
+
 /* Scripts use `-w 0.01` like `-n`, so a brief wait finds the lock busy, whoever holds it. */
 static bool is_brief(const struct lock_wait *wait)
 {
@@ -361,6 +388,7 @@ int lock_wait_report(const struct lock_wait *wait)
 	else if (exchange->error == REDMUTEX_EALREADY_LOCKED)
 		report_busy(wait);
 	else
-		return report_error(wait->conn->user, wait->name, exchange->error, exchange->text);
+		return report_error(wait->conn->user, wait->name, exchange->error,
+				    explain_refusal(wait).s);
 	return (int)wait->options->busy_status;
 }

@@ -35,6 +35,8 @@ static struct text describe_holder(const struct waiting_line *line)
 
 	if (!info_is_held(info))
 		return info_holder(info, DETAIL_PUBLIC);
+	if (info_is_kept(info))
+		return info_holder(info, detail_for(STDERR_FILENO));
 	party_describe(&party, info, detail_for(STDERR_FILENO));
 	if (info->take > 1)
 		text_add(&text, "%jd slots, %jd ", line->info.slots, info->take);

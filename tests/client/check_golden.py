@@ -67,6 +67,10 @@ LOCKS = {
     "/var/lib/jenkins/workspace/app@2": ["locked=true holder=elsewhere waiters=1 ttl=9120"],
     "%E6%97%A5%E6%9C%AC-e%CC%81": ["locked=unknown holder=none waiters=0"],
 }  # fmt: skip
+STORES = {
+    "deploy": "url=rediss://cache.example:6380 key=red_mutex_lock:deploy",
+    "docs": "failure=redis://old.example:6379:%20NOPERM;%20hint:%20see%20ACL url=redis://old.example:6379 key=docs",
+}
 QUEUES = {
     "build": ["place=1 pid={1} uid={uid} user=alice comm=sh waited=3000 priority=5",
               "place=2 uid={uid} user=alice note=make waited=93000 priority=0 away=540000",
@@ -84,7 +88,7 @@ def answer(verb: str, name: str) -> list[str]:
         waiters = QUEUES.get(name, [])
         return [*(f"ITEM {name} {waiter}" for waiter in waiters), f"OK {len(waiters)} waiters={len(waiters)}"]
     if verb == "INFO":
-        return [f"OK {LOCKS[name][0]}"]
+        return [f"OK {LOCKS[name][0]} {STORES.get(name, 'url=local:')}"]
     return [{"HELLO": "OK redmutexd version=9.0.0 protocol=1", "STATS": "OK 0"}.get(verb, "OK")]
 
 

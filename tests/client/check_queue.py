@@ -113,6 +113,21 @@ class Take(Queue):
         self.ends(holder)
         self.assertEqual(self.ends(everything), "0,1,2\n")
 
+    def test_too_few_slots_point_to_the_remedy(self) -> None:
+        refusal = self.says("run", "--take", "2", "my gpu", "true", status=70)
+        self.assertRegex(refusal, r"\nhint: .*redmutex --user slots 'my gpu' 2\n$")
+        self.service()
+        self.assertIn("\nhint: set 'slots = 2' in", self.says("run", "--take", "2", "build", "true", status=70))
+
+    def test_a_waiter_beside_free_slots_is_told_of_the_larger_request(self) -> None:
+        self.says("slots", "build", "4")
+        self.hold()
+        for take, is_told in (("4", False), ("1", True), ("4", False)):
+            waiter = self.line_up("--verbose", "--take", take, "build", "--", "true")
+            assert waiter.stdout
+            line = waiter.stdout.readline()
+            self.assertEqual("more slots than are free is ahead" in line, is_told, line)
+
     def test_nobody_passes_a_large_job_without_a_priority(self) -> None:
         self.says("slots", "build", "4")
         holder = self.hold()
@@ -276,6 +291,16 @@ class KeptPlaces(Queue):
             seen = self.says("queue", *output, "build", uid=MALLORY)
             self.assertIn("echo", seen)
             self.assertNotIn("secret", seen)
+
+    def test_a_reservation_is_shown_as_such(self) -> None:
+        holder = self.hold()
+        self.keep("a")
+        self.ends(holder)
+        until("the reservation", lambda: self.info().get("owner") == "none")
+        self.assertRegex(self.says("info", "build"), r"^build: reserved for another \d+s for \S+'s 'echo a'\n")
+        self.assertRegex(self.says("list"), r"\nbuild +reserved .* \d+s left +echo a")
+        refusal = self.says("run", "-n", "--verbose", "build", "true", status=1)
+        self.assertRegex(refusal, r"'build' is reserved for another \d+s for \S+\n")
 
     def test_break_ends_a_reservation_and_its_place(self) -> None:
         holder = self.hold()

@@ -3,6 +3,7 @@
 #include "config.h"
 
 #include <stdio.h>
+#include <string.h>
 #include <time.h>
 
 #include "client/cli/commands/commands.h"
@@ -38,8 +39,8 @@ static struct text state_text(const struct redmutex_info *info)
 	    info->locked != REDMUTEX_LOCKED_UNKNOWN)
 		return text_of("%jd of %jd slots in use", info->taken > 0 ? info->taken : 0,
 			       info->slots);
-	if (!info_is_held(info))
-		return info_holder(info, DETAIL_PUBLIC);
+	if (!info_is_held(info) || info_is_kept(info))
+		return info_holder(info, DETAIL_COMMAND);
 	if (info->holders > 1)
 		return text_of("shared by %jd holders", info->holders);
 	return text_of("%s%s", info_state(info).s,
@@ -51,7 +52,7 @@ static void print_holder(const struct redmutex_info *info)
 	struct party party;
 	struct text who;
 
-	if (!info_is_held(info))
+	if (!info_is_held(info) || info_is_kept(info))
 		return;
 	party_describe(&party, info, DETAIL_ACTIVITY);
 	who = party.user;
@@ -123,16 +124,29 @@ static void print_slot(const struct redmutex_info *slot)
 	print_holder(slot);
 }
 
+static void print_store(const struct redmutex_info *info)
+{
+	if (strcmp(info->url, "local:") == 0)
+		print_field("Store", "local: (this host only)");
+	else
+		print_field("Store", visible(info->url).s);
+	print_field("Key", visible(info->key).s);
+	print_field("Problem", store_trouble(info).s);
+	if (hint_of(info->failure) != NULL)
+		print_field("Hint", printable(hint_of(info->failure)).s);
+}
+
 static void print_info(redmutex_t *rm, const struct redmutex_info *info,
 		       const struct redmutex_info *slots, int n_slots)
 {
 	printf("%s: %s\n", visible(info->name).s, state_text(info).s);
-	if (store_trouble(info) != NULL)
-		print_field("Problem", store_trouble(info));
+	print_store(info);
 	print_holder(info);
 	print_waiters(rm, info);
 	for (int i = 0; i < n_slots; i++)
 		print_slot(&slots[i]);
+	if (n_slots > 0)
+		puts("\nSlots are numbered from 1 here, but from 0 in --slot-env.");
 }
 
 static void json_info_with_slots(const struct redmutex_info *info,

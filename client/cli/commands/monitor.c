@@ -39,6 +39,7 @@ static int judge(const char *name, const struct check_limits *limits,
 	int64_t held_ms = info->held_ms; /* of the slot that has been held longest */
 	bool untimed = info->locked == REDMUTEX_LOCKED && held_ms < 0 && info->slots <= 1;
 	struct text text = info_holder(info, DETAIL_PUBLIC);
+	const struct text trouble = store_trouble(info);
 	struct text silent = silent_trouble(info);
 	enum check_status status = CHECK_OK;
 
@@ -52,10 +53,8 @@ static int judge(const char *name, const struct check_limits *limits,
 		if (slots[i].held_ms < 0)
 			untimed = true;
 	}
-	if (info->locked == REDMUTEX_LOCKED_UNKNOWN)
-		status = CHECK_UNKNOWN;
-	else if (store_trouble(info) || silent.s[0] != '\0' ||
-		 (held_ms > limits->held_ms && !info_in_cooldown(info)))
+	if (trouble.s[0] != '\0' || silent.s[0] != '\0' ||
+	    (held_ms > limits->held_ms && !info_in_cooldown(info)))
 		status = CHECK_CRITICAL;
 	else if (info->waiters > limits->waiters)
 		status = CHECK_WARNING;
@@ -63,8 +62,8 @@ static int judge(const char *name, const struct check_limits *limits,
 	text_add(&text, ", %jd waiting", count_or_zero(info->waiters));
 	if (info->waiters_elsewhere > 0)
 		text_add(&text, " on this host and %jd on other hosts", info->waiters_elsewhere);
-	if (store_trouble(info))
-		text_add(&text, "; %s", store_trouble(info));
+	if (trouble.s[0] != '\0')
+		text_add(&text, "; %s", trouble.s);
 	else if (silent.s[0] != '\0')
 		text_add(&text, "; %s", silent.s);
 	else if (status == CHECK_CRITICAL)
