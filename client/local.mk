@@ -49,18 +49,26 @@ library_sources = \
 	client/lib/nesting.h \
 	client/lib/output.c \
 	client/lib/output.h \
+	client/lib/private_address.c \
+	client/lib/private_address.h \
+	client/lib/private_search.c \
+	client/lib/private_search.h \
 	client/lib/reply.c \
 	client/lib/reply.h \
 	client/lib/request.c \
 	client/lib/request.h \
 	client/lib/resume.c \
 	client/lib/resume.h \
+	client/lib/spawn.c \
+	client/lib/spawn.h \
 	client/lib/structs.c \
 	client/lib/structs.h \
 	client/lib/system.c \
 	client/lib/system.h \
 	client/lib/threads.c \
 	client/lib/threads.h \
+	client/lib/url.c \
+	client/lib/url.h \
 	client/lib/user.c \
 	client/lib/user.h \
 	client/lib/user_start.c \

@@ -3,8 +3,12 @@ noinst_LIBRARIES += common/libcommon.a
 common_libcommon_a_SOURCES = \
 	common/input.c \
 	common/input.h \
+	common/private_control.c \
+	common/private_control.h \
 	common/process.c \
 	common/process.h \
+	common/url_text.c \
+	common/url_text.h \
 	common/user_alias.c \
 	common/user_alias.h \
 	common/user_client.c \

@@ -19,6 +19,14 @@ daemon_libs = \
 sbin_PROGRAMS += daemon/redmutexd
 daemon_redmutexd_SOURCES = \
 	daemon/main.c \
+	daemon/private/control.c \
+	daemon/private/control.h \
+	daemon/private/first_login.c \
+	daemon/private/first_login.h \
+	daemon/private/private_daemon.c \
+	daemon/private/private_daemon.h \
+	daemon/private/socket_files.c \
+	daemon/private/socket_files.h \
 	daemon/process/background.c \
 	daemon/process/background.h \
 	daemon/process/clock.c \

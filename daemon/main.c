@@ -12,6 +12,8 @@
 #include <unistd.h>
 
 #include "common/input.h"
+#include "common/private_control.h"
+#include "private/private_daemon.h"
 #include "process/background.h"
 #include "process/impersonate.h"
 #include "process/lifecycle.h"
@@ -89,7 +91,7 @@ static int seconds(const char *text)
 }
 
 struct options {
-	int test, strict, dump, user, background, upgrade_check;
+	int test, strict, dump, user, background, upgrade_check, for_url;
 	const char *conf_path;
 	int exit_idle_s; /* -1: not given */
 };
@@ -113,6 +115,7 @@ static void parse_options(int argc, char **argv, struct options *options)
 		{"background", no_argument, &options->background, true},
 		{"exit-idle-time", required_argument, NULL, OPTION_EXIT_IDLE},
 		{UPGRADE_OPTION, no_argument, &options->upgrade_check, true},
+		{PRIVATE_OPTION, no_argument, &options->for_url, true},
 		{"help", no_argument, NULL, 'h'},
 		{"version", no_argument, NULL, 'V'},
 		{0},
@@ -249,6 +252,8 @@ int main(int argc, char **argv)
 		program.exit_idle_s = options.user ? USER_EXIT_IDLE_S : 0;
 	seed_hashes();
 	log_open();
+	if (options.for_url)
+		return private_daemon_run();
 	if (options.test || options.dump)
 		return check_config(&program, &options);
 	program.upgrade = (struct upgrade_env){.path = self_path(argv[0]), .argv = argv};

@@ -129,6 +129,8 @@ const char *connection_path(const struct connection *conn)
 	static char own[USER_SOCKET_SIZE];
 	const char *path = conn->socket != NULL ? conn->socket : getenv("REDMUTEX_SOCKET");
 
+	if (conn->url != NULL)
+		return redmutex_socket_path(conn->rm);
 	if (conn->user) {
 		user_socket_name(USER_SOCKET_ABSTRACT, own);
 		own[0] = '@'; /* as ss(8) shows it */
@@ -141,6 +143,8 @@ struct text connection_command(const struct connection *conn)
 {
 	if (conn->socket != NULL)
 		return text_of("redmutex -s %s", shell_word(conn->socket).s);
+	if (conn->url_option != NULL)
+		return text_of("redmutex --url %s", shell_word(conn->url_option).s);
 	return text_of("redmutex%s", conn->user ? " --user" : "");
 }
 
@@ -159,12 +163,15 @@ static void connect_or_die(struct connection *conn, int64_t timeout_ms)
 		/* The user's own daemon may exit at any time: the library starts the next one. */
 		.reconnect_ms = conn->user ? REDMUTEX_FOREVER : 0,
 		.restart_wait_ms = RESTART_WAIT_MS,
+		.url = conn->url,
+		.user = conn->user,
 	};
+	const char *path = conn->url == NULL ? conn->socket : NULL;
 	const int64_t give_up_us = after_ms(conn->start_wait_ms);
 	int error, cause;
 
 	for (;;) {
-		error = redmutex_connect(&conn->rm, conn->socket, &options);
+		error = redmutex_connect(&conn->rm, path, &options);
 		cause = errno;
 		if (error != REDMUTEX_ECONNECT || redmutex_now_us() >= give_up_us)
 			break;

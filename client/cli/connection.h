@@ -10,9 +10,11 @@
 #include "client/lib/redmutex.h"
 
 struct connection {
-	char *socket;	       /* the path from -s; NULL: not given */
-	bool user;	       /* the user's own daemon: --user or REDMUTEX_SOCKET=user */
-	bool quiet;	       /* don't report that the daemon is slow to answer */
+	char *socket;	  /* the path from -s; NULL: not given */
+	char *url_option; /* from --url; NULL: not given */
+	char *url;  /* from any source, with absolute paths; may have a password. NULL: none */
+	bool user;  /* the user's own daemon: --user or REDMUTEX_SOCKET=user */
+	bool quiet; /* don't report that the daemon is slow to answer */
 	int64_t start_wait_ms; /* how long to wait for a daemon that is not running yet */
 	redmutex_t *rm;	       /* stays open until the process exits */
 };

@@ -17,6 +17,13 @@
 #include "client/cli/text.h"
 #include "proto/error_texts.h"
 
+static bool has_url;
+
+void errors_note_url(void)
+{
+	has_url = true;
+}
+
 /* Prints a text of the library or the daemon. @hint: used if the text has none; may be NULL */
 static void print_with_hint(const char *prefix, const char *text, const char *hint)
 {
@@ -71,11 +78,12 @@ int report_connect_error(bool user, const char *path, int error, int cause)
 {
 	const bool is_absent =
 		error == REDMUTEX_ECONNECT && (cause == ENOENT || cause == ECONNREFUSED);
+	const bool is_service = !user && !has_url;
 
-	if (!user && error == REDMUTEX_EDENIED)
+	if (is_service && error == REDMUTEX_EDENIED)
 		print_error("cannot connect to %s: permission denied" HINT "%s", path,
 			    access_hint(path).s);
-	else if (!user && is_absent)
+	else if (is_service && is_absent)
 		print_error("redmutexd is not running (%s %s)" HINT
 			    "start the service, or use --user for per-user locks",
 			    cause == ENOENT ? "no socket at" : "nothing is listening on", path);
@@ -91,7 +99,7 @@ static const char *default_hint(bool user, int error, const char *text)
 	/* Daemons before 0.5.0 don't mark this remedy as a hint. */
 	if (error == REDMUTEX_EUNKNOWN_MUTEX && strstr(text, PROTO_TEXT_OTHER_NAME) == NULL)
 		return "add a section for it to redmutexd.ini, or see 'redmutex list --all'";
-	if (error != REDMUTEX_ECLOSED && error != REDMUTEX_ETIMEDOUT)
+	if (has_url || (error != REDMUTEX_ECLOSED && error != REDMUTEX_ETIMEDOUT))
 		return NULL;
 	return user ? "to kill a hung daemon without losing locks, run: pkill -KILL -xu \"$USER\" "
 		      "redmutexd"

@@ -25,4 +25,7 @@ int report_error(bool user, const char *name, int error, const char *text);
  */
 int report_connect_error(bool user, const char *path, int error, int cause);
 
+/* errors_note_url - the daemon was chosen by a URL, so hints about the service don't apply */
+void errors_note_url(void);
+
 #endif

@@ -13,6 +13,7 @@ command_sources = \
 	client/cli/commands/monitor.c \
 	client/cli/commands/queue.c \
 	client/cli/commands/top.c \
+	client/cli/commands/url_socket.c \
 	client/cli/completion_texts.h \
 	client/cli/connection.c \
 	client/cli/connection.h \

@@ -62,7 +62,7 @@ enum { CONDITION_FAILED = 255 };
 static void print_overview(FILE *to)
 {
 	fputs("Run commands under named, fair locks, on one machine or across many.\n\n"
-	      "Usage: redmutex [--user | -s SOCKET] COMMAND [OPTIONS]\n",
+	      "Usage: redmutex [--user | --url URL | -s SOCKET] COMMAND [OPTIONS]\n",
 	      to);
 	for (size_t i = 0; i < COUNT(rows); i++) {
 		if (rows[i].heading != NULL)
@@ -71,6 +71,7 @@ static void print_overview(FILE *to)
 	}
 	fputs("\nOptions:\n"
 	      "      --user         Use your own daemon (started on demand)\n"
+	      "      --url URL      Use the Redis server at URL (default: $REDMUTEX_URL)\n"
 	      "  -s, --socket PATH  Use the daemon at PATH (default: $REDMUTEX_SOCKET, or\n"
 	      "                     " REDMUTEX_DEFAULT_SOCKET ")\n"
 	      "  -h, --help         Show this help\n"
@@ -79,6 +80,7 @@ static void print_overview(FILE *to)
 	      "  redmutex --user run build -- make test     One build at a time\n"
 	      "  redmutex run -n backup -- ./backup.sh      Skip if it is already running\n"
 	      "\nSet REDMUTEX_SOCKET=user to make --user the default.\n"
+	      "For locks across hosts, set REDMUTEX_URL=rediss://:PASSWORD@HOST:PORT.\n"
 	      "See 'redmutex help COMMAND' for the options of a command.\n",
 	      to);
 }
@@ -87,6 +89,8 @@ static const struct subcommand *find_subcommand(const char *name)
 {
 	if (strcmp(name, "ls") == 0)
 		return &list_subcommand;
+	if (strcmp(name, url_socket_subcommand.name) == 0) /* for programs, so not in --help */
+		return &url_socket_subcommand;
 	for (size_t i = 0; i < COUNT(rows); i++)
 		if (strcmp(name, rows[i].subcommand->name) == 0)
 			return rows[i].subcommand;
@@ -177,6 +181,7 @@ static void parse_global_options(struct invocation *inv)
 	const struct option_spec specs[] = {
 		OPT_STRING('s', "socket", &inv->conn.socket, "SOCKET", NULL),
 		OPT_BOOL(0, "user", &inv->conn.user, NULL),
+		OPT_STRING(0, "url", &inv->conn.url_option, "URL", NULL),
 		OPT_FINAL('h', "help", &help, NULL),
 		OPT_FINAL('V', "version", &version, NULL),
 	};

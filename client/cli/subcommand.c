@@ -9,8 +9,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/cli/errors.h"
 #include "client/cli/message.h"
 #include "client/cli/names.h"
+#include "common/url_text.h"
 
 void usage_error(const struct invocation *inv, const char *format, ...)
 {
@@ -52,20 +54,44 @@ NORETURN static void exit_with_help(const struct invocation *inv)
 	finish(EXIT_DONE);
 }
 
-/* Decides between the user's own daemon and a socket. */
+/* Return: the URL in --url or -s; NULL: none. */
+static const char *url_in_options(const struct invocation *inv)
+{
+	const struct connection *conn = &inv->conn;
+	const bool is_socket_url = conn->socket != NULL && text_is_url(conn->socket);
+	const char *url = is_socket_url ? conn->socket : conn->url_option;
+
+	if (conn->url_option != NULL && (conn->user || conn->socket != NULL))
+		usage_error(inv, "--url and %s cannot be used together",
+			    conn->user ? "--user" : "--socket");
+	if (url != NULL && url_may_have_password(url))
+		usage_error(inv, "a password on the command line is visible to other users" HINT
+				 "put the URL in REDMUTEX_URL, or use ?password_file=PATH");
+	return url;
+}
+
+/* Options come first, then REDMUTEX_URL, then REDMUTEX_SOCKET. */
 static void choose_daemon(struct invocation *inv)
 {
 	struct connection *conn = &inv->conn;
-	const char *variable = getenv("REDMUTEX_SOCKET");
+	const char *socket = getenv("REDMUTEX_SOCKET"), *url = url_in_options(inv);
 
 	if (conn->socket != NULL && conn->socket[0] == '\0')
 		usage_error(inv, "the socket path is empty" HINT "check for an unset variable");
 	if (conn->user && conn->socket != NULL)
 		usage_error(inv, "--user and --socket cannot be used together");
-	if (conn->user)
+	if (conn->user) {
 		setenv("REDMUTEX_SOCKET", "user", 1); /* child processes inherit it */
-	else if (conn->socket == NULL && variable != NULL)
-		conn->user = strcmp(variable, "user") == 0;
+	} else if (conn->socket == NULL && url == NULL) {
+		url = getenv("REDMUTEX_URL");
+		if (url == NULL && socket != NULL && text_is_url(socket))
+			url = socket;
+		conn->user = url == NULL && socket != NULL && strcmp(socket, "user") == 0;
+	}
+	if (url != NULL) {
+		conn->url = check_allocation(url_make_absolute(url));
+		errors_note_url();
+	}
 }
 
 /* Return: the one lock that @word names. Only `run` takes a list, but a comma means the same. */
@@ -91,6 +117,7 @@ void subcommand_parse(struct invocation *inv, const struct option_spec *specs, s
 	struct option_spec common[] = {
 		OPT_STRING('s', "socket", &inv->conn.socket, "PATH", NULL),
 		OPT_BOOL(0, "user", &inv->conn.user, NULL),
+		OPT_STRING(0, "url", &inv->conn.url_option, "URL", NULL),
 		OPT_FINAL('h', "help", &help, NULL),
 		OPT_FINAL('V', "version", &version, NULL),
 	};

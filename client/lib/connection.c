@@ -23,14 +23,17 @@
 #include "client/lib/structs.h"
 #include "client/lib/system.h"
 #include "client/lib/threads.h"
+#include "client/lib/url.h"
 #include "client/lib/user.h"
 #include "client/lib/watch.h"
+#include "common/url_text.h"
 
 enum {
 	CONNECT_TIMEOUT_MS = 10000,
 	ANSWER_TIMEOUT_MS = 30000,
 	RETRY_FIRST_MS = 10, /* between two tries to connect, doubled each time */
 	RETRY_MAX_MS = 1000,
+	URL_RECONNECT_MS = 5000, /* the default with a URL, since any client can start the daemon */
 	LAST_SEND_MS = 1000, /* how long redmutex_close() tries to send the rest of the output */
 };
 
@@ -43,7 +46,7 @@ const char *redmutex_version(void)
 
 /*
  * Tries to connect once.
- * @block: if the user's own daemon has to be started, wait until it serves
+ * @block: if the daemon has to be started, wait until it serves
  *
  * Return: 0 or an error, with errno set.
  */
@@ -51,14 +54,16 @@ static int connect_once(struct redmutex *rm, bool block)
 {
 	int error;
 
-	if (rm->own_daemon) {
+	if (rm->url != NULL) {
+		error = rm_url_connect(rm, block);
+	} else if (rm->own_daemon) {
 		error = rm_user_connect(rm, block);
 	} else {
 		rm->fd = rm_open_socket(rm->path, strlen(rm->path));
 		error = rm->fd < 0 ? rm_connect_failed(rm) : 0;
 	}
-	/* A full queue of new connections has room again soon. */
-	rm->pause_ms = rm->pause_ms == 0 || error == REDMUTEX_ETIMEDOUT
+	/* A full queue of new connections has room again soon, and a login ends soon. */
+	rm->pause_ms = rm->pause_ms == 0 || error == REDMUTEX_ETIMEDOUT || rm_url_is_starting(rm)
 			       ? RETRY_FIRST_MS
 			       : rm_resume_pause_ms(rm, rm_min(2 * rm->pause_ms, RETRY_MAX_MS));
 	rm->retry_us = rm_time_after(rm->pause_ms);
@@ -97,6 +102,10 @@ bool rm_retry(struct redmutex *rm, bool block)
 		error = connect_once(rm, block);
 		if (error < 0)
 			snprintf(text, sizeof(text), "%s", redmutex_error_text(rm));
+		if (rm_url_is_starting(rm)) /* even a request that does not wait gets its daemon */
+			rm_calls_clamp_patience(rm, rm_time_after(RETRY_MAX_MS), INT64_MAX);
+		else if (rm->url != NULL && rm->client == 0) /* this URL has never worked */
+			rm_calls_clamp_patience(rm, 0, 0);
 	}
 	ended = rm_calls_unsent(rm, error, text);
 	if (TAILQ_EMPTY(&rm->unsent) && rm->fd < 0 && rm->resume.n_absent == 0) {
@@ -114,14 +123,15 @@ bool rm_retry(struct redmutex *rm, bool block)
 static int connect_until(struct redmutex *rm, int64_t until_us)
 {
 	const int64_t room_us = rm_time_after(rm->connect_timeout_ms);
+	const bool starts_daemon = rm->own_daemon || rm->url != NULL;
 	int error;
 
 	while ((error = connect_once(rm, true)) < 0 && error != REDMUTEX_ENOMEM) {
 		int64_t end_us =
 			error == REDMUTEX_ETIMEDOUT && room_us > until_us ? room_us : until_us;
 
-		/* If the user's own daemon could not be started, waiting does not help. */
-		if (redmutex_now_us() >= end_us || (rm->own_daemon && error != REDMUTEX_ETIMEDOUT))
+		/* If the daemon could not be started, waiting does not help. */
+		if (redmutex_now_us() >= end_us || (starts_daemon && error != REDMUTEX_ETIMEDOUT))
 			break;
 		rm_sleep(rm, 0, rm_min(rm->retry_us, end_us));
 	}
@@ -146,14 +156,24 @@ static int64_t time_or(int64_t ms, int64_t default_ms)
 	return ms != 0 ? rm_min(ms, PROTO_TTL_MAX_MS) : default_ms;
 }
 
-/* Chooses the socket. Return: false: out of memory. */
-static bool set_path(struct redmutex *rm, const char *path)
+/* The arguments come first, then REDMUTEX_URL, then REDMUTEX_SOCKET. Return: false: no memory. */
+static bool choose_daemon(struct redmutex *rm, const char *path,
+			  const struct redmutex_connect_options *options)
 {
-	const char *variable = path == NULL ? secure_getenv("REDMUTEX_SOCKET") : NULL;
+	const char *url = options->url;
 
-	if (path == NULL)
-		path = variable != NULL && variable[0] != '\0' ? variable : REDMUTEX_DEFAULT_SOCKET;
-	rm->own_daemon = variable != NULL && strcmp(variable, "user") == 0;
+	if (options->user) {
+		rm->own_daemon = true;
+		path = "user";
+	} else if (path == NULL && url == NULL) {
+		url = secure_getenv("REDMUTEX_URL");
+		path = secure_getenv("REDMUTEX_SOCKET");
+		if (path == NULL || path[0] == '\0')
+			path = REDMUTEX_DEFAULT_SOCKET;
+		rm->own_daemon = url == NULL && strcmp(path, "user") == 0;
+	}
+	if (url != NULL || text_is_url(path))
+		return rm_url_init(rm, url != NULL ? url : path);
 	rm->path = strdup(path);
 	return rm->path != NULL;
 }
@@ -172,14 +192,19 @@ static int open_connection(redmutex_t **rmp, const char *path,
 	if (given != NULL && !options_copy(given, &options))
 		return rm_invalid(NULL, "invalid connect options; hint: initialize them with "
 					"REDMUTEX_CONNECT_OPTIONS_INIT");
+	if ((path != NULL) + (options.url != NULL) + (options.user != 0) > 1)
+		return rm_invalid(NULL, "only one of path, url and user may be set");
 	rm = malloc(sizeof(*rm));
-	if (rm != NULL)
-		memset(rm, 0, offsetof(struct redmutex, in));
-	if (rm == NULL || !set_path(rm, path)) {
+	if (rm == NULL)
+		return rm_error(NULL, REDMUTEX_ENOMEM);
+	memset(rm, 0, offsetof(struct redmutex, in));
+	rm->fd = rm->pidfd = rm->loop_fd = rm->timer_fd = -1;
+	if (!choose_daemon(rm, path, &options)) {
+		rm_url_deinit(rm);
+		free(rm->path);
 		free(rm);
 		return rm_error(NULL, REDMUTEX_ENOMEM);
 	}
-	rm->fd = rm->pidfd = rm->loop_fd = rm->timer_fd = -1;
 	TAILQ_INIT(&rm->unsent);
 	TAILQ_INIT(&rm->held);
 	TAILQ_INIT(&rm->lost);
@@ -189,6 +214,8 @@ static int open_connection(redmutex_t **rmp, const char *path,
 	rm->connect_timeout_ms = time_or(options.connect_timeout_ms, CONNECT_TIMEOUT_MS);
 	rm->timeout_ms = time_or(options.timeout_ms, ANSWER_TIMEOUT_MS);
 	rm->reconnect_ms = time_or(options.reconnect_ms, wait ? 0 : REDMUTEX_FOREVER);
+	if (rm->url != NULL && rm->reconnect_ms == 0)
+		rm->reconnect_ms = URL_RECONNECT_MS;
 	rm_resume_init(rm, time_or(options.restart_wait_ms, 0));
 	pthread_mutex_init(&rm->mutex, NULL);
 
@@ -218,6 +245,11 @@ int redmutex_connect_nowait(redmutex_t **rm, const char *path,
 			    const struct redmutex_connect_options *options)
 {
 	return open_connection(rm, path, options, false);
+}
+
+const char *redmutex_socket_path(const redmutex_t *rm)
+{
+	return rm != NULL && !rm->own_daemon ? rm->path : "";
 }
 
 int redmutex_reconnect(redmutex_t *rm)
@@ -265,6 +297,7 @@ void redmutex_close(redmutex_t *rm)
 		rm_sleep(rm, POLLOUT, until_us);
 		rm_flush(rm);
 	}
+	rm_url_quit_if_init(rm);
 	/* Releases that were sent will be carried out: they have not failed. */
 	if (rm->out_len == 0 && !rm->out_broken)
 		rm->on_release_failed = NULL;

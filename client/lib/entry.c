@@ -14,6 +14,7 @@
 #include "client/lib/resume.h"
 #include "client/lib/system.h"
 #include "client/lib/threads.h"
+#include "client/lib/url.h"
 
 static void close_descriptors(struct redmutex *rm)
 {
@@ -76,6 +77,7 @@ void rm_destroy(struct redmutex *rm)
 		rm_call_free(call);
 	}
 	rm_drop_output(rm);
+	rm_url_deinit(rm);
 	close_descriptors(rm);
 	free(rm->resume.old_fds);
 	free(rm->out);

@@ -6,10 +6,11 @@
  * in its own header, and calls only the files before it in this order:
  *
  *	error system structs		texts of errors; clock and descriptors; the caller's structs
+ *	spawn private_* url		running redmutexd; finding or starting the daemon for a URL
  *	threads output resume		who reads and who sleeps; unsent bytes; the proof of life
  *	nesting encode decode		from calls to lines, and from lines to structs
- *	lease request watch		held locks; open requests; asking whether a lease was
- *renewed loop entry			the descriptor for event loops; entering a connection
+ *	lease request watch		held locks; open requests; checking for renewals
+ *	loop entry			the descriptor for event loops; entering a connection
  *	user_start user connection	connecting, reconnecting and closing
  *	reply input await		handling a line; reading; waiting for an outcome
  *	dispatch check lifelines calls history all	the other public calls
@@ -172,12 +173,13 @@ struct redmutex {
 	char *path;	 /* of the socket, or `user` */
 	char *job_line;	 /* from redmutex_set_job(); each new connection gets it; or NULL */
 	bool own_daemon; /* REDMUTEX_SOCKET=user: the daemon that this user runs */
-	bool has_warnings; /* that daemon has warnings for redmutex_warnings() */
-	pid_t starter;	   /* the child that starts that daemon, to be reaped; 0: none */
+	bool has_warnings;  /* that daemon has warnings for redmutex_warnings() */
+	struct rm_url *url; /* NULL: the daemon was not chosen by a URL */
+	pid_t starter;	    /* the child that starts that daemon, to be reaped; 0: none */
 	int64_t connect_timeout_ms, timeout_ms, reconnect_ms;
 	int64_t retry_us; /* when to try to connect again */
 	int64_t pause_ms; /* between two tries, doubled each time; 0: a daemon has answered */
-	int64_t start_us; /* the earliest time to start the user's own daemon in the background */
+	int64_t start_us; /* the earliest time to start a daemon in the background */
 
 	struct rm_resume resume;
 

@@ -144,10 +144,18 @@ struct redmutex_connect_options {
 	 * does not apply to a stop, or to redmutex_connect(). Since: 0.5
 	 */
 	int64_t restart_wait_ms;
+	/*
+	 * The URL of a Redis server, such as "rediss://:SECRET@cache.example.org:6380", instead of
+	 * a path. It is copied. With a URL, a reconnect_ms of 0 means 5000. Since: 0.6
+	 */
+	const char *url;
+	/* Not 0: use the user's daemon instead of a path, whatever the environment says. Since: 0.6
+	 */
+	int64_t user;
 };
 #define REDMUTEX_CONNECT_OPTIONS_INIT                                                              \
 	{                                                                                          \
-		sizeof(struct redmutex_connect_options), 0, 0, 0, 0                                \
+		sizeof(struct redmutex_connect_options), 0, 0, 0, 0, NULL, 0                       \
 	}
 
 /*
@@ -483,8 +491,11 @@ REDMUTEX_EXPORT int64_t redmutex_now_us(void);
 /*
  * redmutex_connect - connect to the daemon
  * @rm: receives the connection, or NULL on failure; free it with redmutex_close()
- * @path: the socket, or NULL for $REDMUTEX_SOCKET, falling back to REDMUTEX_DEFAULT_SOCKET
+ * @path: a socket or a URL; NULL: $REDMUTEX_URL, $REDMUTEX_SOCKET or REDMUTEX_DEFAULT_SOCKET
  * @options: NULL for the defaults
+ *
+ * With a URL, this finds or starts a private daemon, and waits until that has logged in to the
+ * server. If it cannot within four seconds, the error is REDMUTEX_ECONNECT. Since: 0.6
  *
  * REDMUTEX_SOCKET=user selects the user's daemon, and starts it if necessary. That daemon can exit
  * at any time, so set reconnect_ms to keep your locks.
@@ -508,6 +519,17 @@ REDMUTEX_EXPORT int redmutex_connect(redmutex_t **rm, const char *path,
  */
 REDMUTEX_EXPORT int redmutex_connect_nowait(redmutex_t **rm, const char *path,
 					    const struct redmutex_connect_options *options);
+
+/*
+ * redmutex_socket_path - get the path of the daemon's socket, for example for a child process
+ *
+ * With a URL, the path changes when a reconnect reaches a new daemon, so no other thread may use
+ * the connection meanwhile.
+ *
+ * Return: owned by the connection; "" for the user's daemon, and for a URL until the connection has
+ * been established. Since: 0.6
+ */
+REDMUTEX_EXPORT const char *redmutex_socket_path(const redmutex_t *rm);
 
 /*
  * redmutex_reconnect - reopen a lost connection, keeping its callbacks
@@ -623,12 +645,13 @@ REDMUTEX_EXPORT void redmutex_on_release_failed(redmutex_t *rm, redmutex_release
 typedef void redmutex_warning_fn(const char *text, void *arg);
 
 /*
- * redmutex_warnings - fetch new warnings from the user's daemon
+ * redmutex_warnings - fetch new warnings from a daemon that clients start
  * @fn: called for each warning that no client has fetched yet, such as a configuration problem
  *
- * The user's daemon has no log that anyone watches, so an interactive program should show these
+ * Such a daemon has no log that anyone watches, so an interactive program should show these
  * after redmutex_connect(). Does nothing if there were no new warnings at the time of connecting,
- * or if the daemon is the system service. Since: 0.5
+ * or if the daemon is the system service. With a URL, only the connection that has started the
+ * daemon gets warnings. Since: 0.5
  */
 REDMUTEX_EXPORT void redmutex_warnings(redmutex_t *rm, redmutex_warning_fn *fn, void *arg);
 

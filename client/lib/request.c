@@ -184,6 +184,14 @@ int rm_call_cancel(struct redmutex *rm, struct rm_call *call)
 	return 0;
 }
 
+void rm_calls_clamp_patience(struct redmutex *rm, int64_t earliest_us, int64_t latest_us)
+{
+	struct rm_call *call;
+
+	TAILQ_FOREACH (call, &rm->unsent, entry)
+		call->give_up_us = rm_min(rm_max(call->give_up_us, earliest_us), latest_us);
+}
+
 int64_t rm_unsent_due(const struct redmutex *rm)
 {
 	const struct rm_call *first = TAILQ_FIRST(&rm->unsent);

@@ -48,6 +48,8 @@ bool rm_call_may_send_again(const struct redmutex *rm, struct rm_call *call);
  * calls that are past give_up_us with @error. Calls back. Return: has any call ended?
  */
 bool rm_calls_unsent(struct redmutex *rm, int error, const char *text);
+/* Moves the time at which each unsent call gives up into this range. */
+void rm_calls_clamp_patience(struct redmutex *rm, int64_t earliest_us, int64_t latest_us);
 
 /* Ends the open calls with an error, except those that are repeated on the next
  * connection. Calls back. */

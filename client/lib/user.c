@@ -5,12 +5,14 @@
 #include "client/lib/user.h"
 
 #include <errno.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/wait.h>
 
 #include "client/lib/entry.h"
 #include "client/lib/error.h"
 #include "client/lib/system.h"
+#include "client/lib/url.h"
 #include "client/lib/user_start.h"
 #include "common/user_alias.h"
 #include "common/user_client.h"
@@ -210,14 +212,18 @@ void redmutex_warnings(redmutex_t *rm, redmutex_warning_fn *fn, void *arg)
 {
 	struct warning_receiver receiver = {fn, arg};
 	struct user_client client;
-	char why[WHY_SIZE];
+	char why[WHY_SIZE], *lines, *rest;
 	bool has_warnings;
 
 	if (fn == NULL || rm_enter(rm) < 0)
 		return;
 	has_warnings = rm->has_warnings;
 	rm->has_warnings = false;
+	rest = lines = rm_url_take_warnings(rm);
 	rm_leave(rm);
+	while (rest != NULL && *rest != '\0')
+		fn(strsep(&rest, "\n"), arg);
+	free(lines);
 	if (!has_warnings || user_client_open(&client, 0) != USER_FOUND)
 		return;
 	user_client_ask(&client, "DAEMON warnings", pass_warning, &receiver, why, sizeof(why));

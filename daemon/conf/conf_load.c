@@ -105,28 +105,44 @@ static void hand_over(struct conf_load *load)
 	}
 }
 
+/* Checks what was read. Return: the configuration; NULL after an error. */
+static struct conf *finish(struct conf_load *load, conf_error_fn *on_error, void *arg)
+{
+	struct conf *conf = load->conf;
+
+	conf_check(load);
+	hand_over(load);
+	end_notes(load, on_error, arg);
+	if (load->n_errors > 0) {
+		conf_free(conf);
+		conf = NULL;
+	}
+	for (size_t i = 0; i < load->n_mutexes; i++)
+		conf_section_free(load->mutexes[i]);
+	free(load->mutexes);
+	conf_section_free(load->top);
+	conf_section_free(load->defaults);
+	return conf;
+}
+
 static struct conf *load_file(const char *path, bool files_may_be_late, conf_error_fn *on_error,
 			      void *arg)
 {
 	struct conf_load load = {.conf = xcalloc(1, sizeof(struct conf)),
 				 .files_may_be_late = files_may_be_late};
-	struct conf *conf = load.conf;
 
-	conf->path = xstrdup(path);
+	load.conf->path = xstrdup(path);
 	conf_read(&load, path);
-	conf_check(&load);
-	hand_over(&load);
-	end_notes(&load, on_error, arg);
-	if (load.n_errors > 0) {
-		conf_free(conf);
-		conf = NULL;
-	}
-	for (size_t i = 0; i < load.n_mutexes; i++)
-		conf_section_free(load.mutexes[i]);
-	free(load.mutexes);
-	conf_section_free(load.top);
-	conf_section_free(load.defaults);
-	return conf;
+	return finish(&load, on_error, arg);
+}
+
+struct conf *conf_load_url(const char *url, conf_error_fn *on_error, void *arg)
+{
+	struct conf_load load = {.conf = xcalloc(1, sizeof(struct conf))};
+
+	load.conf->path = xstrdup("URL");
+	conf_read_url(&load, url);
+	return finish(&load, on_error, arg);
 }
 
 struct conf *conf_load(const char *path, conf_error_fn *on_error, void *arg)

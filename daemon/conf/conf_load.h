@@ -5,6 +5,7 @@
  * The state while a configuration is loaded, private to conf/. conf_load.c owns it. The steps:
  *	conf_files.c	finds the files
  *	conf_file.c	bytes to lines, lines to entries
+ *	conf_url.c	instead of these two: a URL to entries
  *	conf_read.c	entries to sections
  *	conf_value.c	quotes, comments, spaces and paths in values
  *	conf_types.c	the text of a value to a setting
@@ -100,6 +101,8 @@ char *conf_value(struct conf_load *load, const struct conf_row *row,
 
 /* Reads the main file and those that it includes. */
 void conf_read(struct conf_load *load, const char *path);
+/* Instead of conf_read(): calls the functions below for the keys that a URL stands for. */
+void conf_read_url(struct conf_load *load, const char *url);
 /* Reads a file's lines, and calls the functions below. Return: 0, or an errno of the stream. */
 int conf_file_read(struct conf_load *load, FILE *file);
 /* Begins a section. @header: the text between [ and ]; NULL: end of file, or a faulty header */

@@ -15,6 +15,7 @@ daemon_conf_libconf_a_SOURCES = \
 	daemon/conf/conf_table.c \
 	daemon/conf/conf_table.h \
 	daemon/conf/conf_types.c \
+	daemon/conf/conf_url.c \
 	daemon/conf/conf_value.c
 
 man_MANS += daemon/conf/redmutexd.ini.5

@@ -3,6 +3,7 @@
 
 #include "process/background.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <sched.h>
@@ -10,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
+#include <sys/select.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <sysexits.h>
@@ -129,4 +131,37 @@ void background_ready(void)
 		log_warning("the command that started the daemon has exited");
 	close(ready_fd);
 	ready_fd = -1;
+}
+
+static void close_inherited(void)
+{
+	const struct dirent *entry;
+	DIR *dir = opendir("/proc/self/fd");
+
+	if (!dir) {
+		for (int fd = STDERR_FILENO + 1; fd < FD_SETSIZE; fd++)
+			close(fd);
+		return;
+	}
+	while ((entry = readdir(dir))) {
+		const int fd = atoi(entry->d_name);
+
+		if (fd > STDERR_FILENO && fd != dirfd(dir))
+			close(fd);
+	}
+	closedir(dir);
+}
+
+void background_detach(void)
+{
+	const pid_t pid = fork();
+
+	if (pid != 0)
+		_exit(pid > 0 ? EXIT_SUCCESS : EX_OSERR);
+	setsid();
+	close_inherited();
+	reset_limits();
+	log_to_journal();
+	if (chdir("/") < 0)
+		log_warning("cannot change directory to /: %s", strerror(errno));
 }

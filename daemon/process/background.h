@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #ifndef REDMUTEXD_PROCESS_BACKGROUND_H
 #define REDMUTEXD_PROCESS_BACKGROUND_H
-/* The option --background. */
+/* Detaches the daemon from its caller, for --background and --private. */
 
 /*
  * background_start - continue in a child that is detached from the caller
@@ -14,5 +14,11 @@
 void background_start(const char *path, char *const *argv);
 /* After background_start(): redirects the standard streams to /dev/null; the parent then exits. */
 void background_ready(void);
+
+/*
+ * Continues in a child that has its own session, the usual limits, and only the standard streams.
+ * The parent exits at once. For a caller that has passed a clean environment.
+ */
+void background_detach(void);
 
 #endif

@@ -12,12 +12,22 @@
 #include "util/keyed_hash.h"
 #include "util/log.h"
 
+enum { BLOCK_SIZE = 256 }; /* getrandom(2) fills up to this many bytes despite signals */
+
 /* Random bytes, taken from the kernel in blocks. */
 struct random {
 	struct entropy entropy;
-	unsigned char block[256]; /* getrandom(2) fills up to 256 bytes despite signals */
+	unsigned char block[BLOCK_SIZE];
 	size_t left;
 };
+
+static void read_kernel(void *buf, size_t size)
+{
+	if (getrandom(buf, size, 0) != (ssize_t)size) {
+		log_error("getrandom: %s", strerror(errno));
+		abort();
+	}
+}
 
 static void random_fill(struct entropy *entropy, void *buf, size_t size)
 {
@@ -28,11 +38,7 @@ static void random_fill(struct entropy *entropy, void *buf, size_t size)
 		size_t n;
 
 		if (random->left == 0) {
-			if (getrandom(random->block, sizeof(random->block), 0) !=
-			    sizeof(random->block)) {
-				log_error("getrandom: %s", strerror(errno));
-				abort();
-			}
+			read_kernel(random->block, sizeof(random->block));
 			random->left = sizeof(random->block);
 		}
 		n = size < random->left ? size : random->left;
@@ -49,6 +55,20 @@ struct entropy *kernel_entropy(void)
 	static struct random random = {.entropy = {.fill = random_fill}};
 
 	return &random.entropy;
+}
+
+static void fresh_fill(struct entropy *entropy, void *buf, size_t size)
+{
+	(void)entropy;
+	for (size_t at = 0; at < size; at += BLOCK_SIZE)
+		read_kernel((char *)buf + at, size - at < BLOCK_SIZE ? size - at : BLOCK_SIZE);
+}
+
+struct entropy *fresh_entropy(void)
+{
+	static struct entropy entropy = {.fill = fresh_fill};
+
+	return &entropy;
 }
 
 void seed_hashes(void)

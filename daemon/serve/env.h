@@ -32,6 +32,7 @@ struct server_env {
 	server_open_store_fn *open_store;
 	int listen_fd;	 /* the service manager's listening socket; -1: bind the configured path */
 	bool is_private; /* serve only root and this process's user */
+	bool is_for_url; /* a client has started this daemon for a URL; implies is_private */
 	int user_fd;	 /* if is_private: a listening socket in the abstract namespace; -1: none */
 	struct server_user *user; /* NULL: this is not a user's daemon */
 	/*
@@ -44,7 +45,9 @@ struct server_env {
 	 * configuration sets slots. Return: false: it is refused; `why` has the reason.
 	 */
 	bool (*set_slots)(void *arg, const char *name, unsigned n_slots, char *why, size_t size);
-	void *arg;		      /* for before_accept() and set_slots() */
+	/* Called after each tick that ends without a client. NULL: not needed. */
+	void (*on_no_clients)(void *arg);
+	void *arg;		      /* for these functions */
 	struct journal_file *journal; /* NULL: none, so no lock is recovered after a crash */
 };
 

@@ -57,7 +57,9 @@ own_allowed()
 	server) echo "server.h|upgrade/upgrade.h|journal/*|$serve" ;;
 	upgrade) echo "upgrade/*|server.h|journal/*|$serve" ;;
 	user) echo "user/*|journal/*|$serve" ;;
-	process | main) echo "process/*|user/*|upgrade/*|server.h|journal/*|$serve" ;;
+	process) echo "process/*|user/*|upgrade/*|server.h|journal/*|$serve" ;;
+	private) echo "private/*|process/*|server.h|$serve" ;;
+	main) echo "private/*|process/*|user/*|upgrade/*|server.h|journal/*|$serve" ;;
 	public) echo '' ;;
 	cli) echo 'client/lib/redmutex.h|client/cli/*|common/*|proto/error_texts.h' ;;
 	lib) echo 'client/lib/*|common/*|proto/*' ;;
@@ -122,8 +124,14 @@ order_of()
 		echo clock random self_path impersonate background unknown_users state_path
 		echo program service_manager reload idle_exit signals lifecycle
 		;;
+	private)
+		echo socket_files control first_login private_daemon
+		;;
 	lib)
-		echo internal error system structs threads output resume
+		echo internal error system structs
+		# the daemon for a URL
+		echo spawn private_address private_search url
+		echo threads output resume
 		# from calls to lines, and from lines to structs
 		echo nesting encode decode
 		# held locks and open requests
@@ -146,12 +154,12 @@ order_of()
 		echo wait_options waiting_line wait
 		echo commands/commands
 		echo run/{state,program,process_tree,environment,child,guard,front,run}
-		echo commands/{completion,info,lock,inspect,queue,top,monitor,admin,daemon,log}
+		echo commands/{completion,info,lock,inspect,queue,top,monitor,admin,daemon,log,url_socket}
 		echo main static_nss
 		;;
 	esac
 }
-ordered_layers='lib cli core store journal serve upgrade process'
+ordered_layers='lib cli core store journal serve upgrade process private'
 
 # The position of each file in the order of its layer, by path without the suffix.
 declare -A rank
@@ -179,7 +187,7 @@ system_forbidden()
 	conf) echo "event.h|event2/*|hiredis/*|systemd/*|$sockets" ;;
 	journal | history) echo "$world|$sockets" ;;
 	serve | server | upgrade) echo "hiredis/*|ini.h" ;;
-	user | process | main) echo "hiredis/*|ini.h" ;;
+	user | process | private | main) echo "hiredis/*|ini.h" ;;
 	public) echo "$world|$sockets" ;;
 	cli | lib | single) echo "$world|uthash.h" ;;
 	esac
@@ -212,7 +220,7 @@ sources()
 }
 
 declare -A own system
-for layer in proto common util core store conf journal history serve server upgrade user process main public cli lib single; do
+for layer in proto common util core store conf journal history serve server upgrade user process private main public cli lib single; do
 	own[$layer]=$(own_allowed "$layer")
 	system[$layer]=$(system_forbidden "$layer")
 done

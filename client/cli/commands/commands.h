@@ -47,4 +47,7 @@ extern const struct subcommand start_subcommand;
 extern const struct subcommand status_subcommand;
 extern const struct subcommand stop_subcommand;
 
+/* url_socket.c */
+extern const struct subcommand url_socket_subcommand;
+
 #endif

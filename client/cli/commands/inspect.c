@@ -154,6 +154,8 @@ static int list_main(struct invocation *inv)
 	subcommand_parse(inv, specs, COUNT(specs));
 	if (json && listing.names_only)
 		usage_error(inv, "--names and --json cannot be used together");
+	/* The daemon of a URL serves only one unit or terminal, which is too narrow a view. */
+	listing.all_hosts |= inv->conn.url != NULL;
 	connection_open_checked(&inv->conn);
 	if (json)
 		return list_as_json(inv->conn.rm, inv->name, listing.all_hosts);

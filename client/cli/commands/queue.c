@@ -122,10 +122,12 @@ static int compare_names(const void *a, const void *b)
 }
 
 /* Asks for the queue of every lock, since one without waiters may still have kept positions. */
-static int read_all_queues(redmutex_t *rm, struct queue_output *output)
+static int read_all_queues(const struct connection *conn, struct queue_output *output)
 {
+	redmutex_t *rm = conn->rm;
 	struct name_list list = {NULL, 0, 0};
-	int error = redmutex_list(rm, NULL, collect_name, &list);
+	int error = conn->url != NULL ? redmutex_list_all_hosts(rm, NULL, collect_name, &list)
+				      : redmutex_list(rm, NULL, collect_name, &list);
 
 	if (list.n > 0)
 		qsort(list.names, list.n, sizeof(*list.names), compare_names);
@@ -154,7 +156,7 @@ static int queue_main(struct invocation *inv)
 	if (inv->name != NULL)
 		error = redmutex_queue_all_hosts(inv->conn.rm, inv->name, on_waiter, &output);
 	else
-		error = read_all_queues(inv->conn.rm, &output);
+		error = read_all_queues(&inv->conn, &output);
 	output.table.width = screen_width(STDOUT_FILENO);
 	table_flush(&output.table);
 	if (error == 0 && output.json)

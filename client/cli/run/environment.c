@@ -140,6 +140,12 @@ void environment_set_locks(const struct run *run)
 		set_named("REDMUTEX_FENCE", wait, write_fence);
 		set_named("REDMUTEX_SLOT", wait, write_slot);
 	}
+	if (run->conn->url != NULL) {
+		setenv("REDMUTEX_URL", run->conn->url, 1);
+		/* Clients before 0.6.0 know only the socket. Later ones use it to find this daemon.
+		 */
+		setenv("REDMUTEX_SOCKET", redmutex_socket_path(run->conn->rm), 1);
+	}
 	set_list(run, "REDMUTEX_LOCK", write_token);
 	/* The fence of another lock would be wrong, but a job still has to use an outer slot. */
 	if (!set_list(run, "REDMUTEX_FENCE", write_fence))

@@ -18,6 +18,7 @@
 
 #include "client/cli/message.h"
 #include "client/cli/text.h"
+#include "common/private_control.h"
 #include "common/user_client.h"
 
 enum {
@@ -62,14 +63,21 @@ static bool grow_members(void)
 	return true;
 }
 
-/* True for the user's daemon. It serves other jobs too, even if this one has started it. */
-static bool is_user_daemon(const struct process *process)
+/* True for the user's daemon, and for that of a URL. They serve other jobs too, even if this one
+ * has started them. */
+static bool is_shared_daemon(const struct process *process)
 {
+	static const char private_arguments[] = "redmutexd\0--" PRIVATE_OPTION;
+	char arguments[sizeof(private_arguments) + 2];
 	struct user_client client;
 	bool is_serving;
 
 	if (strcmp(process->comm, "redmutexd") != 0)
 		return false;
+	if (process_file(process->pid, "cmdline", arguments, sizeof(arguments)) ==
+		    sizeof(private_arguments) &&
+	    memcmp(arguments, private_arguments, sizeof(private_arguments)) == 0)
+		return true;
 	is_serving = user_client_open(&client, 0) == USER_FOUND && client.peer_pid == process->pid;
 	user_client_close(&client);
 	return is_serving;
@@ -91,7 +99,7 @@ static void add_member(pid_t pid, pid_t parent)
 	if (!process_read(pid, process))
 		*process = (struct process){pid, parent, .session = getsid(pid), .uid = (uid_t)-1,
 					    .comm = "a process"};
-	if (process->session >= 0 && !is_user_daemon(process))
+	if (process->session >= 0 && !is_shared_daemon(process))
 		n_members++;
 	else
 		mark_seen(pid, false); /* it has ended, or is not part of the job */

@@ -1,0 +1,44 @@
+/* SPDX-License-Identifier: MIT */
+/* redmutex url-socket: the starter, for clients in other languages. PROTOCOL.md describes it. */
+#include "config.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "client/cli/commands/commands.h"
+#include "client/cli/message.h"
+#include "common/private_control.h"
+
+static void print_warning(const char *text, void *arg)
+{
+	(void)arg;
+	printf("warning %s\n", visible(text).s);
+}
+
+static int url_socket_main(struct invocation *inv)
+{
+	/* One byte more than the longest URL, so that a longer one is refused rather than cut. */
+	static char url[sizeof(((struct private_target *)0)->url) + 1];
+	const struct redmutex_connect_options options = {.size = sizeof(options), .url = url};
+	int error;
+
+	if (inv->n_args > 1)
+		usage_error(inv, "the URL must be on standard input");
+	url[fread(url, 1, sizeof(url) - 1, stdin)] = '\0';
+	error = redmutex_connect(&inv->conn.rm, NULL, &options);
+	if (error < 0) {
+		printf("error %s %s\n", redmutex_error_name(error),
+		       visible(redmutex_error_text(NULL)).s);
+		return redmutex_exit_status(error);
+	}
+	redmutex_warnings(inv->conn.rm, print_warning, NULL);
+	printf("socket %s\n", redmutex_socket_path(inv->conn.rm));
+	return EXIT_DONE;
+}
+
+const struct subcommand url_socket_subcommand = {
+	.name = "url-socket",
+	.main = url_socket_main,
+	.usage = "<FILE",
+	.summary = "Print the socket of the daemon for a URL",
+};

@@ -1,0 +1,27 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef REDMUTEX_LIB_PRIVATE_ADDRESS_H
+#define REDMUTEX_LIB_PRIVATE_ADDRESS_H
+/* Where the control sockets of private daemons are. */
+#include <stdbool.h>
+
+#include "common/private_control.h"
+
+/*
+ * rm_private_fate - identify the processes that a container runtime or systemd ends with this one
+ *
+ * A daemon serves only these. Otherwise the end of one unit could kill the daemon of another, whose
+ * programs would continue without their locks.
+ */
+uint64_t rm_private_fate(void);
+
+/*
+ * rm_private_prefix - the path of the control sockets that may serve a request, without a number
+ *
+ * Creates the directory if necessary. Return: false: there is no writable place for it.
+ */
+bool rm_private_prefix(const struct private_request *request, char prefix[PRIVATE_PATH_SIZE]);
+
+/* The control socket of the daemon of an enclosing `redmutex run`. Return: false: there is none. */
+bool rm_private_of_job(char path[PRIVATE_PATH_SIZE]);
+
+#endif

@@ -1,0 +1,295 @@
+/* SPDX-License-Identifier: MIT */
+#include "config.h"
+
+#include "client/lib/private_search.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+#include <sys/wait.h>
+#include <sysexits.h>
+#include <unistd.h>
+
+#include "client/lib/private_address.h"
+#include "client/lib/spawn.h"
+#include "client/lib/system.h"
+#include "common/user_socket.h"
+
+enum {
+	/* Daemons that exit leave gaps, so this many numbers are tried even after a free one. */
+	NUMBERS_TRIED = 16,
+	NUMBERS_MAX = 1000,
+	REPLY_MS = PRIVATE_LOGIN_MS + 6000, /* a daemon that takes longer is stopped, or hangs */
+};
+
+struct rm_search {
+	struct private_request request;
+	struct private_reply reply; /* PRIVATE_OTHER: the search continues */
+	char prefix[PRIVATE_PATH_SIZE];
+	int fd; /* the connection to the daemon that was asked last; -1: none */
+	int64_t give_up_us;
+	bool has_asked_job, has_started;
+	int next, first_free; /* numbers of control sockets; -1: none was free so far */
+};
+
+__attribute__((format(printf, 3, 4))) static void fail(struct rm_search *search,
+						       enum private_verdict verdict,
+						       const char *format, ...)
+{
+	va_list args;
+
+	search->reply.verdict = verdict;
+	va_start(args, format);
+	vsnprintf(search->reply.text, sizeof(search->reply.text), format, args);
+	va_end(args);
+}
+
+/* ---- asking ---- */
+
+static struct sockaddr_un address_of(const struct rm_search *search, int number)
+{
+	struct sockaddr_un address = {.sun_family = AF_UNIX};
+
+	snprintf(address.sun_path, sizeof(address.sun_path), "%.90s-%d", search->prefix, number);
+	return address;
+}
+
+static int control_socket(void)
+{
+	return rm_above_streams(socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
+}
+
+/* Connects, and checks that the listener is this user. Return: false with errno set. */
+static bool connect_to_own(int fd, const struct sockaddr_un *address)
+{
+	struct ucred peer;
+	socklen_t size = sizeof(peer);
+
+	if (connect(fd, (const struct sockaddr *)address, sizeof(*address)) < 0 ||
+	    getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &size) < 0)
+		return false;
+	errno = EPERM;
+	return user_socket_is_own(peer.uid);
+}
+
+/* Sends the request to a control socket. Return: false with errno set. */
+static bool ask(struct rm_search *search, const struct sockaddr_un *address)
+{
+	search->fd = control_socket();
+	search->give_up_us = rm_time_after(REPLY_MS);
+	if (search->fd >= 0 && connect_to_own(search->fd, address) &&
+	    send(search->fd, &search->request, sizeof(search->request), MSG_NOSIGNAL) > 0)
+		return true;
+	rm_close_fd(&search->fd);
+	return false;
+}
+
+/* After ask() has failed: true if no daemon listens there. Otherwise the search has failed. */
+static bool is_free(struct rm_search *search, const struct sockaddr_un *address)
+{
+	if (errno == ENOENT || errno == ECONNREFUSED || errno == ECONNRESET || errno == EPIPE)
+		return true;
+	fail(search, PRIVATE_FAILED, "cannot connect to %s: %s", address->sun_path,
+	     strerror(errno));
+	return false;
+}
+
+/* Return: false: the reply has not come yet. */
+static bool read_reply(struct rm_search *search, bool block)
+{
+	struct pollfd input = {.fd = search->fd, .events = POLLIN};
+	const int64_t left_ms = (search->give_up_us - redmutex_now_us()) / 1000;
+	struct private_reply *reply = &search->reply;
+
+	if (poll(&input, 1, block && left_ms > 0 ? (int)left_ms : 0) <= 0 && left_ms > 0)
+		return false;
+	if (recv(search->fd, reply, sizeof(*reply), 0) != sizeof(*reply))
+		*reply = (struct private_reply){.verdict = PRIVATE_OTHER};
+	reply->text[sizeof(reply->text) - 1] = reply->warnings[sizeof(reply->warnings) - 1] = '\0';
+	if (reply->verdict == PRIVATE_OTHER && search->has_started)
+		fail(search, PRIVATE_FAILED, "cannot start redmutexd: it %s",
+		     left_ms > 0 ? "exited without a message" : "does not reply");
+	rm_close_fd(&search->fd);
+	return true;
+}
+
+/* ---- starting ---- */
+
+/* Creates a control socket, whose first request is ours. Return: the socket; -1 with errno set. */
+static int listen_and_ask(struct rm_search *search, const struct sockaddr_un *address)
+{
+	int fd = control_socket();
+
+	if (fd < 0)
+		return -1;
+	unlink(address->sun_path); /* left by a daemon that was killed */
+	if (bind(fd, (const struct sockaddr *)address, sizeof(*address)) == 0 &&
+	    listen(fd, SOMAXCONN) == 0 && ask(search, address))
+		return fd;
+	rm_close_fd(&fd);
+	return -1;
+}
+
+/* Runs the daemon, and waits until it has detached. */
+static void run_daemon(struct rm_search *search, int listen_fd)
+{
+	char *const argv[] = {"redmutexd", "--" PRIVATE_OPTION, NULL};
+	char *variables[2] = {NULL, NULL}, why[256];
+	int error, status = 0;
+	pid_t pid;
+
+	/* The daemon gets no variable but the one that it may need for its libraries. */
+	for (char **variable = environ; variable != NULL && *variable != NULL; variable++)
+		if (strncmp(*variable, "LD_LIBRARY_PATH=", strlen("LD_LIBRARY_PATH=")) == 0)
+			variables[0] = *variable;
+	error = rm_spawn_daemon(&(struct rm_spawn){argv, variables, listen_fd, -1}, &pid);
+	if (error != 0) {
+		rm_spawn_explain(error, "", why, sizeof(why));
+		fail(search, PRIVATE_FAILED, "cannot start a daemon for the URL: %s", why);
+		return;
+	}
+	/* The caller may reap all of its children by itself. The status then stays 0. */
+	while (waitpid(pid, &status, 0) < 0 && errno == EINTR)
+		continue;
+	if (WIFEXITED(status) && WEXITSTATUS(status) == EX_USAGE)
+		fail(search, PRIVATE_FAILED,
+		     "the installed redmutexd is too old for a URL" PROTO_TEXT_HINT
+		     "install release 0.6.0 or later");
+	search->has_started = true;
+}
+
+/* Starts a daemon at the first free number, or asks the one that another process has just started.
+ */
+static void start(struct rm_search *search)
+{
+	const struct sockaddr_un address = address_of(search, search->first_free);
+	const int lock_fd = private_directory_lock(address.sun_path);
+	int listen_fd = -1;
+
+	search->next = search->first_free + 1;
+	search->first_free = -1;
+	if (!ask(search, &address) && is_free(search, &address)) {
+		listen_fd = listen_and_ask(search, &address);
+		if (listen_fd < 0)
+			fail(search, PRIVATE_FAILED, "cannot create the socket %s: %s",
+			     address.sun_path, strerror(errno));
+	}
+	private_directory_unlock(lock_fd);
+	if (listen_fd >= 0) {
+		run_daemon(search, listen_fd);
+		close(listen_fd);
+	}
+}
+
+/* ---- the search ---- */
+
+static bool ask_job(struct rm_search *search)
+{
+	struct sockaddr_un address = {.sun_family = AF_UNIX};
+	const bool is_first = !search->has_asked_job;
+
+	search->has_asked_job = true;
+	return is_first && rm_private_of_job(address.sun_path) && ask(search, &address);
+}
+
+/* Sends the request to the next daemon, which may be a new one, or fails. */
+static void ask_next(struct rm_search *search)
+{
+	if (ask_job(search))
+		return;
+	if (search->prefix[0] == '\0' && !rm_private_prefix(&search->request, search->prefix)) {
+		fail(search, PRIVATE_FAILED,
+		     "cannot create a socket: neither /tmp nor /dev/shm is writable" PROTO_TEXT_HINT
+		     "mount a tmpfs on one of them, or set TMPDIR to a short, writable path");
+		return;
+	}
+	while (search->next < NUMBERS_TRIED || search->first_free < 0) {
+		const int number = search->next++;
+		const struct sockaddr_un address = address_of(search, number);
+
+		if (number == NUMBERS_MAX) {
+			fail(search, PRIVATE_FAILED,
+			     "too many daemons with different URLs of this server (limit %d)",
+			     NUMBERS_MAX);
+			return;
+		}
+		if (ask(search, &address) || !is_free(search, &address))
+			return;
+		if (search->first_free < 0)
+			search->first_free = number;
+	}
+	start(search);
+}
+
+const struct private_reply *rm_search_run(struct rm_search *search, bool block)
+{
+	while (search->reply.verdict == PRIVATE_OTHER) {
+		if (search->fd < 0)
+			ask_next(search);
+		else if (!read_reply(search, block) && !block)
+			return NULL;
+	}
+	return &search->reply;
+}
+
+/* Copies a variable with a path, and makes that absolute. */
+static void copy_path(const char *variable, char *out, size_t size)
+{
+	const char *path = secure_getenv(variable);
+	size_t len = 0;
+
+	if (path == NULL || path[0] == '\0')
+		return;
+	if (path[0] != '/' && getcwd(out, size - 1) != NULL) {
+		len = strlen(out);
+		out[len++] = '/';
+	}
+	snprintf(out + len, size - len, "%s", path);
+}
+
+/* Copies the end of REDMUTEX_HELD, which has the innermost locks. */
+static void copy_held(char *out, size_t size)
+{
+	const char *held = secure_getenv("REDMUTEX_HELD");
+	const size_t len = held != NULL ? strlen(held) : 0;
+
+	if (held != NULL)
+		snprintf(out, size, "%s", len < size ? held : held + len - (size - 1));
+}
+
+struct rm_search *rm_search_new(const char *url)
+{
+	struct rm_search *search = calloc(1, sizeof(*search));
+	struct private_target *target;
+
+	if (search == NULL)
+		return NULL;
+	search->fd = search->first_free = -1;
+	search->reply.verdict = PRIVATE_OTHER;
+	search->request.fate = rm_private_fate();
+	copy_held(search->request.held, sizeof(search->request.held));
+	target = &search->request.target;
+	strcpy(target->release, PACKAGE_VERSION);
+	copy_path("SSL_CERT_FILE", target->cert_file, sizeof(target->cert_file));
+	copy_path("SSL_CERT_DIR", target->cert_dir, sizeof(target->cert_dir));
+	if (strlen(url) < sizeof(target->url))
+		strcpy(target->url, url);
+	else
+		fail(search, PRIVATE_INVALID, "the URL is too long (limit %zu bytes)",
+		     sizeof(target->url) - 1);
+	return search;
+}
+
+void rm_search_free(struct rm_search *search)
+{
+	if (search == NULL)
+		return;
+	rm_close_fd(&search->fd);
+	explicit_bzero(search, sizeof(*search));
+	free(search);
+}

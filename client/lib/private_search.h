@@ -1,0 +1,30 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef REDMUTEX_LIB_PRIVATE_SEARCH_H
+#define REDMUTEX_LIB_PRIVATE_SEARCH_H
+/*
+ * The starter: finds the private daemon for a URL, or starts one. All clients use this code.
+ *
+ * The control sockets for one fate and server are numbered from 0. The search asks each daemon that
+ * listens on one, and starts a new daemon at the first free number if none serves the URL.
+ */
+#include <stdbool.h>
+
+#include "common/private_control.h"
+
+struct rm_search;
+
+/* Return: NULL: out of memory. */
+struct rm_search *rm_search_new(const char *url);
+/* Accepts NULL. */
+void rm_search_free(struct rm_search *search);
+
+/*
+ * rm_search_run - continue a search
+ * @block: wait for the daemons' replies
+ *
+ * Return: the final reply, which belongs to the search and is never PRIVATE_OTHER; NULL: call
+ * again.
+ */
+const struct private_reply *rm_search_run(struct rm_search *search, bool block);
+
+#endif

@@ -1,0 +1,176 @@
+/* SPDX-License-Identifier: MIT */
+#include "config.h"
+
+#include "client/lib/url.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "client/lib/error.h"
+#include "client/lib/private_search.h"
+#include "client/lib/system.h"
+#include "common/url_text.h"
+#include "proto/error_texts.h"
+
+enum {
+	ATTEMPTS = 8,	       /* a daemon may exit between its reply and the connection */
+	START_PAUSE_MS = 1000, /* after a daemon has failed to log in, before the next one tries */
+	QUIT_MS = 2000,
+};
+
+struct rm_url {
+	char *text;		  /* with absolute paths; may contain a password */
+	struct rm_search *search; /* NULL: none is under way */
+	char *warnings;		  /* NULL: none */
+
+	const struct redmutex *rm; /* not NULL: this is in open_in_init */
+	LIST_ENTRY(rm_url) entry;
+};
+
+/* The connections of the process with pid 1. */
+static LIST_HEAD(, rm_url) open_in_init;
+static pthread_mutex_t open_in_init_mutex = PTHREAD_MUTEX_INITIALIZER;
+
+/* ---- pid 1 ---- */
+
+void rm_url_quit_if_init(const struct redmutex *rm)
+{
+	static const char quit[] = "QUIT\n";
+	struct pollfd end = {.fd = rm->fd, .events = POLLRDHUP};
+	const int64_t until_us = rm_time_after(QUIT_MS);
+
+	if (rm->url == NULL || rm->fd < 0 || getpid() != 1 ||
+	    send(rm->fd, quit, strlen(quit), MSG_NOSIGNAL) < 0)
+		return;
+	while (poll(&end, 1, QUIT_MS) < 0 && redmutex_now_us() < until_us)
+		continue;
+}
+
+/* This runs after the program's own exit handlers, which may still need their locks. */
+__attribute__((destructor)) static void quit_at_exit(void)
+{
+	const struct rm_url *url;
+
+	if (LIST_EMPTY(&open_in_init) || getpid() != 1)
+		return;
+	pthread_mutex_lock(&open_in_init_mutex);
+	LIST_FOREACH (url, &open_in_init, entry)
+		rm_url_quit_if_init(url->rm);
+	pthread_mutex_unlock(&open_in_init_mutex);
+}
+
+bool rm_url_init(struct redmutex *rm, const char *url)
+{
+	rm->url = calloc(1, sizeof(*rm->url));
+	if (rm->url == NULL)
+		return false;
+	rm->url->text = url_make_absolute(url);
+	rm->path = calloc(1, PRIVATE_PATH_SIZE);
+	if (getpid() == 1) {
+		rm->url->rm = rm;
+		pthread_mutex_lock(&open_in_init_mutex);
+		LIST_INSERT_HEAD(&open_in_init, rm->url, entry);
+		pthread_mutex_unlock(&open_in_init_mutex);
+	}
+	return rm->url->text != NULL && rm->path != NULL;
+}
+
+void rm_url_deinit(struct redmutex *rm)
+{
+	struct rm_url *url = rm->url;
+
+	if (url == NULL)
+		return;
+	/* A forked child never uses the list, and another thread may have held its mutex. */
+	if (url->rm != NULL && getpid() == 1) {
+		pthread_mutex_lock(&open_in_init_mutex);
+		LIST_REMOVE(url, entry);
+		pthread_mutex_unlock(&open_in_init_mutex);
+	}
+	rm_search_free(url->search);
+	if (url->text != NULL)
+		explicit_bzero(url->text, strlen(url->text));
+	free(url->text);
+	free(url->warnings);
+	free(url);
+	rm->url = NULL;
+}
+
+/* ---- connecting ---- */
+
+static int use_reply(struct redmutex *rm, const struct private_reply *reply)
+{
+	if (reply->verdict == PRIVATE_INVALID) {
+		errno = EINVAL;
+		return rm_error_note(rm, REDMUTEX_EINVAL, "%s", reply->text);
+	}
+	if (reply->verdict != PRIVATE_READY) {
+		rm->start_us = rm_time_after(START_PAUSE_MS);
+		errno = ECONNREFUSED;
+		return rm_error_note(rm, REDMUTEX_ECONNECT, "%s", reply->text);
+	}
+	if (reply->warnings[0] != '\0' && rm->url->warnings == NULL)
+		rm->url->warnings = strdup(reply->warnings);
+	snprintf(rm->path, PRIVATE_PATH_SIZE, "%.*s", PRIVATE_PATH_SIZE - 1, reply->text);
+	rm->fd = rm_open_socket(rm->path, strlen(rm->path));
+	return rm->fd < 0 ? rm_connect_failed(rm) : 0;
+}
+
+static int not_started(const struct redmutex *rm)
+{
+	errno = ECONNREFUSED;
+	return rm_error_note(rm, REDMUTEX_ECONNECT, "the daemon for the URL has not started yet");
+}
+
+int rm_url_connect(struct redmutex *rm, bool block)
+{
+	struct rm_url *url = rm->url;
+	bool has_exited = true;
+	int error = 0;
+
+	if (url->text[0] == '\0') {
+		errno = EINVAL;
+		return rm_error_note(rm, REDMUTEX_EINVAL,
+				     "the URL is empty" PROTO_TEXT_HINT
+				     "check for an unset variable, or unset REDMUTEX_URL");
+	}
+	/* Requests that wait for a reconnect must not flood the server with logins. */
+	if (rm->client != 0 && rm->pause_ms != 0 && redmutex_now_us() < rm->start_us)
+		return not_started(rm);
+	for (int i = 0; i < ATTEMPTS && has_exited; i++) {
+		const struct private_reply *reply;
+		int saved;
+
+		if (url->search == NULL && (url->search = rm_search_new(url->text)) == NULL)
+			return rm_error(rm, REDMUTEX_ENOMEM);
+		reply = rm_search_run(url->search, block);
+		if (reply == NULL)
+			return not_started(rm);
+		error = use_reply(rm, reply);
+		saved = errno;
+		has_exited = reply->verdict == PRIVATE_READY && error == REDMUTEX_ECONNECT;
+		rm_search_free(url->search);
+		url->search = NULL;
+		errno = saved;
+	}
+	return error;
+}
+
+bool rm_url_is_starting(const struct redmutex *rm)
+{
+	return rm->url != NULL && rm->url->search != NULL;
+}
+
+char *rm_url_take_warnings(struct redmutex *rm)
+{
+	char *warnings = rm->url != NULL ? rm->url->warnings : NULL;
+
+	if (warnings != NULL)
+		rm->url->warnings = NULL;
+	return warnings;
+}

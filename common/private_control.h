@@ -1,0 +1,68 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef REDMUTEX_COMMON_PRIVATE_CONTROL_H
+#define REDMUTEX_COMMON_PRIVATE_CONTROL_H
+/*
+ * The control socket of a private daemon, which serves one URL.
+ *
+ * A starter connects, sends one request, and gets one reply: the path of the socket for clients, or
+ * why this daemon does not serve it. So URLs are compared in memory, and a password never appears
+ * in a name, an argument or the environment.
+ *
+ * To start a daemon, the starter binds a control socket, sends its request to it, and runs
+ * `redmutexd --private` with that socket as standard input. The first request configures the
+ * daemon.
+ *
+ * A running program may start a redmutexd that was upgraded since, so the structs must not change.
+ */
+#include <stdint.h>
+
+#define PRIVATE_OPTION "private"
+/* The socket for clients is named CONTROL.RANDOM.sock, so that no path ever leads to another URL.
+ */
+#define PRIVATE_SOCKET_SUFFIX ".sock"
+
+enum {
+	PRIVATE_LOGIN_MS = 4000, /* how long a new daemon tries to reach its server */
+	PRIVATE_PATH_SIZE = 108, /* of sockaddr_un.sun_path */
+	PRIVATE_RANDOM_LEN = 12,
+};
+
+/* What a daemon serves. Unused bytes are 0. */
+struct private_target {
+	char release[32];
+	char url[8192];
+	char cert_file[4096], cert_dir[4096]; /* SSL_CERT_FILE and SSL_CERT_DIR; empty: not set */
+};
+
+struct private_request {
+	uint64_t fate; /* a hash of the starter's cgroup and namespaces */
+	struct private_target target;
+	char held[1024]; /* the end of REDMUTEX_HELD: a daemon serves its jobs, whatever their fate
+			  */
+};
+
+enum private_verdict {
+	PRIVATE_READY,
+	PRIVATE_OTHER,	 /* ask another daemon */
+	PRIVATE_INVALID, /* the URL has an error */
+	PRIVATE_FAILED,	 /* the daemon could not log in, and exits */
+};
+
+struct private_reply {
+	uint32_t verdict;
+	char text[1000];     /* READY: the socket for clients; INVALID, FAILED: the reason */
+	char warnings[2048]; /* lines, only for the starter of this daemon */
+};
+
+/*
+ * private_directory_lock - keep other processes from creating or removing sockets in a directory
+ * @path: of any socket in it
+ *
+ * Gives up after a second, since the holder may be stopped. A race then costs a second daemon.
+ * Return: a descriptor for private_directory_unlock(); -1: not locked.
+ */
+int private_directory_lock(const char *path);
+/* Accepts -1, and leaves errno unchanged. */
+void private_directory_unlock(int fd);
+
+#endif

@@ -1,0 +1,206 @@
+/* SPDX-License-Identifier: MIT */
+/* The configuration of a private daemon: turns the parameters of a URL into sections and keys. */
+#include "config.h"
+
+#include "conf/conf_load.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+
+#include "proto/name.h"
+
+#include "store/url.h"
+#include "util/alloc.h"
+
+#define SLOTS_OF "slots." /* and a name or pattern */
+#define SPACES " \t\r\n"
+
+/* The keys that a URL may set, and their defaults where these differ from a file's. */
+static const struct {
+	const char *key, *default_text;
+} url_keys[] = {
+	{"key", "red_mutex_lock:{name}"},
+	{"host_timeout_seconds", "60"},
+	{"announce", "yes"},
+	{"expiration_in_seconds", NULL},
+	{"fence", NULL},
+	{"slots", NULL},
+	{"connect_timeout_ms", NULL},
+	{"command_timeout_ms", NULL},
+	{"wait_replicas", NULL},
+	{"password_file", NULL},
+	{"sentinel_username", NULL},
+	{"sentinel_password_file", NULL},
+};
+
+/* A parameter that is meant for the daemon, decoded. The others belong to the store. */
+struct parameter {
+	char *name, *value;
+};
+
+struct url_reader {
+	struct conf_load *load;
+	struct parameter *parameters;
+	size_t n_parameters;
+};
+
+static const char *find_value(const struct url_reader *r, const char *name)
+{
+	for (size_t i = 0; i < r->n_parameters; i++)
+		if (strcmp(r->parameters[i].name, name) == 0)
+			return r->parameters[i].value;
+	return NULL;
+}
+
+static bool is_for_one_lock(const char *name)
+{
+	return strncmp(name, SLOTS_OF, strlen(SLOTS_OF)) == 0;
+}
+
+static bool is_for_daemon(const char *name)
+{
+	for (size_t i = 0; i < sizeof(url_keys) / sizeof(*url_keys); i++)
+		if (strcmp(name, url_keys[i].key) == 0)
+			return true;
+	return is_for_one_lock(name);
+}
+
+/* Return: to be freed; NULL: the encoding is invalid. */
+static char *decode(const char *text, size_t len)
+{
+	char *decoded = xcalloc(len + 1, 1);
+
+	if (percent_decode((struct span){text, len}, decoded, len + 1) >= 0)
+		return decoded;
+	free(decoded);
+	return NULL;
+}
+
+/* The URLs of a list may repeat a parameter, since it applies to all of them. */
+static void add_parameter(struct url_reader *r, const char *name, const char *value)
+{
+	const char *before = find_value(r, name);
+
+	if (!value) {
+		conf_error(r->load, r->load->now,
+			   "%s: invalid percent-encoding; use %%25 for a literal percent sign",
+			   name);
+	} else if (!before) {
+		r->parameters =
+			xrealloc(r->parameters, r->n_parameters + 1, sizeof(*r->parameters));
+		r->parameters[r->n_parameters++] =
+			(struct parameter){xstrdup(name), xstrdup(value)};
+	} else if (strcmp(before, value) != 0) {
+		conf_error(r->load, r->load->now, "%s: specified twice, with different values",
+			   name);
+	}
+}
+
+/* Takes NAME=VALUE if it is meant for the daemon. Return: false: it stays in the URL. */
+static bool take_parameter(struct url_reader *r, const char *text)
+{
+	const size_t name_len = strcspn(text, "=");
+	const char *encoded = text + name_len + (text[name_len] == '=');
+	char *name = decode(text, name_len), *value;
+	const bool is_taken = name && is_for_daemon(name);
+
+	if (is_taken) {
+		value = decode(encoded, strlen(encoded));
+		add_parameter(r, strcmp(name, SLOTS_OF "*") == 0 ? "slots" : name, value);
+		free(value);
+	}
+	free(name);
+	return is_taken;
+}
+
+/* Copies one URL without the daemon's parameters, and changes @url. Return: the end of the copy. */
+static char *copy_url(struct url_reader *r, char *url, char *out)
+{
+	const size_t len = url_query_offset(url);
+	char *rest = url[len] == '?' ? url + len + 1 : NULL;
+	char mark = '?';
+
+	out = mempcpy(out, url, rest ? len : strlen(url));
+	while (rest) {
+		const char *parameter = strsep(&rest, "&");
+
+		if (!*parameter || take_parameter(r, parameter))
+			continue;
+		*out++ = mark;
+		out = stpcpy(out, parameter);
+		mark = '&';
+	}
+	return out;
+}
+
+/* Collects the daemon's parameters. Return: the URLs without them, for secret_free(). */
+static char *split_urls(struct url_reader *r, const char *urls)
+{
+	char *words = xstrdup(urls), *copy = xcalloc(strlen(urls) + 1, 1), *out = copy, *rest;
+
+	for (char *url = strtok_r(words, SPACES, &rest); url; url = strtok_r(NULL, SPACES, &rest)) {
+		if (out > copy)
+			*out++ = ' ';
+		out = copy_url(r, url, out);
+	}
+	explicit_bzero(words, strlen(urls));
+	free(words);
+	return copy;
+}
+
+static void add_sections(const struct url_reader *r, const char *urls)
+{
+	struct conf_load *load = r->load;
+
+	conf_on_section(load, "redmutexd");
+	conf_on_entry(load, "history", "no");
+	conf_on_section(load, "defaults");
+	conf_on_entry(load, "url", urls);
+	for (size_t i = 0; i < sizeof(url_keys) / sizeof(*url_keys); i++) {
+		const char *value = find_value(r, url_keys[i].key);
+
+		if (value || url_keys[i].default_text)
+			conf_on_entry(load, url_keys[i].key,
+				      value ? value : url_keys[i].default_text);
+	}
+	conf_on_section(load, "mutex *");
+	for (size_t i = 0; i < r->n_parameters; i++) {
+		if (!is_for_one_lock(r->parameters[i].name))
+			continue;
+		conf_on_section(load, "mutex slots");
+		conf_on_entry(load, "name", r->parameters[i].name + strlen(SLOTS_OF));
+		conf_on_entry(load, "slots", r->parameters[i].value);
+	}
+	conf_on_section(load, NULL);
+}
+
+static void refuse_local(struct conf_load *load)
+{
+	const char *url = load->defaults->mutex.store.url;
+
+	if (url && strcasecmp(url, "local:") == 0)
+		conf_error(load, load->now,
+			   "'local:' cannot be used, since each daemon would have its own locks; "
+			   "hint: "
+			   "for locks on one machine, use --user or REDMUTEX_SOCKET=user");
+}
+
+void conf_read_url(struct conf_load *load, const char *url)
+{
+	struct url_reader r = {.load = load};
+	struct conf *conf = load->conf;
+	char *urls;
+
+	conf->files = xcalloc(1, sizeof(*conf->files));
+	conf->files[conf->n_files++] = xstrdup(conf->path);
+	urls = split_urls(&r, url);
+	add_sections(&r, urls);
+	refuse_local(load);
+	secret_free(urls);
+	for (size_t i = 0; i < r.n_parameters; i++) {
+		free(r.parameters[i].name);
+		free(r.parameters[i].value);
+	}
+	free(r.parameters);
+}

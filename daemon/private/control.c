@@ -1,0 +1,198 @@
+/* SPDX-License-Identifier: MIT */
+#include "config.h"
+
+#include "private/control.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "common/user_socket.h"
+#include "core/view.h"
+#include "serve/scheduler.h"
+#include "serve/state.h"
+#include "util/alloc.h"
+#include "util/log.h"
+
+/* A connection whose request has not come yet, or waits for control_decide(). */
+struct starter {
+	struct control *control;
+	LIST_ENTRY(starter) entry;
+	int fd;
+	struct event event;
+	bool is_waiting;
+};
+
+/* Return: the next connection of this daemon's user; -1 with errno set. */
+static int accept_own(int listen_fd)
+{
+	const int fd = accept4(listen_fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
+	struct peer peer;
+
+	if (fd < 0 || (peer_init(&peer, fd) == 0 && user_socket_is_own(peer.uid)))
+		return fd;
+	close(fd);
+	errno = EPERM;
+	return -1;
+}
+
+static bool receive_request(int fd, struct private_request *request)
+{
+	struct private_target *target = &request->target;
+
+	if (recv(fd, request, sizeof(*request), MSG_TRUNC) != sizeof(*request))
+		return false;
+	return !target->url[sizeof(target->url) - 1] &&
+	       !target->cert_file[sizeof(target->cert_file) - 1] &&
+	       !target->cert_dir[sizeof(target->cert_dir) - 1] &&
+	       !request->held[sizeof(request->held) - 1];
+}
+
+static void send_reply(int fd, const struct private_reply *reply)
+{
+	if (send(fd, reply, sizeof(*reply), MSG_NOSIGNAL) < 0)
+		log_debug("a starter has gone before its reply: %s", strerror(errno));
+}
+
+/* A starter that has got no reply asks another daemon. */
+static void starter_free(struct starter *starter)
+{
+	LIST_REMOVE(starter, entry);
+	event_del(&starter->event);
+	close(starter->fd);
+	free(starter);
+}
+
+static void starter_answer(struct starter *starter)
+{
+	starter->control->n_served++;
+	send_reply(starter->fd, &starter->control->reply);
+	starter_free(starter);
+}
+
+/* True if @held has the token of a job that this daemon serves. */
+static bool is_in_job(struct server *server, const char *held)
+{
+	struct table_cursor cursor;
+	const struct mutex *mutex;
+	bool is_inside = false;
+
+	table_cursor_open(server->table, &cursor);
+	while (*held && !is_inside && (mutex = table_cursor_next(&cursor)))
+		for (const struct lock *lock = mutex_lock(mutex); lock && !is_inside;
+		     lock = mutex_next_lock(mutex, lock))
+			is_inside = lock->job && strstr(held, lock->token);
+	table_cursor_close(&cursor);
+	return is_inside;
+}
+
+static bool serves(const struct control *control, const struct private_request *request)
+{
+	if (memcmp(&request->target, &control->first.target, sizeof(request->target)) != 0)
+		return false;
+	if (request->fate != control->first.fate && !is_in_job(control->server, request->held))
+		return false;
+	return socket_files_exist(&control->files);
+}
+
+static void starter_cb(evutil_socket_t fd, short what, void *arg)
+{
+	struct starter *starter = arg;
+	const struct control *control = starter->control;
+	struct private_request request;
+
+	server_tick(control->server);
+	starter->is_waiting =
+		(what & EV_READ) && receive_request(fd, &request) && serves(control, &request);
+	explicit_bzero(&request, sizeof(request));
+	if (!starter->is_waiting)
+		starter_free(starter);
+	else if (control->reply.verdict != PRIVATE_OTHER)
+		starter_answer(starter);
+}
+
+static void accept_cb(evutil_socket_t listen_fd, short what, void *arg)
+{
+	const struct timeval patience = {.tv_sec = 10};
+	struct control *control = arg;
+	struct starter *starter;
+	int fd;
+
+	(void)what;
+	server_tick(control->server);
+	fd = accept_own(listen_fd);
+	if (fd < 0 && (errno == EMFILE || errno == ENFILE)) {
+		/* This daemon is full. Its clients stay, and further ones get a new daemon. */
+		control_close(control);
+	} else if (fd >= 0) {
+		starter = xcalloc(1, sizeof(*starter));
+		starter->control = control;
+		starter->fd = fd;
+		LIST_INSERT_HEAD(&control->starters, starter, entry);
+		event_assign(&starter->event, control->server->base, fd, EV_READ, starter_cb,
+			     starter);
+		event_add(&starter->event, &patience);
+	}
+}
+
+bool control_init(struct control *control, int fd)
+{
+	control->fd = fd;
+	control->first_fd = -1;
+	control->reply.verdict = PRIVATE_OTHER;
+	return socket_files_init(&control->files, fd);
+}
+
+bool control_read_first(struct control *control)
+{
+	control->first_fd = accept_own(control->fd);
+	return control->first_fd >= 0 && receive_request(control->first_fd, &control->first);
+}
+
+void control_start(struct control *control, struct server *server)
+{
+	control->server = server;
+	event_assign(&control->event, server->base, control->fd, EV_READ | EV_PERSIST, accept_cb,
+		     control);
+	event_add(&control->event, NULL);
+}
+
+void control_decide(struct control *control, enum private_verdict verdict, const char *text,
+		    const char *warnings)
+{
+	struct private_reply first;
+	struct starter *starter, *next;
+
+	control->reply.verdict = verdict;
+	snprintf(control->reply.text, sizeof(control->reply.text), "%s", text);
+	first = control->reply;
+	snprintf(first.warnings, sizeof(first.warnings), "%s", warnings);
+	send_reply(control->first_fd, &first);
+	close(control->first_fd);
+	control->first_fd = -1;
+	for (starter = LIST_FIRST(&control->starters); starter; starter = next) {
+		next = LIST_NEXT(starter, entry);
+		if (starter->is_waiting)
+			starter_answer(starter);
+	}
+}
+
+void control_close(struct control *control)
+{
+	struct starter *starter, *next;
+
+	if (control->fd < 0)
+		return;
+	socket_files_remove(&control->files);
+	if (control->server)
+		event_del(&control->event);
+	close(control->fd);
+	control->fd = -1;
+	for (starter = LIST_FIRST(&control->starters); starter; starter = next) {
+		next = LIST_NEXT(starter, entry);
+		starter_free(starter);
+	}
+}

@@ -1,0 +1,42 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef REDMUTEXD_PRIVATE_CONTROL_H
+#define REDMUTEXD_PRIVATE_CONTROL_H
+/* The daemon's end of the control socket: answers starters. See common/private_control.h. */
+#include <event2/event_struct.h>
+#include <sys/queue.h>
+
+#include "private/socket_files.h"
+
+struct server;
+
+struct control {
+	int fd;
+	struct socket_files files;
+	struct private_request first; /* says what this daemon serves, and for whom */
+	int first_fd;		      /* the connection that sent it; -1: it was answered */
+	/* The reply to requests like the first. PRIVATE_OTHER: not known yet, so they wait. */
+	struct private_reply reply;
+	uint64_t n_served; /* starters that have got PRIVATE_READY */
+
+	struct server *server; /* NULL: control_start() was not called */
+	struct event event;
+	LIST_HEAD(, starter) starters;
+};
+
+/* Takes over the listening socket. Return: false: @fd is not one. */
+bool control_init(struct control *control, int fd);
+/* Reads the request that the starter has sent in advance. Return: false: there is none. */
+bool control_read_first(struct control *control);
+/* Begins to accept further starters. */
+void control_start(struct control *control, struct server *server);
+/*
+ * control_decide - answer the first request, and all like it from now on
+ * @text: as in struct private_reply
+ * @warnings: for the first starter only
+ */
+void control_decide(struct control *control, enum private_verdict verdict, const char *text,
+		    const char *warnings);
+/* Removes the socket files, and sends remaining starters elsewhere. May be called again. */
+void control_close(struct control *control);
+
+#endif

@@ -1,0 +1,35 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef REDMUTEXD_PRIVATE_FIRST_LOGIN_H
+#define REDMUTEXD_PRIVATE_FIRST_LOGIN_H
+/*
+ * Finds out whether the store of a new private daemon works. A mistake in a URL then fails the
+ * first call, instead of looking like an outage, which waiters would sit out.
+ */
+#include <event2/event_struct.h>
+
+#include "core/store.h"
+
+struct server;
+
+struct first_login {
+	/* Called once, from the event loop. @failure: the reason; NULL: the store works */
+	void (*done)(struct first_login *login, const char *failure);
+
+	/* Private. */
+	struct server *server;
+	struct store *store;
+	struct store_key key;
+	struct store_op op;
+	struct event retry, deadline;
+	bool is_over;
+	char failure[900]; /* of the last attempt */
+};
+
+/* @login: its `done` is set; must outlive the server */
+void first_login_start(struct first_login *login, struct server *server);
+/* To be called before the server is freed, which may answer a command. done() is not called. */
+void first_login_stop(struct first_login *login);
+/* To be called after the server is freed. */
+void first_login_deinit(struct first_login *login);
+
+#endif

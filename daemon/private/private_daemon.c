@@ -1,0 +1,266 @@
+/* SPDX-License-Identifier: MIT */
+#include "config.h"
+
+#include "private/private_daemon.h"
+
+#include <errno.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/resource.h>
+#include <sys/signalfd.h>
+#include <sysexits.h>
+#include <unistd.h>
+
+#include "core/view.h"
+#include "private/control.h"
+#include "private/first_login.h"
+#include "process/background.h"
+#include "process/clock.h"
+#include "process/random.h"
+#include "process/signals.h"
+#include "serve/state.h"
+#include "server.h"
+#include "store/open.h"
+#include "util/alloc.h"
+#include "util/log.h"
+
+enum { IDLE_S = 10 };
+
+struct private_daemon {
+	struct control control;
+	struct first_login login;
+	struct server *server;
+	struct event signal_event, exit_timer;
+	uint64_t n_visits;   /* clients and starters so far, as of the start of exit_timer */
+	bool is_terminating; /* a signal has asked the daemon to exit */
+};
+
+/* ------------------------------------------------------------------ the end */
+
+/* True if a lock is held, or a position is kept. A cooldown is in the store, and needs no daemon.
+ */
+static bool has_locks(struct server *server)
+{
+	struct table_cursor cursor;
+	const struct mutex *mutex;
+	bool has_any = false;
+
+	table_cursor_open(server->table, &cursor);
+	while (!has_any && (mutex = table_cursor_next(&cursor)))
+		has_any = mutex_state(mutex) != MUTEX_FREE || mutex_n_waiters(mutex) > 0;
+	table_cursor_close(&cursor);
+	return has_any;
+}
+
+static bool is_needed(const struct private_daemon *daemon)
+{
+	struct server *server = daemon->server;
+	const bool is_logging_in = daemon->control.reply.verdict == PRIVATE_OTHER;
+
+	if (server->n_sessions > 0 || server->owners || is_logging_in)
+		return true;
+	/* Detached locks stay in the store. Only EXTEND needs their daemon. */
+	return !daemon->is_terminating && has_locks(server);
+}
+
+static void stop(struct private_daemon *daemon)
+{
+	control_close(&daemon->control);
+	server_stop(daemon->server);
+}
+
+static void exit_cb(evutil_socket_t fd, short what, void *arg)
+{
+	struct private_daemon *daemon = arg;
+
+	(void)fd;
+	(void)what;
+	server_tick(daemon->server);
+	if (!is_needed(daemon))
+		stop(daemon);
+}
+
+/* server_env.on_no_clients */
+static void plan_exit(void *arg)
+{
+	struct private_daemon *daemon = arg;
+	const uint64_t n_visits = server_n_accepted(daemon->server) + daemon->control.n_served;
+	const struct timeval delay = {.tv_sec = daemon->is_terminating ? 0 : IDLE_S};
+
+	if (daemon->server->phase != SERVER_RUNNING || is_needed(daemon)) {
+		evtimer_del(&daemon->exit_timer);
+	} else if (daemon->is_terminating || n_visits != daemon->n_visits ||
+		   !evtimer_pending(&daemon->exit_timer, NULL)) {
+		daemon->n_visits = n_visits;
+		evtimer_add(&daemon->exit_timer, &delay);
+	}
+}
+
+static void signal_cb(evutil_socket_t fd, short what, void *arg)
+{
+	struct private_daemon *daemon = arg;
+	struct signalfd_siginfo info;
+
+	(void)what;
+	if (read(fd, &info, sizeof(info)) == sizeof(info))
+		daemon->is_terminating = true;
+}
+
+/* Return: a signalfd; -1 with errno set. SIGUSR1 and SIGUSR2 stay blocked, and have no effect. */
+static int open_signals(void)
+{
+	sigset_t set;
+
+	sigemptyset(&set);
+	sigaddset(&set, SIGHUP);
+	sigaddset(&set, SIGINT);
+	sigaddset(&set, SIGTERM);
+	return signalfd(-1, &set, SFD_NONBLOCK | SFD_CLOEXEC);
+}
+
+/* ------------------------------------------------------------------ the start */
+
+struct warnings {
+	char lines[sizeof(((struct private_reply *)0)->warnings)];
+};
+
+static void add_warning(struct warnings *warnings, const char *text)
+{
+	const size_t len = strlen(warnings->lines);
+
+	snprintf(warnings->lines + len, sizeof(warnings->lines) - len, "%s\n", text);
+}
+
+static void logged_in(struct first_login *login, const char *failure)
+{
+	struct private_daemon *daemon = container_of(login, struct private_daemon, login);
+	struct control *control = &daemon->control;
+	const struct conf *conf = daemon->server->conf;
+	struct warnings warnings = {""};
+
+	if (failure) {
+		control_decide(control, PRIVATE_FAILED, failure, "");
+		stop(daemon);
+		return;
+	}
+	for (size_t i = 0; i < conf->n_warnings; i++)
+		add_warning(&warnings, conf->warnings[i].text);
+	control_decide(control, PRIVATE_READY, control->files.clients, warnings.lines);
+}
+
+/* Answers the starter with the first error of the URL. @arg: the control socket */
+static void report_invalid(void *arg, const char *file, int line, const char *text)
+{
+	struct control *control = arg;
+	char *message;
+
+	(void)file;
+	(void)line;
+	if (control->first_fd < 0 || strncmp(text, CONF_WARNING, strlen(CONF_WARNING)) == 0)
+		return;
+	if (strncmp(text, "url: ", strlen("url: ")) == 0)
+		text += strlen("url: ");
+	message = xasprintf("invalid URL: %s", text);
+	control_decide(control, PRIVATE_INVALID, message, "");
+	free(message);
+}
+
+static void report_no_socket(struct control *control, int error)
+{
+	char *message = xasprintf("cannot create a socket beside %s: %s", control->files.control,
+				  strerror(error));
+
+	control_decide(control, PRIVATE_FAILED, message, "");
+	free(message);
+}
+
+/* @conf, @listen_fd, @signal_fd: taken over */
+static void serve(struct private_daemon *daemon, struct conf *conf, int listen_fd, int signal_fd)
+{
+	const struct server_env env = {
+		.clock = boot_clock(),
+		.entropy = fresh_entropy(),
+		.open_store = store_open,
+		.listen_fd = listen_fd,
+		.is_private = true,
+		.is_for_url = true,
+		.user_fd = -1,
+		.on_no_clients = plan_exit,
+		.arg = daemon,
+	};
+	struct event_base *base = server_base_new();
+
+	conf_set_socket(conf, daemon->control.files.clients, "");
+	daemon->server = server_new(&env, base, conf);
+	evtimer_assign(&daemon->exit_timer, base, exit_cb, daemon);
+	event_assign(&daemon->signal_event, base, signal_fd, EV_READ | EV_PERSIST, signal_cb,
+		     daemon);
+	event_add(&daemon->signal_event, NULL);
+	control_start(&daemon->control, daemon->server);
+	daemon->login.done = logged_in;
+	first_login_start(&daemon->login, daemon->server);
+	if (server_listen(daemon->server) == 0)
+		server_run(daemon->server);
+
+	control_close(&daemon->control);
+	first_login_stop(&daemon->login);
+	server_free(daemon->server);
+	first_login_deinit(&daemon->login);
+	event_del(&daemon->signal_event);
+	close(signal_fd);
+	evtimer_del(&daemon->exit_timer);
+	event_base_free(base);
+	libevent_global_shutdown();
+}
+
+/* Return: the exit status */
+static int configure_and_serve(struct private_daemon *daemon, int signal_fd)
+{
+	struct control *control = &daemon->control;
+	const struct private_target *target = &control->first.target;
+	struct conf *conf;
+	int listen_fd;
+
+	if (target->cert_file[0])
+		setenv("SSL_CERT_FILE", target->cert_file, 1);
+	if (target->cert_dir[0])
+		setenv("SSL_CERT_DIR", target->cert_dir, 1);
+	conf = conf_load_url(target->url, report_invalid, control);
+	if (!conf)
+		return EX_CONFIG;
+	socket_files_sweep(&control->files);
+	listen_fd = socket_files_listen(&control->files, fresh_entropy());
+	if (listen_fd < 0) {
+		report_no_socket(control, -listen_fd);
+		conf_free(conf);
+		return EX_OSERR;
+	}
+	serve(daemon, conf, listen_fd, signal_fd);
+	return control->reply.verdict == PRIVATE_READY ? EXIT_SUCCESS : EX_UNAVAILABLE;
+}
+
+int private_daemon_run(void)
+{
+	static struct private_daemon daemon;
+	int signal_fd, status = EX_OSERR;
+
+	signals_block();
+	if (!control_init(&daemon.control, STDIN_FILENO)) {
+		fputs("redmutexd: --" PRIVATE_OPTION
+		      " is for clients, which start it by themselves\n"
+		      "hint: set REDMUTEX_URL, and use redmutex or a library\n",
+		      stderr);
+		return EX_NOINPUT;
+	}
+	background_detach();
+	setrlimit(RLIMIT_CORE, &(struct rlimit){0}); /* a core file would contain the password */
+	log_set_level(LOG_LEVEL_WARNING);
+	log_serve();
+	signal_fd = open_signals();
+	if (signal_fd >= 0 && control_read_first(&daemon.control))
+		status = configure_and_serve(&daemon, signal_fd);
+	control_close(&daemon.control);
+	return status;
+}

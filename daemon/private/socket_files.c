@@ -1,0 +1,115 @@
+/* SPDX-License-Identifier: MIT */
+#include "config.h"
+
+#include "private/socket_files.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <libgen.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#include "serve/socket_path.h"
+
+bool socket_files_init(struct socket_files *files, int control_fd)
+{
+	struct sockaddr_un address = {0};
+	socklen_t size = sizeof(address) - 1;
+	struct stat st;
+
+	*files = (struct socket_files){0};
+	if (getsockname(control_fd, (struct sockaddr *)&address, &size) < 0 ||
+	    address.sun_family != AF_UNIX || address.sun_path[0] != '/')
+		return false;
+	memcpy(files->control, address.sun_path, sizeof(files->control));
+	if (lstat(files->control, &st) == 0)
+		files->control_inode = st.st_ino;
+	return true;
+}
+
+int socket_files_listen(struct socket_files *files, struct entropy *entropy)
+{
+	unsigned char bytes[PRIVATE_RANDOM_LEN / 2];
+	char random[PRIVATE_RANDOM_LEN + 1], path[PRIVATE_PATH_SIZE];
+	int fd, error;
+
+	entropy->fill(entropy, bytes, sizeof(bytes));
+	for (size_t i = 0; i < sizeof(bytes); i++)
+		snprintf(random + 2 * i, 3, "%02x", bytes[i]);
+	if (snprintf(path, sizeof(path), "%s.%s" PRIVATE_SOCKET_SUFFIX, files->control, random) >=
+	    PRIVATE_PATH_SIZE)
+		return -ENAMETOOLONG;
+	fd = socket_path_bind(path);
+	if (fd < 0)
+		return fd;
+	strcpy(files->clients, path);
+	if (listen(fd, SOMAXCONN) == 0)
+		return fd;
+	error = errno;
+	close(fd);
+	return -error;
+}
+
+bool socket_files_exist(const struct socket_files *files)
+{
+	return access(files->clients, F_OK) == 0;
+}
+
+/* A socket that is in use has another type than the probe, so its daemon does not even wake up. */
+static bool is_stale(int probe_fd, const struct sockaddr_un *address)
+{
+	struct stat st;
+
+	return lstat(address->sun_path, &st) == 0 && S_ISSOCK(st.st_mode) &&
+	       connect(probe_fd, (const struct sockaddr *)address, sizeof(*address)) < 0 &&
+	       errno == ECONNREFUSED;
+}
+
+static void remove_stale(const char *directory, int probe_fd)
+{
+	struct sockaddr_un address = {.sun_family = AF_UNIX};
+	const struct dirent *entry;
+	DIR *dir = opendir(directory);
+
+	if (!dir)
+		return;
+	while ((entry = readdir(dir))) {
+		const int len = snprintf(address.sun_path, sizeof(address.sun_path), "%s/%s",
+					 directory, entry->d_name);
+
+		if (len < PRIVATE_PATH_SIZE && is_stale(probe_fd, &address))
+			unlink(address.sun_path);
+	}
+	closedir(dir);
+}
+
+void socket_files_sweep(const struct socket_files *files)
+{
+	const int lock_fd = private_directory_lock(files->control);
+	const int probe_fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+	char path[PRIVATE_PATH_SIZE];
+
+	strcpy(path, files->control);
+	if (lock_fd >= 0 && probe_fd >= 0)
+		remove_stale(dirname(path), probe_fd);
+	if (probe_fd >= 0)
+		close(probe_fd);
+	private_directory_unlock(lock_fd);
+}
+
+void socket_files_remove(struct socket_files *files)
+{
+	struct stat st;
+
+	/* After a cleanup of /tmp, the name may belong to a newer daemon. */
+	if (files->control[0] && lstat(files->control, &st) == 0 &&
+	    st.st_ino == files->control_inode)
+		unlink(files->control);
+	if (files->clients[0])
+		unlink(files->clients);
+	files->control[0] = files->clients[0] = '\0';
+}

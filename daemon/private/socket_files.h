@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef REDMUTEXD_PRIVATE_SOCKET_FILES_H
+#define REDMUTEXD_PRIVATE_SOCKET_FILES_H
+/* The two socket files of a private daemon, which are all that it writes. */
+#include <stdbool.h>
+#include <sys/types.h>
+
+#include "common/private_control.h"
+#include "core/clock.h"
+
+struct socket_files {
+	char control[PRIVATE_PATH_SIZE]; /* empty: removed */
+	ino_t control_inode;
+	char clients[PRIVATE_PATH_SIZE]; /* empty: not created, or removed */
+};
+
+/* Return: false: @control_fd is not a control socket. */
+bool socket_files_init(struct socket_files *files, int control_fd);
+/* Creates the socket for clients. Return: the listening socket, or a negative errno. */
+int socket_files_listen(struct socket_files *files, struct entropy *entropy);
+/* False once something has removed the socket for clients, as a cleanup of /tmp may. */
+bool socket_files_exist(const struct socket_files *files);
+/* Removes the sockets that killed daemons have left in the same directory. */
+void socket_files_sweep(const struct socket_files *files);
+/* Removes both files. May be called again. */
+void socket_files_remove(struct socket_files *files);
+
+#endif
