@@ -19,7 +19,9 @@ jobs:
       options: --privileged
     timeout-minutes: 45
     steps:
-      - run: apt-get update && apt-get install -y --no-install-recommends git ca-certificates xz-utils python3-venv
+      - run: >-
+          apt-get update && apt-get install -y --no-install-recommends
+          git ca-certificates xz-utils python3-venv qemu-user
       - uses: actions/checkout@v4
       - name: Check that the tag matches the version
         run: grep -Fx "__version__ = \"${GITHUB_REF_NAME#v}\"" client/python/redmutex/_version.py

@@ -125,6 +125,18 @@ class Packages(unittest.TestCase):
                     with open(f"{target}/bin/redmutex", "rb") as program:
                         self.assertEqual(program.read(20)[18], number)
 
+    def test_the_program_of_the_aarch64_wheel_takes_a_lock_under_qemu(self):
+        qemu, wheels = shutil.which("qemu-aarch64"), glob.glob(f"{WHEELS}/*aarch64.whl")
+        if not qemu or not wheels:
+            self.skipTest("this needs qemu-aarch64 and a wheel for aarch64")
+        run([*PIP_INSTALL, "--only-binary=:all:", "--platform=manylinux2014_aarch64", "-t", "emulated", "redmutex"])
+        program = [qemu, f"{WORK}/emulated/bin/redmutex"]
+        with world.Daemon("[mutex *]\nurl = local:\n", start=False) as daemon:
+            daemon.process = world.spawn([*program, "daemon", "-c", daemon.ini], daemon.log)
+            daemon.until_it_listens()
+            run([*program, "acquire", "--detach", "build"], REDMUTEX_SOCKET=daemon.path)
+            run(HOLDERS["Python"], status=9, REDMUTEX_SOCKET=daemon.path)
+
     def test_the_packages_carry_the_licences_of_the_bundled_libraries(self):
         with zipfile.ZipFile(glob.glob(f"{WHEELS}/*.whl")[0]) as wheel, tarfile.open(TARBALL) as tarball:
             [name] = [name for name in wheel.namelist() if name.endswith("/LICENSES-bundled.txt")]
@@ -156,7 +168,13 @@ class Packages(unittest.TestCase):
         with open(f"{WORK}/darwin/uname", "w", encoding="utf-8") as file:
             file.write("#!/bin/sh\necho Darwin arm64\n")
         os.chmod(f"{WORK}/darwin/uname", 0o755)
-        self.assertIn("Darwin arm64 is not supported", run([NPM_COMMAND], status=69, PATH=f"{WORK}/darwin").stderr)
+        without_proc = ["unshare", "--mount", "sh", "-c", 'mount -t tmpfs none /proc && PATH=$0 exec "$1"']
+        done = run([*without_proc, f"{WORK}/darwin", NPM_COMMAND], status=69)
+        self.assertIn("Darwin arm64 is not supported", done.stderr)
+
+    @unittest.skipUnless(os.path.exists("/proc/sys/kernel/arch"), "this needs Linux 6.1")
+    def test_the_npm_command_starts_no_other_program(self):
+        self.assertEqual(run([NPM_COMMAND, "--version"], PATH="/nonexistent").stderr, "")
 
 
 unittest.main(verbosity=2)
