@@ -94,6 +94,8 @@ EXTRA_DIST += \
 	.codespellrc \
 	.flake8 \
 	mypy.ini \
+	client/node/prepare.sh \
+	package.json \
 	scripts/common.sh \
 	scripts/compile-commands \
 	scripts/coverage \
@@ -105,6 +107,7 @@ EXTRA_DIST += \
 	scripts/model \
 	scripts/mutants \
 	scripts/package \
+	scripts/program \
 	scripts/quickstart \
 	scripts/release \
 	scripts/static \

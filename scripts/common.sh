@@ -51,12 +51,14 @@ libtool            cmd libtoolize
 pkg-config         cmd pkg-config
 uthash-dev         hdr uthash.h
 '
-packages_build=$packages_tools'
+packages_program=$packages_tools'
 libevent-dev       pc  libevent_core
 libhiredis-dev     pc  hiredis
 libinih-dev        pc  inih
-libsystemd-dev     pc  libsystemd
 libssl-dev         pc  openssl
+'
+packages_build=$packages_program'
+libsystemd-dev     pc  libsystemd
 '
 packages_static="$packages_tools
 dpkg-dev           cmd dpkg-source
@@ -108,6 +110,7 @@ flake8             cmd flake8
 python3-venv       py  ensurepip
 python3-gevent     py  gevent
 python3-pytest     py  pytest
+python3-yaml       py  yaml
 npm                cmd npm
 iproute2           cmd ip
 gcc-aarch64-linux-gnu cmd aarch64-linux-gnu-gcc

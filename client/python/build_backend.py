@@ -1,7 +1,10 @@
 # SPDX-License-Identifier: MIT
 """A PEP 517 build backend that needs only the standard library, so that pip can build without a package index.
 
-pip gets the pure Python package from it. scripts/package calls build_platform_wheel(), which adds the program.
+pip gets the pure Python package from it. scripts/package calls build_platform_wheel(), which adds the static program,
+and source_backend.py adds one that is built for this system.
+
+This file must load in Python 3.8, so that pip gets as far as reporting the version that the package requires.
 """
 
 from __future__ import annotations
@@ -15,10 +18,10 @@ import stat
 import tarfile
 import zipfile
 from pathlib import Path
-from typing import Any, Mapping, Optional
+from typing import Any, Dict, Mapping, Optional
 
 Settings = Optional[Mapping[str, object]]
-Files = dict[str, bytes]
+Files = Dict[str, bytes]
 
 HERE = Path(__file__).resolve().parent
 
@@ -34,12 +37,12 @@ PROJECT = read_project()
 VERSION = re.findall(r'__version__ = "(.*)"', (HERE / "redmutex/_version.py").read_text("utf-8"))[0]
 STEM = f"{PROJECT['name']}-{VERSION}"
 DIST_INFO = f"{STEM}.dist-info"
-SCRIPTS = f"{STEM}.data/scripts"  # installers move these files to the environment's bin directory
+PROGRAM = f"{STEM}.data/scripts/redmutex"  # installers move it to the environment's bin directory
 
 
 def metadata() -> bytes:
     fields = [
-        ("Metadata-Version", "2.1"),
+        ("Metadata-Version", "2.2"),
         ("Name", PROJECT["name"]),
         ("Version", VERSION),
         ("Summary", PROJECT["description"]),
@@ -64,6 +67,10 @@ def license_files() -> Files:
 def package_files() -> Files:
     paths = [*(HERE / "redmutex").rglob("*.py"), HERE / "redmutex/py.typed"]
     return {path.relative_to(HERE).as_posix(): path.read_bytes() for path in sorted(paths)}
+
+
+def editable_files() -> Files:
+    return {"redmutex.pth": f"{HERE}\n".encode()}
 
 
 def record(files: Files) -> bytes:
@@ -92,16 +99,27 @@ def write_wheel(directory: str, files: Files, platforms: tuple[str, ...] = ("any
             # The date and the mode are fixed, so that the same files give the same wheel.
             entry = zipfile.ZipInfo(name)
             entry.compress_type = zipfile.ZIP_DEFLATED
-            entry.external_attr = (stat.S_IFREG | (0o755 if name.startswith(SCRIPTS) else 0o644)) << 16
+            entry.external_attr = (stat.S_IFREG | (0o755 if name == PROGRAM else 0o644)) << 16
             archive.writestr(entry, content)
     return wheel
+
+
+def write_sdist(directory: str, files: Files) -> str:
+    """Write a source distribution of the files and the metadata, and return its file name."""
+    with tarfile.open(Path(directory, f"{STEM}.tar.gz"), "w:gz") as archive:
+        for name, content in {"PKG-INFO": metadata(), **files}.items():
+            entry = tarfile.TarInfo(f"{STEM}/{name}")
+            entry.size = len(content)
+            entry.mode = 0o755 if content.startswith(b"#!") else 0o644
+            archive.addfile(entry, io.BytesIO(content))
+    return f"{STEM}.tar.gz"
 
 
 def build_platform_wheel(wheel_directory: str, machine: str, program: str, licenses: str) -> str:
     """Build a wheel that includes the static program for a machine, and the licences of the libraries in it."""
     files = {
         **package_files(),
-        f"{SCRIPTS}/redmutex": Path(program).read_bytes(),
+        PROGRAM: Path(program).read_bytes(),
         f"{DIST_INFO}/LICENSES-bundled.txt": Path(licenses).read_bytes(),
     }
     # The program needs no C library, so one wheel serves glibc and musl systems.
@@ -112,6 +130,13 @@ def build_platform_wheel(wheel_directory: str, machine: str, program: str, licen
 # ---------------------------------------------------------------------- the hooks for pip and build
 
 
+def prepare_metadata_for_build_wheel(metadata_directory: str, config_settings: Settings = None) -> str:
+    directory = Path(metadata_directory, DIST_INFO)
+    directory.mkdir()
+    (directory / "METADATA").write_bytes(metadata())
+    return DIST_INFO
+
+
 def build_wheel(wheel_directory: str, config_settings: Settings = None,
                 metadata_directory: Optional[str] = None) -> str:  # fmt: skip
     return write_wheel(wheel_directory, package_files())
@@ -119,16 +144,9 @@ def build_wheel(wheel_directory: str, config_settings: Settings = None,
 
 def build_editable(wheel_directory: str, config_settings: Settings = None,
                    metadata_directory: Optional[str] = None) -> str:  # fmt: skip
-    return write_wheel(wheel_directory, {"redmutex.pth": f"{HERE}\n".encode()})
+    return write_wheel(wheel_directory, editable_files())
 
 
 def build_sdist(sdist_directory: str, config_settings: Settings = None) -> str:
-    files = {"PKG-INFO": metadata(), **license_files(), **package_files()}
-    for name in ("pyproject.toml", "build_backend.py", PROJECT["readme"]):
-        files[name] = (HERE / name).read_bytes()
-    with tarfile.open(Path(sdist_directory, f"{STEM}.tar.gz"), "w:gz") as archive:
-        for name, content in files.items():
-            entry = tarfile.TarInfo(f"{STEM}/{name}")
-            entry.size = len(content)
-            archive.addfile(entry, io.BytesIO(content))
-    return f"{STEM}.tar.gz"
+    sources = {name: (HERE / name).read_bytes() for name in ("pyproject.toml", "build_backend.py", PROJECT["readme"])}
+    return write_sdist(sdist_directory, {**license_files(), **package_files(), **sources})

@@ -3,6 +3,7 @@
 TESTS += tests/machines/check_machines.py
 EXTRA_DIST += \
 	examples/containers/Containerfile.debian \
+	tests/machines/check_git_install.py \
 	tests/machines/check_machines.py \
 	tests/machines/check_single.py \
 	tests/machines/emulate.py \
