@@ -65,7 +65,14 @@ nobase_dist_doc_DATA = \
 	etc/redmutexd-dashboard.json \
 	etc/redmutexd.ini \
 	examples/containers/Containerfile \
-	examples/containers/Containerfile.debian \
+	examples/containers/Containerfile.dockerignore \
+	examples/containers/compose.daemon.yaml \
+	examples/containers/compose.redis.yaml \
+	examples/containers/compose.yaml \
+	examples/containers/kubernetes/config.yaml \
+	examples/containers/kubernetes/daemonset.yaml \
+	examples/containers/kubernetes/sidecar.yaml \
+	examples/containers/kubernetes/url.yaml \
 	examples/containers/redmutexd.ini \
 	examples/event_service.c \
 	examples/fenced_worker.c \

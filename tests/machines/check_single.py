@@ -40,8 +40,9 @@ class Single(unittest.TestCase):
             os.setuid(uid)
 
         process = subprocess.Popen(
-            ["/redmutex", *argv], env={}, preexec_fn=enter, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True
-        )
+            ["/redmutex", *argv], env={"REDIS_URL": "redis://redis:6379"},  # as in the Containerfile
+            preexec_fn=enter, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+        )  # fmt: skip
         self.addCleanup(process.communicate)
         self.addCleanup(process.kill)
         return process

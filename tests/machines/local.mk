@@ -2,7 +2,7 @@
 # Machines that are unlike the one of the build.
 TESTS += tests/machines/check_machines.py
 EXTRA_DIST += \
-	examples/containers/Containerfile.debian \
+	tests/machines/check_container_examples.py \
 	tests/machines/check_git_install.py \
 	tests/machines/check_machines.py \
 	tests/machines/check_single.py \

@@ -24,9 +24,7 @@ EXTRA_DIST += $(python_tests) tests/world.py
 EXTRA_DIST += \
 	examples/python/asyncio_worker.py \
 	examples/python/prefork_worker.py \
-	examples/python/wsgi_worker.py \
-	examples/containers/Containerfile \
-	examples/containers/redmutexd.ini
+	examples/python/wsgi_worker.py
 
 # What every daemon and every client has to do, tried with ours.
 python_conformance = \

@@ -3,7 +3,6 @@
 """Clients in their own namespaces, as in containers. unshare(1) makes the namespaces."""
 
 import os
-import re
 import shutil
 import signal
 import subprocess
@@ -160,22 +159,6 @@ class Containers(unittest.TestCase):
 
     def test_file_that_is_mounted_has_not(self):
         self.assertEqual(self.restarted_below("file"), "1\n")
-
-    def test_configuration_of_the_image_has_no_fault(self):
-        ini = os.path.join(SRCDIR, "examples", "containers", "redmutexd.ini")
-        done = subprocess.run([world.DAEMON, "-t", "-c", ini], stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
-        self.assertEqual((done.returncode, done.stdout), (0, b""))
-
-    @unittest.skipUnless(os.path.exists(os.path.join(SRCDIR, "debian")), "a tarball has no debian/")
-    def test_image_has_the_paths_of_the_packages(self):
-        directory = os.path.join(SRCDIR, "examples", "containers")
-        with open(os.path.join(directory, "Containerfile.debian"), encoding="utf-8") as file:
-            text = file.read()
-        copied = re.findall(r"^COPY (redmutexd\.ini) (\S+)$", text, re.MULTILINE)
-        self.assertEqual(copied, [("redmutexd.ini", "/etc/redmutexd.ini")])
-        with open(os.path.join(SRCDIR, "debian", "redmutexd.install"), encoding="utf-8") as file:
-            self.assertIn("usr/sbin/redmutexd", file.read())
-        self.assertIn('ENTRYPOINT ["/usr/sbin/redmutexd", "-c", "/etc/redmutexd.ini"]', text)
 
 
 if __name__ == "__main__":
