@@ -154,24 +154,28 @@ static void print_warning(const char *text, void *arg)
 	print_notice("warning: %s", text);
 }
 
+int connection_try(struct connection *conn, struct redmutex_connect_options options)
+{
+	options.size = sizeof(options);
+	options.url = conn->url;
+	options.user = conn->user;
+	return redmutex_connect(&conn->rm, conn->url == NULL ? conn->socket : NULL, &options);
+}
+
 /* @timeout_ms: for the library's blocking calls; 0: its default */
 static void connect_or_die(struct connection *conn, int64_t timeout_ms)
 {
 	const struct redmutex_connect_options options = {
-		.size = sizeof(options),
 		.timeout_ms = timeout_ms,
 		/* The user's own daemon may exit at any time: the library starts the next one. */
 		.reconnect_ms = conn->user ? REDMUTEX_FOREVER : 0,
 		.restart_wait_ms = RESTART_WAIT_MS,
-		.url = conn->url,
-		.user = conn->user,
 	};
-	const char *path = conn->url == NULL ? conn->socket : NULL;
 	const int64_t give_up_us = after_ms(conn->start_wait_ms);
 	int error, cause;
 
 	for (;;) {
-		error = redmutex_connect(&conn->rm, path, &options);
+		error = connection_try(conn, options);
 		cause = errno;
 		if (error != REDMUTEX_ECONNECT || redmutex_now_us() >= give_up_us)
 			break;

@@ -181,6 +181,7 @@ static void parse_global_options(struct invocation *inv)
 	const struct option_spec specs[] = {
 		OPT_STRING('s', "socket", &inv->conn.socket, "SOCKET", NULL),
 		OPT_BOOL(0, "user", &inv->conn.user, NULL),
+		OPT_BOOL(0, "u", &inv->conn.user, NULL), /* abbreviated it before --url existed */
 		OPT_STRING(0, "url", &inv->conn.url_option, "URL", NULL),
 		OPT_FINAL('h', "help", &help, NULL),
 		OPT_FINAL('V', "version", &version, NULL),

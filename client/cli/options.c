@@ -180,7 +180,7 @@ static struct text describe_unknown(const struct option_set *set, const char *wo
 	struct suggestion suggestion = {.typed = typed.s + strspn(typed.s, "-")};
 
 	for (const struct option_spec *spec = set->specs; spec < set->specs + set->n; spec++)
-		if (spec->name != NULL)
+		if (spec->name != NULL && strlen(spec->name) > 1)
 			suggestion_offer(&suggestion, spec->name);
 	if (suggestion.best == NULL)
 		return text_of("unknown option '%s'", typed.s);

@@ -117,6 +117,7 @@ void subcommand_parse(struct invocation *inv, const struct option_spec *specs, s
 	struct option_spec common[] = {
 		OPT_STRING('s', "socket", &inv->conn.socket, "PATH", NULL),
 		OPT_BOOL(0, "user", &inv->conn.user, NULL),
+		OPT_BOOL(0, "u", &inv->conn.user, NULL), /* abbreviated it before --url existed */
 		OPT_STRING(0, "url", &inv->conn.url_option, "URL", NULL),
 		OPT_FINAL('h', "help", &help, NULL),
 		OPT_FINAL('V', "version", &version, NULL),

@@ -55,11 +55,11 @@ _redmutex_words()
 
 	for ((i = 1; i < cword; i++)); do
 		case ${words[i]} in
-		-s | --socket)
+		-s | --socket | --url) # a socket may be a URL
 			socket=(-s "${words[i + 1]}")
 			((i++))
 			;;
-		--socket=*) socket=(-s "${words[i]#*=}") ;;
+		--socket=* | --url=*) socket=(-s "${words[i]#*=}") ;;
 		--user) socket=(--user) ;;
 		-*) ;;
 		*)
@@ -71,9 +71,10 @@ _redmutex_words()
 	if [ -z "$command" ]; then
 		case $prev in
 		-s | --socket) COMPREPLY=($(compgen -f -- "$cur")) ;;
+		--url) ;;
 		*)
 			commands=$("${words[0]}" --help 2>/dev/null | sed -nE 's/^  ([a-z]+)  .*/\1/p')
-			COMPREPLY=($(compgen -W "$commands --user -s --socket --help --version" -- "$cur"))
+			COMPREPLY=($(compgen -W "$commands --user --url -s --socket --help --version" -- "$cur"))
 			;;
 		esac
 		return
@@ -82,8 +83,8 @@ _redmutex_words()
 	# Global options may also follow the subcommand, where -s can mean --shared.
 	for ((i = first; i < cword; i++)); do
 		case ${words[i]} in
-		--socket) socket=(-s "${words[i + 1]}") ;;
-		--socket=*) socket=(-s "${words[i]#*=}") ;;
+		--socket | --url) socket=(-s "${words[i + 1]}") ;;
+		--socket=* | --url=*) socket=(-s "${words[i]#*=}") ;;
 		--user) socket=(--user) ;;
 		esac
 	done
@@ -91,7 +92,7 @@ _redmutex_words()
 	# The help lists the options, and shows which of them take a value.
 	help=$("${words[0]}" "$command" --help 2>/dev/null)
 	options=$(sed -nE 's/^  (-.)?,? +(--[a-z-]+).*/\1 \2/p' <<<"$help")
-	valued=" --timeout --socket $(sed -nE 's/^  (-.)?,? +(--[a-z-]+) [A-Z]+ .*/\1 \2/p' <<<"$help" | tr '\n' ' ')"
+	valued=" --timeout --socket --url $(sed -nE 's/^  (-.)?,? +(--[a-z-]+) [A-Z]+ .*/\1 \2/p' <<<"$help" | tr '\n' ' ')"
 
 	# The command of `run` follows the lock's name.
 	if [ "$command" = run ]; then

@@ -3,19 +3,19 @@
 # which each shell reads once.
 
 function __redmutex_locks
-    argparse -s s/socket= user -- (commandline -opc)[2..] 2>/dev/null
-    set -l daemon --socket=$_flag_socket $_flag_user
+    argparse -s s/socket= url= user -- (commandline -opc)[2..] 2>/dev/null
+    set -l daemon --socket=$_flag_socket --url=$_flag_url $_flag_user
     # Global options may also follow the subcommand, where -s can mean --shared.
-    argparse -i socket= user -- (string match -rv '^-[^-]' -- $argv) 2>/dev/null
-    redmutex $daemon --socket=$_flag_socket $_flag_user list --all --names 2>/dev/null
+    argparse -i socket= url= user -- (string match -rv '^-[^-]' -- $argv) 2>/dev/null
+    redmutex $daemon --socket=$_flag_socket --url=$_flag_url $_flag_user list --all --names 2>/dev/null
 end
 
 # Prints the words of COMMAND in `redmutex run NAME -- COMMAND`. Fails while NAME is not complete.
 function __redmutex_inner
-    argparse -s s/socket= user -- (commandline -opc)[2..] 2>/dev/null
+    argparse -s s/socket= url= user -- (commandline -opc)[2..] 2>/dev/null
     and test "$argv[1]" = run
     or return
-    set -l valued --timeout --socket (redmutex run --help |
+    set -l valued --timeout --socket --url (redmutex run --help |
         string replace -rf '^  (-.)?,? +(--[a-z-]+) [A-Z]+ .*' '$1 $2' | string split -n ' ')
     set -e argv[1] # run
     while string match -q -- '-*' $argv[1]
@@ -33,7 +33,7 @@ end
 
 # Succeeds if the cursor is after this subcommand, and not yet in COMMAND.
 function __redmutex_is -a command
-    argparse -s s/socket= user -- (commandline -opc)[2..] 2>/dev/null
+    argparse -s s/socket= url= user -- (commandline -opc)[2..] 2>/dev/null
     and test "$argv[1]" = $command
     and not __redmutex_inner >/dev/null
 end
@@ -66,6 +66,7 @@ set -l none "not __fish_seen_subcommand_from $commands"
 
 complete -c redmutex -f
 complete -c redmutex -n $none -s s -l socket -r -F -d 'Use the daemon at this path'
+complete -c redmutex -n $none -l url -x -d 'Use the Redis server at this URL'
 complete -c redmutex -n $none -l user -d 'Use your own daemon'
 complete -c redmutex -n $none -l version -d 'Show the version'
 complete -c redmutex -n $none -l help -d 'Show help'

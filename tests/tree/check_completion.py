@@ -118,7 +118,7 @@ def check_help(zsh):
     """Each shell offers all commands and all their options."""
     commands = rows_of_help()
     assert len(commands) >= 13, commands
-    check_rows(zsh, "redmutex ", commands, {"--user", "-s", "--socket", "--help", "--version"})
+    check_rows(zsh, "redmutex ", commands, {"--user", "--url", "-s", "--socket", "--help", "--version"})
     for command in commands:
         check_rows(zsh, f"redmutex {command} --", rows_of_help(command), {"--help"})
 

@@ -97,7 +97,7 @@ static int check_main(struct invocation *inv)
 
 	subcommand_parse(inv, specs, COUNT(specs));
 	/* Not connection_open(): every failure is a verdict on standard output. */
-	error = redmutex_connect(&conn->rm, conn->socket, NULL);
+	error = connection_try(conn, (struct redmutex_connect_options){0});
 	if (error < 0)
 		return print_unknown(inv->name, error, redmutex_error_text(NULL));
 	ping = connection_ping(conn);
