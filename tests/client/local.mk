@@ -10,6 +10,7 @@ client_tests = \
 	tests/client/check_old_0_2 \
 	tests/client/check_old_0_3 \
 	tests/client/check_old_0_4 \
+	tests/client/check_old_0_5 \
 	tests/client/check_run \
 	tests/client/check_run_signals \
 	tests/client/check_service \
@@ -59,6 +60,11 @@ tests_client_check_old_0_4_CPPFLAGS = $(AM_CPPFLAGS) \
 	-DOLD_HEADER='"tests/data/redmutex-0.4.0/redmutex.h"'
 tests_client_check_old_0_4_LDADD = client/libredmutex.la $(client_world_libs)
 tests_client_check_old_0_4_LINK = $(libtool_link)
+tests_client_check_old_0_5_SOURCES = tests/client/check_old.c tests/data/redmutex-0.5.0/redmutex.h
+tests_client_check_old_0_5_CPPFLAGS = $(AM_CPPFLAGS) \
+	-DOLD_HEADER='"tests/data/redmutex-0.5.0/redmutex.h"'
+tests_client_check_old_0_5_LDADD = client/libredmutex.la $(client_world_libs)
+tests_client_check_old_0_5_LINK = $(libtool_link)
 tests_client_check_service_LDADD = client/libredmutex.la $(client_world_libs)
 tests_client_check_service_LINK = $(libtool_link)
 tests_client_check_threads_LDADD = client/libredmutex.la $(client_world_libs)

@@ -37,5 +37,5 @@ for file in "$srcdir"/tests/data/conf-*/*.ini; do
 	}
 done
 echo "$count files"
-[ "$count" -ge 12 ] || failed=1
+[ "$count" -ge 14 ] || failed=1
 exit "$failed"
