@@ -165,7 +165,7 @@ check-valgrind: all-am
 # runs, and tests that cannot find further memory errors are left out. The quarantine is smaller than
 # the default, because every exit scans it for leaks. Tests that start no process run unforked, which
 # saves 0.1 s each.
-SANITIZED_NOT = -e tests/tree/ -e tests/sim/mistakes -e tests/client/check_flock \
+SANITIZED_NOT = -e tests/tree/ -e tests/sim/mistakes -e tests/client/check_flock -e tests/compat/ \
 	-e 'tests/python/check_(install|lint|types)' -e tests/conformance/check_python -e tests/node/
 UNFORKED_TESTS = \
 	$(proto_tests) \

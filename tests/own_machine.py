@@ -10,6 +10,7 @@ import signal
 import subprocess
 import sys
 
+import releases
 import world
 
 HOMES = "/mnt/home"
@@ -53,8 +54,7 @@ def enter():
         print("SKIP: namespaces are not allowed here")
         sys.exit(world.SKIPPED)
     os.environ["OWN_MACHINE_UID"] = str(os.getuid())
-    releases = [os.environ.get(name, "") for name in ("REDMUTEX_0_2", "REDMUTEX_0_3", "REDMUTEX_0_4")]
-    places = [world.BUILD, world.SRCDIR, world.BUILD, *releases, "--"]
+    places = [world.BUILD, world.SRCDIR, world.BUILD, *releases.prefixes(), "--"]
     again = [sys.executable, os.path.abspath(sys.argv[0]), *sys.argv[1:]]
     os.execvp("unshare", [*unshare, "sh", "-c", ENTER, "-", *places, *again])
 

@@ -300,7 +300,8 @@ START_TEST(no_record_hides_mutexes_from_release_0_3_0)
 END_TEST
 
 /* Variables that name installations of earlier releases. */
-static const char *const releases[] = {"REDMUTEX_0_2", "REDMUTEX_0_3", "REDMUTEX_0_4"};
+static const char *const releases[] = {"REDMUTEX_0_2", "REDMUTEX_0_3", "REDMUTEX_0_4",
+				       "REDMUTEX_0_5"};
 enum { N_RELEASES = sizeof(releases) / sizeof(*releases) };
 
 static void go_to_release(const char *variable)
@@ -519,7 +520,7 @@ int main(void)
 			    N_RELEASES + 2);
 	for (int i = 0; i < N_RELEASES; i++) {
 		if (!getenv(releases[i])) {
-			suite_skip(releases[i], "not set to an installation of that release");
+			suite_skip(releases[i], "needs an earlier release");
 			continue;
 		}
 		tcase_add_loop_test(tcase, locks_and_waiters_go_to_an_earlier_release_and_come_back,

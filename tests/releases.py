@@ -1,0 +1,28 @@
+# SPDX-License-Identifier: MIT
+"""Installations of earlier releases, which variables such as REDMUTEX_0_4 name. `.ci/run` builds them."""
+
+import os
+import unittest
+
+REASON = "needs an earlier release"  # scripts/test looks for these words
+
+
+def variable(version: str) -> str:
+    major, minor, _ = version.split(".")
+    return f"REDMUTEX_{major}_{minor}"
+
+
+def has(version: str) -> bool:
+    return bool(os.environ.get(variable(version)))
+
+
+def prefix(version: str) -> str:
+    """Return the prefix of a release such as "0.4.0", or skip the test."""
+    if not has(version):
+        raise unittest.SkipTest(REASON)
+    return os.environ[variable(version)]
+
+
+def prefixes() -> list[str]:
+    """Return the prefixes of all releases that are at hand."""
+    return [value for name, value in sorted(os.environ.items()) if name.startswith("REDMUTEX_0_") and value]
