@@ -16,8 +16,9 @@ if writer_ttl ~= '0' then
   redis.pcall('SET', writer, '~wish', 'PX', writer_ttl)
 end
 if not ttl then return {0, -1, writer_waits} end
-redis.call('ZADD', members, string.format('%.0f', now + ttl), value)
+-- A full server refuses a ZADD only as the first write of a script, so the removal comes first.
 redis.call('ZREMRANGEBYSCORE', members, '-inf', now_text)
+redis.call('ZADD', members, string.format('%.0f', now + ttl), value)
 local latest = tonumber(redis.call('ZREVRANGE', members, 0, 0, 'WITHSCORES')[2])
 --include shared_expiry
 local holder = members .. ':' .. redis.sha1hex(value)
