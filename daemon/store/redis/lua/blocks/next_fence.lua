@@ -8,7 +8,11 @@ if floor ~= '' then
     fence, least = tonumber(redis.pcall('INCR', counter)) or 0, -least
   end
   if fence <= least or fence >= 9007199254740992 then
-    clock = redis.call('TIME')
+    clock = redis.pcall('TIME')
+    if clock.err then
+      return redis.error_reply('NOPERM scripts may not call TIME, which fences need; ' ..
+        'hint: allow TIME, or set fence=no')
+    end
     last = redis.call('GET', counter)
     -- An INCR has created so small a counter. It needs an expiry even if the lock is refused.
     if last and #last < 10 then redis.pcall('PEXPIRE', counter, math.abs(counter_ttl)) end
