@@ -364,7 +364,7 @@ struct store_op {
 	/* Only for stores in Redis. store/redis/link.h describes the members. */
 	struct {
 		unsigned char how, listens, n_ahead, counter_ttl;
-		bool again, returned;
+		bool again, returned, probes_publish;
 	} link;
 };
 
@@ -457,6 +457,16 @@ struct store_stats {
 	uint64_t latency_buckets[16];
 };
 
+enum store_warning {
+	STORE_WARNING_EVICTION,	 /* a server may evict held locks */
+	STORE_WARNING_NO_PUBSUB, /* known after the first LOOK, or when the first client waits */
+	STORE_WARNING_DOWN,	 /* a member of a quorum, or a master of a cluster, is down */
+	STORE_WARNING_OTHER,
+};
+
+/* @text: "URL: problem", perhaps followed by "; hint: ..."; valid only during the call */
+typedef void store_warning_fn(void *arg, enum store_warning kind, const char *text);
+
 struct store_class {
 	void (*submit)(struct store *store, struct store_op *op);
 	void (*watch)(struct store *store, struct store_watch *watch);
@@ -475,6 +485,8 @@ struct store_class {
 	 * again. The function is NULL if the store has no login.
 	 */
 	bool (*take_login)(struct store *store, const struct store *other);
+	/* See store_warnings(). NULL: the store never has any. */
+	void (*warnings)(const struct store *store, store_warning_fn *fn, void *arg);
 	/*
 	 * For stores with their data in this process; NULL for others. save() writes the data as
 	 * records of the type `stored`, and load() reads one of them.
@@ -579,6 +591,13 @@ static inline void store_unwatch(struct store *store, struct store_watch *watch)
 static inline bool store_flush(struct store *store)
 {
 	return store->class->flush(store);
+}
+
+/* Calls @fn for each warning that holds at present. Sends no command. */
+static inline void store_warnings(const struct store *store, store_warning_fn *fn, void *arg)
+{
+	if (store->class->warnings)
+		store->class->warnings(store, fn, arg);
 }
 
 static inline void store_free(struct store *store)

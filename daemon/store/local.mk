@@ -54,6 +54,8 @@ daemon_store_libstore_a_SOURCES = \
 	daemon/store/redis/tls.h \
 	daemon/store/url.c \
 	daemon/store/url.h \
+	daemon/store/redis/warnings.c \
+	daemon/store/redis/warnings.h \
 	daemon/store/redis/watch.c \
 	daemon/store/redis/watch.h
 

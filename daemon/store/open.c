@@ -251,9 +251,9 @@ static struct store *open_several(const struct store_env *env,
 	servers->quorum = quorum_new(&quorum_env, name, listener);
 	for (unsigned i = 0; i < list->n; i++) {
 		one.url = list->words[i];
-		quorum_add(servers->quorum,
-			   redis_open(env, &one, &list->urls[i],
-				      quorum_member_listener(servers->quorum), NULL));
+		quorum_add(servers->quorum, redis_open(env, &one, &list->urls[i],
+						       quorum_member_listener(servers->quorum),
+						       &(struct redis_owner){0}));
 	}
 	free(name);
 	return servers->quorum;

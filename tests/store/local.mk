@@ -25,6 +25,7 @@ store_tests = \
 	tests/store/check_redis \
 	tests/store/check_replicas \
 	tests/store/check_resolve \
+	tests/store/check_restricted \
 	tests/store/check_sentinel \
 	tests/store/check_server \
 	tests/store/check_tls \
@@ -50,6 +51,7 @@ tests_store_check_verbs_LDADD = $(store_bench_libs)
 tests_store_check_watch_LDADD = $(store_bench_libs)
 tests_store_check_replicas_LDADD = $(store_bench_libs)
 tests_store_check_resolve_LDADD = $(store_bench_libs) -ldl
+tests_store_check_restricted_LDADD = $(store_bench_libs)
 tests_store_check_tls_LDADD = $(store_bench_libs)
 tests_store_check_sentinel_LDADD = $(store_bench_libs)
 

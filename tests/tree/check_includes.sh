@@ -95,7 +95,7 @@ order_of()
 	store)
 		echo env backoff redis/counters settings redis/{server_error,resp} slots url
 		# one connection and its commands
-		echo redis/{log_throttle,tls,resolve,login,conn,script,script_reply,handshake}
+		echo redis/{log_throttle,tls,resolve,login,conn,script,script_reply,handshake,warnings}
 		echo redis/link+redis/link_private+redis/link_command
 		# one server, and how to find it
 		echo redis/{watch,sentinel,redis}

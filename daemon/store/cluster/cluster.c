@@ -13,6 +13,7 @@
 #include <string.h>
 
 #include "store/redis/tls.h"
+#include "store/redis/warnings.h"
 
 static struct cluster *cluster_of(struct store *store)
 {
@@ -430,7 +431,26 @@ static bool cluster_take_login(struct store *store, const struct store *other)
 	return all;
 }
 
+static bool cluster_is_unverified(const struct cluster *cluster)
+{
+	return cluster->tls && !url_verifies(&cluster->url, cluster->settings.tls_skip_verify);
+}
+
+static void cluster_warnings(const struct store *store, store_warning_fn *fn, void *arg)
+{
+	const struct cluster *cluster = container_of(store, const struct cluster, store);
+	const struct node *node;
+
+	LIST_FOREACH (node, &cluster->nodes, entry) {
+		if (node->n_hash_slots > 0)
+			store_warnings(node->store, fn, arg);
+	}
+	if (cluster_is_unverified(cluster))
+		warning_report(store, fn, arg, STORE_WARNING_OTHER, WARNING_UNVERIFIED);
+}
+
 static const struct store_class cluster_class = {
+	.warnings = cluster_warnings,
 	.take_login = cluster_take_login,
 	.submit = cluster_submit,
 	.watch = cluster_watch,
@@ -468,5 +488,7 @@ struct store *cluster_open(const struct store_env *env, const struct store_setti
 	watcher_init(&cluster->unplaced, &cluster->setup);
 	event_assign(&cluster->pause, env->base, -1, 0, cluster_pause_cb, cluster);
 	cluster_map_init(cluster);
+	if (cluster_is_unverified(cluster))
+		store_log(&cluster->store, LOG_LEVEL_WARNING, WARNING_UNVERIFIED);
 	return &cluster->store;
 }

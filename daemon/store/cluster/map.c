@@ -164,9 +164,12 @@ static void cluster_map(struct cluster *cluster, const redisReply *hash_slots)
 /* Called if the node that was asked has not sent the map. Asks the next node, or ends the round. */
 static void cluster_not_told(struct cluster *cluster, const char *error, bool lasting)
 {
+	char reason[LINK_TEXT_SIZE];
+
+	server_error_with_hint(error, reason, sizeof(reason));
 	snprintf(cluster->failure, sizeof(cluster->failure),
 		 "cannot get the hash slot map from node %.100s:%d: %.120s", cluster->asked.host,
-		 cluster->asked.port, error);
+		 cluster->asked.port, reason);
 	cluster->lasting = lasting;
 	if (cluster_choose(cluster))
 		conn_wake_in(&cluster->scout, 0);

@@ -556,7 +556,16 @@ static bool quorum_take_login(struct store *store, const struct store *other)
 	return all;
 }
 
+static void quorum_warnings(const struct store *store, store_warning_fn *fn, void *arg)
+{
+	const struct quorum *quorum = container_of(store, const struct quorum, store);
+
+	for (unsigned i = 0; i < quorum->n; i++)
+		store_warnings(quorum->members[i], fn, arg);
+}
+
 static const struct store_class quorum_class = {
+	.warnings = quorum_warnings,
 	.take_login = quorum_take_login,
 	.submit = quorum_submit,
 	.watch = quorum_watch,

@@ -106,7 +106,7 @@ static void link_set_down(struct link *link, const char *why, bool lasting)
 	char text[LINK_TEXT_SIZE];
 
 	assert(link->conn.state == CONN_CLOSED && link->state != LINK_DOWN);
-	snprintf(text, sizeof(text), "%s", why);
+	server_error_with_hint(why, text, sizeof(text));
 	memcpy(link->last_failure, text, sizeof(text));
 	link->state = LINK_DOWN;
 	link->down_since_us = now_us;
@@ -205,7 +205,7 @@ static void link_set_up(struct link *link)
 {
 	conn_established(&link->conn);
 	link->state = LINK_UP;
-	link->origin_until_us = 0;
+	link->origin_until_us = link->probe_publish_us = 0;
 	link->lasting = false;
 	link->setup->stats->connects += !link->resumes;
 	/*

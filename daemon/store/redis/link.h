@@ -36,6 +36,7 @@ enum { LINK_TEXT_SIZE = 256, LINK_FIRST_PAUSE_MS = 20, LINK_MAX_PAUSE_MS = 1000 
  *	counter_ttl	the result of counters_choose() when the op was written
  *	again		the server lacked the op's script, so the op is sent with the script's text
  *	returned	for redirect.c: a node has redirected the op
+ *	probes_publish	the first of the n_ahead replies is to a PUBLISH, see link_probes_publish()
  */
 
 /* How to write an op that a node of a cluster has redirected. */
@@ -52,9 +53,11 @@ enum link_how {
 /* Does this daemon subscribe to a channel? If so, the server counts it among the subscribers. */
 enum link_listens { LINK_DEAF, LINK_LISTENS, LINK_UNSURE };
 
+enum link_pubsub { LINK_PUBLISH, LINK_SUBSCRIBE, N_LINK_PUBSUB };
+
 /*
  * Callbacks for the owner. None is called from inside link_submit(). A watcher (watch.h) uses
- * where() and denied(), too.
+ * where() and tried_pubsub(), too.
  */
 struct link_class {
 	/* Gives an answered op back, with all fields of the answer set. */
@@ -69,11 +72,11 @@ struct link_class {
 	void (*up)(struct link *link);
 	/* The connection was lost, or an attempt to connect failed. */
 	void (*down)(struct link *link, const char *text, bool lasting);
-	/*
-	 * The server refuses an op (@is_op) or a subscription until an administrator changes
-	 * something. The connection stays open.
-	 */
-	void (*denied)(const struct link_setup *setup, const char *text, bool is_op);
+	/* The server refuses an op until an administrator acts. The connection stays open. */
+	void (*denied)(const struct link_setup *setup, const char *text);
+	/* The server has answered a use of Pub/Sub. @error: why it refused; NULL: it did not. */
+	void (*tried_pubsub)(const struct link_setup *setup, enum link_pubsub use,
+			     const char *error);
 	/* The server has answered a write. @error: why it refused; NULL: the write succeeded. */
 	void (*wrote)(const struct link_setup *setup, const char *error);
 	/* Does this daemon subscribe to that key's channel? */
@@ -145,10 +148,11 @@ struct link {
 	int64_t tick_ms;	  /* random extra pause before the next attempt to connect */
 	uint32_t origin;	  /* token for store_fence.origin, until origin_until_us */
 	int64_t origin_until_us;
-	bool failed;  /* the connection has failed since the link was last up */
-	bool hung;    /* the last command timed out, and no reply has come since */
-	bool resumes; /* the server closed an idle connection; the link reconnects */
-	bool lasting; /* the failure lasts until an administrator acts */
+	int64_t probe_publish_us; /* when to test PUBLISH (again); CLOCK_NEVER: it works */
+	bool failed;		  /* the connection has failed since the link was last up */
+	bool hung;		  /* the last command timed out, and no reply has come since */
+	bool resumes;		  /* the server closed an idle connection; the link reconnects */
+	bool lasting;		  /* the failure lasts until an administrator acts */
 
 	struct handshake shake; /* the first commands, and what their replies have told */
 

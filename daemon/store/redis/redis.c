@@ -15,6 +15,7 @@
 #include "store/redis/log_throttle.h"
 #include "store/redis/sentinel.h"
 #include "store/redis/tls.h"
+#include "store/redis/warnings.h"
 #include "store/redis/watch.h"
 #include "store/url.h"
 #include "util/alloc.h"
@@ -39,18 +40,18 @@ struct redis {
 	struct sentinel *sentinel;	 /* finds the master; NULL: the server is at `address` */
 	struct login sentinel_login;
 	struct link_setup setup;
-	struct script_names names; /* for setup.loaded */
-	struct counters counters;  /* for setup.counters */
-	struct link *links;	   /* an array of setup.n_links links */
+	struct handshake shake;	  /* of the link that came up last */
+	struct counters counters; /* for setup.counters */
+	struct link *links;	  /* an array of setup.n_links links */
 	/* Index of the link that gets the ops. With wait_replicas: the round-robin position. */
 	unsigned current;
 	struct watcher watcher;
-	/* Process id and replication id of the server connected last; empty: not known. */
-	char run_id[SERVER_ID_SIZE], history[SERVER_ID_SIZE];
+	bool denies[N_LINK_PUBSUB]; /* the server has refused the last such use of Pub/Sub */
 	uint64_t endless[ENDLESS_TOLD_MAX]; /* hashes of keys without expiry that were logged */
 	unsigned n_endless;
-	bool was_up;	/* a link has been up before */
-	bool down_told; /* a link has failed, and no link has come up since */
+	bool is_one_of_several; /* a member of a quorum, or a node of a cluster */
+	bool was_up;		/* a link has been up before */
+	bool down_told;		/* a link has failed, and no link has come up since */
 	struct log_throttle log_throttle;
 };
 
@@ -180,7 +181,7 @@ static const struct conn_address *redis_where(const struct link_setup *setup, co
 {
 	struct redis *redis = redis_of_setup(setup);
 
-	redis->setup.loaded = redis_is_up(&redis->store) ? &redis->names : NULL;
+	redis->setup.loaded = redis_is_up(&redis->store) ? &redis->shake.names : NULL;
 	return redis->sentinel ? sentinel_where(redis->sentinel, why) : &redis->address;
 }
 
@@ -273,33 +274,28 @@ static bool redis_redirected(struct link *link, struct store_op *op, const char 
 	return true;
 }
 
-/* Logs settings by which a server may lose locks, and commands that it refuses. */
-static void redis_warn(const struct store *store, const struct handshake *shake)
+static bool redis_is_unverified(const struct redis *redis)
 {
-	char missing[LINK_TEXT_SIZE];
+	return redis->url.tls && !url_verifies(&redis->url, redis->settings.tls_skip_verify);
+}
 
-	if (shake->maxmemory > 0 && *shake->maxmemory_policy &&
-	    strcmp(shake->maxmemory_policy, "noeviction") != 0)
-		store_log(store, LOG_LEVEL_WARNING,
-			  "maxmemory-policy %s can evict held locks; set it to noeviction",
-			  shake->maxmemory_policy);
-	if (!shake->has_log && !shake->has_snapshots)
-		store_log(store, LOG_LEVEL_WARNING,
-			  "persistence is off, so held locks will be lost if the server restarts; "
-			  "set appendonly to yes");
-	else if (!shake->has_log)
-		store_log(store, LOG_LEVEL_INFO,
+static void redis_log_warning(void *arg, enum store_warning kind, const char *text)
+{
+	const struct store *store = arg;
+
+	(void)kind;
+	log_write(LOG_LEVEL_WARNING, &(struct log_about){.store = store->name}, "%s", text);
+}
+
+static void redis_log_warnings(struct redis *redis)
+{
+	warnings_of_server(&redis->store, &redis->shake, redis_log_warning, &redis->store);
+	if (!redis->shake.has_log && redis->shake.has_snapshots)
+		store_log(&redis->store, LOG_LEVEL_INFO,
 			  "the server saves only snapshots, so recent locks may be lost in a "
-			  "crash; set appendonly to yes");
-	if (shake->version > 0 && shake->version < SERVER_VERSION(6, 0, 0))
-		store_log(store, LOG_LEVEL_WARNING,
-			  "the server is older than Redis 6.0, which is not supported");
-	handshake_missing(shake, missing, sizeof(missing));
-	if (*missing)
-		store_log(
-			store, LOG_LEVEL_WARNING,
-			"the server does not support or allow %s; locks work, but less efficiently",
-			missing);
+			  "crash; hint: set appendonly to yes");
+	if (redis_is_unverified(redis))
+		store_log(&redis->store, LOG_LEVEL_WARNING, WARNING_UNVERIFIED);
 }
 
 /* May the server have been replaced or restarted, or have other data, since the last connect? */
@@ -307,8 +303,8 @@ static bool redis_changed(const struct redis *redis, const struct link *link)
 {
 	if (!*link->shake.run_id)
 		return link->failed || link->resumes;
-	return strcmp(redis->run_id, link->shake.run_id) != 0 ||
-	       strcmp(redis->history, link->shake.history) != 0;
+	return strcmp(redis->shake.run_id, link->shake.run_id) != 0 ||
+	       strcmp(redis->shake.history, link->shake.history) != 0;
 }
 
 /*
@@ -330,9 +326,7 @@ static void redis_up(struct link *link)
 	bool changed = redis_changed(redis, link), first = !redis->was_up;
 	bool failed = link->failed, warn = first || (changed && !link->resumes);
 
-	memcpy(redis->run_id, link->shake.run_id, sizeof(redis->run_id));
-	memcpy(redis->history, link->shake.history, sizeof(redis->history));
-	redis->names = link->shake.names;
+	redis->shake = link->shake;
 	redis->setup.n_clients = link->shake.n_clients;
 	redis->was_up = true;
 	redis_note_serving(redis, &link->conn.peer);
@@ -342,7 +336,7 @@ static void redis_up(struct link *link)
 	redis->store.refuses = NULL;
 	log_throttle_end(&redis->log_throttle);
 	if (warn) {
-		redis_warn(&redis->store, &link->shake);
+		redis_log_warnings(redis);
 		redis->n_endless = 0;
 	}
 	if (changed && !first)
@@ -377,9 +371,27 @@ static void redis_down(struct link *link, const char *text, bool lasting)
 		redis->owner.down(redis->owner.arg);
 }
 
-static void redis_denied(const struct link_setup *setup, const char *text, bool is_op)
+static void redis_denied(const struct link_setup *setup, const char *text)
 {
-	redis_log_failure(redis_of_setup(setup), is_op ? LOG_LEVEL_ERROR : LOG_LEVEL_WARNING, text);
+	redis_log_failure(redis_of_setup(setup), LOG_LEVEL_ERROR, text);
+}
+
+static bool redis_lacks_pubsub(const struct redis *redis)
+{
+	return redis->denies[LINK_PUBLISH] || redis->denies[LINK_SUBSCRIBE];
+}
+
+static void redis_tried_pubsub(const struct link_setup *setup, enum link_pubsub use,
+			       const char *error)
+{
+	struct redis *redis = redis_of_setup(setup);
+	char text[2 * LINK_TEXT_SIZE];
+
+	if (error && !redis_lacks_pubsub(redis)) {
+		snprintf(text, sizeof(text), WARNING_NO_PUBSUB " (%.120s)", error);
+		redis_log_failure(redis, LOG_LEVEL_WARNING, text);
+	}
+	redis->denies[use] = error != NULL;
 }
 
 static enum link_listens redis_listens(struct link *link, const struct store_key *key)
@@ -393,6 +405,7 @@ static const struct link_class redis_link_class = {
 	.up = redis_up,
 	.down = redis_down,
 	.denied = redis_denied,
+	.tried_pubsub = redis_tried_pubsub,
 	.wrote = redis_wrote,
 	.listens = redis_listens,
 	.redirected = redis_redirected,
@@ -475,7 +488,23 @@ static bool redis_take_login(struct store *store, const struct store *other)
 	return true;
 }
 
+static void redis_warnings(const struct store *store, store_warning_fn *fn, void *arg)
+{
+	const struct redis *redis = container_of(store, const struct redis, store);
+	const struct link *link = &redis->links[redis->current];
+
+	if (redis->is_one_of_several && link->failed && !redis_is_up(store))
+		warning_report(store, fn, arg, STORE_WARNING_DOWN, "%s", link->last_failure);
+	if (redis->was_up)
+		warnings_of_server(store, &redis->shake, fn, arg);
+	if (redis_lacks_pubsub(redis))
+		warning_report(store, fn, arg, STORE_WARNING_NO_PUBSUB, WARNING_NO_PUBSUB);
+	if (redis_is_unverified(redis))
+		warning_report(store, fn, arg, STORE_WARNING_OTHER, WARNING_UNVERIFIED);
+}
+
 static const struct store_class redis_class = {
+	.warnings = redis_warnings,
 	.take_login = redis_take_login,
 	.submit = redis_submit,
 	.watch = redis_watch,
@@ -497,6 +526,7 @@ struct store *redis_open(const struct store_env *env, const struct store_setting
 
 	if (owner)
 		redis->owner = *owner;
+	redis->is_one_of_several = owner != NULL;
 	store_settings_copy(&redis->settings, settings);
 	redis->url = *url;
 	*url = (struct url){0};

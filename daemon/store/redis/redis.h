@@ -35,7 +35,7 @@ struct redis_owner {
 
 /*
  * @url: the url of one server; the store takes over its strings, and leaves it empty
- * @owner: copied; NULL: the server is no node of a cluster
+ * @owner: copied; NULL: the store has only this server; all members NULL: it is one of a quorum
  */
 struct store *redis_open(const struct store_env *env, const struct store_settings *settings,
 			 struct url *url, struct store_listener *listener,

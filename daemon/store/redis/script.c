@@ -34,6 +34,7 @@
  *	check		GET of K, without a script
  *	look		SET of {K}:free, which never exists, to see whether the server takes writes;
  *			GET and PTTL of K, GET of {K}:holder, PUBLISH to {K}:free
+ *	first look or wait	PUBLISH to the daemon's own channel, to see whether that is allowed
  *	break		GET of K, DEL of K and {K}:holder, PUBLISH to {K}:free
  *	cooldown	GET and SET of K, when announced DEL of {K}:holder
  *	with slots	the same commands for the keys of all slots
@@ -57,8 +58,8 @@
  *
  * A server may refuse CLIENT, INFO, SCRIPT, MULTI, EXEC, INCR, PUBLISH, PUBSUB and SUBSCRIBE. Locks
  * still work, but lost commands are settled later, some warnings are missing, commands are longer,
- * and waiting clients wake up later. The ACL rule leaves CONFIG out. Users who have it get one more
- * warning: that the server makes no snapshots.
+ * and without Pub/Sub a busy host can starve the others. The ACL rule leaves CONFIG out. Users who
+ * have it get one more warning: that the server makes no snapshots.
  */
 #include "config.h"
 

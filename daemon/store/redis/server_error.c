@@ -5,6 +5,7 @@
 #include "store/redis/server_error.h"
 
 #include <stddef.h>
+#include <stdio.h>
 #include <string.h>
 
 /* The kinds of errors that are recognised by their first word. */
@@ -104,6 +105,26 @@ bool server_error_is_about_scripts(const char *text)
 	default:
 		return false;
 	}
+}
+
+bool server_error_is_about_keys(const char *text)
+{
+	/* The texts of Redis 6 and 7.0, and then of later servers. */
+	return server_error_classify(text) == SERVER_ERROR_DENIED &&
+	       (strstr(text, "one of the keys") || strstr(text, "permissions to access")) &&
+	       !strstr(text, "channel");
+}
+
+void server_error_with_hint(const char *reason, char *text, size_t size)
+{
+	const size_t len = strlen(reason);
+
+	if (server_error_classify(reason) != SERVER_ERROR_LOGIN || strstr(reason, "; hint: "))
+		snprintf(text, size, "%s", reason);
+	else
+		snprintf(text, size,
+			 "%.*s; hint: check the password in the URL or in password_file",
+			 (int)len - (reason[len - 1] == '.'), reason);
 }
 
 bool server_error_is_lasting(const char *text)

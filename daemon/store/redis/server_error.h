@@ -3,6 +3,7 @@
 #define REDMUTEXD_STORE_REDIS_SERVER_ERROR_H
 /* The meaning of a Redis server's error replies for a command. */
 #include <stdbool.h>
+#include <stddef.h>
 
 enum server_error {
 	SERVER_ERROR_OTHER,	 /* all or a part of the command may have been carried out */
@@ -35,6 +36,12 @@ bool server_error_is_unserved(const char *text);
 
 /* Does the error say that the user may not run scripts, or that the server has no scripting? */
 bool server_error_is_about_scripts(const char *text);
+
+/* Does the error say that an ACL rule forbids one of the command's keys? */
+bool server_error_is_about_keys(const char *text);
+
+/* Copies the reason why a connection failed. If the login was rejected, adds a hint. */
+void server_error_with_hint(const char *reason, char *text, size_t size);
 
 /*
  * server_error_refusal - why does a server refuse writes, while it may still answer reads?

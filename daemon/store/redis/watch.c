@@ -421,24 +421,16 @@ static void watcher_message(struct watcher *watcher, const redisReply *reply)
 							   : STORE_MESSAGE_FREE);
 }
 
-/* Logs that the server has refused a subscription, with the permission that is missing. */
-static void watcher_log_refusal(const struct watcher *watcher, const char *error)
-{
-	char text[LINK_TEXT_SIZE];
-
-	snprintf(text, sizeof(text),
-		 "cannot subscribe, falling back to polling; allow +subscribe and the channels "
-		 "listed in redmutexd(8): %.120s",
-		 error);
-	watcher->setup->class->denied(watcher->setup, text, false);
-}
-
 static void watcher_answered(struct watcher *watcher, struct watcher_channel *channel,
 			     enum watcher_request kind, const redisReply *reply)
 {
+	const bool refused = reply->type == REDIS_REPLY_ERROR;
+
 	channel->n_pending--;
-	if (reply->type == REDIS_REPLY_ERROR) {
-		watcher_log_refusal(watcher, reply->str);
+	if (kind == REPLY_SUBSCRIBE)
+		watcher->setup->class->tried_pubsub(watcher->setup, LINK_SUBSCRIBE,
+						    refused ? reply->str : NULL);
+	if (refused) {
 		if (kind == REPLY_SUBSCRIBE && channel->n_pending == 0) {
 			channel->asked = false;
 			channel->denied = true;

@@ -1,0 +1,53 @@
+/* SPDX-License-Identifier: MIT */
+/* The warnings about a server. */
+#include "config.h"
+
+#include "store/redis/warnings.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "store/redis/handshake.h"
+#include "util/alloc.h"
+
+void warning_report(const struct store *store, store_warning_fn *fn, void *arg,
+		    enum store_warning kind, const char *format, ...)
+{
+	char text[512], *line;
+	va_list ap;
+
+	va_start(ap, format);
+	vsnprintf(text, sizeof(text), format, ap);
+	va_end(ap);
+	line = xasprintf("%s: %s", store->name, text);
+	fn(arg, kind, line);
+	free(line);
+}
+
+void warnings_of_server(const struct store *store, const struct handshake *shake,
+			store_warning_fn *fn, void *arg)
+{
+	char missing[HANDSHAKE_TEXT_SIZE];
+
+	if (shake->maxmemory > 0 && *shake->maxmemory_policy &&
+	    strcmp(shake->maxmemory_policy, "noeviction") != 0)
+		warning_report(
+			store, fn, arg, STORE_WARNING_EVICTION,
+			"maxmemory-policy %s can evict held locks; hint: set it to noeviction",
+			shake->maxmemory_policy);
+	if (!shake->has_log && !shake->has_snapshots)
+		warning_report(store, fn, arg, STORE_WARNING_OTHER,
+			       "persistence is off, so held locks will be lost if the server "
+			       "restarts; hint: set appendonly to yes");
+	if (shake->version > 0 && shake->version < SERVER_VERSION(6, 0, 0))
+		warning_report(store, fn, arg, STORE_WARNING_OTHER,
+			       "the server is older than Redis 6.0, which is not supported");
+	handshake_missing(shake, missing, sizeof(missing));
+	if (*missing)
+		warning_report(store, fn, arg, STORE_WARNING_OTHER,
+			       "the server does not support or allow %s; locks work, but less "
+			       "efficiently%s",
+			       missing, *shake->run_id ? "" : ", and eviction would go unnoticed");
+}

@@ -1,0 +1,26 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef REDMUTEXD_STORE_REDIS_WARNINGS_H
+#define REDMUTEXD_STORE_REDIS_WARNINGS_H
+/* The warnings about a server, for the log and for store_warnings(). */
+#include "core/store.h"
+
+struct handshake;
+
+/* Reports one warning, with the store's name before its text. */
+void warning_report(const struct store *store, store_warning_fn *fn, void *arg,
+		    enum store_warning kind, const char *format, ...)
+	__attribute__((format(printf, 5, 6)));
+/* Reports settings by which the server may lose locks, and commands that it refuses. */
+void warnings_of_server(const struct store *store, const struct handshake *shake,
+			store_warning_fn *fn, void *arg);
+
+/* The text for STORE_WARNING_NO_PUBSUB. */
+#define WARNING_NO_PUBSUB                                                                          \
+	"Pub/Sub is not allowed, so hosts are not served in turn, and a busy host can starve the " \
+	"others; hint: allow the channels in the ACL rule, see redmutexd(8)"
+/* The text for a store with tls_verify = no. */
+#define WARNING_UNVERIFIED                                                                         \
+	"the certificate is not verified, so anybody on the network can impersonate the server; "  \
+	"hint: set tls_ca instead"
+
+#endif
