@@ -383,7 +383,7 @@ void server_reload(struct server *server, struct conf *conf)
 	log_set_level(conf->log_level);
 	gauges_stop(server);
 	server_configure(server, old);
-	lock_log_configure(server);
+	lock_log_configure(server, server->env.journal ? server->env.journal->path : NULL);
 	TAILQ_FOREACH (session, &server->sessions, entry)
 		verb_check_access(session);
 	metrics_reload(server->metrics);
@@ -473,7 +473,7 @@ struct server *server_new(const struct server_env *env, struct event_base *base,
 	timer_open(server);
 	server->table = table_new(&table_env);
 	server_configure(server, NULL);
-	lock_log_configure(server);
+	lock_log_configure(server, server->env.journal ? server->env.journal->path : NULL);
 	return server;
 }
 

@@ -355,6 +355,8 @@ static const struct option_rule {
 			    .format = command_format},
 	[OPTION_DIR] = {"1 to 400 bytes of percent-encoded text", .parse = dir_parse,
 			.format = dir_format},
+	[OPTION_BRIEF] = {"yes or no", FIELD(omits_brief), {"yes", "no"}},
+	[OPTION_PID] = {"a positive number", FIELD(pid), .min = 1, .max = INT32_MAX},
 	[OPTION_STATUS] = {"a number from 0 to 255", FIELD(status), .max = 255},
 	[OPTION_BEFORE] = {"a positive number", FIELD(before), .min = 1, .max = INT64_MAX},
 #undef FIELD

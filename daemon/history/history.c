@@ -4,9 +4,11 @@
 
 #include "history/history.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "proto/line.h"
 #include "proto/name.h"
@@ -14,7 +16,6 @@
 
 #include "history/history_file.h"
 #include "util/alloc.h"
-#include "util/keyed_hash.h"
 
 enum {
 	/* Leaves room in a reply for a tag. */
@@ -23,6 +24,10 @@ enum {
 	USUAL_RUNS_MIN = 3,
 	USUAL_RUNS_MAX = 9,
 	USUAL_ENTRIES_MAX = 1000,
+	LOCK_ID_LEN = 16, /* hexadecimal digits */
+	/* How long to wait for the file: clients notice a slow upgrade, but not a slow exit. */
+	FLUSH_MS = 100,
+	CLOSE_MS = 1000,
 };
 
 TAILQ_HEAD(history_entries, history_entry);
@@ -37,6 +42,7 @@ struct history_user {
 struct history {
 	struct history_entries entries; /* oldest first */
 	struct history_user *users;	/* those that have entries */
+	struct history_entry *begun;	/* those that have a lock_id */
 	size_t n_bytes;
 	uint64_t last_id;
 	struct history_file *file; /* NULL: none */
@@ -51,25 +57,52 @@ static uint64_t job_hash(struct span name, struct span command)
 	return (keyed_hash(name.at, name.len) * 31 + keyed_hash(command.at, command.len)) | 1;
 }
 
-/* @line: without its LF. Return: NULL if the line is damaged */
+/* Removes a prefix from the line. Return: false if the line does not begin with it. */
+static bool take_prefix(struct span *line, const char *prefix)
+{
+	const size_t len = strlen(prefix);
+
+	if (line->len < len || memcmp(line->at, prefix, len) != 0)
+		return false;
+	*line = (struct span){line->at + len, line->len - len};
+	return true;
+}
+
+/* Removes the word and the id after it from the line. Return: the id; 0: the line is another one */
+static uint64_t take_lock_id(struct span *line, const char *word)
+{
+	char digits[LOCK_ID_LEN + 1] = "";
+	struct span rest = *line;
+
+	if (!take_prefix(&rest, word) || rest.len < LOCK_ID_LEN)
+		return 0;
+	memcpy(digits, rest.at, LOCK_ID_LEN);
+	*line = (struct span){rest.at + LOCK_ID_LEN, rest.len - LOCK_ID_LEN};
+	take_prefix(line, " ");
+	return strtoull(digits, NULL, 16);
+}
+
+/* @line: an ITEM or BEGIN line without its LF. Return: NULL if the line is damaged */
 static struct history_entry *entry_parse(struct span line)
 {
-	static const char prefix[] = "ITEM ";
+	struct span item = line, text, name, command;
+	const uint64_t lock_id = take_lock_id(&item, "BEGIN ");
 	char decoded[PROTO_NAME_MAX + 1];
+	int64_t uid, held_ms, start_ms = 0;
 	struct history_entry *entry;
-	struct span name, command;
-	int64_t uid, held_ms;
 	const char *private_part;
 	struct reply reply;
 
-	if (line.len >= LINE_MAX_BYTES || line.len < strlen(prefix) ||
-	    memcmp(line.at, prefix, strlen(prefix)) != 0 || !reply_parse(line, &reply) ||
-	    reply.n_words != 1 || !reply_find_number(&reply, MEMBER_UID, &uid) ||
-	    uid > UINT32_MAX || !reply_find_number(&reply, MEMBER_HELD, &held_ms))
+	text = item;
+	if (line.len >= LINE_MAX_BYTES || !take_prefix(&text, "ITEM ") ||
+	    !reply_parse(item, &reply) || reply.n_words != 1 ||
+	    !reply_find_number(&reply, MEMBER_UID, &uid) || uid > UINT32_MAX ||
+	    !reply_find_number(&reply, MEMBER_HELD, &held_ms))
 		return NULL;
 	name = reply.words[0];
 	if (!name_decode(&name, decoded))
 		return NULL;
+	reply_find_number(&reply, MEMBER_START, &start_ms);
 
 	entry = xcalloc(1, sizeof(*entry) + line.len + 1 + name.len + 1);
 	memcpy(entry->bytes, line.at, line.len);
@@ -77,16 +110,27 @@ static struct history_entry *entry_parse(struct span line)
 	entry->line = (struct span){entry->bytes, line.len + 1};
 	entry->name =
 		(struct span){memcpy(entry->bytes + entry->line.len, name.at, name.len), name.len};
-	entry->text = (struct span){entry->bytes + strlen(prefix), line.len - strlen(prefix)};
+	entry->text = (struct span){entry->bytes + (text.at - line.at), text.len};
 	entry->public_text = entry->text;
 	private_part = memmem(entry->text.at, entry->text.len, " command=", strlen(" command="));
 	if (private_part)
 		entry->public_text.len = (size_t)(private_part - entry->text.at);
+	entry->state = lock_id ? HISTORY_INHERITED : HISTORY_FINISHED;
+	entry->lock_id = lock_id;
 	entry->uid = (uid_t)uid;
 	entry->held_ms = held_ms;
+	entry->end_ms = start_ms > INT64_MAX - held_ms ? INT64_MAX : start_ms + held_ms;
 	command = reply_find(&reply, MEMBER_COMMAND);
 	if (command.len > 0 && reply_find(&reply, MEMBER_STATUS).len > 0)
 		entry->job_hash = job_hash(name, command);
+	return entry;
+}
+
+static struct history_entry *begun_find(const struct history *history, uint64_t lock_id)
+{
+	struct history_entry *entry;
+
+	HASH_FIND(hh, history->begun, &lock_id, sizeof(lock_id), entry);
 	return entry;
 }
 
@@ -98,10 +142,16 @@ static struct history_user *user_find(const struct history *history, uid_t uid)
 	return user;
 }
 
-static void remove_oldest(struct history *history, struct history_user *user)
+/* Frees the entry. Accepts NULL. */
+static void remove_entry(struct history *history, struct history_entry *entry)
 {
-	struct history_entry *entry = TAILQ_FIRST(&user->entries);
+	struct history_user *user;
 
+	if (!entry)
+		return;
+	user = user_find(history, entry->uid);
+	if (entry->lock_id)
+		HASH_DEL(history->begun, entry);
 	TAILQ_REMOVE(&user->entries, entry, user_entry);
 	TAILQ_REMOVE(&history->entries, entry, entry);
 	user->n_bytes -= entry->line.len;
@@ -128,8 +178,11 @@ static void insert(struct history *history, struct history_entry *entry)
 {
 	struct history_user *user;
 
+	remove_entry(history, begun_find(history, entry->lock_id));
 	while (history->users && history->n_bytes + entry->line.len > HISTORY_BYTES_MAX)
-		remove_oldest(history, largest_user(history));
+		remove_entry(history, TAILQ_FIRST(&largest_user(history)->entries));
+	if (entry->lock_id)
+		HASH_ADD(hh, history->begun, lock_id, sizeof(entry->lock_id), entry);
 	user = user_find(history, entry->uid);
 	if (!user) {
 		user = xcalloc(1, sizeof(*user));
@@ -153,19 +206,53 @@ const struct history_entry *history_next(const struct history *history,
 
 /* ------------------------------------------------------------------ the file */
 
-/* Replaces the file by the entries in memory. */
-static void compact(struct history *history)
+/* Return: the lines of all entries, history->n_bytes long; to be freed. */
+static char *all_lines(const struct history *history)
 {
 	char *bytes = xcalloc(history->n_bytes + 1, 1), *end = bytes;
 	const struct history_entry *entry;
 
 	TAILQ_FOREACH (entry, &history->entries, entry)
 		end = mempcpy(end, entry->line.at, entry->line.len);
-	history_file_replace(history->file, bytes, history->n_bytes);
+	return bytes;
+}
+
+/* Replaces the file by the entries in memory. */
+static void compact(struct history *history)
+{
+	history_file_replace(history->file, all_lines(history), history->n_bytes);
 	history->file_bytes = history->n_bytes;
 }
 
-static void load(struct history *history)
+/* Queues lines for the file. Call it after the change in memory, which compact() may write instead.
+ */
+static void append(struct history *history, const char *lines, size_t len)
+{
+	if (!history->file)
+		return;
+	history->file_bytes += len;
+	if (history->file_bytes > 2 * (size_t)HISTORY_BYTES_MAX)
+		compact(history);
+	else
+		history_file_append(history->file, lines, len);
+}
+
+char *history_path(const char *state_file)
+{
+	return xasprintf("%s.history", state_file);
+}
+
+static struct history *history_new(const char *path)
+{
+	struct history *history = xcalloc(1, sizeof(*history));
+
+	TAILQ_INIT(&history->entries);
+	history->file = path ? history_file_new(path) : NULL;
+	return history;
+}
+
+/* Return: false if a crash has cut off the file's last line. */
+static bool load(struct history *history)
 {
 	char *bytes = history_file_read(history->file, 2 * (size_t)HISTORY_BYTES_MAX,
 					&history->file_bytes);
@@ -176,43 +263,113 @@ static void load(struct history *history)
 
 		if (entry)
 			insert(history, entry);
+		else
+			remove_entry(history, begun_find(history, take_lock_id(&line, "END ")));
 	}
-	/* The next line must not be appended to one that a crash has cut off. */
-	if (rest.len > 0)
-		compact(history);
 	free(bytes);
+	return rest.len == 0;
 }
 
 struct history *history_open(const char *path)
 {
-	struct history *history = xcalloc(1, sizeof(*history));
+	struct history *history = history_new(path);
 
-	TAILQ_INIT(&history->entries);
-	if (path) {
-		history->file = history_file_new(path);
-		load(history);
-	}
+	/* The next line must not be appended to one that was cut off. */
+	if (path && !load(history))
+		compact(history);
 	return history;
 }
 
 void history_flush(struct history *history)
 {
 	if (history && history->file)
-		history_file_flush(history->file);
+		history_file_flush(history->file, FLUSH_MS);
 }
 
 void history_close(struct history *history)
 {
 	if (!history)
 		return;
-	history_flush(history);
+	if (history->file)
+		history_file_flush(history->file, CLOSE_MS);
 	history_file_free(history->file);
 	while (history->users)
-		remove_oldest(history, history->users);
+		remove_entry(history, TAILQ_FIRST(&history->users->entries));
 	free(history);
 }
 
+/* ------------------------------------------------------------------ merging */
+
+static bool is_same_line(const struct history_entry *a, const struct history_entry *b)
+{
+	return a->line.len == b->line.len && memcmp(a->line.at, b->line.at, a->line.len) == 0;
+}
+
+/* Copies the entries of two histories, each of which is in the order of their ends. */
+static void merge(struct history *merged, const struct history *a, const struct history *b)
+{
+	const struct history_entry *x = TAILQ_FIRST(&a->entries), *y = TAILQ_FIRST(&b->entries);
+
+	while (x || y) {
+		const struct history_entry **next = !y || (x && x->end_ms <= y->end_ms) ? &x : &y;
+
+		if (x && y && is_same_line(x, y)) {
+			y = TAILQ_NEXT(y, entry);
+			continue;
+		}
+		insert(merged, entry_parse((struct span){(*next)->line.at, (*next)->line.len - 1}));
+		*next = TAILQ_NEXT(*next, entry);
+	}
+}
+
+void history_move(const char *from, const char *to, bool keep)
+{
+	char *source_path = history_path(from), *target_path = history_path(to);
+	struct history *source = history_new(source_path), *target = history_new(target_path);
+	struct history *merged = history_new(NULL);
+
+	load(source);
+	if (source->n_bytes > 0) {
+		char *lines;
+
+		load(target);
+		merge(merged, target, source);
+		lines = all_lines(merged);
+		if (history_file_write(target->file, lines, merged->n_bytes) && !keep)
+			unlink(source_path);
+		free(lines);
+	}
+	history_close(merged);
+	history_close(target);
+	history_close(source);
+	free(target_path);
+	free(source_path);
+}
+
 /* ------------------------------------------------------------------ adding */
+
+uint64_t history_lock_id(const char *token)
+{
+	uint64_t hash =
+		UINT64_C(14695981039346656037); /* FNV-1a: keyed_hash() differs by process */
+
+	for (; *token; token++)
+		hash = (hash ^ (unsigned char)*token) * UINT64_C(1099511628211);
+	return hash | 1;
+}
+
+bool history_has_begun(const struct history *history, const char *token)
+{
+	return history->begun && begun_find(history, history_lock_id(token));
+}
+
+void history_settle(struct history *history, uint64_t lock_id, enum history_state state)
+{
+	struct history_entry *entry = begun_find(history, lock_id);
+
+	if (entry && entry->state == HISTORY_INHERITED)
+		entry->state = state;
+}
 
 /* Copies a text, with *** in place of each token: a command line may contain one. */
 static const char *mask_tokens(const char *text, char out[PROTO_LINE_MAX])
@@ -240,13 +397,27 @@ static void write_text(struct reply_writer *w, enum member member, const char *t
 		reply_member(w, member, mask_tokens(text, masked));
 }
 
-void history_add(struct history *history, const struct history_record *record)
+/* Writes command= and dir=, which are private, and so come last. @begun: may be NULL */
+static void write_job(struct reply_writer *w, const struct history_record *record,
+		      const struct history_entry *begun)
 {
-	char line[LINE_MAX_BYTES];
-	struct history_entry *entry;
+	if (record->command && *record->command) {
+		write_text(w, MEMBER_COMMAND, record->command);
+		write_text(w, MEMBER_DIR, record->dir);
+	} else if (begun && begun->text.len > begun->public_text.len) {
+		const size_t at = begun->public_text.len + strlen(" ");
+
+		reply_span(w, (struct span){begun->text.at + at, begun->text.len - at});
+	}
+}
+
+/* Writes an ITEM line. Return: its length, with the LF */
+static size_t write_item(char *line, size_t size, const struct history_record *record,
+			 const struct history_entry *begun)
+{
 	struct reply_writer w;
 
-	reply_begin(&w, line, sizeof(line), span_of(NULL), "ITEM");
+	reply_begin(&w, line, size, span_of(NULL), "ITEM");
 	reply_name(&w, span_of(record->name));
 	reply_member_number(&w, MEMBER_START, record->start_ms);
 	reply_member_number(&w, MEMBER_UID, record->uid);
@@ -254,27 +425,52 @@ void history_add(struct history *history, const struct history_record *record)
 		reply_member_number(&w, MEMBER_PID, record->pid);
 	reply_member_number(&w, MEMBER_WAITED, record->waited_ms);
 	reply_member_number(&w, MEMBER_HELD, record->held_ms);
+	if (record->slot_mask)
+		reply_member_number(&w, MEMBER_SLOT, __builtin_ctzll(record->slot_mask) + 1);
+	if (__builtin_popcountll(record->slot_mask) > 1)
+		reply_member_slots(&w, MEMBER_SLOT_LIST, record->slot_mask);
 	reply_member(&w, MEMBER_RESULT, record->result);
 	if (record->status != HISTORY_NO_STATUS)
 		reply_member_number(&w, MEMBER_STATUS, record->status);
 	write_text(&w, MEMBER_NOTE, record->note);
-	/* The private part begins with command=, and is the last one. */
-	if (record->command && *record->command) {
-		write_text(&w, MEMBER_COMMAND, record->command);
-		write_text(&w, MEMBER_DIR, record->dir);
-	}
-	entry = entry_parse((struct span){line, reply_end(&w) - 1});
+	write_job(&w, record, begun);
+	return reply_end(&w);
+}
+
+void history_begin(struct history *history, const struct history_record *record)
+{
+	char line[LINE_MAX_BYTES];
+	struct history_entry *entry;
+	size_t len;
+
+	if (begun_find(history, record->lock_id))
+		return;
+	len = (size_t)snprintf(line, sizeof(line), "BEGIN %016" PRIx64 " ", record->lock_id);
+	len += write_item(line + len, sizeof(line) - len, record, NULL);
+	entry = entry_parse((struct span){line, len - 1});
 	if (!entry)
 		return;
-
+	entry->state = HISTORY_RUNNING;
 	insert(history, entry);
-	if (!history->file)
+	append(history, line, len);
+}
+
+void history_add(struct history *history, const struct history_record *record)
+{
+	struct history_entry *begun = begun_find(history, record->lock_id), *entry;
+	char lines[LINE_MAX_BYTES];
+	size_t at = 0, len;
+
+	if (begun)
+		at = (size_t)snprintf(lines, sizeof(lines), "END %016" PRIx64 "\n",
+				      record->lock_id);
+	len = write_item(lines + at, sizeof(lines) - at, record, begun);
+	entry = entry_parse((struct span){lines + at, len - 1});
+	if (!entry)
 		return;
-	history->file_bytes += entry->line.len;
-	if (history->file_bytes > 2 * (size_t)HISTORY_BYTES_MAX)
-		compact(history);
-	else
-		history_file_append(history->file, entry->line.at, entry->line.len);
+	remove_entry(history, begun);
+	insert(history, entry);
+	append(history, lines, at + len);
 }
 
 /* ------------------------------------------------------------------ the usual time */

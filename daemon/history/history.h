@@ -5,9 +5,15 @@
  * The history of finished locks. Requests are answered from memory, and a file keeps a copy for the
  * next daemon.
  *
- * An entry is the ITEM line that LOG sends, both in memory and in the file. When the history is
- * full, the user with the most bytes loses their oldest entry, so a flood displaces only its own
- * user's entries.
+ * An entry is the ITEM line that LOG sends, both in memory and in the file. A job also has an entry
+ * while it runs, so that it leaves a trace if no daemon sees it end. The file has these lines:
+ *
+ *	ITEM name ...		a finished lock
+ *	BEGIN id ITEM name ...	a lock was granted; this is its entry if its end remains unknown
+ *	END id			discard that entry, since an ITEM follows
+ *
+ * Release 0.5.0 skips the last two. When the history is full, the user with the most bytes loses
+ * their oldest entry. So a flood cannot reduce another user to less than an equal share.
  */
 #include <stdbool.h>
 #include <stdint.h>
@@ -15,50 +21,85 @@
 #include <sys/types.h>
 
 #include "proto/span.h"
+#include "util/keyed_hash.h"
 
 enum {
 	HISTORY_BYTES_MAX = 1 << 20, /* of all lines; the file has at most twice that */
 	HISTORY_NO_STATUS = -1,
 };
 
-/* A finished lock. The strings are borrowed, and may be NULL from `note` on. */
+/* A lock. The strings are borrowed, and may be NULL from `note` on. */
 struct history_record {
+	uint64_t lock_id; /* from history_lock_id() */
 	const char *name;
 	uid_t uid;
 	pid_t pid;
 	int64_t start_ms; /* of the grant, since the Unix epoch */
 	int64_t waited_ms, held_ms;
+	uint64_t slot_mask; /* bit 0 is slot 1; 0: the mutex has no slots */
 	const char *result; /* the word for result= */
 	int status;	    /* the command's exit status, or HISTORY_NO_STATUS */
 	const char *note;
 	const char *command, *dir; /* private to the user */
 };
 
+enum history_state {
+	HISTORY_FINISHED,
+	HISTORY_RUNNING,
+	HISTORY_INHERITED, /* it was running under an earlier process, and may have ended since */
+};
+
 struct history_entry {
 	TAILQ_ENTRY(history_entry) entry, user_entry;
 	uint64_t id; /* ascending; valid within one process */
+	enum history_state state;
+	uint64_t lock_id;  /* of an entry from history_begin(); otherwise 0 */
+	UT_hash_handle hh; /* by lock_id, unless that is 0 */
 	uid_t uid;
 	struct span name; /* decoded */
 	/* The line without ITEM and its LF, and the part of it that other users may see. */
 	struct span text, public_text;
 	/* For history_usual_ms(): a hash of name and command; 0: the command did not finish. */
 	uint64_t job_hash;
-	int64_t held_ms;
+	int64_t held_ms, end_ms;
 	struct span line;
 	char bytes[];
 };
 
 struct history;
 
+/* Return: the path of the history that belongs to a state file, to be freed. */
+char *history_path(const char *state_file);
+
 /* Loads the entries of a file, and drops damaged ones. @path: NULL: keep entries in memory only */
 struct history *history_open(const char *path);
-/* Calls history_flush(), and frees the history. Accepts NULL. */
+/* Waits up to a second for entries that are not written yet, and frees the history. Accepts NULL.
+ */
 void history_close(struct history *history);
-/* Waits a moment for entries that are not written yet, before the process ends. Accepts NULL. */
+/* Waits a moment for entries that are not written yet, before an upgrade. Accepts NULL. */
 void history_flush(struct history *history);
 
-/* Adds an entry, with anything that looks like a token masked. It never waits for the disk. */
+/*
+ * history_move - merge the history of the state file @from, if it has one, into that of @to
+ * @keep: leave a copy at @from
+ *
+ * Neither history may be open. Entries that both have are kept once.
+ */
+void history_move(const char *from, const char *to, bool keep);
+
+/* Identifies a lock across restarts, without revealing its token. Return: never 0. */
+uint64_t history_lock_id(const char *token);
+
+/* Both functions mask anything that looks like a token, and never wait for the disk. */
+/* Adds the entry of a lock that is held, unless it has one. */
+void history_begin(struct history *history, const struct history_record *record);
+/* Adds the entry of a finished lock. Its earlier entry, if any, supplies a missing command. */
 void history_add(struct history *history, const struct history_record *record);
+
+/* True if history_begin() was called for the lock, perhaps by an earlier process. */
+bool history_has_begun(const struct history *history, const char *token);
+/* Sets the state of an inherited entry. Does nothing if the lock has no such entry. */
+void history_settle(struct history *history, uint64_t lock_id, enum history_state state);
 
 /* The entries from the newest to the oldest. @newer: NULL for the first. Return: NULL at the end */
 const struct history_entry *history_next(const struct history *history,

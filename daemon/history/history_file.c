@@ -19,7 +19,7 @@
 #include "util/log.h"
 #include "util/thread.h"
 
-enum { FLUSH_NS = 100000000, SECOND_NS = 1000000000 };
+enum { MS_NS = 1000000, SECOND_NS = 1000000000 };
 
 /* Bytes to write. */
 struct history_batch {
@@ -117,6 +117,15 @@ char *history_file_read(struct history_file *file, size_t max, size_t *len)
 	return bytes;
 }
 
+bool history_file_write(struct history_file *file, char *bytes, size_t len)
+{
+	const int error = write_batch(file, &(struct history_batch){bytes, len, .replaces = true});
+
+	if (error)
+		log_warning("cannot write the history to %s: %s", file->path, strerror(error));
+	return !error;
+}
+
 /* ------------------------------------------------------------------ the thread */
 
 static void destroy(struct history_file *file)
@@ -202,12 +211,13 @@ void history_file_replace(struct history_file *file, char *bytes, size_t len)
 	unlock_and_report(file);
 }
 
-void history_file_flush(struct history_file *file)
+void history_file_flush(struct history_file *file, int wait_ms)
 {
 	struct timespec until;
 
 	clock_gettime(CLOCK_MONOTONIC, &until);
-	until.tv_nsec += FLUSH_NS;
+	until.tv_sec += wait_ms / 1000;
+	until.tv_nsec += (long)(wait_ms % 1000) * MS_NS;
 	until.tv_sec += until.tv_nsec / SECOND_NS;
 	until.tv_nsec %= SECOND_NS;
 	pthread_mutex_lock(&file->mutex);

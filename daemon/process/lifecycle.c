@@ -136,7 +136,13 @@ static bool prepare_files(struct program *program, struct conf *conf, struct jou
 	else if (program->upgrade_fd < 0 && program->listen_fd < 0 &&
 		 !make_socket_directory(conf->socket_path))
 		return false;
-	return open_journal(program, conf, journal);
+	if (!open_journal(program, conf, journal))
+		return false;
+	if (*journal && conf->history && program->is_user_daemon)
+		user_state_move_history(*journal);
+	else if (*journal && conf->history)
+		state_path_move_history(conf, *journal);
+	return true;
 }
 
 /* upgrade_env.leaving */

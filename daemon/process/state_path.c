@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "history/history.h"
 #include "util/log.h"
 
 /* systemd creates this directory for redmutexd.service, whatever the installation's prefix is. */
@@ -51,4 +52,10 @@ const char *state_path_choose(const struct conf *conf, const struct journal_now 
 	log_info("state file %s still contains locks; postponing migration to %s", conf->state_file,
 		 DISK_FILE);
 	return conf->state_file;
+}
+
+void state_path_move_history(const struct conf *conf, const struct journal_file *journal)
+{
+	if (!conf->has_state_file && strcmp(conf->state_file, journal->path) != 0)
+		history_move(conf->state_file, journal->path, false);
 }

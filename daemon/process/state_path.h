@@ -17,4 +17,7 @@
  */
 const char *state_path_choose(const struct conf *conf, const struct journal_now *now);
 
+/* Moves the history from beside the socket, if the service's state file is somewhere else now. */
+void state_path_move_history(const struct conf *conf, const struct journal_file *journal);
+
 #endif

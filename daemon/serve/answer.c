@@ -9,6 +9,7 @@
 #include "core/mistake.h"
 #include "serve/call.h"
 #include "serve/describe.h"
+#include "serve/lock_log.h"
 #include "serve/owner.h"
 #include "serve/session_output.h"
 #include "serve/stats.h"
@@ -46,6 +47,7 @@ static void answer_ok(struct call *call)
 	case VERB_ACQUIRE:
 		reply_word(&w, call->request.lock->token);
 		answer_write_terms(&w, call->request.lock);
+		lock_log_granted(session, call->request.lock);
 		break;
 	case VERB_EXISTS:
 		reply_word(&w, call->request.locked ? "true" : "false");

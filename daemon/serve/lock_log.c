@@ -4,6 +4,7 @@
 
 #include "serve/lock_log.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
@@ -22,7 +23,7 @@ enum {
 	LOG_ITEMS_MAX = 100,
 };
 
-void lock_log_configure(struct server *server)
+void lock_log_configure(struct server *server, const char *state_file)
 {
 	char *path;
 
@@ -31,8 +32,7 @@ void lock_log_configure(struct server *server)
 		server->history = NULL;
 	} else if (!server->history) {
 		/* The lock on the state file keeps other daemons away from this file, too. */
-		path = server->env.journal ? xasprintf("%s.history", server->conf->state_file)
-					   : NULL;
+		path = state_file ? history_path(state_file) : NULL;
 		server->history = history_open(path);
 		free(path);
 	}
@@ -60,35 +60,82 @@ static int64_t wall_clock_ms(void)
 	return now.tv_sec * INT64_C(1000) + now.tv_nsec / 1000000;
 }
 
+/* True if all locks of the session are recorded, however brief. @session: may be NULL */
+static bool records_all(const struct session *session)
+{
+	return session && session->job.command && !session->job.omits_brief;
+}
+
+/* Describes a lock as if it were released now. @session: from job_session() */
+static struct history_record record_of(const struct server *server, const struct lock *lock,
+				       const struct session *session)
+{
+	const int64_t held_ms = (server_now_us(server) - lock->granted_us) / MS_US;
+	const bool has_slots =
+		lock_slot_mask(lock) > 1 || mutex_section(lock->mutex)->settings.n_slots > 1;
+
+	return (struct history_record){
+		.lock_id = history_lock_id(lock->token),
+		.name = mutex_name(lock->mutex),
+		.uid = lock->credentials.uid,
+		.pid = lock->credentials.pid,
+		.start_ms = wall_clock_ms() - held_ms,
+		.waited_ms = lock->waited_ms,
+		.held_ms = held_ms,
+		.slot_mask = has_slots ? lock_slot_mask(lock) : 0,
+		.result = lock->owner->gone ? "owner_ended" : "released",
+		.status = HISTORY_NO_STATUS,
+		.note = lock->note,
+		.command = session ? session->job.command : NULL,
+		.dir = session ? session->job.dir : NULL,
+	};
+}
+
+static void begin(const struct session *session, const struct lock *lock)
+{
+	struct history_record record = record_of(session->server, lock, session);
+
+	record.result = "unknown";
+	history_begin(session->server->history, &record);
+}
+
+void lock_log_granted(const struct session *session, const struct lock *lock)
+{
+	if (records_all(session) && session->server->history)
+		begin(session, lock);
+}
+
+void lock_log_disconnected(const struct session *session)
+{
+	const struct lock *lock;
+
+	if (!session->job.command || !session->server->history || session->holder.gone)
+		return;
+	TAILQ_FOREACH (lock, &session->holder.acquired, acquired_entry)
+		if (lock->owner != &session->holder && !lock->unreported && !lock->dead)
+			begin(session, lock);
+}
+
+static bool is_notable(const struct server *server, const struct lock *lock)
+{
+	return lock->job || lock->waited_ms >= NOTABLE_MS ||
+	       server_now_us(server) - lock->granted_us >= NOTABLE_MS * MS_US ||
+	       history_has_begun(server->history, lock->token);
+}
+
 void lock_log_ended(void *arg, const struct lock *lock, const enum lost_reason *lost)
 {
 	struct server *server = arg;
 	const struct session *session = job_session(lock);
-	const int64_t held_us = server_now_us(server) - lock->granted_us;
 	struct history_record record;
 
-	if (!server->history || (!session && !lock->job && !lost && held_us < NOTABLE_MS * MS_US &&
-				 lock->waited_ms < NOTABLE_MS))
+	if (!server->history || !(lost || records_all(session) || is_notable(server, lock)))
 		return;
-	record = (struct history_record){
-		.name = mutex_name(lock->mutex),
-		.uid = lock->credentials.uid,
-		.pid = lock->credentials.pid,
-		.start_ms = wall_clock_ms() - held_us / MS_US,
-		.waited_ms = lock->waited_ms,
-		.held_ms = held_us / MS_US,
-		.result = lock->owner->gone ? "owner_ended" : "released",
-		.status = HISTORY_NO_STATUS,
-		.note = lock->note,
-	};
+	record = record_of(server, lock, session);
 	if (lost)
 		record.result = lost_word(*lost);
-	if (session) {
-		record.command = session->job.command;
-		record.dir = session->job.dir;
-		if (session->job.has_status)
-			record.status = (int)session->job.status;
-	}
+	if (session && session->job.has_status)
+		record.status = (int)session->job.status;
 	history_add(server->history, &record);
 }
 
@@ -96,7 +143,7 @@ int64_t lock_log_usual_ms(const struct server *server, const struct lock *lock)
 {
 	const struct session *session = job_session(lock);
 
-	if (!session || !server->history)
+	if (!records_all(session) || !server->history)
 		return -1;
 	return history_usual_ms(server->history, lock->credentials.uid, mutex_name(lock->mutex),
 				session->job.command);
@@ -121,6 +168,8 @@ void command_job(struct session *session, const struct request *request)
 
 	set_text(&job->command, request->command);
 	set_text(&job->dir, request->dir);
+	if (request_has(request, OPTION_BRIEF))
+		job->omits_brief = request->omits_brief;
 	job->has_status = request_has(request, OPTION_STATUS);
 	job->status = (uint32_t)request->status;
 	session_ok(session, request->tag);
@@ -133,6 +182,40 @@ static bool is_visible(struct session *session, const struct history_entry *entr
 		table_covers(session->server->table, entry->name.at, entry->name.len);
 
 	return section && server_allows(section, session);
+}
+
+static void note_held(struct history *history, const struct lock *lock)
+{
+	if (!lock->ended)
+		history_settle(history, history_lock_id(lock->token), HISTORY_RUNNING);
+}
+
+/*
+ * Finds out whether the lock of an inherited entry is still held. If not, no daemon saw it end.
+ * Return: true if that has added entries, which may have freed any other.
+ */
+static bool settle(struct server *server, const struct history_entry *entry)
+{
+	const uint64_t lock_id = entry->lock_id, last_id = history_next(server->history, NULL)->id;
+	const struct lock *lock = NULL;
+	char name[PROTO_NAME_MAX + 1];
+	const struct mutex *mutex;
+
+	snprintf(name, sizeof(name), "%.*s", (int)entry->name.len, entry->name.at);
+	mutex = table_peek(server->table, name, strlen(name));
+	while (mutex && (lock = mutex_next_lock(mutex, lock)))
+		note_held(server->history, lock);
+	while (mutex && (lock = mutex_child_after(mutex, lock)))
+		note_held(server->history, lock);
+	history_settle(server->history, lock_id, HISTORY_FINISHED);
+	return history_next(server->history, NULL)->id != last_id;
+}
+
+/* @name: empty or `*` for all */
+static bool is_named(const struct history_entry *entry, struct span name)
+{
+	return name.len == 0 || span_equals(name, "*") ||
+	       (name.len == entry->name.len && memcmp(name.at, entry->name.at, name.len) == 0);
 }
 
 /* Return: false if the client may not see the entry */
@@ -153,7 +236,7 @@ void command_log(struct session *session, const struct request *request)
 {
 	const struct history *history = session->server->history;
 	const struct history_entry *entry = NULL;
-	const struct span name = request->name;
+	uint64_t before = request->before > 0 ? (uint64_t)request->before : UINT64_MAX;
 	struct reply_writer w;
 	unsigned n = 0;
 
@@ -163,10 +246,12 @@ void command_log(struct session *session, const struct request *request)
 		return;
 	}
 	while (n < LOG_ITEMS_MAX && (entry = history_next(history, entry))) {
-		if (request->before > 0 && entry->id >= (uint64_t)request->before)
+		if (entry->id >= before || !is_named(entry, request->name))
 			continue;
-		if (name.len == 0 || span_equals(name, "*") ||
-		    (name.len == entry->name.len && memcmp(name.at, entry->name.at, name.len) == 0))
+		before = entry->id + 1;
+		if (entry->state == HISTORY_INHERITED && settle(session->server, entry))
+			entry = NULL; /* find the place again */
+		else if (entry->state == HISTORY_FINISHED)
 			n += write_entry(session, request->tag, entry);
 	}
 	session_line_begin(session, &w, request->tag, "OK");

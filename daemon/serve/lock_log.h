@@ -10,8 +10,13 @@ struct request;
 struct server;
 struct session;
 
-/* Opens or closes server->history, as the configuration asks. */
-void lock_log_configure(struct server *server);
+/* Opens or closes server->history, as the configuration asks. @state_file: NULL: none is open */
+void lock_log_configure(struct server *server, const char *state_file);
+
+/* The session is about to learn the lock's token. A job gets its entry for an unknown end now. */
+void lock_log_granted(const struct session *session, const struct lock *lock);
+/* The session ends. Keeps its command for the locks that outlast it. */
+void lock_log_disconnected(const struct session *session);
 
 /* The core's table_env.lock_ended. @arg: the server */
 void lock_log_ended(void *arg, const struct lock *lock, const enum lost_reason *lost);

@@ -12,6 +12,7 @@
 #include "core/table.h"
 #include "serve/call.h"
 #include "serve/list.h"
+#include "serve/lock_log.h"
 #include "serve/scheduler.h"
 #include "serve/session_output.h"
 
@@ -60,6 +61,12 @@ void session_close(struct session *session)
 	server->has_room = true;
 }
 
+static void drop_locks(struct session *session)
+{
+	lock_log_disconnected(session);
+	table_drop_holder(session->server->table, &session->holder);
+}
+
 void session_kill(struct session *session)
 {
 	struct call *call, *next;
@@ -71,7 +78,7 @@ void session_kill(struct session *session)
 		if (call->open)
 			call_abandon(call); /* the client sees the end of the connection */
 	}
-	table_drop_holder(session->server->table, &session->holder);
+	drop_locks(session);
 	session_close(session);
 }
 
@@ -105,7 +112,7 @@ bool session_reap(struct session *session)
 
 void session_finish(struct session *session)
 {
-	table_drop_holder(session->server->table, &session->holder);
+	drop_locks(session);
 	session->state = SESSION_CLOSING;
 	server_mark_dirty(session->server, session);
 }
@@ -140,7 +147,7 @@ void session_gone(struct session *session)
 		else if (call->open && call->verb == VERB_LIST)
 			call_cancel(call);
 	}
-	table_drop_holder(session->server->table, &session->holder);
+	drop_locks(session);
 	server_mark_dirty(session->server, session);
 	scheduler_add(session->server, session);
 }

@@ -54,6 +54,7 @@ enum session_state {
 /* The command that a client runs under its locks, from JOB. */
 struct session_job {
 	char *command, *dir; /* owned; NULL: not sent */
+	bool omits_brief;    /* brief=no */
 	bool has_status;
 	uint32_t status;
 };

@@ -472,12 +472,27 @@ static bool is_acquired_again(const struct session *session, const struct reques
 	return true;
 }
 
+/*
+ * A job that ends during a restart releases its lock on a new connection, without RESUME. Attaches
+ * the lock to that connection, so that the history gets the job's status.
+ */
+static void resume_for_history(struct session *session, const struct call *call)
+{
+	const struct credentials credentials = session_credentials(session);
+	struct lock *lock = (struct lock *)mutex_find_lock(call->mutex, call->request.token);
+
+	if (lock && !lock->acquirer && lock->proof && lock->credentials.uid == credentials.uid)
+		lock_resume(lock, &session->holder, &credentials);
+}
+
 static void verb_release(struct session *session, const struct request *request)
 {
 	struct call *call = verb_mutex_call(session, request);
 
 	if (!call || !take_token(call, request))
 		return;
+	if (session->job.has_status)
+		resume_for_history(session, call);
 	call->request.reacquires = is_acquired_again(session, request, call);
 	call->request.from = &session->holder;
 	call->request.no_cooldown = request->no_cooldown;
@@ -626,6 +641,12 @@ static void verb_dequeue(struct session *session, const struct request *request)
 	if (!waiter) {
 		refuse(session, request, PROTO_E_UNLOCK_FAIL, "no waiter at position %lld",
 		       (long long)request->place);
+		return;
+	}
+	if (request->pid && waiter->credentials.pid != request->pid) {
+		refuse(session, request, PROTO_E_UNLOCK_FAIL,
+		       "the waiter at position %lld is not process %lld", (long long)request->place,
+		       (long long)request->pid);
 		return;
 	}
 	if (waiter->credentials.uid != session->peer.uid && !is_administrator(session)) {

@@ -88,6 +88,7 @@ const struct record_row peer_rows[] = {
 static const struct record_row job_rows[] = {
 	RECORD_STRING(struct session_job, command, "command"),
 	RECORD_STRING(struct session_job, dir, "dir"),
+	RECORD_FLAG(struct session_job, omits_brief, "omits_brief"),
 	RECORD_FLAG(struct session_job, has_status, "has_status"),
 	RECORD_NUMBER(struct session_job, status, "status", 0, 255, 0),
 	RECORD_ROWS_END,

@@ -16,6 +16,7 @@
 
 #include "common/process.h"
 #include "common/user_socket.h"
+#include "history/history.h"
 #include "serve/proof.h"
 #include "util/alloc.h"
 #include "util/log.h"
@@ -408,4 +409,17 @@ struct journal_file *user_state_open(struct conf *conf, const struct journal_now
 		log_warning("%s", *warning);
 	}
 	return journal;
+}
+
+void user_state_move_history(const struct journal_file *journal)
+{
+	const char *home = state.paths[USER_DIRECTORY_HOME];
+	const char *fallback = state.paths[USER_DIRECTORY_FALLBACK];
+
+	/* The fallback directory does not survive a reboot, so the home keeps its copy. */
+	if (strcmp(journal->path, fallback) == 0 && home[0])
+		history_move(home, fallback, true);
+	else if (strcmp(journal->path, home) == 0 &&
+		 user_directory_is_private(state.files.directories[USER_DIRECTORY_FALLBACK]))
+		history_move(fallback, home, false);
 }

@@ -40,4 +40,7 @@ struct journal_file *user_state_open(struct conf *conf, const struct journal_now
 /* After an upgrade: continues in the location of @journal. @conf: as above */
 void user_state_inherit(struct conf *conf, const struct journal_file *journal);
 
+/* Lets the history follow a state file that has moved between the home and its fallback. */
+void user_state_move_history(const struct journal_file *journal);
+
 #endif

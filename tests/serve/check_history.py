@@ -15,7 +15,7 @@ from urllib.parse import unquote
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 import world
 
-SECTIONS = "[defaults]\nurl = local:\n[mutex *]\n[mutex private]\nallow_users = 4001\n"
+SECTIONS = "[defaults]\nurl = local:\n[mutex *]\n[mutex private]\nallow_users = 4001\n[mutex gpu]\nslots = 4\nkey = g\n"
 ALICE, BOB = 4001, 4002
 MIB = 1 << 20
 needs_root = unittest.skipUnless(os.geteuid() == 0, "needs root")
@@ -147,6 +147,72 @@ class History(unittest.TestCase):
         [entry] = world.until("the entry", self.client.log)
         self.assertEqual((entry["result"], entry["command"], entry.get("status")), ("owner_ended", "make", None))
 
+    def crash(self, written: str) -> None:
+        """Kills the daemon once the file has this text, and starts the next one."""
+        world.until("the file", lambda: self.file.exists() and written in self.file.read_text())
+        self.daemon.kill()
+        self.daemon.start()
+        self.client = self.connect()
+
+    def test_a_job_that_dies_with_the_daemon_has_an_unknown_result(self) -> None:
+        self.client.run("a", "before")
+        self.client.ok("JOB command=train dir=/src")
+        self.client.acquire("a")
+        self.assertEqual(self.commands(), ["before"])
+        self.crash("train")
+        self.client.run("b", "after")
+        for _ in range(2):
+            self.assertEqual([(entry["command"], entry["dir"], entry["result"]) for entry in self.client.log()], [
+                ("before", "/src", "released"), ("train", "/src", "unknown"), ("after", "/src", "released"),
+            ])
+            self.restart()
+
+    def test_a_lock_that_outlasts_the_daemon_gets_its_command_when_it_ends(self) -> None:
+        self.client.ok("JOB command=train dir=/src")
+        outer = self.client.acquire("a owner=none")
+        self.client.ok("JOB command=nested")
+        inner = self.client.acquire(f"a owner=none nest=yes parent={outer}")
+        self.crash("nested")
+        self.assertEqual(self.commands(), [])
+        self.client.ok(f"RELEASE a {inner}")
+        self.client.ok(f"RELEASE a {outer}")
+        self.restart()
+        self.assertEqual([(entry["command"], entry["dir"], entry["result"]) for entry in self.client.log()],
+                         [("nested", "/src", "released"), ("train", "/src", "released")])
+
+    def test_a_job_that_ends_during_a_restart_has_its_status(self) -> None:
+        self.client.socket.sendall(b"HELLO resume=yes\n")
+        [proof] = socket.recv_fds(self.client.socket, 4096, 1)[1]
+        self.addCleanup(os.close, proof)
+        self.client.ok("JOB command=train")
+        token = self.client.acquire("a")
+        self.crash("train")
+        self.client.ok("JOB command=train status=3")
+        self.client.ok(f"RELEASE a {token}")
+        self.assertEqual([(entry["result"], entry["status"]) for entry in self.client.log()], [("released", "3")])
+
+    def test_an_entry_has_the_slots(self) -> None:
+        self.client.ok("JOB command=train")
+        tokens = [self.client.acquire("gpu"), self.client.acquire("gpu take=2")]
+        for token in tokens:
+            self.client.ok(f"RELEASE gpu {token}")
+        self.assertEqual([(entry["slot"], entry.get("slot_list")) for entry in self.client.log()],
+                         [("1", None), ("2", "2,3")])
+
+    def test_a_program_names_its_command_without_having_brief_locks_recorded(self) -> None:
+        program = self.connect()
+        program.ok("JOB command=app.py brief=no")
+        program.ok(f"RELEASE short {program.acquire('short')}")
+        program.acquire("lost")
+        self.client.ok("BREAK lost")
+        token = program.acquire(f"lasting owner=pid:{os.getpid()}")
+        program.close()
+        world.until("the end of the connection", lambda: " comm=" not in self.client.ok("INFO lasting"))
+        self.client.ok(f"RELEASE lasting {token}")
+        entries = [entry for entry in self.client.log() if entry["name"] != "short" or int(entry["held"]) < 1000]
+        self.assertEqual([(entry["name"], entry["command"]) for entry in entries],
+                         [("lost", "app.py"), ("lasting", "app.py")])
+
     def test_no_token_is_recorded(self) -> None:
         token = self.client.acquire("outer")
         self.client.ok(f"JOB command=redmutex%20release%20outer%20{token}%20x={token}")
@@ -195,7 +261,7 @@ class History(unittest.TestCase):
         self.assertFalse({"command", "dir"} & set(entry))
 
     @needs_root
-    def test_a_flood_displaces_only_entries_of_its_user(self) -> None:
+    def test_a_flood_spares_a_user_with_less_than_an_equal_share(self) -> None:
         self.connect(ALICE).run("a", "precious")
         bob = self.connect(BOB)
         bob.ok(f"JOB command={'c' * 400} dir={'d' * 400}")
