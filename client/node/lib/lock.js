@@ -243,7 +243,7 @@ class HeldLock {
                 return await this.#session.request(format, (answer) => {
                     this.#listen(answer.connection);
                     this.#setLease(answer);
-                }, { call, patience: Infinity });
+                }, { call, patience: Infinity, background: true });
             } catch (error) {
                 if (call.cancelled) {
                     return;
@@ -303,15 +303,15 @@ class HeldLock {
     async #sendRelease(options, withinLease) {
         const patience = this.#survivesDisconnect ? Infinity : 0;
         const line = this.#format("RELEASE", options);
-        const call = new Call();
+        const request = { call: new Call(), patience, background: this.#loss !== undefined };
         for (;;) {
             try {
-                await this.#session.request(() => line, () => undefined, { call, patience });
+                await this.#session.request(() => line, () => undefined, request);
                 return undefined;
             } catch (error) {
                 if (!hasCode(error, "limit")) {
                     // A repeat fails if an earlier attempt has worked. After the lease, a loss is just as likely.
-                    const releasedEarlier = hasCode(error, "unlock_fail") && call.mayHaveArrived && withinLease;
+                    const releasedEarlier = hasCode(error, "unlock_fail") && request.call.mayHaveArrived && withinLease;
                     const releasedLater = hasCode(error, "unavailable");
                     return releasedEarlier || releasedLater ? undefined : error;
                 }

@@ -2,6 +2,7 @@
 // A client's link to its daemon: connects on demand, and repeats requests across restarts.
 "use strict";
 
+const { fs } = require("./builtins.js");
 const { Call, onAbort } = require("./call.js");
 const { now } = require("./clock.js");
 const { Connection } = require("./connection.js");
@@ -40,15 +41,18 @@ class Session {
      * @template T
      * @param {(connection: Connection) => string} format Returns the line for each attempt.
      * @param {(answer: Answer) => T} accept
-     * @param {{ call?: Call, patience?: number }} [options] patience: how long to wait for the next daemon.
+     * @param {object} [options]
+     * @param {Call} [options.call]
+     * @param {number} [options.patience] How long to wait for the next daemon.
+     * @param {boolean} [options.background] The program has not asked for this, so it must not start a stopped service.
      * @returns {Promise<T>}
      */
-    async request(format, accept, { call, patience = this.reconnect } = {}) {
+    async request(format, accept, { call, patience = this.reconnect, background = false } = {}) {
         let downSince;
         while (!call?.cancelled) {
             const start = now();
             try {
-                const connection = await this.#connect();
+                const connection = await this.#connect(background);
                 if (call?.cancelled) {
                     break;
                 }
@@ -137,12 +141,16 @@ class Session {
         this.#connection?.close();
     }
 
-    async #connect() {
+    /** @param {boolean} background */
+    async #connect(background) {
         if (process.platform !== "linux") {
             throw new RedmutexError("unsupported", `redmutex runs only on Linux, not on ${process.platform}`);
         }
         if (this.#connection && (!this.#connection.closed || this.reconnect === 0)) {
             return this.#connection;
+        }
+        if (background && fs.existsSync(`${this.socket}.stopped`)) {
+            throw new RedmutexError("connect", "redmutexd was stopped");
         }
         const open = () =>
             this.socket === "user" ? connectToUserDaemon(!!this.#connection) : Connection.open(this.socket);

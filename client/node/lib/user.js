@@ -64,30 +64,31 @@ function outerUid(uid) {
 }
 
 /**
- * Resolves to undefined if no daemon listens in the directory.
+ * Anybody can create a directory in /tmp, and Node.js can't ask who is listening. Only its owner and mode tell.
+ * @param {string} directory
+ * @param {number} uid
+ */
+function isPrivate(directory, uid) {
+    const stat = fs.lstatSync(directory, { throwIfNoEntry: false });
+    return stat !== undefined && stat.isDirectory() && stat.uid === uid && (stat.mode & 0o7777) === 0o700;
+}
+
+/**
+ * Resolves to undefined if no daemon listens in the directory, or in the one that it uses if that name is taken.
  * @param {string} directory
  * @param {number} uid
  */
 async function tryConnect(directory, uid) {
-    // Anybody can create this directory, and Node.js can't ask who is listening. Only its owner and mode tell.
-    const stat = fs.lstatSync(directory, { throwIfNoEntry: false });
-    if (!stat) {
-        return undefined;
-    }
-    if (!stat.isDirectory() || stat.uid !== uid || (stat.mode & 0o7777) !== 0o700) {
-        throw new RedmutexError(
-            "denied",
-            `refusing to use ${directory}: it must be a directory owned by you with mode 0700`,
-        );
-    }
-    try {
-        return await Connection.open(`${directory}/redmutexd.sock`);
-    } catch (error) {
-        if (hasCode(error, "connect")) {
-            return undefined;
+    for (const each of [directory, `${directory}-2`].filter((each) => isPrivate(each, uid))) {
+        try {
+            return await Connection.open(`${each}/redmutexd.sock`);
+        } catch (error) {
+            if (!hasCode(error, "connect")) {
+                throw error;
+            }
         }
-        throw error;
     }
+    return undefined;
 }
 
 /** @param {boolean} reconnecting True skips the command's checks if a daemon runs: a holder must not be refused. */
@@ -95,18 +96,23 @@ async function connectToUserDaemon(reconnecting) {
     const uid = process.geteuid?.() ?? -1;
     const directory = `/tmp/redmutexd-${outerUid(uid)}`;
     let connection = reconnecting ? await tryConnect(directory, uid) : undefined;
-    for (let attempt = 0; !connection && attempt < START_ATTEMPTS; attempt++) {
-        const failure = await ensureDaemon();
+    let failure;
+    for (let attempt = 0; !connection && !failure && attempt < START_ATTEMPTS; attempt++) {
+        failure = await ensureDaemon();
         connection = await tryConnect(directory, uid);
-        if (!connection && failure) {
-            throw new RedmutexError("connect", `cannot start your redmutexd: ${failure}`);
-        }
     }
-    if (!connection) {
-        const hint = "see 'redmutex --user status'";
-        throw new RedmutexError("connect", `cannot reach your redmutexd at ${directory}/redmutexd.sock\nhint: ${hint}`);
+    if (connection) {
+        return connection;
     }
-    return connection;
+    if (fs.lstatSync(directory, { throwIfNoEntry: false }) && !isPrivate(directory, uid)) {
+        const message = `refusing to use ${directory}: it must be a directory owned by you with mode 0700`;
+        throw new RedmutexError("denied", message);
+    }
+    if (failure) {
+        throw new RedmutexError("connect", `cannot start your redmutexd: ${failure}`);
+    }
+    const hint = "see 'redmutex --user status'";
+    throw new RedmutexError("connect", `cannot reach your redmutexd at ${directory}/redmutexd.sock\nhint: ${hint}`);
 }
 
 module.exports = { connectToUserDaemon };

@@ -2,7 +2,9 @@
 // Leases and losses: a blocked event loop, a sleeping machine, and daemons that hang or restart.
 import assert from "node:assert/strict";
 import { execFileSync, spawnSync } from "node:child_process";
-import { setImmediate } from "node:timers/promises";
+import fs from "node:fs";
+import net from "node:net";
+import { setImmediate, setTimeout } from "node:timers/promises";
 import {
     COMMAND, DAEMON, TOKEN, aborted, blockEventLoop, connect, node, scriptedDaemon, start, startDaemon, startRedis,
     test, until, waiters, withClock,
@@ -275,6 +277,26 @@ test("a lock that is released while no daemon runs is released in the next one",
     await lock.release();
     await daemon.start();
     await connect(daemon.socket).acquire("a");
+});
+
+test("a holder does not start a stopped service, but finds it when it runs again", async () => {
+    const daemon = await startDaemon();
+    const lock = await connect(daemon.socket).acquire("a");
+    fs.writeFileSync(`${daemon.socket}.stopped`, ""); // as a daemon with systemd's socket does
+    await daemon.stop("SIGTERM");
+    let connections = 0;
+    const systemd = net.createServer((peer) => {
+        connections++;
+        peer.destroy();
+    }).listen(daemon.socket);
+    await setTimeout(300); // several of the client's retries
+    await new Promise((resolve) => systemd.close(resolve));
+    assert.equal(connections, 0);
+
+    fs.rmSync(`${daemon.socket}.stopped`);
+    await daemon.start();
+    await connect(daemon.socket).request("BREAK", ["a"]);
+    await aborted(lock.signal);
 });
 
 test("a wait fails if the daemon does not come back", async () => {
