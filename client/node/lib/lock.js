@@ -22,6 +22,16 @@ const MIN_TTL_MS = 3 * RESOLUTION_MS; // a shorter lease ends before it could be
 /** @type {typeof Symbol.asyncDispose} */
 const asyncDispose = Symbol.asyncDispose ?? Symbol.for("Symbol.asyncDispose");
 
+const STATE = Symbol("state");
+// All handles share this getter. With one for each, V8 would keep every lock until its next full garbage collection.
+const SIGNAL_PROPERTY = {
+    enumerable: true,
+    /** @this {{ [STATE]: HeldLock }} */
+    get() {
+        return this[STATE].signal();
+    },
+};
+
 /** The state of a lock. Programs see only its `handle`. */
 class HeldLock {
     #session;
@@ -67,22 +77,19 @@ class HeldLock {
         const { fence, slot, slot_list: slotList = slot } = grant.options;
         const token = grant.words[0] ?? "";
         const slots = slotList?.split(",").map(Number) ?? [];
-        const getSignal = () => this.#signal();
-        /** @type {PublicLock} */
-        this.handle = {
+        const members = {
             name,
-            get signal() {
-                return getSignal();
-            },
             fence: fence !== undefined && /^\d+$/.test(fence) ? BigInt(fence) : undefined,
             slot: slots[0],
             slots,
-            token,
-            extend: (ttl) => keepAlive(this.#extend(ttl)),
+            extend: (/** @type {number | undefined} */ ttl) => keepAlive(this.#extend(ttl)),
             release: () => this.release(),
             [asyncDispose]: () => this.release(),
         };
-        Object.defineProperty(this.handle, "token", { enumerable: false }); // hidden from console.log()
+        Object.defineProperty(members, "signal", SIGNAL_PROPERTY);
+        Object.defineProperty(members, "token", { value: token }); // hidden from console.log()
+        Object.defineProperty(members, STATE, { value: this });
+        this.handle = /** @type {PublicLock} */ (members);
 
         this.#session = session;
         this.#token = token;
@@ -130,7 +137,7 @@ class HeldLock {
         return (this.#released ??= keepAlive(this.#release(options)));
     }
 
-    #signal() {
+    signal() {
         this.#controller ??= new AbortController();
         if (this.#loss) {
             this.#controller.abort(this.#loss);
