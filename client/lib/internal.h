@@ -73,6 +73,7 @@ struct rm_lease {
 	bool absent;	    /* its daemon has gone, and no other has answered RESUME or RELEASE */
 	bool polled;	    /* acquired over an earlier connection: the daemon sends no events */
 	bool releasing;	    /* RELEASE was sent: the holder must not rely on the lock any more */
+	bool has_lasted;    /* if `releasing`: the lease had certainly not ended by then */
 	bool checked;	    /* in redmutex_check(), which reports an expiry instead of on_lost */
 };
 

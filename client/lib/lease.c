@@ -154,6 +154,12 @@ void rm_lease_granted(struct redmutex *rm, struct rm_call *call, const struct re
 	}
 }
 
+/* The time until which the lease is known to last. */
+static int64_t certain_end_us(const struct rm_lease *lease)
+{
+	return lease->guessed ? lease->certain_us : lease->until_us;
+}
+
 /*
  * The earliest possible end of a lease, given the answer to a request that can't shorten it.
  * The daemon measured @ttl_ms between @sent_us and now, so sent_us + ttl_ms may be too early.
@@ -161,10 +167,8 @@ void rm_lease_granted(struct redmutex *rm, struct rm_call *call, const struct re
  */
 static int64_t earliest_end_us(const struct rm_lease *lease, int64_t sent_us, int64_t ttl_ms)
 {
-	const int64_t certain_us = lease->guessed ? lease->certain_us : lease->until_us;
-
 	return rm_max(sent_us + ttl_ms * 1000,
-		      rm_min(certain_us, redmutex_now_us() + ttl_ms * 1000));
+		      rm_min(certain_end_us(lease), redmutex_now_us() + ttl_ms * 1000));
 }
 
 void rm_lease_extended(struct redmutex *rm, const struct rm_call *call, int64_t ttl_ms)
@@ -195,7 +199,15 @@ void rm_lease_releasing(struct redmutex *rm, const char *token)
 	if (lease == NULL)
 		return;
 	lease->releasing = true;
+	lease->has_lasted = redmutex_now_us() < certain_end_us(lease);
 	unschedule(rm, lease);
+}
+
+bool rm_lease_has_lasted(struct redmutex *rm, const char *token)
+{
+	const struct rm_lease *lease = rm_lease_find_held(rm, token);
+
+	return lease != NULL && lease->releasing && lease->has_lasted;
 }
 
 /* Forgets the lock, unless the daemon has refused the RELEASE: then the lock is still held. */
@@ -228,16 +240,29 @@ bool rm_lease_is_absent(struct redmutex *rm, const char *token)
 	return lease != NULL && lease->absent;
 }
 
-bool rm_lease_abandon(struct redmutex *rm, const char *token)
+/* True if a lock that the program still holds keeps the proofs of earlier connections open. */
+static bool old_proofs_are_needed(const struct redmutex *rm)
+{
+	const struct rm_lease *lease;
+
+	TAILQ_FOREACH (lease, &rm->held, turn)
+		if (lease->absent && !lease->releasing)
+			return true;
+	return false;
+}
+
+int rm_lease_abandon(struct redmutex *rm, const char *token, int error)
 {
 	struct rm_lease *lease = rm_lease_find(rm, token);
 	bool has_lasted;
 
 	if (lease == NULL || !lease->absent)
-		return false;
-	has_lasted = redmutex_now_us() < (lease->guessed ? lease->certain_us : lease->until_us);
+		return error;
+	has_lasted = lease->has_lasted;
 	forget(rm, lease);
-	return has_lasted;
+	if (!has_lasted)
+		return REDMUTEX_EUNLOCK_FAIL;
+	return old_proofs_are_needed(rm) ? error : 0;
 }
 
 void rm_lease_resumed(struct redmutex *rm, const char *token, bool resumable)

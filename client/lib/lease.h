@@ -37,6 +37,9 @@ const char *rm_lease_loss(struct redmutex *rm, const char *token);
 /* Notes that a RELEASE was started. */
 void rm_lease_releasing(struct redmutex *rm, const char *token);
 
+/* True if a RELEASE was started, and the lease had certainly not ended by then. */
+bool rm_lease_has_lasted(struct redmutex *rm, const char *token);
+
 /* Notes the outcome of a RELEASE. */
 void rm_lease_released(struct redmutex *rm, const char *token, int error);
 
@@ -47,11 +50,14 @@ bool rm_lease_is_bound(struct redmutex *rm, const char *token);
 bool rm_lease_is_absent(struct redmutex *rm, const char *token);
 
 /*
- * Gives up an absent lock that no daemon could be asked to release.
+ * Gives up an absent lock that no daemon could be asked to release. The next daemon releases it
+ * when its proof is closed, which is not before all other absent locks are resumed or gone.
+ * @error: why no daemon could be asked
  *
- * The next daemon releases it when its proof is closed. Return: true if its lease has lasted.
+ * Return: the result of the release. 0: the proof is closed; REDMUTEX_EUNLOCK_FAIL: the lease may
+ * have ended before the release; otherwise @error.
  */
-bool rm_lease_abandon(struct redmutex *rm, const char *token);
+int rm_lease_abandon(struct redmutex *rm, const char *token, int error);
 
 /* Notes that RESUME has succeeded. rm_lease_answered() follows. */
 void rm_lease_resumed(struct redmutex *rm, const char *token, bool resumable);

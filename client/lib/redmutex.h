@@ -241,9 +241,10 @@ struct redmutex_acquire_options {
 	/* Passed to this lock's callbacks in redmutex_event.data. Since: 0.3 */
 	void *data;
 	/*
-	 * For work that makes earlier work obsolete, such as a deployment. Set it to an increasing
-	 * number, such as the program's start time in ms. Among waiters that set it, only the
-	 * highest stays in the queue, and the others fail with REDMUTEX_ESUPERSEDED. Since: 0.3
+	 * For work that makes earlier work obsolete, such as a deployment. Set it to
+	 * redmutex_now_us(), which is the clock that the command and the other clients use. Among
+	 * waiters that set it, only the highest stays in the queue, and the others fail with
+	 * REDMUTEX_ESUPERSEDED. Since: 0.3
 	 */
 	int64_t newest;
 	/*

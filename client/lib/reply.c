@@ -49,9 +49,10 @@ static bool read_result(struct redmutex *rm, struct rm_call *call, const struct 
 			struct redmutex_result *result, struct redmutex_lock *lock,
 			struct redmutex_info *info)
 {
-	/* The previous daemon has released the lock, but did not live to say so. */
+	/* The previous daemon has released the lock, but did not live to say so. If the lease had
+	 * ended, the lock may just as well have been lost. */
 	if (call->ask.verb == VERB_RELEASE && result->error == REDMUTEX_EUNLOCK_FAIL &&
-	    call->was_delivered && rm_lease_is_absent(rm, call->token))
+	    call->was_delivered && rm_lease_has_lasted(rm, call->token))
 		*result = (struct redmutex_result){.text = ""};
 	if (call->ask.verb == VERB_RELEASE)
 		rm_lease_released(rm, call->token, result->error);

@@ -213,7 +213,7 @@ void rm_call_abandon(struct redmutex *rm, struct rm_call *call)
 	call->resends = 0;
 	if (call->unsent) {
 		if (call->ask.verb == VERB_RELEASE)
-			rm_lease_abandon(rm, call->token);
+			rm_lease_abandon(rm, call->token, REDMUTEX_ECANCELLED);
 		take_unsent(rm, call);
 		rm_call_free(call);
 	} else if (rm_call_waits(call)) {
@@ -257,9 +257,10 @@ static void fail(struct redmutex *rm, struct rm_call *call, int error, const cha
 
 	if (call->ask.verb == VERB_RESUME) /* no refusal: the next daemon is asked again */
 		result.error = REDMUTEX_ESHUTTING_DOWN;
-	if (call->ask.verb == VERB_RELEASE && call->outcome == 0 && !rm->closing &&
-	    rm_lease_abandon(rm, call->token))
-		result = (struct redmutex_result){.text = ""};
+	if (call->ask.verb == VERB_RELEASE && call->outcome == 0 && !rm->closing)
+		result.error = rm_lease_abandon(rm, call->token, error);
+	if (result.error != error)
+		result.text = "";
 	rm_call_finish(rm, call, &result);
 }
 
