@@ -59,15 +59,22 @@ function checkOptions(options, rules) {
     }
 }
 
+/**
+ * True if the daemon has said that it does not know an option. The phrase never changes.
+ * @param {unknown} error
+ */
+const isUnknownOption = (error) => hasCode(error, "syntax") && String(error).includes("option not taken here:");
+
 /** @param {boolean} flag */
 const yesOrNo = (flag) => (flag ? "yes" : "no");
 
 /**
  * The options of ACQUIRE that stay the same when the request is repeated.
  * @param {LockOptions} options
+ * @param {number} start When the program asked for the lock.
  * @returns {Options}
  */
-function wireOptions({ shared, take, priority, ttl, renew = ttl === undefined, hold, newest, note }) {
+function wireOptions({ shared, take, priority, ttl, renew = ttl === undefined, hold, newest, note }, start) {
     return {
         mode: shared ? "shared" : undefined,
         take: take === 1 ? undefined : take,
@@ -75,7 +82,7 @@ function wireOptions({ shared, take, priority, ttl, renew = ttl === undefined, h
         ttl: ttl && Math.ceil(ttl),
         renew: yesOrNo(renew),
         hold: hold && Math.ceil(hold),
-        newest: newest ? Date.now() : undefined,
+        newest: newest ? Math.round(start * 1000) : undefined,
         note: note || undefined,
     };
 }
@@ -260,7 +267,7 @@ class Client {
      */
     async #requestLock(name, options, start) {
         const { wait = Infinity, nested, signal } = options;
-        const fixed = formatRequest("ACQUIRE", [name], wireOptions(options));
+        const fixed = formatRequest("ACQUIRE", [name], wireOptions(options, start));
         let ownedByProcess = this.#ownedByProcess;
         let oldDaemon = false;
         let usedNewOptions = false;
@@ -300,7 +307,7 @@ class Client {
             } catch (error) {
                 if (hasCode(error, "denied") && ownedByProcess && firstConnection) {
                     ownedByProcess = false; // the daemon refuses pids from another pid namespace
-                } else if (hasCode(error, "syntax") && usedNewOptions) {
+                } else if (isUnknownOption(error) && usedNewOptions) {
                     oldDaemon = true;
                 } else if (hasCode(error, "already_locked")) {
                     throw await this.#busyError(name, /** @type {Error} */ (error), signal);

@@ -254,8 +254,8 @@ class BaseClient(Generic[L, One, All]):
                 if call.error is not None:
                     raise call.error
                 return call
-            except Syntax:
-                if HINTS.isdisjoint(call.options):
+            except Syntax as error:
+                if HINTS.isdisjoint(call.options) or not error._is_about_unknown_option():
                     raise
                 without_hints = True
             except (Closed, ShuttingDown):

@@ -29,7 +29,6 @@ NOTICE_NS = 5000 * MS_NS  # EVENT EXPIRING comes this long before a lease ends, 
 # How long the daemon has to answer a query for a lease that has already ended by our clock:
 LAST_ANSWER_NS = 100 * MS_NS  # if the lease had not been renewed just before its end
 ANSWER_NS = 1000 * MS_NS  # if this process was stopped or busy, so that the lease may have been renewed
-RESTART_NS = 5000 * MS_NS  # if the connection was lost too
 
 #: The clock for leases. It keeps running while the machine is suspended.
 now_ns = functools.partial(time.clock_gettime_ns, time.CLOCK_BOOTTIME)
@@ -438,7 +437,7 @@ class Session:
                 continue
             if not lock._detached:  # a daemon that keeps crashing must not postpone the loss
                 lock._detached = True
-                lock._await_answer(now_ns(), RESTART_NS)
+                lock._await_answer(now_ns(), ANSWER_NS)
             lock._disconnected()
             self.due_ns = 0
         self.had_proof, self.has_proof = self.had_proof or self.has_proof, False
