@@ -22,33 +22,63 @@ def say(text):
 
 
 def on_lost(lock):
-    say(f"lost {lock.name} {lock.string} {lock.lost.reason}")
+    say(f"lost {lock.name} {lock.token} {lock.lost.reason}")
 
 
-def acquire(name, **options):
-    wait = options.pop("wait", "0")
-    more = {"owner": options.get("owner", "connection"), "note": options.get("note")}
-    if "ttl" in options:
-        more["ttl"] = int(options["ttl"]) / 1000
-    if "renew" in options:
-        more["renew"] = options["renew"] == "yes"
-    if "newest" in options:
-        more["newest"] = True
-    wait_s = None if wait == "forever" else int(wait) / 1000
-    lock = client.acquire(name, wait=wait_s, on_lost=on_lost, **more)
-    locks[lock.string] = lock
-    slot = "" if lock.slot is None else f" slot={lock.slot}"
-    return f"ok {lock.string} fence={lock.fence or 0}{slot}"
+def seconds(text):
+    return None if text in (None, "forever") else int(text) / 1000
 
 
-def release(name, string):
-    client.release(name, string)
+def flag(text):
+    return None if text is None else text == "yes"
+
+
+def features():
+    return "ok proof"
+
+
+def reconnect():
+    global client
+    client = redmutex.Client(reconnect=60)
     return "ok"
 
 
-def extend(name, string, ttl=None):
-    left = client.extend(name, string, None if ttl is None else int(ttl) / 1000)
-    return f"ok ttl={int(left * 1000)}"
+def inside(name, token):
+    os.environ["REDMUTEX_HELD"] = f"{os.environ.get('REDMUTEX_HELD', '')} {token}:{name}".strip()
+    return "ok"
+
+
+def acquire(name, wait="0", ttl=None, hold=None, renew=None, note=None, mode=None, take="1", priority="0", newest="no",
+            nest=None):  # fmt: skip
+    lock = client.acquire(
+        name,
+        wait=seconds(wait),
+        ttl=seconds(ttl),
+        hold=seconds(hold),
+        renew=flag(renew),
+        note=note,
+        shared=mode == "shared",
+        take=take if take == "all" else int(take),
+        priority=int(priority),
+        newest=flag(newest),
+        nested=flag(nest),
+        on_lost=on_lost,
+    )
+    locks[lock.token] = lock
+    slots = f" slots={','.join(map(str, lock.slots))}" if lock.slots else ""
+    return f"ok {lock.token} fence={lock.fence or 0}{slots}"
+
+
+def release(name, token):
+    if token in locks:
+        locks.pop(token).release()
+    else:
+        client.release(name, token)
+    return "ok"
+
+
+def extend(name, token, ttl=None):
+    return f"ok ttl={int(client.extend(name, token, seconds(ttl)) * 1000)}"
 
 
 def exists(name):
@@ -56,8 +86,7 @@ def exists(name):
 
 
 def wait(name, wait="0"):
-    timeout = None if wait == "forever" else int(wait) / 1000
-    return "ok" if client.wait(name, timeout) else "err already_locked"
+    return "ok" if client.wait(name, seconds(wait)) else "err already_locked"
 
 
 def holder(name):
@@ -68,8 +97,8 @@ def list_():
     return f"ok {len(client.list())}"
 
 
-def check(string):
-    locks[string].check()
+def check(token):
+    locks[token].check()
     return "ok"
 
 
@@ -78,7 +107,8 @@ def ping():
     return "ok"
 
 
-COMMANDS = {f.__name__.rstrip("_"): f for f in (acquire, release, extend, exists, wait, holder, list_, check, ping)}
+FUNCTIONS = (features, reconnect, inside, acquire, release, extend, exists, wait, holder, list_, check, ping)
+COMMANDS = {function.__name__.rstrip("_"): function for function in FUNCTIONS}
 
 for line in sys.stdin:
     words = line.split()

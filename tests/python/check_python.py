@@ -738,17 +738,6 @@ class WithLocks(Base):
         with self.client.lock("a", owner=os.getpid()) as lock:
             self.assertTrue(lock.held)
 
-    def test_waiter_asks_again_over_a_new_connection(self):
-        client = redmutex.Client(reconnect=WAIT_S)
-        redmutex.Client(reconnect=0).acquire("a")
-        got = []
-        thread = in_thread(lambda: got.append(client.acquire("a", wait=WAIT_S)))
-        until("the waiter", lambda: redmutex.info("a").waiters == 1)
-        self.restart()
-        thread.result(WAIT_S)
-        self.assertTrue(got[0].held)
-        client.close()
-
     def test_stopping_daemon_reports_shutdown(self):
         lock = self.client.acquire("a")
         self.daemon.stop()

@@ -9,7 +9,6 @@ import os
 import signal
 import subprocess
 import sys
-import threading
 import time
 import unittest
 
@@ -99,16 +98,6 @@ class InMemory(Base):
 
         asyncio.run(asyncio.wait_for(main(), WAIT_S))
 
-    def test_resumed_lock_gets_events(self):
-        lost = threading.Event()
-        lock = self.client.acquire("a", on_lost=lambda _: lost.set())
-        self.restart()
-        self.until_resumed(lock)
-        self.assertFalse(lost.is_set())
-        self.other.break_("a")
-        self.assertTrue(lost.wait(WAIT_S))
-        self.assertEqual(lock.lost.reason, "broken")
-
     def test_busy_or_stopped_holder_keeps_its_lock(self):
         holder = self.start_holder()
         self.restart(RESTART)
@@ -127,12 +116,6 @@ class InMemory(Base):
         holder.wait()
         self.daemon.start()
         self.assertTrue(self.other.wait("a", WAIT_S))
-
-    def test_lock_that_was_broken_while_its_holder_was_away_is_lost(self):
-        with self.assertRaises(redmutex.LockLost):
-            with self.client.lock("a"):
-                self.restart()
-                self.other.break_("a")
 
     def test_blocked_event_loop_reports_the_loss_at_the_end_of_the_block(self):
         async def main(**options):
@@ -193,12 +176,6 @@ class InMemory(Base):
             for waiter in waiters:
                 waiter.result(WAIT_S)
             self.assertEqual(served, [0, 1, 2, 3])
-
-    def test_stop_ends_the_lock(self):
-        lock = self.client.acquire("a")
-        self.restart(signal.SIGTERM)
-        self.assertEqual(lock.lost.reason, "shutdown")
-        self.assertFalse(self.other.exists("a"))
 
     def test_block_that_ends_while_no_daemon_runs_frees_the_lock(self):
         client = self.new_client(reconnect=0.01)

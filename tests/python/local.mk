@@ -30,6 +30,7 @@ EXTRA_DIST += \
 python_conformance = \
 	tests/conformance/check_daemon.sh \
 	tests/conformance/check_library.sh \
+	tests/conformance/check_pairs.sh \
 	tests/conformance/check_python.sh
 TESTS += $(python_conformance)
 EXTRA_DIST += $(python_conformance) \
@@ -37,6 +38,10 @@ EXTRA_DIST += $(python_conformance) \
 	tests/conformance/adapter.py \
 	tests/conformance/run \
 	tests/conformance/transcripts/client-daemon \
+	tests/conformance/transcripts/client-lease \
+	tests/conformance/transcripts/client-older \
+	tests/conformance/transcripts/client-reconnect \
+	tests/conformance/transcripts/client-restart \
 	tests/conformance/transcripts/client-server \
 	tests/conformance/transcripts/daemon-limits \
 	tests/conformance/transcripts/daemon-lines \

@@ -4,22 +4,40 @@
 import { createInterface } from "node:readline";
 import { Client, RedmutexError } from "../index.js";
 
-const client = new Client(undefined, { reconnect: 0 });
+let client = new Client(undefined, { reconnect: 0 });
 const locks = new Map();
 
 const time = (text) => (text === "forever" ? Infinity : text && Number(text));
+const flag = (text) => text && text === "yes";
 
 const commands = {
-    async acquire([name], { wait = "0", ttl, renew, note, newest }) {
-        const options = { wait: time(wait), ttl: time(ttl), renew: renew && renew === "yes", note, newest: !!newest };
-        const lock = await client.acquire(name, options);
+    features: () => "ok",
+    reconnect() {
+        client = new Client(undefined, { reconnect: 60_000 });
+    },
+    inside([name, token]) {
+        process.env.REDMUTEX_HELD = `${process.env.REDMUTEX_HELD ?? ""} ${token}:${name}`.trim();
+    },
+    async acquire([name], { wait = "0", ttl, hold, renew, note, mode, take, priority, newest, nest }) {
+        const lock = await client.acquire(name, {
+            wait: time(wait),
+            ttl: time(ttl),
+            hold: time(hold),
+            renew: flag(renew),
+            note,
+            shared: mode === "shared",
+            take: take === "all" ? take : Number(take ?? 1),
+            priority: Number(priority ?? 0),
+            newest: flag(newest),
+            nested: flag(nest),
+        });
         const reportLoss = () => console.log(`lost ${name} ${lock.token} ${lock.signal.reason.reason}`);
         if (lock.signal.aborted) {
             reportLoss();
         }
         lock.signal.addEventListener("abort", reportLoss);
         locks.set(lock.token, lock);
-        return `ok ${lock.token} fence=${lock.fence ?? 0}${lock.slot ? ` slot=${lock.slot}` : ""}`;
+        return `ok ${lock.token} fence=${lock.fence ?? 0}${lock.slot ? ` slots=${lock.slots}` : ""}`;
     },
     async release([name, token]) {
         const lock = locks.get(token);
