@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: MIT
-// What test runners, bundlers and other runtimes change: timers, clocks and the module system.
+// What test runners and other runtimes change: timers and clocks.
 import assert from "node:assert/strict";
 import { getEventListeners } from "node:events";
-import fs from "node:fs";
 import os from "node:os";
 import { now } from "../lib/clock.js";
-import { PACKAGE, blockEventLoop, connect, node, start, startDaemon, test, waiters } from "./harness.mjs";
+import { blockEventLoop, connect, node, start, startDaemon, test, waiters } from "./harness.mjs";
 
 const CONTEND = `
     const take = (id) => redmutex.lock("a", () => id);
@@ -47,26 +46,6 @@ test("a browser's timers, as in jsdom, don't affect locks", () => assertLocksWor
     globalThis.setTimeout = globalThis.setInterval = () => 1;
     delete globalThis.setImmediate;
     delete globalThis.clearImmediate;`));
-
-test("the package needs no __dirname, and no require() of built-in modules, as in a bundle", async (context) => {
-    if (!process.getBuiltinModule) {
-        return context.skip("this needs Node.js 20.16");
-    }
-    const modules = new Map();
-    function load(name) {
-        const file = name.replace(/^\.\/(lib\/)?/, `${PACKAGE}/lib/`);
-        if (!modules.has(file)) {
-            modules.set(file, {});
-            // Nothing may start the real user's daemon from here, so no program is found.
-            const source = fs.readFileSync(file, "utf8").replaceAll("fs.existsSync", "() => false")
-                .replaceAll("/tmp/redmutexd-", "/nonexistent/");
-            new Function("require", "module", source)(load, modules.get(file));
-        }
-        return modules.get(file).exports;
-    }
-    const { Client } = load(`${PACKAGE}/index.js`);
-    await assert.rejects(new Client("user").exists("a"), { code: "connect", message: /not in PATH/ });
-});
 
 test("the clock keeps its precision where os.uptime() has whole seconds", () => {
     for (const round of [Math.floor, Math.ceil]) {

@@ -48,6 +48,24 @@ test("a running daemon is used without the command", async () => {
     assert.equal(await start(node(TRY_LOCK), { ...USER, PATH: "" }).readLine(), "held");
 });
 
+test("the package needs no __dirname, and no require() of built-in modules, as in a bundle", async (context) => {
+    if (!process.getBuiltinModule) {
+        return context.skip("this needs Node.js 20.16");
+    }
+    const modules = new Map();
+    function load(name) {
+        const file = name.replace(/^\.\/(lib\/)?/, `${PACKAGE}/lib/`);
+        if (!modules.has(file)) {
+            modules.set(file, {});
+            new Function("require", "module", fs.readFileSync(file, "utf8"))(load, modules.get(file));
+        }
+        return modules.get(file).exports;
+    }
+    const client = new (load(`${PACKAGE}/index.js`).Client)("user");
+    assert.equal(await client.lock("a", () => "held"), "held");
+    await client.close();
+});
+
 test("a socket directory that others can write to is refused", async () => {
     const client = connect("user");
     await client.exists("a");
