@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "conf/conf_load.h"
+#include "conf/conf_state.h"
 #include "conf/conf_table.h"
 #include "util/alloc.h"
 

@@ -2,7 +2,7 @@
 /* Fills in what sections inherit, and compares keys and sections with each other. */
 #include "config.h"
 
-#include "conf/conf_load.h"
+#include "conf/conf_state.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -141,7 +141,7 @@ static bool aspect_is_bad(const struct conf_load *load, const struct conf_sectio
 /*
  * Does store_settings_check() accept the section's url, its login, and the keys of one aspect? An
  * aspect with an invalid value is left out, since that error is reported already.
- * @aspect: a group of keys, see conf_load.h; N_ASPECTS: check the url alone
+ * @aspect: a group of keys, see conf_state.h; N_ASPECTS: check the url alone
  */
 static bool aspect_check(const struct conf_load *load, const struct conf_section *section,
 			 enum aspect aspect, char *why, size_t size)

@@ -6,7 +6,7 @@
  */
 #include "config.h"
 
-#include "conf/conf_load.h"
+#include "conf/conf_state.h"
 
 #include <ctype.h>
 #include <errno.h>

@@ -2,7 +2,7 @@
 /* The files of a configuration: the main one, and those that it includes. */
 #include "config.h"
 
-#include "conf/conf_load.h"
+#include "conf/conf_state.h"
 
 #include <errno.h>
 #include <glob.h>

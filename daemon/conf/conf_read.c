@@ -2,7 +2,7 @@
 /* Collects the entries (key = value) of a file into sections. */
 #include "config.h"
 
-#include "conf/conf_load.h"
+#include "conf/conf_state.h"
 
 #include <ctype.h>
 #include <errno.h>

@@ -2,7 +2,7 @@
 /* The configuration of a private daemon: turns the parameters of a URL into sections and keys. */
 #include "config.h"
 
-#include "conf/conf_load.h"
+#include "conf/conf_state.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -10,7 +10,7 @@
  */
 #include "config.h"
 
-#include "conf/conf_load.h"
+#include "conf/conf_state.h"
 
 #include <ctype.h>
 #include <pwd.h>

@@ -10,7 +10,8 @@ daemon_conf_libconf_a_SOURCES = \
 	daemon/conf/conf_file.c \
 	daemon/conf/conf_files.c \
 	daemon/conf/conf_load.c \
-	daemon/conf/conf_load.h \
+	daemon/conf/conf_state.h \
+	daemon/conf/conf_notes.c \
 	daemon/conf/conf_read.c \
 	daemon/conf/conf_table.c \
 	daemon/conf/conf_table.h \

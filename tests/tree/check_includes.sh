@@ -105,6 +105,10 @@ order_of()
 		# from a url to a store
 		echo memory open
 		;;
+	conf)
+		echo conf+conf_table+conf_types conf_dump conf_state conf_notes conf_value conf_read conf_url conf_file conf_files
+		echo conf_check conf_load
+		;;
 	journal)
 		echo journal_cell journal_origin state_file mapping journal_space journal_v1 journal journal_merge journal_recover
 		;;
@@ -159,7 +163,7 @@ order_of()
 		;;
 	esac
 }
-ordered_layers='lib cli core store journal serve upgrade process private'
+ordered_layers='lib cli core store conf journal serve upgrade process private'
 
 # The position of each file in the order of its layer, by path without the suffix.
 declare -A rank

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef REDMUTEXD_CONF_CONF_LOAD_H
-#define REDMUTEXD_CONF_CONF_LOAD_H
+#ifndef REDMUTEXD_CONF_CONF_STATE_H
+#define REDMUTEXD_CONF_CONF_STATE_H
 /*
  * The state while a configuration is loaded, private to conf/. conf_load.c owns it. The steps:
  *	conf_files.c	finds the files
@@ -10,6 +10,7 @@
  *	conf_value.c	quotes, comments, spaces and paths in values
  *	conf_types.c	the text of a value to a setting
  *	conf_check.c	checks sections, and compares them
+ *	conf_notes.c	reports the errors and warnings of all steps
  */
 #include "conf/conf.h"
 #include "conf/conf_table.h"
@@ -86,9 +87,16 @@ void conf_note_add(struct conf_load *load, bool is_warning, struct conf_location
 /* An error makes the configuration unusable. After a warning, the value is used nevertheless. */
 #define conf_error(load, at, ...) conf_note_add(load, false, at, __VA_ARGS__)
 #define conf_warn(load, at, ...) conf_note_add(load, true, at, __VA_ARGS__)
+/* Reports all errors and warnings. Without errors, saves the warnings in the conf instead. */
+void conf_notes_end(struct conf_load *load, conf_error_fn *on_error, void *arg);
 
 /* Finds what the section gives for a key. @key: must exist for this kind of section */
-const struct conf_given *conf_given_find(const struct conf_section *section, const char *key);
+static inline const struct conf_given *conf_given_find(const struct conf_section *section,
+						       const char *key)
+{
+	return &section->given[conf_row_find(section->kind, key) - conf_rows];
+}
+
 void conf_mutex_deinit(struct conf_mutex *mutex);
 
 /*
