@@ -17,6 +17,7 @@ python_package = \
 	client/python/redmutex/_session.py \
 	client/python/redmutex/_sockets.py \
 	client/python/redmutex/_threads.py \
+	client/python/redmutex/_url.py \
 	client/python/redmutex/_user.py \
 	client/python/redmutex/_verbs.py \
 	client/python/redmutex/_version.py \

@@ -17,14 +17,14 @@ from . import _verbs
 from ._callers import Caller
 from ._connection import BaseConnection
 from ._deadlock import is_stuck
-from ._errors import AlreadyLocked, Closed, ConnectFailed, Deadlock, Error, ShuttingDown, Syntax, TimedOut
+from ._errors import AlreadyLocked, Closed, ConnectFailed, Deadlock, Error, Invalid, ShuttingDown, Syntax, TimedOut
 from ._guard import How
 from ._info import describe_busy, info_of
 from ._locks import ClientLock, L, held_by_process, release_each, warn_if_still_held
 from ._nesting import add_parents
 from ._options import LockOptions, checked_names, lock_options, milliseconds
 from ._session import Call, now_ns
-from ._sockets import RETRY, connected_socket, daemon_address, open_pidfd
+from ._sockets import RETRY, Url, connected_socket, daemon_address, open_pidfd
 
 if TYPE_CHECKING:
     from typing_extensions import Concatenate, ParamSpec
@@ -80,11 +80,14 @@ class BaseClient(Generic[L, One, All]):
         self,
         socket: Optional[str] = None,
         *,
+        url: Optional[str] = None,
         timeout: float = REPLY_TIMEOUT,
         connect_timeout: float = CONNECT_TIMEOUT,
         reconnect: Optional[float] = None,
     ) -> None:
-        self.socket = socket
+        if socket and url is not None:
+            raise Invalid("socket and url cannot be used together")
+        self.socket = socket if url is None else Url(url)
         self.timeout = timeout
         self.connect_timeout = connect_timeout
         self.reconnect = reconnect
@@ -332,8 +335,9 @@ class BaseClient(Generic[L, One, All]):
                 await self._connect(connection)
                 await connection.wait(lambda: not session.resuming, self.timeout)
             except Error:
-                # With the user's daemon, each attempt has run a program that could not start it.
-                is_outage = connection.address == "user" or time.monotonic() > outage
+                # If clients start the daemon, each attempt has run a program that could not start it.
+                starts_daemon = connection.address == "user" or isinstance(connection.address, Url)
+                is_outage = starts_daemon or time.monotonic() > outage
                 await self._pause(OUTAGE_RETRY if is_outage else RETRY_MAX)
 
     async def _open(self, connection: BaseConnection) -> None:

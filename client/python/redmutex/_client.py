@@ -145,8 +145,10 @@ class Guard(_guard.BaseGuard[T]):
 class Client(_base_client.BaseClient[Lock, Guard[Lock], Guard[Locks]]):
     """A client of redmutexd. It connects on first use, and reconnects when the connection is lost.
 
-    socket: The daemon's socket, or "user" for the per-user daemon. Defaults to $REDMUTEX_SOCKET if set, or
-        /run/redmutexd/redmutexd.sock.
+    socket: The daemon's socket, or "user" for the per-user daemon.
+    url: Instead of a socket, the URL of a Redis server, as in "rediss://:SECRET@cache.example.org:6380". The client
+        starts a private daemon for it. Without either argument, the client uses $REDMUTEX_URL if that is set, then
+        $REDMUTEX_SOCKET, and then /run/redmutexd/redmutexd.sock.
     timeout: Seconds to wait for a reply, in addition to any `wait`. An unreachable store raises `Unavailable` sooner.
     connect_timeout: Seconds to wait while the daemon has too many pending connections.
     reconnect: Seconds to keep retrying a connection. With 0, a lost connection stays closed until

@@ -3,6 +3,8 @@
 
 from __future__ import annotations
 
+import atexit
+import contextlib
 import itertools
 import os
 import select
@@ -15,7 +17,7 @@ from typing import Any, Callable, Coroutine, Optional
 
 from ._errors import Closed, Error, TimedOut
 from ._session import BaseLock, Call, Output, Session, now_ns
-from ._sockets import RETRY, is_in_other_namespace
+from ._sockets import RETRY, Url, is_in_other_namespace
 
 READ_SIZE = 65536
 DESCRIPTOR = struct.Struct("i")
@@ -24,6 +26,7 @@ IDLE_PAUSE = 86400.0  # the longest sleep without locks
 LEASE_PAUSE = 1.0  # the longest sleep while a lock is held, because timeouts stop while the machine is suspended
 LONG_WAIT = 10.0  # see Call.on_long_wait
 CLOSE_TIMEOUT = 1.0  # how long close() waits for the replies to cancelled requests
+QUIT_TIMEOUT = 2.0
 
 
 def append_result(results: list[Any], function: Callable[..., object], *args: object) -> None:
@@ -54,7 +57,7 @@ class BaseConnection:
         self.pid = os.getpid()
         self.mutex = threading.RLock()  # protects the session; never held while waiting
         self.session = Session()
-        self.address = ""  # a socket path, or "user"
+        self.address = ""  # a socket path, "user", or a Url
         self.needs_pidfd = False  # our pids mean nothing to the daemon
         self.proofs: set[int] = set()  # the current socket's, if it has one
         self.old_proofs: set[int] = set()  # those of earlier sockets, until their locks are resumed
@@ -235,7 +238,15 @@ class BaseConnection:
                     self.session.release(lock)
                 self.session.forget(lock, Closed(f"lock {lock.name!r} is no longer usable: {reason}"))
             self.flush()
+            self.quit_if_init()
             self.end(Closed(reason))
+
+    def quit_if_init(self) -> None:
+        """As pid 1, wait until a private daemon has released our locks. The kernel kills it when we exit."""
+        if self.pid == 1 and isinstance(self.address, Url) and self.session.ended is None:
+            with contextlib.suppress(OSError, ValueError):
+                self.sock.send(b"QUIT\n", MSG_NOSIGNAL)
+                is_ready(self.sock, select.POLLRDHUP, QUIT_TIMEOUT)
 
     async def close(self, reason: str) -> None:
         """Like close_now(), but first release locks granted to cancelled requests, if they would outlive the socket."""
@@ -264,3 +275,12 @@ def _after_fork_in_child() -> None:
 
 
 os.register_at_fork(after_in_child=_after_fork_in_child)
+
+
+def _at_exit() -> None:
+    for connection in [*connections]:
+        connection.quit_if_init()
+
+
+# Registered this early, it runs after the program's own handlers, which may still need their locks.
+atexit.register(_at_exit)

@@ -20,9 +20,21 @@ DEFAULT_SOCKET = "/run/redmutexd/redmutexd.sock"
 RETRY = 0.01  # seconds between two attempts to use a full socket
 
 
+class Url(str):
+    """The address of a private daemon: the URL of its server, which may contain a password."""
+
+    def __repr__(self) -> str:
+        return "<URL>"  # error reports often show the values of variables
+
+
 def daemon_address(path: Optional[str]) -> str:
-    """The daemon to use: the path of its socket, or "user" for the user's own daemon."""
-    return path or os.environ.get("REDMUTEX_SOCKET") or DEFAULT_SOCKET
+    """The daemon to use: the path of its socket, "user" for the user's own daemon, or a Url."""
+    if isinstance(path, Url):
+        return path
+    if not path and "REDMUTEX_URL" in os.environ:
+        return Url(os.environ["REDMUTEX_URL"])
+    address = path or os.environ.get("REDMUTEX_SOCKET") or DEFAULT_SOCKET
+    return Url(address) if "://" in str(address) else address
 
 
 async def connected_socket(client: AnyClient, address: str) -> socket.socket:
@@ -31,6 +43,11 @@ async def connected_socket(client: AnyClient, address: str) -> socket.socket:
     A blocking connect(2) would wait while the daemon's backlog is full, but Python reports success if a signal
     interrupts it. So this retries a non-blocking one.
     """
+    if isinstance(address, Url):
+        from ._url import url_socket
+
+        url = address
+        return await client._in_thread(lambda: url_socket(url))
     if address == "user":
         from ._user import user_socket
 

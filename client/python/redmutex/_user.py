@@ -101,11 +101,11 @@ def has_other_configuration(hello: Mapping[str, str]) -> bool:
 
 def bundled_program() -> Optional[str]:
     """The redmutex(1) that was installed from the same wheel as this package, if any."""
-    import csv
-
     site = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
     try:
         with open(f"{site}/redmutex-{__version__}.dist-info/RECORD", encoding="utf-8", newline="") as record:
+            import csv
+
             paths = [row[0] for row in csv.reader(record) if row and row[0].endswith("bin/redmutex")]
     except OSError:
         return None
@@ -117,11 +117,12 @@ def bundled_program() -> Optional[str]:
 
 
 def find_program() -> Optional[str]:
-    import shutil
-
     # Relative entries of PATH would run a program from the current directory.
     directories = [path for path in [*os.get_exec_path(), "/usr/local/bin", "/usr/bin"] if path.startswith("/")]
-    return bundled_program() or shutil.which("redmutex", path=os.pathsep.join(directories))
+    # Not shutil.which(): importing that module takes longer than starting a daemon.
+    candidates = (os.path.join(directory, "redmutex") for directory in directories)
+    programs = (path for path in candidates if os.path.isfile(path) and os.access(path, os.X_OK))
+    return bundled_program() or next(programs, None)
 
 
 def run_ping(program: str) -> None:

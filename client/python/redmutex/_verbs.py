@@ -11,6 +11,7 @@ from ._connection import BaseConnection
 from ._errors import AlreadyLocked, Deadlock, Syntax
 from ._info import Info, info_of, infos_of_list
 from ._options import TTL_MIN_MS, checked_name, checked_token, checked_wait, integer, milliseconds
+from ._sockets import Url, daemon_address
 
 if TYPE_CHECKING:
     from ._base_client import AnyClient
@@ -66,23 +67,33 @@ async def info(client: AnyClient, name: str) -> Info:
     return info_of(name, call.reply, [info_of(name, slot) for slot in call.items])
 
 
-async def list_locks(client: AnyClient, pattern: Optional[str] = None, *, all_hosts: bool = False) -> list[Info]:
+def covers_all_hosts(client: AnyClient, all_hosts: Optional[bool]) -> bool:
+    """The daemon of a URL serves only one container or unit, which is too narrow a default."""
+    return isinstance(daemon_address(client.socket), Url) if all_hosts is None else all_hosts
+
+
+async def list_locks(
+    client: AnyClient, pattern: Optional[str] = None, *, all_hosts: Optional[bool] = None
+) -> list[Info]:
     """List the configured and active locks that this user can access. In `pattern`, * matches any text.
 
-    all_hosts: Include locks used only on other hosts. This scans all keys in each store.
+    all_hosts: Include locks used only on other hosts. This scans all keys in each store. It is the default with a
+        URL.
     """
+    all_hosts = covers_all_hosts(client, all_hosts)
     words = ["*"] if all_hosts else []
     if pattern is not None:
         words = [checked_name(pattern, "pattern")]
     return infos_of_list((await client._call("LIST", words, {"hosts": "all"} if all_hosts else {})).items)
 
 
-async def queue(client: AnyClient, name: str, *, all_hosts: bool = False) -> list[Info]:
+async def queue(client: AnyClient, name: str, *, all_hosts: Optional[bool] = None) -> list[Info]:
     """List a lock's waiters on this host, in the order in which they will be served.
 
     all_hosts: Include waiters on other hosts, ordered by wait time. Their `place` is None. This requires
-        `announce = yes`.
+        `announce = yes`. It is the default with a URL.
     """
+    all_hosts = covers_all_hosts(client, all_hosts)
     here: list[Info] = []
     elsewhere: list[Info] = []
     while True:

@@ -7,7 +7,7 @@
         await store(report, fence=lock.fence)
 
 This module has the same names as `redmutex`, but its blocking functions are coroutines. They share one client per
-process. Create a `Client` to use a different socket or different timeouts.
+process. Create a `Client` to use a different URL, socket or timeouts.
 """
 
 from __future__ import annotations
