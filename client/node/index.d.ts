@@ -155,7 +155,7 @@ export interface Info {
 }
 
 export interface HostOptions {
-    /** Include other hosts. */
+    /** Include other hosts. Default: true with a URL, otherwise false. */
     allHosts?: boolean | undefined;
 }
 
@@ -175,6 +175,8 @@ export function list(pattern?: string, options?: HostOptions): Promise<Info[]>;
 export function queue(name: string, options?: HostOptions): Promise<Info[]>;
 
 export interface ClientOptions {
+    /** Instead of a socket: the URL of a Redis server, for which the client starts a private daemon. */
+    url?: string | undefined;
     /** How long to wait for a reply, on top of a request's own `wait`. Default: 10000. */
     timeout?: number | undefined;
     /** How long calls wait for a restarting daemon. With 0, the client never reconnects. Default: 5000. */
@@ -191,9 +193,11 @@ export interface Reply extends Line {
     items: Line[];
 }
 
-/** A connection to one daemon, opened on first use. The module-level functions share a client for REDMUTEX_SOCKET. */
+/** A connection to one daemon, opened on first use. The module-level functions share one client. */
 export class Client {
-    /** @param socket A path, or "user" for the per-user daemon. Default: REDMUTEX_SOCKET, or the system service. */
+    /** Without `url`, this uses REDMUTEX_URL if that is set, then REDMUTEX_SOCKET, and then the system service. */
+    constructor(options?: ClientOptions);
+    /** @param socket A path, or "user" for the per-user daemon. */
     constructor(socket?: string, options?: ClientOptions);
     lock<T>(name: string, callback: LockCallback<T>): Promise<T>;
     lock<T>(name: string, options: LockOptions | undefined, callback: LockCallback<T>): Promise<T>;

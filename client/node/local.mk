@@ -19,6 +19,7 @@ EXTRA_DIST += \
 	client/node/lib/protocol.js \
 	client/node/lib/session.js \
 	client/node/lib/time.js \
+	client/node/lib/url.js \
 	client/node/lib/user.js \
 	client/node/package-lock.json \
 	client/node/package.json \

@@ -22,6 +22,8 @@ const SERVICE_SOCKET = "/run/redmutexd/redmutexd.sock";
 const TIME = ["a number of milliseconds", (value) => typeof value === "number" && value >= 0];
 /** @type {Rule} */
 const FLAG = ["true or false", (value) => typeof value === "boolean"];
+/** @type {Rule} */
+const TEXT = ["a string", (value) => typeof value === "string"];
 
 /** @type {Record<keyof LockOptions, Rule>} The daemon checks the ranges. */
 const LOCK_RULES = {
@@ -35,7 +37,7 @@ const LOCK_RULES = {
     hold: TIME,
     newest: FLAG,
     nested: FLAG,
-    note: ["a string", (value) => typeof value === "string"],
+    note: TEXT,
     onExpiring: ["a function", (value) => typeof value === "function"],
 };
 
@@ -87,6 +89,20 @@ function wireOptions({ shared, take, priority, ttl, renew = ttl === undefined, h
     };
 }
 
+/**
+ * The arguments come first, then REDMUTEX_URL, then REDMUTEX_SOCKET.
+ * @param {string | undefined} socket
+ * @param {string | undefined} url
+ */
+function chooseDaemon(socket, url) {
+    if (socket && url !== undefined) {
+        throw new RedmutexError("invalid", "a socket and a url cannot be used together");
+    }
+    url ??= socket ? undefined : process.env.REDMUTEX_URL;
+    socket ||= process.env.REDMUTEX_SOCKET || SERVICE_SOCKET;
+    return { socket: url ?? socket, isUrl: url !== undefined || socket.includes("://") };
+}
+
 /** @implements {PublicClient} */
 class Client {
     #session;
@@ -97,20 +113,30 @@ class Client {
     #ownedByProcess;
     /** @type {RedmutexError | undefined} */
     #closed;
+    /** When pid 1 exits, the kernel kills a private daemon before that could release the locks. */
+    #releaseAtExit = () => {};
 
     /**
-     * @param {string} [socket]
+     * @param {string | ClientOptions} [socket]
      * @param {ClientOptions} [options]
      */
-    constructor(socket, options = {}) {
+    constructor(socket, options) {
+        if (typeof socket === "object" && socket !== null && options === undefined) {
+            [socket, options] = [undefined, socket];
+        }
         if (socket !== undefined && typeof socket !== "string") {
             throw new RedmutexError("invalid", 'the socket must be a path or "user"');
         }
-        checkOptions(options, { timeout: TIME, reconnect: TIME });
-        const { timeout = 10_000, reconnect = 5000 } = options;
-        this.#session = new Session(socket || process.env.REDMUTEX_SOCKET || SERVICE_SOCKET, timeout, reconnect);
+        checkOptions(options === undefined ? {} : options, { url: TEXT, timeout: TIME, reconnect: TIME });
+        const { url, timeout = 10_000, reconnect = 5000 } = options ?? {};
+        this.#session = new Session(chooseDaemon(socket, url), timeout, reconnect);
+        const { urlDaemon } = this.#session;
+        if (urlDaemon && process.pid === 1) {
+            this.#releaseAtExit = () => this.#locks.forEach((lock) => urlDaemon.releaseSync(lock.handle));
+            process.on("exit", this.#releaseAtExit);
+        }
         // A worker thread can end long before its process, and its locks must end with it.
-        this.#ownedByProcess = isMainThread && reconnect > 0;
+        this.#ownedByProcess = isMainThread && reconnect > 0 && !urlDaemon;
     }
 
     /**
@@ -179,7 +205,7 @@ class Client {
     /** @type {PublicClient["list"]} */
     async list(pattern = "*", options = {}) {
         checkOptions(options, { allHosts: FLAG });
-        const line = formatRequest("LIST", [pattern], { hosts: options.allHosts ? "all" : undefined });
+        const line = formatRequest("LIST", [pattern], { hosts: this.#allHosts(options) ? "all" : undefined });
         return toInfos(await this.#call(() => line, ({ items }) => items));
     }
 
@@ -192,7 +218,7 @@ class Client {
         const elsewhere = [];
         for (;;) {
             const place = here.length + 1;
-            const hosts = options.allHosts && place === 1 ? "all" : undefined;
+            const hosts = this.#allHosts(options) && place === 1 ? "all" : undefined;
             const line = formatRequest("QUEUE", [name], { place, hosts });
             const page = await this.#call(() => line, (answer) => answer);
             page.items.forEach((item) => ("place" in item.options ? here : elsewhere).push(toInfo(name, item)));
@@ -216,7 +242,16 @@ class Client {
         this.#session.abortCalls(this.#closed);
         await this.#session.flush(); // a grant may have crossed the cancellation
         await Promise.allSettled([...this.#locks].map((lock) => lock.revoke()));
+        process.off("exit", this.#releaseAtExit);
         await this.#session.disconnect();
+    }
+
+    /**
+     * The daemon of a URL serves only one container or unit, which is too narrow a default.
+     * @param {import("../index.js").HostOptions} options
+     */
+    #allHosts({ allHosts = this.#session.urlDaemon !== undefined }) {
+        return allHosts;
     }
 
     /** @type {Session["call"]} */

@@ -8,6 +8,7 @@ const { now } = require("./clock.js");
 const { Connection } = require("./connection.js");
 const { RedmutexError, hasCode } = require("./protocol.js");
 const { alarm, keepAlive, sleep } = require("./time.js");
+const { UrlDaemon } = require("./url.js");
 const { connectToUserDaemon } = require("./user.js");
 
 /** @import { Answer } from "./connection.js" */
@@ -26,12 +27,13 @@ class Session {
     #calls = new Set();
 
     /**
-     * @param {string} socket
+     * @param {{ socket: string, isUrl: boolean }} daemon `socket` is a path, "user", or a URL.
      * @param {number} timeout
      * @param {number} reconnect
      */
-    constructor(socket, timeout, reconnect) {
+    constructor({ socket, isUrl }, timeout, reconnect) {
         this.socket = socket;
+        this.urlDaemon = isUrl ? new UrlDaemon(socket) : undefined;
         this.timeout = timeout;
         this.reconnect = reconnect;
     }
@@ -154,7 +156,7 @@ class Session {
         }
         const open = () =>
             this.socket === "user" ? connectToUserDaemon(!!this.#connection) : Connection.open(this.socket);
-        this.#connecting ??= open()
+        this.#connecting ??= (this.urlDaemon?.connect() ?? open())
             .then((connection) => (this.#connection = connection))
             .finally(() => (this.#connecting = undefined));
         return this.#connecting;

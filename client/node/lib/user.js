@@ -115,4 +115,4 @@ async function connectToUserDaemon(reconnecting) {
     throw new RedmutexError("connect", `cannot reach your redmutexd at ${directory}/redmutexd.sock\nhint: ${hint}`);
 }
 
-module.exports = { connectToUserDaemon };
+module.exports = { connectToUserDaemon, findProgram };

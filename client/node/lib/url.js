@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: MIT
+// The private daemon for a URL, which `redmutex url-socket` finds or starts.
+"use strict";
+
+const { childProcess } = require("./builtins.js");
+const { Connection } = require("./connection.js");
+const { RedmutexError, hasCode } = require("./protocol.js");
+const { findProgram } = require("./user.js");
+
+const START_ATTEMPTS = 3; // an idle daemon may exit just after it was found
+const RELEASE_TIMEOUT_MS = 2000;
+
+class UrlDaemon {
+    #url;
+    #program = "";
+    #path = "";
+
+    /** @param {string} url */
+    constructor(url) {
+        this.#url = url;
+    }
+
+    /** @returns {Promise<Connection>} */
+    async connect(attemptsLeft = START_ATTEMPTS) {
+        this.#path = await this.#findSocket();
+        return Connection.open(this.#path).catch((error) =>
+            attemptsLeft > 1 && hasCode(error, "connect") ? this.connect(attemptsLeft - 1) : Promise.reject(error));
+    }
+
+    /**
+     * Releases a lock without the event loop, which no longer runs when the process exits.
+     * @param {{ name: string, token: string }} lock
+     */
+    releaseSync({ name, token }) {
+        const words = ["-s", this.#path, "release", "--", name.replaceAll(",", "\\,"), "-"];
+        childProcess.spawnSync(this.#program, words, { input: token, timeout: RELEASE_TIMEOUT_MS });
+    }
+
+    async #findSocket() {
+        this.#program = findProgram() ?? "";
+        if (!this.#program) {
+            const hint = "install redmutexd, or add its directory to PATH";
+            throw new RedmutexError("connect", `cannot start a daemon for the URL: 'redmutex' is not in PATH\nhint: ${hint}`);
+        }
+        /** @type {string} */
+        const output = await new Promise((resolve) => {
+            const { stdin } = childProcess.execFile(this.#program, ["url-socket"], (_, stdout) => resolve(stdout));
+            stdin?.on("error", () => undefined).end(this.#url);
+        });
+        for (const [, word, text = ""] of output.matchAll(/^(\w+) (.*)$/gm)) {
+            if (word === "socket") {
+                return text;
+            } else if (word === "error") {
+                const message = text.replace(/^\w+ /, "").replace("; hint: ", "\nhint: ");
+                throw new RedmutexError(text.startsWith("invalid ") ? "invalid" : "connect", message);
+            }
+            process.emitWarning(text, "RedmutexWarning");
+        }
+        const hint = "a URL requires redmutex 0.6.0 or later";
+        throw new RedmutexError("connect", `'${this.#program} url-socket' failed\nhint: ${hint}`);
+    }
+}
+
+module.exports = { UrlDaemon };
