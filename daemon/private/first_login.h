@@ -15,9 +15,10 @@ struct first_login {
 	/* Called once, from the event loop. @failure: the reason; NULL: the store works */
 	void (*done)(struct first_login *login, const char *failure);
 
+	struct store *store; /* set by first_login_start() */
+
 	/* Private. */
 	struct server *server;
-	struct store *store;
 	struct store_key key;
 	struct store_op op;
 	struct event retry, deadline;

@@ -133,6 +133,13 @@ static void add_warning(struct warnings *warnings, const char *text)
 	snprintf(warnings->lines + len, sizeof(warnings->lines) - len, "%s\n", text);
 }
 
+/* Short jobs start a daemon each time, so they see only the warnings that are worth repeating. */
+static void add_store_warning(void *arg, enum store_warning kind, const char *text)
+{
+	if (kind == STORE_WARNING_EVICTION || kind == STORE_WARNING_NO_PUBSUB)
+		add_warning(arg, text);
+}
+
 static void logged_in(struct first_login *login, const char *failure)
 {
 	struct private_daemon *daemon = container_of(login, struct private_daemon, login);
@@ -147,6 +154,7 @@ static void logged_in(struct first_login *login, const char *failure)
 	}
 	for (size_t i = 0; i < conf->n_warnings; i++)
 		add_warning(&warnings, conf->warnings[i].text);
+	store_warnings(login->store, add_store_warning, &warnings);
 	control_decide(control, PRIVATE_READY, control->files.clients, warnings.lines);
 }
 

@@ -72,6 +72,10 @@ static void answer_error(struct call *call)
 
 	if (request->outcome == OUTCOME_CANCELLED && call->owner && call->owner->pidfd < 0)
 		text = "the owner process has exited";
+	if (request->outcome == OUTCOME_UNLOCK_FAIL && call->verb == VERB_EXTEND && !text &&
+	    call->session->server->env.is_for_url)
+		text = "this lock has ended, or was acquired through another daemon; hint: extend "
+		       "it from the container, unit or login session that acquired it";
 	session_error(call->session, call_tag(call), outcome_error(request->outcome), text);
 }
 

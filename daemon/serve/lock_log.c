@@ -240,6 +240,12 @@ void command_log(struct session *session, const struct request *request)
 	struct reply_writer w;
 	unsigned n = 0;
 
+	if (session->server->env.is_for_url) {
+		session_error(session, request->tag, PROTO_E_UNSUPPORTED,
+			      "the daemon of a URL keeps no history; hint: use 'redmutex list' for "
+			      "current locks, or run redmutexd as a service");
+		return;
+	}
 	if (!history) {
 		session_error(session, request->tag, PROTO_E_UNSUPPORTED,
 			      "history is disabled (history = no in redmutexd.ini)");

@@ -234,6 +234,13 @@ static void verb_ping(struct session *session, const struct request *request)
 static bool check_mode(struct session *session, const struct request *request,
 		       const struct mutex_settings *settings)
 {
+	const int64_t take = request->options.take;
+	const bool takes_several = take > 1 || (take == LOCK_TAKE_ALL && settings->n_slots > 1);
+
+	if (takes_several && session->server->env.is_for_url)
+		return refuse(session, request, PROTO_E_UNSUPPORTED,
+			      "cannot take several slots at once in Redis; hint: take one slot, or "
+			      "use --user for slots on one machine");
 	if (!request->options.shared)
 		return true;
 	if (settings->n_slots > 1)
@@ -628,6 +635,9 @@ static void verb_queue(struct session *session, const struct request *request)
 	}
 }
 
+static const char not_this_daemon[] = " of this daemon; hint: cancel a waiter from the container, "
+				      "unit or login session in which it waits";
+
 static void verb_dequeue(struct session *session, const struct request *request)
 {
 	const struct mutex *mutex = verb_mutex(session, request);
@@ -639,8 +649,9 @@ static void verb_dequeue(struct session *session, const struct request *request)
 		return;
 	waiter = order_at_number(mutex, (unsigned)request->place);
 	if (!waiter) {
-		refuse(session, request, PROTO_E_UNLOCK_FAIL, "no waiter at position %lld",
-		       (long long)request->place);
+		refuse(session, request, PROTO_E_UNLOCK_FAIL, "no waiter at position %lld%s",
+		       (long long)request->place,
+		       session->server->env.is_for_url ? not_this_daemon : "");
 		return;
 	}
 	if (request->pid && waiter->credentials.pid != request->pid) {
@@ -679,6 +690,12 @@ static void verb_slots(struct session *session, const struct request *request)
 		return;
 	if (n_slots == 0) {
 		n_slots = mutex_section(mutex)->settings.n_slots;
+	} else if (env->is_for_url) {
+		refuse(session, request, PROTO_E_UNSUPPORTED,
+		       "cannot change slots at runtime with a URL; hint: add ?slots.NAME=%u to the "
+		       "URL on all hosts",
+		       n_slots);
+		return;
 	} else if (!env->set_slots ||
 		   !env->set_slots(env->arg, mutex_name(mutex), n_slots, why, sizeof(why))) {
 		refuse(session, request, PROTO_E_UNSUPPORTED, "%s", why);

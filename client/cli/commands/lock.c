@@ -14,6 +14,7 @@
 #include "client/cli/names.h"
 #include "client/cli/wait.h"
 #include "common/input.h"
+#include "proto/error_texts.h"
 
 #define TOKEN_NOTES                                                                                \
 	"TOKEN defaults to $REDMUTEX_LOCK. With '-', it is read from standard input,\n"            \
@@ -152,10 +153,10 @@ static int await_change(struct invocation *inv, const char *token, struct exchan
 	if (error == REDMUTEX_ETIMEDOUT)
 		text = "no reply from redmutexd; the request will take effect once the daemon "
 		       "responds";
-	else if (error == REDMUTEX_EUNLOCK_FAIL && is_token(token))
-		text = "this token has expired, was released, or belongs to another lock";
-	else if (error == REDMUTEX_EUNLOCK_FAIL)
+	else if (error == REDMUTEX_EUNLOCK_FAIL && !is_token(token))
 		text = "invalid lock token; hint: use the token printed by 'redmutex acquire'";
+	else if (error == REDMUTEX_EUNLOCK_FAIL && strstr(text, PROTO_TEXT_HINT) == NULL)
+		text = "this token has expired, was released, or belongs to another lock";
 	return report_error(inv->conn.user, inv->name, error, text);
 }
 
