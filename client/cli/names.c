@@ -26,6 +26,21 @@ char *names_take(char **list)
 	return name;
 }
 
+bool names_unescape(char *name)
+{
+	bool has_bare_comma = false;
+	char *out = name;
+
+	for (const char *at = name; *at != '\0'; at++) {
+		has_bare_comma |= *at == ',';
+		if (at[0] == '\\' && at[1] == ',')
+			at++;
+		*out++ = *at;
+	}
+	*out = '\0';
+	return has_bare_comma;
+}
+
 struct text names_escape(const char *name)
 {
 	struct text text = {""};

@@ -2,6 +2,8 @@
 #ifndef REDMUTEX_CLI_NAMES_H
 #define REDMUTEX_CLI_NAMES_H
 /* Lock names on the command line and in the environment, where a comma separates them. */
+#include <stdbool.h>
+
 #include "client/cli/text.h"
 
 /*
@@ -11,6 +13,9 @@
  * Return: the name, or NULL at the end of the list.
  */
 char *names_take(char **list);
+
+/* names_unescape - replace each `\,` in one name, in place. Return: true if it had a bare comma. */
+bool names_unescape(char *name);
 
 /* names_escape - @name with `\,` for each comma, as it has to be typed */
 struct text names_escape(const char *name);

@@ -94,20 +94,16 @@ static void choose_daemon(struct invocation *inv)
 	}
 }
 
-/* Return: the one lock that @word names. Only `run` takes a list, but a comma means the same. */
+/* Return: the one lock that @word names. Only `run` takes a list. */
 static const char *take_single_name(const struct invocation *inv, char *word)
 {
-	const struct text typed = text_of("%s", word);
-	char *rest = word;
-	const char *name = names_take(&rest);
-
-	if (rest != NULL)
-		usage_error(inv,
-			    "'%s' is a list of locks, but '%s' takes only one" HINT
-			    "specify a single lock, or escape a literal comma as '\\,'",
-			    typed.s, inv->subcommand->name);
-	names_warn_if_misleading(name);
-	return name;
+	if (names_unescape(word))
+		print_notice(
+			"warning: '%s' takes one lock, so the comma is part of the name '%s'" HINT
+			"if that is intended, write it as '\\,', as 'run' requires",
+			inv->subcommand->name, word);
+	names_warn_if_misleading(word);
+	return word;
 }
 
 void subcommand_parse(struct invocation *inv, const struct option_spec *specs, size_t n)
