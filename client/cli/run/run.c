@@ -96,14 +96,17 @@ NORETURN static void refuse_late_options(const struct invocation *inv)
 	usage_error(inv, "option '%s' must come before the lock name" HINT "%s", *late, line.s);
 }
 
-/* True for `run make test` and `run -- pip install x`, which would run test(1) or install(1) under
- * a lock that is named after the program. */
+/*
+ * True for `run make test` and `run -- pip install x`, which would run test(1) or install(1) under
+ * a lock that is named after the program. A real call of those has at least two arguments.
+ */
 static bool lacks_name(const struct invocation *inv)
 {
 	const char *name = inv->args[0], *command = inv->args[1];
+	const bool is_common_verb = strcmp(command, "test") == 0 || strcmp(command, "install") == 0;
+	const int n_arguments = inv->n_args - 2;
 
-	return (strcmp(command, "test") == 0 || strcmp(command, "install") == 0) &&
-	       program_exists(name);
+	return is_common_verb && n_arguments < 2 && program_exists(name);
 }
 
 NORETURN static void refuse_missing_name(const struct invocation *inv)
