@@ -237,11 +237,19 @@ class Slots(Jobs):
         self.assertEqual(self.says("slots", "Build and test@2"), "3\n")
         self.assertIn("a name that contains *", self.says("slots", "*", "2", status=70))
 
+    def test_a_terminal_shows_the_change(self) -> None:
+        screen, terminal = os.openpty()
+        self.addCleanup(os.close, screen)
+        self.addCleanup(os.close, terminal)
+        subprocess.run([REDMUTEX, "--user", "slots", "build", "2"], env={"HOME": HOME}, stdout=terminal, check=True)
+        with open(screen, encoding="utf-8", closefd=False) as lines:
+            self.assertEqual(lines.readline(), "build: 2 slots (was 1)\n")
+
     def test_the_daemon_keeps_the_number(self) -> None:
         self.assertEqual(self.says("slots", "build"), "1\n")
         self.hold()
         second = self.line_up("build", "--", "cat")
-        self.assertEqual(self.says("slots", "build", "2"), "build: 2 slots (was 1)\n")
+        self.assertEqual(self.says("slots", "build", "2"), "")
         until("the second slot", lambda: self.info().get("taken") == 2)
         self.says("run", "-n", "build", "true", status=1)
         self.says("slots", "other", "3")

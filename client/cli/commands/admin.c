@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "client/cli/commands/commands.h"
 #include "client/cli/errors.h"
@@ -78,6 +79,8 @@ static int set_slots(struct invocation *inv, const char *word)
 	error = redmutex_set_slots(inv->conn.rm, inv->name, slots);
 	if (error < 0)
 		return error;
+	if (!isatty(STDOUT_FILENO)) /* a script's output is its own */
+		return EXIT_DONE;
 	printf("%s: %ld slot%s", visible(inv->name).s, slots, slots == 1 ? "" : "s");
 	if (before == slots)
 		printf(" (unchanged)");
