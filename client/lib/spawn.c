@@ -96,7 +96,7 @@ static bool find_companion(char path[PATH_MAX])
 		{"*/client/redmutex", 2, "/daemon/redmutexd"},
 		{"*/client/.libs/libredmutex.so*", 3, "/daemon/redmutexd"},
 		{"*/bin/redmutex", 2, "/sbin/redmutexd"},
-		{"*/bin/redmutex", 1, "/redmutexd"},
+		{"*/redmutex", 1, "/redmutexd"},
 	};
 	const char *object = NULL;
 	char own[PATH_MAX];
