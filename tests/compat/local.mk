@@ -1,7 +1,10 @@
 # SPDX-License-Identifier: MIT
-TESTS += tests/compat/check_programs.py
+compat_tests = \
+	tests/compat/check_old_jobs.py \
+	tests/compat/check_programs.py
+TESTS += $(compat_tests)
 EXTRA_DIST += \
-	tests/compat/check_programs.py \
+	$(compat_tests) \
 	tests/compat/exceptions.txt \
 	tests/compat/machine \
 	tests/compat/releases.txt \

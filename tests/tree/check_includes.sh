@@ -157,7 +157,7 @@ order_of()
 		# waiting for a lock
 		echo wait_options waiting_line wait
 		echo commands/commands
-		echo run/{state,program,process_tree,environment,child,guard,front,run}
+		echo run/{state,old_jobs,program,process_tree,environment,child,guard,front,run}
 		echo commands/{completion,info,lock,inspect,queue,top,monitor,admin,daemon,log,url_socket}
 		echo main static_nss
 		;;

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "client/cli/names.h"
+#include "client/cli/run/old_jobs.h"
 
 /* Writes the item of one lock, which may be empty. Return: its length. */
 typedef int item_writer(char *out, const struct redmutex_lock *lock);
@@ -83,18 +84,26 @@ static void add_held(const char *token, const char *name)
 	free(words);
 }
 
-/* An enclosing `run` of release 0.4.0 has its token only in REDMUTEX_LOCK. */
-static void add_held_by_old_release(const char *name)
+/* An enclosing `run` of release 0.4.0 has its tokens only in REDMUTEX_LOCK, which is replaced. */
+static void add_held_by_old_release(void)
 {
-	const char *held = getenv("REDMUTEX_HELD");
-	const char *item = held != NULL ? names_outer_item("REDMUTEX_LOCK", name) : NULL;
-	char token[REDMUTEX_LOCK_SIZE];
+	const char *outer_names = getenv("REDMUTEX_NAME"), *name;
+	char *names, *rest;
 
-	if (item == NULL)
+	if (outer_names == NULL || getenv("REDMUTEX_HELD") == NULL)
 		return;
-	snprintf(token, sizeof(token), "%.*s", (int)strcspn(item, ","), item);
-	if (strstr(held, token) == NULL)
-		add_held(token, name);
+	rest = names = strdup(outer_names);
+	while ((name = names_take(&rest)) != NULL) {
+		const char *item = names_outer_item("REDMUTEX_LOCK", name);
+		char token[REDMUTEX_LOCK_SIZE];
+
+		if (item == NULL)
+			continue;
+		snprintf(token, sizeof(token), "%.*s", (int)strcspn(item, ","), item);
+		if (strstr(getenv("REDMUTEX_HELD"), token) == NULL)
+			add_held(token, name);
+	}
+	free(names);
 }
 
 /* Sets the variable of --slot-env from the first lock on the command line that has slots. */
@@ -116,10 +125,10 @@ void environment_set_names(const struct run *run)
 {
 	char names[run->n_locks * 2 * REDMUTEX_NAME_SIZE], *at = names;
 
+	add_held_by_old_release();
 	for (unsigned i = 0; i < run->n_locks; i++) {
 		const struct lock_wait *wait = &run->locks[i];
 
-		add_held_by_old_release(wait->name);
 		if (i > 0)
 			*at++ = ',';
 		/* Escape commas for names_take(). A name that is cut here gets no lock anyway. */
@@ -136,6 +145,8 @@ void environment_set_names(const struct run *run)
 void environment_set_locks(const struct run *run)
 {
 	for (const struct lock_wait *wait = run->locks; wait < run->locks + run->n_locks; wait++) {
+		if (wait->exchange.lock.depth > 0)
+			old_job_export(wait->name);
 		add_held(wait->exchange.lock.lock, wait->name);
 		set_named("REDMUTEX_FENCE", wait, write_fence);
 		set_named("REDMUTEX_SLOT", wait, write_slot);

@@ -25,6 +25,7 @@
 #include "client/cli/message.h"
 #include "client/cli/run/child.h"
 #include "client/cli/run/environment.h"
+#include "client/cli/run/old_jobs.h"
 #include "client/cli/run/process_tree.h"
 
 enum {
@@ -476,6 +477,28 @@ static bool is_front_stopped(const struct run *run, const struct lock_wait *wait
 	       process_read(run->front, &front) && front.stopped;
 }
 
+/* lock_wait_run(), which also nests inside jobs of release 0.4.0, and takes turns with them. */
+static bool await_lock(struct guard *guard, struct lock_wait *wait)
+{
+	struct run *run = guard->run;
+	struct redmutex_acquire_options *request = &run->options.acquire;
+	const int nest = request->nest;
+	const bool nests_by_default = run->conn->user && request->wait_ms != 0;
+	bool is_held;
+
+	/* The daemon does not know that such a lock belongs to a job, and its token may be gone. */
+	if (nest == REDMUTEX_NEST_DEFAULT && nests_by_default && old_job_encloses(wait->name))
+		request->nest = REDMUTEX_NEST_YES;
+	is_held = lock_wait_run(wait, &guard->front, run->front);
+	if (is_held && wait->exchange.lock.depth > 0 && !old_job_take_turn(wait->name)) {
+		lock_wait_undo(wait); /* the command whose turn it is may need the lock itself */
+		is_held =
+			old_job_await_turn(wait) && lock_wait_run(wait, &guard->front, run->front);
+	}
+	request->nest = nest;
+	return is_held;
+}
+
 /* Waits for one lock. Return: false if it was not acquired; then guard->status is set. */
 static bool acquire(struct guard *guard, struct lock_wait *wait)
 {
@@ -483,7 +506,7 @@ static bool acquire(struct guard *guard, struct lock_wait *wait)
 	int status;
 
 	wait->aborted = &guard->aborting;
-	while (lock_wait_run(wait, &guard->front, run->front) && !guard->aborting) {
+	while (await_lock(guard, wait) && !guard->aborting) {
 		if (!is_front_stopped(run, wait))
 			return true;
 		/* Free the lock until the front continues. */
