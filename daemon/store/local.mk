@@ -36,6 +36,7 @@ daemon_store_libstore_a_SOURCES = \
 	daemon/store/quorum/watch.c \
 	daemon/store/redis/redis.c \
 	daemon/store/redis/redis.h \
+	daemon/store/redis/redis_private.h \
 	daemon/store/redis/resolve.c \
 	daemon/store/redis/resolve.h \
 	daemon/store/redis/resp.c \
@@ -52,6 +53,7 @@ daemon_store_libstore_a_SOURCES = \
 	daemon/store/slots.c \
 	daemon/store/slots.h \
 	daemon/store/redis/tls.h \
+	daemon/store/redis/to_cluster.c \
 	daemon/store/url.c \
 	daemon/store/url.h \
 	daemon/store/redis/warnings.c \

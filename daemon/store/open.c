@@ -259,6 +259,38 @@ static struct store *open_several(const struct store_env *env,
 	return servers->quorum;
 }
 
+/* See redis_cluster_fn. The settings have one redis:// url. */
+static struct store *open_found_cluster(const struct store_env *env,
+					const struct store_settings *settings, struct store *front,
+					bool unsettled)
+{
+	struct url_list list;
+	struct url *url = list.urls;
+	struct store *cluster;
+	char why[256];
+
+	url_list_init(&list, settings, why, sizeof(why));
+	url->scheme = URL_CLUSTER;
+	url->hosts = xcalloc(1, sizeof(*url->hosts));
+	url->hosts[url->n_hosts++] = (struct url_host){url->host, url->port};
+	url->host = NULL;
+	cluster = cluster_open(env, settings, url, NULL);
+	cluster_set_front(cluster, front, unsettled);
+	url_list_deinit(&list);
+	return cluster;
+}
+
+static struct store *open_server(const struct store_env *env, const struct store_settings *settings,
+				 struct url *url, struct store_listener *listener)
+{
+	const bool may_be_cluster = url->scheme == URL_REDIS;
+	struct store *store = redis_open(env, settings, url, listener, NULL);
+
+	if (may_be_cluster)
+		redis_detect_cluster(store, open_found_cluster);
+	return store;
+}
+
 struct store *store_open(const struct store_env *env, const struct store_settings *settings,
 			 struct store_listener *listener)
 {
@@ -276,7 +308,7 @@ struct store *store_open(const struct store_env *env, const struct store_setting
 	else if (list.urls->scheme == URL_CLUSTER)
 		store = cluster_open(env, settings, list.urls, listener);
 	else
-		store = redis_open(env, settings, list.urls, listener, NULL);
+		store = open_server(env, settings, list.urls, listener);
 	url_list_deinit(&list);
 	return store;
 }

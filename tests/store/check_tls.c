@@ -639,7 +639,8 @@ START_TEST(nodes_are_verified_against_the_host_of_the_url)
 	{
 		char url[64];
 
-		snprintf(url, sizeof(url), "rediss-cluster://localhost:%d", nodes[0].port);
+		snprintf(url, sizeof(url), "%s://localhost:%d", _i ? "rediss" : "rediss-cluster",
+			 nodes[0].port);
 		bench_open(&bench, url, tune);
 		store_key_deinit(&key);
 		store_key_init(&key, "foo"); /* at the second node */
@@ -831,7 +832,7 @@ int main(void)
 		tcase_set_timeout(hosted, 60);
 		tcase_add_unchecked_fixture(hosted, make_directory, remove_directory);
 		tcase_add_checked_fixture(hosted, setup_hosted_cluster, teardown_cluster);
-		tcase_add_test(hosted, nodes_are_verified_against_the_host_of_the_url);
+		tcase_add_loop_test(hosted, nodes_are_verified_against_the_host_of_the_url, 0, 2);
 		tcase_add_test(hosted, a_certificate_for_neither_node_nor_url_is_not_accepted);
 		tcase_set_timeout(clients, 60);
 		tcase_add_unchecked_fixture(clients, make_directory, remove_directory);

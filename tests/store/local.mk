@@ -18,6 +18,7 @@ store_bench_libs = tests/libstorebench.a tests/libredisserver.a $(daemon_libs) $
 
 store_tests = \
 	tests/store/check_cluster \
+	tests/store/check_cluster_detect \
 	tests/store/check_cluster_lies \
 	tests/store/check_cluster_moves \
 	tests/store/check_liar \
@@ -38,6 +39,8 @@ TESTS += $(store_tests)
 cluster_bench = tests/store/cluster_bench.c tests/store/cluster_bench.h
 tests_store_check_cluster_SOURCES = tests/store/check_cluster.c $(cluster_bench)
 tests_store_check_cluster_LDADD = $(store_bench_libs)
+tests_store_check_cluster_detect_SOURCES = tests/store/check_cluster_detect.c $(cluster_bench)
+tests_store_check_cluster_detect_LDADD = $(store_bench_libs)
 tests_store_check_cluster_lies_SOURCES = tests/store/check_cluster_lies.c $(cluster_bench)
 tests_store_check_cluster_lies_LDADD = $(store_bench_libs)
 tests_store_check_cluster_moves_SOURCES = tests/store/check_cluster_moves.c $(cluster_bench)

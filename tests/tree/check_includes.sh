@@ -98,7 +98,7 @@ order_of()
 		echo redis/{log_throttle,tls,resolve,login,conn,script,script_reply,handshake,warnings}
 		echo redis/link+redis/link_private+redis/link_command
 		# one server, and how to find it
-		echo redis/{watch,sentinel,redis}
+		echo redis/{watch,sentinel} redis/redis+redis/redis_private+redis/to_cluster
 		# stores made of other stores
 		echo cluster/cluster+cluster/internal+cluster/redirect+cluster/map
 		echo quorum/quorum+quorum/internal+quorum/advice+quorum/scan+quorum/footprint+quorum/slots+quorum/decide+quorum/watch

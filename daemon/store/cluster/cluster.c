@@ -23,7 +23,7 @@ static struct cluster *cluster_of(struct store *store)
 void cluster_notify(struct cluster *cluster, enum store_event event)
 {
 	if (!cluster->ending)
-		store_notify(&cluster->store, event);
+		store_notify(cluster->front, event);
 }
 
 /* ------------------------------------------------------------------ nodes */
@@ -71,7 +71,7 @@ static void node_done(void *arg, struct store_op *op)
 	assert(hash_slot->n_ops > 0 && node->n_ops > 0);
 	hash_slot->n_ops--;
 	node->n_ops--;
-	cluster->store.refuses = node->store->refuses;
+	cluster->front->refuses = node->store->refuses;
 	if (op->status == STORE_UNKNOWN)
 		hash_slot_doubt(cluster, hash_slot, node);
 	if (op->status != STORE_REFUSED && hash_slot->redirect)
@@ -108,7 +108,7 @@ static struct node *node_open(struct cluster *cluster, const char *host, int por
 		.redirected = node_redirected,
 		.down = node_down,
 		.arg = node,
-		.stats = &cluster->store.stats,
+		.stats = &cluster->front->stats,
 		.tls = cluster->tls,
 	};
 
@@ -464,6 +464,7 @@ struct store *cluster_open(const struct store_env *env, const struct store_setti
 {
 	struct cluster *cluster = xcalloc(1, sizeof(*cluster));
 
+	cluster->front = &cluster->store;
 	cluster->env = env;
 	store_settings_copy(&cluster->settings, settings);
 	cluster->url = *url;
@@ -491,4 +492,13 @@ struct store *cluster_open(const struct store_env *env, const struct store_setti
 	if (cluster_is_unverified(cluster))
 		store_log(&cluster->store, LOG_LEVEL_WARNING, WARNING_UNVERIFIED);
 	return &cluster->store;
+}
+
+void cluster_set_front(struct store *store, struct store *front, bool unsettled)
+{
+	struct cluster *cluster = cluster_of(store);
+
+	cluster->front = front;
+	if (unsettled)
+		cluster->unsettled_us = cluster_now_us(cluster) + STORE_UNSETTLED_US;
 }

@@ -70,6 +70,8 @@ struct hash_slot {
 
 struct cluster {
 	struct store store;
+	struct store *front;  /* the store that the core knows; usually `store` */
+	int64_t unsettled_us; /* until then, commands from before cluster_open() may be late */
 	const struct store_env *env;
 	struct store_settings settings;
 	struct url url;

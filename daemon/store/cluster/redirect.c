@@ -92,6 +92,8 @@ bool hash_slot_is_settled(struct cluster *cluster, struct hash_slot *hash_slot,
 {
 	struct redirect *redirect = hash_slot->redirect;
 
+	if (cluster->unsettled_us && cluster_now_us(cluster) < cluster->unsettled_us)
+		return false;
 	if (!redirect || !redirect->in_doubt)
 		return true;
 	if (redirect->doubt_over_us <= cluster_now_us(cluster) ||
@@ -161,7 +163,7 @@ static bool redirect_refuse_late(struct cluster *cluster, struct redirect *redir
 	while ((op = TAILQ_FIRST(&redirect->parked)) &&
 	       op->deadline_us - enough_us <= cluster_now_us(cluster)) {
 		TAILQ_REMOVE(&redirect->parked, op, entry);
-		cluster->store.stats.timeouts++;
+		cluster->front->stats.timeouts++;
 		if (*redirect->why)
 			snprintf(why, sizeof(why), "%s", redirect->why);
 		else if (*cluster->failure)

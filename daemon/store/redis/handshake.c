@@ -20,6 +20,7 @@
 
 enum handshake_step {
 	STEP_KILL,   /* sent only by handshake_kill() */
+	STEP_MAP,    /* sent only by handshake_ask_map() */
 	STEP_SELECT, /* only for a database other than 0 */
 	STEP_SETNAME,
 	STEP_ID,
@@ -37,6 +38,7 @@ static const struct {
 	const char *command; /* NULL: built at run time, since its arguments vary */
 } steps[] = {
 	[STEP_KILL] = {"CLIENT KILL", NULL},
+	[STEP_MAP] = {"CLUSTER SLOTS", "CLUSTER SLOTS"},
 	[STEP_SELECT] = {"SELECT", NULL},
 	[STEP_SETNAME] = {"CLIENT SETNAME", "CLIENT SETNAME redmutexd"},
 	[STEP_ID] = {"CLIENT ID", "CLIENT ID"},
@@ -62,6 +64,7 @@ void handshake_begin(struct handshake *shake, int db, const struct script_names 
 	*shake = (struct handshake){
 		.step = db > 0 ? STEP_SELECT : STEP_SETNAME,
 		.last_step = STEP_SCRIPT + n_scripts - 1,
+		.may_be_cluster = true,
 		.has_log = true,
 		.has_snapshots = true,
 	};
@@ -85,6 +88,13 @@ void handshake_kill(struct handshake *shake, int64_t client_id, struct resp *out
 	resp_integer(out, client_id);
 	shake->kills = true;
 	shake->step = shake->last_step = STEP_KILL;
+}
+
+void handshake_ask_map(struct handshake *shake, struct resp *out)
+{
+	resp_command(out, steps[STEP_MAP].command, 0);
+	shake->asks_map = true;
+	shake->step = shake->last_step = STEP_MAP;
 }
 
 /* ------------------------------------------------------------------ replies */
@@ -131,6 +141,8 @@ static void handshake_read_info(struct handshake *shake, const char *info)
 	shake->maxmemory = strtoll(value, NULL, 10);
 	info_field(info, "maxmemory_policy", shake->maxmemory_policy,
 		   sizeof(shake->maxmemory_policy));
+	info_field(info, "cluster_enabled", value, sizeof(value));
+	shake->may_be_cluster = strcmp(value, "1") == 0;
 	info_field(info, "aof_enabled", value, sizeof(value));
 	shake->has_log = strcmp(value, "0") != 0;
 }
@@ -141,6 +153,33 @@ static void handshake_read_save(struct handshake *shake, const redisReply *reply
 	if (reply->type == REDIS_REPLY_ARRAY && reply->elements == 2 &&
 	    reply->element[1]->type == REDIS_REPLY_STRING)
 		shake->has_snapshots = reply->element[1]->len > 0;
+}
+
+/* Return: the id of the master of a range in CLUSTER SLOTS; NULL: the range is malformed. */
+static const char *master_id(const redisReply *range)
+{
+	const redisReply *master =
+		range->type == REDIS_REPLY_ARRAY && range->elements >= 3 ? range->element[2] : NULL;
+
+	if (!master || master->type != REDIS_REPLY_ARRAY || master->elements < 3)
+		return NULL;
+	return master->element[2]->type == REDIS_REPLY_STRING ? master->element[2]->str : NULL;
+}
+
+static unsigned count_masters(const redisReply *map)
+{
+	const char *first = NULL;
+
+	if (map->type != REDIS_REPLY_ARRAY)
+		return 0;
+	for (size_t i = 0; i < map->elements; i++) {
+		const char *id = master_id(map->element[i]);
+
+		if (first && id && strcmp(first, id) != 0)
+			return 2;
+		first = first ? first : id;
+	}
+	return 1;
 }
 
 static enum handshake_result handshake_fail(struct handshake *shake, bool lasting,
@@ -170,6 +209,7 @@ static enum handshake_result handshake_take_error(struct handshake *shake, unsig
 	if (class == SERVER_ERROR_BUSY || class == SERVER_ERROR_REPLICA)
 		return handshake_fail(shake, false, "", error);
 	switch (step) {
+	case STEP_MAP:	/* a server that is no node of a cluster refuses it */
 	case STEP_SAVE: /* few users have the right to CONFIG, and only a warning needs it */
 		break;
 	case STEP_KILL:
@@ -213,6 +253,8 @@ enum handshake_result handshake_take(struct handshake *shake, const redisReply *
 		shake->client_id = reply->integer;
 	} else if (step == STEP_SAVE) {
 		handshake_read_save(shake, reply);
+	} else if (step == STEP_MAP) {
+		shake->n_masters = count_masters(reply);
 	} else if (step == STEP_KILL) {
 		shake->killed = true; /* the old connection has ended, now or earlier */
 	} else if (step >= STEP_SCRIPT && is_text && reply->len == SCRIPT_SHA_LEN) {
@@ -234,6 +276,11 @@ enum handshake_result handshake_take(struct handshake *shake, const redisReply *
 	return handshake_fail(
 		shake, true,
 		"the server rejected EVAL, which is required to release locks: ", refusal);
+}
+
+bool handshake_needs_cluster(const struct handshake *shake)
+{
+	return shake->n_masters > 1 || (shake->n_masters == 1 && shake->is_replica);
 }
 
 bool handshake_allows_transactions(const struct handshake *shake)

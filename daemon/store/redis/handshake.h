@@ -25,6 +25,9 @@ struct handshake {
 	char history[SERVER_ID_SIZE]; /* replication id (master_replid); empty: not known */
 	int64_t n_clients;	      /* connections of all clients; 0: not known */
 	bool is_replica;
+	bool may_be_cluster; /* INFO says so, or was refused */
+	bool asks_map;	     /* handshake_ask_map() was called */
+	unsigned n_masters; /* in the map of the cluster: 1, or 2 for several; 0: there is no map */
 	int64_t maxmemory;
 	char maxmemory_policy[32];
 	/* Does the server write an append-only file, and snapshots? True if not known. */
@@ -53,6 +56,10 @@ void handshake_begin(struct handshake *shake, int db, const struct script_names 
 		     struct resp *out);
 /* To be called after HANDSHAKE_DONE. Writes a CLIENT KILL. Its reply goes to handshake_take(). */
 void handshake_kill(struct handshake *shake, int64_t client_id, struct resp *out);
+/* To be called after HANDSHAKE_DONE. Writes CLUSTER SLOTS. Its reply goes to handshake_take(). */
+void handshake_ask_map(struct handshake *shake, struct resp *out);
+/* Is the server a node of a cluster, and are some of the locks at another node? */
+bool handshake_needs_cluster(const struct handshake *shake);
 /* Reads the next reply. To be called for each reply until the result is not HANDSHAKE_CONTINUES. */
 enum handshake_result handshake_take(struct handshake *shake, const redisReply *reply);
 /* Does the server allow MULTI and EXEC? */

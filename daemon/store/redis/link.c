@@ -220,8 +220,8 @@ static void link_set_up(struct link *link)
 
 /*
  * Called after the handshake. If the lost connection (link->doubt) may still be open on the server,
- * sends a CLIENT KILL for it, so that its commands can't be carried out late. Then this function is
- * called again after the reply.
+ * sends a CLIENT KILL for it, so that its commands can't be carried out late. A node of a
+ * cluster may be asked for its map. This function is called again after each of these replies.
  */
 static void link_greeted(struct link *link)
 {
@@ -236,10 +236,14 @@ static void link_greeted(struct link *link)
 			return;
 		}
 	}
-	if (shake->is_replica)
+	if (link->setup->detects_cluster && shake->may_be_cluster && !shake->asks_map) {
+		handshake_ask_map(shake, &link->conn.out);
+		conn_flush(&link->conn);
+	} else if (shake->is_replica && !handshake_needs_cluster(shake)) {
 		link_fail(link, "the server is a replica, not a master", false);
-	else
+	} else {
 		link_set_up(link);
+	}
 }
 
 static void link_handshake_reply(struct link *link, const redisReply *reply)

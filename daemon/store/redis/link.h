@@ -98,6 +98,7 @@ struct link_setup {
 	int db;
 	unsigned wait_replicas; /* replicas that must have a lock before it is granted */
 	unsigned n_links;
+	bool detects_cluster; /* the handshake counts the masters of a cluster */
 	int64_t connect_timeout_ms, command_timeout_ms;
 	struct store_stats *stats;
 	struct counters *counters;
@@ -185,6 +186,8 @@ void link_prepare(const struct link_setup *setup, struct store_op *op);
 void link_submit(struct link *link, struct store_op *op);
 /* Moves the waiting ops of @from to @link. @from is not connected; @link has no waiting ops. */
 void link_take_over(struct link *link, struct link *from);
+/* Submits the waiting ops to another store. */
+void link_pass_on(struct link *link, struct store *store);
 /* Has the link neither waiting ops nor ops in flight? Then a new op can be written at once. */
 bool link_is_quiet(const struct link *link);
 /* Has the link any op for the same mutex as @op? */

@@ -114,6 +114,16 @@ void link_take_over(struct link *link, struct link *from)
 	link_arm_deadline(link);
 }
 
+void link_pass_on(struct link *link, struct store *store)
+{
+	struct store_op *op;
+
+	while ((op = TAILQ_FIRST(&link->waiting))) {
+		TAILQ_REMOVE(&link->waiting, op, entry);
+		store_submit(store, op);
+	}
+}
+
 bool link_is_quiet(const struct link *link)
 {
 	return link_nothing_in_flight(link) && TAILQ_EMPTY(&link->waiting);
@@ -572,19 +582,22 @@ static bool link_overtakes(struct link *link, struct store_op *op, bool is_read)
 /* Handles MOVED, ASK or TRYAGAIN: a node of a cluster has not carried out the op. */
 static void link_redirected(struct link *link, struct store_op *op, const char *error)
 {
-	const bool names_node = strncmp(error, "MOVED ", 6) == 0 || strncmp(error, "ASK ", 4) == 0;
+	const bool names_node = server_error_names_node(error);
 	char text[LINK_TEXT_SIZE];
 
 	if (link->setup->class->redirected(link, op, error))
 		return;
-	snprintf(text, sizeof(text), "%s%s",
-		 names_node
-			 ? "the server is a cluster node, which requires a redis-cluster:// url: "
-			 : "",
+	/* If the map of the cluster can be read, the store uses it for the next attempt. */
+	if (!names_node || link->shake.n_masters > 0) {
+		link_answer_failure(link, op, STORE_REFUSED, false, error);
+		return;
+	}
+	snprintf(text, sizeof(text), "the server is a cluster node, which requires %s: %s",
+		 link->setup->detects_cluster ? "+cluster|slots in the ACL rule"
+					      : "a redis-cluster:// url",
 		 error);
-	if (names_node)
-		link->setup->class->denied(link->setup, text);
-	link_answer_failure(link, op, STORE_REFUSED, names_node, text);
+	link->setup->class->denied(link->setup, text);
+	link_answer_failure(link, op, STORE_REFUSED, true, text);
 }
 
 /* Return: the length of the error without its end, which names the script's digest and line. */

@@ -7,58 +7,23 @@
  */
 #include "config.h"
 
-#include "store/redis/redis.h"
+#include "store/redis/redis_private.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-#include "store/redis/log_throttle.h"
 #include "store/redis/sentinel.h"
 #include "store/redis/tls.h"
 #include "store/redis/warnings.h"
-#include "store/redis/watch.h"
-#include "store/url.h"
 #include "util/alloc.h"
 #include "util/keyed_hash.h"
 
 enum {
-	ENDLESS_TOLD_MAX = 256,
 	/* Spare links connect this much later, so that they don't delay the first link. */
 	SPARE_AFTER_MS = 2000,
 	/* A spare link refused with "max number of clients" tries again after this time. */
 	SPARE_REFUSED_MS = 60000,
 };
-
-struct redis {
-	struct store store;
-	struct store_settings settings;
-	struct url url;
-	struct conn_address address;
-	struct sockaddr_storage serving; /* address at which a link has reached the master */
-	struct tls *own_tls;		 /* NULL: no TLS, or owner.tls is used */
-	struct redis_owner owner;	 /* for a node of a cluster; else all NULL */
-	struct sentinel *sentinel;	 /* finds the master; NULL: the server is at `address` */
-	struct login sentinel_login;
-	struct link_setup setup;
-	struct handshake shake;	  /* of the link that came up last */
-	struct counters counters; /* for setup.counters */
-	struct link *links;	  /* an array of setup.n_links links */
-	/* Index of the link that gets the ops. With wait_replicas: the round-robin position. */
-	unsigned current;
-	struct watcher watcher;
-	bool denies[N_LINK_PUBSUB]; /* the server has refused the last such use of Pub/Sub */
-	uint64_t endless[ENDLESS_TOLD_MAX]; /* hashes of keys without expiry that were logged */
-	unsigned n_endless;
-	bool is_one_of_several; /* a member of a quorum, or a node of a cluster */
-	bool was_up;		/* a link has been up before */
-	bool down_told;		/* a link has failed, and no link has come up since */
-	struct log_throttle log_throttle;
-};
-
-static struct redis *redis_of(struct store *store)
-{
-	return container_of(store, struct redis, store);
-}
 
 static struct redis *redis_of_setup(const struct link_setup *setup)
 {
@@ -259,6 +224,22 @@ static void redis_done(struct link *link, struct store_op *op)
 		op->done(op);
 }
 
+static void redis_note_cluster(struct redis *redis)
+{
+	redis->found_cluster = true;
+	timer_in_us(&redis->cluster_timer, 0);
+}
+
+static void redis_cluster_cb(evutil_socket_t fd, short what, void *arg)
+{
+	struct redis *redis = arg;
+
+	(void)fd;
+	(void)what;
+	store_env_tick(redis->setup.env);
+	redis_become_cluster(redis);
+}
+
 /*
  * Returns a redirected op to the cluster, and says what the answer ASK means: since Redis 7.0.3,
  * that the node has none of the command's keys; before that, that at least one is missing
@@ -268,6 +249,9 @@ static bool redis_redirected(struct link *link, struct store_op *op, const char 
 {
 	struct redis_owner *owner = &redis_of_link(link)->owner;
 
+	/* The cluster has got a second master since the handshake. */
+	if (link->shake.n_masters > 0 && server_error_names_node(error))
+		redis_note_cluster(redis_of_link(link));
 	if (!owner->redirected)
 		return false;
 	owner->redirected(owner->arg, op, link->shake.version >= SERVER_VERSION(7, 0, 3), error);
@@ -335,7 +319,9 @@ static void redis_up(struct link *link)
 	redis->down_told = false;
 	redis->store.refuses = NULL;
 	log_throttle_end(&redis->log_throttle);
-	if (warn) {
+	if (handshake_needs_cluster(&link->shake)) {
+		redis_note_cluster(redis);
+	} else if (warn) {
 		redis_log_warnings(redis);
 		redis->n_endless = 0;
 	}
@@ -423,6 +409,10 @@ static bool redis_flush(struct store *store)
 	struct redis *redis = redis_of(store);
 	bool any = false;
 
+	if (redis->found_cluster) {
+		redis_become_cluster(redis);
+		return true;
+	}
 	if (redis->setup.wait_replicas == 0)
 		redis_current_link(redis); /* another link takes over the ops of a lost one */
 	else
@@ -437,10 +427,11 @@ static bool redis_flush(struct store *store)
 	return watcher_flush(&redis->watcher) || any;
 }
 
-static void redis_free(struct store *store)
+void redis_free(struct store *store)
 {
 	struct redis *redis = redis_of(store);
 
+	event_del(&redis->cluster_timer);
 	sentinel_free(redis->sentinel);
 	redis->sentinel = NULL;
 	for (unsigned i = 0; i < redis->setup.n_links; i++)
@@ -478,7 +469,7 @@ static bool redis_take_login(struct store *store, const struct store *other)
 
 	if (store_settings_same_login(&redis->settings, &from->settings))
 		return true;
-	if (!redis_is_up(other))
+	if (!redis_is_up(other) && !from->cluster)
 		return false;
 	store_settings_take_login(&redis->settings, &from->settings);
 	url_take_login(&redis->url, &from->url);
@@ -512,6 +503,12 @@ static const struct store_class redis_class = {
 	.flush = redis_flush,
 	.free = redis_free,
 };
+
+void redis_detect_cluster(struct store *store, redis_cluster_fn *open_cluster)
+{
+	redis_of(store)->open_cluster = open_cluster;
+	redis_of(store)->setup.detects_cluster = true;
+}
 
 struct watcher *redis_watcher(struct store *store)
 {
@@ -568,6 +565,7 @@ struct store *redis_open(const struct store_env *env, const struct store_setting
 			.moved = redis_moved,
 			.arg = redis,
 		});
+	event_assign(&redis->cluster_timer, env->base, -1, 0, redis_cluster_cb, redis);
 	watcher_init(&redis->watcher, &redis->setup);
 	redis->links = xcalloc(redis->setup.n_links, sizeof(*redis->links));
 	for (unsigned i = 0; i < redis->setup.n_links; i++)

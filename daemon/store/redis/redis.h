@@ -40,6 +40,19 @@ struct redis_owner {
 struct store *redis_open(const struct store_env *env, const struct store_settings *settings,
 			 struct url *url, struct store_listener *listener,
 			 const struct redis_owner *owner);
+/*
+ * Opens the cluster of which the settings name one node.
+ * @front: the store that the core knows; it gets the cluster's events, statistics and `refuses`
+ * @unsettled: the node may still carry out earlier commands
+ */
+typedef struct store *redis_cluster_fn(const struct store_env *env,
+				       const struct store_settings *settings, struct store *front,
+				       bool unsettled);
+/*
+ * Lets a new store use the whole cluster if its server turns out to be a node of one. The only
+ * master of a cluster is used like any server, since its own address may be unreachable from here.
+ */
+void redis_detect_cluster(struct store *store, redis_cluster_fn *open_cluster);
 /* Submits an op that was parked or redirected. Its deadline and op->link are set already. */
 void redis_submit_again(struct store *store, struct store_op *op);
 bool redis_is_up(const struct store *store);

@@ -155,6 +155,11 @@ const char *server_error_refusal(const char *text)
 	return NULL;
 }
 
+bool server_error_names_node(const char *text)
+{
+	return strncmp(text, "MOVED ", 6) == 0 || strncmp(text, "ASK ", 4) == 0;
+}
+
 bool server_error_is_unserved(const char *text)
 {
 	return strstr(text, "slot not served");

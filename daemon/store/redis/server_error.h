@@ -34,6 +34,9 @@ bool server_error_is_lasting(const char *text);
  */
 bool server_error_is_unserved(const char *text);
 
+/* Is the error MOVED or ASK? */
+bool server_error_names_node(const char *text);
+
 /* Does the error say that the user may not run scripts, or that the server has no scripting? */
 bool server_error_is_about_scripts(const char *text);
 

@@ -320,6 +320,19 @@ void watcher_reconnect(struct watcher *watcher)
 		watcher_close(watcher);
 }
 
+void watcher_pass_on(struct watcher *watcher, struct store *store)
+{
+	struct store_watch *watch;
+
+	for (struct watcher_channel *each = watcher->channels; each; each = each->hh.next) {
+		while ((watch = LIST_FIRST(&each->watches))) {
+			watcher_unwatch(NULL, watch);
+			store_watch(store, watch);
+		}
+	}
+	watcher_close(watcher);
+}
+
 static void watcher_set_up(struct watcher *watcher)
 {
 	conn_established(&watcher->conn);

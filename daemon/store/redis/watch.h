@@ -46,6 +46,8 @@ void watcher_unwatch(struct store *store, struct store_watch *watch);
 void watcher_hand_over(struct watcher *watcher,
 		       struct watcher *(*where)(void *arg, const struct store_watch *watch),
 		       void *arg);
+/* Moves all watches to another store, and closes the connection. Not inside a callback, either. */
+void watcher_pass_on(struct watcher *watcher, struct store *store);
 /* Subscribes and unsubscribes as needed. Return: whether a callback of a watch was called. */
 bool watcher_flush(struct watcher *watcher);
 
