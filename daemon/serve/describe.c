@@ -175,36 +175,48 @@ static void write_kept(struct session *session, struct reply_writer *w,
 		reply_member(w, MEMBER_DIR, placeholder->dir);
 }
 
-/* Writes the client that has acquired a lock, and the lock's age, ttl, fence and owner. */
+static void write_lease(struct reply_writer *w, const struct lock *lock)
+{
+	reply_member_number(w, MEMBER_TTL, lock_left_us(lock) / MS_US);
+	if (lock->fence)
+		reply_member_number(w, MEMBER_FENCE, lock->fence);
+}
+
+/*
+ * Writes the members that every description of a lock has.
+ * @with_lease: false if the reply has begun with write_lease()
+ */
+static void write_lock(const struct server *server, struct reply_writer *w, const struct lock *lock,
+		       bool with_lease)
+{
+	const int64_t usual_ms = lock_log_usual_ms(server, lock);
+
+	write_client(w, &lock->credentials, lock->acquirer, lock->note);
+	reply_member_number(w, MEMBER_HELD, (server_now_us(server) - lock->granted_us) / MS_US);
+	if (usual_ms >= 0)
+		reply_member_number(w, MEMBER_USUAL, usual_ms);
+	if (with_lease)
+		write_lease(w, lock);
+	write_owner(w, lock->owner);
+}
+
+/* Describes the holder of a mutex or of a slot. If a parent has ended, that is its child. */
 static void write_holder(struct session *session, struct reply_writer *w, const struct lock *lock)
 {
-	const struct server *server = session->server;
-	const int64_t usual_ms = lock_log_usual_ms(server, lock);
 	const unsigned n_children = lock_n_children(lock);
 
 	if (n_children > 0)
 		reply_member_number(w, MEMBER_CHILDREN, n_children);
 	lock = lock_outermost_holder(lock);
-	write_client(w, &lock->credentials, lock->acquirer, lock->note);
-	reply_member_number(w, MEMBER_HELD, (server_now_us(server) - lock->granted_us) / MS_US);
-	if (usual_ms >= 0)
-		reply_member_number(w, MEMBER_USUAL, usual_ms);
-	reply_member_number(w, MEMBER_TTL, lock_left_us(lock) / MS_US);
-	if (lock->fence)
-		reply_member_number(w, MEMBER_FENCE, lock->fence);
-	write_owner(w, lock->owner);
+	write_lock(session->server, w, lock, true);
 	if (lock->placeholder)
 		write_kept(session, w, lock->placeholder, lock->placeholder->timer.due_us);
 }
 
 void describe_lock(struct server *server, struct reply_writer *w, const struct lock *lock)
 {
-	reply_member_number(w, MEMBER_TTL, lock_left_us(lock) / MS_US);
-	if (lock->fence)
-		reply_member_number(w, MEMBER_FENCE, lock->fence);
-	write_client(w, &lock->credentials, lock->acquirer, lock->note);
-	reply_member_number(w, MEMBER_HELD, (server_now_us(server) - lock->granted_us) / MS_US);
-	write_owner(w, lock->owner);
+	write_lease(w, lock);
+	write_lock(server, w, lock, false);
 	if (describe_slot_of(lock))
 		reply_member_number(w, MEMBER_SLOT, describe_slot_of(lock));
 	write_take(w, lock);
