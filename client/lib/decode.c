@@ -45,60 +45,98 @@ uint64_t rm_reply_slot_mask(const struct reply *reply)
 	return mask != 0 ? mask : reply_find_slots(reply, MEMBER_SLOT);
 }
 
+/* The members that go into a field of struct redmutex_info as they are. */
+static const struct info_field {
+	enum member member;
+	enum { AS_NUMBER, AS_MS, AS_TEXT } type;
+	size_t offset, size;
+} info_fields[] = {
+#define FIELD(name) offsetof(struct redmutex_info, name), sizeof(((struct redmutex_info *)0)->name)
+	{MEMBER_WAITERS, AS_NUMBER, FIELD(waiters)},
+	{MEMBER_PID, AS_NUMBER, FIELD(pid)},
+	{MEMBER_UID, AS_NUMBER, FIELD(uid)},
+	{MEMBER_HELD, AS_MS, FIELD(held_ms)},
+	{MEMBER_TTL, AS_MS, FIELD(ttl_ms)},
+	{MEMBER_FENCE, AS_NUMBER, FIELD(fence)},
+	{MEMBER_MEMBERS, AS_NUMBER, FIELD(members)},
+	{MEMBER_HOLDERS, AS_NUMBER, FIELD(holders)},
+	{MEMBER_SLOTS, AS_NUMBER, FIELD(slots)},
+	{MEMBER_TAKEN, AS_NUMBER, FIELD(taken)},
+	{MEMBER_RESTING, AS_MS, FIELD(resting_ms)},
+	{MEMBER_SLOT, AS_NUMBER, FIELD(slot)},
+	{MEMBER_TAKE, AS_NUMBER, FIELD(take)},
+	{MEMBER_PLACE, AS_NUMBER, FIELD(place)},
+	{MEMBER_WAITED, AS_MS, FIELD(waited_ms)},
+	{MEMBER_AWAY, AS_MS, FIELD(away_ms)},
+	{MEMBER_WAITERS_ELSEWHERE, AS_NUMBER, FIELD(waiters_elsewhere)},
+	{MEMBER_AHEAD_ELSEWHERE, AS_NUMBER, FIELD(ahead_elsewhere)},
+	{MEMBER_SILENT, AS_MS, FIELD(silent_ms)},
+	{MEMBER_PRIORITY, AS_NUMBER, FIELD(priority)},
+	{MEMBER_USUAL, AS_MS, FIELD(usual_ms)},
+	{MEMBER_CHILDREN, AS_NUMBER, FIELD(children)},
+	{MEMBER_COMM, AS_TEXT, FIELD(comm)},
+	{MEMBER_NOTE, AS_TEXT, FIELD(note)},
+	{MEMBER_COMMAND, AS_TEXT, FIELD(command)},
+	{MEMBER_DIR, AS_TEXT, FIELD(directory)},
+	{MEMBER_OWNER, AS_TEXT, FIELD(owner)},
+	{MEMBER_HOST, AS_TEXT, FIELD(host)},
+	{MEMBER_USER, AS_TEXT, FIELD(user)},
+	{MEMBER_STORE, AS_TEXT, FIELD(store)},
+	{MEMBER_URL, AS_TEXT, FIELD(url)},
+	{MEMBER_KEY, AS_TEXT, FIELD(key)},
+	{MEMBER_FAILURE, AS_TEXT, FIELD(failure)},
+#undef FIELD
+};
+
+static void read_field(const struct reply *reply, const struct info_field *field,
+		       struct redmutex_info *info)
+{
+	void *at = (char *)info + field->offset;
+
+	if (field->type == AS_TEXT)
+		rm_reply_text(reply, field->member, at, field->size);
+	else if (field->type == AS_MS)
+		*(int64_t *)at = rm_reply_ms(reply, field->member, -1);
+	else
+		*(int64_t *)at = rm_reply_number(reply, field->member, -1);
+}
+
+/* The members whose value is one of a few words. An absent or unknown word becomes 0. */
+static const struct {
+	enum member member;
+	int value;
+	const char *word;
+} keywords[] = {
+	{MEMBER_LOCKED, REDMUTEX_LOCKED, "true"},
+	{MEMBER_LOCKED, REDMUTEX_LOCKED_UNKNOWN, "unknown"},
+	{MEMBER_HOLDER, REDMUTEX_HOLDER_HERE, "here"},
+	{MEMBER_HOLDER, REDMUTEX_HOLDER_ELSEWHERE, "elsewhere"},
+	{MEMBER_MODE, REDMUTEX_MODE_SHARED, "shared"},
+	{MEMBER_BLOCKER, REDMUTEX_BLOCKER_ANCESTOR, "ancestor"},
+	{MEMBER_BLOCKER, REDMUTEX_BLOCKER_SIBLING, "sibling"},
+	{MEMBER_BLOCKER, REDMUTEX_BLOCKER_LARGER, "larger"},
+};
+
+static int read_keyword(const struct reply *reply, enum member member)
+{
+	const struct span word = reply_find(reply, member);
+
+	for (size_t i = 0; i < sizeof(keywords) / sizeof(*keywords); i++)
+		if (keywords[i].member == member && span_equals(word, keywords[i].word))
+			return keywords[i].value;
+	return 0;
+}
+
 void rm_reply_info(const struct reply *reply, const char *name, struct redmutex_info *info)
 {
-	struct span locked = reply_find(reply, MEMBER_LOCKED);
-	struct span holder = reply_find(reply, MEMBER_HOLDER);
-	struct span blocker = reply_find(reply, MEMBER_BLOCKER);
-
 	*info = (struct redmutex_info)REDMUTEX_INFO_INIT;
 	rm_span_copy(span_of(name), info->name, sizeof(info->name));
 	rm_span_copy(span_of(name), info->short_name, sizeof(info->short_name));
-	info->locked = span_equals(locked, "true")	? REDMUTEX_LOCKED
-		       : span_equals(locked, "unknown") ? REDMUTEX_LOCKED_UNKNOWN
-							: REDMUTEX_FREE;
-	info->holder = span_equals(holder, "here")	  ? REDMUTEX_HOLDER_HERE
-		       : span_equals(holder, "elsewhere") ? REDMUTEX_HOLDER_ELSEWHERE
-							  : REDMUTEX_HOLDER_NONE;
-	info->waiters = rm_reply_number(reply, MEMBER_WAITERS, -1);
-	info->pid = rm_reply_number(reply, MEMBER_PID, -1);
-	info->uid = rm_reply_number(reply, MEMBER_UID, -1);
-	info->held_ms = rm_reply_ms(reply, MEMBER_HELD, -1);
-	info->ttl_ms = rm_reply_ms(reply, MEMBER_TTL, -1);
-	info->fence = rm_reply_number(reply, MEMBER_FENCE, -1);
-	info->members = rm_reply_number(reply, MEMBER_MEMBERS, -1);
-	info->mode = span_equals(reply_find(reply, MEMBER_MODE), "shared")
-			     ? REDMUTEX_MODE_SHARED
-			     : REDMUTEX_MODE_EXCLUSIVE;
-	info->holders = rm_reply_number(reply, MEMBER_HOLDERS, -1);
-	info->slots = rm_reply_number(reply, MEMBER_SLOTS, -1);
-	info->taken = rm_reply_number(reply, MEMBER_TAKEN, -1);
-	info->resting_ms = rm_reply_ms(reply, MEMBER_RESTING, -1);
-	info->slot = rm_reply_number(reply, MEMBER_SLOT, -1);
+	for (size_t i = 0; i < sizeof(info_fields) / sizeof(*info_fields); i++)
+		read_field(reply, &info_fields[i], info);
+	info->locked = read_keyword(reply, MEMBER_LOCKED);
+	info->holder = read_keyword(reply, MEMBER_HOLDER);
+	info->mode = read_keyword(reply, MEMBER_MODE);
+	info->blocker = read_keyword(reply, MEMBER_BLOCKER);
 	info->slot_mask = rm_reply_slot_mask(reply);
-	info->take = rm_reply_number(reply, MEMBER_TAKE, -1);
-	info->place = rm_reply_number(reply, MEMBER_PLACE, -1);
-	info->waited_ms = rm_reply_ms(reply, MEMBER_WAITED, -1);
-	info->away_ms = rm_reply_ms(reply, MEMBER_AWAY, -1);
-	info->waiters_elsewhere = rm_reply_number(reply, MEMBER_WAITERS_ELSEWHERE, -1);
-	info->ahead_elsewhere = rm_reply_number(reply, MEMBER_AHEAD_ELSEWHERE, -1);
-	info->silent_ms = rm_reply_ms(reply, MEMBER_SILENT, -1);
-	info->priority = rm_reply_number(reply, MEMBER_PRIORITY, -1);
-	info->usual_ms = rm_reply_ms(reply, MEMBER_USUAL, -1);
-	info->children = rm_reply_number(reply, MEMBER_CHILDREN, -1);
-	info->blocker = span_equals(blocker, "ancestor")  ? REDMUTEX_BLOCKER_ANCESTOR
-			: span_equals(blocker, "sibling") ? REDMUTEX_BLOCKER_SIBLING
-			: span_equals(blocker, "larger")  ? REDMUTEX_BLOCKER_LARGER
-							  : REDMUTEX_BLOCKER_OTHER;
-	rm_reply_text(reply, MEMBER_COMM, info->comm, sizeof(info->comm));
-	rm_reply_text(reply, MEMBER_NOTE, info->note, sizeof(info->note));
-	rm_reply_text(reply, MEMBER_COMMAND, info->command, sizeof(info->command));
-	rm_reply_text(reply, MEMBER_DIR, info->directory, sizeof(info->directory));
-	rm_reply_text(reply, MEMBER_OWNER, info->owner, sizeof(info->owner));
-	rm_reply_text(reply, MEMBER_HOST, info->host, sizeof(info->host));
-	rm_reply_text(reply, MEMBER_USER, info->user, sizeof(info->user));
-	rm_reply_text(reply, MEMBER_STORE, info->store, sizeof(info->store));
-	rm_reply_text(reply, MEMBER_URL, info->url, sizeof(info->url));
-	rm_reply_text(reply, MEMBER_KEY, info->key, sizeof(info->key));
-	rm_reply_text(reply, MEMBER_FAILURE, info->failure, sizeof(info->failure));
 }
