@@ -91,7 +91,13 @@ void json_info(const struct redmutex_info *info)
 	json_number("slot", info->slot);
 	json_slots(info->slot_mask);
 	json_number("resting_ms", info->resting_ms);
+	json_number("away_ms", info->away_ms);
+	json_number("usual_ms", info->usual_ms);
+	json_number("children", info->children);
 	json_text("store", info->store);
+	json_text("failure", info->failure);
+	json_text("url", info->url);
+	json_text("key", info->key);
 }
 
 void json_array_next(struct json_array *array)

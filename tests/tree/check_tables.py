@@ -2,8 +2,8 @@
 # SPDX-License-Identifier: MIT
 """Each row of proto/*.def also has its place in clients, manuals, completions and tests.
 
-If an option of ACQUIRE, an error or a verb was forgotten somewhere, this test names the file. Reads the
-sources in $srcdir.
+If an option of ACQUIRE, a member of a reply, an error or a verb was forgotten somewhere, this test names the
+file. It covers the C library, the command, Python and Node.js. Reads the sources in $srcdir.
 """
 
 import os
@@ -28,6 +28,19 @@ OTHER_NAMES = {
 AUTOMATIC = {"since", "reclaim", "stoppable", "parent", "job", "nest"}
 # Verbs that a client needs no function for.
 SILENT = {"DAEMON", "JOB", "LOG", "HELLO", "CANCEL", "QUIT", "RESUME"}
+# What the Node.js client leaves to its request(), on purpose.
+NOT_IN_NODE = {"owner", "keep", "ticket", "BREAK", "DEQUEUE", "STATS", "WAIT"}
+# The members of replies that have other names, apart from _ms after a time: the field of struct redmutex_info, the
+# key in --json, and the attribute in Python and Node.js.
+OTHER_MEMBER_NAMES = {
+    "dir": ("directory", "directory", "dir"),
+    "mode": ("mode", "mode", "shared"),
+    "slot_list": ("slot_mask", "slot_list", "slot_list"),
+}
+# The C library and the command show a family by its members=, and have depth= only in a grant.
+NOT_IN_C_INFO = {"family", "depth"}
+# Members of INFO about the connection's own waiting ACQUIRE, which `redmutex info` never has.
+ABOUT_OWN_WAIT = {"place", "ahead_elsewhere", "blocker"}
 faults = []
 
 
@@ -53,9 +66,19 @@ def rows(path, name):
     return re.findall(rf'^{name}\((\w+), "(\w+)"', read(path), re.MULTILINE)
 
 
+def rows_of_verbs(path, name, *verbs):
+    """The first two columns of the rows that name one of the verbs."""
+    return re.findall(rf'^{name}\((\w+), "(\w+)",.*IN\((?:{"|".join(verbs)})\)', read(path), re.MULTILINE)
+
+
+def camel_case(word):
+    return re.sub(r"_(.)", lambda match: match[1].upper(), word)
+
+
 simulated = "".join(read(path) for path in [*glob("tests/core/*.c", root_dir=SRCDIR), "tests/sim/client.c",
                                             "tests/sim/machine.c"])
 python = "".join(read(path) for path in glob("client/python/redmutex/*.py", root_dir=SRCDIR))
+node = "".join(read(path) for path in glob("client/node/lib/*.js", root_dir=SRCDIR))
 typed_sources = "".join(read(path) for path in glob("client/cli/**/*.c", root_dir=SRCDIR, recursive=True))
 words = dict(rows("proto/options.def", "OPTION"))
 options = read("proto/options.def")
@@ -74,11 +97,16 @@ for option in taken:
     expect(what, "client/lib/redmutex.h", rf"\b{field};",
            part("client/lib/redmutex.h", r"^struct redmutex_acquire_options \{", r"^\}"))
     expect(what, "client/lib/libredmutex.3", rf"^\.It .*\b{field}\b")
-    expect(what, "client/lib/encode.c", rf"options->{field}\b")
+    expect(what, "client/lib/encode.c", rf"(options|call)->{field}\b")
     expect(what, "client/cli/wait_options.c", rf'OPT_\w+\([^,]+, "{typed}"', typed_sources)
     expect(what, "client/python/redmutex", rf"^class LockOptions:(\n(    .*)?)*?\n    {argument}: ", python)
     expect(what, "client/python/redmutex", f'"{word}"', python)
     expect(what, "doc/python.md", rf"^\| `{argument}=")
+    if word not in NOT_IN_NODE:
+        expect(what, "client/node/index.d.ts", rf"^    {argument}\?: ",
+               part("client/node/index.d.ts", r"^export interface LockOptions ", r"^\}"))
+        expect(what, "client/node/lib", rf"^ +{word}: ", node)
+        expect(what, "doc/node.md", rf"`{argument}: ")
     expect(what, "tests/proto/check_request.c", rf"\(got->(options\.)?{request},")
     expect(what, "tests/core or tests/sim/client.c", rf"[.>]{request.removesuffix('_ms')}(_us|_ms)? = ", simulated)
 
@@ -92,9 +120,59 @@ for option, verbs in re.findall(r"^OPTION\((\w+),.*?, (.*)\)$", options, re.MULT
         expect(f"the option {word}= of {verb}", "tests/conformance/transcripts",
                rf"> (@\S+ )?{verb} .*\b{word}=", transcripts)
 
+MEMBERS = ("proto/members.def", "MEMBER")
+described = rows_of_verbs(*MEMBERS, "INFO", "LIST", "QUEUE")
+for member, word in described:
+    what = f"the member {word}= of a reply"
+    field, _, attribute = OTHER_MEMBER_NAMES.get(word, [word] * 3)
+    if word not in NOT_IN_C_INFO:
+        expect(what, "client/lib/decode.c", rf"\bMEMBER_{member}\b")
+        expect(what, "client/lib/redmutex.h", rf"\b{field}(_ms)?[;[]",
+               part("client/lib/redmutex.h", r"^struct redmutex_info \{", r"^\}"))
+    expect(what, "client/python/redmutex/_info.py", rf"^    {attribute}: ")
+    expect(what, "client/node/lib/info.js", rf"^    {word}: |\boptions\.{word}\b")
+    expect(what, "client/node/index.d.ts", rf"^    {camel_case(attribute)}\??: ",
+           part("client/node/index.d.ts", r"^export interface Info ", r"^\}"))
+
+for member, word in rows_of_verbs(*MEMBERS, "LOG"):
+    if word != "before":  # the library turns the pages itself
+        expect(f"the member {word}= of LOG", "client/lib/history.c",
+               r"rm_reply_slot_mask" if word.startswith("slot") else rf"\bMEMBER_{member}\b")
+
+# --json of each subcommand: the verbs whose members it shows, those that it leaves out, and its source.
+JSON_MANUAL = part("client/cli/redmutex.1", r"^\.Sh JSON OUTPUT", r"^\.Sh ")
+for subcommand, verbs, skipped, path in (
+    ("info", ["INFO", "LIST"], NOT_IN_C_INFO | ABOUT_OWN_WAIT, "client/cli/json.c"),
+    ("queue", ["QUEUE"], {"waiters", "waiters_elsewhere"}, "client/cli/commands/queue.c"),
+    ("log", ["LOG"], {"before"}, "client/cli/commands/log.c"),
+):
+    source = read(path)
+    for helper, home in (("job_json", "client/cli/job.c"), ("json_slots", "client/cli/json.c")):
+        source += part(home, rf"^void {helper}\(", r"^\}") if f"\t{helper}(" in source or subcommand == "info" else ""
+    entry = JSON_MANUAL.partition(f"\n.It Cm {subcommand}\n")[2].partition("\n.It ")[0]
+    for _, word in rows_of_verbs(*MEMBERS, *verbs):
+        key = OTHER_MEMBER_NAMES.get(word, [word] * 3)[1]
+        if word not in skipped:
+            expect(f"the member {word}= in `{subcommand} --json`", path, rf'"{key}(_ms)?\\?"', source)
+            expect(f"the member {word}= in `{subcommand} --json`", "client/cli/redmutex.1",
+                   rf"^\.Li .*\b{key}(_ms)?\b", entry)
+
+# The table has to say so if the daemon writes a member into these replies. renew= is only for other hosts.
+for member in set(re.findall(r"\bMEMBER_(\w+)", read("daemon/serve/describe.c"))) - {"RENEW"} - dict(described).keys():
+    faults.append(f"proto/members.def lacks IN(INFO) or IN(QUEUE) for {member}, which describe.c writes")
+
+# Python and Node.js cannot include the header with the phrases that never change.
+phrase = re.search(r'^#define PROTO_TEXT_UNKNOWN_OPTION "(.*)"', read("proto/error_texts.h"), re.MULTILINE)[1]
+for path, source in (("client/python/redmutex", python), ("client/node/lib", node)):
+    expect("the phrase for an unknown option", path, phrase, source)
+
 errors = rows("proto/errors.def", "ERROR") + rows("client/lib/errors.def", "ERROR")
 for error, _ in errors:
     expect(f"the error {error}", "client/lib/libredmutex.3", rf"^\.It Dv REDMUTEX_E{error}$")
+for _, word in rows("proto/errors.def", "ERROR"):
+    expect(f"the error {word}", "client/python/redmutex/_errors.py", f'"{word}"')
+    expect(f"the error {word}", "client/node/lib/protocol.js", f'"{word}"')
+    expect(f"the error {word}", "client/node/index.d.ts", f'"{word}"')
 outcomes = read("proto/errors.def") + read("client/lib/errors.def")
 for status in sorted(set(re.findall(r", (\d+)\)$", outcomes, re.MULTILINE))):
     expect(f"the exit status {status}", "client/cli/redmutex.1", rf"^\.It {status}$",
@@ -104,7 +182,9 @@ callable_verbs = [verb for verb, _ in rows("proto/verbs.def", "VERB") if verb no
 for verb in callable_verbs:
     expect(f"the verb {verb}", "client/lib/calls.c", rf"\.verb = VERB_{verb}\b")
     expect(f"the verb {verb}", "client/python/redmutex", f'"{verb}"', python)
+    if verb not in NOT_IN_NODE:
+        expect(f"the verb {verb}", "client/node/lib", f'"{verb}"', node)
 
-print(f"{len(taken)} options of ACQUIRE, {len(errors)} errors, {len(callable_verbs)} verbs")
-assert len(taken) >= 8 and len(errors) >= 20 and len(callable_verbs) >= 10
+print(f"{len(taken)} options of ACQUIRE, {len(described)} members, {len(errors)} errors, {len(callable_verbs)} verbs")
+assert len(taken) >= 8 and len(described) >= 30 and len(errors) >= 20 and len(callable_verbs) >= 10
 sys.exit("\n".join(faults) or 0)

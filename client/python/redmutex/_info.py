@@ -46,6 +46,16 @@ class Info:
     children: Optional[int] = None  #: the number of locks nested under this one
     waiters_elsewhere: Optional[int] = None  #: the number of waiters on other hosts, with `announce = yes`
     silent: Optional[float] = None  #: time since the holder's host last renewed the lock, if it has stopped doing so
+    slot_list: tuple[int, ...] = ()  #: all slots of the holder of `slot`
+    depth: Optional[int] = None  #: the number of locks that enclose this one
+    usual: Optional[float] = None  #: the time for which the holder's command usually holds this lock
+    command: Optional[str] = None  #: the command line of a kept position; only its own user and root see it
+    dir: Optional[str] = None  #: that command's directory
+    ahead_elsewhere: Optional[int] = None  #: how many waiters on other hosts are ahead of this client's waiting call
+    blocker: Optional[str] = None  #: what that call is waiting for, if not simply the holder
+    url: Optional[str] = None  #: the store's URL without its password, or "local:"
+    key: Optional[str] = None  #: the lock's key in Redis
+    failure: Optional[str] = None  #: the store's error, while it is failing
 
 
 READERS: dict[Any, Callable[[Reply, str], Any]] = {
@@ -64,6 +74,7 @@ def info_of(name: str, reply: Reply, places: Sequence[Info] = ()) -> Info:
         shared=reply.options.get("mode") == "shared",
         family=reply.options.get("family") == "yes",
         places=tuple(places),
+        slot_list=reply.slot_list(),
         **values,
     )
 
