@@ -56,8 +56,6 @@ command_sources = \
 	client/cli/signals.h \
 	client/cli/subcommand.c \
 	client/cli/subcommand.h \
-	client/cli/suggest.c \
-	client/cli/suggest.h \
 	client/cli/table.c \
 	client/cli/table.h \
 	client/cli/terminal.c \

@@ -11,7 +11,7 @@
 #include "client/cli/commands/commands.h"
 #include "client/cli/errors.h"
 #include "client/cli/message.h"
-#include "client/cli/suggest.h"
+#include "common/suggest.h"
 
 /* All subcommands, in the order of --help. */
 static const struct {

@@ -13,8 +13,8 @@
 #include <string.h>
 
 #include "client/cli/message.h"
-#include "client/cli/suggest.h"
 #include "common/input.h"
+#include "common/suggest.h"
 
 /* getopt_long() reports an option without a letter as this plus its index. */
 enum { FIRST_LONG_CODE = UCHAR_MAX + 1 };

@@ -454,5 +454,6 @@ void conf_check(struct conf_load *load)
 	check_splits(load);
 	if (load->n_mutexes == 0 && load->n_errors == 0)
 		conf_warn(load, (struct conf_location){0},
-			  "no [mutex] section; no locks can be acquired");
+			  "no [mutex] section, so no locks can be acquired; add [mutex *] to allow "
+			  "any name");
 }

@@ -11,6 +11,7 @@
 #include <strings.h>
 #include <unistd.h>
 
+#include "common/suggest.h"
 #include "proto/name.h"
 
 #include "store/url.h"
@@ -182,14 +183,22 @@ void conf_on_section(struct conf_load *load, const char *header)
 			title);
 }
 
-/* Return: a hint for an unknown key. Most often the key belongs in the other kind of section. */
-static const char *hint_elsewhere(enum conf_kind kind, const char *key)
+/* Reports an unknown key. Most often it belongs in the other kind of section, or is misspelt. */
+static void refuse_key(struct conf_load *load, const struct conf_section *section, const char *key)
 {
-	if (kind == CONF_REDMUTEXD && conf_row_find(CONF_MUTEX, key))
-		return "; move it to [defaults] or [mutex NAME]";
-	if (kind == CONF_MUTEX && conf_row_find(CONF_REDMUTEXD, key))
-		return "; move it to [redmutexd]";
-	return "; see redmutexd.ini(5) for the valid keys";
+	struct suggestion suggestion = {.typed = key};
+	char hint[128] = "see redmutexd.ini(5) for the valid keys";
+
+	for (size_t i = 0; i < conf_n_rows; i++)
+		if (conf_rows[i].kind == section->kind)
+			suggestion_offer(&suggestion, conf_rows[i].key);
+	if (section->kind == CONF_REDMUTEXD && conf_row_find(CONF_MUTEX, key))
+		snprintf(hint, sizeof(hint), "move it to [defaults] or [mutex NAME]");
+	else if (section->kind == CONF_MUTEX && conf_row_find(CONF_REDMUTEXD, key))
+		snprintf(hint, sizeof(hint), "move it to [redmutexd]");
+	else if (suggestion.best)
+		snprintf(hint, sizeof(hint), "did you mean %s?", suggestion.best);
+	conf_error(load, load->now, "%s: unknown key in %s; %s", key, section->title, hint);
 }
 
 void conf_on_entry(struct conf_load *load, const char *key, const char *value)
@@ -207,8 +216,7 @@ void conf_on_entry(struct conf_load *load, const char *key, const char *value)
 	}
 	row = conf_row_find(section->kind, key);
 	if (!row) {
-		conf_error(load, load->now, "%s: unknown key in %s%s", key, section->title,
-			   hint_elsewhere(section->kind, key));
+		refuse_key(load, section, key);
 		return;
 	}
 	if (section == load->defaults && row == conf_row_find(CONF_MUTEX, "name")) {

@@ -91,8 +91,7 @@ static const struct {
 	 "r.ini:3: name: invalid name \"a{name}\"; it must be UTF-8, without control characters or "
 	 "{name}\n"},
 	{"[mutex a]\nurl = local:\nexpiration = 3\n",
-	 "r.ini:3: expiration: unknown key in [mutex a]; see redmutexd.ini(5) for the valid "
-	 "keys\n"},
+	 "r.ini:3: expiration: unknown key in [mutex a]; did you mean expiration_in_seconds?\n"},
 	{"[redmutexd]\nrenew = yes\n[mutex a]\nurl = local:\nlog_level = info\n",
 	 "r.ini:2: renew: unknown key in [redmutexd]; move it to [defaults] or [mutex NAME]\n"
 	 "r.ini:5: log_level: unknown key in [mutex a]; move it to [redmutexd]\n"},

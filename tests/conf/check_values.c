@@ -177,7 +177,8 @@ static const struct {
 	 "r.ini:1: [mutex a-*]: key mismatch with [mutex a*] (\"red_mutex_lock:{name}\" instead of "
 	 "\"k:{name}\")" BOTH("k:{name}")},
 	{"", "socket = /run/redmutexd/redmutexd.sock",
-	 "r.ini:0: no [mutex] section; no locks can be acquired\n"},
+	 "r.ini:0: no [mutex] section, so no locks can be acquired; add [mutex *] to allow any "
+	 "name\n"},
 };
 
 START_TEST(a_doubtful_value_is_read_as_before_with_a_warning)

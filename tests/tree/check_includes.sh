@@ -149,7 +149,7 @@ order_of()
 		;;
 	cli)
 		echo util text message signals names terminal live_screen json
-		echo suggest options completion_texts
+		echo options completion_texts
 		# the daemon, and the arguments that select it
 		echo errors connection subcommand
 		# describing locks

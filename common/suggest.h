@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef REDMUTEX_CLI_SUGGEST_H
-#define REDMUTEX_CLI_SUGGEST_H
+#ifndef REDMUTEX_COMMON_SUGGEST_H
+#define REDMUTEX_COMMON_SUGGEST_H
 /* Finds the word that the user has probably meant. */
 
 /* The best match so far for a word that is not known. Initialize it with `typed` only. */

@@ -2,14 +2,17 @@
 /* Finds the word that the user has probably meant. */
 #include "config.h"
 
-#include "client/cli/suggest.h"
+#include "common/suggest.h"
 
 #include <ctype.h>
 #include <string.h>
 
-#include "client/cli/util.h"
-
 enum { WORD_MAX = 32 };
+
+static int least(int a, int b)
+{
+	return a < b ? a : b;
+}
 
 /* The number of insertions, deletions, substitutions and swaps that turn one word into another. */
 static int edit_distance(const char *a, size_t a_len, const char *b, size_t b_len)
@@ -23,12 +26,12 @@ static int edit_distance(const char *a, size_t a_len, const char *b, size_t b_le
 	for (size_t i = 1; i <= a_len; i++) {
 		for (size_t k = 1; k <= b_len; k++) {
 			const int cost = tolower((unsigned char)a[i - 1]) != b[k - 1];
-			int64_t best =
+			int best =
 				least(d[i - 1][k - 1] + cost, least(d[i - 1][k], d[i][k - 1]) + 1);
 
 			if (i > 1 && k > 1 && a[i - 1] == b[k - 2] && a[i - 2] == b[k - 1])
 				best = least(best, d[i - 2][k - 2] + 1);
-			d[i][k] = (int)best;
+			d[i][k] = best;
 		}
 	}
 	return d[a_len][b_len];
