@@ -164,10 +164,26 @@ static void parse_options(int argc, char **argv, struct options *options)
 	}
 }
 
+/* Confirms which file was checked. Only on a terminal, since scripts expect silence. */
+static void print_verdict(const char *path, const struct conf *conf)
+{
+	char shown[4096], *summary;
+
+	if (!isatty(STDOUT_FILENO))
+		return;
+	summary = conf_summary(conf);
+	if (path)
+		printf("%s is valid: %s\n", text_visible(path, shown, sizeof(shown)), summary);
+	else
+		puts("There is no configuration file, so all locks are local.");
+	fflush(stdout);
+	free(summary);
+}
+
 /* -t and --dump-config. Return: the exit status */
 static int check_config(struct program *program, const struct options *options)
 {
-	const char *service_user = NULL;
+	const char *service_user = NULL, *unread = NULL;
 	char *preview = NULL;
 	struct conf *conf;
 	int status = EX_CONFIG;
@@ -184,14 +200,23 @@ static int check_config(struct program *program, const struct options *options)
 	if (conf) {
 		if (options->dump)
 			conf_dump(conf, stdout);
+		if (!options->strict || conf->n_warnings == conf->n_advisories)
+			status = EXIT_SUCCESS;
+		if (status == EXIT_SUCCESS && !options->dump)
+			print_verdict(program->conf_path, conf);
 		report_conf_warnings(conf, print_conf_error);
-		status = options->strict && conf->n_warnings > 0 ? EX_CONFIG : EXIT_SUCCESS;
+		if (options->test)
+			report_default_keys(conf, print_conf_error);
 	} else if (service_user) {
 		fprintf(stderr,
 			"note: checked with the permissions of redmutexd.service (user %s, with "
 			"ProtectHome= and PrivateTmp= applied)\n",
 			service_user);
 	}
+	if (options->test && !options->user && !options->conf_path)
+		unread = conf_find_unread(program->conf_path, conf);
+	if (unread)
+		fprintf(stderr, "note: %s exists, but is not read\n", unread);
 	conf_free(conf);
 	free(preview);
 	return status;

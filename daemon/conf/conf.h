@@ -6,6 +6,7 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
+#include <string.h>
 #include <sys/types.h>
 
 #include "core/mutex.h"
@@ -40,6 +41,7 @@ struct conf_mutex {
 	bool family;
 	char *key_text; /* as written, or its default */
 	char *key;	/* with {name} replaced, except in a family */
+	bool has_default_key;
 	struct mutex_settings settings;
 	struct store_settings store;
 	char *keyspace; /* urls_keyspace(); NULL: the url has an error */
@@ -48,6 +50,12 @@ struct conf_mutex {
 	int line;			  /* of the section header */
 	const char *file;		  /* borrowed from the conf; NULL: added by user/slots.c */
 };
+
+/* True if the section's locks exist on this host only. */
+static inline bool conf_mutex_is_local(const struct conf_mutex *mutex)
+{
+	return strncmp(mutex->store.url, "local:", strlen("local:")) == 0;
+}
 
 /* A warning about a doubtful value, which is used nevertheless. */
 struct conf_warning {
@@ -84,6 +92,7 @@ struct conf {
 	size_t n_files;
 	struct conf_warning *warnings; /* in the order of the files */
 	size_t n_warnings;
+	size_t n_advisories; /* so many of the last warnings don't count for --strict */
 };
 
 /* --background saves a variable that a path may refer to under its name with this prefix. */
@@ -116,6 +125,14 @@ struct conf *conf_load_text(const char *text, conf_error_fn *on_error);
 struct conf *conf_load_url(const char *url, conf_error_fn *on_error, void *arg);
 /* Do the two paths lead to the same file? */
 bool conf_same_file(const char *a, const char *b);
+/*
+ * conf_find_unread - find a redmutexd.ini in another usual directory, which may be edited in vain
+ * @path: the file that is read. Nothing is found unless it is some etc/redmutexd.ini.
+ * @conf: for its included files; may be NULL
+ *
+ * Return: a constant; NULL: there is none
+ */
+const char *conf_find_unread(const char *path, const struct conf *conf);
 void conf_free(struct conf *conf); /* accepts NULL */
 /* Sets the socket's path. Also sets the state file's path, unless the configuration names one. */
 void conf_set_socket(struct conf *conf, const char *path, const char *state_file);
@@ -127,6 +144,8 @@ void conf_set_socket(struct conf *conf, const char *path, const char *state_file
  * sections of included files replace the key `include`.
  */
 void conf_dump(const struct conf *conf, FILE *out);
+/* Return: a line such as "3 sections; stores local:, redis://cache", to be freed. */
+char *conf_summary(const struct conf *conf);
 /* The text of conf_dump() with passwords. Return: to be wiped and freed; NULL: out of memory. */
 char *conf_text(const struct conf *conf);
 

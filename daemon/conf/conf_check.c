@@ -89,7 +89,8 @@ static void check_key(struct conf_load *load, struct conf_section *section)
 	const struct conf_location at = location_of(section, "key");
 	char *key;
 
-	if (!mutex->key_text)
+	mutex->has_default_key = !mutex->key_text;
+	if (mutex->has_default_key)
 		mutex->key_text =
 			xstrdup(mutex->family ? "red_mutex_lock:{name}" : "red_mutex_lock");
 	key = store_key_expand(mutex->key_text, mutex->family ? "x" : mutex->name);
@@ -361,7 +362,7 @@ static void check_split(struct conf_load *load, const struct conf_section *secti
 	const struct conf_mutex *mutex = &section->mutex;
 
 	/* Locks in memory exist on one host only. */
-	if (!mutex->keyspace || strcmp(mutex->store.url, "local:") == 0)
+	if (!mutex->keyspace || conf_mutex_is_local(mutex))
 		return;
 	for (size_t i = 0; i < n; i++) {
 		if (!moves_key(load, section, patterns[i]))

@@ -8,6 +8,7 @@
 #include "conf/conf.h"
 #include "conf/conf_table.h"
 #include "store/url.h"
+#include "util/alloc.h"
 
 /* After a downgrade, release 0.2.0 reads the dump. It cuts lines after 199 bytes, LF included. */
 enum { LINE_MAX_LEN = 198 };
@@ -82,4 +83,40 @@ char *conf_text(const struct conf *conf)
 		return text;
 	free(text);
 	return NULL;
+}
+
+/* Appends to a text from malloc(). */
+static void add_text(char **text, const char *separator, const char *more)
+{
+	char *longer = xasprintf("%s%s%s", *text, separator, more);
+
+	free(*text);
+	*text = longer;
+}
+
+char *conf_summary(const struct conf *conf)
+{
+	enum { STORES_SHOWN = 8 };
+	char *text = xasprintf("%zu section%s", conf->n_mutexes, conf->n_mutexes == 1 ? "" : "s");
+	const struct conf_mutex *first[STORES_SHOWN + 1]; /* the first section of each store */
+	size_t n = 0;
+
+	for (size_t i = 0; i < conf->n_mutexes && n <= STORES_SHOWN; i++) {
+		size_t k = 0;
+
+		while (k < n && strcmp(first[k]->keyspace, conf->mutexes[i].keyspace) != 0)
+			k++;
+		if (k == n)
+			first[n++] = &conf->mutexes[i];
+	}
+	for (size_t k = 0; k < n; k++) {
+		char *url = url_mask(first[k]->store.url);
+
+		if (k == 0)
+			add_text(&text, n == 1 ? "; store " : "; stores ", url);
+		else
+			add_text(&text, ", ", k < STORES_SHOWN ? url : "and more");
+		free(url);
+	}
+	return text;
 }

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "util/alloc.h"
 
@@ -71,6 +72,28 @@ bool conf_same_file(const char *a, const char *b)
 	struct stat x, y;
 
 	return stat(a, &x) == 0 && stat(b, &y) == 0 && x.st_dev == y.st_dev && x.st_ino == y.st_ino;
+}
+
+static bool is_read(const char *file, const char *path, const struct conf *conf)
+{
+	for (size_t i = 0; conf && i < conf->n_files; i++)
+		if (conf_same_file(file, conf->files[i]))
+			return true;
+	return conf_same_file(file, path);
+}
+
+const char *conf_find_unread(const char *path, const struct conf *conf)
+{
+	/* The files of a package, and of `make install`. */
+	static const char *const usual[] = {"/etc/redmutexd.ini", "/usr/local/etc/redmutexd.ini"};
+	const size_t len = strlen(path), end_len = strlen(usual[0]);
+
+	if (len < end_len || strcmp(path + len - end_len, usual[0]) != 0)
+		return NULL;
+	for (size_t i = 0; i < sizeof(usual) / sizeof(*usual); i++)
+		if (access(usual[i], F_OK) == 0 && !is_read(usual[i], path, conf))
+			return usual[i];
+	return NULL;
 }
 
 /* Makes glob(3) fail at a directory that exists and can't be read. */

@@ -167,6 +167,7 @@ int lifecycle_run(struct program *program, struct conf *conf)
 		.is_private = program->is_user_daemon,
 		.user_fd = program->user_fd,
 		.before_accept = program->is_user_daemon ? before_user_accept : NULL,
+		.conf_path = program->is_user_daemon ? NULL : program->conf_path,
 		.user = program->is_user_daemon ? &program->user : NULL,
 		.set_slots = program->is_user_daemon ? reload_with_slots : NULL,
 		.arg = program,
@@ -198,6 +199,7 @@ int lifecycle_run(struct program *program, struct conf *conf)
 			log_info("redmutexd %s is listening on %s", PACKAGE_VERSION,
 				 env.listen_fd >= 0 ? "the socket from systemd"
 						    : conf->socket_path);
+		log_conf_summary(program, conf);
 		service_notify_ready();
 		service_watchdog_start(program);
 		idle_exit_start(program);

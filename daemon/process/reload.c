@@ -4,14 +4,17 @@
 #include "process/reload.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
 
 #include "common/input.h"
 #include "process/service_manager.h"
 #include "proto/error_texts.h"
+#include "proto/proto.h"
 #include "user/slots.h"
 #include "user/user_config.h"
+#include "util/alloc.h"
 #include "util/log.h"
 
 enum { OTHER_DESCRIPTORS = 256 }; /* in addition to those for clients and watched processes */
@@ -51,6 +54,45 @@ static const char *conf_name(const struct program *program)
 	const char *path = program->conf_path ? program->conf_path : user_config_file(id);
 
 	return path ? path : "~/.config/redmutexd.ini";
+}
+
+void report_default_keys(const struct conf *conf, conf_error_fn *report)
+{
+	static char kind[] = "note: ";
+
+	for (size_t i = 0; i < conf->n_mutexes; i++) {
+		const struct conf_mutex *mutex = &conf->mutexes[i];
+		char name[4 * PROTO_NAME_MAX], *text;
+
+		if (mutex->family || !mutex->has_default_key || conf_mutex_is_local(mutex))
+			continue;
+		text_visible(mutex->name, name, sizeof(name));
+		text = xasprintf("the key of '%s' is %s, but [mutex *] on another host would use "
+				 "%s:%s; set 'key' to say which you mean",
+				 name, mutex->key, mutex->key, name);
+		report(kind, mutex->file, mutex->line, text);
+		free(text);
+	}
+}
+
+/* A conf_error_fn for notes. */
+static void log_conf_note(void *arg, const char *file, int line, const char *text)
+{
+	(void)arg;
+	log_info("%s:%d: %s", file, line, text);
+}
+
+void log_conf_summary(const struct program *program, const struct conf *conf)
+{
+	const char *path = program->is_user_daemon ? program->user.config_path : program->conf_path;
+	const char *unread = program->is_user_daemon ? NULL : conf_find_unread(path, conf);
+	char *summary = conf_summary(conf);
+
+	log_info("using %s: %s", path ? path : "no configuration file", summary);
+	free(summary);
+	if (unread)
+		log_warning("%s exists, but is not read", unread);
+	report_default_keys(conf, log_conf_note);
 }
 
 /*
@@ -111,6 +153,7 @@ static void apply_config(struct program *program, struct conf *conf)
 	program->conf_error[0] = '\0';
 	note_user_config(program, conf);
 	report_conf_warnings(conf, log_conf_error);
+	report_default_keys(conf, log_conf_note);
 	raise_descriptor_limit(conf);
 	unknown_users_watch(&program->unknown_users, conf);
 	server_reload(program->server, conf);

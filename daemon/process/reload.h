@@ -43,4 +43,9 @@ bool reload_with_slots(void *arg, const char *name, unsigned n_slots, char *why,
 /* unknown_users.known: reloads @conf_text, not the file, which may have been edited since. */
 void reload_with_known_users(void *arg, const char *conf_text);
 
+/* Reports each section whose default key differs from what a pattern on another host would use. */
+void report_default_keys(const struct conf *conf, conf_error_fn *report);
+/* Logs which file is in use, its stores, and notes about it. */
+void log_conf_summary(const struct program *program, const struct conf *conf);
+
 #endif

@@ -34,6 +34,7 @@ struct server_env {
 	bool is_private; /* serve only root and this process's user */
 	bool is_for_url; /* a client has started this daemon for a URL; implies is_private */
 	int user_fd;	 /* if is_private: a listening socket in the abstract namespace; -1: none */
+	const char *conf_path;	  /* for DAEMON status; NULL: none, or see `user` */
 	struct server_user *user; /* NULL: this is not a user's daemon */
 	/*
 	 * Called before clients are accepted; may reload the configuration. NULL: not needed.

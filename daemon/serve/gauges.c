@@ -6,6 +6,7 @@
 
 #include <limits.h>
 
+#include "core/placeholder.h"
 #include "serve/describe.h"
 
 static struct section_access *section_at(const struct server *server, size_t index)
@@ -62,6 +63,16 @@ static void count_locks(struct gauges *gauges, struct section_gauges *section,
 	}
 }
 
+void gauges_count_kept(struct gauges *gauges, const struct mutex *mutex)
+{
+	const struct placeholder *placeholder;
+
+	for (unsigned i = 0; (placeholder = placeholder_at(&mutex->pending->queue, i)); i++) {
+		gauges->kept_waiters += !placeholder->lock;
+		gauges->kept_locks += placeholder->lock && lock_left_us(placeholder->lock) > 0;
+	}
+}
+
 static void count_mutex(struct gauges *gauges, const struct mutex *mutex)
 {
 	struct section_access *access = mutex_section(mutex)->access;
@@ -78,6 +89,7 @@ static void count_mutex(struct gauges *gauges, const struct mutex *mutex)
 	section->waiting_since_us =
 		min_us(section->waiting_since_us, mutex_waiting_since_us(mutex));
 	count_locks(gauges, section, mutex);
+	gauges_count_kept(gauges, mutex);
 }
 
 /* Counts up to n mutexes. Return: true: more are left */

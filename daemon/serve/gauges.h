@@ -22,4 +22,7 @@ void gauges_stop(struct server *server);
 /* When gauges_continue() has to be called next, or CLOCK_NEVER. */
 int64_t gauges_due_us(const struct server *server);
 
+/* Adds the kept positions of one mutex to gauges->kept_locks and ->kept_waiters. */
+void gauges_count_kept(struct gauges *gauges, const struct mutex *mutex);
+
 #endif

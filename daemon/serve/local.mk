@@ -55,6 +55,8 @@ daemon_serve_libserve_a_SOURCES = \
 	daemon/serve/state.h \
 	daemon/serve/user_daemon.c \
 	daemon/serve/user_daemon.h \
+	daemon/serve/status.c \
+	daemon/serve/status.h \
 	daemon/serve/stats.c \
 	daemon/serve/stats.h \
 	daemon/serve/scheduler.c \

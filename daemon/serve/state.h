@@ -170,6 +170,7 @@ struct server_stats {
 struct gauges {
 	unsigned mutexes, held, waiters, longest_queue;
 	unsigned slots, slots_taken, shared_holders;
+	unsigned kept_locks, kept_waiters; /* the kept positions among `held` and `waiters` */
 };
 
 struct section_gauges {

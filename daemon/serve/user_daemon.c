@@ -4,7 +4,6 @@
 #include "serve/user_daemon.h"
 
 #include <signal.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
@@ -12,14 +11,14 @@
 
 #include "common/user_socket.h"
 #include "core/view.h"
+#include "serve/gauges.h"
 #include "serve/session_output.h"
 #include "serve/socket_path.h"
+#include "serve/status.h"
 
 #ifndef SO_PEERPIDFD
 #define SO_PEERPIDFD 77
 #endif
-
-enum { WARNINGS_MAX = 20 }; /* of the configuration, in one reply */
 
 /* ------------------------------------------------------------------ admission */
 
@@ -73,93 +72,93 @@ void user_daemon_greet(const struct server *server, struct reply_writer *w)
 
 /* ------------------------------------------------------------------ DAEMON */
 
-__attribute__((format(printf, 4, 5))) static void put_item(struct session *session, struct span tag,
-							   const char *key, const char *format, ...)
-{
-	struct reply_writer w;
-	char value[1024];
-	va_list args;
-
-	va_start(args, format);
-	vsnprintf(value, sizeof(value), format, args);
-	va_end(args);
-	session_line_begin(session, &w, tag, "ITEM");
-	reply_word(&w, key);
-	reply_name(&w, span_of(value));
-	session_line_end(session, &w);
-}
-
-/* @all: also those that a client has fetched before */
-static void put_warnings(struct session *session, struct span tag, bool all)
+/* Writes the warnings that no client has fetched yet. */
+static void put_new_warnings(struct session *session, struct span tag)
 {
 	struct server_user *user = session->server->env.user;
-	const struct conf *conf = session->server->conf;
-	const size_t n = all || !user->are_conf_warnings_shown ? conf->n_warnings : 0;
 
-	if (user->state_warning && (all || !user->is_state_warning_shown))
-		put_item(session, tag, "warning", "%s", user->state_warning);
-	for (size_t i = 0; i < n && i < WARNINGS_MAX; i++) {
-		const struct conf_warning *warning = &conf->warnings[i];
-
-		put_item(session, tag, "warning", warning->line > 0 ? "%s:%d: %s" : "%s%.0d: %s",
-			 warning->file, warning->line, warning->text);
-	}
-	if (n > WARNINGS_MAX)
-		put_item(session, tag, "warning",
-			 "%zu more not shown" PROTO_TEXT_HINT "see 'redmutexd --user -t'",
-			 n - WARNINGS_MAX);
+	if (user->state_warning && !user->is_state_warning_shown)
+		status_put_item(session, tag, "warning", "%s", user->state_warning);
+	if (!user->are_conf_warnings_shown)
+		status_put_conf_warnings(session, tag);
 	user->is_state_warning_shown = user->are_conf_warnings_shown = true;
 }
 
-/* Return: the number of mutexes that are held or waited for. */
-static unsigned count_busy(struct server *server)
+/* What keeps the daemon from stopping. */
+struct usage {
+	unsigned n_in_use;    /* mutexes that a client holds or waits for */
+	unsigned n_only_kept; /* mutexes that have nothing but kept positions */
+	unsigned n_kept;      /* kept positions */
+};
+
+static struct usage count_usage(struct server *server)
 {
+	struct usage usage = {0};
 	struct table_cursor cursor;
 	const struct mutex *mutex;
-	unsigned n = 0;
 
 	table_cursor_open(server->table, &cursor);
-	while ((mutex = table_cursor_next(&cursor)))
-		n += mutex_n_locks(mutex) > 0 || mutex_n_waiters(mutex) > 0;
+	while ((mutex = table_cursor_next(&cursor))) {
+		struct gauges gauges = {0};
+		unsigned n_kept;
+
+		gauges_count_kept(&gauges, mutex);
+		n_kept = gauges.kept_locks + gauges.kept_waiters;
+		usage.n_kept += n_kept;
+		if (mutex_n_locks(mutex) + mutex_n_waiters(mutex) > n_kept)
+			usage.n_in_use++;
+		else if (n_kept > 0)
+			usage.n_only_kept++;
+	}
 	table_cursor_close(&cursor);
-	return n;
+	return usage;
 }
 
 static void put_status(struct session *session, struct span tag)
 {
-	const struct server *server = session->server;
-	const struct server_user *user = server->env.user;
+	struct server_user *user = session->server->env.user;
+	const struct usage usage = count_usage(session->server);
 
-	put_item(session, tag, "socket", "@redmutexd-%lu", user_socket_uid());
-	if (access(server->conf->socket_path, F_OK) == 0)
-		put_item(session, tag, "socket", "%s", server->conf->socket_path);
+	status_put_item(session, tag, "socket", "@redmutexd-%lu", user_socket_uid());
 	if (user->state_file)
-		put_item(session, tag, "state_file", "%s", user->state_file);
-	put_item(session, tag, "exit_idle", "%lld", user->exit_idle_s * 1000LL);
-	put_item(session, tag, "locks", "%u", count_busy(session->server));
-	put_warnings(session, tag, true);
+		status_put_item(session, tag, "state_file", "%s", user->state_file);
+	status_put_item(session, tag, "exit_idle", "%lld", user->exit_idle_s * 1000LL);
+	status_put_item(session, tag, "locks", "%u", usage.n_in_use + usage.n_only_kept);
+	if (user->state_warning)
+		status_put_item(session, tag, "warning", "%s", user->state_warning);
+	status_put(session, tag);
+	user->is_state_warning_shown = user->are_conf_warnings_shown = true;
 }
 
 static void stop_unless_busy(struct session *session, struct span tag)
 {
-	const unsigned n = count_busy(session->server);
-	char text[64];
+	const struct usage usage = count_usage(session->server);
+	char text[128];
 
-	if (n > 0) {
-		snprintf(text, sizeof(text), n == 1 ? "%u lock is in use" : "%u locks are in use",
-			 n);
-		session_error(session, tag, PROTO_E_ALREADY_LOCKED, text);
+	if (usage.n_in_use + usage.n_kept == 0) {
+		/* A signal, since the server cannot stop in the middle of a request. */
+		kill(getpid(), SIGTERM);
+		session_ok(session, tag);
 		return;
 	}
-	/* A signal, since the server cannot stop in the middle of a request. */
-	kill(getpid(), SIGTERM);
-	session_ok(session, tag);
+	if (usage.n_in_use > 0)
+		snprintf(text, sizeof(text), "%u %s in use", usage.n_in_use,
+			 usage.n_in_use == 1 ? "lock is" : "locks are");
+	else
+		snprintf(text, sizeof(text), "%u %s kept for waiters that are away", usage.n_kept,
+			 usage.n_kept == 1 ? "position is" : "positions are");
+	session_error(session, tag, PROTO_E_ALREADY_LOCKED, text);
 }
 
 void command_daemon(struct session *session, const struct request *request)
 {
 	struct server_user *user = session->server->env.user;
 
+	if (!user && span_equals(request->action, "status")) {
+		status_put(session, request->tag);
+		session_ok(session, request->tag);
+		return;
+	}
 	if (!user) {
 		session_error(session, request->tag, PROTO_E_UNSUPPORTED,
 			      "only supported by a per-user daemon (--user)");
@@ -172,7 +171,7 @@ void command_daemon(struct session *session, const struct request *request)
 	if (span_equals(request->action, "stay"))
 		user->exit_idle_s = 0;
 	else if (span_equals(request->action, "warnings"))
-		put_warnings(session, request->tag, false);
+		put_new_warnings(session, request->tag);
 	else
 		put_status(session, request->tag);
 	session_ok(session, request->tag);

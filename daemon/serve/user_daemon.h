@@ -12,7 +12,7 @@ bool user_daemon_admits(const struct peer *peer, int fd);
 /* Adds the options about the configuration and warnings to the reply to HELLO. */
 void user_daemon_greet(const struct server *server, struct reply_writer *w);
 
-/* The verb DAEMON. */
+/* The verb DAEMON. Other daemons answer only its action `status`. */
 void command_daemon(struct session *session, const struct request *request);
 
 #endif

@@ -9,6 +9,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/input.h"
 #include "core/keys.h"
 #include "core/sections.h"
 #include "proto/error_texts.h"
@@ -72,7 +73,7 @@ static bool is_open(const struct conf_mutex *section, char *why, size_t size)
 			"the slot count is fixed because [mutex %s] sets slots = %u" PROTO_TEXT_HINT
 			"change it in %s:%d",
 			section->name, section->settings.n_slots, section->file, section->line);
-	else if (strncmp(section->store.url, "local:", strlen("local:")) != 0)
+	else if (!conf_mutex_is_local(section))
 		snprintf(why, size,
 			 "cannot change the slots of a lock that is shared with other "
 			 "hosts" PROTO_TEXT_HINT
@@ -113,6 +114,30 @@ static bool is_added(const struct conf *conf, const char *name)
 	return false;
 }
 
+/* True if the section has moved a name with saved slots to Redis, where it has only one. */
+static bool drops_slots(const struct conf_mutex *section)
+{
+	return section && !conf_mutex_is_local(section) && section->settings.n_slots <= 1;
+}
+
+static void warn_of_dropped_slots(struct conf *conf, const struct conf_mutex *section,
+				  const char *name, unsigned n_slots)
+{
+	char shown[4 * PROTO_NAME_MAX];
+
+	conf->warnings = xrealloc(conf->warnings, conf->n_warnings + 1, sizeof(*conf->warnings));
+	conf->warnings[conf->n_warnings++] = (struct conf_warning){
+		section->file,
+		section->line,
+		xasprintf("'%s' is now in Redis, so it has 1 slot instead of the %u that you "
+			  "saved" PROTO_TEXT_HINT
+			  "set 'slots = %u' in a section for it on every host, or "
+			  "accept this with 'redmutex --user slots NAME 1'",
+			  text_visible(name, shown, sizeof(shown)), n_slots, n_slots),
+	};
+	conf->n_advisories++;
+}
+
 void user_slots_apply(struct conf *conf)
 {
 	char *path = user_state_slots_file(conf), name[PROTO_LINE_MAX], why[PROTO_LINE_MAX];
@@ -124,6 +149,8 @@ void user_slots_apply(struct conf *conf)
 
 		if (is_open(family, why, sizeof(why)) && !is_added(conf, name))
 			add_section(conf, family, name, n_slots);
+		else if (drops_slots(family))
+			warn_of_dropped_slots(conf, family, name, n_slots);
 	}
 	if (in)
 		fclose(in);
@@ -154,6 +181,7 @@ static int copy_changed(const char *path, FILE *out, const char *name, unsigned 
 bool user_slots_set(const struct conf *conf, const char *name, unsigned n_slots, char *why,
 		    size_t size)
 {
+	const struct conf_mutex *section = covering(conf, name);
 	char *path, *next;
 	FILE *out;
 	int error;
@@ -163,7 +191,7 @@ bool user_slots_set(const struct conf *conf, const char *name, unsigned n_slots,
 			why, size,
 			"cannot set slots for a name that contains * or {name}" PROTO_TEXT_HINT
 			"add a section for it to the configuration");
-	if (!is_open(covering(conf, name), why, size))
+	if (!(n_slots == 1 && drops_slots(section)) && !is_open(section, why, size))
 		return false;
 	path = user_state_slots_file(conf);
 	next = xasprintf("%s.new", path);

@@ -117,7 +117,7 @@ order_of()
 		# the state of clients and their requests
 		echo env state server_sections scheduler owner call enclosure
 		# replies
-		echo session_output lock_log elsewhere key_walk describe gauges stats metrics list answer
+		echo session_output lock_log elsewhere key_walk describe gauges status stats metrics list answer
 		# requests and connections
 		echo session_end resume user_daemon verbs session listener
 		;;
