@@ -368,10 +368,13 @@ enum next_action next_action(const struct slot *slot)
 bool slot_stays_here(const struct slot *slot)
 {
 	const struct mutex *mutex = slot->mutex;
-	const unsigned n_slots = mutex->section->settings.n_slots;
+	/* The mutex may have gained slots and lost them again since this claim was made. */
+	const struct key_set *key_set =
+		CORE_MISTAKE(take_lowered_slots_passed_on) ? slot->key_set : mutex->key_set;
+	const bool has_lost_slots = key_set->n_keys > mutex_n_slots(mutex);
 
 	return !mutex->leaving && !mutex->next_key_set && !mutex->table->stopping &&
-	       (slot->key_set->n_keys < 2 || slot->key_set->n_keys <= n_slots);
+	       !has_lost_slots;
 }
 
 /* ------------------------------------------------------------------ carrying out the action */

@@ -371,6 +371,26 @@ START_TEST(with_fewer_slots_nobody_gets_one_until_fewer_are_taken)
 	}
 END_TEST
 
+START_TEST(a_lock_from_before_the_slots_is_not_passed_on_after_they_were_lowered)
+	{
+		world_settings.n_slots = 1;
+		world_begin();
+		world_hold(&ra, &a);
+		reload_with(2);
+		world_hold_slot(&rb, &b, 2, 8);
+		reload_with(1);
+		world_acquire(&rc, &c, CLOCK_NEVER);
+		world_release_ok(ra.token);
+		ck_assert_uint_eq(world_n_open(), 0);
+		ck_assert(!rc.done);
+		world_release_ok(rb.token);
+		world_give_slot(1, 9);
+		OUTCOME(rc, OUTCOME_OK);
+		world_release_ok(rc.token);
+		world_end();
+	}
+END_TEST
+
 START_TEST(a_pending_acquire_of_a_removed_slot_is_released)
 	{
 		world_settings.n_slots = 3;
@@ -779,6 +799,7 @@ static Suite *suite(void)
 	tcase_add_test(tc, more_slots_are_used_at_once);
 	tcase_add_test(tc, slots_that_a_reload_brings_meanwhile_are_asked_for_at_once);
 	tcase_add_test(tc, with_fewer_slots_nobody_gets_one_until_fewer_are_taken);
+	tcase_add_test(tc, a_lock_from_before_the_slots_is_not_passed_on_after_they_were_lowered);
 	tcase_add_test(tc, a_pending_acquire_of_a_removed_slot_is_released);
 	tcase_add_test(tc, a_pass_on_its_way_when_there_were_more_slots_is_given_back);
 	tcase_add_test(tc, nobody_shares_what_is_held_at_a_slot_of_before);

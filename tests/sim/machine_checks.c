@@ -113,12 +113,26 @@ static void check_turn(struct job *waiter, const struct lock_request *granted)
 			     (int)uid);
 }
 
+/* After a reload to fewer slots, nothing is granted until fewer are held. */
+static void check_n_held(const struct machine *machine)
+{
+	const struct lock *lock = NULL;
+	unsigned n_held = 0;
+
+	while ((lock = mutex_lock_after(machine_mutex(machine), lock)))
+		n_held += lock_n_slots(lock);
+	if (n_held > machine->settings.n_slots)
+		machine_fail(machine, "%u of %u slots are held after a grant", n_held,
+			     machine->settings.n_slots);
+}
+
 void check_grant(struct machine *machine, const struct lock *lock)
 {
 	const struct lock_request *request = lock->unreported;
 	const struct job *job;
 
 	count_reservations(machine);
+	check_n_held(machine);
 	if (lock_n_slots(lock) != n_wanted(machine, request))
 		machine_fail(machine, "a request for %u slots got %u", n_wanted(machine, request),
 			     lock_n_slots(lock));
