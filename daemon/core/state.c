@@ -126,7 +126,7 @@ bool mutex_is_full(const struct mutex *mutex, const struct lock_request *request
 		if (slot->n_locks > 0 || slot->state == MUTEX_LINGERING ||
 		    (slot->state == MUTEX_HANDING_ON && !slot->main.repeated &&
 		     mutex->pending->queue.first != request))
-			n += claim_n_slots(&slot->claim);
+			n += slot_n_taken(slot);
 	return n >= mutex_slot_limit(mutex);
 }
 

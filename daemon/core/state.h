@@ -324,6 +324,14 @@ static inline unsigned mutex_n_slots(const struct mutex *mutex)
 	return mutex->section->settings.n_slots > 1 ? mutex->section->settings.n_slots : 1;
 }
 
+/* The slots that a claim keeps from others. A shared one, from before a reload, takes all. */
+static inline unsigned slot_n_taken(const struct slot *slot)
+{
+	if (slot->claim.shared && !CORE_MISTAKE(slots_beside_shared))
+		return mutex_n_slots(slot->mutex);
+	return claim_n_slots(&slot->claim);
+}
+
 /* The number of slots that an ACQUIRE asks for. With take=all it follows the configuration. */
 static inline unsigned request_n_slots(const struct lock_request *request)
 {

@@ -18,7 +18,7 @@ unsigned take_n_held(const struct mutex *mutex)
 	unsigned n = 0;
 
 	TAILQ_FOREACH (slot, &mutex->slots, entry)
-		n += slot->n_locks > 0 ? claim_n_slots(&slot->claim) : 0;
+		n += slot->n_locks > 0 ? slot_n_taken(slot) : 0;
 	return n;
 }
 
@@ -29,7 +29,7 @@ static unsigned n_claimed(const struct mutex *mutex)
 	unsigned n = 0;
 
 	TAILQ_FOREACH (slot, &mutex->slots, entry)
-		n += slot->state != MUTEX_FREE ? claim_n_slots(&slot->claim) : 0;
+		n += slot->state != MUTEX_FREE ? slot_n_taken(slot) : 0;
 	return n;
 }
 

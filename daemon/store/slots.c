@@ -4,10 +4,15 @@
 
 #include "store/slots.h"
 
+#include "core/mistake.h"
+
 enum store_status slots_sum_up(struct store_op *op, const struct store_slot *found)
 {
 	const struct store_slots slots = slots_of(op);
 	const unsigned n_wanted = slots_wanted(op);
+	/* A reload can add slots to a shared mutex. Its shared lock then takes them all. */
+	const bool is_shared = found[0].taken && found[0].kind == STORE_KIND_SHARED &&
+			       !CORE_MISTAKE(slots_beside_shared);
 	unsigned n_taken = 0, n_free = 0;
 
 	for (unsigned i = 0; i < slots.n; i++) {
@@ -22,11 +27,11 @@ enum store_status slots_sum_up(struct store_op *op, const struct store_slot *fou
 		if (op->pttl_ms < 0 || (slot->pttl_ms >= 0 && slot->pttl_ms < op->pttl_ms))
 			op->pttl_ms = slot->pttl_ms;
 	}
-	if (n_free >= n_wanted && n_taken + n_wanted <= slots.limit) {
+	if (!is_shared && n_free >= n_wanted && n_taken + n_wanted <= slots.limit) {
 		op->kind = STORE_KIND_LOCK;
 		return STORE_GONE;
 	}
-	/* A reload can add slots to a shared mutex. Its shared lock then counts as a plain lock. */
+	/* No request can join that lock any more, so it counts as a plain one. */
 	if (slots.n > 1 && op->kind == STORE_KIND_SHARED)
 		op->kind = STORE_KIND_LOCK;
 	return STORE_HELD;

@@ -350,7 +350,7 @@ START_TEST(a_shared_waiter_is_refused_when_the_mutex_gets_slots)
 	}
 END_TEST
 
-START_TEST(those_who_share_it_have_one_slot_together)
+START_TEST(a_shared_lock_takes_all_slots_that_a_reload_adds)
 	{
 		world_begin();
 		world_share(&ra, &a, 0, 0);
@@ -360,12 +360,15 @@ START_TEST(those_who_share_it_have_one_slot_together)
 		world_settings.n_slots = 2;
 		world_reload("key");
 		world_acquire(&rc, &c, 0);
-		world_expect(STORE_ACQUIRE)->acquire.slot_no = 2;
-		world_answer_ok(STORE_ACQUIRE, 8);
-		OUTCOME(rc, OUTCOME_OK);
+		OUTCOME(rc, OUTCOME_ALREADY_LOCKED);
+		world_acquire(&rc, &c, CLOCK_NEVER);
+		world_reply(STORE_CHECK, STORE_OK); /* it announces the writer */
 		world_release(&released, ra.token);
 		OUTCOME(released, OUTCOME_OK);
+		ck_assert_uint_eq(world_n_open(), 0);
 		world_release_ok(rb.token);
+		world_give_slot(1, 8);
+		OUTCOME(rc, OUTCOME_OK);
 		world_release_ok(rc.token);
 		world_end();
 	}
@@ -377,8 +380,7 @@ START_TEST(a_try_for_another_slot_is_answered_when_a_reload_leaves_none)
 
 		world_settings.linger_ms = 500;
 		world_begin();
-		world_share(&ra, &a, 0, 0);
-		world_answer_ok(STORE_ACQUIRE, 7);
+		world_hold(&ra, &a);
 		world_settings.n_slots = 2;
 		world_reload("key");
 		world_acquire(&rb, &b, 0);
@@ -388,6 +390,7 @@ START_TEST(a_try_for_another_slot_is_answered_when_a_reload_leaves_none)
 		ck_assert(!rb.done);
 		world_settings.n_slots = 1;
 		world_reload("key");
+		world_pass_ms(20);
 		OUTCOME(rb, OUTCOME_ALREADY_LOCKED);
 		table_drop_holder(table, &a.holder);
 		while (world_n_open())
@@ -451,7 +454,7 @@ static Suite *suite(void)
 	tcase_add_test(tc, a_waiter_whose_hold_exceeds_the_new_expiration_is_refused);
 	tcase_add_test(tc, a_lock_asked_for_on_the_terms_of_before_is_made_to_last_for_its_hold);
 	tcase_add_test(tc, a_shared_waiter_is_refused_when_the_mutex_gets_slots);
-	tcase_add_test(tc, those_who_share_it_have_one_slot_together);
+	tcase_add_test(tc, a_shared_lock_takes_all_slots_that_a_reload_adds);
 	tcase_add_test(tc, a_try_for_another_slot_is_answered_when_a_reload_leaves_none);
 	tcase_add_test(tc, an_answer_about_fewer_slots_does_not_count_for_more);
 	return suite;

@@ -318,7 +318,7 @@ START_TEST(a_waiter_for_a_slot_beside_shared_holders_continues)
 		world_settings.n_slots = 2;
 		world_reload("key");
 		world_acquire(call_of(1), client_of(1), CLOCK_NEVER);
-		world_reply(STORE_ACQUIRE, STORE_HELD);
+		world_reply(STORE_CHECK, STORE_OK);
 		upgrade();
 		ck_assert(!call_of(1)->done);
 		upgrade_end();

@@ -32,8 +32,14 @@ struct sim_key *world_key(struct world *world, int index)
 	if (!world->traits.n_nodes)
 		return server_key(&world->server, index);
 	key->stands = false;
-	for (int i = 0; i < world->traits.n_nodes; i++)
-		key->stands |= server_key(&world->nodes[i], index)->stands;
+	for (int i = 0; i < world->traits.n_nodes; i++) {
+		const struct sim_key *copy = server_key(&world->nodes[i], index);
+
+		key->stands |= copy->stands;
+		key->last_shared_us =
+			max_us(key->last_shared_us,
+			       key_is_shared(copy) ? world->now_us : copy->last_shared_us);
+	}
 	return key;
 }
 

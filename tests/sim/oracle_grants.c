@@ -124,6 +124,27 @@ static void check_alone(const struct sim_lock *held, const struct sim_request *r
 	}
 }
 
+/*
+ * Promise 1: no slot is granted beside a shared lock from before a reload. Later shared locks are
+ * not checked: their daemons do not know of the reload.
+ */
+static void check_beside_shared(const struct sim_lock *held)
+{
+	struct world *world = held->daemon->world;
+	const struct claim *claim = lock_claim(held->lock);
+	const struct sim_lock *other;
+
+	if (held->shared || held->vanished || held->at_key == held->key)
+		return;
+	TAILQ_FOREACH (other, &world->server.keys[held->key].locks, key_entry)
+		if (other->shared && oracle_relies_on(other) &&
+		    other->granted_us < world->server.keys[held->at_key].claimed_us)
+			world_fail(world,
+				   "d%d: slot %u of k%d is granted beside shared %.6s of d%d",
+				   held->daemon->index, claim->slot_no, held->key, other->token,
+				   other->daemon->index);
+}
+
 /* Promise 1: a lease ends before the value in the store expires. */
 void oracle_check_promised(struct sim_lock *held)
 {
@@ -534,6 +555,7 @@ void oracle_check_grant(struct sim_lock *held, const struct sim_request *request
 	check_stands(held);
 	check_slots(held, request);
 	check_alone(held, request);
+	check_beside_shared(held);
 	check_rested(held);
 	oracle_check_promised(held);
 	check_fences(held, request);

@@ -192,8 +192,12 @@ static bool was_closed(const struct sim_request *request)
 
 static unsigned n_taken(const struct sim_request *request)
 {
+	const struct sim_key *first = world_key(request->daemon->world, request->key);
 	unsigned n = 0;
 
+	/* A shared lock takes all slots. */
+	if (key_is_shared(first) || first->last_shared_us >= request->arrived_us)
+		return MAX_SLOTS;
 	for (unsigned slot = 1; slot <= MAX_SLOTS; slot++)
 		n += was_taken(request, slot_key(request->key, slot));
 	return n;

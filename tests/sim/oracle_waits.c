@@ -285,8 +285,13 @@ static void check_free(const struct sim_request *request, int64_t bound_us)
 	struct world *world = daemon->world;
 	const unsigned n_slots = daemon->settings[request->mutex].n_slots;
 	const unsigned n_taken = n_taken_slots(request);
+	const struct sim_key *first = world_key(world, request->key);
 
 	if (request->behind_fewer_us == world->now_us)
+		return;
+	/* A shared lock takes all slots, so they are available only since its end. */
+	if (n_slots > 1 &&
+	    (key_is_shared(first) || world->now_us - first->last_shared_us <= bound_us))
 		return;
 	for (unsigned slot = 1; slot <= n_slots && n_taken < n_slots; slot++) {
 		const struct sim_key *key = &world->server.keys[slot_key(request->key, slot)];

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/mistake.h"
 #include "nodes.h"
 #include "server_queue.h"
 #include "util/alloc.h"
@@ -58,6 +59,11 @@ static struct sim_member *find_member(const struct sim_key *key, const char *val
 bool key_is(const struct sim_key *key, const char *value)
 {
 	return key->stands && (!strcmp(key->value, value) || find_member(key, value));
+}
+
+bool key_is_shared(const struct sim_key *key)
+{
+	return key->stands && strcmp(key->value, STORE_MARKER) == 0;
 }
 
 bool key_is_turn(const struct sim_key *key)
@@ -159,6 +165,8 @@ void server_remove(struct sim_server *server, int index, enum remove_cause cause
 	key->last_stood_us = at_us;
 	if (strcmp(key->value, STORE_MARKER) != 0)
 		key->last_alone_us = at_us;
+	else
+		key->last_shared_us = at_us;
 	key->announce[0] = '\0';
 	if (cause != REMOVED_REPLACED)
 		base->passes = 0;
@@ -300,6 +308,7 @@ static void claim(struct sim_server *server, const struct server_call *call, int
 	server->keys[key_base(index)].passes = 0;
 	if (server->node < 0 && !call->shared)
 		oracle_acquired(&server->world->daemons[call->daemon], key_base(index));
+	server->keys[index].claimed_us = server->world->now_us;
 	server_set(server, index, value, call->ttl_ms, false);
 }
 
@@ -584,6 +593,9 @@ static void execute_slots(struct sim_server *server, struct server_call *call)
 {
 	for (unsigned i = 0; i < call->n_slots; i++)
 		see_slot(server, call, i);
+	if (call->found[0].taken && call->found[0].kind == STORE_KIND_SHARED &&
+	    !CORE_MISTAKE(slots_beside_shared))
+		call->slot_limit = 0; /* a shared lock takes all slots */
 	call->status = call->taken ? STORE_HELD : STORE_GONE;
 	switch (call->verb) {
 	case STORE_ACQUIRE:

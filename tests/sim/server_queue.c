@@ -215,7 +215,7 @@ static int free_key(struct sim_server *server, const struct server_call *call)
 {
 	if (!call->n_slots)
 		return server->keys[call->key].stands ? -1 : call->key;
-	if (n_taken(server, call) >= call->slot_limit)
+	if (n_taken(server, call) >= call->slot_limit || key_is_shared(&server->keys[call->key]))
 		return -1;
 	for (unsigned i = 0; i < call->n_slots; i++)
 		if (call->slots >> i & 1 && !server->keys[slot_key(call->key, i + 1)].stands)

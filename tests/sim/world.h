@@ -193,9 +193,11 @@ struct sim_key {
 	/* For the oracle, in true time: */
 	int64_t since_us;	  /* when the key last got or lost a value */
 	int64_t last_stood_us;	  /* when the key last lost a value */
+	int64_t claimed_us;	  /* when an ACQUIRE last stored a new value */
 	int64_t last_held_us;	  /* when a lock last ended for its holder */
 	int64_t last_lost_us;	  /* when a holder last lost its lock */
 	int64_t last_alone_us;	  /* when an exclusive lock last ended, or its value went */
+	int64_t last_shared_us;	  /* when the value of a shared lock last went */
 	int64_t writer_latest_us; /* the latest end of writer_until_ms */
 	int64_t last_deferred_us; /* when a free key was last kept for other hosts, or for a gap */
 	int64_t last_gap_us;	  /* when a gap last began */
@@ -553,6 +555,7 @@ bool key_is(const struct sim_key *key, const char *value);
 int64_t key_expire_ms(const struct sim_key *key, const char *value);
 /* Is the key kept for the host whose turn it is? */
 bool key_is_turn(const struct sim_key *key);
+bool key_is_shared(const struct sim_key *key);
 /* At rest: a value or member that should be gone by now; NULL: none. */
 const char *key_left(struct world *world, const struct sim_key *key, int at_key);
 void server_set(struct sim_server *server, int key, const char *value, int64_t ttl_ms,

@@ -507,6 +507,19 @@ CLAIM(no_slot_is_given_beyond_the_limit_or_beside_those_meant)
 	ck_assert_int_eq(slotted.op.receivers, 0);
 }
 
+CLAIM(no_slot_is_given_beside_a_shared_lock)
+{
+	struct answer sharer;
+
+	answer_init(&sharer, STORE_ACQUIRE, slot_keys, 'a');
+	sharer.op.shared = true;
+	bench_submit(&bench, &sharer);
+	bench_await(&bench, &sharer);
+	ck_assert_int_eq(sharer.op.status, STORE_OK);
+	ck_assert_int_eq(ask_slots(STORE_ACQUIRE, 'b', 3, 7, NULL)->op.status, STORE_HELD);
+	ck_assert_int_eq(ask_slots(STORE_LOOK, 'b', 3, 7, NULL)->op.status, STORE_HELD);
+}
+
 /* Kept while the answer is valid. */
 static int64_t seen_pttl_ms[3];
 static char seen_holders[3][32];
@@ -955,6 +968,7 @@ static int run(int first, int end)
 	ADD(what_is_no_lock_is_told_by_its_type);
 	ADD(the_lowest_free_slot_is_taken_and_none_twice);
 	ADD(no_slot_is_given_beyond_the_limit_or_beside_those_meant);
+	ADD(no_slot_is_given_beside_a_shared_lock);
 	ADD(a_look_at_slots_tells_who_holds_each_for_how_long_and_which_rest);
 	ADD(break_takes_the_slots_that_are_meant);
 	ADD(a_slot_of_another_type_is_taken);

@@ -1,3 +1,6 @@
+-- A shared lock from before the mutex had slots takes them all.
+if string.sub(tostring(values[1]), 1, 8) == '~shared.' then limit = 0 end
+
 -- The keys of the free slots of the mask, as many as the limit allows. 49 is the digit 1.
 local function free_slots()
   local keys = {}
