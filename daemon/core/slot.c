@@ -575,12 +575,20 @@ void lock_take_proof(struct lock *lock, const struct lock_request *request)
 		lock->proof = request->acquirer->proof;
 }
 
+static bool is_reservation(const struct lock *lock)
+{
+	return lock->placeholder || (lock->unreported && lock->unreported->is_placeholder);
+}
+
 bool lock_journal(struct lock *lock)
 {
 	struct journal *journal = lock->mutex->table->env.journal;
 	uint32_t *cell = lock->shared || lock->parent ? &lock->journal_cell
 						      : &lock->slot->claim.journal_cell;
 
+	/* Kept places end with the daemon, so the next one must not adopt their reservations. */
+	if (is_reservation(lock) && !CORE_MISTAKE(place_outlives_daemon))
+		return false;
 	if (!*cell && lock->parent)
 		*cell = mutex_journal_claim(lock->mutex, lock->token, false);
 	if (!*cell && lock->parent)

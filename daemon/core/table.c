@@ -603,10 +603,10 @@ void table_stop(struct table *table)
 
 	table->stopping = true;
 	TAILQ_FOREACH (mutex, mutexes, entry) {
-		mutex_refuse_waiters(mutex, OUTCOME_SHUTTING_DOWN);
 		for (struct lock *lock = NULL; (lock = mutex_lock_after(mutex, lock));)
-			if (lock_is_to_stop(lock))
+			if (lock_is_to_stop(lock) || lock->placeholder)
 				lock_stop(lock);
+		mutex_refuse_waiters(mutex, OUTCOME_SHUTTING_DOWN);
 		nest_refuse_waiters(mutex, OUTCOME_SHUTTING_DOWN);
 		for (struct lock *child = NULL; (child = mutex_child_after(mutex, child));)
 			if (lock_is_to_stop(child))

@@ -492,6 +492,19 @@ START_TEST(the_next_place_reserves_after_a_waiter_has_returned)
 	}
 END_TEST
 
+START_TEST(a_stop_releases_a_reservation)
+	{
+		begin_with_a_kept_place();
+		release(call_of(0));
+		ck_assert_ptr_nonnull(mutex_lock(world_mutex())->placeholder);
+		table_stop(table);
+		table_stop_release(table);
+		world_reply(STORE_RELEASE, STORE_OK);
+		ck_assert(table_stopped(table));
+		upgrade_end();
+	}
+END_TEST
+
 START_TEST(breaking_a_reservation_ends_its_place)
 	{
 		begin_with_a_kept_place();
@@ -606,6 +619,7 @@ int main(void)
 	tcase_add_loop_test(tc, abandoned_places_idle_the_mutex_once, 0, 3);
 	tcase_add_loop_test(tc, dormant_places_keep_their_order, 0, 2);
 	tcase_add_test(tc, the_next_place_reserves_after_a_waiter_has_returned);
+	tcase_add_test(tc, a_stop_releases_a_reservation);
 	tcase_add_loop_test(tc, breaking_a_reservation_ends_its_place, 0, 2);
 	tcase_add_loop_test(tc, a_place_ends_with_its_users_permission, 0, 3);
 	tcase_add_loop_test(tc, a_place_outlasts_its_turn_while_nobody_waits, 0, 2);

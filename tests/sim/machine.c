@@ -22,6 +22,8 @@ enum { NOBODY_ID = 1, FIRST_JOB_ID = 2 };
 
 enum core_mistake core_mistake_on = CORE_MISTAKE_none;
 
+static char usual_key[] = "m", other_key[] = "other";
+
 void machine_fail(const struct machine *machine, const char *format, ...)
 {
 	va_list args;
@@ -63,6 +65,11 @@ struct mutex *machine_mutex(const struct machine *machine)
 	return table_find(machine->table, "m", 1);
 }
 
+bool mutex_is_at_other_key(const struct mutex *mutex)
+{
+	return strcmp(mutex_key(mutex)->key, other_key) == 0;
+}
+
 /* ------------------------------------------------------------------ the core's surroundings */
 
 static int64_t read_clock(struct clock *clock)
@@ -78,11 +85,31 @@ static void fill(struct entropy *entropy, void *buf, size_t size)
 		*byte++ = (unsigned char)random_next(&machine->random);
 }
 
+/* Shows each grant to the checks at the moment it happens, which is when its lock is charged. */
+static void find_grant(struct machine *machine)
+{
+	const struct mutex *mutex = machine->table ? TAILQ_FIRST(&machine->table->mutexes) : NULL;
+
+	for (const struct lock *lock = NULL; mutex && (lock = mutex_lock_after(mutex, lock));) {
+		const struct lock_request *request = lock->unreported;
+
+		if (!request || request->state != REQUEST_WAITING)
+			continue;
+		trace(machine, "slots %#" PRIx64 " go to %s %d", lock_slot_mask(lock),
+		      request->is_placeholder ? "the place of job" : "job",
+		      (int)request->options.ticket);
+		check_grant(machine, lock);
+	}
+}
+
 static bool charge(struct ledger *ledger, const struct credentials *credentials, enum charge what,
 		   char *why)
 {
+	struct machine *machine = container_of(ledger, struct machine, ledger);
+
 	(void)credentials, (void)what, (void)why;
-	container_of(ledger, struct machine, ledger)->n_charged++;
+	machine->n_charged++;
+	find_grant(machine);
 	return true;
 }
 
@@ -93,31 +120,54 @@ static void give_back(struct ledger *ledger, const struct credentials *credentia
 	container_of(ledger, struct machine, ledger)->n_charged--;
 }
 
-/* The journal stores nothing. It only shows each grant to the checks, at the moment it happens. */
+static struct cell *cell_of(struct journal *journal, uint32_t number)
+{
+	return &container_of(journal, struct machine, journal)->cells[number - 1];
+}
+
 static uint32_t journal_claim(struct journal *journal, const struct mutex *mutex, const char *value,
 			      bool shared)
 {
-	(void)journal, (void)mutex, (void)value, (void)shared;
-	return 1;
+	(void)shared;
+	for (uint32_t number = 1; number <= MACHINE_CELLS; number++) {
+		struct cell *cell = cell_of(journal, number);
+
+		if (cell->is_used)
+			continue;
+		*cell = (struct cell){
+			.is_used = true,
+			.is_at_other_key = mutex_is_at_other_key(mutex),
+			.n_keys = mutex_n_keys(mutex),
+			.claim.journal_cell = number,
+		};
+		strcpy(cell->claim.value, value);
+		return number;
+	}
+	machine_fail(container_of(journal, struct machine, journal), "the journal fills up");
 }
 
-static bool journal_grant(struct journal *journal, uint32_t cell, const struct lock *lock)
+static bool journal_grant(struct journal *journal, uint32_t number, const struct lock *lock)
 {
-	struct machine *machine = container_of(journal, struct machine, journal);
-	const struct lock_request *request = lock->unreported;
+	struct cell *cell = cell_of(journal, number);
 
-	(void)cell;
-	if (!request || request->state != REQUEST_WAITING)
-		return true;
-	trace(machine, "slots %#" PRIx64 " go to %s %d", lock_slot_mask(lock),
-	      request->is_placeholder ? "the place of job" : "job", (int)request->options.ticket);
-	check_grant(machine, lock);
+	cell->is_granted = true;
+	cell->lock = *lock;
+	cell->lock.note = NULL;
+	cell->lock.placeholder = NULL;
+	if (lock->owner->kind == HOLDER_NOBODY)
+		cell->lock.owner = NULL; /* it is freed with its table */
+	cell->claim = *lock_claim(lock);
 	return true;
 }
 
-static void journal_forget(struct journal *journal, uint32_t cell)
+static void journal_drop(struct journal *journal, uint32_t number)
 {
-	(void)journal, (void)cell;
+	cell_of(journal, number)->is_used = false;
+}
+
+static void journal_revoke(struct journal *journal, uint32_t number)
+{
+	cell_of(journal, number)->is_granted = false;
 }
 
 static void section_free(struct section *section)
@@ -127,11 +177,10 @@ static void section_free(struct section *section)
 
 static struct section *section_new(const struct machine *machine)
 {
-	static char name[] = "m", other_key[] = "other";
 	struct section *section = xcalloc(1, sizeof(*section));
 
-	section->name = name;
-	section->key = machine->has_other_key ? other_key : name;
+	section->name = usual_key;
+	section->key = machine->has_other_key ? other_key : usual_key;
 	section->settings = machine->settings;
 	section->store = machine->store;
 	section->free = section_free;
@@ -417,27 +466,31 @@ static void upgrade(struct machine *machine)
 	record_writer_deinit(&records);
 }
 
+/* Adopts the lock of an entry, or removes its value, as journal_recover() does. */
+static void recover(struct machine *machine, struct cell cell)
+{
+	const unsigned n_keys = cell.n_keys > cell.claim.slot_no ? cell.n_keys : cell.claim.slot_no;
+	struct mutex *mutex = table_recall(machine->table, "m", 1, machine->store,
+					   cell.is_at_other_key ? other_key : usual_key, n_keys);
+
+	if (!cell.lock.owner)
+		cell.lock.owner = table_nobody(machine->table);
+	if (!cell.is_granted)
+		table_remove_claim(machine->table, mutex, &cell.claim, 0);
+	else if (!table_adopt(machine->table, mutex, &cell.lock, &cell.claim))
+		machine_fail(machine, "a lock was not adopted");
+}
+
 /* Running jobs keep their locks. Waiters ask again, and kept places are gone. */
 static void crash(struct machine *machine)
 {
-	const unsigned n_keys = mutex_n_keys(machine_mutex(machine));
-	char *key = xstrdup(mutex_key(machine_mutex(machine))->key);
-	struct lock locks[MACHINE_JOBS_MAX];
-	struct claim claims[MACHINE_JOBS_MAX];
-	unsigned n = 0;
-
 	trace(machine, "crash");
 	for (unsigned i = 0; i < machine->n_jobs; i++) {
 		struct job *job = &machine->jobs[i];
 
 		job->kept_until_us = 0;
-		if (job->phase != JOB_RUNNING) {
+		if (job->phase != JOB_RUNNING)
 			job_continue(job, JOB_IDLE, 0);
-			continue;
-		}
-		locks[n] = *TAILQ_FIRST(&job->holder.owned);
-		claims[n] = *lock_claim(&locks[n]);
-		n++;
 	}
 	end_daemon(machine);
 	store_free(machine->store);
@@ -445,14 +498,10 @@ static void crash(struct machine *machine)
 	machine->n_reserving = 0;
 	machine->was_idled = false;
 	start_daemon(machine);
-	for (unsigned i = 0; i < n; i++) {
-		struct mutex *mutex =
-			table_recall(machine->table, "m", 1, machine->store, key, n_keys);
-
-		if (!table_adopt(machine->table, mutex, &locks[i], &claims[i]))
-			machine_fail(machine, "a lock was not adopted");
-	}
-	free(key);
+	for (int is_granted = false; is_granted <= true; is_granted++)
+		for (unsigned i = 0; i < MACHINE_CELLS; i++)
+			if (machine->cells[i].is_used && machine->cells[i].is_granted == is_granted)
+				recover(machine, machine->cells[i]);
 }
 
 static void forget_kept_places(struct machine *machine)
@@ -509,8 +558,8 @@ static void machine_init(struct machine *machine)
 	static const struct journal_class journal_class = {
 		.claim = journal_claim,
 		.grant = journal_grant,
-		.drop = journal_forget,
-		.revoke = journal_forget,
+		.drop = journal_drop,
+		.revoke = journal_revoke,
 	};
 
 	random_seed(&machine->random, machine->seed);

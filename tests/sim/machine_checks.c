@@ -224,8 +224,11 @@ void check_settled(struct machine *machine)
 	if (mutex_n_waiters(mutex) == 0)
 		machine->was_idled = false;
 	check_numbers(machine, mutex);
-	while ((lock = mutex_lock_after(mutex, lock)))
+	while ((lock = mutex_lock_after(mutex, lock))) {
+		if (lock->owner->kind == HOLDER_NOBODY && !lock->placeholder)
+			machine_fail(machine, "a reservation has outlived its place");
 		n_held += lock_n_slots(lock);
+	}
 	if (!first)
 		return;
 	if (n_wanted(machine, first) > n_slots)
