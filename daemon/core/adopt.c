@@ -62,7 +62,7 @@ void table_remove_claim(struct table *table, struct mutex *mutex, const struct c
 		 * claim again, so that others are kept out until after_us, and for its hold.
 		 */
 		mine.unsettled = false;
-		if (after_us > 0 && max_us(after_us, claim->hold_until_us) > now_us)
+		if (max_us(after_us, claim->hold_until_us) > now_us)
 			task_restore_claim(mutex, &mine,
 					   (max_us(after_us - now_us, 0) + SECOND_US) / MS_US);
 	}

@@ -58,6 +58,47 @@ struct task *cleanup_start(struct mutex *mutex, const struct claim *claim, int64
 	return task;
 }
 
+/*
+ * Keeps the journal entry of a value that a cooldown has replaced in an in-process store, so that
+ * the next daemon can restore the cooldown. The cleanup continues when the hold is over.
+ */
+static void outlast_cooldown(struct task *task)
+{
+	task->answered = true;
+	task_set_timer(task, task->hold_until_us);
+}
+
+static bool is_outlasting_cooldown(const struct task *task)
+{
+	return task->kind == TASK_CLEANUP && task->op.verb == STORE_COOLDOWN && task->answered &&
+	       task->key_set->store->in_process;
+}
+
+void cleanup_record_cooldown(struct mutex *mutex, struct claim *claim, const char *cooldown)
+{
+	struct task *task;
+
+	if (!mutex->key_set->store->in_process || !claim->journal_cell ||
+	    claim->hold_until_us <= mutex_now_us(mutex) || CORE_MISTAKE(local_cooldown_forgotten))
+		return;
+	task = cleanup_new(mutex, claim, claim->hold_until_us);
+	strcpy(task->op.next, cooldown);
+	claim->journal_cell = 0;
+	outlast_cooldown(task);
+}
+
+void cleanup_check_cooldowns(struct mutex *mutex)
+{
+	struct task *task;
+
+	TAILQ_FOREACH (task, &mutex->pending->tasks, entry) {
+		if (!is_outlasting_cooldown(task) || task->command.busy)
+			continue;
+		timer_stop(&mutex->table->timers, &task->timer);
+		task_submit(task);
+	}
+}
+
 void cleanup_start_inherited(struct mutex *mutex, const struct claim *claim, int64_t not_before_us)
 {
 	struct claim mine = *claim;
@@ -199,9 +240,16 @@ bool cleanup_replied(struct task *task)
 {
 	const bool removed = task->op.status == STORE_OK && !task->op.release.quiet &&
 			     task_is_at_current_keys(task);
+	const bool is_local_cooldown = task->op.verb == STORE_COOLDOWN &&
+				       task->op.status == STORE_OK &&
+				       task->key_set->store->in_process && task->journal_cell;
 
 	/* Only the first RELEASE is quiet: by a retry, the value may have made others wait. */
 	task->op.release.quiet = false;
+	if (is_local_cooldown) {
+		outlast_cooldown(task);
+		return false;
+	}
 	if (op_is_answered(&task->op))
 		cleanup_answered(task);
 	else

@@ -10,6 +10,13 @@
  */
 struct task *cleanup_start(struct mutex *mutex, const struct claim *claim, int64_t not_before_us,
 			   int64_t until_us);
+/*
+ * Takes over the journal entry of a claim that the value @cooldown has just replaced, if the store
+ * would forget that cooldown in a restart.
+ */
+void cleanup_record_cooldown(struct mutex *mutex, struct claim *claim, const char *cooldown);
+/* After a BREAK: drops the journal entries of the cooldowns that the store no longer has. */
+void cleanup_check_cooldowns(struct mutex *mutex);
 /* Starts a cleanup for a claim that an earlier process of this daemon left behind. */
 void cleanup_start_inherited(struct mutex *mutex, const struct claim *claim, int64_t not_before_us);
 /*

@@ -790,6 +790,7 @@ static void released(struct slot *slot)
 	if (op->verb == STORE_COOLDOWN && op->status == STORE_OK) {
 		mutex_pending(mutex)->wait.cooldown_until_us = slot->claim.hold_until_us;
 		mutex_pending(mutex)->wait.cooldown_ended_us = now_us;
+		cleanup_record_cooldown(mutex, &slot->claim, op->next);
 	}
 	slot->next[0] = '\0';
 	mutex_note_removed(mutex, &slot->claim);

@@ -517,6 +517,7 @@ void break_finish(struct task *task)
 	struct slot *slot;
 
 	task_answer(task, status == STORE_OK ? OUTCOME_OK : OUTCOME_UNLOCK_FAIL);
+	cleanup_check_cooldowns(mutex);
 	TAILQ_FOREACH (slot, &mutex->slots, entry) {
 		if (!is_about_slot(task, slot))
 			continue;

@@ -209,8 +209,8 @@ void journal_grant_make(struct journal_grant *grant, char *text, const struct jo
 		memcpy(extra.parent, lock->parent->token, TOKEN_LEN);
 	*grant = (struct journal_grant){
 		.written_us = clock_now_us(now->clock),
-		/* Only a lock without a holder can outlive a reboot, and needs the wall clock. */
-		.wall_us = kind == HOLDER_NOBODY ? wall_now_us() : 0,
+		/* Only a hold, or a lock without a holder, outlives a reboot and needs this. */
+		.wall_us = kind == HOLDER_NOBODY || lock->hold_until_us ? wall_now_us() : 0,
 		.from_us = lock->lease.from_us,
 		.ttl_us = lock->lease.ttl_us,
 		.claim_from_us = stands->lease.from_us,

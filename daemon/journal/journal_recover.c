@@ -144,8 +144,6 @@ static void remove_entry(struct recovery *recovery, uint32_t cell,
 	/* Connections without a proof may have shared the lock: the file does not list them. */
 	if (entry->shared || (was_connected && !entry->lock.proof))
 		after_us = recovery->grace_end_us;
-	else if (was_connected && claim.hold_until_us)
-		after_us = clock_now_us(table_clock(recovery->table)); /* restores a local hold */
 
 	/*
 	 * Do not remove a value that may be in use. The machine that wrote a copied file may hold

@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "tests/harness.h"
@@ -358,6 +359,53 @@ END_TEST
 
 /* ------------------------------------------------------------------ in memory */
 
+static void restart(int signal_number)
+{
+	client_close(c);
+	kill(daemons[0]->pid, signal_number);
+	ck_assert_int_eq(waitpid(daemons[0]->pid, NULL, 0), daemons[0]->pid);
+	daemon_start(daemons[0]);
+	c = client_connect(daemons[0]);
+}
+
+static void begin_cooldown(const char *name)
+{
+	char *lock = acquire(c, "%s hold=%d", name, LONG_MS);
+
+	release(c, name, lock, "");
+	free(lock);
+}
+
+START_TEST(a_local_cooldown_survives_restarts_stops_and_crashes)
+	{
+		static const int signals[] = {SIGUSR1, SIGKILL, SIGTERM, SIGKILL};
+
+		begin_cooldown("a");
+		begin_cooldown("local");
+		kill(daemons[0]->pid, SIGUSR2);
+		daemon_expect_log(daemons[0], "after a pause of ");
+		for (size_t i = 0; i < sizeof(signals) / sizeof(*signals); i++) {
+			restart(signals[i]);
+			expect_rest(c, "a", LONGEST_MS);
+			expect_rest(c, "local", LONGEST_MS);
+		}
+	}
+END_TEST
+
+START_TEST(a_broken_local_cooldown_does_not_return_after_a_crash)
+	{
+		begin_cooldown("a");
+		if (_i) {
+			kill(daemons[0]->pid, SIGUSR2);
+			daemon_expect_log(daemons[0], "after a pause of ");
+		}
+		say(c, "BREAK a");
+		expect(c, "OK");
+		restart(SIGKILL);
+		expect_free(c, "a");
+	}
+END_TEST
+
 START_TEST(other_settings_of_connections_leave_the_memory_as_it_is)
 	{
 		char *lock = acquire(c, "a hold=%d", LONG_MS), sections[1024];
@@ -636,6 +684,8 @@ static Suite *hold_suite(void)
 	tcase_add_checked_fixture(memory, setup_memory, teardown);
 	add_tests_of_all_stores(memory);
 	tcase_add_test(memory, other_settings_of_connections_leave_the_memory_as_it_is);
+	tcase_add_test(memory, a_local_cooldown_survives_restarts_stops_and_crashes);
+	tcase_add_loop_test(memory, a_broken_local_cooldown_does_not_return_after_a_crash, 0, 2);
 	suite_add_tcase(suite, memory);
 	if (!redis_server_installed())
 		return suite;

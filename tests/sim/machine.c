@@ -233,6 +233,9 @@ static void note_cooldown(struct job *job)
 {
 	struct machine *machine = job->machine;
 
+	for (unsigned slot = 0; slot < MACHINE_SLOTS_MAX; slot++)
+		if (job->slots >> slot & 1)
+			machine->closed_until_us[job->is_at_other_key][slot] = job->hold_until_us;
 	if (job->hold_until_us)
 		machine->cooldown_until_us = max_us(machine->cooldown_until_us,
 						    job->hold_until_us + COOLDOWN_SLACK_MS * MS_US);
@@ -273,6 +276,7 @@ static void job_answered(struct lock_request *request)
 		strcpy(job->token, request->lock->token);
 		job->slots = request->lock->slot_no ? lock_slot_mask(request->lock) : 1;
 		job->hold_until_us = request->lock->hold_until_us;
+		job->is_at_other_key = mutex_is_at_other_key(request->lock->mutex);
 		job_continue(job, JOB_RUNNING, chance(machine, 300) ? 20 * JOB_MS : JOB_MS);
 	} else {
 		/* Some jobs stay away for longer than a reservation. */
@@ -534,6 +538,7 @@ static void break_slot(struct machine *machine)
 
 	trace(machine, "break slot %u", request.slot_no);
 	forget_kept_places(machine); /* those that reserve the slot end */
+	memset(machine->closed_until_us, 0, sizeof(machine->closed_until_us));
 	mutex_request(machine_mutex(machine), &request, REQUEST_BREAK);
 	settle(machine);
 }

@@ -26,6 +26,7 @@ struct job {
 	char token[TOKEN_SIZE];
 	uint64_t slots; /* that it was told to use */
 	int64_t hold_until_us;
+	bool is_at_other_key;
 
 	/* For the checks. */
 	uint64_t arrival_no;		   /* the number of its request, or of its kept place */
@@ -71,6 +72,8 @@ struct machine {
 	unsigned n_reserving;	   /* reservations at the last check */
 	bool was_idled;		   /* a reservation has ended since the last job began */
 	int64_t cooldown_until_us; /* until then, free slots may be cooling down */
+	int64_t closed_until_us[2]
+			       [MACHINE_SLOTS_MAX]; /* by key and slot: the end of the last hold */
 };
 
 /* Reports a broken promise with the seed, and exits with 1. */

@@ -170,6 +170,11 @@ static void check_slots(struct job *job)
 			machine_fail(machine, "job %d shares a slot with job %u",
 				     (int)(job - machine->jobs), i);
 	}
+	for (unsigned slot = 0; slot < MACHINE_SLOTS_MAX; slot++)
+		if (job->slots >> slot & 1 &&
+		    machine->now_us < machine->closed_until_us[job->is_at_other_key][slot])
+			machine_fail(machine, "slot %u is granted before its hold is over",
+				     slot + 1);
 	if (job->slots >> machine->settings.n_slots)
 		machine_fail(machine, "a job got a slot that the mutex does not have");
 	machine->n_grants++;
