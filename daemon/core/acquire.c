@@ -628,6 +628,7 @@ void request_init(struct mutex *mutex, struct lock_request *request, enum reques
 	request->arrived_us = mutex_now_us(mutex);
 	request->lock = NULL;
 	request->is_charged = request->is_pinned = false;
+	request->enclosing_slots = 0;
 	request->holder = request->found = NULL;
 	request->text[0] = '\0';
 	request->ttl_left_ms = request->cooldown_ms = -1;

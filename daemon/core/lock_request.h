@@ -146,6 +146,8 @@ struct lock_request {
 	 */
 	uint32_t round;
 	uint32_t n_contested; /* value of queue->n_contested when the request arrived */
+	/* ACQUIRE without a time limit: the slots of the jobs that await its client, see take.h. */
+	uint64_t enclosing_slots;
 	int64_t arrived_us;
 	int64_t queued_us; /* arrived_us, or the arrival of the waiter whose place it took */
 	struct timer timer;
@@ -159,6 +161,7 @@ struct lock_request {
 	TAILQ_ENTRY(lock_request) try_entry;
 	TAILQ_ENTRY(lock_request) mode_entry;
 	TAILQ_ENTRY(lock_request) newest_entry;
+	TAILQ_ENTRY(lock_request) enclosed_entry;
 	struct tree_node line_node, place_node, waiter_node;
 };
 

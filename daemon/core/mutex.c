@@ -19,6 +19,7 @@
 #include "core/queue.h"
 #include "core/renew.h"
 #include "core/slot.h"
+#include "core/take.h"
 #include "util/alloc.h"
 
 /* ------------------------------------------------------------------ beginning and end */
@@ -572,7 +573,9 @@ static void finish_event(struct mutex *mutex)
 		TAILQ_FOREACH (slot, &mutex->slots, entry)
 			if (slot->state == MUTEX_HELD && slot->claim.shared)
 				slot_share_out(slot);
-	/* slot_share_out() may have emptied the queue, so check it again. */
+	if (!TAILQ_EMPTY(&mutex->pending->queue.enclosed))
+		take_refuse_deadlocked(mutex);
+	/* These calls may have emptied the queue, so check it again. */
 	if (mutex->pending->queue.n > 0)
 		mutex_acquire_next(mutex);
 	else if (mutex->pending->wait.state != MUTEX_FREE)

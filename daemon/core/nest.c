@@ -383,7 +383,10 @@ static bool is_root_counted(const struct enclosure *enclosure, unsigned i)
 	return false;
 }
 
-/* True if an ordinary request would wait for locks that in turn wait for its client. */
+/*
+ * True if an ordinary request would wait for locks that in turn wait for its client, whatever else
+ * is in the queue. Otherwise notes in the request which locks these are.
+ */
 static bool waits_for_itself(struct lock_request *request, const struct enclosure *enclosure)
 {
 	const struct mutex *mutex = request->mutex;
@@ -403,6 +406,8 @@ static bool waits_for_itself(struct lock_request *request, const struct enclosur
 			       !TAILQ_EMPTY(&mutex->pending->queue.alone);
 		}
 		n_taken += lock_n_slots(lock);
+		if (request->kind == REQUEST_ACQUIRE && request->wait_us == CLOCK_NEVER)
+			request->enclosing_slots |= lock_slot_mask(lock);
 	}
 	return n_taken > 0 && n_taken + n_wanted > mutex_slot_limit(mutex);
 }

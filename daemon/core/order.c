@@ -331,6 +331,8 @@ static void add(struct queue *queue, struct lock_request *request)
 	}
 	if (is_newest_waiter(request))
 		TAILQ_INSERT_TAIL(&queue->newest, request, newest_entry);
+	if (request->enclosing_slots)
+		TAILQ_INSERT_TAIL(&queue->enclosed, request, enclosed_entry);
 	enter_line(queue, request);
 	order_choose_first(request->mutex);
 }
@@ -389,6 +391,8 @@ void order_remove(struct lock_request *request)
 	}
 	if (is_newest_waiter(request))
 		TAILQ_REMOVE(&queue->newest, request, newest_entry);
+	if (request->enclosing_slots)
+		TAILQ_REMOVE(&queue->enclosed, request, enclosed_entry);
 	if (--queue->n == 0) {
 		forget_users(queue);
 		queue->is_reordered = false;

@@ -289,6 +289,7 @@ struct pending *pending_begin(struct mutex *mutex)
 	TAILQ_INIT(&pending->queue.alone);
 	TAILQ_INIT(&pending->queue.sharers);
 	TAILQ_INIT(&pending->queue.newest);
+	TAILQ_INIT(&pending->queue.enclosed);
 	TAILQ_INIT(&pending->queue.users);
 	TAILQ_INIT(&pending->onlookers);
 	TAILQ_INIT(&pending->tasks);

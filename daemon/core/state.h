@@ -26,13 +26,14 @@ struct mutex_event;
 
 /* The ACQUIREs that wait for a mutex. The functions are in queue.h. */
 struct queue {
-	struct lock_request *first;  /* the request to serve next; NULL: the queue is empty */
-	struct tree line;	     /* the places of all requests in order, see order.h */
-	struct request_list members; /* all requests, in the order in which they were added */
-	struct request_list tries;   /* requests with wait=0, linked by try_entry */
-	struct request_list alone;   /* requests for exclusive mode, linked by mode_entry */
-	struct request_list sharers; /* requests for shared mode, linked by mode_entry */
-	struct request_list newest;  /* waiters with newest=, linked by newest_entry */
+	struct lock_request *first;   /* the request to serve next; NULL: the queue is empty */
+	struct tree line;	      /* the places of all requests in order, see order.h */
+	struct request_list members;  /* all requests, in the order in which they were added */
+	struct request_list tries;    /* requests with wait=0, linked by try_entry */
+	struct request_list alone;    /* requests for exclusive mode, linked by mode_entry */
+	struct request_list sharers;  /* requests for shared mode, linked by mode_entry */
+	struct request_list newest;   /* waiters with newest=, linked by newest_entry */
+	struct request_list enclosed; /* requests with enclosing_slots, linked by enclosed_entry */
 	unsigned n, n_tries;
 	int64_t last_position;		/* the highest request->position so far */
 	bool is_reordered;		/* the first of `members` may not be the oldest */

@@ -62,3 +62,57 @@ bool take_first_fits(struct mutex *mutex)
 	}
 	return false;
 }
+
+/* ------------------------------------------------------------------ jobs that want more slots */
+
+static bool waits_for_ever(const struct lock_request *request)
+{
+	return request->wait_us == CLOCK_NEVER && !request->is_placeholder;
+}
+
+/* The slots that will not be free before the request is answered. */
+static uint64_t slots_awaiting(const struct lock_request *request)
+{
+	const struct slot *slot;
+	uint64_t slots = 0;
+
+	if (!waits_for_ever(request))
+		return 0;
+	TAILQ_FOREACH (slot, &request->mutex->slots, entry) {
+		const struct lock *lock = TAILQ_FIRST(&slot->locks);
+
+		/* A younger lock has replaced the one that enclosed the request. */
+		if (lock && !lock->owner->gone && lock->granted_us <= request->arrived_us)
+			slots |= claim_slot_mask(&slot->claim);
+	}
+	return slots & request->enclosing_slots;
+}
+
+/* The oldest waiter with which too few slots can ever be free for @first; NULL: none. */
+static struct lock_request *find_deadlocked(const struct lock_request *first)
+{
+	const unsigned limit = mutex_slot_limit(first->mutex), n_wanted = take_n_to_acquire(first);
+	struct lock_request *request;
+	uint64_t stuck = 0;
+
+	if (!waits_for_ever(first) || take_n_held(first->mutex) + n_wanted <= limit)
+		return NULL;
+	TAILQ_FOREACH (request, &first->mutex->pending->queue.enclosed, enclosed_entry) {
+		if (request->enclosing_slots & ~stuck)
+			stuck |= slots_awaiting(request);
+		if ((unsigned)__builtin_popcountll(stuck) + n_wanted > limit)
+			break;
+	}
+	return request;
+}
+
+void take_refuse_deadlocked(struct mutex *mutex)
+{
+	struct lock_request *first, *request;
+
+	while (!CORE_MISTAKE(take_blocks_inner_job) && (first = mutex_first_waiter(mutex)) &&
+	       (request = find_deadlocked(first)))
+		request_answer_text(
+			request, OUTCOME_DEADLOCK,
+			"the first waiter needs a slot that an enclosing command holds");
+}

@@ -8,6 +8,9 @@
  * collected one by one, so waiters cannot deadlock. Only the first request of the queue is served,
  * however many slots it needs, so small requests cannot starve a large one. A claim passes only to
  * a request of the same size; otherwise it is released first.
+ *
+ * A job that asks for another slot does collect slots. It deadlocks if the first request needs the
+ * slot that the job has.
  */
 #include "core/order.h"
 
@@ -22,5 +25,7 @@ unsigned take_n_held(const struct mutex *mutex);
  * Return: false: no attempt is of use now, or the queue is empty
  */
 bool take_first_fits(struct mutex *mutex);
+/* Answers jobs that wait for another slot with DEADLOCK, if the first request needs their own. */
+void take_refuse_deadlocked(struct mutex *mutex);
 
 #endif

@@ -219,6 +219,27 @@ static int job_no(const struct job *job)
 	return (int)(job - job->machine->jobs);
 }
 
+static bool awaits_inner_job(const struct job *job)
+{
+	for (unsigned i = 0; i < job->machine->n_jobs; i++)
+		if (job->machine->jobs[i].outer == job)
+			return true;
+	return false;
+}
+
+/* The outer job of one that has ended waits for the inner jobs of that one instead. */
+static void job_leave_outer(struct job *job)
+{
+	struct machine *machine = job->machine;
+
+	for (unsigned i = 0; i < machine->n_jobs; i++)
+		if (machine->jobs[i].outer == job)
+			machine->jobs[i].outer = job->outer;
+	if (job->outer && job->outer->due_us == CLOCK_NEVER)
+		job->outer->due_us = machine->now_us;
+	job->outer = NULL;
+}
+
 /* Times are multiples of 10 ms, so that jobs often act in the same tick. */
 static void job_continue(struct job *job, enum job_phase phase, int64_t within_ms)
 {
@@ -227,6 +248,8 @@ static void job_continue(struct job *job, enum job_phase phase, int64_t within_m
 
 	job->phase = phase;
 	job->due_us = due_us - due_us % grid_us + grid_us;
+	if (phase == JOB_IDLE)
+		job_leave_outer(job);
 }
 
 static void note_cooldown(struct job *job)
@@ -300,6 +323,22 @@ static void job_prepare(struct job *job)
 	};
 }
 
+/* May start the job inside a running one. It then asks for slots of its own, without nesting. */
+static void job_choose_outer(struct job *job, struct enclosure *enclosure)
+{
+	struct machine *machine = job->machine;
+	struct job *outer = &machine->jobs[between(machine, 0, machine->n_jobs - 1)];
+
+	job->is_inner = outer->phase == JOB_RUNNING && chance(machine, machine->inners);
+	if (!job->is_inner)
+		return;
+	job->outer = outer;
+	for (; outer; outer = outer->outer)
+		enclosure->locks[enclosure->n++] =
+			(struct enclosing_lock){TAILQ_FIRST(&outer->holder.owned), true};
+	job->request.enclosure = enclosure;
+}
+
 static void job_acquire(struct job *job)
 {
 	struct machine *machine = job->machine;
@@ -307,8 +346,10 @@ static void job_acquire(struct job *job)
 	struct lock_options *options = &request->options;
 	/* A job keeps its place in all requests or in none. */
 	const bool keeps = (unsigned)job_no(job) * 10000 < machine->keeps * machine->n_jobs;
+	struct enclosure enclosure = {.policy = NEST_NEVER};
 
 	job_prepare(job);
+	job_choose_outer(job, &enclosure);
 	options->ticket = job_no(job);
 	options->hold_ms = -1;
 	if (chance(machine, machine->takes))
@@ -348,7 +389,7 @@ static void job_release(struct job *job)
 static void job_act(struct job *job, bool is_ending)
 {
 	job->due_us = CLOCK_NEVER;
-	if (job->phase == JOB_RUNNING)
+	if (job->phase == JOB_RUNNING && !awaits_inner_job(job))
 		job_release(job);
 	else if (job->phase == JOB_IDLE && !is_ending)
 		job_acquire(job);
@@ -574,6 +615,7 @@ static void machine_init(struct machine *machine)
 	machine->takes = chance(machine, 8000) ? (unsigned)between(machine, 1000, 10000) : 0;
 	machine->priorities = chance(machine, 5000) ? 5000 : 0;
 	machine->keeps = chance(machine, 5000) ? (unsigned)between(machine, 1000, 8000) : 0;
+	machine->inners = chance(machine, 3000) ? 5000 : 0;
 	machine->mishaps = chance(machine, 6000) ? 300 : 0;
 	machine->settings = (struct mutex_settings){
 		.ttl_ms = 3600000,

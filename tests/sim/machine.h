@@ -26,6 +26,8 @@ struct job {
 	char token[TOKEN_SIZE];
 	uint64_t slots; /* that it was told to use */
 	int64_t hold_until_us;
+	struct job *outer; /* the running job that waits for the end of this one; NULL: none */
+	bool is_inner;	   /* its last request came from inside another job */
 	bool is_at_other_key;
 
 	/* For the checks. */
@@ -52,7 +54,7 @@ struct machine {
 
 	/* The character of the run. Probabilities are in 1/10000. */
 	unsigned n_jobs, n_users;
-	unsigned takes, priorities, keeps, mishaps;
+	unsigned takes, priorities, keeps, inners, mishaps;
 	struct mutex_settings settings;
 	bool has_other_key; /* a reload has moved the mutex */
 

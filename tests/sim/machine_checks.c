@@ -195,6 +195,10 @@ void check_answer(struct job *job)
 		if (n_wanted(machine, request) <= machine->settings.n_slots)
 			machine_fail(machine, "a request that fits was refused: %s", request->text);
 		break;
+	case OUTCOME_DEADLOCK:
+		if (!job->is_inner)
+			machine_fail(machine, "a deadlock outside of all jobs");
+		break;
 	case OUTCOME_CANCELLED:
 	case OUTCOME_ALREADY_LOCKED:
 		job->has_reserved = false;

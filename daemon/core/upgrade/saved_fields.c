@@ -175,6 +175,7 @@ const struct record_row waiter_rows[] = {
 	RECORD_TEXT(struct lock_request, token, "enclosing"),
 	RECORD_FLAG(struct lock_request, is_pinned, "pinned"),
 	/* No row: enclosure, parent. The first is used on arrival; save_waiter() has the other. */
+	/* No row: enclosing_slots, enclosed_entry. save_waiter() writes the mask in two halves. */
 	TIME(struct lock_request, queued_us, "queued_us"),
 	TIME(struct lock_request, position, "position"),
 	TIME(struct lock_request, seniority, "seniority"),
@@ -206,7 +207,8 @@ static const struct record_row queue_rows[] = {
 	 */
 	/*
 	 * No row: first, line, members, tries, alone, sharers, newest, n, n_tries, last_position,
-	 * is_reordered, has_pools. The queue is filled again from the records of its requests.
+	 * is_reordered, has_pools, enclosed. The queue is filled again from the records of its
+	 * requests.
 	 */
 	/* No row: users, placeholders, dormant. save_order() writes their records. */
 	RECORD_ROWS_END,

@@ -456,6 +456,8 @@ static bool load_waiter(struct table_loader *load)
 		record_has(load->record, "hold_ms") || record_has(load->record, "shared")
 			? record_number(load->record, "hold_ms")
 			: -1;
+	request->enclosing_slots = (uint64_t)get(load, "enclosing_high", UINT32_MAX) << 32 |
+				   (uint64_t)get(load, "enclosing_low", UINT32_MAX);
 	if (parent) {
 		nest_restore_waiter(parent, request, get_due_us(load, request));
 		return true;
