@@ -126,15 +126,14 @@ static void grant_child(struct lock *parent, struct lock_request *request)
 	struct mutex *mutex = parent->mutex;
 	struct table *table = mutex->table;
 	const int64_t now_us = mutex_now_us(mutex), waited_us = now_us - request->arrived_us;
-	const bool is_first = !parent->nest;
 	struct lock *lock = lock_new(request);
 
 	token_make(table->env.entropy, lock->token);
 	lock->lease = lease_make(now_us, request_ttl_ms(mutex, request) * MS_US);
 	lock->shared = request->options.shared;
 	nest_add_child(parent, lock, request->owner, request->acquirer);
-	if (is_first)
-		lock_journal(parent); /* a shared lock may have had no entry so far */
+	if (parent->shared && !parent->journal_cell)
+		lock_journal(parent); /* without children, it needed no entry */
 	if (!lock_journal(lock))
 		lock->proof = 0;
 	if (request->options.hold_ms > 0 && !lock->shared)
@@ -155,11 +154,43 @@ static bool fits_in(const struct lock *parent, const struct lock_request *reques
 	       CORE_MISTAKE(nest_siblings_overlap);
 }
 
+static bool awaits_older_siblings(const struct lock_request *request)
+{
+	return request_is_gathering(request) && !CORE_MISTAKE(nest_siblings_not_gathered);
+}
+
+/*
+ * Makes sure that the parent has a child until the waiters of the previous daemon have returned.
+ * It is one that has ended: that keeps the parent for the waiters, and its end serves them.
+ */
+static void gather_siblings(struct lock *parent)
+{
+	struct table *table = parent->mutex->table;
+	const struct lock *last = TAILQ_LAST(&parent->nest->children, lock_list);
+	struct lock *lock;
+
+	if (last && last->ended && last->nest->keep_until_us >= table->gather_until_us)
+		return;
+	lock = xcalloc(1, sizeof(*lock));
+	token_make(table->env.entropy, lock->token);
+	lock->shared = last ? last->shared : parent->shared;
+	lock->credentials = parent->credentials;
+	lock->granted_us = mutex_now_us(parent->mutex);
+	lock->lease = parent->lease;
+	nest_add_child(parent, lock, &table->nobody, NULL);
+	nest_restore_ended(lock, table->gather_until_us);
+	lock_rearm_timer(lock);
+}
+
 static void serve_waiters(struct lock *parent)
 {
 	struct lock_request *request;
 
 	while ((request = TAILQ_FIRST(&parent->nest->waiters)) && fits_in(parent, request)) {
+		if (awaits_older_siblings(request)) {
+			gather_siblings(parent);
+			return;
+		}
 		unqueue(request);
 		if (request->owner->gone)
 			request_answer(request, OUTCOME_CANCELLED);
@@ -189,17 +220,24 @@ void nest_restore_waiter(struct lock *parent, struct lock_request *request, int6
 	enqueue(parent, request, NULL, due_us);
 }
 
-/* The first waiter with a lower priority than the request; NULL: none. */
+static bool outranks(const struct lock_request *request, const struct lock_request *other)
+{
+	if (request->options.priority != other->options.priority)
+		return request->options.priority > other->options.priority;
+	return request->queued_us < other->queued_us && !CORE_MISTAKE(nest_since_ignored);
+}
+
+/* The first waiter that the request passes, by its priority or its since=; NULL: none. */
 static struct lock_request *first_outranked(const struct nest *nest,
 					    const struct lock_request *request)
 {
 	struct lock_request *other;
 
-	if (request->options.priority == 0)
+	if (request->options.priority == 0 && !request->options.since_us)
 		return CORE_MISTAKE(nest_siblings_out_of_order) ? TAILQ_FIRST(&nest->waiters)
 								: NULL;
 	TAILQ_FOREACH (other, &nest->waiters, entry)
-		if (other->options.priority < request->options.priority)
+		if (outranks(request, other))
 			break;
 	return other;
 }
@@ -221,7 +259,7 @@ static struct lock_request *newest_rival(const struct nest *nest,
 static void wait_for_siblings(struct lock *parent, struct lock_request *request)
 {
 	const struct mutex *mutex = parent->mutex;
-	const struct nest *nest = parent->nest;
+	const struct nest *nest = nest_of(parent);
 	struct lock_request *rival = newest_rival(nest, request);
 
 	if (rival && rival->options.newest > request->options.newest) {
@@ -243,10 +281,16 @@ static void wait_for_siblings(struct lock *parent, struct lock_request *request)
 
 static void acquire_child(struct lock *parent, struct lock_request *request)
 {
+	const bool is_alone = !parent->nest || parent->nest->n_waiters == 0;
+
+	request_check_since(request);
+	request->queued_us = request->options.since_us
+				     ? min_us(request->options.since_us, request->arrived_us)
+				     : request->arrived_us;
 	if (lock_depth(parent) >= NEST_DEPTH_MAX)
 		request_answer_text(request, OUTCOME_LIMIT,
 				    "maximum lock nesting depth (%d) exceeded", NEST_DEPTH_MAX);
-	else if (fits_in(parent, request) && (!parent->nest || parent->nest->n_waiters == 0))
+	else if (is_alone && fits_in(parent, request) && !awaits_older_siblings(request))
 		grant_child(parent, request);
 	else if (request_is_try(request))
 		request_answer(request, OUTCOME_ALREADY_LOCKED);

@@ -74,9 +74,7 @@ struct lock *queue_join(struct lock_request *request, uint32_t round)
 
 	request->round = round;
 	request->queued_us = older ? older->queued_us : request->arrived_us;
-	if (request_is_try(request) ||
-	    request->arrived_us >= request->mutex->table->rejoin_until_us)
-		request->options.since_us = 0;
+	request_check_since(request);
 	if (placeholder)
 		kept = placeholder_relieve(placeholder, request);
 	else if (older)

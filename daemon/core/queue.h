@@ -55,16 +55,27 @@ static inline bool queue_was_contested(const struct queue *queue,
 	return queue->n_contested != request->n_contested;
 }
 
-/*
- * True while the first waiter has returned from the previous daemon, and older ones may still be on
- * their way. No lock is granted meanwhile, or the fastest to reconnect would win (promise 2).
- */
+/* Clears since_us unless the new request may claim an earlier arrival. */
+static inline void request_check_since(struct lock_request *request)
+{
+	if (request_is_try(request) ||
+	    request->arrived_us >= request->mutex->table->rejoin_until_us)
+		request->options.since_us = 0;
+}
+
+/* True if the request has returned from the previous daemon, and older ones may still follow. */
+static inline bool request_is_gathering(const struct lock_request *request)
+{
+	return request->options.since_us && !CORE_MISTAKE(waiters_not_gathered) &&
+	       mutex_now_us(request->mutex) < request->mutex->table->gather_until_us;
+}
+
+/* No lock is granted meanwhile, or the fastest to reconnect would win (promise 2). */
 static inline bool mutex_is_gathering(const struct mutex *mutex)
 {
 	const struct lock_request *first = queue_first(&mutex->pending->queue);
 
-	return first && first->options.since_us && !CORE_MISTAKE(waiters_not_gathered) &&
-	       mutex_now_us(mutex) < mutex->table->gather_until_us;
+	return first && request_is_gathering(first);
 }
 
 /* Notes that until now other holders have delayed the waiters, and not a slow store. */

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "core/nest.h"
+#include "core/resume.h"
 #include "core_upgrade.h"
 #include "tests/suite.h"
 
@@ -302,6 +303,30 @@ START_TEST(a_writer_inside_a_shared_lock_and_the_sharer_behind_it_defer_their_de
 			}
 		END_TEST
 
+		/* ------------------------------------------------------------------ after a
+		 * restart */
+		START_TEST(siblings_return_from_a_restart_in_their_order)
+			{
+				upgrade_hold(0);
+				if (_i)
+					NEST(1, 0);
+				table_expect_waiters(table);
+				NEST(4, 0, .options.since_us = 30);
+				NEST(5, 0);
+				if (_i)
+					release(1);
+				world_pass_ms(249);
+				NEST(2, 0, .options.since_us = 10);
+				NEST(3, 0, .options.since_us = 20);
+				world_pass_ms(1);
+				for (int i = 2; i <= 5; i++) {
+					expect_done(i, OUTCOME_OK);
+					release(i);
+				}
+				ck_assert(!table_has_nested_locks(table));
+			}
+		END_TEST
+
 		int main(void)
 		{
 			Suite *suite = suite_create("core/nest");
@@ -338,6 +363,8 @@ START_TEST(a_writer_inside_a_shared_lock_and_the_sharer_behind_it_defer_their_de
 			tcase_add_test(tc, a_job_outwaits_a_large_request_with_a_time_limit);
 			tcase_add_test(
 				tc, of_two_jobs_that_wait_for_each_other_the_later_one_deadlocks);
+			tcase_add_loop_test(tc, siblings_return_from_a_restart_in_their_order, 0,
+					    2);
 			suite_add_tcase(suite, tc);
 			return suite_run(suite);
 		}

@@ -114,10 +114,23 @@ static void choose_options(struct job *job)
 	request->options.priority = chance(world, 1000) ? random_of(world, 1, 2) : 0;
 }
 
+/* Makes the request that of a waiter which returns from the previous daemon. */
+static void ask_for_old_place(struct job *job, struct enclosure *enclosure)
+{
+	const struct daemon *daemon = job->daemon;
+
+	if (daemon->upgraded_us < daemon->started_us &&
+	    daemon->world->now_us < daemon->started_us + 14 * SECOND_US)
+		job->acquire.options.since_us = job->since_us;
+	job->acquire.wait_us = CLOCK_NEVER;
+	enclosure->policy = NEST_ALWAYS;
+	job->since_us = 0;
+}
+
 static void acquire(struct job *job)
 {
 	struct world *world = job->daemon->world;
-	const struct job *outer = some_outer_job(job);
+	const struct job *outer = job->since_us ? job : some_outer_job(job);
 	const struct job_path path = outer ? outer->path : (struct job_path){0};
 	struct enclosure enclosure = {
 		.policy = chance(world, 1500)	? NEST_NEVER
@@ -130,6 +143,8 @@ static void acquire(struct job *job)
 		outer ? outer->mutex : (int)random_below(&world->random, world->traits.n_exact);
 	mutex = daemon_mutex(job->daemon, job->mutex);
 	choose_options(job);
+	if (job->since_us)
+		ask_for_old_place(job, &enclosure);
 	for (unsigned i = path.n; i-- > 0;) {
 		struct lock *lock = mutex_lock_of(mutex, path.steps[i].token);
 
@@ -254,6 +269,8 @@ void jobs_disconnect(struct daemon *daemon)
 	for (struct job *job = jobs_of(daemon); job < jobs_of(daemon) + JOBS_PER_DAEMON; job++) {
 		job->is_connected = job->other_is_open = false;
 		job->other.token[0] = '\0';
+		if (job->phase == JOB_WAITING && job->path.n > 0)
+			job->since_us = job->queued_us;
 		if (job->phase == JOB_WAITING)
 			job->phase = JOB_IDLE;
 		else if (job->phase == JOB_HOLDING && !job->owned_by_process)

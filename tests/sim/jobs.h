@@ -36,10 +36,12 @@ struct job {
 	uid_t uid;
 	struct lock_request acquire, other; /* `other`: a RELEASE or EXTEND */
 	bool other_is_open, is_extending;
+	int64_t since_us; /* it waited for a child at the previous daemon since then; 0: no */
 
 	/* For the oracle. While the job waits, `path` is that of the parent that it should get. */
 	struct job_path path;
 	uint64_t arrival_no;
+	int64_t queued_us; /* by the daemon's clock; earlier than the request if it has returned */
 	bool may_deadlock, renew;
 	int at_key;
 	char value[TOKEN_SIZE]; /* of its claim in the store */

@@ -77,6 +77,8 @@ void oracle_job_asks(struct job *job, const struct job_path *outer, enum nest_po
 		(policy == NEST_ALWAYS || (policy == NEST_IN_JOBS && job->acquire.wait_us));
 
 	job->arrival_no = ++world->n_order_events;
+	job->queued_us = job->acquire.options.since_us ? job->acquire.options.since_us
+						       : local_now(job->daemon);
 	job->may_deadlock = parent != NULL;
 	job->path = nests ? parent->path : (struct job_path){0};
 	job->fence = nests ? parent->fence : 0;
@@ -135,16 +137,32 @@ static void check_exclusion(const struct job *job)
 	}
 }
 
-/* Siblings are served by priority, and else in the order of their arrival. */
+static bool came_earlier(const struct job *other, const struct job *job)
+{
+	if (other->queued_us != job->queued_us)
+		return other->queued_us < job->queued_us &&
+		       other->acquire.arrived_us < job->acquire.lock->granted_us;
+	return other->arrival_no < job->arrival_no && !other->acquire.options.since_us;
+}
+
+/* Siblings are served by priority, and else in the order of their first arrival at any daemon. */
 static void check_order(const struct job *job)
 {
-	FOREACH_JOB(other, job->daemon->world)
+	const struct daemon *daemon = job->daemon;
+	const bool is_gathering = job->acquire.options.since_us &&
+				  daemon->world->now_us < daemon->started_us + 200 * MS &&
+				  daemon->upgraded_us < daemon->started_us;
+
+	if (is_gathering)
+		world_fail(daemon->world, "d%d: a child of %.6s is granted before all are back",
+			   daemon->index, job_token(job));
+	FOREACH_JOB(other, daemon->world)
 	if (other->phase == JOB_WAITING && other->acquire.state == REQUEST_WAITING &&
-	    other->arrival_no < job->arrival_no && other->path.n == job->path.n &&
-	    n_common(&other->path, &job->path) == job->path.n &&
+	    other->path.n == job->path.n && n_common(&other->path, &job->path) == job->path.n &&
+	    came_earlier(other, job) &&
 	    other->acquire.options.priority >= job->acquire.options.priority)
-		world_fail(job->daemon->world, "d%d: a child of %.6s passed an older one",
-			   job->daemon->index, job_token(job));
+		world_fail(daemon->world, "d%d: a child of %.6s passed an older one", daemon->index,
+			   job_token(job));
 }
 
 void oracle_job_answered(struct job *job)
@@ -244,8 +262,9 @@ static void check_waiter(const struct job *job)
 {
 	struct world *world = job->daemon->world;
 
-	/* After a crash, locks without a holder are kept for a moment. */
-	if (world->now_us - job->daemon->resumed_us < 30 * MS)
+	/* After a crash, locks without a holder are kept for a moment, and waiters gather. */
+	if (world->now_us - job->daemon->resumed_us < 30 * MS ||
+	    world->now_us - job->daemon->started_us < 260 * MS)
 		return;
 	FOREACH_JOB(other, world)
 	if (other->phase >= JOB_HOLDING && is_inside(&other->path, &job->path))
