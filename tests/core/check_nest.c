@@ -233,138 +233,128 @@ START_TEST(a_writer_inside_a_shared_lock_and_the_sharer_behind_it_defer_their_de
 		expect_done(2, OUTCOME_DEADLOCK);
 		world_pass_ms(500);
 		expect_done(1, OUTCOME_DEADLOCK);
+	}
+END_TEST
+
 /* ------------------------------------------------------------------ jobs that want another slot */
 #define ASK_BESIDE(i, outer)                                                                       \
 	ask_inside(i, outer, NEST_NEVER, (struct lock_request){.wait_us = CLOCK_NEVER})
 
-		/* Jobs 0 to n_jobs - 1 hold a slot each. */
-		static void begin_with_slots(unsigned n_slots, unsigned n_jobs)
-		{
-			world_store.in_process = true;
-			world_settings.n_slots = n_slots;
-			world_reload("key");
-			for (unsigned i = 0; i < n_jobs; i++)
-				world_hold_slot(call_of((int)i), client_of((int)i), i + 1, 7 + i);
-			world_pass_ms(1);
+/* Jobs 0 to n_jobs - 1 hold a slot each. */
+static void begin_with_slots(unsigned n_slots, unsigned n_jobs)
+{
+	world_store.in_process = true;
+	world_settings.n_slots = n_slots;
+	world_reload("key");
+	for (unsigned i = 0; i < n_jobs; i++)
+		world_hold_slot(call_of((int)i), client_of((int)i), i + 1, 7 + i);
+	world_pass_ms(1);
+}
+
+static void ask_for_all_slots(int i, int64_t wait_us, int64_t priority)
+{
+	world_acquire_as(call_of(i), client_of(i),
+			 (struct lock_request){
+				 .wait_us = wait_us,
+				 .options = {.take = LOCK_TAKE_ALL, .priority = priority},
+			 });
+}
+
+START_TEST(a_job_that_asks_behind_a_waiter_for_its_own_slot_deadlocks)
+	{
+		begin_with_slots(2, 1);
+		ask_for_all_slots(1, CLOCK_NEVER, 0);
+		ASK_BESIDE(2, 0);
+		expect_done(2, OUTCOME_DEADLOCK);
+		ck_assert(!call_of(1)->done);
+	}
+END_TEST
+
+START_TEST(a_job_that_is_passed_by_a_waiter_for_its_own_slot_deadlocks)
+	{
+		begin_with_slots(2, 2);
+		ASK_BESIDE(2, 0);
+		if (_i)
+			upgrade();
+		ck_assert(!call_of(2)->done);
+		ask_for_all_slots(3, CLOCK_NEVER, 1);
+		expect_done(2, OUTCOME_DEADLOCK);
+	}
+END_TEST
+
+START_TEST(a_job_outwaits_a_large_request_with_a_time_limit)
+	{
+		begin_with_slots(2, 1);
+		ask_for_all_slots(1, 100 * MS_US, 0);
+		ASK_BESIDE(2, 0);
+		world_pass_ms(100);
+		ck_assert(!call_of(2)->done);
+		request_cancel(&call_of(1)->request);
+		world_give_slot(2, 9);
+		expect_done(2, OUTCOME_OK);
+	}
+END_TEST
+
+START_TEST(of_two_jobs_that_wait_for_each_other_the_later_one_deadlocks)
+	{
+		begin_with_slots(2, 2);
+		ASK_BESIDE(2, 0);
+		ASK_BESIDE(3, 1);
+		expect_done(3, OUTCOME_DEADLOCK);
+		ck_assert(!call_of(2)->done);
+	}
+END_TEST
+
+/* ------------------------------------------------------------------ after a
+ * restart */
+START_TEST(siblings_return_from_a_restart_in_their_order)
+	{
+		upgrade_hold(0);
+		if (_i)
+			NEST(1, 0);
+		table_expect_waiters(table);
+		NEST(4, 0, .options.since_us = 30);
+		NEST(5, 0);
+		if (_i)
+			release(1);
+		world_pass_ms(249);
+		NEST(2, 0, .options.since_us = 10);
+		NEST(3, 0, .options.since_us = 20);
+		world_pass_ms(1);
+		for (int i = 2; i <= 5; i++) {
+			expect_done(i, OUTCOME_OK);
+			release(i);
 		}
+		ck_assert(!table_has_nested_locks(table));
+	}
+END_TEST
 
-		static void ask_for_all_slots(int i, int64_t wait_us, int64_t priority)
-		{
-			world_acquire_as(
-				call_of(i), client_of(i),
-				(struct lock_request){
-					.wait_us = wait_us,
-					.options = {.take = LOCK_TAKE_ALL, .priority = priority},
-				});
-		}
+int main(void)
+{
+	Suite *suite = suite_create("core/nest");
+	TCase *tc = tcase_create("nest");
 
-		START_TEST(a_job_that_asks_behind_a_waiter_for_its_own_slot_deadlocks)
-			{
-				begin_with_slots(2, 1);
-				ask_for_all_slots(1, CLOCK_NEVER, 0);
-				ASK_BESIDE(2, 0);
-				expect_done(2, OUTCOME_DEADLOCK);
-				ck_assert(!call_of(1)->done);
-			}
-		END_TEST
-
-		START_TEST(a_job_that_is_passed_by_a_waiter_for_its_own_slot_deadlocks)
-			{
-				begin_with_slots(2, 2);
-				ASK_BESIDE(2, 0);
-				if (_i)
-					upgrade();
-				ck_assert(!call_of(2)->done);
-				ask_for_all_slots(3, CLOCK_NEVER, 1);
-				expect_done(2, OUTCOME_DEADLOCK);
-			}
-		END_TEST
-
-		START_TEST(a_job_outwaits_a_large_request_with_a_time_limit)
-			{
-				begin_with_slots(2, 1);
-				ask_for_all_slots(1, 100 * MS_US, 0);
-				ASK_BESIDE(2, 0);
-				world_pass_ms(100);
-				ck_assert(!call_of(2)->done);
-				request_cancel(&call_of(1)->request);
-				world_give_slot(2, 9);
-				expect_done(2, OUTCOME_OK);
-			}
-		END_TEST
-
-		START_TEST(of_two_jobs_that_wait_for_each_other_the_later_one_deadlocks)
-			{
-				begin_with_slots(2, 2);
-				ASK_BESIDE(2, 0);
-				ASK_BESIDE(3, 1);
-				expect_done(3, OUTCOME_DEADLOCK);
-				ck_assert(!call_of(2)->done);
-			}
-		END_TEST
-
-		/* ------------------------------------------------------------------ after a
-		 * restart */
-		START_TEST(siblings_return_from_a_restart_in_their_order)
-			{
-				upgrade_hold(0);
-				if (_i)
-					NEST(1, 0);
-				table_expect_waiters(table);
-				NEST(4, 0, .options.since_us = 30);
-				NEST(5, 0);
-				if (_i)
-					release(1);
-				world_pass_ms(249);
-				NEST(2, 0, .options.since_us = 10);
-				NEST(3, 0, .options.since_us = 20);
-				world_pass_ms(1);
-				for (int i = 2; i <= 5; i++) {
-					expect_done(i, OUTCOME_OK);
-					release(i);
-				}
-				ck_assert(!table_has_nested_locks(table));
-			}
-		END_TEST
-
-		int main(void)
-		{
-			Suite *suite = suite_create("core/nest");
-			TCase *tc = tcase_create("nest");
-
-			tcase_add_checked_fixture(tc, upgrade_begin, upgrade_end);
-			tcase_add_loop_test(tc, the_claim_stays_until_the_last_child_has_ended, 0,
-					    2);
-			tcase_add_test(tc,
-				       a_child_expires_alone_but_a_parent_takes_its_children_along);
-			tcase_add_test(tc, the_newest_sibling_replaces_an_older_one);
-			tcase_add_test(tc, a_sibling_whose_owner_has_ended_is_skipped);
-			tcase_add_test(tc, the_hold_of_a_child_makes_the_mutex_cool_down);
-			tcase_add_test(tc, waiting_siblings_are_limited);
-			tcase_add_test(tc, the_depth_is_limited);
-			tcase_add_test(
-				tc,
-				a_shared_request_that_may_not_nest_deadlocks_only_behind_a_writer);
-			tcase_add_test(
-				tc,
-				a_writer_that_turns_up_on_another_host_ends_the_wait_of_an_enclosed_sharer);
-			tcase_add_loop_test(tc, a_deferred_deadlock_is_reported_when_the_time_is_up,
-					    0, 4);
-			tcase_add_test(tc, a_deferred_deadlock_ends_with_the_enclosing_lock);
-			tcase_add_test(tc, a_deadlock_without_a_time_limit_is_never_deferred);
-			tcase_add_test(
-				tc,
-				a_writer_inside_a_shared_lock_and_the_sharer_behind_it_defer_their_deadlocks);
-			tcase_add_test(tc,
-				       a_job_that_asks_behind_a_waiter_for_its_own_slot_deadlocks);
-			tcase_add_loop_test(
-				tc, a_job_that_is_passed_by_a_waiter_for_its_own_slot_deadlocks, 0,
-				2);
-			tcase_add_test(tc, a_job_outwaits_a_large_request_with_a_time_limit);
-			tcase_add_test(
-				tc, of_two_jobs_that_wait_for_each_other_the_later_one_deadlocks);
-			tcase_add_loop_test(tc, siblings_return_from_a_restart_in_their_order, 0,
-					    2);
-			suite_add_tcase(suite, tc);
-			return suite_run(suite);
-		}
+	tcase_add_checked_fixture(tc, upgrade_begin, upgrade_end);
+	tcase_add_loop_test(tc, the_claim_stays_until_the_last_child_has_ended, 0, 2);
+	tcase_add_test(tc, a_child_expires_alone_but_a_parent_takes_its_children_along);
+	tcase_add_test(tc, the_newest_sibling_replaces_an_older_one);
+	tcase_add_test(tc, a_sibling_whose_owner_has_ended_is_skipped);
+	tcase_add_test(tc, the_hold_of_a_child_makes_the_mutex_cool_down);
+	tcase_add_test(tc, waiting_siblings_are_limited);
+	tcase_add_test(tc, the_depth_is_limited);
+	tcase_add_test(tc, a_shared_request_that_may_not_nest_deadlocks_only_behind_a_writer);
+	tcase_add_test(tc,
+		       a_writer_that_turns_up_on_another_host_ends_the_wait_of_an_enclosed_sharer);
+	tcase_add_loop_test(tc, a_deferred_deadlock_is_reported_when_the_time_is_up, 0, 4);
+	tcase_add_test(tc, a_deferred_deadlock_ends_with_the_enclosing_lock);
+	tcase_add_test(tc, a_deadlock_without_a_time_limit_is_never_deferred);
+	tcase_add_test(
+		tc, a_writer_inside_a_shared_lock_and_the_sharer_behind_it_defer_their_deadlocks);
+	tcase_add_test(tc, a_job_that_asks_behind_a_waiter_for_its_own_slot_deadlocks);
+	tcase_add_loop_test(tc, a_job_that_is_passed_by_a_waiter_for_its_own_slot_deadlocks, 0, 2);
+	tcase_add_test(tc, a_job_outwaits_a_large_request_with_a_time_limit);
+	tcase_add_test(tc, of_two_jobs_that_wait_for_each_other_the_later_one_deadlocks);
+	tcase_add_loop_test(tc, siblings_return_from_a_restart_in_their_order, 0, 2);
+	suite_add_tcase(suite, tc);
+	return suite_run(suite);
+}

@@ -206,6 +206,9 @@ static void act_holding(struct job *job)
 	const int64_t lot = random_below(&world->random, 100);
 	const bool can_ask = job->daemon->up && job->is_connected;
 
+	/* Some jobs outlast an outage, so that the waiters inside them can return. */
+	if (!job->daemon->up && job->renew && !world->calm)
+		return;
 	if (lot < 15 || world->calm) {
 		finish(job);
 		vanish(job);
