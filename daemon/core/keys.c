@@ -84,6 +84,26 @@ static bool is_slot_suffix(const char *suffix)
 	return !*end && slot_no >= 2 && slot_no <= STORE_SLOTS_MAX;
 }
 
+/* Is the suffix `word`, a colon, and this many hexadecimal digits? */
+static bool is_hex_suffix(const char *suffix, const char *word, size_t n_digits)
+{
+	const char *digits = strrchr(suffix, ':') + 1;
+
+	return (size_t)(digits - suffix) == strlen(word) + 1 &&
+	       strncmp(suffix, word, strlen(word)) == 0 && strlen(digits) == n_digits &&
+	       strspn(digits, "0123456789abcdef") == n_digits;
+}
+
+/* Is this the suffix of a key about one member of a shared lock, one host, or a quorum's turn? */
+static bool is_detail_suffix(const char *suffix)
+{
+	enum { DIGEST_LEN = 40, DAEMON_ID_LEN = 32 };
+
+	return is_hex_suffix(suffix, suffixes[STORE_SHARED], DIGEST_LEN) ||
+	       is_hex_suffix(suffix, suffixes[STORE_HOST_QUEUE], DAEMON_ID_LEN) ||
+	       strcmp(suffix, ":host-queue:turn") == 0;
+}
+
 /* The suffix of an auxiliary key, such as `:fence`; NULL: this is no auxiliary key. */
 static const char *auxiliary_suffix(const char *key)
 {
@@ -95,7 +115,7 @@ static const char *auxiliary_suffix(const char *key)
 		if (strcmp(at, suffixes[i]) == 0)
 			return at;
 	at = memrchr(key, ':', (size_t)(at - key));
-	return at && is_slot_suffix(at) ? at : NULL;
+	return at && (is_slot_suffix(at) || is_detail_suffix(at)) ? at : NULL;
 }
 
 /* Returns K for the text {K}, if the auxiliary keys of K begin with {K}; NULL otherwise. */

@@ -34,6 +34,13 @@ static const struct {
 	{"{a}:holder:1", {NULL}},
 	{"{t}:a:fence", {"{t}:a"}},
 	{"{t}:a:slot:3", {"{t}:a"}},
+	{"{t}:a:shared:0123456789abcdef0123456789abcdef01234567", {"{t}:a"}},
+	{"{t}:a:host-queue:0123456789abcdef0123456789abcdef", {"{t}:a"}},
+	{"{t}:a:host-queue:turn", {"{t}:a"}},
+	{"{t}:a:shared:01", {NULL}},
+	{"{t}:a:shares:0123456789abcdef0123456789abcdef01234567", {NULL}},
+	{"{t}:a:host-queue:0123456789abcdef0123456789abcdeg", {NULL}},
+	{"{t}:a:host:0123456789abcdef0123456789abcdef", {NULL}},
 	{"x{t}:fence", {"x{t}"}},
 	/* The braces change nothing: its auxiliary keys are those of `a`. */
 	{"{a}", {"a"}},
