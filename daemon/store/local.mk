@@ -77,7 +77,6 @@ lua_scripts = \
 	daemon/store/redis/lua/release.lua \
 	daemon/store/redis/lua/release_slot.lua \
 	daemon/store/redis/lua/replace.lua \
-	daemon/store/redis/lua/scan.lua \
 	daemon/store/redis/lua/serve.lua \
 	daemon/store/redis/lua/stay.lua
 lua_blocks = \
@@ -104,7 +103,8 @@ lua_blocks = \
 EXTRA_DIST += $(lua_scripts) $(lua_blocks) daemon/store/redis/lua/embed.awk
 nodist_daemon_store_libstore_a_SOURCES = daemon/store/redis/lua_texts.c
 CLEANFILES += daemon/store/redis/lua_texts.c
-daemon/store/redis/lua_texts.c: $(lua_scripts) $(lua_blocks) daemon/store/redis/lua/embed.awk
+daemon/store/redis/lua_texts.c: $(lua_scripts) $(lua_blocks) daemon/store/redis/lua/embed.awk \
+		daemon/store/redis/script.h
 	$(AM_V_GEN)$(MKDIR_P) daemon/store/redis && \
 		$(AWK) -f $(srcdir)/daemon/store/redis/lua/embed.awk \
 			$(lua_scripts:%=$(srcdir)/%) > $@.tmp && mv $@.tmp $@

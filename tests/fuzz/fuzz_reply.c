@@ -51,8 +51,10 @@ static void try_reply(uint8_t asked, unsigned how, const redisReply *reply)
 		CHECK(server_error_classify(reply->str) <= SERVER_ERROR_REDIRECT);
 		return;
 	}
-	if (!script_read(&op, reply, &room))
+	if (!script_read(&op, reply, &room)) {
+		script_room_deinit(&room);
 		return;
+	}
 	CHECK(op.status == STORE_OK || op.status == STORE_HELD || op.status == STORE_GONE);
 	CHECK(op.fence.value >= 0 && (op.fence.value > 0 || !op.fence.is_new) &&
 	      op.fence.value < INT64_C(1) << 53);
@@ -65,6 +67,7 @@ static void try_reply(uint8_t asked, unsigned how, const redisReply *reply)
 		CHECK(!op.look.found[i].holder || holds(reply, op.look.found[i].holder));
 	if (op.fence.wanted && op.status == STORE_OK && op.verb <= STORE_REPLACE)
 		CHECK(op.fence.value > 0);
+	script_room_deinit(&room);
 }
 
 /* hiredis allocates memory for as many members as an answer announces. */

@@ -340,4 +340,5 @@ void link_deinit(struct link *link)
 	link_answer_all(link, &link->waiting, STORE_REFUSED, false, why);
 	event_del(&link->deadline_timer); /* last, since done() may submit ops, which set it */
 	assert(TAILQ_EMPTY(&link->waiting));
+	script_room_deinit(&link->room);
 }

@@ -389,6 +389,7 @@ static struct script_caller link_caller(const struct link *link)
 		.names = &link->shake.names,
 		.daemon_id = link->setup->env->daemon_id,
 		.db = link->setup->db,
+		.round_trip_us = link->round_trip_us,
 	};
 }
 
@@ -652,6 +653,9 @@ static void link_op_error(struct link *link, struct store_op *op, const char *wh
 		snprintf(error, sizeof(error),
 			 "NOPERM the ACL rule must allow the keys %.80s and %.80s:*", op->key->key,
 			 op->key->stem);
+	if (op->verb == STORE_SCAN && class == SERVER_ERROR_DENIED)
+		snprintf(error, sizeof(error),
+			 "NOPERM listing all hosts requires +scan in the ACL rule");
 	if (lasting)
 		link->setup->class->denied(link->setup, error);
 	else

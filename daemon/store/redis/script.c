@@ -21,7 +21,7 @@
  *	at connect	AUTH, SELECT, CLIENT SETNAME, CLIENT ID, CLIENT KILL ID (only of connections
  *			that were lost with commands in flight), INFO, CONFIG GET save, EVAL,
  *			EVALSHA, MULTI, EXEC, SCRIPT LOAD
- *	scripts		EVALSHA, EVAL. They run the commands of all verbs but check:
+ *	scripts		EVALSHA, EVAL. They run the commands of all but check and scan:
  *	acquire		GET and SET of K; with fences INCR, or TIME, GET and SET, of {K}:fence;
  *			when announced SET of {K}:holder; if it is taken PTTL of K, PUBLISH to
  *			{K}:free
@@ -46,7 +46,7 @@
  *			GET, SET and DEL of {K}:host-queue:<id>; PUBLISH to the channels, and their
  *			PUBSUB NUMSUB
  *	announcements	TIME; GET, SET, DEL and PTTL of their keys
- *	scan		SCAN
+ *	scan		SCAN, without a script
  *	no string at K	TYPE of K, for the error message
  *	raise		GET and SET of {K}:fence (for majorities of servers only)
  *	in a cluster	CLUSTER SLOTS, ASKING; PTTL of all of these keys
@@ -72,6 +72,7 @@
 
 #include "proto/name.h"
 
+#include "core/clock.h"
 #include "core/mistake.h"
 #include "store/slots.h"
 #include "util/alloc.h"
@@ -352,15 +353,6 @@ static enum script_id add_look(struct words *words, const struct store_op *op,
 	return SCRIPT_LOOK;
 }
 
-static enum script_id add_scan(struct words *words, const struct store_op *op)
-{
-	snprintf(words->details, sizeof(words->details), "%" PRIu64, op->scan.position.cursor);
-	words->n_keys = 0;
-	add(words, op->key->key, "");
-	add(words, words->details, "");
-	return SCRIPT_SCAN;
-}
-
 /* Adds the keys and arguments of the script for an op on an exclusive lock. Return: the script */
 static enum script_id add_exclusive(struct words *words, const struct store_op *op,
 				    const struct script_caller *caller)
@@ -451,11 +443,7 @@ static void write_script(struct resp *out, const struct store_op *op,
 	words.n = words.n_numbers = 0;
 	/* While a hash slot moves, the script could create a second queue on the other node. */
 	words.queues = op->queuing.on && form != SCRIPT_ALONE;
-	if (op->verb == STORE_SCAN)
-		id = add_scan(&words, op);
-	else
-		id = op->shared ? add_shared(&words, op, caller)
-				: add_exclusive(&words, op, caller);
+	id = op->shared ? add_shared(&words, op, caller) : add_exclusive(&words, op, caller);
 	n_declared = words.n_keys;
 	if (form == SCRIPT_ALONE) {
 		text = xasprintf(take_keys, words.n_keys, script_texts[id]);
@@ -487,6 +475,35 @@ static void write_plain(struct resp *out, const struct store_op *op)
 	resp_integer(out, op->ttl_ms);
 }
 
+/*
+ * The number of keys that one SCAN visits. A server needs about a microsecond for each, and serves
+ * nobody else meanwhile. With a distant server, larger batches save most of the time.
+ */
+enum { SCAN_COUNT_MIN = 1000, SCAN_COUNT_MAX = 10000 };
+
+/* Writes a SCAN for the keys that contain the op's key up to its first `*`. */
+static void write_scan(struct resp *out, const struct store_op *op, int64_t round_trip_us)
+{
+	char *pattern = xcalloc(2 * strlen(op->key->key) + sizeof("**"), 1), *end = pattern;
+	char cursor[NUMBER_LEN_MAX + 2];
+
+	*end++ = '*';
+	for (const char *at = op->key->key; *at && *at != '*'; at++) {
+		if (strchr("?[]\\", *at))
+			*end++ = '\\';
+		*end++ = *at;
+	}
+	*end = '*';
+	snprintf(cursor, sizeof(cursor), "%" PRIu64, op->scan.position.cursor);
+	resp_command(out, "SCAN", 5);
+	resp_text(out, cursor);
+	resp_text(out, "MATCH");
+	resp_text(out, pattern);
+	resp_text(out, "COUNT");
+	resp_integer(out, min_us(max_us(round_trip_us, SCAN_COUNT_MIN), SCAN_COUNT_MAX));
+	free(pattern);
+}
+
 bool script_is_transaction(const struct store_op *op)
 {
 	return op->acquire.plain && op->fence.wanted && op->fence.origin;
@@ -512,6 +529,8 @@ void script_write(struct resp *out, const struct store_op *op, const struct scri
 		write_transaction(out, op);
 	} else if (op->acquire.plain && !op->fence.wanted) {
 		write_plain(out, op);
+	} else if (op->verb == STORE_SCAN) {
+		write_scan(out, op, caller->round_trip_us);
 	} else if (caller->probes_write) {
 		/*
 		 * The ZREM changes nothing, but as a write it makes the server check

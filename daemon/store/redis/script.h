@@ -50,7 +50,6 @@ enum script_id {
 	SCRIPT_STAY,
 	SCRIPT_SERVE,
 	SCRIPT_ADVISE,
-	SCRIPT_SCAN,
 	N_SCRIPTS
 };
 
@@ -76,6 +75,7 @@ struct script_caller {
 	const struct script_names *names;
 	const char *daemon_id;
 	int db;
+	int64_t round_trip_us;	/* 0: not known */
 	int64_t counter_ttl_ms; /* for a fence counter that is made or renewed */
 	/*
 	 * Send the script in a transaction, after a write that changes nothing. This makes the
@@ -128,7 +128,10 @@ enum { SCRIPT_N_QUEUED = 3 };
 struct script_room {
 	struct store_slot found[STORE_SLOTS_MAX];
 	char text[256];
+	char *keys; /* of the last SCAN; owned */
 };
+
+void script_room_deinit(struct script_room *room);
 
 /*
  * script_read - turn a reply that is no error into the answer to an op

@@ -10,11 +10,12 @@
 #include "core/mistake.h"
 #include "store/redis/script.h"
 #include "store/slots.h"
+#include "util/alloc.h"
 
 /* Ten years. A longer time is cut to this. */
 static const int64_t PTTL_MAX_MS = INT64_C(315360000000);
 
-enum { HOLDER_MAX = 1024, BROKEN_MAX = 512, HOSTS_MAX = 1 << 18, KEYS_MAX = 1 << 22 };
+enum { HOLDER_MAX = 1024, BROKEN_MAX = 512, HOSTS_MAX = 1 << 18, KEY_MAX = 1024 };
 
 /* Reads member i of an array. Return: false unless it is an integer or a string of digits. */
 static bool reply_integer(const redisReply *reply, size_t i, int64_t *integer)
@@ -241,16 +242,50 @@ static bool script_read_number(struct store_op *op, int64_t number)
 	}
 }
 
-static bool script_read_scan(struct store_op *op, const redisReply *reply)
+/* May this key of a SCAN belong to a held lock? Fence counters outlive their locks. */
+static bool is_worth_listing(const redisReply *key)
 {
-	const char *cursor = reply_text(reply, 1);
+	const char *suffix;
+
+	if (key->type != REDIS_REPLY_STRING || key->len > KEY_MAX)
+		return false;
+	for (size_t i = 0; i < (size_t)key->len; i++) {
+		if ((unsigned char)key->str[i] < ' ')
+			return false;
+	}
+	suffix = strrchr(key->str, ':');
+	return !suffix || strcmp(suffix, ":fence") != 0 || !strchr(key->str, '}');
+}
+
+void script_room_deinit(struct script_room *room)
+{
+	free(room->keys);
+	room->keys = NULL;
+}
+
+static bool script_read_scan(struct store_op *op, const redisReply *reply, struct script_room *room)
+{
+	const redisReply *keys;
+	const char *cursor;
+	size_t size = 1;
 	char *end;
 
-	if (!cursor)
+	if (reply->type != REDIS_REPLY_ARRAY || reply->elements != 2 ||
+	    !(cursor = reply_text(reply, 0)) || reply->element[1]->type != REDIS_REPLY_ARRAY)
 		return false;
+	keys = reply->element[1];
+	for (size_t i = 0; i < keys->elements; i++)
+		size += is_worth_listing(keys->element[i]) ? (size_t)keys->element[i]->len + 1 : 0;
+	script_room_deinit(room);
+	room->keys = end = xcalloc(size, 1);
+	for (size_t i = 0; i < keys->elements; i++) {
+		if (is_worth_listing(keys->element[i]))
+			end = stpcpy(stpcpy(end, keys->element[i]->str), "\n");
+	}
+	op->status = STORE_OK;
+	op->scan.keys = room->keys;
 	op->scan.position.cursor = strtoull(cursor, &end, 10);
 	op->scan.position.is_at_end = op->scan.position.cursor == 0;
-	op->scan.keys = reply_lines(reply, 2, KEYS_MAX);
 	return *end == '\0';
 }
 
@@ -267,8 +302,6 @@ static bool script_read_done(struct store_op *op, const redisReply *reply, struc
 		return true;
 	case STORE_LOOK:
 		return script_read_look(op, reply, room);
-	case STORE_SCAN:
-		return script_read_scan(op, reply);
 	case STORE_REPLACE:
 		return reply_count(reply, 2, &op->contenders);
 	case STORE_BREAK:
@@ -334,13 +367,15 @@ bool script_read(struct store_op *op, const redisReply *reply, struct script_roo
 		return script_read_plain(op, reply);
 	if (op->verb == STORE_CHECK && !op->shared)
 		return script_read_check(op, reply);
+	if (op->verb == STORE_SCAN)
+		return script_read_scan(op, reply, room);
 	if (op->queuing.on && !(reply = script_read_queued(op, reply)))
 		return false;
 	if (reply->type == REDIS_REPLY_INTEGER)
 		return script_read_number(op, reply->integer);
 	if (reply->type != REDIS_REPLY_ARRAY || !reply_integer(reply, 0, &outcome))
 		return false;
-	if ((op->verb == STORE_LOOK || op->verb == STORE_SCAN) && outcome != SCRIPT_DONE)
+	if (op->verb == STORE_LOOK && outcome != SCRIPT_DONE)
 		return false;
 	switch (outcome) {
 	case SCRIPT_DONE:
