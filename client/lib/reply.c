@@ -237,6 +237,20 @@ static void connection_refused(struct redmutex *rm, const struct reply *reply)
 	rm_lost(rm, -(int)reply->error, text);
 }
 
+/* The daemon is still scanning its stores, so the timeout of such a LIST begins anew. */
+static int note_scanning(struct redmutex *rm)
+{
+	struct rm_call *call;
+
+	for (unsigned i = 0; i < RM_BUCKETS; i++) {
+		TAILQ_FOREACH (call, &rm->sent[i], entry) {
+			if (call->ask.verb == VERB_LIST && call->due_us != INT64_MAX)
+				call->due_us = redmutex_now_us() + rm->timeout_ms * 1000;
+		}
+	}
+	return 0;
+}
+
 int rm_line(struct redmutex *rm, struct span line)
 {
 	struct reply reply;
@@ -248,7 +262,8 @@ int rm_line(struct redmutex *rm, struct span line)
 	if (!reply_parse(line, &reply))
 		return -1;
 	if (reply.kind == REPLY_EVENT)
-		return rm_lease_event(rm, &reply);
+		return span_equals(reply.words[0], "SCANNING") ? note_scanning(rm)
+							       : rm_lease_event(rm, &reply);
 	if (span_equals(reply.tag, RM_JOB_TAG))
 		return 0;
 	if (span_equals(reply.tag, RM_PROOF_TAG)) {

@@ -25,6 +25,9 @@ enum {
 	LIST_STEP_MUTEXES = 32, /* mutexes that one list_step() visits */
 };
 
+/* While a LIST scans stores, it sends EVENT SCANNING this often. */
+#define SCANNING_US SECOND_US
+
 /* An INFO request to the store about one mutex. */
 struct look {
 	struct lock_request request;
@@ -49,6 +52,7 @@ struct list {
 	struct key_walk *walk; /* owned; NULL without hosts=all */
 	bool is_scanning;      /* one of the looks asks for the next batch of keys */
 	bool has_scanned_all;
+	int64_t told_us; /* the start of the LIST, or its last EVENT SCANNING */
 	unsigned n_looks;
 	LIST_HEAD(, look) looks;
 };
@@ -63,6 +67,7 @@ void list_open(struct call *call, struct span pattern, bool all_hosts)
 	memcpy(list->pattern, pattern.at, pattern.len);
 	list->walk = all_hosts ? key_walk_new() : NULL;
 	list->has_scanned_all = !all_hosts;
+	list->told_us = server_now_us(call->session->server);
 	call->list = list;
 	TAILQ_INSERT_TAIL(&call->session->listings, call, listing_entry);
 	scheduler_add(call->session->server, call->session);
@@ -246,6 +251,21 @@ static void list_slots_elsewhere(struct list *list)
 	list_look(list, mutex, true);
 }
 
+/* A large, distant store takes minutes to scan. The client must not take that for a hang. */
+static void list_tell_progress(struct list *list)
+{
+	struct session *session = list->call->session;
+	const int64_t now_us = server_now_us(session->server);
+	struct reply_writer w;
+
+	if (!list->walk || now_us - list->told_us < SCANNING_US || session_has_enough(session))
+		return;
+	list->told_us = now_us;
+	session_line_begin(session, &w, NO_TAG, "EVENT");
+	reply_word(&w, "SCANNING");
+	session_line_end(session, &w);
+}
+
 static void look_done(struct lock_request *request)
 {
 	struct look *look = container_of(request, struct look, request);
@@ -262,6 +282,7 @@ static void look_done(struct lock_request *request)
 			list_free(list);
 		return;
 	}
+	list_tell_progress(list);
 	if (request->scans) {
 		list_scanned(list, request);
 	} else if (!look->only_if_taken || request->outcome != OUTCOME_OK || request->locked ||

@@ -131,6 +131,18 @@ class OneServer(Hosts):
             self.assertEqual(self.command(1, "check", name).returncode, 2)
         self.assertEqual(self.command(1, "check", "unrenewed").returncode, 0)
 
+    def test_inner_keys_with_a_hash_tag_are_not_listed(self) -> None:
+        self.hold(0, "{t}a mode=shared")
+        self.send(1, "ACQUIRE {t}a wait=60000")
+        world.until("the waiter", lambda: self.store.servers[0].ask("KEYS", "*:host-queue:*"))
+        self.assertEqual(self.command(2, "list", "--all-hosts", "--names").stdout, "{t}a\n")
+
+    def test_a_slow_scan_reports_progress(self) -> None:
+        self.command(2, "exists", "a")
+        self.store.servers[0].ask("CLIENT", "PAUSE", 1500)
+        client = self.send(2, "LIST * hosts=all")
+        self.assertEqual(client.lines.readline().strip(), b"EVENT SCANNING")
+
     def test_a_missing_permission_for_scan_is_reported_and_logged(self) -> None:
         self.store.servers[0].ask("ACL", "SETUSER", "default", "-scan")
         result = self.command(2, "list", "--all-hosts")

@@ -379,6 +379,33 @@ START_TEST(a_line_without_end_ends_the_connection)
 	}
 END_TEST
 
+#define SCAN_FOR_HALF_A_SECOND "SLEEP", "SLEEP", "SLEEP", "SLEEP", "SLEEP", "> EVENT SCANNING"
+
+static void count_item(redmutex_t *rm, const struct redmutex_info *info, void *arg)
+{
+	(void)rm;
+	(void)info;
+	++*(int *)arg;
+}
+
+START_TEST(a_scan_that_reports_progress_may_outlast_the_timeout)
+	{
+		struct redmutex_connect_options options = REDMUTEX_CONNECT_OPTIONS_INIT;
+		redmutex_t *rm;
+		int n = 0;
+
+		options.timeout_ms = 2000;
+		rm = start_with(STEPS("< LIST * hosts=all", SCAN_FOR_HALF_A_SECOND,
+				      SCAN_FOR_HALF_A_SECOND, SCAN_FOR_HALF_A_SECOND,
+				      SCAN_FOR_HALF_A_SECOND, SCAN_FOR_HALF_A_SECOND,
+				      "> $1 ITEM a locked=true holder=elsewhere", "> $1 OK 1"),
+				&options);
+		ck_assert_int_eq(redmutex_list_all_hosts(rm, NULL, count_item, &n), 0);
+		ck_assert_int_eq(n, 1);
+		finish(rm);
+	}
+END_TEST
+
 START_TEST(replies_may_come_in_single_bytes)
 	{
 		redmutex_t *rm =
@@ -733,6 +760,7 @@ int main(void)
 	tcase_add_test(faults, nonsense_ends_the_connection);
 	tcase_add_test(faults, a_line_without_end_ends_the_connection);
 	tcase_add_test(faults, replies_may_come_in_single_bytes);
+	tcase_add_test(faults, a_scan_that_reports_progress_may_outlast_the_timeout);
 	tcase_add_test(faults, a_daemon_that_hangs_is_given_up_and_its_late_lock_goes_back);
 	tcase_add_test(faults, and_no_later_than_asked_for);
 	tcase_add_test(faults, times_without_end_may_be_written_as_the_largest_number);
