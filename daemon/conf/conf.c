@@ -8,7 +8,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "conf/conf_state.h"
 #include "conf/conf_table.h"
 #include "util/alloc.h"
 

@@ -97,8 +97,6 @@ static inline const struct conf_given *conf_given_find(const struct conf_section
 	return &section->given[conf_row_find(section->kind, key) - conf_rows];
 }
 
-void conf_mutex_deinit(struct conf_mutex *mutex);
-
 /*
  * conf_value - interpret quotes, comments, spaces and paths in the text behind a key
  *

@@ -82,4 +82,8 @@ char *conf_row_format(const struct conf_row *row, const void *base);
 /* True if one pair of quotes encloses the whole text, as opposed to several of its words. */
 bool conf_is_quoted(const char *text);
 
+struct conf_mutex;
+/* Frees the members of a mutex, as its rows describe them. */
+void conf_mutex_deinit(struct conf_mutex *mutex);
+
 #endif
