@@ -11,10 +11,10 @@ const { TICK_MS, alarm, keepAlive, sleep } = require("./time.js");
 /** @import { Answer, Connection } from "./connection.js" */
 /** @import { Session } from "./session.js" */
 
-const MAX_GRACE_MS = 1000;
+const GRACE_MS = 1000; // how long the daemon has to confirm a lease that ended before the client could ask
 const RETRY_MS = 100;
 const MAX_NOTICE_MS = 5000; // EVENT EXPIRING comes this long before a lease ends, or a third of the lease if less
-const SILENCE_MS = 100; // how long the daemon has to report a renewal before the client warns by its own clock
+const SILENCE_MS = 100; // how long the daemon has to answer while the lease lasts
 const UNANSWERED = Symbol("unanswered");
 const MIN_TTL_MS = 3 * RESOLUTION_MS; // a shorter lease ends before it could be confirmed
 
@@ -227,8 +227,8 @@ class HeldLock {
         }
         this.#cancelAlarm();
         // While the event loop was blocked, the daemon has probably renewed the lease. Give it time to report that.
-        const grace = Math.min(this.#ttl / 3, MAX_GRACE_MS);
-        this.#cancelAlarm = alarm(Math.max(this.#deadline, now() + grace), () => this.#expire(), grace);
+        const grace = now() >= this.#deadline ? GRACE_MS : Math.min(this.#ttl / 3, SILENCE_MS);
+        this.#cancelAlarm = alarm(Math.max(this.#deadline, now() + grace), () => this.#expire(), GRACE_MS);
         const warn = () => this.#warn("clock", this.#deadline - now());
         const cancelWarning = alarm(Math.max(this.#noticeTime(), now() + SILENCE_MS), warn, SILENCE_MS);
         await new Promise((resolve) => {

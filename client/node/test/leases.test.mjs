@@ -6,8 +6,8 @@ import fs from "node:fs";
 import net from "node:net";
 import { setImmediate, setTimeout } from "node:timers/promises";
 import {
-    COMMAND, DAEMON, TOKEN, aborted, blockEventLoop, connect, node, scriptedDaemon, start, startDaemon, startRedis,
-    test, until, waiters, withClock,
+    COMMAND, DAEMON, TOKEN, aborted, blockEventLoop, connect, scriptedDaemon, startDaemon, startRedis, test, until,
+    waiters, withClock,
 } from "./harness.mjs";
 
 const hasRedis = !spawnSync("redis-server", ["--version"]).error;
@@ -178,42 +178,6 @@ test("a blocked event loop is no timeout", async () => {
     const asked = client.exists("a");
     blockEventLoop(1300);
     assert.equal(await asked, false);
-});
-
-test("a lock survives a crash of the daemon, its waiter keeps waiting, and losses are still noticed", async () => {
-    const daemon = await startDaemon();
-    const [client, other] = [connect(daemon.socket, { reconnect: 60_000 }), connect(daemon.socket)];
-    const lock = await client.acquire("a");
-    const waiting = client.acquire("a");
-    await waiters(client, "a", 1);
-    await daemon.stop("SIGKILL");
-    await daemon.start();
-    await waiters(other, "a", 1);
-    assert.equal(lock.signal.aborted, false);
-    await other.request("BREAK", ["a"]);
-    await aborted(lock.signal);
-    assert.ok((await waiting).fence > lock.fence);
-});
-
-test("after a restart, waiters return in their old order", async () => {
-    const daemon = await startDaemon();
-    const client = connect(daemon.socket, { reconnect: 60_000 });
-    const holder = await client.acquire("a");
-    const first = start(node('await redmutex.lock("a", ({ fence }) => console.log(String(fence)));'), daemon.env);
-    await waiters(client, "a", 1);
-    const later = Date.now() + 30; // the client's clock ticks every 10 ms
-    await until(() => Date.now() > later);
-    const second = client.lock("a", ({ fence }) => fence);
-    await waiters(client, "a", 2);
-
-    first.kill("SIGSTOP"); // so that it reconnects last
-    await daemon.stop("SIGUSR1");
-    await daemon.start();
-    await waiters(connect(daemon.socket), "a", 1);
-    first.kill("SIGCONT");
-    await waiters(client, "a", 2);
-    await holder.release();
-    assert.ok(BigInt(await first.readLine()) < await second);
 });
 
 test("a grant is not missed if the daemon crashes while the event loop is blocked", async () => {

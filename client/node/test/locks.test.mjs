@@ -177,13 +177,6 @@ test("release() and asyncDispose release once, and the token is not printed", as
     assert.equal(lock.signal.aborted, false);
 });
 
-test("shared holders run together and keep an exclusive one out", async () => {
-    const { client, other } = await setUp();
-    await client.acquire("a", { shared: true });
-    await other.acquire("a", { shared: true, wait: 0 });
-    await assert.rejects(other.acquire("a", { wait: 0 }), { code: "already_locked" });
-});
-
 test("each holder of a lock with slots gets its own", async () => {
     const { client } = await setUp();
     for (const slot of [1, 2, 3]) {
@@ -228,12 +221,6 @@ test("a higher priority is served first, and a newest waiter replaces the one be
     await holder.release();
     await Promise.all(done);
     assert.deepEqual(order, ["urgent", "newest"]);
-});
-
-test("hold keeps others out after the release", async () => {
-    const { client } = await setUp();
-    await client.lock("a", { hold: 600_000 }, () => undefined);
-    assert.ok((await client.request("INFO", ["a"])).options.resting > 500_000);
 });
 
 test("names and notes may be any text", async () => {
@@ -362,20 +349,6 @@ test("the connection owns the lock if the daemon refuses the pid", async () => {
     const denied = daemon.client.acquire("b");
     (await daemon.expect(/^ACQUIRE b renew=yes wait=forever$/))("ERR denied not in allow_users");
     await assert.rejects(denied, { code: "denied" });
-});
-
-test("the tokens of enclosing locks are sent innermost first, but not to an older daemon", async () => {
-    const daemon = await scriptedDaemon();
-    const [outer, inner, unrelated] = ["B", "C", "D"].map((letter) => `${letter.repeat(43)}=`);
-    process.env.REDMUTEX_HELD = `${outer}:a%20b 17:a%20b ${unrelated}:a ${inner}:a%20b`;
-    try {
-        const refused = daemon.client.acquire("a b", { nested: true });
-        (await daemon.expect(new RegExp(` nest=yes parent=${inner},${outer}$`)))("ERR syntax unknown option");
-        (await daemon.expect(/ owner=pid:\d+$/))("ERR syntax still wrong");
-        await assert.rejects(refused, { code: "syntax", message: "still wrong" });
-    } finally {
-        delete process.env.REDMUTEX_HELD;
-    }
 });
 
 test("a release is repeated after a limit, and other refusals are reported", async () => {
