@@ -89,7 +89,7 @@ class HeldLock {
         Object.defineProperty(members, "signal", SIGNAL_PROPERTY);
         Object.defineProperty(members, "token", { value: token }); // hidden from console.log()
         Object.defineProperty(members, STATE, { value: this });
-        this.handle = /** @type {PublicLock} */ (members);
+        this.handle = /** @type {PublicLock} */ (/** @type {unknown} */ (members));
 
         this.#session = session;
         this.#token = token;
@@ -166,6 +166,7 @@ class HeldLock {
     /** The lease has ended by the client's clock, which is a little ahead of the daemon's EVENT LOST. */
     #expire() {
         this.lose(this.#renewed && this.#expiring === "daemon" ? "unavailable" : "expired");
+        this.release().catch(() => undefined); // a daemon that hangs may wake up and renew the lock
     }
 
     /**
