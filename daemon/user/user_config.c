@@ -23,6 +23,27 @@ struct source {
 
 static struct source loaded;
 
+/*
+ * The path of the socket file. Node.js cannot use the abstract socket, so if somebody else has the
+ * usual directory, the file goes into a second one. The choice is made once: a reload cannot move
+ * the socket.
+ */
+static const char *socket_path(void)
+{
+	static char path[USER_SOCKET_SIZE];
+	char usual[USER_SOCKET_SIZE];
+	struct stat st;
+	bool is_taken;
+
+	if (path[0])
+		return path;
+	snprintf(usual, sizeof(usual), "/tmp/redmutexd-%lu", user_socket_uid());
+	is_taken = lstat(usual, &st) == 0 && !user_directory_is_private(usual);
+	snprintf(path, sizeof(path), "/tmp/redmutexd%s-%lu/redmutexd.sock", is_taken ? "2" : "",
+		 user_socket_uid());
+	return path;
+}
+
 static void find_source(const char *path, struct source *source)
 {
 	memset(&source->st, 0, sizeof(source->st));
@@ -102,7 +123,6 @@ static void report_missing(conf_error_fn *report, void *arg)
 
 struct conf *user_config_load(const char *path, conf_error_fn *report, void *arg)
 {
-	char *socket_path;
 	struct conf *conf;
 
 	find_source(path, &loaded);
@@ -118,9 +138,7 @@ struct conf *user_config_load(const char *path, conf_error_fn *report, void *arg
 		conf = conf_load_text("[mutex *]\nurl = local:\n", report);
 	if (!conf)
 		return NULL;
-	socket_path = xasprintf("/tmp/redmutexd-%lu/redmutexd.sock", user_socket_uid());
-	conf_set_socket(conf, socket_path, user_state_file());
-	free(socket_path);
+	conf_set_socket(conf, socket_path(), user_state_file());
 	return conf;
 }
 

@@ -79,7 +79,8 @@ function isPrivate(directory, uid) {
  * @param {number} uid
  */
 async function tryConnect(directory, uid) {
-    for (const each of [directory, `${directory}-2`].filter((each) => isPrivate(each, uid))) {
+    const directories = [directory, directory.replace("redmutexd", "redmutexd2")];
+    for (const each of directories.filter((each) => isPrivate(each, uid))) {
         try {
             return await Connection.open(`${each}/redmutexd.sock`);
         } catch (error) {

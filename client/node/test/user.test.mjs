@@ -77,6 +77,20 @@ test("a socket directory that others can write to is refused", async () => {
     }
 });
 
+test("if the socket directory is not the user's alone, the daemon and the client use a second one", async () => {
+    const client = connect("user", { reconnect: 0 });
+    await killDaemon(client);
+    fs.rmSync(DIRECTORY, { recursive: true });
+    fs.mkdirSync(DIRECTORY, { mode: 0o755 });
+    try {
+        assert.equal(await start(node(TRY_LOCK), USER).readLine(), "held");
+        assert.deepEqual(fs.readdirSync(DIRECTORY), []);
+    } finally {
+        fs.rmdirSync(DIRECTORY);
+    }
+    await killDaemon(connect("user", { reconnect: 0 }));
+});
+
 test("setSlots() admits several holders", async () => {
     const client = connect("user");
     await client.setSlots("pool", 2);
