@@ -6,6 +6,7 @@
 
 #include <assert.h>
 #include <errno.h>
+#include <libgen.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -156,6 +157,8 @@ static void begin_stop(struct server *server, bool is_restart)
 		is_restart && server->env.journal && journal_flush(server->env.journal);
 	log_info("%s", server->is_restarting && !server->env.is_private ? "stopping for a restart"
 									: "stopping");
+	if (!is_restart)
+		listener_mark_stopped(server->listener);
 	listener_close(server->listener);
 	server->listener = NULL;
 	if (server->is_restarting)
@@ -503,11 +506,20 @@ static struct holder *find_owner(void *arg, const struct journal_entry *entry)
 	return table_find_absent(server->table, &id, entry->unseen_us);
 }
 
+/* True if only this user can write to the directory of the socket file. */
+static bool has_private_directory(const struct server *server)
+{
+	char *path = xstrdup(server->conf->socket_path);
+	const bool is_private = user_directory_is_private(dirname(path));
+
+	free(path);
+	return is_private;
+}
+
 /* Return: 0, or a negative errno that was logged. */
 static int open_listener(struct server *server)
 {
 	const struct server_env *env = &server->env;
-	char path[USER_SOCKET_SIZE];
 	int error = 0;
 
 	server->listener = listener_new(server);
@@ -516,7 +528,7 @@ static int open_listener(struct server *server)
 	if (!error && env->listen_fd >= 0)
 		return listener_adopt(server->listener, env->listen_fd);
 	/* A user's own daemon binds its socket file only if it has a safe directory for it. */
-	if (!error && (env->user_fd < 0 || user_socket_name(USER_SOCKET_TMP, path) > 0))
+	if (!error && (env->user_fd < 0 || has_private_directory(server)))
 		error = listener_bind(server->listener, server->conf);
 	return env->user_fd >= 0 && error != -EADDRINUSE ? 0 : error;
 }
@@ -541,10 +553,8 @@ const char *server_lost_socket_file(const struct server *server)
 
 bool server_restore_socket_file(struct server *server)
 {
-	char path[USER_SOCKET_SIZE];
-
 	/* An upgrade has saved the listener's descriptors, or is about to. */
-	return !server->upgrade && user_socket_name(USER_SOCKET_TMP, path) > 0 &&
+	return !server->upgrade && has_private_directory(server) &&
 	       listener_rebind(server->listener, server->conf) == 0;
 }
 

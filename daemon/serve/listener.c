@@ -14,6 +14,7 @@
 #include <sys/file.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
+#include <sys/un.h>
 #include <unistd.h>
 
 #include "proto/reply.h"
@@ -226,10 +227,38 @@ struct listener *listener_new(struct server *server)
 	return listener;
 }
 
+/* Return: the path SOCKET.stopped, to be freed; NULL for an abstract socket. */
+static char *stop_marker_path(int fd)
+{
+	struct sockaddr_un address = {0};
+	socklen_t size = sizeof(address);
+
+	if (getsockname(fd, (struct sockaddr *)&address, &size) < 0 || !address.sun_path[0])
+		return NULL;
+	return xasprintf("%.*s.stopped", (int)sizeof(address.sun_path), address.sun_path);
+}
+
+void listener_mark_stopped(struct listener *listener)
+{
+	/* The daemon's own socket file is removed, so a connection starts nothing. */
+	for (int i = 0; !listener->path && i < listener->n_sockets; i++) {
+		char *marker = stop_marker_path(listener->sockets[i].fd);
+		int fd = marker ? open(marker, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644) : -1;
+
+		if (fd >= 0)
+			close(fd);
+		free(marker);
+	}
+}
+
 static void add_socket(struct listener *listener, int fd)
 {
 	struct event *event = &listener->sockets[listener->n_sockets].event;
+	char *marker = stop_marker_path(fd);
 
+	if (marker)
+		unlink(marker);
+	free(marker);
 	assert(listener->n_sockets < SOCKETS_MAX);
 	listener->sockets[listener->n_sockets++].fd = fd;
 	event_assign(event, listener->server->base, fd, EV_READ | EV_PERSIST, listener_cb,

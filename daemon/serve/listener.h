@@ -44,6 +44,13 @@ void listener_accept(struct listener *listener);
 void listener_resume(struct listener *listener);
 
 /*
+ * If the socket belongs to a service manager, creates the file SOCKET.stopped, which the next
+ * daemon removes. It tells clients that connecting would start a service that was stopped on
+ * purpose.
+ */
+void listener_mark_stopped(struct listener *listener);
+
+/*
  * Accepts no more clients. Removes the socket file if the daemon made it. Accepts NULL.
  *
  * A per-user daemon keeps its sockets open until it exits. So a client that connects meanwhile

@@ -80,6 +80,33 @@ START_TEST(a_socket_that_was_handed_over_is_used_and_left)
 		free(path);
 	}
 END_TEST
+
+START_TEST(a_stop_but_no_restart_leaves_a_marker_beside_a_handed_over_socket)
+	{
+		const int signal_number = _i ? SIGTERM : SIGUSR1;
+		struct daemon *daemon = daemon_spawn_activated("", sections);
+		struct client *c = client_connect(daemon);
+		char marker[256];
+
+		snprintf(marker, sizeof(marker), "%s.stopped", daemon->socket_path);
+		say(c, "PING");
+		expect(c, "OK");
+		kill(daemon->pid, signal_number);
+		expect_eof(c);
+		ck_assert_int_eq(access(marker, F_OK) == 0, signal_number == SIGTERM);
+		client_close(c);
+		waitpid(daemon->pid, NULL, 0);
+
+		ck_assert_int_eq(unlink(daemon->socket_path), 0);
+		daemon_start(daemon);
+		c = client_connect(daemon);
+		say(c, "PING");
+		expect(c, "OK");
+		client_close(c);
+		ck_assert_int_ne(access(marker, F_OK), 0);
+		ck_assert_int_eq(daemon_stop(daemon), 0);
+	}
+END_TEST
 #endif
 
 START_TEST(busy_polling_serves_as_well)
@@ -376,6 +403,8 @@ int main(void)
 	tcase_add_test(tcase, the_socket_directory_is_created_or_reported);
 #ifdef HAVE_LIBSYSTEMD
 	tcase_add_test(tcase, a_socket_that_was_handed_over_is_used_and_left);
+	tcase_add_loop_test(
+		tcase, a_stop_but_no_restart_leaves_a_marker_beside_a_handed_over_socket, 0, 2);
 #endif
 	tcase_add_test(tcase, busy_polling_serves_as_well);
 	tcase_add_test(tcase, checking_names_every_fault_and_starts_nothing);
