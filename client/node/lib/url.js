@@ -40,7 +40,8 @@ class UrlDaemon {
         this.#program = findProgram() ?? "";
         if (!this.#program) {
             const hint = "install redmutexd, or add its directory to PATH";
-            throw new RedmutexError("connect", `cannot start a daemon for the URL: 'redmutex' is not in PATH\nhint: ${hint}`);
+            const problem = "cannot start a daemon for the URL: 'redmutex' is not in PATH";
+            throw new RedmutexError("connect", `${problem}\nhint: ${hint}`);
         }
         /** @type {string} */
         const output = await new Promise((resolve) => {
