@@ -556,8 +556,9 @@ static void become_guard(struct guard *guard)
 	if (run->group != 0)
 		setpgid(0, 0);
 	redmutex_take_over(run->conn->rm);
-	/* Before 0.5.0, only the lock of a process outlived the user's daemon. */
-	if (run->conn->user && redmutex_can_resume(run->conn->rm) != 1) {
+	/* Before 0.5.0, only the lock of a process outlived the user's daemon. Such a lock ends
+	 * with the guard, so a daemon that is merely slow to answer must not get this request. */
+	if (run->conn->user && redmutex_can_resume(run->conn->rm) == 0) {
 		run->options.acquire.owner = REDMUTEX_OWNER_PID;
 		run->options.acquire.owner_pid = run->guard;
 	}

@@ -244,6 +244,18 @@ static void name_denied(const struct process *process)
 			    user != NULL ? user->pw_name : "another user");
 }
 
+/* True for the guard of an inner `run` whose job may still exist. Its locks end with it. */
+static bool guards_a_job(const struct process *process)
+{
+	char children[8];
+
+	if (!process->is_guard)
+		return false;
+	return access("/proc/thread-self/children", F_OK) != 0 ||
+	       process_file(process->pid, text_of("task/%d/children", (int)process->pid).s,
+			    children, sizeof(children)) > 0;
+}
+
 size_t tree_signal(int signo)
 {
 	const struct process *processes;
@@ -251,7 +263,9 @@ size_t tree_signal(int signo)
 
 	/* Signal parents first: if its child ends before it, a shell starts its next step. */
 	for (size_t i = 0; i < n; i++) {
-		if (kill(processes[i].pid, signo) < 0 && errno == EPERM)
+		const bool is_spared = signo == SIGKILL && guards_a_job(&processes[i]);
+
+		if (kill(processes[i].pid, is_spared ? SIGCONT : signo) < 0 && errno == EPERM)
 			name_denied(&processes[i]);
 		else if (signo == SIGTERM || signo == SIGHUP)
 			kill(processes[i].pid, SIGCONT);

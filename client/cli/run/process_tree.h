@@ -44,6 +44,9 @@ size_t tree_find(const struct process **processes);
  *
  * SIGTERM and SIGHUP are followed by SIGCONT: a stopped process could not end. A process that may
  * not be signalled, since it belongs to another user, is named on standard error.
+ *
+ * SIGKILL spares the guard of an inner `run` while that has children. When its front is killed, it
+ * kills its own job, which may include services, and only then lets go of its locks.
  */
 size_t tree_signal(int signo);
 /* tree_kill - SIGKILL until no descendant is left. Return: whether there was any. */
