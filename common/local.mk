@@ -7,6 +7,8 @@ common_libcommon_a_SOURCES = \
 	common/private_control.h \
 	common/process.c \
 	common/process.h \
+	common/secrets.c \
+	common/secrets.h \
 	common/suggest.c \
 	common/suggest.h \
 	common/url_text.c \

@@ -50,6 +50,8 @@ command_sources = \
 	client/cli/run/process_tree.h \
 	client/cli/run/program.c \
 	client/cli/run/program.h \
+	client/cli/run/record.c \
+	client/cli/run/record.h \
 	client/cli/run/run.c \
 	client/cli/run/state.h \
 	client/cli/signals.c \

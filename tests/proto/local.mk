@@ -6,6 +6,7 @@ proto_tests = \
 	tests/proto/check_name \
 	tests/proto/check_reply \
 	tests/proto/check_request \
+	tests/proto/check_secrets \
 	tests/proto/check_user_socket
 check_PROGRAMS += $(proto_tests)
 TESTS += $(proto_tests)
@@ -23,6 +24,8 @@ tests_proto_check_name_LDADD = proto/libproto.a $(CHECK_LIBS)
 
 tests_proto_check_reply_SOURCES = tests/proto/check_proto.h tests/proto/check_reply.c
 tests_proto_check_reply_LDADD = proto/libproto.a $(CHECK_LIBS)
+
+tests_proto_check_secrets_LDADD = common/libcommon.a $(CHECK_LIBS)
 
 tests_proto_check_user_socket_LDADD = common/libcommon.a proto/libproto.a $(CHECK_LIBS)
 

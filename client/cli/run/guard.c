@@ -27,6 +27,7 @@
 #include "client/cli/run/environment.h"
 #include "client/cli/run/old_jobs.h"
 #include "client/cli/run/process_tree.h"
+#include "client/cli/run/record.h"
 
 enum {
 	/* SIGTERM is sent when this time or a third of the lease is left, whichever is less. */
@@ -421,19 +422,6 @@ static void supervise(struct guard *guard)
 
 /* ---- the locks ---- */
 
-/* Describes the command for the daemon's history. @status: its exit status; -1: not yet known */
-static void describe_job(const struct run *run, int status)
-{
-	struct text command = {""};
-	char directory[PATH_MAX];
-
-	for (char **word = run->argv; *word != NULL; word++)
-		text_add(&command, "%s%s", word > run->argv ? " " : "", shell_word(*word).s);
-	/* The daemon keeps the first directory: the guard may have left it since. */
-	redmutex_set_job(run->conn->rm, command.s,
-			 status < 0 ? getcwd(directory, sizeof(directory)) : NULL, status);
-}
-
 static bool is_still_held(const struct run *run, const struct lock_wait *wait)
 {
 	return wait->exchange.held &&
@@ -576,7 +564,7 @@ void guard_main(struct run *run, int front_fd, int signal_fd)
 	};
 
 	become_guard(&guard);
-	describe_job(run, -1);
+	record_job(run, -1);
 	if (!start(&guard)) { /* don't test the status: with -E 0 it is 0 without a lock */
 		undo_start(run);
 		report(guard.front.fd, GUARD_ENDED, guard.status);
@@ -591,8 +579,8 @@ void guard_main(struct run *run, int front_fd, int signal_fd)
 		tree_kill();
 		return;
 	}
-	describe_job(run, WIFSIGNALED(guard.status) ? EXIT_SIGNAL + WTERMSIG(guard.status)
-						    : WEXITSTATUS(guard.status));
+	record_job(run, WIFSIGNALED(guard.status) ? EXIT_SIGNAL + WTERMSIG(guard.status)
+						  : WEXITSTATUS(guard.status));
 	if ((!release_all(run) && !run->ignore_loss) || guard.aborting)
 		guard.status = exited_with(EXIT_LOST);
 	if (guard.reason[0] != '\0')

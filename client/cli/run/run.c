@@ -14,7 +14,7 @@
 #include "client/cli/run/environment.h"
 #include "client/cli/run/front.h"
 #include "client/cli/run/program.h"
-#include "common/input.h"
+#include "client/cli/run/record.h"
 
 enum { HINT_COMMAND_MAX = 1000 };
 
@@ -36,30 +36,6 @@ static char **shell_command(char *text)
 	argv[0] = shell != NULL && shell[0] != '\0' ? shell : "/bin/sh";
 	argv[2] = text;
 	return argv;
-}
-
-/* The default note of the lock: the command's name, or the first word of a shell text. */
-static const char *default_note(const char *program, const char *shell_text)
-{
-	static const char path_characters[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
-					      "0123456789._-+/";
-	static char note[REDMUTEX_NOTE_SIZE + 1];
-	const char *word = shell_text != NULL ? shell_text + strspn(shell_text, " \t\n") : "";
-	size_t len = strspn(word, path_characters);
-	const char *slash;
-
-	if (len == 0 || strchr(" \t\n;&|<>()", word[len]) == NULL) {
-		word = program;
-		len = strlen(word);
-	}
-	slash = memrchr(word, '/', len - 1);
-	if (slash != NULL) {
-		len -= (size_t)(slash + 1 - word);
-		word = slash + 1;
-	}
-	memcpy(note, word, least(len, sizeof(note) - 1));
-	note[note_fitting(note)] = '\0';
-	return note;
 }
 
 /* Appends the words from @begin up to @end, or up to NULL, to the command line of a hint. */
@@ -194,6 +170,7 @@ static int run_without_guard(struct run *run)
 	run->options.acquire.owner = REDMUTEX_OWNER_PID;
 	run->options.acquire.owner_pid = getpid();
 	run->options.acquire.nest = REDMUTEX_NEST_NO;
+	record_job(run, -1);
 	for (unsigned i = 0; i < run->n_locks; i++)
 		lock_wait_or_exit(&run->locks[i]);
 	environment_set_locks(run);
@@ -269,7 +246,7 @@ static bool parse_arguments(struct invocation *inv, struct run *run)
 	if (shell_text != NULL)
 		run->argv = shell_command(shell_text);
 	if (run->options.acquire.note == NULL)
-		run->options.acquire.note = default_note(run->argv[0], shell_text);
+		run->options.acquire.note = record_default_note(run->argv[0], shell_text);
 	run->options.acquire.job = true;
 	take_names(inv, run, inv->args[0]);
 	return no_fork;
