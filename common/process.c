@@ -83,6 +83,12 @@ bool process_read(pid_t pid, struct process *process)
 	return true;
 }
 
+bool process_is_service(const struct process *process, const struct process *guard)
+{
+	return process->session != guard->session ||
+	       (process->ignores_hangup && !guard->ignores_hangup);
+}
+
 int process_open_pidfd(pid_t pid)
 {
 	return (int)syscall(SYS_pidfd_open, pid, 0);

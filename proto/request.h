@@ -48,6 +48,8 @@ struct request {
 	int64_t status;	  /* JOB: 0 to 255 */
 	bool omits_brief; /* JOB: brief=no */
 	int64_t pid;	  /* DEQUEUE; 0 when not given */
+	int64_t child;	  /* JOB: the pid of the command; 0: it is about to start */
+	bool stopped;	  /* JOB */
 	struct span command, dir; /* JOB: percent-encoded; empty when not given */
 	/* Must be the last members: request_parse() clears only those before them. */
 	char note[PROTO_NOTE_MAX + 1];	  /* decoded, terminated; empty when not given */

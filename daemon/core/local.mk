@@ -33,6 +33,8 @@ core_sources = \
 	daemon/core/inspect.h \
 	daemon/core/upgrade/saved_fields.c \
 	daemon/core/upgrade/saved_fields.h \
+	daemon/core/job.c \
+	daemon/core/job.h \
 	daemon/core/keys.c \
 	daemon/core/keys.h \
 	daemon/core/lease.h \

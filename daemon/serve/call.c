@@ -103,6 +103,9 @@ void call_free(struct call *call)
 	assert(!call->open);
 	if (call->owner)
 		owner_remove_call(call->owner, call);
+	if (call->warning_timer)
+		event_free(call->warning_timer);
+	free(call->warning);
 	free(call->note);
 	free(call->announce);
 	free(call->command);

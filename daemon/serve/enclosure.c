@@ -5,61 +5,8 @@
 #include "serve/enclosure.h"
 
 #include <string.h>
-#include <unistd.h>
 
-#include "common/process.h"
-
-enum { ANCESTORS_MAX = 64 };
-
-/* A process and its ancestors, as far as the daemon's /proc shows them. */
-struct lineage {
-	unsigned n;
-	struct ancestor {
-		pid_t pid;
-		int64_t born_us;
-	} processes[ANCESTORS_MAX];
-};
-
-static void lineage_read(struct lineage *lineage, pid_t pid)
-{
-	struct process process;
-
-	lineage->n = 0;
-	while (pid > 0 && lineage->n < ANCESTORS_MAX && process_read(pid, &process)) {
-		const int64_t born_us = (int64_t)process.start * (SECOND_US / sysconf(_SC_CLK_TCK));
-
-		/* A parent that is younger than its child has ended, and its pid was reused. */
-		if (lineage->n > 0 && born_us > lineage->processes[lineage->n - 1].born_us)
-			break;
-		lineage->processes[lineage->n++] = (struct ancestor){pid, born_us};
-		pid = process.parent;
-	}
-}
-
-/* The process that holds the lock; 0 or less: there is none, or the daemon can't see it. */
-static pid_t holder_pid(const struct lock *lock)
-{
-	if (lock->job_pid)
-		return lock->job_pid;
-	if (lock->owner->kind == HOLDER_NOBODY)
-		return 0;
-	return lock->owner->kind == HOLDER_PID ? lock->owner->pid : lock->credentials.pid;
-}
-
-static bool is_held_in(const struct lineage *lineage, const struct lock *lock)
-{
-	const pid_t pid = holder_pid(lock);
-
-	for (unsigned i = 0; i < lineage->n; i++) {
-		/* A connection can outlive the process that opened it, whose pid is then reused. */
-		if (lineage->processes[i].pid != pid ||
-		    lineage->processes[i].born_us > lock->granted_us)
-			continue;
-		/* The threads of a process exclude each other. */
-		return i > 0 || lock->job || lock->credentials.pid != pid;
-	}
-	return false;
-}
+#include "serve/lineage.h"
 
 /* The next lock of the mutex, children last; NULL: none. @after: NULL: the first */
 static struct lock *next_lock(const struct mutex *mutex, const struct lock *after)
@@ -86,15 +33,15 @@ static void add_named(struct enclosure *enclosure, const struct mutex *mutex, st
 }
 
 /* Adds the locks of the process and its ancestors, the newest first: that is the innermost. */
-static void add_inherited(struct enclosure *enclosure, const struct mutex *mutex, pid_t pid)
+static void add_inherited(struct enclosure *enclosure, const struct mutex *mutex,
+			  const struct lineage *lineage)
 {
 	const unsigned first = enclosure->n;
 	struct enclosing_lock *locks = enclosure->locks;
-	struct lineage lineage;
 
-	lineage_read(&lineage, pid);
-	for (struct lock *lock = NULL; lineage.n > 0 && (lock = next_lock(mutex, lock));) {
-		if ((!lock->job && enclosure->policy != NEST_ALWAYS) || !is_held_in(&lineage, lock))
+	for (struct lock *lock = NULL; lineage->n > 0 && (lock = next_lock(mutex, lock));) {
+		if ((!lock->job && enclosure->policy != NEST_ALWAYS) ||
+		    !lineage_holds(lineage, lock))
 			continue;
 		add(enclosure, lock, lock->job);
 		for (unsigned i = enclosure->n - 1;
@@ -114,19 +61,67 @@ static enum nest_policy policy_of(const struct session *session, const struct re
 	return session->server->env.is_private ? NEST_IN_JOBS : NEST_NEVER;
 }
 
-const struct enclosure *enclosure_find(const struct session *session, const struct request *request,
-				       const struct mutex *mutex, struct enclosure *enclosure)
+/* Removes the locks of jobs that don't wait for the client. Return: the first one; NULL: none. */
+static const struct lock *remove_outside(struct enclosure *enclosure, const struct server *server,
+					 const struct lineage *lineage)
 {
-	enclosure->policy = policy_of(session, request);
-	enclosure->n = 0;
+	const struct lock *removed = NULL;
+	unsigned n = 0;
+
+	for (unsigned i = 0; i < enclosure->n; i++) {
+		const struct enclosing_lock enclosing = enclosure->locks[i];
+
+		if (!lineage_is_outside_job(lineage, server, enclosing.lock))
+			enclosure->locks[n++] = enclosing;
+		else if (!removed && !enclosing.lock->ended)
+			removed = enclosing.lock;
+	}
+	enclosure->n = n;
+	return removed;
+}
+
+/* True for the command `redmutex`, and for another guard. */
+static bool is_command(const struct request *request, const struct lineage *lineage)
+{
+	return request->options.job || (lineage->n > 0 && lineage->processes[0].is_redmutex);
+}
+
+/* Clients before 0.5.0 don't know the error `deadlock`, and send none of these. */
+static bool knows_deadlock(const struct session *session, const struct request *request)
+{
+	return request_has(request, OPTION_PARENT) || request_has(request, OPTION_NEST) ||
+	       session->holder.proof != 0;
+}
+
+const struct lock *enclosure_find(struct call *call, const struct request *request,
+				  struct enclosure *enclosure)
+{
+	const struct session *session = call->session;
+	const struct mutex *mutex = call->mutex;
+	const enum nest_policy policy = policy_of(session, request);
+	const struct lock *starter = NULL;
+	struct lineage lineage;
+
 	/* Most requests need no look at /proc: the mutex is free, or no job holds it. */
-	if (mutex_n_locks(mutex) == 0 ||
-	    (request->wait_ms == 0 && enclosure->policy != NEST_ALWAYS))
+	if (mutex_n_locks(mutex) == 0 || (request->wait_ms == 0 && policy != NEST_ALWAYS))
 		return NULL;
+	enclosure->policy = policy;
+	enclosure->n = 0;
 	add_named(enclosure, mutex, request->parents);
-	if (mutex_has_jobs(mutex) || enclosure->policy == NEST_ALWAYS)
-		add_inherited(enclosure, mutex, session->peer.pid);
-	return enclosure->n > 0 ? enclosure : NULL;
+	if (enclosure->n == 0 && !mutex_has_jobs(mutex) && policy != NEST_ALWAYS)
+		return NULL;
+	lineage_read(&lineage, session->peer.pid);
+	add_inherited(enclosure, mutex, &lineage);
+	if (policy != NEST_ALWAYS && !is_command(request, &lineage)) {
+		starter = remove_outside(enclosure, session->server, &lineage);
+		call->request.defers_deadlock = enclosure->n > 0;
+		call->request.lacks_deadlock =
+			enclosure->n > 0 && !knows_deadlock(session, request);
+	}
+	if (enclosure->n == 0)
+		return starter;
+	call->request.enclosure = enclosure;
+	return NULL;
 }
 
 bool enclosure_has_holding_ancestor(const struct session *session, const struct mutex *mutex)
@@ -137,7 +132,7 @@ bool enclosure_has_holding_ancestor(const struct session *session, const struct 
 		return false;
 	lineage_read(&lineage, session->peer.pid);
 	for (const struct lock *lock = NULL; (lock = next_lock(mutex, lock));)
-		if (!lock->job && is_held_in(&lineage, lock))
+		if (!lock->job && lineage_holds(&lineage, lock))
 			return true;
 	return false;
 }

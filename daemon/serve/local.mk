@@ -20,6 +20,8 @@ daemon_serve_libserve_a_SOURCES = \
 	daemon/serve/gauges.h \
 	daemon/serve/key_walk.c \
 	daemon/serve/key_walk.h \
+	daemon/serve/lineage.c \
+	daemon/serve/lineage.h \
 	daemon/serve/list.c \
 	daemon/serve/list.h \
 	daemon/serve/listener.c \
@@ -44,6 +46,8 @@ daemon_serve_libserve_a_SOURCES = \
 	daemon/serve/survivors.h \
 	daemon/serve/server_sections.c \
 	daemon/serve/server_sections.h \
+	daemon/serve/service_warning.c \
+	daemon/serve/service_warning.h \
 	daemon/serve/session.c \
 	daemon/serve/session.h \
 	daemon/serve/session_end.c \

@@ -11,6 +11,8 @@
 
 #include "proto/name.h"
 
+#include "common/secrets.h"
+#include "core/job.h"
 #include "history/history.h"
 #include "serve/server_sections.h"
 #include "serve/session_output.h"
@@ -128,7 +130,15 @@ void lock_log_ended(void *arg, const struct lock *lock, const enum lost_reason *
 	struct server *server = arg;
 	const struct session *session = job_session(lock);
 	struct history_record record;
+	enum lost_reason reason;
 
+	/* A job is stopped before its lease ends, so the core sees an ordinary release. */
+	if (session && session->job.is_stopped && !lost) {
+		reason = lock_expiry_reason(lock);
+		lost = &reason;
+		table_count_loss(server->table, reason);
+		session_log_stop(session, lock, reason);
+	}
 	if (!server->history || !(lost || records_all(session) || is_notable(server, lock)))
 		return;
 	record = record_of(server, lock, session);
@@ -162,16 +172,39 @@ static void set_text(char **text, struct span encoded)
 	*text = xstrdup(decoded);
 }
 
+/* Not every client does this itself. */
+static void mask_secrets(char **command)
+{
+	char masked[PROTO_JOB_TEXT_MAX + 1];
+
+	secrets_mask_text(*command, masked, sizeof(masked));
+	free(*command);
+	*command = xstrdup(masked);
+}
+
 void command_job(struct session *session, const struct request *request)
 {
+	const bool keeps_status =
+		request_has(request, OPTION_CHILD) || request_has(request, OPTION_STOPPED);
 	struct session_job *job = &session->job;
 
 	set_text(&job->command, request->command);
+	if (request->command.len > 0)
+		mask_secrets(&job->command);
 	set_text(&job->dir, request->dir);
 	if (request_has(request, OPTION_BRIEF))
 		job->omits_brief = request->omits_brief;
-	job->has_status = request_has(request, OPTION_STATUS);
-	job->status = (uint32_t)request->status;
+	if (request_has(request, OPTION_STATUS) || !keeps_status) {
+		job->has_status = request_has(request, OPTION_STATUS);
+		job->status = (uint32_t)request->status;
+	}
+	if (request_has(request, OPTION_STOPPED))
+		job->is_stopped = request->stopped;
+	if (request_has(request, OPTION_CHILD)) {
+		job->exempts_services = true;
+		job->command_pid = (pid_t)request->child;
+		holder_set_command(&session->holder, job->command_pid);
+	}
 	session_ok(session, request->tag);
 }
 

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/process.h"
@@ -157,6 +158,35 @@ bool process_has_inner_pid(pid_t pid, pid_t inner_pid)
 		has_it = strtol(next + 1, &next, 10) == inner_pid;
 	free(text);
 	return has_it;
+}
+
+bool process_pid_view(pid_t pid, struct pid_view *view)
+{
+	char *text = proc_read(pid, "status"), path[32];
+	char *next = text ? strstr(text, "\nNSpid:\t") : NULL;
+	const bool is_known = next != NULL;
+	struct stat status;
+
+	if (is_known) {
+		view->own_pid = (pid_t)strtol(next + strlen("\nNSpid:\t"), &next, 10);
+		for (view->depth = 0; *next == '\t'; view->depth++)
+			view->own_pid = (pid_t)strtol(next + 1, &next, 10);
+		snprintf(path, sizeof(path), "/proc/%d/ns/pid", (int)pid);
+		view->inode = stat(path, &status) == 0 ? status.st_ino : 0;
+	}
+	free(text);
+	return is_known;
+}
+
+bool user_may_name_process(uid_t uid, pid_t pid)
+{
+	struct process process;
+	bool same_namespace;
+	uid_t real_uid;
+
+	if (uid == 0 || !process_read(pid, &process) || process.uid == uid)
+		return true;
+	return !process_status(pid, &real_uid, &same_namespace) || real_uid == uid;
 }
 
 bool process_comm(pid_t pid, char *out, size_t size)

@@ -54,6 +54,19 @@ bool process_is_exiting(pid_t pid);
 /* True if the process has the number @inner_pid in a pid namespace below the daemon's. */
 bool process_has_inner_pid(pid_t pid, pid_t inner_pid);
 
+/* The pid namespace of a process. */
+struct pid_view {
+	unsigned depth; /* how many levels it is below the daemon's */
+	pid_t own_pid;	/* the pid that the process has there */
+	uint64_t inode; /* identifies the namespace; 0: the daemon may not read it */
+};
+
+/* Return: as process_born(). */
+bool process_pid_view(pid_t pid, struct pid_view *view);
+
+/* False if the process belongs to another user, unless @uid is root. */
+bool user_may_name_process(uid_t uid, pid_t pid);
+
 /* The process's command name. Return: false when it is not known. */
 bool process_comm(pid_t pid, char *out, size_t size);
 

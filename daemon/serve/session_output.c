@@ -224,8 +224,8 @@ static bool loss_is_worth_a_line(struct server *server)
 	return server->n_losses++ < LOSSES_LOGGED;
 }
 
-/* Warns if the lock was lost for a reason that an administrator should look into. */
-static void log_lost(const struct session *session, const struct lock *lock,
+/* @event: what the client has done or suffered */
+static void log_loss(const struct session *session, const struct lock *lock, const char *event,
 		     enum lost_reason reason)
 {
 	char who[PEER_TEXT_SIZE];
@@ -235,10 +235,16 @@ static void log_lost(const struct session *session, const struct lock *lock,
 		.pid = (int)session->peer.pid,
 	};
 
-	if ((reason == LOST_REPLACED || reason == LOST_UNAVAILABLE) &&
-	    loss_is_worth_a_line(session->server))
-		log_write(LOG_LEVEL_WARNING, &about, "%s: %s lost the lock: %s", about.mutex,
-			  peer_text(&session->peer, who), lost_word(reason));
+	if (loss_is_worth_a_line(session->server))
+		log_write(reason == LOST_EXPIRED ? LOG_LEVEL_INFO : LOG_LEVEL_WARNING, &about,
+			  "%s: %s %s: %s", about.mutex, peer_text(&session->peer, who), event,
+			  lost_word(reason));
+}
+
+void session_log_stop(const struct session *session, const struct lock *lock,
+		      enum lost_reason reason)
+{
+	log_loss(session, lock, "stopped its job and lost the lock", reason);
 }
 
 /* Writes an EVENT line about a lock. @detail: its last word */
@@ -260,7 +266,11 @@ static void session_lost(struct holder *holder, const struct lock *lock, enum lo
 {
 	struct session *session = container_of(holder, struct session, holder);
 
-	log_lost(session, lock, reason);
+	/* An administrator should look into these two. */
+	if (reason == LOST_REPLACED || reason == LOST_UNAVAILABLE)
+		log_loss(session, lock, "lost the lock", reason);
+	else if (session->job.is_stopped)
+		session_log_stop(session, lock, reason);
 	write_event(session, "LOST", lock, lost_word(reason));
 }
 

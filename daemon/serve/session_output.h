@@ -36,6 +36,10 @@ bool session_consume(struct session *session);
 /* The callbacks of session->holder, which write EVENT lines about the client's locks. */
 extern const struct holder_class session_holder_class;
 
+/* Logs that the client has given up the lock and stopped its job, before the lease could end. */
+void session_log_stop(const struct session *session, const struct lock *lock,
+		      enum lost_reason reason);
+
 /* Why a lock was lost, as the word that EVENT LOST and the metrics use. */
 const char *lost_word(enum lost_reason reason);
 

@@ -27,6 +27,7 @@
 #include "serve/owner.h"
 #include "serve/resume.h"
 #include "serve/server_sections.h"
+#include "serve/service_warning.h"
 #include "serve/session_end.h"
 #include "serve/session_output.h"
 #include "serve/stats.h"
@@ -358,28 +359,36 @@ static bool reclaim(struct session *session, const struct request *request,
 	return true;
 }
 
-/* The process that job= names; 0: none, or the daemon can't see it. */
-static pid_t get_job_pid(struct session *session, const struct request *request)
+/*
+ * Finds the process that job= names.
+ * @pid: out; 0: none, or the daemon can't see it
+ * Return: false when the request was refused.
+ */
+static bool get_job_pid(struct session *session, const struct request *request, pid_t *pid)
 {
-	int pidfd;
-	pid_t pid;
+	*pid = (pid_t)request->job_pid;
+	if (request->job_pid == REQUEST_JOB_PIDFD) {
+		const int pidfd = fd_passing_take(&session->passed, session->line_at);
 
-	if (request->job_pid != REQUEST_JOB_PIDFD)
-		return (pid_t)request->job_pid;
-	pidfd = fd_passing_take(&session->passed, session->line_at);
-	if (pidfd < 0)
-		return 0;
-	pid = pidfd_pid(pidfd);
-	fd_passing_end(pidfd);
-	return pid > 0 ? pid : 0;
+		*pid = pidfd >= 0 ? pidfd_pid(pidfd) : 0;
+		if (pidfd >= 0)
+			fd_passing_end(pidfd);
+		if (*pid < 0)
+			*pid = 0;
+	}
+	return *pid == 0 || user_may_name_process(session->peer.uid, *pid) ||
+	       refuse(session, request, PROTO_E_DENIED,
+		      "the job's process belongs to another user");
 }
 
 /* Hands an ACQUIRE or WAIT to the core, with the locks that its client runs inside of. */
 static void start_waiting(struct call *call, const struct request *request, enum request_kind kind)
 {
 	struct enclosure enclosure;
+	const struct lock *starter = enclosure_find(call, request, &enclosure);
 
-	call->request.enclosure = enclosure_find(call->session, request, call->mutex, &enclosure);
+	if (starter)
+		service_warning_start(call, starter);
 	mutex_request(call->mutex, &call->request, kind);
 	if (call->session->hung_up)
 		request_hang_up(&call->request);
@@ -401,6 +410,7 @@ static void verb_acquire(struct session *session, const struct request *request)
 	const struct mutex_settings *settings;
 	struct owner *owner;
 	struct call *call;
+	pid_t job_pid;
 
 	if (!mutex || !may_have_another_lock(session, request, mutex) ||
 	    !may_keep_place(session, request, mutex))
@@ -416,7 +426,8 @@ static void verb_acquire(struct session *session, const struct request *request)
 		session_error(session, request->tag, PROTO_E_CANCELLED, NULL);
 		return;
 	}
-	if (!get_owner(session, request, &owner) || reclaim(session, request, mutex, owner))
+	if (!get_owner(session, request, &owner) || !get_job_pid(session, request, &job_pid) ||
+	    reclaim(session, request, mutex, owner))
 		return;
 	call = verb_call(session, request, mutex);
 	if (!call)
@@ -443,7 +454,7 @@ static void verb_acquire(struct session *session, const struct request *request)
 	call->request.announce = call->announce;
 	if (request->options.keep_ms)
 		copy_job(call);
-	call->request.job_pid = get_job_pid(session, request);
+	call->request.job_pid = job_pid;
 	start_waiting(call, request, REQUEST_ACQUIRE);
 }
 

@@ -91,6 +91,9 @@ static const struct record_row job_rows[] = {
 	RECORD_FLAG(struct session_job, omits_brief, "omits_brief"),
 	RECORD_FLAG(struct session_job, has_status, "has_status"),
 	RECORD_NUMBER(struct session_job, status, "status", 0, 255, 0),
+	RECORD_FLAG(struct session_job, exempts_services, "exempts_services"),
+	RECORD_NUMBER(struct session_job, command_pid, "command_pid", 0, INT32_MAX, 0),
+	RECORD_FLAG(struct session_job, is_stopped, "job_stopped"),
 	RECORD_ROWS_END,
 };
 
@@ -163,6 +166,7 @@ const struct record_row call_rows[] = {
 	RECORD_PART(struct call, request, request_rows),
 	/* No row: verb, open, tag, tag_len. save_call() writes them without rows. */
 	/* No row: owner, owner_entry. They follow from the owner of the request. */
+	/* No row: warning, warning_timer. An upgrade drops a warning that is not due yet. */
 	/* No row: list, listing_entry. A LIST has a record of its own. */
 	/* No row: session, entry, tag_entry, mutex. They follow from session and request. */
 	RECORD_ROWS_END,

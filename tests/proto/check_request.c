@@ -432,7 +432,7 @@ START_TEST(each_verb_takes_its_options_and_no_other)
 			[OPTION_MODE] = "shared",      [OPTION_HOLD] = "1",
 			[OPTION_REST] = "no",	       [OPTION_SLOT] = "1",
 			[OPTION_NEWEST] = "1",	       [OPTION_RESUME] = "yes",
-			[OPTION_RECLAIM] = "no",
+			[OPTION_RECLAIM] = "no",       [OPTION_STOPPED] = "yes",
 		};
 		static const struct {
 			const char *words;
@@ -459,7 +459,8 @@ START_TEST(each_verb_takes_its_options_and_no_other)
 			[VERB_QUEUE] = {" a", GIVEN(PLACE)},
 			[VERB_SLOTS] = {" a", GIVEN(SLOTS)},
 			[VERB_RESUME] = {" a b", 0},
-			[VERB_JOB] = {"", GIVEN(COMMAND) | GIVEN(DIR) | GIVEN(STATUS)},
+			[VERB_JOB] = {"", GIVEN(COMMAND) | GIVEN(DIR) | GIVEN(STATUS) |
+						  GIVEN(CHILD) | GIVEN(STOPPED)},
 			[VERB_LOG] = {" a", GIVEN(BEFORE)},
 			[VERB_DEQUEUE] = {" a", GIVEN(PLACE)},
 			[VERB_DAEMON] = {" status", 0},

@@ -85,7 +85,7 @@ order_of()
 		# its holder, and the next one
 		echo nest grant
 		# requests of clients
-		echo renew acquire inspect
+		echo renew acquire inspect job
 		# one mutex
 		echo mutex
 		# all mutexes, and the state that outlives the process
@@ -115,9 +115,9 @@ order_of()
 	serve)
 		echo buffer socket_path peer account fd_passing proof survivors
 		# the state of clients and their requests
-		echo env state server_sections scheduler owner call enclosure
+		echo env state server_sections scheduler owner call lineage enclosure
 		# replies
-		echo session_output lock_log elsewhere key_walk describe gauges status stats metrics list answer
+		echo session_output service_warning lock_log elsewhere key_walk describe gauges status stats metrics list answer
 		# requests and connections
 		echo session_end resume user_daemon verbs session listener
 		;;
@@ -157,7 +157,7 @@ order_of()
 		# waiting for a lock
 		echo wait_options waiting_line wait
 		echo commands/commands
-		echo run/{state,old_jobs,program,process_tree,environment,child,guard,front,run}
+		echo run/{state,old_jobs,program,record,lease_watch,slot_env,process_tree,environment,child,guard,front,run}
 		echo commands/{completion,info,lock,inspect,queue,top,monitor,admin,daemon,log,url_socket}
 		echo main static_nss
 		;;

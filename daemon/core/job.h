@@ -1,0 +1,19 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef REDMUTEXD_CORE_JOB_H
+#define REDMUTEXD_CORE_JOB_H
+/* What the guard of a job reports about its locks: the job's command, and that it stops the job. */
+#include "core/holder.h"
+
+struct table;
+
+/* Sets lock.command_pid in the locks that a session has acquired as a job. */
+void holder_set_command(const struct holder *session, pid_t pid);
+/* True while a holder of the previous daemon has not come back for its locks. */
+bool table_has_absent(const struct table *table);
+
+/* The reason for which the lock would be lost if its present lease ran out. */
+enum lost_reason lock_expiry_reason(const struct lock *lock);
+/* Counts a lock that its holder has given up shortly before the loss. Callbacks may call this. */
+void table_count_loss(struct table *table, enum lost_reason reason);
+
+#endif
