@@ -65,6 +65,14 @@ int redmutex_info_async(redmutex_t *rm, const char *name, redmutex_done_fn *fn, 
 	return START(.verb = VERB_INFO, .name = name);
 }
 
+int redmutex_lock_info_async(redmutex_t *rm, const char *name, const char *lock,
+			     redmutex_done_fn *fn, void *arg, uint64_t *id)
+{
+	if (lock == NULL)
+		return rm_invalid(rm, "the token must not be NULL");
+	return START(.verb = VERB_INFO, .name = name, .token = lock);
+}
+
 int redmutex_break_async(redmutex_t *rm, const char *name, redmutex_done_fn *fn, void *arg,
 			 uint64_t *id)
 {

@@ -43,6 +43,21 @@ int rm_send_job(struct redmutex *rm)
 	return 0;
 }
 
+/* This is a line of its own, since daemon 0.5.0 would refuse the whole description with it. */
+int rm_send_job_state(struct redmutex *rm)
+{
+	const struct request request = {
+		.verb = VERB_JOB,
+		.tag = span_of(RM_JOB_TAG),
+		.given = (rm->has_job_pid ? OPTION_BIT(OPTION_CHILD) : 0) |
+			 (rm->job_stopped ? OPTION_BIT(OPTION_STOPPED) : 0),
+		.child = rm->job_pid,
+		.stopped = true,
+	};
+
+	return request.given != 0 && rm->fd >= 0 ? append(rm, &request) : 0;
+}
+
 int rm_hello(struct redmutex *rm)
 {
 	const struct request request = {
@@ -51,9 +66,11 @@ int rm_hello(struct redmutex *rm)
 		.given = OPTION_BIT(OPTION_PROTOCOL),
 		.protocol = PROTO_VERSION,
 	};
-	const int error = append(rm, &request);
+	int error = append(rm, &request);
 
-	return error < 0 ? error : rm_send_job(rm);
+	if (error == 0)
+		error = rm_send_job(rm);
+	return error < 0 ? error : rm_send_job_state(rm);
 }
 
 int rm_ask_for_proof(struct redmutex *rm)

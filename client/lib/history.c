@@ -92,6 +92,31 @@ int redmutex_set_job(redmutex_t *rm, const char *command, const char *directory,
 	return error;
 }
 
+int redmutex_set_job_pid(redmutex_t *rm, int64_t pid)
+{
+	int error = pid < 0 || pid > INT32_MAX ? rm_invalid(rm, "invalid pid") : rm_enter(rm);
+
+	if (error < 0)
+		return error;
+	rm->has_job_pid = true;
+	rm->job_pid = pid;
+	error = rm_send_job_state(rm);
+	rm_leave(rm);
+	return error;
+}
+
+int redmutex_set_job_stopped(redmutex_t *rm)
+{
+	int error = rm_enter(rm);
+
+	if (error < 0)
+		return error;
+	rm->job_stopped = true;
+	error = rm_send_job_state(rm);
+	rm_leave(rm);
+	return error;
+}
+
 /* ---- the log ---- */
 
 struct log_reader {

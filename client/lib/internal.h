@@ -165,15 +165,19 @@ struct rm_resume {
 
 struct redmutex {
 	pthread_mutex_t mutex;
-	pid_t pid;	 /* the process that may use the connection; 0: it was closed */
-	pid_t client;	 /* the process that connected: the daemon sees this pid as its client */
-	bool old;	 /* the daemon is 0.1.0: it has no INFO of a single lock */
-	bool silent;	 /* the daemon did not answer a call in time, and has sent nothing since */
-	bool ending;	 /* the daemon is stopping: ACQUIREs wait for the next daemon */
-	int fd;		 /* the socket; -1: lost. Only the reading thread closes it */
-	char *path;	 /* of the socket, or `user` */
-	char *job_line;	 /* from redmutex_set_job(); each new connection gets it; or NULL */
-	bool own_daemon; /* REDMUTEX_SOCKET=user: the daemon that this user runs */
+	pid_t pid;	/* the process that may use the connection; 0: it was closed */
+	pid_t client;	/* the process that connected: the daemon sees this pid as its client */
+	bool old;	/* the daemon is 0.1.0: it has no INFO of a single lock */
+	bool silent;	/* the daemon did not answer a call in time, and has sent nothing since */
+	bool ending;	/* the daemon is stopping: ACQUIREs wait for the next daemon */
+	int fd;		/* the socket; -1: lost. Only the reading thread closes it */
+	char *path;	/* of the socket, or `user` */
+	char *job_line; /* from redmutex_set_job(); each new connection gets it; or NULL */
+	/* From redmutex_set_job_pid() and redmutex_set_job_stopped(); each new connection gets
+	 * them. */
+	bool has_job_pid, job_stopped;
+	int64_t job_pid;
+	bool own_daemon;    /* REDMUTEX_SOCKET=user: the daemon that this user runs */
 	bool has_warnings;  /* that daemon has warnings for redmutex_warnings() */
 	struct rm_url *url; /* NULL: the daemon was not chosen by a URL */
 	pid_t starter;	    /* the child that starts that daemon, to be reaped; 0: none */

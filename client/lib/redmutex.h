@@ -831,6 +831,31 @@ REDMUTEX_EXPORT int redmutex_dequeue(redmutex_t *rm, const char *name, int64_t p
 REDMUTEX_EXPORT int redmutex_set_job(redmutex_t *rm, const char *command, const char *directory,
 				     int status);
 
+/*
+ * redmutex_set_job_pid - exempt the services of a job from the connection's locks
+ * @pid: the job's command, which is a child of this process; 0: it is about to be started
+ *
+ * For a program that holds locks with the option `job`, and adopts the job's orphans without
+ * waiting for those that have a session of their own or run under nohup(1). Such services then
+ * queue for the locks instead of nesting in them. Call it with 0 before acquiring, and with the pid
+ * as soon as that is known. It does not block; redmutex_flush() sends it.
+ * Daemons before 0.6.0 ignore it.
+ *
+ * Return: 0 or an error. Since: 0.6
+ */
+REDMUTEX_EXPORT int redmutex_set_job_pid(redmutex_t *rm, int64_t pid);
+
+/*
+ * redmutex_set_job_stopped - report that the job is being stopped, because a lease is about to end
+ *
+ * The daemon then records, logs and counts the connection's locks as lost, even if they are
+ * released in time. Call it after redmutex_set_job(). It does not block. Daemons before 0.6.0
+ * ignore it.
+ *
+ * Return: 0 or an error. Since: 0.6
+ */
+REDMUTEX_EXPORT int redmutex_set_job_stopped(redmutex_t *rm);
+
 /* A finished lock. Strings are "" if unknown, and valid only in the callback. Since: 0.5 */
 struct redmutex_log_entry {
 	size_t size;
@@ -1002,6 +1027,19 @@ REDMUTEX_EXPORT int redmutex_break_async(redmutex_t *rm, const char *name, redmu
 					 void *arg, uint64_t *id);
 REDMUTEX_EXPORT int redmutex_ping_async(redmutex_t *rm, redmutex_done_fn *fn, void *arg,
 					uint64_t *id);
+
+/*
+ * redmutex_lock_info_async - ask the daemon about one of its locks, without involving the store
+ * @lock: its token
+ *
+ * The result's `info` has the rest of the lease in ttl_ms, and `failure` while renewals fail. The
+ * answer also brings redmutex_check() up to date.
+ *
+ * Return: 0 or an error. The callback gets REDMUTEX_EUNLOCK_FAIL if the lock is not held.
+ * Since: 0.6
+ */
+REDMUTEX_EXPORT int redmutex_lock_info_async(redmutex_t *rm, const char *name, const char *lock,
+					     redmutex_done_fn *fn, void *arg, uint64_t *id);
 
 /*
  * redmutex_list_async, redmutex_stats_async - asynchronous versions of the list calls
