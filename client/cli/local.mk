@@ -44,6 +44,8 @@ command_sources = \
 	client/cli/run/front.h \
 	client/cli/run/guard.c \
 	client/cli/run/guard.h \
+	client/cli/run/lease_watch.c \
+	client/cli/run/lease_watch.h \
 	client/cli/run/old_jobs.c \
 	client/cli/run/old_jobs.h \
 	client/cli/run/process_tree.c \

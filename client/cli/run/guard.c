@@ -25,13 +25,12 @@
 #include "client/cli/message.h"
 #include "client/cli/run/child.h"
 #include "client/cli/run/environment.h"
+#include "client/cli/run/lease_watch.h"
 #include "client/cli/run/old_jobs.h"
 #include "client/cli/run/process_tree.h"
 #include "client/cli/run/record.h"
 
 enum {
-	/* SIGTERM is sent when this time or a third of the lease is left, whichever is less. */
-	EXPIRING_MS = 5000,
 	/* SIGKILL is sent when this time or a twentieth of the lease is left, whichever is less. */
 	SPARE_MS = 100,
 	HUNG_UP_GRACE_MS = 250, /* --grace at most: a stopping daemon keeps the lock only 1 s */
@@ -44,7 +43,9 @@ enum {
 struct guard {
 	struct run *run;
 	struct signal_source front; /* fd -1: the front has exited; this is a background process */
-	int signal_fd; /* for SIGCHLD; other signals count only if the front relays them */
+	struct lease_watch
+		*watches; /* one for each lock; never freed, since answers may come late */
+	int signal_fd;	  /* for SIGCHLD; other signals count only if the front relays them */
 
 	bool ended; /* the command has ended; what it has started may continue */
 	bool alone; /* no child is left */
@@ -54,7 +55,7 @@ struct guard {
 	bool interrupted;  /* the front has got SIGINT, SIGQUIT, SIGTERM or SIGHUP */
 	bool lost;	   /* a lock is lost, or about to be */
 	bool aborting;	   /* a lock is lost, with --on-lost=kill: start nothing, end all work */
-	char reason[512];  /* the message about the loss, until it is written */
+	char reason[1024]; /* the message about the loss, until it is written */
 	int64_t check_us;  /* when to check the leases again */
 	int64_t kill_us;   /* when SIGKILL is due; INT64_MAX: it is not */
 	int64_t search_us; /* when to search for services or background work */
@@ -159,48 +160,54 @@ static void on_lost(redmutex_t *rm, const struct redmutex_event *event, void *ar
 	lose(guard, event->name, text_of("was lost (%s)", event->reason).s, "", grace_ms);
 }
 
-/* Stops the command, whose lease ends in @left_ms. */
-static void expire(struct guard *guard, const struct lock_wait *wait, int64_t left_ms)
+/* Stops the command, because a lease is about to end. */
+static void expire(struct guard *guard, const struct lease_watch *watch)
 {
-	const bool renews = guard->run->options.acquire.renew == REDMUTEX_RENEW_YES;
-	const int64_t spare_ms = least(wait->exchange.lock.ttl_ms / 20, SPARE_MS);
+	const struct run *run = guard->run;
+	const int64_t spare_ms = least(watch->wait->exchange.lock.ttl_ms / 20, SPARE_MS);
 	const int64_t begun_us = redmutex_now_us();
+	const char *hint;
+	const struct text reason = lease_watch_reason(watch, &hint);
 
-	if (renews)
-		lose(guard, wait->name, "could not be renewed", "", left_ms - spare_ms);
-	else
-		lose(guard, wait->name, "is about to expire",
-		     HINT "use --renew to hold the lock until the command exits",
-		     left_ms - spare_ms);
+	lose(guard, watch->wait->name, reason.s, hint, watch->left_ms - spare_ms);
+	if (!guard->aborting)
+		return;
 	/* SIGKILL has to reach the last process in time, and thousands take a while to find. The
 	 * searches for SIGTERM have just shown how long; dying processes slow the guard further. */
-	if (guard->aborting)
-		guard->kill_us -= 4 * (redmutex_now_us() - begun_us);
+	guard->kill_us -= 4 * (redmutex_now_us() - begun_us);
+	record_job(run, EXIT_LOST);
+	redmutex_set_job_stopped(run->conn->rm);
+	redmutex_flush(run->conn->rm);
 }
 
-/*
- * Ends the command before a lease is over. The guard uses its own clock, since a daemon that hangs
- * sends no warning. It checks again after half of the time that is left: by then redmutex_check()
- * knows of a renewal.
- */
+/* Ends the command before a lease is over. */
 static void check_leases(struct guard *guard)
 {
-	struct run *run = guard->run;
+	const struct run *run = guard->run;
 
 	guard->check_us = INT64_MAX;
-	for (unsigned i = 0; i < run->n_locks && !guard->lost && !run->ignore_loss; i++) {
-		const struct redmutex_lock *lock = &run->locks[i].exchange.lock;
-		const int64_t margin_ms = least(lock->ttl_ms / 3, EXPIRING_MS);
-		int64_t left_ms;
+	for (unsigned i = 0; i < run->n_locks && !guard->lost; i++) {
+		struct lease_watch *watch = &guard->watches[i];
 
-		if (!run->locks[i].exchange.held)
+		if (!watch->wait->exchange.held)
 			continue;
-		if (redmutex_check(run->conn->rm, lock->lock, &left_ms) < 0)
-			left_ms = 0;
-		if (left_ms <= margin_ms)
-			expire(guard, &run->locks[i], left_ms);
-		guard->check_us = least(guard->check_us, after_ms((left_ms - margin_ms) / 2 + 1));
+		if (redmutex_now_us() >= watch->due_us && lease_watch_check(watch))
+			expire(guard, watch);
+		else
+			guard->check_us = least(guard->check_us, watch->due_us);
 	}
+}
+
+static void watch_leases(struct guard *guard)
+{
+	const struct run *run = guard->run;
+
+	guard->watches = check_allocation(calloc(run->n_locks, sizeof(*guard->watches)));
+	for (unsigned i = 0; i < run->n_locks; i++) {
+		guard->watches[i].run = run;
+		guard->watches[i].wait = &run->locks[i];
+	}
+	check_leases(guard);
 }
 
 /* ---- signals ---- */
@@ -517,7 +524,7 @@ static bool start(struct guard *guard)
 	if (run->options.verbose)
 		print_notice("getting the lock%s took %.6f seconds", run->n_locks > 1 ? "s" : "",
 			     (double)(redmutex_now_us() - run->options.begun_us) / 1e6);
-	check_leases(guard);
+	watch_leases(guard);
 	share_lifelines(guard);
 	environment_set_locks(run);
 	guard->status = exited_with(guard->aborting ? EXIT_LOST : child_start(run));
@@ -554,6 +561,17 @@ static void become_guard(struct guard *guard)
 	redmutex_on_lost(run->conn->rm, on_lost, guard);
 }
 
+/* Lets the daemon tell the command from the services that it starts, which the locks don't cover.
+ */
+static void name_command(const struct run *run)
+{
+	if (run->background == BACKGROUND_AWAIT)
+		return;
+	redmutex_set_job_pid(run->conn->rm, run->command);
+	if (run->command > 0)
+		redmutex_flush(run->conn->rm);
+}
+
 void guard_main(struct run *run, int front_fd, int signal_fd)
 {
 	struct guard guard = {
@@ -565,11 +583,13 @@ void guard_main(struct run *run, int front_fd, int signal_fd)
 
 	become_guard(&guard);
 	record_job(run, -1);
+	name_command(run);
 	if (!start(&guard)) { /* don't test the status: with -E 0 it is 0 without a lock */
 		undo_start(run);
 		report(guard.front.fd, GUARD_ENDED, guard.status);
 		return;
 	}
+	name_command(run);
 	report(guard.front.fd, GUARD_STARTED, run->command);
 	tree_leave(run->witness);
 	guard.search_us = after_ms(SEARCH_MS);
@@ -579,9 +599,11 @@ void guard_main(struct run *run, int front_fd, int signal_fd)
 		tree_kill();
 		return;
 	}
+	if (guard.aborting)
+		guard.status = exited_with(EXIT_LOST);
 	record_job(run, WIFSIGNALED(guard.status) ? EXIT_SIGNAL + WTERMSIG(guard.status)
 						  : WEXITSTATUS(guard.status));
-	if ((!release_all(run) && !run->ignore_loss) || guard.aborting)
+	if (!release_all(run) && !run->ignore_loss)
 		guard.status = exited_with(EXIT_LOST);
 	if (guard.reason[0] != '\0')
 		print_error("%s", guard.reason);

@@ -188,16 +188,13 @@ void tree_leave_children(void)
 		tree_leave(members[i].pid);
 }
 
-/* Is the process an orphan, and has it left the session or been started by nohup(1)? The guard of
- * an inner `redmutex run` adopts processes, too. */
+/* The guard of an inner `redmutex run` adopts processes, too. */
 static bool is_service(const struct process *process)
 {
 	struct process parent;
 
 	return process_read(process->parent, &parent) &&
-	       (parent.pid == getpid() || parent.is_guard) &&
-	       (process->session != parent.session ||
-		(process->ignores_hangup && !parent.ignores_hangup));
+	       (parent.pid == getpid() || parent.is_guard) && process_is_service(process, &parent);
 }
 
 void tree_leave_services(pid_t command, enum tree_look look)

@@ -8,9 +8,8 @@
  * prctl(PR_SET_CHILD_SUBREAPER). So a process can't leave the tree, not even in a process group or
  * a session of its own.
  *
- * A service is a process that has detached itself: its parent has ended, and it has a session of
- * its own or was started by nohup(1). A lock does not cover services. Everything else that a
- * command has started is its work.
+ * A lock does not cover services: see process_is_service(). Everything else that a command has
+ * started is its work.
  */
 #include <stdbool.h>
 #include <sys/types.h>
