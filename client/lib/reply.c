@@ -44,18 +44,24 @@ static bool read_grant(struct redmutex *rm, struct rm_call *call, const struct r
 	return true;
 }
 
+static void read_release(struct redmutex *rm, const struct rm_call *call,
+			 struct redmutex_result *result)
+{
+	/* The previous daemon has released the lock, but did not live to say so. If the lease had
+	 * ended, the lock may just as well have been lost. */
+	if (result->error == REDMUTEX_EUNLOCK_FAIL && call->was_delivered &&
+	    rm_lease_has_lasted(rm, call->token))
+		*result = (struct redmutex_result){.text = ""};
+	rm_lease_released(rm, call->token, result->error);
+}
+
 /* Fills in the result from a final reply. Return: false: the reply is malformed. */
 static bool read_result(struct redmutex *rm, struct rm_call *call, const struct reply *reply,
 			struct redmutex_result *result, struct redmutex_lock *lock,
 			struct redmutex_info *info)
 {
-	/* The previous daemon has released the lock, but did not live to say so. If the lease had
-	 * ended, the lock may just as well have been lost. */
-	if (call->ask.verb == VERB_RELEASE && result->error == REDMUTEX_EUNLOCK_FAIL &&
-	    call->was_delivered && rm_lease_has_lasted(rm, call->token))
-		*result = (struct redmutex_result){.text = ""};
 	if (call->ask.verb == VERB_RELEASE)
-		rm_lease_released(rm, call->token, result->error);
+		read_release(rm, call, result);
 	if (result->error < 0)
 		return true;
 	switch (call->ask.verb) {

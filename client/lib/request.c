@@ -96,8 +96,22 @@ static bool keep(const char **string, char *room, size_t size)
 	return true;
 }
 
-/* Copies a request into its call. Return: NULL, or why it is invalid; rm_call_write() checks more.
- */
+static bool is_in_range(int64_t value, int64_t max)
+{
+	return value >= 0 && value <= max;
+}
+
+/* Checks the options that the protocol has words for. rm_call_write() checks the numbers. */
+static bool choices_are_valid(const struct redmutex_acquire_options *options)
+{
+	return is_in_range(options->renew, REDMUTEX_RENEW_NO) &&
+	       is_in_range(options->owner, REDMUTEX_OWNER_PID) &&
+	       is_in_range(options->mode, REDMUTEX_MODE_SHARED) &&
+	       is_in_range(options->nest, REDMUTEX_NEST_NO) &&
+	       is_in_range(options->stoppable, REDMUTEX_STOPPABLE_NO);
+}
+
+/* Copies a request into its call. Return: NULL, or why it is invalid. */
 static const char *call_fill(struct rm_call *call, const struct rm_ask *given)
 {
 	struct rm_ask *ask = &call->ask;
@@ -105,11 +119,7 @@ static const char *call_fill(struct rm_call *call, const struct rm_ask *given)
 
 	*ask = *given;
 	if ((given->acquire != NULL && !rm_acquire_options(given->acquire, options)) ||
-	    options->renew < 0 || options->renew > REDMUTEX_RENEW_NO || options->owner < 0 ||
-	    options->owner > REDMUTEX_OWNER_PID || options->mode < 0 ||
-	    options->mode > REDMUTEX_MODE_SHARED || options->nest < 0 ||
-	    options->nest > REDMUTEX_NEST_NO || options->deadline_us < 0 ||
-	    options->stoppable < 0 || options->stoppable > REDMUTEX_STOPPABLE_NO)
+	    !choices_are_valid(options) || options->deadline_us < 0)
 		return "invalid acquire options; hint: initialize them with "
 		       "REDMUTEX_ACQUIRE_OPTIONS_INIT";
 	if (!keep(&ask->name, call->name, sizeof(call->name)) ||
@@ -128,6 +138,23 @@ static const char *call_fill(struct rm_call *call, const struct rm_ask *given)
 	return NULL;
 }
 
+/* Allocates a call with the next id, and for ACQUIRE its lease. Return: NULL: out of memory. */
+static struct rm_call *call_new(struct redmutex *rm, enum verb verb)
+{
+	struct rm_call *call = calloc(1, sizeof(*call));
+
+	if (call != NULL && verb == VERB_ACQUIRE)
+		call->lease = calloc(1, sizeof(*call->lease));
+	if (call == NULL || (verb == VERB_ACQUIRE && call->lease == NULL)) {
+		free(call);
+		return NULL;
+	}
+	call->id = ++rm->last_id;
+	call->tag[number_print((int64_t)call->id, call->tag)] = '\0';
+	call->resends = verb_has_trait(verb, VERB_REPEATABLE) ? RESENDS : 0;
+	return call;
+}
+
 int rm_start(struct redmutex *rm, const struct rm_ask *ask, struct rm_call **callp)
 {
 	bool send = rm->fd >= 0 && !(rm->ending && ask->verb == VERB_ACQUIRE);
@@ -137,15 +164,9 @@ int rm_start(struct redmutex *rm, const struct rm_ask *ask, struct rm_call **cal
 
 	if (rm->closing || rm_is_closed(rm))
 		return rm_error(rm, REDMUTEX_ECLOSED);
-	call = calloc(1, sizeof(*call));
-	if (call != NULL && ask->verb == VERB_ACQUIRE)
-		call->lease = calloc(1, sizeof(*call->lease));
-	if (call == NULL || (ask->verb == VERB_ACQUIRE && call->lease == NULL)) {
-		free(call);
+	call = call_new(rm, ask->verb);
+	if (call == NULL)
 		return rm_error(rm, REDMUTEX_ENOMEM);
-	}
-	call->id = ++rm->last_id;
-	call->tag[number_print((int64_t)call->id, call->tag)] = '\0';
 	problem = call_fill(call, ask);
 	if (problem == NULL && ask->verb == VERB_RELEASE)
 		loss = rm_lease_loss(rm, call->token);
@@ -158,8 +179,6 @@ int rm_start(struct redmutex *rm, const struct rm_ask *ask, struct rm_call **cal
 		rm_call_free(call);
 		return error;
 	}
-	if (verb_has_trait(ask->verb, VERB_REPEATABLE))
-		call->resends = RESENDS;
 	if (send)
 		TAILQ_INSERT_TAIL(rm_sent_list(rm, call->id), call, entry);
 	else
