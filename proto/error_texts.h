@@ -18,6 +18,12 @@
 /* ERR unknown_mutex: the name is unusable, and adding a section for it would not help. */
 #define PROTO_TEXT_OTHER_NAME "take another name"
 
+/*
+ * ERR deadlock: the whole text, if nesting would help. redmutex(1) then suggests --nested. It is
+ * the default text in errors.def.
+ */
+#define PROTO_TEXT_ENCLOSED "the lock is held by an enclosing command"
+
 /* ERR syntax from a daemon before 0.4.0: the name or pattern is valid only in later releases. */
 #define PROTO_TEXT_OLD_NAME_RULE " is 1 to 128 characters"
 

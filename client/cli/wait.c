@@ -323,7 +323,7 @@ static void report_deadlock(const struct lock_wait *wait)
 {
 	const char *why = wait->exchange.text;
 	/* The daemon has words of its own if nesting would not help. */
-	const bool is_plain = strcmp(why, redmutex_strerror(REDMUTEX_EDEADLOCK)) == 0;
+	const bool is_plain = strcmp(why, PROTO_TEXT_ENCLOSED) == 0;
 	const bool may_nest = wait->purpose != WAIT_UNTIL_FREE &&
 			      wait->options->acquire.nest == REDMUTEX_NEST_DEFAULT;
 

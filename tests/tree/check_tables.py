@@ -161,10 +161,11 @@ for subcommand, verbs, skipped, path in (
 for member in set(re.findall(r"\bMEMBER_(\w+)", read("daemon/serve/describe.c"))) - {"RENEW"} - dict(described).keys():
     faults.append(f"proto/members.def lacks IN(INFO) or IN(QUEUE) for {member}, which describe.c writes")
 
-# Python and Node.js cannot include the header with the phrases that never change.
-phrase = re.search(r'^#define PROTO_TEXT_UNKNOWN_OPTION "(.*)"', read("proto/error_texts.h"), re.MULTILINE)[1]
+# The phrases that never change, in the files that cannot include their header.
+phrases = dict(re.findall(r'^#define PROTO_TEXT_(\w+) "(.*)"', read("proto/error_texts.h"), re.MULTILINE))
 for path, source in (("client/python/redmutex", python), ("client/node/lib", node)):
-    expect("the phrase for an unknown option", path, phrase, source)
+    expect("the phrase for an unknown option", path, phrases["UNKNOWN_OPTION"], source)
+expect("the phrase for an enclosing lock", "proto/errors.def", f'"deadlock", "{phrases["ENCLOSED"]}"')
 
 errors = rows("proto/errors.def", "ERROR") + rows("client/lib/errors.def", "ERROR")
 for error, _ in errors:
