@@ -24,12 +24,24 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "tests/test_clock.h"
+
 long long now_ms(void)
 {
 	struct timespec now;
 
 	clock_gettime(CLOCK_MONOTONIC, &now);
 	return now.tv_sec * 1000LL + now.tv_nsec / 1000000;
+}
+
+long long process_cpu_us(pid_t pid)
+{
+	struct timespec used;
+	clockid_t clock;
+
+	ck_assert_int_eq(clock_getcpuclockid(pid, &clock), 0);
+	ck_assert_int_eq(clock_gettime(clock, &used), 0);
+	return used.tv_sec * 1000000LL + used.tv_nsec / 1000;
 }
 
 long process_rss_kib(pid_t pid)
@@ -85,13 +97,16 @@ void daemon_write_conf(struct daemon *daemon, const char *settings, const char *
 static pid_t daemon_fork(const struct daemon *daemon, int listen_fd)
 {
 	const char *program = getenv("REDMUTEXD");
-	pid_t pid = fork();
+	pid_t pid;
 	int log_fd;
 
+	test_clock_create();
+	pid = fork();
 	ck_assert_int_ge(pid, 0);
 	if (pid > 0)
 		return pid;
 	prctl(PR_SET_PDEATHSIG, SIGKILL);
+	test_clock_export();
 	log_fd = open(daemon->log_path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
 	dup2(log_fd, STDERR_FILENO);
 	if (listen_fd >= 0) {
@@ -236,6 +251,36 @@ void daemon_expect_log(struct daemon *daemon, const char *text)
 	}
 }
 
+static char process_state(pid_t pid)
+{
+	char path[64], state = '?';
+	FILE *file;
+
+	snprintf(path, sizeof(path), "/proc/%d/stat", (int)pid);
+	file = fopen(path, "re");
+	ck_assert_ptr_nonnull(file);
+	ck_assert_int_eq(fscanf(file, "%*d (%*[^)]) %c", &state), 1);
+	fclose(file);
+	return state;
+}
+
+void daemon_await_state(struct daemon *daemon, const char *states)
+{
+	const long long until_ms = now_ms() + HARNESS_WAIT_MS;
+
+	while (!strchr(states, process_state(daemon->pid))) {
+		ck_assert_msg(now_ms() < until_ms, "the daemon does not reach the state %s",
+			      states);
+		poll(NULL, 0, 1);
+	}
+}
+
+/* A write to the daemon, or a close, wakes it before that call returns. */
+void daemon_await_idle(struct daemon *daemon)
+{
+	daemon_await_state(daemon, "SZ");
+}
+
 void daemon_reload(struct daemon *daemon, const char *settings, const char *sections,
 		   const char *log_text)
 {
@@ -298,6 +343,7 @@ int daemon_await(struct daemon *daemon)
 
 int daemon_stop(struct daemon *daemon)
 {
+	test_clock_resume();
 	kill(daemon->pid, SIGTERM);
 	return daemon_await(daemon);
 }
@@ -450,6 +496,12 @@ void expect_silence(struct client *client, int ms)
 		client_read(client, ms, &eof);
 	ck_assert_msg(client->len == 0, "heard \"%.*s\", expected nothing", (int)client->len,
 		      client->bytes + client->at);
+}
+
+void expect_nothing_yet(struct daemon *daemon, struct client *client)
+{
+	daemon_await_idle(daemon);
+	expect_silence(client, 0);
 }
 
 void expect_renewal(struct client *client, const char *name, const char *lock)

@@ -38,6 +38,10 @@ void daemon_reload(struct daemon *daemon, const char *settings, const char *sect
 void daemon_write_conf(struct daemon *daemon, const char *settings, const char *sections);
 /* Waits until the log contains the text. */
 void daemon_expect_log(struct daemon *daemon, const char *text);
+/* Waits until the daemon's state in proc_pid_stat(5) is one of these letters. */
+void daemon_await_state(struct daemon *daemon, const char *states);
+/* Waits until the daemon has done all that it can with what was sent to it so far. */
+void daemon_await_idle(struct daemon *daemon);
 /* Runs another daemon with the same configuration until it ends. Return: its wait status */
 int daemon_spawn_second(struct daemon *daemon);
 /* Stops the daemon with SIGTERM and frees it. Return: the exit status; 128 + N after signal N */
@@ -72,6 +76,8 @@ const char *hear(struct client *client);
 /* Reads the next line, which has to match this fnmatch(3) pattern. */
 const char *expect(struct client *client, const char *pattern);
 void expect_silence(struct client *client, int ms);
+/* Checks that an idle daemon has sent nothing. */
+void expect_nothing_yet(struct daemon *daemon, struct client *client);
 /* Waits until the lock is renewed, so that its remaining time grows. */
 void expect_renewal(struct client *client, const char *name, const char *lock);
 void expect_eof(struct client *client);
@@ -90,6 +96,8 @@ pid_t sleeper_start(void);
 void sleeper_kill(pid_t pid);
 
 long long now_ms(void);
+/* The processor time that a process has used. */
+long long process_cpu_us(pid_t pid);
 /* The resident memory of a process; -1: there is no such process. */
 long process_rss_kib(pid_t pid);
 

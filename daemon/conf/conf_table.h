@@ -83,7 +83,6 @@ char *conf_row_format(const struct conf_row *row, const void *base);
 bool conf_is_quoted(const char *text);
 
 struct conf_mutex;
-/* Frees the members of a mutex, as its rows describe them. */
 void conf_mutex_deinit(struct conf_mutex *mutex);
 
 #endif

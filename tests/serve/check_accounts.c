@@ -142,7 +142,7 @@ START_TEST(a_stop_with_thousands_who_share_a_lock_is_soon_over)
 		struct daemon *daemon = daemon_spawn("max_locks_per_user = 30000", sections);
 		struct client *clients[N_CLIENTS];
 		static char text[N * 48];
-		long long began_ms;
+		long long before_us;
 
 		for (int i = 0; i < N_CLIENTS; i++) {
 			char *end = text;
@@ -154,9 +154,11 @@ START_TEST(a_stop_with_thousands_who_share_a_lock_is_soon_over)
 			for (int j = 0; j < N; j++)
 				expect(clients[i], "@* OK *");
 		}
-		began_ms = now_ms();
-		ck_assert_int_eq(daemon_stop(daemon), 0);
-		ck_assert_int_lt(now_ms() - began_ms, 5000);
+		before_us = process_cpu_us(daemon->pid);
+		kill(daemon->pid, SIGTERM);
+		daemon_await_state(daemon, "Z");
+		ck_assert_int_lt(process_cpu_us(daemon->pid) - before_us, 4000000);
+		ck_assert_int_eq(daemon_await(daemon), 0);
 		for (int i = 0; i < N_CLIENTS; i++)
 			client_close(clients[i]);
 	}

@@ -20,9 +20,6 @@
 static const char sections[] =
 	"[mutex a]\nkey = a\n[mutex b]\nkey = b\n[mutex fam-*]\nurl = local:\n";
 
-/* How often a test of times is tried, since a busy machine stops processes for a while. */
-enum { TRIES = 3 };
-
 START_TEST(a_client_too_many_hears_why)
 	{
 		struct daemon *daemon =
@@ -356,15 +353,10 @@ START_TEST(idle_connections_cost_little_memory_and_no_time)
 			free(one);
 		}
 		ck_assert_int_le(process_rss_kib(daemon->pid) - before, 2 * N);
-		/* On a busy machine it may be through with the last of them late. */
-		for (int i = 0; i < TRIES; i++) {
-			usleep(50000);
-			process_use(daemon->pid, &ticks, &switches);
-			usleep(500000);
-			process_use(daemon->pid, &ticks_after, &switches_after);
-			if (ticks_after == ticks && switches_after - switches <= 1)
-				break;
-		}
+		daemon_await_idle(daemon);
+		process_use(daemon->pid, &ticks, &switches);
+		usleep(500000);
+		process_use(daemon->pid, &ticks_after, &switches_after);
 		ck_assert_int_eq(ticks_after, ticks);
 		ck_assert_int_le(switches_after - switches, 1);
 		for (int i = 0; i < N; i++)

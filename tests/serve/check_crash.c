@@ -19,6 +19,7 @@
 #include "tests/harness.h"
 #include "tests/redis_server.h"
 #include "tests/suite.h"
+#include "tests/test_clock.h"
 
 static struct redis_server server;
 static char sections[1024];
@@ -113,7 +114,6 @@ START_TEST(a_lock_of_a_process_survives_until_that_ends)
 		struct client *c = client_connect(daemon);
 		pid_t pid = sleeper_start();
 		char *lock = acquire(c, "%s owner=pid:%d renew=yes ttl=10000", name, (int)pid);
-		long long began;
 
 		client_close(c);
 		crash(daemon);
@@ -125,10 +125,9 @@ START_TEST(a_lock_of_a_process_survives_until_that_ends)
 		say(c, "@w ACQUIRE %s wait=forever", name);
 		say(c, "@p PING");
 		expect(c, "@p OK");
-		began = now_ms();
+		test_clock_stop();
 		sleeper_kill(pid);
 		expect(c, "@w OK *");
-		ck_assert_int_le(now_ms() - began, 2500);
 		client_close(c);
 		free(lock);
 		ck_assert_int_eq(daemon_stop(daemon), 0);
@@ -190,28 +189,21 @@ END_TEST
 START_TEST(a_lock_of_a_process_that_ended_meanwhile_is_released_at_once)
 	{
 		const char *name = mutexes[_i];
-		long long took_ms = LLONG_MAX;
+		struct daemon *daemon = daemon_spawn("", sections);
+		struct client *c = client_connect(daemon);
+		pid_t pid = sleeper_start();
 
-		/* One of a connection stands for a second. A busy machine may be slow once. */
-		for (int i = 0; i < 3 && took_ms > 500; i++) {
-			struct daemon *daemon = daemon_spawn("", sections);
-			struct client *c = client_connect(daemon);
-			pid_t pid = sleeper_start();
-
-			free(acquire(c, "%s wait=10000 owner=pid:%d", name, (int)pid));
-			client_close(c);
-			daemon_kill(daemon);
-			sleeper_kill(pid);
-			daemon_start(daemon);
-			took_ms = -now_ms();
-			c = client_connect(daemon);
-			say(c, "ACQUIRE %s wait=forever", name);
-			expect(c, "OK *");
-			took_ms += now_ms();
-			client_close(c);
-			ck_assert_int_eq(daemon_stop(daemon), 0);
-		}
-		ck_assert_int_le(took_ms, 500);
+		free(acquire(c, "%s wait=10000 owner=pid:%d", name, (int)pid));
+		client_close(c);
+		daemon_kill(daemon);
+		sleeper_kill(pid);
+		test_clock_stop();
+		daemon_start(daemon);
+		c = client_connect(daemon);
+		say(c, "ACQUIRE %s wait=forever", name);
+		expect(c, "OK *");
+		client_close(c);
+		ck_assert_int_eq(daemon_stop(daemon), 0);
 	}
 END_TEST
 
@@ -220,21 +212,18 @@ START_TEST(a_lock_of_a_connection_stands_for_a_second)
 		const char *name = mutexes[_i];
 		struct daemon *daemon = daemon_spawn("", sections);
 		struct client *c = client_connect(daemon);
-		long long killed;
 
 		free(acquire(c, "%s", name));
-		killed = now_ms();
+		test_clock_stop();
 		crash(daemon);
 		client_close(c);
 		c = client_connect(daemon);
+		test_clock_advance_ms(daemon, 999);
 		say(c, "ACQUIRE %s", name);
-		if (strncmp(hear(c), "OK ", 3) != 0) { /* the second may be over by now */
-			ck_assert_ptr_eq(strstr(c->line, "ERR already_locked "), c->line);
-			say(c, "ACQUIRE %s wait=forever", name);
-			expect(c, "OK *");
-		}
-		ck_assert_int_ge(now_ms() - killed, 1000);
-		ck_assert_int_le(now_ms() - killed, 5000);
+		expect(c, "ERR already_locked *");
+		say(c, "ACQUIRE %s wait=forever", name);
+		test_clock_advance_ms(daemon, 1);
+		expect(c, "OK *");
 		client_close(c);
 		ck_assert_int_eq(daemon_stop(daemon), 0);
 	}
@@ -327,16 +316,17 @@ START_TEST(an_acquire_pending_at_a_silent_store_is_removed)
 		expect(c, "OK *");
 		redis_server_pause(&server);
 		say(c, "ACQUIRE b");
-		usleep(50000);
+		daemon_await_idle(daemon);
 		crash(daemon);
 		client_close(c);
 		c = client_connect(daemon);
 		say(c, "PING");
 		expect(c, "OK"); /* it answers meanwhile */
 		redis_server_resume(&server);
-		expect_no_keys_by(now_ms() + 5000);
-		usleep(1500000); /* the late command has come by now */
-		ck_assert_uint_eq(n_keys(), 0);
+		/* The late ACQUIRE leaves its fence, which shows that it has been carried out. */
+		while (redis_server_ask_integer(&server, "EXISTS {b}:fence") == 0)
+			usleep(5000);
+		expect_no_keys_by(now_ms() + HARNESS_WAIT_MS);
 		client_close(c);
 		ck_assert_int_eq(daemon_stop(daemon), 0);
 	}
@@ -690,5 +680,6 @@ int main(void)
 {
 	if (!redis_server_installed())
 		return suite_skip_all("redis-server is not installed");
+	test_clock_enable();
 	return suite_run(crash_suite());
 }

@@ -14,11 +14,11 @@
 
 #include "tests/harness.h"
 #include "tests/suite.h"
+#include "tests/test_clock.h"
 
 static const char sections[] = "[mutex a]\nkey = a\n[mutex b]\nkey = b\n";
 
 /* How often a test of times is tried, since a busy machine stops processes for a while. */
-enum { TRIES = 3 };
 
 START_TEST(the_socket_has_the_configured_mode)
 	{
@@ -316,60 +316,46 @@ START_TEST(a_faulty_reload_changes_nothing)
 	}
 END_TEST
 
-/* Return: how long a stop took whose only holder let go after 100 ms. */
-static long long stop_of_holder_ms(void)
-{
-	struct daemon *daemon = daemon_spawn("", sections);
-	struct client *c = client_connect(daemon), *d = client_connect(daemon);
-	long long began;
-
-	free(acquire(c, "a"));
-	free(acquire(d, "b owner=none"));
-	say(d, "@w ACQUIRE a wait=forever");
-	say(d, "@p PING");
-	expect(d, "@p OK");
-	began = now_ms();
-	kill(daemon->pid, SIGTERM);
-	expect(c, "EVENT LOST a * shutdown");
-	expect(d, "@w ERR shutting_down *");
-	say(d, "@x ACQUIRE a wait=forever");
-	expect(d, "@x ERR shutting_down *");
-	expect_silence(c, 100); /* the key stays in place for a moment */
-	client_close(c);
-	expect_eof(d);
-	client_close(d);
-	ck_assert_int_eq(daemon_await(daemon), 0);
-	return now_ms() - began;
-}
-
 START_TEST(a_stop_tells_holders_and_waiters_and_ends_when_they_let_go)
 	{
-		long long took_ms = LLONG_MAX;
+		struct daemon *daemon = daemon_spawn("", sections);
+		struct client *c = client_connect(daemon), *d = client_connect(daemon);
 
-		for (int i = 0; i < TRIES && took_ms > 600; i++)
-			took_ms = stop_of_holder_ms();
-		ck_assert_int_le(took_ms, 600);
+		free(acquire(c, "a"));
+		free(acquire(d, "b owner=none"));
+		say(d, "@w ACQUIRE a wait=forever");
+		say(d, "@p PING");
+		expect(d, "@p OK");
+		test_clock_stop();
+		kill(daemon->pid, SIGTERM);
+		expect(c, "EVENT LOST a * shutdown");
+		expect(d, "@w ERR shutting_down *");
+		say(d, "@x ACQUIRE a wait=forever");
+		expect(d, "@x ERR shutting_down *");
+		expect_nothing_yet(daemon, c); /* the key stays in place for a moment */
+		client_close(c);
+		expect_eof(d);
+		client_close(d);
+		ck_assert_int_eq(daemon_await(daemon), 0);
 	}
 END_TEST
 
 START_TEST(a_stop_waits_a_second_for_holders_and_no_longer)
 	{
-		long long took_ms = LLONG_MAX;
+		struct daemon *daemon = daemon_spawn("", sections);
+		struct client *c = client_connect(daemon);
 
-		for (int i = 0; i < TRIES && took_ms > 1500; i++) {
-			struct daemon *daemon = daemon_spawn("", sections);
-			struct client *c = client_connect(daemon);
-
-			free(acquire(c, "a"));
-			took_ms = -now_ms();
-			ck_assert_int_eq(daemon_stop(daemon), 0);
-			took_ms += now_ms();
-			ck_assert_int_ge(took_ms, 990);
-			expect(c, "EVENT LOST a * shutdown");
-			expect_eof(c);
-			client_close(c);
-		}
-		ck_assert_int_le(took_ms, 1500);
+		free(acquire(c, "a"));
+		test_clock_stop();
+		kill(daemon->pid, SIGTERM);
+		expect(c, "EVENT LOST a * shutdown");
+		test_clock_advance_ms(daemon, 999);
+		say(c, "PING");
+		expect(c, "OK");
+		test_clock_advance_ms(daemon, 1);
+		expect_eof(c);
+		ck_assert_int_eq(daemon_await(daemon), 0);
+		client_close(c);
 	}
 END_TEST
 
@@ -419,5 +405,6 @@ int main(void)
 	tcase_add_test(tcase, a_stop_waits_a_second_for_holders_and_no_longer);
 	tcase_add_test(tcase, after_a_sleep_losses_are_told_before_anything_else);
 	suite_add_tcase(suite, tcase);
+	test_clock_enable();
 	return suite_run(suite);
 }

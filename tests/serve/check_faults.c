@@ -27,12 +27,10 @@
 #include "tests/redis_server.h"
 #include "tests/store/fake_redis.h"
 #include "tests/suite.h"
+#include "tests/test_clock.h"
 
-/*
- * Tests wait for COMMAND_MS, which is also long enough for an answer on a busy machine. On such a
- * machine, promised times may be exceeded by LATE_MS.
- */
-enum { COMMAND_MS = 1200, LATE_MS = 1500 };
+/* The command timeout, which is long enough for an answer on a busy machine. */
+enum { COMMAND_MS = 1200 };
 
 static struct redis_server redis;
 static struct proxy proxy;
@@ -207,15 +205,14 @@ END_TEST
 
 START_TEST(a_delayed_acquire_is_unavailable_in_time_and_leaves_no_key)
 	{
-		long long began;
-
 		/* Not for the first time: connected, and with the scripts there. */
 		free(acquire(c, "kept"));
-		proxy_arm(&proxy, PROXY_DELAY, "a", COMMAND_MS + LATE_MS + 500);
-		began = now_ms();
+		proxy_arm(&proxy, PROXY_DELAY, "a", 2 * COMMAND_MS);
+		test_clock_stop();
 		say(c, "ACQUIRE a");
+		test_clock_advance_ms(daemon_, COMMAND_MS);
 		expect(c, "ERR unavailable *");
-		ck_assert_int_le(now_ms() - began, COMMAND_MS + LATE_MS);
+		test_clock_resume();
 		proxy_await(&proxy);
 		await_free("a");
 		say(c, "ACQUIRE a wait=10000");
@@ -229,17 +226,18 @@ END_TEST
 START_TEST(a_waiter_keeps_its_place_until_its_wait_is_over)
 	{
 		enum { SHORT_MS = COMMAND_MS + 300 };
-		long long began;
 
 		say(c, "EXISTS a");
 		expect(c, "OK false");
 		redis_server_pause(&redis);
-		began = now_ms();
+		test_clock_stop();
 		say(c, "@short ACQUIRE a wait=%d", SHORT_MS);
 		say(c, "@long ACQUIRE a wait=20000");
+		test_clock_advance_ms(daemon_, SHORT_MS - 1);
+		expect_nothing_yet(daemon_, c);
+		test_clock_advance_ms(daemon_, 1);
 		expect(c, "@short ERR unavailable *");
-		ck_assert_int_ge(now_ms() - began, SHORT_MS);
-		ck_assert_int_le(now_ms() - began, SHORT_MS + LATE_MS);
+		test_clock_resume();
 		redis_server_resume(&redis);
 		expect(c, "@long OK *");
 	}
@@ -263,13 +261,15 @@ END_TEST
 START_TEST(a_lock_that_a_server_forgot_is_reported_as_replaced)
 	{
 		char *lock = acquire(c, "a");
-		long long began, fence = fence_of(c->line);
+		const long long fence = fence_of(c->line);
 
+		test_clock_stop();
 		redis_server_restart(&redis);
-		began = now_ms();
+		/* That is time to reconnect, but the regular check of the lock would come only
+		 * after 10 s. */
+		test_clock_advance_for(daemon_, c, 4000);
 		expect(c, "EVENT LOST a * replaced");
-		/* A lock is compared with the store every 10 s. */
-		ck_assert_int_lt(now_ms() - began, 5000);
+		test_clock_resume();
 		say(c, "RELEASE a %s", lock);
 		expect(c, "ERR unlock_fail *");
 		free(lock);
@@ -562,7 +562,6 @@ START_TEST(a_name_server_that_hangs_does_not_delay_another_store)
 		struct daemon *daemon;
 		struct client *client, *e;
 		char sections[400];
-		long long began;
 
 		if (!enter_a_world_without_names())
 			test_skip("cannot create network and mount namespaces");
@@ -575,11 +574,12 @@ START_TEST(a_name_server_that_hangs_does_not_delay_another_store)
 		client = client_connect(daemon);
 		e = client_connect(daemon);
 		say(e, "@w ACQUIRE ill wait=forever");
-		began = now_ms();
+		test_clock_stop();
 		say(e, "@t ACQUIRE ill");
 		expect_second_store_serves(client);
+		expect_nothing_yet(daemon, e);
+		test_clock_advance_ms(daemon, COMMAND_MS);
 		expect(e, "@t ERR unavailable *");
-		ck_assert_int_le(now_ms() - began, COMMAND_MS + LATE_MS);
 		expect_second_store_serves(client);
 		client_close(client);
 		client_close(e);
@@ -635,5 +635,6 @@ int main(void)
 {
 	if (!redis_server_installed())
 		return suite_skip_all("redis-server is not installed");
+	test_clock_enable();
 	return suite_run(faults_suite());
 }

@@ -14,6 +14,7 @@
 
 #include "tests/hosts.h"
 #include "tests/suite.h"
+#include "tests/test_clock.h"
 
 enum { N_DAEMONS = 3, HANDOFF_LIMIT = 3, N_ROUNDS = 50, WAKE_UP_US = 20000 };
 /* How often a test of times is tried, since a busy machine stops processes for a while. */
@@ -158,23 +159,17 @@ END_TEST
 
 START_TEST(a_dying_holder_wakes_other_daemons_too)
 	{
-		long long took_ms = LLONG_MAX;
+		struct client *dying = client_connect(hosts.daemons[0]);
 
-		/* Without a message they would look after a second. */
-		for (int i = 0; i < TRIES && took_ms >= 500; i++) {
-			struct client *dying = client_connect(hosts.daemons[0]);
-
-			free(acquire(dying, "a wait=10000"));
-			say(y, "@w ACQUIRE a wait=10000");
-			say(y, "@i INFO a");
-			expect(y, "@i OK *");
-			await_listeners("a", 1);
-			took_ms = -now_ms();
-			client_close(dying);
-			release(y, "a", granted(y));
-			took_ms += now_ms();
-		}
-		ck_assert_int_lt(took_ms, 500);
+		free(acquire(dying, "a wait=10000"));
+		say(y, "@w ACQUIRE a wait=10000");
+		say(y, "@i INFO a");
+		expect(y, "@i OK *");
+		await_listeners("a", 1);
+		/* Only a message can wake the other daemon now. */
+		test_clock_stop();
+		client_close(dying);
+		release(y, "a", granted(y));
 	}
 END_TEST
 
@@ -192,18 +187,14 @@ END_TEST
 
 START_TEST(an_expiry_is_noticed_on_time)
 	{
-		long long took_ms = LLONG_MAX;
-
-		/* Otherwise it would be noticed at the next look, after a second. */
-		for (int i = 0; i < TRIES && took_ms >= 600; i++) {
-			took_ms = -now_ms();
-			redis_server_ask(&hosts.redis, "SET a foreign PX 300");
-			say(x, "@w ACQUIRE a wait=10000");
-			release(x, "a", granted(x));
-			took_ms += now_ms();
-			ck_assert_int_ge(took_ms, 299);
-		}
-		ck_assert_int_lt(took_ms, 600);
+		test_clock_stop();
+		redis_server_ask(&hosts.redis, "SET a foreign PX 300");
+		say(x, "@w ACQUIRE a wait=10000");
+		while (strcmp(redis_server_ask(&hosts.redis, "GET a"), "foreign") == 0)
+			poll(NULL, 0, 5);
+		/* The regular check would come only after a second. */
+		test_clock_advance_for(hosts.daemons[0], x, 600);
+		release(x, "a", granted(x));
 	}
 END_TEST
 
@@ -506,12 +497,12 @@ START_TEST(a_lock_released_or_broken_elsewhere_goes_to_local_waiters_at_once)
 	{
 		struct client *w = client_connect(hosts.daemons[0]);
 		char *lock = acquire(x, "a");
-		long long began;
 
+		/* So the regular check of the lock, every 10 s, never comes. */
+		test_clock_stop();
 		for (int i = 0; i < 2; i++) {
 			say(w, "@w ACQUIRE a wait=8000");
 			await_listeners("a", 1);
-			began = now_ms();
 			if (i == 0)
 				say(y, "RELEASE a %s", lock);
 			else
@@ -520,8 +511,6 @@ START_TEST(a_lock_released_or_broken_elsewhere_goes_to_local_waiters_at_once)
 			free(lock);
 			expect(x, "EVENT LOST a * replaced");
 			lock = granted(w);
-			/* A lock is compared with the store every 10 s. */
-			ck_assert_int_le(now_ms() - began, 5000);
 			release(w, "a", lock);
 			lock = acquire(x, "a");
 		}
@@ -532,14 +521,12 @@ END_TEST
 
 START_TEST(a_break_is_told_at_once_here_and_at_the_next_comparison_elsewhere)
 	{
-		long long began;
-
+		test_clock_stop();
 		free(acquire(x, "a ttl=3000"));
-		began = now_ms();
 		say(y, "BREAK a");
 		expect(y, "OK");
+		test_clock_advance_for(hosts.daemons[0], x, 2000);
 		expect(x, "EVENT LOST a * replaced");
-		ck_assert_int_lt(now_ms() - began, 2000);
 
 		free(acquire(y, "a"));
 		say(y, "@b BREAK a");
@@ -605,5 +592,6 @@ int main(void)
 {
 	if (!redis_server_installed())
 		return suite_skip_all("redis-server is not installed");
+	test_clock_enable();
 	return suite_run(hosts_suite());
 }

@@ -349,7 +349,7 @@ static void list_without_reading(struct daemon *daemon)
 
 	use_names(daemon, clients, N_USING);
 	say_many(c, "@%d LIST", 0, MANY);
-	usleep(300000); /* some replies wait in the daemon meanwhile */
+	daemon_await_idle(daemon); /* some replies wait in the daemon meanwhile */
 	client_close(c);
 	close_many(clients, N_USING);
 }
@@ -583,7 +583,7 @@ enum { FIRST_CROWD = 18 };
 static long long attempt_us(const struct limit *limit, const char *sections)
 {
 	struct daemon *daemon = daemon_spawn(limit->settings, sections);
-	struct client *mine = client_connect(daemon);
+	struct client *mine = client_connect(daemon), *late;
 	struct bystander other;
 	long before_kib, grown_kib;
 
@@ -592,7 +592,11 @@ static long long attempt_us(const struct limit *limit, const char *sections)
 	before_kib = process_rss_kib(daemon->pid);
 	bystander_start(&other, daemon, mine);
 	limit->fill(daemon);
-	usleep(50000); /* closing the connections also takes time */
+	/* Closing the connections also takes time. A new one is accepted after that. */
+	late = client_connect(daemon);
+	say(late, "PING");
+	hear(late);
+	client_close(late);
 	bystander_stop(&other);
 	grown_kib = process_rss_kib(daemon->pid) - before_kib;
 	ck_assert_msg(!MEMORY_IS_REAL || grown_kib <= limit->grows_kib,
@@ -673,36 +677,26 @@ START_TEST(commands_that_a_store_does_not_answer_are_bounded_for_a_user)
 	}
 END_TEST
 
-static long long cpu_us(pid_t pid)
-{
-	struct timespec used;
-	clockid_t clock;
-
-	ck_assert_int_eq(clock_getcpuclockid(pid, &clock), 0);
-	ck_assert_int_eq(clock_gettime(clock, &used), 0);
-	return used.tv_sec * 1000000LL + used.tv_nsec / 1000;
-}
-
 /* Nobody would read the answers. */
 START_TEST(nothing_is_looked_up_for_who_is_gone)
 	{
 		struct daemon *daemon = daemon_spawn("", "[mutex fam-*]\nfence = no\n");
 		struct client *clients[N_USING], *c = client_connect(daemon);
-		long long used_us = LLONG_MAX;
+		long long before_us;
 
 		use_names(daemon, clients, N_USING);
 		say_many(c, "@%d LIST", 0, MANY);
 		say_many(c, _i ? "@s%d STATS" : "LIST", 0, MANY);
-		usleep(100000);
+		expect(c, "@* ITEM *");
+		/* Stopped, the daemon uses no time before it can see that the client is gone. */
+		kill(daemon->pid, SIGSTOP);
+		daemon_await_state(daemon, "T");
 		client_close(c);
-		usleep(200000);
-		/* On a busy machine it may hear late that nobody is there. */
-		for (int i = 0; i < 3 && used_us >= 30000; i++) {
-			used_us = -cpu_us(daemon->pid);
-			usleep(300000);
-			used_us += cpu_us(daemon->pid);
-		}
-		ck_assert_int_lt(used_us, 30000);
+		before_us = process_cpu_us(daemon->pid);
+		kill(daemon->pid, SIGCONT);
+		daemon_await_idle(daemon);
+		/* Answering the open requests would take seconds. */
+		ck_assert_int_lt(process_cpu_us(daemon->pid) - before_us, 300000);
 		close_many(clients, N_USING);
 		ck_assert_int_eq(daemon_stop(daemon), 0);
 	}

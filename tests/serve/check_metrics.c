@@ -19,6 +19,7 @@
 
 #include "tests/harness.h"
 #include "tests/suite.h"
+#include "tests/test_clock.h"
 
 enum { PAGE_SIZE = 1 << 18, NAMES_MAX = 64, SAMPLES_MAX = 2048 };
 
@@ -382,7 +383,6 @@ START_TEST(each_section_tells_of_its_longest_lock_and_wait)
 		struct client *other = client_connect(d);
 		char *first, *second;
 		double held, waited;
-		long long from_ms;
 
 		scrape();
 		ck_assert(age_of("held", "a") == 0);
@@ -392,10 +392,10 @@ START_TEST(each_section_tells_of_its_longest_lock_and_wait)
 		say(other, "@1 ACQUIRE fam-1 wait=forever");
 		say(other, "@2 PING");
 		expect(other, "@2 OK");
-		from_ms = now_ms();
-		while (now_ms() < from_ms + 100)
-			usleep(10000);
+		test_clock_stop();
+		test_clock_advance_ms(d, 100);
 		second = acquire(c, "fam-2");
+		test_clock_resume();
 		/* The one that began first counts, whichever member it is of. */
 		scrape();
 		held = age_of("held", "fam-*");
@@ -568,7 +568,9 @@ START_TEST(an_earlier_head_request_does_not_cut_off_a_refusal)
 		static char request[8192 + 1];
 
 		ck_assert_int_eq(ask(visit_path(place), "HEAD /metrics HTTP/1.0\r\n\r\n"), 200);
-		usleep(600000);
+		test_clock_stop();
+		for (int i = 0; i < 3; i++)
+			test_clock_advance_ms(d, 250);
 		memset(request, 'x', sizeof(request) - 1);
 		ck_assert_int_eq(ask(visit_path(place), request), 431);
 		ck_assert_str_eq(body, "The request header is too long.\n");
@@ -624,8 +626,8 @@ START_TEST(those_who_say_nothing_hold_up_nobody)
 	{
 		enum { VISITORS = 64 };
 		int fds[VISITORS];
-		long long began;
 
+		test_clock_stop();
 		/* More than are let in: the rest waits in the kernel. */
 		for (int i = 0; i < VISITORS / 2; i++) {
 			fds[i] = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
@@ -635,7 +637,6 @@ START_TEST(those_who_say_nothing_hold_up_nobody)
 			if (connect(fds[i], (struct sockaddr *)&address, sizeof(address)) < 0)
 				ck_assert_int_eq(errno, EAGAIN);
 		}
-		began = now_ms();
 		for (int i = 0; i < 100; i++) {
 			char *lock = acquire(c, "a");
 
@@ -643,7 +644,7 @@ START_TEST(those_who_say_nothing_hold_up_nobody)
 			expect(c, "OK");
 			free(lock);
 		}
-		ck_assert_int_lt(now_ms() - began, 5000);
+		test_clock_resume();
 		scrape(); /* they have to make room */
 		for (int i = 0; i < VISITORS / 2; i++)
 			close(fds[i]);
@@ -1005,5 +1006,6 @@ static Suite *metrics_suite(void)
 
 int main(void)
 {
+	test_clock_enable();
 	return suite_run(metrics_suite());
 }

@@ -15,6 +15,7 @@
 
 #include "tests/harness.h"
 #include "tests/suite.h"
+#include "tests/test_clock.h"
 
 static const char sections[] =
 	"[mutex a]\nkey = a\n[mutex b]\nkey = b\n[mutex fam-*]\nurl = local:\n";
@@ -24,7 +25,6 @@ START_TEST(sigkill_frees_a_lock_at_once)
 		struct daemon *daemon = daemon_spawn("", sections);
 		struct client *waiter = client_connect(daemon), *holder = client_connect(daemon);
 		int ready[2];
-		long long began;
 		pid_t pid;
 		char byte;
 
@@ -43,10 +43,9 @@ START_TEST(sigkill_frees_a_lock_at_once)
 		say(waiter, "@w ACQUIRE a wait=forever");
 		say(waiter, "@p PING");
 		expect(waiter, "@p OK");
-		began = now_ms();
+		test_clock_stop();
 		kill(pid, SIGKILL);
 		expect(waiter, "@w OK *");
-		ck_assert_int_le(now_ms() - began, 2500);
 		waitpid(pid, NULL, 0);
 		client_close(waiter);
 		ck_assert_int_eq(daemon_stop(daemon), 0);
@@ -84,7 +83,6 @@ START_TEST(a_lock_of_a_process_ends_with_that_process)
 		struct client *c = client_connect(daemon), *d = client_connect(daemon);
 		pid_t pid = sleeper_start();
 		char pattern[200];
-		long long began;
 
 		free(acquire(c, "a owner=pid:%d", (int)pid));
 		free(acquire(c, "b owner=pid:%d", (int)pid));
@@ -94,12 +92,11 @@ START_TEST(a_lock_of_a_process_ends_with_that_process)
 		expect(d, pattern);
 		say(d, "@b ACQUIRE b wait=forever");
 		say(d, "@w ACQUIRE a wait=forever owner=pid:%d", (int)getpid());
-		expect_silence(d, 30);
-		began = now_ms();
+		expect_nothing_yet(daemon, d);
+		test_clock_stop();
 		sleeper_kill(pid);
 		expect(d, "@* OK *");
 		expect(d, "@* OK *");
-		ck_assert_int_le(now_ms() - began, 2500);
 		client_close(d);
 		ck_assert_int_eq(daemon_stop(daemon), 0);
 	}
@@ -307,5 +304,6 @@ int main(void)
 	tcase_add_test(tcase, a_lock_of_nobody_ends_in_time_though_the_section_renews);
 	tcase_add_test(tcase, a_process_in_a_thousand_groups_may_own_a_lock);
 	suite_add_tcase(suite, tcase);
+	test_clock_enable();
 	return suite_run(suite);
 }

@@ -263,7 +263,7 @@ START_TEST(an_upgrade_keeps_it)
 	}
 END_TEST
 
-enum { LINGER_S = 10 };
+enum { LINGER_S = 6 * HARNESS_WAIT_MS / 1000 }; /* a daemon that waited would miss each reply */
 
 /* A connection to a reader that reads nothing; @peers: out, its other end and what it came from. */
 static int connect_lingering(int peers[2])
@@ -296,7 +296,6 @@ START_TEST(a_socket_that_lingers_holds_nobody_up)
 			unsigned n;
 		} ways[] = {{"PING", 1}, {"PING", 12}, {"QUIT", 1}};
 		int fds[16], peers[2];
-		long long begin_ms;
 
 		for (size_t i = 0; i < sizeof(ways) / sizeof(ways[0]); i++) {
 			struct client *sender = client_connect(daemon_);
@@ -310,7 +309,6 @@ START_TEST(a_socket_that_lingers_holds_nobody_up)
 			say(sender, "%s", ways[i].before);
 			say_with(sender, "PING\n", fds, n);
 			close(fds[n - 1]);
-			begin_ms = now_ms();
 			kill(daemon_->pid, SIGCONT);
 			expect(sender, "OK");
 			for (int j = 0; j < 3; j++) {
@@ -320,7 +318,6 @@ START_TEST(a_socket_that_lingers_holds_nobody_up)
 			client_close(sender);
 			say(d, "EXISTS a");
 			expect(d, "OK false");
-			ck_assert_int_lt(now_ms() - begin_ms, LINGER_S * 1000 / 2);
 			close(peers[0]);
 			close(peers[1]);
 		}

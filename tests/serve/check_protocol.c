@@ -19,6 +19,7 @@
 
 #include "tests/harness.h"
 #include "tests/suite.h"
+#include "tests/test_clock.h"
 
 static struct daemon *daemon_;
 static struct client *c, *d;
@@ -321,13 +322,13 @@ END_TEST
 
 START_TEST(a_wait_ends_in_time)
 	{
-		long long began = now_ms();
-
+		test_clock_stop();
 		free(acquire(c, "a"));
 		say(d, "ACQUIRE a wait=200");
+		test_clock_advance_ms(daemon_, 199);
+		expect_nothing_yet(daemon_, d);
+		test_clock_advance_ms(daemon_, 1);
 		expect(d, "ERR already_locked *");
-		ck_assert_int_ge(now_ms() - began, 199);
-		ck_assert_int_le(now_ms() - began, 2500);
 	}
 END_TEST
 
@@ -349,15 +350,17 @@ END_TEST
 
 START_TEST(a_lock_that_is_not_renewed_is_announced_and_lost)
 	{
-		char *lock = acquire(c, "a ttl=3000");
-		char pattern[120];
-		long long began = now_ms();
+		char pattern[120], *lock;
 
+		test_clock_stop();
+		lock = acquire(c, "a ttl=3000");
+		test_clock_advance_ms(daemon_, 2900);
 		snprintf(pattern, sizeof(pattern), "EVENT EXPIRING a %s *", lock);
 		expect(c, pattern);
+		expect_nothing_yet(daemon_, c);
+		test_clock_advance_ms(daemon_, 100);
 		snprintf(pattern, sizeof(pattern), "EVENT LOST a %s expired", lock);
 		expect(c, pattern);
-		ck_assert_int_le(now_ms() - began, 6000); /* of a busy machine */
 		say(c, "RELEASE a %s", lock);
 		expect(c, "ERR unlock_fail *");
 		free(lock);
@@ -458,15 +461,16 @@ END_TEST
 
 START_TEST(a_wait_begins_when_its_request_does)
 	{
-		long long began = now_ms();
-
+		test_clock_stop();
 		free(acquire(c, "a"));
 		say(d, "ACQUIRE a wait=1000");
 		say(d, "ACQUIRE a wait=1000");
-		expect(d, "ERR already_locked *");
-		ck_assert_int_le(now_ms() - began, 1950);
-		expect(d, "ERR already_locked *");
-		ck_assert_int_ge(now_ms() - began, 1998);
+		for (int i = 0; i < 2; i++) {
+			test_clock_advance_ms(daemon_, 999);
+			expect_nothing_yet(daemon_, d);
+			test_clock_advance_ms(daemon_, 1);
+			expect(d, "ERR already_locked *");
+		}
 	}
 END_TEST
 
@@ -572,38 +576,29 @@ START_TEST(requests_of_a_crowd_stay_in_their_sockets_until_they_are_answered)
 	}
 END_TEST
 
-/* Says as much as the socket takes. Return: for how long somebody else waits for an answer then. */
-static long long ping_beside_flood_ms(void)
-{
-	enum { N = 20000 };
-	struct client *flood = client_connect(daemon_);
-	char *all = malloc(N * 16);
-	size_t len = 0, sent = 0;
-	long long took_ms;
-	ssize_t n;
-
-	for (int i = 0; i < N; i++)
-		len += (size_t)sprintf(all + len, "EXISTS a\n");
-	while (sent < len &&
-	       (n = send(flood->fd, all + sent, len - sent, MSG_DONTWAIT | MSG_NOSIGNAL)) > 0)
-		sent += (size_t)n;
-	took_ms = -now_ms();
-	say(d, "PING");
-	expect(d, "OK");
-	took_ms += now_ms();
-	client_close(flood);
-	free(all);
-	return took_ms;
-}
-
 START_TEST(one_that_sends_without_end_starves_nobody)
 	{
-		long long took_ms = LLONG_MAX;
+		enum { N = 10000 };
+		struct client *flood = client_connect(daemon_);
+		static char all[N * sizeof("EXISTS a\n")];
+		char *end = all;
+		int n_before = 0;
 
-		/* A busy machine may let anybody wait. */
-		for (int i = 0; i < 5 && took_ms > 100; i++)
-			took_ms = ping_beside_flood_ms();
-		ck_assert_int_le(took_ms, 100);
+		for (int i = 0; i < N; i++)
+			end = stpcpy(end, "EXISTS a\n");
+		daemon_await_idle(daemon_);
+		kill(daemon_->pid, SIGSTOP);
+		daemon_await_state(daemon_, "T");
+		say_bytes(flood, all, (size_t)(end - all));
+		say(d, "ACQUIRE a");
+		kill(daemon_->pid, SIGCONT);
+		expect(d, "OK *");
+		/* The answers show how many of the flood's requests were served before the ACQUIRE.
+		 */
+		while (n_before < N && strcmp(hear(flood), "OK false") == 0)
+			n_before++;
+		ck_assert_int_lt(n_before, N / 10);
+		client_close(flood);
 	}
 END_TEST
 
@@ -913,5 +908,6 @@ static Suite *protocol_suite(void)
 
 int main(void)
 {
+	test_clock_enable();
 	return suite_run(protocol_suite());
 }

@@ -11,10 +11,11 @@
 #include "tests/harness.h"
 #include "tests/redis_server.h"
 #include "tests/suite.h"
+#include "tests/test_clock.h"
 
 /* Command timeouts, which are long enough for an answer on a busy machine. */
 enum { COMMAND_MS = 1000, QUORUM_MS = 1500 };
-enum { N_SERVERS = 5, ROUNDS = 20, TRIES = 3 };
+enum { N_SERVERS = 5, ROUNDS = 20 };
 
 static struct redis_server servers[N_SERVERS];
 static struct daemon *daemon_;
@@ -51,64 +52,36 @@ static void setup_two(void)
 	c = client_connect(daemon_);
 }
 
-/* Acquires and releases a lock for this time. Return: the longest time for one pair */
-static long long slowest_pair_ms(long long for_ms, unsigned *n)
-{
-	const long long end_ms = now_ms() + for_ms;
-	long long worst_ms = 0;
-
-	for (*n = 0; now_ms() < end_ms; ++*n) {
-		long long began_ms = now_ms(), took_ms;
-		char *lock = acquire(c, "good");
-
-		say(c, "RELEASE good %s", lock);
-		expect(c, "OK");
-		free(lock);
-		took_ms = now_ms() - began_ms;
-		if (took_ms > worst_ms)
-			worst_ms = took_ms;
-	}
-	return worst_ms;
-}
-
-/* The same while the other store does not answer, for longer than its command timeout. */
-static long long slowest_beside_ms(unsigned *n)
-{
-	enum { N_WAITING = 50 };
-	struct client *waiting[N_WAITING];
-	long long worst_ms;
-
-	redis_server_pause(&servers[0]);
-	for (int i = 0; i < N_WAITING; i++) {
-		waiting[i] = client_connect(daemon_);
-		say(waiting[i], "ACQUIRE bad-%d wait=%d", i % 5, 2 * COMMAND_MS);
-		say(waiting[i], "ACQUIRE bad-x%d", i);
-	}
-	worst_ms = slowest_pair_ms(2 * COMMAND_MS, n);
-	for (int i = 0; i < N_WAITING; i++) {
-		expect(waiting[i], "ERR unavailable *");
-		expect(waiting[i], "ERR unavailable *");
-		client_close(waiting[i]);
-	}
-	redis_server_resume(&servers[0]);
-	return worst_ms;
-}
-
 START_TEST(a_store_that_hangs_costs_the_clients_of_another_nothing)
 	{
-		long long alone_ms, beside_ms = LLONG_MAX;
-		unsigned n_alone, n_beside;
+		enum { N_WAITING = 50 };
+		struct client *waiting[N_WAITING];
 
-		/* Held, so that renewals and looks hang as well. */
+		/* This lock's renewals and checks will hang as well. */
 		free(acquire(c, "bad-held"));
-		alone_ms = slowest_pair_ms(300, &n_alone);
-		/* A busy machine may stop anybody for a while. */
-		for (int i = 0; i < TRIES && beside_ms >= COMMAND_MS / 2; i++)
-			beside_ms = slowest_beside_ms(&n_beside);
-		printf("a pair took %.3f ms, %lld ms the slowest; beside a store that hangs %.3f "
-		       "ms, %lld ms\n",
-		       300.0 / n_alone, alone_ms, 2.0 * COMMAND_MS / n_beside, beside_ms);
-		ck_assert_int_lt(beside_ms, COMMAND_MS / 2);
+		test_clock_stop();
+		redis_server_pause(&servers[0]);
+		for (int i = 0; i < N_WAITING; i++) {
+			waiting[i] = client_connect(daemon_);
+			say(waiting[i], "ACQUIRE bad-%d wait=%d", i % 5, 2 * COMMAND_MS);
+			say(waiting[i], "ACQUIRE bad-x%d", i);
+		}
+		/* Each pair completes while no time passes, before and after the timeouts. */
+		for (int ms = 0; ms <= 2 * COMMAND_MS; ms += 100) {
+			char *lock = acquire(c, "good");
+
+			say(c, "RELEASE good %s", lock);
+			expect(c, "OK");
+			free(lock);
+			test_clock_advance_ms(daemon_, 100);
+		}
+		test_clock_resume();
+		for (int i = 0; i < N_WAITING; i++) {
+			expect(waiting[i], "ERR unavailable *");
+			expect(waiting[i], "ERR unavailable *");
+			client_close(waiting[i]);
+		}
+		redis_server_resume(&servers[0]);
 	}
 END_TEST
 
@@ -128,48 +101,34 @@ static void setup_five(void)
 	c = client_connect(daemon_);
 }
 
-/* Takes and gives back. Return: how long the slowest ACQUIRE took. */
-static long long slowest_acquire_ms(int round)
+static void acquire_and_release(int round)
 {
-	long long worst_ms = 0;
-
 	for (int i = 0; i < ROUNDS; i++) {
-		long long began_ms = now_ms(), took_ms;
 		char *lock = acquire(c, "q-%d-%d", round, i);
 
-		took_ms = now_ms() - began_ms;
-		if (took_ms > worst_ms)
-			worst_ms = took_ms;
 		say(c, "RELEASE q-%d-%d %s", round, i, lock);
 		expect(c, "OK");
 		free(lock);
 	}
-	return worst_ms;
 }
 
-START_TEST(two_of_five_that_are_killed_cost_no_acquire_more_than_a_deadline)
+START_TEST(two_of_five_that_are_killed_delay_no_acquire)
 	{
-		long long worst_ms;
-
-		ck_assert_int_lt(slowest_acquire_ms(0), QUORUM_MS);
+		acquire_and_release(0);
 		redis_server_kill(&servers[1]);
 		redis_server_kill(&servers[3]);
-		worst_ms = slowest_acquire_ms(1);
-		printf("with two of five killed the slowest ACQUIRE took %lld ms\n", worst_ms);
-		ck_assert_int_le(worst_ms, QUORUM_MS);
+		test_clock_stop();
+		acquire_and_release(1);
 	}
 END_TEST
 
-START_TEST(two_of_five_that_hang_cost_no_acquire_more_than_a_deadline)
+START_TEST(two_of_five_that_hang_delay_no_acquire)
 	{
-		long long worst_ms;
-
-		ck_assert_int_lt(slowest_acquire_ms(0), QUORUM_MS);
+		acquire_and_release(0);
 		redis_server_pause(&servers[1]);
 		redis_server_pause(&servers[3]);
-		worst_ms = slowest_acquire_ms(1);
-		printf("with two of five hanging the slowest ACQUIRE took %lld ms\n", worst_ms);
-		ck_assert_int_le(worst_ms, QUORUM_MS);
+		test_clock_stop();
+		acquire_and_release(1);
 		redis_server_resume(&servers[1]);
 		redis_server_resume(&servers[3]);
 	}
@@ -178,19 +137,18 @@ END_TEST
 START_TEST(three_of_five_that_are_killed_make_it_unavailable_and_nothing_is_left)
 	{
 		static const int left[] = {0, 4};
-		long long began_ms, worst_ms = 0;
 
-		ck_assert_int_lt(slowest_acquire_ms(0), QUORUM_MS);
+		acquire_and_release(0);
+		test_clock_stop();
 		for (int i = 1; i < 4; i++)
 			redis_server_kill(&servers[i]);
 		for (int i = 0; i < 4; i++) {
-			began_ms = now_ms();
 			say(c, "ACQUIRE q-none-%d", i);
+			for (int ms = 0; ms < QUORUM_MS; ms += 100)
+				test_clock_advance_ms(daemon_, 100);
 			expect(c, "ERR unavailable *");
-			if (now_ms() - began_ms > worst_ms)
-				worst_ms = now_ms() - began_ms;
 		}
-		printf("with three of five killed the slowest ACQUIRE took %lld ms\n", worst_ms);
+		test_clock_resume();
 		/* Keys of failed attempts are removed as soon as possible. */
 		for (int i = 0; i < 2; i++) {
 			const long long end_ms = now_ms() + HARNESS_WAIT_MS;
@@ -200,7 +158,6 @@ START_TEST(three_of_five_that_are_killed_make_it_unavailable_and_nothing_is_left
 					      redis_server_ask(&servers[left[i]], "KEYS *q-none*"));
 			}
 		}
-		ck_assert_int_le(worst_ms, QUORUM_MS + 1000);
 	}
 END_TEST
 
@@ -239,7 +196,7 @@ static void release_without_two(void)
 	redis_server_pause(&servers[1]);
 	redis_server_pause(&servers[3]);
 	for (int i = 0; now_ms() < given_up_ms; i++)
-		slowest_acquire_ms(2 + i);
+		acquire_and_release(2 + i);
 	say(c, "RELEASE q-left %s", lock);
 	expect(c, "OK");
 	free(lock);
@@ -290,11 +247,12 @@ int main(void)
 	suite_add_tcase(suite, two);
 	tcase_set_timeout(five, 60);
 	tcase_add_checked_fixture(five, setup_five, teardown);
-	tcase_add_test(five, two_of_five_that_are_killed_cost_no_acquire_more_than_a_deadline);
-	tcase_add_test(five, two_of_five_that_hang_cost_no_acquire_more_than_a_deadline);
+	tcase_add_test(five, two_of_five_that_are_killed_delay_no_acquire);
+	tcase_add_test(five, two_of_five_that_hang_delay_no_acquire);
 	tcase_add_test(five, three_of_five_that_are_killed_make_it_unavailable_and_nothing_is_left);
 	tcase_add_test(five, a_string_that_members_still_have_is_removed_after_a_crash);
 	tcase_add_test(five, a_string_that_members_still_have_is_removed_after_an_upgrade);
 	suite_add_tcase(suite, five);
+	test_clock_enable();
 	return suite_run(suite);
 }

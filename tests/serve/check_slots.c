@@ -11,10 +11,9 @@
 #include "tests/harness.h"
 #include "tests/redis_server.h"
 #include "tests/suite.h"
+#include "tests/test_clock.h"
 
 enum { N_SLOTS = 3, N_SERVERS = 3 };
-/* The timeout for events that come at once. Locks are compared only every 10 s. */
-enum { NOTICED_MS = 5000 };
 
 static struct redis_server servers[N_SERVERS];
 static struct daemon *daemons[2]; /* with the same store, as if on two hosts */
@@ -638,15 +637,14 @@ END_TEST
 START_TEST(info_does_not_name_a_holder_whose_slot_was_released_elsewhere)
 	{
 		char *lock = take_slot(c, "s", 1);
-		const long long began = now_ms();
 
+		test_clock_stop();
 		release(y, "s", lock);
 		say(d, "INFO s");
 		expect(d, "OK locked=false holder=none waiters=0 slots=3 taken=0");
 		/* Nor is its holder left in the belief that he has it, until the next comparison.
 		 */
 		expect(c, "EVENT LOST s * replaced");
-		ck_assert_int_lt(now_ms() - began, NOTICED_MS);
 		free(lock);
 	}
 END_TEST
@@ -654,7 +652,6 @@ END_TEST
 START_TEST(a_slot_released_through_another_daemon_is_noticed_at_once)
 	{
 		char *locks[N_SLOTS], pattern[100];
-		long long began;
 
 		take_all(c, "s", locks);
 		say(d, "ACQUIRE s wait=forever"); /* so the daemon listens to what happens to it */
@@ -663,11 +660,13 @@ START_TEST(a_slot_released_through_another_daemon_is_noticed_at_once)
 		while (strcmp(redis_server_ask(&servers[0], "PUBSUB NUMSUB {s}:free"),
 			      "{s}:free 0") == 0)
 			usleep(1000);
-		began = now_ms();
+		test_clock_stop();
 		release(y, "s", locks[1]);
 		snprintf(pattern, sizeof(pattern), "EVENT LOST s %s replaced", locks[1]);
+		/* The regular check of the lock would come only after 10 s. */
+		test_clock_advance_for(daemons[0], c, 2000);
 		expect(c, pattern);
-		ck_assert_int_lt(now_ms() - began, NOTICED_MS);
+		test_clock_resume();
 		expect(d, "OK * slot=2");
 		free_all(locks);
 	}
@@ -793,5 +792,6 @@ static Suite *slots_suite(void)
 
 int main(void)
 {
+	test_clock_enable();
 	return suite_run(slots_suite());
 }

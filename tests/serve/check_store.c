@@ -15,16 +15,14 @@
 #include "tests/harness.h"
 #include "tests/redis_server.h"
 #include "tests/suite.h"
+#include "tests/test_clock.h"
 
 static struct redis_server redis;
 static struct daemon *daemon_;
 static struct client *c, *d;
 
-/*
- * Tests wait for COMMAND_MS, which is also long enough for an answer on a busy machine. On such a
- * machine, promised times may be exceeded by LATE_MS, or are tried up to TRIES times.
- */
-enum { COMMAND_MS = 1200, LATE_MS = 2000, TRIES = 3 };
+/* The command timeout, which is long enough for an answer on a busy machine. */
+enum { COMMAND_MS = 1200 };
 
 static void write_sections(char *out, size_t size)
 {
@@ -117,7 +115,7 @@ static void expect_told(const char *words)
 	char command[300];
 
 	snprintf(command, sizeof(command),
-		 "client/redmutex -s %s %s 2>&1 | grep -qE 'store (is|has|cannot) '",
+		 "client/redmutex -s %s %s 2>&1 | grep -qE '(store|sock) (is|has|cannot) '",
 		 daemon_->socket_path, words);
 	ck_assert_msg(system(command) == 0, "%s", command);
 }
@@ -180,21 +178,15 @@ static void release_and_say(const char *lock, const char *next)
 
 START_TEST(a_release_with_the_next_acquire_behind_it_is_one_command)
 	{
-		char *lock = NULL, *next = acquire(c, "b");
-		int n = 0;
+		char *lock = acquire(c, "b"), *next;
+		const int before = n_scripts();
 
-		/* The daemon looks out for the next one for a millisecond only. */
-		for (int i = 0; i < 2 * TRIES && n != 1; i++) {
-			const int before = n_scripts();
-
-			free(lock);
-			lock = next;
-			release_and_say(lock, "ACQUIRE b ttl=60000");
-			expect(c, "OK");
-			next = strndup(expect(c, "OK * ttl=5* fence=*") + 3, 44);
-			n = n_scripts() - before;
-		}
-		ck_assert_int_eq(n, 1);
+		/* The daemon expects the next request for a millisecond only. */
+		test_clock_stop();
+		release_and_say(lock, "ACQUIRE b ttl=60000");
+		expect(c, "OK");
+		next = strndup(expect(c, "OK * ttl=5* fence=*") + 3, 44);
+		ck_assert_int_eq(n_scripts() - before, 1);
 		ck_assert_str_ne(next, lock);
 		ck_assert_str_eq(redis_server_ask(&redis, "GET b"), next);
 		say(c, "RELEASE b %s", lock);
@@ -247,16 +239,15 @@ END_TEST
 
 START_TEST(a_store_that_does_not_answer_is_unavailable_in_time)
 	{
-		long long began;
-
 		say(c, "EXISTS a");
 		expect(c, "OK false");
 		redis_server_pause(&redis);
-		began = now_ms();
+		test_clock_stop();
 		say(c, "@1 ACQUIRE a");
 		say(c, "@2 EXISTS a");
 		say(c, "@3 INFO b");
 		say(d, "@4 LIST");
+		test_clock_advance_ms(daemon_, COMMAND_MS);
 		for (int i = 0; i < 3; i++) {
 			const char *line = expect(c, "@*");
 
@@ -271,7 +262,6 @@ START_TEST(a_store_that_does_not_answer_is_unavailable_in_time)
 		expect(d, "@4 ITEM * locked=unknown *");
 		expect(d, "@4 ITEM * locked=unknown *");
 		expect(d, "@4 OK 3");
-		ck_assert_int_le(now_ms() - began, COMMAND_MS + LATE_MS);
 		redis_server_resume(&redis);
 	}
 END_TEST
@@ -300,15 +290,14 @@ END_TEST
 
 START_TEST(quit_does_not_wait_for_long)
 	{
-		long long began;
-
 		free(acquire(c, "a"));
 		redis_server_pause(&redis);
-		began = now_ms();
+		test_clock_stop();
 		say(c, "QUIT");
+		test_clock_advance_ms(daemon_, COMMAND_MS);
 		expect(c, "OK");
 		expect_eof(c);
-		ck_assert_int_le(now_ms() - began, COMMAND_MS + LATE_MS);
+		test_clock_resume();
 		redis_server_resume(&redis);
 		say(d, "ACQUIRE a wait=10000");
 		expect(d, "OK *");
@@ -337,33 +326,23 @@ END_TEST
 
 START_TEST(a_dead_client_holds_nothing_while_its_requests_are_open)
 	{
-		struct pollfd next = {.fd = d->fd, .events = POLLIN};
-		bool passed_on = false;
+		struct client *e = client_connect(daemon_);
 
-		for (int i = 0; i < TRIES && !passed_on; i++) {
-			struct client *e = client_connect(daemon_);
-
-			free(acquire(e, "local wait=10000"));
-			say(d, "@w ACQUIRE local wait=forever");
-			say(d, "@p PING");
-			expect(d, "@p OK");
-			redis_server_pause(&redis);
-			say(e, "EXISTS b");
-			say(e, "PING");
-			shutdown(e->fd, SHUT_WR);
-			/* Half closed it still hears its answers, and holds what it holds. */
-			expect_silence(d, 50);
-			client_close(e);
-			/*
-			 * No command is needed to pass it on, and none would be answered. But after
-			 * a second of use it is left free for a moment, for those that poll.
-			 */
-			passed_on = poll(&next, 1, COMMAND_MS / 2) > 0;
-			redis_server_resume(&redis);
-			say(d, "RELEASE local %.44s", expect(d, "@w OK *") + 6);
-			expect(d, "OK");
-		}
-		ck_assert(passed_on);
+		test_clock_stop();
+		free(acquire(e, "local wait=10000"));
+		say(d, "@w ACQUIRE local wait=forever");
+		say(d, "@p PING");
+		expect(d, "@p OK");
+		redis_server_pause(&redis);
+		say(e, "EXISTS b");
+		say(e, "PING");
+		shutdown(e->fd, SHUT_WR);
+		/* A half-closed client still gets its answers, and keeps its locks. */
+		expect_nothing_yet(daemon_, d);
+		client_close(e);
+		/* No command is needed to pass the lock on, and none would be answered. */
+		expect(d, "@w OK *");
+		redis_server_resume(&redis);
 	}
 END_TEST
 
@@ -420,41 +399,27 @@ static void start_anew(void)
 	d = client_connect(daemon_);
 }
 
-/* Return: how long a stop took whose holders let go at once. */
-static long long stop_of_holders_ms(void)
-{
-	char *lock = acquire(c, "a");
-	long long took_ms;
-
-	free(acquire(d, "b"));
-	took_ms = -now_ms();
-	kill(daemon_->pid, SIGTERM);
-	expect(c, "EVENT LOST a * shutdown");
-	expect(d, "EVENT LOST b * shutdown");
-	say(c, "ACQUIRE local");
-	say(c, "RELEASE a %s", lock);
-	expect(c, "ERR shutting_down *");
-	expect(c, "OK");
-	ck_assert_str_eq(redis_server_ask(&redis, "GET a"), "(nil)");
-	client_close(d);
-	expect_eof(c);
-	client_close(c);
-	ck_assert_int_eq(daemon_await(daemon_), 0);
-	took_ms += now_ms();
-	ck_assert_str_eq(redis_server_ask(&redis, "GET b"), "(nil)");
-	start_anew();
-	free(lock);
-	return took_ms;
-}
-
 START_TEST(a_stop_ends_as_soon_as_all_holders_have_let_go)
 	{
-		long long took_ms = LLONG_MAX;
+		char *lock = acquire(c, "a");
 
-		/* They would have had a second. */
-		for (int i = 0; i < TRIES && took_ms > 900; i++)
-			took_ms = stop_of_holders_ms();
-		ck_assert_int_le(took_ms, 900);
+		free(acquire(d, "b"));
+		test_clock_stop();
+		kill(daemon_->pid, SIGTERM);
+		expect(c, "EVENT LOST a * shutdown");
+		expect(d, "EVENT LOST b * shutdown");
+		say(c, "ACQUIRE local");
+		say(c, "RELEASE a %s", lock);
+		expect(c, "ERR shutting_down *");
+		expect(c, "OK");
+		ck_assert_str_eq(redis_server_ask(&redis, "GET a"), "(nil)");
+		client_close(d);
+		expect_eof(c);
+		client_close(c);
+		ck_assert_int_eq(daemon_await(daemon_), 0);
+		ck_assert_str_eq(redis_server_ask(&redis, "GET b"), "(nil)");
+		start_anew();
+		free(lock);
 	}
 END_TEST
 
@@ -479,34 +444,24 @@ START_TEST(expiring_is_told_again_after_a_renewal_that_came_at_last)
 	}
 END_TEST
 
-/* Return: how long a stop took while the store said nothing. */
-static long long stop_without_store_ms(void)
-{
-	long long took_ms;
-
-	free(acquire(c, "a"));
-	redis_server_pause(&redis);
-	say(d, "@w ACQUIRE b wait=forever");
-	took_ms = -now_ms();
-	ck_assert_int_eq(daemon_stop(daemon_), 0);
-	took_ms += now_ms();
-	expect(d, "@w ERR shutting_down *");
-	client_close(c);
-	client_close(d);
-	redis_server_resume(&redis);
-	/* The next start would remove it, but that its state file is gone. */
-	redis_server_ask(&redis, "DEL a");
-	start_anew();
-	return took_ms;
-}
-
 START_TEST(a_stop_ends_in_two_seconds_without_a_store)
 	{
-		long long took_ms = LLONG_MAX;
-
-		for (int i = 0; i < TRIES && took_ms > 2000; i++)
-			took_ms = stop_without_store_ms();
-		ck_assert_int_le(took_ms, 2000);
+		free(acquire(c, "a"));
+		redis_server_pause(&redis);
+		say(d, "@w ACQUIRE b wait=forever");
+		daemon_await_idle(daemon_);
+		test_clock_stop();
+		kill(daemon_->pid, SIGTERM);
+		for (int i = 0; i < 20; i++)
+			test_clock_advance_ms(daemon_, 100);
+		ck_assert_int_eq(daemon_await(daemon_), 0);
+		expect(d, "@w ERR shutting_down *");
+		client_close(c);
+		client_close(d);
+		redis_server_resume(&redis);
+		/* The next start would remove it, but that its state file is gone. */
+		redis_server_ask(&redis, "DEL a");
+		start_anew();
 	}
 END_TEST
 
@@ -632,5 +587,6 @@ int main(void)
 {
 	if (!redis_server_installed())
 		return suite_skip_all("redis-server is not installed");
+	test_clock_enable();
 	return suite_run(store_suite());
 }

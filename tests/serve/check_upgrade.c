@@ -14,9 +14,8 @@
 #include <unistd.h>
 
 #include "tests/suite.h"
+#include "tests/test_clock.h"
 #include "upgrades.h"
-
-enum { PAUSE_MS_MAX = 2500 }; /* for busy machines and sanitizers */
 
 /* ------------------------------------------------------------------ what an upgrade keeps */
 
@@ -138,16 +137,16 @@ END_TEST
 
 START_TEST(a_wait_ends_at_its_time)
 	{
-		long long start_ms;
-
 		free(acquire(c, "a"));
-		start_ms = now_ms();
+		test_clock_stop();
 		say(d, "ACQUIRE a wait=2000");
 		await_waiters(c, "a", 1);
+		test_clock_advance_ms(daemon_, 1000);
 		upgrade();
+		test_clock_advance_ms(daemon_, 999);
+		expect_nothing_yet(daemon_, d);
+		test_clock_advance_ms(daemon_, 1);
 		expect(d, "ERR already_locked*");
-		ck_assert_int_ge(now_ms() - start_ms, 1990);
-		ck_assert_int_le(now_ms() - start_ms, 2000 + PAUSE_MS_MAX);
 	}
 END_TEST
 
@@ -293,15 +292,15 @@ END_TEST
 
 START_TEST(an_expiry_is_announced_and_happens_on_time)
 	{
-		const long long start_ms = now_ms();
-
+		test_clock_stop();
 		free(acquire(c, "short"));
 		upgrade();
+		test_clock_advance_ms(daemon_, 2900);
 		expect(c, "EVENT EXPIRING short *");
 		upgrade();
+		expect_nothing_yet(daemon_, c);
+		test_clock_advance_ms(daemon_, 100);
 		expect(c, "EVENT LOST short * expired");
-		ck_assert_int_ge(now_ms() - start_ms, 2900);
-		ck_assert_int_le(now_ms() - start_ms, 3000 + PAUSE_MS_MAX);
 	}
 END_TEST
 
@@ -679,5 +678,6 @@ int main(void)
 	tcase_add_test(tcase, the_metrics_are_served_where_they_were);
 	tcase_add_test(tcase, no_descriptor_is_left_behind);
 	suite_add_tcase(suite, tcase);
+	test_clock_enable();
 	return suite_run(suite);
 }

@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "tests/suite.h"
+#include "tests/test_clock.h"
 #include "upgrades.h"
 
 /* Replaces the program by a script. */
@@ -89,20 +90,20 @@ END_TEST
 
 START_TEST(a_program_that_says_nothing_for_five_seconds_is_killed)
 	{
-		const long long start_ms = now_ms();
 		char *lock = acquire(c, "a");
 
 		put_script("#!/bin/sh\nsleep 1000\n");
+		test_clock_stop();
 		kill(daemon_->pid, SIGUSR2);
-		poll(NULL, 0, 1000);
+		test_clock_advance_ms(daemon_, 4999);
 		/* It continues serving meanwhile. */
 		say(c, "RELEASE a %s", lock);
 		expect(c, "OK");
 		kill(daemon_->pid, SIGUSR2);
 		await_log_count("already in progress", 1);
+		test_clock_advance_ms(daemon_, 1);
 		await_log_count("timed out after 5 s", 1);
-		ck_assert_int_ge(now_ms() - start_ms, 5000);
-		ck_assert_int_le(now_ms() - start_ms, 9000);
+		test_clock_resume();
 		copy_program();
 		upgrade();
 		free(lock);
@@ -528,5 +529,6 @@ int main(void)
 		tcase_add_loop_test(tcase, changes_during_the_trial_are_not_lost, i, i + 1);
 	}
 	suite_add_tcase(suite, tcase);
+	test_clock_enable();
 	return suite_run(suite);
 }

@@ -1,11 +1,21 @@
 # SPDX-License-Identifier: MIT
-# A daemon of a test's own, and clients for it; other rooms' tests link it too.
+# A daemon of a test's own, and clients for it; the tests of other layers link it too.
 check_LIBRARIES += tests/libharness.a
 tests_libharness_a_SOURCES = \
 	tests/harness.c \
 	tests/harness.h \
 	tests/hosts.c \
-	tests/hosts.h
+	tests/hosts.h \
+	tests/test_clock.c \
+	tests/test_clock.h
+
+# Without the user's flags, which may include a sanitizer: scripts that the daemon starts load it too.
+tests/test_clock_preload.so: tests/test_clock_preload.c tests/test_clock.h
+	$(AM_V_CCLD)$(MKDIR_P) tests && $(CC) -I. -I$(top_srcdir) -O1 -Wall -Wextra -shared -fPIC \
+		-o $@ $(top_srcdir)/tests/test_clock_preload.c
+EXTRA_tests_libharness_a_DEPENDENCIES = tests/test_clock_preload.so
+EXTRA_DIST += tests/test_clock_preload.c
+CLEANFILES += tests/test_clock_preload.so
 
 serve_tests = \
 	tests/serve/check_access \

@@ -1,0 +1,81 @@
+/* SPDX-License-Identifier: MIT */
+/* The daemon's side of test_clock.h, loaded with LD_PRELOAD. It also serves libevent's timers. */
+#include "config.h"
+
+#include <fcntl.h>
+#include <poll.h>
+#include <stdlib.h>
+#include <sys/epoll.h>
+#include <sys/mman.h>
+#include <sys/syscall.h>
+#include <sys/timerfd.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "tests/test_clock.h"
+
+#define SECOND_NS INT64_C(1000000000)
+
+static struct test_clock real_clock;
+static struct test_clock *shared = &real_clock;
+static int timer_fd = -1;
+static int64_t timer_due_ns = INT64_MAX;
+
+__attribute__((constructor)) static void map_clock(void)
+{
+	const char *path = getenv(TEST_CLOCK_VARIABLE);
+	const int fd = path ? open(path, O_RDONLY | O_CLOEXEC) : -1;
+
+	if (fd < 0)
+		return;
+	shared = mmap(NULL, sizeof(*shared), PROT_READ, MAP_SHARED, fd, 0);
+	if (shared == MAP_FAILED)
+		abort();
+	close(fd);
+}
+
+static int64_t now_ns(void)
+{
+	const int64_t stopped_ns = shared->stopped_ns;
+	struct timespec real;
+
+	if (stopped_ns != 0)
+		return stopped_ns;
+	syscall(SYS_clock_gettime, CLOCK_BOOTTIME, &real);
+	return real.tv_sec * SECOND_NS + real.tv_nsec + shared->offset_ns;
+}
+
+/* All clocks that measure intervals follow CLOCK_BOOTTIME. */
+int clock_gettime(clockid_t id, struct timespec *now)
+{
+	int64_t ns;
+
+	if (id != CLOCK_BOOTTIME && id != CLOCK_MONOTONIC && id != CLOCK_MONOTONIC_COARSE)
+		return (int)syscall(SYS_clock_gettime, id, now);
+	ns = now_ns();
+	*now = (struct timespec){ns / SECOND_NS, ns % SECOND_NS};
+	return 0;
+}
+
+/* The daemon has one timerfd, and always sets it to a relative time. */
+int timerfd_settime(int fd, int flags, const struct itimerspec *when, struct itimerspec *before)
+{
+	timer_fd = fd;
+	timer_due_ns = now_ns() + when->it_value.tv_sec * SECOND_NS + when->it_value.tv_nsec;
+	return (int)syscall(SYS_timerfd_settime, fd, flags, when, before);
+}
+
+/* The kernel knows nothing of this clock, so the timerfd is fired here once its time has come. */
+int epoll_wait(int fd, struct epoll_event *events, int n, int timeout_ms)
+{
+	if (shared->stopped_ns != 0 && timer_due_ns <= now_ns()) {
+		const struct itimerspec at_once = {.it_value.tv_nsec = 1};
+		struct pollfd timer = {.fd = timer_fd, .events = POLLIN};
+
+		timer_due_ns = INT64_MAX;
+		syscall(SYS_timerfd_settime, timer_fd, 0, &at_once, NULL);
+		while (poll(&timer, 1, 0) == 0)
+			continue; /* without sleeping, which the test would take for being idle */
+	}
+	return epoll_pwait(fd, events, n, timeout_ms, NULL);
+}
