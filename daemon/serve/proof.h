@@ -20,13 +20,16 @@ char *proof_directory(const char *state_file);
 
 /*
  * proof_open - create a proof for a client of user @uid
+ * @path: the directory of proofs
+ * @n_clients: how many connections the user has
  * @proof: out: the number that identifies it, which is above 0
  *
  * Return: a read-only descriptor, or a negative errno.
  */
-int proof_open(const char *directory, uid_t uid, struct entropy *entropy, uint64_t *proof);
+int proof_open(const char *path, uid_t uid, size_t n_clients, struct entropy *entropy,
+	       uint64_t *proof);
 
-/* Return: HOLDER_UNSEEN if the proof's file was removed or replaced, or cannot be opened. */
-enum liveness proof_check(const char *directory, uid_t uid, uint64_t proof);
+/* Return: HOLDER_UNSEEN if the proof's file is gone, cannot be opened, or is not the same. */
+enum liveness proof_check(const char *path, uid_t uid, uint64_t proof);
 
 #endif

@@ -40,8 +40,8 @@ int session_open_proof(struct session *session, struct span tag, uint64_t *proof
 		server_mark_dirty(server, session);
 		return -1;
 	}
-	fd = proof_open(server->survivors.proof_directory, session->peer.uid, server->env.entropy,
-			proof);
+	fd = proof_open(server->survivors.proof_directory, session->peer.uid,
+			session->account->charged[ACCOUNT_CLIENTS], server->env.entropy, proof);
 	if (fd >= 0)
 		return fd;
 	snprintf(text, sizeof(text), "cannot create a lock file for resume=yes: %s", strerror(-fd));
