@@ -13,6 +13,8 @@
  */
 #define FIRST_PAUSE_US (125 * MS_US)
 #define PAUSE_MAX_US SECOND_US
+/* With many absent holders the pauses are longer, so that there is one check in this time. */
+#define CHECK_EVERY_US INT64_C(500)
 /* Clients retry every 100 ms, so the waiters of the previous daemon are back after this time. */
 #define GATHER_US (250 * MS_US)
 /* A client may not claim an earlier arrival after this time, or it could buy any position. */
@@ -67,6 +69,15 @@ static void note_liveness(struct absent *absent, enum liveness liveness)
 		absent->unseen_us = clock_now_us(absent->table->env.clock);
 }
 
+static void plan_check(struct absent *absent)
+{
+	struct table *table = absent->table;
+	const int64_t pause_us =
+		max_us(absent->pause_us, HASH_COUNT(table->absent) * CHECK_EVERY_US);
+
+	timer_set(&table->timers, &absent->timer, clock_now_us(table->env.clock) + pause_us);
+}
+
 static void check_absent(struct timer *timer)
 {
 	struct absent *absent = container_of(timer, struct absent, timer);
@@ -80,7 +91,7 @@ static void check_absent(struct timer *timer)
 		return;
 	}
 	absent->pause_us = min_us(2 * absent->pause_us, PAUSE_MAX_US);
-	timer_set(&table->timers, timer, now_us + absent->pause_us);
+	plan_check(absent);
 	liveness = check(table, &absent->id);
 	note_liveness(absent, liveness);
 	if (liveness == HOLDER_DEAD ? !CORE_MISTAKE(dead_holder_kept)
@@ -106,7 +117,7 @@ struct holder *table_add_absent(struct table *table, const struct holder_id *id,
 	absent->unseen_us = unseen_us;
 	timer_init(&absent->timer, check_absent);
 	absent->pause_us = FIRST_PAUSE_US;
-	timer_set(&table->timers, &absent->timer, clock_now_us(table->env.clock) + FIRST_PAUSE_US);
+	plan_check(absent);
 	HASH_ADD(hh, table->absent, id, sizeof(*id), absent);
 	return &absent->holder;
 }

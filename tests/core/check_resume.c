@@ -19,6 +19,7 @@ static const struct credentials nobody;
 static bool can_record, is_exiting;
 static uint64_t recorded_proof;
 static enum liveness liveness;
+static unsigned n_checks;
 
 static uint32_t record_claim(struct journal *journal, const struct mutex *mutex, const char *value,
 			     bool shared)
@@ -42,6 +43,7 @@ static void record_end(struct journal *journal, uint32_t cell)
 static enum liveness check_holder(struct life_probe *probe, const struct holder_id *id)
 {
 	(void)probe, (void)id;
+	n_checks++;
 	return liveness;
 }
 
@@ -128,6 +130,20 @@ START_TEST(unseen_holder_gets_one_more_lease_from_when_it_was_last_seen)
 		ck_assert_ptr_nonnull(held());
 		pass_ms(2000);
 		expect_release();
+	}
+END_TEST
+
+START_TEST(many_absent_holders_get_at_most_2000_checks_a_second)
+	{
+		for (uint64_t proof = 1; proof <= 10000; proof++)
+			table_add_absent(table, &(struct holder_id){.proof = proof}, 0)->n_owned =
+				1;
+		for (int second = 0; second < 12; second++) {
+			n_checks = 0;
+			pass_ms(1000);
+			ck_assert_uint_ge(n_checks, 1900);
+			ck_assert_uint_le(n_checks, 2001);
+		}
 	}
 END_TEST
 
@@ -309,6 +325,7 @@ int main(void)
 	tcase_add_checked_fixture(cases, setup, teardown);
 	tcase_add_test(cases, lock_is_renewed_until_its_absent_holder_dies);
 	tcase_add_test(cases, unseen_holder_gets_one_more_lease_from_when_it_was_last_seen);
+	tcase_add_test(cases, many_absent_holders_get_at_most_2000_checks_a_second);
 	tcase_add_test(cases, only_a_dead_holder_is_not_found);
 	tcase_add_test(cases, lock_that_was_not_recorded_is_not_resumable);
 	tcase_add_test(cases, session_without_a_living_proof_is_not_parted);
