@@ -173,6 +173,9 @@ class Connection {
         } else if (first === "EVENT" && kind === "EXPIRING") {
             const [, token = "", left] = rest;
             this.locks.get(token)?.onExpiring(Number(left));
+        } else if (first === "EVENT" && kind === "WARNING") {
+            const [name, text = ""] = parseLine(rest).words;
+            process.emitWarning(`lock '${name}': ${text.replace("; hint: ", "\nhint: ")}`, "RedmutexWarning");
         } else if (first === "ERR") {
             this.close(parseError([kind, ...rest])); // the daemon has refused the connection
         } else if (request && kind === "ITEM") {

@@ -19,7 +19,7 @@ from typing import Any, Callable, Mapping, Optional, Sequence
 from ._errors import Closed, Error, Forked, Internal, LockLost, ShuttingDown, Syntax, Unavailable, UnlockFail, from_code
 from ._options import LockOptions
 from ._version import __version__
-from ._wire import REPLY_MAX, Reply, request_line, version_numbers
+from ._wire import REPLY_MAX, Reply, percent_decode, request_line, version_numbers
 
 MS_NS = 1_000_000
 NEVER_NS = 1 << 63
@@ -340,6 +340,10 @@ class Session:
             del self._calls[call.tag]
 
     def _handle_event(self, reply: Reply) -> None:
+        if len(reply.words) >= 3 and reply.words[0] == "WARNING":
+            import logging  # slow to import
+
+            logging.getLogger("redmutex").warning("lock %r: %s", *map(percent_decode, reply.words[1:3]))
         if len(reply.words) < 4 or reply.words[0] not in ("LOST", "EXPIRING"):
             return  # from a later version
         lock, detail = self.locks.get(reply.words[2]), reply.words[3]
