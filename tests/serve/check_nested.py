@@ -13,6 +13,7 @@ import unittest
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 import world
 
+NOBODY = 65534
 KINDS = {"exclusive": ("m", ""), "shared": ("m", " mode=shared"), "slots": ("pool", "")}
 
 
@@ -78,7 +79,7 @@ class Protocol(Base):
         parent, _ = outer.acquire("m note=outer")
         child, _ = first.acquire(f"m nest=yes parent={parent} note=inner")
         second.send(f"@w ACQUIRE m wait=forever nest=yes parent={parent}")
-        self.assertRegex(second.ask("@i INFO m"), r"waiters=0 children=1 .* note=outer .* blocker=sibling$")
+        self.assertRegex(second.ask("@i INFO m"), r"waiters=0 children=1 .* note=outer .* blocker=sibling\b")
         self.assertRegex(first.ask(f"INFO m {child}"), r" depth=1\b")
         self.assertEqual(outer.ask(f"RELEASE m {parent}"), "OK")
         self.assertRegex(outer.ask("INFO m"), r"locked=true holder=here .* note=inner ")
@@ -96,7 +97,7 @@ class Protocol(Base):
         client = self.connect(daemon)
         client.send("@w ACQUIRE m wait=forever")
         if os.getppid():
-            self.assertRegex(client.ask("@i INFO m"), " place=1 blocker=ancestor$")
+            self.assertRegex(client.ask("@i INFO m"), r" place=1 blocker=ancestor\b")
             self.assertEqual(self.connect(daemon).acquire("m nest=yes")[1]["depth"], "1")
 
     def test_the_service_refuses_a_wait_inside_a_job(self) -> None:
@@ -116,6 +117,35 @@ class Protocol(Base):
         self.assertEqual(self.connect(daemon).ask("BREAK m"), "OK")
         for client, token in zip(clients, tokens):
             self.assertEqual(client.read(), f"EVENT LOST m {token} broken")
+
+
+@unittest.skipUnless(os.getuid() == 0, "needs root, to play another user")
+class OtherUser(Base):
+    def setUp(self) -> None:
+        self.daemon = world.Daemon("[mutex m]\nurl = local:\n", "socket_mode = 0666")
+        self.addCleanup(self.daemon.end)
+        os.chmod(self.daemon.directory, 0o755)
+        self.connect(self.daemon)  # lets Python load its modules, which the other user may not read
+        os.seteuid(NOBODY)
+        try:
+            self.stranger = self.connect(self.daemon)
+        finally:
+            os.seteuid(0)
+        self.pidfd = os.pidfd_open(os.getppid())
+        self.addCleanup(os.close, self.pidfd)
+
+    def ask_with_pidfd(self, line: str) -> str:
+        socket.send_fds(self.stranger.socket, [line.encode() + b"\n"], [self.pidfd])
+        return self.stranger.read()
+
+    def test_a_job_cannot_be_the_process_of_another_user(self) -> None:
+        self.assertRegex(self.stranger.ask(f"ACQUIRE m job=pid:{os.getppid()}"), "^ERR denied ")
+        self.assertRegex(self.ask_with_pidfd("ACQUIRE m job=pidfd"), "^ERR denied ")
+
+    def test_a_lock_that_is_bound_to_the_process_of_another_user_encloses_nothing(self) -> None:
+        self.assertRegex(self.ask_with_pidfd("ACQUIRE m owner=pidfd job=yes"), "^OK ")
+        for option in "nest=yes", "nest=no":
+            self.assertRegex(self.connect(self.daemon).ask(f"ACQUIRE m wait=1 {option}"), "^ERR already_locked ")
 
 
 class Survival(Base):
