@@ -37,6 +37,7 @@ library_sources = \
 	client/lib/error.c \
 	client/lib/error.h \
 	client/lib/history.c \
+	client/lib/status.c \
 	client/lib/input.c \
 	client/lib/input.h \
 	client/lib/internal.h \

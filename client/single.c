@@ -43,7 +43,8 @@ static int run_command(int argc, char **argv)
 {
 	const char *word = argc > 1 ? argv[1] : "";
 
-	if (strcmp(word, "--help") == 0 || strcmp(word, "-h") == 0)
+	if (strcmp(word, "--help") == 0 || strcmp(word, "-h") == 0 ||
+	    (argc == 2 && strcmp(word, "help") == 0))
 		atexit(add_to_help);
 	if (strcmp(word, "--version") == 0 || strcmp(word, "-V") == 0)
 		atexit(add_to_version);
@@ -58,5 +59,9 @@ int main(int argc, char **argv)
 		return run_daemon(argc, argv);
 	if (argc > 1 && strcmp(argv[1], "daemon") == 0)
 		return run_daemon(argc - 1, argv + 1);
+	if (argc == 3 && strcmp(argv[1], "help") == 0 && strcmp(argv[2], "daemon") == 0) {
+		argv[2] = "--help";
+		return run_daemon(argc - 1, argv + 1);
+	}
 	return run_command(argc, argv);
 }

@@ -15,6 +15,7 @@
 
 #include "client/cli/message.h"
 #include "client/cli/text.h"
+#include "client/lib/redmutex.h"
 #include "proto/error_texts.h"
 
 static bool has_url;
@@ -27,11 +28,8 @@ void errors_note_url(void)
 /* Prints a text of the library or the daemon. @hint: used if the text has none; may be NULL */
 static void print_with_hint(const char *prefix, const char *text, const char *hint)
 {
-	const char *own = strstr(text, PROTO_TEXT_HINT);
-
-	if (own != NULL)
-		print_error("%s%.*s" HINT "%s", prefix, (int)(own - text), text,
-			    own + strlen(PROTO_TEXT_HINT));
+	if (hint_of(text) != NULL)
+		print_error("%s%s" HINT "%s", prefix, without_hint(text).s, hint_of(text));
 	else if (hint != NULL)
 		print_error("%s%s" HINT "%s", prefix, text, hint);
 	else
@@ -63,8 +61,12 @@ static struct text access_hint(const char *path)
 	if (st.st_gid == 0)
 		return text_of("set socket_group in redmutexd.ini, then restart redmutexd");
 	entry = getgrgid(st.st_gid);
-	group = entry != NULL ? shell_word(entry->gr_name) : text_of("%ld", (long)st.st_gid);
-	if (entry == NULL || !is_member(entry))
+	if (entry == NULL) /* as in a container, which does not know the groups of its host */
+		return text_of("the socket belongs to group %1$ld; start the container with "
+			       "--group-add %1$ld",
+			       (long)st.st_gid);
+	group = shell_word(entry->gr_name);
+	if (!is_member(entry))
 		return text_of("run 'sudo usermod -aG %s $USER', then log in again", group.s);
 	/* Units of `systemd --user` have the groups of the user's first login. */
 	if (getenv("MANAGERPID") != NULL)
@@ -72,6 +74,20 @@ static struct text access_hint(const char *path)
 			       "systemctl restart user@%u'",
 			       group.s, (unsigned)getuid());
 	return text_of("log in again for your membership in group %s to take effect", group.s);
+}
+
+/* True if this host is meant to run the service. Then --user would give other, local locks. */
+static bool expects_service(const char *path, int cause)
+{
+	static const char *const enabled_units[] = {
+		"/etc/systemd/system/sockets.target.wants/redmutexd.socket",
+		"/etc/systemd/system/multi-user.target.wants/redmutexd.service",
+	};
+	bool is_enabled = false;
+
+	for (size_t i = 0; i < COUNT(enabled_units); i++)
+		is_enabled |= access(enabled_units[i], F_OK) == 0;
+	return cause == ECONNREFUSED || (is_enabled && strcmp(path, REDMUTEX_DEFAULT_SOCKET) == 0);
 }
 
 int report_connect_error(bool user, const char *path, int error, int cause)
@@ -84,9 +100,11 @@ int report_connect_error(bool user, const char *path, int error, int cause)
 		print_error("cannot connect to %s: permission denied" HINT "%s", path,
 			    access_hint(path).s);
 	else if (is_service && is_absent)
-		print_error("redmutexd is not running (%s %s)" HINT
-			    "start the service, or use --user for per-user locks",
-			    cause == ENOENT ? "no socket at" : "nothing is listening on", path);
+		print_error("redmutexd is not running (%s %s)" HINT "%s",
+			    cause == ENOENT ? "no socket at" : "nothing is listening on", path,
+			    expects_service(path, cause)
+				    ? "see 'systemctl status redmutexd'"
+				    : "start the service, or use --user for per-user locks");
 	else
 		print_with_hint("", redmutex_error_text(NULL), NULL);
 	return redmutex_exit_status(error);
@@ -98,7 +116,7 @@ static const char *default_hint(bool user, int error, const char *text)
 {
 	/* Daemons before 0.5.0 don't mark this remedy as a hint. */
 	if (error == REDMUTEX_EUNKNOWN_MUTEX && strstr(text, PROTO_TEXT_OTHER_NAME) == NULL)
-		return "add a section for it to redmutexd.ini, or see 'redmutex list --all'";
+		return "add a section for it to redmutexd.ini, or [mutex *] for any name";
 	if (has_url || (error != REDMUTEX_ECLOSED && error != REDMUTEX_ETIMEDOUT))
 		return NULL;
 	return user ? "to kill a hung daemon without losing locks, run: pkill -KILL -xu \"$USER\" "

@@ -12,6 +12,7 @@ command_sources = \
 	client/cli/commands/log.c \
 	client/cli/commands/monitor.c \
 	client/cli/commands/queue.c \
+	client/cli/commands/status.c \
 	client/cli/commands/top.c \
 	client/cli/commands/url_socket.c \
 	client/cli/completion_texts.h \
@@ -66,6 +67,8 @@ command_sources = \
 	client/cli/terminal.h \
 	client/cli/text.c \
 	client/cli/text.h \
+	client/cli/user_daemon.c \
+	client/cli/user_daemon.h \
 	client/cli/util.h \
 	client/cli/wait.c \
 	client/cli/wait.h \

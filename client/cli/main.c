@@ -101,6 +101,8 @@ NORETURN static void refuse_subcommand(const struct invocation *inv, const char 
 {
 	struct suggestion suggestion = {.typed = name};
 
+	if (strcmp(name, "daemon") == 0)
+		usage_error(inv, "the daemon is a separate program" HINT "see 'redmutexd --help'");
 	for (size_t i = 0; i < COUNT(rows); i++)
 		suggestion_offer(&suggestion, rows[i].subcommand->name);
 	for (size_t i = 0; i < COUNT(synonyms); i++)

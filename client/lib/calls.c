@@ -307,17 +307,23 @@ int redmutex_queue_all_hosts(redmutex_t *rm, const char *name, redmutex_info_fn 
 	return error;
 }
 
-int redmutex_dequeue(redmutex_t *rm, const char *name, int64_t place, struct redmutex_info *removed)
+int redmutex_dequeue_pid(redmutex_t *rm, const char *name, int64_t place, int64_t pid,
+			 struct redmutex_info *removed)
 {
 	struct rm_wait wait = {.done = false};
 	int error;
 
 	if (removed != NULL && removed->size < rm_size_upto(struct redmutex_info, members))
 		return rm_invalid(rm, "info must be initialized with REDMUTEX_INFO_INIT");
-	error = ASK(rm, &wait, .verb = VERB_DEQUEUE, .name = name, .place = place);
+	error = ASK(rm, &wait, .verb = VERB_DEQUEUE, .name = name, .place = place, .pid = pid);
 	if (error == 0 && removed != NULL)
 		rm_struct_out(removed, &wait.info, sizeof(wait.info));
 	return error;
+}
+
+int redmutex_dequeue(redmutex_t *rm, const char *name, int64_t place, struct redmutex_info *removed)
+{
+	return redmutex_dequeue_pid(rm, name, place, 0, removed);
 }
 
 int redmutex_set_slots(redmutex_t *rm, const char *name, int64_t slots)

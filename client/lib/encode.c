@@ -138,6 +138,8 @@ static void request_fill(const struct redmutex *rm, const struct rm_call *call,
 		.no_cooldown = ask->no_rest,
 		.slot = ask->slot,
 		.place = ask->place,
+		.pid = ask->pid,
+		.action = span_of(ask->action),
 		.n_slots = ask->n_slots,
 		.before = ask->before,
 	};
@@ -151,7 +153,8 @@ static void request_fill(const struct redmutex *rm, const struct rm_call *call,
 			 GIVEN(NOTE, call->note[0] != '\0') | GIVEN(REST, ask->no_rest) |
 			 GIVEN(SLOT, ask->slot != 0) | GIVEN(PLACE, ask->place != 0) |
 			 GIVEN(STOPPABLE, options->stoppable != 0) | GIVEN(HOSTS, ask->all_hosts) |
-			 GIVEN(BEFORE, ask->before != 0) | GIVEN(SLOTS, ask->verb == VERB_SLOTS);
+			 GIVEN(BEFORE, ask->before != 0) | GIVEN(PID, ask->pid != 0) |
+			 GIVEN(SLOTS, ask->verb == VERB_SLOTS);
 #undef GIVEN
 }
 
@@ -161,8 +164,8 @@ static void request_fill(const struct redmutex *rm, const struct rm_call *call,
  */
 static uint64_t optional_options(const struct request *request)
 {
-	const uint64_t always =
-		OPTION_BIT(OPTION_STOPPABLE) | OPTION_BIT(OPTION_SINCE) | OPTION_BIT(OPTION_REST);
+	const uint64_t always = OPTION_BIT(OPTION_STOPPABLE) | OPTION_BIT(OPTION_SINCE) |
+				OPTION_BIT(OPTION_REST) | OPTION_BIT(OPTION_PID);
 
 	return rm_nesting_is_needed(request) ? always : always | RM_NESTING_OPTIONS;
 }

@@ -13,7 +13,7 @@
  *	loop entry			the descriptor for event loops; entering a connection
  *	user_start user connection	connecting, reconnecting and closing
  *	reply input await		handling a line; reading; waiting for an outcome
- *	dispatch check lifelines calls history all	the other public calls
+ *	dispatch check lifelines calls history status all	the other public calls
  *
  * Functions are called with rm->mutex held, and return with it held, unless they say otherwise.
  * "Calls back" means: the function calls the user's callbacks, and unlocks rm->mutex meanwhile.
@@ -101,6 +101,8 @@ struct rm_ask {
 	bool no_rest;					/* RELEASE */
 	int64_t place;					/* QUEUE: the first place to list */
 	bool all_hosts;					/* LIST, QUEUE */
+	int64_t pid;					/* DEQUEUE; 0: any */
+	const char *action;				/* DAEMON; a constant */
 	int64_t before;					/* LOG */
 	int64_t n_slots;				/* SLOTS */
 	struct redmutex_acquire_options options;	/* EXTEND: ttl_ms; WAIT: wait_ms */

@@ -817,8 +817,17 @@ REDMUTEX_EXPORT int redmutex_dequeue(redmutex_t *rm, const char *name, int64_t p
 				     struct redmutex_info *removed);
 
 /*
+ * redmutex_dequeue_pid - like redmutex_dequeue(), but only if the waiter is that process
+ * @pid: as reported by redmutex_queue(); 0: any. Daemons before 0.6.0 do not check it.
+ *
+ * Return: REDMUTEX_EUNLOCK_FAIL also if the queue has moved. Since: 0.6
+ */
+REDMUTEX_EXPORT int redmutex_dequeue_pid(redmutex_t *rm, const char *name, int64_t place,
+					 int64_t pid, struct redmutex_info *removed);
+
+/*
  * redmutex_set_job - describe the command that runs under this connection's locks
- * @command: the command line, truncated if it is too long
+ * @command: the command line; if it is too long, its middle is left out
  * @directory: the working directory, or NULL
  * @status: the exit status, or -1 if the command has not exited yet
  *
@@ -895,6 +904,16 @@ REDMUTEX_EXPORT int redmutex_set_slots(redmutex_t *rm, const char *name, int64_t
  * Return: 0 or an error, possibly after some calls to fn. Since: 0.1
  */
 REDMUTEX_EXPORT int redmutex_stats(redmutex_t *rm, redmutex_stat_fn *fn, void *arg);
+
+/*
+ * redmutex_status - call fn for each fact about the daemon, its sections and its warnings
+ *
+ * PROTOCOL.md lists the keys under DAEMON.
+ *
+ * Return: 0 or an error, possibly after some calls to fn. A service before 0.6.0 fails with
+ * REDMUTEX_EUNSUPPORTED or REDMUTEX_EUNKNOWN_COMMAND. Since: 0.6
+ */
+REDMUTEX_EXPORT int redmutex_status(redmutex_t *rm, redmutex_stat_fn *fn, void *arg);
 
 /*
  * redmutex_break - forcibly release a lock, whoever holds it

@@ -299,6 +299,8 @@ class KeptPlaces(Queue):
         until("the reservation", lambda: self.info().get("owner") == "none")
         self.assertRegex(self.says("info", "build"), r"^build: reserved for another \d+s for \S+'s 'echo a'\n")
         self.assertRegex(self.says("list"), r"\nbuild +reserved .* \d+s left +echo a")
+        self.assertIn("Locks: 0 held, 0 waiting, 1 kept position\n", self.says("status"))
+        self.assertIn("1 position is kept", self.says("stop", status=1))
         refusal = self.says("run", "-n", "--verbose", "build", "true", status=1)
         self.assertRegex(refusal, r"'build' is reserved for another \d+s for \S+\n")
 
@@ -323,6 +325,17 @@ class Cancel(Queue):
         self.assertRegex(self.says("cancel", "build", "2"), r"^build: cancelled waiter 2: .*echo")
         self.assertRegex(self.ends(waiter, 75), r"^redmutex: 'build': cancelled by \S+ \(pid \d+\)\n$")
         self.assertEqual(self.commands(), ["true"])
+
+    def test_several_positions_mean_the_queue_as_it_was(self) -> None:
+        self.hold()
+        waiters = [self.line_up("build", "--", "echo", word) for word in "abcde"]
+        self.assertIn("no waiter at position 6", self.says("cancel", "build", "2", "6", status=1))
+        self.assertEqual(self.says("cancel", "build", "2", "3", "2").count("cancelled waiter"), 2)
+        self.assertEqual(self.commands(), ["echo a", "echo d", "echo e"])
+        self.says("cancel", "build", "--pid", str(waiters[3].pid))
+        self.assertIn("no waiter with pid", self.says("cancel", "build", "--pid", str(waiters[3].pid), status=1))
+        self.says("cancel", "build", "1", "--pid", str(waiters[4].pid), status=64)
+        self.assertEqual(self.commands(), ["echo a", "echo e"])
 
     def test_a_kept_place_can_be_cancelled(self) -> None:
         self.hold()

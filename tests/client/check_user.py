@@ -293,12 +293,13 @@ class Commands(User):
         self.hold("gpu")
         out, _ = self.user("status")
         version = self.run_command(REDMUTEXD, "--version")[0].split()[1]
+        self.assertRegex(out, f"^redmutexd {version}, pid {daemons()[0]}, running for ")
         self.assertEqual(
-            [line.strip() for line in out.splitlines()],
-            ["redmutexd: running", f"PID: {daemons()[0]}", f"Version: {version}", f"Socket: @redmutexd-{UID}",
+            [" ".join(line.split()) for line in out.splitlines()[1:]],
+            [f"Socket: @redmutexd-{UID}",
              f"Socket: /tmp/redmutexd-{UID}/redmutexd.sock", f"Configuration: {path}",
              f"State file: {HOME}/.local/state/redmutexd/{socket.gethostname()}.held", "Idle timeout: 5m",
-             "Locks in use: 1"],
+             "Locks: 1 held, 0 waiting", "", "LOCKS STORE STATE", "* local: this host only"],
         )  # fmt: skip
 
     def test_stop_is_refused_while_a_lock_is_held(self):
@@ -334,7 +335,7 @@ class Commands(User):
             self.assertNotIn("config", replies.readline())
 
     def test_they_point_to_systemctl_without_user(self):
-        for command in ("start", "status", "stop"):
+        for command in ("start", "stop"):
             self.assertIn(f"systemctl {command} redmutexd", self.run_command(REDMUTEX, command, status=64)[1])
 
 

@@ -561,7 +561,7 @@ static bool is_free(struct client *client, const char *name)
 	do
 		line = hear(client);
 	while (strncmp(line, "ITEM ", 5) == 0);
-	return strcmp(line, "OK locked=false holder=none waiters=0 slots=3 taken=0") == 0;
+	return strstr(line, "OK locked=false holder=none waiters=0 slots=3 taken=0 url=") == line;
 }
 
 START_TEST(slots_that_linger_are_free_on_every_host)

@@ -145,20 +145,20 @@ order_of()
 		# reading, and waiting for an outcome
 		echo reply input await
 		# the other public calls
-		echo dispatch check lifelines calls history all
+		echo dispatch check lifelines calls history status all
 		;;
 	cli)
 		echo util text message signals names terminal live_screen json
 		echo options completion_texts
 		# the daemon, and the arguments that select it
-		echo errors connection subcommand
+		echo errors user_daemon connection subcommand
 		# describing locks
 		echo job holder table lock_table
 		# waiting for a lock
 		echo wait_options waiting_line wait
 		echo commands/commands
 		echo run/{state,old_jobs,program,record,lease_watch,slot_env,process_tree,environment,child,guard,front,run}
-		echo commands/{completion,info,lock,inspect,queue,top,monitor,admin,daemon,log,url_socket}
+		echo commands/{completion,info,lock,inspect,queue,top,monitor,admin,daemon,status,log,url_socket}
 		echo main static_nss
 		;;
 	esac

@@ -42,9 +42,11 @@ extern const struct subcommand ping_subcommand;
 extern const struct subcommand break_subcommand;
 extern const struct subcommand slots_subcommand;
 
+/* status.c */
+extern const struct subcommand status_subcommand;
+
 /* daemon.c */
 extern const struct subcommand start_subcommand;
-extern const struct subcommand status_subcommand;
 extern const struct subcommand stop_subcommand;
 
 /* url_socket.c */

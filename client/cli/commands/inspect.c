@@ -104,8 +104,33 @@ static int read_list(redmutex_t *rm, const char *pattern, bool all_hosts, redmut
 			 : redmutex_list(rm, pattern, fn, arg);
 }
 
+struct scope_search {
+	bool is_pattern; /* the current section */
+	bool has_shared_pattern;
+};
+
+static void note_section(redmutex_t *rm, const char *key, const char *value, void *arg)
+{
+	struct scope_search *search = arg;
+
+	(void)rm;
+	if (strcmp(key, "section") == 0)
+		search->is_pattern = strchr(value, '*') != NULL;
+	else if (strcmp(key, "key") == 0)
+		search->has_shared_pattern |= search->is_pattern;
+}
+
+/* True if other hosts may hold locks that a LIST omits: those under a pattern in Redis. */
+static bool may_miss_locks(redmutex_t *rm)
+{
+	struct scope_search search = {false, false};
+
+	return redmutex_status(rm, note_section, &search) == 0 && search.has_shared_pattern;
+}
+
 static int list_as_text(redmutex_t *rm, const char *pattern, struct listing *listing)
 {
+	bool is_partial;
 	int error;
 
 	listing->table = lock_table_init(screen_width(STDOUT_FILENO));
@@ -115,8 +140,11 @@ static int list_as_text(redmutex_t *rm, const char *pattern, struct listing *lis
 	print_batch(listing);
 	if (listing->table.has_heading || listing->names_only)
 		return EXIT_DONE;
-	printf("No %slocks are %s.\n", pattern != NULL ? "matching " : "",
-	       listing->all ? "configured or held" : "held");
+	is_partial = !listing->all_hosts && may_miss_locks(rm);
+	printf("No %slocks are %s%s.\n", pattern != NULL ? "matching " : "",
+	       listing->all ? "configured or held" : "held", is_partial ? " on this host" : "");
+	if (is_partial && isatty(STDOUT_FILENO))
+		puts("hint: add --all-hosts to include other hosts");
 	return EXIT_DONE;
 }
 

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/* redmutex queue and cancel: list the waiters for one lock or for all, and remove one */
+/* redmutex queue and cancel: list the waiters for one lock or for all, and remove some */
 #include "config.h"
 
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -201,18 +202,78 @@ static void print_cancelled(const struct redmutex_info *waiter)
 	       party_name(&party).s, party.note.s[0] != '\0' ? ": " : "", party.note.s);
 }
 
-static int cancel_main(struct invocation *inv)
+/* A waiter to remove. */
+struct target {
+	int64_t position;
+	int64_t pid; /* as the daemon reports it; 0: not known, as for a kept position */
+};
+
+/* The waiters that the arguments select, from the front of the queue to its end. */
+struct selection {
+	const struct invocation *inv;
+	int64_t pid; /* from --pid; 0: not given */
+	struct target *targets;
+	size_t n;
+};
+
+static bool has_position(const struct invocation *inv, int64_t position)
+{
+	for (int i = 1; i < inv->n_args; i++)
+		if (parse_position(inv, inv->args[i]) == position)
+			return true;
+	return false;
+}
+
+/* After a restart, the daemon knows the guard of `run`, whereas the table shows its front. */
+static bool has_pid(const struct redmutex_info *waiter, int64_t pid)
+{
+	struct party party;
+
+	if (waiter->pid == pid)
+		return true;
+	party_describe(&party, waiter, DETAIL_PUBLIC);
+	return party.pid == pid;
+}
+
+static void select_waiter(redmutex_t *rm, const struct redmutex_info *waiter, void *arg)
+{
+	struct selection *selection = arg;
+
+	(void)rm;
+	if (selection->pid > 0 ? !has_pid(waiter, selection->pid)
+			       : !has_position(selection->inv, waiter->place))
+		return;
+	selection->targets = check_allocation(
+		realloc(selection->targets, (selection->n + 1) * sizeof(*selection->targets)));
+	selection->targets[selection->n++] =
+		(struct target){waiter->place, count_or_zero(waiter->pid)};
+}
+
+/* Exits unless each argument has selected a waiter. */
+static void check_selection(const struct selection *selection)
+{
+	const struct invocation *inv = selection->inv;
+	const int status = redmutex_exit_status(REDMUTEX_EUNLOCK_FAIL);
+
+	if (selection->pid > 0 && selection->n == 0)
+		die(status, "'%s': no waiter with pid %jd", inv->name, selection->pid);
+	for (int i = 1; i < inv->n_args; i++) {
+		const int64_t position = parse_position(inv, inv->args[i]);
+		size_t k = 0;
+
+		while (k < selection->n && selection->targets[k].position != position)
+			k++;
+		if (k == selection->n)
+			die(status, "'%s': no waiter at position %jd", inv->name, position);
+	}
+}
+
+static int cancel_target(const struct invocation *inv, struct target target, bool json)
 {
 	struct redmutex_info removed = REDMUTEX_INFO_INIT;
-	bool json = false;
-	const struct option_spec specs[] = {OPT_JSON(&json)};
-	int64_t position;
-	int error;
+	const int error = redmutex_dequeue_pid(inv->conn.rm, inv->name, target.position, target.pid,
+					       &removed);
 
-	subcommand_parse(inv, specs, COUNT(specs));
-	position = parse_position(inv, inv->args[1]);
-	connection_open_checked(&inv->conn);
-	error = redmutex_dequeue(inv->conn.rm, inv->name, position, &removed);
 	if (error < 0)
 		return error;
 	if (json) {
@@ -224,14 +285,47 @@ static int cancel_main(struct invocation *inv)
 	return EXIT_DONE;
 }
 
+static int cancel_main(struct invocation *inv)
+{
+	struct selection selection = {.inv = inv};
+	bool json = false;
+	const struct option_spec specs[] = {
+		OPT_NUMBER(0, "pid", &selection.pid, "PID", 1, INT32_MAX,
+			   "Remove the waiters of process PID instead"),
+		OPT_JSON(&json),
+	};
+	int error;
+
+	subcommand_parse(inv, specs, COUNT(specs));
+	if (selection.pid > 0 && inv->n_args > 1)
+		usage_error(inv, "cannot specify both --pid and a position");
+	if (selection.pid == 0 && inv->n_args == 1)
+		usage_error(inv, "missing position or --pid");
+	for (int i = 1; i < inv->n_args; i++)
+		parse_position(inv, inv->args[i]);
+	connection_open_checked(&inv->conn);
+	if (inv->n_args == 2)
+		return cancel_target(inv, (struct target){parse_position(inv, inv->args[1]), 0},
+				     json);
+	error = redmutex_queue(inv->conn.rm, inv->name, select_waiter, &selection);
+	if (error == 0)
+		check_selection(&selection);
+	/* The last one goes first, so that the positions of the others stay the same. */
+	while (error == 0 && selection.n > 0)
+		error = cancel_target(inv, selection.targets[--selection.n], json);
+	free(selection.targets);
+	return error;
+}
+
 const struct subcommand cancel_subcommand = {
 	.name = "cancel",
 	.main = cancel_main,
-	.min_args = 2,
-	.max_args = 2,
-	.usage = "[--json] NAME POSITION",
-	.summary = "Remove a waiter or a kept position from the queue",
+	.min_args = 1,
+	.max_args = INT_MAX,
+	.usage = "[OPTIONS] NAME [POSITION...]",
+	.summary = "Remove waiters or kept positions from the queue",
 	.notes = "'redmutex queue NAME' shows the positions. Only root, the daemon's user and\n"
 		 "members of admin_group can cancel the waiters of other users.\n",
-	.examples = "  redmutex --user cancel build 2\n",
+	.examples = "  redmutex --user cancel build 2 3\n"
+		    "  redmutex --user cancel build --pid 21490\n",
 };
