@@ -185,6 +185,11 @@ static void check_store(struct conf_load *load, const struct conf_section *secti
 
 	if (!conf_given_find(section, "url")->text)
 		load->url_inherited = true;
+	else if (urls_have_invalid_host(section->mutex.store.url)) /* 0.3.0 accepted that */
+		conf_warn(load, location_of(section, "url"),
+			  "url: invalid character in a host, so that server is unavailable; "
+			  "separate urls with spaces, and note that variables in a host are not "
+			  "expanded");
 	for (enum aspect aspect = 0; aspect < N_ASPECTS; aspect++) {
 		const char *key;
 

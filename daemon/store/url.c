@@ -439,10 +439,6 @@ static bool parse_host(struct parser *p, const char *text, const char *end, char
 	if (*port < 1)
 		return invalid(p, "the url's port must be a number from 1 to 65535 (put an IPv6 "
 				  "address in [ ], and a password before '@')");
-	for (const char *at = text; at < host_end; at++)
-		if (!isalnum((unsigned char)*at) && !strchr("._-:%", *at))
-			return invalid(p, "invalid character in the url's host; separate urls with "
-					  "spaces, and note that variables are not expanded");
 	*host = url_decode(p, text, host_end, "host");
 	return *host != NULL;
 }
@@ -807,4 +803,31 @@ char *urls_keyspace(const char *urls)
 	explicit_bzero(copy, strlen(urls));
 	free(copy);
 	return joined;
+}
+
+bool url_host_is_valid(const char *host)
+{
+	for (; *host; host++)
+		if (!isalnum((unsigned char)*host) && !strchr("._-:%", *host))
+			return false;
+	return true;
+}
+
+bool urls_have_invalid_host(const char *urls)
+{
+	char *copy = xstrdup(urls), *rest = copy, why[256];
+	bool are_valid = true;
+	struct url url;
+
+	while (rest) {
+		if (!url_parse(&url, strsep(&rest, " "), why, sizeof(why)))
+			continue;
+		are_valid &= !url.host || url_host_is_valid(url.host);
+		for (unsigned i = 0; i < url.n_hosts; i++)
+			are_valid &= url_host_is_valid(url.hosts[i].host);
+		url_deinit(&url);
+	}
+	explicit_bzero(copy, strlen(urls));
+	free(copy);
+	return !are_valid;
 }

@@ -67,6 +67,8 @@ struct url {
  */
 bool url_parse(struct url *url, const char *text, char *why, size_t size);
 void url_deinit(struct url *url);
+/* False for a host such as `$HOST`. url_parse() accepts it, but it is never looked up. */
+bool url_host_is_valid(const char *host);
 void url_take_login(struct url *to, const struct url *from);
 /* Return: the position of the `?` before the parameters, or the length of a url without any. */
 size_t url_query_offset(const char *url);
@@ -99,6 +101,7 @@ bool url_has_password(const char *urls);
  * password and the order of hosts and urls. Return: to be freed.
  */
 char *urls_keyspace(const char *urls);
+bool urls_have_invalid_host(const char *urls);
 bool url_is_cluster(const char *url);
 
 #endif

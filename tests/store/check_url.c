@@ -111,10 +111,6 @@ static const struct {
 	{"redis://", "missing host"},
 	{"redis://secret:secret@", "missing host"},
 	{"redis://secret:secret@:6379", "missing host"},
-	{"redis://h;", "invalid character in the url's host"},
-	{"redis://<h>:1", "invalid character in the url's host"},
-	{"redis://$HOST", "invalid character in the url's host"},
-	{"redis-sentinel://a,b'/m", "invalid character in the url's host"},
 	{"unix:///:secret@p", "absolute"},
 	{"redis://h:0", "port"},
 	{"redis://h:65536", "port"},
@@ -404,6 +400,24 @@ START_TEST(settings_are_the_same_only_if_all_of_them_are)
 	}
 END_TEST
 
+START_TEST(an_invalid_host_is_accepted_and_recognised)
+	{
+		static const char *const urls[] = {"redis://h;", "redis://<h>:1",
+						   "redis://a redis://$HOST",
+						   "redis-sentinel://a,b'/m"};
+		struct store_settings settings = {0};
+		char why[256];
+
+		for (size_t i = 0; i < sizeof(urls) / sizeof(*urls); i++) {
+			settings.url = (char *)urls[i];
+			ck_assert_msg(store_settings_check(&settings, why, sizeof(why)), "%s", why);
+			ck_assert(urls_have_invalid_host(urls[i]));
+		}
+		ck_assert(!urls_have_invalid_host("redis://:p$w@a_b-c.d redis://[fe80::1%25eth0]"));
+		ck_assert(!urls_have_invalid_host("unix:///run/$x"));
+	}
+END_TEST
+
 int main(void)
 {
 	Suite *suite = suite_create("store_url");
@@ -419,6 +433,7 @@ int main(void)
 	tcase_add_loop_test(tcase, a_bad_url_is_refused_with_a_reason_and_no_password, 0,
 			    sizeof(bad) / sizeof(bad[0]));
 	tcase_add_test(tcase, a_path_that_no_socket_can_have_is_refused);
+	tcase_add_test(tcase, an_invalid_host_is_accepted_and_recognised);
 	tcase_add_test(tcase, the_login_is_given_in_one_place);
 	tcase_add_test(tcase, a_user_to_the_sentinels_needs_a_password);
 	tcase_add_test(tcase, settings_are_the_same_only_if_all_of_them_are);

@@ -17,6 +17,7 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
+#include "store/url.h"
 #include "util/alloc.h"
 #include "util/thread.h"
 
@@ -208,6 +209,11 @@ void resolver_start(struct resolver *resolver, const char *host, int port)
 	struct lookup *lookup;
 
 	assert(!resolver->lookup);
+	/* Such a host may contain part of a password, which must not reach a name server. */
+	if (!url_host_is_valid(host)) {
+		resolver->done(resolver, NULL, "invalid character in the url's host");
+		return;
+	}
 	numeric.ai_flags |= AI_NUMERICHOST;
 	if (getaddrinfo(host, NULL, &numeric, &list) == 0) {
 		resolver->done(resolver, addresses_of(list, port), NULL);
