@@ -182,7 +182,7 @@ bool user_slots_set(const struct conf *conf, const char *name, unsigned n_slots,
 		    size_t size)
 {
 	const struct conf_mutex *section = covering(conf, name);
-	char *path, *next;
+	char *old, *path, *next;
 	FILE *out;
 	int error;
 
@@ -193,10 +193,11 @@ bool user_slots_set(const struct conf *conf, const char *name, unsigned n_slots,
 			"add a section for it to the configuration");
 	if (!(n_slots == 1 && drops_slots(section)) && !is_open(section, why, size))
 		return false;
-	path = user_state_slots_file(conf);
+	old = user_state_slots_file(conf);
+	path = user_state_prepare_slots_file(conf);
 	next = xasprintf("%s.new", path);
 	out = fopen(next, "we");
-	error = out ? copy_changed(path, out, name, n_slots) : errno;
+	error = out ? copy_changed(old, out, name, n_slots) : errno;
 	if (out)
 		fclose(out);
 	if (error == 0 && rename(next, path) < 0)
@@ -211,5 +212,6 @@ bool user_slots_set(const struct conf *conf, const char *name, unsigned n_slots,
 	unlink(next);
 	free(next);
 	free(path);
+	free(old);
 	return error == 0;
 }

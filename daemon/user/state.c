@@ -110,21 +110,64 @@ static bool has_default_file(const struct conf *conf)
 	return strcmp(conf->state_file, user_state_file()) == 0;
 }
 
-char *user_state_slots_file(const struct conf *conf)
+/* True if there is a regular file of this user at the path. Others could plant one in /tmp. */
+static bool is_own_file(const char *path, struct stat *st)
+{
+	return lstat(path, st) == 0 && S_ISREG(st->st_mode) && st->st_uid == geteuid();
+}
+
+/* Release 0.4.0 kept the slots beside the socket if the user had no home. Return: NULL: no file */
+static char *find_slots_beside_socket(void)
 {
 	char socket_path[USER_SOCKET_SIZE], *path;
+	struct stat st;
+
+	if (user_socket_name(USER_SOCKET_TMP, socket_path) == 0)
+		return NULL;
+	path = xasprintf("%s.held.slots", socket_path);
+	if (is_own_file(path, &st))
+		return path;
+	free(path);
+	return NULL;
+}
+
+/* The file that gets the changes, to be freed. */
+static char *usual_slots_file(const struct conf *conf)
+{
+	char *path;
 
 	if (!has_default_file(conf))
 		return xasprintf("%s.slots", conf->state_file);
-	/* Release 0.4.0 kept the file beside the socket if the user had no home. */
-	if (state.usual == USER_DIRECTORY_FALLBACK &&
-	    user_socket_name(USER_SOCKET_TMP, socket_path) > 0) {
-		path = xasprintf("%s.held.slots", socket_path);
-		if (access(path, F_OK) == 0)
-			return path;
+	path = state.usual == USER_DIRECTORY_FALLBACK ? find_slots_beside_socket() : NULL;
+	return path ? path : xasprintf("%s.slots", state.paths[state.usual]);
+}
+
+char *user_state_slots_file(const struct conf *conf)
+{
+	char *path = usual_slots_file(conf), *earlier;
+	struct stat st;
+
+	if (!has_default_file(conf) || access(path, F_OK) == 0)
+		return path;
+	/* An earlier release may have taken the user for one without a home. */
+	earlier = find_slots_beside_socket();
+	if (!earlier && user_directory_is_private(state.files.directories[USER_DIRECTORY_FALLBACK]))
+		earlier = xasprintf("%s.slots", state.paths[USER_DIRECTORY_FALLBACK]);
+	if (earlier && is_own_file(earlier, &st)) {
 		free(path);
+		return earlier;
 	}
-	return xasprintf("%s.slots", state.paths[state.usual]);
+	free(earlier);
+	return path;
+}
+
+char *user_state_prepare_slots_file(const struct conf *conf)
+{
+	/* After an upgrade in place, the state file may still be in an earlier release's directory.
+	 */
+	if (has_default_file(conf))
+		user_directory_make(&state.files, state.usual);
+	return usual_slots_file(conf);
 }
 
 static void choose(struct conf *conf, enum user_directory which)
@@ -236,13 +279,29 @@ static struct journal_file *open_file(const char *path, const struct journal_now
 	return error ? NULL : journal;
 }
 
-/* True if there is a state file of this user at the path. Others could plant one in /tmp. */
+/* True if there is a state file of this user at the path. */
 static bool has_own_file(const char *path)
 {
 	struct stat st;
 
-	return lstat(path, &st) == 0 && S_ISREG(st.st_mode) && st.st_uid == geteuid() &&
-	       st.st_size > 0;
+	return is_own_file(path, &st) && st.st_size > 0;
+}
+
+bool user_state_has_locks(const struct journal_now *now)
+{
+	struct journal_env env = {.now = *now};
+	bool has_locks = false;
+
+	user_state_files();
+	for (int which = 0; which < N_USER_DIRECTORIES && !has_locks; which++) {
+		struct journal_file *journal = NULL;
+
+		env.path = state.paths[which];
+		if (has_own_file(env.path))
+			has_locks = journal_open(&env, &journal) != 0 || !journal_is_empty(journal);
+		journal_close(journal);
+	}
+	return has_locks;
 }
 
 /* Removes a directory of proofs, or the link to one. */

@@ -24,6 +24,11 @@ const struct user_files *user_state_files(void);
 const char *user_state_file(void);
 /* The file of `redmutex slots`, which stays in the home even if that is full. To be freed. */
 char *user_state_slots_file(const struct conf *conf);
+/* The file to write the slots to, whose directory this creates. To be freed. */
+char *user_state_prepare_slots_file(const struct conf *conf);
+
+/* True if an earlier daemon may have left locks. Only for use before user_state_open(). */
+bool user_state_has_locks(const struct journal_now *now);
 
 /* False if a sandbox keeps this process from writing the state file. */
 bool user_state_is_writable(void);
