@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: MIT
 noinst_LIBRARIES += common/libcommon.a
 common_libcommon_a_SOURCES = \
+	common/getent.c \
+	common/getent.h \
 	common/input.c \
 	common/input.h \
 	common/private_control.c \

@@ -12,6 +12,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/getent.h"
 #include "common/user_socket.h"
 
 /* The state directory and its parents, below the home. */
@@ -20,16 +21,49 @@ enum { N_STATE_STEPS = sizeof(state_steps) / sizeof(*state_steps) };
 
 /* ---- directories ---- */
 
-/* @home: out; "" if passwd(5) has no absolute path for the user */
+/* @directory: may be NULL */
+static void take_home(const char *directory, char home[USER_HOME_SIZE])
+{
+	const bool is_usable =
+		directory != NULL && directory[0] == '/' && strlen(directory) < USER_HOME_SIZE;
+
+	strcpy(home, is_usable ? directory : "");
+}
+
+static void ask_getent_for_home(uid_t uid, char home[USER_HOME_SIZE])
+{
+	enum { HOME_FIELD = 6 };
+	FILE *output = getent_open("passwd", uid);
+	char *line = NULL, *field = NULL;
+	size_t size = 0;
+
+	if (output != NULL && getline(&line, &size, output) > 0) {
+		char *rest = line;
+
+		for (int i = 0; i < HOME_FIELD; i++)
+			field = strsep(&rest, ":");
+	}
+	take_home(field, home);
+	free(line);
+	if (output != NULL)
+		fclose(output);
+}
+
+/*
+ * Every build has to find the same home, or their daemons would miss each other's locks. A static
+ * one does not know the users of LDAP by itself.
+ * @home: out; "" if passwd(5) has no absolute path for the user
+ */
 static void find_home(uid_t uid, char home[USER_HOME_SIZE])
 {
 	struct passwd entry, *found = NULL;
 	char buffer[4096];
 
 	getpwuid_r(uid, &entry, buffer, sizeof(buffer), &found);
-	home[0] = '\0';
-	if (found != NULL && found->pw_dir[0] == '/' && strlen(found->pw_dir) < USER_HOME_SIZE)
-		strcpy(home, found->pw_dir);
+	if (found != NULL)
+		take_home(found->pw_dir, home);
+	else
+		ask_getent_for_home(uid, home);
 }
 
 /*
@@ -164,7 +198,15 @@ static bool may_exist(const char *path)
 
 bool user_config_find(const struct user_files *files, char path[PATH_MAX])
 {
-	snprintf(path, PATH_MAX, "%s/.config/" USER_CONFIG_NAME, files->home);
+	char redis[PATH_MAX];
+
+	if (user_link_read(files, USER_LINK_OVERRIDE, path)) {
+		if (may_exist(path))
+			return true;
+		if (user_link_read(files, USER_LINK_REDIS, redis) && strcmp(redis, path) == 0)
+			return false;
+	}
+	snprintf(path, PATH_MAX, "%s" USER_CONFIG_BELOW_HOME, files->home);
 	if (files->home[0] != '\0' && may_exist(path))
 		return true;
 	return user_link_read(files, USER_LINK_CONFIG, path) && may_exist(path);

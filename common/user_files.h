@@ -6,15 +6,18 @@
  *
  * They depend on the user id alone, never on the environment of the command that happens to start
  * the daemon. A configuration that only the environment names, through XDG_CONFIG_HOME or HOME, is
- * recorded as a symbolic link in the state directory, where every later daemon finds it.
+ * recorded as a symbolic link in the state directory, where later daemons find it.
+ * daemon/user/config_choice.h has the rules for an environment that names a second file.
  */
 #include <limits.h>
 #include <stdbool.h>
 
 #define USER_CONFIG_NAME "redmutexd.ini"
+#define USER_CONFIG_BELOW_HOME "/.config/" USER_CONFIG_NAME
 
 /* Links in the state directory. */
-#define USER_LINK_CONFIG "config"    /* to the configuration, unless it is in ~/.config */
+#define USER_LINK_CONFIG "config"	     /* to the configuration, unless it is in ~/.config */
+#define USER_LINK_OVERRIDE "config-override" /* to a file that is read instead of both */
 #define USER_LINK_REDIS "uses-redis" /* to the configuration, while it names a Redis server */
 
 enum user_directory {

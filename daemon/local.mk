@@ -53,6 +53,8 @@ daemon_redmutexd_SOURCES = \
 	daemon/process/state_path.h \
 	daemon/process/unknown_users.c \
 	daemon/process/unknown_users.h \
+	daemon/user/config_choice.c \
+	daemon/user/config_choice.h \
 	daemon/user/user_config.c \
 	daemon/user/user_config.h \
 	daemon/user/old_clients.c \

@@ -15,12 +15,14 @@
 #include "common/private_control.h"
 #include "private/private_daemon.h"
 #include "process/background.h"
+#include "process/clock.h"
 #include "process/impersonate.h"
 #include "process/lifecycle.h"
 #include "process/random.h"
 #include "process/reload.h"
 #include "process/self_path.h"
 #include "process/service_manager.h"
+#include "user/config_choice.h"
 #include "user/singleton.h"
 #include "user/user_config.h"
 #include "util/alloc.h"
@@ -222,6 +224,19 @@ static int check_config(struct program *program, const struct options *options)
 	return status;
 }
 
+/* An upgrade in place never changes the file. */
+static void choose_user_config(const struct program *program)
+{
+	struct journal_now now = {.clock = boot_clock()};
+
+	if (program->upgrade_fd < 0) {
+		journal_boot_id(kernel_entropy(), now.boot);
+		config_choose_at_start(&now);
+	} else if (upgrade_is_from_before(program->upgrade_fd, "0.5.0")) {
+		config_choose_as_before();
+	}
+}
+
 /* Starts the daemon, or continues after an upgrade. Return: the exit status */
 static int start(struct program *program, const struct options *options)
 {
@@ -240,7 +255,7 @@ static int start(struct program *program, const struct options *options)
 			program->user_fd = singleton_take(options->background, &program->listen_fd);
 	}
 	if (options->user && !options->conf_path)
-		user_config_adopt();
+		choose_user_config(program);
 	program->is_starting = true;
 	conf = load_initial_config(program, before,
 				   options->upgrade_check ? print_conf_error : log_conf_error);

@@ -11,45 +11,18 @@
 
 #include <grp.h>
 #include <pwd.h>
-#include <spawn.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mman.h>
-#include <sys/wait.h>
-#include <unistd.h>
+
+#include "common/getent.h"
 
 /* The option --wrap of ld(1) calls these instead of the functions without the prefix. */
 struct group *__wrap_getgrgid(gid_t gid);
 struct passwd *__wrap_getpwuid(uid_t uid);
 int __wrap_getpwuid_r(uid_t uid, struct passwd *entry, char *room, size_t size,
 		      struct passwd **found);
-
-/* Return: what getent(1) prints, to be closed; NULL: it can't be run. */
-static FILE *ask_getent(char *database, unsigned id)
-{
-	const int fd = memfd_create("getent", MFD_CLOEXEC); /* fgetpwent(3) refuses a pipe */
-	char number[16], *argv[] = {"getent", database, number, NULL};
-	posix_spawn_file_actions_t actions;
-	posix_spawnattr_t attributes;
-	pid_t pid;
-
-	if (fd < 0)
-		return NULL;
-	snprintf(number, sizeof(number), "%u", id);
-	posix_spawn_file_actions_init(&actions);
-	posix_spawn_file_actions_adddup2(&actions, fd, STDOUT_FILENO);
-	posix_spawnattr_init(&attributes);
-	/* getent gets its own process group, so Ctrl-Z can't stop it while this process waits. */
-	posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETPGROUP);
-	if (posix_spawn(&pid, "/usr/bin/getent", &actions, &attributes, argv, environ) == 0)
-		waitpid(pid, NULL, 0);
-	posix_spawnattr_destroy(&attributes);
-	posix_spawn_file_actions_destroy(&actions);
-	lseek(fd, 0, SEEK_SET);
-	return fdopen(fd, "r");
-}
 
 /* Searches the stream, and closes it. @stream: may be NULL */
 static struct group *find_group(FILE *stream, gid_t gid)
@@ -80,15 +53,16 @@ struct group *__wrap_getgrgid(gid_t gid)
 {
 	struct group *group = find_group(fopen("/etc/group", "re"), gid);
 
-	return group != NULL ? group : find_group(ask_getent("group", gid), gid);
+	return group != NULL ? group : find_group(getent_open("group", gid), gid);
 }
 
-/* Caches the entries, since `list` and `top` look up each row. Only name, uid and gid are set. */
+/* Caches the entries, since `list` and `top` look up each row. Sets only the name, the ids and the
+ * home. */
 struct passwd *__wrap_getpwuid(uid_t uid)
 {
 	static struct known {
 		bool is_used;
-		struct passwd user; /* pw_name is owned; NULL: there is no such user */
+		struct passwd user; /* owns its strings; pw_name NULL: there is no such user */
 	} cache[256];
 	struct known *known = &cache[uid % (sizeof(cache) / sizeof(*cache))];
 
@@ -96,11 +70,13 @@ struct passwd *__wrap_getpwuid(uid_t uid)
 		const struct passwd *user = find_user(fopen("/etc/passwd", "re"), uid);
 
 		if (user == NULL)
-			user = find_user(ask_getent("passwd", uid), uid);
+			user = find_user(getent_open("passwd", uid), uid);
 		free(known->user.pw_name);
+		free(known->user.pw_dir);
 		*known = (struct known){true, {.pw_uid = uid}};
 		if (user != NULL) {
 			known->user.pw_name = strdup(user->pw_name);
+			known->user.pw_dir = strdup(user->pw_dir);
 			known->user.pw_gid = user->pw_gid;
 		}
 	}

@@ -651,6 +651,16 @@ char *upgrade_conf(int fd)
 	return text;
 }
 
+bool upgrade_is_from_before(int fd, const char *version)
+{
+	struct head_record head;
+	const bool is_older =
+		head_record_find(&head, fd, "conf") && strverscmp(head.reader.program, version) < 0;
+
+	records_unmap(head.data, head.len);
+	return is_older;
+}
+
 bool upgrade_finish(struct server *server, int fd)
 {
 	char why[256] = "";

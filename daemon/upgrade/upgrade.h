@@ -66,6 +66,8 @@ int upgrade_check(const struct server_env *env, struct conf *conf, int fd);
 int upgrade_journal(int fd, char **path);
 /* Return: the previous program's configuration as INI text, passwords included; to be freed. */
 char *upgrade_conf(int fd);
+/* True if the previous program is older than the release @version. */
+bool upgrade_is_from_before(int fd, const char *version);
 
 /*
  * upgrade_finish - continue where the previous program stopped

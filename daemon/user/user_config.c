@@ -9,10 +9,9 @@
 #include <sys/stat.h>
 
 #include "common/user_socket.h"
+#include "user/config_choice.h"
 #include "user/state.h"
 #include "util/alloc.h"
-
-#define BELOW_HOME "/.config/" USER_CONFIG_NAME
 
 /* What a load would find. */
 struct source {
@@ -44,13 +43,21 @@ static const char *socket_path(void)
 	return path;
 }
 
+static bool find_file(char path[PATH_MAX])
+{
+	const struct user_files *files = user_state_files();
+
+	return user_config_find(files, path) ||
+	       (config_forget_vanished() && user_config_find(files, path));
+}
+
 static void find_source(const char *path, struct source *source)
 {
 	memset(&source->st, 0, sizeof(source->st));
 	source->is_missing = false;
 	if (path) {
 		snprintf(source->path, sizeof(source->path), "%s", path);
-	} else if (!user_config_find(user_state_files(), source->path)) {
+	} else if (!find_file(source->path)) {
 		source->is_missing =
 			user_link_read(user_state_files(), USER_LINK_REDIS, source->path);
 		return;
@@ -78,30 +85,25 @@ const char *user_config_file(char id[USER_FILE_ID_SIZE])
 	return path;
 }
 
-void user_config_adopt(void)
-{
-	char path[PATH_MAX];
-
-	if (user_config_in_environment(path))
-		user_config_offer(user_state_files(), path);
-}
-
 char *user_config_preview(void)
 {
 	struct source source;
+	char own[PATH_MAX];
 
 	find_source(NULL, &source);
-	if (source.path[0] || !user_config_in_environment(source.path))
+	if (!user_config_in_environment(own) ||
+	    (source.path[0] && !config_overrides(own, source.path)))
 		return NULL; /* user_config_load() finds the same */
-	return xstrdup(source.path);
+	return xstrdup(own);
 }
 
 /* Makes `~` in the file mean the same, whichever HOME the daemon was started with. */
 static void set_home(const char *path)
 {
-	const char *end = strstr(path, BELOW_HOME), *now = getenv("HOME");
-	char *home = end && strcmp(end, BELOW_HOME) == 0 ? xstrndup(path, (size_t)(end - path))
-							 : xstrdup(user_state_files()->home);
+	const char *end = strstr(path, USER_CONFIG_BELOW_HOME), *now = getenv("HOME");
+	char *home = end && strcmp(end, USER_CONFIG_BELOW_HOME) == 0
+			     ? xstrndup(path, (size_t)(end - path))
+			     : xstrdup(user_state_files()->home);
 
 	if (home[0] && (!now || strcmp(now, home) != 0))
 		setenv("HOME", home, 1);
@@ -159,6 +161,8 @@ void user_config_remember(const struct conf *conf)
 	if (!loaded.path[0] || strcmp(conf->path, loaded.path) != 0 || conf->n_mutexes == 0)
 		return;
 	user_link_set(files, USER_LINK_REDIS, names_redis(conf) ? loaded.path : NULL);
+	if (user_link_read(files, USER_LINK_OVERRIDE, linked) && strcmp(linked, loaded.path) == 0)
+		return;
 	/* A superseded link must not take over while ~/.config/redmutexd.ini is moved away. */
 	if (user_link_read(files, USER_LINK_CONFIG, linked) && strcmp(linked, loaded.path) != 0)
 		user_link_set(files, USER_LINK_CONFIG, NULL);

@@ -7,9 +7,6 @@
 #include "common/user_files.h"
 #include "conf/conf.h"
 
-/* Makes the file that the environment names the user's configuration, if there is none yet. */
-void user_config_adopt(void);
-
 /*
  * For -t and --dump-config, which change nothing. Return: the file that the daemon would read if
  * this process started it, to be freed; NULL: none

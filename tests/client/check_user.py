@@ -508,7 +508,7 @@ class Places(User):
         self.assert_busy("gpu", uid=ALICE)
 
     def test_the_static_command_asks_getent_once_for_a_user_of_ldap(self):
-        if UID != 0 or b"/usr/bin/getent" not in Path(REDMUTEX).read_bytes():
+        if UID != 0 or b"__wrap_getpwuid" not in Path(REDMUTEX).read_bytes():
             self.skipTest("needs root, and a command that is linked statically")
         getent = Path("/mnt/getent")
         getent.write_text('#!/bin/sh\necho "$@" >&2\necho dora:x:4000:4000::/:/bin/sh\n', encoding="utf-8")

@@ -4,6 +4,8 @@
 
 import os
 import shlex
+import shutil
+import signal
 import socket
 import stat
 import subprocess
@@ -103,6 +105,43 @@ class Redis(User):
         self.run_command(*shlex.split(message.rpartition("local locks with: ")[2]))
         self.user("run", "-n", "deploy", "--", "true")
 
+    def test_file_with_redis_in_xdg_config_home_wins_over_a_local_one(self):
+        self.write_conf(LOCAL)
+        path = self.write_redis(f"{HOME}/.xdg")
+        self.assert_busy("deploy", env={**LOGIN, "XDG_CONFIG_HOME": f"{HOME}/.xdg"})
+        end_daemons()
+        self.assertIn(path, self.user("run", "-n", "deploy", "--", "true", env=CRON, status=69)[1])
+        os.unlink(path)
+        self.assertIn("previous configuration used Redis", self.user("ping", env=CRON, status=69)[1])
+
+    def test_temporary_home_cannot_replace_a_file_with_redis(self):
+        self.write_redis()
+        self.write_conf(LOCAL, f"{THROWAWAY['HOME']}/.config")
+        self.user("run", "-n", "deploy", "--", "true", env=THROWAWAY, status=69)
+        self.assert_busy("deploy")
+
+    def test_file_of_a_temporary_home_stays_while_locks_are_held(self):
+        self.write_redis(f"{THROWAWAY['HOME']}/.config")
+        token = self.user("acquire", "--detach", "rig", env=THROWAWAY)[0].strip()
+        end_daemons()
+        self.assert_busy("deploy", env=CRON)
+        self.user("release", "rig", token)
+        end_daemons(signal.SIGTERM)
+        self.user("run", "-n", "deploy", "--", "true")
+
+    def test_running_daemon_forgets_a_temporary_home_that_is_removed(self):
+        self.write_redis(f"{THROWAWAY['HOME']}/.config")
+        self.assert_busy("deploy", env=THROWAWAY)
+        shutil.rmtree(THROWAWAY["HOME"])
+        self.user("run", "-n", "deploy", "--", "true")
+
+    def test_cron_uses_the_file_of_a_second_permanent_home(self):
+        self.addCleanup(shutil.rmtree, "/mnt/scratch")
+        self.write_redis("/mnt/scratch/me/.config")
+        self.assert_busy("deploy", env={**LOGIN, "HOME": "/mnt/scratch/me"})
+        end_daemons(signal.SIGTERM)
+        self.assert_busy("deploy", env=CRON)
+
     def test_variable_in_a_path(self):
         self.write_redis(password="${SECRETS}/password")
         self.assert_busy("deploy", env={**LOGIN, "SECRETS": "/tmp/rmx"})
@@ -119,6 +158,40 @@ class Files(User):
         os.unlink(seen)
         os.symlink(used, seen)
         self.user("run", "gpu", "--", "true", env=XDG)
+
+    def test_temporary_home_replaces_a_local_file_for_one_daemon(self):
+        for directory, env in ((XDG["XDG_CONFIG_HOME"], XDG), (f"{HOME}/.config", LOGIN)):
+            self.write_conf(f"{LOCAL}slots = 2\n", directory)
+            self.assertEqual(self.user("slots", "gpu", env=env)[0], "2\n")
+            end_daemons()
+            for home in (THROWAWAY["HOME"], f"{HOME}/.cache/test"):
+                self.write_conf(f"{LOCAL}slots = 3\n", f"{home}/.config")
+                self.assertEqual(self.user("slots", "gpu", env={**LOGIN, "HOME": home})[0], "3\n")
+                self.assertIn("slots = 3", self.run_command(REDMUTEXD, "--user", "--dump-config",
+                                                            env={**LOGIN, "HOME": home})[0])  # fmt: skip
+                end_daemons()
+                self.assertEqual(self.user("slots", "gpu", env=CRON)[0], "2\n")
+                end_daemons()
+
+    def test_section_with_an_invalid_host_affects_no_other(self):
+        path = self.write_conf(f"[mutex far]\nurl = redis://$HOST\n{LOCAL}")
+        self.assertIn(f"{path}:2: ", self.user("run", "gpu", "--", "true")[1])
+        self.assertIn("invalid character", self.user("run", "-n", "far", "--", "true", status=69)[1])
+
+    def test_home_is_found_for_a_user_whom_only_getent_knows(self):
+        # That is how a static build sees a user of LDAP.
+        self.need_root()
+        home = f"{HOMES}/dora"
+        self.write_conf(f"{LOCAL}slots = 2\n", f"{home}/.config")
+        self.addCleanup(shutil.rmtree, home)
+        os.chown(home, 4000, 4000)
+        Path("/mnt/getent").write_text(f"#!/bin/sh\necho dora:x:4000:4000::{home}:/bin/sh\n", "utf-8")
+        os.chmod("/mnt/getent", 0o755)
+        subprocess.run(["mount", "--bind", "/mnt/getent", "/usr/bin/getent"], check=True)
+        self.addCleanup(subprocess.run, ["umount", "/usr/bin/getent"], check=True)
+        dora = {"uid": 4000, "env": {"PATH": "/usr/bin:/bin"}}
+        self.assertEqual(self.user("slots", "gpu", **dora)[0], "2\n")
+        self.assertIn(f"State file: {home}/.local/", self.user("status", **dora)[0])
 
     def test_file_without_redis_may_be_removed(self):
         path = self.write_conf("[mutex gpu]\nurl = local:\n", XDG["XDG_CONFIG_HOME"])

@@ -11,6 +11,7 @@ from pathlib import Path
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 import own_machine
+import releases
 from own_machine import daemons, end_daemons
 from user_case import CRON, LOGIN, PRIVATE_TMP, REDMUTEX, REDMUTEXD, UID, User
 from world import until
@@ -25,7 +26,7 @@ class Release:
 
     def setUp(self):
         super().setUp()
-        self.prefix = os.environ.get(self.VARIABLE) or self.skipTest(f"{self.VARIABLE} is not set")
+        self.prefix = releases.prefix(self.RELEASE)
         self.version = self.run_command(REDMUTEXD, "--version")[0].split()[1]
         os.mkdir(UNUSUAL["XDG_RUNTIME_DIR"], mode=0o700)
         self.install_old()
@@ -94,6 +95,23 @@ class Release:
             self.assert_current()
             self.end_job(job)
 
+    def test_slots_can_be_set_after_an_upgrade_in_place(self):
+        self.installed("ping")
+        self.install(REDMUTEX, REDMUTEXD)
+        self.installed("slots", "gpu", "4")
+        end_daemons()
+        self.assertEqual(self.user("slots", "gpu")[0], "4\n")
+
+    def test_upgrade_keeps_the_file_in_xdg_config_home(self):
+        env = {**LOGIN, "XDG_CONFIG_HOME": "/tmp/rmx/xdg"}
+        self.write_conf("[mutex *]\nurl = local:\n")
+        self.write_conf("[mutex *]\nurl = local:\nslots = 3\n", env["XDG_CONFIG_HOME"])
+        self.installed("ping", env=env)
+        self.install(REDMUTEX, REDMUTEXD)
+        for _ in ("upgrades the daemon", "starts the next one"):
+            self.assertEqual(self.installed("slots", "gpu", env=env)[0], "3\n")
+            end_daemons()
+
     def test_it_works_again_after_stop(self):
         self.user("ping", env=UNUSUAL)
         self.user("stop")
@@ -103,7 +121,7 @@ class Release:
 
 
 class Release030(Release, User):
-    VARIABLE = "REDMUTEX_0_3"
+    RELEASE = "0.3.0"
 
     def setUp(self):
         if UID != 0:
@@ -129,7 +147,8 @@ class Release030(Release, User):
         self.user("acquire", "--detach", "gpu")
         self.install_old()
         daemon.send_signal(signal.SIGUSR2)
-        self.assertIn("cannot downgrade a per-user daemon below 0.4.0", daemon.stderr.readline())
+        refusal = next(line for line in daemon.stderr if not line.startswith("info: "))
+        self.assertIn("cannot downgrade a per-user daemon below 0.4.0", refusal)
         self.installed("run", "-n", "gpu", "--", "true", status=1)
 
     def test_going_back_after_a_crash_is_refused(self):
@@ -142,7 +161,7 @@ class Release030(Release, User):
 
 
 class Release040(Release, User):
-    VARIABLE = "REDMUTEX_0_4"
+    RELEASE = "0.4.0"
 
     def test_going_back_in_place(self):
         self.install(REDMUTEX, REDMUTEXD)

@@ -1,0 +1,27 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef REDMUTEXD_USER_CONFIG_CHOICE_H
+#define REDMUTEXD_USER_CONFIG_CHOICE_H
+/*
+ * Chooses between the user's usual configuration file and the one that the daemon's environment
+ * names. The choice is recorded in the links of common/user_files.h, so it holds for every reload.
+ *
+ * Two rules decide. Locks in Redis never become local ones because of the environment. And the file
+ * of a temporary HOME, as a test has it, lasts only as long as the daemon that it has started.
+ */
+#include <stdbool.h>
+
+#include "journal/journal.h"
+
+/* To be called once, by a daemon that starts. @now: for a look at the state file */
+void config_choose_at_start(const struct journal_now *now);
+
+/* Continues with the file of a daemon before 0.5.0, which always followed its environment. */
+void config_choose_as_before(void);
+
+/* True if the environment's file @own takes the place of @usual. Otherwise clients report both. */
+bool config_overrides(const char *own, const char *usual);
+
+/* Forgets a file that has been removed with its temporary HOME. Return: true if there was one. */
+bool config_forget_vanished(void);
+
+#endif
