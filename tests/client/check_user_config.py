@@ -209,13 +209,13 @@ class Files(User):
             path = self.write_conf(f"{LOCAL}allow_users = me, {user}\n")
             self.assertRegex(self.user("run", "gpu", "--", "true")[1], rf"\Aredmutex: warning: {path}:3: .*{user}")
             self.assertEqual(self.user("run", "gpu", "--", "true"), ("", ""))
-            self.assertRegex(self.user("status")[0], rf"Warning: {path}:3: .*{user}")
+            self.assertRegex(self.user("status")[0], rf"warning: {path}:3: .*{user}")
 
     def test_status_reports_an_error(self):
         self.user("ping")
         path = self.write_conf("[mutex gpu]\nurl = nonsense\n")
         out, message = self.user("status", status=69)
-        self.assertIn(f"PID: {daemons()[0]}\n", out)
+        self.assertIn(f"pid {daemons()[0]}", out)
         self.assertIn(f"{path}:2: ", message)
 
 

@@ -43,7 +43,7 @@ class Release:
         return holder
 
     def assert_current(self):
-        self.assertIn(f"Version: {self.version}\n", self.user("status")[0])
+        self.assertIn(f"redmutexd {self.version},", self.user("status")[0])
         self.assertEqual(len(daemons()), 1)
 
     def test_its_daemon_is_upgraded_in_place(self):
@@ -168,7 +168,7 @@ class Release040(Release, User):
         self.installed("acquire", "--detach", "gpu")
         self.install_old()
         os.kill(daemons()[0], signal.SIGUSR2)
-        until("the downgrade", lambda: "Version: 0.4.0" in self.user("status")[0])
+        until("the downgrade", lambda: "redmutexd 0.4.0," in self.user("status")[0])
         self.installed("run", "-n", "gpu", "--", "true", status=1)
 
     def test_going_back_after_a_crash(self):

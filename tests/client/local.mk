@@ -105,6 +105,7 @@ client_scripts = \
 	tests/client/check_log.py \
 	tests/client/check_large_tree.py \
 	tests/client/check_queue.py \
+	tests/client/check_status.py \
 	tests/client/check_restart.py \
 	tests/client/check_nested.py \
 	tests/client/check_symbols.sh \

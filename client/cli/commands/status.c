@@ -471,7 +471,6 @@ const struct subcommand status_subcommand = {
 	.main = status_main,
 	.usage = "[--json]",
 	.summary = "Show the daemon's configuration, stores and warnings",
-	.notes = "Exits with status 3 if the daemon does not respond. With --user, never starts "
-		 "it.\n",
+	.notes = "Exits with status 3 if the daemon does not respond. Never starts your own.\n",
 	.examples = "  redmutex status\n",
 };
