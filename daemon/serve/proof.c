@@ -138,8 +138,10 @@ int proof_open(const char *path, uid_t uid, size_t n_clients, struct entropy *en
 	if (has_locks_per_mount(&directory))
 		number |= PROOF_OF_MOUNT;
 	fd = open_file(&directory, uid, number, O_CREAT, &file_id);
-	if (fd < 0 && number & PROOF_SPREAD) { /* there may be no inode for another file */
-		number &= ~PROOF_SPREAD;
+	/* There may be no inode for another file. Then any of the first ones that exists will do.
+	 */
+	for (unsigned file = 0; fd < 0 && file < FILES_MIN; file++) {
+		number = (number & ~PROOF_SPREAD) / FILES_MAX * FILES_MAX + file;
 		fd = open_file(&directory, uid, number, O_CREAT, &file_id);
 	}
 	close(directory.fd);

@@ -185,6 +185,22 @@ class Homes(User):
         self.mount_home("-o", "loop", "/tmp/rmx/image")
         self.assert_locks_follow_the_state_file()
 
+    def test_job_survives_restarts_in_a_home_without_free_inodes(self):
+        self.mount_home("-t", "tmpfs", "-o", "nr_inodes=32,mode=755", "none")
+        job = self.hold("gpu")
+        for restart in range(5):
+            with contextlib.suppress(OSError):
+                for n in range(32):
+                    os.mkdir(f"{HOME}/filler-{restart}-{n}")
+            end_daemons()
+            until("the job to resume", lambda: job.poll() is not None or self.has_resumed("gpu"))
+            self.assertIsNone(job.poll(), restart)
+            self.assert_busy("gpu")
+
+    def has_resumed(self, name):
+        """Besides the command that asks, the job has to be connected."""
+        return "redmutexd_clients 2\n" in self.user("stats")[0] and self.is_held(name, (), {})
+
     def test_job_keeps_its_lock_when_the_state_file_moves(self):
         self.mount_home("-t", "tmpfs", "-o", "size=2m,mode=755", "none")
         job = self.hold("gpu")
