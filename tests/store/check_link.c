@@ -855,6 +855,44 @@ START_TEST(an_idle_connection_that_is_closed_is_no_fault)
 	}
 END_TEST
 
+START_TEST(an_idle_connection_is_resumed_with_three_commands_unless_the_server_is_new)
+	{
+		ck_assert_int_eq(bench_do(&bench, STORE_EXTEND, &key, 'a')->op.status, STORE_OK);
+		bench_turn_for(&bench, 1100);
+		if (_i)
+			fake.run_id = "restarted";
+		fake.answer = count_loads;
+		fake.n_commands = n_loads = 0;
+		fake_redis_hang_up(&fake);
+		bench_await_count(&bench, &fake.n_accepted, 2);
+		ck_assert_int_eq(bench_do(&bench, STORE_EXTEND, &key, 'a')->op.status, STORE_OK);
+		ck_assert_uint_eq(bench.n_changed, _i);
+		ck_assert_uint_eq(n_loads, _i ? N_SCRIPTS : 0);
+		if (!_i)
+			ck_assert_uint_eq(fake.n_commands, 3 + 1);
+	}
+END_TEST
+
+START_TEST(an_idle_spare_stays_closed_until_a_failure)
+	{
+		const struct store_stats *stats;
+
+		open_two_links();
+		stats = &bench.store->stats;
+		bench_turn_for(&bench, 1100);
+		fake.n_accepted = 0;
+		fake_redis_hang_up(&fake);
+		bench_await_count(&bench, &fake.n_accepted, 1);
+		ck_assert_int_eq(bench_do(&bench, STORE_EXTEND, &key, 'a')->op.status, STORE_OK);
+		bench_turn_for(&bench, 300);
+		ck_assert_uint_eq(fake.n_accepted, 1);
+		fake.answer = drop_all;
+		fake_redis_hang_up(&fake);
+		while (stats->disconnects < stats->connects)
+			bench_turn(&bench, 100);
+	}
+END_TEST
+
 START_TEST(a_lost_connection_that_nobody_can_make_sure_of_is_over_in_a_minute)
 	{
 		open_two_links();
@@ -1201,6 +1239,10 @@ int main(void)
 	tcase_add_test(fates, another_connection_takes_over_from_one_that_is_lost);
 	tcase_add_loop_test(fates, a_server_that_closes_new_connections_gets_a_hint, 0, 2);
 	tcase_add_test(fates, an_idle_connection_that_is_closed_is_no_fault);
+	tcase_add_loop_test(
+		fates, an_idle_connection_is_resumed_with_three_commands_unless_the_server_is_new,
+		0, 2);
+	tcase_add_test(fates, an_idle_spare_stays_closed_until_a_failure);
 	tcase_add_test(fates, a_lost_connection_that_nobody_can_make_sure_of_is_over_in_a_minute);
 	tcase_add_test(fates, nothing_is_settled_while_a_lost_connection_may_live);
 	tcase_add_test(timeouts, silence_is_unknown_when_the_timeout_is_over);

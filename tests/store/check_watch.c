@@ -312,7 +312,7 @@ START_TEST(a_server_that_hangs_is_noticed_though_nothing_is_asked)
 		start_ms = bench_now_ms();
 		while (heard.watch.is_ready)
 			bench_turn(&bench, 20);
-		/* It looks every 2 s: at the second look it asks, at the third it gives up. */
+		/* It looks every 3 s: at the second look it asks, at the third it gives up. */
 		ck_assert_int_lt(bench_now_ms() - start_ms, 12000);
 		redis_server_resume(&server);
 		bench_await_count(&bench, &heard.n_ready, 2);

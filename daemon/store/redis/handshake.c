@@ -56,13 +56,24 @@ static uint32_t step_bit(unsigned step)
 	return UINT32_C(1) << (step < STEP_SCRIPT ? step : STEP_SCRIPT);
 }
 
+/* Writes the commands from the first step up to @last_step, which is no SCRIPT LOAD. */
+static void write_steps(struct handshake *shake, int db, unsigned last_step, struct resp *out)
+{
+	shake->step = db > 0 ? STEP_SELECT : STEP_SETNAME;
+	if (db > 0) {
+		resp_command(out, "SELECT", 1);
+		resp_integer(out, db);
+	}
+	for (unsigned step = STEP_SETNAME; step <= last_step; step++)
+		resp_command(out, steps[step].command, 0);
+}
+
 void handshake_begin(struct handshake *shake, int db, const struct script_names *loaded,
 		     struct resp *out)
 {
 	const unsigned n_scripts = loaded ? 0 : N_SCRIPTS;
 
 	*shake = (struct handshake){
-		.step = db > 0 ? STEP_SELECT : STEP_SETNAME,
 		.last_step = STEP_SCRIPT + n_scripts - 1,
 		.may_be_cluster = true,
 		.has_log = true,
@@ -70,16 +81,20 @@ void handshake_begin(struct handshake *shake, int db, const struct script_names 
 	};
 	if (loaded)
 		shake->names = *loaded;
-	if (db > 0) {
-		resp_command(out, "SELECT", 1);
-		resp_integer(out, db);
-	}
-	for (unsigned step = STEP_SETNAME; step < STEP_SCRIPT; step++)
-		resp_command(out, steps[step].command, 0);
+	write_steps(shake, db, STEP_SCRIPT - 1, out);
 	for (unsigned id = 0; id < n_scripts; id++) {
 		resp_command(out, "SCRIPT LOAD", 1);
 		resp_text(out, script_texts[id]);
 	}
+}
+
+void handshake_resume(struct handshake *shake, int db, struct resp *out)
+{
+	shake->is_stale = true;
+	shake->kills = shake->killed = shake->asks_map = false;
+	shake->client_id = 0;
+	shake->last_step = STEP_INFO;
+	write_steps(shake, db, STEP_INFO, out);
 }
 
 void handshake_kill(struct handshake *shake, int64_t client_id, struct resp *out)
@@ -125,9 +140,12 @@ static int version_of(const char *text)
 
 static void handshake_read_info(struct handshake *shake, const char *info)
 {
-	char value[32];
+	char value[32], run_id[SERVER_ID_SIZE];
 
-	info_field(info, "run_id", shake->run_id, sizeof(shake->run_id));
+	info_field(info, "run_id", run_id, sizeof(run_id));
+	if (strcmp(run_id, shake->run_id) == 0)
+		shake->is_stale = false;
+	strcpy(shake->run_id, run_id);
 	info_field(info, "redis_version", value, sizeof(value));
 	shake->version = version_of(value);
 	info_field(info, "connected_clients", value, sizeof(value));

@@ -24,6 +24,7 @@ struct handshake {
 	char run_id[SERVER_ID_SIZE];  /* id of the server's process; empty: not known */
 	char history[SERVER_ID_SIZE]; /* replication id (master_replid); empty: not known */
 	int64_t n_clients;	      /* connections of all clients; 0: not known */
+	bool is_stale;		      /* see handshake_resume() */
 	bool is_replica;
 	bool may_be_cluster; /* INFO says so, or was refused */
 	bool asks_map;	     /* handshake_ask_map() was called */
@@ -54,6 +55,11 @@ enum handshake_result { HANDSHAKE_CONTINUES, HANDSHAKE_DONE, HANDSHAKE_FAILED };
  */
 void handshake_begin(struct handshake *shake, int db, const struct script_names *loaded,
 		     struct resp *out);
+/*
+ * Like handshake_begin(), but keeps what the last handshake has learned, and only asks whether the
+ * server is still the same process. If it is not, `is_stale` is set: begin again.
+ */
+void handshake_resume(struct handshake *shake, int db, struct resp *out);
 /* To be called after HANDSHAKE_DONE. Writes a CLIENT KILL. Its reply goes to handshake_take(). */
 void handshake_kill(struct handshake *shake, int64_t client_id, struct resp *out);
 /* To be called after HANDSHAKE_DONE. Writes CLUSTER SLOTS. Its reply goes to handshake_take(). */

@@ -115,7 +115,7 @@ static void link_set_down(struct link *link, const char *why, bool lasting)
 	link->failed = true;
 	link->lasting = lasting;
 	link->setup->stats->disconnects += was_up || link->resumes;
-	link->resumes = false;
+	link->resumes = link->greets_briefly = false;
 	link_retry_later(link);
 	if (was_up && link->doubt.open)
 		link->doubt.over_us = CLOCK_NEVER;
@@ -154,7 +154,7 @@ void link_end_drained(struct link *link)
 void link_reconnect(struct link *link)
 {
 	link_drain(link, "reconnecting");
-	link->lasting = false;
+	link->lasting = link->greets_briefly = false;
 	conn_reset_pause(&link->conn);
 	if (link->state == LINK_CONNECTING) {
 		/* Close at once: no op is in flight during the handshake. Waiting ops stay. */
@@ -198,7 +198,10 @@ static void link_opened(struct conn *conn)
 
 	link->opened_us = link_now_us(link);
 	link->round_trip_us = 0;
-	handshake_begin(&link->shake, link->setup->db, link->setup->loaded, &conn->out);
+	if (link->greets_briefly)
+		handshake_resume(&link->shake, link->setup->db, &conn->out);
+	else
+		handshake_begin(&link->shake, link->setup->db, link->setup->loaded, &conn->out);
 }
 
 static void link_set_up(struct link *link)
@@ -215,7 +218,7 @@ static void link_set_up(struct link *link)
 	if (link->doubt.open)
 		link->doubt.over_us = link->conn.established_us + STORE_UNSETTLED_US;
 	link->setup->class->up(link);
-	link->failed = link->resumes = false;
+	link->failed = link->resumes = link->greets_briefly = false;
 }
 
 /*
@@ -227,6 +230,11 @@ static void link_greeted(struct link *link)
 {
 	struct handshake *shake = &link->shake;
 
+	if (shake->is_stale) {
+		handshake_begin(shake, link->setup->db, link->setup->loaded, &link->conn.out);
+		conn_flush(&link->conn);
+		return;
+	}
 	if (link->doubt.open && link->doubt.run_id[0] && shake->run_id[0]) {
 		if (strcmp(link->doubt.run_id, shake->run_id) != 0) {
 			link->doubt.open = false; /* a new server process has no late commands */
@@ -277,7 +285,8 @@ static void link_reply(struct conn *conn, const redisReply *reply)
 
 /*
  * Servers and proxies close connections that have been idle for a while. That is not an error: the
- * link reconnects at once, and counts as connected meanwhile. A connection that is closed within
+ * link reconnects at once, since the server may have restarted and lost locks. It counts as
+ * connected meanwhile. A connection that is closed within
  * its first second counts as a failure, so that the link backs off instead of reconnecting in a
  * loop.
  */
@@ -291,11 +300,13 @@ static void link_resume(struct link *link)
 {
 	link->state = LINK_DOWN;
 	link->resumes = true;
+	link->greets_briefly = *link->shake.run_id;
 	link->down_since_us = link_now_us(link);
 	if (link->doubt.open)
 		link->doubt.over_us = CLOCK_NEVER;
 	link->tick_ms = link_tick_ms(link->setup);
 	link_retry_in(link, link->tick_ms);
+	link->setup->class->idled(link);
 }
 
 static void link_closed(struct conn *conn, const char *why)

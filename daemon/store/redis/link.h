@@ -70,6 +70,8 @@ struct link_class {
 	const struct conn_address *(*where)(const struct link_setup *setup, const char **why);
 	/* The connection can be used. link->shake describes the server. */
 	void (*up)(struct link *link);
+	/* The server has closed the idle connection. The owner may call link_give_up(). */
+	void (*idled)(struct link *link);
 	/* The connection was lost, or an attempt to connect failed. */
 	void (*down)(struct link *link, const char *text, bool lasting);
 	/* The server refuses an op until an administrator acts. The connection stays open. */
@@ -152,6 +154,7 @@ struct link {
 	int64_t probe_publish_us; /* when to test PUBLISH (again); CLOCK_NEVER: it works */
 	bool failed;		  /* the connection has failed since the link was last up */
 	bool hung;		  /* the last command timed out, and no reply has come since */
+	bool greets_briefly;	  /* the next connection uses handshake_resume() */
 	bool resumes;		  /* the server closed an idle connection; the link reconnects */
 	bool lasting;		  /* the failure lasts until an administrator acts */
 

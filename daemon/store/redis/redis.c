@@ -23,6 +23,8 @@ enum {
 	SPARE_AFTER_MS = 2000,
 	/* A spare link refused with "max number of clients" tries again after this time. */
 	SPARE_REFUSED_MS = 60000,
+	/* A spare link that the server has closed as idle stays closed for this time. */
+	SPARE_IDLE_MS = 3600000,
 };
 
 static struct redis *redis_of_setup(const struct link_setup *setup)
@@ -339,6 +341,26 @@ static int64_t redis_spare_ms(const struct redis *redis)
 		       : backoff_spread_ms(redis->setup.env->entropy, SPARE_AFTER_MS);
 }
 
+/* The server would close a spare again and again, and some providers bill each command. */
+static void redis_idled(struct link *link)
+{
+	struct redis *redis = redis_of_link(link);
+
+	if (redis->setup.wait_replicas == 0 && redis_is_up(&redis->store) && link_settled(link))
+		link_give_up(link, SPARE_IDLE_MS);
+}
+
+/* After a failure, the spares are needed, and must no longer count as connected if they fail. */
+static void redis_wake_spares(struct redis *redis)
+{
+	for (unsigned i = 0; i < redis->setup.n_links; i++) {
+		struct link *link = &redis->links[i];
+
+		if (link->state == LINK_DOWN && link->resumes)
+			link_reconnect(link);
+	}
+}
+
 static void redis_down(struct link *link, const char *text, bool lasting)
 {
 	struct redis *redis = redis_of_link(link);
@@ -349,6 +371,7 @@ static void redis_down(struct link *link, const char *text, bool lasting)
 	}
 	if (link != &redis->links[redis->current] && redis->setup.wait_replicas == 0)
 		link_give_up(link, redis_spare_ms(redis));
+	redis_wake_spares(redis);
 	if (redis->sentinel)
 		sentinel_ask(redis->sentinel);
 	redis->down_told = true;
@@ -389,6 +412,7 @@ static const struct link_class redis_link_class = {
 	.done = redis_done,
 	.where = redis_where,
 	.up = redis_up,
+	.idled = redis_idled,
 	.down = redis_down,
 	.denied = redis_denied,
 	.tried_pubsub = redis_tried_pubsub,

@@ -16,7 +16,7 @@
 
 enum {
 	/* After this much silence, send a PING; after twice as much, close the connection. */
-	PING_INTERVAL_MS = 2000,
+	PING_INTERVAL_MS = 3000,
 	IDLE_CLOSE_US = 30 * 1000000,
 };
 
