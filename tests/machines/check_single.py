@@ -14,6 +14,7 @@ from pathlib import Path
 TESTS = Path(__file__).resolve().parent.parent
 sys.path.insert(0, str(TESTS))
 import world
+from certificates import TlsRedis, make_certificate, make_signed
 from world import WAIT_S, until
 
 STRANGER = 7007  # not in /etc/passwd, like a user of LDAP
@@ -23,6 +24,7 @@ class Single(unittest.TestCase):
     def setUp(self) -> None:
         self.root = Path(tempfile.mkdtemp(dir="/mnt"))
         self.root.chmod(0o755)
+        self.env = {"REDIS_URL": "redis://redis:6379"}  # as in the Containerfile
         shutil.copy(FILE, self.root / "redmutex")
         for name in ("proc", "dev"):
             (self.root / name).mkdir()
@@ -40,8 +42,8 @@ class Single(unittest.TestCase):
             os.setuid(uid)
 
         process = subprocess.Popen(
-            ["/redmutex", *argv], env={"REDIS_URL": "redis://redis:6379"},  # as in the Containerfile
-            preexec_fn=enter, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+            ["/redmutex", *argv], env=self.env, preexec_fn=enter, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+            text=True,
         )  # fmt: skip
         self.addCleanup(process.communicate)
         self.addCleanup(process.kill)
@@ -94,6 +96,51 @@ class Single(unittest.TestCase):
         self.write("etc/redmutexd.ini", "[mutex a]\nurl = redis://printer.local\n")
         self.start_daemon()
         until("the cause", lambda: "no NSS plugins" in self.ask("acquire", "-n", "--detach", "a")[1])
+
+    def start_tls_redis(self) -> tuple[str, str]:
+        """Return: a configuration for a new server, and the certificate of its authority."""
+        ca = make_certificate(self.root, "ca")
+        redis = TlsRedis(make_signed(ca, "server"))
+        self.addCleanup(redis.end)
+        timeouts = "connect_timeout_ms = 20000\ncommand_timeout_ms = 20000"
+        return f"[mutex a]\nurl = rediss://{redis.address}\n{timeouts}\n", ca.read_text()
+
+    def test_ca_bundle_of_each_distribution_is_found(self) -> None:
+        configuration, ca = self.start_tls_redis()
+        self.write("etc/redmutexd.ini", configuration)
+        for bundle in (
+            "etc/ssl/certs/ca-certificates.crt",
+            "etc/pki/tls/certs/ca-bundle.crt",
+            "etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem",
+            "etc/ssl/ca-bundle.pem",
+            "etc/ssl/cert.pem",
+        ):
+            self.write(bundle, ca)
+            daemon = self.start_daemon()
+            self.assertEqual(self.ask("exists", "a")[0], 1, bundle)
+            daemon.terminate()
+            daemon.wait(WAIT_S)
+            (self.root / bundle).unlink()
+            shutil.rmtree(self.root / "run")
+
+    def test_missing_ca_bundle_is_reported_until_it_is_installed(self) -> None:
+        configuration, ca = self.start_tls_redis()
+        self.write("etc/redmutexd.ini", configuration)
+        self.start_daemon()
+        self.assertIn("no CA bundle found", self.ask("exists", "a")[1])
+        self.write("etc/ssl/cert.pem", ca)
+        until("the connection", lambda: self.ask("exists", "a")[0] == 1)
+
+    def test_background_daemon_keeps_ssl_cert_file(self) -> None:
+        configuration, _ = self.start_tls_redis()
+        uid = STRANGER + 1  # the daemon outlives the test, so no other test may have this user
+        (self.root / "ca.pem").chmod(0o644)
+        self.write("etc/passwd", f"alice:x:{uid}:{uid}::/home:/bin/sh\n")
+        self.write("home/.config/redmutexd.ini", configuration)
+        os.chown(self.root / "home", uid, uid)
+        self.env = {"HOME": "/home", "SSL_CERT_FILE": "/ca.pem"}
+        self.assertEqual(self.ask("--user", "exists", "a", uid=uid)[0], 1)
+        self.assertIn("rediss://", self.ask("--user", "info", "--json", "a", uid=uid)[1])
 
     def test_configuration_is_told_what_the_file_lacks(self) -> None:
         for text, status, cause in (

@@ -96,8 +96,10 @@ test_empty()
 {
 	local root=$work/root file=("$files"/redmutex-*-linux-"$(uname -m)")
 
-	needs ip redis-server
+	needs ip openssl redis-server
 	"$top/tests/machines/check_single.py" "${file[0]}"
+	# shellcheck disable=SC2016 # it is the inner shell's
+	isolated with_file "${file[0]}" "$PWD" sh -c 'ip link set lo up && exec "$0"' "$top/tests/serve/check_tls.py"
 
 	mkdir -p "$root/etc"
 	install -d -m 1777 "$root"/{tmp,var/tmp}

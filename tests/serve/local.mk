@@ -57,6 +57,8 @@ EXTRA_DIST += tests/serve/check_nested.py tests/serve/check_churn.py tests/serve
 fleet_tests = tests/client/check_all_hosts.py tests/serve/check_fleet.py tests/serve/check_reboot.py
 TESTS += $(fleet_tests)
 EXTRA_DIST += $(fleet_tests) tests/network.py
+TESTS += tests/serve/check_tls.py
+EXTRA_DIST += tests/serve/check_tls.py tests/certificates.py
 TESTS += tests/serve/check_full_disk.py
 EXTRA_DIST += tests/serve/check_full_disk.py
 

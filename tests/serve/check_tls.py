@@ -1,0 +1,118 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: MIT
+"""The daemon with real servers that speak TLS. tests/machines/single.sh runs this with the static binary, too."""
+
+import os
+import signal
+import subprocess
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
+import world
+from certificates import TlsRedis, make_certificate, make_signed
+
+COMMAND = os.path.join(world.BUILD, "client", "redmutex")
+
+
+def sections(url: str, keys: str = "") -> str:
+    timeouts = "connect_timeout_ms = 20000\ncommand_timeout_ms = 20000"
+    return f"[mutex *]\nurl = {url}\nkey = lock:{{name}}\nannounce = yes\n{timeouts}\n{keys}\n"
+
+
+def command(daemon: world.Daemon, *words: str) -> "subprocess.CompletedProcess[str]":
+    return subprocess.run([COMMAND, "-s", daemon.path, *words], capture_output=True, text=True, timeout=world.WAIT_S)
+
+
+class Tls(unittest.TestCase):
+    def setUp(self) -> None:
+        directory = tempfile.TemporaryDirectory()
+        self.addCleanup(directory.cleanup)
+        self.addCleanup(world.clean_up)
+        self.directory = Path(directory.name)
+        self.ca = make_certificate(self.directory, "ca")
+        self.certificate = make_signed(self.ca, "server")
+
+    def assert_locks(self, daemon: world.Daemon, redis: TlsRedis) -> None:
+        result = command(daemon, "run", "-n", "a", "--", "redis-cli", "-s", redis.path, "EXISTS", "lock:a")
+        self.assertEqual((result.returncode, result.stdout), (0, "1\n"), result.stderr)
+        self.assertEqual(redis.ask("EXISTS", "lock:a"), 0)
+
+    def assert_refused(self, daemon: world.Daemon, text: str) -> None:
+        result = command(daemon, "run", "a", "--", "echo", "ran")
+        self.assertEqual((result.returncode, result.stdout), (os.EX_UNAVAILABLE, ""))
+        self.assertIn(text, result.stderr)
+
+    def test_the_usual_keys_versions_and_ciphers_work(self) -> None:
+        certificates = {"ec": self.certificate, "rsa": make_signed(self.ca, "rsa", "rsa")}
+        for kind, version, option, cipher in (
+            ("ec", "TLSv1.3", "--tls-ciphersuites", "TLS_AES_256_GCM_SHA384"),
+            ("rsa", "TLSv1.3", "--tls-ciphersuites", "TLS_CHACHA20_POLY1305_SHA256"),
+            ("ec", "TLSv1.2", "--tls-ciphers", "ECDHE-ECDSA-AES128-GCM-SHA256"),
+            ("rsa", "TLSv1.2", "--tls-ciphers", "ECDHE-RSA-AES256-SHA384"),
+        ):
+            with self.subTest(cipher):
+                redis = TlsRedis(certificates[kind], "--tls-protocols", version, option, cipher)
+                self.assert_locks(world.Daemon(sections(f"valkeys://{redis.address}?ssl_ca_certs={self.ca}")), redis)
+
+    def test_a_client_certificate_may_contain_its_key(self) -> None:
+        redis = TlsRedis(self.certificate, "--tls-auth-clients", "yes", "--tls-ca-cert-file", str(self.ca))
+        url = f"rediss://{redis.address}?tls_ca={self.ca}"
+        self.assert_refused(world.Daemon(sections(url)), "certificate required")
+        self.assert_locks(world.Daemon(sections(f"{url}&ssl_certfile={make_signed(self.ca, 'client')}")), redis)
+
+    def test_a_wrong_authority_name_or_password_gives_no_lock(self) -> None:
+        redis = TlsRedis(self.certificate)
+        redis.ask("ACL", "SETUSER", "locker", "on", ">right")
+        other = make_certificate(self.directory, "other")
+        for login, keys, text in (
+            ("", "", "hint: set tls_ca"),
+            ("", f"tls_ca = {other}", "hint: set tls_ca"),
+            ("", f"tls_ca = {self.ca}\ntls_server_name = other.test", "hostname mismatch"),
+            ("locker:wrong@", f"tls_ca = {self.ca}", "WRONGPASS"),
+        ):
+            with self.subTest(keys):
+                self.assert_refused(world.Daemon(sections(f"rediss://{login}{redis.address}", keys)), text)
+        self.assertEqual(redis.ask("DBSIZE"), 0)
+
+    def test_verification_stays_off_in_an_upgrade_and_is_warned_about(self) -> None:
+        redis = TlsRedis(make_certificate(self.directory, "self-signed"))
+        daemon = world.Daemon(sections(f"rediss://{redis.address}", "tls_verify = no"))
+        token = command(daemon, "acquire", "--detach", "b").stdout.strip()
+        daemon.signal(signal.SIGUSR2)
+        daemon.until_it_logs("the certificate is not verified", times=2)
+        self.assertEqual(command(daemon, "release", "b", token).returncode, 0)
+        self.assert_locks(daemon, redis)
+
+    def test_a_reload_turns_verification_on_again(self) -> None:
+        redis = TlsRedis(make_certificate(self.directory, "self-signed"))
+        daemon = world.Daemon(sections(f"rediss://{redis.address}?ssl_cert_reqs=none"))
+        self.assert_locks(daemon, redis)
+        daemon.configure(sections(f"rediss://{redis.address}"))
+        daemon.signal(signal.SIGHUP)
+        daemon.until_it_logs("cannot verify the certificate")
+        self.assert_refused(daemon, "self-signed")
+
+    def test_a_waiter_on_another_host_gets_the_lock(self) -> None:
+        redis = TlsRedis(self.certificate)
+        first, second = (world.Daemon(sections(f"rediss://{redis.address}?tls_ca={self.ca}")) for _ in range(2))
+        token = command(first, "acquire", "--detach", "a").stdout.strip()
+        with subprocess.Popen([COMMAND, "-s", second.path, "run", "-w", "60", "a", "--", "true"]) as waiter:
+            world.until("the queue of hosts", lambda: redis.ask("EXISTS", "{lock:a}:host-queue"))
+            self.assertEqual(command(first, "release", "a", token).returncode, 0)
+        self.assertEqual(waiter.returncode, 0)
+
+
+def has_tls() -> bool:
+    with world.Daemon(sections("rediss://127.0.0.1"), start=False) as daemon:
+        result = subprocess.run([world.DAEMON, "-t", "-c", daemon.ini], capture_output=True, text=True)
+    return "built without TLS" not in result.stderr
+
+
+if __name__ == "__main__":
+    if not world.REDIS or not has_tls():
+        print("SKIP: this needs redis-server, and a daemon with TLS")
+        sys.exit(world.SKIPPED)
+    unittest.main()
