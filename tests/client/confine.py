@@ -13,6 +13,7 @@ import struct
 import sys
 
 UNSUPPORTED = 125
+LOAD, JUMP_IF_EQUAL, FINISH, FAIL, ALLOW = 0x20, 0x15, 0x06, 0x50000, 0x7FFF0000  # of seccomp filters
 libc = ctypes.CDLL(None, use_errno=True)
 
 
@@ -41,26 +42,39 @@ def forbid_abstract_sockets() -> None:
     landlock(0, 1)
 
 
-def forbid_unix_sockets() -> None:
-    number = {"x86_64": 41, "aarch64": 198}.get(platform.machine()) or sys.exit(UNSUPPORTED)
-    load, jump_if_equal, finish, fail, allow = 0x20, 0x15, 0x06, 0x50000, 0x7FFF0000
-    program = [
-        (load, 0, 0, 0),  # the system call
-        (jump_if_equal, 0, 3, number),
-        (load, 0, 0, 16),  # its first argument
-        (jump_if_equal, 0, 1, socket.AF_UNIX),
-        (finish, 0, 0, fail | errno.EPERM),
-        (finish, 0, 0, allow),
-    ]
+def seccomp(program: list[tuple[int, int, int, int]]) -> None:
     code = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *step) for step in program))
     set_seccomp, mode_filter = 22, 2
     if libc.prctl(set_seccomp, mode_filter, struct.pack("HP", len(program), ctypes.addressof(code)), 0, 0) != 0:
         sys.exit(UNSUPPORTED)
 
 
+def forbid_unix_sockets() -> None:
+    number = {"x86_64": 41, "aarch64": 198}.get(platform.machine()) or sys.exit(UNSUPPORTED)
+    seccomp([
+        (LOAD, 0, 0, 0),  # the system call
+        (JUMP_IF_EQUAL, 0, 3, number),
+        (LOAD, 0, 0, 16),  # its first argument
+        (JUMP_IF_EQUAL, 0, 1, socket.AF_UNIX),
+        (FINISH, 0, 0, FAIL | errno.EPERM),
+        (FINISH, 0, 0, ALLOW),
+    ])  # fmt: skip
+
+
+def forbid_pidfd_open() -> None:
+    number = 434  # on all architectures
+    refuse = (FINISH, 0, 0, FAIL | errno.ENOSYS)
+    seccomp([(LOAD, 0, 0, 0), (JUMP_IF_EQUAL, 0, 1, number), refuse, (FINISH, 0, 0, ALLOW)])
+
+
 if __name__ == "__main__":
     NO_NEW_PRIVS = 38
     libc.prctl(NO_NEW_PRIVS, 1, 0, 0, 0)
-    KINDS = {"writes": forbid_writes_outside_tmp, "abstract": forbid_abstract_sockets, "unix": forbid_unix_sockets}
+    KINDS = {
+        "writes": forbid_writes_outside_tmp,
+        "abstract": forbid_abstract_sockets,
+        "unix": forbid_unix_sockets,
+        "pidfd": forbid_pidfd_open,
+    }
     KINDS[sys.argv[1]]()
     os.execvp(sys.argv[2], sys.argv[2:])

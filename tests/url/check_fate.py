@@ -1,0 +1,228 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: MIT
+"""A private daemon shares the fate of its clients, and outlasts them."""
+
+import base64
+import contextlib
+import glob
+import os
+import signal
+import subprocess
+import sys
+
+from url_case import CONTAINER, LIBRARIES, TOOLS, URL, WAIT_MS, UrlCase, daemons, for_clients, key_of, main, world
+
+ANY_UID = 45066
+
+
+def processes_of(root: int) -> list[int]:
+    """The process and its descendants."""
+    found = [root]
+    for pid in found:
+        for path in glob.glob(f"/proc/{pid}/task/*/children"):
+            with contextlib.suppress(OSError), open(path, encoding="ascii") as children:
+                found += map(int, children.read().split())
+    return found
+
+
+@for_clients()
+class Fate(UrlCase):
+    def assert_undisturbed(self, holder, name: str) -> None:
+        self.assertTrue(self.is_held(name))
+        holder.release()
+        self.assertFalse(self.is_held(name))
+        self.assertEqual(holder.errors(), "")
+
+    def test_end_of_a_container_spares_the_other_and_leaves_its_lease(self) -> None:
+        first, second = self.holder(before=CONTAINER), self.holder(before=CONTAINER)
+        first.lock("a")
+        second.lock("b")
+        self.assertEqual(len(daemons()), 2)
+        os.kill(processes_of(first.process.pid)[1], signal.SIGKILL)
+        first.process.wait()
+        self.assertEqual(len(daemons()), 1)
+        self.assertTrue(0 < self.redis.ask("PTTL", key_of("a")) <= 60_000)
+        self.assert_undisturbed(second, "b")
+
+    def test_killed_holder_frees_its_lock(self) -> None:
+        holder = self.holder(f"{URL}?host_timeout_seconds=3600")
+        holder.lock("a")
+        os.killpg(holder.process.pid, signal.SIGKILL)
+        world.until("the release", lambda: not self.is_held("a"))
+
+    def test_killed_job_spares_the_daemon_that_it_has_started(self) -> None:
+        service = world.Daemon("[mutex *]\nurl = local:\n")
+        first = self.holder(before=["redmutex", "-s", service.path, "run", "--children", "job", "--"])
+        first.lock("a")
+        second = self.holder()
+        second.lock("b")
+        (daemon,) = daemons()
+        self.assertIn(daemon, processes_of(first.process.pid))
+        first.process.kill()
+        self.command("-s", service.path, "wait", "job")
+        world.until("the release", lambda: not self.is_held("a"))
+        self.assertEqual(daemons(), [daemon])
+        self.assert_undisturbed(second, "b")
+
+    def test_any_user_in_a_read_only_root(self) -> None:
+        self.require_root()
+        for writable in ("/tmp", "/dev/shm"):
+            script = f"""for place in / /tmp /dev/shm /run/user /mnt; do mount -o remount,bind,ro $place; done
+                mount -t tmpfs none {writable} && exec "$@" """
+            container = [*CONTAINER, "sh", "-ec", script, "-", sys.executable, f"{TOOLS}/confine.py", "pidfd"]
+            user = ["setpriv", f"--reuid={ANY_UID}", f"--regid={ANY_UID}", "--clear-groups", "env", "-u", "HOME"]
+            holder = self.holder(before=container + user)
+            holder.lock("a")
+            (daemon,) = daemons()
+            self.assertTrue(glob.glob(f"/proc/{daemon}/root{writable}/redmutex-url-{ANY_UID}/*.sock"))
+            self.assert_undisturbed(holder, "a")
+            holder.exit()
+
+    def test_sigterm_to_all_lets_the_program_finish(self) -> None:
+        url = f"{URL}?host_timeout_seconds=10"
+        holder = self.holder(url)
+        holder.lock("a")
+        (daemon,) = daemons()
+        expiry = self.redis.ask("PTTL", key_of("a"))
+        for pid in [daemon, *processes_of(holder.process.pid)]:
+            os.kill(pid, signal.SIGTERM)
+        self.command("run", "b", "--", "true", url=url)
+        self.assertEqual(daemons(), [daemon], "it serves new clients too")
+
+        def is_renewed() -> bool:
+            nonlocal expiry
+            before, expiry = expiry, self.redis.ask("PTTL", key_of("a"))
+            return bool(expiry > before)
+
+        world.until("a renewal", is_renewed)
+        self.command("acquire", "--detach", "reserved", url=url)  # keeps a daemon that is merely idle
+        self.assert_undisturbed(holder, "a")
+        holder.exit()
+        world.until("the end of the daemon", lambda: not daemons())
+        self.assertTrue(self.is_held("reserved"))
+
+    def test_pid_1_releases_its_lock_before_it_exits(self) -> None:
+        holder = self.holder(before=CONTAINER)
+        holder.lock("a")
+        self.assert_exit_awaits_release(holder)
+
+    def assert_exit_awaits_release(self, holder) -> None:
+        (daemon,) = daemons()
+        os.kill(daemon, signal.SIGSTOP)
+        holder.process.stdin.close()
+        with contextlib.suppress(subprocess.TimeoutExpired):
+            holder.process.wait(0.3)  # a program that does not wait is gone by now, and its daemon with it
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(daemon, signal.SIGCONT)
+        holder.exit()
+        self.assertFalse(self.is_held("a"))
+
+    def test_killed_daemon_means_a_loss_and_the_next_call_starts_another(self) -> None:
+        holder = self.holder()
+        holder.lock("a")
+        (daemon,) = daemons()
+        os.kill(daemon, signal.SIGKILL)
+        self.assertEqual(holder.ask("lost"), "lost")
+        self.assertTrue(0 < self.redis.ask("PTTL", key_of("a")) <= 60_000)
+        holder.lock("b")
+        self.assertEqual(len(daemons()), 1)
+        self.assertEqual(len(glob.glob("/tmp/redmutex-url-*/*")), 2, "the old sockets are gone")
+
+    def test_waiter_outlasts_a_killed_daemon(self) -> None:
+        self.redis.ask("SET", key_of("a"), "other", "PX", 10 * WAIT_MS)
+        holder = self.holder()
+        holder.send(f"lock a {WAIT_MS}")
+        world.until("the waiter", lambda: self.command("queue", "a").stdout)
+        os.kill(daemons()[0], signal.SIGKILL)
+        self.redis.ask("DEL", key_of("a"))
+        holder.expect("ok")
+
+    def test_frozen_process_gets_its_next_lock(self) -> None:
+        holder = self.holder()
+        holder.lock("a")
+        holder.release()
+        frozen = [*daemons(), *processes_of(holder.process.pid)]
+        for pid in frozen:
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(pid, signal.SIGSTOP)
+        self.redis.ask("CLIENT", "KILL", "USER", "app")
+        holder.send("lock a 0")
+        for pid in reversed(frozen):
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(pid, signal.SIGCONT)
+        holder.expect("ok")
+
+
+@for_clients(LIBRARIES)
+class Close(UrlCase):
+    def test_pid_1_releases_its_lock_when_it_closes_the_client(self) -> None:
+        holder = self.holder(before=CONTAINER)
+        holder.lock("a")
+        holder.send("close")
+        holder.exit()
+        self.assertFalse(self.is_held("a"))
+
+
+class Daemon(UrlCase):
+    def test_each_namespace_has_its_own_daemon(self) -> None:
+        for number, namespace in enumerate([[], ["--mount"], ["--net"], ["--cgroup"], ["--pid", "--fork"]], 1):
+            self.assertEqual(self.holder(self.redis.url, client="c", before=["unshare", *namespace]).ask("ping"), "ok")
+            self.assertEqual(len(daemons()), number)
+
+    def test_run_as_pid_1_neither_awaits_the_daemon_nor_leaves_its_lock(self) -> None:
+        self.command("run", "--children", "a", "--", "true", before=CONTAINER)
+        self.assertFalse(self.is_held("a"))
+
+    def test_lock_that_nothing_would_stop_keeps_its_whole_lease(self) -> None:
+        self.command("acquire", "--pid", "1", "a", before=[*CONTAINER, "sh", "-c", '"$@"; true', "-"])
+        self.assertGreater(self.redis.ask("PTTL", key_of("a")), 60_000)
+
+    def test_signals_spare_the_lock_of_a_process(self) -> None:
+        with subprocess.Popen(["cat"], stdin=subprocess.PIPE) as owner:
+            self.command("acquire", "--pid", str(owner.pid), "a")
+            (daemon,) = daemons()
+            for number in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP, signal.SIGUSR1, signal.SIGUSR2):
+                os.kill(daemon, number)
+                self.command("exists", "a")
+                self.assertEqual(daemons(), [daemon])
+        world.until("the end of the daemon", lambda: not daemons())
+        self.assertFalse(self.is_held("a"))
+
+    def test_idle_daemon_exits_unless_it_has_a_detached_lock(self) -> None:
+        token = self.command("acquire", "--detach", "a", url=f"{URL}/1").stdout.strip()
+        busy = daemons()
+        self.command("run", "--hold", "10m", "a", "--", "true")
+        world.until("the end of the idle daemon", lambda: daemons() == busy)
+        self.assertGreater(self.redis.ask("PTTL", key_of("a")), 60_000, "the cooldown needs no daemon")
+        self.assertEqual(len(glob.glob("/tmp/redmutex-url-*/*")), 2)
+        self.command("extend", "a", token, url=f"{URL}/1")
+
+    def test_snapshot_of_the_daemon_lacks_its_next_token(self) -> None:
+        self.command("run", "a", "--", "true")
+        (daemon,) = daemons()
+        snapshot = []
+        with open(f"/proc/{daemon}/maps", encoding="utf-8") as maps, open(f"/proc/{daemon}/mem", "rb", 0) as memory:
+            for addresses, mode, *_ in map(str.split, maps):
+                start, end = (int(address, 16) for address in addresses.split("-"))
+                if mode.startswith("rw") and end - start < 1 << 24:  # not a sanitizer's shadow memory
+                    memory.seek(start)
+                    snapshot.append(memory.read(end - start))
+        self.assertTrue(any(URL.encode() in part for part in snapshot))
+        token = base64.b64decode(self.command("acquire", "--detach", "a").stdout)
+        self.assertFalse(any(token[:12] in part or token[-12:] in part for part in snapshot))
+
+    def test_daemon_keeps_nothing_of_its_starter(self) -> None:
+        script = 'cd "$0" && exec 7>file && exec "$@"'
+        self.command("ping", before=["sh", "-c", script, self.redis.directory], SECRET="x")
+        (daemon,) = daemons()
+        self.assertEqual(os.readlink(f"/proc/{daemon}/cwd"), "/")
+        self.assertEqual(os.getsid(daemon), daemon)
+        for descriptor in glob.glob(f"/proc/{daemon}/fd/*"):
+            with contextlib.suppress(FileNotFoundError):
+                self.assertRegex(os.readlink(descriptor), "^(socket:|anon_inode:|/dev/null)")
+        with open(f"/proc/{daemon}/environ", "rb") as variables:
+            self.assertNotIn(b"SECRET", variables.read())
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,147 @@
+/* SPDX-License-Identifier: MIT */
+/* The holder for C: `holder block|loop [URL]`. See url_case.py. */
+#include "config.h"
+
+#include <poll.h>
+#include <signal.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "client/lib/redmutex.h"
+
+struct holder {
+	const char *url;
+	bool uses_loop; /* connects and acquires without blocking */
+	redmutex_t *rm;
+	char name[REDMUTEX_NAME_SIZE];
+	struct redmutex_lock lock;
+	bool is_answered, is_lost;
+	int error;
+	char reply[1024];
+};
+
+static void dispatch_until(const struct holder *holder, const bool *condition)
+{
+	while (redmutex_dispatch(holder->rm), !*condition)
+		poll(&(struct pollfd){.fd = redmutex_fd(holder->rm), .events = POLLIN}, 1, -1);
+}
+
+static void on_lost(redmutex_t *rm, const struct redmutex_event *event, void *arg)
+{
+	(void)rm;
+	(void)event;
+	((struct holder *)arg)->is_lost = true;
+}
+
+static void on_answer(redmutex_t *rm, const struct redmutex_result *result, void *arg)
+{
+	struct holder *holder = arg;
+
+	(void)rm;
+	holder->is_answered = true;
+	holder->error = result->error;
+	if (result->lock != NULL)
+		holder->lock = *result->lock;
+	else if (result->error < 0)
+		fprintf(stderr, "%s\n", result->text);
+}
+
+static void print_warning(const char *text, void *arg)
+{
+	(void)arg;
+	fprintf(stderr, "%s\n", text);
+}
+
+static void add_name(redmutex_t *rm, const struct redmutex_info *info, void *arg)
+{
+	struct holder *holder = arg;
+	const size_t len = strlen(holder->reply);
+
+	(void)rm;
+	if (info->locked == REDMUTEX_LOCKED)
+		snprintf(holder->reply + len, sizeof(holder->reply) - len, " %s", info->name);
+}
+
+static int open_connection(struct holder *holder)
+{
+	struct redmutex_connect_options options = REDMUTEX_CONNECT_OPTIONS_INIT;
+	int error;
+
+	options.url = holder->url;
+	error = holder->uses_loop ? redmutex_connect_nowait(&holder->rm, NULL, &options)
+				  : redmutex_connect(&holder->rm, NULL, &options);
+	if (error == 0) {
+		redmutex_on_lost(holder->rm, on_lost, holder);
+		redmutex_fd(holder->rm);
+	}
+	return error;
+}
+
+static int acquire(struct holder *holder, int64_t wait_ms)
+{
+	struct redmutex_acquire_options options = REDMUTEX_ACQUIRE_OPTIONS_INIT;
+	int error;
+
+	options.wait_ms = wait_ms;
+	options.renew = REDMUTEX_RENEW_YES;
+	holder->is_answered = holder->is_lost = false;
+	if (!holder->uses_loop)
+		return redmutex_acquire(holder->rm, holder->name, &options, &holder->lock);
+	error = redmutex_acquire_async(holder->rm, holder->name, &options, on_answer, holder, NULL);
+	if (error < 0)
+		return error;
+	dispatch_until(holder, &holder->is_answered);
+	return holder->error;
+}
+
+static int obey(struct holder *holder, const char *line)
+{
+	int wait_ms, error = 0;
+
+	if (sscanf(line, "lock %255s %d", holder->name, &wait_ms) == 2) {
+		error = acquire(holder, wait_ms);
+		snprintf(holder->reply, sizeof(holder->reply), "ok %s", holder->lock.lock);
+	} else if (strcmp(line, "release\n") == 0) {
+		error = redmutex_release(holder->rm, holder->name, holder->lock.lock);
+	} else if (strcmp(line, "lost\n") == 0) {
+		dispatch_until(holder, &holder->is_lost);
+		strcpy(holder->reply, "lost");
+	} else if (strcmp(line, "list\n") == 0) {
+		error = redmutex_list_all_hosts(holder->rm, NULL, add_name, holder);
+	} else if (strcmp(line, "close\n") == 0) {
+		redmutex_close(holder->rm);
+		holder->rm = NULL;
+	} else {
+		error = redmutex_ping(holder->rm);
+	}
+	return error;
+}
+
+int main(int argc, char **argv)
+{
+	static struct holder holder = {.lock = REDMUTEX_LOCK_INIT};
+	char line[512];
+
+	signal(SIGTERM, SIG_IGN);
+	signal(SIGHUP, SIG_IGN);
+	holder.uses_loop = strcmp(argv[1], "loop") == 0;
+	holder.url = argc > 2 ? argv[2] : NULL;
+	while (fgets(line, sizeof(line), stdin) != NULL) {
+		int error = holder.rm == NULL ? open_connection(&holder) : 0;
+
+		strcpy(holder.reply, "ok");
+		if (error == 0)
+			error = obey(&holder, line);
+		if (error < 0) {
+			fprintf(stderr, "%s\n", redmutex_error_text(NULL));
+			printf("error %d\n", redmutex_exit_status(error));
+		} else {
+			redmutex_warnings(holder.rm, print_warning, NULL);
+			puts(holder.reply);
+		}
+		fflush(stdout);
+	}
+	return EXIT_SUCCESS;
+}

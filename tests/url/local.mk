@@ -1,0 +1,12 @@
+# SPDX-License-Identifier: MIT
+check_PROGRAMS += tests/url/holder
+tests_url_holder_LDADD = $(client_libs)
+
+url_scripts = \
+	tests/url/check_across.py \
+	tests/url/check_fate.py \
+	tests/url/check_start.py \
+	tests/url/check_urls.py
+TESTS += $(url_scripts)
+EXTRA_DIST += $(url_scripts) tests/url/holder.js tests/url/holder.py tests/url/holder.sh \
+	tests/url/url_case.py

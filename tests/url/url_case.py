@@ -1,0 +1,220 @@
+# SPDX-License-Identifier: MIT
+"""The base of the tests of URLs, which have a machine of their own.
+
+Each client has a *holder*, a program that takes its URL from an argument or the environment. It ignores SIGTERM and
+SIGHUP, and exits at the end of its input without releasing anything. It answers each line with one line:
+
+    lock NAME WAIT_MS    ok TOKEN
+    release              ok
+    lost                 lost, once the lock is lost
+    list                 ok NAME...
+    ping, close          ok
+
+A failure is answered with `error STATUS`, after its text has gone to standard error.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import glob
+import os
+import select
+import shutil
+import subprocess
+import sys
+import tempfile
+import unittest
+from typing import Any, Callable, Optional, Sequence
+
+sys.dont_write_bytecode = True
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
+import own_machine
+import world
+
+own_machine.enter()
+
+# Where every user can read the programs, and a new /tmp does not hide them.
+TOOLS = "/mnt/url"
+PASSWORD = "s3cr+t"
+PORT = 7001
+URL = f"redis://app:{PASSWORD}@127.0.0.1:{PORT}"
+CONTAINER = ["unshare", "--pid", "--fork", "--kill-child", "--mount-proc"]
+WAIT_MS = world.WAIT_S * 1000
+
+HOLDERS = {
+    "command": ["sh", f"{TOOLS}/holder.sh"],
+    "c": [f"{TOOLS}/holder", "block"],
+    "c_loop": [f"{TOOLS}/holder", "loop"],
+    "python": [sys.executable, f"{TOOLS}/holder.py", "sync"],
+    "aio": [sys.executable, f"{TOOLS}/holder.py", "aio"],
+    "node": ["node", f"{TOOLS}/holder.js"],
+}
+LIBRARIES = [name for name in HOLDERS if name != "command"]
+
+
+def install() -> None:
+    os.makedirs(f"{TOOLS}/bin")
+    for program in ("client/redmutex", "daemon/redmutexd"):
+        shutil.copy(f"{world.BUILD}/{program}", f"{TOOLS}/bin")
+    for path in [f"{world.BUILD}/tests/url/holder", *glob.glob(f"{world.SRCDIR}/tests/url/holder.*")]:
+        shutil.copy(path, TOOLS)
+    shutil.copy(f"{world.SRCDIR}/tests/client/confine.py", TOOLS)
+    shutil.copytree(f"{world.SRCDIR}/client/python/redmutex", f"{TOOLS}/redmutex")
+    unused = shutil.ignore_patterns("node_modules", "test")
+    shutil.copytree(f"{world.SRCDIR}/client/node", f"{TOOLS}/node_modules/redmutex", ignore=unused)
+    subprocess.run(["chmod", "-R", "a+rX,u+w", TOOLS], check=True)
+    for name in [name for name in os.environ if name.startswith(("REDMUTEX_", "SSL_CERT_", "XDG_", "TMPDIR"))]:
+        if not name.startswith("REDMUTEX_0_"):
+            del os.environ[name]
+    os.environ.update(PATH=f"{TOOLS}/bin:{os.environ['PATH']}", PYTHONPATH=TOOLS, NODE_PATH=f"{TOOLS}/node_modules")
+    os.chdir("/")
+
+
+install()
+
+
+def daemons() -> list[int]:
+    """The pids of the private daemons."""
+    found = []
+    for pid in own_machine.daemons():
+        with contextlib.suppress(OSError), open(f"/proc/{pid}/cmdline", "rb") as arguments:
+            if b"--private" in arguments.read():
+                found.append(pid)
+    return found
+
+
+def key_of(name: str) -> str:
+    return f"red_mutex_lock:{name}"
+
+
+def environment(url: Optional[str], **variables: str) -> dict[str, str]:
+    return {**os.environ, **({} if url is None else {"REDMUTEX_URL": url}), **variables}
+
+
+class Holder:
+    def __init__(self, argv: Sequence[str], variables: dict[str, str], **options: Any) -> None:
+        self.log = tempfile.TemporaryFile("a+", dir="/mnt")
+        pipe = subprocess.PIPE
+        self.process: Any = subprocess.Popen(
+            argv, stdin=pipe, stdout=pipe, stderr=self.log, env=variables, bufsize=0, **options
+        )
+
+    def send(self, line: str) -> None:
+        self.process.stdin.write(f"{line}\n".encode())
+
+    def reply(self) -> str:
+        if not select.select([self.process.stdout], [], [], 2 * world.WAIT_S)[0]:
+            raise AssertionError(f"the holder does not reply: {self.errors()}")
+        return str(self.process.stdout.readline().decode().strip())
+
+    def ask(self, line: str) -> str:
+        self.send(line)
+        return self.reply()
+
+    def expect(self, word: str) -> str:
+        """Return the rest of the next reply, which must begin with this."""
+        reply = self.reply()
+        if not reply.startswith(word):
+            raise AssertionError(f"expected {word!r}, got {reply!r}: {self.errors()}")
+        return reply[len(word):].strip()
+
+    def lock(self, name: str, wait_ms: int = WAIT_MS) -> str:
+        """Return the token."""
+        self.send(f"lock {name} {wait_ms}")
+        return self.expect("ok")
+
+    def release(self) -> None:
+        self.send("release")
+        self.expect("ok")
+
+    def errors(self) -> str:
+        self.log.seek(0)
+        return self.log.read()
+
+    def exit(self) -> None:
+        self.process.stdin.close()
+        status = self.process.wait(world.WAIT_S)
+        if status != 0:
+            raise AssertionError(f"the holder has exited with {status}: {self.errors()}")
+
+    def close(self) -> None:
+        for stream in (self.process.stdin, self.process.stdout, self.log):
+            stream.close()
+        self.process.poll()
+
+
+class UrlCase(unittest.TestCase):
+    """Each test has a server with a user for URL. All processes and sockets end with the test."""
+
+    client = "command"  # of holder()
+
+    def setUp(self) -> None:
+        if world.REDIS is None:
+            self.skipTest("redis-server is not installed")
+        if self.client == "node" and shutil.which("node") is None:
+            self.skipTest("node is not installed")
+        self.holders: list[Holder] = []
+        self.addCleanup(self.end_all)
+        self.redis = self.server(PORT)
+
+    def end_all(self) -> None:
+        own_machine.end_all()
+        for holder in self.holders:
+            holder.close()
+        world.clean_up()
+        for directory in glob.glob("/tmp/redmutex-url-*") + glob.glob("/dev/shm/redmutex-url-*"):
+            shutil.rmtree(directory)
+
+    def server(self, port: int, *arguments: str) -> Any:
+        user = ["--user", "app", "on", f">{PASSWORD}", "~*", "&*", "+@all"]
+        return world.Redis("--port", str(port), "--bind", "127.0.0.1", *user, *arguments)
+
+    def holder(
+        self,
+        url: Optional[str] = URL,
+        *,
+        client: str = "",
+        before: Sequence[str] = (),
+        argument: Optional[str] = None,
+        cwd: Optional[str] = None,
+        **variables: str,
+    ) -> Holder:
+        """url: for REDMUTEX_URL. before: a command that runs the holder. argument: a URL to pass in the call."""
+        argv = [*before, *HOLDERS[client or self.client], *([] if argument is None else [argument])]
+        self.holders.append(Holder(argv, environment(url, **variables), cwd=cwd, start_new_session=True))
+        return self.holders[-1]
+
+    def command(
+        self, *words: str, url: Optional[str] = URL, status: int = 0, before: Sequence[str] = (), **variables: str
+    ) -> subprocess.CompletedProcess[str]:
+        """Run redmutex(1), and check its exit status."""
+        done = subprocess.run(
+            [*before, "redmutex", *words], env=environment(url, **variables), stdin=subprocess.DEVNULL,
+            capture_output=True, text=True, timeout=world.WAIT_S, check=False,
+        )  # fmt: skip
+        self.assertEqual(done.returncode, status, done.stderr)
+        return done
+
+    def is_held(self, name: str) -> bool:
+        return bool(self.redis.ask("EXISTS", key_of(name)))
+
+    def require_root(self) -> None:
+        if os.environ["OWN_MACHINE_UID"] != "0":
+            self.skipTest("only root can play other users")
+
+
+def for_clients(clients: Sequence[str] = tuple(HOLDERS)) -> Callable[[type], None]:
+    """Replace a class of tests by one for each client, such as Start_python."""
+
+    def define(tests: type) -> None:
+        for client in clients:
+            name = f"{tests.__name__}_{client}"
+            setattr(sys.modules[tests.__module__], name, type(name, (tests,), {"client": client}))
+
+    return define
+
+
+def main() -> None:
+    result = unittest.main(verbosity=2, exit=False, warnings="ignore").result
+    is_all_skipped = len(result.skipped) >= result.testsRun > 0
+    sys.exit(1 if not result.wasSuccessful() else world.SKIPPED if is_all_skipped else 0)
