@@ -8,7 +8,7 @@ top=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 # The caller's environment must not affect builds and tests.
 export LC_ALL=C.UTF-8
 unset LANGUAGE CDPATH GREP_OPTIONS PYTHONPATH PYTHONUNBUFFERED
-unset REDMUTEX_SOCKET NOTIFY_SOCKET WATCHDOG_USEC WATCHDOG_PID
+unset REDMUTEX_URL REDMUTEX_SOCKET NOTIFY_SOCKET WATCHDOG_USEC WATCHDOG_PID
 unset LISTEN_FDS LISTEN_PID LISTEN_FDNAMES JOURNAL_STREAM MAKEFLAGS MFLAGS MAKELEVEL
 unset "${!CK_@}" "${!ASAN_@}" "${!UBSAN_@}"
 
@@ -108,6 +108,9 @@ prometheus         cmd prometheus
 mypy               cmd mypy
 flake8             cmd flake8
 python3-venv       py  ensurepip
+gunicorn           py  gunicorn
+python3-celery     py  celery
+python3-redis      py  redis
 python3-gevent     py  gevent
 python3-pytest     py  pytest
 python3-yaml       py  yaml

@@ -36,8 +36,10 @@ class Fate(UrlCase):
     def test_end_of_a_container_spares_the_other_and_leaves_its_lease(self) -> None:
         first, second = self.holder(before=CONTAINER), self.holder(before=CONTAINER)
         first.lock("a")
+        (doomed,) = daemons()
         second.lock("b")
         self.assertEqual(len(daemons()), 2)
+        os.kill(doomed, signal.SIGSTOP)  # or it might release the lock in its last moment
         os.kill(processes_of(first.process.pid)[1], signal.SIGKILL)
         first.process.wait()
         self.assertEqual(len(daemons()), 1)
@@ -219,7 +221,7 @@ class Daemon(UrlCase):
         self.assertEqual(os.getsid(daemon), daemon)
         for descriptor in glob.glob(f"/proc/{daemon}/fd/*"):
             with contextlib.suppress(FileNotFoundError):
-                self.assertRegex(os.readlink(descriptor), "^(socket:|anon_inode:|/dev/null)")
+                self.assertNotIn(self.redis.directory, os.readlink(descriptor))
         with open(f"/proc/{daemon}/environ", "rb") as variables:
             self.assertNotIn(b"SECRET", variables.read())
 

@@ -6,6 +6,7 @@ url_scripts = \
 	tests/url/check_across.py \
 	tests/url/check_fate.py \
 	tests/url/check_start.py \
+	tests/url/check_tools.py \
 	tests/url/check_urls.py
 TESTS += $(url_scripts)
 EXTRA_DIST += $(url_scripts) tests/url/holder.js tests/url/holder.py tests/url/holder.sh \

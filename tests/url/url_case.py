@@ -35,6 +35,7 @@ own_machine.enter()
 
 # Where every user can read the programs, and a new /tmp does not hide them.
 TOOLS = "/mnt/url"
+PYTHON = shutil.which("python3", path="/usr/bin") or sys.executable  # the latter may be in a home
 PASSWORD = "s3cr+t"
 PORT = 7001
 URL = f"redis://app:{PASSWORD}@127.0.0.1:{PORT}"
@@ -45,8 +46,8 @@ HOLDERS = {
     "command": ["sh", f"{TOOLS}/holder.sh"],
     "c": [f"{TOOLS}/holder", "block"],
     "c_loop": [f"{TOOLS}/holder", "loop"],
-    "python": [sys.executable, f"{TOOLS}/holder.py", "sync"],
-    "aio": [sys.executable, f"{TOOLS}/holder.py", "aio"],
+    "python": [PYTHON, f"{TOOLS}/holder.py", "sync"],
+    "aio": [PYTHON, f"{TOOLS}/holder.py", "aio"],
     "node": ["node", f"{TOOLS}/holder.js"],
 }
 LIBRARIES = [name for name in HOLDERS if name != "command"]
