@@ -225,8 +225,11 @@ for shell in ("bash", "dash"):
             compare(shell, what, steps)
         print(f"{shell}: {what}", flush=True)
 situations = dict(RUN)
-if os.geteuid() == 0 and subprocess.run(["unshare", "-pf", "true"], check=False).returncode == 0:
+# In a plain chroot, the root is no mount point, and only --mount-proc fails.
+if os.geteuid() == 0 and subprocess.run(["unshare", "-pf", "--mount-proc", "true"], check=False).returncode == 0:
     situations.update(PRIVILEGED)
+else:
+    print("SKIP: situations with sudo and namespaces: needs root, and unshare --mount-proc", flush=True)
 for what, (text, status) in situations.items():
     here, there = (run(lock, text) for lock in LOCKS)
     assert here == there or what in DIFFERENT, f"{what}: flock: {here}, redmutex: {there}"

@@ -12,6 +12,7 @@ import sys
 import unittest
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
+import releases
 import world
 
 sys.path.insert(0, os.path.join(world.SRCDIR, "client", "python"))
@@ -125,7 +126,7 @@ class Names(unittest.TestCase):
             peer.sendall(b"GET /metrics HTTP/1.0\r\n\r\n")
             self.assertIn('{mutex="Karten für *"}', peer.recv(1 << 20, socket.MSG_WAITALL).decode())
 
-    @unittest.skipUnless(OLD, "REDMUTEX_0_3 names no installation of release 0.3.0")
+    @unittest.skipUnless(OLD, releases.REASON)
     def test_way_back_to_an_older_release_loses_no_lock(self) -> None:
         program = os.path.join(self.daemon.directory, "redmutexd")
         self.daemon.stop()

@@ -18,6 +18,7 @@ import unittest
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 import own_machine
+import releases
 import world
 from holders import KINDS, REDMUTEX, Holder
 from own_machine import daemons, end_all, end_daemons
@@ -46,7 +47,7 @@ expiration_in_seconds = 2
 url = {url}
 key = other:{{name}}
 """
-OLD_RELEASES = list(filter(os.path.isdir, (os.environ.get(f"REDMUTEX_0_{n}", "") for n in (3, 4))))
+OLD_RELEASES = [releases.prefix(version) for version in ("0.3.0", "0.4.0") if releases.has(version)]
 KERNEL = tuple(map(int, re.findall(r"\d+", os.uname().release)[:2]))
 SANDBOX = ["unshare", "--pid", "--fork", "--kill-child", "--mount-proc"]
 
@@ -348,7 +349,7 @@ class Protocol(ServiceCase):
         self.assertEqual((holder.process.wait(WAIT_S), waiter.process.wait(WAIT_S)), (76, 69))
 
 
-@unittest.skipUnless(OLD_RELEASES, "needs REDMUTEX_0_3 or REDMUTEX_0_4")
+@unittest.skipUnless(OLD_RELEASES, releases.REASON)
 class OlderReleases(ServiceCase):
     def test_old_job_is_stopped_by_a_restart_as_before(self):
         for release in OLD_RELEASES:
@@ -454,9 +455,9 @@ class Sandboxes(Case):
         script.end()
         until("the release", lambda: self.is_free("script"))
 
-    @unittest.skipUnless(os.path.isdir(os.environ.get("REDMUTEX_0_4", "")), "needs REDMUTEX_0_4")
+    @unittest.skipUnless(releases.has("0.4.0"), releases.REASON)
     def test_job_outlives_a_daemon_that_is_too_old_to_resume_it(self):
-        old_job = self.holder("run", "old", redmutex=os.environ["REDMUTEX_0_4"] + "/bin/redmutex").hold()
+        old_job = self.holder("run", "old", redmutex=releases.prefix("0.4.0") + "/bin/redmutex").hold()
         job = self.holder("run", "build").hold()
         end_daemons()
         for holder in (old_job, job):

@@ -14,6 +14,7 @@ from typing import Any
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
+import releases
 import terminal
 import world
 
@@ -114,7 +115,7 @@ class Status(Case):
         self.assertNotIn("secret", seen)
 
     def test_an_older_service_is_running_too(self) -> None:
-        prefix = os.environ.get("REDMUTEX_0_5") or self.skipTest("REDMUTEX_0_5 is not set")
+        prefix = releases.prefix("0.5.0")
         self.daemon = world.Daemon("[mutex *]\nurl = local:\n", start=False)
         self.addCleanup(self.daemon.end)
         self.daemon.process = world.spawn([f"{prefix}/sbin/redmutexd", "-c", self.daemon.ini], self.daemon.log)

@@ -13,6 +13,7 @@ import time
 import unittest
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
+import releases
 import world
 from world import SRCDIR, WAIT_S, until
 
@@ -231,11 +232,11 @@ class WithoutDaemon(Base):
         self.assertFalse(lock.lost.wait(0.3))
 
 
-@unittest.skipUnless(os.environ.get("REDMUTEX_0_4"), "REDMUTEX_0_4 does not name an installed release 0.4.0")
+@unittest.skipUnless(releases.has("0.4.0"), releases.REASON)
 class OlderDaemon(Base):
     def start_older(self):
         self.daemon.kill()
-        older = os.path.join(os.environ["REDMUTEX_0_4"], "sbin", "redmutexd")
+        older = os.path.join(releases.prefix("0.4.0"), "sbin", "redmutexd")
         self.daemon.process = world.spawn([older, "-c", self.daemon.ini], self.daemon.log)
         self.daemon.until_it_listens()
 

@@ -10,6 +10,7 @@ import unittest
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 import own_machine
+import releases
 import world
 from own_machine import HOMES, PROGRAMS, daemons, end_daemons
 from world import SRCDIR, WAIT_S
@@ -83,9 +84,7 @@ class Setups(unittest.TestCase):
                          "True\n")  # fmt: skip
 
     def test_daemon_of_an_older_release_is_upgraded(self):
-        if "REDMUTEX_0_3" not in os.environ:
-            self.skipTest("REDMUTEX_0_3 does not name an installed release 0.3.0")
-        self.assertEqual(run([f"{os.environ['REDMUTEX_0_3']}/bin/redmutex", "--user", "ping"]).returncode, 0)
+        self.assertEqual(run([f"{releases.prefix('0.3.0')}/bin/redmutex", "--user", "ping"]).returncode, 0)
         self.assertEqual(run(python("print(redmutex.queue('a'))")).stdout, "[]\n")  # 0.3.0 has no QUEUE
         self.assertEqual(len(daemons()), 1)
 

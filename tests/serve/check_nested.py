@@ -11,6 +11,7 @@ import sys
 import unittest
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
+import releases
 import world
 
 NOBODY = 65534
@@ -242,9 +243,7 @@ class Survival(Base):
         self.connect(daemon).acquire("m wait=20000")
 
     def test_a_downgrade_is_refused_while_children_exist(self) -> None:
-        release = os.environ.get("REDMUTEX_0_3")
-        if not release:
-            self.skipTest("REDMUTEX_0_3 is not set")
+        release = releases.prefix("0.3.0")
         with world.Process() as scratch:
             program = shutil.copy(world.DAEMON, scratch.directory)
             daemon = self.start(program=program)

@@ -11,6 +11,7 @@ import tempfile
 import unittest
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
+import releases
 import world
 
 sys.path.insert(0, os.path.join(world.SRCDIR, "tests", "torture"))
@@ -259,9 +260,9 @@ class AtRest(unittest.TestCase):
         self.stock.check()
 
     def test_locks_of_all_kinds_go_to_earlier_releases_and_come_back(self) -> None:
-        directories = [os.environ[name] for name in ("REDMUTEX_0_2", "REDMUTEX_0_3") if name in os.environ]
+        directories = [releases.prefix(version) for version in ("0.2.0", "0.3.0") if releases.has(version)]
         if not directories:
-            self.skipTest("REDMUTEX_0_2 and REDMUTEX_0_3 name no installations")
+            self.skipTest(releases.REASON)
         for directory in directories:
             for program in (f"{directory}/sbin/redmutexd", world.DAEMON):
                 os.unlink(self.program)

@@ -276,7 +276,7 @@ test("a wait fails if the daemon does not come back", async () => {
 
 test("with a daemon of release 0.4.0, locks and waiters survive a crash too", async (context) => {
     if (!process.env.REDMUTEX_0_4) {
-        return context.skip("REDMUTEX_0_4 is not set");
+        return context.skip("needs an earlier release");
     }
     const daemon = await startDaemon({ program: `${process.env.REDMUTEX_0_4}/sbin/redmutexd` });
     const [client, other] = [connect(daemon.socket, { reconnect: 60_000 }), connect(daemon.socket)];
