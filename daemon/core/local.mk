@@ -6,6 +6,8 @@ core_sources = \
 	daemon/core/acquire.h \
 	daemon/core/adopt.c \
 	daemon/core/adopt.h \
+	daemon/core/upgrade/mutex_load.c \
+	daemon/core/upgrade/mutex_load.h \
 	daemon/core/upgrade/presave.c \
 	daemon/core/upgrade/presave.h \
 	daemon/core/backlog.c \

@@ -90,7 +90,7 @@ order_of()
 		echo mutex
 		# all mutexes, and the state that outlives the process
 		echo table adopt resume
-		echo upgrade/{saved_fields,table_save,table_presave,table_load}
+		echo upgrade/{saved_fields,table_save,table_presave,mutex_load,table_load}
 		;;
 	store)
 		echo env backoff redis/counters settings redis/{server_error,resp} slots url

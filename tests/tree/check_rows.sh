@@ -95,7 +95,7 @@ n=0
 for option in $options; do
 	n=$((n + 1))
 	grep -qE "[A-Z_]+\(struct lock_request, $option," daemon/{,core/}upgrade/saved_fields.c ||
-		grep -qE "request(->|\.)$option = " daemon/core/upgrade/table_load.c daemon/upgrade/upgrade_load.c && continue
+		grep -qE "request(->|\.)$option = " daemon/core/upgrade/mutex_load.c daemon/upgrade/upgrade_load.c && continue
 	echo "struct lock_request: an ACQUIRE that waits would lose $option by an upgrade"
 	exit 1
 done
