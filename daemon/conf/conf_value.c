@@ -69,9 +69,11 @@ static void cut_quotes(char *text)
 
 static bool is_space(long character)
 {
-	return character == ' ' || character == 0xa0 || character == 0x202f ||
-	       (character >= 0x2000 && character <= 0x200b) || character == 0x3000 ||
-	       character == 0xfeff;
+	const bool is_no_break = character == 0xa0 || character == 0x202f || character == 0xfeff;
+	const bool is_typographic =
+		(character >= 0x2000 && character <= 0x200b) || character == 0x3000;
+
+	return character == ' ' || is_no_break || is_typographic;
 }
 
 /*

@@ -256,6 +256,25 @@ static void wait_elsewhere(struct mutex *mutex, int64_t look_us)
 		mutex_start_attempt(mutex);
 }
 
+/* May the value that refused the attempt be a lingering claim, whose daemon has been told? */
+static bool may_linger_elsewhere(const struct mutex *mutex, const struct store_op *op)
+{
+	const bool is_claim =
+		op->kind == STORE_KIND_LOCK || (op->kind == STORE_KIND_SHARED && !op->shared);
+
+	return is_claim && mutex->section->settings.linger_ms > 0 && op->receivers != 0;
+}
+
+/* A second attempt tells the holder's daemon that clients wait here, if the first one did not. */
+static bool needs_second_attempt(const struct mutex *mutex, const struct store_op *op)
+{
+	const bool is_listening = mutex->subscription && mutex->subscription->watch.is_ready;
+
+	if (op->queuing.on || !is_listening)
+		return false;
+	return !op->want || (op->verb == STORE_ACQUIRE && host_queue_may_enter(mutex));
+}
+
 static void held_elsewhere(struct mutex *mutex, const struct store_op *op)
 {
 	struct wait_state *wait = &mutex_pending(mutex)->wait;
@@ -279,9 +298,7 @@ static void held_elsewhere(struct mutex *mutex, const struct store_op *op)
 	if (!cooling || now_us >= wait->cooldown_until_us)
 		wait->cooldown_ended_us = 0; /* the mutex is no longer in cooldown */
 	wait->cooldown_until_us = cooling && op->pttl_ms >= 0 ? now_us + op->pttl_ms * MS_US : 0;
-	if (mutex->section->settings.linger_ms > 0 && op->receivers != 0 &&
-	    (op->kind == STORE_KIND_LOCK || (op->kind == STORE_KIND_SHARED && !op->shared)) &&
-	    mutex->pending->queue.n_tries > 0 &&
+	if (may_linger_elsewhere(mutex, op) && mutex->pending->queue.n_tries > 0 &&
 	    (!wait->retry_until_us || now_us < wait->retry_until_us)) {
 		/* Another daemon may release a lingering claim now, so look again soon. */
 		if (!wait->retry_until_us)
@@ -300,9 +317,7 @@ static void held_elsewhere(struct mutex *mutex, const struct store_op *op)
 	wait->n_contested = 0;
 	wait->retry_until_us = 0;
 	mutex_refuse_tries_of(mutex, op->shared, any_mode);
-	/* Start a second attempt, which tells the holder's daemon that clients wait here. */
-	if (!op->queuing.on && mutex->subscription && mutex->subscription->watch.is_ready &&
-	    (!op->want || (op->verb == STORE_ACQUIRE && host_queue_may_enter(mutex))))
+	if (needs_second_attempt(mutex, op))
 		wait->retry_at_once = true;
 	look_us = now_us + host_queue_look_us(mutex, op, next_look_us(mutex, op));
 	if (mutex->subscription && mutex->subscription->stagger.due_us)
@@ -533,6 +548,24 @@ static bool is_put_off(const struct mutex *mutex, const struct lock_request *req
 	       mutex_now_us(mutex) - yielded_us <= yielded_us - request->arrived_us;
 }
 
+/*
+ * True if this daemon has a shared claim, which the request can join as soon as the store has
+ * extended the lease. A try cannot join before blocked_us, while the last holder may still use the
+ * lock.
+ */
+static bool can_join_claim(const struct mutex *mutex, const struct lock_request *request)
+{
+	const struct slot *slot = &mutex->first_slot;
+	const bool is_blocked =
+		slot->state == MUTEX_LINGERING && slot->blocked_us > mutex_now_us(mutex);
+
+	if (!request->options.shared || !slot->claim.shared || slot_awaits_writer(slot))
+		return false;
+	if (is_blocked && request_is_try(request))
+		return false;
+	return !queue_is_behind_alone(&mutex->pending->queue, request);
+}
+
 /* Did the request time out because the mutex is locked, and not because the store is slow? */
 static bool is_locked_for(const struct mutex *mutex, const struct lock_request *request)
 {
@@ -543,16 +576,8 @@ static bool is_locked_for(const struct mutex *mutex, const struct lock_request *
 		return true;
 	if (mutex->pending->wait.state == MUTEX_YIELDING)
 		return true;
-	/*
-	 * This daemon has a shared claim, which a shared request can join as soon as the store has
-	 * extended the lease. So the mutex is not locked for that request. Exception: a try before
-	 * blocked_us, while the last holder may still use the lock.
-	 */
-	if (request->options.shared && mutex->first_slot.claim.shared &&
-	    !slot_awaits_writer(&mutex->first_slot) &&
-	    (!request_is_try(request) || mutex->first_slot.state != MUTEX_LINGERING ||
-	     mutex->first_slot.blocked_us <= mutex_now_us(mutex)) &&
-	    !queue_is_behind_alone(&mutex->pending->queue, request))
+
+	if (can_join_claim(mutex, request))
 		return false;
 	return mutex_is_full(mutex, request);
 }
@@ -589,9 +614,11 @@ static bool is_in_time(const struct slot *attempt)
 	const struct mutex *mutex = attempt->mutex;
 	const struct store_op *op = attempt->main.op;
 
-	return attempt->state == MUTEX_ACQUIRING && attempt->main.busy &&
-	       (!op->written || CORE_MISTAKE(try_lock_shared_late)) &&
-	       (!mutex_has_slots(mutex) || op->slots.limit == mutex_n_slots(mutex));
+	if (attempt->state != MUTEX_ACQUIRING || !attempt->main.busy)
+		return false;
+	if (op->written && !CORE_MISTAKE(try_lock_shared_late))
+		return false;
+	return !mutex_has_slots(mutex) || op->slots.limit == mutex_n_slots(mutex);
 }
 
 static void enqueue(struct mutex *mutex, struct lock_request *request)

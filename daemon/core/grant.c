@@ -105,9 +105,10 @@ bool slot_awaits_writer(const struct slot *slot)
 static bool is_open(const struct slot *slot)
 {
 	const struct mutex *mutex = slot->mutex;
+	const bool is_ending = mutex->leaving || mutex->next_key_set || mutex->table->stopping;
 
-	return slot->claim.shared && !slot_awaits_writer(slot) && !mutex->leaving &&
-	       !mutex->next_key_set && !mutex->table->stopping && !mutex_is_gathering(mutex);
+	return slot->claim.shared && !is_ending && !slot_awaits_writer(slot) &&
+	       !mutex_is_gathering(mutex);
 }
 
 /*
@@ -257,12 +258,15 @@ static struct lease lease_with_claim(const struct slot *slot, const struct lock_
 static bool is_made_for(const struct slot *slot, const struct lock_request *request)
 {
 	const struct claim *claim = &slot->claim;
+	const bool is_first_holder = request == slot->requester && claim->passes_in_lease == 0;
 
-	return request_claim_ttl_ms(slot->mutex, request) == claim->ttl_ms &&
-	       (lease_with_claim(slot, request).end_us > mutex_now_us(slot->mutex) ||
-		CORE_MISTAKE(late_reply_granted)) &&
-	       is_announced(slot, request) &&
-	       (!claim->internal || (request == slot->requester && claim->passes_in_lease == 0));
+	if (request_claim_ttl_ms(slot->mutex, request) != claim->ttl_ms ||
+	    !is_announced(slot, request))
+		return false;
+	if (claim->internal && !is_first_holder)
+		return false;
+	return lease_with_claim(slot, request).end_us > mutex_now_us(slot->mutex) ||
+	       CORE_MISTAKE(late_reply_granted);
 }
 
 /*
@@ -274,11 +278,13 @@ static bool lease_suffices(const struct slot *slot, const struct lock_request *r
 	const struct mutex *mutex = slot->mutex;
 	const struct claim *claim = &slot->claim;
 	const int64_t hold_us = request_hold_ms(mutex, request) * MS_US;
+	const bool has_fence = claim->fence || !mutex->section->settings.fence;
 
-	return claim->internal && (claim->fence || !mutex->section->settings.fence) &&
-	       request_ttl_ms(mutex, request) * MS_US <= claim->lease.ttl_us &&
-	       is_announced(slot, request) &&
-	       (hold_us == 0 || mutex_now_us(mutex) + hold_us <= claim->lease.end_us);
+	if (!claim->internal || !has_fence || !is_announced(slot, request))
+		return false;
+	if (request_ttl_ms(mutex, request) * MS_US > claim->lease.ttl_us)
+		return false;
+	return hold_us == 0 || mutex_now_us(mutex) + hold_us <= claim->lease.end_us;
 }
 
 /* Can the claim serve another local holder? That takes a third of its lease, and a spare fence. */
@@ -322,6 +328,30 @@ static enum next_action next_without_waiter(const struct slot *slot)
 	return slot->state == MUTEX_HELD && !slot->claim.internal ? NEXT_REPLACE : NEXT_KEEP;
 }
 
+static bool has_expired(const struct slot *slot)
+{
+	if (CORE_MISTAKE(late_reply_granted) && slot->state == MUTEX_ACQUIRING)
+		return false;
+	return lease_left_us(&slot->claim.lease, mutex_now_us(slot->mutex)) == 0;
+}
+
+static bool owes_cooldown(const struct slot *slot)
+{
+	return claim_hold_left_us(&slot->claim, mutex_now_us(slot->mutex)) > 0 &&
+	       !CORE_MISTAKE(hold_passed_over);
+}
+
+/* Has a reload changed the key or the slots, or does the daemon stop? */
+static bool must_move(const struct slot *slot)
+{
+	return slot->state != MUTEX_ACQUIRING && !slot_stays_here(slot);
+}
+
+static bool is_turn_of_others(const struct slot *slot)
+{
+	return !is_new(slot) && next_choice(slot) != FAIR_LOCAL;
+}
+
 /*
  * The state of the slot tells why nobody holds the claim: the claim is new (ACQUIRING, HANDING_ON),
  * its last holder has released it (HELD), or it was kept (LINGERING). The first matching row
@@ -355,12 +385,9 @@ enum next_action next_action(const struct slot *slot)
 		return NEXT_RELEASE;
 	if (now_us < slot->blocked_us)
 		return NEXT_WAIT;
-	if ((lease_left_us(&slot->claim.lease, now_us) == 0 &&
-	     !(CORE_MISTAKE(late_reply_granted) && slot->state == MUTEX_ACQUIRING)) ||
-	    slot->writer_elsewhere || (slot->state != MUTEX_ACQUIRING && !slot_stays_here(slot)) ||
-	    (claim_hold_left_us(&slot->claim, now_us) > 0 && !CORE_MISTAKE(hold_passed_over)))
+	if (has_expired(slot) || owes_cooldown(slot) || slot->writer_elsewhere || must_move(slot))
 		return NEXT_RELEASE;
-	if (mutex_is_gathering(mutex) || (!is_new(slot) && next_choice(slot) != FAIR_LOCAL))
+	if (mutex_is_gathering(mutex) || is_turn_of_others(slot))
 		return NEXT_RELEASE;
 	return first ? next_for_waiter(slot, first) : next_without_waiter(slot);
 }
@@ -421,10 +448,11 @@ static enum fair_choice choice_after_release(const struct slot *slot)
 {
 	const struct mutex *mutex = slot->mutex;
 	const enum fair_choice choice = next_choice(slot);
+	const bool reacquires = slot->release_request && slot->release_request->reacquires;
+	const bool is_wanted_here = queue_first(&mutex->pending->queue) || reacquires ||
+				    mutex->section->settings.linger_ms != 0;
 
-	if (is_new(slot) || (choice == FAIR_PAUSE && !queue_first(&mutex->pending->queue) &&
-			     !(slot->release_request && slot->release_request->reacquires) &&
-			     mutex->section->settings.linger_ms == 0))
+	if (is_new(slot) || (choice == FAIR_PAUSE && !is_wanted_here))
 		return FAIR_LOCAL;
 	return choice;
 }

@@ -97,9 +97,10 @@ static int64_t return_due_us(const struct mutex *mutex)
  */
 static bool expects_return(const struct mutex *mutex)
 {
-	return hears_turns(mutex) && mutex->subscription->entry.client_returns &&
-	       distance_us(mutex) && !mutex->pending->queue.n && !mutex->table->stopping &&
-	       !CORE_MISTAKE(fleet_return_unexpected);
+	if (!hears_turns(mutex) || mutex->table->stopping || CORE_MISTAKE(fleet_return_unexpected))
+		return false;
+	return mutex->subscription->entry.client_returns && !mutex->pending->queue.n &&
+	       distance_us(mutex);
 }
 
 /* Notes whether the first waiter came right after the last release. */
@@ -286,10 +287,12 @@ static void announce_soon(struct mutex *mutex)
 {
 	const unsigned n_announced = mutex->subscription->entry.n_announced;
 	const int64_t due_us = mutex_now_us(mutex) + ANNOUNCE_US;
+	const struct pending *pending = mutex->pending;
+	const bool is_outdated =
+		mutex->section->settings.announce && n_announced && n_announced != pending->queue.n;
+	const bool is_waiting = pending->wait.state == MUTEX_ELSEWHERE && !pending->failure.any;
 
-	if (n_announced && n_announced != mutex->pending->queue.n &&
-	    mutex->section->settings.announce && mutex->pending->wait.state == MUTEX_ELSEWHERE &&
-	    !mutex->pending->failure.any && due_us < mutex->pending->wait.look_us)
+	if (is_outdated && is_waiting && due_us < pending->wait.look_us)
 		mutex_pending(mutex)->wait.look_us = due_us;
 }
 

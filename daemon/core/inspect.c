@@ -28,9 +28,10 @@ static bool answer_from_here(struct mutex *mutex, struct lock_request *request)
 {
 	const struct lock *lock = mutex_lock(mutex);
 	const struct slot *slot = &mutex->first_slot;
+	const bool lingers_alone = slot->state == MUTEX_LINGERING && !slot->claim.shared;
+	const bool is_known_here = lock ? !request->lists_hosts : lingers_alone;
 
-	if (mutex_has_slots(mutex) || (lock && request->lists_hosts) ||
-	    (!lock && (slot->state != MUTEX_LINGERING || slot->claim.shared)))
+	if (mutex_has_slots(mutex) || !is_known_here)
 		return false;
 	request->locked = lock != NULL;
 	request->is_shared = lock && lock->shared;
@@ -77,6 +78,14 @@ static void scan_done(struct task *task)
 	task_free(task);
 }
 
+/* Requests share a LOOK as long as it has not been written to the store. */
+static bool can_share_look(const struct task *task, const struct lock_request *request)
+{
+	const bool is_unsent = task->command.busy && !task->op.written && !task->retry_until_us;
+
+	return is_unsent && (task->op.lists_hosts || !request->lists_hosts);
+}
+
 void inspect_start(struct mutex *mutex, struct lock_request *request)
 {
 	struct task *task = mutex->pending->inspection;
@@ -93,9 +102,7 @@ void inspect_start(struct mutex *mutex, struct lock_request *request)
 	mutex_proceed(mutex);
 	if (answer_from_here(mutex, request) || request_exceeds_limit(mutex, request))
 		return;
-	/* Requests share a LOOK as long as it has not been written to the store. */
-	if (!task || task->op.written || !task->command.busy || task->retry_until_us ||
-	    (request->lists_hosts && !task->op.lists_hosts))
+	if (!task || !can_share_look(task, request))
 		task = mutex_pending(mutex)->inspection =
 			look_start(mutex, TASK_INSPECT, request->lists_hosts);
 	TAILQ_INSERT_TAIL(&task->requests, request, entry);
@@ -493,11 +500,12 @@ static void cleanup_broken(struct task *task)
 static bool is_about_slot(const struct task *task, const struct slot *slot)
 {
 	const struct store_op *op = &task->op;
+	const bool is_in_use = slot->state == MUTEX_HELD || slot->state == MUTEX_LINGERING;
+	const bool is_any_slot = !op->slots.n || !slot->claim.slot_no;
 
-	return (slot->state == MUTEX_HELD || slot->state == MUTEX_LINGERING) &&
-	       key_set_equal(task->key_set, slot->key_set) &&
-	       !(op->slots.n && slot->claim.slot_no &&
-		 !(op->slots.selected & claim_slot_mask(&slot->claim)));
+	if (!is_in_use || !key_set_equal(task->key_set, slot->key_set))
+		return false;
+	return is_any_slot || (op->slots.selected & claim_slot_mask(&slot->claim));
 }
 
 /* Did the BREAK remove a lock whose client still waits for the answer to its ACQUIRE? */

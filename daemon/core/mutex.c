@@ -70,9 +70,13 @@ void mutex_free(struct mutex *mutex)
 
 bool mutex_is_idle(const struct mutex *mutex)
 {
-	return mutex->n_used_slots == 0 && (mutex->section->family || mutex->leaving) &&
-	       !pending_has_work(mutex->pending) && !mutex->subscription &&
-	       !fairness_is_yielding(&mutex->fairness, mutex_now_us(mutex)) &&
+	const bool is_temporary = mutex->section->family || mutex->leaving;
+
+	if (!is_temporary || mutex->n_used_slots > 0)
+		return false;
+	if (pending_has_work(mutex->pending) || mutex->subscription)
+		return false;
+	return !fairness_is_yielding(&mutex->fairness, mutex_now_us(mutex)) &&
 	       !mutex_is_cooling_down(mutex);
 }
 
@@ -554,11 +558,14 @@ static bool is_first_unanswered(const struct mutex *mutex)
 	const struct pending *pending = mutex->pending;
 	const struct lock_request *first = queue_first(&pending->queue);
 
-	return pending->wait.state == MUTEX_ELSEWHERE && first && !pending->failure.any &&
-	       !pending->wait.retry_until_us &&
-	       (queue_denied_more(&pending->queue, first) ||
-		(!queue_has_denied(&pending->queue, first) &&
-		 queue_denied_round(&pending->queue, first) != pending->queue.answered_round));
+	if (!first || pending->wait.state != MUTEX_ELSEWHERE)
+		return false;
+	if (pending->failure.any || pending->wait.retry_until_us)
+		return false; /* another attempt is planned anyway */
+	if (queue_denied_more(&pending->queue, first))
+		return true;
+	return !queue_has_denied(&pending->queue, first) &&
+	       queue_denied_round(&pending->queue, first) != pending->queue.answered_round;
 }
 
 /* Ends each event: grants and releases locks, starts attempts, and sets the timers. */

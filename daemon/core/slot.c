@@ -239,10 +239,11 @@ void slot_claim_is_gone(struct slot *slot, const struct store_op *op)
 void slot_note_settled(struct slot *slot, const struct store_op *op, int64_t sent_us)
 {
 	struct claim *claim = &slot->claim;
+	const bool covers_all_slots =
+		op->slots.n && op_is_answered(op) && token_equal(op->value, claim->value);
 	/* May a lost ACQUIRE have taken another slot? Only an answer about all slots can tell. */
-	const bool is_elsewhere =
-		claim->unsettled && !claim->shared && slot->key_set->n_keys > 1 &&
-		!(op->slots.n && op_is_answered(op) && token_equal(op->value, claim->value));
+	const bool is_elsewhere = claim->unsettled && !claim->shared && slot->key_set->n_keys > 1 &&
+				  !covers_all_slots;
 
 	if (!claim->late_ttl_ms && !claim->unsettled)
 		return;
@@ -522,9 +523,12 @@ int64_t lock_notice_due_us(const struct lock *lock)
 
 bool lock_is_to_stop(const struct lock *lock)
 {
-	return lock->mutex->table->stopping && lock->owner->kind == HOLDER_CONNECTION &&
-	       (!lock->owner->is_absent || CORE_MISTAKE(absent_holder_stopped)) && !lock->dead &&
-	       !lock->unreported;
+	const struct holder *owner = lock->owner;
+
+	if (!lock->mutex->table->stopping || lock->dead || lock->unreported)
+		return false;
+	return owner->kind == HOLDER_CONNECTION &&
+	       (!owner->is_absent || CORE_MISTAKE(absent_holder_stopped));
 }
 
 /* Makes the children follow the end of their parent, which has moved from nest->end_us. */

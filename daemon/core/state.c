@@ -313,9 +313,10 @@ void pending_end(struct mutex *mutex)
 /* Is the wait state empty, so that freeing it loses nothing that a later request needs? */
 static bool wait_is_over(const struct wait_state *wait)
 {
-	return wait->state == MUTEX_FREE && !wait->attempt && !wait->retry_at_once &&
-	       !wait->n_contested && !wait->retry_until_us && !wait->cooldown_until_us &&
-	       !wait->backoff_us;
+	const bool is_trying = wait->attempt || wait->retry_at_once || wait->n_contested;
+	const bool has_times = wait->retry_until_us || wait->cooldown_until_us || wait->backoff_us;
+
+	return wait->state == MUTEX_FREE && !is_trying && !has_times;
 }
 
 void pending_trim(struct mutex *mutex)

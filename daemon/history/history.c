@@ -94,9 +94,11 @@ static struct history_entry *entry_parse(struct span line)
 	struct reply reply;
 
 	text = item;
-	if (line.len >= LINE_MAX_BYTES || !take_prefix(&text, "ITEM ") ||
-	    !reply_parse(item, &reply) || reply.n_words != 1 ||
-	    !reply_find_number(&reply, MEMBER_UID, &uid) || uid > UINT32_MAX ||
+	if (line.len >= LINE_MAX_BYTES || !take_prefix(&text, "ITEM "))
+		return NULL;
+	if (!reply_parse(item, &reply) || reply.n_words != 1)
+		return NULL;
+	if (!reply_find_number(&reply, MEMBER_UID, &uid) || uid > UINT32_MAX ||
 	    !reply_find_number(&reply, MEMBER_HELD, &held_ms))
 		return NULL;
 	name = reply.words[0];

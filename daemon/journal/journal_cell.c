@@ -323,21 +323,44 @@ static bool extra_read(const struct journal_grant *grant, const char *text,
 	return checksum == journal_checksum(stored, len);
 }
 
+/* Was the grant written completely, and for the claim in the same cell? */
+static bool grant_is_committed(const struct journal_cell *cell, const char *text)
+{
+	return cell->grant_commit != 0 && journal_grant_has_lens(&cell->grant) &&
+	       cell->grant_commit == journal_grant_sum(&cell->grant, cell->claim_commit, text);
+}
+
+static bool grant_times_valid(const struct journal_grant *grant)
+{
+	const bool has_leases = lease_valid(grant->from_us, grant->ttl_us) &&
+				lease_valid(grant->claim_from_us, grant->claim_ttl_us);
+	const bool has_written = grant->written_us >= 0 && time_valid(grant->written_us);
+	const bool has_wall = grant->wall_us >= 0 && time_valid(grant->wall_us);
+	const bool has_granted =
+		grant->granted_us <= grant->written_us && time_valid(grant->granted_us);
+
+	if (!has_leases || !has_written || !has_wall)
+		return false;
+	return has_granted && time_valid(grant->hold_until_us);
+}
+
+static bool grant_holder_valid(const struct journal_grant *grant)
+{
+	return grant_kind(grant) <= HOLDER_NOBODY &&
+	       (grant_kind(grant) != HOLDER_PID || grant->pid > 0);
+}
+
 static bool grant_valid(const struct journal_cell *cell, const char *text)
 {
 	const struct journal_grant *grant = &cell->grant;
 
-	return cell->grant_commit != 0 && journal_grant_has_lens(grant) &&
-	       grant->told_slot / 2 <= STORE_SLOTS_MAX &&
-	       cell->grant_commit == journal_grant_sum(grant, cell->claim_commit, text) &&
-	       lease_valid(grant->from_us, grant->ttl_us) &&
-	       lease_valid(grant->claim_from_us, grant->claim_ttl_us) && grant->written_us >= 0 &&
-	       time_valid(grant->written_us) && grant->wall_us >= 0 && time_valid(grant->wall_us) &&
-	       grant->granted_us <= grant->written_us && time_valid(grant->granted_us) &&
-	       time_valid(grant->hold_until_us) && grant->fence >= 0 &&
-	       grant_kind(grant) <= HOLDER_NOBODY &&
-	       (grant_kind(grant) != HOLDER_PID || grant->pid > 0) &&
-	       lock_chars_valid(grant->token) && !memchr(text, '\0', grant->note_len) &&
+	if (!grant_is_committed(cell, text) || !grant_times_valid(grant) ||
+	    !grant_holder_valid(grant))
+		return false;
+	if (grant->told_slot / 2 > STORE_SLOTS_MAX || grant->fence < 0 ||
+	    !lock_chars_valid(grant->token))
+		return false;
+	return !memchr(text, '\0', grant->note_len) &&
 	       extra_read(grant, text, &(struct journal_extra){0});
 }
 

@@ -291,9 +291,11 @@ static bool is_adoptable(const struct recovery *recovery, const struct journal_e
 	const bool is_local_process =
 		entry->kind == HOLDER_PID && entry->pid_namespace == file->here.pid_namespace;
 
-	return entry->state == JOURNAL_GRANTED && !*entry->parent &&
-	       (is_local_process || !file->is_copy) &&
-	       (holder_of(recovery, entry) || has_children(recovery, entry)) &&
+	if (entry->state != JOURNAL_GRANTED || *entry->parent)
+		return false;
+	if (file->is_copy && !is_local_process)
+		return false;
+	return (holder_of(recovery, entry) || has_children(recovery, entry)) &&
 	       !lease_is_over(recovery, entry);
 }
 

@@ -23,8 +23,18 @@
 /* Does the verb only inform its client, and change nothing? */
 static bool only_asks(enum verb verb)
 {
-	return verb != VERB_ACQUIRE && verb != VERB_RELEASE && verb != VERB_EXTEND &&
-	       verb != VERB_BREAK && verb != VERB_SLOTS && verb != VERB_CANCEL && verb != VERB_QUIT;
+	switch (verb) {
+	case VERB_ACQUIRE:
+	case VERB_RELEASE:
+	case VERB_EXTEND:
+	case VERB_BREAK:
+	case VERB_SLOTS:
+	case VERB_CANCEL:
+	case VERB_QUIT:
+		return false;
+	default:
+		return true;
+	}
 }
 
 /* The session that owns the lock, if its disconnect still waits in the run queue; or NULL. */
@@ -363,8 +373,10 @@ static void session_read_cb(evutil_socket_t fd, short what, void *arg)
 
 bool session_is_idle(const struct session *session)
 {
-	return session->state == SESSION_LIVE && session->n_calls == 0 && session->in.len == 0 &&
-	       session->out.len == 0 && !session->hung_up && !session->eof && !session->gone;
+	const bool has_work = session->n_calls > 0 || session->in.len > 0 || session->out.len > 0;
+	const bool is_ending = session->hung_up || session->eof || session->gone;
+
+	return session->state == SESSION_LIVE && !has_work && !is_ending;
 }
 
 /* Answers the next line if it is PING or HELLO. Return: false: it is not, or the socket is full. */

@@ -481,9 +481,11 @@ static bool is_acquired_again(const struct session *session, const struct reques
 
 	/* Most lines do not contain the mutex's name. They need not be parsed. */
 	if (line_next(&unread, PROTO_LINE_MAX, &line) != LINE_READY ||
-	    !memmem(line.at, line.len, request->name.at, request->name.len) ||
-	    request_parse(line, &next, why, sizeof(why)) != PROTO_OK || next.verb != VERB_ACQUIRE ||
-	    next.name.len != request->name.len ||
+	    !memmem(line.at, line.len, request->name.at, request->name.len))
+		return false;
+	if (request_parse(line, &next, why, sizeof(why)) != PROTO_OK || next.verb != VERB_ACQUIRE)
+		return false;
+	if (next.name.len != request->name.len ||
 	    memcmp(next.name.at, request->name.at, next.name.len) != 0)
 		return false;
 	take_options(&call->request, &next, &mutex_section(call->mutex)->settings);

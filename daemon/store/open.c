@@ -90,6 +90,13 @@ static bool check_next(const struct url_list *list, unsigned i, char *why, size_
 		      i + 2);
 }
 
+static bool has_tls_settings(const struct store_settings *settings)
+{
+	const bool has_files = settings->tls_ca || settings->tls_cert || settings->tls_key;
+
+	return has_files || settings->tls_server_name || settings->tls_skip_verify;
+}
+
 /* Parses the n-th url, and checks it against the settings and the urls before it. */
 static bool parse_url(struct url_list *list, const struct store_settings *settings, unsigned n,
 		      char *why, size_t size)
@@ -104,9 +111,7 @@ static bool parse_url(struct url_list *list, const struct store_settings *settin
 	 * servers, so any of the tls_ settings turns on TLS for these, too.
 	 */
 	if (url->scheme == URL_SENTINEL || url->scheme == URL_CLUSTER)
-		url->tls = url->tls || settings->tls_ca || settings->tls_cert ||
-			   settings->tls_key || settings->tls_server_name ||
-			   settings->tls_skip_verify;
+		url->tls = url->tls || has_tls_settings(settings);
 	clash = find_clash(settings, url);
 	if (clash)
 		return refuse(why, size, "%s", clash);

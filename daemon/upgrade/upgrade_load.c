@@ -794,7 +794,9 @@ static bool load_all(struct load *load, struct record_reader reader)
 	}
 	if (!load_stage(load, layout.rest, STAGE_CLIENTS) ||
 	    !load_stage(load, layout.head, STAGE_STORES) ||
-	    !load_stage(load, layout.sections, STAGE_SECTIONS) || !load_mutexes(load, &layout) ||
+	    !load_stage(load, layout.sections, STAGE_SECTIONS))
+		return false;
+	if (!load_mutexes(load, &layout) ||
 	    !load_stage(load, has_list(load) ? layout.rest : layout.sections, STAGE_LAST) ||
 	    !check_calls(load))
 		return false;

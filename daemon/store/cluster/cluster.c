@@ -202,16 +202,23 @@ static struct node *node_of_redirection(struct node *from, const char *error)
 /* Does the op's command have only one key? */
 static bool op_is_alone(const struct store_op *op)
 {
-	return (op->verb == STORE_CHECK && !op->shared) || op->verb == STORE_RAISE ||
-	       (op->verb == STORE_ACQUIRE && op->acquire.plain && !op->fence.wanted);
+	switch (op->verb) {
+	case STORE_CHECK:
+		return !op->shared;
+	case STORE_ACQUIRE:
+		return op->acquire.plain && !op->fence.wanted;
+	default:
+		return op->verb == STORE_RAISE;
+	}
 }
 
 /* Does the op read keys other than that of the lock, or may it create them? */
 static bool op_needs_auxiliaries(const struct store_op *op)
 {
-	return op->shared || op->slots.n > 1 ||
-	       ((op->verb == STORE_ACQUIRE || op->verb == STORE_REPLACE) &&
-		(op->fence.wanted || op->announce || op->writer_ms > 0));
+	const bool takes_lock = op->verb == STORE_ACQUIRE || op->verb == STORE_REPLACE;
+	const bool writes_more = op->fence.wanted || op->announce || op->writer_ms > 0;
+
+	return op->shared || op->slots.n > 1 || (takes_lock && writes_more);
 }
 
 /*

@@ -126,9 +126,11 @@ static void map_range(struct cluster *cluster, struct node **map, const redisRep
 	const char *host;
 	struct node *node;
 
-	if (range->type != REDIS_REPLY_ARRAY || range->elements < 3 ||
-	    range->element[0]->type != REDIS_REPLY_INTEGER ||
-	    range->element[1]->type != REDIS_REPLY_INTEGER || range->element[0]->integer < 0 ||
+	if (range->type != REDIS_REPLY_ARRAY || range->elements < 3)
+		return;
+	if (range->element[0]->type != REDIS_REPLY_INTEGER || range->element[0]->integer < 0)
+		return;
+	if (range->element[1]->type != REDIS_REPLY_INTEGER ||
 	    range->element[1]->integer >= N_HASH_SLOTS)
 		return;
 	master = range->element[2];

@@ -14,13 +14,22 @@
 
 /* ------------------------------------------------------------------ follow-up commands */
 
+static bool is_granted(const struct part *part)
+{
+	return part->answered && part->op.status == STORE_OK;
+}
+
+/* Has the member stored the round's fence, or a higher one? */
+static bool has_fence(const struct part *part)
+{
+	return !part->op.fence.is_new && part->op.fence.value >= part->round->fence;
+}
+
 void quorum_raise_part(struct part *part)
 {
-	const struct store_op *op = &part->op;
+	const bool can_raise = is_granted(part) && !part->busy && !part->followed;
 
-	if (CORE_MISTAKE(quorum_fence_unwritten) || part->busy || part->followed ||
-	    !part->answered || op->status != STORE_OK ||
-	    (op->fence.value >= part->round->fence && !op->fence.is_new))
+	if (!can_raise || has_fence(part) || CORE_MISTAKE(quorum_fence_unwritten))
 		return;
 	quorum_submit_next(part, STORE_RAISE, 0);
 }
@@ -330,9 +339,7 @@ static unsigned n_raised(const struct round *round, bool may)
 	for (unsigned i = 0; i < round->quorum->n; i++) {
 		const struct part *part = &round->parts[i];
 
-		n += (part->answered && part->op.status == STORE_OK && !part->op.fence.is_new &&
-		      part->op.fence.value >= round->fence) ||
-		     (may && part->busy);
+		n += (is_granted(part) && has_fence(part)) || (may && part->busy);
 	}
 	return n;
 }
