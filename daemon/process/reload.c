@@ -126,16 +126,17 @@ static struct conf *load_config(struct program *program, conf_error_fn *report, 
 
 void raise_descriptor_limit(const struct conf *conf)
 {
-	const rlim_t want = (rlim_t)conf->max_clients + OTHER_DESCRIPTORS;
+	const rlim_t need = (rlim_t)conf->max_clients + OTHER_DESCRIPTORS;
+	const rlim_t want = 2 * need; /* the daemon may watch each client's process, too */
 	struct rlimit limit;
 
 	if (getrlimit(RLIMIT_NOFILE, &limit) < 0 || limit.rlim_cur >= want)
 		return;
 	limit.rlim_cur = limit.rlim_max < want ? limit.rlim_max : want;
-	if (setrlimit(RLIMIT_NOFILE, &limit) < 0 || limit.rlim_cur < want)
+	if (setrlimit(RLIMIT_NOFILE, &limit) < 0 || limit.rlim_cur < need)
 		log_warning("the open file limit is %llu, but max_clients = %u may need %llu",
 			    (unsigned long long)limit.rlim_cur, conf->max_clients,
-			    (unsigned long long)want);
+			    (unsigned long long)need);
 }
 
 void note_user_config(struct program *program, const struct conf *conf)

@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 #include "common/process.h"
@@ -154,6 +155,43 @@ static struct owner *owner_open(struct server *server, pid_t pid, uid_t asker_ui
 	return owner_new(server, pid, pidfd, uid, born);
 }
 
+/*
+ * Keeps the owner of the client's own process while the connection is open, since the client will
+ * name it again with its next lock. Such owners may take only half of the daemon's descriptors.
+ */
+static void keep_for_session(struct owner *owner, struct session *session)
+{
+	struct rlimit limit;
+
+	if (session->process || owner->pid != session->peer.pid ||
+	    getrlimit(RLIMIT_NOFILE, &limit) < 0 || (rlim_t)owner->pidfd >= limit.rlim_cur / 2)
+		return;
+	session->process = owner;
+	owner->n_sessions++;
+}
+
+void owner_forget_session(struct session *session)
+{
+	if (!session->process)
+		return;
+	session->process->n_sessions--;
+	owner_mark(session->process);
+	session->process = NULL;
+}
+
+static bool may_bind_to(struct owner *owner, const struct session *session)
+{
+	bool same_namespace;
+	uid_t uid;
+
+	if (session->peer.uid == 0 || owner->uid == session->peer.uid)
+		return true;
+	/* The process may have changed its user since the owner was made. */
+	if (process_status(owner->pid, &uid, &same_namespace) && !pidfd_ended(owner->pidfd))
+		owner->uid = uid;
+	return owner->uid == session->peer.uid;
+}
+
 struct owner *owner_get(struct session *session, pid_t pid, enum proto_error *error,
 			const char **why)
 {
@@ -162,6 +200,8 @@ struct owner *owner_get(struct session *session, pid_t pid, enum proto_error *er
 	bool same_namespace = false;
 	uid_t uid;
 
+	if (session->process && session->process->pid == pid && session->process->pidfd >= 0)
+		return session->process;
 	*error = PROTO_E_DENIED;
 	/* The pid means another process if the client is in another pid namespace. */
 	if (session->peer.pid > 0 && !process_status(session->peer.pid, &uid, &same_namespace)) {
@@ -176,10 +216,13 @@ struct owner *owner_get(struct session *session, pid_t pid, enum proto_error *er
 	owner = find_running(server, pid);
 	if (!owner)
 		owner = owner_open(server, pid, session->peer.uid, error, why);
-	if (owner && owner->uid != session->peer.uid && session->peer.uid != 0) {
+	if (!owner)
+		return NULL;
+	if (!may_bind_to(owner, session)) {
 		*why = "the owner process belongs to another user";
 		return NULL;
 	}
+	keep_for_session(owner, session);
 	return owner;
 }
 
@@ -301,7 +344,7 @@ void owner_reap(struct server *server)
 		LIST_REMOVE(owner, idle_entry);
 		owner->marked = false;
 		if (owner->holder.n_owned + owner->holder.backlog.n == 0 &&
-		    !owner->holder.is_ending && LIST_EMPTY(&owner->calls))
+		    !owner->holder.is_ending && LIST_EMPTY(&owner->calls) && owner->n_sessions == 0)
 			owner_free(owner);
 	}
 }

@@ -27,6 +27,7 @@ struct owner {
 	int pidfd; /* -1: the process has ended */
 	struct event event;
 	LIST_HEAD(, call) calls; /* open ACQUIREs */
+	unsigned n_sessions;	 /* whose `process` it is */
 	uint64_t save_id;	 /* the process's number in the records of an upgrade */
 	bool marked;		 /* on server->idle_owners */
 	LIST_ENTRY(owner) idle_entry;
@@ -69,7 +70,10 @@ struct owner *owner_new(struct server *server, pid_t pid, int pidfd, uid_t uid, 
 void owner_add_call(struct owner *owner, struct call *call);
 void owner_remove_call(struct owner *owner, struct call *call);
 
-/* owner_reap() frees the owners without locks and calls, owner_free_all() frees all. */
+/* The session has ended, so it no longer keeps the owner of its process. */
+void owner_forget_session(struct session *session);
+
+/* owner_reap() frees the owners without locks, calls and sessions; owner_free_all() frees all. */
 void owner_reap(struct server *server);
 void owner_free_all(struct server *server);
 

@@ -13,6 +13,7 @@
 #include "serve/call.h"
 #include "serve/list.h"
 #include "serve/lock_log.h"
+#include "serve/owner.h"
 #include "serve/scheduler.h"
 #include "serve/session_output.h"
 
@@ -103,6 +104,7 @@ bool session_reap(struct session *session)
 		TAILQ_REMOVE(&server->dirty, session, dirty_entry);
 	TAILQ_REMOVE(&server->dead, session, entry);
 	account_credit(session->account, ACCOUNT_CLIENTS, 1);
+	owner_forget_session(session);
 	peer_deinit(&session->peer);
 	free(session->job.command);
 	free(session->job.dir);

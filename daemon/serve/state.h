@@ -70,6 +70,7 @@ struct session {
 	struct peer peer;
 	struct session_job job;
 	struct account *account;
+	struct owner *process; /* the client's own process, once it has been an owner; or NULL */
 	struct buffer in, out;
 	TAILQ_HEAD(, call) calls;    /* all calls that are not freed yet, answered or not */
 	TAILQ_HEAD(, call) listings; /* the calls for LISTs that have not ended */

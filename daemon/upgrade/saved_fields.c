@@ -74,6 +74,7 @@ const struct record_row owner_rows[] = {
 	RECORD_PART(struct owner, holder, holder_rows),
 	/* No row: pidfd. save_owners() writes the descriptor's number. */
 	/* No row: calls. The record of each call tells its owner. */
+	/* No row: n_sessions. A session finds its process again with its next lock. */
 	/* No row: server, event, marked, idle_entry, hh. They are made anew. */
 	RECORD_ROWS_END,
 };
@@ -112,6 +113,7 @@ const struct record_row session_rows[] = {
 	 * No row: calls, listings, barrier, quit, n_calls, n_open, n_waits. Each call has a
 	 * record of its own.
 	 */
+	/* No row: process. The next request with owner=pid sets it again. */
 	/* No row: n_peeked. save_session() first removes peeked bytes from the socket. */
 	/*
 	 * No row: line_at, came, closed, readable, writable, paused, doomed. The new program
