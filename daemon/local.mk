@@ -51,6 +51,8 @@ daemon_redmutexd_SOURCES = \
 	daemon/process/signals.h \
 	daemon/process/state_path.c \
 	daemon/process/state_path.h \
+	daemon/process/state_watch.c \
+	daemon/process/state_watch.h \
 	daemon/process/unknown_users.c \
 	daemon/process/unknown_users.h \
 	daemon/user/config_choice.c \

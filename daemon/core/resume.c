@@ -159,7 +159,8 @@ bool table_part(struct table *table, struct holder *session, uid_t uid)
 	const struct holder_id id = {.proof = session->proof, .uid = uid};
 	struct lock *lock, *next;
 
-	if (!id.proof || session->gone || check(table, &id) != HOLDER_ALIVE)
+	/* The proof is unseen if its file was removed. The open connection shows that it lives. */
+	if (!id.proof || session->gone || check(table, &id) == HOLDER_DEAD)
 		return false;
 	table_take_over(table, SIZE_MAX);
 	TAILQ_FOREACH (lock, &session->owned, owned_entry)

@@ -6,9 +6,11 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <libgen.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/process.h"
@@ -17,6 +19,80 @@
 #include "journal/state_file.h"
 #include "util/alloc.h"
 #include "util/log.h"
+
+/* ------------------------------------------------------------------ a missing file */
+
+bool journal_is_in_place(struct journal_file *file)
+{
+	struct stat named, opened;
+
+	if (lstat(file->path, &named) < 0)
+		/* After any other error, such as EIO or ENOMEM, the file may well be there. */
+		file->is_missing |= errno == ENOENT || errno == ENOTDIR;
+	else if (fstat(file->fd, &opened) == 0)
+		file->is_missing = named.st_dev != opened.st_dev || named.st_ino != opened.st_ino;
+	return !file->is_missing;
+}
+
+/* Return: 0, or a negative errno. The journal then still uses the old file. */
+static int move_to_new_file(struct journal_file *file)
+{
+	struct state_file_draft draft;
+	int error = state_file_begin(&draft, file->path, file->directory_mode);
+
+	if (error)
+		return error;
+	error = mapping_copy(&file->space.mapping, draft.fd);
+	if (!error)
+		error = state_file_install(&draft, file->path);
+	/* The mapping and the records of an upgrade know the descriptor by its number. */
+	if (!error && dup3(draft.fd, file->fd, O_CLOEXEC) < 0)
+		error = -errno;
+	state_file_end(&draft);
+	if (error)
+		return error;
+	mapping_detach_all(&file->space.mapping);
+	space_flush(&file->space);
+	origin_find(&file->here, file->path, file->fd, file->now.boot);
+	space_put_origin(&file->space, &file->here);
+	return 0;
+}
+
+bool journal_restore(struct journal_file *file)
+{
+	const int64_t now_us = clock_now_us(file->now.clock);
+	int error;
+
+	if (now_us < file->restore_us || journal_is_in_place(file))
+		return !file->is_missing;
+	error = move_to_new_file(file);
+	if (!error)
+		log_warning("%s was removed or replaced, and has been written again", file->path);
+	else if (!file->restore_us)
+		log_error("%s was removed or replaced, and cannot be written again: %s; locks will "
+			  "not survive a restart",
+			  file->path,
+			  error == -EWOULDBLOCK ? "another daemon uses it" : strerror(-error));
+	file->is_missing = error != 0;
+	file->restore_us = error ? now_us + SECOND_US : 0;
+	return !error;
+}
+
+/* Makes no system call while the file is in place. */
+static bool ensure_file(struct journal_file *file)
+{
+	return !file->is_missing || journal_restore(file);
+}
+
+static mode_t directory_mode_of(const char *path)
+{
+	char *copy = xstrdup(path);
+	struct stat status;
+	const bool is_known = stat(dirname(copy), &status) == 0;
+
+	free(copy);
+	return is_known ? status.st_mode & 0755 : 0700;
+}
 
 /* ------------------------------------------------------------------ writing */
 
@@ -35,6 +111,7 @@ static uint32_t journal_claim(struct journal *journal, const struct mutex *mutex
 
 	if (DAEMON_MISTAKE(journal_claim_unwritten))
 		return 0;
+	ensure_file(container_of(journal, struct journal_file, journal));
 	number = space_take(space);
 	if (!number)
 		return 0;
@@ -58,7 +135,7 @@ static bool journal_grant(struct journal *journal, uint32_t number, const struct
 		return false;
 	journal_grant_make(&grant, text, &file->now, lock);
 	is_whole = space_put_grant(&file->space, number, &grant, text);
-	return space_check(&file->space) && is_whole;
+	return ensure_file(file) && space_check(&file->space) && is_whole;
 }
 
 static void journal_drop(struct journal *journal, uint32_t number)
@@ -116,6 +193,7 @@ static int file_new(const struct journal_env *env, int fd, struct journal_file *
 	file->path = xstrdup(env->path);
 	file->fd = fd;
 	file->now = env->now;
+	file->directory_mode = directory_mode_of(env->path);
 	error = space_open(&file->space, file->path, fd, env->now.clock);
 	if (!error) {
 		origin_find(&file->here, file->path, fd, env->now.boot);
@@ -175,8 +253,21 @@ void journal_clear(struct journal_file *file)
 	space_put_origin(&file->space, &file->here);
 }
 
+bool journal_is_empty(const struct journal_file *file)
+{
+	for (uint32_t number = 1; number <= space_n_cells(&file->space); number++)
+		if (space_has_entry(&file->space, number))
+			return false;
+	return true;
+}
+
 bool journal_flush(struct journal_file *file)
 {
+	if (!journal_is_in_place(file) && !journal_is_empty(file)) {
+		file->restore_us = min_us(file->restore_us, clock_now_us(file->now.clock));
+		if (!journal_restore(file))
+			return false;
+	}
 	return space_flush(&file->space);
 }
 

@@ -26,6 +26,10 @@ struct journal_file {
 	struct journal_now now;
 	struct journal_space space; /* the entries */
 	struct journal_origin here;
+	/* For journal_restore(). */
+	bool is_missing;       /* the path no longer leads to the open file */
+	mode_t directory_mode; /* of the file's directory, as it was at the start */
+	int64_t restore_us;    /* writing it again has failed: do not retry before then; 0: no */
 	/* The origin of the entries that the file had at the start. Reset by journal_recover(). */
 	bool is_copy;	      /* another machine, which may still hold the locks */
 	bool is_earlier_boot; /* an earlier boot of this machine */
@@ -71,7 +75,19 @@ int journal_inherit(const struct journal_env *env, int fd, struct journal_file *
  * earlier process has written the entries, so they are out of date.
  */
 void journal_clear(struct journal_file *file);
-/* Retries writes that have failed, as on a full disk. Return: true if the file is up to date. */
+/* Updates file->is_missing. Return: true if the path still leads to the file. */
+bool journal_is_in_place(struct journal_file *file);
+/*
+ * journal_restore - write a missing file again, and the directories that lead to it
+ *
+ * The next claim or grant calls this, too. A failure is logged, and not retried within a second.
+ * Return: true if the file is in place.
+ */
+bool journal_restore(struct journal_file *file);
+/*
+ * Retries writes that have failed, as on a full disk, and restores a missing file that has entries.
+ * Return: true if the next daemon would find all entries.
+ */
 bool journal_flush(struct journal_file *file);
 bool journal_is_empty(const struct journal_file *file);
 /*

@@ -4,14 +4,6 @@
 
 #include "journal/journal.h"
 
-bool journal_is_empty(const struct journal_file *file)
-{
-	for (uint32_t number = 1; number <= space_n_cells(&file->space); number++)
-		if (space_has_entry(&file->space, number))
-			return false;
-	return true;
-}
-
 /* Gives the empty file @to the origin of @from, as if @from had been renamed. */
 static void inherit_origin(struct journal_file *to, const struct journal_file *from)
 {

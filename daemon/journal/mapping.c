@@ -69,18 +69,43 @@ static void on_bus_error(int signal_number, siginfo_t *info, void *context)
 	errno = saved_errno;
 }
 
+static int write_part(const struct mapping *mapping, uint32_t part, int fd)
+{
+	const ssize_t n = pwrite(fd, mapping->parts[part], part_size(part), part_offset(part));
+
+	if (n < 0)
+		return -errno;
+	return n == (ssize_t)part_size(part) ? 0 : -ENOSPC;
+}
+
+int mapping_copy(const struct mapping *mapping, int fd)
+{
+	int error = 0;
+
+	for (uint32_t part = 0; !error && part < mapping->n_parts; part++)
+		error = write_part(mapping, part, fd);
+	return error;
+}
+
+void mapping_detach_all(struct mapping *mapping)
+{
+	for (uint32_t part = 0; part < mapping->n_parts; part++)
+		mapping->is_detached[part] = true;
+	mapping->n_detached = (sig_atomic_t)mapping->n_parts;
+}
+
 int mapping_reattach(struct mapping *mapping)
 {
 	for (uint32_t part = 0; part < mapping->n_parts; part++) {
 		const size_t size = part_size(part);
 		char *at = mapping->parts[part];
-		ssize_t n;
+		int error;
 
 		if (!mapping->is_detached[part])
 			continue;
-		n = pwrite(mapping->fd, at, size, part_offset(part));
-		if (n != (ssize_t)size)
-			return n < 0 ? -errno : -ENOSPC;
+		error = write_part(mapping, part, mapping->fd);
+		if (error)
+			return error;
 		if (mmap(at, size, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_FIXED, mapping->fd,
 			 part_offset(part)) == MAP_FAILED)
 			return -errno;

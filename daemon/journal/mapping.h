@@ -43,6 +43,10 @@ void mapping_drop_last(struct mapping *mapping);
 /* The offset in the file at which the mapped parts end. */
 off_t mapping_end(const struct mapping *mapping);
 
+/* Writes all parts to another file. Return: 0, or a negative errno. */
+int mapping_copy(const struct mapping *mapping, int fd);
+/* Marks all parts as detached, after the descriptor has come to refer to another file. */
+void mapping_detach_all(struct mapping *mapping);
 /* Writes the detached parts to the file, and maps it there again. Return: 0, or a negative errno.
  */
 int mapping_reattach(struct mapping *mapping);

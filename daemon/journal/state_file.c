@@ -6,6 +6,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <libgen.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -211,4 +212,78 @@ int state_file_version(int fd)
 	default:
 		return 0;
 	}
+}
+
+/* ------------------------------------------------------------------ replacing the file */
+
+/* Creates the directory of @path, and those above it. A failure shows when the file is created. */
+static void make_directories(const char *path, mode_t mode)
+{
+	char *copy = xstrdup(path);
+
+	for (char *slash = strchr(copy + 1, '/'); slash; slash = strchr(slash + 1, '/')) {
+		*slash = '\0';
+		if (mkdir(copy, 0700) == 0)
+			chmod(copy, mode);
+		*slash = '/';
+	}
+	free(copy);
+}
+
+/* In a place such as /dev/shm, another user may have taken the name of the removed directory. */
+static bool is_directory_trusted(const char *path)
+{
+	char *copy = xstrdup(path);
+	struct stat status;
+	const bool exists = lstat(dirname(copy), &status) == 0;
+
+	free(copy);
+	return !exists || status.st_uid == geteuid() || status.st_uid == 0;
+}
+
+int state_file_begin(struct state_file_draft *draft, const char *path, mode_t directory_mode)
+{
+	int error;
+
+	make_directories(path, directory_mode);
+	if (!is_directory_trusted(path))
+		return -EPERM;
+	draft->path = xasprintf("%s.XXXXXX", path);
+	draft->fd = mkostemp(draft->path, O_CLOEXEC);
+	if (draft->fd < 0) {
+		error = -errno;
+		free(draft->path);
+		return error;
+	}
+	error = lock_file(draft->fd);
+	if (error)
+		state_file_end(draft);
+	return error;
+}
+
+int state_file_install(struct state_file_draft *draft, const char *path)
+{
+	/* Lock the name first, as a daemon that starts would. */
+	const int fd =
+		open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY, 0600);
+	int error = 0;
+
+	if (fd < 0)
+		return -errno;
+	if (flock(fd, LOCK_EX | LOCK_NB) < 0 || rename(draft->path, path) < 0)
+		error = -errno;
+	close(fd);
+	if (error)
+		return error;
+	free(draft->path);
+	draft->path = NULL;
+	return 0;
+}
+
+void state_file_end(struct state_file_draft *draft)
+{
+	if (draft->path)
+		unlink(draft->path);
+	free(draft->path);
+	close(draft->fd);
 }

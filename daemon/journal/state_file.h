@@ -31,6 +31,25 @@ enum {
  */
 int state_file_open(const char *path, bool *busy);
 
+/* A new file beside the state file, which is to take its place. */
+struct state_file_draft {
+	int fd;	    /* owned; locked */
+	char *path; /* owned; NULL: the draft was installed */
+};
+
+/*
+ * state_file_begin - create an empty draft for the state file at @path
+ * @directory_mode: for the directories of the path that do not exist
+ *
+ * These two functions return 0 or a negative errno, and log nothing. After success, the caller
+ * calls state_file_end().
+ */
+int state_file_begin(struct state_file_draft *draft, const char *path, mode_t directory_mode);
+/* Renames the draft to @path. Fails with -EWOULDBLOCK if another daemon has locked a file there. */
+int state_file_install(struct state_file_draft *draft, const char *path);
+/* Closes the draft, and removes it unless it was installed. */
+void state_file_end(struct state_file_draft *draft);
+
 /* Return: the version of the file's format, 1 or 2; 0: it is no state file. */
 int state_file_version(int fd);
 

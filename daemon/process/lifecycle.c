@@ -145,6 +145,14 @@ static bool prepare_files(struct program *program, struct conf *conf, struct jou
 	return true;
 }
 
+/* server_env.ensure_state_file */
+static bool ensure_state_file(void *arg)
+{
+	struct program *program = arg;
+
+	return state_watch_ensure(&program->state_watch);
+}
+
 /* upgrade_env.leaving */
 static void report_leaving(void *arg, bool leaves)
 {
@@ -170,6 +178,7 @@ int lifecycle_run(struct program *program, struct conf *conf)
 		.conf_path = program->is_user_daemon ? NULL : program->conf_path,
 		.user = program->is_user_daemon ? &program->user : NULL,
 		.set_slots = program->is_user_daemon ? reload_with_slots : NULL,
+		.ensure_state_file = ensure_state_file,
 		.arg = program,
 	};
 	int status = EXIT_FAILURE;
@@ -188,6 +197,7 @@ int lifecycle_run(struct program *program, struct conf *conf)
 	program->base = server_base_new();
 	program->server = server_new(&env, program->base, conf);
 	signals_start(program);
+	state_watch_start(&program->state_watch, program->base, env.journal);
 	program->unknown_users = (struct unknown_users){
 		.base = program->base, .known = reload_with_known_users, .arg = program};
 	unknown_users_watch(&program->unknown_users, conf);
@@ -213,6 +223,7 @@ int lifecycle_run(struct program *program, struct conf *conf)
 	    journal_is_empty(env.journal))
 		old_clients_unblock();
 	free(program->user.state_warning);
+	state_watch_stop(&program->state_watch);
 	journal_close(env.journal);
 	if (program->watchdog)
 		event_free(program->watchdog);

@@ -6,6 +6,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "process/state_watch.h"
 #include "process/unknown_users.h"
 #include "upgrade/upgrade.h"
 
@@ -25,6 +26,7 @@ struct program {
 	struct event_base *base;
 	struct server *server;
 	struct event *signals;
+	struct state_watch state_watch;
 	struct event *watchdog; /* NULL: the service manager has no watchdog */
 	struct event *idle;	/* NULL: the daemon does not exit when idle */
 	unsigned n_idle_checks; /* consecutive checks that found the daemon unused */

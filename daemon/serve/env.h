@@ -46,6 +46,8 @@ struct server_env {
 	 * configuration sets slots. Return: false: it is refused; `why` has the reason.
 	 */
 	bool (*set_slots)(void *arg, const char *name, unsigned n_slots, char *why, size_t size);
+	/* Writes the state file again if it is gone. May be NULL. Return: false if that fails. */
+	bool (*ensure_state_file)(void *arg);
 	/* Called after each tick that ends without a client. NULL: not needed. */
 	void (*on_no_clients)(void *arg);
 	void *arg;		      /* for these functions */

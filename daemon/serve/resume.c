@@ -40,6 +40,9 @@ int session_open_proof(struct session *session, struct span tag, uint64_t *proof
 		server_mark_dirty(server, session);
 		return -1;
 	}
+	if (server->env.ensure_state_file && !server->env.ensure_state_file(server->env.arg))
+		return refuse_proof(session, tag, PROTO_E_UNSUPPORTED,
+				    "cannot enable resume=yes: the daemon's state file is gone");
 	fd = proof_open(server->survivors.proof_directory, session->peer.uid,
 			session->account->charged[ACCOUNT_CLIENTS], server->env.entropy, proof);
 	if (fd >= 0)

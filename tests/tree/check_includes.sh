@@ -125,7 +125,7 @@ order_of()
 		echo greeter sweeper saved_fields upgrade_state upgrade_save upgrade_load upgrade
 		;;
 	process)
-		echo clock random self_path impersonate background unknown_users state_path
+		echo clock random self_path impersonate background unknown_users state_path state_watch
 		echo program service_manager reload idle_exit signals lifecycle
 		;;
 	private)

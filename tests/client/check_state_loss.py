@@ -1,0 +1,200 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: MIT
+"""Locks survive a restart although the state file or the proofs of life were disturbed (promise 8)."""
+
+import fcntl
+import os
+import shutil
+import signal
+import subprocess
+import sys
+import tempfile
+import unittest
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
+import own_machine
+import world
+from check_restart import CRASH, RESTART, Case, Peer
+from world import until
+
+SECTIONS = "[mutex *]\nurl = local:\n"
+
+
+class StateCase(Case):
+    def setUp(self):
+        self.top = tempfile.mkdtemp()
+        self.addCleanup(shutil.rmtree, self.top, ignore_errors=True)
+        self.directory = f"{self.top}/lib/state"
+        self.file = f"{self.directory}/file"
+        os.makedirs(self.directory)
+
+    def start(self, settings="", **how):
+        self.daemon = world.Daemon(SECTIONS, f"state_file = {self.file}\n{settings}", **how)
+        self.addCleanup(self.daemon.end)
+        self.socket = self.daemon.path
+
+    def end_daemon(self, how):
+        self.daemon.signal(how)
+        self.daemon.wait()
+
+    def restart(self, how):
+        self.end_daemon(how)
+        self.daemon.start()
+
+    def peer(self):
+        peer = Peer(self.socket)
+        self.addCleanup(peer.close)
+        return peer
+
+    def is_locked(self, name):
+        peer = Peer(self.socket)
+        try:
+            return peer.ask(f"EXISTS {name}") == "OK true"
+        finally:
+            peer.close()
+
+    def mount(self, *arguments):
+        done = subprocess.run(["mount", *arguments], capture_output=True, text=True)
+        if done.returncode != 0:
+            self.skipTest(f"cannot mount: {done.stderr}")
+        self.addCleanup(subprocess.run, ["umount", "-l", arguments[-1]], capture_output=True)
+
+
+class RemovedState(StateCase):
+    def remove_state(self):
+        """Removes all of the state's directories in one step, as far as the daemon can see."""
+        self.daemon.signal(signal.SIGSTOP)
+        shutil.rmtree(f"{self.top}/lib")
+        self.daemon.signal(signal.SIGCONT)
+
+    def test_file_with_locks_is_written_again(self):
+        self.start()
+        job = self.holder("run", "a").hold()
+        for n, how in enumerate((CRASH, RESTART), 1):
+            self.remove_state()
+            self.daemon.until_it_logs("written again", n)
+            self.restart(how)
+            self.assertTrue(self.is_locked("a"))
+        job.release()
+        self.assertFalse(self.is_locked("a"))
+
+    def test_file_is_still_watched_after_it_was_written_again(self):
+        self.start()
+        self.peer().acquire("a")
+        for n in (1, 2):
+            self.remove_state()
+            self.daemon.until_it_logs("written again", n)
+        with open(self.file, encoding="ascii") as file, self.assertRaises(BlockingIOError):
+            fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+
+    def test_file_without_locks_returns_with_the_next_lock(self):
+        self.start()
+        peer = self.peer()
+        peer.ask("HELLO resume=yes")
+        self.remove_state()
+        peer.ask("PING")
+        self.assertFalse(os.path.exists(self.directory))
+        self.assertIn("resume=yes", peer.ask("ACQUIRE a renew=yes"))
+        self.restart(CRASH)
+        self.assertTrue(self.is_locked("a"))
+
+    def test_restart_finds_that_the_directory_was_renamed(self):
+        self.start()
+        job = self.holder("run", "a").hold()
+        os.rename(f"{self.top}/lib", f"{self.top}/old")
+        self.restart(RESTART)
+        self.assertTrue(self.is_locked("a"))
+        job.release()
+
+    def test_no_lock_is_resumable_while_the_file_cannot_be_written(self):
+        self.start()
+        peer = self.peer()
+        peer.ask("HELLO resume=yes")
+        shutil.rmtree(f"{self.top}/lib")
+        with open(f"{self.top}/lib", "w", encoding="ascii"):
+            self.assertRegex(self.peer().ask("HELLO resume=yes"), "^ERR unsupported")
+            self.assertRegex(peer.ask("ACQUIRE a renew=yes"), r"^OK \S+ ttl=\d+ fence=\d+$")
+        self.daemon.signal(RESTART)
+        self.assertRegex(peer.socket.recv(4096).decode(), "^EVENT LOST a .* shutdown")
+
+    def test_file_of_another_running_daemon_is_left_alone(self):
+        self.start()
+        first = self.peer()
+        self.remove_state()
+        os.makedirs(self.directory)
+        self.start()
+        inode = os.stat(self.file).st_ino
+        self.assertRegex(first.ask("HELLO resume=yes"), "^ERR unsupported")
+        self.assertEqual(os.stat(self.file).st_ino, inode)
+
+
+class Proofs(StateCase):
+    def mount_overlay(self):
+        layers = [f"{layer}dir={self.top}/layers/{layer}" for layer in ("lower", "upper", "work")]
+        self.mount("-t", "overlay", "-o", ",".join(layers) + ",index=off", "overlay", self.directory)
+
+    def start_on_overlay(self):
+        os.mkdir(f"{self.top}/layers")
+        self.mount("-t", "tmpfs", "none", f"{self.top}/layers")
+        for layer in ("lower", "upper", "work"):
+            os.mkdir(f"{self.top}/layers/{layer}")
+        self.mount_overlay()
+        self.start()
+
+    def test_holder_is_not_taken_for_dead_after_its_overlay_was_mounted_again(self):
+        self.start_on_overlay()
+        self.peer().acquire("a")
+        self.end_daemon(CRASH)
+        subprocess.run(["umount", "-l", self.directory], check=True)
+        self.mount_overlay()
+        self.daemon.start()
+        self.assertTrue(self.is_locked("a"))
+
+    def test_dead_holder_is_recognized_on_an_overlay_that_stayed(self):
+        self.start_on_overlay()
+        living, dead = self.peer(), self.peer()
+        living.acquire("a")
+        dead.acquire("b")
+        self.end_daemon(CRASH)
+        dead.close()
+        self.daemon.start()
+        self.assertEqual((self.is_locked("a"), self.is_locked("b")), (True, False))
+
+    def test_proofs_of_many_clients_are_spread_and_still_checked(self):
+        self.start()
+        peers = [self.peer() for _ in range(320)]
+        for n, peer in enumerate(peers):
+            peer.acquire(f"lock-{n}")
+        self.assertGreater(len(os.listdir(f"{self.file}.alive")), 16)
+        self.end_daemon(CRASH)
+        for peer in peers[1::2]:
+            peer.close()
+        self.daemon.start()
+        self.assertEqual([self.is_locked(f"lock-{n}") for n in range(len(peers))], [True, False] * (len(peers) // 2))
+
+    @unittest.skipUnless(os.path.isdir(os.environ.get("REDMUTEX_0_5", "")), "needs REDMUTEX_0_5")
+    def test_proofs_are_valid_between_this_release_and_the_last(self):
+        programs = [os.environ["REDMUTEX_0_5"] + "/sbin/redmutexd", world.DAEMON]
+        self.start(start=False)
+
+        def start(program):
+            self.daemon.process = world.spawn([program, "-c", self.daemon.ini], self.daemon.log)
+            self.daemon.until_it_listens()
+
+        for first, second in (programs, programs[::-1]):
+            start(first)
+            living, dead = self.peer(), self.peer()
+            living.acquire("a")
+            dead.acquire("b")
+            self.end_daemon(CRASH)
+            dead.close()
+            start(second)
+            self.assertEqual((self.is_locked("a"), self.is_locked("b")), (True, False))
+            living.close()
+            until("the release", lambda: not self.is_locked("a"))
+            self.end_daemon(CRASH)
+
+
+if __name__ == "__main__":
+    own_machine.enter()
+    unittest.main(verbosity=2)
