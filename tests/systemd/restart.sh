@@ -19,7 +19,7 @@ crash()
 	local pid
 
 	pid=$(property MainPID)
-	inside systemctl kill --kill-whom=main --signal=KILL redmutexd.service
+	inside systemctl kill --kill-who=main --signal=KILL redmutexd.service
 	await "the restart after a crash" has_other_pid "$pid"
 }
 

@@ -35,7 +35,7 @@ ok "activation: the first client starts it"
 inside systemctl restart redmutexd.socket || fail "the socket can't be restarted"
 inside "$redmutex" ping >/dev/null || fail "no answer after a restart of the socket"
 is_state redmutexd.socket active || fail "the socket is not active after its restart"
-inside systemctl kill --kill-whom=main --signal=KILL redmutexd.service
+inside systemctl kill --kill-who=main --signal=KILL redmutexd.service
 await "the daemon is restarted" is_state redmutexd.service active
 inside "$redmutex" ping >/dev/null || fail "no answer after a crash"
 ok "restart of the socket, and a crash: clients are served"
@@ -161,7 +161,7 @@ else
 	# As a package does it: the file is another one now.
 	cp "$root$daemon" "$root$daemon.new"
 	mv "$root$daemon.new" "$root$daemon"
-	inside systemctl kill --kill-whom=main --signal=SIGUSR2 redmutexd.service
+	inside systemctl kill --kill-who=main --signal=SIGUSR2 redmutexd.service
 fi
 await "the new program" is_new
 [ "$(property MainPID)" = "$pid" ] || fail "the upgrade took another process"
@@ -237,7 +237,7 @@ inside systemctl restart redmutexd.service || fail "restart"
 pid=$(property MainPID)
 # The daemon's own timer, which is due after a second, begins anew with each.
 for _ in {1..5}; do
-	inside systemctl kill --kill-whom=main --signal=SIGUSR2 redmutexd.service
+	inside systemctl kill --kill-who=main --signal=SIGUSR2 redmutexd.service
 	sleep 0.7
 done
 sleep 2.5
