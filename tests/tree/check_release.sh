@@ -14,7 +14,7 @@ command -v git >/dev/null || { echo "git is not installed"; exit 77; }
 directory=$(mktemp -d)
 trap 'rm -rf "$directory"' EXIT
 cd "$directory"
-for file in client/python/redmutex/_version.py NEWS.md debian/changelog \
+for file in client/python/redmutex/_version.py NEWS.md debian/changelog package.json \
 	proto/PROTOCOL.md proto/verbs.def proto/options.def proto/members.def proto/errors.def client/local.mk client/lib/libredmutex.sym client/lib/redmutex.h client/lib/calls.c \
 	scripts/release scripts/common.sh; do
 	mkdir -p "$(dirname "$file")"
@@ -53,6 +53,8 @@ sed -i "s/^## $version .*/## 9.9.9 (2026-12-01)/" NEWS.md
 refuses "news of something else" "NEWS.md: the first entry is"
 sed -i '1s/(.*)/(9.9.9)/' debian/changelog
 refuses "a changelog of something else" "debian/changelog: the first entry is"
+sed -i "s/$version/9.9.9/" package.json
+refuses "an npm package of another version" "package.json: expected"
 sed -i 's/^REDMUTEX_VERSION_INFO = .*/REDMUTEX_VERSION_INFO = 9:9:9/' client/local.mk
 refuses "a library's version that is in no table" "client/local.mk: the version table ends with"
 sed -i "s/version=$version /version=9.9.9 /" proto/PROTOCOL.md
