@@ -128,9 +128,13 @@ static int connect_nowait(struct redmutex *rm, bool is_first)
 	char why[WHY_SIZE];
 	int error = is_first ? check_config_locally(rm) : 0;
 
-	if (error < 0)
-		return error;
 	result = user_client_open(&client, 0);
+	/* Without a daemon, nothing is decided: the one that starts may choose this process's file.
+	 */
+	if (error < 0 && result != USER_NOT_RUNNING) {
+		user_client_close(&client);
+		return error;
+	}
 	if (result == USER_FOUND)
 		return use_daemon(rm, &client);
 	if (result != USER_NOT_RUNNING)
