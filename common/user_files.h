@@ -16,8 +16,9 @@
 #define USER_CONFIG_BELOW_HOME "/.config/" USER_CONFIG_NAME
 
 /* Links in the state directory. */
-#define USER_LINK_CONFIG "config"	     /* to the configuration, unless it is in ~/.config */
-#define USER_LINK_OVERRIDE "config-override" /* to a file that is read instead of both */
+#define USER_LINK_CONFIG "config"	       /* to the configuration, unless it is in ~/.config */
+#define USER_LINK_OVERRIDE "config-override"   /* to a file that is read instead of both */
+#define USER_LINK_TEMPORARY "config-temporary" /* to either, if it is in a temporary HOME */
 #define USER_LINK_REDIS "uses-redis" /* to the configuration, while it names a Redis server */
 
 enum user_directory {

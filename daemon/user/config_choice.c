@@ -7,7 +7,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/user_files.h"
@@ -16,55 +15,64 @@
 
 /* ---- kinds of files ---- */
 
-/* True for a path below a directory in which everybody may create files, such as /tmp. */
-static bool is_in_scratch_space(const char *path)
-{
-	char directory[PATH_MAX], *slash;
-	struct stat st;
-
-	snprintf(directory, sizeof(directory), "%s", path);
-	while ((slash = strrchr(directory, '/')) != NULL && slash > directory) {
-		*slash = '\0';
-		if (stat(directory, &st) == 0 && (st.st_mode & S_ISVTX) && (st.st_mode & S_IWOTH))
-			return true;
-	}
-	return false;
-}
-
-/* True if @path is in ~/.config of a temporary HOME: one in scratch space, or in the real home. */
-static bool find_temporary_home(const char *path, char home[PATH_MAX])
-{
-	const char *real_home = user_state_files()->home;
-	const char *end = strstr(path, USER_CONFIG_BELOW_HOME);
-	const size_t len = strlen(real_home);
-	bool is_in_real_home;
-
-	if (!end || strcmp(end, USER_CONFIG_BELOW_HOME) != 0)
-		return false;
-	snprintf(home, PATH_MAX, "%.*s", (int)(end - path), path);
-	if (strcmp(home, real_home) == 0 || conf_same_file(home, real_home))
-		return false;
-	is_in_real_home = len > 1 && strncmp(home, real_home, len) == 0 && home[len] == '/';
-	return is_in_real_home || is_in_scratch_space(path);
-}
-
-static bool is_temporary(const char *path)
-{
-	char home[PATH_MAX];
-
-	return find_temporary_home(path, home);
-}
-
-static void ignore_error(void *arg, const char *file, int line, const char *text)
-{
-	(void)arg, (void)file, (void)line, (void)text;
-}
-
 static bool links_to(const char *link, const char *path)
 {
 	char target[PATH_MAX];
 
 	return user_link_read(user_state_files(), link, target) && strcmp(target, path) == 0;
+}
+
+static bool is_below(const char *path, const char *directory)
+{
+	const size_t len = strlen(directory);
+
+	return len > 1 && strncmp(path, directory, len) == 0 && path[len] == '/';
+}
+
+static bool is_in_tmp(const char *path)
+{
+	return is_below(path, "/tmp") || is_below(path, "/var/tmp") || is_below(path, "/dev/shm");
+}
+
+/* True if @path is in ~/.config of another home than the user's real one. @home: out */
+static bool find_other_home(const char *path, char home[PATH_MAX])
+{
+	const char *real_home = user_state_files()->home;
+	const char *end = strstr(path, USER_CONFIG_BELOW_HOME);
+
+	if (!end || strcmp(end, USER_CONFIG_BELOW_HOME) != 0)
+		return false;
+	snprintf(home, PATH_MAX, "%.*s", (int)(end - path), path);
+	return strcmp(home, real_home) != 0 && !conf_same_file(home, real_home);
+}
+
+/* True if a linked file belongs to a temporary HOME. */
+static bool is_temporary(const char *path)
+{
+	char home[PATH_MAX];
+
+	return find_other_home(path, home) &&
+	       (is_in_tmp(path) || links_to(USER_LINK_TEMPORARY, path));
+}
+
+/*
+ * True if the file of this environment belongs to a temporary HOME. Inside the real home, the path
+ * alone does not show that: XDG_CONFIG_HOME=~/dotfiles/.config is permanent.
+ */
+static bool has_temporary_home(const char *own)
+{
+	const char *variable = getenv("HOME");
+	char home[PATH_MAX];
+
+	if (!find_other_home(own, home))
+		return false;
+	return is_in_tmp(own) || (variable && conf_same_file(home, variable) &&
+				  is_below(home, user_state_files()->home));
+}
+
+static void ignore_error(void *arg, const char *file, int line, const char *text)
+{
+	(void)arg, (void)file, (void)line, (void)text;
 }
 
 /* A file with errors may name Redis, and so may a missing one that did so before. */
@@ -89,7 +97,8 @@ static bool may_name_redis(const char *path)
 /* Removes all links to @path. */
 static void forget(const char *path)
 {
-	static const char *const links[] = {USER_LINK_OVERRIDE, USER_LINK_CONFIG, USER_LINK_REDIS};
+	static const char *const links[] = {USER_LINK_OVERRIDE, USER_LINK_CONFIG, USER_LINK_REDIS,
+					    USER_LINK_TEMPORARY};
 
 	for (size_t i = 0; i < sizeof(links) / sizeof(*links); i++)
 		if (links_to(links[i], path))
@@ -117,7 +126,7 @@ static void forget_passing_files(const char *own, const struct journal_now *now)
 
 	if (user_link_read(files, USER_LINK_OVERRIDE, path)) {
 		const bool is_lasting =
-			!is_temporary(path) && !is_in_scratch_space(path) && may_name_redis(path);
+			!is_temporary(path) && !is_in_tmp(path) && may_name_redis(path);
 
 		if (!is_lasting && !is_still_needed(path, own, now))
 			forget(path);
@@ -131,7 +140,7 @@ bool config_overrides(const char *own, const char *usual)
 {
 	if (conf_same_file(own, usual) || may_name_redis(usual))
 		return false;
-	return is_temporary(own) || links_to(USER_LINK_CONFIG, usual) || may_name_redis(own);
+	return has_temporary_home(own) || links_to(USER_LINK_CONFIG, usual) || may_name_redis(own);
 }
 
 void config_choose_at_start(const struct journal_now *now)
@@ -147,6 +156,8 @@ void config_choose_at_start(const struct journal_now *now)
 		user_config_offer(files, own);
 	else if (config_overrides(own, usual))
 		user_link_set(files, USER_LINK_OVERRIDE, own);
+	if (has_temporary_home(own) && user_config_find(files, usual) && strcmp(usual, own) == 0)
+		user_link_set(files, USER_LINK_TEMPORARY, own);
 }
 
 void config_choose_as_before(void)
@@ -165,8 +176,10 @@ bool config_forget_vanished(void)
 {
 	char path[PATH_MAX], home[PATH_MAX];
 
-	if (!user_link_read(user_state_files(), USER_LINK_REDIS, path) ||
-	    !find_temporary_home(path, home) || access(home, F_OK) == 0 || errno != ENOENT)
+	if (!user_link_read(user_state_files(), USER_LINK_REDIS, path) || !is_temporary(path))
+		return false;
+	find_other_home(path, home);
+	if (access(home, F_OK) == 0 || errno != ENOENT)
 		return false;
 	forget(path);
 	return true;

@@ -135,12 +135,25 @@ class Redis(User):
         shutil.rmtree(THROWAWAY["HOME"])
         self.user("run", "-n", "deploy", "--", "true")
 
-    def test_cron_uses_the_file_of_a_second_permanent_home(self):
+    def test_cron_uses_a_permanent_file_that_resembles_a_temporary_one(self):
+        os.mkdir("/mnt/scratch")
         self.addCleanup(shutil.rmtree, "/mnt/scratch")
-        self.write_redis("/mnt/scratch/me/.config")
-        self.assert_busy("deploy", env={**LOGIN, "HOME": "/mnt/scratch/me"})
+        os.chmod("/mnt/scratch", 0o1777)
+        dotfiles = f"{HOME}/.dotfiles/.config"
+        for directory, variables in (("/mnt/scratch/me/.config", {"HOME": "/mnt/scratch/me"}),
+                                     (dotfiles, {"XDG_CONFIG_HOME": dotfiles})):  # fmt: skip
+            self.write_redis(directory)
+            self.assert_busy("deploy", env={**LOGIN, **variables})
+            end_daemons(signal.SIGTERM)
+            self.assert_busy("deploy", env=CRON)
+            end_daemons(signal.SIGTERM)
+            shutil.rmtree(f"{HOME}/.local")
+
+    def test_file_of_a_temporary_home_inside_the_real_one_does_not_stay(self):
+        self.write_redis(f"{HOME}/.cache/test/.config")
+        self.assert_busy("deploy", env={**LOGIN, "HOME": f"{HOME}/.cache/test"})
         end_daemons(signal.SIGTERM)
-        self.assert_busy("deploy", env=CRON)
+        self.user("run", "-n", "deploy", "--", "true")
 
     def test_variable_in_a_path(self):
         self.write_redis(password="${SECRETS}/password")
@@ -172,6 +185,13 @@ class Files(User):
                 end_daemons()
                 self.assertEqual(self.user("slots", "gpu", env=CRON)[0], "2\n")
                 end_daemons()
+
+    def test_program_that_connects_without_waiting_can_have_a_temporary_home(self):
+        self.write_conf(LOCAL)
+        path = self.write_conf(LOCAL, f"{THROWAWAY['HOME']}/.config")
+        env = {**THROWAWAY, "REDMUTEX_SOCKET": "user", "PATH": f"{PROGRAMS}/daemon:/usr/bin:/bin"}
+        self.assertNotEqual(self.popen(f"{PROGRAMS}/examples/order_pool", "1", "1", env=env).stdout.readline(), "")
+        self.assertIn(path, self.user("status", env=THROWAWAY)[0])
 
     def test_section_with_an_invalid_host_affects_no_other(self):
         path = self.write_conf(f"[mutex far]\nurl = redis://$HOST\n{LOCAL}")
