@@ -9,6 +9,7 @@ python_package = \
 	client/python/redmutex/_connection.py \
 	client/python/redmutex/_deadlock.py \
 	client/python/redmutex/_errors.py \
+	client/python/redmutex/_fields.py \
 	client/python/redmutex/_guard.py \
 	client/python/redmutex/_info.py \
 	client/python/redmutex/_locks.py \

@@ -14,13 +14,14 @@ timeouts. Times are in seconds. All exceptions derive from `Error`. For asyncio,
 
 from __future__ import annotations
 
+import typing as _typing
+
 from ._client import Client, Guard, Lock, Locks, Lost, _shared
 from ._errors import (
     AlreadyLocked, Cancelled, Closed, ConnectFailed, Deadlock, Denied, Error, Forked, Internal, Invalid,
     Limit, LineTooLong, LockLost, ProtocolError, ShuttingDown, Superseded, Syntax, TimedOut, Unavailable,
     UnknownCommand, UnknownMutex, UnlockFail, Unsupported,
 )  # fmt: skip
-from ._info import Info
 from ._sockets import DEFAULT_SOCKET
 from ._version import __version__
 
@@ -32,6 +33,21 @@ __all__ = [
     "acquire", "acquire_all", "break_", "client", "dequeue", "exists", "extend", "info", "list", "lock",
     "lock_all", "ping", "queue", "release", "set_slots", "stats", "wait",
 ]  # fmt: skip
+
+if _typing.TYPE_CHECKING:
+    from ._info import Info
+else:
+
+    def __getattr__(name):
+        """Import `Info` at its first use, because `dataclasses` is slow to import."""
+        if name != "Info":
+            raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+        from ._info import Info
+
+        return Info
+
+    def __dir__():
+        return [*globals(), "Info"]
 
 
 def client() -> Client:

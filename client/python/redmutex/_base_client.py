@@ -5,31 +5,23 @@ from __future__ import annotations
 
 import contextlib
 import functools
-import inspect
 import os
 import sys
 import time
-from typing import (
-    TYPE_CHECKING, Any, Callable, ClassVar, Generic, Mapping, NamedTuple, Optional, Sequence, TypeVar, Union,
-)  # fmt: skip
+from typing import Any, Callable, ClassVar, Generic, Mapping, NamedTuple, Optional, Sequence, TypeVar, Union
 
 from . import _verbs
 from ._callers import Caller
 from ._connection import BaseConnection
 from ._deadlock import is_stuck
 from ._errors import AlreadyLocked, Closed, ConnectFailed, Deadlock, Error, Invalid, ShuttingDown, Syntax, TimedOut
+from ._fields import with_fields_of
 from ._guard import How
-from ._info import describe_busy, info_of
 from ._locks import ClientLock, L, held_by_process, release_each, warn_if_still_held
 from ._nesting import add_parents
 from ._options import LockOptions, checked_names, lock_options, milliseconds
 from ._session import Call, now_ns
 from ._sockets import RETRY, Url, connected_socket, daemon_address, open_pidfd
-
-if TYPE_CHECKING:
-    from typing_extensions import Concatenate, ParamSpec
-
-    P = ParamSpec("P")
 
 R = TypeVar("R")
 One = TypeVar("One")
@@ -45,20 +37,6 @@ OUTAGE_RETRY = 1.0
 
 # Options that a request can do without. Daemons before 0.5.0 reject them.
 HINTS = frozenset({"nest", "parent", "reclaim", "since", "stoppable"})
-
-
-def with_fields_of(model: Callable[P, Any]) -> Callable[[Callable[..., R]], Callable[Concatenate[Any, P], R]]:
-    """Tell type checkers and help() that a method's **options are the fields of `model`, except the first."""
-
-    def decorate(function: Callable[..., R]) -> Callable[Concatenate[Any, P], R]:
-        signature = inspect.signature(function)
-        *own, _ = signature.parameters.values()
-        _, *fields = inspect.signature(model).parameters.values()
-        keywords = [field.replace(kind=field.KEYWORD_ONLY) for field in fields]
-        function.__signature__ = signature.replace(parameters=own + keywords)  # type: ignore[attr-defined]
-        return function
-
-    return decorate
 
 
 class Classes(NamedTuple):
@@ -182,6 +160,8 @@ class BaseClient(Generic[L, One, All]):
     async def _describe_holder(self, name: str) -> Optional[str]:
         if here := held_by_process(name, self.socket):
             return here[-1]._held_here()
+        from ._info import describe_busy, info_of
+
         try:
             return describe_busy(info_of(name, (await self._call("INFO", [name], over=self._connection)).reply))
         except Error:

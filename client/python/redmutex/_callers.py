@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import functools
 import sys
 import threading
 import weakref
@@ -20,14 +21,18 @@ class Caller:
 
     def __init__(self) -> None:
         frame = sys._getframe(1)
-        while frame.f_back is not None and is_in(frame, INTERMEDIARIES):
+        while frame.f_back is not None and is_in(frame.f_globals.get("__name__"), INTERMEDIARIES):
             frame = frame.f_back
         self.thread = threading.current_thread()
         self.task = current_task()
         self.frame = id(frame)  # distinguishes two calls of the same function
-        self.line = f"{frame.f_code.co_filename}:{frame.f_lineno}"
+        self.filename, self.lineno = frame.f_code.co_filename, frame.f_lineno
         #: Whether the call was typed at a prompt or into a notebook cell.
-        self.at_prompt = hasattr(sys, "ps1") and any(map(is_typed, running_frames()))
+        self.at_prompt = "ps1" in vars(sys) and any(map(is_typed, running_frames()))
+
+    @property
+    def line(self) -> str:
+        return f"{self.filename}:{self.lineno}"
 
     def key(self, on_exit: Optional[Callable[[Any], object]] = None) -> object:
         """A dictionary key for the task, or else the thread. `on_exit` is called with it when that is gone."""
@@ -37,13 +42,14 @@ class Caller:
         return self.thread is other.thread and self.task is other.task
 
 
-def is_in(frame: FrameType, modules: tuple[str, ...]) -> bool:
-    return f"{frame.f_globals.get('__name__')}.".startswith(modules)
+@functools.lru_cache(maxsize=1024)
+def is_in(module: Optional[str], packages: tuple[str, ...]) -> bool:
+    return f"{module}.".startswith(packages)
 
 
 def current_job() -> object:
     """Identifies the function call that this thread was started for, or that its pool gave it."""
-    outermost = [frame for frame in running_frames() if not is_in(frame, POOLS)][-1]
+    outermost = [frame for frame in running_frames() if not is_in(frame.f_globals.get("__name__"), POOLS)][-1]
     return id(outermost), outermost.f_code
 
 

@@ -4,19 +4,19 @@
 from __future__ import annotations
 
 import functools
-import inspect
 import os
 import sys
 import time
 from typing import Any, Callable, Literal, Optional, Sequence, TypeVar, Union, cast, overload
 
 from . import _base_client, _guard, _locks, _verbs
-from ._base_client import AnyClient, with_fields_of
+from ._base_client import AnyClient
 from ._blocking import blocking, run_blocking
 from ._callers import Caller
 from ._connection import BaseConnection
 from ._deadlock import Block
 from ._errors import Error, Invalid
+from ._fields import with_fields_of
 from ._guard import How, T
 from ._options import LockOptions
 from ._threads import Connection
@@ -92,8 +92,11 @@ class Guard(_guard.BaseGuard[T]):
         if self._options.cancel:
             raise Invalid("cancel=True requires redmutex.aio.lock()")
         for callback in (self._options.on_lost, self._options.on_expiring):
-            if callback is not None and inspect.iscoroutinefunction(callback):
-                raise Invalid("an async callback requires redmutex.aio.lock()")
+            if callback is not None:
+                import inspect  # slow to import
+
+                if inspect.iscoroutinefunction(callback):
+                    raise Invalid("an async callback requires redmutex.aio.lock()")
 
     @overload
     def acquire(self) -> T: ...
@@ -127,6 +130,8 @@ class Guard(_guard.BaseGuard[T]):
 
     def __call__(self, function: F) -> F:
         """Decorate a function so that each call holds the lock. A generator holds it until it finishes."""
+        import inspect  # slow to import
+
         if inspect.iscoroutinefunction(function) or inspect.isasyncgenfunction(function):
             raise TypeError(f"{function.__name__}() is an async function; use @redmutex.aio.lock(...)")
 

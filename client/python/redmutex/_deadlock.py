@@ -7,8 +7,7 @@ generator in one thread of a pool and finishes it in another. The difference sho
 
 from __future__ import annotations
 
-import dis
-import inspect
+import opcode
 from types import FrameType
 from typing import Optional
 
@@ -16,8 +15,9 @@ from ._callers import Caller, running_frames
 
 # The instruction that calls __enter__ is SETUP_WITH up to Python 3.10, and BEFORE_WITH up to 3.13. Since 3.14 it is a
 # CALL that follows LOAD_SPECIAL.
-WITH = dis.opmap.get("BEFORE_WITH", dis.opmap.get("SETUP_WITH"))
-LOAD_SPECIAL = dis.opmap.get("LOAD_SPECIAL")
+WITH = opcode.opmap.get("BEFORE_WITH", opcode.opmap.get("SETUP_WITH"))
+LOAD_SPECIAL = opcode.opmap.get("LOAD_SPECIAL")
+CO_GENERATOR = 0x20  # as in `inspect`, which is slow to import
 # Test runners that tear a fixture down in the thread that set it up.
 FIXTURE_RUNNERS = {("_pytest.fixtures", "call_fixture_func"), ("unittest.case", "_enter_context")}
 
@@ -25,7 +25,7 @@ FIXTURE_RUNNERS = {("_pytest.fixtures", "call_fixture_func"), ("unittest.case", 
 def is_entering(frame: FrameType) -> bool:
     """Whether the frame is executing the start of a `with` statement."""
     code, offset = frame.f_code.co_code, frame.f_lasti
-    while code[offset] == dis.EXTENDED_ARG:
+    while code[offset] == opcode.EXTENDED_ARG:
         offset += 2
     return code[offset] == WITH or code[offset - 2] == LOAD_SPECIAL
 
@@ -41,7 +41,7 @@ class Block:
         self.frames: list[int] = []
         uses_exit_stack = False
         while frame is not None:
-            name, is_generator = frame.f_code.co_name, frame.f_code.co_flags & inspect.CO_GENERATOR
+            name, is_generator = frame.f_code.co_name, frame.f_code.co_flags & CO_GENERATOR
             if name in ("__enter__", "enter_context"):  # a wrapper; its caller is responsible
                 uses_exit_stack = name == "enter_context"
             elif uses_exit_stack or is_entering(frame):

@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import heapq
 import pwd
 from dataclasses import dataclass, fields
 from typing import Any, Callable, Optional, Sequence
@@ -77,6 +78,15 @@ def info_of(name: str, reply: Reply, places: Sequence[Info] = ()) -> Info:
         slot_list=reply.slot_list(),
         **values,
     )
+
+
+def merge_waiters(here: Sequence[Info], elsewhere: Sequence[Info]) -> list[Info]:
+    """Insert the waiters of other hosts by how long they have waited. The local waiters keep their order."""
+
+    def seniority(waiter: Info) -> float:
+        return -(waiter.waited or 0)
+
+    return list(heapq.merge(here, sorted(elsewhere, key=seniority), key=seniority))
 
 
 def describe_busy(info: Info) -> Optional[str]:

@@ -3,12 +3,13 @@
 
 from __future__ import annotations
 
+import functools
 import math
 import re
-from dataclasses import dataclass, fields
 from typing import Any, Callable, Literal, Mapping, Optional, Sequence, Union
 
 from ._errors import Invalid
+from ._fields import record
 from ._wire import percent_encode
 
 NAME_MAX = 255
@@ -18,6 +19,7 @@ TIME_MAX_MS = 315360000000
 KEEP_MAX_MS = 86400000
 PRIORITY_MAX = 100
 SLOTS_MAX = 64
+ROUNDING_MS = 0.0005  # 1.1 * 1000 is slightly more than 1100
 
 # What the arguments of other lock libraries are called here.
 FOREIGN_ARGUMENTS = {
@@ -56,7 +58,7 @@ def checked_token(token: str) -> str:
 
 def milliseconds(argument: str, seconds: float, min_ms: int, max_ms: int = TIME_MAX_MS) -> str:
     """Return a time as the protocol writes it: in whole milliseconds, rounded up."""
-    if math.isfinite(seconds) and min_ms <= (result := math.ceil(round(seconds * 1000, 3))) <= max_ms:
+    if math.isfinite(seconds) and min_ms <= (result := math.ceil(seconds * 1000 - ROUNDING_MS)) <= max_ms:
         return str(result)
     raise Invalid(f"{argument} must be between {min_ms / 1000:g} and {max_ms // 1000} seconds, not {seconds!r}")
 
@@ -75,9 +77,12 @@ def checked_wait(argument: str, seconds: Optional[float]) -> Optional[float]:
     return seconds
 
 
-@dataclass
+@record
 class LockOptions:
-    """The arguments of `lock()`. A new option needs a field here and a line in `_encode()`."""
+    """The arguments of `lock()`. A new option needs a field here and a line in `_encode()`.
+
+    Calls with the same arguments share an instance, so it must not be changed.
+    """
 
     name: str
     wait: Optional[float] = None
@@ -153,11 +158,10 @@ class LockOptions:
         return f"pid:{self.owner}"
 
 
-ARGUMENTS = frozenset(field.name for field in fields(LockOptions))
+ARGUMENTS = frozenset(LockOptions.__annotations__)
 
 
-def lock_options(name: str, options: Mapping[str, Any]) -> LockOptions:
-    """Like LockOptions(name, **options), with a better message for an unknown argument."""
+def _new_options(name: str, **options: Any) -> LockOptions:
     for argument in options.keys() - ARGUMENTS:
         import difflib  # slow to import
 
@@ -165,3 +169,16 @@ def lock_options(name: str, options: Mapping[str, Any]) -> LockOptions:
         hints = [FOREIGN_ARGUMENTS[argument]] if argument in FOREIGN_ARGUMENTS else similar
         raise TypeError("; ".join([f"lock() got an unexpected keyword argument {argument!r}", *hints]))
     return LockOptions(name, **options)
+
+
+_recent_options = functools.lru_cache(maxsize=256, typed=True)(_new_options)
+
+
+def lock_options(name: str, options: Mapping[str, Any]) -> LockOptions:
+    """Check and encode the arguments of `lock()`, unless a recent call had the same ones."""
+    if "on_lost" not in options and "on_expiring" not in options:  # the cache would keep their objects alive
+        try:
+            return _recent_options(name, **options)
+        except TypeError:
+            pass  # possibly about hashing an argument, which would not help the caller
+    return _new_options(name, **options)

@@ -14,7 +14,7 @@ from collections import deque
 from typing import Any, Callable, Coroutine, Optional
 
 from ._blocking import run_blocking
-from ._connection import BaseConnection, is_ready
+from ._connection import BaseConnection
 from ._session import BaseLock, Call, now_ns
 
 WATCHER_NAP = 0.005  # after its last lock ends, the watcher ignores new ones for this long
@@ -58,6 +58,7 @@ class Connection(BaseConnection):
         self.connecting = threading.Lock()
         self.leader: Optional[Bell] = None
         self.polled: Optional[socket.socket] = None  # the leader is polling it, and closes it if it has ended
+        self.poll: Optional[tuple[socket.socket, select.poll]] = None  # the leader's poll object, and its socket
         self.watched: set[str] = set()  # the tokens of the locks with callbacks
         self.callbacks: deque[Callable[[], object]] = deque()
         self.watcher: Optional[threading.Thread] = None
@@ -94,7 +95,11 @@ class Connection(BaseConnection):
         if self.polled is None:
             bell.wait(timeout)
         else:
-            is_ready(self.polled, select.POLLIN, timeout)
+            if self.poll is None or self.poll[0] is not self.polled:
+                poll = select.poll()
+                poll.register(self.polled, select.POLLIN)
+                self.poll = self.polled, poll
+            self.poll[1].poll(timeout * 1000)
         with self.mutex:
             self.stop_polling()
             self.tick()

@@ -1,20 +1,22 @@
 # SPDX-License-Identifier: MIT
-"""The protocol's verbs, except ACQUIRE. Both clients use these functions as methods."""
+"""The protocol's verbs, except ACQUIRE. Both clients use these functions as methods.
+
+They import `_info` only when they need it, because `dataclasses` is slow to import.
+"""
 
 from __future__ import annotations
 
-import heapq
 from typing import TYPE_CHECKING, Optional
 
 from ._callers import Caller
 from ._connection import BaseConnection
 from ._errors import AlreadyLocked, Deadlock, Syntax
-from ._info import Info, info_of, infos_of_list
 from ._options import TTL_MIN_MS, checked_name, checked_token, checked_wait, integer, milliseconds
 from ._sockets import Url, daemon_address
 
 if TYPE_CHECKING:
     from ._base_client import AnyClient
+    from ._info import Info
 
 
 async def release(client: AnyClient, name: str, string: str, *, rest: bool = True) -> None:
@@ -63,6 +65,8 @@ async def wait(client: AnyClient, name: str, timeout: Optional[float] = None) ->
 
 async def info(client: AnyClient, name: str) -> Info:
     """Return the state of a lock and its holder."""
+    from ._info import info_of
+
     call = await client._call("INFO", [checked_name(name)])
     return info_of(name, call.reply, [info_of(name, slot) for slot in call.items])
 
@@ -80,6 +84,8 @@ async def list_locks(
     all_hosts: Include locks used only on other hosts. This scans all keys in each store. It is the default with a
         URL.
     """
+    from ._info import infos_of_list
+
     all_hosts = covers_all_hosts(client, all_hosts)
     words = ["*"] if all_hosts else []
     if pattern is not None:
@@ -93,6 +99,8 @@ async def queue(client: AnyClient, name: str, *, all_hosts: Optional[bool] = Non
     all_hosts: Include waiters on other hosts, ordered by wait time. Their `place` is None. This requires
         `announce = yes`. It is the default with a URL.
     """
+    from ._info import info_of, merge_waiters
+
     all_hosts = covers_all_hosts(client, all_hosts)
     here: list[Info] = []
     elsewhere: list[Info] = []
@@ -103,11 +111,7 @@ async def queue(client: AnyClient, name: str, *, all_hosts: Optional[bool] = Non
         here += batch
         elsewhere += [info_of(name, item) for item in call.items if "place" not in item.options]
         if not batch or len(here) >= (call.reply.number("waiters") or 0):
-            return list(heapq.merge(here, sorted(elsewhere, key=seniority), key=seniority))
-
-
-def seniority(waiter: Info) -> float:
-    return -(waiter.waited or 0)
+            return merge_waiters(here, elsewhere)
 
 
 async def dequeue(client: AnyClient, name: str, place: int) -> Info:
@@ -115,6 +119,8 @@ async def dequeue(client: AnyClient, name: str, place: int) -> Info:
 
     Only an administrator can remove another user's waiter.
     """
+    from ._info import info_of
+
     options = {"place": integer("place", place, 1, 2**31 - 1)}
     return info_of(name, (await client._call("DEQUEUE", [checked_name(name)], options, repeat=False)).reply)
 

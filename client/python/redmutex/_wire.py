@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import functools
 import re
 from typing import Mapping, Optional, Sequence
 
@@ -15,7 +16,7 @@ TOKEN_LENGTH = 44  # 43 characters of base64, and "="
 _UNSAFE_IN_VALUE = re.compile(r"[^!-$&-~]+")
 _UNSAFE_IN_NAME = re.compile(r"[^!-$&-<>-~]+")  # "=" too
 _ESCAPE = re.compile(rb"%([0-9A-Fa-f]{2})")
-_KEY_CHARACTERS = "abcdefghijklmnopqrstuvwxyz_"
+_OPTION = re.compile(r" (?![a-z_]{43}=(?: |$))([a-z_]+)=([^ ]*)")  # a token can look like a key without a value
 
 
 def _escape(match: re.Match[str]) -> str:
@@ -24,6 +25,11 @@ def _escape(match: re.Match[str]) -> str:
 
 def percent_encode(text: str) -> str:
     return _UNSAFE_IN_VALUE.sub(_escape, text)
+
+
+@functools.lru_cache(maxsize=256)
+def encode_name(name: str) -> str:
+    return _UNSAFE_IN_NAME.sub(_escape, name)
 
 
 def percent_decode(text: str) -> str:
@@ -37,11 +43,10 @@ def version_numbers(version: str) -> tuple[int, ...]:
 
 def request_line(tag: str, verb: str, words: Sequence[str], options: Mapping[str, str]) -> bytes:
     """Format a request. The first word is a name, a pattern or a tag, and is percent-encoded here."""
-    parts = ["@" + tag, verb, *words]
+    parts = [verb, *words, *map("=".join, options.items())]
     if words:
-        parts[2] = _UNSAFE_IN_NAME.sub(_escape, words[0])
-    parts += map("=".join, options.items())
-    line = (" ".join(parts) + "\n").encode("ascii")
+        parts[1] = encode_name(words[0])
+    line = f"@{tag} {' '.join(parts)}\n".encode("ascii")
     if len(line) > LINE_MAX:
         raise LineTooLong(f"request too long ({len(line)} bytes, limit {LINE_MAX}); use a shorter name or note")
     return line
@@ -55,19 +60,15 @@ class Reply:
 
     def __init__(self, line: str) -> None:
         self.tag: Optional[str] = None
-        self.words: list[str] = []
-        self.options: dict[str, str] = {}
         if line[:1] == "@":
             self.tag, _, line = line[1:].partition(" ")
         self.kind, _, rest = line.strip(" ").partition(" ")
+        self.words: list[str] = []
+        self.options: dict[str, str] = {}
         if self.kind in ("OK", "ITEM"):
-            for word in rest.split():
-                key, equals, value = word.partition("=")
-                is_token = not value and len(word) == TOKEN_LENGTH
-                if key and equals and not is_token and not key.strip(_KEY_CHARACTERS):
-                    self.options[key] = value
-                else:
-                    self.words.append(word)
+            if rest:
+                parts = _OPTION.split(" " + rest)  # other text, a key, its value, other text, and so on
+                self.words, self.options = "".join(parts[::3]).split(), dict(zip(parts[1::3], parts[2::3]))
         elif self.kind == "ERR":
             self.code, _, self.text = rest.partition(" ")
         elif self.kind == "EVENT":

@@ -23,7 +23,6 @@ from typing import (
 )  # fmt: skip
 
 from . import _base_client, _guard, _locks, _verbs
-from ._base_client import with_fields_of
 from ._blocking import R
 from ._callers import Caller
 from ._connection import BaseConnection
@@ -33,6 +32,7 @@ from ._errors import (
     Limit, LineTooLong, LockLost, ProtocolError, ShuttingDown, Superseded, Syntax, TimedOut, Unavailable,
     UnknownCommand, UnknownMutex, UnlockFail, Unsupported,
 )  # fmt: skip
+from ._fields import with_fields_of
 from ._guard import How, T
 from ._info import Info
 from ._options import LockOptions
