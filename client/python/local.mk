@@ -2,6 +2,7 @@
 # The client for Python: nothing is compiled.
 python_package = \
 	client/python/redmutex/__init__.py \
+	client/python/redmutex/_backlog.py \
 	client/python/redmutex/_base_client.py \
 	client/python/redmutex/_blocking.py \
 	client/python/redmutex/_callers.py \

@@ -8,6 +8,7 @@ import pwd
 import subprocess
 import sys
 import unittest
+import unittest.mock
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 import world
@@ -77,15 +78,48 @@ class Mistakes(unittest.TestCase):
         with self.assertRaisesRegex(TypeError, "argument 'xyz'$"):
             redmutex.lock("a", xyz=5)
 
+    def test_lock_class_points_to_the_function(self):
+        for module in (redmutex, redmutex.aio):
+            for call in (lambda: module.Lock("a"), lambda: module.Lock(name="a"), lambda: module.Lock(object(), "a")):
+                with self.assertRaisesRegex(TypeError, rf"use {module.__name__}\.lock\(name\)"):
+                    call()
+
+    def test_async_with_points_to_the_asyncio_module(self):
+        async def main():
+            async with redmutex.lock("a"):
+                pass
+
+        with self.assertRaisesRegex(TypeError, r"use 'async with redmutex\.aio\.lock"):
+            asyncio.run(main())
+
+    def test_time_of_another_type_is_named(self):
+        for argument in ("wait", "ttl", "hold", "keep"):
+            for value in ("5", [5]):
+                with self.assertRaisesRegex(TypeError, f"^{argument} must be a number of seconds or a timedelta"):
+                    redmutex.lock("a", **{argument: value})
+
     def test_missing_daemon_gives_a_short_traceback_and_a_remedy(self):
         for program in ("import redmutex\nwith redmutex.lock('a'): pass", "import redmutex\nredmutex.exists('a')"):
             env = dict(os.environ, PYTHONPATH=PACKAGE, REDMUTEX_SOCKET=os.environ["REDMUTEX_SOCKET"] + "-missing")
             done = subprocess.run([sys.executable, "-c", program], env=env, capture_output=True, text=True,
                                   timeout=WAIT_S)  # fmt: skip
             self.assertEqual(done.stderr.count('  File "'), 3, done.stderr)
+            self.assertNotIn("#", done.stderr)
             self.assertRegex(done.stderr, r"\nredmutex.ConnectFailed: redmutexd is not running "
                                           r"\(no socket at .*-missing\)\n"
                                           r"hint: start the service, or set REDMUTEX_SOCKET=user")  # fmt: skip
+
+
+@unittest.mock.patch("redmutex._connection.LONG_WAIT", 0.05)
+class FailingStore(unittest.TestCase):
+    def test_waiter_is_told_the_reason_once(self):
+        with world.Daemon("[mutex *]\nurl = unix:///nonexistent/redis\n") as daemon:
+            with redmutex.Client(daemon.path) as client, self.assertLogs("redmutex", "WARNING") as logs:
+                world.until("the failure", lambda: client.info("a").failure)
+                self.assertRaises(redmutex.Unavailable, client.acquire, "a", wait=1)
+                client.info("a")  # by now, the client's own query has been answered
+        self.assertEqual(len(logs.output), 1)
+        self.assertRegex(logs.output[0], "still waiting for lock 'a': .*/nonexistent/redis")
 
 
 if __name__ == "__main__":

@@ -7,6 +7,7 @@ import concurrent.futures
 import os
 import sys
 import unittest
+import unittest.mock
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 import world
@@ -92,6 +93,49 @@ class AllHosts(unittest.TestCase):
             until("both waiters", lambda: notes() == [("first", None), ("second", 1)])
             self.assertEqual(len(second.queue("a")), 1)
             self.assertEqual(second.info("a").waiters_elsewhere, 1)
+
+
+class Crowds(unittest.TestCase):
+    """More waiters than the daemon admits on one connection."""
+
+    def test_tasks_wait_in_order_and_other_names_still_work(self):
+        served = []
+
+        async def work(number):
+            async with redmutex.aio.lock("crowd"):
+                served.append(number)
+
+        async def main():
+            with redmutex.lock("crowd"):
+                tasks = [asyncio.ensure_future(work(number)) for number in range(2000)]
+                await asyncio.sleep(0)
+                with self.assertRaises(redmutex.AlreadyLocked):
+                    await redmutex.aio.acquire("crowd", wait=0.01)
+                async with redmutex.aio.lock("other"):
+                    for task in tasks[700:900]:  # some have been sent, and some have not
+                        task.cancel()
+            await asyncio.wait(tasks)
+
+        asyncio.run(asyncio.wait_for(main(), WAIT_S))
+        self.assertEqual(served, [*range(700), *range(900, 2000)])
+
+    @unittest.mock.patch("redmutex._backlog.OPEN_MAX", 2)
+    def test_threads_move_up_when_those_ahead_give_up(self):
+        def wait(seconds):
+            with client.lock("crowd", wait=seconds):
+                pass
+
+        with redmutex.Client() as client, concurrent.futures.ThreadPoolExecutor(8) as pool:
+            with redmutex.lock("crowd"):
+                impatient = [pool.submit(wait, 1) for _ in range(2)]
+                until("two waiters", lambda: redmutex.info("crowd").waiters == 2 or impatient[0].done())
+                patient = [pool.submit(wait, WAIT_S) for _ in range(6)]
+                for waiter in impatient:
+                    self.assertIsInstance(waiter.exception(WAIT_S), redmutex.AlreadyLocked)
+                until("the next waiters", lambda: redmutex.info("crowd").waiters > 0)
+            for waiter in patient:
+                waiter.result(WAIT_S)
+            self.assertEqual(client._connection.backlog, {})
 
 
 if __name__ == "__main__":

@@ -6,7 +6,9 @@ import asyncio
 import concurrent.futures
 import contextlib
 import os
+import select
 import signal
+import socket
 import subprocess
 import sys
 import time
@@ -154,6 +156,15 @@ class InMemory(Base):
             with self.subTest(fault.__name__), self.assertRaises(redmutex.LockLost):
                 asyncio.run(main(fault))
 
+    def test_blocked_event_loop_reports_a_stop_at_the_end_of_the_block(self):
+        async def main():
+            async with redmutex.aio.Client(self.daemon.path, reconnect=0.01) as client, client.lock("a"):
+                self.daemon.stop()
+
+        with self.assertRaises(redmutex.LockLost) as raised:
+            asyncio.run(main())
+        self.assertEqual(raised.exception.reason, "shutdown")
+
     def test_waiters_keep_their_order(self):
         served, pool = [], concurrent.futures.ThreadPoolExecutor(4)
         self.addCleanup(pool.shutdown)
@@ -226,6 +237,18 @@ class InRedis(InMemory):
 
 
 class WithoutDaemon(Base):
+    def test_holder_does_not_start_a_stopped_service(self):
+        lock = self.client.acquire("a", owner=os.getpid())
+        self.daemon.stop()
+        with open(f"{self.daemon.path}.stopped", "wb"), socket.socket(socket.AF_UNIX) as systemd:
+            systemd.bind(self.daemon.path)
+            systemd.listen()
+            self.assertFalse(lock.lost.wait(0.3))
+            self.assertFalse(select.select([systemd], [], [], 0)[0])
+        self.daemon.start()
+        self.other.break_("a")
+        self.assertTrue(lock.lost.wait(WAIT_S))
+
     def test_local_lock_stays_held(self):
         lock = self.client.acquire("a")
         self.daemon.kill()

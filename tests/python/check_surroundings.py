@@ -3,6 +3,7 @@
 """The Python package in special situations: forks, the end of the program, gevent, a busy daemon."""
 
 import asyncio
+import datetime
 import os
 import socket
 import subprocess
@@ -49,6 +50,27 @@ class Surroundings(unittest.TestCase):
         )  # fmt: skip
         self.assertEqual((done.returncode, done.stderr), (0, ""))
         return done.stdout.split("\n")[:-1]
+
+    def test_slow_modules_are_imported_only_on_demand(self):
+        self.run_program("""
+import sys
+before = set(sys.modules)
+import redmutex
+with redmutex.lock("a"):
+    assert not {"asyncio", "dataclasses", "inspect", "logging"} & (set(sys.modules) - before)
+import dataclasses, inspect
+assert dataclasses.asdict(redmutex.info("a"))["name"] == "a" and dataclasses.is_dataclass(redmutex.Info)
+assert "Info" in dir(redmutex) and inspect.signature(redmutex.lock).parameters["take"].default == 1
+""")  # fmt: skip
+
+    def test_times_can_be_timedeltas(self):
+        minute, moment = datetime.timedelta(minutes=1), datetime.timedelta(milliseconds=1)
+        with redmutex.Client(timeout=minute, connect_timeout=minute, reconnect=minute) as client:
+            with client.lock("times", wait=minute, ttl=10 * minute, hold=moment, keep=moment) as lock:
+                self.assertTrue(300 < lock.left <= 600)
+                self.assertTrue(600 < lock.extend(20 * minute) <= 1200)
+                self.assertFalse(lock.lost.wait(moment) or client.lock("times").acquire(timeout=moment))
+            self.assertTrue(client.wait("times", minute))
 
     def test_fork_finds_no_thread_of_the_package(self):
         """Python 3.12 and later warn if there are threads at a fork, even if a hook has just started them."""

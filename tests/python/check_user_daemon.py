@@ -57,6 +57,14 @@ class UserDaemon(unittest.TestCase):
         self.assertEqual(subprocess.check_output(command, env=ENV, text=True, timeout=WAIT_S), "False\n")
         self.assertEqual(daemons(), first)
 
+    def test_python_without_pidfd_open_works_in_a_pid_namespace(self):
+        self.assertEqual(self.run_program(SYNC), "gpu True\n")
+        program = "import redmutex\nwith redmutex.lock('gpu'): print(redmutex.info('gpu').owner.partition(':')[0])"
+        for setup, owner in (("", "pid"), ("sys.modules['ctypes'] = None", "connection")):
+            command = ["unshare", "--pid", "--fork", "--mount-proc", sys.executable, "-c",
+                       f"import os, sys\nvars(os).pop('pidfd_open', None)\n{setup}\n{program}"]  # fmt: skip
+            self.assertEqual(subprocess.check_output(command, env=ENV, text=True, timeout=WAIT_S), f"{owner}\n")
+
     def test_task_starts_it(self):
         self.assertEqual(self.run_program(TASKS), "gpu True\n")
 

@@ -10,7 +10,7 @@ import sys
 import time
 from typing import Any, Callable, ClassVar, Generic, Mapping, NamedTuple, Optional, Sequence, TypeVar, Union
 
-from . import _verbs
+from . import _backlog, _verbs
 from ._callers import Caller
 from ._connection import BaseConnection
 from ._deadlock import is_stuck
@@ -19,9 +19,9 @@ from ._fields import with_fields_of
 from ._guard import How
 from ._locks import ClientLock, L, held_by_process, release_each, warn_if_still_held
 from ._nesting import add_parents
-from ._options import LockOptions, checked_names, lock_options, milliseconds
+from ._options import LockOptions, Seconds, checked_names, in_seconds, lock_options, milliseconds
 from ._session import Call, now_ns
-from ._sockets import RETRY, Url, connected_socket, daemon_address, open_pidfd
+from ._sockets import RETRY, Url, connected_socket, daemon_address, has_pidfds, open_pidfd, was_stopped
 
 R = TypeVar("R")
 One = TypeVar("One")
@@ -34,6 +34,7 @@ RECONNECT_MIN = 1.0  # the same for a call that does not wait for a lock
 RETRY_MAX = 0.05  # the longest pause between two attempts to connect; a new daemon waits 250 ms for its waiters
 OUTAGE = 15.0  # after this long without a daemon, the background attempts slow down
 OUTAGE_RETRY = 1.0
+WAIT_MIN = 0.001  # a wait of 0 would be a single try, which does not nest
 
 # Options that a request can do without. Daemons before 0.5.0 reject them.
 HINTS = frozenset({"nest", "parent", "reclaim", "since", "stoppable"})
@@ -59,16 +60,16 @@ class BaseClient(Generic[L, One, All]):
         socket: Optional[str] = None,
         *,
         url: Optional[str] = None,
-        timeout: float = REPLY_TIMEOUT,
-        connect_timeout: float = CONNECT_TIMEOUT,
-        reconnect: Optional[float] = None,
+        timeout: Seconds = REPLY_TIMEOUT,
+        connect_timeout: Seconds = CONNECT_TIMEOUT,
+        reconnect: Optional[Seconds] = None,
     ) -> None:
         if socket and url is not None:
             raise Invalid("socket and url cannot be used together")
         self.socket = socket if url is None else Url(url)
-        self.timeout = timeout
-        self.connect_timeout = connect_timeout
-        self.reconnect = reconnect
+        self.timeout = in_seconds(timeout, "timeout")
+        self.connect_timeout = in_seconds(connect_timeout, "connect_timeout")
+        self.reconnect = None if reconnect is None else in_seconds(reconnect, "reconnect")
         self._connections: dict[Any, BaseConnection] = {}
         self._was_connected = False  # if so, forked children and later event loops also wait for a restart
 
@@ -85,7 +86,7 @@ class BaseClient(Generic[L, One, All]):
     def lock(self, name: str, **options: Any) -> One:
         """Return a lock object for use in a `with` statement. This does not acquire the lock yet.
 
-        All times are in seconds.
+        All times are in seconds, or a `datetime.timedelta`.
 
         wait: Raise `AlreadyLocked` after waiting this long. 0 tries once. The default is no limit.
         ttl: The lease duration. The lock expires after this time unless it is extended or renewed.
@@ -144,6 +145,9 @@ class BaseClient(Generic[L, One, All]):
         options = {**request.encoded, "newest": str(now_ns() // 1000)} if request.newest else request.encoded
         if own and own._is_nested:
             options = {"nest": "yes", **options}  # a single try would not nest by default
+        connection = self._connection
+        if _backlog.may_be_needed(connection) and wait != 0 and not own and request.keeps_order:
+            wait = await self._await_turn(connection, request.name, wait)
         try:
             # Try once even with a lock of the caller's own, because both may be shared.
             call = await self._call("ACQUIRE", [request.name], options, wait=0 if own else wait, request=request, me=me)
@@ -155,7 +159,18 @@ class BaseClient(Generic[L, One, All]):
             if how in (How.BLOCK, How.PLAIN):  # otherwise nobody sees the message
                 error.args = (await self._describe_holder(request.name) or str(error),)
             raise
+        finally:
+            if connection.backlog:
+                _backlog.pass_turn(connection, request.name)
         return call.lock  # type: ignore[return-value]
+
+    async def _await_turn(self, connection: BaseConnection, name: str, wait: Optional[float]) -> Optional[float]:
+        """Wait in the client while the connection has too many open requests. Return what is left of `wait`."""
+        start = time.monotonic()
+        if connection.session.ended is not None:  # the tasks that wait for the connection must not all pass at once
+            await self._ensure_connected(connection, RECONNECT_MAX if wait is None else wait)
+        await _backlog.await_turn(connection, name, wait)
+        return wait and max(WAIT_MIN, start + wait - time.monotonic())
 
     async def _describe_holder(self, name: str) -> Optional[str]:
         if here := held_by_process(name, self.socket):
@@ -263,6 +278,8 @@ class BaseClient(Generic[L, One, All]):
         """Set the owner= that suits this daemon. Return a new pidfd to send with the request, if it needs one."""
         pid = request.owner
         if pid is None and request.ends_with_client and connection.address == "user" and self.reconnect != 0:
+            if connection.needs_pidfd and not has_pidfds():
+                return None  # the connection owns the lock
             pid = connection.pid  # with the user's daemon, a lock survives os.exec*()
             call.options = {**call.options, "stoppable": "yes"}
             # The new program reclaims it. That must never hit a lock that only lacks a connection at the moment.
@@ -311,6 +328,9 @@ class BaseClient(Generic[L, One, All]):
                 connection.reconnecting = bool(needed) and not connection.closed and self.reconnect != 0
                 if not connection.reconnecting:
                     return
+            if was_stopped(connection.address):
+                await self._pause(OUTAGE_RETRY)
+                continue
             try:
                 await self._connect(connection)
                 await connection.wait(lambda: not session.resuming, self.timeout)

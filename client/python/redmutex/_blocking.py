@@ -29,7 +29,8 @@ def run_blocking(coroutine: Coroutine[Any, Any, R]) -> R:
         result: R = end.value
         return result
     except Error as error:
-        raise error.with_traceback(None)  # the package's own frames would only bury the message
+        # The package's own frames would only bury the message.
+        raise error.with_traceback(None)
     raise RuntimeError("internal error: coroutine suspended in the blocking client")
 
 

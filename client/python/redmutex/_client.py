@@ -7,7 +7,7 @@ import functools
 import os
 import sys
 import time
-from typing import Any, Callable, Literal, Optional, Sequence, TypeVar, Union, cast, overload
+from typing import TYPE_CHECKING, Any, Callable, Literal, Optional, Sequence, TypeVar, Union, cast, overload
 
 from . import _base_client, _guard, _locks, _verbs
 from ._base_client import AnyClient
@@ -18,7 +18,7 @@ from ._deadlock import Block
 from ._errors import Error, Invalid
 from ._fields import with_fields_of
 from ._guard import How, T
-from ._options import LockOptions
+from ._options import LockOptions, Seconds, in_seconds
 from ._threads import Connection
 
 F = TypeVar("F", bound=Callable[..., Any])
@@ -28,10 +28,11 @@ H = TypeVar("H", bound="Blocks")
 class Lost(_locks.BaseLost):
     """A read-only `threading.Event` that is set when a lock is lost."""
 
-    def wait(self, timeout: Optional[float] = None) -> bool:
+    def wait(self, timeout: Optional[Seconds] = None) -> bool:
         """Wait until the lock is lost. Return False if `timeout` seconds pass first."""
         connection = self._locks._all()[-1]._connection
-        return bool(self) or run_blocking(connection.wait(self._locks._reason, timeout))
+        seconds = None if timeout is None else in_seconds(timeout, "timeout")
+        return bool(self) or run_blocking(connection.wait(self._locks._reason, seconds))
 
 
 class Blocks(_locks.Held):
@@ -101,9 +102,9 @@ class Guard(_guard.BaseGuard[T]):
     @overload
     def acquire(self) -> T: ...
     @overload
-    def acquire(self, blocking: Optional[bool] = ..., timeout: Optional[float] = ...) -> Union[T, Literal[False]]: ...
+    def acquire(self, blocking: Optional[bool] = ..., timeout: Optional[Seconds] = ...) -> Union[T, Literal[False]]: ...
 
-    def acquire(self, blocking: Optional[bool] = None, timeout: Optional[float] = None) -> Any:
+    def acquire(self, blocking: Optional[bool] = None, timeout: Optional[Seconds] = None) -> Any:
         """Acquire the lock and return it. Call `release()` on this object or on the result.
 
         blocking: If False, do not wait.
@@ -119,7 +120,7 @@ class Guard(_guard.BaseGuard[T]):
 
     def __enter__(self) -> T:
         me = Caller()
-        locks = run_blocking(self._acquire(me, self._options.wait, How.BLOCK))
+        locks = run_blocking(self._acquire(me, self._options.time_limit, How.BLOCK))
         _locks.enter_block(locks, me, Block(sys._getframe().f_back))
         return locks
 
@@ -127,6 +128,13 @@ class Guard(_guard.BaseGuard[T]):
         locks = self._pop(in_block=True)
         if locks is not None:
             run_blocking(_locks.leave_block(locks, kind is not None))
+
+    if not TYPE_CHECKING:  # type checkers report the mistake themselves
+
+        def __aenter__(self, *_):
+            raise TypeError("redmutex.lock() would block the event loop; use 'async with redmutex.aio.lock(...)'")
+
+        __aexit__ = __aenter__
 
     def __call__(self, function: F) -> F:
         """Decorate a function so that each call holds the lock. A generator holds it until it finishes."""

@@ -24,7 +24,7 @@ DESCRIPTOR = struct.Struct("i")
 ANCILLARY_SIZE = socket.CMSG_LEN(DESCRIPTOR.size)
 IDLE_PAUSE = 86400.0  # the longest sleep without locks
 LEASE_PAUSE = 1.0  # the longest sleep while a lock is held, because timeouts stop while the machine is suspended
-LONG_WAIT = 10.0  # see Call.on_long_wait
+LONG_WAIT = 10.0  # when a waiter first looks for the reason; it looks again whenever its wait has doubled
 CLOSE_TIMEOUT = 1.0  # how long close() waits for the replies to cancelled requests
 QUIT_TIMEOUT = 2.0
 
@@ -64,6 +64,9 @@ class BaseConnection:
         self.is_broken = False  # a write to the current socket has failed
         self.closed = False  # the program has called close()
         self.reconnecting = False  # a background thread or task is reconnecting
+        self.backlog: dict[str, dict[Call, None]] = {}  # ACQUIREs that are not sent yet, by name and in order
+        self.store_query: Optional[Call] = None  # the open INFO of check_store()
+        self.failure = ""  # the store's error in the last reply to it
         connections.add(self)
 
     def __del__(self) -> None:
@@ -80,9 +83,16 @@ class BaseConnection:
         """Wait until done() is true; return False on timeout. It is checked when `call` ends or a lock changes."""
         raise NotImplementedError
 
+    async def wait_without_reading(self, call: Call, timeout: Optional[float]) -> bool:
+        """Like wait(), for a call that another thread or task completes, rather than a reply."""
+        return await self.wait(lambda: call.done, timeout, call)
+
     def update(self, lock: BaseLock) -> None:
         """Bring a lock up to date with the daemon's messages and the clock."""
         raise NotImplementedError
+
+    def catch_up(self) -> None:
+        """Read what has arrived, unless update() does that."""
 
     def call_back(self, function: Callable[..., Any], *args: object) -> None:
         """Schedule one of the program's callbacks, in a context where it may use the client."""
@@ -104,7 +114,7 @@ class BaseConnection:
     def open(self, sock: socket.socket, address: str) -> None:
         with self.mutex:
             self.sock, self.address, self.is_broken = sock, address, False
-            self.needs_pidfd = hasattr(os, "pidfd_open") and is_in_other_namespace(sock)
+            self.needs_pidfd = is_in_other_namespace(sock)
             self.session.open()
             if self.session.n_ended > 0:  # the first HELLO goes out with the first request
                 self.flush()
@@ -200,12 +210,15 @@ class BaseConnection:
         try:
             while not self._send(call, descriptor):
                 await self.wait(lambda: False, RETRY)
-            left = timeout
-            if call.on_long_wait is not None and (left is None or left > LONG_WAIT):
-                if not await self.wait(lambda: call.done, LONG_WAIT, call):
-                    call.on_long_wait(LONG_WAIT)
-                left = left and left - LONG_WAIT
-            if not await self.wait(lambda: call.done, left, call):
+            waited, pause = 0.0, LONG_WAIT
+            while call.options.get("wait", "0") != "0" and (timeout is None or waited + pause < timeout):
+                if await self.wait(lambda: call.done, pause, call):
+                    return
+                if call.on_long_wait is not None and not waited:
+                    call.on_long_wait(pause)
+                self.check_store(call.words[0])
+                waited = pause = waited + pause
+            if not await self.wait(lambda: call.done, timeout and timeout - waited, call):
                 raise TimedOut(f"redmutexd did not reply to {call.verb} within {timeout:.3g}s")
         except BaseException:
             with self.mutex:
@@ -213,6 +226,23 @@ class BaseConnection:
                 self.flush()
                 self.keep_reading()
             raise
+
+    def check_store(self, name: str) -> None:
+        """Log a warning if a wait is long because the store is failing. This does not wait for the reply."""
+
+        def report() -> None:
+            previous = self.failure
+            self.store_query, self.failure = None, "" if query.error else query.reply.decoded("failure") or ""
+            if self.failure not in ("", previous):
+                import logging  # slow to import
+
+                logging.getLogger("redmutex").warning("still waiting for lock %r: %s", name, self.failure)
+
+        with self.mutex:
+            if self.session.ended is None and self.store_query is None:  # one query serves a crowd of waiters
+                query = self.store_query = self.session.start("INFO", [name])
+                query.wake = report
+                self.flush()
 
     async def refresh(self, lock: BaseLock) -> None:
         """If the known lease has ended, wait until the lock is renewed or lost."""

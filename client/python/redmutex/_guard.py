@@ -11,7 +11,7 @@ from . import _locks, _verbs
 from ._callers import Caller, current_job
 from ._errors import AlreadyLocked, Deadlock, Error, Invalid, UnlockFail
 from ._locks import Held, class_name
-from ._options import LockOptions, checked_wait
+from ._options import LockOptions, Seconds, checked_wait, in_seconds
 
 if TYPE_CHECKING:
     from ._base_client import AnyClient
@@ -70,7 +70,8 @@ class BaseGuard(Generic[T]):
         except BaseException as error:
             self._failed[me.key(self._failed.pop)] = current_job()
             if isinstance(error, Error):
-                raise error.with_traceback(None)  # see run_blocking()
+                # See run_blocking().
+                raise error.with_traceback(None)
             raise
         if self._failed:
             self._failed.pop(me.key(), None)
@@ -117,15 +118,15 @@ def closest(grants: Sequence[Grant[T]], me: Caller, in_block: bool) -> Grant[T]:
 # ---- the methods of Guard
 
 
-async def acquire(guard: BaseGuard[T], blocking: Optional[bool], timeout: Optional[float]) -> Optional[T]:
+async def acquire(guard: BaseGuard[T], blocking: Optional[bool], timeout: Optional[Seconds]) -> Optional[T]:
     """Return None if the lock is busy and the caller passed `blocking` or `timeout`."""
-    wait, how = guard._options.wait, How.PLAIN if blocking is None else How.QUIET
+    wait, how = guard._options.time_limit, How.PLAIN if blocking is None else How.QUIET
     if blocking is not None and not blocking:
         if timeout not in (None, -1):
             raise Invalid("timeout cannot be used with blocking=False")
         wait = 0
     elif timeout is not None:
-        if timeout > threading.TIMEOUT_MAX:
+        if in_seconds(timeout, "timeout") > threading.TIMEOUT_MAX:
             raise OverflowError("timeout is too large")
         wait, how = None if timeout == -1 else checked_wait("timeout", timeout), How.TIMED
     try:

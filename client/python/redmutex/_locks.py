@@ -14,7 +14,7 @@ from ._callers import Caller
 from ._connection import BaseConnection
 from ._deadlock import Block
 from ._errors import Closed, ConnectFailed, Error, LockLost, TimedOut, Unavailable, UnlockFail
-from ._options import LockOptions
+from ._options import LockOptions, Seconds
 from ._session import BaseLock, Call, now_ns, released
 from ._sockets import daemon_address
 
@@ -105,6 +105,12 @@ class ClientLock(BaseLock, Held):
 
     _block: Optional[Block] = None  # the `with` block that will release it
     _interrupt: Optional[Callable[[], object]] = None  # cancels the block when the lock is lost
+
+    def __new__(cls, *arguments: Any, **_: Any) -> Any:
+        if not arguments or not isinstance(arguments[-1], Call):
+            module = cls.__module__.replace("._client", "")
+            raise TypeError(f"{module}.Lock is a lock that has been acquired; use {module}.lock(name) to create one")
+        return super().__new__(cls)
 
     def __init__(
         self, client: AnyClient, connection: BaseConnection, caller: Caller, options: LockOptions, call: Call
@@ -214,7 +220,7 @@ async def check(locks: Held) -> float:
     return locks.left
 
 
-async def extend(locks: Held, ttl: Optional[float] = None) -> float:
+async def extend(locks: Held, ttl: Optional[Seconds] = None) -> float:
     """Extend the lease to `ttl` seconds from now (default: the previous ttl), and return the remaining time."""
     left = []
     for lock in locks._all():
@@ -261,6 +267,7 @@ async def release_each(locks: Sequence[ClientLock], rest: bool, leaving: bool = 
     try:
         for lock in reversed(locks):
             lock._block = None
+            lock._connection.catch_up()
             was_held = lock._left() > 0
             if lock._gone is None or not leaving or isinstance(lock._gone, LockLost):
                 try:
@@ -304,7 +311,8 @@ async def _release_one(lock: ClientLock, was_held: bool, rest: bool) -> None:
         if isinstance(error, TimedOut) or not lock._bound:  # a bound lock ends with the socket and its proof
             raise
         if over and was_held and not lock._release_unanswered and not over.closed:
-            raise _lose(lock, "disconnected") from None  # a blocked event loop had not noticed that yet
+            # A blocked event loop had not noticed that yet.
+            raise _lose(lock, "disconnected") from None
     finally:
         if lock._releasing:  # the daemon has not refused
             _give_up(lock, rest)

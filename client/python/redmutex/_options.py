@@ -6,11 +6,16 @@ from __future__ import annotations
 import functools
 import math
 import re
-from typing import Any, Callable, Literal, Mapping, Optional, Sequence, Union
+from typing import TYPE_CHECKING, Any, Callable, Literal, Mapping, Optional, Sequence, Union, cast
 
 from ._errors import Invalid
 from ._fields import record
 from ._wire import percent_encode
+
+if TYPE_CHECKING:
+    from datetime import timedelta
+
+Seconds = Union[float, "timedelta"]
 
 NAME_MAX = 255
 NOTE_MAX = 256
@@ -56,8 +61,17 @@ def checked_token(token: str) -> str:
     return token
 
 
-def milliseconds(argument: str, seconds: float, min_ms: int, max_ms: int = TIME_MAX_MS) -> str:
+def in_seconds(time: Any, argument: str) -> float:
+    """Convert a timedelta, without importing `datetime`."""
+    if not hasattr(time, "__float__") and not hasattr(time, "total_seconds"):
+        raise TypeError(f"{argument} must be a number of seconds or a timedelta, not {time!r}")
+    seconds: float = time.total_seconds() if hasattr(time, "total_seconds") else time
+    return seconds
+
+
+def milliseconds(argument: str, time: Seconds, min_ms: int, max_ms: int = TIME_MAX_MS) -> str:
     """Return a time as the protocol writes it: in whole milliseconds, rounded up."""
+    seconds = in_seconds(time, argument)
     if math.isfinite(seconds) and min_ms <= (result := math.ceil(seconds * 1000 - ROUNDING_MS)) <= max_ms:
         return str(result)
     raise Invalid(f"{argument} must be between {min_ms / 1000:g} and {max_ms // 1000} seconds, not {seconds!r}")
@@ -69,8 +83,9 @@ def integer(argument: str, number: object, minimum: int, maximum: int) -> str:
     return str(int(number))
 
 
-def checked_wait(argument: str, seconds: Optional[float]) -> Optional[float]:
-    """Return the time limit of a wait, or None if it is unlimited."""
+def checked_wait(argument: str, time: Optional[Seconds]) -> Optional[float]:
+    """Return the time limit of a wait in seconds, or None if it is unlimited."""
+    seconds = None if time is None else in_seconds(time, argument)
     if seconds is None or TIME_MAX_MS / 1000 <= seconds < math.inf:
         return None
     milliseconds(argument, seconds, 0)
@@ -85,17 +100,17 @@ class LockOptions:
     """
 
     name: str
-    wait: Optional[float] = None
-    ttl: Optional[float] = None
+    wait: Optional[Seconds] = None
+    ttl: Optional[Seconds] = None
     renew: Optional[bool] = None
     owner: Union[str, int, None] = None
     owner_pidfd: Optional[int] = None
     note: Optional[str] = None
     shared: bool = False
-    hold: Optional[float] = None
+    hold: Optional[Seconds] = None
     newest: bool = False
     priority: int = 0
-    keep: Optional[float] = None
+    keep: Optional[Seconds] = None
     ticket: int = 0
     on_lost: Optional[Callable[[Any], object]] = None
     on_expiring: Optional[Callable[[Any, float], object]] = None
@@ -110,6 +125,16 @@ class LockOptions:
         self.ends_with_client = self.owner in (None, "connection") and self.owner_pidfd is None
         #: The options of ACQUIRE that are the same for every request.
         self.encoded = self._encode()
+
+    @property
+    def time_limit(self) -> Optional[float]:
+        """`wait`, in seconds."""
+        return cast("Optional[float]", self.wait)
+
+    @property
+    def keeps_order(self) -> bool:
+        """False if the request can get ahead of earlier ones."""
+        return not (self.priority or self.newest or self.keep)
 
     def _encode(self) -> dict[str, str]:
         options: dict[str, str] = {}

@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import errno
+import functools
 import os
 import socket
 import struct
@@ -17,6 +18,7 @@ if TYPE_CHECKING:
     from ._base_client import AnyClient
 
 DEFAULT_SOCKET = "/run/redmutexd/redmutexd.sock"
+SYS_PIDFD_OPEN = 434  # on all architectures but Alpha and MIPS
 RETRY = 0.01  # seconds between two attempts to use a full socket
 
 
@@ -73,6 +75,11 @@ async def connected_socket(client: AnyClient, address: str) -> socket.socket:
         raise connect_error(address, error) from None
 
 
+def was_stopped(address: str) -> bool:
+    """Whether connecting would make systemd start a service that was stopped on purpose."""
+    return not isinstance(address, Url) and os.path.exists(f"{address}.stopped")
+
+
 def connect_error(address: str, error: OSError) -> Error:
     if error.errno in (errno.ENOENT, errno.ECONNREFUSED):
         state = f"no socket at {address}" if error.errno == errno.ENOENT else f"nothing is listening on {address}"
@@ -113,8 +120,32 @@ def is_in_other_namespace(sock: socket.socket) -> bool:
     return bool(numbers) and len(numbers[0].split()) > 2
 
 
+def pidfd_open(pid: int) -> int:
+    """Python lacks os.pidfd_open() if it was built with old kernel headers, as conda-forge's is."""
+    if hasattr(os, "pidfd_open"):
+        return os.pidfd_open(pid)
+    try:
+        import ctypes
+    except ImportError:
+        raise OSError(errno.ENOSYS, "this Python has neither os.pidfd_open nor ctypes") from None
+    descriptor: int = ctypes.CDLL(None, use_errno=True).syscall(*map(ctypes.c_long, (SYS_PIDFD_OPEN, pid, 0)))
+    if descriptor < 0:
+        raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
+    return descriptor
+
+
+@functools.lru_cache(maxsize=None)
+def has_pidfds() -> bool:
+    """False before Linux 5.3, and in sandboxes that forbid the system call."""
+    try:
+        os.close(pidfd_open(os.getpid()))
+    except OSError as error:
+        return error.errno not in (errno.ENOSYS, errno.EPERM)
+    return True
+
+
 def open_pidfd(pid: int) -> int:
     try:
-        return os.pidfd_open(pid)
+        return pidfd_open(pid)
     except OSError as error:
         raise Denied(f"cannot use process {pid} as the lock's owner: {error.strerror}") from None

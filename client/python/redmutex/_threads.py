@@ -91,6 +91,11 @@ class Connection(BaseConnection):
                 self.resign(bell)
                 raise
 
+    async def wait_without_reading(self, call: Call, timeout: Optional[float]) -> bool:
+        bell = Bell()  # a leader would not hear it while it polls
+        call.wake = bell.ring
+        return call.done or bell.wait(timeout)
+
     def lead(self, bell: Bell, timeout: float) -> None:
         if self.polled is None:
             bell.wait(timeout)

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Optional
 from ._callers import Caller
 from ._connection import BaseConnection
 from ._errors import AlreadyLocked, Deadlock, Syntax
-from ._options import TTL_MIN_MS, checked_name, checked_token, checked_wait, integer, milliseconds
+from ._options import TTL_MIN_MS, Seconds, checked_name, checked_token, checked_wait, integer, milliseconds
 from ._sockets import Url, daemon_address
 
 if TYPE_CHECKING:
@@ -33,7 +33,7 @@ async def send_release(client: AnyClient, name: str, token: str, rest: bool, ove
         await client._call("RELEASE", [name, token], over=over)  # redmutexd 0.1.0 has no cooldowns, and rejects rest=
 
 
-async def extend(client: AnyClient, name: str, string: str, ttl: Optional[float] = None) -> float:
+async def extend(client: AnyClient, name: str, string: str, ttl: Optional[Seconds] = None) -> float:
     """Extend a lock, given its token (`string`), to `ttl` seconds from now. Return the remaining time."""
     options = {} if ttl is None else {"ttl": milliseconds("ttl", ttl, TTL_MIN_MS)}
     call = await client._call("EXTEND", [checked_name(name), checked_token(string)], options)
@@ -45,7 +45,7 @@ async def exists(client: AnyClient, name: str) -> bool:
     return (await client._call("EXISTS", [checked_name(name)])).reply.words[:1] == ["true"]
 
 
-async def wait(client: AnyClient, name: str, timeout: Optional[float] = None) -> bool:
+async def wait(client: AnyClient, name: str, timeout: Optional[Seconds] = None) -> bool:
     """Wait until the lock is free, without acquiring it. Return False if `timeout` seconds pass first.
 
     Another client may have acquired the lock by the time this returns.

@@ -35,7 +35,7 @@ from ._errors import (
 from ._fields import with_fields_of
 from ._guard import How, T
 from ._info import Info
-from ._options import LockOptions
+from ._options import LockOptions, Seconds
 from ._session import BaseLock, Call, now_ns
 
 __all__ = [
@@ -112,6 +112,11 @@ class Connection(BaseConnection):
     def update(self, lock: BaseLock) -> None:
         if lock._until_ns <= now_ns():  # the loop was blocked
             self.tick()
+
+    def catch_up(self) -> None:
+        if self.loop is asyncio.get_running_loop() and self.pid == os.getpid():
+            while self.tick():  # a block that never yields has missed the events about its lock
+                pass
 
     def close_socket(self) -> None:
         if self.timer is not None:
@@ -224,10 +229,10 @@ class Guard(_guard.BaseGuard[T], AsyncContextManager[T]):
     @overload
     async def acquire(self) -> T: ...
     @overload
-    async def acquire(self, blocking: Optional[bool] = ..., timeout: Optional[float] = ...
+    async def acquire(self, blocking: Optional[bool] = ..., timeout: Optional[Seconds] = ...
                       ) -> Union[T, Literal[False]]: ...  # fmt: skip
 
-    async def acquire(self, blocking: Optional[bool] = None, timeout: Optional[float] = None) -> Any:
+    async def acquire(self, blocking: Optional[bool] = None, timeout: Optional[Seconds] = None) -> Any:
         """Acquire the lock; see `redmutex.Guard.acquire()`."""
         return await _guard.acquire(self, blocking, timeout) or False
 
@@ -236,7 +241,7 @@ class Guard(_guard.BaseGuard[T], AsyncContextManager[T]):
 
     async def __aenter__(self) -> T:
         me = Caller()
-        locks = await self._acquire(me, self._options.wait, How.BLOCK)
+        locks = await self._acquire(me, self._options.time_limit, How.BLOCK)
         cast(Blocks, locks)._enter(me)
         return locks
 
