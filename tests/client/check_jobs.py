@@ -272,6 +272,18 @@ class Slots(Jobs):
         os.kill(pid, signal.SIGCONT)
         until("the number", lambda: self.says("slots", "build") == "3\n")
 
+    def test_a_move_to_redis_warns_of_the_saved_number(self) -> None:
+        self.says("slots", "build", "4")
+        os.makedirs(f"{HOME}/.config")
+        with open(f"{HOME}/.config/redmutexd.ini", "w", encoding="utf-8") as file:
+            file.write(f"[mutex *]\nurl = unix://{HOME}/none\n")
+        self.assertRegex(self.says("ping"), "warning: .*'build' is now in Redis, .* instead of the 4")
+        checked = subprocess.run([f"{PROGRAMS}/daemon/redmutexd", "--user", "-t", "--strict"], env={"HOME": HOME},
+                                 capture_output=True, text=True, check=True)
+        self.assertIn("'build' is now in Redis", checked.stderr)
+        self.says("slots", "build", "1")
+        self.assertNotIn("now in Redis", self.says("status"))
+
     def test_the_configuration_wins_and_says_so(self) -> None:
         self.says("slots", "build", "2")
         os.makedirs(f"{HOME}/.config")

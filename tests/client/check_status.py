@@ -57,6 +57,7 @@ class Status(Case):
     def test_it_shows_each_section_with_store_key_and_state(self) -> None:
         redis = self.start_redis("--maxmemory", "64mb", "--maxmemory-policy", "volatile-lru")
         daemon = self.start_daemon(f"[mutex gpu]\nurl = local:\n[mutex *]\nurl = {redis.url}\n"
+                                   "command_timeout_ms = 9000\nconnect_timeout_ms = 9000\n"
                                    "[mutex backup]\nurl = unix:///nonexistent\n")
         self.says("acquire", "--detach", "gpu")
         self.says("run", "-n", "--keep", "10m", "gpu", "true", status=1)
@@ -114,6 +115,15 @@ class Status(Case):
         self.assertIn("open", seen)
         self.assertNotIn("secret", seen)
 
+    @needs_root
+    def test_a_group_without_a_name_needs_group_add(self) -> None:
+        daemon = self.start_daemon("[mutex *]\nurl = local:\n", "socket_mode = 0660")
+        os.chmod(daemon.directory, 0o755)
+        os.chown(daemon.path, 0, 54321)
+        program = shutil.copy(REDMUTEX, daemon.directory)
+        done = subprocess.run([program, "-s", daemon.path, "ping"], user=ALICE, capture_output=True, text=True)
+        self.assertIn("--group-add 54321\n", done.stderr)
+
     def test_an_older_service_is_running_too(self) -> None:
         prefix = releases.prefix("0.5.0")
         self.daemon = world.Daemon("[mutex *]\nurl = local:\n", start=False)
@@ -159,16 +169,16 @@ class Locks(Case):
         self.assertIn("WRONGPASS", self.says("check", "a", status=2))
 
     def test_a_held_lock_has_a_failure_while_it_cannot_be_renewed(self) -> None:
-        redis = self.start_redis("--appendfsync", "always")
+        redis = self.start_redis()
         self.start_daemon(f"[mutex *]\nurl = {redis.url}\nexpiration_in_seconds = 600\n")
         self.says("acquire", "--detach", "a")
         self.assertNotIn("failure", self.json("info", "a"))
-        redis.kill()
+        redis.signal(signal.SIGSTOP)
         # An EXISTS makes the daemon compare the lock with the store, as a renewal does.
         failure = world.until("the failure", lambda: self.json("exists", "a") and self.json("info", "a").get("failure"))
         self.assertIn(redis.url, failure)
         self.says("check", "a", status=2)
-        redis.start()
+        redis.signal(signal.SIGCONT)
         world.until("the end of the failure", lambda: "failure" not in self.json("info", "a"))
 
 

@@ -3,6 +3,7 @@
 """redmutex --user from sandboxes, and with a home that is full or lacks flock(2)."""
 
 import contextlib
+import json
 import os
 import shutil
 import subprocess
@@ -214,6 +215,18 @@ class Homes(User):
         os.unlink(f"{HOME}/filler")
         self.user("ping")
         self.assertIn(f"State file: {HOME}/", self.user("status")[0])
+
+    def test_history_follows_the_state_file(self):
+        self.mount_home("-t", "tmpfs", "-o", "size=2m,mode=755", "none")
+        self.user("run", "before", "--", "true")
+        self.user("stop")
+        self.fill_home()
+        self.user("run", "--quiet", "meanwhile", "--", "true")
+        for _ in "in /dev/shm", "in the home":
+            names = [entry["name"] for entry in json.loads(self.user("log", "--json")[0])]
+            self.assertEqual(names, ["before", "meanwhile"])
+            self.user("stop")
+            Path(f"{HOME}/filler").unlink(missing_ok=True)
 
     def test_home_without_flock(self):
         if not shutil.which("cc"):

@@ -155,6 +155,7 @@ class Single(unittest.TestCase):
 
     def test_help_and_version_tell_of_the_file(self) -> None:
         self.assertIn("redmutex daemon", self.ask("--help")[1])
+        self.assertIn("Usage: redmutexd", self.ask("help", "daemon")[1])
         self.assertRegex(self.ask("--version")[1], "without libsystemd\nTLS: OpenSSL 3")
 
 

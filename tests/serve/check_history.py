@@ -191,6 +191,19 @@ class History(unittest.TestCase):
         self.client.ok(f"RELEASE a {token}")
         self.assertEqual([(entry["result"], entry["status"]) for entry in self.client.log()], [("released", "3")])
 
+    def test_release_0_5_0_and_this_one_open_each_others_file(self) -> None:
+        prefix = os.environ.get("REDMUTEX_0_5") or self.skipTest("REDMUTEX_0_5 is not set")
+        self.client.run("a", "new")
+        self.daemon.stop()
+        self.daemon.process = world.spawn([f"{prefix}/sbin/redmutexd", "-c", self.daemon.ini], self.daemon.log)
+        self.daemon.until_it_listens()
+        self.client = self.connect()
+        self.client.run("a", "old")
+        entries = self.client.log()
+        self.assertEqual([entry["command"] for entry in entries], ["new", "old"])
+        self.restart()
+        self.assertEqual(self.client.log(), entries)
+
     def test_an_entry_has_the_slots(self) -> None:
         self.client.ok("JOB command=train")
         tokens = [self.client.acquire("gpu"), self.client.acquire("gpu take=2")]

@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: MIT
 """The default state file of the service, on a machine with its own /run and /var/lib."""
 
+import json
 import os
 import shutil
 import socket
@@ -59,6 +60,18 @@ class Reboot(unittest.TestCase):
         self.daemon.start()
         self.assertIn("state", os.listdir(DISK))
         self.assertFalse(os.path.exists(BESIDE_SOCKET))
+
+    def test_the_history_joins_the_state_file(self) -> None:
+        os.mkdir(DISK)
+        os.mkdir(os.path.dirname(SOCKET))
+        for path, starts in (f"{DISK}/state.history", (1, 2, 4)), (f"{BESIDE_SOCKET}.history", (2, 3, 5)):
+            with open(path, "w", encoding="ascii") as file:
+                file.writelines(f"ITEM job start={start} uid=0 held=0 result=released\n" for start in starts)
+            os.chmod(path, 0o600)
+        self.daemon.start()
+        log = subprocess.check_output([f"{own_machine.PROGRAMS}/client/redmutex", "-s", SOCKET, "log", "--json"])
+        self.assertEqual([entry["start_ms"] for entry in json.loads(log)], [1, 2, 3, 4, 5])
+        self.assertFalse(os.path.exists(f"{BESIDE_SOCKET}.history"))
 
     def test_a_configured_state_file_is_used(self) -> None:
         os.mkdir(DISK)
