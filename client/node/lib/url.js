@@ -5,7 +5,7 @@
 const { childProcess } = require("./builtins.js");
 const { Connection } = require("./connection.js");
 const { RedmutexError, hasCode } = require("./protocol.js");
-const { findProgram } = require("./user.js");
+const { NO_PROGRAM, findProgram } = require("./user.js");
 
 const START_ATTEMPTS = 3; // an idle daemon may exit just after it was found
 const RELEASE_TIMEOUT_MS = 2000;
@@ -39,9 +39,7 @@ class UrlDaemon {
     async #findSocket() {
         this.#program = findProgram() ?? "";
         if (!this.#program) {
-            const hint = "install redmutexd, or add its directory to PATH";
-            const problem = "cannot start a daemon for the URL: 'redmutex' is not in PATH";
-            throw new RedmutexError("connect", `${problem}\nhint: ${hint}`);
+            throw new RedmutexError("connect", `cannot start a daemon for the URL: ${NO_PROGRAM}`);
         }
         /** @type {string} */
         const output = await new Promise((resolve) => {

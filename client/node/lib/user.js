@@ -8,6 +8,8 @@ const { RedmutexError, hasCode } = require("./protocol.js");
 
 const EXIT_DENIED = 77;
 const START_ATTEMPTS = 3; // an idle daemon may exit just after it was found
+const NO_PROGRAM = "'redmutex' is not in PATH\nhint: this package has no program; " +
+    "npm builds it when it installs from the git URL of redmutexd, unless scripts are disabled";
 
 /** The program that came with this package, or else the one in PATH. */
 function findProgram() {
@@ -25,7 +27,7 @@ function findProgram() {
 async function ensureDaemon() {
     const program = findProgram();
     if (!program) {
-        return "'redmutex' is not in PATH\nhint: install redmutexd, or add its directory to PATH";
+        return NO_PROGRAM;
     }
     /** @param {string} stderr */
     const text = (stderr) => stderr.trim().replace(/^redmutex: /, "");
@@ -116,4 +118,4 @@ async function connectToUserDaemon(reconnecting) {
     throw new RedmutexError("connect", `cannot reach your redmutexd at ${directory}/redmutexd.sock\nhint: ${hint}`);
 }
 
-module.exports = { connectToUserDaemon, findProgram };
+module.exports = { NO_PROGRAM, connectToUserDaemon, findProgram };

@@ -9,7 +9,7 @@ import socket
 
 from ._errors import ConnectFailed, Invalid
 from ._sockets import Url, connect_error
-from ._user import ATTEMPTS, find_program
+from ._user import ATTEMPTS, NO_PROGRAM, find_program
 
 
 def run_starter(program: str, url: Url) -> list[tuple[str, str]]:
@@ -41,10 +41,7 @@ def run_starter(program: str, url: Url) -> list[tuple[str, str]]:
 def socket_path(url: Url) -> str:
     program = find_program()
     if program is None:
-        raise ConnectFailed(
-            "cannot start a daemon for the URL: 'redmutex' is not in PATH\n"
-            "hint: install redmutexd, or add its directory to PATH"
-        )
+        raise ConnectFailed(f"cannot start a daemon for the URL: {NO_PROGRAM}")
     try:
         lines = run_starter(program, url)
     except OSError as error:

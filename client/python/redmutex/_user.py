@@ -20,6 +20,10 @@ from ._wire import REPLY_MAX, Reply, version_numbers
 
 HELLO_TIMEOUT = 1.0  # a daemon that stays silent for this long is running, but busy
 ATTEMPTS = 8  # the daemon may exit between being started and being contacted
+NO_PROGRAM = (
+    "'redmutex' is not in PATH\n"
+    "hint: this package has no program; pip installs both from the git URL of redmutexd, without #subdirectory"
+)
 
 
 # ---- finding the daemon
@@ -155,10 +159,7 @@ def user_socket(is_first: bool) -> socket.socket:
             sock.close()
         program = find_program()
         if program is None:
-            raise ConnectFailed(
-                "cannot start your redmutexd: 'redmutex' is not in PATH\n"
-                "hint: install redmutexd, or add its directory to PATH"
-            )
+            raise ConnectFailed(f"cannot start your redmutexd: {NO_PROGRAM}")
         run_ping(program)
         is_first = False
     raise ConnectFailed(
