@@ -170,7 +170,7 @@ static void print_heading(const struct status *status)
 	printf("redmutexd%s%s", status->version.s[0] != '\0' ? " " : "",
 	       visible(status->version.s).s);
 	if (status->pid > 0)
-		printf(", pid %jd", status->pid);
+		printf(", pid %jd", (intmax_t)status->pid);
 	if (status->uptime_ms >= 0)
 		printf(", running for %s\n", time_text(status->uptime_ms).s);
 	else
@@ -346,7 +346,8 @@ static void print_sections(const struct status *status)
 	putchar('\n');
 	table_flush(&table);
 	if (status->n_all_sections > (int64_t)status->n_sections)
-		printf("and %jd more\n", status->n_all_sections - (int64_t)status->n_sections);
+		printf("and %jd more\n",
+		       (intmax_t)status->n_all_sections - (intmax_t)status->n_sections);
 }
 
 /* Prints the hints of failing stores, and then the warnings with their hints. */
