@@ -6,6 +6,7 @@
 
 #include "core/queue.h"
 #include "core/task.h"
+#include "util/alloc.h"
 
 /* A turn is certainly over this long after its end. */
 #define TURN_SLACK_US (10 * MS_US)
@@ -17,6 +18,8 @@
 #define COOLDOWN_YIELD_US (20 * MS_US)
 /* Other hosts learn after this time that the number of waiters here has changed. */
 #define ANNOUNCE_US (250 * MS_US)
+/* A store forgets listed waiters after a minute, so they are listed again after this time. */
+#define RELIST_US (30 * SECOND_US)
 /* From this round trip on, a host is distant: it needs a longer turn, and enters the queue early.
  */
 #define DISTANT_US (4 * MS_US)
@@ -140,7 +143,7 @@ static int64_t entry_time_us(const struct queue *queue)
 /* Tells other hosts how many clients wait here, and since when. */
 static void announce_waiters(struct mutex *mutex, struct store_queuing *queuing)
 {
-	queuing->n_waiters = mutex->subscription->entry.n_announced = mutex->pending->queue.n;
+	queuing->n_waiters = mutex->pending->queue.n;
 	for (unsigned i = 0; i < queuing->n_waiters && i < STORE_WAITERS_TIMED; i++) {
 		const int64_t us = mutex_now_us(mutex) - order_at_number(mutex, i + 1)->queued_us;
 
@@ -165,8 +168,10 @@ void host_queue_prepare(struct slot *slot, struct store_op *op)
 		if (slot->main.repeated && store_is_quorum(slot->key_set->store))
 			return;
 		note_return(mutex);
-		if (op->announce)
+		if (op->announce) {
 			announce_waiters(mutex, queuing);
+			mutex->subscription->entry.n_announced = queuing->n_waiters;
+		}
 		queuing->enter = true;
 		queuing->called = mutex->subscription->entry.called;
 		queuing->freed = mutex->subscription->entry.freed;
@@ -246,7 +251,8 @@ void host_queue_served(struct task *task)
 {
 	struct mutex *mutex = task->mutex;
 	const unsigned n_turns = task->n_turns;
-	const bool counts = op_is_answered(&task->op) && task_is_at_current_keys(task);
+	const bool counts = op_is_answered(&task->op) && !task->op.queuing.list &&
+			    task_is_at_current_keys(task);
 	const int64_t served_ms = counts ? task->op.queued.served_ms : 0;
 
 	if (counts)
@@ -275,11 +281,61 @@ static bool will_attempt(const struct mutex *mutex)
 	return false;
 }
 
-int64_t host_queue_due_us(const struct mutex *mutex)
+/* Until when the daemon stays in the queue for a client that it expects; or CLOCK_NEVER. */
+static int64_t stay_until_us(const struct mutex *mutex)
 {
 	return host_queue_position(mutex) && return_due_us(mutex) > mutex_now_us(mutex)
 		       ? return_due_us(mutex)
 		       : CLOCK_NEVER;
+}
+
+int64_t host_queue_due_us(const struct mutex *mutex)
+{
+	if (!mutex->subscription || !mutex->subscription->listed.due_us)
+		return stay_until_us(mutex);
+	return min_us(stay_until_us(mutex), mutex->subscription->listed.due_us);
+}
+
+/* The number of waiters that other hosts can't see in the queue, since the holder is here. */
+static unsigned count_unqueued(const struct mutex *mutex)
+{
+	const bool is_listed = mutex->section->settings.announce && mutex->n_used_slots > 0 &&
+			       !host_queue_position(mutex) && hears_turns(mutex);
+
+	return is_listed ? mutex->pending->queue.n : 0;
+}
+
+static void send_list(struct mutex *mutex, unsigned n)
+{
+	struct task *task = serve_new(mutex);
+
+	task->op.queuing.list = true;
+	if (n > 0) {
+		const char *announce = queue_first(&mutex->pending->queue)->announce;
+
+		announce_waiters(mutex, &task->op.queuing);
+		task->op.announce = task->announce = announce ? xstrdup(announce) : NULL;
+	}
+	task_submit(task);
+}
+
+/* Tells other hosts of the waiters behind a local holder, ANNOUNCE_US after they have changed. */
+static void list_waiters(struct mutex *mutex)
+{
+	struct listed_waiters *listed = &mutex->subscription->listed;
+	const unsigned n = count_unqueued(mutex);
+	const int64_t first_queued_us = n > 0 ? queue_first(&mutex->pending->queue)->queued_us : 0;
+	const int64_t now_us = mutex_now_us(mutex);
+
+	if (listed->due_us && now_us >= listed->due_us) {
+		if ((n > 0 || listed->n > 0) && !mutex->table->stopping)
+			send_list(mutex, n);
+		*listed =
+			(struct listed_waiters){n, first_queued_us, n > 0 ? now_us + RELIST_US : 0};
+	} else if (n != listed->n || first_queued_us != listed->first_queued_us) {
+		listed->due_us =
+			min_us(listed->due_us ? listed->due_us : CLOCK_NEVER, now_us + ANNOUNCE_US);
+	}
 }
 
 /* Brings the next attempt forward if the announced number of waiters is out of date. */
@@ -300,10 +356,14 @@ void host_queue_update(struct mutex *mutex)
 {
 	struct task *task;
 
+	if (!mutex->subscription)
+		return;
+	if (mutex->section->settings.announce || mutex->subscription->listed.due_us)
+		list_waiters(mutex);
 	if (host_queue_position(mutex))
 		announce_soon(mutex);
 	if (!host_queue_position(mutex) || will_attempt(mutex) ||
-	    host_queue_due_us(mutex) != CLOCK_NEVER)
+	    stay_until_us(mutex) != CLOCK_NEVER)
 		return;
 	mutex->subscription->entry.position = 0;
 	mutex->subscription->entry.called = false;

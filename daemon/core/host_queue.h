@@ -18,6 +18,8 @@
  * - A host is silent: its turn expires, and the host that is first now checks the key. So does the
  *   daemon that gave the turn (the turn watch), since that host may be silent, too.
  * - The holder has died: the first host checks the key when the lease ends, the others less often.
+ * - Clients wait behind a local holder: the daemon is not in the queue. With `announce`, it lists
+ *   them for other hosts.
  * - The queue is lost: a daemon that enters an empty queue publishes that, and the other waiting
  *   daemons enter again.
  *
@@ -51,9 +53,9 @@ int64_t host_queue_look_us(const struct mutex *mutex, const struct store_op *op,
 int64_t host_queue_patience_us(unsigned n_before);
 /* Asks the store whether hosts wait, since their messages may have been missed. */
 void host_queue_probe(struct mutex *mutex);
-/* When to call host_queue_update(), since an expected client has not come; or CLOCK_NEVER. */
+/* When to call host_queue_update(), even without an event; or CLOCK_NEVER. */
 int64_t host_queue_due_us(const struct mutex *mutex);
-/* Leaves the queue if no client waits for other hosts any more. */
+/* Announces changes of the waiters, and leaves the queue if none waits for other hosts. */
 void host_queue_update(struct mutex *mutex);
 /* Handles the answer to a task of the kind TASK_SERVE. */
 void host_queue_served(struct task *task);

@@ -180,12 +180,20 @@ struct host_entry {
 	int64_t outsider_us; /* until then, assume that a daemon waits outside the queue */
 };
 
+/* What other hosts were last told about the waiters behind a local holder. */
+struct listed_waiters {
+	unsigned n;
+	int64_t first_queued_us;
+	int64_t due_us; /* when to tell them again; 0: not planned */
+};
+
 /* The subscription to the channel on which other daemons publish releases and requests. */
 struct subscription {
 	struct mutex *mutex;
 	struct store_watch watch;
 	struct host_entry entry; /* a store drops the entry of a daemon that does not listen */
-	struct stagger stagger;	 /* used instead of `entry` at a quorum */
+	struct listed_waiters listed;
+	struct stagger stagger; /* used instead of `entry` at a quorum */
 	/* When to end the unused subscription; CLOCK_NEVER: not planned. */
 	int64_t unwatch_us;
 };

@@ -156,9 +156,11 @@ struct store_queuing {
 	 * published, and the answer is GONE. With `call`, the first host gets STORE_MESSAGE_TURN.
 	 */
 	bool advice, ask, vacated, call;
+	/* SERVE does nothing but describe the waiters of this host, which holds the lock. */
+	bool list;
 	int64_t waited_us; /* with `enter`: how long the client has waited already */
 	int64_t turn_ms;   /* with `enter`: the length of this daemon's turn; 0: STORE_TURN_MS */
-	/* ACQUIRE with `enter` and store_op.announce: the waiters, for other hosts; 0: not told */
+	/* With `list`, or `enter` and store_op.announce: the waiters, for other hosts; 0: none */
 	uint32_t n_waiters;
 	uint32_t waited_ms[STORE_WAITERS_TIMED]; /* of the first ones */
 };

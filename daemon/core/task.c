@@ -104,6 +104,7 @@ void task_free(struct task *task)
 	mutex->table->n_breaks -= task->kind == TASK_BREAK;
 	mutex_journal_drop(mutex, &task->journal_cell);
 	key_set_unref(task->key_set);
+	free(task->announce);
 	free(task);
 }
 

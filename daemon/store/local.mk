@@ -85,6 +85,7 @@ lua_blocks = \
 	daemon/store/redis/lua/blocks/free_slots.lua \
 	daemon/store/redis/lua/blocks/give_turn.lua \
 	daemon/store/redis/lua/blocks/keep_fence.lua \
+	daemon/store/redis/lua/blocks/list_waiters.lua \
 	daemon/store/redis/lua/blocks/next_fence.lua \
 	daemon/store/redis/lua/blocks/notify.lua \
 	daemon/store/redis/lua/blocks/pass_on.lua \

@@ -89,6 +89,18 @@ class ViewInACluster(View):
 class ViewAtAQuorum(View):
     STORE = "quorum"
 
+    def test_waiters_on_the_host_of_the_holder_are_seen_by_others(self) -> None:
+        holder = self.hold(0, "a")
+        waiters = [self.send(0, f"ACQUIRE a wait=60000 note={note}") for note in ("first", "second")]
+        world.until("both waiters", lambda: len(self.json(1, "queue", "a")) == 2)
+        self.assertIn("first", self.command(1, "queue", "a").stdout)
+        self.assertEqual(len(self.json(0, "queue", "a")), 2)
+        holder.ask(f"RELEASE a {holder.lock}")
+        world.until("one waiter", lambda: len(self.json(1, "queue", "a")) == 1)
+        for waiter in waiters:
+            waiter.close()
+        world.until("no waiter", lambda: not self.json(1, "queue", "a"))
+
     def test_list_needs_only_a_majority(self) -> None:
         self.hold(0, "a")
         self.store.servers[0].kill()

@@ -248,6 +248,47 @@ START_TEST(a_host_announces_its_waiters_again_when_their_number_changes)
 	}
 END_TEST
 
+/* Answers the commands of the holder. Return: the time until this host lists @n_waiters. */
+static int ms_until_listed(unsigned n_waiters)
+{
+	int ms = 0;
+
+	for (; !world_first() || world_first()->verb != STORE_SERVE; ms++) {
+		ck_assert_int_lt(ms, 60000);
+		if (world_first())
+			world_answer(world_first(), STORE_OK);
+		world_pass_ms(1);
+	}
+	ck_assert(world_first()->queuing.list && !world_first()->queuing.enter);
+	ck_assert_uint_eq(world_first()->queuing.n_waiters, n_waiters);
+	return ms;
+}
+
+START_TEST(the_host_of_the_holder_lists_its_waiters_until_they_are_gone)
+	{
+		const struct lock_request waiter = {.wait_us = 40 * SECOND_US,
+						    .announce = _i ? "host=here" : NULL};
+
+		world_settings.ttl_ms = LONG_MS;
+		world_settings.announce = world_store.has_queue = true;
+		world_begin();
+		world_hold(&ra, &a);
+		world_acquire_as(&rb, &b, waiter);
+		world_watch()->hears_turns = true;
+		world_watch_ready();
+		ck_assert_int_eq(ms_until_listed(1), 250);
+		ck_assert_pstr_eq(world_first()->announce, waiter.announce);
+		ck_assert_uint_eq(world_first()->queuing.waited_ms[0], 250);
+		world_reply(STORE_SERVE, STORE_OK);
+		ck_assert_int_eq(ms_until_listed(1), 30000);
+		world_reply(STORE_SERVE, STORE_OK);
+		ck_assert_int_eq(ms_until_listed(0), 10000);
+		world_reply(STORE_SERVE, STORE_OK);
+		world_release_ok(ra.token);
+		end();
+	}
+END_TEST
+
 START_TEST(info_asks_for_other_hosts_although_the_lock_is_held_here)
 	{
 		world_begin();
@@ -432,6 +473,7 @@ static Suite *suite(void)
 	tcase_add_test(tc, a_host_whose_waiter_has_gone_leaves_and_passes_a_late_turn_on);
 	tcase_add_test(tc, a_daemon_outside_the_queue_gets_the_next_gap);
 	tcase_add_test(tc, a_host_announces_its_waiters_again_when_their_number_changes);
+	tcase_add_loop_test(tc, the_host_of_the_holder_lists_its_waiters_until_they_are_gone, 0, 2);
 	tcase_add_test(tc, info_asks_for_other_hosts_although_the_lock_is_held_here);
 	tcase_add_loop_test(tc, a_scan_advances_only_if_the_store_answers, 0, 2);
 	tcase_add_test(tc, a_distant_host_leaves_the_queue_if_its_client_does_not_return);

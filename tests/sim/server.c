@@ -513,7 +513,10 @@ static void execute_one(struct sim_server *server, struct server_call *call)
 		assert(!"only LIST scans, which is not part of the core");
 		break;
 	case STORE_SERVE:
-		serve(server, call);
+		if (call->queuing.list)
+			call->status = STORE_OK; /* only people read such a list */
+		else
+			serve(server, call);
 		break;
 	case STORE_RAISE:
 		key = &server->keys[key_base(call->key)];

@@ -13,6 +13,7 @@
  *	{K}:wish	exists while a client waits for exclusive mode: nobody can join the lock
  *	{K}:host-queue	the daemons that wait, sorted by their arrival
  *	{K}:host-queue:<id>	the length of a distant daemon's turn; if announced, its waiters
+ *	{K}:host-queue:local	the waiters on the holder's host, if they are announced
  *	{K}:host-queue:turn	at a quorum, the daemon whose turn it is
  *
  * Its channel is {K}:free, or {K}:free:<db> in another database than 0. A daemon in the queue also
@@ -87,7 +88,7 @@ struct words {
 	} at[2 * STORE_SLOTS_MAX + 20];
 	char numbers[10][NUMBER_LEN_MAX + 1];
 	char channel[32], mask[STORE_SLOTS_MAX + 1],
-		mode[sizeof("expected,gap,called,freed,leave,ask,vacated,call,")];
+		mode[sizeof("expected,gap,called,freed,leave,ask,vacated,call,list,")];
 	char details[(STORE_WAITERS_TIMED + 2) * (NUMBER_LEN_MAX + 1) + 1];
 	bool queues; /* the script uses the queue of hosts */
 };
@@ -170,6 +171,7 @@ static void add_queuing(struct words *words, const struct store_op *op,
 		{queuing->called, "called,"},	  {queuing->freed, "freed,"},
 		{queuing->leave, "leave,"},	  {queuing->ask, "ask,"},
 		{queuing->vacated, "vacated,"},	  {queuing->call, "call,"},
+		{queuing->list, "list,"},
 	};
 	char *mode = words->mode;
 
@@ -182,10 +184,10 @@ static void add_queuing(struct words *words, const struct store_op *op,
 	add(words, words->mode, "");
 	add_auxiliary(words, op->key, STORE_HOST_QUEUE);
 	add(words, caller->daemon_id, "");
-	if (!queuing->enter)
+	if (!queuing->enter && !queuing->list)
 		return;
 	add_number(words, queuing->waited_us);
-	if (queuing->turn_ms || queuing->n_waiters)
+	if (queuing->turn_ms || queuing->n_waiters || queuing->list)
 		add_details(words, op);
 }
 

@@ -4,6 +4,7 @@
 local n, mask, limit, channel, message, mode, queue, me, waited, details = unpack(ARGV)
 n, limit = tonumber(n), tonumber(limit)
 
+--include list_waiters
 --include read_slots
 --include free_slots
 local asks, vacated = string.find(mode, 'ask', 1, true), string.find(mode, 'vacated', 1, true)

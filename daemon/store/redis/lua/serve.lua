@@ -3,6 +3,7 @@
 local n, mask, limit, channel, message, mode, queue, me, waited, details = unpack(ARGV)
 n, limit = tonumber(n), tonumber(limit)
 
+--include list_waiters
 --include read_slots
 --include free_slots
 --include queue
