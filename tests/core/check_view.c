@@ -232,6 +232,40 @@ START_TEST(a_quiet_lock_keeps_no_command_in_memory)
 	}
 END_TEST
 
+START_TEST(a_failure_is_reported_until_a_renewal_succeeds)
+	{
+		world_begin();
+		world_hold_ttl(&ra, &a, 30000, true);
+		ck_assert_ptr_null(mutex_failure(world_mutex()));
+		while (!world_first())
+			world_pass_ms(100);
+		world_reply(world_first()->verb, STORE_REFUSED);
+		ck_assert_str_eq(mutex_failure(world_mutex()), "scripted: no");
+		while (!world_first())
+			world_pass_ms(10);
+		world_reply(world_first()->verb, STORE_OK);
+		ck_assert_ptr_null(mutex_failure(world_mutex()));
+		world_release_ok(ra.token);
+		world_end();
+	}
+END_TEST
+
+START_TEST(a_failure_is_reported_until_a_waiter_is_served)
+	{
+		world_begin();
+		world_acquire(&ra, &a, 60000);
+		world_reply(STORE_ACQUIRE, STORE_REFUSED);
+		ck_assert_str_eq(mutex_failure(world_mutex()), "scripted: no");
+		while (!world_first())
+			world_pass_ms(10);
+		world_answer_ok(STORE_ACQUIRE, 1);
+		OUTCOME(ra, OUTCOME_OK);
+		ck_assert_ptr_null(mutex_failure(world_mutex()));
+		world_release_ok(ra.token);
+		world_end();
+	}
+END_TEST
+
 static Suite *suite(void)
 {
 	Suite *suite = suite_create("core/view");
@@ -247,6 +281,8 @@ static Suite *suite(void)
 	tcase_add_test(tc, each_loss_is_counted_once);
 	tcase_add_test(tc, each_refusal_of_a_lock_is_counted);
 	tcase_add_test(tc, a_quiet_lock_keeps_no_command_in_memory);
+	tcase_add_test(tc, a_failure_is_reported_until_a_renewal_succeeds);
+	tcase_add_test(tc, a_failure_is_reported_until_a_waiter_is_served);
 	suite_add_tcase(suite, tc);
 	return suite;
 }
