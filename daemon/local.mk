@@ -23,6 +23,8 @@ daemon_redmutexd_SOURCES = \
 	daemon/private/control.h \
 	daemon/private/first_login.c \
 	daemon/private/first_login.h \
+	daemon/private/outer_job.c \
+	daemon/private/outer_job.h \
 	daemon/private/private_daemon.c \
 	daemon/private/private_daemon.h \
 	daemon/private/socket_files.c \

@@ -337,8 +337,8 @@ void server_run(struct server *server)
 		measure_tick(server, busy);
 		if (server->phase == SERVER_STOPPED)
 			return;
-		if (server->env.on_no_clients && server->n_sessions == 0)
-			server->env.on_no_clients(server->env.arg);
+		if (server->env.after_tick)
+			server->env.after_tick(server->env.arg);
 		if (!busy && server->conf->busy_poll_us > 0 && poll_busily(server))
 			continue;
 		event_base_loop(server->base, EVLOOP_ONCE | (busy ? EVLOOP_NONBLOCK : 0));

@@ -16,6 +16,7 @@
 #include "core/view.h"
 #include "private/control.h"
 #include "private/first_login.h"
+#include "private/outer_job.h"
 #include "process/background.h"
 #include "process/clock.h"
 #include "process/random.h"
@@ -31,6 +32,7 @@ enum { IDLE_S = 10 };
 struct private_daemon {
 	struct control control;
 	struct first_login login;
+	struct outer_jobs outer_jobs;
 	struct server *server;
 	struct event signal_event, exit_timer;
 	uint64_t n_visits;   /* clients and starters so far, as of the start of exit_timer */
@@ -82,10 +84,8 @@ static void exit_cb(evutil_socket_t fd, short what, void *arg)
 		stop(daemon);
 }
 
-/* server_env.on_no_clients */
-static void plan_exit(void *arg)
+static void plan_exit(struct private_daemon *daemon)
 {
-	struct private_daemon *daemon = arg;
 	const uint64_t n_visits = server_n_accepted(daemon->server) + daemon->control.n_served;
 	const struct timeval delay = {.tv_sec = daemon->is_terminating ? 0 : IDLE_S};
 
@@ -184,6 +184,17 @@ static void report_no_socket(struct control *control, int error)
 	free(message);
 }
 
+/* server_env.after_tick */
+static void plan(void *arg)
+{
+	struct private_daemon *daemon = arg;
+
+	if (daemon->server->n_sessions > 0)
+		outer_jobs_plan(&daemon->outer_jobs);
+	else
+		plan_exit(daemon);
+}
+
 /* @conf, @listen_fd, @signal_fd: taken over */
 static void serve(struct private_daemon *daemon, struct conf *conf, int listen_fd, int signal_fd)
 {
@@ -195,7 +206,7 @@ static void serve(struct private_daemon *daemon, struct conf *conf, int listen_f
 		.is_private = true,
 		.is_for_url = true,
 		.user_fd = -1,
-		.on_no_clients = plan_exit,
+		.after_tick = plan,
 		.arg = daemon,
 	};
 	struct event_base *base = server_base_new();
@@ -206,6 +217,7 @@ static void serve(struct private_daemon *daemon, struct conf *conf, int listen_f
 	event_assign(&daemon->signal_event, base, signal_fd, EV_READ | EV_PERSIST, signal_cb,
 		     daemon);
 	event_add(&daemon->signal_event, NULL);
+	outer_jobs_init(&daemon->outer_jobs, daemon->server);
 	control_start(&daemon->control, daemon->server);
 	daemon->login.done = logged_in;
 	first_login_start(&daemon->login, daemon->server);
@@ -214,6 +226,7 @@ static void serve(struct private_daemon *daemon, struct conf *conf, int listen_f
 
 	control_close(&daemon->control);
 	first_login_stop(&daemon->login);
+	outer_jobs_deinit(&daemon->outer_jobs);
 	server_free(daemon->server);
 	first_login_deinit(&daemon->login);
 	event_del(&daemon->signal_event);

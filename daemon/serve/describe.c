@@ -7,7 +7,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
+#include "common/process.h"
 #include "core/placeholder.h"
 #include "core/take.h"
 #include "proto/line.h"
@@ -513,16 +515,32 @@ void describe_queue(struct session *session, struct span tag, const struct mutex
 
 /* ------------------------------------------------------------------ for other hosts */
 
-char *describe_announce(struct session *session, const char *note, bool is_renewed)
+void describe_guard(const struct process *guard, char word[DESCRIBE_GUARD_SIZE])
+{
+	char boot[BOOT_ID_SIZE] = "";
+	struct stat pid_namespace = {0};
+
+	boot_id_read(boot);
+	stat("/proc/self/ns/pid", &pid_namespace);
+	snprintf(word, DESCRIBE_GUARD_SIZE, "guard=%s:%ju:%llu:%d:", boot,
+		 (uintmax_t)pid_namespace.st_ino, guard->start, (int)guard->pid);
+}
+
+char *describe_announce(struct session *session, const char *note, bool is_renewed, pid_t guard)
 {
 	struct reply_writer w;
-	char line[PROTO_REPLY_MAX];
+	char line[PROTO_REPLY_MAX], word[DESCRIBE_GUARD_SIZE];
+	struct process process;
 
 	reply_begin(&w, line, sizeof(line), NO_TAG, "");
 	reply_member(&w, MEMBER_HOST, session->server->host);
 	if (session->peer.pid > 0)
 		reply_member_number(&w, MEMBER_PID, session->peer.pid);
 	reply_member(&w, MEMBER_USER, account_name(session->account));
+	if (guard > 0 && process_read(guard, &process)) {
+		describe_guard(&process, word);
+		reply_word(&w, word);
+	}
 	if (note)
 		reply_member(&w, MEMBER_NOTE, note);
 	/* The store's scripts expect this member at the end. */

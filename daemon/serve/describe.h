@@ -5,6 +5,7 @@
 #include "core/mutex.h"
 #include "proto/reply.h"
 
+struct process;
 struct server;
 struct session;
 
@@ -48,10 +49,16 @@ bool describe_has_hosts(const struct mutex *mutex);
 /*
  * describe_announce - describe the client, for INFO on other hosts
  * @note: decoded; NULL: none
+ * @guard: of the client's job; 0: not to be named
  *
  * Return: percent-encoded options as in a reply, to be freed.
  */
-char *describe_announce(struct session *session, const char *note, bool is_renewed);
+char *describe_announce(struct session *session, const char *note, bool is_renewed, pid_t guard);
+
+enum { DESCRIBE_GUARD_SIZE = 128 };
+
+/* Writes the word with which an announcement names a guard. No other process on any host has it. */
+void describe_guard(const struct process *guard, char word[DESCRIBE_GUARD_SIZE]);
 
 /*
  * Does LIST show the mutex? A mutex that is configured by name is always shown. A mutex of a family

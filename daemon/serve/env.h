@@ -48,8 +48,8 @@ struct server_env {
 	bool (*set_slots)(void *arg, const char *name, unsigned n_slots, char *why, size_t size);
 	/* Writes the state file again if it is gone. May be NULL. Return: false if that fails. */
 	bool (*ensure_state_file)(void *arg);
-	/* Called after each tick that ends without a client. NULL: not needed. */
-	void (*on_no_clients)(void *arg);
+	/* Called before the loop waits for events, and may start timers. NULL: not needed. */
+	void (*after_tick)(void *arg);
 	void *arg;		      /* for these functions */
 	struct journal_file *journal; /* NULL: none, so no lock is recovered after a crash */
 };

@@ -403,6 +403,18 @@ static void copy_job(struct call *call)
 	call->request.dir = call->dir = job->dir ? xstrdup(job->dir) : NULL;
 }
 
+/* Private daemons also name a job's guard to each other: see private/outer_job.h. */
+static char *announce(const struct call *call, const struct request *request, pid_t job_pid)
+{
+	struct session *session = call->session;
+	const bool is_renewed = call->request.options.renew && request->owner != REQUEST_OWNER_NONE;
+	pid_t guard = 0;
+
+	if (request->options.job && session->server->env.is_for_url)
+		guard = job_pid > 0 ? job_pid : session->peer.pid;
+	return describe_announce(session, call->note, is_renewed, guard);
+}
+
 static void verb_acquire(struct session *session, const struct request *request)
 {
 	struct server *server = session->server;
@@ -448,9 +460,7 @@ static void verb_acquire(struct session *session, const struct request *request)
 				     server_allows_priority(mutex_section(mutex), session);
 	call->request.note = call->note;
 	if (settings->announce)
-		call->announce = describe_announce(session, call->note,
-						   call->request.options.renew &&
-							   request->owner != REQUEST_OWNER_NONE);
+		call->announce = announce(call, request, job_pid);
 	call->request.announce = call->announce;
 	if (request->options.keep_ms)
 		copy_job(call);

@@ -129,7 +129,7 @@ order_of()
 		echo program service_manager reload idle_exit signals lifecycle
 		;;
 	private)
-		echo socket_files control first_login private_daemon
+		echo socket_files control first_login outer_job private_daemon
 		;;
 	lib)
 		echo internal error system structs

@@ -1,0 +1,155 @@
+/* SPDX-License-Identifier: MIT */
+#include "config.h"
+
+#include "private/outer_job.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "serve/call.h"
+#include "serve/describe.h"
+#include "serve/lineage.h"
+#include "serve/scheduler.h"
+#include "serve/session_end.h"
+#include "util/alloc.h"
+
+enum { CHECK_AFTER_US = 50000 };
+
+/* An INFO of the daemon's own, which asks the store who holds a mutex. */
+struct inquiry {
+	struct server *server;
+	const struct mutex *mutex;
+	struct lock_request request;
+};
+
+static bool waits_for_other_daemon(const struct call *call)
+{
+	return call->open && verb_may_wait(call->verb) && call->request.wait_us != 0 &&
+	       call->request.state == REQUEST_WAITING && mutex_n_locks(call->mutex) == 0;
+}
+
+/* True if ancestor @i is a guard that waits for the client. Only the command knows no services. */
+static bool is_enclosing_guard(const struct lineage *lineage, unsigned i)
+{
+	const struct process *client = &lineage->processes[0], *guard = &lineage->processes[i];
+	const bool is_command = client->is_redmutex || client->is_guard;
+
+	return guard->is_guard && (is_command || !process_is_service(guard - 1, guard));
+}
+
+/* True if the client runs inside the job that @announcement describes; with NULL, inside any job.
+ */
+static bool is_inside(const struct lineage *lineage, const char *announcement)
+{
+	char word[DESCRIBE_GUARD_SIZE];
+
+	for (unsigned i = 1; i < lineage->n; i++) {
+		if (!is_enclosing_guard(lineage, i))
+			continue;
+		describe_guard(&lineage->processes[i], word);
+		if (!announcement || strstr(announcement, word))
+			return true;
+	}
+	return false;
+}
+
+/* @found: the answer to the inquiry */
+static bool is_deadlocked(const struct call *call, const struct lock_request *found)
+{
+	const unsigned n_slots = mutex_section(call->mutex)->settings.n_slots;
+	struct lineage lineage;
+	unsigned n_inside = 0;
+
+	if (found->is_shared && call->request.options.shared)
+		return false;
+	lineage_read(&lineage, call->session->peer.pid);
+	if (n_slots <= 1)
+		return found->holder && is_inside(&lineage, found->holder);
+	for (unsigned i = 0; i < found->n_slot_infos; i++)
+		n_inside += found->slots[i].holder && is_inside(&lineage, found->slots[i].holder);
+	return n_inside >= n_slots;
+}
+
+/* The call that caused the inquiry may have ended meanwhile, so this checks all waiters. */
+static void inquiry_done(struct lock_request *found)
+{
+	struct inquiry *inquiry = container_of(found, struct inquiry, request);
+	struct session *session;
+	struct call *call, *next;
+
+	TAILQ_FOREACH (session, &inquiry->server->sessions, entry) {
+		for (call = TAILQ_FIRST(&session->calls); call; call = next) {
+			next = TAILQ_NEXT(call, entry);
+			if (found->outcome == OUTCOME_OK && call->mutex == inquiry->mutex &&
+			    waits_for_other_daemon(call) && is_deadlocked(call, found))
+				call_refuse(call, PROTO_E_DEADLOCK,
+					    "an enclosing 'redmutex run' holds this lock through "
+					    "another daemon; hint: to nest, use the job's "
+					    "REDMUTEX_URL, as the same user");
+		}
+	}
+	free(inquiry);
+}
+
+static void inquire(const struct call *call)
+{
+	struct inquiry *inquiry = xcalloc(1, sizeof(*inquiry));
+
+	inquiry->server = call->session->server;
+	inquiry->mutex = call->mutex;
+	inquiry->request.done = inquiry_done;
+	inquiry->request.credentials = call->request.credentials;
+	mutex_request(call->mutex, &inquiry->request, REQUEST_INFO);
+}
+
+static void check_session(const struct outer_jobs *jobs, const struct session *session)
+{
+	struct lineage lineage;
+	const struct call *call;
+	bool has_lineage = false;
+
+	TAILQ_FOREACH (call, &session->calls, entry) {
+		if (!waits_for_other_daemon(call) || call->request.arrived_us < jobs->checked_us)
+			continue;
+		if (!has_lineage)
+			lineage_read(&lineage, session->peer.pid);
+		has_lineage = true;
+		if (is_inside(&lineage, NULL))
+			inquire(call);
+	}
+}
+
+static void check_cb(evutil_socket_t fd, short what, void *arg)
+{
+	struct outer_jobs *jobs = arg;
+	const struct session *session;
+
+	(void)fd;
+	(void)what;
+	server_tick(jobs->server);
+	TAILQ_FOREACH (session, &jobs->server->sessions, entry)
+		check_session(jobs, session);
+	jobs->checked_us = server_now_us(jobs->server);
+}
+
+void outer_jobs_plan(struct outer_jobs *jobs)
+{
+	const uint64_t *requests = jobs->server->stats.requests;
+	const uint64_t n_requests = requests[VERB_ACQUIRE] + requests[VERB_WAIT];
+	const struct timeval delay = {.tv_usec = CHECK_AFTER_US};
+
+	if (n_requests != jobs->n_requests && !evtimer_pending(&jobs->timer, NULL))
+		evtimer_add(&jobs->timer, &delay);
+	jobs->n_requests = n_requests;
+}
+
+void outer_jobs_init(struct outer_jobs *jobs, struct server *server)
+{
+	*jobs = (struct outer_jobs){.server = server};
+	evtimer_assign(&jobs->timer, server->base, check_cb, jobs);
+}
+
+void outer_jobs_deinit(struct outer_jobs *jobs)
+{
+	evtimer_del(&jobs->timer);
+}
