@@ -67,6 +67,7 @@ EXTRA_DIST += \
 	bench/hosts \
 	bench/pauses \
 	bench/peers \
+	bench/peers_host.js \
 	bench/rows \
 	bench/run \
 	bench/scale \
