@@ -2,18 +2,16 @@
 #ifndef REDMUTEX_LIB_INTERNAL_H
 #define REDMUTEX_LIB_INTERNAL_H
 /*
- * The state of a connection, which all files of the library share. Each file declares its functions
- * in its own header, and calls only the files before it in this order:
+ * The state of a connection, which the files of the library share. Each file declares its functions
+ * in its own header, and calls only files of a lower rank in tests/tree/check_includes.sh.
  *
- *	error system structs		texts of errors; clock and descriptors; the caller's structs
- *	spawn private_* url		running redmutexd; finding or starting the daemon for a URL
- *	threads output resume		who reads and who sleeps; unsent bytes; the proof of life
- *	nesting encode decode		from calls to lines, and from lines to structs
- *	lease request watch		held locks; open requests; checking for renewals
- *	loop entry			the descriptor for event loops; entering a connection
- *	user_start user connection	connecting, reconnecting and closing
- *	reply input await		handling a line; reading; waiting for an outcome
- *	dispatch check lifelines calls history status all	the other public calls
+ * A request takes this path:
+ *
+ *	calls.c -> await.c -> request.c -> encode.c -> output.c		to the daemon
+ *	await.c or dispatch.c -> input.c -> reply.c -> decode.c		and back
+ *
+ * lease.c keeps the locks that were granted, and watch.c asks whether their leases were renewed.
+ * connection.c reconnects, and resume.c has the proof with which locks survive a restart.
  *
  * Functions are called with rm->mutex held, and return with it held, unless they say otherwise.
  * "Calls back" means: the function calls the user's callbacks, and unlocks rm->mutex meanwhile.
