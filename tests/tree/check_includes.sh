@@ -72,6 +72,22 @@ own_allowed()
 order_of()
 {
 	case $1 in
+	proto)
+		echo span error_texts lock_options proto chars line name reply request
+		;;
+	common)
+		echo input suggest url_text secrets getent process private_control
+		echo user_socket user_alias user_files user_client
+		;;
+	util)
+		echo alloc histogram keyed_hash log path_error text thread tree spares record record_row
+		;;
+	history)
+		echo history_file history
+		;;
+	user)
+		echo state old_clients config_choice outdated slots user_config singleton
+		;;
 	core)
 		# plain data with its functions, and the contract with stores
 		echo clock mistake token timer lease claim fairness stagger keys store store_command holder
@@ -163,7 +179,7 @@ order_of()
 		;;
 	esac
 }
-ordered_layers='lib cli core store conf journal serve upgrade process private'
+ordered_layers='proto common util lib cli core store conf journal history serve upgrade user process private'
 
 # The position of each file in the order of its layer, by path without the suffix.
 declare -A rank
@@ -233,7 +249,7 @@ mapfile -t files < <(sources)
 n=0
 for file in "${files[@]}"; do
 	find_layer "$file"
-	self=${file#*/}
+	self=${file#@(daemon|client)/}
 	n=$((n + 1))
 	[[ " $ordered_layers " != *" $layer "* || -n ${rank[${self%.[ch]}]:-} ]] ||
 		error "$file: missing from the order of files in $layer"
@@ -241,7 +257,7 @@ done
 # One grep(1) for all of them, since thousands of processes took half a minute.
 while IFS=: read -r file line what; do
 	find_layer "$file"
-	self=${file#*/}
+	self=${file#@(daemon|client)/}
 	mine=${rank[${self%.[ch]}]:-}
 	name=${what:1:-1}
 	case $what in
@@ -293,7 +309,8 @@ done
 for layer in $ordered_layers; do
 	dir=daemon/$layer
 	[ -d "$srcdir/$dir" ] || dir=client/$layer
-	objects=$(find "$dir" -name '*.o' ! -name 'tests_*')
+	[ -d "$srcdir/$dir" ] || dir=$layer
+	objects=$(find "$dir" -name '*.o' ! -name 'tests_*' ! -path '*/.libs/*')
 	# shellcheck disable=SC2086 # it is a list
 	hits=$(nm -A $objects | awk -v order="$(order_of "$layer" | tr '\n' ' ')" -v dir="$dir" '
 		BEGIN {
