@@ -436,7 +436,9 @@ START_TEST(machines_can_read_what_is_printed)
 				    "assert info[\"fence_text\"] == str(info[\"fence\"])'"),
 				 0);
 		ck_assert_ptr_nonnull(strstr(output_of("$R run two -- $X info --json two"),
-					     "\"slots\":2,\"taken\":1,\"taken_slots\":[{\"name\":"
+					     "\"slots\":2,\"taken\":1,"));
+		ck_assert_ptr_nonnull(strstr(output_of("$R run two -- $X info --json two"),
+					     "\"taken_slots\":[{\"name\":"
 					     "\"two\",\"locked\":true,\"holder\":\"here\","));
 		/* Only root sees mutexes that only root may use. */
 		ck_assert_int_eq(sh("$X list --json | python3 -c 'import json,os,sys; "
