@@ -56,6 +56,8 @@ command_sources = \
 	client/cli/run/record.c \
 	client/cli/run/record.h \
 	client/cli/run/run.c \
+	client/cli/run/slot_env.c \
+	client/cli/run/slot_env.h \
 	client/cli/run/state.h \
 	client/cli/signals.c \
 	client/cli/signals.h \

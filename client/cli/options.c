@@ -83,6 +83,19 @@ static bool store_time(const struct option_spec *spec, const char *value, struct
 	return true;
 }
 
+static bool store_item(const struct option_spec *spec, const char *value, struct text *error)
+{
+	struct option_list *list = spec->to.list;
+
+	if (list->n == OPTION_LIST_MAX) {
+		*error = text_of("too many --%s options (the limit is %d)", spec->name,
+				 OPTION_LIST_MAX);
+		return false;
+	}
+	list->values[list->n++] = value;
+	return true;
+}
+
 static bool store_value(const struct option_spec *spec, char *value, struct text *error)
 {
 	switch (spec->type) {
@@ -98,6 +111,8 @@ static bool store_value(const struct option_spec *spec, char *value, struct text
 	case OPTION_TYPE_STRING:
 		*spec->to.string = value;
 		break;
+	case OPTION_TYPE_LIST:
+		return store_item(spec, value, error);
 	case OPTION_TYPE_NUMBER:
 		return store_number(spec, value, error);
 	case OPTION_TYPE_TIME:

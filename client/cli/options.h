@@ -15,10 +15,18 @@ enum option_type {
 	OPTION_TYPE_BOOL,   /* sets a bool */
 	OPTION_TYPE_CHOICE, /* sets an int to `min` */
 	OPTION_TYPE_STRING,
+	OPTION_TYPE_LIST, /* a string that may be given several times */
 	OPTION_TYPE_NUMBER,
 	OPTION_TYPE_TIME,    /* a duration, stored in ms */
 	OPTION_TYPE_HEADING, /* not an option: `help` begins a group in --help */
 	OPTION_TYPE_FINAL,   /* sets a bool and ends the parsing, as --help does */
+};
+
+enum { OPTION_LIST_MAX = 32 };
+
+struct option_list {
+	const char *values[OPTION_LIST_MAX];
+	size_t n;
 };
 
 /* One option. Rows with the same letter are names for the same option. */
@@ -30,6 +38,7 @@ struct option_spec {
 		bool *flag;
 		int *choice;
 		char **string;
+		struct option_list *list;
 		int64_t *number;
 	} to;			/* where the value is stored; untouched if the option is absent */
 	const char *value_name; /* for --help; NULL: the option takes no value */
@@ -44,6 +53,8 @@ struct option_spec {
 	{letter, name, OPTION_TYPE_CHOICE, {.choice = (target)}, NULL, value, value, help}
 #define OPT_STRING(letter, name, target, value_name, help) \
 	{letter, name, OPTION_TYPE_STRING, {.string = (target)}, value_name, 0, 0, help}
+#define OPT_LIST(letter, name, target, value_name, help) \
+	{letter, name, OPTION_TYPE_LIST, {.list = (target)}, value_name, 0, 0, help}
 #define OPT_NUMBER(letter, name, target, value_name, min, max, help) \
 	{letter, name, OPTION_TYPE_NUMBER, {.number = (target)}, value_name, min, max, help}
 #define OPT_TIME(letter, name, target, min_ms, max_ms, help) \

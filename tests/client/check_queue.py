@@ -86,6 +86,46 @@ class Take(Queue):
         for names, expected in (("plain,build,another", "1\n"), ("another,build", "0\n")):
             self.assertEqual(self.says("run", "--slot-env", "GPUS", names, "printenv", "GPUS"), expected)
 
+    def test_slot_env_picks_the_items_of_a_list(self) -> None:
+        lists = ("--slot-env", "GPUS=4,5,6,7,8", "--slot-env", "PORT=81,82,83,84", "--slot-env", "N")
+        show = ("build", "--", "printenv", "GPUS", "PORT", "N")
+        self.assertEqual(self.says("run", *lists, *show), "4\n81\n0\n")
+        self.says("slots", "build", "4")
+        self.hold()
+        self.assertEqual(self.says("run", "--take", "2", *lists, *show), "5,6\n82,83\n1,2\n")
+        self.assertEqual(self.says("run", "-F", *lists, *show), "5\n82\n1\n")
+
+    def test_a_short_or_malformed_list_is_refused_before_the_wait(self) -> None:
+        self.says("slots", "build", "3")
+        self.hold("--take", "all", "build", "--", "cat")
+        self.assertIn("no item for slot 3", self.says("run", "--slot-env", "A=4,5", "build", "true", status=64))
+        for argument in ("A=", "A=1,,3", "A=1,2,3,"):
+            self.assertIn("empty item", self.says("run", "--slot-env", argument, "build", "true", status=64))
+
+    def test_a_list_that_has_become_too_short_during_the_wait_runs_nothing(self) -> None:
+        self.hold()
+        job = self.line_up("--slot-env", "A=4", "build", "--", "echo", "ran")
+        self.says("slots", "build", "2")
+        self.assertRegex(self.ends(job, 64), "^redmutex: .* no item for slot 2 .*\nhint: .*\n$")
+
+    def test_slot_env_warns_when_it_replaces_other_devices(self) -> None:
+        self.says("slots", "build", "4")
+        inner = (REDMUTEX, "run", "--take", "2")
+        self.assertRegex(self.says("run", "other", "env", "GPUS=1,10", *inner, *PRINT_SLOTS),
+                         "^redmutex: warning: .*'1,10' to '0,1'\nhint: .* --slot-env GPUS=1,10\n0,1\n$")
+        self.assertEqual(self.says("run", "other", "env", "GPUS=1,10", *inner, "--quiet", *PRINT_SLOTS), "0,1\n")
+        self.assertEqual(self.says("run", "other", "env", "GPUS=3,1,0", *inner, *PRINT_SLOTS), "0,1\n")
+
+    def test_a_nested_job_is_told_that_it_gets_more_slots_than_it_asked_for(self) -> None:
+        self.says("slots", "build", "4")
+        outer = ("run", "--take", "all", "build", "--", REDMUTEX, "run")
+        self.assertRegex(self.says(*outer, "--take", "2", *PRINT_SLOTS), "^redmutex: .* all 4 slots .*\n0,1,2,3\n$")
+
+    def test_the_line_about_leftover_workers_mentions_their_slots(self) -> None:
+        self.says("slots", "build", "2")
+        self.assertRegex(self.says("run", "build", "-c", "setsid -f sleep 600 >/dev/null 2>&1"),
+                         "its slots for the next job.* use --children")
+
     def test_a_nested_job_sees_the_slots_of_its_parent(self) -> None:
         self.says("slots", "build", "4")
         self.hold()
@@ -96,7 +136,7 @@ class Take(Queue):
     def test_invalid_values_are_usage_errors(self) -> None:
         for take in ("0", "65", "two", "", "-1"):
             self.assertIn("1 to 64, or 'all'", self.says("run", "--take", take, "build", "true", status=64))
-        for name in ("", "1A", "A=B"):
+        for name in ("", "1A", "=B"):
             self.assertIn("invalid variable name", self.says("run", "--slot-env", name, "build", "true", status=64))
 
     def test_impossible_requests_are_refused_at_once(self) -> None:

@@ -106,21 +106,6 @@ static void add_held_by_old_release(void)
 	free(names);
 }
 
-/* Sets the variable of --slot-env from the first lock on the command line that has slots. */
-static void set_slot_variable(const struct run *run)
-{
-	const struct lock_wait *first = NULL;
-
-	/* The locks are sorted, but their names still point into the argument. */
-	for (const struct lock_wait *wait = run->locks; wait < run->locks + run->n_locks; wait++)
-		if (wait->exchange.lock.slot_mask != 0 &&
-		    (first == NULL || wait->name < first->name))
-			first = wait;
-	/* A lock without slots counts as one slot. */
-	setenv(run->slot_variable,
-	       first != NULL ? slots_text(first->exchange.lock.slot_mask, 0).s : "0", 1);
-}
-
 void environment_set_names(const struct run *run)
 {
 	char names[run->n_locks * 2 * REDMUTEX_NAME_SIZE], *at = names;
@@ -162,6 +147,4 @@ void environment_set_locks(const struct run *run)
 	if (!set_list(run, "REDMUTEX_FENCE", write_fence))
 		unsetenv("REDMUTEX_FENCE");
 	set_list(run, "REDMUTEX_SLOT", write_slot);
-	if (run->slot_variable != NULL)
-		set_slot_variable(run);
 }

@@ -29,6 +29,7 @@
 #include "client/cli/run/old_jobs.h"
 #include "client/cli/run/process_tree.h"
 #include "client/cli/run/record.h"
+#include "client/cli/run/slot_env.h"
 
 enum {
 	/* SIGKILL is sent when this time or a twentieth of the lease is left, whichever is less. */
@@ -119,7 +120,7 @@ static void leave_services(struct guard *guard, enum tree_look look)
 
 /* A lock is lost or about to expire: ends the command. If the command has already exited, its
  * background work is spared: it may be an application that a deployment has started. */
-static void lose(struct guard *guard, const char *name, const char *reason, const char *hint,
+static void lose(struct guard *guard, const char *name, const char *reason, const char *details,
 		 int64_t grace_ms)
 {
 	struct run *run = guard->run;
@@ -135,7 +136,7 @@ static void lose(struct guard *guard, const char *name, const char *reason, cons
 		return;
 	snprintf(guard->reason, sizeof(guard->reason), "lock '%s' %s; %s%s", name, reason,
 		 run->ignore_loss ? "the command continues without it" : "stopping the command",
-		 hint);
+		 details);
 	if (print_notice("%s", guard->reason))
 		guard->reason[0] = '\0';
 	if (run->ignore_loss)
@@ -166,10 +167,9 @@ static void expire(struct guard *guard, const struct lease_watch *watch)
 	const struct run *run = guard->run;
 	const int64_t spare_ms = least(watch->wait->exchange.lock.ttl_ms / 20, SPARE_MS);
 	const int64_t begun_us = redmutex_now_us();
-	const char *hint;
-	const struct text reason = lease_watch_reason(watch, &hint);
 
-	lose(guard, watch->wait->name, reason.s, hint, watch->left_ms - spare_ms);
+	lose(guard, watch->wait->name, lease_watch_reason(watch), lease_watch_details(watch).s,
+	     watch->left_ms - spare_ms);
 	if (!guard->aborting)
 		return;
 	/* SIGKILL has to reach the last process in time, and thousands take a while to find. The
@@ -381,11 +381,17 @@ static void report_services(const struct guard *guard)
 	    run->background != BACKGROUND_HOLD)
 		return;
 	n = tree_find_services(&service);
-	if (n > 0)
-		print_notice("released '%s', but %s %s still running; use --children to hold the "
-			     "lock until %s",
-			     run->locks[0].name, name_processes(&service, n).s,
-			     n > 1 ? "are" : "is", n > 1 ? "they exit" : "it exits");
+	if (n == 0)
+		return;
+	/* The workers of a launcher such as torchrun look like services, but still use their GPUs.
+	 */
+	print_notice("released '%s'%s, but %s %s still running; use --children to hold the lock "
+		     "until %s",
+		     run->locks[0].name,
+		     run->locks[0].exchange.lock.slot_mask != 0 ? " and its slots for the next job"
+								: "",
+		     name_processes(&service, n).s, n > 1 ? "are" : "is",
+		     n > 1 ? "they exit" : "it exits");
 }
 
 static void supervise(struct guard *guard)
@@ -527,7 +533,10 @@ static bool start(struct guard *guard)
 	watch_leases(guard);
 	share_lifelines(guard);
 	environment_set_locks(run);
-	guard->status = exited_with(guard->aborting ? EXIT_LOST : child_start(run));
+	if (guard->aborting)
+		guard->status = exited_with(EXIT_LOST);
+	else
+		guard->status = exited_with(slot_env_set(run) ? child_start(run) : EXIT_USAGE);
 	return run->command > 0;
 }
 

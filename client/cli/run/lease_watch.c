@@ -58,7 +58,7 @@ static void report_change(struct lease_watch *watch, int64_t left_ms)
 	else if (!watch->has_reported && watch->failure[0] != '\0' && watch->doubt_us == 0 &&
 		 left_ms <= report_below_ms(watch))
 		watch->has_reported = print_notice(
-			"cannot renew lock '%s': %s; retrying, with %s of its lease left", name,
+			"cannot renew lock '%s' (%s); retrying, with %s of its lease left", name,
 			watch->failure, time_text(left_ms).s);
 }
 
@@ -136,8 +136,10 @@ bool lease_watch_check(struct lease_watch *watch)
 	}
 	if (watch->doubt_us == 0) {
 		watch->doubt_us = redmutex_now_us();
-		/* Less than the margin is left if this process was frozen. */
-		watch->verdict_us = after_ms(least(lead_ms, watch->left_ms / 4));
+		/* Less than the margin is left if the machine was frozen, and the daemon with it.
+		 */
+		watch->verdict_us = after_ms(watch->left_ms > margin_ms ? watch->left_ms - margin_ms
+									: watch->left_ms / 4);
 	}
 	is_certain =
 		watch->answered_us >= watch->doubt_us || redmutex_now_us() >= watch->verdict_us;
@@ -148,17 +150,19 @@ bool lease_watch_check(struct lease_watch *watch)
 	return false;
 }
 
-struct text lease_watch_reason(const struct lease_watch *watch, const char **hint)
+const char *lease_watch_reason(const struct lease_watch *watch)
 {
-	*hint = "";
-	if (!is_renewed(watch)) {
-		*hint = HINT "use --renew to hold the lock until the command exits";
-		return text_of("is about to expire");
-	}
+	return is_renewed(watch) ? "could not be renewed" : "is about to expire";
+}
+
+struct text lease_watch_details(const struct lease_watch *watch)
+{
+	if (!is_renewed(watch))
+		return text_of(HINT "use --renew to hold the lock until the command exits");
 	if (watch->answered_us < watch->doubt_us)
-		return text_of("could not be renewed: no reply from redmutexd");
+		return text_of(" (no reply from redmutexd)");
 	if (watch->failure[0] == '\0')
-		return text_of("could not be renewed");
-	*hint = HINT "to survive longer outages, use a longer lease: -t 4h --renew";
-	return text_of("could not be renewed: %s", watch->failure);
+		return (struct text){""};
+	return text_of(" (%s)" HINT "to survive longer outages, use a longer lease: -t 4h --renew",
+		       watch->failure);
 }

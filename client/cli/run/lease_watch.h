@@ -30,8 +30,9 @@ struct lease_watch {
 /* lease_watch_check - call it when due_us has come. Return: true if the command has to stop. */
 bool lease_watch_check(struct lease_watch *watch);
 
-/* lease_watch_reason - why the command has to stop, to follow the lock's name
- * @hint: out: a HINT, or "" */
-struct text lease_watch_reason(const struct lease_watch *watch, const char **hint);
+/* lease_watch_reason - why the command has to stop, to follow the lock's name */
+const char *lease_watch_reason(const struct lease_watch *watch);
+/* lease_watch_details - the end of that message: its cause and a hint, as far as they are known */
+struct text lease_watch_details(const struct lease_watch *watch);
 
 #endif

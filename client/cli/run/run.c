@@ -15,6 +15,7 @@
 #include "client/cli/run/front.h"
 #include "client/cli/run/program.h"
 #include "client/cli/run/record.h"
+#include "client/cli/run/slot_env.h"
 
 enum { HINT_COMMAND_MAX = 1000 };
 
@@ -174,19 +175,10 @@ static int run_without_guard(struct run *run)
 	for (unsigned i = 0; i < run->n_locks; i++)
 		lock_wait_or_exit(&run->locks[i]);
 	environment_set_locks(run);
-	return child_become(run);
+	return slot_env_set(run) ? child_become(run) : EXIT_USAGE;
 }
 
 /* ---- the command line ---- */
-
-static bool is_variable_name(const char *word)
-{
-	static const char characters[] =
-		"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz_0123456789";
-
-	return word[0] != '\0' && (word[0] < '0' || word[0] > '9') &&
-	       word[strspn(word, characters)] == '\0';
-}
 
 /* Fills @run. Return: true for -F. */
 static bool parse_arguments(struct invocation *inv, struct run *run)
@@ -205,9 +197,10 @@ static bool parse_arguments(struct invocation *inv, struct run *run)
 			   "If the lock is lost: kill (default) or ignore"),
 		OPT_TIME(0, "grace", &run->grace_ms, 0, TIME_MAX_MS,
 			 "Time between SIGTERM and SIGKILL (default: 1s)"),
-		OPT_STRING(0, "slot-env", &run->slot_variable, "VAR",
-			   "Set VAR to the assigned slot numbers (zero-based)"),
-		OPT_BOOL('F', "no-fork", &no_fork, NULL),
+		OPT_LIST(0, "slot-env", &run->slot_env, "VAR",
+			 "Set VAR to your slots, from 0; VAR=LIST picks from LIST"),
+		OPT_BOOL('F', "no-fork", &no_fork,
+			 "Become COMMAND, which a lost lock then cannot stop"),
 		OPT_BOOL('u', "unlock", &unlock, NULL),
 	};
 
@@ -227,11 +220,7 @@ static bool parse_arguments(struct invocation *inv, struct run *run)
 	if (!run->ignore_loss && strcmp(on_lost, "kill") != 0)
 		usage_error(inv, "invalid value '%s' for --on-lost" HINT "use 'kill' or 'ignore'",
 			    on_lost);
-	if (run->slot_variable != NULL && !is_variable_name(run->slot_variable))
-		usage_error(inv,
-			    "invalid variable name '%s'" HINT
-			    "for example: --slot-env CUDA_VISIBLE_DEVICES",
-			    run->slot_variable);
+	slot_env_check_syntax(run, inv);
 	run->argv = take_command(inv, &shell_text);
 	if (shell_text != NULL && run->argv[0] != NULL)
 		usage_error(inv, "cannot specify both -c and a command");
@@ -262,6 +251,7 @@ static int run_main(struct invocation *inv)
 	no_fork = parse_arguments(inv, &run);
 	run.conn->quiet = run.options.quiet;
 	connection_open(run.conn);
+	slot_env_check_lists(&run);
 	environment_set_names(&run);
 	/* No output is buffered, and exit(3) would add 2 % to the time of `run`. */
 	_exit(no_fork ? run_without_guard(&run) : front_main(&run));

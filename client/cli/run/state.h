@@ -14,7 +14,7 @@
  * processes of the command are descendants of the other one. That one kills them and only then
  * closes the connection, so that the daemon releases the locks. The guard has a process group of
  * its own, since whole groups are killed, too. When the daemon restarts, the guard resumes the
- *locks and passes the new connection to the front.
+ * locks and passes the new connection to the front.
  *
  * Beside the command, in its group, runs the witness. It tells the guard whether a signal went to
  * the whole group. Then the guard doesn't forward it: a program signalled twice may skip cleanup.
@@ -46,11 +46,11 @@ struct run {
 
 	/* From the command line. */
 	struct wait_options options;
-	char **argv;	     /* the command */
-	int background;	     /* enum background_policy */
-	bool ignore_loss;    /* --on-lost=ignore */
-	char *slot_variable; /* --slot-env; NULL: none */
-	int64_t grace_ms;    /* between SIGTERM and SIGKILL when a lock is lost */
+	char **argv;		     /* the command */
+	int background;		     /* enum background_policy */
+	bool ignore_loss;	     /* --on-lost=ignore */
+	struct option_list slot_env; /* the arguments of --slot-env */
+	int64_t grace_ms;	     /* between SIGTERM and SIGKILL when a lock is lost */
 
 	/* The processes. */
 	bool program_checked; /* argv[0] was searched for, to warn early */
