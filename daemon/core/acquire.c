@@ -147,6 +147,12 @@ static void look_at_slots(struct slot *slot)
 	slot_submit(slot);
 }
 
+/* Can a bare INCR give the next fence? At a quorum, it would create counters that were lost. */
+static bool may_count_plainly(const struct mutex *mutex)
+{
+	return mutex->fence_origin && !store_is_quorum(mutex->key_set->store);
+}
+
 /* Starts an attempt. @looked: look_at_slots() has found the other slots free */
 static void start_attempt(struct mutex *mutex, bool looked)
 {
@@ -198,7 +204,7 @@ static void start_attempt(struct mutex *mutex, bool looked)
 		op->ttl_ms = slot->claim.ttl_ms = SHARED_TTL_MS(op->ttl_ms);
 	op->acquire.n_slots = take_n_to_acquire(request);
 	op->want = !first || settings->linger_ms > 0;
-	op->acquire.plain = (!settings->fence || mutex->fence_origin) && !op->want &&
+	op->acquire.plain = (!settings->fence || may_count_plainly(mutex)) && !op->want &&
 			    !slot->announce && !request->options.shared && !mutex_has_slots(mutex);
 	if (!request->options.shared && !request_is_try(request))
 		op->writer_ms = WRITER_MS;

@@ -219,7 +219,11 @@ static void count(struct sim_server *server, struct server_call *call)
 
 	if (!call->fenced)
 		return;
-	if (call->counts_on) {
+	if (call->counts_on && call->proposed) {
+		call->fence = key->fence + 1;
+		if (key->fence && call->fence > call->floor)
+			return;
+	} else if (call->counts_on) {
 		call->fence = ++key->fence > call->floor ? key->fence : 0;
 		if (call->fence || call->plain)
 			return;

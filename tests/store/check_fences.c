@@ -57,6 +57,7 @@ struct member {
 	/* A command that was lost with its connection, and will still be carried out. */
 	struct store_op late;
 	bool has_late;
+	uint32_t origin;		 /* the token of the connection, for store_fence.origin */
 	int64_t arrived_us, answered_us; /* of the last command, since none overtakes another */
 };
 
@@ -71,6 +72,7 @@ struct daemon {
 	struct store_op op;
 	bool busy;
 	int64_t sent_us, end_us;
+	uint32_t origin; /* from the last grant */
 	char value[TOKEN_SIZE], next[TOKEN_SIZE];
 	LIST_HEAD(, removal) removals;
 };
@@ -93,7 +95,7 @@ static struct daemon daemons[N_DAEMONS];
 static struct store_key key;
 static struct daemon *holder;
 static int64_t last_fence;
-static unsigned n_grants, n_losses, n_stops, n_unknown, n_repeats, next_value;
+static unsigned n_grants, n_losses, n_stops, n_unknown, n_repeats, n_counted, next_value;
 
 static int64_t test_now_us(struct clock *clock)
 {
@@ -117,7 +119,8 @@ static void node_propose(struct node *node, struct store_op *op)
 	const int64_t clock_us = time_us + node->clock_us;
 
 	op->fence.value = clock_us > 0 ? clock_us : 1;
-	if (op->fence.value <= node->fence)
+	n_counted += op->fence.origin && node->fence;
+	if (op->fence.value <= node->fence || (op->fence.origin && node->fence))
 		op->fence.value = node->fence + 1;
 	op->fence.is_new = node->fence == 0;
 }
@@ -212,6 +215,7 @@ static void member_answer(struct member *member, struct store_op *op)
 {
 	TAILQ_REMOVE(&member->queue, op, entry);
 	op->settled = !member->has_late;
+	op->fence.origin = op->status == STORE_OK && op->fence.value ? member->origin : 0;
 	op->lasting = false;
 	op->contenders = op->receivers = -1;
 	op->text = op->status == STORE_REFUSED || op->status == STORE_UNKNOWN ? "chance" : NULL;
@@ -231,6 +235,8 @@ static void member_submit(struct store *store, struct store_op *op)
 		op->deadline_us = member->answered_us;
 	member->arrived_us = op->submitted_us;
 	member->answered_us = op->deadline_us;
+	if (op->fence.origin != member->origin)
+		op->fence.origin = 0;
 	op->private = NULL; /* it was not carried out yet */
 	TAILQ_INSERT_TAIL(&member->queue, op, entry);
 }
@@ -240,6 +246,7 @@ static void member_cut(struct member *member)
 {
 	struct store_op *op;
 
+	member->origin++;
 	while ((op = TAILQ_FIRST(&member->queue))) {
 		const unsigned how = (unsigned)random_below(&chance, 3);
 
@@ -375,6 +382,7 @@ static void daemon_ask(struct daemon *daemon, enum phase phase, enum store_verb 
 		.key = &key,
 		.ttl_ms = TTL_MS,
 		.fence.wanted = true,
+		.fence.origin = daemon->origin,
 		.done = daemon_done,
 	};
 	strcpy(daemon->op.value, daemon->value);
@@ -402,6 +410,7 @@ static void daemon_granted(struct daemon *daemon)
 		      (long long)daemon->op.fence.value, (long long)last_fence, (long long)time_us);
 	holder = daemon;
 	last_fence = daemon->op.fence.value;
+	daemon->origin = daemon->op.fence.origin;
 	n_grants++;
 	daemon->phase = HOLDING;
 }
@@ -521,6 +530,7 @@ static void daemon_begin(struct daemon *daemon)
 			.store = {.class = &member_class, .name = "node"},
 			.daemon = daemon,
 			.node = &nodes[i],
+			.origin = 1,
 		};
 		TAILQ_INIT(&member->queue);
 		quorum_add(daemon->quorum, &member->store);
@@ -563,7 +573,7 @@ static void live(uint64_t seed, unsigned n, bool loses)
 	holder = NULL;
 	time_us = RUN_US;
 	last_fence = 0;
-	n_grants = n_losses = n_stops = n_unknown = n_repeats = 0;
+	n_grants = n_losses = n_stops = n_unknown = n_repeats = n_counted = 0;
 	store_key_init(&key, "k");
 	for (unsigned i = 0; i < n; i++)
 		nodes[i] = (struct node){.delay_us = 2000};
@@ -594,6 +604,7 @@ static void live(uint64_t seed, unsigned n, bool loses)
 	ck_assert_msg(n_grants > 1000 && n_stops > 100 && n_unknown > 100 && n_repeats > 100,
 		      "%u grants, %u, %u, %u", n_grants, n_stops, n_unknown, n_repeats);
 	ck_assert(!loses || n_losses > 3);
+	ck_assert_uint_gt(n_counted, 1000);
 }
 
 START_TEST(fences_grow_whatever_minority_is_down)

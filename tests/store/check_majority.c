@@ -290,6 +290,91 @@ START_TEST(a_counter_is_made_by_a_grant_only)
 	}
 END_TEST
 
+/* What the core remembers of a mutex's fences. */
+struct memory {
+	int64_t fence;
+	uint32_t origin;
+};
+
+/* Takes and releases a lock, and waits until each server has answered. Return: the fence */
+static int64_t cycle(const struct store_key *of, struct memory *memory)
+{
+	struct answer answer;
+
+	answer_init(&answer, STORE_ACQUIRE, of, 'a');
+	answer.op.fence = (struct store_fence){
+		.wanted = true, .floor = memory->fence, .origin = memory->origin};
+	bench_submit(&bench, &answer);
+	bench_await(&bench, &answer);
+	ck_assert_msg(answer.op.status == STORE_OK, "%s", answer.text);
+	*memory = (struct memory){answer.op.fence.value, answer.op.fence.origin};
+	answer_init(&answer, STORE_RELEASE, of, 'a');
+	answer.op.release.thorough = true;
+	bench_submit(&bench, &answer);
+	bench_await(&bench, &answer);
+	return memory->fence;
+}
+
+/* Takes locks until the servers count on, without their clocks. */
+static void cycle_until_counting(struct memory *memory)
+{
+	for (int i = 0;; i++) {
+		const int64_t before = memory->fence;
+
+		ck_assert_int_lt(i, 100);
+		if (cycle(&key, memory) == before + 1)
+			break;
+	}
+}
+
+START_TEST(the_clock_is_used_again_after_a_reconnect)
+	{
+		struct memory memory = {0}, of_other = {0};
+		struct store_key other;
+		int64_t lost_fence;
+
+		begin();
+		store_key_init(&other, "other");
+		cycle_until_counting(&memory);
+		ck_assert_int_gt(redis_server_ask_integer(&servers[0], "PTTL {k}:fence"), 0);
+		/* Another host gets later fences. Then the servers restart with old snapshots. */
+		lost_fence = cycle(&key, &(struct memory){0});
+		for (int i = 0; i < N_SERVERS; i++) {
+			redis_server_restart(&servers[i]);
+			redis_server_ask(&servers[i], "SET {k}:fence %lld PX 600000",
+					 (long long)memory.fence);
+		}
+		while (bench.n_changed < N_SERVERS)
+			bench_turn(&bench, 10);
+		if (_i) /* the first lock over the new connections is for another mutex */
+			cycle(&other, &of_other);
+		ck_assert_int_gt(cycle(&key, &memory), lost_fence);
+		store_key_deinit(&other);
+		end();
+	}
+END_TEST
+
+START_TEST(counting_on_does_not_make_a_lost_counter)
+	{
+		struct memory memory = {0};
+		struct answer answer;
+
+		begin();
+		cycle_until_counting(&memory);
+		for (int i = 0; i < N_SERVERS; i++)
+			redis_server_ask(&servers[i], "SET k another PX 60000");
+		redis_server_ask(&servers[0], "DEL {k}:fence");
+		answer_init(&answer, STORE_ACQUIRE, &key, 'a');
+		answer.op.fence = (struct store_fence){
+			.wanted = true, .floor = memory.fence, .origin = memory.origin};
+		bench_submit(&bench, &answer);
+		bench_await(&bench, &answer);
+		ck_assert_int_eq(answer.op.status, STORE_HELD);
+		ck_assert_str_eq(redis_server_ask(&servers[0], "EXISTS {k}:fence"), "0");
+		end();
+	}
+END_TEST
+
 START_TEST(the_name_has_no_password)
 	{
 		bench_init(&bench);
@@ -306,6 +391,8 @@ static Suite *majority_suite(void)
 	TCase *tcase = tcase_create("servers");
 
 	tcase_set_timeout(tcase, 60);
+	tcase_add_loop_test(tcase, the_clock_is_used_again_after_a_reconnect, 0, 2);
+	tcase_add_test(tcase, counting_on_does_not_make_a_lost_counter);
 	tcase_add_test(tcase, the_name_has_no_password);
 	if (redis_server_installed()) {
 		tcase_add_test(tcase, a_lock_stands_on_all_and_is_removed_from_all);

@@ -261,6 +261,7 @@ static void round_answer(struct round *round, enum store_status status)
 	op->settled = status_is_answer(status) && n_settled(round) >= majority(quorum);
 	op->lasting = status == STORE_REFUSED && round->n_lasting > spare(quorum);
 	op->fence.value = round->fence;
+	op->fence.origin = status == STORE_OK && round->fence ? round->origin : 0;
 	op->fence.is_new = round->n_new == round->n[STORE_OK];
 	op->contenders = round->contenders;
 	op->receivers = round->receivers;

@@ -63,6 +63,7 @@ struct round {
 	struct advice *advice; /* a RELEASE is not decided before this is answered; or NULL */
 	int64_t contenders, receivers;
 	int64_t fence;
+	uint32_t origin; /* quorum->origin when the round began */
 	char text[200];
 	TAILQ_ENTRY(round) entry;
 	struct part parts[];
@@ -111,6 +112,8 @@ struct quorum {
 	struct footprint *footprints; /* a hash by value */
 	struct footprint *swept; /* where footprint_sweep() continues; NULL: at the beginning */
 	uint16_t passed_over;	 /* a bit for each member that can't be the advisor at present */
+	/* The quorum's token for store_fence.origin. It changes when that of a member does. */
+	uint32_t origin, member_origins[QUORUM_MEMBERS_MAX];
 	bool ending;
 };
 

@@ -28,6 +28,13 @@
  * the value of H was released or had expired before G, and H can't be granted after G.) The proof
  * holds for any clocks, and whichever minority is down.
  *
+ * Saving phase 2. The members' clocks differ, so proposals from them nearly always need phase 2.
+ * The proofs need only the counters, so members that propose their counter plus one are enough, and
+ * they usually agree. The clock protects against a counter that went back, as after a restart with
+ * an old snapshot. So members use it for the first lock of a mutex, and again after any of them has
+ * changed its token store_fence.origin, which it does with each connection. Shared locks and slots
+ * always use it, so that holders at the same time are unlikely to get equal fences.
+ *
  * Lost data. A member that has lost its counter says so, and proposes its clock, which may be
  * behind the last fence. It gets a new counter only in phase 2 of a grant, while that lock is held.
  * A counter that came from a failed attempt, or from an older grant, could be too small and would
@@ -199,6 +206,17 @@ static void count_part(struct part *part)
 	round->n_new += part->op.status == STORE_OK && part->op.fence.is_new;
 }
 
+static void note_origin(const struct part *part)
+{
+	struct quorum *quorum = part->round->quorum;
+	const uint32_t origin = part->op.fence.origin;
+
+	if (part->op.status != STORE_OK || !origin || origin == quorum->member_origins[part->index])
+		return;
+	quorum->member_origins[part->index] = origin;
+	quorum->origin = quorum->origin == UINT32_MAX ? 1 : quorum->origin + 1;
+}
+
 static void note_answer(struct part *part)
 {
 	struct round *round = part->round;
@@ -209,6 +227,7 @@ static void note_answer(struct part *part)
 		op->fence.value = 0;
 		op->fence.is_new = op->status == STORE_OK;
 	}
+	note_origin(part);
 	keep_answer(op);
 	footprints_note(part, op);
 	if (part->answered)
@@ -377,6 +396,8 @@ static void cleanup_part(struct part *part)
 struct round *quorum_submit_round(struct quorum *quorum, struct store_op *op)
 {
 	struct round *round = xcalloc(1, sizeof(*round) + quorum->n * sizeof(*round->parts));
+	const bool skips_clock =
+		op->verb == STORE_ACQUIRE && !op->shared && op->fence.origin == quorum->origin;
 	struct footprint *footprint;
 
 	round->quorum = quorum;
@@ -390,7 +411,8 @@ struct round *quorum_submit_round(struct quorum *quorum, struct store_op *op)
 	round->ask.fence.wanted =
 		op->fence.wanted && (op->verb == STORE_ACQUIRE || op->verb == STORE_REPLACE);
 	round->ask.fence.proposed = round->ask.fence.wanted;
-	round->ask.fence.origin = 0; /* no bare INCR: a member may have missed grants */
+	round->ask.fence.origin = 0;
+	round->origin = quorum->origin;
 	round->ask.queuing = (struct store_queuing){0};
 	round->ask.settled = false;
 	round->ask.done = part_done;
@@ -415,6 +437,7 @@ struct round *quorum_submit_round(struct quorum *quorum, struct store_op *op)
 		part->round = round;
 		part->index = i;
 		part->op = round->ask;
+		part->op.fence.origin = skips_clock ? quorum->member_origins[i] : 0;
 		store_op_clear(&part->op);
 		if (round->cleanup)
 			cleanup_part(part);
@@ -587,6 +610,7 @@ struct store *quorum_new(const struct quorum_env *env, const char *name,
 	quorum->member_listener.event = member_event;
 	quorum->env = *env;
 	quorum->armed_us = CLOCK_NEVER;
+	quorum->origin = 1;
 	timers_init(&quorum->timers);
 	TAILQ_INIT(&quorum->submitted);
 	TAILQ_INIT(&quorum->rounds);

@@ -51,6 +51,7 @@ static void slots_ask(struct slots *slots, enum store_verb verb)
 	*sub = *slots->op;
 	store_op_clear(sub);
 	sub->verb = verb;
+	sub->fence.origin = 0; /* use the clock: see quorum.c */
 	sub->done = slots_done;
 	sub->queuing = (struct store_queuing){0};
 	sub->release.thorough = verb == STORE_RELEASE;

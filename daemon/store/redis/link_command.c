@@ -332,7 +332,8 @@ static bool link_probes_write(const struct link *link, const struct store_op *op
  *  - INCR answers less than the daemon has seen: the counter was deleted, or has expired.
  *  - The connection is new: the server may be another one, or have restarted with older data.
  *  - ORIGIN_US have passed: within that time, no master loses data and keeps its connections.
- *  - The server is a member of a quorum: it misses some grants.
+ *
+ * A member of a quorum misses some grants, so quorum.c has further rules.
  */
 #define ORIGIN_US (10 * INT64_C(1000000))
 

@@ -1,6 +1,6 @@
 -- The counter's expiry is renewed once in ten minutes. %d is faster than %.0f, but prints too few
 -- digits on 32-bit servers. If counter_ttl begins with '-' (45), no missing counter is created.
-if clock then
+if is_unsaved then
   local digits = string.format('%d', fence)
   if #digits < 12 then digits = string.format('%.0f', fence) end
   if last and least > fence - fence % 600000000 then
