@@ -126,6 +126,11 @@ class LockOptions:
         #: The options of ACQUIRE that are the same for every request.
         self.encoded = self._encode()
 
+    def __setstate__(self, state: Mapping[str, Any]) -> None:
+        """Derive the other attributes anew: the pickle may come from an earlier release."""
+        self.__dict__.update(state)
+        self.__post_init__()
+
     @property
     def time_limit(self) -> Optional[float]:
         """`wait`, in seconds."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import functools
 import re
-from typing import Mapping, Optional, Sequence
+from typing import TYPE_CHECKING, Mapping, Optional, Sequence
 
 from ._errors import LineTooLong
 
@@ -92,3 +92,18 @@ class Reply:
     def decoded(self, key: str) -> Optional[str]:
         value = self.options.get(key)
         return None if value is None else percent_decode(value)
+
+
+if not TYPE_CHECKING:  # a type checker would accept any name in this module
+
+    def __getattr__(name):
+        """Find the classes that pickles of release 0.4.0 expect here."""
+        if name == "Wish":
+            from ._options import LockOptions
+
+            return LockOptions
+        if name == "Info":
+            from ._info import Info
+
+            return Info
+        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
