@@ -40,7 +40,8 @@ struct tls {
 
 	SSL_CTX *ctx; /* NULL: not made yet */
 	struct stamp stamps[N_FILES];
-	bool lacks_bundle; /* there is no `ca`, and no file with the system's certificates */
+	/* The system's bundle in `ctx`, which is loaded on demand if there is no `ca`. */
+	enum { BUNDLE_UNUSED, BUNDLE_LOADED, BUNDLE_MISSING } bundle;
 };
 
 struct tls_session {
@@ -124,12 +125,18 @@ static const char *bundle_of_environment(void)
 	return path && *path ? path : NULL;
 }
 
+static bool load_file(X509_STORE *store, const char *path)
+{
+	X509_LOOKUP *lookup = X509_STORE_add_lookup(store, X509_LOOKUP_file());
+
+	return lookup && X509_LOOKUP_load_file(lookup, path, X509_FILETYPE_PEM) == 1;
+}
+
 /*
- * Trusts the system's certificates: a directory with hashed names, and a bundle. OpenSSL knows only
- * the places of the distribution that it was built for, but a static binary runs on all of them.
- * Return: whether a bundle was loaded.
+ * Adds the system's bundle of certificates to the store. OpenSSL knows only its place in the
+ * distribution that it was built for, but a static binary runs on all of them.
  */
-static bool trust_system(SSL_CTX *ctx)
+static bool load_bundle(X509_STORE *store)
 {
 	const char *const bundles[] = {
 		X509_get_default_cert_file(),
@@ -140,14 +147,43 @@ static bool trust_system(SSL_CTX *ctx)
 		"/etc/ssl/cert.pem",				     /* Alpine */
 	};
 
-	SSL_CTX_set_default_verify_dir(ctx); /* SSL_CERT_DIR, if that is set */
 	if (bundle_of_environment())
-		return SSL_CTX_load_verify_locations(ctx, bundle_of_environment(), NULL);
+		return load_file(store, bundle_of_environment());
 	for (size_t i = 0; i < sizeof(bundles) / sizeof(*bundles); i++) {
-		if (SSL_CTX_load_verify_locations(ctx, bundles[i], NULL))
+		if (load_file(store, bundles[i]))
 			return true;
 	}
 	return false;
+}
+
+/* Does the chain of the verification @check lead to a certificate that is trusted already? */
+static bool is_anchored(X509_STORE_CTX *check)
+{
+	X509_STORE_CTX *trial = X509_STORE_CTX_new();
+	const bool anchored = trial &&
+			      X509_STORE_CTX_init(trial, X509_STORE_CTX_get0_store(check),
+						  X509_STORE_CTX_get0_cert(check),
+						  X509_STORE_CTX_get0_untrusted(check)) &&
+			      X509_verify_cert(trial) == 1;
+
+	X509_STORE_CTX_free(trial);
+	return anchored;
+}
+
+/*
+ * Verifies a certificate against those of the system. Parsing a bundle takes tens of milliseconds,
+ * so it is loaded only if the directory of certificates, which is read on demand, is not enough.
+ */
+static int verify_with_system_cb(X509_STORE_CTX *check, void *arg)
+{
+	struct tls *tls = arg;
+
+	ERR_set_mark();
+	if (tls->bundle != BUNDLE_LOADED && !is_anchored(check))
+		tls->bundle = load_bundle(X509_STORE_CTX_get0_store(check)) ? BUNDLE_LOADED
+									    : BUNDLE_MISSING;
+	ERR_pop_to_mark();
+	return X509_verify_cert(check);
 }
 
 /* Return: the context; NULL on failure, with the name of the file and its error in @why. */
@@ -173,8 +209,8 @@ static SSL_CTX *tls_make_context(struct tls *tls, char *why, size_t size)
 #endif
 	SSL_CTX_set_default_passwd_cb(ctx, no_passphrase);
 	if (tls->verifies && !ca) {
-		tls->lacks_bundle = !trust_system(ctx);
-		ERR_clear_error();
+		SSL_CTX_set_default_verify_dir(ctx); /* SSL_CERT_DIR, if that is set */
+		SSL_CTX_set_cert_verify_callback(ctx, verify_with_system_cb, tls);
 	} else if (tls->verifies && !SSL_CTX_load_verify_locations(ctx, ca, NULL)) {
 		what = "tls_ca", path = ca;
 	}
@@ -193,9 +229,9 @@ static SSL_CTX *tls_make_context(struct tls *tls, char *why, size_t size)
 }
 
 /*
- * Makes the context, and makes it again after a file has changed or while the system has no bundle.
- * If the new files can't be used, for example while they are being written, the last good context
- * stays. Return: whether there is a usable context.
+ * Makes the context, and makes it again after a file has changed. If the new files can't be used,
+ * for example while they are being written, the last good context stays. Return: whether there is a
+ * usable context.
  */
 static bool tls_refresh(struct tls *tls, char *why, size_t size)
 {
@@ -203,13 +239,14 @@ static bool tls_refresh(struct tls *tls, char *why, size_t size)
 	SSL_CTX *ctx;
 
 	tls_look_at_files(tls, stamps);
-	if (tls->ctx && !tls->lacks_bundle && memcmp(stamps, tls->stamps, sizeof(stamps)) == 0)
+	if (tls->ctx && memcmp(stamps, tls->stamps, sizeof(stamps)) == 0)
 		return true;
 	memcpy(tls->stamps, stamps, sizeof(stamps));
 	ctx = tls_make_context(tls, why, size);
 	if (ctx) {
 		SSL_CTX_free(tls->ctx);
 		tls->ctx = ctx;
+		tls->bundle = BUNDLE_UNUSED;
 	} else if (tls->ctx) {
 		log_warning("%s; keeping the previous files", why);
 	}
@@ -409,10 +446,10 @@ static void explain_rejection(const struct tls_session *session, long result, ch
 			 X509_verify_cert_error_string(result));
 		return;
 	}
-	if (session->tls->lacks_bundle && bundle_of_environment()) {
+	if (session->tls->bundle == BUNDLE_MISSING && bundle_of_environment()) {
 		reason = "cannot load SSL_CERT_FILE";
 		hint = "set tls_ca, or fix the variable";
-	} else if (session->tls->lacks_bundle && !is_self_signed) {
+	} else if (session->tls->bundle == BUNDLE_MISSING && !is_self_signed) {
 		reason = "no CA bundle found";
 		hint = "set tls_ca, or install ca-certificates";
 	}
