@@ -201,19 +201,42 @@ bool lock_resume(struct lock *lock, struct holder *session, const struct credent
 	return true;
 }
 
+/* ------------------------------------------------------------------ locks without a client */
+
+static bool is_left_behind(const struct lock *lock, const struct mutex *mutex, bool shared)
+{
+	const struct holder_id id = {.proof = lock->proof, .uid = lock->credentials.uid};
+
+	return lock->mutex == mutex && lock->reclaim && lock->shared == shared && !lock->acquirer &&
+	       (!id.proof || check(mutex->table, &id) == HOLDER_DEAD);
+}
+
 struct lock *mutex_find_reclaimable(const struct mutex *mutex, const struct holder *process,
-				    bool shared)
+				    const struct lock_options *options)
 {
 	struct lock *lock;
 
-	if (mutex->n_locks == 0 || process->n_owned == 0)
+	if (mutex->n_locks == 0)
 		return NULL;
-	TAILQ_FOREACH (lock, &process->owned, owned_entry) {
-		const struct holder_id id = {.proof = lock->proof, .uid = lock->credentials.uid};
-
-		if (lock->mutex == mutex && lock->reclaim && lock->shared == shared &&
-		    !lock->acquirer && (!id.proof || check(mutex->table, &id) == HOLDER_DEAD))
+	TAILQ_FOREACH (lock, &process->owned, owned_entry)
+		if (is_left_behind(lock, mutex, options->shared) &&
+		    (lock_n_slots(lock) >= options_n_slots(options, mutex) ||
+		     CORE_MISTAKE(take_reclaims_too_few)))
 			return lock;
-	}
 	return NULL;
+}
+
+bool mutex_is_blocked_by_left_locks(const struct mutex *mutex, const struct holder *process,
+				    const struct lock_options *options)
+{
+	const unsigned n_wanted = options_n_slots(options, mutex), n_slots = mutex_n_slots(mutex);
+	const struct lock *lock;
+	unsigned n_left = 0;
+
+	if (n_wanted == 1 || n_wanted > n_slots)
+		return false;
+	TAILQ_FOREACH (lock, &process->owned, owned_entry)
+		if (!lock->parent && is_left_behind(lock, mutex, options->shared))
+			n_left += lock_n_slots(lock);
+	return n_left + n_wanted > n_slots;
 }

@@ -47,10 +47,15 @@ bool lock_resume(struct lock *lock, struct holder *session, const struct credent
 /*
  * mutex_find_reclaimable - find a lock that a process has left behind by execve(2)
  * @process: its owner
+ * @options: of the new request
  *
- * Return: a lock with reclaim=yes in that mode, whose connection and proof are closed; or NULL.
+ * Return: a lock with reclaim=yes in that mode, whose connection and proof are closed, and which
+ * has enough slots; or NULL.
  */
 struct lock *mutex_find_reclaimable(const struct mutex *mutex, const struct holder *process,
-				    bool shared);
+				    const struct lock_options *options);
+/* True if the request could only get its slots once its own process has ended. As above. */
+bool mutex_is_blocked_by_left_locks(const struct mutex *mutex, const struct holder *process,
+				    const struct lock_options *options);
 
 #endif

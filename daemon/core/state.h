@@ -342,11 +342,17 @@ static inline unsigned slot_n_taken(const struct slot *slot)
 }
 
 /* The number of slots that an ACQUIRE asks for. With take=all it follows the configuration. */
+static inline unsigned options_n_slots(const struct lock_options *options,
+				       const struct mutex *mutex)
+{
+	if (options->take == LOCK_TAKE_ALL)
+		return mutex_n_slots(mutex);
+	return options->take > 1 ? (unsigned)options->take : 1;
+}
+
 static inline unsigned request_n_slots(const struct lock_request *request)
 {
-	if (request->options.take == LOCK_TAKE_ALL)
-		return mutex_n_slots(request->mutex);
-	return request->options.take > 1 ? (unsigned)request->options.take : 1;
+	return options_n_slots(&request->options, request->mutex);
 }
 
 /* Charges a lock to the client that acquires or holds it. */

@@ -338,24 +338,41 @@ static bool get_owner(struct session *session, const struct request *request, st
 	return *owner || refuse(session, request, error, "%s", why);
 }
 
-/* Return: true if the request was answered with a lock that its process had before execve(2). */
-static bool reclaim(struct session *session, const struct request *request,
-		    const struct mutex *mutex, struct owner *owner)
+/* Answers an ACQUIRE with a lock that exists already. Return: false if it can't have that lock. */
+static bool answer_with_lock(struct session *session, const struct request *request,
+			     struct lock *lock)
 {
 	const struct credentials credentials = session_credentials(session);
 	struct reply_writer w;
-	struct lock *lock;
 
-	if (!request->options.reclaim || !owner || session->server->phase != SERVER_RUNNING)
-		return false;
-	lock = mutex_find_reclaimable(mutex, &owner->holder, request->options.shared);
-	if (!lock || lock->credentials.uid != credentials.uid ||
+	if (!lock || session->server->phase != SERVER_RUNNING ||
+	    lock->credentials.uid != credentials.uid ||
 	    !lock_resume(lock, &session->holder, &credentials))
 		return false;
 	session_line_begin(session, &w, request->tag, "OK");
 	reply_word(&w, lock->token);
 	answer_write_terms(&w, lock);
 	session_line_end(session, &w);
+	return true;
+}
+
+/* Looks for locks that the process had before execve(2). Return: true if the request is answered.
+ */
+static bool reclaim(struct session *session, const struct request *request,
+		    const struct mutex *mutex, const struct owner *owner)
+{
+	const struct lock_options *options = &request->options;
+
+	if (!options->reclaim || !owner)
+		return false;
+	if (answer_with_lock(session, request,
+			     mutex_find_reclaimable(mutex, &owner->holder, options)))
+		return true;
+	if (request->wait_ms == 0 ||
+	    !mutex_is_blocked_by_left_locks(mutex, &owner->holder, options))
+		return false;
+	refuse(session, request, PROTO_E_DEADLOCK,
+	       "this process still has a lock with fewer slots from before it called exec");
 	return true;
 }
 

@@ -14,6 +14,7 @@
 enum { PROOF = 11, NEW_PROOF = 12, PID = 4711 };
 
 static const struct credentials nobody;
+static const struct lock_options exclusive, shared = {.shared = true};
 
 /* ------------------------------------------------------------------ a journal and a probe */
 static bool can_record, is_exiting;
@@ -232,15 +233,36 @@ START_TEST(process_reclaims_its_lock_after_exec)
 		const struct mutex *mutex = world_mutex();
 
 		hold_for_process(true);
-		ck_assert_ptr_null(mutex_find_reclaimable(mutex, &e.holder, false));
+		ck_assert_ptr_null(mutex_find_reclaimable(mutex, &e.holder, &exclusive));
 		ck_assert(table_drop_holder(table, &a.holder));
 		ck_assert_uint_eq(recorded_proof, 0);
-		ck_assert_ptr_null(mutex_find_reclaimable(mutex, &e.holder, true));
-		ck_assert_ptr_null(mutex_find_reclaimable(mutex, &d.holder, false));
-		ck_assert_ptr_eq(mutex_find_reclaimable(mutex, &e.holder, false), held());
+		ck_assert_ptr_null(mutex_find_reclaimable(mutex, &e.holder, &shared));
+		ck_assert_ptr_null(mutex_find_reclaimable(mutex, &d.holder, &exclusive));
+		ck_assert_ptr_eq(mutex_find_reclaimable(mutex, &e.holder, &exclusive), held());
 		ck_assert(lock_resume(held(), &b.holder, &nobody));
 		ck_assert_ptr_eq(held()->owner, &e.holder);
 		ck_assert_uint_eq(recorded_proof, NEW_PROOF);
+		world_release_ok(ra.token);
+	}
+END_TEST
+
+START_TEST(lock_with_too_few_slots_is_not_reclaimed)
+	{
+		const struct lock_options two = {.take = 2}, all = {.take = LOCK_TAKE_ALL};
+		const struct lock_options too_many = {.take = 4};
+		const struct mutex *mutex = world_mutex();
+
+		world_settings.n_slots = 3;
+		world_reload("key");
+		hold_for_process(true);
+		ck_assert(!mutex_is_blocked_by_left_locks(mutex, &e.holder, &all));
+		ck_assert(table_drop_holder(table, &a.holder));
+		ck_assert_ptr_null(mutex_find_reclaimable(mutex, &e.holder, &two));
+		ck_assert_ptr_null(mutex_find_reclaimable(mutex, &e.holder, &all));
+		ck_assert(mutex_is_blocked_by_left_locks(mutex, &e.holder, &all));
+		ck_assert(!mutex_is_blocked_by_left_locks(mutex, &e.holder, &two));
+		ck_assert(!mutex_is_blocked_by_left_locks(mutex, &e.holder, &too_many));
+		ck_assert(!mutex_is_blocked_by_left_locks(mutex, &e.holder, &exclusive));
 		world_release_ok(ra.token);
 	}
 END_TEST
@@ -249,9 +271,10 @@ START_TEST(lock_is_not_reclaimed_while_its_proof_is_open)
 	{
 		hold_for_process(true);
 		ck_assert(table_part(table, &a.holder, 0));
-		ck_assert_ptr_null(mutex_find_reclaimable(world_mutex(), &e.holder, false));
+		ck_assert_ptr_null(mutex_find_reclaimable(world_mutex(), &e.holder, &exclusive));
 		liveness = HOLDER_DEAD;
-		ck_assert_ptr_eq(mutex_find_reclaimable(world_mutex(), &e.holder, false), held());
+		ck_assert_ptr_eq(mutex_find_reclaimable(world_mutex(), &e.holder, &exclusive),
+				 held());
 		world_release_ok(ra.token);
 	}
 END_TEST
@@ -271,7 +294,7 @@ START_TEST(lock_of_another_process_is_neither_resumable_nor_reclaimed)
 		hold_for_process(false);
 		ck_assert_uint_eq(held()->proof, 0);
 		ck_assert(table_drop_holder(table, &a.holder));
-		ck_assert_ptr_null(mutex_find_reclaimable(world_mutex(), &e.holder, false));
+		ck_assert_ptr_null(mutex_find_reclaimable(world_mutex(), &e.holder, &exclusive));
 		world_release_ok(ra.token);
 	}
 END_TEST
@@ -332,6 +355,7 @@ int main(void)
 	tcase_add_test(cases, resumed_lock_belongs_to_one_new_session);
 	tcase_add_test(cases, resumed_lock_that_cannot_be_recorded_loses_its_proof);
 	tcase_add_test(cases, process_reclaims_its_lock_after_exec);
+	tcase_add_test(cases, lock_with_too_few_slots_is_not_reclaimed);
 	tcase_add_test(cases, lock_is_not_reclaimed_while_its_proof_is_open);
 	tcase_add_test(cases, lock_of_an_exiting_process_keeps_its_proof);
 	tcase_add_test(cases, lock_of_another_process_is_neither_resumable_nor_reclaimed);

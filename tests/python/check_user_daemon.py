@@ -119,6 +119,25 @@ with redmutex.lock("gpu") as lock:
 """
         self.assertEqual(self.run_program(first), "True\nTrue False\nFalse\n")
 
+    def test_new_program_does_not_get_the_old_lock_if_it_wants_more_slots(self):
+        second = """
+import redmutex
+with redmutex.lock("gpu", take=2, wait=30) as lock:
+    print(lock.slots)
+try:
+    with redmutex.lock("gpu", take="all") as lock:
+        print(lock.slots)
+except redmutex.Deadlock:
+    print("deadlock")
+"""
+        first = f"""
+import os, sys, redmutex
+redmutex.set_slots("gpu", 3)
+with redmutex.lock("gpu"):
+    os.execv(sys.executable, [sys.executable, "-c", {second!r}])
+"""
+        self.assertEqual(self.run_program(first), "(2, 3)\ndeadlock\n")
+
     def test_second_client_of_a_process_cannot_reclaim_a_lock_after_a_crash(self):
         program = """
 import os, signal, redmutex, redmutex._sockets

@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "core/adopt.h"
+#include "core/resume.h"
 #include "core/upgrade/table_save.h"
 #include "store/memory.h"
 #include "util/alloc.h"
@@ -320,6 +321,7 @@ static void job_prepare(struct job *job)
 		.acquirer = &job->holder,
 		.credentials.uid = job->uid,
 		.options.renew = true,
+		.options.reclaim = true,
 	};
 }
 
@@ -520,10 +522,19 @@ static void recover(struct machine *machine, struct cell cell)
 
 	if (!cell.lock.owner)
 		cell.lock.owner = table_nobody(machine->table);
+	cell.lock.acquirer = NULL;
 	if (!cell.is_granted)
 		table_remove_claim(machine->table, mutex, &cell.claim, 0);
 	else if (!table_adopt(machine->table, mutex, &cell.lock, &cell.claim))
 		machine_fail(machine, "a lock was not adopted");
+}
+
+static void job_reconnect(struct job *job)
+{
+	check_lock_without_client(job);
+	if (!lock_resume(TAILQ_FIRST(&job->holder.owned), &job->holder,
+			 &(struct credentials){.uid = job->uid}))
+		machine_fail(job->machine, "a lock was not resumed");
 }
 
 /* Running jobs keep their locks. Waiters ask again, and kept places are gone. */
@@ -547,6 +558,9 @@ static void crash(struct machine *machine)
 		for (unsigned i = 0; i < MACHINE_CELLS; i++)
 			if (machine->cells[i].is_used && machine->cells[i].is_granted == is_granted)
 				recover(machine, machine->cells[i]);
+	for (unsigned i = 0; i < machine->n_jobs; i++)
+		if (machine->jobs[i].phase == JOB_RUNNING)
+			job_reconnect(&machine->jobs[i]);
 }
 
 static void forget_kept_places(struct machine *machine)

@@ -91,6 +91,8 @@ void check_request(struct job *job);
 void check_grant(struct machine *machine, const struct lock *lock);
 /* Called when a job's ACQUIRE is answered. */
 void check_answer(struct job *job);
+/* Called after a crash, before a running job has resumed its lock. */
+void check_lock_without_client(const struct job *job);
 /* Called when the daemon has nothing left to do at this moment. */
 void check_settled(struct machine *machine);
 

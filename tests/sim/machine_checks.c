@@ -6,6 +6,7 @@
 
 #include <string.h>
 
+#include "core/resume.h"
 #include "util/alloc.h"
 
 static unsigned count(uint64_t slots)
@@ -179,6 +180,22 @@ static void check_slots(struct job *job)
 		machine_fail(machine, "a job got a slot that the mutex does not have");
 	machine->n_grants++;
 	machine->n_large_grants += count(job->slots) > 1;
+}
+
+void check_lock_without_client(const struct job *job)
+{
+	const struct machine *machine = job->machine;
+	const struct mutex *mutex = machine_mutex(machine);
+
+	for (unsigned n = 1; n <= machine->settings.n_slots; n++) {
+		const struct lock_options options = {.take = n};
+		const bool is_found = mutex_find_reclaimable(mutex, &job->holder, &options) != NULL;
+
+		if (is_found != (count(job->slots) >= n))
+			machine_fail(machine, "a lock with %u slots is %s for %u",
+				     count(job->slots), is_found ? "reclaimed" : "not reclaimed",
+				     n);
+	}
 }
 
 void check_answer(struct job *job)
