@@ -24,6 +24,7 @@ struct lock_options {
 	int64_t ticket;	  /* identifies a kept place among those of the same user */
 	/* When the client first asked an earlier daemon, on CLOCK_BOOTTIME; 0: it has not. */
 	int64_t since_us;
+	int64_t id;	/* random, and the same when the client repeats the request; 0: none */
 	int64_t take;	/* the number of slots to hold, or LOCK_TAKE_ALL; 0: one */
 	bool shared;	/* mode=shared */
 	bool reclaim;	/* the owner is the client, and gets the lock back after execve(2) */

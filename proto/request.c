@@ -350,6 +350,7 @@ static const struct option_rule {
 	[OPTION_RESUME] = {"yes or no", FIELD(resume), {"no", "yes"}},
 	[OPTION_SINCE] = {"microseconds on CLOCK_BOOTTIME", FIELD(options.since_us),
 			  .max = INT64_MAX},
+	[OPTION_ID] = {"a positive number", FIELD(options.id), .min = 1, .max = INT64_MAX},
 	[OPTION_RECLAIM] = {"yes or no", FIELD(options.reclaim), {"no", "yes"}},
 	[OPTION_COMMAND] = {"1 to 400 bytes of percent-encoded text", .parse = command_parse,
 			    .format = command_format},

@@ -133,6 +133,7 @@ struct rm_call {
 	uint64_t optional;   /* OPTION_BIT() of the options that the request can do without */
 	uint64_t refused;    /* those of them that the present daemon does not know */
 	int64_t since_us;    /* when the request was first written; 0: not yet */
+	int64_t request_id;  /* ACQUIRE: for id=; 0: it needs none */
 	uint64_t written_at; /* rm->n_sent at which the request begins */
 	unsigned resends;    /* how often the request may be repeated on another connection */
 	int64_t give_up_us;  /* unsent: when the request fails */

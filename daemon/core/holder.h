@@ -115,6 +115,7 @@ struct lock {
 	int64_t fence;	    /* the number that clients see; 0: the mutex has no fences */
 	struct lease lease; /* of this lock; the claim's lease may be longer */
 	uint64_t proof; /* of the acquirer, recorded in the journal; 0: the lock is not resumable */
+	int64_t request_id; /* see lock_options.id */
 	int64_t granted_us;
 	int64_t waited_ms;	 /* before the grant */
 	int64_t hold_until_us;	 /* end of the hold: others are kept out until then; 0: no hold */

@@ -203,6 +203,28 @@ bool lock_resume(struct lock *lock, struct holder *session, const struct credent
 
 /* ------------------------------------------------------------------ locks without a client */
 
+static bool is_granted_for(const struct lock *lock, const struct lock_options *options)
+{
+	return (lock->request_id == options->id || CORE_MISTAKE(repeat_takes_any_lock)) &&
+	       !lock->ended && !lock->unreported;
+}
+
+struct lock *mutex_find_granted(const struct mutex *mutex, const struct lock_options *options)
+{
+	struct lock *lock = NULL;
+
+	/* A first attempt has no since_us, and needs no search. */
+	if (!options->id || !options->since_us || CORE_MISTAKE(repeat_not_recognized))
+		return NULL;
+	while ((lock = mutex_lock_after(mutex, lock)))
+		if (is_granted_for(lock, options))
+			return lock;
+	while ((lock = mutex_child_after(mutex, lock)))
+		if (is_granted_for(lock, options))
+			return lock;
+	return NULL;
+}
+
 static bool is_left_behind(const struct lock *lock, const struct mutex *mutex, bool shared)
 {
 	const struct holder_id id = {.proof = lock->proof, .uid = lock->credentials.uid};

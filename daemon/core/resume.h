@@ -45,6 +45,14 @@ bool table_part(struct table *table, struct holder *session, uid_t uid);
 bool lock_resume(struct lock *lock, struct holder *session, const struct credentials *credentials);
 
 /*
+ * mutex_find_granted - find the lock that an earlier attempt of a request has got
+ *
+ * The daemon may have ended between the grant and its reply, so that the client repeats the
+ * request. Return: the lock with this lock_options.id, for lock_resume(); or NULL.
+ */
+struct lock *mutex_find_granted(const struct mutex *mutex, const struct lock_options *options);
+
+/*
  * mutex_find_reclaimable - find a lock that a process has left behind by execve(2)
  * @process: its owner
  * @options: of the new request

@@ -659,6 +659,7 @@ struct lock *lock_new(struct lock_request *request)
 	lock->renew = request->options.renew && request->owner->kind != HOLDER_NOBODY;
 	lock->job = request->options.job;
 	lock->job_pid = request->job_pid;
+	lock->request_id = request->options.id;
 	lock->granted_us = mutex_now_us(request->mutex);
 	lock->waited_ms = max_us(lock->granted_us - asked_us, 0) / MS_US;
 	lock->credentials = request->credentials;

@@ -86,6 +86,7 @@ struct journal_extra {
 	uint32_t waited_s;	/* whole seconds, so that a short wait needs no extra */
 	uint64_t renew;		/* replaces journal_grant.renew for a process without a known pid */
 	int64_t command_pid;
+	int64_t request_id;
 };
 
 enum journal_nesting {

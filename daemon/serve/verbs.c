@@ -441,7 +441,10 @@ static void verb_acquire(struct session *session, const struct request *request)
 	struct call *call;
 	pid_t job_pid;
 
-	if (!mutex || !may_have_another_lock(session, request, mutex) ||
+	/* The lock of a repeated request counts towards the limits already. */
+	if (!mutex ||
+	    answer_with_lock(session, request, mutex_find_granted(mutex, &request->options)) ||
+	    !may_have_another_lock(session, request, mutex) ||
 	    !may_keep_place(session, request, mutex))
 		return;
 	settings = &mutex_section(mutex)->settings;

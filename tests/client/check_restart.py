@@ -292,6 +292,56 @@ class Service(ServiceCase):
         until("the release", lambda: self.is_free("local-a"))
 
 
+@unittest.skipUnless(shutil.which("strace"), "needs strace")
+class LostGrant(Case):
+    """The daemon dies after it has recorded a grant, but before its reply."""
+
+    def setUp(self):
+        self.daemon = world.Daemon("[mutex *]\nurl = local:\n")
+        self.addCleanup(self.daemon.end)
+        self.socket = self.daemon.path
+
+    def lose_grant(self, *argv):
+        """argv: a client that prints "held" once it has the lock b, and then waits for a line."""
+        first, waiter = Peer(self.socket), self.holder("run", "b")
+        self.addCleanup(first.close)
+        first.acquire("b")
+        waiter.argv = argv
+        waiter.ask()
+        self.await_waiters("b", 1)
+        inject = "inject=sendto,sendmsg:error=EINTR:signal=KILL"
+        with subprocess.Popen(
+            ["strace", "-o", "/dev/null", "-p", str(self.daemon.process.pid), "-e", inject], stderr=subprocess.PIPE
+        ) as strace:
+            if b"attached" not in strace.stderr.readline():
+                self.skipTest("strace cannot attach")
+            first.close()
+            self.assertEqual(self.daemon.wait(), -CRASH)
+        self.daemon.start()
+        waiter.expect("held")
+        self.assertFalse(self.is_free("b"))
+        waiter.release()
+        until("the release", lambda: self.is_free("b"))
+
+    def test_acquire_for_a_process_gets_its_token(self):
+        self.lose_grant("sh", "-c", f"{REDMUTEX} acquire --quiet --pid $$ b >/dev/null && echo held && read -r line")
+
+    def test_run_gets_the_second_of_its_locks(self):
+        self.lose_grant(REDMUTEX, "run", "--quiet", "a,b", "-c", "echo held; read -r line")
+
+    def test_python_gets_a_lock_for_a_process(self):
+        program = "import os, redmutex\nwith redmutex.lock('b', owner=os.getpid()): input('held\\n')"
+        self.lose_grant(sys.executable, "-c", program)
+
+    @unittest.skipUnless(shutil.which("node"), "needs Node.js")
+    def test_node_gets_its_lock(self):
+        program = """require(process.argv[1]).lock("b", () => {
+            console.log("held");
+            return new Promise((resolve) => process.stdin.once("data", resolve));
+        }).then(() => process.exit())"""
+        self.lose_grant("node", "-e", program, os.path.abspath(f"{world.SRCDIR}/client/node"))
+
+
 class Protocol(ServiceCase):
     def test_closing_the_old_proof_frees_the_locks_that_were_not_resumed(self):
         old = self.peer()

@@ -14,7 +14,7 @@
 enum { PROOF = 11, NEW_PROOF = 12, PID = 4711 };
 
 static const struct credentials nobody;
-static const struct lock_options exclusive, shared = {.shared = true};
+static const struct lock_options exclusive, sharing = {.shared = true};
 
 /* ------------------------------------------------------------------ a journal and a probe */
 static bool can_record, is_exiting;
@@ -236,7 +236,7 @@ START_TEST(process_reclaims_its_lock_after_exec)
 		ck_assert_ptr_null(mutex_find_reclaimable(mutex, &e.holder, &exclusive));
 		ck_assert(table_drop_holder(table, &a.holder));
 		ck_assert_uint_eq(recorded_proof, 0);
-		ck_assert_ptr_null(mutex_find_reclaimable(mutex, &e.holder, &shared));
+		ck_assert_ptr_null(mutex_find_reclaimable(mutex, &e.holder, &sharing));
 		ck_assert_ptr_null(mutex_find_reclaimable(mutex, &d.holder, &exclusive));
 		ck_assert_ptr_eq(mutex_find_reclaimable(mutex, &e.holder, &exclusive), held());
 		ck_assert(lock_resume(held(), &b.holder, &nobody));
@@ -296,6 +296,30 @@ START_TEST(lock_of_another_process_is_neither_resumable_nor_reclaimed)
 		ck_assert(table_drop_holder(table, &a.holder));
 		ck_assert_ptr_null(mutex_find_reclaimable(world_mutex(), &e.holder, &exclusive));
 		world_release_ok(ra.token);
+	}
+END_TEST
+
+START_TEST(repeated_request_finds_only_its_own_lock)
+	{
+		const struct lock_options first = {.id = 5}, again = {.id = 5, .since_us = 1};
+		const struct lock_options other = {.id = 6, .since_us = 1}, plain = {.since_us = 1};
+		const struct lock_options child = {.id = 7, .since_us = 1};
+		const struct mutex *mutex = world_mutex();
+		struct enclosure enclosure = {.policy = NEST_ALWAYS, .n = 1};
+
+		world_acquire_as(&ra, &a, (struct lock_request){.options = first});
+		world_answer_ok(STORE_ACQUIRE, 7);
+		enclosure.locks[0].lock = held();
+		world_acquire_as(&rb, &b,
+				 (struct lock_request){.options.id = 7, .enclosure = &enclosure});
+		ck_assert_ptr_eq(mutex_find_granted(mutex, &again), held());
+		ck_assert_str_eq(mutex_find_granted(mutex, &child)->token, rb.token);
+		ck_assert_ptr_null(mutex_find_granted(mutex, &first));
+		ck_assert_ptr_null(mutex_find_granted(mutex, &other));
+		ck_assert_ptr_null(mutex_find_granted(mutex, &plain));
+		world_release(&released, ra.token);
+		ck_assert_ptr_null(mutex_find_granted(mutex, &again));
+		world_release_ok(rb.token);
 	}
 END_TEST
 
@@ -359,6 +383,7 @@ int main(void)
 	tcase_add_test(cases, lock_is_not_reclaimed_while_its_proof_is_open);
 	tcase_add_test(cases, lock_of_an_exiting_process_keeps_its_proof);
 	tcase_add_test(cases, lock_of_another_process_is_neither_resumable_nor_reclaimed);
+	tcase_add_test(cases, repeated_request_finds_only_its_own_lock);
 	tcase_add_test(cases, free_lock_waits_250_ms_for_the_oldest_waiter);
 	tcase_add_test(cases, since_counts_for_15_s);
 	suite_add_tcase(suite, cases);

@@ -353,6 +353,7 @@ static void job_acquire(struct job *job)
 	job_prepare(job);
 	job_choose_outer(job, &enclosure);
 	options->ticket = job_no(job);
+	options->id = job->request_id = ++machine->n_requests;
 	options->hold_ms = -1;
 	if (chance(machine, machine->takes))
 		options->take = chance(machine, 2000)

@@ -24,7 +24,8 @@ struct job {
 	uid_t uid;
 	int64_t due_us; /* of its next action */
 	char token[TOKEN_SIZE];
-	uint64_t slots; /* that it was told to use */
+	int64_t request_id; /* of its last ACQUIRE */
+	uint64_t slots;	    /* that it was told to use */
 	int64_t hold_until_us;
 	struct job *outer; /* the running job that waits for the end of this one; NULL: none */
 	bool is_inner;	   /* its last request came from inside another job */
@@ -67,6 +68,7 @@ struct machine {
 	struct store *store;
 	struct table *table; /* NULL while the daemon is being replaced */
 	int n_charged;
+	int64_t n_requests;
 	struct job jobs[MACHINE_JOBS_MAX];
 
 	/* For the checks. */

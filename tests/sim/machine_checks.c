@@ -186,7 +186,11 @@ void check_lock_without_client(const struct job *job)
 {
 	const struct machine *machine = job->machine;
 	const struct mutex *mutex = machine_mutex(machine);
+	const struct lock_options repeated = {.id = job->request_id, .since_us = 1};
+	const struct lock *granted = mutex_find_granted(mutex, &repeated);
 
+	if (!granted || strcmp(granted->token, job->token) != 0)
+		machine_fail(machine, "a repeated request would not get its lock");
 	for (unsigned n = 1; n <= machine->settings.n_slots; n++) {
 		const struct lock_options options = {.take = n};
 		const bool is_found = mutex_find_reclaimable(mutex, &job->holder, &options) != NULL;

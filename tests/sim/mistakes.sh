@@ -7,7 +7,7 @@ for fault in $("$sim" --list-faults | cut -d' ' -f1); do
 	n=$((n + 1))
 	program=$sim
 	case $fault in
-	take_* | place_* | local_cooldown_*) program=${sim%/*}/machine worlds="--seeds 1-1000" ;;
+	take_* | place_* | repeat_* | local_cooldown_*) program=${sim%/*}/machine worlds="--seeds 1-1000" ;;
 	fleet_quorum_*) worlds="--seeds 0-63 --fleet --nodes 3" ;;
 	fleet_*) worlds="--seeds 0-63 --fleet" ;;
 	quorum_*) worlds="--seeds 1-2000 --nodes 3" ;;

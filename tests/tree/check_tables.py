@@ -25,7 +25,7 @@ OTHER_NAMES = {
     "hold": ("hold_ms", "hold_ms", "hold", "hold"),
 }
 # Options of ACQUIRE that clients set by themselves.
-AUTOMATIC = {"since", "reclaim", "stoppable", "parent", "job", "nest"}
+AUTOMATIC = {"since", "id", "reclaim", "stoppable", "parent", "job", "nest"}
 # Verbs that a client needs no function for.
 SILENT = {"DAEMON", "JOB", "LOG", "HELLO", "CANCEL", "QUIT", "RESUME"}
 # What the Node.js client leaves to its request(), on purpose.

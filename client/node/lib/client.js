@@ -103,6 +103,9 @@ function chooseDaemon(socket, url) {
     return { socket: url ?? socket, isUrl: url !== undefined || socket.includes("://") };
 }
 
+// If the daemon ends between a grant and its reply, the repeated request finds its lock by its id.
+let lastRequestId = Math.floor(Math.random() * 2 ** 52);
+
 /** @implements {PublicClient} */
 class Client {
     #session;
@@ -111,6 +114,8 @@ class Client {
     #locks = new Set();
     /** True if the process owns the locks, so that they survive a restart; false if the connection does. */
     #ownedByProcess;
+    /** @type {unknown} A connection to a daemon before 0.6.0, which does not know id=. */
+    #rejectsIds;
     /** @type {RedmutexError | undefined} */
     #closed;
     /** When pid 1 exits, the kernel kills a private daemon before that could release the locks. */
@@ -308,11 +313,15 @@ class Client {
         let usedNewOptions = false;
         /** @type {unknown} */
         let firstConnection;
+        /** @type {unknown} The connection on which the last attempt had an id. */
+        let sentIdOn;
+        const id = ++lastRequestId;
 
         /** @param {unknown} connection */
         const format = (connection) => {
             const left = wait > 0 ? Math.max(1, start + wait - now()) : 0;
             firstConnection ??= connection;
+            sentIdOn = ownedByProcess && !oldDaemon && connection !== this.#rejectsIds ? connection : undefined;
             const line = fixed + formatOptions({
                 wait: left === Infinity ? "forever" : Math.ceil(left),
                 owner: ownedByProcess ? `pid:${process.pid}` : undefined,
@@ -321,6 +330,7 @@ class Client {
             const extended = oldDaemon ? line : addParents(name, line + formatOptions({
                 stoppable: ownedByProcess ? "yes" : undefined,
                 nest: nested === undefined ? undefined : yesOrNo(nested),
+                id: sentIdOn ? id : undefined,
                 since: connection === firstConnection ? undefined : Math.round(start * 1000),
             }));
             usedNewOptions = extended !== line;
@@ -342,6 +352,8 @@ class Client {
             } catch (error) {
                 if (hasCode(error, "denied") && ownedByProcess && firstConnection) {
                     ownedByProcess = false; // the daemon refuses pids from another pid namespace
+                } else if (isUnknownOption(error) && sentIdOn) {
+                    this.#rejectsIds = sentIdOn;
                 } else if (isUnknownOption(error) && usedNewOptions) {
                     oldDaemon = true;
                 } else if (hasCode(error, "already_locked")) {

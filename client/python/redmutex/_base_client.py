@@ -36,8 +36,8 @@ OUTAGE = 15.0  # after this long without a daemon, the background attempts slow 
 OUTAGE_RETRY = 1.0
 WAIT_MIN = 0.001  # a wait of 0 would be a single try, which does not nest
 
-# Options that a request can do without. Daemons before 0.5.0 reject them.
-HINTS = frozenset({"nest", "parent", "reclaim", "since", "stoppable"})
+# Options that a request can do without. Daemons before 0.5.0 reject them, and 0.5.0 rejects "id".
+HINTS = frozenset({"id", "nest", "parent", "reclaim", "since", "stoppable"})
 
 
 class Classes(NamedTuple):
@@ -220,6 +220,7 @@ class BaseClient(Generic[L, One, All]):
         waits = verb in ("ACQUIRE", "WAIT")
         repeated = without_hints = False
         since_ns = 0  # when the request was first sent
+        request_id = ""
         while True:
             connection = over or self._connection
             session = connection.session
@@ -241,6 +242,12 @@ class BaseClient(Generic[L, One, All]):
                         call.options = {**options, "since": str(since_ns // 1000)}
                     call.new_lock = functools.partial(self._classes.lock, self, connection, me, request)
                     pidfd = self._set_owner(call, request, connection)
+                    # After a crash, the lock may be granted already. One with reclaim= is found without an id.
+                    if not request_id and "owner" in call.options and "reclaim" not in call.options:
+                        request_id = str(int.from_bytes(os.urandom(7), "big") + 1)
+                    if request_id and not session.rejects_ids:
+                        since = {"since": str(since_ns // 1000)} if repeated else {}
+                        call.options = {**call.options, "id": request_id, **since}
                 if waits:
                     self._set_wait(call, left)
                     if without_hints or session.rejects_hints:
@@ -255,7 +262,10 @@ class BaseClient(Generic[L, One, All]):
             except Syntax as error:
                 if HINTS.isdisjoint(call.options) or not error._is_about_unknown_option():
                     raise
-                without_hints = True
+                if "id" in call.options:
+                    session.rejects_ids = True
+                else:
+                    without_hints = True
             except (Closed, ShuttingDown):
                 if (call.is_written and not repeat) or over or connection.closed or self.reconnect == 0:
                     raise

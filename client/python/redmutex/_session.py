@@ -180,6 +180,7 @@ class Session:
         self.n_ended = 0  # the number of sockets that have ended
         self.version = ""  # the daemon's, once it has answered HELLO
         self.rejects_hints = False  # the daemon is older than 0.5.0
+        self.rejects_ids = False  # it is older than 0.6.0
         self.asked_for_proof = False  # over this socket
         self.has_proof = False  # the socket's owner has received the descriptor that proves this process is alive
         self.had_proof = False  # the same for any earlier socket
@@ -192,7 +193,7 @@ class Session:
         """Start on a new socket, and resume or query the locks that outlived the previous one."""
         self.received, self.out = [], Output()
         self.ended, self.version = None, ""
-        self.rejects_hints = self.asked_for_proof = False
+        self.rejects_hints = self.rejects_ids = self.asked_for_proof = False
         self.start("HELLO", options={"protocol": "1"})
         for lock in self.locks.values():
             if lock._resumable:

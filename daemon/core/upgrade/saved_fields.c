@@ -67,6 +67,7 @@ const struct record_row lock_rows[] = {
 	RECORD_STRING(struct lock, note, "note"),
 	TIME(struct lock, hold_until_us, "hold_until_us"),
 	TOTAL(struct lock, proof, "proof"),
+	TOTAL(struct lock, request_id, "request_id"),
 	RECORD_FLAG(struct lock, reclaim, "reclaim"),
 	COUNT(struct lock, journal_cell, "slot"),
 	/* No row: placeholder. The record of the placeholder names the lock. */
@@ -154,6 +155,7 @@ static const struct record_row options_rows[] = {
 	RECORD_NUMBER(struct lock_options, priority, "priority", 0, LOCK_PRIORITY_MAX, 0),
 	RECORD_NUMBER(struct lock_options, keep_ms, "keep_ms", 0, LOCK_KEEP_MAX_MS, 0),
 	TOTAL(struct lock_options, ticket, "ticket"),
+	TOTAL(struct lock_options, id, "request_id"),
 	RECORD_FLAG(struct lock_options, job, "job"),
 	RECORD_NUMBER(struct lock_options, take, "take", LOCK_TAKE_ALL, STORE_SLOTS_MAX, 0),
 	RECORD_FLAG(struct lock_options, stoppable, "stoppable"),
