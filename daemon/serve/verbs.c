@@ -276,13 +276,26 @@ static void take_options(struct lock_request *lock_request, const struct request
 		lock_request->options.hold_ms = 0;
 }
 
-/* Does host_timeout_seconds limit the lease of this ACQUIRE? Then its hold may have any length. */
-static bool has_host_timeout(const struct mutex *mutex, const struct request *request)
+/*
+ * True if hold= may have any length, because host_timeout_seconds would limit the lease of this
+ * ACQUIRE if its holder could be stopped.
+ */
+static bool hold_is_unlimited(const struct mutex *mutex, const struct request *request)
 {
 	struct lock_request probe = {0};
 
+	if (!request_has(request, OPTION_HOLD))
+		return false;
 	take_options(&probe, request, &mutex_section(mutex)->settings);
+	probe.options.stoppable = request->owner != REQUEST_OWNER_NONE;
 	return request_has_host_timeout(mutex, &probe);
+}
+
+/* A holder that cannot be stopped gets no host timeout, so its lease has to cover its hold. */
+static void cover_hold(struct lock_options *options, const struct mutex_settings *settings)
+{
+	if (options->hold_ms > settings->ttl_ms && !options->ttl_ms && !options->stoppable)
+		options->ttl_ms = options->hold_ms;
 }
 
 /* Is hold= at most the lock's ttl? Return: false when the request was refused. */
@@ -450,8 +463,7 @@ static void verb_acquire(struct session *session, const struct request *request)
 	settings = &mutex_section(mutex)->settings;
 	if (!check_mode(session, request, settings))
 		return;
-	if (!(request_has(request, OPTION_HOLD) && has_host_timeout(mutex, request)) &&
-	    !check_hold(session, request, settings))
+	if (!hold_is_unlimited(mutex, request) && !check_hold(session, request, settings))
 		return;
 	if (session->gone) {
 		/* The client is gone. Without the token nobody could release the lock. */
@@ -476,6 +488,7 @@ static void verb_acquire(struct session *session, const struct request *request)
 	}
 	call->request.wait_us = wait_us(request);
 	take_options(&call->request, request, settings);
+	cover_hold(&call->request.options, settings);
 	call->request.may_overtake = request->options.priority > 0 &&
 				     server_allows_priority(mutex_section(mutex), session);
 	call->request.note = call->note;

@@ -140,6 +140,8 @@ class HostTimeout(Fleet):
             ("renew=yes hold=7200000", 7200),
             ("renew=yes ttl=300000", 300),
             ("renew=yes stoppable=no", 3600),
+            ("renew=yes stoppable=no hold=600000", 3600),
+            ("renew=yes stoppable=no hold=7200000", 7200),
             (f"renew=yes {pid}", 3600),
             ("renew=no", 3600),
             ("renew=no mode=shared", 3600),
