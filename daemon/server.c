@@ -600,7 +600,7 @@ void server_free(struct server *server)
 	survivors_deinit(&server->survivors);
 	server_reap_stores(server);
 	spares_deinit(&server->spare_calls);
-	buffer_pool_deinit(&server->buffers);
+	spares_deinit(&server->buffers);
 	event_del(&server->timer_event);
 	close(server->timer_fd);
 	conf_free(server->conf);

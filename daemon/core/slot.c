@@ -294,7 +294,7 @@ void slot_drop_op(struct slot *slot)
 	if (!slot->main.op || slot->main.busy || slot->main.retry_us != CLOCK_NEVER ||
 	    slot_has_command(slot->state))
 		return;
-	spares_put(&table->spare_ops, slot->main.op, TABLE_SPARE_OPS);
+	spares_put(&table->spare_ops, slot->main.op, sizeof(struct main_op), TABLE_SPARE_OPS);
 	slot->main.op = NULL;
 }
 

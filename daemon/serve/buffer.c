@@ -9,36 +9,24 @@
 #include <string.h>
 #include <unistd.h>
 
-static char *block_get(struct buffer_pool *pool)
+/* Return: NULL when memory is out. */
+static char *block_get(struct spares *pool, size_t size)
 {
-	void *block = pool->free;
+	char *block = size == BUFFER_BLOCK ? spares_take(pool, size) : NULL;
 
-	if (!block)
-		return malloc(BUFFER_BLOCK);
-	memcpy(&pool->free, block, sizeof(pool->free));
-	pool->n_free--;
-	return block;
+	return block ? block : malloc(size);
 }
 
-static void block_put(struct buffer_pool *pool, char *block, size_t size)
+static void block_put(struct spares *pool, char *block, size_t size)
 {
-	if (!block || size != BUFFER_BLOCK || pool->n_free >= BUFFER_POOL_MAX) {
+	if (size == BUFFER_BLOCK)
+		spares_put(pool, block, size, BUFFER_POOL_MAX);
+	else
 		free(block);
-		return;
-	}
-	memcpy(block, &pool->free, sizeof(pool->free));
-	pool->free = block;
-	pool->n_free++;
-}
-
-void buffer_pool_deinit(struct buffer_pool *pool)
-{
-	while (pool->free)
-		free(block_get(pool));
 }
 
 /* Makes room for len more bytes at the end. */
-static bool buffer_grow(struct buffer_pool *pool, struct buffer *buffer, size_t len)
+static bool buffer_grow(struct spares *pool, struct buffer *buffer, size_t len)
 {
 	size_t need = buffer->len + len, size = BUFFER_BLOCK;
 	char *data;
@@ -52,7 +40,7 @@ static bool buffer_grow(struct buffer_pool *pool, struct buffer *buffer, size_t 
 	}
 	while (size < need)
 		size *= 2;
-	data = size == BUFFER_BLOCK ? block_get(pool) : malloc(size);
+	data = block_get(pool, size);
 	if (!data)
 		return false;
 	if (buffer->data)
@@ -62,7 +50,7 @@ static bool buffer_grow(struct buffer_pool *pool, struct buffer *buffer, size_t 
 	return true;
 }
 
-bool buffer_append(struct buffer_pool *pool, struct buffer *buffer, const char *bytes, size_t len)
+bool buffer_append(struct spares *pool, struct buffer *buffer, const char *bytes, size_t len)
 {
 	if (len == 0)
 		return true;
@@ -73,8 +61,7 @@ bool buffer_append(struct buffer_pool *pool, struct buffer *buffer, const char *
 	return true;
 }
 
-bool buffer_append_file(struct buffer_pool *pool, struct buffer *buffer, int fd, int64_t at,
-			size_t len)
+bool buffer_append_file(struct spares *pool, struct buffer *buffer, int fd, int64_t at, size_t len)
 {
 	if (!buffer_grow(pool, buffer, len))
 		return false;
@@ -92,7 +79,7 @@ bool buffer_append_file(struct buffer_pool *pool, struct buffer *buffer, int fd,
 	return true;
 }
 
-void buffer_consume(struct buffer_pool *pool, struct buffer *buffer, size_t len)
+void buffer_consume(struct spares *pool, struct buffer *buffer, size_t len)
 {
 	buffer->start += len;
 	buffer->len -= len;
@@ -100,7 +87,7 @@ void buffer_consume(struct buffer_pool *pool, struct buffer *buffer, size_t len)
 		buffer_clear(pool, buffer);
 }
 
-void buffer_clear(struct buffer_pool *pool, struct buffer *buffer)
+void buffer_clear(struct spares *pool, struct buffer *buffer)
 {
 	block_put(pool, buffer->data, buffer->size);
 	*buffer = (struct buffer){0};

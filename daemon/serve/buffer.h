@@ -9,14 +9,9 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "util/spares.h"
+
 enum { BUFFER_BLOCK = 4096, BUFFER_POOL_MAX = 1024 };
-
-struct buffer_pool {
-	void *free; /* free blocks of BUFFER_BLOCK bytes; each begins with a pointer to the next */
-	unsigned n_free;
-};
-
-void buffer_pool_deinit(struct buffer_pool *pool);
 
 /* A zero-initialized struct buffer is a valid, empty buffer. */
 struct buffer {
@@ -30,12 +25,11 @@ static inline const char *buffer_bytes(const struct buffer *buffer)
 }
 
 /* Return: false when memory is out; nothing was added then. */
-bool buffer_append(struct buffer_pool *pool, struct buffer *buffer, const char *bytes, size_t len);
+bool buffer_append(struct spares *pool, struct buffer *buffer, const char *bytes, size_t len);
 /* Appends `len` bytes of a file. Return: false: memory is out, or the file can't be read. */
-bool buffer_append_file(struct buffer_pool *pool, struct buffer *buffer, int fd, int64_t at,
-			size_t len);
+bool buffer_append_file(struct spares *pool, struct buffer *buffer, int fd, int64_t at, size_t len);
 /* Removes the first `len` bytes. Frees the memory if no bytes are left. */
-void buffer_consume(struct buffer_pool *pool, struct buffer *buffer, size_t len);
-void buffer_clear(struct buffer_pool *pool, struct buffer *buffer);
+void buffer_consume(struct spares *pool, struct buffer *buffer, size_t len);
+void buffer_clear(struct spares *pool, struct buffer *buffer);
 
 #endif

@@ -117,5 +117,5 @@ void call_free(struct call *call)
 	scheduler_relieve(server, session->account);
 	if (session->quit)
 		scheduler_add(server, session);
-	spares_put(&server->spare_calls, call, SERVER_SPARE_CALLS);
+	spares_put(&server->spare_calls, call, sizeof(*call), SERVER_SPARE_CALLS);
 }

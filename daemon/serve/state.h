@@ -256,7 +256,7 @@ struct server {
 	LIST_HEAD(tag_list, call)
 	tags[SERVER_TAG_BUCKETS]; /* the unanswered calls with a tag, by its hash */
 
-	struct buffer_pool buffers;
+	struct spares buffers;
 	char input[SERVER_INPUT_SIZE]; /* the input that is being handled */
 	char line[PROTO_REPLY_MAX];    /* the line of output that is being written */
 	struct span unread;	       /* the input after the current line */

@@ -10,13 +10,12 @@
 
 #include "util/alloc.h"
 
-/* The address sanitizer detects a use after free only if the object is really freed. */
-#if defined(__SANITIZE_ADDRESS__)
-#define SPARES_ARE_KEPT 0
-#elif defined(__has_feature)
-#define SPARES_ARE_KEPT (!__has_feature(address_sanitizer))
+/* A kept object is poisoned, so that the address sanitizer still detects a use after free. */
+#if __has_include(<sanitizer/asan_interface.h>)
+#include <sanitizer/asan_interface.h>
 #else
-#define SPARES_ARE_KEPT 1
+#define ASAN_POISON_MEMORY_REGION(address, size) ((void)(address), (void)(size))
+#define ASAN_UNPOISON_MEMORY_REGION(address, size) ((void)(address), (void)(size))
 #endif
 
 /* All zero: empty. */
@@ -25,26 +24,38 @@ struct spares {
 	unsigned n;
 };
 
-/* Return: a zeroed object, for spares_put(). @size: always the same, and at least a pointer's */
-static inline void *spares_get(struct spares *spares, size_t size)
+/* Return: a kept object with any content, or NULL. @size: always the same, at least a pointer's */
+static inline void *spares_take(struct spares *spares, size_t size)
 {
 	void *object = spares->first;
 
 	if (!object)
-		return xcalloc(1, size);
+		return NULL;
+	ASAN_UNPOISON_MEMORY_REGION(object, size);
 	memcpy(&spares->first, object, sizeof(spares->first));
 	spares->n--;
-	return memset(object, 0, size);
+	return object;
+}
+
+/* Return: a zeroed object, for spares_put(). */
+static inline void *spares_get(struct spares *spares, size_t size)
+{
+	void *object = spares_take(spares, size);
+
+	return object ? memset(object, 0, size) : xcalloc(1, size);
 }
 
 /* Keeps the object, or frees it if n_max are kept already. */
-static inline void spares_put(struct spares *spares, void *object, unsigned n_max)
+static inline void spares_put(struct spares *spares, void *object, size_t size, unsigned n_max)
 {
-	if (spares->n >= (SPARES_ARE_KEPT ? n_max : 0)) {
+	if (spares->n >= n_max) {
 		free(object);
 		return;
 	}
 	memcpy(object, &spares->first, sizeof(spares->first));
+	/* The link stays readable, because the leak checker does not follow poisoned pointers. */
+	ASAN_POISON_MEMORY_REGION((char *)object + sizeof(spares->first),
+				  size - sizeof(spares->first));
 	spares->first = object;
 	spares->n++;
 }
@@ -52,7 +63,7 @@ static inline void spares_put(struct spares *spares, void *object, unsigned n_ma
 static inline void spares_deinit(struct spares *spares)
 {
 	while (spares->first)
-		free(spares_get(spares, sizeof(spares->first)));
+		free(spares_take(spares, sizeof(spares->first)));
 }
 
 #endif
