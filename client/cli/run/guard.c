@@ -371,7 +371,7 @@ static void detach(struct guard *guard)
 }
 
 /* The locks are released: reports a service that the command has started, which has none. */
-static void report_services(const struct guard *guard)
+static void report_services(const struct guard *guard, bool had_slots)
 {
 	const struct run *run = guard->run;
 	struct process service;
@@ -387,9 +387,7 @@ static void report_services(const struct guard *guard)
 	 */
 	print_notice("released '%s'%s, but %s %s still running; use --children to hold the lock "
 		     "until %s",
-		     run->locks[0].name,
-		     run->locks[0].exchange.lock.slot_mask != 0 ? " and its slots for the next job"
-								: "",
+		     run->locks[0].name, had_slots ? " and its slots for the next job" : "",
 		     name_processes(&service, n).s, n > 1 ? "are" : "is",
 		     n > 1 ? "they exit" : "it exits");
 }
@@ -589,6 +587,7 @@ void guard_main(struct run *run, int front_fd, int signal_fd)
 		.signal_fd = signal_fd,
 		.kill_us = INT64_MAX,
 	};
+	bool had_slots;
 
 	become_guard(&guard);
 	record_job(run, -1);
@@ -612,10 +611,11 @@ void guard_main(struct run *run, int front_fd, int signal_fd)
 		guard.status = exited_with(EXIT_LOST);
 	record_job(run, WIFSIGNALED(guard.status) ? EXIT_SIGNAL + WTERMSIG(guard.status)
 						  : WEXITSTATUS(guard.status));
+	had_slots = run->locks[0].exchange.lock.slot_mask != 0;
 	if (!release_all(run) && !run->ignore_loss)
 		guard.status = exited_with(EXIT_LOST);
 	if (guard.reason[0] != '\0')
 		print_error("%s", guard.reason);
-	report_services(&guard);
+	report_services(&guard, had_slots);
 	report(guard.front.fd, GUARD_ENDED, guard.status);
 }
