@@ -635,7 +635,7 @@ void lock_run_due(struct lock *lock)
 		return;
 	}
 	if (now_us >= lock_renewal_due_us(lock)) {
-		const struct lease lease = lease_make(now_us, lock->lease.ttl_us);
+		const struct lease lease = lease_make(now_us, nest_renewal_ttl_us(lock));
 
 		lock_set_lease(lock, &lease);
 	}

@@ -86,6 +86,25 @@ void nest_retire(struct lock *lock, int64_t until_us)
 	lock_rearm_timer(lock);
 }
 
+static int64_t longest_child_ttl_us(const struct lock *parent)
+{
+	const struct lock *child;
+	int64_t ttl_us = 0;
+
+	if (!parent->nest)
+		return 0;
+	TAILQ_FOREACH (child, &parent->nest->children, slot_entry)
+		ttl_us = max_us(ttl_us,
+				child->ended ? longest_child_ttl_us(child) : child->lease.ttl_us);
+	return ttl_us;
+}
+
+int64_t nest_renewal_ttl_us(const struct lock *lock)
+{
+	return lock->ended ? max_us(lock->lease.ttl_us, longest_child_ttl_us(lock))
+			   : lock->lease.ttl_us;
+}
+
 struct lock *nest_adopt_child(struct lock *parent, const struct lock *lock)
 {
 	struct lock *copy = xcalloc(1, sizeof(*copy));

@@ -54,6 +54,8 @@ struct lock *nest_adopt_child(struct lock *parent, const struct lock *lock);
 void nest_retire(struct lock *lock, int64_t until_us);
 /* Like nest_retire() for a loaded lock, whose owner and journal entry are up to date. */
 void nest_restore_ended(struct lock *lock, int64_t until_us);
+/* The lease with which a lock is renewed. One that has ended gets what its children asked for. */
+int64_t nest_renewal_ttl_us(const struct lock *lock);
 /* Frees a lock without children. Its siblings proceed, and ended parents without children end. */
 void nest_end_lock(struct lock *lock);
 /* Notifies and frees all descendants of a lost lock, and refuses the requests that wait in it. */

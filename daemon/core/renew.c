@@ -8,6 +8,7 @@
 
 #include "core/grant.h"
 #include "core/host_queue.h"
+#include "core/nest.h"
 #include "core/queue.h"
 #include "core/slot.h"
 
@@ -121,7 +122,7 @@ static int64_t exclusive_ttl_ms(const struct slot *slot)
 {
 	const struct claim *claim = &slot->claim;
 	const int64_t hold_us = claim_hold_left_us(claim, mutex_now_us(slot->mutex));
-	int64_t ttl_ms = TAILQ_FIRST(&slot->locks)->lease.ttl_us / MS_US;
+	int64_t ttl_ms = nest_renewal_ttl_us(TAILQ_FIRST(&slot->locks)) / MS_US;
 
 	if (hold_us > 0 && !CORE_MISTAKE(hold_cut_by_renewal))
 		ttl_ms = max_us(ttl_ms, lease_covering_ms(hold_us));
@@ -453,6 +454,19 @@ static int64_t renewal_pause_us(struct slot *slot)
 	return min_us(pause_us, max_us(left_us / 4, RETRY_MIN_US));
 }
 
+/* A hold that is longer than the lease keeps the value in the store, so it can renew the lock. */
+static void renew_from_hold(struct slot *slot)
+{
+	const struct claim *claim = &slot->claim;
+	struct lock *lock = TAILQ_FIRST(&slot->locks);
+	const struct lease lease = lease_make(mutex_now_us(slot->mutex), lock->lease.ttl_us);
+	const bool is_renewable = lock->renew && !lock->dead && lock_left_us(lock) > 0;
+
+	if (is_renewable && !claim->internal && lease.end_us > lock->lease.end_us &&
+	    lease.end_us <= min_us(claim->hold_until_us, claim->lease.end_us))
+		lock_set_lease(lock, &lease);
+}
+
 static void renewal_failed(struct slot *slot, const struct store_op *op)
 {
 	struct mutex *mutex = slot->mutex;
@@ -480,7 +494,8 @@ static void note_reply(struct slot *slot, struct task *task)
 	if (CORE_MISTAKE(renewal_counted_twice))
 		task->command.sent_us = mutex_now_us(mutex);
 	if (op->verb == STORE_EXTEND)
-		slot_note_extension(slot, task, lock, lock && lock->renew ? lock->lease.ttl_us : 0);
+		slot_note_extension(slot, task, lock,
+				    lock && lock->renew ? nest_renewal_ttl_us(lock) : 0);
 	if (!slot->n_locks)
 		return;
 	switch (op->status) {
@@ -504,6 +519,7 @@ static void note_reply(struct slot *slot, struct task *task)
 		break;
 	case STORE_REFUSED:
 	case STORE_UNKNOWN:
+		renew_from_hold(slot);
 		renewal_failed(slot, op);
 		break;
 	}

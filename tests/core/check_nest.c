@@ -329,6 +329,47 @@ START_TEST(siblings_return_from_a_restart_in_their_order)
 	}
 END_TEST
 
+START_TEST(an_ended_parent_is_renewed_with_the_lease_of_its_children)
+	{
+		struct store_op *op;
+
+		world_acquire_as(call_of(0), client_of(0),
+				 (struct lock_request){.options.ttl_ms = 3000});
+		world_answer_ok(STORE_ACQUIRE, 7);
+		NEST(1, 0, .options.ttl_ms = 100000);
+		NEST(2, 1, .options.ttl_ms = 60000);
+		release(1);
+		release(0);
+		world_pass_ms(1000);
+		op = world_expect(STORE_EXTEND);
+		ck_assert_int_eq(op->ttl_ms, 60000);
+		world_answer(op, STORE_OK);
+		ck_assert_int_gt(lock_left_us(mutex_lock_of(world_mutex(), call_of(2)->token)),
+				 50 * SECOND_US);
+	}
+END_TEST
+
+START_TEST(a_long_hold_keeps_a_lock_through_an_outage_until_the_hold_ends)
+	{
+		const struct lock_options options = {
+			.renew = true, .stoppable = true, .hold_ms = 20000};
+
+		world_settings.host_timeout_ms = 3000;
+		world_reload("key");
+		world_acquire_as(call_of(0), client_of(0),
+				 (struct lock_request){.options = options});
+		world_answer_ok(STORE_ACQUIRE, 7);
+		for (int ms = 0; client_of(0)->n_lost == 0; ms += 100) {
+			ck_assert_int_lt(ms, 20000);
+			ck_assert(client_of(0)->n_expiring == 0 || ms > 15000);
+			if (world_n_open() > 0)
+				world_reply(world_first()->verb, STORE_REFUSED);
+			world_pass_ms(100);
+		}
+		ck_assert_uint_eq(client_of(0)->n_expiring, 1);
+	}
+END_TEST
+
 int main(void)
 {
 	Suite *suite = suite_create("core/nest");
@@ -355,6 +396,8 @@ int main(void)
 	tcase_add_test(tc, a_job_outwaits_a_large_request_with_a_time_limit);
 	tcase_add_test(tc, of_two_jobs_that_wait_for_each_other_the_later_one_deadlocks);
 	tcase_add_loop_test(tc, siblings_return_from_a_restart_in_their_order, 0, 2);
+	tcase_add_test(tc, an_ended_parent_is_renewed_with_the_lease_of_its_children);
+	tcase_add_test(tc, a_long_hold_keeps_a_lock_through_an_outage_until_the_hold_ends);
 	suite_add_tcase(suite, tc);
 	return suite_run(suite);
 }
