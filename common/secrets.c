@@ -45,27 +45,27 @@ static bool is_secret_name(const char *name, size_t len)
 
 /* ---- values ---- */
 
-struct scan {
+struct masking {
 	const char *at;
 	char quote;	     /* the quotes that `at` is inside of; 0: none */
 	const char *opening; /* the first byte inside these quotes */
 	char *out, *out_end;
 };
 
-static void put(struct scan *scan, const char *bytes, size_t len)
+static void put(struct masking *scan, const char *bytes, size_t len)
 {
 	while (len-- > 0 && scan->out < scan->out_end)
 		*scan->out++ = *bytes++;
 }
 
-static void copy_up_to(struct scan *scan, const char *end)
+static void copy_up_to(struct masking *scan, const char *end)
 {
 	put(scan, scan->at, (size_t)(end - scan->at));
 	scan->at = end;
 }
 
 /* Replaces the bytes from @begin up to @end. */
-static void mask(struct scan *scan, const char *begin, const char *end)
+static void mask(struct masking *scan, const char *begin, const char *end)
 {
 	copy_up_to(scan, begin);
 	if (end > begin)
@@ -108,7 +108,7 @@ static const char *value_end(const char *at, char outer, bool fills_quotes)
 }
 
 /* Copies a name, and masks the value that follows it if it is the name of a secret. */
-static void take_name(struct scan *scan)
+static void take_name(struct masking *scan)
 {
 	const char *name = scan->at, *end = name + strspn(name, name_characters);
 	const char *next = end + strspn(end, SPACES);
@@ -126,7 +126,7 @@ static void take_name(struct scan *scan)
 }
 
 /* Copies the :// of a URL, and masks its password, which may contain an unencoded / or @. */
-static void take_url(struct scan *scan)
+static void take_url(struct masking *scan)
 {
 	const char *user = scan->at + strlen("://");
 	const char *colon = user + strcspn(user, SPACES ":/");
@@ -143,7 +143,7 @@ static void take_url(struct scan *scan)
 }
 
 /* Copies any other byte, and notes where quotes begin and end. */
-static void take_byte(struct scan *scan)
+static void take_byte(struct masking *scan)
 {
 	const char byte = *scan->at;
 	const bool escapes = byte == '\\' && scan->quote != '\'' && scan->at[1] != '\0';
@@ -163,7 +163,7 @@ static void take_byte(struct scan *scan)
 
 void secrets_mask_text(const char *text, char *out, size_t size)
 {
-	struct scan scan = {.at = text, .out = out, .out_end = out + size - 1};
+	struct masking scan = {.at = text, .out = out, .out_end = out + size - 1};
 
 	while (*scan.at != '\0') {
 		if (begins_with(scan.at, "://"))
