@@ -67,15 +67,17 @@ class UserDaemon(Base):
         self.assertEqual(self.under_run(*sandbox, *nests()), "True\nTrue\n")
         self.assertEqual(self.output(*sandbox, REDMUTEX, "run", "a", "--", *nests()), "True\nTrue\n")
 
-    def test_environment_names_the_parent_of_a_process_that_is_not_a_descendant(self):
+    def test_a_process_that_is_not_a_descendant_nests_only_on_request(self):
         """A tmux server starts its commands in this way."""
         name = "Build = 100 % ü"
         command = [REDMUTEX, "run", name, "--", "sh", "-c", 'echo "$REDMUTEX_HELD"; cat']
         with subprocess.Popen(command, env=self.environment(), stdin=subprocess.PIPE, stdout=subprocess.PIPE,
                               text=True) as job:  # fmt: skip
             held = job.stdout.readline().strip()
-            self.assertEqual(self.output("env", f"REDMUTEX_HELD=junk {held}", *nests(name)), "True\nTrue\n")
-            self.assertIn("AlreadyLocked", self.output(*nests(name, ", wait=0.1")))
+            inherit = ("env", f"REDMUTEX_HELD=junk {held}")
+            self.assertEqual(self.output(*inherit, *nests(name, ", nested=True")), "True\nTrue\n")
+            self.assertIn("AlreadyLocked", self.output(*inherit, *nests(name, ", wait=0.1")))
+            self.assertIn("AlreadyLocked", self.output(*nests(name, ", wait=0.1, nested=True")))
 
     def test_task_nests(self):
         program = "import asyncio, redmutex.aio\nprint(asyncio.run(redmutex.aio.acquire('a')).name)"
@@ -124,7 +126,7 @@ class Service(Base):
         self.assertEqual(self.under_run(*nests(options=", nested=True")), "True\nTrue\n")
 
     def test_calls_with_a_timeout_return_false(self):
-        program = "import redmutex; print(redmutex.lock('a').acquire(timeout=600), redmutex.wait('a', 600))"
+        program = "import redmutex; print(redmutex.lock('a').acquire(timeout=0.1), redmutex.wait('a', 0.1))"
         self.assertEqual(self.under_run(*PYTHON, program), "False False\n")
 
     def test_wait_without_a_timeout_is_a_deadlock(self):
