@@ -56,8 +56,16 @@ class Holder:
                 stderr=subprocess.PIPE,
             )  # fmt: skip
         if self.kind != "run":
-            self.process.stdin.write(b"\n")
+            self.send_line()
         return self
+
+    def send_line(self):
+        """A holder exits when it loses its lock. Report its reason then, instead of a broken pipe."""
+        try:
+            assert self.process.poll() is None
+            self.process.stdin.write(b"\n")
+        except (AssertionError, BrokenPipeError):
+            raise AssertionError(f"{self} has exited: {self.end()}") from None
 
     def has_output(self, seconds=0):
         return bool(select.select([self.process.stdout], [], [], seconds)[0])
@@ -80,11 +88,10 @@ class Holder:
     def release(self):
         """Fails unless the lock has lasted until now."""
         if self.kind != "run":
-            self.process.stdin.write(b"\n")
+            self.send_line()
             self.expect("released")
             return
-        assert self.process.poll() is None, f"{self} was stopped: {self.end()}"
-        self.process.stdin.write(b"\n")
+        self.send_line()
         self.process.wait(world.WAIT_S)
         status, errors = self.end()
         assert status == 0, f"{self} exits {status}: {errors}"
