@@ -60,6 +60,17 @@ class OldJobs(unittest.TestCase):
         script = "$FIRST run cache $SECOND run build true 2>/dev/null; echo $?"
         self.assertEqual(self.job(script, "old", "new", "new"), ["64"])
 
+    def test_an_old_daemon_is_reported_instead_of_an_endless_wait(self) -> None:
+        self.daemon.stop()
+        old_daemon = f"{releases.prefix('0.4.0')}/sbin/redmutexd"
+        self.daemon.process = world.spawn([old_daemon, "-c", self.daemon.ini], self.daemon.log)
+        self.daemon.until_it_listens()
+        script = """
+            $SECOND acquire --pid $$ deploy >/dev/null
+            for name in deploy build free; do $SECOND run --nested $name true; echo $?; done"""
+        for outer in self.programs:
+            self.assertEqual(self.job(script, outer, "new", "new"), ["70", "70", "0"])
+
 
 if __name__ == "__main__":
     unittest.main(verbosity=2)

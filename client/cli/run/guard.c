@@ -488,7 +488,10 @@ static bool await_lock(struct guard *guard, struct lock_wait *wait)
 	/* The daemon does not know that such a lock belongs to a job, and its token may be gone. */
 	if (nest == REDMUTEX_NEST_DEFAULT && nests_by_default && old_job_encloses(wait->name))
 		request->nest = REDMUTEX_NEST_YES;
-	is_held = lock_wait_run(wait, &guard->front, run->front);
+	if (request->nest == REDMUTEX_NEST_YES && old_daemon_cannot_nest(wait))
+		is_held = false;
+	else
+		is_held = lock_wait_run(wait, &guard->front, run->front);
 	if (is_held && wait->exchange.lock.depth > 0 && !old_job_take_turn(wait->name)) {
 		lock_wait_undo(wait); /* the command whose turn it is may need the lock itself */
 		is_held =

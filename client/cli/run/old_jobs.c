@@ -11,6 +11,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "client/cli/job.h"
+#include "client/cli/message.h"
 #include "client/cli/text.h"
 #include "common/process.h"
 
@@ -22,13 +24,14 @@ struct old_job {
 	struct text lock; /* from the colon before MODE */
 };
 
+/* @start: of the process; 0: unknown */
 static bool is_ancestor(pid_t pid, unsigned long long start)
 {
 	struct process process = {.parent = getppid()};
 
 	while (process.parent > 0 && process_read(process.parent, &process))
 		if (process.pid == pid)
-			return process.start == start;
+			return start == 0 || process.start == start;
 	return false;
 }
 
@@ -139,4 +142,36 @@ void old_job_export(const char *name)
 		return;
 	setenv("REDMUTEX_HELD", words, 1);
 	free(words);
+}
+
+/* @arg: out: true if the daemon is older than 0.5.0 */
+static void note_version(redmutex_t *rm, const char *metric, const char *value, void *arg)
+{
+	static const char start[] = "redmutexd_build_info{version=\"";
+
+	(void)rm, (void)value;
+	if (strncmp(metric, start, strlen(start)) == 0)
+		*(bool *)arg = strverscmp(metric + strlen(start), "0.5.0") < 0;
+}
+
+bool old_daemon_cannot_nest(struct lock_wait *wait)
+{
+	struct redmutex_info info = REDMUTEX_INFO_INIT;
+	redmutex_t *rm = wait->conn->rm;
+	bool is_old = false;
+	pid_t owner;
+
+	if (redmutex_can_resume(rm) != 0 || redmutex_info(rm, wait->name, &info) < 0 ||
+	    info.holder != REDMUTEX_HOLDER_HERE)
+		return false;
+	owner = process_of_owner(info.owner);
+	if (is_ancestor(owner > 0 ? owner : (pid_t)info.pid, 0))
+		redmutex_stats(rm, note_version, &is_old);
+	if (!is_old)
+		return false;
+	wait->exchange.error = REDMUTEX_EUNSUPPORTED;
+	snprintf(wait->exchange.text, sizeof(wait->exchange.text),
+		 "the running daemon is too old for nested locks" HINT
+		 "upgrade it in place with SIGUSR2; see UPGRADE in redmutexd(8)");
+	return true;
 }

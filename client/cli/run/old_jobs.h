@@ -28,4 +28,10 @@ bool old_job_await_turn(struct lock_wait *wait);
 /* Makes commands of release 0.4.0 below this guard take turns under it, not beside it. */
 void old_job_export(const char *name);
 
+/*
+ * True if a parent process holds the lock, and the daemon is too old to nest under it, so that the
+ * wait would never end. wait->exchange then has the error.
+ */
+bool old_daemon_cannot_nest(struct lock_wait *wait);
+
 #endif
