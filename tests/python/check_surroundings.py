@@ -9,6 +9,7 @@ import socket
 import subprocess
 import sys
 import threading
+import time
 import unittest
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
@@ -201,6 +202,27 @@ print([job.get(60) for job in [gevent.spawn(work, number) for number in range(5)
                 one.close()
             with Client(process.path, connect_timeout=WAIT_S) as client:
                 client.ping()
+
+    def test_scan_that_reports_progress_outlasts_the_timeout(self):
+        process = world.Process()
+        self.addCleanup(process.end)
+
+        def serve():
+            peer, _ = listener.accept()
+            with peer, peer.makefile() as lines:
+                for line in lines:
+                    tag, verb, *_ = line.split()
+                    for _ in range(25 if verb == "LIST" else 0):
+                        peer.sendall(b"EVENT SCANNING\n")
+                        time.sleep(0.1)
+                    peer.sendall(f"{tag} OK 0\n".encode())
+
+        with socket.socket(socket.AF_UNIX) as listener:
+            listener.bind(process.path)
+            listener.listen()
+            threading.Thread(target=serve, daemon=True).start()
+            with redmutex.Client(process.path, timeout=2) as client:
+                self.assertEqual(client.list(all_hosts=True), [])
 
     def test_task_that_is_cancelled_as_it_gets_the_lock_is_cancelled(self):
         """The wait_for() of Python 3.10 and 3.11 drops such a cancellation."""

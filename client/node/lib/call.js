@@ -7,6 +7,8 @@ class Call {
     cancelled = false;
     /** True if a daemon exited without answering an attempt that it may have carried out. */
     mayHaveArrived = false;
+    /** True if the daemon has reported progress since the timeout began. */
+    hasProgressed = false;
     /** @type {(() => void) | undefined} Cancels the latest attempt, if it is still open. */
     onCancel;
 

@@ -15,6 +15,7 @@ const { afterInput, sleep } = require("./time.js");
  * @typedef {object} Request
  * @property {number} tag
  * @property {Call | undefined} call
+ * @property {boolean} isList
  * @property {Line[]} items
  * @property {(reply: Line) => void} resolve
  * @property {(error: unknown) => void} reject
@@ -99,6 +100,7 @@ class Connection {
             this.#requests.set(`@${tag}`, {
                 tag,
                 call,
+                isList: line.startsWith("LIST"),
                 items,
                 resolve: ({ words, options }) => resolve(accept({ words, options, items, connection: this, sentAt })),
                 reject,
@@ -173,6 +175,12 @@ class Connection {
         } else if (first === "EVENT" && kind === "EXPIRING") {
             const [, token = "", left] = rest;
             this.locks.get(token)?.onExpiring(Number(left));
+        } else if (first === "EVENT" && kind === "SCANNING") {
+            for (const { call, isList } of this.#requests.values()) {
+                if (call && isList) {
+                    call.hasProgressed = true;
+                }
+            }
         } else if (first === "EVENT" && kind === "WARNING") {
             const [name, text = ""] = parseLine(rest).words;
             process.emitWarning(`lock '${name}': ${text.replace("; hint: ", "\nhint: ")}`, "RedmutexWarning");

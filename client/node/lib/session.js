@@ -101,8 +101,15 @@ class Session {
                 call.cancel();
                 reject(reason);
             };
-            const timeOut = () => abort(new RedmutexError("timed_out", "timed out waiting for redmutexd"));
-            const cancelAlarm = alarm(now() + wait + this.timeout, timeOut, this.timeout);
+            const timeOut = () => {
+                if (call.hasProgressed) {
+                    call.hasProgressed = false;
+                    cancelAlarm = alarm(now() + this.timeout, timeOut, this.timeout);
+                } else {
+                    abort(new RedmutexError("timed_out", "timed out waiting for redmutexd"));
+                }
+            };
+            let cancelAlarm = alarm(now() + wait + this.timeout, timeOut, this.timeout);
             const stopListening = signal && onAbort(signal, abort);
             this.#calls.add(abort);
 

@@ -173,6 +173,20 @@ test("a call to a hanging daemon times out", async () => {
     daemon.process.kill("SIGCONT");
 });
 
+test("a scan that reports progress outlasts the timeout", () => withClock(async (sleepFor) => {
+    const daemon = await scriptedDaemon();
+    const listed = daemon.client.list("*", { allHosts: true });
+    const answer = await daemon.expect(/^LIST/);
+    for (let i = 0; i < 3; i++) {
+        await daemon.send("EVENT SCANNING\n");
+        await assertRoundTrip(daemon);
+        sleepFor(5000);
+        await setTimeout(1200); // the client reads the clock at least once a second
+    }
+    answer("OK 0");
+    assert.deepEqual(await listed, []);
+}));
+
 test("a blocked event loop is no timeout", async () => {
     const client = connect((await startDaemon()).socket, { timeout: 1000 });
     const asked = client.exists("a");

@@ -218,8 +218,10 @@ class BaseConnection:
                     call.on_long_wait(pause)
                 self.check_store(call.words[0])
                 waited = pause = waited + pause
-            if not await self.wait(lambda: call.done, timeout and timeout - waited, call):
-                raise TimedOut(f"redmutexd did not reply to {call.verb} within {timeout:.3g}s")
+            while not await self.wait(lambda: call.done, timeout and timeout - waited, call):
+                if not call.has_progressed:
+                    raise TimedOut(f"redmutexd did not reply to {call.verb} within {timeout:.3g}s")
+                call.has_progressed = False
         except BaseException:
             with self.mutex:
                 self.session.abandon(call)

@@ -43,6 +43,7 @@ class Call:
     must_arrive = False  #: repeat it over the next socket, although nobody waits for it
     wants_proof = False  #: an ACQUIRE whose lock or position should survive a restart
     is_written = False  #: the daemon may have received it
+    has_progressed = False  #: the daemon has reported progress since the timeout began
     reply: Reply
     error: Optional[Error] = None
     lock: Optional[BaseLock] = None
@@ -341,6 +342,9 @@ class Session:
             del self._calls[call.tag]
 
     def _handle_event(self, reply: Reply) -> None:
+        if "SCANNING" in reply.words[:1]:
+            for call in self._calls.values():
+                call.has_progressed = call.verb == "LIST"
         if len(reply.words) >= 3 and reply.words[0] == "WARNING":
             import logging  # slow to import
 
