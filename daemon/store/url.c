@@ -45,7 +45,7 @@ static const struct kind kinds[] = {
 	{"rediss-cluster://", "rediss-cluster://", URL_CLUSTER, true},
 };
 
-enum parameter {
+enum url_parameter {
 	PARAMETER_UNKNOWN,
 	PARAMETER_USER,
 	PARAMETER_PASSWORD,
@@ -61,6 +61,14 @@ enum parameter {
 	N_PARAMETERS
 };
 
+/* These parameters tune the connections of redis-py, ioredis or go-redis, and don't affect locks.
+ */
+static const char ignored_names[] =
+	"family protocol client_name connectionName decode_responses encoding "
+	"health_check_interval socket_keepalive keepAlive max_connections socket_timeout "
+	"socket_connect_timeout connectTimeout dial_timeout read_timeout write_timeout "
+	"retry_on_timeout max_retries maxRetriesPerRequest ";
+
 /* The spellings of each parameter, with a space after each. Those with ssl_ are redis-py's. */
 static const char *const parameter_names[N_PARAMETERS] = {
 	[PARAMETER_UNKNOWN] = "",
@@ -74,12 +82,7 @@ static const char *const parameter_names[N_PARAMETERS] = {
 	[PARAMETER_SERVER_NAME] = "tls_server_name ",
 	[PARAMETER_VERIFY] = "tls_verify ssl_cert_reqs ",
 	[PARAMETER_CHECK_NAME] = "ssl_check_hostname ",
-	/* These tune the connections of redis-py, ioredis or go-redis, and don't affect locks. */
-	[PARAMETER_IGNORED] =
-		"family protocol client_name connectionName decode_responses encoding "
-		"health_check_interval socket_keepalive keepAlive max_connections socket_timeout "
-		"socket_connect_timeout connectTimeout dial_timeout read_timeout write_timeout "
-		"retry_on_timeout max_retries maxRetriesPerRequest ",
+	[PARAMETER_IGNORED] = ignored_names,
 };
 
 /* The parts of one url: scheme login@ hosts path ?query. The pointers point into the url. */
@@ -316,9 +319,9 @@ static bool is_one_of(struct span word, const char *words)
 	return false;
 }
 
-static enum parameter parameter_find(struct span name)
+static enum url_parameter parameter_find(struct span name)
 {
-	for (enum parameter parameter = 0; parameter < N_PARAMETERS; parameter++) {
+	for (enum url_parameter parameter = 0; parameter < N_PARAMETERS; parameter++) {
 		if (is_one_of(name, parameter_names[parameter]))
 			return parameter;
 	}
@@ -671,7 +674,7 @@ static char *put(char *out, const char *from, const char *to)
 /* Is this parameter known to be no secret? Unknown ones may be. */
 static bool parameter_is_harmless(const char *name, const char *name_end, const char *end)
 {
-	const enum parameter parameter =
+	const enum url_parameter parameter =
 		parameter_find((struct span){name, (size_t)(name_end - name)});
 
 	return name_end < end && parameter != PARAMETER_UNKNOWN &&
@@ -819,8 +822,8 @@ bool urls_have_invalid_host(const char *urls)
 	bool are_valid = true;
 	struct url url;
 
-	while (rest) {
-		if (!url_parse(&url, strsep(&rest, " "), why, sizeof(why)))
+	for (const char *text; (text = strsep(&rest, " "));) {
+		if (!url_parse(&url, text, why, sizeof(why)))
 			continue;
 		are_valid &= !url.host || url_host_is_valid(url.host);
 		for (unsigned i = 0; i < url.n_hosts; i++)

@@ -184,7 +184,7 @@ class Permissions(Hosts):
         until("the host in the queue", lambda: self.redis.ask("EXISTS", "orders:job{42}:host-queue"))
 
     def test_a_refused_subscription_is_logged(self) -> None:
-        self.wait_for_tagged_name(without="&orders:*").until_it_logs("allow +subscribe and the channels")
+        self.wait_for_tagged_name(without="&orders:*").until_it_logs("a busy host can starve the others")
 
 
 class Modes(Hosts):
