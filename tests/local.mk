@@ -39,7 +39,7 @@ check-fast: $(BUILT_SOURCES)
 .PHONY: check-fast require-check
 
 LOG_DRIVER = $(top_srcdir)/tests/driver
-# The tests that need the whole machine, and run alone.
-exclusive_tests = tests/client/check_large_tree.py
+# The tests that need the whole machine, and run alone. Some released programs have short timeouts.
+exclusive_tests = tests/client/check_large_tree.py tests/compat/check_programs.py
 AM_LOG_DRIVER_FLAGS = --exclusive '$(exclusive_tests)'
 EXTRA_DIST += tests/README.md tests/driver tests/own_machine.py tests/splitmix.h tests/suite.h

@@ -21,9 +21,14 @@ for file in client/python/redmutex/_version.py NEWS.md debian/changelog package.
 	cp "$srcdir/$file" "$file"
 done
 version=$(sed -n 's/^__version__ = "\(.*\)"$/\1/p' client/python/redmutex/_version.py)
-sed -i "0,/^## .*/s//## $version (2026-12-01)/" NEWS.md
+printf '## %s (2026-12-01)\n\n## 0.0.1 (2026-11-01)\n\n### Breaking\n' "$version" >NEWS.md
 sed -i '1s/UNRELEASED/unstable/' debian/changelog
 git init -q .
+git add -A
+git commit -q -m "The previous release"
+mkdir -p tests/compat tests/data/{conf,programs,redmutex,upgrade}-0.0.1
+echo "0.0.1 $(git rev-parse --short HEAD)" >tests/compat/releases.txt
+echo true >tests/data/programs-0.0.1/program.sh
 git add -A
 git commit -q -m "A release"
 failed=0
@@ -67,11 +72,17 @@ rm -f kept said
 git reset -q --hard "$good"
 git tag "v$version"
 refuses "a release that is there already" "tag v$version already exists"
-
-# After a release of another number.
 git tag -d "v$version" >/dev/null
-git tag v0.0.1
-scripts/release check >said || { cat said; echo "what has not changed is refused"; failed=1; }
+echo "$version $good" >>tests/compat/releases.txt
+refuses "a release that is listed already" "lists $version as released"
+echo "0.0.2 1234567" >>tests/compat/releases.txt
+refuses "a shallow clone" "is not in this clone"
+
+# Compared with the previous release.
+echo false >tests/data/programs-0.0.1/program.sh
+refuses "a released program that was edited" "programs above were edited"
+sed -i "s/^## $version .*/&\n\n### Breaking/" NEWS.md
+refuses "news of a break" "must not break programs"
 echo "/* more */" >>client/lib/calls.c
 refuses "a library that changed under the same version" "its version-info has not"
 sed -i '/redmutex_break;/d' client/lib/libredmutex.sym
