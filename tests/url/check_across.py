@@ -20,8 +20,8 @@ class AcrossCase(UrlCase):
     def waiters(self, url: str = THIRD) -> list:
         return list(json.loads(self.command("queue", "--json", "a", url=url).stdout))
 
-    def start_waiter(self, *options: str, url: str = URL, text: str = "") -> subprocess.Popen:
-        argv = ["redmutex", "run", "-q", *options, "a", "--", "echo", text]
+    def start_waiter(self, *options: str, url: str = URL) -> subprocess.Popen:
+        argv = ["redmutex", "run", *options, "a", "--", "true"]
         return subprocess.Popen(argv, env=environment(url), stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
 
 
@@ -146,7 +146,7 @@ class Commands(AcrossCase):
             (["run", "--take", "2", "a", "--", "true"], "--user"),
             (["run", "--take", "all", "a", "--", "true"], "--user"),
         ):
-            self.assertIn(hint, self.command(*words, url=url, status=64).stderr.partition("\nhint: ")[2])
+            self.assertIn(hint, self.command(*words, url=url, status=70).stderr.partition("\nhint: ")[2])
 
     def test_libraries_get_the_same_refusals(self) -> None:
         program = """if True:
