@@ -3,6 +3,7 @@
 
 #include "private/outer_job.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -28,13 +29,26 @@ static bool waits_for_other_daemon(const struct call *call)
 	       call->request.state == REQUEST_WAITING && mutex_n_locks(call->mutex) == 0;
 }
 
-/* True if ancestor @i is a guard that waits for the client. Only the command knows no services. */
+/* A job's command may look like a service, as under nohup(1). It is its guard's oldest child. */
+static bool is_service(const struct process *process, const struct process *guard)
+{
+	char path[64], children[32];
+
+	if (!process_is_service(process, guard))
+		return false;
+	snprintf(path, sizeof(path), "task/%d/children", (int)guard->pid);
+	return process_file(guard->pid, path, children, sizeof(children)) == 0 ||
+	       atoi(children) != process->pid;
+}
+
+/* True if ancestor @i is a guard whose job the client is part of. As with nesting, a library call
+ * from a service is not. */
 static bool is_enclosing_guard(const struct lineage *lineage, unsigned i)
 {
 	const struct process *client = &lineage->processes[0], *guard = &lineage->processes[i];
-	const bool is_command = client->is_redmutex || client->is_guard;
+	const bool is_library = !client->is_redmutex && !client->is_guard;
 
-	return guard->is_guard && (is_command || !process_is_service(guard - 1, guard));
+	return guard->is_guard && !(is_library && is_service(&lineage->processes[i - 1], guard));
 }
 
 /* True if the client runs inside the job that @announcement describes; with NULL, inside any job.
