@@ -35,13 +35,13 @@ static const struct {
 };
 
 /* A parameter that is meant for the daemon, decoded. The others belong to the store. */
-struct parameter {
+struct url_setting {
 	char *name, *value;
 };
 
 struct url_reader {
 	struct conf_load *load;
-	struct parameter *parameters;
+	struct url_setting *parameters;
 	size_t n_parameters;
 };
 
@@ -90,7 +90,7 @@ static void add_parameter(struct url_reader *r, const char *name, const char *va
 		r->parameters =
 			xrealloc(r->parameters, r->n_parameters + 1, sizeof(*r->parameters));
 		r->parameters[r->n_parameters++] =
-			(struct parameter){xstrdup(name), xstrdup(value)};
+			(struct url_setting){xstrdup(name), xstrdup(value)};
 	} else if (strcmp(before, value) != 0) {
 		conf_error(r->load, r->load->now, "%s: specified twice, with different values",
 			   name);
