@@ -286,6 +286,8 @@ ok "booted"
 . "$tests/systemd/restart.sh"
 # shellcheck source=tests/systemd/user.sh
 . "$tests/systemd/user.sh"
+# shellcheck source=tests/systemd/url.sh
+. "$tests/systemd/url.sh"
 # shellcheck source=tests/systemd/samples.sh
 . "$tests/systemd/samples.sh"
 [ -z "${DEBS:-}" ] || remove_packages
