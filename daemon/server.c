@@ -29,6 +29,7 @@
 #include "serve/session.h"
 #include "serve/session_end.h"
 #include "serve/state.h"
+#include "serve/unread_proofs.h"
 #include "serve/verbs.h"
 #include "upgrade/upgrade.h"
 #include "util/alloc.h"
@@ -584,6 +585,7 @@ void server_free(struct server *server)
 		;
 	reap(server);
 	assert(TAILQ_EMPTY(&server->dead));
+	unread_proofs_close(server);
 	owner_free_all(server);
 
 	/*

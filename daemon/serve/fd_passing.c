@@ -136,13 +136,18 @@ ssize_t fd_passing_discard(int fd, void *buf, size_t size)
 	return fd_passing_receive(&passed, fd, buf, size, MSG_DONTWAIT, &had_any);
 }
 
-void fd_passing_close(int fd)
+void fd_passing_drain(int fd)
 {
 	char bytes[4096];
 
 	shutdown(fd, SHUT_RD); /* the client can't send more, so the loop below ends */
 	while (fd_passing_discard(fd, bytes, sizeof(bytes)) > 0)
 		;
+}
+
+void fd_passing_close(int fd)
+{
+	fd_passing_drain(fd);
 	close(fd);
 }
 

@@ -50,7 +50,9 @@ void fd_passing_drop(struct passed *passed, uint64_t before);
 void fd_passing_end(int fd);
 /* Receives bytes, and closes the descriptors that come with them. Return: as recv(2). */
 ssize_t fd_passing_discard(int fd, void *buf, size_t size);
-/* Closes a client's socket, and all descriptors that were sent through it but not received yet. */
+/* Ends the input of a client's socket, and closes the descriptors that are still in it. */
+void fd_passing_drain(int fd);
+/* Drains a client's socket, and closes it. */
 void fd_passing_close(int fd);
 
 /*

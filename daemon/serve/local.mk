@@ -57,6 +57,8 @@ daemon_serve_libserve_a_SOURCES = \
 	daemon/serve/socket_path.c \
 	daemon/serve/socket_path.h \
 	daemon/serve/state.h \
+	daemon/serve/unread_proofs.c \
+	daemon/serve/unread_proofs.h \
 	daemon/serve/user_daemon.c \
 	daemon/serve/user_daemon.h \
 	daemon/serve/status.c \

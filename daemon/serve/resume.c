@@ -3,6 +3,7 @@
 
 #include "serve/resume.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -13,6 +14,9 @@
 #include "serve/scheduler.h"
 #include "serve/session_end.h"
 #include "serve/session_output.h"
+#include "util/log.h"
+
+#define WARN_EVERY_US (60 * SECOND_US)
 
 static int refuse_proof(struct session *session, struct span tag, enum proto_error error,
 			const char *text)
@@ -21,10 +25,26 @@ static int refuse_proof(struct session *session, struct span tag, enum proto_err
 	return -1;
 }
 
+/* @action: what has failed. Logs that, too, unless only this client is at fault. */
+static int fail_proof(struct session *session, struct span tag, const char *action, int error)
+{
+	struct server *server = session->server;
+	const int64_t now_us = server_now_us(server);
+	const bool is_clients_fault = error == EPIPE || error == ECONNRESET || error == EAGAIN;
+	char text[REQUEST_TEXT_SIZE];
+
+	snprintf(text, sizeof(text), "cannot %s for resume=yes: %s", action, strerror(error));
+	if (!is_clients_fault &&
+	    (!server->proof_warned_us || now_us >= server->proof_warned_us + WARN_EVERY_US)) {
+		server->proof_warned_us = now_us;
+		log_warning("%s; the locks of this client will not survive a restart", text);
+	}
+	return refuse_proof(session, tag, PROTO_E_UNSUPPORTED, text);
+}
+
 int session_open_proof(struct session *session, struct span tag, uint64_t *proof)
 {
 	struct server *server = session->server;
-	char text[REQUEST_TEXT_SIZE];
 	int fd;
 
 	if (!server->survivors.proof_directory)
@@ -45,21 +65,20 @@ int session_open_proof(struct session *session, struct span tag, uint64_t *proof
 				    "cannot enable resume=yes: the daemon's state file is gone");
 	fd = proof_open(server->survivors.proof_directory, session->peer.uid,
 			session->account->charged[ACCOUNT_CLIENTS], server->env.entropy, proof);
-	if (fd >= 0)
-		return fd;
-	snprintf(text, sizeof(text), "cannot create a lock file for resume=yes: %s", strerror(-fd));
-	return refuse_proof(session, tag, PROTO_E_UNSUPPORTED, text);
+	return fd >= 0 ? fd : fail_proof(session, tag, "create a lock file", -fd);
 }
 
-/*
- * The daemon keeps no descriptor of a proof, so it sends it now or never. In either case the reply
- * follows, and only locks that are granted under a proof are reported as resumable.
- */
-void session_send_proof(struct session *session, int fd, uint64_t proof)
+/* The daemon keeps no descriptor of a proof, so it sends it now or never. */
+void session_send_proof(struct session *session, struct span tag, struct reply_writer *w, int fd,
+			uint64_t proof)
 {
-	if (session_write_with_fd(session, fd))
-		session->holder.proof = proof;
+	const int error = session_line_send_with_fd(session, w, fd);
+
 	close(fd);
+	if (error)
+		fail_proof(session, tag, "send the descriptor", -error);
+	else
+		session->holder.proof = proof;
 }
 
 void session_resume_lock(struct session *session, struct span tag, struct lock *lock)

@@ -2,6 +2,7 @@
 #ifndef REDMUTEXD_SERVE_RESUME_H
 #define REDMUTEXD_SERVE_RESUME_H
 /* The sessions' side of locks that survive a restart. core/resume.h has the rules. */
+#include "proto/reply.h"
 #include "serve/state.h"
 
 /*
@@ -11,8 +12,9 @@
  * Return: its descriptor, for session_send_proof(); -1 if the request was refused.
  */
 int session_open_proof(struct session *session, struct span tag, uint64_t *proof);
-/* Sends the output, which ends with the reply to HELLO, together with @fd. Closes @fd. */
-void session_send_proof(struct session *session, int fd, uint64_t proof);
+/* Ends the reply to HELLO in @w and sends it with @fd, or else refuses the request. Closes @fd. */
+void session_send_proof(struct session *session, struct span tag, struct reply_writer *w, int fd,
+			uint64_t proof);
 
 /* Answers RESUME. @lock: NULL if the token is not known */
 void session_resume_lock(struct session *session, struct span tag, struct lock *lock);

@@ -16,6 +16,7 @@
 #include "serve/owner.h"
 #include "serve/scheduler.h"
 #include "serve/session_output.h"
+#include "serve/unread_proofs.h"
 
 /* Ends an open call without a reply. The core may still deliver a result. */
 static void call_abandon(struct call *call)
@@ -49,7 +50,8 @@ void session_close(struct session *session)
 	event_del(&session->write_event);
 	/* fd_passing_close() reads the rest of the input. Otherwise the client would get
 	 * ECONNRESET. */
-	fd_passing_close(session->fd);
+	if (!unread_proof_keep(session))
+		fd_passing_close(session->fd);
 	session->fd = -1;
 	fd_passing_drop(&session->passed, UINT64_MAX);
 	buffer_clear(&server->buffers, &session->in);

@@ -70,19 +70,6 @@ void session_write(struct session *session)
 	}
 }
 
-bool session_write_with_fd(struct session *session, int fd)
-{
-	ssize_t n;
-
-	if (session->out.len == 0)
-		return false;
-	n = fd_passing_send(session->fd, buffer_bytes(&session->out), session->out.len, fd);
-	if (n <= 0)
-		return false;
-	output_consume(session, (size_t)n);
-	return true;
-}
-
 static void session_output(struct session *session, const char *bytes, size_t len)
 {
 	char who[PEER_TEXT_SIZE];
@@ -136,6 +123,23 @@ void session_line_begin(struct session *session, struct reply_writer *w, struct 
 void session_line_end(struct session *session, struct reply_writer *w)
 {
 	session_output(session, session->server->line, reply_end(w));
+}
+
+int session_line_send_with_fd(struct session *session, struct reply_writer *w, int fd)
+{
+	const size_t len_before = session->out.len;
+	ssize_t n;
+
+	session_line_end(session, w);
+	if (session->out.len == len_before)
+		return -EPIPE;
+	n = fd_passing_send(session->fd, buffer_bytes(&session->out), session->out.len, fd);
+	if (n < 0) {
+		session->out.len = len_before;
+		return -errno;
+	}
+	output_consume(session, (size_t)n);
+	return 0;
 }
 
 void session_ok(struct session *session, struct span tag)

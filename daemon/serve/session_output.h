@@ -10,6 +10,11 @@
 void session_line_begin(struct session *session, struct reply_writer *w, struct span tag,
 			const char *kind);
 void session_line_end(struct session *session, struct reply_writer *w);
+/*
+ * Ends the line, and writes the output at once, with a copy of @fd. Return: 0, or a negative errno;
+ * the line is then dropped, and the caller writes another.
+ */
+int session_line_send_with_fd(struct session *session, struct reply_writer *w, int fd);
 void session_ok(struct session *session, struct span tag);
 void session_error(struct session *session, struct span tag, enum proto_error error,
 		   const char *text);
@@ -26,8 +31,6 @@ bool session_has_room(const struct session *session);
 
 /* Writes as much as the socket takes. A failure sets session->broken, and is handled later. */
 void session_write(struct session *session);
-/* Writes output now, with a copy of @fd. Return: false if the socket has not taken it. */
-bool session_write_with_fd(struct session *session, int fd);
 /* Discards all output that is not written yet. */
 void session_drop_output(struct session *session);
 /* Takes peeked bytes out of the socket. Return: false: that failed, so the session is broken. */

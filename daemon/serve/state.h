@@ -249,8 +249,10 @@ struct server {
 	unsigned n_closing;	     /* sessions in the `closing` lists of all accounts */
 	int64_t worked_us;	     /* run time of sessions in this tick, see scheduler.h */
 	struct survivors survivors;
-	struct owner *owners;		/* by pid */
-	pid_t hidden_pid;		/* the last pid that owner_get_pidfd() made up */
+	LIST_HEAD(, unread_proof) unread_proofs; /* owned */
+	int64_t proof_warned_us; /* when a failure to give a proof was last logged; 0: never */
+	struct owner *owners;	 /* by pid */
+	pid_t hidden_pid;	 /* the last pid that owner_get_pidfd() made up */
 	LIST_HEAD(, owner) idle_owners; /* owners that may be unused: see owner_reap() */
 	struct spares spare_calls;	/* for call_new() */
 	LIST_HEAD(tag_list, call)

@@ -221,9 +221,10 @@ static void verb_hello(struct session *session, const struct request *request)
 	if (proof_fd >= 0)
 		reply_member(&w, MEMBER_RESUME, "yes");
 	user_daemon_greet(session->server, &w);
-	session_line_end(session, &w);
 	if (proof_fd >= 0)
-		session_send_proof(session, proof_fd, proof);
+		session_send_proof(session, request->tag, &w, proof_fd, proof);
+	else
+		session_line_end(session, &w);
 }
 
 static void verb_ping(struct session *session, const struct request *request)

@@ -2,10 +2,12 @@
 # SPDX-License-Identifier: MIT
 """Locks survive a restart although the state file or the proofs of life were disturbed (promise 8)."""
 
+import array
 import fcntl
 import os
 import shutil
 import signal
+import socket
 import subprocess
 import sys
 import tempfile
@@ -193,6 +195,61 @@ class Proofs(StateCase):
             living.close()
             until("the release", lambda: not self.is_locked("a"))
             self.end_daemon(CRASH)
+
+
+class UnreadProofs(StateCase):
+    """Linux limits the descriptors that a process without privileges has in transit by its RLIMIT_NOFILE."""
+
+    OPEN_FILES = 64
+
+    def setUp(self):
+        super().setUp()
+        if os.environ["OWN_MACHINE_UID"] != "0":
+            self.skipTest("needs root")
+        unprivileged = ["setpriv", "--bounding-set=-sys_resource,-sys_admin", "prlimit", f"--nofile={self.OPEN_FILES}"]
+        self.start("max_clients_per_user = 8\nsocket_mode = 0666", before=unprivileged)
+        os.chmod(self.daemon.directory, 0o755)
+
+    def other_users_peer(self):
+        os.seteuid(own_machine.ALICE)
+        try:
+            return self.peer()
+        finally:
+            os.seteuid(0)
+
+    def leave_proof_unread(self):
+        peer = self.other_users_peer()
+        try:
+            peer.socket.sendall(b"HELLO resume=yes\nQUIT\n")
+            peer.socket.recv(1, socket.MSG_PEEK)
+        except OSError:
+            pass  # the daemon has refused the connection
+        return peer
+
+    def test_unread_proofs_count_as_connections_of_their_user(self):
+        peers = [self.leave_proof_unread() for _ in range(2 * self.OPEN_FILES)]
+        peer = self.peer()
+        peer.acquire("a")
+        self.assertEqual(len(peer.proofs), 1)
+        self.assertRegex(self.other_users_peer().socket.recv(4096).decode(), "^ERR limit")
+        for peer in peers:
+            peer.close()
+
+        def is_served():
+            try:
+                return self.other_users_peer().ask("PING") == "OK"
+            except OSError:
+                return False
+
+        until("the end of the connections", is_served)
+
+    def test_proof_that_cannot_be_sent_is_refused_and_logged(self):
+        left, right = socket.socketpair()
+        with left, right:
+            descriptors = array.array("i", [0] * 2 * self.OPEN_FILES)
+            left.sendmsg([b"x"], [(socket.SOL_SOCKET, socket.SCM_RIGHTS, descriptors)])
+            self.assertRegex(self.peer().ask("HELLO resume=yes"), "^ERR unsupported")
+        self.assertIn("will not survive a restart", self.daemon.log_text())
 
 
 if __name__ == "__main__":

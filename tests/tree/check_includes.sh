@@ -135,7 +135,7 @@ order_of()
 		# replies
 		echo session_output service_warning lock_log elsewhere key_walk describe gauges status stats metrics list answer
 		# requests and connections
-		echo session_end resume user_daemon verbs session listener
+		echo unread_proofs session_end resume user_daemon verbs session listener
 		;;
 	upgrade)
 		echo greeter sweeper saved_fields upgrade_state upgrade_save upgrade_load upgrade
