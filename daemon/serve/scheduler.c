@@ -67,9 +67,15 @@ void scheduler_remove(struct server *server, struct session *session)
 	}
 }
 
+static bool has_worked_less(const struct server *server, int64_t limit_us)
+{
+	return server->worked_us <
+	       (server->n_closed < SCHEDULER_MANY_CLOSED ? limit_us : SCHEDULER_SLICE_US);
+}
+
 bool scheduler_have_time(const struct server *server)
 {
-	return server->worked_us < SCHEDULER_AT_ONCE_US;
+	return has_worked_less(server, SCHEDULER_AT_ONCE_US);
 }
 
 bool scheduler_must_wait(struct server *server, const struct session *session)
@@ -80,7 +86,7 @@ bool scheduler_must_wait(struct server *server, const struct session *session)
 
 bool scheduler_continue(const struct server *server)
 {
-	return !TAILQ_EMPTY(&server->turns) && server->worked_us < SCHEDULER_WORK_US;
+	return !TAILQ_EMPTY(&server->turns) && has_worked_less(server, SCHEDULER_WORK_US);
 }
 
 /* @account: has a queued session */

@@ -27,6 +27,12 @@ enum {
 	SCHEDULER_AT_ONCE_US = 2000,
 	SCHEDULER_SLICE_US = 200,
 	/*
+	 * If this many clients disconnect in one tick, thousands more may wait in epoll(7), ahead
+	 * of other clients' requests. Sessions then get only one slice, so that the loop polls
+	 * again.
+	 */
+	SCHEDULER_MANY_CLOSED = 32,
+	/*
 	 * A session is busy if its used_us is at least this. used_us falls by 1 every
 	 * SCHEDULER_DECAY microseconds.
 	 */

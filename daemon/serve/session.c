@@ -361,6 +361,7 @@ static void session_read_cb(evutil_socket_t fd, short what, void *arg)
 	}
 	session->came = true;
 	session->closed |= (what & EV_CLOSED) != 0;
+	server->n_closed += session->closed;
 	if (session->closed && scheduler_have_time(server))
 		session_serve(session);
 	else if (session->closed)
