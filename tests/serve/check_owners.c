@@ -2,6 +2,7 @@
 /* Owners of locks: a lock ends with its connection, with a process, or with neither. */
 #include "config.h"
 
+#include <glob.h>
 #include <grp.h>
 #include <pthread.h>
 #include <sched.h>
@@ -48,6 +49,44 @@ START_TEST(sigkill_frees_a_lock_at_once)
 		expect(waiter, "@w OK *");
 		waitpid(pid, NULL, 0);
 		client_close(waiter);
+		ck_assert_int_eq(daemon_stop(daemon), 0);
+	}
+END_TEST
+
+static int count_pidfds(struct daemon *daemon)
+{
+	char pattern[64];
+	glob_t fds;
+	int n = 0;
+
+	daemon_await_idle(daemon);
+	snprintf(pattern, sizeof(pattern), "/proc/%d/fd/*", (int)daemon->pid);
+	ck_assert_int_eq(glob(pattern, 0, NULL, &fds), 0);
+	for (size_t i = 0; i < fds.gl_pathc; i++) {
+		char target[64] = "";
+
+		n += readlink(fds.gl_pathv[i], target, sizeof(target) - 1) > 0 && *target != '/' &&
+		     strstr(target, "pidfd");
+	}
+	globfree(&fds);
+	return n;
+}
+
+START_TEST(a_clients_own_process_is_watched_until_it_disconnects)
+	{
+		struct daemon *daemon = daemon_spawn("", sections);
+		struct client *c = client_connect(daemon);
+
+		for (int i = 0; i < 2; i++) {
+			char *token = acquire(c, "a owner=pid:%d", (int)getpid());
+
+			say(c, "RELEASE a %s", token);
+			expect(c, "OK");
+			free(token);
+			ck_assert_int_eq(count_pidfds(daemon), 1);
+		}
+		client_close(c);
+		ck_assert_int_eq(count_pidfds(daemon), 0);
 		ck_assert_int_eq(daemon_stop(daemon), 0);
 	}
 END_TEST
@@ -294,6 +333,7 @@ int main(void)
 
 	suite_become_root();
 	tcase_add_test(tcase, sigkill_frees_a_lock_at_once);
+	tcase_add_test(tcase, a_clients_own_process_is_watched_until_it_disconnects);
 	tcase_add_test(tcase, a_lock_lives_until_the_last_copy_of_its_descriptor_is_closed);
 	tcase_add_test(tcase, a_lock_of_a_process_ends_with_that_process);
 	tcase_add_test(tcase, a_process_that_ends_waits_no_longer);
