@@ -101,6 +101,21 @@ static void execute(char **argv)
 	errno = ENOEXEC;
 }
 
+/* Reports why the command cannot be executed. Return: the exit status */
+static int report_failure(const struct run *run, int error)
+{
+	const char *name = run->locks[0].name, *command = run->argv[0];
+	/* In `run npm run build`, the lock is npm and the command is run. */
+	const bool lacks_name = error == ENOENT && run->name_hint != NULL &&
+				strchr(command, '/') == NULL && program_exists(name);
+
+	if (!lacks_name)
+		return program_report_error(command, error);
+	print_error("command not found: '%s' ('%s' was taken as the lock name)" HINT "%s", command,
+		    name, run->name_hint);
+	return EXIT_NOT_FOUND;
+}
+
 int child_start(struct run *run)
 {
 	static _Alignas(16) char stack[WITNESS_STACK_SIZE];
@@ -133,7 +148,7 @@ int child_start(struct run *run)
 	if (error != 0) {
 		run->command = 0;
 		waitpid(pid, NULL, 0);
-		return program_report_error(run->argv[0], error);
+		return report_failure(run, error);
 	}
 	run->command = pid;
 	return 0;
@@ -143,5 +158,5 @@ int child_become(const struct run *run)
 {
 	sigprocmask(SIG_SETMASK, &run->signals, NULL);
 	execute(run->argv);
-	return program_report_error(run->argv[0], errno);
+	return report_failure(run, errno);
 }

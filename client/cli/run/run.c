@@ -86,13 +86,20 @@ static bool lacks_name(const struct invocation *inv)
 	return is_common_verb && n_arguments < 2 && program_exists(name);
 }
 
+/* Return: the call with NAME before all arguments; valid until the next call. */
+static const char *name_hint(const struct invocation *inv)
+{
+	static struct text line;
+
+	line = text_of("%s run NAME --", connection_command(&inv->conn).s);
+	add_words(&line, inv->args, NULL);
+	return line.s;
+}
+
 NORETURN static void refuse_missing_name(const struct invocation *inv)
 {
-	struct text line = text_of("%s run NAME --", connection_command(&inv->conn).s);
-
-	add_words(&line, inv->args, NULL);
 	usage_error(inv, "missing lock name before '%s %s'" HINT "%s", inv->args[0], inv->args[1],
-		    line.s);
+		    name_hint(inv));
 }
 
 /* Parses what follows NAME: [--] COMMAND, or -c TEXT. Return: the words of COMMAND. */
@@ -222,6 +229,8 @@ static bool parse_arguments(struct invocation *inv, struct run *run)
 			    on_lost);
 	slot_env_check_syntax(run, inv);
 	run->argv = take_command(inv, &shell_text);
+	if (run->argv == inv->args + 1 && shell_text == NULL)
+		run->name_hint = name_hint(inv);
 	if (shell_text != NULL && run->argv[0] != NULL)
 		usage_error(inv, "cannot specify both -c and a command");
 	if (shell_text == NULL && run->argv[0] == NULL)

@@ -46,7 +46,9 @@ struct run {
 
 	/* From the command line. */
 	struct wait_options options;
-	char **argv;		     /* the command */
+	char **argv; /* the command */
+	/* The call with a lock name inserted, in case that was forgotten; NULL: it has `--`. */
+	const char *name_hint;
 	int background;		     /* enum background_policy */
 	bool ignore_loss;	     /* --on-lost=ignore */
 	struct option_list slot_env; /* the arguments of --slot-env */
