@@ -61,6 +61,7 @@ nobase_dist_doc_DATA = \
 	doc/python.md \
 	doc/testing.md \
 	doc/troubleshooting.md \
+	doc/url.md \
 	etc/redmutexd-alerts.yml \
 	etc/redmutexd-dashboard.json \
 	etc/redmutexd.ini \
