@@ -56,6 +56,9 @@ class UserDaemon(Base):
     def test_lock_nests(self):
         self.assertEqual(self.under_run(*nests()), "True\nTrue\n")
 
+    def test_lock_nests_although_connecting_has_used_up_the_wait(self):
+        self.assertEqual(self.under_run(*nests(options=", wait=1e-6")), "True\nTrue\n")
+
     def test_lock_nests_behind_env_i(self):
         variables = [f"{key}={value}" for key, value in self.environment().items()]
         self.assertEqual(self.under_run("env", "-i", *variables, *nests()), "True\nTrue\n")

@@ -129,7 +129,7 @@ class BaseClient(Generic[L, One, All]):
         locks: list[L] = []
         try:
             for request in requests:
-                left = None if deadline is None else max(0.0, deadline - time.monotonic())
+                left = None if deadline is None else wait and max(WAIT_MIN, deadline - time.monotonic())
                 locks.append(await self._acquire_one(request, left, me, how))
             for lock in locks[:-1]:
                 lock._raise_if_gone()
@@ -230,8 +230,8 @@ class BaseClient(Generic[L, One, All]):
                 # The last daemon may have granted this request. That lock ends when the old proof is closed.
                 await connection.wait(lambda: not session.resuming, self.timeout)
             n_ended = session.n_ended
-            left = None if deadline is None else wait and max(0.0, deadline - time.monotonic())
-            if repeated and wait and left == 0:
+            left = None if deadline is None else wait and max(WAIT_MIN, deadline - time.monotonic())
+            if repeated and wait and left == WAIT_MIN:
                 raise AlreadyLocked(f"timed out waiting for lock {words[0]!r} while the daemon was restarting")
             call, pidfd = Call(verb, words, options), None
             since_ns = since_ns or call.sent_ns
