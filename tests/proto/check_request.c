@@ -21,7 +21,7 @@
 	ESC_5 ESC_5 ESC_5 ESC_5 ESC_5 ESC_5 ESC_5 ESC_5 ESC_5 ESC_5 ESC_5 ESC_5 ESC_5 ESC_5 ESC_5  \
 		ESC_5 ESC_5
 
-enum { WHY_SIZE = 256, WHY_MAX = 250 };
+enum { WHY_SIZE = REQUEST_WHY_SIZE, WHY_MAX = WHY_SIZE - 6 };
 
 #define GIVEN(id) OPTION_BIT(OPTION_##id)
 
@@ -445,7 +445,7 @@ START_TEST(each_verb_takes_its_options_and_no_other)
 							GIVEN(HOLD) | GIVEN(NEWEST) |
 							GIVEN(PRIORITY) | GIVEN(KEEP) |
 							GIVEN(TICKET) | GIVEN(TAKE) | GIVEN(SINCE) |
-							GIVEN(RECLAIM)},
+							GIVEN(ID) | GIVEN(RECLAIM)},
 			[VERB_RELEASE] = {" a b", GIVEN(REST)},
 			[VERB_EXISTS] = {" a", 0},
 			[VERB_EXTEND] = {" a b", GIVEN(TTL)},
