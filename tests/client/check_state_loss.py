@@ -15,6 +15,7 @@ import unittest
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 import own_machine
+import releases
 import world
 from check_restart import CRASH, RESTART, Case, Peer
 from world import until
@@ -174,9 +175,8 @@ class Proofs(StateCase):
         self.daemon.start()
         self.assertEqual([self.is_locked(f"lock-{n}") for n in range(len(peers))], [True, False] * (len(peers) // 2))
 
-    @unittest.skipUnless(os.path.isdir(os.environ.get("REDMUTEX_0_5", "")), "needs REDMUTEX_0_5")
     def test_proofs_are_valid_between_this_release_and_the_last(self):
-        programs = [os.environ["REDMUTEX_0_5"] + "/sbin/redmutexd", world.DAEMON]
+        programs = [releases.prefix("0.5.0") + "/sbin/redmutexd", world.DAEMON]
         self.start(start=False)
 
         def start(program):
