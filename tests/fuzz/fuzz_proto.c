@@ -7,8 +7,10 @@
 
 #include "fuzz.h"
 
+#include <stdlib.h>
 #include <string.h>
 
+#include "common/secrets.h"
 #include "proto/line.h"
 #include "proto/name.h"
 #include "proto/reply.h"
@@ -146,6 +148,20 @@ static void try_lines(struct span bytes, size_t limit, void (*try_line)(struct s
 	}
 }
 
+/* The command in JOB is masked, and the result has to fit into the promised size. */
+static void try_command(struct span bytes)
+{
+	char *text = strndup(bytes.len > 0 ? bytes.at : "", bytes.len);
+	const size_t size = SECRETS_MASKED_SIZE(strlen(text));
+	char *masked = malloc(size + 1);
+
+	secrets_mask_text(text, masked, size + 1);
+	if (strlen(masked) >= size)
+		abort();
+	free(masked);
+	free(text);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	struct span bytes = {(const char *)data, size};
@@ -153,6 +169,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
 	try_lines(bytes, PROTO_LINE_MAX, try_request);
 	try_lines(bytes, PROTO_REPLY_MAX, try_reply);
+	try_command(bytes);
 	pattern_matches((struct span){bytes.at, half}, (struct span){bytes.at + half, size - half});
 	return 0;
 }

@@ -150,10 +150,13 @@ test("under `redmutex run`, locks of the same name nest and take turns", async (
     assert.equal(await job.exited, 0);
 });
 
-test("a program that is not a descendant of `redmutex run` nests through its environment", async () => {
+test("a program that is not a descendant of `redmutex run` nests only on request", async () => {
     const job = start([COMMAND, "--user", "run", "a", "--", "sh", "-c", 'echo "$REDMUTEX_HELD"; cat']);
-    const child = start(node(TRY_LOCK), { ...USER, REDMUTEX_HELD: await job.readLine() });
-    assert.equal(await child.readLine(), "held");
+    const script = `
+        console.log(await redmutex.acquire("a", { wait: 50 }).catch((error) => error.code));
+        console.log(await redmutex.lock("a", { nested: true }, () => "nested"));`;
+    const child = start(node(script), { ...USER, REDMUTEX_HELD: await job.readLine() });
+    assert.deepEqual([await child.readLine(), await child.readLine()], ["already_locked", "nested"]);
     job.stdin.end();
     assert.equal(await job.exited, 0);
 });
