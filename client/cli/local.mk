@@ -47,6 +47,10 @@ command_sources = \
 	client/cli/run/guard.h \
 	client/cli/run/lease_watch.c \
 	client/cli/run/lease_watch.h \
+	client/cli/run/leftovers.c \
+	client/cli/run/leftovers.h \
+	client/cli/run/locks.c \
+	client/cli/run/locks.h \
 	client/cli/run/old_jobs.c \
 	client/cli/run/old_jobs.h \
 	client/cli/run/process_tree.c \

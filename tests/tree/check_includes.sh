@@ -173,7 +173,8 @@ order_of()
 		# waiting for a lock
 		echo wait_options waiting_line wait
 		echo commands/commands
-		echo run/{state,old_jobs,program,record,lease_watch,slot_env,process_tree,environment,child,guard,front,run}
+		echo run/{state,old_jobs,program,record,lease_watch,slot_env,process_tree,environment,child}
+		echo run/{locks,leftovers,guard,front,run}
 		echo commands/{completion,info,lock,inspect,queue,top,monitor,admin,daemon,status,log,url_socket}
 		echo main static_nss
 		;;

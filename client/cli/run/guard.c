@@ -26,7 +26,8 @@
 #include "client/cli/run/child.h"
 #include "client/cli/run/environment.h"
 #include "client/cli/run/lease_watch.h"
-#include "client/cli/run/old_jobs.h"
+#include "client/cli/run/leftovers.h"
+#include "client/cli/run/locks.h"
 #include "client/cli/run/process_tree.h"
 #include "client/cli/run/record.h"
 #include "client/cli/run/slot_env.h"
@@ -338,29 +339,14 @@ static void close_inherited(void)
 	globfree(&paths);
 }
 
-/* Names @first, and counts the others of @n processes. */
-static struct text name_processes(const struct process *first, size_t n)
-{
-	struct text text = text_of("%s (pid %d)", printable(first->comm).s, (int)first->pid);
-
-	if (n > 1)
-		text_add(&text, " and %zu more", n - 1);
-	return text;
-}
-
 /* The command has left work in the background: lets the front end, and keeps the locks. */
 static void detach(struct guard *guard)
 {
 	struct run *run = guard->run;
-	const struct process *work;
-	const size_t n = tree_find(&work);
 
-	if (guard->front.fd < 0 || guard->aborting || run->background != BACKGROUND_HOLD || n == 0)
+	if (guard->front.fd < 0 || guard->aborting || run->background != BACKGROUND_HOLD ||
+	    !leftovers_report_work(run))
 		return;
-	if (!run->options.quiet)
-		print_notice("'%s' stays locked until %s exit%s; use -o to release it immediately, "
-			     "or --children to wait",
-			     run->locks[0].name, name_processes(work, n).s, n > 1 ? "" : "s");
 	report(guard->front.fd, GUARD_DETACHED, guard->status);
 	kill(run->front, SIGCHLD);
 	close(guard->front.fd);
@@ -368,28 +354,6 @@ static void detach(struct guard *guard)
 	close_inherited();
 	if (chdir("/") < 0)
 		syslog(LOG_WARNING, "/: %m");
-}
-
-/* The locks are released: reports a service that the command has started, which has none. */
-static void report_services(const struct guard *guard, bool had_slots)
-{
-	const struct run *run = guard->run;
-	struct process service;
-	size_t n;
-
-	if (run->options.quiet || guard->front.fd < 0 || guard->lost ||
-	    run->background != BACKGROUND_HOLD)
-		return;
-	n = tree_find_services(&service);
-	if (n == 0)
-		return;
-	/* The workers of a launcher such as torchrun look like services, but still use their GPUs.
-	 */
-	print_notice("released '%s'%s, but %s %s still running; use --children to hold the lock "
-		     "until %s",
-		     run->locks[0].name, had_slots ? " and its slots for the next job" : "",
-		     name_processes(&service, n).s, n > 1 ? "are" : "is",
-		     n > 1 ? "they exit" : "it exits");
 }
 
 static void supervise(struct guard *guard)
@@ -433,40 +397,6 @@ static void supervise(struct guard *guard)
 
 /* ---- the locks ---- */
 
-static bool is_still_held(const struct run *run, const struct lock_wait *wait)
-{
-	return wait->exchange.held &&
-	       redmutex_check(run->conn->rm, wait->exchange.lock.lock, NULL) == 0;
-}
-
-/* Releases all locks. Return: false if the daemon answered that one was no longer held. */
-static bool release_all(struct run *run)
-{
-	bool were_held = true;
-
-	for (unsigned i = 0; i < run->n_locks; i++) {
-		struct lock_wait *wait = &run->locks[i];
-		struct exchange *exchange = &wait->exchange;
-		int error;
-
-		exchange->done = true;
-		if (!is_still_held(run, wait))
-			continue;
-		error = redmutex_release_async(run->conn->rm, wait->name, exchange->lock.lock,
-					       exchange_on_answer, exchange, NULL);
-		exchange_begin(run->conn, exchange, error);
-	}
-	for (unsigned i = 0; i < run->n_locks; i++) {
-		const int error = exchange_await(run->conn, &run->locks[i].exchange);
-
-		if (error == REDMUTEX_ETIMEDOUT)
-			break;
-		if (error == REDMUTEX_EUNLOCK_FAIL)
-			were_held = false;
-	}
-	return were_held;
-}
-
 /* True if the front got SIGSTOP, which it can't relay, during a wait. */
 static bool is_front_stopped(const struct run *run, const struct lock_wait *wait)
 {
@@ -476,31 +406,6 @@ static bool is_front_stopped(const struct run *run, const struct lock_wait *wait
 	       process_read(run->front, &front) && front.stopped;
 }
 
-/* lock_wait_run(), which also nests inside jobs of release 0.4.0, and takes turns with them. */
-static bool await_lock(struct guard *guard, struct lock_wait *wait)
-{
-	struct run *run = guard->run;
-	struct redmutex_acquire_options *request = &run->options.acquire;
-	const int nest = request->nest;
-	const bool nests_by_default = run->conn->user && request->wait_ms != 0;
-	bool is_held;
-
-	/* The daemon does not know that such a lock belongs to a job, and its token may be gone. */
-	if (nest == REDMUTEX_NEST_DEFAULT && nests_by_default && old_job_encloses(wait->name))
-		request->nest = REDMUTEX_NEST_YES;
-	if (request->nest == REDMUTEX_NEST_YES && old_daemon_cannot_nest(wait))
-		is_held = false;
-	else
-		is_held = lock_wait_run(wait, &guard->front, run->front);
-	if (is_held && wait->exchange.lock.depth > 0 && !old_job_take_turn(wait->name)) {
-		lock_wait_undo(wait); /* the command whose turn it is may need the lock itself */
-		is_held =
-			old_job_await_turn(wait) && lock_wait_run(wait, &guard->front, run->front);
-	}
-	request->nest = nest;
-	return is_held;
-}
-
 /* Waits for one lock. Return: false if it was not acquired; then guard->status is set. */
 static bool acquire(struct guard *guard, struct lock_wait *wait)
 {
@@ -508,7 +413,7 @@ static bool acquire(struct guard *guard, struct lock_wait *wait)
 	int status;
 
 	wait->aborted = &guard->aborting;
-	while (await_lock(guard, wait) && !guard->aborting) {
+	while (locks_await(run, wait, &guard->front) && !guard->aborting) {
 		if (!is_front_stopped(run, wait))
 			return true;
 		/* Free the lock until the front continues. */
@@ -541,15 +446,6 @@ static bool start(struct guard *guard)
 	return run->command > 0;
 }
 
-/* The command has not started: releases the locks that were acquired. */
-static void undo_start(struct run *run)
-{
-	for (unsigned i = 0; i < run->n_locks; i++)
-		if (is_still_held(run, &run->locks[i]))
-			lock_wait_undo(&run->locks[i]);
-	witness_stop(run);
-}
-
 /* Gives this process the name, the process group and the connection of a guard. */
 static void become_guard(struct guard *guard)
 {
@@ -571,8 +467,7 @@ static void become_guard(struct guard *guard)
 	redmutex_on_lost(run->conn->rm, on_lost, guard);
 }
 
-/* Lets the daemon tell the command from the services that it starts, which the locks don't cover.
- */
+/* Lets the daemon tell the command from its services, which the locks don't cover. */
 static void name_command(const struct run *run)
 {
 	if (run->background == BACKGROUND_AWAIT)
@@ -596,7 +491,8 @@ void guard_main(struct run *run, int front_fd, int signal_fd)
 	record_job(run, -1);
 	name_command(run);
 	if (!start(&guard)) { /* don't test the status: with -E 0 it is 0 without a lock */
-		undo_start(run);
+		locks_undo(run);
+		witness_stop(run);
 		report(guard.front.fd, GUARD_ENDED, guard.status);
 		return;
 	}
@@ -615,10 +511,11 @@ void guard_main(struct run *run, int front_fd, int signal_fd)
 	record_job(run, WIFSIGNALED(guard.status) ? EXIT_SIGNAL + WTERMSIG(guard.status)
 						  : WEXITSTATUS(guard.status));
 	had_slots = run->locks[0].exchange.lock.slot_mask != 0;
-	if (!release_all(run) && !run->ignore_loss)
+	if (!locks_release(run) && !run->ignore_loss)
 		guard.status = exited_with(EXIT_LOST);
 	if (guard.reason[0] != '\0')
 		print_error("%s", guard.reason);
-	report_services(&guard, had_slots);
+	if (guard.front.fd >= 0 && !guard.lost && run->background == BACKGROUND_HOLD)
+		leftovers_report_services(run, had_slots);
 	report(guard.front.fd, GUARD_ENDED, guard.status);
 }

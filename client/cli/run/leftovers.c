@@ -1,0 +1,44 @@
+/* SPDX-License-Identifier: MIT */
+#include "config.h"
+
+#include "client/cli/run/leftovers.h"
+
+#include "client/cli/message.h"
+#include "client/cli/run/process_tree.h"
+
+/* Names @first, and counts the others of @n processes. */
+static struct text name_processes(const struct process *first, size_t n)
+{
+	struct text text = text_of("%s (pid %d)", printable(first->comm).s, (int)first->pid);
+
+	if (n > 1)
+		text_add(&text, " and %zu more", n - 1);
+	return text;
+}
+
+bool leftovers_report_work(const struct run *run)
+{
+	const struct process *work;
+	const size_t n = tree_find(&work);
+
+	if (n > 0 && !run->options.quiet)
+		print_notice("'%s' stays locked until %s exit%s; use -o to release it immediately, "
+			     "or --children to wait",
+			     run->locks[0].name, name_processes(work, n).s, n > 1 ? "" : "s");
+	return n > 0;
+}
+
+void leftovers_report_services(const struct run *run, bool had_slots)
+{
+	struct process service;
+	const size_t n = run->options.quiet ? 0 : tree_find_services(&service);
+
+	if (n == 0)
+		return;
+	/* The workers of a launcher such as torchrun look like services, and still use GPUs. */
+	print_notice("released '%s'%s, but %s %s still running; use --children to hold the lock "
+		     "until %s",
+		     run->locks[0].name, had_slots ? " and its slots for the next job" : "",
+		     name_processes(&service, n).s, n > 1 ? "are" : "is",
+		     n > 1 ? "they exit" : "it exits");
+}

@@ -1,0 +1,13 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef REDMUTEX_CLI_RUN_LEFTOVERS_H
+#define REDMUTEX_CLI_RUN_LEFTOVERS_H
+/* The one line about the processes that the command leaves behind. */
+#include "client/cli/run/state.h"
+
+/* leftovers_report_work - name the work that keeps the locks. Return: false if there is none. */
+bool leftovers_report_work(const struct run *run);
+
+/* leftovers_report_services - name the services, which continue without the released locks */
+void leftovers_report_services(const struct run *run, bool had_slots);
+
+#endif

@@ -1,0 +1,68 @@
+/* SPDX-License-Identifier: MIT */
+#include "config.h"
+
+#include "client/cli/run/locks.h"
+
+#include "client/cli/run/old_jobs.h"
+
+bool locks_await(struct run *run, struct lock_wait *wait, const struct signal_source *signals)
+{
+	struct redmutex_acquire_options *request = &run->options.acquire;
+	const int nest = request->nest;
+	const bool nests_by_default = run->conn->user && request->wait_ms != 0;
+	bool is_held;
+
+	/* The daemon does not know that such a lock belongs to a job, and its token may be gone. */
+	if (nest == REDMUTEX_NEST_DEFAULT && nests_by_default && old_job_encloses(wait->name))
+		request->nest = REDMUTEX_NEST_YES;
+	if (request->nest == REDMUTEX_NEST_YES && old_daemon_cannot_nest(wait))
+		is_held = false;
+	else
+		is_held = lock_wait_run(wait, signals, run->front);
+	if (is_held && wait->exchange.lock.depth > 0 && !old_job_take_turn(wait->name)) {
+		lock_wait_undo(wait); /* the command whose turn it is may need the lock itself */
+		is_held = old_job_await_turn(wait) && lock_wait_run(wait, signals, run->front);
+	}
+	request->nest = nest;
+	return is_held;
+}
+
+static bool is_still_held(const struct run *run, const struct lock_wait *wait)
+{
+	return wait->exchange.held &&
+	       redmutex_check(run->conn->rm, wait->exchange.lock.lock, NULL) == 0;
+}
+
+bool locks_release(struct run *run)
+{
+	bool were_held = true;
+
+	for (unsigned i = 0; i < run->n_locks; i++) {
+		struct lock_wait *wait = &run->locks[i];
+		struct exchange *exchange = &wait->exchange;
+		int error;
+
+		exchange->done = true;
+		if (!is_still_held(run, wait))
+			continue;
+		error = redmutex_release_async(run->conn->rm, wait->name, exchange->lock.lock,
+					       exchange_on_answer, exchange, NULL);
+		exchange_begin(run->conn, exchange, error);
+	}
+	for (unsigned i = 0; i < run->n_locks; i++) {
+		const int error = exchange_await(run->conn, &run->locks[i].exchange);
+
+		if (error == REDMUTEX_ETIMEDOUT)
+			break;
+		if (error == REDMUTEX_EUNLOCK_FAIL)
+			were_held = false;
+	}
+	return were_held;
+}
+
+void locks_undo(struct run *run)
+{
+	for (unsigned i = 0; i < run->n_locks; i++)
+		if (is_still_held(run, &run->locks[i]))
+			lock_wait_undo(&run->locks[i]);
+}
