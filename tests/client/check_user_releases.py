@@ -177,6 +177,30 @@ class Release040(Release, User):
         self.installed("run", "-n", "gpu", "--", "true", status=1)
 
 
+class Release050(User):
+    """The release that a user can go back to."""
+
+    def test_a_job_survives_going_back_and_forth(self):
+        prefix = releases.prefix("0.5.0")
+        self.install(REDMUTEXD)
+        self.run_command("/tmp/rmx/bin/redmutexd", "--user", "--background")
+        job = self.hold("gpu")
+        self.install(f"{prefix}/bin/redmutex", f"{prefix}/sbin/redmutexd")
+        os.kill(daemons()[0], signal.SIGUSR2)
+        until("the downgrade", lambda: "Version: 0.5.0" in self.run_command(INSTALLED, "--user", "status")[0])
+        self.run_command(INSTALLED, "--user", "run", "-n", "gpu", "--", "true", status=1)
+        self.install(REDMUTEX, REDMUTEXD)
+        self.assert_busy("gpu")
+        self.assertNotIn("0.5.0", self.user("status")[0])
+        self.assertIsNone(job.poll())
+
+    def test_going_back_after_a_crash(self):
+        prefix = releases.prefix("0.5.0")
+        self.user("acquire", "--detach", "gpu")
+        end_daemons()
+        self.run_command(f"{prefix}/bin/redmutex", "--user", "run", "-n", "gpu", "--", "true", status=1)
+
+
 if __name__ == "__main__":
     own_machine.enter()
     unittest.main(verbosity=2)
