@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
 # Machines that are unlike the one of the build.
-TESTS += tests/machines/check_machines.py
+TESTS += tests/machines/check_container_examples.py tests/machines/check_machines.py
 EXTRA_DIST += \
 	tests/machines/check_container_examples.py \
 	tests/machines/check_git_install.py \
