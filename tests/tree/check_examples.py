@@ -50,6 +50,7 @@ PAGES = {
 FOREIGN = ("text", "python", "js", "java", "yaml")
 # How to build and install, which other tests do or which needs root.
 NOT_RUN = (
+    "git clone",
     "scripts/package",
     "scripts/quickstart",
     "scripts/test",
