@@ -822,14 +822,14 @@ bool urls_have_invalid_host(const char *urls)
 	bool are_valid = true;
 	struct url url;
 
-	for (const char *text; (text = strsep(&rest, " "));) {
-		if (!url_parse(&url, text, why, sizeof(why)))
+	do {
+		if (!url_parse(&url, strsep(&rest, " "), why, sizeof(why)))
 			continue;
 		are_valid &= !url.host || url_host_is_valid(url.host);
 		for (unsigned i = 0; i < url.n_hosts; i++)
 			are_valid &= url_host_is_valid(url.hosts[i].host);
 		url_deinit(&url);
-	}
+	} while (rest);
 	explicit_bzero(copy, strlen(urls));
 	free(copy);
 	return !are_valid;
