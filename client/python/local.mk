@@ -13,6 +13,7 @@ python_package = \
 	client/python/redmutex/_fields.py \
 	client/python/redmutex/_guard.py \
 	client/python/redmutex/_info.py \
+	client/python/redmutex/_job.py \
 	client/python/redmutex/_locks.py \
 	client/python/redmutex/_nesting.py \
 	client/python/redmutex/_options.py \

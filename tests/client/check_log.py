@@ -97,6 +97,27 @@ class Log(unittest.TestCase):
         [entry] = self.entries()
         self.assertEqual((entry["command"], entry["directory"], entry["status"]), ("cat", str(self.home), 0))
 
+    def check_program(self, *argv: str) -> None:
+        """The program takes and releases the lock `brief`, and then takes `lost` and breaks it."""
+        self.start()
+        env = {**self.env, "PYTHONPATH": f"{world.SRCDIR}/client/python", "PYTHONDONTWRITEBYTECODE": "1"}
+        filler = ["x" * 50] * 20
+        for words in ["--api-key", "hunter2", "a b"], [*filler, "--password", "y" * 600, "hunter2", "--seed=7"]:
+            subprocess.run([*argv, *words], env=env, cwd=self.home, check=True, timeout=world.WAIT_S)
+        self.assertEqual([entry for entry in self.entries("brief") if entry["held_ms"] + entry["waited_ms"] < 1000], [])
+        short, long = self.entries("lost")
+        self.assertRegex(short["command"], r"program\S* --api-key \*\*\* 'a b'$")
+        self.assertEqual(short["directory"], os.path.realpath(self.home))
+        self.assertRegex(long["command"], r"program\S* (x+ )*\.\.\. --seed=7$")
+
+    def test_a_python_program_is_recorded_with_its_command(self) -> None:
+        (self.home / "program").write_text(
+            "import redmutex, subprocess\n"
+            "redmutex.acquire('brief').release()\n"
+            "lock = redmutex.acquire('lost')\n"
+            f"subprocess.run([{REDMUTEX!r}, 'break', 'lost'], check=True)\n")
+        self.check_program(sys.executable, "program")
+
     def test_name_count_and_time_select_entries(self) -> None:
         now_ms = int(time.time()) * 1000
         starts_ms = [now_ms - days * DAY_MS for days in range(250, 0, -1)]

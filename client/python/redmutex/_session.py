@@ -17,10 +17,12 @@ from operator import itemgetter
 from typing import Any, Callable, Mapping, Optional, Sequence
 
 from ._errors import Closed, Error, Forked, Internal, LockLost, ShuttingDown, Syntax, Unavailable, UnlockFail, from_code
+from ._job import job_options
 from ._options import LockOptions
 from ._version import __version__
 from ._wire import REPLY_MAX, Reply, percent_decode, request_line, version_numbers
 
+JOB_TAG = "job"  # its reply is ignored
 MS_NS = 1_000_000
 NEVER_NS = 1 << 63
 PAUSE_NS = 10 * MS_NS  # minimum interval between two checks of all leases
@@ -183,6 +185,7 @@ class Session:
         self.rejects_hints = False  # the daemon is older than 0.5.0
         self.rejects_ids = False  # it is older than 0.6.0
         self.asked_for_proof = False  # over this socket
+        self.has_sent_job = False  # over this socket
         self.has_proof = False  # the socket's owner has received the descriptor that proves this process is alive
         self.had_proof = False  # the same for any earlier socket
         self.due_ns = NEVER_NS  # when check_leases() has work to do
@@ -194,7 +197,7 @@ class Session:
         """Start on a new socket, and resume or query the locks that outlived the previous one."""
         self.received, self.out = [], Output()
         self.ended, self.version = None, ""
-        self.rejects_hints = self.rejects_ids = self.asked_for_proof = False
+        self.rejects_hints = self.rejects_ids = self.asked_for_proof = self.has_sent_job = False
         self.start("HELLO", options={"protocol": "1"})
         for lock in self.locks.values():
             if lock._resumable:
@@ -232,6 +235,9 @@ class Session:
     def send(self, call: Call) -> Call:
         if self.ended is not None:
             raise copy.copy(self.ended)
+        if not self.has_sent_job and call.verb in ("ACQUIRE", "RESUME"):
+            self.has_sent_job = True
+            self.out += request_line(JOB_TAG, "JOB", (), job_options())
         self._n_calls += 1
         call.tag = str(self._n_calls)
         line = request_line(call.tag, call.verb, call.words, call.options)
@@ -332,7 +338,7 @@ class Session:
         elif reply.kind == "ERR" and (reply.tag is None or (call and "protocol" in call.options)):
             raise from_code(reply.code, reply.text)
         elif call is None:
-            if reply.tag not in (None, self._last_tag):
+            if reply.tag not in (None, self._last_tag, JOB_TAG):
                 raise ValueError(f"unexpected tag {reply.tag!r:.32}")
         elif reply.kind == "ITEM":
             call.items.append(reply)

@@ -81,12 +81,12 @@ def was_stopped(address: str) -> bool:
 
 
 def connect_error(address: str, error: OSError) -> Error:
-    if error.errno in (errno.ENOENT, errno.ECONNREFUSED):
-        state = f"no socket at {address}" if error.errno == errno.ENOENT else f"nothing is listening on {address}"
-        return ConnectFailed(
-            f"redmutexd is not running ({state})\n"
-            "hint: start the service, or set REDMUTEX_SOCKET=user for per-user locks"
-        )
+    if error.errno == errno.ENOENT:
+        hint = "start the service, or set REDMUTEX_SOCKET=user for per-user locks"
+        return ConnectFailed(f"redmutexd is not running (no socket at {address})\nhint: {hint}")
+    if error.errno == errno.ECONNREFUSED:  # the service has failed, and per-user locks would be other locks
+        hint = "see 'systemctl status redmutexd'"
+        return ConnectFailed(f"redmutexd is not running (nothing is listening on {address})\nhint: {hint}")
     problem = f"cannot connect to {address}: {error.strerror or error}"
     if error.errno == errno.EACCES:
         hint = "ask an administrator to add you to the socket's group, or set REDMUTEX_SOCKET=user"
