@@ -17,8 +17,7 @@
 #include <stdint.h>
 
 #define PRIVATE_OPTION "private"
-/* The socket for clients is named CONTROL.RANDOM.sock, so that no path ever leads to another URL.
- */
+/* The socket for clients is CONTROL.RANDOM.sock, so that a path never leads to another URL. */
 #define PRIVATE_SOCKET_SUFFIX ".sock"
 
 enum {
@@ -37,8 +36,8 @@ struct private_target {
 struct private_request {
 	uint64_t fate; /* a hash of the starter's cgroup and namespaces */
 	struct private_target target;
-	char held[1024]; /* the end of REDMUTEX_HELD: a daemon serves its jobs, whatever their fate
-			  */
+	/* The end of REDMUTEX_HELD: a daemon serves its own jobs, whatever their fate. */
+	char held[1024];
 };
 
 enum private_verdict {

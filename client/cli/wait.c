@@ -330,6 +330,9 @@ static void report_deadlock(const struct lock_wait *wait)
 	if (is_plain)
 		print_error("deadlock: '%s' is held by an enclosing 'redmutex run'%s", wait->name,
 			    may_nest ? HINT "use --nested to run under that lock" : "");
+	else if (hint_of(why) != NULL)
+		print_error("deadlock on '%s': %s" HINT "%s", wait->name, without_hint(why).s,
+			    hint_of(why));
 	else
 		print_error("deadlock on '%s': %s", wait->name, why);
 }

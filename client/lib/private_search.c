@@ -163,8 +163,7 @@ static void run_daemon(struct rm_search *search, int listen_fd)
 	search->has_started = true;
 }
 
-/* Starts a daemon at the first free number, or asks the one that another process has just started.
- */
+/* Starts a daemon at the first free number, unless another process has just done that. */
 static void start(struct rm_search *search)
 {
 	const struct sockaddr_un address = address_of(search, search->first_free);

@@ -14,11 +14,11 @@
 #include "serve/session_end.h"
 #include "util/alloc.h"
 
-enum { CHECK_AFTER_US = 50000 };
+enum { CHECK_AFTER_US = 50000, RETRY_S = 1 };
 
 /* An INFO of the daemon's own, which asks the store who holds a mutex. */
 struct inquiry {
-	struct server *server;
+	struct outer_jobs *jobs;
 	const struct mutex *mutex;
 	struct lock_request request;
 };
@@ -51,8 +51,7 @@ static bool is_enclosing_guard(const struct lineage *lineage, unsigned i)
 	return guard->is_guard && !(is_library && is_service(&lineage->processes[i - 1], guard));
 }
 
-/* True if the client runs inside the job that @announcement describes; with NULL, inside any job.
- */
+/* True if the client runs inside the job of an announcement. @announcement: NULL: any job */
 static bool is_inside(const struct lineage *lineage, const char *announcement)
 {
 	char word[DESCRIBE_GUARD_SIZE];
@@ -84,39 +83,51 @@ static bool is_deadlocked(const struct call *call, const struct lock_request *fo
 	return n_inside >= n_slots;
 }
 
-/* The call that caused the inquiry may have ended meanwhile, so this checks all waiters. */
-static void inquiry_done(struct lock_request *found)
+/* The call that caused an inquiry may have ended meanwhile, so this checks all waiters. */
+static void refuse_deadlocked(const struct inquiry *inquiry)
 {
-	struct inquiry *inquiry = container_of(found, struct inquiry, request);
 	struct session *session;
 	struct call *call, *next;
 
-	TAILQ_FOREACH (session, &inquiry->server->sessions, entry) {
+	TAILQ_FOREACH (session, &inquiry->jobs->server->sessions, entry) {
 		for (call = TAILQ_FIRST(&session->calls); call; call = next) {
 			next = TAILQ_NEXT(call, entry);
-			if (found->outcome == OUTCOME_OK && call->mutex == inquiry->mutex &&
-			    waits_for_other_daemon(call) && is_deadlocked(call, found))
+			if (call->mutex == inquiry->mutex && waits_for_other_daemon(call) &&
+			    is_deadlocked(call, &inquiry->request))
 				call_refuse(call, PROTO_E_DEADLOCK,
 					    "an enclosing 'redmutex run' holds this lock through "
 					    "another daemon; hint: to nest, use the job's "
 					    "REDMUTEX_URL, as the same user");
 		}
 	}
+}
+
+static void inquiry_done(struct lock_request *request)
+{
+	struct inquiry *inquiry = container_of(request, struct inquiry, request);
+	struct outer_jobs *jobs = inquiry->jobs;
+
+	if (request->outcome == OUTCOME_OK) {
+		refuse_deadlocked(inquiry);
+	} else if (jobs->server->phase == SERVER_RUNNING) {
+		jobs->checked_us = 0;
+		evtimer_add(&jobs->timer, &(struct timeval){.tv_sec = RETRY_S});
+	}
 	free(inquiry);
 }
 
-static void inquire(const struct call *call)
+static void inquire(struct outer_jobs *jobs, const struct call *call)
 {
 	struct inquiry *inquiry = xcalloc(1, sizeof(*inquiry));
 
-	inquiry->server = call->session->server;
+	inquiry->jobs = jobs;
 	inquiry->mutex = call->mutex;
 	inquiry->request.done = inquiry_done;
 	inquiry->request.credentials = call->request.credentials;
 	mutex_request(call->mutex, &inquiry->request, REQUEST_INFO);
 }
 
-static void check_session(const struct outer_jobs *jobs, const struct session *session)
+static void check_session(struct outer_jobs *jobs, const struct session *session)
 {
 	struct lineage lineage;
 	const struct call *call;
@@ -129,7 +140,7 @@ static void check_session(const struct outer_jobs *jobs, const struct session *s
 			lineage_read(&lineage, session->peer.pid);
 		has_lineage = true;
 		if (is_inside(&lineage, NULL))
-			inquire(call);
+			inquire(jobs, call);
 	}
 }
 

@@ -8,7 +8,8 @@
  * can't nest then, and would wait for ever. A job's announcement in the store names its guard, so
  * the daemon can compare that with the client's ancestors.
  *
- * This is checked once for each request, and only after it has waited for a moment.
+ * This is checked once for each request, after it has waited for a moment, and again only if the
+ * store has not answered.
  */
 #include <event2/event_struct.h>
 #include <stdint.h>

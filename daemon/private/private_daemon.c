@@ -41,8 +41,7 @@ struct private_daemon {
 
 /* ------------------------------------------------------------------ the end */
 
-/* True if a lock is held, or a position is kept. A cooldown is in the store, and needs no daemon.
- */
+/* True if a lock is held, or a position is kept. A cooldown needs no daemon. */
 static bool has_locks(struct server *server)
 {
 	struct table_cursor cursor;
