@@ -20,7 +20,7 @@
 enum {
 	ATTEMPTS = 8,	       /* a daemon may exit between its reply and the connection */
 	START_PAUSE_MS = 1000, /* after a daemon has failed to log in, before the next one tries */
-	QUIT_MS = 2000,
+	QUIT_MS = 5000,
 };
 
 struct rm_url {

@@ -8,7 +8,7 @@ const { RedmutexError, hasCode } = require("./protocol.js");
 const { NO_PROGRAM, findProgram } = require("./user.js");
 
 const START_ATTEMPTS = 3; // an idle daemon may exit just after it was found
-const RELEASE_TIMEOUT_MS = 2000;
+const RELEASE_TIMEOUT_MS = 5000;
 
 class UrlDaemon {
     #url;

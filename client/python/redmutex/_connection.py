@@ -26,7 +26,7 @@ IDLE_PAUSE = 86400.0  # the longest sleep without locks
 LEASE_PAUSE = 1.0  # the longest sleep while a lock is held, because timeouts stop while the machine is suspended
 LONG_WAIT = 10.0  # when a waiter first looks for the reason; it looks again whenever its wait has doubled
 CLOSE_TIMEOUT = 1.0  # how long close() waits for the replies to cancelled requests
-QUIT_TIMEOUT = 2.0
+QUIT_TIMEOUT = 5.0
 
 
 def append_result(results: list[Any], function: Callable[..., object], *args: object) -> None:
