@@ -27,7 +27,7 @@ bool url_may_have_password(const char *url)
 		const char *colon = strchr(login, ':');
 		const char *at = colon != NULL ? strchr(colon, '@') : NULL;
 
-		rest = strstr(login, "://");
+		rest = strstr(strchrnul(login, ' '), "://");
 		if (at != NULL && (rest == NULL || at < rest))
 			return true;
 	}

@@ -87,7 +87,8 @@ class Passwords(UrlCase):
         self.command("ping", url=URL.replace(PASSWORD, "wrong"), status=69)
 
     def test_options_refuse_a_password(self) -> None:
-        for url in (URL, f"{SERVER}?password={PASSWORD}", f"redis://a redis://:{PASSWORD}@b", f":{PASSWORD}@host"):
+        for url in (URL, f"{SERVER}?password={PASSWORD}", f"redis://a redis://:{PASSWORD}@b", f":{PASSWORD}@host",
+                    f"redis://:a://{PASSWORD}@host"):  # fmt: skip
             for option in ("--url", "-s") if "://" in url else ("--url",):
                 errors = self.command(option, url, "ping", url=None, status=64).stderr
                 self.assertRegex(errors, "REDMUTEX_URL.*password_file")

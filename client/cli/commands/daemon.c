@@ -10,6 +10,11 @@
 
 static void require_user(const struct invocation *inv, const char *for_service)
 {
+	if (inv->conn.url != NULL)
+		usage_error(inv,
+			    "'%s' requires --user" HINT
+			    "the daemon of a URL starts and stops by itself",
+			    inv->subcommand->name);
 	if (!inv->conn.user)
 		usage_error(inv, "'%s' requires --user" HINT "for the service, use: %s",
 			    inv->subcommand->name, for_service);
