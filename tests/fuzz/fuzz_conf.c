@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * Reads the input as a configuration file. A valid configuration must not change when it is dumped
- * and loaded again. Each line is also read as a url.
+ * and loaded again. Each line is also read as a url, of a store and of a private daemon.
  */
 #include "config.h"
 
@@ -11,7 +11,9 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "common/url_text.h"
 #include "conf/conf.h"
+#include "proto/name.h"
 #include "store/open.h"
 #include "store/url.h"
 #include "util/alloc.h"
@@ -92,15 +94,22 @@ static char *dump(const struct conf *conf)
 	return text;
 }
 
+static bool leads_out(const char *text, size_t len)
+{
+	for (size_t i = 0; i < sizeof(leading_out) / sizeof(*leading_out); i++) {
+		if (memmem(text, len, leading_out[i], strlen(leading_out[i])))
+			return true;
+	}
+	return false;
+}
+
 static void try_file(const char *text, size_t len)
 {
 	struct conf *conf, *again;
 	char *once, *twice;
 
-	for (size_t i = 0; i < sizeof(leading_out) / sizeof(*leading_out); i++) {
-		if (memmem(text, len, leading_out[i], strlen(leading_out[i])))
-			return;
-	}
+	if (leads_out(text, len))
+		return;
 	conf = load(text, len);
 	if (!conf)
 		return;
@@ -141,6 +150,37 @@ static void try_url(const char *text)
 	free(once);
 }
 
+static void count_error(void *arg, const char *file, int line, const char *text)
+{
+	(void)file;
+	(void)line;
+	*(unsigned *)arg += text[0] != '\0';
+}
+
+static void try_private_daemon(const char *text)
+{
+	char *absolute = url_make_absolute(text), *again = url_make_absolute(absolute), why[256];
+	char *decoded = xstrdup(text);
+	unsigned n_errors = 0;
+	struct conf *conf;
+	struct url url;
+
+	CHECK(strcmp(absolute, again) == 0);
+	if (!strchr(text, '%') && url_parse(&url, text, why, sizeof(why))) {
+		CHECK(!url.password || url_may_have_password(text));
+		url_deinit(&url);
+	}
+	percent_decode(span_of(text), decoded, strlen(text) + 1);
+	if (!leads_out(text, strlen(text)) && !leads_out(decoded, strlen(decoded))) {
+		conf = conf_load_url(text, count_error, &n_errors);
+		CHECK(conf ? strcmp(conf->mutexes[0].name, "*") == 0 : n_errors > 0);
+		conf_free(conf);
+	}
+	free(decoded);
+	free(absolute);
+	free(again);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	char *text = xstrndup((const char *)data, size), *rest = text, *line;
@@ -150,6 +190,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		const char *value = strchr(line, '=');
 
 		try_url(line);
+		try_private_daemon(line);
 		if (value)
 			try_url(value + 1 + strspn(value + 1, " "));
 	}

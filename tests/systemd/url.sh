@@ -44,6 +44,7 @@ await "the other daemons end" has_private_daemons 1
 if ! is_state url-two.service active || ! has_key two; then
 	fail "the end of a service has cost another its lock"
 fi
-inside systemctl stop url-two.service url-redis.service
+inside systemctl stop url-two.service
+inside systemctl stop url-redis.service
 inside systemctl reset-failed url-three.service
 ok "a service finishes under its lock, and its end does not affect others"

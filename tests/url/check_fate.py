@@ -175,6 +175,11 @@ class Daemon(UrlCase):
         self.command("run", "--children", "a", "--", "true", before=CONTAINER)
         self.assertFalse(self.is_held("a"))
 
+    def test_job_does_not_wait_for_the_daemon_that_it_has_started(self) -> None:
+        service = world.Daemon("[mutex *]\nurl = local:\n")
+        done = self.command("-s", service.path, "run", "--children", "job", "-c", "redmutex acquire --detach a")
+        self.assertEqual((done.stderr, len(daemons())), ("", 1))
+
     def test_lock_that_nothing_would_stop_keeps_its_whole_lease(self) -> None:
         self.command("acquire", "--pid", "1", "a", before=[*CONTAINER, "sh", "-c", '"$@"; true', "-"])
         self.assertGreater(self.redis.ask("PTTL", key_of("a")), 60_000)
