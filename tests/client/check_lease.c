@@ -396,7 +396,7 @@ START_TEST(a_lost_connection_loses_the_locks_that_live_with_it)
 		struct redmutex_lock lock = REDMUTEX_LOCK_INIT;
 		struct seen lost = {.n = 0}, open = {.n = 0};
 		redmutex_t *rm = start(STEPS("< ACQUIRE a", "> $1 OK " LOCK_A " ttl=3600000",
-					     "< ACQUIRE b owner=none",
+					     "< ACQUIRE b owner=none id=*",
 					     "> $1 OK " LOCK_B " ttl=3600000", "< PING", "."));
 
 		redmutex_on_lost(rm, on_event, &lost);

@@ -110,9 +110,11 @@ START_TEST(every_option_of_an_acquisition_is_sent)
 		struct redmutex_acquire_options options = REDMUTEX_ACQUIRE_OPTIONS_INIT;
 		struct redmutex_lock lock = REDMUTEX_LOCK_INIT;
 		redmutex_t *rm = start(STEPS(
-			"< ACQUIRE a wait=forever ttl=1500 renew=yes owner=pid:42 note=two%20words",
+			"< ACQUIRE a wait=forever ttl=1500 renew=yes owner=pid:42 note=two%20words "
+			"id=[0-9]*",
 			"> $1 OK " LOCK_A " ttl=1500",
-			"< ACQUIRE a wait=[0-9]* renew=no owner=none", "> $1 ERR already_locked"));
+			"< ACQUIRE a wait=[0-9]* renew=no owner=none id=[0-9]*",
+			"> $1 ERR already_locked"));
 
 		options.wait_ms = REDMUTEX_FOREVER;
 		options.ttl_ms = 1500;

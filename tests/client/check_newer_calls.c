@@ -113,7 +113,7 @@ START_TEST(the_tokens_of_enclosing_locks_go_over_the_wire)
 			"< ACQUIRE a%20b wait=forever parent=" LOCK_C "," LOCK_A, UNKNOWN("parent"),
 			"< ACQUIRE a%20b wait=forever", "> $1 ERR cancelled",
 			"< ACQUIRE a%20b * nest=yes", UNKNOWN("parent"),
-			"< ACQUIRE other * nest=yes job=yes",
+			"< ACQUIRE other * nest=yes job=yes id=*",
 			"> $1 OK " LOCK_B " ttl=60000 depth=2"));
 
 		setenv("REDMUTEX_HELD",
@@ -220,11 +220,12 @@ START_TEST(only_an_option_that_the_daemon_does_not_know_is_left_out)
 		struct redmutex_acquire_options options = REDMUTEX_ACQUIRE_OPTIONS_INIT;
 		struct redmutex_lock lock = REDMUTEX_LOCK_INIT;
 		redmutex_t *rm =
-			start(STEPS("< ACQUIRE a stoppable=no job=yes",
+			start(STEPS("< ACQUIRE a stoppable=no job=yes id=*",
 				    "> $1 ERR syntax the hold time exceeds the ttl",
-				    "< ACQUIRE b stoppable=no job=yes", UNKNOWN("stoppable"),
-				    "< ACQUIRE b job=yes", UNKNOWN("job"), "< ACQUIRE b",
-				    UNKNOWN("job"), "< ACQUIRE c stoppable=no mode=shared job=yes",
+				    "< ACQUIRE b stoppable=no job=yes id=*", UNKNOWN("stoppable"),
+				    "< ACQUIRE b job=yes id=*", UNKNOWN("job"), "< ACQUIRE b id=*",
+				    UNKNOWN("id"), "< ACQUIRE b", UNKNOWN("job"),
+				    "< ACQUIRE c stoppable=no mode=shared job=yes id=*",
 				    UNKNOWN("mode"), "< PING", "> $1 OK"));
 
 		options.stoppable = REDMUTEX_STOPPABLE_NO;

@@ -343,7 +343,7 @@ test("a lock ends when its worker thread is terminated", async () => {
 test("the connection owns the lock if the daemon refuses the pid", async () => {
     const daemon = await scriptedDaemon();
     const acquired = daemon.client.acquire("a");
-    (await daemon.expect(/ owner=pid:\d+ stoppable=yes$/))("ERR denied another pid namespace");
+    (await daemon.expect(/ owner=pid:\d+ stoppable=yes id=\d+$/))("ERR denied another pid namespace");
     (await daemon.expect(/^ACQUIRE a renew=yes wait=forever$/))(`OK ${TOKEN} ttl=600000`);
     await acquired;
     const denied = daemon.client.acquire("b");
