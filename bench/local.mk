@@ -71,7 +71,8 @@ EXTRA_DIST += \
 	bench/rows \
 	bench/run \
 	bench/scale \
-	bench/table
+	bench/table \
+	bench/url
 
 # What is true now, in a table and in charts; BENCH_FLAGS=-w puts both into the tree.
 bench: all-am $(bench_programs)
@@ -85,4 +86,5 @@ bench-more: all-am $(bench_programs)
 	BUILD_DIR=$(abs_builddir) $(srcdir)/bench/command
 	BUILD_DIR=$(abs_builddir) $(srcdir)/bench/scale
 	BUILD_DIR=$(abs_builddir) $(srcdir)/bench/pauses
+	BUILD_DIR=$(abs_builddir) $(srcdir)/bench/url
 .PHONY: bench bench-more
