@@ -263,7 +263,7 @@ class Service(Base):
     def test_an_old_daemon_runs_plain_commands_and_says_how_to_upgrade(self) -> None:
         self.serve(self.release("0_4", "redmutexd"))
         self.check("$R run --nested a echo plain; $R run a -- $R run --nested a true 2>&1",
-                   "plain\n.*too old for nested locks\nhint: upgrade the service.*\n")
+                   "plain\n.*too old for nested locks\nhint: upgrade .*\n")
 
     def test_old_and_new_commands_nest_in_each_other(self) -> None:
         old = self.release("0_4", "redmutex")

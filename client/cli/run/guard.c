@@ -44,10 +44,9 @@ enum {
 
 struct guard {
 	struct run *run;
-	struct signal_source front; /* fd -1: the front has exited; this is a background process */
-	struct lease_watch
-		*watches; /* one for each lock; never freed, since answers may come late */
-	int signal_fd;	  /* for SIGCHLD; other signals count only if the front relays them */
+	struct signal_source front;  /* fd -1: the front has exited; this is a background process */
+	struct lease_watch *watches; /* one for each lock */
+	int signal_fd; /* for SIGCHLD; other signals count only if the front relays them */
 
 	bool ended; /* the command has ended; what it has started may continue */
 	bool alone; /* no child is left */
@@ -201,9 +200,10 @@ static void check_leases(struct guard *guard)
 
 static void watch_leases(struct guard *guard)
 {
+	static struct lease_watch watches[RUN_NAMES_MAX]; /* large, and mostly never touched */
 	const struct run *run = guard->run;
 
-	guard->watches = check_allocation(calloc(run->n_locks, sizeof(*guard->watches)));
+	guard->watches = watches;
 	for (unsigned i = 0; i < run->n_locks; i++) {
 		guard->watches[i].run = run;
 		guard->watches[i].wait = &run->locks[i];
