@@ -22,6 +22,7 @@ const { afterInput, sleep } = require("./time.js");
  */
 
 const MAX_REPLY_BYTES = 4096;
+const READ_BYTES = 65536;
 const BACKLOG_RETRY_MS = 50;
 
 class Connection {
@@ -43,7 +44,11 @@ class Connection {
      * @returns {Promise<Connection>}
      */
     static async open(path, attemptsLeft = 200) {
-        const socket = net.connect({ path });
+        // With `onread`, Node.js bypasses its streams, which is faster. A runtime without it emits "data" by itself.
+        const buffer = Buffer.allocUnsafe(READ_BYTES);
+        /** @type {(size: number) => boolean} */
+        const callback = (size) => socket.emit("data", buffer.toString("latin1", 0, size));
+        const socket = net.connect({ path, onread: { buffer, callback } });
         try {
             await events.once(socket, "connect");
         } catch (cause) {
@@ -156,18 +161,21 @@ class Connection {
 
     /** @param {string} text */
     #read(text) {
-        const lines = (this.#input + text).split("\n");
-        this.#input = lines.pop() ?? "";
-        for (const line of lines) {
-            this.#dispatch(line.trim().split(/ +/));
+        const input = this.#input + text;
+        let start = 0;
+        for (let end; (end = input.indexOf("\n", start)) >= 0; start = end + 1) {
+            this.#dispatch(input.slice(start, end).match(/[^ \r]+/g) ?? []);
         }
+        this.#input = input.slice(start);
         if (this.#input.length > MAX_REPLY_BYTES) {
             this.close(new RedmutexError("internal", "unexpected reply from redmutexd: line too long"));
         }
     }
 
     /** @param {string[]} words */
-    #dispatch([first = "", kind = "", ...rest]) {
+    #dispatch(words) {
+        const [first = "", kind = ""] = words;
+        const rest = words.slice(2);
         const request = this.#requests.get(first);
         if (first === "EVENT" && kind === "LOST") {
             const [, token = "", reason = "unknown"] = rest;

@@ -12,6 +12,8 @@ const MAX_NAME_BYTES = 255;
 const MAX_PARENTS = 8;
 const TOKEN_LENGTH = 44;
 const TOKEN = /^[A-Za-z0-9+/]{43}=$/;
+const PLAIN = /^[!-$&-~]+$/; // text that needs no encoding, unless it is a name and contains "="
+const KEY = /^[a-z_]+=/;
 
 /** @type {ErrorCode[]} */
 const DAEMON_CODES = [
@@ -51,16 +53,25 @@ function parseError([code, ...text]) {
 
 /** @param {string} text */
 function encode(text) {
+    if (PLAIN.test(text)) {
+        return text;
+    }
     return text.replace(/[^!-$&-~]+/g, (run) => Buffer.from(run).toString("hex").toUpperCase().replace(/../g, "%$&"));
 }
 
 /** @param {string} text */
 function decode(text) {
+    if (!text.includes("%")) {
+        return text;
+    }
     return text.replace(/(%[0-9a-f]{2})+/gi, (run) => Buffer.from(run.replaceAll("%", ""), "hex").toString());
 }
 
 /** @param {unknown} name */
 function encodeName(name) {
+    if (typeof name === "string" && name.length <= MAX_NAME_BYTES && PLAIN.test(name) && !name.includes("=")) {
+        return name;
+    }
     if (typeof name !== "string" || !/^[^\p{Cc}\p{Cs}]+$/u.test(name) || Buffer.byteLength(name) > MAX_NAME_BYTES) {
         const hint = `use 1 to ${MAX_NAME_BYTES} bytes of text without control characters`;
         throw new RedmutexError("invalid", `invalid lock name ${inspect(name)}\nhint: ${hint}`);
@@ -77,7 +88,7 @@ function formatOptions(options) {
     for (const key of Object.keys(options)) {
         const value = options[key];
         if (value !== undefined) {
-            text += ` ${encode(`${key}=${value}`)}`;
+            text += ` ${encode(key)}=${encode(String(value))}`;
         }
     }
     return text;
@@ -90,8 +101,9 @@ function formatOptions(options) {
  * @param {Options} options
  */
 function formatRequest(verb, words, options = {}) {
-    const encoded = words.map((word, i) => (i === 0 ? encodeName(word) : encode(word)));
-    return [encode(verb), ...encoded].join(" ") + formatOptions(options);
+    let line = encode(verb);
+    words.forEach((word, i) => (line += ` ${i === 0 ? encodeName(word) : encode(word)}`));
+    return line + formatOptions(options);
 }
 
 /**
@@ -103,11 +115,11 @@ function parseLine(parts) {
     /** @type {Line} */
     const line = { words: [], options: {} };
     for (const part of parts) {
-        const [, key, value = ""] = /^([a-z_]+)=(.*)/.exec(part) ?? [];
-        if (key === undefined || TOKEN.test(part)) {
-            line.words.push(decode(part));
+        if (KEY.test(part) && !TOKEN.test(part)) {
+            const equals = part.indexOf("=");
+            line.options[part.slice(0, equals)] = decode(part.slice(equals + 1));
         } else {
-            line.options[key] = decode(value);
+            line.words.push(decode(part));
         }
     }
     return line;
