@@ -14,6 +14,7 @@ EXTRA_DIST += \
 	client/node/lib/connection.js \
 	client/node/lib/deadlock.js \
 	client/node/lib/info.js \
+	client/node/lib/job.js \
 	client/node/lib/launch.js \
 	client/node/lib/lock.js \
 	client/node/lib/protocol.js \

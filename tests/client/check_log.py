@@ -4,6 +4,7 @@
 
 import json
 import os
+import shutil
 import signal
 import subprocess
 import sys
@@ -117,6 +118,16 @@ class Log(unittest.TestCase):
             "lock = redmutex.acquire('lost')\n"
             f"subprocess.run([{REDMUTEX!r}, 'break', 'lost'], check=True)\n")
         self.check_program(sys.executable, "program")
+
+    @unittest.skipUnless(shutil.which("node"), "Node.js is not installed")
+    def test_a_node_program_is_recorded_with_its_command(self) -> None:
+        (self.home / "program.mjs").write_text(
+            f"import {{ acquire }} from '{world.SRCDIR}/client/node/index.js';\n"
+            "import { execFileSync } from 'node:child_process';\n"
+            "await (await acquire('brief')).release();\n"
+            "await acquire('lost');\n"
+            f"execFileSync({REDMUTEX!r}, ['break', 'lost']);\n")
+        self.check_program("node", "program.mjs")
 
     def test_name_count_and_time_select_entries(self) -> None:
         now_ms = int(time.time()) * 1000

@@ -4,6 +4,7 @@
 
 const { events, net } = require("./builtins.js");
 const { now } = require("./clock.js");
+const { formatJob } = require("./job.js");
 const { MAX_REQUEST_BYTES, RedmutexError, parseError, parseLine } = require("./protocol.js");
 const { afterInput, sleep } = require("./time.js");
 
@@ -30,6 +31,7 @@ class Connection {
     #input = "";
     #output = "";
     #lastTag = 0;
+    #hasSentJob = false;
     /** The requests up to this tag have reached the daemon's socket. */
     #lastWritten = 0;
     /** @type {Map<string, Request>} */
@@ -58,7 +60,10 @@ class Connection {
                 return Connection.open(path, attemptsLeft - 1);
             }
             if (code === "ENOENT" || code === "ECONNREFUSED") {
-                const hint = "start the service, or set REDMUTEX_SOCKET=user for per-user locks";
+                // A socket without a listener means that the service has failed, and per-user locks would be others.
+                const hint = code === "ENOENT"
+                    ? "start the service, or set REDMUTEX_SOCKET=user for per-user locks"
+                    : "see 'systemctl status redmutexd'";
                 throw new RedmutexError("connect", `redmutexd is not running at ${path}\nhint: ${hint}`, { cause });
             }
             const denied = code === "EACCES" || code === "EPERM";
@@ -101,7 +106,7 @@ class Connection {
             const sentAt = now();
             /** @type {Line[]} */
             const items = [];
-            this.#write(`@${tag} ${line}\n`);
+            this.#write(`${this.#jobBefore(line)}@${tag} ${line}\n`);
             this.#requests.set(`@${tag}`, {
                 tag,
                 call,
@@ -131,6 +136,18 @@ class Connection {
             reject(error);
         }
         this.#requests.clear();
+    }
+
+    /**
+     * Returns a JOB to send before the first request that gives this connection a lock. Its reply is ignored.
+     * @param {string} line
+     */
+    #jobBefore(line) {
+        if (this.#hasSentJob || !/^(ACQUIRE|RESUME) /.test(line)) {
+            return "";
+        }
+        this.#hasSentJob = true;
+        return `@job ${formatJob()}\n`;
     }
 
     /** @param {string} text */

@@ -146,5 +146,5 @@ function addParents(name, line) {
 }
 
 module.exports = {
-    MAX_REQUEST_BYTES, RedmutexError, addParents, formatOptions, formatRequest, hasCode, parseError, parseLine,
+    MAX_REQUEST_BYTES, RedmutexError, addParents, encode, formatOptions, formatRequest, hasCode, parseError, parseLine,
 };

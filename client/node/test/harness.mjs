@@ -163,7 +163,8 @@ export async function scriptedDaemon() {
         send: async (text) => (await accepted).peer.write(text),
         async expect(pattern) {
             const { peer, readLine } = await accepted;
-            const [, tag, request] = /^(\S+) (.*)/.exec(await readLine());
+            const line = await readLine();
+            const [, tag, request] = /^(\S+) (.*)/.exec(line.startsWith("@job JOB ") ? await readLine() : line);
             assert.match(request, pattern);
             return (reply) => peer.write(`${tag} ${reply}\n`);
         },
