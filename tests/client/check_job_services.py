@@ -100,14 +100,14 @@ class Services(Deployment):
 
     def test_a_service_stays_outside_when_the_daemon_is_replaced(self) -> None:
         """The guard is stopped, so that the service reaches the next daemon first."""
-        for number in signal.SIGKILL, signal.SIGUSR2:
+        upgraded = "until $R stats | grep -q 'upgrades_total  *1'; do sleep 0.02; done"
+        for number, wait in (signal.SIGKILL, ""), (signal.SIGUSR2, upgraded):
             with self.subTest(signal=number):
                 process = self.start(f"""
                     rm -f migrating migrated queued outcome; touch hold
                     $R run db -c 'echo $PPID >guard; setsid -f ./app; ./migrate' & front=$!
                     await queued; kill -STOP $front $(cat guard)
-                    daemon=$(grep -lx redmutexd /proc/[0-9]*/comm | cut -d/ -f3)
-                    kill -{int(number)} $daemon; sleep 0.1
+                    kill -{int(number)} $(daemon_pid); {wait}
                     until test -e outcome || $R queue --json db | grep -q place; do sleep 0.02; done
                     kill -CONT $front $(cat guard); rm hold; await outcome; cat outcome; wait
                     """)

@@ -20,6 +20,7 @@ BWRAP = "bwrap --ro-bind / / --dev /dev --bind $D $D --unshare-pid --proc /proc 
 BWRAP_WITH_HOME = "bwrap --dev-bind / / --unshare-pid --proc /proc --die-with-parent"
 FUNCTIONS = """
 await() { until test -e "$1"; do sleep 0.02; done; }
+daemon_pid() { $R status --json | grep -o '"pid":[0-9]*' | cut -d: -f2; }
 await_waiter() { until grep -q 'waiting for' "$1"; do sleep 0.02; done; }
 """
 # Marks that it runs until the file `finish` appears.
@@ -223,6 +224,21 @@ class Restarts(Base):
                 own_machine.end_daemons(number)
                 os.rename(f"{self.directory}/ready", f"{self.directory}/go")
                 self.expect(process, "busy\nnested\nafter\n")
+
+
+class SlowDaemon(Base):
+    def test_a_late_proof_does_not_bind_the_lock_to_the_guard(self) -> None:
+        """The daemon sends the proof of life with sendmsg(2). A lock of the connection outlasts a killed guard."""
+        self.need("strace")
+        if not works("strace -e inject=sendmsg:delay_enter=1 true"):
+            self.skipTest("strace does not work here")
+        self.check("""
+            daemon=$(daemon_pid); touch trace
+            strace -p $daemon -e sendmsg -e inject=sendmsg:delay_enter=1500000:when=1 2>trace &
+            until grep -q attached trace; do sleep 0.02; done
+            $R run --quiet a -- $R info --json a | grep -o '"owner":"[^"]*"'
+            kill $!; wait; grep -c DELAYED trace
+            """, '"owner":"connection"\n1\n')
 
 
 class Service(Base):

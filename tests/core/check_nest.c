@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "core/job.h"
 #include "core/nest.h"
 #include "core/resume.h"
 #include "core_upgrade.h"
@@ -370,6 +371,42 @@ START_TEST(a_long_hold_keeps_a_lock_through_an_outage_until_the_hold_ends)
 	}
 END_TEST
 
+static struct lock *lock_of(int i)
+{
+	return mutex_lock_of(world_mutex(), call_of(i)->token);
+}
+
+START_TEST(only_the_locks_of_a_job_remember_its_command)
+	{
+		upgrade_hold(0);
+		NEST(1, 0, .options.job = true);
+		for (int i = 0; i < 4; i++)
+			holder_set_command(&client_of(i % 2)->holder, 4711);
+		upgrade();
+		ck_assert_int_eq(lock_of(0)->command_pid, 0);
+		ck_assert_int_eq(lock_of(1)->command_pid, 4711);
+		ck_assert(!table_has_absent(table));
+	}
+END_TEST
+
+START_TEST(a_child_would_expire_only_because_of_a_lease_that_is_not_renewed)
+	{
+		const struct lock_request renewed = {.options = {.ttl_ms = 3000, .renew = true}};
+
+		world_acquire_as(call_of(0), client_of(0), renewed);
+		world_answer_ok(STORE_ACQUIRE, 7);
+		NEST(1, 0, .options.ttl_ms = 60000);
+		NEST(2, 1, .options.ttl_ms = 1000);
+		NEST(3, 2, .options.renew = true);
+		ck_assert_int_eq(lock_expiry_reason(lock_of(1)), LOST_UNAVAILABLE);
+		ck_assert_int_eq(lock_expiry_reason(lock_of(3)), LOST_EXPIRED);
+		release(2);
+		ck_assert_int_eq(lock_expiry_reason(lock_of(3)), LOST_UNAVAILABLE);
+		table_count_loss(table, LOST_EXPIRED);
+		ck_assert_uint_eq(table->stats.lost[LOST_EXPIRED], 1);
+	}
+END_TEST
+
 int main(void)
 {
 	Suite *suite = suite_create("core/nest");
@@ -398,6 +435,8 @@ int main(void)
 	tcase_add_loop_test(tc, siblings_return_from_a_restart_in_their_order, 0, 2);
 	tcase_add_test(tc, an_ended_parent_is_renewed_with_the_lease_of_its_children);
 	tcase_add_test(tc, a_long_hold_keeps_a_lock_through_an_outage_until_the_hold_ends);
+	tcase_add_test(tc, only_the_locks_of_a_job_remember_its_command);
+	tcase_add_test(tc, a_child_would_expire_only_because_of_a_lease_that_is_not_renewed);
 	suite_add_tcase(suite, tc);
 	return suite_run(suite);
 }
