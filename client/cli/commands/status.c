@@ -24,7 +24,7 @@ struct string_set {
 
 enum store_state { STATE_UNKNOWN, STATE_LOCAL, STATE_CONNECTED, STATE_FAILING };
 
-struct section {
+struct section_status {
 	char *name, *url, *key; /* url and key: NULL if not sent */
 	enum store_state state;
 	char *failure;	    /* with STATE_FAILING */
@@ -39,7 +39,7 @@ struct status {
 	int64_t pid, uptime_ms, exit_idle_ms, n_held, n_waiting, n_kept, n_in_use;
 	int64_t n_all_sections; /* may exceed n_sections */
 	struct string_set sockets, warnings;
-	struct section *sections;
+	struct section_status *sections;
 	size_t n_sections;
 };
 
@@ -98,13 +98,13 @@ static void status_deinit(struct status *status)
 /* The items `url` and `key` describe the `section` before them. */
 static void collect_section(struct status *status, const char *key, const char *value)
 {
-	struct section *last;
+	struct section_status *last;
 
 	if (strcmp(key, "section") == 0) {
 		status->sections = check_allocation(
 			realloc(status->sections, (status->n_sections + 1) * sizeof(*last)));
 		status->sections[status->n_sections++] =
-			(struct section){.name = copy_text(value), .latency_us = -1};
+			(struct section_status){.name = copy_text(value), .latency_us = -1};
 	}
 	if (status->n_sections == 0)
 		return;
@@ -214,7 +214,7 @@ static int ask_daemon(struct status *status, struct connection *conn)
 
 static void on_info(redmutex_t *rm, const struct redmutex_result *result, void *arg)
 {
-	struct section *section = arg;
+	struct section_status *section = arg;
 	const struct redmutex_info *info = result->info;
 
 	exchange_on_answer(rm, result, &section->exchange);
@@ -231,7 +231,7 @@ static void on_info(redmutex_t *rm, const struct redmutex_result *result, void *
 	}
 }
 
-static bool is_remote(const struct section *section)
+static bool is_remote(const struct section_status *section)
 {
 	return section->url != NULL && section->key != NULL;
 }
@@ -246,7 +246,7 @@ static void ask_stores(struct status *status, struct connection *conn)
 
 	conn->quiet = true;
 	for (size_t i = 0; i < status->n_sections; i++) {
-		struct section *section = &status->sections[i];
+		struct section_status *section = &status->sections[i];
 
 		if (!is_remote(section)) {
 			section->state = STATE_LOCAL;
@@ -310,7 +310,7 @@ static void print_daemon(const struct status *status, bool is_user)
 	print_field("Locks", locks_text(status).s);
 }
 
-static struct text state_text(const struct section *section)
+static struct text state_text(const struct section_status *section)
 {
 	switch (section->state) {
 	case STATE_LOCAL:
@@ -335,7 +335,7 @@ static void print_sections(const struct status *status)
 	struct text_table table = {.columns = columns, .n_columns = COUNT(columns)};
 
 	for (size_t i = 0; i < status->n_sections; i++) {
-		const struct section *section = &status->sections[i];
+		const struct section_status *section = &status->sections[i];
 
 		table_append(&table, section->state == STATE_FAILING ? ROW_RED : ROW_PLAIN,
 			     (const char *[]){visible(section->name).s,
@@ -393,7 +393,7 @@ static void json_set(const struct string_set *set)
 	}
 }
 
-static void json_section(const struct section *section)
+static void json_section(const struct section_status *section)
 {
 	static const char *const states[] = {
 		[STATE_UNKNOWN] = "unknown",
