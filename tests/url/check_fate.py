@@ -6,11 +6,14 @@ import base64
 import contextlib
 import glob
 import os
+import select
 import signal
+import socket
 import subprocess
 import sys
+import threading
 
-from url_case import CONTAINER, LIBRARIES, TOOLS, URL, WAIT_MS, UrlCase, daemons, for_clients, key_of, main, world
+from url_case import CONTAINER, LIBRARIES, PORT, TOOLS, URL, WAIT_MS, UrlCase, daemons, for_clients, key_of, main, world
 
 ANY_UID = 45066
 
@@ -23,6 +26,45 @@ def processes_of(root: int) -> list[int]:
             with contextlib.suppress(OSError), open(path, encoding="ascii") as children:
                 found += map(int, children.read().split())
     return found
+
+
+class Gateway:
+    """Relays to the server. Like a NAT gateway, it may forget its connections, and resets each at its next packet."""
+
+    def __init__(self) -> None:
+        self.listener = socket.create_server(("127.0.0.1", PORT + 1))
+        self.peers: dict[socket.socket, socket.socket] = {}
+        self.forgotten: set[socket.socket] = set()
+        self.is_open = True
+        self.thread = threading.Thread(target=self.relay)
+        self.thread.start()
+
+    def forget(self) -> None:
+        self.forgotten = set(self.peers)
+
+    def relay(self) -> None:
+        while self.is_open:
+            for ready in select.select([self.listener, *self.peers], [], [], 0.05)[0]:
+                if ready is self.listener:
+                    inner, outer = ready.accept()[0], socket.create_connection(("127.0.0.1", PORT))
+                    self.peers.update({inner: outer, outer: inner})
+                elif ready in self.peers:
+                    self.forward(ready)
+
+    def forward(self, source: socket.socket) -> None:
+        with contextlib.suppress(OSError):
+            if source not in self.forgotten and (data := source.recv(65536)):
+                self.peers[source].sendall(data)
+                return
+        for end in (source, self.peers[source]):
+            del self.peers[end]
+            end.close()  # with unread data, this sends a reset
+
+    def close(self) -> None:
+        self.is_open = False
+        self.thread.join()
+        for end in (self.listener, *self.peers):
+            end.close()
 
 
 @for_clients()
@@ -203,6 +245,14 @@ class Daemon(UrlCase):
         self.assertGreater(self.redis.ask("PTTL", key_of("a")), 60_000, "the cooldown needs no daemon")
         self.assertEqual(len(glob.glob("/tmp/redmutex-url-*/*")), 2)
         self.command("extend", "a", token, url=f"{URL}/1")
+
+    def test_waiter_gets_its_lock_after_a_gateway_has_forgotten_the_connection(self) -> None:
+        with contextlib.closing(Gateway()) as gateway:
+            holder = self.holder(URL.replace(str(PORT), str(PORT + 1)), client="c")
+            for _ in range(2):
+                holder.lock("a")
+                holder.release()
+                gateway.forget()
 
     def test_snapshot_of_the_daemon_lacks_its_next_token(self) -> None:
         self.command("run", "a", "--", "true")

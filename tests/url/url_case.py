@@ -32,6 +32,7 @@ import own_machine
 import world
 
 own_machine.enter()
+world.limit(900)  # each test runs once for each client
 
 # Where every user can read the programs, and a new /tmp does not hide them.
 TOOLS = "/mnt/url"
