@@ -4,14 +4,21 @@ check_PROGRAMS += tests/torture/client
 tests_torture_client_SOURCES = tests/torture/client.c
 tests_torture_client_LDADD = $(client_libs)
 
-TESTS += tests/torture/check_restarts.py tests/torture/check_torture.py
+TESTS += tests/torture/check_jobs.py tests/torture/check_restarts.py tests/torture/check_torture.py
 EXTRA_DIST += \
 	tests/torture/at_rest.py \
 	tests/torture/bystander.py \
+	tests/torture/check_jobs.py \
 	tests/torture/check_restarts.py \
 	tests/torture/check_torture.py \
 	tests/torture/clients.py \
 	tests/torture/history.py \
+	tests/torture/job_faults.py \
+	tests/torture/job_judge.py \
+	tests/torture/job_plans.py \
+	tests/torture/job_setups.py \
+	tests/torture/job_step.py \
+	tests/torture/jobs \
 	tests/torture/linearizable \
 	tests/torture/linearizable.go \
 	tests/torture/moment \

@@ -1,0 +1,139 @@
+# SPDX-License-Identifier: MIT
+"""The processes of a job in tests/torture/jobs: `job_step.py take|work PLAN`. See job_plans.py for PLAN.
+
+`take` acquires the plan's lock. `work` is the command of `redmutex run`, and starts the plan's children.
+
+Whoever works under a lock holds a *witness* for each slot: a file with flock(2). All processes that the work starts
+inherit it, so it lasts exactly as long as the lock has to. Reports go to standard output, as lines of "@" and JSON.
+"""
+
+from __future__ import annotations
+
+import fcntl
+import json
+import os
+import signal
+import subprocess
+import sys
+import time
+from typing import Any
+
+BUSY = 3  # the exit status that -E asks for
+
+# Both speak the lines of tests/client/resuming_holder.c.
+PYTHON_HOLDER = """
+import json, sys, redmutex
+plan = json.loads(sys.argv[1])
+options = {"shared": plan["shared"], "nested": plan["depth"] > 0 or None, "take": plan["take"]}
+input()
+try:
+    with redmutex.Client(reconnect=3600).lock(plan["name"], **{k: v for k, v in options.items() if v}) as lock:
+        print("held", *(lock.slots or [0]), flush=True)
+        sys.stdin.readline()
+except redmutex.Error as error:
+    print("error", error)
+else:
+    print("released")
+"""
+NODE_HOLDER = """
+const plan = JSON.parse(process.argv[1]);
+const lines = require("readline").createInterface({ input: process.stdin })[Symbol.asyncIterator]();
+const options = { shared: plan.shared, nested: plan.depth > 0 || undefined, take: plan.take ?? undefined };
+const client = new (require("redmutex").Client)(undefined, { reconnect: 3600000 });
+const work = async (lock) => {
+    console.log("held", ...(lock.slots?.length ? lock.slots : [0]));
+    await lines.next();
+};
+lines.next().then(() => client.lock(plan.name, options, work))
+    .then(() => console.log("released"), (error) => console.log("error", error.message))
+    .then(() => process.exit());
+"""
+
+
+def report(event: str, plan: dict[str, Any], **details: Any) -> None:
+    about = {key: plan[key] for key in ("client", "name", "depth")}
+    os.write(1, f"@{json.dumps({'event': event, 'time': time.monotonic(), **about, **details})}\n".encode())
+
+
+def take_witnesses(plan: dict[str, Any], slots: list[int]) -> list[int]:
+    """Return the descriptors. Each depth has its own files, since nested locks only exclude their siblings."""
+    report("granted", plan, slots=slots)
+    descriptors = []
+    for slot in slots:
+        path = f"{os.environ['TORTURE_WITNESSES']}/{plan['name']}.{slot}.{plan['depth']}"
+        descriptors.append(os.open(path, os.O_RDONLY | os.O_CREAT))
+        os.set_inheritable(descriptors[-1], True)
+        try:
+            fcntl.flock(descriptors[-1], fcntl.LOCK_NB | (fcntl.LOCK_SH if plan["shared"] else fcntl.LOCK_EX))
+        except BlockingIOError:
+            report("overlap", plan, slot=slot)
+    return descriptors
+
+
+def step(verb: str, plan: dict[str, Any]) -> list[str]:
+    return [sys.executable, "-S", __file__, verb, json.dumps(plan)]
+
+
+def take_with_run(plan: dict[str, Any]) -> None:
+    options = ["-E", str(BUSY), "--slot-env", "TORTURE_SLOTS", *plan["options"]]
+    argv = ["redmutex", "run", *options, plan["name"], "--", *step("work", plan)]
+    os.environ.pop("TORTURE_SLOTS", None)
+    status = subprocess.call(argv, close_fds=False)
+    # A short wait can also end before the daemon has started.
+    while status in (BUSY, os.EX_UNAVAILABLE) and "--keep" in plan["options"]:
+        status = subprocess.call(argv, close_fds=False)
+    if status != 0:
+        report("refused" if status in (os.EX_UNAVAILABLE, os.EX_TEMPFAIL) else "failed", plan, reason=status)
+
+
+def take_with_library(plan: dict[str, Any]) -> None:
+    argv = {
+        "c": [os.environ["TORTURE_C_HOLDER"], plan["name"], "shared" if plan["shared"] else "exclusive"],
+        "python": [sys.executable, "-S", "-c", PYTHON_HOLDER, json.dumps(plan)],
+        "node": ["node", "-e", NODE_HOLDER, json.dumps(plan)],
+    }[plan["client"]]
+    with subprocess.Popen(argv, stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0) as holder:
+
+        def proceed() -> str:
+            assert holder.stdin and holder.stdout
+            try:
+                holder.stdin.write(b"\n")
+            except BrokenPipeError:
+                pass  # its last line has the reason
+            return holder.stdout.readline().decode().strip()
+
+        reply = proceed()
+        if not reply.startswith("held"):
+            report("refused", plan, reason=reply)
+            return
+        witnesses = take_witnesses(plan, [max(int(slot), 1) for slot in reply.split()[1:]])
+        time.sleep(plan["seconds"])
+        for witness in witnesses:
+            os.close(witness)
+        if plan["dies"]:
+            holder.send_signal(signal.SIGKILL)
+        elif (reply := proceed()) != "released":
+            report("failed", plan, reason=reply)
+
+
+def work(plan: dict[str, Any]) -> None:
+    take_witnesses(plan, [int(index) + 1 for index in os.environ["TORTURE_SLOTS"].split(",")])
+    children = [(child, subprocess.Popen(step("take", child), close_fds=False)) for child in plan["children"]]
+    time.sleep(plan["seconds"])
+    for child, process in children:
+        if not child["background"]:
+            process.wait()
+
+
+def main() -> None:
+    verb, plan = sys.argv[1], json.loads(sys.argv[2])
+    if verb == "work":
+        work(plan)
+    elif plan["client"] == "run":
+        take_with_run(plan)
+    else:
+        take_with_library(plan)
+
+
+if __name__ == "__main__":
+    main()
