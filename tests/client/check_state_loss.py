@@ -12,6 +12,7 @@ import subprocess
 import sys
 import tempfile
 import unittest
+from typing import Any
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 import own_machine
@@ -24,39 +25,39 @@ SECTIONS = "[mutex *]\nurl = local:\n"
 
 
 class StateCase(Case):
-    def setUp(self):
+    def setUp(self) -> None:
         self.top = tempfile.mkdtemp()
         self.addCleanup(shutil.rmtree, self.top, ignore_errors=True)
         self.directory = f"{self.top}/lib/state"
         self.file = f"{self.directory}/file"
         os.makedirs(self.directory)
 
-    def start(self, settings="", **how):
+    def start(self, settings: str = "", **how: Any) -> None:
         self.daemon = world.Daemon(SECTIONS, f"state_file = {self.file}\n{settings}", **how)
         self.addCleanup(self.daemon.end)
         self.socket = self.daemon.path
 
-    def end_daemon(self, how):
+    def end_daemon(self, how: int) -> None:
         self.daemon.signal(how)
         self.daemon.wait()
 
-    def restart(self, how):
+    def restart(self, how: int) -> None:
         self.end_daemon(how)
         self.daemon.start()
 
-    def peer(self):
+    def peer(self) -> Peer:
         peer = Peer(self.socket)
         self.addCleanup(peer.close)
         return peer
 
-    def is_locked(self, name):
+    def is_locked(self, name: str) -> bool:
         peer = Peer(self.socket)
         try:
             return peer.ask(f"EXISTS {name}") == "OK true"
         finally:
             peer.close()
 
-    def mount(self, *arguments):
+    def mount(self, *arguments: str) -> None:
         done = subprocess.run(["mount", *arguments], capture_output=True, text=True)
         if done.returncode != 0:
             self.skipTest(f"cannot mount: {done.stderr}")
@@ -64,13 +65,13 @@ class StateCase(Case):
 
 
 class RemovedState(StateCase):
-    def remove_state(self):
+    def remove_state(self) -> None:
         """Removes all of the state's directories in one step, as far as the daemon can see."""
         self.daemon.signal(signal.SIGSTOP)
         shutil.rmtree(f"{self.top}/lib")
         self.daemon.signal(signal.SIGCONT)
 
-    def test_file_with_locks_is_written_again(self):
+    def test_file_with_locks_is_written_again(self) -> None:
         self.start()
         job = self.holder("run", "a").hold()
         for n, how in enumerate((CRASH, RESTART), 1):
@@ -81,7 +82,7 @@ class RemovedState(StateCase):
         job.release()
         self.assertFalse(self.is_locked("a"))
 
-    def test_file_is_still_watched_after_it_was_written_again(self):
+    def test_file_is_still_watched_after_it_was_written_again(self) -> None:
         self.start()
         self.peer().acquire("a")
         for n in (1, 2):
@@ -90,7 +91,7 @@ class RemovedState(StateCase):
         with open(self.file, encoding="ascii") as file, self.assertRaises(BlockingIOError):
             fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
 
-    def test_file_without_locks_returns_with_the_next_lock(self):
+    def test_file_without_locks_returns_with_the_next_lock(self) -> None:
         self.start()
         peer = self.peer()
         peer.ask("HELLO resume=yes")
@@ -101,7 +102,7 @@ class RemovedState(StateCase):
         self.restart(CRASH)
         self.assertTrue(self.is_locked("a"))
 
-    def test_restart_finds_that_the_directory_was_renamed(self):
+    def test_restart_finds_that_the_directory_was_renamed(self) -> None:
         self.start()
         job = self.holder("run", "a").hold()
         os.rename(f"{self.top}/lib", f"{self.top}/old")
@@ -109,7 +110,7 @@ class RemovedState(StateCase):
         self.assertTrue(self.is_locked("a"))
         job.release()
 
-    def test_no_lock_is_resumable_while_the_file_cannot_be_written(self):
+    def test_no_lock_is_resumable_while_the_file_cannot_be_written(self) -> None:
         self.start()
         peer = self.peer()
         peer.ask("HELLO resume=yes")
@@ -120,7 +121,7 @@ class RemovedState(StateCase):
         self.daemon.signal(RESTART)
         self.assertRegex(peer.socket.recv(4096).decode(), "^EVENT LOST a .* shutdown")
 
-    def test_file_of_another_running_daemon_is_left_alone(self):
+    def test_file_of_another_running_daemon_is_left_alone(self) -> None:
         self.start()
         first = self.peer()
         self.remove_state()
@@ -132,11 +133,11 @@ class RemovedState(StateCase):
 
 
 class Proofs(StateCase):
-    def mount_overlay(self):
+    def mount_overlay(self) -> None:
         layers = [f"{layer}dir={self.top}/layers/{layer}" for layer in ("lower", "upper", "work")]
         self.mount("-t", "overlay", "-o", ",".join(layers) + ",index=off", "overlay", self.directory)
 
-    def start_on_overlay(self):
+    def start_on_overlay(self) -> None:
         os.mkdir(f"{self.top}/layers")
         self.mount("-t", "tmpfs", "none", f"{self.top}/layers")
         for layer in ("lower", "upper", "work"):
@@ -144,7 +145,7 @@ class Proofs(StateCase):
         self.mount_overlay()
         self.start()
 
-    def test_holder_is_not_taken_for_dead_after_its_overlay_was_mounted_again(self):
+    def test_holder_is_not_taken_for_dead_after_its_overlay_was_mounted_again(self) -> None:
         self.start_on_overlay()
         self.peer().acquire("a")
         self.end_daemon(CRASH)
@@ -153,7 +154,7 @@ class Proofs(StateCase):
         self.daemon.start()
         self.assertTrue(self.is_locked("a"))
 
-    def test_dead_holder_is_recognized_on_an_overlay_that_stayed(self):
+    def test_dead_holder_is_recognized_on_an_overlay_that_stayed(self) -> None:
         self.start_on_overlay()
         living, dead = self.peer(), self.peer()
         living.acquire("a")
@@ -163,7 +164,7 @@ class Proofs(StateCase):
         self.daemon.start()
         self.assertEqual((self.is_locked("a"), self.is_locked("b")), (True, False))
 
-    def test_proofs_of_many_clients_are_spread_and_still_checked(self):
+    def test_proofs_of_many_clients_are_spread_and_still_checked(self) -> None:
         self.start()
         peers = [self.peer() for _ in range(320)]
         for n, peer in enumerate(peers):
@@ -175,11 +176,11 @@ class Proofs(StateCase):
         self.daemon.start()
         self.assertEqual([self.is_locked(f"lock-{n}") for n in range(len(peers))], [True, False] * (len(peers) // 2))
 
-    def test_proofs_are_valid_between_this_release_and_the_last(self):
+    def test_proofs_are_valid_between_this_release_and_the_last(self) -> None:
         programs = [releases.prefix("0.5.0") + "/sbin/redmutexd", world.DAEMON]
         self.start(start=False)
 
-        def start(program):
+        def start(program: str) -> None:
             self.daemon.process = world.spawn([program, "-c", self.daemon.ini], self.daemon.log)
             self.daemon.until_it_listens()
 
@@ -202,7 +203,7 @@ class UnreadProofs(StateCase):
 
     OPEN_FILES = 64
 
-    def setUp(self):
+    def setUp(self) -> None:
         super().setUp()
         if os.environ["OWN_MACHINE_UID"] != "0":
             self.skipTest("needs root")
@@ -210,14 +211,14 @@ class UnreadProofs(StateCase):
         self.start("max_clients_per_user = 8\nsocket_mode = 0666", before=unprivileged)
         os.chmod(self.daemon.directory, 0o755)
 
-    def other_users_peer(self):
+    def other_users_peer(self) -> Peer:
         os.seteuid(own_machine.ALICE)
         try:
             return self.peer()
         finally:
             os.seteuid(0)
 
-    def leave_proof_unread(self):
+    def leave_proof_unread(self) -> Peer:
         peer = self.other_users_peer()
         try:
             peer.socket.sendall(b"HELLO resume=yes\nQUIT\n")
@@ -226,7 +227,7 @@ class UnreadProofs(StateCase):
             pass  # the daemon has refused the connection
         return peer
 
-    def test_unread_proofs_count_as_connections_of_their_user(self):
+    def test_unread_proofs_count_as_connections_of_their_user(self) -> None:
         peers = [self.leave_proof_unread() for _ in range(2 * self.OPEN_FILES)]
         peer = self.peer()
         peer.acquire("a")
@@ -235,7 +236,7 @@ class UnreadProofs(StateCase):
         for peer in peers:
             peer.close()
 
-        def is_served():
+        def is_served() -> bool:
             try:
                 return self.other_users_peer().ask("PING") == "OK"
             except OSError:
@@ -243,7 +244,7 @@ class UnreadProofs(StateCase):
 
         until("the end of the connections", is_served)
 
-    def test_proof_that_cannot_be_sent_is_refused_and_logged(self):
+    def test_proof_that_cannot_be_sent_is_refused_and_logged(self) -> None:
         left, right = socket.socketpair()
         with left, right:
             descriptors = array.array("i", [0] * 2 * self.OPEN_FILES)
