@@ -164,7 +164,7 @@ struct redmutex_connect_options {
  * that could never end fails with REDMUTEX_EDEADLOCK. Since: 0.5
  */
 enum redmutex_nest {
-	REDMUTEX_NEST_DEFAULT = 0, /* nest if the request waits, on the user's daemon only */
+	REDMUTEX_NEST_DEFAULT = 0, /* nest if the request waits, with --user or a URL */
 	REDMUTEX_NEST_YES,	   /* always nest, even in any ancestor process's lock */
 	REDMUTEX_NEST_NO,
 };
