@@ -219,11 +219,13 @@ class Machine:
 
     def configure(self, text):
         self.stop()
-        password_file = re.search(r"^password_file = (/.*\.password)$", text, re.MULTILINE)
+        password_file = re.search(r"^password_file = ([/~].*\.password)$", text, re.MULTILINE)
         if password_file:
-            with open(password_file.group(1), "w", encoding="utf-8") as file:
+            path = os.path.expanduser(password_file.group(1))
+            os.makedirs(os.path.dirname(path), exist_ok=True)
+            with open(path, "w", encoding="utf-8") as file:
                 file.write(PASSWORD + "\n")
-            os.chmod(password_file.group(1), 0o600)
+            os.chmod(path, 0o600)
         set_password(PASSWORD if password_file else "")
         if "[redmutexd]" in text:
             text = text.replace("[redmutexd]", f"[redmutexd]\nsocket = {SOCKET}", 1)
