@@ -266,20 +266,33 @@ bool job_is_idle(const struct job *job)
 
 /* ---- JSON ---- */
 
+void job_remember(struct redmutex_info *info)
+{
+	char directory[PATH_MAX];
+	struct job job;
+
+	if (!job_find(info, &job) || !job_is_mine(&job))
+		return;
+	join_words(&job, after_dashes(&job), info->command, sizeof(info->command));
+	read_directory(&job, directory);
+	if (strlen(directory) < sizeof(info->directory))
+		strcpy(info->directory, directory);
+}
+
 void job_json(const struct redmutex_info *info)
 {
 	char command[JOB_ARGUMENTS_SIZE], directory[PATH_MAX];
 	struct job job;
 
 	if (!job_find(info, &job) || !job_is_mine(&job)) {
-		json_text("command", info->command); /* only a kept place has these two */
+		json_text("command", info->command); /* of a kept place, or from job_remember() */
 		json_text("directory", info->directory);
 		return;
 	}
 	join_words(&job, after_dashes(&job), command, sizeof(command));
 	read_directory(&job, directory);
-	json_text("command", command);
-	json_text("directory", directory);
+	json_text("command", command[0] != '\0' ? command : info->command);
+	json_text("directory", directory[0] != '\0' ? directory : info->directory);
 	if (info->held_ms >= 0)
 		printf(",\"idle\":%s", job_is_idle(&job) ? "true" : "false");
 }

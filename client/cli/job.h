@@ -48,6 +48,9 @@ struct text job_directory(const struct job *job);
  */
 bool job_is_idle(const struct job *job);
 
+/* job_remember - copy command and directory into @info, for job_json() after the job has exited */
+void job_remember(struct redmutex_info *info);
+
 /* job_json - print the members `command` and `directory`, and for a holder `idle`, if known */
 void job_json(const struct redmutex_info *info);
 

@@ -13,6 +13,7 @@ from typing import Dict, List, Optional
 from urllib.parse import unquote
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
+import releases
 import world
 
 SECTIONS = "[defaults]\nurl = local:\n[mutex *]\n[mutex private]\nallow_users = 4001\n[mutex gpu]\nslots = 4\nkey = g\n"
@@ -192,7 +193,7 @@ class History(unittest.TestCase):
         self.assertEqual([(entry["result"], entry["status"]) for entry in self.client.log()], [("released", "3")])
 
     def test_release_0_5_0_and_this_one_open_each_others_file(self) -> None:
-        prefix = os.environ.get("REDMUTEX_0_5") or self.skipTest("REDMUTEX_0_5 is not set")
+        prefix = releases.prefix("0.5.0")
         self.client.run("a", "new")
         self.daemon.stop()
         self.daemon.process = world.spawn([f"{prefix}/sbin/redmutexd", "-c", self.daemon.ini], self.daemon.log)

@@ -206,6 +206,7 @@ static void print_cancelled(const struct redmutex_info *waiter)
 struct target {
 	int64_t position;
 	int64_t pid; /* as the daemon reports it; 0: not known, as for a kept position */
+	struct redmutex_info listed; /* the waiter exits once it is cancelled */
 };
 
 /* The waiters that the arguments select, from the front of the queue to its end. */
@@ -245,8 +246,9 @@ static void select_waiter(redmutex_t *rm, const struct redmutex_info *waiter, vo
 		return;
 	selection->targets = check_allocation(
 		realloc(selection->targets, (selection->n + 1) * sizeof(*selection->targets)));
-	selection->targets[selection->n++] =
-		(struct target){waiter->place, count_or_zero(waiter->pid)};
+	selection->targets[selection->n] =
+		(struct target){waiter->place, count_or_zero(waiter->pid), *waiter};
+	job_remember(&selection->targets[selection->n++].listed);
 }
 
 /* Exits unless each argument has selected a waiter. */
@@ -277,6 +279,10 @@ static int cancel_target(const struct invocation *inv, struct target target, boo
 	if (error < 0)
 		return error;
 	if (json) {
+		if (removed.command[0] == '\0' && removed.pid == target.listed.pid) {
+			strcpy(removed.command, target.listed.command);
+			strcpy(removed.directory, target.listed.directory);
+		}
 		json_waiter("", &removed);
 		putchar('\n');
 	} else {
@@ -304,9 +310,9 @@ static int cancel_main(struct invocation *inv)
 	for (int i = 1; i < inv->n_args; i++)
 		parse_position(inv, inv->args[i]);
 	connection_open_checked(&inv->conn);
-	if (inv->n_args == 2)
-		return cancel_target(inv, (struct target){parse_position(inv, inv->args[1]), 0},
-				     json);
+	if (inv->n_args == 2 && !json)
+		return cancel_target(
+			inv, (struct target){.position = parse_position(inv, inv->args[1])}, json);
 	error = redmutex_queue(inv->conn.rm, inv->name, select_waiter, &selection);
 	if (error == 0)
 		check_selection(&selection);
