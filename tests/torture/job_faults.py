@@ -15,7 +15,7 @@ from typing import Any, Callable, Generator, Iterator
 
 import own_machine
 import world
-from job_judge import Judge, Violation
+from job_judge import Judge, Kill, Violation
 from job_plans import SLOT_COUNTS
 from job_setups import LONG_LEASE_S, Host, PrivateHost
 
@@ -75,7 +75,8 @@ class Faults:
         yield
         for job in self.judge.since(start, host):
             job.saw_outage = True
-            job.n_blows += isinstance(host, PrivateHost)  # which has no state file
+            if isinstance(host, PrivateHost):
+                job.kills.append(Kill(start, ends_supervision=True))
 
     def replace_daemon(self, host: Host, pid: int, number: int) -> Iterator[None]:
         send(pid, number)
@@ -135,13 +136,15 @@ class Faults:
 
     def kill_process(self, host: Host, _: Any) -> Iterator[None]:
         """Kill one process of a job: `run`, its helper process, a command, or a library's client."""
-        unharmed = [job for job in self.judge.running(host) if not job.n_blows]
+        unharmed = [job for job in self.judge.running(host) if not job.kills]
+        if self.chance.random() < 0.7:
+            unharmed = [job for job in unharmed if job.reports()]  # most others only wait
         victims = [(job, pid, name) for job in unharmed for pid, name in job.processes().items()]
         if victims:
             job, pid, name = self.chance.choice(victims)
             number = self.chance.choice((signal.SIGKILL, signal.SIGKILL, signal.SIGTERM))
             self.note(f"{number.name} for {name} {pid} of job {job.number}: {job.processes()}")
-            job.n_blows += 1
+            job.kills.append(Kill(time.monotonic(), ends_supervision=name == "rmx-guard"))
             send(pid, number)
         yield
 
@@ -161,7 +164,7 @@ class Faults:
         os.unlink(f"{host.disk}/filler")
         yield from until("the recovery of the state file", lambda: offers_proofs(status))
         for job in self.judge.since(start, host):
-            job.is_unprotected = True
+            job.saw_full_disk = True
 
 
 def offers_proofs(status: Any) -> bool:

@@ -9,17 +9,26 @@ import dataclasses
 import json
 import math
 import os
+import re
 import subprocess
 import time
 from typing import Any
 
 import job_step
-from job_plans import Plan
+from job_plans import MIXED, Plan
 from job_setups import Host
 
 
 class Violation(Exception):
     pass
+
+
+@dataclasses.dataclass
+class Kill:
+    """The death of a process of a job, or of a daemon without a state file."""
+
+    time: float
+    ends_supervision: bool  # nothing will stop the job's background processes
 
 
 class Job:
@@ -28,8 +37,8 @@ class Job:
         self.start_time, self.end_time = time.monotonic(), math.inf
         self.output = b""
         self.saw_outage = False  # a request may have found no daemon
-        self.n_blows = 0  # faults that may cost it a lock
-        self.is_unprotected = False  # the daemon may forget its locks
+        self.kills: list[Kill] = []
+        self.saw_full_disk = False
         self.pipe, writer = os.pipe()
         os.set_blocking(self.pipe, False)
         self.process = subprocess.Popen(
@@ -55,7 +64,7 @@ class Job:
         return self.end_time != math.inf
 
     def reports(self) -> list[Any]:
-        return [json.loads(line[line.index(b"@{") + 1:]) for line in self.output.splitlines() if b"@{" in line]
+        return [json.loads(text) for text in re.findall(rb"@(\{.*)\n", self.output)]
 
     def processes(self) -> dict[int, str]:
         """Return their names by pid, without a daemon that the job has started."""
@@ -67,13 +76,27 @@ class Job:
                         found[int(pid)] = comm.read().strip()
         return {pid: name for pid, name in found.items() if name != "redmutexd"}
 
-    def may_outlive(self, name: str, depth: int) -> bool:
-        """Whether the manuals allow its work to continue without that lock.
+    def may_be_forgotten(self) -> bool:
+        return self.saw_full_disk and self.saw_outage
 
-        A second blow can hit the helper process of `run` while it cleans up after the first.
-        """
-        plans = [plan for plan in self.plan.walk() if plan.name == name and plan.depth == depth]
-        return any(self.is_unprotected or self.n_blows > (1 if plan.is_supervised() else 0) for plan in plans)
+    def may_explain(self, overlap: Any) -> bool:
+        """Whether the manuals allow that its work has continued without that lock."""
+        plans = [plan for plan in self.plan.walk() if (plan.name, plan.depth) == (overlap["name"], overlap["depth"])]
+        kills = [kill for kill in self.kills if kill.time <= overlap["time"]]
+        # A second kill can hit the helper process of `run` while it cleans up after the first.
+        if self.may_be_forgotten() or len(kills) > 1:
+            return bool(plans)
+        return any(
+            plan.client != "run" or (kill.ends_supervision and plan.leaves_background())
+            for plan in plans
+            for kill in kills
+        )
+
+    def may_fail(self, report: Any) -> bool:
+        if self.kills or self.may_be_forgotten():
+            return True
+        is_unsupported = report["name"] == MIXED and report["shared"]
+        return bool(report["event"] == "refused" and (self.saw_outage or is_unsupported))
 
 
 class Judge:
@@ -89,19 +112,18 @@ class Judge:
 
     def check(self, job: Job) -> None:
         """Raise a Violation unless each report of an ended job is allowed."""
-        if b"Traceback" in job.output and not job.n_blows:
+        if b"Traceback" in job.output and not job.kills:
             raise Violation(f"a program has failed in {job}")
         for report in job.reports():
             event = report["event"]
-            may_lose = job.n_blows > 0 or job.is_unprotected
             if event == "overlap":
                 self.check_overlap(job, report)
-            elif event != "granted" and not may_lose and not (event == "refused" and job.saw_outage):
+            elif event != "granted" and not job.may_fail(report):
                 raise Violation(f"a lock was lost or refused without need in {job}")
             self.counts[event] += 1
 
     def check_overlap(self, job: Job, report: Any) -> None:
         present = [other for other in self.jobs if other.start_time <= report["time"] <= other.end_time]
-        if not any(other.may_outlive(report["name"], report["depth"]) for other in present):
+        if not any(other.may_explain(report) for other in present):
             others = [str(other) for other in present if other is not job]
             raise Violation("\n".join([f"two holders of {report['name']} in {job}", *others]))

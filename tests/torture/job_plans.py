@@ -2,7 +2,7 @@
 """Random jobs for tests/torture/jobs. A plan is one lock, and the plans of the children that run under it.
 
 A job asks for locks in the order of NAMES, and a nested lock asks for no more than its parent has. So no plan can
-deadlock or be refused.
+deadlock.
 """
 
 from __future__ import annotations
@@ -11,8 +11,9 @@ import dataclasses
 import random
 from typing import Iterator, Sequence
 
-NAMES = ("data", "gpu", "log")
+NAMES = ("data", "gpu", "log", "mixed")
 SLOTTED = "gpu"
+MIXED = "mixed"  # If it is local, it has slots only at times, and then refuses shared locks.
 SLOT_COUNTS = (2, 3, 4)
 MAX_LEVELS = 3
 
@@ -35,9 +36,8 @@ class Plan:
         for child in self.children:
             yield from child.walk()
 
-    def is_supervised(self) -> bool:
-        """Nothing stops the work of a library's client, nor background processes that outlive their command."""
-        return self.client == "run" and not any(inner.background for child in self.children for inner in child.walk())
+    def leaves_background(self) -> bool:
+        return any(inner.background for child in self.children for inner in child.walk())
 
     def __str__(self) -> str:
         words = self.options if self.client == "run" else ["shared"] * self.shared + ["dies"] * self.dies

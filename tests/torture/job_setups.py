@@ -10,7 +10,7 @@ from typing import Any
 
 import own_machine
 import world
-from job_plans import SLOT_COUNTS, SLOTTED
+from job_plans import MIXED, SLOT_COUNTS, SLOTTED
 
 # A lock that is left to expire must look like a hang, unless the manuals allow that.
 LONG_LEASE_S, SHORT_LEASE_S = 3600, 20
@@ -20,7 +20,12 @@ def sections(url: str, slots: int, lease_s: int) -> str:
     common = f"url = {url}\nexpiration_in_seconds = {lease_s}\n"
     if url != "local:":
         common += "command_timeout_ms = 10000\n"  # for busy machines
-    return f"[mutex {SLOTTED}]\n{common}key = {SLOTTED}\nslots = {slots}\n[mutex *]\n{common}key = other:{{name}}\n"
+    mixed_slots = "slots = 2\n" if url == "local:" and slots == max(SLOT_COUNTS) else ""
+    return (
+        f"[mutex {SLOTTED}]\n{common}key = {SLOTTED}\nslots = {slots}\n"
+        f"[mutex {MIXED}]\n{common}key = {MIXED}\n{mixed_slots}"
+        f"[mutex *]\n{common}key = other:{{name}}\n"
+    )
 
 
 def mount_disk(path: str) -> str:

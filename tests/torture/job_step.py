@@ -19,6 +19,7 @@ import time
 from typing import Any
 
 BUSY = 3  # the exit status that -E asks for
+SHARED_SLOTS = (1, 2)  # a shared lock takes all slots that a reload gives its mutex
 
 # Both speak the lines of tests/client/resuming_holder.c.
 PYTHON_HOLDER = """
@@ -51,7 +52,7 @@ lines.next().then(() => client.lock(plan.name, options, work))
 
 
 def report(event: str, plan: dict[str, Any], **details: Any) -> None:
-    about = {key: plan[key] for key in ("client", "name", "depth")}
+    about = {key: plan[key] for key in ("client", "name", "depth", "shared")}
     os.write(1, f"@{json.dumps({'event': event, 'time': time.monotonic(), **about, **details})}\n".encode())
 
 
@@ -59,7 +60,7 @@ def take_witnesses(plan: dict[str, Any], slots: list[int]) -> list[int]:
     """Return the descriptors. Each depth has its own files, since nested locks only exclude their siblings."""
     report("granted", plan, slots=slots)
     descriptors = []
-    for slot in slots:
+    for slot in SHARED_SLOTS if plan["shared"] and plan["depth"] == 0 else slots:
         path = f"{os.environ['TORTURE_WITNESSES']}/{plan['name']}.{slot}.{plan['depth']}"
         descriptors.append(os.open(path, os.O_RDONLY | os.O_CREAT))
         os.set_inheritable(descriptors[-1], True)
@@ -83,7 +84,8 @@ def take_with_run(plan: dict[str, Any]) -> None:
     while status in (BUSY, os.EX_UNAVAILABLE) and "--keep" in plan["options"]:
         status = subprocess.call(argv, close_fds=False)
     if status != 0:
-        report("refused" if status in (os.EX_UNAVAILABLE, os.EX_TEMPFAIL) else "failed", plan, reason=status)
+        is_refused = status in (os.EX_UNAVAILABLE, os.EX_SOFTWARE, os.EX_TEMPFAIL)
+        report("refused" if is_refused else "failed", plan, reason=status)
 
 
 def take_with_library(plan: dict[str, Any]) -> None:
