@@ -228,7 +228,7 @@ START_TEST(a_certificate_of_another_authority_is_not_accepted)
 	}
 END_TEST
 
-START_TEST(whom_the_system_does_not_trust_is_not_accepted)
+START_TEST(a_certificate_that_the_system_does_not_trust_is_refused)
 	{
 		ca = NULL;
 		open_at("127.0.0.1", server.port);
@@ -236,7 +236,7 @@ START_TEST(whom_the_system_does_not_trust_is_not_accepted)
 	}
 END_TEST
 
-START_TEST(whom_the_system_trusts_is_accepted)
+START_TEST(a_certificate_that_the_system_trusts_is_accepted)
 	{
 		char *path = file_path("ca.pem");
 
@@ -809,8 +809,8 @@ int main(void)
 		tcase_add_test(tls, a_certificate_for_another_name_is_not_accepted);
 		tcase_add_test(tls, a_certificate_for_another_address_is_not_accepted);
 		tcase_add_test(tls, a_certificate_of_another_authority_is_not_accepted);
-		tcase_add_test(tls, whom_the_system_does_not_trust_is_not_accepted);
-		tcase_add_test(tls, whom_the_system_trusts_is_accepted);
+		tcase_add_test(tls, a_certificate_that_the_system_does_not_trust_is_refused);
+		tcase_add_test(tls, a_certificate_that_the_system_trusts_is_accepted);
 		tcase_add_test(tls,
 			       a_file_that_is_wrong_is_named_and_read_again_when_it_has_changed);
 		tcase_add_test(tls, a_key_that_does_not_fit_is_named);
