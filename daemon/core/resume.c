@@ -229,8 +229,9 @@ static bool is_left_behind(const struct lock *lock, const struct mutex *mutex, b
 {
 	const struct holder_id id = {.proof = lock->proof, .uid = lock->credentials.uid};
 
-	return lock->mutex == mutex && lock->reclaim && lock->shared == shared && !lock->acquirer &&
-	       (!id.proof || check(mutex->table, &id) == HOLDER_DEAD);
+	if (lock->mutex != mutex || lock->shared != shared || !lock->reclaim)
+		return false;
+	return !lock->acquirer && (!id.proof || check(mutex->table, &id) == HOLDER_DEAD);
 }
 
 struct lock *mutex_find_reclaimable(const struct mutex *mutex, const struct holder *process,

@@ -94,9 +94,10 @@ static bool is_interchangeable(pid_t pid)
 	if (len != sizeof(arguments) || memcmp(text, arguments, len) != 0)
 		return false;
 	len = read_strings(pid, "environ", text, sizeof(text));
-	return has_same_variable(text, len, "HOME") &&
-	       has_same_variable(text, len, "XDG_CONFIG_HOME") &&
-	       has_same_namespace(pid, "ns/mnt") && has_same_namespace(pid, "ns/net") &&
+	if (!has_same_variable(text, len, "HOME") ||
+	    !has_same_variable(text, len, "XDG_CONFIG_HOME"))
+		return false;
+	return has_same_namespace(pid, "ns/mnt") && has_same_namespace(pid, "ns/net") &&
 	       has_same_namespace(pid, "ns/pid") && user_state_is_writable();
 }
 

@@ -65,16 +65,22 @@ static void find_source(const char *path, struct source *source)
 	stat(source->path, &source->st);
 }
 
+static bool is_same_content(const struct stat *a, const struct stat *b)
+{
+	const bool is_same_file = a->st_dev == b->st_dev && a->st_ino == b->st_ino;
+	const bool is_same_time =
+		a->st_mtim.tv_sec == b->st_mtim.tv_sec && a->st_mtim.tv_nsec == b->st_mtim.tv_nsec;
+
+	return is_same_file && is_same_time && a->st_size == b->st_size;
+}
+
 bool user_config_has_changed(const char *path)
 {
 	struct source now;
 
 	find_source(path, &now);
 	return strcmp(now.path, loaded.path) != 0 || now.is_missing != loaded.is_missing ||
-	       now.st.st_dev != loaded.st.st_dev || now.st.st_ino != loaded.st.st_ino ||
-	       now.st.st_size != loaded.st.st_size ||
-	       now.st.st_mtim.tv_sec != loaded.st.st_mtim.tv_sec ||
-	       now.st.st_mtim.tv_nsec != loaded.st.st_mtim.tv_nsec;
+	       !is_same_content(&now.st, &loaded.st);
 }
 
 const char *user_config_file(char id[USER_FILE_ID_SIZE])
