@@ -26,7 +26,7 @@ enum {
 	PRIVATE_RANDOM_LEN = 12,
 };
 
-/* What a daemon serves. Unused bytes are 0. */
+/* The URL and the certificates that a daemon serves. Unused bytes are 0. */
 struct private_target {
 	char release[32];
 	char url[8192];

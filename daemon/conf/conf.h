@@ -92,7 +92,7 @@ struct conf {
 	size_t n_files;
 	struct conf_warning *warnings; /* in the order of the files */
 	size_t n_warnings;
-	size_t n_advisories; /* so many of the last warnings don't count for --strict */
+	size_t n_advisories; /* the number of final warnings that --strict ignores */
 };
 
 /* --background saves a variable that a path may refer to under its name with this prefix. */

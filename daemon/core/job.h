@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #ifndef REDMUTEXD_CORE_JOB_H
 #define REDMUTEXD_CORE_JOB_H
-/* What the guard of a job reports about its locks: the job's command, and that it stops the job. */
+/* Reports from the guard of a job: its command's pid, and that it is stopping the job. */
 #include "core/holder.h"
 
 struct table;

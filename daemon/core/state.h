@@ -180,7 +180,7 @@ struct host_entry {
 	int64_t outsider_us; /* until then, assume that a daemon waits outside the queue */
 };
 
-/* What other hosts were last told about the waiters behind a local holder. */
+/* The waiters behind a local holder, as they were last announced to other hosts. */
 struct listed_waiters {
 	unsigned n;
 	int64_t first_queued_us;

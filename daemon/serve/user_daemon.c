@@ -84,7 +84,7 @@ static void put_new_warnings(struct session *session, struct span tag)
 	user->is_state_warning_shown = user->are_conf_warnings_shown = true;
 }
 
-/* What keeps the daemon from stopping. */
+/* The uses that keep the daemon from stopping. */
 struct usage {
 	unsigned n_in_use;    /* mutexes that a client holds or waits for */
 	unsigned n_only_kept; /* mutexes that have nothing but kept positions */

@@ -114,7 +114,7 @@ static void choose_options(struct job *job)
 	request->options.priority = chance(world, 1000) ? random_of(world, 1, 2) : 0;
 }
 
-/* Makes the request that of a waiter which returns from the previous daemon. */
+/* Marks the request as a waiter that returns from the previous daemon. */
 static void ask_for_old_place(struct job *job, struct enclosure *enclosure)
 {
 	const struct daemon *daemon = job->daemon;

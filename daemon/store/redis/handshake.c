@@ -227,7 +227,7 @@ static enum handshake_result handshake_take_error(struct handshake *shake, unsig
 	if (class == SERVER_ERROR_BUSY || class == SERVER_ERROR_REPLICA)
 		return handshake_fail(shake, false, "", error);
 	switch (step) {
-	case STEP_MAP:	/* a server that is no node of a cluster refuses it */
+	case STEP_MAP:	/* a server outside a cluster refuses it */
 	case STEP_SAVE: /* few users have the right to CONFIG, and only a warning needs it */
 		break;
 	case STEP_KILL:
