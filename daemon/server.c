@@ -158,7 +158,7 @@ static void begin_stop(struct server *server, bool is_restart)
 		is_restart && server->env.journal && journal_flush(server->env.journal);
 	log_info("%s", server->is_restarting && !server->env.is_private ? "stopping for a restart"
 									: "stopping");
-	if (!is_restart)
+	if (!is_restart && server->listener)
 		listener_mark_stopped(server->listener);
 	listener_close(server->listener);
 	server->listener = NULL;
