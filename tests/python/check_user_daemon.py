@@ -122,18 +122,18 @@ with redmutex.lock("gpu") as lock:
     def test_new_program_does_not_get_the_old_lock_if_it_wants_more_slots(self):
         second = """
 import redmutex
-with redmutex.lock("gpu", take=2, wait=30) as lock:
+with redmutex.lock("cards", take=2, wait=30) as lock:
     print(lock.slots)
 try:
-    with redmutex.lock("gpu", take="all") as lock:
+    with redmutex.lock("cards", take="all") as lock:
         print(lock.slots)
 except redmutex.Deadlock:
     print("deadlock")
 """
         first = f"""
 import os, sys, redmutex
-redmutex.set_slots("gpu", 3)
-with redmutex.lock("gpu"):
+redmutex.set_slots("cards", 3)
+with redmutex.lock("cards"):
     os.execv(sys.executable, [sys.executable, "-c", {second!r}])
 """
         self.assertEqual(self.run_program(first), "(2, 3)\ndeadlock\n")
