@@ -49,6 +49,7 @@ nobase_dist_doc_DATA = \
 	bench/chart/contended.svg \
 	bench/chart/pairs.svg \
 	bench/counts.txt \
+	client/node/test/adapter.mjs \
 	doc/architecture.md \
 	doc/coming-from.md \
 	doc/compatibility.md \
