@@ -94,6 +94,7 @@ cmake              cmd cmake
 meson              cmd meson
 valgrind           cmd valgrind
 strace             cmd strace
+bubblewrap         cmd bwrap
 shellcheck         cmd shellcheck
 systemd            cmd systemd-analyze
 systemd-container  cmd systemd-nspawn
