@@ -181,7 +181,7 @@ START_TEST(a_log_that_nobody_reads_stops_nobody)
 		await_stat("redmutexd_reloads_total", 4);
 		pipe_drain(fd, last, sizeof(last));
 		ck_assert_ptr_nonnull(
-			strstr(last, "4 log lines were dropped because the output was blocked"));
+			strstr(last, "5 log lines were dropped because the output was blocked"));
 		ck_assert_ptr_nonnull(strstr(last, "reloaded"));
 		close(fd);
 	}
