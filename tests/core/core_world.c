@@ -151,6 +151,7 @@ __attribute__((constructor)) static void world_reset(void)
 	world_settings = default_settings;
 	world_refuses = false;
 	world_store.class = &class;
+	world_store.in_process = false;
 }
 
 /* ------------------------------------------------------------------ charges */
