@@ -19,7 +19,7 @@ static char *block_get(struct spares *pool, size_t size)
 
 static void block_put(struct spares *pool, char *block, size_t size)
 {
-	if (size == BUFFER_BLOCK)
+	if (block && size == BUFFER_BLOCK)
 		spares_put(pool, block, size, BUFFER_POOL_MAX);
 	else
 		free(block);

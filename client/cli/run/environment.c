@@ -95,12 +95,13 @@ static void add_held_by_old_release(void)
 	rest = names = strdup(outer_names);
 	while ((name = names_take(&rest)) != NULL) {
 		const char *item = names_outer_item("REDMUTEX_LOCK", name);
+		const char *held = getenv("REDMUTEX_HELD"); /* add_held() changes it */
 		char token[REDMUTEX_LOCK_SIZE];
 
-		if (item == NULL)
+		if (item == NULL || held == NULL)
 			continue;
 		snprintf(token, sizeof(token), "%.*s", (int)strcspn(item, ","), item);
-		if (strstr(getenv("REDMUTEX_HELD"), token) == NULL)
+		if (strstr(held, token) == NULL)
 			add_held(token, name);
 	}
 	free(names);
