@@ -142,11 +142,11 @@ include systemd/user/local.mk
 include bench/local.mk
 include tests/local.mk
 
-# automake does not remove the directories that it creates. Subdirectories sort after their parents.
+# automake does not remove the directories that it creates. The paths are relative, so that rmdir -p
+# stops at docdir.
 remove-docdirs:
-	for dir in `dirname $(nobase_dist_doc_DATA) | grep -vxF . | LC_ALL=C sort -ru` ''; do \
-		rmdir "$(DESTDIR)$(docdir)/$$dir" 2>/dev/null || true; \
-	done
+	(cd "$(DESTDIR)$(docdir)" && rmdir -p `dirname $(nobase_dist_doc_DATA) | sort -u`) 2>/dev/null || true
+	rmdir "$(DESTDIR)$(docdir)" 2>/dev/null || true
 .PHONY: remove-docdirs
 
 # Runs the tests of parsers and of pointer-heavy code under valgrind.
