@@ -70,7 +70,7 @@ static void print_overview(FILE *to)
 		fprintf(to, "  %-10s  %s\n", rows[i].subcommand->name, rows[i].subcommand->summary);
 	}
 	fputs("\nOptions:\n"
-	      "      --user         Use your own daemon (started on demand)\n"
+	      "      --user         Use your own daemon (or set REDMUTEX_SOCKET=user)\n"
 	      "      --url URL      Use the Redis server at URL (default: $REDMUTEX_URL)\n"
 	      "  -s, --socket PATH  Use the daemon at PATH (default: $REDMUTEX_SOCKET, or\n"
 	      "                     " REDMUTEX_DEFAULT_SOCKET ")\n"
@@ -79,8 +79,7 @@ static void print_overview(FILE *to)
 	      "\nExamples:\n"
 	      "  redmutex --user run build -- make test     One build at a time\n"
 	      "  redmutex run -n backup -- ./backup.sh      Skip if it is already running\n"
-	      "\nSet REDMUTEX_SOCKET=user to make --user the default.\n"
-	      "For locks across hosts, set REDMUTEX_URL=rediss://:PASSWORD@HOST:PORT.\n"
+	      "\nFor locks across hosts, set REDMUTEX_URL=rediss://:PASSWORD@HOST:PORT.\n"
 	      "See 'redmutex help COMMAND' for the options of a command.\n",
 	      to);
 }
