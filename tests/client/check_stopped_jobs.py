@@ -92,6 +92,14 @@ class Local(Base):
             entry = self.ask("log")[-1]
             self.assertEqual((entry["note"], entry["command"]), (note, command))
 
+    def test_no_secret_appears_in_the_error_for_a_missing_command(self) -> None:
+        for words in (["m", "--", "PGPASSWORD=hunter2", "psql"], ["sync", "TOKEN=hunter2", "psql", "-l"],
+                      ["m", "psql postgres://me:hunter2@h/db"], ["-F", "m", "TOKEN=hunter2/x"]):
+            done = subprocess.run([REDMUTEX, "run", "--verbose", *words], env=self.env, capture_output=True, text=True)
+            self.assertEqual(done.returncode, 127, done.stderr)
+            self.assertIn("***", done.stderr)
+            self.assertNotIn("hunter2", done.stderr)
+
 
 @unittest.skipUnless(world.REDIS, "redis-server is not installed")
 class Outage(Base):

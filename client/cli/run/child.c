@@ -107,7 +107,7 @@ static int report_failure(const struct run *run, int error)
 	const char *name = run->locks[0].name, *command = run->argv[0];
 	/* In `run npm run build`, the lock is npm and the command is run. */
 	const bool lacks_name = error == ENOENT && run->name_hint != NULL &&
-				strchr(command, '/') == NULL && program_exists(name);
+				strpbrk(command, "/= ") == NULL && program_exists(name);
 
 	if (!lacks_name)
 		return program_report_error(command, error);
@@ -123,7 +123,7 @@ int child_start(struct run *run)
 	pid_t pid;
 
 	if (run->options.verbose)
-		print_notice("executing %s", run->argv[0]);
+		print_notice("executing %s", program_masked(run->argv[0]).s);
 	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, run->witness_fds) < 0)
 		run->witness_fds[0] = -1; /* the command runs without a witness */
 	pid = vfork();			  /* fork(2) would take a tenth of the time of `run` */

@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "client/cli/message.h"
-#include "client/cli/text.h"
+#include "common/secrets.h"
 
 static bool is_executable(const char *path)
 {
@@ -40,8 +40,17 @@ bool program_exists(const char *name)
 	}
 }
 
+struct text program_masked(const char *name)
+{
+	struct text masked;
+
+	secrets_mask_text(name, masked.s, sizeof(masked.s));
+	return masked;
+}
+
 int program_report_error(const char *name, int error)
 {
+	const struct text masked = program_masked(name);
 	const bool has_slash = strchr(name, '/') != NULL;
 	struct stat st;
 	const bool is_file = has_slash && stat(name, &st) == 0 && S_ISREG(st.st_mode);
@@ -51,16 +60,20 @@ int program_report_error(const char *name, int error)
 			    "check its '#!' line",
 			    name);
 	else if (error == ENOENT && strpbrk(name, " |&;<>") != NULL)
-		print_error("command not found: '%s'" HINT "use -c to run a shell command", name);
+		print_error("command not found: '%s'" HINT "use -c to run a shell command",
+			    masked.s);
 	else if (error == ENOENT && !has_slash && is_executable(name))
 		print_error("command not found: '%s'" HINT "did you mean %s?", name,
 			    shell_word(text_of("./%s", name).s).s);
+	else if (error == ENOENT && name[strcspn(name, "=/")] == '=')
+		print_error("command not found: '%s'" HINT "to set a variable, put 'env' before it",
+			    masked.s);
 	else if (error == ENOENT)
-		print_error("command not found: '%s'", name);
+		print_error("command not found: '%s'", masked.s);
 	else if (error == EACCES && is_file && access(name, X_OK) < 0)
 		print_error("cannot execute '%s': %s" HINT "chmod +x -- %s", name, strerror(error),
 			    shell_word(name).s);
 	else
-		print_error("cannot execute '%s': %s", name, strerror(error));
+		print_error("cannot execute '%s': %s", masked.s, strerror(error));
 	return error == ENOENT ? EXIT_NOT_FOUND : EXIT_CANNOT_EXECUTE;
 }

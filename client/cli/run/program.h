@@ -4,8 +4,13 @@
 /* The program that `run` executes, as the shell would find it. */
 #include <stdbool.h>
 
+#include "client/cli/text.h"
+
 /* program_exists - true if @name is an executable file: in PATH, unless it contains a slash */
 bool program_exists(const char *name);
+
+/* program_masked - @name for a message. By mistake it may be PGPASSWORD=x, or a whole command. */
+struct text program_masked(const char *name);
 
 /* program_report_error - print why execvp(3) has failed. Return: the exit status, as in a shell. */
 int program_report_error(const char *name, int error);

@@ -129,7 +129,8 @@ static void warn_if_missing(void *arg)
 	struct run *run = arg;
 
 	if (!run->program_checked && !run->options.quiet && !program_exists(run->argv[0]))
-		print_notice("warning: command not found: '%s'; waiting anyway", run->argv[0]);
+		print_notice("warning: command not found: '%s'; waiting anyway",
+			     program_masked(run->argv[0]).s);
 	run->program_checked = true;
 }
 
