@@ -81,6 +81,11 @@ class Local(Base):
         self.assertEqual(subprocess.call([REDMUTEX, "run", "--quiet", "inner", "flock", "-n", "busy", "true"],
                                          env=self.env, cwd=self.directory, timeout=world.WAIT_S), 0)
 
+    def test_command_that_cannot_start_has_its_status_in_the_history(self) -> None:
+        for command, status in (("./missing", 127), ("/dev/null", 126)):
+            done = subprocess.run([REDMUTEX, "run", "m", command], env=self.env, capture_output=True)
+            self.assertEqual((done.returncode, self.ask("log")[-1]["status"]), (status, status))
+
     def test_no_secret_reaches_the_note_or_the_history(self) -> None:
         for words, note, command in (
             (["PGPASSWORD=a/b", "psql"], "PGPASSWORD", "PGPASSWORD=*** psql"),

@@ -443,6 +443,8 @@ static bool start(struct guard *guard)
 		guard->status = exited_with(EXIT_LOST);
 	else
 		guard->status = exited_with(slot_env_set(run) ? child_start(run) : EXIT_USAGE);
+	if (run->command <= 0)
+		record_job(run, WEXITSTATUS(guard->status));
 	return run->command > 0;
 }
 
