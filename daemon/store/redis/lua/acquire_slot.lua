@@ -27,9 +27,9 @@ for i = n, 1, -1 do
 end
 if at == 0 then
   -- The answer has the form that acquire.lua gives it, with the shortest remaining time. It reports
-  -- a rest ('~'), or a key of another type, only if all taken slots are of that kind. It reports a
-  -- turn if that expires first.
-  local shortest, kind, rests, others = -2, '', 0, 0
+  -- a cooldown ('~'), or a key of another type, only if all taken slots are of that kind. It
+  -- reports a turn if that expires first.
+  local shortest, kind, cooldowns, others = -2, '', 0, 0
   for i = 1, n do
     local left = values[i] and redis.call('PTTL', KEYS[i]) or -2
     if left > -2 and (shortest < 0 or left >= 0 and left < shortest) then
@@ -38,13 +38,13 @@ if at == 0 then
     if values[i] == true then
       others = others + 1
     elseif string.find(values[i] or '', '^~') and not string.find(values[i], '^~%l+%.') then
-      rests = rests + 1
+      cooldowns = cooldowns + 1
     end
   end
   --include wait
   serve(free_slots())
   if taken > 0 and others == taken then return with_queue({3, '', shortest}) end
-  return with_queue({1, shortest, got, taken > 0 and rests == taken and '~' or kind, fence,
+  return with_queue({1, shortest, got, taken > 0 and cooldowns == taken and '~' or kind, fence,
     last and 0 or 1})
 end
 redis.call('SET', KEYS[at], value, 'PX', ttl)

@@ -8,7 +8,7 @@ if there == new_value then return {0} end
 if there ~= value then return {1} end
 redis.call('SET', lock, new_value, 'PX', ttl)
 if holder then redis.pcall('DEL', holder) end
--- The first host looks, and so learns when the rest ends.
+-- The first host looks, and so learns when the cooldown ends.
 --include queue
 tell_first('turn')
 -- So do the daemons outside the queue.
