@@ -49,7 +49,8 @@ isolated()
 in_root()
 {
 	mkdir -p "$1"/{proc,dev}
-	mount -t proc proc "$1/proc" && mount --rbind /dev "$1/dev" &&
+	mount -t proc proc "$1/proc" && mount --bind -o ro "$1/proc/sys" "$1/proc/sys" &&
+		mount --rbind /dev "$1/dev" &&
 		env --default-signal PATH=/usr/sbin:/usr/bin:/sbin:/bin HOME=/ SHELL=/bin/sh chroot "$@"
 }
 
