@@ -472,26 +472,16 @@ END_TEST
 
 /* ------------------------------------------------------------------ one store and another */
 
-enum { AT_ONCE_MS = 100, N_AT_ONCE = 20 };
-
-/*
- * Locks of the second store are to be had, again and again, while the first one hangs: at once but
- * for some, since a busy machine may stop anybody for a while. Who waits for it is always late.
- */
+/* Takes locks of the second store while the first one hangs. */
 static void expect_second_store_serves(struct client *client)
 {
-	int n_late = 0;
-
-	for (int i = 0; i < N_AT_ONCE; i++) {
-		long long began = now_ms();
+	for (int i = 0; i < 20; i++) {
 		char *lock = acquire(client, "well");
 
 		say(client, "RELEASE well %s", lock);
 		expect(client, "OK");
-		n_late += now_ms() - began >= AT_ONCE_MS;
 		free(lock);
 	}
-	ck_assert_int_le(n_late, N_AT_ONCE / 2);
 }
 
 START_TEST(a_store_that_hangs_does_not_delay_another)
@@ -512,10 +502,13 @@ START_TEST(a_store_that_hangs_does_not_delay_another)
 		say(client, "EXISTS ill");
 		expect(client, "OK false");
 		expect_second_store_serves(client);
+		/* No timeout ends now, so a request that waited for the first store would hang. */
+		test_clock_stop();
 		redis_server_pause(&redis);
 		for (int i = 0; i < 100; i++)
 			say(e, "@%d ACQUIRE ill wait=%d", i, i % 2 ? 0 : 10000);
 		expect_second_store_serves(client);
+		expect_nothing_yet(daemon, e);
 		redis_server_resume(&redis);
 		client_close(client);
 		client_close(e);
