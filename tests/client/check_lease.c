@@ -9,6 +9,7 @@
 
 #include "client/lib/redmutex.h"
 #include "client_script.h"
+#include "tests/stopwatch.h"
 #include "tests/suite.h"
 
 #define LOCK_A "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA="
@@ -158,15 +159,17 @@ END_TEST
 /* Looks at a lease until it is over. Return: how long the longest call took. */
 static int64_t watch_to_the_end(redmutex_t *rm)
 {
-	int64_t left_ms, longest_us = 0, began_us;
+	int64_t left_ms, longest_us = 0, took_us;
+	struct stopwatch watch;
 	int error;
 
 	do {
 		poll(NULL, 0, 20);
-		began_us = redmutex_now_us();
+		stopwatch_start(&watch, 0);
 		error = redmutex_check(rm, LOCK_A, &left_ms);
-		if (redmutex_now_us() - began_us > longest_us)
-			longest_us = redmutex_now_us() - began_us;
+		took_us = stopwatch_stop_us(&watch);
+		if (took_us > longest_us)
+			longest_us = took_us;
 		ck_assert(error < 0 || left_ms > 0);
 	} while (error == 0);
 	ck_assert_int_eq(error, REDMUTEX_EUNLOCK_FAIL);
@@ -176,19 +179,12 @@ static int64_t watch_to_the_end(redmutex_t *rm)
 START_TEST(a_check_within_the_lease_does_not_wait_for_a_silent_daemon)
 	{
 		struct redmutex_lock lock = REDMUTEX_LOCK_INIT;
-		int64_t longest_us;
-		redmutex_t *rm;
-		int tries = 0;
+		redmutex_t *rm = start(STEPS("< ACQUIRE a", "> $1 OK " LOCK_A " ttl=3000", "|"));
 
-		/* A busy machine may take longer, but not each time. */
-		do {
-			ck_assert_int_lt(tries++, 4);
-			rm = start(STEPS("< ACQUIRE a", "> $1 OK " LOCK_A " ttl=3000", "|"));
-			ck_assert_int_eq(redmutex_acquire(rm, "a", NULL, &lock), 0);
-			longest_us = watch_to_the_end(rm);
-			script_go(&script);
-			finish(rm);
-		} while (longest_us >= 500000);
+		ck_assert_int_eq(redmutex_acquire(rm, "a", NULL, &lock), 0);
+		ck_assert_int_lt(watch_to_the_end(rm), 500000);
+		script_go(&script);
+		finish(rm);
 	}
 END_TEST
 
@@ -196,28 +192,22 @@ START_TEST(a_silent_daemon_is_waited_for_once_and_not_for_each_lock)
 	{
 		struct redmutex_lock lock = REDMUTEX_LOCK_INIT;
 		struct seen granted = {.n = 0};
-		int64_t began_us, took_us;
+		struct stopwatch watch;
 		redmutex_t *rm;
-		int tries = 0;
 
-		/* A busy machine may take longer, but not each time. */
-		do {
-			ck_assert_int_lt(tries++, 4);
-			/* Both requests come first: a query may follow a grant at any time. */
-			rm = start(STEPS("< ACQUIRE a", "< ACQUIRE b", "> $2 OK " LOCK_A " ttl=50",
-					 "> $1 OK " LOCK_B " ttl=50", "|"));
-			ck_assert_int_eq(
-				redmutex_acquire_async(rm, "a", NULL, on_done, &granted, NULL), 0);
-			ck_assert_int_eq(redmutex_acquire(rm, "b", NULL, &lock), 0);
-			ck_assert_int_eq(granted.error, 0);
-			poll(NULL, 0, 60);
-			ck_assert_int_eq(redmutex_check(rm, LOCK_A, NULL), REDMUTEX_EUNLOCK_FAIL);
-			began_us = redmutex_now_us();
-			ck_assert_int_eq(redmutex_check(rm, LOCK_B, NULL), REDMUTEX_EUNLOCK_FAIL);
-			took_us = redmutex_now_us() - began_us;
-			script_go(&script);
-			finish(rm);
-		} while (took_us >= 500000);
+		/* Both requests come first: a query may follow a grant at any time. */
+		rm = start(STEPS("< ACQUIRE a", "< ACQUIRE b", "> $2 OK " LOCK_A " ttl=50",
+				 "> $1 OK " LOCK_B " ttl=50", "|"));
+		ck_assert_int_eq(redmutex_acquire_async(rm, "a", NULL, on_done, &granted, NULL), 0);
+		ck_assert_int_eq(redmutex_acquire(rm, "b", NULL, &lock), 0);
+		ck_assert_int_eq(granted.error, 0);
+		poll(NULL, 0, 60);
+		ck_assert_int_eq(redmutex_check(rm, LOCK_A, NULL), REDMUTEX_EUNLOCK_FAIL);
+		stopwatch_start(&watch, 0);
+		ck_assert_int_eq(redmutex_check(rm, LOCK_B, NULL), REDMUTEX_EUNLOCK_FAIL);
+		ck_assert_int_lt(stopwatch_stop_us(&watch), 500000);
+		script_go(&script);
+		finish(rm);
 	}
 END_TEST
 

@@ -14,6 +14,7 @@
 
 #include "client/lib/redmutex.h"
 #include "client_script.h"
+#include "tests/stopwatch.h"
 #include "tests/suite.h"
 
 #define LOCK_A "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA="
@@ -523,28 +524,24 @@ START_TEST(times_without_end_may_be_written_as_the_largest_number)
 	}
 END_TEST
 
-START_TEST(and_no_later_than_asked_for)
+START_TEST(a_silent_daemon_times_out_after_the_wait_plus_the_timeout)
 	{
 		struct redmutex_connect_options options = REDMUTEX_CONNECT_OPTIONS_INIT;
 		struct redmutex_acquire_options wait = REDMUTEX_ACQUIRE_OPTIONS_INIT;
 		struct redmutex_lock lock = REDMUTEX_LOCK_INIT;
-		int64_t begin_us, took_ms;
+		struct stopwatch watch;
+		int64_t begin_us;
 		redmutex_t *rm;
-		int tries = 0;
 
 		options.timeout_ms = 1000;
 		wait.wait_ms = 100;
-		/* A busy machine may take longer, but not each time. */
-		do {
-			ck_assert_int_lt(tries++, 4);
-			rm = start_with(STEPS("< ACQUIRE a*", "EOF"), &options);
-			begin_us = redmutex_now_us();
-			ck_assert_int_eq(redmutex_acquire(rm, "a", &wait, &lock),
-					 REDMUTEX_ETIMEDOUT);
-			took_ms = (redmutex_now_us() - begin_us) / 1000;
-			ck_assert_int_ge(took_ms, 1100);
-			finish(rm);
-		} while (took_ms >= 1900);
+		rm = start_with(STEPS("< ACQUIRE a*", "EOF"), &options);
+		begin_us = redmutex_now_us();
+		stopwatch_start(&watch, 0);
+		ck_assert_int_eq(redmutex_acquire(rm, "a", &wait, &lock), REDMUTEX_ETIMEDOUT);
+		ck_assert_int_ge(redmutex_now_us() - begin_us, 1100000);
+		ck_assert_int_lt(stopwatch_stop_us(&watch), 1900000);
+		finish(rm);
 	}
 END_TEST
 
@@ -764,7 +761,7 @@ int main(void)
 	tcase_add_test(faults, replies_may_come_in_single_bytes);
 	tcase_add_test(faults, a_scan_that_reports_progress_may_outlast_the_timeout);
 	tcase_add_test(faults, a_daemon_that_hangs_is_given_up_and_its_late_lock_goes_back);
-	tcase_add_test(faults, and_no_later_than_asked_for);
+	tcase_add_test(faults, a_silent_daemon_times_out_after_the_wait_plus_the_timeout);
 	tcase_add_test(faults, times_without_end_may_be_written_as_the_largest_number);
 	tcase_add_test(faults, a_connection_can_be_made_again_and_a_wait_gone_on_with);
 	tcase_add_test(faults, without_that_option_it_is_made_again_when_asked_for);

@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "client_shell.h"
+#include "tests/stopwatch.h"
 #include "tests/suite.h"
 
 START_TEST(run_waits_its_turn)
@@ -193,31 +194,26 @@ START_TEST(a_broken_lock_brings_sigterm_and_after_a_grace_sigkill)
 	}
 END_TEST
 
-/* Return: how long the command of a `run` lives on when the daemon is stopped, in ms. */
-static long long outlive_daemon(void)
-{
-	long long begin, took_ms;
-	pid_t run, command;
-
-	run = start("$R run --grace 9 m -- sh -c 'trap \"\" TERM; echo $$ > $D/pid; "
-		    "while :; do sleep 0.01; done' 2>/dev/null");
-	command = await_pid("pid");
-	begin = now_ms();
-	kill(daemon_->pid, SIGTERM);
-	while (is_alive(command))
-		poll(NULL, 0, 1);
-	took_ms = now_ms() - begin;
-	ck_assert_int_eq(status_of(run), 76);
-	daemon_await(daemon_);
-	shell_setup();
-	return took_ms;
-}
-
 START_TEST(a_daemon_that_stops_has_the_group_dead_in_half_a_second)
 	{
-		/* The best of several tries counts: a busy machine takes longer. */
-		for (int i = 0; outlive_daemon() >= 500; i++)
-			ck_assert_int_lt(i, 4);
+		struct stopwatch watch;
+		long long took_us = 0;
+		pid_t run, command;
+
+		run = start("$R run --grace 9 m -- sh -c 'trap \"\" TERM; echo $$ > $D/pid; "
+			    "while :; do sleep 0.01; done' 2>/dev/null");
+		command = await_pid("pid");
+		stopwatch_start(&watch, guard_of(run));
+		kill(daemon_->pid, SIGTERM);
+		/* In laps, since the guard's delays cannot be read once it has exited. */
+		while (is_alive(command)) {
+			took_us += stopwatch_lap_us(&watch);
+			poll(NULL, 0, 1);
+		}
+		ck_assert_int_lt(took_us + stopwatch_stop_us(&watch), 500000);
+		ck_assert_int_eq(status_of(run), 76);
+		daemon_await(daemon_);
+		shell_setup();
 	}
 END_TEST
 

@@ -4,21 +4,12 @@
 
 #include "tests/serve/bystander.h"
 
-#include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "tests/harness.h"
-
-static long long now_us(void)
-{
-	struct timespec now;
-
-	clock_gettime(CLOCK_MONOTONIC, &now);
-	return now.tv_sec * 1000000LL + now.tv_nsec / 1000;
-}
+#include "tests/stopwatch.h"
 
 /* Sends a line and reads the reply. Return: false: the reply is not OK */
 static bool ask(struct bystander *bystander, const char *line)
@@ -39,45 +30,30 @@ static bool ask(struct bystander *bystander, const char *line)
 	return strncmp(heard, "OK", 2) == 0;
 }
 
-/* Time for which a thread or process was ready to run but had no processor, see proc(5). */
-static long long queued_us(int schedstat_fd)
-{
-	char text[128];
-	ssize_t len = pread(schedstat_fd, text, sizeof(text) - 1, 0);
-	long long ns = 0;
-
-	text[len > 0 ? len : 0] = '\0';
-	sscanf(text, "%*s %lld", &ns);
-	return ns / 1000;
-}
-
 static void *run(void *arg)
 {
 	struct bystander *bystander = arg;
+	struct stopwatch watch;
 	char line[80];
-	int mine, daemons;
 
-	snprintf(line, sizeof(line), "/proc/%d/schedstat", (int)bystander->daemon);
-	daemons = open(line, O_RDONLY | O_CLOEXEC);
-	mine = open("/proc/thread-self/schedstat", O_RDONLY | O_CLOEXEC);
+	stopwatch_start(&watch, bystander->daemon);
 	while (!bystander->stop) {
-		const long long from_us = now_us() - queued_us(mine) - queued_us(daemons);
 		long long us;
 
+		stopwatch_lap_us(&watch); /* the pause does not count */
 		if (!ask(bystander, "ACQUIRE other\n"))
 			return NULL;
 		snprintf(line, sizeof(line), "RELEASE other %.44s\n", bystander->heard + 3);
 		if (!ask(bystander, line))
 			return NULL;
-		us = now_us() - queued_us(mine) - queued_us(daemons) - from_us;
+		us = stopwatch_lap_us(&watch);
 		if (us > bystander->worst_us)
 			bystander->worst_us = us;
 		bystander->n_served++;
 		usleep(500);
 	}
 	bystander->heard[0] = '\0';
-	close(mine);
-	close(daemons);
+	stopwatch_stop_us(&watch);
 	return NULL;
 }
 

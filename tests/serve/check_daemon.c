@@ -18,8 +18,6 @@
 
 static const char sections[] = "[mutex a]\nkey = a\n[mutex b]\nkey = b\n";
 
-/* How often a test of times is tried, since a busy machine stops processes for a while. */
-
 START_TEST(the_socket_has_the_configured_mode)
 	{
 		struct daemon *daemon = daemon_spawn("socket_mode = 0640", sections);

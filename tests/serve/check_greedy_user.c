@@ -19,6 +19,7 @@
 
 #include "tests/harness.h"
 #include "tests/serve/bystander.h"
+#include "tests/stopwatch.h"
 #include "tests/suite.h"
 
 enum {
@@ -28,8 +29,6 @@ enum {
 	SERVED_MS = 100,
 	BROKEN_MS = 1000,
 	PAUSE_MS = 1000,
-	/* How often the test is tried, since a busy machine delays all clients. */
-	ATTEMPTS = 3,
 	SCRIPT_SIZE = 128 * 1024,
 	PART = 16384,
 	BATCH = 40,
@@ -170,13 +169,15 @@ static void leave(void)
 /* Root connects and breaks a lock of the user. Return: how long that took */
 static long long break_ms(struct daemon *daemon, const char *name)
 {
-	const long long from_ms = now_ms();
-	struct client *root = client_connect(daemon);
+	struct stopwatch watch;
+	struct client *root;
 
+	stopwatch_start(&watch, daemon->pid);
+	root = client_connect(daemon);
 	say(root, "BREAK %s", name);
 	expect(root, "OK");
 	client_close(root);
-	return now_ms() - from_ms;
+	return stopwatch_stop_us(&watch) / 1000;
 }
 
 /* The value of a counter in STATS. */
@@ -261,24 +262,20 @@ static struct costs measure(void)
 START_TEST(a_thousand_greedy_connections_of_a_user_cost_others_nothing)
 	{
 		struct rlimit limit;
-		bool in_time = false;
+		struct costs costs;
 
 		test_skip_unless_root();
 		getrlimit(RLIMIT_NOFILE, &limit);
 		limit.rlim_cur = limit.rlim_max;
 		setrlimit(RLIMIT_NOFILE, &limit);
-		for (int i = 0; i < ATTEMPTS && !in_time; i++) {
-			const struct costs costs = measure();
-
-			if (!IS_MEASURED)
-				test_skip("sanitizers distort time and memory");
-			ck_assert_int_le(costs.memory_kib, MEMORY_MAX_KIB);
-			in_time = costs.slowest_us < SERVED_MS * 1000 &&
-				  costs.slowest_in_upgrade_us < PAUSE_MS * 1000 &&
-				  costs.first_break_ms < BROKEN_MS &&
-				  costs.second_break_ms < BROKEN_MS;
-		}
-		ck_assert(in_time);
+		costs = measure();
+		if (!IS_MEASURED)
+			test_skip("sanitizers distort time and memory");
+		ck_assert_int_le(costs.memory_kib, MEMORY_MAX_KIB);
+		ck_assert_int_lt(costs.slowest_us, SERVED_MS * 1000);
+		ck_assert_int_lt(costs.slowest_in_upgrade_us, PAUSE_MS * 1000);
+		ck_assert_int_lt(costs.first_break_ms, BROKEN_MS);
+		ck_assert_int_lt(costs.second_break_ms, BROKEN_MS);
 	}
 END_TEST
 

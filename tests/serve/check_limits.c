@@ -25,8 +25,6 @@
 
 enum {
 	SERVED_MS = 100,
-	/* How often a test is tried, since a busy machine delays all clients. */
-	ATTEMPTS = 4,
 	MANY = 1000,
 	N_USING = 4, /* clients that hold MANY names each */
 };
@@ -580,7 +578,7 @@ enum { FIRST_CROWD = 18 };
 
 /* ------------------------------------------------------------------ the tests */
 /* Reaches a limit. Return: the longest time that the bystander had to wait */
-static long long attempt_us(const struct limit *limit, const char *sections)
+static long long longest_wait_us(const struct limit *limit, const char *sections)
 {
 	struct daemon *daemon = daemon_spawn(limit->settings, sections);
 	struct client *mine = client_connect(daemon), *late;
@@ -610,7 +608,7 @@ START_TEST(filling_a_limit_costs_others_nothing)
 	{
 		const struct limit *limit = &limits[_i];
 		char sections[300] = "[mutex other]\nkey = o\n[mutex fam-*]\nfence = no\n";
-		long long worst_us = 0;
+		long long worst_us;
 
 		if (limit->redis) {
 			if (!redis_server_installed())
@@ -621,12 +619,8 @@ START_TEST(filling_a_limit_costs_others_nothing)
 				 "url = %s\n",
 				 redis.unix_url, redis.unix_url);
 		}
-		for (int i = 0; i < ATTEMPTS; i++) {
-			worst_us = attempt_us(limit, sections);
-			printf("%s: %lld us\n", limit->name, worst_us);
-			if (worst_us < SERVED_MS * 1000)
-				break;
-		}
+		worst_us = longest_wait_us(limit, sections);
+		printf("%s: %lld us\n", limit->name, worst_us);
 		if (limit->redis)
 			redis_server_stop(&redis);
 		ck_assert_msg(worst_us < SERVED_MS * 1000,

@@ -6,6 +6,8 @@ tests_libharness_a_SOURCES = \
 	tests/harness.h \
 	tests/hosts.c \
 	tests/hosts.h \
+	tests/stopwatch.c \
+	tests/stopwatch.h \
 	tests/test_clock.c \
 	tests/test_clock.h
 
