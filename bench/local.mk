@@ -68,6 +68,7 @@ EXTRA_DIST += \
 	bench/pauses \
 	bench/peers \
 	bench/peers_host.js \
+	bench/recovery \
 	bench/rows \
 	bench/run \
 	bench/scale \
