@@ -10,6 +10,17 @@
 
 enum { PREEMPTED_US = 1000 };
 
+/* The time in which the hypervisor has run other machines; see proc(5). */
+static long long read_stolen_us(const struct stopwatch *watch)
+{
+	char text[256] = "";
+	long long ticks = 0;
+
+	if (pread(watch->stat_fd, text, sizeof(text) - 1, 0) > 0)
+		sscanf(text, "cpu %*s %*s %*s %*s %*s %*s %*s %lld", &ticks);
+	return ticks * 1000000 / sysconf(_SC_CLK_TCK);
+}
+
 /* The second number in schedstat is the time on a run queue. */
 static long long read_queued_us(struct stopwatch *watch)
 {
@@ -20,7 +31,7 @@ static long long read_queued_us(struct stopwatch *watch)
 		if (fd >= 0 && pread(fd, text, sizeof(text) - 1, 0) > 0)
 			sscanf(text, "%*s %lld", &watch->queued_ns[i]);
 	}
-	return (watch->queued_ns[0] + watch->queued_ns[1]) / 1000;
+	return (watch->queued_ns[0] + watch->queued_ns[1]) / 1000 + read_stolen_us(watch);
 }
 
 static long long read_now_us(struct stopwatch *watch)
@@ -45,6 +56,7 @@ void stopwatch_start(struct stopwatch *watch, pid_t peer)
 	*watch = (struct stopwatch){0};
 	watch->schedstat_fds[0] = open("/proc/thread-self/schedstat", O_RDONLY | O_CLOEXEC);
 	watch->schedstat_fds[1] = peer ? open(path, O_RDONLY | O_CLOEXEC) : -1;
+	watch->stat_fd = open("/proc/stat", O_RDONLY | O_CLOEXEC);
 	watch->lap_from_us = read_now_us(watch);
 }
 
@@ -64,5 +76,6 @@ long long stopwatch_stop_us(struct stopwatch *watch)
 		if (watch->schedstat_fds[i] >= 0)
 			close(watch->schedstat_fds[i]);
 	}
+	close(watch->stat_fd);
 	return lap_us;
 }

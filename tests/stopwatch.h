@@ -2,8 +2,9 @@
 #ifndef REDMUTEXD_TESTS_STOPWATCH_H
 #define REDMUTEXD_TESTS_STOPWATCH_H
 /*
- * Measures real time, less the time in which this thread or one other process has waited for a
- * processor. An upper bound on that holds on a busy machine too, so a test needs only one try.
+ * Measures real time, less the time in which this thread, one other process or the whole virtual
+ * machine has waited for a processor. An upper bound on that holds on a busy machine too, so a test
+ * needs only one try.
  * Prefer test_clock.h where the time comes from a timer of the daemon.
  */
 #include <sys/types.h>
@@ -12,6 +13,7 @@ struct stopwatch {
 	/* Of this thread and of the peer. They stay open, since open(2) can block. */
 	int schedstat_fds[2];
 	long long queued_ns[2]; /* the latest readings, which outlast the peer */
+	int stat_fd;
 	long long lap_from_us;
 };
 
