@@ -337,6 +337,16 @@ static void check_extend(struct sim_request *request)
 	}
 }
 
+/* A reply that arrives after its lease is no grant. The shortest ttls can end in one round trip. */
+static bool has_outlasted_its_ttl(const struct sim_request *request)
+{
+	const struct lock_request *asked = &request->request;
+	const struct lease lease = lease_make(asked->arrived_us, asked->options.ttl_ms * MS);
+
+	return asked->kind == REQUEST_ACQUIRE && request->wait_us == 0 && lease.ttl_us > 0 &&
+	       local_now(request->daemon) >= lease.end_us;
+}
+
 /*
  * A quorum spends at most a fifth of the lease on an ACQUIRE, which may be too short for two
  * rounds. And a request behind others only has the time that they leave.
@@ -345,6 +355,8 @@ static bool is_short_of_time(const struct sim_request *request)
 {
 	const struct traits *traits = &request->daemon->world->traits;
 
+	if (has_outlasted_its_ttl(request))
+		return true;
 	return traits->n_nodes && (traits->short_ttls || traits->ttl_ms < 100 ||
 				   traits->distance_us[request->daemon->index] > 100 * MS ||
 				   (traits->timeout_ms < 100 && request->queued_behind));
