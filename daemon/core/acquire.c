@@ -362,9 +362,12 @@ static void attempt_granted(struct slot *slot)
 	if (mutex->subscription)
 		mutex->subscription->stagger.n_releases = 0;
 	slot->unwanted = is_one_too_many(slot);
-	/* If the store's answer came so late that the lease is over already, the tries fail. */
+	/*
+	 * If the store's answer came so late that the lease is over already, the tries fail. A try
+	 * with a longer ttl may still succeed, so it waits for the next attempt.
+	 */
 	if (lease_left_us(&claim->lease, now_us) == 0)
-		mutex_refuse_tries(mutex, OUTCOME_UNAVAILABLE);
+		mutex_fail_tries(mutex, op->ttl_ms);
 }
 
 void mutex_attempt_done(struct slot *slot)

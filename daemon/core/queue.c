@@ -249,14 +249,15 @@ void request_refuse(struct lock_request *request, enum outcome outcome)
 
 /* ------------------------------------------------------------------ answers to many */
 
-void mutex_refuse_tries(struct mutex *mutex, enum outcome outcome)
+void mutex_fail_tries(struct mutex *mutex, int64_t max_ttl_ms)
 {
 	struct lock_request *request, *next;
 
 	for (request = TAILQ_FIRST(&mutex->pending->queue.tries); request; request = next) {
 		next = TAILQ_NEXT(request, try_entry);
-		if (queue_has_answered(&mutex->pending->queue, request))
-			request_refuse(request, outcome);
+		if (queue_has_answered(&mutex->pending->queue, request) &&
+		    request_claim_ttl_ms(mutex, request) <= max_ttl_ms)
+			request_refuse(request, OUTCOME_UNAVAILABLE);
 	}
 }
 
@@ -380,7 +381,7 @@ void mutex_note_success(struct mutex *mutex)
 
 void mutex_store_failed(struct mutex *mutex)
 {
-	mutex_refuse_tries(mutex, OUTCOME_UNAVAILABLE);
+	mutex_fail_tries(mutex, INT64_MAX);
 	if (mutex->pending->failure.lasting)
 		mutex_refuse_waiters(mutex, OUTCOME_UNAVAILABLE);
 }

@@ -121,8 +121,11 @@ int64_t request_hold_ms(const struct mutex *mutex, const struct lock_request *re
 int64_t request_due_us(const struct lock_request *request, int64_t from_us);
 /* Like request_answer(), but also says why the store failed, or how long the cooldown lasts. */
 void request_refuse(struct lock_request *request, enum outcome outcome);
-/* Refuses the tries that arrived before the last answered attempt was sent. */
-void mutex_refuse_tries(struct mutex *mutex, enum outcome outcome);
+/*
+ * Answers UNAVAILABLE to the tries that arrived before the last answered attempt was sent.
+ * @max_ttl_ms: tries that ask for a longer lease are spared
+ */
+void mutex_fail_tries(struct mutex *mutex, int64_t max_ttl_ms);
 /*
  * Answers "locked" to the tries that ask for the mode which the store has just denied. A try behind
  * a waiter gets this answer in any mode, since the waiter comes first.

@@ -39,6 +39,22 @@ START_TEST(a_reply_after_its_lease_is_no_grant)
 	}
 END_TEST
 
+START_TEST(a_ttl_that_ends_before_the_reply_fails_no_try_with_a_longer_one)
+	{
+		world_begin();
+		world_acquire_ttl(&ra, &a, 0, 10, false);
+		world_acquire_ttl(&rb, &b, 0, 1000, false);
+		world_jump_ms(9);
+		world_answer_ok(STORE_ACQUIRE, 1);
+		OUTCOME(ra, OUTCOME_UNAVAILABLE);
+		ck_assert(!rb.done);
+		world_reply(STORE_RELEASE, STORE_OK);
+		world_answer_ok(STORE_ACQUIRE, 2);
+		OUTCOME(rb, OUTCOME_OK);
+		world_end();
+	}
+END_TEST
+
 /* As after an upgrade, when there are many to be compared. */
 START_TEST(a_comparison_may_come_later_but_a_renewal_does_not_wait_for_it)
 	{
@@ -957,6 +973,7 @@ static Suite *suite(void)
 	suite_add_tcase(suite, tc);
 	tcase_add_test(tc, a_lease_is_counted_from_before_the_request);
 	tcase_add_test(tc, a_reply_after_its_lease_is_no_grant);
+	tcase_add_test(tc, a_ttl_that_ends_before_the_reply_fails_no_try_with_a_longer_one);
 	tcase_add_test(tc, a_comparison_may_come_later_but_a_renewal_does_not_wait_for_it);
 	tcase_add_test(tc, an_unrenewed_lock_is_announced_and_lost);
 	tcase_add_test(tc, a_lock_granted_near_its_end_is_announced_right_behind_its_answer);
