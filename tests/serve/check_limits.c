@@ -29,11 +29,11 @@ enum {
 	N_USING = 4, /* clients that hold MANY names each */
 };
 
-/* The sanitizer keeps freed memory. */
+/* The sanitizer keeps freed memory, and is slow. */
 #ifdef __SANITIZE_ADDRESS__
-enum { MEMORY_IS_REAL = false };
+enum { IS_MEASURED = false };
 #else
-enum { MEMORY_IS_REAL = true };
+enum { IS_MEASURED = true };
 #endif
 
 static struct redis_server redis; /* for limits that need it */
@@ -597,7 +597,7 @@ static long long longest_wait_us(const struct limit *limit, const char *sections
 	client_close(late);
 	bystander_stop(&other);
 	grown_kib = process_rss_kib(daemon->pid) - before_kib;
-	ck_assert_msg(!MEMORY_IS_REAL || grown_kib <= limit->grows_kib,
+	ck_assert_msg(!IS_MEASURED || grown_kib <= limit->grows_kib,
 		      "%s: the daemon grew by %ld KiB", limit->name, grown_kib);
 	client_close(mine);
 	ck_assert_int_eq(daemon_stop(daemon), 0);
@@ -623,7 +623,7 @@ START_TEST(filling_a_limit_costs_others_nothing)
 		printf("%s: %lld us\n", limit->name, worst_us);
 		if (limit->redis)
 			redis_server_stop(&redis);
-		ck_assert_msg(worst_us < SERVED_MS * 1000,
+		ck_assert_msg(!IS_MEASURED || worst_us < SERVED_MS * 1000,
 			      "%s: the other client waited for %lld us", limit->name, worst_us);
 	}
 END_TEST
