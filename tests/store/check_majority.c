@@ -327,6 +327,20 @@ static void cycle_until_counting(struct memory *memory)
 	}
 }
 
+/* A server that answers only after the release gets no counter, so only a majority has one. */
+static void assert_counters_expire(void)
+{
+	unsigned n_counters = 0;
+
+	for (int i = 0; i < N_SERVERS; i++) {
+		const long long ttl_ms = redis_server_ask_integer(&servers[i], "PTTL {k}:fence");
+
+		ck_assert_msg(ttl_ms != -1, "the counter on server %d never expires", i);
+		n_counters += ttl_ms > 0;
+	}
+	ck_assert_uint_gt(n_counters, N_SERVERS / 2);
+}
+
 START_TEST(the_clock_is_used_again_after_a_reconnect)
 	{
 		struct memory memory = {0}, of_other = {0};
@@ -336,7 +350,7 @@ START_TEST(the_clock_is_used_again_after_a_reconnect)
 		begin();
 		store_key_init(&other, "other");
 		cycle_until_counting(&memory);
-		ck_assert_int_gt(redis_server_ask_integer(&servers[0], "PTTL {k}:fence"), 0);
+		assert_counters_expire();
 		/* Another host gets later fences. Then the servers restart with old snapshots. */
 		lost_fence = cycle(&key, &(struct memory){0});
 		for (int i = 0; i < N_SERVERS; i++) {
@@ -391,8 +405,6 @@ static Suite *majority_suite(void)
 	TCase *tcase = tcase_create("servers");
 
 	tcase_set_timeout(tcase, 60);
-	tcase_add_loop_test(tcase, the_clock_is_used_again_after_a_reconnect, 0, 2);
-	tcase_add_test(tcase, counting_on_does_not_make_a_lost_counter);
 	tcase_add_test(tcase, the_name_has_no_password);
 	if (redis_server_installed()) {
 		tcase_add_test(tcase, a_lock_stands_on_all_and_is_removed_from_all);
@@ -402,6 +414,8 @@ static Suite *majority_suite(void)
 		tcase_add_test(tcase, a_stopped_minority_delays_nobody);
 		tcase_add_test(tcase, a_server_that_comes_back_empty_is_filled_by_an_extension);
 		tcase_add_test(tcase, a_counter_is_made_by_a_grant_only);
+		tcase_add_loop_test(tcase, the_clock_is_used_again_after_a_reconnect, 0, 2);
+		tcase_add_test(tcase, counting_on_does_not_make_a_lost_counter);
 	}
 	suite_add_tcase(suite, tcase);
 	return suite;
