@@ -291,6 +291,7 @@ static bool end_tick(struct server *server)
 	server->stats.ticks++;
 	server->worked_us = server->timed_us = 0;
 	server->n_closed = 0;
+	server->has_accepted = false;
 	has_more |= sessions_watch_some(server) || table_continue(server->table);
 	/* A session that ended after the last round has cancelled its requests. */
 	has_more |= table_has_answers(server->table);

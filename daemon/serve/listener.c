@@ -170,6 +170,7 @@ static void accept_some(struct listener *listener, int listen_fd)
 		int fd = accept4(listen_fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
 
 		if (fd >= 0) {
+			listener->server->has_accepted = true;
 			serve_client(listener, fd);
 			continue;
 		}

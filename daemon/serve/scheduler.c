@@ -69,8 +69,9 @@ void scheduler_remove(struct server *server, struct session *session)
 
 static bool has_worked_less(const struct server *server, int64_t limit_us)
 {
-	return server->worked_us <
-	       (server->n_closed < SCHEDULER_MANY_CLOSED ? limit_us : SCHEDULER_SLICE_US);
+	const bool is_draining = server->n_closed >= SCHEDULER_MANY_CLOSED && !server->has_accepted;
+
+	return server->worked_us < (is_draining ? SCHEDULER_SLICE_US : limit_us);
 }
 
 bool scheduler_have_time(const struct server *server)

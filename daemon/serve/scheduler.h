@@ -29,7 +29,8 @@ enum {
 	/*
 	 * If this many clients disconnect in one tick, thousands more may wait in epoll(7), ahead
 	 * of other clients' requests. Sessions then get only one slice, so that the loop polls
-	 * again.
+	 * again. A tick that accepts clients gets its full time: those can come and go forever,
+	 * and the run queue would starve.
 	 */
 	SCHEDULER_MANY_CLOSED = 32,
 	/*

@@ -249,6 +249,7 @@ struct server {
 	unsigned n_closing;	     /* sessions in the `closing` lists of all accounts */
 	int64_t worked_us;	     /* run time of sessions in this tick, see scheduler.h */
 	unsigned n_closed;	     /* disconnects that the loop has reported in this tick */
+	bool has_accepted;	     /* a client has connected in this tick */
 	struct survivors survivors;
 	LIST_HEAD(, unread_proof) unread_proofs; /* owned */
 	int64_t proof_warned_us; /* when a failure to give a proof was last logged; 0: never */
