@@ -39,7 +39,12 @@ check-fast: $(BUILT_SOURCES)
 .PHONY: check-fast require-check
 
 LOG_DRIVER = $(top_srcdir)/tests/driver
-# The tests that need the whole machine, and run alone. Some released programs have short timeouts.
-exclusive_tests = tests/client/check_large_tree.py tests/compat/check_programs.py
+# The tests that need the whole machine, and run alone. Some released programs have short timeouts, and the
+# last two measure a client's latency under a load of their own.
+exclusive_tests = \
+	tests/client/check_large_tree.py \
+	tests/compat/check_programs.py \
+	tests/serve/check_greedy_user \
+	tests/serve/check_limits
 AM_LOG_DRIVER_FLAGS = --exclusive '$(exclusive_tests)'
 EXTRA_DIST += tests/README.md tests/driver tests/own_machine.py tests/splitmix.h tests/suite.h
