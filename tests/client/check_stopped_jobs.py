@@ -105,6 +105,18 @@ class Local(Base):
             self.assertIn("***", done.stderr)
             self.assertNotIn("hunter2", done.stderr)
 
+    def test_no_secret_appears_in_a_hint_that_repeats_the_command(self) -> None:
+        for words, hint in (
+            (["m", "-w", "5", "psql", "--password", "hunter2"], "run -w 5 m -- psql --password ***"),
+            (["m", "-n", "sh", "-c", "TOKEN=hunter2 true"], "run -n m -- sh -c 'TOKEN=*** true'"),
+            (["m", "--token=hunter2"], "run --token=*** m"),
+            (["true", "install", "TOKEN=hunter2"], "run NAME -- true install TOKEN=***"),
+        ):
+            done = subprocess.run([REDMUTEX, "run", *words], env=self.env, capture_output=True, text=True)
+            self.assertEqual(done.returncode, 64, done.stderr)
+            self.assertIn(f"hint: redmutex {hint}\n", done.stderr)
+            self.assertNotIn("hunter2", done.stderr)
+
 
 @unittest.skipUnless(world.REDIS, "redis-server is not installed")
 class Outage(Base):

@@ -52,12 +52,6 @@ const char *record_default_note(const char *program, const char *shell_text)
 
 /* ---- the command line ---- */
 
-/* True for the option of a shell that is followed by a whole command line: -c, -lc and so on. */
-static bool is_shell_option(const char *word)
-{
-	return word[0] == '-' && word[1] != '-' && word[strlen(word) - 1] == 'c';
-}
-
 /* Return: the words, quoted for a shell, to be freed; NULL: out of memory. */
 static char *join_words(char *const *argv)
 {
@@ -67,18 +61,9 @@ static char *join_words(char *const *argv)
 
 	if (out == NULL)
 		return NULL;
-	for (char *const *word = argv; *word != NULL; word++) {
-		const char *shown = *word;
-		struct text masked;
-
-		/* Once such a word is quoted, a secret at its start would seem to fill all of it.
-		 */
-		if (word > argv && is_shell_option(word[-1])) {
-			secrets_mask_text(*word, masked.s, sizeof(masked.s));
-			shown = masked.s;
-		}
-		fprintf(out, "%s%s", word > argv ? " " : "", shell_word(shown).s);
-	}
+	fputs(shell_word(argv[0]).s, out);
+	for (char *const *word = argv + 1; *word != NULL; word++)
+		fprintf(out, " %s", program_argument(word[-1], *word).s);
 	fclose(out);
 	return line;
 }

@@ -43,7 +43,7 @@ static char **shell_command(char *text)
 static void add_words(struct text *line, char *const *begin, char *const *end)
 {
 	for (; begin != end && *begin != NULL; begin++) {
-		const struct text word = shell_word(*begin);
+		const struct text word = program_argument(begin[-1], *begin);
 
 		/* Never cut a word: an open quote would not be safe to paste. */
 		if (strlen(line->s) + strlen(word.s) > HINT_COMMAND_MAX) {
@@ -70,7 +70,8 @@ NORETURN static void refuse_late_options(const struct invocation *inv)
 	if (*command != NULL)
 		text_add(&line, " --");
 	add_words(&line, command, NULL);
-	usage_error(inv, "option '%s' must come before the lock name" HINT "%s", *late, line.s);
+	usage_error(inv, "option '%s' must come before the lock name" HINT "%s",
+		    program_masked(*late).s, program_masked(line.s).s);
 }
 
 /*
@@ -93,6 +94,7 @@ static const char *name_hint(const struct invocation *inv)
 
 	line = text_of("%s run NAME --", connection_command(&inv->conn).s);
 	add_words(&line, inv->args, NULL);
+	line = program_masked(line.s);
 	return line.s;
 }
 
