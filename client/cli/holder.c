@@ -97,7 +97,7 @@ void party_describe(struct party *party, const struct redmutex_info *info, enum 
 	party->pid = found ? job.process.pid : info_is_reserved(info) ? 0 : reported_pid(info);
 	party->command = printable(command.s);
 	party->directory = printable(directory.s);
-	party->note = printable(is_default_note ? "" : info->note);
+	party->note = printable(is_default_note || info_is_kept(info) ? "" : info->note);
 	party->is_idle = in_full && detail == DETAIL_ACTIVITY && job_is_idle(&job);
 }
 

@@ -339,6 +339,7 @@ class KeptPlaces(Queue):
         until("the reservation", lambda: self.info().get("owner") == "none")
         self.assertRegex(self.says("info", "build"), r"^build: reserved for another \d+s for \S+'s 'echo a'\n")
         self.assertRegex(self.says("list"), r"\nbuild +reserved .* \d+s left +echo a")
+        self.assertNotIn("away", self.says("list") + self.says("info", "build"))
         self.assertIn("Locks: 0 held, 0 waiting, 1 kept position\n", self.says("status"))
         self.assertIn("1 position is kept", self.says("stop", status=1))
         refusal = self.says("run", "-n", "--verbose", "build", "true", status=1)
