@@ -211,6 +211,18 @@ bool oracle_has_host_timeout(const struct lock_request *request,
 	       !request->options.ttl_ms;
 }
 
+/* A hold begins with the first lease. After a slow reply, that is renewed before the answer. */
+static bool has_hold(const struct lock *lock, int64_t hold_ms)
+{
+	const int64_t from_us = lock->hold_until_us - hold_ms * MS;
+	const bool was_renewed =
+		lock->renew && lock->lease.from_us >= from_us + lock->lease.ttl_us / 3;
+
+	if (hold_ms == 0)
+		return lock->hold_until_us == 0;
+	return from_us == (was_renewed ? lock_claim(lock)->lease.from_us : lock->lease.from_us);
+}
+
 struct sim_lock *oracle_granted(struct sim_request *request)
 {
 	struct daemon *daemon = request->daemon;
@@ -265,7 +277,7 @@ struct sim_lock *oracle_granted(struct sim_request *request)
 		  : request->request.options.hold_ms >= 0 ? request->request.options.hold_ms
 							  : section->settings.hold_ms;
 	if ((hold_ms > ttl_ms && !oracle_has_host_timeout(&request->request, &section->settings)) ||
-	    lock->hold_until_us != (hold_ms ? lock->lease.from_us + hold_ms * MS : 0))
+	    !has_hold(lock, hold_ms))
 		world_fail(world, "d%d: %.6s keeps others out for another time than it should",
 			   daemon->index, held->token);
 	if (held->end_us <= local_now(daemon))

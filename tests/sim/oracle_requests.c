@@ -330,8 +330,11 @@ static void check_extend(struct sim_request *request)
 			world_fail(world, "d%d: EXTEND %.6s was answered OK and was not held",
 				   daemon->index, request->request.token);
 	} else if (request->request.outcome == OUTCOME_UNLOCK_FAIL) {
+		/* A holder without a session is not told that its value has vanished. */
+		const bool is_lost_quietly = held && held->vanished && !held->lock;
+
 		if (held && held->live && held->known && request->was_live &&
-		    held->daemon == daemon)
+		    held->daemon == daemon && !is_lost_quietly)
 			world_fail(world, "d%d: EXTEND %.6s failed and it is held", daemon->index,
 				   request->request.token);
 	}
@@ -342,24 +345,30 @@ static bool has_outlasted_its_ttl(const struct sim_request *request)
 {
 	const struct lock_request *asked = &request->request;
 	const struct lease lease = lease_make(asked->arrived_us, asked->options.ttl_ms * MS);
+	const int64_t now_us = local_now(request->daemon);
+	const bool is_wait_over = now_us - asked->arrived_us >= request->wait_us;
 
-	return asked->kind == REQUEST_ACQUIRE && request->wait_us == 0 && lease.ttl_us > 0 &&
-	       local_now(request->daemon) >= lease.end_us;
+	return asked->kind == REQUEST_ACQUIRE && is_wait_over && lease.ttl_us > 0 &&
+	       now_us >= lease.end_us;
 }
 
 /*
  * A quorum spends at most a fifth of the lease on an ACQUIRE, which may be too short for two
- * rounds. And a request behind others only has the time that they leave.
+ * rounds. Its time for an EXTEND depends on the lease, too. And a request behind others only has
+ * the time that they leave.
  */
 static bool is_short_of_time(const struct sim_request *request)
 {
 	const struct traits *traits = &request->daemon->world->traits;
+	const int64_t ttl_ms = request->request.options.ttl_ms;
+	const bool has_short_ttl =
+		traits->short_ttls || traits->ttl_ms < 100 || (ttl_ms > 0 && ttl_ms < 100);
 
 	if (has_outlasted_its_ttl(request))
 		return true;
-	return traits->n_nodes && (traits->short_ttls || traits->ttl_ms < 100 ||
-				   traits->distance_us[request->daemon->index] > 100 * MS ||
-				   (traits->timeout_ms < 100 && request->queued_behind));
+	return traits->n_nodes &&
+	       (has_short_ttl || traits->distance_us[request->daemon->index] > 100 * MS ||
+		(traits->timeout_ms < 100 && request->queued_behind));
 }
 
 /*
