@@ -251,7 +251,7 @@ static void claim_lease_changed(struct slot *slot, const struct lease *old)
 	TAILQ_FOREACH (lock, &slot->locks, slot_entry) {
 		if (lock_end_us(lock) != min_us(lock->lease.end_us, old->end_us))
 			lock->expiring_sent = false;
-		if (lock->shared)
+		if (!CORE_MISTAKE(extension_not_journaled))
 			lock_journal(lock);
 		lock_rearm_timer(lock);
 	}
@@ -263,11 +263,8 @@ static void cap_by_renewal(struct slot *slot, int64_t ttl_ms)
 	const struct lease old = slot->claim.lease;
 
 	claim_cap(&slot->claim, mutex_now_us(slot->mutex), ttl_ms);
-	if (slot->claim.lease.end_us == old.end_us)
-		return;
-	claim_lease_changed(slot, &old);
-	if (!slot->claim.shared)
-		lock_journal(TAILQ_FIRST(&slot->locks));
+	if (slot->claim.lease.end_us != old.end_us)
+		claim_lease_changed(slot, &old);
 }
 
 /* Finds what the locks of a shared claim need, since some may have ended. */

@@ -223,6 +223,17 @@ static bool has_hold(const struct lock *lock, int64_t hold_ms)
 	return from_us == (was_renewed ? lock_claim(lock)->lease.from_us : lock->lease.from_us);
 }
 
+void oracle_check_journal(const struct sim_lock *held)
+{
+	const struct lock *lock = held->lock;
+	const struct journal_cell *cell = lock->shared ? NULL : cell_of(held->daemon, lock);
+
+	if (cell && (cell->claim.lease.end_us != lock_claim(lock)->lease.end_us ||
+		     cell->lock.lease.end_us != lock->lease.end_us))
+		world_fail(held->daemon->world, "d%d: the journal has an outdated lease for %.6s",
+			   held->daemon->index, held->token);
+}
+
 struct sim_lock *oracle_granted(struct sim_request *request)
 {
 	struct daemon *daemon = request->daemon;

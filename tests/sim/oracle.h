@@ -48,5 +48,7 @@ void oracle_check_latency(struct sim_request *request, bool answered);
 void oracle_check_comparisons(struct daemon *daemon);
 void oracle_check_waiters(struct daemon *daemon);
 void oracle_check_budget(struct daemon *daemon);
+/* The next daemon must find the present leases of an exclusive lock and its claim. */
+void oracle_check_journal(const struct sim_lock *held);
 
 #endif

@@ -187,6 +187,7 @@ void oracle_leases(struct daemon *daemon, bool end_of_turn)
 			if (left > 0) {
 				note_end(held, now + left);
 				oracle_check_promised(held);
+				oracle_check_journal(held);
 			}
 		}
 		if (now >= held->end_us && (held->live || held->client))
