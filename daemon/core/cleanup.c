@@ -158,6 +158,9 @@ static bool cleanup_is_over(const struct task *task)
 	/* This daemon never stored the token, so none of its late commands can store it again. */
 	if (task->foreign)
 		return true;
+	/* An in-process store gets no late commands, not even from the previous process. */
+	if (task->key_set->store->in_process && !CORE_MISTAKE(local_cooldown_outlives_break))
+		return true;
 	/*
 	 * A COOLDOWN looks for the value at one slot only. A lost ACQUIRE may have stored it at
 	 * another slot, so a RELEASE has to follow, which searches all slots.

@@ -160,6 +160,24 @@ void check_grant(struct machine *machine, const struct lock *lock)
 
 /* ------------------------------------------------------------------ exclusion */
 
+/* The next daemon would restore such a cooldown, and take the slot from the job. */
+static void check_no_cooldown_in_journal(const struct job *job)
+{
+	const struct machine *machine = job->machine;
+
+	for (const struct cell *cell = machine->cells; cell < machine->cells + MACHINE_CELLS;
+	     cell++) {
+		const uint64_t slots = cell->claim.slot_no ? claim_slot_mask(&cell->claim) : 1;
+		const bool is_cooldown = cell->is_used && !cell->is_granted &&
+					 cell->claim.hold_until_us > machine->now_us;
+
+		if (is_cooldown && cell->is_at_other_key == job->is_at_other_key &&
+		    (slots & job->slots))
+			machine_fail(machine, "the journal has a cooldown for a slot of job %d",
+				     (int)(job - machine->jobs));
+	}
+}
+
 static void check_slots(struct job *job)
 {
 	struct machine *machine = job->machine;
@@ -211,6 +229,7 @@ void check_answer(struct job *job)
 	switch (request->outcome) {
 	case OUTCOME_OK:
 		check_slots(job);
+		check_no_cooldown_in_journal(job);
 		break;
 	case OUTCOME_UNSUPPORTED:
 		if (n_wanted(machine, request) <= machine->settings.n_slots)
