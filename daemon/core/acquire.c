@@ -219,7 +219,8 @@ void mutex_start_attempt(struct mutex *mutex)
 /* Has a reload added slots since this ACQUIRE was sent? One of them may be free. */
 static bool has_more_slots(const struct mutex *mutex, const struct store_op *op)
 {
-	const unsigned n_asked = op->slots.n ? op->slots.n : 1;
+	const unsigned n_usable = op->slots.limit < op->slots.n ? op->slots.limit : op->slots.n;
+	const unsigned n_asked = op->slots.n ? n_usable : 1;
 
 	return !op->shared && mutex_n_slots(mutex) > n_asked && mutex->key_set->n_keys > n_asked;
 }

@@ -193,8 +193,10 @@ void mutex_set_section(struct mutex *mutex, struct section *section)
 	struct key_set *key_set;
 
 	section_note_fence(section, mutex->fence_seen);
-	if (section->settings.n_slots != old->settings.n_slots)
+	if (section->settings.n_slots != old->settings.n_slots) {
 		forget_look(mutex);
+		mutex_look_within(mutex, 0);
+	}
 	mutex->section = section_ref(section);
 	section_unref(old);
 	key_set_unref(mutex->next_key_set);

@@ -326,6 +326,30 @@ START_TEST(more_slots_are_used_at_once)
 	}
 END_TEST
 
+/* The mutex still has the key of the second slot, so the reload adds no key. */
+START_TEST(a_slot_that_comes_back_is_asked_for_at_once)
+	{
+		for (int is_answered = false; is_answered <= true; is_answered++) {
+			world_settings.n_slots = 2;
+			world_begin();
+			reload_with(1);
+			world_acquire(&ra, &a, CLOCK_NEVER);
+			ck_assert_uint_eq(world_expect(STORE_ACQUIRE)->slots.limit, 1);
+			if (is_answered)
+				world_reply(STORE_ACQUIRE, STORE_HELD);
+			reload_with(2);
+			if (!is_answered)
+				world_reply(STORE_ACQUIRE, STORE_HELD);
+			world_pass_ms(0);
+			ck_assert_uint_eq(world_expect(STORE_ACQUIRE)->slots.limit, 2);
+			world_give_slot(2, 7);
+			OUTCOME(ra, OUTCOME_OK);
+			world_release_ok(ra.token);
+			world_end();
+		}
+	}
+END_TEST
+
 START_TEST(slots_that_a_reload_brings_meanwhile_are_asked_for_at_once)
 	{
 		world_begin();
@@ -797,6 +821,7 @@ static Suite *suite(void)
 	tcase_add_checked_fixture(tc, setup, NULL);
 	suite_add_tcase(suite, tc);
 	tcase_add_test(tc, more_slots_are_used_at_once);
+	tcase_add_test(tc, a_slot_that_comes_back_is_asked_for_at_once);
 	tcase_add_test(tc, slots_that_a_reload_brings_meanwhile_are_asked_for_at_once);
 	tcase_add_test(tc, with_fewer_slots_nobody_gets_one_until_fewer_are_taken);
 	tcase_add_test(tc, a_lock_from_before_the_slots_is_not_passed_on_after_they_were_lowered);
