@@ -543,6 +543,17 @@ static void notify_released(struct lock *lock, const struct lock_request *reques
 
 /* ------------------------------------------------------------------ the end of a lock */
 
+/* Is the value sure to be gone from every server when its lease is over? */
+static bool expires_with_lease(const struct slot *slot)
+{
+	const struct claim *claim = &slot->claim;
+	/* A member of a quorum may have missed the command that shortened the lease. */
+	const bool may_have_longer_lease = store_is_quorum(slot->key_set->store) &&
+					   claim->longer_gone_us > lease_gone_us(&claim->lease);
+
+	return !claim->unsettled && !may_have_longer_lease && !slot_may_outlast_lease(slot);
+}
+
 /* Ends the claim after its last lock has expired. */
 static void outlive_holder(struct slot *slot)
 {
@@ -557,9 +568,7 @@ static void outlive_holder(struct slot *slot)
 	}
 	if (!claim->internal)
 		cleanup_note_revoked(mutex, claim->value, lease_gone_us(&claim->lease));
-	/* No cleanup is needed, unless the key may outlast the lease or be stored again. */
-	slot_drop_claim(slot, (!slot_may_outlast_lease(slot) && !claim->unsettled) ||
-				      CORE_MISTAKE(prolonged_key_left));
+	slot_drop_claim(slot, expires_with_lease(slot) || CORE_MISTAKE(prolonged_key_left));
 	slot_end(slot);
 }
 
@@ -857,8 +866,7 @@ void slot_release_done(struct slot *slot)
 		slot->main.repeated |= op->status == STORE_UNKNOWN;
 		slot_answer_release(slot, OUTCOME_UNAVAILABLE);
 		mutex_store_failed(mutex);
-		if ((now_us >= lease_gone_us(&slot->claim.lease) && !slot->claim.unsettled &&
-		     !slot_may_outlast_lease(slot)) ||
+		if ((now_us >= lease_gone_us(&slot->claim.lease) && expires_with_lease(slot)) ||
 		    CORE_MISTAKE(release_given_up)) {
 			/* Stop retrying: the value has expired by now. */
 			slot->next[0] = '\0';

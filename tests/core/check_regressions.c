@@ -1048,6 +1048,38 @@ START_TEST(a_waiter_gets_what_a_failover_had_locked_again)
 	}
 END_TEST
 
+/* A server that has missed the EXTEND keeps the value for an hour. */
+static void hold_shortened_lock_at_quorum(void)
+{
+	world_begin();
+	world_be_several(false);
+	world_hold_ttl(&ra, &a, 3600000, false);
+	world_extend(&rb, ra.token, 300);
+	world_reply(STORE_EXTEND, STORE_OK);
+}
+
+START_TEST(the_release_of_a_shortened_lock_is_retried_after_its_lease)
+	{
+		hold_shortened_lock_at_quorum();
+		world_release(&rc, ra.token);
+		world_pass_ms(400);
+		world_reply(STORE_RELEASE, STORE_UNKNOWN);
+		world_pass_ms(100);
+		world_reply(STORE_RELEASE, STORE_GONE);
+		world_end();
+	}
+END_TEST
+
+START_TEST(a_shortened_lock_that_expires_is_removed_from_all_servers)
+	{
+		hold_shortened_lock_at_quorum();
+		world_jump_ms(400);
+		ck_assert_uint_eq(a.n_lost, 1);
+		answer_removal(ra.token, STORE_GONE, false);
+		world_end();
+	}
+END_TEST
+
 START_TEST(a_broken_lock_is_removed_from_servers_that_did_not_confirm)
 	{
 		static const char token[] = "CAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=";
@@ -1125,6 +1157,8 @@ static Suite *suite(void)
 	tcase_add_test(tc, a_string_that_no_server_knew_is_not_remembered);
 	tcase_add_test(tc, a_hand_over_removes_what_it_replaced_from_servers_that_may_have_it);
 	tcase_add_test(tc, a_lock_that_is_lost_on_most_servers_is_removed_from_the_others);
+	tcase_add_test(tc, the_release_of_a_shortened_lock_is_retried_after_its_lease);
+	tcase_add_test(tc, a_shortened_lock_that_expires_is_removed_from_all_servers);
 	tcase_add_test(tc, a_broken_lock_is_removed_from_servers_that_did_not_confirm);
 	tcase_add_test(tc, a_claim_whose_release_is_not_answered_counts_as_a_lock);
 	tcase_add_test(tc, a_store_that_releases_nothing_gets_no_new_claims);
