@@ -13,7 +13,6 @@ from __future__ import annotations
 import copy
 import functools
 import time
-from operator import itemgetter
 from typing import Any, Callable, Mapping, Optional, Sequence
 
 from ._errors import Closed, Error, Forked, Internal, LockLost, ShuttingDown, Syntax, Unavailable, UnlockFail, from_code
@@ -314,12 +313,14 @@ class Session:
 
     def feed(self) -> None:
         """Handle the complete lines in `received`. After an exception of this package, the socket is unusable."""
-        buffer = bytearray().join(map(itemgetter(0), self.received))
+        buffer = bytearray()
+        for message in self.received:
+            buffer += message[0]
         self.received = [(buffer, ())]
         try:
             while buffer and (end := buffer.find(b"\n")) >= 0:
                 if end > 0:
-                    self._handle(Reply(buffer[:end].decode("ascii").rstrip("\r")))
+                    self._handle(Reply(buffer[:end].decode("ascii")))
                 del buffer[: end + 1]
             if not buffer:
                 self.received = []

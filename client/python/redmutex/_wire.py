@@ -12,11 +12,11 @@ from ._errors import LineTooLong
 LINE_MAX = 1024
 REPLY_MAX = 4096
 TOKEN_LENGTH = 44  # 43 characters of base64, and "="
+KEY_CHARACTERS = "abcdefghijklmnopqrstuvwxyz_"
 
 _UNSAFE_IN_VALUE = re.compile(r"[^!-$&-~]+")
 _UNSAFE_IN_NAME = re.compile(r"[^!-$&-<>-~]+")  # "=" too
 _ESCAPE = re.compile(rb"%([0-9A-Fa-f]{2})")
-_OPTION = re.compile(r" (?![a-z_]{43}=(?: |$))([a-z_]+)=([^ ]*)")  # a token can look like a key without a value
 
 
 def _escape(match: re.Match[str]) -> str:
@@ -43,13 +43,15 @@ def version_numbers(version: str) -> tuple[int, ...]:
 
 def request_line(tag: str, verb: str, words: Sequence[str], options: Mapping[str, str]) -> bytes:
     """Format a request. The first word is a name, a pattern or a tag, and is percent-encoded here."""
-    parts = [verb, *words, *map("=".join, options.items())]
-    if words:
-        parts[1] = encode_name(words[0])
-    line = f"@{tag} {' '.join(parts)}\n".encode("ascii")
+    line = f"@{tag} {verb} {encode_name(words[0])}" if words else f"@{tag} {verb}"
+    for word in words[1:]:
+        line += f" {word}"
+    for key in options:
+        line += f" {key}={options[key]}"
+    line += "\n"
     if len(line) > LINE_MAX:
         raise LineTooLong(f"request too long ({len(line)} bytes, limit {LINE_MAX}); use a shorter name or note")
-    return line
+    return line.encode("ascii")
 
 
 class Reply:
@@ -59,20 +61,23 @@ class Reply:
     text = ""  #: the message of an ERR
 
     def __init__(self, line: str) -> None:
-        self.tag: Optional[str] = None
-        if line[:1] == "@":
-            self.tag, _, line = line[1:].partition(" ")
-        self.kind, _, rest = line.strip(" ").partition(" ")
+        parts = line.split()
+        self.tag = parts.pop(0)[1:] if line[:1] == "@" else None
+        self.kind = parts.pop(0) if parts else ""
         self.words: list[str] = []
         self.options: dict[str, str] = {}
         if self.kind in ("OK", "ITEM"):
-            if rest:
-                parts = _OPTION.split(" " + rest)  # other text, a key, its value, other text, and so on
-                self.words, self.options = "".join(parts[::3]).split(), dict(zip(parts[1::3], parts[2::3]))
+            for part in parts:
+                key, equals, value = part.partition("=")
+                is_token = not value and len(part) == TOKEN_LENGTH  # it can look like a key without a value
+                if key and equals and not is_token and not key.strip(KEY_CHARACTERS):
+                    self.options[key] = value
+                else:
+                    self.words.append(part)
         elif self.kind == "ERR":
-            self.code, _, self.text = rest.partition(" ")
+            self.code, _, self.text = line.partition("ERR ")[2].rstrip().partition(" ")
         elif self.kind == "EVENT":
-            self.words = rest.split()
+            self.words = parts
         else:
             raise ValueError(f"line starts with {self.kind[:32]!r}")
 
