@@ -119,19 +119,22 @@ class BaseConnection:
             if self.session.n_ended > 0:  # the first HELLO goes out with the first request
                 self.flush()
 
-    def tick(self) -> bool:
-        """Read once, check the leases, and send. Return whether anything was read."""
+    def tick(self, is_readable: bool = True) -> bool:
+        """Read once, check the leases, and send. Return whether anything was read.
+
+        is_readable: False if poll() has just found no input. That is cheaper than a read that fails.
+        """
         with self.mutex:
             try:
-                return self._tick()
+                return self._tick(is_readable)
             except BaseException:  # raised by a signal handler; other threads may depend on this tick
-                self._tick()
+                self._tick(True)
                 raise
 
-    def _tick(self) -> bool:
+    def _tick(self, is_readable: bool) -> bool:
         session, size, got_proof = self.session, -1, False
         try:
-            if session.ended is None:
+            if session.ended is None and (is_readable or session.received):
                 try:
                     append_result(session.received, self.sock.recvmsg, READ_SIZE, ANCILLARY_SIZE, MSG_CMSG_CLOEXEC)
                     size = len(session.received[-1][0])

@@ -58,7 +58,7 @@ class Connection(BaseConnection):
         self.connecting = threading.Lock()
         self.leader: Optional[Bell] = None
         self.polled: Optional[socket.socket] = None  # the leader is polling it, and closes it if it has ended
-        self.poll: Optional[tuple[socket.socket, select.poll]] = None  # the leader's poll object, and its socket
+        self.poll: Optional[tuple[socket.socket, select.poll]] = None  # a socket and its poll object
         self.watched: set[str] = set()  # the tokens of the locks with callbacks
         self.callbacks: deque[Callable[[], object]] = deque()
         self.watcher: Optional[threading.Thread] = None
@@ -100,14 +100,18 @@ class Connection(BaseConnection):
         if self.polled is None:
             bell.wait(timeout)
         else:
-            if self.poll is None or self.poll[0] is not self.polled:
-                poll = select.poll()
-                poll.register(self.polled, select.POLLIN)
-                self.poll = self.polled, poll
-            self.poll[1].poll(timeout * 1000)
+            self.has_input(self.polled, timeout)
         with self.mutex:
             self.stop_polling()
             self.tick()
+
+    def has_input(self, sock: socket.socket, timeout: float) -> bool:
+        """Called by the leader, or with the mutex held while there is none."""
+        if self.poll is None or self.poll[0] is not sock:
+            poll = select.poll()
+            poll.register(sock, select.POLLIN)
+            self.poll = sock, poll
+        return bool(self.poll[1].poll(timeout * 1000))
 
     def stop_polling(self) -> None:
         if self.polled is not None and (self.polled is not self.sock or self.session.ended is not None):
@@ -128,7 +132,7 @@ class Connection(BaseConnection):
     def update(self, lock: BaseLock) -> None:
         with self.mutex:
             if self.leader is None:
-                while self.tick():
+                while self.tick(self.session.ended is None and self.has_input(self.sock, 0)):
                     pass
         if lock._until_ns <= now_ns():
             run_blocking(self.refresh(lock))

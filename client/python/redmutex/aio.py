@@ -74,8 +74,8 @@ class Connection(BaseConnection):
         super().open(sock, address)
         self.loop.add_reader(sock, self.tick)
 
-    def tick(self) -> bool:
-        more = super().tick()
+    def tick(self, is_readable: bool = True) -> bool:
+        more = super().tick(is_readable)
         now = self.loop.time()
         due = now + self.next_tick()
         if self.session.ended is not None and not self.session.locks:
