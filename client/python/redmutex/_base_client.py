@@ -19,7 +19,7 @@ from ._fields import with_fields_of
 from ._guard import How
 from ._locks import ClientLock, L, held_by_process, release_each, warn_if_still_held
 from ._nesting import add_parents
-from ._options import LockOptions, Seconds, checked_names, in_seconds, lock_options, milliseconds
+from ._options import LockOptions, Seconds, checked_names, in_seconds, lock_options, to_ms
 from ._session import Call, now_ns
 from ._sockets import RETRY, Url, connected_socket, daemon_address, has_pidfds, open_pidfd, was_stopped
 
@@ -279,7 +279,7 @@ class BaseClient(Generic[L, One, All]):
                     os.close(pidfd)
 
     def _set_wait(self, call: Call, left: Optional[float]) -> None:
-        call.options = {**call.options, "wait": "forever" if left is None else milliseconds("wait", left, 0)}
+        call.options = {**call.options, "wait": "forever" if left is None else str(to_ms(left))}
         add_parents(call)
         if left != 0 and (here := held_by_process(call.words[0], self.socket)):
             call.on_long_wait = functools.partial(warn_if_still_held, here)

@@ -113,7 +113,7 @@ class Guard(_guard.BaseGuard[T]):
         With either argument, this returns False if the lock is busy, like `threading.Lock.acquire()`. With neither, it
         uses the `wait` passed to `lock()`, and raises `AlreadyLocked` on timeout.
         """
-        return run_blocking(_guard.acquire(self, blocking, timeout)) or False
+        return run_blocking(_guard.acquire(self, Caller(), blocking, timeout)) or False
 
     release = blocking(_guard.release)
     locked = blocking(_guard.locked)

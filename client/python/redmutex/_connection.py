@@ -175,11 +175,14 @@ class BaseConnection:
     def flush(self, descriptor: Optional[int] = None) -> bool:
         """Send as much as the socket accepts, with the mutex held. Return whether everything was sent."""
         out = self.session.out
-        rights = [] if descriptor is None else [(SOL_SOCKET, SCM_RIGHTS, DESCRIPTOR.pack(descriptor))]
         try:
             while self.session.ended is None and (start := sum(out.sent)) < len(out):
-                append_result(out.sent, self.sock.sendmsg, [out[start:]], rights, MSG_NOSIGNAL)
-                rights = []
+                if descriptor is None:
+                    append_result(out.sent, self.sock.send, out[start:], MSG_NOSIGNAL)
+                else:
+                    rights = [(SOL_SOCKET, SCM_RIGHTS, DESCRIPTOR.pack(descriptor))]
+                    append_result(out.sent, self.sock.sendmsg, [out[start:]], rights, MSG_NOSIGNAL)
+                    descriptor = None
         except BlockingIOError:
             return False
         except ConnectionError:

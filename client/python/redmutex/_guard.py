@@ -118,7 +118,7 @@ def closest(grants: Sequence[Grant[T]], me: Caller, in_block: bool) -> Grant[T]:
 # ---- the methods of Guard
 
 
-async def acquire(guard: BaseGuard[T], blocking: Optional[bool], timeout: Optional[Seconds]) -> Optional[T]:
+async def acquire(guard: BaseGuard[T], me: Caller, blocking: Optional[bool], timeout: Optional[Seconds]) -> Optional[T]:
     """Return None if the lock is busy and the caller passed `blocking` or `timeout`."""
     wait, how = guard._options.time_limit, How.PLAIN if blocking is None else How.QUIET
     if blocking is not None and not blocking:
@@ -130,7 +130,7 @@ async def acquire(guard: BaseGuard[T], blocking: Optional[bool], timeout: Option
             raise OverflowError("timeout is too large")
         wait, how = None if timeout == -1 else checked_wait("timeout", timeout), How.TIMED
     try:
-        return await guard._acquire(Caller(), wait, how)
+        return await guard._acquire(me, wait, how)
     except AlreadyLocked as error:
         has_time_limit = how is How.TIMED and wait is not None
         if how is How.PLAIN or (isinstance(error, Deadlock) and not has_time_limit):

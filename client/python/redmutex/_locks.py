@@ -284,7 +284,7 @@ async def release_each(locks: Sequence[ClientLock], rest: bool, leaving: bool = 
 def _give_up(lock: ClientLock, rest: bool) -> None:
     if lock._gone is None:
         with lock._connection.mutex:
-            lock._connection.session.give_up(lock, released(lock), rest)
+            lock._connection.session.give_up(lock, released(lock.name), rest)
             lock._connection.flush()
             lock._connection.close_old_proofs()
 

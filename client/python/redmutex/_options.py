@@ -69,10 +69,14 @@ def in_seconds(time: Any, argument: str) -> float:
     return seconds
 
 
+def to_ms(seconds: float) -> int:
+    return math.ceil(seconds * 1000 - ROUNDING_MS)
+
+
 def milliseconds(argument: str, time: Seconds, min_ms: int, max_ms: int = TIME_MAX_MS) -> str:
     """Return a time as the protocol writes it: in whole milliseconds, rounded up."""
     seconds = in_seconds(time, argument)
-    if math.isfinite(seconds) and min_ms <= (result := math.ceil(seconds * 1000 - ROUNDING_MS)) <= max_ms:
+    if math.isfinite(seconds) and min_ms <= (result := to_ms(seconds)) <= max_ms:
         return str(result)
     raise Invalid(f"{argument} must be between {min_ms / 1000:g} and {max_ms // 1000} seconds, not {seconds!r}")
 

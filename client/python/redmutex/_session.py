@@ -147,7 +147,7 @@ class BaseLock:
         if self._gone is not None:
             raise copy.copy(self._gone)
         if self._releasing:
-            raise released(self)
+            raise copy.copy(released(self.name))
 
     def _end(self, error: Error) -> None:
         """Called when the lock is no longer held. If `error` is a LockLost, the holder must be notified."""
@@ -164,7 +164,7 @@ class Output(bytearray):
     """Requests to send. The session gets a new buffer when all of this one is sent."""
 
     def __init__(self) -> None:
-        self.sent: list[int] = []  # the results of sendmsg()
+        self.sent: list[int] = []  # how many bytes each system call has sent
 
 
 class Session:
@@ -270,7 +270,7 @@ class Session:
         """Cancel a call whose caller has stopped waiting. If it is granted a lock anyway, release that."""
         call.abandoned = True
         if call.lock is not None:
-            self.give_up(call.lock, released(call.lock), rest=False)
+            self.give_up(call.lock, released(call.lock.name), rest=False)
         elif call.tag in self._calls and call.verb in ("ACQUIRE", "WAIT"):
             self.start("CANCEL", [call.tag])
             if call.verb == "ACQUIRE":
@@ -304,7 +304,7 @@ class Session:
 
     def forget(self, lock: BaseLock, error: Error) -> None:
         """Drop a lock that is no longer held. A lock that is being released does not count as lost."""
-        lock._end(released(lock) if lock._releasing and isinstance(error, LockLost) else error)
+        lock._end(released(lock.name) if lock._releasing and isinstance(error, LockLost) else error)
         self.locks.pop(lock.token, None)
         if not lock._releasing:
             self.wake_all()
@@ -401,7 +401,7 @@ class Session:
         """Apply the reply to a request that named the lock's token."""
         if call.verb == "RELEASE":
             if call.error is None or isinstance(call.error, (UnlockFail, Unavailable)):
-                self.forget(lock, released(lock))
+                self.forget(lock, released(lock.name))
                 return
             lock._releasing = False
         elif call.verb == "EXTEND" and call.error is None:
@@ -469,5 +469,7 @@ class Session:
         self.locks, self._calls = {}, {}
 
 
-def released(lock: BaseLock) -> Error:
-    return UnlockFail(f"lock {lock.name!r} was already released")
+@functools.lru_cache(maxsize=256)
+def released(name: str) -> Error:
+    """The `_gone` of a released lock. Locks share it, so raise only a copy."""
+    return UnlockFail(f"lock {name!r} was already released")

@@ -234,7 +234,7 @@ class Guard(_guard.BaseGuard[T], AsyncContextManager[T]):
 
     async def acquire(self, blocking: Optional[bool] = None, timeout: Optional[Seconds] = None) -> Any:
         """Acquire the lock; see `redmutex.Guard.acquire()`."""
-        return await _guard.acquire(self, blocking, timeout) or False
+        return await _guard.acquire(self, Caller(), blocking, timeout) or False
 
     release = _guard.release
     locked = _guard.locked
