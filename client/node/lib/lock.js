@@ -77,14 +77,15 @@ class HeldLock {
         const { fence, slot, slot_list: slotList = slot } = grant.options;
         const token = grant.words[0] ?? "";
         const slots = slotList?.split(",").map(Number) ?? [];
+        const release = () => this.release();
         const members = {
             name,
             fence: fence !== undefined && /^\d+$/.test(fence) ? BigInt(fence) : undefined,
             slot: slots[0],
             slots,
             extend: (/** @type {number | undefined} */ ttl) => keepAlive(this.#extend(ttl)),
-            release: () => this.release(),
-            [asyncDispose]: () => this.release(),
+            release,
+            [asyncDispose]: release,
         };
         Object.defineProperty(members, "signal", SIGNAL_PROPERTY);
         Object.defineProperty(members, "token", { value: token }); // hidden from console.log()
@@ -285,9 +286,9 @@ class HeldLock {
     /** @param {{ rest?: "no" }} [options] */
     async #release(options) {
         const withinLease = now() < this.#deadline;
-        this.#stopWatching();
         // Even a lock that seems lost may still be held for this process, so RELEASE is always sent.
         const sent = this.#sendRelease(options, withinLease);
+        this.#stopWatching();
         const error = this.#loss ? undefined : await this.#session.within(sent, UNANSWERED);
 
         if (hasCode(error, "unlock_fail")) {

@@ -54,7 +54,7 @@ class Session {
         while (!call?.cancelled) {
             const start = now();
             try {
-                const connection = await this.#connect(background);
+                const connection = this.#usableConnection() ?? await this.#connect(background);
                 if (call?.cancelled) {
                     break;
                 }
@@ -90,6 +90,8 @@ class Session {
         return keepAlive(new Promise((resolve, reject) => {
             signal?.throwIfAborted();
             const call = new Call();
+            // Send first, so that the daemon works while the rest is set up.
+            const answered = this.request(format, accept, { call, patience });
             const end = () => {
                 this.#calls.delete(abort);
                 stopListening?.();
@@ -113,7 +115,7 @@ class Session {
             const stopListening = signal && onAbort(signal, abort);
             this.#calls.add(abort);
 
-            this.request(format, accept, { call, patience }).then((result) => {
+            answered.then((result) => {
                 end();
                 return call.cancelled ? undo?.(result) : resolve(result);
             }).catch(abort);
@@ -150,13 +152,15 @@ class Session {
         this.#connection?.close();
     }
 
+    /** The latest connection, unless it has ended and may be replaced. */
+    #usableConnection() {
+        return this.#connection?.closed && this.reconnect !== 0 ? undefined : this.#connection;
+    }
+
     /** @param {boolean} background */
     async #connect(background) {
         if (process.platform !== "linux") {
             throw new RedmutexError("unsupported", `redmutex runs only on Linux, not on ${process.platform}`);
-        }
-        if (this.#connection && (!this.#connection.closed || this.reconnect === 0)) {
-            return this.#connection;
         }
         if (background && fs.existsSync(`${this.socket}.stopped`)) {
             throw new RedmutexError("connect", "redmutexd was stopped");
