@@ -389,8 +389,6 @@ static void prolong_holder(struct slot *slot, struct lock *lock, int64_t sent_us
 	}
 	if (lock_end_us(lock) != old_end_us)
 		lock->expiring_sent = false;
-	lock_journal(lock);
-	lock_rearm_timer(lock);
 }
 
 /* Handles an EXTEND that the store has carried out. Parameters: see slot_note_extension(). */
@@ -415,9 +413,9 @@ static void prolong_claim(struct slot *slot, const struct task *task, struct loc
 	/* Keep the old lease if it ends later: holders already rely on it. */
 	if (claim->lease.end_us < old.end_us)
 		claim->lease = old;
-	claim_lease_changed(slot, &old);
 	if (lock)
 		prolong_holder(slot, lock, sent_us, holder_ttl_us, old_end_us);
+	claim_lease_changed(slot, &old);
 	/* The retry after a failed renewal may be too late for the new lease: bring it forward. */
 	if (slot->renewal_retry_us != CLOCK_NEVER)
 		slot->renewal_retry_us = min_us(slot->renewal_retry_us, extension_due_us(slot));
