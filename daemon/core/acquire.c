@@ -219,10 +219,16 @@ void mutex_start_attempt(struct mutex *mutex)
 /* Has a reload added slots since this ACQUIRE was sent? One of them may be free. */
 static bool has_more_slots(const struct mutex *mutex, const struct store_op *op)
 {
-	const unsigned n_usable = op->slots.limit < op->slots.n ? op->slots.limit : op->slots.n;
-	const unsigned n_asked = op->slots.n ? n_usable : 1;
+	const unsigned n_asked = op->slots.n ? op->slots.n : 1;
 
 	return !op->shared && mutex_n_slots(mutex) > n_asked && mutex->key_set->n_keys > n_asked;
+}
+
+/* Has a reload brought back slots that were out of use when this ACQUIRE was sent? */
+static bool has_regained_slots(const struct mutex *mutex, const struct store_op *op)
+{
+	return !op->shared && op->slots.limit < op->slots.n &&
+	       op->slots.limit < mutex_n_slots(mutex);
 }
 
 static void note_denied(struct queue *queue, bool shared, bool any_mode)
@@ -324,7 +330,7 @@ static void held_elsewhere(struct mutex *mutex, const struct store_op *op)
 	wait->n_contested = 0;
 	wait->retry_until_us = 0;
 	mutex_refuse_tries_of(mutex, op->shared, any_mode);
-	if (needs_second_attempt(mutex, op))
+	if (needs_second_attempt(mutex, op) || has_regained_slots(mutex, op))
 		wait->retry_at_once = true;
 	look_us = now_us + host_queue_look_us(mutex, op, next_look_us(mutex, op));
 	if (mutex->subscription && mutex->subscription->stagger.due_us)
