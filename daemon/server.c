@@ -156,8 +156,9 @@ static void begin_stop(struct server *server, bool is_restart)
 	/* A lock can only stay if the next daemon finds it in the state file. */
 	server->is_restarting =
 		is_restart && server->env.journal && journal_flush(server->env.journal);
-	log_info("%s", server->is_restarting && !server->env.is_private ? "stopping for a restart"
-									: "stopping");
+	log_info("%s", server->is_restarting && !server->env.is_single_user
+			       ? "stopping for a restart"
+			       : "stopping");
 	if (!is_restart && server->listener)
 		listener_mark_stopped(server->listener);
 	listener_close(server->listener);
@@ -171,7 +172,7 @@ static void begin_stop(struct server *server, bool is_restart)
 
 void server_stop(struct server *server)
 {
-	begin_stop(server, server->env.is_private);
+	begin_stop(server, server->env.is_single_user);
 }
 
 void server_restart(struct server *server)

@@ -202,7 +202,7 @@ static void serve(struct private_daemon *daemon, struct conf *conf, int listen_f
 		.entropy = fresh_entropy(),
 		.open_store = store_open,
 		.listen_fd = listen_fd,
-		.is_private = true,
+		.is_single_user = true,
 		.is_for_url = true,
 		.user_fd = -1,
 		.after_tick = plan,

@@ -172,7 +172,7 @@ int lifecycle_run(struct program *program, struct conf *conf)
 		.entropy = kernel_entropy(),
 		.open_store = store_open,
 		.listen_fd = program->listen_fd,
-		.is_private = program->is_user_daemon,
+		.is_single_user = program->is_user_daemon,
 		.user_fd = program->user_fd,
 		.before_accept = program->is_user_daemon ? before_user_accept : NULL,
 		.conf_path = program->is_user_daemon ? NULL : program->conf_path,

@@ -58,7 +58,7 @@ static enum nest_policy policy_of(const struct session *session, const struct re
 {
 	if (request_has(request, OPTION_NEST))
 		return request->nest ? NEST_ALWAYS : NEST_NEVER;
-	return session->server->env.is_private ? NEST_IN_JOBS : NEST_NEVER;
+	return session->server->env.is_single_user ? NEST_IN_JOBS : NEST_NEVER;
 }
 
 /* Removes the locks of jobs that don't wait for the client. Return: the first one; NULL: none. */

@@ -30,10 +30,10 @@ struct server_env {
 	struct clock *clock; /* has to run like CLOCK_BOOTTIME, which the event loop uses */
 	struct entropy *entropy;
 	server_open_store_fn *open_store;
-	int listen_fd;	 /* the service manager's listening socket; -1: bind the configured path */
-	bool is_private; /* serve only root and this process's user */
-	bool is_for_url; /* a client has started this daemon for a URL; implies is_private */
-	int user_fd;	 /* if is_private: a listening socket in the abstract namespace; -1: none */
+	int listen_fd; /* the service manager's listening socket; -1: bind the configured path */
+	bool is_single_user; /* serve only root and this process's user */
+	bool is_for_url; /* a client has started this daemon for a URL; implies is_single_user */
+	int user_fd; /* if is_single_user: a listening socket in the abstract namespace; -1: none */
 	const char *conf_path;	  /* for DAEMON status; NULL: none, or see `user` */
 	struct server_user *user; /* NULL: this is not a user's daemon */
 	/*

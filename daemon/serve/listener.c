@@ -146,7 +146,7 @@ static void serve_client(struct listener *listener, int fd)
 		fd_passing_close(fd);
 		return;
 	}
-	if (server->env.is_private && !user_daemon_admits(&peer, fd)) {
+	if (server->env.is_single_user && !user_daemon_admits(&peer, fd)) {
 		refuse_client(listener, fd, PROTO_E_DENIED, "this daemon belongs to another user");
 		return;
 	}
@@ -410,7 +410,7 @@ void listener_close(struct listener *listener)
 		unlink(listener->path);
 	for (int i = 0; i < listener->n_sockets; i++) {
 		event_del(&listener->sockets[i].event);
-		if (!listener->server->env.is_private)
+		if (!listener->server->env.is_single_user)
 			close(listener->sockets[i].fd);
 	}
 	if (listener->lock_fd >= 0)

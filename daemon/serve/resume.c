@@ -86,7 +86,7 @@ void session_resume_lock(struct session *session, struct span tag, struct lock *
 	const struct server *server = session->server;
 	/* The user's daemon has one user, whose uid may differ between user namespaces. */
 	const bool is_own =
-		lock && (lock->credentials.uid == session->peer.uid || server->env.is_private);
+		lock && (lock->credentials.uid == session->peer.uid || server->env.is_single_user);
 	const struct credentials credentials = session_credentials(session);
 	struct reply_writer w;
 

@@ -166,7 +166,7 @@ static bool may_have_another_lock(struct session *session, const struct request 
 	 * like the locks of connections: by client, and by max_locks_per_user in total. */
 	return !is_refused(session, request, ACCOUNT_LOCKS) &&
 	       (request->owner == REQUEST_OWNER_CONNECTION ||
-		(session->server->env.is_private && request->owner != REQUEST_OWNER_NONE) ||
+		(session->server->env.is_single_user && request->owner != REQUEST_OWNER_NONE) ||
 		!is_refused(session, request, ACCOUNT_LASTING_LOCKS));
 }
 
