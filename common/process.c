@@ -83,7 +83,7 @@ bool process_read(pid_t pid, struct process *process)
 	return true;
 }
 
-bool process_is_service(const struct process *process, const struct process *guard)
+bool process_is_detached(const struct process *process, const struct process *guard)
 {
 	return process->session != guard->session ||
 	       (process->ignores_hangup && !guard->ignores_hangup);

@@ -36,13 +36,13 @@ size_t process_file(pid_t pid, const char *name, char *out, size_t size);
 bool process_read(pid_t pid, struct process *process);
 
 /*
- * process_is_service - true if an orphan has detached itself from the job of a guard
+ * process_is_detached - true if an orphan has detached itself from the job of a guard
  * @guard: the process's parent, which has adopted it
  *
  * A service has a session of its own, or was started by nohup(1). A job's lock does not cover
  * services. The job's command is never one, which the caller has to check.
  */
-bool process_is_service(const struct process *process, const struct process *guard);
+bool process_is_detached(const struct process *process, const struct process *guard);
 
 /* process_open_pidfd - pidfd_open(2), which older C libraries lack. Return: -1 with errno set. */
 int process_open_pidfd(pid_t pid);

@@ -30,11 +30,11 @@ static bool waits_for_other_daemon(const struct call *call)
 }
 
 /* A job's command may look like a service, as under nohup(1). It is its guard's oldest child. */
-static bool is_service(const struct process *process, const struct process *guard)
+static bool is_detached(const struct process *process, const struct process *guard)
 {
 	char path[64], children[32];
 
-	if (!process_is_service(process, guard))
+	if (!process_is_detached(process, guard))
 		return false;
 	snprintf(path, sizeof(path), "task/%d/children", (int)guard->pid);
 	return process_file(guard->pid, path, children, sizeof(children)) == 0 ||
@@ -48,7 +48,7 @@ static bool is_enclosing_guard(const struct lineage *lineage, unsigned i)
 	const struct process *client = &lineage->processes[0], *guard = &lineage->processes[i];
 	const bool is_library = !client->is_redmutex && !client->is_guard;
 
-	return guard->is_guard && !(is_library && is_service(&lineage->processes[i - 1], guard));
+	return guard->is_guard && !(is_library && is_detached(&lineage->processes[i - 1], guard));
 }
 
 /* True if the client runs inside the job of an announcement. @announcement: NULL: any job */

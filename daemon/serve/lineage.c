@@ -73,10 +73,10 @@ static const struct session *exempting_session(const struct lock *lock)
 	const struct session *session =
 		lock->acquirer ? container_of(lock->acquirer, struct session, holder) : NULL;
 
-	return session && session->job.exempts_services ? session : NULL;
+	return session && session->job.exempts_detached ? session : NULL;
 }
 
-static bool exempts_services(const struct lock *lock)
+static bool exempts_detached(const struct lock *lock)
 {
 	return lock->job && (lock->command_pid || exempting_session(lock));
 }
@@ -120,30 +120,30 @@ static const struct lock *find_lock_of(const struct server *server, const struct
 }
 
 /* True if the guard of an inner job has adopted the process as a service. */
-static bool is_inner_service(const struct server *server, const struct process *process,
-			     const struct process *parent)
+static bool is_inner_detached(const struct server *server, const struct process *process,
+			      const struct process *parent)
 {
 	const struct lock *lock;
 
-	if (!parent->is_guard || !process_is_service(process, parent))
+	if (!parent->is_guard || !process_is_detached(process, parent))
 		return false;
 	lock = find_lock_of(server, parent);
 	if (lock)
-		return exempts_services(lock) && !is_command(process, lock);
+		return exempts_detached(lock) && !is_command(process, lock);
 	/* After a restart, the service may have reconnected before that guard. */
 	return table_has_absent(server->table) && !is_oldest_child(process);
 }
 
 /* True if the process is below the job's guard, at @guard_at, through a service. */
-static bool descends_from_service(const struct lineage *lineage, int guard_at,
-				  const struct server *server, const struct lock *lock)
+static bool descends_from_detached(const struct lineage *lineage, int guard_at,
+				   const struct server *server, const struct lock *lock)
 {
 	const struct process *guard = &lineage->processes[guard_at], *child = guard - 1;
 
-	if (process_is_service(child, guard) && !is_command(child, lock))
+	if (process_is_detached(child, guard) && !is_command(child, lock))
 		return true;
 	for (const struct process *process = lineage->processes; process < child; process++)
-		if (is_inner_service(server, process, process + 1))
+		if (is_inner_detached(server, process, process + 1))
 			return true;
 	return false;
 }
@@ -175,11 +175,12 @@ bool lineage_is_outside_job(const struct lineage *lineage, const struct server *
 	bool is_outside;
 	int guard_at;
 
-	if (lineage->n == 0 || !exempts_services(lock))
+	if (lineage->n == 0 || !exempts_detached(lock))
 		return false;
 	guard_at = find_holder(lineage, lock);
 	if (guard_at >= 0)
-		is_outside = guard_at > 0 && descends_from_service(lineage, guard_at, server, lock);
+		is_outside =
+			guard_at > 0 && descends_from_detached(lineage, guard_at, server, lock);
 	else
 		is_outside = process_read(holder_pid(lock), &guard) && is_holder(&guard, lock) &&
 			     predates(lineage, &guard);

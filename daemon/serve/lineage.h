@@ -5,7 +5,7 @@
  * A client's process and its ancestors, and how they are related to the holder of a lock.
  *
  * The holder of a job's lock, its guard, adopts the job's orphans. It does not wait for those that
- * are services: see process_is_service(). The job's command may look like a service too, as under
+ * are services: see process_is_detached(). The job's command may look like a service too, as under
  * nohup(1), so a guard that exempts services names its command with JOB child=.
  */
 #include "common/process.h"

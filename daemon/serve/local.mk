@@ -46,8 +46,8 @@ daemon_serve_libserve_a_SOURCES = \
 	daemon/serve/survivors.h \
 	daemon/serve/server_sections.c \
 	daemon/serve/server_sections.h \
-	daemon/serve/service_warning.c \
-	daemon/serve/service_warning.h \
+	daemon/serve/detached_warning.c \
+	daemon/serve/detached_warning.h \
 	daemon/serve/session.c \
 	daemon/serve/session.h \
 	daemon/serve/session_end.c \

@@ -201,7 +201,7 @@ void command_job(struct session *session, const struct request *request)
 	if (request_has(request, OPTION_STOPPED))
 		job->is_stopped = request->stopped;
 	if (request_has(request, OPTION_CHILD)) {
-		job->exempts_services = true;
+		job->exempts_detached = true;
 		job->command_pid = (pid_t)request->child;
 		holder_set_command(&session->holder, job->command_pid);
 	}

@@ -57,7 +57,7 @@ struct session_job {
 	bool omits_brief;    /* brief=no */
 	bool has_status;
 	uint32_t status;
-	bool exempts_services; /* JOB has had child=: see lineage.h */
+	bool exempts_detached; /* JOB has had child=: see lineage.h */
 	pid_t command_pid;     /* in the client's pid namespace; 0: not known yet */
 	bool is_stopped;       /* the client stops the job, because a lease is about to end */
 };
@@ -124,7 +124,7 @@ struct call {
 	struct list *list;     /* the progress of a LIST; NULL for other verbs */
 	char *note, *announce; /* owned; only an ACQUIRE has them */
 	char *command, *dir;   /* owned; the session's job when an ACQUIRE with keep= arrived */
-	char *warning;	       /* owned, like its timer: see service_warning.h; NULL: none */
+	char *warning;	       /* owned, like its timer: see detached_warning.h; NULL: none */
 	struct event *warning_timer;
 	enum verb verb;
 	bool open;	  /* not answered yet */

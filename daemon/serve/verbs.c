@@ -21,13 +21,13 @@
 #include "serve/answer.h"
 #include "serve/call.h"
 #include "serve/describe.h"
+#include "serve/detached_warning.h"
 #include "serve/enclosure.h"
 #include "serve/list.h"
 #include "serve/lock_log.h"
 #include "serve/owner.h"
 #include "serve/resume.h"
 #include "serve/server_sections.h"
-#include "serve/service_warning.h"
 #include "serve/session_end.h"
 #include "serve/session_output.h"
 #include "serve/stats.h"
@@ -419,7 +419,7 @@ static void start_waiting(struct call *call, const struct request *request, enum
 	const struct lock *starter = enclosure_find(call, request, &enclosure);
 
 	if (starter)
-		service_warning_start(call, starter);
+		detached_warning_start(call, starter);
 	mutex_request(call->mutex, &call->request, kind);
 	if (call->session->hung_up)
 		request_hang_up(&call->request);

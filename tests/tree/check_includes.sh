@@ -133,7 +133,7 @@ order_of()
 		# the state of clients and their requests
 		echo env state server_sections scheduler owner call lineage enclosure
 		# replies
-		echo session_output service_warning lock_log elsewhere key_walk describe gauges status stats metrics list answer
+		echo session_output detached_warning lock_log elsewhere key_walk describe gauges status stats metrics list answer
 		# requests and connections
 		echo unread_proofs session_end resume user_daemon verbs session listener
 		;;

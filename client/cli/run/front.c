@@ -115,7 +115,7 @@ static bool reap_guard(pid_t guard, int *status)
 static int replace_guard(const struct front *front, int guard_status)
 {
 	if (front->run->background != BACKGROUND_AWAIT)
-		tree_leave_services(front->last.value, TREE_ALL);
+		tree_leave_detached(front->last.value, TREE_ALL);
 	if (tree_kill())
 		print_notice("the helper process %s was killed, so the command was killed too",
 			     GUARD_NAME);

@@ -108,14 +108,14 @@ static void share_lifelines(struct guard *guard)
 /* ---- the end of a lock ---- */
 
 /* Exempts services from the locks, unless --children covers them or the work is being ended. */
-static void leave_services(struct guard *guard, enum tree_look look)
+static void leave_detached(struct guard *guard, enum tree_look look)
 {
 	struct run *run = guard->run;
 
 	if (look == TREE_ALL && (guard->front_ended || WIFSIGNALED(guard->status)))
 		look = TREE_AFTER_SIGNAL;
 	if (!guard->aborting && run->background != BACKGROUND_AWAIT)
-		tree_leave_services(guard->ended ? 0 : run->command, look);
+		tree_leave_detached(guard->ended ? 0 : run->command, look);
 }
 
 /* A lock is lost or about to expire: ends the command. If the command has already exited, its
@@ -142,7 +142,7 @@ static void lose(struct guard *guard, const char *name, const char *reason, cons
 	if (run->ignore_loss)
 		return;
 	guard->kill_us = after_ms(grace_ms);
-	leave_services(guard, TREE_ALL);
+	leave_detached(guard, TREE_ALL);
 	guard->aborting = true;
 	tree_signal(SIGTERM);
 }
@@ -319,7 +319,7 @@ static bool is_over(struct guard *guard)
 	if (guard->alone || policy == BACKGROUND_IGNORE ||
 	    (policy == BACKGROUND_HOLD && guard->lost))
 		return true;
-	leave_services(guard, TREE_ALL);
+	leave_detached(guard, TREE_ALL);
 	return tree_find(NULL) == 0;
 }
 
@@ -388,7 +388,7 @@ static void supervise(struct guard *guard)
 			continue;
 		guard->search_us = after_ms(SEARCH_MS);
 		if (!guard->ended)
-			leave_services(guard, TREE_CHILDREN);
+			leave_detached(guard, TREE_CHILDREN);
 		else if (!is_over(guard))
 			detach(guard);
 	}
@@ -504,7 +504,7 @@ void guard_main(struct run *run, int front_fd, int signal_fd)
 	guard.search_us = after_ms(SEARCH_MS);
 	supervise(&guard);
 	if (guard.front_ended) {
-		leave_services(&guard, TREE_ALL);
+		leave_detached(&guard, TREE_ALL);
 		tree_kill();
 		return;
 	}
@@ -518,6 +518,6 @@ void guard_main(struct run *run, int front_fd, int signal_fd)
 	if (guard.reason[0] != '\0')
 		print_error("%s", guard.reason);
 	if (guard.front.fd >= 0 && !guard.lost && run->background == BACKGROUND_HOLD)
-		leftovers_report_services(run, had_slots);
+		leftovers_report_detached(run, had_slots);
 	report(guard.front.fd, GUARD_ENDED, guard.status);
 }

@@ -28,10 +28,10 @@ bool leftovers_report_work(const struct run *run)
 	return n > 0;
 }
 
-void leftovers_report_services(const struct run *run, bool had_slots)
+void leftovers_report_detached(const struct run *run, bool had_slots)
 {
 	struct process service;
-	const size_t n = run->options.quiet ? 0 : tree_find_services(&service);
+	const size_t n = run->options.quiet ? 0 : tree_find_detached(&service);
 
 	if (n == 0)
 		return;

@@ -36,7 +36,7 @@ static unsigned char seen[PID_LIMIT / CHAR_BIT]; /* a bit for each pid in `membe
 /* The processes that searches skip; see tree_leave(). */
 static struct {
 	pid_t pid;
-	bool is_service;
+	bool is_detached;
 } left[LEFT_MAX];
 static size_t n_left;
 
@@ -165,12 +165,12 @@ size_t tree_find(const struct process **processes)
 	return n;
 }
 
-static void leave(pid_t pid, bool as_service)
+static void leave(pid_t pid, bool as_detached)
 {
 	if (pid <= 0 || n_left == LEFT_MAX)
 		return;
 	left[n_left].pid = pid;
-	left[n_left++].is_service = as_service;
+	left[n_left++].is_detached = as_detached;
 }
 
 void tree_leave(pid_t pid)
@@ -189,15 +189,15 @@ void tree_leave_children(void)
 }
 
 /* The guard of an inner `redmutex run` adopts processes, too. */
-static bool is_service(const struct process *process)
+static bool is_detached(const struct process *process)
 {
 	struct process parent;
 
 	return process_read(process->parent, &parent) &&
-	       (parent.pid == getpid() || parent.is_guard) && process_is_service(process, &parent);
+	       (parent.pid == getpid() || parent.is_guard) && process_is_detached(process, &parent);
 }
 
-void tree_leave_services(pid_t command, enum tree_look look)
+void tree_leave_detached(pid_t command, enum tree_look look)
 {
 	static int64_t settled; /* services that began before this clock tick have been found */
 
@@ -205,19 +205,19 @@ void tree_leave_services(pid_t command, enum tree_look look)
 		settled = (redmutex_now_us() / 1000 - DETACH_MS) * sysconf(_SC_CLK_TCK) / 1000;
 	search(look != TREE_CHILDREN);
 	for (const struct process *process = members; process < members + n_members; process++)
-		if (process->pid != command && is_service(process) &&
+		if (process->pid != command && is_detached(process) &&
 		    (look != TREE_AFTER_SIGNAL || process->parent != getpid() ||
 		     process->ignores_hangup || (int64_t)process->start >= settled))
 			leave(process->pid, true);
 }
 
-size_t tree_find_services(struct process *first)
+size_t tree_find_detached(struct process *first)
 {
 	struct process process;
 	size_t n = 0;
 
 	for (size_t i = 0; i < n_left; i++) {
-		if (!left[i].is_service || !process_read(left[i].pid, &process) || process.ended)
+		if (!left[i].is_detached || !process_read(left[i].pid, &process) || process.ended)
 			continue;
 		/* A detached `redmutex run` holds its own locks, and a daemon needs none. */
 		if (process.is_redmutex || process.is_guard ||

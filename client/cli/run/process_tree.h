@@ -8,7 +8,7 @@
  * prctl(PR_SET_CHILD_SUBREAPER). So a process can't leave the tree, not even in a process group or
  * a session of its own.
  *
- * A lock does not cover services: see process_is_service(). Everything else that a command has
+ * A lock does not cover services: see process_is_detached(). Everything else that a command has
  * started is its work.
  */
 #include <stdbool.h>
@@ -28,12 +28,12 @@ enum tree_look {
 void tree_leave(pid_t pid);
 /* tree_leave_children - tree_leave() for all present children: call it before the first fork */
 void tree_leave_children(void);
-/* tree_leave_services - tree_leave() for all services. @command never counts as a service.
+/* tree_leave_detached - tree_leave() for all services. @command never counts as a service.
  * Call this before the first signal: the end of a parent makes its children look like services. */
-void tree_leave_services(pid_t command, enum tree_look look);
-/* tree_find_services - count the living processes that tree_leave_services() has found
+void tree_leave_detached(pid_t command, enum tree_look look);
+/* tree_find_detached - count the living processes that tree_leave_detached() has found
  * @first: out: one of them, if there is any */
-size_t tree_find_services(struct process *first);
+size_t tree_find_detached(struct process *first);
 /* tree_find - the living descendants of this process, parents before their children. A process that
  * is forked meanwhile may be missed.
  * @processes: out: borrowed until the next call; NULL: not asked for. Return: how many there are */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "config.h"
 
-#include "serve/service_warning.h"
+#include "serve/detached_warning.h"
 
 #include <string.h>
 
@@ -36,7 +36,7 @@ static void send_warning(evutil_socket_t fd, short what, void *arg)
 	session_line_end(session, &w);
 }
 
-void service_warning_start(struct call *call, const struct lock *job)
+void detached_warning_start(struct call *call, const struct lock *job)
 {
 	const struct timeval delay = {.tv_sec = WARN_AFTER_S};
 
