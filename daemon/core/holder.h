@@ -109,7 +109,8 @@ struct lock {
 	uint32_t journal_cell;
 	struct credentials credentials;
 	pid_t job_pid; /* the job is below this process; 0: below the owner or the acquirer */
-	/* The job's first process, in the job's pid namespace; 0: not known. See serve/lineage.h.
+	/* The job's first process, in the job's pid namespace; 0: not known. See
+	 * serve/holders/lineage.h.
 	 */
 	pid_t command_pid;
 	int64_t fence;	    /* the number that clients see; 0: the mutex has no fences */

@@ -8,8 +8,8 @@
 #include <string.h>
 
 #include "serve/call.h"
-#include "serve/describe.h"
-#include "serve/lineage.h"
+#include "serve/holders/lineage.h"
+#include "serve/report/describe.h"
 #include "serve/scheduler.h"
 #include "serve/session_end.h"
 #include "util/alloc.h"

@@ -8,11 +8,11 @@
 
 #include "core/mistake.h"
 #include "serve/call.h"
-#include "serve/describe.h"
-#include "serve/lock_log.h"
-#include "serve/owner.h"
+#include "serve/holders/owner.h"
+#include "serve/report/describe.h"
+#include "serve/report/lock_log.h"
+#include "serve/report/stats.h"
 #include "serve/session_output.h"
-#include "serve/stats.h"
 #include "util/alloc.h"
 
 void answer_write_terms(struct reply_writer *w, const struct lock *lock)

@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "serve/owner.h"
+#include "serve/holders/owner.h"
 #include "serve/scheduler.h"
 #include "util/alloc.h"
 

@@ -19,7 +19,7 @@
 
 #include "proto/reply.h"
 #include "serve/fd_passing.h"
-#include "serve/peer.h"
+#include "serve/holders/peer.h"
 #include "serve/scheduler.h"
 #include "serve/session.h"
 #include "serve/socket_path.h"

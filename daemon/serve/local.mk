@@ -9,45 +9,51 @@ daemon_serve_libserve_a_SOURCES = \
 	daemon/serve/buffer.h \
 	daemon/serve/call.c \
 	daemon/serve/call.h \
-	daemon/serve/verbs.c \
-	daemon/serve/verbs.h \
-	daemon/serve/enclosure.c \
-	daemon/serve/enclosure.h \
-	daemon/serve/elsewhere.c \
-	daemon/serve/elsewhere.h \
 	daemon/serve/env.h \
-	daemon/serve/gauges.c \
-	daemon/serve/gauges.h \
-	daemon/serve/key_walk.c \
-	daemon/serve/key_walk.h \
-	daemon/serve/lineage.c \
-	daemon/serve/lineage.h \
-	daemon/serve/list.c \
-	daemon/serve/list.h \
-	daemon/serve/listener.c \
-	daemon/serve/listener.h \
-	daemon/serve/describe.c \
-	daemon/serve/describe.h \
-	daemon/serve/lock_log.c \
-	daemon/serve/lock_log.h \
-	daemon/serve/metrics.c \
-	daemon/serve/metrics.h \
-	daemon/serve/owner.c \
-	daemon/serve/owner.h \
 	daemon/serve/fd_passing.c \
 	daemon/serve/fd_passing.h \
-	daemon/serve/peer.c \
-	daemon/serve/peer.h \
-	daemon/serve/proof.c \
-	daemon/serve/proof.h \
+	daemon/serve/holders/detached_warning.c \
+	daemon/serve/holders/detached_warning.h \
+	daemon/serve/holders/enclosure.c \
+	daemon/serve/holders/enclosure.h \
+	daemon/serve/holders/lineage.c \
+	daemon/serve/holders/lineage.h \
+	daemon/serve/holders/owner.c \
+	daemon/serve/holders/owner.h \
+	daemon/serve/holders/peer.c \
+	daemon/serve/holders/peer.h \
+	daemon/serve/holders/proof.c \
+	daemon/serve/holders/proof.h \
+	daemon/serve/holders/survivors.c \
+	daemon/serve/holders/survivors.h \
+	daemon/serve/holders/unread_proofs.c \
+	daemon/serve/holders/unread_proofs.h \
+	daemon/serve/listener.c \
+	daemon/serve/listener.h \
+	daemon/serve/report/describe.c \
+	daemon/serve/report/describe.h \
+	daemon/serve/report/elsewhere.c \
+	daemon/serve/report/elsewhere.h \
+	daemon/serve/report/gauges.c \
+	daemon/serve/report/gauges.h \
+	daemon/serve/report/key_walk.c \
+	daemon/serve/report/key_walk.h \
+	daemon/serve/report/list.c \
+	daemon/serve/report/list.h \
+	daemon/serve/report/lock_log.c \
+	daemon/serve/report/lock_log.h \
+	daemon/serve/report/metrics.c \
+	daemon/serve/report/metrics.h \
+	daemon/serve/report/stats.c \
+	daemon/serve/report/stats.h \
+	daemon/serve/report/status.c \
+	daemon/serve/report/status.h \
 	daemon/serve/resume.c \
 	daemon/serve/resume.h \
-	daemon/serve/survivors.c \
-	daemon/serve/survivors.h \
+	daemon/serve/scheduler.c \
+	daemon/serve/scheduler.h \
 	daemon/serve/server_sections.c \
 	daemon/serve/server_sections.h \
-	daemon/serve/detached_warning.c \
-	daemon/serve/detached_warning.h \
 	daemon/serve/session.c \
 	daemon/serve/session.h \
 	daemon/serve/session_end.c \
@@ -57,13 +63,7 @@ daemon_serve_libserve_a_SOURCES = \
 	daemon/serve/socket_path.c \
 	daemon/serve/socket_path.h \
 	daemon/serve/state.h \
-	daemon/serve/unread_proofs.c \
-	daemon/serve/unread_proofs.h \
 	daemon/serve/user_daemon.c \
 	daemon/serve/user_daemon.h \
-	daemon/serve/status.c \
-	daemon/serve/status.h \
-	daemon/serve/stats.c \
-	daemon/serve/stats.h \
-	daemon/serve/scheduler.c \
-	daemon/serve/scheduler.h
+	daemon/serve/verbs.c \
+	daemon/serve/verbs.h

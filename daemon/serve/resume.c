@@ -10,7 +10,7 @@
 
 #include "core/resume.h"
 #include "serve/answer.h"
-#include "serve/proof.h"
+#include "serve/holders/proof.h"
 #include "serve/scheduler.h"
 #include "serve/session_end.h"
 #include "serve/session_output.h"

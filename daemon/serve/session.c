@@ -11,7 +11,7 @@
 #include "core/table.h"
 #include "proto/line.h"
 #include "serve/call.h"
-#include "serve/list.h"
+#include "serve/report/list.h"
 #include "serve/scheduler.h"
 #include "serve/session_end.h"
 #include "serve/session_output.h"

@@ -11,12 +11,12 @@
 
 #include "core/table.h"
 #include "serve/call.h"
-#include "serve/list.h"
-#include "serve/lock_log.h"
-#include "serve/owner.h"
+#include "serve/holders/owner.h"
+#include "serve/holders/unread_proofs.h"
+#include "serve/report/list.h"
+#include "serve/report/lock_log.h"
 #include "serve/scheduler.h"
 #include "serve/session_output.h"
-#include "serve/unread_proofs.h"
 
 /* Ends an open call without a reply. The core may still deliver a result. */
 static void call_abandon(struct call *call)

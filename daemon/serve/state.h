@@ -17,8 +17,8 @@
 #include "serve/buffer.h"
 #include "serve/env.h"
 #include "serve/fd_passing.h"
-#include "serve/peer.h"
-#include "serve/survivors.h"
+#include "serve/holders/peer.h"
+#include "serve/holders/survivors.h"
 #include "util/spares.h"
 
 struct upgrade;

@@ -11,10 +11,10 @@
 
 #include "common/user_socket.h"
 #include "core/view.h"
-#include "serve/gauges.h"
+#include "serve/report/gauges.h"
+#include "serve/report/status.h"
 #include "serve/session_output.h"
 #include "serve/socket_path.h"
-#include "serve/status.h"
 
 #ifndef SO_PEERPIDFD
 #define SO_PEERPIDFD 77

@@ -7,7 +7,7 @@
 #include "core/store.h"
 #include "proto/proto.h"
 #include "serve/fd_passing.h"
-#include "serve/owner.h"
+#include "serve/holders/owner.h"
 #include "serve/state.h"
 
 const struct record_row mutex_settings_rows[] = {

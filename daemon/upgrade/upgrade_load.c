@@ -18,10 +18,10 @@
 
 #include "core/upgrade/table_save.h"
 #include "serve/call.h"
-#include "serve/list.h"
+#include "serve/holders/owner.h"
 #include "serve/listener.h"
-#include "serve/metrics.h"
-#include "serve/owner.h"
+#include "serve/report/list.h"
+#include "serve/report/metrics.h"
 #include "serve/server_sections.h"
 #include "serve/session.h"
 #include "serve/verbs.h"

@@ -17,7 +17,7 @@
 #include "common/process.h"
 #include "common/user_socket.h"
 #include "history/history.h"
-#include "serve/proof.h"
+#include "serve/holders/proof.h"
 #include "util/alloc.h"
 #include "util/log.h"
 

@@ -7,7 +7,7 @@
 #include <hiredis/hiredis.h>
 #include <string.h>
 
-#include "serve/elsewhere.h"
+#include "serve/report/elsewhere.h"
 #include "store/redis/script.h"
 #include "store/redis/server_error.h"
 

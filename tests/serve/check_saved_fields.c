@@ -13,8 +13,8 @@
 
 #include "core/store.h"
 #include "core/table.h"
-#include "serve/metrics.h"
-#include "serve/owner.h"
+#include "serve/holders/owner.h"
+#include "serve/report/metrics.h"
 #include "serve/session.h"
 #include "serve/state.h"
 #include "server.h"

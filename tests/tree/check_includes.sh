@@ -129,13 +129,14 @@ order_of()
 		echo journal_cell journal_origin state_file mapping journal_space journal_v1 journal journal_merge journal_recover
 		;;
 	serve)
-		echo buffer socket_path peer account fd_passing proof survivors
+		echo buffer socket_path holders/peer account fd_passing holders/{proof,survivors}
 		# the state of clients and their requests
-		echo env state server_sections scheduler owner call lineage enclosure
+		echo env state server_sections scheduler holders/owner call holders/{lineage,enclosure}
 		# replies
-		echo session_output detached_warning lock_log elsewhere key_walk describe gauges status stats metrics list answer
+		echo session_output holders/detached_warning
+		echo report/{lock_log,elsewhere,key_walk,describe,gauges,status,stats,metrics,list} answer
 		# requests and connections
-		echo unread_proofs session_end resume user_daemon verbs session listener
+		echo holders/unread_proofs session_end resume user_daemon verbs session listener
 		;;
 	upgrade)
 		echo greeter sweeper saved_fields upgrade_state upgrade_save upgrade_load upgrade

@@ -1,0 +1,138 @@
+/* SPDX-License-Identifier: MIT */
+/* Matches the locks of a mutex with the tokens of a request and the ancestors of its client. */
+#include "config.h"
+
+#include "serve/holders/enclosure.h"
+
+#include <string.h>
+
+#include "serve/holders/lineage.h"
+
+/* The next lock of the mutex, children last; NULL: none. @after: NULL: the first */
+static struct lock *next_lock(const struct mutex *mutex, const struct lock *after)
+{
+	struct lock *lock = after && after->parent ? NULL : mutex_lock_after(mutex, after);
+
+	return lock ? lock : mutex_child_after(mutex, after && after->parent ? after : NULL);
+}
+
+static void add(struct enclosure *enclosure, struct lock *lock, bool awaits_client)
+{
+	if (lock && enclosure->n < ENCLOSING_MAX)
+		enclosure->locks[enclosure->n++] = (struct enclosing_lock){lock, awaits_client};
+}
+
+static void add_named(struct enclosure *enclosure, const struct mutex *mutex, struct span tokens)
+{
+	char token[TOKEN_SIZE] = "";
+
+	for (size_t at = 0; at < tokens.len; at += TOKEN_LEN + 1) {
+		memcpy(token, tokens.at + at, TOKEN_LEN);
+		add(enclosure, mutex_lock_of(mutex, token), true);
+	}
+}
+
+/* Adds the locks of the process and its ancestors, the newest first: that is the innermost. */
+static void add_inherited(struct enclosure *enclosure, const struct mutex *mutex,
+			  const struct lineage *lineage)
+{
+	const unsigned first = enclosure->n;
+	struct enclosing_lock *locks = enclosure->locks;
+
+	for (struct lock *lock = NULL; lineage->n > 0 && (lock = next_lock(mutex, lock));) {
+		if ((!lock->job && enclosure->policy != NEST_ALWAYS) ||
+		    !lineage_holds(lineage, lock))
+			continue;
+		add(enclosure, lock, lock->job);
+		for (unsigned i = enclosure->n - 1;
+		     i > first && locks[i].lock->granted_us > locks[i - 1].lock->granted_us; i--) {
+			const struct enclosing_lock newer = locks[i];
+
+			locks[i] = locks[i - 1];
+			locks[i - 1] = newer;
+		}
+	}
+}
+
+static enum nest_policy policy_of(const struct session *session, const struct request *request)
+{
+	if (request_has(request, OPTION_NEST))
+		return request->nest ? NEST_ALWAYS : NEST_NEVER;
+	return session->server->env.is_single_user ? NEST_IN_JOBS : NEST_NEVER;
+}
+
+/* Removes the locks of jobs that don't wait for the client. Return: the first one; NULL: none. */
+static const struct lock *remove_outside(struct enclosure *enclosure, const struct server *server,
+					 const struct lineage *lineage)
+{
+	const struct lock *removed = NULL;
+	unsigned n = 0;
+
+	for (unsigned i = 0; i < enclosure->n; i++) {
+		const struct enclosing_lock enclosing = enclosure->locks[i];
+
+		if (!lineage_is_outside_job(lineage, server, enclosing.lock))
+			enclosure->locks[n++] = enclosing;
+		else if (!removed && !enclosing.lock->ended)
+			removed = enclosing.lock;
+	}
+	enclosure->n = n;
+	return removed;
+}
+
+/* True for the command `redmutex`, and for another guard. */
+static bool is_command(const struct request *request, const struct lineage *lineage)
+{
+	return request->options.job || (lineage->n > 0 && lineage->processes[0].is_redmutex);
+}
+
+/* Clients before 0.5.0 don't know the error `deadlock`, and send none of these. */
+static bool knows_deadlock(const struct session *session, const struct request *request)
+{
+	return request_has(request, OPTION_PARENT) || request_has(request, OPTION_NEST) ||
+	       session->holder.proof != 0;
+}
+
+const struct lock *enclosure_find(struct call *call, const struct request *request,
+				  struct enclosure *enclosure)
+{
+	const struct session *session = call->session;
+	const struct mutex *mutex = call->mutex;
+	const enum nest_policy policy = policy_of(session, request);
+	const struct lock *starter = NULL;
+	struct lineage lineage;
+
+	/* Most requests need no look at /proc: the mutex is free, or no job holds it. */
+	if (mutex_n_locks(mutex) == 0 || (request->wait_ms == 0 && policy != NEST_ALWAYS))
+		return NULL;
+	enclosure->policy = policy;
+	enclosure->n = 0;
+	add_named(enclosure, mutex, request->parents);
+	if (enclosure->n == 0 && !mutex_has_jobs(mutex) && policy != NEST_ALWAYS)
+		return NULL;
+	lineage_read(&lineage, session->peer.pid);
+	add_inherited(enclosure, mutex, &lineage);
+	if (policy != NEST_ALWAYS && !is_command(request, &lineage)) {
+		starter = remove_outside(enclosure, session->server, &lineage);
+		call->request.defers_deadlock = enclosure->n > 0;
+		call->request.lacks_deadlock =
+			enclosure->n > 0 && !knows_deadlock(session, request);
+	}
+	if (enclosure->n == 0)
+		return starter;
+	call->request.enclosure = enclosure;
+	return NULL;
+}
+
+bool enclosure_has_holding_ancestor(const struct session *session, const struct mutex *mutex)
+{
+	struct lineage lineage;
+
+	if (mutex_n_locks(mutex) == 0)
+		return false;
+	lineage_read(&lineage, session->peer.pid);
+	for (const struct lock *lock = NULL; (lock = next_lock(mutex, lock));)
+		if (!lock->job && lineage_holds(&lineage, lock))
+			return true;
+	return false;
+}

@@ -1,0 +1,24 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef REDMUTEXD_SERVE_HOLDERS_ENCLOSURE_H
+#define REDMUTEXD_SERVE_HOLDERS_ENCLOSURE_H
+/*
+ * Finds the locks that a client runs inside of: those that its request names in parent=, and those
+ * that its ancestors hold. The core decides what follows from them, see core/nest.h.
+ *
+ * A library call from a service is not inside the lock of the job that started the service.
+ */
+#include "proto/request.h"
+#include "serve/state.h"
+
+/*
+ * enclosure_find - tell the core's request of an ACQUIRE or WAIT which locks enclose its client
+ * @enclosure: room for them, which has to stay valid until the core has the request
+ *
+ * Return: the lock of a job that has started the client as a service; NULL: there is none.
+ */
+const struct lock *enclosure_find(struct call *call, const struct request *request,
+				  struct enclosure *enclosure);
+/* True if an ancestor of the client holds the mutex, and could release it at any time. */
+bool enclosure_has_holding_ancestor(const struct session *session, const struct mutex *mutex);
+
+#endif

@@ -1,0 +1,68 @@
+/* SPDX-License-Identifier: MIT */
+#include "config.h"
+
+#include "serve/report/elsewhere.h"
+
+#include <string.h>
+
+#include "core/clock.h"
+#include "proto/line.h"
+#include "proto/name.h"
+#include "proto/proto.h"
+
+enum { WAITERS_MAX = 1000000 };
+
+/* Takes the text before the next @separator off @text. */
+static struct span take_until(struct span *text, char separator)
+{
+	const char *end = memchr(text->at, separator, text->len);
+	const struct span part = {text->at, end ? (size_t)(end - text->at) : text->len};
+	const size_t n_taken = part.len + (end != NULL);
+
+	*text = (struct span){text->at + n_taken, text->len - n_taken};
+	return part;
+}
+
+static bool parse_host(struct span line, struct remote_host *host)
+{
+	struct span times;
+	int64_t age_ms, ms;
+
+	if (!number_parse(word_next(&line), 0, PROTO_TTL_MAX_MS, &age_ms) ||
+	    !number_parse(word_next(&line), 1, WAITERS_MAX, &host->n_waiters))
+		return false;
+	times = word_next(&line);
+	host->n_times = 0;
+	while (times.len > 0 && host->n_times < min_us(STORE_WAITERS_TIMED, host->n_waiters) &&
+	       number_parse(take_until(&times, ','), 0, PROTO_TTL_MAX_MS, &ms))
+		host->waited_ms[host->n_times++] = age_ms + ms;
+	host->announced = line;
+	return host->n_times > 0;
+}
+
+bool remote_host_next(struct span *text, struct remote_host *host)
+{
+	while (text->len > 0)
+		if (parse_host(take_until(text, '\n'), host))
+			return true;
+	return false;
+}
+
+int64_t remote_host_waited_ms(const struct remote_host *host, int64_t index)
+{
+	return host->waited_ms[min_us(index, host->n_times - 1)];
+}
+
+int64_t elsewhere_count(struct span text, int64_t waited_ms)
+{
+	struct remote_host host;
+	int64_t n = 0;
+
+	while (remote_host_next(&text, &host)) {
+		for (unsigned i = 0; i < host.n_times; i++)
+			n += host.waited_ms[i] >= waited_ms;
+		if (remote_host_waited_ms(&host, host.n_waiters) >= waited_ms)
+			n += host.n_waiters - host.n_times;
+	}
+	return n;
+}

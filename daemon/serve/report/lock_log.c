@@ -1,0 +1,301 @@
+/* SPDX-License-Identifier: MIT */
+/* Records finished locks, and answers JOB and LOG. */
+#include "config.h"
+
+#include "serve/report/lock_log.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include "proto/name.h"
+
+#include "common/secrets.h"
+#include "core/job.h"
+#include "history/history.h"
+#include "serve/server_sections.h"
+#include "serve/session_output.h"
+#include "serve/state.h"
+#include "util/alloc.h"
+
+enum {
+	/* A lock that is no job's, and is not lost, needs this long a wait or hold for an entry. */
+	NOTABLE_MS = 1000,
+	LOG_ITEMS_MAX = 100,
+};
+
+void lock_log_configure(struct server *server, const char *state_file)
+{
+	char *path;
+
+	if (!server->conf->history) {
+		history_close(server->history);
+		server->history = NULL;
+	} else if (!server->history) {
+		/* The lock on the state file keeps other daemons away from this file, too. */
+		path = state_file ? history_path(state_file) : NULL;
+		server->history = history_open(path);
+		free(path);
+	}
+}
+
+/* ------------------------------------------------------------------ recording */
+
+/* The session that acquired or owns the lock, if it has sent JOB; otherwise NULL. */
+static const struct session *job_session(const struct lock *lock)
+{
+	struct holder *holder = lock->acquirer ? lock->acquirer : lock->owner;
+	const struct session *session;
+
+	if (holder->class != &session_holder_class)
+		return NULL;
+	session = container_of(holder, struct session, holder);
+	return session->job.command && session->peer.uid == lock->credentials.uid ? session : NULL;
+}
+
+static int64_t wall_clock_ms(void)
+{
+	struct timespec now;
+
+	clock_gettime(CLOCK_REALTIME, &now);
+	return now.tv_sec * INT64_C(1000) + now.tv_nsec / 1000000;
+}
+
+/* True if all locks of the session are recorded, however brief. @session: may be NULL */
+static bool records_all(const struct session *session)
+{
+	return session && session->job.command && !session->job.omits_brief;
+}
+
+/* Describes a lock as if it were released now. @session: from job_session() */
+static struct history_record record_of(const struct server *server, const struct lock *lock,
+				       const struct session *session)
+{
+	const int64_t held_ms = (server_now_us(server) - lock->granted_us) / MS_US;
+	const bool has_slots =
+		lock_slot_mask(lock) > 1 || mutex_section(lock->mutex)->settings.n_slots > 1;
+
+	return (struct history_record){
+		.lock_id = history_lock_id(lock->token),
+		.name = mutex_name(lock->mutex),
+		.uid = lock->credentials.uid,
+		.pid = lock->credentials.pid,
+		.start_ms = wall_clock_ms() - held_ms,
+		.waited_ms = lock->waited_ms,
+		.held_ms = held_ms,
+		.slot_mask = has_slots ? lock_slot_mask(lock) : 0,
+		.result = lock->owner->gone ? "owner_ended" : "released",
+		.status = HISTORY_NO_STATUS,
+		.note = lock->note,
+		.command = session ? session->job.command : NULL,
+		.dir = session ? session->job.dir : NULL,
+	};
+}
+
+static void begin(const struct session *session, const struct lock *lock)
+{
+	struct history_record record = record_of(session->server, lock, session);
+
+	record.result = "unknown";
+	history_begin(session->server->history, &record);
+}
+
+void lock_log_granted(const struct session *session, const struct lock *lock)
+{
+	if (records_all(session) && session->server->history)
+		begin(session, lock);
+}
+
+void lock_log_disconnected(const struct session *session)
+{
+	const struct lock *lock;
+
+	if (!session->job.command || !session->server->history || session->holder.gone)
+		return;
+	TAILQ_FOREACH (lock, &session->holder.acquired, acquired_entry)
+		if (lock->owner != &session->holder && !lock->unreported && !lock->dead)
+			begin(session, lock);
+}
+
+static bool is_notable(const struct server *server, const struct lock *lock)
+{
+	return lock->job || lock->waited_ms >= NOTABLE_MS ||
+	       server_now_us(server) - lock->granted_us >= NOTABLE_MS * MS_US ||
+	       history_has_begun(server->history, lock->token);
+}
+
+void lock_log_ended(void *arg, const struct lock *lock, const enum lost_reason *lost)
+{
+	struct server *server = arg;
+	const struct session *session = job_session(lock);
+	struct history_record record;
+	enum lost_reason reason;
+
+	/* A job is stopped before its lease ends, so the core sees an ordinary release. */
+	if (session && session->job.is_stopped && !lost) {
+		reason = lock_expiry_reason(lock);
+		lost = &reason;
+		table_count_loss(server->table, reason);
+		session_log_stop(session, lock, reason);
+	}
+	if (!server->history || !(lost || records_all(session) || is_notable(server, lock)))
+		return;
+	record = record_of(server, lock, session);
+	if (lost)
+		record.result = lost_word(*lost);
+	if (session && session->job.has_status)
+		record.status = (int)session->job.status;
+	history_add(server->history, &record);
+}
+
+int64_t lock_log_usual_ms(const struct server *server, const struct lock *lock)
+{
+	const struct session *session = job_session(lock);
+
+	if (!records_all(session) || !server->history)
+		return -1;
+	return history_usual_ms(server->history, lock->credentials.uid, mutex_name(lock->mutex),
+				session->job.command);
+}
+
+/* ------------------------------------------------------------------ verbs */
+
+/* Replaces a text if the request has it. @encoded: checked by the parser; empty: not given */
+static void set_text(char **text, struct span encoded)
+{
+	char decoded[PROTO_LINE_MAX];
+
+	if (encoded.len == 0 || percent_decode(encoded, decoded, sizeof(decoded)) < 0)
+		return;
+	free(*text);
+	*text = xstrdup(decoded);
+}
+
+/* Not every client does this itself. */
+static void mask_secrets(char **command)
+{
+	char masked[PROTO_JOB_TEXT_MAX + 1];
+
+	secrets_mask_text(*command, masked, sizeof(masked));
+	free(*command);
+	*command = xstrdup(masked);
+}
+
+void command_job(struct session *session, const struct request *request)
+{
+	const bool keeps_status =
+		request_has(request, OPTION_CHILD) || request_has(request, OPTION_STOPPED);
+	struct session_job *job = &session->job;
+
+	set_text(&job->command, request->command);
+	if (request->command.len > 0)
+		mask_secrets(&job->command);
+	set_text(&job->dir, request->dir);
+	if (request_has(request, OPTION_BRIEF))
+		job->omits_brief = request->omits_brief;
+	if (request_has(request, OPTION_STATUS) || !keeps_status) {
+		job->has_status = request_has(request, OPTION_STATUS);
+		job->status = (uint32_t)request->status;
+	}
+	if (request_has(request, OPTION_STOPPED))
+		job->is_stopped = request->stopped;
+	if (request_has(request, OPTION_CHILD)) {
+		job->exempts_detached = true;
+		job->command_pid = (pid_t)request->child;
+		holder_set_command(&session->holder, job->command_pid);
+	}
+	session_ok(session, request->tag);
+}
+
+/* Other users' entries are visible to those who may use the mutex now. */
+static bool is_visible(struct session *session, const struct history_entry *entry)
+{
+	const struct section *section =
+		table_covers(session->server->table, entry->name.at, entry->name.len);
+
+	return section && server_allows(section, session);
+}
+
+static void note_held(struct history *history, const struct lock *lock)
+{
+	if (!lock->ended)
+		history_settle(history, history_lock_id(lock->token), HISTORY_RUNNING);
+}
+
+/*
+ * Finds out whether the lock of an inherited entry is still held. If not, no daemon saw it end.
+ * Return: true if that has added entries, which may have freed any other.
+ */
+static bool settle(struct server *server, const struct history_entry *entry)
+{
+	const uint64_t lock_id = entry->lock_id, last_id = history_next(server->history, NULL)->id;
+	const struct lock *lock = NULL;
+	char name[PROTO_NAME_MAX + 1];
+	const struct mutex *mutex;
+
+	snprintf(name, sizeof(name), "%.*s", (int)entry->name.len, entry->name.at);
+	mutex = table_peek(server->table, name, strlen(name));
+	while (mutex && (lock = mutex_next_lock(mutex, lock)))
+		note_held(server->history, lock);
+	while (mutex && (lock = mutex_child_after(mutex, lock)))
+		note_held(server->history, lock);
+	history_settle(server->history, lock_id, HISTORY_FINISHED);
+	return history_next(server->history, NULL)->id != last_id;
+}
+
+/* @name: empty or `*` for all */
+static bool is_named(const struct history_entry *entry, struct span name)
+{
+	return name.len == 0 || span_equals(name, "*") ||
+	       (name.len == entry->name.len && memcmp(name.at, entry->name.at, name.len) == 0);
+}
+
+/* Return: false if the client may not see the entry */
+static bool write_entry(struct session *session, struct span tag, const struct history_entry *entry)
+{
+	const bool is_own = session->peer.uid == entry->uid || session->peer.uid == 0;
+	struct reply_writer w;
+
+	if (!is_own && !is_visible(session, entry))
+		return false;
+	session_line_begin(session, &w, tag, "ITEM");
+	reply_span(&w, is_own ? entry->text : entry->public_text);
+	session_line_end(session, &w);
+	return true;
+}
+
+void command_log(struct session *session, const struct request *request)
+{
+	const struct history *history = session->server->history;
+	const struct history_entry *entry = NULL;
+	uint64_t before = request->before > 0 ? (uint64_t)request->before : UINT64_MAX;
+	struct reply_writer w;
+	unsigned n = 0;
+
+	if (session->server->env.is_for_url) {
+		session_error(session, request->tag, PROTO_E_UNSUPPORTED,
+			      "the daemon of a URL keeps no history; hint: use 'redmutex list' for "
+			      "current locks, or run redmutexd as a service");
+		return;
+	}
+	if (!history) {
+		session_error(session, request->tag, PROTO_E_UNSUPPORTED,
+			      "history is disabled (history = no in redmutexd.ini)");
+		return;
+	}
+	while (n < LOG_ITEMS_MAX && (entry = history_next(history, entry))) {
+		if (entry->id >= before || !is_named(entry, request->name))
+			continue;
+		before = entry->id + 1;
+		if (entry->state == HISTORY_INHERITED && settle(session->server, entry))
+			entry = NULL; /* find the place again */
+		else if (entry->state == HISTORY_FINISHED)
+			n += write_entry(session, request->tag, entry);
+	}
+	session_line_begin(session, &w, request->tag, "OK");
+	reply_number(&w, n);
+	if (entry)
+		reply_member_number(&w, MEMBER_BEFORE, (int64_t)entry->id);
+	session_line_end(session, &w);
+}

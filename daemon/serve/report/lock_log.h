@@ -1,0 +1,29 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef REDMUTEXD_SERVE_REPORT_LOCK_LOG_H
+#define REDMUTEXD_SERVE_REPORT_LOCK_LOG_H
+/* Connects clients and their locks to the history: what is recorded, and the verbs JOB and LOG. */
+#include <stdint.h>
+
+#include "core/holder.h"
+
+struct request;
+struct server;
+struct session;
+
+/* Opens or closes server->history, as the configuration asks. @state_file: NULL: none is open */
+void lock_log_configure(struct server *server, const char *state_file);
+
+/* The session is about to learn the lock's token. A job gets its entry for an unknown end now. */
+void lock_log_granted(const struct session *session, const struct lock *lock);
+/* The session ends. Keeps its command for the locks that outlast it. */
+void lock_log_disconnected(const struct session *session);
+
+/* The core's table_env.lock_ended. @arg: the server */
+void lock_log_ended(void *arg, const struct lock *lock, const enum lost_reason *lost);
+/* The time for which the command of the lock's holder usually holds it; -1: not known. */
+int64_t lock_log_usual_ms(const struct server *server, const struct lock *lock);
+
+void command_job(struct session *session, const struct request *request);
+void command_log(struct session *session, const struct request *request);
+
+#endif

@@ -1,0 +1,364 @@
+/* SPDX-License-Identifier: MIT */
+/* The metrics, and how they are formatted. */
+#include "config.h"
+
+#include "serve/report/stats.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <sys/resource.h>
+#include <unistd.h>
+
+#include "core/table.h"
+#include "serve/report/gauges.h"
+#include "serve/session_output.h"
+#include "serve/state.h"
+#include "util/histogram.h"
+
+#define SECONDS(us) ((double)(us) / SECOND_US)
+
+/* ------------------------------------------------------------------ where the numbers are */
+
+enum proto_error outcome_error(enum outcome outcome)
+{
+	static const enum proto_error errors[N_OUTCOMES] = {
+#define OUTCOME(id) [OUTCOME_##id] = PROTO_E_##id,
+#include "core/outcomes.def"
+#undef OUTCOME
+	};
+
+	return errors[outcome];
+}
+
+/* The resident memory in bytes, see proc(5); 0: not known. */
+static double resident_memory(void)
+{
+	FILE *file = fopen("/proc/self/statm", "re");
+	unsigned long pages = 0;
+
+	if (!file)
+		return 0;
+	if (fscanf(file, "%*u %lu", &pages) != 1)
+		pages = 0;
+	fclose(file);
+	return (double)pages * (double)sysconf(_SC_PAGESIZE);
+}
+
+static double cpu_seconds(void)
+{
+	struct rusage usage;
+
+	if (getrusage(RUSAGE_SELF, &usage) < 0)
+		return 0;
+	return (double)(usage.ru_utime.tv_sec + usage.ru_stime.tv_sec) +
+	       SECONDS(usage.ru_utime.tv_usec + usage.ru_stime.tv_usec);
+}
+
+/* ------------------------------------------------------------------ formatting */
+
+/* The longest value of a label. Longer ones are cut, and get a hash so that they still differ. */
+enum { WORD_MAX = 400, LABEL_SIZE = 2 * WORD_MAX + 48 };
+
+/* The state of a walk over the metrics. */
+struct walk {
+	struct server *server;
+	const struct stats_reader *reader;
+	const char *name;	/* of the current metric */
+	char label[LABEL_SIZE]; /* the label for the next numbers, as key="value"; or "" */
+	size_t n;		/* how many numbers the reader has got */
+};
+
+/* A 32-bit hash (FNV-1a). */
+static uint32_t text_hash(const char *text)
+{
+	uint32_t hash = 2166136261u;
+
+	for (; *text; text++)
+		hash = (hash ^ (unsigned char)*text) * 16777619u;
+	return hash;
+}
+
+/*
+ * Sets the label of the next numbers. Spaces and unprintable bytes become commas, since STATS
+ * separates words by spaces. So several urls become a list with commas. The name of a section is
+ * not changed, since STATS does not show per-section metrics.
+ */
+static void set_label(struct walk *walk, const char *key, const char *text)
+{
+	const bool is_section = strcmp(key, "mutex") == 0;
+	char *out = walk->label + sprintf(walk->label, "%s=\"", key);
+
+	for (size_t i = 0; i < WORD_MAX && text[i]; i++) {
+		if (text[i] == '"' || text[i] == '\\')
+			*out++ = '\\';
+		*out++ = is_section || (text[i] > ' ' && text[i] < 127) ? text[i] : ',';
+	}
+	if (strlen(text) > WORD_MAX)
+		out += sprintf(out, "...#%08x", (unsigned)text_hash(text));
+	strcpy(out, "\"");
+}
+
+static void begin(struct walk *walk, const char *type, const char *name, const char *help)
+{
+	walk->name = name;
+	walk->label[0] = '\0';
+	if (walk->reader->metric)
+		walk->reader->metric(walk->reader->arg, name, type, help);
+}
+
+static void emit_number(struct walk *walk, const char *suffix, const char *labels, double number)
+{
+	char name[LABEL_SIZE + 192], value[64];
+
+	snprintf(name, sizeof(name), *labels ? "%s%s{%s}" : "%s%s%s", walk->name, suffix, labels);
+	snprintf(value, sizeof(value), number == (double)(int64_t)number ? "%.0f" : "%.6f", number);
+	walk->reader->number(walk->reader->arg, name, value);
+	walk->n++;
+}
+
+static void emit_labelled(struct walk *walk, const char *key, const char *text, double number)
+{
+	set_label(walk, key, text);
+	emit_number(walk, "", walk->label, number);
+}
+
+/* Passes a histogram to the reader, cumulated for Prometheus. @buckets: as in util/histogram.h */
+static void emit_histogram(struct walk *walk, const uint64_t *buckets, size_t n_buckets,
+			   uint64_t sum_us)
+{
+	char labels[LABEL_SIZE + 64], limit[32];
+	uint64_t n = 0;
+
+	for (size_t i = 0; i < n_buckets; i++) {
+		n += buckets[i];
+		snprintf(limit, sizeof(limit), "%.6f", SECONDS(histogram_limit_us(i)));
+		snprintf(labels, sizeof(labels), "%s%sle=\"%s\"", walk->label,
+			 *walk->label ? "," : "", i + 1 < n_buckets ? limit : "+Inf");
+		emit_number(walk, "_bucket", labels, (double)n);
+	}
+	emit_number(walk, "_sum", walk->label, SECONDS(sum_us));
+	emit_number(walk, "_count", walk->label, (double)n);
+}
+
+static void counter(struct walk *walk, const char *name, double number, const char *help)
+{
+	begin(walk, "counter", name, help);
+	emit_number(walk, "", "", number);
+}
+
+static void gauge(struct walk *walk, const char *name, double number, const char *help)
+{
+	begin(walk, "gauge", name, help);
+	emit_number(walk, "", "", number);
+}
+
+/* ------------------------------------------------------------------ the metrics */
+
+static void walk_clients(struct walk *walk)
+{
+	const struct server_stats *stats = &walk->server->stats;
+
+	gauge(walk, "redmutexd_clients", walk->server->n_sessions,
+	      "Number of open client connections.");
+	counter(walk, "redmutexd_clients_accepted_total", stats->clients_accepted,
+		"Total client connections accepted.");
+	counter(walk, "redmutexd_clients_refused_total", stats->clients_refused,
+		"Total client connections refused because of a limit.");
+	counter(walk, "redmutexd_clients_dropped_total", stats->clients_dropped,
+		"Total client connections closed because of unread output.");
+	begin(walk, "counter", "redmutexd_requests_total", "Total requests, by verb.");
+	for (enum verb verb = 0; verb < N_VERBS; verb++)
+		emit_labelled(walk, "verb", verb_word(verb), stats->requests[verb]);
+	begin(walk, "counter", "redmutexd_errors_total", "Total error replies, by code.");
+	for (enum proto_error error = PROTO_OK + 1; error < N_PROTO_ERRORS; error++)
+		emit_labelled(walk, "code", proto_error_word(error), stats->errors[error]);
+}
+
+static void walk_gauges(struct walk *walk)
+{
+	const struct gauges *gauges = &walk->server->gauges.last;
+
+	gauge(walk, "redmutexd_mutexes", gauges->mutexes,
+	      "Number of mutexes configured or in use.");
+	gauge(walk, "redmutexd_held", gauges->held, "Number of locks held through this daemon.");
+	gauge(walk, "redmutexd_waiters", gauges->waiters, "Number of requests waiting for a lock.");
+	gauge(walk, "redmutexd_longest_queue", gauges->longest_queue,
+	      "Length of the longest queue of waiters.");
+	gauge(walk, "redmutexd_slots", gauges->slots,
+	      "Number of slots across all mutexes configured or in use.");
+	gauge(walk, "redmutexd_slots_taken", gauges->slots_taken,
+	      "Number of slots held through this daemon.");
+	gauge(walk, "redmutexd_shared_holders", gauges->shared_holders,
+	      "Number of shared locks held through this daemon.");
+}
+
+/* For each section: the age of its oldest lock or, if @of_waiters, of its oldest waiter. */
+static void section_ages(struct walk *walk, const char *name, bool of_waiters, const char *help)
+{
+	const struct table *table = walk->server->table;
+
+	if (!walk->reader->wants_sections)
+		return;
+	begin(walk, "gauge", name, help);
+	for (size_t i = 0; i < table_n_sections(table); i++) {
+		const struct section *section = table_section_at(table, i);
+		const struct section_access *mine = section->access;
+		const int64_t since_us =
+			of_waiters ? mine->gauges.waiting_since_us : mine->gauges.held_since_us;
+		const int64_t us =
+			since_us == CLOCK_NEVER ? 0 : server_now_us(walk->server) - since_us;
+
+		emit_labelled(walk, "mutex", section->name, SECONDS(us));
+	}
+}
+
+static void walk_locks(struct walk *walk)
+{
+	const struct table_stats *stats = table_stats(walk->server->table);
+
+	section_ages(walk, "redmutexd_longest_held_seconds", false,
+		     "Age of the oldest held lock in this section, or 0 if none.");
+	section_ages(walk, "redmutexd_longest_wait_seconds", true,
+		     "Age of the oldest waiting request in this section, or 0 if none.");
+	counter(walk, "redmutexd_grants_total", stats->grants, "Total locks granted.");
+	counter(walk, "redmutexd_passes_total", stats->passes,
+		"Total locks handed directly from one client of this daemon to the next.");
+	counter(walk, "redmutexd_releases_total", stats->releases,
+		"Total locks released by their holders.");
+	begin(walk, "counter", "redmutexd_refused_total",
+	      "Total lock requests refused, by error code.");
+	for (enum outcome outcome = OUTCOME_OK + 1; outcome < N_OUTCOMES; outcome++) {
+		if (outcome != OUTCOME_UNLOCK_FAIL) /* no ACQUIRE ends with it */
+			emit_labelled(walk, "reason", proto_error_word(outcome_error(outcome)),
+				      stats->refused[outcome]);
+	}
+	begin(walk, "counter", "redmutexd_lost_total", "Total locks lost, by reason.");
+	for (enum lost_reason reason = 0; reason < N_LOST_REASONS; reason++)
+		emit_labelled(walk, "reason", lost_word(reason), stats->lost[reason]);
+	counter(walk, "redmutexd_renewals_total", stats->renewals,
+		"Total store commands sent to extend a lease.");
+	counter(walk, "redmutexd_checks_total", stats->checks,
+		"Total store commands sent to verify a held lock.");
+	counter(walk, "redmutexd_settled_total", stats->settled,
+		"Total store commands reconciled after a lost reply.");
+	begin(walk, "histogram", "redmutexd_wait_seconds",
+	      "Time spent waiting before a lock was granted.");
+	emit_histogram(walk, stats->wait_buckets, N_BUCKETS(stats->wait_buckets),
+		       stats->wait_us_sum);
+	begin(walk, "histogram", "redmutexd_hold_seconds", "Lock hold duration.");
+	emit_histogram(walk, stats->hold_buckets, N_BUCKETS(stats->hold_buckets),
+		       stats->hold_us_sum);
+}
+
+static void walk_loop(struct walk *walk)
+{
+	const struct server_stats *stats = &walk->server->stats;
+
+	begin(walk, "histogram", "redmutexd_loop_lag_seconds",
+	      "Duration of event loop iterations.");
+	emit_histogram(walk, stats->tick_buckets, N_BUCKETS(stats->tick_buckets),
+		       stats->tick_us_sum);
+	counter(walk, "redmutexd_turns_total", stats->ticks, "Total event loop iterations.");
+	counter(walk, "redmutexd_reloads_total", stats->reloads, "Total configuration reloads.");
+	gauge(walk, "redmutexd_reload_failed", stats->reload_failed,
+	      "1 if the last reload failed and the previous configuration is still in use.");
+	counter(walk, "redmutexd_upgrades_total", stats->upgrades, "Total in-place upgrades.");
+}
+
+/*
+ * Adds up the counters of all stores with the url of `first`, and sets the label store="url": no
+ * two numbers may have the same label. Return: false: an earlier store has this url, so skip it.
+ */
+static bool sum_url(struct walk *walk, const struct server_store *first, struct store_stats *sum)
+{
+	const struct server_store *store;
+	bool has_first = false;
+
+	*sum = (struct store_stats){0};
+	LIST_FOREACH (store, &walk->server->stores, entry) {
+		const struct store_stats *stats = &store->store->stats;
+
+		if (strcmp(store->store->name, first->store->name) != 0)
+			continue;
+		if (!has_first && store != first)
+			return false;
+		has_first = true;
+		sum->commands += stats->commands;
+		sum->replies += stats->replies;
+		sum->errors += stats->errors;
+		sum->timeouts += stats->timeouts;
+		sum->connects += stats->connects;
+		sum->disconnects += stats->disconnects;
+		sum->latency_us_sum += stats->latency_us_sum;
+		for (size_t i = 0; i < N_BUCKETS(sum->latency_buckets); i++)
+			sum->latency_buckets[i] += stats->latency_buckets[i];
+	}
+	set_label(walk, "store", first->store->name);
+	return true;
+}
+
+static void walk_stores(struct walk *walk)
+{
+	const struct server_store *store;
+	struct store_stats sum;
+	const struct {
+		const char *name;
+		const uint64_t *number;
+		const char *help;
+	} counters[] = {
+		{"redmutexd_store_commands_total", &sum.commands,
+		 "Total commands sent to the store."},
+		{"redmutexd_store_replies_total", &sum.replies,
+		 "Total replies received from the store."},
+		{"redmutexd_store_errors_total", &sum.errors,
+		 "Total error replies from the store."},
+		{"redmutexd_store_timeouts_total", &sum.timeouts, "Total commands that timed out."},
+		{"redmutexd_store_connects_total", &sum.connects,
+		 "Total store connections established."},
+		{"redmutexd_store_disconnects_total", &sum.disconnects,
+		 "Total store connections closed or lost."},
+	};
+
+	for (size_t i = 0; i < sizeof(counters) / sizeof(*counters); i++) {
+		begin(walk, "counter", counters[i].name, counters[i].help);
+		LIST_FOREACH (store, &walk->server->stores, entry) {
+			if (sum_url(walk, store, &sum))
+				emit_number(walk, "", walk->label, *counters[i].number);
+		}
+	}
+	begin(walk, "gauge", "redmutexd_store_connections",
+	      "Number of established connections to the store.");
+	LIST_FOREACH (store, &walk->server->stores, entry) {
+		if (sum_url(walk, store, &sum))
+			emit_number(walk, "", walk->label, sum.connects - sum.disconnects);
+	}
+	begin(walk, "histogram", "redmutexd_store_latency_seconds", "Response time of the store.");
+	LIST_FOREACH (store, &walk->server->stores, entry) {
+		if (sum_url(walk, store, &sum))
+			emit_histogram(walk, sum.latency_buckets, N_BUCKETS(sum.latency_buckets),
+				       sum.latency_us_sum);
+	}
+}
+
+size_t stats_walk(struct server *server, const struct stats_reader *reader)
+{
+	struct walk walk = {.server = server, .reader = reader};
+
+	gauges_update(server);
+	begin(&walk, "gauge", "redmutexd_build_info",
+	      "Version of the daemon, as a label; the value is always 1.");
+	emit_labelled(&walk, "version", PACKAGE_VERSION, 1);
+	gauge(&walk, "redmutexd_uptime_seconds",
+	      SECONDS(server_now_us(server) - server->stats.started_us),
+	      "Time since the daemon started.");
+	walk_clients(&walk);
+	walk_gauges(&walk);
+	walk_locks(&walk);
+	walk_loop(&walk);
+	walk_stores(&walk);
+	gauge(&walk, "process_resident_memory_bytes", resident_memory(),
+	      "Resident memory of the daemon.");
+	counter(&walk, "process_cpu_seconds_total", cpu_seconds(),
+		"Total CPU time used by the daemon.");
+	return walk.n;
+}

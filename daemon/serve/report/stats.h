@@ -1,0 +1,30 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef REDMUTEXD_SERVE_REPORT_STATS_H
+#define REDMUTEXD_SERVE_REPORT_STATS_H
+/* The metrics of the daemon, for STATS and for Prometheus. */
+#include <stdbool.h>
+#include <stddef.h>
+
+#include "core/lock_request.h"
+#include "proto/proto.h"
+
+struct server;
+
+/* Receives the metrics. The units are seconds and bytes. Only names of counters end in _total. */
+struct stats_reader {
+	/* Called before each metric's numbers; may be NULL. @help: one line, no backslash */
+	void (*metric)(void *arg, const char *name, const char *type, const char *help);
+	/* @name: with labels, as Prometheus writes it */
+	void (*number)(void *arg, const char *name, const char *value);
+	void *arg;
+	/* Also pass the per-section metrics. Only these can have spaces in their labels. */
+	bool wants_sections;
+};
+
+/* Passes all metrics to the reader. Return: how many numbers they have. */
+size_t stats_walk(struct server *server, const struct stats_reader *reader);
+
+/* The protocol's error for an outcome. */
+enum proto_error outcome_error(enum outcome outcome);
+
+#endif

@@ -1,0 +1,175 @@
+/* SPDX-License-Identifier: MIT */
+#include "config.h"
+
+#include "serve/report/status.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#include "proto/error_texts.h"
+#include "serve/report/gauges.h"
+#include "serve/server_sections.h"
+#include "serve/session_output.h"
+#include "serve/state.h"
+
+/* The limits of one reply. */
+enum { SECTIONS_MAX = 200, CONF_WARNINGS_MAX = 20 };
+
+void status_put_item(struct session *session, struct span tag, const char *key, const char *format,
+		     ...)
+{
+	struct reply_writer w;
+	char value[1024];
+	va_list args;
+
+	va_start(args, format);
+	vsnprintf(value, sizeof(value), format, args);
+	va_end(args);
+	session_line_begin(session, &w, tag, "ITEM");
+	reply_word(&w, key);
+	reply_name(&w, span_of(value));
+	session_line_end(session, &w);
+}
+
+/* ------------------------------------------------------------------ sections */
+
+/* The sections that the client may use. */
+struct visible_sections {
+	const struct section *first[SECTIONS_MAX];
+	size_t n_first, n_all;
+};
+
+static void find_sections(struct session *session, struct visible_sections *visible)
+{
+	const struct table *table = session->server->table;
+
+	visible->n_first = visible->n_all = 0;
+	for (size_t i = 0; i < table_n_sections(table); i++) {
+		const struct section *section = table_section_at(table, i);
+
+		if (!server_allows(section, session))
+			continue;
+		visible->n_all++;
+		if (visible->n_first < SECTIONS_MAX)
+			visible->first[visible->n_first++] = section;
+	}
+}
+
+static void put_sections(struct session *session, struct span tag,
+			 const struct visible_sections *visible)
+{
+	status_put_item(session, tag, "sections", "%zu", visible->n_all);
+	for (size_t i = 0; i < visible->n_first; i++) {
+		const struct section *section = visible->first[i];
+
+		status_put_item(session, tag, "section", "%s", section->name);
+		status_put_item(session, tag, "url", "%s", section->store->name);
+		if (!section->store->in_process)
+			status_put_item(session, tag, "key", "%s", section->key);
+	}
+}
+
+/* ------------------------------------------------------------------ warnings */
+
+void status_put_conf_warnings(struct session *session, struct span tag)
+{
+	const struct server *server = session->server;
+	const struct conf *conf = server->conf;
+
+	for (size_t i = 0; i < conf->n_warnings && i < CONF_WARNINGS_MAX; i++) {
+		const struct conf_warning *warning = &conf->warnings[i];
+
+		status_put_item(session, tag, "warning",
+				warning->line > 0 ? "%s:%d: %s" : "%s%.0d: %s", warning->file,
+				warning->line, warning->text);
+	}
+	if (conf->n_warnings > CONF_WARNINGS_MAX)
+		status_put_item(session, tag, "warning",
+				"%zu more not shown" PROTO_TEXT_HINT "see 'redmutexd %s-t'",
+				conf->n_warnings - CONF_WARNINGS_MAX,
+				server->env.user ? "--user " : "");
+}
+
+/* Warns if the daemon does not use the configuration that its administrator may think it does. */
+static void put_file_warnings(struct session *session, struct span tag)
+{
+	const struct server *server = session->server;
+	const char *path = server->env.conf_path;
+	const char *unread = path ? conf_find_unread(path, server->conf) : NULL;
+
+	if (unread)
+		status_put_item(session, tag, "warning", "%s exists, but is not read", unread);
+	if (server->stats.reload_failed)
+		status_put_item(session, tag, "warning",
+				"the last reload failed, so the previous configuration is still in "
+				"use" PROTO_TEXT_HINT "see 'redmutexd %s-t'",
+				server->env.user ? "--user " : "");
+}
+
+/* The argument of put_store_warning(). */
+struct status_reply {
+	struct session *session;
+	struct span tag;
+};
+
+static void put_store_warning(void *arg, enum store_warning kind, const char *text)
+{
+	const struct status_reply *reply = arg;
+
+	(void)kind;
+	status_put_item(reply->session, reply->tag, "warning", "%s", text);
+}
+
+static void put_store_warnings(struct session *session, struct span tag,
+			       const struct visible_sections *visible)
+{
+	struct status_reply reply = {session, tag};
+
+	for (size_t i = 0; i < visible->n_first; i++) {
+		const struct store *store = visible->first[i]->store;
+		size_t first_user = 0;
+
+		while (visible->first[first_user]->store != store)
+			first_user++;
+		if (first_user == i)
+			store_warnings(store, put_store_warning, &reply);
+	}
+}
+
+/* ------------------------------------------------------------------ the reply */
+
+static void put_counts(struct session *session, struct span tag)
+{
+	const struct gauges *gauges = &session->server->gauges.last;
+
+	gauges_update(session->server);
+	status_put_item(session, tag, "held", "%u", gauges->held - gauges->kept_locks);
+	status_put_item(session, tag, "waiting", "%u", gauges->waiters - gauges->kept_waiters);
+	status_put_item(session, tag, "kept", "%u", gauges->kept_locks + gauges->kept_waiters);
+}
+
+void status_put(struct session *session, struct span tag)
+{
+	const struct server *server = session->server;
+	const char *conf_path =
+		server->env.user ? server->env.user->config_path : server->env.conf_path;
+	struct visible_sections visible;
+
+	status_put_item(session, tag, "version", "%s", PACKAGE_VERSION);
+	status_put_item(session, tag, "pid", "%d", (int)getpid());
+	status_put_item(session, tag, "uptime", "%lld",
+			(long long)((server_now_us(server) - server->stats.started_us) / MS_US));
+	if (access(server->conf->socket_path, F_OK) == 0)
+		status_put_item(session, tag, "socket", "%s", server->conf->socket_path);
+	if (conf_path)
+		status_put_item(session, tag, "config", "%s", conf_path);
+	put_counts(session, tag);
+	find_sections(session, &visible);
+	put_sections(session, tag, &visible);
+	put_store_warnings(session, tag, &visible);
+	put_file_warnings(session, tag);
+	/* These warnings may name any section. */
+	if (visible.n_all == table_n_sections(server->table))
+		status_put_conf_warnings(session, tag);
+}
