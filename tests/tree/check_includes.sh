@@ -235,10 +235,10 @@ matches()
 	return 1
 }
 
-# A build in the source tree leaves the generated *_texts.c there.
+# A build in the source tree leaves the generated *_texts.c there. common/compat replaces system headers.
 sources()
 {
-	(cd "$srcdir" && find proto common daemon client -name '*.[ch]' ! -name '*_texts.c' | sort)
+	(cd "$srcdir" && find proto common daemon client -name '*.[ch]' ! -name '*_texts.c' ! -path 'common/compat/*' | sort)
 }
 
 declare -A own system
