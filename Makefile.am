@@ -188,6 +188,6 @@ check-sanitized: all-am
 
 # Tests the units under a real systemd. If this machine cannot, it prints the reason and succeeds.
 check-systemd: all-am
-	@status=0; $(srcdir)/tests/systemd-nspawn.sh || status=$$?; \
+	@status=0; $(srcdir)/tests/support/systemd-nspawn.sh || status=$$?; \
 	test $$status = 0 || test $$status = 77 || exit $$status
 .PHONY: check-systemd

@@ -38,7 +38,7 @@ check-fast: $(BUILT_SOURCES)
 		check_PROGRAMS="$(fast_tests)" check_LIBRARIES=
 .PHONY: check-fast require-check
 
-LOG_DRIVER = $(top_srcdir)/tests/driver
+LOG_DRIVER = $(top_srcdir)/tests/support/driver
 # The tests that need the whole machine, and run alone. Some released programs have short timeouts, and the
 # last two measure a client's latency under a load of their own.
 exclusive_tests = \
@@ -47,4 +47,4 @@ exclusive_tests = \
 	tests/serve/check_greedy_user \
 	tests/serve/check_limits
 AM_LOG_DRIVER_FLAGS = --exclusive '$(exclusive_tests)'
-EXTRA_DIST += tests/README.md tests/driver tests/own_machine.py tests/splitmix.h tests/suite.h
+EXTRA_DIST += tests/README.md tests/support/driver tests/support/own_machine.py tests/support/splitmix.h tests/support/suite.h

@@ -14,7 +14,7 @@
 
 #include "client_script.h"
 #include "client_shell.h"
-#include "tests/suite.h"
+#include "tests/support/suite.h"
 
 #define LOCK "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA="
 

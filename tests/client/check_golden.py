@@ -23,7 +23,7 @@ import unittest
 from pathlib import Path
 
 sys.dont_write_bytecode = True
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 from world import BUILD, WAIT_S, Daemon, until  # noqa: E402
 
 GOLDEN = Path(__file__).resolve().parent / "golden"

@@ -20,8 +20,8 @@
 #include <unistd.h>
 
 #include "client/lib/redmutex.h"
-#include "tests/hosts.h"
-#include "tests/suite.h"
+#include "tests/support/hosts.h"
+#include "tests/support/suite.h"
 
 #define SECTIONS                                                                                   \
 	"[mutex leader]\nkey = leader\nexpiration_in_seconds = 2\nrenew = yes\n"                   \

@@ -14,7 +14,7 @@ import sys
 import unittest
 from typing import Any, Optional
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 import own_machine
 from own_machine import ALICE, HOMES, MALLORY, PROGRAMS, end_all, end_daemons
 from world import SRCDIR, WAIT_S, Daemon, until

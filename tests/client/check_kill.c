@@ -21,7 +21,7 @@
 #include <unistd.h>
 
 #include "client_shell.h"
-#include "tests/suite.h"
+#include "tests/support/suite.h"
 
 enum {
 	ROUNDS = 10,

@@ -9,8 +9,8 @@
 
 #include "client/lib/redmutex.h"
 #include "client_script.h"
-#include "tests/stopwatch.h"
-#include "tests/suite.h"
+#include "tests/support/stopwatch.h"
+#include "tests/support/suite.h"
 
 #define LOCK_A "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA="
 #define LOCK_B "BBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBA="

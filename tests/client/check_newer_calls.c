@@ -8,7 +8,7 @@
 
 #include "client/lib/redmutex.h"
 #include "client_script.h"
-#include "tests/suite.h"
+#include "tests/support/suite.h"
 
 #define LOCK_A "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA="
 #define LOCK_B "BBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBBA="

@@ -13,7 +13,7 @@
 
 #include OLD_HEADER
 #include "client_script.h"
-#include "tests/suite.h"
+#include "tests/support/suite.h"
 
 #define LOCK "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA="
 enum { BEHIND = 0x5a };

@@ -14,8 +14,8 @@
 #include <unistd.h>
 
 #include "client_shell.h"
-#include "tests/stopwatch.h"
-#include "tests/suite.h"
+#include "tests/support/stopwatch.h"
+#include "tests/support/suite.h"
 
 START_TEST(run_waits_its_turn)
 	{

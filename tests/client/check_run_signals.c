@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "client_shell.h"
-#include "tests/suite.h"
+#include "tests/support/suite.h"
 
 START_TEST(a_signal_ends_the_wait_and_leaves_the_queue)
 	{

@@ -21,8 +21,8 @@
 #include <unistd.h>
 
 #include "client/lib/redmutex.h"
-#include "tests/harness.h"
-#include "tests/suite.h"
+#include "tests/support/harness.h"
+#include "tests/support/suite.h"
 
 #define SECTIONS "[mutex m]\nkey = m\n[mutex order-*]\nrenew = no\n[mutex session-*]\nrenew = yes\n"
 

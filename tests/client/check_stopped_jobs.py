@@ -11,7 +11,7 @@ import unittest
 from pathlib import Path
 from typing import Any
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 import world
 
 REDMUTEX = os.path.join(world.BUILD, "client", "redmutex")

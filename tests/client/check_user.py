@@ -14,7 +14,7 @@ import sys
 import unittest
 from pathlib import Path
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 import own_machine
 from own_machine import ALICE, HOMES, MALLORY, PROGRAMS, daemons, end_daemons
 from user_case import CONTAINER, CRON, HOME, LOGIN, PRIVATE_NETWORK, PRIVATE_TMP, PYTHON, REDMUTEX, REDMUTEXD, UID, User

@@ -16,7 +16,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 sys.dont_write_bytecode = True
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 from world import BUILD, WAIT_S, Daemon, until  # noqa: E402
 
 SECTIONS = "[defaults]\nurl = local:\nkey = {name}\n[mutex m]\n[mutex n]\n[mutex two]\nslots = 2\n"

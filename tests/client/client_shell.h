@@ -5,7 +5,7 @@
 #include <stdbool.h>
 #include <sys/types.h>
 
-#include "tests/harness.h"
+#include "tests/support/harness.h"
 
 #define REDMUTEX "client/redmutex"
 

@@ -72,7 +72,7 @@ tests_client_check_threads_LINK = $(libtool_link)
 
 check_PROGRAMS += tests/client/resuming_holder
 tests_client_resuming_holder_LDADD = $(client_libs)
-EXTRA_DIST += tests/holders.py
+EXTRA_DIST += tests/support/holders.py
 
 # The examples are programs that these tests run.
 client_examples = \

@@ -12,7 +12,7 @@
 #include "conf/conf_table.h"
 #include "store/url.h"
 #include "tests/conf/conf_bench.h"
-#include "tests/suite.h"
+#include "tests/support/suite.h"
 
 /* ------------------------------------------------------------------ values */
 START_TEST(an_empty_file_gives_the_defaults)

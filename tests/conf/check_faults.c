@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #include "tests/conf/conf_bench.h"
-#include "tests/suite.h"
+#include "tests/support/suite.h"
 
 /* The beginnings of messages about times. */
 #define TIME "expected a number of seconds, or a time such as 500ms, 90s, 5m, 1h30m or 2d, got "

@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #include "tests/conf/conf_bench.h"
-#include "tests/suite.h"
+#include "tests/support/suite.h"
 
 static const struct {
 	const char *text, *dumped; /* the line in the dump */

@@ -8,7 +8,7 @@
 
 #include "core/backlog.h"
 #include "core_upgrade.h"
-#include "tests/suite.h"
+#include "tests/support/suite.h"
 
 /* ------------------------------------------------------------------ the backlog alone */
 

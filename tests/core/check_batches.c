@@ -9,7 +9,7 @@
 #include "core/adopt.h"
 #include "core/backlog.h"
 #include "core_world.h"
-#include "tests/suite.h"
+#include "tests/support/suite.h"
 
 enum { MANY = 5 * TABLE_BATCH };
 

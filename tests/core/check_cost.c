@@ -10,7 +10,7 @@
 
 #include "core/placeholder.h"
 #include "core_world.h"
-#include "tests/suite.h"
+#include "tests/support/suite.h"
 #include "util/alloc.h"
 
 /* n log n grows by 8 * 12 / 9 = 10.7 from 2^9 to 2^12 waiters. A square would grow by 64. */

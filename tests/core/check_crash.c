@@ -10,7 +10,7 @@
 #include "core/adopt.h"
 #include "core/state.h"
 #include "core_world.h"
-#include "tests/suite.h"
+#include "tests/support/suite.h"
 
 /* ------------------------------------------------------------------ the journal */
 

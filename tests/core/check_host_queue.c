@@ -6,7 +6,7 @@
 
 #include "core/state.h"
 #include "core_world.h"
-#include "tests/suite.h"
+#include "tests/support/suite.h"
 
 enum { LONG_MS = 600000 };
 

@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "core_world.h"
-#include "tests/suite.h"
+#include "tests/support/suite.h"
 #include "util/alloc.h"
 
 /* ------------------------------------------------------------------ keys */

@@ -11,8 +11,8 @@
 #include "core/task.h"
 #include "core/upgrade/saved_fields.h"
 #include "core_upgrade.h"
-#include "tests/splitmix.h"
-#include "tests/suite.h"
+#include "tests/support/splitmix.h"
+#include "tests/support/suite.h"
 #include "tests/util/rows.h"
 #include "util/alloc.h"
 

@@ -8,7 +8,7 @@
 #include "core/nest.h"
 #include "core/resume.h"
 #include "core_upgrade.h"
-#include "tests/suite.h"
+#include "tests/support/suite.h"
 
 /* Request i of client i, from inside the lock of request `outer`. */
 static void ask_inside(int i, int outer, enum nest_policy policy, struct lock_request request)

@@ -6,7 +6,7 @@
 
 #include "core/grant.h"
 #include "core/queue.h"
-#include "tests/suite.h"
+#include "tests/support/suite.h"
 
 enum { NOW_MS = 1000000, TTL_MS = 10000 };
 

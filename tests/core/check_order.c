@@ -7,7 +7,7 @@
 
 #include "core/placeholder.h"
 #include "core_upgrade.h"
-#include "tests/suite.h"
+#include "tests/support/suite.h"
 
 enum { KEEP_MS = 600000, JOBS = 500 };
 

@@ -11,7 +11,7 @@
 #include "core/store.h"
 #include "core/timer.h"
 #include "core/token.h"
-#include "tests/suite.h"
+#include "tests/support/suite.h"
 
 #define MS INT64_C(1000)
 

@@ -8,7 +8,7 @@
 #include "core/queue.h"
 #include "core/state.h"
 #include "core_world.h"
-#include "tests/suite.h"
+#include "tests/support/suite.h"
 
 /* ------------------------------------------------------------------ the queue */
 

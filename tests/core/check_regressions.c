@@ -12,7 +12,7 @@
 
 #include "core/state.h"
 #include "core_world.h"
-#include "tests/suite.h"
+#include "tests/support/suite.h"
 
 /* Another host holds "m", and `request` waits for it. */
 static void wait_elsewhere(struct call *call, struct client *client)

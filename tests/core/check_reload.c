@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "core_world.h"
-#include "tests/suite.h"
+#include "tests/support/suite.h"
 
 /* Waits with the hold that is configured for the mutex. */
 static void wait_with_hold(struct call *call, struct client *client, int64_t ttl_ms)

@@ -9,7 +9,7 @@
 #include "core/resume.h"
 #include "core/state.h"
 #include "core_world.h"
-#include "tests/suite.h"
+#include "tests/support/suite.h"
 
 enum { PROOF = 11, NEW_PROOF = 12, PID = 4711 };
 

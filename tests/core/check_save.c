@@ -8,7 +8,7 @@
 #include "core/adopt.h"
 #include "core/upgrade/table_save.h"
 #include "core_upgrade.h"
-#include "tests/suite.h"
+#include "tests/support/suite.h"
 
 /* ------------------------------------------------------------------ held locks */
 

@@ -7,7 +7,7 @@
 
 #include "core/adopt.h"
 #include "core_world.h"
-#include "tests/suite.h"
+#include "tests/support/suite.h"
 
 /* Acquires the first shared lock of the daemon, which becomes a member in the store. */
 static void join(struct call *call, struct client *client, int64_t ttl_ms)

@@ -8,7 +8,7 @@
 
 #include "core/state.h"
 #include "core_world.h"
-#include "tests/suite.h"
+#include "tests/support/suite.h"
 #include "util/alloc.h"
 
 /* A copy of the answer, whose pointers are only valid in done(). */

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "tests/splitmix.h"
+#include "tests/support/splitmix.h"
 #include "util/alloc.h"
 
 struct table *table;

@@ -8,7 +8,7 @@
 #include <sys/queue.h>
 
 #include "fuzz.h"
-#include "tests/splitmix.h"
+#include "tests/support/splitmix.h"
 #include "util/alloc.h"
 
 enum { N_STEPS = 60 };

@@ -15,7 +15,7 @@
 #include <limits.h>
 #include <string.h>
 
-#include "tests/splitmix.h"
+#include "tests/support/splitmix.h"
 
 enum { INPUT_MAX = 4096, INPUTS_MAX = 1024, MUTATIONS_MAX = 6 };
 

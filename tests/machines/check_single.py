@@ -12,7 +12,7 @@ import unittest
 from pathlib import Path
 
 TESTS = Path(__file__).resolve().parent.parent
-sys.path.insert(0, str(TESTS))
+sys.path.insert(0, str(TESTS / "support"))
 import world
 from certificates import TlsRedis, make_certificate, make_signed
 from world import WAIT_S, until

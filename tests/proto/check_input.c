@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "common/input.h"
-#include "tests/suite.h"
+#include "tests/support/suite.h"
 
 static const struct {
 	const char *text;

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "proto/proto.h"
-#include "tests/suite.h"
+#include "tests/support/suite.h"
 
 /* A string constant as a span. It may contain NUL bytes. */
 #define S(text) ((struct span){(text), sizeof(text) - 1})

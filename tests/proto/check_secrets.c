@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "common/secrets.h"
-#include "tests/suite.h"
+#include "tests/support/suite.h"
 
 static const struct {
 	const char *text, *masked;

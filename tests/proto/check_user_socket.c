@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "common/user_socket.h"
-#include "tests/suite.h"
+#include "tests/support/suite.h"
 
 static char name[USER_SOCKET_SIZE], expected[USER_SOCKET_SIZE], directory[64];
 

@@ -13,7 +13,7 @@ import unittest
 import unittest.mock
 import weakref
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 import world
 from world import SRCDIR, WAIT_S, until
 

@@ -20,7 +20,7 @@ python_tests = \
 	tests/python/check_user_daemon.py \
 	tests/python/check_user_setups.py
 TESTS += $(python_tests)
-EXTRA_DIST += $(python_tests) tests/world.py
+EXTRA_DIST += $(python_tests) tests/support/world.py
 EXTRA_DIST += \
 	examples/python/asyncio_worker.py \
 	examples/python/prefork_worker.py \

@@ -8,8 +8,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "tests/harness.h"
-#include "tests/stopwatch.h"
+#include "tests/support/harness.h"
+#include "tests/support/stopwatch.h"
 
 /* Sends a line and reads the reply. Return: false: the reply is not OK */
 static bool ask(struct bystander *bystander, const char *line)

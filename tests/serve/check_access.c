@@ -6,8 +6,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "tests/harness.h"
-#include "tests/suite.h"
+#include "tests/support/harness.h"
+#include "tests/support/suite.h"
 
 static const char sections[] = "[mutex a]\nkey = a\n";
 

@@ -12,8 +12,8 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "tests/harness.h"
-#include "tests/suite.h"
+#include "tests/support/harness.h"
+#include "tests/support/suite.h"
 
 static const char sections[] = "[mutex shared]\nkey = s\n[mutex fam-*]\nkey = f:{name}\n";
 

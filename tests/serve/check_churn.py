@@ -15,7 +15,7 @@ import time
 import unittest
 from typing import List
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 import world
 
 NAMES = ("a", "b", "slots", "elsewhere", "mine")

@@ -15,8 +15,8 @@
 #include "serve/state.h"
 #include "server.h"
 #include "store/open.h"
-#include "tests/harness.h"
-#include "tests/suite.h"
+#include "tests/support/harness.h"
+#include "tests/support/suite.h"
 
 static int64_t now_us;
 

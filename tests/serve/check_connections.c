@@ -14,8 +14,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "tests/harness.h"
-#include "tests/suite.h"
+#include "tests/support/harness.h"
+#include "tests/support/suite.h"
 
 static const char sections[] =
 	"[mutex a]\nkey = a\n[mutex b]\nkey = b\n[mutex fam-*]\nurl = local:\n";

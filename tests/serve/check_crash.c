@@ -16,10 +16,10 @@
 
 #include "journal/journal_cell.h"
 #include "journal/state_file.h"
-#include "tests/harness.h"
-#include "tests/redis_server.h"
-#include "tests/suite.h"
-#include "tests/test_clock.h"
+#include "tests/support/harness.h"
+#include "tests/support/redis_server.h"
+#include "tests/support/suite.h"
+#include "tests/support/test_clock.h"
 
 static struct redis_server server;
 static char sections[1024];

@@ -23,11 +23,11 @@
 #include <unistd.h>
 
 #include "proxy.h"
-#include "tests/harness.h"
-#include "tests/redis_server.h"
 #include "tests/store/fake_redis.h"
-#include "tests/suite.h"
-#include "tests/test_clock.h"
+#include "tests/support/harness.h"
+#include "tests/support/redis_server.h"
+#include "tests/support/suite.h"
+#include "tests/support/test_clock.h"
 
 /* The command timeout, which is long enough for an answer on a busy machine. */
 enum { COMMAND_MS = 1200 };

@@ -17,10 +17,10 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "tests/harness.h"
 #include "tests/serve/bystander.h"
-#include "tests/stopwatch.h"
-#include "tests/suite.h"
+#include "tests/support/harness.h"
+#include "tests/support/stopwatch.h"
+#include "tests/support/suite.h"
 
 enum {
 	N_CLIENTS = 1000,

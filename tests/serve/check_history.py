@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Dict, List, Optional
 from urllib.parse import unquote
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
 import releases
 import world
 

@@ -13,8 +13,8 @@ import time
 import unittest
 from collections.abc import Callable
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-sys.path.insert(0, os.path.join(sys.path[0], "torture"))
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
+sys.path.insert(0, os.path.join(sys.path[0], "..", "torture"))
 import stores
 import world
 from world import WAIT_S, until

@@ -12,9 +12,9 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "tests/hosts.h"
-#include "tests/suite.h"
-#include "tests/test_clock.h"
+#include "tests/support/hosts.h"
+#include "tests/support/suite.h"
+#include "tests/support/test_clock.h"
 
 enum { N_DAEMONS = 3, HANDOFF_LIMIT = 3, N_ROUNDS = 50, WAKE_UP_US = 20000 };
 /* How often a test of times is tried, since a busy machine stops processes for a while. */

@@ -22,8 +22,8 @@
 #include "journal/journal_space.h"
 #include "journal/state_file.h"
 #include "tests/core/core_world.h"
-#include "tests/splitmix.h"
-#include "tests/suite.h"
+#include "tests/support/splitmix.h"
+#include "tests/support/suite.h"
 
 static char dir[] = "/tmp/redmutexd-journal-XXXXXX";
 static char path[64], aside[64];

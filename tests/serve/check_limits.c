@@ -18,10 +18,10 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "tests/harness.h"
-#include "tests/redis_server.h"
 #include "tests/serve/bystander.h"
-#include "tests/suite.h"
+#include "tests/support/harness.h"
+#include "tests/support/redis_server.h"
+#include "tests/support/suite.h"
 
 enum {
 	SERVED_MS = 100,

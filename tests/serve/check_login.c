@@ -9,9 +9,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "tests/harness.h"
-#include "tests/redis_server.h"
-#include "tests/suite.h"
+#include "tests/support/harness.h"
+#include "tests/support/redis_server.h"
+#include "tests/support/suite.h"
 
 #define IN_USE "switched to the new credentials"
 

@@ -17,9 +17,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "tests/harness.h"
-#include "tests/suite.h"
-#include "tests/test_clock.h"
+#include "tests/support/harness.h"
+#include "tests/support/suite.h"
+#include "tests/support/test_clock.h"
 
 enum { PAGE_SIZE = 1 << 18, NAMES_MAX = 64, SAMPLES_MAX = 2048 };
 

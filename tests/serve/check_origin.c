@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "journal/journal_origin.h"
-#include "tests/suite.h"
+#include "tests/support/suite.h"
 
 /* What the file says. Its host has two network cards. */
 #define BOOT .boot = {1}

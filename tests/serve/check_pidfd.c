@@ -17,8 +17,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "tests/harness.h"
-#include "tests/suite.h"
+#include "tests/support/harness.h"
+#include "tests/support/suite.h"
 
 static const char sections[] = "[mutex a]\nkey = a\n[mutex b]\nkey = b\n";
 

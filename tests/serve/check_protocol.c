@@ -17,9 +17,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "tests/harness.h"
-#include "tests/suite.h"
-#include "tests/test_clock.h"
+#include "tests/support/harness.h"
+#include "tests/support/suite.h"
+#include "tests/support/test_clock.h"
 
 static struct daemon *daemon_;
 static struct client *c, *d;

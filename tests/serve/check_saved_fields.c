@@ -19,7 +19,7 @@
 #include "serve/state.h"
 #include "server.h"
 #include "store/open.h"
-#include "tests/suite.h"
+#include "tests/support/suite.h"
 #include "tests/util/rows.h"
 #include "upgrade/greeter.h"
 #include "upgrade/saved_fields.h"

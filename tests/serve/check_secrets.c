@@ -7,9 +7,9 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "tests/harness.h"
-#include "tests/redis_server.h"
-#include "tests/suite.h"
+#include "tests/support/harness.h"
+#include "tests/support/redis_server.h"
+#include "tests/support/suite.h"
 
 #define MARK "MARKEDsecret"
 

@@ -8,10 +8,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "tests/harness.h"
-#include "tests/redis_server.h"
-#include "tests/suite.h"
-#include "tests/test_clock.h"
+#include "tests/support/harness.h"
+#include "tests/support/redis_server.h"
+#include "tests/support/suite.h"
+#include "tests/support/test_clock.h"
 
 /* Command timeouts, which are long enough for an answer on a busy machine. */
 enum { COMMAND_MS = 1000, QUORUM_MS = 1500 };

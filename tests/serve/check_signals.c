@@ -13,8 +13,8 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "tests/harness.h"
-#include "tests/suite.h"
+#include "tests/support/harness.h"
+#include "tests/support/suite.h"
 
 /* A signal is sent at this many evenly spaced moments of an upgrade. */
 enum { N_MOMENTS = 200 };

@@ -8,10 +8,10 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "tests/harness.h"
-#include "tests/redis_server.h"
-#include "tests/suite.h"
-#include "tests/test_clock.h"
+#include "tests/support/harness.h"
+#include "tests/support/redis_server.h"
+#include "tests/support/suite.h"
+#include "tests/support/test_clock.h"
 
 enum { N_SLOTS = 3, N_SERVERS = 3 };
 

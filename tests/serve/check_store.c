@@ -12,10 +12,10 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "tests/harness.h"
-#include "tests/redis_server.h"
-#include "tests/suite.h"
-#include "tests/test_clock.h"
+#include "tests/support/harness.h"
+#include "tests/support/redis_server.h"
+#include "tests/support/suite.h"
+#include "tests/support/test_clock.h"
 
 static struct redis_server redis;
 static struct daemon *daemon_;

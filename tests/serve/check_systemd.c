@@ -15,8 +15,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "tests/harness.h"
-#include "tests/suite.h"
+#include "tests/support/harness.h"
+#include "tests/support/suite.h"
 
 static const char sections[] = "[mutex a]\nkey = a\n";
 
@@ -247,7 +247,7 @@ int main(void)
 
 #else
 
-#include "tests/suite.h"
+#include "tests/support/suite.h"
 
 int main(void)
 {

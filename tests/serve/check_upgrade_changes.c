@@ -14,8 +14,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "tests/suite.h"
-#include "tests/test_clock.h"
+#include "tests/support/suite.h"
+#include "tests/support/test_clock.h"
 #include "upgrades.h"
 
 /* Replaces the program by a script. */

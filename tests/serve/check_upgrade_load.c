@@ -19,7 +19,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "tests/suite.h"
+#include "tests/support/suite.h"
 #include "upgrades.h"
 
 /* ------------------------------------------------------------------ under load */

@@ -2,21 +2,21 @@
 # A daemon of a test's own, and clients for it; the tests of other layers link it too.
 check_LIBRARIES += tests/libharness.a
 tests_libharness_a_SOURCES = \
-	tests/harness.c \
-	tests/harness.h \
-	tests/hosts.c \
-	tests/hosts.h \
-	tests/stopwatch.c \
-	tests/stopwatch.h \
-	tests/test_clock.c \
-	tests/test_clock.h
+	tests/support/harness.c \
+	tests/support/harness.h \
+	tests/support/hosts.c \
+	tests/support/hosts.h \
+	tests/support/stopwatch.c \
+	tests/support/stopwatch.h \
+	tests/support/test_clock.c \
+	tests/support/test_clock.h
 
 # Without the user's flags, which may include a sanitizer: scripts that the daemon starts load it too.
-tests/test_clock_preload.so: tests/test_clock_preload.c tests/test_clock.h
+tests/test_clock_preload.so: tests/support/test_clock_preload.c tests/support/test_clock.h
 	$(AM_V_CCLD)$(MKDIR_P) tests && $(CC) -I. -I$(top_srcdir) -O1 -Wall -Wextra -shared -fPIC \
-		-o $@ $(top_srcdir)/tests/test_clock_preload.c
+		-o $@ $(top_srcdir)/tests/support/test_clock_preload.c
 EXTRA_tests_libharness_a_DEPENDENCIES = tests/test_clock_preload.so
-EXTRA_DIST += tests/test_clock_preload.c
+EXTRA_DIST += tests/support/test_clock_preload.c
 CLEANFILES += tests/test_clock_preload.so
 
 serve_tests = \
@@ -58,9 +58,9 @@ EXTRA_DIST += tests/serve/check_nested.py tests/serve/check_churn.py tests/serve
 
 fleet_tests = tests/client/check_all_hosts.py tests/serve/check_fleet.py tests/serve/check_reboot.py
 TESTS += $(fleet_tests)
-EXTRA_DIST += $(fleet_tests) tests/network.py
+EXTRA_DIST += $(fleet_tests) tests/support/network.py
 TESTS += tests/serve/check_tls.py
-EXTRA_DIST += tests/serve/check_tls.py tests/certificates.py
+EXTRA_DIST += tests/serve/check_tls.py tests/support/certificates.py
 TESTS += tests/serve/check_full_disk.py
 EXTRA_DIST += tests/serve/check_full_disk.py
 

@@ -19,7 +19,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "tests/harness.h"
+#include "tests/support/harness.h"
 
 enum { MAX_RELAYS = 64, CHUNK_SIZE = 1 << 16, ANSWER_MS = 2000 };
 

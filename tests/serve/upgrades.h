@@ -2,8 +2,8 @@
 #ifndef REDMUTEXD_TESTS_UPGRADES_H
 #define REDMUTEXD_TESTS_UPGRADES_H
 /* A daemon that tests upgrade with SIGUSR2, and two clients of it. */
-#include "tests/harness.h"
-#include "tests/redis_server.h"
+#include "tests/support/harness.h"
+#include "tests/support/redis_server.h"
 
 extern struct redis_server redis; /* the store, with setup_upgrades() */
 extern struct daemon *daemon_;

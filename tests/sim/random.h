@@ -9,7 +9,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "tests/splitmix.h"
+#include "tests/support/splitmix.h"
 
 struct random {
 	uint64_t s[4];

@@ -10,7 +10,7 @@
 
 #include "cluster_bench.h"
 #include "store/cluster/cluster.h"
-#include "tests/suite.h"
+#include "tests/support/suite.h"
 
 static const struct {
 	const char *key;

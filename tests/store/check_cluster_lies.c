@@ -9,7 +9,7 @@
 
 #include "cluster_bench.h"
 #include "fake_redis.h"
-#include "tests/suite.h"
+#include "tests/support/suite.h"
 
 enum { N_FAKES = 2 };
 

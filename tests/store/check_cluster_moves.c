@@ -12,7 +12,7 @@
 
 #include "cluster_bench.h"
 #include "store/cluster/cluster.h"
-#include "tests/suite.h"
+#include "tests/support/suite.h"
 
 /* ------------------------------------------------------------------ moving hash slots */
 

@@ -16,7 +16,7 @@
 
 #include "store/quorum/quorum.h"
 #include "tests/sim/random.h"
-#include "tests/suite.h"
+#include "tests/support/suite.h"
 #include "util/alloc.h"
 
 enum {

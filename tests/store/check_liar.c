@@ -17,8 +17,8 @@
 
 #include "fake_redis.h"
 #include "store_bench.h"
-#include "tests/splitmix.h"
-#include "tests/suite.h"
+#include "tests/support/splitmix.h"
+#include "tests/support/suite.h"
 #include "util/alloc.h"
 
 enum {

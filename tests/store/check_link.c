@@ -12,7 +12,7 @@
 #include "store/redis/script.h"
 #include "store/redis/server_error.h"
 #include "store_bench.h"
-#include "tests/suite.h"
+#include "tests/support/suite.h"
 
 static struct bench bench;
 static struct fake_redis fake;

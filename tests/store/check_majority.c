@@ -7,8 +7,8 @@
 #include <string.h>
 
 #include "store_bench.h"
-#include "tests/redis_server.h"
-#include "tests/suite.h"
+#include "tests/support/redis_server.h"
+#include "tests/support/suite.h"
 #include "util/alloc.h"
 
 enum { N_SERVERS = 5, TIMEOUT_MS = 10000, TTL_MS = 30000 };

@@ -3,7 +3,7 @@
 #include "config.h"
 
 #include "quorum_bench.h"
-#include "tests/suite.h"
+#include "tests/support/suite.h"
 
 /* ------------------------------------------------------------------ gaps */
 

@@ -4,7 +4,7 @@
 
 #include "quorum_bench.h"
 #include "store/memory.h"
-#include "tests/suite.h"
+#include "tests/support/suite.h"
 
 /* ------------------------------------------------------------------ slots */
 

@@ -14,8 +14,8 @@
 
 #include "store/redis/counters.h"
 #include "store_bench.h"
-#include "tests/redis_server.h"
-#include "tests/suite.h"
+#include "tests/support/redis_server.h"
+#include "tests/support/suite.h"
 #include "util/alloc.h"
 
 static struct bench bench;

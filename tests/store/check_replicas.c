@@ -8,8 +8,8 @@
 #include <string.h>
 
 #include "store_bench.h"
-#include "tests/redis_server.h"
-#include "tests/suite.h"
+#include "tests/support/redis_server.h"
+#include "tests/support/suite.h"
 #include "util/alloc.h"
 
 enum { N_REPLICAS = 2, COMMAND_MS = 3000 };

@@ -14,8 +14,8 @@
 #include "fake_redis.h"
 #include "store/redis/resolve.h"
 #include "store_bench.h"
-#include "tests/redis_server.h"
-#include "tests/suite.h"
+#include "tests/support/redis_server.h"
+#include "tests/support/suite.h"
 
 /*
  * While the gate is closed, the lookup of names that end in .hang does not return. Names that end

@@ -12,8 +12,8 @@
 #include <string.h>
 
 #include "store_bench.h"
-#include "tests/redis_server.h"
-#include "tests/suite.h"
+#include "tests/support/redis_server.h"
+#include "tests/support/suite.h"
 
 static struct redis_server server;
 static struct bench bench;

@@ -13,8 +13,8 @@
 
 #include "fake_redis.h"
 #include "store_bench.h"
-#include "tests/redis_server.h"
-#include "tests/suite.h"
+#include "tests/support/redis_server.h"
+#include "tests/support/suite.h"
 #include "util/alloc.h"
 
 enum { N_SENTINELS = 3 };

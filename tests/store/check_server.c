@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The functions of tests/redis_server.h, which other tests rely on. */
+/* The functions of tests/support/redis_server.h, which other tests rely on. */
 #include "config.h"
 
 #include <check.h>
@@ -9,8 +9,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "tests/redis_server.h"
-#include "tests/suite.h"
+#include "tests/support/redis_server.h"
+#include "tests/support/suite.h"
 
 START_TEST(a_server_is_started_asked_and_leaves_nothing)
 	{

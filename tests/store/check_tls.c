@@ -14,8 +14,8 @@
 
 #include "store/redis/tls.h"
 #include "store_bench.h"
-#include "tests/redis_server.h"
-#include "tests/suite.h"
+#include "tests/support/redis_server.h"
+#include "tests/support/suite.h"
 #include "util/alloc.h"
 
 /* Makes two authorities. The first signs the certificates of a server and a client. */

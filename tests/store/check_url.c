@@ -8,7 +8,7 @@
 
 #include "store/open.h"
 #include "store/url.h"
-#include "tests/suite.h"
+#include "tests/support/suite.h"
 #include "util/alloc.h"
 
 static const struct {

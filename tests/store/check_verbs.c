@@ -11,8 +11,8 @@
 
 #include "store/cluster/cluster.h"
 #include "store_bench.h"
-#include "tests/redis_server.h"
-#include "tests/suite.h"
+#include "tests/support/redis_server.h"
+#include "tests/support/suite.h"
 #include "util/alloc.h"
 
 enum kind { MEMORY, REDIS_UNIX, REDIS_TCP, CLUSTER, N_KINDS };

@@ -13,7 +13,7 @@
 #include <stdint.h>
 
 #include "store_bench.h"
-#include "tests/redis_server.h"
+#include "tests/support/redis_server.h"
 
 /* ON_0 is the replica of node 0, and ON_1 that of node 1. */
 enum { N_MASTERS = 3, ON_0 = 3, ON_1 = 4, N_NODES = 5 };

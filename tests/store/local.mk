@@ -3,8 +3,8 @@
 # A redis-server of a test's own; other rooms' tests link it too.
 check_LIBRARIES += tests/libredisserver.a
 tests_libredisserver_a_SOURCES = \
-	tests/redis_server.c \
-	tests/redis_server.h
+	tests/support/redis_server.c \
+	tests/support/redis_server.h
 
 check_LIBRARIES += tests/libstorebench.a
 tests_libstorebench_a_SOURCES = \

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: MIT
 # shellcheck shell=bash disable=SC2154
 #
-# Installs, upgrades, downgrades, removes and purges the package. Sourced by tests/systemd-nspawn.sh.
+# Installs, upgrades, downgrades, removes and purges the package. Sourced by tests/support/systemd-nspawn.sh.
 
 # install_package NAME: what it says is in $cache/install.log
 install_package()

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: MIT
 # shellcheck shell=bash disable=SC2154
 #
-# Jobs under a restart, a crash and a stop of the service. Sourced by tests/systemd-nspawn.sh.
+# Jobs under a restart, a crash and a stop of the service. Sourced by tests/support/systemd-nspawn.sh.
 
 # has_waiters MUTEX N
 has_waiters()

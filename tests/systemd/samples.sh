@@ -2,7 +2,7 @@
 # shellcheck shell=bash disable=SC2154
 #
 # The units of examples/systemd, and other services under a lock. Two units play the same service on two
-# hosts. Sourced by tests/systemd-nspawn.sh.
+# hosts. Sourced by tests/support/systemd-nspawn.sh.
 
 # A service that notifies systemd, and records whether another copy is active at the same time. With the file
 # /var/tmp/leader.slow, it takes some time to end.

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: MIT
 # shellcheck shell=bash disable=SC2154
 #
-# Tests the units of the daemon. Sourced by tests/systemd-nspawn.sh.
+# Tests the units of the daemon. Sourced by tests/support/systemd-nspawn.sh.
 
 inside systemctl start redmutexd.service || fail "start"
 inside "$redmutex" ping >/dev/null || fail "it is started, and does not answer"

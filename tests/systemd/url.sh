@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: MIT
 # shellcheck shell=bash disable=SC2154
 #
-# A URL in two services of one user. Sourced by tests/systemd-nspawn.sh, after user.sh.
+# A URL in two services of one user. Sourced by tests/support/systemd-nspawn.sh, after user.sh.
 
 url=redis://127.0.0.1:6390
 inside systemd-run --quiet --unit=url-redis redis-server --port 6390 --save ''

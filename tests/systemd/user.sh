@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: MIT
 # shellcheck shell=bash disable=SC2154
 #
-# redmutex --user in services of one user. Sourced by tests/systemd-nspawn.sh.
+# redmutex --user in services of one user. Sourced by tests/support/systemd-nspawn.sh.
 
 inside useradd --create-home carol
 

@@ -18,7 +18,7 @@ import threading
 import time
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.dirname(HERE))
+sys.path.insert(0, os.path.join(HERE, "..", "support"))
 os.environ.setdefault("srcdir", os.path.join(HERE, "..", ".."))
 
 import holders  # noqa: E402

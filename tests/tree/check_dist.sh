@@ -7,7 +7,7 @@ set -euo pipefail
 
 cd "${srcdir:-.}"
 definition=$(sed -n '/^EXTRA_DIST = /,/[^\\]$/p' Makefile.in)
-grep -q tests/driver <<<"$definition" || { echo "cannot find EXTRA_DIST in Makefile.in"; exit 1; }
+grep -q tests/support/driver <<<"$definition" || { echo "cannot find EXTRA_DIST in Makefile.in"; exit 1; }
 if grep 'am__append' <<<"$definition"; then
 	echo "EXTRA_DIST is extended inside a conditional"
 	exit 1

@@ -19,7 +19,7 @@ import urllib.error
 import urllib.parse
 import urllib.request
 
-sys.path.insert(0, os.path.join(os.environ.get("srcdir", "."), "tests"))
+sys.path.insert(0, os.path.join(os.environ.get("srcdir", "."), "tests/support"))
 sys.path.insert(0, os.path.join(os.environ.get("srcdir", "."), "client", "python"))
 
 import redmutex

@@ -5,7 +5,7 @@
 #include <check.h>
 #include <string.h>
 
-#include "tests/suite.h"
+#include "tests/support/suite.h"
 #include "util/keyed_hash.h"
 
 /* Known results of SipHash-1-3. */

@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 #include "daemon/util/path_error.h"
-#include "tests/suite.h"
+#include "tests/support/suite.h"
 
 static char text[256];
 

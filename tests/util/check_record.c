@@ -9,8 +9,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "tests/splitmix.h"
-#include "tests/suite.h"
+#include "tests/support/splitmix.h"
+#include "tests/support/suite.h"
 #include "tests/util/rows.h"
 #include "util/record.h"
 

@@ -2,8 +2,8 @@
 /* The sorted sequence of util/tree.h. */
 #include "config.h"
 
-#include "tests/splitmix.h"
-#include "tests/suite.h"
+#include "tests/support/splitmix.h"
+#include "tests/support/suite.h"
 #include "util/alloc.h"
 #include "util/tree.h"
 

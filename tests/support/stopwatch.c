@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "config.h"
 
-#include "tests/stopwatch.h"
+#include "tests/support/stopwatch.h"
 
 #include <fcntl.h>
 #include <stdio.h>

@@ -20,7 +20,7 @@ export LC_ALL=C
 
 build=$PWD
 cache=${NSPAWN_CACHE:-$build/nspawn}
-tests=$(cd "$(dirname "$0")" && pwd)
+tests=$(cd "$(dirname "$0")/.." && pwd)
 root=
 leader=
 nspawn=

@@ -2,7 +2,7 @@
 /* Daemons and clients for tests. */
 #include "config.h"
 
-#include "tests/harness.h"
+#include "tests/support/harness.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -24,7 +24,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "tests/test_clock.h"
+#include "tests/support/test_clock.h"
 
 long long now_ms(void)
 {

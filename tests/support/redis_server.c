@@ -2,7 +2,7 @@
 /* Real redis-servers for tests. */
 #include "config.h"
 
-#include "tests/redis_server.h"
+#include "tests/support/redis_server.h"
 
 #include <arpa/inet.h>
 #include <check.h>

@@ -12,7 +12,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "tests/test_clock.h"
+#include "tests/support/test_clock.h"
 
 #define SECOND_NS INT64_C(1000000000)
 

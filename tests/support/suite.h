@@ -3,7 +3,7 @@
 #define REDMUTEXD_TESTS_SUITE_H
 /*
  * Runs the tests of a program. Check has no notion of a skipped test, so this header adds one, and
- * prints the totals in the form that tests/driver reads.
+ * prints the totals in the form that tests/support/driver reads.
  */
 #include <check.h>
 #include <limits.h>

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "config.h"
 
-#include "tests/test_clock.h"
+#include "tests/support/test_clock.h"
 
 #include <limits.h>
 #include <poll.h>
@@ -12,7 +12,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "tests/harness.h"
+#include "tests/support/harness.h"
 
 static bool is_enabled;
 static struct test_clock *shared; /* NULL until the test has started a daemon */
