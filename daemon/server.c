@@ -71,18 +71,18 @@ static bool timer_arm(struct server *server)
 	int64_t due_us = next_due_us(server), left_us;
 	struct itimerspec when = {0};
 
-	if (due_us >= server->timer_due_us) /* also if it is CLOCK_NEVER */
+	if (due_us >= server->loop.timer_due_us) /* also if it is CLOCK_NEVER */
 		return false;
 	left_us = due_us - server_now_us(server);
 	if (left_us <= 0)
 		return true;
 	when.it_value.tv_sec = left_us / SECOND_US;
 	when.it_value.tv_nsec = left_us % SECOND_US * 1000;
-	if (timerfd_settime(server->timer_fd, 0, &when, NULL) < 0) {
+	if (timerfd_settime(server->loop.timer_fd, 0, &when, NULL) < 0) {
 		log_error("cannot set a timer: %s", strerror(errno));
 		return true;
 	}
-	server->timer_due_us = due_us;
+	server->loop.timer_due_us = due_us;
 	return false;
 }
 
@@ -94,20 +94,20 @@ static void timer_cb(evutil_socket_t fd, short what, void *arg)
 	(void)what;
 	server_tick(server);
 	if (read(fd, &n, sizeof(n)) == sizeof(n))
-		server->timer_due_us = CLOCK_NEVER;
+		server->loop.timer_due_us = CLOCK_NEVER;
 }
 
 static void timer_open(struct server *server)
 {
-	server->timer_fd = timerfd_create(CLOCK_BOOTTIME, TFD_NONBLOCK | TFD_CLOEXEC);
-	if (server->timer_fd < 0) {
+	server->loop.timer_fd = timerfd_create(CLOCK_BOOTTIME, TFD_NONBLOCK | TFD_CLOEXEC);
+	if (server->loop.timer_fd < 0) {
 		log_error("cannot create a timer: %s", strerror(errno));
 		abort();
 	}
-	server->timer_due_us = CLOCK_NEVER;
-	event_assign(&server->timer_event, server->base, server->timer_fd, EV_READ | EV_PERSIST,
-		     timer_cb, server);
-	event_add(&server->timer_event, NULL);
+	server->loop.timer_due_us = CLOCK_NEVER;
+	event_assign(&server->loop.timer_event, server->base, server->loop.timer_fd,
+		     EV_READ | EV_PERSIST, timer_cb, server);
+	event_add(&server->loop.timer_event, NULL);
 }
 
 /* ------------------------------------------------------------------ stopping */
@@ -257,15 +257,15 @@ static void note_tick(struct server *server)
 
 	LIST_FOREACH (store, &server->stores, entry)
 		n_written += store->store->stats.commands;
-	if (server->n_heard > 0) {
-		server->crowded = server->n_heard >= SERVER_CROWD;
-		if (n_written != server->n_written)
-			server->n_asking = SERVER_ASKING_TICKS;
-		else if (server->n_asking > 0)
-			server->n_asking--;
+	if (server->loop.n_heard > 0) {
+		server->loop.crowded = server->loop.n_heard >= SERVER_CROWD;
+		if (n_written != server->loop.n_written)
+			server->loop.n_asking = SERVER_ASKING_TICKS;
+		else if (server->loop.n_asking > 0)
+			server->loop.n_asking--;
 	}
-	server->n_written = n_written;
-	server->n_heard = 0;
+	server->loop.n_written = n_written;
+	server->loop.n_heard = 0;
 }
 
 /*
@@ -289,10 +289,10 @@ static bool end_tick(struct server *server)
 	} while (!has_more && !server->draining && scheduler_continue(server));
 	reap(server);
 
-	server->stats.ticks++;
-	server->worked_us = server->timed_us = 0;
-	server->n_closed = 0;
-	server->has_accepted = false;
+	server->report.stats.ticks++;
+	server->scheduler.worked_us = server->loop.timed_us = 0;
+	server->scheduler.n_closed = 0;
+	server->scheduler.has_accepted = false;
 	has_more |= sessions_watch_some(server) || table_continue(server->table);
 	/* A session that ended after the last round has cancelled its requests. */
 	has_more |= table_has_answers(server->table);
@@ -300,18 +300,19 @@ static bool end_tick(struct server *server)
 		return true;
 	if (!server->draining)
 		has_more |= gauges_continue(server);
-	return timer_arm(server) || has_more || (!server->draining && !TAILQ_EMPTY(&server->turns));
+	return timer_arm(server) || has_more ||
+	       (!server->draining && !TAILQ_EMPTY(&server->scheduler.turns));
 }
 
 /* Polls for busy_poll_us before the loop sleeps. Return: whether there was an event. */
 static bool poll_busily(struct server *server)
 {
 	const int64_t until_us = server_now_us(server) + server->conf->busy_poll_us;
-	const uint64_t before = server->n_entries;
+	const uint64_t before = server->loop.n_entries;
 
 	do {
 		event_base_loop(server->base, EVLOOP_ONCE | EVLOOP_NONBLOCK);
-		if (server->n_entries != before)
+		if (server->loop.n_entries != before)
 			return true;
 	} while (server_now_us(server) < until_us);
 	return false;
@@ -322,19 +323,19 @@ static void measure_tick(struct server *server, bool busy)
 {
 	int64_t now_us;
 
-	if (server->tick_from_us == 0 && !busy)
+	if (server->loop.tick_from_us == 0 && !busy)
 		return;
 	now_us = server_now_us(server);
-	if (server->tick_from_us != 0)
-		HISTOGRAM_COUNT(server->stats.tick_buckets, server->stats.tick_us_sum,
-				now_us - server->tick_from_us);
-	server->tick_from_us = busy ? now_us : 0;
+	if (server->loop.tick_from_us != 0)
+		HISTOGRAM_COUNT(server->report.stats.tick_buckets, server->report.stats.tick_us_sum,
+				now_us - server->loop.tick_from_us);
+	server->loop.tick_from_us = busy ? now_us : 0;
 }
 
 void server_run(struct server *server)
 {
-	if (!server->metrics)
-		server->metrics = metrics_open(server, NULL, -1);
+	if (!server->report.metrics)
+		server->report.metrics = metrics_open(server, NULL, -1);
 	for (;;) {
 		bool busy = end_tick(server);
 
@@ -365,7 +366,7 @@ bool server_is_used(struct server *server)
 
 uint64_t server_n_accepted(const struct server *server)
 {
-	return server->stats.clients_accepted;
+	return server->report.stats.clients_accepted;
 }
 
 /* ------------------------------------------------------------------ configuration */
@@ -393,16 +394,16 @@ void server_reload(struct server *server, struct conf *conf)
 	lock_log_configure(server, server->env.journal ? server->env.journal->path : NULL);
 	TAILQ_FOREACH (session, &server->sessions, entry)
 		verb_check_access(session);
-	metrics_reload(server->metrics);
-	server->stats.reloads++;
-	server->stats.reload_failed = 0;
+	metrics_reload(server->report.metrics);
+	server->report.stats.reloads++;
+	server->report.stats.reload_failed = 0;
 	conf_free(old);
 	log_info("%s: reloaded, %zu sections", conf->path, conf->n_mutexes);
 }
 
 void server_reload_failed(struct server *server)
 {
-	server->stats.reload_failed = 1;
+	server->report.stats.reload_failed = 1;
 }
 
 /* ------------------------------------------------------------------ creating and freeing */
@@ -450,7 +451,7 @@ struct server *server_new(const struct server_env *env, struct event_base *base,
 		.entropy = env->entropy,
 		.journal = env->journal ? &env->journal->journal : NULL,
 		.ledger = &server->accounts.ledger,
-		.probe = &server->survivors.probe,
+		.probe = &server->holders.survivors.probe,
 		.trace = trace,
 		.lock_ended = lock_log_ended,
 		.arg = server,
@@ -460,7 +461,7 @@ struct server *server_new(const struct server_env *env, struct event_base *base,
 	server->base = base;
 	server->conf = conf;
 	accounts_init(&server->accounts, &server->conf, env->clock);
-	survivors_init(&server->survivors, env->journal ? env->journal->path : NULL,
+	survivors_init(&server->holders.survivors, env->journal ? env->journal->path : NULL,
 		       env->journal ? env->journal->here.pid_namespace : 0);
 	server->answer = answer_request;
 	server->store_env = (struct store_env){
@@ -471,12 +472,12 @@ struct server *server_new(const struct server_env *env, struct event_base *base,
 		.arg = server,
 	};
 	make_id(server);
-	gethostname(server->host, sizeof(server->host) - 1);
+	gethostname(server->report.host, sizeof(server->report.host) - 1);
 	TAILQ_INIT(&server->sessions);
-	TAILQ_INIT(&server->turns);
+	TAILQ_INIT(&server->scheduler.turns);
 	TAILQ_INIT(&server->dirty);
 	TAILQ_INIT(&server->dead);
-	server->stats.started_us = server_now_us(server);
+	server->report.stats.started_us = server_now_us(server);
 	timer_open(server);
 	server->table = table_new(&table_env);
 	server_configure(server, NULL);
@@ -502,7 +503,7 @@ static struct holder *find_owner(void *arg, const struct journal_entry *entry)
 		id.pid_namespace = entry->pid_namespace;
 		id.born = entry->born;
 		id.pid = entry->pid;
-		pid = survivors_locate(&server->survivors, &id, &born);
+		pid = survivors_locate(&server->holders.survivors, &id, &born);
 		owner = pid > 0 ? owner_find(server, pid, born, id.uid) : NULL;
 		if (owner)
 			return &owner->holder;
@@ -575,12 +576,12 @@ void server_free(struct server *server)
 	if (!server)
 		return;
 	upgrade_cancel(server);
-	metrics_close(server->metrics);
-	server->metrics = NULL;
+	metrics_close(server->report.metrics);
+	server->report.metrics = NULL;
 	listener_close(server->listener);
 	server->listener = NULL;
-	history_close(server->history);
-	server->history = NULL;
+	history_close(server->report.history);
+	server->report.history = NULL;
 	table_abandon(server->table);
 	while ((session = TAILQ_FIRST(&server->sessions)))
 		session_kill(session);
@@ -602,12 +603,12 @@ void server_free(struct server *server)
 	gauges_stop(server);
 	table_free(server->table);
 	accounts_deinit(&server->accounts);
-	survivors_deinit(&server->survivors);
+	survivors_deinit(&server->holders.survivors);
 	server_reap_stores(server);
 	spares_deinit(&server->spare_calls);
 	spares_deinit(&server->buffers);
-	event_del(&server->timer_event);
-	close(server->timer_fd);
+	event_del(&server->loop.timer_event);
+	close(server->loop.timer_fd);
 	conf_free(server->conf);
 	free(server);
 }

@@ -159,7 +159,7 @@ static void check_cb(evutil_socket_t fd, short what, void *arg)
 
 void outer_jobs_plan(struct outer_jobs *jobs)
 {
-	const uint64_t *requests = jobs->server->stats.requests;
+	const uint64_t *requests = jobs->server->report.stats.requests;
 	const uint64_t n_requests = requests[VERB_ACQUIRE] + requests[VERB_WAIT];
 	const struct timeval delay = {.tv_usec = CHECK_AFTER_US};
 

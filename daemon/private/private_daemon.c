@@ -60,7 +60,7 @@ static bool is_needed(const struct private_daemon *daemon)
 	struct server *server = daemon->server;
 	const bool is_logging_in = daemon->control.reply.verdict == PRIVATE_OTHER;
 
-	if (server->n_sessions > 0 || server->owners || is_logging_in)
+	if (server->n_sessions > 0 || server->holders.owners || is_logging_in)
 		return true;
 	/* Detached locks stay in the store. Only EXTEND needs their daemon. */
 	return !daemon->is_terminating && has_locks(server);

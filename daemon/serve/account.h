@@ -43,7 +43,8 @@ struct account {
 	struct session_list fresh, behind, closing;
 	bool closed_last;	  /* the session that ran last was from `closing` */
 	struct session_list held; /* sessions suspended until the user is below its limits */
-	TAILQ_ENTRY(account) scheduler_entry; /* in server->turns, while is_scheduled is set */
+	TAILQ_ENTRY(account)
+	scheduler_entry; /* in server->scheduler.turns, while is_scheduled is set */
 	bool is_scheduled;
 	unsigned n_fresh_in_row; /* sessions of `fresh` that ran while one of `behind` waited */
 	char *name; /* owned; the user's name, or the uid as text; NULL until it is needed */

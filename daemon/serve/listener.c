@@ -98,7 +98,7 @@ static void refuse_client(struct listener *listener, int fd, enum proto_error er
 	char line[PROTO_REPLY_MAX];
 	size_t len = reply_error(line, sizeof(line), NO_TAG, error, text);
 
-	listener->server->stats.clients_refused++;
+	listener->server->report.stats.clients_refused++;
 	warn_throttled(listener, "refusing new clients", text);
 	if (send(fd, line, len, MSG_NOSIGNAL | MSG_DONTWAIT) < 0)
 		log_debug("cannot send an error to a rejected client: %s", strerror(errno));
@@ -170,7 +170,7 @@ static void accept_some(struct listener *listener, int listen_fd)
 		int fd = accept4(listen_fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
 
 		if (fd >= 0) {
-			listener->server->has_accepted = true;
+			listener->server->scheduler.has_accepted = true;
 			serve_client(listener, fd);
 			continue;
 		}

@@ -34,9 +34,9 @@ static int fail_proof(struct session *session, struct span tag, const char *acti
 	char text[REQUEST_TEXT_SIZE];
 
 	snprintf(text, sizeof(text), "cannot %s for resume=yes: %s", action, strerror(error));
-	if (!is_clients_fault &&
-	    (!server->proof_warned_us || now_us >= server->proof_warned_us + WARN_EVERY_US)) {
-		server->proof_warned_us = now_us;
+	if (!is_clients_fault && (!server->holders.proof_warned_us ||
+				  now_us >= server->holders.proof_warned_us + WARN_EVERY_US)) {
+		server->holders.proof_warned_us = now_us;
 		log_warning("%s; the locks of this client will not survive a restart", text);
 	}
 	return refuse_proof(session, tag, PROTO_E_UNSUPPORTED, text);
@@ -47,7 +47,7 @@ int session_open_proof(struct session *session, struct span tag, uint64_t *proof
 	struct server *server = session->server;
 	int fd;
 
-	if (!server->survivors.proof_directory)
+	if (!server->holders.survivors.proof_directory)
 		return refuse_proof(
 			session, tag, PROTO_E_UNSUPPORTED,
 			"cannot enable resume=yes: the daemon is running without a state file");
@@ -63,7 +63,7 @@ int session_open_proof(struct session *session, struct span tag, uint64_t *proof
 	if (server->env.ensure_state_file && !server->env.ensure_state_file(server->env.arg))
 		return refuse_proof(session, tag, PROTO_E_UNSUPPORTED,
 				    "cannot enable resume=yes: the daemon's state file is gone");
-	fd = proof_open(server->survivors.proof_directory, session->peer.uid,
+	fd = proof_open(server->holders.survivors.proof_directory, session->peer.uid,
 			session->account->charged[ACCOUNT_CLIENTS], server->env.entropy, proof);
 	return fd >= 0 ? fd : fail_proof(session, tag, "create a lock file", -fd);
 }

@@ -27,9 +27,9 @@ static void enqueue(struct server *server, struct session *session, struct sessi
 	scheduler_remove(server, session);
 	session->run_queue = queue;
 	TAILQ_INSERT_TAIL(queue, session, ready_entry);
-	server->n_closing += queue == &account->closing;
+	server->scheduler.n_closing += queue == &account->closing;
 	if (!account->is_scheduled)
-		TAILQ_INSERT_TAIL(&server->turns, account, scheduler_entry);
+		TAILQ_INSERT_TAIL(&server->scheduler.turns, account, scheduler_entry);
 	account->is_scheduled = true;
 }
 
@@ -39,8 +39,8 @@ void scheduler_add(struct server *server, struct session *session)
 
 	if (!session->run_queue && session->state != SESSION_DEAD)
 		enqueue(server, session,
-			is_fresh(session, server->tick_from_us) ? &account->fresh
-								: &account->behind);
+			is_fresh(session, server->loop.tick_from_us) ? &account->fresh
+								     : &account->behind);
 }
 
 void scheduler_add_closing(struct server *server, struct session *session)
@@ -57,21 +57,22 @@ void scheduler_remove(struct server *server, struct session *session)
 		TAILQ_REMOVE(session->run_queue, session, ready_entry);
 	else if (session->held)
 		TAILQ_REMOVE(&account->held, session, ready_entry);
-	server->n_closing -= session->run_queue == &account->closing;
+	server->scheduler.n_closing -= session->run_queue == &account->closing;
 	session->run_queue = NULL;
 	session->held = false;
 	if (account->is_scheduled && TAILQ_EMPTY(&account->fresh) &&
 	    TAILQ_EMPTY(&account->behind) && TAILQ_EMPTY(&account->closing)) {
 		account->is_scheduled = false;
-		TAILQ_REMOVE(&server->turns, account, scheduler_entry);
+		TAILQ_REMOVE(&server->scheduler.turns, account, scheduler_entry);
 	}
 }
 
 static bool has_worked_less(const struct server *server, int64_t limit_us)
 {
-	const bool is_draining = server->n_closed >= SCHEDULER_MANY_CLOSED && !server->has_accepted;
+	const bool is_draining = server->scheduler.n_closed >= SCHEDULER_MANY_CLOSED &&
+				 !server->scheduler.has_accepted;
 
-	return server->worked_us < (is_draining ? SCHEDULER_SLICE_US : limit_us);
+	return server->scheduler.worked_us < (is_draining ? SCHEDULER_SLICE_US : limit_us);
 }
 
 bool scheduler_have_time(const struct server *server)
@@ -87,7 +88,7 @@ bool scheduler_must_wait(struct server *server, const struct session *session)
 
 bool scheduler_continue(const struct server *server)
 {
-	return !TAILQ_EMPTY(&server->turns) && has_worked_less(server, SCHEDULER_WORK_US);
+	return !TAILQ_EMPTY(&server->scheduler.turns) && has_worked_less(server, SCHEDULER_WORK_US);
 }
 
 /* @account: has a queued session */
@@ -107,7 +108,7 @@ static struct session *next_of(struct account *account)
 
 struct session *scheduler_next(struct server *server)
 {
-	struct account *account = TAILQ_FIRST(&server->turns);
+	struct account *account = TAILQ_FIRST(&server->scheduler.turns);
 	struct session *session;
 
 	if (!scheduler_continue(server))
@@ -115,8 +116,8 @@ struct session *scheduler_next(struct server *server)
 	session = next_of(account);
 	scheduler_remove(server, session);
 	if (account->is_scheduled) {
-		TAILQ_REMOVE(&server->turns, account, scheduler_entry);
-		TAILQ_INSERT_TAIL(&server->turns, account, scheduler_entry);
+		TAILQ_REMOVE(&server->scheduler.turns, account, scheduler_entry);
+		TAILQ_INSERT_TAIL(&server->scheduler.turns, account, scheduler_entry);
 	}
 	return session;
 }
@@ -153,19 +154,19 @@ void scheduler_relieve(struct server *server, const struct account *account)
 
 void server_tick(struct server *server)
 {
-	server->n_entries++;
+	server->loop.n_entries++;
 	/* If many timers are due, each tick runs a batch of them. */
-	if (server->timed_us == 0 || table_next_us(server->table) > server->timed_us)
-		server->timed_us = table_tick(server->table);
-	if (server->tick_from_us == 0)
-		server->tick_from_us = server->timed_us;
+	if (server->loop.timed_us == 0 || table_next_us(server->table) > server->loop.timed_us)
+		server->loop.timed_us = table_tick(server->table);
+	if (server->loop.tick_from_us == 0)
+		server->loop.tick_from_us = server->loop.timed_us;
 }
 
 void server_heard(struct server *server)
 {
 	struct server_store *store;
 
-	if (++server->n_heard % SERVER_HEARD_AHEAD != 0)
+	if (++server->loop.n_heard % SERVER_HEARD_AHEAD != 0)
 		return;
 	LIST_FOREACH (store, &server->stores, entry)
 		store_flush(store->store);

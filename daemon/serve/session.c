@@ -85,8 +85,8 @@ static bool session_line(struct session *session, struct span line)
 	}
 	if (session->gone && only_asks(request.verb))
 		return true; /* nobody reads the reply */
-	server->stats.requests[request.verb]++;
-	if (server->n_closing > 0 && request.name.len > 0)
+	server->report.stats.requests[request.verb]++;
+	if (server->scheduler.n_closing > 0 && request.name.len > 0)
 		release_closing_owners(server, request.name);
 	if (request.tag.len > 0 && call_find(session, request.tag))
 		session_error(session, request.tag, PROTO_E_SYNTAX,
@@ -166,7 +166,7 @@ static bool session_buffered_lines(struct session *session)
 static ssize_t session_peek(struct session *session, bool *had_any)
 {
 	struct server *server = session->server;
-	const int how = server->crowded || server->n_asking > 0 ? MSG_PEEK : 0;
+	const int how = server->loop.crowded || server->loop.n_asking > 0 ? MSG_PEEK : 0;
 	ssize_t n;
 
 	do
@@ -287,7 +287,7 @@ void session_settle(struct session *session)
 	 * is left to session_write(), which sends the reply at the same time. Otherwise half of all
 	 * context switches would be to clients that have no reply yet.
 	 */
-	if (!server->crowded)
+	if (!server->loop.crowded)
 		session->broken |= !session_consume(session);
 	if (session->out.len > 0 && session->writable && !session->broken)
 		session_write(session);
@@ -338,7 +338,7 @@ void session_serve(struct session *session)
 		session_run(session);
 	}
 	now_us = server_now_us(server);
-	server->worked_us += now_us - from_us;
+	server->scheduler.worked_us += now_us - from_us;
 	session->used_us += now_us - from_us;
 	scheduler_relieve(server, session->account);
 	if (came)
@@ -361,7 +361,7 @@ static void session_read_cb(evutil_socket_t fd, short what, void *arg)
 	}
 	session->came = true;
 	session->closed |= (what & EV_CLOSED) != 0;
-	server->n_closed += session->closed;
+	server->scheduler.n_closed += session->closed;
 	if (session->closed && scheduler_have_time(server))
 		session_serve(session);
 	else if (session->closed)
@@ -399,7 +399,7 @@ static bool greet_once(struct session *session)
 		session_drop_output(session);
 		return false;
 	}
-	server->stats.requests[request.verb]++;
+	server->report.stats.requests[request.verb]++;
 	return fd_passing_discard(session->fd, server->input, (size_t)(bytes.at - server->input)) >
 	       0;
 }
@@ -468,7 +468,7 @@ struct session *session_open(struct server *server, int fd, const struct peer *p
 	session->passed.account = session->account;
 	TAILQ_INSERT_TAIL(&server->sessions, session, entry);
 	server->n_sessions++;
-	server->stats.clients_accepted++;
+	server->report.stats.clients_accepted++;
 	if (!is_inherited && peer->uid != 0 &&
 	    session->account->charged[ACCOUNT_CLIENTS] > SESSION_FEW)
 		setsockopt(fd, SOL_SOCKET, SO_SNDBUF, &bytes, sizeof(bytes));

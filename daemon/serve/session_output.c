@@ -110,7 +110,7 @@ static void limit_events(struct session *session)
 	log_write(LOG_LEVEL_WARNING, &about,
 		  "%s has more than max_output_bytes of unread output; closing the connection",
 		  peer_text(&session->peer, who));
-	server->stats.clients_dropped++;
+	server->report.stats.clients_dropped++;
 	session->doomed = true;
 }
 
@@ -155,7 +155,7 @@ void session_error(struct session *session, struct span tag, enum proto_error er
 {
 	struct server *server = session->server;
 
-	server->stats.errors[error]++;
+	server->report.stats.errors[error]++;
 	session_output(session, server->line,
 		       reply_error(server->line, sizeof(server->line), tag, error, text));
 }
@@ -221,11 +221,11 @@ static bool loss_is_worth_a_line(struct server *server)
 {
 	int64_t now_us = server_now_us(server);
 
-	if (now_us - server->losses_from_us >= SECOND_US) {
-		server->losses_from_us = now_us;
-		server->n_losses = 0;
+	if (now_us - server->report.losses_from_us >= SECOND_US) {
+		server->report.losses_from_us = now_us;
+		server->report.n_losses = 0;
 	}
-	return server->n_losses++ < LOSSES_LOGGED;
+	return server->report.n_losses++ < LOSSES_LOGGED;
 }
 
 /* @event: what the client has done or suffered */

@@ -217,6 +217,50 @@ struct section_access {
 
 enum server_phase { SERVER_RUNNING, SERVER_GRACE, SERVER_RELEASING, SERVER_STOPPED };
 
+/* The timer and the current tick, for server.c. */
+struct server_loop {
+	struct event timer_event;
+	int timer_fd;
+	int64_t timer_due_us; /* when the timer fires; CLOCK_NEVER: it is not set */
+	uint64_t n_entries;   /* the number of callbacks that the loop has called */
+	unsigned n_heard;     /* the number of sessions that had input in this tick */
+	bool crowded;	      /* n_heard reached SERVER_CROWD in the last tick with input */
+	unsigned n_asking;    /* ticks left in which requests are expected to need a store */
+	uint64_t n_written;   /* the number of commands to all stores, as of the last tick */
+	int64_t timed_us;     /* when the table ran timers in this tick; 0: not yet */
+	int64_t tick_from_us; /* when the first callback of this tick ran; 0: none has */
+};
+
+/* Whose sessions run next, for scheduler.c. */
+struct server_scheduler {
+	TAILQ_HEAD(, account) turns; /* the accounts with queued sessions, the next one first */
+	unsigned n_closing;	     /* sessions in the `closing` lists of all accounts */
+	int64_t worked_us;	     /* run time of sessions in this tick, see scheduler.h */
+	unsigned n_closed;	     /* disconnects that the loop has reported in this tick */
+	bool has_accepted;	     /* a client has connected in this tick */
+};
+
+/* The processes that hold locks, for holders/. */
+struct server_holders {
+	struct survivors survivors;
+	LIST_HEAD(, unread_proof) unread_proofs; /* owned */
+	int64_t proof_warned_us; /* when a failure to give a proof was last logged; 0: never */
+	struct owner *owners;	 /* by pid */
+	pid_t hidden_pid;	 /* the last pid that owner_get_pidfd() made up */
+	LIST_HEAD(, owner) idle_owners; /* owners that may be unused: see owner_reap() */
+};
+
+/* Counters and records, for report/. */
+struct server_report {
+	struct server_stats stats;
+	struct gauges_state gauges;
+	int64_t losses_from_us; /* the start of the second in which n_losses locks were lost */
+	unsigned n_losses;
+	struct metrics *metrics;
+	struct history *history; /* NULL: it is turned off */
+	char host[65];		 /* the host name */
+};
+
 struct server {
 	struct server_env env;
 	struct event_base *base;
@@ -226,8 +270,6 @@ struct server {
 	void (*answer)(struct lock_request *request); /* answer_request(), for each call */
 	LIST_HEAD(, server_store) stores;
 	struct listener *listener; /* NULL once the daemon stops */
-	struct server_stats stats;
-	struct gauges_state gauges;
 
 	enum server_phase phase;
 	bool is_restarting;   /* it stops, but leaves resumable locks to the next daemon */
@@ -245,18 +287,7 @@ struct server {
 	struct session_list dead;  /* closed sessions whose calls are still in the core */
 
 	struct accounts accounts;
-	TAILQ_HEAD(, account) turns; /* the accounts with queued sessions, the next one first */
-	unsigned n_closing;	     /* sessions in the `closing` lists of all accounts */
-	int64_t worked_us;	     /* run time of sessions in this tick, see scheduler.h */
-	unsigned n_closed;	     /* disconnects that the loop has reported in this tick */
-	bool has_accepted;	     /* a client has connected in this tick */
-	struct survivors survivors;
-	LIST_HEAD(, unread_proof) unread_proofs; /* owned */
-	int64_t proof_warned_us; /* when a failure to give a proof was last logged; 0: never */
-	struct owner *owners;	 /* by pid */
-	pid_t hidden_pid;	 /* the last pid that owner_get_pidfd() made up */
-	LIST_HEAD(, owner) idle_owners; /* owners that may be unused: see owner_reap() */
-	struct spares spare_calls;	/* for call_new() */
+	struct spares spare_calls; /* for call_new() */
 	LIST_HEAD(tag_list, call)
 	tags[SERVER_TAG_BUCKETS]; /* the unanswered calls with a tag, by its hash */
 
@@ -265,21 +296,10 @@ struct server {
 	char line[PROTO_REPLY_MAX];    /* the line of output that is being written */
 	struct span unread;	       /* the input after the current line */
 
-	struct event timer_event;
-	int timer_fd;
-	int64_t timer_due_us;	/* when the timer fires; CLOCK_NEVER: it is not set */
-	uint64_t n_entries;	/* the number of callbacks that the loop has called */
-	unsigned n_heard;	/* the number of sessions that had input in this tick */
-	bool crowded;		/* n_heard reached SERVER_CROWD in the last tick with input */
-	unsigned n_asking;	/* ticks left in which requests are expected to need a store */
-	uint64_t n_written;	/* the number of commands to all stores, as of the last tick */
-	int64_t timed_us;	/* when the table ran timers in this tick; 0: not yet */
-	int64_t tick_from_us;	/* when the first callback of this tick ran; 0: none has */
-	int64_t losses_from_us; /* the start of the second in which n_losses locks were lost */
-	unsigned n_losses;
-	struct metrics *metrics;
-	struct history *history; /* NULL: it is turned off */
-	char host[65];		 /* the host name */
+	struct server_loop loop;
+	struct server_scheduler scheduler;
+	struct server_holders holders;
+	struct server_report report;
 };
 
 static inline int64_t server_now_us(const struct server *server)

@@ -470,7 +470,7 @@ static void execute(struct upgrade *upgrade)
 	state_fd = state_finish(upgrade, upgrade->since_us);
 	if (state_fd < 0)
 		return;
-	history_flush(server->history);
+	history_flush(server->report.history);
 	if (upgrade->env.leaving)
 		upgrade->env.leaving(upgrade->env.arg, true);
 	/* Releases before 0.4 do not reap the sweeper, and would leave it as a zombie. */

@@ -205,8 +205,8 @@ static bool load_metrics(struct load *load)
 	char *place = load->rehearse ? NULL : record_text(&load->record, "place");
 	const int fd = place && *place ? load_fd(load, "fd") : -1;
 
-	if (fd >= 0 && !server->metrics)
-		server->metrics = metrics_open(server, place, fd);
+	if (fd >= 0 && !server->report.metrics)
+		server->report.metrics = metrics_open(server, place, fd);
 	free(place);
 	return true;
 }
@@ -330,7 +330,7 @@ static bool load_owner(struct load *load)
 	const int fd = load_fd(load, "fd");
 
 	record_get_rows(&load->record, owner_rows, &before);
-	HASH_FIND(hh, load->server->owners, &before.pid, sizeof(before.pid), owner);
+	HASH_FIND(hh, load->server->holders.owners, &before.pid, sizeof(before.pid), owner);
 	if (fd < 0 || owner)
 		return refuse(load, "unknown process in an owner record");
 	owner = owner_new(load->server, before.pid, fd, before.uid, before.holder.born);
@@ -454,8 +454,8 @@ static bool load_call(struct load *load)
 
 static bool load_server(struct load *load)
 {
-	record_get_rows(&load->record, server_stats_rows, &load->server->stats);
-	load->server->stats.upgrades++;
+	record_get_rows(&load->record, server_stats_rows, &load->server->report.stats);
+	load->server->report.stats.upgrades++;
 	return true;
 }
 
@@ -473,12 +473,12 @@ static bool load_count(struct load *load, uint64_t *counters, int (*find)(struct
 
 static bool load_requests(struct load *load)
 {
-	return load_count(load, load->server->stats.requests, verb_find);
+	return load_count(load, load->server->report.stats.requests, verb_find);
 }
 
 static bool load_errors(struct load *load)
 {
-	return load_count(load, load->server->stats.errors, proto_error_find);
+	return load_count(load, load->server->report.stats.errors, proto_error_find);
 }
 
 /* Continues a LIST. All mutexes must have been loaded. */

@@ -298,14 +298,14 @@ static int compare_owners(const struct owner *a, const struct owner *b)
 static void sort_owners(struct saver *save)
 {
 	struct server *server = save->server;
-	struct numbered *all = xcalloc(HASH_COUNT(server->owners), sizeof(*all));
+	struct numbered *all = xcalloc(HASH_COUNT(server->holders.owners), sizeof(*all));
 	size_t n = 0;
 
-	for (struct owner *owner = server->owners; owner; owner = owner->hh.next)
+	for (struct owner *owner = server->holders.owners; owner; owner = owner->hh.next)
 		all[n++] = (struct numbered){&owner->holder, &owner->save_id};
 	free(number_holders(server->table, all, n));
 	free(all);
-	HASH_SORT(server->owners, compare_owners);
+	HASH_SORT(server->holders.owners, compare_owners);
 	save->last_owner = n;
 }
 
@@ -314,7 +314,7 @@ static void save_owners(struct saver *save)
 	struct record_writer *w = save->w;
 	struct owner *owner, *next;
 
-	HASH_ITER (hh, save->server->owners, owner, next) {
+	HASH_ITER (hh, save->server->holders.owners, owner, next) {
 		record_begin(w, "owner");
 		record_put_rows(w, owner_rows, owner);
 		put_fd(save, "fd", owner->pidfd);
@@ -479,7 +479,7 @@ static void save_count(struct record_writer *w, const char *type, const char *wo
 static void save_counters(struct saver *save)
 {
 	struct record_writer *w = save->w;
-	const struct server_stats *stats = &save->server->stats;
+	const struct server_stats *stats = &save->server->report.stats;
 
 	record_begin(w, "server");
 	record_put_rows(w, server_stats_rows, stats);
@@ -596,7 +596,7 @@ void saver_finish(struct saver *save, int64_t since_us)
 	listener_save(server->listener, w, put_fd, save);
 	record_end(w);
 	record_begin(w, "metrics");
-	metrics_save(server->metrics, w, put_fd, save);
+	metrics_save(server->report.metrics, w, put_fd, save);
 	record_end(w);
 	save_owners(save);
 	accounts_save(&server->accounts, w);
@@ -710,7 +710,7 @@ struct saver *saver_new(struct server *server, struct record_writer *w)
 		session->save_id = 0;
 		n_links += session->holder.n_acquired;
 	}
-	for (struct owner *owner = server->owners; owner; owner = owner->hh.next) {
+	for (struct owner *owner = server->holders.owners; owner; owner = owner->hh.next) {
 		owner->save_id = 0;
 		n_links += owner->holder.n_owned;
 	}

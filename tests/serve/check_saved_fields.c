@@ -122,7 +122,7 @@ START_TEST(clients_saved_by_0_1_0_are_restored)
 		ck_assert_msg(server_load(server, fd, true, why, sizeof(why)), "%s", why);
 		data = records_map(fd, &len);
 		close(fd);
-		server->metrics = metrics_open(server, NULL, -1);
+		server->report.metrics = metrics_open(server, NULL, -1);
 		record_open(&w, "test");
 		saver = saver_new(server, &w);
 		saver_finish(saver, 0);

@@ -26,7 +26,7 @@ static void owner_mark(struct owner *owner)
 	if (owner->marked)
 		return;
 	owner->marked = true;
-	LIST_INSERT_HEAD(&owner->server->idle_owners, owner, idle_entry);
+	LIST_INSERT_HEAD(&owner->server->holders.idle_owners, owner, idle_entry);
 }
 
 static void owner_idle(struct holder *holder)
@@ -42,7 +42,7 @@ static void owner_unwatch(struct owner *owner)
 	event_del(&owner->event);
 	close(owner->pidfd);
 	owner->pidfd = -1;
-	HASH_DELETE(hh, owner->server->owners, owner);
+	HASH_DELETE(hh, owner->server->holders.owners, owner);
 }
 
 /* The process has ended: releases its locks, and cancels its waiting ACQUIREs. */
@@ -75,7 +75,7 @@ static struct owner *find_running(struct server *server, pid_t pid)
 {
 	struct owner *owner;
 
-	HASH_FIND(hh, server->owners, &pid, sizeof(pid), owner);
+	HASH_FIND(hh, server->holders.owners, &pid, sizeof(pid), owner);
 	if (!owner || !pidfd_ended(owner->pidfd))
 		return owner;
 	owner_end(owner);
@@ -89,9 +89,11 @@ static pid_t hidden_pid(struct server *server)
 	pid_t pid;
 
 	do {
-		server->hidden_pid = server->hidden_pid > INT32_MIN ? server->hidden_pid - 1 : -1;
-		pid = server->hidden_pid;
-		HASH_FIND(hh, server->owners, &pid, sizeof(pid), owner);
+		server->holders.hidden_pid = server->holders.hidden_pid > INT32_MIN
+						     ? server->holders.hidden_pid - 1
+						     : -1;
+		pid = server->holders.hidden_pid;
+		HASH_FIND(hh, server->holders.owners, &pid, sizeof(pid), owner);
 	} while (owner);
 	return pid;
 }
@@ -109,7 +111,7 @@ struct owner *owner_new(struct server *server, pid_t pid, int pidfd, uid_t uid, 
 	LIST_INIT(&owner->calls);
 	event_assign(&owner->event, server->base, pidfd, EV_READ | EV_PERSIST, owner_cb, owner);
 	event_add(&owner->event, NULL);
-	HASH_ADD(hh, server->owners, pid, sizeof(owner->pid), owner);
+	HASH_ADD(hh, server->holders.owners, pid, sizeof(owner->pid), owner);
 	owner_mark(owner); /* so that it is freed if no lock or call follows */
 	return owner;
 }
@@ -340,7 +342,7 @@ void owner_reap(struct server *server)
 {
 	struct owner *owner;
 
-	while ((owner = LIST_FIRST(&server->idle_owners))) {
+	while ((owner = LIST_FIRST(&server->holders.idle_owners))) {
 		LIST_REMOVE(owner, idle_entry);
 		owner->marked = false;
 		if (owner->holder.n_owned + owner->holder.backlog.n == 0 &&
@@ -354,6 +356,6 @@ void owner_free_all(struct server *server)
 	struct owner *owner, *next;
 
 	owner_reap(server);
-	HASH_ITER (hh, server->owners, owner, next)
+	HASH_ITER (hh, server->holders.owners, owner, next)
 		owner_free(owner);
 }

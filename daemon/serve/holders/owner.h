@@ -29,7 +29,7 @@ struct owner {
 	LIST_HEAD(, call) calls; /* open ACQUIREs */
 	unsigned n_sessions;	 /* whose `process` it is */
 	uint64_t save_id;	 /* the process's number in the records of an upgrade */
-	bool marked;		 /* on server->idle_owners */
+	bool marked;		 /* on server->holders.idle_owners */
 	LIST_ENTRY(owner) idle_entry;
 	UT_hash_handle hh; /* by pid; removed when the process ends */
 };

@@ -68,7 +68,7 @@ bool unread_proof_keep(struct session *session)
 	unread->server = server;
 	unread->account = session->account;
 	account_charge(unread->account, ACCOUNT_CLIENTS, 1);
-	LIST_INSERT_HEAD(&server->unread_proofs, unread, entry);
+	LIST_INSERT_HEAD(&server->holders.unread_proofs, unread, entry);
 	return true;
 }
 
@@ -76,7 +76,7 @@ void unread_proofs_close(struct server *server)
 {
 	struct unread_proof *unread, *next;
 
-	for (unread = LIST_FIRST(&server->unread_proofs); unread; unread = next) {
+	for (unread = LIST_FIRST(&server->holders.unread_proofs); unread; unread = next) {
 		next = LIST_NEXT(unread, entry);
 		unread_proof_close(unread);
 	}

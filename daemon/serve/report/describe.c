@@ -533,7 +533,7 @@ char *describe_announce(struct session *session, const char *note, bool is_renew
 	struct process process;
 
 	reply_begin(&w, line, sizeof(line), NO_TAG, "");
-	reply_member(&w, MEMBER_HOST, session->server->host);
+	reply_member(&w, MEMBER_HOST, session->server->report.host);
 	if (session->peer.pid > 0)
 		reply_member_number(&w, MEMBER_PID, session->peer.pid);
 	reply_member(&w, MEMBER_USER, account_name(session->account));

@@ -16,30 +16,31 @@ static struct section_access *section_at(const struct server *server, size_t ind
 
 void gauges_stop(struct server *server)
 {
-	if (server->gauges.is_counting)
-		table_cursor_close(&server->gauges.cursor);
-	server->gauges.is_counting = false;
-	server->gauges.due_us = 0;
+	if (server->report.gauges.is_counting)
+		table_cursor_close(&server->report.gauges.cursor);
+	server->report.gauges.is_counting = false;
+	server->report.gauges.due_us = 0;
 }
 
 static void begin(struct server *server)
 {
 	gauges_stop(server);
-	server->gauges.next = (struct gauges){0};
+	server->report.gauges.next = (struct gauges){0};
 	for (size_t i = 0; i < table_n_sections(server->table); i++)
 		section_at(server, i)->next_gauges = (struct section_gauges){
 			.held_since_us = CLOCK_NEVER, .waiting_since_us = CLOCK_NEVER};
-	table_cursor_open(server->table, &server->gauges.cursor);
-	server->gauges.is_counting = true;
+	table_cursor_open(server->table, &server->report.gauges.cursor);
+	server->report.gauges.is_counting = true;
 }
 
 static void finish(struct server *server)
 {
 	gauges_stop(server);
-	server->gauges.last = server->gauges.next;
-	server->gauges.due_us =
+	server->report.gauges.last = server->report.gauges.next;
+	server->report.gauges.due_us =
 		server_now_us(server) +
-		max_us(SECOND_US, (int64_t)server->gauges.last.mutexes * GAUGES_US_PER_MUTEX);
+		max_us(SECOND_US,
+		       (int64_t)server->report.gauges.last.mutexes * GAUGES_US_PER_MUTEX);
 	for (size_t i = 0; i < table_n_sections(server->table); i++)
 		section_at(server, i)->gauges = section_at(server, i)->next_gauges;
 }
@@ -98,12 +99,12 @@ static bool count(struct server *server, unsigned n)
 	const struct mutex *mutex;
 
 	while (n-- > 0) {
-		mutex = table_cursor_next(&server->gauges.cursor);
+		mutex = table_cursor_next(&server->report.gauges.cursor);
 		if (!mutex) {
 			finish(server);
 			return false;
 		}
-		count_mutex(&server->gauges.next, mutex);
+		count_mutex(&server->report.gauges.next, mutex);
 	}
 	return true;
 }
@@ -123,13 +124,13 @@ void gauges_update(struct server *server)
 
 int64_t gauges_due_us(const struct server *server)
 {
-	return has_many(server) && table_is_whole(server->table) ? server->gauges.due_us
+	return has_many(server) && table_is_whole(server->table) ? server->report.gauges.due_us
 								 : CLOCK_NEVER;
 }
 
 bool gauges_continue(struct server *server)
 {
-	if (!server->gauges.is_counting) {
+	if (!server->report.gauges.is_counting) {
 		const int64_t due_us = gauges_due_us(server);
 
 		if (due_us == CLOCK_NEVER || due_us > server_now_us(server))

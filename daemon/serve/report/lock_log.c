@@ -30,12 +30,12 @@ void lock_log_configure(struct server *server, const char *state_file)
 	char *path;
 
 	if (!server->conf->history) {
-		history_close(server->history);
-		server->history = NULL;
-	} else if (!server->history) {
+		history_close(server->report.history);
+		server->report.history = NULL;
+	} else if (!server->report.history) {
 		/* The lock on the state file keeps other daemons away from this file, too. */
 		path = state_file ? history_path(state_file) : NULL;
-		server->history = history_open(path);
+		server->report.history = history_open(path);
 		free(path);
 	}
 }
@@ -98,12 +98,12 @@ static void begin(const struct session *session, const struct lock *lock)
 	struct history_record record = record_of(session->server, lock, session);
 
 	record.result = "unknown";
-	history_begin(session->server->history, &record);
+	history_begin(session->server->report.history, &record);
 }
 
 void lock_log_granted(const struct session *session, const struct lock *lock)
 {
-	if (records_all(session) && session->server->history)
+	if (records_all(session) && session->server->report.history)
 		begin(session, lock);
 }
 
@@ -111,7 +111,7 @@ void lock_log_disconnected(const struct session *session)
 {
 	const struct lock *lock;
 
-	if (!session->job.command || !session->server->history || session->holder.gone)
+	if (!session->job.command || !session->server->report.history || session->holder.gone)
 		return;
 	TAILQ_FOREACH (lock, &session->holder.acquired, acquired_entry)
 		if (lock->owner != &session->holder && !lock->unreported && !lock->dead)
@@ -122,7 +122,7 @@ static bool is_notable(const struct server *server, const struct lock *lock)
 {
 	return lock->job || lock->waited_ms >= NOTABLE_MS ||
 	       server_now_us(server) - lock->granted_us >= NOTABLE_MS * MS_US ||
-	       history_has_begun(server->history, lock->token);
+	       history_has_begun(server->report.history, lock->token);
 }
 
 void lock_log_ended(void *arg, const struct lock *lock, const enum lost_reason *lost)
@@ -139,24 +139,24 @@ void lock_log_ended(void *arg, const struct lock *lock, const enum lost_reason *
 		table_count_loss(server->table, reason);
 		session_log_stop(session, lock, reason);
 	}
-	if (!server->history || !(lost || records_all(session) || is_notable(server, lock)))
+	if (!server->report.history || !(lost || records_all(session) || is_notable(server, lock)))
 		return;
 	record = record_of(server, lock, session);
 	if (lost)
 		record.result = lost_word(*lost);
 	if (session && session->job.has_status)
 		record.status = (int)session->job.status;
-	history_add(server->history, &record);
+	history_add(server->report.history, &record);
 }
 
 int64_t lock_log_usual_ms(const struct server *server, const struct lock *lock)
 {
 	const struct session *session = job_session(lock);
 
-	if (!records_all(session) || !server->history)
+	if (!records_all(session) || !server->report.history)
 		return -1;
-	return history_usual_ms(server->history, lock->credentials.uid, mutex_name(lock->mutex),
-				session->job.command);
+	return history_usual_ms(server->report.history, lock->credentials.uid,
+				mutex_name(lock->mutex), session->job.command);
 }
 
 /* ------------------------------------------------------------------ verbs */
@@ -229,7 +229,8 @@ static void note_held(struct history *history, const struct lock *lock)
  */
 static bool settle(struct server *server, const struct history_entry *entry)
 {
-	const uint64_t lock_id = entry->lock_id, last_id = history_next(server->history, NULL)->id;
+	const uint64_t lock_id = entry->lock_id,
+		       last_id = history_next(server->report.history, NULL)->id;
 	const struct lock *lock = NULL;
 	char name[PROTO_NAME_MAX + 1];
 	const struct mutex *mutex;
@@ -237,11 +238,11 @@ static bool settle(struct server *server, const struct history_entry *entry)
 	snprintf(name, sizeof(name), "%.*s", (int)entry->name.len, entry->name.at);
 	mutex = table_peek(server->table, name, strlen(name));
 	while (mutex && (lock = mutex_next_lock(mutex, lock)))
-		note_held(server->history, lock);
+		note_held(server->report.history, lock);
 	while (mutex && (lock = mutex_child_after(mutex, lock)))
-		note_held(server->history, lock);
-	history_settle(server->history, lock_id, HISTORY_FINISHED);
-	return history_next(server->history, NULL)->id != last_id;
+		note_held(server->report.history, lock);
+	history_settle(server->report.history, lock_id, HISTORY_FINISHED);
+	return history_next(server->report.history, NULL)->id != last_id;
 }
 
 /* @name: empty or `*` for all */
@@ -267,7 +268,7 @@ static bool write_entry(struct session *session, struct span tag, const struct h
 
 void command_log(struct session *session, const struct request *request)
 {
-	const struct history *history = session->server->history;
+	const struct history *history = session->server->report.history;
 	const struct history_entry *entry = NULL;
 	uint64_t before = request->before > 0 ? (uint64_t)request->before : UINT64_MAX;
 	struct reply_writer w;

@@ -10,7 +10,8 @@ struct request;
 struct server;
 struct session;
 
-/* Opens or closes server->history, as the configuration asks. @state_file: NULL: none is open */
+/* Opens or closes server->report.history, as the configuration asks. @state_file: NULL: none is
+ * open */
 void lock_log_configure(struct server *server, const char *state_file);
 
 /* The session is about to learn the lock's token. A job gets its entry for an unknown end now. */

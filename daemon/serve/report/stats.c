@@ -156,7 +156,7 @@ static void gauge(struct walk *walk, const char *name, double number, const char
 
 static void walk_clients(struct walk *walk)
 {
-	const struct server_stats *stats = &walk->server->stats;
+	const struct server_stats *stats = &walk->server->report.stats;
 
 	gauge(walk, "redmutexd_clients", walk->server->n_sessions,
 	      "Number of open client connections.");
@@ -176,7 +176,7 @@ static void walk_clients(struct walk *walk)
 
 static void walk_gauges(struct walk *walk)
 {
-	const struct gauges *gauges = &walk->server->gauges.last;
+	const struct gauges *gauges = &walk->server->report.gauges.last;
 
 	gauge(walk, "redmutexd_mutexes", gauges->mutexes,
 	      "Number of mutexes configured or in use.");
@@ -252,7 +252,7 @@ static void walk_locks(struct walk *walk)
 
 static void walk_loop(struct walk *walk)
 {
-	const struct server_stats *stats = &walk->server->stats;
+	const struct server_stats *stats = &walk->server->report.stats;
 
 	begin(walk, "histogram", "redmutexd_loop_lag_seconds",
 	      "Duration of event loop iterations.");
@@ -349,7 +349,7 @@ size_t stats_walk(struct server *server, const struct stats_reader *reader)
 	      "Version of the daemon, as a label; the value is always 1.");
 	emit_labelled(&walk, "version", PACKAGE_VERSION, 1);
 	gauge(&walk, "redmutexd_uptime_seconds",
-	      SECONDS(server_now_us(server) - server->stats.started_us),
+	      SECONDS(server_now_us(server) - server->report.stats.started_us),
 	      "Time since the daemon started.");
 	walk_clients(&walk);
 	walk_gauges(&walk);

@@ -100,7 +100,7 @@ static void put_file_warnings(struct session *session, struct span tag)
 
 	if (unread)
 		status_put_item(session, tag, "warning", "%s exists, but is not read", unread);
-	if (server->stats.reload_failed)
+	if (server->report.stats.reload_failed)
 		status_put_item(session, tag, "warning",
 				"the last reload failed, so the previous configuration is still in "
 				"use" PROTO_TEXT_HINT "see 'redmutexd %s-t'",
@@ -141,7 +141,7 @@ static void put_store_warnings(struct session *session, struct span tag,
 
 static void put_counts(struct session *session, struct span tag)
 {
-	const struct gauges *gauges = &session->server->gauges.last;
+	const struct gauges *gauges = &session->server->report.gauges.last;
 
 	gauges_update(session->server);
 	status_put_item(session, tag, "held", "%u", gauges->held - gauges->kept_locks);
@@ -158,8 +158,9 @@ void status_put(struct session *session, struct span tag)
 
 	status_put_item(session, tag, "version", "%s", PACKAGE_VERSION);
 	status_put_item(session, tag, "pid", "%d", (int)getpid());
-	status_put_item(session, tag, "uptime", "%lld",
-			(long long)((server_now_us(server) - server->stats.started_us) / MS_US));
+	status_put_item(
+		session, tag, "uptime", "%lld",
+		(long long)((server_now_us(server) - server->report.stats.started_us) / MS_US));
 	if (access(server->conf->socket_path, F_OK) == 0)
 		status_put_item(session, tag, "socket", "%s", server->conf->socket_path);
 	if (conf_path)
