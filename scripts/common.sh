@@ -4,6 +4,8 @@
 # Helpers for the scripts. Source this file from bash, in any directory; it sets $top to the top of the tree.
 
 top=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
+# What is slow to download or build is kept outside the clone. It is safe to remove.
+cache_dir=${REDMUTEX_CACHE:-${XDG_CACHE_HOME:-${HOME:-$top/build}/.cache}/redmutexd}
 
 # The caller's environment must not affect builds and tests.
 export LC_ALL=C.UTF-8
