@@ -17,6 +17,7 @@ EXTRA_DIST += \
 	client/node/lib/job.js \
 	client/node/lib/launch.js \
 	client/node/lib/lock.js \
+	client/node/lib/program.js \
 	client/node/lib/protocol.js \
 	client/node/lib/session.js \
 	client/node/lib/time.js \

@@ -2,17 +2,15 @@
 // The private daemon for a URL, which `redmutex url-socket` finds or starts.
 "use strict";
 
-const { childProcess } = require("./builtins.js");
 const { Connection } = require("./connection.js");
+const { runProgram, runProgramSync } = require("./program.js");
 const { RedmutexError, hasCode } = require("./protocol.js");
-const { NO_PROGRAM, findProgram } = require("./user.js");
 
 const START_ATTEMPTS = 3; // an idle daemon may exit just after it was found
 const RELEASE_TIMEOUT_MS = 5000;
 
 class UrlDaemon {
     #url;
-    #program = "";
     #path = "";
 
     /** @param {string} url */
@@ -33,20 +31,15 @@ class UrlDaemon {
      */
     releaseSync({ name, token }) {
         const words = ["-s", this.#path, "release", "--", name.replaceAll(",", "\\,"), "-"];
-        childProcess.spawnSync(this.#program, words, { input: token, timeout: RELEASE_TIMEOUT_MS });
+        runProgramSync(words, { input: token, timeout: RELEASE_TIMEOUT_MS });
     }
 
     async #findSocket() {
-        this.#program = findProgram() ?? "";
-        if (!this.#program) {
-            throw new RedmutexError("connect", `cannot start a daemon for the URL: ${NO_PROGRAM}`);
+        const { failure, program, stdout } = await runProgram(["url-socket"], this.#url);
+        if (failure) {
+            throw new RedmutexError("connect", `cannot start a daemon for the URL: ${failure}`);
         }
-        /** @type {string} */
-        const output = await new Promise((resolve) => {
-            const { stdin } = childProcess.execFile(this.#program, ["url-socket"], (_, stdout) => resolve(stdout));
-            stdin?.on("error", () => undefined).end(this.#url);
-        });
-        for (const [, word, text = ""] of output.matchAll(/^(\w+) (.*)$/gm)) {
+        for (const [, word, text = ""] of stdout.matchAll(/^(\w+) (.*)$/gm)) {
             if (word === "socket") {
                 return text;
             } else if (word === "error") {
@@ -56,7 +49,7 @@ class UrlDaemon {
             process.emitWarning(text, "RedmutexWarning");
         }
         const hint = "a URL requires redmutex 0.6.0 or later";
-        throw new RedmutexError("connect", `'${this.#program} url-socket' failed\nhint: ${hint}`);
+        throw new RedmutexError("connect", `'${program} url-socket' failed\nhint: ${hint}`);
     }
 }
 

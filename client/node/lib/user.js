@@ -2,48 +2,29 @@
 // Finds the user's daemon, and starts it if necessary. Node.js can't reach its abstract socket, so this uses the file.
 "use strict";
 
-const { childProcess, fs, path, util } = require("./builtins.js");
+const { fs } = require("./builtins.js");
 const { Connection } = require("./connection.js");
+const { runProgram } = require("./program.js");
 const { RedmutexError, hasCode } = require("./protocol.js");
 
 const EXIT_DENIED = 77;
 const START_ATTEMPTS = 3; // an idle daemon may exit just after it was found
-const NO_PROGRAM = "'redmutex' is not in PATH\nhint: this package has no program; " +
-    "npm builds it when it installs from the git URL of redmutexd, unless scripts are disabled";
-
-/** The program that came with this package, or else the one in PATH. */
-function findProgram() {
-    const machine = { x64: "x86_64", arm64: "aarch64" }[String(process.arch)];
-    const directories = [...(process.env.PATH ?? "").split(":").filter(path.isAbsolute), "/usr/local/bin", "/usr/bin"];
-    // An ES module bundle has no __dirname.
-    const bundled = typeof __dirname === "string" ? [`${__dirname}/../bin/redmutex-linux-${machine}`] : [];
-    return [...bundled, ...directories.map((directory) => `${directory}/redmutex`)].find(fs.existsSync);
-}
 
 /**
  * Runs the command, which starts or upgrades the daemon and checks its owner and its configuration.
  * @returns {Promise<string | undefined>} Why the command could not be run. A running daemon can still be used then.
  */
 async function ensureDaemon() {
-    const program = findProgram();
-    if (!program) {
-        return NO_PROGRAM;
+    const { failure, program, status, stderr } = await runProgram(["--user", "ping"]);
+    const text = stderr.trim().replace(/^redmutex: /, "");
+    if (!failure && status !== 0) {
+        const message = text || `${program} exited with status ${status}`;
+        throw new RedmutexError(status === EXIT_DENIED ? "denied" : "connect", message);
     }
-    /** @param {string} stderr */
-    const text = (stderr) => stderr.trim().replace(/^redmutex: /, "");
-    try {
-        const { stderr } = await util.promisify(childProcess.execFile)(program, ["--user", "ping"]);
-        if (stderr) {
-            process.emitWarning(text(stderr), "RedmutexWarning");
-        }
-        return undefined;
-    } catch (error) {
-        const { code, stderr, message } = /** @type {Error & { code: unknown, stderr: string }} */ (error);
-        if (typeof code !== "number") {
-            return message;
-        }
-        throw new RedmutexError(code === EXIT_DENIED ? "denied" : "connect", text(stderr) || message);
+    if (text) {
+        process.emitWarning(text, "RedmutexWarning");
     }
+    return failure;
 }
 
 /**
@@ -118,4 +99,4 @@ async function connectToUserDaemon(reconnecting) {
     throw new RedmutexError("connect", `cannot reach your redmutexd at ${directory}/redmutexd.sock\nhint: ${hint}`);
 }
 
-module.exports = { NO_PROGRAM, connectToUserDaemon, findProgram };
+module.exports = { connectToUserDaemon };
