@@ -61,4 +61,4 @@ tests_sim_machine_CPPFLAGS = $(tests_sim_sim_CPPFLAGS)
 tests_sim_machine_LDADD = $(tests_sim_sim_LDADD)
 
 TESTS += tests/sim/machine tests/sim/seeds.sh tests/sim/mistakes.sh
-EXTRA_DIST += tests/sim/seeds.sh tests/sim/mistakes.sh
+EXTRA_DIST += tests/sim/seeds.sh tests/sim/mistakes.sh tests/sim/mistake_seeds.txt

@@ -1,26 +1,57 @@
-#!/bin/sh
+#!/bin/bash
 # SPDX-License-Identifier: MIT
-# Checks that the simulation notices each deliberate mistake in daemon/core/mistakes.def.
+#
+# Usage: mistakes.sh [--record]
+#
+# Checks that the simulation notices each deliberate mistake in daemon/core/mistakes.def. It first tries the seed in
+# mistake_seeds.txt, and searches for another one if a change has made that seed miss. --record updates the file.
+set -u
 sim=${SIM:-tests/sim/sim}
-n=0 missed=0
+seeds_file=$(dirname "$0")/mistake_seeds.txt
+
+# choose_simulation FAULT: sets $simulation and $all_seeds
+choose_simulation()
+{
+	case $1 in
+	take_* | place_* | repeat_* | local_cooldown_*) simulation=("${sim%/*}/machine") all_seeds=1-1000 ;;
+	fleet_quorum_*) simulation=("$sim" --fleet --nodes 3) all_seeds=0-63 ;;
+	fleet_*) simulation=("$sim" --fleet) all_seeds=0-63 ;;
+	quorum_*) simulation=("$sim" --nodes 3) all_seeds=1-2000 ;;
+	nest_*) simulation=("$sim" --nested) all_seeds=1-2000 ;;
+	*) simulation=("$sim") all_seeds=1-10000 ;; # some show in one world of a thousand
+	esac
+}
+
+# notices FAULT SEEDS: true if a check fails with the mistake, and the same seed passes without it.
+# Sets $failed_check and $seed.
+notices()
+{
+	failed_check=$("${simulation[@]}" --seeds "$2" --fault "$1" | grep -a '^FAIL')
+	[[ $failed_check =~ ^FAIL:?\ seed\ ([0-9]+) ]] || return 1
+	seed=${BASH_REMATCH[1]}
+	"${simulation[@]}" --seeds "$seed-$seed" >/dev/null
+}
+
+n=0 n_missed=0 n_searched=0 records=()
 for fault in $("$sim" --list-faults | cut -d' ' -f1); do
 	n=$((n + 1))
-	program=$sim
-	case $fault in
-	take_* | place_* | repeat_* | local_cooldown_*) program=${sim%/*}/machine worlds="--seeds 1-1000" ;;
-	fleet_quorum_*) worlds="--seeds 0-63 --fleet --nodes 3" ;;
-	fleet_*) worlds="--seeds 0-63 --fleet" ;;
-	quorum_*) worlds="--seeds 1-2000 --nodes 3" ;;
-	nest_*) worlds="--seeds 1-2000 --nested" ;;
-	*) worlds="--seeds 1-10000" ;; # some show in one world of a thousand
-	esac
-	# shellcheck disable=SC2086
-	if out=$("$program" $worlds --fault "$fault"); then
-		echo "not noticed: $fault"
-		missed=$((missed + 1))
-	else
-		echo "$fault: $(echo "$out" | grep -a '^FAIL' || echo "$out" | tail -n 3)"
+	choose_simulation "$fault"
+	seed=$(sed -n "s/^$fault //p" "$seeds_file")
+	if [ -z "$seed" ] || ! notices "$fault" "$seed-$seed"; then
+		if ! notices "$fault" "$all_seeds"; then
+			echo "not noticed: $fault"
+			n_missed=$((n_missed + 1))
+			continue
+		fi
+		n_searched=$((n_searched + 1))
 	fi
+	echo "$fault: $failed_check"
+	records+=("$fault $seed")
 done
-echo "$n mistakes, $missed not noticed"
-[ "$n" -gt 0 ] && [ "$missed" -eq 0 ]
+echo "$n mistakes, $n_missed not noticed"
+if [ "${1:-}" = --record ]; then
+	printf '%s\n' "${records[@]}" >"$seeds_file"
+elif [ "$n_searched" -gt 0 ]; then
+	echo "hint: $n_searched of them needed a search; '$0 --record' makes the next run faster"
+fi
+[ "$n" -gt 0 ] && [ "$n_missed" -eq 0 ]
