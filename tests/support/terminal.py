@@ -5,7 +5,6 @@ Tests wait for output, never for time. The timeout is long, for busy machines.
 """
 
 import atexit
-import faulthandler
 import fcntl
 import os
 import pty
@@ -15,13 +14,14 @@ import shutil
 import signal
 import struct
 import subprocess
-import sys
 import tempfile
 import termios
 import time
 
-WAIT_S = 60
-SRCDIR = os.path.abspath(os.environ.get("srcdir", "."))
+import world
+
+WAIT_S = world.WAIT_S
+SRCDIR = world.SRCDIR
 directory = tempfile.mkdtemp(prefix="rmx")
 children = []
 
@@ -37,9 +37,6 @@ def clean_up():
 
 
 atexit.register(clean_up)
-signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
-# A test that hangs prints where, and ends.
-faulthandler.dump_traceback_later(300 * int(os.environ.get("CK_TIMEOUT_MULTIPLIER", "1")), exit=True)
 
 
 def until(what, true):

@@ -41,10 +41,24 @@ signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
 
 
 def limit(seconds):
-    """After this time, the test prints where it hangs, and ends."""
-    faulthandler.dump_traceback_later(seconds, exit=True)
+    """Set the time after which a case prints where it hangs, and ends the program."""
+    global case_limit_s
+    case_limit_s = seconds
+    begin_case()
 
 
+def begin_case() -> None:
+    """Give the next case the whole time limit. Cases of unittest get it by themselves."""
+    faulthandler.dump_traceback_later(case_limit_s, exit=True)
+
+
+class LimitedResult(unittest.TextTestResult):
+    def startTest(self, test: unittest.TestCase) -> None:
+        begin_case()
+        super().startTest(test)
+
+
+unittest.TextTestRunner.resultclass = LimitedResult
 limit(300 * int(os.environ.get("CK_TIMEOUT_MULTIPLIER", "1")))
 
 
