@@ -7,7 +7,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <fnmatch.h>
-#include <glob.h>
+#include <ftw.h>
 #include <grp.h>
 #include <limits.h>
 #include <poll.h>
@@ -290,26 +290,18 @@ void daemon_reload(struct daemon *daemon, const char *settings, const char *sect
 	daemon_expect_log(daemon, log_text);
 }
 
-static void remove_proofs(const char *state_file)
+static int remove_entry(const char *path, const struct stat *st, int type, struct FTW *position)
 {
-	char path[PATH_MAX];
-	glob_t files;
-
-	snprintf(path, sizeof(path), "%s.alive/*", state_file);
-	if (glob(path, GLOB_NOSORT, NULL, &files) != 0)
-		return;
-	for (size_t i = 0; i < files.gl_pathc; i++)
-		unlink(files.gl_pathv[i]);
-	globfree(&files);
-	*strrchr(path, '/') = '\0';
-	rmdir(path);
+	(void)st;
+	(void)type;
+	(void)position;
+	remove(path);
+	return 0;
 }
 
 int daemon_await(struct daemon *daemon)
 {
 	long long until_ms = now_ms() + HARNESS_WAIT_MS;
-	char *lock_path = format_text("%s.lock", daemon->socket_path);
-	char *held_path = format_text("%s.held", daemon->socket_path);
 	int status;
 
 	while (waitpid(daemon->pid, &status, WNOHANG) == 0) {
@@ -322,17 +314,10 @@ int daemon_await(struct daemon *daemon)
 	}
 	if (!WIFEXITED(status) || WEXITSTATUS(status) != 0)
 		print_log(daemon);
-	unlink(daemon->conf_path);
-	unlink(daemon->log_path);
-	unlink(lock_path);
-	unlink(held_path);
 	ck_assert_msg(access(daemon->socket_path, F_OK) < 0 || !WIFEXITED(status),
 		      "the socket file is left behind");
 	unlink(daemon->socket_path);
-	remove_proofs(held_path);
-	rmdir(daemon->dir);
-	free(lock_path);
-	free(held_path);
+	nftw(daemon->dir, remove_entry, 8, FTW_DEPTH | FTW_PHYS);
 	free(daemon->conf_path);
 	free(daemon->log_path);
 	free(daemon->socket_path);
