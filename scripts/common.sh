@@ -132,12 +132,12 @@ debian_codename()
 	(. /etc/os-release && echo "${VERSION_CODENAME:-}")
 }
 
-# Prints the mirror that apt uses for this release, if any.
+# debian_mirror [-security]: prints the mirror that apt uses for this release, or for its security updates, if any
 debian_mirror()
 {
 	# shellcheck disable=SC2016 # they are apt's
 	apt-get indextargets --no-release-info --format '$(RELEASE) $(COMPONENT) $(REPO_URI)' |
-		sed -nE "s/^($(debian_codename)|(old)*stable) main //p" | sed -n 1p
+		sed -nE "s/^($(debian_codename)|(old)*stable)${1:-} main //p" | sed -n 1p
 }
 
 # is_there KIND THING
