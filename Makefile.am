@@ -98,6 +98,7 @@ nobase_dist_doc_DATA = \
 	tests/conformance/adapter.py
 EXTRA_DIST += \
 	.ci/run \
+	.ci/steps.sh \
 	.clang-format \
 	.clang-tidy \
 	.codespellrc \
@@ -179,7 +180,7 @@ UNFORKED_TESTS = \
 check-sanitized: all-am
 	@tests=`echo $(TESTS) | tr ' ' '\n' | grep -vE $(SANITIZED_NOT) | \
 		grep -vxF "$$(echo $(UNFORKED_TESTS) | tr ' ' '\n')" | tr '\n' ' '`; \
-	export FUZZ_PERCENT=10 SIM_SEEDS=1-200 SIM_NODES_SEEDS=1-30 CK_TIMEOUT_MULTIPLIER=4 \
+	export SIM_SEEDS=1-200 SIM_NODES_SEEDS=1-30 CK_TIMEOUT_MULTIPLIER=4 \
 		ASAN_OPTIONS=quarantine_size_mb=16; status=0; \
 	CK_FORK=no $(MAKE) check TESTS="$(UNFORKED_TESTS)" || status=1; \
 	$(MAKE) check TESTS="$$tests" || status=1; \

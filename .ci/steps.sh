@@ -1,0 +1,332 @@
+# SPDX-License-Identifier: MIT
+# shellcheck shell=bash disable=SC2154 # .ci/run sets the variables
+#
+# The steps of .ci/run. Each runs in a subshell with set -e. $src is the copy of the source, and $ci has the builds.
+
+copy_source()
+{
+	rm -rf "$src"
+	mkdir -p "$src"
+	cd "$top"
+	git -c safe.directory="$top" ls-files -z --cached --others --exclude-standard |
+		while IFS= read -r -d '' file; do
+			[ ! -f "$file" ] || printf '%s\0' "$file"
+		done | tar -c --null -T - | tar -x -C "$src"
+	cd "$src"
+	autoreconf -fi
+}
+
+c_files()
+{
+	cd "$src"
+	find proto common daemon client tests bench -name '*.[ch]' ! -path 'tests/data/programs-*' | sort
+}
+
+# run_tests VARIABLE=VALUE...
+run_tests()
+{
+	(cd "$src" && env "$@" scripts/test)
+}
+
+gcc_settings=(CC=gcc CFLAGS="-O2 -g1" CONFIGURE_ARGS="--enable-werror --disable-static" BUILD_DIR="$ci/gcc")
+
+gcc_build()
+{
+	cd "$src"
+	# shellcheck disable=SC2016 # for the inner shell
+	env "${gcc_settings[@]}" bash -ec '. scripts/common.sh; choose_build; configure_build
+		make -C "$build" -s -j"$(jobs_here)" && make -C "$build" -s -j"$(jobs_here)" check TESTS='
+}
+
+gcc_tests()
+{
+	run_tests "${gcc_settings[@]}"
+}
+
+sanitized_tests()
+{
+	run_tests CC=gcc CFLAGS="-O1 -g1" BUILD_DIR="$ci/sanitizers" CHECK_TARGET=check-sanitized \
+		CONFIGURE_ARGS="--enable-werror --enable-sanitizers --disable-static"
+}
+
+valgrind_tests()
+{
+	run_tests CHECK_TARGET=check-valgrind BUILD_DIR="$ci/gcc"
+}
+
+# Installs earlier releases from git's history, for the tests that upgrade from them and go back to them.
+old_releases()
+{
+	local release version commit prefix
+
+	# No test runs 0.1.0.
+	# shellcheck disable=SC2013 # one word a line
+	for release in $(sed -E '/^(#|0\.1\.0 )/d; s/\.[0-9]+ /:/' "$top/tests/compat/releases.txt"); do
+		version=${release%:*} commit=${release#*:} prefix=$ci/old/${release%:*}
+		if ! git -C "$top" -c safe.directory="$top" cat-file -e "$commit"; then
+			echo "SKIP: release $version is not in this clone"
+			continue
+		fi
+		mkdir -p "$ci/old/src-$version"
+		cd "$ci/old/src-$version"
+		git -C "$top" -c safe.directory="$top" archive "$commit" | tar -x
+		autoreconf -fi
+		./configure -q --disable-static --disable-dependency-tracking CFLAGS=-O0
+		make -s -j"$(jobs_here)" daemon/redmutexd client/redmutex client/libredmutex.la
+		install -D daemon/redmutexd "$prefix/sbin/redmutexd"
+		install -D client/redmutex "$prefix/bin/redmutex"
+		install -D client/.libs/libredmutex.so.0 "$prefix/lib/libredmutex.so.0"
+		[ ! -d client/python/redmutex ] || install -D -t "$prefix/python/redmutex" client/python/redmutex/*.py
+		[ ! -d client/node ] || cp -r client/node "$prefix/node"
+	done
+}
+
+install_tree()
+{
+	rm -rf "$ci/dest"
+	make -C "$ci/gcc" -s install DESTDIR="$ci/dest"
+	"$ci/dest/usr/local/sbin/redmutexd" --version
+	/usr/bin/python3 -c 'import os, sys
+sys.exit(not any(os.path.exists(f"{sys.argv[1]}{path}/redmutex") for path in sys.path))' "$ci/dest"
+	make -C "$ci/gcc" -s uninstall DESTDIR="$ci/dest"
+	! find "$ci/dest" ! -type d -o -name '*redmutex*' | grep .
+}
+
+# need_version LINTER VERSION: each version finds other things, so only Debian 12's counts.
+need_version()
+{
+	local have
+
+	have=$(grep -m 1 -oE '[0-9]+\.[0-9]+' < <("$1" --version))
+	[[ $have == "$2"* ]] || skip "$1 is version $have, not $2 as in Debian 12"
+}
+
+check_format()
+{
+	need_version clang-format 14.
+	# shellcheck disable=SC2046 # names without spaces
+	(cd "$src" && clang-format --dry-run -Werror $(c_files))
+}
+
+# It is not told of system headers, but for those whose macros it can't read without. Suppressed for
+# a reason: uninitvar and unusedStructMember see one file at a time, or less, and what they look for
+# is found by gcc, valgrind and clang-tidy; the rest is information.
+check_cppcheck()
+{
+	local header include=()
+
+	need_version cppcheck 2.10
+	cd "$src"
+	for header in sys/queue.h uthash.h; do
+		include+=("--include=$(echo "#include <$header>" | gcc -M -E - |
+			grep -o "/[^ ]*/$header")")
+	done
+	cppcheck --quiet --error-exitcode=1 --std=c11 --language=c -j"$(jobs_here)" \
+		--enable=warning,performance,portability --inline-suppr --suppress=missingInclude \
+		--suppress=missingIncludeSystem --suppress=unusedStructMember \
+		--suppress=uninitvar --suppress=checkersReport --suppress=normalCheckLevelMaxBranches \
+		"${include[@]}" -DHAVE_CONFIG_H -D_GNU_SOURCE -I. -Idaemon proto common daemon client
+}
+
+# The commands that compiled each file with clang, as it wrote them down itself. The analyzer goes no
+# deeper into a function than in its own shallow mode: three times as deep takes twice as long.
+check_tidy()
+{
+	local files
+
+	need_version clang-tidy 14.
+	cd "$src"
+	{
+		echo '['
+		cat "$ci"/cdb/*.json | sed '$ s/,[[:space:]]*$//'
+		echo ']'
+	} >"$ci/clang/compile_commands.json"
+	files=$(sed -nE 's/.*"file": "([^"]*)".*/\1/p' "$ci/clang/compile_commands.json" |
+		grep -E "^$src/(proto|common|daemon|client)/" | sort -u)
+	[ -n "$files" ]
+	echo "$files" | xargs -P "$(jobs_here)" -n 3 clang-tidy --quiet -p "$ci/clang" \
+		--extra-arg=-Xclang --extra-arg=-analyzer-config --extra-arg=-Xclang --extra-arg=max-nodes=75000
+}
+
+# The library and what uses it from several threads; what has no threads has no races. The daemon
+# is that of another build.
+thread_sanitizer()
+{
+	local test without_aslr=()
+
+	# Some kernels spread addresses wider than the sanitizer can follow.
+	! setarch -R true || without_aslr=(setarch -R)
+	cd "$ci/gcc"
+	for test in threads library; do
+		# shellcheck disable=SC2046 # they are several words
+		gcc -std=gnu11 -O1 -g -fsanitize=thread -D_GNU_SOURCE -DHAVE_CONFIG_H -I. -I"$src" \
+			-DSBINDIR='"/usr/local/sbin"' -o "tests/tsan_$test" "$src"/client/lib/*.c \
+			"$src"/{common,proto}/*.c "$src/tests/client/check_$test.c" \
+			"$src"/tests/{support/{harness,stopwatch,test_clock},client/client_script}.c $(pkg-config --cflags --libs check)
+		CK_TIMEOUT_MULTIPLIER=10 "${without_aslr[@]}" "tests/tsan_$test"
+	done
+}
+
+clang_build()
+{
+	rm -rf "$ci/clang" "$ci/cdb"
+	mkdir -p "$ci/clang" "$ci/cdb"
+	cd "$ci/clang"
+	"$src/configure" -q --enable-werror --disable-static CC=clang \
+		CFLAGS="-O0 -gen-cdb-fragment-path $ci/cdb -Wno-unused-command-line-argument"
+	make -s -j"$(jobs_here)"
+	make -s -j"$(jobs_here)" check TESTS=
+	grep -l conftest "$ci"/cdb/*.json | xargs rm -f
+}
+
+check_shell()
+{
+	local files
+
+	cd "$src"
+	files=$(grep -rlE --exclude='*.md' --exclude-dir='programs-*' '^#!/bin/(ba)?sh' .ci scripts bench client/node/bin tests doc examples debian)
+	# A reader that stops early ends its writer by SIGPIPE, now and then, and pipefail makes it a failure.
+	# shellcheck disable=SC2046,SC2086 # names without spaces
+	shellcheck -x $files scripts/common.sh &&
+		! grep -nE '[^|]\| *(head|grep( -[a-zA-Z]+)* -([a-zA-Z]*q|m))' $(grep -l pipefail $files)
+}
+
+check_spelling()
+{
+	need_version codespell 2.2
+	cd "$src"
+	codespell --quiet-level 3
+}
+
+coverage()
+{
+	BUILD_DIR=$ci/coverage "$src/scripts/coverage"
+	grep -E '^(lines|branches):' "$ci/coverage/summary.txt" || true
+}
+
+costs()
+{
+	local status=0
+
+	BUILD_DIR=$ci/gcc timeout -k 10 300 "$src/bench/counts" || status=$?
+	[[ $status != 124 && $status != 137 ]] || skip "timed out after 300 s"
+	return "$status"
+}
+
+model()
+{
+	"$src/scripts/model"
+}
+
+# Not through make, which would hide the exit status 77.
+systemd_tests()
+{
+	cd "$ci/gcc"
+	NSPAWN_CACHE=$top/build/nspawn "$src/tests/support/systemd-nspawn.sh"
+}
+
+fuzz()
+{
+	# The same inputs each time: what is found by chance must not stop a change that has no part in it.
+	(cd "$src" && BUILD_DIR=$ci/fuzz scripts/fuzz -r 2000 serve &&
+		BUILD_DIR=$ci/fuzz scripts/fuzz -r 10000 conf journal &&
+		BUILD_DIR=$ci/fuzz scripts/fuzz -r 100000 proto reply state)
+}
+
+# Checks that the tarball is complete, and builds it unlike any other step: with the static library, and without
+# libsystemd. It runs the tests that read files of the tree, and the conformance tests.
+distcheck()
+{
+	local tests
+
+	tests=$(cd "$src" && {
+		find tests/tree tests/conf -name 'check_*.sh' -o -name 'check_*.py'
+		grep -rl '"srcdir"' tests --include='check_*.c' | sed 's/\.c$//'
+		echo tests/conformance/check_daemon.sh tests/serve/check_containers.py
+	} | sort | tr '\n' ' ')
+	# As in scripts/test: what is ignored here would be in the tests too.
+	env --default-signal=HUP,INT,QUIT,PIPE,TERM \
+		make -C "$ci/gcc" -s -j$((2 * $(jobs_here))) distcheck TESTS="$tests" \
+		DISTCHECK_CONFIGURE_FLAGS="--enable-werror --without-systemd CFLAGS=-O0"
+	! not_in_tarball "$ci/gcc"/redmutexd-*.tar.xz | grep .
+}
+
+# The clients mostly wait, so two stores run at a time. The latency of bystanders depends on the machine's load, and
+# is left to longer runs.
+torture()
+{
+	cd "$ci/gcc"
+	# shellcheck disable=SC2016 # it is the inner shell's
+	printf '%s\n' one sentinel cluster quorum | env --default-signal=HUP,INT,QUIT,PIPE,TERM \
+		xargs -P 2 -n 1 sh -c 'status=0
+			said=$("$0" --seconds 30 --bystander-ms 10000 --store "$1" 2>&1) || status=$?
+			echo "$said"
+			exit $status' "$src/tests/torture/run"
+}
+
+# The jobs mostly sleep, so all setups run at once.
+torture_jobs()
+{
+	cd "$ci/gcc"
+	# shellcheck disable=SC2016 # it is the inner shell's
+	printf '%s\n' user service hosts url | env --default-signal=HUP,INT,QUIT,PIPE,TERM \
+		xargs -P 4 -n 1 sh -c 'status=0
+			said=$("$0" --seconds 40 --setup "$1" 2>&1) || status=$?
+			echo "$said"
+			[ $status = 0 ] || [ $status = 77 ]' "$src/tests/torture/jobs"
+}
+
+build_single()
+{
+	local status=0
+
+	mkdir -p "$ci/static"
+	STATIC_DIR=$ci/static CONFIGURE_ARGS=--enable-werror "$src/scripts/package" static || status=$?
+	[ "$status" != 69 ] || skip "cannot download the sources of the libraries"
+	return "$status"
+}
+
+prepare_machines()
+{
+	cd "$ci/gcc"
+	"$src/tests/machines/single.sh" prepare "$ci/static" debian11 aarch64
+}
+
+test_single()
+{
+	[ -n "$(compgen -G "$ci/static/redmutex-*-linux-aarch64")" ] || skip "the static files were not built"
+	cd "$ci/gcc"
+	"$src/tests/machines/single.sh" test "$ci/static"
+}
+
+test_packages()
+{
+	local kind
+
+	[ -n "$(compgen -G "$ci/static/redmutex-*-linux-aarch64")" ] || skip "the static files were not built"
+	cd "$ci/gcc"
+	for kind in wheel npm; do
+		STATIC_DIR=$ci/static PACKAGE_DIR=package CONFIGURE_ARGS=--enable-werror "$src/scripts/package" "$kind"
+	done
+	# The step `machines` has put qemu there.
+	PATH=$PATH:$ci/static srcdir=$src /usr/bin/python3 "$src/tests/node/check_packages.py"
+}
+
+test_git_install()
+{
+	cd "$ci/gcc"
+	srcdir=$src /usr/bin/python3 "$src/tests/machines/check_git_install.py"
+}
+
+# scripts/test covers only each pair of conditions.
+situations()
+{
+	cd "$ci/gcc"
+	SITUATIONS=all srcdir=$src "$src/tests/client/check_situations.py"
+}
+
+check_words()
+{
+	cd "$src"
+	! grep -rnwE 'TODO|FIXME|XXX' --include='*.[ch1-9]' --include='*.md' proto common daemon client tests bench doc ./*.md
+}
