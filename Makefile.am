@@ -97,6 +97,8 @@ nobase_dist_doc_DATA = \
 	tests/conformance/adapter.c \
 	tests/conformance/adapter.py
 EXTRA_DIST += \
+	.ci/expected-skips \
+	.ci/in-empty-tmp \
 	.ci/run \
 	.ci/steps.sh \
 	.clang-format \
@@ -167,7 +169,7 @@ check-valgrind: all-am
 # For a build with --enable-sanitizers, which is several times slower. Random tests do a tenth of their
 # runs, and tests that cannot find further memory errors are left out. The quarantine is smaller than
 # the default, because every exit scans it for leaks. Tests that start no process run unforked, which
-# saves 0.1 s each.
+# saves 0.1 s each. SANITIZED_ONLY in the environment is a pattern that selects among the others.
 SANITIZED_NOT = -e tests/tree/ -e tests/sim/mistakes -e tests/client/check_flock -e tests/compat/ \
 	-e 'tests/python/check_(install|lint|types)' -e tests/conformance/check_python -e tests/node/
 UNFORKED_TESTS = \
@@ -178,7 +180,7 @@ UNFORKED_TESTS = \
 	tests/store/check_quorum \
 	tests/store/check_url
 check-sanitized: all-am
-	@tests=`echo $(TESTS) | tr ' ' '\n' | grep -vE $(SANITIZED_NOT) | \
+	@tests=`echo $(TESTS) | tr ' ' '\n' | grep -vE $(SANITIZED_NOT) | grep -E "$${SANITIZED_ONLY:-.}" | \
 		grep -vxF "$$(echo $(UNFORKED_TESTS) | tr ' ' '\n')" | tr '\n' ' '`; \
 	export SIM_SEEDS=1-200 SIM_NODES_SEEDS=1-30 CK_TIMEOUT_MULTIPLIER=4 \
 		ASAN_OPTIONS=quarantine_size_mb=16; status=0; \

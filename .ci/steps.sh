@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-# shellcheck shell=bash disable=SC2154 # .ci/run sets the variables
+# shellcheck shell=bash disable=SC2154,SC2164 # .ci/run sets the variables, and -e
 #
 # The steps of .ci/run. Each runs in a subshell with set -e. $src is the copy of the source, and $ci has the builds.
 
@@ -25,7 +25,7 @@ c_files()
 # run_tests VARIABLE=VALUE...
 run_tests()
 {
-	(cd "$src" && env "$@" scripts/test)
+	(cd "$src" && env "$@" .ci/in-empty-tmp scripts/test)
 }
 
 gcc_settings=(CC=gcc CFLAGS="-O2 -g1" CONFIGURE_ARGS="--enable-werror --disable-static" BUILD_DIR="$ci/gcc")
@@ -43,10 +43,42 @@ gcc_tests()
 	run_tests "${gcc_settings[@]}"
 }
 
+# sanitized_tests PATTERN: those whose names match
 sanitized_tests()
 {
-	run_tests CC=gcc CFLAGS="-O1 -g1" BUILD_DIR="$ci/sanitizers" CHECK_TARGET=check-sanitized \
+	run_tests SANITIZED_ONLY="$1" CC=gcc CFLAGS="-O1 -g1" BUILD_DIR="$ci/sanitizers" CHECK_TARGET=check-sanitized \
 		CONFIGURE_ARGS="--enable-werror --enable-sanitizers --disable-static"
+}
+
+sanitized_c()
+{
+	sanitized_tests '^[^.]*$|^tests/(sim|fuzz)/'
+}
+
+sanitized_rest()
+{
+	sanitized_tests '\.(py|sh)$'
+}
+
+other_pythons()
+{
+	local spec prefix tests
+
+	command -v micromamba >/dev/null || skip "micromamba is not installed"
+	tests=$(cd "$src" && echo tests/python/check_*.py tests/conformance/check_python.sh)
+	for spec in python=3.9 python; do
+		prefix=$cache_dir/pythons/${spec/=/-}
+		# A cached "newest" version must not get old.
+		if [ -z "$(find "$prefix/installed" -mtime -30 2>/dev/null)" ]; then
+			rm -rf "$prefix"
+			micromamba create -q -y -p "$prefix" --override-channels -c conda-forge "$spec"
+			touch "$prefix/installed"
+		fi
+		mkdir "$ci/$spec"
+		ln -s "$prefix/bin/python3" "$ci/$spec/python3"
+		"$ci/$spec/python3" --version
+		run_tests "${gcc_settings[@]}" PATH="$ci/$spec:$PATH" CHECK_TESTS="$tests"
+	done
 }
 
 valgrind_tests()
@@ -54,31 +86,50 @@ valgrind_tests()
 	run_tests CHECK_TARGET=check-valgrind BUILD_DIR="$ci/gcc"
 }
 
-# Installs earlier releases from git's history, for the tests that upgrade from them and go back to them.
+# The programs depend on the system's libraries.
+releases=$cache_dir/releases-$(debian_codename)
+
+# Prints a line such as "0.4 cdb889f" for each release. No test runs 0.1.0.
+tested_releases()
+{
+	sed -E '/^(#|0\.1\.0 )/d; s/\.[0-9]+ / /' "$top/tests/compat/releases.txt"
+}
+
+# build_release COMMIT: installs it in the cache
+build_release()
+{
+	local prefix
+
+	mkdir -p "$ci/old/src-$1" "$releases"
+	cd "$ci/old/src-$1"
+	git -C "$top" -c safe.directory="$top" archive "$1" | tar -x
+	autoreconf -fi
+	./configure -q --disable-static --disable-dependency-tracking CFLAGS=-O0
+	make -s -j"$(jobs_here)" daemon/redmutexd client/redmutex client/libredmutex.la
+	prefix=$releases/$1.$BASHPID
+	install -D daemon/redmutexd "$prefix/sbin/redmutexd"
+	install -D client/redmutex "$prefix/bin/redmutex"
+	install -D client/.libs/libredmutex.so.0 "$prefix/lib/libredmutex.so.0"
+	[ ! -d client/python/redmutex ] || install -D -t "$prefix/python/redmutex" client/python/redmutex/*.py
+	[ ! -d client/node ] || cp -r client/node "$prefix/node"
+	mv -T "$prefix" "$releases/$1"
+}
+
+# Installs earlier releases from git's history, for the tests that upgrade from them and go back to them. They are
+# copied from the cache, because tests run them as other users, who may not enter the home directory.
 old_releases()
 {
-	local release version commit prefix
+	local version commit
 
-	# No test runs 0.1.0.
-	# shellcheck disable=SC2013 # one word a line
-	for release in $(sed -E '/^(#|0\.1\.0 )/d; s/\.[0-9]+ /:/' "$top/tests/compat/releases.txt"); do
-		version=${release%:*} commit=${release#*:} prefix=$ci/old/${release%:*}
+	mkdir -p "$ci/old"
+	while read -r -u 3 version commit; do
 		if ! git -C "$top" -c safe.directory="$top" cat-file -e "$commit"; then
 			echo "SKIP: release $version is not in this clone"
 			continue
 		fi
-		mkdir -p "$ci/old/src-$version"
-		cd "$ci/old/src-$version"
-		git -C "$top" -c safe.directory="$top" archive "$commit" | tar -x
-		autoreconf -fi
-		./configure -q --disable-static --disable-dependency-tracking CFLAGS=-O0
-		make -s -j"$(jobs_here)" daemon/redmutexd client/redmutex client/libredmutex.la
-		install -D daemon/redmutexd "$prefix/sbin/redmutexd"
-		install -D client/redmutex "$prefix/bin/redmutex"
-		install -D client/.libs/libredmutex.so.0 "$prefix/lib/libredmutex.so.0"
-		[ ! -d client/python/redmutex ] || install -D -t "$prefix/python/redmutex" client/python/redmutex/*.py
-		[ ! -d client/node ] || cp -r client/node "$prefix/node"
-	done
+		[ -d "$releases/$commit" ] || build_release "$commit"
+		cp -r "$releases/$commit" "$ci/old/$version"
+	done 3< <(tested_releases)
 }
 
 install_tree()
@@ -128,9 +179,8 @@ check_cppcheck()
 		"${include[@]}" -DHAVE_CONFIG_H -D_GNU_SOURCE -I. -Idaemon proto common daemon client
 }
 
-# The commands that compiled each file with clang, as it wrote them down itself. The analyzer goes no
-# deeper into a function than in its own shallow mode: three times as deep takes twice as long.
-check_tidy()
+# run_tidy OPTION...: uses the commands that clang recorded when it compiled each file
+run_tidy()
 {
 	local files
 
@@ -144,8 +194,18 @@ check_tidy()
 	files=$(sed -nE 's/.*"file": "([^"]*)".*/\1/p' "$ci/clang/compile_commands.json" |
 		grep -E "^$src/(proto|common|daemon|client)/" | sort -u)
 	[ -n "$files" ]
-	echo "$files" | xargs -P "$(jobs_here)" -n 3 clang-tidy --quiet -p "$ci/clang" \
-		--extra-arg=-Xclang --extra-arg=-analyzer-config --extra-arg=-Xclang --extra-arg=max-nodes=75000
+	echo "$files" | xargs -P "$(jobs_here)" -n 3 clang-tidy --quiet -p "$ci/clang" "$@"
+}
+
+check_tidy()
+{
+	run_tidy '--checks=-clang-analyzer-*'
+}
+
+# The analyzer goes no deeper into a function than in its own shallow mode: three times as deep takes twice as long.
+check_analyzer()
+{
+	run_tidy --extra-arg=-Xclang --extra-arg=-analyzer-config --extra-arg=-Xclang --extra-arg=max-nodes=75000
 }
 
 # The library and what uses it from several threads; what has no threads has no races. The daemon
@@ -187,8 +247,22 @@ check_shell()
 	files=$(grep -rlE --exclude='*.md' --exclude-dir='programs-*' '^#!/bin/(ba)?sh' .ci scripts bench client/node/bin tests doc examples debian)
 	# A reader that stops early ends its writer by SIGPIPE, now and then, and pipefail makes it a failure.
 	# shellcheck disable=SC2046,SC2086 # names without spaces
-	shellcheck -x $files scripts/common.sh &&
-		! grep -nE '[^|]\| *(head|grep( -[a-zA-Z]+)* -([a-zA-Z]*q|m))' $(grep -l pipefail $files)
+	shellcheck -x $files scripts/common.sh .ci/steps.sh &&
+		! grep -nE '[^|]\| *(head|grep( -[a-zA-Z]+)* -([a-zA-Z]*q|m))' $(grep -l pipefail $files) .ci/steps.sh
+}
+
+check_python()
+{
+	srcdir=$src "$src/tests/python/check_lint.sh"
+	srcdir=$src "$src/tests/python/check_types.sh"
+}
+
+check_node()
+{
+	mkdir -p "$ci/gcc"
+	cd "$ci/gcc"
+	"$src/tests/node/install_linters.sh"
+	srcdir=$src "$src/tests/node/check_lint.sh"
 }
 
 check_spelling()
@@ -222,7 +296,7 @@ model()
 systemd_tests()
 {
 	cd "$ci/gcc"
-	NSPAWN_CACHE=$top/build/nspawn "$src/tests/support/systemd-nspawn.sh"
+	NSPAWN_CACHE=$cache_dir/nspawn "$src/tests/support/systemd-nspawn.sh"
 }
 
 fuzz()
@@ -276,14 +350,21 @@ torture_jobs()
 			[ $status = 0 ] || [ $status = 77 ]' "$src/tests/torture/jobs"
 }
 
-build_single()
+# build_static ARCHITECTURE
+build_static()
 {
-	local status=0
-
 	mkdir -p "$ci/static"
-	STATIC_DIR=$ci/static CONFIGURE_ARGS=--enable-werror "$src/scripts/package" static || status=$?
-	[ "$status" != 69 ] || skip "cannot download the sources of the libraries"
-	return "$status"
+	STATIC_DIR=$ci/static CONFIGURE_ARGS=--enable-werror "$src/scripts/package" static "$1"
+}
+
+build_x86_64()
+{
+	build_static x86_64
+}
+
+build_aarch64()
+{
+	build_static aarch64
 }
 
 prepare_machines()
@@ -294,19 +375,19 @@ prepare_machines()
 
 test_single()
 {
-	[ -n "$(compgen -G "$ci/static/redmutex-*-linux-aarch64")" ] || skip "the static files were not built"
 	cd "$ci/gcc"
 	"$src/tests/machines/single.sh" test "$ci/static"
 }
 
 test_packages()
 {
-	local kind
+	local kind architectures=(x86_64)
 
-	[ -n "$(compgen -G "$ci/static/redmutex-*-linux-aarch64")" ] || skip "the static files were not built"
+	[ -z "${selected[aarch64]:-}" ] || architectures+=(aarch64)
 	cd "$ci/gcc"
 	for kind in wheel npm; do
-		STATIC_DIR=$ci/static PACKAGE_DIR=package CONFIGURE_ARGS=--enable-werror "$src/scripts/package" "$kind"
+		STATIC_DIR=$ci/static PACKAGE_DIR=package CONFIGURE_ARGS=--enable-werror \
+			"$src/scripts/package" "$kind" "${architectures[@]}"
 	done
 	# The step `machines` has put qemu there.
 	PATH=$PATH:$ci/static srcdir=$src /usr/bin/python3 "$src/tests/node/check_packages.py"
@@ -327,6 +408,10 @@ situations()
 
 check_words()
 {
+	local status=0
+
 	cd "$src"
-	! grep -rnwE 'TODO|FIXME|XXX' --include='*.[ch1-9]' --include='*.md' proto common daemon client tests bench doc ./*.md
+	grep -rnwE 'TODO|FIXME|XXX' --include='*.[ch1-9]' --include='*.md' proto common daemon client tests bench doc ./*.md ||
+		status=$?
+	[ "$status" = 1 ]
 }
