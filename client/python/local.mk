@@ -17,6 +17,7 @@ python_package = \
 	client/python/redmutex/_locks.py \
 	client/python/redmutex/_nesting.py \
 	client/python/redmutex/_options.py \
+	client/python/redmutex/_program.py \
 	client/python/redmutex/_session.py \
 	client/python/redmutex/_sockets.py \
 	client/python/redmutex/_threads.py \

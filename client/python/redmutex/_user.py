@@ -13,20 +13,14 @@ import socket
 import stat
 from typing import Iterator, Mapping, Optional
 
-from ._errors import ConnectFailed, Denied
+from ._errors import ConnectFailed
+from ._program import find_program, start_user_daemon
 from ._sockets import peer
 from ._version import __version__
 from ._wire import REPLY_MAX, Reply, version_numbers
 
 HELLO_TIMEOUT = 1.0  # a daemon that stays silent for this long is running, but busy
 ATTEMPTS = 8  # the daemon may exit between being started and being contacted
-NO_PROGRAM = (
-    "'redmutex' is not in PATH\n"
-    "hint: this package has no program; pip installs both from the git URL of redmutexd, without #subdirectory"
-)
-
-
-# ---- finding the daemon
 
 
 def kernel_uid() -> int:
@@ -100,52 +94,6 @@ def has_other_configuration(hello: Mapping[str, str]) -> bool:
     return False
 
 
-# ---- starting the daemon
-
-
-def bundled_program() -> Optional[str]:
-    """The redmutex(1) that was installed from the same wheel as this package, if any."""
-    site = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
-    try:
-        with open(f"{site}/redmutex-{__version__}.dist-info/RECORD", encoding="utf-8", newline="") as record:
-            import csv
-
-            paths = [row[0] for row in csv.reader(record) if row and row[0].endswith("bin/redmutex")]
-    except OSError:
-        return None
-    # pip install --target moves the file to bin/ without updating the record.
-    for path in [*paths, "bin/redmutex"] if paths else []:
-        if os.access(program := os.path.normpath(os.path.join(site, path)), os.X_OK):
-            return program
-    return None
-
-
-def find_program() -> Optional[str]:
-    # Relative entries of PATH would run a program from the current directory.
-    directories = [path for path in [*os.get_exec_path(), "/usr/local/bin", "/usr/bin"] if path.startswith("/")]
-    # Not shutil.which(): importing that module takes longer than starting a daemon.
-    candidates = (os.path.join(directory, "redmutex") for directory in directories)
-    programs = (path for path in candidates if os.path.isfile(path) and os.access(path, os.X_OK))
-    return bundled_program() or next(programs, None)
-
-
-def run_ping(program: str) -> None:
-    """Return when a suitable daemon is running. Raise the command's error otherwise."""
-    import logging
-    import subprocess
-
-    try:
-        done = subprocess.run([program, "--user", "ping"], stdin=subprocess.DEVNULL, capture_output=True, check=False)
-    except OSError as error:
-        raise ConnectFailed(f"cannot start your redmutexd: cannot run {program}: {error.strerror}") from None
-    message = done.stderr.decode("utf-8", "replace").strip()
-    if done.returncode != 0:
-        kind = Denied if done.returncode == Denied.exit_status else ConnectFailed
-        raise kind(message.removeprefix("redmutex: ") or f"'{program} --user ping' exited with {done.returncode}")
-    if message:
-        logging.getLogger("redmutex").warning("%s", message)
-
-
 def user_socket(is_first: bool) -> socket.socket:
     """Return a connected socket. This blocks while the daemon starts.
 
@@ -157,10 +105,7 @@ def user_socket(is_first: bool) -> socket.socket:
             if not (is_first and (has_other_configuration(hello) or (is_outdated(hello) and find_program()))):
                 return sock
             sock.close()
-        program = find_program()
-        if program is None:
-            raise ConnectFailed(f"cannot start your redmutexd: {NO_PROGRAM}")
-        run_ping(program)
+        start_user_daemon()
         is_first = False
     raise ConnectFailed(
         f"cannot reach your redmutexd at /tmp/redmutexd-{outer_uid(os.geteuid())}/redmutexd.sock\n"
