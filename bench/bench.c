@@ -114,7 +114,7 @@ static void usage(const char *name)
 {
 	fprintf(stderr,
 		"usage: %s -s SOCKET [-n PREFIX] [-c CLIENTS] [-T THREADS] [-d SECONDS] [-f] "
-		"[-a] [-o] [-S] [-l LOCKS] [-N [-R NAMES]]\n",
+		"[-a] [-o] [-N [-R NAMES]]\n",
 		name);
 	exit(64);
 }
@@ -123,7 +123,7 @@ static void options_parse(struct bench_options *options, int argc, char **argv)
 {
 	int c;
 
-	while ((c = getopt(argc, argv, "s:n:c:T:d:l:R:faoSN")) != -1) {
+	while ((c = getopt(argc, argv, "s:n:c:T:d:R:faoN")) != -1) {
 		switch (c) {
 		case 's':
 			options->socket = optarg;
@@ -140,9 +140,6 @@ static void options_parse(struct bench_options *options, int argc, char **argv)
 		case 'd':
 			options->seconds = strtod(optarg, NULL);
 			break;
-		case 'l':
-			options->locks = (unsigned)strtoul(optarg, NULL, 10);
-			break;
 		case 'R':
 			options->reuse_after = (unsigned)strtoul(optarg, NULL, 10);
 			break;
@@ -154,9 +151,6 @@ static void options_parse(struct bench_options *options, int argc, char **argv)
 			break;
 		case 'o':
 			options->one = true;
-			break;
-		case 'S':
-			options->shared = true;
 			break;
 		case 'N':
 			options->names = true;

@@ -15,11 +15,8 @@ struct bench_options {
 	/* The clients are spread over them; with one for each client, they use blocking calls. */
 	unsigned threads;
 	double seconds;
-	bool fence;  /* bench_direct: also get a fence, as the daemon does if it is configured */
-	bool one;    /* all clients want the same lock, and wait for it */
-	bool shared; /* bench_daemon: all clients share the same lock */
-	/* bench_daemon: number of locks, for which clients wait; 0: one for each client. */
-	unsigned locks;
+	bool fence; /* bench_direct: also get a fence, as the daemon does if it is configured */
+	bool one;   /* all clients want the same lock, and wait for it */
 	bool ahead; /* send RELEASE and the next ACQUIRE in one write */
 	bool names; /* bench_daemon: a new name for each pair, PREFIX-i-n */
 	/* With names: each client starts over after this many; 0: never. */

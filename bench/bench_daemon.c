@@ -47,9 +47,7 @@ static void client_open(struct client *client, const struct bench_options *optio
 	if (strlen(options->socket) >= sizeof(address.sun_path))
 		bench_die("the path of the socket is too long");
 	strcpy(address.sun_path, options->socket);
-	client->id = options->one || options->shared ? 0
-		     : options->locks		     ? id % options->locks
-						     : id;
+	client->id = options->one ? 0 : id;
 	client->fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
 	if (client->fd < 0 ||
 	    connect(client->fd, (struct sockaddr *)&address, sizeof(address)) != 0)
@@ -73,9 +71,8 @@ static int acquire_format(const struct client *client, const struct bench_option
 	char name[NAME_SIZE];
 
 	name_format(client, options, name);
-	return snprintf(out, size, "%sACQUIRE %s%s%s\n", options->ahead ? "@a " : "", name,
-			options->one || options->shared || options->locks ? " wait=forever" : "",
-			options->shared ? " mode=shared" : "");
+	return snprintf(out, size, "%sACQUIRE %s%s\n", options->ahead ? "@a " : "", name,
+			options->one ? " wait=forever" : "");
 }
 
 static void client_acquire(struct client *client, const struct bench_options *options)

@@ -10,13 +10,12 @@
  *		daemon is stopped until all have sent, so its work does not depend on the load
  *	wait N	sends N requests that wait for one lock, 1000 for each connection
  *	try N	sends N requests that are refused, since another connection has the lock
- *	ping N	sends N PINGs, one after the other, and prints the time of the slowest
  *	watch N	acquires and releases the mutex `own` every N ms, from the daemon's start until
  *		SIGTERM. Prints the time of day and the daemon's CPU time (ms) after the first
  *		pair, the time of the slowest pair, and the daemon's most CPU time in a pair (ms)
  *
  * Prints "ready" when that is done. idle, hold and wait then continue until the end of standard
- *input.
+ * input.
  */
 #include "config.h"
 
@@ -37,7 +36,7 @@ enum {
 	LOCKS_A_CONNECTION = 100,
 	WAITERS_A_CONNECTION = 1000,
 	LOCK_LEN = 44,
-	PING_PAUSE_US = 1000,
+	CONNECT_PAUSE_US = 1000,
 	CROWD = 32
 };
 
@@ -226,23 +225,6 @@ static void try_often(const char *path, unsigned n)
 	puts("ready");
 }
 
-static void ping(const char *path, unsigned n)
-{
-	uint64_t slowest_ns = 0;
-	char reply[512];
-	int fd = daemon_open(path);
-
-	for (unsigned i = 0; i < n; i++) {
-		const uint64_t begin_ns = bench_now_ns();
-
-		ask(fd, "PING\n", reply, sizeof(reply));
-		if (bench_now_ns() - begin_ns > slowest_ns)
-			slowest_ns = bench_now_ns() - begin_ns;
-		usleep(PING_PAUSE_US);
-	}
-	printf("slowest_ms=%.1f\n", (double)slowest_ns / 1e6);
-}
-
 static double clock_ms(clockid_t clock)
 {
 	struct timespec now;
@@ -262,7 +244,7 @@ static void watch(const char *path, unsigned pause_ms)
 	int fd;
 
 	while ((fd = daemon_try(path)) < 0)
-		usleep(PING_PAUSE_US);
+		usleep(CONNECT_PAUSE_US);
 	if (clock_getcpuclockid(daemon_pid(fd), &cpu) != 0)
 		bench_die("the daemon has ended");
 	sigemptyset(&term);
@@ -297,8 +279,7 @@ int main(int argc, char **argv)
 	struct rlimit files;
 
 	if (n == 0) {
-		fprintf(stderr,
-			"usage: %s SOCKET idle|hold|names|pairs|crowd|wait|try|ping|watch N\n",
+		fprintf(stderr, "usage: %s SOCKET idle|hold|names|pairs|crowd|wait|try|watch N\n",
 			argv[0]);
 		return 64;
 	}
@@ -317,8 +298,6 @@ int main(int argc, char **argv)
 		try_often(argv[1], n);
 	} else if (strcmp(argv[2], "crowd") == 0) {
 		crowd(argv[1], n);
-	} else if (strcmp(argv[2], "ping") == 0) {
-		ping(argv[1], n);
 	} else if (strcmp(argv[2], "watch") == 0) {
 		watch(argv[1], n);
 	} else {

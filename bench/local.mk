@@ -3,11 +3,9 @@
 bench_programs = \
 	bench/bench_bare \
 	bench/bench_command \
-	bench/bench_crowd \
 	bench/bench_daemon \
 	bench/bench_direct \
-	bench/bench_many \
-	bench/bench_wake
+	bench/bench_many
 check_PROGRAMS += $(bench_programs)
 
 bench_bench_bare_SOURCES = \
@@ -21,12 +19,6 @@ bench_bench_command_SOURCES = \
 	bench/bench.h \
 	bench/bench_command.c
 bench_bench_command_LDADD =
-
-bench_bench_crowd_SOURCES = \
-	bench/bench.c \
-	bench/bench.h \
-	bench/bench_crowd.c
-bench_bench_crowd_LDADD =
 
 bench_bench_daemon_SOURCES = \
 	bench/bench.c \
@@ -46,12 +38,6 @@ bench_bench_many_SOURCES = \
 	bench/bench_many.c
 bench_bench_many_LDADD =
 
-bench_bench_wake_SOURCES = \
-	bench/bench.c \
-	bench/bench.h \
-	bench/bench_wake.c
-bench_bench_wake_LDADD = $(HIREDIS_LIBS)
-
 EXTRA_DIST += \
 	bench/RESULTS.md \
 	bench/bench_redis_py \
@@ -69,9 +55,6 @@ EXTRA_DIST += \
 	bench/peers \
 	bench/peers_host.js \
 	bench/recovery \
-	bench/rows \
-	bench/run \
-	bench/scale \
 	bench/table \
 	bench/url
 
@@ -79,13 +62,4 @@ EXTRA_DIST += \
 bench: all-am $(bench_programs)
 	BUILD_DIR=$(abs_builddir) $(srcdir)/bench/table $(BENCH_FLAGS)
 	BUILD_DIR=$(abs_builddir) $(srcdir)/bench/charts $(BENCH_FLAGS)
-
-# Where the time goes, and what grows with clients and locks: takes longer.
-bench-more: all-am $(bench_programs)
-	BUILD_DIR=$(abs_builddir) $(srcdir)/bench/run
-	BUILD_DIR=$(abs_builddir) $(srcdir)/bench/rows
-	BUILD_DIR=$(abs_builddir) $(srcdir)/bench/command
-	BUILD_DIR=$(abs_builddir) $(srcdir)/bench/scale
-	BUILD_DIR=$(abs_builddir) $(srcdir)/bench/pauses
-	BUILD_DIR=$(abs_builddir) $(srcdir)/bench/url
-.PHONY: bench bench-more
+.PHONY: bench
