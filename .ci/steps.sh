@@ -282,7 +282,7 @@ costs()
 {
 	local status=0
 
-	BUILD_DIR=$ci/gcc timeout -k 10 300 "$src/bench/counts" || status=$?
+	BUILD_DIR=$ci/gcc timeout -k 10 300 "$src/bench/run" lock-cost || status=$?
 	[[ $status != 124 && $status != 137 ]] || skip "timed out after 300 s"
 	return "$status"
 }

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-# Compiled by `make check`, so that they do not rot; run by `make bench`.
+# bench/run uses these programs. `make check` compiles them too, so that they do not rot.
 bench_programs = \
 	bench/bench_bare \
 	bench/bench_command \
@@ -8,58 +8,38 @@ bench_programs = \
 	bench/bench_many
 check_PROGRAMS += $(bench_programs)
 
-bench_bench_bare_SOURCES = \
-	bench/bench.c \
-	bench/bench.h \
-	bench/bench_bare.c
+bench_common = bench/load/bench.c bench/load/bench.h
+bench_bench_bare_SOURCES = bench/load/bench_bare.c $(bench_common)
 bench_bench_bare_LDADD =
-
-bench_bench_command_SOURCES = \
-	bench/bench.c \
-	bench/bench.h \
-	bench/bench_command.c
+bench_bench_command_SOURCES = bench/load/bench_command.c $(bench_common)
 bench_bench_command_LDADD =
-
-bench_bench_daemon_SOURCES = \
-	bench/bench.c \
-	bench/bench.h \
-	bench/bench_daemon.c
+bench_bench_daemon_SOURCES = bench/load/bench_daemon.c $(bench_common)
 bench_bench_daemon_LDADD = proto/libproto.a
-
-bench_bench_direct_SOURCES = \
-	bench/bench.c \
-	bench/bench.h \
-	bench/bench_direct.c
+bench_bench_direct_SOURCES = bench/load/bench_direct.c $(bench_common)
 bench_bench_direct_LDADD = $(HIREDIS_LIBS)
-
-bench_bench_many_SOURCES = \
-	bench/bench.c \
-	bench/bench.h \
-	bench/bench_many.c
+bench_bench_many_SOURCES = bench/load/bench_many.c $(bench_common)
 bench_bench_many_LDADD =
 
 EXTRA_DIST += \
 	bench/RESULTS.md \
-	bench/bench_redis_py \
-	bench/bench_redlock.js \
+	bench/bystander-latency \
 	bench/chart \
-	bench/charts \
-	bench/command \
+	bench/command-overhead \
 	bench/common.sh \
-	bench/counts \
 	bench/counts.txt \
-	bench/flood \
-	bench/fleet \
-	bench/hosts \
-	bench/pauses \
-	bench/peers \
-	bench/peers_host.js \
-	bench/recovery \
-	bench/table \
-	bench/url
+	bench/crash-recovery \
+	bench/distant-hosts \
+	bench/first-lock \
+	bench/host-fairness \
+	bench/load/bench_redis_py \
+	bench/load/bench_redlock.js \
+	bench/load/peers_host.js \
+	bench/lock-cost \
+	bench/other-services \
+	bench/run \
+	bench/throughput \
+	bench/throughput-charts \
+	bench/upgrade-pauses
 
-# What is true now, in a table and in charts; BENCH_FLAGS=-w puts both into the tree.
-bench: all-am $(bench_programs)
-	BUILD_DIR=$(abs_builddir) $(srcdir)/bench/table $(BENCH_FLAGS)
-	BUILD_DIR=$(abs_builddir) $(srcdir)/bench/charts $(BENCH_FLAGS)
-.PHONY: bench
+bench-programs: $(bench_programs)
+.PHONY: bench-programs

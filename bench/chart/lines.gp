@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-# What bench/charts has measured, in two panels. It sets kind, title, out, ticks and series: five
+# What bench/run throughput-charts has measured, in two panels. It sets kind, title, out, ticks and series: five
 # words for each, which are its file, its name, colour, dashes and width.
 #
 # To be read on white and on black: nothing behind it, and colours between the two.

@@ -4,9 +4,9 @@
  *
  * A round is answered before its slowest members have answered. Without footprints, nearly each
  * release and each failed attempt would need a second RELEASE to all members. Measured by
- * bench/hosts with three and five servers, that costs 34 to 42 % more commands, and one simulated
- * run in a hundred still leaves a value that nobody holds. Repeating the RELEASE until the value
- * has expired more than triples the commands.
+ * bench/run host-fairness with three and five servers, that costs 34 to 42 % more commands, and one
+ * simulated run in a hundred still leaves a value that nobody holds. Repeating the RELEASE until
+ * the value has expired more than triples the commands.
  */
 #include "config.h"
 

@@ -2,7 +2,7 @@
 /* For all load generators. */
 #include "config.h"
 
-#include "bench/bench.h"
+#include "bench/load/bench.h"
 
 #include <getopt.h>
 #include <pthread.h>

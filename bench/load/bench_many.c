@@ -19,7 +19,7 @@
  */
 #include "config.h"
 
-#include "bench/bench.h"
+#include "bench/load/bench.h"
 
 #include <errno.h>
 #include <signal.h>

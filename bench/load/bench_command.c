@@ -6,7 +6,7 @@
  */
 #include "config.h"
 
-#include "bench/bench.h"
+#include "bench/load/bench.h"
 
 #include <spawn.h>
 #include <stdio.h>

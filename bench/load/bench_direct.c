@@ -10,7 +10,7 @@
  */
 #include "config.h"
 
-#include "bench/bench.h"
+#include "bench/load/bench.h"
 
 #include <hiredis/hiredis.h>
 #include <stdio.h>

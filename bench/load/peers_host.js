@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT
-// A Node.js host for bench/peers. For each line with a number of seconds, it locks and unlocks for that long, and
+// A Node.js host for bench/run other-services. For each line with a number of seconds, it locks and unlocks for that long, and
 // prints the milliseconds that one pair took.
 //
 // usage: node peers_host.js redmutex SOCKET | bare SOCKET | redlock PORT
@@ -11,7 +11,7 @@ const name = `alone-${process.pid}`;
 
 const clients = {
     redmutex(socket) {
-        const client = new (require("../client/node").Client)(socket);
+        const client = new (require("../../client/node").Client)(socket);
         return () => client.acquire(name);
     },
     // The least that any Node.js client must do.
