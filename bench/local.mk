@@ -5,7 +5,8 @@ bench_programs = \
 	bench/bench_command \
 	bench/bench_daemon \
 	bench/bench_direct \
-	bench/bench_many
+	bench/bench_many \
+	bench/bench_relay
 check_PROGRAMS += $(bench_programs)
 
 bench_common = bench/load/bench.c bench/load/bench.h
@@ -19,9 +20,12 @@ bench_bench_direct_SOURCES = bench/load/bench_direct.c $(bench_common)
 bench_bench_direct_LDADD = $(HIREDIS_LIBS)
 bench_bench_many_SOURCES = bench/load/bench_many.c $(bench_common)
 bench_bench_many_LDADD =
+bench_bench_relay_SOURCES = bench/load/bench_relay.c $(bench_common)
+bench_bench_relay_LDADD =
 
 EXTRA_DIST += \
 	bench/RESULTS.md \
+	bench/application \
 	bench/bystander-latency \
 	bench/chart \
 	bench/command-overhead \
@@ -29,8 +33,11 @@ EXTRA_DIST += \
 	bench/counts.txt \
 	bench/crash-recovery \
 	bench/distant-hosts \
+	bench/earlier-release \
 	bench/first-lock \
 	bench/host-fairness \
+	bench/load/application.js \
+	bench/load/application.py \
 	bench/load/bench_redis_py \
 	bench/load/bench_redlock.js \
 	bench/load/peers_host.js \
