@@ -6,11 +6,36 @@ import os
 import subprocess
 import sys
 import unittest
+from typing import Any
+from unittest import mock
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "..", "support"))
 
 import world  # noqa: E402
+from job_judge import Job, Kill  # noqa: E402
+from job_plans import Plan  # noqa: E402
+
+
+class Excuses(unittest.TestCase):
+    """Plan 1 has left a background process, and its guard is killed. Then plan 3 of another job reports an overlap."""
+
+    def is_excused(self, *options: str, n_kills: int = 1, **details: Any) -> bool:
+        usual: Any = {"client": "run", "depth": 0, "shared": False, "take": None, "seconds": 0, "dies": False}
+        child = Plan(2, name="log", background=True, **usual)
+        plan = Plan(1, name="data", background=False, options=list(options), children=[child], **usual)
+        job = mock.Mock(plan=plan, kills=[Kill(10, ends_supervision=True)] * n_kills, may_be_forgotten=lambda: False)
+        return Job.may_explain(job, {"time": 11, "number": 3, "rival": 1, "commands": [3], **details})
+
+    def test_background_process_is_excused_only_after_the_kill(self) -> None:
+        self.assertTrue(self.is_excused())
+        self.assertFalse(self.is_excused(time=9))
+
+    def test_children_a_running_command_and_other_jobs_are_never_excused(self) -> None:
+        for n_kills in (1, 2):
+            self.assertFalse(self.is_excused("--children", n_kills=n_kills))
+            self.assertFalse(self.is_excused(commands=[1, 3], n_kills=n_kills))
+            self.assertFalse(self.is_excused(rival=4, n_kills=n_kills))
 
 
 class Controls(unittest.TestCase):

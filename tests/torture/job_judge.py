@@ -31,6 +31,18 @@ class Kill:
     ends_supervision: bool  # nothing will stop the job's background processes
 
 
+def may_outlive_lock(plan: Plan, kills: list[Kill], overlap: Any) -> bool:
+    """Whether the manuals allow that the plan's work has continued without its lock, after these kills in its job."""
+    earlier = [kill for kill in kills if kill.time <= overlap["time"]]
+    if plan.client != "run":
+        return bool(earlier)
+    if "--children" in plan.options or plan.number in overlap["commands"]:
+        return False
+    # If one kill hits the command, its children are background processes at the next kill.
+    has_background = plan.leaves_background() or len(earlier) > 1
+    return has_background and any(kill.ends_supervision for kill in earlier)
+
+
 class Job:
     def __init__(self, number: int, plan: Plan, host: Host) -> None:
         self.number, self.plan, self.host = number, plan, host
@@ -80,17 +92,9 @@ class Job:
         return self.saw_full_disk and self.saw_outage
 
     def may_explain(self, overlap: Any) -> bool:
-        """Whether the manuals allow that its work has continued without that lock."""
-        plans = [plan for plan in self.plan.walk() if (plan.name, plan.depth) == (overlap["name"], overlap["depth"])]
-        kills = [kill for kill in self.kills if kill.time <= overlap["time"]]
-        # A second kill can hit the helper process of `run` while it cleans up after the first.
-        if self.may_be_forgotten() or len(kills) > 1:
-            return bool(plans)
-        return any(
-            plan.client != "run" or (kill.ends_supervision and plan.leaves_background())
-            for plan in plans
-            for kill in kills
-        )
+        """Whether one of the two holders is in this job, and may have lost its lock."""
+        plans = [plan for plan in self.plan.walk() if plan.number in (overlap["number"], overlap["rival"])]
+        return any(self.may_be_forgotten() or may_outlive_lock(plan, self.kills, overlap) for plan in plans)
 
     def may_fail(self, report: Any) -> bool:
         if self.kills or self.may_be_forgotten():
@@ -123,7 +127,7 @@ class Judge:
             self.counts[event] += 1
 
     def check_overlap(self, job: Job, report: Any) -> None:
-        present = [other for other in self.jobs if other.start_time <= report["time"] <= other.end_time]
-        if not any(other.may_explain(report) for other in present):
+        if not any(other.may_explain(report) for other in self.jobs):
+            present = [other for other in self.jobs if other.start_time <= report["time"] <= other.end_time]
             others = [str(other) for other in present if other is not job]
             raise Violation("\n".join([f"two holders of {report['name']} in {job}", *others]))

@@ -20,6 +20,7 @@ MAX_LEVELS = 3
 
 @dataclasses.dataclass
 class Plan:
+    number: int  # unique among the plans of all jobs
     client: str  # run, c, python or node
     name: str
     depth: int  # the number of enclosing locks with this name
@@ -42,7 +43,7 @@ class Plan:
     def __str__(self) -> str:
         words = self.options if self.client == "run" else ["shared"] * self.shared + ["dies"] * self.dies
         children = [f"({', '.join(map(str, self.children))})"] if self.children else []
-        return " ".join([self.client, *words, self.name, *children, *["&"] * self.background])
+        return " ".join([f"#{self.number}", self.client, *words, self.name, *children, *["&"] * self.background])
 
 
 @dataclasses.dataclass
@@ -51,6 +52,7 @@ class Planner:
     libraries: Sequence[str]
     can_take_several: bool
     nests_by_default: bool
+    n_plans: int = 0
 
     def happens(self, probability: float) -> bool:
         return self.chance.random() < probability
@@ -62,7 +64,9 @@ class Planner:
         libraries = [one for one in self.libraries if one != "c" or not parents or self.nests_by_default]
         client = "run" if self.happens(0.6) else self.chance.choice(libraries)
         may_take = name == SLOTTED and self.can_take_several and not parents and client != "c"
+        self.n_plans += 1
         plan = Plan(
+            number=self.n_plans,
             client=client,
             name=name,
             depth=len(parents),

@@ -3,8 +3,11 @@
 
 `take` acquires the plan's lock. `work` is the command of `redmutex run`, and starts the plan's children.
 
-Whoever works under a lock holds a *witness* for each slot: a file with flock(2). All processes that the work starts
-inherit it, so it lasts exactly as long as the lock has to. Reports go to standard output, as lines of "@" and JSON.
+Whoever works under a lock holds a *witness* for each slot: a lock of fcntl(2) on the byte with the plan's number, in
+the slot's file. All processes that the work starts inherit the witness, so it lasts exactly as long as the lock has to.
+A command also has a witness that is not inherited, in the file "commands".
+
+Reports go to standard output, as lines of "@" and JSON.
 """
 
 from __future__ import annotations
@@ -13,6 +16,7 @@ import fcntl
 import json
 import os
 import signal
+import struct
 import subprocess
 import sys
 import time
@@ -20,6 +24,7 @@ from typing import Any
 
 BUSY = 3  # the exit status that -E asks for
 SHARED_SLOTS = (1, 2)  # a shared lock takes all slots that a reload gives its mutex
+FLOCK = struct.Struct("hhqqi4x")  # struct flock: type, whence, start, length, pid
 
 # Both speak the lines of tests/client/resuming_holder.c.
 PYTHON_HOLDER = """
@@ -52,22 +57,46 @@ lines.next().then(() => client.lock(plan.name, options, work))
 
 
 def report(event: str, plan: dict[str, Any], **details: Any) -> None:
-    about = {key: plan[key] for key in ("client", "name", "depth", "shared")}
+    about = {key: plan[key] for key in ("number", "client", "name", "depth", "shared")}
     os.write(1, f"@{json.dumps({'event': event, 'time': time.monotonic(), **about, **details})}\n".encode())
+
+
+def open_witness(name: str) -> int:
+    return os.open(f"{os.environ['TORTURE_WITNESSES']}/{name}", os.O_RDWR | os.O_CREAT)
+
+
+def take_witness(name: str, kind: int, number: int) -> int:
+    descriptor = open_witness(name)
+    fcntl.fcntl(descriptor, fcntl.F_OFD_SETLK, FLOCK.pack(kind, os.SEEK_SET, number, 1, 0))
+    return descriptor
+
+
+def find_rivals(descriptor: int, kind: int, start: int = 0, end: int = 1 << 32) -> list[int]:
+    """Return the numbers of the other plans whose witnesses conflict with this kind of lock."""
+    if start == end:
+        return []
+    answer = fcntl.fcntl(descriptor, fcntl.F_OFD_GETLK, FLOCK.pack(kind, os.SEEK_SET, start, end - start, 0))
+    found, _, number, _, _ = FLOCK.unpack(answer)
+    if found == fcntl.F_UNLCK:
+        return []
+    return [*find_rivals(descriptor, kind, start, number), number, *find_rivals(descriptor, kind, number + 1, end)]
+
+
+def running_commands() -> list[int]:
+    with open(open_witness("commands"), "rb") as file:
+        return find_rivals(file.fileno(), fcntl.F_WRLCK)
 
 
 def take_witnesses(plan: dict[str, Any], slots: list[int]) -> list[int]:
     """Return the descriptors. Each depth has its own files, since nested locks only exclude their siblings."""
     report("granted", plan, slots=slots)
+    kind = fcntl.F_RDLCK if plan["shared"] else fcntl.F_WRLCK
     descriptors = []
     for slot in SHARED_SLOTS if plan["shared"] and plan["depth"] == 0 else slots:
-        path = f"{os.environ['TORTURE_WITNESSES']}/{plan['name']}.{slot}.{plan['depth']}"
-        descriptors.append(os.open(path, os.O_RDONLY | os.O_CREAT))
+        descriptors.append(take_witness(f"{plan['name']}.{slot}.{plan['depth']}", kind, plan["number"]))
         os.set_inheritable(descriptors[-1], True)
-        try:
-            fcntl.flock(descriptors[-1], fcntl.LOCK_NB | (fcntl.LOCK_SH if plan["shared"] else fcntl.LOCK_EX))
-        except BlockingIOError:
-            report("overlap", plan, slot=slot)
+        for rival in find_rivals(descriptors[-1], kind):
+            report("overlap", plan, slot=slot, rival=rival, commands=running_commands())
     return descriptors
 
 
@@ -119,6 +148,7 @@ def take_with_library(plan: dict[str, Any]) -> None:
 
 
 def work(plan: dict[str, Any]) -> None:
+    take_witness("commands", fcntl.F_WRLCK, plan["number"])
     take_witnesses(plan, [int(index) + 1 for index in os.environ["TORTURE_SLOTS"].split(",")])
     children = [(child, subprocess.Popen(step("take", child), close_fds=False)) for child in plan["children"]]
     time.sleep(plan["seconds"])
