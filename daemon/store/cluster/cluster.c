@@ -399,7 +399,7 @@ static void cluster_free(struct store *store)
 		free(cluster->hash_slots[i].redirect);
 	watcher_deinit(&cluster->unplaced);
 	if (cluster->tls)
-		tls_free(cluster->tls);
+		tls_settings_free(cluster->tls);
 	store_settings_deinit(&cluster->settings);
 	url_deinit(&cluster->url);
 	free(cluster);
@@ -477,7 +477,7 @@ struct store *cluster_open(const struct store_env *env, const struct store_setti
 	cluster->url = *url;
 	*url = (struct url){0};
 	if (cluster->url.tls)
-		cluster->tls = tls_new(&cluster->url, &cluster->settings);
+		cluster->tls = tls_settings_new(&cluster->url, &cluster->settings);
 	cluster->store = (struct store){
 		.class = &cluster_class,
 		.listener = listener,

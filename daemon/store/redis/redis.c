@@ -463,7 +463,7 @@ void redis_free(struct store *store)
 	free(redis->links);
 	watcher_deinit(&redis->watcher);
 	if (redis->own_tls)
-		tls_free(redis->own_tls);
+		tls_settings_free(redis->own_tls);
 	store_settings_deinit(&redis->settings);
 	url_deinit(&redis->url);
 	free(redis);
@@ -552,7 +552,7 @@ struct store *redis_open(const struct store_env *env, const struct store_setting
 	redis->url = *url;
 	*url = (struct url){0};
 	if (redis->url.tls && !redis->owner.tls)
-		redis->own_tls = tls_new(&redis->url, &redis->settings);
+		redis->own_tls = tls_settings_new(&redis->url, &redis->settings);
 	redis->address = (struct conn_address){
 		.path = redis->url.path,
 		.host = redis->url.host,

@@ -50,7 +50,7 @@ struct tls_session {
 	char *name; /* to expect in the certificate */
 };
 
-struct tls *tls_new(const struct url *url, const struct store_settings *settings)
+struct tls *tls_settings_new(const struct url *url, const struct store_settings *settings)
 {
 	const struct url_tls *given = &url->tls_parameters;
 	struct tls *tls = xcalloc(1, sizeof(*tls));
@@ -69,7 +69,7 @@ struct tls *tls_new(const struct url *url, const struct store_settings *settings
 	return tls;
 }
 
-void tls_free(struct tls *tls)
+void tls_settings_free(struct tls *tls)
 {
 	SSL_CTX_free(tls->ctx);
 	free(tls);

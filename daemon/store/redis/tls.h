@@ -35,13 +35,14 @@ static inline bool tls_supported(void)
 }
 
 /*
- * tls_new - settings for connections; reads no file yet
+ * tls_settings_new - settings for connections; reads no file yet
  * @url, @settings: borrowed. A TLS parameter of the url overrides the setting.
  *
  * The files are read at the first connection, and again after a change.
  */
-TLS_FUNCTION struct tls *tls_new(const struct url *url, const struct store_settings *settings);
-TLS_FUNCTION void tls_free(struct tls *tls);
+TLS_FUNCTION struct tls *tls_settings_new(const struct url *url,
+					  const struct store_settings *settings);
+TLS_FUNCTION void tls_settings_free(struct tls *tls);
 
 /*
  * tls_begin - set up TLS on a new connection; tls_handshake() comes next
