@@ -21,6 +21,7 @@ enum {
 	PROTO_TOKEN_LEN = 44,	  /* a token: 32 bytes in base64 */
 	PROTO_NOTE_MAX = 256,	  /* bytes of a note as sent, percent-encoded */
 	PROTO_JOB_TEXT_MAX = 400, /* command= and dir=, in their encoded form */
+	PROTO_CAUSE_MAX = 255,	  /* bytes of the cause of a loss, decoded */
 	PROTO_SLOTS_MAX = 64,	  /* slots of a mutex */
 	PROTO_PARENTS_MAX = 8,	  /* tokens in parent= */
 };

@@ -85,8 +85,7 @@ int redmutex_check(redmutex_t *rm, const char *token, int64_t *left_ms)
 		strcpy(name, lease->name);
 	}
 	if (left == 0 && lease != NULL && rm_lease_is_lost(lease))
-		error = rm_error_note(rm, REDMUTEX_EUNLOCK_FAIL, "the lock was lost: %s",
-				      lease->reason);
+		error = rm_lease_loss_error(rm, lease);
 	else if (left == 0)
 		error = rm_error_note(rm, REDMUTEX_EUNLOCK_FAIL,
 				      "the lock is not held by this connection");

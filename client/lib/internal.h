@@ -55,8 +55,9 @@ struct rm_lease {
 	TAILQ_ENTRY(rm_lease) turn; /* held: in rm->held, by due_us; lost: in rm->lost, by age */
 	char name[REDMUTEX_NAME_SIZE];
 	char token[REDMUTEX_LOCK_SIZE];
-	char reason[16]; /* why the lock was lost; "": it is held */
-	void *data;	 /* redmutex_acquire_options.data */
+	char reason[16];		 /* why the lock was lost; "": it is held */
+	char cause[PROTO_CAUSE_MAX + 1]; /* of the loss, or why renewals fail; "": not known */
+	void *data;			 /* redmutex_acquire_options.data */
 	int64_t fence;
 	int64_t ttl_us;	  /* the length of the lease when it was granted or extended */
 	int64_t until_us; /* the known end of the lease */

@@ -11,7 +11,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/lib/decode.h"
+#include "client/lib/error.h"
 #include "client/lib/resume.h"
+#include "proto/error_texts.h"
 #include "proto/name.h"
 
 enum {
@@ -185,11 +188,17 @@ void rm_lease_extended(struct redmutex *rm, const struct rm_call *call, int64_t 
 			    : earliest_end_us(lease, call->sent_us, ttl_ms));
 }
 
-const char *rm_lease_loss(struct redmutex *rm, const char *token)
+const struct rm_lease *rm_lease_find_lost(struct redmutex *rm, const char *token)
 {
 	const struct rm_lease *lease = rm_lease_find(rm, token);
 
-	return lease != NULL && rm_lease_is_lost(lease) ? lease->reason : NULL;
+	return lease != NULL && rm_lease_is_lost(lease) ? lease : NULL;
+}
+
+int rm_lease_loss_error(const struct redmutex *rm, const struct rm_lease *lease)
+{
+	return rm_error_note(rm, REDMUTEX_EUNLOCK_FAIL, "the lock was lost: %s%s%s", lease->reason,
+			     lease->cause[0] != '\0' ? "; " : "", lease->cause);
 }
 
 void rm_lease_releasing(struct redmutex *rm, const char *token)
@@ -281,8 +290,8 @@ void rm_lease_resumed(struct redmutex *rm, const char *token, bool resumable)
 static void tell(struct redmutex *rm, const struct rm_lease *given, int64_t left_ms)
 {
 	const struct rm_lease lease = *given;
-	struct redmutex_event event = {sizeof(event), lease.name, lease.token,
-				       lease.reason,  left_ms,	  lease.data};
+	struct redmutex_event event = {sizeof(event), lease.name, lease.token, lease.reason,
+				       left_ms,	      lease.data, lease.cause};
 	redmutex_event_fn *fn = rm_lease_is_lost(&lease) ? rm->on_lost : rm->on_expiring;
 	void *arg = rm_lease_is_lost(&lease) ? rm->on_lost_arg : rm->on_expiring_arg;
 
@@ -390,6 +399,15 @@ static bool is_about(const struct redmutex *rm, const struct redmutex_info *info
 				: info->fence <= 0 && info->pid == rm->client;
 }
 
+/* Keeps the store's error without its hint, in case the lease ends by this process's clock. */
+static void note_failure(struct rm_lease *lease, const char *failure)
+{
+	const char *hint = strstr(failure, PROTO_TEXT_HINT);
+	const size_t len = hint != NULL ? (size_t)(hint - failure) : strlen(failure);
+
+	rm_span_copy((struct span){failure, len}, lease->cause, sizeof(lease->cause));
+}
+
 void rm_lease_answered(struct redmutex *rm, const struct rm_call *call,
 		       const struct redmutex_result *result)
 {
@@ -402,6 +420,8 @@ void rm_lease_answered(struct redmutex *rm, const struct rm_call *call,
 	if (lease == NULL || lease->releasing)
 		return;
 	lease->query_id = 0;
+	if (info != NULL)
+		note_failure(lease, info->failure);
 	ttl_ms = info != NULL && (!rm->old || is_about(rm, info, lease)) ? info->ttl_ms : -1;
 	if (ttl_ms < 0 && (result->error == 0 || result->error == REDMUTEX_EUNLOCK_FAIL))
 		lease->certain_us = 0; /* the daemon does not have the lock */
@@ -431,6 +451,19 @@ void rm_lease_answered(struct redmutex *rm, const struct rm_call *call,
 		rm_lease_warn_by_clock(rm, lease, now_us);
 }
 
+/* Handles EVENT CAUSE, which explains the EVENT LOST after it. */
+static void note_cause(struct redmutex *rm, const struct reply *reply)
+{
+	struct rm_lease *lease;
+	char token[sizeof(lease->token)];
+
+	rm_span_copy(reply->words[2], token, sizeof(token));
+	lease = rm_lease_find_held(rm, token);
+	if (lease != NULL &&
+	    percent_decode(reply->words[3], lease->cause, sizeof(lease->cause)) < 0)
+		lease->cause[0] = '\0';
+}
+
 int rm_lease_event(struct redmutex *rm, const struct reply *reply)
 {
 	struct rm_lease *lease;
@@ -440,8 +473,10 @@ int rm_lease_event(struct redmutex *rm, const struct reply *reply)
 	int64_t left_ms;
 	bool is_repeat;
 
+	if (span_equals(reply->words[0], "CAUSE") && reply->n_words >= 4)
+		note_cause(rm, reply);
 	if (!is_loss && !is_expiring)
-		return 0; /* an event that only later versions know */
+		return 0; /* also for an event that only later versions know */
 	if (reply->n_words < 4 || reply->words[2].len >= sizeof(token) ||
 	    reply->words[3].len >= sizeof(reason) || reply->words[3].len == 0)
 		return -1;

@@ -31,8 +31,11 @@ void rm_lease_granted(struct redmutex *rm, struct rm_call *call, const struct re
 /* Notes the new lease after an EXTEND. */
 void rm_lease_extended(struct redmutex *rm, const struct rm_call *call, int64_t ttl_ms);
 
-/* Why a lock was lost. Return: NULL: the connection does not know of a loss */
-const char *rm_lease_loss(struct redmutex *rm, const char *token);
+/* Return: NULL: the connection does not know of a loss */
+const struct rm_lease *rm_lease_find_lost(struct redmutex *rm, const char *token);
+
+/* Notes the loss as the error of the current call. Return: REDMUTEX_EUNLOCK_FAIL */
+int rm_lease_loss_error(const struct redmutex *rm, const struct rm_lease *lease);
 
 /* Notes that a RELEASE was started. */
 void rm_lease_releasing(struct redmutex *rm, const char *token);

@@ -414,6 +414,8 @@ struct redmutex_event {
 	const char *reason;
 	int64_t left_ms; /* the time left, if the lock is about to expire */
 	void *data;	 /* redmutex_acquire_options.data of this lock. Since: 0.3 */
+	/* What the daemon saw, such as the store's error, for people; "" if unknown. Since: 0.7 */
+	const char *cause;
 };
 
 /*

@@ -158,7 +158,8 @@ static struct rm_call *call_new(struct redmutex *rm, enum verb verb)
 int rm_start(struct redmutex *rm, const struct rm_ask *ask, struct rm_call **callp)
 {
 	bool send = rm->fd >= 0 && !(rm->ending && ask->verb == VERB_ACQUIRE);
-	const char *problem, *loss = NULL;
+	const char *problem;
+	const struct rm_lease *loss = NULL;
 	struct rm_call *call;
 	int error;
 
@@ -169,12 +170,12 @@ int rm_start(struct redmutex *rm, const struct rm_ask *ask, struct rm_call **cal
 		return rm_error(rm, REDMUTEX_ENOMEM);
 	problem = call_fill(call, ask);
 	if (problem == NULL && ask->verb == VERB_RELEASE)
-		loss = rm_lease_loss(rm, call->token);
+		loss = rm_lease_find_lost(rm, call->token);
 	if (loss != NULL)
 		send = false;
 	error = problem != NULL ? rm_invalid(rm, "%s", problem) : rm_call_write(rm, call, send);
 	if (error == 0 && loss != NULL && ask->done == NULL && !ask->is_nowait)
-		error = rm_error_note(rm, REDMUTEX_EUNLOCK_FAIL, "the lock was lost: %s", loss);
+		error = rm_lease_loss_error(rm, loss);
 	if (error < 0) {
 		rm_call_free(call);
 		return error;

@@ -36,6 +36,14 @@ enum lost_reason lock_expiry_reason(const struct lock *lock)
 	return LOST_UNAVAILABLE;
 }
 
+const char *lock_loss_cause(const struct lock *lock, enum lost_reason reason)
+{
+	if (reason == LOST_REPLACED)
+		return lock->slot->key_is_gone ? "its key has disappeared from the store"
+					       : "its key now belongs to another holder";
+	return reason == LOST_UNAVAILABLE ? mutex_failure(lock->mutex) : NULL;
+}
+
 void table_count_loss(struct table *table, enum lost_reason reason)
 {
 	table->stats.lost[reason]++;

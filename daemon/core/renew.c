@@ -480,6 +480,13 @@ static void renewal_failed(struct slot *slot, const struct store_op *op)
 	}
 }
 
+/* Ends the slot's locks, since the store has answered HELD or GONE about their claim. */
+static void lose_key(struct slot *slot, const struct store_op *op)
+{
+	slot->key_is_gone = op->status == STORE_GONE;
+	slot_lose(slot, LOST_REPLACED);
+}
+
 static void note_reply(struct slot *slot, struct task *task)
 {
 	struct mutex *mutex = slot->mutex;
@@ -510,7 +517,7 @@ static void note_reply(struct slot *slot, struct task *task)
 		break;
 	case STORE_HELD:
 	case STORE_GONE:
-		slot_lose(slot, LOST_REPLACED);
+		lose_key(slot, op);
 		break;
 	case STORE_REFUSED:
 	case STORE_UNKNOWN:
@@ -705,7 +712,7 @@ static void note_extend_reply(struct slot *slot, struct task *task)
 		TAILQ_CONCAT(&task->requests, &slot->extend_next, entry);
 	answer_extensions(task, slot);
 	if (lock && op_is_answered(op) && op->status != STORE_OK)
-		slot_lose(slot, LOST_REPLACED);
+		lose_key(slot, op);
 	else
 		extend_next(slot);
 }

@@ -77,6 +77,7 @@ struct slot {
 	bool unwanted;
 	/* Another daemon released a slot, perhaps this one: compare it with the store soon. */
 	bool check_soon;
+	bool key_is_gone; /* while its locks end with LOST_REPLACED: the key has no value at all */
 	/* The next three members are used by shared claims only. */
 	/* A client of another host waits for exclusive mode, so nobody can join the lock. */
 	bool writer_elsewhere;

@@ -5,8 +5,12 @@
 #include "serve/session_output.h"
 
 #include <errno.h>
+#include <stdio.h>
+#include <string.h>
 #include <sys/socket.h>
 
+#include "core/job.h"
+#include "proto/error_texts.h"
 #include "proto/name.h"
 #include "serve/scheduler.h"
 #include "util/alloc.h"
@@ -214,6 +218,19 @@ const char *lost_word(enum lost_reason reason)
 	return words[reason];
 }
 
+struct loss_cause lost_cause(const struct lock *lock, enum lost_reason reason)
+{
+	const char *text = lock_loss_cause(lock, reason);
+	struct loss_cause cause;
+	char *hint;
+
+	snprintf(cause.text, sizeof(cause.text), "%s", text ? text : "");
+	hint = strstr(cause.text, PROTO_TEXT_HINT);
+	if (hint)
+		*hint = '\0';
+	return cause;
+}
+
 /* Log at most this many lost locks per second: a failing store loses all its locks at once. */
 enum { LOSSES_LOGGED = 20 };
 
@@ -238,11 +255,12 @@ static void log_loss(const struct session *session, const struct lock *lock, con
 		.store = mutex_store(lock->mutex)->name,
 		.pid = (int)session->peer.pid,
 	};
+	const struct loss_cause cause = lost_cause(lock, reason);
 
 	if (loss_is_worth_a_line(session->server))
 		log_write(reason == LOST_EXPIRED ? LOG_LEVEL_INFO : LOG_LEVEL_WARNING, &about,
-			  "%s: %s %s: %s", about.mutex, peer_text(&session->peer, who), event,
-			  lost_word(reason));
+			  "%s: %s %s: %s%s%s", about.mutex, peer_text(&session->peer, who), event,
+			  lost_word(reason), *cause.text ? "; " : "", cause.text);
 }
 
 void session_log_stop(const struct session *session, const struct lock *lock,
@@ -251,7 +269,7 @@ void session_log_stop(const struct session *session, const struct lock *lock,
 	log_loss(session, lock, "stopped its job and lost the lock", reason);
 }
 
-/* Writes an EVENT line about a lock. @detail: its last word */
+/* Writes an EVENT line about a lock. @detail: its last word, which is encoded */
 static void write_event(struct session *session, const char *event, const struct lock *lock,
 			const char *detail)
 {
@@ -261,7 +279,7 @@ static void write_event(struct session *session, const char *event, const struct
 	reply_word(&w, event);
 	reply_name(&w, span_of(mutex_name(lock->mutex)));
 	reply_word(&w, lock->token);
-	reply_word(&w, detail);
+	reply_name(&w, span_of(detail));
 	session_line_end(session, &w);
 	limit_events(session);
 }
@@ -269,12 +287,15 @@ static void write_event(struct session *session, const char *event, const struct
 static void session_lost(struct holder *holder, const struct lock *lock, enum lost_reason reason)
 {
 	struct session *session = container_of(holder, struct session, holder);
+	const struct loss_cause cause = lost_cause(lock, reason);
 
 	/* An administrator should look into these two. */
 	if (reason == LOST_REPLACED || reason == LOST_UNAVAILABLE)
 		log_loss(session, lock, "lost the lock", reason);
 	else if (session->job.is_stopped)
 		session_log_stop(session, lock, reason);
+	if (*cause.text)
+		write_event(session, "CAUSE", lock, cause.text);
 	write_event(session, "LOST", lock, lost_word(reason));
 }
 

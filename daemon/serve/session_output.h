@@ -46,4 +46,11 @@ void session_log_stop(const struct session *session, const struct lock *lock,
 /* Why a lock was lost, as the word that EVENT LOST and the metrics use. */
 const char *lost_word(enum lost_reason reason);
 
+struct loss_cause {
+	char text[PROTO_CAUSE_MAX + 1]; /* empty: the reason says it all */
+};
+
+/* lock_loss_cause() without the hint of a store's error. */
+struct loss_cause lost_cause(const struct lock *lock, enum lost_reason reason);
+
 #endif

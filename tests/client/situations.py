@@ -97,7 +97,7 @@ class Event:
     needs_daemon: bool = False
 
 
-RUNS_OUT = r"lock 'm' (is about to expire|could not be renewed|was lost \((expired|unavailable)\)); .*"
+RUNS_OUT = r"lock 'm' (is about to expire|could not be renewed|was lost \((expired|unavailable)\)(: .*)?); .*"
 EVENTS = {
     "it ends": Event("finish"),
     "it fails": Event("finish"),

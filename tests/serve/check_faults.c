@@ -251,6 +251,7 @@ START_TEST(holders_are_told_before_and_when_a_dead_store_costs_them_the_lock)
 		expect(c, "EVENT EXPIRING a *");
 		expect(c, "EVENT LOST a * expired");
 		expect(d, "EVENT EXPIRING kept *");
+		expect(d, "EVENT CAUSE kept * *://*:%20*");
 		expect(d, "EVENT LOST kept * unavailable");
 		redis_server_restart(&redis);
 		say(c, "ACQUIRE a wait=10000");

@@ -459,10 +459,14 @@ const char *hear(struct client *client)
 
 const char *expect(struct client *client, const char *pattern)
 {
-	const char *line = hear(client), *store = strstr(line, " url=");
-	char *compared = strdup(line);
+	const char *line = hear(client), *store;
+	char *compared;
 	bool matches;
 
+	if (strstr(line, "EVENT CAUSE ") == line && strstr(pattern, "EVENT LOST ") == pattern)
+		line = hear(client);
+	store = strstr(line, " url=");
+	compared = strdup(line);
 	/* INFO ends in url= and key=, which vary with the store: compare them only on request. */
 	if (store && !strstr(pattern, " url="))
 		compared[store - line] = '\0';

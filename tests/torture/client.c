@@ -128,6 +128,7 @@ static void write_grant(struct client *client, const char *name, long long asked
 static const char *let_go(struct client *client, const char *name, const struct redmutex_lock *lock)
 {
 	static const char lost[] = "the lock was lost: ";
+	static _Thread_local char reason[16];
 	int error = redmutex_check(client->rm, lock->lock, NULL);
 	const char *text;
 
@@ -138,7 +139,9 @@ static const char *let_go(struct client *client, const char *name, const struct 
 	/* The library knows the reason even if the loss has crossed the release. */
 	redmutex_check(client->rm, lock->lock, NULL);
 	text = strstr(redmutex_error_text(client->rm), lost);
-	return text ? text + strlen(lost) : redmutex_error_name(error);
+	if (text && sscanf(text + strlen(lost), "%15[a-z]", reason) == 1)
+		return reason;
+	return redmutex_error_name(error);
 }
 
 static void hold(struct client *client, const char *name, const struct redmutex_lock *lock)

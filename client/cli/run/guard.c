@@ -150,6 +150,7 @@ static void lose(struct guard *guard, const char *name, const char *reason, cons
 static void on_lost(redmutex_t *rm, const struct redmutex_event *event, void *arg)
 {
 	struct guard *guard = arg;
+	struct text reason = text_of("was lost (%s)", event->reason);
 	int64_t grace_ms = guard->run->grace_ms;
 
 	(void)rm;
@@ -158,7 +159,9 @@ static void on_lost(redmutex_t *rm, const struct redmutex_event *event, void *ar
 	else if (strcmp(event->reason, "shutdown") == 0 ||
 		 strcmp(event->reason, "disconnected") == 0)
 		grace_ms = least(grace_ms, HUNG_UP_GRACE_MS);
-	lose(guard, event->name, text_of("was lost (%s)", event->reason).s, "", grace_ms);
+	if (event->cause[0] != '\0')
+		text_add(&reason, ": %s", printable(event->cause).s);
+	lose(guard, event->name, reason.s, "", grace_ms);
 }
 
 /* Stops the command, because a lease is about to end. */

@@ -122,6 +122,7 @@ const struct record_row slot_rows[] = {
 	 * No row: check_soon, admitted, writer_announced. The new process compares all locks
 	 * with the store soon, so it does not need these members.
 	 */
+	/* No row: key_is_gone. It is valid only while a loss is reported. */
 	/* No row: unwanted. A claim with this flag is being released already. */
 	/*
 	 * No row: linger_us, last_holder, is_charged, reacquired_soon. They belong to lingering
