@@ -25,12 +25,15 @@ enum {
 	LEFT_MAX = 1024, /* the most processes that tree_leave() can exempt */
 	DETACH_MS = 500, /* most services have detached themselves after this time */
 	PAUSE_MAX_MS = 500,
+	LARGE_TREE = 100,    /* from this many processes, finding and killing them takes a while */
 	PID_LIMIT = 1 << 22, /* PID_MAX_LIMIT of Linux */
 };
 
 /* The result of the last search. */
 static struct process *members;
 static size_t n_members, members_size;
+/* A search misses what happens while it runs. Until this time, a new one would be no better. */
+static int64_t fresh_until_us;
 static unsigned char seen[PID_LIMIT / CHAR_BIT]; /* a bit for each pid in `members` */
 
 /* The processes that searches skip; see tree_leave(). */
@@ -133,6 +136,7 @@ static void add_children(pid_t pid, bool has_lists)
 static void search(bool deep)
 {
 	const bool has_lists = access("/proc/thread-self/children", F_OK) == 0;
+	const int64_t begun_us = redmutex_now_us();
 	size_t n = 0;
 
 	for (size_t i = 0; i < n_left; i++)
@@ -150,25 +154,34 @@ static void search(bool deep)
 	}
 	for (size_t i = 0; i < n_members; i++)
 		mark_seen(members[i].pid, false);
+	fresh_until_us = deep && n_members >= LARGE_TREE ? 2 * redmutex_now_us() - begun_us : 0;
+}
+
+/* Removes the zombies from `members`. */
+static size_t living_members(const struct process **processes)
+{
+	size_t n = 0;
+
+	for (size_t i = 0; i < n_members; i++)
+		if (!members[i].ended)
+			members[n++] = members[i];
+	n_members = n;
+	if (processes != NULL)
+		*processes = members;
+	return n;
 }
 
 size_t tree_find(const struct process **processes)
 {
-	size_t n = 0;
-
 	search(true);
-	for (size_t i = 0; i < n_members; i++)
-		if (!members[i].ended)
-			members[n++] = members[i];
-	if (processes != NULL)
-		*processes = members;
-	return n;
+	return living_members(processes);
 }
 
 static void leave(pid_t pid, bool as_detached)
 {
 	if (pid <= 0 || n_left == LEFT_MAX)
 		return;
+	fresh_until_us = 0;
 	left[n_left].pid = pid;
 	left[n_left++].is_detached = as_detached;
 }
@@ -253,20 +266,32 @@ static bool guards_a_job(const struct process *process)
 			    children, sizeof(children)) > 0;
 }
 
+static void signal_process(const struct process *process, int signo)
+{
+	const bool is_spared = signo == SIGKILL && guards_a_job(process);
+
+	if (kill(process->pid, is_spared ? SIGCONT : signo) < 0 && errno == EPERM)
+		name_denied(process);
+	else if (signo == SIGTERM || signo == SIGHUP)
+		kill(process->pid, SIGCONT);
+}
+
 size_t tree_signal(int signo)
 {
 	const struct process *processes;
-	size_t n = tree_find(&processes);
+	const bool is_fresh = redmutex_now_us() < fresh_until_us;
+	const size_t n = is_fresh ? living_members(&processes) : tree_find(&processes);
+	/* Dying processes compete with this one for the CPU, while the rest of the job would keep
+	 * working. Stopping a process costs far less. */
+	const bool stops_first = signo == SIGKILL && n >= LARGE_TREE;
 
 	/* Signal parents first: if its child ends before it, a shell starts its next step. */
-	for (size_t i = 0; i < n; i++) {
-		const bool is_spared = signo == SIGKILL && guards_a_job(&processes[i]);
-
-		if (kill(processes[i].pid, is_spared ? SIGCONT : signo) < 0 && errno == EPERM)
-			name_denied(&processes[i]);
-		else if (signo == SIGTERM || signo == SIGHUP)
-			kill(processes[i].pid, SIGCONT);
-	}
+	for (size_t i = 0; i < n; i++)
+		signal_process(&processes[i], stops_first ? SIGSTOP : signo);
+	/* Kill children first: a process group that is orphaned with a stopped member gets SIGHUP,
+	 * and the caller of `run` may be in that group. */
+	for (size_t i = n; stops_first && i > 0; i--)
+		signal_process(&processes[i - 1], SIGKILL);
 	return n;
 }
 
