@@ -44,7 +44,7 @@ for page in "${pages[@]}"; do
 done
 
 # A test's name is three words or more with underscores; those of pages that name tests by the dozen.
-tests=$(cat tests/*.c tests/*/*.c tests/*/*.h | grep -oE 'START_TEST\([a-z0-9_]+\)|VERB_TEST\([a-z0-9_]+\)' | sed 's/.*(//; s/)//' | sort -u)
+tests=$(cat tests/*/*.c tests/*/*.h | grep -oE 'START_TEST\([a-z0-9_]+\)|VERB_TEST\([a-z0-9_]+\)' | sed 's/.*(//; s/)//' | sort -u)
 keys=$(grep -oE '\), "[a-z_]+"' daemon/conf/conf_table.c | cut -d'"' -f2)
 for page in CONTRIBUTING.md doc/testing.md; do
 	for name in $(grep -oE '`[a-z0-9]+(_[a-z0-9]+){3,}`' "$page" | tr -d '`' | sort -u); do
