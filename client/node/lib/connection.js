@@ -13,6 +13,13 @@ const { afterInput, sleep } = require("./time.js");
 /** @typedef {Reply & { connection: Connection, sentAt: number }} Answer */
 /** @typedef {{ onLost(reason: string): void, onExpiring(left: number): void, onClose(): void }} Listener */
 /**
+ * A socket, or a connection to the broker in memory. It emits "data" with strings, "end" and "error".
+ * @typedef {object} Stream
+ * @property {(event: string, listener: (text: string) => void) => unknown} on
+ * @property {(text: string, encoding: "latin1", done: (error?: Error | null) => void) => unknown} write
+ * @property {() => unknown} destroy
+ */
+/**
  * @typedef {object} Request
  * @property {number} tag
  * @property {Call | undefined} call
@@ -70,13 +77,13 @@ class Connection {
             const message = `cannot connect to ${path}: ${denied ? "permission denied" : code}`;
             throw new RedmutexError(denied ? "denied" : "connect", message, { cause });
         }
-        return new Connection(socket);
+        return new Connection(socket.setEncoding("latin1").unref());
     }
 
-    /** @param {import("node:net").Socket} socket */
+    /** @param {Stream} socket */
     constructor(socket) {
-        this.#socket = socket.setEncoding("latin1").unref();
-        socket.on("data", (/** @type {string} */ text) => this.#read(text));
+        this.#socket = socket;
+        socket.on("data", (text) => this.#read(text));
         socket.on("error", () => this.close());
         socket.on("end", () => this.close());
     }

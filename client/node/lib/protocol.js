@@ -146,5 +146,6 @@ function addParents(name, line) {
 }
 
 module.exports = {
-    MAX_REQUEST_BYTES, RedmutexError, addParents, encode, formatOptions, formatRequest, hasCode, parseError, parseLine,
+    MAX_REQUEST_BYTES, RedmutexError, addParents, decode, encode, encodeName, formatOptions, formatRequest, hasCode,
+    parseError, parseLine,
 };

@@ -70,11 +70,14 @@ function alarm(time, callback, grace = 0) {
  */
 const sleep = (ms) => new Promise((resolve) => setTimeout(resolve, ms).unref());
 
+/** @param {() => void} callback */
+const soon = (callback) => void setImmediate(callback);
+
 /**
  * Calls back once pending input has been read: the event loop polls between two immediates.
  * @param {() => void} callback
  */
-const afterInput = (callback) => void setImmediate(() => setImmediate(callback));
+const afterInput = (callback) => soon(() => soon(callback));
 
 /**
  * Keeps the process running until a promise settles.
@@ -96,4 +99,4 @@ async function keepAlive(promise) {
     }
 }
 
-module.exports = { TICK_MS, afterInput, alarm, keepAlive, sleep };
+module.exports = { TICK_MS, afterInput, alarm, keepAlive, sleep, soon };
