@@ -4,8 +4,15 @@
 
 const { childProcess, fs, path } = require("./builtins.js");
 
-const NO_PROGRAM = "'redmutex' is not in PATH\nhint: this package has no program; " +
-    "npm builds it when it installs from the git URL of redmutexd, unless scripts are disabled";
+// File tracers, such as those of Next.js and Vercel, deploy a file only if its name is spelled out like this.
+// An ES module bundle has no __dirname.
+const PROGRAMS = typeof __dirname === "undefined" ? {} : {
+    x64: `${__dirname}/../bin/redmutex-linux-x86_64`,
+    arm64: `${__dirname}/../bin/redmutex-linux-aarch64`,
+};
+const OWN_PROGRAM = new Map(Object.entries(PROGRAMS)).get(process.arch);
+const OTHER_SYSTEM = "hint: it was built for another system; the package of 'scripts/package npm' needs no libraries";
+const LOADER_STATUS = 127;
 
 /**
  * @typedef {object} Outcome
@@ -16,13 +23,74 @@ const NO_PROGRAM = "'redmutex' is not in PATH\nhint: this package has no program
  * @property {string} stderr
  */
 
-/** The program that came with this package, or else the one in PATH. */
+/** @param {string} file */
+function isExecutable(file) {
+    try {
+        fs.accessSync(file, fs.constants.X_OK);
+        return fs.statSync(file).isFile();
+    } catch {
+        return false;
+    }
+}
+
+/** The program in this package, if there is one. Zip files often lose its execute bits, so this restores them. */
+function findOwnProgram() {
+    if (!OWN_PROGRAM || !fs.existsSync(OWN_PROGRAM)) {
+        return undefined;
+    }
+    try {
+        const { mode } = fs.statSync(OWN_PROGRAM);
+        if (!(mode & 0o111)) {
+            fs.chmodSync(OWN_PROGRAM, (mode & 0o777) | ((mode & 0o444) >> 2));
+        }
+    } catch {
+        // Only the file's owner can do that. Running the program reports the problem.
+    }
+    return path.normalize(OWN_PROGRAM);
+}
+
+/** The program that the user has named, or else the one in this package, or else the one in PATH. */
 function findProgram() {
-    const machine = { x64: "x86_64", arm64: "aarch64" }[String(process.arch)];
+    const named = process.env.REDMUTEX_PROGRAM;
+    if (named) {
+        return named.includes("/") ? named : `./${named}`; // execFile() would search PATH
+    }
+    const own = findOwnProgram();
     const directories = [...(process.env.PATH ?? "").split(":").filter(path.isAbsolute), "/usr/local/bin", "/usr/bin"];
-    // An ES module bundle has no __dirname.
-    const bundled = typeof __dirname === "string" ? [`${__dirname}/../bin/redmutex-linux-${machine}`] : [];
-    return [...bundled, ...directories.map((directory) => `${directory}/redmutex`)].find(fs.existsSync);
+    return [...(own ? [own] : []), ...directories.map((each) => `${each}/redmutex`)].find(isExecutable) ?? own;
+}
+
+function explainMissingProgram() {
+    const isInPackage = typeof __dirname !== "undefined" && fs.existsSync(`${__dirname}/program.js`);
+    const advice = isInPackage
+        ? `this copy of the package has no program for ${process.arch}; install it with its build script allowed`
+        : "a bundle has no program; mark 'redmutex' as external (in Next.js, with serverExternalPackages)";
+    return `'redmutex' is not in PATH\nhint: ${advice}, or set REDMUTEX_PROGRAM to the program`;
+}
+
+/**
+ * Returns why the program could not run, or undefined if the error is its own exit status.
+ * @param {string} program
+ * @param {import("node:child_process").ExecFileException} error
+ */
+function explainError(program, { code, signal, message }, stderr = "") {
+    const problem = `cannot run ${program}`;
+    if (typeof code === "number") {
+        // glibc's loader exits with 1 if a library is too old. Its messages begin with the program's path.
+        const isFromLoader = code === LOADER_STATUS || stderr.startsWith(`${program}: `);
+        const [reason] = stderr.replace(`${program}: `, "").split("\n");
+        return isFromLoader ? `${problem}: ${reason}\n${OTHER_SYSTEM}` : undefined;
+    } else if (signal) {
+        return `${program} was killed by signal ${signal}`;
+    } else if (!fs.existsSync(program) || !fs.statSync(program).isFile()) {
+        return `${problem}: ${code}\nhint: REDMUTEX_PROGRAM must be the program's path`;
+    } else if (code === "ENOENT") {
+        return `${problem}: its dynamic loader is missing\n${OTHER_SYSTEM}`;
+    } else if (code === "EACCES") {
+        const hint = "deploy it with mode 755 (chmod +x), on a file system that is not mounted noexec";
+        return `${problem}: Permission denied\nhint: ${hint}`;
+    }
+    return `${problem}: ${message}`;
 }
 
 /** @param {string} failure */
@@ -31,20 +99,21 @@ const failed = (failure) => ({ failure, program: "", status: -1, stdout: "", std
 /**
  * @param {string[]} args
  * @param {string} input
+ * @param {{ env?: NodeJS.ProcessEnv, signal?: AbortSignal }} options
  * @returns {Promise<Outcome>}
  */
-async function runProgram(args, input = "") {
+async function runProgram(args, input = "", options = {}) {
     const program = findProgram();
     if (!program) {
-        return failed(NO_PROGRAM);
+        return failed(explainMissingProgram());
     }
     return new Promise((resolve) => {
-        const { stdin } = childProcess.execFile(program, args, (error, stdout, stderr) => {
-            const status = error ? error.code : 0;
-            resolve(typeof status === "number" ? { program, status, stdout, stderr } : failed(String(error?.message)));
+        const { stdin } = childProcess.execFile(program, args, options, (error, stdout, stderr) => {
+            const failure = error && explainError(program, error, stderr);
+            resolve(failure ? failed(failure) : { program, status: Number(error?.code ?? 0), stdout, stderr });
         });
         stdin?.on("error", () => undefined).end(input);
-    });
+    }).catch((error) => failed(String(explainError(program, error)))); // execFile() throws the rarer errors
 }
 
 /**
@@ -57,4 +126,4 @@ function runProgramSync(args, options) {
     return program ? childProcess.spawnSync(program, args, options) : undefined;
 }
 
-module.exports = { runProgram, runProgramSync };
+module.exports = { OWN_PROGRAM, runProgram, runProgramSync };
