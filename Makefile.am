@@ -106,7 +106,7 @@ EXTRA_DIST += \
 	.codespellrc \
 	.flake8 \
 	mypy.ini \
-	client/node/prepare.sh \
+	client/node/prepare.js \
 	package.json \
 	scripts/common.sh \
 	scripts/compile-commands \
