@@ -37,7 +37,8 @@ PROJECT = read_project()
 VERSION = re.findall(r'__version__ = "(.*)"', (HERE / "redmutex/_version.py").read_text("utf-8"))[0]
 STEM = f"{PROJECT['name']}-{VERSION}"
 DIST_INFO = f"{STEM}.dist-info"
-PROGRAM = f"{STEM}.data/scripts/redmutex"  # installers move it to the environment's bin directory
+COMMAND = f"{STEM}.data/scripts/redmutex"  # installers move it to the environment's bin directory
+PROGRAM = "redmutex/bin/redmutex"  # the same file, for the library: many tools deploy only the package's directory
 
 
 def metadata() -> bytes:
@@ -67,6 +68,16 @@ def license_files() -> Files:
 def package_files() -> Files:
     paths = [*(HERE / "redmutex").rglob("*.py"), HERE / "redmutex/py.typed"]
     return {path.relative_to(HERE).as_posix(): path.read_bytes() for path in sorted(paths)}
+
+
+def program_files(program: bytes) -> Files:
+    """The program, and the hook with which PyInstaller collects it."""
+    return {
+        COMMAND: program,
+        PROGRAM: program,
+        **{f"redmutex/_pyinstaller/{path.name}": path.read_bytes() for path in sorted(HERE.glob("_pyinstaller/*.py"))},
+        f"{DIST_INFO}/entry_points.txt": b"[pyinstaller40]\nhook-dirs = redmutex._pyinstaller:hook_dirs\n",
+    }
 
 
 def editable_files() -> Files:
@@ -99,7 +110,7 @@ def write_wheel(directory: str, files: Files, platforms: tuple[str, ...] = ("any
             # The date and the mode are fixed, so that the same files give the same wheel.
             entry = zipfile.ZipInfo(name)
             entry.compress_type = zipfile.ZIP_DEFLATED
-            entry.external_attr = (stat.S_IFREG | (0o755 if name == PROGRAM else 0o644)) << 16
+            entry.external_attr = (stat.S_IFREG | (0o755 if name in (COMMAND, PROGRAM) else 0o644)) << 16
             archive.writestr(entry, content)
     return wheel
 
@@ -119,7 +130,7 @@ def build_platform_wheel(wheel_directory: str, machine: str, program: str, licen
     """Build a wheel that includes the static program for a machine, and the licences of the libraries in it."""
     files = {
         **package_files(),
-        PROGRAM: Path(program).read_bytes(),
+        **program_files(Path(program).read_bytes()),
         f"{DIST_INFO}/LICENSES-bundled.txt": Path(licenses).read_bytes(),
     }
     # The program needs no C library, so one wheel serves glibc and musl systems.

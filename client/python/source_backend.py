@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: MIT
-"""The build backend for the top of the tree: the Python package, with a program that is built for this system."""
+"""The build backend for the top of the tree: the Python package, with a program that is built for this system.
+
+The program runs only on Linux. Other systems get the pure package, which needs neither bash nor a compiler.
+"""
 
 from __future__ import annotations
 
@@ -11,9 +14,11 @@ from pathlib import Path
 from typing import Optional
 
 import build_backend
-from build_backend import Files, Settings
+from build_backend import Settings
 
 TOP = build_backend.HERE.parent.parent
+IS_LINUX = sys.platform == "linux"
+PLATFORM = sysconfig.get_platform().replace("-", "_").replace(".", "_")
 
 # pip checks Requires-Python with this hook, before anything is compiled.
 prepare_metadata_for_build_wheel = build_backend.prepare_metadata_for_build_wheel
@@ -28,19 +33,20 @@ def build_program() -> bytes:
         return program.read_bytes()
 
 
-def write_wheel_with_program(directory: str, files: Files) -> str:
-    platform = sysconfig.get_platform().replace("-", "_").replace(".", "_")
-    return build_backend.write_wheel(directory, {**files, build_backend.PROGRAM: build_program()}, (platform,))
-
-
 def build_wheel(wheel_directory: str, config_settings: Settings = None,
                 metadata_directory: Optional[str] = None) -> str:  # fmt: skip
-    return write_wheel_with_program(wheel_directory, build_backend.package_files())
+    if not IS_LINUX:
+        return build_backend.build_wheel(wheel_directory)
+    files = {**build_backend.package_files(), **build_backend.program_files(build_program())}
+    return build_backend.write_wheel(wheel_directory, files, (PLATFORM,))
 
 
 def build_editable(wheel_directory: str, config_settings: Settings = None,
                    metadata_directory: Optional[str] = None) -> str:  # fmt: skip
-    return write_wheel_with_program(wheel_directory, build_backend.editable_files())
+    if not IS_LINUX:
+        return build_backend.build_editable(wheel_directory)
+    files = {**build_backend.editable_files(), build_backend.COMMAND: build_program()}
+    return build_backend.write_wheel(wheel_directory, files, (PLATFORM,))
 
 
 def build_sdist(sdist_directory: str, config_settings: Settings = None) -> str:

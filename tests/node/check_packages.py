@@ -93,11 +93,13 @@ class Packages(unittest.TestCase):
 
     def test_each_package_starts_the_daemon_that_it_contains(self):
         from_npm = f"{WORK}/node_modules/redmutex/bin/redmutex-linux-{platform.machine()}"
+        [in_package] = glob.glob(f"{WORK}/venv/lib/*/site-packages/redmutex/bin/redmutex")
+        from_wheel = {"Python": in_package, "wheel's command": f"{WORK}/venv/bin/redmutex"}
         for name, argv in HOLDERS.items():
             with self.subTest(name):
                 own_machine.end_daemons()
                 self.assertEqual(run(argv).stdout, "held\n")
-                self.assert_daemon_is(f"{WORK}/venv/bin/redmutex" if argv[0].startswith(f"{WORK}/venv") else from_npm)
+                self.assert_daemon_is(from_wheel.get(name, from_npm))
 
     def test_python_node_and_the_shell_exclude_each_other(self):
         for name, argv in HOLDERS.items():
@@ -108,10 +110,11 @@ class Packages(unittest.TestCase):
                 holder.stdin.close()
                 self.assertEqual(holder.wait(), 0)
 
-    def test_the_wheel_works_in_a_target_directory(self):
+    def test_the_wheel_works_in_a_target_directory_that_has_only_the_package(self):
         run([*PIP_INSTALL, "--target", "target", "redmutex"])
+        run(["sh", "-c", "rm -r target/bin target/*.dist-info"])
         self.assertEqual(run([sys.executable, "-c", PYTHON_HOLDER], PYTHONPATH="target").stdout, "held\n")
-        self.assert_daemon_is(f"{WORK}/target/bin/redmutex")
+        self.assert_daemon_is(f"{WORK}/target/redmutex/bin/redmutex")
 
     def test_pip_finds_a_wheel_for_each_machine_and_c_library(self):
         wheels = glob.glob(f"{WHEELS}/*.whl")
@@ -138,7 +141,7 @@ class Packages(unittest.TestCase):
             run(HOLDERS["Python"], status=9, REDMUTEX_SOCKET=daemon.path)
 
     def test_the_packages_carry_the_licences_of_the_bundled_libraries(self):
-        with zipfile.ZipFile(glob.glob(f"{WHEELS}/*.whl")[0]) as wheel, tarfile.open(TARBALL) as tarball:
+        with zipfile.ZipFile(glob.glob(f"{WHEELS}/*linux*.whl")[0]) as wheel, tarfile.open(TARBALL) as tarball:
             [name] = [name for name in wheel.namelist() if name.endswith("/LICENSES-bundled.txt")]
             for text in (wheel.read(name), tarball.extractfile("package/LICENSES-bundled.txt").read()):
                 for library in (b"musl", b"libevent", b"hiredis", b"inih", b"uthash"):

@@ -4,108 +4,142 @@
 from __future__ import annotations
 
 import contextlib
+import errno
 import os
 import socket
+import sys
 from typing import Optional
 
 from ._errors import ConnectFailed, Denied, Invalid
-from ._version import __version__
 
+BUNDLED = os.path.join(os.path.dirname(os.path.abspath(__file__)), "bin", "redmutex")
 NO_PROGRAM = (
     "'redmutex' is not in PATH\n"
-    "hint: this package has no program; pip installs both from the git URL of redmutexd, without #subdirectory"
+    "hint: this copy of the package has no program; install a wheel for Linux, or set REDMUTEX_PROGRAM to the program"
 )
+OTHER_SYSTEM = "hint: it was built for another system; the wheels of 'scripts/package wheel' need no libraries"
+LOADER_STATUS = 127
 
 
-def bundled_program() -> Optional[str]:
-    """The redmutex(1) that was installed from the same wheel as this package, if any."""
-    site = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
-    try:
-        with open(f"{site}/redmutex-{__version__}.dist-info/RECORD", encoding="utf-8", newline="") as record:
-            import csv
+# ---- finding the program
 
-            paths = [row[0] for row in csv.reader(record) if row and row[0].endswith("bin/redmutex")]
-    except OSError:
-        return None
-    # pip install --target moves the file to bin/ without updating the record.
-    for path in [*paths, "bin/redmutex"] if paths else []:
-        if os.access(program := os.path.normpath(os.path.join(site, path)), os.X_OK):
-            return program
-    return None
+
+def is_executable(path: str) -> bool:
+    return os.path.isfile(path) and os.access(path, os.X_OK)
+
+
+def restore_mode() -> None:
+    """Zip files often lose the execute bits. Only the file's owner can restore them."""
+    with contextlib.suppress(OSError):
+        mode = os.stat(BUNDLED).st_mode
+        if not mode & 0o111:
+            os.chmod(BUNDLED, mode & 0o777 | (mode & 0o444) >> 2)
 
 
 def find_program() -> Optional[str]:
+    """The program that the user has named, or else the one in this package, or else the one in PATH."""
+    if named := os.environ.get("REDMUTEX_PROGRAM"):
+        return named
+    restore_mode()
+    # An editable install has the program only in its environment, which need not be activated.
+    directories = [*os.get_exec_path(), f"{sys.prefix}/bin", "/usr/local/bin", "/usr/bin"]
     # Relative entries of PATH would run a program from the current directory.
-    directories = [path for path in [*os.get_exec_path(), "/usr/local/bin", "/usr/bin"] if path.startswith("/")]
+    candidates = [os.path.join(directory, "redmutex") for directory in directories if directory.startswith("/")]
     # Not shutil.which(): importing that module takes longer than starting a daemon.
-    candidates = (os.path.join(directory, "redmutex") for directory in directories)
-    programs = (path for path in candidates if os.path.isfile(path) and os.access(path, os.X_OK))
-    return bundled_program() or next(programs, None)
+    return next((path for path in [BUNDLED, *candidates] if is_executable(path)), None)
 
 
-def start_user_daemon() -> None:
-    """Return when a suitable daemon is running. Raise the command's error otherwise."""
-    import logging
-    import subprocess
-
-    program = find_program()
-    if program is None:
-        raise ConnectFailed(f"cannot start your redmutexd: {NO_PROGRAM}")
-    try:
-        done = subprocess.run([program, "--user", "ping"], stdin=subprocess.DEVNULL, capture_output=True, check=False)
-    except OSError as error:
-        raise ConnectFailed(f"cannot start your redmutexd: cannot run {program}: {error.strerror}") from None
-    message = done.stderr.decode("utf-8", "replace").strip()
-    if done.returncode != 0:
-        kind = Denied if done.returncode == Denied.exit_status else ConnectFailed
-        raise kind(message.removeprefix("redmutex: ") or f"'{program} --user ping' exited with {done.returncode}")
-    if message:
-        logging.getLogger("redmutex").warning("%s", message)
+# ---- running it
 
 
-def run_starter(program: str, url: str) -> list[tuple[str, str]]:
-    """Return the program's output as pairs of a word and a text. Importing subprocess would double the time."""
+def explain_exec_error(program: str, error: OSError) -> str:
+    problem = f"cannot run {program}: {error.strerror}"
+    if not os.path.isfile(program):
+        return NO_PROGRAM if program == BUNDLED else f"{problem}\nhint: REDMUTEX_PROGRAM must be the program's path"
+    if error.errno == errno.ENOENT:
+        return f"cannot run {program}: its dynamic loader is missing\n{OTHER_SYSTEM}"
+    if error.errno == errno.ENOEXEC:
+        return f"{problem}\nhint: install the wheel for {os.uname().machine}"
+    if error.errno == errno.EACCES:
+        return f"{problem}\nhint: deploy it with mode 755 (chmod +x), on a file system that is not mounted noexec"
+    return problem
+
+
+def communicate(argv: list[str], request: Optional[str]) -> tuple[int, list[str]]:
+    """Return the exit status, and the lines of standard error and of the answer to a request.
+
+    Importing subprocess would double the time.
+    """
     lines = []
+    status = 0
     ours, theirs = socket.socketpair()
     with ours, theirs:
         ours.setblocking(True)
         os.set_blocking(theirs.fileno(), True)  # gevent's sockets only pretend to block
         streams = [(os.POSIX_SPAWN_DUP2, theirs.fileno(), stream) for stream in (0, 1, 2)]
-        pid = os.posix_spawn(program, [program, "url-socket"], os.environ, file_actions=streams)
+        discard = [(os.POSIX_SPAWN_OPEN, 1, os.devnull, os.O_WRONLY, 0)] if request is None else []
+        pid = os.posix_spawn(argv[0], argv, os.environ, file_actions=[*streams, *discard])
         try:
             theirs.close()
-            with contextlib.suppress(ConnectionError):  # an older program exits without reading
-                ours.sendall(os.fsencode(url), socket.MSG_NOSIGNAL)
+            with contextlib.suppress(ConnectionError):  # the program may exit without reading
+                ours.sendall(os.fsencode(request or ""), socket.MSG_NOSIGNAL)
             ours.shutdown(socket.SHUT_WR)
             with contextlib.suppress(ConnectionError), ours.makefile("rb") as output:
                 for line in output:
-                    word, _, text = os.fsdecode(line).rstrip("\n").partition(" ")
-                    lines.append((word, text))
-                    if word != "warning":
+                    lines.append(os.fsdecode(line).rstrip("\n"))
+                    if line.startswith((b"socket ", b"error ")):
                         break  # the end may never come, if another thread has forked meanwhile
         finally:
             with contextlib.suppress(ChildProcessError):  # the application may reap all of its children
-                os.waitpid(pid, 0)
-    return lines
+                status = os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1])
+    return status, lines
+
+
+def run_program(daemon: str, arguments: list[str], request: Optional[str] = None) -> tuple[str, int, list[str]]:
+    """Return the program, its exit status and its output. Raise ConnectFailed if it could not run."""
+    program = find_program() or BUNDLED  # then exec tells what is wrong with the package's program
+    try:
+        status, lines = communicate([program, *arguments], request)
+    except OSError as error:
+        raise ConnectFailed(f"cannot start {daemon}: {explain_exec_error(program, error)}") from None
+    if status < 0:
+        raise ConnectFailed(f"cannot start {daemon}: {program} was killed by signal {-status}")
+    # glibc's loader exits with 1 if a library is too old. Its messages begin with the program's path.
+    if status != 0 and lines and (status == LOADER_STATUS or lines[0].startswith(f"{program}: ")):
+        reason = lines[0].removeprefix(f"{program}: ")
+        raise ConnectFailed(f"cannot start {daemon}: cannot run {program}: {reason}\n{OTHER_SYSTEM}")
+    return program, status, lines
+
+
+def warn(message: str) -> None:
+    import logging
+
+    logging.getLogger("redmutex").warning("%s", message)
+
+
+def start_user_daemon() -> None:
+    """Return when a suitable daemon is running. Raise the command's error otherwise."""
+    program, status, lines = run_program("your redmutexd", ["--user", "ping"])
+    message = "\n".join(lines)
+    if status != 0:
+        kind = Denied if status == Denied.exit_status else ConnectFailed
+        raise kind(message.removeprefix("redmutex: ") or f"'{program} --user ping' exited with status {status}")
+    if message:
+        warn(message)
 
 
 def start_url_daemon(url: str) -> str:
     """Return the path of the socket, once the daemon has logged in to the server."""
-    program = find_program()
-    if program is None:
-        raise ConnectFailed(f"cannot start a daemon for the URL: {NO_PROGRAM}")
-    try:
-        lines = run_starter(program, url)
-    except OSError as error:
-        raise ConnectFailed(f"cannot start a daemon for the URL: cannot run {program}: {error.strerror}") from None
-    for word, text in lines:
+    program, status, lines = run_program("the URL daemon", ["url-socket"], url)
+    for line in lines:
+        word, _, text = line.partition(" ")
         if word == "socket":
             return text
         if word == "error":
             code, _, message = text.replace("; hint: ", "\nhint: ", 1).partition(" ")
             raise (Invalid if code == "invalid" else ConnectFailed)(message)
         if word == "warning":
-            import logging
-
-            logging.getLogger("redmutex").warning("%s", text)
-    raise ConnectFailed(f"'{program} url-socket' failed\nhint: a URL requires redmutex 0.6.0 or later")
+            warn(text)
+    if status == os.EX_USAGE:
+        raise ConnectFailed(f"'{program} url-socket' failed\nhint: a URL requires redmutex 0.6.0 or later")
+    raise ConnectFailed(": ".join([f"'{program} url-socket' exited with status {status}", *lines[:1]]))
