@@ -24,6 +24,9 @@
  */
 #define PROTO_TEXT_ENCLOSED "the lock is held by an enclosing command"
 
+/* ERR already_locked, ERR unlock_fail and failure=: the key holds the data of another program. */
+#define PROTO_TEXT_NO_LOCK " instead of a lock"
+
 /* ERR syntax from a daemon before 0.4.0: the name or pattern is valid only in later releases. */
 #define PROTO_TEXT_OLD_NAME_RULE " is 1 to 128 characters"
 

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "client/cli/job.h"
+#include "proto/error_texts.h"
 
 /* A renewed lock in the daemon's memory has a nominal lease, of which at least this is left. */
 #define NOMINAL_LEASE_MS (15 * INT64_C(86400000))
@@ -190,6 +191,8 @@ struct text store_trouble(const struct redmutex_info *info)
 	for (size_t i = 0; i < COUNT(refusals) && info->locked != REDMUTEX_LOCKED_UNKNOWN; i++)
 		if (strcmp(info->store, refusals[i][0]) == 0)
 			return text_of("%s %s", store.s, refusals[i][1]);
+	if (strstr(info->failure, PROTO_TEXT_NO_LOCK) != NULL)
+		return printable(info->failure);
 	if (info->failure[0] != '\0')
 		return text_of("cannot use %s", printable(without_hint(info->failure).s).s);
 	if (info->locked == REDMUTEX_LOCKED_UNKNOWN)

@@ -285,6 +285,12 @@ static void report_busy(const struct lock_wait *wait)
 	const bool reports = reports_busy(wait);
 	struct text state = text_of("is busy");
 
+	/* Data does not go away as a lock does, so a silent job might never run. */
+	if (strstr(wait->exchange.text, PROTO_TEXT_NO_LOCK) != NULL && !wait->options->quiet) {
+		print_error("cannot lock '%s': %s" HINT "choose another name", name,
+			    error_reason(name, 0, wait->exchange.text));
+		return;
+	}
 	if (!reports && !isatty(STDERR_FILENO))
 		return;
 	/* The lock may have become free since the refusal. */

@@ -400,6 +400,8 @@ void mutex_attempt_done(struct slot *slot)
 		}
 		slot_claim_is_gone(slot, op);
 		slot_vacate(slot);
+		if (op_found_data(op))
+			mutex_note_failure(mutex, op);
 		held_elsewhere(mutex, op);
 		return;
 	case STORE_REFUSED:
@@ -675,7 +677,7 @@ void request_init(struct mutex *mutex, struct lock_request *request, enum reques
 	request->holder = request->found = NULL;
 	request->text[0] = '\0';
 	request->ttl_left_ms = request->cooldown_ms = -1;
-	request->is_shared = false;
+	request->is_shared = request->is_data = false;
 	request->n_taken = request->n_slot_infos = 0;
 	request->slots = NULL;
 	timer_init(&request->timer, wait_over);

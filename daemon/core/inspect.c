@@ -4,6 +4,7 @@
 
 #include "core/inspect.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -186,6 +187,24 @@ static bool is_locked(const struct task *task, uint64_t *taken)
 		(unsigned)__builtin_popcountll(*taken) >= mutex_n_slots(task->mutex));
 }
 
+static bool has_only_data(const struct store_op *op, uint64_t taken)
+{
+	for (uint64_t rest = taken; rest; rest &= rest - 1)
+		if (op->look.found[__builtin_ctzll(rest)].kind != STORE_KIND_OTHER)
+			return false;
+	return taken != 0;
+}
+
+/* Tells the requests what the key holds, if that is no lock. */
+static void report_data(struct task *task)
+{
+	struct lock_request *request;
+
+	if (op_found_data(&task->op))
+		TAILQ_FOREACH (request, &task->requests, entry)
+			snprintf(request->text, sizeof(request->text), "%s", task->op.text);
+}
+
 /* Writes the result of the LOOK into all requests. A second LOOK may overwrite it. */
 static void report_found(struct task *task)
 {
@@ -201,6 +220,7 @@ static void report_found(struct task *task)
 		if (request->lists_hosts && op->look.hosts)
 			request->found = strdup(op->look.hosts);
 		request->locked = locked;
+		request->is_data = has_only_data(op, taken);
 		request->ttl_left_ms = locked ? op->pttl_ms : -1;
 		if (op->slots.n)
 			report_slots(mutex, op, taken, request);
@@ -280,6 +300,7 @@ void inspect_done(struct task *task)
 	}
 	if (op_is_answered(op)) {
 		report_found(task);
+		report_data(task);
 		check_missing(task);
 	}
 	if (may_linger(task) && (!task->retry_until_us || now_us < task->retry_until_us)) {
@@ -462,7 +483,7 @@ void break_start(struct mutex *mutex, struct lock_request *request)
 /* Ends the locks of a slot after a BREAK, if the BREAK has removed them from the store. */
 static void break_slot(struct slot *slot, enum store_status status)
 {
-	if (slot->state == MUTEX_HELD && status == STORE_GONE) {
+	if (slot->state == MUTEX_HELD && status != STORE_OK) {
 		/*
 		 * The BREAK found no lock, but it may have removed this one from some servers of a
 		 * quorum. A comparison tells whether the lock is still valid.
@@ -548,6 +569,7 @@ void break_done(struct task *task)
 		task_free(task);
 		return;
 	}
+	report_data(task);
 	cleanup_broken(task);
 	if (has_unreported_lock(task))
 		/* Deliver the answer to the ACQUIRE first, and report the loss after it. */

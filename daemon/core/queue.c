@@ -237,7 +237,8 @@ void request_refuse(struct lock_request *request, enum outcome outcome)
 {
 	const struct mutex *mutex = request->mutex;
 
-	if (outcome == OUTCOME_UNAVAILABLE && mutex->pending->failure.any)
+	if ((outcome == OUTCOME_UNAVAILABLE && mutex->pending->failure.any) ||
+	    (outcome == OUTCOME_ALREADY_LOCKED && mutex->pending->failure.found_data))
 		request_answer_text(request, outcome, "%s", mutex->pending->failure.text);
 	else if (outcome == OUTCOME_UNAVAILABLE)
 		request_answer_text(request, outcome, "%s: timed out", mutex->key_set->store->name);
@@ -360,7 +361,8 @@ void mutex_note_failure(struct mutex *mutex, const struct store_op *op)
 {
 	struct failure *failure = &mutex_pending(mutex)->failure;
 
-	failure->any = true;
+	failure->found_data = op_found_data(op);
+	failure->any = !failure->found_data;
 	failure->lasting = op->status == STORE_REFUSED && op->lasting;
 	free(failure->text);
 	failure->text =

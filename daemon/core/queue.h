@@ -144,7 +144,7 @@ void mutex_refuse_unfit(struct mutex *mutex);
  * ended, and placeholders that may not reserve the mutex.
  */
 struct lock_request *mutex_first_waiter(struct mutex *mutex);
-/* Remembers why the store refused or lost a command, for later answers to requests. */
+/* Remembers why the store refused or lost a command, or what data it found, for later answers. */
 void mutex_note_failure(struct mutex *mutex, const struct store_op *op);
 /* Forgets the failure, since the store has answered. */
 void mutex_note_success(struct mutex *mutex);

@@ -145,7 +145,8 @@ struct shared_lock {
 /* Why the store did not serve the mutex the last time. */
 struct failure {
 	bool any, lasting;
-	char *text; /* error message; owned; NULL: no failure */
+	bool found_data; /* the store works, but the key is no lock; `any` is false */
+	char *text;	 /* error message; owned; NULL: no failure */
 };
 
 /* Why and until when the queue of a mutex waits before its next attempt. */

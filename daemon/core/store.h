@@ -70,7 +70,11 @@ enum store_verb {
 	STORE_CHECK,
 	/* Tells whether the key has any value. Answers: HELD (pttl_ms, look, receivers) | GONE */
 	STORE_LOOK,
-	/* Deletes the key, whatever its value, and publishes that. Answers: OK (broken) | GONE */
+	/*
+	 * Deletes the lock, whoever holds it, and publishes that. A key that is no lock stays.
+	 *
+	 * Answers: OK (broken) | GONE | HELD (STORE_KIND_OTHER)
+	 */
 	STORE_BREAK,
 	/* For quorums: raises the fence counter to fence.floor if it is lower. Answer: OK */
 	STORE_RAISE,
@@ -104,7 +108,7 @@ enum store_kind {
 	/* A cooldown value: nobody holds the mutex, or can lock it before this value expires. */
 	STORE_KIND_COOLDOWN,
 	STORE_KIND_SHARED, /* a shared lock */
-	STORE_KIND_OTHER,  /* the key has another type and is not a lock */
+	STORE_KIND_OTHER,  /* the data of another program, which cannot be a lock */
 };
 
 enum store_status {
@@ -342,7 +346,7 @@ struct store_op {
 	int64_t receivers;
 	/*
 	 * REFUSED and UNKNOWN: an error message with the store and the reason. HELD with the kind
-	 * STORE_KIND_OTHER: names the type of the key. Never NULL in these cases.
+	 * STORE_KIND_OTHER: says what the key holds. Never NULL in these cases.
 	 */
 	const char *text;
 
@@ -617,6 +621,12 @@ static inline bool status_is_answer(enum store_status status)
 static inline bool op_is_answered(const struct store_op *op)
 {
 	return status_is_answer(op->status);
+}
+
+/* Does the key hold data instead of a lock? Then op->text says so. */
+static inline bool op_found_data(const struct store_op *op)
+{
+	return op->status == STORE_HELD && op->kind == STORE_KIND_OTHER && op->text;
 }
 
 #endif

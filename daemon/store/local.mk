@@ -82,6 +82,7 @@ lua_scripts = \
 lua_blocks = \
 	daemon/store/redis/lua/blocks/announce.lua \
 	daemon/store/redis/lua/blocks/describe.lua \
+	daemon/store/redis/lua/blocks/find_data.lua \
 	daemon/store/redis/lua/blocks/free_slots.lua \
 	daemon/store/redis/lua/blocks/give_turn.lua \
 	daemon/store/redis/lua/blocks/keep_fence.lua \
@@ -93,6 +94,7 @@ lua_blocks = \
 	daemon/store/redis/lua/blocks/queue.lua \
 	daemon/store/redis/lua/blocks/read_clock.lua \
 	daemon/store/redis/lua/blocks/read_lock.lua \
+	daemon/store/redis/lua/blocks/read_rival.lua \
 	daemon/store/redis/lua/blocks/read_slots.lua \
 	daemon/store/redis/lua/blocks/renew_holder.lua \
 	daemon/store/redis/lua/blocks/set_turn.lua \

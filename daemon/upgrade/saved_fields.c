@@ -153,7 +153,7 @@ static const struct record_row request_rows[] = {
 	 */
 	/*
 	 * No row: outcome, text, lock, locked, ttl_left_ms, holder, cooldown_ms, is_shared,
-	 * n_taken, slots, n_slot_infos. They are the answer, which does not exist yet.
+	 * is_data, n_taken, slots, n_slot_infos. They are the answer, which does not exist yet.
 	 */
 	RECORD_ROWS_END,
 };

@@ -433,13 +433,14 @@ START_TEST(a_master_without_the_replicas_that_it_needs_grants_nothing)
 	}
 END_TEST
 
-START_TEST(a_key_of_another_type_stands_there_until_it_is_broken)
+START_TEST(a_key_of_another_type_blocks_the_lock_and_is_not_broken)
 	{
 		bench_open(&bench, server.unix_url, NULL);
 		redis_server_ask(&server, "LPUSH k x");
 		ck_assert_int_eq(ask(STORE_ACQUIRE, 'a'), STORE_HELD);
 		ck_assert_int_eq(ask(STORE_LOOK, 'a'), STORE_HELD);
-		ck_assert_int_eq(ask(STORE_BREAK, 'a'), STORE_OK);
+		ck_assert_int_eq(ask(STORE_BREAK, 'a'), STORE_HELD);
+		ck_assert_str_eq(redis_server_ask(&server, "LPOP k"), "x");
 		ck_assert_int_eq(ask(STORE_ACQUIRE, 'a'), STORE_OK);
 	}
 END_TEST
@@ -791,7 +792,8 @@ START_TEST(a_user_of_few_rights_has_what_the_manual_lists)
 		redis_server_ask(&server, "RPUSH k x");
 		ck_assert_str_eq(bench_do(&bench, STORE_LOOK, &key, 'a')->text,
 				 "the key k holds a list instead of a lock");
-		ck_assert_int_eq(ask(STORE_BREAK, 'b'), STORE_OK);
+		ck_assert_int_eq(ask(STORE_BREAK, 'b'), STORE_HELD);
+		redis_server_ask(&server, "DEL k");
 		ck_assert_uint_eq(bench.store->stats.errors, 0);
 		/* Without messages it continues, and says what it does not know. */
 		redis_server_ask(&server, "ACL SETUSER locker -publish -pubsub");
@@ -860,7 +862,7 @@ int main(void)
 	tcase_add_test(faults, scripts_may_be_flushed_at_any_time);
 	tcase_add_test(faults, a_full_server_refuses_grants_and_takes_releases);
 	tcase_add_test(faults, a_master_without_the_replicas_that_it_needs_grants_nothing);
-	tcase_add_test(faults, a_key_of_another_type_stands_there_until_it_is_broken);
+	tcase_add_test(faults, a_key_of_another_type_blocks_the_lock_and_is_not_broken);
 	tcase_add_test(faults, an_answer_that_would_fill_the_memory_ends_the_connection);
 	tcase_add_test(faults, a_counter_that_is_out_of_range_grants_nothing);
 	tcase_add_test(faults, a_counter_that_the_clock_has_set_counts_on_by_itself);

@@ -404,8 +404,8 @@ CLAIM(a_lock_is_put_to_rest_and_rests_until_its_time_is_over)
 
 CLAIM(what_is_no_lock_is_told_by_its_type)
 {
-	static const enum store_verb verbs[] = {STORE_RELEASE, STORE_EXTEND, STORE_REPLACE,
-						STORE_CHECK, STORE_COOLDOWN};
+	static const enum store_verb verbs[] = {STORE_RELEASE, STORE_EXTEND,   STORE_REPLACE,
+						STORE_CHECK,   STORE_COOLDOWN, STORE_BREAK};
 	const struct answer *answer;
 
 	if (kind == MEMORY)
@@ -432,7 +432,7 @@ CLAIM(what_is_no_lock_is_told_by_its_type)
 		ck_assert_int_eq(answer->op.kind, STORE_KIND_OTHER);
 	}
 	ck_assert_uint_eq(bench.store->stats.errors, 0);
-	ck_assert_int_eq(ASK(STORE_BREAK, 'a'), STORE_OK);
+	redis_server_ask(server, "DEL verbs");
 	ck_assert_int_eq(ASK(STORE_ACQUIRE, 'a'), STORE_OK);
 }
 

@@ -199,7 +199,7 @@ class Redis(Process):
             with socket.socket(socket.AF_UNIX) as peer:
                 peer.settimeout(WAIT_S)
                 peer.connect(self.path)
-                parts = [str(word).encode() for word in words]
+                parts = [word if isinstance(word, bytes) else str(word).encode() for word in words]
                 peer.sendall(
                     b"*%d\r\n" % len(parts) + b"".join(b"$%d\r\n%s\r\n" % (len(p), p) for p in parts)
                 )

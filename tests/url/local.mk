@@ -4,6 +4,7 @@ tests_url_holder_LDADD = $(client_libs)
 
 url_scripts = \
 	tests/url/check_across.py \
+	tests/url/check_data.py \
 	tests/url/check_fate.py \
 	tests/url/check_start.py \
 	tests/url/check_tools.py \

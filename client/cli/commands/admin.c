@@ -4,11 +4,13 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "client/cli/commands/commands.h"
 #include "client/cli/errors.h"
 #include "client/cli/message.h"
+#include "proto/error_texts.h"
 
 static int break_main(struct invocation *inv)
 {
@@ -23,7 +25,8 @@ static int break_main(struct invocation *inv)
 	subcommand_parse(inv, specs, COUNT(specs));
 	connection_open_checked(&inv->conn);
 	error = redmutex_break_slot(inv->conn.rm, inv->name, slot);
-	if (error == REDMUTEX_EUNLOCK_FAIL)
+	if (error == REDMUTEX_EUNLOCK_FAIL &&
+	    strstr(redmutex_error_text(NULL), PROTO_TEXT_NO_LOCK) == NULL)
 		return report_error(inv->conn.user, inv->name, error, "lock is not held");
 	if (error == 0 && json)
 		puts("{\"broken\":true}");

@@ -104,28 +104,32 @@ static int read_list(redmutex_t *rm, const char *pattern, bool all_hosts, redmut
 			 : redmutex_list(rm, pattern, fn, arg);
 }
 
-struct scope_search {
-	bool is_pattern; /* the current section */
-	bool has_shared_pattern;
+/* What the daemon's sections say about the result of a LIST. */
+struct list_scope {
+	bool is_pattern, is_any_name; /* the current section */
+	bool has_shared_pattern; /* other hosts may hold locks that this daemon does not know */
+	bool has_bare_keys;	 /* every key of a database has the name of a lock */
 };
 
 static void note_section(redmutex_t *rm, const char *key, const char *value, void *arg)
 {
-	struct scope_search *search = arg;
+	struct list_scope *scope = arg;
 
 	(void)rm;
-	if (strcmp(key, "section") == 0)
-		search->is_pattern = strchr(value, '*') != NULL;
-	else if (strcmp(key, "key") == 0)
-		search->has_shared_pattern |= search->is_pattern;
+	if (strcmp(key, "section") == 0) {
+		scope->is_pattern = strchr(value, '*') != NULL;
+		scope->is_any_name = strcmp(value, "*") == 0;
+	} else if (strcmp(key, "key") == 0) {
+		scope->has_shared_pattern |= scope->is_pattern;
+		scope->has_bare_keys |= scope->is_any_name && strcmp(value, "{name}") == 0;
+	}
 }
 
-/* True if other hosts may hold locks that a LIST omits: those under a pattern in Redis. */
-static bool may_miss_locks(redmutex_t *rm)
+static struct list_scope read_scope(redmutex_t *rm)
 {
-	struct scope_search search = {false, false};
+	struct list_scope scope = {0};
 
-	return redmutex_status(rm, note_section, &search) == 0 && search.has_shared_pattern;
+	return redmutex_status(rm, note_section, &scope) == 0 ? scope : (struct list_scope){0};
 }
 
 static int list_as_text(redmutex_t *rm, const char *pattern, struct listing *listing)
@@ -140,7 +144,7 @@ static int list_as_text(redmutex_t *rm, const char *pattern, struct listing *lis
 	print_batch(listing);
 	if (listing->table.has_heading || listing->names_only)
 		return EXIT_DONE;
-	is_partial = !listing->all_hosts && may_miss_locks(rm);
+	is_partial = !listing->all_hosts && read_scope(rm).has_shared_pattern;
 	printf("No %slocks are %s%s.\n", pattern != NULL ? "matching " : "",
 	       listing->all ? "configured or held" : "held", is_partial ? " on this host" : "");
 	if (is_partial && isatty(STDOUT_FILENO))
@@ -185,6 +189,9 @@ static int list_main(struct invocation *inv)
 	/* The daemon of a URL serves only one unit or terminal, which is too narrow a view. */
 	listing.all_hosts |= inv->conn.url != NULL;
 	connection_open_checked(&inv->conn);
+	if (listing.all_hosts && read_scope(inv->conn.rm).has_bare_keys)
+		print_notice("warning: the locks' keys have no prefix, so an entry without a known "
+			     "holder may be other data, which 'break' would delete");
 	if (json)
 		return list_as_json(inv->conn.rm, inv->name, listing.all_hosts);
 	return list_as_text(inv->conn.rm, inv->name, &listing);

@@ -246,6 +246,7 @@ static const struct record_row failure_rows[] = {
 	RECORD_FLAG(struct failure, any, "trouble"),
 	RECORD_FLAG(struct failure, lasting, "trouble_lasting"),
 	RECORD_STRING(struct failure, text, "trouble_text"),
+	/* No row: found_data. The next attempt finds the data again. */
 	RECORD_ROWS_END,
 };
 

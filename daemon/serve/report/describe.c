@@ -384,7 +384,7 @@ void describe_answer(struct session *session, struct reply_writer *w, const stru
 			reply_member(w, MEMBER_MODE, "shared");
 	}
 	write_position(session, w, mutex, request->found);
-	write_failure(w, !is_known && request->text[0] ? request->text : mutex_failure(mutex));
+	write_failure(w, request->text[0] ? request->text : mutex_failure(mutex));
 }
 
 /* ------------------------------------------------------------------ slots */

@@ -266,6 +266,13 @@ static void list_tell_progress(struct list *list)
 	session_line_end(session, &w);
 }
 
+static bool may_be_in_use(const struct lock_request *info)
+{
+	if (info->outcome != OUTCOME_OK)
+		return true;
+	return !info->is_data && (info->locked || info->n_taken > 0 || info->found);
+}
+
 static void look_done(struct lock_request *request)
 {
 	struct look *look = container_of(request, struct look, request);
@@ -285,8 +292,7 @@ static void look_done(struct lock_request *request)
 	list_tell_progress(list);
 	if (request->scans) {
 		list_scanned(list, request);
-	} else if (!look->only_if_taken || request->outcome != OUTCOME_OK || request->locked ||
-		   request->n_taken > 0 || request->found) {
+	} else if (!look->only_if_taken || may_be_in_use(request)) {
 		item_begin(list, &w, mutex_name(mutex));
 		describe_answer(session, &w, mutex, request);
 		session_line_end(session, &w);

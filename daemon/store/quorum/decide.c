@@ -544,10 +544,10 @@ static void decide_break(struct round *round)
 {
 	const struct quorum *quorum = round->quorum;
 
-	if (round->n[STORE_OK] > 0 && round->n[STORE_OK] + round->n[STORE_GONE] >= majority(quorum))
+	if (round->n[STORE_OK] > 0 && n_definite(round) >= majority(quorum))
 		round_answer(round, STORE_OK);
-	else if (round->n[STORE_GONE] > spare(quorum))
-		round_answer(round, STORE_GONE);
+	else if (n_not_ours(round) > spare(quorum))
+		round_answer(round, round->n[STORE_HELD] ? STORE_HELD : STORE_GONE);
 	else if (n_lost(round) > spare(quorum))
 		round_fail_if_any(round);
 }

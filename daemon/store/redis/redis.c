@@ -212,7 +212,7 @@ static void redis_done(struct link *link, struct store_op *op)
 
 	if (redis->store.refuses && op->status == STORE_OK && op->verb == STORE_ACQUIRE)
 		redis_wrote(link->setup, NULL);
-	if (op->status == STORE_HELD && op->pttl_ms == -1)
+	if (op->status == STORE_HELD && op->pttl_ms == -1 && !op_found_data(op))
 		redis_note_endless(redis, op->key->key);
 	/* A command for this key may be lost on another link, so all links have to be settled. */
 	if (!redis_is_settled(&redis->store)) {

@@ -48,7 +48,7 @@
  *			PUBSUB NUMSUB
  *	announcements	TIME; GET, SET, DEL and PTTL of their keys
  *	scan		SCAN, without a script
- *	no string at K	TYPE of K, for the error message
+ *	no string at K	TYPE of K; HLEN and HKEYS, or ZREVRANGE, to recognise other locks
  *	raise		GET and SET of {K}:fence (for majorities of servers only)
  *	in a cluster	CLUSTER SLOTS, ASKING; PTTL of all of these keys
  *	Redis < 6.2.7	acquire, replace and extend with a ZREM of K, within MULTI and EXEC

@@ -7,6 +7,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/error_texts.h"
+
 #include "core/mistake.h"
 #include "store/redis/script.h"
 #include "store/slots.h"
@@ -151,11 +153,11 @@ static bool script_read_check(struct store_op *op, const redisReply *reply)
 	return true;
 }
 
-/* Sets op->text: the key of this slot is no Redis string, so no lock. @type: NULL: not known */
+/* Sets op->text: the key of this slot is no lock. @type: NULL: not known */
 static void script_set_text(struct store_op *op, struct script_room *room, unsigned slot,
 			    const char *type)
 {
-	snprintf(room->text, sizeof(room->text), "the key %.160s holds %s%.32s instead of a lock",
+	snprintf(room->text, sizeof(room->text), "the key %.100s holds %s%.32s" PROTO_TEXT_NO_LOCK,
 		 op->key[slot].key, type ? "a " : "a value of the wrong type", type ? type : "");
 	op->text = room->text;
 }
@@ -391,8 +393,7 @@ bool script_read(struct store_op *op, const redisReply *reply, struct script_roo
 		return op->verb != STORE_ACQUIRE && script_read_fence(op, reply);
 	case SCRIPT_OTHER:
 		script_read_other_type(op, room, reply_words(reply, 1, sizeof(room->text)));
-		return op->verb != STORE_BREAK && op->verb != STORE_RAISE &&
-		       reply_pttl(reply, 2, &op->pttl_ms);
+		return op->verb != STORE_RAISE && reply_pttl(reply, 2, &op->pttl_ms);
 	default:
 		return false;
 	}

@@ -5,7 +5,7 @@ if floor == '' then holder = KEYS[2] end -- without a fence, no counter is among
 
 --include next_fence
 if not redis.call('SET', lock, value, 'NX', 'PX', ttl) then
-  --include read_lock
+  --include read_rival
   if there ~= value then
     --include tell
     return {1, redis.call('PTTL', lock), got, string.sub(there, 1, 8), fence, last and 0 or 1}

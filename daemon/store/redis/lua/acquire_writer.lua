@@ -6,7 +6,7 @@ local value, ttl, marker, writer_ttl, floor, counter_ttl, announcement, channel,
   message, mode, queue, me, waited, details = unpack(ARGV)
 
 --include next_fence
---include read_lock
+--include read_rival
 local wish, over = redis.pcall('GET', writer), false
 -- The usual way from one host to the next reads no queue.
 if mode and there == '~turn.' .. me then

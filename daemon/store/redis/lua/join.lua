@@ -8,7 +8,7 @@ local value, ttl, marker, floor, counter_ttl, announcement, channel, message, mo
   waited, details = unpack(ARGV)
 
 --include next_fence
---include read_lock
+--include read_rival
 --include read_clock
 local mine = tonumber(redis.call('ZSCORE', members, value) or 0)
 local wish = redis.pcall('GET', writer)

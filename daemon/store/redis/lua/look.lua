@@ -1,6 +1,6 @@
 -- Reports each slot by three members: the remaining time (-2: the slot is free), the beginning of
--- the value, and the holder. A key of another type has the number 1 and its type instead of the
--- last two. If a slot is taken, the message tells other daemons that a client waits.
+-- the value, and the holder. A key that is no lock has the number 1 and what it holds instead of
+-- the last two. If a slot is taken, the message tells other daemons that a client waits.
 -- With the key of the queue, a last member describes the hosts that wait.
 -- KEYS: n slots, n holders.
 local n, members, queue, me, channel, message = unpack(ARGV)
@@ -8,14 +8,18 @@ n = tonumber(n)
 
 --include read_slots
 --include describe
+--include find_data
 local hosts = queue ~= '' and describe_queue(queue, channel, me)
 if taken == 0 or not message then channel = nil end
 --include tell
 local answer = {0, got}
 for i = 1, n do
   local there, text = values[i], ''
-  if there == true then
-    text = redis.pcall('TYPE', KEYS[i]).ok or ''
+  local data = there and find_data(KEYS[i], there)
+  if data then
+    there, text = true, data
+  elseif there == true then
+    there = ''
   elseif there and string.sub(there, 1, 8) == '~shared.' then
     there, text = '~shared.', describe_sharer(members)
   elseif there then

@@ -1,0 +1,37 @@
+-- Tells the application's data from the locks of other programs, which may share the database.
+--
+-- Most libraries write a short text: a token, a time or a host name. Some write 16, 20 or 24 random
+-- bytes (redlock-cs, rslock, rueidislock). Redisson writes a hash of UUID:THREAD, and Symfony a
+-- sorted set of a token and '__write__'. All but the texts always have an expiry.
+--
+-- Returns what the key holds, such as 'list'; false: it may be a lock. `value`: the reply to GET
+local function find_data(key, value)
+  local function has(pattern) return string.find(value, pattern) end
+  local kind, members, is_lock = 'string of data'
+  if type(value) ~= 'string' then
+    kind = redis.pcall('TYPE', key).ok or ''
+    if kind == 'zset' then members = redis.pcall('ZREVRANGE', key, 0, 99) end
+    if kind == 'hash' and (tonumber(redis.pcall('HLEN', key)) or 100) < 100 then
+      members = redis.pcall('HKEYS', key)
+    end
+    for _, member in ipairs(members or {}) do
+      value = member
+      if kind == 'hash' and has('^%x+%-%x+%-%x+%-%x+%-%x+:%d') or has('^__write__$') then
+        is_lock = true
+      elseif value ~= 'mode' and #value ~= 44 then
+        return kind
+      end
+    end
+  elseif #value > 160 then
+    return kind
+  elseif has('^[^ -~]') or has('%c.') then
+    -- The patterns are those of Python's pickle and Ruby's Marshal.
+    is_lock = (#value == 16 or #value == 20 or #value == 24) and not has('^\128[\2-\5]') and
+      not has('^\4\8')
+  else
+    -- JSON, HTML or XML, and PHP's arrays, objects and sessions.
+    return (has('^{ *["\'}]') or has('^[[<].*[]>]%s*$') or has('[aO]:%d+:[{"]') or has('|%a:.*;'))
+      and kind or false
+  end
+  return not (is_lock and redis.call('PTTL', key) >= 0) and kind
+end
