@@ -8,4 +8,8 @@ EXTRA_DIST += \
 	tests/compat/exceptions.txt \
 	tests/compat/machine \
 	tests/compat/releases.txt \
-	tests/releases.py
+	tests/support/releases.py
+
+check_PROGRAMS += tests/compat/check_state_files
+TESTS += tests/compat/check_state_files
+tests_compat_check_state_files_LDADD = $(daemon_libs) $(CHECK_LIBS)

@@ -20,6 +20,7 @@ settings()
 }
 
 for file in "$srcdir"/tests/data/conf-*/*.ini; do
+	[[ $file != */tls.ini ]] || grep -q '#define HAVE_TLS' config.h || continue
 	count=$((count + 1))
 	if ! daemon/redmutexd --dump-config -c "$file" >"$work/dump" 2>"$work/said"; then
 		echo "$file is not accepted any more:"
@@ -37,5 +38,5 @@ for file in "$srcdir"/tests/data/conf-*/*.ini; do
 	}
 done
 echo "$count files"
-[ "$count" -ge 14 ] || failed=1
+[ "$count" -ge 18 ] || failed=1
 exit "$failed"

@@ -193,7 +193,12 @@ class History(unittest.TestCase):
         self.assertEqual([(entry["result"], entry["status"]) for entry in self.client.log()], [("released", "3")])
 
     def test_release_0_5_0_and_this_one_open_each_others_file(self) -> None:
-        prefix = releases.prefix("0.5.0")
+        self.share_the_file_with(releases.prefix("0.5.0"))
+
+    def test_release_0_6_0_and_this_one_open_each_others_file(self) -> None:
+        self.share_the_file_with(releases.prefix("0.6.0"))
+
+    def share_the_file_with(self, prefix: str) -> None:
         self.client.run("a", "new")
         self.daemon.stop()
         self.daemon.process = world.spawn([f"{prefix}/sbin/redmutexd", "-c", self.daemon.ini], self.daemon.log)

@@ -1,0 +1,98 @@
+/* SPDX-License-Identifier: MIT */
+/* The state file in each tests/data/state-VERSION/ still has the entries that are listed beside it.
+ */
+#include "config.h"
+
+#include <glob.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "journal/journal.h"
+#include "journal/journal_space.h"
+#include "tests/support/suite.h"
+#include "util/alloc.h"
+
+static int64_t fixed_us(struct clock *clock)
+{
+	(void)clock;
+	return 1000000;
+}
+
+/* Leaves out points in time, which depend on the boot and the date. */
+static void print_entry(FILE *out, const struct journal_entry *entry)
+{
+	const struct lock *lock = &entry->lock;
+
+	fprintf(out, "name='%s' key='%s' value=%s store=%" PRIx64 " shared=%d slots=%u",
+		entry->name, entry->key, entry->value, entry->store_hash, entry->shared,
+		entry->n_slots);
+	if (entry->state == JOURNAL_GRANTED) {
+		fprintf(out, " token=%s parent=%s fence=%" PRId64 " slot=%d extra_slots=%" PRIx64,
+			lock->token, entry->parent, lock->fence, lock->slot_no, entry->extra_slots);
+		fprintf(out,
+			" kind=%d pid=%d proof=%" PRIx64 " job=%d command=%d renew=%d note='%s'",
+			(int)entry->kind, (int)entry->pid, lock->proof, lock->job,
+			(int)lock->command_pid, lock->renew, entry->note);
+	}
+	fputc('\n', out);
+}
+
+/* @copy: a path for a copy of the state file, since opening it changes it */
+static void compare_entries(const char *directory, const char *copy)
+{
+	struct clock clock = {.now_us = fixed_us};
+	const struct journal_env env = {.path = copy, .now = {.clock = &clock, .boot = {1}}};
+	char *install = xasprintf("install -m 600 '%s/state' %s", directory, copy);
+	char *diff = xasprintf("diff '%s/entries.txt' -", directory);
+	struct journal_entry entry;
+	struct journal_file *file;
+	FILE *out;
+
+	ck_assert_int_eq(system(install), 0);
+	ck_assert_int_eq(journal_open(&env, &file), 0);
+	out = popen(diff, "w");
+	ck_assert_ptr_nonnull(out);
+	for (uint32_t cell = 1; cell <= space_n_cells(&file->space); cell++)
+		if (space_read(&file->space, cell, &file->now, &entry))
+			print_entry(out, &entry);
+	ck_assert_msg(pclose(out) == 0, "%s: the entries differ", directory);
+	journal_close(file);
+	free(install);
+	free(diff);
+}
+
+START_TEST(state_files_of_releases_are_read_whole)
+	{
+		const char *srcdir = getenv("srcdir");
+		char *pattern = xasprintf("%s/tests/data/state-*.*.*", srcdir ? srcdir : ".");
+		char work[] = "/tmp/redmutexd-state-XXXXXX", copy[64];
+		glob_t found;
+
+		ck_assert_int_eq(glob(pattern, 0, NULL, &found), 0);
+		ck_assert_ptr_nonnull(mkdtemp(work));
+		snprintf(copy, sizeof(copy), "%s/state", work);
+		for (size_t i = 0; i < found.gl_pathc; i++)
+			compare_entries(found.gl_pathv[i], copy);
+		remove(copy);
+		ck_assert_int_eq(remove(work), 0);
+		globfree(&found);
+		free(pattern);
+	}
+END_TEST
+
+int main(void)
+{
+	Suite *suite = suite_create("compat/state_files");
+	TCase *tcase = tcase_create("releases");
+
+	tcase_set_timeout(tcase, 60);
+	/* The files have the byte order of the machine that wrote them. */
+	if (__BYTE_ORDER__ != __ORDER_LITTLE_ENDIAN__) {
+		puts("SKIP: this needs a little-endian machine");
+		exit(77);
+	}
+	tcase_add_test(tcase, state_files_of_releases_are_read_whole);
+	suite_add_tcase(suite, tcase);
+	return suite_run(suite);
+}
