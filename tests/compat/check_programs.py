@@ -145,9 +145,15 @@ def run(command: list[str]) -> tuple[Optional[int], list[str], str]:
     return status, (STAGE / "out").read_text("utf-8").splitlines(), (STAGE / "err").read_text("utf-8", "replace")
 
 
+def can_test_tls() -> bool:
+    return bool(shutil.which("openssl")) and "#define HAVE_TLS" in Path(world.BUILD, "config.h").read_text("utf-8")
+
+
 def check(test: unittest.TestCase, program: Path, version: str, setup: Setup) -> None:
     world.limit(5 * world.WAIT_S)
     test.addCleanup(reap)
+    if program.stem.endswith("_tls") and not can_test_tls():
+        test.skipTest("this needs openssl(1), and a daemon with TLS")
     new = stage_new()
     own = new if setup == SETUPS["both_new"] else stage_old(releases.prefix(version))
     install(PREFIX, *(new if is_new else own for is_new in (setup.client, setup.packages, setup.daemon)))
