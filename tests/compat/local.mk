@@ -1,11 +1,15 @@
 # SPDX-License-Identifier: MIT
 compat_tests = \
+	tests/compat/check_frozen.sh \
+	tests/compat/check_interfaces.py \
 	tests/compat/check_old_jobs.py \
 	tests/compat/check_programs.py
 TESTS += $(compat_tests)
 EXTRA_DIST += \
 	$(compat_tests) \
 	tests/compat/exceptions.txt \
+	tests/compat/frozen.txt \
+	tests/compat/interface.py \
 	tests/compat/machine \
 	tests/compat/releases.txt \
 	tests/support/releases.py

@@ -3,8 +3,15 @@
 
 import os
 import unittest
+from pathlib import Path
 
 REASON = "needs an earlier release"  # scripts/test looks for these words
+
+
+def versions() -> list[str]:
+    """Return the versions of all releases, oldest first."""
+    lines = (Path(__file__).resolve().parents[1] / "compat/releases.txt").read_text("utf-8").splitlines()
+    return [line.split()[0] for line in lines if not line.startswith("#")]
 
 
 def variable(version: str) -> str:

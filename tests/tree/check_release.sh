@@ -26,7 +26,7 @@ sed -i '1s/UNRELEASED/unstable/' debian/changelog
 git init -q .
 git add -A
 git commit -q -m "The previous release"
-mkdir -p tests/compat tests/data/{conf,programs,redmutex,upgrade}-0.0.1
+mkdir -p tests/compat tests/data/{conf,interface,programs,redmutex,state,upgrade}-0.0.1
 echo "0.0.1 $(git rev-parse --short HEAD)" >tests/compat/releases.txt
 echo true >tests/data/programs-0.0.1/program.sh
 git add -A

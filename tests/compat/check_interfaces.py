@@ -1,0 +1,87 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: MIT
+"""This release has the options, exports, signatures, base classes and types of each earlier one."""
+
+import os
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+from typing import Iterator
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
+import interface
+import releases
+import world
+
+DATA = Path(world.SRCDIR, "tests/data")
+PROGRAMS = {"redmutex": f"{world.BUILD}/client/redmutex", "redmutexd": world.DAEMON}
+INTERNAL = {"over=None"}  # a parameter of release() in Python that was never documented
+
+
+def released(kind: str) -> interface.Interface:
+    """Return the union of the lists of all releases. Where two of them have different defaults, the newer stands."""
+    union: dict[str, dict[str, str]] = {}
+    for version in releases.versions():
+        for file in DATA.glob(f"interface-{version}/{kind}.txt"):
+            for name, facts in interface.parse(file.read_text("utf-8")).items():
+                union.setdefault(name, {}).update({fact.partition("=")[0]: fact for fact in facts})
+    return {name: sorted(set(facts.values()) - INTERNAL) for name, facts in union.items()}
+
+
+def type_assertions(declarations: Path) -> Iterator[str]:
+    """Yield TypeScript that compiles if programs for these declarations compile with the present ones."""
+    yield f'import type * as Old from "{declarations.parent}/index.js";'
+    yield f'import type * as New from "{world.SRCDIR}/client/node/index.js";'
+    yield "declare function fits<_From extends To, To>(): void;"
+    for kind, name, generic in re.findall(r"^export (\w+) (\w+)(<T>)?", declarations.read_text("utf-8"), re.MULTILINE):
+        old, new = (f"{module}.{name}{generic and '<number>'}" for module in ("Old", "New"))
+        if kind != "function":
+            yield f"fits<keyof {old}, keyof {new}>();"
+        if name == "RedmutexError":  # its code may get further values
+            yield f'fits<Omit<{new}, "code">, Omit<{old}, "code">>();'
+        elif kind in ("function", "class"):
+            yield f"fits<typeof New.{name}, typeof Old.{name}>();"
+        elif kind == "type" or name.endswith("Options"):  # programs provide these
+            yield f"fits<{old}, {new}>();"
+        else:
+            yield f"fits<{new}, {old}>();"
+
+
+class Interfaces(unittest.TestCase):
+    def assert_covers(self, now: interface.Interface, old: interface.Interface) -> None:
+        self.assertTrue(old)
+        missing = [name for name in old if name not in now]
+        missing += [f"{name}: {fact}" for name in old if name in now for fact in old[name] if fact not in now[name]]
+        if missing:
+            self.fail("\n".join(["released, but now missing:", *missing]))
+
+    def test_options(self) -> None:
+        old, now = released("commands"), {}
+        for name, options in old.items():
+            program, *subcommand = name.split()
+            now[name] = interface.options_of([PROGRAMS[program], *subcommand], (one.rstrip("=") for one in options))
+        self.assert_covers(now, old)
+
+    def test_python(self) -> None:
+        self.assert_covers(interface.python_package(Path(world.SRCDIR, "client/python")), released("python"))
+
+    @unittest.skipUnless(shutil.which("node"), "node is not installed")
+    def test_node(self) -> None:
+        self.assert_covers(interface.node_package(Path(world.SRCDIR, "client/node")), released("node"))
+
+    @unittest.skipUnless(os.path.exists("node-linters/installed.json"), "TypeScript is not installed")
+    def test_typescript(self) -> None:
+        tsc = [f"{world.BUILD}/node-linters/node_modules/.bin/tsc", "--strict", "--noEmit", "--skipLibCheck",
+               "--pretty", "--module", "node16", "--lib", "es2022,webworker"]  # fmt: skip
+        with tempfile.TemporaryDirectory() as work:
+            for old in DATA.glob("interface-*/index.d.ts"):
+                Path(work, f"{old.parent.name}.mts").write_text("\n".join(type_assertions(old)), "utf-8")
+            subprocess.run([*tsc, *os.listdir(work)], cwd=work, check=True)
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
