@@ -12,6 +12,24 @@ groups:
           summary: "redmutexd on {{ $labels.instance }} is down"
           description: "Its metrics cannot be scraped. Programs on this host may be unable to take locks."
 
+      - alert: RedmutexdStoreDown
+        expr: redmutexd_store_connections{store!="local:"} == 0
+        for: 30s
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} cannot reach {{ $labels.store }}"
+          description: "No locks are granted, and holders lose theirs when their leases end. `redmutex status` shows the error."
+
+      - alert: RedmutexdStoreMemberDown
+        expr: redmutexd_store_members_down > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} cannot reach {{ $value }} of the servers of {{ $labels.store }}"
+          description: "A quorum needs a majority, and a cluster needs the master of each key. `redmutex status` names the servers."
+
       - alert: RedmutexdStoreUnavailable
         expr: increase(redmutexd_refused_total{reason="unavailable"}[5m]) > 0
         for: 2m
@@ -19,7 +37,7 @@ groups:
           severity: critical
         annotations:
           summary: "Locks are being refused on {{ $labels.instance }} because a store is unavailable"
-          description: "To find the store, check redmutexd_store_timeouts_total, redmutexd_store_connections or the daemon's log."
+          description: "`redmutex status` shows the store and its error."
 
       - alert: RedmutexdLocksLost
         expr: increase(redmutexd_lost_total{reason=~"replaced|unavailable"}[10m]) > 0

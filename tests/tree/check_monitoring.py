@@ -3,14 +3,16 @@
 """Runs each query of etc/redmutexd-dashboard.json and etc/redmutexd-alerts.yml in a real Prometheus.
 
 Prometheus is configured as in doc/monitoring.md. It scrapes a real daemon with locks that are held, waited
-for, shared, refused and lost, so a query without a result is wrong. Skipped without Prometheus. PROMETHEUS
-and PROMTOOL are the paths of the programs.
+for, shared, refused and lost, so a query without a result is wrong. Then Redis stops, which has to raise
+the right alerts. Skipped without Prometheus. PROMETHEUS and PROMTOOL are the paths of the programs.
 """
 
+import contextlib
 import json
 import os
 import re
 import shutil
+import signal
 import socket
 import subprocess
 import sys
@@ -43,6 +45,12 @@ key = read
 [mutex away]
 key = away
 url = unix:///nowhere/redis.sock
+[mutex here]
+key = here
+url = local:
+[mutex quorum]
+key = quorum
+url = {url} {others}
 """
 
 
@@ -91,6 +99,11 @@ class Prometheus(Process):
         except urllib.error.HTTPError as error:
             raise AssertionError(f"{query}: {error.read().decode()}") from error
 
+    def alerts(self) -> set[tuple[str, str]]:
+        """The pending and firing alerts, each with its store or reason."""
+        labels = [alert["labels"] for alert in json.loads(self.get("api/v1/alerts"))["data"]["alerts"]]
+        return {(label["alertname"], label.get("store") or label.get("reason", "")) for label in labels}
+
 
 def panels(parent):
     for panel in parent["panels"]:
@@ -132,13 +145,34 @@ def work(client):
     return [client.acquire("one"), *held[1:]]
 
 
+def check_outages(prometheus: Prometheus, redis: Redis, client: redmutex.Client) -> None:
+    def down() -> set[str]:
+        return {name for name, store in prometheus.alerts() if name.endswith("Down") and "nowhere" not in store}
+
+    until("no alert about a healthy store", lambda: not down())
+    redis.kill()
+    until("the alerts of an idle daemon", lambda: down() == {"RedmutexdStoreDown", "RedmutexdStoreMemberDown"})
+    redis.start()
+    until("the end of the alerts", lambda: not down())
+
+    lock = client.acquire("one", ttl=1, renew=True)
+    redis.signal(signal.SIGSTOP)
+    lock.lost.wait(60)
+    with contextlib.suppress(redmutex.Unavailable):
+        client.acquire("read", wait=0)
+    expected = {("RedmutexdStoreDown", redis.url), ("RedmutexdLocksLost", "unavailable"),
+                ("RedmutexdStoreUnavailable", "unavailable")}  # fmt: skip
+    until("the alerts about a server that hangs", lambda: expected <= prometheus.alerts())
+
+
 def main():
     if PROMETHEUS is None:
         print("there is no Prometheus")
         return SKIPPED
     promtool("check", "rules", ALERTS)
     listen = f"127.0.0.1:{free_port()}"
-    with Redis() as redis, Daemon(SECTIONS.format(url=redis.url), f"metrics_listen = {listen}") as daemon:
+    others = " ".join(Redis().url for _ in range(2))
+    with Redis() as redis, Daemon(SECTIONS.format(url=redis.url, others=others), f"metrics_listen = {listen}") as daemon:
         with redmutex.Client(daemon.path) as client, redmutex.Client(daemon.path) as other:
             held = work(client)
             waiter = threading.Thread(target=lambda: other.acquire("one").release())
@@ -158,9 +192,10 @@ def main():
                     for where, query in missing:
                         print(f"{where}: nothing comes of {query}")
                     return 1
-            for lock in held:
-                lock.release()
-            waiter.join()
+                for lock in held:
+                    lock.release()
+                waiter.join()
+                check_outages(prometheus, redis, client)
     print(f"{len(list(queries()))} queries")
     return 0
 

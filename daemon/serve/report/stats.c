@@ -297,6 +297,20 @@ static bool sum_url(struct walk *walk, const struct server_store *first, struct 
 	return true;
 }
 
+static void count_if_down(void *arg, enum store_warning kind, const char *text)
+{
+	(void)text;
+	*(unsigned *)arg += kind == STORE_WARNING_DOWN;
+}
+
+static unsigned n_members_down(const struct store *store)
+{
+	unsigned n = 0;
+
+	store_warnings(store, count_if_down, &n);
+	return n;
+}
+
 static void walk_stores(struct walk *walk)
 {
 	const struct server_store *store;
@@ -331,6 +345,12 @@ static void walk_stores(struct walk *walk)
 	LIST_FOREACH (store, &walk->server->stores, entry) {
 		if (sum_url(walk, store, &sum))
 			emit_number(walk, "", walk->label, sum.connects - sum.disconnects);
+	}
+	begin(walk, "gauge", "redmutexd_store_members_down",
+	      "Number of unreachable servers of a quorum, or masters of a cluster.");
+	LIST_FOREACH (store, &walk->server->stores, entry) {
+		if (sum_url(walk, store, &sum))
+			emit_number(walk, "", walk->label, n_members_down(store->store));
 	}
 	begin(walk, "histogram", "redmutexd_store_latency_seconds", "Response time of the store.");
 	LIST_FOREACH (store, &walk->server->stores, entry) {
