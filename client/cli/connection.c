@@ -139,6 +139,11 @@ const char *connection_path(const struct connection *conn)
 	return path != NULL && path[0] != '\0' ? path : REDMUTEX_DEFAULT_SOCKET;
 }
 
+const char *connection_scope(const struct connection *conn)
+{
+	return conn->url != NULL ? " through this daemon ('list' shows all hosts)" : "";
+}
+
 struct text connection_command(const struct connection *conn)
 {
 	if (conn->socket != NULL)

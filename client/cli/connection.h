@@ -38,6 +38,9 @@ const char *connection_path(const struct connection *conn);
 /* connection_command - `redmutex` and the option that selects this daemon, for use in a hint */
 struct text connection_command(const struct connection *conn);
 
+/* connection_scope - a remark on which locks the daemon counts, if that may surprise; or "" */
+const char *connection_scope(const struct connection *conn);
+
 /* connection_try - redmutex_connect() for the chosen daemon. @options: only the times count */
 int connection_try(struct connection *conn, struct redmutex_connect_options options);
 

@@ -98,6 +98,9 @@ static int check_main(struct invocation *inv)
 	subcommand_parse(inv, specs, COUNT(specs));
 	/* Not connection_open(): every failure is a verdict on standard output. */
 	error = connection_try(conn, (struct redmutex_connect_options){0});
+	/* The daemon for a URL starts only if it can log in, so this is how an outage shows. */
+	if (error == REDMUTEX_ECONNECT && conn->url != NULL)
+		return print_verdict(CHECK_CRITICAL, inv->name, redmutex_error_text(NULL));
 	if (error < 0)
 		return print_unknown(inv->name, error, redmutex_error_text(NULL));
 	ping = connection_ping(conn);

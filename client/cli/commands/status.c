@@ -288,7 +288,7 @@ static struct text locks_text(const struct status *status)
 	return text;
 }
 
-static void print_daemon(const struct status *status, bool is_user)
+static void print_daemon(const struct status *status, const struct connection *conn)
 {
 	const bool has_details = status->n_held >= 0 || status->n_in_use >= 0;
 
@@ -297,17 +297,17 @@ static void print_daemon(const struct status *status, bool is_user)
 		print_field("Socket", status->sockets.items[i]);
 	if (!has_details)
 		return;
-	if (status->config.s[0] != '\0' || is_user)
+	if (status->config.s[0] != '\0' || conn->user)
 		print_field("Configuration", status->config.s[0] != '\0'
 						     ? status->config.s
 						     : "none (all locks are local)");
-	if (is_user) {
+	if (conn->user) {
 		print_field("State file",
 			    status->state_file.s[0] != '\0' ? status->state_file.s : "none");
 		print_field("Idle timeout",
 			    status->exit_idle_ms > 0 ? time_text(status->exit_idle_ms).s : "none");
 	}
-	print_field("Locks", locks_text(status).s);
+	print_field("Locks", text_of("%s%s", locks_text(status).s, connection_scope(conn)).s);
 }
 
 static struct text state_text(const struct section_status *section)
@@ -373,9 +373,9 @@ static void print_advice(const struct status *status)
 	set_deinit(&hints);
 }
 
-static void print_status(const struct status *status, bool is_user)
+static void print_status(const struct status *status, const struct connection *conn)
 {
-	print_daemon(status, is_user);
+	print_daemon(status, conn);
 	if (status->n_sections > 0)
 		print_sections(status);
 	print_advice(status);
@@ -461,7 +461,7 @@ static int status_main(struct invocation *inv)
 		if (json)
 			json_status(&status);
 		else
-			print_status(&status, conn->user);
+			print_status(&status, conn);
 	}
 	status_deinit(&status);
 	return result;

@@ -29,6 +29,7 @@ static const struct {
 
 struct top {
 	redmutex_t *rm;
+	const char *scope; /* from connection_scope() */
 	int64_t delay_ms;
 	int64_t count; /* of updates; 0: no limit */
 	bool json;
@@ -210,8 +211,11 @@ static void show_text(struct top *top, bool first)
 		fputs("\033[H", stdout);
 	else if (!first)
 		putchar('\n');
-	print_line(top, text_of("Locks: %ld in use, %ld waiting", top->n_used, top->n_waiting).s,
-		   width);
+	print_line(
+		top,
+		text_of("Locks: %ld in use, %ld waiting%s", top->n_used, top->n_waiting, top->scope)
+			.s,
+		width);
 	if (top->is_live || !first)
 		print_line(top, first ? "" : rates_text(top).s, width);
 	if (rows.table.n_rows > 0)
@@ -286,6 +290,7 @@ static int top_main(struct invocation *inv)
 	subcommand_parse(inv, specs, COUNT(specs));
 	connection_open_checked(&inv->conn);
 	top.rm = inv->conn.rm;
+	top.scope = connection_scope(&inv->conn);
 	if (top.count == 0 && !isatty(STDOUT_FILENO))
 		top.count = 1;
 	top.is_live = !top.json && top.count == 0;
