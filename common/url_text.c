@@ -39,7 +39,8 @@ static size_t path_parameter_at(const char *text)
 {
 	static const char *const names[] = {
 		"password_file=", "sentinel_password_file=", "tls_ca=",	      "tls_cert=",
-		"tls_key=",	  "ssl_ca_certs=",	     "ssl_certfile=", "ssl_keyfile="};
+		"tls_key=",	  "ssl_ca_certs=",	     "ssl_certfile=", "ssl_keyfile=",
+		"log_file="};
 
 	if (*text != '?' && *text != '&')
 		return 0;

@@ -50,6 +50,7 @@ void conf_free(struct conf *conf)
 	for (size_t i = 0; i < conf->n_warnings; i++)
 		free(conf->warnings[i].text);
 	free(conf->warnings);
+	free(conf->log_file);
 	free(conf->state_file);
 	free(conf->metrics_listen);
 	free(conf->include);

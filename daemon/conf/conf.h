@@ -81,6 +81,7 @@ struct conf {
 	size_t max_output_bytes;
 	size_t max_output_bytes_per_user;
 	int64_t busy_poll_us;
+	char *log_file; /* only a URL sets it; NULL: none */
 	char *state_file;
 	bool has_state_file; /* the file sets state_file; false: that is the default */
 	bool history;

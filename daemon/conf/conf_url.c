@@ -63,7 +63,7 @@ static bool is_for_daemon(const char *name)
 	for (size_t i = 0; i < sizeof(url_keys) / sizeof(*url_keys); i++)
 		if (strcmp(name, url_keys[i].key) == 0)
 			return true;
-	return is_for_one_lock(name);
+	return is_for_one_lock(name) || strcmp(name, "log_file") == 0;
 }
 
 /* Return: to be freed; NULL: the encoding is invalid. */
@@ -190,6 +190,7 @@ void conf_read_url(struct conf_load *load, const char *url)
 {
 	struct url_reader r = {.load = load};
 	struct conf *conf = load->conf;
+	const char *log_file;
 	char *urls;
 
 	conf->files = xcalloc(1, sizeof(*conf->files));
@@ -197,6 +198,8 @@ void conf_read_url(struct conf_load *load, const char *url)
 	urls = split_urls(&r, url);
 	add_sections(&r, urls);
 	refuse_local(load);
+	log_file = find_value(&r, "log_file");
+	conf->log_file = log_file && *log_file ? xstrdup(log_file) : NULL;
 	secret_free(urls);
 	for (size_t i = 0; i < r.n_parameters; i++) {
 		free(r.parameters[i].name);

@@ -4,6 +4,7 @@
 #include "private/private_daemon.h"
 
 #include <errno.h>
+#include <fnmatch.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -34,6 +35,7 @@ struct private_daemon {
 	struct first_login login;
 	struct outer_jobs outer_jobs;
 	struct server *server;
+	char log_warning[512]; /* why log_file is not used; "": no problem */
 	struct event signal_event, exit_timer;
 	uint64_t n_visits;   /* clients and starters so far, as of the start of exit_timer */
 	bool is_terminating; /* a signal has asked the daemon to exit */
@@ -153,6 +155,8 @@ static void logged_in(struct first_login *login, const char *failure)
 	}
 	for (size_t i = 0; i < conf->n_warnings; i++)
 		add_warning(&warnings, conf->warnings[i].text);
+	if (*daemon->log_warning)
+		add_warning(&warnings, daemon->log_warning);
 	store_warnings(login->store, add_store_warning, &warnings);
 	control_decide(control, PRIVATE_READY, control->files.clients, warnings.lines);
 }
@@ -235,6 +239,28 @@ static void serve(struct private_daemon *daemon, struct conf *conf, int listen_f
 	libevent_global_shutdown();
 }
 
+/* Locks matter more than their log, so a failure is only a warning. */
+static void open_log(struct private_daemon *daemon, const char *path)
+{
+	/* The daemon outlives the client that starts it, and so must not keep that client's output.
+	 */
+	static const char *const own_streams[] = {"/dev/std*", "/dev/fd/*", "/proc/self/fd/*"};
+	const char *problem = NULL;
+	int error;
+
+	for (size_t i = 0; i < sizeof(own_streams) / sizeof(*own_streams); i++)
+		if (fnmatch(own_streams[i], path, 0) == 0)
+			problem = "the daemon has no output of its own; hint: in a container, use "
+				  "log_file=/proc/1/fd/2";
+	if (!problem && (error = log_to_file(path)) < 0)
+		problem = strerror(-error);
+	if (problem)
+		snprintf(daemon->log_warning, sizeof(daemon->log_warning),
+			 "cannot log to '%.300s': %s", path, problem);
+	else
+		log_set_level(LOG_LEVEL_INFO);
+}
+
 /* Return: the exit status */
 static int configure_and_serve(struct private_daemon *daemon, int signal_fd)
 {
@@ -250,6 +276,8 @@ static int configure_and_serve(struct private_daemon *daemon, int signal_fd)
 	conf = conf_load_url(target->url, report_invalid, control);
 	if (!conf)
 		return EX_CONFIG;
+	if (conf->log_file)
+		open_log(daemon, conf->log_file);
 	socket_files_sweep(&control->files);
 	listen_fd = socket_files_listen(&control->files, fresh_entropy());
 	if (listen_fd < 0) {

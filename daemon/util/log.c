@@ -5,6 +5,7 @@
 #include "util/log.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <limits.h>
 #include <poll.h>
 #include <stdarg.h>
@@ -15,11 +16,13 @@
 #include <sys/stat.h>
 #include <sys/un.h>
 #include <syslog.h>
+#include <time.h>
 #include <unistd.h>
 
 enum {
 	TEXT_MAX = 2048, /* bytes of a formatted text; a longer one is cut */
 	WORD_MAX = 16,	 /* room for the longest prefix, "warning: ", and the LF */
+	STAMP_MAX = 64,	 /* room for the time, the name and the pid */
 };
 
 static const struct {
@@ -34,6 +37,7 @@ static const struct {
 
 static enum log_level wanted_level = LOG_LEVEL_INFO;
 static bool is_serving;
+static bool is_stamped;	    /* nobody else adds the time and the name to a line */
 static int journal_fd = -1; /* a socket for journald; -1: write to standard error */
 
 void log_set_level(enum log_level level)
@@ -69,6 +73,32 @@ void log_to_journal(void)
 		journal_fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
 }
 
+int log_to_file(const char *path)
+{
+	const int fd =
+		open(path, O_WRONLY | O_APPEND | O_CREAT | O_NONBLOCK | O_NOCTTY | O_CLOEXEC, 0600);
+
+	if (fd < 0)
+		return -errno;
+	dup2(fd, STDERR_FILENO);
+	close(fd);
+	if (journal_fd >= 0)
+		close(journal_fd);
+	journal_fd = -1;
+	is_stamped = true;
+	return 0;
+}
+
+/* Return: the length */
+static size_t stamp_write(char out[STAMP_MAX])
+{
+	const time_t now = time(NULL);
+	struct tm tm;
+	const size_t n = gmtime_r(&now, &tm) ? strftime(out, STAMP_MAX / 2, "%FT%TZ ", &tm) : 0;
+
+	return n + (size_t)snprintf(out + n, STAMP_MAX / 2, "redmutexd[%d]: ", (int)getpid());
+}
+
 /*
  * Copies text with everything that is not printable ASCII as \xNN, so that no client can forge a
  * line or control the terminal of a reader. @out: has room for 4 * len + 1 bytes
@@ -89,9 +119,10 @@ static size_t text_escape(char *out, const char *text, size_t len)
 /* Uses a single write(2), so that lines of processes that share a terminal or pipe do not mix. */
 static void line_write(enum log_level level, const char *text, size_t len)
 {
-	char line[WORD_MAX + 4 * TEXT_MAX];
-	size_t n = (size_t)snprintf(line, WORD_MAX, "%s: ", levels[level].word);
+	char line[STAMP_MAX + WORD_MAX + 4 * TEXT_MAX];
+	size_t n = is_stamped ? stamp_write(line) : 0;
 
+	n += (size_t)snprintf(line + n, WORD_MAX, "%s: ", levels[level].word);
 	n += text_escape(line + n, text, len);
 	if (n > PIPE_BUF - 1)
 		n = PIPE_BUF - 1;

@@ -14,6 +14,8 @@ enum log_level { LOG_LEVEL_ERROR, LOG_LEVEL_WARNING, LOG_LEVEL_INFO, LOG_LEVEL_D
 void log_open(void);
 /* Sends all further lines to journald if it runs, wherever standard error goes. */
 void log_to_journal(void);
+/* Appends all further lines to a file, each with the time. Return: 0, or a negative errno */
+int log_to_file(const char *path);
 /*
  * Call it before the daemon serves clients. From then on, a line that standard error can't take at
  * once is dropped and counted. So the daemon is not blocked by a pipe that nobody reads, or by a
